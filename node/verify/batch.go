@@ -66,8 +66,8 @@ func (h *Handler) batch(c *route.Call) error {
 
 	defer h.batches.Release(slot)
 
-	d := c.Duplex(ctx, cancel, func(lines int) { h.batches.Delivered(slot, lines) })
-	stop := context.AfterFunc(ctx, d.Interrupt)
+	stream := c.Duplex(ctx, cancel, func(lines int) { h.batches.Delivered(slot, lines) })
+	stop := context.AfterFunc(ctx, stream.Interrupt)
 	defer stop() // runs before cancel, so that the connection stays usable after a complete batch
 
 	unwatch := context.AfterFunc(h.Stopping, func() { cancel(consensus.ErrClosed) })
@@ -76,7 +76,8 @@ func (h *Handler) batch(c *route.Call) error {
 	_ = http.NewResponseController(c.W).EnableFullDuplex() // fails only without a real connection
 
 	c.W.Header().Set("Content-Type", api.LinesType)
-	if err := ndjson.Process(ctx, cmp.Or(whole, io.Reader(d)), d, h.lineHandler(c, defaults)); err != nil {
+	input := cmp.Or(whole, io.Reader(stream))
+	if err := ndjson.Process(ctx, input, stream, h.lineHandler(c, defaults)); err != nil {
 		c.Log.Debug("a batch was interrupted", "route", c.R.Pattern, "error", err)
 	}
 
@@ -85,7 +86,7 @@ func (h *Handler) batch(c *route.Call) error {
 
 func (h *Handler) lineHandler(c *route.Call, defaults verdict.Request) *lineHandler {
 	authority, _ := requester(c) // a batch sends no code home
-	standing := c.AccessCheck()
+	recheckAccess := c.AccessCheck()
 	return &lineHandler{
 		defaults: defaults,
 		log:      c.Log,
@@ -95,7 +96,7 @@ func (h *Handler) lineHandler(c *route.Call, defaults verdict.Request) *lineHand
 			err := h.await(ctx, defaults.Consistency, defaults.Index) // may take seconds, so it must not occupy a core
 			h.cores <- struct{}{}
 			if err == nil && authority != "" { // a batch may stay open for days
-				err = standing()
+				err = recheckAccess()
 			}
 
 			if err != nil {

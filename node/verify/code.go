@@ -27,7 +27,7 @@ var (
 // on the answer. The home writes the record of use. After an error the code has gone nowhere.
 func (h *Handler) askHome(
 	ctx context.Context,
-	t *route.AuditEntry,
+	audit *route.AuditEntry,
 	authority string,
 	in verdict.Request,
 	scan *verdict.Scan,
@@ -38,14 +38,14 @@ func (h *Handler) askHome(
 	p := scan.Home.Pattern
 	holder := in.Holder()
 
-	// in logs
-	kept := strings.Join([]string{
+	// These parameters are kept in logs, so none may contain a live code.
+	logged := strings.Join([]string{
 		in.Purpose, in.Clerk, in.Matter, in.MatterName, in.Case, holder.Name, holder.Number,
 	}, "\n")
 	switch {
 	case !in.ValidAt.IsZero():
 		return nil, errOnlyNow
-	case view.Patterns().HoldsLive(kept) || (p.Kind == pattern.Live && strings.Contains(kept, code)):
+	case view.Patterns().HoldsLive(logged) || (p.Kind == pattern.Live && strings.Contains(logged, code)):
 		return nil, errStrayScan
 	}
 
@@ -59,17 +59,19 @@ func (h *Handler) askHome(
 		Type:      in.Type,
 		Holder:    holder,
 	})
+
+	// Check a completed copy before sending: the client's fault must not look like the home's.
 	checked := q
 	checked.ID = query.NewID()
 	checked.Time = h.Now()
 	checked.From = q.Home
-	if err := checked.Check(); err != nil { // the client's fault must not look like the home's
+	if err := checked.Check(); err != nil {
 		return nil, err
 	}
 
-	a := t.Asked(&q, func() query.Answer { return h.sender.Ask(ctx, q) })
+	answer := audit.Asked(&q, func() query.Answer { return h.sender.Ask(ctx, q) })
 	about := verdict.HomeAnswer{Pattern: p.ID, Name: p.Name, Printed: p.Kind != pattern.Live}
-	v := verdict.OfHome(view, verdict.Input{Request: in, Now: h.Now()}, about, &q, &a)
+	v := verdict.OfHome(view, verdict.Input{Request: in, Now: h.Now()}, about, &q, &answer)
 	h.Usage.Judged(v.Result, "code", time.Since(start))
 	return v, nil
 }

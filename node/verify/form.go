@@ -41,8 +41,8 @@ func readForm(body []byte, boundary string) (in verdict.Request, err error) {
 	}
 
 	form := multipart.NewReader(bytes.NewReader(body), boundary)
-	rest := url.Values{}
-	found := false
+	params := url.Values{}
+	hasCredential := false
 	for parts := 0; ; parts++ {
 		part, err := form.NextRawPart()
 		if errors.Is(err, io.EOF) {
@@ -54,7 +54,7 @@ func readForm(body []byte, boundary string) (in verdict.Request, err error) {
 			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form cannot be read")
 		case parts == maxFormParts:
 			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has more than %d parts", maxFormParts)
-		case found && part.FormName() == "credential":
+		case hasCredential && part.FormName() == "credential":
 			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has two credentials; send one at a time")
 		case !isKnownPart(part.FormName()):
 			// The name is checked before the size, because a misnamed file exceeds maxFormValue.
@@ -70,37 +70,58 @@ func readForm(body []byte, boundary string) (in verdict.Request, err error) {
 			)
 		}
 
-		most := int64(maxFormValue)
-		var value strings.Builder
-		if part.FormName() == "credential" {
-			most = api.MaxFile
-			value.Grow(len(body)) // allocate once: the quota covers only one copy of the body
-		}
+		if part.FormName() != "credential" {
+			value, err := readParameterPart(part)
+			if err != nil {
+				return verdict.Request{}, err
+			}
 
-		size, err := io.Copy(&value, io.LimitReader(part, most+1))
-		switch {
-		case err != nil:
-			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form cannot be read")
-		case size > most && part.FormName() == "credential":
-			return verdict.Request{}, &http.MaxBytesError{Limit: most}
-		case size > most:
-			return verdict.Request{}, trust.Refuse(trust.TooLarge, "a part of the form has more than %d bytes", most)
-		case part.FormName() != "credential":
-			rest.Add(part.FormName(), value.String())
+			params.Add(part.FormName(), value)
 			continue
 		}
 
-		found = true
+		in.Credential, err = readCredentialPart(part, len(body))
+		if err != nil {
+			return verdict.Request{}, err
+		}
+
+		hasCredential = true
 		kind, _, _ := strings.Cut(part.Header.Get("Content-Type"), ";")
-		in.Credential = value.String()
 		in.As = cmp.Or(strings.TrimPrefix(path.Ext(part.FileName()), "."), declaredKinds[kind])
 	}
 
-	if !found {
+	if !hasCredential {
 		return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has no part named credential")
 	}
 
-	return withParameters(in, rest)
+	return withParameters(in, params)
+}
+
+func readParameterPart(part io.Reader) (string, error) {
+	value, err := io.ReadAll(io.LimitReader(part, maxFormValue+1))
+	switch {
+	case err != nil:
+		return "", trust.Refuse(trust.Malformed, "the form cannot be read")
+	case len(value) > maxFormValue:
+		return "", trust.Refuse(trust.TooLarge, "a part of the form has more than %d bytes", maxFormValue)
+	}
+
+	return string(value), nil
+}
+
+func readCredentialPart(part io.Reader, bodySize int) (string, error) {
+	var value strings.Builder
+	value.Grow(bodySize) // allocate once: the quota covers only one copy of the body
+
+	size, err := io.Copy(&value, io.LimitReader(part, api.MaxFile+1))
+	switch {
+	case err != nil:
+		return "", trust.Refuse(trust.Malformed, "the form cannot be read")
+	case size > api.MaxFile:
+		return "", &http.MaxBytesError{Limit: api.MaxFile} // gets a verdict: see inquiryOf
+	}
+
+	return value.String(), nil
 }
 
 // isKnownPart reports whether name is that of the credential or of a parameter.

@@ -34,10 +34,11 @@ func readLine(text []byte, defaults verdict.Request) (in verdict.Request, id str
 		return verdict.Request{}, id, route.Malformed("", err)
 	}
 
-	found := false
+	// The id comes first, so that the response to an error in any other field has it.
+	hasCredential := false
 	for i := range fields {
 		m := &fields[i]
-		found = found || m.Name == "credential"
+		hasCredential = hasCredential || m.Name == "credential"
 		if m.Name == "id" {
 			id = m.Value
 			err = checkID(&m.Value)
@@ -47,7 +48,7 @@ func readLine(text []byte, defaults verdict.Request) (in verdict.Request, id str
 		}
 	}
 
-	if !found {
+	if !hasCredential {
 		return verdict.Request{}, id, trust.Refuse(trust.Malformed, "credential: is missing")
 	}
 

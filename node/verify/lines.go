@@ -1,7 +1,6 @@
 package verify
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -87,14 +86,17 @@ func (h *lineHandler) Handle(ctx context.Context, lines []ndjson.Line, out []byt
 		l := &parsed[i]
 		l.in.Signature = signatures[i]
 		var v *verdict.Verdict
-		p := route.ErrInternal.Problem
-		if err := cmp.Or(l.err, openErr); err != nil {
-			p = route.LoggedProblem(h.log, h.route, err)
-		} else {
+		problem := route.ErrInternal.Problem // remains if Conclude panics
+		switch {
+		case l.err != nil:
+			problem = route.LoggedProblem(h.log, h.route, l.err)
+		case openErr != nil:
+			problem = route.LoggedProblem(h.log, h.route, openErr)
+		default:
 			h.guard(func() { v = verifier.Conclude(l.in, credentials[i], l.parseErr) })
 		}
 
-		out = appendResponse(out, lines[i].Number, &l.id, v, p)
+		out = appendResponse(out, lines[i].Number, &l.id, v, problem)
 	}
 
 	return out
@@ -123,9 +125,14 @@ func (l *parsedLine) parse(line *ndjson.Line, defaults verdict.Request) (c *cred
 	if line.TooLong {
 		l.in.Request = defaults
 		l.parseErr = trust.Refuse(trust.TooLarge, "the line has more than %d bytes", ndjson.MaxLine)
-	} else if l.in.Request, l.id, err = readLine(line.Text, defaults); err == nil {
-		c, l.parseErr = formats.ReadAs(l.in.Credential, l.in.As, l.in.Budget)
+		return nil, nil
 	}
 
-	return c, err
+	l.in.Request, l.id, err = readLine(line.Text, defaults)
+	if err != nil {
+		return nil, err
+	}
+
+	c, l.parseErr = formats.ReadAs(l.in.Credential, l.in.As, l.in.Budget)
+	return c, nil
 }

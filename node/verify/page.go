@@ -103,7 +103,9 @@ func (h *Handler) page(c *route.Call) error {
 
 	c.W.Header().Set("Cache-Control", "no-store")
 	c.W.Header().Set("Content-Type", route.JSONType)
-	if c.Claim.Send(c.W, body) == nil { // a small file can have a large page, and a slow client keeps it in memory
+
+	// A small file can have a large page, and a slow client keeps it in memory.
+	if err := c.Claim.Send(c.W, body); err == nil {
 		return nil
 	}
 

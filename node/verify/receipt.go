@@ -40,9 +40,13 @@ func (h *Handler) receipt(c *route.Call) error {
 	}
 
 	signed := api.SignedVerdict{Verdict: v, Province: h.signer.province, Node: h.signer.node}
-	if signed.Envelope, signed.PNG, err = h.signReceipt(c.R, v); err != nil && v.Home == nil {
-		return err
-	} else if err != nil { // the code may be spent, so the client must get the verdict and not try again
+	signed.Envelope, signed.PNG, err = h.signReceipt(c.R, v)
+	if err != nil {
+		if v.Home == nil {
+			return err
+		}
+
+		// The code went home and may be spent, so the client must get the verdict and not try again.
 		c.Log.Warn("cannot sign the receipt for a code", "error", err)
 	}
 

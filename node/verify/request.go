@@ -1,7 +1,6 @@
 package verify
 
 import (
-	"cmp"
 	"fmt"
 	"mime"
 	"net/url"
@@ -131,7 +130,11 @@ func readVerify(contentType, rawQuery string, body []byte) (verdict.Request, err
 			return verdict.Request{}, errParameters
 		}
 
-		if err := cmp.Or(route.Malformed("", err), checkParameters(in)); err != nil {
+		if err != nil {
+			return verdict.Request{}, route.Malformed("", err)
+		}
+
+		if err := checkParameters(in); err != nil {
 			return verdict.Request{}, err
 		}
 
@@ -167,10 +170,11 @@ func withParameters(in verdict.Request, given url.Values) (verdict.Request, erro
 		}
 
 		p, err := allParameters.find(name)
-		if err == nil {
-			in, err = p.set(in, values[0])
+		if err != nil {
+			return verdict.Request{}, err
 		}
 
+		in, err = p.set(in, values[0])
 		if err != nil {
 			return verdict.Request{}, err
 		}

@@ -62,9 +62,13 @@ func (k *SubjectKeys) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
 // names it. It never fails.
 func (k *SubjectKeys) Listed(_ context.Context, digest trust.Digest) ([]byte, error) {
 	key := k.SubjectKey(digest)
+	if key == nil {
+		return nil, nil
+	}
+
 	view := k.host.Published.View()
 	for _, p := range view.Provinces {
-		if key != nil && p.List != nil && slices.Contains(p.List.SubjectKeys(), digest) {
+		if p.List != nil && slices.Contains(p.List.SubjectKeys(), digest) {
 			return key.Bytes(), nil
 		}
 	}

@@ -19,7 +19,8 @@ func marshalVerdict(v *verdict.Verdict) ([]byte, error) {
 
 // appendVerdict is marshalVerdict for a reused buffer. After an error it returns dst unchanged.
 func appendVerdict(dst []byte, v *verdict.Verdict) ([]byte, error) {
-	// beside a query to the home, encoding costs nothing
+	// The writer omits Home and Candidates, so such a verdict falls back too. Beside a query to the
+	// home, encoding costs nothing.
 	w := writer{b: dst, needsEscaping: v.Home != nil || v.Candidates != nil}
 	w.verdict(v)
 	if !w.needsEscaping {
@@ -260,20 +261,20 @@ func (w *writer) claims(opening string, claims []verdict.Claim) {
 func (w *writer) evidence(e *verdict.Evidence) {
 	w.raw(`,"evidence":{`)
 	first := len(w.b)
-	part := func() { w.comma(len(w.b) - first) }
+	commaUnlessFirst := func() { w.comma(len(w.b) - first) }
 	if e.NationalList != 0 {
 		w.number(`"nationalList":`, e.NationalList)
 	}
 
 	if l := e.TrustList; l != nil {
-		part()
+		commaUnlessFirst()
 		w.number(`"trustList":{"epoch":`, l.Epoch)
 		w.number(`,"version":`, l.Version)
 		w.raw(`}`)
 	}
 
 	if h := e.Head; h != nil {
-		part()
+		commaUnlessFirst()
 		w.number(`"head":{"sequence":`, h.Sequence)
 		w.raw(`,"ageSeconds":`)
 		w.b = strconv.AppendInt(w.b, h.AgeSeconds, 10)
@@ -281,7 +282,7 @@ func (w *writer) evidence(e *verdict.Evidence) {
 	}
 
 	if l := e.Log; l != nil {
-		part()
+		commaUnlessFirst()
 		w.number(`"log":{"size":`, l.Size)
 		if l.Position != nil {
 			w.number(`,"position":`, *l.Position)
@@ -291,7 +292,7 @@ func (w *writer) evidence(e *verdict.Evidence) {
 	}
 
 	if a := e.Authority; a != nil {
-		part()
+		commaUnlessFirst()
 		w.number(`"authority":{"intervalSeconds":`, uint64(a.IntervalSeconds))
 		w.timeUnlessZero(`,"asOf":`, a.AsOf)
 		if a.AgeSeconds != nil {

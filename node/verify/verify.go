@@ -79,7 +79,8 @@ func (h *Handler) single(c *route.Call) error {
 		return err
 	}
 
-	if about := v.Credential; v.Home != nil || (about != nil && (about.Disclosed || about.Counter != nil)) {
+	showsFields := v.Credential != nil && (v.Credential.Disclosed || v.Credential.Counter != nil)
+	if showsFields || v.Home != nil {
 		c.W.Header().Set("Cache-Control", "no-store")
 	}
 
@@ -120,11 +121,17 @@ func (h *Handler) answer(c *route.Call) (*verdict.Verdict, error) {
 func (h *Handler) judge(c *route.Call, in verdict.Request, parseErr error) (*verdict.Verdict, error) {
 	authority, refused := requester(c)
 	v, err := h.JudgeFor(c.R, c.Audit, authority, in, parseErr)
-	if err == nil && refused != nil && v.Candidates != nil { // the token decides whether the code is checked
+	if err != nil {
+		return nil, err
+	}
+
+	// A province's own code is checked only for a requester, so its client must learn that the
+	// token was refused.
+	if refused != nil && v.Candidates != nil {
 		return nil, refused
 	}
 
-	return v, err
+	return v, nil
 }
 
 // JudgeFor is the work of POST /v1/verify for a credential that has been read. It waits for the
@@ -156,7 +163,11 @@ func (h *Handler) await(ctx context.Context, consistency string, index uint64) e
 
 // judgeHere returns a verdict, or else a code to send home. Waiting for the home must hold neither
 // a file's slot nor a read transaction.
-func (h *Handler) judgeHere(r *http.Request, t *route.AuditEntry, q inquiry) (*verdict.Verdict, *verdict.Scan, error) {
+func (h *Handler) judgeHere(
+	r *http.Request,
+	audit *route.AuditEntry,
+	q inquiry,
+) (*verdict.Verdict, *verdict.Scan, error) {
 	in := q.Request
 	parseErr := q.parseErr
 	if err := h.await(r.Context(), in.Consistency, in.Index); err != nil {
@@ -183,20 +194,23 @@ func (h *Handler) judgeHere(r *http.Request, t *route.AuditEntry, q inquiry) (*v
 	tx := h.Source.ReadTx()
 	defer tx.Close()
 
-	if parseErr != nil && q.requester != "" && h.sender != nil && q.then == nil {
+	// What no reader here can parse may be a province's own code. A node sends that to its home,
+	// and a mirror relays the request to a node.
+	mayGoHome := parseErr != nil && q.then == nil
+	if mayGoHome && q.requester != "" && h.sender != nil {
 		if scan, ok := verdict.ScanOf(tx.View, parseErr, in); ok {
 			return nil, &scan, nil
 		}
 	}
 
-	if parseErr != nil &&
-		q.then == nil &&
-		h.mayRelay(r) &&
-		verdict.Unreadable(tx.View, parseErr, verdict.Input{Request: in, Now: h.Now()}).Candidates != nil {
-		return nil, nil, errForHome
+	if mayGoHome && h.mayRelay(r) {
+		unread := verdict.Unreadable(tx.View, parseErr, verdict.Input{Request: in, Now: h.Now()})
+		if unread.Candidates != nil {
+			return nil, nil, errForHome
+		}
 	}
 
-	v := h.verifier(tx, q.requester, t)
+	v := h.verifier(tx, q.requester, audit)
 	out := v.Conclude(verdict.Input{Request: in, Budget: work}, parsed, parseErr)
 	if q.then != nil {
 		q.then(out)
@@ -205,12 +219,12 @@ func (h *Handler) judgeHere(r *http.Request, t *route.AuditEntry, q inquiry) (*v
 	return out, nil, nil
 }
 
-func (h *Handler) verifier(tx *consensus.ReadTx, requester string, t *route.AuditEntry) Verifier {
+func (h *Handler) verifier(tx *consensus.ReadTx, requester string, audit *route.AuditEntry) Verifier {
 	v := h.base
 	v.View = tx.View
 	v.Status = tx
 	v.requester = requester
-	v.Audit = t
+	v.Audit = audit
 	v.notFresh = !h.Fresh()
 	return v
 }
@@ -264,21 +278,23 @@ func (h *Handler) readRequest(c *route.Call, query string) (verdict.Request, err
 	}
 
 	body, err := c.ReadBody(h.VerifyBodies, api.MaxFile+MaxFormFrame)
-	if err == nil && h.mayRelay(c.R) {
-		// it stays beside the request's copy
+	if err != nil {
+		return verdict.Request{}, err
+	}
+
+	if h.mayRelay(c.R) {
+		// The body stays beside the request's copy, so it counts against the quota again.
 		c.R.Body = keptBody{c.R.Body, body}
-		err = c.Claim.Add(len(body))
+		if err := c.Claim.Add(len(body)); err != nil {
+			return verdict.Request{}, err
+		}
 	}
 
+	releaseCopy, err := c.Claim.Copy(len(body))
 	if err != nil {
 		return verdict.Request{}, err
 	}
-
-	copied, err := c.Claim.Copy(len(body))
-	if err != nil {
-		return verdict.Request{}, err
-	}
-	defer copied()
+	defer releaseCopy()
 
 	return readVerify(contentType, query, body)
 }

@@ -39,13 +39,15 @@ func Process(ctx context.Context, in io.Reader, out io.Writer, h Handler) error 
 
 	written := make(chan error, 1)
 	go func() { written <- write(out, filled, free, cancel) }()
+
 	r := reader{in: bufio.NewReaderSize(in, bufferSize)}
-	for ended := error(nil); ended == nil; {
+
+	// The loop declares endErr, so each chunk's goroutine reads its own copy.
+	for endErr := error(nil); endErr == nil; {
 		var p *chunk
 		select {
 		case p = <-free:
-		case <-ctx.Done():
-			p = nil
+		case <-ctx.Done(): // the final response does not wait for a free chunk
 		}
 
 		if p == nil {
@@ -53,15 +55,15 @@ func Process(ctx context.Context, in io.Reader, out io.Writer, h Handler) error 
 		}
 
 		p.reset()
-		ended = next(ctx, &r, p, h)
+		endErr = next(ctx, &r, p, h)
 		go func() {
 			if len(p.ends) > 0 {
 				p.split()
 				p.responses = h.Handle(ctx, p.lines, p.responses)
 			}
 
-			if ended != nil && ended != io.EOF {
-				p.responses = h.End(p.first+uint64(len(p.ends)), ended, p.responses)
+			if endErr != nil && endErr != io.EOF {
+				p.responses = h.End(p.first+uint64(len(p.ends)), endErr, p.responses)
 			}
 
 			p.handled <- struct{}{}
@@ -81,9 +83,9 @@ func next(ctx context.Context, r *reader, p *chunk, h Handler) error {
 		return context.Cause(ctx)
 	}
 
-	ended := r.fill(p)
+	endErr := r.fill(p)
 	if len(p.ends) == 0 {
-		return ended
+		return endErr
 	}
 
 	if err := h.Admit(ctx, len(p.ends)); err != nil {
@@ -91,7 +93,7 @@ func next(ctx context.Context, r *reader, p *chunk, h Handler) error {
 		return err
 	}
 
-	return ended
+	return endErr
 }
 
 // write writes the responses in order. After an error it calls failed, which stops reading, and

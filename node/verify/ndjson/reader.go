@@ -79,7 +79,11 @@ type reader struct {
 // normally io.EOF, ends the stream; p may still contain lines.
 func (r *reader) fill(p *chunk) error {
 	p.first = r.read + 1
-	for len(p.ends) < MaxChunkLines && len(p.data) < chunkBytes && (len(p.ends) == 0 || r.arrived()) {
+	for len(p.ends) < MaxChunkLines && len(p.data) < chunkBytes {
+		if len(p.ends) > 0 && !r.arrived() {
+			break // the client may be waiting for these responses
+		}
+
 		if err := r.line(p); err != nil {
 			return err
 		}
@@ -106,21 +110,24 @@ func (r *reader) line(p *chunk) error {
 			skipped += len(piece)
 		} else {
 			p.data = append(p.data, piece...)
-			if tooLong = len(p.data)-start > MaxLine+2; tooLong { // allow for CRLF
+			if len(p.data)-start > MaxLine+len("\r\n") {
+				tooLong = true
 				skipped = len(p.data) - start
 				p.data = p.data[:start]
 			}
 		}
 
+		hasBegun := len(p.data) > start || tooLong
 		switch {
-		case err == nil:
+		case err == nil: // the line has its newline
+		case err == io.EOF && hasBegun: // the last line needs none
 		case errors.Is(err, bufio.ErrBufferFull):
 			if skipped > MaxSkipped {
 				return ErrEndless
 			}
 
 			continue
-		case err != io.EOF || (len(p.data) == start && !tooLong):
+		default:
 			p.data = p.data[:start]
 			return err
 		}

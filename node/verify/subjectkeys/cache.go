@@ -136,7 +136,7 @@ func (c *Cache) load(digest trust.Digest) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	c.held[digest] = cmp.Or(key, c.held[digest])
+	c.held[digest] = cmp.Or(key, c.held[digest]) // an unreadable file must not hide a configured key
 	return nil
 }
 
@@ -272,7 +272,9 @@ func (c *Cache) keep(digest trust.Digest, key *statuslog.SubjectKey) error {
 	old, stored := c.held[digest]
 	c.held[digest] = key
 	c.mu.Unlock()
-	if stored && old == nil {
+
+	hasUnreadableFile := stored && old == nil
+	if hasUnreadableFile {
 		if err := c.remove(digest); err != nil {
 			return err
 		}
