@@ -317,7 +317,16 @@ func TestEventRules(t *testing.T) {
 			e.Expires = monday
 			e.Corrects = &EventRef{}
 		}, trust.Malformed, "correction"},
+		{"crl with a licence", func(b *Batch, e *Event) {
+			b.Authority = CRLAuthority
+			b.Operator = true
+			b.Events[0].Kind = KindCRL
+			b.Events[0].Expires = monday + day
+			b.Events[0].Licence = &trust.Subject{1}
+			e.Kind = KindCertificate
+		}, trust.Malformed, "kind crl has a link"},
 		{"crl number in hexadecimal", func(_ *Batch, e *Event) {
+
 			e.Kind = KindCRL
 			e.Status = StatusValid
 			e.Expires = monday

@@ -202,7 +202,7 @@ func (e *Event) checkCRL(i int) error {
 		return trust.Refuse(trust.Malformed, "event %d of kind crl has status %s, want valid", i, e.Status)
 	case e.Expires.IsZero():
 		return trust.Refuse(trust.Malformed, "event %d of kind crl has no expires, want the CRL's next update", i)
-	case e.Successor != nil || e.Corrects != nil:
+	case e.Successor != nil || e.Licence != nil || e.Corrects != nil:
 		return trust.Refuse(trust.Malformed, "event %d of kind crl has a link or a correction", i)
 	}
 
