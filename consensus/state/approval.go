@@ -91,18 +91,37 @@ func (p *province) checkOfficers(
 			continue
 		}
 
-		switch proposal, events, err := ProposalOf(b, s.Authority, id); {
-		case err != nil:
+		proposal, events, err := ProposalOf(b, s.Authority, id)
+		if err != nil {
 			return nil, err
-		case proposal != nil:
-			return func(r Receipt) {
-				proposal.Position = r.Position
-				proposal.moveTo(b, s.Authority, ProposalRecorded)
-			}, p.checkApproved(b, s, proposal, events)
 		}
+
+		if proposal == nil {
+			continue
+		}
+
+		if err := p.checkApproved(b, s, proposal, events); err != nil {
+			return nil, err
+		}
+
+		return func(r Receipt) {
+			proposal.Position = r.Position
+			proposal.moveTo(b, s.Authority, ProposalRecorded)
+		}, nil
 	}
 
-	limit := int(p.list.ApprovalAbove)
+	return p.checkUnapproved(b, s, now)
+}
+
+// checkUnapproved is checkOfficers for a batch without a proposal. No event may need approval, and
+// the authority must stay within its daily limit.
+func (p *province) checkUnapproved(
+	b *store.Batch,
+	s *statuslog.SignedBatch,
+	now trust.Time,
+) (appended func(Receipt), _ error) {
+	limit := int(p.list.ApprovalAbove) // 0: the province requires no second officer
+
 	// no officer speaks for a reserved name, such as statuslog.DisputeAuthority
 	if limit == 0 || strings.HasPrefix(s.Authority, " ") {
 		return func(Receipt) {}, nil
@@ -116,16 +135,20 @@ func (p *province) checkOfficers(
 	}
 
 	before, err := Unapproved(b, s.Authority, now)
+	if err != nil {
+		return nil, err
+	}
+
 	count := dayCount{Day: dayOf(now), Events: before + len(changes)}
-	if err == nil && count.Events > limit {
-		err = trust.Refuse(
+	if count.Events > limit {
+		return nil, trust.Refuse(
 			ApprovalRequired,
 			"more than %d changes a day need a second officer, and %d were made; propose the change in the console",
 			limit, before,
 		)
 	}
 
-	return func(Receipt) { b.Set(unapprovedKey(s.Authority), encode(count)) }, err
+	return func(Receipt) { b.Set(unapprovedKey(s.Authority), encode(count)) }, nil
 }
 
 // checkNoneNeedsApproval refuses events if NeedsApproval is true of one.

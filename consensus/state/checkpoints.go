@@ -168,15 +168,15 @@ func (s *resumption) start(unfinished *countCheckpoint) (_ leafCount, covered ui
 	k := unfinished
 	continues := false
 	if k != nil && k.List == s.facts.Summary.Digest {
-		continues, err = s.fits(k)
+		if continues, err = s.fits(k); err != nil {
+			return leafCount{}, 0, err
+		}
 	}
 
-	if err == nil && !continues {
-		k, err = s.db.newestCheckpoint(s.r, s.size, s.fits)
-	}
-
-	if err != nil {
-		return leafCount{}, 0, err
+	if !continues {
+		if k, err = s.db.newestCheckpoint(s.r, s.size, s.fits); err != nil {
+			return leafCount{}, 0, err
+		}
 	}
 
 	t, err := k.Counted.restore(s.facts)

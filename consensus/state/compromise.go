@@ -2,7 +2,6 @@ package state
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"math"
 
@@ -72,11 +71,17 @@ func NextListHead(r store.Reader, code trust.Province, epoch, number uint64) (be
 				return nil
 			}
 
-			if next, err = head.Read(raw); err == nil && last != nil {
-				before, err = head.Read(last)
+			if next, err = head.Read(raw); err != nil {
+				return err
 			}
 
-			return cmp.Or(err, errEnough)
+			if last != nil {
+				if before, err = head.Read(last); err != nil {
+					return err
+				}
+			}
+
+			return errEnough
 		},
 	)
 	if err != nil && err != errEnough {
@@ -212,6 +217,10 @@ func restorePinned(b *store.Batch, p *province) error {
 	}
 
 	heads, err := PastHeads(b, p.code, p.epoch, 0, math.MaxInt)
+	if err != nil {
+		return err
+	}
+
 	for _, raw := range heads {
 		d, err := head.Read(raw)
 		if err != nil {
@@ -224,5 +233,5 @@ func restorePinned(b *store.Batch, p *province) error {
 		}
 	}
 
-	return err
+	return nil
 }

@@ -13,8 +13,12 @@ import (
 // the end that it states has passed. That is true of one entry per such subject and authority.
 func InDoubt(v *store.View, p *registry.Province, void *statuslog.Entry) (bool, error) {
 	entries, err := Events(v, p, void.Authority, void.Kind, void.Subject)
-	e := statuslog.Fold(entries, math.MaxInt64).Doubt()
-	return e != nil && e.Ref == void.Ref && e.Recorded == void.Recorded, err
+	if err != nil {
+		return false, err
+	}
+
+	cause := statuslog.Fold(entries, math.MaxInt64).Doubt()
+	return cause != nil && cause.Ref == void.Ref && cause.Recorded == void.Recorded, nil
 }
 
 // CountDoubts returns the number of p's subjects whose status is in doubt. It looks up every void

@@ -65,7 +65,8 @@ func loggedEvents(
 	h := histories{v: v, p: p, authority: authority, kind: kind, subject: subject}
 	err := v.ScanPrefix(prefix, h.add)
 	for err == errEnough {
-		if err = h.overflow(); err == nil && authority == "" {
+		err = h.overflow()
+		if err == nil && authority == "" { // continue with the next authority
 			err = v.Scan(store.After(h.prefix), store.After(prefix), h.add)
 		}
 	}
@@ -103,6 +104,10 @@ func (h *histories) add(key, _ []byte) error {
 	}
 
 	e, found, err := h.read(key)
+	if err != nil {
+		return err
+	}
+
 	if found {
 		h.entries = append(h.entries, e)
 	}
@@ -112,34 +117,46 @@ func (h *histories) add(key, _ []byte) error {
 	}
 
 	h.keys++
-	if err == nil && (h.keys > maxExamined || h.counting > statuslog.MaxHistory) {
+	if h.keys > maxExamined || h.counting > statuslog.MaxHistory { // rule L12 of docs/spec.md
 		return errEnough
 	}
 
-	return err
+	return nil
 }
 
+// read returns the event of a key, and whether it belongs in the result. Other subjects and
+// authorities can have keys with the same prefix.
 func (h *histories) read(key []byte) (e statuslog.Entry, found bool, err error) {
-	e, counts, err := countedEvent(h.v, h.p, key)
-	return e, counts && e.Subject == h.subject && (h.authority == "" || e.Authority == h.authority), err
+	e, found, err = visibleEvent(h.v, h.p, key)
+	if err != nil || !found {
+		return e, false, err
+	}
+
+	authorityMatches := h.authority == "" || e.Authority == h.authority
+	return e, authorityMatches && e.Subject == h.subject, nil
 }
 
-// overflow replaces the history that is being read.
+// overflow replaces the history that is being read with a statuslog.Overflow. It looks for the last
+// event that counts, which decides if it is final (rule L12).
 func (h *histories) overflow() error {
 	var last *statuslog.Entry
 	h.keys = 0
 	err := h.v.ScanBack(h.prefix, store.After(h.prefix), func(key, _ []byte) error {
 		e, found, err := h.read(key)
-		if found = found && !e.Void; found {
+		if err != nil {
+			return err
+		}
+
+		if found && !e.Void {
 			last = &e
 		}
 
 		h.keys++
-		if err == nil && (found || h.keys > maxExamined) {
+		if last != nil || h.keys > maxExamined {
 			return errEnough
 		}
 
-		return err
+		return nil
 	})
 	if err != nil && err != errEnough {
 		return err
@@ -160,11 +177,15 @@ func (h *histories) overflow() error {
 	return nil
 }
 
-// countedEvent reads one event of p's log, and whether it counts or is void.
-func countedEvent(r store.Reader, p *registry.Province, key []byte) (e statuslog.Entry, counts bool, err error) {
-	e, counts, err = readEvent(r, p.Code, key, func(position uint64) bool { return hidden(p, position) })
-	counts = counts && visible(p, &e)
-	return e, counts, err
+// visibleEvent reads one event of p's log. ok is false unless it counts or is void.
+func visibleEvent(r store.Reader, p *registry.Province, key []byte) (e statuslog.Entry, ok bool, err error) {
+	e, ok, err = readEvent(r, p.Code, key, func(position uint64) bool { return hidden(p, position) })
+	if err != nil || !ok {
+		return e, false, err
+	}
+
+	e.Void = p.NotCounting.Has(e.Ref.Position) // rule L10 of docs/spec.md
+	return e, !e.Void || e.CanBeVoid(), nil
 }
 
 // hidden reports whether the leaf at a position is staged or has never counted.
@@ -173,16 +194,10 @@ func hidden(p *registry.Province, position uint64) bool {
 	return position >= p.Log.End || (why != statuslog.Counts && !why.Voids())
 }
 
-// visible reports whether readers get an event of a leaf that is not hidden. It marks the event as
-// void if the leaf does not count.
-func visible(p *registry.Province, e *statuslog.Entry) bool {
-	e.Void = p.NotCounting.Has(e.Ref.Position)
-	return !e.Void || e.CanBeVoid()
-}
-
 // eventKeys calls f with the index and key of each event of a leaf. The keys are nearly sorted,
 // which makes the database much faster. f must not keep them.
 func eventKeys(p trust.Province, position uint64, s *statuslog.SignedBatch, f func(index int, key []byte)) {
+	// Each number has the first six bytes of a subject, then the event's index in two.
 	order := make([]uint64, len(s.Events))
 	for i := range order {
 		order[i] = binary.BigEndian.Uint64(s.Events[i].Subject[:])&^0xffff | uint64(i)

@@ -23,11 +23,13 @@ func StoredNational(r store.Reader, sequence uint64) (*national.Document, error)
 func FindFork(r store.Reader, inForce, d *national.Document) (fork *registry.Fork, err error) {
 	held := inForce
 	if inForce != nil && d.Sequence < inForce.Sequence {
-		held, err = StoredNational(r, d.Sequence)
+		if held, err = StoredNational(r, d.Sequence); err != nil {
+			return nil, err
+		}
 	}
 
 	if held == nil || !d.Contradicts(held) {
-		return nil, err
+		return nil, nil
 	}
 
 	signers, err := d.SignersAmong(inForce.Keys, len(inForce.Keys))

@@ -256,10 +256,13 @@ func (p *province) checkHeartbeat(c *RecordHeartbeat) (int, error) {
 		)
 	}
 
-	i, hasInterval := p.list.HeartbeatIndex(hb.Authority)
-	switch last := counter.Expected(hb.Authority) - 1; {
-	case err != nil:
+	if err != nil {
 		return 0, err
+	}
+
+	i, hasInterval := p.list.HeartbeatIndex(hb.Authority)
+	last := counter.Expected(hb.Authority) - 1
+	switch {
 	case !hasInterval:
 		return 0, trust.Refuse(Conflict, "the trust list has no interval for the authority %.40q", hb.Authority)
 	case hb.Generation != p.heartbeats.times[i].Generation:

@@ -137,8 +137,12 @@ func (m *Machine) appendEvents(b *store.Batch, c *AppendEvents) error {
 	}
 
 	kept, err := keyRetention{maxKeys, m.newest}.record(b, s, c.Parts)
+	if err != nil {
+		return err
+	}
+
 	m.digests.noted = m.digests.noted.text(s.Authority).number(kept)
-	return err
+	return nil
 }
 
 func checkParts(b *store.Batch, l *statusLog, s *statuslog.SignedBatch, parts []Part) error {

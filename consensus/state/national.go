@@ -87,9 +87,12 @@ func (m *Machine) acceptNational(b *store.Batch, c *AcceptNational) error {
 		}
 	}
 
-	if fork, err := FindFork(b, m.national.list, docs[0]); err != nil {
+	fork, err := FindFork(b, m.national.list, docs[0])
+	if err != nil {
 		return err
-	} else if fork != nil {
+	}
+
+	if fork != nil { // rule N11 of docs/spec.md
 		return m.national.recordFork(b, fork, docs[0])
 	}
 
@@ -264,15 +267,11 @@ func (m *Machine) startEpoch(b *store.Batch, p *province, entry *national.Provin
 }
 
 // dropUnaccepted drops the pending head, the current evidence and the staged leaves.
-func dropUnaccepted(b *store.Batch, p *province) (err error) {
+func dropUnaccepted(b *store.Batch, p *province) error {
 	p.pending = nil
 	p.evidence = nil
 	p.dirty = true
 	b.Delete(store.PendingKey(p.code))
 	b.Delete(store.EvidenceKey(p.code))
-	for done := false; !done && err == nil; {
-		done, err = p.log.dropStaged(b)
-	}
-
-	return err
+	return p.log.dropAllStaged(b)
 }

@@ -180,9 +180,12 @@ func storeProposal(b *store.Batch, c *OpenProposal, history trust.Digest) error 
 func decideProposal(_ *Machine, b *store.Batch, c *DecideProposal) error {
 	var p Proposal
 	key := store.ProposalKey(sm3.Sum([]byte(c.Authority)), c.ID)
-	if found, err := loadOptional(b, key, &p); err != nil {
+	found, err := loadOptional(b, key, &p)
+	if err != nil {
 		return err
-	} else if !found {
+	}
+
+	if !found {
 		return trust.Refuse(Conflict, "the proposal does not exist")
 	}
 

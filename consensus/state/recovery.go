@@ -65,6 +65,10 @@ type recovery struct {
 func (r *recovery) load(v *store.View) error {
 	var u recoveryRecord
 	found, err := loadOptional(v, recoveryKey, &u)
+	if err != nil {
+		return err
+	}
+
 	if found {
 		r.status = &registry.Recovering{
 			Since:           u.Since,
@@ -77,22 +81,26 @@ func (r *recovery) load(v *store.View) error {
 		}
 	}
 
+	var l registry.Loss
+	found, err = loadOptional(v, lossKey, &l)
 	if err != nil {
 		return err
 	}
 
-	var l registry.Loss
-	if found, err = loadOptional(v, lossKey, &l); found {
+	if found {
 		r.loss = &l
 	}
 
-	return err
+	return nil
 }
 
 func (r *recovery) begin(b *store.Batch, u registry.Recovering, own *registry.Province) error {
-	err := beginLoss(b, &u, own)
+	if err := beginLoss(b, &u, own); err != nil {
+		return err
+	}
+
 	r.set(b, u)
-	return err
+	return nil
 }
 
 func (r *recovery) active() bool { return r.status != nil }
@@ -284,11 +292,8 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 
 	if p := m.provinces[m.own]; p != nil && p.entry != nil {
 		p.heartbeats.lost = true
-		for done := false; !done; { // a source may have stopped halfway
-			var err error
-			if done, err = p.log.dropStaged(b); err != nil {
-				return err
-			}
+		if err := p.log.dropAllStaged(b); err != nil { // a source may have stopped halfway
+			return err
 		}
 
 		if err := p.log.appendUnpublished(b, p.publishedUntil(), math.MaxInt64); err != nil {

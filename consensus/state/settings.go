@@ -113,8 +113,12 @@ func MarkSettingsRestored(b *store.Batch, backup trust.Time) error {
 
 func changeSettings(b *store.Batch, change func(*Settings)) error {
 	s, err := LoadSettings(b)
-	writes, writesErr := SettingsWrites(b)
-	if err := cmp.Or(err, writesErr); err != nil {
+	if err != nil {
+		return err
+	}
+
+	writes, err := SettingsWrites(b)
+	if err != nil {
 		return err
 	}
 

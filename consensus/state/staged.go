@@ -1,8 +1,6 @@
 package state
 
 import (
-	"cmp"
-
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/head"
@@ -26,11 +24,15 @@ func (m *Machine) stageLeaves(b *store.Batch, c *StageLeaves) error {
 		return err
 	}
 
-	if err := p.log.stage(b, c, p.earliestLeaf(), c.Now.Add(m.national.skew())); err != nil || p.missingLog() == nil {
+	if err := p.log.stage(b, c, p.earliestLeaf(), c.Now.Add(m.national.skew())); err != nil {
 		return err
 	}
 
-	return p.log.reachPinned(b, *p.missingLog())
+	if pinned := p.missingLog(); pinned != nil {
+		return p.log.reachPinned(b, *pinned)
+	}
+
+	return nil
 }
 
 // stage stores the leaves of c, which must be recorded between notBefore and until.
@@ -117,8 +119,8 @@ func (l *statusLog) withinStaged(b *store.Batch, h *head.Document) (*tail, error
 
 	stays := next.Recorded >= h.Issued
 	if !stays { // a leaf must not predate a head that lacks it
-		if done, err := l.trimStaged(b, h.Log.Size); err != nil || !done {
-			return nil, cmp.Or(err, errStale)
+		if err := l.trimStagedOrStale(b, h.Log.Size); err != nil {
+			return nil, err
 		}
 	}
 
@@ -128,6 +130,31 @@ func (l *statusLog) withinStaged(b *store.Batch, h *head.Document) (*tail, error
 // dropStaged is trimStaged for all staged leaves.
 func (l *statusLog) dropStaged(b *store.Batch) (done bool, err error) {
 	return l.trimStaged(b, l.tree.Size())
+}
+
+// dropAllStaged is dropStaged without a bound on the work.
+func (l *statusLog) dropAllStaged(b *store.Batch) error {
+	for {
+		done, err := l.dropStaged(b)
+		if err != nil || done {
+			return err
+		}
+	}
+}
+
+// trimStagedOrStale is trimStaged for a command that needs the leaves gone. It returns errStale
+// while some remain. The deletions are kept, so the next attempt continues them.
+func (l *statusLog) trimStagedOrStale(b *store.Batch, size uint64) error {
+	done, err := l.trimStaged(b, size)
+	if err != nil {
+		return err
+	}
+
+	if !done {
+		return errStale
+	}
+
+	return nil
 }
 
 // trimKeys bounds the keys that one command deletes from a staged log.

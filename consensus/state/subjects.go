@@ -94,9 +94,12 @@ func eachGroup(
 func readGroup(v store.Reader, p *registry.Province, keys [][]byte, f func(entries []statuslog.Entry) error) error {
 	var entries []statuslog.Entry
 	for _, key := range keys {
-		if e, counts, err := countedEvent(v, p, key); err != nil {
+		e, ok, err := visibleEvent(v, p, key)
+		if err != nil {
 			return err
-		} else if counts {
+		}
+
+		if ok {
 			entries = append(entries, e)
 		}
 	}

@@ -82,16 +82,21 @@ func (l *statusLog) appendUnpublished(b *store.Batch, notBefore, notAfter trust.
 
 		b.Delete(store.UnpublishedKey(l.code, old.Position))
 		_, found, err := l.db().receipt(b, s.Digest)
-		if err == nil && !found {
-			position := old.Position
-			if position < l.end.Position {
-				position = l.nextPosition()
-			}
-
-			_, err = l.append(b, s, position, max(min(old.Recorded, notAfter), notBefore), a.Verified)
+		if err != nil {
+			return err
 		}
 
-		if err != nil {
+		if found {
+			continue
+		}
+
+		position := old.Position
+		if position < l.end.Position {
+			position = l.nextPosition()
+		}
+
+		recorded := max(min(old.Recorded, notAfter), notBefore)
+		if _, err := l.append(b, s, position, recorded, a.Verified); err != nil {
 			return err
 		}
 	}

@@ -186,8 +186,8 @@ func (l *statusLog) pinnedLeaves(
 			(h.Log.Size == base.Size() && base.Root() != h.Log.Root) ||
 			end.Recorded > h.Issued) {
 		// The staged leaves belong to a different log.
-		if done, err := l.dropStaged(b); err != nil || !done {
-			return nil, cmp.Or(err, errStale)
+		if err := l.trimStagedOrStale(b, l.tree.Size()); err != nil {
+			return nil, err
 		}
 
 		base = l.tree

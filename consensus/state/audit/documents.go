@@ -77,15 +77,17 @@ func (a *Auditor) heads(ctx context.Context, v *store.View, code trust.Province,
 	}
 
 	raw, err := v.Load(store.HeadKey(code))
-	if err == nil && raw != nil {
-		var d *head.Document
-		if d, err = head.Read(raw); err == nil {
-			docs = append(docs, d)
-		}
-	}
-
 	if err != nil {
 		return faulty(err, "the head of %s", code)
+	}
+
+	if raw != nil {
+		d, err := head.Read(raw)
+		if err != nil {
+			return faulty(err, "the head of %s", code)
+		}
+
+		docs = append(docs, d)
 	}
 
 	for _, d := range docs {
@@ -128,24 +130,28 @@ func (a *Auditor) findings(ctx context.Context, v *store.View, code trust.Provin
 		return nil
 	}
 
+	fault := func(err error) error {
+		return faulty(err, "the findings of trust list %d of %s (%s)",
+			stored.Summary.Number, code, stored.Summary.Digest.Short())
+	}
+
 	raw, err := v.Load(store.ListKey(code, stored.Summary.Digest))
-	if err == nil && raw == nil {
-		err = errors.New("the list is missing")
+	if err != nil {
+		return fault(err)
+	}
+
+	if raw == nil {
+		return fault(errors.New("the list is missing"))
 	}
 
 	begun := time.Now()
-	var l *list.Document
-	if err == nil {
-		l, err = state.ReadList(raw)
-	}
-
-	if err == nil {
-		err = state.CheckFacts(stored, state.NewFacts(l, entry, n.Roots))
-	}
-
+	l, err := state.ReadList(raw)
 	if err != nil {
-		return faulty(err, "the findings of trust list %d of %s (%s)",
-			stored.Summary.Number, code, stored.Summary.Digest.Short())
+		return fault(err)
+	}
+
+	if err := state.CheckFacts(stored, state.NewFacts(l, entry, n.Roots)); err != nil {
+		return fault(err)
 	}
 
 	if err := a.throttle(ctx, time.Since(begun)); err != nil {
