@@ -101,11 +101,12 @@ func (m *Machine) rollBackCompromised(b *store.Batch, n *national.Document) erro
 		}
 
 		old, _ := m.national.list.Province(p.code)
-		if old != nil && old.Compromised != nil && *old.Compromised == *entry.Compromised {
+		samePin := old != nil && old.Compromised != nil && *old.Compromised == *entry.Compromised
+		if samePin {
 			continue
 		}
 
-		if err := rollBack(b, p, entry.Compromised, p.code == m.own); err != nil {
+		if err := rollBack(b, p, entry.Compromised); err != nil {
 			return fmt.Errorf("rolling %s back to head %d: %w", p.code, entry.Compromised.Head.Sequence, err)
 		}
 	}
@@ -113,15 +114,15 @@ func (m *Machine) rollBackCompromised(b *store.Batch, n *national.Document) erro
 	return nil
 }
 
-// rollBack drops everything that c does not pin. The proof of an equivocation stays among the past
-// evidence.
-func rollBack(b *store.Batch, p *province, c *national.Compromise, own bool) error {
+// rollBack drops everything that c does not pin (rule H9 of docs/spec.md). The proof of an
+// equivocation stays among the past evidence.
+func rollBack(b *store.Batch, p *province, c *national.Compromise) error {
 	if err := dropUnaccepted(b, p); err != nil {
 		return err
 	}
 
 	p.log.leafCount.facts = nil // no list lets the removed leaves count
-	if err := truncateToPin(b, p, c.Log, own); err != nil {
+	if err := truncateToPin(b, p, c.Log); err != nil {
 		return err
 	}
 
@@ -148,10 +149,10 @@ func rollBack(b *store.Batch, p *province, c *national.Compromise, own bool) err
 
 // truncateToPin is rewind for a log whose later leaves may be a thief's. The own log loses them
 // like any other, so that the next epoch does not append them again.
-func truncateToPin(b *store.Batch, p *province, want national.LogState, own bool) error {
+func truncateToPin(b *store.Batch, p *province, want national.LogState) error {
 	l := &p.log
-	if !own {
-		return l.rewind(b, want, false)
+	if !p.local {
+		return l.rewind(b, want)
 	}
 
 	if err := l.reservePositions(b); err != nil {
@@ -166,16 +167,22 @@ func truncateToPin(b *store.Batch, p *province, want national.LogState, own bool
 	}
 
 	b.DeleteRange(store.UnpublishedKeys(l.code))
-	pinned, err := l.beginsWith(b, want)
-	if err == nil && !pinned && l.tree.Size() > size {
-		err = l.truncate(b, size)
-	}
-
+	hadState, err := l.beginsWith(b, want)
 	if err != nil {
 		return err
 	}
 
-	return l.rewind(b, want, !pinned) // rewind keeps an own log that never had the state
+	if hadState {
+		return l.rewind(b, want)
+	}
+
+	if l.tree.Size() > size { // the saved leaves did not lead to the pinned state
+		if err := l.truncate(b, size); err != nil {
+			return err
+		}
+	}
+
+	return l.rewindOwn(b, want) // keeps the log, as diverged
 }
 
 // PinnedList returns the trust list that entry.Compromised pins, or nil if the cluster never stored it.

@@ -356,30 +356,42 @@ func (p *province) forgetHeartbeatsAfter(b *store.Batch, now trust.Time) {
 // changedSigners returns those authorities with a heartbeat interval whose batches may count
 // differently under two trust lists.
 func changedSigners(old, next *Facts) (map[string]bool, error) {
-	var keys [2]map[string][]byte
-	for i, f := range []*Facts{old, next} {
-		var s list.Signers
-		if err := decode(f.Signers, &s); err != nil {
-			return nil, fmt.Errorf("reading the status signers of %s: %w", f.Summary.Province, err)
-		}
+	before, err := keysByAuthority(old)
+	if err != nil {
+		return nil, err
+	}
 
-		keys[i] = map[string][]byte{}
-		for _, a := range s.Authorities {
-			if a.Operated {
-				a.Keys = append(a.Keys, s.Operator...)
-			}
-
-			keys[i][a.Code] = encode(a.Keys)
-		}
+	after, err := keysByAuthority(next)
+	if err != nil {
+		return nil, err
 	}
 
 	changed := map[string]bool{}
 	for _, interval := range next.Summary.HeartbeatIntervals {
 		code := interval.Authority
-		changed[code] = !bytes.Equal(keys[0][code], keys[1][code])
+		changed[code] = !bytes.Equal(before[code], after[code])
 	}
 
 	return changed, nil
+}
+
+// keysByAuthority returns the encoded spans of all keys that may sign for each authority.
+func keysByAuthority(f *Facts) (map[string][]byte, error) {
+	s, err := f.signers()
+	if err != nil {
+		return nil, err
+	}
+
+	keys := map[string][]byte{}
+	for _, a := range s.Authorities {
+		if a.Operated {
+			a.Keys = append(a.Keys, s.Operator...)
+		}
+
+		keys[a.Code] = encode(a.Keys)
+	}
+
+	return keys, nil
 }
 
 // encodeHeartbeats returns the field Heartbeats of the province's next head.

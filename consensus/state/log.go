@@ -147,38 +147,47 @@ func (l *statusLog) beginsWith(r store.Reader, s national.LogState) (bool, error
 	return err == nil && tree.Root() == s.Root, err
 }
 
-// rewind returns the log to the state that the coordinator named. The cluster's own leaves beyond it
-// are saved as unpublished. If the log never had that state, a foreign log is fetched again. The own
-// log is kept instead, and accepts nothing until a recovery has completed it or the coordinator names
-// another state. The adverse events, ends and links that leave a foreign log are kept as void entries.
-func (l *statusLog) rewind(b *store.Batch, want national.LogState, own bool) error {
-	l.diverged = false
-	if own {
-		if err := l.reservePositions(b); err != nil {
-			return err
-		}
+// rewindOwn returns the own log to the state that the coordinator named, and saves the leaves beyond
+// it as unpublished. A log that never had that state is kept, and accepts nothing until a recovery
+// has completed it or the coordinator names another state.
+func (l *statusLog) rewindOwn(b *store.Batch, want national.LogState) error {
+	if err := l.reservePositions(b); err != nil {
+		return err
 	}
 
+	hadState, err := l.beginsWith(b, want)
+	if err != nil {
+		return err
+	}
+
+	l.diverged = !hadState
+	if l.diverged {
+		return nil
+	}
+
+	return l.saveUnpublished(b, want.Size)
+}
+
+// rewind truncates the log to the state that the coordinator named. A log that never had that state
+// is emptied and fetched again (rule H9 of docs/spec.md). The adverse events, ends and links that
+// leave the log are kept as void entries (L10).
+func (l *statusLog) rewind(b *store.Batch, want national.LogState) error {
+	l.diverged = false
 	if l.state() == want {
 		return nil
 	}
 
-	switch longer, err := l.beginsWith(b, want); {
-	case err != nil:
+	hadState, err := l.beginsWith(b, want)
+	if err != nil {
 		return err
-	case longer && own:
-		return l.saveUnpublished(b, want.Size)
-	case longer:
+	}
+
+	if hadState {
 		if err := keepTruncated(b, l, want.Size); err != nil {
 			return err
 		}
 
 		return l.truncate(b, want.Size)
-	}
-
-	if own {
-		l.diverged = true
-		return nil
 	}
 
 	if err := keepRecent(b, l); err != nil {

@@ -226,6 +226,7 @@ func (m *Machine) startEpoch(b *store.Batch, p *province, entry *national.Provin
 	p.epoch = entry.Epoch
 	p.heartbeats.lost = true
 	if u := m.recovery.status; u != nil && p.local && u.Stuck {
+		// The recovery has waited for this epoch, and continues without Stuck and Problem.
 		m.recovery.set(b, registry.Recovering{
 			Since:           u.Since,
 			Why:             u.Why,
@@ -243,27 +244,35 @@ func (m *Machine) startEpoch(b *store.Batch, p *province, entry *national.Provin
 		p.log.skipUnknown(m.newest)
 	}
 
-	if entry.LogState != nil {
-		if p.local {
-			if err := p.approach(b, *entry.LogState); err != nil {
-				return err
-			}
-		}
-
-		if err := p.log.rewind(b, *entry.LogState, p.local); err != nil {
-			return err
-		}
-
-		if p.local && !m.recovery.active() && !p.log.diverged { // otherwise finishRecovery appends them
-			// A leaf that kept a future time from a wrong clock would date the new epoch's heads in
-			// the future too.
-			if err := p.log.appendUnpublished(b, p.publishedUntil(), m.newest); err != nil {
-				return err
-			}
-		}
+	if entry.LogState == nil { // only in the first epoch
+		return nil
 	}
 
-	return nil
+	if p.local {
+		return m.restartOwnLog(b, p, *entry.LogState)
+	}
+
+	return p.log.rewind(b, *entry.LogState)
+}
+
+// restartOwnLog brings the own log to the state at which an epoch starts, and appends the batches
+// beyond it again.
+func (m *Machine) restartOwnLog(b *store.Batch, p *province, start national.LogState) error {
+	if err := p.approach(b, start); err != nil {
+		return err
+	}
+
+	if err := p.log.rewindOwn(b, start); err != nil {
+		return err
+	}
+
+	if m.recovery.active() || p.log.diverged {
+		return nil // finishRecovery or a later epoch appends them
+	}
+
+	// A leaf that kept a future time from a wrong clock would date the new epoch's heads in the
+	// future too.
+	return p.log.appendUnpublished(b, p.publishedUntil(), m.newest)
 }
 
 // dropUnaccepted drops the pending head, the current evidence and the staged leaves.
