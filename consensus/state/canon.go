@@ -47,9 +47,8 @@ func (c canon) log(t *statuslog.Tree, e logEnd) canon {
 
 // reply omits the message, which may differ between builds.
 func (c canon) reply(r *Reply) canon {
-	c = c.number(
-		uint64(r.Outcome),
-	).text(string(r.Code)).number(r.Got).number(r.Expected).number(uint64(len(r.Receipts)))
+	c = c.number(uint64(r.Outcome)).text(string(r.Code)).number(r.Got).number(r.Expected)
+	c = c.number(uint64(len(r.Receipts)))
 	for i := range r.Receipts {
 		t := &r.Receipts[i]
 		c = c.text(t.Authority).number(t.Number).number(t.Position).time(t.Recorded).
@@ -66,9 +65,8 @@ func (c canon) anchors(l *storedList) canon {
 	}
 
 	f := &l.Findings
-	return c.flag(true).number(f.Version).digest(
-		f.InputDigest,
-	).flag(f.ListKeysRevoked).number(f.Counting).number(f.Refused).digest(sha256.Sum256(f.Outcomes))
+	c = c.flag(true).number(f.Version).digest(f.InputDigest).flag(f.ListKeysRevoked)
+	return c.number(f.Counting).number(f.Refused).digest(sha256.Sum256(f.Outcomes))
 }
 
 // sumOfBatch returns the digest of a parsed batch that follows the digest before. It hashes in
@@ -78,7 +76,8 @@ func sumOfBatch(before Digest, s *statuslog.SignedBatch) (sum Digest) {
 	h := sha256.New()
 	c := make(canon, 0, 2*piece).digest(before).digest(s.Digest).text(s.Authority).number(s.Number).flag(s.Operator)
 	for i := range s.Events {
-		if c = c.event(&s.Events[i]); len(c) >= piece {
+		c = c.event(&s.Events[i])
+		if len(c) >= piece {
 			h.Write(c)
 			c = c[:0]
 		}
@@ -90,10 +89,8 @@ func sumOfBatch(before Digest, s *statuslog.SignedBatch) (sum Digest) {
 }
 
 func (c canon) event(e *statuslog.Event) canon {
-	c = append(
-		c,
-		byte(e.Kind),
-	).digest(e.Subject).text(string(e.Status)).text(e.Reason).text(e.SourceCode).time(e.Effective).time(e.Expires)
+	c = append(c, byte(e.Kind))
+	c = c.digest(e.Subject).text(string(e.Status)).text(e.Reason).text(e.SourceCode).time(e.Effective).time(e.Expires)
 	c = c.flag(e.Successor != nil)
 	if e.Successor != nil {
 		c = c.text(string(e.Successor.Province)).digest(e.Successor.Subject)

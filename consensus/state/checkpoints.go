@@ -194,7 +194,7 @@ func (s *resumption) fits(k *countCheckpoint) (bool, error) {
 		return false, err
 	}
 
-	if difference != NoDifference {
+	if difference != NoDifference { // k must end before the two lists differ
 		var last leafMetadata
 		err := loadInto(s.r, s.db.metadataKey(k.Counted.Size-1), &last)
 		if err != nil || last.Position >= difference {

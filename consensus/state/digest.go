@@ -141,10 +141,10 @@ func (f *digestChain) append(
 		}
 	}
 
-	c := f.buffer[:0].number(digestForm).digest(f.last).number(entry.Index).number(
-		uint64(entry.Kind),
-	).digest(sha256.Sum256(command)).reply(reply)
-	c = summary(append(c.number(uint64(len(f.noted))), f.noted...))
+	c := f.buffer[:0].number(digestForm).digest(f.last)
+	c = c.number(entry.Index).number(uint64(entry.Kind)).digest(sha256.Sum256(command)).reply(reply)
+	c = append(c.number(uint64(len(f.noted))), f.noted...)
+	c = summary(c)
 	entry.Digest = c.sum()
 	f.buffer = c
 	f.noted = f.noted[:0]
@@ -160,9 +160,9 @@ func (m *Machine) Digest() Digest { return m.digests.last }
 // state of the whole registry.
 func (m *Machine) summary(c canon) canon {
 	for _, p := range m.order {
-		if p.log.read != (Digest{}) {
-			c = c.text(string(p.code)).digest(p.log.read)
-			p.log.read = Digest{}
+		if p.log.eventsSum != (Digest{}) {
+			c = c.text(string(p.code)).digest(p.log.eventsSum)
+			p.log.eventsSum = Digest{}
 		}
 	}
 
@@ -206,13 +206,11 @@ func (p *province) summary(c canon) canon {
 	}
 
 	c = c.text(string(p.code)).flag(p.entry != nil).number(p.epoch).number(p.log.given).flag(p.log.diverged)
-	c = c.log(
-		p.log.tree,
-		p.log.end,
-	).digest(p.log.leafCount.sum).log(p.log.staged, p.log.stagedEnd).digest(p.log.stagedList)
-	c = c.digest(
-		p.anchors.sum,
-	).flag(p.shrunk != "").flag(p.keyDropped).digest(p.lastComplete).digest(sha256.Sum256(p.pending))
+	c = c.log(p.log.tree, p.log.end).digest(p.log.leafCount.sum)
+	c = c.log(p.log.staged, p.log.stagedEnd).digest(p.log.stagedList)
+	c = c.digest(p.anchors.sum).flag(p.shrunk != "").flag(p.keyDropped).digest(p.lastComplete)
+	c = c.digest(sha256.Sum256(p.pending))
+
 	var documents [5]trust.Digest // zero: there is none
 	if p.list != nil {
 		documents[0] = p.list.Digest
@@ -242,7 +240,7 @@ func (p *province) summary(c canon) canon {
 func (p *province) summarize() {
 	p.dirty = false
 	p.log.dirty = false
-	p.unseen = true
+	p.viewStale = true
 	p.sum = p.summary(make(canon, 0, 1024)).sum()
 }
 

@@ -85,7 +85,7 @@ func (p *province) recordProof(b *store.Batch, c *RecordProof) error {
 	return p.record(b, &proof{A: c.A, B: c.B, Fork: c.Fork})
 }
 
-// record stores a proof whose signatures the leader has verified.
+// record stores a proof whose signatures the leader has verified (rule E3 of docs/spec.md).
 func (p *province) record(b *store.Batch, proven *proof) error {
 	e, err := proven.read()
 	switch {

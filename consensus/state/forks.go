@@ -44,9 +44,11 @@ func ForkRefusal(f *registry.Fork) error {
 
 // recordFork stores a fork and its rival for ever, and returns the refusal of the rival.
 func (n *nationalChain) recordFork(b *store.Batch, f *registry.Fork, rival *national.Document) error {
-	if !slices.ContainsFunc(n.forks, func(o registry.Fork) bool {
+	// A known rival is stored again if it has more signers, which may contest the list in force.
+	known := slices.ContainsFunc(n.forks, func(o registry.Fork) bool {
 		return o.Rival == f.Rival && len(o.Signers) >= len(f.Signers)
-	}) {
+	})
+	if !known {
 		n.forks = append(n.forks, *f)
 		b.Set(forksKey, encode(n.forks))
 		b.Set(store.RivalKey(f.Rival), rival.Raw)

@@ -155,7 +155,7 @@ func (m *Machine) recordHeartbeat(b *store.Batch, c *RecordHeartbeat) error {
 	putHeartbeats(b, hb.Authority, own)
 	p.heartbeats.times = slices.Clone(p.heartbeats.times)
 	p.heartbeats.times[i] = own
-	p.unseen = true
+	p.viewStale = true
 	return nil
 }
 
@@ -290,8 +290,9 @@ func (p *province) followHeartbeats(b *store.Batch, now trust.Time) error {
 		return nil
 	}
 
-	var voided map[string]bool
-	if old.uncounted != p.heartbeats.uncounted && len(old.times) > 0 && p.list != nil {
+	var voided map[string]bool // by authority: some of its batches may have stopped counting
+	countChanged := old.uncounted != p.heartbeats.uncounted
+	if countChanged && len(old.times) > 0 && p.list != nil {
 		var err error
 		if voided, err = changedSigners(old.facts, p.heartbeats.facts); err != nil {
 			return err
@@ -304,10 +305,10 @@ func (p *province) followHeartbeats(b *store.Batch, now trust.Time) error {
 	}
 
 	p.heartbeats.times = nil
-	p.unseen = true
+	p.viewStale = true
 	for _, interval := range p.heartbeats.intervals() {
-		s, kept := before[interval.Authority]
-		if !kept {
+		s, hadInterval := before[interval.Authority]
+		if !hadInterval {
 			// An authority that had an interval earlier still has the sources of that time.
 			var earlier heartbeatRecord
 			if _, err := loadOptional(b, heartbeatKey(interval.Authority), &earlier); err != nil {
@@ -318,7 +319,8 @@ func (p *province) followHeartbeats(b *store.Batch, now trust.Time) error {
 			forgetTimes(&s, func(t *head.HeartbeatTimes) { *t = head.HeartbeatTimes{} })
 		}
 
-		if !kept || old.lost || voided[interval.Authority] {
+		mayLackChanges := !hadInterval || old.lost || voided[interval.Authority]
+		if mayLackChanges {
 			forgetTimes(&s, func(t *head.HeartbeatTimes) { t.Latest = 0 })
 
 			// a restored cluster has forgotten its last generations, but time has passed them
@@ -336,7 +338,7 @@ func (p *province) followHeartbeats(b *store.Batch, now trust.Time) error {
 // heartbeat is overdue.
 func (p *province) forgetHeartbeatsAfter(b *store.Batch, now trust.Time) {
 	p.heartbeats.times = slices.Clone(p.heartbeats.times)
-	p.unseen = true
+	p.viewStale = true
 	for i, interval := range p.heartbeats.intervals() {
 		s := &p.heartbeats.times[i]
 		forgetTimes(s, func(t *head.HeartbeatTimes) {

@@ -216,8 +216,8 @@ func (k keyRetention) record(b *store.Batch, s *statuslog.SignedBatch, parts []P
 
 	if len(added.Keys) > 0 {
 		b.Set(store.KeyQueueEntry(authority, q.Next), encode(added))
-		q.Next = q.Next + 1
-		q.Held = q.Held + uint64(len(added.Keys))
+		q.Next++
+		q.Held += uint64(len(added.Keys))
 	}
 
 	if err := k.expire(b, authority, &q); err != nil {
@@ -239,7 +239,7 @@ func (k keyRetention) expire(b *store.Batch, authority trust.Digest, q *keyQueue
 			return err
 		}
 
-		if q.Held <= k.limit {
+		if q.Held <= k.limit { // above the limit, keys are evicted whatever their age
 			if expired == expireAtOnce || old.At+keysKept >= k.now {
 				return nil
 			}
@@ -252,8 +252,8 @@ func (k keyRetention) expire(b *store.Batch, authority trust.Digest, q *keyQueue
 		}
 
 		b.Delete(entry)
-		q.Oldest = q.Oldest + 1
-		q.Held = q.Held - uint64(len(old.Keys))
+		q.Oldest++
+		q.Held -= uint64(len(old.Keys))
 	}
 
 	return nil

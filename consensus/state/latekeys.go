@@ -126,6 +126,8 @@ func (b *BadLeaves) verify(v store.Reader, code trust.Province, k *leafMetadata,
 	defer b.mu.Unlock()
 
 	b.verified++
+
+	// Only a failure under the key that the leaf names holds under every trust list.
 	if good || s.KeyID != key.ID() {
 		return good, nil
 	}

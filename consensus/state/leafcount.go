@@ -37,7 +37,8 @@ func (t *leafCount) counting() (*statuslog.Counter, error) {
 	return t.counter, nil
 }
 
-// next passes a leaf to the counter, and returns why it does not count. facts must be set.
+// next passes a leaf to the counter, and returns why it does not count (rules L3 and L4 of
+// docs/spec.md). facts must be set.
 func (t *leafCount) next(k *leafMetadata) (why statuslog.Why, err error) {
 	counter, err := t.counting()
 	if err != nil {
@@ -46,7 +47,13 @@ func (t *leafCount) next(k *leafMetadata) (why statuslog.Why, err error) {
 
 	if k.Verified {
 		_, why = counter.Next(k.meta())
-	} else if _, why = counter.Key(k.meta()); why == statuslog.Counts {
+		return why, nil
+	}
+
+	// An unverified leaf uses up no batch number. A reason that concerns its key comes first,
+	// because it makes the events void and a wrong signature does not (L10).
+	_, why = counter.Key(k.meta())
+	if why == statuslog.Counts {
 		why = statuslog.NotVerified
 	}
 
@@ -269,8 +276,8 @@ func (c *Counted) restore(f *Facts) (leafCount, error) {
 		last[n.Authority] = n.Number
 	}
 
-	not, err := c.uncounted()
-	return leafCount{facts: f, notCounting: not, sum: c.Sum, last: last}, err
+	uncounted, err := c.uncounted()
+	return leafCount{facts: f, notCounting: uncounted, sum: c.Sum, last: last}, err
 }
 
 // restoreCount sets the leaf count from c, which may be nil, and counts the remaining leaves.

@@ -22,8 +22,8 @@ type statusLog struct {
 	stagedEnd  logEnd
 	stagedList trust.Digest // the trust list under which they were verified; zero: several
 
-	dirty bool   // changed by the current entry
-	read  Digest // of the events that the current entry has stored; zero: none
+	dirty     bool   // changed by the current entry
+	eventsSum Digest // of the events that the current entry has stored; zero: none
 }
 
 // logEnd is the lowest position and the earliest time that the next leaf may have.
@@ -68,7 +68,7 @@ func (l *statusLog) putLeaf(b *store.Batch, leaf *newLeaf, verified bool) {
 		b.SetUnindexed(key)
 	}
 
-	l.read = sumOfBatch(l.read, s)
+	l.eventsSum = sumOfBatch(l.eventsSum, s)
 	l.dirty = true
 }
 

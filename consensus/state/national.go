@@ -124,7 +124,7 @@ func (m *Machine) acceptNational(b *store.Batch, c *AcceptNational) error {
 	for _, p := range m.order {
 		p.setEntry(last)
 
-		// else a rollback dropped it
+		// A list that a rollback has dropped stays dropped. In a compromised epoch, l is the pinned one.
 		if l := lists[p.code]; l != nil && (p.list != nil || p.entry.InCompromisedEpoch()) {
 			p.list = l
 			l.putFacts(b)
@@ -138,6 +138,8 @@ func (m *Machine) acceptNational(b *store.Batch, c *AcceptNational) error {
 	return m.recoverMissingLog(b, c.Now)
 }
 
+// checkNational checks that d follows last or, without last, is the pinned list (rule N5 of
+// docs/spec.md), and that it is not from the future (N10).
 func checkNational(last, d *national.Document, c *AcceptNational) error {
 	switch {
 	case last != nil:
@@ -168,20 +170,21 @@ func listsUnder(
 			continue
 		}
 
-		if entry.InCompromisedEpoch() && (held == nil || held.Digest != entry.Compromised.TrustList) {
+		revertsToPinned := entry.InCompromisedEpoch() && (held == nil || held.Digest != entry.Compromised.TrustList)
+		if revertsToPinned {
 			var err error
 			if held, err = pinnedList(r, entry); err != nil {
 				return nil, err
 			}
 		}
 
-		grounds := list.InputDigest(entry, n.Roots)
-		if held == nil || grounds == held.InputDigest {
+		input := list.InputDigest(entry, n.Roots)
+		if held == nil || input == held.InputDigest {
 			continue
 		}
 
 		at := slices.IndexFunc(found, func(f NewFindings) bool {
-			return f.Province == code && f.List == held.Digest && f.Findings.InputDigest == grounds
+			return f.Province == code && f.List == held.Digest && f.Findings.InputDigest == input
 		})
 		if at < 0 {
 			return nil, errStale

@@ -66,11 +66,10 @@ type CountNotes struct {
 }
 
 func claimNote(m *Machine, b *store.Batch, c *ClaimNote) error {
-	if c.Key.Space == Counters ||
-		c.Key.Space >= noteSpaces ||
-		c.Key.Expires > m.newest+maxNoteLifetime ||
-		len(c.Value) == 0 ||
-		len(c.Value) > MaxNoteBytes {
+	claimable := c.Key.Space != Counters && c.Key.Space < noteSpaces
+	shortLived := c.Key.Expires <= m.newest+maxNoteLifetime
+	valueFits := len(c.Value) > 0 && len(c.Value) <= MaxNoteBytes
+	if !claimable || !shortLived || !valueFits {
 		return trust.Refuse(trust.Malformed, "a note needs a known space, a lifetime of at most %d s and 1 to %d bytes",
 			maxNoteLifetime, MaxNoteBytes)
 	}
@@ -80,7 +79,9 @@ func claimNote(m *Machine, b *store.Batch, c *ClaimNote) error {
 		return err
 	}
 
-	if c.Key.MayBeLost(m.recovery.loss) || c.Key.Expires < m.newest || (held != nil && !bytes.Equal(held, c.Value)) {
+	expired := c.Key.Expires < m.newest
+	hasOtherValue := held != nil && !bytes.Equal(held, c.Value)
+	if expired || hasOtherValue || c.Key.MayBeLost(m.recovery.loss) {
 		return trust.Refuse(Conflict, "the note has expired or has another value")
 	}
 
@@ -90,7 +91,8 @@ func claimNote(m *Machine, b *store.Batch, c *ClaimNote) error {
 
 func countNotes(m *Machine, b *store.Batch, c *CountNotes) error {
 	for i, key := range c.Keys {
-		if i == maxCounters || key.Space != Counters || key.Expires < 0 || key.Expires > m.newest+maxNoteLifetime {
+		expiryFits := key.Expires >= 0 && key.Expires <= m.newest+maxNoteLifetime
+		if i == maxCounters || key.Space != Counters || !expiryFits {
 			return trust.Refuse(trust.Malformed, "want at most %d counters with a lifetime of at most %d s",
 				maxCounters, maxNoteLifetime)
 		}

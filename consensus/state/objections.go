@@ -46,15 +46,19 @@ type PutObjection struct {
 func putObjection(_ *Machine, b *store.Batch, c *PutObjection) error {
 	o := c.Objection
 	held, err := ObjectionOf(b, o.ID)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case !o.From.Valid() || o.Filer == "" || len(o.Filer) > 64 || len(o.Value) > MaxObjectionBytes:
+	}
+
+	namesFiler := o.From.Valid() && o.Filer != "" && len(o.Filer) <= 64
+	changesFiler := held.Revision > 0 && (o.From != held.From || o.Filer != held.Filer)
+	switch {
+	case !namesFiler || len(o.Value) > MaxObjectionBytes:
 		return trust.Refuse(trust.Malformed, "an objection needs a province, a filer and at most %d bytes",
 			MaxObjectionBytes)
 	case bytes.Equal(held.Value, o.Value):
 		return nil
-	case o.Revision != held.Revision+1, held.Revision > 0 && (o.From != held.From || o.Filer != held.Filer):
+	case o.Revision != held.Revision+1 || changesFiler:
 		return trust.Refuse(Conflict, "the objection has changed; read it again")
 	}
 
@@ -83,7 +87,8 @@ func countObjection(b *store.Batch, c *PutObjection, change int) error {
 			return err
 		}
 
-		if counts[i] += change; change > 0 && counts[i] > limit {
+		counts[i] += change
+		if change > 0 && counts[i] > limit {
 			return trust.Refuse(QuotaUsed, "the filer or its province has %d stored objections; see objections.quota",
 				limit)
 		}

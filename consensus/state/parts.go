@@ -51,7 +51,7 @@ func StoreLeaf(
 		}
 
 		if end == len(s.Events) {
-			flags = flags | partLast
+			flags |= partLast
 			to = len(s.Raw)
 		}
 
@@ -167,12 +167,12 @@ func joinParts(r store.Reader, code trust.Province, from, to uint64, f func(raw 
 		}
 
 		raw = append(raw, p.piece...)
-		next = next + 1
+		next++
 		if p.last() {
 			err = f(raw)
 			raw = raw[:0]
 			next = 0
-			from = from + 1
+			from++
 		}
 
 		return err

@@ -82,12 +82,12 @@ func TestLeavesInParts(t *testing.T) {
 			var got []statuslog.Entry
 			lower, upper := store.AuthorityEvents(p.Code, uint8(want.Kind), want.Subject, want.Authority)
 			err := c.Scan(lower, upper, func(key, _ []byte) error {
-				e, _, err := countedEvent(c, p, key)
+				e, _, err := visibleEvent(c, p, key)
 				got = append(got, e)
 				return err
 			})
 			if err != nil || !reflect.DeepEqual(got, []statuslog.Entry{want}) || c.peeks != 1 {
-				t.Fatalf("countedEvent() = %+v, %v from %d parts, want %+v from one", got, err, c.peeks, want)
+				t.Fatalf("visibleEvent() = %+v, %v from %d parts, want %+v from one", got, err, c.peeks, want)
 			}
 		}
 	}

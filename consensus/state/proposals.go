@@ -55,6 +55,11 @@ func (o Officer) Is(other Officer) bool {
 		slices.ContainsFunc(o.Person, func(d trust.Digest) bool { return slices.Contains(other.Person, d) })
 }
 
+// mayApprove reports whether o is a named person other than the proposer.
+func (o Officer) mayApprove(p *Proposal) bool {
+	return o.Name != "" && !o.Machine && !o.Is(p.Proposer)
+}
+
 // A Proposal is a set of status events that needs a second officer's approval. Other provinces
 // never see it.
 type Proposal struct {
@@ -73,8 +78,9 @@ type Proposal struct {
 
 // StatusAt returns the status at a time.
 func (p *Proposal) StatusAt(now trust.Time) ProposalStatus {
-	if (p.Status == ProposalPending && now > p.Proposed+pendingLifetime) ||
-		(p.Status == ProposalApproved && now > p.Decided+approvedLifetime) {
+	decisionOverdue := p.Status == ProposalPending && now > p.Proposed+pendingLifetime
+	appendOverdue := p.Status == ProposalApproved && now > p.Decided+approvedLifetime
+	if decisionOverdue || appendOverdue {
 		return ProposalExpired
 	}
 
@@ -153,7 +159,7 @@ func storeProposal(b *store.Batch, c *OpenProposal, history trust.Digest) error 
 	}
 	same := slices.IndexFunc(all, func(p Proposal) bool { return p.ID == next.ID })
 	if same >= 0 && (all[same].open(c.Now) || all[same].Status == ProposalRecorded) {
-		return nil
+		return nil // a repeated request
 	}
 
 	rival := func(p Proposal) bool { return p.open(c.Now) && p.Count == 1 && p.First.Subject == next.First.Subject }
@@ -190,12 +196,14 @@ func decideProposal(_ *Machine, b *store.Batch, c *DecideProposal) error {
 	}
 
 	from, to := p.StatusAt(c.Now), c.Status
+	repeated := from == to || (from == ProposalRecorded && to == ProposalApproved)
+	isDecision := to == ProposalApproved || to == ProposalRejected
 	switch {
-	case from == to, from == ProposalRecorded && to == ProposalApproved:
+	case repeated:
 		return nil
-	case from != ProposalPending || (to != ProposalApproved && to != ProposalRejected):
+	case from != ProposalPending || !isDecision:
 		return trust.Refuse(Conflict, "the proposal is %s", from)
-	case to == ProposalApproved && (c.Officer.Is(p.Proposer) || c.Officer.Name == "" || c.Officer.Machine):
+	case to == ProposalApproved && !c.Officer.mayApprove(&p):
 		return trust.Refuse(SameOfficer, "an officer other than the proposer must approve")
 	}
 

@@ -60,10 +60,10 @@ type province struct {
 	// last applied entry.
 	headEntry, pendingEntry uint64
 
-	dirty   bool   // changed by the current entry; Machine.finish then saves the record and updates sum
-	unseen  bool   // changed since the last view
-	sum     Digest // of summary
-	anchors anchorsCache
+	dirty     bool   // changed by the current entry; Machine.finish then saves the record and updates sum
+	viewStale bool   // changed since the last view
+	sum       Digest // of summary
+	anchors   anchorsCache
 }
 
 func newProvince(code trust.Province) *province {
@@ -158,7 +158,8 @@ func (p *province) loadList(v *store.View, digest trust.Digest, n *national.Docu
 		return err
 	}
 
-	if raw == nil || facts == nil || facts.Summary.Digest != digest || n == nil {
+	hasFacts := facts != nil && facts.Summary.Digest == digest
+	if raw == nil || !hasFacts || n == nil {
 		return fmt.Errorf("the database lacks trust list %s or its facts", digest.Short())
 	}
 

@@ -219,7 +219,7 @@ func (m *Machine) checkLost(b *store.Batch, c *StartRecovery) error {
 		return trust.Refuse(trust.WrongEpoch, "head of %s in epoch %d, want %d", h.Province, h.Epoch, p.entry.Epoch)
 	}
 
-	if p.head != nil && p.head.Epoch == h.Epoch && p.head.Sequence >= h.Sequence {
+	if reaches(p.head, h) {
 		if _, conflict := head.Contradicts(p.head, h); !conflict {
 			return nil // stored meanwhile, or superseded
 		}
@@ -229,6 +229,11 @@ func (m *Machine) checkLost(b *store.Batch, c *StartRecovery) error {
 		Since: c.Now,
 		Why:   fmt.Sprintf("a peer has head %d of %s, which this cluster signed and has lost", h.Sequence, h.Province),
 	}, m.ownView())
+}
+
+// reaches reports whether held, which may be nil, has the epoch of h and at least its sequence.
+func reaches(held, h *head.Document) bool {
+	return held != nil && held.Epoch == h.Epoch && held.Sequence >= h.Sequence
 }
 
 // giveUp records that the recovery no longer waits for a province. Only an operator can decide
@@ -316,7 +321,7 @@ func (p *province) raiseMinHead(b *store.Batch, h *head.Document) error {
 		return nil
 	}
 
-	held := p.head != nil && p.head.Epoch == h.Epoch && p.head.Sequence >= h.Sequence
+	held := reaches(p.head, h)
 	if p.local {
 		if _, conflict := contradicts(p.head, h); !held || conflict {
 			return trust.Refuse(trust.NotReady, "head %d of %s has not been recovered", h.Sequence, h.Province)
@@ -325,7 +330,7 @@ func (p *province) raiseMinHead(b *store.Batch, h *head.Document) error {
 		return nil
 	}
 
-	if held || (p.minHead != nil && p.minHead.Epoch == h.Epoch && p.minHead.Sequence >= h.Sequence) {
+	if held || reaches(p.minHead, h) {
 		return nil
 	}
 

@@ -56,7 +56,8 @@ func NewTruncationReport(code trust.Province, events []statuslog.Entry) (*Trunca
 			)
 		}
 
-		if size += len(value); size > maxReportedRows {
+		size += len(value)
+		if size > maxReportedRows {
 			return nil, trust.Refuse(trust.TooLarge, "the truncated events have more than %d bytes", maxReportedRows)
 		}
 
@@ -160,14 +161,20 @@ func (tx *ReadTx) TruncatedEvents(p trust.Province, logSize uint64) (events []st
 		e := c.entry()
 		if long {
 			logged, err := loggedEvents(v, held, e.Authority, e.Kind, e.Subject)
-			if err != nil || slices.ContainsFunc(logged, func(l statuslog.Entry) bool {
-				return l.Ref.Position < logSize && (l.Repeats(&e) || l.Restates(&e))
-			}) {
+			if err != nil {
 				return err
+			}
+
+			inLogAgain := slices.ContainsFunc(logged, func(l statuslog.Entry) bool {
+				return l.Ref.Position < logSize && (l.Repeats(&e) || l.Restates(&e))
+			})
+			if inLogAgain {
+				return nil
 			}
 		}
 
-		if events = append(events, e); len(events) > MaxReportedEvents {
+		events = append(events, e)
+		if len(events) > MaxReportedEvents {
 			return trust.Refuse(trust.TooLarge, "%d truncated events, want at most %d",
 				held.Truncated, MaxReportedEvents)
 		}

@@ -117,14 +117,14 @@ func (l *statusLog) withinStaged(b *store.Batch, h *head.Document) (*tail, error
 		return nil, err
 	}
 
-	stays := next.Recorded >= h.Issued
-	if !stays { // a leaf must not predate a head that lacks it
+	restStaysStaged := next.Recorded >= h.Issued
+	if !restStaysStaged { // a leaf must not predate a head that lacks it (rule L1 of docs/spec.md)
 		if err := l.trimStagedOrStale(b, h.Log.Size); err != nil {
 			return nil, err
 		}
 	}
 
-	return &tail{base: h.Log.Size, tree: tree, end: end, stays: stays}, nil
+	return &tail{base: h.Log.Size, tree: tree, end: end, stays: restStaysStaged}, nil
 }
 
 // dropStaged is trimStaged for all staged leaves.

@@ -36,6 +36,7 @@ func Subjects(
 		return f(s, entries)
 	}
 
+	// A subject may have only truncated events, so the two ascending sequences are merged.
 	err = eachGroup(v, p.Code, kind, from, func(keys [][]byte) error {
 		return readGroup(v, p, keys, func(entries []statuslog.Entry) error {
 			s := entries[0].Subject

@@ -113,7 +113,8 @@ func countTruncated(r store.Reader, code trust.Province) (n uint64, err error) {
 
 // keepTruncated keeps the adverse events, ends and links of the leaves from an index on, which are
 // about to be removed. It omits leaves that no listed key signed, and events that the authority had
-// already reversed. One event stands for the rest of a history that is too long.
+// already reversed (rule L10 of docs/spec.md). One event stands for the rest of a history that is
+// too long.
 func keepTruncated(b *store.Batch, l *statusLog, from uint64) (err error) {
 	type history struct {
 		authority string
@@ -141,12 +142,15 @@ func keepTruncated(b *store.Batch, l *statusLog, from uint64) (err error) {
 		counts := l.leafCount.facts != nil && !l.leafCount.notCounting.Has(leaf.Position)
 		for _, e := range signed.Entries(leaf.Position, leaf.Recorded) {
 			h := history{e.Authority, e.Kind, e.Subject, counts}
-			if n := lengths[h]; n > statuslog.MaxHistory || (n == statuslog.MaxHistory && !e.Adverse()) {
+			length := lengths[h]
+			standsForRest := length == statuslog.MaxHistory && e.Adverse()
+			if length >= statuslog.MaxHistory && !standsForRest {
 				continue
 			}
 
 			lengths[h]++
-			if counts && (e.Status == statuslog.StatusValid || e.Corrects != nil) {
+			maySettle := e.Status == statuslog.StatusValid || e.Corrects != nil
+			if counts && maySettle {
 				if err := markSettled(b, l.code, &e); err != nil {
 					return err
 				}
@@ -186,13 +190,19 @@ func keepRecent(b *store.Batch, l *statusLog) error {
 func markSettled(b *store.Batch, code trust.Province, e *statuslog.Entry) error {
 	lower, upper := store.TruncatedKeys(code, uint8(e.Kind), e.Subject, e.Authority)
 	return scan(b, lower, upper, func(key []byte, c *truncatedEvent) error {
-		switch void := c.entry(); {
-		case c.Settled || store.IsReportedTruncated(key):
+		if c.Settled || store.IsReportedTruncated(key) {
+			return nil
+		}
+
+		void := c.entry()
+		switch {
 		case e.Corrects != nil && *e.Corrects == void.Ref:
 			b.Set(truncatedRow(code, &void, true))
 		case e.Status == statuslog.StatusValid && !void.Status.Final() && e.Settles(&void):
-			void.Expires = 0 // its link stays void
-			b.Set(truncatedRow(code, &void, void.Licence == nil))
+			// e settles the status and the end. A link stays void.
+			void.Expires = 0
+			settled := void.Licence == nil
+			b.Set(truncatedRow(code, &void, settled))
 		}
 
 		return nil

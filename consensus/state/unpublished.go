@@ -61,7 +61,9 @@ const positionsPerSecond = 1 << 20
 // skipUnknown prevents reuse of the positions of lost leaves. Heads give only the number of leaves, not
 // their positions, so it skips every position that could have been assigned between 1970 and until.
 func (l *statusLog) skipUnknown(until trust.Time) {
-	l.given = max(l.given, min(uint64(max(until, 0))+1, statuslog.MaxNumber/positionsPerSecond)*positionsPerSecond)
+	const maxSeconds = statuslog.MaxNumber / positionsPerSecond
+	seconds := min(uint64(max(until, 0))+1, maxSeconds)
+	l.given = max(l.given, seconds*positionsPerSecond)
 }
 
 // appendUnpublished appends the leaves that were saved as unpublished, in their old order, unless

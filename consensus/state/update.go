@@ -41,7 +41,7 @@ func (m *Machine) acceptUpdate(b *store.Batch, c *AcceptUpdate) error {
 	}
 
 	if err := h.CheckFollows(p.head, p.entry, c.Now, m.national.list.Policy); err != nil {
-		if why, yes := contradicts(p.head, h); yes && !p.local {
+		if why, yes := contradicts(p.head, h); yes && !p.local { // rule E1 of docs/spec.md
 			p.setEvidence(b, &registry.Evidence{A: p.head, B: h, Why: why})
 		}
 
@@ -54,7 +54,7 @@ func (m *Machine) acceptUpdate(b *store.Batch, c *AcceptUpdate) error {
 	}
 
 	if p.head != nil && p.head.Digest == h.Digest {
-		return nil
+		return nil // the rest of the update is not used (H5)
 	}
 
 	if err := p.checkMinHead(h); err != nil {
@@ -114,11 +114,12 @@ func (p *province) applyUpdate(
 		return err
 	}
 
-	if c.List != nil && (p.list == nil || p.list.Digest != c.New.Facts.Summary.Digest) {
-		return p.setList(b, c.List, c.New, roots)
-	}
-
 	if c.List != nil {
+		isNew := p.list == nil || p.list.Digest != c.New.Facts.Summary.Digest
+		if isNew {
+			return p.setList(b, c.List, c.New, roots) // also counts the new leaves
+		}
+
 		p.replaceEnvelope(b, c.List, c.New, roots)
 	}
 
@@ -126,6 +127,7 @@ func (p *province) applyUpdate(
 }
 
 // pinnedList returns the list that the head pins: attached, or the stored list if attached is nil.
+// It checks rules H7 and T4 of docs/spec.md.
 func (p *province) pinnedList(attached *list.Summary, h *head.Document) (*list.Summary, error) {
 	var held *list.Summary
 	if p.list != nil {
@@ -181,11 +183,7 @@ func (l *statusLog) pinnedLeaves(
 		}
 	}
 
-	if l.staged != nil &&
-		(h.Log.Size < l.staged.Size() ||
-			(h.Log.Size == base.Size() && base.Root() != h.Log.Root) ||
-			end.Recorded > h.Issued) {
-		// The staged leaves belong to a different log.
+	if l.staged != nil && !l.stagedMayLeadTo(h) {
 		if err := l.trimStagedOrStale(b, l.tree.Size()); err != nil {
 			return nil, err
 		}
@@ -205,6 +203,7 @@ func (l *statusLog) pinnedLeaves(
 		return nil, err
 	}
 
+	// Rule H8 of docs/spec.md. If the root differs, the staged leaves may be the wrong ones.
 	var nodes []statuslog.Node
 	tree, err := base.ExtendNoting(raws, h.Log.Size, h.Log.Root, func(n statuslog.Node) { nodes = append(nodes, n) })
 	if err != nil {
@@ -218,15 +217,24 @@ func (l *statusLog) pinnedLeaves(
 	return &tail{base: base.Size(), tree: tree, end: end, store: leaves, nodes: nodes}, nil
 }
 
+// stagedMayLeadTo reports whether the log that h pins may contain all staged leaves. There must be
+// some.
+func (l *statusLog) stagedMayLeadTo(h *head.Document) bool {
+	tooMany := l.staged.Size() > h.Log.Size
+	otherRoot := l.staged.Size() == h.Log.Size && l.staged.Root() != h.Log.Root
+	afterHead := l.stagedEnd.Recorded > h.Issued
+	return !tooMany && !otherRoot && !afterHead
+}
+
 // readLeaves parses the leaves from index from on, which follow end. Positions must rise but may
-// have gaps. Times must not fall and must be between notBefore and until.
+// have gaps. Times must not fall and must be between notBefore and until (rule L1 of docs/spec.md).
 func (l *statusLog) readLeaves(
 	raws [][]byte,
 	from uint64,
 	end logEnd,
 	notBefore, until trust.Time,
 ) ([]newLeaf, logEnd, error) {
-	last := end
+	last := end // without new leaves, notBefore does not move the end of the log
 	end.Recorded = max(end.Recorded, notBefore)
 	var leaves []newLeaf
 	for i, raw := range raws {

@@ -30,12 +30,12 @@ func (m *Machine) View() *registry.View {
 			continue
 		}
 
-		if !p.unseen && v.Provinces[p.code] != nil {
+		if !p.viewStale && v.Provinces[p.code] != nil {
 			continue
 		}
 
 		v.Provinces[p.code] = p.view(v.Provinces[p.code])
-		p.unseen = false
+		p.viewStale = false
 	}
 
 	m.view = registry.New(v)
@@ -81,8 +81,6 @@ func (p *province) view(before *registry.Province) *registry.Province {
 	q.Shrunk = p.shrunk
 	q.KeyDropped = p.keyDropped
 	q.HeadEntry = p.headEntry
-	q.BelowMinHead = p.minHead != nil &&
-		p.minHead.Epoch == p.epoch &&
-		(p.head == nil || p.head.Epoch != p.epoch || p.head.Sequence < p.minHead.Sequence)
+	q.BelowMinHead = p.minHead != nil && p.minHead.Epoch == p.epoch && !reaches(p.head, p.minHead)
 	return &q
 }
