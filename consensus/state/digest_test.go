@@ -66,10 +66,10 @@ func TestSummaryHasEveryField(t *testing.T) {
 		"heartbeats":   "the next head has the issuer heartbeats, and the outcome of one shows the generation",
 		"truncated":    "it follows from the national lists and the logs that they truncated",
 		"dirty":        "when to make the summary",
-		"unseen":       "when to make a view",
+		"viewStale":    "when to make a view",
 		"sum":          "the summary",
 		"anchors":      "remembers the sum of what was found out about the list",
-		"read":         "goes into the digest of one entry",
+		"eventsSum":    "goes into the digest of one entry",
 	}
 	before := func() *province {
 		p := newProvince("310000")
