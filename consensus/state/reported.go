@@ -8,6 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -149,6 +150,14 @@ func (tx *ReadTx) TruncatedEvents(p trust.Province, logSize uint64) (events []st
 
 	held := tx.View.Provinces[p]
 	long := held != nil && held.Truncated > MaxReportedEvents/2 // the other half is for the union of several reports
+
+	var end uint64
+	if long {
+		if end, err = positionAfter(v, held, logSize); err != nil {
+			return nil, fmt.Errorf("reading the truncated events of %s: %w", p, err)
+		}
+	}
+
 	lower, upper := store.AllTruncatedKeys(p)
 	var last truncatedEvent
 	err = scan(v, lower, upper, func(_ []byte, c *truncatedEvent) error {
@@ -166,7 +175,7 @@ func (tx *ReadTx) TruncatedEvents(p trust.Province, logSize uint64) (events []st
 			}
 
 			inLogAgain := slices.ContainsFunc(logged, func(l statuslog.Entry) bool {
-				return l.Ref.Position < logSize && (l.Repeats(&e) || l.Restates(&e))
+				return l.Ref.Position < end && (l.Repeats(&e) || l.Restates(&e))
 			})
 			if inLogAgain {
 				return nil
@@ -186,6 +195,18 @@ func (tx *ReadTx) TruncatedEvents(p trust.Province, logSize uint64) (events []st
 	}
 
 	return events, nil
+}
+
+// positionAfter returns the position that separates the first size leaves of p's log from the
+// others. It exceeds size once a new epoch or a restore has left a gap.
+func positionAfter(r store.Reader, p *registry.Province, size uint64) (uint64, error) {
+	if size >= p.Log.Size {
+		return p.Log.End, nil
+	}
+
+	var next leafMetadata
+	err := loadInto(r, store.LeafMetadataKey(p.Code, size), &next)
+	return next.Position, err
 }
 
 // A TruncatedVersion is a comparable value that changes whenever the result of TruncatedEvents may

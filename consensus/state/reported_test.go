@@ -1,0 +1,39 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// After a new epoch or a restore, the positions of leaves exceed their indexes.
+func TestTruncatedEventsOmitRepetitionsAfterAGap(t *testing.T) {
+	r := newReplicas(t, 1, 0)
+	m := r.all[0]
+	log := &m.provinces[consensustest.Own].log
+	signed := r.world.Provinces[log.code].Batch(2, consensustest.Revoked("repeated"))
+	truncated := consensustest.Must(statuslog.ReadBatch(signed)).Entries(1, consensustest.Start)[0]
+
+	b := m.store.NewBatch()
+	b.Set(truncatedRow(log.code, &truncated, false))
+	if err := b.Commit(); err != nil {
+		t.Fatal(err)
+	}
+
+	log.truncated = MaxReportedEvents // only a long result omits repetitions
+	log.skipUnknown(later)
+	another := r.world.Provinces[log.code].Batch(3, consensustest.Revoked("another"))
+	r.apply(&AppendBatches{Now: later, Batches: [][]byte{signed, another}})
+
+	tx := ReadTxOf(m.View(), consensustest.Must(m.store.View()))
+	defer tx.Close()
+
+	// The second of three leaves is the repetition.
+	for size, want := range []int{1, 1, 0, 0, 0} {
+		got := consensustest.Must(tx.TruncatedEvents(log.code, uint64(size)))
+		if len(got) != want {
+			t.Errorf("TruncatedEvents(size %d) has %d events, want %d", size, len(got), want)
+		}
+	}
+}
