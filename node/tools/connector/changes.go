@@ -72,7 +72,11 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 					problem = cmp.Or(problem, Unaffirmed) // the digest may be wrong
 				}
 
-				if err := cmp.Or(o.view.err, f(&r, e, problem)); err != nil {
+				if o.view.err != nil {
+					return o.view.err
+				}
+
+				if err := f(&r, e, problem); err != nil {
 					return err
 				}
 			}

@@ -324,11 +324,11 @@ func (c *Connector) refresh(ctx context.Context) error {
 	if c.compared == nil || !c.compared.Follows {
 		c.cancelComparison()
 		whole, err := c.compare(ctx, c.authority)
-		if err == nil {
-			err = c.useComparison(ctx, whole)
+		if err != nil {
+			return err
 		}
 
-		if err != nil {
+		if err := c.useComparison(ctx, whole); err != nil {
 			return err
 		}
 
@@ -341,11 +341,11 @@ func (c *Connector) refresh(ctx context.Context) error {
 	}
 
 	changes, err := c.read(ctx, c.authority, c.since, true)
-	if err == nil {
-		err = c.storeRows(ctx, changes, false)
+	if err != nil {
+		return err
 	}
 
-	if err != nil {
+	if err := c.storeRows(ctx, changes, false); err != nil {
 		return err
 	}
 

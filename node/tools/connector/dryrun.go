@@ -28,14 +28,15 @@ func (c *Connector) useCopy() error {
 	}
 
 	copied, err := openStore(dir)
-	if err == nil {
-		c.original = c.store
-		c.store = copied
-		c.dir = dir
-		c.statuses = map[string]int{}
+	if err != nil {
+		return err
 	}
 
-	return err
+	c.original = c.store
+	c.store = copied
+	c.dir = dir
+	c.statuses = map[string]int{}
+	return nil
 }
 
 // list counts events as if they were sent, and adds them to the report.

@@ -180,11 +180,16 @@ func (p *prefetcher) add(in *source.Row) error {
 
 // drain waits for the oldest rows until at most keep are left. It passes them on unless there has
 // been an error, which it returns.
-func (p *prefetcher) drain(storePage int, err error) error {
-	for ; len(p.waiting) > storePage; p.waiting = slices.Delete(p.waiting, 0, 1) {
+func (p *prefetcher) drain(keep int, err error) error {
+	for ; len(p.waiting) > keep; p.waiting = slices.Delete(p.waiting, 0, 1) {
 		f := p.waiting[0]
 		<-f.done
-		if err = cmp.Or(err, f.err); err == nil {
+		if err != nil {
+			continue // the remaining reads must still end
+		}
+
+		err = f.err
+		if err == nil {
 			err = p.next(&f.in, f.file)
 		}
 	}

@@ -1,7 +1,6 @@
 package connector
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -93,8 +92,13 @@ func (c *Connector) newOutbox(ctx context.Context) (*outbox, error) {
 	}
 
 	// a proposal that was just approved is neither open nor in the copy of the log
-	if news, err := c.catchUp(ctx); err != nil || news {
-		return nil, cmp.Or(err, errLogChanged)
+	changed, err := c.catchUp(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	if changed {
+		return nil, errLogChanged
 	}
 
 	return o, nil

@@ -132,7 +132,11 @@ func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*
 		}
 	}
 
-	if err := cmp.Or(v.err, ctx.Err()); err != nil {
+	if v.err != nil {
+		return nil, v.err
+	}
+
+	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 
@@ -312,7 +316,15 @@ func (c *Connector) sendPending(
 			w.delete(tableProblems, r.key)
 		}
 
-		return cmp.Or(v.err, ctx.Err(), w.commitIfLarge())
+		if v.err != nil {
+			return v.err
+		}
+
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+
+		return w.commitIfLarge()
 	}
 
 	for r := range v.rows(tablePending) {
@@ -338,9 +350,13 @@ func (c *Connector) sendPending(
 		return 0, err
 	}
 
+	if v.err != nil {
+		return 0, v.err
+	}
+
 	if count > statuslog.MaxEvents && !kept { // or each later pass would step over all the deleted keys
 		w.clear(tablePending)
 	}
 
-	return waiting, cmp.Or(v.err, w.commit(false))
+	return waiting, w.commit(false)
 }

@@ -83,9 +83,13 @@ func differences(ctx context.Context, v *view, table *sorter, found func(*row) e
 		}
 	}
 
-	for group, failed := range table.groups(ctx) {
-		if err = cmp.Or(err, failed); err != nil {
+	for group, readErr := range table.groups(ctx) {
+		if err != nil { // from check
 			return err
+		}
+
+		if readErr != nil {
+			return readErr
 		}
 
 		r := merge(group)
@@ -159,17 +163,24 @@ func (c *Connector) storeRows(ctx context.Context, in *reading, comparison bool)
 		c.store.Pass = pass
 		c.unsettled = true
 		if len(dropped) == maxLimit {
-			err = c.noteDropped(dropped)
+			if err := c.noteDropped(dropped); err != nil {
+				return err
+			}
+
 			dropped = nil
 		}
 
-		if err := cmp.Or(err, w.commitIfLarge()); err != nil {
+		if err := w.commitIfLarge(); err != nil {
 			return err
 		}
 	}
 
-	if err := c.noteDropped(dropped); err != nil || c.store.Pass != pass {
+	if err := c.noteDropped(dropped); err != nil {
 		return err
+	}
+
+	if c.store.Pass != pass { // no row was new
+		return nil
 	}
 
 	return w.commit(false)

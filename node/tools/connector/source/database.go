@@ -169,14 +169,16 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 			header[i] = f.name
 		}
 
-		if order, err = readHeader(header, true); err == nil {
-			naming = namingColumn(order)
-			fields = all
-			row.Dated = slices.Contains(order, Changed)
-			result.Follows = d.prepareChanges(all, order)
+		order, err = readHeader(header, true)
+		if err != nil {
+			return err
 		}
 
-		return err
+		naming = namingColumn(order)
+		fields = all
+		row.Dated = slices.Contains(order, Changed)
+		result.Follows = d.prepareChanges(all, order)
+		return nil
 	}, func(values [][]byte) (err error) {
 		watchdog.Reset(d.cfg.Timeout)
 		arrived++
@@ -222,7 +224,11 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 	}
 
 	if err != nil {
-		return result, fmt.Errorf("reading the database: %w", cmp.Or(context.Cause(ctx), err))
+		if cause := context.Cause(ctx); cause != nil { // the driver does not know of the watchdog
+			err = cause
+		}
+
+		return result, fmt.Errorf("reading the database: %w", err)
 	}
 
 	return result, nil

@@ -132,13 +132,21 @@ func (m mysqlSession) read(
 		targets[i] = &values[i]
 	}
 
-	for err = header(fields); err == nil && rows.Next(); {
-		if err = rows.Scan(targets...); err == nil {
-			err = row(values)
+	if err := header(fields); err != nil {
+		return err
+	}
+
+	for rows.Next() {
+		if err := rows.Scan(targets...); err != nil {
+			return err
+		}
+
+		if err := row(values); err != nil {
+			return err
 		}
 	}
 
-	if err = cmp.Or(err, rows.Err()); err != nil {
+	if err := rows.Err(); err != nil {
 		return err
 	}
 
