@@ -29,7 +29,8 @@ func (c *Connector) Apply(ctx context.Context) (out Outcome, _ error) {
 		}
 		defer in.rows.close()
 
-		if c.store.Rows == 0 && !c.store.Applied && len(in.unmapped) > 0 {
+		firstLoad := c.store.Rows == 0 && !c.store.Applied
+		if firstLoad && len(in.unmapped) > 0 {
 			return unmappedError(in.unmapped)
 		}
 
@@ -66,9 +67,8 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 			for _, r := range statements(group) {
 				o.view.keepSuperseded(&r, in.authority.keys)
 				e, problem := decideChange(&r, &h, min(now, trust.TimeOf(in.AsOf)), now)
-				if r.byDigest &&
-					r.status != statuslog.StatusValid &&
-					o.view.historyOf(statuslog.KindAffirmation, r.allSubjects()...).entries == nil {
+				adverseByDigest := r.byDigest && r.status != statuslog.StatusValid
+				if adverseByDigest && o.view.historyOf(statuslog.KindAffirmation, r.allSubjects()...).entries == nil {
 					problem = cmp.Or(problem, Unaffirmed) // the digest may be wrong
 				}
 
@@ -96,7 +96,7 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 			}
 
 			p := cmp.Or(held, it.problem)
-			if p != 0 && (it.event.Kind != statuslog.KindAffirmation || it.settles || held != 0) {
+			if p != 0 && (it.standsForRow() || held != 0) {
 				report(it.row, p)
 			}
 
@@ -107,7 +107,9 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 			if out.Hold == nil {
 				r.since = math.MaxUint64 // a person may propose again what was rejected
 				return o.addRow(ctx, r, h, e, p, now)
-			} else if e != nil {
+			}
+
+			if e != nil {
 				p = cmp.Or(p, Unconfirmed)
 			}
 
@@ -140,7 +142,7 @@ func (c *Connector) limitStatedChanges(
 	err := each(func(r *row, e *statuslog.Event, p Problem) error {
 		encoded = r.appendTo(encoded[:0])
 		sum.Write(encoded)
-		r.since = 1
+		r.since = 1 // a pass that the empty budget has not cleared
 		if r.key.kind() != statuslog.KindIssuance && (e != nil || r.key.kind() == 0) {
 			t.add(r, effectOf(r, e), p, &ChangeBudget{})
 		}
@@ -192,8 +194,8 @@ func statements(group []row) []row {
 		r = plain[i]
 	}
 
-	if r.key.kind() != 0 &&
-		slices.ContainsFunc(plain, func(o row) bool { return when(o) == when(r) && o.status != r.status }) {
+	contradicts := func(other row) bool { return when(other) == when(r) && other.status != r.status }
+	if r.key.kind() != 0 && slices.ContainsFunc(plain, contradicts) {
 		r = row{key: r.key, subjects: r.subjects, name: r.name, status: statuslog.StatusOther, flaw: Twice}
 	}
 
@@ -211,30 +213,16 @@ func statements(group []row) []row {
 func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event, Problem) {
 	s := h.state()
 	want := *r
-	stated := cmp.Or(r.effective, trust.Time(r.at/1e6)) // zero if the row has no time
-	e, _ := r.event(h.subject, stated)
-	logged := slices.ContainsFunc(h.entries, func(l statuslog.Entry) bool {
-		return !l.Void &&
-			l.Status == e.Status &&
-			(l.Effective == stated || (stated.IsZero() && r.links != "") || e.Kind == statuslog.KindIssuance) &&
-			reflect.DeepEqual(l.Successor, e.Successor) &&
-			reflect.DeepEqual(l.Corrects, e.Corrects)
-	})
-
-	// A row about a subject may settle a doubt that only other provinces have, so its time matters
-	// even if its status is in force here.
-	news := r.links != "" ||
-		e.Kind == statuslog.KindIssuance ||
-		(e.Kind == statuslog.KindAffirmation && s.Entry == nil) ||
-		(r.bySubject &&
-			(stated > s.Since || (!stated.IsZero() && r.status == statuslog.StatusValid && !e.Expires.IsZero()))) ||
-		(s.VoidEnd != nil && (e.Kind == statuslog.KindAffirmation || !e.Expires.IsZero())) ||
-		// see supplement for a passed end
-		(r.status == statuslog.StatusValid && e.Expires > now && e.Expires != s.Expires)
+	statedAt := cmp.Or(r.effective, trust.Time(r.at/1e6)) // zero if the row has no time
+	e, _ := r.event(h.subject, statedAt)
 	adverse := s.Status != statuslog.StatusValid && s.Status != statuslog.StatusInDoubt
+	sameOutcome := r.status == s.Status || (s.Final && r.status.Final())
+
 	switch {
-	case r.key.kind() == 0,
-		r.flaw.hidesStatus() && (s.Status != statuslog.StatusValid || e.Kind == statuslog.KindIssuance):
+	case r.key.kind() == 0:
+		return nil, r.flaw
+	case r.flaw.hidesStatus() && (s.Status != statuslog.StatusValid || e.Kind == statuslog.KindIssuance):
+		// as in decide, "other" replaces only a valid status
 		return nil, r.flaw
 	case r.flaw.hidesStatus():
 		want = row{key: r.key, status: statuslog.StatusOther, word: sourceCodePrefix + ":" + r.flaw.String()}
@@ -242,15 +230,18 @@ func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event
 		return nil, NotYet
 	case adverse && s.Status == statuslog.StatusOther && fromConnector(s.Entry):
 		// it stood for a bad row, which this one corrects
-	case logged, !news && (r.status == s.Status || (s.Final && r.status.Final())):
+	case h.hasChange(r, &e), sameOutcome && !addsToStatus(r, &e, s, now):
 		return nil, r.flaw
 	case s.Final && statement.CheckCorrection(e, h.entries) != nil:
 		return nil, Final
 	case e.Corrects != nil, r.status.Final():
+		// these apply however old the row is
 	case s.Final:
 		return nil, Final
-	case adverse && cmp.Or(stated, written) < s.Since, adverse && stated.IsZero() && written < s.Entry.Recorded:
-		// it may be backdated
+	case adverse && cmp.Or(statedAt, written) < s.Since:
+		return nil, Older
+	case adverse && statedAt.IsZero() && written < s.Entry.Recorded:
+		// the status in force may be backdated to before the list
 		return nil, Older
 	}
 
@@ -268,7 +259,8 @@ func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event
 	}
 
 	n := len(h.entries)
-	if n > 0 && h.entries[n-1].Ref.Position == math.MaxUint64 && h.entries[n-1].Effective == next.Effective {
+	lastIsFromList := n > 0 && h.entries[n-1].Ref.Position == math.MaxUint64
+	if lastIsFromList && h.entries[n-1].Effective == next.Effective {
 		return nil, Twice // a batch cannot have both
 	}
 
@@ -278,4 +270,41 @@ func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event
 		Event:    *next,
 	})
 	return next, cmp.Or(full, r.flaw)
+}
+
+// hasChange reports whether h already has e, the event of a row in a list of changes. The effective
+// time of e is zero if the row has no time.
+func (h *history) hasChange(r *row, e *statuslog.Event) bool {
+	anyTime := e.Kind == statuslog.KindIssuance || (e.Effective.IsZero() && r.links != "")
+	return slices.ContainsFunc(h.entries, func(logged statuslog.Entry) bool {
+		timeMatches := anyTime || logged.Effective == e.Effective
+		if logged.Void || logged.Status != e.Status || !timeMatches {
+			return false
+		}
+
+		return reflect.DeepEqual(logged.Successor, e.Successor) && reflect.DeepEqual(logged.Corrects, e.Corrects)
+	})
+}
+
+// addsToStatus reports whether e, as in hasChange, is needed even if s already has its status.
+func addsToStatus(r *row, e *statuslog.Event, s statuslog.State, now trust.Time) bool {
+	affirms := e.Kind == statuslog.KindAffirmation
+	valid := r.status == statuslog.StatusValid
+	hasEnd := !e.Expires.IsZero()
+	hasDatedEnd := valid && hasEnd && !e.Effective.IsZero()
+
+	switch {
+	case r.links != "", e.Kind == statuslog.KindIssuance:
+		return true
+	case affirms && s.Entry == nil: // the file's first affirmation
+		return true
+	case r.bySubject && (e.Effective > s.Since || hasDatedEnd):
+		// It may settle a doubt that only other provinces have, so its time matters.
+		return true
+	case s.VoidEnd != nil && (affirms || hasEnd): // it may settle the void end
+		return true
+	}
+
+	// A new end. See supplement for one that has passed.
+	return valid && e.Expires > now && e.Expires != s.Expires
 }

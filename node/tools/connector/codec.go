@@ -17,7 +17,7 @@ var errDamaged = errors.New(
 
 func (r *row) flags() [9]*bool {
 	return [...]*bool{
-		&r.undated, &r.bySubject, &r.missing, &r.afterAdverse, &r.affirms, &r.byDigest, &r.stated, &r.lower, &r.pins,
+		&r.undated, &r.bySubject, &r.missing, &r.afterAdverse, &r.affirms, &r.byDigest, &r.fromList, &r.lower, &r.pins,
 	}
 }
 
@@ -25,6 +25,8 @@ func (r *row) texts() [4]*string { return [...]*string{&r.name, &r.reason, &r.wo
 
 func (r *row) appendTo(b []byte) []byte {
 	b = append(b, r.key[:]...)
+
+	// Four fields of 16 bits. The lowest has r.flags.
 	flags := int64(r.version)<<16 | int64(len(r.licence))<<32 | int64(len(r.versions))<<48
 	for i, set := range r.flags() {
 		if *set {
@@ -97,11 +99,13 @@ func readRow(b []byte) (r row, err error) {
 		b = b[size:]
 	}
 
+	licenceCount := flags >> 32 & 0xffff
+	versionsCount := flags >> 48
 	for size := len(trust.Subject{}); len(b) >= size; b = b[size:] {
 		switch {
-		case int64(len(r.licence)) < flags>>32&0xffff:
+		case int64(len(r.licence)) < licenceCount:
 			r.licence = append(r.licence, trust.Subject(b))
-		case int64(len(r.versions)) < flags>>48:
+		case int64(len(r.versions)) < versionsCount:
 			r.versions = append(r.versions, trust.Subject(b))
 		default:
 			r.subjects = append(r.subjects, trust.Subject(b))

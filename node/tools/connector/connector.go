@@ -176,7 +176,9 @@ func (c *Connector) Run(ctx context.Context) error {
 		return err
 	}
 
-	for first, failure, hasInterval := true, "", true; ; first = false {
+	failure := "" // the error that was last logged, while it lasts
+	hasInterval := true
+	for first := true; ; first = false {
 		start := time.Now()
 		_, err := c.Pass(ctx)
 		switch {
@@ -204,7 +206,7 @@ func (c *Connector) Run(ctx context.Context) error {
 		rest := c.within(c.cfg.Poll, 10)
 
 		// the next pass will be as long, and must not keep the source busy
-		if c.compared == nil || !c.compared.Follows || (c.unsettled && !first) {
+		if c.mustCompare() || (c.unsettled && !first) {
 			rest = max(rest, min(time.Since(start), c.within(c.cfg.Compare, 4)))
 		}
 
@@ -213,6 +215,9 @@ func (c *Connector) Run(ctx context.Context) error {
 		}
 	}
 }
+
+// mustCompare reports whether the next pass has to read the whole table.
+func (c *Connector) mustCompare() bool { return c.compared == nil || !c.compared.Follows }
 
 // within shortens d to a part of the authority's heartbeat interval, if any.
 func (c *Connector) within(d, parts time.Duration) time.Duration {
@@ -283,7 +288,8 @@ func (c *Connector) pass(ctx context.Context) error {
 	}
 
 	firstLoad := c.store.Rows == 0 && !c.cfg.DryRun // a dry run shows what the person would confirm
-	if sourceHold != nil && (sourceHold.TakenOver || (firstLoad && sourceHold.Replaces)) {
+	usedByAnother := sourceHold != nil && (sourceHold.TakenOver || (firstLoad && sourceHold.Replaces))
+	if usedByAnother {
 		c.outcome.Hold = sourceHold
 		c.unsettled = true
 		return c.publish(sourceHold)
@@ -308,11 +314,9 @@ func (c *Connector) pass(ctx context.Context) error {
 
 	// a later read of changes misses deleted rows, late commits and updates that leave the time alone
 	asOf := c.compared.AsOf
-	if c.unsettled ||
-		c.failed ||
-		c.cfg.DryRun ||
-		c.authority.Interval == 0 ||
-		asOf.Sub(c.signed) < c.within(time.Minute, 4) {
+	logIsComplete := !c.unsettled && !c.failed
+	heartbeatDue := c.authority.Interval != 0 && asOf.Sub(c.signed) >= c.within(time.Minute, 4)
+	if !logIsComplete || !heartbeatDue || c.cfg.DryRun {
 		return nil
 	}
 
@@ -321,7 +325,7 @@ func (c *Connector) pass(ctx context.Context) error {
 
 // refresh brings the copy of the table up to date.
 func (c *Connector) refresh(ctx context.Context) error {
-	if c.compared == nil || !c.compared.Follows {
+	if c.mustCompare() {
 		c.cancelComparison()
 		whole, err := c.compare(ctx, c.authority)
 		if err != nil {
@@ -366,6 +370,7 @@ func (c *Connector) useComparison(ctx context.Context, whole *reading) error {
 		return err
 	}
 
+	// An empty table gets a pass of its own, which limitChanges holds.
 	if s := c.store; whole.count > 0 && s.Emptied != 0 {
 		s.Emptied = 0
 		c.unsettled = true

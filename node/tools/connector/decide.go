@@ -74,9 +74,9 @@ func (r *row) partial(last *row) bool {
 	switch {
 	case last == nil || last.missing:
 		return true
-	case r.key.kind() == 0:
+	case r.key.kind() == 0: // spelling counts such rows, and only a comparison can show that they are fewer
 		return r.spelling > last.spelling
-	case r.lower:
+	case r.lower: // as in prevailing, a lower version keeps its own final status
 		return !last.status.Final()
 	case last.flaw == Twice, last.lower, r.version < last.version: // the read may lack the higher version
 		return false
@@ -85,7 +85,8 @@ func (r *row) partial(last *row) bool {
 	}
 
 	r.spelling = 0
-	return r.status != statuslog.StatusValid || (last.status == statuslog.StatusValid && !last.flaw.hidesStatus())
+	wasValid := last.status == statuslog.StatusValid && !last.flaw.hidesStatus()
+	return r.status != statuslog.StatusValid || wasValid
 }
 
 // after returns r with the bookkeeping that it inherits from last, the connector's previous row
@@ -106,7 +107,7 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 		return r, true
 	case r.missing:
 		r = *last
-		if settled != nil && !r.expires.IsZero() && (settled.expires.IsZero() || settled.expires > r.expires) {
+		if settled != nil && r.endsBefore(settled) {
 			// the mass-change limit may have held the earlier end, and it does not count obsolete rows
 			r.expires = settled.expires
 		}
@@ -116,11 +117,9 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 		return r, !last.missing
 	case r.flaw == Twice || r.flaw == Malformed || r.status == last.status:
 		r.before = last.before
-		if r.at > last.at &&
-			!r.undated &&
-			!r.flaw.hidesStatus() &&
-			r.status != statuslog.StatusValid &&
-			!r.status.Final() {
+		edited := r.at > last.at && !r.undated
+		liftable := r.status != statuslog.StatusValid && !r.status.Final()
+		if edited && liftable && !r.flaw.hidesStatus() {
 			r.before = max(r.before, r.at)
 		}
 
@@ -129,13 +128,14 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 		r.undated = last.undated
 		r.afterAdverse = last.afterAdverse
 		r.batch = last.batch
-	default:
+	default: // the status has changed
 		r.before = max(last.before, last.at)
 		r.batch = last.batch
 
 		// The same time may return if a word gets mapped, or if r is from a comparison that began
 		// before the licence became valid.
-		if last.flaw.hidesStatus() || (last.status == statuslog.StatusValid && unknownTime < r.at && r.at < last.at) {
+		predatesValid := last.status == statuslog.StatusValid && unknownTime < r.at && r.at < last.at
+		if last.flaw.hidesStatus() || predatesValid {
 			r.before = max(last.before, last.at-1)
 		}
 
@@ -145,29 +145,47 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 		return r, true
 	}
 
-	if last.missing || r.flaw != last.flaw || (r.key.kind() == 0 && r.spelling > last.spelling) ||
-		(r.status == statuslog.StatusValid && r.expires != last.expires) { // the mass-change limit must see it
+	// The mass-change limit must see these changes, so they get the new pass.
+	defectChanged := last.missing || r.flaw != last.flaw
+	moreUnnamed := r.key.kind() == 0 && r.spelling > last.spelling
+	endEdited := r.status == statuslog.StatusValid && r.expires != last.expires
+	if defectChanged || moreUnnamed || endEdited {
 		return r, true
 	}
 
 	r.since = last.since
-	return r, r.effective != last.effective ||
-		r.expires != last.expires ||
-		r.reason != last.reason ||
-		r.spelling != last.spelling ||
-		r.before != last.before ||
-		r.affirms != last.affirms ||
-		!slices.Equal(r.subjects, last.subjects) ||
-		r.version != last.version ||
-		!slices.Equal(r.versions, last.versions) ||
-		r.lower != last.lower ||
-		r.pins != last.pins ||
-		!slices.Equal(r.licence, last.licence)
+	return r, !r.sameStatement(last) || !r.sameNames(last)
+}
+
+// endsBefore reports whether r has an end, and other has a later one or none.
+func (r *row) endsBefore(other *row) bool {
+	return !r.expires.IsZero() && (other.expires.IsZero() || other.expires > r.expires)
+}
+
+// sameStatement reports whether two rows with one status also agree in its details.
+func (r *row) sameStatement(other *row) bool {
+	return r.effective == other.effective &&
+		r.expires == other.expires &&
+		r.reason == other.reason &&
+		r.before == other.before &&
+		r.affirms == other.affirms &&
+		r.pins == other.pins
+}
+
+// sameNames reports whether two rows know the licence under the same names.
+func (r *row) sameNames(other *row) bool {
+	return r.spelling == other.spelling &&
+		r.version == other.version &&
+		r.lower == other.lower &&
+		slices.Equal(r.subjects, other.subjects) &&
+		slices.Equal(r.versions, other.versions) &&
+		slices.Equal(r.licence, other.licence)
 }
 
 // obsolete reports whether a missing row concerns no licence that could still pass.
 func (r *row) obsolete(now trust.Time) bool {
-	return r.missing && (r.key.kind() == 0 || (!r.expires.IsZero() && r.expires < now))
+	expired := !r.expires.IsZero() && r.expires < now
+	return r.missing && (r.key.kind() == 0 || expired)
 }
 
 // state ignores the clock, because an event may take effect a few seconds from now.
@@ -193,21 +211,25 @@ func (h *history) statedBy(e *statuslog.Entry) *statuslog.Entry {
 		return e
 	}
 
-	stated := *e
+	attributed := *e
 	follows := false
 	for _, c := range statuslog.Uncorrected(h.entries, math.MaxInt64) {
-		switch valid := c.Status == statuslog.StatusValid; {
-		case !follows:
+		if !follows {
 			follows = c.Ref == e.Ref && c.Void == e.Void
-		case c.Void, c.Corrects == nil, fromConnector(&c), valid && c.Expires.IsZero():
-		case valid == (e.Status == statuslog.StatusValid):
-			stated.SourceCode = c.SourceCode
-			stated.Recorded = c.Recorded
-			stated.Expires = max(e.Expires, c.Expires)
+			continue
+		}
+
+		personCorrects := !c.Void && c.Corrects != nil && !fromConnector(&c)
+		bothEnds := e.Status == statuslog.StatusValid && c.Status == statuslog.StatusValid && !c.Expires.IsZero()
+		bothAdverse := e.Status != statuslog.StatusValid && c.Status != statuslog.StatusValid
+		if personCorrects && (bothEnds || bothAdverse) {
+			attributed.SourceCode = c.SourceCode
+			attributed.Recorded = c.Recorded
+			attributed.Expires = max(e.Expires, c.Expires)
 		}
 	}
 
-	return &stated
+	return &attributed
 }
 
 // decide compares a row of the table with h, the licence's history in the log. It returns the event
@@ -241,13 +263,13 @@ func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
 		want = row{key: r.key, status: statuslog.StatusOther, word: problem.String()}
 	}
 
-	open := s.Status == statuslog.StatusValid || s.Status == statuslog.StatusInDoubt // any adverse event applies
+	adverse := s.Status != statuslog.StatusValid && s.Status != statuslog.StatusInDoubt
 	switch {
 	case h.waits && r.status == statuslog.StatusValid && r.key.kind() == statuslog.KindCredential:
 		return nil, ByPerson
 	case h.waits, r.key.kind() == 0, want.status == s.Status:
 		return nil, problem
-	case s.Final && r.missing:
+	case s.Final && r.missing: // a table may drop a licence that has ended
 		return nil, 0
 	case s.Final && !want.status.Final() && !problem.hidesStatus():
 		return nil, Final
@@ -256,13 +278,14 @@ func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
 		return nil, problem
 	case s.Status == statuslog.StatusInDoubt && want.status == statuslog.StatusValid:
 		return nil, InDoubt
-	case !open && !want.status.Final():
+	case adverse && !want.status.Final():
 		if why := mayReplace(r, h.statedBy(s.Entry), now); why != 0 {
 			return nil, why
 		}
 	}
 
-	if !want.status.Final() && (want.status != statuslog.StatusValid || !due(want.expires, now)) {
+	endIsDue := want.status == statuslog.StatusValid && due(want.expires, now) // see expiryLead
+	if !want.status.Final() && !endIsDue {
 		want.expires = 0
 	}
 
@@ -281,19 +304,26 @@ func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
 // status itself, and have left it after e was recorded.
 func mayReplace(r *row, e *statuslog.Entry, now trust.Time) Problem {
 	at := trust.Time(r.at / 1e6)
+	byPerson := !fromConnector(e)
+	startsEarlier := !r.effective.IsZero() && r.effective < e.Effective
+	provablyLater := !r.undated && at > e.Recorded && !startsEarlier
+
 	switch {
-	case fromConnector(e) && e.Status == statuslog.StatusOther && r.status != statuslog.StatusValid:
+	case !byPerson && e.Status == statuslog.StatusOther && r.status != statuslog.StatusValid:
+		return 0 // the licence stays invalid, and gets a more exact status
 	case r.at <= r.before: // the database was restored, or its times are too coarse to show that it was not
 		return Older
 	case r.effective > now.Add(clockSlack):
 		return NotYet
 	case leftOtherSource(e): // the licence has moved here
-	case !fromConnector(e) && (!r.afterAdverse || at < e.Recorded):
+		return 0
+	case byPerson && (!r.afterAdverse || at < e.Recorded):
 		return ByPerson
-	case !fromConnector(e), aboutRow(e):
+	case byPerson, aboutRow(e):
+		return 0
 	case e.Status != statuslog.StatusOther && at < e.Effective:
 		return Older
-	case e.Number > r.batch && (r.undated || at <= e.Recorded || (!r.effective.IsZero() && r.effective < e.Effective)):
+	case e.Number > r.batch && !provablyLater:
 		// This state directory has not seen the row behind e: it is new, or from a backup. The
 		// source may have backdated e, so only the time at which the log recorded it shows that a
 		// row is later.
@@ -336,15 +366,15 @@ func eventFor(r *row, h history, s statuslog.State, now trust.Time) (*statuslog.
 
 	switch length := statuslog.HistoryLength(h.entries); {
 	case e.Status.Final() || e.Corrects != nil || length < statuslog.MaxHistory-1:
+		return &e, 0
 	case e.Status == statuslog.StatusValid: // the last place is kept for an adverse event
 		return nil, HistoryFull
 	case length < statuslog.MaxHistory:
+		return &e, 0
 	case s.Status == statuslog.StatusValid: // only a correction is still accepted, and it makes the status "other"
 		e.Corrects = &s.Entry.Ref
 		return &e, HistoryFull
 	default:
 		return nil, HistoryFull
 	}
-
-	return &e, 0
 }

@@ -82,13 +82,13 @@ func TestVoidEndsAreSettled(t *testing.T) {
 		"and the row's is due":    {"", row{expires: now + 3600}, statuslog.StatusInDoubt, InDoubt},
 		"a list repeats it": {
 			"",
-			row{stated: true, bySubject: true, effective: end - 1, expires: end},
+			row{fromList: true, bySubject: true, effective: end - 1, expires: end},
 			statuslog.StatusExpired,
 			0,
 		},
 		"a list disowns it": {
 			"",
-			row{stated: true, bySubject: true, effective: now, expires: statuslog.NoEnd},
+			row{fromList: true, bySubject: true, effective: now, expires: statuslog.NoEnd},
 			statuslog.StatusValid,
 			0,
 		},
@@ -114,7 +114,7 @@ func TestVoidEndsAreSettled(t *testing.T) {
 		var problem Problem
 		for pass := range 2 {
 			var e *statuslog.Event
-			if r.stated {
+			if r.fromList {
 				e, problem = decideChange(&r, &h, now, now)
 			} else if e, problem = v.supplement(&r, h, nil, 0, now); e != nil {
 				h.entries = append(h.entries, statuslog.Entry{

@@ -52,16 +52,22 @@ func (p *parser) each(in *source.Row, file *namedFile, f func(row) error) error 
 	fields := &in.Fields
 	hasFile := file != nil
 	var licence row
-	if !hasFile || cmp.Or(fields[source.Identifier], fields[source.Handle], fields[source.Subject]) != "" {
+	namesLicence := cmp.Or(fields[source.Identifier], fields[source.Handle], fields[source.Subject]) != ""
+	if !hasFile || namesLicence {
 		var err error
-		if licence, err = p.parse(in, p.name); err == nil {
-			licence.pins = hasFile && fields[source.Identifier] != "" && licence.key.kind() == statuslog.KindCredential
-			err = p.imply(&licence, f)
-		}
-
-		if err != nil || !hasFile {
+		licence, err = p.parse(in, p.name)
+		if err != nil {
 			return err
 		}
+
+		licence.pins = hasFile && fields[source.Identifier] != "" && licence.key.kind() == statuslog.KindCredential
+		if err := p.imply(&licence, f); err != nil {
+			return err
+		}
+	}
+
+	if !hasFile {
+		return nil
 	}
 
 	ranges := file.Ranges
@@ -186,6 +192,7 @@ func (p *parser) readPath(path string, f *namedFile) (err error) {
 		return err
 	}
 
+	// A file that cannot be read is a flaw of its row, and keeps the ranges of its note.
 	f.File = note.Last
 	f.earlier = note.All
 	f.bad = true
@@ -209,6 +216,7 @@ func (p *parser) readPath(path string, f *namedFile) (err error) {
 		note.Last = found
 		f.bad = false
 	case !slices.Contains(note.Last.Ranges, found.Ranges[len(found.Ranges)-1]):
+		// it is another file, and not what is left of the last one
 		note.Stamp = ""
 		note.Last = found
 	}
@@ -255,14 +263,13 @@ func union(a, b []trust.Digest) []trust.Digest {
 // affirmation returns the event that affirms the file of a valid row, or changes its end or its
 // licence. It returns nil if the log needs none.
 func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem Problem) {
-	if !r.affirms ||
-		r.missing ||
-		r.links != "" ||
-		r.status != statuslog.StatusValid ||
-		r.flaw.hidesStatus() ||
-		r.flaw == BadTime ||
-		r.effective > now.Add(clockSlack) {
-		return nil, problem
+	if !r.affirms || r.missing || r.links != "" {
+		return nil, 0
+	}
+
+	inForce := r.status == statuslog.StatusValid && r.effective <= now.Add(clockSlack)
+	if !inForce || r.flaw.hidesStatus() || r.flaw == BadTime {
+		return nil, 0
 	}
 
 	h := v.historyOf(statuslog.KindAffirmation, r.allSubjects()...)
@@ -276,6 +283,8 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 	}
 	if r.licence != nil {
 		licence := v.historyOf(statuslog.KindCredential, r.licence...).subject
+
+		// A file cannot leave another licence whose status keeps its links.
 		binds := func(linked trust.Subject) bool {
 			if linked == licence {
 				return false
@@ -288,7 +297,8 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 			return nil, InDoubt
 		}
 
-		if s.Licence == nil || ((*s.Licence != licence || s.VoidLink != nil) && !binds(*s.Licence)) {
+		needsRelink := s.Licence != nil && (*s.Licence != licence || s.VoidLink != nil)
+		if s.Licence == nil || (needsRelink && !binds(*s.Licence)) {
 			e.Licence = &licence
 		}
 	}
@@ -308,6 +318,10 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 	}
 
 	void := voidEndToReplace(r, h, s, now)
+	sameEnd := s.Expires == e.Expires && void == nil
+	bothEnded := ended(s.Expires, now) && ended(e.Expires, now)
+	upToDate := e.Licence == nil && (sameEnd || bothEnded)
+
 	switch {
 	case s.Entry == nil && r.flaw == BadFile:
 		return nil, problem
@@ -316,9 +330,7 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		if ended(r.expires, now) {
 			e.Effective = min(e.Effective, r.expires-1)
 		}
-	case e.Licence == nil &&
-		((s.Expires == e.Expires && void == nil) || (ended(s.Expires, now) && ended(e.Expires, now))),
-		statuslog.HistoryLength(h.entries) >= statuslog.MaxHistory:
+	case upToDate, statuslog.HistoryLength(h.entries) >= statuslog.MaxHistory:
 		if s.At(now).Status == statuslog.StatusInDoubt || s.VoidLink != nil {
 			problem = cmp.Or(problem, InDoubt)
 		}
@@ -349,7 +361,8 @@ func onlyLink(e *statuslog.Event, h history, s statuslog.State) *statuslog.Event
 	}
 
 	if at < statuslog.FirstEffective {
-		if at = statuslog.FirstEffective; at >= h.lastEnd().Effective {
+		at = statuslog.FirstEffective
+		if at >= h.lastEnd().Effective {
 			return nil
 		}
 	}

@@ -70,11 +70,11 @@ func prevailing(group []row) []row {
 		return group
 	}
 
-	var superseded, ended bool
+	var superseded, hasOwnFinal bool
 	var versions []trust.Subject // of the highest valid version above
 	for _, r := range group {
 		superseded = superseded || r.lower
-		ended = ended || (!r.lower && r.status.Final())
+		hasOwnFinal = hasOwnFinal || (!r.lower && r.status.Final())
 		if r.lower && cmp.Or(len(r.versions)-len(versions), compareSubjects(r.versions, versions)) > 0 {
 			versions = r.versions
 		}
@@ -87,7 +87,11 @@ func prevailing(group []row) []row {
 	}
 
 	return slices.DeleteFunc(group, func(r row) bool {
-		return (r.lower && ended) || (superseded && !ended && !r.lower && r.links == "")
+		if hasOwnFinal {
+			return r.lower
+		}
+
+		return superseded && !r.lower && r.links == ""
 	})
 }
 
@@ -126,7 +130,8 @@ func (h *history) lastEnd() *statuslog.Entry {
 // endedByPerson reports whether last is a person's statement of an earlier end than the row's. That
 // end stays until the row's is edited, or else an unchanged table would undo it.
 func (v *view) endedByPerson(r *row, last *statuslog.Entry) bool {
-	if last == nil || last.Expires.IsZero() || fromConnector(last) || r.stated || r.expires <= last.Expires {
+	isPersonsEnd := last != nil && !last.Expires.IsZero() && !fromConnector(last)
+	if !isPersonsEnd || r.fromList || r.expires <= last.Expires {
 		return false
 	}
 
@@ -159,36 +164,39 @@ func (v *view) supplement(
 	}
 
 	s := h.state()
-	if r.status == statuslog.StatusValid && s.Status == statuslog.StatusValid &&
-		!problem.hidesStatus() && r.links == "" && r.effective <= now.Add(clockSlack) {
-		switch last := h.statedBy(s.LastEnd); {
-		case v.endedByPerson(r, last):
-			return nil, cmp.Or(problem, overruled(r, s, now))
-		case r.missing && last != nil && !fromConnector(last) && last.Recorded > r.expires:
-			// the row may have been deleted before this renewal
-			return nil, problem
+	bothValid := r.status == statuslog.StatusValid && s.Status == statuslog.StatusValid
+	rowApplies := !problem.hidesStatus() && r.links == "" && r.effective <= now.Add(clockSlack)
+	if !bothValid || !rowApplies {
+		return firstEvent(r, h, now), problem
+	}
+
+	last := h.statedBy(s.LastEnd)
+	if v.endedByPerson(r, last) {
+		return nil, cmp.Or(problem, overruled(r, s, now))
+	}
+
+	renewedByPerson := last != nil && !fromConnector(last) && last.Recorded > r.expires
+	if r.missing && renewedByPerson { // the row may have been deleted before this renewal
+		return nil, problem
+	}
+
+	if !v.voidEndOfPerson(r, h) {
+		if end := endOf(r, h, s, voidEndToReplace(r, h, s, now), now); end != nil {
+			return end, problem
+		}
+	} else if end := endOf(r, h, s, nil, now); end != nil {
+		// the end that counts can be replaced by an event too early to settle a void one
+		end.Effective = h.lastEnd().Effective
+		wouldSettle := func(void *statuslog.Entry) bool { return void.Effective <= end.Effective }
+		if !s.Expires.IsZero() && !slices.ContainsFunc(h.voidEnds(), wouldSettle) {
+			return end, problem
 		}
 
-		if !v.voidEndOfPerson(r, h) {
-			if end := endOf(r, h, s, voidEndToReplace(r, h, s, now), now); end != nil {
-				return end, problem
-			}
-		} else if end := endOf(r, h, s, nil, now); end != nil {
-			// the end that counts can be replaced by an event too early to settle a void one
-			end.Effective = h.lastEnd().Effective
-			if !s.Expires.IsZero() &&
-				!slices.ContainsFunc(h.voidEnds(), func(e *statuslog.Entry) bool {
-					return e.Effective <= end.Effective
-				}) {
-				return end, problem
-			}
+		problem = cmp.Or(problem, InDoubt)
+	}
 
-			problem = cmp.Or(problem, InDoubt)
-		}
-
-		if s.At(now).Status == statuslog.StatusInDoubt {
-			problem = cmp.Or(problem, InDoubt)
-		}
+	if s.At(now).Status == statuslog.StatusInDoubt {
+		problem = cmp.Or(problem, InDoubt)
 	}
 
 	return firstEvent(r, h, now), problem
@@ -209,9 +217,10 @@ func (h *history) voidEnds() (ends []*statuslog.Entry) {
 
 // voidEndOfPerson is endedByPerson for void ends. An end from the row would settle them.
 func (v *view) voidEndOfPerson(r *row, h history) bool {
-	if r.stated || !slices.ContainsFunc(h.voidEnds(), func(e *statuslog.Entry) bool {
+	isPersonsEarlierEnd := func(e *statuslog.Entry) bool {
 		return !fromConnector(e) && (r.expires.IsZero() || r.expires > e.Expires)
-	}) {
+	}
+	if r.fromList || !slices.ContainsFunc(h.voidEnds(), isPersonsEarlierEnd) {
 		return false
 	}
 
@@ -222,7 +231,7 @@ func (v *view) voidEndOfPerson(r *row, h history) bool {
 // voidEndToReplace returns the latest void end in h if one is due, and otherwise nil. The table
 // replaces the connector's own ends, as it does while they count.
 func voidEndToReplace(r *row, h history, s statuslog.State, now trust.Time) (latest *statuslog.Entry) {
-	if r.stated || s.VoidEnd == nil || !due(s.VoidEnd.Expires, now) {
+	if r.fromList || s.VoidEnd == nil || !due(s.VoidEnd.Expires, now) {
 		return nil
 	}
 
@@ -272,15 +281,15 @@ func overruled(r *row, s statuslog.State, now trust.Time) Problem {
 // row was edited. So is void, which may be nil.
 func endOf(r *row, h history, s statuslog.State, void *statuslog.Entry, now trust.Time) *statuslog.Event {
 	last := h.lastEnd()
-	stated := cmp.Or(h.statedBy(s.LastEnd), last)
-	renewed := !stated.Expires.IsZero() && !fromConnector(stated) && r.expires > stated.Expires
+	replaced := cmp.Or(h.statedBy(s.LastEnd), last)
+	extendsPersonsEnd := !replaced.Expires.IsZero() && !fromConnector(replaced) && r.expires > replaced.Expires
 	e := &statuslog.Event{
 		Kind:       statuslog.KindCredential,
 		Subject:    h.subject,
 		Status:     statuslog.StatusValid,
 		SourceCode: sourceCode(r.word),
 	}
-	if r.stated {
+	if r.fromList {
 		e.SourceCode = r.word
 	}
 
@@ -290,21 +299,23 @@ func endOf(r *row, h history, s statuslog.State, void *statuslog.Entry, now trus
 	if void != nil {
 		e.Effective = max(e.Effective, void.Effective)
 		if last.Expires.IsZero() {
-			stated = void
+			replaced = void
 		}
 	}
 
 	e.Expires = max(end, e.Effective+1)
 	room := statuslog.MaxHistory - statuslog.HistoryLength(h.entries)
+	canWait := !due(r.expires, now) && !due(s.Expires, now) && !extendsPersonsEnd
+	statesThisEnd := func(logged statuslog.Entry) bool { return !logged.Void && logged.Expires == end }
+
 	switch {
-	case void == nil && ((!due(r.expires, now) && !due(s.Expires, now) && !renewed) || e.Expires == s.Expires),
-		ended(r.expires, now) && ended(s.Expires, now):
+	case void == nil && (canWait || e.Expires == s.Expires):
 		return nil
-	case r.stated &&
-		(!ended(r.expires, now) ||
-			slices.ContainsFunc(h.entries, func(l statuslog.Entry) bool { return !l.Void && l.Expires == end })):
+	case ended(r.expires, now) && ended(s.Expires, now):
+		return nil
+	case r.fromList && (!ended(r.expires, now) || slices.ContainsFunc(h.entries, statesThisEnd)):
 		return nil // a list of changes may be sent again after a renewal
-	case r.expires.IsZero() && (r.flaw >= BadTime || !fromConnector(stated)):
+	case r.expires.IsZero() && (r.flaw >= BadTime || !fromConnector(replaced)):
 		// the row does not say that there is no end
 		return nil
 	case room < 1, room == 1 && !due(r.expires, now): // the last place is kept for an event against the licence

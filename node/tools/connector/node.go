@@ -42,9 +42,8 @@ func ask[T any](ctx context.Context, c *Connector, send func() (T, error)) (T, e
 	for start, first := time.Now(), true; ; first = false {
 		out, err := send()
 		p, refused := errors.AsType[*client.ProblemError](err)
-		if !refused ||
-			(p.Status != http.StatusTooManyRequests && p.Status != http.StatusServiceUnavailable) ||
-			time.Since(start) > retryTimeout {
+		busy := refused && (p.Status == http.StatusTooManyRequests || p.Status == http.StatusServiceUnavailable)
+		if !busy || time.Since(start) > retryTimeout {
 			return out, err
 		}
 
@@ -115,7 +114,7 @@ func (c *Connector) storePage(page *api.OwnBatches) error {
 			return err
 		}
 
-		// Pebble is faster so
+		// Pebble is faster if the keys ascend.
 		slices.SortFunc(entries, func(a, b statuslog.Entry) int { return bytes.Compare(a.Subject[:], b.Subject[:]) })
 		for j := range entries {
 			if err := w.putEntry(&entries[j]); err != nil {

@@ -36,7 +36,8 @@ type reading struct {
 	took      time.Duration
 }
 
-// read reads the source. It may run beside a pass. The caller must close the rows.
+// read reads the source, as a table or else as a list of changes. It may run beside a pass. The
+// caller must close the rows.
 func (c *Connector) read(ctx context.Context, a *authority, since time.Time, table bool) (_ *reading, err error) {
 	out := &reading{rows: &sorter{dir: c.dir}, authority: a, unmapped: map[string]bool{}, types: map[string]bool{}}
 	p := parser{
@@ -63,7 +64,8 @@ func (c *Connector) read(ctx context.Context, a *authority, since time.Time, tab
 		depth:  4 * runtime.GOMAXPROCS(0),
 		next: func(in *source.Row, file *namedFile) error {
 			if out.count%1024 == 0 || file != nil { // the snapshot may be later than the start of the read
-				if p.now = time.Now(); p.now.Sub(shown) > progressEvery {
+				p.now = time.Now()
+				if p.now.Sub(shown) > progressEvery {
 					shown = p.now
 					c.cfg.Log.Info("reading the source", "rows", out.count, "total", in.Total)
 				}
@@ -72,15 +74,15 @@ func (c *Connector) read(ctx context.Context, a *authority, since time.Time, tab
 			out.count++
 			onlyPrinted = onlyPrinted && file == nil && isPrintedNumber(in.Fields[source.Identifier])
 			return p.each(in, file, func(r row) error {
+				statesKind := r.key.kind() > statuslog.KindCredential && in.Fields[source.Kind] != ""
 				switch {
-				case table &&
-					(r.links != "" || (r.key.kind() > statuslog.KindCredential && in.Fields[source.Kind] != "")):
+				case table && (r.links != "" || statesKind):
 					return errOnlyChanges
 				case !table && in.Fields[source.SourceCode] == "":
 					r.word = ""
 				}
 
-				r.stated = !table
+				r.fromList = !table
 				out.newest = max(out.newest, min(r.at, p.now.UnixMicro()))
 				return out.rows.add(&r)
 			})

@@ -128,12 +128,23 @@ const DroppedFile = "dropped.csv"
 // because its row names no licence and is not confirmed. pending and settled may be nil.
 func (s *store) drops(r, pending, settled *row) bool {
 	if last := cmp.Or(pending, settled); last != nil && r.key.kind() == 0 {
-		return r.missing && !last.missing && last.status != statuslog.StatusValid && last.since > s.UnnamedConfirmed
+		vanished := r.missing && !last.missing
+		return vanished && s.holdsUnnamed(last)
 	}
 
-	return pending != nil && !s.clearsAdverse(pending.since) && !pending.missing && !pending.flaw.hidesStatus() &&
-		pending.status != statuslog.StatusValid && (settled == nil || settled.status != pending.status) &&
-		(r.missing || r.status == statuslog.StatusValid)
+	if pending == nil || s.clearsAdverse(pending.since) {
+		return false
+	}
+
+	adverse := pending.status != statuslog.StatusValid && !pending.missing && !pending.flaw.hidesStatus()
+	unsent := settled == nil || settled.status != pending.status
+	takenBack := r.missing || r.status == statuslog.StatusValid
+	return adverse && unsent && takenBack
+}
+
+// holdsUnnamed reports whether r is an adverse row that names no licence and is not confirmed.
+func (s *store) holdsUnnamed(r *row) bool {
+	return r.key.kind() == 0 && r.status != statuslog.StatusValid && r.since > s.UnnamedConfirmed
 }
 
 // noteDropped adds lines to DroppedFile if a change is held. A mended table and a restored one look

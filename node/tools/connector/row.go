@@ -60,7 +60,7 @@ type row struct {
 	bySubject bool
 	affirms   bool            // it is about the range that reaches the end of a file
 	byDigest  bool            // and the source gave only that range's digest
-	stated    bool            // it is from a list of changes
+	fromList  bool            // it is from a list of changes
 	version   int             // of the 证照标识 in the source's row; 0: none
 	lower     bool            // the row about a higher version implies it
 	pins      bool            // a file is linked to it
@@ -143,7 +143,9 @@ func (p *parser) parse(in *source.Row, name func(*source.Row, *row) error) (r ro
 		r.links = f[source.Successor] + " " + f[source.Corrects]
 	}
 
-	if (r.reason != "" || f[source.SourceCode] != "") &&
+	// The texts are checked by themselves, so that a bad one does not hide the status.
+	hasTexts := r.reason != "" || f[source.SourceCode] != ""
+	if hasTexts &&
 		!p.acceptable(row{key: someKey, status: statuslog.StatusOther, reason: r.reason, word: f[source.SourceCode]}) {
 		r.reason = ""
 		r.word = ""
@@ -197,7 +199,12 @@ func (p *parser) status(word string) (statuslog.Status, bool) {
 	}
 
 	s, err := statuslog.ParseStatus(word)
-	return s, err == nil && (len(p.words) == 0 || word[0] > '9')
+	if err != nil {
+		return s, false
+	}
+
+	isCode := word[0] <= '9'
+	return s, !isCode || len(p.words) == 0
 }
 
 // name sets the key and the name. The identifier goes first, because it reaches every form of a
@@ -208,7 +215,7 @@ func (p *parser) name(in *source.Row, r *row) error {
 	var subject trust.Subject
 	r.name = cmp.Or(f[source.Identifier], f[source.Handle], f[source.Subject])
 	switch {
-	case err != nil:
+	case err != nil: // with an unknown kind, the row names nothing
 	case identifier.IsLocal(f[source.Identifier]):
 		return statement.ErrLocalNumber
 	case f[source.Identifier] != "" && len(p.keys) == 0:
@@ -217,10 +224,12 @@ func (p *parser) name(in *source.Row, r *row) error {
 		subject = p.identify(r)
 	case f[source.Handle] != "" && kind != statuslog.KindSeal:
 		subject, _ = route.HandleSubject(plain(r.name)) // zero after an error
-	case subject.UnmarshalText([]byte(strings.ToLower(plain(f[source.Subject])))) != nil:
-		subject = trust.Subject{}
 	default:
-		r.bySubject = true
+		err := subject.UnmarshalText([]byte(strings.ToLower(plain(f[source.Subject]))))
+		r.bySubject = err == nil
+		if err != nil {
+			subject = trust.Subject{}
+		}
 	}
 
 	r.key = keyOf(kind, subject)
@@ -233,7 +242,8 @@ func (p *parser) name(in *source.Row, r *row) error {
 
 // namesNothing gives r the key and the flaw of a row without a licence.
 func (r *row) namesNothing(in *source.Row) {
-	if r.name = fmt.Sprintf("%.256s", r.name); r.name == "" && in.Line > 0 {
+	r.name = fmt.Sprintf("%.256s", r.name)
+	if r.name == "" && in.Line > 0 {
 		r.name = "#" + strconv.Itoa(in.Line)
 	}
 
@@ -267,36 +277,39 @@ func isPrintedNumber(text string) bool {
 // keys" in docs/formats/writers.md.
 func (p *parser) identify(r *row) trust.Subject {
 	licence, _, err := identifier.ParseLicence(identifier.Canonical(r.name))
-	if err != nil {
+	parsed := err == nil
+	if !parsed {
 		if meant, _, fault := identifier.ParseLicence(identifier.Canonical(plain(r.name))); fault == nil {
 			licence = meant
 			r.name = plain(r.name)
-			err = nil
+			parsed = true
 		}
 	}
 
-	bare, marked := strings.CutPrefix(r.name, identifier.Verbatim)
+	bare, verbatim := strings.CutPrefix(r.name, identifier.Verbatim)
 	r.version = licence.Version
-	switch foreign := err == nil && licence.Issuer != p.Authority; {
+	foreign := parsed && licence.Issuer != p.Authority
+	odd := !parsed || (foreign && licence.Strict())
+	switch {
 	case foreign && p.listed[licence.Issuer]:
 		r.flaw = OtherAuthority
 		return trust.Subject{}
-	case err != nil && identifier.Check(identifier.Verbatim+bare) != nil:
+	case !parsed && identifier.Check(identifier.Verbatim+bare) != nil:
 		return trust.Subject{}
-	case err != nil && isPrintedNumber(r.name): // a revocation under it would reach no credential
+	case !parsed && isPrintedNumber(r.name): // a revocation under it would reach no credential
 		return trust.Subject{}
-	case !marked && (err != nil || (foreign && licence.Strict())): // a real licence may carry it
+	case odd && !verbatim: // a real licence may carry it
 		r.flaw = OddIdentifier
 	}
 
-	if err != nil && statement.HidesLower(r.name) {
+	if !parsed && statement.HidesLower(r.name) {
 		r.flaw = LowerStay
 		p.sawLowerStay = true
 	}
 
 	if p.types[licence.Type] {
 		p.foundTypes[licence.Type] = true
-	} else if err == nil {
+	} else if parsed {
 		p.foundTypes[""] = true
 	}
 
@@ -309,15 +322,15 @@ func (p *parser) identify(r *row) trust.Subject {
 	}
 
 	oldest := r.subjects[len(p.keys)-1]
-	codes, known := p.codes[licence.Type]
-	if !known {
-		codes = err == nil && registry.GrantsCodes(p.anchors, licence.Type)
+	hasCodes, cached := p.codes[licence.Type]
+	if !cached {
+		hasCodes = parsed && registry.GrantsCodes(p.anchors, licence.Type)
 		if len(p.codes) < 1000 {
-			p.codes[licence.Type] = codes
+			p.codes[licence.Type] = hasCodes
 		}
 	}
 
-	if codes {
+	if hasCodes { // a first event then uses the oldest key
 		slices.Reverse(r.subjects)
 	}
 
@@ -343,7 +356,8 @@ func (p *parser) times(in *source.Row, r *row) {
 
 	if text := in.Fields[source.Expires]; text != "" {
 		var readable bool
-		if r.expires, readable = fields.End(text, p.zone); !readable {
+		r.expires, readable = fields.End(text, p.zone)
+		if !readable {
 			r.flaw = max(r.flaw, BadTime)
 		} else if r.bySubject && r.key.kind() == statuslog.KindCredential && text == statuslog.NoEnd.String() {
 			// as `hutong issuer show --disown` writes it

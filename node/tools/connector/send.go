@@ -36,6 +36,10 @@ type item struct {
 	settles bool // the event is a supplement, and the row has no other
 }
 
+// standsForRow is false for an affirmation that accompanies another event of its row, so that the
+// row is settled and reported once.
+func (it *item) standsForRow() bool { return it.event.Kind != statuslog.KindAffirmation || it.settles }
+
 // An outbox sends the events of one pass in batches.
 type outbox struct {
 	*Connector
@@ -47,10 +51,11 @@ type outbox struct {
 	// set by writeReport
 	report reporter
 
-	stages map[trust.Digest]state.ProposalStatus // of the authority's proposals; nil if it needs none
-	queues [2]queue                              // of events to append, and of events to propose
-	sent   int
-	shown  time.Time // when progress was last logged
+	stages    map[trust.Digest]state.ProposalStatus // of the authority's proposals; nil if it needs none
+	toAppend  queue
+	toPropose queue
+	sent      int
+	shown     time.Time // when progress was last logged
 }
 
 type queue struct {
@@ -72,16 +77,20 @@ func (c *Connector) newOutbox(ctx context.Context) (*outbox, error) {
 
 	o.stages = map[trust.Digest]state.ProposalStatus{}
 	for _, p := range all {
-		// from before a crash, or from a person
-		if o.stages[p.ID] = state.ProposalStatus(p.Stage); isOpen(o.stages[p.ID]) && !c.noted[p.ID] {
-			p, err = ask(ctx, c, func() (api.Proposal, error) { return c.cfg.Node.Proposal(ctx, c.cfg.Token, p.ID) })
-			if err == nil {
-				err = c.note(&p)
-			}
+		stage := state.ProposalStatus(p.Stage)
+		o.stages[p.ID] = stage
+		if !isOpen(stage) || c.noted[p.ID] {
+			continue
+		}
 
-			if err != nil {
-				return nil, err
-			}
+		// It is from before a crash, or from a person.
+		p, err = ask(ctx, c, func() (api.Proposal, error) { return c.cfg.Node.Proposal(ctx, c.cfg.Token, p.ID) })
+		if err != nil {
+			return nil, err
+		}
+
+		if err := c.note(&p); err != nil {
+			return nil, err
 		}
 	}
 
@@ -131,11 +140,13 @@ func (o *outbox) proposed(it *item) (p Problem) {
 	o.view.each(tableProposed, keyOf(it.event.Kind, it.event.Subject), func(_, value []byte) {
 		stage := o.stages[trust.Digest(value)]
 		rest := value[len(trust.Digest{}):]
+		status := statuslog.Status(rest[0])
+		pass := binary.BigEndian.Uint64(rest[1:])
 		switch {
-		case statuslog.Status(rest[0]) != it.event.Status:
+		case status != it.event.Status: // it proposed another change
 		case isOpen(stage):
 			p = Unapproved
-		case stage == state.ProposalRejected && it.row.since <= binary.BigEndian.Uint64(rest[1:]):
+		case stage == state.ProposalRejected && it.row.since <= pass:
 			p = Rejected
 		}
 	})
@@ -152,24 +163,27 @@ func (o *outbox) addRow(
 	e *statuslog.Event,
 	problem Problem,
 	now trust.Time,
-) (err error) {
+) error {
 	supplement, problem := o.view.supplement(r, h, e, problem, now)
-	switch {
-	case e != nil:
-		err = o.add(ctx, item{event: *e, row: r, problem: problem})
-	case supplement == nil:
+	if e == nil && supplement == nil {
 		return o.done(&item{row: r, problem: problem}, 0)
 	}
 
-	if err != nil || supplement == nil {
-		return err
+	if e != nil {
+		if err := o.add(ctx, item{event: *e, row: r, problem: problem}); err != nil {
+			return err
+		}
+	}
+
+	if supplement == nil {
+		return nil
 	}
 
 	return o.add(ctx, item{event: *supplement, row: r, problem: problem, settles: e == nil})
 }
 
 func (o *outbox) add(ctx context.Context, it item) error {
-	q := &o.queues[0]
+	q := &o.toAppend
 	if o.stages != nil {
 		if held := o.proposed(&it); held != 0 {
 			return o.done(&it, held)
@@ -177,13 +191,13 @@ func (o *outbox) add(ctx context.Context, it item) error {
 
 		history := o.view.historyOf(it.event.Kind, it.event.Subject).entries
 		if it.event.Kind != statuslog.KindIssuance && state.NeedsApproval(it.event, history) {
-			q = &o.queues[1]
+			q = &o.toPropose
 		}
 	}
 
 	it.event.SourceCode = codeInLog(it.event.SourceCode, o.cfg.Name)
 	q.items = append(q.items, it)
-	q.bytes = q.bytes + 220 + 2*(len(it.event.Reason)+len(it.event.SourceCode)+len(it.row.links))
+	q.bytes += 220 + 2*(len(it.event.Reason)+len(it.event.SourceCode)+len(it.row.links))
 	if it.event.Licence != nil || it.event.Corrects != nil {
 		q.bytes += 80
 	}
@@ -196,11 +210,11 @@ func (o *outbox) add(ctx context.Context, it item) error {
 }
 
 func (o *outbox) flush(ctx context.Context) error {
-	if err := o.send(ctx, &o.queues[0]); err != nil {
+	if err := o.send(ctx, &o.toAppend); err != nil {
 		return err
 	}
 
-	return o.send(ctx, &o.queues[1])
+	return o.send(ctx, &o.toPropose)
 }
 
 func (o *outbox) send(ctx context.Context, q *queue) (err error) {
@@ -214,13 +228,13 @@ func (o *outbox) send(ctx context.Context, q *queue) (err error) {
 	}
 
 	var held Problem
-	if q == &o.queues[0] && o.cfg.DryRun {
+	if q == &o.toAppend && o.cfg.DryRun {
 		o.list(q.items)
-	} else if q == &o.queues[0] {
+	} else if q == &o.toAppend {
 		err = o.append(ctx, events)
 	}
 
-	if q == &o.queues[1] || hasCode(err, state.ApprovalRequired) {
+	if q == &o.toPropose || hasCode(err, state.ApprovalRequired) {
 		held = Unapproved
 		err = o.propose(ctx, events)
 	}
@@ -258,9 +272,9 @@ func (o *outbox) append(ctx context.Context, events []statuslog.Event) error {
 		return fmt.Errorf("sending batch %d: %w", o.number+1, err)
 	}
 
-	o.number = o.number + 1
-	o.sent = o.sent + len(events)
-	o.total = o.total + len(events)
+	o.number++
+	o.sent += len(events)
+	o.total += len(events)
 	if time.Since(o.shown) > progressEvery {
 		o.shown = time.Now()
 		o.cfg.Log.Info("sending statuses", "sent", o.sent)

@@ -40,9 +40,9 @@ func effectOf(r *row, e *statuslog.Event) effect {
 func (v *view) effect(r *row, e *statuslog.Event, now trust.Time) effect {
 	if e == nil {
 		if before, edited := v.editedEnd(r); edited {
-			was := ended(before, now)
-			is := ended(r.expires, now)
-			return effect{adverse: is && !was, lifts: was && !is}
+			hadEnded := ended(before, now)
+			hasEnded := ended(r.expires, now)
+			return effect{adverse: hasEnded && !hadEnded, lifts: hadEnded && !hasEnded}
 		}
 	}
 
@@ -79,7 +79,7 @@ func (t *pendingCounts) add(r *row, does effect, problem Problem, a *ChangeBudge
 		}
 
 		if does.lifts {
-			t.Lifted = t.Lifted + 1
+			t.Lifted++
 			t.undated = t.undated || r.undated
 		}
 
@@ -143,28 +143,16 @@ func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*
 	held := s.Emptied > s.Cleared
 	limits := c.limits(cmp.Or(s.Rows, rows))
 	if s.Rows == 0 { // the first load has years of changes, but few tables have mostly adverse rows or only bad ones
-		held = held ||
-			t.Adverse-t.implied > max(rows/2, limits.Adverse) ||
-			t.Lifted > limits.Lifted ||
-			t.Flawed > min(limits.Flawed, max(rows-1, 0))
+		mostlyAdverse := t.Adverse-t.implied > max(rows/2, limits.Adverse)
+		tooManyFlawed := t.Flawed > min(limits.Flawed, max(rows-1, 0))
+		held = held || mostlyAdverse || tooManyFlawed || t.Lifted > limits.Lifted
 	} else {
-		held = held || s.exceeds(t.Counts, limits, now) || (t.undated && (t.backwards || t.Missing > 0))
-		adverse := (Counts{Adverse: t.Adverse})
-		later := (Counts{Adverse: t.later})
-		switch {
-		case !held:
+		looksRestored := t.undated && (t.backwards || t.Missing > 0)
+		held = held || s.exceeds(t.Counts, limits, now) || looksRestored
+		if held {
+			t.Adverse -= s.admitAdverse(&t, limits, now)
+		} else {
 			s.use(t.Counts)
-		case !s.exceeds(adverse, limits, now):
-			s.use(adverse)
-			s.Held = 0
-			s.Adverse = s.Pass
-			t.Adverse = 0
-		case !s.exceeds(later, limits, now): // a single revocation does not wait for the mass change before it
-			s.use(later)
-			s.Adverse = s.Pass
-			t.Adverse = t.Adverse - t.later
-		default:
-			s.Held = s.Pass
 		}
 	}
 
@@ -180,6 +168,27 @@ func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*
 	}
 
 	return hold, c.publish(hold)
+}
+
+// admitAdverse clears those adverse statuses of a held change that fit their own budget, and
+// returns their number.
+func (s *store) admitAdverse(t *pendingCounts, limits Counts, now time.Time) int {
+	all := Counts{Adverse: t.Adverse}
+	later := Counts{Adverse: t.later}
+	switch {
+	case !s.exceeds(all, limits, now):
+		s.use(all)
+		s.Held = 0
+		s.Adverse = s.Pass
+		return all.Adverse
+	case !s.exceeds(later, limits, now): // a single revocation does not wait for the mass change before it
+		s.use(later)
+		s.Adverse = s.Pass
+		return later.Adverse
+	default:
+		s.Held = s.Pass
+		return 0
+	}
 }
 
 func (c *Connector) passCode(pass uint64) string {
@@ -223,8 +232,8 @@ func (c *Connector) settle(ctx context.Context, sourceHold *Hold) (err error) {
 		after := c.store.view()
 		for r := range after.rows(tableProblems) {
 			report(r, r.flaw)
-			if r.key.kind() == 0 && r.status != statuslog.StatusValid && r.since > c.store.UnnamedConfirmed {
-				unnamed = unnamed + int(r.spelling)
+			if c.store.holdsUnnamed(r) {
+				unnamed += int(r.spelling)
 				latest = max(latest, r.since)
 			}
 		}
@@ -273,24 +282,25 @@ func (c *Connector) sendPending(
 	v := o.view
 	w := c.store.change()
 	var encoded []byte
-	count := 0
-	kept := false
+	settledRows := 0
+	someStayPending := false
 	o.done = func(it *item, held Problem) error {
 		r := it.row
 		if held != 0 {
 			report(r, held)
-			waiting = waiting + 1
-			kept = true
+			waiting++
+			someStayPending = true
 			return nil
 		}
 
-		if it.event.Kind == statuslog.KindAffirmation && !it.settles {
+		if !it.standsForRow() {
 			return nil
 		}
 
-		count++
-		if r.status != statuslog.StatusValid &&
-			(it.event.Status == r.status || new(v.history(r)).state().Status == r.status) {
+		settledRows++
+		agreesOnAdverse := r.status != statuslog.StatusValid &&
+			(it.event.Status == r.status || new(v.history(r)).state().Status == r.status)
+		if agreesOnAdverse {
 			r.batch = o.number
 		}
 
@@ -330,19 +340,19 @@ func (c *Connector) sendPending(
 	for r := range v.rows(tablePending) {
 		h := v.history(r)
 		e, problem := decide(r, h, now)
-		switch cleared := r.since <= s.Cleared || (s.clearsAdverse(r.since) && v.effect(r, e, now).adverse); {
+		cleared := r.since <= s.Cleared || (s.clearsAdverse(r.since) && v.effect(r, e, now).adverse)
+		switch {
 		case v.err != nil:
+			return 0, v.err
 		case !cleared:
-			kept = true
+			someStayPending = true
 			if e != nil || problem != 0 || v.effect(r, e, now) != (effect{}) {
 				report(r, cmp.Or(problem, Unconfirmed))
 			}
 		default:
-			err = o.addRow(ctx, r, h, e, problem, now)
-		}
-
-		if err != nil {
-			return 0, err
+			if err := o.addRow(ctx, r, h, e, problem, now); err != nil {
+				return 0, err
+			}
 		}
 	}
 
@@ -354,7 +364,8 @@ func (c *Connector) sendPending(
 		return 0, v.err
 	}
 
-	if count > statuslog.MaxEvents && !kept { // or each later pass would step over all the deleted keys
+	// Otherwise each later pass would step over all the deleted keys.
+	if settledRows > statuslog.MaxEvents && !someStayPending {
 		w.clear(tablePending)
 	}
 

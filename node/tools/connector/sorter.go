@@ -51,7 +51,7 @@ func (s *sorter) add(r *row) (err error) {
 	n, err := s.file.Write(b.buffer)
 	b.buffer = b.buffer[:0]
 	b.chunks = append(b.chunks, [2]int64{s.size, int64(n)})
-	s.size = s.size + int64(n)
+	s.size += int64(n)
 	return err
 }
 
@@ -104,7 +104,8 @@ func (s *sorter) sorted(b *bucket, memory *[]byte) (encoded [][]byte, _ error) {
 	}
 
 	data = append(data, b.buffer...)
-	for *memory = data; len(data) > 0; {
+	*memory = data
+	for len(data) > 0 {
 		end := 4 + binary.BigEndian.Uint32(data)
 		encoded = append(encoded, data[4:end])
 		data = data[end:]

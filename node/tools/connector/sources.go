@@ -50,8 +50,8 @@ func (c *Connector) checkSource(ctx context.Context) (*Hold, error) {
 
 	// Another connector may have started since the profile was read, so ask before anything is sent.
 	profile := c.authority.AuthorityProfile
-	fresh := c.unsettled || s.Source == ""
-	if fresh {
+	maySend := c.unsettled || s.Source == ""
+	if maySend {
 		var err error
 		if profile, err = c.profile(ctx); err != nil {
 			return nil, err
@@ -92,7 +92,7 @@ func (c *Connector) checkSource(ctx context.Context) (*Hold, error) {
 	}
 
 	// Other connectors must not vouch for this table while it is loaded or held.
-	if fresh && !c.cfg.DryRun && profile.Instance(c.cfg.Name) < s.Instance {
+	if maySend && !c.cfg.DryRun && profile.Instance(c.cfg.Name) < s.Instance {
 		if profile, err = c.announce(ctx, c.cfg.Name, s.Instance); err != nil {
 			return nil, err
 		}

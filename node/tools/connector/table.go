@@ -93,6 +93,8 @@ func differences(ctx context.Context, v *view, table *sorter, found func(*row) e
 		}
 
 		r := merge(group)
+
+		// The known rows before this key have left the table.
 		last := known(&r.key)
 		for ; last != nil && last.key != r.key; last = known(&r.key) {
 			check(row{key: last.key, missing: true}, last)
@@ -138,9 +140,14 @@ func (c *Connector) storeRows(ctx context.Context, in *reading, comparison bool)
 		pending := v.row(tablePending, r.key)
 		settled := v.row(tableSettled, r.key)
 		last := cmp.Or(pending, settled)
-		// only a source that is whole may lift
-		if !comparison && (!r.partial(last) || (c.failed && r.status == statuslog.StatusValid)) {
-			continue
+		if !comparison {
+			if !r.partial(last) {
+				continue
+			}
+
+			if c.failed && r.status == statuslog.StatusValid { // only a source that is whole may lift
+				continue
+			}
 		}
 
 		if c.store.drops(&r, pending, settled) {

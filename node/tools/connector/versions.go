@@ -13,7 +13,8 @@ import (
 // suspension, revocation or rescission of a lower one. The table may not know of it. Without the
 // event, readers find the new version in doubt.
 func (v *view) waitsForPerson(r *row) bool {
-	if r.versions == nil || r.stated || r.missing || r.flaw.hidesStatus() || statement.CastsDoubt(r.status) {
+	soundTableRow := !r.fromList && !r.missing && !r.flaw.hidesStatus()
+	if r.versions == nil || !soundTableRow || statement.CastsDoubt(r.status) {
 		return false
 	}
 
@@ -86,7 +87,7 @@ func firstEvent(r *row, h history, now trust.Time) *statuslog.Event {
 		Effective:  min(cmp.Or(r.effective, trust.Time(r.at/1e6), now), now),
 		SourceCode: sourceCode(r.word),
 	}
-	if r.stated {
+	if r.fromList {
 		e.SourceCode = r.word
 	}
 

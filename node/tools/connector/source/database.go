@@ -90,8 +90,8 @@ func NewDatabase(cfg Config) (_ *Database, err error) {
 		}
 	}
 
-	if options.Has("sslrootcert") &&
-		!slices.Contains([]string{"verify-full", "verify-ca", "require"}, options.Get("sslmode")) {
+	usesRootCert := slices.Contains([]string{"verify-full", "verify-ca", "require"}, options.Get("sslmode"))
+	if options.Has("sslrootcert") && !usesRootCert {
 		return nil, errors.New("the database address: this sslmode would ignore sslrootcert; use sslmode=verify-full")
 	}
 
@@ -188,7 +188,7 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 			}
 		}
 
-		if whole && row.Total == 0 {
+		if whole && row.Total == 0 { // the row of NULLs
 			return nil
 		}
 

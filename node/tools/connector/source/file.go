@@ -61,7 +61,7 @@ func (f File) Read(ctx context.Context, _ time.Time, each func(*Row) error) (Res
 			parse = parseJSON
 		case parse == nil:
 			parse, err = csvParser(text)
-			total--
+			total-- // the header is no row
 			return err
 		}
 

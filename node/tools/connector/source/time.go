@@ -27,18 +27,16 @@ var (
 // 1970-01-02 in any zone, or in the year 9999. A server east of UTC prints the last second of that
 // year as 10000-01-01.
 func ParseTime(text string, zone *time.Location) (time.Time, error) {
-	if text == "" ||
-		text == "infinity" ||
-		text == "-infinity" ||
-		text == "长期" ||
-		strings.HasPrefix(text, "0000") ||
-		strings.HasPrefix(text, "10000-01-01") {
+	noDate := text == "" || text == "infinity" || text == "-infinity" || text == "长期"
+	outOfRange := strings.HasPrefix(text, "0000") || strings.HasPrefix(text, "10000-01-01")
+	if noDate || outOfRange {
 		return time.Time{}, nil
 	}
 
 	text = strings.ReplaceAll(strings.Replace(text, "T", " ", 1), "/", "-")
 	layouts := withoutZone
-	if strings.ContainsAny(text[min(len(text), len(time.DateOnly)):], "Z+-") {
+	afterDate := text[min(len(text), len(time.DateOnly)):]
+	if strings.ContainsAny(afterDate, "Z+-") {
 		layouts = withZone
 	}
 
