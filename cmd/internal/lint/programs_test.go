@@ -15,7 +15,7 @@ import (
 // go test links one program for each package with tests, in every run. That takes 1 to 3 CPU
 // seconds for a program with Pebble or a libp2p host, and about 0.4 for another.
 const (
-	maxHeavyPrograms = 25
+	maxHeavyPrograms = 26
 	maxLightPrograms = 110
 )
 

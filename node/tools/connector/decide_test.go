@@ -1,5 +1,3 @@
-//go:build integration
-
 package connector
 
 import (
@@ -91,7 +89,7 @@ func play(t *testing.T, story string) string {
 		if e, problem = decide(&r, h, now); e != nil {
 			entry.Event = *e
 			h.entries = append(h.entries, entry)
-			if retryIfLogChanged, _ := decide(&r, h, now); retryIfLogChanged != nil {
+			if again, _ := decide(&r, h, now); again != nil {
 				t.Errorf("%s: step %d is sent twice", story, i)
 			}
 		}
@@ -391,5 +389,32 @@ func TestStateOfAnotherVersionIsRefused(t *testing.T) {
 
 	if _, err := openStore(dir); err == nil || !strings.Contains(err.Error(), "has version 0") {
 		t.Errorf("openStore(a state without a version) = %v, want a refusal that names it", err)
+	}
+}
+
+func TestPartial(t *testing.T) {
+	valid := row{key: someKey, status: statuslog.StatusValid, spelling: 1}
+	respelled := row{key: someKey, status: statuslog.StatusValid, spelling: 2}
+	suspended := row{key: someKey, status: statuslog.StatusSuspended, spelling: 1}
+	lower := row{key: someKey, status: statuslog.StatusSuperseded, lower: true, spelling: 1}
+	for name, c := range map[string]struct {
+		last, read row
+		want       bool
+	}{
+		"a missing row returns":           {row{missing: true}, valid, true},
+		"the same spelling lifts":         {suspended, valid, true},
+		"another spelling lifts":          {suspended, respelled, false},
+		"another spelling suspends":       {respelled, suspended, true},
+		"another spelling stays valid":    {valid, respelled, true},
+		"after a contradiction":           {row{flaw: Twice, spelling: 1}, valid, false},
+		"without the higher version":      {lower, valid, false},
+		"a valid version is superseded":   {valid, lower, true},
+		"a revoked version is superseded": {row{status: statuslog.StatusRevoked}, lower, false},
+		"more rows without a licence":     {row{spelling: 1}, row{spelling: 2}, true},
+		"fewer rows without a licence":    {row{spelling: 2}, row{spelling: 1}, false},
+	} {
+		if got := c.read.partial(&c.last); got != c.want {
+			t.Errorf("%s: partial() = %v, want %v", name, got, c.want)
+		}
 	}
 }

@@ -1,0 +1,348 @@
+package connector
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// A nodeless is a connector with a store in memory and a mass-change limit of 2. It is its own
+// signer, and appends its events directly to its copy of the log.
+type nodeless struct {
+	*Connector
+	Signer
+	t    *testing.T
+	sent []string // the events of the current step
+	hold *Hold    // of the last step
+}
+
+func newNodeless(t *testing.T) *nodeless {
+	db := trusttest.Must(pebble.Open("", &pebble.Options{FS: vfs.NewMem(), Logger: quiet{pebble.DefaultLogger}}))
+	t.Cleanup(func() { db.Close() })
+
+	dir := t.TempDir()
+	n := &nodeless{t: t}
+	n.Connector = &Connector{
+		cfg: Config{
+			Signer: n,
+			Dir:    dir,
+			Log:    slog.New(slog.DiscardHandler),
+			Name:   statuslog.DefaultSource,
+			Zone:   trust.China,
+			Limit:  2,
+		},
+		dir:       dir,
+		store:     &store{db: db, reader: statuslog.DefaultSource},
+		authority: testParser(1).authority,
+	}
+	return n
+}
+
+func (n *nodeless) Append(_ context.Context, number uint64, events []statuslog.Event) error {
+	w := n.store.change()
+	for i, e := range events {
+		trusttest.Must(0, w.putEntry(&statuslog.Entry{
+			Ref:      statuslog.EventRef{Position: number, Index: uint32(i)},
+			Number:   number,
+			Recorded: trust.TimeOf(time.Now()),
+			Event:    e,
+		}))
+
+		text := e.Status.String()
+		if e.Kind != statuslog.KindCredential {
+			text = e.Kind.String() + "-" + text
+		}
+
+		if !e.Expires.IsZero() {
+			text += "+end"
+		}
+
+		n.sent = append(n.sent, text)
+	}
+
+	n.store.Number = number
+	return w.commit(false)
+}
+
+// fileOf returns a source with the columns identifier, status and extra. The rows are separated by
+// spaces. Each starts with letters, one for each licence that has this row; "a2" is the second
+// version of a, and "?" is no licence.
+func fileOf(extra []string, rows string) source.File {
+	lines := []string{strings.Join(append([]string{"identifier", "status"}, extra...), ",")}
+	for text := range strings.FieldsSeq(rows) {
+		fields := make([]string, 2+len(extra))
+		copy(fields, strings.Split(text, ","))
+		letters, second := strings.CutSuffix(fields[0], "2")
+		version := 1
+		if second {
+			version = 2
+		}
+
+		for _, letter := range letters {
+			fields[0] = ""
+			if letter != '?' {
+				fields[0] = trusttest.Must(identifier.NewLicence(licenceType, own, fmt.Sprint(letter), version)).Text()
+			}
+
+			lines = append(lines, strings.Join(fields, ","))
+		}
+	}
+
+	return source.File{Content: strings.NewReader(strings.Join(lines, "\n")), Written: time.Now()}
+}
+
+// step reads rows as a table, or after "list" as a list of changes. After "confirm", it first
+// confirms the last hold. It returns the events, and then the problems in brackets.
+func (n *nodeless) step(extra []string, rows string) string {
+	ctx := n.t.Context()
+	rows, confirms := strings.CutPrefix(rows, "confirm ")
+	if confirms {
+		trusttest.Must(0, Confirm(n.dir, n.hold.Code))
+	}
+
+	rows, isList := strings.CutPrefix(rows, "list ")
+	n.cfg.Source = fileOf(extra, rows)
+	n.sent = nil
+	if isList {
+		in := trusttest.Must(n.read(ctx, n.authority, time.Time{}, false))
+		defer in.rows.close()
+
+		n.hold = trusttest.Must(n.apply(ctx, in)).Hold
+	} else {
+		trusttest.Must(0, n.refresh(ctx))
+		trusttest.Must(0, n.settle(ctx, nil))
+		n.hold = n.outcome.Hold
+	}
+
+	slices.Sort(n.sent)
+	return strings.Join(append(n.sent, n.problems()...), " ")
+}
+
+// problems returns each problem of the report once, and whether anything is held or was dropped.
+func (n *nodeless) problems() []string {
+	found := map[string]bool{}
+	for _, line := range strings.Fields(string(trusttest.Must(os.ReadFile(n.ReportPath()))))[1:] {
+		found["["+strings.Split(line, ",")[2]+"]"] = true
+	}
+
+	if n.hold != nil {
+		found["[held]"] = true
+	}
+
+	if _, err := os.Stat(filepath.Join(n.dir, DroppedFile)); err == nil {
+		found["[dropped]"] = true
+	}
+
+	return slices.Sorted(maps.Keys(found))
+}
+
+// stories has, under the name of each story, its steps and what they return.
+type stories map[string][]struct{ rows, want string }
+
+func (all stories) run(t *testing.T, extraColumns ...string) {
+	for name, steps := range all {
+		t.Run(name, func(t *testing.T) {
+			n := newNodeless(t)
+			for i, s := range steps {
+				if got := n.step(extraColumns, s.rows); got != s.want {
+					t.Fatalf("step %d (%s) = %q, want %q", i+1, s.rows, got, s.want)
+				}
+			}
+		})
+	}
+}
+
+func TestMassChangeLimit(t *testing.T) {
+	stories{
+		"a first load is mostly adverse": {
+			{"abc,revoked d,valid", "[held] [unconfirmed]"},
+			{"confirm abc,revoked d,valid", "revoked revoked revoked"},
+		},
+		"a first load is half adverse": {{"abc,revoked def,valid", "revoked revoked revoked"}},
+		"a first load has only flaws":  {{"a,valid,soon", "[bad-time] [held]"}},
+		"small changes add up": {
+			{"abc,valid", ""},
+			{"ab,revoked c,valid", "revoked revoked"},
+			{"abc,revoked", "[held] [unconfirmed]"},
+		},
+		"a later revocation does not wait": {
+			{"abcd,valid", ""},
+			{"abc,suspended d,valid", "[held] [unconfirmed]"},
+			{"abc,suspended d,revoked", "revoked [held] [unconfirmed]"},
+			{"abc,valid d,revoked", "[dropped]"},
+		},
+		"rows vanish": {
+			{"abcd,valid", ""},
+			{"a,revoked", "revoked [held] [missing]"},
+		},
+		"the table is empty": {{"a,valid", ""}, {"", "[held] [missing]"}, {"a,valid", ""}},
+		"a backup without times": {
+			{"a,suspended b,revoked", "revoked suspended"},
+			{"ab,valid", "[final] [held] [unconfirmed]"},
+		},
+		"many ends move into the past": {{"abc,valid", ""}, {"abc,valid,2020-01-01", "[held] [unconfirmed]"}},
+		"a status follows the end": {
+			{"abc,valid,2020-01-01", "valid+end valid+end valid+end"},
+			{"abc,lapsed,2020-01-01", "lapsed lapsed lapsed"},
+		},
+		"a revocation names no licence": {
+			{"ab,valid ?,revoked", "[held] [no-licence]"},
+			{"confirm ab,valid ?,revoked", "[no-licence]"},
+		},
+		"that revocation vanishes": {{"ab,valid ?,revoked", "[held] [no-licence]"}, {"ab,valid", "[dropped]"}},
+		"a long list": {
+			{"list abc,revoked", "[held] [unconfirmed]"},
+			{"confirm list abd,revoked", "[held] [unconfirmed]"},
+			{"confirm list abd,revoked", "revoked revoked revoked"},
+		},
+	}.run(t, "expires")
+}
+
+func TestListsOfChanges(t *testing.T) {
+	stories{
+		"sent again after a reinstatement": {
+			{"list a,suspended,2020-01-02", "suspended"},
+			{"list a,valid,2020-01-01", "[older]"},
+			{"list a,valid,2999-01-01", "[not-yet]"},
+			{"list a,valid,2020-01-03", "valid"},
+			{"list a,suspended,2020-01-02", ""},
+		},
+		"only a correction reverses a final status": {
+			{"list a,revoked,2020-01-01 a,valid,2020-01-02", "revoked"},
+			{"list a,cancelled", ""},
+			{"list a,valid", "[final]"},
+			{"list a,gibberish", "[unknown-status]"},
+			{"list a,valid,,7/0", "[final]"},
+			{"list a,valid,,1/0", "valid"},
+			{"list a,valid,,1/0", ""},
+		},
+		"a contradiction is mended": {
+			{"list a,valid a,suspended", "other [twice]"},
+			{"list a,valid,2020-01-01", "valid"},
+		},
+		"a correction must not drop an end": {
+			{"list a,valid,,,2999-01-01", "valid+end"},
+			{"list a,valid,,1/0", "[malformed]"},
+		},
+	}.run(t, "effective", "corrects", "expires")
+}
+
+func TestVersionsOfALicence(t *testing.T) {
+	stories{
+		"a higher version supersedes":        {{"a,valid a2,valid", "superseded valid"}, {"a2,valid", ""}},
+		"a lower one keeps its final status": {{"a,revoked a2,valid", "revoked valid"}},
+		"not before it is active":            {{"a,valid a2,not-active", "not-active"}},
+		"not past a person's suspension": {
+			{"list a,suspended,,2020-01-01", "suspended"},
+			{"a2,valid", "[by-person]"},
+			{"list a,valid", "valid"},
+			{"a2,valid", "superseded valid"},
+		},
+		"a correction leaves it superseded": {
+			{"list a,revoked", "revoked"},
+			{"list a2,valid", "valid"},
+			{"list a,valid,1/0", "superseded"},
+		},
+	}.run(t, "corrects", "effective")
+}
+
+func TestEndsAndFiles(t *testing.T) {
+	digest := trust.Digest{1}.String()
+	stories{
+		"an end is sent when it is due": {
+			{"a,valid,2999-01-01", ""},
+			{"a,valid,2020-01-01", "valid+end"},
+			{"a,valid,soon", "[bad-time]"},
+			{"a,valid,2999-01-01", "valid+end"},
+		},
+		"a person's end stays until the row is edited": {
+			{"list a,valid,2020-01-01", "valid+end"},
+			{"a,valid,2998-01-01", "[by-person]"},
+			{"a,valid,2999-01-01", "valid+end"},
+		},
+		"a file follows its row": {
+			{"a,valid,," + digest, "affirmation-valid valid"},
+			{"a,valid,," + digest, ""},
+			{"a,revoked,," + digest, "file-revoked revoked"},
+		},
+		"an unknown digest":  {{"list ?,revoked,," + digest, "file-revoked [unaffirmed]"}},
+		"a malformed digest": {{"a,valid ?,revoked,,xyz", "[held] [no-licence]"}},
+	}.run(t, "expires", "digest")
+}
+
+func TestIsRestored(t *testing.T) {
+	lower := row{key: someKey}
+	higher := row{key: keyOf(statuslog.KindCredential, trust.Subject{2})}
+	superseded := row{key: lower.key, status: statuslog.StatusSuperseded}
+	corrected := row{key: lower.key, status: statuslog.StatusValid, links: " 0/0"}
+	ended := row{key: higher.key, status: statuslog.StatusCancelled}
+	for name, c := range map[string]struct {
+		log  []row
+		want bool
+	}{
+		"corrected after the end":       {[]row{superseded, ended, corrected}, true},
+		"corrected before the end":      {[]row{superseded, corrected, ended}, false},
+		"the higher version has no end": {[]row{superseded, corrected}, false},
+	} {
+		n := newNodeless(t)
+		for i, r := range c.log {
+			e := trusttest.Must(r.event(r.key.subject(), dayOne))
+			trusttest.Must(0, n.Append(t.Context(), uint64(i), []statuslog.Event{e}))
+		}
+
+		v := n.store.view()
+		if got := v.isRestored(&lower, &higher); got != c.want {
+			t.Errorf("%s: isRestored() = %v, want %v", name, got, c.want)
+		}
+
+		v.close()
+	}
+}
+
+func TestEarlierProposals(t *testing.T) {
+	n := newNodeless(t)
+	n.noted = map[trust.Digest]bool{}
+	n.store.Pass = 1
+	e := statuslog.Event{Kind: statuslog.KindCredential, Subject: someKey.subject(), Status: statuslog.StatusValid}
+	p := api.Proposal{ID: trust.Digest{1}, Events: []api.Event{api.EventOf(&e)}}
+	trusttest.Must(0, n.note(&p))
+	o := outbox{view: n.store.view()}
+	defer o.view.close()
+
+	for _, c := range []struct {
+		stage  state.ProposalStatus
+		status statuslog.Status
+		pass   uint64
+		want   Problem
+	}{
+		{state.ProposalPending, statuslog.StatusValid, 1, Unapproved},
+		{state.ProposalPending, statuslog.StatusRevoked, 1, 0},
+		{state.ProposalRejected, statuslog.StatusValid, 1, Rejected},
+		{state.ProposalRejected, statuslog.StatusValid, 2, 0},
+	} {
+		o.stages = map[trust.Digest]state.ProposalStatus{p.ID: c.stage}
+		e.Status = c.status
+		if got := o.proposed(&item{event: e, row: &row{since: c.pass}}); got != c.want {
+			t.Errorf("proposed(%s in pass %d) after one that is %v = %s, want %s",
+				c.status, c.pass, c.stage, got, c.want)
+		}
+	}
+}

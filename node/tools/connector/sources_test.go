@@ -1,0 +1,82 @@
+package connector
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestASourceOwnsOnlyItsEvents(t *testing.T) {
+	names := []string{statuslog.DefaultSource, "drugs", "drugs2"}
+	longest := strings.Repeat("x", statuslog.MaxSourceCodeBytes-len("sync:"))
+	for _, word := range []string{"", "暂扣", longest} {
+		for _, writer := range names {
+			logged := codeInLog(sourceCode(word), writer)
+			if len(logged) > statuslog.MaxSourceCodeBytes {
+				t.Errorf("the source code %q is too long", logged)
+			}
+
+			for _, reader := range names {
+				e := &statuslog.Entry{Event: statuslog.Event{SourceCode: codeInHistory(logged, reader)}}
+				if fromConnector(e) != (reader == writer) || fromOtherSource(e) != (reader != writer) {
+					t.Errorf("%s reads the code %q of %s as %q", reader, logged, writer, e.SourceCode)
+				}
+			}
+		}
+	}
+}
+
+func TestMovedAway(t *testing.T) {
+	for codes, want := range map[string]bool{
+		"sync:missing sync@drugs":      true,
+		"sync:missing":                 false,
+		"sync:missing person":          false,
+		"sync:twice sync@drugs":        false,
+		"sync:missing sync@drugs sync": false,
+		"sync@drugs":                   false,
+	} {
+		var h history
+		for code := range strings.FieldsSeq(codes) {
+			h.entries = append(h.entries, statuslog.Entry{Event: statuslog.Event{SourceCode: code}})
+		}
+
+		if got := h.movedAway(); got != want {
+			t.Errorf("movedAway(%s) = %v, want %v", codes, got, want)
+		}
+	}
+}
+
+func TestHoldsOfASource(t *testing.T) {
+	n := newNodeless(t)
+	n.authority.Interval = 60
+	n.authority.types = map[string]bool{"granted": true}
+	for _, c := range []struct {
+		highest   uint64
+		foundType string
+		want      Hold
+	}{
+		{1, "granted", Hold{}},
+		{1, "", Hold{LacksTypes: true}},
+		{2, "granted", Hold{Replaces: true, TakenOver: true}},
+	} {
+		n.store.sourceProgress = sourceProgress{Source: n.cfg.Name, Instance: 1, Highest: c.highest}
+		n.compared = &reading{authority: n.authority, types: map[string]bool{c.foundType: true}}
+		var got Hold
+		if hold := trusttest.Must(n.checkSource(t.Context())); hold != nil {
+			trusttest.Must(0, n.publish(hold))
+			trusttest.Must(0, Confirm(n.dir, hold.Code))
+			got = *hold
+			got.Code = ""
+		}
+
+		if got != c.want {
+			t.Errorf("checkSource() = %+v, want %+v", got, c.want)
+		}
+
+		if hold := trusttest.Must(n.checkSource(t.Context())); hold != nil {
+			t.Errorf("checkSource() after the confirmation = %+v, want nil", hold)
+		}
+	}
+}
