@@ -112,8 +112,11 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 			r.expires = settled.expires
 		}
 
+		if !last.missing { // otherwise it keeps its pass, which a person may have confirmed
+			r.since = pass
+		}
+
 		r.missing = true
-		r.since = pass
 		return r, !last.missing
 	case r.flaw == Twice || r.flaw == Malformed || r.status == last.status:
 		r.before = last.before

@@ -192,6 +192,8 @@ func TestMassChangeLimit(t *testing.T) {
 		"rows vanish": {
 			{"abcd,valid", ""},
 			{"a,revoked", "revoked [held] [missing]"},
+			{"confirm a,revoked", "other other other [missing]"},
+			{"a,revoked bcd,valid", "[held] [missing] [unconfirmed]"},
 		},
 		"the table is empty": {{"a,valid", ""}, {"", "[held] [missing]"}, {"a,valid", ""}},
 		"a backup without times": {
