@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -449,5 +450,47 @@ func TestTheEndOfADeletedRow(t *testing.T) {
 		if got := h.state().At(now).Status; got != test.want {
 			t.Errorf("%s: the licence is %s, want %s", name, got, test.want)
 		}
+	}
+}
+
+// A row has only its worst flaw, so a missing file hides that the end is unreadable.
+func TestAnUnreadableEndDoesNotRenewAMissingFile(t *testing.T) {
+	file := &namedFile{bad: true}
+	file.Ranges = []trust.Digest{{1}}
+	file.Whole = true
+	var in source.Row
+	in.Fields[source.Status] = "valid"
+	in.Fields[source.Expires] = "soon"
+	var r row
+	trusttest.Must(0, testParser(1).each(&in, file, func(parsed row) error {
+		r = parsed
+		return nil
+	}))
+
+	for _, void := range []bool{false, true} {
+		s := newNodeless(t).store
+		w := s.change()
+		entry := statuslog.Entry{Recorded: dayOne, Event: statuslog.Event{
+			Kind:       statuslog.KindAffirmation,
+			Subject:    r.key.subject(),
+			Status:     statuslog.StatusValid,
+			SourceCode: sourceCodePrefix,
+			Effective:  dayOne,
+		}}
+		trusttest.Must(0, w.putEntry(&entry))
+
+		entry.Ref.Position++
+		entry.Effective = onDay(1)
+		entry.Expires = onDay(2)
+		entry.Void = void
+		trusttest.Must(0, w.putEntry(&entry))
+		trusttest.Must(0, w.commit(false))
+
+		v := s.view()
+		if e, _ := v.affirmation(&r, onDay(3)); e != nil {
+			t.Errorf("affirmation() after an end with void = %v is %+v, want none", void, e)
+		}
+
+		v.close()
 	}
 }

@@ -303,7 +303,9 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		}
 	}
 
-	if v.voidEndOfPerson(r, h) {
+	// A row has only its worst flaw, so BadFile may hide that its end is unreadable.
+	endUnknown := r.expires.IsZero() && r.flaw == BadFile
+	if v.voidEndOfPerson(r, h) || (endUnknown && s.VoidEnd != nil) {
 		return onlyLink(e, h, s), InDoubt
 	}
 
@@ -315,6 +317,8 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		e.Expires = s.Expires
 		e.SourceCode = ""
 		problem = overruled(r, s, now)
+	} else if endUnknown {
+		e.Expires = s.Expires
 	}
 
 	void := voidEndToReplace(r, h, s, now)
