@@ -49,7 +49,7 @@ func (h *Handler) examine(c *route.Call, log *route.OwnLog, in verdict.Request) 
 
 	var err error
 	switch {
-	case judged == nil:
+	case judged == nil: // unreadable, so it has no history
 	case len(file.Ranges) > 0:
 		err = h.examineBareFile(log, authority, file, p)
 	case !judged.IsBareFile():
@@ -60,15 +60,17 @@ func (h *Handler) examine(c *route.Call, log *route.OwnLog, in verdict.Request) 
 		return nil, err
 	}
 
-	if p.Subject.IsZero() && p.refusal == nil {
+	mayChange := !p.Subject.IsZero()
+	if !mayChange && p.refusal == nil {
 		p.refusal = errNotRecognized
 	}
 
-	if !p.Subject.IsZero() && p.Verdict.Credential.Intact {
+	if mayChange && p.Verdict.Credential.Intact {
 		p.Holder, _ = credential.ValueIn(judged.Face, fields.HolderName)
 	}
 
-	if (p.Foreign || p.Unattributed) && h.cfg.Records != nil {
+	needsRecordOfUse := p.Foreign || p.Unattributed
+	if needsRecordOfUse && h.cfg.Records != nil {
 		h.cfg.Records.Judged(p.Verdict, authority)
 	}
 
@@ -181,29 +183,19 @@ type fileLog struct {
 func (h *Handler) readFileLog(log *route.OwnLog, authority string, digests []trust.Digest) (*fileLog, error) {
 	f := new(fileLog)
 	for _, digest := range digests {
-		subjects, err := h.Keys.FileSubjects(log.View, h.Province, digest)
-		if err != nil {
-			return nil, err
-		}
-
-		statuses, err := log.Events(authority, statuslog.KindFile, subjects...)
-		if err != nil {
-			return nil, err
-		}
-
-		affirmations, err := log.Events(authority, statuslog.KindAffirmation, subjects...)
+		r, err := h.readRangeLog(log, authority, digest)
 		if err != nil {
 			return nil, err
 		}
 
 		f.ranges = append(f.ranges, statement.Range{
-			Subject:  subjects[0], // drafted events name the digest instead
-			Own:      statuslog.Fold(statuses, log.Now).At(log.Now),
-			Affirmed: statement.TermsOf(affirmations),
+			Subject:  r.subjects[0], // drafted events name the digest instead
+			Own:      statuslog.Fold(r.statuses, log.Now).At(log.Now),
+			Affirmed: statement.TermsOf(r.affirmations),
 		})
-		f.subjects = append(f.subjects, subjects...)
-		f.entries = slices.Concat(f.entries, statuses, affirmations)
-		f.affirmation = statuslog.Fold(affirmations, log.Now).At(log.Now).Entry
+		f.subjects = append(f.subjects, r.subjects...)
+		f.entries = slices.Concat(f.entries, r.statuses, r.affirmations)
+		f.affirmation = statuslog.Fold(r.affirmations, log.Now).At(log.Now).Entry
 	}
 
 	slices.SortStableFunc(

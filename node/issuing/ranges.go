@@ -41,28 +41,46 @@ func (h *Handler) lookUpRanges(c *route.Call) error {
 }
 
 func (h *Handler) rangeStatus(log *route.OwnLog, authority string, digest trust.Digest) (out api.RangeStatus, _ error) {
-	subjects, err := h.Keys.FileSubjects(log.View, h.Province, digest)
+	stated, err := h.readRangeLog(log, authority, digest)
 	if err != nil {
 		return out, err
 	}
 
-	out.Statuses, out.Affirmations, err = statusesAndAffirmations(&log.Log, authority, statuslog.KindFile, subjects)
-	if err != nil {
+	if out.Statuses, err = foldByAuthority(&log.Log, stated.statuses); err != nil {
 		return out, err
 	}
 
-	affirmations, err := log.Events(authority, statuslog.KindAffirmation, subjects...)
-	if err != nil {
+	if out.Affirmations, err = foldByAuthority(&log.Log, stated.affirmations); err != nil {
 		return out, err
 	}
 
-	byAll, err := log.Events("", statuslog.KindAffirmation, subjects...)
+	byAll, err := log.Events("", statuslog.KindAffirmation, stated.subjects...)
 	if err != nil {
 		return out, err
 	}
 
 	out.AffirmedByOther = slices.ContainsFunc(byAll, func(e statuslog.Entry) bool { return e.Authority != authority })
-	out.Terms = statement.TermsOf(affirmations)
-	out.Subject, err = route.SubjectInUse(&log.Log, authority, statuslog.KindFile, subjects)
+	out.Terms = statement.TermsOf(stated.affirmations)
+	out.Subject, err = route.SubjectInUse(&log.Log, authority, statuslog.KindFile, stated.subjects)
 	return out, err
+}
+
+// A rangeLog is what one authority has stated about one signed range of a file.
+type rangeLog struct {
+	subjects     []trust.Subject // under every subject key
+	statuses     []statuslog.Entry
+	affirmations []statuslog.Entry
+}
+
+func (h *Handler) readRangeLog(log *route.OwnLog, authority string, digest trust.Digest) (r rangeLog, err error) {
+	if r.subjects, err = h.Keys.FileSubjects(log.View, h.Province, digest); err != nil {
+		return r, err
+	}
+
+	if r.statuses, err = log.Events(authority, statuslog.KindFile, r.subjects...); err != nil {
+		return r, err
+	}
+
+	r.affirmations, err = log.Events(authority, statuslog.KindAffirmation, r.subjects...)
+	return r, err
 }

@@ -1,10 +1,10 @@
 package issuing
 
 import (
-	"cmp"
 	"encoding/hex"
 	"slices"
 
+	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
@@ -32,7 +32,7 @@ func (h *Handler) statusByQuery(c *route.Call) (err error) {
 		return err
 	}
 
-	return h.lookUp(c, in, route.NotFound("The national list has no such province"))
+	return h.lookUpHandle(c, in, route.NotFound("The national list has no such province"))
 }
 
 func (h *Handler) statusByBody(c *route.Call) error {
@@ -41,62 +41,74 @@ func (h *Handler) statusByBody(c *route.Call) error {
 		return err
 	}
 
-	file := in.File != (trust.Digest{})
-	if (in.Handle != "" && in.Identifier != "") || file == (in.Handle != "" || in.Identifier != "") {
+	hasHandle := in.Handle != ""
+	hasIdentifier := in.Identifier != ""
+	namesLicence := hasHandle || hasIdentifier
+	namesFile := in.File != trust.Digest{}
+	if namesLicence == namesFile || (hasHandle && hasIdentifier) {
 		return trust.Refuse(trust.Malformed, "give exactly one of handle, identifier and file")
 	}
 
 	// Without a token any client could enumerate identifiers or files, which subject keys exist to
 	// prevent.
-	if in.Handle == "" {
+	if !hasHandle {
 		if err := route.AuthorityOrOperator(c); err != nil {
 			return err
 		}
 	}
 
 	c.W.Header().Set("Cache-Control", "no-store")
-	return h.lookUp(c, in, trust.Refuse(trust.UnknownProvince, "the national list has no such province"))
+	unknownProvince := trust.Refuse(trust.UnknownProvince, "the national list has no such province")
+	if hasHandle {
+		return h.lookUpHandle(c, in, unknownProvince)
+	}
+
+	return h.lookUpIdentifierOrFile(c, in, unknownProvince)
 }
 
-// lookUp responds with the status of a credential. It returns unknownProvince if the national list
-// lacks the province.
-func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince error) (err error) {
-	subjects := make([]trust.Subject, 1)
-	kind := statuslog.KindCredential
-	if in.File != (trust.Digest{}) {
-		kind = statuslog.KindFile
-	}
-
-	keyed := in.Identifier != "" || kind == statuslog.KindFile
-	own := keyed && c.Principal.Authority != "" // such a caller sees only its own statements
-	if !keyed {
-		subjects[0], err = route.HandleSubject(in.Handle)
-	}
-
-	if err := cmp.Or(err, route.CheckConsistency(in.Consistency)); err != nil {
+// lookUpHandle responds with what all authorities have stated under a handle.
+func (h *Handler) lookUpHandle(c *route.Call, in api.StatusRequest, unknownProvince error) error {
+	subject, err := route.HandleSubject(in.Handle)
+	if err != nil {
 		return err
 	}
 
-	tx, err := h.Source.ReadTxAt(c.R.Context(), in.Consistency, in.Index)
+	tx, err := h.beginLookup(c, in, unknownProvince)
 	if err != nil {
 		return err
 	}
 	defer tx.Close()
 
-	p := tx.View.Provinces[in.Province]
-	if p == nil || p.Entry == nil {
-		return unknownProvince
+	log, err := tx.Log(c.R.Context(), in.Province, h.Now())
+	if err != nil {
+		return err
 	}
 
-	if own && in.Province != h.Province {
+	out, err := h.credentialStatus(&log, "", statuslog.KindCredential, []trust.Subject{subject})
+	if err != nil {
+		return err
+	}
+
+	return c.WriteJSON(out)
+}
+
+// lookUpIdentifierOrFile responds with the status under a name that needs the subject keys. An
+// authority sees only its own statements, and an operator sees all.
+func (h *Handler) lookUpIdentifierOrFile(c *route.Call, in api.StatusRequest, unknownProvince error) error {
+	tx, err := h.beginLookup(c, in, unknownProvince)
+	if err != nil {
+		return err
+	}
+	defer tx.Close()
+
+	authority := c.Principal.Authority // empty for an operator
+	province := tx.View.Provinces[in.Province]
+	switch {
+	case authority != "" && in.Province != h.Province:
 		return errAskHome
-	}
-
-	if identifier.IsLocal(in.Identifier) {
+	case identifier.IsLocal(in.Identifier):
 		return statement.ErrLocalNumber
-	}
-
-	if own && p.NamesOtherAuthority(in.Identifier, c.Principal.Authority) {
+	case authority != "" && province.NamesOtherAuthority(in.Identifier, authority):
 		return route.ErrOthersIdentifier
 	}
 
@@ -105,33 +117,14 @@ func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince er
 		return err
 	}
 
-	if kind == statuslog.KindFile {
-		subjects, err = h.Keys.FileSubjects(tx.View, in.Province, in.File)
-	} else if keyed {
-		subjects, err = h.Keys.Subjects(tx.View, in.Province, in.Identifier)
-	}
-
+	kind, subjects, err := h.subjectsOf(tx.View, in)
 	if err != nil {
 		return err
 	}
 
-	if keyed {
-		c.Audit.NoteSubjects(subjects...)
-	}
-
-	out := api.CredentialStatus{
-		Province: in.Province,
-		Standing: log.Standing,
-		NotFresh: !h.Fresh(),
-		Overdue:  log.Overdue(),
-		Log:      route.LogState(log.Province),
-	}
-	authority := ""
-	if own {
-		authority = c.Principal.Authority
-	}
-
-	if out.Statuses, out.Affirmations, err = statusesAndAffirmations(&log, authority, kind, subjects); err != nil {
+	c.Audit.NoteSubjects(subjects...)
+	out, err := h.credentialStatus(&log, authority, kind, subjects)
+	if err != nil {
 		return err
 	}
 
@@ -141,16 +134,15 @@ func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince er
 	}
 
 	out.Statuses = append(out.Statuses, doubts...)
-	if out.DisputedSince, err = log.DisputedSince(subjects, log.Now); err != nil {
-		return err
-	}
 
-	if own {
+	// An authority also learns the subject for its next event, and the handle for its codes.
+	if authority != "" {
 		if out.Subject, err = route.SubjectInUse(&log, authority, kind, subjects); err != nil {
 			return err
 		}
 
-		if handle, ok := p.Handle(h.Keys.Held, in.Identifier); ok && statuslog.HandleSubject(handle[:]) == out.Subject {
+		handle, ok := province.Handle(h.Keys.Held, in.Identifier)
+		if ok && statuslog.HandleSubject(handle[:]) == out.Subject {
 			out.Handle = hex.EncodeToString(handle[:])
 		}
 	}
@@ -158,8 +150,62 @@ func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince er
 	return c.WriteJSON(out)
 }
 
+// beginLookup returns a ReadTx with the requested consistency, which the caller must close. It
+// returns unknownProvince if the national list lacks the province.
+func (h *Handler) beginLookup(c *route.Call, in api.StatusRequest, unknownProvince error) (*consensus.ReadTx, error) {
+	if err := route.CheckConsistency(in.Consistency); err != nil {
+		return nil, err
+	}
+
+	tx, err := h.Source.ReadTxAt(c.R.Context(), in.Consistency, in.Index)
+	if err != nil {
+		return nil, err
+	}
+
+	if p := tx.View.Provinces[in.Province]; p == nil || p.Entry == nil {
+		tx.Close()
+		return nil, unknownProvince
+	}
+
+	return tx, nil
+}
+
+// subjectsOf returns the subjects of the requested file or identifier, one for each subject key.
+func (h *Handler) subjectsOf(v *registry.View, in api.StatusRequest) (statuslog.Kind, []trust.Subject, error) {
+	if in.File != (trust.Digest{}) {
+		subjects, err := h.Keys.FileSubjects(v, in.Province, in.File)
+		return statuslog.KindFile, subjects, err
+	}
+
+	subjects, err := h.Keys.Subjects(v, in.Province, in.Identifier)
+	return statuslog.KindCredential, subjects, err
+}
+
+// credentialStatus returns what each authority, or only the given one, has stated under subjects.
+func (h *Handler) credentialStatus(
+	log *registry.Log,
+	only string,
+	kind statuslog.Kind,
+	subjects []trust.Subject,
+) (out api.CredentialStatus, err error) {
+	out = api.CredentialStatus{
+		Province: log.Province.Code,
+		Standing: log.Standing,
+		NotFresh: !h.Fresh(),
+		Overdue:  log.Overdue(),
+		Log:      route.LogState(log.Province),
+	}
+	if out.Statuses, out.Affirmations, err = statusesAndAffirmations(log, only, kind, subjects); err != nil {
+		return out, err
+	}
+
+	out.DisputedSince, err = log.DisputedSince(subjects, log.Now)
+	return out, err
+}
+
 // lowerDoubts returns a status for each authority, or only the given one, that has none in stated
-// and whose events about a lower version leave an identifier in doubt. id may be empty.
+// and whose events about a lower version leave an identifier in doubt (rule V11 of docs/spec.md).
+// id may be empty.
 func (h *Handler) lowerDoubts(
 	log *registry.Log,
 	only, id string,
@@ -241,6 +287,15 @@ func statusesOf(
 	subjects []trust.Subject,
 ) ([]api.AuthorityStatus, error) {
 	entries, err := log.Events(only, kind, subjects...)
+	if err != nil {
+		return nil, err
+	}
+
+	return foldByAuthority(log, entries)
+}
+
+// foldByAuthority returns the current status by each authority, in the order of their first entries.
+func foldByAuthority(log *registry.Log, entries []statuslog.Entry) ([]api.AuthorityStatus, error) {
 	all := []api.AuthorityStatus{}
 	byAuthority := map[string][]statuslog.Entry{}
 	order := []string{}
@@ -263,7 +318,7 @@ func statusesOf(
 		}
 	}
 
-	return all, err
+	return all, nil
 }
 
 func statusOf(state statuslog.State) api.AuthorityStatus {
