@@ -18,6 +18,14 @@ const (
 	largeBytes  = 1 << 20 // above this, only one response is decoded at a time
 )
 
+// Parts of a BER tag (X.690, 8.1.2).
+const (
+	classBits      = 0xc0 // zero for a universal type
+	constructedBit = 0x20
+	numberBits     = 0x1f // all set if the number follows in further bytes
+	sequenceTag    = 0x30
+)
+
 var errMalformed = errors.New("the response is not LDAP, or has too many parts")
 
 // A boundedConn passes on only whole LDAP messages that are cheap to decode. A limit of bytes alone
@@ -73,7 +81,7 @@ func (c *boundedConn) next() error {
 	var message bytes.Buffer
 	tag, length, err := readHeader(io.TeeReader(c.Conn, &message))
 	switch {
-	case errors.Is(err, errMalformed), err == nil && tag != 0x30:
+	case errors.Is(err, errMalformed), err == nil && tag != sequenceTag:
 		c.refusal = errMalformed
 	case err != nil:
 		return err
@@ -95,7 +103,8 @@ func (c *boundedConn) next() error {
 		return c.refusal
 	}
 
-	if c.bytes += len(whole); c.bytes > largeBytes && !c.holdsLarge {
+	c.bytes += len(whole)
+	if c.bytes > largeBytes && !c.holdsLarge {
 		select {
 		case c.large <- struct{}{}:
 			c.holdsLarge = true
@@ -114,13 +123,18 @@ func (c *boundedConn) cheap(b []byte, depth int) bool {
 		r := bytes.NewReader(b)
 		tag, length, err := readHeader(r)
 		c.elements++
-		if err != nil || length > int64(r.Len()) || c.elements > maxElements || depth > maxDepth {
+		malformed := err != nil || length > int64(r.Len())
+		if malformed || c.elements > maxElements || depth > maxDepth {
 			return false
 		}
 
 		b = b[len(b)-r.Len():]
-		constructed := tag&0x20 != 0
-		if (constructed && !c.cheap(b[:length], depth+1)) || (!constructed && !ldapPrimitive(tag)) {
+		constructed := tag&constructedBit != 0
+		if constructed && !c.cheap(b[:length], depth+1) {
+			return false
+		}
+
+		if !constructed && !ldapPrimitive(tag) {
 			return false
 		}
 
@@ -139,7 +153,7 @@ func ldapPrimitive(tag byte) bool {
 		octetString = 4
 		enumerated  = 10
 	)
-	return tag&0xc0 != 0 || tag == boolean || tag == integer || tag == octetString || tag == enumerated
+	return tag&classBits != 0 || tag == boolean || tag == integer || tag == octetString || tag == enumerated
 }
 
 // readHeader reads a tag of one byte and a definite length (RFC 4511, 5.1). Unlike in DER, the
@@ -151,16 +165,16 @@ func readHeader(r io.Reader) (tag byte, length int64, err error) {
 	}
 
 	tag = b[0]
-	more := int(b[1]) - 0x80
+	lengthBytes := int(b[1]) - 0x80 // negative in the short form, zero for an indefinite length
 	switch {
-	case tag&0x1f == 0x1f, more == 0, more > 4:
+	case tag&numberBits == numberBits, lengthBytes == 0, lengthBytes > 4:
 		return 0, 0, errMalformed
-	case more < 0:
+	case lengthBytes < 0:
 		return tag, int64(b[1]), nil
 	}
 
-	_, err = io.ReadFull(r, b[2:2+more])
-	for _, digit := range b[2 : 2+more] {
+	_, err = io.ReadFull(r, b[2:2+lengthBytes])
+	for _, digit := range b[2 : 2+lengthBytes] {
 		length = length<<8 | int64(digit)
 	}
 

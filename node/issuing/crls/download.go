@@ -123,12 +123,13 @@ func (g restrictedDialer) Client() *http.Client {
 // sameServer reports whether a redirect keeps the host, the scheme and the port, or goes from http
 // to the host's standard https port.
 func sameServer(from, to *url.URL) bool {
-	port := func(u *url.URL) string {
+	schemeAndPort := func(u *url.URL) string {
 		return u.Scheme + ":" + cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
 	}
 
-	return strings.EqualFold(from.Hostname(), to.Hostname()) &&
-		(port(from) == port(to) || (from.Scheme == "http" && port(to) == "https:443"))
+	keepsPort := schemeAndPort(from) == schemeAndPort(to)
+	upgrades := from.Scheme == "http" && schemeAndPort(to) == "https:443"
+	return strings.EqualFold(from.Hostname(), to.Hostname()) && (keepsPort || upgrades)
 }
 
 // ownWords returns an error for err that repeats nothing from the server.

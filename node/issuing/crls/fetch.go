@@ -1,7 +1,6 @@
 package crls
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -86,8 +85,8 @@ func (f *fetcher) get(ctx context.Context, a crladdress.Address) ([]found, error
 
 // A crlCollector collects the CRLs of one response.
 type crlCollector struct {
-	all   []found
-	first error
+	all      []found
+	firstErr error
 }
 
 // add parses a CRL in DER, PEM or base64.
@@ -97,18 +96,22 @@ func (h *crlCollector) add(f found, raw []byte) {
 		f.crl, err = certs.ParseCRL(der)
 	}
 
-	h.first = cmp.Or(h.first, err)
 	if err == nil {
 		h.all = append(h.all, f)
+	} else if h.firstErr == nil {
+		h.firstErr = err
 	}
 }
 
 var errNoCRL = errors.New("the entry has no CRL")
 
 func (h *crlCollector) result() ([]found, error) {
-	if len(h.all) == 0 {
-		return nil, cmp.Or(h.first, errNoCRL)
+	switch {
+	case len(h.all) > 0:
+		return h.all, nil
+	case h.firstErr != nil:
+		return nil, h.firstErr
 	}
 
-	return h.all, nil
+	return nil, errNoCRL
 }

@@ -1,7 +1,6 @@
 package crls
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -30,19 +29,24 @@ var (
 // choose returns the CRLs of a partition among those that an address has. A CA with two keys may
 // have two. If none fits, it returns one whose import tells why.
 func choose(p *registry.CRLPartition, all []found) ([]found, error) {
-	if slices.ContainsFunc(p.Anchors, func(a *list.Anchored) bool { return !a.Certificate.CA }) {
-		if all = slices.DeleteFunc(slices.Clone(all), func(f found) bool { return f.ofCAs }); len(all) == 0 {
+	hasEndEntity := slices.ContainsFunc(p.Anchors, func(a *list.Anchored) bool { return !a.Certificate.CA })
+	if hasEndEntity {
+		all = slices.DeleteFunc(slices.Clone(all), func(f found) bool { return f.ofCAs })
+		if len(all) == 0 {
 			return nil, errOnlyCAs
 		}
 	}
 
 	all = prefer(all, func(f found) bool { return f.crl.Issuer() == p.CA })
-	if all = prefer(all, func(f found) bool { return p.Covers(f.crl) }); !p.Covers(all[0].crl) {
+	all = prefer(all, func(f found) bool { return p.Covers(f.crl) })
+	if !p.Covers(all[0].crl) {
 		return all[:1], nil
 	}
 
 	all = prefer(all, func(f found) bool { return f.crl.Scope.Named })
 	all = prefer(all, func(f found) bool { return f.ofCAs })
+
+	// Without a name in the CRL, only its entry tells which partition it is for.
 	if !all[0].crl.Scope.Named && slices.ContainsFunc(all, func(f found) bool { return f.entry != all[0].entry }) {
 		return nil, errAmbiguous
 	}
@@ -71,18 +75,22 @@ func (s *scheduler) importFor(ctx context.Context, u use, all []found) (got impo
 	if len(complete) > 0 {
 		foreign = slices.Contains(u.partition.Foreign, u.address)
 		got.complete, err = s.importKind(ctx, u, complete, foreign)
-		own, _ := choose(u.partition, complete)
+		chosen, _ := choose(u.partition, complete) // importKind has returned the error
 
 		// a search below a base also finds those of other partitions
 		deltas = slices.DeleteFunc(deltas, func(f found) bool {
-			return !u.partition.Covers(f.crl) || (!f.crl.Scope.Named && (len(own) == 0 || f.entry != own[0].entry))
+			inChosenEntry := len(chosen) > 0 && f.entry == chosen[0].entry
+			belongs := u.partition.Covers(f.crl) && (f.crl.Scope.Named || inChosenEntry)
+			return !belongs
 		})
 	}
 
 	if len(deltas) > 0 {
 		var deltaErr error
 		got.delta, deltaErr = s.importKind(ctx, u, deltas, foreign)
-		err = cmp.Or(err, deltaErr)
+		if err == nil {
+			err = deltaErr
+		}
 	}
 
 	return got, err
@@ -91,19 +99,24 @@ func (s *scheduler) importFor(ctx context.Context, u use, all []found) (got impo
 // importKind imports the partition's CRLs among all, and returns the newest that was accepted. It
 // fails if none was. foreign means that the address looks like another CRL partition's.
 func (s *scheduler) importKind(ctx context.Context, u use, all []found, foreign bool) (newest *certs.CRL, _ error) {
-	chosen, first := choose(u.partition, all)
+	chosen, err := choose(u.partition, all)
+	if err != nil {
+		return nil, err
+	}
+
+	var failures []error
 	for _, f := range chosen {
 		if !f.crl.Scope.Named && foreign {
-			first = cmp.Or(first, errForeign)
+			failures = append(failures, errForeign)
 		} else if err := s.importOne(ctx, u, f.crl); err != nil {
-			first = cmp.Or(first, err)
+			failures = append(failures, err)
 		} else if newest == nil || f.crl.ThisUpdate > newest.ThisUpdate {
 			newest = f.crl
 		}
 	}
 
 	if newest == nil {
-		return nil, first
+		return nil, failures[0] // choose returns at least one CRL
 	}
 
 	return newest, nil
@@ -113,8 +126,13 @@ func (s *scheduler) importOne(ctx context.Context, u use, crl *certs.CRL) (err e
 	for complete := false; !complete && err == nil; {
 		err = s.withLog(ctx, func(log *crlimport.Log) error {
 			in, err := log.Fetched(crl, u.partition, u.address)
-			if complete = err != nil || in.Done(); complete {
+			if err != nil {
 				return err
+			}
+
+			if in.Done() {
+				complete = true
+				return nil
 			}
 
 			plan, _, err := log.Import(ctx, s.host.Registry, in, maxEvents)

@@ -85,17 +85,17 @@ func (s *scheduler) partitions(results map[target]result) ([]api.CRLPartition, e
 		}
 
 		state := describe(p, results)
-		misses := false
+		missesDelta := false
 		if newest != nil {
 			state.ThisUpdate = newest.Effective
 			state.NextUpdate = newest.Expires
 			state.GraceEnds = newest.Expires.Add(grace)
-			if misses, err = describeDelta(&state, p, &log, newest); err != nil {
+			if missesDelta, err = describeDelta(&state, p, &log, newest); err != nil {
 				return nil, err
 			}
 		}
 
-		state.Health = health(p, &state, misses, now)
+		state.Health = health(p, &state, missesDelta, now)
 		all = append(all, state)
 	}
 
@@ -159,26 +159,31 @@ func describeDelta(
 // health follows the rule of verdicts: a certificate needs a first CRL, but no further one after it
 // has expired.
 func health(p *registry.CRLPartition, state *api.CRLPartition, missesDelta bool, now trust.Time) api.CRLHealth {
-	var needed trust.Time
+	var neededUntil trust.Time
 	for _, a := range p.Anchors {
-		needed = max(needed, min(now, a.Certificate.NotAfter))
+		neededUntil = max(neededUntil, min(now, a.Certificate.NotAfter))
 	}
 
 	some := func(is func(api.CRLAddress) bool) bool { return slices.ContainsFunc(state.Addresses, is) }
 	untried := some(func(a api.CRLAddress) bool { return a.LastAttempt.IsZero() })
-	deltaFails := now <= state.DeltaNextUpdate && some(func(a api.CRLAddress) bool { return a.Error != "" }) &&
-		!some(func(a api.CRLAddress) bool { return a.Delta })
-	failing := !untried && (deltaFails || !some(func(a api.CRLAddress) bool { return a.Complete }))
+	pending := some(func(a api.CRLAddress) bool { return a.Pending && a.Error == "" })
+	gotError := some(func(a api.CRLAddress) bool { return a.Error != "" })
+	gotComplete := some(func(a api.CRLAddress) bool { return a.Complete })
+	gotDelta := some(func(a api.CRLAddress) bool { return a.Delta })
+
+	// An error at one address is harmless while the others serve each kind of CRL that is in use.
+	deltaFails := now <= state.DeltaNextUpdate && gotError && !gotDelta
+	failing := !untried && (deltaFails || !gotComplete)
 	switch {
-	case state.ThisUpdate.IsZero() && some(func(a api.CRLAddress) bool { return a.Pending && a.Error == "" }):
+	case state.ThisUpdate.IsZero() && pending:
 		return api.CRLWaiting
 	case state.ThisUpdate.IsZero():
 		return api.CRLNotLoaded
-	case needed > state.GraceEnds:
+	case neededUntil > state.GraceEnds:
 		return api.CRLPastGrace
-	case needed > state.NextUpdate:
+	case neededUntil > state.NextUpdate:
 		return api.CRLStale
-	case needed < now:
+	case neededUntil < now:
 		return api.CRLUnneeded
 	case missesDelta:
 		return api.CRLPartial

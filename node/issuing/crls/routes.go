@@ -127,15 +127,14 @@ func (s *scheduler) report(c *route.Call, fetchNow bool) error {
 }
 
 func (s *scheduler) askLeader(ctx context.Context, fetchNow bool) (leader string, results leaderResults, err error) {
-	switch id, _, self := s.host.Registry.Leader(); {
-	case id == "":
+	leader, _, self := s.host.Registry.Leader()
+	switch {
+	case leader == "":
 		return "", results, consensus.ErrNoLeader
 	case self:
-		leader = id
 		results, err = s.serveResults(ctx, fetchNow)
 	default:
-		leader = id
-		results, err = feature.Ask[leaderResults](ctx, s.host.Members, id, callResults, fetchNow)
+		results, err = feature.Ask[leaderResults](ctx, s.host.Members, leader, callResults, fetchNow)
 	}
 
 	if err != nil {

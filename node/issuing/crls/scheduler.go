@@ -191,12 +191,15 @@ func (s *scheduler) claimDue() map[string][]*job {
 	now := time.Now()
 	for _, j := range s.jobs {
 		server := j.address.Host
-		if s.busy[server] && due[server] == nil {
+		claimedEarlier := s.busy[server] && due[server] == nil
+		if claimedEarlier {
 			continue
 		}
 
 		for _, u := range j.uses {
-			if last := s.attempts[u.target]; last.round < s.round || !now.Before(last.next) {
+			last := s.attempts[u.target]
+			operatorAsked := last.round < s.round
+			if operatorAsked || !now.Before(last.next) {
 				due[server] = append(due[server], j)
 				s.busy[server] = true
 				break
