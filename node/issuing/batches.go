@@ -215,7 +215,7 @@ func (h *Handler) appendBatch(c *route.Call) (none consensus.Receipt, _ *change,
 			return none, nil, err
 		}
 
-		ch, err := h.readEvents(c, in, key, true)
+		ch, err := h.directChange(c, in, key)
 		if err != nil {
 			return none, nil, err
 		}

@@ -89,63 +89,107 @@ func refuseJSON(err error) error {
 	return route.Malformed("", err)
 }
 
-// readEvents returns the change that a request asks for. Its idempotency key is key unless it has a
-// revision. direct is false for a proposal.
-func (h *Handler) readEvents(c *route.Call, in *api.Events, key string, direct bool) (*change, error) {
-	if in.Number != 0 && (!direct || key != "" || in.Revision != trust.Digest{}) {
-		return nil, trust.Refuse(trust.Malformed, "number: not allowed in a proposal, with a revision or with an %s",
-			api.IdempotencyKey)
+// directChange returns the change that a request asks to append without a second officer.
+func (h *Handler) directChange(c *route.Call, in *api.Events, key string) (*change, error) {
+	hasRevision := in.Revision != trust.Digest{}
+	if in.Number != 0 && (key != "" || hasRevision) {
+		return nil, refuseNumber()
 	}
 
-	level := ""
-	conditional := in.Revision != trust.Digest{}
-	mayBeReplaced := len(in.Events) == 1 && in.Events[0].Identifier != ""
-	if mayBeReplaced || slices.ContainsFunc(in.Events, mayImply) {
-		level = route.Linearizable
-	}
-
-	log, err := h.Source.OwnLogAt(c.R.Context(), level, 0, h.Now())
+	log, err := h.Source.OwnLogAt(c.R.Context(), consistencyFor(in.Events), 0, h.Now())
 	if err != nil {
 		return nil, err
 	}
 	defer log.Close()
 
-	own := h.statesOf(log, in.Authority)
-	ch := &change{in: in, key: key}
-	if ch.stated, err = convertEvents(in, own.names); err != nil {
+	states := h.statesOf(log, in.Authority)
+	ch, err := statedChange(c, in, key, states.names)
+	if err != nil {
 		return nil, err
 	}
 
+	if err := h.checkRevision(c.R.Context(), ch, ch.key); err != nil {
+		return nil, err
+	}
+
+	if h.approvalAbove(log.View) > 0 && hidesFile(c, log, in.Events...) {
+		return nil, errHiddenFile
+	}
+
+	err = states.expandBatch(ch)
+	ch.warnings = translated(c, ch.warnings)
+	return ch, err
+}
+
+// proposedChange returns the change that a request proposes to a second officer.
+func (h *Handler) proposedChange(c *route.Call, in *api.Events, key string) (*change, error) {
+	if in.Number != 0 {
+		return nil, refuseNumber()
+	}
+
+	log, err := h.Source.OwnLogAt(c.R.Context(), consistencyFor(in.Events), 0, h.Now())
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close()
+
+	states := h.statesOf(log, in.Authority)
+	ch, err := statedChange(c, in, key, states.names)
+	if err != nil {
+		return nil, err
+	}
+
+	if err := h.checkRevision(c.R.Context(), ch, ""); err != nil {
+		return nil, err
+	}
+
+	err = states.expandProposal(ch)
+	ch.warnings = translated(c, ch.warnings)
+	return ch, err
+}
+
+func refuseNumber() error {
+	return trust.Refuse(trust.Malformed, "number: not allowed in a proposal, with a revision or with an %s",
+		api.IdempotencyKey)
+}
+
+// consistencyFor returns route.Linearizable if the log decides what the events imply, or whether
+// statement.CheckCurrent refuses them.
+func consistencyFor(events []api.Event) string {
+	mayBeReplaced := len(events) == 1 && events[0].Identifier != ""
+	if mayBeReplaced || slices.ContainsFunc(events, mayImply) {
+		return route.Linearizable
+	}
+
+	return ""
+}
+
+// statedChange returns a request's change before it is expanded. Its idempotency key is key unless
+// it has a revision.
+func statedChange(c *route.Call, in *api.Events, key string, names route.Names) (*change, error) {
+	stated, err := convertEvents(in, names)
+	if err != nil {
+		return nil, err
+	}
+
+	ch := &change{in: in, key: key, stated: stated}
 	for i := range ch.stated {
-		// the others have their subject in the entry
+		// noteBody has noted the subjects that need no subject key.
 		if in.Events[i].Identifier != "" || in.Events[i].File != (trust.Digest{}) {
 			c.Audit.NoteSubjects(ch.stated[i].Subject)
 		}
 	}
 
-	if conditional {
-		if len(ch.stated) != 1 || (key != "" && key != in.Revision.String()) {
+	if in.Revision != (trust.Digest{}) {
+		hasOtherKey := key != "" && key != in.Revision.String()
+		if len(ch.stated) != 1 || hasOtherKey {
 			return nil, trust.Refuse(trust.Malformed, "revision: want one event, and no other %s", api.IdempotencyKey)
 		}
 
 		ch.key = in.Revision.String()
-		if err := h.checkRevision(c.R.Context(), in.Authority, ch.stated[0], in.Revision, direct); err != nil {
-			return nil, err
-		}
 	}
 
-	if direct && h.approvalAbove(log.View) > 0 && hidesFile(c, log, in.Events...) {
-		return nil, errHiddenFile
-	}
-
-	if direct {
-		err = own.expandBatch(ch)
-	} else {
-		err = own.expandProposal(ch)
-	}
-
-	ch.warnings = translated(c, ch.warnings)
-	return ch, err
+	return ch, nil
 }
 
 var errHiddenFile = trust.Refuse(
@@ -166,26 +210,28 @@ func hidesFile(c *route.Call, log *route.OwnLog, events ...api.Event) bool {
 
 // checkRevision rejects an event that was decided on an outdated history. Two concurrent requests
 // may both pass. They share the revision as their idempotency key, so the log takes only one.
-func (h *Handler) checkRevision(
-	ctx context.Context,
-	authority string,
-	e statuslog.Event,
-	revision trust.Digest,
-	direct bool,
-) error {
+//
+// A repeated request has changed the history itself, so it passes if the log has a batch under
+// batchKey. That is empty for a proposal.
+func (h *Handler) checkRevision(ctx context.Context, ch *change, batchKey string) error {
+	if ch.in.Revision == (trust.Digest{}) {
+		return nil
+	}
+
 	log, err := h.Source.OwnLogAt(ctx, route.Linearizable, 0, h.Now())
 	if err != nil {
 		return err
 	}
 	defer log.Close()
 
-	entries, err := log.Events(authority, e.Kind, e.Subject)
-	if err != nil || revisionOf(e.Subject, entries) == revision {
+	e := ch.stated[0]
+	entries, err := log.Events(ch.in.Authority, e.Kind, e.Subject)
+	if err != nil || revisionOf(e.Subject, entries) == ch.in.Revision {
 		return err
 	}
 
-	if direct {
-		prior, err := state.PriorResultOf(log.ReadTx.Store(), log.Province, authority, revision.String())
+	if batchKey != "" {
+		prior, err := state.PriorResultOf(log.ReadTx.Store(), log.Province, ch.in.Authority, batchKey)
 		if err != nil || prior != nil { // possibly a repeated request; the key decides
 			return err
 		}
@@ -211,7 +257,15 @@ func (h *Handler) checkEvents(v *registry.View, authority string, events ...stat
 		b.Events[i].Effective = cmp.Or(b.Events[i].Effective, b.Time)
 	}
 
-	return cmp.Or(b.Check(), b.CheckNew(), b.CheckTime(b.Time, time.Duration(v.National.Policy.Skew)*time.Second))
+	if err := b.Check(); err != nil {
+		return err
+	}
+
+	if err := b.CheckNew(); err != nil {
+		return err
+	}
+
+	return b.CheckTime(b.Time, time.Duration(v.National.Policy.Skew)*time.Second)
 }
 
 func (h *Handler) preview(c *route.Call) error {
@@ -241,10 +295,12 @@ func (h *Handler) preview(c *route.Call) error {
 	}
 
 	resp := make([]api.EventPreview, len(in.Events))
-	lower := 0
-	total := 0
+	lowerVersions := 0
+	statusChanges := 0
 	for i := range resp {
-		if lower += max(statement.Version(in.Events[i].Identifier)-1, 0); lower >= statuslog.MaxEvents {
+		// statement.Expand has this limit too, but sees only one event at a time here.
+		lowerVersions += max(statement.Version(in.Events[i].Identifier)-1, 0)
+		if lowerVersions >= statuslog.MaxEvents {
 			return statement.ErrTooMany
 		}
 
@@ -252,21 +308,24 @@ func (h *Handler) preview(c *route.Call) error {
 		if r, refused := trust.AsRefusal(err); refused && r.Code != trust.NotReady {
 			resp[i].Fault = r.Detail
 			route.Translate(c.W, c.R, &resp[i].Fault)
-		} else if err := cmp.Or(err, c.R.Context().Err()); err != nil {
+		} else if err != nil {
+			return err
+		} else if err := c.R.Context().Err(); err != nil {
 			return err
 		}
 
 		resp[i].Approval = resp[i].Approval || hidesFile(c, log, in.Events[i])
 		resp[i].Warnings = translated(c, resp[i].Warnings)
 		if !isIssuance(in.Events[i]) {
-			total += 1 + resp[i].Implied
+			statusChanges += 1 + resp[i].Implied
 		}
 	}
 
 	limit := h.approvalAbove(log.View)
+	exceedsLimit := unapproved+statusChanges > limit
 	for i := range resp {
 		ruleApplies := limit > 0 && resp[i].Fault == "" && !isIssuance(in.Events[i])
-		resp[i].Approval = ruleApplies && (resp[i].Approval || unapproved+total > limit)
+		resp[i].Approval = ruleApplies && (resp[i].Approval || exceedsLimit)
 	}
 
 	return c.WritePrivateJSON(resp)
@@ -276,13 +335,13 @@ func (h *Handler) preview(c *route.Call) error {
 func isIssuance(e api.Event) bool { return e.Kind == statuslog.KindIssuance.String() }
 
 func (h *Handler) previewOne(log *route.OwnLog, in *api.Events) (out api.EventPreview, err error) {
-	own := h.statesOf(log, in.Authority)
+	states := h.statesOf(log, in.Authority)
 	ch := &change{in: in}
-	if ch.stated, err = convertEvents(in, own.names); err != nil {
+	if ch.stated, err = convertEvents(in, states.names); err != nil {
 		return out, err
 	}
 
-	if err := own.expand(ch); err != nil {
+	if err := states.expand(ch); err != nil {
 		return out, err
 	}
 
@@ -296,7 +355,7 @@ func (h *Handler) previewOne(log *route.OwnLog, in *api.Events) (out api.EventPr
 			return api.EventPreview{}, err
 		}
 
-		if limited(e) && statuslog.HistoryLength(entries) >= statuslog.MaxHistory {
+		if needsRoom(e) && statuslog.HistoryLength(entries) >= statuslog.MaxHistory {
 			return api.EventPreview{}, trust.Refuse(
 				state.Conflict,
 				"its subject has %d events, so only a final status is accepted",
@@ -319,7 +378,8 @@ func (h *Handler) previewOne(log *route.OwnLog, in *api.Events) (out api.EventPr
 	out.Subject = e.Subject
 	out.Status = statuslog.Fold(append(slices.Clip(entries), next), max(now, e.Effective)).Status
 	out.Logged = slices.ContainsFunc(entries, func(l statuslog.Entry) bool {
-		return !l.Void && l.Status == e.Status && (l.Effective == e.Effective || e.Kind == statuslog.KindIssuance)
+		timeMatches := l.Effective == e.Effective || e.Kind == statuslog.KindIssuance
+		return !l.Void && l.Status == e.Status && timeMatches
 	})
 
 	out.Implied = len(ch.events) - 1

@@ -29,17 +29,17 @@ func (h *Handler) draft(c *route.Call) error {
 
 		c.Audit.NoteSubjects(p.Subject)
 		out.Revision = p.Revision
-		own := h.statesOf(log, c.Principal.Authority)
+		states := h.statesOf(log, c.Principal.Authority)
 		isBare := len(p.ranges) > 0
 		switch {
 		case affirms && isBare:
-			out.Events, err = own.draftAffirmation(p, terms)
+			out.Events, err = states.draftAffirmation(p, terms)
 		case affirms:
-			out.Events, err = own.draftIssuance(p)
+			out.Events, err = states.draftIssuance(p)
 		case isBare:
-			out.Events, err = own.draftForFile(p, wanted)
+			out.Events, err = states.draftForFile(p, wanted)
 		default:
-			out.Events, err = own.draftForLicence(p, wanted)
+			out.Events, err = states.draftForLicence(p, wanted)
 		}
 
 		return err
@@ -125,7 +125,7 @@ func (s states) draftIssuance(p *presented) (drafted []api.Event, _ error) {
 	}
 
 	if before.Status == statuslog.StatusValid {
-		events = events[1:]
+		events = events[1:] // the log already has the issuance itself
 	}
 
 	for i := range events {

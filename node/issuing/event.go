@@ -42,12 +42,8 @@ func faultAt(i int, err error) error {
 }
 
 func convertEvent(in *api.Event, names route.Names) (e statuslog.Event, err error) {
-	if in.Kind == "" && in.Seal != nil {
-		in.Kind = statuslog.KindSeal.String()
-	} else if in.Kind == "" && in.File != (trust.Digest{}) {
-		in.Kind = statuslog.KindFile.String()
-	} else if in.Kind == "" {
-		in.Kind = statuslog.KindCredential.String()
+	if in.Kind == "" {
+		in.Kind = defaultKind(in).String()
 	}
 
 	if e.Kind, err = statuslog.ParseKind(in.Kind); err != nil {
@@ -79,7 +75,8 @@ func convertEvent(in *api.Event, names route.Names) (e statuslog.Event, err erro
 	if in.Effective != nil {
 		// Databases export a null date as 1970-01-01. From here on zero means "now", which would
 		// reorder the event.
-		if e.Effective = *in.Effective; e.Effective.IsZero() {
+		e.Effective = *in.Effective
+		if e.Effective.IsZero() {
 			return e, errors.New("effective is before 1970-01-02; leave it out where there is no such date")
 		}
 	}
@@ -90,6 +87,17 @@ func convertEvent(in *api.Event, names route.Names) (e statuslog.Event, err erro
 	}
 
 	return e, nil
+}
+
+func defaultKind(in *api.Event) statuslog.Kind {
+	switch {
+	case in.Seal != nil:
+		return statuslog.KindSeal
+	case in.File != trust.Digest{}:
+		return statuslog.KindFile
+	}
+
+	return statuslog.KindCredential
 }
 
 func convertLink(l *api.Link) *statuslog.Link {

@@ -1,7 +1,6 @@
 package issuing
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -73,21 +72,28 @@ type publication struct {
 // AwaitPublished implements Publication. Only the leader pushes heads and receives confirmations,
 // so a follower asks it.
 func (p *publication) AwaitPublished(ctx context.Context, receipt consensus.Receipt) error {
-	var last error
+	var lastErr error
 	for ctx.Err() == nil {
 		published, err := p.askPublished(ctx, receipt)
 		if published {
 			return nil
 		}
 
-		last = cmp.Or(err, last)
+		if err != nil {
+			lastErr = err
+		}
+
 		select {
 		case <-ctx.Done():
 		case <-time.After(100 * time.Millisecond): // an election may be in progress
 		}
 	}
 
-	return fmt.Errorf("waiting until another province holds leaf %d: %w", receipt.Position, cmp.Or(last, ctx.Err()))
+	if lastErr == nil {
+		lastErr = ctx.Err()
+	}
+
+	return fmt.Errorf("waiting until another province holds leaf %d: %w", receipt.Position, lastErr)
 }
 
 func (p *publication) askPublished(ctx context.Context, receipt consensus.Receipt) (bool, error) {

@@ -158,6 +158,7 @@ func (h *Handler) addEvents(log *route.OwnLog, authority string, out *api.Histor
 		return nil
 	}
 
+	// Only a licence without a state depends on its lower versions (rule V11 of docs/spec.md).
 	lower, err := h.lowerDoubt(&log.Log, authority, out.Identifier)
 	out.LowerVersion = lower.Version
 	return err

@@ -23,8 +23,15 @@ type change struct {
 
 // mayImply reports whether the log decides which events e stands for.
 func mayImply(e api.Event) bool {
-	return e.File != trust.Digest{} ||
-		(e.Identifier != "" && (e.Subject != nil || e.Corrects != nil || statement.Version(e.Identifier) > 1))
+	if e.File != (trust.Digest{}) {
+		return true
+	}
+
+	if e.Identifier == "" {
+		return false
+	}
+
+	return e.Subject != nil || e.Corrects != nil || statement.Version(e.Identifier) > 1
 }
 
 // states implements statement.Log for one authority.
@@ -147,10 +154,14 @@ func (s states) expandProposal(ch *change) error {
 			continue
 		}
 
-		then := s
-		then.before = p.Position
-		if then.expand(ch) == nil &&
-			(&state.OpenProposal{Authority: s.authority, Key: ch.key, Events: ch.events}).ID() == p.ID {
+		earlier := s
+		earlier.before = p.Position
+		if err := earlier.expand(ch); err != nil {
+			continue // the request cannot have led to p
+		}
+
+		repeated := state.OpenProposal{Authority: s.authority, Key: ch.key, Events: ch.events}
+		if repeated.ID() == p.ID {
 			return nil
 		}
 	}

@@ -72,7 +72,8 @@ func (h *Handler) progress(c *route.Call) error {
 	resp := Progress{Position: position, Recorded: leaf.Recorded, Provinces: []ProvinceProgress{}}
 	for _, code := range slices.Sorted(maps.Keys(tx.View.Provinces)) {
 		e := tx.View.Provinces[code].Entry
-		if e == nil || code == h.Province || len(e.Peers) == 0 || e.Status == national.Withdrawn {
+		canConfirm := e != nil && len(e.Peers) > 0 && e.Status != national.Withdrawn
+		if code == h.Province || !canConfirm {
 			continue
 		}
 

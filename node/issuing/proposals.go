@@ -41,7 +41,7 @@ func (h *Handler) propose(c *route.Call) error {
 		return err
 	}
 
-	ch, err := h.readEvents(c, in, q.Key, false)
+	ch, err := h.proposedChange(c, in, q.Key)
 	if err != nil {
 		return err
 	}
@@ -117,6 +117,7 @@ func (h *Handler) decide(stage state.ProposalStatus) func(*route.Call) error {
 			return route.Malformed("id", err)
 		}
 
+		// An unknown ID gets "not found" before anything is sent to the cluster.
 		if _, _, err := h.loadProposal(c, id); err != nil {
 			return err
 		}

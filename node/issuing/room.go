@@ -1,7 +1,6 @@
 package issuing
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -37,7 +36,11 @@ func (h *Handler) checkRoom(
 	}
 	defer log.Close()
 
-	refusal := cmp.Or(checkHistories(&log.Log, authority, events), checkCorrections(&log.Log, authority, events))
+	refusal := checkHistories(&log.Log, authority, events)
+	if refusal == nil {
+		refusal = checkCorrections(&log.Log, authority, events)
+	}
+
 	if refusal == nil {
 		return nil
 	}
@@ -64,7 +67,7 @@ func checkHistories(log *registry.Log, authority string, events []statuslog.Even
 	lengths := map[key]int{} // of the subjects with an event that is not final
 	for i := range events {
 		e := &events[i]
-		if _, known := lengths[key{e.Kind, e.Subject}]; known || !limited(*e) {
+		if _, known := lengths[key{e.Kind, e.Subject}]; known || !needsRoom(*e) {
 			continue
 		}
 
@@ -79,7 +82,7 @@ func checkHistories(log *registry.Log, authority string, events []statuslog.Even
 	var refused []int
 	for i := range events {
 		k := key{events[i].Kind, events[i].Subject}
-		if n, known := lengths[k]; n >= statuslog.MaxHistory && limited(events[i]) {
+		if n, known := lengths[k]; n >= statuslog.MaxHistory && needsRoom(events[i]) {
 			refused = append(refused, i)
 		} else if known {
 			lengths[k]++
@@ -97,7 +100,8 @@ func checkHistories(log *registry.Log, authority string, events []statuslog.Even
 	return p
 }
 
-func limited(e statuslog.Event) bool { return !e.Status.Final() && e.Corrects == nil }
+// needsRoom reports whether e is refused once its subject has statuslog.MaxHistory events.
+func needsRoom(e statuslog.Event) bool { return !e.Status.Final() && e.Corrects == nil }
 
 // checkCorrections rejects the events of which statuslog.Event.DropsEnd is true.
 func checkCorrections(log *registry.Log, authority string, events []statuslog.Event) error {
