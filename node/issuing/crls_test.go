@@ -2,13 +2,16 @@ package issuing_test
 
 import (
 	"encoding/binary"
+	"fmt"
 	"math/big"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/auditlog"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 	"github.com/hutong-project/hutong/node/testbed/sample"
 	"github.com/hutong-project/hutong/trust"
@@ -38,6 +41,19 @@ func crlRequest(t *testing.T, w *apitest.World, path, token string, template cer
 // serialOf returns a serial number that no test certificate has.
 func serialOf(n int) []byte { return binary.BigEndian.AppendUint32([]byte{2, 5, 1}, uint32(n)) }
 
+// changeAudit keeps the entry of the last change.
+type changeAudit struct {
+	countingAudit
+	last auditlog.Entry
+}
+
+func (a *changeAudit) Begin(auditlog.Entry) error { return nil }
+
+func (a *changeAudit) Commit(e auditlog.Entry) error {
+	a.last = e
+	return nil
+}
+
 // TestOldOrForgedCRLIsRefused has a province of its own, because the numbers of a CA's CRLs only rise.
 func TestOldOrForgedCRLIsRefused(t *testing.T) {
 	p := apitest.Must[*sample.Province](t)(sample.Open(t.Context(), sample.Config{
@@ -48,7 +64,8 @@ func TestOldOrForgedCRLIsRefused(t *testing.T) {
 
 	w := *apitest.Open(t)
 	w.Province = p
-	f := w.Front(t)
+	audit := new(changeAudit)
+	f := w.FrontWith(t, func(c *apitest.Config) { c.Audit = audit })
 	now := trust.TimeOf(time.Now())
 	request := func(number int64, made trust.Time) apitest.Request {
 		entry := certs.RevokedEntry{SerialDER: serialOf(0), Revoked: now - 1000, Reason: certs.KeyCompromise}
@@ -59,6 +76,12 @@ func TestOldOrForgedCRLIsRefused(t *testing.T) {
 	apitest.Read(t, f.Send(request(6, now-50)), &a)
 	if !a.Complete || a.New != 1 {
 		t.Fatalf("the first import = %+v, want one new entry", a)
+	}
+
+	batch := a.Receipts[0]
+	about := []string{"document:" + a.Content.String(), fmt.Sprintf("batch:%d %s", batch.Position, batch.Digest)}
+	if !slices.Equal(audit.last.About, about) {
+		t.Errorf("the audit entry is about %q, want %q", audit.last.About, about)
 	}
 
 	apitest.WantProblem(t, f.Send(request(5, now)).Result(), http.StatusConflict, "rollback")

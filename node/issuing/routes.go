@@ -287,7 +287,7 @@ func noteBody(c *route.Call, body any) {
 		}
 	case api.History:
 		c.Audit.NoteSubjects(b.Subject)
-	case *api.CRLImport:
+	case api.CRLImport:
 		c.Audit.Note("document", b.Content.String())
 		for _, r := range b.Receipts {
 			noteBody(c, r)
