@@ -1,0 +1,63 @@
+package issuing
+
+import (
+	"net/url"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestReadDraftQuery(t *testing.T) {
+	type outcome struct{ refused, affirms, corrects, ends bool }
+	for query, want := range map[string]outcome{
+		"status=revoked":                                   {},
+		"status=valid&corrects=7":                          {corrects: true},
+		"status=valid&kind=affirmation":                    {affirms: true},
+		"status=valid&kind=affirmation&expires=2040-01-01": {affirms: true, ends: true},
+		"":                                {refused: true},
+		"status=valid&corrects=last":      {refused: true},
+		"status=valid&expires=2040-01-01": {refused: true},
+		"status=revoked&kind=affirmation": {refused: true},
+		"status=valid&kind=affirmation&corrects=7":   {refused: true},
+		"status=valid&kind=affirmation&expires=soon": {refused: true},
+	} {
+		e, terms, err := readDraftQuery(trusttest.Must(url.ParseQuery(query)))
+		got := outcome{refused: err != nil}
+		if err == nil {
+			got.affirms = e.Kind == statuslog.KindAffirmation
+			got.corrects = e.Corrects != nil
+			got.ends = terms.Expires != nil
+		}
+
+		if got != want {
+			t.Errorf("readDraftQuery(%q) = %+v (%v), want %+v", query, got, err, want)
+		}
+	}
+}
+
+func TestDecidingEventOfAFile(t *testing.T) {
+	with := func(status statuslog.Status) statement.Range {
+		entry := &statuslog.Entry{Event: statuslog.Event{Status: status}}
+		return statement.Range{Own: statuslog.State{Status: status, Final: status.Final(), Entry: entry}}
+	}
+
+	valid := with(statuslog.StatusValid)
+	suspended := with(statuslog.StatusSuspended)
+	revoked := with(statuslog.StatusRevoked)
+	affirmation := new(statuslog.Entry)
+	for name, c := range map[string]struct {
+		ranges []statement.Range
+		want   *statuslog.Entry
+	}{
+		"nothing adverse": {[]statement.Range{{}, valid}, affirmation},
+		"suspended":       {[]statement.Range{suspended, valid}, suspended.Own.Entry},
+		"final":           {[]statement.Range{suspended, revoked, suspended}, revoked.Own.Entry},
+	} {
+		f := fileLog{ranges: c.ranges, affirmation: affirmation}
+		if got := f.deciding(); got != c.want {
+			t.Errorf("%s: deciding() = %+v, want %+v", name, got, c.want)
+		}
+	}
+}
