@@ -125,13 +125,17 @@ func provinceAccessAdd() *cobra.Command {
 		}
 
 		if *certificate == "" {
-			err = access.AddAll(p.TokensFile(), []access.Principal{who}, deliver)
-		} else if out.Digest, err = enrolFile(p, who, *certificate); err == nil {
-			err = deliver(who, "")
-		}
+			if err := access.AddAll(p.TokensFile(), []access.Principal{who}, deliver); err != nil {
+				return err
+			}
+		} else {
+			if out.Digest, err = enrolFile(p, who, *certificate); err != nil {
+				return err
+			}
 
-		if err != nil {
-			return err
+			if err := deliver(who, ""); err != nil {
+				return err
+			}
 		}
 
 		return cli.Emit(c, out, func(w i18n.Printer) {

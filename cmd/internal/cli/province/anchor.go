@@ -1,7 +1,6 @@
 package province
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -144,7 +143,11 @@ func provinceAnchorChange() *cobra.Command {
 			return errors.New("say what changes, such as --withdraw or --add-type; --help lists all")
 		}
 
-		if err := cmp.Or(resolveTypes(p, t.AddTypes), resolveTypes(p, t.DropTypes)); err != nil {
+		if err := resolveTypes(p, t.AddTypes); err != nil {
+			return err
+		}
+
+		if err := resolveTypes(p, t.DropTypes); err != nil {
 			return err
 		}
 

@@ -43,15 +43,15 @@ func provinceAnchorDiscover() *cobra.Command {
 	file := c.Flags().String("out", "anchors.csv", "spreadsheet to write; an earlier one is kept under another name")
 	return cli.Does(c, func(paths []string) error {
 		p, err := province.Load(*dir) // without the lock: this may take hours, and changes nothing there
-		if err == nil && p.National == nil {
-			err = province.ErrNoNational
-		}
-
-		if err == nil {
-			_, err = os.Stat(filepath.Dir(*file))
-		}
-
 		if err != nil {
+			return err
+		}
+
+		if p.National == nil {
+			return province.ErrNoNational
+		}
+
+		if _, err := os.Stat(filepath.Dir(*file)); err != nil { // before the long survey
 			return err
 		}
 

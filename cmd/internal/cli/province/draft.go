@@ -183,7 +183,11 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, old 
 	defer nodes.close()
 
 	nodes.anyProvince = true // after a compromise, the province's own nodes may be down
-	if err := cmp.Or(nodes.survey(), nodes.importNational(p)); err != nil {
+	if err := nodes.survey(); err != nil {
+		return err
+	}
+
+	if err := nodes.importNational(p); err != nil {
 		return err
 	}
 

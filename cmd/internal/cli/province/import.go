@@ -122,7 +122,11 @@ func provinceAnchorImport() *cobra.Command {
 	c.Flags().BoolVar(&i.yes, "yes", false, "spreadsheet only: import without asking")
 	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
 		file, err := keydir.Read(args[0])
-		if err := cmp.Or(err, resolveTypes(p, i.Types)); err != nil {
+		if err != nil {
+			return err
+		}
+
+		if err := resolveTypes(p, i.Types); err != nil {
 			return err
 		}
 

@@ -56,12 +56,14 @@ missing or out of date. With both FILE and --node, it also sends the list to tha
 			}
 
 			written, err := pack(c, p, protector, nil)
-			if err == nil && len(args) > 0 && c.Flags().Changed("node") {
-				err = sendNational(c, *node, list)
-			}
-
 			if err != nil {
 				return err
+			}
+
+			if len(args) > 0 && c.Flags().Changed("node") {
+				if err := sendNational(c, *node, list); err != nil {
+					return err
+				}
 			}
 
 			return cli.Emit(c, joinOutput{d.Sequence, d.Digest, p.Pin, written}, func(w i18n.Printer) {

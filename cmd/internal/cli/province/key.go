@@ -217,13 +217,17 @@ func (r *rotation) check() error {
 func (r *rotation) run(p *province.Province, protector keyfile.Protector) (keyOutput, error) {
 	switch r.kind {
 	case certificateKind:
-		out := keyOutput{Kind: r.kind}
-		err := p.Renew(protector, time.Now(), r.hosts...)
-		if err == nil {
-			out.Request, r.newCA, err = p.RefreshRequest(protector)
+		if err := p.Renew(protector, time.Now(), r.hosts...); err != nil {
+			return keyOutput{}, err
 		}
 
-		return out, err
+		request, outdated, err := p.RefreshRequest(protector)
+		if err != nil {
+			return keyOutput{}, err
+		}
+
+		r.newCA = outdated
+		return keyOutput{Kind: r.kind, Request: request}, nil
 	case peerKind:
 		done, err := p.RotatePeer(r.owner, protector)
 		if err != nil {
@@ -245,9 +249,15 @@ func (r *rotation) run(p *province.Province, protector keyfile.Protector) (keyOu
 	}
 
 	k, err := p.Rotate(r.kind, r.owner, protector, cli.Now())
-	if err == nil && r.readers != nil {
-		err = p.SetAuditReaders(r.readers)
+	if err != nil {
+		return keyOutput{}, err
 	}
 
-	return keyOutput{Kind: r.kind, ID: k.ID.String(), File: filepath.Join(p.Dir(), k.File)}, err
+	if r.readers != nil {
+		if err := p.SetAuditReaders(r.readers); err != nil {
+			return keyOutput{}, err
+		}
+	}
+
+	return keyOutput{Kind: r.kind, ID: k.ID.String(), File: filepath.Join(p.Dir(), k.File)}, nil
 }

@@ -147,13 +147,14 @@ clients reach the mirror; without one it serves only its own machine. Repeat the
 		err = out.reached(inCluster(p.Code, func(m *members) error {
 			return m.join(api.Join{ID: n.ID, Address: n.Member(), ReadOnly: *readOnly})
 		}))
-
-		if out.Cluster {
-			err = p.Joined(n.ID)
-		}
-
 		if err != nil {
 			return err
+		}
+
+		if out.Cluster {
+			if err := p.Joined(n.ID); err != nil {
+				return err
+			}
 		}
 
 		return out.emit(c, func(w i18n.Printer) {

@@ -157,17 +157,20 @@ https-key.pem from a licensed CA, lie in nodes/NAME.`
 			}
 
 			cli.SayDir(c, p.Dir())
+			if err := place(c, p); err != nil {
+				return err
+			}
+
 			var out packOutput
-			if err = place(c, p); err == nil {
-				out.Bundles, err = pack(c, p, protector, func(n string) bool { return name == "" || n == name })
-			}
-
-			if err == nil && p.Placement.Kubernetes != "" {
-				out.Secrets, err = p.WriteSecrets()
-			}
-
+			out.Bundles, err = pack(c, p, protector, func(n string) bool { return name == "" || n == name })
 			if err != nil {
 				return err
+			}
+
+			if p.Placement.Kubernetes != "" {
+				if out.Secrets, err = p.WriteSecrets(); err != nil {
+					return err
+				}
 			}
 
 			return cli.Emit(c, out, func(w i18n.Printer) {

@@ -1,7 +1,6 @@
 package province
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -174,8 +173,8 @@ func (r *removal) compare(nodes *targets, inDir bool) {
 	unconfirmed := phrase.New("did not confirm")
 	for _, t := range nodes.all {
 		n := nodeReport{Node: t.address, Taken: r.confirmedBy(t), text: refuses}
-		err := cmp.Or(t.err, t.refusal)
 		if !n.Taken {
+			err := t.failure()
 			n.Error = err.Error()
 			n.text = unconfirmed
 			r.report.lacks(cli.ExitCode(err), "%s: %s; %s", t.address, explain(err), again)
@@ -214,5 +213,10 @@ func (r *removal) finish() error {
 		}
 	})
 
-	return cmp.Or(err, r.report.result(r.c))
+	result := r.report.result(r.c) // prints the problems even if standard output has failed
+	if err != nil {
+		return err
+	}
+
+	return result
 }

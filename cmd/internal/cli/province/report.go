@@ -127,7 +127,7 @@ func (r *report) compare(s *targets, d documents) {
 		n.text = phrase.New("has trust list %d and province settings %d", n.List, n.Settings)
 		switch {
 		case t.err != nil || (t.refusal != nil && !d.hasSettings(has)):
-			err := cmp.Or(t.err, t.refusal)
+			err := t.failure()
 			n.Error = err.Error()
 			n.text = phrase.New("did not confirm")
 
@@ -245,7 +245,12 @@ func (r *report) finish(c *cobra.Command, d documents) error {
 		}
 	})
 
-	return cmp.Or(err, r.result(c))
+	result := r.result(c) // prints the problems even if standard output has failed
+	if err != nil {
+		return err
+	}
+
+	return result
 }
 
 // result prints the problems, and returns their exit code.

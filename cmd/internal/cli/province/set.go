@@ -1,7 +1,6 @@
 package province
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -130,7 +129,11 @@ plain-http: the nodes serve HTTP without TLS, behind a front end or for a trial.
 
 		s.p = p
 		s.id = strings.Join(args[1:], "")
-		if err := cmp.Or(s.check(topics[at], names), resolveTypes(p, s.types)); err != nil {
+		if err := s.check(topics[at], names); err != nil {
+			return err
+		}
+
+		if err := resolveTypes(p, s.types); err != nil {
 			return err
 		}
 
@@ -165,12 +168,8 @@ func (s *setter) check(t topic, names []string) error {
 	return nil
 }
 
-// done prints the rules that the draft now has, unless there is an error.
-func (s *setter) done(err error, result any, rules ...phrase.Text) error {
-	if err != nil {
-		return err
-	}
-
+// done prints the rules that the draft now has.
+func (s *setter) done(result any, rules ...phrase.Text) error {
 	return cli.Emit(s.c, result, func(w i18n.Printer) {
 		for _, rule := range rules {
 			w.Printf("%s\n", rule)
@@ -187,11 +186,11 @@ func (s *setter) secondOfficer() error {
 		return errors.New("--above: want at least 1")
 	}
 
-	return s.done(
-		s.p.List.SetApprovalAbove(s.above, cli.Now()),
-		map[string]uint32{"approvalAbove": s.above},
-		review.ApprovalRule(s.above),
-	)
+	if err := s.p.List.SetApprovalAbove(s.above, cli.Now()); err != nil {
+		return err
+	}
+
+	return s.done(map[string]uint32{"approvalAbove": s.above}, review.ApprovalRule(s.above))
 }
 
 func (s *setter) complete() error {
@@ -200,8 +199,11 @@ func (s *setter) complete() error {
 		rules = append(rules, completeRule(s.p, t, !s.off))
 	}
 
-	err := s.p.List.SetComplete(s.types, !s.off, cli.Now())
-	return s.done(err, map[string][]string{
+	if err := s.p.List.SetComplete(s.types, !s.off, cli.Now()); err != nil {
+		return err
+	}
+
+	return s.done(map[string][]string{
 		"completeTypes": append([]string{}, s.p.List.Draft.CompleteTypes...),
 	}, rules...)
 }
@@ -217,9 +219,11 @@ func completeRule(p *province.Province, code string, on bool) phrase.Text {
 
 func (s *setter) counter() error {
 	chosen := list.CounterFields{Type: s.types[0], Fields: s.fields}
-	err := s.p.List.SetCounterFields(chosen, cli.Now())
+	if err := s.p.List.SetCounterFields(chosen, cli.Now()); err != nil {
+		return err
+	}
+
 	return s.done(
-		err,
 		map[string][]list.CounterFields{"counter": append([]list.CounterFields{}, s.p.List.Draft.Counter...)},
 		counterRule(s.p, chosen),
 	)
@@ -235,9 +239,11 @@ func counterRule(p *province.Province, chosen list.CounterFields) phrase.Text {
 }
 
 func (s *setter) open() error {
-	err := s.p.List.SetOpened(s.types[0], !s.off, cli.Now())
+	if err := s.p.List.SetOpened(s.types[0], !s.off, cli.Now()); err != nil {
+		return err
+	}
+
 	return s.done(
-		err,
 		map[string][]string{"openedTypes": append([]string{}, s.p.List.Draft.OpenedTypes...)},
 		openRule(s.p, s.types[0], !s.off),
 	)
@@ -253,46 +259,52 @@ func openRule(p *province.Province, code string, on bool) phrase.Text {
 
 func (s *setter) code() error {
 	if s.off {
+		if err := s.p.List.RemoveCode(s.id, cli.Now()); err != nil {
+			return err
+		}
+
 		return s.done(
-			s.p.List.RemoveCode(s.id, cli.Now()),
 			map[string]string{"removed": s.id},
 			phrase.New("the code %s is removed from the draft", s.id),
 		)
 	}
 
 	code, err := s.patternOf(s.id)
-	if err == nil {
-		err = s.p.List.AddCode(code, cli.Now())
-	}
-
 	if err != nil {
 		return err
 	}
 
-	return s.done(nil, code, code.Describe())
+	if err := s.p.List.AddCode(code, cli.Now()); err != nil {
+		return err
+	}
+
+	return s.done(code, code.Describe())
 }
 
 // nodes applies a change that the nodes get with their bundles, and rewrites the bundles.
 func (s *setter) nodes(change func(keyfile.Protector) error) error {
 	protector, err := cli.ReadProtector(s.c)
-	if err == nil {
-		err = change(protector)
-	}
-
 	if err != nil {
 		return err
 	}
 
-	request, outdated, err := s.p.RefreshRequest(protector)
-	if err == nil {
-		err = repack(s.c, s.p, protector)
-	}
-
-	if err != nil || !outdated || cli.WantsJSON(s.c) {
+	if err := change(protector); err != nil {
 		return err
 	}
 
-	printNewInterface(cli.Stdout(s.c), s.p, request)
+	request, outdated, err := s.p.RefreshRequest(protector)
+	if err != nil {
+		return err
+	}
+
+	if err := repack(s.c, s.p, protector); err != nil {
+		return err
+	}
+
+	if outdated && !cli.WantsJSON(s.c) {
+		printNewInterface(cli.Stdout(s.c), s.p, request)
+	}
+
 	return nil
 }
 

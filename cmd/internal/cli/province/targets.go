@@ -67,6 +67,15 @@ func (t *target) settings() *api.SettingsState {
 	return cmp.Or(t.state.Settings, new(api.SettingsState))
 }
 
+// failure returns why t is not asked any more, or else its refusal, or nil.
+func (t *target) failure() error {
+	if t.err != nil {
+		return t.err
+	}
+
+	return t.refusal
+}
+
 // targets are the nodes that a command talks to, each directly.
 type targets struct {
 	c           *cobra.Command
@@ -81,29 +90,34 @@ type targets struct {
 // it falls back to the profile.
 func (f *nodeFlags) open(c *cobra.Command, p *province.Province) (*targets, error) {
 	s := &targets{c: c, flags: f, token: sync.OnceValues(func() (string, error) { return cli.ReadToken(*f.tokenFile) })}
-	addresses, err := cli.Nodes(c)
+	addresses, addressErr := cli.Nodes(c)
 	inEffect, _, _ := cli.Profile() // Nodes has the error, if the profile is needed
-	own := inEffect
+	fallback := inEffect            // for the addresses that inEffect does not own
 	if p != nil {
-		made, failure := p.Profile(string(p.Code), "")
-		own = made
-		s.province = p.Code
-		if failure != nil {
-			return nil, failure
+		ofDirectory, err := p.Profile(string(p.Code), "")
+		if err != nil {
+			return nil, err
 		}
+
+		fallback = ofDirectory
+		s.province = p.Code
 
 		// the profile may be another province's, or lack a new node
 		if f.addresses == "" && os.Getenv(cli.NodeVariable) == "" {
 			addresses = p.URLs()
-			err = nil
+			addressErr = nil
 		}
+	}
+
+	if addressErr != nil {
+		return nil, addressErr
 	}
 
 	addresses = slices.DeleteFunc(slices.Clone(addresses), func(a string) bool {
 		return strings.HasPrefix(a, client.MirrorPrefix)
 	})
-	if err != nil || len(addresses) == 0 {
-		return nil, cmp.Or(err, cli.ErrNoNode)
+	if len(addresses) == 0 {
+		return nil, cli.ErrNoNode
 	}
 
 	// ReadToken gives out the profile's token only if the nodes of this flag are the profile's own.
@@ -113,7 +127,7 @@ func (f *nodeFlags) open(c *cobra.Command, p *province.Province) (*targets, erro
 	}
 
 	for _, address := range addresses {
-		through := own
+		through := fallback
 		if inEffect.Owns(address) {
 			through = inEffect
 		}
@@ -256,12 +270,16 @@ func (s *targets) trustList(digest trust.Digest, known *list.Document) (*list.Do
 	}
 
 	d, err := list.Read(raw)
-	if err == nil && d.Digest != digest {
+	if err != nil {
+		return nil, err
+	}
+
+	if d.Digest != digest {
 		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s",
 			s.province, d.Digest.Short(), digest.Short())
 	}
 
-	return d, err
+	return d, nil
 }
 
 // importNational imports the national lists that the nodes have beyond the directory's. Each must
@@ -278,20 +296,7 @@ func (s *targets) importNational(p *province.Province) error {
 	t := s.newest()
 	held := p.National
 	for t.state.National != nil && held.Sequence < t.state.National.Sequence {
-		raw, err := t.Raw(s.c.Context(), fmt.Sprintf("/v1/national-list?sequence=%d", held.Sequence+1))
-		var next *national.Document
-		if err == nil {
-			next, err = national.Read(raw)
-		}
-
-		if err == nil {
-			err = next.CheckFollows(held)
-		}
-
-		if err == nil {
-			_, err = p.ImportNational(raw)
-		}
-
+		next, err := t.importNextNational(s.c.Context(), p, held)
 		if err != nil {
 			return fmt.Errorf(
 				"importing national list %d from %s: %w; get the newest from the coordinator, and run `hutong province join FILE`",
@@ -306,6 +311,33 @@ func (s *targets) importNational(p *province.Province) error {
 	}
 
 	return nil
+}
+
+// importNextNational fetches the national list after held, and imports it into p.
+func (t *target) importNextNational(
+	ctx context.Context,
+	p *province.Province,
+	held *national.Document,
+) (*national.Document, error) {
+	raw, err := t.Raw(ctx, fmt.Sprintf("/v1/national-list?sequence=%d", held.Sequence+1))
+	if err != nil {
+		return nil, err
+	}
+
+	next, err := national.Read(raw)
+	if err != nil {
+		return nil, err
+	}
+
+	if err := next.CheckFollows(held); err != nil {
+		return nil, err
+	}
+
+	if _, err := p.ImportNational(raw); err != nil {
+		return nil, err
+	}
+
+	return next, nil
 }
 
 // settingsAhead returns a node of the province whose settings another copy of the directory has

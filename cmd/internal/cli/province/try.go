@@ -58,12 +58,14 @@ func provinceTry() *cobra.Command {
 			cfg.Draft, err = p.List.Drafted(cfg.Now)
 			return err
 		})
-		if err == nil && *node != "" {
-			err = confirmInForce(c.Context(), *node, cfg)
-		}
-
 		if err != nil {
 			return err
+		}
+
+		if *node != "" {
+			if err := confirmInForce(c.Context(), *node, cfg); err != nil {
+				return err
+			}
 		}
 
 		report, err := dryrun.Run(c.Context(), cfg, paths)
