@@ -112,12 +112,13 @@ func provinceAccessAdd() *cobra.Command {
 		}
 
 		deliver := func(_ access.Principal, token string) error {
-			switch taken := *file == "" && p.ProfileInUse(out.Profile); {
-			case *file == "-" || (taken && token == ""): // a person's certificate needs no second profile
+			nameTaken := *file == "" && p.ProfileInUse(out.Profile)
+			switch {
+			case *file == "-" || (nameTaken && token == ""): // a person's certificate needs no second profile
 				out.Profile = ""
 				out.Token = token
 				return nil
-			case taken:
+			case nameTaken:
 				return fmt.Errorf("%s exists; name another file with --out", out.Profile)
 			}
 
@@ -298,16 +299,19 @@ func accessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags) (en
 		}
 	}
 
-	listed := stateInForce
-	there, removals, err := settingsInForce(c, p, flags, last)
+	current, removals, err := settingsInForce(c, p, flags, last)
 	if err != nil && p == nil {
 		return nil, err
-	} else if err != nil {
-		listed = stateSigned
-		there = last
 	}
 
-	inForce := settings.Remaining(cmp.Or(there, new(settings.Signed)).Access, removals)
+	nodesAnswered := err == nil
+	listedState := stateInForce
+	if !nodesAnswered {
+		listedState = stateSigned
+		current = last
+	}
+
+	inForce := settings.Remaining(cmp.Or(current, new(settings.Signed)).Access, removals)
 	if p == nil {
 		draft = inForce
 	}
@@ -316,7 +320,7 @@ func accessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags) (en
 	for _, who := range draft {
 		state := stateUnpublished
 		if slices.ContainsFunc(inForce, who.Equal) {
-			state = listed
+			state = listedState
 		} else if slices.ContainsFunc(removals, func(r api.Removal) bool { return r.Entry == who.Entry() }) {
 			state = stateRemoved
 		}
@@ -324,9 +328,13 @@ func accessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags) (en
 		entries = append(entries, accessEntryOf(who, state))
 	}
 
+	if !nodesAnswered {
+		return entries, nil // only they can tell that a dropped entry is still in force
+	}
+
 	for _, who := range inForce {
-		if listed == stateInForce &&
-			!slices.ContainsFunc(draft, func(d access.Principal) bool { return d.Digest == who.Digest }) {
+		inDraft := slices.ContainsFunc(draft, func(d access.Principal) bool { return d.Digest == who.Digest })
+		if !inDraft {
 			entries = append(entries, accessEntryOf(who, stateDropped))
 		}
 	}

@@ -31,7 +31,16 @@ type anchorOutput struct {
 }
 
 func emitAnchor(c *cobra.Command, p *province.Province, x *list.Anchor) error {
-	out := anchorOutput{x.ID, x.Name, x.Authority, x.CredentialTypes, x.Formats, x.Status, x.Since, x.Reason, nil, nil}
+	out := anchorOutput{
+		ID:        x.ID,
+		Name:      x.Name,
+		Authority: x.Authority,
+		Types:     x.CredentialTypes,
+		Formats:   x.Formats,
+		Status:    x.Status,
+		Since:     x.Since,
+		Reason:    x.Reason,
+	}
 	if !x.CompromisedSince.IsZero() {
 		out.SameKey = p.List.Draft.SameKey(x)
 	}
@@ -116,7 +125,7 @@ func provinceAnchorChange() *cobra.Command {
 		nil,
 		"address from which the CRL is no longer fetched; may be repeated",
 	)
-	terms := flagNames(c)
+	termFlags := flagNames(c)
 	cli.TimeFlag(
 		c,
 		&t.Since,
@@ -126,9 +135,11 @@ func provinceAnchorChange() *cobra.Command {
 	statusOf := statusFlags(c)
 	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
 		change, err := statusOf()
-		switch term := firstGiven(c, terms); {
-		case err != nil:
+		if err != nil {
 			return err
+		}
+
+		switch term := firstGiven(c, termFlags); {
 		case change.Status != "" && term != "":
 			return fmt.Errorf("--%s changes the terms; change the status in a command of its own", term)
 		case change.Status != "":
@@ -247,7 +258,8 @@ func intervalFlag(c *cobra.Command, seconds **uint32) {
 				longest  = list.MaxInterval * time.Second
 			)
 			d, err := time.ParseDuration(text)
-			if err != nil || d%time.Second != 0 || (d != 0 && (d < shortest || d > longest)) {
+			inRange := d == 0 || (shortest <= d && d <= longest)
+			if err != nil || d%time.Second != 0 || !inRange {
 				return nil, fmt.Errorf("want 0, or whole seconds from %s to %s, such as 15m", shortest, longest)
 			}
 

@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/security/settings"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
@@ -130,7 +131,13 @@ func checkNeverPublished(c *cobra.Command, p *province.Province, flags *nodeFlag
 	defer nodes.close()
 
 	pending, _ := p.List.BeingSigned()
-	if d := cmp.Or(pending, p.List.Last()); d != nil && nodes.survey() == nil && nodes.newestList() == d.Digest {
+	d := cmp.Or(pending, p.List.Last())
+	if d == nil {
+		return nil
+	}
+
+	reached := nodes.survey() == nil
+	if reached && nodes.newestList() == d.Digest {
 		return trust.Refuse(
 			trust.Rollback,
 			"trust list %d is in force at the nodes; correct the draft, and run `hutong province publish`",
@@ -198,7 +205,7 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, old 
 		return err
 	}
 
-	isOldCopy := pinned.IsZero() && p.List.Behind(d)
+	wasOldCopy := isOldCopy(p, d)
 	restored, err := nodes.restoreList(p, d)
 	if err != nil {
 		return err
@@ -215,22 +222,12 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, old 
 	}
 
 	// Without a network, an old copy may have signed settings with higher numbers than the nodes'.
-	if isOldCopy && last != nil && last.Digest != nodes.newest().settings().InForce.Digest {
+	if wasOldCopy && last != nil && last.Digest != nodes.newest().settings().InForce.Digest {
 		last = nil
 	}
 
 	if ahead := nodes.settingsAhead(last); ahead != nil {
-		there, err := withToken(nodes, func(token string) (api.Settings, error) {
-			return ahead.Settings(c.Context(), token)
-		})
-		if err != nil {
-			return fmt.Errorf(
-				"reading the province settings: %w; without an operator's token, replace them with `hutong province publish --overwrite-settings`",
-				err,
-			)
-		}
-
-		s, err := p.RestoreSettings(there)
+		s, err := restoreSettings(c, p, nodes, ahead)
 		if err != nil {
 			return err
 		}
@@ -262,4 +259,19 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, old 
 		out,
 		"Repeat your own later changes, check `hutong province show`, and run `hutong province publish`.\n",
 	)
+}
+
+// restoreSettings takes over the settings of the node ahead.
+func restoreSettings(c *cobra.Command, p *province.Province, nodes *targets, ahead *target) (*settings.Signed, error) {
+	there, err := withToken(nodes, func(token string) (api.Settings, error) {
+		return ahead.Settings(c.Context(), token)
+	})
+	if err != nil {
+		return nil, fmt.Errorf(
+			"reading the province settings: %w; without an operator's token, replace them with `hutong province publish --overwrite-settings`",
+			err,
+		)
+	}
+
+	return p.RestoreSettings(there)
 }

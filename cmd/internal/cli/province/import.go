@@ -28,7 +28,8 @@ type anchorImport struct {
 	renews, digest   string
 	profiles         string
 	yes              bool
-	grant, certified []string // names of the flags for any new anchor, and of those for a certificate alone
+	grantFlags       []string // names of the flags for any new anchor
+	certificateFlags []string // and of those for a certificate alone
 }
 
 func provinceAnchorImport() *cobra.Command {
@@ -75,7 +76,7 @@ func provinceAnchorImport() *cobra.Command {
 		"since",
 		"start of the grant, such as 2026-11-22T08:00:00Z (default: the start of the certificate)",
 	)
-	i.grant = flagNames(c)
+	i.grantFlags = flagNames(c)
 	cli.ParsedFlag(
 		c,
 		&i.Request,
@@ -93,7 +94,9 @@ func provinceAnchorImport() *cobra.Command {
 		nil,
 		"CA only: organisation code, or SM3 of the subject name, of an end entity that it vouches for; may be repeated",
 	)
-	i.certified = slices.DeleteFunc(flagNames(c), func(name string) bool { return slices.Contains(i.grant, name) })
+	i.certificateFlags = slices.DeleteFunc(flagNames(c), func(name string) bool {
+		return slices.Contains(i.grantFlags, name)
+	})
 	c.Flags().StringVar(
 		&i.renews,
 		"renews",
@@ -106,7 +109,7 @@ func provinceAnchorImport() *cobra.Command {
 		"",
 		"for a next status key: the request's digest as the authority confirms it, if the anchor's key did not sign the request",
 	)
-	ofOne := flagNames(c)
+	singleAnchorFlags := flagNames(c)
 	c.Flags().BoolVar(
 		&i.Force,
 		"force",
@@ -130,16 +133,18 @@ func provinceAnchorImport() *cobra.Command {
 			return err
 		}
 
-		given := firstGiven(c, ofOne)
+		given := firstGiven(c, singleAnchorFlags)
 		extension := strings.ToLower(filepath.Ext(args[0]))
-		switch isSheet := slices.Contains(spreadsheetExtensions, extension); {
+		isSheet := slices.Contains(spreadsheetExtensions, extension)
+		isJSON := bytes.HasPrefix(bytes.TrimLeft(file, "\ufeff \t\r\n"), []byte("{"))
+		switch {
 		case isSheet && given == "":
 			return i.sheet(c, p, file)
 		case isSheet && extension != ".txt": // CAs send certificates as text files
 			return fmt.Errorf("--%s is for one certificate; a spreadsheet has its terms in its rows", given)
 		case c.Flags().Changed("profiles"):
 			return errors.New("--profiles is for a spreadsheet; `hutong province access add` writes one profile")
-		case bytes.HasPrefix(bytes.TrimLeft(file, "\ufeff \t\r\n"), []byte("{")):
+		case isJSON:
 			return i.request(c, p, file)
 		}
 
@@ -155,11 +160,11 @@ func (i *anchorImport) request(c *cobra.Command, p *province.Province, file []by
 		return err
 	}
 
-	if given := firstGiven(c, append(i.certified, "renews")); given != "" {
+	if given := firstGiven(c, append(i.certificateFlags, "renews")); given != "" {
 		return fmt.Errorf("--%s is for a certificate; omit it for an issuer.json", given)
 	}
 
-	if firstGiven(c, i.grant) == "" {
+	if firstGiven(c, i.grantFlags) == "" {
 		k, err := p.List.AddStatusKey(file, i.digest, cli.Now())
 		if err != nil {
 			return err
@@ -198,7 +203,7 @@ var errDigest = errors.New("--digest is for the next status key of a listed anch
 // that it renews.
 func (i *anchorImport) certificate(c *cobra.Command, p *province.Province, file []byte) (err error) {
 	var results []province.Imported
-	switch given := firstGiven(c, slices.Concat(i.grant, i.certified)); {
+	switch given := firstGiven(c, slices.Concat(i.grantFlags, i.certificateFlags)); {
 	case i.digest != "":
 		return errDigest
 	case i.renews != "" && given != "":

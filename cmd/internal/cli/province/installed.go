@@ -11,11 +11,12 @@ import (
 // neededAtOnce returns the keys that a node must have as soon as d is in force, as
 // api.NodeState.Keys names them. d may be nil.
 func neededAtOnce(d *list.Document) (keys []trust.Digest) {
-	if d != nil {
-		keys = append(keys, d.SubjectKeys()...)
+	if d == nil {
+		return nil
 	}
 
-	if d != nil && d.EncryptionKey != nil {
+	keys = append(keys, d.SubjectKeys()...)
+	if d.EncryptionKey != nil {
 		keys = append(keys, trust.Digest(d.EncryptionKey.ID()))
 	}
 
@@ -48,29 +49,33 @@ func (s *targets) lacking(keys ...trust.Digest) string {
 // checkInstalled refuses a list that puts a key into force which a node lacks, because that node
 // would stop answering.
 func (b *publication) checkInstalled(d *list.Document) error {
-	if node := b.nodes.lacking(newKeys(b.inForce, d)...); node != "" && !b.beforeInstall {
-		if b.p != nil { // its bundles help only if the directory has the key
-			if err := b.p.CheckSubjectKeys(d); err != nil {
-				return err
-			}
-		}
-
-		return trust.Refuse(
-			trust.NotReady,
-			"%s lacks the new subject or encryption key; install the bundles first, with `hutong node install`, and publish again; "+
-				"if the list cannot wait, as after a theft, repeat the command with --before-install",
-			node,
-		)
+	node := b.nodes.lacking(newKeys(b.inForce, d)...)
+	if node == "" || b.beforeInstall {
+		return nil
 	}
 
-	return nil
+	if b.p != nil { // its bundles help only if the directory has the key
+		if err := b.p.CheckSubjectKeys(d); err != nil {
+			return err
+		}
+	}
+
+	return trust.Refuse(
+		trust.NotReady,
+		"%s lacks the new subject or encryption key; install the bundles first, with `hutong node install`, and publish again; "+
+			"if the list cannot wait, as after a theft, repeat the command with --before-install",
+		node,
+	)
 }
 
 // installWarnings tells the signer of d which bundles the nodes need.
 func (b *publication) installWarnings(last, d *list.Document) (all []phrase.Text) {
+	// A node that was not reached may lack any key that is new since the last list.
+	someUnreached := b.nodes == nil || len(b.nodes.reached()) < len(b.nodes.all)
+	mayLackNewKeys := someUnreached && last != nil
+
 	keys := newKeys(last, d)
-	unknown := b.nodes == nil || len(b.nodes.reached()) < len(b.nodes.all)
-	if len(keys) > 0 && ((unknown && last != nil) || b.nodes.lacking(keys...) != "") {
+	if len(keys) > 0 && (mayLackNewKeys || b.nodes.lacking(keys...) != "") {
 		all = append(
 			all,
 			phrase.New(
@@ -81,7 +86,8 @@ func (b *publication) installWarnings(last, d *list.Document) (all []phrase.Text
 
 	if n := len(d.OperatorStatusKeys); n > 0 {
 		newest := trust.Digest(d.OperatorStatusKeys[n-1].Key.ID())
-		if (unknown && last != nil && len(last.OperatorStatusKeys) < n) || b.nodes.lacking(newest) != "" {
+		mayLackNewest := mayLackNewKeys && len(last.OperatorStatusKeys) < n
+		if mayLackNewest || b.nodes.lacking(newest) != "" {
 			all = append(
 				all,
 				phrase.New(

@@ -44,7 +44,7 @@ missing or out of date. With both FILE and --node, it also sends the list to tha
 				return err
 			}
 
-			pin := p.Pin
+			earlierPin := p.Pin
 			take := p.ImportNational
 			if *repin {
 				take = p.Repin
@@ -55,7 +55,7 @@ missing or out of date. With both FILE and --node, it also sends the list to tha
 				return err
 			}
 
-			written, err := pack(c, p, protector, nil)
+			written, err := pack(c, p, protector)
 			if err != nil {
 				return err
 			}
@@ -69,7 +69,7 @@ missing or out of date. With both FILE and --node, it also sends the list to tha
 			return cli.Emit(c, joinOutput{d.Sequence, d.Digest, p.Pin, written}, func(w i18n.Printer) {
 				w.Printf("national list %d, digest\n  %s\n", d.Sequence, d.Digest)
 				written.print(w)
-				if !pin.IsZero() && pin != p.Pin {
+				if !earlierPin.IsZero() && earlierPin != p.Pin {
 					w.Printf(
 						"The bundles pin this list now. A node that has started from the dropped list must first lose its data directory.\n",
 					)
@@ -79,7 +79,7 @@ missing or out of date. With both FILE and --node, it also sends the list to tha
 					w.Printf(
 						"The province had an earlier key directory. Before you install, copy an old node's /etc/hutong and /run/hutong/passphrase, and run `hutong province discard --restore --node URL` with a node of another province.\n",
 					)
-				} else if pin.IsZero() {
+				} else if earlierPin.IsZero() {
 					w.Printf(
 						"When the nodes run, list the authorities with `hutong province anchor import`, and run `hutong province publish`.\n",
 					)

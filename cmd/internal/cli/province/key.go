@@ -139,7 +139,7 @@ func keyRotate() *cobra.Command {
 				return err
 			}
 
-			if out.Bundles, err = pack(c, p, protector, nil); err != nil {
+			if out.Bundles, err = pack(c, p, protector); err != nil {
 				return err
 			}
 
@@ -206,7 +206,8 @@ func (r *rotation) check() error {
 		return errors.New("name the node: hutong province key rotate peer NODE")
 	case r.owner != "" && !is(peerKind, province.StorageKey, province.AuditKey):
 		return errors.New("only peer, storage and audit take a name; leave it out")
-	case r.threshold != 0 && !is(province.ListKey, province.HeadKey), r.readers != nil && !is(province.AuditKey),
+	case r.threshold != 0 && !is(province.ListKey, province.HeadKey),
+		r.readers != nil && !is(province.AuditKey),
 		r.hosts != nil && !is(certificateKind):
 		return errors.New("--list-threshold goes with list, --readers with audit, and --host with certificates")
 	}

@@ -46,9 +46,13 @@ peer key. --name and --pair revoke the TLCP keys of a stolen client or server, o
 	node := cli.OptionalNodeFlag(c)
 	c.MarkFlagsMutuallyExclusive("name", "pair")
 	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
-		if (len(args) == 0) == (*name+*file == "") {
+		namesKeyOrNode := len(args) > 0
+		namesPairs := *name != "" || *file != ""
+		if namesKeyOrNode == namesPairs {
 			return errors.New("name one key id, node, --name or --pair; `hutong province key list` shows the keys")
-		} else if len(args) == 0 {
+		}
+
+		if namesPairs {
 			return revokePairs(c, p, *name, *file)
 		}
 
@@ -112,7 +116,7 @@ func finishPeer(c *cobra.Command, p *province.Province, node string) error {
 		return err
 	}
 
-	written, err := pack(c, p, protector, nil)
+	written, err := pack(c, p, protector)
 	if err != nil {
 		return err
 	}
@@ -149,7 +153,7 @@ func revokePairs(c *cobra.Command, p *province.Province, name, file string) erro
 		return err
 	}
 
-	written, err := pack(c, p, protector, nil)
+	written, err := pack(c, p, protector)
 	if err != nil {
 		return err
 	}

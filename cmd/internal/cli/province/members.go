@@ -59,22 +59,30 @@ func clusterFlags(c *cobra.Command) clusterCall {
 			defer n.Close()
 
 			current, err := n.Members(c.Context(), token)
-			problem, ok := errors.AsType[*client.ProblemError](err)
-			if (ok && problem.Status < http.StatusInternalServerError) || c.Context().Err() != nil {
+			problem, answered := errors.AsType[*client.ProblemError](err)
+			refused := answered && problem.Status < http.StatusInternalServerError
+			if refused || c.Context().Err() != nil {
 				return err
 			}
 
 			if err != nil {
 				cli.Stderr(c).Printf("warning: %s\n", cli.Stderr(c).Message(cli.Message(err)))
-			} else if leader := slices.IndexFunc(current, isLeader); leader >= 0 {
-				if !strings.HasPrefix(current[leader].ID, string(own)) {
-					return trust.Refuse(trust.UnknownProvince, "%s is not a node of %s; name one with --node",
-						address, own)
-				}
-
-				cli.SayNode(c, address)
-				return change(&members{c, n, token, current})
+				continue
 			}
+
+			leader := slices.IndexFunc(current, isLeader)
+			if leader < 0 {
+				continue
+			}
+
+			// A node's id starts with the code of its province.
+			if !strings.HasPrefix(current[leader].ID, string(own)) {
+				return trust.Refuse(trust.UnknownProvince, "%s is not a node of %s; name one with --node",
+					address, own)
+			}
+
+			cli.SayNode(c, address)
+			return change(&members{c, n, token, current})
 		}
 
 		return errNoCluster
@@ -115,14 +123,18 @@ func (m *members) move(id, address string) error {
 	return m.client.ChangeMember(m.c.Context(), m.token, "move", api.MemberChange{ID: id, Address: address})
 }
 
-// remove removes a node. If known says that the id is right, a node that is no member counts as
+func (m *members) remove(in api.MemberChange) error {
+	return m.client.ChangeMember(m.c.Context(), m.token, "remove", in)
+}
+
+// removeIfMember is for an id that is known to be right, so that a node that is no member counts as
 // removed.
-func (m *members) remove(in api.MemberChange, known bool) error {
-	if _, ok := m.find(in.ID); !ok && known {
+func (m *members) removeIfMember(in api.MemberChange) error {
+	if _, ok := m.find(in.ID); !ok {
 		return nil
 	}
 
-	return m.client.ChangeMember(m.c.Context(), m.token, "remove", in)
+	return m.remove(in)
 }
 
 // removeAccess takes the token of a mirror away. A mirror that was never published has none.

@@ -51,9 +51,10 @@ func (o *mirrorOptions) put(c *cobra.Command, p *province.Province, protector ke
 		return err
 	}
 
+	isNew := who.Name == ""
 	if c.Flags().Changed("subject-keys") {
 		who.SubjectKeys = o.subjectKeys
-	} else if in, ok := c.InOrStdin().(*os.File); ok && who.Name == "" && term.IsTerminal(int(in.Fd())) {
+	} else if in, ok := c.InOrStdin().(*os.File); ok && isNew && term.IsTerminal(int(in.Fd())) {
 		cli.Stderr(c).Printf(
 			"To judge OFD and PDF files, a mirror needs the subject keys of all provinces. Its thief could then test identifiers against the status logs.\n",
 		)
@@ -69,7 +70,7 @@ func (o *mirrorOptions) put(c *cobra.Command, p *province.Province, protector ke
 		who.Region = o.region
 	}
 
-	if err := c.Context().Err(); err != nil {
+	if err := c.Context().Err(); err != nil { // an interrupted question is not a "no"
 		return err
 	}
 
@@ -77,7 +78,7 @@ func (o *mirrorOptions) put(c *cobra.Command, p *province.Province, protector ke
 		return err
 	}
 
-	written, err := pack(c, p, protector, nil)
+	written, err := pack(c, p, protector)
 	if err != nil {
 		return err
 	}
@@ -101,7 +102,7 @@ func removeMirror(c *cobra.Command, p *province.Province, name string, inCluster
 	}
 
 	out := nodeOutput{Node: name}
-	if err := out.reached(inCluster(p.Code, func(m *members) error { return m.removeAccess(name) })); err != nil {
+	if err := out.recordCluster(inCluster(p.Code, func(m *members) error { return m.removeAccess(name) })); err != nil {
 		return err
 	}
 

@@ -65,9 +65,9 @@ func withOrWithoutKeys(
 	})
 }
 
-// reached records the result of the cluster's part of a change. Without a cluster the key directory
-// still changes.
-func (out *nodeOutput) reached(err error) error {
+// recordCluster records the result of the cluster's part of a change. Without a cluster the key
+// directory still changes.
+func (out *nodeOutput) recordCluster(err error) error {
 	out.Cluster = err == nil
 	if errors.Is(err, errNoCluster) {
 		return nil
@@ -140,11 +140,11 @@ clients reach the mirror; without one it serves only its own machine. Repeat the
 		}
 
 		out := nodeOutput{Node: n.ID, Address: n.Member()}
-		if out.Bundles, err = pack(c, p, protector, nil); err != nil {
+		if out.Bundles, err = pack(c, p, protector); err != nil {
 			return err
 		}
 
-		err = out.reached(inCluster(p.Code, func(m *members) error {
+		err = out.recordCluster(inCluster(p.Code, func(m *members) error {
 			return m.join(api.Join{ID: n.ID, Address: n.Member(), ReadOnly: *readOnly})
 		}))
 		if err != nil {
@@ -157,13 +157,15 @@ clients reach the mirror; without one it serves only its own machine. Repeat the
 			}
 		}
 
+		clusterCommand := "hutong province node add " + n.ID + " " + n.Member()
+		if *readOnly {
+			clusterCommand += " --read-only"
+		}
+
 		return out.emit(c, func(w i18n.Printer) {
 			w.Printf("node %s at %s, peer\n  %s\n", n.ID, p.URL(n), n.Peer)
 			out.Bundles.print(w)
-			out.printRemaining(
-				w,
-				"hutong province node add "+n.ID+" "+n.Member()+map[bool]string{true: " --read-only"}[*readOnly],
-			)
+			out.printRemaining(w, clusterCommand)
 			w.Printf(
 				"Run `hutong province publish`; other provinces admit the node once a published trust list names it.\n",
 			)
@@ -190,9 +192,11 @@ func addNode(
 	base int,
 ) (province.Node, error) {
 	n, added, err := p.Added(args[0], base)
-	if (len(args) == 2 && (!added || args[1] != n.Member())) ||
-		c.Flags().Changed("region") ||
-		c.Flags().Changed("subject-keys") {
+
+	// Only the cluster's part of an earlier command, ID HOST:PORT, has a second argument.
+	strayArgument := len(args) == 2 && (!added || args[1] != n.Member())
+	hasMirrorFlag := c.Flags().Changed("region") || c.Flags().Changed("subject-keys")
+	if strayArgument || hasMirrorFlag {
 		return n, errors.New("a node needs only its host; for a mirror, add --mirror")
 	}
 
@@ -244,11 +248,11 @@ Away from the key directory it does the cluster's part, and HOST may have a port
 
 		out.Node = n.ID
 		out.Address = n.Member()
-		if out.Bundles, err = pack(c, p, protector, nil); err != nil {
+		if out.Bundles, err = pack(c, p, protector); err != nil {
 			return err
 		}
 
-		err = out.reached(inCluster(p.Code, func(m *members) error { return m.move(n.ID, n.Member()) }))
+		err = out.recordCluster(inCluster(p.Code, func(m *members) error { return m.move(n.ID, n.Member()) }))
 		if err != nil {
 			return err
 		}
@@ -264,7 +268,7 @@ Away from the key directory it does the cluster's part, and HOST may have a port
 	}, func(args []string) (out nodeOutput, err error) {
 		out = nodeOutput{Node: args[0], Address: args[1]}
 		err = inCluster("", func(m *members) error {
-			if _, _, err := net.SplitHostPort(out.Address); err != nil {
+			if _, _, err := net.SplitHostPort(out.Address); err != nil { // a host alone keeps the node's port
 				n, _ := m.find(out.Node)
 				_, port, _ := net.SplitHostPort(n.Address)
 				out.Address = net.JoinHostPort(out.Address, cmp.Or(port, fmt.Sprint(province.BasePort)))
@@ -339,7 +343,8 @@ it does the cluster's part. A mirror loses its token at once, and deletes its su
 		// The cluster decides first, because it may refuse, and the directory's part cannot be undone.
 		out := nodeOutput{Node: n.ID}
 		in.ID = n.ID
-		if err := out.reached(inCluster(p.Code, func(m *members) error { return m.remove(in, true) })); err != nil {
+		err = out.recordCluster(inCluster(p.Code, func(m *members) error { return m.removeIfMember(in) }))
+		if err != nil {
 			return err
 		}
 
@@ -347,7 +352,7 @@ it does the cluster's part. A mirror loses its token at once, and deletes its su
 			return err
 		}
 
-		if out.Bundles, err = pack(c, p, protector, nil); err != nil {
+		if out.Bundles, err = pack(c, p, protector); err != nil {
 			return err
 		}
 
@@ -363,7 +368,7 @@ it does the cluster's part. A mirror loses its token at once, and deletes its su
 		})
 	}, func(args []string) (nodeOutput, error) {
 		in.ID = args[0]
-		return nodeOutput{Node: in.ID}, inCluster("", func(m *members) error { return m.remove(in, false) })
+		return nodeOutput{Node: in.ID}, inCluster("", func(m *members) error { return m.remove(in) })
 	})
 }
 

@@ -20,41 +20,45 @@ import (
 // bundles are the bundles that a command has written.
 type bundles []province.Packed
 
-// pack writes the bundles that are due, and those that again selects. Before the province has
-// joined there are none.
-func pack(
-	c *cobra.Command,
-	p *province.Province,
-	protector keyfile.Protector,
-	again func(name string) bool,
-) (bundles, error) {
-	if p.National == nil && again == nil {
+// pack writes the bundles that are due after a change. Before the province has joined there are none.
+func pack(c *cobra.Command, p *province.Province, protector keyfile.Protector) (bundles, error) {
+	if p.National == nil {
 		return bundles{}, nil
 	}
 
-	written, err := p.Pack(protector, time.Now(), again)
-	if err != nil && again == nil {
+	written, err := p.Pack(protector, time.Now(), nil)
+	if err != nil {
 		return nil, fmt.Errorf(
 			"the change is stored, but the bundles are not written; correct this, then run `hutong province pack`: %w",
 			err,
 		)
 	}
 
+	warnOfUnusedSettings(c, p)
+	if len(written) > 0 && p.Placement.Kubernetes != "" {
+		cli.Stderr(c).Printf("For Kubernetes, write %s anew with `hutong province pack`.\n", province.SecretsFile)
+	}
+
+	return written, nil
+}
+
+// packAgain writes the bundles that are due, and in any case the named one, or all without a name.
+func packAgain(c *cobra.Command, p *province.Province, protector keyfile.Protector, name string) (bundles, error) {
+	written, err := p.Pack(protector, time.Now(), func(n string) bool { return name == "" || n == name })
+	warnOfUnusedSettings(c, p)
+	return written, err
+}
+
+func warnOfUnusedSettings(c *cobra.Command, p *province.Province) {
 	for _, section := range p.UnusedSettings() {
 		cli.Stderr(c).Printf("warning: %s has settings for %q, which is neither a node nor a mirror\n",
 			province.SettingsFile, section)
 	}
-
-	if len(written) > 0 && again == nil && p.Placement.Kubernetes != "" {
-		cli.Stderr(c).Printf("For Kubernetes, write %s anew with `hutong province pack`.\n", province.SecretsFile)
-	}
-
-	return written, err
 }
 
 // repack writes the bundles after a change of the key directory, and prints what to do with them.
 func repack(c *cobra.Command, p *province.Province, protector keyfile.Protector) error {
-	written, err := pack(c, p, protector, nil)
+	written, err := pack(c, p, protector)
 	if err == nil && !cli.WantsJSON(c) {
 		written.print(cli.Stdout(c))
 	}
@@ -85,17 +89,18 @@ func (all bundles) print(w i18n.Printer) {
 		w.Printf("wrote %s\n", b.File)
 	}
 
-	shown := map[string]bool{"": true}
+	hasNewPassphrase := func(b province.Packed) bool { return b.First && b.Passphrase != "" }
+	shown := map[string]bool{} // the nodes share one passphrase
 	for _, b := range all {
-		switch {
-		case !b.First || shown[b.Passphrase]:
-		case b.Mirror:
-			w.Printf("passphrase of %s, to be carried apart from its bundle:\n  %s\n", b.Name, b.Passphrase)
-		default:
-			w.Printf("passphrase of the nodes, to be carried apart from the bundles:\n  %s\n", b.Passphrase)
+		if hasNewPassphrase(b) && !shown[b.Passphrase] {
+			shown[b.Passphrase] = true
+			if b.Mirror {
+				w.Printf("passphrase of %s, to be carried apart from its bundle:\n  %s\n", b.Name, b.Passphrase)
+			} else {
+				w.Printf("passphrase of the nodes, to be carried apart from the bundles:\n  %s\n", b.Passphrase)
+			}
 		}
 
-		shown[b.Passphrase] = shown[b.Passphrase] || b.First
 		if b.Pin != "" {
 			w.Printf("pin of %s:\n  %s=%s\n", b.Name, signedfile.PinVariable, b.Pin)
 		}
@@ -103,7 +108,7 @@ func (all bundles) print(w i18n.Printer) {
 
 	if i := slices.IndexFunc(all, func(b province.Packed) bool { return b.Changed }); i >= 0 {
 		// a new machine is the best example
-		i = max(i, slices.IndexFunc(all, func(b province.Packed) bool { return b.First && b.Passphrase != "" }))
+		i = max(i, slices.IndexFunc(all, hasNewPassphrase))
 		w.Printf("Copy each bundle to its machine and run `hutong node install %s` there, one machine after another.\n",
 			filepath.Base(all[i].File))
 	} else if len(all) > 0 {
@@ -153,7 +158,11 @@ https-key.pem from a licensed CA, lie in nodes/NAME.`
 			}
 
 			if *show {
-				return showPassphrase(c, p, map[bool]string{true: name}[mirror], protector)
+				if mirror {
+					return showPassphrase(c, p, name, protector)
+				}
+
+				return showPassphrase(c, p, "", protector)
 			}
 
 			cli.SayDir(c, p.Dir())
@@ -162,7 +171,7 @@ https-key.pem from a licensed CA, lie in nodes/NAME.`
 			}
 
 			var out packOutput
-			out.Bundles, err = pack(c, p, protector, func(n string) bool { return name == "" || n == name })
+			out.Bundles, err = packAgain(c, p, protector, name)
 			if err != nil {
 				return err
 			}
@@ -198,8 +207,9 @@ func place(c *cobra.Command, p *province.Province) (err error) {
 		}
 	}
 
-	var hosts []string
-	if f.Changed("cluster-host") || (where.Kubernetes == "" && p.Placement.Kubernetes != "") {
+	var hosts []string // nil keeps the cluster hosts, and an empty slice removes them
+	leavesKubernetes := where.Kubernetes == "" && p.Placement.Kubernetes != ""
+	if f.Changed("cluster-host") || leavesKubernetes {
 		given, _ := f.GetStringSlice("cluster-host")
 		hosts = append([]string{}, given...)
 		where.Kubernetes = ""

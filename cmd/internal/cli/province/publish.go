@@ -30,11 +30,11 @@ type publication struct {
 	beforeInstall           bool
 	protector               func() (keyfile.Protector, error)
 
-	p       *province.Province // nil if a file is published
-	nodes   *targets           // nil with --out
-	inForce *list.Document     // at the nodes, when the command began
-	docs    documents          // the newest signed ones
-	busy    bool               // something else than a renewal was to be done
+	p            *province.Province // nil if a file is published
+	nodes        *targets           // nil with --out
+	inForce      *list.Document     // at the nodes, when the command began
+	docs         documents          // the newest signed ones
+	hadOtherWork bool               // something else than a renewal was to be done
 	report
 }
 
@@ -137,7 +137,7 @@ func (b *publication) toNodes(flags *nodeFlags) error {
 	}
 
 	b.inForce = inForce
-	if b.p.List.Pinned().IsZero() && b.p.List.Behind(inForce) {
+	if isOldCopy(b.p, inForce) {
 		return errBehindList(inForce)
 	}
 
@@ -180,6 +180,12 @@ func (b *publication) confirm() error {
 	return b.finish(b.c, b.docs)
 }
 
+// isOldCopy reports whether another copy of the key directory has published inForce since p. After
+// a compromise that does not count, because the list may be the thief's.
+func isOldCopy(p *province.Province, inForce *list.Document) bool {
+	return p.List.Pinned().IsZero() && p.List.Behind(inForce)
+}
+
 func errBehindList(inForce *list.Document) error {
 	return trust.Refuse(
 		trust.Rollback,
@@ -196,9 +202,11 @@ type declined struct{ error }
 // interruption, or if the signer did not confirm and there is nothing to report.
 func (b *publication) step(run func() error) error {
 	err := run()
-	if no, is := errors.AsType[declined](err); is && len(b.Changes)+len(b.Problems) == 0 {
-		return no.error
-	} else if is {
+	if unconfirmed, ok := errors.AsType[declined](err); ok {
+		if len(b.Changes) == 0 && len(b.Problems) == 0 {
+			return unconfirmed.error
+		}
+
 		err = errors.New(
 			"a signature was not confirmed; run `hutong province publish` again, at a terminal or with --yes",
 		)
@@ -215,14 +223,16 @@ func (b *publication) publishSettings() error {
 		return err
 	}
 
-	var inForce uint64
+	var overwritten uint64 // the number of another copy's settings, with --overwrite-settings
 	var restored trust.Time
 	if b.nodes != nil {
-		if ahead := b.nodes.settingsAhead(last); ahead != nil && !b.overwrite {
-			b.busy = true
-			return errBehindSettings(ahead)
-		} else if ahead != nil {
-			inForce = ahead.settings().InForce.Number
+		if ahead := b.nodes.settingsAhead(last); ahead != nil {
+			if !b.overwrite {
+				b.hadOtherWork = true
+				return errBehindSettings(ahead)
+			}
+
+			overwritten = ahead.settings().InForce.Number
 		}
 
 		for _, t := range b.nodes.reached() {
@@ -242,14 +252,18 @@ func (b *publication) publishSettings() error {
 	previous := last
 	changes := province.SettingsChanges(last, draft)
 	w := cli.PreviewWriter(b.c)
-	if len(changes) > 0 || b.settingsOnly || inForce > 0 || !restored.IsZero() || !b.p.SignedByCurrentKey(last) {
-		b.busy = true
+
+	// If the nodes have diverged from last, the changes are not those against what was in force.
+	nodesDiverged := overwritten > 0 || !restored.IsZero()
+	needsSignature := len(changes) > 0 || b.settingsOnly || nodesDiverged || !b.p.SignedByCurrentKey(last)
+	if needsSignature {
+		b.hadOtherWork = true
 		cli.PrintChanges(w, phrase.New("province settings of %s:", b.p.Code), changes)
 		if !restored.IsZero() {
 			cli.Hanging(w, 0, "! The cluster was restored: %s.", phrase.Message(api.RestoredAccess(restored)))
 		}
 
-		if !restored.IsZero() || inForce > 0 { // the changes above are not those against what was in force
+		if nodesDiverged {
 			cli.Hanging(
 				w,
 				0,
@@ -277,7 +291,7 @@ func (b *publication) publishSettings() error {
 			return declined{err}
 		}
 
-		if last, err = b.p.SignSettings(draft, inForce, protector, cli.Now()); err != nil {
+		if last, err = b.p.SignSettings(draft, overwritten, protector, cli.Now()); err != nil {
 			return err
 		}
 
@@ -286,7 +300,7 @@ func (b *publication) publishSettings() error {
 
 	b.docs.settings = last
 	refusal := b.sendSettings()
-	if refusal != nil && last != previous {
+	if refusal != nil && last != previous { // no node took the new settings
 		b.Changes = nil
 		b.failed(b.p.RevertSettings(previous))
 	}
@@ -354,8 +368,10 @@ func (b *publication) publishList() error {
 		return nil
 	}
 
-	asked := b.c.Flags().Changed("days") || b.sign.Key != ""
-	if !changed && !l.IsDraft(pending) && b.busy && !asked && !province.Due(b.docs.list, cli.Now()) {
+	// A run that had other work renews an unchanged list only on request, or when that is due.
+	nothingToSign := !changed && !l.IsDraft(pending)
+	wantsRenewal := !b.hadOtherWork || b.c.Flags().Changed("days") || b.sign.Key != ""
+	if nothingToSign && !wantsRenewal && !province.Due(b.docs.list, cli.Now()) {
 		return nil
 	}
 
@@ -473,8 +489,8 @@ func (b *publication) deliverList() error {
 		return nil
 	}
 
-	fresh := d != l.Last()
-	epochEnded := !fresh && d.Epoch < b.p.Entry().Epoch
+	isPending := d != l.Last()
+	epochEnded := !isPending && d.Epoch < b.p.Entry().Epoch
 	if epochEnded && b.nodes != nil && b.inForce == nil {
 		return nil // a rebuilt cluster accepts only the list that continues d
 	}
@@ -483,8 +499,8 @@ func (b *publication) deliverList() error {
 		return err
 	}
 
-	b.busy = b.busy || fresh
-	if fresh {
+	if isPending {
+		b.hadOtherWork = true
 		if err := l.Sending(); err != nil {
 			return err
 		}
@@ -492,7 +508,7 @@ func (b *publication) deliverList() error {
 
 	if b.nodes == nil {
 		b.docs.list = d
-		if fresh {
+		if isPending {
 			return l.Published()
 		}
 
@@ -508,7 +524,7 @@ func (b *publication) deliverList() error {
 			d.Number,
 			err,
 		)
-	case fresh:
+	case isPending:
 		return fmt.Errorf(
 			"sending trust list %d: %w; if no node has ever accepted it, drop it with `hutong province discard --never-published`",
 			d.Number,

@@ -107,7 +107,7 @@ func importSubjectKeys(c *cobra.Command, p *province.Province, keys []*statuslog
 		return err
 	}
 
-	written, err := pack(c, p, protector, nil)
+	written, err := pack(c, p, protector)
 	if err != nil {
 		return err
 	}
@@ -130,12 +130,12 @@ func (s *targets) restoreList(p *province.Province, d *list.Document) (restored 
 		return false, nil
 	}
 
-	then, err := s.lastEntryOf(d.Epoch, p.National)
+	lastEntry, err := s.lastEntryOf(d.Epoch, p.National)
 	if err != nil {
 		return false, err
 	}
 
-	return true, p.List.Continue(d, then, cli.Now())
+	return true, p.List.Continue(d, lastEntry, cli.Now())
 }
 
 // lastEntryOf returns the province's entry at the end of an epoch. It goes back from the national

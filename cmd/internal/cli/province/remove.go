@@ -24,9 +24,9 @@ type removal struct {
 	Nodes   []nodeReport `json:"nodes,omitzero"`
 
 	c       *cobra.Command
-	what    string // a name or a digest
-	stamps  []api.SettingsStamp
-	lockout bool // the caller has lost their own access
+	what    string              // a name or a digest
+	stamps  []api.SettingsStamp // of the nodes that have removed something
+	lockout bool                // the caller has lost their own access
 	report  report
 }
 
@@ -45,7 +45,9 @@ func provinceAccessRemove() *cobra.Command {
 		} else {
 			// The nodes come first: neither a locked nor a faulty draft may keep a stolen token in
 			// force.
-			if last, err := p.LastSettings(); last != nil || err != nil {
+			last, err := p.LastSettings()
+			mayBeInForce := last != nil || err != nil
+			if mayBeInForce {
 				if err := r.atNodes(p, flags); err != nil {
 					r.report.lacks(
 						cli.ExitCode(err),
@@ -84,14 +86,17 @@ func (r *removal) inDraft(p *province.Province) error {
 	}
 
 	r.Removed = max(r.Removed, n)
-	r.lockout = r.lockout ||
-		!slices.ContainsFunc(all, func(e access.Principal) bool { return e.Operator() && !r.matches(e) })
+	operatorRemains := slices.ContainsFunc(all, func(e access.Principal) bool { return e.Operator() && !r.matches(e) })
+	r.lockout = r.lockout || !operatorRemains
 	cli.PreviewWriter(r.c).Printf("entries removed from the draft: %d\n", n)
+
 	last, err := p.LastSettings()
-	if err == nil &&
-		last != nil &&
-		len(r.stamps)+len(r.report.Problems) == 0 &&
-		slices.ContainsFunc(last.Access, r.matches) {
+	if err != nil {
+		return err
+	}
+
+	unknownAtNodes := len(r.stamps) == 0 && len(r.report.Problems) == 0
+	if unknownAtNodes && last != nil && slices.ContainsFunc(last.Access, r.matches) {
 		r.report.lacks(
 			exitNotYet,
 			"province settings %d list it, and are signed but not yet at the nodes; replace them with `hutong province publish`",
@@ -99,7 +104,7 @@ func (r *removal) inDraft(p *province.Province) error {
 		)
 	}
 
-	return err
+	return nil
 }
 
 // atNodes sends the removal to all nodes at once, so that a dead machine delays no other, and waits
@@ -129,25 +134,20 @@ func (r *removal) atNodes(p *province.Province, flags *nodeFlags) error {
 		}
 	})
 
-	own := sm3.Sum([]byte(token)).String()
+	ownDigest := sm3.Sum([]byte(token)).String()
+	removesCaller := func(x api.Removal) bool { return x.Entry == ownDigest }
 	for _, a := range answers {
 		if len(a.Removals) > 0 {
 			r.Removed = max(r.Removed, len(a.Removals))
 			r.stamps = append(r.stamps, a.State.InForce)
-			r.lockout = r.lockout || slices.ContainsFunc(a.Removals, func(x api.Removal) bool { return x.Entry == own })
+			r.lockout = r.lockout || slices.ContainsFunc(a.Removals, removesCaller)
 		}
 	}
 
 	// A node may reject the request because the removal of the caller's own token has reached it
 	// first. Its state then confirms it.
 	if len(r.stamps) > 0 {
-		nodes.until(pollInterval, func() bool {
-			return nodes.survey() != nil ||
-				(!slices.ContainsFunc(nodes.reached(), func(t *target) bool { return !r.confirmedBy(t) }) &&
-					!slices.ContainsFunc(nodes.peers(), func(p api.SettingsPeer) bool {
-						return !p.Mirror && !p.LastContact.IsZero() && !r.has(p.Has)
-					}))
-		})
+		nodes.await(r.confirmedBy, r.has)
 	}
 
 	r.compare(nodes, p != nil)
@@ -158,9 +158,13 @@ func (r *removal) has(stamp api.SettingsStamp) bool { return slices.ContainsFunc
 
 // confirmedBy reports whether t refuses the entries. That includes a node that never had them.
 func (r *removal) confirmedBy(t *target) bool {
-	problem, _ := errors.AsType[*client.ProblemError](t.refusal)
-	return t.err == nil &&
-		(t.refusal == nil || (problem != nil && problem.Status == http.StatusNotFound) || r.has(t.settings().InForce))
+	if t.err != nil {
+		return false
+	}
+
+	problem, answered := errors.AsType[*client.ProblemError](t.refusal)
+	neverHadThem := answered && problem.Status == http.StatusNotFound
+	return t.refusal == nil || neverHadThem || r.has(t.settings().InForce)
 }
 
 func (r *removal) compare(nodes *targets, inDir bool) {
@@ -183,11 +187,13 @@ func (r *removal) compare(nodes *targets, inDir bool) {
 		r.report.Nodes = append(r.report.Nodes, n)
 	}
 
+	if len(r.stamps) == 0 {
+		return // no node has a removal to pass on
+	}
+
 	for _, p := range nodes.peers() {
 		n := nodeReport{Node: p.Name, Mirror: p.Mirror, Taken: r.has(p.Has), text: refuses}
 		switch {
-		case len(r.stamps) == 0:
-			continue
 		case n.Taken:
 		case p.Mirror:
 			n.text = phrase.New("is a mirror, and learns of it with its next report")

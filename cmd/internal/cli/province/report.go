@@ -71,7 +71,7 @@ type documents struct {
 }
 
 func (d documents) hasList(s *targets, t *target) bool {
-	return d.list == nil || s.own(t).ListDigest == d.list.Digest
+	return d.list == nil || s.provinceState(t).ListDigest == d.list.Digest
 }
 
 func (d documents) hasSettings(stamp api.SettingsStamp) bool {
@@ -100,16 +100,28 @@ func (s *targets) peers() (all []api.SettingsPeer) {
 	return all
 }
 
-// settle waits until the nodes have d. It does not wait for mirrors, which fetch the settings with
-// their next report.
+// settle waits until the nodes have d.
 func (s *targets) settle(d documents) {
+	isSettled := func(t *target) bool {
+		awaitsReplication := d.settings != nil && t.refusal == nil && !t.settings().Replicated
+		return d.hasList(s, t) && !awaitsReplication
+	}
+
+	s.await(isSettled, d.hasSettings)
+}
+
+// await polls until nodeDone holds for each reached node, and peerDone for each other member that
+// they have heard from. It does not wait for mirrors, which fetch the settings with their next report.
+func (s *targets) await(nodeDone func(*target) bool, peerDone func(api.SettingsStamp) bool) {
+	nodeLags := func(t *target) bool { return !nodeDone(t) }
+	peerLags := func(p api.SettingsPeer) bool { return !p.Mirror && !p.LastContact.IsZero() && !peerDone(p.Has) }
+
 	s.until(pollInterval, func() bool {
-		return s.survey() != nil || (!slices.ContainsFunc(s.reached(), func(t *target) bool {
-			return !d.hasList(s, t) || (d.settings != nil && t.refusal == nil && !t.settings().Replicated)
-		}) &&
-			!slices.ContainsFunc(s.peers(), func(p api.SettingsPeer) bool {
-				return !p.Mirror && !p.LastContact.IsZero() && !d.hasSettings(p.Has)
-			}))
+		if s.survey() != nil {
+			return true // no node is left to wait for
+		}
+
+		return !slices.ContainsFunc(s.reached(), nodeLags) && !slices.ContainsFunc(s.peers(), peerLags)
 	})
 }
 
@@ -117,79 +129,91 @@ func (s *targets) settle(d documents) {
 // differs from d.
 func (r *report) compare(s *targets, d documents) {
 	for _, t := range s.all {
-		has := t.settings().InForce
-		n := nodeReport{
-			Node:     t.address,
-			List:     s.own(t).List,
-			Settings: has.Number,
-			Taken:    t.err == nil && d.hasList(s, t) && d.hasSettings(has),
-		}
-		n.text = phrase.New("has trust list %d and province settings %d", n.List, n.Settings)
-		switch {
-		case t.err != nil || (t.refusal != nil && !d.hasSettings(has)):
-			err := t.failure()
-			n.Error = err.Error()
-			n.text = phrase.New("did not confirm")
-
-			isBehind := t.err == nil && has.Number >= d.settings.Number
-			if isBehind { // signing again would raise the number until it overwrites the newer settings
-				r.failed(errOldFile(err))
-				break
-			}
-
-			r.lacks(cli.ExitCode(err), "%s: %s; then run `hutong province publish` again", t.address, explain(err))
-		case !n.Taken:
-			r.lacks(
-				cli.ExitRefused,
-				"%s lacks the newest documents; run `hutong province publish`, and `hutong doctor` if that does not help",
-				t.address,
-			)
-		case d.settings != nil && !t.settings().Replicated:
-			r.lacks(exitNotYet, "%s has the settings, but the cluster has not replicated them; run `hutong doctor`",
-				t.address)
-		case !t.settings().Restored.IsZero():
-			r.lacks(
-				exitNotYet,
-				"%s: %s; run `hutong province publish` in the key directory, with --settings-only if it has no network",
-				t.address, phrase.Message(api.RestoredAccess(t.settings().Restored)),
-			)
-		}
-
-		r.add(n, has)
+		r.compareNode(s, t, d)
 	}
 
 	for _, p := range s.peers() {
-		n := nodeReport{
-			Node:     p.Name,
-			Mirror:   p.Mirror,
-			Settings: p.Has.Number,
-			Taken:    !p.LastContact.IsZero() && d.hasSettings(p.Has),
-		}
-		n.text = phrase.New("has province settings %d", n.Settings)
-		switch {
-		case n.Taken:
-		case !p.Mirror:
-			n.text = phrase.New("did not confirm")
-			r.lacks(
-				cli.ExitCouldNotRun,
-				"%s has not confirmed the settings; start it, and run `hutong province publish` again",
-				p.Name,
-			)
-		case p.LastContact.IsZero():
-			n.text = phrase.New("is a mirror that has not reported yet")
-		case p.Following:
-			n.text = phrase.New("is a mirror with province settings %d; it fetches newer ones with its next report",
-				n.Settings)
-		default:
-			r.lacks(
-				exitNotYet,
-				"the mirror %s keeps earlier access; start it, install its newest bundle, or remove it with `hutong province node remove`",
-				p.Name,
-			)
+		r.comparePeer(p, d)
+	}
+}
+
+// compareNode reports on a node that was asked directly.
+func (r *report) compareNode(s *targets, t *target, d documents) {
+	has := t.settings().InForce
+	n := nodeReport{
+		Node:     t.address,
+		List:     s.provinceState(t).List,
+		Settings: has.Number,
+		Taken:    t.err == nil && d.hasList(s, t) && d.hasSettings(has),
+	}
+	n.text = phrase.New("has trust list %d and province settings %d", n.List, n.Settings)
+
+	refusedSettings := t.refusal != nil && !d.hasSettings(has)
+	switch {
+	case t.err != nil || refusedSettings:
+		err := t.failure()
+		n.Error = err.Error()
+		n.text = phrase.New("did not confirm")
+
+		isBehind := t.err == nil && has.Number >= d.settings.Number
+		if isBehind { // signing again would raise the number until it overwrites the newer settings
+			r.failed(errOldFile(err))
+			break
 		}
 
-		r.add(n, p.Has)
+		r.lacks(cli.ExitCode(err), "%s: %s; then run `hutong province publish` again", t.address, explain(err))
+	case !n.Taken:
+		r.lacks(
+			cli.ExitRefused,
+			"%s lacks the newest documents; run `hutong province publish`, and `hutong doctor` if that does not help",
+			t.address,
+		)
+	case d.settings != nil && !t.settings().Replicated:
+		r.lacks(exitNotYet, "%s has the settings, but the cluster has not replicated them; run `hutong doctor`",
+			t.address)
+	case !t.settings().Restored.IsZero():
+		r.lacks(
+			exitNotYet,
+			"%s: %s; run `hutong province publish` in the key directory, with --settings-only if it has no network",
+			t.address, phrase.Message(api.RestoredAccess(t.settings().Restored)),
+		)
 	}
+
+	r.add(n, has)
+}
+
+// comparePeer reports on a mirror or a member by what the nodes have heard from it.
+func (r *report) comparePeer(p api.SettingsPeer, d documents) {
+	n := nodeReport{
+		Node:     p.Name,
+		Mirror:   p.Mirror,
+		Settings: p.Has.Number,
+		Taken:    !p.LastContact.IsZero() && d.hasSettings(p.Has),
+	}
+	n.text = phrase.New("has province settings %d", n.Settings)
+	switch {
+	case n.Taken:
+	case !p.Mirror:
+		n.text = phrase.New("did not confirm")
+		r.lacks(
+			cli.ExitCouldNotRun,
+			"%s has not confirmed the settings; start it, and run `hutong province publish` again",
+			p.Name,
+		)
+	case p.LastContact.IsZero():
+		n.text = phrase.New("is a mirror that has not reported yet")
+	case p.Following:
+		n.text = phrase.New("is a mirror with province settings %d; it fetches newer ones with its next report",
+			n.Settings)
+	default:
+		r.lacks(
+			exitNotYet,
+			"the mirror %s keeps earlier access; start it, install its newest bundle, or remove it with `hutong province node remove`",
+			p.Name,
+		)
+	}
+
+	r.add(n, p.Has)
 }
 
 func (r *report) add(n nodeReport, has api.SettingsStamp) {
@@ -206,9 +230,10 @@ func (r *report) add(n nodeReport, has api.SettingsStamp) {
 // checkRemovals records a problem if the settings d, which are in force, list entries that were
 // removed at the nodes.
 func (r *report) checkRemovals(s *targets, d documents) {
-	if slices.ContainsFunc(s.reached(), func(t *target) bool {
+	listsRemoved := slices.ContainsFunc(s.reached(), func(t *target) bool {
 		return d.hasSettings(t.settings().InForce) && !t.settings().InForce.Removals.IsZero()
-	}) {
+	})
+	if listsRemoved {
 		r.lacks(
 			exitNotYet,
 			"the settings list entries that were removed at the nodes, and that stay removed; in the key directory, run `hutong province publish` with an operator's profile, or `hutong province access remove NAME` if it has no network",

@@ -29,7 +29,7 @@ func (b *publication) sendSettings() error {
 	}
 
 	for _, t := range b.nodes.reached() {
-		b.busy = b.busy || !b.docs.hasSettings(t.settings().InForce)
+		b.hadOtherWork = b.hadOtherWork || !b.docs.hasSettings(t.settings().InForce)
 	}
 
 	b.nodes.each(func(t *target) {
@@ -73,22 +73,21 @@ func (b *publication) sendNational(d *national.Document) error {
 }
 
 // sendList sends d unless it is in force.
-func (b *publication) sendList(d *list.Document) (err error) {
+func (b *publication) sendList(d *list.Document) error {
 	if b.nodes.newestList() != d.Digest {
-		b.busy = true
-		err = b.nodes.submit(func(n *client.Client) (api.ListAccepted, error) {
+		b.hadOtherWork = true
+		err := b.nodes.submit(func(n *client.Client) (api.ListAccepted, error) {
 			return b.sendUntilCounted(n, d)
 		})
-		if err == nil {
-			cli.PreviewWriter(b.c).Printf("the cluster accepted trust list %d\n", d.Number)
+		if err != nil {
+			return err
 		}
+
+		cli.PreviewWriter(b.c).Printf("the cluster accepted trust list %d\n", d.Number)
 	}
 
-	if err == nil {
-		b.docs.list = d
-	}
-
-	return err
+	b.docs.list = d
+	return nil
 }
 
 // countingNotice is the time between two messages about a long count.
@@ -118,7 +117,7 @@ func (b *publication) toFile() error {
 		return err
 	}
 
-	continues := b.p.List.HasPublished()
+	continues := b.p.List.HasPublished() // before this run's list counts as published
 	for _, run := range []func() error{b.publishSettings, b.publishList} {
 		if err := b.step(run); err != nil {
 			return err
@@ -237,6 +236,20 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 		}
 	}
 
+	b.sendFile(f)
+	b.failed(inKeyDirectory(dir, f, func(p *province.Province) error { return p.List.Confirmed(b.docs.list) }))
+	if f.Partial {
+		b.lacks(
+			exitNotYet,
+			"the file has only a part of the draft; run `hutong province publish --out FILE` in the key directory again",
+		)
+	}
+
+	return b.confirm()
+}
+
+// sendFile sends the documents in f. It records the failure of one, and goes on with the next.
+func (b *publication) sendFile(f *province.Publication) {
 	b.docs.settings = f.Settings
 	if f.Settings != nil {
 		b.failed(b.sendSettings())
@@ -250,16 +263,6 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 			b.failed(fmt.Errorf("sending trust list %d: %w; run `hutong doctor`", f.List.Number, err))
 		}
 	}
-
-	b.failed(inKeyDirectory(dir, f, func(p *province.Province) error { return p.List.Confirmed(b.docs.list) }))
-	if f.Partial {
-		b.lacks(
-			exitNotYet,
-			"the file has only a part of the draft; run `hutong province publish --out FILE` in the key directory again",
-		)
-	}
-
-	return b.confirm()
 }
 
 // inKeyDirectory calls change if dir is the key directory of the province of f.
@@ -281,10 +284,11 @@ func inKeyDirectory(dir string, f *province.Publication, change func(*province.P
 func (b *publication) compareWithDraft(f *province.Publication, p *province.Province) error {
 	draft, err := p.DraftSettings()
 	b.failed(err)
-	if err == nil &&
-		!f.Partial &&
-		(len(province.SettingsChanges(f.Settings, draft)) > 0 || !p.List.IsDraft(cmp.Or(f.Signing, f.List))) {
-		b.lacks(exitNotYet, "the draft has changes that the file lacks; run `hutong province publish`")
+	if err == nil && !f.Partial {
+		settingsChanged := len(province.SettingsChanges(f.Settings, draft)) > 0
+		if settingsChanged || !p.List.IsDraft(cmp.Or(f.Signing, f.List)) {
+			b.lacks(exitNotYet, "the draft has changes that the file lacks; run `hutong province publish`")
+		}
 	}
 
 	return p.List.Completed(f.List)
@@ -308,6 +312,8 @@ func (b *publication) signFile(f *province.Publication) error {
 	if f.List != nil {
 		cli.Indented(cli.PreviewWriter(b.c), 0, "Compared with trust list %d of %s (%s):",
 			f.List.Number, f.List.Issued, f.List.Digest.Short())
+
+		// Signing again changes nothing if the list has this key's signature.
 		signed, _ := province.AddSignatures(f.List.Raw, []*sm2sig.PrivateKey{key})
 		if !bytes.Equal(signed, f.List.Raw) {
 			preview.Warnings = append(preview.Warnings,
@@ -321,9 +327,10 @@ func (b *publication) signFile(f *province.Publication) error {
 	}
 
 	progress, err := f.Sign(key)
-	if err == nil {
-		b.signed(progress)
+	if err != nil {
+		return err
 	}
 
-	return err
+	b.signed(progress)
+	return nil
 }

@@ -144,14 +144,15 @@ plain-http: the nodes serve HTTP without TLS, behind a front end or for a trial.
 // check refuses the arguments and flags that do not belong to t, and asks for those that it needs.
 func (s *setter) check(t topic, names []string) error {
 	for _, name := range names {
-		own := slices.Contains(t.flags, name)
+		belongs := slices.Contains(t.flags, name)
+		required := (belongs && name == "type") || (!s.off && slices.Contains(t.required, name))
 		given := s.c.Flags().Changed(name)
 		switch {
-		case given && !own:
+		case given && !belongs:
 			return fmt.Errorf("--%s does not belong to %s; --help lists what does", name, t.name)
 		case given && s.off && name != "type":
 			return fmt.Errorf("--%s and --off contradict each other; omit one", name)
-		case !given && ((own && name == "type") || (!s.off && slices.Contains(t.required, name))):
+		case !given && required:
 			return fmt.Errorf("%s needs --%s; --help shows an example", t.name, name)
 		}
 	}

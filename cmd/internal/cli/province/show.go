@@ -138,7 +138,7 @@ func (o *showOutput) compareNodes(c *cobra.Command, p *province.Province, flags 
 	if reached {
 		inForce, err := nodes.trustList(nodes.newestList(), p.List.Newest())
 		o.failed(err)
-		if p.List.Pinned().IsZero() && p.List.Behind(inForce) {
+		if isOldCopy(p, inForce) {
 			o.failed(errBehindList(inForce))
 		}
 

@@ -236,8 +236,8 @@ func withToken[T any](s *targets, fn func(token string) (T, error)) (none T, _ e
 	return fn(token)
 }
 
-// own returns what t reports of the province.
-func (s *targets) own(t *target) api.ProvinceState {
+// provinceState returns what t reports of the province.
+func (s *targets) provinceState(t *target) api.ProvinceState {
 	at := slices.IndexFunc(t.state.Provinces, func(p api.ProvinceState) bool { return p.Province == s.province })
 	if at >= 0 {
 		return t.state.Provinces[at]
@@ -252,7 +252,7 @@ func (s *targets) newest() *target {
 }
 
 // newestList returns the digest of the trust list in force, or zero.
-func (s *targets) newestList() trust.Digest { return s.own(s.newest()).ListDigest }
+func (s *targets) newestList() trust.Digest { return s.provinceState(s.newest()).ListDigest }
 
 // trustList returns the list with a digest, or nil for zero. It fetches the list unless it is
 // known, which may be nil.
@@ -346,8 +346,9 @@ func (s *targets) settingsAhead(last *settings.Signed) (ahead *target) {
 	last = cmp.Or(last, new(settings.Signed))
 	for _, t := range s.reached() {
 		has := t.settings().InForce
-		if t.state.Province == s.province && has.Number >= last.Number && has.Digest != last.Digest &&
-			(ahead == nil || has.Number > ahead.settings().InForce.Number) {
+		isAhead := t.state.Province == s.province && has.Number >= last.Number && has.Digest != last.Digest
+		isHighest := ahead == nil || has.Number > ahead.settings().InForce.Number
+		if isAhead && isHighest {
 			ahead = t
 		}
 	}

@@ -188,17 +188,14 @@ func printDryRun(w i18n.Printer, r *dryrun.Report, all bool) {
 
 	for groups := r.Groups; len(groups) > 0; {
 		first := groups[0]
-		n := slices.IndexFunc(groups, func(g dryrun.Group) bool {
-			return g.Change != first.Change ||
-				g.Before != first.Before ||
-				g.After != first.After ||
-				!slices.Equal(g.Reasons, first.Reasons)
-		})
+		n := slices.IndexFunc(groups, func(g dryrun.Group) bool { return !alike(g, first) })
 		if n < 0 {
 			n = len(groups)
 		}
 
-		if done := len(r.Groups) - len(groups); done == 0 || r.Groups[done-1].Change != first.Change {
+		done := len(r.Groups) - len(groups)
+		needsHeading := done == 0 || r.Groups[done-1].Change != first.Change
+		if needsHeading {
 			w.Printf("%s: %d of %d\n", changeHeadings[first.Change], r.Count(first.Change), r.Samples)
 		}
 
@@ -224,6 +221,10 @@ func printDryRun(w i18n.Printer, r *dryrun.Report, all bool) {
 	)
 }
 
+func alike(a, b dryrun.Group) bool {
+	return a.Change == b.Change && a.Before == b.Before && a.After == b.After && slices.Equal(a.Reasons, b.Reasons)
+}
+
 // printAlike prints groups that differ only in their authority and anchor.
 func printAlike(w i18n.Printer, groups []dryrun.Group, all bool) {
 	first := groups[0]
@@ -243,9 +244,9 @@ func printAlike(w i18n.Printer, groups []dryrun.Group, all bool) {
 
 	// A sample that a list has failed may be a forgery, so the signer sees every authority for
 	// which one starts to pass.
-	all = all ||
-		first.Change == dryrun.StopsPassing ||
-		(first.Change == dryrun.StartsPassing && !slices.Contains(first.Reasons, verdict.TrustListUnavailable.Reason()))
+	hadNoList := slices.Contains(first.Reasons, verdict.TrustListUnavailable.Reason())
+	mayBeForged := first.Change == dryrun.StartsPassing && !hadNoList
+	all = all || first.Change == dryrun.StopsPassing || mayBeForged
 	for i, g := range groups {
 		if i == fewGroups && !all {
 			rest := 0
