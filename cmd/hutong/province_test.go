@@ -1,0 +1,216 @@
+package main
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
+	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/admin/founding"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	provincecli "github.com/hutong-project/hutong/cmd/internal/cli/province"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// These tests are here because cli/province links Pebble, and so has no untagged test program.
+
+// foundKeyDirectory changes to a directory with the key directory sh of an admitted province, whose
+// lists need two signatures, and the request of the authority police.
+func foundKeyDirectory(t *testing.T) {
+	t.Chdir(t.TempDir())
+	protector := keyfile.Protector{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
+	t.Setenv(keyfile.PassphraseVariable, string(protector.Passphrase))
+	t.Setenv("HUTONG_LANG", "en")
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+
+	p := trusttest.Must(province.Create("sh", protector, province.Options{
+		Code:          "310000",
+		Nodes:         []province.Addresses{{Host: "127.0.0.1", Raft: 7101, P2P: 7201, API: 8101}},
+		ListKeys:      2,
+		ListThreshold: 2,
+	}))
+	request := trusttest.Must(os.ReadFile(filepath.Join("sh", province.RequestFile)))
+
+	options := coordinator.Options{Operator: "国家政务服务平台"}
+	centre := trusttest.Must(founding.CreateCoordinator("national", protector, options, cli.Now))
+	trusttest.Must(centre.Admit(request, coordinator.Terms{}, protector, cli.Now()))
+	trusttest.Must(p.ImportNational(trusttest.Must(centre.SignList(30))))
+	trusttest.Must(authority.Create("police", protector, p.Code, "11310000002420084Y", "上海市公安局", "police"))
+}
+
+// checkProvince runs a command of province on the directory sh, and checks its exit code and output.
+func checkProvince(t *testing.T, line string, exit int, want string) {
+	t.Helper()
+	var out strings.Builder
+	args := strings.Fields("province " + line + " --dir sh")
+	got := cli.Run(cli.Root(provincecli.Command()), args, strings.NewReader(""), &out, &out)
+
+	unwrapped := strings.Join(strings.Fields(out.String()), " ")
+	if got != exit || !strings.Contains(unwrapped, want) {
+		t.Errorf("province %s = %d, want %d and %q\n%s", line, got, exit, want, &out)
+	}
+}
+
+func TestProvinceRefusesContradictoryArguments(t *testing.T) {
+	foundKeyDirectory(t)
+	const theft = " --compromised-since 2026-01-01"
+	for _, test := range []struct{ line, want string }{
+		{"access add li --authority 1", "is not a 统一社会信用代码"},
+		{"access add a/b --operator", "no file name"},
+		{"anchor change police", "say what changes"},
+		{"anchor change police --grant --name x", "a command of its own"},
+		{"anchor change police --withdraw", "say why"},
+		{"anchor change police --reason x", "belongs to a change of status"},
+		{"anchor change police --withdraw" + theft, "must be used together"},
+		{"anchor change police --suspend --last-trusted 0" + theft, "add --withdraw"},
+		{"anchor change police --interval 15m0.5s", "whole seconds"},
+		{"anchor import police/issuer.json --profiles x", "is for a spreadsheet"},
+		{"anchor import police/issuer.json --id x", "is for a certificate"},
+		{"anchor import police/issuer.json --format HT1 --digest x", "next status key"},
+		{"anchor import sh/settings.yaml --renews x --id x", "keeps the anchor's terms"},
+		{"discard police", "requires --draft"},
+		{"discard --old-node x", "requires --restore"},
+		{"key drop", "name one key id"},
+		{"key drop x --name y", "name one key id"},
+		{"key rotate x", "no kind of key"},
+		{"key rotate peer", "name the node"},
+		{"key rotate list x", "take a name"},
+		{"key rotate subject --list-threshold 2", "goes with list"},
+		{"node add 10.0.0.2 x", "needs only its host"},
+		{"node add 10.0.0.2 --subject-keys", "needs only its host"},
+		{"set x", "there is no"},
+		{"set plain-http --above 1", "does not belong"},
+		{"set plain-http x", "takes flags"},
+		{"set second-officer --above 1 --off", "contradict"},
+		{"set second-officer --above 0", "at least 1"},
+		{"set code --off", "name the code"},
+		{"set counter --type x", "needs --field"},
+		{"set open --off", "needs --type"},
+		{"set open --type x,y", "takes one --type"},
+	} {
+		checkProvince(t, test.line, cli.ExitCouldNotRun, test.want)
+	}
+}
+
+func TestProvinceWithoutANetwork(t *testing.T) {
+	foundKeyDirectory(t)
+	const ofType = " --type 11100000000013338W011"
+	for _, step := range []struct {
+		line string
+		exit int
+		want string
+	}{
+		{"anchor import police/issuer.json" + ofType, 0, "is granted"},
+		{"access add li --operator", 0, "wrote li.profile"},
+		{"publish --yes --key sh/keys/list-1.pem --out file", 2, "trust list 1 lacks signatures"},
+		{"publish file --yes --key sh/keys/list-2.pem --out file", 2, "has all its signatures"},
+		{"publish --yes --settings-only --out file", 2, "on a machine that reaches the nodes"},
+		{"anchor change police --withdraw --reason closed", 0, "stays valid for revocations"},
+		{"anchor list", 0, "withdrawn"},
+		{"set complete" + ofType, 0, "is invalid"},
+		{"show --offline", 0, "the draft has changes"},
+		{"publish file --out file", 2, "the draft has changes that the file lacks"},
+		{"publish --yes --key sh/keys/list-1.pem --out file", 2, "trust list 2 lacks signatures"},
+		{"set second-officer", 0, "lacks this change"},
+		{"publish --yes --key sh/keys/list-2.pem --out file", 2, "this replaces trust list 2"},
+		{"discard", 0, "dropped"},
+		{"discard --draft", 0, "reset to the last published list"},
+	} {
+		checkProvince(t, step.line, step.exit, step.want)
+	}
+}
+
+// serveNodeState returns the address of a node that serves its state and a trust list, and refuses
+// everything else.
+func serveNodeState(t *testing.T, state api.NodeState, trustList []byte) string {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		switch r.URL.Path {
+		case "/v1/node":
+			_, _ = w.Write(trusttest.Must(json.Marshal(state)))
+		case "/v1/trust-lists/310000":
+			_, _ = w.Write(trustList)
+		default:
+			problem := api.Problem{Status: http.StatusConflict, Code: "rollback", Title: "refused"}
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(problem.Status)
+			_, _ = w.Write(trusttest.Must(json.Marshal(problem)))
+		}
+	}))
+
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func TestProvinceComparesWithTheNodes(t *testing.T) {
+	foundKeyDirectory(t)
+	t.Setenv(cli.TokenVariable, "unknown")
+	checkProvince(t, "publish --yes --out file", 2, "wrote file")
+	published := trusttest.Must(province.ReadPublication("file"))
+
+	type state = api.NodeState
+	unchanged := func(*state) {}
+	emptied := func(s *state) { s.Provinces[0].ListDigest = trust.Digest{} }
+	otherSettings := func(s *state) { s.Settings.InForce.Digest = trust.Digest{1} }
+	withPeer := func(p api.SettingsPeer) func(*state) {
+		return func(s *state) { s.Settings.Peers = []api.SettingsPeer{p} }
+	}
+
+	const send = "publish file --wait 0"
+	now := cli.Now()
+	for _, test := range []struct {
+		line   string
+		change func(*state)
+		exit   int
+		want   string
+	}{
+		{send, unchanged, 0, "In force: trust list 1"},
+		{send, emptied, 1, "has lost its data"},
+		{send, otherSettings, 1, "older than what the nodes have"},
+		{send, func(s *state) { s.Province = "320000" }, 1, "it is a node of 320000"},
+		{send, func(s *state) { s.Settings.Replicated = false }, 2, "has not replicated"},
+		{send, func(s *state) { s.Settings.Restored = now }, 2, "with --settings-only"},
+		{send, func(s *state) { s.Settings.InForce.Restart = []string{"records"} }, 2, "needs a restart"},
+		{send, func(s *state) { s.Settings.InForce.Removals = trust.Digest{1} }, 2, "stay removed"},
+		{send, withPeer(api.SettingsPeer{LastContact: now}), 3, "has not confirmed"},
+		{send, withPeer(api.SettingsPeer{Mirror: true}), 0, "has not reported yet"},
+		{send, withPeer(api.SettingsPeer{Mirror: true, LastContact: now}), 2, "keeps earlier access"},
+		{send, withPeer(api.SettingsPeer{Mirror: true, LastContact: now, Following: true}), 0, "next report"},
+		{send, func(s *state) { s.Provinces[0].ListDigest = trust.Digest{1} }, 1, "has digest"},
+		{"show", unchanged, 0, "The draft is in force"},
+		{"show", emptied, 0, "lacks the newest documents"},
+		{"access list", unchanged, 0, "in force"},
+		{"access list", otherSettings, 0, "the nodes have not confirmed it"},
+		{"access remove li", unchanged, 1, "did not confirm"},
+		{"discard --never-published", unchanged, 1, "is in force at the nodes"},
+		{"discard --restore", unchanged, 0, "nothing changes"},
+		{"publish --yes --wait 0", emptied, 1, "has lost its data"},
+		{"publish --yes --wait 0", otherSettings, 1, "which this key directory did not publish"},
+	} {
+		s := state{
+			Kind:     api.KindNode,
+			Node:     "310000-1",
+			Province: "310000",
+			Settings: &api.SettingsState{
+				InForce:    api.SettingsStamp{Number: published.Settings.Number, Digest: published.Settings.Digest},
+				Replicated: true,
+			},
+			Provinces: []api.ProvinceState{{
+				Province:   "310000",
+				ListDigest: published.List.Digest,
+				Refused:    []api.RefusedAnchor{},
+			}},
+		}
+		test.change(&s)
+		checkProvince(t, test.line+" --node "+serveNodeState(t, s, published.List.Raw), test.exit, test.want)
+	}
+}
