@@ -95,6 +95,8 @@ func TestProvinceRefusesContradictoryArguments(t *testing.T) {
 		{"set code --off", "name the code"},
 		{"set counter --type x", "needs --field"},
 		{"set open --off", "needs --type"},
+		{"set open --type=", "needs --type"},
+		{"set complete --type=", "needs --type"},
 		{"set open --type x,y", "takes one --type"},
 	} {
 		checkProvince(t, test.line, cli.ExitCouldNotRun, test.want)

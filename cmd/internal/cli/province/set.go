@@ -147,6 +147,10 @@ func (s *setter) check(t topic, names []string) error {
 		belongs := slices.Contains(t.flags, name)
 		required := (belongs && name == "type") || (!s.off && slices.Contains(t.required, name))
 		given := s.c.Flags().Changed(name)
+		if name == "type" {
+			given = len(s.types) > 0 // --type "" names none
+		}
+
 		switch {
 		case given && !belongs:
 			return fmt.Errorf("--%s does not belong to %s; --help lists what does", name, t.name)
