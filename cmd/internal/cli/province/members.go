@@ -61,7 +61,11 @@ func clusterFlags(c *cobra.Command) clusterCall {
 			current, err := n.Members(c.Context(), token)
 			problem, answered := errors.AsType[*client.ProblemError](err)
 			refused := answered && problem.Status < http.StatusInternalServerError
-			if refused || c.Context().Err() != nil {
+			if refused {
+				return err
+			}
+
+			if err := c.Context().Err(); err != nil {
 				return err
 			}
 
