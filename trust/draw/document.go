@@ -1,7 +1,6 @@
 package draw
 
 import (
-	"cmp"
 	"errors"
 	"path"
 	"slices"
@@ -135,11 +134,12 @@ func open(files *ofd.Shown, b *budget.Budget) (*Document, error) {
 		}
 	}
 
-	if len(d.pages) == 0 || b.Err() != nil {
-		return nil, cmp.Or(
-			b.Err(),
-			trust.Refuse(trust.Malformed, "the root of the document is unreadable or names no page"),
-		)
+	if err := b.Err(); err != nil {
+		return nil, err
+	}
+
+	if len(d.pages) == 0 {
+		return nil, trust.Refuse(trust.Malformed, "the root of the document is unreadable or names no page")
 	}
 
 	return d, nil

@@ -75,7 +75,11 @@ func (d *Document) Page(n int) (*Page, error) {
 	entry := d.pages[n-1]
 	content, area, err := w.sheet(entry)
 	if err != nil {
-		return nil, cmp.Or(d.budget.Err(), err)
+		if budgetErr := d.budget.Err(); budgetErr != nil {
+			return nil, budgetErr
+		}
+
+		return nil, err
 	}
 
 	w.paper = extent{0, 0, area[2], area[3]}

@@ -1,7 +1,6 @@
 package query
 
 import (
-	"cmp"
 	"crypto/rand"
 	"encoding/hex"
 	"maps"
@@ -36,41 +35,93 @@ func NewID() string {
 // Check validates the form of q. The home province decides which members an operation needs. The
 // error is a Malformed refusal that names the member and omits its value.
 func (q *Query) Check() error {
-	return cmp.Or(
-		require(
-			len(q.ID) == idDigits && characters.Only(q.ID, characters.Digits+"abcdef", idDigits),
-			"id",
-			"32 lowercase hex digits",
-		),
-		require(q.Time > 0 && q.Until >= 0, "time, until", "a time after 1970"),
-		require(q.From.Valid() && q.Home.Valid(), "from, home", "a province code"),
-		require(
-			slices.Contains([]Operation{
-				Search, Info, Compare, Copy, Status, Identity, Consent, Objection, Code,
-			}, q.Operation),
-			"operation",
-			"a known one",
-		),
-		checkText("authority", MaxText, string(q.Authority)),
-		require(
-			q.AuthorityName == "" || IsName(q.AuthorityName),
-			"authorityName",
-			"a plain name of at most 64 characters",
-		),
-		checkText("purpose", MaxPurpose, q.Purpose),
-		checkText("clerk", MaxText, q.Clerk),
-		checkText("matter", MaxText, q.Matter.Code, q.Matter.Name),
-		checkText("case", MaxText, q.Case),
-		checkText("holderCode", 4*MaxText, q.HolderCode),
-		checkText("identifier", MaxText, q.Identifier),
-		checkText("type", MaxText, q.Type),
-		q.Holder.Check(),
-		require(len(q.Wanted) <= MaxFields && len(q.Fields) <= MaxFields, "wanted, fields", "at most 256 entries"),
-		checkText("wanted", MaxText, q.Wanted...),
-		checkText("fields", MaxText, slices.Collect(maps.Keys(q.Fields))...),
-		checkFormat(q.Format),
-		require(len(q.Body) <= MaxBody, "body", "at most 16 KiB"),
-	)
+	isHexID := len(q.ID) == idDigits && characters.Only(q.ID, characters.Digits+"abcdef", idDigits)
+	if err := require(isHexID, "id", "32 lowercase hex digits"); err != nil {
+		return err
+	}
+
+	if err := require(q.Time > 0 && q.Until >= 0, "time, until", "a time after 1970"); err != nil {
+		return err
+	}
+
+	if err := require(q.From.Valid() && q.Home.Valid(), "from, home", "a province code"); err != nil {
+		return err
+	}
+
+	operations := []Operation{Search, Info, Compare, Copy, Status, Identity, Consent, Objection, Code}
+	if err := require(slices.Contains(operations, q.Operation), "operation", "a known one"); err != nil {
+		return err
+	}
+
+	if err := q.checkUse(); err != nil {
+		return err
+	}
+
+	return q.checkWanted()
+}
+
+// checkUse checks the members that say who asks, and why.
+func (q *Query) checkUse() error {
+	if err := checkText("authority", MaxText, string(q.Authority)); err != nil {
+		return err
+	}
+
+	isPlainName := q.AuthorityName == "" || IsName(q.AuthorityName)
+	if err := require(isPlainName, "authorityName", "a plain name of at most 64 characters"); err != nil {
+		return err
+	}
+
+	if err := checkText("purpose", MaxPurpose, q.Purpose); err != nil {
+		return err
+	}
+
+	if err := checkText("clerk", MaxText, q.Clerk); err != nil {
+		return err
+	}
+
+	if err := checkText("matter", MaxText, q.Matter.Code, q.Matter.Name); err != nil {
+		return err
+	}
+
+	return checkText("case", MaxText, q.Case)
+}
+
+// checkWanted checks the members that say what is asked for.
+func (q *Query) checkWanted() error {
+	if err := checkText("holderCode", 4*MaxText, q.HolderCode); err != nil {
+		return err
+	}
+
+	if err := checkText("identifier", MaxText, q.Identifier); err != nil {
+		return err
+	}
+
+	if err := checkText("type", MaxText, q.Type); err != nil {
+		return err
+	}
+
+	if err := q.Holder.Check(); err != nil {
+		return err
+	}
+
+	fieldsFit := len(q.Wanted) <= MaxFields && len(q.Fields) <= MaxFields
+	if err := require(fieldsFit, "wanted, fields", "at most 256 entries"); err != nil {
+		return err
+	}
+
+	if err := checkText("wanted", MaxText, q.Wanted...); err != nil {
+		return err
+	}
+
+	if err := checkText("fields", MaxText, slices.Collect(maps.Keys(q.Fields))...); err != nil {
+		return err
+	}
+
+	if err := checkFormat(q.Format); err != nil {
+		return err
+	}
+
+	return require(len(q.Body) <= MaxBody, "body", "at most 16 KiB")
 }
 
 // IsName reports whether text can be a query's AuthorityName. In a copy's cause 用于： ends the
@@ -88,23 +139,32 @@ func (a *Answer) Check() error {
 		return s == "" || characters.Only(s, characters.Digits+characters.Lower+"-", maxCode)
 	}
 
-	return cmp.Or(
-		require(
-			slices.Contains([]Outcome{
-				Answered, NotFound, NotAllowed, NotProvided, Malformed, Limited, TryLater,
-			}, a.Outcome),
-			"outcome",
-			"a known one",
-		),
-		require(slices.Contains([]Match{"", Same, Different, NoRecord, CannotTell}, a.Match), "match", "a known one"),
-		require(code(a.Reason) && code(a.Status), "reason, status", "at most 64 of [a-z0-9-]"),
-		checkFormat(a.Format),
-		require(len(a.File) <= MaxFile, "file", "at most 8 MiB"),
-		require(
-			a.Outcome == Answered || len(a.File)+len(a.Fields)+len(a.Found) == 0,
-			"file, fields, found",
-			"none unless the outcome is answered",
-		),
+	outcomes := []Outcome{Answered, NotFound, NotAllowed, NotProvided, Malformed, Limited, TryLater}
+	if err := require(slices.Contains(outcomes, a.Outcome), "outcome", "a known one"); err != nil {
+		return err
+	}
+
+	matches := []Match{"", Same, Different, NoRecord, CannotTell}
+	if err := require(slices.Contains(matches, a.Match), "match", "a known one"); err != nil {
+		return err
+	}
+
+	if err := require(code(a.Reason) && code(a.Status), "reason, status", "at most 64 of [a-z0-9-]"); err != nil {
+		return err
+	}
+
+	if err := checkFormat(a.Format); err != nil {
+		return err
+	}
+
+	if err := require(len(a.File) <= MaxFile, "file", "at most 8 MiB"); err != nil {
+		return err
+	}
+
+	return require(
+		a.Outcome == Answered || len(a.File)+len(a.Fields)+len(a.Found) == 0,
+		"file, fields, found",
+		"none unless the outcome is answered",
 	)
 }
 

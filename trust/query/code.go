@@ -1,7 +1,6 @@
 package query
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -91,12 +90,14 @@ func (a *Answer) Shown() ([]Shown, error) {
 		"licences",
 		"1 to 32, or none without a match",
 	)
-	for _, l := range body.Licences {
-		err = cmp.Or(err, l.check())
-	}
-
 	if err != nil {
 		return nil, err
+	}
+
+	for _, l := range body.Licences {
+		if err := l.check(); err != nil {
+			return nil, err
+		}
 	}
 
 	return body.Licences, nil
@@ -106,27 +107,36 @@ func (a *Answer) Shown() ([]Shown, error) {
 const typeLength = 21
 
 func (l *Shown) check() error {
+	isType := len(l.Type) == typeLength && characters.Only(l.Type, characters.Digits+characters.Upper, typeLength)
+	if err := require(isType, "type", "a type code"); err != nil {
+		return err
+	}
+
 	_, notUSCC := identifier.ParseUSCC(l.Authority)
 	_, placed := identifier.Home(l.Authority)
-	return cmp.Or(
-		require(
-			len(l.Type) == typeLength && characters.Only(l.Type, characters.Digits+characters.Upper, typeLength),
-			"type",
-			"a type code",
-		),
-		require(
-			notUSCC == nil || (placed && characters.Only(l.Authority, characters.Digits+characters.Upper, MaxText)),
-			"authority",
-			"a code",
-		),
-		require(characters.Only(l.Status, characters.Lower+"-", maxCode), "status", "at most 64 of [a-z-]"),
-		require(
-			l.Reason == "" || characters.Only(l.Reason, characters.Lower+"-", maxCode),
-			"reason",
-			"at most 64 of [a-z-]",
-		),
-		checkText("licences", MaxText, l.TypeName, l.AuthorityName, l.Holder, l.Identifier, l.HolderCode),
-		require(len(l.Fields) <= MaxFields, "fields", "at most 256 entries"),
-		checkText("fields", MaxText, slices.Collect(maps.Keys(l.Fields))...),
-	)
+	isOtherCode := placed && characters.Only(l.Authority, characters.Digits+characters.Upper, MaxText)
+	if err := require(notUSCC == nil || isOtherCode, "authority", "a code"); err != nil {
+		return err
+	}
+
+	isStatus := characters.Only(l.Status, characters.Lower+"-", maxCode)
+	if err := require(isStatus, "status", "at most 64 of [a-z-]"); err != nil {
+		return err
+	}
+
+	isReason := l.Reason == "" || characters.Only(l.Reason, characters.Lower+"-", maxCode)
+	if err := require(isReason, "reason", "at most 64 of [a-z-]"); err != nil {
+		return err
+	}
+
+	err := checkText("licences", MaxText, l.TypeName, l.AuthorityName, l.Holder, l.Identifier, l.HolderCode)
+	if err != nil {
+		return err
+	}
+
+	if err := require(len(l.Fields) <= MaxFields, "fields", "at most 256 entries"); err != nil {
+		return err
+	}
+
+	return checkText("fields", MaxText, slices.Collect(maps.Keys(l.Fields))...)
 }

@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
@@ -26,7 +25,10 @@ func (l *Log) DeltaOf(complete *statuslog.Entry) (*statuslog.Entry, error) {
 func (l *Log) MissesDelta(c *certs.Certificate, complete *statuslog.Entry, at trust.Time) (misses bool, err error) {
 	last := func(s trust.Subject) *statuslog.Entry {
 		e, failure := l.NewestCRL([]trust.Subject{s})
-		err = cmp.Or(err, failure)
+		if err == nil {
+			err = failure
+		}
+
 		return e
 	}
 

@@ -1,8 +1,6 @@
 package eseal
 
 import (
-	"cmp"
-
 	"golang.org/x/crypto/cryptobyte/asn1"
 
 	"github.com/hutong-project/hutong/trust"
@@ -70,8 +68,11 @@ func readToken(der []byte) (s *TimeStamp, imprint, rest reader) {
 		der = r.rest
 	}
 
+	if r.err != nil {
+		return new(TimeStamp), r, r
+	}
+
 	token, err := ParseMessage(der)
-	err = cmp.Or(r.err, err)
 	if err != nil {
 		r.fail(err)
 		return new(TimeStamp), r, r

@@ -1,7 +1,6 @@
 package pdf
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
@@ -43,8 +42,8 @@ func find(file []byte, b *budget.Budget) *walk {
 	}
 
 	catalog := as[objects.Dict](w, w.f.Trailer().Get("Root"))
-	if catalog.Len() == 0 {
-		w.damage = cmp.Or(w.damage, trust.Refuse(trust.Malformed, "the PDF has no catalog"))
+	if catalog.Len() == 0 && w.damage == nil {
+		w.damage = trust.Refuse(trust.Malformed, "the PDF has no catalog")
 	}
 
 	w.tree(as[objects.Dict](w, catalog.Get("AcroForm")).Get("Fields"), "Fields", field{}, 0)
@@ -55,7 +54,10 @@ func find(file []byte, b *budget.Budget) *walk {
 // as returns o as a T, or the zero T.
 func as[T int64 | objects.Name | objects.String | objects.Array | objects.Dict](w *walk, o objects.Object) T {
 	v, err := objects.As[T](w.f, o)
-	w.damage = cmp.Or(w.damage, err)
+	if w.damage == nil {
+		w.damage = err
+	}
+
 	return v
 }
 
@@ -89,10 +91,10 @@ func (f field) below(d objects.Dict) field {
 // tree visits an array of fields, pages or annotations, and all below them.
 func (w *walk) tree(nodes objects.Object, role objects.Name, above field, depth int) {
 	if depth > objects.MaxDepth {
-		w.damage = cmp.Or(
-			w.damage,
-			trust.Refuse(trust.Malformed, "the pages or fields of the PDF are nested too deeply"),
-		)
+		if w.damage == nil {
+			w.damage = trust.Refuse(trust.Malformed, "the pages or fields of the PDF are nested too deeply")
+		}
+
 		return
 	}
 

@@ -2,7 +2,6 @@ package pdf
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -47,7 +46,11 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 		err = nil
 	}
 
-	if err := cmp.Or(b.Err(), err); err != nil {
+	if budgetErr := b.Err(); budgetErr != nil {
+		return nil, budgetErr
+	}
+
+	if err != nil {
 		return nil, err
 	}
 
@@ -65,8 +68,12 @@ func (r *reader) read() (*credential.Credential, error) {
 		}
 	}
 
-	if err := cmp.Or(r.hash(spans), tooMany); err != nil {
+	if err := r.hash(spans); err != nil {
 		return nil, err
+	}
+
+	if tooMany != nil {
+		return nil, tooMany
 	}
 
 	w := find(r.file, r.budget)
@@ -87,8 +94,12 @@ func (r *reader) read() (*credential.Credential, error) {
 		spans = append(spans, s.span)
 	}
 
-	if err := cmp.Or(r.hash(spans), w.fault); err != nil {
+	if err := r.hash(spans); err != nil {
 		return nil, err
+	}
+
+	if w.fault != nil {
+		return nil, w.fault
 	}
 
 	if len(w.framed) == 0 {
@@ -127,9 +138,11 @@ func (r *reader) whyNone(w *walk, declared []declaration) error {
 		return trust.Refuse(trust.Malformed, "the PDF is cut short: its signature covers more bytes than it has")
 	case w.unframed > 0, w.damage != nil && slices.ContainsFunc(declared, displaced):
 		return credential.ErrRewritten
+	case w.damage != nil:
+		return w.damage
 	}
 
-	return cmp.Or(w.damage, credential.ErrUnsigned)
+	return credential.ErrUnsigned
 }
 
 // credential reads the values of the signatures, which are in the order of signing.

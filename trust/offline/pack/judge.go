@@ -1,8 +1,6 @@
 package pack
 
 import (
-	"cmp"
-
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/formats"
@@ -68,7 +66,9 @@ func (v *Verified) Judge(r verdict.Request, c Clock) (*verdict.Verdict, error) {
 	v.failure = nil
 	out := v.judge(r, c)
 	for code := range v.held {
-		v.failure = cmp.Or(v.failure, v.View().Provinces[code].List.Damage())
+		if v.failure == nil {
+			v.failure = v.View().Provinces[code].List.Damage()
+		}
 	}
 
 	if v.failure != nil {

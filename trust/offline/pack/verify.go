@@ -1,7 +1,6 @@
 package pack
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"sync"
@@ -166,7 +165,11 @@ func (v *Verified) newView() *registry.View {
 // CheckHead checks that a pack of the given time may carry h. A head that a node accepted earlier
 // fails if its key or epoch has ended.
 func CheckHead(h *head.Document, entry *national.Province, policy national.Policy, issued trust.Time) error {
-	return cmp.Or(h.CheckSigned(entry), h.CheckFollows(nil, entry, issued, policy))
+	if err := h.CheckSigned(entry); err != nil {
+		return err
+	}
+
+	return h.CheckFollows(nil, entry, issued, policy)
 }
 
 // View returns the verified lists and heads.

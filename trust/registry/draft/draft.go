@@ -66,11 +66,18 @@ func Collect(inForce *national.Document, envelopes [][]byte) []*Draft {
 		drafts = append(drafts, after(d.Document)...)
 	}
 
-	routine := map[bool]int{false: 1}
+	rank := func(d *Draft) int {
+		if d.Emergency() {
+			return 0
+		}
+
+		return 1
+	}
+
 	slices.SortFunc(drafts, func(a, b *Draft) int {
 		return cmp.Or(
 			cmp.Compare(a.Sequence, b.Sequence),
-			routine[a.Emergency()]-routine[b.Emergency()],
+			cmp.Compare(rank(a), rank(b)),
 			Compare(b.Document, a.Document),
 		)
 	})

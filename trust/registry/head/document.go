@@ -2,7 +2,6 @@ package head
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"time"
 
@@ -100,7 +99,11 @@ func (h *Head) check() error {
 		return err
 	}
 
-	return cmp.Or(h.Log.Check("log"), h.Extensions.Check())
+	if err := h.Log.Check("log"); err != nil {
+		return err
+	}
+
+	return h.Extensions.Check()
 }
 
 // Age returns the time since the head was issued, or zero for a head from the future.

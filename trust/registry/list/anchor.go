@@ -1,7 +1,6 @@
 package list
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
@@ -24,17 +23,39 @@ func (a *Anchor) check() error {
 	}
 
 	at := a.at()
-	return cmp.Or(
-		national.CheckText(at+".name", a.Name),
-		national.CheckText(at+".authority", a.Authority),
-		checkRoles(at+".roles", a.Roles),
-		checkSet(at+".subjects", a.Subjects, MaxSubjects, validSubject),
-		checkSet(at+".credentialTypes", a.CredentialTypes, MaxCredentialTypes, national.ValidType),
-		checkSet(at+".formats", a.Formats, MaxFormats, validFormat),
-		a.checkStatus(),
-		a.checkSigner(),
-		a.checkCA(),
-	)
+	if err := national.CheckText(at+".name", a.Name); err != nil {
+		return err
+	}
+
+	if err := national.CheckText(at+".authority", a.Authority); err != nil {
+		return err
+	}
+
+	if err := checkRoles(at+".roles", a.Roles); err != nil {
+		return err
+	}
+
+	if err := checkSet(at+".subjects", a.Subjects, MaxSubjects, validSubject); err != nil {
+		return err
+	}
+
+	if err := checkSet(at+".credentialTypes", a.CredentialTypes, MaxCredentialTypes, national.ValidType); err != nil {
+		return err
+	}
+
+	if err := checkSet(at+".formats", a.Formats, MaxFormats, validFormat); err != nil {
+		return err
+	}
+
+	if err := a.checkStatus(); err != nil {
+		return err
+	}
+
+	if err := a.checkSigner(); err != nil {
+		return err
+	}
+
+	return a.checkCA()
 }
 
 func checkRoles(at string, roles []Role) error {

@@ -1,7 +1,6 @@
 package list
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -28,16 +27,31 @@ const (
 )
 
 func (l *List) check() error {
-	err := cmp.Or(
-		l.checkHead(),
-		l.checkSubjectKeys(),
-		checkSupplyPoints(l.SupplyPoints),
-		national.CheckPeers("peers", l.Peers),
-		pattern.CheckPatterns("codes", l.Codes),
-		checkCounter(l.Counter),
-		l.Extensions.Check(),
-	)
-	if err != nil {
+	if err := l.checkHead(); err != nil {
+		return err
+	}
+
+	if err := l.checkSubjectKeys(); err != nil {
+		return err
+	}
+
+	if err := checkSupplyPoints(l.SupplyPoints); err != nil {
+		return err
+	}
+
+	if err := national.CheckPeers("peers", l.Peers); err != nil {
+		return err
+	}
+
+	if err := pattern.CheckPatterns("codes", l.Codes); err != nil {
+		return err
+	}
+
+	if err := checkCounter(l.Counter); err != nil {
+		return err
+	}
+
+	if err := l.Extensions.Check(); err != nil {
 		return err
 	}
 

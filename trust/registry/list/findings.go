@@ -2,7 +2,6 @@ package list
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -51,8 +50,12 @@ func (e *Evaluated) findings(entry *national.Province) Findings {
 	rest := e.List
 	rest.Anchors = nil
 	text, err := strictjson.Marshal(&rest)
-	spans, err2 := strictjson.Items(e.envelope.Payload, "anchors")
-	if err := cmp.Or(err, err2); err != nil {
+	if err != nil {
+		panic(fmt.Sprintf("list: indexing a list: %v", err)) // Read has parsed it
+	}
+
+	spans, err := strictjson.Items(e.envelope.Payload, "anchors")
+	if err != nil {
 		panic(fmt.Sprintf("list: indexing a list: %v", err)) // Read has parsed it
 	}
 
@@ -120,8 +123,12 @@ func InputDigest(entry *national.Province, roots []*certs.Certificate) trust.Dig
 // Check returns nil if f and others agree on every anchor. It ignores the detail texts.
 func (f *Findings) Check(others *Findings) error {
 	ours, err := f.open()
-	theirs, err2 := others.open()
-	if err := cmp.Or(err, err2); err != nil {
+	if err != nil {
+		return err
+	}
+
+	theirs, err := others.open()
+	if err != nil {
 		return err
 	}
 

@@ -1,7 +1,6 @@
 package national
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -62,11 +61,15 @@ func (t CredentialType) Check() error {
 		return trust.BadField(at+".nationwide", "%.20q, want one of %s", t.Kind, strings.Join(Nationwide[:], " "))
 	}
 
-	return cmp.Or(
-		checkText(at+".nameZh", t.NameZH, MaxTypeNameRunes),
-		checkText(at+".nameEn", t.NameEN, MaxTextRunes),
-		CheckText(at+".definedBy", t.DefinedBy),
-	)
+	if err := checkText(at+".nameZh", t.NameZH, MaxTypeNameRunes); err != nil {
+		return err
+	}
+
+	if err := checkText(at+".nameEn", t.NameEN, MaxTextRunes); err != nil {
+		return err
+	}
+
+	return CheckText(at+".definedBy", t.DefinedBy)
 }
 
 // A Catalogue names credential types, in ascending order of code. It grants nothing, and no result

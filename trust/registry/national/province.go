@@ -1,7 +1,6 @@
 package national
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -19,18 +18,39 @@ func (p *Province) check(l *List) error {
 		return trust.BadField("provinces", "code %.20q has no known form", p.Code)
 	}
 
-	err := cmp.Or(
-		CheckText(p.at()+".nameZh", p.NameZH),
-		CheckText(p.at()+".nameEn", p.NameEN),
-		p.checkStatus(l.Issued),
-		p.checkEpoch(),
-		p.checkCompromise(),
-		p.checkCA(),
-		p.API.Check(p.at()+".api"),
-		CheckPeers(p.at()+".peers", p.Peers),
-		pattern.CheckGrants(p.at()+".codeStarts", p.CodeStarts),
-	)
-	if err != nil {
+	if err := CheckText(p.at()+".nameZh", p.NameZH); err != nil {
+		return err
+	}
+
+	if err := CheckText(p.at()+".nameEn", p.NameEN); err != nil {
+		return err
+	}
+
+	if err := p.checkStatus(l.Issued); err != nil {
+		return err
+	}
+
+	if err := p.checkEpoch(); err != nil {
+		return err
+	}
+
+	if err := p.checkCompromise(); err != nil {
+		return err
+	}
+
+	if err := p.checkCA(); err != nil {
+		return err
+	}
+
+	if err := p.API.Check(p.at() + ".api"); err != nil {
+		return err
+	}
+
+	if err := CheckPeers(p.at()+".peers", p.Peers); err != nil {
+		return err
+	}
+
+	if err := pattern.CheckGrants(p.at()+".codeStarts", p.CodeStarts); err != nil {
 		return err
 	}
 

@@ -1,7 +1,6 @@
 package pattern
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -61,7 +60,11 @@ func (g Grant) Check(at string) error {
 
 // Check validates o. Refusals are those of CheckPatterns.
 func (o Outside) Check(at string) error {
-	return cmp.Or(o.Pattern.Check(at+".pattern"), checkName(at+".app", o.App))
+	if err := o.Pattern.Check(at + ".pattern"); err != nil {
+		return err
+	}
+
+	return checkName(at+".app", o.App)
 }
 
 // Check validates p. Refusals are those of CheckPatterns.
@@ -70,7 +73,11 @@ func (p Pattern) Check(at string) error {
 		return trust.BadField(at+".id", "%.40q, want 1 to %d of a-z, 0-9, . and -", p.ID, MaxID)
 	}
 
-	if err := cmp.Or(checkName(at+".name", p.Name), Grant{p.Start, p.Kind}.Check(at)); err != nil {
+	if err := checkName(at+".name", p.Name); err != nil {
+		return err
+	}
+
+	if err := (Grant{p.Start, p.Kind}).Check(at); err != nil {
 		return err
 	}
 
