@@ -3,7 +3,6 @@ package backup
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -32,13 +31,21 @@ func (r *Records) writeTo(w io.Writer, keys *atrest.Keys, head []byte) (err erro
 		err = r.Write(chunks)
 	} else {
 		encrypted := keys.NewWriter(chunks, recordsPurpose(head))
-		err = cmp.Or(r.Write(encrypted), encrypted.Close())
+		err = r.Write(encrypted)
+		if err == nil {
+			err = encrypted.Close()
+		}
 	}
 
-	if err = cmp.Or(err, chunks.Flush()); err == nil {
-		_, err = w.Write(sum.Sum(make([]byte, 4)))
+	if err != nil {
+		return err
 	}
 
+	if err := chunks.Flush(); err != nil {
+		return err
+	}
+
+	_, err = w.Write(sum.Sum(make([]byte, 4)))
 	return err
 }
 
@@ -86,11 +93,15 @@ func (c *chunkReader) next() error {
 	}
 
 	want := make([]byte, c.sum.Size())
-	if err = c.read(want); err == nil && !bytes.Equal(want, c.sum.Sum(nil)) {
-		err = errors.New("their digest does not match")
+	if err := c.read(want); err != nil {
+		return err
 	}
 
-	return cmp.Or(err, io.EOF)
+	if !bytes.Equal(want, c.sum.Sum(nil)) {
+		return errors.New("their digest does not match")
+	}
+
+	return io.EOF
 }
 
 func (c *chunkReader) read(b []byte) error {

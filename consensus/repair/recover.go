@@ -1,7 +1,6 @@
 package repair
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,8 +52,11 @@ func Recover(ctx context.Context, cfg replica.Config, how RecoverOptions) (Inspe
 	}
 
 	return inspect(cfg, func(servers []raft.Server) error {
-		err := cmp.Or(how.check(cfg.NodeID, replica.IDs(servers)), checkSilent(ctx, cfg.NodeID, servers, ErrRecover))
-		if err != nil {
+		if err := how.check(cfg.NodeID, replica.IDs(servers)); err != nil {
+			return err
+		}
+
+		if err := checkSilent(ctx, cfg.NodeID, servers, ErrRecover); err != nil {
 			return err
 		}
 
@@ -159,7 +161,13 @@ func checkSilent(ctx context.Context, self string, servers []raft.Server, refusa
 	}
 
 	dials.Wait()
-	return cmp.Or(running...)
+	for _, err := range running {
+		if err != nil {
+			return err
+		}
+	}
+
+	return nil
 }
 
 // recoverCopy creates cfg.Dir from the directory from: it replays the log, replaces Raft's
@@ -183,10 +191,11 @@ func recoverCopy(ctx context.Context, from string, cfg replica.Config, how Recov
 		}
 
 		fsm := recoveryFSM{core.FSM(), func() error { return how.mark(cfg, core, alone) }}
-		err := cmp.Or(
-			raft.RecoverCluster(cfg.Raft(), fsm, core.Log(), core.Log(), core.Snapshots(), offline, alone),
-			core.Supervisor().Failure(),
-		)
+		err := raft.RecoverCluster(cfg.Raft(), fsm, core.Log(), core.Log(), core.Snapshots(), offline, alone)
+		if err == nil {
+			err = core.Supervisor().Failure()
+		}
+
 		if err != nil {
 			return err
 		}
@@ -212,7 +221,12 @@ func recoverCopy(ctx context.Context, from string, cfg replica.Config, how Recov
 func (how RecoverOptions) mark(cfg replica.Config, core *replica.Replica, alone raft.Configuration) error {
 	b := core.Store().NewBatch()
 	replica.SetMembers(b, core.Source().View().Applied, raft.EncodeConfiguration(alone))
-	if err := cmp.Or(core.Supervisor().Failure(), state.MarkAlone(b, cfg.NodeID, how.Lost)); err != nil {
+	err := core.Supervisor().Failure()
+	if err == nil {
+		err = state.MarkAlone(b, cfg.NodeID, how.Lost)
+	}
+
+	if err != nil {
 		b.Drop()
 		return err
 	}

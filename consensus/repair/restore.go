@@ -203,7 +203,11 @@ func (how RestoreOptions) origin(s *store.Store, label backup.Label) (trust.Dige
 func (how RestoreOptions) mark(cfg replica.Config, s *store.Store, label backup.Label) error {
 	at, err := replica.Describe(s)
 	if at == nil {
-		return cmp.Or(err, fmt.Errorf("%w: it contains no entry", backup.ErrInvalid))
+		if err != nil {
+			return err
+		}
+
+		return fmt.Errorf("%w: it contains no entry", backup.ErrInvalid)
 	}
 
 	view, err := backup.LoadView(s, cfg.Own)
@@ -212,7 +216,11 @@ func (how RestoreOptions) mark(cfg replica.Config, s *store.Store, label backup.
 	}
 
 	next, gone, err := replaceMembers(at.Configuration, how.Members)
-	if err := cmp.Or(err, how.checkSelf(cfg, next.Servers)); err != nil {
+	if err != nil {
+		return err
+	}
+
+	if err := how.checkSelf(cfg, next.Servers); err != nil {
 		return err
 	}
 
@@ -236,13 +244,22 @@ func (how RestoreOptions) mark(cfg replica.Config, s *store.Store, label backup.
 		fmt.Sprintf("its state was restored from a backup of %s", label.Made),
 		how.NoOtherProvince,
 	)
-	err = cmp.Or(err, state.MarkSettingsRestored(b, label.Made))
-	err = cmp.Or(
-		err,
-		state.ForgetIncarnations(b),
-		checkNotRemoved(b, replica.IDs(next.Servers)),
-		state.MarkGone(b, gone),
-	)
+	if err == nil {
+		err = state.MarkSettingsRestored(b, label.Made)
+	}
+
+	if err == nil {
+		err = state.ForgetIncarnations(b)
+	}
+
+	if err == nil {
+		err = checkNotRemoved(b, replica.IDs(next.Servers))
+	}
+
+	if err == nil {
+		err = state.MarkGone(b, gone)
+	}
+
 	if err != nil {
 		b.Drop()
 		return err

@@ -1,7 +1,6 @@
 package standalone
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,7 +27,11 @@ type proposer struct{ r *Registry }
 // delay the heads of other provinces.
 func (p proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, error)) (state.Reply, error) {
 	for range maxAttempts {
-		if err := cmp.Or(context.Cause(p.r.running), ctx.Err()); err != nil {
+		if err := context.Cause(p.r.running); err != nil {
+			return state.Reply{}, err
+		}
+
+		if err := ctx.Err(); err != nil {
 			return state.Reply{}, err
 		}
 
@@ -39,8 +42,13 @@ func (p proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, er
 			return state.Reply{}, err
 		}
 
-		if reply, err := p.r.apply(command); err != nil || reply.Outcome != state.Stale {
-			return reply, cmp.Or(err, reply.Err())
+		reply, err := p.r.apply(command)
+		if err != nil {
+			return reply, err
+		}
+
+		if reply.Outcome != state.Stale {
+			return reply, reply.Err()
 		}
 	}
 
@@ -107,7 +115,11 @@ func (r *Registry) prepare() error {
 		return ErrReadOnly
 	}
 
-	if err := cmp.Or(replica.Outdated(r.View()), r.checkRoom()); err != nil || r.access == writable {
+	if err := replica.Outdated(r.View()); err != nil {
+		return err
+	}
+
+	if err := r.checkRoom(); err != nil || r.access == writable {
 		return err
 	}
 

@@ -1,7 +1,6 @@
 package accept
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -125,7 +124,11 @@ func WhileCounting(ctx context.Context, attempt func() (state.Reply, error)) err
 func compare(tx *state.ReadTx, p *registry.Province, doc *list.Document, n *state.NewList) error {
 	held, err := list.Read(p.List.Raw())
 	if err != nil {
-		return fmt.Errorf("reading the trust list of %s: %v", p.Code, cmp.Or(p.List.Damage(), err))
+		if damage := p.List.Damage(); damage != nil {
+			err = damage
+		}
+
+		return fmt.Errorf("reading the trust list of %s: %v", p.Code, err)
 	}
 
 	if refusal, shrunk := trust.AsRefusal(doc.CheckKeeps(held)); shrunk {
@@ -171,7 +174,11 @@ func (a *Verifier) newFindings(
 			}
 		case held != nil && held.InputDigest != list.InputDigest(entry, n.Roots):
 			if doc, err = list.Read(held.Raw()); err != nil {
-				return nil, fmt.Errorf("reading the trust list of %s: %v", code, cmp.Or(held.Damage(), err))
+				if damage := held.Damage(); damage != nil {
+					err = damage
+				}
+
+				return nil, fmt.Errorf("reading the trust list of %s: %v", code, err)
 			}
 		}
 

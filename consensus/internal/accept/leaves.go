@@ -1,7 +1,6 @@
 package accept
 
 import (
-	"cmp"
 	"runtime"
 	"sync"
 
@@ -124,7 +123,13 @@ func checkLeaves(signers signersOf, leaves [][]byte) ([]checkedLeaf, error) {
 
 	check(0)
 	group.Wait()
-	return checked, cmp.Or(errs...)
+	for _, err := range errs {
+		if err != nil {
+			return checked, err
+		}
+	}
+
+	return checked, nil
 }
 
 func checkLeaf(of signersOf, raw []byte) (none checkedLeaf, _ error) {

@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -86,8 +85,12 @@ func (p *Proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, e
 		}
 
 		reply, err := p.proposeGrouped(ctx, body)
-		if err != nil || reply.Outcome != state.Stale {
-			return reply, cmp.Or(err, reply.Err())
+		if err != nil {
+			return reply, err
+		}
+
+		if reply.Outcome != state.Stale {
+			return reply, reply.Err()
 		}
 
 		if err := p.core.Source().WaitApplied(ctx, reply.Index); err != nil {
@@ -170,11 +173,15 @@ func (p *Proposer) proposeMerged(body any) (state.Reply, error) {
 // Commit is Propose, but it returns an error unless the command took effect.
 func (p *Proposer) Commit(ctx context.Context, body any) (state.Reply, error) {
 	reply, err := p.Propose(ctx, body)
-	if err == nil && reply.Outcome == state.Stale {
-		err = errors.New("the national list changed meanwhile")
+	if err != nil {
+		return reply, err
 	}
 
-	return reply, cmp.Or(err, reply.Err())
+	if reply.Outcome == state.Stale {
+		return reply, errors.New("the national list changed meanwhile")
+	}
+
+	return reply, reply.Err()
 }
 
 // Propose appends a command to the Raft log and returns the reply of the state machine. Commands
@@ -189,7 +196,11 @@ func (p *Proposer) Propose(ctx context.Context, body any) (state.Reply, error) {
 		return state.Reply{}, trust.Refuse(trust.NotReady, "the nodes of the cluster disagree: %s", split)
 	}
 
-	if err := cmp.Or(p.clocks.Check(ctx), p.clocks.checkStamp(body)); err != nil {
+	if err := p.clocks.Check(ctx); err != nil {
+		return state.Reply{}, err
+	}
+
+	if err := p.clocks.checkStamp(body); err != nil {
 		return state.Reply{}, err
 	}
 

@@ -1,7 +1,6 @@
 package members
 
 import (
-	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"fmt"
@@ -150,14 +149,21 @@ func readHello(r io.Reader) (h hello, err error) {
 	}
 
 	var fields [10]cbor.RawMessage
-	if err := cmp.Or(transport.Unmarshal(raw, &fields), transport.Unmarshal(fields[0], &h.Version)); err != nil {
+	if err := transport.Unmarshal(raw, &fields); err != nil {
+		return h, err
+	}
+
+	if err := transport.Unmarshal(fields[0], &h.Version); err != nil {
 		return h, err
 	}
 
 	if h.Version == protocolVersion {
 		err = transport.Unmarshal(raw, &h)
 	} else {
-		err = cmp.Or(transport.Unmarshal(fields[3], &h.ID), transport.Unmarshal(fields[9], &h.Nonce))
+		err = transport.Unmarshal(fields[3], &h.ID)
+		if err == nil {
+			err = transport.Unmarshal(fields[9], &h.Nonce)
+		}
 	}
 
 	return h, err
@@ -279,8 +285,12 @@ func (n *Peers) accept(conn net.Conn) (hello, error) {
 	}
 
 	err = sendFrame(conn, res)
-	if err != nil || res.Status != statusAccepted || (theirs.Purpose != forRaft && theirs.Purpose != forCall) {
-		return theirs, cmp.Or(err, io.EOF)
+	if err != nil {
+		return theirs, err
+	}
+
+	if res.Status != statusAccepted || (theirs.Purpose != forRaft && theirs.Purpose != forCall) {
+		return theirs, io.EOF
 	}
 
 	return theirs, conn.SetDeadline(time.Time{})
@@ -350,7 +360,11 @@ func (c *inbound) Read(b []byte) (int, error) {
 		}
 
 		if c.purpose = theirs.Purpose; c.purpose == forCall {
-			return 0, cmp.Or(c.n.calls.ServeConn(c.Conn, theirs.ID), io.EOF)
+			if err := c.n.calls.ServeConn(c.Conn, theirs.ID); err != nil {
+				return 0, err
+			}
+
+			return 0, io.EOF
 		}
 	}
 

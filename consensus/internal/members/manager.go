@@ -1,7 +1,6 @@
 package members
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -207,7 +206,11 @@ func (m *Manager) join(ctx context.Context, token trust.Digest, n NewMember) err
 
 func (m *Manager) move(ctx context.Context, id, address string) error {
 	s, err := m.core.Server(id)
-	if err := cmp.Or(err, m.checkAddress(address)); err != nil {
+	if err != nil {
+		return err
+	}
+
+	if err := m.checkAddress(address); err != nil {
 		return err
 	}
 
@@ -331,10 +334,11 @@ func (m *Manager) releaseVoter(ctx context.Context, id string, force bool) error
 		return trust.Refuse(trust.NoQuorum, "without %s, %d of %d voters respond, want %d",
 			id, reachable, len(rest), want)
 	case id == m.cfg.NodeID:
-		return cmp.Or(
-			m.core.Transfer(ctx, ""),
-			fmt.Errorf("%w: leadership has just been transferred", state.ErrNoLeader),
-		)
+		if err := m.core.Transfer(ctx, ""); err != nil {
+			return err
+		}
+
+		return fmt.Errorf("%w: leadership has just been transferred", state.ErrNoLeader)
 	}
 
 	return nil

@@ -160,7 +160,11 @@ func (f *FSM) apply(logs []*raft.Log, replies []any) (err error) {
 // Snapshot returns a snapshot that syncs the state when Raft persists it. It fails on an outdated
 // node, whose log must keep the entries that the state lacks.
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
-	if err := cmp.Or(f.core.supervisor.Failure(), Outdated(f.view)); err != nil {
+	if err := f.core.supervisor.Failure(); err != nil {
+		return nil, err
+	}
+
+	if err := Outdated(f.view); err != nil {
 		return nil, err
 	}
 

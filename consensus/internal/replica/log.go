@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -68,7 +67,7 @@ func OpenLog(cfg Config) (*Log, error) {
 	}
 
 	if cfg.FS == nil { // bbolt syncs its file, but not the directory entries that lead to it
-		if err := cmp.Or(store.SyncDir(store.Disk, dir), store.SyncDir(store.Disk, cfg.Dir)); err != nil {
+		if err := errors.Join(store.SyncDir(store.Disk, dir), store.SyncDir(store.Disk, cfg.Dir)); err != nil {
 			return nil, errors.Join(err, file.Close())
 		}
 	}
@@ -223,11 +222,27 @@ func bootstrap(cfg Config, begun bool, logs LogStore, snapshots raft.SnapshotSto
 
 // hasMembers reports whether Raft has stored more than the initial term.
 func hasMembers(logs LogStore, snapshots raft.SnapshotStore) (bool, error) {
-	listed, listErr := snapshots.List()
-	last, lastErr := logs.LastIndex()
-	vote, voteErr := number(logs, keyVoteTerm)
-	term, termErr := number(logs, keyCurrentTerm)
-	return len(listed) > 0 || last > 0 || vote > 0 || term != 1, cmp.Or(listErr, lastErr, voteErr, termErr)
+	listed, err := snapshots.List()
+	if err != nil {
+		return false, err
+	}
+
+	last, err := logs.LastIndex()
+	if err != nil {
+		return false, err
+	}
+
+	vote, err := number(logs, keyVoteTerm)
+	if err != nil {
+		return false, err
+	}
+
+	term, err := number(logs, keyCurrentTerm)
+	if err != nil {
+		return false, err
+	}
+
+	return len(listed) > 0 || last > 0 || vote > 0 || term != 1, nil
 }
 
 // A guardedLog exits the process when the Raft log cannot be read or written. Raft itself would

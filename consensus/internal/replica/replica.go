@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"sync"
@@ -99,7 +98,11 @@ func (r *Replica) Open(dir *datadir.Dir) (err error) {
 	opening.Go(func() { r.log, logErr = OpenLog(r.cfg) })
 	err = r.fsm.load()
 	opening.Wait()
-	return cmp.Or(err, logErr)
+	if err != nil {
+		return err
+	}
+
+	return logErr
 }
 
 // OpenState opens only the state, for callers that pass entries to the FSM themselves.

@@ -62,7 +62,7 @@ func (d Database) visit(path string, f func(path string, header []byte) error) e
 	}
 
 	header, err := io.ReadAll(io.LimitReader(file, int64(atrest.HeaderSize)))
-	if err = cmp.Or(err, file.Close()); err != nil {
+	if err = errors.Join(err, file.Close()); err != nil {
 		return err
 	}
 
@@ -147,7 +147,7 @@ func (d Database) rewrite(from vfs.FS, path string) error {
 		return err
 	}
 
-	if err := cmp.Or(copyFrom(from, path, f), f.Sync(), f.Close()); err != nil {
+	if err := errors.Join(copyFrom(from, path, f), f.Sync(), f.Close()); err != nil {
 		return errors.Join(err, d.Disk.Remove(part))
 	}
 
@@ -159,7 +159,7 @@ func (d Database) rewrite(from vfs.FS, path string) error {
 		return err
 	}
 
-	return cmp.Or(f.Sync(), f.Close())
+	return errors.Join(f.Sync(), f.Close())
 }
 
 func copyFrom(files vfs.FS, path string, to io.Writer) error {

@@ -1,7 +1,6 @@
 package cryptfs
 
 import (
-	"cmp"
 	"errors"
 	"io"
 
@@ -45,7 +44,11 @@ func (w *writer) sync(sync func() error) error {
 		return nil
 	}
 
-	if err := cmp.Or(w.to.Flush(), sync()); err != nil {
+	if err := w.to.Flush(); err != nil {
+		return err
+	}
+
+	if err := sync(); err != nil {
 		return err
 	}
 
@@ -57,7 +60,7 @@ func (w *writer) Close() error {
 		return w.File.Close()
 	}
 
-	return cmp.Or(w.to.Close(), w.File.Sync(), w.File.Close())
+	return errors.Join(w.to.Close(), w.File.Sync(), w.File.Close())
 }
 
 // A reader shows the plaintext that a file had when it was opened.

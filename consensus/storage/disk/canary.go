@@ -2,7 +2,6 @@ package disk
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -198,5 +197,5 @@ func WriteSynced(fs vfs.FS, path string, content io.Reader) error {
 		err = f.Sync()
 	}
 
-	return cmp.Or(err, f.Close())
+	return errors.Join(err, f.Close())
 }

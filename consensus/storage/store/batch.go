@@ -1,7 +1,6 @@
 package store
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -213,5 +212,14 @@ func walk(
 		}
 	}
 
-	return damage(cmp.Or(err, it.Error(), it.Close()))
+	if err == nil {
+		err = it.Error()
+	}
+
+	closeErr := it.Close()
+	if err != nil {
+		return damage(err)
+	}
+
+	return damage(closeErr)
 }

@@ -2,7 +2,6 @@ package store
 
 import (
 	"bufio"
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -76,7 +75,11 @@ func (c *Checkpoint) inspect(keys [][]byte) error {
 		}
 	}
 
-	err = cmp.Or(err, db.Close())
+	closeErr := db.Close()
+	if err == nil {
+		err = closeErr
+	}
+
 	if err == nil {
 		err = c.measure()
 	}

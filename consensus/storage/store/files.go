@@ -2,7 +2,6 @@ package store
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -110,7 +109,7 @@ func ReadFile(fs vfs.FS, name string, limit int64) ([]byte, error) {
 func SyncDir(fs vfs.FS, dir string) error {
 	d, err := fs.OpenDir(dir)
 	if err == nil {
-		err = cmp.Or(d.Sync(), d.Close())
+		err = errors.Join(d.Sync(), d.Close())
 	}
 
 	if err != nil {

@@ -1,7 +1,7 @@
 package store
 
 import (
-	"cmp"
+	"errors"
 	"os"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -33,5 +33,5 @@ func (f readOnlyFile) Sync() error {
 		return err
 	}
 
-	return cmp.Or(w.Sync(), w.Close())
+	return errors.Join(w.Sync(), w.Close())
 }

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -22,7 +21,11 @@ func (s *Store) Fill(name string, f func(put func(key, value []byte))) (err erro
 	var w *sstable.Writer
 	finish := func() {
 		if w != nil {
-			err = cmp.Or(err, w.Close())
+			closeErr := w.Close()
+			if err == nil {
+				err = closeErr
+			}
+
 			w = nil
 		}
 	}

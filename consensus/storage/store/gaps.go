@@ -2,7 +2,6 @@ package store
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -29,7 +28,11 @@ import (
 func (b *Batch) notePredecessor() {
 	if b.err == nil && b.store.cfg.Keys != nil {
 		applied, err := b.Load(appliedKey)
-		b.err = cmp.Or(err, batchOf(b).LogData(applied, nil))
+		if err == nil {
+			err = batchOf(b).LogData(applied, nil)
+		}
+
+		b.err = err
 	}
 }
 

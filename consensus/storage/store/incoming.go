@@ -2,7 +2,6 @@ package store
 
 import (
 	"bufio"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -40,7 +39,12 @@ func (s *Store) Receive() *Incoming {
 	go func() {
 		defer close(in.done)
 		in.err = in.unpack(bufio.NewReaderSize(r, 1<<20))
-		r.CloseWithError(cmp.Or(in.err, errTrailing))
+		if in.err != nil {
+			r.CloseWithError(in.err)
+			return
+		}
+
+		r.CloseWithError(errTrailing)
 	}()
 
 	return in

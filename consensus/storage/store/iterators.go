@@ -2,7 +2,7 @@ package store
 
 import (
 	"bytes"
-	"cmp"
+	"errors"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -44,7 +44,7 @@ func (p *iteratorPool) lock() *slot {
 func (p *iteratorPool) close() (err error) {
 	for i := range p {
 		p[i].mu.Lock()
-		err = cmp.Or(err, p[i].clear())
+		err = errors.Join(err, p[i].clear())
 		p[i].mu.Unlock()
 	}
 
@@ -97,8 +97,15 @@ func (v *View) seek(prefix []byte, onlyFirst bool, f func(key, value []byte) err
 		}
 	}
 
-	if err = cmp.Or(err, it.Error()); err != nil || !pooled {
-		err = cmp.Or(err, s.clear())
+	if err == nil {
+		err = it.Error()
+	}
+
+	if err != nil || !pooled {
+		clearErr := s.clear()
+		if err == nil {
+			err = clearErr
+		}
 	}
 
 	return damage(err)

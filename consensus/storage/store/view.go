@@ -1,7 +1,6 @@
 package store
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"sync"
@@ -84,8 +83,7 @@ func (v *View) Close() error {
 		return nil
 	}
 
-	err := cmp.Or(v.leaves.close(), v.others.close())
-	return cmp.Or(err, snapshotOf(v).Close(), v.handle.release())
+	return errors.Join(v.leaves.close(), v.others.close(), snapshotOf(v).Close(), v.handle.release())
 }
 
 // Load implements Reader.
