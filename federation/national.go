@@ -1,7 +1,6 @@
 package federation
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -68,7 +67,9 @@ func (f *fetcher) followNational(ctx context.Context, named head.NationalRef, so
 			return found
 		}
 
-		err = cmp.Or(err, found)
+		if err == nil {
+			err = found
+		}
 	}
 
 	return err

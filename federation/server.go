@@ -1,7 +1,6 @@
 package federation
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -38,7 +37,11 @@ func (s *server) national(_ context.Context, _ transport.Caller, q *wire.Nationa
 
 func (s *server) list(_ context.Context, from transport.Caller, q *wire.ListRequest) (wire.Message, error) {
 	raw, err := s.registry.ListRaw(q.Province, q.Digest)
-	return &wire.ListResponse{List: raw}, cmp.Or(err, wire.Reserve(from.Scope, len(raw)))
+	if err != nil {
+		return nil, err
+	}
+
+	return &wire.ListResponse{List: raw}, wire.Reserve(from.Scope, len(raw))
 }
 
 func (s *server) log(_ context.Context, from transport.Caller, q *wire.LogRequest) (wire.Message, error) {
@@ -62,7 +65,11 @@ func (s *server) evidence(_ context.Context, from transport.Caller, q *wire.Evid
 
 	file := evidence.File{Version: evidence.FormatVersion, Proofs: []evidence.Proof{held.Equivocation.Proof()}}
 	raw, err := file.Marshal()
-	return &wire.EvidenceResponse{File: raw}, cmp.Or(err, wire.Reserve(from.Scope, len(raw)))
+	if err != nil {
+		return nil, err
+	}
+
+	return &wire.EvidenceResponse{File: raw}, wire.Reserve(from.Scope, len(raw))
 }
 
 // subjectKey returns a key only if the province's accepted trust list names it. The stream is

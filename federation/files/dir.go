@@ -1,7 +1,6 @@
 package files
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -95,7 +94,11 @@ func (d *Directory) Fetch(ctx context.Context, name string) ([]byte, error) {
 		}
 	}
 
-	return nil, cmp.Or(failed, err)
+	if failed != nil {
+		return nil, failed
+	}
+
+	return nil, err
 }
 
 // read returns the content of file if it is intact for name.
@@ -137,8 +140,13 @@ func readRegular(path string, limit int) ([]byte, error) {
 	}
 	defer f.Close()
 
-	if opened, err := f.Stat(); err != nil || !opened.Mode().IsRegular() || !os.SameFile(info, opened) {
-		return nil, cmp.Or(err, ErrMissing)
+	opened, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+
+	if !opened.Mode().IsRegular() || !os.SameFile(info, opened) {
+		return nil, ErrMissing
 	}
 
 	raw := make([]byte, info.Size())
@@ -174,13 +182,18 @@ func (d *Directory) list(ctx context.Context) error {
 	defer dir.Close()
 
 	d.lists++
-	for now := time.Now(); err == nil; err = cmp.Or(err, ctx.Err()) {
+	now := time.Now()
+	for err == nil {
 		var entries []fs.DirEntry
 		entries, err = dir.ReadDir(1024)
 		for _, e := range entries {
 			if e.Type().IsRegular() {
 				d.note(e.Name(), now)
 			}
+		}
+
+		if err == nil {
+			err = ctx.Err()
 		}
 	}
 
@@ -259,7 +272,15 @@ func (d *Directory) newestBase(ctx context.Context) (*delta.Manifest, error) {
 	}
 
 	if d.base == nil {
-		return nil, cmp.Or(ctx.Err(), failure, fmt.Errorf("%w: the directory has no intact base", ErrMissing))
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+
+		if failure != nil {
+			return nil, failure
+		}
+
+		return nil, fmt.Errorf("%w: the directory has no intact base", ErrMissing)
 	}
 
 	return d.base, nil

@@ -35,7 +35,14 @@ func (j *job) run(ctx context.Context, steps []*step) (err error) {
 	for _, j.step = range steps {
 		err = j.accept(ctx)
 		if j.slow || ctx.Err() != nil {
-			err = cmp.Or(err, ctx.Err(), errSlow)
+			if err == nil {
+				err = ctx.Err()
+			}
+
+			if err == nil {
+				err = errSlow
+			}
+
 			break
 		}
 	}
@@ -150,7 +157,9 @@ func (j *job) accept(ctx context.Context) error {
 	}
 
 	if now := j.held().Head; proof != nil && now != nil && now.Epoch == h.Epoch { // no head is accepted after the proof
-		err = cmp.Or(j.cfg.Registry.AcceptProof(ctx, *proof), err)
+		if proofErr := j.cfg.Registry.AcceptProof(ctx, *proof); proofErr != nil {
+			return proofErr
+		}
 	}
 
 	return err

@@ -157,8 +157,9 @@ func (s *sweeper) sweep(ctx context.Context, needs func(name string) bool, keep 
 		}
 
 		for _, f := range old {
-			if failed := os.Remove(filepath.Join(s.dir.path, f.file)); !errors.Is(failed, fs.ErrNotExist) {
-				err = cmp.Or(err, failed)
+			failed := os.Remove(filepath.Join(s.dir.path, f.file))
+			if err == nil && !errors.Is(failed, fs.ErrNotExist) {
+				err = failed
 			}
 		}
 	}

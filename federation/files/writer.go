@@ -138,7 +138,7 @@ func (w *Writer) syncNames() error {
 		return err
 	}
 
-	return cmp.Or(dir.Sync(), dir.Close())
+	return errors.Join(dir.Sync(), dir.Close())
 }
 
 // writeBase writes the newest base if it is new: first its parts, and last the pointer.
@@ -297,7 +297,7 @@ func (w *Writer) write(name string, raw []byte) error {
 	}
 
 	_, err = f.Write(raw)
-	if err = cmp.Or(err, f.Sync(), f.Close()); err != nil {
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return errors.Join(err, os.Remove(temporary))
 	}
 

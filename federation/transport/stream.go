@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -212,7 +211,9 @@ func (t *Transport) runStream(ctx context.Context, id peer.ID, p wire.Protocol, 
 		} else if t.Connected(id) {
 			// as the peer announced them; without them, libp2p's error stays
 			served, _ := t.host.Peerstore().GetProtocols(id)
-			err = cmp.Or(p.CheckServed(served), err)
+			if unserved := p.CheckServed(served); unserved != nil {
+				err = unserved
+			}
 		}
 
 		return fmt.Errorf("%w: %w", ErrNoStream, err)

@@ -1,8 +1,6 @@
 package wire
 
 import (
-	"cmp"
-
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -130,7 +128,11 @@ type EvidenceRequest struct {
 func (*EvidenceRequest) limit() int { return 64 }
 
 func (m *EvidenceRequest) check() error {
-	return cmp.Or(checkIntegers(m.Epoch), checkProvince(m.Province))
+	if err := checkIntegers(m.Epoch); err != nil {
+		return err
+	}
+
+	return checkProvince(m.Province)
 }
 
 // An EvidenceResponse contains an evidence file with that proof. File is empty if the peer has none.

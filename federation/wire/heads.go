@@ -1,8 +1,6 @@
 package wire
 
 import (
-	"cmp"
-
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
@@ -147,7 +145,11 @@ func (m *ExchangeResponse) check() error {
 		return err
 	}
 
-	return cmp.Or(checkHeads(m.Heads), checkIntegers(m.Time))
+	if err := checkHeads(m.Heads); err != nil {
+		return err
+	}
+
+	return checkIntegers(m.Time)
 }
 
 // An ExchangeRest contains the heads that the responder lacks. It ends an exchange.

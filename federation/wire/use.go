@@ -2,7 +2,6 @@ package wire
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 
 	"github.com/hutong-project/hutong/trust"
@@ -112,7 +111,11 @@ func (u *Use) Check() error {
 		}
 	}
 
-	return cmp.Or(checkProvince(u.Verifier), checkProvince(u.Home))
+	if err := checkProvince(u.Verifier); err != nil {
+		return err
+	}
+
+	return checkProvince(u.Home)
 }
 
 func checkUseReason(code string) error {
