@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"log/slog"
 	"time"
 
@@ -125,7 +124,11 @@ func checkFederationTLCP(cfg *config.Config, protector keyfile.Protector) error 
 		return err
 	}
 
-	return cmp.Or(channel.CheckValidity(), channel.CheckIssuer())
+	if err := channel.CheckValidity(); err != nil {
+		return err
+	}
+
+	return channel.CheckIssuer()
 }
 
 // pairDeadlines returns the expiry of the TLCP certificates for HTTP and the federation.

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"sync"
@@ -56,8 +55,10 @@ func openKeys(cfg *config.Config, protector keyfile.Protector) (held feature.Key
 	}
 
 	group.Wait()
-	if err := cmp.Or(errs...); err != nil {
-		return held, identity, err
+	for _, err := range errs {
+		if err != nil {
+			return held, identity, err
+		}
 	}
 
 	if slices.ContainsFunc(held.Head, func(k *sm2sig.PrivateKey) bool {

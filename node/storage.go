@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"errors"
 	"log/slog"
 	"os"
@@ -76,7 +75,12 @@ func Databases(cfg *config.Config, keys *atrest.Keys) map[string]cryptfs.Databas
 // checkStorage returns an error if keys do not fit the existing data.
 func checkStorage(cfg *config.Config, keys *atrest.Keys) error {
 	state, uses := databasesOf(cfg, keys)
-	if err := cmp.Or(state.Check(state.dir), uses.Check(uses.dir)); cryptfs.IsMismatch(err) {
+	err := state.Check(state.dir)
+	if err == nil {
+		err = uses.Check(uses.dir)
+	}
+
+	if cryptfs.IsMismatch(err) {
 		return err
 	}
 
@@ -132,7 +136,11 @@ func EncryptStorage(cfg *config.Config, fromPlain bool) (StorageReport, error) {
 func verifyAfter(cfg *config.Config, change func(consensus.Config) error) (r StorageReport, _ error) {
 	registry, err := stoppedRegistry(cfg, slog.New(slog.DiscardHandler))
 	if registry.Storage == nil {
-		return r, cmp.Or(err, ErrNoStorageKey)
+		if err != nil {
+			return r, err
+		}
+
+		return r, ErrNoStorageKey
 	}
 
 	state, uses := databasesOf(cfg, registry.Storage)
@@ -142,9 +150,22 @@ func verifyAfter(cfg *config.Config, change func(consensus.Config) error) (r Sto
 		}
 
 		entries, logErr := repair.VerifyLog(registry)
-		r, err = SurveyStorage(cfg)
+		survey, surveyErr := SurveyStorage(cfg)
+		r = survey
 		r.RaftLog = entries
-		return cmp.Or(logErr, state.Verify(state.dir), uses.Verify(uses.dir), err)
+		if logErr != nil {
+			return logErr
+		}
+
+		if err := state.Verify(state.dir); err != nil {
+			return err
+		}
+
+		if err := uses.Verify(uses.dir); err != nil {
+			return err
+		}
+
+		return surveyErr
 	})
 
 	return r, err

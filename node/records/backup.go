@@ -1,7 +1,6 @@
 package records
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,17 +83,28 @@ func Restore(cfg Config, from io.Reader) (err error) {
 	store := local.Open(cfg.Files(), cfg.Dir, cfg.Logger)
 
 	// a crash before the restore still leaves its gap
-	defer func() { err = cmp.Or(err, store.Sync(), store.Close(store.Clean())) }()
+	defer func() {
+		closeErr := errors.Join(store.Sync(), store.Close(store.Clean()))
+		if err == nil {
+			err = closeErr
+		}
+	}()
 
 	for in := cbor.NewDecoder(from); err == nil; {
 		var uses []wire.Use
 		if err = in.Decode(&uses); errors.Is(err, io.EOF) {
 			return nil
-		} else if err = cmp.Or(err, wire.CheckUses(uses)); err == nil {
-			// A store that survived has some of them, and they must not count twice towards its limit.
-			uses = slices.DeleteFunc(uses, func(u wire.Use) bool { return store.Has(row.Queries, &u) })
-			err = store.Write(row.Queries, uses, cfg.senderOf)
+		} else if err != nil {
+			return err
 		}
+
+		if err := wire.CheckUses(uses); err != nil {
+			return err
+		}
+
+		// A store that survived has some of them, and they must not count twice towards its limit.
+		uses = slices.DeleteFunc(uses, func(u wire.Use) bool { return store.Has(row.Queries, &u) })
+		err = store.Write(row.Queries, uses, cfg.senderOf)
 	}
 
 	return err

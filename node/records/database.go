@@ -1,7 +1,6 @@
 package records
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -87,7 +86,11 @@ func (m *Manager) checkDatabase(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, connectWithin)
 	defer cancel()
 
-	if err := cmp.Or(m.store.Err(), m.cfg.Database.Prepare(ctx)); err != nil {
+	if err := m.store.Err(); err != nil {
+		return err
+	}
+
+	if err := m.cfg.Database.Prepare(ctx); err != nil {
 		return err
 	}
 
@@ -154,7 +157,10 @@ func (m *Manager) expireDatabase(ctx context.Context) error {
 
 	dropped, err := m.cfg.Database.Expire(ctx, m.now(), m.retention)
 	for _, p := range dropped {
-		err = cmp.Or(err, m.noteExpiry(p.Kind, p.Last()))
+		noteErr := m.noteExpiry(p.Kind, p.Last())
+		if err == nil {
+			err = noteErr
+		}
 	}
 
 	return err

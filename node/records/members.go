@@ -235,7 +235,11 @@ func (m *Manager) serveUses(ctx context.Context, r usesRequest) (response usesRe
 	}
 
 	response.Summary = m.summary()
-	return response, cmp.Or(err, m.store.Err())
+	if err != nil {
+		return response, err
+	}
+
+	return response, m.store.Err()
 }
 
 // exchange sends this node's summary and a query, which may be nil, to all other members at once.
@@ -256,7 +260,12 @@ func (m *Manager) exchange(
 	group.Wait()
 	responses = map[string]usesResponse{}
 	for i, id := range ids {
-		if err := cmp.Or(errs[i], wire.CheckUses(all[i].Found.Uses)); err != nil {
+		err := errs[i]
+		if err == nil {
+			err = wire.CheckUses(all[i].Found.Uses)
+		}
+
+		if err != nil {
 			m.cfg.Logger.Debug("querying records of use", "store", id, "error", err)
 			missing = append(missing, id)
 			continue

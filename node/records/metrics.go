@@ -175,11 +175,12 @@ func (m *Manager) Collect(to chan<- prometheus.Metric) {
 	}
 
 	if m.cfg.Own != "" {
-		to <- prometheus.MustNewConstMetric(
-			databaseDesc,
-			prometheus.GaugeValue,
-			map[bool]float64{true: 1}[state.Database],
-		)
+		hasDatabase := 0.0
+		if state.Database {
+			hasDatabase = 1
+		}
+
+		to <- prometheus.MustNewConstMetric(databaseDesc, prometheus.GaugeValue, hasDatabase)
 	}
 
 	for home, seconds := range m.waiting() {

@@ -193,7 +193,7 @@ func (m *Manager) open(cfg Config) {
 // knows whose they were, so every province gets a gap from the last saved summary until now.
 func (m *Manager) resume() {
 	last := saved{Others: map[string]summary{}}
-	err := cmp.Or(
+	err := errors.Join(
 		m.store.Load(savedName, &last),
 		m.store.Load(movedName, &m.moved),
 		m.store.Load(expiredName, &m.expired),

@@ -1,7 +1,6 @@
 package records
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -131,7 +130,12 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 
 	if err == nil {
 		m.lastFlush = time.Now()
-		err = cmp.Or(m.store.Save(savedName, next), m.store.Sync())
+		err = m.store.Save(savedName, next)
+	}
+
+	if err == nil {
+		err = m.store.Sync()
+
 	}
 
 	if err == nil && len(good) > 0 {
@@ -188,9 +192,18 @@ func (m *Manager) add(uses []wire.Use, kind row.Kind) error {
 		}
 	}
 
-	err := cmp.Or(m.store.Write(row.Gaps, gaps, m.cfg.senderOf), m.store.Write(kind, rows, m.cfg.senderOf))
+	// A write that fails does not prevent the others.
+	err := m.store.Write(row.Gaps, gaps, m.cfg.senderOf)
+	rowsErr := m.store.Write(kind, rows, m.cfg.senderOf)
+	if err == nil {
+		err = rowsErr
+	}
+
 	for q, waiting := range queues {
-		err = cmp.Or(err, m.store.Enqueue(q, waiting))
+		queueErr := m.store.Enqueue(q, waiting)
+		if err == nil {
+			err = queueErr
+		}
 	}
 
 	return err
@@ -198,7 +211,13 @@ func (m *Manager) add(uses []wire.Use, kind row.Kind) error {
 
 // addNow writes gaps durably.
 func (m *Manager) addNow(gaps []wire.Use) error {
-	return cmp.Or(m.add(gaps, row.Gaps), m.store.Sync())
+	err := m.add(gaps, row.Gaps)
+	syncErr := m.store.Sync() // also after a failure, for the part that was written
+	if err != nil {
+		return err
+	}
+
+	return syncErr
 }
 
 // Receive implements federation.Records. It returns how many records it stored durably.
@@ -233,7 +252,7 @@ func (m *Manager) keep(ctx context.Context, uses []wire.Use, kind row.Kind, quot
 
 	good, gaps := m.timely(uses)
 	all := append(gaps, good...)
-	if err := cmp.Or(m.add(all, kind), m.store.Sync()); err != nil {
+	if err := errors.Join(m.add(all, kind), m.store.Sync()); err != nil {
 		return 0, errors.Join(wire.ErrBusy, err)
 	}
 

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -122,7 +121,7 @@ func (f *failover) run(ctx context.Context, try attempt) error {
 	for ctx.Err() == nil {
 		a, err := f.book.pick(ctx, &f.search)
 		if a == nil {
-			return f.result(cmp.Or(f.refusal, f.failure, err, ErrNoNode))
+			return f.result(f.whyNoAddress(err))
 		}
 
 		unsent, err := f.watched(ctx, a, try)
@@ -140,6 +139,20 @@ func (f *failover) run(ctx context.Context, try attempt) error {
 	return f.result(fmt.Errorf("calling a node: %w", ctx.Err()))
 }
 
+// whyNoAddress returns the most specific error once no address is left to try.
+func (f *failover) whyNoAddress(pickErr error) error {
+	switch {
+	case f.refusal != nil:
+		return f.refusal
+	case f.failure != nil:
+		return f.failure
+	case pickErr != nil:
+		return pickErr
+	}
+
+	return ErrNoNode
+}
+
 // result returns the call's error. After a write with an unknown outcome it never returns a
 // refusal, which would say that nothing happened.
 func (f *failover) result(err error) error {
@@ -151,7 +164,11 @@ func (f *failover) result(err error) error {
 		return nil
 	}
 
-	return cmp.Or(f.doubt, err)
+	if f.doubt != nil {
+		return f.doubt
+	}
+
+	return err
 }
 
 // goesOn records a failed attempt, and reports whether another address may get the request.
@@ -182,17 +199,23 @@ func (f *failover) goesOn(a *address, unsent bool, err error) bool {
 		return f.lacking
 	case refused:
 		unsent = p.Status == http.StatusMisdirectedRequest || slices.Contains(noEffect, p.Code)
-		f.refusal = cmp.Or(f.refusal, err)
+		if f.refusal == nil {
+			f.refusal = err
+		}
+
 		if p.Status != http.StatusMisdirectedRequest && p.Code != "busy" && p.Code != "counting" {
 			f.book.demote(a, stale, nil)
 		}
 	default:
-		f.failure = cmp.Or(f.failure, err)
+		if f.failure == nil {
+			f.failure = err
+		}
+
 		f.book.demote(a, down, err)
 	}
 
-	if !unsent && f.request.again != harmless {
-		f.doubt = cmp.Or(f.doubt, err)
+	if !unsent && f.request.again != harmless && f.doubt == nil {
+		f.doubt = err
 	}
 
 	return unsent || f.request.again != ifUnsent

@@ -8,7 +8,7 @@
 package atomicfile
 
 import (
-	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -25,8 +25,11 @@ import (
 // is unchanged.
 func Replace(path string, data []byte, read func(path string) error) error {
 	return replace(path, read, func(tmp *os.File) error {
-		_, err := tmp.Write(data)
-		return writing(path, cmp.Or(err, keepOwner(tmp, path)))
+		if _, err := tmp.Write(data); err != nil {
+			return writing(path, err)
+		}
+
+		return writing(path, keepOwner(tmp, path))
 	})
 }
 
@@ -45,8 +48,13 @@ func replace(path string, read func(path string) error, write func(*os.File) err
 	}
 	defer os.Remove(tmp.Name()) // no effect after the rename
 
-	if err := cmp.Or(write(tmp), writing(path, tmp.Sync()), writing(path, tmp.Close())); err != nil {
+	if err := write(tmp); err != nil {
+		_ = tmp.Close() // the file is discarded
 		return err
+	}
+
+	if err := errors.Join(tmp.Sync(), tmp.Close()); err != nil {
+		return writing(path, err)
 	}
 
 	if err := read(tmp.Name()); err != nil {

@@ -10,7 +10,6 @@
 package reload
 
 import (
-	"cmp"
 	"os"
 	"sync/atomic"
 	"time"
@@ -50,7 +49,10 @@ func (w *Watch) Changed() (changed bool, err error) {
 		}
 
 		changed = changed || now != w.seen[i]
-		err = cmp.Or(err, statErr)
+		if err == nil {
+			err = statErr
+		}
+
 		w.seen[i] = now
 	}
 

@@ -1,7 +1,6 @@
 package drafts
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -67,7 +66,9 @@ func (st store) all() (envelopes [][]byte, _ error) {
 	for _, s := range filled {
 		raw, err := st.get(s)
 		envelopes = append(envelopes, raw)
-		failure = cmp.Or(failure, err)
+		if failure == nil {
+			failure = err
+		}
 	}
 
 	return envelopes, failure
@@ -83,7 +84,10 @@ func (st store) prune(obsolete func(slot) bool) error {
 	filled, err := st.slots()
 	for _, s := range filled {
 		if obsolete(s) {
-			err = cmp.Or(err, os.Remove(st.path(s)))
+			removeErr := os.Remove(st.path(s))
+			if err == nil {
+				err = removeErr
+			}
 		}
 	}
 

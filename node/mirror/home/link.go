@@ -209,8 +209,12 @@ func (c homeSource) SendUses(ctx context.Context, _ trust.Province, uses []wire.
 	}
 
 	var out api.StoredUses
-	if err := strictjson.UnmarshalResponse(answer, &out); err != nil || out.Kept < 0 || out.Kept > len(uses) {
-		return 0, cmp.Or(err, fmt.Errorf("%d of %d records kept", out.Kept, len(uses)))
+	if err := strictjson.UnmarshalResponse(answer, &out); err != nil {
+		return 0, err
+	}
+
+	if out.Kept < 0 || out.Kept > len(uses) {
+		return 0, fmt.Errorf("%d of %d records kept", out.Kept, len(uses))
 	}
 
 	return out.Kept, nil

@@ -115,7 +115,11 @@ func (h *handler) page(c *route.Call) error {
 	for {
 		before := h.Source.View().Provinces[code]
 		page, err := h.read(c, size)
-		if err := cmp.Or(err, c.AccessCheck()()); err != nil {
+		if err != nil {
+			return err
+		}
+
+		if err := c.AccessCheck()(); err != nil {
 			return err
 		}
 

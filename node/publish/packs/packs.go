@@ -130,7 +130,11 @@ func (m *Maker) manifest(r *state.ReadTx, in *api.PackRequest) (*pack.Manifest, 
 			continue // so that one request starts the scans of all its provinces
 		}
 
-		if err := cmp.Or(err, m.partCollector.err); err != nil {
+		if err == nil {
+			err = m.partCollector.err
+		}
+
+		if err != nil {
 			return nil, fmt.Errorf("packing %s: %w", choice.Province, err)
 		}
 

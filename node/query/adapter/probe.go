@@ -1,7 +1,6 @@
 package adapter
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -46,7 +45,11 @@ func (p Probe) Run(ctx context.Context) []Finding {
 	for _, text := range sample.Names() {
 		if name, _ := identifier.ParseName(text); (name.LocalNumber() == "") != (own.LocalNumber == "") {
 			l, err := p.only(ctx, p.request(name))
-			all = append(all, Finding{"other-number", cmp.Or(err, agrees(sample, l))})
+			if err == nil {
+				err = agrees(sample, l)
+			}
+
+			all = append(all, Finding{"other-number", err})
 		}
 	}
 
@@ -101,8 +104,12 @@ func (p Probe) find(ctx context.Context, r FindRequest) ([]Licence, error) {
 
 func (p Probe) only(ctx context.Context, r FindRequest) (Licence, error) {
 	found, err := p.find(ctx, r)
-	if err != nil || len(found) != 1 {
-		return Licence{}, cmp.Or(err, fmt.Errorf("%d licences have the sample's number, want 1", len(found)))
+	if err != nil {
+		return Licence{}, err
+	}
+
+	if len(found) != 1 {
+		return Licence{}, fmt.Errorf("%d licences have the sample's number, want 1", len(found))
 	}
 
 	return found[0], nil
@@ -124,7 +131,11 @@ func (p Probe) holders(ctx context.Context, sample Licence) error {
 		}
 
 		found, err := p.find(ctx, FindRequest{Use: p.Use, Type: sample.Type, Holder: h})
-		if err = cmp.Or(err, agrees(sample, found...)); err != nil {
+		if err != nil {
+			return err
+		}
+
+		if err := agrees(sample, found...); err != nil {
 			return err
 		}
 	}
@@ -160,7 +171,11 @@ func (p Probe) absent(ctx context.Context, sample Licence) error {
 
 func (p Probe) resolve(ctx context.Context, code []byte, want ...State) ([]Licence, error) {
 	r, err := p.Adapter.Resolve(ctx, ResolveRequest{Use: p.Use, Pattern: p.Pattern, Code: code})
-	if err = cmp.Or(err, r.Check()); err != nil {
+	if err != nil {
+		return nil, err
+	}
+
+	if err := r.Check(); err != nil {
 		return nil, err
 	}
 
@@ -174,5 +189,9 @@ func (p Probe) state(ctx context.Context, code []byte, want ...State) error {
 
 func (p Probe) goodCode(ctx context.Context, sample Licence) error {
 	shown, err := p.resolve(ctx, p.Code, Good)
-	return cmp.Or(err, agrees(sample, shown...))
+	if err != nil {
+		return err
+	}
+
+	return agrees(sample, shown...)
 }

@@ -154,12 +154,20 @@ func (s *Service) maintain(ctx context.Context) error {
 	}
 
 	s.publish(counts)
+
+	// One objection that fails must not hold up the others.
+	keepFirst := func(failure error) {
+		if err == nil {
+			err = failure
+		}
+	}
+
 	for _, records := range credentials {
-		err = cmp.Or(err, s.flag(ctx, records))
+		keepFirst(s.flag(ctx, records))
 	}
 
 	for _, r := range outdated {
-		err = cmp.Or(err, s.storage.save(ctx, r))
+		keepFirst(s.storage.save(ctx, r))
 	}
 
 	for _, records := range refused { // no quota bounds them, so the oldest make room
@@ -168,7 +176,7 @@ func (s *Service) maintain(ctx context.Context) error {
 	}
 
 	for _, r := range expired {
-		err = cmp.Or(err, s.storage.remove(ctx, r))
+		keepFirst(s.storage.remove(ctx, r))
 	}
 
 	return err

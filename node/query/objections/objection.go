@@ -12,7 +12,6 @@
 package objections
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"unicode"
@@ -93,7 +92,11 @@ func checkComplaint(c api.Complaint) (issuer string, _ error) {
 		return "", trust.BadField("identifier", "want an identifier of GB/T 36904")
 	}
 
-	return licence.Issuer, cmp.Or(checkText("item", c.Item, maxItem), checkText("ground", c.Ground, maxText))
+	if err := checkText("item", c.Item, maxItem); err != nil {
+		return licence.Issuer, err
+	}
+
+	return licence.Issuer, checkText("ground", c.Ground, maxText)
 }
 
 func checkDecision(d api.Decision) error {

@@ -97,7 +97,11 @@ func callerOf(c *route.Call) Caller {
 func (h *handler) file(c *route.Call) error {
 	var claim api.Complaint
 	key, err := route.IdempotencyKey(c.R)
-	if err := cmp.Or(err, c.ReadJSON(h.TokenBodies, query.MaxBody, &claim)); err != nil {
+	if err != nil {
+		return err
+	}
+
+	if err := c.ReadJSON(h.TokenBodies, query.MaxBody, &claim); err != nil {
 		return err
 	}
 
@@ -151,7 +155,11 @@ func (h *handler) show(c *route.Call) error {
 func (h *handler) decide(c *route.Call) error {
 	var d api.Decision
 	id, err := trust.ParseDigest(c.R.PathValue("id"))
-	if err := cmp.Or(route.Malformed("id", err), c.ReadJSON(h.TokenBodies, query.MaxBody, &d)); err != nil {
+	if err != nil {
+		return route.Malformed("id", err)
+	}
+
+	if err := c.ReadJSON(h.TokenBodies, query.MaxBody, &d); err != nil {
 		return err
 	}
 

@@ -127,8 +127,12 @@ func (s *Service) File(ctx context.Context, who Caller, key string, claim api.Co
 // province about an open copy.
 func (s *Service) Find(ctx context.Context, who Caller, id trust.Digest) (api.Objection, error) {
 	r, err := s.storage.load(ctx, id)
-	if err != nil || !s.visible(who, r) {
-		return api.Objection{}, cmp.Or(err, ErrNotFound)
+	if err != nil {
+		return api.Objection{}, err
+	}
+
+	if !s.visible(who, r) {
+		return api.Objection{}, ErrNotFound
 	}
 
 	return s.refreshed(ctx, who, r)
@@ -160,14 +164,17 @@ func (s *Service) List(ctx context.Context, who Caller, before trust.Digest) (pa
 			all = append(all, entry{r.Created, r.id})
 		}
 	})
+	if err != nil {
+		return page, err
+	}
 
 	slices.SortFunc(all, func(a, b entry) int {
 		return cmp.Or(cmp.Compare(b.created, a.created), bytes.Compare(a.id[:], b.id[:]))
 	})
 
 	start := slices.IndexFunc(all, func(e entry) bool { return e.id == before }) + 1
-	if err != nil || (start == 0 && before != (trust.Digest{})) {
-		return page, cmp.Or(err, ErrNotFound)
+	if start == 0 && before != (trust.Digest{}) {
+		return page, ErrNotFound
 	}
 
 	if all = all[start:]; len(all) > pageSize {
@@ -218,8 +225,10 @@ func (s *Service) decideOnce(
 ) (none api.Objection, _ error) {
 	r, err := s.storage.load(ctx, id)
 	switch {
-	case err != nil || !s.issues(who, r):
-		return none, cmp.Or(err, ErrNotFound)
+	case err != nil:
+		return none, err
+	case !s.issues(who, r):
+		return none, ErrNotFound
 	case slices.ContainsFunc(r.Steps[1:], func(step api.ObjectionStep) bool {
 		return step == api.ObjectionStep{State: d.State, Time: step.Time, Note: d.Note, Successor: d.Successor}
 	}):

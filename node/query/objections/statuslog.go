@@ -1,7 +1,6 @@
 package objections
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -70,7 +69,11 @@ func (s *Service) flag(ctx context.Context, records []*record) error {
 // subject key.
 func (s *Service) missingFlags(id string, disputed bool) (events []statuslog.Event, _ error) {
 	subjects, err := s.subjects(id)
-	err = cmp.Or(err, s.read(func(log *registry.Log) error {
+	if err != nil {
+		return nil, err
+	}
+
+	err = s.read(func(log *registry.Log) error {
 		for _, subject := range subjects {
 			if since, err := log.DisputedSince([]trust.Subject{subject}, endOfTime); err != nil {
 				return err
@@ -80,7 +83,7 @@ func (s *Service) missingFlags(id string, disputed bool) (events []statuslog.Eve
 		}
 
 		return nil
-	}))
+	})
 
 	switch {
 	case err != nil || (disputed && len(events) > 0):
@@ -101,8 +104,12 @@ func (s *Service) correct(ctx context.Context, r *record, d api.Decision) error 
 	}
 
 	old, entries, err := s.history(r.Issuer, id)
-	successors, _, failure := s.history(r.Issuer, d.Successor)
-	if err := cmp.Or(err, failure); err != nil {
+	if err != nil {
+		return err
+	}
+
+	successors, _, err := s.history(r.Issuer, d.Successor)
+	if err != nil {
 		return err
 	}
 

@@ -1,7 +1,6 @@
 package objections
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -77,8 +76,12 @@ func (s *storage) load(ctx context.Context, id trust.Digest) (*record, error) {
 func (s *storage) local(id trust.Digest) (r *record, _ error) {
 	err := s.raftState.ReadNotes(func(db store.Reader) error {
 		o, err := state.ObjectionOf(db, id)
-		if err != nil || o.Revision == 0 {
-			return cmp.Or(err, ErrNotFound)
+		if err != nil {
+			return err
+		}
+
+		if o.Revision == 0 {
+			return ErrNotFound
 		}
 
 		if r, err = recordOf(o); err != nil {
@@ -100,11 +103,12 @@ func (s *storage) scan(ctx context.Context, f func(*record)) error {
 	return s.raftState.ReadNotes(func(db store.Reader) error {
 		return state.Objections(db, func(o state.Objection) error {
 			r, err := recordOf(o)
-			if err == nil {
-				f(r)
+			if err != nil {
+				return err
 			}
 
-			return cmp.Or(err, ctx.Err())
+			f(r)
+			return ctx.Err()
 		})
 	})
 }

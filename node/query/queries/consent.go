@@ -1,7 +1,6 @@
 package queries
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/hex"
@@ -139,8 +138,11 @@ func (h *Home) PendingConsents(ctx context.Context, after string) ([]api.Pending
 
 			return failed == nil && len(all) < MaxPending
 		})
+		if err != nil {
+			return err
+		}
 
-		return cmp.Or(err, failed)
+		return failed
 	})
 
 	return all, err
@@ -182,11 +184,15 @@ func (h *Home) loadConsent(ctx context.Context, key state.NoteKey) (*api.Pending
 	}
 
 	key.Space = state.ConsentRequests
-	request, requestErr := h.cfg.note(key)
+	request, err := h.cfg.note(key)
+	if err != nil {
+		return nil, nil, err
+	}
+
 	p := decryptNote[api.PendingConsent](h, key, request)
 	key.Space = state.ConsentDecisions
 	decision, err := h.cfg.note(key)
-	return p, decryptNote[api.ConsentDecision](h, key, decision), cmp.Or(requestErr, err)
+	return p, decryptNote[api.ConsentDecision](h, key, decision), err
 }
 
 func (h *Home) saveEncrypted(ctx context.Context, key state.NoteKey, v any) error {

@@ -51,7 +51,12 @@ func (h *Home) Collector() prometheus.Collector { return h.answered }
 
 // Ask answers a query. The caller must have authenticated q.From.
 func (h *Home) Ask(ctx context.Context, q query.Query) query.Answer {
-	if err := cmp.Or(Normalize(&q), checkQuery(&q)); err != nil {
+	err := Normalize(&q)
+	if err == nil {
+		err = checkQuery(&q)
+	}
+
+	if err != nil {
 		return h.cfg.conclude(&q, query.Answer{}, err)
 	}
 

@@ -1,7 +1,6 @@
 package queries
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -145,8 +144,10 @@ func (in *inquiry) compare(ctx context.Context) (query.Answer, error) {
 		}
 
 		switch {
-		case err != nil || a.Match == "":
-			return "", "", cmp.Or[error](err, errStoreAnswer)
+		case err != nil:
+			return "", "", err
+		case a.Match == "":
+			return "", "", errStoreAnswer
 		case a.Match == query.Same:
 			c, err = in.completed(ctx, c, a.Fields)
 			return a.Match, c.With(a.Status), err

@@ -134,7 +134,11 @@ var errOfState = map[adapter.State]error{
 
 func (s *codeQuery) resolve(ctx context.Context) (a query.Answer, err error) {
 	state, err := s.resolveCode(ctx, s.request.Pattern, s.request.Code)
-	if err = cmp.Or(err, errOfState[state]); err != nil {
+	if err != nil {
+		return a, err
+	}
+
+	if err := errOfState[state]; err != nil {
 		return a, err
 	}
 

@@ -141,7 +141,11 @@ func (in *inquiry) askAdapter(
 			return err
 		}
 
-		return cmp.Or(found.Check(&r), adapter.CheckLocalNumbers(found.Licences, s.Settings.LocalNumbers))
+		if err := found.Check(&r); err != nil {
+			return err
+		}
+
+		return adapter.CheckLocalNumbers(found.Licences, s.Settings.LocalNumbers)
 	})
 	if err != nil {
 		return nil, err
@@ -285,7 +289,11 @@ func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte)
 			return err
 		}
 
-		return cmp.Or(r.Check(), adapter.CheckLocalNumbers(r.Licences, s.Settings.LocalNumbers))
+		if err := r.Check(); err != nil {
+			return err
+		}
+
+		return adapter.CheckLocalNumbers(r.Licences, s.Settings.LocalNumbers)
 	})
 	if err != nil {
 		return "", err

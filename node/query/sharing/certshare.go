@@ -1,7 +1,6 @@
 package sharing
 
 import (
-	"cmp"
 	"strings"
 
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
@@ -110,11 +109,12 @@ func byHolder(x *exchange, q query.Query, item func(id string, a query.Answer) (
 	search.Type = x.required("certTypeCode")
 	search.Holder = query.Holder{Number: x.required("holderCode"), NumberType: x.required("holderTypeCode")}
 	all, err := x.ask(search)
-	if err != nil || len(all.Found) > maxByHolder {
-		return nil, cmp.Or(
-			err,
-			refuse(query.NotProvided, "证照过多，请按证照标识查询 too many licences; ask by identifier"),
-		)
+	if err != nil {
+		return nil, err
+	}
+
+	if len(all.Found) > maxByHolder {
+		return nil, refuse(query.NotProvided, "证照过多，请按证照标识查询 too many licences; ask by identifier")
 	}
 
 	if number != "" {
@@ -157,7 +157,11 @@ func byHolder(x *exchange, q query.Query, item func(id string, a query.Answer) (
 func verifyContent(x *exchange) (any, error) {
 	x.in.Cause(x.take("useCause"))
 	if !strings.EqualFold(x.required("contentType"), "base64") {
-		return nil, cmp.Or(x.check(), refuse(query.Malformed, "contentType: want base64"))
+		if err := x.check(); err != nil {
+			return nil, err
+		}
+
+		return nil, refuse(query.Malformed, "contentType: want base64")
 	}
 
 	return verifyFile(x, "content")

@@ -56,8 +56,12 @@ func (x *exchange) resolve(q query.Query, code string) (v *verdict.Verdict, inFo
 		MatterName: q.Matter.Name,
 		Case:       q.Case,
 	})
-	if err := x.check(); err != nil || x.resources.Verify == nil {
-		return nil, nil, cmp.Or(err, refuse(query.NotProvided, ""))
+	if err := x.check(); err != nil {
+		return nil, nil, err
+	}
+
+	if x.resources.Verify == nil {
+		return nil, nil, refuse(query.NotProvided, "")
 	}
 
 	v, err = x.resources.Verify(x.r.Context(), x.client.Authority, request)
@@ -82,7 +86,11 @@ func (x *exchange) resolve(q query.Query, code string) (v *verdict.Verdict, inFo
 	}
 
 	r := v.Reasons[0]
-	known := cmp.Or(codeRefusals[r.Finding], &refusal{codes: dialect.Outcomes[query.NotProvided]})
+	known := codeRefusals[r.Finding]
+	if known == nil {
+		known = &refusal{codes: dialect.Outcomes[query.NotProvided]}
+	}
+
 	return v, nil, &refusal{
 		known.codes,
 		fmt.Sprintf("%s %s [%s]", cmp.Or(known.detail, r.ZH), cmp.Or(r.Detail, r.EN), r.Code),
@@ -106,7 +114,11 @@ func infoByQRCode(x *exchange) (any, error) {
 	id := dialect.IdentifierIn(code)
 	credentialType := x.text("certTypeCode")
 	if id != "" && credentialType != "" && !hasType(id, credentialType) {
-		return nil, cmp.Or(x.check(), refuse(query.NotFound, ""))
+		if err := x.check(); err != nil {
+			return nil, err
+		}
+
+		return nil, refuse(query.NotFound, "")
 	}
 
 	if id != "" && (q.HolderCode != "" || x.resources.Verify == nil) {

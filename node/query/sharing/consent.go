@@ -30,7 +30,11 @@ func beginConsent(x *exchange) (any, error) {
 	}
 
 	if !hasType(q.Identifier, types...) {
-		return nil, cmp.Or(x.check(), refuse(query.NotFound, ""))
+		if err := x.check(); err != nil {
+			return nil, err
+		}
+
+		return nil, refuse(query.NotFound, "")
 	}
 
 	if q.Home == "" && x.cfg.HomeOf != nil {

@@ -132,8 +132,13 @@ func (x *exchange) redeem(id string) (query.Query, error) {
 	}
 
 	name := sm3.Sum(encrypted)
-	if first, err := x.cfg.Spend(x.r.Context(), [16]byte(name[:]), t.Expires); err != nil || !first {
-		return query.Query{}, cmp.Or(err, errLink)
+	first, err := x.cfg.Spend(x.r.Context(), [16]byte(name[:]), t.Expires)
+	if err != nil {
+		return query.Query{}, err
+	}
+
+	if !first {
+		return query.Query{}, errLink
 	}
 
 	return query.Query{

@@ -31,8 +31,12 @@ func search(x *exchange) (any, error) {
 	}
 	q.Type = x.required(dialect.TypeCode)
 	a, err := x.ask(q)
-	if err != nil || len(a.Found) == 0 {
-		return nil, cmp.Or(err, refuse(query.NotFound, ""))
+	if err != nil {
+		return nil, err
+	}
+
+	if len(a.Found) == 0 {
+		return nil, refuse(query.NotFound, "")
 	}
 
 	var list []dialect.Object

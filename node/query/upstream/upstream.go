@@ -112,7 +112,11 @@ func (s *Store) Close() { s.transport.CloseIdleConnections() }
 func (s *Store) loadToken() error {
 	text, err := s.tokenFile.Load()
 	if text = bytes.TrimSpace(text); len(text) == 0 {
-		return cmp.Or(err, errors.New("the file is empty"))
+		if err != nil {
+			return err
+		}
+
+		return errors.New("the file is empty")
 	}
 
 	s.token.Store(new(string(text)))

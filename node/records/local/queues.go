@@ -45,16 +45,18 @@ func (s *Store) Enqueue(q Queue, uses []wire.Use) error {
 
 	slices.SortFunc(uses, func(a, b wire.Use) int { return cmp.Compare(a.Time, b.Time) })
 	prefix, _ := q.bounds()
-	return s.commit(pebble.NoSync, func(b *pebble.Batch) (err error) {
+	return s.commit(pebble.NoSync, func(b *pebble.Batch) error {
 		for some := range slices.Chunk(uses, wire.MaxUses) {
 			key := binary.BigEndian.AppendUint64(
 				binary.BigEndian.AppendUint64(prefix, uint64(some[0].Time)),
 				rand.Uint64(),
 			)
-			err = cmp.Or(err, put(b, key, some))
+			if err := put(b, key, some); err != nil {
+				return err
+			}
 		}
 
-		return err
+		return nil
 	})
 }
 
@@ -90,18 +92,23 @@ func (s *Store) Batches(q Queue, take func(Batch) bool) error {
 		malformed = cbor.Unmarshal(value, &b.Uses)
 		return malformed == nil && take(b)
 	})
+	if err != nil {
+		return err
+	}
 
-	return cmp.Or(err, malformed)
+	return malformed
 }
 
 // Dequeue durably deletes batches. Their remains stay on the disk until Purge.
 func (s *Store) Dequeue(batches []Batch) error {
-	return s.commit(pebble.Sync, func(b *pebble.Batch) (err error) {
+	return s.commit(pebble.Sync, func(b *pebble.Batch) error {
 		for _, batch := range batches {
-			err = cmp.Or(err, b.Delete(batch.key, nil))
+			if err := b.Delete(batch.key, nil); err != nil {
+				return err
+			}
 		}
 
-		return err
+		return nil
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"maps"
 	"slices"
 
@@ -56,8 +57,11 @@ func (s *Store) loadUsage() error {
 
 		return malformed == nil
 	})
+	if err != nil {
+		return err
+	}
 
-	return cmp.Or(err, malformed)
+	return malformed
 }
 
 // Usage returns a copy of the usage of every share that has rows.
@@ -98,7 +102,7 @@ func (s *Store) Write(kind row.Kind, uses []wire.Use, sender func(*wire.Use) str
 	defer s.mu.Unlock()
 
 	added := map[Share]Usage{}
-	err := s.commit(pebble.NoSync, func(b *pebble.Batch) (err error) {
+	err := s.commit(pebble.NoSync, func(b *pebble.Batch) error {
 		var value []byte
 		for i := range uses {
 			u := &uses[i]
@@ -106,14 +110,18 @@ func (s *Store) Write(kind row.Kind, uses []wire.Use, sender func(*wire.Use) str
 			share := Share{kind, row.DayOf(u.Time), sender(u)}
 			value = row.AppendValue(value[:0], u)
 			added[share] = added[share].plus(Usage{Rows: 1, Bytes: int64(row.KeySize + len(value)), Oldest: u.Time})
-			err = cmp.Or(err, b.Set(key, value, nil))
+			if err := b.Set(key, value, nil); err != nil {
+				return err
+			}
 		}
 
 		for share, usage := range added {
-			err = cmp.Or(err, put(b, share.key(), s.usage[share].plus(usage)))
+			if err := put(b, share.key(), s.usage[share].plus(usage)); err != nil {
+				return err
+			}
 		}
 
-		return err
+		return nil
 	})
 	if err != nil {
 		return err
@@ -152,7 +160,11 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 	}
 
 	for r := range search.Ranges() {
-		if err = cmp.Or(ctx.Err(), it.Error()); err != nil {
+		if err = ctx.Err(); err != nil {
+			break
+		}
+
+		if err = it.Error(); err != nil {
 			break
 		}
 
@@ -175,7 +187,12 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 		})
 	}
 
-	return cmp.Or(err, it.Close())
+	closeErr := it.Close()
+	if err != nil {
+		return err
+	}
+
+	return closeErr
 }
 
 // Page returns at most limit rows of a kind that follow a cursor, and the next cursor. The first
@@ -194,8 +211,11 @@ func (s *Store) Page(kind row.Kind, cursor []byte, limit int) (uses []wire.Use, 
 		uses = append(uses, u)
 		return damage == nil
 	})
+	if err != nil {
+		return uses, next, err
+	}
 
-	return uses, next, cmp.Or(err, damage)
+	return uses, next, damage
 }
 
 // A Removal selects rows of one partition.
@@ -238,10 +258,10 @@ func (s *Store) Remove(ctx context.Context, r Removal) error {
 
 			s.usage[share] = s.recent[share]
 			if s.recent[share].Rows > 0 {
-				err = cmp.Or(err, put(b, share.key(), s.recent[share]))
+				err = errors.Join(err, put(b, share.key(), s.recent[share]))
 			} else {
 				delete(s.usage, share)
-				err = cmp.Or(err, b.Delete(share.key(), nil))
+				err = errors.Join(err, b.Delete(share.key(), nil))
 			}
 		}
 
@@ -274,20 +294,32 @@ func (s *Store) removeGroup(ctx context.Context, r *Removal, from []byte) (next 
 			return damage == nil
 		},
 	)
-	if err = cmp.Or(err, damage, ctx.Err()); err == nil && r.Take != nil && len(group) > 0 {
-		err = r.Take(group)
-	}
-
 	if err != nil {
 		return nil, err
 	}
 
-	return next, s.commit(pebble.NoSync, func(b *pebble.Batch) (err error) {
+	if damage != nil {
+		return nil, damage
+	}
+
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+
+	if r.Take != nil && len(group) > 0 {
+		if err := r.Take(group); err != nil {
+			return nil, err
+		}
+	}
+
+	return next, s.commit(pebble.NoSync, func(b *pebble.Batch) error {
 		for i := range group {
-			err = cmp.Or(err, b.Delete(rowKey(kind, group[i].Subject, group[i].Position()), nil))
+			if err := b.Delete(rowKey(kind, group[i].Subject, group[i].Position()), nil); err != nil {
+				return err
+			}
 		}
 
-		return err
+		return nil
 	})
 }
 
@@ -299,15 +331,12 @@ func (s *Store) Purge(ctx context.Context) error {
 
 	err := s.db.Compact(ctx, []byte{spaceQueues}, []byte{spaceQueues + 1}, false)
 	for p := range s.removed {
-		err = cmp.Or(
-			err,
-			s.db.Compact(
-				ctx,
-				partitionKey(p),
-				append(partitionKey(p), bytes.Repeat([]byte{0xff}, row.KeySize)...),
-				false,
-			),
-		)
+		end := append(partitionKey(p), bytes.Repeat([]byte{0xff}, row.KeySize)...)
+		compactErr := s.db.Compact(ctx, partitionKey(p), end, false)
+		if err == nil {
+			err = compactErr
+		}
+
 		if err == nil {
 			delete(s.removed, p)
 		}

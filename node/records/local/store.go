@@ -18,7 +18,6 @@
 package local
 
 import (
-	"cmp"
 	"errors"
 	"log/slog"
 	"sync"
@@ -79,7 +78,7 @@ func (s *Store) Close(clean bool) error {
 
 	// or else the next run names a gap
 	if f, err := s.fs.Create(s.fs.PathJoin(s.dir, cleanFile), vfs.WriteCategoryUnspecified); err == nil {
-		return cmp.Or(f.Close(), store.SyncDir(s.fs, s.dir))
+		return errors.Join(f.Close(), store.SyncDir(s.fs, s.dir))
 	}
 
 	return nil
@@ -106,13 +105,20 @@ func (s *Store) Load(name string, v any) error {
 		malformed = cbor.Unmarshal(value, v)
 		return false
 	})
+	if err != nil {
+		return err
+	}
 
-	return cmp.Or(err, malformed)
+	return malformed
 }
 
 func put(b *pebble.Batch, key []byte, v any) error {
 	value, err := cbor.Marshal(v)
-	return cmp.Or(err, b.Set(key, value, nil))
+	if err != nil {
+		return err
+	}
+
+	return b.Set(key, value, nil)
 }
 
 // after returns the smallest key above key.

@@ -79,7 +79,11 @@ func Enrol(path string, who Principal, c *certs.Certificate) error {
 	who.Certificate = base64.StdEncoding.EncodeToString(c.Raw)
 	who.Enrolment = rand.Text()[:8]
 	file, err := readTokens(path)
-	if err := cmp.Or(err, who.parseCertificate()); err != nil {
+	if err != nil {
+		return err
+	}
+
+	if err := who.parseCertificate(); err != nil {
 		return err
 	}
 

@@ -1,7 +1,6 @@
 package localnet
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -317,7 +316,12 @@ func (n *Node) Exited() error {
 }
 
 func (n *Node) exitError(r *run) error {
-	err := fmt.Errorf("node %s exited: %w", n.Name, cmp.Or(r.err, errors.New("exit status 0")))
+	cause := r.err
+	if cause == nil {
+		cause = errors.New("exit status 0")
+	}
+
+	err := fmt.Errorf("node %s exited: %w", n.Name, cause)
 	if log, _ := os.ReadFile(n.ConfigFile + ".log"); len(log) > 0 {
 		return fmt.Errorf("%w; the end of its log:\n%s", err, log[max(0, len(log)-2000):])
 	}

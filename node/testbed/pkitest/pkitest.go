@@ -78,7 +78,8 @@ func New(t ofdtest.T, dir string, o Options) *PKI {
 	p := &PKI{Options: o, t: t, now: time.Now().Truncate(time.Second)}
 	var err error
 	p.dir, err = filepath.Abs(dir)
-	p.check(cmp.Or(err, os.MkdirAll(dir, 0o700)))
+	p.check(err)
+	p.check(os.MkdirAll(dir, 0o700))
 	from := p.now.AddDate(-10, 0, 0)
 	until := p.now.AddDate(10, 0, 0)
 	p.Root = p.Issue(Profile{Name: "Test ROOTCA", From: from, Until: until, Extensions: CAExtensions, selfSigned: true})

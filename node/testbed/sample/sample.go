@@ -5,7 +5,6 @@
 package sample
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,7 +65,12 @@ func Open(ctx context.Context, cfg Config) (*Province, error) {
 	p := &Province{Registry: r, CA: w.Provinces[Code].CA, Issuers: w.Provinces[Code].Authorities, world: w}
 	p.Known = knownkeys.New(r, knownkeys.DefaultBudget, slog.New(slog.DiscardHandler))
 	p.close = Background(p.Known.Run, stop)
-	if err := cmp.Or(p.publish(ctx, p.TrustList(1, trust.Digest{}, nil)), r.Linearize(ctx)); err != nil {
+	err = p.publish(ctx, p.TrustList(1, trust.Digest{}, nil))
+	if err == nil {
+		err = r.Linearize(ctx)
+	}
+
+	if err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
 

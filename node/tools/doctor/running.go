@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -56,8 +55,10 @@ func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (re
 
 	ready, checks, readyErr := n.Ready(limited)
 	metrics, metricsErr := n.Raw(limited, "/metrics")
-	if err := cmp.Or(readyErr, metricsErr); err != nil {
-		r.unreachable(err)
+	if readyErr != nil {
+		r.unreachable(readyErr)
+	} else if metricsErr != nil {
+		r.unreachable(metricsErr)
 	}
 
 	first := len(r.Findings)

@@ -1,7 +1,6 @@
 package keyserver
 
 import (
-	"cmp"
 	"crypto/pbkdf2"
 	"crypto/rand"
 	"errors"
@@ -128,7 +127,11 @@ func readMaster(path string) (*masterFile, error) {
 
 	data, err := io.ReadAll(io.LimitReader(file, 16<<10))
 	f := new(masterFile)
-	if err := cmp.Or(err, strictjson.UnmarshalVersion(masterName, data, 1, f)); err != nil {
+	if err == nil {
+		err = strictjson.UnmarshalVersion(masterName, data, 1, f)
+	}
+
+	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", path, err)
 	}
 
@@ -162,11 +165,24 @@ func (f *masterFile) create(dir string) error {
 	}
 	defer unlockDir(lock)
 
-	if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 {
-		return cmp.Or(err, fmt.Errorf("creating a key server: %s already has files", dir))
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
 	}
 
-	return cmp.Or(os.Chmod(dir, 0o700), f.write(dir), atomicfile.SyncDir(filepath.Dir(filepath.Clean(dir))))
+	if len(entries) > 0 {
+		return fmt.Errorf("creating a key server: %s already has files", dir)
+	}
+
+	if err := os.Chmod(dir, 0o700); err != nil {
+		return err
+	}
+
+	if err := f.write(dir); err != nil {
+		return err
+	}
+
+	return atomicfile.SyncDir(filepath.Dir(filepath.Clean(dir)))
 }
 
 // Create makes a software key server with new master keys. dir must be empty or missing.

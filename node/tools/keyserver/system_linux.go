@@ -1,7 +1,6 @@
 package keyserver
 
 import (
-	"cmp"
 	"fmt"
 	"net"
 	"os"
@@ -56,5 +55,9 @@ func peerUID(conn net.Conn) int {
 func restrict(_, _ string, c syscall.RawConn) error {
 	var inner error
 	err := c.Control(func(fd uintptr) { inner = unix.Fchmod(int(fd), socketMode) })
-	return cmp.Or(err, inner)
+	if err != nil {
+		return err
+	}
+
+	return inner
 }

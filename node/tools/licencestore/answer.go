@@ -46,8 +46,12 @@ func (s answerer) answer(q *query.Query) (a query.Answer, err error) {
 	}
 
 	found, err := s.find(q)
-	if err != nil || len(found) == 0 {
-		return a, cmp.Or(err, ErrNotFound)
+	if err != nil {
+		return a, err
+	}
+
+	if len(found) == 0 {
+		return a, ErrNotFound
 	}
 
 	switch first := found[0]; q.Operation {

@@ -2,7 +2,6 @@ package licencestore
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -217,7 +216,7 @@ func RequestCode(ctx context.Context, url, token string, r CodeRequest) (code Co
 		return code, fmt.Errorf("the store at %s has another admin.token; --dir must be its directory", url)
 	case response.StatusCode == http.StatusUnprocessableEntity:
 		return code, trust.Refuse(trust.Malformed, "%s", bytes.TrimSpace(body))
-	case response.StatusCode != http.StatusOK || cmp.Or(err, strictjson.UnmarshalResponse(body, &code)) != nil:
+	case response.StatusCode != http.StatusOK || err != nil || strictjson.UnmarshalResponse(body, &code) != nil:
 		return code, fmt.Errorf("%s gave HTTP status %d and no code; is it the address of `hutong store run`?",
 			url, response.StatusCode)
 	}

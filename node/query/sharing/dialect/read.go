@@ -52,7 +52,11 @@ func (r *Reader) Note(oddity string, seen bool) {
 	}
 }
 
-func (r *Reader) fail(err error) { r.Err = cmp.Or(r.Err, err) }
+func (r *Reader) fail(err error) {
+	if r.Err == nil {
+		r.Err = err
+	}
+}
 
 // Message returns the head and the data of a request or answer.
 func (r *Reader) Message(body []byte) (head Object, data any) {

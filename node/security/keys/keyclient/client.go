@@ -161,7 +161,12 @@ func (c *Client) send(role Role, request frame.Frame, deadline time.Time) (frame
 
 // exchange closes conn after a failure, so that a late answer cannot reach another call.
 func (c *Client) exchange(conn *connection, request frame.Frame, deadline time.Time) (response frame.Frame, err error) {
-	if err = cmp.Or(conn.SetDeadline(deadline), frame.Write(conn.Conn, request)); err == nil {
+	err = conn.SetDeadline(deadline)
+	if err == nil {
+		err = frame.Write(conn.Conn, request)
+	}
+
+	if err == nil {
 		response, err = frame.Read(conn.in)
 	}
 

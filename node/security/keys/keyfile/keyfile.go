@@ -12,7 +12,6 @@ package keyfile
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -124,7 +123,7 @@ func Write(path string, data []byte) error {
 	}
 
 	_, err = f.Write(data)
-	if err := cmp.Or(err, f.Sync(), f.Close(), atomicfile.SyncDir(filepath.Dir(path))); err != nil {
+	if err := errors.Join(err, f.Sync(), f.Close(), atomicfile.SyncDir(filepath.Dir(path))); err != nil {
 		return fmt.Errorf("writing key file %s: %w", path, err)
 	}
 

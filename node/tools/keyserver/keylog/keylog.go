@@ -12,7 +12,6 @@
 package keylog
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -142,7 +141,11 @@ func begin(cfg Config) error {
 		return err
 	}
 
-	return cmp.Or(os.Rename(cfg.Dir, final), atomicfile.SyncDir(filepath.Dir(final)))
+	if err := os.Rename(cfg.Dir, final); err != nil {
+		return err
+	}
+
+	return atomicfile.SyncDir(filepath.Dir(final))
 }
 
 func startEntry(s *state, previous trust.Digest) Entry {
@@ -214,7 +217,11 @@ func (l *Log) write(e Entry) error {
 	}
 
 	if _, err := l.file.WriteAt(line, l.written.Size); err != nil {
-		return cmp.Or(l.fail(l.file.Truncate(l.written.Size)), err)
+		if truncateErr := l.fail(l.file.Truncate(l.written.Size)); truncateErr != nil {
+			return truncateErr
+		}
+
+		return err
 	}
 
 	l.written.Size = l.written.Size + int64(len(line))
@@ -261,7 +268,11 @@ func (l *Log) Flush() error {
 	defer l.flushing.Unlock()
 
 	until, err := l.writeCounted()
-	if err := cmp.Or(l.sync(until), err); err != nil || until == l.saved {
+	if syncErr := l.sync(until); syncErr != nil {
+		return syncErr
+	}
+
+	if err != nil || until == l.saved {
 		return err
 	}
 
@@ -378,7 +389,11 @@ func (l *Log) Verify() keyclient.UsageLog {
 	until, unwritten := l.writeCounted()
 	lines, err := l.cfg.verify(until)
 	r := keyclient.UsageLog{Since: l.state.since, Lines: lines, Last: until.Check} // since is constant after Open
-	if err := cmp.Or(err, unwritten); err != nil {
+	if err == nil {
+		err = unwritten
+	}
+
+	if err != nil {
 		r.Problem = err.Error()
 	}
 

@@ -60,8 +60,12 @@ func highWaterMarkOf(kind string, payload []byte) (*keyclient.HighWaterMark, err
 			Number uint64       `json:"number"`
 			Chain  trust.Digest `json:"chain"`
 		}
-		if err := strictjson.Unmarshal(payload, &statement); err != nil || !logName.MatchString(statement.Log) {
-			return nil, cmp.Or(err, strconv.ErrSyntax)
+		if err := strictjson.Unmarshal(payload, &statement); err != nil {
+			return nil, err
+		}
+
+		if !logName.MatchString(statement.Log) {
+			return nil, strconv.ErrSyntax
 		}
 
 		return mark("audit/"+statement.Log, 0, statement.Number), nil

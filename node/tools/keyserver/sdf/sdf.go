@@ -10,7 +10,6 @@ package sdf
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
@@ -134,7 +133,11 @@ func (d *Device) Decrypt(index uint32, public *sm2sig.PublicKey, ciphertext []by
 	err = d.use(index, func(s *session) (err error) {
 		message, err = s.call(request(OpDecrypt, index, ciphertext))
 		if errors.Is(err, errUndecrypted) {
-			return cmp.Or(s.probe(index, public), sm2sig.ErrDecryption)
+			if err := s.probe(index, public); err != nil {
+				return err
+			}
+
+			return sm2sig.ErrDecryption
 		}
 
 		if err == nil && len(message) != size {

@@ -2,7 +2,6 @@ package sdf
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -155,9 +154,17 @@ type session struct {
 }
 
 func (d *Device) start() (*session, error) {
-	requests, to, err1 := os.Pipe()
-	from, responses, err2 := os.Pipe()
+	requests, to, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
 	defer requests.Close()
+
+	from, responses, err := os.Pipe()
+	if err != nil {
+		to.Close()
+		return nil, err
+	}
 	defer responses.Close()
 
 	// Vendors' libraries print their arguments, so the standard streams lead nowhere.
@@ -167,12 +174,7 @@ func (d *Device) start() (*session, error) {
 		d.settings.Library,
 	)
 	process.ExtraFiles = []*os.File{requests, responses}
-	err := cmp.Or(err1, err2)
-	if err == nil {
-		err = process.Start()
-	}
-
-	if err != nil {
+	if err := process.Start(); err != nil {
 		to.Close()
 		from.Close()
 		return nil, err
@@ -185,7 +187,11 @@ func (s *session) call(request frame.Frame) ([]byte, error) {
 	var response frame.Frame
 
 	// a request fits into the pipe
-	err := cmp.Or(s.from.SetDeadline(time.Now().Add(s.timeout)), frame.Write(s.to, request))
+	err := s.from.SetDeadline(time.Now().Add(s.timeout))
+	if err == nil {
+		err = frame.Write(s.to, request)
+	}
+
 	if err == nil {
 		response, err = frame.Read(s.from)
 	}
