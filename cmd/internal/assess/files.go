@@ -261,12 +261,16 @@ func (c *collector) tamperWithData(p pending, db cryptfs.Database, path string) 
 	const at = atrest.HeaderSize + 16 // in the first frame
 	data, readErr := os.ReadFile(path)
 	dir, err := os.MkdirTemp(c.scratch, "")
-	if cmp.Or(readErr, err) != nil || len(data) <= at {
+	if readErr != nil || err != nil || len(data) <= at {
 		p.skipped("无法复制抽样文件，请重试")
 		return
 	}
 
 	p.verified(fmt.Sprintf("文件 %s，%d 字节", filepath.Base(path), len(data)), data, at, func(b []byte) error {
-		return cmp.Or(os.WriteFile(filepath.Join(dir, filepath.Base(path)), b, 0o600), db.Verify(dir))
+		if err := os.WriteFile(filepath.Join(dir, filepath.Base(path)), b, 0o600); err != nil {
+			return err
+		}
+
+		return db.Verify(dir)
 	})
 }

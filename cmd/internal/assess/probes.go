@@ -138,7 +138,12 @@ func (c *collector) probeTLCP(ctx context.Context, l listener) {
 		return
 	}
 
-	switch err := cmp.Or(l.handshake(ctx, client, tlcp.GCM), l.handshake(ctx, client, tlcp.CBC)); {
+	err = l.handshake(ctx, client, tlcp.GCM)
+	if err == nil {
+		err = l.handshake(ctx, client, tlcp.CBC)
+	}
+
+	switch {
 	case errors.Is(err, tlcp.ErrNotTLCP), errors.Is(err, errOtherCertificate):
 		p.observed(false, "%s", say(err))
 		return

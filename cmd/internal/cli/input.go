@@ -3,7 +3,6 @@ package cli
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -259,7 +258,11 @@ func Confirm(c *cobra.Command, yes bool, question string) error {
 	})
 	if err != nil { // the null device looks like a terminal
 		fmt.Fprintln(c.ErrOrStderr())
-		return cmp.Or(c.Context().Err(), errUnconfirmed)
+		if err := c.Context().Err(); err != nil {
+			return err
+		}
+
+		return errUnconfirmed
 	}
 
 	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" && answer != "是" {

@@ -175,8 +175,12 @@ func (t *visitStory) consent(ctx context.Context) (code string) {
 			err = t.retry(ctx, "the holder's code", spreadWithin, func(ctx context.Context) error {
 				a, err := v.away.counter(ctx).Query(v.clerk.signing(ctx), v.clerk.token, q)
 				got = resultOf(a)
-				if err != nil || a.Consent == nil || len(a.Consent.Grants) == 0 {
-					return cmp.Or(err, fmt.Errorf("the answer is %v", got))
+				if err != nil {
+					return err
+				}
+
+				if a.Consent == nil || len(a.Consent.Grants) == 0 {
+					return fmt.Errorf("the answer is %v", got)
 				}
 
 				code = a.Consent.Grants[0].HolderCode
@@ -220,8 +224,12 @@ func (s *story) keepCopy(ctx context.Context, format string) error {
 	v := &s.visit
 	q := api.Query{Operation: query.Copy, Identifier: v.kept, Purpose: "办理居住登记", Format: format}
 	a, err := v.away.counter(ctx).Query(v.away.authority.signing(ctx), v.away.authority.token, q)
-	if err != nil || a.Outcome != query.Answered {
-		return cmp.Or(err, fmt.Errorf("asking for a copy by law: %s", a.EN))
+	if err != nil {
+		return err
+	}
+
+	if a.Outcome != query.Answered {
+		return fmt.Errorf("asking for a copy by law: %s", a.EN)
 	}
 
 	return s.keepDocument("copy."+format, string(a.File))

@@ -126,7 +126,11 @@ func (c *etcdClient) findLeader(ctx context.Context, addresses []string) error {
 			}
 		}
 
-		return cmp.Or(err, errors.New("no node leads"))
+		if err != nil {
+			return err
+		}
+
+		return errors.New("no node leads")
 	})
 }
 

@@ -3,7 +3,6 @@ package bench
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -63,7 +62,11 @@ func (p program) run(ctx context.Context, args []string) (figures, error) {
 	meter := bulkMeter{start: func() func() time.Duration { return processorTimeSince(childrenOf(cmd.Process.Pid)) }}
 	messages := meter.follow(stderr)
 	if err := cmd.Wait(); err != nil {
-		return nil, cmp.Or(ctx.Err(), fmt.Errorf("%w: %s", err, messages))
+		if ctxErr := ctx.Err(); ctxErr != nil {
+			return nil, ctxErr
+		}
+
+		return nil, fmt.Errorf("%w: %s", err, messages)
 	}
 
 	all, err := parseFigures(out.Bytes())

@@ -31,13 +31,23 @@ func (o FederationOptions) check() error {
 		return errors.New("--provinces and --events each need at least one number")
 	}
 
-	return cmp.Or(
-		inRange("provinces", 2, MaxProvinces, o.Provinces...),
-		inRange("events", smallBatch, MaxEvents, o.Events...),
-		inRange("samples", 1, 10_000, o.Samples),
-		inRange("singles", 1, MaxEvents, o.Singles),
-		inRange("cache-mib", 8, 1<<16, cmp.Or(o.CacheMiB, 8)),
-	)
+	if err := inRange("provinces", 2, MaxProvinces, o.Provinces...); err != nil {
+		return err
+	}
+
+	if err := inRange("events", smallBatch, MaxEvents, o.Events...); err != nil {
+		return err
+	}
+
+	if err := inRange("samples", 1, 10_000, o.Samples); err != nil {
+		return err
+	}
+
+	if err := inRange("singles", 1, MaxEvents, o.Singles); err != nil {
+		return err
+	}
+
+	return inRange("cache-mib", 8, 1<<16, cmp.Or(o.CacheMiB, 8))
 }
 
 // MaxProvinces is the number of provinces in GB/T 2260.
@@ -160,11 +170,11 @@ func withConnected(ctx context.Context, plan nodetest.Plan, use func(*nodetest.F
 				return state.Connected == len(plan.Clusters)-1, err
 			}
 
-			err := cmp.Or(
-				f.WaitLists(ctx, node),
-				nodetest.Until(ctx, node.Name+" is connected to all peers", connected),
-			)
-			if err != nil {
+			if err := f.WaitLists(ctx, node); err != nil {
+				return err
+			}
+
+			if err := nodetest.Until(ctx, node.Name+" is connected to all peers", connected); err != nil {
 				return err
 			}
 		}

@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
@@ -40,7 +39,11 @@ func (l *load) during(ctx context.Context, f *nodetest.Federation, fn func(conte
 
 	err := fn(ctx)
 	cancel()
-	return cmp.Or(group.Wait(), err)
+	if groupErr := group.Wait(); groupErr != nil {
+		return groupErr
+	}
+
+	return err
 }
 
 // push sends one batch per interval until ctx is done.

@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -83,11 +82,11 @@ type Overload struct {
 // Overloaded measures the capacity of a federation in this process, offers twice as much, and times
 // revocations and the recovery.
 func Overloaded(ctx context.Context, o OverloadOptions) (*OverloadReport, error) {
-	err := cmp.Or(
-		inRange("provinces", 2, MaxProvinces, o.Provinces...),
-		inRange("batch", 1, statuslog.MaxEvents, o.Batch),
-	)
-	if err != nil {
+	if err := inRange("provinces", 2, MaxProvinces, o.Provinces...); err != nil {
+		return nil, err
+	}
+
+	if err := inRange("batch", 1, statuslog.MaxEvents, o.Batch); err != nil {
 		return nil, err
 	}
 
@@ -122,7 +121,11 @@ func (r *Overload) measure(ctx context.Context, f *nodetest.Federation, o Overlo
 	warm := time.AfterFunc(o.Duration/3, func() { early.Store(l.writer.events.Load()) })
 	defer warm.Stop()
 
-	if err := cmp.Or(l.run(ctx, loadingIssuer, o.Duration, 0), waitDrained(ctx, f)); err != nil {
+	if err := l.run(ctx, loadingIssuer, o.Duration, 0); err != nil {
+		return err
+	}
+
+	if err := waitDrained(ctx, f); err != nil {
 		return err
 	}
 
@@ -144,9 +147,21 @@ func (r *Overload) measure(ctx context.Context, f *nodetest.Federation, o Overlo
 	r.Accepted = round(float64(l.writer.events.Load())/o.Duration.Seconds(), 0)
 	r.Busy = l.busy.Load()
 	r.Wait = float64(l.longest.Milliseconds())
-	err = cmp.Or(err, waitDrained(ctx, f))
+	if err == nil {
+		err = waitDrained(ctx, f)
+	}
+
 	r.Drained = round(time.Since(end).Seconds(), 1)
-	if err := cmp.Or(err, probes.Wait(), delay.Sleep(ctx, calmWithin-time.Since(end))); err != nil {
+	probeErr := probes.Wait()
+	if err != nil {
+		return err
+	}
+
+	if probeErr != nil {
+		return probeErr
+	}
+
+	if err := delay.Sleep(ctx, calmWithin-time.Since(end)); err != nil {
 		return err
 	}
 
@@ -200,7 +215,11 @@ func (p *prober) run(ctx context.Context, d time.Duration) (err error) {
 		err = delay.Sleep(ctx, probeGap)
 	}
 
-	return cmp.Or(group.Wait(), err)
+	if groupErr := group.Wait(); groupErr != nil {
+		return groupErr
+	}
+
+	return err
 }
 
 // follow revokes a new credential in the last event of a batch, and records the time until every

@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -131,7 +130,11 @@ func sampleAll(ctx context.Context, f *nodetest.Federation, samples int) (took l
 	for i := range samples {
 		c := f.Clusters[i%len(f.Clusters)]
 		d, err := revoke(ctx, f, c)
-		if err = cmp.Or(err, delay.Sleep(ctx, samplePause)); err != nil {
+		if err == nil {
+			err = delay.Sleep(ctx, samplePause)
+		}
+
+		if err != nil {
 			return nil, fmt.Errorf("following a revocation of %s: %w", c.Province, err)
 		}
 

@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -81,8 +80,11 @@ type GrowthRatios struct {
 // Growth measures how the cost of a verdict grows with the number of issuers and with the number of
 // status events.
 func Growth(ctx context.Context, o GrowthOptions) (*GrowthReport, error) {
-	err := cmp.Or(inRange("issuers", 1, MaxIssuers, o.Issuers...), inRange("events", 1000, MaxGrowth, o.Events...))
-	if err != nil {
+	if err := inRange("issuers", 1, MaxIssuers, o.Issuers...); err != nil {
+		return nil, err
+	}
+
+	if err := inRange("events", 1000, MaxGrowth, o.Events...); err != nil {
 		return nil, err
 	}
 
@@ -115,7 +117,11 @@ func Growth(ctx context.Context, o GrowthOptions) (*GrowthReport, error) {
 // costs measures verdict workloads against raw verifications.
 func (s *fixture) costs(ctx context.Context, d time.Duration, verdicts ...*workload) ([]Cost, error) {
 	raw := onAllCores(s.signatures(), (*signature).reference)
-	if err := cmp.Or(s.waitTables(ctx), alternate(ctx, d, append([]*workload{raw}, verdicts...)...)); err != nil {
+	if err := s.waitTables(ctx); err != nil {
+		return nil, err
+	}
+
+	if err := alternate(ctx, d, append([]*workload{raw}, verdicts...)...); err != nil {
 		return nil, err
 	}
 

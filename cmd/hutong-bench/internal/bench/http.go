@@ -3,7 +3,6 @@ package bench
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -105,8 +104,12 @@ func (h *server) selfTest(s *fixture) error {
 	}
 
 	body, err := h.clients[0].verify(s.good[0].text)
+	if err != nil {
+		return err
+	}
+
 	var v verdict.Verdict
-	if err := cmp.Or(err, strictjson.UnmarshalResponse(body, &v)); err != nil {
+	if err := strictjson.UnmarshalResponse(body, &v); err != nil {
 		return err
 	}
 

@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,15 +44,27 @@ type mirrorRun struct {
 
 // Mirror measures a node and its mirror, which are child processes.
 func Mirror(ctx context.Context, o MirrorOptions) (*MirrorReport, error) {
-	err := cmp.Or(
-		inRange("lists", 2, MaxProvinces, o.Lists),
-		inRange("anchors", 1, maxAnchors, o.Anchors),
-		inRange("events", 1000, MaxEvents, o.Events),
-		inRange("followers", 1, 1000, o.Followers),
-		inRange("limit-mb", 64, 1<<20, o.LimitMB),
-		inRange("head-interval", 1, 120, o.HeadInterval),
-	)
-	if err != nil {
+	if err := inRange("lists", 2, MaxProvinces, o.Lists); err != nil {
+		return nil, err
+	}
+
+	if err := inRange("anchors", 1, maxAnchors, o.Anchors); err != nil {
+		return nil, err
+	}
+
+	if err := inRange("events", 1000, MaxEvents, o.Events); err != nil {
+		return nil, err
+	}
+
+	if err := inRange("followers", 1, 1000, o.Followers); err != nil {
+		return nil, err
+	}
+
+	if err := inRange("limit-mb", 64, 1<<20, o.LimitMB); err != nil {
+		return nil, err
+	}
+
+	if err := inRange("head-interval", 1, 120, o.HeadInterval); err != nil {
 		return nil, err
 	}
 
@@ -139,7 +150,15 @@ func (m *mirrorRun) startNode(ctx context.Context) (err error) {
 	}
 
 	m.node.Config.Records.Off = true // the mirror has no home and keeps none, so both do the same work for a verdict
-	if err := cmp.Or(m.node.Stop(), m.node.Configure(), m.node.Start()); err != nil {
+	if err := m.node.Stop(); err != nil {
+		return err
+	}
+
+	if err := m.node.Configure(); err != nil {
+		return err
+	}
+
+	if err := m.node.Start(); err != nil {
 		return err
 	}
 
@@ -170,7 +189,11 @@ func (m *mirrorRun) download(ctx context.Context, start time.Time) (d Download, 
 func calm(ctx context.Context, n *localnet.Node) error {
 	return localnet.Retry(ctx, n.Name+" to calm down", syncWithin, func(ctx context.Context) error {
 		used := processorTimeSince([]int{n.Process().Pid})
-		return cmp.Or(delay.Sleep(ctx, time.Second), require(used() < 100*time.Millisecond, "it is busy"))
+		if err := delay.Sleep(ctx, time.Second); err != nil {
+			return err
+		}
+
+		return require(used() < 100*time.Millisecond, "it is busy")
 	}, n)
 }
 
@@ -182,20 +205,28 @@ func (m *mirrorRun) fetchLists(ctx context.Context) (err error) {
 	}
 
 	m.ListsDownload, err = m.download(ctx, start)
-	return cmp.Or(err, m.mirror.Stop())
+	return errors.Join(err, m.mirror.Stop())
 }
 
 func (m *mirrorRun) writeEvents(ctx context.Context) error {
 	for i := range m.others {
 		from := i * m.Events / len(m.others)
 		to := (i + 1) * m.Events / len(m.others)
-		if err := cmp.Or(ctx.Err(), m.send(i, uint64(from), to-from)); err != nil {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+
+		if err := m.send(i, uint64(from), to-from); err != nil {
 			return err
 		}
 	}
 
 	m.options.Progress("the node accepts them")
-	return cmp.Or(m.awaitData(ctx, m.node), calm(ctx, m.node))
+	if err := m.awaitData(ctx, m.node); err != nil {
+		return err
+	}
+
+	return calm(ctx, m.node)
 }
 
 func (m *mirrorRun) fetchEvents(ctx context.Context) (err error) {
@@ -260,7 +291,10 @@ func (m *mirrorRun) rates(ctx context.Context, servers [2]*server, codes []*docu
 				behind = loads[1]
 			}
 
-			err = cmp.Or(behind.turn(200*time.Millisecond), ctx.Err())
+			err = behind.turn(200 * time.Millisecond)
+			if err == nil {
+				err = ctx.Err()
+			}
 		}
 
 		return err

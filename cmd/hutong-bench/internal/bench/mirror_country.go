@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -163,7 +162,11 @@ func (c *country) signHead(i int) error {
 		return os.WriteFile(filepath.Join(c.inbox, m.Name()), m.Marshal(), 0o600)
 	}
 
-	return cmp.Or(write(&change), write(&c.base))
+	if err := write(&change); err != nil {
+		return err
+	}
+
+	return write(&c.base)
 }
 
 // awaitData waits until n is ready and has the list and the log of every province. No call of send
@@ -172,12 +175,16 @@ func (c *country) awaitData(ctx context.Context, n *localnet.Node) error {
 	return localnet.Retry(ctx, n.Name+" to catch up", time.Hour, func(ctx context.Context) error {
 		_ = delay.Sleep(ctx, 250*time.Millisecond) // frequent requests would add to its CPU time
 		state, err := n.Client.Node(ctx)
+		if err != nil {
+			return err
+		}
+
 		for _, p := range c.Provinces {
 			current := func(s api.ProvinceState) bool {
 				return s.ListDigest == p.Lists[0].Digest && s.Sequence > 0 && s.Log.Size == p.Tree.Size()
 			}
 			if !slices.ContainsFunc(state.Provinces, current) {
-				return cmp.Or(err, fmt.Errorf("it lacks data of %s", p.Code))
+				return fmt.Errorf("it lacks data of %s", p.Code)
 			}
 		}
 

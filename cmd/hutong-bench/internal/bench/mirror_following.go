@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -69,7 +68,11 @@ func (m *mirrorRun) revoke(ctx context.Context) error {
 	const samples = 9
 	var quiet, busy latencies
 	for range samples {
-		if err := cmp.Or(delay.Sleep(ctx, 500*time.Millisecond), m.revokeOne(ctx, &quiet)); err != nil {
+		if err := delay.Sleep(ctx, 500*time.Millisecond); err != nil {
+			return err
+		}
+
+		if err := m.revokeOne(ctx, &quiet); err != nil {
 			return err
 		}
 	}
@@ -130,7 +133,11 @@ func (m *mirrorRun) idle(ctx context.Context) (err error) {
 	m.IdleFollowed, err = percent(ctx)
 	stop()
 	m.IdleDeltas = round(float64(deltas.Load())/float64(m.Followers), 1)
-	return cmp.Or(group.Wait(), err)
+	if groupErr := group.Wait(); groupErr != nil {
+		return groupErr
+	}
+
+	return err
 }
 
 // follow makes the requests of an idle mirror on a connection of its own, until ctx ends. It

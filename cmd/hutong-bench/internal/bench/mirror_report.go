@@ -134,7 +134,12 @@ func (r *MirrorReport) Print(w io.Writer) {
 	line("events accepted per CPU second", "%.0f", r.EventsPerCPU)
 	fmt.Fprintln(w)
 	for _, a := range r.Aims {
-		line(a.Name, "%-8g aim %s: %s", a.Value, a.Aim, map[bool]string{true: "met", false: "MISSED"}[a.Met])
+		result := "MISSED"
+		if a.Met {
+			result = "met"
+		}
+
+		line(a.Name, "%-8g aim %s: %s", a.Value, a.Aim, result)
 	}
 
 	for _, note := range r.Notes {

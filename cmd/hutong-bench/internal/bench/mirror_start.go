@@ -2,7 +2,6 @@ package bench
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -60,10 +59,11 @@ func (c *country) idleNode(ctx context.Context, interval time.Duration) (float64
 		return 0, err
 	}
 
-	err = cmp.Or(
-		localnet.Retry(ctx, "the node to be ready", syncWithin, c.node.Ready, c.node),
-		delay.Sleep(ctx, interval/3),
-	)
+	err = localnet.Retry(ctx, "the node to be ready", syncWithin, c.node.Ready, c.node)
+	if err == nil {
+		err = delay.Sleep(ctx, interval/3)
+	}
+
 	return mib(memoryOf(c.node.Process().Pid).resident), err
 }
 
@@ -119,7 +119,11 @@ func (c *country) verifyOffline(ctx context.Context, registry string, hutong ...
 	cmd := exec.CommandContext(ctx, hutong[0], slices.Concat(hutong[1:], args)...)
 	start := time.Now()
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return Start{}, cmp.Or(ctx.Err(), fmt.Errorf("%w: %.400s", err, out))
+		if ctxErr := ctx.Err(); ctxErr != nil {
+			return Start{}, ctxErr
+		}
+
+		return Start{}, fmt.Errorf("%w: %.400s", err, out)
 	}
 
 	return startOf(time.Since(start), cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()), nil

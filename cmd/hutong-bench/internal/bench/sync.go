@@ -2,7 +2,6 @@ package bench
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -86,13 +85,19 @@ type syncRun struct {
 
 // Sync measures `hutong issuer sync` against PostgreSQL.
 func Sync(ctx context.Context, o SyncOptions) (_ *SyncReport, err error) {
-	err = cmp.Or(
-		inRange("files", 1, 100_000, o.Files),
-		inRange("rows", 100, MaxEvents, o.Rows),
-		inRange("samples", 1, 100, o.Samples),
-		inRange("compare-rows", o.Rows, MaxEvents, o.CompareRows),
-	)
-	if err != nil {
+	if err := inRange("files", 1, 100_000, o.Files); err != nil {
+		return nil, err
+	}
+
+	if err := inRange("rows", 100, MaxEvents, o.Rows); err != nil {
+		return nil, err
+	}
+
+	if err := inRange("samples", 1, 100, o.Samples); err != nil {
+		return nil, err
+	}
+
+	if err := inRange("compare-rows", o.Rows, MaxEvents, o.CompareRows); err != nil {
 		return nil, err
 	}
 
@@ -197,15 +202,32 @@ func (s *syncRun) connector(ctx context.Context, state string, args ...string) *
 
 func (s *syncRun) firstLoad(ctx context.Context) error {
 	s.Progress(fmt.Sprintf("filling a table with %d rows", s.Rows))
-	err := cmp.Or(
-		s.db.Exec(ctx, "CREATE UNLOGGED TABLE licences (identifier text, status text, changed timestamptz)"),
-		s.insert(ctx, 0, s.Rows/2, "注销"), s.insert(ctx, s.Rows/2, s.Rows, "暂扣"),
-		s.db.Exec(
-			ctx,
-			"CREATE INDEX by_identifier ON licences (identifier); CREATE INDEX by_time ON licences (changed); ANALYZE licences",
-		),
-		s.WaitLists(ctx, s.Nodes()[0]), s.WaitLists(ctx, s.Clusters[1].Nodes[0]))
+	err := s.db.Exec(ctx, "CREATE UNLOGGED TABLE licences (identifier text, status text, changed timestamptz)")
 	if err != nil {
+		return err
+	}
+
+	if err := s.insert(ctx, 0, s.Rows/2, "注销"); err != nil {
+		return err
+	}
+
+	if err := s.insert(ctx, s.Rows/2, s.Rows, "暂扣"); err != nil {
+		return err
+	}
+
+	err = s.db.Exec(
+		ctx,
+		"CREATE INDEX by_identifier ON licences (identifier); CREATE INDEX by_time ON licences (changed); ANALYZE licences",
+	)
+	if err != nil {
+		return err
+	}
+
+	if err := s.WaitLists(ctx, s.Nodes()[0]); err != nil {
+		return err
+	}
+
+	if err := s.WaitLists(ctx, s.Clusters[1].Nodes[0]); err != nil {
 		return err
 	}
 
@@ -284,8 +306,12 @@ func (s *syncRun) follow(ctx context.Context) error {
 			claims.Handle = s.SubjectKeys[sample.Code].Handle(s.id(n))
 			code := s.office.Encode(claims)
 
+			if err := await(code, verdict.Valid); err != nil {
+				return err
+			}
+
 			// at any time between two polls
-			if err := cmp.Or(await(code, verdict.Valid), delay.Sleep(ctx, rand.N(time.Second))); err != nil {
+			if err := delay.Sleep(ctx, rand.N(time.Second)); err != nil {
 				return err
 			}
 
@@ -314,11 +340,11 @@ func (s *syncRun) follow(ctx context.Context) error {
 func (s *syncRun) compare(ctx context.Context) error {
 	s.f.CompareRows = max(s.CompareRows, s.Rows+s.Samples)
 	s.Progress(fmt.Sprintf("filling the table to %d rows", s.f.CompareRows))
-	err := cmp.Or(
-		s.db.Exec(ctx, "DROP INDEX by_identifier, by_time"),
-		s.insert(ctx, s.Rows+s.Samples, s.f.CompareRows, "正常"),
-	)
-	if err != nil {
+	if err := s.db.Exec(ctx, "DROP INDEX by_identifier, by_time"); err != nil {
+		return err
+	}
+
+	if err := s.insert(ctx, s.Rows+s.Samples, s.f.CompareRows, "正常"); err != nil {
 		return err
 	}
 

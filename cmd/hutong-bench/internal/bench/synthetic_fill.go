@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -64,9 +63,13 @@ func (g *syntheticLog) generate(ctx context.Context) error {
 	tables := func(name string, fill func(from, to uint64, put func(key, value []byte))) {
 		group.Go(func() (err error) {
 			for from := uint64(0); from < g.leaves && err == nil; from += tableLeaves {
-				err = cmp.Or(ctx.Err(), g.store.Fill(fmt.Sprint(name, from), func(put func(key, value []byte)) {
+				if err := ctx.Err(); err != nil {
+					return err
+				}
+
+				err = g.store.Fill(fmt.Sprint(name, from), func(put func(key, value []byte)) {
 					fill(from, min(from+tableLeaves, g.leaves), put)
-				}))
+				})
 			}
 
 			return err

@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,7 +97,11 @@ func (l *workload) turn(d time.Duration) error {
 // starts with a different workload.
 func alternate(ctx context.Context, d time.Duration, all ...*workload) error {
 	for _, l := range all {
-		if err := cmp.Or(l.turn(d/turnsEach), ctx.Err()); err != nil {
+		if err := l.turn(d / turnsEach); err != nil {
+			return err
+		}
+
+		if err := ctx.Err(); err != nil {
 			return err
 		}
 
@@ -110,7 +113,11 @@ func alternate(ctx context.Context, d time.Duration, all ...*workload) error {
 
 	for round := range turnsEach {
 		for i := range all {
-			if err := cmp.Or(all[(round+i)%len(all)].turn(d/turnsEach), ctx.Err()); err != nil {
+			if err := all[(round+i)%len(all)].turn(d / turnsEach); err != nil {
+				return err
+			}
+
+			if err := ctx.Err(); err != nil {
 				return err
 			}
 		}

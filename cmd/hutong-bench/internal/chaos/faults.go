@@ -2,7 +2,6 @@ package chaos
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -158,7 +157,15 @@ func (t *injector) freeze(ctx context.Context, n *node, leads bool) error {
 		return bytes.Contains(stat, []byte(") T"))
 	}
 	if !poll(context.Background(), time.Millisecond, time.Second, suspended) {
-		return cmp.Or(n.Exited(), err, fmt.Errorf("%w: node %s did not freeze", ErrVoid, n.Name))
+		if exitErr := n.Exited(); exitErr != nil {
+			return exitErr
+		}
+
+		if err != nil {
+			return err
+		}
+
+		return fmt.Errorf("%w: node %s did not freeze", ErrVoid, n.Name)
 	}
 
 	t.count(freeze, leads)

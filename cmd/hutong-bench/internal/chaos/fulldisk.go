@@ -1,7 +1,6 @@
 package chaos
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,8 +64,12 @@ func fillUntilExit(n *node, filler string) error {
 		err = fill(f)
 		return err != nil || n.Exited() != nil
 	})
-	if err != nil || !exited {
-		return cmp.Or(err, fmt.Errorf("it is still running after %s", exitWithin))
+	if err != nil {
+		return err
+	}
+
+	if !exited {
+		return fmt.Errorf("it is still running after %s", exitWithin)
 	}
 
 	err = n.Stop()

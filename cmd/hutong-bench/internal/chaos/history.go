@@ -1,7 +1,6 @@
 package chaos
 
 import (
-	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -113,8 +112,12 @@ func (h *history) beginRead(n *node, of handle) read {
 // fails.
 func (h *history) finishRead(ctx context.Context, n *node, r *read, freshness client.Freshness) error {
 	s, err := n.Client.StatusAt(ctx, code, hex.EncodeToString(r.handle[:]), freshness)
-	if err != nil || r.boot != n.boot() {
-		return cmp.Or(err, errors.New("the node restarted during the read"))
+	if err != nil {
+		return err
+	}
+
+	if r.boot != n.boot() {
+		return errors.New("the node restarted during the read")
 	}
 
 	r.ret = h.now()

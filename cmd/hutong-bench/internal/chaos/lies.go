@@ -2,7 +2,6 @@ package chaos
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -199,7 +198,11 @@ func (l *liar) connect(n *node, g hello) (net.Conn, error) {
 	f.read(conn, &result)
 	if f.err != nil || result.Code != welcome {
 		conn.Close()
-		return nil, cmp.Or(f.err, fmt.Errorf("%w: %s", rejection(result.Code), result.Text))
+		if f.err != nil {
+			return nil, f.err
+		}
+
+		return nil, fmt.Errorf("%w: %s", rejection(result.Code), result.Text)
 	}
 
 	return conn, nil

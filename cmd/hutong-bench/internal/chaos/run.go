@@ -1,7 +1,6 @@
 package chaos
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -230,7 +229,15 @@ func (c *cluster) drive(ctx context.Context, o Options, h *history, t *faultStat
 	}
 
 	poll(ctx, calm, warmWithin, func() bool { return h.receipts.Load() >= least })
-	err := cmp.Or(c.inject(ctx, o, h, t), c.Exited(), delay.Sleep(ctx, calm))
+	err := c.inject(ctx, o, h, t)
+	if err == nil {
+		err = c.Exited()
+	}
+
+	if err == nil {
+		err = delay.Sleep(ctx, calm)
+	}
+
 	stopLoad()
 	clients.Wait()
 	t.pending.Wait()

@@ -1,7 +1,6 @@
 package records
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,8 +47,11 @@ func (r *Report) measurePostgres(ctx context.Context, o Options, dir string) err
 	psql := func(command string) {
 		cmd := exec.CommandContext(ctx, "psql", "-X", "-c", command, server.Address)
 		cmd.Dir = dir
-		if out, failure := cmd.CombinedOutput(); failure != nil {
-			err = cmp.Or(err, ctx.Err(), fmt.Errorf("psql: %w: %.400s", failure, out))
+		if out, failure := cmd.CombinedOutput(); failure != nil && err == nil {
+			err = fmt.Errorf("psql: %w: %.400s", failure, out)
+			if ctx.Err() != nil {
+				err = ctx.Err()
+			}
 		}
 	}
 
@@ -73,6 +75,10 @@ func (r *Report) measurePostgres(ctx context.Context, o Options, dir string) err
 		theirs = append(theirs, rate(func() { psql(`\copy hutong_records FROM 'rows' binary`) }))
 	}
 
+	if err != nil {
+		return err
+	}
+
 	r.PostgresRate = median(ours)
 	r.CopyRate = median(theirs)
 	r.PostgresOverCopy = r.PostgresRate / r.CopyRate
@@ -81,5 +87,5 @@ func (r *Report) measurePostgres(ctx context.Context, o Options, dir string) err
 		`SELECT sum(pg_total_relation_size(relid)) / $1 FROM pg_partition_tree('hutong_records')`,
 		roundWrites*writeRecords,
 	)
-	return cmp.Or(err, size.Scan(&r.PostgresBytes))
+	return size.Scan(&r.PostgresBytes)
 }

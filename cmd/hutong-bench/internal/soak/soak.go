@@ -5,7 +5,6 @@
 package soak
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,7 +76,11 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 	w.plan = w.projects()
 	for today := 1; today <= o.Days; today++ {
 		if err := w.live(ctx, today); err != nil {
-			return nil, fmt.Errorf("day %d: %w", today, cmp.Or(context.Cause(ctx), err))
+			if cause := context.Cause(ctx); cause != nil {
+				err = cause
+			}
+
+			return nil, fmt.Errorf("day %d: %w", today, err)
 		}
 	}
 
@@ -92,7 +95,11 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 	}
 
 	if err := w.verifyAll(ctx); err != nil {
-		return nil, fmt.Errorf("after the last day: %w", cmp.Or(context.Cause(ctx), err))
+		if cause := context.Cause(ctx); cause != nil {
+			err = cause
+		}
+
+		return nil, fmt.Errorf("after the last day: %w", err)
 	}
 
 	w.report.finish(time.Since(started))

@@ -2,7 +2,6 @@ package bundle
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -148,7 +147,7 @@ func (in *installation) write(dir string, files map[string][]byte) error {
 		}
 
 		_, err = f.Write(content)
-		if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
+		if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 			return err
 		}
 	}
@@ -173,7 +172,11 @@ func (in *installation) stage() (err error) {
 		return err
 	}
 
-	if err := cmp.Or(in.root.RemoveAll(stagingDir), in.write(stagingDir, files)); err != nil {
+	if err := in.root.RemoveAll(stagingDir); err != nil {
+		return err
+	}
+
+	if err := in.write(stagingDir, files); err != nil {
 		return err
 	}
 
@@ -242,7 +245,11 @@ func (in *installation) keepEdits() error {
 
 	dir := keydir.UnusedName(in.Target.Dir, "edited-%d", 1)
 	in.KeptIn = in.path(dir)
-	return cmp.Or(in.write(dir, edits), atomicfile.SyncDir(in.Target.Dir))
+	if err := in.write(dir, edits); err != nil {
+		return err
+	}
+
+	return atomicfile.SyncDir(in.Target.Dir)
 }
 
 // createDataHome gives the node a directory in which it can create the data directory and its
@@ -254,7 +261,15 @@ func (in *installation) createDataHome() error {
 	}
 
 	// The node's user must be able to pass through new parents.
-	return cmp.Or(os.MkdirAll(filepath.Dir(home), 0o755), os.MkdirAll(home, 0o700), in.give(os.Lchown, home))
+	if err := os.MkdirAll(filepath.Dir(home), 0o755); err != nil {
+		return err
+	}
+
+	if err := os.MkdirAll(home, 0o700); err != nil {
+		return err
+	}
+
+	return in.give(os.Lchown, home)
 }
 
 func (in *installation) give(chown func(string, int, int) error, path string) error {
@@ -273,26 +288,33 @@ func (in *installation) commit() error {
 	})
 
 	names = slices.Insert(names, 0, config.File) // a running node checks a changed CA file against its signature
-	var errs []error
 	for _, name := range names {
-		errs = append(errs, in.give(in.root.Lchown, staged(name)))
+		if err := in.give(in.root.Lchown, staged(name)); err != nil {
+			return err
+		}
 	}
 
 	for _, name := range []string{config.DataHomeFile, ManifestFile} { // they stay the installer's, and hold no secret
 		if keydir.Exists(in.path(stagingDir, name)) {
 			names = append(names, name)
-			errs = append(errs, in.root.Chmod(staged(name), 0o644))
+			if err := in.root.Chmod(staged(name), 0o644); err != nil {
+				return err
+			}
 		}
 	}
 
 	if in.Target.Dir != config.InstallDir {
-		errs = append(errs, in.give(os.Lchown, in.Target.Dir))
+		if err := in.give(os.Lchown, in.Target.Dir); err != nil {
+			return err
+		}
 	} else if in.Owner != nil {
-		errs = append(errs, os.Chown(in.Target.Dir, 0, in.Owner.GID), os.Chmod(in.Target.Dir, 0o750))
-	}
+		if err := os.Chown(in.Target.Dir, 0, in.Owner.GID); err != nil {
+			return err
+		}
 
-	if err := cmp.Or(errs...); err != nil {
-		return err
+		if err := os.Chmod(in.Target.Dir, 0o750); err != nil {
+			return err
+		}
 	}
 
 	if err := keydir.Write(in.path(config.IncompleteFile), nil); err != nil {

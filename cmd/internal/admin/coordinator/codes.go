@@ -15,7 +15,11 @@ import (
 // empty start is always shared.
 func (c *Coordinator) GrantStart(code trust.Province, g pattern.Grant, shared bool, now trust.Time) error {
 	old, err := c.changeable(code)
-	if err := cmp.Or(err, g.Check("code")); err != nil {
+	if err != nil {
+		return err
+	}
+
+	if err := g.Check("code"); err != nil {
 		return err
 	}
 
@@ -66,7 +70,11 @@ func withoutStart(all []pattern.Grant, start string) (rest []pattern.Grant) {
 // AddOutsideCode names a code of a ministry that has not joined, in the draft. It replaces one with
 // the same id.
 func (c *Coordinator) AddOutsideCode(o pattern.Outside, now trust.Time) error {
-	if err := cmp.Or(c.CheckEditable(), o.Check("code")); err != nil {
+	if err := c.CheckEditable(); err != nil {
+		return err
+	}
+
+	if err := o.Check("code"); err != nil {
 		return err
 	}
 

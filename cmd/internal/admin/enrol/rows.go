@@ -213,7 +213,13 @@ func (r *Row) read(from sheet.Row) error {
 	}
 
 	faults[5] = r.readStatusTerms(from)
-	return cmp.Or(faults[:]...)
+	for _, err := range faults {
+		if err != nil {
+			return err
+		}
+	}
+
+	return nil
 }
 
 // readStatusTerms reads the signer, the coverage and the interval. For an issuer, empty cells mean

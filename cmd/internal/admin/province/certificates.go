@@ -1,7 +1,6 @@
 package province
 
 import (
-	"cmp"
 	"crypto/ecdsa"
 	"crypto/x509"
 	"encoding/pem"
@@ -77,10 +76,11 @@ func (c *issuer) createCAs() error {
 		return keydir.Write(c.p.path(file), ca.PEM())
 	}
 
-	err := cmp.Or(
-		create(clusterCA, &c.cluster, clustertls.NewAuthority),
-		create(HTTPSCAFile, &c.https, clustertls.NewServerAuthority),
-	)
+	if err := create(clusterCA, &c.cluster, clustertls.NewAuthority); err != nil {
+		return err
+	}
+
+	err := create(HTTPSCAFile, &c.https, clustertls.NewServerAuthority)
 	if err == nil && len(c.p.TLCPConnections) > 0 && !keydir.Exists(c.p.path(TLCPCAFile)) {
 		_, err = c.private()
 	}
@@ -114,7 +114,15 @@ func (p *Province) openCA(file string, protector keyfile.Protector) (*clustertls
 // certificate and key were removed is created anew. Call Pack afterwards.
 func (p *Province) Renew(protector keyfile.Protector, now time.Time, hosts ...string) error {
 	all, err := p.machines()
-	if err = cmp.Or(err, checkNames(hosts), p.checkProtector(protector)); err != nil {
+	if err != nil {
+		return err
+	}
+
+	if err := checkNames(hosts); err != nil {
+		return err
+	}
+
+	if err := p.checkProtector(protector); err != nil {
 		return err
 	}
 
@@ -309,7 +317,11 @@ func (c *issuer) certifyPair(m machine, name string, subject tlcpcert.Subject, r
 	}
 
 	protector, err := c.p.protectorOf(m.owner(), c.protector)
-	if err = cmp.Or(err, keydir.Remove(paths.Certificate)); err != nil { // as in newKeyFor
+	if err != nil {
+		return err
+	}
+
+	if err := keydir.Remove(paths.Certificate); err != nil { // as in newKeyFor
 		return err
 	}
 

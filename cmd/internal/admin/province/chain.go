@@ -2,7 +2,6 @@ package province
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -22,8 +21,12 @@ import (
 // addresses. It also adds the CAs in file that link it to a national root. The first result is the
 // anchor itself. See PlanImport for the checks.
 func (l *TrustList) ImportAnchor(file []byte, i ImportedAnchor, now trust.Time) ([]Imported, error) {
+	if err := l.checkGrantable(); err != nil {
+		return nil, err
+	}
+
 	c, others, err := readChain(file)
-	if err := cmp.Or(l.checkGrantable(), err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 
@@ -40,8 +43,12 @@ func (l *TrustList) ImportAnchor(file []byte, i ImportedAnchor, now trust.Time) 
 // stays for the credentials that it issued. Unless force is set, the certificate must name the same
 // authority or have the same subject. The results are as for ImportAnchor.
 func (l *TrustList) RenewAnchor(id string, file []byte, force bool, now trust.Time) ([]Imported, error) {
+	if err := l.checkGrantable(); err != nil {
+		return nil, err
+	}
+
 	c, others, err := readChain(file)
-	if err := cmp.Or(l.checkGrantable(), err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 

@@ -12,7 +12,11 @@ import (
 // AddCode puts the pattern of one of the province's own codes into the draft. It replaces one with
 // the same id. A start that the imported national list does not grant is refused as OverClaim.
 func (l *TrustList) AddCode(p pattern.Pattern, now trust.Time) error {
-	if err := cmp.Or(l.checkGrantable(), p.Check("code")); err != nil {
+	if err := l.checkGrantable(); err != nil {
+		return err
+	}
+
+	if err := p.Check("code"); err != nil {
 		return err
 	}
 

@@ -1,7 +1,6 @@
 package province
 
 import (
-	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -214,7 +213,11 @@ func (p *Province) populate(protector keyfile.Protector, o Options) error {
 		})
 	}
 
-	if err := cmp.Or(g.Wait(), issuer.certifyAll(p.nodeMachines(), false)); err != nil {
+	if err := g.Wait(); err != nil {
+		return err
+	}
+
+	if err := issuer.certifyAll(p.nodeMachines(), false); err != nil {
 		return err
 	}
 
@@ -230,7 +233,11 @@ func (p *Province) populate(protector keyfile.Protector, o Options) error {
 		return err
 	}
 
-	return cmp.Or(os.Rename(p.path(foundingFile), p.path(stateFile)), atomicfile.SyncDir(p.dir))
+	if err := os.Rename(p.path(foundingFile), p.path(stateFile)); err != nil {
+		return err
+	}
+
+	return atomicfile.SyncDir(p.dir)
 }
 
 func (p *Province) writeFirstRequest(

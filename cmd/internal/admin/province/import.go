@@ -205,6 +205,13 @@ func (i *ImportedAnchor) statusKeys(province trust.Province) ([]list.StatusKey, 
 // anchorOf returns the well-formed anchor that i describes.
 func (l *TrustList) anchorOf(i ImportedAnchor, now trust.Time) (a list.Anchor, err error) {
 	keys, err := i.statusKeys(l.enrollment.Request.Code)
+	if err != nil {
+		return a, err
+	}
+
+	if err := l.enrollment.checkTypes(i.Types, i.Force); err != nil {
+		return a, err
+	}
 
 	// a CA's certificate rarely has a code, and the role grants its authority nothing
 	if slices.Contains(i.Roles, list.RoleCA) {
@@ -212,9 +219,7 @@ func (l *TrustList) anchorOf(i ImportedAnchor, now trust.Time) (a list.Anchor, e
 	}
 
 	hasKey := keys != nil || l.Draft.hasStatusKey(i.Authority)
-	switch err := cmp.Or(err, l.enrollment.checkTypes(i.Types, i.Force)); {
-	case err != nil:
-		return a, err
+	switch {
 	case i.ID == "":
 		return a, errors.New("importing an anchor: `id` is empty; give it a permanent name")
 	case i.Name == "":

@@ -65,7 +65,12 @@ func (s *State) mirrorMachine(who access.Principal) machine {
 	m.Host = u.Hostname()
 	m.tlcp = secure && s.uses(APIConnection)
 	m.https = secure && !s.uses(APIConnection)
-	m.API, _ = strconv.Atoi(cmp.Or(u.Port(), map[bool]string{false: "80", true: "443"}[secure]))
+	defaultPort := "80"
+	if secure {
+		defaultPort = "443"
+	}
+
+	m.API, _ = strconv.Atoi(cmp.Or(u.Port(), defaultPort))
 	if ip, _ := netip.ParseAddr(m.Host); !ip.IsLoopback() && m.Host != "localhost" {
 		m.Listen = "0.0.0.0" // the address may be that of a gateway
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"os"
 	"regexp"
@@ -91,8 +92,12 @@ func (p *Province) checkMirror(who access.Principal) error {
 		return ErrNoNational
 	}
 
+	if err := who.CheckMirror(); err != nil {
+		return err
+	}
+
 	draft, err := p.draftSettings()
-	if err = cmp.Or(who.CheckMirror(), err); err != nil {
+	if err != nil {
 		return err
 	}
 
@@ -138,7 +143,11 @@ func (p *Province) createMirror(name, token string, protector keyfile.Protector)
 		return err
 	}
 
-	return cmp.Or(p.writeAuditKeys(name), keydir.Write(file, encrypted))
+	if err := p.writeAuditKeys(name); err != nil {
+		return err
+	}
+
+	return keydir.Write(file, encrypted)
 }
 
 // newMirrorProtector gives a mirror a random passphrase, which protector protects.
@@ -177,7 +186,7 @@ func (p *Province) RemoveMirror(name string) error {
 		return err
 	}
 
-	return cmp.Or(p.removeMirrorFiles(name), p.removeBundle(name))
+	return errors.Join(p.removeMirrorFiles(name), p.removeBundle(name))
 }
 
 // HadMirror reports whether the key directory has ever made the keys of a mirror with this name.
@@ -189,7 +198,10 @@ func (p *Province) removeMirrorFiles(name string) error {
 	entries, err := os.ReadDir(p.path(ownFile(name, "")))
 	for _, e := range entries {
 		if config.IsFile(e.Name()) || e.Name() == keydir.OwnPassphrase {
-			err = cmp.Or(err, keydir.Remove(p.path(ownFile(name, e.Name()))))
+			removeErr := keydir.Remove(p.path(ownFile(name, e.Name())))
+			if err == nil {
+				err = removeErr
+			}
 		}
 	}
 

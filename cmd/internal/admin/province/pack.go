@@ -2,7 +2,6 @@ package province
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -119,7 +118,11 @@ func (p *Province) Pack(protector keyfile.Protector, now time.Time, again func(n
 		return nil, err
 	}
 
-	if err := cmp.Or(p.issuer(protector, now).certifyAll(machines, false), p.updateProfile(&p.State)); err != nil {
+	if err := p.issuer(protector, now).certifyAll(machines, false); err != nil {
+		return nil, err
+	}
+
+	if err := p.updateProfile(&p.State); err != nil {
 		return nil, err
 	}
 

@@ -1,7 +1,6 @@
 package province
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -48,7 +47,11 @@ func (t TLCP) Issue(p Pair, protector keyfile.Protector, now time.Time) (tlcpcer
 		}
 	}
 
-	if err := cmp.Or(checkNames(p.Hosts), t.p.checkProtector(protector)); err != nil {
+	if err := checkNames(p.Hosts); err != nil {
+		return paths, err
+	}
+
+	if err := t.p.checkProtector(protector); err != nil {
 		return paths, err
 	}
 

@@ -108,22 +108,27 @@ func ReadPublication(path string) (*Publication, error) {
 
 func (file *publicationFile) parse() (f *Publication, ok bool) {
 	f = &Publication{Province: file.Province, Partial: file.Partial, Continues: file.Continues, Begun: file.Begun}
-	var errs [4]error
-	f.National, errs[0] = national.Read(file.National)
+	var err error
+	if f.National, err = national.Read(file.National); err != nil {
+		return nil, false
+	}
+
 	if file.List != nil {
-		f.List, errs[1] = list.Read(file.List)
+		if f.List, err = list.Read(file.List); err != nil {
+			return nil, false
+		}
 	}
 
 	if file.Signing != nil {
-		f.Signing, errs[2] = list.Read(file.Signing)
+		if f.Signing, err = list.Read(file.Signing); err != nil {
+			return nil, false
+		}
 	}
 
 	if file.Settings != nil {
-		f.Settings, errs[3] = settings.Read(file.Settings)
-	}
-
-	if cmp.Or(errs[:]...) != nil {
-		return nil, false
+		if f.Settings, err = settings.Read(file.Settings); err != nil {
+			return nil, false
+		}
 	}
 
 	entry, listed := f.National.Province(f.Province)

@@ -1,7 +1,6 @@
 package province
 
 import (
-	"cmp"
 	"errors"
 	"reflect"
 	"slices"
@@ -75,7 +74,11 @@ func (r *Request) check() error {
 		}
 	}
 
-	return cmp.Or(national.CheckPeers("request: peers", r.Peers), r.API.Check("request: api"))
+	if err := national.CheckPeers("request: peers", r.Peers); err != nil {
+		return err
+	}
+
+	return r.API.Check("request: api")
 }
 
 // describeNodes puts into r where other provinces and the coordinator reach the nodes.

@@ -1,7 +1,6 @@
 package province
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -98,14 +97,19 @@ func (l *TrustList) OpenKeys(chosen string, protector keyfile.Protector) (keys [
 	var first error
 	for _, file := range files {
 		key, err := q.OpenKey(file, protector)
-		first = cmp.Or(first, err)
 		if err == nil {
 			keys = append(keys, key)
+		} else if first == nil {
+			first = err
 		}
 	}
 
 	if len(keys) == 0 {
-		return nil, cmp.Or(first, ErrNoListKey)
+		if first != nil {
+			return nil, first
+		}
+
+		return nil, ErrNoListKey
 	}
 
 	return keys, nil

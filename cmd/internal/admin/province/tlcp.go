@@ -38,7 +38,15 @@ func (p *Province) TLCP() TLCP { return TLCP{p} }
 // Noise alone. hosts are further names of the HTTP interface, such as a load balancer's, and add to
 // the earlier ones. Call Pack afterwards, which issues the pairs.
 func (p *Province) SetTLCP(connections []Connection, hosts []string, protector keyfile.Protector, now time.Time) error {
-	if err := cmp.Or(checkConnections(connections), checkNames(hosts), p.checkProtector(protector)); err != nil {
+	if err := checkConnections(connections); err != nil {
+		return err
+	}
+
+	if err := checkNames(hosts); err != nil {
+		return err
+	}
+
+	if err := p.checkProtector(protector); err != nil {
 		return err
 	}
 

@@ -120,7 +120,12 @@ func Read(ctx context.Context, path string, own []trust.Digest) (*Summary, error
 		cancel()
 	}
 
-	if err = cmp.Or(err, cmd.Wait()); errors.As(err, new(*exec.ExitError)) && ctx.Err() == nil {
+	waitErr := cmd.Wait()
+	if err == nil {
+		err = waitErr
+	}
+
+	if errors.As(err, new(*exec.ExitError)) && ctx.Err() == nil {
 		return nil, fmt.Errorf(
 			"tshark cannot read %s; it must be a complete pcap or pcapng file, so stop the capture first: %w",
 			path, err,

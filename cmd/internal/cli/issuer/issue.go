@@ -125,7 +125,11 @@ func issuerIssue() *cobra.Command {
 			}
 
 			// a credential that is never printed must leave nothing in the outbox
-			if err := cmp.Or(s.unanswered, s.chooseSigner(c)); err != nil {
+			if s.unanswered != nil {
+				return s.unanswered
+			}
+
+			if err := s.chooseSigner(c); err != nil {
 				return err
 			}
 		}

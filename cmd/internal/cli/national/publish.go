@@ -1,7 +1,6 @@
 package national
 
 import (
-	"cmp"
 	"errors"
 	"strings"
 
@@ -46,26 +45,46 @@ func (w *workspace) conclude(d *national.Document, file string, p *signing.Progr
 			result := publishedNode{Node: address, Taken: err == nil, Before: before}
 			if err != nil {
 				result.Error = cli.Message(err)
-				failed = cmp.Or(failed, err)
+				if failed == nil {
+					failed = err
+				}
 			}
 
 			out.Nodes = append(out.Nodes, result)
 		}
 	}
 
-	err := cli.Emit(w.c, out, out.print)
-	if w.typed("node") {
-		err = cmp.Or(err, failed)
-	} else if failed = cmp.Or(failed, w.failure); failed != nil && d.Sequence > 1 {
-		// no node runs before the first list
-		cli.Hanging(cli.Stderr(w.c), 0, "WARNING: the list is only in the file, because %s failed: %s",
-			w.first(), phrase.Message(cli.Message(failed)))
-		if p.Complete {
-			return cmp.Or(err, w.checkHasDraft(d), error(cli.ResultError(cli.ExitIndeterminate)))
-		}
+	if err := cli.Emit(w.c, out, out.print); err != nil {
+		return err
 	}
 
-	return cmp.Or(err, w.checkHasDraft(d))
+	if w.typed("node") {
+		if failed != nil {
+			return failed
+		}
+
+		return w.checkHasDraft(d)
+	}
+
+	if failed == nil {
+		failed = w.failure
+	}
+
+	isUnsent := failed != nil && d.Sequence > 1 // no node runs before the first list
+	if isUnsent {
+		cli.Hanging(cli.Stderr(w.c), 0, "WARNING: the list is only in the file, because %s failed: %s",
+			w.first(), phrase.Message(cli.Message(failed)))
+	}
+
+	if err := w.checkHasDraft(d); err != nil {
+		return err
+	}
+
+	if isUnsent && p.Complete {
+		return cli.ResultError(cli.ExitIndeterminate)
+	}
+
+	return nil
 }
 
 func (o signOutput) print(w i18n.Printer) {

@@ -1,7 +1,6 @@
 package national
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -71,7 +70,11 @@ func (r *relay) isDiscarded(digest trust.Digest) bool {
 // run calls action with the signer's session.
 func (r *relay) run(action func(*signer.Session) error) error {
 	key, err := r.keyFile()
-	if err = cmp.Or(err, r.needNode()); err != nil {
+	if err != nil {
+		return err
+	}
+
+	if err := r.needNode(); err != nil {
 		return err
 	}
 

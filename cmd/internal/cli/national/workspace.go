@@ -123,7 +123,11 @@ func (w *workspace) open(action func() error) error {
 
 		err = action()
 		_, offerErr := f.Offer(cli.Now())
-		return cmp.Or(err, offerErr)
+		if err != nil {
+			return err
+		}
+
+		return offerErr
 	})
 }
 

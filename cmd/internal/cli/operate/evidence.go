@@ -1,7 +1,6 @@
 package operate
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 
@@ -129,7 +128,11 @@ func EvidenceCommand() *cobra.Command {
 		}
 
 		err = cli.Emit(c, out, func(w i18n.Printer) { printProofs(w, &out) })
-		return cmp.Or(err, failed)
+		if err != nil {
+			return err
+		}
+
+		return failed
 	})
 }
 

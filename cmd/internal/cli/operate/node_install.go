@@ -102,7 +102,12 @@ With another --dir it only writes the files, for a trial or a container.`
 
 		// The files are in place even if the service failed, and only this run can report the
 		// edited ones.
-		return cmp.Or(cli.Emit(c, out, func(w i18n.Printer) { out.print(w, unit != nil, err == nil) }), err)
+		printErr := cli.Emit(c, out, func(w i18n.Printer) { out.print(w, unit != nil, err == nil) })
+		if printErr != nil {
+			return printErr
+		}
+
+		return err
 	})
 }
 

@@ -126,8 +126,11 @@ func (s *service) setUp(out *installOutput, keys config.Keys, start bool) (err e
 	}
 
 	err = atomicfile.Write(s.dropIn, func(f *os.File) error {
-		_, err := f.WriteString(dropInText(out, keys))
-		return cmp.Or(err, f.Chmod(0o644))
+		if _, err := f.WriteString(dropInText(out, keys)); err != nil {
+			return err
+		}
+
+		return f.Chmod(0o644)
 	})
 	if err != nil {
 		return err

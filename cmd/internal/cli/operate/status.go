@@ -1,7 +1,6 @@
 package operate
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -42,8 +41,11 @@ func (q *statusQuery) nodes(addresses []string) error {
 			}
 		}
 	})
+	if err != nil {
+		return err
+	}
 
-	return cmp.Or(err, failed)
+	return failed
 }
 
 func printNode(w i18n.Printer, n nodeStatus) {
@@ -218,7 +220,9 @@ func pollNodes[T any](
 		}
 
 		all = append(all, result)
-		failed = cmp.Or(failed, err)
+		if failed == nil {
+			failed = err
+		}
 	}
 
 	return all, failed
@@ -255,8 +259,11 @@ func showReady(c *cobra.Command, nodes []string, wait time.Duration) error {
 			}
 		}
 	})
+	if err != nil {
+		return err
+	}
 
-	return cmp.Or(err, failed)
+	return failed
 }
 
 func askReady(ctx context.Context, address string) (nodeReady, bool, error) {

@@ -1,7 +1,6 @@
 package operate
 
 import (
-	"cmp"
 	"errors"
 	"time"
 
@@ -30,11 +29,19 @@ func (q *statusQuery) records(n *client.Client) error {
 		case q.wait > 0 && !state.Database:
 			return errors.New("records.postgres is not set on this node")
 		case state.DatabaseError != "":
-			return cmp.Or[error](show(), cli.ResultError(cli.ExitCouldNotRun))
+			if err := show(); err != nil {
+				return err
+			}
+
+			return cli.ResultError(cli.ExitCouldNotRun)
 		case q.wait <= 0 || state.DaysToMove == 0:
 			return show()
 		case time.Now().After(deadline):
-			return cmp.Or(show(), errors.New("the records are still moving; repeat the command with a longer --wait"))
+			if err := show(); err != nil {
+				return err
+			}
+
+			return errors.New("the records are still moving; repeat the command with a longer --wait")
 		case state.DaysToMove != shown:
 			shown = state.DaysToMove
 			cli.Stderr(q.c).Printf("days that PostgreSQL lacks: %d\n", shown)

@@ -2,7 +2,6 @@ package security
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -98,14 +97,23 @@ func readAssessorFiles(o *assess.Options, trusted, checkpoint, releaseKey string
 func writeAssessment(dir string, r *assess.Report) error {
 	var page bytes.Buffer
 	data, err := json.MarshalIndent(r, "", "  ")
-	if err := cmp.Or(err, r.WriteHTML(&page), keydir.Create(dir)); err != nil {
+	if err != nil {
 		return err
 	}
 
-	return cmp.Or(
-		keyfile.Write(filepath.Join(dir, "report.html"), page.Bytes()),
-		keyfile.Write(filepath.Join(dir, "report.json"), append(data, '\n')),
-	)
+	if err := r.WriteHTML(&page); err != nil {
+		return err
+	}
+
+	if err := keydir.Create(dir); err != nil {
+		return err
+	}
+
+	if err := keyfile.Write(filepath.Join(dir, "report.html"), page.Bytes()); err != nil {
+		return err
+	}
+
+	return keyfile.Write(filepath.Join(dir, "report.json"), append(data, '\n'))
 }
 
 func printAssessment(w i18n.Printer, dir string, r *assess.Report) {

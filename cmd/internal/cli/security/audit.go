@@ -337,7 +337,11 @@ func auditPseudonym() *cobra.Command {
 	return cli.Does(c, func(args []string) error {
 		keys, err := storageKeys()
 		if keys == nil {
-			return cmp.Or(err, node.ErrNoStorageKey)
+			if err != nil {
+				return err
+			}
+
+			return node.ErrNoStorageKey
 		}
 
 		hidden := keys.Pseudonym(args[0])

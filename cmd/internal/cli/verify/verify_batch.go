@@ -2,7 +2,6 @@ package verify
 
 import (
 	"bufio"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -102,9 +101,14 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 		return err
 	}
 
-	if err := cmp.Or(aborted, scan.Err()); err != nil { // no summary: it would look like that of a whole batch
+	if aborted == nil {
+		aborted = scan.Err()
+	}
+
+	if aborted != nil { // no summary: it would look like that of a whole batch
 		// not %w: it is no verdict
-		return fmt.Errorf("the batch was cut off; line %d and all later lines were not verified: %v", sum.Lines+1, err)
+		return fmt.Errorf("the batch was cut off; line %d and all later lines were not verified: %v",
+			sum.Lines+1, aborted)
 	}
 
 	cli.Stderr(c).Printf("%d lines: %d valid, %d invalid, %d indeterminate, %d not read, %d not verified\n",
@@ -145,7 +149,16 @@ func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadC
 	}
 	go func() {
 		err := verifier.VerifyLines(c.Context(), flags.request, lines, out)
-		_ = out.CloseWithError(cmp.Or(err, records.err(), held.Close()))
+		if err == nil {
+			err = records.err()
+		}
+
+		closeErr := held.Close()
+		if err == nil {
+			err = closeErr
+		}
+
+		_ = out.CloseWithError(err)
 	}()
 
 	return responses, nil

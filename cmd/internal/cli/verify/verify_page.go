@@ -1,7 +1,6 @@
 package verify
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -114,7 +113,7 @@ func writePrivate(path string, content []byte) error {
 		_, err = f.Write(content)
 	}
 
-	return cmp.Or(err, f.Close())
+	return errors.Join(err, f.Close())
 }
 
 func printPages(w i18n.Printer, out *pagesOutput) {

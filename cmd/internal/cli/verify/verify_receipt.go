@@ -1,7 +1,7 @@
 package verify
 
 import (
-	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -86,7 +86,7 @@ func (flags *verifyFlags) checkReceipt(c *cobra.Command, data string) (*receipt.
 	}
 
 	view := held.View()
-	if err := cmp.Or(view.CheckNational(cli.Now()), held.Close()); err != nil {
+	if err := errors.Join(view.CheckNational(cli.Now()), held.Close()); err != nil {
 		return nil, nil, err
 	}
 

@@ -2,6 +2,7 @@ package verify
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -38,10 +39,9 @@ func (f *recordFile) Judged(v *verdict.Verdict, _ string) {
 
 	if err := f.add(record); err != nil {
 		v.Withhold()
-		f.failed = cmp.Or(
-			f.failed,
-			fmt.Errorf("nothing is disclosed without a record; choose another file with --record: %w", err),
-		)
+		if f.failed == nil {
+			f.failed = fmt.Errorf("nothing is disclosed without a record; choose another file with --record: %w", err)
+		}
 	}
 }
 
@@ -57,7 +57,7 @@ func (f *recordFile) add(record *disclosure.Record) error {
 	}
 
 	_, err = file.Write(append(line, '\n'))
-	return cmp.Or(err, file.Sync(), file.Close())
+	return errors.Join(err, file.Sync(), file.Close())
 }
 
 // err returns why a disclosure was taken back, or nil.
