@@ -77,7 +77,7 @@ func loadReach(t *testing.T, root string, beyond ...string) *reach {
 		path := part[0]
 		exports[path] = part[1]
 		dir, own := strings.CutPrefix(path, module+"/")
-		if !own {
+		if !own || part[3] == "" { // a package may consist of tests
 			continue
 		}
 
