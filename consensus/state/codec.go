@@ -67,10 +67,10 @@ func Decode(b []byte) (any, error) {
 
 	var c command
 	if kind := kindAt(b); kind != 0 {
-		// saves a copy of a large trust list
+		// Decoding would copy the body, which may be a large trust list.
 		c.Version = Version
 		c.Kind = kind
-		c.Body = b[3:]
+		c.Body = b[3:] // after the array's header, the version and the kind
 	} else if err := decode(b, &c); err != nil {
 		return nil, fmt.Errorf("reading a command: %w", err)
 	}

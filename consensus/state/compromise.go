@@ -147,8 +147,8 @@ func rollBack(b *store.Batch, p *province, c *national.Compromise) error {
 	return p.log.recount(b)
 }
 
-// truncateToPin is rewind for a log whose later leaves may be a thief's. The own log loses them
-// like any other, so that the next epoch does not append them again.
+// truncateToPin is rewind for a log whose leaves beyond want may be a thief's. Unlike rewindOwn, it
+// does not save those of the own log as unpublished, because the next epoch would append them.
 func truncateToPin(b *store.Batch, p *province, want national.LogState) error {
 	l := &p.log
 	if !p.local {
@@ -159,8 +159,8 @@ func truncateToPin(b *store.Batch, p *province, want national.LogState) error {
 		return err
 	}
 
-	size := l.tree.Size()
-	if size < want.Size { // a recovery may have saved pinned leaves as unpublished
+	sizeBefore := l.tree.Size()
+	if sizeBefore < want.Size { // a recovery may have saved pinned leaves as unpublished
 		if err := l.appendUnpublished(b, 0, math.MaxInt64); err != nil {
 			return err
 		}
@@ -176,8 +176,8 @@ func truncateToPin(b *store.Batch, p *province, want national.LogState) error {
 		return l.rewind(b, want)
 	}
 
-	if l.tree.Size() > size { // the saved leaves did not lead to the pinned state
-		if err := l.truncate(b, size); err != nil {
+	if l.tree.Size() > sizeBefore { // the saved leaves did not lead to the pinned state
+		if err := l.truncate(b, sizeBefore); err != nil {
 			return err
 		}
 	}

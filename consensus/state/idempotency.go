@@ -187,8 +187,8 @@ type keyRetention struct {
 	now   trust.Time // the registry's clock
 }
 
-// record stores the keys of an appended batch, expires old ones, and returns the number that the
-// authority has left.
+// record stores the keys of an appended batch, expires old ones, and returns how many of the
+// authority's keys are still stored.
 func (k keyRetention) record(b *store.Batch, s *statuslog.SignedBatch, parts []Part) (kept uint64, err error) {
 	authority := sm3.Sum([]byte(s.Authority))
 	var q keyQueue
@@ -224,7 +224,7 @@ func (k keyRetention) record(b *store.Batch, s *statuslog.SignedBatch, parts []P
 		return 0, err
 	}
 
-	if q.Next > 0 {
+	if q.Next > 0 { // an authority that never used a key has no queue
 		b.Set(store.KeyQueueKey(authority), encode(q))
 	}
 

@@ -130,17 +130,22 @@ func readEvent(
 
 	err = r.Peek(store.PartKey(code, position, uint8(index/partEvents)), func(value []byte) error {
 		p, err := readPart(value)
-		if err == nil {
-			e, err = p.entry(statuslog.EventRef{Position: position, Index: index})
+		if err != nil {
+			return err
 		}
 
+		e, err = p.entry(statuslog.EventRef{Position: position, Index: index})
 		return err
 	})
-	if err == nil && !store.EventFits(key, uint8(e.Kind), e.Subject) {
-		err = fmt.Errorf("the database lacks event %d at position %d of %s", index, position, code)
+	if err != nil {
+		return e, false, err
 	}
 
-	return e, err == nil, err
+	if !store.EventFits(key, uint8(e.Kind), e.Subject) {
+		return e, false, fmt.Errorf("the database lacks event %d at position %d of %s", index, position, code)
+	}
+
+	return e, true, nil
 }
 
 // joinParts calls f with the leaves at the positions [from, to), all of which must exist. The next
@@ -204,27 +209,29 @@ func EachLeaf(r store.Reader, code trust.Province, from, to uint64, f func(raw [
 		return nil
 	}
 
-	var first, end uint64 // consecutive positions, which one scan reads
-	err := scan(
-		r,
-		store.LeafMetadataKey(code, from),
-		store.LeafMetadataKey(code, to),
-		func(key []byte, k *leafMetadata) (err error) {
-			if string(key) != string(store.LeafMetadataKey(code, from)) {
-				return fmt.Errorf("the database lacks the metadata of leaf %d of %s", from, code)
+	// Positions may have gaps. Each run of consecutive ones, [first, end), is read in one scan.
+	var first, end uint64
+	index := from
+	addToRun := func(key []byte, leaf *leafMetadata) error {
+		if string(key) != string(store.LeafMetadataKey(code, index)) {
+			return fmt.Errorf("the database lacks the metadata of leaf %d of %s", index, code)
+		}
+
+		startsRun := leaf.Position != end || end-first == metadataAhead
+		if startsRun {
+			if err := joinParts(r, code, first, end, f); err != nil {
+				return err
 			}
 
-			from++
-			if k.Position != end || end-first == metadataAhead {
-				err = joinParts(r, code, first, end, f)
-				first = k.Position
-			}
+			first = leaf.Position
+		}
 
-			end = k.Position + 1
-			return err
-		},
-	)
-	if err != nil {
+		end = leaf.Position + 1
+		index++
+		return nil
+	}
+
+	if err := scan(r, store.LeafMetadataKey(code, from), store.LeafMetadataKey(code, to), addToRun); err != nil {
 		return err
 	}
 

@@ -46,6 +46,8 @@ func (h *Handler) batch(c *route.Call) error {
 		return err
 	}
 
+	// A signature covers the whole body, and a proxy may stop sending once the response begins.
+	// Other batches are answered while they arrive.
 	var whole io.Reader
 	if api.Signed(c.R) || proxied(c.R) {
 		body, err := c.ReadBody(h.batchBodies, maxWholeBatch)

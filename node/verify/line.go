@@ -25,7 +25,7 @@ func readLine(text []byte, defaults verdict.Request) (in verdict.Request, id str
 
 	if text[0] != '{' {
 		in.Credential = string(text)
-		return rejectFile(in, id)
+		return acceptUnlessFile(in, id)
 	}
 
 	var buf [8]strictjson.Member
@@ -58,7 +58,7 @@ func readLine(text []byte, defaults verdict.Request) (in verdict.Request, id str
 		}
 	}
 
-	return rejectFile(in, id)
+	return acceptUnlessFile(in, id)
 }
 
 func checkID(v *strictjson.Value) error {
@@ -98,9 +98,9 @@ func withField(in verdict.Request, m *strictjson.Member) (verdict.Request, error
 	return p.set(in, m.Value.Text)
 }
 
-// rejectFile rejects files in a batch, because each needs its own memory quota and slot. It returns
-// what readLine does.
-func rejectFile(in verdict.Request, id strictjson.Value) (verdict.Request, strictjson.Value, error) {
+// acceptUnlessFile returns what readLine does. A batch takes no files, because each needs its own
+// memory quota and slot.
+func acceptUnlessFile(in verdict.Request, id strictjson.Value) (verdict.Request, strictjson.Value, error) {
 	if formats.IsFile(in.Credential) {
 		return verdict.Request{}, id, trust.Refuse(trust.Malformed, "credential: send files to POST /v1/verify")
 	}

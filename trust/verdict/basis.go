@@ -111,8 +111,8 @@ func statedMembers(q *query.Query) (names []string) {
 	return names
 }
 
-// judgeShown reports the statuses. One licence in force says nothing about another that the clerk
-// may be interested in.
+// judgeShown judges the statuses of the licences in the home province's answer. They pass only if
+// all are active, because the clerk may be interested in any of them.
 func (v *Verdict) judgeShown() {
 	all := v.Home.Licences
 	active := 0
@@ -134,7 +134,7 @@ func (v *Verdict) judgeShown() {
 		}
 
 		return
-	case active+barred == 0:
+	case active == 0 && barred == 0:
 		// The home may say why a status is unknown. Any other finding could change the result.
 		for _, l := range all {
 			r := reasons[Finding(l.Reason)]

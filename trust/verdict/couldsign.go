@@ -83,13 +83,15 @@ func (j *judgement) couldSign(v *Verdict, use *keyUse) {
 
 // judgePath checks the usage and the validity periods of the certificates (rule V5).
 //
-// Real authorities seal with a web server's certificate, and real seal systems use expired ones. So if
-// the lists name the very certificate of a single signer or of a maker, an odd usage is only a note. So
-// is a maker's expiry: it states the date of its seal itself, and the expiry would stop no thief.
+// Real authorities seal with a web server's certificate, and real seal systems use expired ones. So
+// an odd usage is only a note if the lists name the very certificate of a single signer or of a
+// seal's maker. Such a maker's expiry is only a note too: it states the date of its seal itself,
+// and the expiry would stop no thief.
 func (j *judgement) judgePath(v *Verdict, use *keyUse) {
 	path := use.path
 	purpose := certs.SignDocuments
-	isListedMaker := use.role == list.RoleSealMaker && use.carried == 0
+	signerIsAnchor := use.carried == 0
+	isListedMaker := use.role == list.RoleSealMaker && signerIsAnchor
 	isSingleSigner := len(path) == 1 && !path[0].CA
 	toleratesUsage := isListedMaker || isSingleSigner
 	if isListedMaker {

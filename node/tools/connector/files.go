@@ -171,8 +171,8 @@ type fileNote struct {
 	All   []trust.Digest
 }
 
-// readPath fills f from a path and from its note, which it updates. The next durable change of the
-// store includes that.
+// readPath fills f from the file at path and from its fileNote, which it updates. The update
+// becomes durable with the store's next synced write.
 func (p *parser) readPath(path string, f *namedFile) (err error) {
 	if path, err = filepath.Abs(path); err != nil {
 		return err
@@ -182,9 +182,9 @@ func (p *parser) readPath(path string, f *namedFile) (err error) {
 	p.store.files[sum[0]].Lock()
 	defer p.store.files[sum[0]].Unlock()
 
-	at := append([]byte{tableFiles}, sum[:]...)
+	noteKey := append([]byte{tableFiles}, sum[:]...)
 	note := fileNote{}
-	if value, closer, err := p.store.db.Get(at); err == nil {
+	if value, closer, err := p.store.db.Get(noteKey); err == nil {
 		if err := errors.Join(cbor.Unmarshal(value, &note), closer.Close()); err != nil {
 			return errDamaged
 		}
@@ -210,7 +210,7 @@ func (p *parser) readPath(path string, f *namedFile) (err error) {
 	found, err := p.files.Read(contentOf(path, info.Size()))
 	switch {
 	case err != nil:
-		return nil
+		return nil // f stays bad
 	case found.Whole:
 		note.Stamp = stamp
 		note.Last = found
@@ -229,7 +229,7 @@ func (p *parser) readPath(path string, f *namedFile) (err error) {
 		return err
 	}
 
-	return p.store.db.Set(at, value, pebble.NoSync)
+	return p.store.db.Set(noteKey, value, pebble.NoSync)
 }
 
 // contentOf returns at most size bytes of a file. What an error leaves is no sealed file. It reads

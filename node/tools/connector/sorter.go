@@ -63,14 +63,21 @@ func (s *sorter) groups(ctx context.Context) iter.Seq2[[]row, error] {
 		var group []row
 		for i := range s.buckets {
 			encoded, err := s.sorted(&s.buckets[i], &data)
-			if err == nil {
-				err = ctx.Err()
+			if err != nil {
+				yield(nil, err)
+				return
 			}
 
-			for j := 0; j < len(encoded) && err == nil; j++ {
-				var r row
-				if r, err = readRow(encoded[j]); err != nil {
-					break
+			if err := ctx.Err(); err != nil {
+				yield(nil, err)
+				return
+			}
+
+			for j := range encoded {
+				r, err := readRow(encoded[j])
+				if err != nil {
+					yield(nil, err)
+					return
 				}
 
 				group = append(group, r)
@@ -81,11 +88,6 @@ func (s *sorter) groups(ctx context.Context) iter.Seq2[[]row, error] {
 
 					group = group[:0]
 				}
-			}
-
-			if err != nil {
-				yield(nil, err)
-				return
 			}
 		}
 	}

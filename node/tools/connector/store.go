@@ -310,6 +310,8 @@ func (v *view) hasEvents() bool {
 	return *v.logged
 }
 
+// historyOf merges the events under subjects. The subject for the next event is the first one that
+// has events, or else subjects[0].
 func (v *view) historyOf(kind statuslog.Kind, subjects ...trust.Subject) history {
 	h := history{subject: subjects[0]}
 	for _, subject := range subjects {

@@ -121,7 +121,7 @@ func (f *nodeFlags) open(c *cobra.Command, p *province.Province) (*targets, erro
 	}
 
 	// ReadToken gives out the profile's token only if the nodes of this flag are the profile's own.
-	f.addresses = ""
+	f.addresses = "" // Set appends
 	if c.Flags().Set("node", strings.Join(addresses, ",")) != nil {
 		return nil, cli.ErrNoNode
 	}

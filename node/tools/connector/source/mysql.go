@@ -113,7 +113,8 @@ func (m mysqlSession) read(
 		return err
 	}
 
-	zone := time.FixedZone(time.Now().In(time.FixedZone("", offset)).Format("-07:00"), offset)
+	zoneName := time.Now().In(time.FixedZone("", offset)).Format("-07:00") // such as +08:00
+	zone := time.FixedZone(zoneName, offset)
 	rows, err := tx.QueryContext(ctx, statement)
 	if err != nil {
 		return err

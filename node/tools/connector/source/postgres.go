@@ -77,13 +77,15 @@ func (p postgres) query(
 			fields = append(fields, f)
 		}
 
-		err := header(fields)
-		for err == nil && r.NextRow() {
-			err = row(r.Values())
+		// After an error the caller closes the connection, which is faster than reading the rest.
+		if err := header(fields); err != nil {
+			return err
 		}
 
-		if err != nil {
-			return err // the caller closes the connection, which is faster than reading the rest
+		for r.NextRow() {
+			if err := row(r.Values()); err != nil {
+				return err
+			}
 		}
 	}
 
