@@ -140,6 +140,20 @@ var algorithmRows = []row{
 			}
 		})
 	}, verdict.Indeterminate, codes{verdict.OtherSignatureOpen, verdict.StatusNotPublished}},
+	{"short RSA key, no national list", func(w *world) {
+		rsaSigned(1024, true, nil)(w)
+		w.noNational = true
+	}, verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},
+	{"unknown algorithm, key stolen according to another province", func(w *world) {
+		w.sealed(plain)
+		w.c.Algorithm = "unknown"
+		stolen(w.inZhejiang(keys().police))
+	}, verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted, verdict.IssuerInDoubt}},
+	{"unknown algorithm, stolen key of two authorities", func(w *world) {
+		w.sealed(plain)
+		w.c.Algorithm = "unknown"
+		stolen(double(w, "twice", cityHall))
+	}, verdict.Invalid, codes{verdict.KeyCompromised, verdict.AlgorithmNotAccepted}},
 }
 
 // Nobody signs the name of the algorithm, so a holder can change it.

@@ -513,3 +513,25 @@ func TestCopyIsNoBetterThanEitherSeal(t *testing.T) {
 		}
 	}
 }
+
+func TestCouldIssue(t *testing.T) {
+	for _, r := range []struct {
+		name   string
+		change change
+		want   bool
+	}{
+		{"withdrawn later", func(w *world) { withdraw(w.police(), issued+1) }, true},
+		{"withdrawn by then", func(w *world) { withdraw(w.police(), issued) }, false},
+		{"stolen later", func(w *world) { compromise(w, issued+1) }, false},
+		{"no head", func(w *world) { delete(w.heads, shanghai) }, false},
+	} {
+		w := newWorld(t)
+		r.change(w)
+
+		view := w.view()
+		got := verdict.CouldIssue(view, &w.log, view.Provinces[shanghai].Anchor("police"), issued, w.q)
+		if got != r.want {
+			t.Errorf("%s: CouldIssue = %t, want %t", r.name, got, r.want)
+		}
+	}
+}

@@ -270,3 +270,23 @@ func TestCounterFields(t *testing.T) {
 		}
 	}
 }
+
+func TestDisclosureOfTheCauseAlone(t *testing.T) {
+	w := newWorld(t)
+	w.sealed(plain)
+	copied(w)
+	w.q.Disclose = true
+	w.q.CauseOnly = true
+
+	v := w.judge()
+	c := v.Credential
+	disclosesMore := c.Identifier != "" || c.Face != nil || v.Document() != nil
+	if c.Copy.Cause == "" || disclosesMore {
+		t.Errorf("credential = %+v with the cause %q, want the cause alone", c, c.Copy.Cause)
+	}
+
+	v.Withhold()
+	if c.Copy.Cause != "" {
+		t.Errorf("cause after Withhold = %q, want none", c.Copy.Cause)
+	}
+}

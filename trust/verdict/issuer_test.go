@@ -817,6 +817,11 @@ var standingRows = []row{
 		w.province(shanghai).LastHead.Digest[5] = 1
 		stale(w)
 	}, verdict.Indeterminate, codes{verdict.ProvinceWithdrawnLater, verdict.StaleHead}},
+	{"sealed while the province was suspended, stamped afterwards", func(w *world) {
+		stampedAt(issued+60, plainStamp)(w)
+		preferGoodStanding(w.province(shanghai), national.Suspended, issued-day)
+		preferGoodStanding(w.province(shanghai), national.Admitted, issued+1)
+	}, verdict.Indeterminate, codes{verdict.ProvinceSuspended, verdict.TimeStamped, verdict.StatusNotPublished}},
 }
 
 // compromise marks the police key as compromised since t, with the log trusted up to and including
@@ -899,6 +904,10 @@ var compromiseRows = []row{
 		proveAt(w, police, 1)
 		w.breakLog(shanghai, statuslog.KindIssuance, w.issuance(issued).Subject)
 	}, verdict.Indeterminate, codes{verdict.KeyCompromisedUnproven}},
+	{"another anchor states an earlier theft", func(w *world) {
+		compromise(w, issued+day)
+		stolen(double(w, "twice", cityHall))
+	}, verdict.Invalid, codes{verdict.KeyCompromised}},
 }
 
 var grantRows = []row{
@@ -968,4 +977,8 @@ var grantRows = []row{
 		w.c.Authority = "310100"
 	},
 		verdict.Invalid, codes{verdict.AuthorityMismatch}},
+	{"the identifier names another authority", func(w *world) {
+		w.c.Identifier = identifierOf(cityHall)
+		w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone}
+	}, verdict.Invalid, codes{verdict.AuthorityMismatch, verdict.StatusNotPublished}},
 }

@@ -68,4 +68,7 @@ var lapseRows = []row{
 		stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.By.Certificate = holderOf(keys().harbour) })(w)
 		w.anchor(shanghai, "stamper").Certificate = keys().harbour
 	}, verdict.Valid, codes{verdict.TimeStamped, verdict.StatusNotPublished}},
+	{"seal dated before its maker's certificate", func(w *world) {
+		madeBy(true, func(t *certs.Template) { t.NotBefore = issued - day })(w)
+	}, verdict.Valid, codes{verdict.StatusNotPublished}},
 }

@@ -52,3 +52,50 @@ func TestRecordAboveSuspendedVersion(t *testing.T) {
 		t.Errorf("InForce(version 2) = %+v, want unknown because of version 1", got)
 	}
 }
+
+func TestStatusOfARecord(t *testing.T) {
+	unlisted := string(must(identifier.MakeUSCC("11", "310000", "00000009")))
+	logged := func(issuer string, s statuslog.Status) change { return statedUnder(identifierOf(issuer), s, 0) }
+	policeOverdue := func(w *world) { w.heartbeatAgo(61) }
+	nobodyIssues := func(w *world) {
+		for i := range w.lists[shanghai].Anchors {
+			w.lists[shanghai].Anchors[i].CredentialTypes = []string{health}
+		}
+	}
+
+	for _, r := range []struct {
+		name, issuer string
+		unlinked     bool
+		change       change
+		want         string
+	}{
+		{"no event", police, false, steps(), ""},
+		{"stale data", police, false, stale, query.Unknown},
+		{"suspended", police, false, logged(police, statuslog.StatusSuspended), query.Suspended},
+		{"lapsed", police, false, logged(police, statuslog.StatusLapsed), query.Expired},
+		{"cancelled, stale", police, false, steps(stale, logged(police, statuslog.StatusCancelled)), query.Revoked},
+		{"revoked by one of two issuers", unlisted, false, logged(unlisted, statuslog.StatusRevoked), query.Unknown},
+		{"an issuer of the type is overdue", unlisted, false, policeOverdue, query.Unknown},
+		{"an issuer of another type is overdue", unlisted, false, steps(policeOverdue, nobodyIssues), ""},
+		{"unlinked", police, true, steps(), query.Unknown},
+		{"unlinked, others issue the type", unlisted, true, steps(), query.Unknown},
+		{"unlinked, nobody issues the type", unlisted, true, nobodyIssues, ""},
+	} {
+		w := newWorld(t)
+		w.lists[shanghai].SubjectKeyDigest = one.Digest()
+		w.q.SubjectKeys = heldKeys{one}
+		r.change(w)
+
+		view := w.view()
+		record := verdict.Record{Name: must(identifier.ParseName(identifierOf(r.issuer))), Unlinked: r.unlinked}
+		got, err := verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q)
+		if err != nil || got.Status != r.want {
+			t.Errorf("%s: InForce = %+v, %v, want %q", r.name, got, err, r.want)
+		}
+
+		w.breakLog(shanghai, statuslog.KindCredential, one.Subject(record.Name.Text()))
+		if got, err := verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q); err == nil {
+			t.Errorf("%s, unreadable log: InForce = %+v, want an error", r.name, got)
+		}
+	}
+}

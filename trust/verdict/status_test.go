@@ -162,6 +162,13 @@ var statusRows = []row{
 		verdict.Indeterminate,
 		codes{verdict.ValidAtInFuture},
 	},
+	{"unreadable start", func(w *world) {
+		codeShowing("有效期起始日期", "见附页")(w)
+	}, verdict.Indeterminate, codes{verdict.DateUnreadable}},
+	{"a past end was taken back", func(w *world) {
+		w.say(shanghai, police, 1, statuslog.Event{Status: statuslog.StatusValid, Effective: issued, Expires: now - 1})
+		w.log.entries[subjectOf{shanghai, statuslog.KindCredential, credentialSubject()}][0].Void = true
+	}, verdict.Indeterminate, codes{verdict.StatusInDoubt}},
 }
 
 var coverageRows = []row{
@@ -539,6 +546,10 @@ var certificateStatusRows = []row{
 		verdict.Indeterminate,
 		codes{verdict.StatusUnavailable},
 	},
+	{"the CRL of a withdrawn province does not age", func(w *world) {
+		w.crl(keys().root, now-86401)
+		preferGoodStanding(w.province(shanghai), national.Withdrawn, now-2*day)
+	}, verdict.Indeterminate, codes{verdict.ProvinceWithdrawnLater}},
 }
 
 var successorSubject = trust.Subject{9, 9}

@@ -370,6 +370,11 @@ var unlistedRows = []row{
 		complete(w, shanghai)
 	},
 		verdict.Invalid, codes{verdict.IssuerRuledOut, verdict.TypeNotGranted}},
+	{"no authority named, the province has listed all issuers", func(w *world) {
+		w.codeOfNewKey(shanghai, police)
+		w.c.Authority = ""
+		complete(w, shanghai)
+	}, verdict.Invalid, codes{verdict.IssuerRuledOut}},
 }
 
 // strangersPaperUnder is strangersPaper under a certificate that a list can chain by itself.

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -126,4 +127,21 @@ func FuzzRead(f *testing.F) {
 			t.Errorf("Verify accepts %+v, which nobody signed", d.Receipt)
 		}
 	})
+}
+
+func TestReceiptOfAHomeAnswer(t *testing.T) {
+	got := receipt.New("330000", "node-1", &verdict.Verdict{Home: &verdict.HomeAnswer{
+		Query:    "q1",
+		Province: "310000",
+		Licences: []query.Shown{
+			{Type: "a", Status: query.Active},
+			{Type: "b", Status: query.Revoked},
+			{Type: "c", Status: query.Active},
+		},
+	}})
+
+	want := &receipt.Home{Query: "q1", Types: map[string][]string{query.Active: {"a", "c"}, query.Revoked: {"b"}}}
+	if got.IssuedIn != "310000" || !reflect.DeepEqual(got.Home, want) {
+		t.Errorf("New = %+v from %s, want %+v from 310000", got.Home, got.IssuedIn, want)
+	}
 }
