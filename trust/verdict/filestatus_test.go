@@ -1,6 +1,8 @@
 package verdict_test
 
 import (
+	"testing"
+
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -256,3 +258,22 @@ var fileStatusRows = func() []row {
 		},
 	}
 }()
+
+func TestLinkThatWasTakenBack(t *testing.T) {
+	w := newWorld(t)
+	asFile(affirms(police, lastRange))(w)
+	subject := fileKey.File(lastRange)
+	w.say(shanghai, police, 8, statuslog.Event{
+		Kind:      statuslog.KindAffirmation,
+		Subject:   subject,
+		Status:    statuslog.StatusValid,
+		Effective: now,
+		Licence:   new(credentialSubject()),
+	})
+	entries := w.log.entries[subjectOf{shanghai, statuslog.KindAffirmation, subject}]
+	entries[len(entries)-1].Void = true
+
+	if v := w.judge(); v.Result != verdict.Indeterminate || !v.Has(verdict.StatusInDoubt) {
+		t.Errorf("Judge = %s %v, want a status in doubt", v.Result, findingsOf(v))
+	}
+}
