@@ -157,3 +157,68 @@ func TestNumberStaysZero(t *testing.T) {
 		t.Error("Check accepts the older CRL again")
 	}
 }
+
+// fetch checks a CRL from the first partition of p.
+func (w *world) fetch(p *registry.Province, crl *certs.CRL) (*revocation.CheckedCRL, error) {
+	return revocation.CheckFetched(crl, &national.Document{}, p, p.CRLPartitions()[0], w.log, now, skew)
+}
+
+func TestUnnamedCRLMustKeepARevokedAnchor(t *testing.T) {
+	w := newWorld(t)
+	p := w.listing([]string{first}, nil)
+	revoked := entry(0, certs.KeyCompromise, now-3*hour)
+	w.apply(w.fetch(p, w.make(w.template(now-2*hour, revoked))))
+
+	if _, err := w.fetch(p, w.make(w.template(now-hour, revoked))); err != nil {
+		t.Errorf("CheckFetched(a CRL that keeps the anchor) = %v", err)
+	}
+
+	if _, err := w.fetch(p, w.make(w.template(now-hour))); err == nil {
+		t.Error("CheckFetched accepts a CRL that lacks the revoked anchor")
+	}
+}
+
+func TestPartitionInheritsADeliveredHold(t *testing.T) {
+	w := newWorld(t)
+	w.take(w.make(w.template(now-2*hour, entry(0, certs.CertificateHold, now-3*hour))), 10)
+	w.apply(w.fetch(w.listing([]string{first}, nil), w.make(w.template(now-hour))))
+	w.want(0, statuslog.StatusValid, now-hour)
+}
+
+func TestOnlyALaterCRLLiftsADoubt(t *testing.T) {
+	w := newWorld(t)
+	w.take(w.make(w.template(now-3*hour, entry(0, certs.KeyCompromise, now-4*hour))), 10)
+	void := w.status(0).Entry
+	void.Void = true
+	void.Recorded = now - 2*hour
+
+	for after, want := range []int{0, 1} {
+		crl := w.make(w.template(void.Recorded + trust.Time(after)))
+		if got := w.apply(w.check(crl)).Lifted; got != want {
+			t.Errorf("a CRL of %d s after the void event lifts %d doubts, want %d", after, got, want)
+		}
+	}
+}
+
+func TestAnAddressIsRecordedOnceForCompleteCRLs(t *testing.T) {
+	w := newWorld(t)
+	p := w.listing([]string{first}, nil)
+	for i, c := range []struct {
+		name   string
+		base   *big.Int
+		events int
+	}{
+		{"a delta CRL", big.NewInt(1), 1},
+		{"the first complete CRL", nil, 2},
+		{"the second", nil, 1},
+	} {
+		template := w.template(now - hour + trust.Time(i))
+		template.Base = c.base
+		in := trusttest.Must(w.fetch(p, w.make(template)))
+
+		err := in.ServedAt(first, w.log)
+		if got := len(w.apply(in, err).Events); got != c.events {
+			t.Errorf("%s gives %d events, want %d", c.name, got, c.events)
+		}
+	}
+}

@@ -94,7 +94,7 @@ func TestRead(t *testing.T) {
 	}
 }
 
-func TestReadIssuedChecksAFileWithAnIdentifier(t *testing.T) {
+func TestReadIssued(t *testing.T) {
 	own := ofdtest.Root(t, "own")
 	anchor := list.Anchor{Authority: "own", Roles: []list.Role{list.RoleIssuer}, Certificate: own.Certificate.Raw}
 	r := signedranges.NewReader([]list.Anchor{anchor}, "own")
@@ -104,6 +104,9 @@ func TestReadIssuedChecksAFileWithAnIdentifier(t *testing.T) {
 	}
 
 	renamed := ofdtest.Document("ZZBS", "2").Data("OFD.xml")
+	byOwn := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: own}}
+	bare := ofdtest.Document().Sign(t, byOwn)
+	namesOther := ofdtest.Document("ZZBS", "1", "ZZBFJGDM", "11310000002420164J").Sign(t, byOwn)
 	for name, c := range map[string]struct {
 		files ofdtest.Files
 		want  error
@@ -111,6 +114,9 @@ func TestReadIssuedChecksAFileWithAnIdentifier(t *testing.T) {
 		"as issued":          {sign(own), nil},
 		"another identifier": {sign(own).With("OFD.xml", renamed), signedranges.ErrAltered},
 		"another signer":     {sign(ofdtest.Root(t, "other")), signedranges.ErrOthers},
+		"another issuer":     {namesOther, signedranges.ErrNamesOther},
+		"bare":               {bare, nil},
+		"bare and extended":  {bare.With("Doc_0/more.xml", nil), signedranges.ErrChanged},
 	} {
 		if _, _, err := r.ReadIssued(string(c.files.Zip(t))); !errors.Is(err, c.want) {
 			t.Errorf("%s: ReadIssued = %v, want %v", name, err, c.want)

@@ -172,6 +172,7 @@ func TestExpand(t *testing.T) {
 		{"2=affirm", "1=superseded 2=valid", ""},
 		{"2=valid 1=revoked", "1=superseded 2=valid", ""},
 		{"2=not-active", "2=not-active", ""},
+		{"2=not-active 2=issue", "2=not-active", ""},
 		{"2=not-active 2=cancelled", "1=superseded 2=cancelled", ""},
 		{"2=not-active 2=valid", "1=superseded 2=valid", ""},
 		{"2=future", "2=valid", ""},
@@ -214,5 +215,50 @@ func TestTooManyVersions(t *testing.T) {
 	all := slices.Repeat([]statement.Statement{{Name: version(999)}}, 5)
 	if _, _, err := statement.Expand(all, nil, start); !errors.Is(err, statement.ErrTooMany) {
 		t.Errorf("Expand(five times version 999) = %v, want ErrTooMany before any lookup", err)
+	}
+}
+
+func TestCheckCurrent(t *testing.T) {
+	for _, c := range []struct {
+		history, request string
+		accepted         bool
+	}{
+		{"2=valid", "1=revoked", false},
+		{"2=valid", "1=superseded", true},
+		{"2=not-active", "1=revoked", true},
+		{"2=rescinded", "1=revoked", true},
+		{"1=valid", "F=revoked", true},
+		{"1=superseded", "F=revoked", false},
+	} {
+		l := new(log)
+		l.entries = []statuslog.Entry{{Event: l.read(c.history, start).Event}}
+		s := l.read(c.request, start)
+		if s.Kind == statuslog.KindFile {
+			s.Linked = new(subjectOf("1"))
+		}
+
+		if err := statement.CheckCurrent(s, l); (err == nil) != c.accepted {
+			t.Errorf("CheckCurrent(%s after %s) = %v, want accepted: %t", c.request, c.history, err, c.accepted)
+		}
+	}
+}
+
+func TestCheckCorrection(t *testing.T) {
+	ref := statuslog.EventRef{Position: 7}
+	history := []statuslog.Entry{{Ref: ref, Event: statuslog.Event{Status: statuslog.StatusRevoked}}}
+	for name, c := range map[string]struct {
+		corrects *statuslog.EventRef
+		history  []statuslog.Entry
+		accepted bool
+	}{
+		"no correction": {nil, history, true},
+		"its event":     {&ref, history, true},
+		"another event": {&statuslog.EventRef{Position: 7, Index: 1}, history, false},
+		"no history":    {&ref, nil, false},
+	} {
+		err := statement.CheckCorrection(statuslog.Event{Corrects: c.corrects}, c.history)
+		if (err == nil) != c.accepted {
+			t.Errorf("%s: CheckCorrection() = %v, want accepted: %t", name, err, c.accepted)
+		}
 	}
 }

@@ -389,3 +389,15 @@ func TestOnlyAFinalEventReplacesAnOverflow(t *testing.T) {
 		}
 	}
 }
+
+func TestUncorrected(t *testing.T) {
+	mistake := Entry{Ref: EventRef{Position: 1}, Event: Event{Status: StatusRevoked, Effective: 10}}
+	correction := Entry{Ref: EventRef{Position: 2}, Event: Event{Status: StatusValid, Effective: 20}}
+	correction.Corrects = &mistake.Ref
+
+	for at, first := range map[trust.Time]Entry{19: mistake, 20: correction} {
+		if got := Uncorrected([]Entry{mistake, correction}, at); got[0] != first {
+			t.Errorf("Uncorrected(at %d) begins with %v, want %v", at, got[0].Ref, first.Ref)
+		}
+	}
+}

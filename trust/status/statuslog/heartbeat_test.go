@@ -81,3 +81,19 @@ func FuzzReadHeartbeat(f *testing.F) {
 		}
 	})
 }
+
+func TestHeartbeatFields(t *testing.T) {
+	for name, change := range map[string]func(*statuslog.Heartbeat){
+		"unchanged": func(*statuslog.Heartbeat) {},
+		"province":  func(h *statuslog.Heartbeat) { h.Province = "31" },
+		"time":      func(h *statuslog.Heartbeat) { h.Time = 0 },
+		"action":    func(h *statuslog.Heartbeat) { h.Action = "pause" },
+		"source":    func(h *statuslog.Heartbeat) { h.Source = "a_b" },
+	} {
+		h := statuslog.Heartbeat{Version: 1, Province: "310000", Authority: "police", Source: "main", Time: 1}
+		change(&h)
+		if err := h.Check(); (err == nil) != (name == "unchanged") {
+			t.Errorf("%s: Check() = %v", name, err)
+		}
+	}
+}

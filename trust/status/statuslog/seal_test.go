@@ -33,3 +33,11 @@ func TestSealSubject(t *testing.T) {
 		}
 	}
 }
+
+func TestWordsForSeals(t *testing.T) {
+	for word, want := range map[string]string{"停用": "suspended", "ended": "cancelled", "吊销": "revoked"} {
+		if got, err := ParseSealStatus(word); err != nil || got.String() != want {
+			t.Errorf("ParseSealStatus(%q) = %s, %v, want %s", word, got, err, want)
+		}
+	}
+}

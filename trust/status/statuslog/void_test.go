@@ -98,3 +98,18 @@ func TestRestates(t *testing.T) {
 		}
 	}
 }
+
+func TestVoidTermsMatterOnlyToAnAffirmedFile(t *testing.T) {
+	affirmed := Entry{Recorded: 10, Event: Event{Kind: KindAffirmation, Status: StatusValid, Effective: 10}}
+	void := Entry{Recorded: 20, Void: true, Event: affirmed.Event}
+	void.Expires = 50
+	void.Licence = &trust.Subject{1}
+
+	if s := Fold([]Entry{affirmed, void}, 100); s.VoidEnd == nil || s.VoidLink == nil {
+		t.Errorf("Fold(affirmed, void) = %+v, want a void end and a void link", s)
+	}
+
+	if s := Fold([]Entry{void}, 100); s.Doubt() != nil {
+		t.Errorf("Fold(void) = %+v, want no doubt", s)
+	}
+}

@@ -1,0 +1,106 @@
+package statement_test
+
+import (
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// rangeWith returns a range whose only event is at position 7 and the given index.
+func rangeWith(status statuslog.Status, index uint32) statement.Range {
+	e := statuslog.Entry{
+		Ref:   statuslog.EventRef{Position: 7, Index: index},
+		Event: statuslog.Event{Kind: statuslog.KindFile, Status: status},
+	}
+	return statement.Range{Own: statuslog.Fold([]statuslog.Entry{e}, start)}
+}
+
+func TestAffirmingAgain(t *testing.T) {
+	const now = 100
+	licence := new(subjectOf("1"))
+	terms := statement.TermsOf([]statuslog.Entry{{Event: statuslog.Event{
+		Kind:      statuslog.KindAffirmation,
+		Status:    statuslog.StatusValid,
+		Effective: 50,
+		Expires:   200,
+		Licence:   licence,
+	}}})
+	ranges := []statement.Range{{Affirmed: terms}}
+
+	for name, c := range map[string]struct {
+		given              statement.Affirmation
+		effective, expires trust.Time
+		repeats            bool
+	}{
+		"the same terms":          {statement.Affirmation{}, 0, 200, true},
+		"another start":           {statement.Affirmation{Effective: 40}, 40, 200, false},
+		"no end":                  {statement.Affirmation{Expires: new(trust.Time(0))}, 0, 0, false},
+		"an end that has passed":  {statement.Affirmation{Expires: new(trust.Time(80))}, 79, 80, false},
+		"an end before the start": {statement.Affirmation{Expires: new(trust.Time(30))}, 50, 51, false},
+	} {
+		s, err := c.given.Statement(ranges, now)
+		if err != nil || s.Effective != c.effective || s.Expires != c.expires {
+			t.Errorf("%s: Statement() = %+v, %v, want %d to %d", name, s.Event, err, c.effective, c.expires)
+		}
+
+		if s.Licence != licence {
+			t.Errorf("%s: the link to the licence is lost", name)
+		}
+
+		if got := c.given.Repeats(ranges, []statuslog.Event{s.Event}); got != c.repeats {
+			t.Errorf("%s: Repeats() = %t, want %t", name, got, c.repeats)
+		}
+	}
+
+	backdated := statement.Affirmation{Effective: 40, Expires: new(trust.Time(300))}
+	if _, err := backdated.Statement(ranges, now); err == nil {
+		t.Error("Statement accepts a backdated end, which would have no effect")
+	}
+
+	terms.InDoubt = true
+	if (statement.Affirmation{}).Repeats(ranges, []statuslog.Event{{Expires: 200}}) {
+		t.Error("Repeats() = true for an affirmation that settles a doubt")
+	}
+}
+
+func TestAboutFile(t *testing.T) {
+	type ranges = []statement.Range
+	revoked := ranges{rangeWith(statuslog.StatusRevoked, 0), rangeWith(statuslog.StatusRevoked, 1)}
+	linked := ranges{{Affirmed: &statement.Terms{Licence: new(subjectOf("1"))}}}
+
+	for name, c := range map[string]struct {
+		ranges   ranges
+		status   statuslog.Status
+		corrects *statuslog.EventRef
+		want     int // statements; 0: a refusal
+	}{
+		"a revocation":           {ranges{{}, {}}, statuslog.StatusRevoked, nil, 2},
+		"one range is suspended": {ranges{{}, rangeWith(statuslog.StatusSuspended, 0)}, statuslog.StatusValid, nil, 1},
+		"nothing to lift":        {ranges{{}}, statuslog.StatusValid, nil, 0},
+		"only a link":            {linked, statuslog.StatusValid, nil, 0},
+		"a final status":         {revoked, statuslog.StatusValid, nil, 0},
+		"a correction":           {revoked, statuslog.StatusValid, &statuslog.EventRef{Position: 7}, 2},
+		"another batch":          {revoked, statuslog.StatusValid, &statuslog.EventRef{Position: 6}, 0},
+	} {
+		got, err := statement.AboutFile(c.ranges, statuslog.Event{Status: c.status, Corrects: c.corrects})
+		if len(got) != c.want || (err != nil) != (c.want == 0) {
+			t.Errorf("%s: AboutFile() = %d statements, %v, want %d", name, len(got), err, c.want)
+		}
+
+		for i, s := range got {
+			if c.corrects != nil && *s.Corrects != c.ranges[i].Own.Entry.Ref {
+				t.Errorf("%s: range %d corrects %v, want its own event", name, i, s.Corrects)
+			}
+		}
+	}
+}
+
+func TestParseEnd(t *testing.T) {
+	for text, accepted := range map[string]bool{"2031-11-22": true, "长期": true, "": false, "soon": false} {
+		if _, err := statement.ParseEnd(text); (err == nil) != accepted {
+			t.Errorf("ParseEnd(%q) = %v, want accepted: %t", text, err, accepted)
+		}
+	}
+}
