@@ -1,0 +1,188 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A commandStep is a command and its refusal. An empty refusal means that it is applied.
+type commandStep struct {
+	name    string
+	command any
+	refusal trust.RefusalCode
+}
+
+func (r *replicas) run(steps []commandStep) {
+	r.t.Helper()
+	for _, s := range steps {
+		want := Refused
+		if s.refusal == "" {
+			want = Applied
+		}
+
+		if got := r.try(s.command); got.Outcome != want || got.Code != s.refusal {
+			r.t.Errorf("%s: Apply() = %+v, want outcome %d with code %q", s.name, got, want, s.refusal)
+		}
+	}
+}
+
+// A leader proposes few of these commands, but apply must not rely on that.
+func TestApplyChecksCommands(t *testing.T) {
+	r := newReplicas(t, 1, 0)
+	own := r.world.Provinces[consensustest.Own]
+	foreign := r.world.Provinces[consensustest.Foreign]
+	foreignList := foreign.NextList(nil)
+	foreignHead := foreign.NextHead(later, nil).Raw
+	events := []statuslog.Event{consensustest.Revoked("a")}
+	divided := func(parts ...Part) any {
+		return &AppendEvents{Now: later, Signed: own.Batch(2, events...), Parts: parts}
+	}
+	proposal := func(officer, key string) any {
+		return &OpenProposal{Now: later, Officer: Officer{Name: officer}, Key: key, Events: events}
+	}
+	otherEpoch := &NewList{Facts: Facts{Summary: *foreignList.Summary()}}
+	otherEpoch.Facts.Summary.Province = own.Code
+	otherEpoch.Facts.Summary.Epoch = 2
+
+	r.run([]commandStep{
+		{"too many batches", &AppendBatches{Batches: make([][]byte, MaxBatches+1)}, trust.TooLarge},
+		{"empty request", divided(Part{}, Part{Count: 1}), trust.Malformed},
+		{"requests exceed the batch", divided(Part{Count: 2}), trust.Malformed},
+		{"list of another epoch", &PublishList{Basis: r.basis(), New: otherEpoch}, trust.WrongEpoch},
+		{"own leaves from outside", &StageLeaves{Province: own.Code}, trust.ForeignProvince},
+		{"proof before any head", &RecordProof{Basis: r.basis(), Province: foreign.Code}, trust.Incomplete},
+		{
+			"head without its list",
+			&AcceptUpdate{Now: later, Basis: r.basis(), Province: foreign.Code, Head: foreignHead},
+			trust.Incomplete,
+		},
+		{"mark within the log", &MarkLeaves{Province: own.Code, Verified: []uint64{0}}, ""},
+		{"mark beyond the log", &MarkLeaves{Province: own.Code, Verified: []uint64{1}}, trust.Malformed},
+		{
+			"too many marks",
+			&MarkLeaves{Province: own.Code, Verified: make([]uint64, MaxVerifiedLeaves+1)},
+			trust.Malformed,
+		},
+		{"too many counters", &CountNotes{Keys: make([]NoteKey, maxCounters+1)}, trust.Malformed},
+		{"proposal without an officer", proposal("", "1"), trust.Malformed},
+		{"proposal", proposal("li", "1"), ""},
+		{"same proposal", proposal("li", "1"), ""},
+		{"rival proposal", proposal("li", "2"), Conflict},
+		{"data directory", &Register{ID: "a", Incarnation: Incarnation{1}}, ""},
+		{"another data directory", &Register{ID: "a", Incarnation: Incarnation{2}}, trust.MemberExists},
+		{"head signed twice", &SignHead{Basis: r.basis(), Raw: r.own().Head.Raw}, ""},
+		{"no head pending", &SignHead{Basis: r.basis(), Raw: foreignHead}, trust.NotReady},
+		{"a stored head is not lost", &StartRecovery{Basis: r.basis(), Head: r.own().Head.Raw}, ""},
+		{"so heads continue", &PrepareHead{Now: later}, ""},
+		{"not the pending head", &SignHead{Basis: r.basis(), Raw: foreignHead}, trust.DigestMismatch},
+	})
+}
+
+func TestChangedAffirmationNeedsApproval(t *testing.T) {
+	r := newReplicas(t, 1, 0)
+	r.publish(func(l *list.List) { l.ApprovalAbove = 100 }, later)
+	affirm := func(number uint64, end trust.Time, licence *trust.Subject) any {
+		signed := r.world.Provinces[consensustest.Own].Batch(number, statuslog.Event{
+			Kind:      statuslog.KindAffirmation,
+			Subject:   numbered(1),
+			Status:    statuslog.StatusValid,
+			Effective: consensustest.Start,
+			Expires:   end,
+			Licence:   licence,
+		})
+		return &AppendEvents{Now: later, Signed: signed, Parts: []Part{{Count: 1}}}
+	}
+
+	r.run([]commandStep{
+		{"first", affirm(2, later, &trust.Subject{1}), ""},
+		{"unchanged", affirm(3, later, &trust.Subject{1}), ""},
+		{"licence left out", affirm(4, later, nil), ""},
+		{"another end", affirm(5, later+1, nil), ApprovalRequired},
+		{"no end", affirm(5, 0, nil), ApprovalRequired},
+		{"another licence", affirm(5, later, &trust.Subject{2}), ApprovalRequired},
+	})
+}
+
+func TestVoidFinalStatusNeedsApproval(t *testing.T) {
+	valid := statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusValid}
+	for status, want := range map[statuslog.Status]bool{statuslog.StatusRevoked: true, statuslog.StatusSuspended: false} {
+		history := []statuslog.Entry{{Void: true, Event: statuslog.Event{Kind: valid.Kind, Status: status}}}
+		if got := NeedsApproval(valid, history); got != want {
+			t.Errorf("NeedsApproval(valid after a void %v) = %t, want %t", status, got, want)
+		}
+	}
+}
+
+func TestLastPieceAppliesTheCommand(t *testing.T) {
+	r := newReplicas(t, 1, 0)
+	split := func(number uint64) []*Piece {
+		document := SettingsDocument{Number: number, Raw: make([]byte, PieceBytes)}
+		return Pieces(consensustest.Must(Encode(&PutSettings{Document: document})))
+	}
+	first := split(1)
+	second := split(2)
+
+	for i, step := range []struct {
+		piece  *Piece
+		want   Outcome
+		stored uint64
+	}{
+		{first[1], Stale, 0},
+		{first[0], Applied, 0},
+		{second[0], Applied, 0},
+		{first[1], Stale, 0},
+		{second[1], Applied, 2},
+	} {
+		got := r.try(step.piece).Outcome
+		v, _ := r.read()
+		settings := consensustest.Must(LoadSettings(v))
+		stored := settings.Of(trust.Digest{}).Number
+		if got != step.want || stored != step.stored {
+			t.Errorf("step %d: outcome %d and document %d, want %d and %d", i, got, stored, step.want, step.stored)
+		}
+	}
+}
+
+func TestStagedLeavesOfAnotherLogAreDropped(t *testing.T) {
+	r := newReplicas(t, 1, 0)
+	own := r.world.Provinces[consensustest.Own]
+	leaf := func(position uint64, handle string) []byte {
+		signed := own.Batch(position+1, consensustest.Revoked(handle))
+		l := statuslog.Leaf{Position: position, Recorded: later, Signed: signed}
+		return l.Marshal()
+	}
+	staged := [][]byte{leaf(0, "a"), leaf(1, "b")}
+
+	for name, pinned := range map[string][][]byte{
+		"shorter":   {leaf(0, "c")},
+		"same size": {staged[0], leaf(1, "c")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := r.all[0].store.NewBatch()
+			defer b.Drop()
+
+			log := &newProvince(consensustest.Foreign).log
+			if err := log.stage(b, &StageLeaves{Leaves: staged}, 0, later); err != nil {
+				t.Fatal(err)
+			}
+
+			tree := statuslog.NewTree()
+			for _, raw := range pinned {
+				tree.Append(raw)
+			}
+
+			h := &head.Document{Head: head.Head{Issued: later}}
+			h.Log.Size = tree.Size()
+			h.Log.Root = tree.Root()
+			got, err := log.pinnedLeaves(b, &AcceptUpdate{Leaves: pinned}, h, 0)
+			if err != nil || len(got.store) != len(pinned) || log.staged != nil {
+				t.Errorf("pinnedLeaves() = %+v, %v, want the head's leaves in place of the staged ones", got, err)
+			}
+		})
+	}
+}
