@@ -110,7 +110,10 @@ func TestChangedAffirmationNeedsApproval(t *testing.T) {
 
 func TestVoidFinalStatusNeedsApproval(t *testing.T) {
 	valid := statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusValid}
-	for status, want := range map[statuslog.Status]bool{statuslog.StatusRevoked: true, statuslog.StatusSuspended: false} {
+	for status, want := range map[statuslog.Status]bool{
+		statuslog.StatusRevoked:   true,
+		statuslog.StatusSuspended: false,
+	} {
 		history := []statuslog.Entry{{Void: true, Event: statuslog.Event{Kind: valid.Kind, Status: status}}}
 		if got := NeedsApproval(valid, history); got != want {
 			t.Errorf("NeedsApproval(valid after a void %v) = %t, want %t", status, got, want)
