@@ -2,6 +2,7 @@ package issuing_test
 
 import (
 	"net/http"
+	"slices"
 	"testing"
 
 	"github.com/hutong-project/hutong/node/api"
@@ -54,6 +55,21 @@ func TestStatusOfAFile(t *testing.T) {
 	apitest.Read(t, f.Send(asks(k.OwnToken)), &other)
 	if len(other.Statuses)+len(other.Affirmations) != 0 {
 		t.Errorf("another authority's lookup = %+v, want no statement", other)
+	}
+
+	for token, want := range map[string]api.CredentialStatus{k.OperatedToken: own, k.OwnToken: other} {
+		var all []api.RangeStatus
+		apitest.Read(
+			t,
+			f.Send(post("/v1/authority/ranges", token, api.RangesRequest{Ranges: []trust.Digest{file}})),
+			&all,
+		)
+
+		got := all[0]
+		sameStatements := slices.Equal(got.Statuses, want.Statuses) && slices.Equal(got.Affirmations, want.Affirmations)
+		if !sameStatements || got.Subject != want.Subject || got.AffirmedByOther != (token == k.OwnToken) {
+			t.Errorf("the lookup of ranges = %+v, want it to agree with %+v", got, want)
+		}
 	}
 
 	apitest.WantProblem(t, f.Send(asks("")).Result(), http.StatusUnauthorized, "unauthorized")

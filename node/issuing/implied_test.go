@@ -112,6 +112,38 @@ func TestImpliedEvents(t *testing.T) {
 		}
 	})
 
+	t.Run("numbers and revisions", func(t *testing.T) {
+		const proposals = "/v1/status-proposals"
+		outdated := trust.Digest{1}
+		for _, c := range []struct {
+			path, key string
+			number    uint64
+			revision  trust.Digest
+			want      string
+		}{
+			{path: apitest.BatchesPath, revision: outdated, want: "history has changed"},
+			{path: apitest.BatchesPath, key: "h", revision: outdated, want: "revision: want one event"},
+			{path: proposals, revision: outdated, want: "history has changed"},
+			{path: proposals, number: 1, want: "number: not allowed"},
+			{path: proposals, want: "needs a revision"},
+		} {
+			in := of(api.Event{Identifier: id("H", 1), Status: "suspended"})
+			in.Number = c.number
+			in.Revision = c.revision
+			if got := f.Send(post(c.path, c.key, in)).Body.String(); !strings.Contains(got, c.want) {
+				t.Errorf("%+v: got %s", c, got)
+			}
+		}
+	})
+
+	t.Run("above a suspended version", func(t *testing.T) {
+		push("", of(api.Event{Identifier: id("J", 1), Status: "suspended"}))
+		want(id("J", 2), "in-doubt")
+
+		byOther := f.Send(k.asked(id("J", 2), k.OwnToken)).Result()
+		apitest.WantProblem(t, byOther, http.StatusForbidden, "unknown-authority")
+	})
+
 	t.Run("refused with advice", func(t *testing.T) {
 		const giveInstead = "证照标识, its handle or its file"
 		local := identifier.LocalName(kind, k.Operated.Code, "沪字1号")
