@@ -494,3 +494,21 @@ func TestAnUnreadableEndDoesNotRenewAMissingFile(t *testing.T) {
 		v.close()
 	}
 }
+
+func TestARepairIsNoEditOfTheEnd(t *testing.T) {
+	stories{
+		"the end was unreadable": {
+			{"list a,valid,2020-01-01", "valid+end"},
+			{"a,valid,2998-01-01", "[by-person]"},
+			{"a,valid,soon", "[bad-time]"},
+			{"a,valid,2998-01-01", "[by-person]"},
+			{"a,valid,2999-01-01", "valid+end"},
+		},
+		"the mass-change limit still counts it": {
+			{"abc,valid", ""},
+			{"abc,valid,soon", "[bad-time] [held]"},
+			{"confirm abc,valid,soon", "[bad-time]"},
+			{"abc,valid,2020-01-01", "[bad-time] [held] [unconfirmed]"},
+		},
+	}.run(t, "expires")
+}

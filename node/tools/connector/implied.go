@@ -122,6 +122,24 @@ func (v *view) editedEnd(r *row) (before trust.Time, edited bool) {
 	return 0, false
 }
 
+// endUnknown reports whether r may have another end than r.expires. A row has only its worst flaw,
+// so a worse one may hide BadTime.
+func (r *row) endUnknown() bool {
+	return r.flaw.hidesStatus() || (r.expires.IsZero() && r.flaw >= BadTime)
+}
+
+// statesNewEnd reports whether the end of r was edited from one known value to another. Damaging or
+// repairing a row counts for the mass-change limit, but must not overrule a person.
+func (v *view) statesNewEnd(r *row) bool {
+	_, edited := v.editedEnd(r)
+	if !edited || r.endUnknown() {
+		return false
+	}
+
+	settled := v.row(tableSettled, r.key)
+	return settled != nil && !settled.endUnknown()
+}
+
 // lastEnd returns the event that states the end of a licence or a file in the log, or the zero entry.
 func (h *history) lastEnd() *statuslog.Entry {
 	return cmp.Or(h.state().LastEnd, &statuslog.Entry{})
@@ -135,8 +153,7 @@ func (v *view) endedByPerson(r *row, last *statuslog.Entry) bool {
 		return false
 	}
 
-	_, edited := v.editedEnd(r)
-	return !edited
+	return !v.statesNewEnd(r)
 }
 
 // supplement returns the event that a valid row needs besides its status, or nil: the affirmation
@@ -224,8 +241,7 @@ func (v *view) voidEndOfPerson(r *row, h history) bool {
 		return false
 	}
 
-	_, edited := v.editedEnd(r)
-	return !edited
+	return !v.statesNewEnd(r)
 }
 
 // voidEndToReplace returns the latest void end in h if one is due, and otherwise nil. The table
