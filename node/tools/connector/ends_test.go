@@ -512,3 +512,23 @@ func TestARepairIsNoEditOfTheEnd(t *testing.T) {
 		},
 	}.run(t, "expires")
 }
+
+func TestABadTimeLeavesTheRestOfAFilesRow(t *testing.T) {
+	file := ",valid," + trust.Digest{1}.String()
+	stories{
+		"an unreadable start": {
+			{"?" + file, "affirmation-valid"},
+			{"?" + file + ",2020-01-01,soon", "affirmation-valid+end [bad-time]"},
+		},
+		"a change in the future": {
+			{"?" + file, "affirmation-valid"},
+			{"?" + file + ",2020-01-01,,2999-01-01", "affirmation-valid+end [bad-time]"},
+		},
+		"an unreadable end stays, and the link is sent": {
+			{"?" + file + ",2998-01-01", "affirmation-valid+end"},
+			{"?" + file + ",soon", "[bad-time]"},
+			{"a" + file + ",soon", "affirmation-valid+end valid [bad-time]"},
+		},
+		"a first affirmation waits": {{"a,valid ?" + file + ",2998-01-01,soon", "[bad-time]"}},
+	}.run(t, "digest", "expires", "effective", "changed")
+}

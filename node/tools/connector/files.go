@@ -268,7 +268,7 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 	}
 
 	inForce := r.status == statuslog.StatusValid && r.effective <= now.Add(clockSlack)
-	if !inForce || r.flaw.hidesStatus() || r.flaw == BadTime {
+	if !inForce || r.flaw.hidesStatus() {
 		return nil, 0
 	}
 
@@ -303,9 +303,7 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		}
 	}
 
-	// A row has only its worst flaw, so BadFile may hide that its end is unreadable.
-	endUnknown := r.expires.IsZero() && r.flaw == BadFile
-	if v.voidEndOfPerson(r, h) || (endUnknown && s.VoidEnd != nil) {
+	if v.voidEndOfPerson(r, h) || (r.endUnknown() && s.VoidEnd != nil) {
 		return onlyLink(e, h, s), InDoubt
 	}
 
@@ -317,7 +315,7 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		e.Expires = s.Expires
 		e.SourceCode = ""
 		problem = overruled(r, s, now)
-	} else if endUnknown {
+	} else if r.endUnknown() {
 		e.Expires = s.Expires
 	}
 
@@ -327,7 +325,7 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 	upToDate := e.Licence == nil && (sameEnd || bothEnded)
 
 	switch {
-	case s.Entry == nil && r.flaw == BadFile:
+	case s.Entry == nil && r.flaw >= BadTime: // a first affirmation needs a sound file and sound times
 		return nil, problem
 	case s.Entry == nil:
 		e.Effective = min(cmp.Or(r.effective, now), now)
