@@ -250,7 +250,7 @@ func (h *history) statedBy(e *statuslog.Entry) *statuslog.Entry {
 //   - The status is in doubt, and the row says valid. A person has to settle the doubt.
 //   - The log has an adverse status that is not final, the row has no final status either, and
 //     mayReplace finds the row too old to replace it.
-func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
+func (v *view) decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
 	if r.obsolete(now) || (r.missing && h.movedAway()) {
 		return nil, 0
 	}
@@ -288,7 +288,10 @@ func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
 	}
 
 	endIsDue := want.status == statuslog.StatusValid && due(want.expires, now) // see expiryLead
-	if !want.status.Final() && !endIsDue {
+
+	// As in supplement, the row's end must not replace an earlier one that a person has stated.
+	statesEnd := endIsDue && !v.endedByPerson(r, h.statedBy(s.LastEnd)) && !v.voidEndOfPerson(r, h)
+	if !want.status.Final() && !statesEnd {
 		want.expires = 0
 	}
 

@@ -29,6 +29,7 @@ const dayOne trust.Time = 1_700_000_000
 // person who corrects the last event, backdated to the first day. "lost" loses the state directory,
 // and "unseen:" marks an event of another one that was backdated to the first day.
 func play(t *testing.T, story string) string {
+	v := emptyView(t)
 	h := history{subject: someKey.subject()}
 	now := dayOne + 100*trusttest.Day
 	var last *row
@@ -86,10 +87,10 @@ func play(t *testing.T, story string) string {
 
 		r, _ = r.after(last, last, uint64(i))
 		var e *statuslog.Event
-		if e, problem = decide(&r, h, now); e != nil {
+		if e, problem = v.decide(&r, h, now); e != nil {
 			entry.Event = *e
 			h.entries = append(h.entries, entry)
-			if again, _ := decide(&r, h, now); again != nil {
+			if again, _ := v.decide(&r, h, now); again != nil {
 				t.Errorf("%s: step %d is sent twice", story, i)
 			}
 		}

@@ -3,6 +3,7 @@ package connector
 import (
 	"cmp"
 	"testing"
+	"time"
 
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust"
@@ -441,7 +442,7 @@ func TestTheEndOfADeletedRow(t *testing.T) {
 		settled := last
 		settled.expires = test.settled
 		r, _ := row{key: someKey, missing: true}.after(&last, &settled, 1)
-		e, problem := decide(&r, h, now)
+		e, problem := v.decide(&r, h, now)
 		supplement, _ := v.supplement(&r, h, e, problem, now)
 		if e = cmp.Or(e, supplement); e != nil {
 			log(*e, now)
@@ -531,4 +532,23 @@ func TestABadTimeLeavesTheRestOfAFilesRow(t *testing.T) {
 		},
 		"a first affirmation waits": {{"a,valid ?" + file + ",2998-01-01,soon", "[bad-time]"}},
 	}.run(t, "digest", "expires", "effective", "changed")
+}
+
+func TestAReinstatementLeavesAPersonsEnd(t *testing.T) {
+	dueRow := ",valid," + time.Now().Add(time.Hour).Format(time.RFC3339)
+	stories{
+		"the row is restored": {
+			{"list a,valid,2020-01-01", "valid+end"},
+			{"ab" + dueRow, "valid+end [by-person]"},
+			{"b" + dueRow, "other [missing]"},
+			{"ab" + dueRow, "valid"},
+			{"ab" + dueRow, "[by-person]"},
+		},
+		"it returns with an edited end": {
+			{"list a,valid,2020-01-01", "valid+end"},
+			{"a,valid,2998-01-01 b,valid", "[by-person]"},
+			{"b,valid", "other [missing]"},
+			{"b,valid a" + dueRow, "valid+end"},
+		},
+	}.run(t, "expires")
 }

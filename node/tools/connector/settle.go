@@ -127,7 +127,7 @@ func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*
 	var t pendingCounts
 	for r := range v.rows(tablePending) {
 		if r.since > s.Cleared && !r.obsolete(trust.TimeOf(now)) {
-			e, problem := decide(r, v.history(r), trust.TimeOf(now))
+			e, problem := v.decide(r, v.history(r), trust.TimeOf(now))
 			t.add(r, v.effect(r, e, trust.TimeOf(now)), problem, &s.ChangeBudget)
 		}
 	}
@@ -339,7 +339,7 @@ func (c *Connector) sendPending(
 
 	for r := range v.rows(tablePending) {
 		h := v.history(r)
-		e, problem := decide(r, h, now)
+		e, problem := v.decide(r, h, now)
 		cleared := r.since <= s.Cleared || (s.clearsAdverse(r.since) && v.effect(r, e, now).adverse)
 		switch {
 		case v.err != nil:

@@ -72,7 +72,7 @@ func differences(ctx context.Context, v *view, table *sorter, found func(*row) e
 		next, changed := r.after(last, nil, 0)
 		if !changed {
 			h := v.history(&next)
-			e, problem := decide(&next, h, now)
+			e, problem := v.decide(&next, h, now)
 			supplement, problem := v.supplement(&next, h, e, problem, now)
 			noted := cmp.Or(v.row(tableProblems, r.key), &row{})
 			changed = e != nil || supplement != nil || problem != noted.flaw || next.obsolete(now)
