@@ -552,3 +552,19 @@ func TestAReinstatementLeavesAPersonsEnd(t *testing.T) {
 		},
 	}.run(t, "expires")
 }
+
+func TestAFilesEndFromAListIsAPersons(t *testing.T) {
+	file := "?,valid," + trust.Digest{1}.String()
+	stories{
+		"it stays until the row's end is edited": {
+			{"list " + file + ",2020-01-01", "affirmation-valid+end"},
+			{file + ",2998-01-01", "[by-person]"},
+			{file + ",2999-01-01", "affirmation-valid+end"},
+		},
+		"a table without ends leaves it": {
+			{file, "affirmation-valid"},
+			{"list " + file + ",2020-01-01", "affirmation-valid+end"},
+			{file, ""},
+		},
+	}.run(t, "digest", "expires")
+}

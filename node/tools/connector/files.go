@@ -317,6 +317,8 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		problem = overruled(r, s, now)
 	} else if r.endUnknown() {
 		e.Expires = s.Expires
+	} else if r.fromList && !r.expires.IsZero() { // as in endOf, this end is a person's statement
+		e.SourceCode = r.word
 	}
 
 	void := voidEndToReplace(r, h, s, now)
