@@ -4,7 +4,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/status/statement"
 )
 
 const MaxCRLEvents = maxCRLEvents
@@ -16,3 +20,30 @@ func (h *Handler) Importing() *sync.Mutex { return &h.importing }
 func (h *Handler) CRLBodies() *route.BodyQuota { return h.crlBodies }
 
 func (h *Handler) SetPublishTimeout(d time.Duration) { h.publishTimeout = d }
+
+type States = states
+
+var (
+	StatesOf         = (*Handler).statesOf
+	DraftAffirmation = states.draftAffirmation
+	DraftIssuance    = states.draftIssuance
+	DraftForFile     = states.draftForFile
+	DraftForLicence  = states.draftForLicence
+)
+
+// PresentLicence returns c as examine would.
+func PresentLicence(c *credential.Credential, subject trust.Subject) *presented {
+	return &presented{History: api.History{Identifier: c.Identifier, Subject: subject}, credential: c}
+}
+
+// PresentFile returns a bare file whose ranges have the digests {1}, {2} and so on.
+func PresentFile(ranges []statement.Range) *presented {
+	p := new(presented)
+	for i, r := range ranges {
+		r.Subject = trust.Subject{byte(i + 1)}
+		p.ranges = append(p.ranges, r)
+		p.Ranges = append(p.Ranges, trust.Digest{byte(i + 1)})
+	}
+
+	return p
+}

@@ -1,0 +1,191 @@
+package issuing_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/issuing"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// A drafting is a log in which licence R is revoked, version 2 of licence V has replaced version 1,
+// and the issuance of version 2 of licence I is recorded.
+type drafting struct {
+	authority string
+	states    issuing.States
+}
+
+func TestDrafts(t *testing.T) {
+	k := newKeyed(t)
+	k.name(k.one)
+	f := k.holding(k.one)
+	d := drafting{authority: k.Operated.Code}
+
+	issuance := statement.Issuance(d.licence("I", 2))
+	request := k.said("", "")
+	request.Body = string(trusttest.Must(strictjson.Marshal(api.Events{
+		Authority: d.authority,
+		Events: []api.Event{
+			{Identifier: d.licence("R", 1).Identifier, Status: "revoked"},
+			{Identifier: d.licence("V", 2).Identifier, Status: "valid"},
+			api.EventOf(&issuance.Event),
+		},
+	})))
+	apitest.Read(t, f.Send(request), new(api.Receipt))
+
+	log := trusttest.Must(f.Issuing.Source.OwnLogAt(t.Context(), "", 0, f.Issuing.Now()))
+	defer log.Close()
+
+	d.states = issuing.StatesOf(f.Issuing, log, d.authority)
+	t.Run("affirmation", d.testAffirmation)
+	t.Run("issuance", d.testIssuance)
+	t.Run("file", d.testFile)
+	t.Run("licence", d.testLicence)
+}
+
+func (d drafting) licence(serial string, version int) *credential.Credential {
+	id := trusttest.Must(identifier.NewLicence("11100000000013338W011", d.authority, serial, version)).Text()
+	return &credential.Credential{Identifier: id, Message: []byte(id)}
+}
+
+func (d drafting) subject(t *testing.T, c *credential.Credential) trust.Subject {
+	t.Helper()
+	if c.Identifier == "" {
+		return trust.Subject{9}
+	}
+
+	subject, _, err := d.states.Named(c.Identifier)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	return subject
+}
+
+// describeDraft returns the kind, the status and the form of the name of each event, or "refused".
+func describeDraft(events []api.Event, err error) string {
+	if _, refused := trust.AsRefusal(err); refused {
+		return "refused"
+	}
+
+	if err != nil {
+		return err.Error()
+	}
+
+	var all []string
+	for _, e := range events {
+		text := e.Status
+		if e.Kind != "" && e.Kind != "credential" {
+			text += " " + e.Kind
+		}
+
+		switch {
+		case e.Subject != nil:
+			text += " by subject"
+		case e.Identifier != "":
+			text += " by identifier"
+		default:
+			text += fmt.Sprintf(" of range %d", e.File[0])
+		}
+
+		all = append(all, text)
+	}
+
+	return strings.Join(all, ", ")
+}
+
+func rangeWith(status statuslog.Status) statement.Range {
+	return statement.Range{Own: statuslog.State{Status: status, Final: status.Final(), Entry: new(statuslog.Entry)}}
+}
+
+func (d drafting) testAffirmation(t *testing.T) {
+	affirmed := statement.Range{Affirmed: new(statement.Terms)}
+	end := trusttest.Must(statement.ParseEnd("2090-01-01"))
+	for name, c := range map[string]struct {
+		ranges []statement.Range
+		end    *trust.Time
+		want   string
+	}{
+		"new revision": {[]statement.Range{affirmed, {}}, nil, "valid affirmation of range 2"},
+		"repeated":     {[]statement.Range{affirmed}, nil, ""},
+		"new end":      {[]statement.Range{affirmed}, &end, "valid affirmation of range 1"},
+		"suspended":    {[]statement.Range{rangeWith(statuslog.StatusSuspended), {}}, nil, "refused"},
+	} {
+		terms := statement.Affirmation{Expires: c.end}
+		got := describeDraft(issuing.DraftAffirmation(d.states, issuing.PresentFile(c.ranges), terms))
+		if got != c.want {
+			t.Errorf("%s: draftAffirmation() = %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func (d drafting) testIssuance(t *testing.T) {
+	const implied = "valid by subject, superseded by subject"
+	for name, c := range map[string]struct {
+		licence *credential.Credential
+		want    string
+	}{
+		"first version":  {d.licence("N", 1), "valid issuance by subject"},
+		"second version": {d.licence("N", 2), "valid issuance by subject, " + implied},
+		"lower revoked":  {d.licence("R", 2), "valid issuance by subject"},
+		"recorded":       {d.licence("I", 2), implied},
+	} {
+		p := issuing.PresentLicence(c.licence, d.subject(t, c.licence))
+		got := describeDraft(issuing.DraftIssuance(d.states, p))
+		if got != c.want {
+			t.Errorf("%s: draftIssuance() = %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func (d drafting) testFile(t *testing.T) {
+	suspension := statuslog.Event{Status: statuslog.StatusSuspended}
+	replaced := d.subject(t, d.licence("V", 1))
+	for name, c := range map[string]struct {
+		ranges []statement.Range
+		want   string
+	}{
+		"every range": {[]statement.Range{{}, {}}, "suspended file of range 1, suspended file of range 2"},
+		"one has it":  {[]statement.Range{rangeWith(statuslog.StatusSuspended), {}}, "suspended file of range 2"},
+		"final":       {[]statement.Range{rangeWith(statuslog.StatusRevoked)}, "refused"},
+		"replaced":    {[]statement.Range{{Affirmed: &statement.Terms{Licence: &replaced}}}, "refused"},
+	} {
+		got := describeDraft(issuing.DraftForFile(d.states, issuing.PresentFile(c.ranges), suspension))
+		if got != c.want {
+			t.Errorf("%s: draftForFile() = %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func (d drafting) testLicence(t *testing.T) {
+	revocation := statuslog.Event{Status: statuslog.StatusRevoked}
+	correction := statuslog.Event{Status: statuslog.StatusValid, Corrects: new(statuslog.EventRef)}
+	for name, c := range map[string]struct {
+		licence *credential.Credential
+		event   statuslog.Event
+		want    string
+	}{
+		"current":     {d.licence("V", 2), revocation, "revoked by identifier"},
+		"handle":      {new(credential.Credential), revocation, "revoked by subject"},
+		"repeated":    {d.licence("R", 1), revocation, ""},
+		"replaced":    {d.licence("V", 1), revocation, "refused"},
+		"correction":  {d.licence("N", 1), correction, "refused"},
+		"lifts final": {d.licence("R", 1), statuslog.Event{Status: statuslog.StatusValid}, "refused"},
+		"also final":  {d.licence("R", 1), statuslog.Event{Status: statuslog.StatusRescinded}, "rescinded by identifier"},
+	} {
+		p := issuing.PresentLicence(c.licence, d.subject(t, c.licence))
+		got := describeDraft(issuing.DraftForLicence(d.states, p, c.event))
+		if got != c.want {
+			t.Errorf("%s: draftForLicence() = %q, want %q", name, got, c.want)
+		}
+	}
+}
