@@ -135,7 +135,6 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 
 	if err == nil {
 		err = m.store.Sync()
-
 	}
 
 	if err == nil && len(good) > 0 {

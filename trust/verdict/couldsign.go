@@ -305,6 +305,7 @@ func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
 		if !isCABelowRoot && c.NamesCRL() {
 			v.once(CRLNotChecked, "")
 		}
+
 	case p.Entry.Status == national.Withdrawn: // no newer CRL can arrive
 	case moment > newest.Expires:
 		code := CRLStale

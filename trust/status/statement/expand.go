@@ -316,6 +316,7 @@ func (x *expansion) passOn(s *Statement) error {
 		if licence.Status != s.Status || repeatsLater {
 			x.add(e)
 		}
+
 	case passedOn && !licence.Final: // s reinstates the file
 		x.add(e)
 	case adverse(licence.Status):

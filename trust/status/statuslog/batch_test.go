@@ -326,7 +326,6 @@ func TestEventRules(t *testing.T) {
 			e.Kind = KindCertificate
 		}, trust.Malformed, "kind crl has a link"},
 		{"crl number in hexadecimal", func(_ *Batch, e *Event) {
-
 			e.Kind = KindCRL
 			e.Status = StatusValid
 			e.Expires = monday
