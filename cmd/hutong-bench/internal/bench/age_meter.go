@@ -117,6 +117,7 @@ func (r *ageRun) await(ctx context.Context, what string, n *localnet.Node, check
 	began := time.Now()
 	reported := began
 	within := syncWithin + time.Duration(r.Log.Events)*100*time.Microsecond
+	within += time.Duration(r.Log.Singles) * time.Millisecond // the node examines batches at a small share of a core
 	return localnet.Retry(ctx, what, within, func(ctx context.Context) error {
 		err := check()
 		if err == nil {
