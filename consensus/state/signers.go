@@ -45,7 +45,15 @@ func FirstDifference(old, next *list.Signers) uint64 {
 func firstKeyDifference(old, next []list.KeySpan) uint64 {
 	first := uint64(NoDifference)
 	after := boundariesOf(next)
-	for id, before := range boundariesOf(old) {
+	uncompared := boundariesOf(old)
+	for _, span := range old {
+		id := span.ID
+		before := uncompared[id]
+		if before == nil {
+			continue // an earlier span has the same key
+		}
+
+		delete(uncompared, id)
 		if after[id] == nil { // even a leaf outside the spans gets another reason
 			return 0
 		}
@@ -77,7 +85,7 @@ func boundariesOf(spans []list.KeySpan) map[trust.KeyID]boundaries {
 
 // firstDifference returns the first position that lies in a span of only one of b and other.
 func (b boundaries) firstDifference(other boundaries) uint64 {
-	positions := slices.AppendSeq(slices.Collect(maps.Keys(b)), maps.Keys(other))
+	positions := slices.Concat(slices.Sorted(maps.Keys(b)), slices.Sorted(maps.Keys(other)))
 	slices.Sort(positions)
 
 	var open, otherOpen int
