@@ -180,7 +180,11 @@ func (d drafting) testLicence(t *testing.T) {
 		"replaced":    {d.licence("V", 1), revocation, "refused"},
 		"correction":  {d.licence("N", 1), correction, "refused"},
 		"lifts final": {d.licence("R", 1), statuslog.Event{Status: statuslog.StatusValid}, "refused"},
-		"also final":  {d.licence("R", 1), statuslog.Event{Status: statuslog.StatusRescinded}, "rescinded by identifier"},
+		"also final": {
+			d.licence("R", 1),
+			statuslog.Event{Status: statuslog.StatusRescinded},
+			"rescinded by identifier",
+		},
 	} {
 		p := issuing.PresentLicence(c.licence, d.subject(t, c.licence))
 		got := describeDraft(issuing.DraftForLicence(d.states, p, c.event))
