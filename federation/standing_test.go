@@ -21,7 +21,9 @@ func TestStandingNamesAPeerThatIsAhead(t *testing.T) {
 		report := func(lead uint64, want ...trust.Province) {
 			claimed := *w.at[sh].reg.View().Provinces[sh].Head
 			claimed.Sequence += lead
+			w.at[zj].reg.mu.Lock()
 			w.at[zj].reg.change(sh, func(p *registry.Province) { p.Head = &claimed })
+			w.at[zj].reg.mu.Unlock()
 			later(2 * time.Minute)
 
 			if _, ahead := w.at[sh].node.Standing(); !slices.Equal(ahead, want) {
