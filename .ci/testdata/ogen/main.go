@@ -1,4 +1,4 @@
-// This program verifies a licence of the demo at the present local time, through the client that
+// Command ogen verifies a licence of the demo at the present local time, through the client that
 // .ci/ogen generates. Its input is the output of hutong demo --serve --json.
 package main
 
