@@ -357,6 +357,25 @@ func (c *Client) PublishList(ctx context.Context, envelope []byte) (api.ListAcce
 	})
 }
 
+// PublishListUntilCounted repeats PublishList until the cluster has counted its status log under the
+// list. Each request advances the count, so there is no pause and no limit but ctx. It calls
+// counting before each repetition.
+func (c *Client) PublishListUntilCounted(
+	ctx context.Context,
+	envelope []byte,
+	counting func(),
+) (api.ListAccepted, error) {
+	for {
+		accepted, err := c.PublishList(ctx, envelope)
+		problem, answered := errors.AsType[*ProblemError](err)
+		if !answered || problem.Code != "counting" {
+			return accepted, err
+		}
+
+		counting()
+	}
+}
+
 // Node returns the state of the first node.
 func (c *Client) Node(ctx context.Context) (api.NodeState, error) {
 	return call[api.NodeState](ctx, c, request{path: "/v1/node", to: firstNode})

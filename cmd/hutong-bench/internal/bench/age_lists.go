@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -34,7 +33,8 @@ func (r *ageRun) publishList(ctx context.Context, operation string, draft *list.
 	signed := r.own.RecordList(must(draft.Sign(must(sm2sig.FromScalar(r.ListKey)))))
 	var recordChanges func()
 	err := r.spread(ctx, operation, func() error {
-		return r.sendUntilCounted(ctx, signed.Raw)
+		_, err := r.node.Client.PublishListUntilCounted(ctx, signed.Raw, func() {})
+		return err
 	}, func() { recordChanges = r.meter(operation+": coordinator's changes", r.node) })
 	if err != nil {
 		return err
@@ -55,17 +55,6 @@ func (r *ageRun) publishList(ctx context.Context, operation string, draft *list.
 	r.settle(ctx)
 	recordChanges()
 	return nil
-}
-
-// sendUntilCounted repeats a list while the node counts its log under it.
-func (r *ageRun) sendUntilCounted(ctx context.Context, envelope []byte) error {
-	for {
-		_, err := r.node.Client.PublishList(ctx, envelope)
-		problem, answered := errors.AsType[*client.ProblemError](err)
-		if !answered || problem.Code != "counting" {
-			return err
-		}
-	}
 }
 
 func (r *ageRun) renewNational(ctx context.Context) error {

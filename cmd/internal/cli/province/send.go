@@ -93,22 +93,16 @@ func (b *publication) sendList(d *list.Document) error {
 // countingNotice is the time between two messages about a long count.
 const countingNotice = 10 * time.Second
 
-// sendUntilCounted sends d until the cluster has counted its status log under it. Each request
-// advances the count, so there is no pause and --wait does not apply.
+// sendUntilCounted sends d until the cluster has counted its status log under it. --wait does not
+// apply, because each request advances the count.
 func (b *publication) sendUntilCounted(n *client.Client, d *list.Document) (api.ListAccepted, error) {
 	var announced time.Time
-	for {
-		accepted, err := n.PublishList(b.c.Context(), d.Raw)
-		problem, answered := errors.AsType[*client.ProblemError](err)
-		if !answered || problem.Code != "counting" {
-			return accepted, err
-		}
-
+	return n.PublishListUntilCounted(b.c.Context(), d.Raw, func() {
 		if time.Since(announced) >= countingNotice {
 			cli.Stderr(b.c).Printf("waiting for the cluster to count the status log under trust list %d\n", d.Number)
 			announced = time.Now()
 		}
-	}
+	})
 }
 
 // toFile signs without a network, and writes the documents to --out.
