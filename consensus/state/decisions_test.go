@@ -5,6 +5,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -45,6 +46,9 @@ func TestApplyChecksCommands(t *testing.T) {
 	proposal := func(officer, key string) any {
 		return &OpenProposal{Now: later, Officer: Officer{Name: officer}, Key: key, Events: events}
 	}
+	enroll := func(token byte, id, address string) any {
+		return &Enroll{Now: later, Token: trust.Digest{token}, Member: Member{ID: id, Address: address}}
+	}
 	otherEpoch := &NewList{Facts: Facts{Summary: *foreignList.Summary()}}
 	otherEpoch.Facts.Summary.Province = own.Code
 	otherEpoch.Facts.Summary.Epoch = 2
@@ -53,6 +57,7 @@ func TestApplyChecksCommands(t *testing.T) {
 		{"too many batches", &AppendBatches{Batches: make([][]byte, MaxBatches+1)}, trust.TooLarge},
 		{"empty request", divided(Part{}, Part{Count: 1}), trust.Malformed},
 		{"requests exceed the batch", divided(Part{Count: 2}), trust.Malformed},
+		{"one key for two requests", divided(Part{Key: "k", Count: 1}, Part{Key: "k", Count: 1}), trust.Malformed},
 		{"list of another epoch", &PublishList{Basis: r.basis(), New: otherEpoch}, trust.WrongEpoch},
 		{"own leaves from outside", &StageLeaves{Province: own.Code}, trust.ForeignProvince},
 		{"proof before any head", &RecordProof{Basis: r.basis(), Province: foreign.Code}, trust.Incomplete},
@@ -75,12 +80,65 @@ func TestApplyChecksCommands(t *testing.T) {
 		{"rival proposal", proposal("li", "2"), Conflict},
 		{"data directory", &Register{ID: "a", Incarnation: Incarnation{1}}, ""},
 		{"another data directory", &Register{ID: "a", Incarnation: Incarnation{2}}, trust.MemberExists},
+		{"join token", &AddToken{Now: later, Token: trust.Digest{1}, Expires: later + 60}, ""},
+		{"another join token", &AddToken{Now: later, Token: trust.Digest{2}, Expires: later + 60}, ""},
+		{"member", enroll(1, "b", "10.0.0.2:7101"), ""},
+		{"member at the same address", enroll(2, "c", "10.0.0.2:7101"), trust.MemberExists},
+		{"the first moves", &Relocate{Now: later, ID: "b", Address: "10.0.0.3:7101"}, ""},
+		{"so its address is free", enroll(2, "c", "10.0.0.2:7101"), ""},
 		{"head signed twice", &SignHead{Basis: r.basis(), Raw: r.own().Head.Raw}, ""},
 		{"no head pending", &SignHead{Basis: r.basis(), Raw: foreignHead}, trust.NotReady},
 		{"a stored head is not lost", &StartRecovery{Basis: r.basis(), Head: r.own().Head.Raw}, ""},
 		{"so heads continue", &PrepareHead{Now: later}, ""},
 		{"not the pending head", &SignHead{Basis: r.basis(), Raw: foreignHead}, trust.DigestMismatch},
 	})
+}
+
+// Rule N5 of docs/spec.md.
+func TestFirstNationalListMustBePinned(t *testing.T) {
+	d := consensustest.New().National()
+	for pin, want := range map[trust.Digest]trust.RefusalCode{d.Digest: "", {1}: trust.NotPinned} {
+		reply, err := Refusal(checkNational(nil, d, &AcceptNational{Now: consensustest.Start, Pin: pin}))
+		if err != nil || reply.Code != want {
+			t.Errorf("checkNational(pin %s) = %q, %v, want %q", pin.Short(), reply.Code, err, want)
+		}
+	}
+}
+
+func TestListThatWasComparedWithAnotherIsStale(t *testing.T) {
+	r := newReplicas(t, 1, 0)
+	next := r.world.Provinces[consensustest.Own].NextList(nil)
+	entry, _ := r.world.National().Province(consensustest.Own)
+	facts := &NewList{Facts: *NewFacts(next, entry, r.world.National().Roots), Before: trust.Digest{1}}
+
+	if got := r.try(&PublishList{Now: later, Basis: r.basis(), Raw: next.Raw, New: facts}); got.Outcome != Stale {
+		t.Errorf("Apply() = %+v, want a stale outcome", got)
+	}
+}
+
+func TestLogExtends(t *testing.T) {
+	r := newReplicas(t, 1, 0)
+	earlier := r.own().Log
+	r.revoke(numbered(1))
+	v, p := r.read()
+
+	type log = registry.LogInfo
+	for _, test := range []struct {
+		name    string
+		earlier log
+		want    bool
+	}{
+		{"empty", log{}, true},
+		{"a prefix", earlier, true},
+		{"the same", p.Log, true},
+		{"shorter, with another root", log{Size: earlier.Size, Root: p.Log.Root}, false},
+		{"as long, with another root", log{Size: p.Log.Size, Root: earlier.Root}, false},
+		{"longer", log{Size: p.Log.Size + 1, Root: p.Log.Root}, false},
+	} {
+		if got, err := LogExtends(v, p, test.earlier); err != nil || got != test.want {
+			t.Errorf("LogExtends(%s) = %t, %v, want %t", test.name, got, err, test.want)
+		}
+	}
 }
 
 func TestChangedAffirmationNeedsApproval(t *testing.T) {

@@ -1,0 +1,164 @@
+package state
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// signHead returns a head of a province with an empty log, unless change gives it another.
+func (r *replicas) signHead(code trust.Province, sequence uint64, change func(*head.Head)) []byte {
+	return r.world.Provinces[code].NextHead(later+trust.Time(sequence), func(h *head.Head) {
+		h.Sequence = sequence
+		if change != nil {
+			change(h)
+		}
+	}).Raw
+}
+
+func inNextEpoch(h *head.Head) { h.Epoch++ }
+
+func issuedLater(h *head.Head) { h.Issued++ }
+
+// The cluster has lost its head 2. It had appended that head's last batch again, and one further.
+func TestRecoveryAppendsOnlyWhatTheLostHeadLacks(t *testing.T) {
+	const now = later + 10
+	r := newReplicas(t, 1, 0)
+	own := r.world.Provinces[consensustest.Own]
+	published := own.Batch(2, consensustest.Revoked("published"))
+	unpublished := own.Batch(3, consensustest.Revoked("unpublished"))
+	r.apply(&AppendBatches{Now: later + 1, Batches: [][]byte{published, unpublished}})
+
+	v, _ := r.read()
+	leaves := [][]byte{consensustest.Must(Leaf(v, own.Code, 0)), consensustest.Must(Leaf(v, own.Code, 1))}
+	tree := statuslog.NewTree()
+	for _, leaf := range leaves {
+		tree.Append(leaf)
+	}
+
+	pinLeaves := func(h *head.Head) { h.Log = national.LogState{Size: tree.Size(), Root: tree.Root()} }
+	lost := r.signHead(own.Code, 2, pinLeaves)
+	start := func(raw []byte) any { return &StartRecovery{Now: now, Basis: r.basis(), Head: raw} }
+	finish := func(raw []byte) any { return &FinishRecovery{Now: now, Basis: r.basis(), HighestHeads: [][]byte{raw}} }
+	accept := &AcceptUpdate{Now: now, Basis: r.basis(), Province: own.Code, Head: lost, From: 1, Leaves: leaves[1:]}
+	accept.Basis.Size = 1
+
+	r.run([]commandStep{
+		{"a head of another epoch", start(r.signHead(own.Code, 2, inNextEpoch)), trust.WrongEpoch},
+		{"the lost head", start(lost), ""},
+		{"finishing without it", finish(lost), trust.NotReady},
+		{"taking it back", accept, ""},
+		{"finishing with a rival of it", finish(r.signHead(own.Code, 2, nil)), trust.NotReady},
+		{"finishing", finish(lost), ""},
+	})
+
+	var numbers []uint64
+	v, p := r.read()
+	err := BatchesFrom(v, p, 0, func(s *statuslog.SignedBatch) error {
+		numbers = append(numbers, s.Number)
+		return nil
+	})
+	if want := []uint64{1, 2, 3}; err != nil || !slices.Equal(numbers, want) {
+		t.Errorf("the batches after the recovery = %v, %v, want %v", numbers, err, want)
+	}
+}
+
+// The lost leaves may differ from those that the backup had not published.
+func TestRestoredClusterFirstMovesItsUnpublishedLeaves(t *testing.T) {
+	r := newReplicas(t, 1, 0)
+	own := r.world.Provinces[consensustest.Own]
+	r.apply(&AppendBatches{Now: later, Batches: [][]byte{own.Batch(2, consensustest.Revoked("unpublished"))}})
+	r.restore()
+
+	stage := &StageLeaves{Now: later, Province: own.Code, From: 2}
+	r.run([]commandStep{{"own leaves", stage, trust.NotReady}})
+}
+
+// restore marks the first replica as restored from a backup.
+func (r *replicas) restore() {
+	r.t.Helper()
+	b := r.all[0].store.NewBatch()
+	if err := MarkRecovering(b, r.all[0].View(), later, "restored", false); err != nil {
+		r.t.Fatal(err)
+	}
+
+	if err := b.Commit(); err != nil {
+		r.t.Fatal(err)
+	}
+
+	r.all[0].reload()
+}
+
+func TestRecoverySetsMinimumHeads(t *testing.T) {
+	const now = later + 10
+	r := newReplicas(t, 1, 0)
+	code := consensustest.Foreign
+	r.world.Provinces[code].NextList(nil)
+	r.restore()
+
+	highest := r.signHead(code, 5, nil)
+	presented := [][]byte{highest, r.signHead(code, 3, nil), r.signHead(code, 9, inNextEpoch)}
+	r.apply(&FinishRecovery{Now: now, Basis: r.basis(), HighestHeads: presented})
+
+	// A head that passes the minimum is refused later, because its trust list is not attached.
+	accept := func(raw []byte) any { return &AcceptUpdate{Now: now, Basis: r.basis(), Province: code, Head: raw} }
+	r.run([]commandStep{
+		{"a lower head", accept(r.signHead(code, 4, nil)), trust.Rollback},
+		{"a rival of the minimum", accept(r.signHead(code, 5, issuedLater)), trust.Equivocation},
+		{"the minimum", accept(highest), trust.Incomplete},
+		{"a higher head", accept(r.signHead(code, 6, nil)), trust.Incomplete},
+	})
+}
+
+// Rule E3 of docs/spec.md.
+func TestProofMustConcernTheProvinceAndItsEpoch(t *testing.T) {
+	r := newReplicas(t, 1, 0)
+	r.world.Provinces[consensustest.Foreign].NextList(nil)
+	record := func(signer trust.Province, epochsAhead uint64) any {
+		sign := func(after trust.Time) []byte {
+			return r.signHead(signer, 1, func(h *head.Head) {
+				h.Epoch += epochsAhead
+				h.Issued += after
+			})
+		}
+
+		return &RecordEquivocation{Basis: r.basis(), Province: consensustest.Foreign, A: sign(0), B: sign(1)}
+	}
+
+	r.run([]commandStep{
+		{"heads of another province", record(consensustest.Own, 0), trust.Malformed},
+		{"heads of another epoch", record(consensustest.Foreign, 1), trust.WrongEpoch},
+		{"its heads", record(consensustest.Foreign, 0), ""},
+	})
+}
+
+func TestMayPrepareHead(t *testing.T) {
+	held := newReplicas(t, 1, 0).all[0].provinces[consensustest.Own]
+	compromise := func(p *province) {
+		p.entry.Compromised = new(national.Compromise)
+		p.entry.Compromised.Head.Epoch = p.entry.Epoch
+	}
+
+	for _, test := range []struct {
+		name   string
+		change func(*province)
+		want   trust.RefusalCode
+	}{
+		{"unchanged", func(*province) {}, ""},
+		{"withdrawn", func(p *province) { p.entry.Status = national.Withdrawn }, trust.NotReady},
+		{"compromised", compromise, trust.NotReady},
+		{"no trust list", func(p *province) { p.list = nil }, trust.NotReady},
+		{"a trust list of an earlier epoch", func(p *province) { p.entry.Epoch++ }, trust.NotReady},
+	} {
+		p := &province{code: held.code, entry: new(*held.entry), list: held.list}
+		test.change(p)
+		if reply, err := Refusal(p.mayPrepareHead()); err != nil || reply.Code != test.want {
+			t.Errorf("%s: mayPrepareHead() = %q, %v, want %q", test.name, reply.Code, err, test.want)
+		}
+	}
+}

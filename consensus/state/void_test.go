@@ -1,0 +1,64 @@
+package state
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// Rule L10 of docs/spec.md: the events of a stolen key become void when its span is closed.
+func TestEventsOfAClosedKey(t *testing.T) {
+	r := newReplicas(t, 1, 0)
+	own := r.world.Provinces[consensustest.Own]
+	request := func(number uint64, key string, events ...statuslog.Event) any {
+		part := Part{Key: key, Count: uint32(len(events))}
+		return &AppendEvents{Now: later, Signed: own.Batch(number, events...), Parts: []Part{part}}
+	}
+	event := func(kind statuslog.Kind, n uint64, status statuslog.Status, end trust.Time) statuslog.Event {
+		return statuslog.Event{
+			Kind:      kind,
+			Subject:   numbered(n),
+			Status:    status,
+			Effective: consensustest.Start,
+			Expires:   end,
+		}
+	}
+	valid := func(n uint64) statuslog.Event { return event(statuslog.KindCredential, n, statuslog.StatusValid, 0) }
+	affirmed := event(statuslog.KindAffirmation, 4, statuslog.StatusValid, later)
+
+	r.apply(request(2, "stolen",
+		event(statuslog.KindCredential, 1, statuslog.StatusRevoked, 0),
+		event(statuslog.KindCredential, 2, statuslog.StatusSuspended, 0),
+		valid(3),
+		affirmed))
+
+	next := consensustest.Key("next status key")
+	r.publish(func(l *list.List) {
+		l.ApprovalAbove = 100
+		a := &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.Authority == police })]
+		closed := list.StatusKey{Key: a.StatusKeys[0].Key, Until: new(uint64(1))}
+		a.StatusKeys = []list.StatusKey{closed, {Key: next.Public(), From: 1}}
+	}, later)
+	own.Authorities[0].StatusKey = next
+
+	// The plain valid is not void, and a file without an affirmation has no state to doubt.
+	v, p := r.read()
+	if got, err := CountDoubts(v, p, func() error { return nil }); err != nil || got != 2 {
+		t.Errorf("CountDoubts() = %d, %v, want 2", got, err)
+	}
+
+	// Otherwise a repeated request would get a receipt for events that do not count.
+	if got, err := PriorResultOf(v, p, police, "stolen"); err != nil || got != nil {
+		t.Errorf("PriorResultOf(the key of a void batch) = %+v, %v, want none", got, err)
+	}
+
+	r.run([]commandStep{
+		{"valid after a void revocation", request(2, "", valid(1)), ApprovalRequired},
+		{"an affirmation after a void end", request(2, "", affirmed), ApprovalRequired},
+		{"valid after a void suspension", request(2, "", valid(2)), ""},
+	})
+}
