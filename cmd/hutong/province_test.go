@@ -5,8 +5,10 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
@@ -183,6 +185,7 @@ func TestProvinceComparesWithTheNodes(t *testing.T) {
 		{send, emptied, 1, "has lost its data"},
 		{send, otherSettings, 1, "older than what the nodes have"},
 		{send, func(s *state) { s.Province = "320000" }, 1, "it is a node of 320000"},
+		{send, func(s *state) { s.Kind = api.KindMirror }, 3, "it is a mirror"},
 		{send, func(s *state) { s.Settings.Replicated = false }, 2, "has not replicated"},
 		{send, func(s *state) { s.Settings.Restored = now }, 2, "with --settings-only"},
 		{send, func(s *state) { s.Settings.InForce.Restart = []string{"records"} }, 2, "needs a restart"},
@@ -223,5 +226,63 @@ func TestProvinceComparesWithTheNodes(t *testing.T) {
 		}
 		test.change(&s)
 		checkProvince(t, test.line+" --node "+serveNodeState(t, s, published.List.Raw), test.exit, test.want)
+	}
+}
+
+// serveMembers returns the address of a node that reports members, and accepts every change. sent
+// has the last part of the path of the last change.
+func serveMembers(t *testing.T, members []api.ClusterNode, sent *atomic.Value) string {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var response any = api.Done{Done: true}
+		name := path.Base(r.URL.Path)
+		switch name {
+		case "members", "join":
+			response = api.Cluster{Nodes: members}
+		case "join-tokens":
+			response = api.JoinToken{Token: "token", Expires: cli.Now()}
+		}
+
+		if r.Method == http.MethodPost {
+			sent.Store(name)
+		}
+
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = w.Write(trusttest.Must(json.Marshal(response)))
+	}))
+
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func TestProvinceSendsOnlyTheChangesThatTheClusterLacks(t *testing.T) {
+	foundKeyDirectory(t)
+	t.Setenv(cli.TokenVariable, "token")
+
+	type members = []api.ClusterNode
+	leader := api.ClusterNode{ID: "310000-1", Address: "127.0.0.1:7101", Leader: true}
+	added := api.ClusterNode{ID: "310000-2", Address: "127.0.0.1:7102"}
+	for _, step := range []struct {
+		line    string
+		members members
+		exit    int
+		want    string
+		sent    string
+	}{
+		{"node add 127.0.0.1", members{{ID: leader.ID}}, 2, "no leader of the cluster answers", ""},
+		{"node add 310000-2 " + added.Address, members{leader}, 0, "node 310000-2", "join"},
+		{"node add 310000-2 " + added.Address, members{leader, added}, 0, "node 310000-2", ""},
+		{"node move 310000-2 " + added.Address, members{leader, added}, 0, "is now at", ""},
+		{"node move 310000-2 " + added.Address, members{leader, {ID: added.ID}}, 0, "is now at", "move"},
+		{"node remove 310000-2", members{{ID: "320000-1", Leader: true}}, 1, "not a node of 310000", ""},
+		{"node remove 310000-2", members{leader, added}, 0, "is removed", "remove"},
+		{"node remove 310000-2", members{leader}, 0, "is removed", ""},
+		{"node add 310000-2", members{leader}, 3, "never used again", ""},
+	} {
+		var sent atomic.Value
+		sent.Store("")
+		checkProvince(t, step.line+" --node "+serveMembers(t, step.members, &sent), step.exit, step.want)
+		if got := sent.Load(); got != step.sent {
+			t.Errorf("province %s sent %q, want %q", step.line, got, step.sent)
+		}
 	}
 }

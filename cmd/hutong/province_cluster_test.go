@@ -1,6 +1,4 @@
-//go:build integration
-
-package province
+package main
 
 import (
 	"bytes"
@@ -22,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/founding"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	provincecli "github.com/hutong-project/hutong/cmd/internal/cli/province"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -36,6 +35,8 @@ import (
 const (
 	policeCode = "11310000002420084Y"
 	licence    = "11100000000013338W011"
+
+	nextPosition = 7 // in the status log of a fakeCluster
 )
 
 // A fakeCluster is two nodes that share their lists and removals, and check lists as nodes do. Each
@@ -57,6 +58,8 @@ type fakeCluster struct {
 	counting int // number of further lists that are answered with "counting"
 	restored trust.Time
 	mirrors  []api.SettingsPeer
+	keys     []trust.Digest // that the nodes have installed; nil: they do not say
+	locksOut bool           // the nodes refuse all settings with api.LocksOut
 }
 
 // newCluster founds a province with two list keys, lists the authority police, and gives the
@@ -124,7 +127,8 @@ func (f *fakeCluster) change(fn func()) {
 func (f *fakeCluster) run(exit int, line string, want ...string) string {
 	f.t.Helper()
 	var out, errs bytes.Buffer
-	got := cli.Run(cli.Root(Command()), strings.Fields("province "+line), strings.NewReader(""), &out, &errs)
+	args := strings.Fields("province " + line)
+	got := cli.Run(cli.Root(provincecli.Command()), args, strings.NewReader(""), &out, &errs)
 	text := strings.Join(strings.Fields(out.String()+errs.String()), " ")
 	if got != exit || slices.ContainsFunc(want, func(w string) bool { return !strings.Contains(text, w) }) {
 		f.t.Fatalf("province %s = %d, want %d and %q\n%s%s", line, got, exit, want, &out, &errs)
@@ -149,6 +153,16 @@ func (f *fakeCluster) inForce(number uint64, status list.Status) {
 		f.t.Fatalf("in force: list %d with %+v, want list %d in which police is %s",
 			d.Number, d.Anchors[at].Status, number, status)
 	}
+}
+
+// police returns its anchor in the list in force.
+func (f *fakeCluster) police() (a list.Anchor) {
+	f.change(func() {
+		all := f.list().Anchors
+		a = all[slices.IndexFunc(all, func(a list.Anchor) bool { return a.ID == "police" })]
+	})
+
+	return a
 }
 
 // admits reports whether node i has an entry with a name.
@@ -224,12 +238,15 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 			Node:     strconv.Itoa(i),
 			Province: "310000",
 			Settings: new(f.state(i)),
+			Keys:     f.keys,
 			National: &api.NationalState{Sequence: newest.Sequence},
 			Provinces: []api.ProvinceState{{
 				Province:   "310000",
 				List:       d.Number,
 				ListDigest: d.Digest,
 				Refused:    []api.RefusedAnchor{},
+				Local:      true,
+				Log:        api.LogState{Next: nextPosition},
 			}},
 		}
 	case route == "GET /v1/national-list":
@@ -247,6 +264,8 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 
 		f.lists = append(f.lists, d)
 		return http.StatusOK, api.ListAccepted{Number: d.Number, Digest: d.Digest}
+	case route == "POST /v1/settings" && f.locksOut:
+		return http.StatusConflict, string(api.LocksOut)
 	case route == "POST /v1/settings":
 		s := trusttest.Must(settings.Read(body))
 		if s.Number <= f.signed(i).Number {
