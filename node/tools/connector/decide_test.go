@@ -159,11 +159,34 @@ func TestDecide(t *testing.T) {
 		"void:revoked@1 valid@2":                                        "in-doubt in-doubt",
 		"void:revoked@1 revoked@1":                                      "revoked -",
 		flapping + "suspended@2 valid@3":                                "suspended history-full",
+		flapping + "person:valid@1 suspended@2":                         "suspended -", // the last place
 		flapping + "suspended@2 revoked@3":                              "revoked -",
 		flapping + "person:other@2 person:valid@3 suspended@4":          "other history-full",
 	} {
 		if got := play(t, story); got != want {
 			t.Errorf("%s: got %s, want %s", strings.TrimPrefix(story, flapping), got, want)
+		}
+	}
+}
+
+func TestRowLiftsASuspensionOnlyInItsTime(t *testing.T) {
+	suspension := &statuslog.Entry{
+		Recorded: onDay(5),
+		Event:    statuslog.Event{Status: statuslog.StatusSuspended, Effective: onDay(5), SourceCode: sourceCodePrefix},
+	}
+	for _, test := range []struct {
+		name               string
+		changed, effective trust.Time
+		want               Problem
+	}{
+		{"changed after the suspension", onDay(6), 0, 0},
+		{"changed before it", onDay(4), 0, Older},
+		{"effective by now", onDay(6), onDay(9), 0},
+		{"effective tomorrow", onDay(6), onDay(11), NotYet},
+	} {
+		r := row{status: statuslog.StatusValid, at: int64(test.changed) * 1e6, effective: test.effective}
+		if got := mayReplace(&r, suspension, onDay(10)); got != test.want {
+			t.Errorf("mayReplace(a row %s) = %s, want %s", test.name, got, test.want)
 		}
 	}
 }
