@@ -247,3 +247,47 @@ func TestStagedLeavesOfAnotherLogAreDropped(t *testing.T) {
 		})
 	}
 }
+
+func TestHeadWithinTheStagedLeaves(t *testing.T) {
+	r := newReplicas(t, 1, 0)
+	own := r.world.Provinces[consensustest.Own]
+	var staged [][]byte
+	for position := range uint64(2) {
+		signed := own.Batch(position+1, consensustest.Revoked("a"))
+		l := statuslog.Leaf{Position: position, Recorded: later, Signed: signed}
+		staged = append(staged, l.Marshal())
+	}
+
+	tree := statuslog.NewTree()
+	tree.Append(staged[0])
+	for issued, want := range map[trust.Time]trust.RefusalCode{later: "", later - 1: trust.FromFuture} {
+		b := r.all[0].store.NewBatch()
+		defer b.Drop()
+
+		log := &newProvince(consensustest.Foreign).log
+		if err := log.stage(b, &StageLeaves{Leaves: staged}, 0, later); err != nil {
+			t.Fatal(err)
+		}
+
+		h := &head.Document{Head: head.Head{Issued: issued}}
+		h.Log.Size = tree.Size()
+		h.Log.Root = tree.Root()
+		_, err := log.pinnedLeaves(b, &AcceptUpdate{}, h, 0)
+		if reply, fatal := Refusal(err); fatal != nil || reply.Code != want {
+			t.Errorf("pinnedLeaves(a head %d s after its last leaf) = %v, want %q", issued-later, err, want)
+		}
+	}
+}
+
+// Rule H7 of docs/spec.md.
+func TestHeadNeedsTheListThatItPins(t *testing.T) {
+	p := newReplicas(t, 1, 0).all[0].provinces[consensustest.Own]
+	for pinned, want := range map[trust.Digest]trust.RefusalCode{p.list.Digest: "", {1}: trust.Incomplete} {
+		h := *p.head
+		h.TrustList.Digest = pinned
+		_, err := p.pinnedList(nil, &h)
+		if reply, fatal := Refusal(err); fatal != nil || reply.Code != want {
+			t.Errorf("pinnedList(a head that pins %s) = %v, want %q", pinned.Short(), err, want)
+		}
+	}
+}

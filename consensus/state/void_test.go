@@ -62,3 +62,19 @@ func TestEventsOfAClosedKey(t *testing.T) {
 		{"valid after a void suspension", request(2, "", valid(2)), ""},
 	})
 }
+
+// Rule L10 of docs/spec.md: a leaf that no listed key has signed puts no credential in doubt.
+func TestOnlySignedLeavesStayVoidAfterATruncation(t *testing.T) {
+	for verified, want := range map[bool]int{true: 1, false: 0} {
+		l := newCountedLog(t)
+		from := l.log.tree.Size()
+		consensustest.Must(l.log.append(l.b, &l.batch, l.log.nextPosition(), later, verified))
+		l.must(keepTruncated(l.b, &l.log, from))
+
+		e := l.batch.Events[0]
+		got, err := truncatedAbout(l.b, l.code, l.batch.Authority, e.Kind, e.Subject)
+		if err != nil || len(got) != want {
+			t.Errorf("the void events of a leaf (verified: %t) = %+v, %v, want %d", verified, got, err, want)
+		}
+	}
+}
