@@ -20,7 +20,7 @@ func newBlocks(payload []byte) io.ReaderAt {
 	var all blocks
 	buffer := make([]byte, s2.MaxEncodedLen(blockSize))
 	for block := range slices.Chunk(payload, blockSize) {
-		all = append(all, bytes.Clone(s2.EncodeBetter(buffer, block)))
+		all = append(all, bytes.Clone(s2.EncodeSnappyBetter(buffer, block)))
 	}
 
 	return all
