@@ -23,7 +23,7 @@ import (
 
 // The liar has its own copy of the cluster protocol, as an attacker would. The control in
 // liar_control.go fails when the copy is outdated.
-const protocolVersion = 1
+const protocolVersion = 2
 
 // Numbers of forwarded requests; see consensus/requests.go.
 const (
