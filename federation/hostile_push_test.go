@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/hutong-project/hutong/federation/transport"
 	"github.com/hutong-project/hutong/federation/wire"
@@ -255,26 +256,31 @@ func TestUndecidedHeadComesAgain(t *testing.T) {
 	})
 }
 
-func TestPeerOfALaterProtocol(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
-		for _, code := range w.order {
-			w.at[code].addHost()
-		}
+func TestPeerOfAnotherProtocolVersion(t *testing.T) {
+	for served, want := range map[protocol.ID]string{
+		"/hutong/exchange/1": "only version 1 of this protocol, and this node version 2; it runs 1.0.0-rc.1",
+		"/hutong/exchange/3": "only version 3 of this protocol, and this node version 2; install a newer release",
+	} {
+		bubble(t, func(t *testing.T) {
+			w := newWorld(t, sh, zj)
+			for _, code := range w.order {
+				w.at[code].addHost()
+			}
 
-		w.at[zj].swallow(wire.Protocol{ID: "/hutong/exchange/2"})
-		w.linkAll()
-		w.at[sh].start()
-		later(time.Second)
-		err := w.at[sh].node.net.WithStream(
-			t.Context(),
-			w.at[zj].id,
-			wire.ExchangeProtocol,
-			func(network.Stream) error { return nil },
-		)
-		want := "only version 2 of this protocol, and this node version 1; install a newer release"
-		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("WithStream() = %v, want %q", err, want)
-		}
-	})
+			w.at[zj].swallow(wire.Protocol{ID: served})
+			w.linkAll()
+			w.at[sh].start()
+			later(time.Second)
+
+			err := w.at[sh].node.net.WithStream(
+				t.Context(),
+				w.at[zj].id,
+				wire.ExchangeProtocol,
+				func(network.Stream) error { return nil },
+			)
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("WithStream(a peer that serves %s) = %v, want %q", served, err, want)
+			}
+		})
+	}
 }

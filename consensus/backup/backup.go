@@ -198,7 +198,7 @@ func ReadLabel(r io.Reader) (l Label, err error) {
 	}
 
 	version := binary.BigEndian.Uint32(head[versionAt:])
-	if err := state.CheckStoredFormat("backup", uint64(version), Version); err != nil {
+	if err := trust.CheckVersion("backup", uint64(version), Version); err != nil {
 		return l, fmt.Errorf("%w: %v", ErrInvalid, err)
 	}
 

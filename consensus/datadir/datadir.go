@@ -166,7 +166,7 @@ func readIdentity(disk vfs.FS, path string, newest uint64) (have Identity, _ err
 	// missing format.
 	later := struct{ Format, ClusterVersion uint64 }{Format: identityFormat}
 	if json.Unmarshal(raw, &later) == nil {
-		if err := state.CheckStoredFormat(path, later.Format, identityFormat); err != nil {
+		if err := trust.CheckVersion(path, later.Format, identityFormat); err != nil {
 			return have, fmt.Errorf("%w: %v", ErrFormat, err)
 		}
 

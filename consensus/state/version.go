@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/hutong-project/hutong/consensus/storage/store"
-	"github.com/hutong-project/hutong/trust"
 )
 
 // NewestClusterVersion is the highest cluster version that this build supports. It supports all
@@ -56,21 +55,4 @@ func CheckVersion(version, newest uint64) error {
 	}
 
 	return nil
-}
-
-// CheckStoredFormat is trust.CheckVersion for a data directory or a backup. It refuses format 1 with
-// UnsupportedVersion and its own remedy: such a log may have revocations under local names, which no
-// verdict looks up.
-func CheckStoredFormat(what string, format, supported uint64) error {
-	if format == 1 {
-		return trust.Refuse(
-			trust.UnsupportedVersion,
-			"%s: format version %d of 1.0.0-rc.1, but this program reads only version %d, and would miss revocations in it; keep it for that release, or found the federation anew in empty directories and have the authorities send their statuses again",
-			what,
-			format,
-			supported,
-		)
-	}
-
-	return trust.CheckVersion(what, format, supported)
 }

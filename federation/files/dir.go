@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/offline/delta"
 )
 
@@ -40,6 +41,9 @@ type Directory struct {
 	arrived time.Time            // when the last new file was seen; zero if all were there at first
 	base    *delta.Manifest      // the one that the pointer names
 	baseAt  time.Time
+	// unsupported is the refusal of the last base with another format version. A base is read only
+	// once, so this explains later calls too.
+	unsupported error
 }
 
 // A listed is a file in the directory.
@@ -115,7 +119,8 @@ func (d *Directory) read(file, name string) ([]byte, error) {
 		return nil, err
 	}
 
-	if delta.Check(name, raw) != nil {
+	// A file of another format version is intact. Its parser names both versions and the remedy.
+	if err := delta.Check(name, raw); err != nil && !trust.IsUnsupportedVersion(err) {
 		return nil, fmt.Errorf("%w: it is incomplete or damaged", ErrMissing)
 	}
 
@@ -261,6 +266,8 @@ func (d *Directory) newestBase(ctx context.Context) (*delta.Manifest, error) {
 
 		if m, err := d.readBase(f); m != nil && later(m, best) {
 			best = m
+		} else if trust.IsUnsupportedVersion(err) {
+			d.unsupported = err
 		} else if err != nil && !errors.Is(err, ErrMissing) {
 			failure = err
 		}
@@ -268,6 +275,7 @@ func (d *Directory) newestBase(ctx context.Context) (*delta.Manifest, error) {
 
 	if best != nil && (later(best, d.base) || time.Since(d.baseAt) >= baseTenure) {
 		d.base = best
+		d.unsupported = nil
 		d.baseAt = time.Now()
 	}
 
@@ -278,6 +286,10 @@ func (d *Directory) newestBase(ctx context.Context) (*delta.Manifest, error) {
 
 		if failure != nil {
 			return nil, failure
+		}
+
+		if d.unsupported != nil {
+			return nil, d.unsupported
 		}
 
 		return nil, fmt.Errorf("%w: the directory has no intact base", ErrMissing)

@@ -63,7 +63,12 @@ func fetch[T any](ctx context.Context, s Source, name string, read func([]byte) 
 		return v, fmt.Errorf("fetching %s: %w", name, err)
 	}
 
-	if v, err = read(raw); err != nil {
+	v, err = read(raw)
+	if trust.IsUnsupportedVersion(err) { // the file is intact, and the text has the remedy
+		return v, fmt.Errorf("reading %s: %v", name, err)
+	}
+
+	if err != nil {
 		return v, fmt.Errorf("reading %s: %w: %v", name, errDamaged, err)
 	}
 

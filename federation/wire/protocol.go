@@ -30,12 +30,12 @@ type Protocol struct {
 	PerPeer, PerAccount int
 }
 
-// CheckServed returns an error with both versions and the remedy if a peer serves a later version
+// CheckServed returns an error with both versions and the remedy if a peer serves another version
 // of p, but not p itself.
 func (p Protocol) CheckServed(served []protocol.ID) error {
 	name, number := path.Split(string(p.ID))
 	own, _ := strconv.Atoi(number)
-	newest := own
+	newest := 0
 	for _, id := range served {
 		if id == p.ID {
 			return nil
@@ -48,24 +48,32 @@ func (p Protocol) CheckServed(served []protocol.ID) error {
 		}
 	}
 
-	if newest == own {
-		return nil
+	switch {
+	case newest > own:
+		return fmt.Errorf(
+			"the peer serves only version %d of this protocol, and this node version %d; install a newer release",
+			newest, own,
+		)
+	case newest > 0 && newest < own:
+		return fmt.Errorf(
+			"the peer serves only version %d of this protocol, and this node version %d; it runs 1.0.0-rc.1, whose revocations this release would miss; found the federation anew with one release",
+			newest,
+			own,
+		)
 	}
 
-	return fmt.Errorf(
-		"the peer serves only version %d of this protocol, and this node version %d; install a newer release",
-		newest, own,
-	)
+	return nil
 }
 
-// The protocols. An incompatible change gets a new number.
+// The protocols. An incompatible change gets a new number. Those that carry heads or leaves had the
+// number 1 in 1.0.0-rc.1, whose status logs this release must not adopt; see trust.CheckVersion.
 var (
-	HeadProtocol       = Protocol{"/hutong/head/1", 15 * time.Second, 0, 8, 16}
-	ExchangeProtocol   = Protocol{"/hutong/exchange/1", 10 * time.Second, 4 * time.Second, 2, 8}
+	HeadProtocol       = Protocol{"/hutong/head/2", 15 * time.Second, 0, 8, 16}
+	ExchangeProtocol   = Protocol{"/hutong/exchange/2", 10 * time.Second, 4 * time.Second, 2, 8}
 	NationalProtocol   = Protocol{"/hutong/national/1", 20 * time.Second, 4 * time.Second, 2, 8}
 	OfferProtocol      = Protocol{"/hutong/offer/1", 20 * time.Second, 4 * time.Second, 2, 8}
 	ListProtocol       = Protocol{"/hutong/list/1", 30 * time.Second, 4 * time.Second, 2, 8}
-	LogProtocol        = Protocol{"/hutong/log/1", 20 * time.Second, 4 * time.Second, 4, 16}
+	LogProtocol        = Protocol{"/hutong/log/2", 20 * time.Second, 4 * time.Second, 4, 16}
 	EvidenceProtocol   = Protocol{"/hutong/evidence/1", 20 * time.Second, 4 * time.Second, 2, 8}
 	SubjectKeyProtocol = Protocol{"/hutong/subject-key/1", 10 * time.Second, 4 * time.Second, 2, 8}
 	// responds after a durable write

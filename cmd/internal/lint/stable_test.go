@@ -231,7 +231,7 @@ func TestStableFindsBreaks(t *testing.T) {
 		{
 			"another protocol id",
 			(*release).protocols,
-			edited{source, "federation/wire/protocol.go", "", "/hutong/log/1", "/hutong/log/2"},
+			edited{source, "federation/wire/protocol.go", "", "/hutong/log/2", "/hutong/log/3"},
 			true,
 		},
 		{

@@ -37,7 +37,7 @@ func (l *Log) loadStable() (known bool, err error) {
 	}
 
 	values, err := parseStable(raw)
-	if trust.IsNewer(err) {
+	if trust.IsUnsupportedVersion(err) {
 		return false, fmt.Errorf("%s: %v", l.path, err)
 	} else if err != nil {
 		return false, disk.Damaged(l.path, fmt.Errorf("reading its term and vote: %w", err))

@@ -272,7 +272,7 @@ func TestMasterFileOfALaterVersion(t *testing.T) {
 		Passphrase: []byte(keyservertest.Passphrase),
 		Roles:      keyclient.AllRoles,
 	})
-	if !trust.IsNewer(err) {
+	if !trust.IsUnsupportedVersion(err) {
 		t.Errorf("Open() = %v, want %s", err, trust.UnsupportedVersion)
 	}
 }

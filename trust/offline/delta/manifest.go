@@ -11,7 +11,7 @@ import (
 )
 
 // FormatVersion is the one version of the files that this package reads and writes.
-const FormatVersion = 1
+const FormatVersion = 2
 
 // Limits of a manifest.
 const (

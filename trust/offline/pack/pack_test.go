@@ -350,7 +350,7 @@ func TestTheCatalogueHoldsOffline(t *testing.T) {
 func TestLaterVersionIsNamed(t *testing.T) {
 	f := newFixture()
 	f.Version++
-	if _, err := f.verify(); !trust.IsNewer(err) {
+	if _, err := f.verify(); !trust.IsUnsupportedVersion(err) {
 		t.Errorf("Verify() = %v, want %s", err, trust.UnsupportedVersion)
 	}
 }

@@ -147,7 +147,7 @@ func ReadManifest(raw []byte) (*Manifest, error) {
 		err = strictjson.UnmarshalVersion(ManifestFile, envelope.Payload, 1, m)
 	}
 
-	if trust.IsNewer(err) {
+	if trust.IsUnsupportedVersion(err) {
 		return nil, err
 	}
 

@@ -90,7 +90,7 @@ func ReadPublication(path string) (*Publication, error) {
 	}
 
 	var file publicationFile
-	if err = strictjson.UnmarshalVersion(path, text, 1, &file); trust.IsNewer(err) {
+	if err = strictjson.UnmarshalVersion(path, text, 1, &file); trust.IsUnsupportedVersion(err) {
 		return nil, err
 	}
 

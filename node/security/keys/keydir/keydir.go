@@ -122,7 +122,7 @@ func Remedy(err error, create string) error {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return err
-	case trust.IsNewer(err): // the file is intact, and the text has the remedy
+	case trust.IsUnsupportedVersion(err): // the file is intact, and the text has the remedy
 		return errors.New(err.Error())
 	case errors.Is(err, fs.ErrNotExist) && create != "":
 		return fmt.Errorf("%w; create the key directory with `%s`", err, create)

@@ -1,0 +1,46 @@
+package files
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/offline/delta"
+)
+
+// A sourceOfOneFile returns the same bytes under every name.
+type sourceOfOneFile []byte
+
+func (s sourceOfOneFile) Fetch(context.Context, string) ([]byte, error) { return s, nil }
+func (s sourceOfOneFile) String() string                                { return "upstream" }
+
+// An upstream of another release is not damaged or late, so its operator needs the versions and the
+// remedy, however often the mirror asks.
+func TestUpstreamOfAnotherFormatVersion(t *testing.T) {
+	for version, want := range map[uint64]string{
+		1: "format version 1 of 1.0.0-rc.1, but this program reads only version 2",
+		3: "format version 3, but this program reads only version 2; install a newer release",
+	} {
+		base := delta.Manifest{Version: version, Number: 1, Base: true}
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, base.Name()), base.Marshal(), 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		directory := Dir(dir)
+		for range 2 {
+			_, err := directory.Fetch(t.Context(), delta.PointerName)
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("Fetch(a directory of version %d) = %v, want %q", version, err, want)
+			}
+		}
+
+		_, err := fetchManifest(t.Context(), sourceOfOneFile(base.Marshal()), base.Name())
+		if err == nil || errors.Is(err, errDamaged) || !strings.Contains(err.Error(), want) {
+			t.Errorf("fetchManifest(version %d) = %v, want %q and no damage", version, err, want)
+		}
+	}
+}
