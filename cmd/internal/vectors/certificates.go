@@ -14,6 +14,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/encoding/der"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -34,9 +35,15 @@ func utf8String(text string) []byte { return der.Element(asn1.TagUTF8String, []b
 func commonName(text []byte) []byte { return der.Sequence(der.Set(attribute(3, text))) }
 
 func sm2Party(name string) party {
-	k := key("party " + name)
+	return partyWithKey(commonName(utf8String(name)), key("party "+name))
+}
+
+// partyOf returns the party with the name and the key of a CA.
+func partyOf(ca *trusttest.CA) party { return partyWithKey(ca.Certificate.RawSubject, ca.Key) }
+
+func partyWithKey(name []byte, k *sm2sig.PrivateKey) party {
 	return party{
-		commonName(utf8String(name)),
+		name,
 		k.Public().Bytes(),
 		der.Sequence(der.OID(1, 2, 156, 10197, 1, 501)),
 		func(tbs []byte) []byte { return signature(k, tbs).Sig },
@@ -102,6 +109,11 @@ func (p party) root() []byte { return p.certify(p, isCA()) }
 // extension returns the extension 2.5.29.n.
 func extension(n int, critical bool, value []byte) []byte {
 	return der.Sequence(der.OID(2, 5, 29, n), der.If(critical, der.True()), der.Octets(value))
+}
+
+// unknownExtension returns an extension from the arc for examples.
+func unknownExtension(critical bool) []byte {
+	return der.Sequence(der.OID(2, 999, 1), der.If(critical, der.True()), der.Octets(asn1.NullBytes))
 }
 
 // isCA returns the basicConstraints of a CA, with at most one pathLenConstraint.
@@ -329,9 +341,6 @@ func constraints() []definition {
 	keyCertSign := extension(15, true, []byte{3, 2, 2, 0x04})
 	digitalSignature := extension(15, true, []byte{3, 2, 7, 0x80})
 	host := []byte("\x82\x0aexample.cn") // a GeneralName
-	unknown := func(critical bool) []byte {
-		return der.Sequence(der.OID(2, 999, 1), der.If(critical, der.True()), der.Octets(asn1.NullBytes))
-	}
 
 	return []definition{
 		chain(
@@ -351,6 +360,20 @@ func constraints() []definition {
 			"C4-path-length-exceeded",
 			"One CA is below a root whose path length is 0.",
 			through(isCA(0), ca, isCA()),
+		),
+		chain(
+			notChained,
+			"C4-path-length-of-intermediate",
+			"One CA is below an intermediate CA whose path length is 0. The root has no limit.",
+			func() [][]byte {
+				lower := sm2Party("ca 2")
+				return [][]byte{
+					root.root(),
+					root.certify(ca, isCA(0)),
+					ca.certify(lower, isCA()),
+					lower.certify(signer),
+				}
+			},
 		),
 		chain(
 			notChained,
@@ -374,21 +397,21 @@ func constraints() []definition {
 				extension(17, true, der.Sequence(host)),
 				extension(32, true, der.Sequence(der.Sequence(der.OID(2, 999, 2)))),
 				extension(37, true, der.Sequence(der.OID(1, 3, 6, 1, 5, 5, 7, 3, 36))),
-				unknown(false),
+				unknownExtension(false),
 			),
 		),
 		chain(
 			notChained,
 			"C5-unknown-critical",
 			"The anchor's certificate has an unknown critical extension.",
-			signerWith(unknown(true)),
+			signerWith(unknownExtension(true)),
 		),
 		chain(
 			notChained,
 			"C5-unknown-critical-in-root",
 			"The root has an unknown critical extension.",
 			func() [][]byte {
-				return [][]byte{root.certify(root, isCA(), unknown(true)), root.certify(signer)}
+				return [][]byte{root.certify(root, isCA(), unknownExtension(true)), root.certify(signer)}
 			},
 		),
 		chain(notChained, "C5-name-constraints", "A CA has name constraints that are not critical.",

@@ -212,6 +212,26 @@ func proofs() []definition {
 			set("proofs.0.fork.b.path.1", someDigest),
 		),
 		proving(
+			trust.RootMismatch,
+			"E3-wrong-first-leaf",
+			"The first leaf is not in the log of its head.",
+			func(w *world) evidence.Proof {
+				p := w.twoLogs()
+				p.Fork.A.Leaf = w.Leaves[2] // of the second log
+				return p
+			},
+		),
+		proving(
+			malformed,
+			"E3-two-epochs",
+			"The logs of two heads have different leaves at one index, but the second head is of the next epoch.",
+			func(w *world) evidence.Proof {
+				p := w.twoLogs()
+				p.B = w.signHead(set("sequence", 3), set("epoch", 2)).raw
+				return p
+			},
+		),
+		proving(
 			malformed,
 			"E3-short-path",
 			"The path of the second leaf lacks a digest.",

@@ -137,6 +137,16 @@ func agesOfData() []definition {
 			after(101, "stale", due, nil),
 		),
 		refused(
+			"F2-national-list-expired",
+			"It is a second after the national list's grace, and the trust list and the head are new.",
+			func(w *world) {
+				w.national(accepted, due...)
+				w.clock += 100 + usualGrace + 1
+				w.head(accepted)
+				w.wantStanding("expired")
+			},
+		),
+		refused(
 			"F2-own-grace",
 			"The trust list is a second late, and the entry's own grace is 0.",
 			after(101, "expired", ownClocks, due),

@@ -206,6 +206,15 @@ func lastHeads() []definition {
 		),
 		limited(
 			wrong,
+			"H4-other-pinned",
+			"In a compromised epoch, another head with the sequence of the pinned one arrives.",
+			"",
+			theft,
+			set("sequence", 2),
+			set("issued", start-1),
+		),
+		limited(
+			wrong,
 			"H4-pinned-with-other-list",
 			"The pinned head does not name the pinned trust list.",
 			"",

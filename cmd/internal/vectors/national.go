@@ -168,6 +168,13 @@ func nationalContradictions() []definition {
 			"The list threshold of an entry exceeds the number of its keys.",
 			inEntry("listThreshold", 2),
 		),
+		firstNational(contradiction, "N2-threshold-zero", "The coordinator's threshold is 0.", set("threshold", 0)),
+		firstNational(
+			contradiction,
+			"N2-list-threshold-zero",
+			"The list threshold of an entry is 0.",
+			inEntry("listThreshold", 0),
+		),
 		firstNational(
 			contradiction,
 			"N2-head-age",
@@ -546,6 +553,14 @@ func entrySuccession() []definition {
 		),
 		two(
 			wrong,
+			"N9-after-theft-same-list-key",
+			"The epoch after a compromised one keeps a list key.",
+			stolen,
+			inEpoch(2, someLog),
+			newHeadKey,
+		),
+		two(
+			wrong,
 			"N9-after-theft-retired-key",
 			"The epoch after a compromised one retires a former head key.",
 			stolen,
@@ -614,6 +629,14 @@ func nationalForks() []definition {
 			"A second list 2 meets only the threshold of its own keys, so it proves no fork.",
 			func(w *world) {
 				rival(w, trust.ThresholdMissed, all(newKeys(), signedBy(key("new"))))
+				w.wantStanding("fresh")
+			},
+		),
+		refused(
+			"N11-own-threshold",
+			"A second list 2 meets the threshold of list 1 and misses its own, so it proves no fork.",
+			func(w *world) {
+				rival(w, trust.ThresholdMissed, newKeys())
 				w.wantStanding("fresh")
 			},
 		),

@@ -54,6 +54,17 @@ func issuerSignatures() []definition {
 		s.carry(key("signer"), slices.Insert(chain, 0, s.certify(ca, "signer"))...)
 	}
 
+	// throughIssuerWith lets the code carry one certificate with these extensions between its signer
+	// and the anchor.
+	throughIssuerWith := func(extensions ...[]byte) func(*showing) {
+		return func(s *showing) {
+			anchor := s.anchorIsCA(s.Root)
+			issuer := anchor.Subordinate("carried issuer")
+			carried := must(certs.Parse(partyOf(anchor).certify(partyOf(issuer), extensions...)))
+			s.carry(key("signer"), s.certify(issuer, "signer"), carried)
+		}
+	}
+
 	forged := func(s *showing) {
 		id := s.code.key.Public().ID()
 		s.code.key = key("stranger")
@@ -103,6 +114,25 @@ func issuerSignatures() []definition {
 				s.anchorIsCA(s.Root)
 				s.carry(key("signer"), s.certify(s.Root.Subordinate("issuing CA"), "signer"))
 			}),
+		),
+		refused(
+			"V2-path-without-anchor",
+			"The anchor's subjects name the carried certificate, whose path to the root does not go through the anchor.",
+			shownUnknown("issuer-not-enrolled", func(s *showing) {
+				s.anchorIsCA(s.Root)
+				other := s.Root.Subordinate("other CA")
+				s.carry(key("signer"), s.certify(other, "signer"), other.Certificate)
+			}),
+		),
+		refused(
+			"V2-carried-issuer-no-ca",
+			"A carried certificate between the signer and the anchor is no CA.",
+			shownUnknown("issuer-in-doubt", throughIssuerWith()),
+		),
+		refused(
+			"V2-carried-issuer-unknown-critical",
+			"A carried CA between the signer and the anchor has an unknown critical extension.",
+			shownUnknown("issuer-in-doubt", throughIssuerWith(isCA(), unknownExtension(true))),
 		),
 		refused(
 			"V2-path-length",
