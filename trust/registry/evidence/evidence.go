@@ -107,8 +107,9 @@ func (p *Proof) check() error {
 }
 
 // Check verifies the proof under the national list n and describes the contradiction in English.
-// For heads, n must list the signing keys. For two national lists, n is the list before them or one
-// of the two. The caller must authenticate n by its digest.
+// For heads, n must list the signing keys. Two national lists must each meet the threshold of n and
+// their own. A reader passes its list in force (rule E3); once the coordinator's keys have changed,
+// an auditor needs an earlier one. The caller must authenticate n by its digest.
 //
 // Refusals: those of parsing and of statuslog.Fork.Check; UnknownProvince, UnknownKey,
 // BadSignature, ThresholdMissed; Malformed (no contradiction).

@@ -9,8 +9,9 @@
 // status at a given time.
 //
 // A batch, a leaf and a stored tree each have exactly one encoding. Counting and folding depend
-// only on their arguments, so all nodes agree. An ambiguous history never folds to valid. The
-// package stores nothing and does not authorize writers. Package verdict judges whole credentials.
+// only on their arguments, so all nodes with the same data agree. An ambiguous history never folds
+// to valid. The package stores nothing and does not authorize writers. Package verdict judges whole
+// credentials.
 //
 // docs/spec.md specifies the formats. They use CBOR (RFC 8949, section 4.2.1), COSE_Sign1 (RFC
 // 9052, typ header of RFC 9596), SM2 (GB/T 32918) and the Merkle tree of RFC 6962 with SM3.
