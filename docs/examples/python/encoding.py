@@ -245,7 +245,7 @@ def address(scheme="https", path=True, limit=512):
 
 
 peer = record(
-    {"id": matching("[A-Za-z0-9]{1,128}"), "addrs": unique(matching("(?!.*/(?:p2p|ipfs)/)/[!-~]{1,255}"), 0, 16)}
+    {"id": matching("[A-Za-z0-9]{1,128}"), "addrs": array(matching("(?!.*/(?:p2p|ipfs)/)/[!-~]{1,255}"), 0, 16)}
 )
 
 

@@ -298,9 +298,7 @@ class Reader:
         need(self.ready, "F4", "not-ready")
         a, b = sorted(map(documents.national_list, (proof.a, proof.b)), key=lambda doc: doc.sequence)
         need(lists_contradict(b, a), "E3: no contradiction")
-        before = self.lists.get(b.sequence - 1) or self.lists.get(b.sequence)
-        need(before, "E3", "incomplete")
-        need(all(_meets(doc, doc) and _meets(doc, before) for doc in (a, b)), "E3", "threshold-missed")
+        need(all(_meets(doc, doc) and _meets(doc, self.national) for doc in (a, b)), "E3", "threshold-missed")
 
     def judge_receipt(self, data):
         """R1 to R3."""

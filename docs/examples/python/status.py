@@ -22,14 +22,8 @@ FAILING_STATES = {
 }
 
 
-def issuer_in(identifier):
-    """V9: the code that follows the type in a 证照标识 (GB/T 36904)."""
-    found = re.fullmatch(r"(?:1\.2\.156\.3005\.2\.)?[^.]*\.([^.]*)(?:\.[^.]*){3}", (identifier or "").upper())
-    return found and found[1]
-
-
 def _check_character(parts):
-    """V11: ISO 7064 MOD 37,36."""
+    """L11: ISO 7064 MOD 37,36."""
     product = 36
     for character in "".join(parts):
         product = ((product + int(character, 36)) % 36 or 36) * 2 % 37
@@ -37,17 +31,32 @@ def _check_character(parts):
     return "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ"[(37 - product) % 36]
 
 
-def _lower_versions(identifier):
-    """V11: the identifiers of at most 8 lower versions, the highest first."""
+def _parts(identifier):
+    """L11: the type, issuer, serial and version of a 证照标识, or None for any other text."""
     found = re.fullmatch(
-        r"(?:1\.2\.156\.3005\.2\.)?([0-9A-Z]{18}[0-9]{3})\.([0-9A-Z]+)\.([0-9A-Z]+)\.([0-9]{3})\.(.)",
-        (identifier or "").upper(),
+        r"(?:1\.2\.156\.3005\.2\.)?([0-9A-Z]{18}[0-9]{3})\.([0-9A-Z]{1,32})\.([0-9A-Z]{1,64})\.(?!000)([0-9]{3})\.(.)",
+        (identifier or "").encode().upper().decode(),
     )
     if not found or _check_character(found.groups()[:4]) != found[5]:
+        return None
+
+    return found.groups()[:4]
+
+
+def issuer_in(identifier):
+    """V9: the issuer of a 证照标识, or None."""
+    parts = _parts(identifier)
+    return parts and parts[1]
+
+
+def _lower_versions(identifier):
+    """V11: the identifiers of at most 8 lower versions, the highest first."""
+    own = _parts(identifier)
+    if not own:
         return
 
-    for version in range(int(found[4]) - 1, 0, -1)[:8]:
-        parts = [*found.groups()[:3], f"{version:03}"]
+    for version in range(int(own[3]) - 1, 0, -1)[:8]:
+        parts = [*own[:3], f"{version:03}"]
         yield ".".join(["1.2.156.3005.2", *parts, _check_character(parts)])
 
 
@@ -116,17 +125,26 @@ def _judged(v):
     return v.path if v.path[-1] is certificate_of(v.anchor) else v.path[:-1]
 
 
+def _adverse_state(history, void, when):
+    """V13: a certificate's state, or None if it passes. A verdict does not apply L9 to it."""
+    state = state_of(history, void, when)
+    return state if state and state.status not in ("valid", "expired") else None
+
+
 def _logged_states(v, cert, authorities):
     """V13: (state, history, void events) of a certificate, for each authority apart."""
     for authority in authorities if v.province.available else ():
         history, void = v.province.log.events(
             authority, "certificate", [subject_of("certificate", cert.issuer + cert.serial.raw)]
         )
-        ever = state_of(history, void, math.inf)
-        if ever and ever.status in ("revoked", "in-doubt"):
-            yield ever, history, void
+        state = _adverse_state(history, void, v.when)
+        present = _adverse_state(history, void, v.now)
+        theft_applies = present and present.status == "revoked" and (not state or state.status in FINAL)
+        doubt_applies = present and present.status == "in-doubt" and not state
+        if theft_applies or doubt_applies:
+            state = present
 
-        if ever and ever.status != "revoked" and (state := state_of(history, void, v.when)):
+        if state:
             yield state, history, void
 
 
@@ -148,52 +166,66 @@ def _proven_older(v, state, history, void):
     return v.recorded_before(math.inf if without_reason else state.since)
 
 
-def _by_table(v, state, history, void):
-    """V13: the findings for one state."""
+def _by_table(v, state, history, void, further=False):
+    """V13: the finding for one state. `further` selects the column of the further sources."""
 
     def hidden(event):
         return (event.status == "revoked" or event.effective <= v.claims.issued) and not any(
             settles(e, event) or e.status == event.status and e.effective <= event.effective for e in history
         )
 
-    if state.status == "suspended" and v.province.freshness == "expired":
-        yield UNKNOWN, 8, "data-past-grace"
-    elif state.status in FINAL | {"suspended"} and state.since <= v.claims.issued:
-        yield FAILED, 8, "signer-revoked"
-    elif state.status not in FINAL:
-        if state.status != "valid":
-            yield UNKNOWN, 8, "status-unknown" if state.status == "in-doubt" else "signer-unconfirmed"
-    elif len(history) > LONGEST_HISTORY or state.status == "revoked" and not _proven_older(v, state, history, void):
-        yield UNKNOWN, 8, "signer-unconfirmed"
-    else:
-        yield (UNKNOWN, 8, "status-unknown") if any(map(hidden, void)) else (NOTE, 8, "signer-ended-later")
+    unconfirmed = UNKNOWN, 8, "signer-unconfirmed"
+    suspended = state.status == "suspended"
+    if state.status == "in-doubt":
+        return UNKNOWN, 8, "status-unknown"
+
+    if suspended and v.province.freshness == "expired":
+        return unconfirmed if further else (UNKNOWN, 8, "data-past-grace")
+
+    if not suspended and state.status not in FINAL:
+        return unconfirmed
+
+    if state.since <= v.claims.issued:
+        return unconfirmed if further else (FAILED, 8, "signer-revoked")
+
+    if len(history) > LONGEST_HISTORY:
+        return unconfirmed
+
+    if any(map(hidden, void)):
+        return UNKNOWN, 8, "status-unknown"
+
+    if suspended or (state.status == "revoked" and not _proven_older(v, state, history, void)):
+        return unconfirmed
+
+    return NOTE, 8, "signer-ended-later"
+
+
+def _further_states(v):
+    """V13: (state, history, void events, whether the last column applies) of the further sources."""
+    signer = v.path[0]
+    listed = dict.fromkeys(
+        (cert, anchor.authority)
+        for anchor in v.province.anchors.values()
+        if (cert := certificate_of(anchor)) and cert.key == signer.key and not v.province.rejection(anchor)
+    )
+    for cert in dict.fromkeys(cert for cert, _ in listed if cert is not signer):
+        yield from ((*found, True) for found in _certificate_states(v, cert))
+
+    for cert, authority in listed:
+        if authority != v.anchor.authority:
+            is_owner = cert is signer and authority == signer.organization_code
+            yield from ((*found, not is_owner) for found in _logged_states(v, cert, [authority]))
 
 
 def certificates(v):
     """V13."""
-    signer = v.path[0]
-    direct, indirect = [found for cert in _judged(v) for found in _certificate_states(v, cert)], []
-    twins = [
-        (cert, a.authority)
-        for a in v.province.anchors.values()
-        if (cert := certificate_of(a)) and cert.key == signer.key
-    ]
-    for cert in dict.fromkeys([signer, *(cert for cert, _ in twins)]):
-        if cert is not signer:
-            indirect += _certificate_states(v, cert)
+    for cert in _judged(v):
+        yield from (_by_table(v, *found) for found in _certificate_states(v, cert))
 
-        for authority in dict.fromkeys(authority for _, authority in twins if authority != v.anchor.authority):
-            owner = cert is signer and (signer, authority) in twins and authority == signer.organization_code
-            (direct if owner else indirect).extend(_logged_states(v, cert, [authority]))
-
-    for found in direct:
-        yield from _by_table(v, *found)
-
-    for state, history, void in indirect:
-        if state.status == "revoked" and state.since > v.claims.issued and _proven_older(v, state, history, void):
-            yield NOTE, 8, "signer-ended-later"
-        elif state.status not in FINAL - {"revoked"} | {"valid"}:
-            yield UNKNOWN, 8, "signer-unconfirmed"
+    for state, history, void, further in _further_states(v):
+        is_orderly_end = state.status in FINAL - {"revoked"}
+        if not is_orderly_end:
+            yield _by_table(v, state, history, void, further)
 
 
 def crls(v):
@@ -202,7 +234,7 @@ def crls(v):
     known = [*v.path, *v.national.roots, *province.cas]
     for cert in _judged(v) if province.available else ():
         subjects = [subject_of("crl", cert.issuer + ca.key_id) for ca in known if ca.subject == cert.issuer]
-        if last := [event for subject in subjects for event in province.log.history(CRLS, "crl", subject)[-1:]]:
+        if last := [event for subject in subjects for event in province.log.history(CRLS, "crl", subject)]:
             late = min(v.when, cert.not_after) - max(last, key=lambda e: e.effective).expires
             if late > 0 and province.entry.status != "withdrawn":
                 yield (UNKNOWN, 8, "crl-unavailable") if late > province.clocks.grace else (NOTE, 8, "note")

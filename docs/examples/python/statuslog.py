@@ -177,9 +177,7 @@ def can_be_void(event):
 
 def _gives_end(event):
     """L9, L10."""
-    return event.status == "valid" and (
-        event.kind == "affirmation" or event.kind == "credential" and bool(event.expires)
-    )
+    return event.status == "valid" and (event.kind == "affirmation" or bool(event.expires))
 
 
 def _order(event):
@@ -198,7 +196,7 @@ State = namedtuple("State", "status since event remaining", defaults=(None, ()))
 
 def state_of(history, void, when):
     """L5 to L10 and L12: the state at a time, or None."""
-    counts = Counter(e.subject for e in history if e.kind != "crl")
+    counts = Counter(e.subject for e in history)
     # L12: the last event of each such subject
     too_long = {e.subject: e for e in history if counts[e.subject] > LONGEST_HISTORY}
     events = [e for e in history if e.effective <= when and too_long.get(e.subject, e) is e]  # L5
@@ -268,6 +266,9 @@ class Log:
             if in_order:
                 last_number[batch.authority] = batch.number
                 for event in batch.events:
+                    if event.kind == "crl":  # its history has only the last event
+                        self.counted[event.history].clear()
+
                     self.counted[event.history].append(event)
             else:
                 for event in filter(can_be_void, batch.events):

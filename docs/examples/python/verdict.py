@@ -44,6 +44,7 @@ def is_credit_code(code):
     alphabet = "0123456789ABCDEFGHJKLMNPQRTUWXY"
     return (
         len(code) == 18
+        and code[2:8].isdigit()
         and all(c in alphabet for c in code)
         and alphabet.index(code[17]) == -sum(alphabet.index(c) * 3**i for i, c in enumerate(code[:17])) % 31
     )
@@ -52,6 +53,23 @@ def is_credit_code(code):
 def _names(anchor, cert):
     """V3."""
     return cert.organization_code in anchor.subjects or cert.subject_digest.hex() in anchor.subjects
+
+
+def _credit_code(cert):
+    """V4."""
+    return cert.organization_code if is_credit_code(cert.organization_code or "") else None
+
+
+def _belongs(cert, anchor):
+    """V4."""
+    own, code = certificate_of(anchor), _credit_code(cert)
+    if code == anchor.authority:
+        return True
+
+    if own.is_ca:
+        return (cert is own or not cert.is_ca) and _names(anchor, cert)
+
+    return cert.subject == own.subject or (code is not None and code == _credit_code(own))
 
 
 def _usage_fits(path):
@@ -171,10 +189,7 @@ class Verification:
         return (
             carried
             and any(paths(carried[:1], helpers, self.national.roots))
-            and any(
-                carried[0].organization_code == anchor.authority or carried[0].subject == certificate_of(anchor).subject
-                for anchor in anchors
-            )
+            and any(_belongs(carried[0], anchor) for anchor in anchors)
         )
 
     def type_is_complete(self):
