@@ -3,7 +3,6 @@ package keyclient
 import (
 	"bytes"
 	"errors"
-	"sync/atomic"
 
 	"github.com/hutong-project/hutong/node/security/keys/keyclient/frame"
 	"github.com/hutong-project/hutong/trust"
@@ -126,14 +125,10 @@ func HighWaterMarkOf(key *sm2sig.PrivateKey, series string) (HighWaterMark, erro
 	return m, nil
 }
 
-// tableAfter is the number of signatures after which a table for verifying them pays off.
-const tableAfter = 64
-
 type remoteKey struct {
 	client *Client
 	file   *File
 	raw    []byte
-	signed atomic.Uint64
 }
 
 func (k *remoteKey) call(code frame.Code, data []byte, good func([]byte) bool) ([]byte, error) {
@@ -143,13 +138,6 @@ func (k *remoteKey) call(code frame.Code, data []byte, good func([]byte) bool) (
 // Sign implements sm2sig.Remote. sm2sig verifies the signature, too, but Observe would not learn of
 // a wrong one there.
 func (k *remoteKey) Sign(message []byte) ([]byte, error) {
-	if k.signed.Add(1) == tableAfter {
-		if tables, err := sm2sig.NewTables(sm2sig.TableSize); err == nil { // otherwise verifying stays slower
-			tables.SetKeys([]*sm2sig.PublicKey{k.file.Public})
-			tables.BuildNext()
-		}
-	}
-
 	return k.call(frame.Sign, message, func(rs []byte) bool { return k.file.Public.VerifyRaw(message, rs) })
 }
 
