@@ -23,5 +23,7 @@ api:
   region: "320500"           # clients in this city prefer the mirror
   rate: {perSecond: 200, burst: 400}
 
+# verify: {tablesOff: true}  # only the library verifies SM2 signatures, more slowly: docs/reference/settings.md
+
 # Keep this required setting last: a truncated file is then rejected.
 nationalPin: "0000000000000000000000000000000000000000000000000000000000000000"

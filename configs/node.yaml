@@ -45,6 +45,9 @@ api:
 # disk:
 #   cacheMiB: 192                    # read cache; may use twice as much memory. Default: about a sixth of the machine's or container's memory.
 
+# verify:
+#   tablesOff: true                  # only the library verifies SM2 signatures, more slowly: docs/reference/settings.md
+
 # records:
 #   maxMiB: 32768                    # default: a quarter of the disk; beyond it the largest province loses its oldest records
 

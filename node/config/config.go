@@ -19,6 +19,7 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 
+	"github.com/hutong-project/hutong/node/security/access/limit"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -36,7 +37,7 @@ type Config struct {
 	Disk       Disk       `yaml:"disk,omitempty"`
 	Federation Federation `yaml:"federation,omitzero"`
 	API        API        `yaml:"api"`
-	Verify     Verify     `yaml:"-"`
+	Verify     Verify     `yaml:"verify,omitempty"`
 	Services   Services   `yaml:"services,omitempty" scope:"shared"`
 	Stores     []Store    `yaml:"stores,omitempty" scope:"shared"`
 	Objections Objections `yaml:"objections,omitempty" scope:"shared"`
@@ -210,13 +211,25 @@ type Rate struct {
 
 // Verify configures signature verification.
 type Verify struct {
-	// TablesMiB bounds the precomputed tables that speed up verification under the keys of the
-	// trust lists. One MiB holds 4 keys; 0 disables the tables.
-	TablesMiB *int `yaml:"-"`
+	// TablesOff leaves every SM2 verification to the library. Otherwise signatures under the keys of
+	// the trust lists are verified with precomputed tables, by Hutong's own curve arithmetic.
+	TablesOff bool `yaml:"tablesOff,omitempty"`
 }
 
-// Tables returns TablesMiB in bytes.
-func (v Verify) Tables() int64 { return int64(*v.TablesMiB) << 20 }
+// maxTableBytes is room for the precomputed tables of 256 keys.
+const maxTableBytes = 64 << 20
+
+// TableBudget returns the memory limit of the precomputed tables in bytes, or 0 if they are off.
+func (c *Config) TableBudget() int64 {
+	switch {
+	case c.Verify.TablesOff:
+		return 0
+	case c.Mirror != nil: // all of a node's in 512 MB, since they decide its rate
+		return int64(limit.Memory(maxTableBytes, 5))
+	}
+
+	return maxTableBytes
+}
 
 // Records configures records of use; see docs/integrate/services.md.
 type Records struct {

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/consensus/transport"
-	"github.com/hutong-project/hutong/node/security/access/limit"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -122,7 +121,7 @@ func inClear(upstream string) bool {
 	return err == nil && u.Scheme == "http" && !transport.Loopback(net.JoinHostPort(u.Hostname(), "80"))
 }
 
-// fillMirror sets a mirror's defaults, of which verify.tablesMiB depends on Go's memory limit.
+// fillMirror sets a mirror's defaults.
 func (c *Config) fillMirror() {
 	setDefault(&c.Node, "mirror")
 	setDefault(&c.DataDir, MirrorDir)
@@ -131,10 +130,6 @@ func (c *Config) fillMirror() {
 	}
 
 	setDefault(&c.API.Listen, MirrorListen)
-
-	// all of a node's in 512 MB, since they decide its rate
-	setDefault(&c.Verify.TablesMiB, new(limit.Memory(64<<20, 5)>>20))
-
 	if c.API.Allow == nil {
 		c.API.Allow = slices.Clone(nearby)
 	}

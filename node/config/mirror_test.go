@@ -35,8 +35,8 @@ func TestMirror(t *testing.T) {
 		t.Errorf("upstreams %q and dataDir %s, want only the directories resolved", up, cfg.DataDir)
 	}
 
-	if *cfg.Verify.TablesMiB != 64 {
-		t.Errorf("with 400 MiB the tables have %d MiB, want 64", *cfg.Verify.TablesMiB)
+	if got := cfg.TableBudget(); got != 64<<20 {
+		t.Errorf("with 400 MiB, TableBudget() = %d, want 64 MiB", got)
 	}
 }
 

@@ -21,7 +21,6 @@ func (c *Config) fillConstants() {
 	setDefault(&c.Disk.Limit, Duration(5*time.Second))
 	setDefault(&c.Disk.AuditShare, 0.03)
 	setDefault(&c.Disk.ReserveMiB, new(64))
-	setDefault(&c.Verify.TablesMiB, new(64))
 	setDefault(&c.Federation.Exchange, Duration(10*time.Second))
 	if c.Mirror != nil {
 		setDefault(&c.Mirror.ReportEvery, Duration(10*time.Second))
@@ -34,7 +33,6 @@ func (c *Config) constants() map[string]any {
 	all := map[string]any{
 		"heartbeat":     &c.Cluster.RaftHeartbeat,
 		"exchange":      &c.Federation.Exchange,
-		"tablesMiB":     &c.Verify.TablesMiB,
 		"lastContact":   &a.LastContact,
 		"stabilization": &a.Stabilization,
 		"maxTrailing":   &a.MaxTrailing,

@@ -123,7 +123,6 @@ func (s *Server) Reconfigure(cfg *config.Config) (restart bool) {
 	s.auditOwn("reload", cfg)
 	same := *cfg
 	same.Source = s.Config.Source
-	same.Verify.TablesMiB = s.Config.Verify.TablesMiB
 	same.Log = s.Config.Log
 	same.Keys.PassphraseFile = s.Config.Keys.PassphraseFile
 	same.Keys.Passphrase = s.Config.Keys.Passphrase

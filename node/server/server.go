@@ -146,7 +146,7 @@ func (s *Server) EnforceSignature() error { return s.Config.Source.Signed.Enforc
 // KnownKeysFeature keeps the parsed trust lists, and the precomputed tables for their keys.
 func (s *Server) KnownKeysFeature() feature.Feature {
 	f := feature.Step("setting up the caches", func() error {
-		s.known = knownkeys.New(s.Source, s.Config.Verify.Tables(), s.Log.With("part", "knownkeys"))
+		s.known = knownkeys.New(s.Source, s.Config.TableBudget(), s.Log.With("part", "knownkeys"))
 		return s.known.Register(s.Metrics)
 	})
 

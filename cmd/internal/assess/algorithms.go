@@ -26,6 +26,18 @@ func (c *collector) knownAnswers() {
 	)
 }
 
+// tables reports whose code verifies the node's SM2 signatures. Whether Hutong's own code is
+// acceptable is the assessor's decision, so neither state is a gap.
+func (c *collector) tables() {
+	p := c.check("algorithms/tables", "SM2 验签的自研实现已关闭，或已在方案中说明", "")
+	if c.cfg.Verify.TablesOff {
+		p.setting(true, "预计算表已关闭（verify.tablesOff）：SM2 验签全部由 gmsm 库完成")
+		return
+	}
+
+	p.manual("预计算表已启用：常用公钥的 SM2 验签使用互通自研的椭圆曲线运算。设置 verify.tablesOff 可将其关闭")
+}
+
 // algorithms lists each place that uses cryptography. TestOtherAlgorithmsAreDeclared notices a new
 // use of another algorithm.
 func algorithms(cfg *config.Config) []Algorithm {

@@ -82,6 +82,7 @@ func Collect(ctx context.Context, cfg *config.Config, o Options) (*Report, error
 		},
 	}
 	c.knownAnswers()
+	c.tables()
 	c.program(o)
 	c.signedFiles()
 	c.auditLog(o)

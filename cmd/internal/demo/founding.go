@@ -117,6 +117,12 @@ func (w *world) configure(ctx context.Context, m *member) error {
 		}
 	}
 
+	// Each process would test and build its SM2 tables, which pays only after thousands of
+	// verdicts. SelfTest keeps them.
+	if m.cluster.Nodes[0].Binary != "" {
+		own["all"] = founding.Section{"verify": founding.Section{"tablesOff": true}}
+	}
+
 	if err := m.WriteSettings(&shared, own); err != nil {
 		return err
 	}
@@ -125,12 +131,6 @@ func (w *world) configure(ctx context.Context, m *member) error {
 	for _, n := range m.cluster.Nodes {
 		n.Config.Cluster.RaftHeartbeat = config.Duration(raftHeartbeat)
 		n.Config.Federation.Exchange = config.Duration(exchange)
-
-		// Each process would test and build its SM2 tables, which pays only after thousands of
-		// verdicts. SelfTest keeps them.
-		if n.Binary != "" {
-			n.Config.Verify.TablesMiB = new(0)
-		}
 	}
 
 	return err

@@ -255,7 +255,7 @@ func configure(cfg *config.Config) {
 	cfg.Federation.Exchange = config.Duration(10 * time.Second)
 	cfg.Disk.ReserveMiB = new(0)
 	cfg.Disk.CacheMiB = 8
-	cfg.Verify.TablesMiB = new(0)
+	cfg.Verify.TablesOff = true
 }
 
 func configureShared(cfg *config.Config, p *province) {
