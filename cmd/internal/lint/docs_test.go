@@ -79,13 +79,14 @@ func TestPagesReferToWhatExists(t *testing.T) {
 // The README of these directories is their index.
 func TestIndexesListEveryPage(t *testing.T) {
 	t.Chdir(repository)
-	for _, dir := range []string{"docs/decisions", "docs/formats"} {
+	for _, pattern := range []string{"docs/decisions/*.md", "docs/formats/*.md", "findings/*.sh"} {
+		dir := filepath.Dir(pattern)
 		index, err := os.ReadFile(dir + "/README.md")
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		pages, _ := filepath.Glob(dir + "/*.md")
+		pages, _ := filepath.Glob(pattern)
 		for _, page := range pages {
 			if name := filepath.Base(page); name != "README.md" && !strings.Contains(string(index), "]("+name+")") {
 				t.Errorf("%s/README.md does not list %s", dir, name)
