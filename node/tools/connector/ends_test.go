@@ -497,6 +497,7 @@ func TestAnUnreadableEndDoesNotRenewAMissingFile(t *testing.T) {
 }
 
 func TestARepairIsNoEditOfTheEnd(t *testing.T) {
+	digest := trust.Digest{1}.String()
 	stories{
 		"the end was unreadable": {
 			{"list a,valid,2020-01-01", "valid+end"},
@@ -505,13 +506,25 @@ func TestARepairIsNoEditOfTheEnd(t *testing.T) {
 			{"a,valid,2998-01-01", "[by-person]"},
 			{"a,valid,2999-01-01", "valid+end"},
 		},
+		"the end was empty": {
+			{"list a,valid,2020-01-01", "valid+end"},
+			{"a,valid,2998-01-01", "[by-person]"},
+			{"a,valid", ""},
+			{"a,valid,2998-01-01", "[by-person]"},
+			{"a,valid,2999-01-01", "valid+end"},
+		},
+		"the query gains the ends of files": {
+			{"?,valid,," + digest, "affirmation-valid"},
+			{"list ?,valid,2020-01-01," + digest, "affirmation-valid+end"},
+			{"?,valid,2998-01-01," + digest, "[by-person]"},
+		},
 		"the mass-change limit still counts it": {
 			{"abc,valid", ""},
 			{"abc,valid,soon", "[bad-time] [held]"},
 			{"confirm abc,valid,soon", "[bad-time]"},
 			{"abc,valid,2020-01-01", "[bad-time] [held] [unconfirmed]"},
 		},
-	}.run(t, "expires")
+	}.run(t, "expires", "digest")
 }
 
 func TestABadTimeLeavesTheRestOfAFilesRow(t *testing.T) {

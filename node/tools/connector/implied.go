@@ -122,22 +122,23 @@ func (v *view) editedEnd(r *row) (before trust.Time, edited bool) {
 	return 0, false
 }
 
-// endUnknown reports whether r may have another end than r.expires. A row has only its worst flaw,
-// so a worse one may hide BadTime.
-func (r *row) endUnknown() bool {
-	return r.flaw.hidesStatus() || (r.expires.IsZero() && r.flaw >= BadTime)
-}
+// endUnknown reports whether r may have an end although r.expires is zero. A row has only its worst
+// flaw, so a worse one may hide BadTime.
+func (r *row) endUnknown() bool { return r.expires.IsZero() && r.flaw >= BadTime }
 
-// statesNewEnd reports whether the end of r was edited from one known value to another. Damaging or
-// repairing a row counts for the mass-change limit, but must not overrule a person.
+// hasEnd reports whether r states an end that can be trusted.
+func (r *row) hasEnd() bool { return !r.expires.IsZero() && !r.flaw.hidesStatus() }
+
+// statesNewEnd reports whether the end of r was edited from one date to another. Damaging, emptying
+// or filling it counts for the mass-change limit, but must not overrule a person.
 func (v *view) statesNewEnd(r *row) bool {
 	_, edited := v.editedEnd(r)
-	if !edited || r.endUnknown() {
+	if !edited || !r.hasEnd() {
 		return false
 	}
 
 	settled := v.row(tableSettled, r.key)
-	return settled != nil && !settled.endUnknown()
+	return settled != nil && settled.hasEnd()
 }
 
 // lastEnd returns the event that states the end of a licence or a file in the log, or the zero entry.
