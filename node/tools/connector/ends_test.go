@@ -581,3 +581,23 @@ func TestAFilesEndFromAListIsAPersons(t *testing.T) {
 		},
 	}.run(t, "digest", "expires")
 }
+
+func TestAListWithoutAnEndLeavesAFilesEnd(t *testing.T) {
+	digest := trust.Digest{1}.String()
+	affirmed := "?,valid," + digest + ",2020-01-01"
+	stories{
+		"it repeats the file": {
+			{affirmed, "affirmation-valid+end"},
+			{"list ?,valid," + digest, ""},
+		},
+		"it lifts a suspension": {
+			{affirmed, "affirmation-valid+end"},
+			{"list ?,suspended," + digest + ",,2019-01-01", "file-suspended"},
+			{"list ?,valid," + digest + ",,2019-02-01", "file-valid"},
+		},
+		"it names the licence": {
+			{affirmed, "affirmation-valid+end"},
+			{"list a,valid," + digest, "affirmation-valid+end valid"},
+		},
+	}.run(t, "digest", "expires", "effective")
+}

@@ -123,8 +123,8 @@ func (v *view) editedEnd(r *row) (before trust.Time, edited bool) {
 }
 
 // endUnknown reports whether r may have an end although r.expires is zero. A row has only its worst
-// flaw, so a worse one may hide BadTime.
-func (r *row) endUnknown() bool { return r.expires.IsZero() && r.flaw >= BadTime }
+// flaw, so a worse one may hide BadTime. A list of changes leaves out what stays as it is.
+func (r *row) endUnknown() bool { return r.expires.IsZero() && (r.flaw >= BadTime || r.fromList) }
 
 // hasEnd reports whether r states an end that can be trusted.
 func (r *row) hasEnd() bool { return !r.expires.IsZero() && !r.flaw.hidesStatus() }
