@@ -25,7 +25,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: hutong
-          image: hutong:1.0.0-rc.1
+          image: hutong:1.0.0-rc.2
           args: [node, run, --config, /etc/hutong/node.yaml]
           ports:
             - {name: https, containerPort: 8100}

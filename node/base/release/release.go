@@ -26,7 +26,7 @@ import (
 var (
 	// Version is the release that this source is, or will become, in the form of Semantic
 	// Versioning 2.0.0.
-	Version = "1.0.0-rc.1"
+	Version = "1.0.0-rc.2"
 	// Commit is empty unless the program was built for a release.
 	Commit string
 )
