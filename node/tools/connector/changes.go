@@ -66,6 +66,7 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 			h = o.view.history(&group[0])
 			for _, r := range statements(group) {
 				o.view.keepSuperseded(&r, in.authority.keys)
+				o.view.resolveEnd(&r, h)
 				e, problem := decideChange(&r, &h, min(now, trust.TimeOf(in.AsOf)), now)
 				adverseByDigest := r.byDigest && r.status != statuslog.StatusValid
 				if adverseByDigest && o.view.historyOf(statuslog.KindAffirmation, r.allSubjects()...).entries == nil {
@@ -201,6 +202,19 @@ func statements(group []row) []row {
 
 	i, _ := slices.BinarySearchFunc(all, r, func(a, b row) int { return cmp.Compare(when(a), when(b)) })
 	return slices.Insert(all, i, r)
+}
+
+// resolveEnd sets the end of a valid row in a list of changes, whose history is h. 长期 becomes
+// statuslog.NoEnd if the log has an end to lift.
+func (v *view) resolveEnd(r *row, h history) {
+	if r.affirms {
+		h = v.historyOf(statuslog.KindAffirmation, r.allSubjects()...)
+	}
+
+	s := h.state()
+	if r.status == statuslog.StatusValid && !s.Expires.IsZero() {
+		r.expires = r.statedEnd()
+	}
 }
 
 // decideChange is the counterpart of decide for a row in a list of changes. written is when the list

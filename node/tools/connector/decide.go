@@ -51,6 +51,7 @@ func merge(group []row) row {
 		r.spelling += group[i].spelling
 		r.affirms = r.affirms || group[i].affirms
 		r.pins = r.pins || group[i].pins
+		r.permanent = r.permanent || group[i].permanent
 	}
 
 	if r.key.kind() != 0 && slices.ContainsFunc(group, func(other row) bool { return other.status != r.status }) {

@@ -601,3 +601,30 @@ func TestAListWithoutAnEndLeavesAFilesEnd(t *testing.T) {
 		},
 	}.run(t, "digest", "expires", "effective")
 }
+
+func TestAPermanentEndIsNoEmptyOne(t *testing.T) {
+	file := "," + trust.Digest{1}.String()
+	stories{
+		"a list renews a licence": {
+			{"a,valid,2020-01-01", "valid+end"},
+			{"list a,valid", ""},
+			{"list a,valid,1900-01-01", ""},
+			{"list a,valid,长期", "valid+end"},
+			{"list a,valid,长期", ""},
+		},
+		"a list renews a file": {
+			{"list ?,valid,2020-01-01" + file, "affirmation-valid+end"},
+			{"list ?,valid,9999-12-31" + file, "affirmation-valid+end"},
+			{"list ?,valid,9999-12-31" + file, ""},
+		},
+		"a table contradicts a person about a licence": {
+			{"list a,valid,2020-01-01", "valid+end"},
+			{"a,valid", ""},
+			{"a,valid,长期", "[by-person]"},
+		},
+		"a table contradicts a person about a file": {
+			{"list ?,valid,2020-01-01" + file, "affirmation-valid+end"},
+			{"?,valid,长期" + file, "[by-person]"},
+		},
+	}.run(t, "expires", "digest")
+}

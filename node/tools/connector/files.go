@@ -307,14 +307,14 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		return onlyLink(e, h, s), InDoubt
 	}
 
-	// a table without that column must not undo a person's date
-	if r.expires.IsZero() && s.Entry != nil && !fromConnector(s.Entry) {
-		e.Expires = s.Expires
-		e.SourceCode = ""
-	} else if v.endedByPerson(r, s.Entry) {
+	if v.endedByPerson(r, s.Entry) {
 		e.Expires = s.Expires
 		e.SourceCode = ""
 		problem = overruled(r, s, now)
+	} else if r.expires.IsZero() && s.Entry != nil && !fromConnector(s.Entry) {
+		// an empty end must not undo a person's date
+		e.Expires = s.Expires
+		e.SourceCode = ""
 	} else if r.endUnknown() {
 		e.Expires = s.Expires
 	} else if r.fromList && !r.expires.IsZero() { // as in endOf, this end is a person's statement

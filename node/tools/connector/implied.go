@@ -129,6 +129,15 @@ func (r *row) endUnknown() bool { return r.expires.IsZero() && (r.flaw >= BadTim
 // hasEnd reports whether r states an end that can be trusted.
 func (r *row) hasEnd() bool { return !r.expires.IsZero() && !r.flaw.hidesStatus() }
 
+// statedEnd returns the end that r states: statuslog.NoEnd for 长期, and zero if it states none.
+func (r *row) statedEnd() trust.Time {
+	if r.permanent {
+		return cmp.Or(r.expires, statuslog.NoEnd)
+	}
+
+	return r.expires
+}
+
 // statesNewEnd reports whether the end of r was edited from one date to another. Damaging, emptying
 // or filling it counts for the mass-change limit, but must not overrule a person.
 func (v *view) statesNewEnd(r *row) bool {
@@ -150,7 +159,7 @@ func (h *history) lastEnd() *statuslog.Entry {
 // end stays until the row's is edited, or else an unchanged table would undo it.
 func (v *view) endedByPerson(r *row, last *statuslog.Entry) bool {
 	isPersonsEnd := last != nil && !last.Expires.IsZero() && !fromConnector(last)
-	if !isPersonsEnd || r.fromList || r.expires <= last.Expires {
+	if !isPersonsEnd || r.fromList || r.statedEnd() <= last.Expires {
 		return false
 	}
 

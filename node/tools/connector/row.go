@@ -61,6 +61,7 @@ type row struct {
 	affirms   bool            // it is about the range that reaches the end of a file
 	byDigest  bool            // and the source gave only that range's digest
 	fromList  bool            // it is from a list of changes
+	permanent bool            // its end is 长期 or the like, and not just empty
 	version   int             // of the 证照标识 in the source's row; 0: none
 	lower     bool            // the row about a higher version implies it
 	pins      bool            // a file is linked to it
@@ -357,6 +358,7 @@ func (p *parser) times(in *source.Row, r *row) {
 	if text := in.Fields[source.Expires]; text != "" {
 		var readable bool
 		r.expires, readable = fields.End(text, p.zone)
+		r.permanent = readable && r.expires.IsZero() && !isPlaceholder(text)
 		if !readable {
 			r.flaw = max(r.flaw, BadTime)
 		} else if r.bySubject && r.key.kind() == statuslog.KindCredential && text == statuslog.NoEnd.String() {
@@ -378,6 +380,12 @@ func (p *parser) times(in *source.Row, r *row) {
 	case !effective.IsZero() && !effective.After(latest):
 		r.at = effective.UnixMicro()
 	}
+}
+
+// isPlaceholder reports whether a text for which fields.End finds no end stands for "no date", as
+// 无, 0000-00-00, 1900-01-01 and -infinity do. The others, such as 长期 and 9999-12-31, say "no end".
+func isPlaceholder(text string) bool {
+	return fields.Empty(text) || strings.ContainsAny(text[:1], "01-")
 }
 
 // event returns the row as an event. It fails if the links are malformed.
