@@ -55,6 +55,7 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 	defer func() { err = errors.Join(err, o.view.close()) }()
 
 	now := trust.TimeOf(time.Now())
+	written := min(now, trust.TimeOf(in.AsOf))
 	var h history // of the row that each passes on
 	each := func(f func(r *row, e *statuslog.Event, p Problem) error) error {
 		for group, err := range in.rows.groups(ctx) {
@@ -66,8 +67,9 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 			h = o.view.history(&group[0])
 			for _, r := range statements(group) {
 				o.view.keepSuperseded(&r, in.authority.keys)
-				o.view.resolveEnd(&r, h)
-				e, problem := decideChange(&r, &h, min(now, trust.TimeOf(in.AsOf)), now)
+				aboutEnd := o.view.resolveEnd(&r, h, written, now)
+				e, problem := decideChange(&r, &h, written, now)
+				problem = cmp.Or(problem, aboutEnd)
 				adverseByDigest := r.byDigest && r.status != statuslog.StatusValid
 				if adverseByDigest && o.view.historyOf(statuslog.KindAffirmation, r.allSubjects()...).entries == nil {
 					problem = cmp.Or(problem, Unaffirmed) // the digest may be wrong
@@ -205,17 +207,58 @@ func statements(group []row) []row {
 }
 
 // resolveEnd sets the end of a valid row in a list of changes, whose history is h. 长期 becomes
-// statuslog.NoEnd if the log has an end to lift.
-func (v *view) resolveEnd(r *row, h history) {
+// statuslog.NoEnd if the log has an end to lift. An end that is older than the one in the log is
+// removed, and the result is Older.
+func (v *view) resolveEnd(r *row, h history, written, now trust.Time) Problem {
+	if r.status != statuslog.StatusValid {
+		return 0
+	}
+
 	if r.affirms {
 		h = v.historyOf(statuslog.KindAffirmation, r.allSubjects()...)
 	}
 
 	s := h.state()
-	if r.status == statuslog.StatusValid && !s.Expires.IsZero() {
+	if !s.Expires.IsZero() {
 		r.expires = r.statedEnd()
 	}
+
+	sameEnd := r.expires == s.Expires || (ended(r.expires, now) && ended(s.Expires, now))
+	namesEvent := r.links != "" || r.bySubject // a correction, or a row that settles a doubt
+	if r.expires.IsZero() || sameEnd || namesEvent {
+		return 0
+	}
+
+	extends := !s.Expires.IsZero() && r.expires > s.Expires
+	undoesLaterEnd := extends && written < h.lastEnd().Recorded
+	isValidLicence := r.key.kind() == statuslog.KindCredential && s.Status == statuslog.StatusValid
+	if undoesLaterEnd || (isValidLicence && h.ignoresEnd(r, now)) {
+		r.expires = 0
+		return Older
+	}
+
+	return 0
 }
+
+// ignoresEnd reports whether a row in a list of changes cannot give its end to a valid licence: it
+// looks like a repetition, or takes effect before the end that counts (rule L9).
+func (h *history) ignoresEnd(r *row, now trust.Time) bool {
+	if ended(r.expires, now) {
+		return h.hasEnd(r.expires)
+	}
+
+	statedAt := r.statedAt()
+	e, _ := r.event(h.subject, statedAt)
+	return !statedAt.IsZero() && (statedAt < h.lastEnd().Effective || h.hasChange(r, &e))
+}
+
+// hasEnd reports whether an event that counts states end.
+func (h *history) hasEnd(end trust.Time) bool {
+	return slices.ContainsFunc(h.entries, func(e statuslog.Entry) bool { return !e.Void && e.Expires == end })
+}
+
+// statedAt returns when a row in a list of changes takes effect, or zero if it has no time.
+func (r *row) statedAt() trust.Time { return cmp.Or(r.effective, trust.Time(r.at/1e6)) }
 
 // decideChange is the counterpart of decide for a row in a list of changes. written is when the list
 // was made. It appends the event to h, so that later rows about the same licence take it into account.
@@ -227,7 +270,7 @@ func (v *view) resolveEnd(r *row, h history) {
 func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event, Problem) {
 	s := h.state()
 	want := *r
-	statedAt := cmp.Or(r.effective, trust.Time(r.at/1e6)) // zero if the row has no time
+	statedAt := r.statedAt()
 	e, _ := r.event(h.subject, statedAt)
 	adverse := s.Status != statuslog.StatusValid && s.Status != statuslog.StatusInDoubt
 	sameOutcome := r.status == s.Status || (s.Final && r.status.Final())

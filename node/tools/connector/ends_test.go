@@ -628,3 +628,36 @@ func TestAPermanentEndIsNoEmptyOne(t *testing.T) {
 		},
 	}.run(t, "expires", "digest")
 }
+
+func TestAnOutdatedEndInAList(t *testing.T) {
+	file := ",," + trust.Digest{1}.String()
+	stories{
+		"a licence was ended since": {
+			{"old list a,valid,2999-01-01", "valid+end"},
+			{"list a,valid,2020-01-01", "valid+end"},
+			{"old list a,valid,2999-01-01", "[older]"},
+			{"old list a,valid,长期", "[older]"},
+		},
+		"a file was ended since": {
+			{"old list ?,valid,2999-01-01" + file, "affirmation-valid+end"},
+			{"list ?,valid,2020-01-01" + file, "affirmation-valid+end"},
+			{"old list ?,valid,2999-01-01" + file, "[older]"},
+		},
+		"a renewal takes effect before the end in the log": {
+			{"a,valid,2020-01-01", "valid+end"},
+			{"list a,valid,2999-01-01,2019-12-01", "[older]"},
+			{"list a,valid,2999-01-01", "valid+end"},
+		},
+		"another end has the same effective time": {
+			{"list a,valid,2999-01-01,2019-01-01", "valid+end"},
+			{"list a,valid,2999-01-01,2019-01-01", ""},
+			{"list a,valid,2998-01-01,2019-01-01", "[older]"},
+		},
+		"a past end is repeated after a renewal": {
+			{"list a,valid,2020-01-01", "valid+end"},
+			{"list a,valid,2020-01-01", ""},
+			{"list a,valid,2999-01-01", "valid+end"},
+			{"list a,valid,2020-01-01", "[older]"},
+		},
+	}.run(t, "expires", "effective", "digest")
+}

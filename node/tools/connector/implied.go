@@ -332,14 +332,13 @@ func endOf(r *row, h history, s statuslog.State, void *statuslog.Entry, now trus
 	e.Expires = max(end, e.Effective+1)
 	room := statuslog.MaxHistory - statuslog.HistoryLength(h.entries)
 	canWait := !due(r.expires, now) && !due(s.Expires, now) && !extendsPersonsEnd
-	statesThisEnd := func(logged statuslog.Entry) bool { return !logged.Void && logged.Expires == end }
 
 	switch {
 	case void == nil && (canWait || e.Expires == s.Expires):
 		return nil
 	case ended(r.expires, now) && ended(s.Expires, now):
 		return nil
-	case r.fromList && (!ended(r.expires, now) || slices.ContainsFunc(h.entries, statesThisEnd)):
+	case r.fromList && (!ended(r.expires, now) || h.hasEnd(end)):
 		return nil // a list of changes may be sent again after a renewal
 	case r.expires.IsZero() && (r.flaw >= BadTime || !fromConnector(replaced)):
 		// the row does not say that there is no end

@@ -110,7 +110,8 @@ func fileOf(extra []string, rows string) source.File {
 }
 
 // step reads rows as a table, or after "list" as a list of changes. After "confirm", it first
-// confirms the last hold. It returns the events, and then the problems in brackets.
+// confirms the last hold. After "old", the rows were written an hour ago. It returns the events, and
+// then the problems in brackets.
 func (n *nodeless) step(extra []string, rows string) string {
 	ctx := n.t.Context()
 	rows, confirms := strings.CutPrefix(rows, "confirm ")
@@ -118,8 +119,14 @@ func (n *nodeless) step(extra []string, rows string) string {
 		trusttest.Must(0, Confirm(n.dir, n.hold.Code))
 	}
 
+	rows, isOld := strings.CutPrefix(rows, "old ")
 	rows, isList := strings.CutPrefix(rows, "list ")
-	n.cfg.Source = fileOf(extra, rows)
+	file := fileOf(extra, rows)
+	if isOld {
+		file.Written = file.Written.Add(-time.Hour)
+	}
+
+	n.cfg.Source = file
 	n.sent = nil
 	if isList {
 		in := trusttest.Must(n.read(ctx, n.authority, time.Time{}, false))
