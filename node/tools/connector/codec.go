@@ -15,10 +15,10 @@ var errDamaged = errors.New(
 	"the state directory is damaged; remove it, and the next run reads the log and the table again",
 )
 
-func (r *row) flags() [10]*bool {
+func (r *row) flags() [11]*bool {
 	return [...]*bool{
 		&r.undated, &r.bySubject, &r.missing, &r.afterAdverse, &r.affirms, &r.byDigest, &r.fromList, &r.lower, &r.pins,
-		&r.permanent,
+		&r.permanent, &r.omitsEnd,
 	}
 }
 

@@ -661,3 +661,20 @@ func TestAnOutdatedEndInAList(t *testing.T) {
 		},
 	}.run(t, "expires", "effective", "digest")
 }
+
+func TestATableWithoutTheColumnRenewsNothing(t *testing.T) {
+	for name, row := range map[string]string{"licence": "a,valid,", "file": "?,valid," + trust.Digest{1}.String()} {
+		t.Run(name, func(t *testing.T) {
+			n := newNodeless(t)
+			withEnds := []string{"digest", "expires"}
+			n.step(withEnds, row+",2020-01-01")
+			if got := n.step([]string{"digest"}, row); got != "" {
+				t.Fatalf("step() without the column = %q, want nothing", got)
+			}
+
+			if got := n.step(withEnds, row); got == "" {
+				t.Error("step() with an empty end = nothing, want a renewal")
+			}
+		})
+	}
+}

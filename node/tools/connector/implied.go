@@ -124,7 +124,9 @@ func (v *view) editedEnd(r *row) (before trust.Time, edited bool) {
 
 // endUnknown reports whether r may have an end although r.expires is zero. A row has only its worst
 // flaw, so a worse one may hide BadTime. A list of changes leaves out what stays as it is.
-func (r *row) endUnknown() bool { return r.expires.IsZero() && (r.flaw >= BadTime || r.fromList) }
+func (r *row) endUnknown() bool {
+	return r.expires.IsZero() && (r.flaw >= BadTime || r.fromList || r.omitsEnd)
+}
 
 // hasEnd reports whether r states an end that can be trusted.
 func (r *row) hasEnd() bool { return !r.expires.IsZero() && !r.flaw.hidesStatus() }
@@ -340,7 +342,7 @@ func endOf(r *row, h history, s statuslog.State, void *statuslog.Entry, now trus
 		return nil
 	case r.fromList && (!ended(r.expires, now) || h.hasEnd(end)):
 		return nil // a list of changes may be sent again after a renewal
-	case r.expires.IsZero() && (r.flaw >= BadTime || !fromConnector(replaced)):
+	case r.endUnknown(), r.expires.IsZero() && !fromConnector(replaced):
 		// the row does not say that there is no end
 		return nil
 	case room < 1, room == 1 && !due(r.expires, now): // the last place is kept for an event against the licence

@@ -62,6 +62,7 @@ type row struct {
 	byDigest  bool            // and the source gave only that range's digest
 	fromList  bool            // it is from a list of changes
 	permanent bool            // its end is 长期 or the like, and not just empty
+	omitsEnd  bool            // its source has no column for the end
 	version   int             // of the 证照标识 in the source's row; 0: none
 	lower     bool            // the row about a higher version implies it
 	pins      bool            // a file is linked to it
@@ -355,6 +356,7 @@ func (p *parser) times(in *source.Row, r *row) {
 		r.effective = trust.TimeOf(effective)
 	}
 
+	r.omitsEnd = in.LacksExpires
 	if text := in.Fields[source.Expires]; text != "" {
 		var readable bool
 		r.expires, readable = fields.End(text, p.zone)

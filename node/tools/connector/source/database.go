@@ -177,6 +177,7 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 		naming = namingColumn(order)
 		fields = all
 		row.Dated = slices.Contains(order, Changed)
+		row.LacksExpires = !slices.Contains(order, Expires)
 		result.Follows = d.prepareChanges(all, order)
 		return nil
 	}, func(values [][]byte) (err error) {

@@ -120,6 +120,7 @@ func csvParser(header []byte) (func([]byte, *Row) error, error) {
 	return func(text []byte, row *Row) error {
 		fields, err := split(text)
 		row.Dated = slices.Contains(order, Changed)
+		row.LacksExpires = !slices.Contains(order, Expires)
 		row.Malformed = err != nil || len(fields) != len(order)
 		for i := range min(len(fields), len(order)) {
 			row.Fields[order[i]] = strings.TrimSpace(fields[i])

@@ -78,6 +78,8 @@ type Row struct {
 	Spelling uint32
 	// the source has the column Changed
 	Dated bool
+	// the source has a header, which lacks the column Expires
+	LacksExpires bool
 	// the line could not be read; Fields has what was found
 	Malformed bool
 }
