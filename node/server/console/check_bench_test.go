@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/chromedp/kb"
 
@@ -23,7 +24,7 @@ type pageLoad struct {
 
 // loadCheckPage loads the page with an empty cache.
 func loadCheckPage(p *browsertest.Page, url string) (load pageLoad) {
-	p.Run(network.ClearBrowserCache())
+	p.Run(browsertest.Command(network.ClearBrowserCache, cdp.Empty{}))
 	p.Go(url)
 	p.Wait(`performance.getEntriesByName("first-contentful-paint").length`)
 	p.Eval(`{

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/chromedp/cdproto/input"
+	"github.com/chromedp/chromedp/kb"
 
 	"github.com/hutong-project/hutong/node/testbed/browsertest"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
@@ -160,12 +161,12 @@ func counterScan(p *browsertest.Page, text string, key func(string) string) {
 			code = "Digit" + string(c)
 		}
 
-		event := input.DispatchKeyEvent(input.KeyRawDown).WithCode(code).WithKey(key(string(c)))
+		event := input.DispatchKeyEventParams{Type: kb.KeyRawDown, Code: code, Key: key(string(c))}
 		if letter || strings.ContainsRune("$%*+:", c) {
-			event = event.WithModifiers(input.ModifierShift)
+			event.Modifiers = int64(kb.ModifierShift)
 		}
 
-		p.Run(event)
+		p.Run(browsertest.Command(input.DispatchKeyEvent, event))
 	}
 }
 

@@ -4,7 +4,6 @@ package console_test
 
 import (
 	"bytes"
-	"context"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -14,7 +13,6 @@ import (
 	"testing"
 
 	"github.com/chromedp/cdproto/input"
-	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
@@ -200,6 +198,20 @@ func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 	}
 }
 
+func insertText(text string) browsertest.Action {
+	return browsertest.Command(input.InsertText, input.InsertTextParams{Text: text})
+}
+
+// composeText makes ASCII text the candidate of an input method, with the caret at its end.
+func composeText(text string) browsertest.Action {
+	end := int64(len(text))
+	return browsertest.Command(input.ImeSetComposition, input.ImeSetCompositionParams{
+		Text:           text,
+		SelectionStart: end,
+		SelectionEnd:   end,
+	})
+}
+
 // testInsertedScans plays a scanner that delivers its text as an input method does, without keys.
 func (c *counter) testInsertedScans(t *testing.T, p *browsertest.Page) {
 	browsertest.Only(t, "inserting text", browsertest.Chromium)
@@ -207,14 +219,14 @@ func (c *counter) testInsertedScans(t *testing.T, p *browsertest.Page) {
 	// Handheld scanners have the screen of a phone.
 	for _, size := range []browsertest.Size{browsertest.Phone, browsertest.Desktop} {
 		p.Resize(size)
-		p.Run(input.InsertText(c.valid[:50]), input.InsertText(c.valid[50:]))
+		p.Run(insertText(c.valid[:50]), insertText(c.valid[50:]))
 		p.Keys(kb.Enter + kb.Enter) // CR LF
 		p.WaitText(".verdict.ok", "有效")
 
-		p.Run(chromedp.Click(".word", chromedp.ByQuery)) // would take the focus from the field
-		p.Run(input.ImeSetComposition(c.revoked[:9], 9, 9))
+		browsertest.RunChromedp(p, chromedp.Click(chromedp.CSS(".word"))) // would take the focus from the field
+		p.Run(composeText(c.revoked[:9]))
 		p.Wait(`!document.querySelector(".verdict")`)
-		p.Run(input.InsertText(c.revoked))
+		p.Run(insertText(c.revoked))
 		p.Eval("elapse(20)", nil)
 		p.WaitText(".verdict.no", "吊销")
 		p.Keys(kb.Enter)
@@ -222,7 +234,7 @@ func (c *counter) testInsertedScans(t *testing.T, p *browsertest.Page) {
 		// The last person's receipt is still open.
 		p.Keys(kb.F8)
 		p.WaitText(".receipt", "吊销")
-		p.Run(input.InsertText(c.valid))
+		p.Run(insertText(c.valid))
 		p.Keys(kb.Enter)
 		p.WaitText(".verdict.ok", "有效")
 
@@ -235,7 +247,7 @@ func (c *counter) testInsertedScans(t *testing.T, p *browsertest.Page) {
 
 	// An input method that also inserts the keys of a scan must not double them.
 	counterScan(p, c.valid[:2], func(string) string { return "Process" })
-	p.Run(input.ImeSetComposition("HT", 2, 2), input.InsertText("HT"))
+	p.Run(composeText("HT"), insertText("HT"))
 	p.Keys(c.valid[2:5])
 	p.Wait(`code.value === "正在读取，已收到 5 个字符"`)
 }
@@ -296,14 +308,8 @@ func (c *counter) testReceipt(t *testing.T, p *browsertest.Page) {
 }
 
 func (c *counter) wantPrinted(t *testing.T, p *browsertest.Page, want verdict.Result) {
-	var picture, pdf []byte
-	p.Run(
-		chromedp.ScreenshotScale(".receipt", 3, &picture, chromedp.ByQuery),
-		chromedp.ActionFunc(func(ctx context.Context) (err error) {
-			pdf, _, err = page.PrintToPDF().WithPreferCSSPageSize(true).Do(ctx)
-			return err
-		}),
-	)
+	picture := browsertest.RunChromedp(p, chromedp.ScreenshotScale(chromedp.CSS(".receipt"), 3))
+	pdf := browsertest.RunChromedp(p, chromedp.PrintToPDF(chromedp.PDFPreferCSSPageSize()))
 
 	pages := bytes.Count(pdf, []byte("/MediaBox"))
 	a5 := bytes.Count(pdf, []byte("/MediaBox [0 0 420"))
@@ -365,15 +371,17 @@ func (c *counter) testFiles(t *testing.T, p *browsertest.Page) {
 	}
 
 	browsertest.Only(t, "drag a folder", browsertest.Chromium)
-	drag := &input.DragData{Items: []*input.DragDataItem{}, Files: []string{dir}, DragOperationsMask: 1}
-	p.Run(
-		input.DispatchDragEvent(input.DragEnter, 300, 300, drag),
-		input.DispatchDragEvent(input.DragOver, 300, 300, drag),
-	)
+	folder := &input.DragData{Items: []*input.DragDataItem{}, Files: []string{dir}, DragOperationsMask: 1}
+	drag := func(kind input.DispatchDragEventType) browsertest.Action {
+		event := input.DispatchDragEventParams{Type: kind, X: 300, Y: 300, Data: folder}
+		return browsertest.Command(input.DispatchDragEvent, event)
+	}
+
+	p.Run(drag(input.DispatchDragEventTypeDragEnter), drag(input.DispatchDragEventTypeDragOver))
 	p.WaitText(".drop", "松开即核验")
 	p.Audit("check-drop")
 	p.Eval("hold()", nil)
-	p.Run(input.DispatchDragEvent(input.Drop, 300, 300, drag))
+	p.Run(drag(input.DispatchDragEventTypeDrop))
 	p.WaitText("h1", "正在核验 205 份")
 	p.Audit("check-batch-running")
 	p.Eval("release()", nil)

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/hutong-project/hutong/node/api"
@@ -43,7 +42,7 @@ func (g *gallery) threePages(t testing.TB) []byte {
 }
 
 // openBehind opens the check page through a new line.
-func (g *gallery) openBehind(t testing.TB, before ...chromedp.Action) (*browsertest.Page, *line) {
+func (g *gallery) openBehind(t testing.TB, before ...browsertest.Action) (*browsertest.Page, *line) {
 	l := newLine(t, g.node.API())
 	p := browsertest.Open(t, "http://"+l.address+"/console/", before...)
 	p.WaitText(".wait", "请扫描")

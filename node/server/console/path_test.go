@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/network"
 
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
@@ -105,7 +106,7 @@ func TestUnderAPath(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	p.Run(network.ClearBrowserCache())
+	p.Run(browsertest.Command(network.ClearBrowserCache, cdp.Empty{}))
 	open("patrol.html")
 	p.scan(code, "ok", "")
 }

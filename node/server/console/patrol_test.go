@@ -21,6 +21,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/chromedp/kb"
 
@@ -147,7 +148,7 @@ func TestPatrolWithTheNodeStopped(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	p.Run(network.ClearBrowserCache())
+	p.Run(browsertest.Command(network.ClearBrowserCache, cdp.Empty{}))
 	p.Go(address)
 	p.WaitText("#stored", "784,931")
 	p.Audit("patrol-waiting")

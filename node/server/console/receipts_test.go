@@ -49,7 +49,7 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 	p.Wait(`document.querySelector(".receipt img").naturalWidth`)
 	var paper []byte
 	if !browsertest.In(browsertest.Firefox) { // its driver takes no picture of one element
-		p.Run(chromedp.ScreenshotScale(".receipt", 3, &paper, chromedp.ByQuery))
+		paper = browsertest.RunChromedp(p, chromedp.ScreenshotScale(chromedp.CSS(".receipt"), 3))
 	}
 
 	var signed api.SignedVerdict

@@ -30,7 +30,9 @@ func TestBeijingTimeInAnotherZone(t *testing.T) {
 	browsertest.Only(t, "another time zone", browsertest.Chromium)
 	server := httptest.NewServer(console.New())
 	t.Cleanup(server.Close)
-	p := browsertest.Open(t, server.URL+"/console/forbidden.html", emulation.SetTimezoneOverride("America/New_York"))
+	zone := emulation.SetTimezoneOverrideParams{TimezoneID: "America/New_York"}
+	p := browsertest.Open(t, server.URL+"/console/forbidden.html",
+		browsertest.Command(emulation.SetTimezoneOverride, zone))
 
 	var got string
 	p.Eval(`(async () => {

@@ -212,7 +212,7 @@ func (g *gallery) testPDF(t *testing.T, p *browsertest.Page) {
 		p.Wait(fmt.Sprintf(`document.querySelector(".viewer iframe").src.startsWith("blob:") && lastBlob.size === %d`,
 			len(g.pdf)))
 		if !browsertest.In(browsertest.Firefox) { // its driver has no mouse
-			p.Run(chromedp.Click(".viewer iframe", chromedp.ByQuery))
+			browsertest.RunChromedp(p, chromedp.Click(chromedp.CSS(".viewer iframe")))
 		}
 
 		p.Eval(`document.querySelector(".viewer iframe").focus()`, nil)

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/chromedp/cdproto/input"
-	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 )
 
 //go:embed audit.js
@@ -31,7 +31,7 @@ var Laptop = Size{"laptop", 1366, 768}
 // Resize changes the size of the screen.
 func (p *Page) Resize(s Size) {
 	p.t.Helper()
-	p.Run(chromedp.EmulateViewport(s.Width, s.Height))
+	p.Run(viewport(s.Width, s.Height))
 }
 
 // Audit reports the Problems of the current state at both sizes as test errors, and leaves the page
@@ -66,7 +66,12 @@ func (p *Page) Problems() []string {
 	}
 
 	p.Eval("audit.startTabbing()", &unreached)
-	tab := input.DispatchKeyEvent(input.KeyRawDown).WithKey("Tab").WithCode("Tab").WithWindowsVirtualKeyCode(9)
+	tab := Command(input.DispatchKeyEvent, input.DispatchKeyEventParams{
+		Type:                  kb.KeyRawDown,
+		Key:                   "Tab",
+		Code:                  "Tab",
+		WindowsVirtualKeyCode: 9,
+	})
 
 	// Some controls, such as date fields, have several stops. A page that refreshes itself replaces
 	// controls that were reached already, so each round goes once around the page.

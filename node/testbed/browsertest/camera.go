@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 
 	"github.com/chromedp/cdproto/browser"
-	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/target"
 	"github.com/chromedp/chromedp"
 )
@@ -40,16 +39,17 @@ func (p *Page) AllowCamera() {
 		return
 	}
 
-	p.Run(chromedp.ActionFunc(func(ctx context.Context) error {
-		info, err := target.GetTargetInfo().Do(ctx)
+	p.Run(func(ctx context.Context, _ window) error {
+		info, err := chromedp.Call(ctx, target.GetTargetInfo, target.GetTargetInfoParams{})
 		if err != nil {
 			return err
 		}
 
-		allow := browser.SetPermission(&browser.PermissionDescriptor{Name: "camera"}, browser.PermissionSettingGranted)
-		return allow.WithBrowserContextID(info.BrowserContextID).Do(cdp.WithExecutor(
-			ctx,
-			chromedp.FromContext(ctx).Browser,
-		))
-	}))
+		_, err = chromedp.CallBrowser(ctx, browser.SetPermission, browser.SetPermissionParams{
+			Permission:       &browser.PermissionDescriptor{Name: "camera"},
+			Setting:          browser.PermissionSettingGranted,
+			BrowserContextID: info.TargetInfo.BrowserContextID,
+		})
+		return err
+	})
 }

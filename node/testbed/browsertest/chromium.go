@@ -2,7 +2,6 @@ package browsertest
 
 import (
 	"context"
-	"encoding/base64"
 	"sync"
 	"testing"
 	"time"
@@ -11,7 +10,6 @@ import (
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/fetch"
 	"github.com/chromedp/cdproto/runtime"
-	"github.com/chromedp/cdproto/target"
 	"github.com/chromedp/chromedp"
 )
 
@@ -27,7 +25,7 @@ var chromium = sync.OnceValues(func() (context.Context, error) {
 		chromedp.NoSandbox,
 		chromedp.DisableGPU,
 		chromedp.IgnoreCertErrors,
-		chromedp.WSURLReadTimeout(2*time.Minute),
+		chromedp.StartTimeout(2*time.Minute),
 		chromedp.Env(zone),
 		chromedp.Flag("no-proxy-server", true),
 		chromedp.Flag("host-resolver-rules", hostRules),
@@ -42,33 +40,17 @@ var chromium = sync.OnceValues(func() (context.Context, error) {
 		stop()
 	}
 
-	return ctx, chromedp.Run(ctx)
+	return ctx, chromedp.Do(ctx)
 })
 
-// openChromium does not use chromedp.WithNewBrowserContext, which asks for a tab where Chromium
-// needs a window.
 func openChromium(t testing.TB, fault func(string)) (window, error) {
 	root, err := chromium()
 	if err != nil {
 		return nil, err
 	}
 
-	process := cdp.WithExecutor(root, chromedp.FromContext(root).Browser)
-	profile, err := target.CreateBrowserContext().Do(process)
-	if err != nil {
-		return nil, err
-	}
-
-	id, err := target.CreateTarget("about:blank").WithBrowserContextID(profile).WithNewWindow(true).Do(process)
-	if err != nil {
-		return nil, err
-	}
-
-	ctx, cancel := chromedp.NewContext(root, chromedp.WithTargetID(id))
-	t.Cleanup(func() {
-		cancel()
-		_ = target.DisposeBrowserContext(profile).Do(process)
-	})
+	ctx, cancel := chromedp.NewContext(root, chromedp.WithNewBrowserContext())
+	t.Cleanup(cancel)
 
 	w := chromiumWindow{ctx}
 	return w, w.watch(fault)
@@ -77,51 +59,80 @@ func openChromium(t testing.TB, fault func(string)) (window, error) {
 type chromiumWindow struct{ ctx context.Context }
 
 func (w chromiumWindow) watch(fault func(string)) error {
-	chromedp.ListenTarget(w.ctx, func(event any) {
+	if err := chromedp.Do(w.ctx); err != nil { // attaches to the window
+		return err
+	}
+
+	err := chromedp.Listen(w.ctx, func(event any) {
 		switch e := event.(type) {
 		case *runtime.EventExceptionThrown:
-			fault(e.ExceptionDetails.Error())
+			thrown := chromedp.ExceptionError{ExceptionDetails: e.ExceptionDetails}
+			fault(thrown.Error())
 		case *runtime.EventBindingCalled:
 			fault("policy: " + e.Payload)
 		}
 	})
+	if err != nil {
+		return err
+	}
 
-	return chromedp.Run(w.ctx, runtime.AddBinding("reportViolation"), emulation.SetFocusEmulationEnabled(true))
+	return run(w.ctx, w,
+		Command(runtime.AddBinding, runtime.AddBindingParams{Name: "reportViolation"}),
+		Command(emulation.SetFocusEmulationEnabled, emulation.SetFocusEmulationEnabledParams{Enabled: true}),
+	)
 }
 
 func (w chromiumWindow) context() context.Context { return w.ctx }
 
-func (chromiumWindow) run(ctx context.Context, actions ...chromedp.Action) error {
-	return chromedp.Run(ctx, actions...)
+// activate has nothing to do, because every window emulates the focus.
+func (chromiumWindow) activate(context.Context) error { return nil }
+
+func (w chromiumWindow) send(ctx context.Context, method string, params, result any) error {
+	return chromedp.FromContext(w.ctx).Target.Call(ctx, method, params, result)
 }
 
-func (chromiumWindow) navigate(url string) chromedp.Action { return chromedp.Navigate(url) }
-
-func (chromiumWindow) upload(selector string, paths []string) chromedp.Action {
-	return chromedp.SetUploadFiles(selector, paths, chromedp.ByQuery)
+func (chromiumWindow) navigate(url string) Action {
+	return func(ctx context.Context, _ window) error { return chromedp.Do(ctx, chromedp.Navigate(url)) }
 }
 
-func (chromiumWindow) picture(_ Size, png *[]byte) chromedp.Action {
-	return chromedp.FullScreenshot(png, 100)
+func (chromiumWindow) upload(selector string, paths []string) Action {
+	return func(ctx context.Context, _ window) error {
+		return chromedp.Do(ctx, chromedp.SetUploadFiles(chromedp.CSS(selector), paths))
+	}
 }
 
-func (w chromiumWindow) intercept(pattern string, status int, body string) (start, stop chromedp.Action) {
-	ctx, cancel := context.WithCancel(w.ctx)
-	chromedp.ListenTarget(ctx, func(event any) {
+func (chromiumWindow) picture(_ Size, png *[]byte) Action {
+	return func(ctx context.Context, _ window) (err error) {
+		*png, err = chromedp.Run(ctx, chromedp.FullScreenshot(100))
+		return err
+	}
+}
+
+func (w chromiumWindow) intercept(pattern string, status int, body string) (start, stop Action) {
+	listening, cancel := context.WithCancel(w.ctx)
+	respond := func(event any) {
 		if e, ok := event.(*fetch.EventRequestPaused); ok {
-			response := fetch.FulfillRequest(
-				e.RequestID,
-				int64(status),
-			).WithBody(base64.StdEncoding.EncodeToString([]byte(body))).
-				WithResponseHeaders([]*fetch.HeaderEntry{{Name: "Content-Type", Value: "application/json"}})
-			go chromedp.Run(ctx, response) // a listener must not block
+			response := Command(fetch.FulfillRequest, fetch.FulfillRequestParams{
+				RequestID:       e.RequestID,
+				ResponseCode:    int64(status),
+				ResponseHeaders: []*fetch.HeaderEntry{{Name: "Content-Type", Value: "application/json"}},
+				Body:            []byte(body),
+			})
+			go response(listening, w) // a listener must not block
 		}
-	})
+	}
 
-	return fetch.Enable().WithPatterns(
-			[]*fetch.RequestPattern{{URLPattern: pattern}},
-		), chromedp.ActionFunc(func(ctx context.Context) error {
-			defer cancel()
-			return fetch.Disable().Do(ctx)
-		})
+	start = func(ctx context.Context, _ window) error {
+		if err := chromedp.Listen(listening, respond); err != nil {
+			return err
+		}
+
+		params := fetch.EnableParams{Patterns: []*fetch.RequestPattern{{URLPattern: pattern}}}
+		return w.send(ctx, fetch.Enable.Method, params, nil)
+	}
+
+	return start, func(ctx context.Context, _ window) error {
+		defer cancel()
+		return w.send(ctx, fetch.Disable.Method, cdp.Empty{}, nil)
+	}
 }

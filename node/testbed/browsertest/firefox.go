@@ -14,13 +14,11 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/runtime"
-	"github.com/chromedp/chromedp"
 )
 
 const firefoxSettings = `user_pref("network.dns.localDomains", "` + RemoteHost + `");
@@ -103,7 +101,7 @@ func openFirefox(t testing.TB, fault func(string)) (window, error) {
 		}
 	})
 
-	return w, w.run(t.Context(), Script(`window.reportViolation = (text) => console.error("policy: " + text);`))
+	return w, run(t.Context(), w, Script(`window.reportViolation = (text) => console.error("policy: " + text);`))
 }
 
 func (*firefoxWindow) context() context.Context { return context.Background() }
@@ -111,40 +109,37 @@ func (*firefoxWindow) context() context.Context { return context.Background() }
 // inFront is the window that has the focus. Only that one takes keys and text.
 var inFront atomic.Pointer[firefoxWindow]
 
-func (w *firefoxWindow) run(ctx context.Context, actions ...chromedp.Action) error {
-	if inFront.Swap(w) != w {
-		if err := w.call(ctx, "browsingContext.activate", object{"context": w.id}, nil); err != nil {
-			return err
-		}
+func (w *firefoxWindow) activate(ctx context.Context) error {
+	if inFront.Swap(w) == w {
+		return nil
 	}
 
-	return chromedp.Tasks(actions).Do(cdp.WithExecutor(ctx, w))
+	return w.call(ctx, "browsingContext.activate", object{"context": w.id}, nil)
 }
 
-// Execute translates the commands of the DevTools protocol that a Page sends.
-func (w *firefoxWindow) Execute(ctx context.Context, method string, params, result any) error {
+// send translates the commands of the DevTools protocol that a Page sends.
+func (w *firefoxWindow) send(ctx context.Context, method string, params, result any) error {
 	switch p := params.(type) {
-	case *runtime.EvaluateParams:
+	case runtime.EvaluateParams:
 		value, err := w.evaluate(ctx, p.Expression)
 		text, _ := json.Marshal(plain(value)) // it came from JSON
-		result.(*runtime.EvaluateReturns).Result = &runtime.RemoteObject{Value: text}
+		result.(*runtime.EvaluateResult).Result = &runtime.RemoteObject{Value: text}
 		return err
-	case *page.AddScriptToEvaluateOnNewDocumentParams:
+	case page.AddScriptToEvaluateOnNewDocumentParams:
 		return w.call(ctx, "script.addPreloadScript", object{
 			"functionDeclaration": "() => {" + p.Source + "\n}",
 			"contexts":            []string{w.id},
 		}, nil)
-	case *emulation.SetDeviceMetricsOverrideParams:
+	case emulation.SetDeviceMetricsOverrideParams:
 		return w.call(ctx, "browsingContext.setViewport", object{
 			"context":  w.id,
 			"viewport": object{"width": p.Width, "height": p.Height},
 		}, nil)
-	case *input.DispatchKeyEventParams:
+	case input.DispatchKeyEventParams:
 		return w.press(ctx, p)
 	}
 
-	// both are off
-	if method == emulation.CommandSetTouchEmulationEnabled || method == network.CommandClearBrowserCache {
+	if method == network.ClearBrowserCache.Method { // the cache is off
 		return nil
 	}
 
@@ -192,7 +187,7 @@ var webDriverKeys = map[string]rune{
 	"F9":         0xE039,
 }
 
-func (w *firefoxWindow) press(ctx context.Context, e *input.DispatchKeyEventParams) error {
+func (w *firefoxWindow) press(ctx context.Context, e input.DispatchKeyEventParams) error {
 	if !goesDown(e) {
 		return nil
 	}
@@ -210,14 +205,14 @@ func (w *firefoxWindow) press(ctx context.Context, e *input.DispatchKeyEventPara
 	return w.call(ctx, "input.performActions", object{"context": w.id, "actions": []object{keys}}, nil)
 }
 
-func (w *firefoxWindow) navigate(url string) chromedp.Action {
-	return chromedp.ActionFunc(func(ctx context.Context) error {
+func (w *firefoxWindow) navigate(url string) Action {
+	return func(ctx context.Context, _ window) error {
 		return w.call(ctx, "browsingContext.navigate", object{"context": w.id, "url": url, "wait": "complete"}, nil)
-	})
+	}
 }
 
-func (w *firefoxWindow) upload(selector string, paths []string) chromedp.Action {
-	return chromedp.ActionFunc(func(ctx context.Context) error {
+func (w *firefoxWindow) upload(selector string, paths []string) Action {
+	return func(ctx context.Context, _ window) error {
 		field, err := w.evaluate(ctx, fmt.Sprintf("document.querySelector(%q)", selector))
 		if err != nil {
 			return err
@@ -228,22 +223,22 @@ func (w *firefoxWindow) upload(selector string, paths []string) chromedp.Action 
 			"element": object{"sharedId": field["sharedId"]},
 			"files":   paths,
 		}, nil)
-	})
+	}
 }
 
-func (w *firefoxWindow) picture(_ Size, png *[]byte) chromedp.Action {
-	return chromedp.ActionFunc(func(ctx context.Context) error {
+func (w *firefoxWindow) picture(_ Size, png *[]byte) Action {
+	return func(ctx context.Context, _ window) error {
 		return w.call(
 			ctx,
 			"browsingContext.captureScreenshot",
 			object{"context": w.id, "origin": "document"},
 			&struct{ Data *[]byte }{png},
 		)
-	})
+	}
 }
 
 // intercept stops every request, because the patterns of BiDi have no wildcard.
-func (w *firefoxWindow) intercept(pattern string, status int, body string) (start, stop chromedp.Action) {
+func (w *firefoxWindow) intercept(pattern string, status int, body string) (start, stop Action) {
 	wanted := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(pattern), `\*`, ".*") + "$")
 	text := func(value string) object { return object{"type": "string", "value": value} }
 	w.blocked.Store(new(func(e bidiEvent) {
@@ -260,14 +255,14 @@ func (w *firefoxWindow) intercept(pattern string, status int, body string) (star
 	}))
 
 	var added object
-	start = chromedp.ActionFunc(func(ctx context.Context) error {
+	start = func(ctx context.Context, _ window) error {
 		return w.call(ctx, "network.addIntercept", object{
 			"phases":   []string{"beforeRequestSent"},
 			"contexts": []string{w.id},
 		}, &added)
-	})
+	}
 
-	return start, chromedp.ActionFunc(func(ctx context.Context) error {
+	return start, func(ctx context.Context, _ window) error {
 		return w.call(ctx, "network.removeIntercept", added, nil)
-	})
+	}
 }

@@ -7,9 +7,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/cdproto/input"
-	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/runtime"
-	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
@@ -27,7 +25,7 @@ type Page struct {
 // Open opens url in a new window of desktop size, after running the actions in before. The window
 // closes when the test ends. An uncaught exception or a violation of the Content-Security-Policy at
 // any time fails the test.
-func Open(t testing.TB, url string, before ...chromedp.Action) *Page {
+func Open(t testing.TB, url string, before ...Action) *Page {
 	t.Helper()
 	Require(t)
 	p := &Page{t: t}
@@ -49,14 +47,6 @@ func Open(t testing.TB, url string, before ...chromedp.Action) *Page {
 	return p
 }
 
-// Script returns an action that makes every later document run source before its own scripts.
-func Script(source string) chromedp.Action {
-	return chromedp.ActionFunc(func(ctx context.Context) error {
-		_, err := page.AddScriptToEvaluateOnNewDocument(source).Do(ctx)
-		return err
-	})
-}
-
 func (p *Page) addFault(fault string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -72,13 +62,13 @@ func (p *Page) takeFaults() (faults []string) {
 	return faults
 }
 
-// Run runs chromedp actions. Firefox takes only those that firefox.go translates.
-func (p *Page) Run(actions ...chromedp.Action) {
+// Run runs actions. Firefox takes only the commands that firefox.go translates.
+func (p *Page) Run(actions ...Action) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.window.context(), *waitTimeout)
 	defer cancel()
 
-	if err := p.window.run(ctx, actions...); err != nil {
+	if err := run(ctx, p.window, actions...); err != nil {
 		p.t.Fatal(err)
 	}
 }
@@ -93,10 +83,8 @@ func (p *Page) Go(url string) {
 // may be nil.
 func (p *Page) Eval(script string, result any) {
 	p.t.Helper()
-	p.Run(chromedp.Evaluate(script, result, awaitPromise))
+	p.Run(evaluate(runtime.EvaluateParams{Expression: script}, result))
 }
-
-func awaitPromise(e *runtime.EvaluateParams) *runtime.EvaluateParams { return e.WithAwaitPromise(true) }
 
 // Wait waits until a JavaScript expression is truthy. The expression may use await, and the page
 // may navigate meanwhile.
@@ -105,13 +93,15 @@ func (p *Page) Wait(expression string) {
 	ctx, cancel := context.WithTimeout(p.window.context(), *waitTimeout)
 	defer cancel()
 
+	script := runtime.EvaluateParams{Expression: "(async () => Boolean(" + expression + "))()"}
+
 	var thrown error
 	err := nodetest.Until(ctx, expression, func() (ok bool, _ error) {
 		if faults := p.takeFaults(); len(faults) > 0 {
 			return false, fmt.Errorf("waiting until %s: %q", expression, faults)
 		}
 
-		err := p.window.run(ctx, chromedp.Evaluate("(async () => Boolean("+expression+"))()", &ok, awaitPromise))
+		err := run(ctx, p.window, evaluate(script, &ok))
 		if ctx.Err() == nil {
 			thrown = err
 		}
@@ -141,7 +131,7 @@ func (p *Page) Keys(keys string) {
 	p.t.Helper()
 	for _, key := range keys {
 		for _, event := range kb.Encode(key) {
-			p.Run(event)
+			p.Run(Command(input.DispatchKeyEvent, *event))
 		}
 	}
 }
@@ -153,11 +143,17 @@ func (p *Page) Press(text string) {
 
 	// Keys would send the character as a separate event, which can activate the element that gets
 	// the focus next.
-	enter := func(kind input.KeyType) *input.DispatchKeyEventParams {
-		return input.DispatchKeyEvent(kind).WithKey("Enter").WithCode("Enter").WithWindowsVirtualKeyCode(13)
+	enter := func(kind input.DispatchKeyEventType, text string) Action {
+		return Command(input.DispatchKeyEvent, input.DispatchKeyEventParams{
+			Type:                  kind,
+			Text:                  text,
+			Key:                   "Enter",
+			Code:                  "Enter",
+			WindowsVirtualKeyCode: 13,
+		})
 	}
 
-	p.Run(enter(input.KeyDown).WithText(kb.Enter), enter(input.KeyUp))
+	p.Run(enter(kb.KeyDown, kb.Enter), enter(kb.KeyUp, ""))
 }
 
 // Fill waits for the field that matches selector, focuses it and replaces its text.

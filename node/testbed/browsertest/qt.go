@@ -14,6 +14,7 @@ import (
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/remote"
 
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
 )
@@ -61,7 +62,7 @@ func openQt(t testing.TB, fault func(string)) (window, error) {
 		return nil, err
 	}
 
-	allocator, _ := chromedp.NewRemoteAllocator(context.Background(), address, chromedp.NoModifyURL)
+	allocator, _ := remote.NewAllocator(context.Background(), address)
 	root, disconnect := chromedp.NewContext(allocator, quiet)
 	t.Cleanup(func() {
 		stop()
@@ -78,8 +79,7 @@ func openQt(t testing.TB, fault func(string)) (window, error) {
 		return nil, err
 	}
 
-	var agent string
-	err = chromedp.Run(ctx, chromedp.Evaluate("navigator.userAgent", &agent))
+	agent, err := chromedp.Run(ctx, chromedp.Evaluate[string]("navigator.userAgent"))
 	if err != nil || !strings.Contains(agent, " Chrome/87.") {
 		return nil, fmt.Errorf("the engine of Qt is %q (error %v), want Chromium 87", agent, err)
 	}
@@ -119,51 +119,58 @@ func (w qtWindow) tell(order any) error {
 }
 
 // upload opens the field's dialogue, because Qt's DevTools may not read files.
-func (w qtWindow) upload(selector string, paths []string) chromedp.Action {
+func (w qtWindow) upload(selector string, paths []string) Action {
 	script := fmt.Sprintf(`new Promise((resolve) => {
 		addEventListener("change", () => resolve(), { capture: true, once: true });
 		document.querySelector(%q).click();
 	})`, selector)
-	asUser := func(e *runtime.EvaluateParams) *runtime.EvaluateParams { return e.WithUserGesture(true) }
-	return chromedp.Tasks{
-		chromedp.ActionFunc(func(context.Context) error { return w.tell(paths) }),
-		chromedp.Evaluate(script, nil, asUser, awaitPromise),
+
+	return func(ctx context.Context, _ window) error {
+		if err := w.tell(paths); err != nil {
+			return err
+		}
+
+		return run(ctx, w, evaluate(runtime.EvaluateParams{Expression: script, UserGesture: new(true)}, nil))
 	}
 }
 
-// run gives keys to qt.py, because Qt's DevTools lose them.
-func (w qtWindow) run(ctx context.Context, actions ...chromedp.Action) error {
-	for _, action := range actions {
-		if key, ok := action.(*input.DispatchKeyEventParams); ok {
-			if !goesDown(key) {
-				continue
-			}
-
-			if err := w.tell(key); err != nil {
-				return err
-			}
-
-			// does nothing, but returns only after the page has had the key
-			action = input.DispatchMouseEvent(input.MouseReleased, 0, 0)
-		}
-
-		if err := chromedp.Run(ctx, action); err != nil {
-			return err
-		}
+// send gives keys to qt.py, because Qt's DevTools lose them.
+func (w qtWindow) send(ctx context.Context, method string, params, result any) error {
+	key, isKey := params.(input.DispatchKeyEventParams)
+	if !isKey {
+		return w.chromiumWindow.send(ctx, method, params, result)
 	}
 
-	return nil
+	if !goesDown(key) {
+		return nil
+	}
+
+	if err := w.tell(key); err != nil {
+		return err
+	}
+
+	// does nothing, but returns only after the page has had the key
+	release := input.DispatchMouseEventParams{Type: chromedp.MouseReleased}
+	return w.chromiumWindow.send(ctx, input.DispatchMouseEvent.Method, release, nil)
 }
 
 // picture makes the screen as high as the page, because Chromium 87 cannot capture beyond it.
-func (qtWindow) picture(size Size, png *[]byte) chromedp.Action {
-	var height int64
-	return chromedp.Tasks{
-		chromedp.Evaluate("document.documentElement.scrollHeight", &height),
-		chromedp.ActionFunc(func(ctx context.Context) error {
-			return chromedp.EmulateViewport(size.Width, height).Do(ctx)
-		}),
-		chromedp.CaptureScreenshot(png),
-		chromedp.EmulateViewport(size.Width, size.Height),
+func (qtWindow) picture(size Size, png *[]byte) Action {
+	return func(ctx context.Context, w window) error {
+		height, err := chromedp.Run(ctx, chromedp.Evaluate[int64]("document.documentElement.scrollHeight"))
+		if err != nil {
+			return err
+		}
+
+		if err := run(ctx, w, viewport(size.Width, height)); err != nil {
+			return err
+		}
+
+		*png, err = chromedp.Run(ctx, chromedp.CaptureScreenshot())
+		if err != nil {
+			return err
+		}
+
+		return run(ctx, w, viewport(size.Width, size.Height))
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/cdproto/input"
-	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 )
@@ -41,14 +41,15 @@ func Only(t testing.TB, what string, browsers ...Browser) {
 }
 
 // A window has the commands that differ among browsers. All others are commands of the DevTools
-// protocol, which run sends.
+// protocol, which send takes.
 type window interface {
-	context() context.Context // the parent of the contexts for run
-	run(ctx context.Context, actions ...chromedp.Action) error
-	navigate(url string) chromedp.Action
-	upload(selector string, paths []string) chromedp.Action
-	intercept(pattern string, status int, body string) (start, stop chromedp.Action)
-	picture(size Size, png *[]byte) chromedp.Action // of the whole page
+	context() context.Context           // the parent of the contexts for actions
+	activate(ctx context.Context) error // makes it the window that takes keys
+	send(ctx context.Context, method string, params, result any) error
+	navigate(url string) Action
+	upload(selector string, paths []string) Action
+	intercept(pattern string, status int, body string) (start, stop Action)
+	picture(size Size, png *[]byte) Action // of the whole page
 }
 
 // openWindow opens an empty window with its own cookies and storage until the test ends. The window
@@ -68,8 +69,8 @@ func openWindow(t testing.TB, fault func(string)) (window, error) {
 
 // goesDown reports whether an event is the first of a key. Qt and Firefox then press and release
 // the key, and ignore its other events.
-func goesDown(e *input.DispatchKeyEventParams) bool {
-	return e.Type == input.KeyDown || e.Type == input.KeyRawDown
+func goesDown(e input.DispatchKeyEventParams) bool {
+	return e.Type == kb.KeyDown || e.Type == kb.KeyRawDown
 }
 
 const zone = "TZ=Asia/Shanghai"
