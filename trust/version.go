@@ -15,8 +15,8 @@ func CheckVersion[N ~int | ~uint8 | ~uint32 | ~uint64](what string, version, sup
 			what, version, supported,
 		)
 	case version == 1 && supported > 1:
-		// Only formats that hold a status log have left version 1. A log of that release may have
-		// revocations under local names, which no verdict looks up.
+		// Only formats that could bring in statuses of that release have left version 1. Those may
+		// be revocations under local names, which no verdict looks up.
 		return Refuse(
 			UnsupportedVersion,
 			"%s: format version %d of 1.0.0-rc.1, but this program reads only version %d, and would miss revocations in it; keep it for that release, or found the federation anew in empty directories and have the authorities send their statuses again",

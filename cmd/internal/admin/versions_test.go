@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/settings"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
@@ -33,13 +35,13 @@ func errOf[T any](_ T, err error) error { return err }
 // Each reader names both versions and the remedy, although the data has an unknown member and lacks
 // all others.
 func TestLaterVersionsAreRefused(t *testing.T) {
-	text := []byte(`{"unknown":1,"formatVersion":2}`)
+	text := []byte(`{"unknown":1,"formatVersion":3}`)
 	enveloped := func(payloadType string) []byte { return trusttest.Must(dsse.New(payloadType, text).Marshal()) }
 	encode := func(v any) []byte {
 		return trusttest.Must(trusttest.Must(cbor.CoreDetEncOptions().EncMode()).Marshal(v))
 	}
 
-	array := encode([]any{2, "unknown"})
+	array := encode([]any{3, "unknown"})
 	sum := sm3.Sum(array)
 	summed := slices.Concat(array, sum[:])
 	batch := encode(cbor.Tag{
@@ -47,7 +49,7 @@ func TestLaterVersionsAreRefused(t *testing.T) {
 		Content: []any{
 			encode(map[int]any{1: statuslog.Algorithm, 4: sum[:], 16: statuslog.PayloadType}),
 			struct{}{},
-			encode(map[int]int{1: 2, 99: 0}),
+			encode(map[int]int{1: 3, 99: 0}),
 			make([]byte, 64),
 		},
 	})
@@ -73,15 +75,30 @@ func TestLaterVersionsAreRefused(t *testing.T) {
 		"key directory": errOf(province.Load(dir)),
 		"wrapped key": errOf(keyclient.ParseFile(pem.EncodeToMemory(&pem.Block{
 			Type:  "HUTONG WRAPPED KEY",
-			Bytes: []byte{2},
+			Bytes: []byte{3},
 		}))),
 		"request of a province":   ofProvince,
 		"request of an authority": ofAuthority,
 	} {
-		want := "version 2, but this program reads only version 1; install a newer release"
-		if !strings.HasSuffix(fmt.Sprint(err), want) ||
-			!strings.Contains(err.Error(), string(trust.UnsupportedVersion)) {
+		want := regexp.MustCompile("version 3, but this program reads only version [12]; install a newer release$")
+		if !want.MatchString(fmt.Sprint(err)) || !strings.Contains(err.Error(), string(trust.UnsupportedVersion)) {
 			t.Errorf("%s: %v, want %s and %q", name, err, trust.UnsupportedVersion, want)
 		}
+	}
+}
+
+// An authority that kept its key directory would resend its old batches to a new federation, where
+// they revoke nothing.
+func TestKeyDirectoryOfTheFirstCandidateIsRefused(t *testing.T) {
+	dir := t.TempDir()
+	request := trusttest.Must(dsse.New(authority.RequestType, []byte(`{"formatVersion":1}`)).Marshal())
+	if err := os.WriteFile(filepath.Join(dir, authority.RequestFile), request, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	_, err := authority.Load(dir, keyfile.Protector{})
+	want := "format version 1 of 1.0.0-rc.1, but this program reads only version 2"
+	if !strings.Contains(fmt.Sprint(err), want) || !strings.Contains(err.Error(), "found the federation anew") {
+		t.Errorf("Load() = %v, want %q and the remedy", err, want)
 	}
 }

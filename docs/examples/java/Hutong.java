@@ -72,7 +72,7 @@ final class Hutong {
         save(own);
         // Codes and ids need no JSON escaping. This example assumes that the name contains no quotes.
         byte[] payload = """
-            {"formatVersion":1,"province":"%s","authority":"%s","name":"%s","id":"%s","credentialKey":"%s","statusKey":"%s"}"""
+            {"formatVersion":2,"province":"%s","authority":"%s","name":"%s","id":"%s","credentialKey":"%s","statusKey":"%s"}"""
             .formatted(
                 province,
                 authority,

@@ -162,7 +162,7 @@ func (c *country) request(code trust.Province, at *national.API) {
 	head := newKey()
 	ca := newKey()
 	r := province.Request{
-		Version:       1,
+		Version:       keydir.RequestVersion,
 		Code:          code,
 		NameZH:        "省",
 		NameEN:        "Province",

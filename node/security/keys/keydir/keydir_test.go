@@ -194,17 +194,17 @@ func TestRequestNeedsEveryKey(t *testing.T) {
 		return ""
 	}
 
-	both, err := keydir.SignRequest(requestType, request{1}, a, b)
+	both, err := keydir.SignRequest(requestType, request{keydir.RequestVersion}, a, b)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	one, err := keydir.SignRequest(requestType, request{1}, a)
+	one, err := keydir.SignRequest(requestType, request{keydir.RequestVersion}, a)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	other, err := keydir.SignRequest(requestType+"2", request{1}, a, b)
+	other, err := keydir.SignRequest(requestType+"2", request{keydir.RequestVersion}, a, b)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,8 +10,10 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// RequestVersion is the formatVersion of every request.
-const RequestVersion = 1
+// RequestVersion is the formatVersion of every request. The key directory of a province or an
+// authority holds its request, so this also refuses one of 1.0.0-rc.1. Its stored batches would be
+// accepted by a new federation, but name licences under the old subject key and revoke nothing.
+const RequestVersion = 2
 
 // MaxRequestBytes bounds a request in its envelope.
 const MaxRequestBytes = 1 << 20
