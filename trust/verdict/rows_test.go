@@ -24,6 +24,7 @@ var tables = map[string][]row{
 	"signature":          signatureRows,
 	"unlisted":           unlistedRows,
 	"lapses":             lapseRows,
+	"failing closed":     failClosedRows,
 	"algorithms":         algorithmRows,
 	"issuers":            severalIssuersRows,
 	"chain":              chainRows,
