@@ -245,6 +245,7 @@ func TestParse(t *testing.T) {
 	}{
 		{nil, "revoked -"},
 		{fields{source.Status: "正常"}, "valid -"},
+		{fields{source.Status: "暂停"}, "suspended -"},
 		{fields{source.Status: "01"}, "other unknown-status"}, // there is a mapping
 		{fields{source.Status: ""}, "other unknown-status"},
 		{fields{source.Identifier: "沪字第1号"}, "revoked no-licence"},
@@ -263,6 +264,9 @@ func TestParse(t *testing.T) {
 		{fields{source.Changed: "2099-01-01T00:00:00Z"}, "revoked bad-time"},
 		{fields{source.Reason: "a\nb"}, "revoked bad-reason"},
 		{fields{source.Corrects: "x"}, "other malformed"},
+		{fields{source.Successor: "310000/" + trust.Digest{1}.String(), source.Status: "superseded"}, "superseded -"},
+		{fields{source.Successor: "310000/x", source.Status: "superseded"}, "other malformed"},
+		{fields{source.Kind: "x"}, "revoked no-licence"},
 	} {
 		var in source.Row
 		in.Fields[source.Identifier] = licenceOf(own)

@@ -678,3 +678,100 @@ func TestATableWithoutTheColumnRenewsNothing(t *testing.T) {
 		})
 	}
 }
+
+// historyOfEnds returns a history of n valid events of the connector, all of which end on day 5.
+func historyOfEnds(n int) history {
+	h := history{subject: someKey.subject()}
+	for i := range n {
+		h.entries = append(h.entries, statuslog.Entry{
+			Ref:      statuslog.EventRef{Position: uint64(i)},
+			Recorded: onDay(1),
+			Event: statuslog.Event{
+				Kind:       statuslog.KindCredential,
+				Subject:    h.subject,
+				Status:     statuslog.StatusValid,
+				SourceCode: sourceCodePrefix,
+				Effective:  dayOne + trust.Time(i),
+				Expires:    onDay(5),
+			},
+		})
+	}
+
+	return h
+}
+
+func TestWhenAnEndIsWorthAnEvent(t *testing.T) {
+	v := emptyView(t)
+	for name, c := range map[string]struct {
+		logged   int
+		end, now trust.Time
+		sends    bool
+	}{
+		"a renewal":                       {statuslog.MaxHistory - 2, onDay(400), onDay(9), true},
+		"a renewal in the last place":     {statuslog.MaxHistory - 1, onDay(400), onDay(9), false},
+		"an expiry in the last place":     {statuslog.MaxHistory - 1, onDay(2), onDay(3), true},
+		"an expiry in a full history":     {statuslog.MaxHistory, onDay(2), onDay(3), false},
+		"another end, and both have come": {1, onDay(7), onDay(9), false},
+	} {
+		r := row{key: someKey, status: statuslog.StatusValid, expires: c.end}
+		if e, _ := v.supplement(&r, historyOfEnds(c.logged), nil, 0, c.now); (e != nil) != c.sends {
+			t.Errorf("%s: supplement() = %+v, want an event: %t", name, e, c.sends)
+		}
+	}
+}
+
+func TestAListRepeatsAnEndOnlyToSettleAVoidOne(t *testing.T) {
+	for _, void := range []bool{false, true} {
+		h := historyOfEnds(2)
+		if void {
+			h.entries[1].Void = true
+			h.entries[1].Expires = onDay(4)
+		}
+
+		r := row{key: someKey, status: statuslog.StatusValid, expires: onDay(5), fromList: true}
+		if e, _ := decideChange(&r, &h, onDay(2), onDay(2)); (e != nil) != void {
+			t.Errorf("decideChange() after an end with void = %t is %+v, want an event: %t", void, e, void)
+		}
+	}
+}
+
+func TestAListCannotAddToAFullHistory(t *testing.T) {
+	h := historyOfEnds(statuslog.MaxHistory)
+	r := row{key: someKey, status: statuslog.StatusValid, expires: onDay(400), fromList: true}
+	if e, problem := decideChange(&r, &h, onDay(2), onDay(2)); e != nil || problem != HistoryFull {
+		t.Errorf("decideChange() = %+v, %s, want no event, and %s", e, problem, HistoryFull)
+	}
+}
+
+func TestAListAffirmsASubjectOnce(t *testing.T) {
+	affirmation := "list ?,valid,affirmation," + trust.Digest{1}.String()
+	stories{"sent twice": {{affirmation, "affirmation-valid"}, {affirmation, ""}}}.run(t, "kind", "subject")
+}
+
+func TestALinkRepeatsAPersonsAffirmationAsTheirs(t *testing.T) {
+	for name, c := range map[string]struct {
+		affirmed, void trust.Time
+		sends          bool
+	}{
+		"before the void end":    {onDay(1), onDay(2), true},
+		"no time is left before": {statuslog.FirstEffective, statuslog.FirstEffective, false},
+	} {
+		affirmation := statuslog.Event{Kind: statuslog.KindAffirmation, Status: statuslog.StatusValid}
+		h := history{entries: []statuslog.Entry{
+			{Event: affirmation},
+			{Event: affirmation, Ref: statuslog.EventRef{Position: 1}, Void: true},
+		}}
+		h.entries[0].Effective = c.affirmed
+		h.entries[0].Expires = onDay(200)
+		h.entries[1].Effective = c.void
+		h.entries[1].Expires = onDay(100)
+
+		link := affirmation
+		link.Licence = &trust.Subject{2}
+		link.SourceCode = sourceCodePrefix
+		e := onlyLink(&link, h, h.state())
+		if (e != nil) != c.sends || (e != nil && (e.SourceCode != "" || e.Expires != onDay(200))) {
+			t.Errorf("%s: onlyLink() = %+v, want an event with the person's end: %t", name, e, c.sends)
+		}
+	}
+}

@@ -247,6 +247,15 @@ func TestListsOfChanges(t *testing.T) {
 			{"list a,valid a,suspended", "other [twice]"},
 			{"list a,valid,2020-01-01", "valid"},
 		},
+		"a correction and a later status, in the wrong order": {
+			{"list a,revoked,2020-01-01", "revoked"},
+			{"list a,suspended,2020-03-01 a,valid,2020-02-01,1/0", "suspended valid"},
+		},
+		"a correction and a status at the same time": {
+			{"list a,suspended,2020-01-01", "suspended"},
+			{"list a,valid,2020-02-01,1/0 a,revoked,2020-02-01", "revoked [twice]"},
+		},
+		"a row names no licence": {{"list a,revoked bc,valid ?,valid", "revoked [no-licence]"}},
 		"a correction must not drop an end": {
 			{"list a,valid,,,2999-01-01", "valid+end"},
 			{"list a,valid,,1/0", "[malformed]"},

@@ -1,0 +1,193 @@
+package connector
+
+import (
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/signedranges"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// What the connector makes of the rows and the files of a source.
+
+func TestUnusualIdentifiers(t *testing.T) {
+	second := trusttest.Must(identifier.NewLicence(licenceType, own, "1", 2)).Text()
+	irregular := identifier.Verbatim + strings.Replace(second, ".1.002", ".1-1.002", 1)
+	for _, c := range []struct {
+		text, meant string
+		flaw        Problem
+	}{
+		{strings.Replace(second, ".", "．\u200b", 1), second, 0},
+		{irregular, irregular, LowerStay},
+	} {
+		p := testParser(1)
+		var in source.Row
+		in.Fields[source.Identifier] = c.text
+		in.Fields[source.Status] = "revoked"
+		r, err := parseRow(p, &in)
+		if err != nil || r.key.subject() != p.keys[0].Subject(c.meant) || r.flaw != c.flaw {
+			t.Errorf("parse(%q) = %q, %s, %v, want %q, %s", c.text, r.name, r.flaw, err, c.meant, c.flaw)
+		}
+	}
+}
+
+func TestRowsThatNeedAnotherConfiguration(t *testing.T) {
+	var in source.Row
+	in.Fields[source.Identifier] = licenceOf(own)
+	if _, err := parseRow(testParser(), &in); !errors.Is(err, route.ErrNoSubjectKey) {
+		t.Errorf("parse() without a subject key = %v, want %v", err, route.ErrNoSubjectKey)
+	}
+
+	if _, err := testParser().file(&in); !errors.Is(err, route.ErrNoSubjectKey) {
+		t.Errorf("file() without a subject key = %v, want %v", err, route.ErrNoSubjectKey)
+	}
+
+	in.Fields[source.Identifier] = "LOCAL:1"
+	if _, err := parseRow(testParser(1), &in); !errors.Is(err, statement.ErrLocalNumber) {
+		t.Errorf("parse(a local number) = %v, want %v", err, statement.ErrLocalNumber)
+	}
+}
+
+// The columns of a malformed row may be shifted, so its status is unknown and its texts may be
+// personal data.
+func TestMalformedRowStatesNothing(t *testing.T) {
+	in := source.Row{Malformed: true}
+	in.Fields[source.Identifier] = licenceOf(own)
+	in.Fields[source.Status] = "valid"
+	in.Fields[source.Reason] = "张三"
+	r, err := parseRow(testParser(1), &in)
+	if err != nil || r.status.String() != "other" || r.flaw != Malformed || r.at != unknownTime || r.reason != "" {
+		t.Errorf("parse() = %+v, %v, want the status other, the flaw, and neither time nor reason", r, err)
+	}
+}
+
+// sealingParser returns a parser, and a function that seals a PDF for the parser's authority and
+// returns the signed range.
+func sealingParser(t *testing.T) (*parser, func(pdfbuild.File) (pdfbuild.File, trust.Digest)) {
+	signer := ofdtest.Root(t, "own")
+	anchor := list.Anchor{Authority: own, Roles: []list.Role{list.RoleIssuer}, Certificate: signer.Certificate.Raw}
+	p := testParser(1)
+	p.files = signedranges.NewReader([]list.Anchor{anchor}, own)
+	p.store = newNodeless(t).store
+
+	return p, func(f pdfbuild.File) (pdfbuild.File, trust.Digest) {
+		f = pdftest.Seal(t, f, pdftest.Signing{Value: ofdtest.Value{Signer: signer}})
+		from, to := pdftest.Gap(f.Data)
+		return f, sm3.Sum(f.Data[:from], f.Data[to:])
+	}
+}
+
+func TestFileInARow(t *testing.T) {
+	p, seal := sealingParser(t)
+	file, digest := seal(pdftest.Document())
+	ranges := []trust.Digest{digest}
+	for name, c := range map[string]struct {
+		content string
+		ranges  []trust.Digest
+		bad     bool
+	}{
+		"as it is": {string(file.Data), ranges, false},
+		"base64":   {base64.StdEncoding.EncodeToString(file.Data), ranges, false},
+		"bytea":    {`\x` + hex.EncodeToString(file.Data), ranges, false},
+		"extended": {string(file.Data) + "%\n", ranges, true},
+		"altered":  {string(pdftest.Alter(file.Data)), nil, true},
+	} {
+		var in source.Row
+		in.Fields[source.Content] = c.content
+		got, err := p.file(&in)
+		if err != nil || !slices.Equal(got.Ranges, c.ranges) || got.bad != c.bad {
+			t.Errorf("file(%s) = %+v, %v, want %v, bad: %t", name, got, err, c.ranges, c.bad)
+		}
+	}
+}
+
+// A revocation must reach every file that was ever at the row's path.
+func TestFileAtAPath(t *testing.T) {
+	type digests = []trust.Digest
+	p, seal := sealingParser(t)
+	once, first := seal(pdftest.Document())
+	twice, second := seal(once)
+	thrice, third := seal(twice)
+	extended := func(f pdfbuild.File) []byte { return slices.Concat(f.Data, []byte("%\n")) }
+	var in source.Row
+	in.Fields[source.Path] = filepath.Join(t.TempDir(), "licence.pdf")
+	write := func(data []byte) func(string) error {
+		return func(path string) error { return os.WriteFile(path, data, 0o600) }
+	}
+	keep := func(string) error { return nil }
+	two := digests{first, second}
+	three := digests{first, second, third}
+
+	for _, step := range []struct {
+		name            string
+		change          func(path string) error
+		ranges, earlier digests
+		bad             bool
+	}{
+		{"not yet there", keep, nil, nil, true},
+		{"issued", write(twice.Data), two, two, false},
+		{"unchanged", keep, two, two, false},
+		{"cut back and extended", write(extended(once)), two, two, true},
+		{"altered", write(pdftest.Alter(once.Data)), two, two, true},
+		{"deleted", os.Remove, two, two, true},
+		{"replaced by an extended file", write(extended(thrice)), three, three, true},
+		{"replaced by a whole file", write(once.Data), digests{first}, three, false},
+	} {
+		trusttest.Must(0, step.change(in.Fields[source.Path]))
+		got := trusttest.Must(p.file(&in))
+		sameRanges := slices.Equal(got.Ranges, step.ranges) && slices.Equal(got.earlier, step.earlier)
+		if !sameRanges || got.bad != step.bad {
+			t.Fatalf("%s: file() = %+v, want %v of %v, bad: %t", step.name, got, step.ranges, step.earlier, step.bad)
+		}
+	}
+}
+
+// Between two comparisons the connector reads only the rows that have changed.
+func TestReadOfChanges(t *testing.T) {
+	for _, c := range []struct {
+		name, rows string
+		failed     bool // the last comparison
+		want       string
+	}{
+		{"nothing new", "a,valid", false, ""},
+		{"a new licence", "c,valid", false, "valid"},
+		{"a new licence after a failure", "c,valid", true, ""},
+		{"a revocation after a failure", "a,revoked", true, "revoked"},
+		{"a lower version without the higher one", "b,valid", false, ""},
+	} {
+		n := newNodeless(t)
+		n.step(nil, "a,valid b2,valid")
+		n.cfg.Source = fileOf(nil, c.rows)
+		n.failed = c.failed
+		changes := trusttest.Must(n.read(t.Context(), n.authority, time.Time{}, true))
+		trusttest.Must(0, n.storeRows(t.Context(), changes, false))
+
+		var pending []string
+		v := n.store.view()
+		for r := range v.rows(tablePending) {
+			pending = append(pending, r.status.String())
+		}
+
+		v.close()
+		if got := strings.Join(pending, " "); got != c.want {
+			t.Errorf("%s: the pending rows = %q, want %q", c.name, got, c.want)
+		}
+	}
+}
