@@ -1,6 +1,7 @@
 package signedranges_test
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"testing"
@@ -107,16 +108,23 @@ func TestReadIssued(t *testing.T) {
 	byOwn := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: own}}
 	bare := ofdtest.Document().Sign(t, byOwn)
 	namesOther := ofdtest.Document("ZZBS", "1", "ZZBFJGDM", "11310000002420164J").Sign(t, byOwn)
+	withSHA1 := byOwn
+	withSHA1.Value.Digest = []int{1, 3, 14, 3, 2, 26}
+	reissued := sign(own).With("OFD.xml", bytes.Replace(sign(own).Data("OFD.xml"), []byte(">1<"), []byte(">2<"), 1))
+	byOther := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: ofdtest.Root(t, "other")}}
 	for name, c := range map[string]struct {
 		files ofdtest.Files
 		want  error
 	}{
-		"as issued":          {sign(own), nil},
-		"another identifier": {sign(own).With("OFD.xml", renamed), signedranges.ErrAltered},
-		"another signer":     {sign(ofdtest.Root(t, "other")), signedranges.ErrOthers},
-		"another issuer":     {namesOther, signedranges.ErrNamesOther},
-		"bare":               {bare, nil},
-		"bare and extended":  {bare.With("Doc_0/more.xml", nil), signedranges.ErrChanged},
+		"as issued":              {sign(own), nil},
+		"another identifier":     {sign(own).With("OFD.xml", renamed), signedranges.ErrAltered},
+		"another signer":         {sign(ofdtest.Root(t, "other")), signedranges.ErrOthers},
+		"another issuer":         {namesOther, signedranges.ErrNamesOther},
+		"changed, signed again":  {reissued.Sign(t, byOwn), nil},
+		"changed, countersigned": {reissued.Sign(t, byOther), signedranges.ErrAltered},
+		"with SHA-1":             {ofdtest.Document("ZZBS", "1").Sign(t, withSHA1), signedranges.ErrUnchecked},
+		"bare":                   {bare, nil},
+		"bare and extended":      {bare.With("Doc_0/more.xml", nil), signedranges.ErrChanged},
 	} {
 		if _, _, err := r.ReadIssued(string(c.files.Zip(t))); !errors.Is(err, c.want) {
 			t.Errorf("%s: ReadIssued = %v, want %v", name, err, c.want)

@@ -173,6 +173,7 @@ func TestExpand(t *testing.T) {
 		{"2=valid 1=revoked", "1=superseded 2=valid", ""},
 		{"2=not-active", "2=not-active", ""},
 		{"2=not-active 2=issue", "2=not-active", ""},
+		{"2=future 2=issue", "1=superseded 2=valid", ""},
 		{"2=not-active 2=cancelled", "1=superseded 2=cancelled", ""},
 		{"2=not-active 2=valid", "1=superseded 2=valid", ""},
 		{"2=future", "2=valid", ""},
@@ -215,6 +216,17 @@ func TestTooManyVersions(t *testing.T) {
 	all := slices.Repeat([]statement.Statement{{Name: version(999)}}, 5)
 	if _, _, err := statement.Expand(all, nil, start); !errors.Is(err, statement.ErrTooMany) {
 		t.Errorf("Expand(five times version 999) = %v, want ErrTooMany before any lookup", err)
+	}
+}
+
+func TestImpliedEventsMustFitIntoTheBatch(t *testing.T) {
+	l := new(log)
+	for stated, want := range map[int]error{statuslog.MaxEvents - 1: nil, statuslog.MaxEvents: statement.ErrTooMany} {
+		all := make([]statement.Statement, stated)
+		all[0] = l.read("2=valid", start) // supersedes version 1
+		if _, _, err := statement.Expand(all, l, start); !errors.Is(err, want) {
+			t.Errorf("Expand(%d statements that imply one event) = %v, want %v", stated, err, want)
+		}
 	}
 }
 
