@@ -1,6 +1,7 @@
 package state
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
@@ -288,6 +289,26 @@ func TestHeadNeedsTheListThatItPins(t *testing.T) {
 		_, err := p.pinnedList(nil, &h)
 		if reply, fatal := Refusal(err); fatal != nil || reply.Code != want {
 			t.Errorf("pinnedList(a head that pins %s) = %v, want %q", pinned.Short(), err, want)
+		}
+	}
+}
+
+func TestClusterVersionIsNeverLowered(t *testing.T) {
+	m := newReplicas(t, 1, 0).all[0]
+	b := m.store.NewBatch()
+	defer b.Drop()
+
+	for _, step := range []struct{ to, want uint64 }{{0, 1}, {3, 3}, {2, 3}} {
+		consensustest.Must(0, m.raiseVersion(b, &RaiseVersion{To: step.to}))
+		stored := consensustest.Must(ClusterVersion(b))
+		if got := m.ClusterVersion(); got != step.want || stored != step.want {
+			t.Errorf("the version after raising it to %d = %d, stored %d, want %d", step.to, got, stored, step.want)
+		}
+	}
+
+	for newest, want := range map[uint64]error{2: ErrNewer, 3: nil} {
+		if err := CheckVersion(3, newest); !errors.Is(err, want) {
+			t.Errorf("CheckVersion(3, %d) = %v, want %v", newest, err, want)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -160,5 +161,45 @@ func TestMayPrepareHead(t *testing.T) {
 		if reply, err := Refusal(p.mayPrepareHead()); err != nil || reply.Code != test.want {
 			t.Errorf("%s: mayPrepareHead() = %q, %v, want %q", test.name, reply.Code, err, test.want)
 		}
+	}
+}
+
+func TestRecoveryWaitsForThePinnedLog(t *testing.T) {
+	r := newReplicas(t, 1, 0)
+	r.restore()
+	p := r.all[0].provinces[consensustest.Own]
+	p.log.diverged = true
+	finish := &FinishRecovery{Now: later, Basis: r.basis()}
+	pin := func(log national.LogState) {
+		p.entry = new(*p.entry)
+		p.entry.Compromised = &national.Compromise{Log: log}
+		p.entry.Compromised.Head.Epoch = p.entry.Epoch
+	}
+
+	pin(national.LogState{Size: p.head.Log.Size + 1, Root: trust.Digest{1}})
+	r.run([]commandStep{{"a pinned leaf is missing", finish, trust.NotReady}})
+
+	pin(p.head.Log)
+	r.run([]commandStep{{"the log has all pinned leaves", finish, ""}})
+}
+
+func TestNodeThatIsLeftAloneVotes(t *testing.T) {
+	b := newReplicas(t, 1, 0).all[0].store.NewBatch()
+	defer b.Drop()
+
+	for _, id := range []string{"gone", "left"} {
+		b.Set(store.MemberKey(id), encode(Member{ID: id, Address: id}))
+	}
+
+	saveRegistration(b, Registration{ID: "left", Reader: true})
+	consensustest.Must(0, MarkAlone(b, "left", []string{"gone"}))
+
+	want := []Member{{ID: "gone", Address: "gone", Removed: true}, {ID: "left", Address: "left"}}
+	if got := consensustest.Must(Members(b)); !slices.Equal(got, want) {
+		t.Errorf("Members() = %+v, want %+v", got, want)
+	}
+
+	if got := consensustest.Must(loadRegistration(b, "left")); got.Reader {
+		t.Errorf("loadRegistration() = %+v, want a voter", got)
 	}
 }

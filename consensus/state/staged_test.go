@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/trust"
 )
 
 // A province may publish any number of bad leaves and trust lists.
@@ -42,4 +43,32 @@ func TestBadSignaturesAreVerifiedOnce(t *testing.T) {
 	if bad.verified != len(p.Leaves) {
 		t.Errorf("%d signatures were looked at, want %d", bad.verified, len(p.Leaves))
 	}
+}
+
+// The signatures of staged leaves were verified under the keys of one trust list.
+func TestLeavesStagedUnderAnotherListAreStale(t *testing.T) {
+	r := newReplicas(t, 1, 0)
+	p := r.world.Provinces[consensustest.Foreign]
+	doc := p.NextList(nil)
+	p.Append(consensustest.Start, p.Batch(1, consensustest.Revoked("a")))
+	r.apply(&StageLeaves{Now: later, Province: p.Code, List: doc.Digest, Leaves: p.Leaves})
+
+	entry, _ := r.world.National().Province(p.Code)
+	update := &AcceptUpdate{
+		Now:        later,
+		Basis:      r.basis(),
+		Province:   p.Code,
+		Head:       p.NextHead(later, nil).Raw,
+		List:       doc.Raw,
+		From:       1,
+		StagedList: trust.Digest{1},
+		New:        &NewList{Facts: *NewFacts(doc, entry, r.world.National().Roots)},
+	}
+	update.Basis.Size = 1
+	if got := r.try(update); got.Outcome != Stale {
+		t.Errorf("Apply(an update that expects another list) = %+v, want %v", got, Stale)
+	}
+
+	update.StagedList = doc.Digest
+	r.apply(update)
 }

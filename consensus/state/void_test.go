@@ -78,3 +78,60 @@ func TestOnlySignedLeavesStayVoidAfterATruncation(t *testing.T) {
 		}
 	}
 }
+
+// Rule L10 of docs/spec.md: a truncated revocation stays visible although the log has no event about
+// its subject.
+func TestSubjectsWithOnlyTruncatedEvents(t *testing.T) {
+	r := newReplicas(t, 1, 0)
+	revoked := func(n byte) statuslog.Event {
+		return statuslog.Event{
+			Kind:      statuslog.KindFile,
+			Subject:   trust.Subject{n},
+			Status:    statuslog.StatusRevoked,
+			Effective: consensustest.Start,
+		}
+	}
+	batch := r.world.Provinces[consensustest.Own].Batch(2, revoked(2), revoked(4))
+	r.apply(&AppendBatches{Now: later, Batches: [][]byte{batch}})
+	r.issueHead(later + 1)
+
+	_, held := r.read()
+	p := *held
+	b := r.all[0].store.NewBatch()
+	defer b.Drop()
+
+	for _, n := range []byte{1, 3, 4, 5} {
+		e := statuslog.Entry{Ref: statuslog.EventRef{Position: 9}, Authority: police, Event: revoked(n)}
+		b.Set(truncatedRow(p.Code, &e, false))
+		p.Truncated++
+	}
+
+	for from, want := range map[byte][]byte{0: {1, 2, 3, 4, 5}, 3: {3, 4, 5}, 5: {5}, 6: nil} {
+		var got []byte
+		note := func(s trust.Subject, _ []statuslog.Entry) error {
+			got = append(got, s[0])
+			return nil
+		}
+
+		err := Subjects(b, &p, statuslog.KindFile, trust.Subject{from}, note)
+		if err != nil || !slices.Equal(got, want) {
+			t.Errorf("Subjects(from %d) = %v, %v, want %v", from, got, err, want)
+		}
+	}
+}
+
+func TestOneEventStandsForTheRestOfATruncatedHistory(t *testing.T) {
+	l := newCountedLog(t)
+	events := slices.Repeat([]statuslog.Event{consensustest.Revoked("long")}, statuslog.MaxHistory+3)
+	for i := range events {
+		events[i].Effective -= trust.Time(i)
+	}
+
+	from := l.log.tree.Size()
+	l.batch = *consensustest.Must(statuslog.ReadBatch(l.world.Provinces[l.code].Batch(2, events...)))
+	l.grow(1)
+	l.must(keepTruncated(l.b, &l.log, from))
+	if got, want := l.log.truncated, uint64(statuslog.MaxHistory+1); got != want {
+		t.Errorf("keepTruncated(%d revocations of one subject) kept %d, want %d", len(events), got, want)
+	}
+}
