@@ -25,7 +25,7 @@ var classes = map[string]string{
 	"any node, repeated": "VerifyAs ShowPage LookupStatus Uses OwnBatches SubjectKeys Proposals Proposal CRLs Profile Preview Consents " +
 		"Page List Find History FileHistory LookupRanges CountryChanges CredentialTypes Settings " + // reads
 		"PushBatch PushPublished PushEvents PushEventsOnce PushEventsPublished PushNumbered ImportCRL PublishNational PublishList FetchCRLs PushHeartbeat " +
-		"PushSignedHeartbeat Propose File Decide DecideConsent PublishSettings RemoveAccess", // writes that count once
+		"PublishListUntilCounted PushSignedHeartbeat Propose File Decide DecideConsent PublishSettings RemoveAccess", // writes that count once
 	"any node, only if unsent": "Query CheckIdentity HolderCode NewJoinToken Join ChangeMember Import",
 	"the first node": "NationalDrafts NationalDraft PostNationalDraft Node Ready Raw Addresses Federation Country CountryMember Members Upgrade Records Loss AcknowledgeLoss " +
 		"Snapshot Export AuditCheckpoint ConsoleCode",
