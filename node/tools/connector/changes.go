@@ -215,7 +215,7 @@ func (v *view) resolveEnd(r *row, h history, written, now trust.Time) Problem {
 	}
 
 	if r.affirms {
-		h = v.historyOf(statuslog.KindAffirmation, r.allSubjects()...)
+		_, h = v.lastAffirmed(r)
 	}
 
 	s := h.state()
@@ -229,8 +229,15 @@ func (v *view) resolveEnd(r *row, h history, written, now trust.Time) Problem {
 		return 0
 	}
 
+	isOutdated := h.endIsNewer(r, written)
+	if r.affirms {
+		for _, earlier := range v.revisions(r) { // the end in h may be inherited
+			isOutdated = isOutdated || earlier.endIsNewer(r, written)
+		}
+	}
+
 	extends := !s.Expires.IsZero() && r.expires > s.Expires
-	undoesLaterEnd := extends && written < h.lastEnd().Recorded
+	undoesLaterEnd := extends && isOutdated
 	isValidLicence := r.key.kind() == statuslog.KindCredential && s.Status == statuslog.StatusValid
 	if undoesLaterEnd || (isValidLicence && h.ignoresEnd(r, now)) {
 		r.expires = 0
@@ -238,6 +245,17 @@ func (v *view) resolveEnd(r *row, h history, written, now trust.Time) Problem {
 	}
 
 	return 0
+}
+
+// endIsNewer reports whether the end in h was stated after r, a row with another end in a list of
+// changes. written is when the list was last saved, and the row may be much older. So an end that h
+// has had before counts as a repetition, unless the row's own time shows that it is new.
+func (h *history) endIsNewer(r *row, written trust.Time) bool {
+	last := h.lastEnd()
+	statedAt := r.statedAt()
+	takesEffectBefore := !statedAt.IsZero() && statedAt < last.Effective
+	repeats := h.hasEnd(r.expires) && statedAt < last.Recorded
+	return written < last.Recorded || takesEffectBefore || repeats
 }
 
 // ignoresEnd reports whether a row in a list of changes cannot give its end to a valid licence: it

@@ -37,7 +37,7 @@ func (r *row) appendTo(b []byte) []byte {
 
 	for _, n := range [...]int64{
 		flags, int64(r.status), int64(r.flaw), int64(r.effective), int64(r.expires), r.at, r.before,
-		int64(r.since), int64(r.batch), r.spelling,
+		int64(r.since), int64(r.batch), r.spelling, int64(len(r.earlier)),
 	} {
 		b = binary.AppendVarint(b, n)
 	}
@@ -51,6 +51,10 @@ func (r *row) appendTo(b []byte) []byte {
 	}
 
 	for _, s := range r.versions {
+		b = append(b, s[:]...)
+	}
+
+	for _, s := range r.earlier {
 		b = append(b, s[:]...)
 	}
 
@@ -90,6 +94,7 @@ func readRow(b []byte) (r row, err error) {
 	r.since = uint64(number())
 	r.batch = uint64(number())
 	r.spelling = number()
+	earlierCount := number()
 	for _, text := range r.texts() {
 		size := number()
 		if size < 0 || size > int64(len(b)) {
@@ -108,6 +113,8 @@ func readRow(b []byte) (r row, err error) {
 			r.licence = append(r.licence, trust.Subject(b))
 		case int64(len(r.versions)) < versionsCount:
 			r.versions = append(r.versions, trust.Subject(b))
+		case int64(len(r.earlier)) < earlierCount:
+			r.earlier = append(r.earlier, trust.Subject(b))
 		default:
 			r.subjects = append(r.subjects, trust.Subject(b))
 		}

@@ -52,6 +52,9 @@ func merge(group []row) row {
 		r.affirms = r.affirms || group[i].affirms
 		r.pins = r.pins || group[i].pins
 		r.permanent = r.permanent || group[i].permanent
+		if compareSubjects(group[i].earlier, r.earlier) > 0 {
+			r.earlier = group[i].earlier
+		}
 	}
 
 	if r.key.kind() != 0 && slices.ContainsFunc(group, func(other row) bool { return other.status != r.status }) {
@@ -291,7 +294,7 @@ func (v *view) decide(r *row, h history, now trust.Time) (*statuslog.Event, Prob
 	endIsDue := want.status == statuslog.StatusValid && due(want.expires, now) // see expiryLead
 
 	// As in supplement, the row's end must not replace an earlier one that a person has stated.
-	statesEnd := endIsDue && !v.endedByPerson(r, h.statedBy(s.LastEnd)) && !v.voidEndOfPerson(r, h)
+	statesEnd := endIsDue && !v.endedByPerson(r, h.statedBy(s.LastEnd), now) && !v.voidEndOfPerson(r, h, now)
 	if !want.status.Final() && !statesEnd {
 		want.expires = 0
 	}

@@ -504,14 +504,12 @@ func TestARepairIsNoEditOfTheEnd(t *testing.T) {
 			{"a,valid,2998-01-01", "[by-person]"},
 			{"a,valid,soon", "[bad-time]"},
 			{"a,valid,2998-01-01", "[by-person]"},
-			{"a,valid,2999-01-01", "valid+end"},
 		},
 		"the end was empty": {
 			{"list a,valid,2020-01-01", "valid+end"},
 			{"a,valid,2998-01-01", "[by-person]"},
 			{"a,valid", ""},
 			{"a,valid,2998-01-01", "[by-person]"},
-			{"a,valid,2999-01-01", "valid+end"},
 		},
 		"the query gains the ends of files": {
 			{"?,valid,," + digest, "affirmation-valid"},
@@ -548,7 +546,7 @@ func TestABadTimeLeavesTheRestOfAFilesRow(t *testing.T) {
 }
 
 func TestAReinstatementLeavesAPersonsEnd(t *testing.T) {
-	dueRow := ",valid," + time.Now().Add(time.Hour).Format(time.RFC3339)
+	dueRow := ",valid," + time.Now().Add(time.Hour).UTC().Format(time.RFC3339)
 	stories{
 		"the row is restored": {
 			{"list a,valid,2020-01-01", "valid+end"},
@@ -561,7 +559,8 @@ func TestAReinstatementLeavesAPersonsEnd(t *testing.T) {
 			{"list a,valid,2020-01-01", "valid+end"},
 			{"a,valid,2998-01-01 b,valid", "[by-person]"},
 			{"b,valid", "other [missing]"},
-			{"b,valid a" + dueRow, "valid+end"},
+			{"b,valid a" + dueRow, "valid"},
+			{"b,valid a" + dueRow, "[by-person]"},
 		},
 	}.run(t, "expires")
 }
@@ -569,9 +568,11 @@ func TestAReinstatementLeavesAPersonsEnd(t *testing.T) {
 func TestAFilesEndFromAListIsAPersons(t *testing.T) {
 	file := "?,valid," + trust.Digest{1}.String()
 	stories{
-		"it stays until the row's end is edited": {
+		"it stays until the table has shown it": {
 			{"list " + file + ",2020-01-01", "affirmation-valid+end"},
 			{file + ",2998-01-01", "[by-person]"},
+			{file + ",2999-01-01", "[by-person]"},
+			{file + ",2020-01-01", ""},
 			{file + ",2999-01-01", "affirmation-valid+end"},
 		},
 		"a table without ends leaves it": {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"path/filepath"
 	"slices"
@@ -105,10 +106,7 @@ func (p *parser) nameRange(file *namedFile, d trust.Digest, licence, r *row) {
 		r.versions = licence.versions
 	}
 
-	for _, k := range p.keys {
-		r.subjects = append(r.subjects, k.File(d))
-	}
-
+	r.subjects = p.rangeSubjects(d)
 	r.name = cmp.Or(file.name, d.String())
 	r.key = keyOf(statuslog.KindFile, r.subjects[len(p.keys)-1])
 	r.affirms = file.Whole && d == file.Ranges[len(file.Ranges)-1]
@@ -116,6 +114,21 @@ func (p *parser) nameRange(file *namedFile, d trust.Digest, licence, r *row) {
 	if file.bad {
 		r.flaw = BadFile
 	}
+
+	if r.affirms {
+		for _, earlier := range slices.Backward(file.Ranges[:len(file.Ranges)-1]) {
+			r.earlier = append(r.earlier, p.rangeSubjects(earlier)...)
+		}
+	}
+}
+
+// rangeSubjects returns the subject of a signed range under each subject key, the oldest key last.
+func (p *parser) rangeSubjects(d trust.Digest) (subjects []trust.Subject) {
+	for _, k := range p.keys {
+		subjects = append(subjects, k.File(d))
+	}
+
+	return subjects
 }
 
 // file reads the sealed file of a row. A digest goes first, because it cannot change. Calls may run
@@ -260,6 +273,39 @@ func union(a, b []trust.Digest) []trust.Digest {
 	return a
 }
 
+// revisions yields r, and then r as a row about each earlier revision of its file, the latest first.
+// Each comes with its affirmations, and those without any are left out.
+func (v *view) revisions(r *row) iter.Seq2[*row, history] {
+	return func(yield func(*row, history) bool) {
+		own := v.historyOf(statuslog.KindAffirmation, r.allSubjects()...)
+		if own.entries != nil && !yield(r, own) {
+			return
+		}
+
+		for subjects := range slices.Chunk(r.earlier, len(r.allSubjects())) {
+			revision := *r
+			revision.key = keyOf(statuslog.KindFile, subjects[len(subjects)-1])
+			revision.subjects = subjects
+
+			h := v.historyOf(statuslog.KindAffirmation, subjects...)
+			if h.entries != nil && !yield(&revision, h) {
+				return
+			}
+		}
+	}
+}
+
+// lastAffirmed returns the first of revisions, or else r and an empty history. A file that is signed
+// again starts with that revision's end and licence, as in statement.Affirmation, or else a further
+// signature would lift both.
+func (v *view) lastAffirmed(r *row) (*row, history) {
+	for revision, h := range v.revisions(r) {
+		return revision, h
+	}
+
+	return r, history{subject: r.allSubjects()[0]}
+}
+
 // affirmation returns the event that affirms the file of a valid row, or changes its end or its
 // licence. It returns nil if the log needs none.
 func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem Problem) {
@@ -272,7 +318,7 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		return nil, 0
 	}
 
-	h := v.historyOf(statuslog.KindAffirmation, r.allSubjects()...)
+	affirmed, h := v.lastAffirmed(r)
 	s := h.state()
 	e := &statuslog.Event{
 		Kind:       statuslog.KindAffirmation,
@@ -281,6 +327,13 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		SourceCode: sourceCodePrefix,
 		Expires:    r.expires,
 	}
+
+	isNewRevision := affirmed.key != r.key
+	if isNewRevision {
+		e.Subject = r.allSubjects()[0]
+		e.Licence = s.Licence
+	}
+
 	if r.licence != nil {
 		licence := v.historyOf(statuslog.KindCredential, r.licence...).subject
 
@@ -297,22 +350,34 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 			return nil, InDoubt
 		}
 
+		if isNewRevision && s.Licence != nil && binds(*s.Licence) {
+			return nil, ByPerson
+		}
+
 		needsRelink := s.Licence != nil && (*s.Licence != licence || s.VoidLink != nil)
 		if s.Licence == nil || (needsRelink && !binds(*s.Licence)) {
 			e.Licence = &licence
 		}
 	}
 
-	if v.voidEndOfPerson(r, h) || (r.endUnknown() && s.VoidEnd != nil) {
+	endInDoubt := v.voidEndOfPerson(affirmed, h, now) || (r.endUnknown() && s.VoidEnd != nil)
+	linkInDoubt := r.licence == nil && s.VoidLink != nil
+	if isNewRevision && (endInDoubt || linkInDoubt) { // it cannot inherit a doubt, so it waits
+		return nil, InDoubt
+	}
+
+	if endInDoubt {
 		return onlyLink(e, h, s), InDoubt
 	}
 
-	if v.endedByPerson(r, s.Entry) {
+	affirmedByPerson := s.Entry != nil && !fromConnector(s.Entry)
+	hasNoOtherEnd := r.expires.IsZero() || r.expires == s.Expires
+	if v.endedByPerson(affirmed, s.Entry, now) {
 		e.Expires = s.Expires
 		e.SourceCode = ""
 		problem = overruled(r, s, now)
-	} else if r.expires.IsZero() && s.Entry != nil && !fromConnector(s.Entry) {
-		// an empty end must not undo a person's date
+	} else if affirmedByPerson && hasNoOtherEnd {
+		// the date stays a person's, so that an empty end cannot undo it, now or later
 		e.Expires = s.Expires
 		e.SourceCode = ""
 	} else if r.endUnknown() {
@@ -325,14 +390,15 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 	sameEnd := s.Expires == e.Expires && void == nil
 	bothEnded := ended(s.Expires, now) && ended(e.Expires, now)
 	upToDate := e.Licence == nil && (sameEnd || bothEnded)
+	isFirst := s.Entry == nil || isNewRevision
 
 	switch {
-	case s.Entry == nil && r.flaw >= BadTime: // a first affirmation needs a sound file and sound times
+	case isFirst && r.flaw >= BadTime: // a first affirmation needs a sound file and sound times
 		return nil, problem
-	case s.Entry == nil:
+	case isFirst:
 		e.Effective = min(cmp.Or(r.effective, now), now)
-		if ended(r.expires, now) {
-			e.Effective = min(e.Effective, r.expires-1)
+		if ended(e.Expires, now) {
+			e.Effective = min(e.Effective, e.Expires-1)
 		}
 	case upToDate, statuslog.HistoryLength(h.entries) >= statuslog.MaxHistory:
 		if s.At(now).Status == statuslog.StatusInDoubt || s.VoidLink != nil {

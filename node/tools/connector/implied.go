@@ -125,7 +125,8 @@ func (v *view) editedEnd(r *row) (before trust.Time, edited bool) {
 // endUnknown reports whether r may have an end although r.expires is zero. A row has only its worst
 // flaw, so a worse one may hide BadTime. A list of changes leaves out what stays as it is.
 func (r *row) endUnknown() bool {
-	return r.expires.IsZero() && (r.flaw >= BadTime || r.fromList || r.omitsEnd)
+	mayHaveEnd := r.flaw >= BadTime || r.fromList || r.omitsEnd
+	return r.expires.IsZero() && mayHaveEnd
 }
 
 // hasEnd reports whether r states an end that can be trusted.
@@ -140,16 +141,21 @@ func (r *row) statedEnd() trust.Time {
 	return r.expires
 }
 
-// statesNewEnd reports whether the end of r was edited from one date to another. Damaging, emptying
-// or filling it counts for the mass-change limit, but must not overrule a person.
-func (v *view) statesNewEnd(r *row) bool {
-	_, edited := v.editedEnd(r)
+// renews reports whether the table has shown end, which a person has stated, and r has another date
+// now. As with a person's suspension, a table that has not shown it may not know of it, and its date
+// may have changed for another reason, such as a corrected time zone.
+func (v *view) renews(r *row, end, now trust.Time) bool {
+	before, edited := v.editedEnd(r)
 	if !edited || !r.hasEnd() {
 		return false
 	}
 
 	settled := v.row(tableSettled, r.key)
-	return settled != nil && settled.hasEnd()
+	if settled == nil || !settled.hasEnd() { // the end was only filled in or repaired
+		return false
+	}
+
+	return before <= end || ended(before, now)
 }
 
 // lastEnd returns the event that states the end of a licence or a file in the log, or the zero entry.
@@ -158,14 +164,14 @@ func (h *history) lastEnd() *statuslog.Entry {
 }
 
 // endedByPerson reports whether last is a person's statement of an earlier end than the row's. That
-// end stays until the row's is edited, or else an unchanged table would undo it.
-func (v *view) endedByPerson(r *row, last *statuslog.Entry) bool {
+// end stays until the table renews it, or else an unchanged table would undo it.
+func (v *view) endedByPerson(r *row, last *statuslog.Entry, now trust.Time) bool {
 	isPersonsEnd := last != nil && !last.Expires.IsZero() && !fromConnector(last)
 	if !isPersonsEnd || r.fromList || r.statedEnd() <= last.Expires {
 		return false
 	}
 
-	return !v.statesNewEnd(r)
+	return !v.renews(r, last.Expires, now)
 }
 
 // supplement returns the event that a valid row needs besides its status, or nil: the affirmation
@@ -200,7 +206,7 @@ func (v *view) supplement(
 	}
 
 	last := h.statedBy(s.LastEnd)
-	if v.endedByPerson(r, last) {
+	if v.endedByPerson(r, last, now) {
 		return nil, cmp.Or(problem, overruled(r, s, now))
 	}
 
@@ -209,7 +215,7 @@ func (v *view) supplement(
 		return nil, problem
 	}
 
-	if !v.voidEndOfPerson(r, h) {
+	if !v.voidEndOfPerson(r, h, now) {
 		if end := endOf(r, h, s, voidEndToReplace(r, h, s, now), now); end != nil {
 			return end, problem
 		}
@@ -245,15 +251,13 @@ func (h *history) voidEnds() (ends []*statuslog.Entry) {
 }
 
 // voidEndOfPerson is endedByPerson for void ends. An end from the row would settle them.
-func (v *view) voidEndOfPerson(r *row, h history) bool {
-	isPersonsEarlierEnd := func(e *statuslog.Entry) bool {
-		return !fromConnector(e) && (r.expires.IsZero() || r.expires > e.Expires)
-	}
-	if r.fromList || !slices.ContainsFunc(h.voidEnds(), isPersonsEarlierEnd) {
-		return false
+func (v *view) voidEndOfPerson(r *row, h history, now trust.Time) bool {
+	stays := func(e *statuslog.Entry) bool {
+		isEarlier := r.expires.IsZero() || r.expires > e.Expires
+		return !fromConnector(e) && isEarlier && !v.renews(r, e.Expires, now)
 	}
 
-	return !v.statesNewEnd(r)
+	return !r.fromList && slices.ContainsFunc(h.voidEnds(), stays)
 }
 
 // voidEndToReplace returns the latest void end in h if one is due, and otherwise nil. The table

@@ -252,6 +252,10 @@ func personsEnd(o *office) {
 	o.load(0, o.withEnd(1, "2998-01-01")...)
 	o.want("expired")
 	o.wantReport("by-person")
+	o.load(0, o.withEnd(1, "2999-01-01")...)
+	o.want("expired")
+
+	o.load(0, o.withEnd(1, "2020-01-01")...)
 	o.load(1, o.withEnd(1, "2999-01-01")...)
 	o.want("valid")
 	o.wantReport()

@@ -67,6 +67,7 @@ type row struct {
 	lower     bool            // the row about a higher version implies it
 	pins      bool            // a file is linked to it
 	licence   []trust.Subject // like subjects, of a file's licence; nil: none
+	earlier   []trust.Subject // if it affirms: the subjects of each earlier range, the latest range first
 	// of a valid version above 1, its file and its nearest lower versions: the subjects of that
 	// version and of each one below, as far as readers look
 	versions []trust.Subject

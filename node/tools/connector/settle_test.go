@@ -84,12 +84,12 @@ func (n *nodeless) Append(_ context.Context, number uint64, events []statuslog.E
 
 // fileOf returns a source with the columns identifier, status and extra. The rows are separated by
 // spaces. Each starts with letters, one for each licence that has this row; "a2" is the second
-// version of a, and "?" is no licence.
+// version of a, and "?" is no licence. A "+" stands for a space inside a field.
 func fileOf(extra []string, rows string) source.File {
 	lines := []string{strings.Join(append([]string{"identifier", "status"}, extra...), ",")}
 	for text := range strings.FieldsSeq(rows) {
 		fields := make([]string, 2+len(extra))
-		copy(fields, strings.Split(text, ","))
+		copy(fields, strings.Split(strings.ReplaceAll(text, "+", " "), ","))
 		letters, second := strings.CutSuffix(fields[0], "2")
 		version := 1
 		if second {
@@ -113,7 +113,6 @@ func fileOf(extra []string, rows string) source.File {
 // confirms the last hold. After "old", the rows were written an hour ago. It returns the events, and
 // then the problems in brackets.
 func (n *nodeless) step(extra []string, rows string) string {
-	ctx := n.t.Context()
 	rows, confirms := strings.CutPrefix(rows, "confirm ")
 	if confirms {
 		trusttest.Must(0, Confirm(n.dir, n.hold.Code))
@@ -126,6 +125,12 @@ func (n *nodeless) step(extra []string, rows string) string {
 		file.Written = file.Written.Add(-time.Hour)
 	}
 
+	return n.load(file, isList)
+}
+
+// load is step for any file.
+func (n *nodeless) load(file source.File, isList bool) string {
+	ctx := n.t.Context()
 	n.cfg.Source = file
 	n.sent = nil
 	if isList {
@@ -146,7 +151,8 @@ func (n *nodeless) step(extra []string, rows string) string {
 // problems returns each problem of the report once, and whether anything is held or was dropped.
 func (n *nodeless) problems() []string {
 	found := map[string]bool{}
-	for _, line := range strings.Fields(string(trusttest.Must(os.ReadFile(n.ReportPath()))))[1:] {
+	report := strings.TrimSpace(string(trusttest.Must(os.ReadFile(n.ReportPath()))))
+	for _, line := range strings.Split(report, "\n")[1:] {
 		found["["+strings.Split(line, ",")[2]+"]"] = true
 	}
 
@@ -289,11 +295,6 @@ func TestEndsAndFiles(t *testing.T) {
 			{"a,valid,2999-01-01", ""},
 			{"a,valid,2020-01-01", "valid+end"},
 			{"a,valid,soon", "[bad-time]"},
-			{"a,valid,2999-01-01", "valid+end"},
-		},
-		"a person's end stays until the row is edited": {
-			{"list a,valid,2020-01-01", "valid+end"},
-			{"a,valid,2998-01-01", "[by-person]"},
 			{"a,valid,2999-01-01", "valid+end"},
 		},
 		"a file follows its row": {

@@ -36,7 +36,7 @@ const (
 const Temporary = "tmp-"
 
 // stateVersion is the version of the encodings in the database. That of 1.0.0-rc.1 reads as 0.
-const stateVersion = 1
+const stateVersion = 2
 
 // progress is stored with every change of the database, so a crash leaves both in step.
 type progress struct {

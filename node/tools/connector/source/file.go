@@ -133,6 +133,7 @@ func csvParser(header []byte) (func([]byte, *Row) error, error) {
 func parseJSON(text []byte, row *Row) error {
 	members, err := strictjson.ReadFlat(text, nil)
 	row.Malformed = err != nil
+	row.LacksExpires = true
 	for _, m := range members {
 		c, known := columnOf(m.Name)
 		if !known || row.Fields[c] != "" {
@@ -145,6 +146,7 @@ func parseJSON(text []byte, row *Row) error {
 		}
 
 		row.Dated = row.Dated || c == Changed
+		row.LacksExpires = row.LacksExpires && c != Expires
 		switch v := m.Value; {
 		case v.Kind == strictjson.Object && c == Corrects:
 			row.Fields[c] = member(v, "position") + "/" + member(v, "index")

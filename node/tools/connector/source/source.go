@@ -78,7 +78,7 @@ type Row struct {
 	Spelling uint32
 	// the source has the column Changed
 	Dated bool
-	// the source has a header, which lacks the column Expires
+	// the header, or the JSON object of this row, lacks the column Expires
 	LacksExpires bool
 	// the line could not be read; Fields has what was found
 	Malformed bool
