@@ -23,6 +23,8 @@ type AuthorityProfile struct {
 	SealMaker bool `json:"sealMaker"`
 	// number of its last batch that counts; 0: none
 	LastBatch uint64 `json:"lastBatch"`
+	// SM3 of each subject key in the trust list, newest first; a province that is founded anew has others
+	SubjectKeyDigests []trust.Digest `json:"subjectKeyDigests,omitempty"`
 	// why its licences do not pass now; only in the response to GET /v1/authority
 	Obstacle Obstacle `json:"obstacle,omitzero"`
 	// the end of its newest certificate, from the last third of its lifetime on; likewise

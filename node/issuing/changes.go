@@ -38,6 +38,7 @@ func (h *Handler) profileOf(v *registry.View, authority string) api.AuthorityPro
 
 		heartbeat := v.Heartbeat(own, authority)
 		out.LastBatch = own.LastBatches[authority]
+		out.SubjectKeyDigests = own.List.SubjectKeys()
 		out.Interval = heartbeat.Interval
 		out.AsOf = heartbeat.Latest
 		out.Overdue = heartbeat.Overdue

@@ -6,6 +6,7 @@
 //	issuer.json           the request to be listed: both public keys, signed by both
 //	issuer.csr            a PKCS #10 request of the credential key, for a licensed CA
 //	number.json           the number of the last accepted batch
+//	founding.json         the digest of the province's oldest subject key; see BindSubjectKeys
 //	outbox/               a batch, or events for the cluster to sign, without a receipt yet
 //	batches/              the accepted batches, to send again if the cluster loses them
 //

@@ -108,7 +108,7 @@ func operatorFlag(c *cobra.Command) {
 }
 
 // meet finds the authority, and says for whom the command acts. It refuses a key directory and a
-// token of different authorities.
+// token of different authorities, and a key directory of another founding of the province.
 //
 // With a key directory it does not need an answer: a change must reach the outbox while the node is
 // down, and the node checks each request's authority against the token.
@@ -143,6 +143,12 @@ func (s *sender) meet(ctx context.Context) (err error) {
 			listed.Authority,
 			listed.Province,
 		)
+	}
+
+	if s.dir != "" {
+		if err := s.authority.BindSubjectKeys(listed.SubjectKeyDigests); err != nil {
+			return err
+		}
 	}
 
 	s.listed = listed

@@ -1,0 +1,27 @@
+package authority_test
+
+import (
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+)
+
+func TestBindSubjectKeys(t *testing.T) {
+	a, _ := create(t)
+	for _, step := range []struct {
+		name    string
+		listed  []trust.Digest
+		refused bool
+	}{
+		{"no trust list yet", nil, false},
+		{"the first use", []trust.Digest{{2}, {1}}, false},
+		{"a rotation", []trust.Digest{{3}, {2}, {1}}, false},
+		{"a new founding", []trust.Digest{{4}}, true},
+		{"a second attempt", []trust.Digest{{4}}, true},
+		{"a restored older list", []trust.Digest{{1}}, false},
+	} {
+		if err := a.BindSubjectKeys(step.listed); (err != nil) != step.refused {
+			t.Errorf("%s: BindSubjectKeys() = %v, want a refusal: %t", step.name, err, step.refused)
+		}
+	}
+}
