@@ -252,10 +252,24 @@ func (j *judgement) stateOf(log *registry.Log, l *licence, n name) (statuslog.St
 
 	state, err := log.State(entries, j.validAt)
 	if l.unlisted && !fromSoleIssuer(log.Province, l.credentialType, entries) {
-		state = statuslog.State{Status: statuslog.StatusOther, Since: entries[0].Effective, Entry: &entries[0]}
+		state = uncertainState(entries)
 	}
 
 	return state, err
+}
+
+// uncertainState returns the state "other" for entries that may not all be the issuer's. Any of them
+// could decide, so its entry is a penalty if there is one, which leaves a higher version in doubt.
+func uncertainState(entries []statuslog.Entry) statuslog.State {
+	entry := &entries[0]
+	for i := range entries {
+		if statement.CastsDoubt(entries[i].Status) {
+			entry = &entries[i]
+			break
+		}
+	}
+
+	return statuslog.State{Status: statuslog.StatusOther, Since: entry.Effective, Entry: entry}
 }
 
 // fromSoleIssuer reports whether all entries are from the only authority that may issue the type.

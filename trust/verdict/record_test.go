@@ -53,6 +53,31 @@ func TestRecordAboveSuspendedVersion(t *testing.T) {
 	}
 }
 
+// If the list lacks the issuer, no event about the lower version is known to decide, so a penalty
+// counts wherever it stands among them.
+func TestRecordOfUnlistedIssuerAboveRevokedVersion(t *testing.T) {
+	unlisted := string(must(identifier.MakeUSCC("11", "310000", "00000009")))
+	first := one.Subject(must(identifier.NewLicence(residence, unlisted, "20260001", 1)).Text())
+	second := must(identifier.NewLicence(residence, unlisted, "20260001", 2)).Text()
+	record := verdict.Record{Name: must(identifier.ParseName(second))}
+	for later, want := range map[statuslog.Status]string{
+		statuslog.StatusRevoked:    query.Unknown,
+		statuslog.StatusSuperseded: query.Active,
+	} {
+		w := newWorld(t)
+		w.lists[shanghai].SubjectKeyDigest = one.Digest()
+		w.q.SubjectKeys = heldKeys{one}
+		w.say(shanghai, police, 1, statuslog.Event{Subject: first, Status: statuslog.StatusValid, Effective: issued})
+		w.say(shanghai, police, 2, statuslog.Event{Subject: first, Status: later, Effective: issued + 1})
+
+		view := w.view()
+		got := must(verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q)).With(query.Active)
+		if got != want {
+			t.Errorf("version 2 after version 1 was valid and then %s = %q, want %q", later, got, want)
+		}
+	}
+}
+
 func TestStatusOfARecord(t *testing.T) {
 	unlisted := string(must(identifier.MakeUSCC("11", "310000", "00000009")))
 	logged := func(issuer string, s statuslog.Status) change { return statedUnder(identifierOf(issuer), s, 0) }
