@@ -119,6 +119,11 @@ func (d drafting) testAffirmation(t *testing.T) {
 		"repeated":     {[]statement.Range{affirmed}, nil, ""},
 		"new end":      {[]statement.Range{affirmed}, &end, "valid affirmation of range 1"},
 		"suspended":    {[]statement.Range{rangeWith(statuslog.StatusSuspended), {}}, nil, "refused"},
+		"an end for two revisions": {
+			[]statement.Range{affirmed, affirmed},
+			&end,
+			"valid affirmation of range 2, valid affirmation of range 1",
+		},
 	} {
 		terms := statement.Affirmation{Expires: c.end}
 		got := describeDraft(issuing.DraftAffirmation(d.states, issuing.PresentFile(c.ranges), terms))

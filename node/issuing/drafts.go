@@ -100,13 +100,23 @@ func (p *presented) byDigest(e statuslog.Event) api.Event {
 	return named
 }
 
-func (s states) draftAffirmation(p *presented, terms statement.Affirmation) ([]api.Event, error) {
-	stated, err := terms.Statement(p.ranges, s.log.Now)
-	if err != nil || terms.Repeats(p.ranges, []statuslog.Event{stated.Event}) {
+func (s states) draftAffirmation(p *presented, terms statement.Affirmation) (drafted []api.Event, _ error) {
+	statements, err := terms.Statements(p.ranges, s.log.Now)
+	if err != nil {
 		return nil, err
 	}
 
-	return []api.Event{p.byDigest(stated.Event)}, nil
+	var events []statuslog.Event
+	for _, stated := range statements {
+		events = append(events, stated.Event)
+		drafted = append(drafted, p.byDigest(stated.Event))
+	}
+
+	if terms.Repeats(p.ranges, events) {
+		return nil, nil
+	}
+
+	return drafted, nil
 }
 
 // draftIssuance includes the events about lower versions, because an issuance cannot carry the

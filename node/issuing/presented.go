@@ -166,7 +166,7 @@ func (h *Handler) examineBareFile(log *route.OwnLog, authority string, file sign
 	p.Revision = revisionOf(p.Subject, stated.entries)
 	p.Events = loggedEvents(stated.entries, stated.deciding())
 	if p.refusal == nil {
-		_, p.refusal = statement.Affirmation{}.Statement(p.ranges, log.Now)
+		_, p.refusal = statement.Affirmation{}.Statements(p.ranges, log.Now)
 	}
 
 	return nil

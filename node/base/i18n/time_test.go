@@ -20,7 +20,7 @@ func TestChineseHasBeijingTime(t *testing.T) {
 	revoked := statuslog.State{Status: statuslog.StatusRevoked, Since: at, Entry: &statuslog.Entry{}}
 	final := statement.RefuseFinal(revoked)
 	ranges := []statement.Range{{Own: statuslog.State{Status: statuslog.StatusSuspended, Since: at}}}
-	_, suspended := statement.Affirmation{}.Statement(ranges, at)
+	_, suspended := statement.Affirmation{}.Statements(ranges, at)
 	_, malformed := trust.ParseTime("x")
 
 	for name, c := range map[string]struct{ got, want string }{

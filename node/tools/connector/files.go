@@ -27,7 +27,8 @@ import (
 )
 
 // A row of the source that names a sealed file becomes one row for each signed range. These follow
-// the rules of any licence. Besides, the last range of a valid row is affirmed.
+// the rules of any licence. Besides, the last range of a valid row is affirmed, and an earlier one
+// that was affirmed before is restricted to the row's terms.
 
 // namedFile is what a row of the source says about a sealed file.
 type namedFile struct {
@@ -304,6 +305,30 @@ func (v *view) lastAffirmed(r *row) (*row, history) {
 	}
 
 	return r, history{subject: r.allSubjects()[0]}
+}
+
+// restriction is affirmation for a row about an earlier revision of a file. It states only what
+// statement.Terms.Restrictions allows.
+func (v *view) restriction(r *row, now trust.Time) (*statuslog.Event, Problem) {
+	h := v.historyOf(statuslog.KindAffirmation, r.allSubjects()...)
+	takesEnd, takesLicence := statement.TermsOf(h.entries).Restrictions(r.expires, r.licence != nil)
+	if !takesEnd && !takesLicence {
+		return nil, 0
+	}
+
+	part := *r
+	part.affirms = true
+	if !takesEnd {
+		part.expires = 0
+		part.permanent = false
+		part.omitsEnd = true
+	}
+
+	if !takesLicence {
+		part.licence = nil
+	}
+
+	return v.affirmation(&part, now)
 }
 
 // affirmation returns the event that affirms the file of a valid row, or changes its end or its

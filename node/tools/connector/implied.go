@@ -189,6 +189,9 @@ func (v *view) supplement(
 		return nil, problem
 	case r.missing && h.movedAway(): // the other source may have renewed it
 		return nil, problem
+	case r.key.kind() == statuslog.KindFile && !r.affirms:
+		restriction, other := v.restriction(r, now)
+		return restriction, cmp.Or(problem, other)
 	case r.key.kind() != statuslog.KindCredential:
 		affirmation, other := v.affirmation(r, now)
 		return affirmation, cmp.Or(problem, other)

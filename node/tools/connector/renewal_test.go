@@ -133,6 +133,45 @@ func TestANewRevisionKeepsTheTermsOfItsFile(t *testing.T) {
 	}
 }
 
+func TestAnEarlierRevisionEndsWithItsFile(t *testing.T) {
+	first := ",valid," + trust.Digest{1}.String()
+	second := first + "+" + trust.Digest{2}.String()
+	const one = "affirmation-valid+end"
+	const both = one + " " + one
+	stories{
+		"a table shortens the end": {
+			{"?" + first + ",2999-01-01", one},
+			{"?" + second + ",2999-01-01", one},
+			{"?" + second + ",2998-01-01", both},
+			{"?" + second + ",2020-01-01", both},
+			{"?" + second + ",2020-01-01", ""},
+		},
+		"a list gives the first end": {
+			{"list ?" + first, "affirmation-valid"},
+			{"list ?" + second + ",2020-01-01", both},
+			{"list ?" + second + ",2020-01-01", ""},
+		},
+		"it is not renewed": {
+			{"?" + first + ",2020-01-01", one},
+			{"?" + second + ",2999-01-01", one},
+			{"?" + second + ",长期", "affirmation-valid"},
+		},
+		"it gets no first affirmation": {
+			{"?" + second + ",2999-01-01", one},
+			{"?" + second + ",2020-01-01", one},
+		},
+		"it gets the licence and keeps its end": {
+			{"?" + first + ",2998-01-01", one},
+			{"a" + second, "affirmation-valid " + one + " valid"},
+			{"a" + second, ""},
+		},
+		"it keeps its own licence": {
+			{"list a" + first, "affirmation-valid valid"},
+			{"list b" + second, "affirmation-valid valid"},
+		},
+	}.run(t, "digest", "expires")
+}
+
 func TestANewRevisionCannotLeaveARevokedLicence(t *testing.T) {
 	first := trust.Digest{1}.String()
 	stories{

@@ -39,6 +39,23 @@ func TermsOf(affirmations []statuslog.Entry) *Terms {
 	return &Terms{Since: state.Since, Expires: state.Expires, Licence: state.Licence, InDoubt: state.Doubt() != nil}
 }
 
+// Restrictions reports which terms of a later revision also apply to an earlier one with the terms
+// t: the end if it is shorter, and the licence if t has none. end is zero if none is stated.
+//
+// A file can be cut back to an earlier revision, which would otherwise stay valid after the file has
+// ended or its licence is revoked. A longer end does not apply, because the further signature may be
+// what renews the file. Nothing applies if t is nil, because such a revision is not valid.
+func (t *Terms) Restrictions(end trust.Time, namesLicence bool) (takesEnd, takesLicence bool) {
+	if t == nil {
+		return false, false
+	}
+
+	earliestEnd := t.Since + 1 // an event cannot end before it begins
+	takesEnd = !end.IsZero() && max(end, earliestEnd) < cmp.Or(t.Expires, statuslog.NoEnd)
+	takesLicence = namesLicence && t.Licence == nil
+	return takesEnd, takesLicence
+}
+
 func (r Range) licence() *trust.Subject {
 	if r.Affirmed == nil {
 		return nil
@@ -81,9 +98,50 @@ func Issuance(c *credential.Credential) Statement {
 	return s
 }
 
-// Statement returns a about the last of ranges. It refuses, as trust.Contradiction, a file with a
-// status against any range, and an end that would have no effect.
-func (a Affirmation) Statement(ranges []Range, now trust.Time) (Statement, error) {
+// Statements returns a about the last of ranges, and then its Restrictions about the earlier ones.
+// It refuses, as trust.Contradiction, a file with a status against any range, and an end that would
+// have no effect.
+func (a Affirmation) Statements(ranges []Range, now trust.Time) ([]Statement, error) {
+	last, err := a.aboutLast(ranges, now)
+	if err != nil {
+		return nil, err
+	}
+
+	all := []Statement{last}
+	for i, r := range ranges[:len(ranges)-1] {
+		restriction := a.restrictionOf(r.Affirmed)
+		if restriction == (Affirmation{}) {
+			continue
+		}
+
+		earlier, err := restriction.aboutLast(ranges[:i+1], now)
+		if err != nil {
+			return nil, err
+		}
+
+		all = append(all, earlier)
+	}
+
+	return all, nil
+}
+
+// restrictionOf returns the part of a that applies to an earlier revision.
+func (a Affirmation) restrictionOf(earlier *Terms) (part Affirmation) {
+	end := cmp.Or(a.Expires, new(trust.Time))
+	takesEnd, takesLicence := earlier.Restrictions(*end, a.Name != "")
+	if takesEnd {
+		part.Expires = a.Expires
+	}
+
+	if takesLicence {
+		part.Name = a.Name
+	}
+
+	return part
+}
+
+// aboutLast returns a about the last of ranges.
+func (a Affirmation) aboutLast(ranges []Range, now trust.Time) (Statement, error) {
 	s := Statement{Name: a.Name}
 	for _, r := range ranges {
 		if adverse(r.Own.Status) {
@@ -131,7 +189,7 @@ func (a Affirmation) Statement(ranges []Range, now trust.Time) (Statement, error
 }
 
 // Repeats reports whether the log says all this already, so that nothing need be sent. events is
-// the result of Expand for a.Statement.
+// the result of Expand for a.Statements.
 func (a Affirmation) Repeats(ranges []Range, events []statuslog.Event) bool {
 	before := ranges[len(ranges)-1].Affirmed
 	if before == nil || before.InDoubt || len(events) > 1 {

@@ -40,9 +40,14 @@ func TestAffirmingAgain(t *testing.T) {
 		"an end that has passed":  {statement.Affirmation{Expires: new(trust.Time(80))}, 79, 80, false},
 		"an end before the start": {statement.Affirmation{Expires: new(trust.Time(30))}, 50, 51, false},
 	} {
-		s, err := c.given.Statement(ranges, now)
-		if err != nil || s.Effective != c.effective || s.Expires != c.expires {
-			t.Errorf("%s: Statement() = %+v, %v, want %d to %d", name, s.Event, err, c.effective, c.expires)
+		all, err := c.given.Statements(ranges, now)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+
+		s := all[0]
+		if s.Effective != c.effective || s.Expires != c.expires {
+			t.Errorf("%s: Statements() = %+v, want %d to %d", name, s.Event, c.effective, c.expires)
 		}
 
 		if s.Licence != licence {
@@ -55,13 +60,35 @@ func TestAffirmingAgain(t *testing.T) {
 	}
 
 	backdated := statement.Affirmation{Effective: 40, Expires: new(trust.Time(300))}
-	if _, err := backdated.Statement(ranges, now); err == nil {
-		t.Error("Statement accepts a backdated end, which would have no effect")
+	if _, err := backdated.Statements(ranges, now); err == nil {
+		t.Error("Statements accepts a backdated end, which would have no effect")
 	}
 
 	terms.InDoubt = true
 	if (statement.Affirmation{}).Repeats(ranges, []statuslog.Event{{Expires: 200}}) {
 		t.Error("Repeats() = true for an affirmation that settles a doubt")
+	}
+}
+
+func TestRestrictionsOfAnEarlierRevision(t *testing.T) {
+	for name, c := range map[string]struct {
+		terms                  *statement.Terms
+		end                    trust.Time
+		takesEnd, takesLicence bool
+	}{
+		"never affirmed":      {nil, 100, false, false},
+		"a first end":         {&statement.Terms{}, 100, true, true},
+		"a shorter end":       {&statement.Terms{Expires: 200}, 100, true, true},
+		"the same end":        {&statement.Terms{Expires: 200}, 200, false, true},
+		"a renewal":           {&statement.Terms{Expires: 200}, 300, false, true},
+		"no end":              {&statement.Terms{Expires: 200}, 0, false, true},
+		"it cannot be sooner": {&statement.Terms{Since: 199, Expires: 200}, 100, false, true},
+		"its own licence":     {&statement.Terms{Licence: new(subjectOf("1"))}, 100, true, false},
+	} {
+		end, licence := c.terms.Restrictions(c.end, true)
+		if end != c.takesEnd || licence != c.takesLicence {
+			t.Errorf("%s: Restrictions() = %t, %t, want %t, %t", name, end, licence, c.takesEnd, c.takesLicence)
+		}
 	}
 }
 

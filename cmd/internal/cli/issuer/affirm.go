@@ -170,17 +170,17 @@ func (a *affirmer) plan(ctx context.Context, t *target) error {
 		return nil
 	}
 
-	stated, err := a.terms.Statement(t.ranges, cli.Now())
+	stated, err := a.terms.Statements(t.ranges, cli.Now())
 	if err != nil {
 		return err
 	}
 
-	events, err := a.expand(ctx, stated)
+	events, err := a.expand(ctx, stated...)
 	if err != nil {
 		return err
 	}
 
-	t.stated = stated.Event
+	t.stated = stated[0].Event
 	if a.terms.Repeats(t.ranges, events) {
 		t.stated.Effective = t.ranges[len(t.ranges)-1].Affirmed.Since
 		t.out = &pushedOutput{Unchanged: true, Digests: t.digests}
