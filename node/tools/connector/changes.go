@@ -197,6 +197,8 @@ func statements(group []row) []row {
 		r = plain[i]
 	}
 
+	r.takeFileTerms(plain)
+
 	contradicts := func(other row) bool { return when(other) == when(r) && other.status != r.status }
 	if r.key.kind() != 0 && slices.ContainsFunc(plain, contradicts) {
 		r = row{key: r.key, subjects: r.subjects, name: r.name, status: statuslog.StatusOther, flaw: Twice}

@@ -35,7 +35,7 @@ func sourceCode(word string) string {
 // appear to change between reads.
 func merge(group []row) row {
 	group = prevailing(group)
-	r := slices.MaxFunc(group, func(a, b row) int { // any rule will do that ignores the order of the table
+	slices.SortFunc(group, func(a, b row) int { // any rule will do that ignores the order of the table
 		return cmp.Or(
 			cmp.Compare(a.version, b.version),
 			cmp.Compare(a.at, b.at),
@@ -46,6 +46,7 @@ func merge(group []row) row {
 		)
 	})
 
+	r := group[len(group)-1]
 	r.spelling = 0
 	for i := range group {
 		r.spelling += group[i].spelling
@@ -56,6 +57,8 @@ func merge(group []row) row {
 			r.earlier = group[i].earlier
 		}
 	}
+
+	r.takeFileTerms(group)
 
 	if r.key.kind() != 0 && slices.ContainsFunc(group, func(other row) bool { return other.status != r.status }) {
 		r.status = statuslog.StatusOther

@@ -307,11 +307,54 @@ func (v *view) lastAffirmed(r *row) (*row, history) {
 	return r, history{subject: r.allSubjects()[0]}
 }
 
+// takeFileTerms sets the end and the licence of r, which stands for group: all rows about one
+// subject, the prevailing one last.
+//
+// If the source has a row for each revision of a file, an earlier revision has its own row and one
+// from each later revision. Its own row states its terms, and the others may only restrict them.
+func (r *row) takeFileTerms(group []row) {
+	if r.key.kind() != statuslog.KindFile || r.status != statuslog.StatusValid {
+		return
+	}
+
+	var own, later *row // later has the shortest end
+	for i := range group {
+		switch other := &group[i]; {
+		case other.status != statuslog.StatusValid:
+			continue
+		case other.affirms:
+			own = other
+		case later == nil || other.endsBefore(later):
+			later = other
+		}
+	}
+
+	if own == nil || later == nil {
+		return
+	}
+
+	r.affirms = true
+	r.earlier = own.earlier
+	r.expires = own.expires
+	r.permanent = own.permanent
+	r.omitsEnd = own.endUnknown()
+	r.licence = own.licence
+
+	if own.licence == nil {
+		r.licence = later.licence
+	}
+
+	if later.endsBefore(own) {
+		r.expires = later.expires
+		r.affirms = !own.endUnknown() // the log may have a still shorter end, which restriction keeps
+	}
+}
+
 // restriction is affirmation for a row about an earlier revision of a file. It states only what
 // statement.Terms.Restrictions allows.
 func (v *view) restriction(r *row, now trust.Time) (*statuslog.Event, Problem) {
 	h := v.historyOf(statuslog.KindAffirmation, r.allSubjects()...)
-	takesEnd, takesLicence := statement.TermsOf(h.entries).Restrictions(r.expires, r.licence != nil)
+	takesEnd, takesLicence := statement.TermsOf(h.entries).Restrictions(r.expires, r.licence != nil, now)
 	if !takesEnd && !takesLicence {
 		return nil, 0
 	}

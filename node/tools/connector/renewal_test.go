@@ -165,6 +165,24 @@ func TestAnEarlierRevisionEndsWithItsFile(t *testing.T) {
 			{"a" + second, "affirmation-valid " + one + " valid"},
 			{"a" + second, ""},
 		},
+		"its own row in a table keeps its end": {
+			{"?" + first + ",2020-01-01", one},
+			{"?" + first + ",2020-01-01 ?" + second + ",2999-01-01", one},
+		},
+		"its own row in a table is restricted": {
+			{"?" + first + ",2999-01-01 ?" + second + ",2999-01-01", both},
+			{"?" + first + ",2999-01-01 ?" + second + ",2020-01-01", both},
+			{"?" + second + ",2020-01-01 ?" + first + ",2999-01-01", ""},
+		},
+		"its own row in a list shortens it": {
+			{"list ?" + first + ",2999-01-01", one},
+			{"list ?" + first + ",2997-01-01 ?" + second + ",2999-01-01", both},
+		},
+		"its own row in a list has no end": {
+			{"list ?" + first + ",2997-01-01", one},
+			{"list ?" + second + ",2999-01-01 ?" + first + ",", one},
+			{"list ?" + second + ",2020-01-01 ?" + first + ",", both},
+		},
 		"it keeps its own licence": {
 			{"list a" + first, "affirmation-valid valid"},
 			{"list b" + second, "affirmation-valid valid"},

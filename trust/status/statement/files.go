@@ -40,19 +40,21 @@ func TermsOf(affirmations []statuslog.Entry) *Terms {
 }
 
 // Restrictions reports which terms of a later revision also apply to an earlier one with the terms
-// t: the end if it is shorter, and the licence if t has none. end is zero if none is stated.
+// t: the end if it is shorter, and the licence if t has none and has not ended. end is zero if none
+// is stated.
 //
 // A file can be cut back to an earlier revision, which would otherwise stay valid after the file has
 // ended or its licence is revoked. A longer end does not apply, because the further signature may be
 // what renews the file. Nothing applies if t is nil, because such a revision is not valid.
-func (t *Terms) Restrictions(end trust.Time, namesLicence bool) (takesEnd, takesLicence bool) {
+func (t *Terms) Restrictions(end trust.Time, namesLicence bool, now trust.Time) (takesEnd, takesLicence bool) {
 	if t == nil {
 		return false, false
 	}
 
+	ownEnd := cmp.Or(t.Expires, statuslog.NoEnd)
 	earliestEnd := t.Since + 1 // an event cannot end before it begins
-	takesEnd = !end.IsZero() && max(end, earliestEnd) < cmp.Or(t.Expires, statuslog.NoEnd)
-	takesLicence = namesLicence && t.Licence == nil
+	takesEnd = !end.IsZero() && max(end, earliestEnd) < ownEnd
+	takesLicence = namesLicence && t.Licence == nil && now < ownEnd
 	return takesEnd, takesLicence
 }
 
@@ -109,7 +111,7 @@ func (a Affirmation) Statements(ranges []Range, now trust.Time) ([]Statement, er
 
 	all := []Statement{last}
 	for i, r := range ranges[:len(ranges)-1] {
-		restriction := a.restrictionOf(r.Affirmed)
+		restriction := a.restrictionOf(r.Affirmed, now)
 		if restriction == (Affirmation{}) {
 			continue
 		}
@@ -126,9 +128,9 @@ func (a Affirmation) Statements(ranges []Range, now trust.Time) ([]Statement, er
 }
 
 // restrictionOf returns the part of a that applies to an earlier revision.
-func (a Affirmation) restrictionOf(earlier *Terms) (part Affirmation) {
+func (a Affirmation) restrictionOf(earlier *Terms, now trust.Time) (part Affirmation) {
 	end := cmp.Or(a.Expires, new(trust.Time))
-	takesEnd, takesLicence := earlier.Restrictions(*end, a.Name != "")
+	takesEnd, takesLicence := earlier.Restrictions(*end, a.Name != "", now)
 	if takesEnd {
 		part.Expires = a.Expires
 	}

@@ -71,6 +71,7 @@ func TestAffirmingAgain(t *testing.T) {
 }
 
 func TestRestrictionsOfAnEarlierRevision(t *testing.T) {
+	const now = 50
 	for name, c := range map[string]struct {
 		terms                  *statement.Terms
 		end                    trust.Time
@@ -83,9 +84,10 @@ func TestRestrictionsOfAnEarlierRevision(t *testing.T) {
 		"a renewal":           {&statement.Terms{Expires: 200}, 300, false, true},
 		"no end":              {&statement.Terms{Expires: 200}, 0, false, true},
 		"it cannot be sooner": {&statement.Terms{Since: 199, Expires: 200}, 100, false, true},
+		"it has ended":        {&statement.Terms{Expires: now}, 100, false, false},
 		"its own licence":     {&statement.Terms{Licence: new(subjectOf("1"))}, 100, true, false},
 	} {
-		end, licence := c.terms.Restrictions(c.end, true)
+		end, licence := c.terms.Restrictions(c.end, true, now)
 		if end != c.takesEnd || licence != c.takesLicence {
 			t.Errorf("%s: Restrictions() = %t, %t, want %t, %t", name, end, licence, c.takesEnd, c.takesLicence)
 		}
