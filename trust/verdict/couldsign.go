@@ -176,7 +176,7 @@ func grantedAt(v *Verdict, a *list.Anchor, at trust.Time) bool {
 // signer among its subjects (rule V8).
 //
 // A thief can forge the time of signing but not the status log. So the signature needs a proof of
-// its age, or an issuance at or before the last trusted position.
+// its age, or an issuance that was recorded before the theft, at or before the last trusted position.
 func (j *judgement) judgeTheft(v *Verdict, use *keyUse, key registry.ListedKey) {
 	marked := slices.Clip(key.Stolen)
 	if use.entry != nil && !use.entry.CompromisedSince.IsZero() {
@@ -204,17 +204,22 @@ func (j *judgement) judgeTheft(v *Verdict, use *keyUse, key registry.ListedKey) 
 		}
 	}
 
+	// The position alone proves nothing: the log may reach it only after the theft, if it was still
+	// empty, has lost batches in a restore, or the operator gave too high a number.
+	since := first.CompromisedSince
+	precedesTheft := func(e statuslog.Entry) bool { return e.Ref.Position <= lastTrusted && e.Recorded < since }
+
 	code := KeyCompromisedUnproven
-	switch since := first.CompromisedSince; {
+	switch {
 	case use.at >= since:
 		code = KeyCompromised
 	case use.existedBefore(since):
 		code = KeyCompromisedStamped
-	case j.registered(&use.signing, func(e statuslog.Entry) bool { return e.Ref.Position <= lastTrusted }):
+	case j.registered(&use.signing, precedesTheft):
 		code = KeyCompromisedLater
 	}
 
-	v.report(code, fmt.Sprintf("%s, says anchor %s", sinceText(first.CompromisedSince, use.at), first.ID))
+	v.report(code, fmt.Sprintf("%s, says anchor %s", sinceText(since, use.at), first.ID))
 }
 
 // judgeTheftElsewhere applies the thefts of the signer's key that other provinces state. One

@@ -852,6 +852,11 @@ var compromiseRows = []row{
 		proveAt(w, police, 4)
 	},
 		verdict.Valid, codes{verdict.KeyCompromisedLater}},
+	{"issued a second before, a trusted position that was filled at the theft", func(w *world) {
+		compromise(w, issued+1)
+		w.say(shanghai, police, 4, w.issuance(issued+1))
+	},
+		verdict.Indeterminate, codes{verdict.KeyCompromisedUnproven}},
 	{"issued a second before, leaf one position later", func(w *world) {
 		compromise(w, issued+1)
 		proveAt(w, police, 5)

@@ -455,11 +455,11 @@ func stolenKeys() []definition {
 	)
 	later := timeOfIssue + 1
 
-	// loggedAt has the issuance at a position, and 3 as the last trusted one.
+	// loggedAt has the issuance at a position, a second before the theft, and 3 as the last trusted position.
 	loggedAt := func(position uint64, since trust.Time) func(*showing) {
 		return func(s *showing) {
 			markStolen(s.anchor(), since, 3)
-			s.logAtPosition(position, start, s.issuance())
+			s.logAtPosition(position, since-1, s.issuance())
 		}
 	}
 
@@ -517,14 +517,14 @@ func stolenKeys() []definition {
 			"The log has an early valid event about the handle, but no issuance.",
 			shownUnknown(unproven, func(s *showing) {
 				markStolen(s.anchor(), later, 3)
-				s.log(event(isValid, timeOfIssue))
+				s.logAtPosition(0, timeOfIssue, event(isValid, timeOfIssue))
 			}),
 		),
 		refused(
 			"V8-issuance-by-another",
 			"Another authority has logged the issuance.",
 			shownUnknown(unproven, func(s *showing) {
-				markStolen(s.anchor(), later, 3)
+				markStolen(s.anchor(), start+1, 3)
 				s.logBy(s.secondAuthority(), s.issuance())
 			}),
 		),

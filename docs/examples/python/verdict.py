@@ -272,9 +272,11 @@ class Verification:
         if not thefts:
             return
 
-        if issued >= min(anchor.compromisedSince for anchor in thefts):
+        since = min(anchor.compromisedSince for anchor in thefts)
+        last_trusted = min(anchor.lastTrustedIndex for anchor in thefts)
+        if issued >= since:
             yield FAILED, 4, "signer-revoked"
-        elif any(event.place[0] <= min(anchor.lastTrustedIndex for anchor in thefts) for event in self.issuances()):
+        elif any(event.place[0] <= last_trusted and event.recorded < since for event in self.issuances()):
             yield NOTE, 4, "signer-ended-later"
         else:
             yield UNKNOWN, 4, "signer-unconfirmed"

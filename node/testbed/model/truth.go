@@ -320,8 +320,8 @@ func judgeAnchor(c Credential, periods, thefts []*Fact) Answer {
 
 		// The last trusted position is that of the second before the theft.
 		age := judgeAge(c, theft.Since)
-		if theft.rewound && len(c.affirmations) > 0 {
-			age = Valid | Unknown // V8 compares positions, which no longer follow from the times
+		if theft.rewound {
+			age |= Unknown // V8 also compares positions, which no longer follow from the times
 		}
 
 		a = worst(a, age)
