@@ -55,6 +55,9 @@ func TestLongCountOfOwnLog(t *testing.T) {
 		c.stop(lost)
 		c.start(lost)
 
+		// Until then, a new leader verifies a request twice, and the count would end a request earlier.
+		c.eventually("the leader to catch up", func() bool { return c.leader().leader.Proposer.Ready() })
+
 		for range 4 {
 			revoke()
 			wantCounting()
