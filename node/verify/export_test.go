@@ -17,10 +17,7 @@ const (
 	MaxFormValue = maxFormValue
 )
 
-var (
-	MaxFiles       = maxFiles()
-	MarshalVerdict = marshalVerdict
-)
+var MaxFiles = maxFiles()
 
 // Parts points to what tests watch or replace in a Handler.
 type Parts struct {

@@ -118,9 +118,11 @@ func appendResponse(dst []byte, number uint64, id *strictjson.Value, v *verdict.
 	}
 
 	if v != nil {
-		out, err := appendVerdict(append(dst, `,"verdict":`...), v)
+		encoded, err := strictjson.Marshal(v)
 		if err == nil {
-			return append(out, "}\n"...)
+			dst = append(dst, `,"verdict":`...)
+			dst = append(dst, encoded...)
+			return append(dst, "}\n"...)
 		}
 
 		p = route.ErrInternal.Problem
