@@ -16,7 +16,9 @@ import (
 
 // allowed lists the SPDX identifiers of the licences whose conditions the notices meet. Read a
 // licence before adding it.
-var allowed = []string{"Apache-2.0", "BSD-2-Clause", "BSD-3-Clause", "ISC", "MIT", "MPL-2.0", "Unicode-DFS-2016"}
+var allowed = []string{
+	"Apache-2.0", "BSD-2-Clause", "BSD-3-Clause", "ISC", "MIT", "MPL-2.0", "Unicode-DFS-2016", "Unlicense",
+}
 
 // minRecognized is the share of a licence file's words, in percent, that must belong to known
 // licences. The rest is for copyright lines and introductions; more could be further conditions.
@@ -30,7 +32,7 @@ var misplaced = map[string]string{
 }
 
 var (
-	licenceName = regexp.MustCompile(`(?i)^(licen[cs]e|copying)\b`)
+	licenceName = regexp.MustCompile(`(?i)^((un)?licen[cs]e|copying)\b`)
 	noticeName  = regexp.MustCompile(`(?i)^(notices?|patents|copyright)\b`)
 	// choiceLine is how a licence file offers a choice, often with links in place of the texts.
 	choiceLine = regexp.MustCompile(`SPDX-License-Identifier: ([\w.-]+(?: OR [\w.-]+)+)`)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"os"
 	"reflect"
 	"sync"
 	"time"
@@ -132,11 +131,10 @@ func (s *Server) Reconfigure(cfg *config.Config) (restart bool) {
 // Serve calls open and serves until ctx ends. It notifies the service manager, if there is one. It
 // passes configurations from changes, which may be nil, to Reconfigure.
 func Serve(ctx context.Context, log *slog.Logger, changes <-chan *config.Config, open func() (*Server, error)) error {
-	service, err := sdnotify.Connect(os.Getenv, os.Getpid(), log.With("part", "notify"))
+	service, err := sdnotify.Connect(log.With("part", "notify"))
 	if err != nil {
 		return err
 	}
-	defer service.Close()
 
 	opened := service.Starting()
 	s, err := open()

@@ -8,13 +8,15 @@ package sdnotify
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
-	"net"
-	"strconv"
+	"os"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/coreos/go-systemd/v22/daemon"
 
 	"github.com/hutong-project/hutong/federation/delay"
 )
@@ -27,56 +29,36 @@ const (
 	startLimit    = 30 * time.Minute // after this the manager's own timeout applies
 )
 
-// A Service is the connection to the service manager. A nil Service does nothing. It is safe for
+// errBlocked is returned when the service manager's socket stays full.
+var errBlocked = errors.New("the service manager is not reading its socket")
+
+// A Service sends notifications to the service manager. A nil Service does nothing. It is safe for
 // concurrent use.
 type Service struct {
-	conn     *net.UnixConn
 	watchdog time.Duration // the manager's watchdog timeout; 0 if disabled
+	sending  chan struct{} // holds a token while a datagram is being sent
 	log      *slog.Logger
 }
 
-// Connect reads NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID from getenv. It returns nil, nil if
-// there is no service manager. It ignores a watchdog for a process other than pid.
-func Connect(getenv func(string) string, pid int, log *slog.Logger) (*Service, error) {
-	socket := getenv("NOTIFY_SOCKET")
-	if socket == "" {
+// Connect reads NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID from the environment, and checks that
+// the socket exists. It returns nil, nil if there is no service manager. It ignores a watchdog for a
+// different process.
+func Connect(log *slog.Logger) (*Service, error) {
+	if os.Getenv("NOTIFY_SOCKET") == "" {
 		return nil, nil
 	}
 
-	if socket[0] != '/' && socket[0] != '@' {
-		return nil, fmt.Errorf("reading NOTIFY_SOCKET: %.108q, want an absolute path or @ and an abstract name", socket)
+	watchdog, err := daemon.SdWatchdogEnabled(false)
+	if err != nil {
+		return nil, fmt.Errorf("reading the service manager's watchdog settings: %w", err)
 	}
 
-	watchdog, err := watchdogOf(getenv, pid)
-	if err != nil {
-		return nil, err
-	}
-
-	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: socket, Net: "unixgram"})
-	if err != nil {
+	s := &Service{watchdog: max(watchdog, 0), sending: make(chan struct{}, 1), log: log}
+	if err := s.notify("STATUS=starting"); err != nil && !errors.Is(err, errBlocked) {
 		return nil, fmt.Errorf("connecting to the service manager at NOTIFY_SOCKET: %w", err)
 	}
 
-	return &Service{conn: conn, watchdog: watchdog, log: log}, nil
-}
-
-func watchdogOf(getenv func(string) string, pid int) (time.Duration, error) {
-	text := getenv("WATCHDOG_USEC")
-	if text == "" {
-		return 0, nil
-	}
-
-	if meant := getenv("WATCHDOG_PID"); meant != "" && meant != strconv.Itoa(pid) {
-		return 0, nil
-	}
-
-	const most = int64(24 * time.Hour / time.Microsecond)
-	usec, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || usec <= 0 || usec > most {
-		return 0, fmt.Errorf("reading WATCHDOG_USEC: %.20q, want microseconds from 1 to %d", text, most)
-	}
-
-	return time.Duration(usec) * time.Microsecond, nil
+	return s, nil
 }
 
 // Starting extends the start timeout until opened is called, for at most 30 minutes. A large
@@ -126,7 +108,7 @@ func (s *Service) Serving(ctx context.Context, alive func(context.Context) error
 		}
 	}
 
-	s.send("READY=1", "STATUS=serving", "WATCHDOG=1")
+	s.send(daemon.SdNotifyReady, "STATUS=serving", daemon.SdNotifyWatchdog)
 	if s.watchdog == 0 {
 		return
 	}
@@ -134,7 +116,7 @@ func (s *Service) Serving(ctx context.Context, alive func(context.Context) error
 	every = s.watchdog / 3
 	for delay.Sleep(ctx, every) == nil {
 		if s.check(ctx, every, alive) {
-			s.send("WATCHDOG=1")
+			s.send(daemon.SdNotifyWatchdog)
 		}
 	}
 }
@@ -154,17 +136,8 @@ func (s *Service) check(ctx context.Context, within time.Duration, alive func(co
 // Stopping reports that the node is shutting down and will finish within the given time.
 func (s *Service) Stopping(within time.Duration) {
 	if s != nil {
-		s.send("STOPPING=1", "STATUS=stopping", extend(within), "WATCHDOG=1")
+		s.send(daemon.SdNotifyStopping, "STATUS=stopping", extend(within), daemon.SdNotifyWatchdog)
 	}
-}
-
-// Close closes the connection.
-func (s *Service) Close() error {
-	if s == nil {
-		return nil
-	}
-
-	return s.conn.Close()
 }
 
 func extend(by time.Duration) string {
@@ -173,12 +146,32 @@ func extend(by time.Duration) string {
 
 // send sends one datagram. A failure is only logged.
 func (s *Service) send(lines ...string) {
-	err := s.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
-	if err == nil {
-		_, err = s.conn.Write([]byte(strings.Join(lines, "\n")))
+	if err := s.notify(strings.Join(lines, "\n")); err != nil {
+		s.log.Warn("the service manager could not be notified", "what", lines[0], "error", err)
+	}
+}
+
+// notify waits at most writeTimeout for daemon.SdNotify, which has no deadline. A call that is still
+// blocked keeps the token, so datagrams stay in order and blocked goroutines do not accumulate.
+func (s *Service) notify(state string) error {
+	timeout := time.After(writeTimeout)
+	select {
+	case s.sending <- struct{}{}:
+	case <-timeout:
+		return errBlocked
 	}
 
-	if err != nil {
-		s.log.Warn("the service manager could not be notified", "what", lines[0], "error", err)
+	result := make(chan error, 1)
+	go func() {
+		_, err := daemon.SdNotify(false, state)
+		<-s.sending
+		result <- err
+	}()
+
+	select {
+	case err := <-result:
+		return err
+	case <-timeout:
+		return errBlocked
 	}
 }

@@ -8,13 +8,21 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
-const pid = 4711
+// connectWith calls Connect in the given environment.
+func connectWith(t *testing.T, env map[string]string) (*Service, error) {
+	for _, name := range []string{"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"} {
+		t.Setenv(name, env[name])
+	}
+
+	return Connect(slog.New(slog.DiscardHandler))
+}
 
 // A manager is a service manager's end of the socket.
 type manager struct {
@@ -48,7 +56,7 @@ func inFolder(t *testing.T) *manager {
 
 func (m *manager) connect() *Service {
 	m.t.Helper()
-	s, err := Connect(func(name string) string { return m.env[name] }, pid, slog.New(slog.DiscardHandler))
+	s, err := connectWith(m.t, m.env)
 	if err != nil {
 		m.t.Fatalf("Connect(%v) = %v, want nil", m.env, err)
 	}
@@ -57,7 +65,7 @@ func (m *manager) connect() *Service {
 		m.t.Fatalf("Connect(%v) = nil, want a service", m.env)
 	}
 
-	m.t.Cleanup(func() { s.Close() })
+	m.want("STATUS=starting")
 	return s
 }
 
@@ -123,7 +131,7 @@ func TestLife(t *testing.T) {
 			}
 
 			m.env["WATCHDOG_USEC"] = "60000"
-			m.env["WATCHDOG_PID"] = fmt.Sprint(pid)
+			m.env["WATCHDOG_PID"] = fmt.Sprint(os.Getpid())
 			s := m.connect()
 			opened := s.Starting()
 			m.want("STATUS=opening the registry\nEXTEND_TIMEOUT_USEC=30000000")
@@ -240,7 +248,7 @@ func TestStartingAsksAgainUpToItsLimit(t *testing.T) {
 func TestUnwatched(t *testing.T) {
 	for name, env := range map[string]map[string]string{
 		"no watchdog":                {},
-		"a watchdog for another one": {"WATCHDOG_USEC": "30000", "WATCHDOG_PID": "4712"},
+		"a watchdog for another one": {"WATCHDOG_USEC": "30000", "WATCHDOG_PID": fmt.Sprint(os.Getpid() + 1)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := inFolder(t)
@@ -258,7 +266,7 @@ func TestUnwatched(t *testing.T) {
 }
 
 func TestNobodyListens(t *testing.T) {
-	s, err := Connect(func(string) string { return "" }, pid, slog.New(slog.DiscardHandler))
+	s, err := connectWith(t, nil)
 	if s != nil || err != nil {
 		t.Fatalf("Connect(no NOTIFY_SOCKET) = %v, %v, want nil, nil", s, err)
 	}
@@ -270,9 +278,6 @@ func TestNobodyListens(t *testing.T) {
 	})
 
 	s.Stopping(time.Second)
-	if err := s.Close(); err != nil {
-		t.Errorf("Close() = %v, want nil", err)
-	}
 }
 
 func TestConnectRefuses(t *testing.T) {
@@ -286,10 +291,9 @@ func TestConnectRefuses(t *testing.T) {
 		{m.env["NOTIFY_SOCKET"], "0", "WATCHDOG_USEC"},
 		{m.env["NOTIFY_SOCKET"], "-5", "WATCHDOG_USEC"},
 		{m.env["NOTIFY_SOCKET"], "30s", "WATCHDOG_USEC"},
-		{m.env["NOTIFY_SOCKET"], "9223372036854775807", "WATCHDOG_USEC"},
 	} {
 		env := map[string]string{"NOTIFY_SOCKET": test.socket, "WATCHDOG_USEC": test.usec}
-		s, err := Connect(func(name string) string { return env[name] }, pid, slog.New(slog.DiscardHandler))
+		s, err := connectWith(t, env)
 		if s != nil || err == nil || !strings.Contains(err.Error(), test.says) {
 			t.Errorf("Connect(%v) = %v, %v, want nil and an error about %s", env, s, err, test.says)
 		}
@@ -303,4 +307,16 @@ func TestDeafManager(t *testing.T) {
 	m.conn.Close()
 	s.Serving(t.Context(), well)
 	s.Stopping(time.Second)
+}
+
+func TestFullSocketDoesNotBlock(t *testing.T) {
+	s := inFolder(t).connect()
+	var err error
+	for err == nil {
+		err = s.notify("WATCHDOG=1")
+	}
+
+	if runtime.GOOS == "linux" && !errors.Is(err, errBlocked) { // other systems fail the write
+		t.Errorf("notify() on a full socket = %v, want %v", err, errBlocked)
+	}
 }

@@ -83,7 +83,7 @@ func TestServiceManager(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- node.Run(ctx, cfg, slog.New(slog.DiscardHandler), nil) }()
 
-	if got := hear("STATUS="); !strings.Contains(got, "EXTEND_TIMEOUT_USEC=") {
+	if got := hear("STATUS=opening"); !strings.Contains(got, "EXTEND_TIMEOUT_USEC=") {
 		t.Errorf("while it opens the node says %q, want it to ask for time", got)
 	}
 

@@ -185,11 +185,10 @@ elsewhere.`
 }
 
 func serveKeyServer(ctx context.Context, s *keyserver.Server, socket string, log *slog.Logger) error {
-	manager, err := sdnotify.Connect(os.Getenv, os.Getpid(), log)
+	manager, err := sdnotify.Connect(log)
 	if err != nil {
 		return err
 	}
-	defer manager.Close()
 
 	l, err := keyserver.Listen(socket)
 	if err != nil {
