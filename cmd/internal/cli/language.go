@@ -60,5 +60,9 @@ func ServiceLog(c *cobra.Command, level slog.Leveler) *slog.Logger {
 
 // CommandLog returns the text log of a command that a person waits for.
 func CommandLog(c *cobra.Command, level slog.Level) *slog.Logger {
-	return slog.New(language(c).Log(slog.NewTextHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: level})))
+	return textLog(Stderr(c), level)
+}
+
+func textLog(w i18n.Printer, level slog.Level) *slog.Logger {
+	return slog.New(w.Log(slog.NewTextHandler(w.Out, &slog.HandlerOptions{Level: level})))
 }

@@ -34,7 +34,7 @@ type Config struct {
 	// other error ends the run.
 	Read func(file string) (string, error)
 	// Progress, if not nil, is called after each sample. Calls do not overlap.
-	Progress func(done, total int)
+	Progress func(done, total uint64)
 }
 
 // Run judges the files at paths, and those in the folders among them.
@@ -74,7 +74,7 @@ func Run(ctx context.Context, cfg Config, paths []string) (*Report, error) {
 
 			done++
 			if cfg.Progress != nil {
-				cfg.Progress(done, len(files))
+				cfg.Progress(uint64(done), uint64(len(files)))
 			}
 
 			return nil

@@ -89,7 +89,7 @@ func (w *world) try(change func(*list.List)) *dryrun.Report {
 			content, err := os.ReadFile(file)
 			return string(content), err
 		},
-		Progress: func(n, _ int) { done = n },
+		Progress: func(n, _ uint64) { done = int(n) },
 	}, []string{w.dir, filepath.Join(w.dir, "police")})
 	if err != nil || done != r.Samples {
 		w.t.Fatalf("Run() = %+v, %v, with progress %d", r, err, done)

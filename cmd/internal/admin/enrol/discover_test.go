@@ -210,7 +210,7 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 // contributes nothing.
 func TestConformanceDiscover(t *testing.T) {
 	dir := filepath.Join(conformance.Dir(t), "ofd")
-	survey := must(enrol.Read(t.Context(), []string{dir}, func(int) {}))
+	survey := must(enrol.Read(t.Context(), []string{dir}, ignoreProgress))
 	rows := must(survey.Rows(admitted(t, ofdtest.Root(t, "root").Certificate), now()))
 	tax := must(
 		certs.ParseFile(must(os.ReadFile(filepath.Join(dir, "certs", "taxtest-ca2-signer-030000003265.pem")))),
@@ -230,7 +230,7 @@ func TestConformanceDiscover(t *testing.T) {
 		t.Errorf("the remarks are %s, want the remedy and no accusation", remarks)
 	}
 
-	tampered := must(enrol.Read(t.Context(), []string{filepath.Join(dir, "tampered-invoice.ofd")}, func(int) {}))
+	tampered := must(enrol.Read(t.Context(), []string{filepath.Join(dir, "tampered-invoice.ofd")}, ignoreProgress))
 	if tampered.Licences != 0 {
 		t.Error("the tampered invoice counts")
 	}

@@ -73,7 +73,14 @@ var certificateExtensions = []string{".pem", ".cer", ".crt", ".der", ".p7b", ".p
 // Read surveys the files at and below paths. Files of certificates are known by their extension,
 // and every other file is read as a credential. It calls progress after each file, never
 // concurrently. It fails if a directory cannot be read.
-func Read(ctx context.Context, paths []string, progress func(files int)) (*Survey, error) {
+func Read(ctx context.Context, paths []string, progress func(done, total uint64)) (*Survey, error) {
+	var total uint64
+	for _, certificates := range []bool{true, false} {
+		if err := walk(ctx, paths, certificates, func(string) { total++ }); err != nil {
+			return nil, err
+		}
+	}
+
 	s := &Survey{seen: map[sightingKey]*sighting{}}
 	err := walk(ctx, paths, true, func(path string) {
 		s.Files++
@@ -83,7 +90,7 @@ func Read(ctx context.Context, paths []string, progress func(files int)) (*Surve
 		}
 
 		s.addCertificates(all)
-		progress(s.Files)
+		progress(uint64(s.Files), total)
 	})
 	if err != nil {
 		return nil, err
@@ -105,7 +112,7 @@ func Read(ctx context.Context, paths []string, progress func(files int)) (*Surve
 					s.add(x)
 				}
 
-				progress(s.Files)
+				progress(uint64(s.Files), total)
 				mu.Unlock()
 			}
 		})

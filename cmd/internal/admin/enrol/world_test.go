@@ -87,7 +87,7 @@ func (w *world) put(name string, file []byte) {
 func (w *world) seal(name string, l pkitest.Licence) { w.put(name+".ofd", w.Seal(l).Zip(w.t)) }
 
 func (w *world) discover() (*enrol.Survey, []*enrol.Row) {
-	s := must(enrol.Read(w.t.Context(), []string{w.samples}, func(int) {}))
+	s := must(enrol.Read(w.t.Context(), []string{w.samples}, ignoreProgress))
 	return s, must(s.Rows(w.p, now()))
 }
 
@@ -120,3 +120,5 @@ func remarks(r *enrol.Row) string {
 
 	return all.String()
 }
+
+func ignoreProgress(_, _ uint64) {}

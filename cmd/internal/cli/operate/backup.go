@@ -23,6 +23,7 @@ import (
 	"github.com/hutong-project/hutong/node/server/livesettings"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -46,12 +47,14 @@ func backupSave() *cobra.Command {
 		"Save the whole state of a node into a new file; an operator's token is needed",
 	)
 	return cli.WithNode(c, cli.OperatorToken, func(node *client.Client, token string, args []string) error {
-		p := newProgress(c)
+		progress := cli.NewProgress(c)
+		report := progress.Bytes(phrase.New("downloading"))
 		download := func(w io.Writer) (int64, error) {
-			return node.Snapshot(c.Context(), token, &progressWriter{to: w, progress: p})
+			return node.Snapshot(c.Context(), token, &progressWriter{to: w, report: report})
 		}
 
-		label, size, err := backup.Save(store.Disk, args[0], download, p.copied)
+		label, size, err := backup.Save(store.Disk, args[0], download, progress.Bytes(phrase.New("verifying")))
+		progress.Stop()
 		if err != nil {
 			return err
 		}
@@ -99,7 +102,9 @@ func backupInspect() *cobra.Command {
 			return err
 		}
 
-		out, err := inspectBackup(args[0], keys, newProgress(c))
+		progress := cli.NewProgress(c)
+		out, err := inspectBackup(args[0], keys, progress.Bytes(phrase.New("verifying")))
+		progress.Stop()
 		if errors.Is(err, atrest.ErrKey) {
 			return fmt.Errorf(
 				"%w; run this in the province's key directory, or name a node that has the key with --config",
@@ -137,7 +142,7 @@ func backupInspect() *cobra.Command {
 	})
 }
 
-func inspectBackup(path string, keys *atrest.Keys, p *progress) (out inspectOutput, err error) {
+func inspectBackup(path string, keys *atrest.Keys, report func(done, total uint64)) (out inspectOutput, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return out, fmt.Errorf("inspecting a backup: %w", err)
@@ -151,7 +156,7 @@ func inspectBackup(path string, keys *atrest.Keys, p *progress) (out inspectOutp
 
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 
-	label, view, err := backup.Inspect(p.reading(f), store.Disk, dir, keys)
+	label, view, err := backup.Inspect(trackReads(f, report), store.Disk, dir, keys)
 	if err != nil {
 		return out, fmt.Errorf("inspecting %s: %w", path, err)
 	}
@@ -244,8 +249,11 @@ and signs nothing until it has fetched its published data from the other provinc
 
 		how.CheckNewNode = func(v *registry.View) error { return node.CheckListed(cfg, v, newer) }
 		out := restoredOutput{File: args[0], DataDir: cfg.DataDir}
-		log := cli.CommandLog(c, slog.LevelWarn)
-		if out.Label, err = node.Restore(cfg, newProgress(c).reading(file), how, log); err != nil {
+		progress := cli.NewProgress(c)
+		source := trackReads(file, progress.Bytes(phrase.New("restoring")))
+		out.Label, err = node.Restore(cfg, source, how, progress.Log(slog.LevelWarn))
+		progress.Stop()
+		if err != nil {
 			return fmt.Errorf("restoring %s: %w", args[0], err)
 		}
 

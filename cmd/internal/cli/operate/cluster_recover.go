@@ -43,7 +43,8 @@ signs nothing until it has asked the other provinces what it had published.`
 	)
 	cli.ExactlyOne(c, "inspect", "lost")
 	return cli.WithStoppedNode(c, func(cfg *config.Config, _ []string) (err error) {
-		log := cli.CommandLog(c, slog.LevelError)
+		progress := cli.NewProgress(c)
+		log := progress.Log(slog.LevelError)
 		if inspect {
 			found, err := node.Inspect(cfg, log)
 			if err != nil {
@@ -56,8 +57,10 @@ signs nothing until it has asked the other provinces what it had published.`
 		cli.SayDir(c, cfg.DataDir)
 		out := recoveredOutput{Kept: cfg.DataDir + ".before-recover"}
 		limit.FitMemory() // for the cache of the audit
-		how.Progress = newProgress(c).audited
-		if out.Inspection, err = node.Recover(c.Context(), cfg, how, log); err != nil {
+		how.Progress = progress.Items(phrase.New("auditing batches"))
+		out.Inspection, err = node.Recover(c.Context(), cfg, how, log)
+		progress.Stop()
+		if err != nil {
 			return err
 		}
 
@@ -112,7 +115,10 @@ version of hutong that they run. The command copies the state on which a majorit
 node named by --from. The node keeps its Raft log, its vote and its id.`
 	c.Flags().StringVar(&from, "from", "", "id of the node with the correct state, if no majority agrees")
 	return cli.WithNodeData(cli.Changes(c), cli.NodeProtector, func(cfg *config.Config, _ []string) error {
-		done, err := node.Resync(c.Context(), cfg, from, newProgress(c).copied, cli.CommandLog(c, slog.LevelError))
+		progress := cli.NewProgress(c)
+		report := progress.Bytes(phrase.New("downloading"))
+		done, err := node.Resync(c.Context(), cfg, from, report, progress.Log(slog.LevelError))
+		progress.Stop()
 		if err != nil {
 			return err
 		}

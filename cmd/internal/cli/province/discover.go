@@ -33,9 +33,6 @@ type discoverOutput struct {
 	Unchained int                 `json:"unchained"`
 }
 
-// progressEvery is the time between two lines of progress.
-const progressEvery = 2 * time.Second
-
 func provinceAnchorDiscover() *cobra.Command {
 	c := cli.Command("discover PATH...", cobra.MinimumNArgs(1),
 		"Read existing licences and CA certificates, and write a spreadsheet of the anchors that they need")
@@ -55,13 +52,9 @@ func provinceAnchorDiscover() *cobra.Command {
 			return err
 		}
 
-		shown := time.Now()
-		survey, err := enrol.Read(c.Context(), paths, func(files int) {
-			if time.Since(shown) >= progressEvery {
-				cli.Stderr(c).Printf("files read so far: %d\n", files)
-				shown = time.Now()
-			}
-		})
+		progress := cli.NewProgress(c)
+		survey, err := enrol.Read(c.Context(), paths, progress.Items(phrase.New("reading files")))
+		progress.Stop()
 		if err != nil {
 			return err
 		}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -39,9 +38,10 @@ func provinceTry() *cobra.Command {
 	)
 	all := c.Flags().Bool("all", false, "show every authority and anchor")
 	return cli.Does(c, func(paths []string) error {
+		progress := cli.NewProgress(c)
 		cfg := dryrun.Config{
 			Now:      cli.Now(),
-			Progress: sampleProgress(c),
+			Progress: progress.Items(phrase.New("verifying")),
 			Read: func(file string) (string, error) {
 				if file == "-" {
 					file = "./-"
@@ -69,6 +69,7 @@ func provinceTry() *cobra.Command {
 		}
 
 		report, err := dryrun.Run(c.Context(), cfg, paths)
+		progress.Stop()
 		if err != nil {
 			return err
 		}
@@ -142,17 +143,6 @@ func confirmInForce(ctx context.Context, node string, cfg dryrun.Config) error {
 	}
 
 	return nil
-}
-
-// sampleProgress prints a line now and then.
-func sampleProgress(c *cobra.Command) func(done, total int) {
-	last := time.Now()
-	return func(done, total int) {
-		if time.Since(last) >= progressEvery {
-			last = time.Now()
-			cli.Stderr(c).Printf("tried %d of %d samples\n", done, total)
-		}
-	}
 }
 
 var (

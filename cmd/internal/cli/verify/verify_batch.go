@@ -66,8 +66,11 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 	defer responses.Close()
 
 	var sum batchSummary
-	progress := newProgress(cli.Stderr(c), size)
-	out := bufio.NewWriter(c.OutOrStdout())
+	progress := cli.NewProgress(c)
+	defer progress.Stop()
+
+	report := progress.Bytes(phrase.New("verifying"))
+	out := bufio.NewWriter(progress.Writer(c.OutOrStdout()))
 	scan := bufio.NewScanner(responses)
 	scan.Buffer(make([]byte, 64<<10), maxResponseLine)
 	var aborted error
@@ -93,10 +96,10 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 			return err
 		}
 
-		progress.show(counted.read.Load(), &sum)
+		report(uint64(counted.read.Load()), uint64(size))
 	}
 
-	progress.end()
+	progress.Stop()
 	if err := errors.Join(out.Flush(), c.Context().Err()); err != nil {
 		return err
 	}
