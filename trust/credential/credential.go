@@ -41,7 +41,7 @@ type Credential struct {
 	Identifier string
 
 	// Issued, NotBefore and Expires are zero if absent. A credential without Expires never expires
-	// (长期).
+	// (长期), unless Tags state a date; see Period.
 	Issued, NotBefore, Expires trust.Time
 
 	// CopyUntil is the expiry of an annotated copy (加注件), which the credential itself may
@@ -88,6 +88,8 @@ type Credential struct {
 	// File describes the signed ranges of a PDF, or of an OFD without an identifier. It is nil
 	// otherwise.
 	File *File
+	// Tags are the custom tags that the issuer's signature on an OFD file covers, or nil.
+	Tags Tags
 
 	// PartOf names the input around the credential, such as "an image", if it can display content
 	// that no signature covers. Otherwise it is "".

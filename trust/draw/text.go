@@ -3,12 +3,12 @@ package draw
 import (
 	"cmp"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
 	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
 )
 
 // familyWords lists words in the names of fonts.
@@ -128,9 +128,6 @@ func (d *drawing) embedded(entry *node) *font {
 	return d.fonts[file]
 }
 
-// escape is how one vendor writes spaces.
-var escape = regexp.MustCompile(`\\0x[0-9a-fA-F]{4}`)
-
 // A code is a TextCode element with its characters.
 type code struct {
 	*node
@@ -166,10 +163,7 @@ func (t *typesetter) codes(n *node) (all []code) {
 		}
 
 		flush(0)
-		chars := []rune(escape.ReplaceAllStringFunc(strings.Trim(k.text, "\r\n\t"), func(s string) string {
-			return string(rune(number("#"+s[3:], ' ')))
-		}))
-
+		chars := []rune(ofd.DecodeText(k.text))
 		all = append(all, code{k, chars})
 		count = count + len(chars)
 	}

@@ -8,6 +8,7 @@ import (
 	"encoding/pem"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -445,5 +446,42 @@ func TestConformanceOFDStrictChain(t *testing.T) {
 
 	if checked == 0 {
 		t.Fatal("no file of the folder is pinned to that CA alone")
+	}
+}
+
+// Tax invoices tag their fields, and state no period of validity.
+func TestConformanceTags(t *testing.T) {
+	paths, err := filepath.Glob(filepath.Join(conformance.Dir(t), "ofd", "*.ofd"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var invoices []string
+	for _, path := range paths {
+		file, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		c, err := ofd.Read(file, nil)
+		if err != nil || c.Tags == nil {
+			continue
+		}
+
+		if start, expires := c.Tags.Period(); !start.IsZero() || !expires.IsZero() {
+			t.Errorf("%s: Period() = %s, %s, want no dates", path, start, expires)
+		}
+
+		claims := c.Tags.Fields()
+		t.Logf("%s has %d tagged fields", filepath.Base(path), len(claims))
+		for _, claim := range claims {
+			if claim.Name == "InvoiceCode" && regexp.MustCompile(`^\d{12}$`).MatchString(claim.Value) {
+				invoices = append(invoices, filepath.Base(path))
+			}
+		}
+	}
+
+	if want := []string{"999.ofd", "draw_param_ref.ofd"}; !slices.Equal(invoices, want) {
+		t.Errorf("files with a tagged invoice code = %v, want %v", invoices, want)
 	}
 }

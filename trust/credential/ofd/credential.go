@@ -19,9 +19,9 @@ const Format = "OFD"
 // claims; the verdict checks any time stamp. The credential has no status handle, so its status is
 // looked up by its identifier. Without one, it is a bare file.
 //
-// All work on the file, including CheckSeals, is charged to b. The error is a budget error,
-// credential.ErrUnsigned or a trust.Refusal. Read rejects malformed packages, files without a
-// signer's certificate, and contradictory metadata.
+// All work on the file, including CheckSeals, is charged to b; only the tags have their own limit.
+// The error is a budget error, credential.ErrUnsigned or a trust.Refusal. Read rejects malformed
+// packages, files without a signer's certificate, and contradictory metadata.
 func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	p, err := Open(file, b)
 	if err != nil {
@@ -44,7 +44,7 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	}
 
 	x := sealed{p: p, holder: m.holder()}
-	c := &credential.Credential{Format: Format, Digest: r.digest(p)}
+	c := &credential.Credential{Format: Format, Digest: r.digest(p), Tags: p.tagsSignedBy(r.signatures[first])}
 	for i, s := range r.signatures {
 		switch {
 		case i == first:

@@ -164,13 +164,18 @@ func (p *Package) hasOneRoot(documents []document) bool {
 	}
 
 	for i := range p.entries {
-		name := rootElement(p.entries[i].data)
-		if (name == "Document" || name == "DocVersion") != (p.entries[i].path == documents[0].roots[0]) {
+		if isDocumentRoot(p.entries[i].data) != (p.entries[i].path == documents[0].roots[0]) {
 			return false
 		}
 	}
 
 	return true
+}
+
+// isDocumentRoot reports whether a viewer can start at a file with this content.
+func isDocumentRoot(data []byte) bool {
+	name := rootElement(data)
+	return name == "Document" || name == "DocVersion"
 }
 
 // rootElement returns the local name of the first element of an XML file, or "". It validates nothing.

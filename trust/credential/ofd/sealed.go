@@ -51,11 +51,23 @@ func (x sealed) under(c *credential.Credential, issuer int) *credential.Credenti
 // WithLater implements credential.Sealed.
 func (x *sealed) WithLater(c *credential.Credential, i int) *credential.Credential {
 	r := x.p.contents
-	if s := r.signatures[x.later[i]]; s.Unusable() != nil || (!s.whole && r.signatures[x.issuer()].whole) {
+	previous := r.signatures[x.issuer()]
+	s := r.signatures[x.later[i]]
+	if s.Unusable() != nil || (!s.whole && previous.whole) {
 		return nil
 	}
 
-	return x.under(c, x.later[i])
+	next := x.under(c, x.later[i])
+	if s.whole && !previous.whole {
+		// This signature may cover additional tags. The request pays for reading them again, because
+		// many signatures would otherwise multiply the limit.
+		next.Tags = x.p.tagsSignedBy(s)
+		if next.Tags != nil && x.p.budget.Take(1, maxTagWork) != nil {
+			return nil
+		}
+	}
+
+	return next
 }
 
 // Stamped implements credential.Sealed.

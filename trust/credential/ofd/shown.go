@@ -117,13 +117,7 @@ func (p *Package) show(paths []string) (*Shown, error) {
 		return nil, malformed("the file has several documents or versions")
 	}
 
-	s := &Shown{Root: documents[0].roots[0], files: &Package{byPath: map[string]int{}}, folded: map[string]string{}}
-	for i, file := range paths {
-		s.files.entries = append(s.files.entries, entry{path: file, data: p.entries[p.byPath[file]].data})
-		s.files.byPath[file] = i
-		s.folded[strings.ToLower(file)] = file
-	}
-
+	s := p.subset(documents[0].roots[0], paths)
 	switch {
 	case !s.files.has(s.Root):
 		return nil, trust.Refuse(trust.Incomplete, "the issuer's signature does not cover the root of the document")
@@ -132,6 +126,19 @@ func (p *Package) show(paths []string) (*Shown, error) {
 	}
 
 	return s, nil
+}
+
+// subset returns the files with these paths, as a document that starts at root.
+func (p *Package) subset(root string, paths []string) *Shown {
+	s := &Shown{Root: root, files: &Package{byPath: map[string]int{}}, folded: map[string]string{}}
+	s.files.entries = make([]entry, 0, len(paths))
+	for i, file := range paths {
+		s.files.entries = append(s.files.entries, entry{path: file, data: p.entries[p.byPath[file]].data})
+		s.files.byPath[file] = i
+		s.folded[strings.ToLower(file)] = file
+	}
+
+	return s
 }
 
 // File returns the path and the bytes of the file that ref names from the file base, or "" and nil.

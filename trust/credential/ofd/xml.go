@@ -32,6 +32,9 @@ type element struct {
 	raw []byte // text read so far
 }
 
+// name returns the local name of the element.
+func (e *element) name() []byte { return e.path[bytes.LastIndexByte(e.path, '/')+1:] }
+
 // attr returns the value of the attribute with this local name, or "".
 func (e *element) attr(name string) string {
 	for i := range e.attrs {
@@ -56,7 +59,7 @@ func scan(data []byte, b *budget.Budget, what string, begin, end func(*element) 
 // text is not trimmed. The error is a trust.Refusal or a budget error.
 func ScanPage(data []byte, b *budget.Budget, begin func(name string, attrs []xml.Attr), end func(text string)) error {
 	return scanTexts(data, b, "a file of the page", maxXML, func(e *element) error {
-		begin(string(e.path[bytes.LastIndexByte(e.path, '/')+1:]), e.attrs)
+		begin(string(e.name()), e.attrs)
 		return nil
 	}, func(e *element) error {
 		end(string(e.raw))
@@ -141,7 +144,7 @@ func scanTexts(data []byte, b *budget.Budget, what string, maxText int, begin, e
 			}
 
 			names = append(names, t.Name.Local...)
-			open = append(open, element{path: names, attrs: t.Copy().Attr})
+			open = append(open, element{path: names, attrs: t.Attr})
 			if err := begin(&open[len(open)-1]); err != nil {
 				return err
 			}

@@ -1,0 +1,203 @@
+package ofd_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/fields"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/trusttest/costly"
+)
+
+const taggedRoot = "Doc_0/Document.xml"
+
+// describeTags returns a file's tagged fields, followed by the dates that count.
+func describeTags(t *testing.T, file []byte) string {
+	t.Helper()
+	b := budget.New(budget.Second, nil)
+	c, err := ofd.Read(file, b)
+	if err != nil {
+		t.Fatalf("Read = %v, want a credential whatever its tags are", err)
+	}
+
+	workLeft := b.Left()
+	var parts []string
+	if c.Tags != nil {
+		for _, claim := range c.Tags.Fields() {
+			parts = append(parts, claim.Name+"="+claim.Value)
+		}
+	}
+
+	start, expires := c.Period()
+	if !start.IsZero() {
+		parts = append(parts, "from "+start.Std().In(trust.China).Format(time.DateTime))
+	}
+
+	if !expires.IsZero() {
+		parts = append(parts, "until "+expires.Std().In(trust.China).Format(time.DateTime))
+	}
+
+	if b.Left() != workLeft {
+		t.Errorf("the tags took %d from the request's budget, want 0", workLeft-b.Left())
+	}
+
+	return strings.Join(parts, ", ")
+}
+
+// Provincial licence stores state dates only in tags, repeat a name for year, month and day, and write
+// an empty namespace prefix. Tax invoices (schema e-invoice/2019, version 1.0) nest fields in groups.
+func TestTags(t *testing.T) {
+	const (
+		page      = ofdbuild.PageFile
+		tagFile   = ofdtest.TagFile
+		listEnd   = "</ofd:CustomTags>"
+		reference = `<ofd:ObjectRef PageRef="1">7001</ofd:ObjectRef>`
+		twin      = `<TextObject ID="7003"><TextCode>02日</TextCode></TextObject>`
+		until     = "until 2031-04-01 23:59:59"
+		all       = "证号=A, 有效期至=2031年04月01日, " + until
+	)
+	signing := ofdtest.Signing{Value: value(t, ofdtest.NewAuthority(t, ""), ofdtest.Message)}
+	tagged := ofdtest.Document().WithTags
+	permit := tagged("证号", "A", "有效期至", "2031年04月|01日")
+	alsoListing := func(file string) ofdtest.Files {
+		return permit.Replace(ofdtest.TagListFile, listEnd, "<CustomTag><FileLoc>"+file+"</FileLoc></CustomTag>"+listEnd)
+	}
+
+	for name, row := range map[string]struct {
+		files ofdtest.Files
+		want  string
+	}{
+		"no tags":          {ofdtest.Document(), ""},
+		"a permit":         {permit, all},
+		"a start":          {tagged("有效期自", "20260101"), "有效期自=20260101, from 2026-01-01 00:00:00"},
+		"a spaced date":    {tagged("有效期至", `2031 年\0x00204 月 1 日`), "有效期至=2031 年 4 月 1 日, " + until},
+		"a partial date":   {tagged("有效期至", "2031年04月"), "有效期至=2031年04月"},
+		"permanent":        {tagged("有效期至", "长期"), "有效期至=长期"},
+		"a duration":       {tagged("有效期限", "20310401"), "有效期限=20310401"},
+		"a repeated name":  {tagged("有效期至", "20310401", "有效期至", "20320401"), "有效期至=20310401, 有效期至=20320401"},
+		"two names":        {tagged("有效期止", "20310401", "有效期至", "20320401"), "有效期止=20310401, 有效期至=20320401, " + until},
+		"an empty prefix":  {tagged(":证号", "A"), "证号=A"},
+		"a CDATA section":  {tagged("证号", "<![CDATA[</ofd:TextObject>]]>&amp;"), "证号=</ofd:TextObject>&"},
+		"two text codes":   {tagged("证号", "A\n</ofd:TextCode><ofd:TextCode>B"), "证号=AB"},
+		"single quotes":    {permit.Replace(page, `ID="7003"`, "ID = '7003'"), all},
+		"a comment":        {permit.Replace(page, "证照", "<!--"+twin+"-->"), all},
+		"an empty object":  {permit.Replace(page, "证照", "<Layer><TextObject/></Layer>"), all},
+		"a group":          {permit.Replace(tagFile, "<证号>", "<G><证号>").Replace(tagFile, "</证号>", "</证号></G>"), all},
+		"a dangling ID":    {permit.Replace(tagFile, "7003", "9"), "证号=A"},
+		"a dangling page":  {permit.Replace(tagFile, `"1">7003`, `"2">7003`), "证号=A"},
+		"a duplicate ID":   {permit.Replace(page, "证照", twin), "证号=A"},
+		"a duplicate page": {permit.Replace(taggedRoot, "<ofd:Pages>", `<ofd:Pages><Page ID="1"/>`), ""},
+		"references out of order and duplicated": {
+			tagged("证号", "A|B").Replace(tagFile, "</证号>", reference+"</证号>"),
+			"证号=ABA",
+		},
+		"a page in GBK": {
+			tagged("证号", "\xd6\xd0").
+				Replace(page, "证照", "").
+				Replace(page, "<", `<?xml version="1.0" encoding="GBK"?><`),
+			"证号=中",
+		},
+		"a tag file listed twice":     {alsoListing("./CustomTag.xml"), all},
+		"a missing second tag file":   {alsoListing("2.xml"), all},
+		"a malformed second tag file": {alsoListing("2.xml").With("Doc_0/Tags/2.xml", []byte("<")), all},
+		"a malformed tag file":        {permit.Replace(tagFile, "</:params>", ""), ""},
+		"a malformed list":            {permit.Replace(ofdtest.TagListFile, listEnd, ""), ""},
+		"a malformed object":          {permit.Replace(page, "01日", "01日<a>"), ""},
+		"too long a value":            {tagged("证号", "A", "备注", strings.Repeat("x", 4097)), "证号=A"},
+		"too many fields":             {tagged(slices.Repeat([]string{"a"}, 2*2049)...), ""},
+		"too many references":         {costly.Tags(30_000), ""},
+		"too much text to show": {
+			tagged("a", strings.Repeat("x", 4000), "有效期至", "20310401").
+				Replace(tagFile, "<a>", strings.Repeat("<b>"+reference+"</b>", 200)+"<a>"),
+			until,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if got := describeTags(t, stored(row.files.Sign(t, signing))); got != row.want {
+				t.Errorf("tags = %.200q, want %q", got, row.want)
+			}
+		})
+	}
+
+	signWithout := func(files ofdtest.Files, unsigned string) ofdtest.Files {
+		partial := signing
+		partial.Cover = func(name string) bool { return name != unsigned && name != ofdbuild.ListFile }
+		return files.Sign(t, partial)
+	}
+
+	for _, file := range []string{taggedRoot, ofdtest.TagListFile, tagFile, page} {
+		t.Run("unsigned or altered "+file, func(t *testing.T) {
+			altered := permit.Sign(t, signing).Replace(file, "<", " <")
+			if got := describeTags(t, stored(signWithout(permit, file))) + describeTags(t, stored(altered)); got != "" {
+				t.Errorf("tags = %q, want none", got)
+			}
+		})
+	}
+
+	t.Run("an unsigned choice among signed roots", func(t *testing.T) {
+		files := signWithout(permit.With("Doc_0/Other.xml", permit.Data(taggedRoot)), "OFD.xml")
+		if got := describeTags(t, stored(files)); got != "" {
+			t.Errorf("tags = %q, want none", got)
+		}
+	})
+
+	signed := signWithout(alsoListing("2.xml"), "OFD.xml")
+	withRoot := signed.With("Other.xml", []byte("<Document/>"))
+	for name, files := range map[string]ofdtest.Files{
+		"nothing":                 signed,
+		"an ambiguous tag file":   signed.With("CustomTag.xml", []byte("<a/>")),
+		"an ambiguous list":       signed.With("Tags/CustomTags.xml", []byte("<CustomTags/>")),
+		"an ambiguous page":       signed.With("Pages/Page_0/Content.xml", []byte("<Page/>")),
+		"a repetition of the tag": signed.With("Doc_0/Tags/2.xml", permit.Data(tagFile)),
+		"a different root":        withRoot.Replace("OFD.xml", taggedRoot, "Other.xml"),
+		"a second document": withRoot.Replace("OFD.xml", "</ofd:OFD>",
+			"<DocBody><DocRoot>Other.xml</DocRoot></DocBody></ofd:OFD>"),
+		"the tag file as a signature": signed.Replace(ofdbuild.ListFile, "</ofd:Signatures>",
+			fmt.Sprintf(`<Signature ID="9" BaseLoc="/%s"/></ofd:Signatures>`, tagFile)),
+	} {
+		t.Run("the holder adds "+name, func(t *testing.T) {
+			if got := describeTags(t, stored(files)); got != all {
+				t.Errorf("tags = %q, want %q", got, all)
+			}
+		})
+	}
+}
+
+// No signed tag makes a file unreadable or supplies a claim, and a date that counts is also shown.
+func FuzzTags(f *testing.F) {
+	signing := ofdtest.Signing{Value: value(f, ofdtest.NewAuthority(f, ""), ofdtest.Message)}
+	files := ofdtest.Document().WithTags("证照标识", "<![CDATA[1]]><!---->", "有效期至", "2031年04月|01日")
+	names := []string{taggedRoot, ofdtest.TagListFile, ofdtest.TagFile, ofdbuild.PageFile}
+	for i, name := range names {
+		f.Add(uint8(i), files.Data(name))
+	}
+
+	f.Fuzz(func(t *testing.T, which uint8, data []byte) {
+		c, err := ofd.Read(stored(files.With(names[int(which)%len(names)], data).Sign(t, signing)), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if c.Identifier != "" || len(c.Face) > 0 {
+			t.Errorf("identifier %q and face %v, want none", c.Identifier, c.Face)
+		}
+
+		if c.Tags == nil {
+			return
+		}
+
+		shown := c.Tags.Fields()
+		isExpiry := func(claim credential.Claim) bool { return fields.Of(claim.Name) == fields.Until }
+		if _, expires := c.Period(); !expires.IsZero() && len(shown) > 0 && !slices.ContainsFunc(shown, isExpiry) {
+			t.Errorf("the file expires at %s, but its fields are %v", expires, shown)
+		}
+	})
+}
