@@ -70,11 +70,14 @@ type Event struct {
 	Reason     string      `json:"reason,omitzero"`
 	SourceCode string      `json:"sourceCode,omitzero"`
 	Effective  *trust.Time `json:"effective,omitzero"` // default: when the cluster signs it
-	Expires    trust.Time  `json:"expires,omitzero"`
-	Successor  *Link       `json:"successor,omitzero"`
-	Corrects   *Position   `json:"corrects,omitzero"`
+	// the last valid second; required in an affirmation, where 9999-12-31T23:59:59Z means permanent
+	Expires   trust.Time `json:"expires,omitzero"`
+	Successor *Link      `json:"successor,omitzero"`
+	Corrects  *Position  `json:"corrects,omitzero"`
 	// of an affirmation: the subject of the licence that the file shows
 	Licence *trust.Subject `json:"licence,omitzero"`
+	// accept a status for File although the authority has stated nothing about that digest
+	NeverAffirmed bool `json:"neverAffirmed,omitzero"`
 }
 
 // A SealName names an electronic seal (电子印章).

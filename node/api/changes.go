@@ -95,17 +95,22 @@ const HeartbeatVersion = statuslog.HeartbeatVersion
 // EnvelopeType is the media type of a signed IssuerHeartbeat.
 const EnvelopeType = "application/vnd.dsse.envelope.v1+json"
 
-// A StatusDraft has the events that one change of a file needs. The request's parameters are status;
-// kind=affirmation to affirm, with expires as a last day or 长期; and corrects, a batch's position.
+// A StatusDraft has the events that one change of a file needs.
 type StatusDraft struct {
 	Events   []Event      `json:"events"`   // to send in one batch or proposal; empty if the log says this already
 	Revision trust.Digest `json:"revision"` // as in the file's history
+	// when affirming a file without an identifier: the resulting expiry date, as in an event
+	Expires trust.Time `json:"expires,omitzero"`
+	// what the officer should know before confirming, in the language of the request
+	Warnings []string `json:"warnings,omitzero"`
 }
 
 // An EventPreview tells what one event would do if it were appended now, alone.
 type EventPreview struct {
 	Fault   string        `json:"fault,omitzero"` // why it would be rejected; the other fields are then absent
 	Subject trust.Subject `json:"subject,omitzero"`
+	// the subject's status before the event, whatever its expiry date; absent if it has none
+	Previous statuslog.Status `json:"previous,omitzero"`
 	// in force afterwards; not the event's if another event prevails
 	Status statuslog.Status `json:"status,omitzero"`
 	// the authority has already stated this status with this effective time, or this issuance

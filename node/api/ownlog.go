@@ -74,6 +74,10 @@ func EventOf(e *statuslog.Event) Event {
 		out.Effective = &e.Effective
 	}
 
+	if e.Kind == statuslog.KindAffirmation && e.Expires.IsZero() {
+		out.Expires = statuslog.NoEnd // see statement.LoggedExpiry
+	}
+
 	if e.Corrects != nil {
 		out.Corrects = &Position{Position: e.Corrects.Position, Index: e.Corrects.Index}
 	}

@@ -45,11 +45,7 @@ func TestWhoseFileUnderASharedCertificate(t *testing.T) {
 	affirmed := seal(platform, "备注", "1")
 	numbered := seal(platform, "ZZBS", "L-1")
 	unlisted := seal(ofdtest.Root(t, "other"), "ZZBS", "L-1")
-	affirmation := api.Event{
-		File:   sm3.Sum(affirmed.Data("Doc_0/Signs/Sign_0/Signature.xml")),
-		Kind:   "affirmation",
-		Status: "valid",
-	}
+	affirmation := permanentAffirmation(sm3.Sum(affirmed.Data("Doc_0/Signs/Sign_0/Signature.xml")), "")
 	events := api.Events{Authority: k.Operated.Code, Events: []api.Event{affirmation}}
 	apitest.Read(t, f.Send(apitest.Request{
 		Method: http.MethodPost,

@@ -109,24 +109,25 @@ func rangeWith(status statuslog.Status) statement.Range {
 
 func (d drafting) testAffirmation(t *testing.T) {
 	affirmed := statement.Range{Affirmed: new(statement.Terms)}
-	end := trusttest.Must(statement.ParseEnd("2090-01-01"))
+	end := trusttest.Must(statement.ParseExpiry("2090-01-01", trust.China))
 	for name, c := range map[string]struct {
 		ranges []statement.Range
-		end    *trust.Time
+		end    trust.Time
 		want   string
 	}{
-		"new revision": {[]statement.Range{affirmed, {}}, nil, "valid affirmation of range 2"},
-		"repeated":     {[]statement.Range{affirmed}, nil, ""},
-		"new end":      {[]statement.Range{affirmed}, &end, "valid affirmation of range 1"},
-		"suspended":    {[]statement.Range{rangeWith(statuslog.StatusSuspended), {}}, nil, "refused"},
+		"new revision": {[]statement.Range{affirmed, {}}, 0, "valid affirmation of range 2"},
+		"repeated":     {[]statement.Range{affirmed}, 0, ""},
+		"new end":      {[]statement.Range{affirmed}, end, "valid affirmation of range 1"},
+		"suspended":    {[]statement.Range{rangeWith(statuslog.StatusSuspended), {}}, 0, "refused"},
 		"an end for two revisions": {
 			[]statement.Range{affirmed, affirmed},
-			&end,
+			end,
 			"valid affirmation of range 2, valid affirmation of range 1",
 		},
 	} {
 		terms := statement.Affirmation{Expires: c.end}
-		got := describeDraft(issuing.DraftAffirmation(d.states, issuing.PresentFile(c.ranges), terms))
+		events, _, err := issuing.DraftAffirmation(d.states, issuing.PresentFile(c.ranges), terms)
+		got := describeDraft(events, err)
 		if got != c.want {
 			t.Errorf("%s: draftAffirmation() = %q, want %q", name, got, c.want)
 		}

@@ -16,10 +16,13 @@ func TestReadDraftQuery(t *testing.T) {
 		"status=valid&corrects=7":                          {corrects: true},
 		"status=valid&kind=affirmation":                    {affirms: true},
 		"status=valid&kind=affirmation&expires=2040-01-01": {affirms: true, ends: true},
-		"":                                {refused: true},
-		"status=valid&corrects=last":      {refused: true},
-		"status=valid&expires=2040-01-01": {refused: true},
-		"status=revoked&kind=affirmation": {refused: true},
+		"":                                           {refused: true},
+		"status=valid&corrects=last":                 {refused: true},
+		"status=valid&expires=2040-01-01":            {refused: true},
+		"status=valid&many=true":                     {refused: true},
+		"status=revoked&many=yes":                    {refused: true},
+		"status=revoked&many=true":                   {},
+		"status=revoked&kind=affirmation":            {refused: true},
 		"status=valid&kind=affirmation&corrects=7":   {refused: true},
 		"status=valid&kind=affirmation&expires=soon": {refused: true},
 	} {
@@ -28,7 +31,7 @@ func TestReadDraftQuery(t *testing.T) {
 		if err == nil {
 			got.affirms = e.Kind == statuslog.KindAffirmation
 			got.corrects = e.Corrects != nil
-			got.ends = terms.Expires != nil
+			got.ends = !terms.Expires.IsZero()
 		}
 
 		if got != want {

@@ -8,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -51,7 +52,7 @@ func convertEvent(in *api.Event, names route.Names) (e statuslog.Event, err erro
 	}
 
 	named := *in
-	if e.Kind == statuslog.KindAffirmation && in.Licence == nil { // the identifier names its licence; see statementOf
+	if e.Kind == statuslog.KindAffirmation && in.Licence == nil { // the identifier names its licence; see expand
 		named.Identifier = ""
 	}
 
@@ -71,6 +72,12 @@ func convertEvent(in *api.Event, names route.Names) (e statuslog.Event, err erro
 	e.Reason = in.Reason
 	e.SourceCode = in.SourceCode
 	e.Expires = in.Expires
+	if e.Kind == statuslog.KindAffirmation {
+		if e.Expires, err = statement.LoggedExpiry(in.Expires); err != nil {
+			return e, err
+		}
+	}
+
 	e.Licence = in.Licence
 	if in.Effective != nil {
 		// Databases export a null date as 1970-01-01. From here on zero means "now", which would

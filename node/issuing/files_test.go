@@ -14,6 +14,11 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
+// permanentAffirmation affirms a signed range, and links it to a licence unless identifier is empty.
+func permanentAffirmation(file trust.Digest, identifier string) api.Event {
+	return api.Event{Kind: "affirmation", File: file, Identifier: identifier, Status: "valid", Expires: statuslog.NoEnd}
+}
+
 // TestStatusOfAFile states and looks up a status by a signed range, across a rotation of the
 // subject key.
 func TestStatusOfAFile(t *testing.T) {
@@ -39,9 +44,9 @@ func TestStatusOfAFile(t *testing.T) {
 
 	k.name(k.one)
 	f := k.holding(k.one, k.two)
-	apitest.Read(t, f.Send(says(api.Event{File: file, Status: "suspended"})), new(api.Receipt))
+	apitest.Read(t, f.Send(says(api.Event{File: file, Status: "suspended", NeverAffirmed: true})), new(api.Receipt))
 	k.name(k.two, k.one)
-	apitest.Read(t, f.Send(says(api.Event{File: file, Kind: "affirmation", Status: "valid"})), new(api.Receipt))
+	apitest.Read(t, f.Send(says(permanentAffirmation(file, ""))), new(api.Receipt))
 
 	var own, other api.CredentialStatus
 	apitest.Read(t, f.Send(asks(k.OperatedToken)), &own)
@@ -79,7 +84,9 @@ func TestStatusOfAFile(t *testing.T) {
 
 	for _, e := range []api.Event{
 		{File: file, Kind: "credential", Status: "revoked"},
-		{File: file, Kind: "affirmation", Status: "revoked"},
+		{File: file, Kind: "affirmation", Status: "revoked", Expires: statuslog.NoEnd},
+		{File: file, Kind: "affirmation", Status: "valid"},
+		{File: trust.Digest{8}, Status: "revoked"},
 		{File: file, Identifier: apitest.Licence, Status: "revoked"},
 		{Kind: "file", Handle: "00112233445566778899aabbccddeeff", Status: "revoked"},
 	} {

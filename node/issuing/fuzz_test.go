@@ -27,7 +27,7 @@ func FuzzEvents(f *testing.F) {
 			`","status":"valid","corrects":{"position":1,"index":0},"reason":"r","sourceCode":"s"}`,
 		`{"identifier":"1.2.156.3005.2.X","status":"revoked"}`,
 		`{"identifier":"1 2","status":"revoked"}`,
-		`{"file":"` + subject + `","kind":"affirmation","status":"valid"}`,
+		`{"file":"` + subject + `","kind":"affirmation","status":"valid","expires":"9999-12-31T23:59:59Z"}`,
 		`{"file":"` + subject + `","kind":"credential","status":"valid"}`,
 		`{"identifier":"1","kind":"seal","status":"revoked"}`,
 		`{"handle":"` + handle + `","subject":"` + subject + `","status":"revoked"}`,

@@ -19,6 +19,9 @@ type change struct {
 	stated   []statuslog.Event // one for each event of in
 	events   []statuslog.Event // to append: see statement.Expand
 	warnings []string
+
+	// copyWarnings are left out of previews, which see only one range of a file at a time.
+	copyWarnings []string
 }
 
 // mayImply reports whether the log decides which events e stands for.
@@ -66,22 +69,47 @@ func (s states) State(subject trust.Subject) (statuslog.State, error) {
 // fold ignores the clock, because an event may take effect a few seconds from now, and a repeated
 // request must get the same result.
 func (s states) fold(kind statuslog.Kind, subjects ...trust.Subject) (statuslog.State, error) {
+	entries, err := s.entries(kind, subjects...)
+	return statuslog.Fold(entries, math.MaxInt64), err
+}
+
+// entries returns the authority's events about subjects, in log order and up to s.before.
+func (s states) entries(kind statuslog.Kind, subjects ...trust.Subject) ([]statuslog.Entry, error) {
 	entries, err := s.log.Events(s.authority, kind, subjects...)
 	if i := slices.IndexFunc(entries, func(e statuslog.Entry) bool { return e.Ref.Position >= s.before }); i >= 0 {
 		entries = entries[:i]
 	}
 
-	return statuslog.Fold(entries, math.MaxInt64), err
+	return entries, err
 }
 
 // expand sets the events and the warnings of ch.
 func (s states) expand(ch *change) (err error) {
 	all := make([]statement.Statement, len(ch.stated))
+	var ranges []statement.Range
 	for i := range all {
-		if all[i], err = s.statementOf(&ch.in.Events[i], ch.stated[i]); err != nil {
+		in := &ch.in.Events[i]
+		all[i] = statement.Statement{Event: ch.stated[i], Name: in.Identifier}
+		if err := s.checkCorrection(all[i]); err != nil {
 			return faultAt(i, err)
 		}
+
+		if in.File == (trust.Digest{}) {
+			continue
+		}
+
+		r, err := s.resolveFile(in, &all[i])
+		if err != nil {
+			return faultAt(i, err)
+		}
+
+		if all[i].Status == all[0].Status {
+			ranges = append(ranges, r)
+		}
 	}
+
+	// A request does not say which ranges belong to one file, so they are judged together.
+	ch.copyWarnings = statement.CopyWarnings(ranges, all[0].Status)
 
 	if len(all) == 1 {
 		if err := statement.CheckCurrent(all[0], s); err != nil {
@@ -93,34 +121,48 @@ func (s states) expand(ch *change) (err error) {
 	return err
 }
 
-// statementOf returns e with the names that its request gives.
-func (s states) statementOf(in *api.Event, e statuslog.Event) (out statement.Statement, err error) {
-	out = statement.Statement{Event: e, Name: in.Identifier}
-	if in.Identifier != "" && e.Kind == statuslog.KindCredential && e.Corrects != nil {
-		history, err := s.log.Events(s.authority, e.Kind, e.Subject)
-		if err != nil {
-			return out, err
-		}
-
-		return out, statement.CheckCorrection(e, history)
+// checkCorrection applies statement.CheckCorrection to a statement that names an identifier.
+func (s states) checkCorrection(stated statement.Statement) error {
+	if stated.Name == "" || stated.Kind != statuslog.KindCredential || stated.Corrects == nil {
+		return nil
 	}
 
-	if in.File == (trust.Digest{}) {
-		return out, nil
+	history, err := s.log.Events(s.authority, stated.Kind, stated.Subject)
+	if err != nil {
+		return err
 	}
 
+	return statement.CheckCorrection(stated.Event, history)
+}
+
+// resolveFile completes a statement whose request names a file by its digest, and returns the
+// history of that digest. It refuses a status for a digest that may be wrong.
+func (s states) resolveFile(in *api.Event, stated *statement.Statement) (r statement.Range, _ error) {
 	subjects, err := s.keys.FileSubjects(s.log.View, s.log.Province.Code, in.File)
 	if err != nil {
-		return out, err
+		return r, err
 	}
 
-	if out.Own, err = s.fold(statuslog.KindFile, subjects...); err != nil {
-		return out, err
+	if r.Own, err = s.fold(statuslog.KindFile, subjects...); err != nil {
+		return r, err
 	}
 
-	affirmed, err := s.fold(statuslog.KindAffirmation, subjects...)
-	out.Linked = affirmed.Licence
-	return out, err
+	affirmations, err := s.entries(statuslog.KindAffirmation, subjects...)
+	if err != nil {
+		return r, err
+	}
+
+	stated.Own = r.Own
+	r.Affirmed = statement.TermsOf(affirmations)
+	if r.Affirmed != nil {
+		stated.Linked = r.Affirmed.Licence
+	}
+
+	if stated.Kind == statuslog.KindFile && !in.NeverAffirmed {
+		return r, statement.CheckKnown([]statement.Range{r})
+	}
+
+	return r, nil
 }
 
 // expandBatch is expand for a request that may be a repetition. Its first attempt has changed the

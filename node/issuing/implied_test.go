@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 func TestImpliedEvents(t *testing.T) {
@@ -148,7 +149,7 @@ func TestImpliedEvents(t *testing.T) {
 		const giveInstead = "证照标识, its handle or its file"
 		local := identifier.LocalName(kind, k.Operated.Code, "沪字1号")
 		named := `"identifier":"` + id("F", 1) + `",`
-		affirmed := `"kind":"affirmation","file":"` + trust.Digest{8}.String() + `",`
+		affirmed := `"kind":"affirmation","expires":"2999-01-01T00:00:00Z","file":"` + trust.Digest{8}.String() + `",`
 		wantAdvice := func(in apitest.Request, advice string) {
 			t.Helper()
 			got := f.Send(in)
@@ -187,7 +188,7 @@ func TestImpliedEvents(t *testing.T) {
 
 	t.Run("a file across a rotation", func(t *testing.T) {
 		file := trust.Digest{9}
-		push("", of(api.Event{Kind: "affirmation", File: file, Identifier: id("D", 1), Status: "valid"}))
+		push("", of(permanentAffirmation(file, id("D", 1))))
 		k.name(k.two, k.one)
 		var byFile, byName api.CredentialStatus
 		apitest.Read(t, f.Send(post(apitest.StatusPath, "", api.StatusRequest{
@@ -221,13 +222,14 @@ func TestImpliedEvents(t *testing.T) {
 		for _, e := range spellings {
 			e.Kind = "affirmation"
 			e.Status = "valid"
+			e.Expires = statuslog.NoEnd
 			e.Licence = &trust.Subject{1}
 			response := f.Send(post(apitest.BatchesPath, "", of(e))).Result()
 			apitest.WantProblem(t, response, http.StatusForbidden, "approval-required")
 		}
 
 		// Neither a repetition nor a first affirmation is grave.
-		push("", of(api.Event{Kind: "affirmation", File: file, Status: "valid"}))
-		push("", of(api.Event{Kind: "affirmation", File: trust.Digest{10}, Identifier: id("G", 1), Status: "valid"}))
+		push("", of(permanentAffirmation(file, "")))
+		push("", of(permanentAffirmation(trust.Digest{10}, id("G", 1))))
 	})
 }

@@ -181,7 +181,7 @@ func (h *Handler) Routes() []route.Route {
 			ZH:       "为一份文件起草状态事件",
 			EN:       "Draft the events that a change of a file needs",
 			Token:    "authority",
-			URLQuery: "status kind expires corrects as",
+			URLQuery: "status kind expires many unlisted corrects as",
 			Media:    fileTypes,
 			Out:      api.StatusDraft{},
 		},

@@ -11,7 +11,6 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/status/statement"
 )
 
 // Require marks flags as required.
@@ -82,11 +81,6 @@ func TimeFlag(c *cobra.Command, p *trust.Time, name, usage string) {
 
 		return trust.TimeOf(t), nil
 	}, name, "", usage)
-}
-
-// EndFlag adds a flag for the end of a licence, in a form that fields.End reads.
-func EndFlag(c *cobra.Command, p *trust.Time, name, usage string) {
-	ParsedFlag(c, p, statement.ParseEnd, name, "", usage)
 }
 
 // OneOf returns a parser that accepts only the given words.

@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // applied shows a sealed PDF that is attached to an application in another province, before and
@@ -48,6 +49,10 @@ func (s *story) applied(ctx context.Context) error {
 	state := func(step phrase.Text, kind, status string, expected expect) error {
 		a := from.sealer
 		events := []api.Event{{Kind: kind, File: sm3.Sum(signedRange), Status: status}}
+		if kind == "affirmation" {
+			events[0].Expires = statuslog.NoEnd
+		}
+
 		return s.spread(ctx, step, p, expected, func() error {
 			_, err := from.counter(ctx).PushEvents(a.signing(ctx), a.token, api.Events{
 				Authority: a.Request.Authority,

@@ -20,7 +20,7 @@ func TestChineseHasBeijingTime(t *testing.T) {
 	revoked := statuslog.State{Status: statuslog.StatusRevoked, Since: at, Entry: &statuslog.Entry{}}
 	final := statement.RefuseFinal(revoked)
 	ranges := []statement.Range{{Own: statuslog.State{Status: statuslog.StatusSuspended, Since: at}}}
-	_, suspended := statement.Affirmation{}.Statements(ranges, at)
+	suspended := statement.CheckAffirmable(ranges)
 	_, malformed := trust.ParseTime("x")
 
 	for name, c := range map[string]struct{ got, want string }{
@@ -43,7 +43,7 @@ func TestChineseHasBeijingTime(t *testing.T) {
 		}
 	}
 
-	if end, err := statement.ParseEnd(beijing); end != at {
-		t.Errorf("ParseEnd(%s) = %s, %v, want %s", beijing, end, err, at)
+	if end, err := statement.ParseExpiry(beijing, trust.China); end != at {
+		t.Errorf("ParseExpiry(%s) = %s, %v, want %s", beijing, end, err, at)
 	}
 }

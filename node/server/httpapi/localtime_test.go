@@ -19,7 +19,7 @@ func TestRequestsTakeLocalTimes(t *testing.T) {
 	for _, c := range []struct{ path, body, refusal string }{
 		{"/v1/status-previews", `{"events":[{"effective":"TIME"}]}`, "RFC 3339"},
 		{"/v1/issuer-heartbeats", `{"time":"TIME"}`, "RFC 3339"},
-		{"/v1/status-drafts?kind=affirmation&status=valid&expires=TIME", `{}`, "want a last day"},
+		{"/v1/status-drafts?kind=affirmation&status=valid&expires=TIME", `{}`, "invalid expiry date"},
 	} {
 		for text, wantRefusal := range map[string]bool{"2031-11-22t16:00:00.123+08:00": false, "tomorrow": true} {
 			got := f.Send(apitest.Request{

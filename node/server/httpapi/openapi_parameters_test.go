@@ -77,9 +77,13 @@ var queryDocs = map[string]map[string]queryDoc{
 		"wait": typed[string]("The only value, `published`, also waits until another province confirms the batch."),
 	},
 	"POST /v1/status-drafts": {
-		"status":   typed[string]("The status that the file is to have; a request without it is refused."),
-		"kind":     typed[string]("The only value, `affirmation`, affirms the file; it needs the status `valid`."),
-		"expires":  typed[string]("The end of an affirmation: a last day in Beijing, a time, or 长期 for none."),
+		"status": typed[string]("The status that the file is to have; a request without it is refused."),
+		"kind":   typed[string]("The only value, `affirmation`, affirms the file; it needs the status `valid`."),
+		"expires": typed[string](
+			"The last valid day in Beijing, a time, or `never` (长期). A first affirmation needs it unless the file states a date.",
+		),
+		"many":     typed[bool]("The file is one of several: refuses to reinstate it or to change its expiry date."),
+		"unlisted": typed[bool]("Allows changing a connector's expiry date, because no table lists the file any more."),
 		"corrects": typed[uint64]("The position in the status log of the batch that is corrected."),
 		"as":       asInVerify,
 	},

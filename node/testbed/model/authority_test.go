@@ -182,6 +182,12 @@ func (d *draft) json(reason string) object {
 		e[name] = value
 	}
 
+	if d.fact.Kind == model.Affirmation {
+		e["expires"] = statuslog.NoEnd
+	} else if d.name["file"] != nil {
+		e["neverAffirmed"] = true // the digest is right, but the log may not have an affirmation
+	}
+
 	if d.fact.Expires != 0 {
 		e["expires"] = trust.Time(d.fact.Expires)
 	}

@@ -22,6 +22,7 @@ import (
 	rows "github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -329,6 +330,7 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 		about := l
 		if e.Kind == "affirmation" {
 			f.Kind = model.Affirmation
+			f.Expires = int64(must(statement.LoggedExpiry(e.Expires)))
 			f.Links = l.shows != nil
 			about = nil
 		}

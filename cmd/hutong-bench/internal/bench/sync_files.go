@@ -82,7 +82,8 @@ func (s *syncRun) affirm(ctx context.Context, archive string) error {
 		return err
 	}
 
-	cmd := exec.CommandContext(ctx, s.Binary, "issuer", "affirm", archive, "--node", node.Client.Base(), "--lang", "en")
+	cmd := exec.CommandContext(ctx, s.Binary, "issuer", "affirm", archive, "--expires", "长期",
+		"--node", node.Client.Base(), "--lang", "en")
 	cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+second.Token)
 	start := time.Now()
 	output, err := cmd.CombinedOutput()

@@ -2,7 +2,6 @@ package issuer
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -144,9 +143,16 @@ func addFileFlags(c *cobra.Command, adverse bool) *fileFlags {
 		"digest",
 		"SM3 of a signed range of a file, as affirm printed it; repeat it for each range",
 		func(text string) error {
-			d, err := trust.ParseDigest(strings.ToLower(text))
-			if !slices.Contains(f.digests, d) {
-				f.digests = append(f.digests, d)
+			// JSON has digests without the prefix. checkKnown catches a checksum of the whole file.
+			if !strings.Contains(text, ":") {
+				text = statement.RangePrefix + text
+			}
+
+			digests, err := statement.ParseRanges(text)
+			for _, digest := range digests {
+				if !slices.Contains(f.digests, digest) {
+					f.digests = append(f.digests, digest)
+				}
 			}
 
 			return err
@@ -168,15 +174,14 @@ func addFileFlags(c *cobra.Command, adverse bool) *fileFlags {
 // checkKnown guards against a mistyped --digest, whose event would reach no file. ranges has the
 // state of each digest, if the flag was given.
 func (f *fileFlags) checkKnown(ranges []statement.Range, notices i18n.Printer) error {
-	isKnown := func(r statement.Range) bool { return r.Own.Entry != nil || r.Affirmed != nil }
-	if len(f.digests) > 0 && !f.unknown && !slices.ContainsFunc(ranges, isKnown) {
-		return errors.New(
-			"this authority has stated nothing about that digest; nothing was sent. It must be the SM3 of the signed range, not of the whole file. Give the file itself, or add --never-affirmed if you are sure",
-		)
+	if len(f.digests) > 0 && !f.unknown {
+		if err := statement.CheckKnown(ranges); err != nil {
+			return err
+		}
 	}
 
 	for i, digest := range f.digests {
-		if !isKnown(ranges[i]) {
+		if !ranges[i].HasHistory() {
 			notices.Printf(
 				"warning: the log had nothing about %s; if that digest is wrong, the statement about it reaches no file\n",
 				digest.Short(),
@@ -189,6 +194,6 @@ func (f *fileFlags) checkKnown(ranges []statement.Range, notices i18n.Printer) e
 
 func printDigests(w i18n.Printer, digests []trust.Digest) {
 	for _, d := range digests {
-		w.Printf("digest of a signed range: %s\n", d)
+		w.Printf("digest of a signed range: %s\n", statement.FormatRange(d))
 	}
 }

@@ -3,6 +3,7 @@ package issuer
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 type resendOutput struct {
@@ -111,6 +113,14 @@ func (l eventLog) Read() (logged authority.Logged, err error) {
 
 // Send posts events and stores the receipt.
 func (l eventLog) Send(key string, in api.Events) (api.Receipt, error) {
+	// Version 1.0.0-rc.2 kept a permanent affirmation without a date, which a node now refuses.
+	in.Events = slices.Clone(in.Events)
+	for i, e := range in.Events {
+		if e.Kind == statuslog.KindAffirmation.String() && e.Expires.IsZero() {
+			in.Events[i].Expires = statuslog.NoEnd
+		}
+	}
+
 	r, err := l.postUnsigned(l.ctx, key, in)
 	return r, authority.Outcome(err)
 }

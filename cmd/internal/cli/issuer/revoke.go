@@ -60,6 +60,10 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 			return errors.New("only `hutong issuer affirm` takes a folder; name each file whose status changes")
 		}
 
+		if len(args) > 1 && e.Status == statuslog.StatusValid { // revoke --status valid
+			return statement.ErrReinstatesInBulk
+		}
+
 		s.waitReplicated = *wait
 		ch := &change{
 			sender: s,
@@ -165,6 +169,7 @@ func (ch *change) plan(ctx context.Context, t *target) (err error) {
 	}
 
 	t.stated = ch.event
+	t.notes = statement.CopyWarnings(t.ranges, ch.event.Status)
 	t.events, err = ch.expand(ctx, statements...)
 	return err
 }

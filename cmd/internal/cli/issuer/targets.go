@@ -42,6 +42,7 @@ type target struct {
 
 	out     *pushedOutput
 	warning phrase.Text // why an affirmed file does not pass
+	notes   []string    // warnings of package statement, which do not affect the exit code
 	err     error
 }
 
@@ -242,6 +243,10 @@ func (j *job) print(t *target, number int) error {
 		}
 
 		err := t.out.emit(j.c, t.stated)
+		for _, note := range t.notes {
+			cli.Stderr(j.c).Printf("%s: %s\n", name, phrase.Word(note))
+		}
+
 		if t.warning.Format != "" {
 			cli.Stderr(j.c).Printf("%s: %s\n", name, t.warning)
 		}

@@ -1,0 +1,83 @@
+package statement
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// RangePrefix marks the digest of a signed range in text that people copy. Without the prefix, the
+// digest looks like a checksum of the whole file, under which a status would have no effect.
+const RangePrefix = "range:"
+
+// FormatRange returns the digest of a signed range with its RangePrefix.
+func FormatRange(digest trust.Digest) string { return RangePrefix + digest.String() }
+
+var errInvalidRange = errors.New(
+	"invalid digest of a signed range; expected range: and 64 hexadecimal digits, as `hutong issuer affirm` prints it",
+)
+
+// ParseRanges parses one or more results of FormatRange, separated by white space, commas or
+// semicolons. It ignores letter case, keeps the order and drops repeated digests.
+func ParseRanges(text string) ([]trust.Digest, error) {
+	isSeparator := func(r rune) bool { return unicode.IsSpace(r) || r == ',' || r == ';' }
+
+	var digests []trust.Digest
+	for field := range strings.FieldsFuncSeq(strings.ToLower(text), isSeparator) {
+		digits, hasPrefix := strings.CutPrefix(field, RangePrefix)
+		digest, err := trust.ParseDigest(digits)
+		if err != nil || !hasPrefix {
+			return nil, errInvalidRange
+		}
+
+		if !slices.Contains(digests, digest) {
+			digests = append(digests, digest)
+		}
+	}
+
+	if len(digests) == 0 {
+		return nil, errInvalidRange
+	}
+
+	return digests, nil
+}
+
+// HasHistory reports whether the authority has affirmed the range or stated a status for it.
+func (r Range) HasHistory() bool { return r.Own.Entry != nil || r.Affirmed != nil }
+
+// ErrUnknownRange is returned by CheckKnown.
+var ErrUnknownRange = trust.Refuse(
+	trust.Contradiction,
+	"this authority has stated nothing about that digest. It must be the SM3 of a signed range, not of the whole file. Use the file itself, or if the digest is right, set neverAffirmed (--never-affirmed)",
+)
+
+// CheckKnown returns ErrUnknownRange unless at least one of a file's ranges has a history. It is
+// for a writer that has only digests and has not read the file: a status under a wrong digest would
+// get a receipt and leave the file valid.
+func CheckKnown(ranges []Range) error {
+	if !slices.ContainsFunc(ranges, Range.HasHistory) {
+		return ErrUnknownRange
+	}
+
+	return nil
+}
+
+// CopyWarnings returns a warning, in English, if an adverse status for the file with these ranges
+// does not affect other copies of its licence. A superseded file gets no warning, because that
+// status is meant for one copy only.
+func CopyWarnings(ranges []Range, status statuslog.Status) []string {
+	switch {
+	case len(ranges) == 0 || !adverse(status) || status == statuslog.StatusSuperseded:
+		return nil
+	case !slices.ContainsFunc(ranges, func(r Range) bool { return r.Affirmed != nil }):
+		return []string{NeverAffirmed}
+	case !slices.ContainsFunc(ranges, func(r Range) bool { return r.licence() != nil }):
+		return []string{OnlyThisFile}
+	}
+
+	return nil
+}

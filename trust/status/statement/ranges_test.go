@@ -1,0 +1,67 @@
+package statement_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+func TestParseRanges(t *testing.T) {
+	first := statement.FormatRange(trust.Digest{0xab})
+	second := statement.FormatRange(trust.Digest{2})
+	for name, c := range map[string]struct {
+		text string
+		want []trust.Digest // nil: an error
+	}{
+		"upper case":     {strings.ToUpper(first), []trust.Digest{{0xab}}},
+		"several":        {first + " " + second + ", " + first, []trust.Digest{{0xab}, {2}}},
+		"empty":          {" ", nil},
+		"missing prefix": {first + " " + trust.Digest{2}.String(), nil},
+		"truncated":      {first[:60], nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got, err := statement.ParseRanges(c.text)
+			if !slices.Equal(got, c.want) || (err != nil) != (c.want == nil) {
+				t.Errorf("ParseRanges(%q) = %v, %v, want %v", c.text, got, err, c.want)
+			}
+		})
+	}
+}
+
+func FuzzParseRanges(f *testing.F) {
+	f.Add(statement.FormatRange(trust.Digest{1}))
+	f.Fuzz(func(t *testing.T, text string) {
+		digests, _ := statement.ParseRanges(text)
+		for _, digest := range digests {
+			if !strings.Contains(strings.ToLower(text), statement.FormatRange(digest)) {
+				t.Errorf("ParseRanges(%q) returns %s, which is not in the text", text, digest)
+			}
+		}
+	})
+}
+
+func TestCopyWarnings(t *testing.T) {
+	linked := &statement.Terms{Licence: new(subjectOf("1"))}
+	for name, c := range map[string]struct {
+		terms  *statement.Terms // of the second revision
+		status statuslog.Status
+		want   []string
+	}{
+		"never affirmed": {nil, statuslog.StatusRevoked, []string{statement.NeverAffirmed}},
+		"not linked":     {&statement.Terms{}, statuslog.StatusSuspended, []string{statement.OnlyThisFile}},
+		"linked":         {linked, statuslog.StatusRevoked, nil},
+		"superseded":     {&statement.Terms{}, statuslog.StatusSuperseded, nil},
+		"reinstated":     {&statement.Terms{}, statuslog.StatusValid, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got := statement.CopyWarnings([]statement.Range{{}, {Affirmed: c.terms}}, c.status)
+			if !slices.Equal(got, c.want) {
+				t.Errorf("CopyWarnings() = %q, want %q", got, c.want)
+			}
+		})
+	}
+}
