@@ -26,7 +26,7 @@ func TestCanceled(t *testing.T) {
 	}
 
 	s := newSearch(1<<20, nil, budget.New(budget.Second, ended))
-	s.scanSizes(luminance(code(t, text, 4)), 1)
+	s.scanSizes(luminance(code(t, text, 4)))
 	if _, err := s.result(); len(s.texts) > 0 || !errors.Is(err, budget.ErrEnded) {
 		t.Errorf("search = %q, %v, want %v", s.texts, err, budget.ErrEnded)
 	}
@@ -53,11 +53,6 @@ func TestFrameWithoutCodeIsCheap(t *testing.T) {
 	}{
 		{"a desk", canvas(1280, 720, nil), budget.Second / 20},
 		{"a carpet", texture(1280, 720, 3), budget.Second / 6},
-		{
-			"a desk of 3 megapixels, which is decoded only at half size",
-			canvas(2000, 1500, nil),
-			2000 * 1500 * budget.Pixel,
-		},
 	} {
 		b := budget.New(budget.Second, nil)
 		_, err := Read(asJPEG(t, c.img, 80), nil, b)
@@ -75,6 +70,7 @@ func BenchmarkPrices(b *testing.B) {
 		"photo": asJPEG(b, canvas(4096, 3072, map[image.Point]image.Image{
 			{500, 500}: turned(code(b, text, 30), 20),
 		}), 90),
+		"largest":      asJPEG(b, texture(6144, 4096, 2), 85),
 		"noise":        asJPEG(b, texture(4096, 3072, 1), 90),
 		"fine texture": asJPEG(b, texture(1700, 1700, 2), 90),
 		"texture":      asJPEG(b, texture(4096, 3072, 8), 90),

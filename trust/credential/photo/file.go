@@ -2,7 +2,9 @@ package photo
 
 import (
 	"bytes"
+	"encoding/binary"
 	"image"
+	"image/color"
 	"image/jpeg"
 	"image/png"
 	"io"
@@ -13,15 +15,12 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 )
 
-// halfSizeFrom is the longest side, in pixels, from which a JPEG is first decoded at half size.
-const halfSizeFrom = 1800
-
 // A file is an encoded image of a permitted size.
 type file struct {
 	data          []byte
 	width, height int
 	open          func(io.Reader) (image.Image, error)
-	price         budget.Work // of decodeWhole, per pixel
+	price         budget.Work // of decode, per pixel
 }
 
 func (f file) pixels() int { return f.width * f.height }
@@ -29,12 +28,12 @@ func (f file) pixels() int { return f.width * f.height }
 // inspect reads an image's header and checks its size.
 func inspect(data []byte) (file, error) {
 	if len(data) > MaxBytes {
-		return file{}, trust.Refuse(trust.TooLarge, "the image has %d bytes, want at most %d", len(data), MaxBytes)
+		return file{}, trust.Refuse(trust.TooLarge, "the image has %d bytes, must have at most %d; scale it down",
+			len(data), MaxBytes)
 	}
 
 	f := file{data: data, price: 2*budget.Pixel + 2*budget.Look} // assumes four 16-bit channels
 	config := jpeg.DecodeConfig
-	most := MaxPixels
 	switch Kind(data) {
 	case PNG:
 		config = png.DecodeConfig
@@ -43,11 +42,11 @@ func inspect(data []byte) (file, error) {
 		config = webp.DecodeConfig
 		f.open = webp.Decode
 	case JPEG:
-		// scans over the whole image; cameras and browsers write one to ten
-		passes := bytes.Count(data, []byte{0xff, 0xda})
+		// Count the scans over the whole image; cameras and browsers write one to ten. The third
+		// byte starts the scan header's length, and makes chance matches in metadata rare.
+		passes := bytes.Count(data, []byte{0xff, 0xda, 0})
 		f.open = jpeg.Decode
 		f.price = budget.Pixel + budget.Work(passes+2)*budget.Look
-		most = MaxPhoto
 	default:
 		return file{}, trust.Refuse(trust.Malformed, "the image is not PNG, JPEG or WebP")
 	}
@@ -57,14 +56,37 @@ func inspect(data []byte) (file, error) {
 		return file{}, unreadable(err)
 	}
 
-	if size.Width < 1 || size.Height < 1 || size.Width > most/size.Height {
-		return file{}, trust.Refuse(trust.TooLarge, "the image has %d × %d pixels, want at most %d in total",
-			size.Width, size.Height, most)
+	limit := MaxPixels
+	if isCameraJPEG(data, size) {
+		limit = MaxCameraPixels
+	}
+
+	if size.Width < 1 || size.Height < 1 || size.Width > limit/size.Height {
+		return file{}, trust.Refuse(trust.TooLarge,
+			"the image has %d × %d pixels, must have at most %d in total; scale it down",
+			size.Width, size.Height, limit)
 	}
 
 	f.width = size.Width
 	f.height = size.Height
 	return f, nil
+}
+
+// isCameraJPEG reports whether data is a sequential JPEG in YCbCr or grayscale. Decoding such a file
+// takes 3 bytes of memory per pixel, or 8 if a later segment switches it to RGB. A progressive file
+// takes 15.
+func isCameraJPEG(data []byte, config image.Config) bool {
+	components := map[color.Model]byte{color.GrayModel: 1, color.YCbCrModel: 3}
+	if Kind(data) != JPEG || components[config.ColorModel] == 0 {
+		return false
+	}
+
+	// image/jpeg does not report whether a file is progressive, so search for the frame header that
+	// a progressive file of this size must have (ITU-T T.81, B.2.2).
+	header := []byte{0xff, 0xc2, 0, 8 + 3*components[config.ColorModel], 8}
+	header = binary.BigEndian.AppendUint16(header, uint16(config.Height))
+	header = binary.BigEndian.AppendUint16(header, uint16(config.Width))
+	return !bytes.Contains(data, header)
 }
 
 // Decodes reports whether data is a complete JPEG or PNG of at most maxPixels that can be decoded
@@ -79,25 +101,12 @@ func Decodes(data []byte, maxPixels int, b *budget.Budget) bool {
 		return false
 	}
 
-	_, err = f.decodeWhole(b)
+	_, err = f.decode(b)
 	return err == nil
 }
 
-// decode returns the image in grayscale: a camera's JPEG at half its width and height, any other
-// image whole. sharp is as for halfSize.
-func (f file) decode(b *budget.Budget) (g gray, sharp bool, err error) {
-	if Kind(f.data) == JPEG && max(f.width, f.height) >= halfSizeFrom {
-		if half, err := decodeHalfSize(f.data, b); err == nil || f.pixels() > MaxPixels {
-			return half.gray, half.sharp, err
-		}
-	}
-
-	g, err = f.decodeWhole(b)
-	return g, false, err
-}
-
-// decodeWhole returns the image in grayscale. It must have at most MaxPixels.
-func (f file) decodeWhole(b *budget.Budget) (gray, error) {
+// decode returns the image in grayscale.
+func (f file) decode(b *budget.Budget) (gray, error) {
 	if err := b.Take(f.pixels(), f.price); err != nil {
 		return gray{}, err
 	}

@@ -50,6 +50,13 @@ func TestCostlyImages(t *testing.T) {
 	}
 }
 
+func TestLargestPhotoFitsTheBudget(t *testing.T) {
+	desk := canvas(6144, 4096, map[image.Point]image.Image{{2500, 1100}: turned(code(t, text, 20), 20)})
+	if got, err := Read(asJPEG(t, desk, 85), isCredential, budget.New(budget.Second, nil)); got != text {
+		t.Errorf("Read = %q, %v, want %q", got, err, text)
+	}
+}
+
 func TestSeveralCodes(t *testing.T) {
 	type codes = map[image.Point]image.Image
 	shop := "https://shop.example/pay"

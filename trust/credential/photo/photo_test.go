@@ -368,7 +368,7 @@ func FuzzScan(f *testing.F) {
 		g := gray{pixels: shades, width: int(width), height: len(shades) / int(width)}
 		g.pixels = g.pixels[:g.width*g.height]
 		if g.height > 0 {
-			newSearch(len(g.pixels), nil, budget.New(budget.Second, nil)).scanSizes(g, 1)
+			newSearch(len(g.pixels), nil, budget.New(budget.Second, nil)).scanSizes(g)
 		}
 	})
 }

@@ -26,9 +26,7 @@ type search struct {
 	spare  budget.Work // what frames that are probably no code may still cost; see payer
 
 	texts, others []string // distinct; those that are wanted, and the rest
-	taken         []point  // the corners of their codes, in the file's pixels
-	sawCorner     bool
-	unread        []frame // credible ones that failed, in the file's pixels
+	taken         []point  // the corners of their codes, in the image's pixels
 }
 
 // newSearch returns the search of a file with this many pixels. A camera's preview is small and
@@ -42,18 +40,18 @@ func newSearch(pixels int, wanted func(string) bool, b *budget.Budget) *search {
 type view struct {
 	coarse, fine gray
 	zoom         float64 // pixels of fine along one of coarse
-	shrunk       float64 // pixels of the file along one of coarse
+	shrunk       float64 // pixels of the image along one of coarse
 }
 
-// scanSizes scans g and its halved copies, and leaves g inverted. shrunk is the number of the
-// file's pixels along one of g.
+// scanSizes scans g and its halved copies, and leaves g inverted.
 //
 // It goes on after the first code, because a second one may show only in another size.
-func (s *search) scanSizes(g gray, shrunk float64) {
+func (s *search) scanSizes(g gray) {
 	if !s.afford(len(g.pixels), budget.Look) {
 		return
 	}
 
+	shrunk := 1.0
 	views := []view{{coarse: g, fine: g, zoom: 1, shrunk: shrunk}}
 	for g.side() > 400 && min(g.width, g.height) > 64 {
 		shrunk *= 2
@@ -84,7 +82,6 @@ func (s *search) scan(v view) {
 
 	p := newPlane(v.coarse)
 	p.findCorners(s.afford)
-	s.sawCorner = s.sawCorner || len(p.corners) > 0
 	free := s.free(v, p.corners)
 	s.try(v, p.frames(free[:min(len(free), maxJoined)], s.afford))
 	if len(free) > maxJoined && len(s.taken) > 0 {
@@ -151,9 +148,6 @@ func (s *search) try(v view, frames []frame) {
 		}
 
 		failures++
-		if f.flaw <= credible {
-			s.unread = append(s.unread, placed)
-		}
 	}
 }
 
@@ -169,25 +163,13 @@ func (s *search) add(text string, f frame) {
 	}
 }
 
-// isTaken reports whether a corner, in the file's pixels, belongs to a code that was read.
+// isTaken reports whether a corner, in the image's pixels, belongs to a code that was read.
 func (s *search) isTaken(c corner) bool { return slices.ContainsFunc(s.taken, c.covers) }
 
 func (s *search) overlaps(f frame) bool { return slices.ContainsFunc(f.corners[:], s.isTaken) }
 
 // decided reports whether no further code can change the result.
 func (s *search) decided() bool { return len(s.texts) > 1 }
-
-// needsDetail reports whether an image at half size may have a code that only the full size shows.
-// sharp is as for halfSize.
-func (s *search) needsDetail(sharp bool) bool {
-	if (len(s.texts) == 0 && sharp) || (len(s.taken) == 0 && s.sawCorner) {
-		return true
-	}
-
-	const fine = 6 // the file's pixels along a module; larger modules have enough at half size
-	return !s.decided() &&
-		slices.ContainsFunc(s.unread, func(f frame) bool { return f.corners[0].module < fine && !s.overlaps(f) })
-}
 
 func (s *search) result() (string, error) {
 	texts := s.texts

@@ -44,7 +44,7 @@ func TestTwoCredentialsWithLittleBudget(t *testing.T) {
 	}
 }
 
-// A large JPEG is decoded again in full if half its size is too coarse for the code.
+// A code is found even if only the full size of the image resolves its modules.
 func TestFineCodeInLargeJPEG(t *testing.T) {
 	for _, scale := range []int{2, 3} {
 		for _, at := range []image.Point{{100, 100}, {101, 100}, {101, 101}} {

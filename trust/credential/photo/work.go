@@ -4,17 +4,15 @@ import "github.com/hutong-project/hutong/trust/budget"
 
 // The prices of the steps. BenchmarkPrices compares what is charged with the time that it takes.
 const (
-	halfSizeCost = 2 * budget.Look // a pixel of a JPEG that is decoded at half size
-	huffmanCost  = 2 * budget.Byte // a byte of it
-	scanCost     = 4 * budget.Look // a pixel: its threshold, and the runs of every other row
-	stepCost     = 2 * budget.Look // a pixel on a line across a possible corner
-	compareCost  = 2 * budget.Look // two corners' positions
-	legCost      = 1_500           // a pair of corners: the pitches of both
-	joinCost     = 200             // three corners whose legs are alike: their angle, and their share of the sorting
-	uprightCost  = 200             // a module: its 16 pixels, and their edges
-	followCost   = 250             // a module: the phases of both axes
-	sampleCost   = 50              // a module: its shade, and the mean around it
-	decodeCost   = 50              // a module: error correction and parsing
+	scanCost    = 4 * budget.Look // a pixel: its threshold, and the runs of every other row
+	stepCost    = 2 * budget.Look // a pixel on a line across a possible corner
+	compareCost = 2 * budget.Look // two corners' positions
+	legCost     = 1_500           // a pair of corners: the pitches of both
+	joinCost    = 200             // three corners whose legs are alike: their angle, and their share of the sorting
+	uprightCost = 200             // a module: its 16 pixels, and their edges
+	followCost  = 250             // a module: the phases of both axes
+	sampleCost  = 50              // a module: its shade, and the mean around it
+	decodeCost  = 50              // a module: error correction and parsing
 )
 
 // maxSpare limits the work on frames that are probably no code.
@@ -32,16 +30,6 @@ func (s *search) afford(n int, price budget.Work) bool {
 	}
 
 	return s.budget.Take(n, price) == nil
-}
-
-// hasRoomFor reports whether the budget can pay for n operations that the search could do without.
-func (s *search) hasRoomFor(n int, price budget.Work) bool {
-	cost := budget.Work(n) * price
-	if len(s.texts) > 0 {
-		cost += maxSpare // for what follows them, which must not exhaust the budget
-	}
-
-	return s.budget.Left() > cost
 }
 
 // payer returns what pays for a frame with this flaw. A doubtful frame, and any after the first

@@ -1,0 +1,57 @@
+package photo
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/trusttest/costly"
+)
+
+// sequentialJPEG returns a small JPEG whose header declares the given size.
+func sequentialJPEG(t *testing.T, width, height uint16) []byte {
+	data := asJPEG(t, canvas(8, 8, nil), 80)
+	header := data[bytes.Index(data, []byte{0xff, 0xc0}):]
+	binary.BigEndian.PutUint16(header[5:], height)
+	binary.BigEndian.PutUint16(header[7:], width)
+	return data
+}
+
+func TestPixelLimits(t *testing.T) {
+	for _, test := range []struct {
+		name               string
+		largest, oversized []byte
+		limit              int
+	}{
+		{"sequential", sequentialJPEG(t, 6144, 4096), sequentialJPEG(t, 6144, 4097), MaxCameraPixels},
+		{"progressive", costly.Passes(4096, 3072, 1), costly.Passes(4096, 3073, 1), MaxPixels},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			// With an empty budget, any attempt to decode fails with ErrSpent.
+			if _, err := Read(test.largest, nil, budget.New(0, nil)); !errors.Is(err, budget.ErrSpent) {
+				t.Errorf("Read(largest) = %v, want %v", err, budget.ErrSpent)
+			}
+
+			_, err := Read(test.oversized, nil, budget.New(0, nil))
+			refusal, ok := trust.AsRefusal(err)
+			want := fmt.Sprintf("at most %d in total; scale it down", test.limit)
+			if !ok || refusal.Code != trust.TooLarge || !strings.Contains(refusal.Detail, want) {
+				t.Errorf("Read(oversized) = %v, want a refusal with %q", err, want)
+			}
+		})
+	}
+}
+
+// Phones append a video to a "motion photo". Its bytes must not be charged as scans of the image.
+func TestAppendedVideo(t *testing.T) {
+	video := bytes.Repeat([]byte{0xff, 0xda, 0x55}, 100_000)
+	data := append(asJPEG(t, code(t, text, 4), 80), video...)
+	if got, err := Read(data, nil, budget.New(budget.Second, nil)); got != text {
+		t.Errorf("Read = %q, %v, want %q", got, err, text)
+	}
+}
