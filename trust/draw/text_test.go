@@ -187,3 +187,32 @@ func TestFamilies(t *testing.T) {
 		}
 	}
 }
+
+func TestOutlinesAreWrittenOnce(t *testing.T) {
+	outline := draw.Path{{Op: draw.Move, Points: []float64{0, 0}}, {Op: draw.Line, Points: []float64{1, -1}}}
+	textAt := func(matrix draw.Matrix) *draw.Text {
+		return &draw.Text{
+			Matrix: draw.Matrix{1, 0, 0, 1, 0, 0},
+			Glyphs: []draw.Glyph{{Matrix: matrix, Outline: outline}},
+		}
+	}
+
+	for _, test := range []struct {
+		name         string
+		second       draw.Matrix
+		wantOutlines int
+		wantUse      string
+	}{
+		{"moved", draw.Matrix{4, 0, 0, 4, 5, 6}, 1, `"#g1" transform="matrix(0.04 0 0 0.04 5 6)"`},
+		{"larger", draw.Matrix{7, 0, 0, 7, 5, 6}, 1, `"#g1" transform="matrix(0.07 0 0 0.07 5 6)"`},
+		{"condensed", draw.Matrix{2, 0, 0, 4, 5, 6}, 2, `"#g2" transform="matrix(0.04 0 0 0.04 5 6)"`},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			page := draw.Page{Elements: []draw.Element{textAt(draw.Matrix{4, 0, 0, 4, 0, 0}), textAt(test.second)}}
+			svg := string(page.SVG())
+			if strings.Count(svg, "<path") != test.wantOutlines || !strings.Contains(svg, test.wantUse) {
+				t.Errorf("SVG() = %s, want %d outlines and %s", svg, test.wantOutlines, test.wantUse)
+			}
+		})
+	}
+}
