@@ -47,7 +47,7 @@ func TestPage(t *testing.T) {
 		t.Errorf("disclose: Cache-Control = %q, want no-store", got)
 	}
 
-	for _, number := range []string{"0", "-1", "65536", "x", "1?receipt=1", "1?ifSmall="} {
+	for _, number := range []string{"0", "-1", "65536", "x", "1?receipt=1", "1?receipt="} {
 		apitest.WantProblem(t, f.Send(post("/pages/"+number, code)).Result(), http.StatusBadRequest, "malformed")
 	}
 }

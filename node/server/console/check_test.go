@@ -38,8 +38,8 @@ func TestCheck(t *testing.T) {
 	}
 
 	run("size", func(t *testing.T, p *browsertest.Page) {
-		if load := loadCheckPage(p, url); load.Transferred < 10_000 || load.Transferred >= 60_000 {
-			t.Errorf("the page transfers %.0f bytes, want 10 to 60 KB", load.Transferred)
+		if load := loadCheckPage(p, url); load.Transferred < 10_000 || load.Transferred >= 70_000 {
+			t.Errorf("the page transfers %.0f bytes, want 10 to 70 KB", load.Transferred)
 		}
 	})
 
@@ -87,6 +87,11 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 	p.WaitText(".facts", "47 分钟") // the authority's age, not the head's
 	restore()
 	withHeartbeat.Result = verdict.Indeterminate
+	withHeartbeat.Reasons = []verdict.Reason{verdict.StaleHead.Reason()}
+	restore = p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(withHeartbeat))))
+	counterPaste(p, c.valid+"\r\n")
+	p.WaitText(".verdict.open .why", "上海市的数据")
+	restore()
 	withHeartbeat.Issuer = nil
 	withHeartbeat.Claimed = &verdict.Claimed{Name: counterMarkup, Signed: true}
 	withHeartbeat.Reasons = []verdict.Reason{verdict.IssuerNotEnrolled.Reason()}
@@ -108,7 +113,7 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 	p.Audit("check-large")
 	p.Press("标准版")
 	p.Press("English")
-	p.WaitText(".log", "9 today")
+	p.WaitText(".log", "10 today")
 	p.WaitText(".log li", "Shanghai")
 	if history := p.Text(".log ol"); strings.Contains(history, "上海") {
 		t.Errorf("after the switch to English, the history is %q", history)
@@ -237,6 +242,17 @@ func (c *counter) testInsertedScans(t *testing.T, p *browsertest.Page) {
 		p.Run(insertText(c.valid))
 		p.Keys(kb.Enter)
 		p.WaitText(".verdict.ok", "有效")
+
+		// A button has the focus.
+		p.Wait(`audit.focus("button", "打印回执")`)
+		p.Run(insertText(c.revoked))
+		p.Keys(kb.Enter)
+		p.WaitText(".verdict.no", "吊销")
+
+		// Not every system delivers text to a button, so the focus also returns by itself.
+		p.Wait(`audit.focus("button", "打印回执")`)
+		p.Eval("elapse(3000)", nil)
+		p.Wait("document.activeElement === code")
 
 		// Without the focus, only the Enter of the next scan arrives.
 		p.Eval("elapse(1500); code.blur()", nil)

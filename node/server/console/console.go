@@ -2,7 +2,7 @@
 // operators use a node from a browser. They are static HTML, CSS and ES modules that are embedded
 // in the binary, so a node needs no web server beside it.
 //
-// The pages use only the public HTTP API, and the package imports no other part of the node. It does no
+// The pages use only the public HTTP API, and the package has no access to the node's state. It does no
 // access control: the files hold no secrets, and the API checks every call that a page makes.
 package console
 
@@ -20,6 +20,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hutong-project/hutong/node/server/negotiate"
 )
 
 // Path is the URL path of the console.
@@ -141,7 +143,7 @@ func (h *Handler) send(w http.ResponseWriter, r *http.Request, name string, f fi
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(5 * time.Minute))
 		w.Header().Set("Content-Encoding", "br")
 		body = f.brotli
-	} else if acceptsGzip(r) {
+	} else if negotiate.AcceptsGzip(r) {
 		w.Header().Set("Content-Encoding", "gzip")
 		body = f.gzipped
 	}
@@ -165,17 +167,4 @@ func protect(h http.Header) {
 	h.Set("X-Frame-Options", "DENY")
 	h.Set("Referrer-Policy", "same-origin")
 	h.Set("Cache-Control", "no-cache")
-}
-
-// acceptsGzip reports whether Accept-Encoding lists gzip with a weight above zero (RFC 9110,
-// section 12.5.3).
-func acceptsGzip(r *http.Request) bool {
-	for item := range strings.SplitSeq(strings.ReplaceAll(r.Header.Get("Accept-Encoding"), " ", ""), ",") {
-		if coding, weight, weighted := strings.Cut(item, ";q="); coding == "gzip" {
-			q, _ := strconv.ParseFloat(weight, 64)
-			return !weighted || q > 0
-		}
-	}
-
-	return false
 }

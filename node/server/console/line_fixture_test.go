@@ -26,6 +26,9 @@ type line struct {
 	stallAt  int          // a request stalls after about so many bytes
 	crossed  int          // bytes, in both directions
 	requests int          // for verdicts
+
+	downloadLimit int              // bytes that each connection may deliver to the browser before it stalls
+	downloaded    map[net.Conn]int // by the browser's connection, since the limit was set
 }
 
 const never = math.MaxInt
@@ -34,6 +37,7 @@ func newLine(t testing.TB, node string) *line {
 	listener := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
 	l := &line{address: listener.Addr().String(), stallAt: never}
 	l.changed = sync.NewCond(&l.mu)
+	l.allowDownload(never)
 	var carriers sync.WaitGroup
 	carriers.Go(func() {
 		for {
@@ -58,6 +62,7 @@ func newLine(t testing.TB, node string) *line {
 	t.Cleanup(func() {
 		_ = listener.Close()
 		l.set(0, never)
+		l.allowDownload(never)
 		carriers.Wait()
 	})
 
@@ -71,6 +76,27 @@ func (l *line) set(bitRate float64, stallAt int) {
 	l.bitRate = bitRate
 	l.stallAt = stallAt
 	l.changed.Broadcast()
+}
+
+// allowDownload lets each connection deliver at most limit more bytes to the browser.
+func (l *line) allowDownload(limit int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	l.downloadLimit = limit
+	l.downloaded = map[net.Conn]int{}
+	l.changed.Broadcast()
+}
+
+// dropDownloads closes the connections that have delivered data since allowDownload, and lifts the limit.
+func (l *line) dropDownloads() {
+	l.mu.Lock()
+	for conn := range l.downloaded {
+		_ = conn.Close()
+	}
+
+	l.mu.Unlock()
+	l.allowDownload(never)
 }
 
 // take returns the counts and resets them.
@@ -103,6 +129,13 @@ func (l *line) carry(direction int, from, to net.Conn) {
 
 		for carried += n; direction == 0 && carried > l.stallAt; {
 			l.changed.Wait()
+		}
+
+		if direction == 1 {
+			l.downloaded[to] += n
+			for l.downloaded[to] > l.downloadLimit {
+				l.changed.Wait()
+			}
 		}
 
 		l.crossed += n

@@ -163,6 +163,7 @@ func TestOperateStates(t *testing.T) {
 	p.WaitText(".state", "<b>审计</b>")
 	edit("/v1/node", "")
 
+	p.Wait(`document.querySelector("a.tile") && !document.querySelector("div.tile")`) // only members have tiles
 	p.Eval(`document.querySelector("a.tile").focus()`, nil)
 	p.Keys(kb.ArrowRight + kb.Enter)
 	p.WaitText("tbody", "年")

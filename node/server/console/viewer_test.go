@@ -29,6 +29,7 @@ import (
 // A gallery is a real node, and the paths of files that its province has sealed. A counter sees
 // their class of vehicle at once.
 type gallery struct {
+	federation       *nodetest.Federation
 	node             *nodetest.Node
 	police           *trusttest.Authority
 	licence, altered string
@@ -77,7 +78,7 @@ func newGallery(t testing.TB) *gallery {
 		Until:   now + 86400,
 		Picture: trusttest.Must(specimen.Seal("上海市公安局")),
 	}
-	g := &gallery{node: f.Nodes()[0], police: police}
+	g := &gallery{federation: f, node: f.Nodes()[0], police: police}
 	dir := t.TempDir()
 	g.sealOFD = func(files ofdtest.Files) ofdtest.Files {
 		return files.Sign(t, ofdtest.Signing{

@@ -55,7 +55,7 @@ func contentOf(kinds string, value any, example json.RawMessage) object {
 
 // answerOf describes the body of a route's success.
 func answerOf(r route.Route, example json.RawMessage) object {
-	if r.Out == nil || cmp.Or(r.Answer, route.JSONType) == route.JSONType {
+	if r.Out == nil || strings.Contains(cmp.Or(r.Answer, route.JSONType), route.JSONType) {
 		return contentOf(r.Answer, r.Out, example)
 	}
 

@@ -95,7 +95,6 @@ var queryDocs = map[string]map[string]queryDoc{
 	},
 	"POST /v1/verify/pages/{number}": {
 		"receipt": typed[bool]("Adds a verification receipt, if the server can sign one."),
-		"ifSmall": typed[bool]("Omits even the requested page if it exceeds 2 MiB, so that the verdict comes soon."),
 	},
 }
 

@@ -28,6 +28,7 @@ type request struct {
 	token     string
 	body      any
 	mediaType string
+	firstLine bool          // ask for NDJSON, and read only the first line
 	key       string        // for idempotency
 	within    time.Duration // 0: writeWithin
 }
@@ -69,6 +70,10 @@ func (w *world) call(n *member, q request, out any) (r response) {
 		req.Header.Set("Authorization", "Bearer "+q.token)
 	}
 
+	if q.firstLine {
+		req.Header.Set("Accept", api.LinesType)
+	}
+
 	if q.key != "" {
 		req.Header.Set(api.IdempotencyKey, q.key)
 	}
@@ -86,6 +91,8 @@ func (w *world) call(n *member, q request, out any) (r response) {
 	r.status = resp.StatusCode
 	if !r.ok() {
 		out = &r.problem
+	} else if q.firstLine {
+		r.body, _, _ = bytes.Cut(r.body, []byte("\n"))
 	}
 
 	if out != nil && json.Unmarshal(r.body, out) != nil {

@@ -414,6 +414,7 @@ func askPage(v *visit) {
 	var out struct{ Verdict judgement }
 	page := request{
 		route:     "POST /v1/verify/pages/1",
+		firstLine: v.turn/len(v.licence.forms)%2 == 0,
 		body:      v.choose(v.licence.forms).data,
 		mediaType: "application/octet-stream",
 	}

@@ -12,8 +12,8 @@ const shownValid = 6;
 const unchecked = { kind: "unread", word: t("还没有核验", "Not checked yet") };
 
 const columns = t(
-  ["结果", "文件", "证照类型", "省份", "原因", "现在请"],
-  ["Result", "File", "Type", "Province", "Reason", "Do this now"]
+  ["结果", "文件", "证照类型", "省份", "签发机关", "原因", "现在请"],
+  ["Result", "File", "Type", "Province", "Issued by", "Reason", "Do this now"]
 );
 
 // Returns the lines of a text file that has several credentials, and null for any other file.
@@ -59,18 +59,22 @@ export async function jobsOf(files) {
   return jobs;
 }
 
-function rowOf(name, v) {
+// source is the File or the text that was checked.
+function rowOf(name, source, v) {
   const [face, [reason]] = [v.interrupted ? unchecked : faceOf(v), findings(v)];
   const remarks = [reason && textOf(reason), disputeOf(v)].filter(Boolean).join(t("。", " "));
-  const cells = [face.word, name, typeOf(v), provinceOf(v), remarks, reason ? textOf(reason.advice) : ""];
+  const issuer = v.issuer?.name ?? ""; // never the name that an unlisted signer claims
+  const cells = [face.word, name, typeOf(v), provinceOf(v), issuer, remarks, reason ? textOf(reason.advice) : ""];
   const quiet = face === faces.valid && !remarks;
-  return { face, cells, quiet, rank: Object.values(faces).indexOf(face) + (quiet ? 1 : 0) };
+  return { name, source, face, cells, quiet, rank: Object.values(faces).indexOf(face) + (quiet ? 1 : 0) };
 }
 
-const renderRow = ({ face, cells: [word, ...rest] }) =>
+const renderRow = ({ face, cells: [word, name, ...rest] }, onclick) =>
   h(
     `tr.${face.kind}`,
+    { onclick },
     h("td.nowrap", sign(face.kind), " ", h("b", word)),
+    h("td", h("button.open-row", { type: "button" }, name)),
     rest.map((cell) => (cell ? h("td", cell) : h("td.none", "–")))
   );
 
@@ -89,6 +93,24 @@ export class Batch {
   #rows = null;
   #results = new Map(); // the rows of each job
   #stopped = new AbortController();
+  #maxQuiet = shownValid;
+  #onOpen;
+
+  /** onOpen is called with the row that the clerk opens. A row has a name, and its File or text as source. */
+  constructor(onOpen) {
+    this.#onOpen = onOpen;
+  }
+
+  /** Shows a newer verdict in a row, so that the list agrees with what the clerk saw on opening it. */
+  update(row, verdict) {
+    Object.assign(row, rowOf(row.name, row.source, verdict));
+    this.#render(this.#maxQuiet);
+  }
+
+  /** Moves the focus to a row and scrolls to it. */
+  focus(row) {
+    this.element.querySelectorAll(".open-row")[this.#rows.indexOf(row)]?.focus();
+  }
 
   /** Runs jobs. The rows of a job replace those of its earlier run. */
   async run(jobs) {
@@ -117,7 +139,7 @@ export class Batch {
 
         const judge = (copy) => verify(copy, { signal, onProgress });
         const verdicts = job.file ? (await judgeSmallFirst(job.file, judge)).slice(0, 1) : await verifyLines(job.texts);
-        this.#results.set(job, verdicts.map((v, line) => rowOf(job.names[line], v)));
+        this.#results.set(job, verdicts.map((v, line) => rowOf(job.names[line], job.file ?? job.texts[line], v)));
         onProgress(1);
       }
     };
@@ -127,7 +149,7 @@ export class Batch {
       return;
     }
 
-    this.#rows = [...this.#results.values()].flat().sort((a, b) => a.rank - b.rank);
+    this.#rows = [...this.#results.values()].flat();
     this.#render(shownValid);
   }
 
@@ -147,10 +169,12 @@ export class Batch {
   }
 
   #render(maxQuiet) {
-    const rows = this.#rows;
+    this.#maxQuiet = maxQuiet;
+    const rows = this.#rows.sort((a, b) => a.rank - b.rank);
     const count = (face) => rows.filter((row) => row.face === face).length;
     const open = rows.length - count(faces.valid);
     const shown = rows.slice(0, rows.filter((row) => !row.quiet).length + maxQuiet);
+    const tableRows = shown.map((row) => renderRow(row, () => this.#onOpen(row)));
     const more = rows.length - shown.length;
     const totals = [
       faces.valid,
@@ -182,7 +206,7 @@ export class Batch {
       h(
         "div.scroll",
         { tabindex: 0, role: "region", "aria-label": t("核验结果", "Results") },
-        h("table.stack", h("thead", h("tr", columns.map((name) => h("th", name)))), h("tbody", shown.map(renderRow)))
+        h("table.stack", h("thead", h("tr", columns.map((name) => h("th", name)))), h("tbody", tableRows))
       ),
       more > 0 &&
         h(

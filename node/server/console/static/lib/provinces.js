@@ -40,12 +40,12 @@ export const placeName = (code) => regions.flatMap(([, row]) => row).find((p) =>
 
 /**
  * Creates the grid. describe(code) returns { kind, note, sign, href } for a tile, or nothing for a
- * province that is not connected. kind is own, stale, gone or absent. Those of codes that have no
- * place in the grid get rows at the end.
+ * province that is not connected, which gets no tile. kind is own, stale, gone or absent. Entries of
+ * codes that belong to no region get rows at the end.
  */
-export function provinceGrid(describe, codes = []) {
+export function provinceGrid(describe, codes) {
   const tile = ({ code, long, short }) => {
-    const d = describe(code) ?? { kind: "out", note: t("未接入", "none") };
+    const d = describe(code);
     return h(
       `${d.href ? "a" : "div"}.tile.${d.kind ?? ""}`,
       { href: d.href },
@@ -58,7 +58,9 @@ export function provinceGrid(describe, codes = []) {
   const others = codes
     .filter((code) => !placeName(code))
     .map((code) => ({ code, long: provinceName(code), short: code.slice(0, 2) }));
-  const rows = [...regions];
+  const rows = regions
+    .map(([name, row]) => [name, row.filter(({ code }) => describe(code))])
+    .filter(([, row]) => row.length > 0);
   while (others.length > 0) {
     rows.push([t("其他", "More"), others.splice(0, 8)]);
   }

@@ -9,6 +9,7 @@ import { t } from "./text.js";
 const probeAfter = 20; // ms of silence after which a complete QR code is sent without Enter
 const sendAfter = 120; // the same for one that seems incomplete
 const endAfter = 1500; // ms of silence that end any scan
+const refocusAfter = 3000; // ms for which a button keeps the focus while a result is shown
 const maxLength = 65536;
 const prefix = /^H[TCR]1[:：]/i;
 
@@ -85,7 +86,7 @@ async function isComplete(text) {
 export function listenForScans(field, { onStart, onScan, onCancel }) {
   let keys = [];
   let sent = 0; // how many of the keys onScan has seen
-  let timer, frame;
+  let timer, frame, refocusTimer;
   let suffixExpected = false;
   field.readOnly = false;
   field.inputMode = "none"; // no keyboard on the screen
@@ -212,7 +213,37 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
     }
   }
 
-  // Inserted text is lost unless the field has the focus.
+  // Takes text that is inserted while a button or the page has the focus.
+  function beforeinput(event) {
+    if (event.target === field || !event.data) {
+      return;
+    }
+
+    event.preventDefault();
+    for (const typed of event.data.trimStart()) {
+      add({ typed });
+    }
+  }
+
+  // Some systems deliver no inserted text at all to a button. The previous result would then pass
+  // for the next person's, so the focus must not rest on a button while a result is shown.
+  function scheduleRefocus() {
+    clearTimeout(refocusTimer);
+    refocusTimer = setTimeout(() => {
+      const focused = document.activeElement;
+      if (focused === field || elsewhere(focused)) {
+        return;
+      }
+
+      if (document.querySelector("#result .verdict, #result .receipt") && !String(getSelection())) {
+        field.focus({ preventScroll: true });
+      } else {
+        scheduleRefocus();
+      }
+    }, refocusAfter);
+  }
+
+  // Inserted text may be lost unless the field has the focus.
   function click(event) {
     const byPointer = event.detail > 0;
     if (byPointer && !String(getSelection()) && !elsewhere(document.activeElement)) {
@@ -234,7 +265,7 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
   }
 
   const elsewhere = (target) => target !== field && target.matches?.(":read-write, select, dialog[open] *");
-  const handlers = { keydown, paste, click, input, compositionend: input };
+  const handlers = { keydown, paste, click, beforeinput, input, compositionend: input, focusin: scheduleRefocus };
   const listener = (event) => elsewhere(event.target) || handlers[event.type](event);
   for (const type in handlers) {
     document.addEventListener(type, listener);
@@ -245,6 +276,7 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
       document.removeEventListener(type, listener);
     }
 
+    clearTimeout(refocusTimer);
     field.inputMode = "";
     reset();
   };

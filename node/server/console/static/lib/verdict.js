@@ -58,12 +58,12 @@ const reasonsOf = (v) =>
 
 /** Returns one sentence that explains the result. */
 export function explain(v) {
-  const { code, detail } = v.reasons[0] ?? {};
+  const { code, finding } = v.reasons[0] ?? {};
   if (code === "scan-incomplete") {
     return t("读到的内容不完整，可能是扫码中断或屏幕反光。", "The code is incomplete. The scan may have been cut off.");
   }
 
-  if (code === "stale-data" && detail?.startsWith("head") && v.issuer && v.evidence.head) {
+  if (finding === "stale-head" && v.issuer && v.evidence.head) {
     const age = duration(v.evidence.head.ageSeconds);
     return t(
       `${provinceOf(v)}的数据 ${age}没有更新，证照现状不明。`,

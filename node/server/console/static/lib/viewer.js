@@ -6,6 +6,37 @@ import { fieldRow, ordered } from "./fields.js";
 import { t } from "./text.js";
 import { isFile, showLabel, textOf } from "./verdict.js";
 
+const frameIdleAfter = 20_000; // ms
+
+// Tells the page that somebody is reading the document, so that the result does not expire.
+const reportActivity = () => $(".viewer")?.dispatchEvent(new Event("viewed", { bubbles: true }));
+
+for (const type of ["scroll", "wheel", "pointerdown"]) {
+  document.addEventListener(type, reportActivity, { capture: true, passive: true });
+}
+
+// A PDF viewer hides its events from the page. From time to time its frame is therefore made
+// transparent to the pointer, until one movement has shown that somebody is still reading.
+function watchFrameActivity(container) {
+  const scheduleIdle = () => setTimeout(() => container.classList.add("idle"), frameIdleAfter);
+  const wake = (event) => {
+    if (!container.classList.contains("idle")) {
+      return;
+    }
+
+    event.preventDefault(); // The wheel was meant for the PDF, not for the page.
+    container.classList.remove("idle");
+    reportActivity();
+    scheduleIdle();
+  };
+
+  for (const type of ["wheel", "pointermove", "pointerdown"]) {
+    container.addEventListener(type, wake, { passive: false });
+  }
+
+  scheduleIdle();
+}
+
 // Holds the address of one Blob, and gives it up when it leaves the document, whoever removes it.
 customElements.define(
   "hutong-sheet",
@@ -14,6 +45,10 @@ customElements.define(
     // The next scan would be lost in it, and the last result would stand.
     connectedCallback() {
       const frame = $("iframe", this);
+      if (frame) {
+        watchFrameActivity(this);
+      }
+
       this.watch =
         frame &&
         setInterval(() => {
@@ -158,7 +193,7 @@ export class Viewer {
   /**
    * load(number) returns a response of POST /v1/verify/pages/{number}, with the Blob that was sent
    * as file. If that has judged again and the result differs, nothing is shown, and onChange gets
-   * the new verdict. The element sends a "viewed" event for each page.
+   * the new verdict. The element sends a "viewed" event for each page, and when the user scrolls.
    */
   constructor(verdict, load, onChange) {
     [this.#verdict, this.#load, this.#onChange] = [verdict, load, onChange];
@@ -183,9 +218,7 @@ export class Viewer {
     const section = this.button.closest(".verdict");
     this.#element?.remove();
     this.#pages = [];
-    this.#element = section.classList.toggle("viewing")
-      ? h("div.viewer", { "aria-live": "off" }, h("p.muted", t("正在打开…", "Opening…")))
-      : null;
+    this.#element = section.classList.toggle("viewing") ? h("div.viewer", { "aria-live": "off" }) : null;
     if (!this.#element) {
       return this.#label(showLabel(this.#verdict));
     }
@@ -214,6 +247,11 @@ export class Viewer {
   async #show(number) {
     const [element, pages] = [this.#element, this.#pages];
     this.#number = number;
+    reportActivity();
+    if (!pages[number]) {
+      fill(element, h("p.muted", t("正在打开…", "Opening…")));
+    }
+
     const shown = await (pages[number] ??= this.#load(number).catch(() => null));
     if (!element.isConnected || number !== this.#number) {
       return;
@@ -221,7 +259,11 @@ export class Viewer {
 
     if (!shown?.verdict) {
       delete pages[number];
-      return fill(element, notice("open", t("现在不能显示，请再试一次。", "It cannot be shown right now. Try again.")));
+      return fill(
+        element,
+        notice("open", t("内容没有加载出来，现在不能显示。", "The document did not load.")),
+        button(t("再试一次", "Try again"), () => this.#show(number))
+      );
     }
 
     const v = shown.verdict;
@@ -237,7 +279,7 @@ export class Viewer {
 
     this.#count = shown.pageCount ?? 1;
     fill(element, render(shown, number, (to) => this.#show(to)));
-    element.dispatchEvent(new Event("viewed", { bubbles: true }));
+    reportActivity();
   }
 }
 

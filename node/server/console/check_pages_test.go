@@ -1,0 +1,209 @@
+//go:build e2e
+
+package console_test
+
+import (
+	"bytes"
+	"fmt"
+	"image"
+	"image/png"
+	"testing"
+
+	"github.com/chromedp/cdproto/input"
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/hutong-project/hutong/consensus/transport/freeports"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/node/testbed/servers"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// verdictBytes is enough for a verdict and its receipt, even in whole TLS records.
+const verdictBytes = 64 << 10
+
+// largePageFile returns the path of a valid licence whose first page does not compress below 360 KB.
+func (g *gallery) largePageFile(t *testing.T) string {
+	portrait := image.NewGray(image.Rect(0, 0, 600, 600))
+	portrait.Pix = apitest.Noise(len(portrait.Pix))
+	var encoded bytes.Buffer
+	if err := png.Encode(&encoded, portrait); err != nil {
+		t.Fatal(err)
+	}
+
+	files := g.sealOFD(g.unsealed.With("Doc_0/Res/Portrait.jpg", encoded.Bytes()))
+	return counterFile(t, t.TempDir(), "large.ofd", files.Zip(t))
+}
+
+// uploadWithStalledPages waits for the verdict on a file while the link holds back its pages.
+func uploadWithStalledPages(p *browsertest.Page, link *line, path string) {
+	link.allowDownload(verdictBytes)
+	p.Upload("#files", path)
+	p.Wait(`document.querySelector(".verdict.ok")`)
+}
+
+// inBothLanguages runs test once for each language, with an action that selects the language.
+func inBothLanguages(t *testing.T, test func(t *testing.T, language string, setup browsertest.Action)) {
+	for _, language := range []string{"zh", "en"} {
+		t.Run(language, func(t *testing.T) {
+			test(t, language, browsertest.Script(fmt.Sprintf(`localStorage.setItem("language", %q);`, language)))
+		})
+	}
+}
+
+func TestVerdictArrivesBeforePages(t *testing.T) {
+	g := newGallery(t)
+	file := g.largePageFile(t)
+	check := func(t *testing.T, scheme, address string, hasReceipt bool) {
+		link := newLine(t, address)
+		p := browsertest.Open(t, scheme+"://"+link.address+"/console/")
+		p.WaitText(".wait", "请扫描")
+		uploadWithStalledPages(p, link, file)
+		p.Keys(kb.F2)
+		p.WaitText(".viewer", "正在打开")
+		if hasReceipt {
+			p.Keys(kb.F8)
+			p.Wait(`document.querySelector(".receipt img")?.naturalWidth`)
+			p.Keys(kb.Escape + kb.F2)
+			p.WaitText(".viewer", "正在打开")
+		}
+
+		link.allowDownload(never)
+		p.Wait(pageDrawn)
+		p.Wait(`(window.uploads = performance.getEntriesByType("resource").filter((r) => /v1.verify/.test(r.name)))[0]`)
+		var sizes []struct{ Encoded, Decoded int }
+		p.Eval(`uploads.map((r) => ({ Encoded: r.encodedBodySize, Decoded: r.decodedBodySize }))`, &sizes)
+		if len(sizes) != 1 || sizes[0].Encoded > sizes[0].Decoded*8/10 {
+			t.Errorf("response sizes = %+v, want one response, compressed by at least a fifth", sizes)
+		}
+	}
+
+	t.Run("node", func(t *testing.T) { check(t, "http", g.node.API(), true) })
+	t.Run("nginx", func(t *testing.T) {
+		port := trusttest.Must(freeports.Take(1))[0]
+		site := servers.NginxSite{File: "../../../deploy/nginx/hutong.conf", Nodes: []string{g.node.API()}, Port: port}
+		servers.ForTest(t, site.Start)
+		check(t, "https", fmt.Sprint("127.0.0.1:", port), true)
+	})
+
+	t.Run("mirror", func(t *testing.T) {
+		mirror := trusttest.Must(g.federation.StartMirror("mirror", nil, g.node.URL()))
+		defer mirror.Stop()
+
+		if err := g.federation.WaitLists(t.Context(), mirror); err != nil {
+			t.Fatal(err)
+		}
+
+		if err := nodetest.WaitReady(t.Context(), mirror); err != nil {
+			t.Fatal(err)
+		}
+
+		check(t, "http", mirror.API(), false)
+	})
+}
+
+func TestConnectionDropsAfterVerdict(t *testing.T) {
+	g := newGallery(t)
+	file := g.largePageFile(t)
+	inBothLanguages(t, func(t *testing.T, language string, setup browsertest.Action) {
+		message := map[string]string{"zh": "没有加载", "en": "The document did not load"}[language]
+		p, link := g.openBehind(t, setup)
+		uploadWithStalledPages(p, link, file)
+		link.dropDownloads()
+		p.WaitText(".verdict.ok .load-failure", message)
+		p.Audit("check-dropped-" + language)
+		p.Keys(kb.F2)
+		p.Wait(pageDrawn + ` && !document.querySelector(".load-failure .notice")`)
+
+		// This time, the clerk is already waiting for the page.
+		p.Keys(kb.Escape)
+		uploadWithStalledPages(p, link, file)
+		p.Keys(kb.F2)
+		link.dropDownloads()
+		p.WaitText(".verdict.ok .viewer", message)
+		p.Audit("check-dropped-viewing-" + language)
+		p.Eval(`document.querySelector(".viewer button").click()`, nil)
+		p.Wait(pageDrawn)
+	})
+}
+
+func TestLatePagesDoNotReachNextVerdict(t *testing.T) {
+	g := newGallery(t)
+	p, link := g.openBehind(t, browsertest.Script(`{
+		const send = XMLHttpRequest.prototype.send;
+		XMLHttpRequest.prototype.send = function (body) {
+			this.addEventListener("abort", () => (window.wasAborted = true));
+			send.call(this, body);
+		};
+	}`))
+	uploadWithStalledPages(p, link, g.largePageFile(t))
+	p.Keys(kb.F2)
+	p.WaitText(".viewer", "正在打开")
+
+	p.Upload("#files", g.altered)
+	p.WaitText(".verdict.no", "不一致")
+	link.allowDownload(never)
+	p.Wait(`window.wasAborted && !document.querySelector(".viewer, .load-failure .notice")`)
+}
+
+func TestReadingKeepsDocumentOpen(t *testing.T) {
+	g := newGallery(t)
+	check := func(t *testing.T, file string, scroll func(*browsertest.Page)) {
+		p, _ := g.openBehind(t, browsertest.Script(counterScript))
+		p.Upload("#files", file)
+		p.WaitText(".verdict", "查看")
+		p.Keys(kb.F2)
+		p.Wait(`document.querySelector(".viewer .paper")`)
+		p.Eval(`addEventListener("viewed", () => (window.wasViewed = true)); elapse(50_000)`, nil)
+		scroll(p)
+		p.Wait("window.wasViewed")
+		p.Eval("elapse(50_000)", nil)
+		p.Wait(`document.querySelector(".viewer .paper")`)
+		p.Wait(`(elapse(60_000), !document.querySelector(".verdict"))`)
+	}
+
+	t.Run("OFD", func(t *testing.T) {
+		check(t, g.licence, func(p *browsertest.Page) {
+			p.Wait(pageDrawn)
+			p.Press("放大") // scrolls to the middle of the page
+		})
+	})
+
+	t.Run("PDF", func(t *testing.T) {
+		browsertest.Only(t, "a mouse wheel", browsertest.Chromium)
+		check(t, g.longerPDF, func(p *browsertest.Page) {
+			var corner struct{ X, Y float64 }
+			p.Eval(`document.querySelector(".viewer .paper").getBoundingClientRect().toJSON()`, &corner)
+			p.Eval(`new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve)))`, nil)
+			p.Run(browsertest.Command(input.DispatchMouseEvent, input.DispatchMouseEventParams{
+				Type:   "mouseWheel",
+				X:      corner.X + 100,
+				Y:      corner.Y + 100,
+				DeltaX: 1, // the browser requires both, and a zero would be omitted
+				DeltaY: 50,
+			}))
+		})
+	})
+}
+
+func TestFolderRowsOpen(t *testing.T) {
+	g := newGallery(t)
+	inBothLanguages(t, func(t *testing.T, language string, setup browsertest.Action) {
+		p, _ := g.openBehind(t, setup)
+		p.Upload("#files", g.licence, g.altered, g.longerPDF)
+		p.WaitText("tr.ok", "上海市公安局")
+		p.Audit("check-folder-" + language)
+
+		p.Press("licence.ofd")
+		p.WaitText(".opened-row", "licence.ofd")
+		p.Keys(kb.F2)
+		p.Wait(pageDrawn)
+		p.Audit("check-folder-row-" + language)
+		p.Keys(kb.Escape)
+		p.Wait(`document.querySelectorAll("tbody tr").length === 3 && document.activeElement.closest("tr.ok")`)
+
+		p.Press("altered.ofd")
+		p.Wait(`document.querySelector(".verdict.no")`)
+	})
+}

@@ -1,0 +1,29 @@
+package negotiate
+
+import (
+	"net/http"
+	"testing"
+)
+
+func TestAcceptsGzip(t *testing.T) {
+	for _, test := range []struct {
+		name, header string
+		want         bool
+	}{
+		{"no header", "", false},
+		{"in a list", "deflate, gzip, br", true},
+		{"upper case", "GZIP", true},
+		{"positive weight", "gzip; q=0.5", true},
+		{"zero weight", "gzip;q=0.0", false},
+		{"invalid weight", "gzip;q=high", false},
+		{"wildcard", "*", false},
+		{"different encoding", "not-gzip", false},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			request := &http.Request{Header: http.Header{"Accept-Encoding": {test.header}}}
+			if got := AcceptsGzip(request); got != test.want {
+				t.Errorf("AcceptsGzip(%q) = %v, want %v", test.header, got, test.want)
+			}
+		})
+	}
+}
