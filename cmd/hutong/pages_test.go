@@ -262,12 +262,16 @@ func scriptLine(b *strings.Builder, line string, jobs *[]bool) error {
 	}
 
 	// in a setup, for files that no command of hutong makes
-	if strings.HasPrefix(line, "seal ") || strings.HasPrefix(line, "outside ") {
+	if command, _, _ := strings.Cut(line, " "); command == "seal" || command == "sealed-pdf" || command == "outside" {
 		fmt.Fprintln(b, line)
 		return nil
 	}
 
 	if strings.HasPrefix(line, "curl ") {
+		if strings.Contains(line, "| jq ") {
+			fmt.Fprintln(b, "need jq")
+		}
+
 		fmt.Fprintf(b, "need curl\ncode %s sh -c '%s'\n", code, strings.ReplaceAll(line, "'", "''"))
 		return nil
 	}

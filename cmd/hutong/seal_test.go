@@ -97,8 +97,8 @@ func holderOf(ts *testscript.TestScript, protector keyfile.Protector, province, 
 	return ofdtest.Holder{Certificate: listed[0], Key: key}
 }
 
-// bareOFD is the script command bare-ofd OUT PROVINCE SIGNER [NAME VALUE]…. It writes an OFD
-// without an identifier that SIGNER signs.
+// bareOFD is the script command bare-ofd OUT PROVINCE SIGNER [-tags] [NAME VALUE]…. It writes an OFD
+// without an identifier that SIGNER signs. The fields are metadata, or custom tags with -tags.
 func bareOFD(ts *testscript.TestScript, _ bool, args []string) {
 	protector := protectorOf(ts)
 	t := fatal{ts}
@@ -109,7 +109,14 @@ func bareOFD(ts *testscript.TestScript, _ bool, args []string) {
 		Signer: holderOf(ts, protector, args[1], args[2]),
 		Time:   trust.TimeOf(time.Now()),
 	}
-	document := ofdtest.Document(append([]string{"producer", args[0]}, args[3:]...)...)
+
+	var document ofdtest.Files
+	if len(args) > 3 && args[3] == "-tags" {
+		document = ofdtest.Document("producer", args[0]).WithTags(args[4:]...)
+	} else {
+		document = ofdtest.Document(append([]string{"producer", args[0]}, args[3:]...)...)
+	}
+
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), document.Sign(t, ofdtest.Signing{Value: value}).Zip(t), 0o600))
 }
 

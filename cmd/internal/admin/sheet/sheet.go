@@ -39,6 +39,11 @@ type Column struct {
 	Optional bool // if it is absent, its cells are empty
 }
 
+func (c Column) hasName(name string) bool {
+	name = strings.TrimSpace(name)
+	return strings.EqualFold(name, c.EN) || strings.EqualFold(name, c.ZH)
+}
+
 // A Row is a row of a spreadsheet.
 type Row struct {
 	Number  int               // as the program shows it, from 1
@@ -96,12 +101,11 @@ func decode(file []byte) (string, error) {
 	return strings.TrimPrefix(text, ByteOrderMark), nil
 }
 
-// Read returns up to maxRows rows below the header. It accepts commas, semicolons or tabs, and
-// ignores unknown columns.
-func Read(file []byte, columns []Column, maxRows int) (records []Row, err error) {
+// readHeader returns the first row of a file, and a reader of the other rows.
+func readHeader(file []byte) ([]string, *csv.Reader, error) {
 	text, err := decode(file)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 
 	first, _, _ := strings.Cut(text, "\n")
@@ -113,7 +117,45 @@ func Read(file []byte, columns []Column, maxRows int) (records []Row, err error)
 
 	header, err := r.Read()
 	if err != nil {
-		return nil, fmt.Errorf("reading the names of the columns: %w", err)
+		return nil, nil, fmt.Errorf("reading the names of the columns: %w", err)
+	}
+
+	return header, r, nil
+}
+
+// HasColumn reports whether file is a spreadsheet with the given column.
+func HasColumn(file []byte, column Column) bool {
+	header, _, err := readHeader(file)
+	return err == nil && slices.ContainsFunc(header, column.hasName)
+}
+
+// ReadStrict is like Read, but rejects unknown columns, so that a misspelt optional column is noticed.
+func ReadStrict(file []byte, columns []Column, maxRows int) ([]Row, error) {
+	header, _, err := readHeader(file)
+	if err != nil {
+		return nil, err
+	}
+
+	var names []string
+	for _, c := range columns {
+		names = append(names, c.EN)
+	}
+
+	for i, name := range header {
+		if name != "" && !slices.ContainsFunc(columns, func(c Column) bool { return c.hasName(name) }) {
+			return nil, fmt.Errorf("column %d has an unknown name; valid names: %s", i+1, strings.Join(names, " "))
+		}
+	}
+
+	return Read(file, columns, maxRows)
+}
+
+// Read returns up to maxRows rows below the header. It accepts commas, semicolons or tabs, and
+// ignores unknown columns.
+func Read(file []byte, columns []Column, maxRows int) (records []Row, err error) {
+	header, r, err := readHeader(file)
+	if err != nil {
+		return nil, err
 	}
 
 	at, err := findColumns(header, columns)
@@ -152,17 +194,12 @@ func Read(file []byte, columns []Column, maxRows int) (records []Row, err error)
 func findColumns(header []string, columns []Column) (map[string]int, error) {
 	at := map[string]int{}
 	for _, c := range columns {
-		named := func(name string) bool {
-			name = strings.TrimSpace(name)
-			return strings.EqualFold(name, c.EN) || strings.EqualFold(name, c.ZH)
-		}
-
-		i := slices.IndexFunc(header, named)
+		i := slices.IndexFunc(header, c.hasName)
 		if i < 0 && c.Optional {
 			continue
 		}
 
-		if i < 0 || slices.ContainsFunc(header[i+1:], named) {
+		if i < 0 || slices.ContainsFunc(header[i+1:], c.hasName) {
 			return nil, fmt.Errorf("%w: %s (%s)", ErrColumn, c.EN, c.ZH)
 		}
 

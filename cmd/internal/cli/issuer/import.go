@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
+	"github.com/hutong-project/hutong/cmd/internal/admin/sheet"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
@@ -17,30 +18,44 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
+type importFlags struct {
+	yes             bool
+	doubtsNode      string
+	doubtsTokenFile string
+}
+
 func issuerImport() *cobra.Command {
 	c := cli.Command(
 		"import FILE…",
 		cobra.MinimumNArgs(1),
-		"Import CRLs of the authority's CA, or the national list of ended seals",
+		"Import a spreadsheet of statuses, CRLs of the authority's CA, or the national list of ended seals",
 	)
-	c.Long = `A CRL is DER, PEM or base64. Its CA must be one of the authority's anchors or must have certified one.
+	c.Long = `A spreadsheet of statuses is CSV with identifier or handle, status, and optionally reason, sourceCode, effective and successor.
+It cannot reinstate: valid is accepted only in the output of hutong issuer show --doubts, for a subject that is still in doubt.
+A CRL is DER, PEM or base64. Its CA must be one of the authority's anchors or must have certified one.
 A list of seals is a JSON array or CSV with sealCode, sealName, revocationTime and optionally invalidType. A seal without invalidType counts as lost.
 The command logs what the status log lacks, so it may be repeated after an interruption or with a longer list.`
-	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
+	flags := new(importFlags)
+	c.Flags().BoolVar(&flags.yes, "yes", false, "do not ask for confirmation")
+	c.Flags().StringVar(&flags.doubtsNode, "doubts-node", "", "the other province's node that listed the doubts")
+	c.Flags().StringVar(&flags.doubtsTokenFile, "doubts-token-file", "", "file with an access token for --doubts-node")
 	operatorFlag(c)
 	return withAuthority(c, func(s *sender, files []string) error {
 		crls := make([]*certs.CRL, len(files))
 		for i, file := range files { // read all files before the first import
-			var seals []authority.EndedSeal
-			var err error
-			crls[i], seals, err = readImport(file)
+			content, err := readImport(file)
 			switch {
 			case err != nil:
 				return fmt.Errorf("%s: %w", file, err)
-			case crls[i] == nil && len(files) > 1:
-				return fmt.Errorf("%s is a list of seals; import it by itself", file)
-			case crls[i] == nil:
-				return s.importSeals(c, seals, *yes)
+			case content.crl != nil:
+				crls[i] = content.crl
+			case len(files) > 1:
+				return fmt.Errorf("%s is not a CRL; import it by itself", file)
+			case content.statuses != nil:
+				importer := statusImport{sender: s, c: c, flags: flags}
+				return importer.run(content.statuses)
+			default:
+				return s.importSeals(c, content.seals, flags.yes)
 			}
 		}
 
@@ -150,29 +165,41 @@ func importCRL(c *cobra.Command, n *client.Client, token string, crl *certs.CRL)
 	}
 }
 
-// readImport reads a CRL, or else a list of seals.
-func readImport(file string) (*certs.CRL, []authority.EndedSeal, error) {
+// importContent is the content of a file to import. At most one field is set.
+type importContent struct {
+	crl      *certs.CRL
+	seals    []authority.EndedSeal
+	statuses []*statusRow
+}
+
+// readImport reads a file, and detects its type from the content.
+func readImport(file string) (content importContent, _ error) {
 	data, err := readBounded(file, max(2*certs.MaxCRLSize, authority.MaxSealList)) // base64 adds a third
 	if err != nil {
-		return nil, nil, err
+		return content, err
 	}
 
 	der, err := certs.CRLFromFile(data)
 	if err != nil {
-		return nil, nil, err
+		return content, err
 	}
 
 	if len(der) > 1 && der[0] == 0x30 && der[1] >= 0x80 { // a long SEQUENCE; no text starts like this
-		crl, err := certs.ParseCRL(der)
-		return crl, nil, err
+		content.crl, err = certs.ParseCRL(der)
+		return content, err
 	}
 
-	seals, err := authority.ReadSealList(data)
-	if err != nil {
-		return nil, nil, fmt.Errorf("it is neither a CRL nor a list of seals: %w", err)
+	content.seals, err = authority.ReadSealList(data)
+	if err == nil {
+		return content, nil
 	}
 
-	return nil, seals, nil
+	if !sheet.HasColumn(data, statusColumn) {
+		return content, fmt.Errorf("it is not CSV with a column status, and neither a CRL nor a list of seals: %w", err)
+	}
+
+	content.statuses, err = readStatusSheet(data)
+	return content, err
 }
 
 // readBounded reads a file of at most limit bytes.

@@ -97,7 +97,7 @@ suspend (停用) lasts until reinstate. end (注销) takes a seal out of use in 
 			)
 		}
 
-		out := sealOutput{Events: len(events)}
+		out := submitOutput{Events: len(events)}
 		if err := s.submit(c.Context(), events, previews, &out); err != nil {
 			return err
 		}

@@ -21,7 +21,7 @@ func (s *sender) importSeals(c *cobra.Command, rows []authority.EndedSeal, yes b
 	}
 
 	s.warnUnlessSealMaker()
-	var out sealOutput
+	var out submitOutput
 	events, previews, untyped, err := s.newEndings(c, rows, &out)
 	if err != nil {
 		return err
@@ -58,7 +58,7 @@ func (s *sender) importSeals(c *cobra.Command, rows []authority.EndedSeal, yes b
 func (s *sender) newEndings(
 	c *cobra.Command,
 	rows []authority.EndedSeal,
-	out *sealOutput,
+	out *submitOutput,
 ) (events []statuslog.Event, previews []api.EventPreview, untyped int, _ error) {
 	reject := func(row int, why any) {
 		out.BadRows = append(out.BadRows, row)

@@ -34,11 +34,15 @@ func (s *sender) request(events []statuslog.Event) api.Events {
 
 // preview returns what each of at most statuslog.MaxEvents events would do.
 func (s *sender) preview(ctx context.Context, events []statuslog.Event) ([]api.EventPreview, error) {
+	return s.previewRequest(ctx, s.withDigests(s.request(events)))
+}
+
+func (s *sender) previewRequest(ctx context.Context, request api.Events) ([]api.EventPreview, error) {
 	previews, err := whileBusy(ctx, s.notices, func() ([]api.EventPreview, error) {
-		return s.node.Preview(ctx, s.token, s.withDigests(s.request(events)))
+		return s.node.Preview(ctx, s.token, request)
 	})
-	if err == nil && len(previews) != len(events) {
-		err = fmt.Errorf("the node previewed %d of %d events", len(previews), len(events))
+	if err == nil && len(previews) != len(request.Events) {
+		err = fmt.Errorf("the node previewed %d of %d events", len(previews), len(request.Events))
 	}
 
 	return previews, err
@@ -55,7 +59,7 @@ func (s *sender) submit(
 	ctx context.Context,
 	events []statuslog.Event,
 	previews []api.EventPreview,
-	out *sealOutput,
+	out *submitOutput,
 ) error {
 	sent, err := s.pushOrPropose(ctx, events, previews)
 	switch {
@@ -70,7 +74,7 @@ func (s *sender) submit(
 	return nil
 }
 
-type sealOutput struct {
+type submitOutput struct {
 	Events    int            `json:"events"`             // sent or proposed
 	Known     int            `json:"known,omitzero"`     // rows that the log already had
 	BadRows   []int          `json:"badRows,omitzero"`   // not sent
@@ -78,7 +82,7 @@ type sealOutput struct {
 	Proposals []trust.Digest `json:"proposals,omitzero"` // instead of receipts, if a second officer must approve
 }
 
-func (out *sealOutput) emit(c *cobra.Command) error {
+func (out *submitOutput) emit(c *cobra.Command) error {
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		for _, r := range out.Receipts {
 			w.Printf("%d events: batch %d is at position %d of the status log of %s\n",

@@ -2,6 +2,7 @@ package issuer
 
 import (
 	"cmp"
+	"context"
 	"encoding/csv"
 	"errors"
 	"maps"
@@ -53,7 +54,7 @@ genuine rows, change the others to valid, and send the file. After a new epoch, 
 	doubts := c.Flags().Bool(
 		"doubts",
 		false,
-		"print the statuses that are in doubt, as a CSV file for hutong issuer sync",
+		"print the statuses that are in doubt, as a CSV file for hutong issuer import",
 	)
 	disown := c.Flags().Bool(
 		"disown",
@@ -157,15 +158,22 @@ func (out showOutput) print(w i18n.Printer) {
 	}
 }
 
-// printDoubts prints the authority's statuses that are in doubt at a node, as CSV.
-func printDoubts(c *cobra.Command, n *client.Client, token string, a *authority.Authority, disown bool) error {
+func doubtKey(kind string, subject trust.Subject) string { return kind + subject.String() }
+
+// readDoubts returns the authority's statuses that are in doubt at a node, by doubtKey.
+func readDoubts(
+	ctx context.Context,
+	n *client.Client,
+	token string,
+	a *authority.Authority,
+) (map[string]api.Change, error) {
 	feed := client.Feed{Client: n, Token: token, Province: a.Province, OnlyDoubts: true}
 	doubts := map[string]api.Change{}
 	var err error
 	for page := (api.Page{More: true}); page.More; {
-		page, err = feed.Page(c.Context(), page.Next, 0)
+		page, err = feed.Page(ctx, page.Next, 0)
 		if err != nil {
-			return err
+			return nil, err
 		}
 
 		if page.Reset != "" {
@@ -173,7 +181,7 @@ func printDoubts(c *cobra.Command, n *client.Client, token string, a *authority.
 		}
 
 		for _, change := range page.Changes {
-			key := change.Kind + change.Subject.String()
+			key := doubtKey(change.Kind, change.Subject)
 			switch {
 			case change.Authority != a.Authority:
 			case !change.InDoubtAfter.IsZero():
@@ -184,6 +192,16 @@ func printDoubts(c *cobra.Command, n *client.Client, token string, a *authority.
 				doubts[key] = change
 			}
 		}
+	}
+
+	return doubts, nil
+}
+
+// printDoubts prints the result of readDoubts as CSV.
+func printDoubts(c *cobra.Command, n *client.Client, token string, a *authority.Authority, disown bool) error {
+	doubts, err := readDoubts(c.Context(), n, token, a)
+	if err != nil {
+		return err
 	}
 
 	rows := [][]string{{"kind", "subject", "status", "effective", "expires"}}
