@@ -46,7 +46,7 @@ type Officer struct {
 	_       struct{} `cbor:",toarray"`
 	Name    string
 	Person  []trust.Digest // two officers who share one of these are one person
-	Machine bool
+	Machine bool           // a program: it cannot approve, and its open proposals cap the issuer heartbeat
 }
 
 // Is reports whether o and other are one person.

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/access/session"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -44,6 +45,14 @@ func (h *Handler) propose(c *route.Call) error {
 	ch, err := h.proposedChange(c, in, q.Key)
 	if err != nil {
 		return err
+	}
+
+	// The cluster caps the issuer heartbeat while a program's proposal is open. A connector is exempt,
+	// because it withholds the heartbeat itself when it must. The exemption travels in the command,
+	// so replicas of every release apply it alike.
+	isFromConnector := func(e statuslog.Event) bool { return statement.IsFromConnector(e.SourceCode) }
+	if slices.ContainsFunc(ch.events, isFromConnector) {
+		q.Officer.Machine = false
 	}
 
 	q.Events = ch.events
