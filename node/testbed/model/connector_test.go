@@ -48,16 +48,18 @@ func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error)
 	for l, row := range t.rows {
 		r := rows.Row{Dated: true}
 		if l.truth.File {
-			r.Fields[rows.Content] = string(l.forms[0].data)
+			r.Fields[rows.Licence] = l.truth.Licence
+			r.Fields[rows.Path] = l.exportFile()
 		} else {
 			r.Fields[rows.Identifier] = l.identifier
 			r.Fields[rows.Handle] = l.handleText()
 		}
 
 		if l.file != nil {
-			r.Fields[rows.Content] = string(l.file.forms[0].data)
+			r.Fields[rows.Path] = l.file.exportFile()
 		}
 
+		r.Fields[rows.Expires] = "长期"
 		if row.Expires != 0 {
 			r.Fields[rows.Expires] = time.Unix(row.Expires, 0).Format(time.RFC3339)
 		}
@@ -74,6 +76,13 @@ func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error)
 	}
 
 	return rows.Result{AsOf: time.Now()}, nil
+}
+
+// exportFile writes the sealed file of l to the disk, and returns its path.
+func (l *licence) exportFile() string {
+	path := filepath.Join(l.home().dir, l.signed.String()+".pdf")
+	check(os.WriteFile(path, l.forms[0].data, 0o600))
+	return path
 }
 
 // fitsTable reports whether l can have a row, and a connector can run now. A file that shows a

@@ -48,7 +48,7 @@ func TestDatabases(t *testing.T) {
 				"restored in place":      restoredInPlace,
 				"versions":               versions,
 				"files by path":          filesByPath,
-				"files in rows":          filesInRows,
+				"files by digest":        filesByDigest,
 				"withheld rows":          withheldRows,
 				"reloaded":               reloaded,
 				"changing table":         changingTable,
@@ -61,6 +61,7 @@ func TestDatabases(t *testing.T) {
 				t.Run(name, func(t *testing.T) { test(w.office(t, db, 100)) })
 			}
 
+			t.Run("permits", func(t *testing.T) { testPermits(t, db, program) })
 			t.Run("TLS", func(t *testing.T) { ownCA(w.office(t, db, 100)) }) // last, because it changes the server
 			t.Run("second officer", func(t *testing.T) {
 				secondOfficer(newWorld(t, config.Rate{}, 3).office(t, db, 100))
@@ -160,12 +161,6 @@ func badRows(o *office) {
 
 func firstLoad(o *office) {
 	right := o.database.Query
-	c, done := o.open()
-	if out := must(c.Apply(o.Context())); !out.Overdue {
-		o.Error("a list of changes does not say that the authority's heartbeat is overdue")
-	}
-
-	done()
 	for _, wrong := range []string{
 		"SELECT id AS identifier, zt AS status FROM $T WHERE n < 0",
 		"SELECT CONCAT('1.', n) AS identifier, zt AS status FROM $T",

@@ -16,6 +16,7 @@
 //     "other" (see decide).
 //   - A row lifts a suspension only if it became valid after the suspension (see mayReplace).
 //   - A final status, such as revoked, is never lifted.
+//   - A missing expiry date never means permanent.
 //   - An unusually large change is held until a person confirms it (see limitChanges).
 //   - A source that returns only some of its rows is an error.
 //   - What another source of the authority has stated is protected like a person's statement.

@@ -71,8 +71,10 @@ func filesByPath(o *office) {
 	write(3, twice.Data)
 	write(4, slices.Concat(files[4].Data, []byte("%later\n")))
 	write(5, pdftest.Alter(files[5].Data))
-	o.database.Query = fmt.Sprintf("SELECT CONCAT('%s/', n) AS file, zt AS status, changed FROM %s WHERE n < 7",
-		dir, o.table)
+	o.database.Query = fmt.Sprintf(
+		"SELECT n AS licence, CONCAT('%s/', n) AS file, '长期' AS expires, zt AS status, changed FROM %s WHERE n < 7",
+		dir, o.table,
+	)
 	o.set("暂扣", "n = 6")
 	o.once(5, false)
 	o.wantVerdict("valid", files[0], files[1], files[2], twice)
@@ -100,25 +102,17 @@ func filesByPath(o *office) {
 	}
 }
 
-// filesInRows has a column of bytes, one of digests, and an end that changes.
-func filesInRows(o *office) {
-	kind := "bytea"
-	literal := `'\x%x'`
-	if o.mySQL() {
-		kind = "longblob"
-		literal = "x'%x'"
-	}
-
-	o.sql("ALTER TABLE $T ADD pdf %s, ADD sm3 varchar(200), ADD ends varchar(20)", kind)
+// filesByDigest has a column of digests, and an expiry date that changes.
+func filesByDigest(o *office) {
+	o.sql("ALTER TABLE $T ADD sm3 varchar(200), ADD ends varchar(20) DEFAULT 'never'")
 	files := []pdfbuild.File{o.pdf(0), o.pdf(1), o.pdf(2), o.pdf(3)}
-	for n, f := range files[:3] {
-		o.sql("UPDATE $T SET pdf = "+literal+" WHERE n = %d", f.Data, n)
+	for n, f := range files {
+		from, to := pdftest.Gap(f.Data)
+		o.sql("UPDATE $T SET sm3 = 'range:%s' WHERE n = %d", trust.Digest(sm3.Sum(f.Data[:from], f.Data[to:])), n)
 	}
 
-	from, to := pdftest.Gap(files[3].Data)
-	o.sql("UPDATE $T SET sm3 = '%s' WHERE n = 3", trust.Digest(sm3.Sum(files[3].Data[:from], files[3].Data[to:])))
 	o.sql("UPDATE $T SET ends = '2020-01-01' WHERE n = 2")
-	o.database.Query = "SELECT id AS identifier, pdf AS content, sm3 AS digest, ends AS expires, zt AS status, changed FROM " +
+	o.database.Query = "SELECT id AS identifier, sm3 AS digest, ends AS expires, zt AS status, changed FROM " +
 		o.table + " WHERE n < 4"
 	o.once(8, false) // each file is affirmed, and each licence is pinned or has ended
 	o.wantVerdict("valid", files[0], files[1], files[3])

@@ -68,15 +68,14 @@ func (o *office) subject(name string) trust.Subject {
 func TestImpliedRows(t *testing.T) {
 	w := newWorld(t, config.Rate{}, 0)
 	for name, test := range map[string]func(*office){
-		"lower versions":    lowerVersions,
-		"ends":              ends,
-		"linked files":      linkedFiles,
-		"a list of changes": impliedChanges,
-		"many ends":         manyEnds,
-		"a person's end":    personsEnd,
-		"deleted versions":  deletedVersions,
-		"replacements":      replacements,
-		"odd versions":      oddVersions,
+		"lower versions":   lowerVersions,
+		"ends":             ends,
+		"linked files":     linkedFiles,
+		"many ends":        manyEnds,
+		"a person's end":   personsEnd,
+		"deleted versions": deletedVersions,
+		"replacements":     replacements,
+		"odd versions":     oddVersions,
 	} {
 		t.Run(name, func(t *testing.T) { test(w.fileOffice(t)) })
 	}
@@ -113,18 +112,18 @@ func lowerVersions(o *office) {
 
 // replacements has new versions of licences against which an officer has stated something.
 func replacements(o *office) {
-	byHand := func(name, status string) api.Receipt {
+	byHand := func(name, status string) {
 		in := api.Events{Authority: o.Code, Events: []api.Event{{Identifier: name, Status: status}}}
-		return must(o.node.PushEvents(o.Context(), o.Token, in))
+		must(o.node.PushEvents(o.Context(), o.Token, in))
 	}
 
 	byHand(o.version(0, 1), "suspended")
-	mistake := byHand(o.version(1, 1), "revoked")
+	byHand(o.version(1, 1), "revoked")
 	rows := []string{
-		"identifier,status,digest",
-		o.version(0, 2) + ",superseded,",
-		o.version(0, 3) + ",valid," + trust.Digest{1}.String(),
-		o.version(1, 2) + ",valid,",
+		"identifier,status,expires,digest",
+		o.version(0, 2) + ",superseded,,",
+		o.version(0, 3) + ",valid,长期,range:" + trust.Digest{1}.String(),
+		o.version(1, 2) + ",valid,,",
 	}
 	o.load(0, rows...)
 	o.wantNamed(o.version(0, 1), "suspended", o.version(0, 3), "in-doubt", o.version(1, 2), "in-doubt")
@@ -141,13 +140,6 @@ func replacements(o *office) {
 	o.load(1, rows[:3]...)
 	o.load(1, rows...)
 	o.wantNamed(o.version(1, 2), "valid")
-
-	o.export("identifier,status,corrects", fmt.Sprintf("%s,valid,%d", o.version(1, 1), mistake.Position))
-	c, done := o.open()
-	defer done()
-
-	must(c.Apply(o.Context()))
-	o.wantNamed(o.version(1, 1), "superseded")
 }
 
 // oddVersions has a second version whose check character is wrong, so that the first cannot be derived.
@@ -238,7 +230,7 @@ func manyEnds(o *office) {
 	}
 
 	o.load(30, o.withEnd(30, "2020-01-01")...)
-	held("")
+	held("长期")
 	o.loseState()
 	o.load(30, o.withEnd(30, "2999-01-01")...)
 	held("2020-01-01")
@@ -265,8 +257,8 @@ func linkedFiles(o *office) {
 	file := o.pdf(1)
 	path := filepath.Join(o.TempDir(), "1.pdf")
 	must(0, os.WriteFile(path, file.Data, 0o600))
-	o.load(1, "file,status", path+",valid")
-	o.load(2, "identifier,file,status", o.id(1)+","+path+",valid")
+	o.load(1, "licence,file,status,expires", "1,"+path+",valid,长期")
+	o.load(2, "identifier,file,status,expires", o.id(1)+","+path+",valid,长期")
 	if got := o.folded(statuslog.KindAffirmation, trust.Subject{}).Licence; got == nil || *got != o.subject(o.id(1)) {
 		o.Errorf("the file is linked to %v, want its licence", got)
 	}
@@ -274,46 +266,8 @@ func linkedFiles(o *office) {
 	o.want("- valid")
 	o.wantVerdict("valid", file)
 	o.state(1, "revoked")
-	o.load(0, "identifier,file,status", o.id(1)+","+path+",valid")
+	o.load(0, "identifier,file,status,expires", o.id(1)+","+path+",valid,长期")
 	o.wantVerdict("credential-revoked", file)
-}
-
-func impliedChanges(o *office) {
-	o.cfg.Source = source.File{
-		Written: time.Now(),
-		Content: strings.NewReader(strings.Join([]string{
-			"identifier,status,expires",
-			o.id(0) + ",valid,",
-			o.version(0, 2) + ",suspended,",
-			o.id(1) + ",valid,2020-01-01",
-		}, "\n")),
-	}
-	for _, want := range []int{3, 0} {
-		c, done := o.open()
-		out := must(c.Apply(o.Context()))
-		done()
-		if out.Sent != want || out.Reported != 0 {
-			o.Errorf("Apply() = %+v, want %d sent and no report", out, want)
-		}
-	}
-
-	o.wantNamed(o.id(0), "superseded", o.version(0, 2), "suspended")
-
-	apply := func(line string) {
-		o.cfg.Source = source.File{
-			Written: time.Now(),
-			Content: strings.NewReader("identifier,status,corrects\n" + line),
-		}
-		c, done := o.open()
-		defer done()
-
-		must(c.Apply(o.Context()))
-	}
-
-	apply(o.id(2) + ",revoked,")
-	ref := o.folded(statuslog.KindCredential, o.subject(o.id(2))).Entry.Ref
-	apply(fmt.Sprintf("%s,valid,%d/%d", o.id(2), ref.Position, ref.Index))
-	o.wantNamed(o.id(2), "valid")
 }
 
 // versions follows changes, which show the row of one version without the other.

@@ -1,13 +1,16 @@
 package connector
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // Which rows renew a licence or a file, and which only look as if they did.
@@ -16,12 +19,13 @@ func TestJSONWithoutTheMemberRenewsNothing(t *testing.T) {
 	n := newNodeless(t)
 	for _, step := range []struct{ member, want string }{
 		{`,"expires":"2020-01-01"`, "valid+end"},
-		{``, ""},
-		{`,"expires":null`, "valid+end"},
+		{``, "[bad-time]"},
+		{`,"expires":null`, "[bad-time]"},
+		{`,"expires":"长期"`, "valid+end"},
 	} {
 		line := `{"handle":"000102030405060708090a0b0c0d0e0f","status":"valid"` + step.member + "}"
 		file := source.File{Content: strings.NewReader(line), Written: time.Now()}
-		if got := n.load(file, false); got != step.want {
+		if got := n.load(file); got != step.want {
 			t.Fatalf("load(%s) = %q, want %q", line, got, step.want)
 		}
 	}
@@ -30,79 +34,46 @@ func TestJSONWithoutTheMemberRenewsNothing(t *testing.T) {
 func TestATableExtendsAPersonsEndAfterShowingIt(t *testing.T) {
 	stories{
 		"its own end is edited": {
-			{"list a,valid,2020-01-01", "valid+end"},
+			{"officer a,valid,2020-01-01", "valid+end"},
 			{"a,valid,2998-01-01", "[by-person]"},
 			{"a,valid,2997-01-01", "[by-person]"},
 			{"a,valid,2997-01-02", "[by-person]"},
 		},
 		"it has shown the same end": {
-			{"list a,valid,2998-01-01", "valid+end"},
+			{"officer a,valid,2998-01-01", "valid+end"},
 			{"a,valid,2998-01-01", ""},
 			{"a,valid,2999-01-01", "valid+end"},
 		},
 		"it has shown a later end that has passed too": {
-			{"list a,valid,2020-01-01", "valid+end"},
+			{"officer a,valid,2020-01-01", "valid+end"},
 			{"a,valid,2020-01-02", ""},
 			{"a,valid,2999-01-01", "valid+end"},
 		},
 		"a person agrees with the table": {
-			{"list a,valid,2020-01-01", "valid+end"},
+			{"officer a,valid,2020-01-01", "valid+end"},
 			{"a,valid,2998-01-01", "[by-person]"},
-			{"list a,valid,2998-01-01", "valid+end"},
+			{"officer a,valid,2998-01-01", "valid+end"},
 			{"a,valid,2998-01-01", ""},
 			{"a,valid,2999-01-01", "valid+end"},
 		},
 	}.run(t, "expires")
 }
 
-// An officer may keep one spreadsheet, add rows to it, and apply all of it again.
-func TestAListThatIsSavedAgainRenewsNothing(t *testing.T) {
-	present := trust.TimeOf(time.Now().Add(clockSlack)).String() // not before the earlier steps
-	file := "list ?,valid," + trust.Digest{1}.String()
-	stories{
-		"a licence": {
-			{"list a,valid,,2999-01-01", "valid+end"},
-			{"list a,valid,,2020-01-01", "valid+end"},
-			{"list a,valid,,2999-01-01", "[older]"},
-			{"list a,valid,,长期,2019-01-01", "[older]"},
-			{"list a,valid,,2999-01-01," + present, "valid+end"},
-		},
-		"a file": {
-			{file + ",2999-01-01", "affirmation-valid+end"},
-			{file + ",2020-01-01", "affirmation-valid+end"},
-			{file + ",2999-01-01", "[older]"},
-			{file + ",长期,2019-01-01", "[older]"},
-			{file + ",2999-01-01," + present, "affirmation-valid+end"},
-		},
-	}.run(t, "digest", "expires", "effective")
-}
-
 func TestANewRevisionKeepsTheTermsOfItsFile(t *testing.T) {
-	first := ",valid," + trust.Digest{1}.String()
-	second := first + "+" + trust.Digest{2}.String()
+	first := ",valid," + rangeText(1)
+	second := first + "+" + rangeText(2)
 	ended := "?" + first + ",2020-01-01"
 	renewed := "?" + second + ",2999-01-01"
 	for name, c := range map[string]struct {
 		steps           []string
 		expired, linked bool
 	}{
-		"a list has no end":     {steps: []string{ended, "list ?" + second}, expired: true},
-		"a list has a new end":  {steps: []string{ended, "list " + renewed}},
-		"a list lifts the end":  {steps: []string{ended, "list ?" + second + ",长期"}},
-		"a list has no licence": {steps: []string{"a" + first, "list ?" + second}, linked: true},
-		"a table lifts its end": {steps: []string{ended, "?" + second}},
-		"a table has no end":    {steps: []string{"list " + ended, "?" + second}, expired: true},
-		"an old row is applied twice": {
-			steps:   []string{"list ?" + first + ",2999-01-01", "list " + ended, "list " + renewed},
-			expired: true,
-		},
-		"a table repeats a person's end and empties it": {
-			steps:   []string{"list " + ended, "?" + second + ",2020-01-01", "?" + second},
-			expired: true,
-		},
-		"a table renews it": {steps: []string{"list " + ended, ended, renewed}},
+		"a table lifts its end":        {steps: []string{ended, "?" + second + ",长期"}},
+		"a key replaces no identifier": {steps: []string{"a" + first + ",长期", renewed}, linked: true},
+		"a table says permanent":       {steps: []string{"officer " + ended, "?" + second + ",长期"}, expired: true},
+		"a table renews it":            {steps: []string{"officer " + ended, ended, renewed}},
 		"a table has not shown a person's end": {
-			steps:   []string{"list " + ended, "?" + first + ",2999-01-01", renewed},
+			steps:   []string{"officer " + ended, "?" + first + ",2999-01-01", renewed},
 			expired: true,
 		},
 	} {
@@ -125,7 +96,8 @@ func TestANewRevisionKeepsTheTermsOfItsFile(t *testing.T) {
 			h := v.historyOf(statuslog.KindAffirmation, n.authority.keys[0].File(trust.Digest{2}))
 			got := h.state().At(trust.TimeOf(time.Now()) + 2)
 			expired := got.Status == statuslog.StatusExpired
-			linked := got.Licence != nil
+			id := trusttest.Must(identifier.NewLicence(licenceType, own, fmt.Sprint('a'), 1)).Text()
+			linked := got.Licence != nil && *got.Licence == n.authority.keys[0].Subject(id)
 			if got.Entry == nil || expired != c.expired || linked != c.linked {
 				t.Errorf("the revision is %+v, want it affirmed, expired: %t, linked: %t", got, c.expired, c.linked)
 			}
@@ -134,8 +106,8 @@ func TestANewRevisionKeepsTheTermsOfItsFile(t *testing.T) {
 }
 
 func TestAnEarlierRevisionEndsWithItsFile(t *testing.T) {
-	first := ",valid," + trust.Digest{1}.String()
-	second := first + "+" + trust.Digest{2}.String()
+	first := ",valid," + rangeText(1)
+	second := first + "+" + rangeText(2)
 	const one = "affirmation-valid+end"
 	const both = one + " " + one
 	stories{
@@ -146,10 +118,10 @@ func TestAnEarlierRevisionEndsWithItsFile(t *testing.T) {
 			{"?" + second + ",2020-01-01", both},
 			{"?" + second + ",2020-01-01", ""},
 		},
-		"a list gives the first end": {
-			{"list ?" + first, "affirmation-valid"},
-			{"list ?" + second + ",2020-01-01", both},
-			{"list ?" + second + ",2020-01-01", ""},
+		"it was permanent": {
+			{"?" + first + ",长期", "affirmation-valid"},
+			{"?" + second + ",2020-01-01", both},
+			{"?" + second + ",2020-01-01", ""},
 		},
 		"it is not renewed": {
 			{"?" + first + ",2020-01-01", one},
@@ -160,10 +132,8 @@ func TestAnEarlierRevisionEndsWithItsFile(t *testing.T) {
 			{"?" + second + ",2999-01-01", one},
 			{"?" + second + ",2020-01-01", one},
 		},
-		"it gets the licence and keeps its end": {
-			{"?" + first + ",2998-01-01", one},
-			{"a" + second, "affirmation-valid " + one + " valid"},
-			{"a" + second, ""},
+		"its own row has no date, and the later one is permanent": {
+			{"?" + first + ", ?" + second + ",长期", "affirmation-valid [bad-time]"},
 		},
 		"its own row in a table keeps its end": {
 			{"?" + first + ",2020-01-01", one},
@@ -174,29 +144,25 @@ func TestAnEarlierRevisionEndsWithItsFile(t *testing.T) {
 			{"?" + first + ",2999-01-01 ?" + second + ",2020-01-01", both},
 			{"?" + second + ",2020-01-01 ?" + first + ",2999-01-01", ""},
 		},
-		"its own row in a list shortens it": {
-			{"list ?" + first + ",2999-01-01", one},
-			{"list ?" + first + ",2997-01-01 ?" + second + ",2999-01-01", both},
-		},
-		"its own row in a list has no end": {
-			{"list ?" + first + ",2997-01-01", one},
-			{"list ?" + second + ",2999-01-01 ?" + first + ",", one},
-			{"list ?" + second + ",2020-01-01 ?" + first + ",", both},
+		"its own row has no date": {
+			{"?" + first + ",2997-01-01", one},
+			{"?" + second + ",2999-01-01 ?" + first + ",", one + " [bad-time]"},
+			{"?" + second + ",2020-01-01 ?" + first + ",", both + " [bad-time]"},
 		},
 		"it keeps its own licence": {
-			{"list a" + first, "affirmation-valid valid"},
-			{"list b" + second, "affirmation-valid valid"},
+			{"a" + first + ",长期", "affirmation-valid valid"},
+			{"a,valid b" + second + ",长期", "affirmation-valid valid"},
 		},
 	}.run(t, "digest", "expires")
 }
 
 func TestANewRevisionCannotLeaveARevokedLicence(t *testing.T) {
-	first := trust.Digest{1}.String()
+	first := rangeText(1)
 	stories{
 		"it is reported and not affirmed": {
-			{"a,valid," + first, "affirmation-valid valid"},
-			{"list a,revoked", "revoked"},
-			{"list b,valid," + first + "+" + trust.Digest{2}.String(), "valid [by-person]"},
+			{"a,valid,长期," + first, "affirmation-valid valid"},
+			{"officer a,revoked", "revoked"},
+			{"b,valid,长期," + first + "+" + rangeText(2), "valid [by-person]"},
 		},
-	}.run(t, "digest")
+	}.run(t, "expires", "digest")
 }

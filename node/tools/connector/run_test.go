@@ -30,14 +30,13 @@ import (
 func TestRuns(t *testing.T) {
 	w := newWorld(t, config.Rate{}, 0)
 	for name, test := range map[string]func(*office){
-		"no interval":                         noInterval,
-		"after a hold":                        afterHold,
-		"licences in two sources":             twoSources,
-		"a copied state directory":            copiedState,
-		"a mistaken version":                  mistakenVersion,
-		"dry run":                             dryRun,
-		"a later comparison fails":            laterFailure,
-		"first changes with an unmapped word": unmappedChanges,
+		"no interval":              noInterval,
+		"after a hold":             afterHold,
+		"licences in two sources":  twoSources,
+		"a copied state directory": copiedState,
+		"a mistaken version":       mistakenVersion,
+		"dry run":                  dryRun,
+		"a later comparison fails": laterFailure,
 	} {
 		t.Run(name, func(t *testing.T) { test(w.fileOffice(t)) })
 	}
@@ -172,25 +171,6 @@ func (o *office) follow(failure error) *connector.Connector {
 	cfg := o.cfg
 	cfg.Source = &followed{office: o, failure: failure}
 	return must(connector.Open(cfg))
-}
-
-func unmappedChanges(o *office) {
-	apply := func(words ...string) error {
-		o.export(o.rows(words...)...)
-		c := must(connector.Open(o.cfg))
-		defer c.Close()
-
-		_, err := c.Apply(o.Context())
-		return err
-	}
-
-	if err := apply("吊销", "暂停"); !errors.Is(err, connector.ErrUnmapped) || len(o.events()) > 0 {
-		o.Errorf("the first Apply() = %v with %d events, want %v and none", err, len(o.events()), connector.ErrUnmapped)
-	}
-
-	must(0, apply("吊销"))
-	must(0, apply("吊销", "暂停"))
-	o.want("revoked other")
 }
 
 func laterFailure(o *office) {

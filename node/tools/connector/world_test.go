@@ -86,6 +86,8 @@ type office struct {
 	database source.Config
 	cfg      connector.Config
 	log      bytes.Buffer
+
+	approverToken string // see decide
 }
 
 var tables atomic.Int32

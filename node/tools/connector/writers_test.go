@@ -143,48 +143,62 @@ func twoAtOnce(o *office) {
 	o.wantEvents(30, 1)
 }
 
-func secondOfficer(o *office) {
-	officer := o.secondOfficer()
-	decide := func(decision string) {
-		o.Helper()
-		var open []string
-		for _, p := range must(o.node.Proposals(o.Context(), o.Token)) {
-			if p.Stage == "pending" {
-				open = append(open, p.ID.String())
-			}
-		}
-
-		if len(open) != 1 {
-			o.Fatalf("%d proposals are open, want 1", len(open))
-		}
-
-		r := must(http.NewRequest(http.MethodPost, o.node.Base()+"/v1/status-proposals/"+open[0]+"/"+decision, nil))
-		r.Header.Set("Authorization", "Bearer "+officer)
-		ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
-		defer cancel()
-
-		must(0, nodetest.Until(ctx, "the node knows the officer's token", func() (bool, error) {
-			resp, err := http.DefaultClient.Do(r)
-			return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK, err
-		}))
+// decide has a second officer approve or reject the only open proposal, and reports whether the node
+// accepted that.
+func (o *office) decide(decision string) bool {
+	o.Helper()
+	if o.approverToken == "" {
+		o.approverToken = o.secondOfficer()
 	}
 
+	var open []string
+	for _, p := range must(o.node.Proposals(o.Context(), o.Token)) {
+		if p.Stage == "pending" {
+			open = append(open, p.ID.String())
+		}
+	}
+
+	if len(open) != 1 {
+		o.Fatalf("%d proposals are open, want 1", len(open))
+	}
+
+	r := must(http.NewRequest(http.MethodPost, o.node.Base()+"/v1/status-proposals/"+open[0]+"/"+decision, nil))
+	r.Header.Set("Authorization", "Bearer "+o.approverToken)
+	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
+	defer cancel()
+
+	var statusCode int
+	must(0, nodetest.Until(ctx, "the node knows the officer's token", func() (bool, error) {
+		resp, err := http.DefaultClient.Do(r)
+		if err != nil {
+			return false, err
+		}
+
+		statusCode = resp.StatusCode
+		return statusCode != http.StatusUnauthorized, resp.Body.Close()
+	}))
+
+	return statusCode == http.StatusOK
+}
+
+func secondOfficer(o *office) {
 	o.set("吊销", "n < 2")
 	o.set("暂扣", "n = 2")
-	o.once(1, false)
+	o.once(3, false)
+	o.want("other other suspended")
 	o.loseState()
-	if out := o.once(0, false); out.Waiting != 2 || !o.profile().Overdue {
-		o.Fatalf("Pass() = %+v, want 2 waiting and no issuer heartbeat", out)
+	if out := o.once(0, false); out.Waiting != 2 || o.profile().Overdue {
+		o.Fatalf("Pass() = %+v, want 2 waiting and an issuer heartbeat", out)
 	}
 
-	decide("approve")
+	o.decide("approve")
 	if out := o.once(0, false); out.Waiting != 0 || o.profile().Overdue {
 		o.Fatalf("Pass() after the approval = %+v, want none waiting and an issuer heartbeat", out)
 	}
 
 	o.set("暂扣", "n BETWEEN 3 AND 6") // above the day's number
 	o.once(0, false)
-	decide("reject")
+	o.decide("reject")
 	o.once(0, false)
 	o.wantReport("rejected")
 	o.set("正常", "n BETWEEN 3 AND 6")

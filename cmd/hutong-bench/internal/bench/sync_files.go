@@ -30,7 +30,7 @@ func (s *syncRun) files(ctx context.Context) error {
 	}
 
 	var table strings.Builder
-	table.WriteString("file,status\n")
+	table.WriteString("licence,file,status,expires\n")
 	for i := range s.Files {
 		path := filepath.Join(archive, fmt.Sprint(i, ".pdf"))
 		page := pdfbuild.Page{Lines: []string{fmt.Sprint(i)}, Padding: 1_300_000}
@@ -39,7 +39,7 @@ func (s *syncRun) files(ctx context.Context) error {
 			return err
 		}
 
-		fmt.Fprintf(&table, "%s,valid\n", path)
+		fmt.Fprintf(&table, "%d,%s,valid,长期\n", i, path)
 	}
 
 	if err := s.affirm(ctx, archive); err != nil {

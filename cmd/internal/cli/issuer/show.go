@@ -152,7 +152,7 @@ func (out showOutput) print(w i18n.Printer) {
 
 	if out.Waiting > 0 {
 		w.Printf(
-			"Proposals that wait for a second officer: %d. Those of a connector hold back its heartbeats until they are approved in the console.\n",
+			"Proposals that wait for a second officer: %d. Those of a connector may hold back its heartbeats until they are approved in the console.\n",
 			out.Waiting,
 		)
 	}

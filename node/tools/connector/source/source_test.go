@@ -65,7 +65,7 @@ func readFile(text string) (rows []string, _ error) {
 	return rows, err
 }
 
-const known = "identifier/证照标识 handle/状态句柄 subject/主体 file/文件 digest/文件摘要 content/文件内容 " +
+const known = "identifier/证照标识 handle/状态句柄 subject/主体 file/文件 digest/文件摘要 licence/证照主键 " +
 	"status/状态 effective/生效时间 expires/证照有效期截止日期 reason/原因 " +
 	"sourceCode/源状态码 changed/更新时间"
 
@@ -80,9 +80,9 @@ var files = []struct{ name, text, want string }{
 	{"a line that is cut", "HANDLE,status,reason\nA,valid\n", "2 [A valid] true"},
 	{
 		"JSON",
-		`{"handle":"A","状态":7,"reason":null,"corrects":{"position":3,"index":1}}` + "\n" +
+		`{"handle":"A","状态":7,"reason":null}` + "\n" +
 			`{"handle":"B","statu":"x"}` + "\n{",
-		"1 [A 7 3/1] false|2 [B] true|3 [] true",
+		"1 [A 7] false|2 [B] true|3 [] true",
 	},
 	{
 		"no header",
@@ -97,7 +97,7 @@ var files = []struct{ name, text, want string }{
 	{
 		"no status",
 		"handle,reason\n",
-		"line 1: a column is missing: want status, and handle, identifier, subject, file, digest or content",
+		"line 1: a column is missing: want status, and handle, identifier, subject, file or digest",
 	},
 	{"a column twice", "handle,status,状态\n", "line 1: column status appears twice"},
 	{"a long line", "handle,status\n" + strings.Repeat("x", 9000), "line 2 has more than 8192 bytes"},
@@ -113,6 +113,23 @@ func TestFile(t *testing.T) {
 		if got := strings.Join(rows, "|"); got != c.want {
 			t.Errorf("Read(%s) = %s, want %s", c.name, got, c.want)
 		}
+	}
+}
+
+func TestColumnsOfFiles(t *testing.T) {
+	for header, want := range map[string]string{
+		"licence,file,status":      "the column expires is missing",
+		"identifier,digest,status": "the column expires is missing",
+		"file,status,expires":      "the column licence is missing",
+		"licence,status,expires":   "a column is missing",
+		"licence,content,status":   "mount the bucket",
+		`{"content":"JVBERi0"}`:    "mount the bucket",
+	} {
+		t.Run(header, func(t *testing.T) {
+			if _, err := readFile(header); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("Read() = %v, want an error with %q", err, want)
+			}
+		})
 	}
 }
 

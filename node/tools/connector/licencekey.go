@@ -1,0 +1,55 @@
+package connector
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A licence key is the primary key of a licence in the authority's own system. It stands in for the
+// identifier that many sealed files do not have.
+//
+// The connector derives a subject from the key, and links each file of the licence to that subject.
+// When an officer suspends or revokes one file, package statement passes the status on to the
+// subject. The status thus reaches every copy, including those that the system generates later.
+//
+// The connector itself writes adverse statuses and expiry dates only against files, because an
+// officer cannot name a key and so could not correct them. It keeps a row for each key only to
+// report an officer's status that contradicts the table, and to lift a suspension; see mayReplace.
+
+// parseLicenceKey returns the row for the licence key of in. The parser must have a subject key.
+func (p *parser) parseLicenceKey(in *source.Row) (row, error) {
+	r, err := p.parse(in, func(in *source.Row, r *row) error {
+		r.name = in.Fields[source.Licence]
+		r.usesLicenceKey = true
+
+		// Subject ignores letter case, but a database may not, so the names are in hexadecimal. The
+		// oldest subject key is used because the subject must survive a rotation.
+		qualifiedName := fmt.Sprintf("KEY:%s:%X:%X", p.Authority, p.sourceName, r.name)
+		r.key = keyOf(statuslog.KindCredential, p.keys[len(p.keys)-1].Subject(qualifiedName))
+		return nil
+	})
+
+	r.expires = 0
+	if !r.flaw.hidesStatus() {
+		r.flaw = 0 // the file's row reports the flaw
+	}
+
+	return r, err
+}
+
+// isLicenceKey reports whether r is the row for a licence key itself, and not for one of its files.
+func (r *row) isLicenceKey() bool {
+	return r.usesLicenceKey && r.key.kind() == statuslog.KindCredential
+}
+
+// keyWouldReplaceLink reports whether the file of r has a licence key, although its affirmations
+// link it to a different licence. The existing link must stay, or else a revocation under that
+// licence's identifier would no longer reach the file.
+func (r *row) keyWouldReplaceLink(affirmations history) bool {
+	return r.usesLicenceKey && slices.ContainsFunc(affirmations.entries, func(e statuslog.Entry) bool {
+		return e.Licence != nil && !slices.Contains(r.licence, *e.Licence)
+	})
+}
