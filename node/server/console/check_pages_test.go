@@ -171,7 +171,7 @@ func TestReadingKeepsDocumentOpen(t *testing.T) {
 	})
 
 	t.Run("PDF", func(t *testing.T) {
-		browsertest.Only(t, "a mouse wheel", browsertest.Chromium)
+		browsertest.Only(t, "turn a mouse wheel", browsertest.Chromium)
 		check(t, g.longerPDF, func(p *browsertest.Page) {
 			var corner struct{ X, Y float64 }
 			p.Eval(`document.querySelector(".viewer .paper").getBoundingClientRect().toJSON()`, &corner)
