@@ -25,7 +25,9 @@ const (
 func changesOfThePast(old, next *list.List, appeared trust.Time) (found []finding) {
 	gone := byID(old)
 	granted := map[string]bool{}
+	enrolled := map[string]bool{}
 	for _, a := range old.Anchors {
+		enrolled[a.Authority] = enrolled[a.Authority] || issues(&a)
 		granted[a.Authority] = granted[a.Authority] || a.Status == list.Granted
 	}
 
@@ -37,10 +39,14 @@ func changesOfThePast(old, next *list.List, appeared trust.Time) (found []findin
 			delete(gone, a.ID)
 			found = append(found, changeOfTheft(was, a)...)
 		} else {
+			// An authority's first anchors cover its existing licences. So do the CAs, seal makers and
+			// timestamp services that come with them, which are often listed under the operator's code.
+			if !issues(a) || !enrolled[a.Authority] {
+				continue
+			}
+
 			was = new(list.Anchor)
-			if a.HasRole(list.RoleCA) && !issues(a) {
-				continue // it only links others to a root, and is older than they are
-			} else if c, err := certs.Parse(a.Certificate); err == nil && granted[a.Authority] {
+			if c, err := certs.Parse(a.Certificate); err == nil && granted[a.Authority] {
 				past = min(past, max(c.NotBefore, appeared-renewalTime))
 			}
 		}
@@ -48,13 +54,13 @@ func changesOfThePast(old, next *list.List, appeared trust.Time) (found []findin
 		if t, ok := firstGain(was, a, past); ok {
 			found = append(found, finding{api.WarnBackdated,
 				phrase.New("anchor %s (%s) is granted from %s on, %d days before the list appeared",
-					a.ID, a.Name, t, (appeared-t)/day)})
+					a.ID, a.Name, t, int64((appeared-t)/day))})
 		}
 
 		if t, ok := firstGain(a, was, past); ok {
 			found = append(found, finding{api.WarnClosedKey,
 				phrase.New("anchor %s (%s) loses its grant from %s on, %d days before the list appeared",
-					a.ID, a.Name, t, (appeared-t)/day)})
+					a.ID, a.Name, t, int64((appeared-t)/day))})
 		}
 	}
 

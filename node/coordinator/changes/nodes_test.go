@@ -155,8 +155,10 @@ func TestHonestWorkAndThenEveryWarning(t *testing.T) {
 		c.revoke(police, 1)
 		c.await(c.other, shanghai, func(got api.CountryChanges) bool { return kindsOf(got) == "revocations" })
 		name(c.p, "fake", "公安部")
-		name(c.p, "old", "上海市民政局").Since -= 90 * trusttest.Day
-		got := c.publish(func(a *list.Anchor) { a.StatusKeys[0].Until = new(uint64(1)) })
+		got := c.publish(func(a *list.Anchor) {
+			a.Since -= 90 * trusttest.Day
+			a.StatusKeys[0].Until = new(uint64(1))
+		})
 		if kindsOf(got) != "foreign-name backdated closed-key revocations" || got.History[0].Warnings != 3 {
 			t.Fatalf("warnings = %+v, want one of each kind", got.Warnings)
 		}

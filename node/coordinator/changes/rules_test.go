@@ -166,23 +166,27 @@ func TestChangesOfThePast(t *testing.T) {
 	later.Since = a.Since + day
 	stolen.CompromisedSince = now - 1
 	ca.Roles = []list.Role{list.RoleCA}
+	maker := anchor("maker", "police", 300, 300)
+	maker.Roles = []list.Role{list.RoleSealMaker}
 	type anchors = []list.Anchor
 	for name, c := range map[string]struct {
 		old  list.Anchor
 		next anchors
 		want []api.WarningKind
 	}{
-		"nothing":                {a, anchors{a}, nil},
-		"a slow ceremony":        {a, anchors{a, anchor("b", "school", 6, 6)}, nil},
-		"a renewal":              {a, anchors{become(a, list.Withdrawn, 1), anchor("b", "police", 20, 20)}, nil},
-		"an old CA":              {a, anchors{a, ca}, nil},
-		"granted again":          {suspended, anchors{become(suspended, list.Granted, 1)}, nil},
-		"a backdated authority":  {a, anchors{a, anchor("b", "school", 20, 20)}, kinds[1:2]},
-		"a backdated renewal":    {a, anchors{a, anchor("b", "police", 40, 40)}, kinds[1:2]},
-		"before its certificate": {a, anchors{a, anchor("b", "police", 10, 20)}, kinds[1:2]},
+		"nothing":                     {a, anchors{a}, nil},
+		"a slow ceremony":             {a, anchors{a, anchor("b", "school", 6, 6)}, nil},
+		"a renewal":                   {a, anchors{become(a, list.Withdrawn, 1), anchor("b", "police", 20, 20)}, nil},
+		"an old CA":                   {a, anchors{a, ca}, nil},
+		"granted again":               {suspended, anchors{become(suspended, list.Granted, 1)}, nil},
+		"a new authority":             {a, anchors{a, anchor("b", "school", 20, 20), anchor("c", "school", 90, 90)}, nil},
+		"an old seal maker":           {a, anchors{a, maker}, nil},
+		"a seal maker's first issuer": {maker, anchors{maker, a}, nil},
+		"a backdated renewal":         {a, anchors{a, anchor("b", "police", 40, 40)}, kinds[1:2]},
+		"before its certificate":      {a, anchors{a, anchor("b", "police", 10, 20)}, kinds[1:2]},
 		"backdated, then withdrawn": {
 			a,
-			anchors{a, become(anchor("b", "school", 90, 90), list.Withdrawn, 1)},
+			anchors{a, become(anchor("b", "police", 90, 90), list.Withdrawn, 1)},
 			kinds[1:2],
 		},
 		"an earlier start":       {a, anchors{earlier}, kinds[1:2]},
@@ -195,6 +199,12 @@ func TestChangesOfThePast(t *testing.T) {
 		"another certificate":    {a, anchors{anchor("a", "police", 300, 300)}, kinds[1:3]},
 	} {
 		found := changesOfThePast(&list.List{Anchors: anchors{c.old}}, &list.List{Anchors: c.next}, now)
+		for _, f := range found {
+			if text := oneLine(f.text); strings.Contains(text.ZH+text.EN, "%!") {
+				t.Errorf("%s: the warning has a formatting error: %v", name, text)
+			}
+		}
+
 		if !slices.Equal(kindsOf(found), c.want) {
 			t.Errorf("%s: found %v, want %v", name, found, c.want)
 		}

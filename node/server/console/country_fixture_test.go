@@ -98,8 +98,7 @@ func newCountry(t *testing.T) *country {
 	return c
 }
 
-// grant adds an authority to the next trust list of p. Its grant starts now, so that it is not
-// backdated.
+// grant adds an authority to the next trust list of p. Its grant starts now.
 func (c *country) grant(p *trusttest.Province, id, name, credentialType string) {
 	p.AddAuthority(trusttest.Grant{ID: id, Types: []string{credentialType}})
 	a := &p.NewAnchors[len(p.NewAnchors)-1]
