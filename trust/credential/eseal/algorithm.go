@@ -3,6 +3,7 @@ package eseal
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/digests"
@@ -19,6 +20,9 @@ func (r *reader) digestAlgorithm(what string) digests.Algorithm {
 
 // typo501 is the OID of SM2-with-SM3 as older versions of one library write it.
 const typo501 = "1.2.156.10197.501"
+
+// oidRSAPSS is id-RSASSA-PSS (RFC 4055, section 3.1).
+const oidRSAPSS = "1.2.840.113549.1.1.10"
 
 // accepted returns the algorithm that the signature names, or "" if it is not accepted. Only a
 // signed message may use RSA.
@@ -46,6 +50,22 @@ func (b *Signed) Algorithm(c *certs.Certificate) (certs.Algorithm, error) {
 		return named, nil
 	}
 
+	return certs.Algorithm(b.describeRejected(c)), ErrAlgorithm
+}
+
+// describeRejected names the key and the digest of a signature that is not accepted. It adds the
+// signature scheme where those two alone would read like an accepted algorithm.
+func (b *Signed) describeRejected(c *certs.Certificate) string {
 	digest := cmp.Or(b.digest, digests.OfOID(b.algorithm).Digest, digests.Algorithm(b.algorithm), digests.SM3)
-	return certs.Algorithm(fmt.Sprintf("%s/%.32s", c.KeyName(), digest)), ErrAlgorithm
+	name := fmt.Sprintf("%s/%.32s", c.KeyName(), digest)
+	if rest, isRSA := strings.CutPrefix(name, "RSA-"); isRSA && b.algorithm == oidRSAPSS {
+		return "RSA-PSS-" + rest
+	}
+
+	looksAccepted := c.Can(certs.RSAWith(digest)) || (digest == digests.SM3 && c.Can(certs.SM2))
+	if looksAccepted {
+		return fmt.Sprintf("%s/%.32s", name, b.algorithm)
+	}
+
+	return name
 }

@@ -56,4 +56,6 @@ const (
 	NotDER Defect = "not-der"
 	// digestAlgorithms names an algorithm that the signer did not use
 	StrayDigest Defect = "stray-digest"
+	// the unsigned content type of a signed message is the OID 0.0
+	ContentTypeZero Defect = "content-type-zero"
 )

@@ -17,6 +17,7 @@ const (
 	oidData             = "1.2.156.10197.6.1.4.2.1"
 	oidDataPKCS7        = "1.2.840.113549.1.7.1"
 	oidTSTInfo          = "1.2.840.113549.1.9.16.1.4"
+	oidZero             = "0.0"
 	oidContentType      = "1.2.840.113549.1.9.3"
 	oidMessageDigest    = "1.2.840.113549.1.9.4"
 	oidSigningTime      = "1.2.840.113549.1.9.5"
@@ -93,7 +94,11 @@ func readMessage(r reader) *Message {
 // readContent reads contentInfo. It returns nil for a detached message, which some signers write
 // with an empty content.
 func readContent(r reader) (content []byte) {
-	if kind := r.oid("contentInfo type"); kind != oidData && kind != oidDataPKCS7 && kind != oidTSTInfo {
+	switch kind := r.oid("contentInfo type"); kind {
+	case oidData, oidDataPKCS7, oidTSTInfo:
+	case oidZero:
+		r.note(ContentTypeZero)
+	default:
 		r.malformed("contentInfo type %.40s, want data", kind)
 	}
 

@@ -106,6 +106,10 @@ func (r *reader) read() (*credential.Credential, error) {
 		return nil, r.whyNone(w, declared)
 	}
 
+	if w.encrypted() {
+		dropPadding(w.framed)
+	}
+
 	c, err := r.credential(w.framed)
 	if _, damaged := err.(*trust.Refusal); damaged && w.encrypted() {
 		return nil, credential.ErrEncrypted // the value, or the fields of a copy, may be ciphertext
@@ -121,6 +125,16 @@ func (r *reader) read() (*credential.Credential, error) {
 	}
 
 	return c, nil
+}
+
+// dropPadding removes whatever follows each signature's value. In an encrypted file, PDFBox 2.0.27
+// encrypts the zeros that reserve the space, and then overwrites only their start with the value.
+func dropPadding(signatures []signature) {
+	for i, s := range signatures {
+		if value, _, err := eseal.CutValue(s.value); err == nil { // sealcheck.Read reports the error
+			signatures[i].value = value
+		}
+	}
 }
 
 // whyNone returns why a file has no signature that frames its value.

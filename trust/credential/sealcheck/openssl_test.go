@@ -131,6 +131,11 @@ func TestOpenSSLSigns(t *testing.T) {
 			t.Errorf("%s: algorithm %s, unusable: %v", options, got, s.Unusable())
 		}
 
+		// OpenSSL 3.0 signs with RSA-PSS on request. Its name must differ from that of PKCS #1 v1.5.
+		if want := "RSA-PSS-2048/SHA-256"; strings.HasSuffix(options, ":pss") && got != want {
+			t.Errorf("%s: algorithm = %q, want %q", options, got, want)
+		}
+
 		if got := outcome(s, sealcheck.Trust{}); got != sealcheck.Unknown {
 			t.Errorf("%s without a grant of RSA: %v, want unknown", options, got)
 		}

@@ -107,6 +107,36 @@ func TestShapes(t *testing.T) {
 	}
 }
 
+// One CA's signing software of 2018 writes the OID 0.0 as the content type, which nobody signs.
+func TestUnsignedContentType(t *testing.T) {
+	value := ofdtest.Value{Form: ofdtest.Message, Signer: ofdtest.Root(t, "signer")}
+	t.Run("zero", func(t *testing.T) {
+		value.ContentType = []int{0, 0}
+		message := value.Make(t, document)
+		checkShape(t, "content type 0.0", message, sealcheck.Passed)
+		if got := read(t, message, document).Defects; !slices.Contains(got, string(eseal.ContentTypeZero)) {
+			t.Errorf("defects = %q, want %s", got, eseal.ContentTypeZero)
+		}
+	})
+
+	t.Run("unknown", func(t *testing.T) {
+		value.ContentType = []int{1, 2, 3}
+		if _, err := sealcheck.Read(value.Make(t, document), eseal.NewContent(nil, document), 0, nil); err == nil {
+			t.Error("Read() = nil, want an error")
+		}
+	})
+}
+
+func TestUnknownSignatureSchemeIsNamed(t *testing.T) {
+	a := ofdtest.NewAuthority(t, "")
+	seal := ofdtest.Seal{Version: 4, Maker: a.Maker}.Make(t)
+	value := ofdtest.Value{Form: ofdtest.V4, Signer: a.Signer, Seal: seal, Algorithm: []int{1, 2, 156, 10197, 1, 401}}
+	const want = "SM2/SM3/1.2.156.10197.1.401"
+	if got := read(t, value.Make(t, document), document).Credential("OFD").Algorithm; got != want {
+		t.Errorf("algorithm = %q, want %q", got, want)
+	}
+}
+
 // The plain digest costs one pass over the content, and the digest with Z a second one.
 func TestContentIsHashedOnce(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")

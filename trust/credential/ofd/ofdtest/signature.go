@@ -40,7 +40,8 @@ type Value struct {
 	// Options of the Message form.
 	Attributes, Attached, AttachedDigest, NoCertificate, Unsorted bool
 
-	Digest stdasn1.ObjectIdentifier // default: SM3, or SHA-256 for RSA
+	Digest      stdasn1.ObjectIdentifier // default: SM3, or SHA-256 for RSA
+	ContentType stdasn1.ObjectIdentifier // the unsigned type of an SM2 message; default: data
 }
 
 // Make returns the signed value over data.
@@ -121,8 +122,13 @@ func (v Value) message(t T, content []byte) []byte {
 		algorithm = der.Sequence(der.OID(v.Digest...))
 	}
 
+	unsignedType := oidData
+	if v.ContentType != nil {
+		unsignedType = der.OID(v.ContentType...)
+	}
+
 	signedData := der.Sequence(der.Int(1), der.Set(algorithm),
-		der.Sequence(oidData, der.If(v.Attached || v.AttachedDigest, der.Tagged(0, der.Octets(content)))),
+		der.Sequence(unsignedType, der.If(v.Attached || v.AttachedDigest, der.Tagged(0, der.Octets(content)))),
 		der.If(!v.NoCertificate, der.Tagged(0, v.Signer.Certificate.Raw)),
 		signerInfos(
 			v.Signer,
