@@ -10,8 +10,9 @@ import (
 // A ListedKey is what one trust list says about a public key, under any certificate, role or
 // authority. It is read-only.
 type ListedKey struct {
-	Certificates []ListedCertificate // of the anchors that count
-	Stolen       []*list.Anchor      // the entries with CompromisedSince, also those that nodes reject
+	Certificates []ListedCertificate  // of the anchors that count
+	Rejected     []*certs.Certificate // of the anchors that nodes reject, without duplicates
+	Stolen       []*list.Anchor       // the entries with CompromisedSince, also those that nodes reject
 }
 
 // A ListedCertificate is a certificate with the authorities that list it.
@@ -53,7 +54,10 @@ func (p *Province) ListedKey(c *certs.Certificate) (key ListedKey) {
 	}
 
 	for r := range found.Refused() {
-		add(r.Entry, r.Certificate)
+		isDuplicate := func(c *certs.Certificate) bool { return c.Digest() == r.Certificate.Digest() }
+		if add(r.Entry, r.Certificate) && !slices.ContainsFunc(key.Rejected, isDuplicate) {
+			key.Rejected = append(key.Rejected, r.Certificate)
+		}
 	}
 
 	for a := range found.Anchors() {

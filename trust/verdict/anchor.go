@@ -22,11 +22,11 @@ func CouldIssue(view *registry.View, status registry.StatusReader, a *list.Ancho
 
 	j := &judgement{view: view, status: status, cred: new(credential.Credential), in: in, validAt: log.Now}
 	v := newVerdict(in)
-	j.couldSign(v, &keyUse{
+	j.couldSignUnder(v, a, &keyUse{
 		signing:     signing{province: log.Province, log: log, logOpen: true, at: at},
 		role:        list.RoleIssuer,
-		entry:       &a.Anchor,
 		path:        a.Path,
+		startsAtCA:  a.Certificate.CA,
 		authorities: []string{a.Authority},
 		granted:     at,
 	})

@@ -621,6 +621,12 @@ var (
 		"多个登记项符合该签名而结论不一",
 		"Several entries match the signature and lead to different results.",
 	)
+	CAReplaced = signerUnconfirmed.finding(
+		"ca-replaced",
+		StepStatus,
+		"CA 证书已被取代或未注明原因而吊销，发证省份尚未登记其新证书",
+		"A CA's certificate was superseded or revoked without a reason, and the province has not listed a new one.",
+	)
 	AnchorSuspended = signerUnconfirmed.finding(
 		"anchor-suspended",
 		StepStanding,
@@ -1421,6 +1427,18 @@ var (
 		StepChain,
 		"证书用途不含签名，而信任清单指定其用于签发",
 		"The certificate's key usage does not name signing; the trust list names it for that.",
+	)
+	CACertifiedLater = plainNote.finding(
+		"ca-certified-later",
+		StepChain,
+		"CA 证书的有效期在签发之后才开始",
+		"A CA's certificate starts after the time of issue.",
+	)
+	SingleSignerCRL = plainNote.finding(
+		"single-signer-crl",
+		StepStatus,
+		"签发者的证书是单独准入的，不查验其 CA 的吊销列表",
+		"The signer's certificate was admitted individually, so its CA's revocation list is not checked.",
 	)
 	IssueTimeAbsent = plainNote.finding(
 		"issue-time-absent",

@@ -384,6 +384,12 @@ var keyRows = func() []row {
 			w.carry(namingCRL())
 			w.crl(keys().ca, now)
 		}, verdict.Valid, nil},
+		{"the CRL of a single signer, which nobody can fetch", func(w *world) {
+			k := keys()
+			namesCRL := func(t *certs.Template) { t.CRLs = []string{crlAddress} }
+			w.police().Certificate = certify("police", k.policeKey, k.foreignCA, k.foreignCAKey, namesCRL).Raw
+			w.national.Roots = append(w.national.Roots, w.police().Certificate)
+		}, verdict.Valid, codes{verdict.SingleSignerCRL}},
 		{"an intermediate CA's CRL that nobody fetches", func(w *world) {
 			k := keys()
 			w.carry(k.deepLeaf, certify("test sub CA", k.subCAKey, k.ca, k.caKey, func(t *certs.Template) {

@@ -19,6 +19,25 @@ import (
 // If a time stamp proves a later time than the stated one, both need a grant. A stamp is only an upper
 // bound, and must not validate a credential that was issued before the grant or during a suspension.
 func (j *judgement) judgeSigner(v *Verdict, s *signer) {
+	// A file without a signing time may have been sealed just now. A request about the past must not
+	// move its signature to a time before the key expired or was revoked.
+	if j.issueAssumed && j.cred.Sealed != nil && j.validAt < j.in.Now {
+		present := *j
+		present.validAt = j.in.Now
+		present.issued = j.in.Now
+		present.judgeSignerAtIssue(v, s)
+
+		past := newVerdict(j.in)
+		j.judgeSignerAtIssue(past, s)
+		v.addFindings(past.Reasons, "at the requested time: %s")
+		return
+	}
+
+	j.judgeSignerAtIssue(v, s)
+}
+
+// judgeSignerAtIssue is judgeSigner for a signature that was made at j.issued.
+func (j *judgement) judgeSignerAtIssue(v *Verdict, s *signer) {
 	v.pass(StepChain)
 	v.pass(StepStanding)
 	if j.issueAssumed {
@@ -28,7 +47,6 @@ func (j *judgement) judgeSigner(v *Verdict, s *signer) {
 	use := keyUse{
 		signing:     j.issuersSigning(s),
 		role:        list.RoleIssuer,
-		entry:       &s.anchor.Anchor,
 		path:        s.path,
 		carried:     s.carried,
 		authorities: []string{s.anchor.Authority},
@@ -38,7 +56,7 @@ func (j *judgement) judgeSigner(v *Verdict, s *signer) {
 		use.stated = j.cred.Issued
 	}
 
-	j.couldSign(v, &use)
+	j.couldSignUnder(v, s.anchor, &use)
 	j.judgeProvinceStanding(v, s.province.Entry, j.issued)
 	if then, _, _ := s.province.Entry.StatusAt(use.stated); then == national.Suspended || then == national.Withdrawn {
 		j.judgeProvinceStanding(v, s.province.Entry, use.stated)
@@ -171,4 +189,6 @@ func (j *judgement) judgeIssueTime(v *Verdict) {
 
 // hasZonedTimes reports whether the times of signing come from a sealed document, whose software
 // may mislabel the time zone. A code has Unix times.
-func (j *judgement) hasZonedTimes() bool { return j.cred.Sealed != nil || j.ofOriginal }
+func (j *judgement) hasZonedTimes() bool {
+	return !j.issueAssumed && (j.cred.Sealed != nil || j.ofOriginal)
+}

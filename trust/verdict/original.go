@@ -104,7 +104,7 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 
 func (j *judgement) assessOriginal(s *signer) *Verdict {
 	found := newVerdict(j.in)
-	j.judgeSigner(found, s.at(j.view.National, j.issued))
+	j.judgeSigner(found, s)
 	j.judgeNamedMakers(found, s)
 	return found
 }

@@ -93,12 +93,10 @@ func (j *judgement) statusUnder(
 	use signing,
 	granted trust.Time,
 ) (worst credential.KeyStatus, detail string) {
-	s = s.at(j.view.National, use.at)
 	found := newVerdict(j.in)
-	j.couldSign(found, &keyUse{
+	j.couldSignUnder(found, s.anchor, &keyUse{
 		signing:     use,
 		role:        role,
-		entry:       &s.anchor.Anchor,
 		path:        s.path,
 		carried:     s.carried,
 		authorities: slices.Compact([]string{s.anchor.Authority, issuer.anchor.Authority}),

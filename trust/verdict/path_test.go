@@ -83,8 +83,8 @@ var pathRows = []row{
 	{
 		"the CA's certificates leave a gap at the time of issue",
 		renewedCA(issued-day, issued+day),
-		verdict.Invalid,
-		codes{verdict.CertificateNotInForce},
+		verdict.Valid,
+		codes{verdict.CACertifiedLater},
 	},
 }
 

@@ -79,7 +79,7 @@ document.save(scriptArgs[1], "incremental");`
 // MuPDF saved afterwards.
 func TestPDFTools(t *testing.T) {
 	var jars []string
-	for name := range strings.FieldsSeq("pdfbox2 fontbox2 commons-logging bcprov bcpkix bcutil") {
+	for name := range strings.FieldsSeq("itext5 pdfbox2 fontbox2 commons-logging bcprov bcpkix bcutil") {
 		jars = append(jars, tier.Need(t, "/usr/share/java/"+name+".jar"))
 	}
 
@@ -117,6 +117,20 @@ func TestPDFTools(t *testing.T) {
 				}
 			})
 		}
+	}
+
+	// In a file with an owner password, PDFBox 2.0.27 pads the signature with non-zero bytes, and
+	// iText 5.5.13.3 has the signing time only in the encrypted /M.
+	for name, want := range map[string]codes{
+		"protected-pdfbox.pdf": nil,
+		"protected-itext.pdf":  {verdict.IssueTimeAbsent},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := dir.world(t, "SM2", name).judgePDF(dir.read(name))
+			if v.Result != verdict.Valid || !slices.Equal(findingsOf(v), want) {
+				t.Errorf("verdict = %s %v, want valid %v", v.Result, v.Reasons, want)
+			}
+		})
 	}
 
 	t.Run("saved by PDFBox", func(t *testing.T) {

@@ -74,7 +74,30 @@ func makerCAs(revokeNamesake bool) func(*world) {
 }
 
 var revokedCARows = []row{
-	{"before the issue", underRevokedCA(certs.Superseded, issued), verdict.Invalid, codes{verdict.CertificateRevoked}},
+	{
+		"ceased before the issue",
+		underRevokedCA(certs.CessationOfOperation, issued),
+		verdict.Invalid,
+		codes{verdict.CertificateRevoked},
+	},
+	{
+		"superseded before the issue",
+		underRevokedCA(certs.Superseded, issued),
+		verdict.Indeterminate,
+		codes{verdict.CAReplaced},
+	},
+	{
+		"without a reason before the issue",
+		underRevokedCA(certs.Unspecified, issued),
+		verdict.Indeterminate,
+		codes{verdict.CAReplaced},
+	},
+	{
+		"superseded above the seal maker",
+		makerUnderRevokedCA(certs.Superseded, grant),
+		verdict.Indeterminate,
+		codes{verdict.SealUndecided, verdict.StatusNotPublished},
+	},
 	{
 		"superseded after the issue",
 		underRevokedCA(certs.Superseded, issued+1),
@@ -135,7 +158,7 @@ var revokedCARows = []row{
 
 	{
 		"above the seal maker",
-		makerUnderRevokedCA(certs.Superseded, grant),
+		makerUnderRevokedCA(certs.CessationOfOperation, grant),
 		verdict.Invalid,
 		codes{verdict.SealMakerRevoked, verdict.StatusNotPublished},
 	},

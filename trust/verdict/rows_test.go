@@ -45,6 +45,8 @@ var tables = map[string][]row{
 	"certificate status": certificateStatusRows,
 	"paths":              pathRows,
 	"revoked CAs":        revokedCARows,
+	"recertified CAs":    recertifiedRows(),
+	"no signing time":    undatedRows(),
 	"transfer":           transferRows,
 	"issuer heartbeats":  heartbeatRows,
 	"coverage":           coverageRows,

@@ -26,7 +26,7 @@ func (s *showing) rootRevokes(c *certs.Certificate, reason certs.Reason, since t
 
 // verdictCertificates has the part of step 8 that concerns certificates.
 func verdictCertificates() []definition {
-	return slices.Concat(certificateStates(), revocationSources(), revocationsWithoutReason(), crlAges())
+	return slices.Concat(certificateStates(), revocationSources(), revocationsWithoutReason(), replacedCAs(), crlAges())
 }
 
 func certificateStates() []definition {
@@ -331,6 +331,14 @@ func crlAges() []definition {
 			"Now is the next-update of the newest CRL, and an earlier CRL is long past its own.",
 			shownValid(nextUpdates(onDay(2), start)),
 		),
+		passes("V14-single-signer", "A single signer names a CRL, and its anchor has the address.",
+			shownNoted("note", func(s *showing) {
+				addresses := []string{"http://crl.example.cn/ca.crl"}
+				c := selfCertified(certs.Template{CommonName: anchorID, CRLs: addresses}, s.authority.Key)
+				s.anchor().Certificate = c.Raw
+				s.anchor().CRLs = addresses
+				s.nationalEdits = []edit{set("roots.1", c.Raw)}
+			})),
 		passes("V14-late", "Now is a second after the CRL's next-update.", shownNoted("note", nextUpdates(start-1))),
 		passes(
 			"V14-end-of-grace",

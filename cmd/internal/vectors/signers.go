@@ -317,6 +317,12 @@ func signerChains() []definition {
 			"The time of issue is a second after the certificate.",
 			shownInvalid("improperly-issued", under(certs.Template{NotAfter: timeOfIssue - 1})),
 		),
+		passes("V5-before-ca", "The time of issue is a second before the certificate of a CA in the path.",
+			shownNoted("note", func(s *showing) { s.belowListedCA(certs.Template{NotBefore: timeOfIssue + 1}) })),
+		passes("V5-between-ca-certificates", "One certificate of the CA has expired, and the other starts later.",
+			shownNoted("note", func(s *showing) {
+				s.recertifyCA(s.belowListedCA(certs.Template{NotAfter: timeOfIssue - 1}), timeOfIssue+1)
+			})),
 		refused("V5-after-ca", "The time of issue is a second after the certificate of a CA in the path.",
 			shownInvalid("improperly-issued", func(s *showing) {
 				s.belowListedCA(certs.Template{NotAfter: timeOfIssue - 1})
@@ -511,6 +517,14 @@ func stolenKeys() []definition {
 			"V8-issuance-too-late",
 			"The issuance is one position after the last trusted one.",
 			shownUnknown(unproven, loggedAt(4, later)),
+		),
+		refused(
+			"V8-recorded-at-theft",
+			"The issuance is at the last trusted position, but was recorded at the time of the theft.",
+			shownUnknown(unproven, func(s *showing) {
+				markStolen(s.anchor(), later, 3)
+				s.logAtPosition(3, later, s.issuance())
+			}),
 		),
 		refused(
 			"V8-only-the-handle",

@@ -120,9 +120,10 @@ def licence(v):
         yield NOTE, 8, "status-not-published"
 
 
-def _judged(v):
-    """V13: the certificates of the path, except a root above the anchor."""
-    return v.path if v.path[-1] is certificate_of(v.anchor) else v.path[:-1]
+def _judged(v, path):
+    """V13: the certificates of a path, except a root above the anchor."""
+    is_anchor = [cert.key for cert in path].index(certificate_of(v.anchor).key) == len(path) - 1
+    return path if is_anchor else path[:-1]
 
 
 def _adverse_state(history, void, when):
@@ -159,14 +160,18 @@ def _certificate_states(v, cert):
                 yield State(status, entry.since), [event], []
 
 
+def _has_no_reason(history, void):
+    """V13: whether all revocations come from CRL entries without a reason."""
+    revocations = [e for e in [*history, *void] if e.status == "revoked"]
+    return all(e.history[0] == CRLS and e.source == "unspecified" for e in revocations)
+
+
 def _proven_older(v, state, history, void):
     """V13: whether an issuance counts as earlier than a revocation."""
-    revocations = [e for e in [*history, *void] if e.status == "revoked"]
-    without_reason = all(e.history[0] == CRLS and e.source == "unspecified" for e in revocations)
-    return v.recorded_before(math.inf if without_reason else state.since)
+    return v.recorded_before(math.inf if _has_no_reason(history, void) else state.since)
 
 
-def _by_table(v, state, history, void, further=False):
+def _by_table(v, state, history, void, further=False, is_ca=False):
     """V13: the finding for one state. `further` selects the column of the further sources."""
 
     def hidden(event):
@@ -186,7 +191,8 @@ def _by_table(v, state, history, void, further=False):
         return unconfirmed
 
     if state.since <= v.claims.issued:
-        return unconfirmed if further else (FAILED, 8, "signer-revoked")
+        replaced = state.status == "superseded" or (state.status == "revoked" and _has_no_reason(history, void))
+        return unconfirmed if further or (is_ca and replaced) else (FAILED, 8, "signer-revoked")
 
     if len(history) > LONGEST_HISTORY:
         return unconfirmed
@@ -217,10 +223,25 @@ def _further_states(v):
             yield from ((*found, not is_owner) for found in _logged_states(v, cert, [authority]))
 
 
+def judge_path(v, path):
+    """V13: the findings of the three sources about the certificates of a path."""
+    for cert in _judged(v, path):
+        yield from (_by_table(v, *found, is_ca=cert is not path[0]) for found in _certificate_states(v, cert))
+
+
+def _judge_ca_keys(v):
+    """V13: the findings about a CA's key that is compromised under a certificate outside the path."""
+    for cert in filter(None, map(certificate_of, v.province.anchors.values())):
+        if any(cert.key == ca.key and cert is not ca for ca in v.path[1:]):
+            for state, history, void in _certificate_states(v, cert):
+                if state.status == "in-doubt" or (state.status == "revoked" and not _has_no_reason(history, void)):
+                    yield _by_table(v, state, history, void)
+
+
 def certificates(v):
     """V13."""
-    for cert in _judged(v):
-        yield from (_by_table(v, *found) for found in _certificate_states(v, cert))
+    yield from judge_path(v, v.path)
+    yield from _judge_ca_keys(v)
 
     for state, history, void, further in _further_states(v):
         is_orderly_end = state.status in FINAL - {"revoked"}
@@ -230,9 +251,15 @@ def certificates(v):
 
 def crls(v):
     """V14."""
+    if len(v.path) == 1 and not v.path[0].is_ca:
+        if v.path[0].names_crl:
+            yield NOTE, 8, "note"
+
+        return
+
     province = v.province
     known = [*v.path, *v.national.roots, *province.cas]
-    for cert in _judged(v) if province.available else ():
+    for cert in _judged(v, v.path) if province.available else ():
         subjects = [subject_of("crl", cert.issuer + ca.key_id) for ca in known if ca.subject == cert.issuer]
         if last := [event for subject in subjects for event in province.log.history(CRLS, "crl", subject)]:
             late = min(v.when, cert.not_after) - max(last, key=lambda e: e.effective).expires

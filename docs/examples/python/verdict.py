@@ -131,15 +131,29 @@ class Verification:
         if not signers or province.rejection(anchor):
             return []
 
+        cas = [*province.cas, *self.national.roots]
+        renewals = [ca for ca in cas if (ca.subject, ca.key) == (own.subject, own.key)]
         return [
             path
             for signer in signers
-            for lower in paths([signer], carried[1:], [own])
+            for lower in paths([signer], carried[1:], [own, *renewals])
             for path in paths(lower, province.cas, self.national.roots)
         ]
 
     def in_force(self, path):
-        return all(cert.not_before <= self.claims.issued <= cert.not_after for cert in path)
+        """V5: only the signer's certificate must have started."""
+        return path[0].not_before <= self.claims.issued <= min(cert.not_after for cert in path)
+
+    def is_certified_later(self, path):
+        return path[0].not_before <= self.claims.issued < max(cert.not_before for cert in path)
+
+    def preference(self, path):
+        """V5: a key that is greater for a better path."""
+        outcomes = [outcome for outcome, _, _ in status.judge_path(self, path)]
+        if not _usage_fits(path):
+            outcomes.append(UNKNOWN)
+
+        return self.in_force(path), min(outcomes, default=NOTE + 1), not self.is_certified_later(path)
 
     def signature(self):
         """V2."""
@@ -153,7 +167,7 @@ class Verification:
         if not all(claims.signed.signed_by(cert.key) for cert in signers if cert):
             yield FAILED, 2, "signature-invalid"
         elif covered := self.anchor and self.covered(self.province, self.anchor):
-            self.path = max(covered, key=lambda path: (self.in_force(path), _usage_fits(path)))
+            self.path = max(covered, key=self.preference)
         else:
             yield self.not_covered(own)
 
@@ -211,6 +225,9 @@ class Verification:
         if not self.in_force(self.path):
             yield FAILED, 3, "improperly-issued"
 
+        if self.is_certified_later(self.path):
+            yield NOTE, 3, "note"
+
         if not _usage_fits(self.path):
             yield (NOTE, 3, "note") if len(self.path) == 1 and not self.path[0].is_ca else (
                 UNKNOWN,
@@ -257,7 +274,8 @@ class Verification:
     def theft(self):
         """V8."""
         signer, issued, thefts = self.path[0], self.claims.issued, []
-        keys, named = [cert.key for cert in self.path], self.path.index(certificate_of(self.anchor))
+        keys = [cert.key for cert in self.path]
+        named = keys.index(certificate_of(self.anchor).key)
         for province, anchor in self.anchors:
             if not (anchor.compromisedSince and (cert := certificate_of(anchor))):
                 continue

@@ -303,6 +303,13 @@ func judgeAge(c Credential, before int64) Answer {
 // suspension.
 func judgeCA(c Credential, events []*Fact) Answer {
 	a := judgeCertificate(c, events)
+
+	// A root gives no reason when it replaces a CA's certificate (rule V13).
+	hasReason := slices.ContainsFunc(events, func(e *Fact) bool { return Final(e.Status) && !e.NoReason })
+	if a == Invalid && fold(events).NoReason && !hasReason {
+		return Unknown
+	}
+
 	if c.OtherCA && a&Unknown != 0 && fold(events).Status != "suspended" {
 		return Valid
 	}

@@ -299,6 +299,50 @@ func TestEncrypted(t *testing.T) {
 	}
 }
 
+// encryptedDocument returns an unsigned PDF whose trailer declares encryption.
+func encryptedDocument() pdfbuild.File {
+	f := pdftest.Document()
+	f.Data = bytes.Replace(f.Data, []byte("/Root"), []byte("/Encrypt<<>>/Root"), 1)
+	return f
+}
+
+// In a file with an owner password, PDFBox 2.0.27 leaves ciphertext after the signature's value.
+func TestNonZeroPadding(t *testing.T) {
+	signing := pdftest.Signing{Value: ofdtest.Value{Signer: ofdtest.Root(t, "signer")}}
+	for _, c := range []struct {
+		name     string
+		document pdfbuild.File
+		readable bool
+	}{
+		{"encrypted", encryptedDocument(), true},
+		{"not encrypted", pdftest.Document(), false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			file := pdftest.Seal(t, c.document, signing).Data
+			_, gapEnd := pdftest.Gap(file)
+			copy(file[gapEnd-len("9f3c>"):], "9f3c>")
+			if _, err := read(file); (err == nil) != c.readable {
+				t.Errorf("Read() = %v, want success: %v", err, c.readable)
+			}
+		})
+	}
+}
+
+// Otherwise an expired key could extend an old file by omitting its signing time.
+func TestUndatedSignatureInheritsNoTime(t *testing.T) {
+	signer := ofdtest.Root(t, "signer")
+	dated := pdftest.Signing{Value: ofdtest.Value{Signer: signer}}
+	undated := pdftest.Signing{Value: ofdtest.Value{Signer: signer, Form: ofdtest.Message}}
+	first, err := read(pdftest.Seal(t, pdftest.Seal(t, encryptedDocument(), dated), undated).Data)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if second := first.Sealed.WithLater(first, 0); first.Issued != ofdtest.Signed || !second.Issued.IsZero() {
+		t.Errorf("times of issue = %s and %s, want %s and none", first.Issued, second.Issued, ofdtest.Signed)
+	}
+}
+
 func FuzzRead(f *testing.F) {
 	seal := sealer(f)
 	for _, layout := range []pdfbuild.Layout{pdfbuild.Table, pdfbuild.Streams} {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -67,10 +68,23 @@ func (e *Evaluated) Revoked(n *national.Document, now trust.Time) (revoked []Ref
 }
 
 func (a *Anchored) revoked(n *national.Document, now trust.Time) *RefusedAnchor {
-	r, ok := trust.AsRefusal(n.CheckNotRevoked(a.PathAt(n, min(now, a.Certificate.NotAfter), false), math.MaxInt64))
+	path := a.PathAt(n, min(now, a.Certificate.NotAfter), true)
+	refusal, ok := trust.AsRefusal(a.CheckNotRevoked(n, path, math.MaxInt64))
 	if !ok {
 		return nil
 	}
 
-	return &RefusedAnchor{ID: a.ID, Code: r.Code, Detail: r.Detail, Certificate: a.Certificate, Entry: &a.Anchor}
+	hasOtherRevocation := slices.ContainsFunc(path, func(c *certs.Certificate) bool {
+		r, revoked := n.Revocation(c)
+		return revoked && (!c.CA || !r.MayBeReplacement())
+	})
+
+	return &RefusedAnchor{
+		ID:          a.ID,
+		Code:        refusal.Code,
+		Detail:      refusal.Detail,
+		Certificate: a.Certificate,
+		Entry:       &a.Anchor,
+		CAReplaced:  !hasOtherRevocation && len(a.findCompromised(n, path)) == 0,
+	}
 }

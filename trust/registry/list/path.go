@@ -51,27 +51,103 @@ func poolOf(roots []*certs.Certificate, chains [][]*certs.Certificate) *certs.Po
 	return pool
 }
 
-// PathAt returns a path whose certificates were all in force at t, or Path if there is none. It may
-// replace a CA certificate by a renewal with the same key. If above is set, it may also replace the
-// anchor's own certificate; use this for certificates that the anchor issued. It prefers a path
-// without a certificate that n has as replaced.
-func (a *Anchored) PathAt(n *national.Document, t trust.Time, above bool) []*certs.Certificate {
-	if _, ok := certs.AllInForce(a.Path, t); (ok && !slices.ContainsFunc(a.Path, n.Replaced)) || a.pool == nil {
+// A Rank says how well a CA certificate supports a signature. A lower rank is better.
+type Rank int
+
+// The ranks, from the best to the worst (rule V5).
+const (
+	RankInForce        Rank = iota
+	RankCertifiedLater      // the certificate starts after the signing time
+	RankRevokedLater        // a revocation does not affect the signature
+	RankUndecided           // the certificate makes the verdict indeterminate
+	RankRevoked
+	RankExpired
+)
+
+// BestPath returns the path whose worst CA certificate has the best rank, so that the order of the
+// trust list does not decide between several certificates of one CA. If asIssuer is set, it may also
+// replace the anchor's own CA certificate; use this for what that CA has issued. It calls rank at
+// most once for each certificate, and not at all if the anchor has only one path.
+//
+// The path may avoid a certificate whose key was reported compromised. The caller must therefore
+// also check the other certificates of each key, as CheckNotRevoked does.
+func (a *Anchored) BestPath(asIssuer bool, rank func(ca *certs.Certificate) Rank) []*certs.Certificate {
+	hasAlternative := func(c *certs.Certificate) bool { return c.CA && len(a.pool.Renewals(c)) > 1 }
+	if a.pool == nil || !slices.ContainsFunc(a.Path, hasAlternative) {
 		return a.Path
 	}
 
-	options := certs.PathOptions{At: t, FirstIsCertificateIssuer: true, Renewed: above}
+	options := certs.PathOptions{FirstIsCertificateIssuer: true, Renewed: asIssuer && a.Certificate.CA}
 	if len(a.Path) > 1 {
 		options.SignedBy = a.Path[1]
 	}
 
-	for _, options.Avoid = range []func(*certs.Certificate) bool{n.Replaced, nil} {
+	ranks := map[trust.Digest]Rank{}
+	if !options.Renewed {
+		ranks[a.Certificate.Digest()] = RankInForce // every path starts with it
+	}
+
+	for limit := range RankExpired {
+		options.Avoid = func(c *certs.Certificate) bool {
+			if _, ok := ranks[c.Digest()]; !ok {
+				ranks[c.Digest()] = rank(c)
+			}
+
+			return ranks[c.Digest()] > limit
+		}
+
+		if !slices.ContainsFunc(a.Path, options.Avoid) {
+			break
+		}
+
 		if path, err := a.pool.Path(a.Certificate, options, nil); err == nil {
 			return path
 		}
 	}
 
 	return a.Path
+}
+
+// PathAt returns the BestPath for a signature made at t, as far as the certificates' dates and the
+// revocations in n decide it.
+func (a *Anchored) PathAt(n *national.Document, t trust.Time, asIssuer bool) []*certs.Certificate {
+	return a.BestPath(asIssuer, func(ca *certs.Certificate) Rank {
+		switch r, revoked := n.Revocation(ca); {
+		case t > ca.NotAfter:
+			return RankExpired
+		case revoked && t < r.Since && !r.Reason.MayBeTheft():
+			return RankRevokedLater
+		case revoked && r.MayBeReplacement():
+			return RankUndecided
+		case revoked:
+			return RankRevoked
+		case t < ca.NotBefore:
+			return RankCertifiedLater
+		}
+
+		return RankInForce
+	})
+}
+
+// CheckNotRevoked is n.CheckNotRevoked for one of the anchor's paths. It also returns a refusal if
+// n reports the key of a CA in the path as compromised under one of its Renewals.
+func (a *Anchored) CheckNotRevoked(n *national.Document, path []*certs.Certificate, at trust.Time) error {
+	return n.CheckNotRevoked(append(a.findCompromised(n, path), path...), at)
+}
+
+// findCompromised returns the certificates of path, and their Renewals, whose key n reports as
+// compromised.
+func (a *Anchored) findCompromised(n *national.Document, path []*certs.Certificate) []*certs.Certificate {
+	var compromised []*certs.Certificate
+	for _, inPath := range path {
+		for _, c := range a.Renewals(inPath) {
+			if r, revoked := n.Revocation(c); revoked && r.ReportsCompromise() {
+				compromised = append(compromised, c)
+			}
+		}
+	}
+
+	return compromised
 }
 
 // Renewals returns ca, a CA of the anchor's path, followed by the listed certificates and national

@@ -28,7 +28,7 @@ type correctionCache struct {
 }
 
 func (r *RefusedAnchor) brief() RefusedAnchor {
-	return RefusedAnchor{ID: r.ID, Code: r.Code, Detail: r.Detail}
+	return RefusedAnchor{ID: r.ID, Code: r.Code, Detail: r.Detail, CAReplaced: r.CAReplaced}
 }
 
 // walk visits the anchors whose outcome may fit, and leaves the cache as it is.

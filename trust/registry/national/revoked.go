@@ -83,11 +83,15 @@ func (d *Document) Revocation(c *certs.Certificate) (r Revocation, listed bool) 
 	return r, listed
 }
 
-// Replaced reports whether c was revoked for a reason that rules out a stolen key. Another
-// certificate of its key may then take its place in a path.
-func (d *Document) Replaced(c *certs.Certificate) bool {
-	r, listed := d.Revocation(c)
-	return listed && r.Reason != certs.CertificateHold && !r.Reason.MayBeTheft()
+// MayBeReplacement reports whether the reason is one that a root gives when it certifies a CA's key
+// again: superseded, or no reason at all.
+func (r Revocation) MayBeReplacement() bool {
+	return r.Reason == certs.Superseded || r.Reason == certs.Unspecified
+}
+
+// ReportsCompromise reports whether the reason says that the certificate's key is compromised.
+func (r Revocation) ReportsCompromise() bool {
+	return r.Reason.MayBeTheft() && !r.MayBeReplacement()
 }
 
 // CheckNotRevoked returns a NotChained refusal if a certificate of path was revoked or on hold at a

@@ -153,6 +153,13 @@ func StatusOf(r certs.Reason) statuslog.Status {
 	return statuslog.StatusRevoked
 }
 
+// MayBeCompromised reports whether the state of the entries about a CA certificate concerns its
+// key, and therefore all certificates of that key: it is revoked with a reason, or in doubt.
+func MayBeCompromised(entries []statuslog.Entry, state statuslog.State) bool {
+	return state.Status == statuslog.StatusInDoubt ||
+		(state.Status == statuslog.StatusRevoked && !WithoutReason(entries))
+}
+
 // WithoutReason reports whether the entries about a certificate revoke it, and only through CRL
 // entries that have no reason or the reason unspecified (RFC 5280, section 5.3.1). Any other
 // revocation, also a void one, may state a theft.

@@ -3,6 +3,7 @@ package revocation_test
 import (
 	"bytes"
 	"crypto/rand"
+	"fmt"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
@@ -11,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/revocation"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // respelled renews the CA's certificate with the same key, and the same name in another string type
@@ -115,6 +117,36 @@ func TestRenewedCA(t *testing.T) {
 		_, err := revocation.Check(crl, &national.Document{}, c.anchors, police, w.log, now, skew)
 		if (err == nil) != c.good {
 			t.Errorf("%s: Check = %v, want it taken: %v", name, err, c.good)
+		}
+	}
+}
+
+// The log revokes one of two certificates of the CA's key. Only a compromise stops its CRLs.
+func TestRecertifiedCA(t *testing.T) {
+	for _, reason := range []certs.Reason{certs.Superseded, certs.Unspecified, certs.CACompromise} {
+		for revoked := range 2 {
+			t.Run(fmt.Sprintf("%s, certificate %d", reason, revoked), func(t *testing.T) {
+				w := newWorld(t)
+				template := certs.Template{CommonName: "CRL CA", CA: true, NotBefore: now - 9*hour, NotAfter: now}
+				renewal := trusttest.Must(certs.Parse(trusttest.Must(certs.SelfSigned(rand.Reader, template, w.key))))
+				both := []*certs.Certificate{w.ca, renewal}
+				l := list.List{Anchors: []list.Anchor{{Authority: police, Certificate: w.ca.Raw}}}
+				entry := &national.Province{Algorithms: []string{"SM2"}}
+				anchors := list.Evaluate(&list.Document{List: l}, entry, both).Anchors
+				w.log.append(statuslog.Event{
+					Kind:       statuslog.KindCertificate,
+					Subject:    statuslog.CertificateSubject(both[revoked].Issuer(), both[revoked].SerialDER),
+					Status:     revocation.StatusOf(reason),
+					SourceCode: reason.String(),
+					Effective:  now - 2*hour,
+				})
+
+				crl := w.make(w.template(now - hour))
+				_, err := revocation.Check(crl, &national.Document{}, anchors, police, w.log, now, skew)
+				if want := reason != certs.CACompromise; (err == nil) != want {
+					t.Errorf("Check() = %v, want success: %v", err, want)
+				}
+			})
 		}
 	}
 }

@@ -33,6 +33,7 @@ var debianPackages = map[string]string{
 	"pdfbox2.jar":                "libpdfbox2-java",
 	"fontbox2.jar":               "libpdfbox2-java",
 	"commons-logging.jar":        "libpdfbox2-java",
+	"itext5.jar":                 "libitext5-java",
 }
 
 // Need returns the path of a tool: a program on the PATH, or a file if name is absolute. If the

@@ -4,7 +4,13 @@
 //   ALGORITHM-{plain,direct,stamped,twice}.pdf: with signed attributes, without them,
 //     with a time stamp, and signed twice
 //   unsigned.pdf, and from SM2-plain.pdf: saved.pdf, updated.pdf and encrypted.pdf
+//   protected-{pdfbox,itext}.pdf: given an owner password, and then signed with SM2 by that library
 // The argument is the time of signing, in seconds since 1970.
+import com.itextpdf.text.pdf.PdfName;
+import com.itextpdf.text.pdf.PdfReader;
+import com.itextpdf.text.pdf.PdfStamper;
+import com.itextpdf.text.pdf.security.ExternalBlankSignatureContainer;
+import com.itextpdf.text.pdf.security.MakeSignature;
 import java.io.*;
 import java.math.BigInteger;
 import java.nio.file.*;
@@ -107,6 +113,31 @@ public class SignPDF {
             message, new SignerInformationStore(SignerInformation.replaceUnsignedAttributes(info, unsigned)));
     }
 
+    static CMSSignedData signBytes(InputStream range, Party signer, boolean direct) throws Exception {
+        var messages = new CMSSignedDataGenerator();
+        messages.addSignerInfoGenerator(signer.generator(direct));
+        messages.addCertificate(signer.certificate);
+        return messages.generate(new CMSProcessableByteArray(range.readAllBytes()), false);
+    }
+
+    // Like iText's own messages, this one has no signingTime attribute.
+    static void signWithIText(String from, String to, Party signer) throws Exception {
+        var container = new ExternalBlankSignatureContainer(PdfName.ADOBE_PPKLITE, PdfName.ADBE_PKCS7_DETACHED) {
+            @Override
+            public byte[] sign(InputStream range) throws GeneralSecurityException {
+                try {
+                    return signBytes(range, signer, true).getEncoded();
+                } catch (Exception e) {
+                    throw new GeneralSecurityException(e);
+                }
+            }
+        };
+        try (var out = new FileOutputStream(to)) {
+            var stamper = PdfStamper.createSignature(new PdfReader(from, "owner".getBytes()), out, '\0', null, true);
+            MakeSignature.signExternalContainer(stamper.getSignatureAppearance(), container, 2048);
+        }
+    }
+
     static void sign(String from, String to, Party signer, boolean direct, Party stamper) throws Exception {
         try (var document = PDDocument.load(new File(from)); var out = new FileOutputStream(to)) {
             var dictionary = new PDSignature();
@@ -117,10 +148,7 @@ public class SignPDF {
             dictionary.setSignDate(date);
             document.addSignature(dictionary);
             var range = document.saveIncrementalForExternalSigning(out);
-            var messages = new CMSSignedDataGenerator();
-            messages.addSignerInfoGenerator(signer.generator(direct));
-            messages.addCertificate(signer.certificate);
-            var message = messages.generate(new CMSProcessableByteArray(range.getContent().readAllBytes()), false);
+            var message = signBytes(range.getContent(), signer, direct);
             range.setSignature((stamper == null ? message : stamp(message, stamper)).getEncoded());
         }
     }
@@ -136,6 +164,12 @@ public class SignPDF {
             }
 
             document.save("unsigned.pdf");
+
+            var policy = new StandardProtectionPolicy("owner", "", new AccessPermission());
+            policy.setEncryptionKeyLength(128);
+            policy.setPreferAES(true);
+            document.protect(policy);
+            document.save("protected.pdf");
         }
 
         for (var algorithm : List.of("SM2", "RSA")) {
@@ -145,6 +179,10 @@ public class SignPDF {
             sign("unsigned.pdf", algorithm + "-direct.pdf", signer, true, null);
             sign("unsigned.pdf", algorithm + "-stamped.pdf", signer, false, party(algorithm, "stamper", root));
             sign(algorithm + "-plain.pdf", algorithm + "-twice.pdf", signer, false, null);
+            if (signer.sm2) {
+                sign("protected.pdf", "protected-pdfbox.pdf", signer, false, null);
+                signWithIText("protected.pdf", "protected-itext.pdf", signer);
+            }
         }
 
         var signed = new File("SM2-plain.pdf");

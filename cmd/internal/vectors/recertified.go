@@ -1,0 +1,93 @@
+package main
+
+import (
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// recertifyCA lists a second certificate with the name and key of ca, after all other anchors.
+func (s *showing) recertifyCA(ca *trusttest.CA, notBefore trust.Time) *certs.Certificate {
+	template := certs.Template{CommonName: ca.Certificate.DisplayName(), CA: true, NotBefore: notBefore}
+	c := s.Root.Certify(template, ca.Key.Public())
+	a := trusttest.BareAnchor("z-ca-2", c.Raw)
+	a.Roles = []list.Role{list.RoleCA}
+	s.NewAnchors = append(s.NewAnchors, a)
+	return c
+}
+
+// replacedCAs has the part of V13 about CAs whose key a root certifies again.
+func replacedCAs() []definition {
+	const (
+		unconfirmed = "signer-unconfirmed"
+		revoked     = "signer-revoked"
+	)
+	revokeOnly := func(reason certs.Reason) func(*showing) {
+		return func(s *showing) { s.rootRevokes(s.belowListedCA(certs.Template{}).Certificate, reason, timeOfIssue) }
+	}
+
+	revokeOneOfTwo := func(index int, reason certs.Reason, since trust.Time) func(*showing) {
+		return func(s *showing) {
+			ca := s.belowListedCA(certs.Template{})
+			both := []*certs.Certificate{ca.Certificate, s.recertifyCA(ca, onDay(1))}
+			s.rootRevokes(both[index], reason, since)
+		}
+	}
+
+	return []definition{
+		passes(
+			"V13-ca-replaced-first",
+			"The first of two certificates of the CA's key is revoked without a reason.",
+			shownValid(revokeOneOfTwo(0, certs.Unspecified, timeOfIssue)),
+		),
+		passes(
+			"V13-ca-replaced-second",
+			"The second of two certificates of the CA's key is revoked without a reason.",
+			shownValid(revokeOneOfTwo(1, certs.Unspecified, timeOfIssue)),
+		),
+		passes("V13-ca-replaced-in-log", "A CRL in the log supersedes one of two certificates of the CA's key.",
+			shownValid(func(s *showing) {
+				ca := s.belowListedCA(certs.Template{})
+				s.recertifyCA(ca, onDay(1))
+				s.logFromCRLs(certificateEvent(ca.Certificate, statuslog.StatusSuperseded, timeOfIssue))
+			})),
+		passes("V13-anchor-ca-replaced", "The anchor is a superseded CA, whose new certificate has the role ca.",
+			shownValid(func(s *showing) {
+				ca := s.anchorIsCA(s.Root)
+				s.recertifyCA(ca, onDay(1))
+				s.rootRevokes(ca.Certificate, certs.Superseded, timeOfIssue)
+			})),
+		refused(
+			"V13-ca-superseded",
+			"The CA's only certificate is superseded from the time of issue.",
+			shownUnknown(unconfirmed, revokeOnly(certs.Superseded)),
+		),
+		refused(
+			"V13-ca-no-reason",
+			"The CA's only certificate is revoked without a reason from the time of issue.",
+			shownUnknown(unconfirmed, revokeOnly(certs.Unspecified)),
+		),
+		refused(
+			"V13-ca-ceased",
+			"The CA's only certificate is revoked with cessationOfOperation from the time of issue.",
+			shownInvalid(revoked, revokeOnly(certs.CessationOfOperation)),
+		),
+		refused(
+			"V13-ca-compromised-first",
+			"The first of two certificates of the CA's key is revoked with cACompromise.",
+			shownInvalid(revoked, revokeOneOfTwo(0, certs.CACompromise, timeOfIssue)),
+		),
+		refused(
+			"V13-ca-compromised-second",
+			"The second of two certificates of the CA's key is revoked with cACompromise.",
+			shownInvalid(revoked, revokeOneOfTwo(1, certs.CACompromise, timeOfIssue)),
+		),
+		refused(
+			"V13-ca-compromised-later",
+			"One of two certificates of the CA's key is revoked with keyCompromise after the time of issue.",
+			shownUnknown(unconfirmed, revokeOneOfTwo(1, certs.KeyCompromise, timeOfIssue+1)),
+		),
+	}
+}
