@@ -117,7 +117,7 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		// code N PROGRAM ARG…: runs it and wants exit code N.
 		"code": func(ts *testscript.TestScript, _ bool, args []string) {
 			want := number(ts, args[0])
-			got := exitOf(ts.Exec(args[1], args[2:]...))
+			got := execChecked(ts, args[1:])
 			if got != want {
 				ts.Fatalf("%v: exit code %d, want %d\n%s%s",
 					args[1:], got, want, ts.ReadFile("stdout"), ts.ReadFile("stderr"))
@@ -128,7 +128,7 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 			want := number(ts, args[0])
 			got := -1
 			met := within(3*time.Minute, func() bool {
-				got = exitOf(ts.Exec(args[1], args[2:]...))
+				got = execChecked(ts, args[1:])
 				return got == want
 			})
 			if !met {
@@ -140,7 +140,7 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		"shows": func(ts *testscript.TestScript, _ bool, args []string) {
 			wanted := regexp.MustCompile("(?m)" + args[0])
 			met := within(time.Minute, func() bool {
-				return ts.Exec(args[1], args[2:]...) == nil && wanted.MatchString(ts.ReadFile("stdout"))
+				return execChecked(ts, args[1:]) == 0 && wanted.MatchString(ts.ReadFile("stdout"))
 			})
 			if !met {
 				ts.Fatalf("%v: does not print %q within a minute\n%s%s",
@@ -158,6 +158,8 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		"stops": stops,
 		// existing N
 		"existing": existing,
+		// enrolment-files
+		"enrolment-files": writeEnrolmentFiles,
 		// seal OUT PROVINCE SIGNER MAKER IDENTIFIER
 		"seal":       sealDocument,
 		"specimen":   sealSpecimen,
@@ -242,6 +244,20 @@ func number(ts *testscript.TestScript, s string) int {
 	n, err := strconv.Atoi(s)
 	ts.Check(err)
 	return n
+}
+
+// formattingError matches what package fmt prints if a format and its arguments do not fit.
+var formattingError = regexp.MustCompile(`.*%!\w?\(.*`)
+
+// execChecked runs a command and returns its exit code. It fails the script if the output has a
+// formatting error.
+func execChecked(ts *testscript.TestScript, command []string) int {
+	code := exitOf(ts.Exec(command[0], command[1:]...))
+	if line := formattingError.FindString(ts.ReadFile("stdout") + ts.ReadFile("stderr")); line != "" {
+		ts.Fatalf("%v prints a formatting error: %s", command, line)
+	}
+
+	return code
 }
 
 func exitOf(err error) int {

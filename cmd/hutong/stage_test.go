@@ -295,6 +295,10 @@ func (s *stage) run(p *person, command string) (string, int) {
 	c.Stdout = out
 	c.Stderr = out
 	code := exitOf(c.Run())
+	if line := formattingError.FindString(out.String()); line != "" {
+		s.Errorf("%s prints a formatting error: %s", command, line)
+	}
+
 	return out.String(), code
 }
 

@@ -62,6 +62,8 @@ func (g *Group) correction(f verdict.Finding) phrase.Text {
 		return phrase.New(
 			"the national list revokes a CA that the samples rely on; the owners need new certificates, and the licences must be reissued",
 		)
+	case verdict.CAReplaced:
+		return phrase.New("ask the CA for its new certificate, and list it with `hutong province anchor discover`")
 	case verdict.SealUndecided, verdict.SealMakerLapse:
 		return phrase.New("check that the seal's maker is listed, from before the sealing")
 	case verdict.OtherSignatureOpen, verdict.LaterSignature:

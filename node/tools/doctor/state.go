@@ -232,21 +232,43 @@ func (r *Report) province(p *api.ProvinceState) {
 		r.stale(p)
 	}
 
-	for _, a := range p.Refused {
-		if p.Local {
+	if p.Local {
+		r.addRejectedAnchors(p.Province, p.Refused)
+	}
+
+	r.overdue(p.Overdue)
+}
+
+// addRejectedAnchors reports each rejected anchor. A replaced CA certificate is reported once, however
+// many anchors depend on it.
+func (r *Report) addRejectedAnchors(province trust.Province, anchors []api.RefusedAnchor) {
+	reported := map[string]bool{}
+	for _, a := range anchors {
+		switch {
+		case !a.CAReplaced:
 			r.add(
 				Problem,
 				"anchor",
-				fmt.Sprintf("%s: anchor %s is rejected: %s: %s", p.Province, a.ID, a.Code, a.Detail),
+				fmt.Sprintf("%s: anchor %s is rejected: %s: %s", province, a.ID, a.Code, a.Detail),
 				advice{
 					listSigners,
 					"Correct the entry with `hutong province anchor change`, and publish. If its CA is revoked, list a new certificate and withdraw the anchor.",
 				},
 			)
+		case !reported[a.Detail]:
+			reported[a.Detail] = true
+			r.add(
+				Problem,
+				"anchor",
+				fmt.Sprintf("%s: newer licences are indeterminate until their CA's new certificate is listed: %s",
+					province, a.Detail),
+				advice{
+					listSigners,
+					"Ask the CA for its new certificate for the same key. Pass it to `hutong province anchor discover`, import the spreadsheet, and publish. Keep the existing anchors (docs/operate/authorities.md).",
+				},
+			)
 		}
 	}
-
-	r.overdue(p.Overdue)
 }
 
 // overdue reports all overdue authorities in one finding, because one cause often affects hundreds.

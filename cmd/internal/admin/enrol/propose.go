@@ -50,8 +50,9 @@ func (s *Survey) Rows(p *province.Province, now trust.Time) ([]*Row, error) {
 		}
 	}
 
+	renewals, needed := x.findRenewals()
 	for _, r := range x.cas {
-		if r.Samples == 0 && r.Chained && !r.Listed {
+		if r.Samples == 0 && r.Chained && !r.Listed && !needed[r.Certificate.Digest()] {
 			r.remark("no sample needs this CA")
 		}
 	}
@@ -59,6 +60,10 @@ func (s *Survey) Rows(p *province.Province, now trust.Time) ([]*Row, error) {
 	slices.SortFunc(x.rows, byAuthority)
 	if err := x.check(now); err != nil {
 		return nil, err
+	}
+
+	for _, r := range renewals {
+		r.remark("an additional certificate for the key of a CA in use; verdicts choose the one that fits")
 	}
 
 	for key, r := range byKey {
@@ -80,6 +85,39 @@ func (s *Survey) Rows(p *province.Province, now trust.Time) ([]*Row, error) {
 	})
 
 	return x.rows, nil
+}
+
+// findRenewals returns the rows of the unlisted, unrevoked certificates that have the name and key
+// of a CA in use. Licences depend on them once the other certificate expires or is revoked. needed
+// has the certificates of their paths.
+func (x *proposal) findRenewals() (renewals []*Row, needed map[trust.Digest]bool) {
+	needed = map[trust.Digest]bool{}
+	for _, r := range x.cas {
+		if _, revoked := x.p.National.Revocation(r.Certificate); revoked || r.Listed {
+			continue
+		}
+
+		isOtherInUse := func(c *certs.Certificate) bool {
+			other := x.cas[c.Digest()]
+			return other != r && ((other != nil && other.Samples > 0) || x.p.List.HasCertificate(c))
+		}
+
+		path, err := x.findPath(r.Certificate)
+		if err != nil || !slices.ContainsFunc(x.pool.Renewals(r.Certificate), isOtherInUse) {
+			continue
+		}
+
+		renewals = append(renewals, r)
+		for _, c := range path {
+			needed[c.Digest()] = true
+		}
+	}
+
+	return renewals, needed
+}
+
+func (x *proposal) findPath(c *certs.Certificate) ([]*certs.Certificate, error) {
+	return x.p.List.FindPath(x.pool, c, budget.New(budget.Second, nil))
 }
 
 func byAuthority(a, b *Row) int {
@@ -176,11 +214,7 @@ func (x *proposal) add(r *Row, anyAuthority bool) []*certs.Certificate {
 		r.takeTerms(listed)
 	}
 
-	path, err := x.pool.Path(
-		r.Certificate,
-		certs.PathOptions{FirstIsCertificateIssuer: true},
-		budget.New(budget.Second, nil),
-	)
+	path, err := x.findPath(r.Certificate)
 	if r.Chained = err == nil; !r.Chained {
 		r.remark(
 			"cannot be imported: no chain leads to a national root; if the authority confirms it, add the certificate of its CA %s, or ask the coordinator for `hutong national root add`, with --single for this certificate alone",

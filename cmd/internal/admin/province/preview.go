@@ -67,7 +67,11 @@ func Review(before, d *list.Document, n *national.Document, now trust.Time) *sig
 	}
 
 	for _, r := range evaluated.Revoked(n, now) {
-		if a := draft.find(r.ID); a != nil && a.Status == list.Granted {
+		switch a := draft.find(r.ID); {
+		case a == nil || a.Status != list.Granted:
+		case r.CAReplaced:
+			warn("anchor %s needs the new certificate of its CA: %s", r.ID, phrase.Message(r.Detail))
+		default:
 			warn("anchor %s can sign nothing new: %s", r.ID, phrase.Message(r.Detail))
 		}
 	}

@@ -76,6 +76,10 @@ func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list
 		}
 	}
 
+	if len(t.AddCRLs) > 0 && l.isSingleSigner(a.Certificate) {
+		return nil, nil, fmt.Errorf("changing anchor %s: nodes cannot check a CRL for a single signer", id)
+	}
+
 	if a.CRLs, err = changedSet("CRL", a.CRLs, t.AddCRLs, t.DropCRLs); err != nil {
 		return nil, nil, err
 	}

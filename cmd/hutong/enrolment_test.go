@@ -1,0 +1,99 @@
+//go:build integration
+
+package main
+
+import (
+	"crypto/rand"
+	"math/big"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// writeEnrolmentFiles is the script command enrolment-files. It writes the files of two authorities
+// whose certificates are 100 days old:
+//
+//   - root.cer is the national root, and cas/old.cer is a CA that it certified 50 days ago;
+//   - the authority $BUREAU, under that CA, sealed bureau/early.pdf before that day and
+//     bureau/recent.pdf yesterday;
+//   - the authority $OFFICE signed office/patent.pdf under an unknown CA that names a CRL;
+//   - new/ca.cer certifies the CA's key again since 10 days ago;
+//   - replaced.crl revokes cas/old.cer without a reason, and compromised.crl reports a compromise;
+//   - ca.crl is the CA's own CRL.
+func writeEnrolmentFiles(ts *testscript.TestScript, _ bool, _ []string) {
+	t := fatal{ts}
+	now := trust.TimeOf(time.Now())
+	daysAgo := func(days trust.Time) trust.Time { return now - days*trusttest.Day }
+	expiresAt := now + 300*trusttest.Day
+	issue := func(ca ofdtest.Holder, template certs.Template) ofdtest.Holder {
+		template.NotBefore = daysAgo(100)
+		template.NotAfter = expiresAt
+		return ca.Issue(t, template)
+	}
+
+	root := ofdtest.Root(t, "Test root")
+	caTemplate := certs.Template{CommonName: "Test CA", CA: true, NotBefore: daysAgo(50), NotAfter: expiresAt}
+	ca := root.Issue(t, caTemplate)
+	caTemplate.NotBefore = daysAgo(10)
+	newCertificate := trusttest.Must(certs.Issue(rand.Reader, caTemplate, ca.Key.Public(), root.Certificate, root.Key))
+
+	ts.Setenv("BUREAU", trusttest.AuthorityCode("310000", 1))
+	ts.Setenv("OFFICE", trusttest.AuthorityCode("310000", 2))
+	bureau := issue(ca, certs.Template{CommonName: "示例第1局", OrganizationCode: ts.Getenv("BUREAU")})
+	office := issue(ofdtest.Root(t, "Unknown CA"), certs.Template{
+		CommonName:       "示例第2局",
+		OrganizationCode: ts.Getenv("OFFICE"),
+		CRLs:             []string{"http://127.0.0.1:1/unknown.crl"},
+	})
+	seal := ofdtest.Seal{
+		Version: 4,
+		Maker:   issue(ca, certs.Template{CommonName: "示例电子印章系统"}),
+		Signers: [][]byte{bureau.Certificate.Raw},
+		Created: daysAgo(100),
+		From:    daysAgo(100),
+		Until:   expiresAt,
+	}.Make(t)
+
+	sign := func(value ofdtest.Value) []byte {
+		page := pdfbuild.New(pdfbuild.Page{Lines: []string{value.Time.String()}})
+		return pdftest.Seal(t, page, pdftest.Signing{Value: value}).Data
+	}
+
+	crl := func(issuer ofdtest.Holder, madeAt trust.Time, entries ...certs.RevokedEntry) []byte {
+		return trusttest.Must(certs.MakeCRL(certs.CRLTemplate{
+			Number:     big.NewInt(int64(madeAt)),
+			ThisUpdate: madeAt,
+			NextUpdate: expiresAt,
+			Entries:    entries,
+		}, issuer.Certificate, issuer.Key))
+	}
+
+	revokeCA := func(reason certs.Reason) certs.RevokedEntry {
+		return certs.RevokedEntry{SerialDER: ca.Certificate.SerialDER, Revoked: daysAgo(10), Reason: reason}
+	}
+
+	for name, content := range map[string][]byte{
+		"root.cer":          root.Certificate.Raw,
+		"cas/old.cer":       ca.Certificate.Raw,
+		"new/ca.cer":        newCertificate,
+		"bureau/early.pdf":  sign(ofdtest.Value{Form: ofdtest.V4, Signer: bureau, Seal: seal, Time: daysAgo(70)}),
+		"bureau/recent.pdf": sign(ofdtest.Value{Form: ofdtest.V4, Signer: bureau, Seal: seal, Time: daysAgo(1)}),
+		"office/patent.pdf": sign(ofdtest.Value{Signer: office, Time: daysAgo(2)}),
+		"replaced.crl":      crl(root, daysAgo(2), revokeCA(certs.Unspecified)),
+		"compromised.crl":   crl(root, daysAgo(1), revokeCA(certs.CACompromise)),
+		"ca.crl":            crl(ca, daysAgo(1)),
+	} {
+		path := ts.MkAbs(name)
+		ts.Check(os.MkdirAll(filepath.Dir(path), 0o700))
+		ts.Check(os.WriteFile(path, content, 0o600))
+	}
+}
