@@ -23,6 +23,8 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/pdf/fonts"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
@@ -127,7 +129,7 @@ func Make(original []byte, o Order, s Sealer) ([]byte, error) {
 
 	// An original may have these fields as placeholders.
 	items := slices.DeleteFunc(slices.Clone(m.Items), func(i ofd.Item) bool { return copyField.MatchString(i.Name) })
-	items = append(items, marks...)
+	items = append(withTaggedDates(items, issued), marks...)
 	if o.Format == PDF {
 		return makePDF(original, lock, items, o, s)
 	}
@@ -138,6 +140,27 @@ func Make(original []byte, o Order, s Sealer) ([]byte, error) {
 	}
 
 	return d.seal(items, s, o.Now)
+}
+
+// withTaggedDates returns items with the dates of the original's custom tags, where those are stricter.
+// A PDF copy and its printed code have no tags, and would otherwise outlive the licence.
+func withTaggedDates(items []ofd.Item, original *credential.Credential) []ofd.Item {
+	set := func(field fields.Field, date trust.Time) {
+		items = slices.DeleteFunc(items, func(item ofd.Item) bool { return fields.Of(item.Name) == field })
+		items = append(items, ofd.Item{Name: field.Chinese(), Value: chinaTime(date)})
+	}
+
+	// Sealer.accept has verified all signatures.
+	start, expires := original.Extend(func(*credential.Credential) bool { return true }).Period()
+	if start != original.NotBefore {
+		set(fields.From, start)
+	}
+
+	if expires != original.Expires {
+		set(fields.Until, expires)
+	}
+
+	return items
 }
 
 func (o Order) check() error {

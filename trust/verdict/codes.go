@@ -1284,6 +1284,17 @@ var (
 		},
 	).only(StepGrant)
 
+	ExpiryNotStated = define(
+		"expiry-not-stated",
+		Passed,
+		"系统未掌握此文件的有效期截止日期",
+		"No expiry date is known for this file.",
+		Advice{
+			"请核对文件上写明的日期。",
+			"Check the dates on the page.",
+		},
+	).only(StepDates)
+
 	AnnotatedCopy = define(
 		"annotated-copy",
 		Passed,

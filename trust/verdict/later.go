@@ -39,13 +39,14 @@ func judgeSignatures(
 	}
 
 	// forRange returns v, the verdict under a signature, as it would be if that signature had the
-	// range of f.
-	forRange := func(f *credential.File, signed credential.Credential, v *Verdict) *Verdict {
-		if signed.File == f {
+	// range and the tags of later.
+	forRange := func(later *credential.Credential, signed credential.Credential, v *Verdict) *Verdict {
+		if signed.File == later.File && signed.Tags == later.Tags {
 			return v
 		}
 
-		signed.File = f
+		signed.File = later.File
+		signed.Tags = later.Tags
 		return judge(view, s, &signed, in)
 	}
 
@@ -63,7 +64,7 @@ func judgeSignatures(
 		v := judge(view, s, next, in)
 		mayBeOtherIssuer := firstStated != nil && !sameSoleIssuer(firstStated, v)
 		firstStated = cmp.Or(firstStated, ifStated(next, v))
-		if added := v.findingsBeyond(forRange(next.File, *last, found)); len(added) > 0 {
+		if added := v.findingsBeyond(forRange(next, *last, found)); len(added) > 0 {
 			faults = append(faults, string(added[0].Finding))
 			return false
 		}
@@ -78,7 +79,7 @@ func judgeSignatures(
 		return true
 	})
 
-	found.addFindings(forRange(last.File, *c, first).Reasons, "the first signature: %s", aboutCoverage...)
+	found.addFindings(forRange(last, *c, first).Reasons, "the first signature: %s", aboutCoverage...)
 	if ignored > 0 {
 		detail := fmt.Sprintf("%d of %d later signatures", ignored, len(c.Later))
 		if len(faults) > 0 {

@@ -29,17 +29,18 @@ type licence struct {
 
 // licenceOf returns the licence that a credential shows, if anchor a has issued it.
 func licenceOf(c *credential.Credential, a *list.Anchor) *licence {
+	start, expires := c.Period()
 	l := &licence{
 		credentialType: c.Type,
 		authority:      a.Authority,
 		coverage:       a.StatusCoverage,
 		handle:         c.Handle,
 		identifier:     c.Identifier,
-		from:           c.NotBefore,
+		from:           start,
 		face:           c.Face,
 	}
 	if !c.Presentation { // the end of a presentation code is its own
-		l.until = c.Expires
+		l.until = expires
 	}
 
 	if c.IsBareFile() {

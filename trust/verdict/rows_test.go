@@ -80,7 +80,13 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-func findingsOf(v *verdict.Verdict) (found codes) {
+// findingsOf leaves out ExpiryNotStated, which nearly every bare file in the tables has.
+// TestTaggedDates checks when that note appears.
+func findingsOf(v *verdict.Verdict) codes {
+	return slices.DeleteFunc(allFindingsOf(v), func(f verdict.Finding) bool { return f == verdict.ExpiryNotStated })
+}
+
+func allFindingsOf(v *verdict.Verdict) (found codes) {
 	for _, reason := range v.Reasons {
 		found = append(found, reason.Finding)
 	}
@@ -169,6 +175,7 @@ func TestEveryFindingHasARow(t *testing.T) {
 		seen[r.code] = true
 	}
 
+	seen[verdict.ExpiryNotStated] = true // by the rows of TestTaggedDates; see findingsOf
 	for _, reason := range verdict.Table() {
 		code := reason.Finding
 		if !seen[code] {

@@ -166,7 +166,7 @@ func sealedOFDs() []definition {
 		passes(
 			"V12-ofd-affirmed",
 			"The file has no identifier, and the log affirms its Signature.xml.",
-			shownValid(func(s *showing) {
+			shownNoted("expiry-not-stated", func(s *showing) {
 				s.log(
 					affirmationOf(subjectOfFile(
 						newSubjectKey,
@@ -207,11 +207,15 @@ func sealedPDFs() []definition {
 	}
 
 	return []definition{
-		passes("V1-pdf-valid", "A listed issuer has sealed a PDF, and the log affirms it.", shownValid(affirmed(nil))),
+		passes(
+			"V1-pdf-valid",
+			"A listed issuer has sealed a PDF, and the log affirms it.",
+			shownNoted("expiry-not-stated", affirmed(nil)),
+		),
 		passes(
 			"V1-pdf-signed-message",
 			"The affirmed PDF has a signed message in place of a seal.",
-			shownValid(func(s *showing) {
+			shownNoted("expiry-not-stated", func(s *showing) {
 				s.query.Format = "PDF"
 				s.anchor().Formats = []string{"PDF"}
 				s.shareSubjectKey()
@@ -272,14 +276,16 @@ func sealedPDFs() []definition {
 			"The affirmation was recorded a second before the certificate's revocation.",
 			shownNoted("signer-ended-later", func(s *showing) {
 				file := s.showPDF(s.sealedValue("PDF", s.listedSigner()))
-				s.logAtPosition(0, onDay(8)-1, affirmationOf(file))
+				affirmation := affirmationOf(file)
+				affirmation.Expires = onDay(365)
+				s.logAtPosition(0, onDay(8)-1, affirmation)
 				s.log(certificateEvent(s.authority.Certificate, isRevoked, onDay(8)))
 			}),
 		),
 		passes(
 			"V2-pdf-platform",
 			"The signer's certificate is listed for 129 authorities, and one of them has affirmed the file.",
-			shownValid(affirmed(func(s *showing, _ trust.Subject) {
+			shownNoted("expiry-not-stated", affirmed(func(s *showing, _ trust.Subject) {
 				for i := range 128 {
 					tenant := *s.anchor()
 					tenant.ID = fmt.Sprintf("tenant-%03d", i)

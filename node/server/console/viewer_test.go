@@ -142,6 +142,7 @@ func TestViewer(t *testing.T) {
 
 	t.Run("pages", func(t *testing.T) { g.testPages(t, open(t), "#files", "check") })
 	t.Run("pdf", func(t *testing.T) { g.testPDF(t, open(t)) })
+	t.Run("tags", func(t *testing.T) { g.testTags(t, open(t)) })
 	t.Run("judged again", func(t *testing.T) { g.testJudgedAgain(t, open(t)) })
 	t.Run("offline", g.testOffline)
 }
@@ -191,6 +192,21 @@ func (g *gallery) testPages(t *testing.T, p *browsertest.Page, input, prefix str
 	p.WaitText(".verdict.no", "不一致")
 	p.Keys(kb.F2)
 	p.Wait(`freed.includes(shown) && !document.querySelector(".viewer, .at-once") && !audit.find("button", "查看证照")`)
+}
+
+func (g *gallery) testTags(t *testing.T, p *browsertest.Page) {
+	files := g.sealOFD(ofdtest.Document().WithTags("经营者", counterHolder, "有效期限", "伍年"))
+	p.Upload("#files", counterFile(t, t.TempDir(), "tagged.ofd", files.Zip(t)))
+	p.WaitText(".expiry-note", "请核对文件上写明的日期")
+	p.Wait(`!document.querySelector(".caution")`)
+	if strings.Contains(p.Text("body"), counterHolder) {
+		t.Error("a tagged field is shown before F2")
+	}
+
+	p.Keys(kb.F2)
+	p.WaitText(".viewer .signed", counterHolder)
+	p.WaitText(".viewer .signed", "伍年")
+	p.Audit("check-tags")
 }
 
 func (g *gallery) testPDF(t *testing.T, p *browsertest.Page) {

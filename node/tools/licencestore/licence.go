@@ -7,6 +7,7 @@ import (
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
@@ -66,7 +67,8 @@ func readLicence(file []byte) (*Licence, error) {
 		return nil, trust.Refuse(trust.Malformed, "the file has no valid identifier (证照标识)")
 	}
 
-	l := &Licence{Fields: map[string]string{}, From: c.NotBefore, Until: c.Expires, Signer: c.KID}
+	l := &Licence{Fields: map[string]string{}, Signer: c.KID}
+	l.From, l.Until = c.Extend(func(*credential.Credential) bool { return true }).Period()
 	for _, claim := range c.Face {
 		name := dialect.LongName(claim.Name)
 		value := strings.TrimSpace(claim.Value)

@@ -105,6 +105,11 @@ func TestTags(t *testing.T) {
 				Replace(page, "<", `<?xml version="1.0" encoding="GBK"?><`),
 			"证号=中",
 		},
+		"a tag file in GBK": {
+			tagged("\xd3\xd0\xd0\xa7\xc6\xda\xd6\xc1", "20310401").
+				Replace(tagFile, "<", `<?xml version="1.0" encoding="GBK"?><`),
+			"有效期至=20310401, " + until,
+		},
 		"a tag file listed twice":     {alsoListing("./CustomTag.xml"), all},
 		"a missing second tag file":   {alsoListing("2.xml"), all},
 		"a malformed second tag file": {alsoListing("2.xml").With("Doc_0/Tags/2.xml", []byte("<")), all},

@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/testbed/sample"
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -46,6 +47,7 @@ func (a attack) outcome(ctx context.Context) (string, error) {
 // Sizes of the attacks: the most that a node accepts, or that fits into the benchmark's time.
 const (
 	hostileElements = 190_000 // in each of four files of an OFD
+	hostileTagRefs  = 20_000  // references in a tag file
 	hostileNodes    = 200_000 // in the page tree of a PDF
 	hostilePasses   = 20      // scans of a JPEG
 	hostileRevoked  = 100_000 // certificates in a CRL
@@ -54,8 +56,9 @@ const (
 
 var hostileKinds = []hostileKind{
 	{name: "OFD", build: presenting(func() []byte { return costly.OFD(panicOnFatal{}, 16, hostileElements) })},
-	{name: "OFD page", build: showing(hostilePaths)},
-	{name: "OFD page, a million paths", build: showing(1000)},
+	{name: "OFD page", build: showing(costlyPage(hostilePaths))},
+	{name: "OFD page, a million paths", build: showing(costlyPage(1000))},
+	{name: "OFD tags", build: showing(func() ofdtest.Files { return costly.Tags(hostileTagRefs) })},
 	{name: "PDF", build: presenting(func() []byte { return costly.PDF(8, hostileNodes) })},
 	{name: "PNG", build: presenting(func() []byte { return costly.Deep(panicOnFatal{}, 4096, 3072) })},
 	{name: "JPEG", build: presenting(func() []byte { return costly.Passes(4096, 3072, hostilePasses) })},

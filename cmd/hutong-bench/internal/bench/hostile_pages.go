@@ -18,9 +18,14 @@ const (
 	hostileImage = 4 << 20 // bytes
 )
 
-// showing builds attacks that ask for a page with so many thousand paths. A node draws only what a
-// listed issuer signed, so building one lists an issuer.
-func showing(thousands int) func(*hostileRun) attack {
+// costlyPage builds documents whose page has a large image and so many thousands of paths.
+func costlyPage(thousands int) func() ofdtest.Files {
+	return func() ofdtest.Files { return costly.Page(panicOnFatal{}, thousands, hostileImage) }
+}
+
+// showing builds attacks that ask for the first page and the fields of a document. A listed issuer
+// signs the document, because a node shows no other.
+func showing(document func() ofdtest.Files) func(*hostileRun) attack {
 	return func(h *hostileRun) attack {
 		p := h.Provinces[sample.Code]
 		a := p.AddAuthority(trusttest.Grant{
@@ -35,11 +40,7 @@ func showing(thousands int) func(*hostileRun) attack {
 			Signer: ofdtest.Holder{Certificate: a.Certificate, Key: a.Key},
 			Time:   now(),
 		}
-		file := costly.Page(
-			panicOnFatal{},
-			thousands,
-			hostileImage,
-		).Sign(panicOnFatal{}, ofdtest.Signing{Value: by}).Zip(panicOnFatal{})
+		file := document().Sign(panicOnFatal{}, ofdtest.Signing{Value: by}).Zip(panicOnFatal{})
 		return attack{len(file), func(ctx context.Context) (string, error) {
 			shown, err := h.leader.ShowPage(ctx, "", verdict.Request{Credential: string(file)}, 1)
 			switch {

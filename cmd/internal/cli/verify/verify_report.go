@@ -3,6 +3,7 @@ package verify
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/i18n"
@@ -20,7 +21,7 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 			cli.Indented(w, 4, "%s", detail(r.Detail))
 		}
 
-		if r.Outcome != verdict.Passed {
+		if r.Outcome != verdict.Passed || r.Finding == verdict.ExpiryNotStated {
 			cli.Indented(w, 4, "→ %s", w.Pick(r.Advice.ZH, r.Advice.EN))
 		}
 	}
@@ -53,7 +54,7 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 			about.Field("  type", typeName(w, c.Type, c.TypeName, c.TypeNameEN))
 		}
 
-		about.Field("  validity", validity(c))
+		about.Field("  validity", validity(v))
 		describeFields(&about, c)
 		for _, d := range c.Defects {
 			about.Field("  note", phrase.New("%s: %s", d.Code, detail(d.Detail)))
@@ -111,7 +112,7 @@ func describeFields(about *cli.Table, c *verdict.Credential) {
 		fields = c.Face
 	}
 
-	for _, claim := range fields {
+	for _, claim := range slices.Concat(fields, c.Tags) {
 		about.Row("  "+i18n.Printable(claim.Name), i18n.Printable(claim.Value))
 	}
 }
@@ -206,7 +207,8 @@ var outcomeWords = map[verdict.Outcome]string{
 	verdict.Skipped: "无此项",
 }
 
-func validity(c *verdict.Credential) phrase.Text {
+func validity(v *verdict.Verdict) phrase.Text {
+	c := v.Credential
 	var parts []phrase.Text
 	if !c.Issued.IsZero() {
 		parts = append(parts, phrase.New("issued %s", c.Issued))
@@ -214,6 +216,10 @@ func validity(c *verdict.Credential) phrase.Text {
 
 	if !c.NotBefore.IsZero() {
 		parts = append(parts, phrase.New("from %s", c.NotBefore))
+	}
+
+	if v.Has(verdict.ExpiryNotStated) {
+		return phrase.Join(parts...)
 	}
 
 	if c.Expires.IsZero() {

@@ -3,7 +3,7 @@
 import { button, download, fill, h, sign } from "../lib/dom.js";
 import { judgeSmallFirst, pathOf } from "../lib/files.js";
 import { t } from "../lib/text.js";
-import { disputeOf, faceOf, faces, findings, provinceOf, textOf, typeOf } from "../lib/verdict.js";
+import { disputeOf, expiryNoteOf, faceOf, faces, findings, provinceOf, textOf, typeOf } from "../lib/verdict.js";
 import { verify, verifyLines } from "./verify.js";
 
 const maxRequest = 60_000; // bytes; the node gives precedence to bodies below 64 KiB
@@ -61,7 +61,8 @@ export async function jobsOf(files) {
 
 // source is the File or the text that was checked.
 function rowOf(name, source, v) {
-  const [face, [reason]] = [v.interrupted ? unchecked : faceOf(v), findings(v)];
+  const face = v.interrupted ? unchecked : faceOf(v);
+  const reason = findings(v)[0] ?? expiryNoteOf(v);
   const remarks = [reason && textOf(reason), disputeOf(v)].filter(Boolean).join(t("。", " "));
   const issuer = v.issuer?.name ?? ""; // never the name that an unlisted signer claims
   const cells = [face.word, name, typeOf(v), provinceOf(v), issuer, remarks, reason ? textOf(reason.advice) : ""];

@@ -3,7 +3,17 @@
 import { button, download, h, sign } from "../lib/dom.js";
 import { provinceName } from "../lib/shell.js";
 import { clock, date, setting, t } from "../lib/text.js";
-import { evidenceOf, explain, faceOf, findings, isFile, provinceOf, sentenceOf, typeOf } from "../lib/verdict.js";
+import {
+  evidenceOf,
+  expiryNoteOf,
+  explain,
+  faceOf,
+  findings,
+  isFile,
+  provinceOf,
+  sentenceOf,
+  typeOf,
+} from "../lib/verdict.js";
 
 function qrCode(base64) {
   const src = URL.createObjectURL(
@@ -20,7 +30,7 @@ function qrCode(base64) {
 export function renderReceipt({ verdict: v, province, node, envelope, png }, onClose) {
   const { kind, word } = faceOf(v);
   const pair = (name, value) => value && [h("dt", name), h("dd", value)];
-  const warnings = v.result === "valid" ? findings(v).map(sentenceOf) : [];
+  const warnings = v.result === "valid" ? [...findings(v), expiryNoteOf(v)].filter(Boolean).map(sentenceOf) : [];
   return h(
     "article.receipt",
     h("h1", t(isFile(v) ? "签章文件核验回执" : "电子证照核验回执", "Verification receipt")),

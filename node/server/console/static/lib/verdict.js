@@ -25,8 +25,11 @@ export const sentenceOf = (reason) => t(`${reason.zh}。`, reason.en);
 /** The codes whose advice is to do nothing. */
 const needsNoAction = ["home-confirmed", "note", "signer-ended-later"];
 
+/** Returns the note that no expiry date is known, if any. Many files have it, so it is not a warning. */
+export const expiryNoteOf = (v) => v.reasons.find((r) => r.code === "expiry-not-stated");
+
 /** Returns the reasons that ask for an action. Those of a valid verdict are its warnings. */
-export const findings = (v) => v.reasons.filter((r) => !needsNoAction.includes(r.code));
+export const findings = (v) => v.reasons.filter((r) => !needsNoAction.includes(r.code) && r !== expiryNoteOf(v));
 
 /**
  * Returns the name of the type of a verdict's credential, a home's licence or a record, or else its
@@ -256,7 +259,8 @@ function remark(v) {
 
 const fact = (name, value, note) => h("div", h("dt", name), h("dd", value, note && h("small", note)));
 
-function dateFact({ credential: c, statusSince, evaluatedAt }) {
+function dateFact(v) {
+  const { credential: c, statusSince, evaluatedAt } = v;
   if (statusSince) {
     return fact(
       t("状态生效时间", "Status since"),
@@ -271,7 +275,7 @@ function dateFact({ credential: c, statusSince, evaluatedAt }) {
   }
 
   if (!c.expires) {
-    return fact(t("有效期", "Expires"), t("长期", "never"), issued);
+    return fact(t("有效期", "Expires"), expiryNoteOf(v) ? t("不明", "not known") : t("长期", "never"), issued);
   }
 
   return c.presentation
@@ -408,7 +412,7 @@ function copy(v) {
       JSON.stringify(
         v,
         (key, value) =>
-          ["face", "identifier", "counter", "cause", "licences", "claimed"].includes(key) ? undefined : value,
+          ["face", "tags", "identifier", "counter", "cause", "licences", "claimed"].includes(key) ? undefined : value,
         2
       )
     );
@@ -419,9 +423,20 @@ function copy(v) {
   return copied;
 }
 
+function expiryLine(v) {
+  const note = expiryNoteOf(v);
+  return note && h("p.expiry-note", sentenceOf(note), t("", " "), textOf(note.advice));
+}
+
 const clerksPart = (v) => [
   h("h2", t("现在请", "Do this now")),
-  h("div.do", instructions(v), atOnce(v), v.disputedSince && h("p.caution", sign("open"), h("span", disputeOf(v)))),
+  h(
+    "div.do",
+    instructions(v),
+    expiryLine(v),
+    atOnce(v),
+    v.disputedSince && h("p.caution", sign("open"), h("span", disputeOf(v)))
+  ),
   v.result !== "valid" && h("p.say", remark(v)),
 ];
 

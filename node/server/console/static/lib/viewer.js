@@ -134,11 +134,17 @@ function pagePanel(svg, pages, number, turn) {
   ];
 }
 
-function fields({ face = [], copy }) {
-  const all = [...(copy?.cause ? [{ name: t("加注", "Marked for"), value: copy.cause }] : []), ...ordered(face)];
+function fields({ face = [], tags = [], copy }) {
+  const cause = copy?.cause ? [{ name: t("加注", "Marked for"), value: copy.cause }] : [];
+  const all = [...cause, ...ordered(face), ...tags]; // tags keep their order, because they may be rows of a table
   return (
     all.length > 0 &&
-    h("div.signed", h("h2", t("签发机关签名的字段", "Fields that the issuer signed")), h("dl", all.map(fieldRow)))
+    h(
+      "div.signed",
+      h("h2", t("签发机关签名的字段", "Fields that the issuer signed")),
+      // An invoice has hundreds of tags. Their list scrolls, so that it stays beside the page.
+      tags.length > 0 ? h("dl.tagged", { tabindex: 0 }, all.map(fieldRow)) : h("dl", all.map(fieldRow))
+    )
   );
 }
 
@@ -269,6 +275,7 @@ export class Viewer {
     const v = shown.verdict;
     if (v.result !== this.#verdict.result || !v.credential?.disclosed) {
       delete v.credential?.face;
+      delete v.credential?.tags;
       delete v.credential?.copy?.cause;
       return this.#onChange(v);
     }

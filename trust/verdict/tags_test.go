@@ -1,0 +1,140 @@
+package verdict_test
+
+import (
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/copies"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest/costly"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// signedByPolice signs all files but the signature list and the named ones.
+func signedByPolice(t *testing.T, files ofdtest.Files, unsigned ...string) ofdtest.Files {
+	return files.Sign(t, ofdtest.Signing{
+		Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued},
+		Cover: func(name string) bool { return name != ofdbuild.ListFile && !slices.Contains(unsigned, name) },
+	})
+}
+
+func newOFDWorld(t *testing.T) *world {
+	w := newWorld(t)
+	w.pdfWorld()
+	w.police().Formats = []string{ofd.Format}
+	return w
+}
+
+// A provincial licence store writes a mining licence's expiry date only into a custom tag. Hutong
+// 1.0.0-rc.2 called such a licence valid years after that date, and did not say that it knew no date.
+func TestTaggedDates(t *testing.T) {
+	const (
+		past      = "2026年05月31日"
+		today     = "2026年06月01日"
+		future    = "2044年02月01日"
+		permanent = trust.Time(0)
+	)
+	tagged := func(name, value string, metadata ...string) ofdtest.Files {
+		return signedByPolice(t, ofdtest.Document(metadata...).WithTags(name, value))
+	}
+
+	unsignedTag := signedByPolice(t, ofdtest.Document().WithTags("有效期至", past), ofdtest.TagFile)
+	expired := codes{verdict.Expired}
+	noExpiry := codes{verdict.ExpiryNotStated}
+	for name, row := range map[string]struct {
+		files         ofdtest.Files
+		affirmedUntil trust.Time
+		result        verdict.Result
+		findings      codes
+	}{
+		"on its last day":          {tagged("有效期至", today), permanent, verdict.Valid, nil},
+		"expired":                  {tagged("有效期至", past), permanent, verdict.Invalid, expired},
+		"not yet valid":            {tagged("有效期自", future), permanent, verdict.Invalid, codes{verdict.NotYetValid}},
+		"a later date in the log":  {tagged("有效期至", past), end, verdict.Invalid, expired},
+		"an earlier one":           {tagged("有效期至", future), now - 1, verdict.Invalid, expired},
+		"a later date in metadata": {tagged("有效期至", past, "有效期至", future), permanent, verdict.Invalid, expired},
+		"expired by metadata":      {tagged("有效期至", future, "有效期至", past), permanent, verdict.Invalid, expired},
+		"an incomplete date":       {tagged("有效期至", "2020年"), permanent, verdict.Valid, noExpiry},
+		"excessive tags":           {signedByPolice(t, costly.Tags(30_000)), permanent, verdict.Valid, noExpiry},
+		"no date anywhere":         {signedByPolice(t, ofdtest.Document()), permanent, verdict.Valid, noExpiry},
+		"a date only in the log":   {signedByPolice(t, ofdtest.Document()), end, verdict.Valid, nil},
+		"an unsigned tag": {
+			unsignedTag, permanent, verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.ExpiryNotStated},
+		},
+		"covered by the issuer's second signature": {signedByPolice(t, unsignedTag), permanent, verdict.Invalid, expired},
+		"an unsigned part was added": {
+			tagged("有效期至", past).With("CustomTag.xml", []byte("<a/>")),
+			permanent, verdict.Invalid, codes{verdict.Expired, verdict.ContentNotCovered},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newOFDWorld(t)
+			fileEvent(police, rangeOfSignature(row.files, 0), statuslog.Event{
+				Kind:    statuslog.KindAffirmation,
+				Status:  statuslog.StatusValid,
+				Expires: row.affirmedUntil,
+			})(w)
+
+			file := row.files.Zip(t)
+			undisclosed := w.shown().verdictOn(file)
+			v := w.present(file)
+			if got := allFindingsOf(v); v.Result != row.result || !slices.Equal(got, row.findings) {
+				t.Errorf("verdict = %s %v, want %s %v", v.Result, got, row.result, row.findings)
+			}
+
+			v.Withhold()
+			if !reflect.DeepEqual(v, undisclosed) {
+				t.Errorf("withheld verdict = %+v, want that without disclosure, %+v", v, undisclosed)
+			}
+		})
+	}
+}
+
+func TestTagsAreOnlyShown(t *testing.T) {
+	identifier := newCopying(t, copies.OFD).c.Identifier
+	files := ofdtest.Document().WithTags("证照标识", identifier, "证照类型代码", residence, "持证主体", "示例商店")
+	file := signedByPolice(t, files).Zip(t)
+
+	w := newOFDWorld(t)
+	v := w.present(file)
+	if c := v.Credential; !v.Has(verdict.FileStatusNotStated) || c.Identified || c.Type != "" || len(c.Tags) != 3 {
+		t.Errorf("verdict = %v on %+v, want a bare file with three tags", findingsOf(v), c)
+	}
+
+	w.q.HolderName = new("示例商店")
+	if v := w.present(file); !v.Has(verdict.DemandNotCompared) {
+		t.Errorf("with a required holder: verdict = %v, want that it was not compared", findingsOf(v))
+	}
+
+	altered := signedByPolice(t, files).Replace("Doc_0/PublicRes.xml", "<", " <")
+	if v := w.present(altered.Zip(t)); v.Credential.Tags != nil {
+		t.Errorf("an altered file discloses %v, want nothing", v.Credential.Tags)
+	}
+}
+
+func TestCopiesKeepTaggedDates(t *testing.T) {
+	c := newCopying(t, copies.OFD)
+	k := keys()
+	seal := ofdtest.Seal{
+		Version: 4,
+		Created: grant,
+		From:    grant,
+		Until:   end,
+		Signers: [][]byte{k.police},
+		Maker:   ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
+	}.Make(t)
+	files := ofdtest.Document("证照标识", c.c.Identifier, "有效期至", "20990101").WithTags("有效期至", "2026年05月31日")
+	original := signedByPolice(t, files).Zip(t)
+	for form, file := range allCopies(original, now, copies.Sealer{Key: k.policeKey, Seal: seal}) {
+		t.Run(form, func(t *testing.T) {
+			if v := c.verify(file); !v.Has(verdict.Expired) {
+				t.Errorf("verdict = %s %v, want expired", v.Result, findingsOf(v))
+			}
+		})
+	}
+}
