@@ -14,6 +14,13 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "A node is silent.", summary_zh: "节点没有响应。"}
 
+      # With a forwarding agent on each node, "up" disappears instead of becoming 0. A job that was removed therefore alerts for a day.
+      - alert: HutongClusterDown
+        expr: group by (job) (max_over_time(up{job=~"hutong.*"}[1d])) unless on (job) up == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "All nodes are down or unreachable.", summary_zh: "所有节点均已停机或无法连接。"}
+
       - alert: HutongNoLeader
         expr: max by (job) (hutong_raft_leader) == 0
         for: 1m
@@ -52,14 +59,15 @@ groups:
           since: "{{ $value | humanizeTimestamp }}"
 
       # Nobody here can mend a province that is suspended or withdrawn, so no alert is about one. A suspended cluster receives no data.
+      # 300 seconds is the default of maxHeadAge. Change the threshold if the national list sets a different value.
       - alert: HutongProvinceStale
         expr: >
-          min by (job, province) (hutong_head_age_seconds) > 900
+          min by (job, province) (hutong_head_age_seconds) > 300
           unless on (job, province) hutong_province_admitted == 0
           unless on (job) hutong_suspended_timestamp_seconds
         for: 1m
-        labels: {severity: warning}
-        annotations: {summary: "A province's data is over 15 minutes old.", summary_zh: "某省数据滞后超过 15 分钟。"}
+        labels: {severity: critical}
+        annotations: {summary: "A province's data is over 5 minutes old. Its credentials are indeterminate.", summary_zh: "某省数据滞后超过 5 分钟，其证照无法判定。"}
 
       - alert: HutongIssuerHeartbeatOverdue
         expr: min by (job, authority) (hutong_authority_heartbeat_overdue) == 1
@@ -235,6 +243,16 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "A mirror cannot deliver its records of use.", summary_zh: "有镜像节点的用证记录无法送达。"}
+
+      # Other provinces relay signed data, so verdicts can be right while the direct connection is blocked.
+      - alert: HutongRecordsUndelivered
+        expr: >
+          max by (job, province) (hutong_use_records_waiting_seconds) > 3600
+          unless on (job, province) hutong_province_admitted == 0
+          unless on (job) hutong_suspended_timestamp_seconds
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Usage records have not reached a province for an hour. Check the firewalls.", summary_zh: "用证记录已有一小时未能送达某省，请检查防火墙。"}
 
       - alert: HutongRecordsLost
         expr: >

@@ -92,14 +92,14 @@ tests:
       - {alertname: HutongAnchorsRefused, eval_time: 90m}
   - interval: 1m
     input_series:
-      - {series: 'hutong_head_age_seconds{job="hutong"}', values: 900x59 901x60}
+      - {series: 'hutong_head_age_seconds{job="hutong"}', values: 300x59 301x60}
     alert_rule_test:
       - {alertname: HutongProvinceStale, eval_time: 59m}
       - alertname: HutongProvinceStale
         eval_time: 90m
         exp_alerts:
-          - exp_labels: {job: hutong, severity: warning}
-            exp_annotations: {summary: "A province's data is over 15 minutes old.", summary_zh: "某省数据滞后超过 15 分钟。"}
+          - exp_labels: {job: hutong, severity: critical}
+            exp_annotations: {summary: "A province's data is over 5 minutes old. Its credentials are indeterminate.", summary_zh: "某省数据滞后超过 5 分钟，其证照无法判定。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_authority_heartbeat_overdue{job="hutong", instance="a", authority="11310000MB0000000A"}', values: 0x59 1x60}
@@ -423,3 +423,40 @@ tests:
         exp_alerts:
           - exp_labels: {instance: a, severity: warning}
             exp_annotations: {summary: "PostgreSQL takes no records of use.", summary_zh: "用证记录无法写入 PostgreSQL。"}
+  - name: the last node stops
+    interval: 1m
+    input_series:
+      - {series: 'up{job="hutong", instance="1"}', values: 0x120}
+      - {series: 'up{job="hutong", instance="2"}', values: 1x59 0x60}
+      - {series: 'up{job="hutong-other"}', values: 1x120}
+    alert_rule_test:
+      - {alertname: HutongClusterDown, eval_time: 59m}
+      - alertname: HutongClusterDown
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: critical}
+            exp_annotations: {summary: "All nodes are down or unreachable.", summary_zh: "所有节点均已停机或无法连接。"}
+  - name: the forwarding agents stop with their nodes
+    interval: 1m
+    input_series:
+      - {series: 'up{job="hutong"}', values: 1x59}
+    alert_rule_test:
+      - {alertname: HutongClusterDown, eval_time: 59m}
+      - alertname: HutongClusterDown
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: critical}
+            exp_annotations: {summary: "All nodes are down or unreachable.", summary_zh: "所有节点均已停机或无法连接。"}
+  - name: a firewall blocks one province
+    interval: 1m
+    input_series:
+      - {series: 'hutong_use_records_waiting_seconds{job="hutong", province="330000"}', values: 0+60x120}
+      - {series: 'hutong_use_records_waiting_seconds{job="hutong", province="340000"}', values: 0+60x120}
+      - {series: 'hutong_province_admitted{job="hutong", province="340000"}', values: 0x120}
+    alert_rule_test:
+      - {alertname: HutongRecordsUndelivered, eval_time: 59m}
+      - alertname: HutongRecordsUndelivered
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {job: hutong, province: "330000", severity: warning}
+            exp_annotations: {summary: "Usage records have not reached a province for an hour. Check the firewalls.", summary_zh: "用证记录已有一小时未能送达某省，请检查防火墙。"}
