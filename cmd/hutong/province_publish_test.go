@@ -75,6 +75,7 @@ func TestPublishFromAnOldCopy(t *testing.T) {
 		"has province settings 2, which this key directory did not publish",
 	)
 	f.run(3, "publish --dir old --settings-only --overwrite-settings", "These entries will be in force")
+	f.run(3, "publish --dir old --settings-only --overwrite-settings", "This removes all tokens")
 	f.run(0, withdraw)
 	f.run(0, publish)
 	f.run(1, "publish --dir old --yes", "have trust list 2", "discard --restore")

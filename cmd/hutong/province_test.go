@@ -204,7 +204,7 @@ func TestProvinceComparesWithTheNodes(t *testing.T) {
 		{"access remove li", unchanged, 1, "did not confirm"},
 		{"discard --never-published", unchanged, 1, "is in force at the nodes"},
 		{"discard --restore", unchanged, 0, "nothing changes"},
-		{"discard --restore", otherSettings, 1, "--overwrite-settings"},
+		{"discard --restore", otherSettings, 1, "surviving operator token"},
 		{"publish --yes --wait 0", emptied, 1, "has lost its data"},
 		{"publish --yes --wait 0", otherSettings, 1, "which this key directory did not publish"},
 		{"publish --yes --wait 0", unchanged, 1, "sending trust list 2"}, // a renewal

@@ -1,3 +1,5 @@
+# An example that has not run on a real Kubernetes cluster. Test it before you rely on it.
+#
 # One province's cluster. docs/operate/install.md has the steps. Set the image, the disk and the addresses of the Services hutong-N, then
 # check the file and create its Secrets with `hutong province pack --kubernetes`. The passphrase has a Secret of its own.
 apiVersion: apps/v1
@@ -65,9 +67,9 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 8
             failureThreshold: 3
-          resources: # the node sizes its heap and caches by the limit; docs/operate/install.md has sizes for long logs
-            requests: {cpu: "2", memory: 4Gi}
-            limits: {memory: 4Gi}
+          resources: # the node sizes its heap and caches by the limit; docs/operate/install.md explains these sizes
+            requests: {cpu: "4", memory: 8Gi}
+            limits: {memory: 8Gi}
           securityContext:
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false
@@ -88,7 +90,7 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          requests: {storage: 100Gi}
+          requests: {storage: 300Gi} # add space for usage records and the audit log
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -107,7 +109,7 @@ spec:
   publishNotReadyAddresses: true
   selector: {app.kubernetes.io/name: hutong}
 ---
-# Clients reach the ready nodes.
+# Clients reach the ready nodes. The nodes' certificates include this Service's name; set its namespace to add NAME.NAMESPACE.svc.
 apiVersion: v1
 kind: Service
 metadata: {name: hutong}

@@ -1,3 +1,5 @@
+# An example that has not run on a real Kubernetes cluster. Test it before you rely on it.
+#
 # The mirror pudong. docs/operate/install.md has the steps. Set the image, and replace pudong with the name of your mirror.
 # `hutong province pack` writes its Secret. The passphrase has a Secret of its own.
 apiVersion: apps/v1
@@ -43,7 +45,7 @@ spec:
             timeoutSeconds: 8
             failureThreshold: 3
           resources: # the mirror sizes its caches by the limit
-            requests: {cpu: 500m, memory: 2Gi}
+            requests: {cpu: "2", memory: 2Gi}
             limits: {memory: 2Gi}
           securityContext:
             readOnlyRootFilesystem: true
@@ -64,7 +66,7 @@ metadata: {name: hutong-mirror-pudong}
 spec:
   accessModes: [ReadWriteOnce]
   resources:
-    requests: {storage: 20Gi}
+    requests: {storage: 200Gi}
 ---
 apiVersion: v1
 kind: Service

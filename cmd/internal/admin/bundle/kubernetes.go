@@ -36,7 +36,8 @@ type object struct {
 		Selector    map[string]any
 		Ports       []servicePort
 		Template    struct {
-			Spec struct {
+			Metadata struct{ Labels map[string]string }
+			Spec     struct {
 				Volumes    []podVolume
 				Containers []container
 			}
@@ -133,6 +134,35 @@ func (m *Deployment) Hosts(nodes []string) (hosts []string, err error) {
 	}
 
 	return hosts, nil
+}
+
+// ServiceHosts returns the DNS names of the Services through which clients reach any of the nodes.
+// It includes the qualified names only if the manifest specifies the Service's namespace.
+func (m *Deployment) ServiceHosts() (hosts []string) {
+	for _, service := range m.services {
+		name := service.Metadata.Name
+		if name == m.set.Spec.ServiceName || !m.selectsAllPods(service) {
+			continue
+		}
+
+		hosts = append(hosts, name)
+		if namespace := service.Metadata.Namespace; namespace != "" {
+			qualified := name + "." + namespace
+			hosts = append(hosts, qualified, qualified+".svc", qualified+".svc.cluster.local")
+		}
+	}
+
+	return hosts
+}
+
+func (m *Deployment) selectsAllPods(service object) bool {
+	for label, value := range service.Spec.Selector {
+		if value != m.set.Spec.Template.Metadata.Labels[label] {
+			return false
+		}
+	}
+
+	return len(service.Spec.Selector) > 0
 }
 
 // Secrets returns a JSON list with a Secret for each bundle: that of a node is named like its pod,

@@ -239,6 +239,39 @@ func (c *issuer) certifyHTTPS(m machine, renew bool) error {
 	return keydir.Write(file, text)
 }
 
+// UntrustedByProfiles returns the names of the nodes and mirrors whose HTTPS certificate does not
+// chain to the province's own CA. A CA that the operator has appended to HTTPSCAFile does not count,
+// because it is missing from the profiles that were handed out earlier.
+func (p *Province) UntrustedByProfiles() (names []string, _ error) {
+	machines, err := p.machines()
+	if err != nil {
+		return nil, err
+	}
+
+	for _, m := range machines {
+		if !m.https {
+			continue
+		}
+
+		cas, err := keydir.Parse(p.path(HTTPSCAFile), clustertls.Parse)
+		if err != nil {
+			return nil, err
+		}
+
+		chain, err := keydir.Parse(p.path(m.file(config.HTTPSCertificate)), clustertls.Parse)
+		if err != nil {
+			return nil, err
+		}
+
+		isIssuer := func(ca *x509.Certificate) bool { return chain[0].CheckSignatureFrom(ca) == nil }
+		if !clustertls.IsServerOf(p.Code, chain[0]) || !slices.ContainsFunc(cas, isIssuer) {
+			names = append(names, m.name)
+		}
+	}
+
+	return names, nil
+}
+
 // newHTTPSKey stores a new key as a keyfile.Secret, the form that a key from a licensed CA has too.
 func (c *issuer) newHTTPSKey(m machine, certificate, file string) (*ecdsa.PublicKey, error) {
 	protector, err := c.p.protectorOf(m.owner(), c.protector)

@@ -103,6 +103,13 @@ func (s *State) checkPlace(n Node) error {
 			return fmt.Errorf("node %s already uses one of the ports %s:%d, %d, %d; choose another host or --base-port",
 				other.ID, n.Host, n.Raft, n.P2P, n.API)
 		}
+
+		if other.ID != n.ID && other.Member() == n.Member() {
+			return fmt.Errorf(
+				"%s and %s would both have the cluster address %s; specify a different --listen address for each node, or 0.0.0.0",
+				other.ID, n.ID, n.Member(),
+			)
+		}
 	}
 
 	if n.ClusterHost != "" {

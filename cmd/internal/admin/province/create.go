@@ -158,6 +158,9 @@ func (o Options) state() (*State, error) {
 
 	for i, a := range o.Nodes {
 		s.Nodes = append(s.Nodes, Node{ID: fmt.Sprintf("%s-%d", o.Code, i+1), Addresses: a})
+		if err := s.checkPlace(s.Nodes[i]); err != nil {
+			return nil, err
+		}
 	}
 
 	return s, nil

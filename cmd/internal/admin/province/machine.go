@@ -8,8 +8,10 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
@@ -172,8 +174,14 @@ func (s *State) configureNode(c *config.Config, m machine) {
 	}
 
 	c.Federation.Listen = m.listenOn(m.P2P)
-	if m.Listen != "" && m.ClusterHost == "" {
-		c.Cluster.Listen = m.listenOn(m.Raft)
+	if listen := m.clusterListen(); listen != m.Member() {
+		c.Cluster.Listen = listen
+	}
+
+	// By default a node advertises the host of its cluster address, which clients may not reach.
+	clientURL := strings.ToLower(s.URL(s.Nodes[m.index]))
+	if m.memberHost() != m.Host && api.PlainURL.MatchString(clientURL) {
+		c.API.URL = clientURL
 	}
 
 	if s.uses(ClusterConnection) {
@@ -185,12 +193,14 @@ func (s *State) configureNode(c *config.Config, m machine) {
 	}
 }
 
-// allowed returns api.allow: loopback, the machines' hosts that are IP addresses, and the
+// allowed returns api.allow: loopback, the machines' outside and local IP addresses, and the
 // operator's ranges.
 func allowed(ranges []string, machines ...machine) []string {
 	var members []config.Member
 	for _, m := range machines {
-		members = append(members, config.Member{Address: net.JoinHostPort(m.Host, "1")})
+		for _, host := range []string{m.Host, m.localIP()} {
+			members = append(members, config.Member{Address: net.JoinHostPort(host, "1")})
+		}
 	}
 
 	all := config.DefaultAllow(members)

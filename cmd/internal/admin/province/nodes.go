@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -22,7 +23,8 @@ type Addresses struct {
 	API    int    `json:"api"`  // port of the HTTP interface
 	Raft   int    `json:"raft"` // port of the cluster's traffic
 	P2P    int    `json:"p2p"`  // port of the federation
-	// ClusterHost is the host in the cluster's private network if it differs from Host.
+	// ClusterHost is the host in the cluster's private network. The default is Listen if that is a
+	// specific address, and otherwise Host.
 	ClusterHost string `json:"clusterHost,omitzero"`
 	// Console is the port of the console if HTTP uses TLCP. Zero means the default.
 	Console int `json:"console,omitzero"`
@@ -43,6 +45,9 @@ type Node struct {
 // BasePort is the port of the cluster's traffic on a machine with one node.
 const BasePort = 7100
 
+// minPort is the lowest port that the service can bind, because it runs without privileges.
+const minPort = 1024
+
 // Layout returns the addresses of n nodes. hosts has one entry for all nodes, or one for each; then
 // n may be 0. A node has the ports base (Raft), base + 100 (federation) and base + 1000 (HTTP). If
 // it shares its host, or n goes with a single host, node i adds i to each.
@@ -53,8 +58,8 @@ func Layout(hosts []string, base, n int) ([]Addresses, error) {
 			len(hosts), n)
 	}
 
-	if base < 1 || base+1000+n > 65535 {
-		return nil, fmt.Errorf("laying out nodes: base port %d, want 1 to %d", base, 65535-1000-n)
+	if base < minPort || base+1000+n > 65535 {
+		return nil, fmt.Errorf("laying out nodes: base port %d, want %d to %d", base, minPort, 65535-1000-n)
 	}
 
 	nodes := make([]Addresses, 0, n)
@@ -110,7 +115,7 @@ func checkHosts(host, listen string) error {
 		return fmt.Errorf("laying out nodes: host %.100q: %s", host, why)
 	}
 
-	if _, err := netip.ParseAddr(listen); listen != "" && err != nil {
+	if ip := net.ParseIP(listen); listen != "" && (ip == nil || ip.IsMulticast()) {
 		return fmt.Errorf("laying out nodes: listen address %.100q: want an IP address of the machine, without a port",
 			listen)
 	}
@@ -133,7 +138,20 @@ func (a Addresses) Multiaddr() string {
 
 // Member returns the address at which the other nodes of the cluster reach the node.
 func (a Addresses) Member() string {
-	return net.JoinHostPort(cmp.Or(a.ClusterHost, a.Host), strconv.Itoa(a.Raft))
+	return net.JoinHostPort(a.memberHost(), strconv.Itoa(a.Raft))
+}
+
+// memberHost prefers the local address to Host, because a NAT gateway usually does not forward the
+// cluster's port.
+func (a Addresses) memberHost() string { return cmp.Or(a.ClusterHost, a.localIP(), a.Host) }
+
+// localIP returns Listen, or "" if Listen is a wildcard address.
+func (a Addresses) localIP() string {
+	if net.ParseIP(a.Listen).IsUnspecified() {
+		return ""
+	}
+
+	return a.Listen
 }
 
 // URL returns the address of a node's HTTP interface.
@@ -168,7 +186,26 @@ func (s *State) current() iter.Seq2[int, Node] {
 func (a Addresses) hostPort(port int) string { return net.JoinHostPort(a.Host, strconv.Itoa(port)) }
 
 func (a Addresses) listenOn(port int) string {
-	return net.JoinHostPort(cmp.Or(a.Listen, a.Host), strconv.Itoa(port))
+	return net.JoinHostPort(cmp.Or(a.Listen, bindHost(a.Host)), strconv.Itoa(port))
+}
+
+// clusterListen returns the address on which the node accepts the cluster's traffic.
+func (a Addresses) clusterListen() string {
+	if a.ClusterHost == "" || a.ClusterHost == a.Host {
+		return a.listenOn(a.Raft)
+	}
+
+	return net.JoinHostPort(bindHost(a.ClusterHost), strconv.Itoa(a.Raft))
+}
+
+// bindHost returns the host to listen on in order to be reachable at host. For a DNS name that is
+// the wildcard address, because many systems resolve their own name to 127.0.1.1.
+func bindHost(host string) string {
+	if net.ParseIP(host) != nil || strings.EqualFold(host, "localhost") {
+		return host
+	}
+
+	return "0.0.0.0"
 }
 
 func nodeName(i int) string { return fmt.Sprintf("node-%d", i+1) }

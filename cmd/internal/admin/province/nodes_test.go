@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
@@ -209,18 +210,18 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	same("after one moved", "310000-1 10.9.0.1:7101", three, four)
+	same("after one moved", "310000-1 192.168.0.1:7101", three, four)
 	cfg, err := config.Load(files[0])
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if cfg.Cluster.Listen != "192.168.0.1:7101" ||
+	if cfg.Self().Address != "192.168.0.1:7101" ||
 		cfg.Federation.Listen != "192.168.0.1:7201" ||
 		cfg.API.Listen != "192.168.0.1:8101" ||
 		!cfg.Cluster.Bootstrap {
 		t.Errorf("the node that moved listens on %s, %s and %s, want 192.168.0.1 and its ports",
-			cfg.Cluster.Listen, cfg.Federation.Listen, cfg.API.Listen)
+			cfg.Self().Address, cfg.Federation.Listen, cfg.API.Listen)
 	}
 
 	own := trusttest.Must(profile.Read(filepath.Join(p.Dir(), profile.File)))
@@ -268,5 +269,43 @@ func TestAllowListFollowsNodes(t *testing.T) {
 	got := trusttest.Must(config.ParseShared([]byte(trusttest.Must(p.SharedSettings())))).API.Allow
 	if !slices.Equal(got, want) {
 		t.Errorf("api.allow = %q, want %q", got, want)
+	}
+}
+
+func TestListenAndAdvertisedAddresses(t *testing.T) {
+	w := newWorld(t, province.Options{Nodes: trusttest.Must(province.Layout([]string{"10.0.0.1"}, 7100, 0))})
+	w.join()
+	for name, test := range map[string]struct {
+		addresses province.Addresses
+		want      string // the member address, cluster.listen, api.listen and api.url
+	}{
+		"DNS name":  {province.Addresses{Host: "a.example"}, "a.example:7100,0.0.0.0:7100,0.0.0.0:8100,"},
+		"localhost": {province.Addresses{Host: "localhost"}, "localhost:7100,,localhost:8100,"},
+		"wildcard":  {province.Addresses{Host: "10.0.0.1", Listen: "::"}, "10.0.0.1:7100,[::]:7100,[::]:8100,"},
+		"NAT": {
+			province.Addresses{Host: "A.example", Listen: "10.1.0.1"},
+			"10.1.0.1:7100,,10.1.0.1:8100,https://a.example:8100",
+		},
+		"cluster through the gateway": {
+			province.Addresses{Host: "10.0.0.1", Listen: "10.1.0.1", ClusterHost: "10.0.0.1"},
+			"10.0.0.1:7100,10.1.0.1:7100,10.1.0.1:8100,",
+		},
+		"private DNS name": {
+			province.Addresses{Host: "10.0.0.1", ClusterHost: "a.internal"},
+			"a.internal:7100,0.0.0.0:7100,10.0.0.1:8100,https://10.0.0.1:8100",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if _, _, err := w.province.MoveNode("310000-1", test.addresses, protector); err != nil {
+				t.Fatal(err)
+			}
+
+			packed := trusttest.Must(w.province.Pack(protector, time.Now(), nil))
+			cfg := trusttest.Must(config.Parse(trusttest.Must(bundle.Open(packed[0].File)).Files[config.File]))
+			got := strings.Join([]string{cfg.Self().Address, cfg.Cluster.Listen, cfg.API.Listen, cfg.API.URL}, ",")
+			if got != test.want {
+				t.Errorf("addresses = %s, want %s", got, test.want)
+			}
+		})
 	}
 }

@@ -303,3 +303,28 @@ func TestCreateAmongOtherFiles(t *testing.T) {
 		t.Errorf("the unrelated file has %q", text)
 	}
 }
+
+func TestCertificateNamesKubernetesService(t *testing.T) {
+	example := string(trusttest.Must(os.ReadFile("../../../../deploy/kubernetes/hutong.yaml")))
+	manifest := filepath.Join(t.TempDir(), "hutong.yaml")
+	inNamespace := strings.ReplaceAll(example, "{name: hutong}", "{name: hutong, namespace: gov}")
+	if err := os.WriteFile(manifest, []byte(inNamespace), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	w := newWorld(t, province.Options{})
+	w.join()
+	p := w.province
+	if err := p.Place(province.Placement{Kubernetes: manifest}, nil); err != nil {
+		t.Fatal(err)
+	}
+
+	packed := trusttest.Must(p.Pack(protector, time.Now(), nil))
+	files := trusttest.Must(bundle.Open(packed[0].File)).Files
+	certificate := trusttest.Must(clustertls.Parse(files[config.HTTPSCertificate]))[0]
+	for host, want := range map[string]bool{"hutong": true, "hutong.gov.svc": true, "hutong-1": false} {
+		if err := certificate.VerifyHostname(host); (err == nil) != want {
+			t.Errorf("VerifyHostname(%s) = %v, want it accepted: %t", host, err, want)
+		}
+	}
+}

@@ -268,7 +268,7 @@ func restoreSettings(c *cobra.Command, p *province.Province, nodes *targets, ahe
 	})
 	if err != nil {
 		return nil, fmt.Errorf(
-			"reading the province settings: %w; without an operator's token, replace them with `hutong province publish --overwrite-settings`",
+			"reading the province settings: %w; retry with --token-file and any surviving operator token, such as a colleague's or the backup job's. Only if none is left, run `hutong province publish --overwrite-settings`, which removes all tokens, mirrors and settings that were added after this copy was made",
 			err,
 		)
 	}
