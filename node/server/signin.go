@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/expiry"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access/login"
 	"github.com/hutong-project/hutong/node/security/access/openid"
@@ -179,4 +180,16 @@ func CheckSignIn(cfg *config.Config, protector keyfile.Protector) error {
 	}
 
 	return errors.Join(oidcErr, CheckHTTPS(cfg, protector))
+}
+
+// LoginDeadlines returns the expiry of the enrolled sign-in certificate that expires first, if any.
+func (s *Server) LoginDeadlines() (first []expiry.Deadline) {
+	for _, principal := range s.Settings.Current().Access {
+		certificate := principal.Enrolled()
+		if certificate != nil && (first == nil || certificate.NotAfter < first[0].Until) {
+			first = []expiry.Deadline{expiry.OfLogin(s.Config.Code(), certificate)}
+		}
+	}
+
+	return first
 }

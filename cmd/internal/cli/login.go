@@ -12,9 +12,11 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/profile"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/expiry"
 	"github.com/hutong-project/hutong/node/security/access/login"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // ErrNoToken is returned, possibly wrapped, when the command has neither a token nor a certificate
@@ -148,7 +150,15 @@ func LoginFlags(c *cobra.Command) {
 		}
 
 		signer, err := login.Load(id.login, audience, protector)
+		if err != nil {
+			return err
+		}
+
+		if deadline := expiry.OfLogin(audience, signer.Certificate); deadline.Due(Now()) {
+			Stderr(c).Printf("warning: %s: %s\n", id.login, phrase.Message(deadline.Text(Now())))
+		}
+
 		c.SetContext(client.WithSigner(c.Context(), signer))
-		return err
+		return nil
 	}
 }

@@ -33,6 +33,7 @@ const (
 	ClusterCA          Kind = "cluster-ca"
 	APICertificate     Kind = "api-certificate"
 	TLCPCertificate    Kind = "tlcp-certificate"
+	LoginCertificate   Kind = "login-certificate"
 	Holidays           Kind = "holidays"
 )
 
@@ -169,5 +170,18 @@ func ofAnchor(a *list.Anchored) *Deadline {
 		From:     first.NotBefore,
 		Until:    first.NotAfter,
 		Remedy:   "list the renewed certificate (`hutong province anchor import --renews`), or the authority asks for a new anchor (`hutong issuer init`, `hutong province anchor import`)",
+	}
+}
+
+// OfLogin returns the deadline of a certificate with which a person or a program signs in at a
+// province. It does not name the holder, because a node reports its deadlines without a token.
+func OfLogin(province trust.Province, certificate *certs.Certificate) Deadline {
+	return Deadline{
+		Kind:     LoginCertificate,
+		Province: province,
+		Name:     fmt.Sprintf("a sign-in certificate for %s", province),
+		From:     certificate.NotBefore,
+		Until:    certificate.NotAfter,
+		Remedy:   "create a new one with `hutong keys request`; the operator enrols it and removes the old entry (`hutong province access list`)",
 	}
 }

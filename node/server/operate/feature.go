@@ -15,7 +15,7 @@ import (
 )
 
 // Feature serves the routes of h, and warns of cfg.Deadlines in the log and the metrics. It takes
-// Metrics and TLCP from the host, and at a node also Members, Health and Holidays.
+// Metrics and TLCP from the host, and at a node also Members and Health.
 func (h *Handler) Feature(cfg Config) feature.Feature {
 	var host *feature.Host
 	return feature.Feature{
@@ -27,9 +27,6 @@ func (h *Handler) Feature(cfg Config) feature.Feature {
 			if r := host.Registry; r != nil {
 				cfg.Members = membership{r.Cluster(), cfg.Records}
 				cfg.Health = r
-				cfg.Holidays = func(now trust.Time) []expiry.Deadline {
-					return host.Settings.Config().HolidayDeadlines(now)
-				}
 			}
 
 			return host.Metrics.Register(expiry.Collector(cfg.Deadlines))

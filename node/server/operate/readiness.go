@@ -102,7 +102,7 @@ func (h *Handler) writeDetails(ctx context.Context, w io.Writer, v *registry.Vie
 		}
 	}
 
-	for _, d := range h.deadlines(v) {
+	for _, d := range deadlineStates(h.cfg.Deadlines(), h.Now()) {
 		sign := "i"
 		if d.Due {
 			sign = "!"

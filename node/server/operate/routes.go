@@ -34,8 +34,6 @@ type Config struct {
 	Peers       Peers
 	Health      Health
 	Certificate Certificate
-	Pairs       Pairs
-	Holidays    Holidays
 	TLCP        *tlcp.Config // of the API
 
 	Mirrors  func() []api.AdmittedMirror
@@ -47,7 +45,6 @@ type Config struct {
 	// RecoveryWarning is called while the cluster recovers, and may return "".
 	RecoveryWarning func(*registry.View) string
 
-	// Only Feature uses the rest.
 	Deadlines func() []expiry.Deadline // all that the node or mirror depends on; required
 	Records   Records                  // nil if records are off
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hutong-project/hutong/node/base/expiry"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/issuing"
 	"github.com/hutong-project/hutong/node/publish/lists"
@@ -81,6 +82,7 @@ func (f *Front) build(cfg Config) {
 
 	s := route.NewShared(cfg.sharedConfig)
 	f.Shared = s
+	cfg.Operate.Deadlines = func() []expiry.Deadline { return expiry.Of(s.Source.View(), s.Now()) }
 	f.Verifying = verify.New(s, cfg.Verifying)
 	cfg.Issuing.Verifier = f.Verifying
 	f.Issuing = issuing.New(s, cfg.Issuing)

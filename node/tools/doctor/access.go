@@ -2,41 +2,28 @@ package doctor
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
-	"github.com/hutong-project/hutong/trust"
 )
 
-// access counts the entries in force that fail now or within 30 days. It prints no names.
+var renewLogins = advice{
+	operator,
+	"Find them with `hutong province access list`. Enrol new certificates, then remove the old entries.",
+}
+
+// access counts the tokens that api.machineTokensOnly refuses. It prints no names.
 func (r *Report) access(cfg *config.Config, all []access.Principal) {
-	var expiring, refused int
+	refused := 0
 	for _, p := range all {
-		switch c := p.Enrolled(); {
-		case c != nil && c.NotAfter < trust.TimeOf(time.Now().AddDate(0, 0, 30)):
-			expiring++
-		case c == nil && cfg.API.MachineTokensOnly && !p.Machine:
+		if p.Enrolled() == nil && cfg.API.MachineTokensOnly && !p.Machine {
 			refused++
 		}
 	}
 
-	remedy := advice{
-		operator,
-		"Find them with `hutong province access list`. Enrol new certificates, then remove the old entries.",
-	}
-	if expiring > 0 {
-		r.add(
-			Warning,
-			"login",
-			fmt.Sprintf("%d log-in certificates have expired or expire within 30 days", expiring),
-			remedy,
-		)
-	}
-
 	if refused > 0 {
-		r.add(Warning, "login", fmt.Sprintf("api.machineTokensOnly refuses %d tokens", refused), remedy)
+		r.add(Warning, "login", fmt.Sprintf("api.machineTokensOnly refuses %d tokens", refused), renewLogins)
 	}
 }
 

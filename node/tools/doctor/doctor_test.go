@@ -53,7 +53,7 @@ func TestFindings(t *testing.T) {
 		return func(r *Report) { r.state(&api.NodeState{Warnings: []string{warning}, Provinces: []state{empty}}, now) }
 	}
 
-	metrics := func(text string) func(*Report) { return func(r *Report) { r.metrics(text, now) } }
+	metrics := func(text string) func(*Report) { return func(r *Report) { r.metrics(parseMetrics(text), now) } }
 	checks := func(text string) func(*Report) { return func(r *Report) { r.notReady(text) } }
 	crl := func(health api.CRLHealth, fault string) func(*Report) {
 		return func(r *Report) {

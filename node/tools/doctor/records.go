@@ -1,6 +1,38 @@
 package doctor
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+
+	"github.com/hutong-project/hutong/node/api"
+)
+
+// maxDeliverySeconds is the threshold of the alert HutongRecordsUndelivered.
+const maxDeliverySeconds = 3600
+
+// checkDelivery reports the provinces that usage records do not reach. Other provinces relay signed
+// data, so this may be the only symptom of a blocked connection.
+func (r *Report) checkDelivery(state *api.NodeState, samples map[string]float64) {
+	if slices.ContainsFunc(state.Provinces, func(p api.ProvinceState) bool { return p.Local && !p.Admitted() }) {
+		return // other provinces refuse a suspended province
+	}
+
+	remedy := advice{
+		administrator,
+		"Open the federation port (7200 by default) between your nodes and that province's nodes, and ask its operator whether they are running. Objections, queries and restores also need this direct connection.",
+	}
+	if state.Mirror != nil {
+		remedy = advice{operator, "Check the mirror's connection to its province's nodes, and run `hutong doctor` there."}
+	}
+
+	for _, p := range state.Provinces {
+		waitingSeconds := samples[`hutong_use_records_waiting_seconds{province="`+string(p.Province)+`"}`]
+		if p.Admitted() && waitingSeconds > maxDeliverySeconds {
+			symptom := fmt.Sprintf("usage records for %s have been undelivered for over an hour", p.Province)
+			r.add(Problem, "records-undelivered", symptom, remedy)
+		}
+	}
+}
 
 // records checks the metrics of the records of use.
 func (r *Report) records(m map[string]float64) {

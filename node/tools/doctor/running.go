@@ -83,7 +83,9 @@ func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (re
 		r.unreachable(err)
 	}
 
-	r.metrics(string(metrics), o.Now)
+	samples := parseMetrics(string(metrics))
+	r.metrics(samples, o.Now)
+	r.checkDelivery(&state, samples)
 	return true
 }
 
@@ -185,9 +187,8 @@ func (r *Report) unreachable(err error) (responds bool) {
 	return true
 }
 
-// metrics checks the samples without labels in Prometheus text. It skips a check whose metric is
-// absent.
-func (r *Report) metrics(text string, now trust.Time) {
+// parseMetrics returns the samples of Prometheus text, keyed by their name with its labels.
+func parseMetrics(text string) map[string]float64 {
 	m := map[string]float64{}
 	for line := range strings.SplitSeq(text, "\n") {
 		name, number, _ := strings.Cut(line, " ")
@@ -196,6 +197,11 @@ func (r *Report) metrics(text string, now trust.Time) {
 		}
 	}
 
+	return m
+}
+
+// metrics checks the samples without labels. It skips a check whose metric is absent.
+func (r *Report) metrics(m map[string]float64, now trust.Time) {
 	r.records(m)
 	if free, ok := m["hutong_disk_free_bytes"]; ok {
 		r.disk(free, m["hutong_disk_size_bytes"])

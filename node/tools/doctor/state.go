@@ -100,6 +100,7 @@ var forDeadline = map[expiry.Kind]advice{
 		operator,
 		"Run `hutong province key rotate certificates` and install the bundles. Renew a certificate of your own in nodes/NAME of the key directory.",
 	},
+	expiry.LoginCertificate: renewLogins,
 	expiry.TLCPCertificate: {
 		operator,
 		"Run `hutong province key rotate certificates` and install each bundle on its node. No restart is needed.",

@@ -55,6 +55,11 @@ const renewals = {
     t("更换 TLCP 证书", "Renew the TLCP certificates"),
     t("到期后对端拒绝连接。", "Peers refuse connections after they expire."),
   ],
+  "login-certificate": [
+    30,
+    t("更换登录证书", "Renew a sign-in certificate"),
+    t("到期后持有人无法登录，使用该证书的备份也会失败。", "After it expires, sign-ins and backups that use it fail."),
+  ],
   "api-certificate": [
     30,
     t("更换 HTTPS 证书", "Renew the HTTPS certificate"),
@@ -72,7 +77,8 @@ export function renewalTasks(data) {
         continue;
       }
 
-      const owner = what.endsWith("-certificate") ? report.id : province && provinceName(province);
+      const belongsToNode = what.endsWith("-certificate") && what !== "login-certificate";
+      const owner = belongsToNode ? report.id : province && provinceName(province);
       const title = owner ? task + t(`（${owner}）`, ` (${owner})`) : task;
       if (!tasks.has(title)) {
         tasks.set(title, { title, text, until, detail, href: `#province=${province ?? data.node.province}` });
