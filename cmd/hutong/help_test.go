@@ -57,3 +57,39 @@ func TestHelpInChinese(t *testing.T) {
 
 	walk(rootCommand())
 }
+
+func TestHelpListsOnlyEffectiveFlags(t *testing.T) {
+	flagName := regexp.MustCompile(`(?m)^ +(?:-\w, )?--([\w-]+)`)
+	for command, want := range map[string]string{
+		"demo":          "lang output",
+		"backup":        "lang output",
+		"keys serve":    "lang output",
+		"province pack": "key-server lang output passphrase-file",
+		"node run":      "cacert key-server lang output passphrase-file tlcp-cert",
+		"backup save":   "cacert discover key-server lang output passphrase-file region tlcp-cert",
+	} {
+		t.Run(command, func(t *testing.T) {
+			var help strings.Builder
+			root := rootCommand()
+			root.SetOut(&help)
+			root.SetArgs(strings.Fields(command + " --lang en --help"))
+			if err := root.Execute(); err != nil {
+				t.Fatal(err)
+			}
+
+			local, global, _ := strings.Cut(help.String(), "Global Flags:")
+			if !strings.Contains(local, "--help  ") || strings.Contains(local, "false") {
+				t.Errorf("boolean flags are not printed as their name alone:\n%s", local)
+			}
+
+			var names []string
+			for _, match := range flagName.FindAllStringSubmatch(global, -1) {
+				names = append(names, match[1])
+			}
+
+			if got := strings.Join(names, " "); got != want {
+				t.Errorf("global flags = %s, want %s", got, want)
+			}
+		})
+	}
+}

@@ -63,6 +63,7 @@ func (k KeyDir[T]) WithKeys(
 	c *cobra.Command,
 	action func(loaded T, protector keyfile.Protector, args []string) error,
 ) *cobra.Command {
+	UsesKeys(c)
 	dir := DirFlag(c, k.Usage)
 	return Does(c, func(args []string) error {
 		protector, err := ReadProtector(c)

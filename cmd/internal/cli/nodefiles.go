@@ -89,6 +89,10 @@ func WithNodeData(
 	unlock func(*cobra.Command, *config.Config) error,
 	action func(*config.Config, []string) error,
 ) *cobra.Command {
+	if unlock != nil {
+		UsesKeys(c)
+	}
+
 	file := NodeDirFlags(c)
 	return Does(c, func(args []string) error {
 		cfg, err := LoadConfig(file())
@@ -130,6 +134,7 @@ func WithNodeData(
 // those of --config, or else those of the key directory, or else those of the node that ConfigFile
 // finds. The keys are nil if there are none.
 func StorageKeysFlags(c *cobra.Command) func() (*atrest.Keys, error) {
+	UsesKeys(c)
 	file := ConfigFlag(c)
 	dir := DirFlag(c, "the province's key directory, for its storage keys")
 	c.MarkFlagsMutuallyExclusive("config", "dir")

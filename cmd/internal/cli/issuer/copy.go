@@ -33,6 +33,7 @@ func issuerCopy() *cobra.Command {
 		cobra.ExactArgs(1),
 		"Make a marked and sealed copy (加注件) of an OFD file",
 	)
+	cli.UsesKeys(c)
 	c.Flags().StringVar(&cause, "cause", "", "for whom and for what; a store passes certificateCopyCause unchanged")
 	c.Flags().StringVar(
 		&until,

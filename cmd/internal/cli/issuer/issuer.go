@@ -179,6 +179,7 @@ func reopen(c *cobra.Command, dir string, r authority.Request) (*authority.Autho
 
 func issuerRotate() *cobra.Command {
 	c := cli.Command("rotate", cobra.NoArgs, "Generate a new status key and a request that names it")
+	cli.UsesKeys(c)
 	dir := cli.DirFlag(c, "the authority's key directory")
 	return cli.Does(c, func([]string) error {
 		// before a passphrase is asked for, or a lock file is left there

@@ -53,6 +53,7 @@ func nationalInit() *cobra.Command {
 	var o coordinator.Options
 	c := cli.Command("init NAME [--root FILE] [SIGNER.json...]", cobra.MinimumNArgs(1),
 		"Create the coordinator's key directory, on existing roots or, for a trial, with a root of its own")
+	cli.UsesKeys(c)
 	roots := c.Flags().StringArray(
 		"root",
 		nil,

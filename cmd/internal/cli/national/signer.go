@@ -12,6 +12,7 @@ import (
 
 func nationalSigner() *cobra.Command {
 	c := cli.Command("signer", cobra.NoArgs, "Generate a signer's key on the signer's own machine")
+	cli.UsesKeys(c)
 	dir := cli.DirFlag(c, "key directory to create")
 	return cli.Does(c, func([]string) error {
 		protector, err := cli.NewProtector(c)

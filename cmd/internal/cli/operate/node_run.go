@@ -45,6 +45,8 @@ error, one JSON object per line. On SIGHUP it rereads log.level. Other changes o
 With --upstream it runs a mirror that has no bundle: a verifier that fetches the signed data of all provinces, and gives the same
 verdicts as a node. When it is cut off, it answers from its own data and says how old that is. HTTPS, TLCP, limits, an audit log
 and encryption need a configuration, which replaces the other flags.`
+	cli.UsesKeys(c)
+	cli.UsesGlobalFlags(c, "cacert", "tlcp-cert")
 	file := cli.ConfigFlag(c)
 	dir := c.Flags().String(
 		"dir",

@@ -33,6 +33,7 @@ func provinceInit() *cobra.Command {
 	c.Long = `Creates all keys, the nodes' certificates, settings.yaml, the operator's profile and the request to the coordinator.
 CODE is the province's GB/T 2260 code, such as 310000. The nodes serve HTTPS, encrypt their data and keep an audit log.
 Without --host, three nodes run on this machine.`
+	cli.UsesKeys(c)
 	dir := cli.DirFlag(c, cli.ProvinceDir.Usage)
 	f := c.Flags()
 	f.StringSliceVar(&hosts, "host", nil, "advertised IP address or name of each node: 3 or 5 survive a failure")

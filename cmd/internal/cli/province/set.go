@@ -84,6 +84,7 @@ tlcp [--connections LIST] [--host NAME]: these connections, and no others, use T
 signed-configuration: a node starts only with a signed node.yaml.
 
 plain-http: the nodes serve HTTP without TLS, behind a front end or for a trial.`
+	cli.UsesKeys(c)
 	s := &setter{c: c}
 	c.Flags().Uint32Var(
 		&s.above,

@@ -28,6 +28,7 @@ func AssessCommand() *cobra.Command {
 	c.Long = `Checks a running node and writes report.html and report.json, in Chinese. Run it on the node's machine, as the node's user.
 
 The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. Even 0 does not mean that the assessment is passed.`
+	cli.UsesKeys(c)
 	out := cli.RequiredFlag(c, "out", "directory to create")
 	file := cli.NodeDirFlags(c)
 	c.Flags().StringVar(&o.Capture, "capture", "", "pcap or pcapng file of the node's traffic; needs tshark")

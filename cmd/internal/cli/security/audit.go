@@ -121,6 +121,7 @@ checkpoint for 180 days.
 The exit code is 1 if the log was changed or truncated; a replaced disk looks the same. It is 2 if nothing contradicts the log, but
 lines are unsigned or no witness confirms it; if the node runs, try again. In an export, rely only on entries that are marked as
 signed.`
+	cli.UsesGlobalFlags(c, "key-server")
 	return withAuditLog(c, func(check auditlog.Check) error {
 		r, err := auditlog.Verify(check)
 		if err != nil {
@@ -221,6 +222,7 @@ func (f *auditFilter) selects(e *auditlog.Entry) bool {
 func auditExport() *cobra.Command {
 	var f auditFilter
 	c := cli.Command("export [--log DIR]", cobra.NoArgs, "Verify an audit log and print its entries as lines of JSON")
+	cli.UsesKeys(c)
 	files := c.Flags().StringArray(
 		"key",
 		nil,

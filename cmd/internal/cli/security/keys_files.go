@@ -17,6 +17,7 @@ func keysExport() *cobra.Command {
 	c := cli.Command("export FILE --out FILE", cobra.ExactArgs(1), "Copy an SM2 key into the form that GmSSL reads")
 	c.Long = `OpenSSL and BouncyCastle read Hutong's key files as they are. GmSSL needs another encryption. The copy has the same passphrase, and
 Hutong reads it too. A key in a key server cannot be copied.`
+	cli.UsesGlobalFlags(c, "passphrase-file")
 	out := cli.RequiredFlag(c, "out", "the new key file")
 	return cli.Does(c, func(args []string) error {
 		passphrase, err := cli.AskPassphrase(c, false)
@@ -35,6 +36,7 @@ Hutong reads it too. A key in a key server cannot be copied.`
 func keysRequest() *cobra.Command {
 	c := cli.Command("request --name NAME (--out FILE | --pair PAIR.pem)", cobra.NoArgs,
 		"Create your own keys for signing in or for TLCP, and the file to send to the province's operator")
+	cli.UsesKeys(c)
 	name := cli.RequiredFlag(c, "name", "the name in the certificate")
 	out := c.Flags().String(
 		"out",

@@ -21,6 +21,7 @@ func keysImport() *cobra.Command {
 	c := cli.Command("import DIR|FILE --key-server SOCKET", cobra.ExactArgs(1), "Move existing keys into a key server")
 	c.Long = `Replaces each key file by one that only the key server can use. The public keys stay the same. There is no way back, so back up
 the key server first. Older copies of the files still open with the passphrase: destroy them, or rotate the keys.`
+	cli.UsesKeys(c)
 	role := c.Flags().String(
 		"role",
 		"",

@@ -25,6 +25,7 @@ func keysReport() *cobra.Command {
 		cobra.NoArgs,
 		"List a key server's keys and high-water marks, and verify its key usage log",
 	)
+	cli.UsesGlobalFlags(c, "key-server")
 	socket := c.Flags().String("socket", "", "the key server's unix socket")
 	dir := c.Flags().String("dir", "", "the directory of a stopped key server")
 	c.MarkFlagsMutuallyExclusive("socket", "dir")

@@ -43,6 +43,7 @@ func adapterCheck() *cobra.Command {
 	)
 	c.Long = `Asks for the licence by each of its numbers and holders, and for licences that do not exist. IDENTIFIER is a 证照标识 or
 LOCAL:TYPE:ISSUER:NUMBER. It prints no personal data. The exit status is 1 if a rule is broken.`
+	cli.UsesGlobalFlags(c, "key-server")
 	url := cli.RequiredFlag(c, "url", "the adapter's address, as in the node's stores")
 	tokenFile := cli.RequiredFlag(c, "token-file", "the token with which the nodes call the adapter")
 	ca := c.Flags().String("ca", "", "PEM file of the adapter's CAs (default: the system's)")
@@ -168,6 +169,7 @@ func adapterLicenseApp() *cobra.Command {
 	)
 	c.Long = `Serves the province's nodes until SIGINT or SIGTERM. It logs in to the library and renews its token.
 It has been tested only against a stand-in, never against a real library.`
+	cli.UsesKeys(c)
 	settings := cli.RequiredFlag(c, "settings", "JSON file with the library's address, account and types; mode 0600")
 	tokenFile := cli.RequiredFlag(c, "token-file", "the token with which the nodes call the adapter")
 	listen := c.Flags().String("listen", "127.0.0.1:8210", "host:port; any address but loopback needs TLS")

@@ -119,6 +119,7 @@ func withStore(
 	issuers *[]string,
 	action func(s *licencestore.Store, protector keyfile.Protector, args []string) error,
 ) *cobra.Command {
+	cli.UsesKeys(c)
 	dir := c.Flags().String("dir", ".", storeDirUsage)
 	return cli.Does(c, func(args []string) error {
 		protector, err := cli.ReadProtector(c)
@@ -153,6 +154,7 @@ func withStore(
 
 func storeInit() *cobra.Command {
 	c := cli.Command("init", cobra.NoArgs, "Create an empty store with its key and tokens")
+	cli.UsesKeys(c)
 	dir := c.Flags().String("dir", ".", "a new or empty directory")
 	return cli.Does(c, func([]string) error {
 		protector, err := cli.NewProtector(c)
@@ -234,6 +236,7 @@ func storeCode() *cobra.Command {
 		"Make a live code for one holder's licences, as the province's app would",
 	)
 	c.Long = `Asks the running store for a code: the start and 32 hexadecimal digits. It works once, within 5 minutes, for whoever has it.`
+	cli.UsesGlobalFlags(c, "key-server")
 	dir := c.Flags().String("dir", ".", storeDirUsage)
 	start := cli.RequiredFlag(c, "start", "the start of the province's pattern for these codes")
 	url := c.Flags().String("url", "http://127.0.0.1:8200", "address of the running store")

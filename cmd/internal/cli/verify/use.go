@@ -35,6 +35,7 @@ Either way it also remembers --cacert, --token-file, --tlcp-cert, --login, --log
 A command takes its flags first, then the environment, and then this profile.
 An operator's commands also find hutong.profile in a province's key directory.
 A profile's token and CA are used only for the profile's own nodes.`
+	cli.UsesGlobalFlags(c, "cacert", "tlcp-cert", "region", "discover")
 	forget := c.Flags().Bool("forget", false, "delete the remembered profile")
 	c.Flags().String(
 		"name",

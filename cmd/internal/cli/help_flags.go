@@ -1,0 +1,46 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// usesFlagPrefix, followed by the name of a global flag, is an annotation of a command.
+const usesFlagPrefix = "uses-flag-"
+
+// UsesGlobalFlags lists the named global flags in the help of c.
+//
+// Every command accepts all global flags, so that a script can always pass the same ones, but its
+// help lists only those that have an effect. By default these are --lang and --output. A command
+// with --node lists all of them, because connecting may need a client key.
+func UsesGlobalFlags(c *cobra.Command, names ...string) {
+	for _, name := range names {
+		annotate(c, usesFlagPrefix+name)
+	}
+}
+
+// UsesKeys is UsesGlobalFlags for a command that creates or opens keys.
+func UsesKeys(c *cobra.Command) { UsesGlobalFlags(c, "passphrase-file", "key-server") }
+
+func usesGlobalFlag(c *cobra.Command, name string) bool {
+	return name == "lang" || name == "output" || c.Flag("node") != nil || c.Annotations[usesFlagPrefix+name] != ""
+}
+
+// A plainBool hides the IsBoolFlag method of a value, for which pflag would print "[=true|false]".
+type plainBool struct{ pflag.Value }
+
+// prepareFlagsForHelp hides the global flags that c ignores, and makes boolean flags print as their
+// name alone.
+func prepareFlagsForHelp(c *cobra.Command) {
+	c.InheritedFlags().VisitAll(func(f *pflag.Flag) {
+		if f == c.Root().PersistentFlags().Lookup(f.Name) {
+			f.Hidden = !usesGlobalFlag(c, f.Name)
+		}
+	})
+
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		if f.Value.Type() == "bool" {
+			f.Value = plainBool{f.Value}
+		}
+	})
+}
