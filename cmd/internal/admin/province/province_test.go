@@ -70,10 +70,10 @@ func TestNodesCanBeLoaded(t *testing.T) {
 	c, _ := config.Load(written[1])
 	got := c.Cluster.Members[1]
 	if got.Address != "node2.sh.example:7100" ||
-		c.Federation.Listen != "node2.sh.example:7200" ||
+		c.Federation.Listen != "0.0.0.0:7200" ||
 		w.province.State.Nodes[1].Multiaddr() != "/dns/node2.sh.example/tcp/7200" ||
-		c.API.Listen != "node2.sh.example:8100" {
-		t.Errorf("second member = %+v with API %s, want ports 7100, 7200 and 8100 of its host", got, c.API.Listen)
+		c.API.Listen != "0.0.0.0:8100" {
+		t.Errorf("second member = %+v with API %s, want ports 7100, 7200 and 8100 on all addresses", got, c.API.Listen)
 	}
 
 	got = c.Cluster.Members[2]
