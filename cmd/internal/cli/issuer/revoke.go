@@ -79,7 +79,7 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 			j.read = func(*target) error { return nil }
 		}
 
-		err := j.run(targets)
+		err := j.run(targets, s.newProgress(c))
 		if s.unreplicated != nil && cli.Message(err) == "" {
 			return s.unreplicated
 		}

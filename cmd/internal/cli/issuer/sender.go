@@ -72,6 +72,13 @@ func withAuthority(c *cobra.Command, action func(s *sender, args []string) error
 	})
 }
 
+// newProgress returns a progress display, and makes the sender's notices appear above its bar.
+func (s *sender) newProgress(c *cobra.Command) *cli.Progress {
+	progress := cli.NewProgress(c)
+	s.notices.Out = progress.Writer(s.notices.Out)
+	return progress
+}
+
 // dial returns a client and the token, for a command that does not always need a node.
 func dial(addresses, tokenFile string) (*client.Client, string, error) {
 	if addresses == "" {

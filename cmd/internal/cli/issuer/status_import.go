@@ -267,7 +267,7 @@ func (im *statusImport) confirm(changes []*statusRow) error {
 // send submits the changes with the events that they imply. Changes that need a second officer get
 // batches of their own, so that the others take effect at once.
 func (im *statusImport) send(ctx context.Context, changes []*statusRow) (err error) {
-	progress := cli.NewProgress(im.c)
+	progress := im.newProgress(im.c)
 	defer progress.Stop()
 
 	report := progress.Items(phrase.New("preparing rows"))

@@ -138,16 +138,21 @@ type job struct {
 
 // run prints the result of each target as soon as its group is done. Its error has the exit code of
 // the worst.
-func (j *job) run(targets []*target) error {
+func (j *job) run(targets []*target, progress *cli.Progress) error {
 	// The heap has little but the files being read. By default the garbage collector would run after
 	// nearly each, and take a quarter of the time.
 	before := debug.SetGCPercent(300)
 	defer debug.SetGCPercent(before)
 
+	j.c.SetOut(progress.Writer(j.c.OutOrStdout()))
+	j.c.SetErr(progress.Writer(j.c.ErrOrStderr()))
+	report := progress.Items(phrase.New("processing files"))
+	defer progress.Stop()
+
 	var stopped error
 	printed := 0
 	for group := range slices.Chunk(targets, groupSize) {
-		j.readAll(withoutErrors(group))
+		j.readAll(withoutErrors(group), func(started int) { report(uint64(printed+started), uint64(len(targets))) })
 		stopped = j.apply(withoutErrors(group))
 		for _, t := range group {
 			printed++
@@ -162,12 +167,9 @@ func (j *job) run(targets []*target) error {
 		if stopped != nil {
 			break
 		}
-
-		if printed < len(targets) {
-			cli.Stderr(j.c).Printf("files so far: %d of %d\n", printed, len(targets))
-		}
 	}
 
+	progress.Stop()
 	if j.many {
 		j.printSummary(len(targets) - printed)
 	}
@@ -186,8 +188,8 @@ func (j *job) run(targets []*target) error {
 	return nil
 }
 
-// readAll reads the targets on all cores.
-func (j *job) readAll(targets []*target) {
+// readAll reads the targets on all cores, and reports how many it has started.
+func (j *job) readAll(targets []*target, report func(started int)) {
 	queue := make(chan *target)
 	var workers sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
@@ -198,8 +200,9 @@ func (j *job) readAll(targets []*target) {
 		})
 	}
 
-	for _, t := range targets {
+	for i, t := range targets {
 		queue <- t
+		report(i + 1)
 	}
 
 	close(queue)

@@ -44,7 +44,7 @@ func TestBrokenConnectionKeepsOnlyConfirmedResults(t *testing.T) {
 		apply: func(group []*target) error { return sendBatches(t.Context(), group, send) },
 	}
 	cli.Does(c, func([]string) error {
-		err = j.run(targets)
+		err = j.run(targets, cli.NewProgress(c))
 		return err
 	})
 
@@ -57,7 +57,6 @@ func TestBrokenConnectionKeepsOnlyConfirmedResults(t *testing.T) {
 	for text, want := range map[string]int{
 		".ofd: affirmed":      groupSize,
 		".ofd: NOT CONFIRMED": groupSize,
-		"files so far":        1,
 		"not begun: 7":        1,
 	} {
 		if got := strings.Count(out.String(), text); got != want {
