@@ -77,7 +77,9 @@ func (r *statusRow) parse(record sheet.Row) (err error) {
 	r.event.Reason = record.Text("reason")
 	r.event.SourceCode = record.Text("sourceCode")
 	if r.event.Status, err = statuslog.ParseStatus(record.Text("status")); err != nil {
-		return errors.New("unknown status; use suspended, revoked, rescinded, cancelled, lapsed, superseded or transferred")
+		return errors.New(
+			"unknown status; use suspended, revoked, rescinded, cancelled, lapsed, superseded or transferred",
+		)
 	}
 
 	if r.statesValid() && !r.bySubject {
