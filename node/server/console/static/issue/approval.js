@@ -6,7 +6,7 @@ import { pause, sheet, table } from "../lib/parts.js";
 import { t, when } from "../lib/text.js";
 import { lookUp, withProgress } from "./lookup.js";
 import { ask, persist, profile } from "./requests.js";
-import { crumb, go, state } from "./screen.js";
+import { crumb, go, replace, state } from "./screen.js";
 import { searchForm } from "./search.js";
 import {
   attempt,
@@ -19,7 +19,7 @@ import {
   unknownOutcome,
   vouching,
 } from "./statement.js";
-import { affirms, count, numberOf, sentence } from "./words.js";
+import { affirms, count, numberOf, sentence, statusOf } from "./words.js";
 
 const stages = {
   pending: t("等待复核，还没有声明", "Awaiting approval; nothing was said yet"),
@@ -98,10 +98,10 @@ export async function approvalScreen({ page, show, signal }, id, credentials = [
     );
   if (p.stage === "recorded") {
     const remarks = [warning, h("p.lead", people)];
-    return go("progress", p.position, { credential, event: credential ? first : event, remarks });
+    return replace("progress", p.position, { credential, event: credential ? first : event, remarks });
   }
 
-  history.replaceState(null, "", `#approval=${id}`);
+  history.replaceState(history.state, "", `#approval=${id}`);
   page.classList.add("narrow");
   const lines = event ? sentence(event, event.origin) : [titleOf(p)];
   const save = () =>
@@ -116,7 +116,8 @@ export async function approvalScreen({ page, show, signal }, id, credentials = [
         button(t("状态记录", "History"), () => go("credential", credential?.query ?? { subject: event.subject }))
     ),
     warning,
-    isOpen(p) && !p.own && [comparison(events, credentials), searchForm(signal, (all) => go("compare", id, all))],
+    connectorNotice(p),
+    isOpen(p) && !p.own && [comparison(events, credentials), searchForm(signal, (all) => replace("compare", id, all))],
     !event &&
       isOpen(p) &&
       sheet(
@@ -133,13 +134,29 @@ export async function approvalScreen({ page, show, signal }, id, credentials = [
   }
 }
 
+// A connector makes a valid licence indeterminate before it proposes a final status for it.
+function connectorNotice({ stage, events }) {
+  const endsLicence = (e) => /^sync($|[:@])/.test(e.sourceCode ?? "") && statusOf(e.status).final;
+  return (
+    ["pending", "rejected"].includes(stage) &&
+    events.some(endsLicence) &&
+    notice(
+      "open",
+      t(
+        "本事项由连接器按业务系统的数据提请。退回不会恢复证照：在业务系统中改正那一行之前，原本有效的证照一直显示“无法判定”。",
+        "The connector proposed this from your table. Rejecting it does not restore a licence: one that was valid stays “Indeterminate” until its row is fixed in your system."
+      )
+    )
+  );
+}
+
 /** Looks queries up, and returns to a proposal with their credentials. */
 export async function compareScreen({ show, signal }, id, queries) {
   const credentials = [];
   const title = t("正在核对…", "Comparing…");
   await withProgress(queries, { title, report: show, signal }, async (query) => credentials.push(await lookUp(query)));
   if (!signal.aborted) {
-    go("approval", id, credentials);
+    replace("approval", id, credentials);
   }
 }
 
@@ -176,13 +193,13 @@ function decision(p, event, credentials) {
   const decide = (verb) => async (report) => {
     try {
       await persist(() => ask(`status-proposals/${p.id}/${verb}`, {}), () => report(unknownOutcome()));
-      go("approval", p.id, credentials);
+      replace("approval", p.id, credentials);
     } catch (error) {
       if (error.problem?.code !== "conflict") {
         throw error;
       }
 
-      go("approval", p.id, credentials, true);
+      replace("approval", p.id, credentials, true);
     }
   };
 
@@ -221,7 +238,7 @@ async function awaitDecision({ id }, credentials, signal) {
   for (await pause(2000); !signal.aborted; await pause(2000)) {
     const now = (await ask("status-proposals").catch(() => [])).find((p) => p.id === id);
     if (now && !isOpen(now) && !signal.aborted) {
-      return go("approval", id, credentials);
+      return replace("approval", id, credentials);
     }
   }
 }

@@ -1,22 +1,24 @@
 // The Change screen: the form, and beside it the sentence that the country will get.
 
+import { toCSV } from "../lib/csv.js";
 import { $, button, download, fill, h, notice, sign } from "../lib/dom.js";
 import { field, firstButton } from "../lib/parts.js";
 import { t } from "../lib/text.js";
-import { parseTime, toCSV } from "./csv.js";
+import { parseTime } from "./csv.js";
+import { formatRanges } from "./ledger.js";
 import { ask, declare, draftFor, persist, preview, profile } from "./requests.js";
-import { crumb, go } from "./screen.js";
+import { crumb, replace } from "./screen.js";
 import {
-  attempt,
   confirmation,
   nothingSentYet,
   ownSignature,
+  reachNotice,
   reasonField,
   speaker,
   statement,
   unknownOutcome,
 } from "./statement.js";
-import { overtaken, reasonFault, sentence, statuses, statusOf, verbOf } from "./words.js";
+import { reasonFault, sentence, statuses, statusOf, verbOf, withdrawCopy } from "./words.js";
 
 /**
  * Shows the form for a credential of the Credential screen, with a status chosen. A final status in
@@ -38,21 +40,20 @@ export function changeScreen({ page, show }, credential, chosen) {
     }
 
     const result = await persist(() => declare(change), () => report(unknownOutcome()));
-    const remarks = result.warnings?.map((text) => notice("open", text));
     if (change.approval) {
-      go("approval", result.id, [credential]);
+      replace("approval", result.id, [credential]);
     } else {
-      go("progress", result.position, {
+      replace("progress", result.position, {
         credential,
         event,
         index: result.first,
         overruled: result.overruled?.length,
-        remarks,
+        warnings: result.warnings,
       });
     }
   }
 
-  const cancel = button(t("不改变", "Change nothing"), () => go("credential", credential.query));
+  const cancel = button(t("不改变", "Change nothing"), () => replace("credential", credential.query));
   const pledge = t("我已核对证照和要作的改变", "I have checked the credential and the change");
   const ending = profile.operated ? confirmation({ pledge, action }, cancel) : h("div");
   const says = h("div", { "aria-live": "polite" });
@@ -60,15 +61,16 @@ export function changeScreen({ page, show }, credential, chosen) {
   function update() {
     const { event, fault } = draft();
     const verb = verbOf(event);
-    form.elements.successor.parentElement.hidden = event.status !== "superseded";
+    form.elements.successor?.parentElement.toggleAttribute("hidden", event.status !== "superseded");
     fill(
       says,
       speaker(),
       fault ? notice("no", fault) : statement(sentence(event, credential.label)),
-      effect(event, needsApproval(event))
+      credential.verdict && effect(event, credential, needsApproval(event)),
+      reachNotice([credential], event)
     );
     if (!profile.operated) {
-      fill(ending, credential.ranges ? ownSignature(commandFor(event)) : fileEnding(draft(), credential, cancel));
+      fill(ending, commandEnding(draft(), credential, cancel));
     }
 
     $(".final", ending)?.replaceChildren(
@@ -101,13 +103,10 @@ const named = (event, credential) => ({ ...event, subject: undefined, ...nameOf(
 async function prepare(event, credential) {
   let change = { events: [named(event, credential)], revision: credential.revision };
   if (credential.ranges) {
-    const { events, revision } = await draftFor(credential.query, event);
-    if (revision !== credential.revision) {
-      return { fault: overtaken };
-    }
+    const { events } = await draftFor(credential, event);
 
     // Two officers who decide on the same history share this key, so the log takes only one change.
-    change = { events, key: revision };
+    change = { events, key: credential.revision };
   }
 
   const previews = await preview(change.events);
@@ -115,30 +114,22 @@ async function prepare(event, credential) {
   return { ...change, fault, approval: previews.some((previewed) => previewed.approval) };
 }
 
-function commandFor({ status, corrects }) {
-  if (corrects) {
-    return `reinstate FILE --corrects ${corrects.position}/${corrects.index}`;
-  }
-
-  return { valid: "reinstate FILE", suspended: "suspend FILE" }[status] ?? `revoke FILE --status ${status}`;
-}
-
 function changeForm({ status: before, ranges }, chosen) {
+  const words = ranges ? { ...statuses, superseded: withdrawCopy } : statuses;
   const choice = (name) =>
     h(
       "div.choice",
       h("input", { type: "radio", name: "status", id: name, value: name, checked: name === chosen }),
-      h("label", { for: name }, statuses[name].verb),
-      h("span", statuses[name].hint ?? t("证照可以继续使用", "It can be used again"))
+      h("label", { for: name }, words[name].verb),
+      h("span", words[name].hint ?? t("证照可以继续使用", "It can be used again"))
     );
-  // A successor is named by its identifier, which a file with ranges lacks.
-  const all = ["valid", "suspended", "revoked", "cancelled", "rescinded", ...(ranges ? [] : ["superseded"])];
+  const all = ["valid", "suspended", "revoked", "cancelled", "rescinded", "superseded"];
   const choices = all.filter((name) => name !== before);
   return h(
     "form",
     { autocomplete: "off", onsubmit: (event) => event.preventDefault() },
     h("fieldset.field", h("legend", t("改为", "Change")), choices.map(choice)),
-    field(t("新证照的标识", "Identifier of the successor"), h("input", { id: "successor", type: "text" })),
+    !ranges && field(t("新证照的标识", "Identifier of the successor"), h("input", { id: "successor", type: "text" })),
     reasonField(),
     field(
       t("生效时间", "Effective from"),
@@ -157,7 +148,7 @@ function readForm({ elements }, base) {
     return { event, fault: t(`原因${why}，请改写。`, `Rewrite the reason. ${why}.`) };
   }
 
-  const successor = event.status === "superseded" && elements.successor.value.normalize("NFKC").replace(/\s/g, "");
+  const successor = event.status === "superseded" && elements.successor?.value.normalize("NFKC").replace(/\s/g, "");
   if (successor === "") {
     return { event, fault: t("请填写新证照的标识。", "Enter the identifier of the successor.") };
   }
@@ -204,7 +195,11 @@ function objectionTo(event, { fault, status }) {
   );
 }
 
-function effect(event, approval) {
+function effect(event, credential, approval) {
+  if (event.status === "valid" && credential.ranges && !credential.terms) {
+    return h("p.lead", t("这份文件还须确认签发，核验才会显示有效。", "The file will not be valid until it is affirmed."));
+  }
+
   const status = statusOf(event.status);
   return [
     h(
@@ -227,34 +222,52 @@ function effect(event, approval) {
   ];
 }
 
-// Only NDJSON can express a correction or a successor.
-function fileEnding(draft, credential, cancel) {
-  const linked = draft.event.corrects || draft.event.status === "superseded";
-  const [file, messages] = [linked ? "status.ndjson" : "status.csv", h("div")];
-  const save = () =>
-    attempt(messages, async (report) => {
-      const { event: drafted, fault } = await withSuccessor(draft);
-      const [event, columns] = [
-        named(drafted, credential),
-        [...Object.keys(nameOf(credential)), "status", "reason", "effective"],
-      ];
-      if (fault) {
-        return report(notice("no", fault));
-      }
+// Returns the arguments that name a credential in a command.
+function commandTarget({ query }) {
+  if (query.ranges) {
+    return `--digest "${formatRanges(query.ranges)}"`;
+  }
 
-      if (linked) {
-        download(file, "application/x-ndjson", `${JSON.stringify(event)}\n`);
-      } else {
-        download(file, "text/csv", toCSV([columns, columns.map((name) => event[name])]));
-      }
+  return query.identifier ?? "FILE";
+}
 
-      report();
-    });
+// Creates the commands for an authority that signs for itself. A correction first reinstates.
+function commandEnding(draft, credential, cancel) {
+  const { status, corrects } = draft.event;
+  const target = commandTarget(credential);
+  const reinstate = `reinstate ${target}${corrects ? ` --corrects ${corrects.position}/${corrects.index}` : ""}`;
+  const fileHint =
+    credential.query.credential && h("p.muted", t("FILE 是存有证照码的文本文件。", "FILE is a text file with the code."));
+  if (status === "valid") {
+    return [ownSignature(reinstate), fileHint];
+  }
 
-  return h(
-    "div",
-    ownSignature(`sync ${file}`),
+  const commands = corrects ? [reinstate] : [];
+  if (credential.ranges) {
+    const command = status === "suspended" ? `suspend ${target}` : `revoke ${target} --status ${status}`;
+    return ownSignature(...commands, command);
+  }
+
+  const file = "status.csv";
+  const messages = h("div");
+  const save = () => {
+    fill(messages, draft.fault && notice("no", draft.fault));
+    if (!draft.fault) {
+      download(file, "text/csv", importTable(draft, credential));
+    }
+  };
+
+  return [
+    ownSignature(...commands, `import ${file}`),
+    corrects && fileHint,
     messages,
-    h("div.buttons", firstButton(t(`下载 ${file}`, `Download ${file}`), save), cancel)
-  );
+    h("div.buttons", firstButton(t(`下载 ${file}`, `Download ${file}`), save), cancel),
+  ];
+}
+
+// Returns the table of one change for `hutong issuer import`.
+function importTable({ event: { status, reason, effective }, successor }, { identifier, subject }) {
+  const name = identifier ? { identifier } : { kind: "credential", subject };
+  const row = { ...name, status, reason, effective, successor: successor || "" };
+  return toCSV([Object.keys(row), Object.values(row)]);
 }

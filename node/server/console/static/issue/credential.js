@@ -1,7 +1,5 @@
 // The Credential screen: the document, what a counter gets for it, its history and where it was used.
 
-import { officeHeaders } from "../check/code.js";
-import { post } from "../check/verify.js";
 import { $, button, fill, h, notice, sign } from "../lib/dom.js";
 import { firstButton, sheet, table } from "../lib/parts.js";
 import { provinceName } from "../lib/shell.js";
@@ -9,11 +7,12 @@ import { date, t, when } from "../lib/text.js";
 import { disputeOf } from "../lib/verdict.js";
 import { Viewer } from "../lib/viewer.js";
 import { concerns, isOpen } from "./approval.js";
-import { counterView, lookUp } from "./lookup.js";
+import { counterView, loadPage, lookUp } from "./lookup.js";
 import { ask, profile } from "./requests.js";
-import { crumb, current, go, state } from "./screen.js";
+import { crumb, current, go, replace, state } from "./screen.js";
 import { searchForm } from "./search.js";
-import { affirm, explain, statuses, statusOf, verbOf } from "./words.js";
+import { affirm, expiryText, explain, statuses, statusOf, verbOf, withdrawCopy } from "./words.js";
+import { Worklist } from "./worklist.js";
 
 /** Shows the credential that query names. */
 export async function credentialScreen({ page, show, signal }, query) {
@@ -36,24 +35,29 @@ export async function credentialScreen({ page, show, signal }, query) {
       current.viewer.toggle();
     }
   } catch (error) {
-    fill(result, notice("open", explain(error)), button(t("再试一次", "Try again"), () => go("credential", query)));
+    const retry = button(t("再试一次", "Try again"), () => replace("credential", query));
+    fill(result, notice("open", explain(error)), retry);
   }
 }
 
 function viewerOf({ verdict, query }) {
-  // The record of the disclosure names the authority.
-  const load = async (number) => {
-    const session = await officeHeaders();
-    const shown = await post(`../v1/verify/pages/${number}`, query.file ?? query.credential, { session });
-    return { ...shown, file: query.file };
-  };
-
-  return new Viewer(verdict, load, () => go("credential", query));
+  return new Viewer(verdict, (number) => loadPage(query, number), () => replace("credential", query));
 }
 
 const message = (reason) => t(reason.zh, reason.en) ?? reason.code;
 
 function describeRefused({ foreign, verdict, query }) {
+  if (query.ranges) {
+    return state(
+      "unread",
+      t("没有找到这些摘要的记录", "No record has these digests"),
+      t(
+        "摘要有误，或本机关从未确认过这份文件。请从台账中重新复制整个单元格。",
+        "A digest is wrong, or this authority never affirmed the file. Copy the whole cell from your ledger again."
+      )
+    );
+  }
+
   const path = query.path && query.path + t("：", ": ");
   if (!foreign) {
     const reasons = verdict?.reasons.map(message).join(t("。", " "));
@@ -81,6 +85,15 @@ function describe(credential, proposals) {
   const hasOwnDates = presentation || copy;
   const waiting = proposals.find((p) => isOpen(p) && concerns(p.events[0], credential));
   return [
+    query.ranges &&
+      credential.unknownRanges &&
+      notice(
+        "open",
+        t(
+          "较早的摘要没有记录：那一版文件从未单独确认过，或摘要有误。如果有误，那一版不受本次办理影响。",
+          "An earlier digest has no record: either that revision was never affirmed by itself, or the digest is wrong. If it is wrong, a change will not affect that revision."
+        )
+      ),
     credential.unattributed &&
       notice(
         "open",
@@ -126,14 +139,15 @@ function actions(credential) {
   }
 
   const mayAffirm = credential.query.file && !credential.refusal;
+  const affirmLabel = credential.ranges && credential.current ? t("修改有效期", "Change the expiry date") : affirm;
   const affirmButton = credential.ranges && !credential.current ? firstButton : button;
   return [
-    mayAffirm && affirmButton(affirm, () => go("files", [credential.query])),
+    mayAffirm && affirmButton(affirmLabel, () => go("list", new Worklist([credential.query]))),
     status === statuses.valid
       ? button(statuses.suspended.verb, change("suspended"))
       : firstButton(status === statuses.suspended ? t("解除暂扣", "Reinstate") : statuses.valid.verb, change("valid")),
     button(t("吊销、注销或撤销", "Revoke, cancel or rescind"), change("revoked")),
-    !credential.ranges && button(statuses.superseded.verb, change("superseded")),
+    button(credential.ranges ? withdrawCopy.verb : statuses.superseded.verb, change("superseded")),
   ];
 }
 
@@ -151,7 +165,7 @@ function story(credential, events, issued) {
     );
     const details = [
       when(event.effective),
-      event.expires && t("有效期至 ", "until ") + date(event.expires),
+      event.expires && expiryText(event.expires),
       event.licence && t("与其证照标识共用状态", "shares the status of its licence's identifier"),
       event.reason,
       when(recorded) !== when(event.effective) && t("记录于 ", "recorded ") + when(recorded),

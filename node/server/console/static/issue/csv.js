@@ -1,22 +1,19 @@
-// Reads files of events (docs/issue/database.md) and names their faults by line and column. The
+// Reads tables of statuses (docs/issue/revoke.md) and names their faults by line and column. The
 // node checks each event again.
 
 import { t } from "../lib/text.js";
+import { isLedger } from "./ledger.js";
 import { reasonFault, statuses } from "./words.js";
 
 // There is no subject: a file's digest looks like one, and a status under it would reach nothing.
 const names = ["handle", "identifier"];
-const columns = [...names, "kind", "status", "reason", "sourceCode", "effective", "expires"];
+const columns = [...names, "status", "reason", "sourceCode", "effective"];
 const numberColumns = ["localNumber", "本省证照号码", "证照编号"];
 const exportAgain = t("从签发系统重新导出这一行", "Export this line again");
 
 const statusByWord = new Map(
   Object.entries(statuses).flatMap(([name, s]) => [name, s.zh, ...s.also].map((word) => [word, name]))
 );
-
-/** Encodes rows, with the byte order mark that spreadsheets need. */
-export const toCSV = (rows) =>
-  `\ufeff${rows.map((row) => row.map((v) => `"${String(v ?? "").replaceAll('"', '""')}"`).join(",")).join("\r\n")}\r\n`;
 
 /** Converts RFC 3339 to whole seconds in UTC, or returns undefined. The default zone is Beijing's. */
 export function parseTime(text) {
@@ -80,19 +77,29 @@ const time = (text) =>
     remedy: t("写成 ", "Write it like ") + "2026-01-31T08:00:00+08:00",
   };
 
+// An old table that is uploaded again must not lift a later suspension.
+function adverseStatus(text) {
+  const status = statusByWord.get(text);
+  if (status === "valid") {
+    return {
+      problem: t("不能批量恢复有效", "A table cannot make a licence valid"),
+      remedy: t("删去这一行，打开该证照单独恢复", "Remove the line, then open that licence and reinstate it"),
+    };
+  }
+
+  return (
+    status ?? {
+      problem: t("没有这种状态", "No such status"),
+      remedy: t("填“注销”“吊销”“撤销”“失效”或“暂扣”", "Use cancelled, revoked, rescinded, lapsed or suspended"),
+    }
+  );
+}
+
 // Each returns a column's value, or a fault.
 const readers = {
   handle: hexadecimal(32),
   effective: time,
-  expires: time,
-  status: (text) =>
-    statusByWord.get(text) ?? {
-      problem: t("没有这种状态", "No such status"),
-      remedy: t(
-        "填“注销”“吊销”“撤销”“失效”“暂扣”或“有效”",
-        "Use cancelled, revoked, rescinded, lapsed, suspended or valid"
-      ),
-    },
+  status: adverseStatus,
   reason: (text) =>
     reasonFault(text)
       ? { problem: reasonFault(text), remedy: t("改写。原因在全国可见", "Rewrite it: every province can read it") }
@@ -135,6 +142,16 @@ function readLine(header, fields) {
  */
 export function readEvents(bytes) {
   const [header, ...lines] = decode(bytes).split(/\r?\n/).map(split);
+  if (header && isLedger(header)) {
+    return [
+      {
+        line: 1,
+        problem: t("台账只供查阅，不能上传", "A ledger is a record, and cannot be uploaded"),
+        remedy: t("拖入文件办理，或把一行的摘要粘贴到查找框", "Drop the files, or paste one row's digests into the search box"),
+      },
+    ];
+  }
+
   if (header?.some((name) => numberColumns.includes(name))) {
     return [
       {

@@ -11,18 +11,45 @@ import { count, explain } from "./words.js";
 // Leaves room in a batch for long reasons and for implied events.
 const maxEvents = 500;
 
+const conflict = {
+  conflict: true,
+  refusal: t(
+    "冲突：列出清单后，这份文件有了新的状态记录。请核对后再办理。",
+    "Conflict: the file's status or date changed after it was listed. Review it first."
+  ),
+};
+
+const differentDates = {
+  refusal: t("同一份文件的几个副本填了不同的有效期。", "Copies of the same file were given different dates."),
+};
+
+// Returns the subjects of the files that are listed more than once, with different dates.
+function ambiguousSubjects(items) {
+  const subjectOf = ({ row }) => row.credential.subject;
+  const lastDates = new Map(items.map((item) => [subjectOf(item), item.expires]));
+  return new Set(items.filter((item) => item.expires !== lastDates.get(subjectOf(item))).map(subjectOf));
+}
+
 /**
- * States event about the file of each row, and sets the row's outcome to one of { refusal },
- * { unchanged }, { proposal, warnings } and { position, warnings }. While the node is unreachable it
- * keeps trying, and says so through report.
+ * States event about the file of each item, which is { row, expires }. It sets the row's outcome to
+ * one of { refusal, conflict }, { unchanged }, { proposal, warnings } and { position, warnings }.
+ * While the node is unreachable it keeps trying, and says so through report.
  */
-export async function changeFiles(rows, event, { report, signal }) {
+export async function changeFiles(items, event, { report, signal }) {
+  const rows = items.map((item) => item.row);
+  const ambiguous = ambiguousSubjects(items);
   const plans = new Map(); // by their events, because two copies of a file must be stated once
   const title = t("正在准备，还没有发出…", "Preparing; nothing was sent yet…");
   const line = h("div");
-  await withProgress(rows, { title, report: (...bar) => report(bar, line), signal }, async (row) => {
+  await withProgress(items, { title, report: (...bar) => report(bar, line), signal }, async ({ row, expires }) => {
+    if (ambiguous.has(row.credential.subject)) {
+      row.outcome = differentDates;
+      return;
+    }
+
     try {
-      const { events } = await persist(() => draftFor(row.query, event), () => line.replaceChildren(nothingSentYet()));
+      const draft = () => draftFor(row.credential, { ...event, expires });
+      const { events, warnings } = await persist(draft, () => line.replaceChildren(nothingSentYet()));
       line.replaceChildren();
       const key = JSON.stringify(events);
       if (events.length === 0) {
@@ -30,10 +57,10 @@ export async function changeFiles(rows, event, { report, signal }) {
       } else if (plans.has(key)) {
         plans.get(key).rows.push(row);
       } else {
-        plans.set(key, { events, rows: [row] });
+        plans.set(key, { events, warnings, rows: [row] });
       }
     } catch (error) {
-      row.outcome = { refusal: explain(error) };
+      row.outcome = error.problem?.code === "conflict" ? conflict : { refusal: explain(error) };
     }
   });
 
@@ -104,6 +131,10 @@ async function submit(plans, approval, report) {
   const distinct = new Map(plans.flatMap((plan) => plan.events).map((e) => [JSON.stringify(e), e]));
   const key = crypto.getRandomValues(new Uint32Array(4)).join("-");
   const change = { events: [...distinct.values()], approval, key };
-  const { id, position, warnings } = await persist(() => declare(change), () => report(unknownOutcome()));
+  const { id, position, warnings: batchWarnings = [] } = await persist(
+    () => declare(change),
+    () => report(unknownOutcome())
+  );
+  const warnings = [...new Set([...plans.flatMap((plan) => plan.warnings), ...batchWarnings])];
   settle(plans, approval ? { proposal: id, warnings } : { position, warnings });
 }

@@ -1,11 +1,13 @@
-// The Home screen: whether the authority's licences pass, and what its officers have to do.
+// The Home screen: whether anything blocks the authority's licences, what its officers have to do, and
+// what was done recently.
 
 import { $, button, fill, h } from "../lib/dom.js";
 import { pause, sheet } from "../lib/parts.js";
 import { date, t, when } from "../lib/text.js";
+import { recentActivity } from "./activity.js";
 import { isOpen, proposalList } from "./approval.js";
 import { ask, loadProfile, profile } from "./requests.js";
-import { go, state } from "./screen.js";
+import { go, linkToList, state } from "./screen.js";
 import { searchForm } from "./search.js";
 import { explain, obstacleOf } from "./words.js";
 
@@ -16,7 +18,8 @@ export async function homeScreen({ page, show, signal }) {
   const top = h("div", { "aria-live": "polite" });
   const below = h("div.sheets");
   const upload = button(t("批量上传状态表（CSV）", "Upload a table of statuses (CSV)"), () => go("upload"));
-  show(top, searchForm(signal), below, h("p", upload));
+  const listLink = linkToList();
+  show(listLink && h("p.crumb", listLink), top, searchForm(signal), below, h("p.lead", upload), recentActivity());
   $("#q", page).focus();
 
   // Reading objections is logged and may take many requests, so it is not repeated.
@@ -59,10 +62,20 @@ function headline(toDo) {
     return state("no", t("本机关的证照现在不能通过核验", "Your licences do not pass now"), obstacle);
   }
 
-  const title =
-    toDo > 0
-      ? t(`本机关的证照可以正常核验，有 ${toDo} 件事要处理`, `Your licences pass; ${toDo} to do`)
-      : t("本机关的证照可以正常核验，没有要处理的事", "Your licences pass; there is nothing to do");
+  const tasks = toDo > 0 ? t(`，有 ${toDo} 件事要处理`, `; ${toDo} to do`) : "";
+  if (profile.lastBatch === 0) {
+    return state(
+      "paper",
+      t("还没有确认任何文件", "No file has been affirmed yet") + tasks,
+      t(
+        `${profile.name}。PDF 等没有证照标识的文件，确认之前不能通过核验。请把档案文件夹拖到本页。`,
+        `${profile.name}. A PDF or other file without an identifier does not pass until it is affirmed. Drop your archive on this page.`
+      )
+    );
+  }
+
+  // The node knows the authority's standing, but not which files the authority has handed out.
+  const title = t("本机关状态正常", "Your authority is in good standing") + tasks;
   const detail = t("。没有证照标识的文件须先确认。", ". A file without an identifier must be affirmed first.");
   return state("ok", title, profile.name + detail);
 }

@@ -10,19 +10,21 @@ import { listenForPaging } from "../lib/viewer.js";
 import { approvalScreen, compareScreen } from "./approval.js";
 import { changeScreen } from "./change.js";
 import { credentialScreen } from "./credential.js";
-import { filesScreen } from "./files.js";
+import { filesScreen, folderScreen, listScreen } from "./files.js";
 import { homeScreen } from "./home.js";
 import { queryOfFile } from "./lookup.js";
 import { progressScreen } from "./progress.js";
 import { loadProfile } from "./requests.js";
-import { current, go, screens } from "./screen.js";
+import { current, followHistory, replace, screens, workspace } from "./screen.js";
 import { openQueries } from "./search.js";
 import { uploadScreen } from "./upload.js";
 
-async function start(_, fragment) {
+async function start({ signal }, fragment) {
   await loadProfile();
   const [, name = "home", id] = /^#(approval|progress)=([0-9a-f]+)$/.exec(fragment) ?? [];
-  go(name, id);
+  if (!signal.aborted) {
+    replace(name, id);
+  }
 }
 
 function takeDrop(files) {
@@ -36,6 +38,13 @@ function takeDrop(files) {
 function showOnF2(event) {
   if (event.key === "F2") {
     current.viewer?.toggle();
+  }
+}
+
+function warnBeforeLeaving(event) {
+  if (current.busy || workspace.list?.unsentDates || current.list?.unsentDates) {
+    event.preventDefault();
+    event.returnValue = "unsent"; // Chromium before 119 ignores preventDefault here.
   }
 }
 
@@ -70,7 +79,9 @@ Object.assign(screens, {
   compare: compareScreen,
   credential: credentialScreen,
   files: filesScreen,
+  folder: folderScreen,
   home: homeScreen,
+  list: listScreen,
   progress: progressScreen,
   upload: uploadScreen,
 });
@@ -81,6 +92,7 @@ startShell({ page: "issue" }).then(async () => {
   listenForDrops(takeDrop);
   listenForPaging(() => current.viewer);
   addEventListener("keydown", showOnF2);
-  addEventListener("hashchange", () => go("start", location.hash));
-  go("start", location.hash);
+  addEventListener("beforeunload", warnBeforeLeaving);
+  addEventListener("popstate", followHistory);
+  followHistory();
 });

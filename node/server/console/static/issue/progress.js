@@ -1,11 +1,12 @@
 // The Progress screen: which provinces have confirmed a position of the status log. That alone
-// does not show that a change has an effect, so only a verdict lets it say "in force".
+// does not show that a change has an effect, so only a verdict lets it name the result.
 
 import { button, h, notice } from "../lib/dom.js";
 import { pause, sheet } from "../lib/parts.js";
 import { provinceGrid } from "../lib/provinces.js";
 import { node, provinceName } from "../lib/shell.js";
 import { clock, date, duration, t } from "../lib/text.js";
+import { reachNotice, wasNeverAffirmed } from "./statement.js";
 import { counterView, hasStatus, lookUp } from "./lookup.js";
 import { ask, profile, transient } from "./requests.js";
 import { crumb, state } from "./screen.js";
@@ -13,10 +14,11 @@ import { count, sentence, statusOf } from "./words.js";
 
 /**
  * Follows a position until every province has it. All of about is optional: credential; event and
- * its index in the batch; overruled, the number of events without effect; remarks, elements to show.
+ * its index in the batch; overruled, the number of events without effect; warnings, the node's texts;
+ * remarks, elements to show.
  */
 export async function progressScreen({ show, signal }, position, about = {}) {
-  history.replaceState(null, "", `#progress=${position}`);
+  history.replaceState(history.state, "", `#progress=${position}`);
   let progress = null;
   let after; // the credential as it is after the change
   for (let wait = 250, shown; !signal.aborted; wait = Math.min(1.5 * wait, 5000)) {
@@ -68,15 +70,16 @@ function headline(provinces, missing, inForce) {
   }
 
   if (done < all) {
-    return t(`${inForce}，${all} 省中 ${done} 省已生效`, `${inForce}; in force in ${done} of ${all} provinces`);
+    return t(`${all} 省中 ${done} 省${inForce}`, `${inForce} in ${done} of ${all} provinces`);
   }
 
   const slowest = Math.max(0, ...provinces.map((p) => p.withinMillis));
   const time = slowest > 0 && slowest < 60_000 ? t(`，用时不到 ${delay(slowest)}`, ` within ${delay(slowest)}`) : "";
-  return t("全国已生效", "In force nationwide") + time;
+  return t(`全国${inForce}`, `${inForce} nationwide`) + time;
 }
 
-function describe({ position, recorded, provinces }, after, { credential, event, index, overruled, remarks }) {
+function describe({ position, recorded, provinces }, after, about) {
+  const { credential, event, index, overruled, warnings = [], remarks } = about;
   const inForce = after && hasStatus(after, event.status);
   const differs = after && (after.verdict ? !inForce : after.status !== event.status);
   const missing = provinces.filter((p) => !p.confirmed).map((p) => provinceName(p.province));
@@ -95,10 +98,18 @@ function describe({ position, recorded, provinces }, after, { credential, event,
     );
   };
 
+  // The holder may have another copy than a file that was never affirmed.
+  const missesCopies = after && wasNeverAffirmed(after);
+  const needsAttention = differs || overruled > 0 || missesCopies;
+  const result = inForce && !missesCopies && statusOf(event.status).state;
+  const calmSign = result ? "ok" : "paper";
+
+  // The node's warning about a file says what the notice would say.
+  const nodeHasWarned = after?.ranges && warnings.length > 0;
   return [
     state(
-      differs || overruled > 0 ? "open" : "ok",
-      headline(provinces, missing, inForce && statusOf(event.status).state),
+      needsAttention ? "open" : calmSign,
+      headline(provinces, missing, result),
       t(`${at} 由本省集群记录，记录号 ${number}。`, `Recorded by this province on ${at} as ${number}.`),
       button(t("打印声明回执", "Print the receipt"), () => print())
     ),
@@ -119,6 +130,8 @@ function describe({ position, recorded, provinces }, after, { credential, event,
       ),
     differs &&
       notice("open", t("窗口现在核验的结果与这条声明不同。", "What a counter gets now differs from this statement.")),
+    warnings.map((text) => notice("open", text)),
+    after && !nodeHasWarned && reachNotice([after], event),
     after && counterView(after),
     remarks,
     sheet(

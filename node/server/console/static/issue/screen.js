@@ -1,4 +1,5 @@
-// Shows one screen at a time, and has the parts that the screens share.
+// Shows one screen at a time, follows the browser's Back and Forward buttons, and has the parts that
+// the screens share.
 
 import { $, button, fill, h, sign } from "../lib/dom.js";
 import { t } from "../lib/text.js";
@@ -13,18 +14,60 @@ export const screens = {};
  */
 export let current = {};
 
+/** What outlives a screen: list is the Worklist of the last folder, if there is one. */
+export const workspace = { list: null };
+
+// Browsers save their history to disk, so an entry has only the ID of a visit. The arguments, which
+// may include a file and a holder's name, stay in memory.
+const visits = new Map();
+const maxVisits = 10;
+
+let visitID;
 let leaving = new AbortController();
+
+function addVisit(name, args) {
+  visitID = Math.random();
+  visits.set(visitID, { name, args });
+  if (visits.size > maxVisits) {
+    visits.delete(visits.keys().next().value);
+  }
+
+  return visitID;
+}
 
 /**
  * Opens a screen. Its view has page, the element; show(...children), which fills it; and signal,
  * which aborts when the user leaves. A screen that was left has a detached element, so a late
  * response never appears under another credential.
  */
-export async function go(name, ...args) {
+export function go(name, ...args) {
+  history.pushState(addVisit(name, args), "", location.pathname);
+  return render(name, args);
+}
+
+/** Like go, but the Back button skips the screen that is open now. */
+export function replace(name, ...args) {
+  visits.delete(history.state);
+  history.replaceState(addVisit(name, args), "", location.pathname);
+  return render(name, args);
+}
+
+/** Opens the screen that belongs to the browser's current history entry or address. */
+export function followHistory() {
+  // The officer must see the result of a change that is being sent.
+  if (current.busy) {
+    history.pushState(visitID, "", location.pathname);
+    return;
+  }
+
+  const { name, args } = visits.get(history.state) ?? { name: "start", args: [location.hash] };
+  replace(name, ...args);
+}
+
+async function render(name, args) {
   leaving.abort();
   leaving = new AbortController();
-  current = {};
-  history.replaceState(null, "", location.pathname);
+  current = { name };
   const page = h("div.page", h("p.muted", { role: "status" }, t("正在读取…", "Loading…")));
   fill($("#main"), page);
   const show = (...children) => $("h1", fill(page, children))?.focus();
@@ -37,17 +80,24 @@ export async function go(name, ...args) {
         "open",
         t("没有完成", "Not completed"),
         explain(error),
-        button(t("再试一次", "Try again"), () => go(name, ...args))
+        button(t("再试一次", "Try again"), () => replace(name, ...args))
       )
     );
   }
 }
 
-/** Creates the way back to a credential, or to the start. */
+/** Creates a button that looks like a link. */
+export const link = (text, onclick) => h("button.link", { type: "button", onclick }, text);
+
+/** Creates the link to the last folder's list, unless there is no list or it is on the screen. */
+export const linkToList = () =>
+  workspace.list && current.name !== "folder" && link(t("返回文件清单", "Back to the list"), () => go("folder"));
+
+/** Creates the way back to a credential or to the start, and to the list of files. */
 export function crumb(credential) {
   const text = credential ? t("返回证照", "Back to the credential") : t("返回首页", "Back to the start");
   const onclick = () => (credential ? go("credential", credential.query) : go("home"));
-  return h("p.crumb.noprint", h("button", { type: "button", onclick }, text));
+  return h("p.crumb.noprint", linkToList(), link(text, onclick));
 }
 
 /** Creates the sign and the sentence on top of a screen. */

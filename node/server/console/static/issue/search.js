@@ -5,6 +5,7 @@ import { button, fill, h, notice } from "../lib/dom.js";
 import { isSystemFile } from "../lib/files.js";
 import { listenForScans } from "../lib/scanner.js";
 import { t } from "../lib/text.js";
+import { parseRanges } from "./ledger.js";
 import { queryOfFile } from "./lookup.js";
 import { current, go } from "./screen.js";
 
@@ -15,8 +16,8 @@ const isCode = (text) => /^H[TC]1:/.test(text);
 const identifierShape = /^verbatim:|^(\w+\.){4}/;
 
 const notAnIdentifier = t(
-  "这不是证照标识。证面上印的编号和文件的摘要都不能用来查找。请拖入证照文件、扫码，或输入以 1.2.156.3005.2 开头的证照标识。",
-  "This is no identifier. A printed licence number or a file's digest finds nothing. Drop the licence's file, scan its code, or type its identifier, which begins with 1.2.156.3005.2."
+  "这不是证照标识，也不是台账中完整的摘要。证面上印的编号和文件的校验和不能用来查找。请拖入文件、扫码、输入以 1.2.156.3005.2 开头的证照标识，或粘贴台账中一行的全部摘要（以 range: 开头）。",
+  "This is neither an identifier nor a ledger's complete digests. A printed licence number or a file's checksum finds nothing. Drop the file, scan its code, type its identifier (1.2.156.3005.2…), or paste all digests of one row of your ledger (range:…)."
 );
 
 /** Opens the screen that suits an array of queries. */
@@ -51,11 +52,20 @@ export function searchForm(signal, onQueries = openQueries) {
   });
   const messages = h("div");
   let scanning = true;
-  const stop = listenForScans(input, {
-    onScan: (text) => (isCode(text) ? onQueries([{ credential: text }]) : edit(text)),
-  });
+  const stop = listenForScans(input, { onScan });
   signal.addEventListener("abort", stop);
   current.onQueries = onQueries;
+
+  function onScan(text) {
+    const ranges = parseRanges(text);
+    if (isCode(text)) {
+      onQueries([{ credential: text }]);
+    } else if (ranges) {
+      onQueries([{ ranges }]);
+    } else {
+      edit(text);
+    }
+  }
 
   // An identifier may be incomplete, so the user finishes it. The scanner clears the field after
   // onScan returns.
@@ -72,10 +82,13 @@ export function searchForm(signal, onQueries = openQueries) {
   function onsubmit(event) {
     event.preventDefault();
     const identifier = input.value.normalize("NFKC").replace(/\s/g, "");
+    const ranges = parseRanges(input.value);
     if (scanning || !identifier) {
       edit("");
     } else if (isCode(input.value)) {
       onQueries([{ credential: input.value }]);
+    } else if (ranges) {
+      onQueries([{ ranges }]);
     } else if (identifierShape.test(identifier)) {
       onQueries([{ identifier }]);
     } else {
@@ -87,7 +100,7 @@ export function searchForm(signal, onQueries = openQueries) {
     "label",
     { for: "q" },
     t("查找证照 ", "Find a credential "),
-    h("span.muted", t("拖入文件、扫码，或输入证照标识", "Drop files, scan, or type an identifier"))
+    h("span.muted", t("拖入文件、扫码，或输入证照标识、台账摘要", "Drop files, scan, or enter an identifier or digests"))
   );
   const form = h(
     "form.scan",

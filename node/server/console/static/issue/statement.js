@@ -5,7 +5,7 @@ import { field, table } from "../lib/parts.js";
 import { t } from "../lib/text.js";
 import { profile } from "./requests.js";
 import { current } from "./screen.js";
-import { affirms, count, explain, moment, numberOf, verbOf } from "./words.js";
+import { affirms, count, explain, filesIn, moment, numberOf, permanent, verbOf } from "./words.js";
 
 /** Creates the first line of the box. */
 export const speaker = () =>
@@ -34,6 +34,53 @@ export const vouching = () =>
       "By affirming a file, your authority vouches for it. It must come from your own archive. Never affirm one that a holder or anybody else has sent."
     )
   );
+
+/** Creates the notice for a change under an identifier, made without the licence's file or code. */
+export const identifierNotice = () =>
+  notice(
+    "open",
+    t(
+      "按证照标识办理，不影响未与它关联的 PDF 等文件：已确认的文件仍然有效。请另外拖入这些文件办理。",
+      "A change by identifier does not affect a PDF or other file that is not linked to it: an affirmed file stays valid. Drop such files to change them too."
+    )
+  );
+
+/** Reports whether a credential is a sealed file of which no revision was ever affirmed. */
+export const wasNeverAffirmed = ({ ranges, terms }) => Boolean(ranges && !terms);
+
+/** Creates the notice that says which copies an adverse event about credentials does not affect, if any. */
+export function reachNotice(credentials, { status }) {
+  if (status === "valid") {
+    return null;
+  }
+
+  const isSingle = credentials.length === 1;
+  const unaffirmed = credentials.filter(wasNeverAffirmed);
+  if (unaffirmed.length > 0) {
+    return notice(
+      "no",
+      isSingle
+        ? t("这份文件从未确认过，本次办理只影响这份文件。", "This file was never affirmed, and only this file is affected. ")
+        : t(`其中 ${filesIn(unaffirmed)}从未确认过。`, `Never affirmed: ${filesIn(unaffirmed)}. `),
+      t(
+        "如果是重新生成的，持证人手里的那份不受影响，可能仍然有效。请用当初发出的文件，或台账中的摘要办理。",
+        "If a file was generated again, the holder's copy is unaffected and may stay valid. Use the file that was handed out, or its digests from your ledger."
+      )
+    );
+  }
+
+  if (credentials.some(({ ranges, terms }) => ranges && (!terms.licence || status === "superseded"))) {
+    return notice(
+      "open",
+      isSingle
+        ? t("只影响这份文件。", "This affects only this file. ")
+        : t("未关联证照的文件，只有它本身受影响。", "For a file that is linked to no licence, this affects only that file. "),
+      t("同一证照另行生成的文件状态不变。", "Other files that were generated for the same licence keep their status.")
+    );
+  }
+
+  return credentials.some(({ ranges, summary }) => !ranges && !summary) && identifierNotice();
+}
 
 /** Creates the notice for a failed request that precedes a write. */
 export const nothingSentYet = () =>
@@ -130,7 +177,7 @@ export function confirmation({ pledge, lines, text, action }, ...buttons) {
 }
 
 /** Tells an authority that signs for itself which command to run. */
-export const ownSignature = (command) => [
+export const ownSignature = (...commands) => [
   h(
     "p.lead",
     t(
@@ -138,7 +185,7 @@ export const ownSignature = (command) => [
       "This authority signs for itself, and the browser has no key. Run this where the key is:"
     )
   ),
-  h("p.lead", h("code", `hutong issuer ${command}`)),
+  h("p.lead", commands.map((command) => h("code", `hutong issuer ${command}`))),
 ];
 
 const aboutCredential = (e) => !e.kind || e.kind === "credential" || e.kind === "file" || affirms(e);
@@ -157,6 +204,8 @@ const objects = {
 /** Returns what an event does, and to what if that is no credential. */
 export const effectOf = (e) => verbOf(e) + (objects[e.kind ?? "credential"] ?? objects.certificate);
 
+const expiryOf = (e) => e.expires !== permanent && e.expires;
+
 const linkOf = (link) => `${link.province} ${numberOf(link.subject)}`;
 
 /** Creates a table with every member of the events. An event may have an origin to show. */
@@ -171,8 +220,8 @@ export function eventTable(events) {
     [e.reason ?? "–", e.sourceCode && ` (${e.sourceCode})`],
     [
       e.effective ? moment(e.effective) : t("声明时", "when said"),
-      e.expires && t("，有效期至 ", ", expires ") + moment(e.expires),
-      e.kind === "affirmation" && !e.expires && t("，长期有效", ", without an end"),
+      expiryOf(e) && t("，有效期至 ", ", expires ") + moment(e.expires),
+      e.expires === permanent && t("，长期有效", ", permanent"),
     ],
   ];
   return table(
@@ -213,7 +262,7 @@ function span(label, times) {
 export function summary(events, limit) {
   const grave = events.filter((e) => e.corrects || !aboutCredential(e));
   const sortOf = (e) =>
-    JSON.stringify([e.kind, e.status, e.reason, e.sourceCode, !e.effective, !e.expires, !e.successor, !e.origin]);
+    JSON.stringify([e.kind, e.status, e.reason, e.sourceCode, !e.effective, !expiryOf(e), !e.successor, !e.origin]);
   const sorts = groupBy(events.filter((e) => !e.corrects && aboutCredential(e)), sortOf)
     .map(([, all]) => all)
     .sort((a, b) => a.length - b.length);
@@ -233,7 +282,7 @@ export function summary(events, limit) {
       groupBy(events, effectOf).map(([effect, all]) => h("div", effect, " ", h("b", count(all.length))))
     ),
     span(t("指定生效时间", "Effective"), events.map((e) => e.effective)),
-    span(t("有效期至", "Expires"), events.map((e) => e.expires)),
+    span(t("有效期至", "Expires"), events.map(expiryOf)),
     eventTable([...grave, ...others.slice(0, limit)]),
     rest > 0 && h("p.pad.muted", t(`还有 ${count(rest)} 行`, `${count(rest)} more lines`)),
   ];

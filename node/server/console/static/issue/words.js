@@ -1,6 +1,6 @@
 // What the officer's screens call statuses, credentials and errors.
 
-import { clock, date, t } from "../lib/text.js";
+import { clock, date, inBeijing, t } from "../lib/text.js";
 
 const status = (zh, verb, state, more) => ({ zh, verb: t(zh, verb), state, sign: "no", ...more });
 
@@ -53,6 +53,12 @@ export const statusOf = (name) =>
 /** Returns the name of the status that the history's event in force gives, which may be absent. */
 export const statusUnder = (current) => (current?.void ? "in-doubt" : current?.event.status ?? "valid");
 
+/** The words for superseding a sealed file without a successor. */
+export const withdrawCopy = {
+  verb: t("仅作废这份文件", "Withdraw only this copy"),
+  hint: t("如印错的文件；证照本身不受影响，不能恢复", "Such as a misprint; the licence is unaffected; final"),
+};
+
 /** The verb of an affirmation. */
 export const affirm = t("确认签发", "Affirm");
 
@@ -68,6 +74,46 @@ export const numberOf = (subject) => `…${subject.slice(-8, -4)} ${subject.slic
 
 /** Formats a count: "1,204". */
 export const count = (n) => n.toLocaleString("en");
+
+/** Counts the files in an array: "14 files". */
+export const filesIn = ({ length }) => t(`${count(length)} 份文件`, length === 1 ? "1 file" : `${count(length)} files`);
+
+/** The expiry date of a permanent licence: statuslog.NoEnd. */
+export const permanent = "9999-12-31T23:59:59Z";
+
+/** Reports whether an expiry date, which may be absent, is in the past. */
+export const hasPassed = (expires) => Date.parse(expires) < Date.now();
+
+/** Describes an expiry date: "until 22 Nov 2031". */
+export const expiryText = (expires) =>
+  expires === permanent ? t("长期有效", "permanent") : t("有效期至 ", "until ") + date(expires);
+
+/** Formats a day in Beijing as an officer would type it: "2031-11-22", "never", or "" without a time. */
+export function isoDay(time) {
+  if (time === permanent) {
+    return t("长期", "never");
+  }
+
+  return time ? inBeijing(time).toJSON().slice(0, 10) : "";
+}
+
+/** Describes the status that the log and a credential's own date give it. This is not a verdict. */
+export function loggedStatus({ ranges, fileStatus, fileExpires, status, current }) {
+  const name = ranges ? fileStatus : status;
+  if (!name) {
+    return t("尚未确认", "Not affirmed");
+  }
+
+  if (name !== "valid") {
+    return statusOf(name).state;
+  }
+
+  if (hasPassed(fileExpires) || hasPassed(current?.event.expires)) {
+    return statuses.expired.state;
+  }
+
+  return current ? statuses.valid.state : t("没有状态变更", "No change of status");
+}
 
 /** Formats a time with its full date. */
 export const moment = (time) => `${date(time)} ${clock(time)}`;
@@ -147,8 +193,8 @@ const obstacles = {
 /** Returns why the licences of the authority with this profile do not pass, or nothing. */
 export const obstacleOf = ({ obstacle }) => obstacles[obstacle] ?? obstacle;
 
-/** Says that the history has changed since the officer read it. */
-export const overtaken = t(
+// Says that the history has changed since the officer read it.
+const overtaken = t(
   "另一位经办人刚刚作了决定，您的这次操作没有记录。请返回查看最新状态。",
   "Another officer has just decided. Your action was not recorded. Go back and read the new status."
 );
@@ -168,8 +214,18 @@ const problems = {
   "unknown-key": t("本省平台不能代本机关签名。", "The province cannot sign for this authority."),
 };
 
-/** Explains an APIError. Any other error is a defect of the page, and is thrown again. */
+/** Thrown when a listed file no longer has the bytes that the node examined. */
+export class FileChangedError extends Error {}
+
+/** Explains an APIError or a FileChangedError. Any other error is a defect of the page, and is thrown again. */
 export function explain(error) {
+  if (error instanceof FileChangedError) {
+    return t(
+      "这份文件在列入清单后被改动、移动或删除了。请重新拖入。",
+      "The file was changed, moved or deleted after it was listed. Drop it again."
+    );
+  }
+
   if (error.status === undefined) {
     throw error;
   }

@@ -81,8 +81,8 @@ export const ago = (seconds) => duration(seconds) + t("前", " ago");
 
 const beijingOffset = 8 * 60; // minutes
 
-// Returns a Date whose UTC fields are those of the time in Beijing.
-const inBeijing = (time) => new Date(new Date(time).getTime() + beijingOffset * 60_000);
+/** Returns a Date whose UTC fields are those of the time in Beijing. */
+export const inBeijing = (time) => new Date(new Date(time).getTime() + beijingOffset * 60_000);
 
 /** "09:12", or "09:12:07" with seconds. On a computer in another zone, "09:12（北京时间）". */
 export function clock(time, seconds = false) {

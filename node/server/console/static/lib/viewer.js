@@ -58,6 +58,7 @@ customElements.define(
 
           frame.blur();
           window.focus();
+          this.dispatchEvent(new Event("keyboardreleased", { bubbles: true }));
         }, 50);
     }
 
@@ -84,7 +85,8 @@ function signedRevision({ pdf, pdfBytes }, file) {
   return new Blob([new Uint8Array(text.length).map((_, i) => text.charCodeAt(i))], { type: "application/pdf" });
 }
 
-function pdfPanel(blob) {
+/** Creates the frame that shows a PDF, and the button that saves it. */
+export function pdfPanel(blob) {
   const frame = (src) =>
     h("iframe", {
       src: `${src}#navpanes=0&view=FitH`,
@@ -156,7 +158,8 @@ const pageOf = (shown, number) => shown.pages?.find((page) => page.number === nu
  */
 export const answers = (shown, number) => !shown.pageCount || Boolean(pageOf(shown, number));
 
-function render(shown, number, turn) {
+/** Creates a page and the signed fields from a response. Its buttons call turn(number). */
+export function documentPanel(shown, number, turn) {
   const page = pageOf(shown, number) ?? {};
   const panel = page.pdfBytes
     ? pdfPanel(signedRevision(page, shown.file))
@@ -285,7 +288,7 @@ export class Viewer {
     }
 
     this.#count = shown.pageCount ?? 1;
-    fill(element, render(shown, number, (to) => this.#show(to)));
+    fill(element, documentPanel(shown, number, (to) => this.#show(to)));
     reportActivity();
   }
 }

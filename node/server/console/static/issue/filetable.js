@@ -1,0 +1,249 @@
+// The tables of a Worklist. They show one page of rows at a time, so that thousands of files do not
+// slow down typing.
+
+import { $, button, fill, h, sign } from "../lib/dom.js";
+import { t } from "../lib/text.js";
+import { faceOf, findings, textOf, typeOf } from "../lib/verdict.js";
+import { changes, knownExpiry } from "./worklist.js";
+import { go, link } from "./screen.js";
+import { count, expiryText, hasPassed, isoDay, loggedStatus } from "./words.js";
+
+const pageSize = 50;
+const parseDelay = 400; // milliseconds after the last key
+
+/** Creates a table with pages. reveal(row) turns to the page that has a row. */
+function pagedTable(list, rows, heads, renderRow) {
+  const body = h("tbody");
+  const scroller = h("div.rows", h("table.stack", h("thead", h("tr", heads)), body));
+  const range = h("span", { role: "status" });
+  const previous = button(t("上一页", "Previous"), () => showFrom(start - pageSize));
+  const next = button(t("下一页", "Next"), () => showFrom(start + pageSize));
+  let start;
+
+  function showFrom(index) {
+    start = index;
+    const end = Math.min(start + pageSize, rows.length);
+    fill(body, rows.slice(start, end).map(renderRow));
+    fill(range, `${count(start + 1)}–${count(end)} / ${count(rows.length)}`);
+    previous.disabled = start === 0;
+    next.disabled = end === rows.length;
+    scroller.scrollTop = 0;
+  }
+
+  // Returns the row's element.
+  function reveal(row) {
+    const index = Math.max(0, rows.indexOf(row));
+    const offset = index % pageSize;
+    if (index - offset !== start) {
+      showFrom(index - offset);
+    }
+
+    return body.rows[offset];
+  }
+
+  reveal(list.activeRow);
+  const pager = rows.length > pageSize && h("div.buttons.pager", previous, range, next);
+  return { element: h("section.sheet.files", { "aria-label": t("文件清单", "The files") }, scroller, pager), reveal };
+}
+
+function nameCell(list, row) {
+  const open = () => {
+    list.activeRow = row;
+    row.wasOpened = true;
+    go("credential", row.query);
+  };
+
+  const details = row.credential?.subject && [" ", typeOf(row.listedVerdict), " ", row.credential.holder];
+  return h("td.name", link(row.query.path, open), h("span.muted", details));
+}
+
+function verdictCell({ credential }) {
+  if (!credential) {
+    return h("td.counter", sign("unread"), " ", h("b", t("还没有核验", "Not checked yet")));
+  }
+
+  const { verdict } = credential;
+  if (!verdict) {
+    const status = loggedStatus(credential);
+    return h("td.counter.muted", t(`状态记录：${status}；未再次核验`, `Status: ${status}; not verified again`));
+  }
+
+  const { kind, word } = faceOf(verdict);
+  const [reason] = findings(verdict);
+  const isUnaffirmed = reason?.code === "file-status-not-stated";
+  const note = isUnaffirmed ? loggedStatus(credential) : reason && textOf(reason);
+  return h("td.counter", sign(kind), " ", h("b", word), " ", h("span.muted", note));
+}
+
+const expiryHead = t("有效期至", "Expiry date");
+
+function expiryCell({ credential }) {
+  const day = credential?.subject && isoDay(knownExpiry(credential));
+  return day ? h("td.nowrap", { "data-h": expiryHead }, day) : h("td.none", "–");
+}
+
+const commonHeads = () => [
+  h("th", t("文件", "File")),
+  h("th.counter", t("窗口现在核验的结果", "What a counter gets now")),
+  h("th", expiryHead),
+];
+
+/** Returns the remark on a row that is left out: { kind, content }, where kind is that of a sign. */
+export const leftOut = (reason) => ({ kind: "no", content: [h("b", t("不办理：", "Left out: ")), reason] });
+
+/** The remarks on the rows that are not sent, by the state of their plan. */
+export const skipRemarks = {
+  unselected: { kind: "unread", content: t("未勾选，不办理", "Not ticked; left out") },
+  missingDate: { kind: "open", content: t("缺少有效期，不办理", "No date; left out") },
+  unreadableDate: { kind: "no", content: t("日期无法识别，不办理", "Unreadable date; left out") },
+  parsing: { kind: "unread", content: t("正在识别日期…", "Reading the date…") },
+};
+
+function plannedRemark(list, { credential }, { state, refusal, expires }) {
+  if (state !== "ready") {
+    return skipRemarks[state] ?? leftOut(refusal);
+  }
+
+  if (list.change === changes.affirm && credential.terms && !expires) {
+    return { kind: "paper", content: t("此前已确认，期限不变", "Affirmed before; keeps its date") };
+  }
+
+  const isCapped = expires > credential.fileExpires;
+  const effectiveExpiry = isCapped ? credential.fileExpires : expires;
+  const cautions = [
+    isCapped && t("以文件载明的期限为准", "the file's own date applies"),
+    hasPassed(effectiveExpiry) && t("已过期", "expired"),
+    credential.unattributed && t("共用证书，签发机关不明", "shared certificate, issuer not known"),
+  ].filter(Boolean);
+  const parts = [list.change.verb, expires && expiryText(effectiveExpiry), ...cautions];
+  return { kind: cautions.length > 0 ? "open" : "paper", content: parts.filter(Boolean).join(t("，", ", ")) };
+}
+
+/**
+ * Creates the table in which the officer ticks rows and types dates. It calls onEdit() after each
+ * edit, and onActivate() when list.activeRow changes. The result has element; focus(row); and
+ * refresh(), which shows the edits that were made to the list.
+ */
+export function reviewTable(list, { onEdit, onActivate }) {
+  const refreshers = new WeakMap(); // by a row's element
+  let parseTimer;
+
+  function edit(action) {
+    action();
+    onEdit();
+  }
+
+  function dateField(row) {
+    const oninput = ({ target }) => {
+      edit(() => (row.typedDate = target.value.trim()));
+      clearTimeout(parseTimer);
+      parseTimer = setTimeout(() => list.parseDates(onEdit), parseDelay);
+    };
+
+    const onkeydown = (event) => {
+      const step = { Enter: event.shiftKey ? -1 : 1, ArrowDown: 1, ArrowUp: -1 }[event.key];
+      if (step && !event.isComposing) {
+        event.preventDefault();
+        focusNextDate(row, step);
+      }
+    };
+
+    const label = `${expiryHead} ${row.query.path}`;
+    return h("input.date", { type: "text", maxlength: 40, "aria-label": label, oninput, onkeydown });
+  }
+
+  function renderRow(row) {
+    const onchange = () => edit(() => (row.selected = checkbox.checked));
+    const checkbox = h("input", { type: "checkbox", "aria-label": row.query.path, onchange });
+    const date = list.takesDate(row) && dateField(row);
+    const remark = h("td.remark");
+    const element = h(
+      "tr",
+      { onfocusin: () => activate(row) },
+      h("td.tick", checkbox),
+      nameCell(list, row),
+      verdictCell(row),
+      date ? h("td", { "data-h": expiryHead }, date) : expiryCell(row),
+      remark
+    );
+
+    function refreshRow() {
+      const plan = list.planOf(row);
+      const { kind, content } = plannedRemark(list, row, plan);
+      fill(remark, sign(kind), " ", content);
+      checkbox.disabled = plan.state === "refused";
+      checkbox.checked = row.selected && !checkbox.disabled;
+      element.classList.toggle("active", row === list.activeRow);
+      element.classList.toggle("no", plan.state === "unreadableDate");
+      if (!date) {
+        return;
+      }
+
+      date.setAttribute("aria-invalid", plan.state === "unreadableDate");
+      if (date.value.trim() !== list.dateText(row)) {
+        date.value = list.dateText(row);
+      }
+    }
+
+    refreshers.set(element, refreshRow);
+    refreshRow();
+    return element;
+  }
+
+  function activate(row) {
+    if (row !== list.activeRow) {
+      list.activeRow = row;
+      refresh();
+      onActivate();
+    }
+  }
+
+  function focus(row) {
+    const element = table.reveal(row);
+    const control = $(".date", element) ?? $(".link", element);
+    control.focus();
+    activate(row);
+    return control;
+  }
+
+  function focusNextDate(row, step) {
+    for (let i = list.rows.indexOf(row) + step; list.rows[i]; i += step) {
+      if (list.rows[i].selected && list.takesDate(list.rows[i])) {
+        return focus(list.rows[i]).select();
+      }
+    }
+  }
+
+  function refresh() {
+    selectAll.checked = list.rows.every((row) => row.selected);
+    selectAll.indeterminate = !selectAll.checked && list.rows.some((row) => row.selected);
+    for (const element of $("tbody", table.element).rows) {
+      refreshers.get(element)();
+    }
+  }
+
+  const selectAll = h("input", {
+    id: "select-all",
+    type: "checkbox",
+    "aria-label": t("全选", "Select all"),
+    onchange: () => edit(() => list.rows.forEach((row) => (row.selected = selectAll.checked))),
+  });
+  const selectHead = h("th.tick", selectAll, h("span.phone-only", t("全选", "Select all")));
+  const heads = [selectHead, commonHeads(), h("th", t("将如何办理", "What will be done"))];
+  const table = pagedTable(list, list.rows, heads, renderRow);
+  return { element: table.element, focus, refresh };
+}
+
+/** Creates the table of results from a Map of remarks by row. The rows that need attention come first. */
+export function resultTable(list, remarks) {
+  const rank = (row) => ["no", "open", "unread", "ok"].indexOf(remarks.get(row).kind);
+  const renderRow = (row) => {
+    const { kind, content } = remarks.get(row);
+    return h("tr", nameCell(list, row), verdictCell(row), expiryCell(row), h("td.remark", sign(kind), " ", content));
+  };
+
+  const rows = [...list.rows].sort((a, b) => rank(a) - rank(b));
+  const { element } = pagedTable(list, rows, [commonHeads(), h("th", t("办理结果", "Result"))], renderRow);
+  element.classList.add("whole");
+  return element;
+}

@@ -1,0 +1,64 @@
+// The ledger (台账): an authority's own record of which file has which digests. Nodes store no file
+// names, so only the ledger leads from a lost file to its status. It is never an input, because an
+// old or edited copy would undo later changes.
+
+import { toCSV } from "../lib/csv.js";
+import { download } from "../lib/dom.js";
+import { clock, t } from "../lib/text.js";
+import { knownExpiry } from "./worklist.js";
+import { isoDay, loggedStatus } from "./words.js";
+
+// The prefix tells the digest of a signed range from a file's checksum, and keeps a spreadsheet from
+// reading it as a number. See statement.RangePrefix.
+const rangePrefix = "range:";
+
+const digestsColumn = ["摘要", "Digests"];
+
+const columns = [
+  t("文件", "File"),
+  t(...digestsColumn),
+  t("证照标识", "Identifier"),
+  t("状态", "Status"),
+  t("有效期至", "Expiry date"),
+  t("状态读取时间", "Status read at"),
+];
+
+/** Reports whether the column names of a table are those of a ledger in either language. */
+export const isLedger = (header) => header.some((name) => digestsColumn.includes(name));
+
+/** Formats the digests of a file's signed ranges for people to copy. */
+export const formatRanges = (ranges) => ranges.map((digest) => rangePrefix + digest).join(" ");
+
+/**
+ * Returns the digests in a pasted cell or row of a ledger. It returns undefined if there are none, or
+ * if any is malformed, because a change to the others would miss a revision of the file.
+ */
+export function parseRanges(text) {
+  const cell = text.toLowerCase().split("\t").filter((part) => part.includes(rangePrefix));
+  const words = cell.length === 1 ? cell[0].split(/[\s,;"]+/).filter(Boolean) : [];
+  const digests = words.map((word) => /^range:([0-9a-f]{64})$/.exec(word)?.[1]);
+  return digests.length > 0 && digests.every(Boolean) ? [...new Set(digests)] : undefined;
+}
+
+function ledgerRow({ query, credential }) {
+  if (!credential?.subject) {
+    const status = credential ? t("不能办理", "Not accepted") : t("还没有核验", "Not checked yet");
+    return [query.path, "", "", status, "", ""];
+  }
+
+  const { ranges = [], identifier, readAt } = credential;
+  return [
+    query.path,
+    formatRanges(ranges),
+    identifier,
+    loggedStatus(credential),
+    isoDay(knownExpiry(credential)),
+    `${isoDay(readAt)} ${clock(readAt)}`,
+  ];
+}
+
+/** Saves the ledger of a Worklist's rows. It has what the node has recorded, and no unsent date. */
+export function exportLedger(rows) {
+  const name = `${t("台账", "ledger")}-${isoDay(Date.now())}.csv`;
+  download(name, "text/csv", toCSV([columns, ...rows.map(ledgerRow)]));
+}

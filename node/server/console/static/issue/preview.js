@@ -1,0 +1,75 @@
+// Shows the document of a list's active row beside the list, so that an officer can copy its date.
+
+import { fill, h, notice } from "../lib/dom.js";
+import { t } from "../lib/text.js";
+import { documentPanel, pdfPanel } from "../lib/viewer.js";
+import { loadPage, readListedFile } from "./lookup.js";
+import { explain } from "./words.js";
+
+// A PDF that is signed to its last byte is shown from the disk, so that it is not uploaded again.
+const isWholePDF = async ({ summary }, file) =>
+  summary?.ranges && summary.affirmable && (await file.slice(0, 5).text()) === "%PDF-";
+
+/** A Preview shows one row's document at a time. Its element is hidden until show is called. */
+export class Preview {
+  element = h("section.sheet.viewer.preview", { hidden: true, "aria-label": t("文件内容", "The document") });
+  #loading = new AbortController();
+  #row;
+  #pageNumber = 1;
+  #pageCount = 1;
+
+  /** Shows a page of a row's document. A page that arrives late is never shown beside another row. */
+  async show(row, pageNumber = 1) {
+    this.hide();
+    this.#loading = new AbortController();
+    this.#row = row;
+    this.#pageNumber = pageNumber;
+
+    const { signal } = this.#loading;
+    const body = h("div", h("p.muted", t("正在打开…", "Opening…")));
+    fill(this.element, h("h2", row.query.path), body).hidden = false;
+    try {
+      fill(body, await this.#load(row, pageNumber, signal));
+    } catch (error) {
+      fill(body, notice("open", explain(error)));
+    }
+  }
+
+  /** Removes the document, and cancels its transfer. */
+  hide() {
+    this.#loading.abort();
+    this.#pageCount = 1;
+    fill(this.element).hidden = true;
+  }
+
+  /** Moves by a number of pages, as Viewer.turn does. */
+  turn(step) {
+    const hasPages = this.#pageCount > 1;
+    const target = this.#pageNumber + step;
+    if (hasPages && target >= 1 && target <= this.#pageCount) {
+      this.show(this.#row, target);
+    }
+
+    return hasPages;
+  }
+
+  async #load(row, pageNumber, signal) {
+    const unavailable = notice("open", t("这份文件不能显示。", "This file cannot be shown."));
+    if (!row.credential?.subject) {
+      return unavailable;
+    }
+
+    const file = await readListedFile(row.query);
+    if (await isWholePDF(row.credential, file)) {
+      return signal.aborted ? null : h("div.paper", pdfPanel(file.slice(0, file.size, "application/pdf")));
+    }
+
+    const response = await loadPage({ file }, pageNumber, signal);
+    if (signal.aborted || !response.verdict.credential?.disclosed) {
+      return unavailable;
+    }
+
+    this.#pageCount = response.pageCount ?? 1;
+    return documentPanel(response, pageNumber, (target) => this.show(row, target));
+  }
+}

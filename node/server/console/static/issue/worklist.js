@@ -1,0 +1,229 @@
+// The state of a list of files: what the node has said about each file, and what the officer has
+// entered. The list outlives its screen, and keeps no file's bytes.
+//
+// A row has:
+//   query          { file, path, checksum }, where file refers to the disk
+//   credential     the result of the latest lookup, or else error, a text
+//   listedVerdict  the verdict of its latest upload
+//   wasOpened      whether the officer has opened it on another screen since
+//   selected       whether its box is ticked
+//   typedDate      the text that the officer has entered as its expiry date, if any
+//   outcome        what became of it in the last change; see changeFiles
+
+import { t } from "../lib/text.js";
+import { textOf } from "../lib/verdict.js";
+import { examineFile, hasStatus, refreshStatus, withProgress } from "./lookup.js";
+import { ask, persist } from "./requests.js";
+import { affirm, explain, filesIn, isoDay, permanent, statuses } from "./words.js";
+
+const adverseChange = (status, command) => ({
+  verb: statuses[status].verb,
+  result: statuses[status].state,
+  event: { status },
+  command,
+});
+
+/** The changes that can be made to many files at once. */
+export const changes = {
+  affirm: {
+    verb: affirm,
+    result: t("已确认签发", "Affirmed"),
+    event: { kind: "affirmation", status: "valid" },
+    command: "affirm FILE… --expires DATE",
+  },
+  suspend: adverseChange("suspended", "suspend FILE…"),
+  revoke: adverseChange("revoked", "revoke FILE…"),
+  cancel: adverseChange("cancelled", "revoke FILE… --status cancelled"),
+};
+
+// After a change of up to this many files, each file is verified again.
+const maxFullyVerified = 20;
+
+/** Returns the expiry date that the log or the file itself states, the earlier of the two, or undefined. */
+export function knownExpiry({ terms, fileExpires, verdict, ranges }) {
+  const logged = ranges ? terms && (terms.expires ?? permanent) : verdict?.credential?.expires;
+  return [logged, fileExpires].filter(Boolean).sort()[0];
+}
+
+/** Reports whether the verdict on a credential is the one that event should lead to. */
+export function verdictAgrees(credential, event) {
+  const isExpired = credential.verdict?.reasons[0]?.code === "expired";
+  return hasStatus(credential, event.status) || (event.kind === "affirmation" && isExpired);
+}
+
+// Files of one class get the same verdict after a change, so one of them can stand for the others.
+const verdictClass = ({ listedVerdict }, { status, fileStatus, reason }) =>
+  JSON.stringify([listedVerdict.issuer, listedVerdict.reasons.map((r) => r.code), status, fileStatus, reason?.code]);
+
+async function examine(row) {
+  try {
+    row.credential = await examineFile(row.query);
+    row.query = row.credential.query;
+    row.listedVerdict = row.credential.verdict;
+    row.error = null;
+  } catch (error) {
+    row.credential = null;
+    row.error = explain(error);
+  }
+}
+
+/** A Worklist has the rows of the files that an officer has given together. */
+export class Worklist {
+  rows;
+  change = changes.affirm;
+  reason = "";
+  /** The row that last had the focus. */
+  activeRow = null;
+  /** Whether the screen shows the results of the last change. */
+  showsResults = false;
+  #dates = new Map(); // by the text that was typed: the result of parseDate
+
+  constructor(queries) {
+    const { compare } = new Intl.Collator("zh", { numeric: true });
+    this.rows = queries.map((query) => ({ query, selected: true }));
+    this.rows.sort((a, b) => compare(a.query.path, b.query.path));
+  }
+
+  /** The number of dates that were typed and have not been sent. */
+  get unsentDates() {
+    return this.rows.filter((row) => row.typedDate).length;
+  }
+
+  /** Uploads the files that have not been examined, and those that may have been changed on another screen. */
+  examine({ show, signal }) {
+    const rows = this.rows.filter((row) => !row.credential || row.wasOpened);
+    const title = t(`正在核验 ${filesIn(rows)}…`, `Checking ${filesIn(rows)}…`);
+    return withProgress(rows, { title, report: show, signal }, (row) => {
+      row.wasOpened = false;
+      return examine(row);
+    });
+  }
+
+  /**
+   * Reads the status of every file after a change. A file whose status has changed is uploaded again
+   * for its verdict. In a large change that happens only until one file of its class has the expected
+   * verdict, as in `hutong issuer affirm`; the other files are left without a verdict.
+   */
+  readBack({ show, signal }) {
+    const wasRecorded = (row) => row.outcome?.position !== undefined;
+    const rows = this.rows.filter((row) => row.credential?.summary);
+    const takesSamples = rows.filter(wasRecorded).length > maxFullyVerified;
+    const confirmedClasses = new Set();
+    const title = t(`正在核对 ${filesIn(rows)}的状态…`, `Reading back the status of ${filesIn(rows)}…`);
+    return withProgress(rows, { title, report: show, signal }, async (row) => {
+      const refreshed = await refreshStatus(row.credential).catch(() => null);
+      if (!refreshed) {
+        return examine(row);
+      }
+
+      const { revision, fileStatus } = row.credential;
+      if (!wasRecorded(row) && refreshed.revision === revision && refreshed.fileStatus === fileStatus) {
+        row.credential.readAt = refreshed.readAt;
+        return;
+      }
+
+      const rowClass = verdictClass(row, refreshed);
+      if (takesSamples && confirmedClasses.has(rowClass)) {
+        row.credential = refreshed;
+        return;
+      }
+
+      await examine(row);
+      if (row.credential && verdictAgrees(row.credential, this.change.event)) {
+        confirmedClasses.add(rowClass);
+      }
+    });
+  }
+
+  /** Turns to the results. The rows that were left out keep their dates for another attempt. */
+  finishChange() {
+    this.showsResults = true;
+    this.activeRow = null;
+    for (const row of this.rows) {
+      const { skipped, refusal, conflict, proposal } = row.outcome;
+      if (conflict || (this.change === changes.affirm && !skipped && !refusal)) {
+        row.typedDate = undefined;
+      }
+
+      // Confirming the list again must not override a colleague or repeat a proposal unnoticed.
+      if (conflict || proposal) {
+        row.selected = false;
+      }
+    }
+  }
+
+  /** Returns why the chosen change cannot be made to a row's file, or nothing. */
+  refusalOf({ credential, error }) {
+    if (error) {
+      return error;
+    }
+
+    if (!credential.subject) {
+      return credential.refusal ?? textOf(credential.verdict.reasons[0]);
+    }
+
+    return this.change === changes.affirm && credential.refusal;
+  }
+
+  /** Reports whether the officer may enter a row's date. A change of many files never changes a date. */
+  takesDate(row) {
+    const isAffirmable = this.change === changes.affirm && !this.refusalOf(row);
+    return Boolean(isAffirmable && row.credential.ranges && (!row.credential.terms || this.rows.length === 1));
+  }
+
+  /** Returns the text of a row's date field. */
+  dateText(row) {
+    return row.typedDate ?? isoDay(knownExpiry(row.credential));
+  }
+
+  /** Has the node parse a date, and returns { expires } or { unreadable }. */
+  async parseDate(text) {
+    const request = () => ask(`status-drafts/expiry?${new URLSearchParams({ date: text })}`);
+    const result = await persist(request, () => {}).catch(() => ({ unreadable: true }));
+    this.#dates.set(text, result);
+    return result;
+  }
+
+  /** Parses the dates that were typed since the last call, and then calls onParsed() if there were any. */
+  async parseDates(onParsed) {
+    const texts = new Set(this.rows.map((row) => row.typedDate).filter((text) => text && !this.#dates.has(text)));
+    if (texts.size > 0) {
+      await Promise.all([...texts].map((text) => this.parseDate(text)));
+      onParsed();
+    }
+  }
+
+  /**
+   * Returns what confirming would do with a row. state is refused (with refusal), unselected,
+   * missingDate, unreadableDate, parsing or ready. A ready row that takes a date has expires.
+   */
+  planOf(row) {
+    const refusal = this.refusalOf(row);
+    if (refusal) {
+      return { state: "refused", refusal };
+    }
+
+    if (!row.selected) {
+      return { state: "unselected" };
+    }
+
+    if (!this.takesDate(row)) {
+      return { state: "ready" };
+    }
+
+    if (!this.dateText(row)) {
+      return { state: "missingDate" };
+    }
+
+    if (!row.typedDate) {
+      return { state: "ready", expires: knownExpiry(row.credential) };
+    }
+
+    const { expires, unreadable } = this.#dates.get(row.typedDate) ?? {};
+    if (unreadable) {
+      return { state: "unreadableDate" };
+    }
+
+    return expires ? { state: "ready", expires } : { state: "parsing" };
+  }
+}
