@@ -33,7 +33,9 @@ var (
 
 // PresentLicence returns c as examine would.
 func PresentLicence(c *credential.Credential, subject trust.Subject) *presented {
-	return &presented{History: api.History{Identifier: c.Identifier, Subject: subject}, credential: c}
+	p := &presented{History: api.History{Identifier: c.Identifier, Subject: subject}, credential: c}
+	p.Summary = p.licenceSummary()
+	return p
 }
 
 // PresentFile returns a bare file whose ranges have the digests {1}, {2} and so on.

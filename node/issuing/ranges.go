@@ -1,8 +1,6 @@
 package issuing
 
 import (
-	"slices"
-
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
@@ -18,8 +16,8 @@ func (h *Handler) lookUpRanges(c *route.Call) error {
 		return err
 	}
 
-	if len(in.Ranges) == 0 || len(in.Ranges) > api.MaxRanges {
-		return trust.Refuse(trust.Malformed, "ranges: %d, want 1 to %d", len(in.Ranges), api.MaxRanges)
+	if err := checkRangeCount(in.Ranges); err != nil {
+		return err
 	}
 
 	log, err := h.Source.OwnLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
@@ -40,6 +38,14 @@ func (h *Handler) lookUpRanges(c *route.Call) error {
 	return c.WritePrivateJSON(out)
 }
 
+func checkRangeCount(ranges []trust.Digest) error {
+	if len(ranges) == 0 || len(ranges) > api.MaxRanges {
+		return trust.Refuse(trust.Malformed, "ranges: %d, want 1 to %d", len(ranges), api.MaxRanges)
+	}
+
+	return nil
+}
+
 func (h *Handler) rangeStatus(log *route.OwnLog, authority string, digest trust.Digest) (out api.RangeStatus, _ error) {
 	stated, err := h.readRangeLog(log, authority, digest)
 	if err != nil {
@@ -54,12 +60,10 @@ func (h *Handler) rangeStatus(log *route.OwnLog, authority string, digest trust.
 		return out, err
 	}
 
-	byAll, err := log.Events("", statuslog.KindAffirmation, stated.subjects...)
-	if err != nil {
+	if out.AffirmedByOther, err = isAffirmedByOther(log, authority, stated.subjects); err != nil {
 		return out, err
 	}
 
-	out.AffirmedByOther = slices.ContainsFunc(byAll, func(e statuslog.Entry) bool { return e.Authority != authority })
 	out.Terms = statement.TermsOf(stated.affirmations)
 	out.Subject, err = route.SubjectInUse(&log.Log, authority, statuslog.KindFile, stated.subjects)
 	return out, err

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
@@ -71,19 +72,12 @@ func (x *authorityIndex) search(
 	for work := 0; next < log.size() && work < maxSearchWork; {
 		segment := next / segmentLeaves
 		rest := leafRange{next, min((segment+1)*segmentLeaves, log.size())}
-		candidates := []leafRange{rest}
-
-		complete := rest.to%segmentLeaves == 0
-		if complete {
-			tags, cost, err := x.tags(log, segment)
-			if err != nil {
-				return 0, err
-			}
-
-			work += cost
-			candidates = rest.tagged(tags, tagOf(authority))
+		candidates, cost, err := x.candidates(log, authority, rest)
+		if err != nil {
+			return 0, err
 		}
 
+		work += cost
 		for _, r := range candidates {
 			err := log.eachAuthority(r.from, r.to, func(index uint64, found string) error {
 				work++
@@ -107,6 +101,71 @@ func (x *authorityIndex) search(
 	}
 
 	return next, nil
+}
+
+// searchBackward is search in descending order, over the indexes below before. It returns the value of
+// before with which to continue, which is zero at the start of the log.
+func (x *authorityIndex) searchBackward(
+	log indexedLog,
+	authority string,
+	before uint64,
+	f func(index uint64) error,
+) (next uint64, _ error) {
+	next = min(before, log.size())
+	for work := 0; next > 0 && work < maxSearchWork; {
+		rest := leafRange{(next - 1) / segmentLeaves * segmentLeaves, next}
+		candidates, cost, err := x.candidates(log, authority, rest)
+		if err != nil {
+			return 0, err
+		}
+
+		work += cost
+		var matches []uint64
+		for _, r := range candidates {
+			err := log.eachAuthority(r.from, r.to, func(index uint64, found string) error {
+				work++
+				if found == authority {
+					matches = append(matches, index)
+				}
+
+				return nil
+			})
+			if err != nil {
+				return 0, err
+			}
+		}
+
+		for _, index := range slices.Backward(matches) {
+			err := f(index)
+			if errors.Is(err, errFull) {
+				return index + 1, nil
+			}
+
+			if err != nil {
+				return 0, err
+			}
+		}
+
+		next = rest.from
+	}
+
+	return next, nil
+}
+
+// candidates returns the parts of r that may have the authority's leaves, and the cost of finding them
+// in the unit of maxSearchWork.
+func (x *authorityIndex) candidates(log indexedLog, authority string, r leafRange) (_ []leafRange, work int, _ error) {
+	segment := r.from / segmentLeaves
+	if (segment+1)*segmentLeaves > log.size() { // an incomplete segment has no file
+		return []leafRange{r}, 0, nil
+	}
+
+	tags, work, err := x.tags(log, segment)
+	if err != nil {
+		return nil, 0, err
+	}
+
+	return r.tagged(tags, tagOf(authority)), work, nil
 }
 
 // A leafRange is the leaves at the indexes [from, to) within one segment.

@@ -109,3 +109,30 @@ func TestSearchSkipsOtherAuthorities(t *testing.T) {
 	x.dir = x.path(0)
 	checkSearch(t, "without a writable directory", x, log, all)
 }
+
+func TestSearchBackward(t *testing.T) {
+	index := &authorityIndex{dir: t.TempDir(), log: slog.New(slog.DiscardHandler)}
+	log := &sparseLog{own: []uint64{0, 8, segmentLeaves - 1, segmentLeaves, sparseSegments*segmentLeaves + 3}}
+	for segment := range uint64(sparseSegments) {
+		index.prepare(log, segment)
+	}
+
+	log.reads = 0
+	var got []uint64
+	for before := log.size() + 1; before > 0; {
+		pageEnd := len(got) + 2
+		before = trusttest.Must(index.searchBackward(log, rare, before, func(leaf uint64) error {
+			if len(got) == pageEnd {
+				return errFull
+			}
+
+			got = slices.Insert(got, 0, leaf)
+			return nil
+		}))
+	}
+
+	const maxReads = 2 * sparseTail
+	if !slices.Equal(got, log.own) || log.reads > maxReads {
+		t.Errorf("searchBackward = %v in %d reads, want %v in at most %d", got, log.reads, log.own, maxReads)
+	}
+}

@@ -36,15 +36,27 @@ func (h *handler) readOwn(c *route.Call) (*api.OwnBatches, error) {
 		return nil, err
 	}
 
+	var page *api.OwnBatches
+	err = h.withLocalLog(c, func(tx *state.ReadTx, log *Log) (err error) {
+		page, err = log.batchesOf(tx, h.index, c.Principal.Authority, at)
+		return err
+	})
+
+	return page, err
+}
+
+// withLocalLog waits for the request's turn, and calls read with a linearizable snapshot of this
+// province's log.
+func (h *handler) withLocalLog(c *route.Call, read func(*state.ReadTx, *Log) error) error {
 	ctx, cancel := context.WithTimeout(c.R.Context(), route.MaxWaiting)
 	defer cancel()
 
 	if err := h.Source.Await(ctx, route.Linearizable, 0); err != nil {
-		return nil, err
+		return err
 	}
 
 	if h.core.Acquire(ctx, limit.Address(c.R.RemoteAddr)) != nil {
-		return nil, fmt.Errorf("%w: other pages are being read", consensus.ErrBusy)
+		return fmt.Errorf("%w: other pages are being read", consensus.ErrBusy)
 	}
 
 	defer h.core.Release()
@@ -54,10 +66,10 @@ func (h *handler) readOwn(c *route.Call) (*api.OwnBatches, error) {
 
 	log, err := Of(c.R.Context(), tx, h.Province, h.Now())
 	if err != nil {
-		return nil, err
+		return err
 	}
 
-	return log.batchesOf(tx, h.index, c.Principal.Authority, at)
+	return read(tx, log)
 }
 
 // batchesOf returns the authority's batches after the cursor that count or are void.

@@ -75,6 +75,18 @@ func routes(s *route.Shared, index *authorityIndex) []route.Route {
 			URLQuery: "after",
 			Out:      api.OwnBatches{},
 		},
+		{
+			Pattern:  "GET /v1/authority/activity",
+			Policy:   route.AuthorityOnly,
+			Audit:    route.AuditLookup,
+			Class:    route.OtherEndpoint,
+			Handle:   h.activity,
+			ZH:       "本机关最近办理的变更",
+			EN:       "Summarize the calling authority's recent changes",
+			Token:    "authority",
+			URLQuery: "before",
+			Out:      api.Activity{},
+		},
 	}
 }
 

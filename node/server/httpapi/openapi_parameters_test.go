@@ -29,6 +29,9 @@ var queryDocs = map[string]map[string]queryDoc{
 	"GET /readyz": {
 		"verbose": typed[bool]("If present, whatever its value, the response lists each check."),
 	},
+	"GET /v1/authority/activity": {
+		"before": typed[uint64]("The value of `next` in the previous page; the default is the end of the log."),
+	},
 	"GET /v1/authority/batches": {
 		"after": typed[string]("The `next` of the previous page; omit it for the first page."),
 	},
@@ -76,9 +79,13 @@ var queryDocs = map[string]map[string]queryDoc{
 	"POST /v1/status-batches": {
 		"wait": typed[string]("The only value, `published`, also waits until another province confirms the batch."),
 	},
+	"GET /v1/status-drafts/expiry": {
+		"date": typed[string]("The date as it was typed; a request without it is refused."),
+	},
 	"POST /v1/status-drafts": {
-		"status": typed[string]("The status that the file is to have; a request without it is refused."),
-		"kind":   typed[string]("The only value, `affirmation`, affirms the file; it needs the status `valid`."),
+		"revision": typed[trust.Digest]("Refuses the request as a conflict unless the history has this revision."),
+		"status":   typed[string]("The status that the file is to have; a request without it is refused."),
+		"kind":     typed[string]("The only value, `affirmation`, affirms the file; it needs the status `valid`."),
 		"expires": typed[string](
 			"The last valid day in Beijing, a time, or `never` (长期). A first affirmation needs it unless the file states a date.",
 		),

@@ -140,6 +140,7 @@ var endpoints = []*endpoint{
 		serves: hasOfficer,
 		ask:    askFileHistory,
 	},
+	{name: "history by ranges", routes: []string{"POST /v1/credentials/history"}, serves: ownFile, ask: askFileStatus},
 	{name: "own batches", routes: []string{"GET /v1/authority/batches"}, serves: atHome, ask: askOwnBatches},
 	{name: "feed", routes: []string{"GET /v1/feed/{province}"}, at: everywhere, ask: askFeed},
 	{
@@ -616,6 +617,16 @@ func askRanges(v *visit) {
 
 	v.EventsOnly = true // the authority reads what it has reported itself
 	v.hearStatus(status, true)
+}
+
+func askFileStatus(v *visit) {
+	var out struct{ FileStatus string }
+	body := map[string]any{"ranges": []any{v.licence.name(false)["file"]}}
+	v.NoIdentifier = true
+	if v.send(request{token: v.licence.authority().Token, body: body}, &out).ok() {
+		v.EventsOnly = true // the authority reads what it has reported itself
+		v.hearStatus(out.FileStatus, true)
+	}
 }
 
 func askFileHistory(v *visit) {

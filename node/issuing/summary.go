@@ -1,0 +1,123 @@
+package issuing
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+var errNotAffirmable = errors.New("the summary does not show that the file is as it was sealed; send the file itself")
+
+// licenceSummary returns the summary of an examined credential with an identifier or a handle.
+func (p *presented) licenceSummary() *api.FileSummary {
+	summary := &api.FileSummary{Identifier: p.Identifier, Examined: true, Affirmable: p.refusal == nil}
+	if p.Identifier == "" {
+		summary.Subject = p.Subject
+	}
+
+	if summary.Affirmable {
+		issuance := statement.Issuance(p.credential)
+		summary.Issuance = issuance.Subject
+		summary.Start = issuance.Start
+	}
+
+	return summary
+}
+
+// withSummary is withPresented for a request whose body is an api.FileSummary.
+func (h *Handler) withSummary(c *route.Call, f func(*route.OwnLog, *presented) error) error {
+	var summary api.FileSummary
+	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &summary); err != nil {
+		return err
+	}
+
+	log, err := h.Source.OwnLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+
+	p, err := h.examineSummary(log, c.Principal.Authority, &summary)
+	if err != nil {
+		return err
+	}
+
+	return f(log, p)
+}
+
+// examineSummary reads the current history of a file that is known only by its summary.
+func (h *Handler) examineSummary(log *route.OwnLog, authority string, summary *api.FileSummary) (*presented, error) {
+	named := api.Event{Identifier: summary.Identifier}
+	if !summary.Subject.IsZero() {
+		named.Subject = &summary.Subject
+	}
+
+	hasRanges := summary.Ranges != nil
+	hasName := named != api.Event{}
+	if hasRanges == hasName {
+		return nil, trust.Refuse(trust.Malformed, "specify exactly one of ranges, identifier and subject")
+	}
+
+	p := &presented{History: api.History{Events: []api.LoggedEvent{}}}
+	if !summary.Affirmable || (hasName && summary.Issuance.IsZero()) {
+		p.refusal = errNotAffirmable
+	}
+
+	if hasRanges {
+		return p, h.examineRanges(log, authority, summary, p)
+	}
+
+	history, err := h.historyOfName(log, authority, named)
+	if err != nil {
+		return nil, err
+	}
+
+	p.History = history
+	p.Summary = summary
+	return p, nil
+}
+
+// examineRanges completes p for the summary of a file without an identifier.
+func (h *Handler) examineRanges(log *route.OwnLog, authority string, summary *api.FileSummary, p *presented) error {
+	if err := checkRangeCount(summary.Ranges); err != nil {
+		return err
+	}
+
+	stated, err := h.readFileLog(log, authority, summary.Ranges)
+	if err != nil {
+		return err
+	}
+
+	// The last digest names the file itself. If it was miscopied, a change would affect nothing.
+	if !summary.Examined {
+		if err := statement.CheckKnown(stated.ranges[len(stated.ranges)-1:]); err != nil {
+			p.refusal = err
+			return nil
+		}
+	}
+
+	if summary.Unclaimed && len(stated.entries) == 0 {
+		claimed, err := isAffirmedByOther(log, authority, stated.subjects)
+		if err != nil {
+			return err
+		}
+
+		if claimed {
+			p.refusal = errAffirmedByOther
+			return nil
+		}
+	}
+
+	return p.setFileHistory(log, summary, stated)
+}
+
+// isAffirmedByOther reports whether a different authority has affirmed any of the subjects.
+func isAffirmedByOther(log *route.OwnLog, authority string, subjects []trust.Subject) (bool, error) {
+	affirmations, err := log.Events("", statuslog.KindAffirmation, subjects...)
+	return slices.ContainsFunc(affirmations, func(e statuslog.Entry) bool { return e.Authority != authority }), err
+}

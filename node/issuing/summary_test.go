@@ -1,0 +1,115 @@
+package issuing_test
+
+import (
+	"encoding/json"
+	"net/http"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestRequestsWithoutTheFile(t *testing.T) {
+	k := newKeyed(t)
+	k.name(k.one)
+	front := k.holding(k.one)
+	post := func(token, path string, body any) apitest.Request {
+		return apitest.Request{
+			Method: http.MethodPost,
+			Path:   path,
+			Kind:   route.JSONType,
+			Token:  token,
+			Body:   string(trusttest.Must(strictjson.Marshal(body))),
+		}
+	}
+
+	affirmed := []trust.Digest{{1}}
+	unknown := []trust.Digest{{2}}
+	apitest.Read(t, front.Send(post(k.OperatedToken, apitest.BatchesPath, api.Events{
+		Authority: k.Operated.Code,
+		Events:    []api.Event{{Kind: "affirmation", File: affirmed[0], Status: "valid", Expires: statuslog.NoEnd}},
+	})), new(api.Receipt))
+
+	const (
+		history = "/v1/credentials/history"
+		revoke  = "/v1/status-drafts?status=revoked"
+		affirm  = "/v1/status-drafts?status=valid&kind=affirmation&expires=never"
+	)
+
+	for _, tt := range []struct {
+		name    string
+		path    string
+		body    any
+		byOther bool
+		refusal string
+	}{
+		{name: "known digest", path: revoke, body: api.FileSummary{Ranges: affirmed}},
+		{name: "unknown earlier digest", path: revoke, body: api.FileSummary{Ranges: []trust.Digest{{2}, {1}}}},
+		{name: "examined file", path: revoke, body: api.FileSummary{Ranges: unknown, Examined: true}},
+		{name: "whole file", path: affirm, body: api.FileSummary{Ranges: unknown, Examined: true, Affirmable: true}},
+		{
+			name:    "unknown last digest",
+			path:    revoke,
+			body:    api.FileSummary{Ranges: []trust.Digest{{1}, {2}}},
+			refusal: "contradiction",
+		},
+		{
+			name:    "changed after sealing",
+			path:    affirm,
+			body:    api.FileSummary{Ranges: unknown, Examined: true},
+			refusal: "contradiction",
+		},
+		{
+			name:    "claimed by another authority meanwhile",
+			path:    affirm,
+			body:    api.FileSummary{Ranges: affirmed, Examined: true, Affirmable: true, Unclaimed: true},
+			byOther: true,
+			refusal: "contradiction",
+		},
+		{
+			name:    "outdated revision",
+			path:    revoke + "&revision=" + unknown[0].String(),
+			body:    api.FileSummary{Ranges: affirmed},
+			refusal: "conflict",
+		},
+		{name: "empty summary", path: revoke, body: api.FileSummary{}, refusal: "malformed"},
+		{name: "no ranges", path: history, body: api.HistoryRequest{Ranges: []trust.Digest{}}, refusal: "malformed"},
+		{
+			name:    "summary with two names",
+			path:    revoke,
+			body:    api.FileSummary{Ranges: affirmed, Subject: trust.Subject{1}},
+			refusal: "malformed",
+		},
+		{
+			name:    "history with two names",
+			path:    history,
+			body:    api.HistoryRequest{Ranges: affirmed, Subject: &trust.Subject{1}},
+			refusal: "malformed",
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			token := k.OperatedToken
+			if tt.byOther {
+				token = k.OwnToken
+			}
+
+			var got struct {
+				Code   string
+				Events []any
+			}
+			body := front.Send(post(token, tt.path, tt.body)).Body.Bytes()
+			if err := json.Unmarshal(body, &got); err != nil {
+				t.Fatal(err)
+			}
+
+			if got.Code != tt.refusal || (tt.refusal == "" && len(got.Events) == 0) {
+				t.Errorf("POST %s = %s, want the refusal %q, or else events", tt.path, body, tt.refusal)
+			}
+		})
+	}
+}

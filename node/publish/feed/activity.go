@@ -1,0 +1,106 @@
+package feed
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A page of activity ends with the batch that brings it to this many entries, or after maxOwnBytes.
+const maxActivityEntries = 20
+
+// activity responds with a summary of the calling authority's latest batches.
+func (h *handler) activity(c *route.Call) (err error) {
+	before := uint64(statuslog.MaxNumber)
+	if query := c.R.URL.Query(); query.Has("before") {
+		if before, err = strconv.ParseUint(query.Get("before"), 10, 53); err != nil {
+			return trust.BadField("before", "must be the value of next in the previous page")
+		}
+	}
+
+	var page *api.Activity
+	err = h.withLocalLog(c, func(tx *state.ReadTx, log *Log) (err error) {
+		page, err = log.activityOf(tx, h.index, c.Principal.Authority, before)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	return c.WritePrivateJSON(page)
+}
+
+// activityOf summarizes the authority's newest leaves below the index before.
+func (l *Log) activityOf(tx *state.ReadTx, x *authorityIndex, authority string, before uint64) (*api.Activity, error) {
+	changes := []api.ActivityEntry{}
+	bytesRead := 0
+	next, err := x.searchBackward(stored{r: tx, p: l.province}, authority, before, func(index uint64) error {
+		if len(changes) >= maxActivityEntries || bytesRead >= maxOwnBytes {
+			return errFull
+		}
+
+		leaf, err := l.leaves.leaf(index)
+		if err != nil {
+			return err
+		}
+
+		batch, err := statuslog.ReadBatch(leaf.Signed)
+		if err != nil {
+			return err
+		}
+
+		bytesRead += len(leaf.Signed)
+		isVoid := l.province.NotCounting.Why(leaf.Position) != statuslog.Counts
+		for _, event := range batch.Entries(leaf.Position, leaf.Recorded) {
+			if statement.IsPin(&event) {
+				continue // it only prepares a link, and changes no status
+			}
+
+			changes = countEvent(changes, api.ActivityEntry{
+				Recorded:   leaf.Recorded,
+				Position:   leaf.Position,
+				Kind:       event.Kind.String(),
+				Status:     event.Status.String(),
+				Events:     1,
+				Correction: event.Corrects != nil,
+				Connector:  statement.IsFromConnector(event.SourceCode),
+				Void:       isVoid,
+			})
+		}
+
+		return nil
+	})
+
+	return &api.Activity{Changes: changes, Next: next}, err
+}
+
+// countEvent adds the entry of a single event to the entry that it belongs to, or appends it.
+func countEvent(changes []api.ActivityEntry, event api.ActivityEntry) []api.ActivityEntry {
+	group := groupOf(event)
+	i := slices.IndexFunc(changes, func(change api.ActivityEntry) bool { return groupOf(change) == group })
+	if i < 0 {
+		return append(changes, event)
+	}
+
+	changes[i].Events++
+	return changes
+}
+
+// groupOf returns a value that is equal for the entries that are counted together.
+func groupOf(entry api.ActivityEntry) api.ActivityEntry {
+	entry.Events = 0
+	if entry.Connector {
+		year, month, day := time.Unix(int64(entry.Recorded), 0).In(trust.China).Date()
+		entry.Recorded = trust.Time(time.Date(year, month, day, 0, 0, 0, 0, trust.China).Unix())
+		entry.Position = 0
+	}
+
+	return entry
+}
