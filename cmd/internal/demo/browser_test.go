@@ -125,7 +125,7 @@ func checkRevoking(p *browsertest.Page, c Console) {
 		p.Wait(`audit.focus("#confirm", "")`)
 		p.Keys(" ")
 		p.Press(text("向全国声明", "Say nationwide"))
-		p.WaitText("h1", text("全国已生效", "In force nationwide"))
+		p.WaitText("h1", text("全国已吊销", "Revoked nationwide"))
 		checkInZhejiang()
 		p.WaitText(".verdict.no", text("吊销", "revoked"))
 		p.Audit("demo-refused-" + language)

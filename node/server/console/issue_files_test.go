@@ -15,6 +15,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/browsertest"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
@@ -64,7 +65,12 @@ func newArchive(t *testing.T) *archive {
 		{ID: "platform", Code: code, Types: types, Operated: true},
 	}
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-		{Province: "310000", SubjectKey: true, Authorities: grants},
+		{
+			Province:    "310000",
+			SubjectKey:  true,
+			Authorities: grants,
+			Configure:   func(c *config.Config) { c.API.TrustedProxies = []string{"127.0.0.1/32"} },
+		},
 		{Province: "520000"},
 	}})
 	authorities := f.Provinces["310000"].Authorities
@@ -191,7 +197,7 @@ func (a *archive) find(text string) {
 // signIn also tries a digest and a printed number, under which a revocation would reach nothing.
 func (a *archive) signIn() {
 	a.li = a.open(a.here, browsertest.Token(a, a.here, "li", a.police.Code))
-	issueSee(a.li, "可以正常核验，没有要处理的事", "home")
+	issueSee(a.li, "还没有确认任何文件", "home")
 	for _, text := range []string{strings.Repeat("ab", 32), "沪交运管许可字310101000123号"} {
 		a.li.Go(browsertest.URL(a.here, "issue.html"))
 		a.find(text)
@@ -208,7 +214,7 @@ func (a *archive) affirmMany() {
 	a.drop(li, append(good, "altered.ofd", "changed.pdf", "others.pdf", "notes.doc")...)
 	wantRow(li, "one.pdf", "无法判定")
 	wantRow(li, "licence.ofd", counterHolder)
-	li.Fill("#expires", "2099-11-22")
+	fillEmptyDates(li, "2099-11-22")
 	li.WaitText(".says .what", "确认签发：5 份文件")
 	issueSee(li, "由本机关为文件担保", "files")
 	li.Press("向全国声明")
@@ -219,8 +225,8 @@ func (a *archive) affirmMany() {
 	issueConfirm(li, "向全国声明")
 	issueSee(li, "还不知道是否已记录", "files-cut-off")
 	li.Eval("batches.pass = Infinity", nil)
-	issueSee(li, "9 份文件，5 份已在本省生效", "files-results")
-	wantRow(li, "one.pdf", "有效期至 2099年11月22日", "已记录")
+	issueSee(li, "9 份文件，5 份已确认签发", "files-results")
+	wantRow(li, "one.pdf", "2099-11-22", "已记录")
 	wantRow(li, "altered.ofd", "不办理", "签名")
 	wantRow(li, "changed.pdf", "不办理", "改动")
 	wantRow(li, "others.pdf", "不办理", "签发机关")
@@ -240,7 +246,7 @@ func (a *archive) revokeOne() {
 	li.WaitText(".says .what", "two.pdf")
 	li.Audit("issue-file-revoke")
 	issueConfirm(li, "向全国声明")
-	issueSee(li, "全国已生效", "file-revoked")
+	issueSee(li, "全国已吊销", "file-revoked")
 	li.WaitText(".verdict .word", "无效")
 
 	revisions := bytes.SplitAfter(a.files["two.pdf"], []byte("%%EOF\n"))
@@ -254,7 +260,7 @@ func (a *archive) affirmAgain() {
 	li := a.li
 	a.drop(li, "one.pdf", "two.pdf", "licence.ofd")
 	issueConfirm(li, "向全国声明")
-	wantRow(li, "one.pdf", "没有改变", "2099年")
+	wantRow(li, "one.pdf", "没有改变", "2099-11-22")
 	wantRow(li, "licence.ofd", "没有改变")
 	wantRow(li, "two.pdf", "无效", "不办理")
 	a.wantBatches(2)
@@ -262,16 +268,17 @@ func (a *archive) affirmAgain() {
 
 func (a *archive) sharedCertificate() {
 	neighbour := a.open(a.here, browsertest.Token(a, a.here, "zhao", a.neighbour.Code))
-	neighbour.WaitText("h1", "可以正常核验")
+	neighbour.WaitText("h1", "还没有确认任何文件")
 	for _, p := range []*browsertest.Page{a.li, neighbour} {
 		a.drop(p, "shared.pdf")
 		p.Press("确认")
+		p.Fill(dateField("shared.pdf"), "长期")
 		p.WaitText(".says", "由多个机关共用")
 	}
 
 	issueSee(neighbour, "由本机关为文件担保", "file-shared")
 	issueConfirm(neighbour, "向全国声明")
-	neighbour.WaitText("h1", "1 份已在本省生效")
+	neighbour.WaitText("h1", "1 份已确认签发")
 	issueConfirm(a.li, "向全国声明")
 	wantRow(a.li, "shared.pdf", "不办理", "另一机关")
 	a.wantBatches(3)
@@ -283,10 +290,15 @@ func (a *archive) secondOfficer() {
 
 	// A first affirmation needs no approval, but another end does.
 	a.drop(li, "late.pdf", "one.pdf")
-	li.Fill("#expires", "长期")
+	fillEmptyDates(li, "长期")
 	issueConfirm(li, "向全国声明")
-	issueSee(li, "2 份文件，1 份已在本省生效", "files-proposed")
-	wantRow(li, "one.pdf", "等待复核", "2099年")
+	li.WaitText("h1", "2 份已确认签发")
+	li.Press("one.pdf")
+	li.Press("修改有效期")
+	li.Fill(dateField("one.pdf"), "长期")
+	issueConfirm(li, "向全国声明")
+	issueSee(li, "0 份已确认签发", "files-proposed")
+	wantRow(li, "one.pdf", "等待复核", "2099-11-22")
 	a.wantElsewhere(verdict.Valid, "late.pdf")
 
 	li.Press("返回首页")
@@ -306,8 +318,8 @@ func (a *archive) secondOfficer() {
 	a.drop(wang, "three.pdf")
 	issueSee(wang, "three.pdf", "file-approval")
 	issueConfirm(wang, "同意")
-	wang.WaitText("h1", "全国已生效")
-	li.WaitText("h1", "全国已生效")
+	wang.WaitText("h1", "全国已吊销")
+	li.WaitText("h1", "全国已吊销")
 	a.wantVerdict(string(a.files["three.pdf"]), verdict.Invalid, "证照已被吊销")
 
 	// A correction reaches both signed ranges. This time the second officer begins with the file.
@@ -320,7 +332,7 @@ func (a *archive) secondOfficer() {
 	issueSee(wang, "只涉及您提供的证照", "file-correction")
 	wang.Fill("#confirm", "2")
 	wang.Press("同意")
-	li.WaitText("h1", "全国已生效")
+	li.WaitText("h1", "全国有效")
 	a.wantVerdict(string(a.files["two.pdf"]), verdict.Valid, "")
 }
 
@@ -347,7 +359,7 @@ func (a *archive) stoppedConnector() {
 	li.Wait(`document.querySelector("#suspend")`)
 	li.Eval(`document.querySelector("#suspend").click()`, nil)
 	issueConfirm(li, "向全国声明暂扣")
-	li.WaitText("h1", "2 份已在本省生效")
+	li.WaitText("h1", "2 份已暂扣")
 	a.wantElsewhere(verdict.Invalid, "one.pdf", "licence.ofd")
 
 	a.publish(func(l *list.List) {
@@ -387,7 +399,7 @@ func (a *archive) stoppedConnector() {
 
 	a.heartbeat(0)
 	li.Go(browsertest.URL(a.here, "issue.html"))
-	li.WaitText("h1", "可以正常核验")
+	li.WaitText("h1", "本机关状态正常")
 	a.wantElsewhere(verdict.Valid, "one.pdf", "licence.ofd")
 }
 
@@ -461,7 +473,7 @@ func (a *archive) revokedCertificate() {
 		status, headline string
 		result           verdict.Result
 	}{
-		{"superseded", "可以正常核验", verdict.Valid},
+		{"superseded", "本机关状态正常", verdict.Valid},
 		{"revoked", "可能无法通过核验", verdict.Invalid},
 	} {
 		event := api.Event{Kind: "certificate", Subject: &subject, Status: tt.status}

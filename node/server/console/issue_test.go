@@ -172,7 +172,7 @@ func (o *issueOffice) suspend(code string) {
 	li.WaitText("h1", "登录已过期")
 	li.Eval("batches.pass = 99", nil)
 	li.SignIn(o.liToken)
-	issueSee(li, "全国已生效", "progress-all")
+	issueSee(li, "全国已暂扣", "progress-all")
 	o.wantVerdict(code, verdict.Invalid, announced)
 
 	issueConfirm(wang, "向全国声明")
@@ -199,7 +199,7 @@ func (o *issueOffice) revoke(code string) {
 	issueSee(wang, "同意，向全国声明", "approval")
 	o.wantBatches(1)
 	issueConfirm(wang, "同意")
-	li.WaitText("h1", "全国已生效")
+	li.WaitText("h1", "全国已吊销")
 	o.wantVerdict(code, verdict.Invalid, announced)
 	li.Press("返回证照")
 	li.Wait(`document.querySelector(".now .button").innerText === "更正"`)
@@ -227,7 +227,7 @@ func (o *issueOffice) correct(code string) {
 	li.Press("返回证照")
 	propose()
 	issueConfirm(wang, "同意")
-	li.WaitText("h1", "全国已生效")
+	li.WaitText("h1", "全国有效")
 	o.wantVerdict(code, verdict.Valid, "")
 	li.Press("返回证照")
 	li.WaitText("table", "证照已被暂扣")
@@ -245,7 +245,7 @@ func (o *issueOffice) ownKey(foreign string) {
 	code, _ := o.signer.Issue()
 	issueScan(p, code)
 	p.Press("Revoke")
-	issueSee(p, "hutong issuer sync", "own-key-en")
+	issueSee(p, "hutong issuer import", "own-key-en")
 }
 
 func (o *issueOffice) file(text string) string {
@@ -336,12 +336,12 @@ func (o *issueOffice) outages(code string) {
 	issueScan(li, code)
 	li.Press("暂扣")
 	issueConfirm(li, "向全国声明")
-	issueSee(li, "已暂扣，2 省中 1 省已生效", "progress-some")
+	issueSee(li, "2 省中 1 省已暂扣", "progress-some")
 	if err := o.elsewhere.Start(); err != nil {
 		o.Fatal(err)
 	}
 
-	li.WaitText("h1", "全国已生效")
+	li.WaitText("h1", "全国已暂扣")
 	if err := o.f.Clusters[0].Nodes[2].Stop(); err != nil {
 		o.Fatal(err)
 	}

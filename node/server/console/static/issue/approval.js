@@ -4,7 +4,7 @@
 import { $, button, download, h, notice } from "../lib/dom.js";
 import { pause, sheet, table } from "../lib/parts.js";
 import { t, when } from "../lib/text.js";
-import { lookUp, withProgress } from "./lookup.js";
+import { examineFile, lookUp, withProgress } from "./lookup.js";
 import { ask, persist, profile } from "./requests.js";
 import { crumb, go, replace, state } from "./screen.js";
 import { searchForm } from "./search.js";
@@ -154,7 +154,10 @@ function connectorNotice({ stage, events }) {
 export async function compareScreen({ show, signal }, id, queries) {
   const credentials = [];
   const title = t("正在核对…", "Comparing…");
-  await withProgress(queries, { title, report: show, signal }, async (query) => credentials.push(await lookUp(query)));
+  await withProgress(queries, { title, report: show, signal }, async (query) => {
+    credentials.push(await (query.file ? examineFile(query) : lookUp(query)));
+  });
+
   if (!signal.aborted) {
     replace("approval", id, credentials);
   }

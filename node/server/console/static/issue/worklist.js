@@ -40,8 +40,8 @@ export const changes = {
 const maxFullyVerified = 20;
 
 /** Returns the expiry date that the log or the file itself states, the earlier of the two, or undefined. */
-export function knownExpiry({ terms, fileExpires, verdict, ranges }) {
-  const logged = ranges ? terms && (terms.expires ?? permanent) : verdict?.credential?.expires;
+export function knownExpiry({ terms, fileExpires }) {
+  const logged = terms && (terms.expires ?? permanent);
   return [logged, fileExpires].filter(Boolean).sort()[0];
 }
 
@@ -55,6 +55,11 @@ export function verdictAgrees(credential, event) {
 const verdictClass = ({ listedVerdict }, { status, fileStatus, reason }) =>
   JSON.stringify([listedVerdict.issuer, listedVerdict.reasons.map((r) => r.code), status, fileStatus, reason?.code]);
 
+function setError(row, error) {
+  row.credential = null;
+  row.error = explain(error);
+}
+
 async function examine(row) {
   try {
     row.credential = await examineFile(row.query);
@@ -62,8 +67,7 @@ async function examine(row) {
     row.listedVerdict = row.credential.verdict;
     row.error = null;
   } catch (error) {
-    row.credential = null;
-    row.error = explain(error);
+    setError(row, error);
   }
 }
 
@@ -111,9 +115,15 @@ export class Worklist {
     const confirmedClasses = new Set();
     const title = t(`正在核对 ${filesIn(rows)}的状态…`, `Reading back the status of ${filesIn(rows)}…`);
     return withProgress(rows, { title, report: show, signal }, async (row) => {
-      const refreshed = await refreshStatus(row.credential).catch(() => null);
+      let refreshed;
+      try {
+        refreshed = await refreshStatus(row.credential);
+      } catch (error) {
+        return setError(row, error);
+      }
+
       if (!refreshed) {
-        return examine(row);
+        return (wasRecorded(row) || row.outcome.refusal) && examine(row);
       }
 
       const { revision, fileStatus } = row.credential;

@@ -1,0 +1,539 @@
+//go:build e2e
+
+package console_test
+
+import (
+	"crypto/rand"
+	"encoding/csv"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/hutong-project/hutong/consensus/transport/freeports"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/node/testbed/servers"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild/specimen"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// captureExports stores the last exported table in window.exported instead of saving it.
+const captureExports = `{
+	const create = URL.createObjectURL;
+	URL.createObjectURL = (blob) => create(blob.type === "text/csv" ? (window.exported = blob) : blob);
+	HTMLAnchorElement.prototype.click = () => {};
+}`
+
+// warnsBeforeLeaving is true if the browser would ask before it closes the page.
+const warnsBeforeLeaving = `!dispatchEvent(new Event("beforeunload", { cancelable: true }))`
+
+// A folderTest is an archive whose files are on the disk, with an officer's page in one language.
+type folderTest struct {
+	*archive
+	dir      string
+	language string
+	page     *browsertest.Page
+}
+
+func newFolderTest(t *testing.T, language string) *folderTest {
+	return &folderTest{archive: newArchive(t), dir: t.TempDir(), language: language}
+}
+
+// signInAt opens the page of a new officer at the node's address base.
+func (f *folderTest) signInAt(base, officer string) *browsertest.Page {
+	p := browsertest.Open(f.T, base+"/console/issue.html?lang="+f.language, browsertest.Script(captureExports))
+	p.SignIn(browsertest.Token(f, f.here, officer, f.police.Code))
+	p.Wait(`document.querySelector("#q")`)
+	return p
+}
+
+func (f *folderTest) text(zh, en string) string {
+	if f.language == "en" {
+		return en
+	}
+
+	return zh
+}
+
+// see waits for a text, and audits the screen.
+func (f *folderTest) see(state, zh, en string) {
+	f.Helper()
+	f.page.WaitText("#main", f.text(zh, en))
+	f.page.Audit("folder-" + state + "-" + f.language)
+}
+
+func (f *folderTest) press(zh, en string) {
+	f.Helper()
+	f.page.Press(f.text(zh, en))
+}
+
+func (f *folderTest) save(name string, data []byte) {
+	f.files[name] = data
+	if err := os.WriteFile(filepath.Join(f.dir, name), data, 0o600); err != nil {
+		f.Fatal(err)
+	}
+}
+
+func (f *folderTest) signature() ofdtest.Value {
+	signer := ofdtest.Holder{Certificate: f.police.Certificate, Key: f.police.Key}
+	return ofdtest.Value{Form: ofdtest.Message, Signer: signer, Time: f.f.Now()}
+}
+
+// savePDF seals a permit once for each name, and saves each revision.
+func (f *folderTest) savePDF(text string, names ...string) {
+	file := pdfbuild.New(pdfbuild.Page{Lines: []string{text}})
+	for _, name := range names {
+		file = pdftest.Seal(f, file, pdftest.Signing{Value: f.signature()})
+		f.save(name, file.Data)
+	}
+}
+
+func (f *folderTest) saveOFD(name string, document ofdtest.Files) {
+	f.save(name, document.Sign(f, ofdtest.Signing{Value: f.signature()}).Zip(f))
+}
+
+// goHome opens the home screen without reloading the page.
+func goHome(p *browsertest.Page) {
+	p.Eval(`import(new URL("issue/screen.js", location)).then(({ go }) => void go("home"))`, nil)
+}
+
+// choose gives files from the disk to the home screen.
+func (f *folderTest) choose(p *browsertest.Page, names ...string) {
+	var paths []string
+	for _, name := range names {
+		paths = append(paths, filepath.Join(f.dir, name))
+	}
+
+	goHome(p)
+	p.Upload("#files", paths...)
+}
+
+func (f *folderTest) paste(text string) {
+	goHome(f.page)
+	f.page.Eval(fmt.Sprintf(`{
+		const event = new Event("paste");
+		event.clipboardData = { getData: () => %q, files: [] };
+		document.dispatchEvent(event);
+	}`, text), nil)
+}
+
+func dateField(name string) string { return fmt.Sprintf(`.date[aria-label$=" %s"]`, name) }
+
+func clickOn(p *browsertest.Page, selector string) {
+	p.Wait(fmt.Sprintf(`audit.focus(%q, "")`, selector))
+	p.Eval(`document.activeElement.click()`, nil)
+}
+
+func confirmChange(p *browsertest.Page) {
+	clickOn(p, "#confirm")
+	clickOn(p, "button.final")
+}
+
+// fillEmptyDates gives a date to every row that has none.
+func fillEmptyDates(p *browsertest.Page, date string) {
+	p.Fill("#expires", date)
+	clickOn(p, ".tools button")
+	p.Wait(`[...document.querySelectorAll("td .date")].every((field) => field.value)`)
+}
+
+// wantExpiry checks the last day of a file in the other province. The day of a permanent file is "".
+func (f *folderTest) wantExpiry(name, want string) {
+	f.Helper()
+	v := trusttest.Must(f.elsewhere.Client.Verify(f.Context(), verdict.Request{Credential: string(f.files[name])}))
+	got := ""
+	if !v.Credential.Expires.IsZero() {
+		got = time.Unix(int64(v.Credential.Expires), 0).In(trust.China).Format(time.DateOnly)
+	}
+
+	if got != want {
+		f.Errorf("the expiry date of %s = %q, want %q", name, got, want)
+	}
+}
+
+// exportLedger saves the ledger as ledger.csv, and returns its rows by their first cell.
+func (f *folderTest) exportLedger() map[string][]string {
+	f.Helper()
+	f.press("导出台账", "Export the ledger")
+	var text string
+	f.page.Eval(`exported.arrayBuffer().then((b) => new TextDecoder("utf-8", { ignoreBOM: true }).decode(b))`, &text)
+	f.save("ledger.csv", []byte(text))
+	text, hasMark := strings.CutPrefix(text, "\ufeff")
+	if !hasMark {
+		f.Error("the ledger has no byte order mark, so Excel would read it as GBK")
+	}
+
+	rows := map[string][]string{}
+	for _, row := range trusttest.Must(csv.NewReader(strings.NewReader(text)).ReadAll()) {
+		rows[row[0]] = row
+	}
+
+	return rows
+}
+
+const formulaName = "=1+1,许可.pdf"
+
+var smallFolder = []string{formulaName, "a.pdf", "b.pdf", "c.pdf", "d.pdf", "e.pdf", "f.ofd"}
+
+// TestFolder manages a small archive through nginx with the shipped configuration.
+func TestFolder(t *testing.T) {
+	for _, language := range []string{"zh", "en"} {
+		t.Run(language, func(t *testing.T) {
+			f := newFolderTest(t, language)
+			site := servers.NginxSite{
+				File:  "../../../deploy/nginx/hutong.conf",
+				Nodes: []string{f.here.API()},
+				Path:  "/hutong",
+				Port:  trusttest.Must(freeports.Take(1))[0],
+			}
+			servers.ForTest(t, site.Start)
+			f.page = f.signInAt(fmt.Sprintf("https://%s:%d/hutong", browsertest.RemoteHost, site.Port), "li")
+			for _, name := range smallFolder[:6] {
+				f.savePDF("Permit "+rand.Text(), name)
+			}
+
+			f.saveOFD("f.ofd", ofdtest.Files(specimen.Document("证照名称", "采矿许可证", "有效期至", "20970304")))
+			f.see("home-empty", "还没有确认任何文件", "No file has been affirmed yet")
+
+			f.typeDates()
+			f.leaveAndReturn()
+			f.affirmWithOwnDates()
+			f.dropAgainAndExport()
+			f.refuseTables()
+			f.confirmOutdatedList()
+			f.revokeLostFile()
+			f.promiseOnlyWhatWasChecked()
+			f.withdrawOneCopy()
+			f.showActivity()
+			f.rejectConnectorProposal()
+		})
+	}
+}
+
+// typeDates walks through the list with the keyboard, with each document beside it.
+func (f *folderTest) typeDates() {
+	p := f.page
+	f.choose(p, smallFolder...)
+	clickOn(p, `[aria-label="d.pdf"]`)
+	p.Wait(fmt.Sprintf(`audit.focus(%q, "")`, dateField("a.pdf")))
+	p.Keys(kb.F2)
+	for _, row := range [][2]string{
+		{"a.pdf", "2098年6月30日"}, {"b.pdf", "2099/1/2"}, {"c.pdf", "20240630"}, {"e.pdf", "2099-02-30"},
+	} {
+		p.WaitText(".preview h2", row[0])
+		p.Wait(`document.querySelector(".preview .paper")`)
+		p.Wait(fmt.Sprintf(`document.activeElement.matches(%q)`, dateField(row[0])))
+		p.Fill(dateField(row[0]), row[1])
+		p.Keys(kb.Enter)
+	}
+
+	p.Wait(`document.querySelector(".preview img") && document.activeElement.value === "2097-03-04"`)
+	wantRow(p, "e.pdf", f.text("日期无法识别", "Unreadable date"))
+	f.see("preview", "确认签发：4 份文件", "Affirm: 4 files")
+}
+
+// leaveAndReturn keeps the typed dates while a file is open, and while another folder is offered.
+func (f *folderTest) leaveAndReturn() {
+	p := f.page
+	p.Press("b.pdf")
+	p.Wait(`document.querySelector(".verdict")`)
+	p.Wait(warnsBeforeLeaving)
+	p.Eval("history.back()", nil)
+	p.Wait(`document.activeElement.value === "2099/1/2"`)
+
+	f.choose(p, "a.pdf", "b.pdf")
+	f.see("discard", "已填的 4 个日期还没有发出", "Dates typed but not sent: 4")
+	f.press("返回文件清单", "Back to the list")
+	f.see("review", "确认签发：4 份文件", "Affirm: 4 files")
+}
+
+func (f *folderTest) affirmWithOwnDates() {
+	p := f.page
+	confirmChange(p)
+	f.see("results", "7 份文件，4 份已确认签发", "4 of 7 files affirmed")
+	wantRow(p, "c.pdf", f.text("已记录；已过有效期", "Recorded; its expiry date has passed"))
+	f.wantElsewhere(verdict.Valid, "a.pdf", "b.pdf", "f.ofd")
+	f.wantElsewhere(verdict.Invalid, "c.pdf")
+	f.wantElsewhere(verdict.Indeterminate, formulaName, "d.pdf", "e.pdf")
+	f.wantExpiry("a.pdf", "2098-06-30")
+	f.wantExpiry("b.pdf", "2099-01-02")
+	f.wantExpiry("c.pdf", "2024-06-30")
+	f.wantExpiry("f.ofd", "2097-03-04")
+
+	// The corrected row does not renew the expired one.
+	f.press("继续办理", "Continue with the list")
+	p.Fill(dateField("e.pdf"), f.text("长期", "never"))
+	confirmChange(p)
+	p.WaitText("h1", f.text("5 份已确认签发", "5 of 7"))
+	p.Wait("!" + warnsBeforeLeaving)
+	f.wantElsewhere(verdict.Valid, "e.pdf")
+	f.wantExpiry("e.pdf", "")
+	f.wantExpiry("c.pdf", "2024-06-30")
+}
+
+func (f *folderTest) dropAgainAndExport() {
+	f.choose(f.page, smallFolder...)
+	confirmChange(f.page)
+	wantRow(f.page, "a.pdf", f.text("没有改变", "nothing changed"))
+	f.wantBatches(2)
+
+	ledger := f.exportLedger()
+	for name, want := range map[string][]string{
+		"a.pdf":           {f.text("有效", "Valid"), "2098-06-30"},
+		"c.pdf":           {f.text("已过期", "Expired"), "2024-06-30"},
+		"e.pdf":           {f.text("有效", "Valid"), f.text("长期", "never")},
+		"'" + formulaName: {f.text("尚未确认", "Not affirmed"), ""},
+	} {
+		if row := ledger[name]; row == nil || !slices.Equal(row[3:5], want) {
+			f.Errorf("the ledger's row for %s = %q, want %q", name, row, want)
+		}
+	}
+}
+
+// refuseTables uploads the ledger, an edited ledger, and a table that would lift a status.
+func (f *folderTest) refuseTables() {
+	_, rows, _ := strings.Cut(string(f.files["ledger.csv"]), "\n")
+	f.save("edited.csv", []byte("file,digest,identifier,status,expires,reason\n"+rows))
+	f.save("valid.csv", fmt.Appendf(nil, "identifier,handle,status\n%s,,valid\n,%032x,revoked\n", f.identifier, 1))
+	for _, table := range []struct{ name, zh, en string }{
+		{"ledger", "台账只供查阅", "cannot be uploaded"},
+		{"edited", "列名不对", "Wrong column names"},
+		{"valid", "不能批量恢复有效", "cannot make a licence valid"},
+	} {
+		f.choose(f.page, table.name+".csv")
+		f.see("upload-"+table.name, table.zh, table.en)
+		f.page.Wait(`!document.querySelector("button.final")`)
+	}
+
+	f.wantBatches(2)
+}
+
+// confirmOutdatedList confirms a list after a colleague has changed three of its four files.
+func (f *folderTest) confirmOutdatedList() {
+	f.choose(f.page, formulaName, "a.pdf", "b.pdf", "d.pdf")
+	fillEmptyDates(f.page, "2095-01-01")
+
+	colleague := f.signInAt("http://"+f.here.API(), "wang")
+	for name, action := range map[string]string{
+		"a.pdf": f.text("修改有效期", "Change the expiry date"),
+		"d.pdf": f.text("确认签发", "Affirm"),
+	} {
+		f.choose(colleague, name)
+		colleague.Press(action)
+		colleague.Fill(dateField(name), "2099-09-09")
+		confirmChange(colleague)
+		colleague.WaitText("h1", f.text("1 份已确认签发", "1 of 1 file affirmed"))
+	}
+
+	f.choose(colleague, "b.pdf")
+	colleague.Press(f.text("暂扣", "Suspend"))
+	confirmChange(colleague)
+	colleague.WaitText("h1", f.text("全国已暂扣", "Suspended nationwide"))
+
+	confirmChange(f.page)
+	f.see("conflict", "1 份已确认签发", "1 of 4 files affirmed")
+	for _, name := range []string{"a.pdf", "b.pdf", "d.pdf"} {
+		wantRow(f.page, name, f.text("冲突", "Conflict"))
+	}
+
+	f.wantElsewhere(verdict.Valid, formulaName)
+	f.wantElsewhere(verdict.Invalid, "b.pdf")
+	f.wantExpiry("a.pdf", "2099-09-09")
+	f.wantExpiry("d.pdf", "2099-09-09")
+}
+
+// revokeLostFile has only the ledger's row of a file that was sealed twice.
+func (f *folderTest) revokeLostFile() {
+	p := f.page
+	f.savePDF("Lost permit", "first.pdf", "lost.pdf")
+	f.choose(p, "first.pdf", "lost.pdf")
+	fillEmptyDates(p, "2099-01-01")
+	confirmChange(p)
+	p.Wait(`document.querySelector(".files.whole")`)
+	f.wantElsewhere(verdict.Valid, "first.pdf", "lost.pdf")
+	row := f.exportLedger()["lost.pdf"]
+	digests := row[1]
+
+	if err := os.WriteFile(filepath.Join(f.dir, "lost.pdf"), f.files["a.pdf"], 0o600); err != nil {
+		f.Fatal(err)
+	}
+
+	p.Press("lost.pdf")
+	p.WaitText(".notice", f.text("列入清单后被改动", "after it was listed"))
+
+	truncated := digests[:len(digests)-16]
+	f.paste(truncated)
+	f.press("查找", "Find")
+	p.WaitText(".notice", f.text("完整的摘要", "complete digests"))
+	f.paste(truncated + strings.Repeat("0", 16))
+	f.see("unknown-digest", "没有找到这些摘要", "No record has these digests")
+
+	f.paste(strings.Join(row, "\t"))
+	f.see("digests", "状态记录：有效", "Stated status: valid")
+	f.press("吊销、注销", "Revoke, cancel")
+	p.WaitText(".says", f.text("只影响这份文件", "only this file"))
+	f.confirmWithoutPromise()
+	f.wantElsewhere(verdict.Invalid, "first.pdf", "lost.pdf")
+}
+
+// confirmWithoutPromise checks that the page names no verdict before a change, and no success after it.
+func (f *folderTest) confirmWithoutPromise() {
+	f.page.Wait(`document.querySelector(".says") && !document.querySelector(".says .shown")`)
+	confirmChange(f.page)
+	f.page.WaitText("h1", f.text("已记录，各省均已收到", "Recorded, and received"))
+	f.page.Wait(`!document.querySelector(".state .sign.ok")`)
+}
+
+// promiseOnlyWhatWasChecked makes two revocations that leave the holder's file valid.
+func (f *folderTest) promiseOnlyWhatWasChecked() {
+	f.paste(f.identifier)
+	f.press("查找", "Find")
+	f.press("吊销、注销", "Revoke, cancel")
+	f.see("identifier", "已确认的文件仍然有效", "an affirmed file stays valid")
+	f.confirmWithoutPromise()
+	f.see("identifier-revoked", "已确认的文件仍然有效", "an affirmed file stays valid")
+
+	f.savePDF("Generated again", "regenerated.pdf")
+	f.choose(f.page, "regenerated.pdf")
+	f.press("吊销、注销", "Revoke, cancel")
+	f.see("regenerated", "从未确认过", "never affirmed")
+	confirmChange(f.page)
+	f.see("regenerated-revoked", "已记录，各省均已收到", "Recorded, and received")
+	f.page.Wait(`document.querySelector(".state .sign.open")`)
+	f.wantElsewhere(verdict.Invalid, "regenerated.pdf")
+}
+
+func (f *folderTest) withdrawOneCopy() {
+	f.choose(f.page, "d.pdf")
+	f.press("仅作废这份文件", "Withdraw only this copy")
+	confirmChange(f.page)
+	f.see("withdrawn", "全国已变更", "Superseded nationwide")
+	f.wantElsewhere(verdict.Invalid, "d.pdf")
+}
+
+// connectorEvents returns a change as a connector sends it.
+func (f *folderTest) connectorEvents(handle int, status string) api.Events {
+	event := api.Event{Handle: fmt.Sprintf("%032x", handle), Status: status, SourceCode: "sync"}
+	return api.Events{Authority: f.police.Code, Events: []api.Event{event}}
+}
+
+func (f *folderTest) showActivity() {
+	trusttest.Must(f.here.Client.PushEvents(f.Context(), f.police.Token, f.connectorEvents(1, "cancelled")))
+	goHome(f.page)
+	wantRow(f.page, f.text("注销（证照）", "Cancel (licences)"), f.text("连接器", "Connector"))
+	f.page.WaitText(".activity tr:last-child", f.text("确认签发（文件）\t4\t人工", "Affirm (files)\t4\tOfficer"))
+	f.see("home", "本机关状态正常", "in good standing")
+}
+
+func (f *folderTest) rejectConnectorProposal() {
+	f.publish(func(l *list.List) { l.ApprovalAbove = 100 })
+	trusttest.Must(f.here.Client.Propose(f.Context(), f.police.Token, "key", f.connectorEvents(2, "cancelled")))
+	goHome(f.page)
+	f.press("复核", "Review")
+	f.see("connector-proposal", "改正那一行之前", "until its row is fixed")
+	f.press("退回", "Reject")
+	f.page.WaitText("h1", f.text("已退回", "Rejected"))
+	f.page.WaitText(".notice", f.text("改正那一行之前", "until its row is fixed"))
+}
+
+// saveLargeFolder saves 70 PDFs and then 30 OFD files with an identifier, and returns their total size.
+func (f *folderTest) saveLargeFolder() (names []string, size int) {
+	var padding strings.Builder
+	for padding.Len() < 400<<10 {
+		padding.WriteString(rand.Text())
+	}
+
+	for i := range 100 {
+		name := fmt.Sprintf("%03d.pdf", i)
+		if i < 70 {
+			f.savePDF(name+padding.String(), name)
+		} else {
+			name = fmt.Sprintf("%03d.ofd", i)
+			licence := trusttest.Must(identifier.NewLicence(f.police.Types[0], f.police.Code, fmt.Sprint(i), 1))
+			document := ofdtest.Files(specimen.Document("证照名称", "机动车驾驶证", "证照标识", licence.Text()))
+			f.saveOFD(name, document.With("Doc_0/Res/padding.dat", []byte(padding.String())))
+		}
+
+		names = append(names, name)
+		size += len(f.files[name])
+	}
+
+	return names, size
+}
+
+func TestLargeFolderIsUploadedOnce(t *testing.T) {
+	f := newFolderTest(t, "en")
+	names, size := f.saveLargeFolder()
+	link := newLine(t, f.here.API())
+	p := f.signInAt("http://"+link.address, "li")
+	f.page = p
+	wantTraffic := func(step string, maxShare float64) {
+		t.Helper()
+		transferred, _ := link.take()
+		if share := float64(transferred) / float64(size); share > maxShare {
+			t.Errorf("%s transferred %.2f times the folder's %d bytes, want at most %.2f", step, share, size, maxShare)
+		}
+	}
+
+	link.take()
+	f.choose(p, names...)
+	p.Fill(dateField("049.pdf"), "2024-06-30")
+	p.Keys(kb.Enter)
+	p.Wait(fmt.Sprintf(`document.activeElement.matches(%q)`, dateField("050.pdf")))
+	p.Wait(`document.querySelector("tbody").rows.length === 50`)
+	p.Keys("never")
+	fillEmptyDates(p, "2099-11-22")
+	confirmChange(p)
+	p.WaitText("h1", "100 of 100 files affirmed")
+	wantTraffic("affirming", 1.1)
+	f.see("sampled", "", "a sample of each kind was verified")
+	wantRow(p, "049.pdf", "Invalid")
+	wantRow(p, "040.pdf", "Status: Valid; not verified again")
+	f.wantElsewhere(verdict.Valid, slices.Concat(names[:49], names[50:])...)
+	f.wantElsewhere(verdict.Invalid, "049.pdf")
+	f.wantExpiry("050.pdf", "")
+	f.wantExpiry("051.pdf", "2099-11-22")
+
+	p.Press("Continue with the list")
+	clickOn(p, "#cancel")
+	clickOn(p, "#select-all")
+	for _, name := range names[:25] {
+		clickOn(p, fmt.Sprintf(`[aria-label=%q]`, name))
+	}
+
+	f.see("cancel", "", "Cancel 25 files")
+	link.take()
+	confirmChange(p)
+	p.WaitText("h1", "25 of 100 files cancelled")
+	wantTraffic("cancelling", 0.1)
+	f.wantElsewhere(verdict.Invalid, names[:25]...)
+
+	f.publish(func(l *list.List) { l.ApprovalAbove = 1000 })
+	f.choose(p, names[50:]...)
+	clickOn(p, "#revoke")
+	link.take()
+	confirmChange(p)
+	p.WaitText("h1", "0 of 50 files revoked")
+	wantRow(p, "099.ofd", "Awaiting approval")
+	wantTraffic("proposing", 0.1)
+	f.wantElsewhere(verdict.Valid, names[50:]...)
+
+	colleague := f.signInAt("http://"+f.here.API(), "wang")
+	colleague.Press("Review")
+	colleague.Fill("#confirm", "50")
+	colleague.Press("Approve")
+	f.wantElsewhere(verdict.Invalid, names[50:]...)
+	f.wantElsewhere(verdict.Valid, names[25:49]...)
+}
