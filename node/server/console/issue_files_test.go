@@ -356,8 +356,8 @@ func (a *archive) versions() {
 func (a *archive) stoppedConnector() {
 	li := a.li
 	a.drop(li, "one.pdf", "licence.ofd")
-	li.Wait(`document.querySelector("#suspend")`)
-	li.Eval(`document.querySelector("#suspend").click()`, nil)
+	clickOn(li, "#suspend")
+	clickOn(li, "#select-all")
 	issueConfirm(li, "向全国声明暂扣")
 	li.WaitText("h1", "2 份已暂扣")
 	a.wantElsewhere(verdict.Invalid, "one.pdf", "licence.ofd")

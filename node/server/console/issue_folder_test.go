@@ -211,6 +211,7 @@ func TestFolder(t *testing.T) {
 			f.leaveAndReturn()
 			f.affirmWithOwnDates()
 			f.dropAgainAndExport()
+			f.previewSingleFile()
 			f.refuseTables()
 			f.confirmOutdatedList()
 			f.revokeLostFile()
@@ -241,7 +242,6 @@ func (f *folderTest) typeDates() {
 
 	p.Wait(`document.querySelector(".preview img") && document.activeElement.value === "2097-03-04"`)
 	wantRow(p, "e.pdf", f.text("日期无法识别", "Unreadable date"))
-	f.see("preview", "确认签发：4 份文件", "Affirm: 4 files")
 }
 
 // leaveAndReturn keeps the typed dates while a file is open, and while another folder is offered.
@@ -300,6 +300,16 @@ func (f *folderTest) dropAgainAndExport() {
 			f.Errorf("the ledger's row for %s = %q, want %q", name, row, want)
 		}
 	}
+}
+
+// previewSingleFile audits the preview in a list where the Tab key cannot replace the document.
+func (f *folderTest) previewSingleFile() {
+	f.choose(f.page, "f.ofd")
+	f.press("修改有效期", "Change the expiry date")
+	f.page.Fill(dateField("f.ofd"), "never")
+	f.page.Keys(kb.F2)
+	f.page.Wait(`document.querySelector(".preview img")`)
+	f.see("preview", "以文件载明的期限为准", "the file's own date applies")
 }
 
 // refuseTables uploads the ledger, an edited ledger, and a table that would lift a status.
@@ -508,7 +518,6 @@ func TestLargeFolderIsUploadedOnce(t *testing.T) {
 
 	p.Press("Continue with the list")
 	clickOn(p, "#cancel")
-	clickOn(p, "#select-all")
 	for _, name := range names[:25] {
 		clickOn(p, fmt.Sprintf(`[aria-label=%q]`, name))
 	}
@@ -523,6 +532,7 @@ func TestLargeFolderIsUploadedOnce(t *testing.T) {
 	f.publish(func(l *list.List) { l.ApprovalAbove = 1000 })
 	f.choose(p, names[50:]...)
 	clickOn(p, "#revoke")
+	clickOn(p, "#select-all")
 	link.take()
 	confirmChange(p)
 	p.WaitText("h1", "0 of 50 files revoked")

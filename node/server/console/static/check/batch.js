@@ -1,5 +1,6 @@
 // Checks many files, or the lines of a text file, and lists first what needs a person.
 
+import { toCSV } from "../lib/csv.js";
 import { button, download, fill, h, sign } from "../lib/dom.js";
 import { judgeSmallFirst, pathOf } from "../lib/files.js";
 import { t } from "../lib/text.js";
@@ -78,15 +79,6 @@ const renderRow = ({ face, cells: [word, name, ...rest] }, onclick) =>
     h("td", h("button.open-row", { type: "button" }, name)),
     rest.map((cell) => (cell ? h("td", cell) : h("td.none", "–")))
   );
-
-// Strangers choose the file names, so a cell must not start a formula. The byte order mark tells
-// Excel that this is UTF-8.
-function toCSV(rows) {
-  const quote = (cell) => `"${cell.replace(/^\s*[=+\-@]/, "'$&").replaceAll('"', '""')}"`;
-  return (
-    "\ufeff" + [columns, ...rows.map((row) => row.cells)].map((cells) => `${cells.map(quote).join(",")}\r\n`).join("")
-  );
-}
 
 /** A Batch runs jobs two at a time. Its element shows the progress, and then the results. */
 export class Batch {
@@ -198,7 +190,7 @@ export class Batch {
           "div.buttons",
           again.length > 0 && button(t("再试一次", "Try again"), () => this.run(again)),
           button(t("导出表格", "Export the table"), () =>
-            download(t("核验结果.csv", "results.csv"), "text/csv", toCSV(rows))
+            download(t("核验结果.csv", "results.csv"), "text/csv", toCSV([columns, ...rows.map((row) => row.cells)]))
           ),
           button(t("打印清单", "Print the list"), () => this.print(), "F8")
         )

@@ -201,15 +201,16 @@ function effect(event, credential, approval) {
   }
 
   const status = statusOf(event.status);
+  const what = credential.query.file ? t("这份文件", "this file") : t("这个证照", "this credential");
   return [
     h(
       "p.lead",
       approval
         ? t(
-            "另一位经办人复核后，各省核验这个证照都会显示：",
-            "After a second officer approves, a check in any province shows:"
+            `另一位经办人复核后，各省核验${what}都会显示：`,
+            `After a second officer approves, a check of ${what} in any province shows:`
           )
-        : t("各省收到后，核验这个证照都会显示：", "Once a province has it, a check there shows:")
+        : t(`各省收到后，核验${what}都会显示：`, `Once a province has the change, a check of ${what} there shows:`)
     ),
     h(
       "p.shown.lead",

@@ -4,9 +4,9 @@
 import { $, button, fill, h, sign } from "../lib/dom.js";
 import { t } from "../lib/text.js";
 import { faceOf, findings, textOf, typeOf } from "../lib/verdict.js";
-import { changes, knownExpiry } from "./worklist.js";
 import { go, link } from "./screen.js";
 import { count, expiryText, hasPassed, isoDay, loggedStatus } from "./words.js";
+import { changes, knownExpiry } from "./worklist.js";
 
 const pageSize = 50;
 const parseDelay = 400; // milliseconds after the last key
@@ -99,7 +99,7 @@ export const skipRemarks = {
   parsing: { kind: "unread", content: t("正在识别日期…", "Reading the date…") },
 };
 
-function plannedRemark(list, { credential }, { state, refusal, expires }) {
+function plannedRemark(list, { credential }, { state, refusal, expires, isCapped }) {
   if (state !== "ready") {
     return skipRemarks[state] ?? leftOut(refusal);
   }
@@ -108,14 +108,12 @@ function plannedRemark(list, { credential }, { state, refusal, expires }) {
     return { kind: "paper", content: t("此前已确认，期限不变", "Affirmed before; keeps its date") };
   }
 
-  const isCapped = expires > credential.fileExpires;
-  const effectiveExpiry = isCapped ? credential.fileExpires : expires;
   const cautions = [
     isCapped && t("以文件载明的期限为准", "the file's own date applies"),
-    hasPassed(effectiveExpiry) && t("已过期", "expired"),
+    hasPassed(expires) && t("已过期", "expired"),
     credential.unattributed && t("共用证书，签发机关不明", "shared certificate, issuer not known"),
   ].filter(Boolean);
-  const parts = [list.change.verb, expires && expiryText(effectiveExpiry), ...cautions];
+  const parts = [list.change.verb, expires && expiryText(expires), ...cautions];
   return { kind: cautions.length > 0 ? "open" : "paper", content: parts.filter(Boolean).join(t("，", ", ")) };
 }
 
@@ -153,7 +151,7 @@ export function reviewTable(list, { onEdit, onActivate }) {
   }
 
   function renderRow(row) {
-    const onchange = () => edit(() => (row.selected = checkbox.checked));
+    const onchange = () => edit(() => list.select([row], checkbox.checked));
     const checkbox = h("input", { type: "checkbox", "aria-label": row.query.path, onchange });
     const date = list.takesDate(row) && dateField(row);
     const remark = h("td.remark");
@@ -172,7 +170,7 @@ export function reviewTable(list, { onEdit, onActivate }) {
       const { kind, content } = plannedRemark(list, row, plan);
       fill(remark, sign(kind), " ", content);
       checkbox.disabled = plan.state === "refused";
-      checkbox.checked = row.selected && !checkbox.disabled;
+      checkbox.checked = list.selection.has(row) && !checkbox.disabled;
       element.classList.toggle("active", row === list.activeRow);
       element.classList.toggle("no", plan.state === "unreadableDate");
       if (!date) {
@@ -208,15 +206,15 @@ export function reviewTable(list, { onEdit, onActivate }) {
 
   function focusNextDate(row, step) {
     for (let i = list.rows.indexOf(row) + step; list.rows[i]; i += step) {
-      if (list.rows[i].selected && list.takesDate(list.rows[i])) {
+      if (list.selection.has(list.rows[i]) && list.takesDate(list.rows[i])) {
         return focus(list.rows[i]).select();
       }
     }
   }
 
   function refresh() {
-    selectAll.checked = list.rows.every((row) => row.selected);
-    selectAll.indeterminate = !selectAll.checked && list.rows.some((row) => row.selected);
+    selectAll.checked = list.selection.size === list.rows.length;
+    selectAll.indeterminate = !selectAll.checked && list.selection.size > 0;
     for (const element of $("tbody", table.element).rows) {
       refreshers.get(element)();
     }
@@ -226,7 +224,7 @@ export function reviewTable(list, { onEdit, onActivate }) {
     id: "select-all",
     type: "checkbox",
     "aria-label": t("全选", "Select all"),
-    onchange: () => edit(() => list.rows.forEach((row) => (row.selected = selectAll.checked))),
+    onchange: () => edit(() => list.select(list.rows, selectAll.checked)),
   });
   const selectHead = h("th.tick", selectAll, h("span.phone-only", t("全选", "Select all")));
   const heads = [selectHead, commonHeads(), h("th", t("将如何办理", "What will be done"))];

@@ -5,8 +5,8 @@
 import { toCSV } from "../lib/csv.js";
 import { download } from "../lib/dom.js";
 import { clock, t } from "../lib/text.js";
-import { knownExpiry } from "./worklist.js";
 import { isoDay, loggedStatus } from "./words.js";
+import { knownExpiry } from "./worklist.js";
 
 // The prefix tells the digest of a signed range from a file's checksum, and keeps a spreadsheet from
 // reading it as a number. See statement.RangePrefix.

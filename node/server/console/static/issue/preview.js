@@ -61,7 +61,9 @@ export class Preview {
 
     const file = await readListedFile(row.query);
     if (await isWholePDF(row.credential, file)) {
-      return signal.aborted ? null : h("div.paper", pdfPanel(file.slice(0, file.size, "application/pdf")));
+      // The keyboard stays in the list, so the whole page must be visible without scrolling.
+      const pdf = file.slice(0, file.size, "application/pdf");
+      return signal.aborted ? null : h("div.paper", pdfPanel(pdf, "toolbar=0&view=Fit"));
     }
 
     const response = await loadPage({ file }, pageNumber, signal);

@@ -6,7 +6,6 @@
 //   credential     the result of the latest lookup, or else error, a text
 //   listedVerdict  the verdict of its latest upload
 //   wasOpened      whether the officer has opened it on another screen since
-//   selected       whether its box is ticked
 //   typedDate      the text that the officer has entered as its expiry date, if any
 //   outcome        what became of it in the last change; see changeFiles
 
@@ -80,17 +79,36 @@ export class Worklist {
   activeRow = null;
   /** Whether the screen shows the results of the last change. */
   showsResults = false;
+  #toAffirm;
+  #toRestrict;
   #dates = new Map(); // by the text that was typed: the result of parseDate
 
   constructor(queries) {
     const { compare } = new Intl.Collator("zh", { numeric: true });
-    this.rows = queries.map((query) => ({ query, selected: true }));
+    this.rows = queries.map((query) => ({ query }));
     this.rows.sort((a, b) => compare(a.query.path, b.query.path));
+    this.#toAffirm = new Set(this.rows);
+    this.#toRestrict = new Set(this.rows.length === 1 ? this.rows : []);
+  }
+
+  /**
+   * The Set of ticked rows. Adverse changes have their own, which starts empty: the files that an
+   * officer has ticked for affirming are exactly those that must not be revoked.
+   */
+  get selection() {
+    return this.change === changes.affirm ? this.#toAffirm : this.#toRestrict;
+  }
+
+  /** Ticks or unticks an array of rows. */
+  select(rows, isSelected) {
+    for (const row of rows) {
+      this.selection[isSelected ? "add" : "delete"](row);
+    }
   }
 
   /** The number of dates that were typed and have not been sent. */
   get unsentDates() {
-    return this.rows.filter((row) => row.typedDate).length;
+    return this.rows.filter((row) => row.typedDate && !this.#hasFixedDate(row)).length;
   }
 
   /** Uploads the files that have not been examined, and those that may have been changed on another screen. */
@@ -155,9 +173,10 @@ export class Worklist {
         row.typedDate = undefined;
       }
 
-      // Confirming the list again must not override a colleague or repeat a proposal unnoticed.
-      if (conflict || proposal) {
-        row.selected = false;
+      // Confirming the list again must not override a colleague, repeat a proposal, or revoke
+      // the files that were just suspended.
+      if (conflict || proposal || this.change !== changes.affirm) {
+        this.selection.delete(row);
       }
     }
   }
@@ -175,10 +194,15 @@ export class Worklist {
     return this.change === changes.affirm && credential.refusal;
   }
 
-  /** Reports whether the officer may enter a row's date. A change of many files never changes a date. */
+  /** Reports whether the officer may enter a row's date. */
   takesDate(row) {
     const isAffirmable = this.change === changes.affirm && !this.refusalOf(row);
-    return Boolean(isAffirmable && row.credential.ranges && (!row.credential.terms || this.rows.length === 1));
+    return Boolean(isAffirmable && row.credential.ranges && !this.#hasFixedDate(row));
+  }
+
+  // A change of many files never changes a date.
+  #hasFixedDate({ credential }) {
+    return Boolean(credential?.terms) && this.rows.length > 1;
   }
 
   /** Returns the text of a row's date field. */
@@ -205,7 +229,8 @@ export class Worklist {
 
   /**
    * Returns what confirming would do with a row. state is refused (with refusal), unselected,
-   * missingDate, unreadableDate, parsing or ready. A ready row that takes a date has expires.
+   * missingDate, unreadableDate, parsing or ready. A ready row that takes a date has expires, and
+   * isCapped if the file states an earlier date than the one that was typed.
    */
   planOf(row) {
     const refusal = this.refusalOf(row);
@@ -213,7 +238,7 @@ export class Worklist {
       return { state: "refused", refusal };
     }
 
-    if (!row.selected) {
+    if (!this.selection.has(row)) {
       return { state: "unselected" };
     }
 
@@ -234,6 +259,12 @@ export class Worklist {
       return { state: "unreadableDate" };
     }
 
-    return expires ? { state: "ready", expires } : { state: "parsing" };
+    if (!expires) {
+      return { state: "parsing" };
+    }
+
+    const { fileExpires } = row.credential;
+    const isCapped = expires > fileExpires;
+    return { state: "ready", expires: isCapped ? fileExpires : expires, isCapped };
   }
 }

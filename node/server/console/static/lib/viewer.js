@@ -85,11 +85,11 @@ function signedRevision({ pdf, pdfBytes }, file) {
   return new Blob([new Uint8Array(text.length).map((_, i) => text.charCodeAt(i))], { type: "application/pdf" });
 }
 
-/** Creates the frame that shows a PDF, and the button that saves it. */
-export function pdfPanel(blob) {
+/** Creates the frame that shows a PDF, and the button that saves it. options are PDF open parameters. */
+export function pdfPanel(blob, options = "view=FitH") {
   const frame = (src) =>
     h("iframe", {
-      src: `${src}#navpanes=0&view=FitH`,
+      src: `${src}#navpanes=0&${options}`,
       title: t("签章时的文件", "The file as it was sealed"),
       tabindex: -1,
     });
