@@ -137,9 +137,11 @@ func clickOn(p *browsertest.Page, selector string) {
 	p.Eval(`document.activeElement.click()`, nil)
 }
 
+// confirmChange ticks the pledge and confirms in one step, because a date that the node has just
+// parsed clears the pledge.
 func confirmChange(p *browsertest.Page) {
-	clickOn(p, "#confirm")
-	clickOn(p, "button.final")
+	p.Wait(`document.querySelector("#confirm")`)
+	p.Eval(`document.querySelector("#confirm").click(); document.querySelector("button.final").click()`, nil)
 }
 
 // fillEmptyDates gives a date to every row that has none.

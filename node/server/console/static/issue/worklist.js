@@ -12,7 +12,7 @@
 import { t } from "../lib/text.js";
 import { textOf } from "../lib/verdict.js";
 import { examineFile, hasStatus, refreshStatus, withProgress } from "./lookup.js";
-import { ask, persist } from "./requests.js";
+import { ask, persist, profile } from "./requests.js";
 import { affirm, explain, filesIn, isoDay, permanent, statuses } from "./words.js";
 
 const adverseChange = (status, command) => ({
@@ -196,7 +196,7 @@ export class Worklist {
 
   /** Reports whether the officer may enter a row's date. */
   takesDate(row) {
-    const isAffirmable = this.change === changes.affirm && !this.refusalOf(row);
+    const isAffirmable = profile.operated && this.change === changes.affirm && !this.refusalOf(row);
     return Boolean(isAffirmable && row.credential.ranges && !this.#hasFixedDate(row));
   }
 
