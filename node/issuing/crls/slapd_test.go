@@ -353,6 +353,7 @@ func TestNewCRLCountsWhileAServerHangs(t *testing.T) {
 	w.must(w.slapd.PutCRL(rootDN, rootCRL(w.f.Now(), certs.RevokedEntry{
 		SerialDER: w.ca.certificate.SerialDER,
 		Revoked:   w.f.Now() - trusttest.Day,
+		Reason:    certs.CACompromise,
 	})))
 	w.wantVerdict("other", verdict.Invalid, verdict.CertificateRevoked)
 	for _, p := range trusttest.Must(w.f.Nodes()[0].Client.CRLs(w.ctx)).Partitions {
