@@ -77,7 +77,7 @@ func (p UsePosition) Compare(q UsePosition) int { return bytes.Compare(p[:], q[:
 // Check returns a refusal if u is malformed.
 func (u *Use) Check() error {
 	if u.Time <= 0 || u.Time > maxInteger {
-		return trust.Refuse(trust.Malformed, "record of use at time %d", u.Time)
+		return trust.Refuse(trust.Malformed, "record of use at time %d", int64(u.Time))
 	}
 
 	if u.Result < UseValid || u.Result > UseIndeterminate {
@@ -173,7 +173,7 @@ func (q *UseQuery) Check() error {
 
 	if q.From < 0 || q.From > maxInteger || len(q.Authority) > maxAuthority {
 		return trust.Refuse(trust.Malformed, "query for records of use from time %d, with an authority of %d bytes",
-			q.From, len(q.Authority))
+			int64(q.From), len(q.Authority))
 	}
 
 	return checkProvince(q.Home)
