@@ -65,6 +65,7 @@ func testPermits(t *testing.T, db *servers.Database, program string) {
 		"an officer cannot extend the table's date":   officerExtendsDate,
 		"the table takes over a matching date":        tableTakesOverDate,
 		"the table links an earlier revision":         tableLinksEarlierRevision,
+		"a link does not revive an expired file":      tableLinksExpiredFile,
 		"a revocation reaches a regenerated file":     revocationReachesNewCopy,
 		"a suspension reaches a regenerated file":     suspensionReachesNewCopy,
 		"a superseded copy leaves its licence valid":  supersededCopy,
@@ -243,6 +244,20 @@ func tableLinksEarlierRevision(o *permitOffice) {
 
 	o.runIssuer(0, "revoke", o.save(o.b))
 	o.wantVerdict("credential-revoked", o.a)
+}
+
+func tableLinksExpiredFile(o *permitOffice) {
+	o.addRow(1, o.a, pastDate)
+	o.once(1, false)
+	want := o.folded(statuslog.KindAffirmation, trust.Subject{}).Expires
+
+	o.selectColumns("pdf AS file, expires, '000102030405060708090a0b0c0d0e0f' AS handle")
+	o.once(2, false)
+	o.once(0, false)
+	o.wantVerdict("expired", o.a)
+	if got := o.folded(statuslog.KindAffirmation, trust.Subject{}).Expires; got != want {
+		o.Errorf("expiry date after the link = %s, want %s", got, want)
+	}
 }
 
 func revocationReachesNewCopy(o *permitOffice) {
