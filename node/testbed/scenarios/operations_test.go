@@ -75,6 +75,11 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 				continue
 			}
 
+			// absent until a record waits for another province; package records checks it
+			if name == "hutong_use_records_waiting_seconds" {
+				continue
+			}
+
 			if name == "hutong_change_warnings" { // absent without a warning; package changes checks it
 				continue
 			}
