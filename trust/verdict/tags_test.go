@@ -67,6 +67,10 @@ func TestTaggedDates(t *testing.T) {
 			unsignedTag, permanent, verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.ExpiryNotStated},
 		},
 		"covered by the issuer's second signature": {signedByPolice(t, unsignedTag), permanent, verdict.Invalid, expired},
+		"an unsigned part was added after the second signature": {
+			signedByPolice(t, unsignedTag).With("CustomTag.xml", []byte("<a/>")),
+			permanent, verdict.Invalid, codes{verdict.Expired, verdict.ContentNotCovered},
+		},
 		"an unsigned part was added": {
 			tagged("有效期至", past).With("CustomTag.xml", []byte("<a/>")),
 			permanent, verdict.Invalid, codes{verdict.Expired, verdict.ContentNotCovered},
@@ -90,6 +94,21 @@ func TestTaggedDates(t *testing.T) {
 			v.Withhold()
 			if !reflect.DeepEqual(v, undisclosed) {
 				t.Errorf("withheld verdict = %+v, want that without disclosure, %+v", v, undisclosed)
+			}
+		})
+	}
+}
+
+func TestTaggedDateWithoutTrustList(t *testing.T) {
+	files := ofdtest.Document().WithTags("有效期至", "2026年05月31日")
+	for name, signed := range map[string]ofdtest.Files{
+		"covered by the first signature":  signedByPolice(t, files),
+		"covered by the second signature": signedByPolice(t, signedByPolice(t, files, ofdtest.TagFile)),
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, err := ofd.Read(signed.Zip(t), nil)
+			if v := verdict.JudgeAlone(c, err, verdict.Input{Now: now}); v.Credential.Expires.IsZero() {
+				t.Errorf("JudgeAlone() = %v without an expiry date, want the tagged date", findingsOf(v))
 			}
 		})
 	}

@@ -58,7 +58,7 @@ func (x *sealed) WithLater(c *credential.Credential, i int) *credential.Credenti
 	}
 
 	next := x.under(c, x.later[i])
-	if s.whole && !previous.whole {
+	if r.extendsCoverage(s, previous) {
 		// This signature may cover additional tags. The request pays for reading them again, because
 		// many signatures would otherwise multiply the limit.
 		next.Tags = x.p.tagsSignedBy(s)
@@ -68,6 +68,18 @@ func (x *sealed) WithLater(c *credential.Credential, i int) *credential.Credenti
 	}
 
 	return next
+}
+
+// extendsCoverage reports whether s covers all displayed files that previous covers, and at least
+// one more. Files that neither signature covers have no effect on the result.
+func (r *contents) extendsCoverage(s, previous *verification) bool {
+	coversMore := func(a, b *verification) bool {
+		return slices.ContainsFunc(a.Covered, func(file string) bool {
+			return !b.xml.references.covered[file] && !r.unshown(file)
+		})
+	}
+
+	return coversMore(s, previous) && !coversMore(previous, s)
 }
 
 // Stamped implements credential.Sealed.
