@@ -49,6 +49,7 @@ func TestDatabases(t *testing.T) {
 				"versions":               versions,
 				"files by path":          filesByPath,
 				"files by digest":        filesByDigest,
+				"tagged expiry":          filesWithTaggedExpiry,
 				"withheld rows":          withheldRows,
 				"reloaded":               reloaded,
 				"changing table":         changingTable,

@@ -102,6 +102,31 @@ func filesByPath(o *office) {
 	}
 }
 
+// filesWithTaggedExpiry has a file whose signed custom tag ends the licence before the table does.
+func filesWithTaggedExpiry(o *office) {
+	signer := ofdtest.Holder{Certificate: o.Certificate, Key: o.Key}
+	file := ofdtest.Document().WithTags("证号", o.table, "有效期至", "2098年04月01日").Sign(o.T, ofdtest.Signing{
+		Value: ofdtest.Value{Form: ofdtest.Message, Signer: signer, Time: trust.TimeOf(time.Now())},
+	})
+	path := filepath.Join(o.TempDir(), "permit.ofd")
+	must(0, os.WriteFile(path, file.Zip(o.T), 0o600))
+
+	o.sql("ALTER TABLE $T ADD ends varchar(20) DEFAULT 'never'")
+	o.database.Query = fmt.Sprintf(
+		"SELECT n AS licence, '%s' AS file, ends AS expires, zt AS status, changed FROM %s WHERE n = 0", path, o.table,
+	)
+	o.once(1, false)
+	o.wantReport("file-expiry")
+
+	o.sql("UPDATE $T SET ends = '2098-04-01'")
+	o.once(1, false)
+	o.wantReport()
+
+	o.sql("UPDATE $T SET ends = '2098-04-02'")
+	o.once(1, false)
+	o.wantReport("file-expiry")
+}
+
 // filesByDigest has a column of digests, and an expiry date that changes.
 func filesByDigest(o *office) {
 	o.sql("ALTER TABLE $T ADD sm3 varchar(200), ADD ends varchar(20) DEFAULT 'never'")
