@@ -46,9 +46,10 @@ func (j *judgement) unchecked() *Verdict {
 }
 
 // rsaUngranted reports whether the credential is signed with RSA, and none of the provinces may use
-// that.
+// that. Without a national list, the grants are unknown.
 func (j *judgement) rsaUngranted(provinces ...trust.Province) bool {
-	return certs.Algorithm(j.cred.Algorithm).Family() == certs.RS256 &&
+	return !j.in.alone &&
+		certs.Algorithm(j.cred.Algorithm).Family() == certs.RS256 &&
 		!slices.ContainsFunc(provinces, func(code trust.Province) bool {
 			entry, ok := j.view.National.Province(code)
 			return ok && entry.MayUse(certs.RS256)

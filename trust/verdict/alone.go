@@ -2,7 +2,6 @@ package verdict
 
 import (
 	"errors"
-	"slices"
 	"strings"
 
 	"github.com/hutong-project/hutong/trust/credential"
@@ -16,6 +15,7 @@ import (
 //
 // It is Judge under a national list without provinces or roots. Every signer is then unlisted, so
 // the result is never Valid, and it is Invalid only if the credential contradicts its own signature.
+// RSA is not objected to, because only a real national list can say whether it is granted.
 //
 // Unlike Judge, it discloses on request what an unlisted signer has signed. A counter must not use
 // it, because a page that is shown there passes for a listed issuer's.
@@ -37,11 +37,6 @@ func JudgeAlone(c *credential.Credential, readErr error, in Input) *Verdict {
 
 	if check := &v.Checks[StepSignature-1]; check.Code == issuerNotEnrolled.Code {
 		check.Detail = ""
-	}
-
-	// Judge gives the algorithm as the only reason, although a list might have granted it.
-	if v.Result == Indeterminate && v.Claimed != nil && v.Has(AlgorithmNotAccepted) {
-		v.Reasons = slices.Insert(v.Reasons, 0, NoListAsked.Reason())
 	}
 
 	return v

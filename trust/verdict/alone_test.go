@@ -69,12 +69,12 @@ func TestJudgeAlone(t *testing.T) {
 	}
 }
 
-func TestRSAAloneSaysThatNoListWasAsked(t *testing.T) {
+func TestRSANeedsNoGrantWithoutLists(t *testing.T) {
 	w := newWorld(t)
 	rsaSigned(2048, true, nil)(w)
 
 	got := findingsOf(verdict.JudgeAlone(w.c, nil, w.q))
-	want := codes{verdict.NoListAsked, verdict.AlgorithmNotAccepted}
+	want := codes{verdict.NoListAsked}
 	if !slices.Equal(got, want) {
 		t.Errorf("JudgeAlone finds %v, want %v", got, want)
 	}
@@ -97,9 +97,13 @@ func factsOf(v *verdict.Verdict) string {
 		switch r.Finding {
 		case verdict.IssuerInDoubt: // the file resembles an entry of the lists
 		case verdict.IssuerNotEnrolled, verdict.NoListAsked:
-			if !v.Has(verdict.AlgorithmNotAccepted) { // with lists, that reason stands for both
-				facts = append(facts, r.Code)
+			facts = append(facts, r.Code)
+		case verdict.AlgorithmNotAccepted:
+			if v.Claimed != nil { // only the RSA grant is missing, which stands for the enrolment
+				r = verdict.IssuerNotEnrolled.Reason()
 			}
+
+			facts = append(facts, r.Code)
 		default:
 			facts = append(facts, r.Finding, r.Detail)
 		}
