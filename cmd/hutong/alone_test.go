@@ -32,6 +32,12 @@ func strangersFiles(ts *testscript.TestScript, _ bool, _ []string) {
 
 	licence := a.Specimen(t, "持证主体", "示例甲")
 	letter := signedBy(a.Signer)
+	rsaLetter := signedBy(ofdtest.NewRSA(t, "RSA", 2048))
+	signedAgain := pdftest.Document()
+	for _, signer := range []ofdtest.Holder{a.Signer, a.Maker} {
+		signedAgain = pdftest.Seal(t, signedAgain, pdftest.Signing{Value: ofdtest.Value{Signer: signer}})
+	}
+
 	hostile := certs.Template{CommonName: "\x1b" + controls, NotBefore: ofdtest.Begin, NotAfter: ofdtest.End}
 	for name, content := range map[string][]byte{
 		"intact.ofd":      licence.Zip(t),
@@ -39,7 +45,13 @@ func strangersFiles(ts *testscript.TestScript, _ bool, _ []string) {
 		"hostile.ofd":     a.Specimen(t, "持证主体", controls, controls, "x").Zip(t),
 		"intact.pdf":      letter,
 		"changed.pdf":     pdftest.Alter(letter),
-		"changed-rsa.pdf": pdftest.Alter(signedBy(ofdtest.NewRSA(t, "RSA", 2048))),
+		"changed-rsa.pdf": pdftest.Alter(rsaLetter),
+		"rsa.pdf":         rsaLetter,
+		"weak.pdf":        signedBy(ofdtest.NewRSA(t, "Weak", 1024)),
+		"twice.pdf":       signedAgain.Data,
+		"expired.ofd":     a.Specimen(t, "证照有效期截止日期", "20250601").Zip(t),
+		"root.cer":        a.CA.Certificate.Raw,
+		"signer.cer":      a.Signer.Certificate.Raw,
 		"longer.pdf":      slices.Concat(letter, []byte("more")),
 		"rewritten.pdf":   pdftest.Rewrite(letter),
 		"unsigned.pdf":    pdftest.Document().Data,

@@ -155,7 +155,7 @@ func TestProfiles(t *testing.T) {
 
 		{"cd hall", ""}, // as if it came in an archive
 		{"backup", "plain got Bearer secret-3"},
-		{"verify HT1:X", "no node is configured"},
+		{"verify HT1:X", "NOT READ"},
 		{"query status x", "no node is known"},
 		{"HUTONG_TOKEN=variable backup", "get no other token"},
 		{"backup --token-file ../token", "get no other token"},

@@ -4,12 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/inspection"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/verdict"
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )
@@ -29,28 +34,71 @@ func (flags *verifyFlags) chooseSourceOrNone(c *cobra.Command) error {
 	}
 
 	for _, name := range nodeFlags {
-		if c.Flags().Changed(name) {
+		switch {
+		case !c.Flags().Changed(name):
+		case c.Flags().Changed("roots"):
+			return fmt.Errorf("--%s needs a node, so it cannot be combined with --roots", name)
+		default:
 			return fmt.Errorf("--%s needs a node: %w", name, cli.ErrNoNode)
 		}
 	}
 
-	cli.Stderr(c).Printf(
-		"hutong: no node is configured, so no trust list is asked and nothing can be valid; for a full check, pass --node URL or --registry DIR\n",
-	)
 	return nil
 }
 
-// judgeAlone is the verdictSource if there is neither a node nor a mirror's folder. It keeps no
-// record of a disclosure, because no issuer is known that the record could name.
-func judgeAlone(ctx context.Context, q verdict.Request, page int) (*disclosure.Showing, error) {
-	q.Disclose = q.Disclose || page > 0
-	work := budget.New(verdict.MaxWork, ctx.Done())
-	parsed, err := formats.ReadAs(q.Credential, q.As, work)
+// isAlone reports whether chooseSourceOrNone found neither a node nor a mirror's folder.
+func (flags *verifyFlags) isAlone() bool { return flags.node == "" && flags.registry == "" }
 
-	v := verdict.JudgeAlone(parsed, err, verdict.Input{Request: q, Now: cli.Now(), Budget: work})
-	if page == 0 {
-		return &disclosure.Showing{Verdict: v}, nil
+// loadRoots reads the certificates of --roots. It returns nil if the flag is absent.
+func (flags *verifyFlags) loadRoots(c *cobra.Command) (*inspection.Roots, error) {
+	if !c.Flags().Changed("roots") {
+		return nil, nil
 	}
 
-	return disclosure.Show(v, page, 0), nil
+	files, err := enrol.CertificateFiles(c.Context(), flags.roots)
+	if pathErr, ok := errors.AsType[*os.PathError](err); ok {
+		return nil, fmt.Errorf("--roots: cannot read %q: %w", pathErr.Path, pathErr.Err)
+	} else if err != nil {
+		return nil, err
+	}
+
+	var certificates []*certs.Certificate
+	for _, file := range files {
+		parsed, err := keydir.Parse(file, certs.ParseFile)
+		if err != nil {
+			cli.Stderr(c).Printf("warning: --roots: cannot read the certificates in %q\n", file)
+			continue
+		}
+
+		certificates = append(certificates, parsed...)
+	}
+
+	roots, ok := inspection.NewRoots(certificates)
+	if !ok {
+		return nil, fmt.Errorf(
+			"--roots: %q contains no root certificate; add the self-signed certificate of a CA that you trust",
+			flags.roots,
+		)
+	}
+
+	return roots, nil
+}
+
+// judgeAlone returns the verdictSource if there is neither a node nor a mirror's folder. roots may
+// be nil. The source is safe for concurrent use. It keeps no record of a disclosure, because no
+// issuer is known that the record could name.
+func judgeAlone(roots *inspection.Roots) verdictSource {
+	return func(ctx context.Context, q verdict.Request, page int) (*outcome, error) {
+		q.Disclose = q.Disclose || page > 0
+		work := budget.New(verdict.MaxWork, ctx.Done())
+		parsed, err := formats.ReadAs(q.Credential, q.As, work)
+		v, report := inspection.Inspect(parsed, err, verdict.Input{Request: q, Now: cli.Now(), Budget: work}, roots)
+
+		showing := &disclosure.Showing{Verdict: v}
+		if page > 0 {
+			showing = disclosure.Show(v, page, 0)
+		}
+
+		return &outcome{Showing: showing, inspection: report, isLocal: true}, nil
+	}
 }

@@ -59,6 +59,10 @@ func (flags *verifyFlags) chooseSource(c *cobra.Command) error {
 		}
 	}
 
+	if c.Flags().Changed("roots") { // it overrides a node from the environment or the profile
+		return cli.ErrNoNode
+	}
+
 	nodes, err := cli.Nodes(c)
 	if flags.node = strings.Join(nodes, ","); err == nil && flags.node == "" {
 		return fmt.Errorf("%w; offline, pass --registry DIR", cli.ErrNoNode)
@@ -106,7 +110,7 @@ func (flags *verifyFlags) offlineJudge(c *cobra.Command) (verdictSource, func(),
 	}
 
 	records := flags.recordFile()
-	return func(ctx context.Context, in verdict.Request, page int) (*disclosure.Showing, error) {
+	return func(ctx context.Context, in verdict.Request, page int) (*outcome, error) {
 		in.Disclose = in.Disclose || page > 0
 		v := held.Judge(in.Credential, verdict.Input{
 			Budget:  budget.New(verdict.MaxWork, ctx.Done()),
@@ -119,10 +123,10 @@ func (flags *verifyFlags) offlineJudge(c *cobra.Command) (verdictSource, func(),
 
 		records.Judged(v, "")
 		if page == 0 {
-			return &disclosure.Showing{Verdict: v}, records.err()
+			return outcomeOf(v), records.err()
 		}
 
-		return disclosure.Show(v, page, 0), records.err()
+		return &outcome{Showing: disclosure.Show(v, page, 0)}, records.err()
 	}, func() { _ = held.Close() }, nil // nothing was written
 }
 

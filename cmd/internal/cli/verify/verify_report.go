@@ -13,19 +13,27 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-func printVerdict(w i18n.Printer, v *verdict.Verdict) {
+// printResult prints the headline, and each reason with its advice.
+func printResult(w i18n.Printer, v *verdict.Verdict) {
 	w.Printf("%s\n", cli.ResultWord(v.Result))
 	for _, r := range v.Reasons {
-		cli.Indented(w, 2, "%s: %s", r.Code, w.Pick(r.ZH, r.EN))
-		if r.Detail != "" {
-			cli.Indented(w, 4, "%s", detail(r.Detail))
-		}
+		printReason(w, r)
+	}
+}
 
-		if r.Outcome != verdict.Passed || r.Finding == verdict.ExpiryNotStated {
-			cli.Indented(w, 4, "→ %s", w.Pick(r.Advice.ZH, r.Advice.EN))
-		}
+func printReason(w i18n.Printer, r verdict.Reason) {
+	cli.Indented(w, 2, "%s", cli.ReasonText(w.Language, r))
+	if r.Detail != "" {
+		cli.Indented(w, 4, "%s", detail(r.Detail))
 	}
 
+	if r.Outcome != verdict.Passed || r.Finding == verdict.ExpiryNotStated {
+		cli.Indented(w, 4, "→ %s", w.Pick(r.Advice.ZH, r.Advice.EN))
+	}
+}
+
+func printVerdict(w i18n.Printer, v *verdict.Verdict) {
+	printResult(w, v)
 	if since := v.DisputedSince; !since.IsZero() {
 		cli.Indented(w, 2, "Disputed since %s. This does not change the result.", since)
 	}
@@ -132,8 +140,6 @@ func describeClaimed(about *cli.Table, v *verdict.Verdict) {
 	switch {
 	case c.ChainsToRoot:
 		about.Field("  certificate", phrase.New("from %q; it chains to a national root", c.CertifiedBy))
-	case c.Name != "" && v.Evidence.NationalList == 0:
-		about.Field("  certificate", phrase.New("from %q; no national root was compared", c.CertifiedBy))
 	case c.Name != "":
 		about.Field("  certificate", phrase.New("from %q; it chains to no national root", c.CertifiedBy))
 	}

@@ -1,0 +1,171 @@
+// Package inspection tells somebody who has a sealed file, but no node, what the file shows by
+// itself: whether it is intact, who signed it, and whether its own expiry date has passed.
+//
+// The checks are those of verdict.JudgeAlone. This package sums up their results, and can check the
+// signer's certificate against roots that the user trusts. It uses no network and knows of no
+// revocation, so an intact file is not necessarily valid.
+package inspection
+
+import (
+	"slices"
+
+	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// Integrity says whether the content of a file is what its first signer signed.
+type Integrity string
+
+// The values of Integrity.
+const (
+	// Intact means that the first signer's signature verifies and covers the whole content.
+	Intact Integrity = "intact"
+	// SignedAgain means that the first signature verifies, and that a later signature with a
+	// different key covers the whole content. The later signer may have changed the content.
+	SignedAgain Integrity = "signed-again"
+	// Altered means that the file contradicts its signature.
+	Altered Integrity = "altered"
+	// Unconfirmed means that the signature could not be checked, or does not cover everything.
+	Unconfirmed Integrity = "unconfirmed"
+)
+
+// A Report is the result of Inspect. The signers chose the names in it, which may be personal data.
+// Each name has at most 64 characters, all printable.
+type Report struct {
+	Integrity Integrity `json:"integrity"`
+	// Signer is the name in the first signer's certificate, or empty if no signature is readable.
+	Signer string `json:"signer,omitzero"`
+	// SignedAt is the signing time that the signer states, or zero.
+	SignedAt trust.Time `json:"signedAt,omitzero"`
+	// LaterSigners names the signers with other keys, in order, if Integrity is SignedAgain.
+	LaterSigners []string `json:"laterSigners,omitzero"`
+
+	// Expired and NotYetValid compare the file's own dates with the present time. Both are false
+	// unless IsSigned, because otherwise anybody may have written those dates.
+	Expired     bool `json:"expired,omitzero"`
+	NotYetValid bool `json:"notYetValid,omitzero"`
+
+	// WeakAlgorithm reports a key or digest that no trust list can accept, such as RSA-1024.
+	WeakAlgorithm bool `json:"weakAlgorithm,omitzero"`
+	// CertificateNotInForce reports that SignedAt is outside the certificate's validity period.
+	CertificateNotInForce bool `json:"certificateNotInForce,omitzero"`
+	// Chain is present if roots were given and IsSigned. It concerns only the first signer.
+	Chain *Chain `json:"chain,omitzero"`
+}
+
+// IsSigned reports whether signatures that verify cover the whole content.
+func (r *Report) IsSigned() bool { return r.Integrity == Intact || r.Integrity == SignedAgain }
+
+// Inspect returns the verdict of verdict.JudgeAlone and a report. parsed and readErr are the results
+// of formats.ReadAs, and roots may be nil. The report is nil unless the input is a sealed file with
+// a readable signature. Inspect is safe for concurrent use.
+func Inspect(parsed *credential.Credential, readErr error, in verdict.Input, roots *Roots) (*verdict.Verdict, *Report) {
+	v := verdict.JudgeAlone(parsed, readErr, in)
+	if v.Credential == nil || parsed.Sealed == nil {
+		return v, nil
+	}
+
+	signer := parsed.Signer
+	signedAt := v.Credential.Issued
+	report := &Report{
+		Integrity:     Unconfirmed,
+		Signer:        nameOf(signer),
+		SignedAt:      signedAt,
+		WeakAlgorithm: parsed.Unchecked,
+		CertificateNotInForce: !parsed.Issued.IsZero() &&
+			!credential.WithinZoneError(parsed.Issued, signer.NotBefore, signer.NotAfter),
+	}
+
+	switch {
+	case v.Result == verdict.Invalid:
+		report.Integrity = Altered
+	case verifies(parsed, v):
+		report.LaterSigners = laterSigners(parsed, in)
+		if len(report.LaterSigners) > 0 {
+			report.Integrity = SignedAgain
+		} else if coversEverything(v) {
+			report.Integrity = Intact
+		}
+	}
+
+	if !report.IsSigned() {
+		return v, report
+	}
+
+	report.Expired = !v.Credential.Expires.IsZero() && in.Now > v.Credential.Expires
+	report.NotYetValid = in.Now < v.Credential.NotBefore
+	if roots != nil {
+		report.Chain = roots.check(parsed, in)
+	}
+
+	return v, report
+}
+
+// Problems returns the reasons of v that tell the user more than the report does. v must be the
+// verdict that Inspect returned with the report.
+func (r *Report) Problems(v *verdict.Verdict) []verdict.Reason {
+	return slices.DeleteFunc(slices.Clone(v.Reasons), func(reason verdict.Reason) bool {
+		isAboutLaterSigner := isAboutCoverage(reason) || reason.Finding == verdict.LaterSignature
+		return reason.Finding == verdict.NoListAsked || (r.Integrity == SignedAgain && isAboutLaterSigner)
+	})
+}
+
+// isAboutCoverage reports whether a reason only says that a signature leaves content uncovered.
+func isAboutCoverage(reason verdict.Reason) bool {
+	return reason.Finding == verdict.ChangedAfterSealing ||
+		reason.Finding == verdict.ContentAppended ||
+		reason.Finding == verdict.ContentNotCovered
+}
+
+func coversEverything(v *verdict.Verdict) bool {
+	return !slices.ContainsFunc(v.Reasons, isAboutCoverage)
+}
+
+// verifies reports whether the signature of c verifies over the content that it covers. v is the
+// verdict on c.
+func verifies(c *credential.Credential, v *verdict.Verdict) bool {
+	withoutCoverage := *v
+	withoutCoverage.Reasons = slices.DeleteFunc(slices.Clone(v.Reasons), isAboutCoverage)
+	return !c.Unchecked && v.Result != verdict.Invalid && withoutCoverage.MatchesOwnSignature()
+}
+
+// laterSigners names those who signed after the first signer's last signature, if one of their
+// signatures covers the whole file. Anybody can put a name into a file, so a signature that does
+// not verify names nobody.
+func laterSigners(first *credential.Credential, in verdict.Input) []string {
+	var names []string
+	isCovered := false
+	first.Extend(func(next *credential.Credential) bool {
+		single := *next
+		single.Later = nil
+		v := verdict.JudgeAlone(&single, nil, in)
+		if !verifies(&single, v) {
+			return false
+		}
+
+		isCovered = coversEverything(v)
+		if next.Signer.KeyID() == first.Signer.KeyID() {
+			names = nil
+		} else if name := nameOf(next.Signer); !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+
+		return true
+	})
+	if !isCovered {
+		return nil
+	}
+
+	return names
+}
+
+func nameOf(c *certs.Certificate) string { return printableName(c.DisplayName()) }
+
+func printableName(name string) string {
+	const maxRunes = 64
+	runes := []rune(i18n.Printable(name))
+	return string(runes[:min(len(runes), maxRunes)])
+}

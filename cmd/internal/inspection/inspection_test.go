@@ -1,0 +1,121 @@
+package inspection
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+func signedPDF(t *testing.T, signers ...ofdtest.Holder) []byte {
+	file := pdftest.Document()
+	for _, signer := range signers {
+		file = pdftest.Seal(t, file, pdftest.Signing{Value: ofdtest.Value{Signer: signer}})
+	}
+
+	return file.Data
+}
+
+func TestIntegrity(t *testing.T) {
+	a := ofdtest.NewAuthority(t, "")
+	other := ofdtest.Root(t, "Other")
+	impostor := ofdtest.Holder{Certificate: other.Certificate, Key: a.Maker.Key}
+	licence := a.Specimen(t)
+	extended := licence.With("Doc_0/Pages/Page_1/Content.xml", []byte("<a/>"))
+	byOther := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: other}}
+	for _, row := range []struct {
+		name string
+		file []byte
+		want Integrity
+	}{
+		{"PDF", signedPDF(t, a.Signer), Intact},
+		{"signed twice with one key", signedPDF(t, a.Signer, a.Signer), Intact},
+		{"the first signer signs last", signedPDF(t, a.Signer, other, a.Signer), Intact},
+		{"signed again", signedPDF(t, a.Signer, other), SignedAgain},
+		{"forged later signature", signedPDF(t, a.Signer, impostor), Unconfirmed},
+		{"forged first signature", signedPDF(t, impostor, a.Signer), Altered},
+		{"bytes after the only signature", append(signedPDF(t, a.Signer), "more"...), Unconfirmed},
+		{"bytes after a later signature", append(signedPDF(t, a.Signer, other), "more"...), Unconfirmed},
+		{"altered PDF", pdftest.Alter(signedPDF(t, a.Signer, other)), Altered},
+		{"OFD", licence.Zip(t), Intact},
+		{"altered OFD", licence.With(ofdbuild.PageFile, []byte("<a/>")).Zip(t), Altered},
+		{"unsigned page", extended.Zip(t), Unconfirmed},
+		{"page of a later signer", extended.Sign(t, byOther).Zip(t), SignedAgain},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			parsed, err := formats.Read(string(row.file), nil)
+			v, report := Inspect(parsed, err, verdict.Input{Now: ofdtest.Now}, nil)
+			namesOther := slices.Equal(report.LaterSigners, []string{"Other"})
+			if report.Integrity != row.want || namesOther != (row.want == SignedAgain) {
+				t.Errorf("Inspect = %+v, want %s", report, row.want)
+			}
+
+			isAlarm := func(r verdict.Reason) bool { return r.Outcome != verdict.Passed }
+			if problems := report.Problems(v); slices.ContainsFunc(problems, isAlarm) == report.IsSigned() {
+				t.Errorf("Problems = %v for a file that is %s", problems, report.Integrity)
+			}
+		})
+	}
+}
+
+func TestChain(t *testing.T) {
+	root := ofdtest.Root(t, "Root")
+	issue := func(by ofdtest.Holder, name string, from, until trust.Time) ofdtest.Holder {
+		return by.Issue(t, certs.Template{CommonName: name, CA: name == "CA", NotBefore: from, NotAfter: until})
+	}
+
+	ca := issue(root, "CA", ofdtest.Begin, ofdtest.End)
+	lateCA := issue(root, "CA", ofdtest.Now, ofdtest.End)
+	expiredCA := issue(root, "CA", ofdtest.Begin, ofdtest.Begin+1)
+	namesake := ofdtest.Root(t, "Root")
+	below := func(by ofdtest.Holder) ofdtest.Holder { return issue(by, "Signer", ofdtest.Begin, ofdtest.End) }
+
+	type holders = []ofdtest.Holder
+	for _, row := range []struct {
+		name           string
+		signer         ofdtest.Holder
+		given, carried holders
+		want           bool
+	}{
+		{"given intermediate", below(ca), holders{ca, root}, nil, true},
+		{"carried intermediate", below(ca), holders{root}, holders{ca}, true},
+		{"missing intermediate", below(ca), holders{root}, nil, false},
+		{"an intermediate is not a root", below(ca), holders{ca, namesake}, nil, false},
+		{"a carried root confirms nothing", below(namesake), holders{root}, holders{namesake}, false},
+		{"self-signed signer", namesake, holders{root}, nil, false},
+		{"CA certified after signing", below(lateCA), holders{lateCA, root}, nil, true},
+		{"CA expired before signing", below(expiredCA), holders{expiredCA, root}, nil, false},
+		{"signer expired since", issue(root, "Signer", ofdtest.Begin, ofdtest.Signed+1), holders{root}, nil, true},
+		{"signer certified after signing", issue(root, "Signer", ofdtest.Now, ofdtest.End), holders{root}, nil, false},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			var given []*certs.Certificate
+			for _, h := range row.given {
+				given = append(given, h.Certificate)
+			}
+
+			parsed := trusttest.Must(formats.Read(string(signedPDF(t, row.signer)), nil))
+			for _, h := range row.carried {
+				parsed.Chain = append(parsed.Chain, h.Certificate.Raw)
+			}
+
+			roots, _ := NewRoots(given)
+			v, report := Inspect(parsed, nil, verdict.Input{Now: ofdtest.Now}, roots)
+			chain := report.Chain
+			if chain.Confirmed != row.want || (row.want && chain.RootDigest != root.Certificate.Digest()) {
+				t.Errorf("chain = %+v, want confirmed = %t", chain, row.want)
+			}
+
+			if v.Result != verdict.Indeterminate {
+				t.Errorf("result = %s, want indeterminate", v.Result)
+			}
+		})
+	}
+}

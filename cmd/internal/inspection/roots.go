@@ -1,0 +1,86 @@
+package inspection
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// Roots are the certificates against which a user wants signers checked. They are immutable.
+type Roots struct {
+	roots, intermediates []*certs.Certificate
+}
+
+// NewRoots trusts the self-signed certificates, and uses the others only as intermediates. ok is
+// false if none is self-signed.
+func NewRoots(certificates []*certs.Certificate) (_ *Roots, ok bool) {
+	r := new(Roots)
+	for _, c := range certificates {
+		if isSelfSigned(c) {
+			r.roots = append(r.roots, c)
+		} else {
+			r.intermediates = append(r.intermediates, c)
+		}
+	}
+
+	return r, len(r.roots) > 0
+}
+
+// isSelfSigned also accepts an algorithm that cannot be checked. Old roots signed themselves with
+// SHA-1, and the trust in a root does not come from that signature.
+func isSelfSigned(c *certs.Certificate) bool {
+	return c.Subject() == c.Issuer() && (c.VerifiesUnder(c) || errors.Is(c.SignatureError(), certs.ErrAlgorithm))
+}
+
+// A Chain is the result of the search for a path from a signer's certificate to one of the Roots.
+type Chain struct {
+	// Confirmed reports that there is a path, and that it was in force at the signing time.
+	Confirmed bool `json:"confirmed"`
+	// Root and RootDigest are the name and the SM3 fingerprint of the root that was reached. If
+	// they are present without Confirmed, a certificate of the path was not in force.
+	Root       string       `json:"root,omitzero"`
+	RootDigest trust.Digest `json:"rootDigest,omitzero"`
+	// MissingIssuer names the CA at which the path ends, if no trusted root certifies that CA.
+	MissingIssuer string `json:"missingIssuer,omitzero"`
+}
+
+// check looks for a path from the signer of c. The certificates that c carries serve only as
+// intermediates, even if they are self-signed.
+func (r *Roots) check(c *credential.Credential, in verdict.Input) *Chain {
+	intermediates := slices.Clone(r.intermediates)
+	for _, der := range c.Chain[1:] {
+		if carried, err := certs.Parse(der); err == nil {
+			intermediates = append(intermediates, carried)
+		}
+	}
+
+	pool := certs.NewPool(r.roots, intermediates)
+	path, err := pool.Path(c.Signer, certs.PathOptions{}, in.Budget)
+	if err != nil {
+		if top := pool.Top(c.Signer); top != nil {
+			return &Chain{MissingIssuer: printableName(top.IssuerText)}
+		}
+
+		return new(Chain)
+	}
+
+	// As in rule V5, a root may have certified the CA only after the signing time.
+	signedAt := cmp.Or(c.Issued, in.Now)
+	hadExpired := func(certificate *certs.Certificate) bool { return certificate.NotAfter < signedAt }
+	pathInForce, err := pool.Path(c.Signer, certs.PathOptions{Avoid: hadExpired}, in.Budget)
+	if err == nil {
+		path = pathInForce
+	}
+
+	root := path[len(path)-1]
+	return &Chain{
+		Confirmed:  err == nil && c.Signer.InForce(signedAt),
+		Root:       nameOf(root),
+		RootDigest: root.Digest(),
+	}
+}
