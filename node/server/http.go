@@ -34,11 +34,16 @@ func (s *Server) openHTTP(complete func(*route.Config, *httpapi.Config)) {
 		common.Audit = s.Audit
 	}
 
+	pages := console.NewWithBuilder(os.Getenv(console.BuilderVariable))
+	if os.Getenv(console.NoticeVariable) != "" {
+		pages.AddDemoNotice()
+	}
+
 	c := httpapi.Config{
 		Tokens:  s.Tokens,
 		Logger:  s.Log,
 		TLCP:    s.APITLCP(),
-		Console: console.NewWithBuilder(os.Getenv(console.BuilderVariable)),
+		Console: pages,
 		Proxies: s.Config.API.Proxies(),
 	}
 	if s.https != nil {

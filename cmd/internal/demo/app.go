@@ -49,8 +49,14 @@ func (s *story) openPhone(ctx context.Context) (*phone.Server, error) {
 		Platform:   app{v},
 		NewLicence: v.newLicence,
 		Desks: []phone.Desk{
-			{Name: "authority", Node: guangdong, Page: "issue.html", Token: v.home.sealer.token, Guided: true},
-			{Name: "counter", Node: zhejiang, Guided: true},
+			{
+				Name:  "authority",
+				Node:  guangdong,
+				Page:  "issue.html",
+				Token: v.home.sealer.token,
+				Guide: phone.SpecimenGuide,
+			},
+			{Name: "counter", Node: zhejiang, Guide: phone.SpecimenGuide},
 			{Name: "operator", Node: shanghai, Page: "operate.html", Token: operator.Token},
 			{Name: "coordinator", Node: shanghai, Page: "country.html"},
 		},

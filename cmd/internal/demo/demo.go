@@ -6,7 +6,7 @@
 // runs each node as a process of its own. All files are in one temporary directory and all ports
 // are free ones on loopback, so several demos can run at once. With Options.Serve it keeps running,
 // and package phone plays the holder's phone. Options.GM adds what the cryptography assessment
-// (密评) requires.
+// (密评) requires. RunOnFiles replaces the story with the user's own files.
 package demo
 
 import (

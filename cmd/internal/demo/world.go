@@ -80,9 +80,9 @@ type issuer struct {
 	copyMaker   *issuer // the store's key for copies of its licences; may be nil
 }
 
-// create creates the coordinator and the provinces with their keys and authorities. The nodes will
-// be processes of binary, if it is set.
-func (w *world) create(ctx context.Context, dir, binary string, nodes int) (err error) {
+// createProvinces creates the coordinator and the provinces with their keys. The nodes will be
+// processes of binary, if it is set.
+func (w *world) createProvinces(ctx context.Context, dir, binary string, nodes int) error {
 	national, err := w.newVault(ctx, dir, "national")
 	if err != nil {
 		return err
@@ -120,8 +120,19 @@ func (w *world) create(ctx context.Context, dir, binary string, nodes int) (err 
 		if m.Province, err = w.coordinator.CreateProvince(cluster.Dir, m.own.protector, c.code, nodes); err != nil {
 			return err
 		}
+	}
 
-		if m.authority, err = w.createIssuer(m, 0, "issuer-1", c.name); err != nil {
+	return nil
+}
+
+// create is createProvinces with the authorities of the story.
+func (w *world) create(ctx context.Context, dir, binary string, nodes int) (err error) {
+	if err := w.createProvinces(ctx, dir, binary, nodes); err != nil {
+		return err
+	}
+
+	for i, m := range w.members {
+		if m.authority, err = w.createIssuer(m, 0, "issuer-1", cast[i].name); err != nil {
 			return err
 		}
 	}

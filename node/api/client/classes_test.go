@@ -23,7 +23,7 @@ import (
 var classes = map[string]string{
 	"any address, repeated": "Verify VerifyBatch CheckReceipt Status StatusAt",
 	"any node, repeated": "VerifyAs ShowPage LookupStatus Uses OwnBatches SubjectKeys Proposals Proposal CRLs Profile Preview Consents " +
-		"Page List Find History FileHistory LookupRanges CountryChanges CredentialTypes Settings " + // reads
+		"Page List Find History FileHistory DraftAffirmation LookupRanges CountryChanges CredentialTypes Settings " + // reads
 		"PushBatch PushPublished PushEvents PushEventsOnce PushEventsPublished PushNumbered ImportCRL PublishNational PublishList FetchCRLs PushHeartbeat " +
 		"PublishListUntilCounted PushSignedHeartbeat Propose File Decide DecideConsent PublishSettings RemoveAccess", // writes that count once
 	"any node, only if unsent": "Query CheckIdentity HolderCode NewJoinToken Join ChangeMember Import",

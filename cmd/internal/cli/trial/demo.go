@@ -17,8 +17,8 @@ func DemoCommand() *cobra.Command {
 	var serve, table, lines, gm bool
 	var keep string
 	c := cli.Command(
-		"demo",
-		cobra.NoArgs,
+		"demo [FILE | FOLDER]…",
+		cobra.ArbitraryArgs,
 		"Run three provinces of three nodes each, and issue, verify and revoke credentials",
 	)
 	c.Long = `Starts a national coordinator (2 of 3 keys) and three provinces: Shanghai 310000, Zhejiang 330000 and Guangdong 440000.
@@ -26,7 +26,9 @@ Each province is a cluster of three processes with separate data directories, co
 Guangdong also runs a licence store, for a citizen who needs a copy at a counter in Shanghai.
 It tells a short story. The exit code is 1 if a verdict is unexpected.
 The licences are specimens, and a page on loopback plays the holder's phone.
-All files are in one temporary directory, which is removed at the end.`
+All files are in one temporary directory, which is removed at the end.
+Given your own sealed files, it instead enrols their signers in Guangdong, affirms the intact files, and verifies each in Zhejiang.
+It then trusts whoever signed them, so "valid" proves nothing about them. The files are not changed, kept or sent beyond this machine.`
 	c.Flags().BoolVar(
 		&serve,
 		"serve",
@@ -52,7 +54,7 @@ All files are in one temporary directory, which is removed at the end.`
 		false,
 		"use TLCP, key servers, certificates, and signed and encrypted files; then tamper with the files",
 	)
-	return cli.Does(c, func([]string) error {
+	return cli.Does(c, func(paths []string) error {
 		binary, err := os.Executable()
 		if err != nil {
 			return fmt.Errorf("finding this program: %w", err)
@@ -61,6 +63,21 @@ All files are in one temporary directory, which is removed at the end.`
 		lines = lines || cli.WantsJSON(c)
 		if !c.Flags().Changed("serve") {
 			serve = !lines && term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stdout.Fd()))
+		}
+
+		if len(paths) > 0 {
+			if gm || table || keep != "" {
+				return errors.New("--gm, --table and --documents cannot be combined with your own files")
+			}
+
+			return demo.RunOnFiles(c.Context(), demo.FilesOptions{
+				Binary:   binary,
+				Paths:    paths,
+				JSON:     lines,
+				Serve:    serve,
+				Out:      cli.Stdout(c),
+				Progress: cli.NewProgress(c),
+			})
 		}
 
 		form := demo.Short

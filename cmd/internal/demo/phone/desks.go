@@ -17,12 +17,18 @@ import (
 // replace the clerk's, and be sent to every other server on localhost. So a reverse proxy serves
 // each desk below the secret path, and restricts the cookie to that desk.
 type Desk struct {
-	Name   string // the link is NAME/enter
-	Node   string // base URL, plain HTTP
-	Page   string // below console.Path; "" is the check page
-	Token  string // signs the visitor in, unless it is empty; the browser never receives it
-	Guided bool   // the page gets guide.js, which opens the licence to revoke
+	Name  string // the link is NAME/enter
+	Node  string // base URL, plain HTTP
+	Page  string // below console.Path; "" is the check page
+	Token string // signs the visitor in, unless it is empty; the browser never receives it
+	Guide string // the script that the page gets, which opens the file to revoke; may be empty
 }
+
+// The values of Desk.Guide.
+const (
+	SpecimenGuide = "guide-specimen.js" // for Open
+	FilesGuide    = "guide-files.js"    // for OpenFiles
+)
 
 // A deskProxy serves one Desk.
 type deskProxy struct {
@@ -46,13 +52,13 @@ func (d Desk) mount(mux *http.ServeMux, base string) error {
 		mux.Handle("GET "+p.path+"/enter", p.proxy(p.signIn, p.redirectToPage))
 	}
 
-	if d.Guided {
+	if d.Guide != "" {
 		pattern := "GET " + p.page()
 		if d.Page == "" {
 			pattern += "{$}" // not the files below it
 		}
 
-		mux.Handle(pattern, p.proxy(p.fetchPage, addGuide))
+		mux.Handle(pattern, p.proxy(p.fetchPage, p.addGuide))
 	}
 
 	return nil
@@ -112,7 +118,7 @@ func (p deskProxy) fetchPage(r *httputil.ProxyRequest) {
 	clear(r.Out.Header)
 }
 
-func addGuide(response *http.Response) error {
+func (p deskProxy) addGuide(response *http.Response) error {
 	defer response.Body.Close()
 
 	page, err := io.ReadAll(response.Body)
@@ -120,7 +126,8 @@ func addGuide(response *http.Response) error {
 		return err
 	}
 
-	const guide = `<link rel="stylesheet" href="../../guide.css"><script type="module" src="../../guide.js"></script>`
+	guide := `<link rel="stylesheet" href="../../guide.css">` +
+		`<script type="module" src="../../` + p.Guide + `"></script>`
 	page = bytes.Replace(page, []byte("</head>"), []byte(guide+"</head>"), 1)
 	response.Body = io.NopCloser(bytes.NewReader(page))
 	response.Header.Set("Content-Length", strconv.Itoa(len(page)))

@@ -1,6 +1,7 @@
 // Package phone serves the demo's stand-in for a citizen's app. The page shows a short-lived QR
 // code, and lets the holder agree to a request for a copy or refuse it. Because a newcomer plays
 // every role, it also offers the sample files, the clerk's token, and a [Desk] for each other role.
+// A demo on the user's own files has only the desks: see [OpenFiles].
 //
 // A real app authenticates the holder. This page does not, so it listens on loopback only, below a
 // random path that other users and other sites cannot guess. No node serves it.
@@ -86,25 +87,33 @@ type Server struct {
 
 // Open serves the page on a free port of 127.0.0.1.
 func Open(c Config) (*Server, error) {
+	s := &Server{config: c}
+	if err := s.listen(s.routes(), c.Desks); err != nil {
+		return nil, err
+	}
+
+	return s, nil
+}
+
+// listen serves the routes and the desks below a secret path, and sets s.URL.
+func (s *Server) listen(routes http.Handler, desks []Desk) error {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return nil, fmt.Errorf("serving the holder's phone: %w", err)
+		return fmt.Errorf("serving the demo's pages: %w", err)
 	}
 
 	const secretLength = 16 // 80 bits
 	base := "/" + strings.ToLower(rand.Text()[:secretLength])
-	s := &Server{
-		URL:    fmt.Sprintf("http://localhost:%d%s/", listener.Addr().(*net.TCPAddr).Port, base),
-		config: c,
-		done:   make(chan struct{}),
-	}
+	s.URL = fmt.Sprintf("http://localhost:%d%s/", listener.Addr().(*net.TCPAddr).Port, base)
+	s.done = make(chan struct{})
+
 	mux := http.NewServeMux()
 	mux.Handle("GET "+console.Path, console.New()) // the page uses its style sheet and modules
-	mux.Handle(base+"/", http.StripPrefix(base, s.routes()))
-	for _, desk := range c.Desks {
+	mux.Handle(base+"/", http.StripPrefix(base, withPrivacyHeaders(routes)))
+	for _, desk := range desks {
 		if err := desk.mount(mux, base); err != nil {
 			_ = listener.Close()
-			return nil, fmt.Errorf("serving the holder's phone: %w", err)
+			return fmt.Errorf("serving the demo's pages: %w", err)
 		}
 	}
 
@@ -115,7 +124,7 @@ func Open(c Config) (*Server, error) {
 		_ = s.http.Serve(listener) // it ends with Close
 	}()
 
-	return s, nil
+	return nil
 }
 
 // Close stops the server and its connections.
@@ -146,11 +155,15 @@ func (s *Server) routes() http.Handler {
 		})
 	}
 
+	return mux
+}
+
+func withPrivacyHeaders(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Security-Policy", console.Policy)
 		w.Header().Set("Referrer-Policy", "no-referrer")
 		w.Header().Set("Cache-Control", "no-store")
-		mux.ServeHTTP(w, r)
+		next.ServeHTTP(w, r)
 	})
 }
 

@@ -3,7 +3,6 @@
 
 import { $, button, fill, h } from "/console/lib/dom.js";
 import { t } from "/console/lib/text.js";
-import { call } from "./call.js";
 
 const atAuthority = {
   text: t(
@@ -11,7 +10,6 @@ const atAuthority = {
     "You are the authority in Guangdong. Press “Revoke, cancel or rescind” below and confirm. Then check the licence in Zhejiang."
   ),
   label: t("到浙江核验", "Check it in Zhejiang"),
-  next: "counter",
 };
 
 const atCounter = {
@@ -20,21 +18,13 @@ const atCounter = {
     "You are a clerk in Zhejiang, and were given the same file. Zhejiang's own node checks it below."
   ),
   label: t("回到签发机关", "Back to the authority"),
-  next: "authority",
 };
 
-const enter = (desk) => location.assign(`../../${desk}/enter`);
+/** Whether this is the authority's page rather than the counter. */
+export const isAuthority = location.pathname.endsWith("issue.html");
 
-function startAgain() {
-  sessionStorage.removeItem("licence");
-  enter("authority");
-}
-
-// Each tab has a licence of its own, and keeps it from page to page.
-async function licenceFile() {
-  sessionStorage.licence ??= await call("POST", "../../licences");
-  return new File([Uint8Array.from(atob(sessionStorage.licence), (c) => c.charCodeAt(0))], "title.ofd");
-}
+/** Opens a desk, signed in. */
+export const enter = (desk) => location.assign(`../../${desk}/enter`);
 
 // Chooses the file as a user would. The authority's page creates its input after it has loaded.
 function choose(file) {
@@ -50,20 +40,26 @@ function choose(file) {
   input.dispatchEvent(new Event("change"));
 }
 
-const { text, label, next } = location.pathname.endsWith("issue.html") ? atAuthority : atCounter;
-const buttons = h("div.buttons");
-$("#main").before(
-  h(
-    "aside.demo-guide.noprint",
-    { "aria-label": t("演示", "Demo") },
-    h("div.page", h("p", h("b", t("演示：", "Demo: ")), text), buttons, h("div", { id: "problem" }))
-  )
-);
+/**
+ * Adds the instructions, and opens the file that load resolves to: { name, base64, authorityDesk,
+ * controls }. The controls let the user take a different file.
+ */
+export function showGuide(load) {
+  const { text, label } = isAuthority ? atAuthority : atCounter;
+  const buttons = h("div.buttons");
+  $("#main").before(
+    h(
+      "aside.demo-guide.noprint",
+      { "aria-label": t("演示", "Demo") },
+      h("div.page", h("p", h("b", t("演示：", "Demo: ")), text), buttons, h("div", { id: "problem" }))
+    )
+  );
 
-licenceFile().then(
-  (file) => {
-    fill(buttons, button(label, () => enter(next)), button(t("换一份新证照", "Take a new licence"), startAgain));
-    choose(file);
-  },
-  () => {} // call has shown the failure.
-);
+  load().then(
+    ({ name, base64, authorityDesk, controls }) => {
+      fill(buttons, button(label, () => enter(isAuthority ? "counter" : authorityDesk)), controls);
+      choose(new File([Uint8Array.from(atob(base64), (c) => c.charCodeAt(0))], name));
+    },
+    () => {} // The request has shown its failure.
+  );
+}

@@ -1,0 +1,183 @@
+package demo
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/demo/phone"
+	"github.com/hutong-project/hutong/federation/delay"
+	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/server/console"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A fileLine is one line of the JSON output of RunOnFiles.
+type fileLine struct {
+	Step     string           `json:"step"` // "file", or "console" for the link
+	File     string           `json:"file,omitzero"`
+	Verdict  *verdict.Verdict `json:"verdict,omitzero"`
+	Obstacle string           `json:"obstacle,omitzero"` // why the file was not enrolled or affirmed
+	Error    string           `json:"error,omitzero"`    // why it has no verdict
+	URL      string           `json:"url,omitzero"`
+	Notice   string           `json:"notice"`
+}
+
+// printf prints text for people, unless the output is JSON.
+func (d *filesDemo) printf(format string, args ...any) {
+	if !d.options.JSON {
+		d.options.Out.Printf(format, args...)
+	}
+}
+
+func (d *filesDemo) printJSON(line fileLine) error {
+	line.Notice = console.DemoNoticeEN
+	return json.NewEncoder(d.options.Out.Out).Encode(line)
+}
+
+func (d *filesDemo) printFilesAsJSON() error {
+	for _, f := range d.files {
+		line := fileLine{Step: "file", File: i18n.Printable(f.path), Verdict: f.verdict, Obstacle: f.obstacle.String()}
+		if f.verifyErr != nil {
+			line.Error = cli.Message(f.verifyErr)
+		}
+
+		if err := d.printJSON(line); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+func (d *filesDemo) newFileList() *cli.FileList {
+	var names []string
+	for _, f := range d.files {
+		names = append(names, f.path)
+	}
+
+	return cli.NewFileList(d.options.Out, names)
+}
+
+// printObstacles says why none of the files can be enrolled.
+func (d *filesDemo) printObstacles() error {
+	if d.options.JSON {
+		return d.printFilesAsJSON()
+	}
+
+	lines := d.newFileList()
+	for _, f := range d.files {
+		lines.AddError(f.path, f.obstacle.String())
+	}
+
+	return nil
+}
+
+func (d *filesDemo) printResults() error {
+	if d.options.JSON {
+		return d.printFilesAsJSON()
+	}
+
+	out := d.options.Out
+	out.Printf("Guangdong enrolled the signers and affirmed the intact files. Zhejiang says:\n\n")
+	lines := d.newFileList()
+	for _, f := range d.files {
+		if f.verifyErr != nil {
+			lines.AddError(f.path, cli.Message(f.verifyErr))
+		} else {
+			lines.Add(cli.ResultWord(f.verdict.Result), f.path, f.details(out.Language)...)
+		}
+	}
+
+	lines.PrintSummary()
+	cli.Indented(out, 0, "%s", out.Text(console.DemoNoticeEN))
+	return nil
+}
+
+func (f *userFile) isValid() bool { return f.verdict != nil && f.verdict.Result == verdict.Valid }
+
+// details explains the verdict: what the demo assumed about a valid file, or why a file failed.
+func (f *userFile) details(l i18n.Language) []string {
+	v := f.verdict
+	if !f.isValid() {
+		// "The issuer is not enrolled" would leave the user wondering why.
+		followsFromObstacle := v.Claimed != nil || v.Has(verdict.FileStatusNotStated) || v.Has(verdict.SealUndecided)
+		if v.Result == verdict.Indeterminate && followsFromObstacle && f.obstacle.Format != "" {
+			return []string{l.Sprintf("%s: %s", v.Reasons[0].Code, f.obstacle)}
+		}
+
+		return []string{cli.ReasonText(l, v.Reasons[0])}
+	}
+
+	details := []string{v.Issuer.Name}
+	for i, signer := range f.signers.All {
+		if i > 0 && signer.Role == list.RoleIssuer {
+			name := anchorName(signer.Certificate)
+			details = append(details, l.Sprintf("also signed by %q, who may have changed the content", name))
+		}
+	}
+
+	if v.Credential.Expires.IsZero() {
+		details = append(details, l.Text("assumed not to expire"))
+	}
+
+	return details
+}
+
+// serve prints the link to the authority's page, and waits until ctx is done or a node exits.
+func (d *filesDemo) serve(ctx context.Context) error {
+	files := d.revocableFiles()
+	if len(files) == 0 {
+		d.printf("\nNo file could be affirmed, so there is nothing to revoke.\n")
+		return nil
+	}
+
+	if !d.options.Serve {
+		d.printf("\nTo revoke a file in a browser, add --serve.\n")
+		return nil
+	}
+
+	home := d.members[filesHome].counter(ctx).Base()
+	counter := d.members[filesCounter].cluster.Nodes[0].Client.Base()
+	desks := []phone.Desk{{Name: "counter", Node: counter, Guide: phone.FilesGuide}}
+	for code, token := range d.tokens {
+		desk := phone.Desk{Name: code, Node: home, Page: "issue.html", Token: token, Guide: phone.FilesGuide}
+		desks = append(desks, desk)
+	}
+
+	server, err := phone.OpenFiles(files, desks)
+	if err != nil {
+		return err
+	}
+	defer server.Close()
+
+	link := server.URL + "?lang=" + string(d.options.Out.Language)
+	d.printf("\nNow revoke a file, and see Zhejiang reject it. Ctrl-C stops the demo.\n  %s\n", link)
+	if d.options.JSON {
+		err = d.printJSON(fileLine{Step: "console", URL: link})
+	}
+
+	for err == nil && delay.Sleep(ctx, time.Second) == nil {
+		err = d.Exited()
+	}
+
+	return err
+}
+
+// revocableFiles returns the affirmed files, starting with the valid ones.
+func (d *filesDemo) revocableFiles() []phone.File {
+	var valid, others []phone.File
+	for _, f := range d.files {
+		file := phone.File{Name: i18n.Printable(f.path), Path: f.path, Desk: f.authority}
+		if f.isAffirmed && f.isValid() {
+			valid = append(valid, file)
+		} else if f.isAffirmed {
+			others = append(others, file)
+		}
+	}
+
+	return slices.Concat(valid, others)
+}

@@ -1,0 +1,43 @@
+package phone
+
+import (
+	"io/fs"
+	"net/http"
+	"os"
+	"strconv"
+)
+
+// A File is one of the user's own files, which the user can revoke at its authority's desk.
+type File struct {
+	Name string `json:"name"`
+	Desk string `json:"desk"` // the name of that desk
+	Path string `json:"-"`    // read for each request; the server keeps no copy
+}
+
+// OpenFiles is Open for a demo on the user's own files, which has no phone. The server's URL leads
+// to the desk of the first file. files must not be empty, and one desk must be named "counter".
+func OpenFiles(files []File, desks []Desk) (*Server, error) {
+	pages, _ := fs.Sub(static, "static") // the name is valid
+	mux := http.NewServeMux()
+	mux.Handle("GET /", http.FileServerFS(pages))
+	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
+		http.ServeFileFS(w, r, pages, "files.html")
+	})
+
+	mux.Handle("GET /files", answer(func(*http.Request) (any, error) { return files, nil }))
+	mux.Handle("GET /files/{index}", answer(func(r *http.Request) (any, error) {
+		index, err := strconv.Atoi(r.PathValue("index"))
+		if err != nil || index < 0 || index >= len(files) {
+			return nil, fs.ErrNotExist
+		}
+
+		return os.ReadFile(files[index].Path)
+	}))
+
+	s := new(Server)
+	if err := s.listen(mux, desks); err != nil {
+		return nil, err
+	}
+
+	return s, nil
+}

@@ -1,0 +1,21 @@
+// The guide of the plain demo. Each tab has a specimen of its own, and keeps it from page to page.
+
+import { button } from "/console/lib/dom.js";
+import { t } from "/console/lib/text.js";
+import { call } from "./call.js";
+import { enter, showGuide } from "./guide.js";
+
+function startAgain() {
+  sessionStorage.removeItem("licence");
+  enter("authority");
+}
+
+showGuide(async () => {
+  sessionStorage.licence ??= await call("POST", "../../licences");
+  return {
+    name: "title.ofd",
+    base64: sessionStorage.licence,
+    authorityDesk: "authority",
+    controls: button(t("换一份新证照", "Take a new licence"), startAgain),
+  };
+});
