@@ -285,7 +285,7 @@ func revokeOpenFile(p *browsertest.Page, language i18n.Language, format string) 
 	p.Wait(`audit.focus("#confirm", "")`)
 	p.Keys(" ")
 	p.Eval(`document.querySelector("#main .button.final").click()`, nil)
-	p.WaitText("h1", text("全国已生效", "In force nationwide"))
+	p.WaitText("h1", text("全国已吊销", "Revoked nationwide"))
 
 	p.Press(text("到浙江核验", "Check it in Zhejiang"))
 	p.WaitText(".node", text("浙江", "Zhejiang"))
