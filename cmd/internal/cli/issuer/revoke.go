@@ -56,7 +56,7 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 	}
 
 	return withSender(c, func(s *sender, args []string) error {
-		if slices.ContainsFunc(args, isFolder) {
+		if slices.ContainsFunc(args, cli.IsFolder) {
 			return errors.New("only `hutong issuer affirm` takes a folder; name each file whose status changes")
 		}
 

@@ -70,11 +70,6 @@ func targetsOf(args []string) (all []*target) {
 	return all
 }
 
-func isFolder(path string) bool {
-	info, err := os.Stat(path)
-	return err == nil && info.IsDir()
-}
-
 // targetsBelow returns the PDF and OFD files at any depth of a folder, in alphabetical order. A
 // folder that cannot be read, or that has no such file, becomes a target with an err.
 func targetsBelow(folder string, notices i18n.Printer) (all []*target) {
