@@ -66,6 +66,14 @@ func describe(f *model.Fact) string {
 		text += fmt.Sprint(", supersedes ", f.Supersedes)
 	}
 
+	if f.Kind == model.Affirmation {
+		text += ", an affirmation"
+	}
+
+	if f.PassesTo != "" {
+		text += ", passes to " + f.PassesTo
+	}
+
 	if f.Corrects != nil {
 		text += ", corrects (" + describe(f.Corrects) + ")"
 	}
@@ -85,7 +93,8 @@ type draft struct {
 // draftEvent returns an event about some genuine licence whose cluster is running, or nil.
 func (w *world) draftEvent(keep func(*licence) bool) *draft {
 	l := w.someLicence(func(l *licence) bool {
-		return l.drafts < maxEvents && len(running(l.home().nodes)) > 0 && keep(l) && (l.shows == nil || w.linked(l))
+		isReachKnown := (l.shows == nil || w.linked(l)) && (!l.hasLicenceKey() || w.truth.IsCertain(l.truth))
+		return l.drafts < maxEvents && len(running(l.home().nodes)) > 0 && keep(l) && isReachKnown
 	})
 	if l == nil {
 		return nil
@@ -157,7 +166,7 @@ func (w *world) correction() bool {
 	}
 
 	d := w.draftEvent(func(l *licence) bool {
-		return l.shows == nil && slices.ContainsFunc(l.events, final)
+		return l.shows == nil && !l.hasLicenceKey() && slices.ContainsFunc(l.events, final)
 	})
 	if d == nil {
 		return false

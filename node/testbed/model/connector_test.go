@@ -35,7 +35,26 @@ type table struct {
 	read         map[*licence][]model.Row // the rows that passes may have read, in order
 	causes       map[*model.Fact]int64    // see model.World.FromTable
 	anchors      []list.Anchor            // of the trust list that the connector has read last
+
+	keysBySubject map[trust.Subject]string // the licence keys to which the connector has linked files
 }
+
+// openTable returns the table of a, which it creates if necessary.
+func (a *authority) openTable() *table {
+	if a.table == nil {
+		a.table = &table{
+			rows:          map[*licence]model.Row{},
+			seen:          map[*licence]bool{},
+			read:          map[*licence][]model.Row{},
+			causes:        map[*model.Fact]int64{},
+			keysBySubject: map[trust.Subject]string{},
+		}
+	}
+
+	return a.table
+}
+
+func (a *authority) connectorDir() string { return filepath.Join(a.home.dir, "sync-"+a.ID) }
 
 // names reports whether the connector can tell which licence the row of l is about. A file needs
 // its anchor for that, which a restored cluster may lack. The connector then reports the row, and
@@ -48,7 +67,7 @@ func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error)
 	for l, row := range t.rows {
 		r := rows.Row{Dated: true}
 		if l.truth.File {
-			r.Fields[rows.Licence] = l.truth.Licence
+			r.Fields[rows.Licence] = l.truth.Shows
 			r.Fields[rows.Path] = l.exportFile()
 		} else {
 			r.Fields[rows.Identifier] = l.identifier
@@ -142,25 +161,16 @@ func (w *world) changeTable(l *licence) {
 	w.touch(l)
 	l.tabled = true
 	a := l.authority()
-	if a.table == nil {
-		a.table = &table{
-			rows:   map[*licence]model.Row{},
-			seen:   map[*licence]bool{},
-			read:   map[*licence][]model.Row{},
-			causes: map[*model.Fact]int64{},
-		}
-	}
-
-	t := a.table
-	dir := filepath.Join(a.home.dir, "sync-"+a.ID)
+	t := a.openTable()
+	dir := a.connectorDir()
 	write := func(word string) {
 		if t.rows[l].Status == "valid" {
 			t.backup = maps.Clone(t.rows)
 		}
 
 		row := model.Row{Status: word, Changed: int64(now())}
-		if word == "valid" && !l.truth.File && l.file == nil {
-			row.Expires = pick(w, "end", []int64{0, 0, row.Changed - 5, row.Changed + 20, row.Changed + int64(year)})
+		if word == "valid" && l.file == nil {
+			row.Expires = w.someExpiry()
 		} else if word == "suspended" && w.chance("backdated", 60) {
 			row.Effective = row.Changed - 60
 		}
@@ -261,6 +271,11 @@ func (w *world) pass(a *authority, dir string) {
 				continue // a connector forgets an expired licence whose row is archived, and an officer may renew it
 			}
 
+			if _, has := t.rows[l]; !has && t.read[l.later] != nil {
+				continue // it follows the row of its later revision
+			}
+
+			w.checkFileRow(n, l, t.rows[l])
 			if !w.truth.Reflects(n.truth, l.truth, t.rows[l], int64(now())) {
 				w.failf("%s is valid after a complete pass, and its row is %+v", l, t.rows[l])
 			}
@@ -320,44 +335,15 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 	var wrong error
 	for i := range in.Events {
 		e := &in.Events[i]
-		named := where(t.licences, func(l *licence) bool {
-			return !l.truth.Forged && slices.Contains(l.subjects(l.home().subjectKeys), *e.Subject)
-		})
-		if len(named) == 0 || *e.Effective == statuslog.FirstEffective {
-			continue // a licence outside the table, or the event that only fixes a subject
+		about, f, err := t.stateEvent(e)
+		if f == nil {
+			continue
 		}
 
-		l := named[0]
-		f := model.Fact{
-			Kind:     model.Event,
-			Province: l.home().name(),
-			About:    l.truth.Licence,
-			Status:   e.Status,
-			Since:    int64(*e.Effective),
-			Expires:  int64(e.Expires),
-		}
-		about := l
-		if e.Kind == "affirmation" {
-			f.Kind = model.Affirmation
-			f.Expires = int64(must(statement.LoggedExpiry(e.Expires)))
-			f.Links = l.shows != nil
-			about = nil
-		}
-
-		t.notef("the connector states: %s", describe(&f))
-		row := t.by.table.rowOf(l, f.Status)
-		row.Later = l.lower != nil
-		causes := t.by.table.causes
-		wrong = errors.Join(wrong, t.truth.FromTable(f, row, causes))
-		l.drafts++
+		wrong = errors.Join(wrong, err)
 		licences = append(licences, about)
-		facts = append(facts, t.truth.State(f))
-		causes[facts[len(facts)-1]] = 0
-		if row.Status != "valid" { // a deleted row has no time
-			causes[facts[len(facts)-1]] = row.Changed
-		}
-
-		e.Reason = label(facts[len(facts)-1])
+		facts = append(facts, f)
+		e.Reason = label(f)
 		indexes = append(indexes, uint32(i))
 	}
 
@@ -383,6 +369,85 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 
 	return &http.Response{StatusCode: answer.status, Body: io.NopCloser(bytes.NewReader(answer.body))}, nil
+}
+
+// stateEvent tells the model about one event of a connector. It returns the licence whose status the
+// event changes, if any, and an error if the table does not justify the event. The fact is nil for a
+// licence outside the table, and for the event that only fixes a subject.
+func (t tap) stateEvent(e *api.Event) (about *licence, _ *model.Fact, wrong error) {
+	table := t.by.table
+	key, isKey := table.keysBySubject[*e.Subject]
+	named := where(t.licences, func(l *licence) bool {
+		return !l.truth.Forged && slices.Contains(l.subjects(l.home().subjectKeys), *e.Subject)
+	})
+	if (len(named) == 0 && !isKey) || *e.Effective == statuslog.FirstEffective {
+		return nil, nil, nil
+	}
+
+	f := model.Fact{
+		Kind:     model.Event,
+		Province: t.by.home.name(),
+		Status:   e.Status,
+		Since:    int64(*e.Effective),
+		Expires:  int64(e.Expires),
+	}
+	var row model.Row
+	switch {
+	case isKey:
+		f.About = key
+		wrong = t.checkKeyEvent(table, f)
+	case e.Kind == "affirmation":
+		l := named[0]
+		l.drafts++
+		f.Kind = model.Affirmation
+		f.About = l.truth.Licence
+		f.Expires = int64(must(statement.LoggedExpiry(e.Expires)))
+		f.Links = true // every row of a file has an identifier or a licence key
+		row, wrong = t.findCause(l, f)
+		if l.hasLicenceKey() && e.Licence != nil {
+			wrong = errors.Join(wrong, table.noteKeySubject(l.truth.Shows, *e.Licence))
+		}
+
+	default:
+		about = named[0]
+		about.drafts++
+		f.About = about.truth.Licence
+		row, wrong = t.findCause(about, f)
+	}
+
+	t.notef("the connector states: %s", describe(&f))
+	stated := t.truth.State(f)
+	table.causes[stated] = 0
+	if row.Status != "valid" { // a deleted row has no time
+		table.causes[stated] = row.Changed
+	}
+
+	return about, stated, wrong
+}
+
+// findCause returns the row that justifies f: that of l, or else that of its later revision.
+func (t tap) findCause(l *licence, f model.Fact) (model.Row, error) {
+	table := t.by.table
+	row := table.rowOf(l, f.Status)
+	row.Later = l.lower != nil
+	err := t.truth.FromTable(f, row, table.causes)
+
+	// Contradictory rows state no status. As with a deleted row, "other" ends when the defect does.
+	if laterRow, has := table.rows[l.later]; has && f.Status == "other" && laterRow.Status != row.Status {
+		return model.Row{}, err
+	}
+
+	if err == nil || l.later == nil {
+		return row, err
+	}
+
+	row = table.rowOf(l.later, f.Status)
+	err = t.truth.FromTable(f, row, table.causes)
+	if f.Kind == model.Affirmation {
+		err = errors.Join(err, t.truth.CheckRestriction(l.truth, f))
+	}
+
+	return row, err
 }
 
 // readList passes on the request for a trust list, and notes its anchors.
@@ -426,7 +491,7 @@ func askOwnBatches(v *visit) {
 
 	subjects := v.licence.subjects(v.licence.home().subjectKeys)
 	status := ""
-	states := []statuslog.State{fold(false, subjects...)}
+	states := []statuslog.State{fold(false, subjects...), fold(true, subjects...).At(now())}
 	if linked := fold(true, subjects...).Licence; linked != nil {
 		states = append(states, fold(false, *linked))
 	}

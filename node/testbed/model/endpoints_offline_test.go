@@ -113,12 +113,16 @@ func askFeed(v *visit) {
 		kind = "file"
 	}
 
-	var linked feedChange
+	var linked, lastAffirmed feedChange
 	linkInDoubt := false
 	for _, s := range v.licence.subjects(reader.keys) {
 		affirmed := reader.rows[feedRow{l.authority().Code, "affirmation", s}]
 		if affirmed.Licence != nil {
 			linked = reader.rows[feedRow{l.authority().Code, "credential", *affirmed.Licence}]
+		}
+
+		if affirmed.Kind != "" && affirmed.Position >= lastAffirmed.Position {
+			lastAffirmed = affirmed
 		}
 
 		linkInDoubt = linkInDoubt || affirmed.LinkInDoubt
@@ -128,7 +132,7 @@ func askFeed(v *visit) {
 	}
 
 	v.detail += page.Standing
-	status := gravest(last.status(), linked.status())
+	status := gravest(gravest(last.status(), linked.status()), lastAffirmed.status())
 	if linkInDoubt {
 		status = gravest(status, "in-doubt")
 	}

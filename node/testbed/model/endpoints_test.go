@@ -278,6 +278,8 @@ func (v *visit) cases() (names []string) {
 		end, renewed = e.fact.Expires, end != 0 && end < int64(now()) && e.fact.Expires > end
 	}
 
+	isAffirmed := func(file *licence) bool { return file != nil && v.truth.LastAffirmation(file.truth.Licence) != nil }
+	isAdverse := func(name string) bool { return v.truth.StatusOf(name) != "valid" }
 	for name, applies := range map[string]bool{
 		v.form:                        v.form != "",
 		"another holder":              v.WrongDemand,
@@ -292,6 +294,11 @@ func (v *visit) cases() (names []string) {
 		"a stolen shared key":         l.anchor.twin != nil && l.anchor.stolen,
 		"a second CA":                 l.anchor.otherCA,
 		"a feed with doubts":          v.listsDoubts,
+
+		"a regenerated file":                    l.isRegenerated,
+		"a status through a licence key":        l.isRegenerated && isAdverse(l.truth.Shows) && !isAdverse(l.truth.Licence),
+		"the earlier of two affirmed revisions": isAffirmed(l.later) && isAffirmed(l),
+		"the later of two affirmed revisions":   isAffirmed(l.earlier) && isAffirmed(l),
 	} {
 		if applies {
 			names = append(names, name)

@@ -20,6 +20,13 @@ const extendedPDF = "extended PDF"
 // newPDF seals a PDF under a, and then perhaps with a further key of its authority.
 func (w *world) newPDF(a *anchor, twoKeys bool) *licence {
 	l := w.newLicence(a, now(), false, false)
+	l.truth.Shows = "the key of " + l.truth.Licence
+	w.sealPDF(l, pdfbuild.New(pdfbuild.Page{Lines: []string{l.truth.Licence}}), twoKeys)
+	return l
+}
+
+// sealPDF makes the forms of l by sealing content.
+func (w *world) sealPDF(l *licence, content pdfbuild.File, twoKeys bool) {
 	seal := func(f pdfbuild.File, by *anchor) pdfbuild.File {
 		value := ofdtest.Value{
 			Form:   ofdtest.V4,
@@ -30,15 +37,16 @@ func (w *world) newPDF(a *anchor, twoKeys bool) *licence {
 		return pdftest.Seal(w.rapid, f, pdftest.Signing{Value: value})
 	}
 
-	file := seal(pdfbuild.New(pdfbuild.Page{Lines: []string{l.truth.Licence}}), a)
+	file := seal(content, l.anchor)
 	format := pdf.Format
 	if twoKeys {
-		file = seal(file, a.authority.spare)
+		file = seal(file, l.authority().spare)
 		format = pdfTwoKeys
 	}
 
 	data := file.Data
 	from, to := pdftest.Gap(data)
+	l.pdf = file
 	l.truth.File = true
 	l.signed = sm3.Sum(data[:from], data[to:])
 	l.forms = []form{
@@ -50,7 +58,6 @@ func (w *world) newPDF(a *anchor, twoKeys bool) *licence {
 	l.forms = append(l.forms, form{pdfStranger, seal(file, w.stranger(l)).Data})
 	w.notef("%s, as %s", l, format)
 	w.touch(l)
-	return l
 }
 
 func (w *world) issuePDF() bool { return w.issuePDFUnder(pick(w, "anchor", w.someProvince().anchors)) }

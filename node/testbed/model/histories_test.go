@@ -31,20 +31,24 @@ var either = []model.Answer{model.Valid, model.Invalid}
 
 // requiredCases are the answers that a long run must have seen. The names are those of visit.cases.
 var requiredCases = map[string][]model.Answer{
-	"an old version":              either,
-	"a new version":               either,
-	"a file that shows a licence": either,
-	"an end that has passed":      {model.Invalid},
-	"a renewal":                   {model.Valid},
-	"a shared certificate":        either,
-	"a stolen shared key":         {model.Unknown},
-	"a second CA":                 {model.Valid},
-	"an old version in a table":   {model.Invalid},
-	"another holder":              {model.Unknown},
-	ofdTwoKeys:                    either,
-	ofdStranger:                   either,
-	pdfTwoKeys:                    either,
-	pdfStranger:                   {model.Unknown, model.Invalid},
+	"an old version":                        either,
+	"a new version":                         either,
+	"a file that shows a licence":           either,
+	"an end that has passed":                {model.Invalid},
+	"a regenerated file":                    either,
+	"a status through a licence key":        {model.Invalid},
+	"the earlier of two affirmed revisions": either,
+	"the later of two affirmed revisions":   either,
+	"a renewal":                             {model.Valid},
+	"a shared certificate":                  either,
+	"a stolen shared key":                   {model.Unknown},
+	"a second CA":                           {model.Valid},
+	"an old version in a table":             {model.Invalid},
+	"another holder":                        {model.Unknown},
+	ofdTwoKeys:                              either,
+	ofdStranger:                             either,
+	pdfTwoKeys:                              either,
+	pdfStranger:                             {model.Unknown, model.Invalid},
 }
 
 // TestModel drives a federation through random histories, and checks every endpoint against the

@@ -246,6 +246,10 @@ func (w *World) lifted(f *Fact) bool {
 			return e != f && e.About == f.About && e.Status == "valid" && e.Expires != 0
 		}
 
+		if f.Kind == Affirmation && f.Expires != 0 {
+			return e != f && e.About == f.About && e.Kind == Affirmation
+		}
+
 		return e.About == f.About && e.Status == "valid" && (e.Kind != Affirmation || e == f)
 	})
 }

@@ -58,6 +58,8 @@ var operations = []operation{
 	{"hearsay", 10, (*world).hearsay},
 	{"new-version", 25, (*world).newVersion},
 	{"link-file", 15, (*world).linkFile},
+	{"new-copy", 25, (*world).newCopy},
+	{"new-revision", 25, (*world).newRevision},
 	{"proposal", 20, (*world).proposal},
 	{"approval", 30, (*world).approval},
 	{"connector", 30, (*world).synchronize},

@@ -121,7 +121,11 @@ func judgeNames(c Credential, facts []*Fact, now int64) Answer {
 		a = judgeUnstated(c, facts)
 	}
 
-	if slices.ContainsFunc(facts, func(f *Fact) bool { return f.About == c.Licence && f.Links }) {
+	if affirmation := lastAffirmation(c.Licence, facts); affirmation != nil {
+		a = worst(a, judgeEvents([]*Fact{affirmation}, now))
+	}
+
+	if isLinked(c.Licence, facts) {
 		a = worst(a, judgeEvents(eventsUnder(c.Shows, facts), now))
 	}
 

@@ -2,6 +2,7 @@ package model_test
 
 import (
 	"slices"
+	"time"
 
 	"github.com/hutong-project/hutong/node/testbed/model"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
@@ -14,7 +15,7 @@ const maxVersions = 3
 
 // related reports whether a statement about l may imply events under another name, or the reverse.
 func (l *licence) related() bool {
-	return l.higher != nil || l.lower != nil || l.file != nil || l.shows != nil
+	return l.higher != nil || l.lower != nil || l.file != nil || l.shows != nil || l.hasLicenceKey()
 }
 
 // lowerVersions returns the names of the versions below l.
@@ -155,6 +156,14 @@ func (w *world) relate(d *draft) {
 	case l.shows != nil:
 		f.Status = "revoked"
 		f.PassesTo = l.truth.Shows
+	case l.hasLicenceKey():
+		time.Sleep(time.Second) // the event is later than all others
+		f.Since = int64(now())
+		f.PassesTo = ""
+		if w.truth.PassesOn(l.truth, f.Status) {
+			f.PassesTo = l.truth.Shows
+		}
+
 	case f.Status == "not-active":
 		f.Supersedes = nil
 	case d.name["identifier"] != nil:

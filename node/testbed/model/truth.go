@@ -49,7 +49,9 @@ type Credential struct {
 	Licence, Anchor, Authority, Province string
 
 	Key   string // of the anchor; several anchors may have it, with one certificate
-	Shows string // the licence that a file shows; may be empty
+	Shows string // the licence that a file shows, or its licence key; may be empty
+
+	Earlier string // the earlier revision of a file that was sealed again; may be empty
 
 	Lower []string // the lower versions, the highest first
 
@@ -117,7 +119,7 @@ type Fact struct {
 	Province, About string
 	Status          string
 	Since           int64
-	Expires         int64  // of an event; 0 if it states none
+	Expires         int64  // of an event or affirmation; 0 if it states none
 	Corrects        *Fact  // may be nil
 	Asked           string // the status in the request, if the node must log another
 	VoidedBy        *Fact  // the pin after which a thief's statement counts for nothing; may be nil
@@ -143,7 +145,7 @@ const (
 
 func (f *Fact) concerns(c Credential, s Scope) bool {
 	switch {
-	case f.reaches(c.Licence), f.reaches(c.Shows), f.About == c.Licence && f.Links,
+	case f.reaches(c.Licence), f.reaches(c.Shows), f.About == c.Licence && f.Kind == Affirmation,
 		slices.ContainsFunc(c.Lower, f.reaches):
 		return true
 	case s == Status:
@@ -154,6 +156,7 @@ func (f *Fact) concerns(c Credential, s Scope) bool {
 	}
 
 	return f.About == c.Licence ||
+		f.reaches(c.Earlier) ||
 		f.About == c.Anchor ||
 		f.About == c.Key ||
 		f.About == c.Authority ||
@@ -177,6 +180,8 @@ func judge(c Credential, s Scope, facts []*Fact, now int64) Answer {
 		return a
 	}
 
+	// A file contains its earlier revision, which a lookup by one digest does not show.
+	a = worst(a, judgeEvents(eventsUnder(c.Earlier, counting), now))
 	if c.Outsider != 0 {
 		return judgeOutsider(c, &of)
 	}
