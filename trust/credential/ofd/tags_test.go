@@ -68,7 +68,8 @@ func TestTags(t *testing.T) {
 	tagged := ofdtest.Document().WithTags
 	permit := tagged("证号", "A", "有效期至", "2031年04月|01日")
 	alsoListing := func(file string) ofdtest.Files {
-		return permit.Replace(ofdtest.TagListFile, listEnd, "<CustomTag><FileLoc>"+file+"</FileLoc></CustomTag>"+listEnd)
+		entry := "<CustomTag><FileLoc>" + file + "</FileLoc></CustomTag>"
+		return permit.Replace(ofdtest.TagListFile, listEnd, entry+listEnd)
 	}
 
 	for name, row := range map[string]struct {
