@@ -3,6 +3,7 @@ package issuing
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/api"
@@ -50,8 +51,7 @@ func (h *Handler) propose(c *route.Call) error {
 	// The cluster caps the issuer heartbeat while a program's proposal is open. A connector is exempt,
 	// because it withholds the heartbeat itself when it must. The exemption travels in the command,
 	// so replicas of every release apply it alike.
-	isFromConnector := func(e statuslog.Event) bool { return statement.IsFromConnector(e.SourceCode) }
-	if slices.ContainsFunc(ch.events, isFromConnector) {
+	if strings.HasPrefix(q.Key, statement.ConnectorProposalPrefix) {
 		q.Officer.Machine = false
 	}
 

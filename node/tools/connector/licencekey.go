@@ -1,10 +1,10 @@
 package connector
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -25,10 +25,8 @@ func (p *parser) parseLicenceKey(in *source.Row) (row, error) {
 		r.name = in.Fields[source.Licence]
 		r.usesLicenceKey = true
 
-		// Subject ignores letter case, but a database may not, so the names are in hexadecimal. The
-		// oldest subject key is used because the subject must survive a rotation.
-		qualifiedName := fmt.Sprintf("KEY:%s:%X:%X", p.Authority, p.sourceName, r.name)
-		r.key = keyOf(statuslog.KindCredential, p.keys[len(p.keys)-1].Subject(qualifiedName))
+		subject := statement.LicenceKeySubject(p.keys[len(p.keys)-1], p.Authority, p.sourceName, r.name)
+		r.key = keyOf(statuslog.KindCredential, subject)
 		return nil
 	})
 

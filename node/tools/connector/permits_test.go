@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
@@ -73,6 +74,10 @@ func testPermits(t *testing.T, db *servers.Database, program string) {
 		"a list of changes is refused":                listOfChanges,
 		"checksums of whole files fail":               wholeFileChecksums,
 		"renewals and archiving are not mass changes": manyRenewals,
+		"an officer's identifier replaces the key":    officerAddsIdentifier,
+		"the table's identifier replaces the key":     tableAddsIdentifier,
+		"a mistyped year affects one licence":         mistypedYear,
+		"the copy that was suspended is reinstated":   reinstateOtherCopy,
 	})
 
 	run(newWorld(t, config.Rate{}, dailyAllowance), map[string]func(*permitOffice){
@@ -85,6 +90,7 @@ func testPermits(t *testing.T, db *servers.Database, program string) {
 		"a proposed row is deleted":          proposedRowDeleted,
 		"a renewal waits":                    renewalWaits,
 		"a due expiry waits":                 dueExpiryWaits,
+		"another program is not exempt":      otherProgramProposes,
 	})
 }
 
@@ -131,16 +137,18 @@ func (o *permitOffice) replaceFile(licenceKey int, f pdfbuild.File) {
 	o.sql("UPDATE $T SET pdf = '%s', changed = CURRENT_TIMESTAMP(6) WHERE n = %d", o.save(f), licenceKey)
 }
 
-// runIssuer runs `hutong issuer` as an officer, and checks its exit code.
-func (o *permitOffice) runIssuer(wantCode int, args ...string) {
+// runIssuer runs `hutong issuer` as an officer, checks its exit code and returns its output.
+func (o *permitOffice) runIssuer(wantCode int, args ...string) string {
 	o.Helper()
 	cmd := exec.CommandContext(o.Context(), o.program, append([]string{"issuer"}, args...)...)
 	cmd.Args = append(cmd.Args, "--node", o.node.Base())
-	cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+o.Token)
+	cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+o.Token, "HUTONG_LANG=en")
 	output, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != wantCode {
 		o.Fatalf("%s = %v, want exit code %d\n%s", cmd, err, wantCode, output)
 	}
+
+	return string(output)
 }
 
 // loadLongAgo makes a pass whose heartbeat is already overdue. No licence is valid until the
@@ -258,6 +266,58 @@ func tableLinksExpiredFile(o *permitOffice) {
 	if got := o.folded(statuslog.KindAffirmation, trust.Subject{}).Expires; got != want {
 		o.Errorf("expiry date after the link = %s, want %s", got, want)
 	}
+}
+
+func officerAddsIdentifier(o *permitOffice) {
+	resealed := o.sealAgain(o.a)
+	o.addRow(1, o.a, futureDate)
+	o.once(1, false)
+	o.replaceFile(1, resealed)
+	o.once(1, false)
+	o.wantVerdict("valid", o.a, resealed)
+
+	o.runIssuer(0, "affirm", o.save(resealed), "--identifier", o.id(1))
+	o.runIssuer(1, "affirm", o.save(resealed), "--expires", "never") // the date still belongs to the table
+	o.once(0, false)
+	o.runIssuer(0, "revoke", o.id(1))
+	o.wantVerdict("credential-revoked", o.a, resealed)
+}
+
+// tableAddsIdentifier seals two files again. Only the earlier revision of b keeps a row.
+func tableAddsIdentifier(o *permitOffice) {
+	o.selectColumns("id AS identifier, pdf AS file, expires")
+	o.addRow(1, o.a, futureDate)
+	o.addRow(2, o.b, futureDate)
+	o.once(2, false)
+
+	o.replaceFile(1, o.sealAgain(o.a))
+	o.addRow(2, o.sealAgain(o.b), futureDate)
+	o.sql("UPDATE $T SET id = '%s' WHERE pdf <> '%s'", o.id(1), o.save(o.b))
+	must(o.try())
+	o.once(0, false)
+	o.runIssuer(0, "revoke", o.id(1))
+	o.wantVerdict("credential-revoked", o.a, o.b)
+}
+
+func mistypedYear(o *permitOffice) {
+	o.addRow(1, o.a, "0226-05-01")
+	o.addRow(2, o.b, futureDate)
+	o.once(2, false)
+	o.wantVerdict("expired", o.a)
+	o.wantVerdict("valid", o.b)
+}
+
+func reinstateOtherCopy(o *permitOffice) {
+	o.addRow(1, o.a, futureDate)
+	o.addRow(1, o.b, futureDate)
+	o.once(2, false)
+	o.runIssuer(0, "suspend", o.save(o.a))
+	if got := o.runIssuer(1, "reinstate", o.save(o.b)); !strings.Contains(got, "reinstate that copy") {
+		o.Errorf("the refusal is %q, want advice to reinstate the other copy", got)
+	}
+
+	o.runIssuer(0, "reinstate", o.save(o.a))
+	o.wantVerdict("valid", o.a, o.b)
 }
 
 func revocationReachesNewCopy(o *permitOffice) {
@@ -479,6 +539,20 @@ func dueExpiryWaits(o *permitOffice) {
 	must(c.Pass(o.Context()))
 	must(c.Pass(o.Context()))
 	o.wantOverdue(o.a)
+}
+
+// otherProgramProposes has a program whose source code happens to be that of a connector.
+func otherProgramProposes(o *permitOffice) {
+	must(o.node.Propose(o.Context(), o.cfg.Token, "sync-1", api.Events{
+		Authority: o.Code,
+		Events:    []api.Event{{Identifier: o.id(1), Status: "revoked", SourceCode: "sync"}},
+	}))
+
+	o.addRow(2, o.a, futureDate)
+	o.once(1, false)
+	if !o.profile().Overdue {
+		o.Error("the first heartbeat counts although a program's proposal is open")
+	}
 }
 
 // wantOverdue checks that no heartbeat has followed loadLongAgo, so that the file is indeterminate.
