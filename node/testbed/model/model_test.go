@@ -63,6 +63,7 @@ var operations = []operation{
 	{"proposal", 20, (*world).proposal},
 	{"approval", 30, (*world).approval},
 	{"connector", 30, (*world).synchronize},
+	{"import", 20, (*world).importSheet},
 	{"own-certificate", 8, (*world).ownCertificateEvent},
 	{"foreign-certificate", 8, (*world).foreignCertificateEvent},
 	{"seal", 30, (*world).sealEvent},

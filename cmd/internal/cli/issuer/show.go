@@ -2,7 +2,6 @@ package issuer
 
 import (
 	"cmp"
-	"context"
 	"encoding/csv"
 	"errors"
 	"maps"
@@ -17,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/tools/statusimport"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -158,48 +158,9 @@ func (out showOutput) print(w i18n.Printer) {
 	}
 }
 
-func doubtKey(kind string, subject trust.Subject) string { return kind + subject.String() }
-
-// readDoubts returns the authority's statuses that are in doubt at a node, by doubtKey.
-func readDoubts(
-	ctx context.Context,
-	n *client.Client,
-	token string,
-	a *authority.Authority,
-) (map[string]api.Change, error) {
-	feed := client.Feed{Client: n, Token: token, Province: a.Province, OnlyDoubts: true}
-	doubts := map[string]api.Change{}
-	var err error
-	for page := (api.Page{More: true}); page.More; {
-		page, err = feed.Page(ctx, page.Next, 0)
-		if err != nil {
-			return nil, err
-		}
-
-		if page.Reset != "" {
-			clear(doubts)
-		}
-
-		for _, change := range page.Changes {
-			key := doubtKey(change.Kind, change.Subject)
-			switch {
-			case change.Authority != a.Authority:
-			case !change.InDoubtAfter.IsZero():
-				doubts[key] = change
-			case change.Status != statuslog.StatusInDoubt:
-				delete(doubts, key)
-			case change.Void && !doubts[key].Event.Final():
-				doubts[key] = change
-			}
-		}
-	}
-
-	return doubts, nil
-}
-
-// printDoubts prints the result of readDoubts as CSV.
+// printDoubts prints the result of statusimport.ReadDoubts as CSV.
 func printDoubts(c *cobra.Command, n *client.Client, token string, a *authority.Authority, disown bool) error {
-	doubts, err := readDoubts(c.Context(), n, token, a)
+	doubts, err := statusimport.ReadDoubts(c.Context(), n, token, a.Province, a.Authority)
 	if err != nil {
 		return err
 	}

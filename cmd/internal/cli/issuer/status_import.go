@@ -5,26 +5,25 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/tools/statusimport"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A statusImport sends the rows of a spreadsheet of statuses. It keeps no state between runs, and
-// cannot know how old the spreadsheet is. So it sends valid only to settle a doubt that still exists.
+// A statusImport sends the rows of a spreadsheet of statuses.
 type statusImport struct {
 	*sender
 	c     *cobra.Command
 	flags *importFlags
 
-	doubts map[string]api.Change // by doubtKey
+	doubts map[string]api.Change
 	out    submitOutput
 }
 
@@ -46,13 +45,16 @@ func (im *statusImport) run(rows []*statusRow) error {
 		return err
 	}
 
-	if err := im.previewRows(ctx, rows); err != nil {
-		return err
-	}
-
 	changes, err := im.selectChanges(ctx, rows)
 	if err != nil {
 		return err
+	}
+
+	for _, row := range rows {
+		if row.Err != nil {
+			im.out.BadRows = append(im.out.BadRows, row.Number)
+			im.notices.Printf("row %d: %v\n", row.Number, phrase.Message(cli.Message(row.Err)))
+		}
 	}
 
 	if err := im.confirm(changes); err != nil {
@@ -84,7 +86,7 @@ func (im *statusImport) loadDoubts(ctx context.Context) (err error) {
 		defer node.Close()
 	}
 
-	im.doubts, err = readDoubts(ctx, node, token, im.authority)
+	im.doubts, err = statusimport.ReadDoubts(ctx, node, token, im.authority.Province, im.authority.Authority)
 	return err
 }
 
@@ -95,7 +97,7 @@ func (im *statusImport) resolveSuccessors(ctx context.Context, rows []*statusRow
 
 	report := progress.Items(phrase.New("looking up successors"))
 	for i, row := range rows {
-		if row.err != nil || row.successor == "" {
+		if row.Err != nil || row.successor == "" {
 			continue
 		}
 
@@ -103,9 +105,9 @@ func (im *statusImport) resolveSuccessors(ctx context.Context, rows []*statusRow
 		subject, err := im.Subject(ctx, row.successor)
 		switch {
 		case err == nil:
-			row.event.Successor = &statuslog.Link{Province: im.authority.Province, Subject: subject}
+			row.Event.Successor = &statuslog.Link{Province: im.authority.Province, Subject: subject}
 		case cli.ExitCode(err) == cli.ExitRefused:
-			row.err = fmt.Errorf("invalid successor: %w", err)
+			row.Err = fmt.Errorf("invalid successor: %w", err)
 		default:
 			return err
 		}
@@ -114,130 +116,29 @@ func (im *statusImport) resolveSuccessors(ctx context.Context, rows []*statusRow
 	return nil
 }
 
-// previewRows sets the preview and the subject of each row that has no error.
-func (im *statusImport) previewRows(ctx context.Context, rows []*statusRow) error {
+// selectChanges returns the rows to send, and sets the error of each row that is rejected.
+func (im *statusImport) selectChanges(ctx context.Context, rows []*statusRow) (changes []*statusimport.Row, err error) {
 	progress := cli.NewProgress(im.c)
 	defer progress.Stop()
 
-	report := progress.Items(phrase.New("checking rows"))
-	pending := slices.DeleteFunc(slices.Clone(rows), func(r *statusRow) bool { return r.err != nil })
-	for len(pending) > 0 {
-		// The node counts an event for each version of an identifier.
-		request := api.Events{Authority: im.authority.Authority}
-		for i, size := 0, 0; i < len(pending) && size < maxBatchEvents; i++ {
-			request.Events = append(request.Events, pending[i].request())
-			size += max(statement.Version(pending[i].identifier), 1)
-		}
-
-		previews, err := im.previewRequest(ctx, request)
-		if err != nil {
-			return err
-		}
-
-		for i, preview := range previews {
-			pending[i].preview = preview
-			pending[i].event.Subject = preview.Subject
-			if preview.Fault != "" {
-				pending[i].err = errors.New(preview.Fault)
-			}
-		}
-
-		pending = pending[len(previews):]
-		report(uint64(len(rows)-len(pending)), uint64(len(rows)))
+	candidates := make([]*statusimport.Row, len(rows))
+	for i, row := range rows {
+		candidates[i] = &row.Row
 	}
 
-	return nil
-}
-
-// selectChanges returns the rows to send. It counts the others, and reports those that it rejects.
-func (im *statusImport) selectChanges(ctx context.Context, rows []*statusRow) (changes []*statusRow, _ error) {
-	selected := map[string]*statusRow{}
-	for _, row := range rows {
-		if row.err != nil {
-			im.reject(row, row.err)
-			continue
-		}
-
-		key := doubtKey(row.event.Kind.String(), row.event.Subject)
-		doubt, inDoubt := im.doubts[key]
-		isLogged, err := im.isLogged(ctx, row)
-		if err != nil {
-			return nil, err
-		}
-
-		earlier := selected[key]
-		rowErr := row.check(doubt, inDoubt)
-		switch {
-		case isLogged && !inDoubt:
-			im.out.Known++
-		case rowErr != nil:
-			im.reject(row, rowErr)
-		case earlier == nil:
-			selected[key] = row
-			changes = append(changes, row)
-		case !reflect.DeepEqual(earlier.event, row.event):
-			im.reject(row, fmt.Errorf("row %d is about the same licence; import this row separately", earlier.number))
-		}
+	planner := statusimport.Planner{
+		Node:      im.node,
+		Token:     im.token,
+		Authority: im.authority.Authority,
+		Doubts:    im.doubts,
+		Progress:  progress.Items(phrase.New("checking rows")),
 	}
-
-	return changes, nil
-}
-
-func (im *statusImport) reject(row *statusRow, err error) {
-	im.out.BadRows = append(im.out.BadRows, row.number)
-	im.notices.Printf("row %d: %v\n", row.number, phrase.Message(cli.Message(err)))
-}
-
-// isLogged reports whether the licence already has the row's status, effective time and successor.
-func (im *statusImport) isLogged(ctx context.Context, row *statusRow) (bool, error) {
-	timeMatches := row.event.Effective.IsZero() || row.preview.Logged
-	if row.preview.Previous != row.event.Status || !timeMatches {
-		return false, nil
-	}
-
-	if row.event.Successor == nil {
-		return row.preview.Logged || !row.statesValid(), nil
-	}
-
-	history, err := whileBusy(ctx, im.notices, func() (api.History, error) {
-		return im.node.History(ctx, im.token, api.HistoryRequest{Subject: &row.event.Subject})
-	})
-	hasSuccessor := func(logged api.LoggedEvent) bool {
-		return !logged.Void && reflect.DeepEqual(logged.Event.Successor, (*api.Link)(row.event.Successor))
-	}
-
-	return slices.ContainsFunc(history.Events, hasSuccessor), err
-}
-
-var errNotInDoubt = errors.New(
-	"the subject is not in doubt, so its status stays as it is; if the spreadsheet came from another province's node, specify --doubts-node",
-)
-
-// check returns why a previewed row must not be sent, or nil.
-func (r *statusRow) check(doubt api.Change, inDoubt bool) error {
-	// The list of doubts may lag behind the log, so the preview has the last word.
-	previous := r.preview.Previous
-	isAdverseNow := previous != 0 && previous != statuslog.StatusValid && previous != statuslog.StatusInDoubt
-	needsDoubt := r.statesValid() || r.event.Kind != statuslog.KindCredential
-	isDateInDoubt := !doubt.InDoubtAfter.IsZero()
-	switch {
-	case (needsDoubt && !inDoubt) || (r.statesValid() && isAdverseNow):
-		return errNotInDoubt
-	case r.statesValid() && isDateInDoubt && r.event.Expires.IsZero():
-		return statement.ErrNoExpiry
-	case r.statesValid() && !isDateInDoubt && !r.event.Expires.IsZero():
-		return errChangesExpiry
-	case r.preview.Status != r.event.Status:
-		return fmt.Errorf("the row would have no effect, because the status stays %s", r.preview.Status)
-	case r.preview.Logged && !r.event.Effective.IsZero() && previous == statuslog.StatusValid && !inDoubt:
-		return errors.New("this change was sent before, and has been lifted since; to repeat it, leave effective empty")
-	}
-
-	return nil
+	changes, im.out.Known, err = planner.Plan(ctx, candidates)
+	return changes, err
 }
 
 // confirm prints the number of changes for each status, and asks whether to send them.
-func (im *statusImport) confirm(changes []*statusRow) error {
+func (im *statusImport) confirm(changes []*statusimport.Row) error {
 	im.notices.Printf("rows to send: %d; already in the log: %d; rejected: %d\n",
 		len(changes), im.out.Known, len(im.out.BadRows))
 	if len(changes) == 0 {
@@ -247,8 +148,8 @@ func (im *statusImport) confirm(changes []*statusRow) error {
 	counts := map[statuslog.Status]int{}
 	warnings := map[string]bool{}
 	for _, row := range changes {
-		counts[row.event.Status]++
-		for _, warning := range row.preview.Warnings {
+		counts[row.Event.Status]++
+		for _, warning := range row.Preview.Warnings {
 			warnings[warning] = true
 		}
 	}
@@ -266,7 +167,7 @@ func (im *statusImport) confirm(changes []*statusRow) error {
 
 // send submits the changes with the events that they imply. Changes that need a second officer get
 // batches of their own, so that the others take effect at once.
-func (im *statusImport) send(ctx context.Context, changes []*statusRow) (err error) {
+func (im *statusImport) send(ctx context.Context, changes []*statusimport.Row) (err error) {
 	progress := im.newProgress(im.c)
 	defer progress.Stop()
 
@@ -274,15 +175,15 @@ func (im *statusImport) send(ctx context.Context, changes []*statusRow) (err err
 	var direct, proposed []*target
 	for i, row := range changes {
 		report(uint64(i), uint64(len(changes)))
-		t := &target{events: []statuslog.Event{row.event}}
-		if row.preview.Implied > 0 {
-			stated := []statement.Statement{{Event: row.event, Name: row.identifier}}
+		t := &target{events: []statuslog.Event{row.Event}}
+		if row.Preview.Implied > 0 {
+			stated := []statement.Statement{{Event: row.Event, Name: row.Identifier}}
 			if t.events, _, err = statement.Expand(stated, nodeStates{ctx, im.sender}, cli.Now()); err != nil {
 				return err
 			}
 		}
 
-		if im.operator && row.preview.Approval {
+		if im.operator && row.Preview.Approval {
 			proposed = append(proposed, t)
 		} else {
 			direct = append(direct, t)

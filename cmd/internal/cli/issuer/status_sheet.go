@@ -6,7 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
 	"github.com/hutong-project/hutong/cmd/internal/admin/sheet"
-	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/tools/statusimport"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -34,13 +34,9 @@ var statusColumns = []sheet.Column{
 
 // A statusRow is one row of a spreadsheet of statuses.
 type statusRow struct {
-	number     int // as a spreadsheet program shows it
-	identifier string
-	successor  string          // an identifier, or empty
-	event      statuslog.Event // the node supplies the subjects of identifier and successor
-	bySubject  bool
-	preview    api.EventPreview
-	err        error // why the row is not sent
+	statusimport.Row
+	successor string // an identifier whose subject the node supplies, or empty
+	bySubject bool
 }
 
 // readStatusSheet parses a CSV file of statuses. An invalid row gets an err, which does not quote
@@ -57,8 +53,8 @@ func readStatusSheet(data []byte) ([]*statusRow, error) {
 			continue
 		}
 
-		row := &statusRow{number: record.Number}
-		row.err = row.parse(record)
+		row := &statusRow{Row: statusimport.Row{Number: record.Number}}
+		row.Err = row.parse(record)
 		rows = append(rows, row)
 	}
 
@@ -74,15 +70,15 @@ func (r *statusRow) parse(record sheet.Row) (err error) {
 		return err
 	}
 
-	r.event.Reason = record.Text("reason")
-	r.event.SourceCode = record.Text("sourceCode")
-	if r.event.Status, err = statuslog.ParseStatus(record.Text("status")); err != nil {
+	r.Event.Reason = record.Text("reason")
+	r.Event.SourceCode = record.Text("sourceCode")
+	if r.Event.Status, err = statuslog.ParseStatus(record.Text("status")); err != nil {
 		return errors.New(
 			"unknown status; use suspended, revoked, rescinded, cancelled, lapsed, superseded or transferred",
 		)
 	}
 
-	if r.statesValid() && !r.bySubject {
+	if r.StatesValid() && !r.bySubject {
 		return statement.ErrReinstatesInBulk
 	}
 
@@ -94,62 +90,57 @@ func (r *statusRow) parse(record sheet.Row) (err error) {
 	return nil
 }
 
-// statesValid reports whether the row states the status valid.
-func (r *statusRow) statesValid() bool { return r.event.Status == statuslog.StatusValid }
-
 var errRowName = errors.New("a row must have exactly one of: an identifier, a handle, or a kind with a subject")
 
 func (r *statusRow) parseName(record sheet.Row) (err error) {
-	r.identifier = record.Text("identifier")
+	r.Identifier = record.Text("identifier")
 	handleText := record.Text("handle")
 	kindText := record.Text("kind")
 	subjectText := record.Text("subject")
 
-	r.event.Kind = statuslog.KindCredential
+	r.Event.Kind = statuslog.KindCredential
 	r.bySubject = kindText != "" || subjectText != ""
 	switch {
-	case r.identifier != "" && handleText == "" && !r.bySubject:
+	case r.Identifier != "" && handleText == "" && !r.bySubject:
 		return nil
-	case r.identifier == "" && handleText != "" && !r.bySubject:
+	case r.Identifier == "" && handleText != "" && !r.bySubject:
 		handle, err := parseHandle(handleText)
-		r.event.Subject = statuslog.HandleSubject(handle[:])
+		r.Event.Subject = statuslog.HandleSubject(handle[:])
 		return err
-	case r.identifier != "" || handleText != "":
+	case r.Identifier != "" || handleText != "":
 		return errRowName
 	}
 
-	if r.event.Kind, err = statuslog.ParseKind(kindText); err != nil {
+	if r.Event.Kind, err = statuslog.ParseKind(kindText); err != nil {
 		return errRowName
 	}
 
-	if err := r.event.Subject.UnmarshalText([]byte(subjectText)); err != nil {
+	if err := r.Event.Subject.UnmarshalText([]byte(subjectText)); err != nil {
 		return errRowName
 	}
 
 	return nil
 }
 
-var errChangesExpiry = errors.New("a bulk action cannot change an expiry date; leave expires empty")
-
 func (r *statusRow) parseDates(record sheet.Row) (err error) {
 	if text := record.Text("effective"); text != "" {
 		effectiveAt, ok := enrol.ParseTime(text)
-		r.event.Effective = trust.TimeOf(effectiveAt)
-		if !ok || r.event.Effective < statuslog.FirstEffective {
+		r.Event.Effective = trust.TimeOf(effectiveAt)
+		if !ok || r.Event.Effective < statuslog.FirstEffective {
 			return errors.New("invalid effective time; write it like 2026-11-22 16:00, or leave it empty for now")
 		}
 	}
 
 	text := record.Text("expires")
-	if text == "" && r.event.Kind != statuslog.KindAffirmation {
+	if text == "" && r.Event.Kind != statuslog.KindAffirmation {
 		return nil
 	}
 
-	if !r.statesValid() {
-		return errChangesExpiry
+	if !r.StatesValid() {
+		return statusimport.ErrChangesExpiry
 	}
 
-	r.event.Expires, err = statement.ParseExpiry(text, trust.China)
+	r.Event.Expires, err = statement.ParseExpiry(text, trust.China)
 	return err
 }
 
@@ -163,16 +154,5 @@ func (r *statusRow) parseSuccessor(text string) {
 		return
 	}
 
-	r.event.Successor = &link
-}
-
-// request returns the row as an event for the node's preview.
-func (r *statusRow) request() api.Event {
-	e := api.EventOf(&r.event)
-	if r.identifier != "" {
-		e.Subject = nil
-		e.Identifier = r.identifier
-	}
-
-	return e
+	r.Event.Successor = &link
 }

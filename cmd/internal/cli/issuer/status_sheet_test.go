@@ -3,13 +3,8 @@
 package issuer
 
 import (
-	"errors"
 	"strings"
 	"testing"
-
-	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/trust/status/statement"
-	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 func TestReadStatusSheet(t *testing.T) {
@@ -30,7 +25,7 @@ func TestReadStatusSheet(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			rows, err := readStatusSheet([]byte(c.sheet))
 			if err == nil {
-				err = rows[0].err
+				err = rows[0].Err
 			}
 
 			if (err != nil) != (c.wantErr != "") || (err != nil && !strings.Contains(err.Error(), c.wantErr)) {
@@ -45,32 +40,9 @@ func FuzzReadStatusSheet(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		rows, _ := readStatusSheet(data)
 		for _, row := range rows {
-			if row.err == nil && row.statesValid() && row.identifier != "" {
-				t.Errorf("row %d of %q reinstates an identifier", row.number, data)
+			if row.Err == nil && row.StatesValid() && row.Identifier != "" {
+				t.Errorf("row %d of %q reinstates an identifier", row.Number, data)
 			}
 		}
 	})
-}
-
-func TestValidRowInDoubt(t *testing.T) {
-	for name, c := range map[string]struct {
-		previous statuslog.Status
-		doubt    api.Change
-		want     error
-	}{
-		"in doubt here":            {statuslog.StatusInDoubt, api.Change{}, nil},
-		"in doubt only elsewhere":  {0, api.Change{}, nil},
-		"the list of doubts lags":  {statuslog.StatusSuspended, api.Change{}, errNotInDoubt},
-		"the date would stay open": {statuslog.StatusValid, api.Change{InDoubtAfter: 1}, statement.ErrNoExpiry},
-	} {
-		t.Run(name, func(t *testing.T) {
-			row := statusRow{
-				event:   statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusValid},
-				preview: api.EventPreview{Previous: c.previous, Status: statuslog.StatusValid},
-			}
-			if err := row.check(c.doubt, true); !errors.Is(err, c.want) {
-				t.Errorf("check() = %v, want %v", err, c.want)
-			}
-		})
-	}
 }

@@ -1,0 +1,187 @@
+// Package statusimport decides which rows of a spreadsheet of statuses `hutong issuer import` sends.
+//
+// An import keeps no state between runs, and cannot know how old the spreadsheet is. It therefore
+// accepts the status valid only to settle a doubt that still exists. The package neither parses
+// spreadsheets nor sends events.
+package statusimport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// maxPreviewEvents is the number of events at which a request for previews is full.
+const maxPreviewEvents = 1000
+
+// A Row is one row of a spreadsheet of statuses.
+type Row struct {
+	Number     int    // as a spreadsheet program shows it
+	Identifier string // if it is not empty, Plan sets the event's subject
+	Event      statuslog.Event
+	Preview    api.EventPreview // set by Plan
+	Err        error            // why the row is rejected, or nil
+}
+
+// A Planner compares rows with an authority's status log.
+type Planner struct {
+	Node      *client.Client
+	Token     string                              // of the authority
+	Authority string                              // its code
+	Doubts    map[string]api.Change               // the result of ReadDoubts; if it is nil, no doubt is settled
+	Progress  func(checkedRows, totalRows uint64) // may be nil
+}
+
+// Plan returns the rows to send, and the number of rows that the log already has. It sets Err in the
+// rows that it rejects, and skips rows that already have an Err. It fails only if a request fails.
+func (p *Planner) Plan(ctx context.Context, rows []*Row) (changes []*Row, loggedCount int, _ error) {
+	if err := p.previewRows(ctx, rows); err != nil {
+		return nil, 0, err
+	}
+
+	return p.selectChanges(ctx, rows)
+}
+
+// previewRows sets the preview and the subject of each row that has no error.
+func (p *Planner) previewRows(ctx context.Context, rows []*Row) error {
+	pending := slices.DeleteFunc(slices.Clone(rows), func(r *Row) bool { return r.Err != nil })
+	for len(pending) > 0 {
+		// The node counts an event for each version of an identifier.
+		request := api.Events{Authority: p.Authority}
+		for i, size := 0, 0; i < len(pending) && size < maxPreviewEvents; i++ {
+			request.Events = append(request.Events, pending[i].request())
+			size += max(statement.Version(pending[i].Identifier), 1)
+		}
+
+		previews, err := client.WhileBusy(ctx, func() ([]api.EventPreview, error) {
+			return p.Node.Preview(ctx, p.Token, request)
+		})
+		if err != nil {
+			return err
+		}
+
+		if len(previews) != len(request.Events) {
+			return fmt.Errorf("the node previewed %d of %d events", len(previews), len(request.Events))
+		}
+
+		for i, preview := range previews {
+			pending[i].Preview = preview
+			pending[i].Event.Subject = preview.Subject
+			if preview.Fault != "" {
+				pending[i].Err = errors.New(preview.Fault)
+			}
+		}
+
+		pending = pending[len(previews):]
+		if p.Progress != nil {
+			p.Progress(uint64(len(rows)-len(pending)), uint64(len(rows)))
+		}
+	}
+
+	return nil
+}
+
+// selectChanges is Plan for rows that have their previews.
+func (p *Planner) selectChanges(ctx context.Context, rows []*Row) (changes []*Row, loggedCount int, _ error) {
+	selected := map[string]*Row{}
+	for _, row := range rows {
+		if row.Err != nil {
+			continue
+		}
+
+		key := doubtKey(row.Event.Kind.String(), row.Event.Subject)
+		doubt, inDoubt := p.Doubts[key]
+		isLogged, err := p.isLogged(ctx, row)
+		if err != nil {
+			return nil, 0, err
+		}
+
+		earlier := selected[key]
+		rowErr := row.check(doubt, inDoubt)
+		switch {
+		case isLogged && !inDoubt:
+			loggedCount++
+		case rowErr != nil:
+			row.Err = rowErr
+		case earlier == nil:
+			selected[key] = row
+			changes = append(changes, row)
+		case !reflect.DeepEqual(earlier.Event, row.Event):
+			row.Err = fmt.Errorf("row %d is about the same licence; import this row separately", earlier.Number)
+		}
+	}
+
+	return changes, loggedCount, nil
+}
+
+// isLogged reports whether the licence already has the row's status, effective time and successor.
+func (p *Planner) isLogged(ctx context.Context, row *Row) (bool, error) {
+	timeMatches := row.Event.Effective.IsZero() || row.Preview.Logged
+	if row.Preview.Previous != row.Event.Status || !timeMatches {
+		return false, nil
+	}
+
+	if row.Event.Successor == nil {
+		return row.Preview.Logged || !row.StatesValid(), nil
+	}
+
+	history, err := client.WhileBusy(ctx, func() (api.History, error) {
+		return p.Node.History(ctx, p.Token, api.HistoryRequest{Subject: &row.Event.Subject})
+	})
+	hasSuccessor := func(logged api.LoggedEvent) bool {
+		return !logged.Void && reflect.DeepEqual(logged.Event.Successor, (*api.Link)(row.Event.Successor))
+	}
+
+	return slices.ContainsFunc(history.Events, hasSuccessor), err
+}
+
+// ErrChangesExpiry is the error of a row that has an expiry date, unless that date is in doubt.
+var ErrChangesExpiry = errors.New("a bulk action cannot change an expiry date; leave expires empty")
+
+var errNotInDoubt = errors.New(
+	"the subject is not in doubt, so its status stays as it is; if the spreadsheet came from another province's node, specify --doubts-node",
+)
+
+// check returns why a previewed row must not be sent, or nil.
+func (r *Row) check(doubt api.Change, inDoubt bool) error {
+	// The list of doubts may lag behind the log, so the preview has the last word.
+	previous := r.Preview.Previous
+	isAdverseNow := previous != 0 && previous != statuslog.StatusValid && previous != statuslog.StatusInDoubt
+	needsDoubt := r.StatesValid() || r.Event.Kind != statuslog.KindCredential
+	isDateInDoubt := !doubt.InDoubtAfter.IsZero()
+	switch {
+	case (needsDoubt && !inDoubt) || (r.StatesValid() && isAdverseNow):
+		return errNotInDoubt
+	case r.StatesValid() && isDateInDoubt && r.Event.Expires.IsZero():
+		return statement.ErrNoExpiry
+	case r.StatesValid() && !isDateInDoubt && !r.Event.Expires.IsZero():
+		return ErrChangesExpiry
+	case r.Preview.Status != r.Event.Status:
+		return fmt.Errorf("the row would have no effect, because the status stays %s", r.Preview.Status)
+	case r.Preview.Logged && !r.Event.Effective.IsZero() && previous == statuslog.StatusValid && !inDoubt:
+		return errors.New("this change was sent before, and has been lifted since; to repeat it, leave effective empty")
+	}
+
+	return nil
+}
+
+// StatesValid reports whether the row states the status valid.
+func (r *Row) StatesValid() bool { return r.Event.Status == statuslog.StatusValid }
+
+// request returns the row as an event for the node's preview.
+func (r *Row) request() api.Event {
+	e := api.EventOf(&r.Event)
+	if r.Identifier != "" {
+		e.Subject = nil
+		e.Identifier = r.Identifier
+	}
+
+	return e
+}
