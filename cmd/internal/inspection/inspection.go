@@ -7,6 +7,7 @@
 package inspection
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/hutong-project/hutong/node/base/i18n"
@@ -83,9 +84,14 @@ func Inspect(parsed *credential.Credential, readErr error, in verdict.Input, roo
 	case v.Result == verdict.Invalid:
 		report.Integrity = Altered
 	case verifies(parsed, v):
-		report.LaterSigners = laterSigners(parsed, in)
-		if len(report.LaterSigners) > 0 {
+		if names, last := laterSigners(parsed, in); len(names) > 0 {
 			report.Integrity = SignedAgain
+			report.LaterSigners = names
+
+			// JudgeAlone reads no tagged dates if a different key signed part of the content. The
+			// later signer may shorten the period that the first one signed, but not extend it.
+			narrowPeriod(v.Credential, parsed)
+			narrowPeriod(v.Credential, last)
 		} else if coversEverything(v) {
 			report.Integrity = Intact
 		}
@@ -102,6 +108,15 @@ func Inspect(parsed *credential.Credential, readErr error, in verdict.Input, roo
 	}
 
 	return v, report
+}
+
+// narrowPeriod limits the dates of described to the period that c states.
+func narrowPeriod(described *verdict.Credential, c *credential.Credential) {
+	start, expires := c.Period()
+	described.NotBefore = max(described.NotBefore, start)
+	if !expires.IsZero() {
+		described.Expires = min(expires, cmp.Or(described.Expires, expires))
+	}
 }
 
 // Problems returns the reasons of v that tell the user more than the report does. v must be the
@@ -134,11 +149,10 @@ func verifies(c *credential.Credential, v *verdict.Verdict) bool {
 
 // laterSigners names those who signed after the first signer's last signature, if one of their
 // signatures covers the whole file. Anybody can put a name into a file, so a signature that does
-// not verify names nobody.
-func laterSigners(first *credential.Credential, in verdict.Input) []string {
-	var names []string
+// not verify names nobody. last is the credential under the signature that covers the file.
+func laterSigners(first *credential.Credential, in verdict.Input) (names []string, last *credential.Credential) {
 	isCovered := false
-	first.Extend(func(next *credential.Credential) bool {
+	last = first.Extend(func(next *credential.Credential) bool {
 		single := *next
 		single.Later = nil
 		v := verdict.JudgeAlone(&single, nil, in)
@@ -156,10 +170,10 @@ func laterSigners(first *credential.Credential, in verdict.Input) []string {
 		return true
 	})
 	if !isCovered {
-		return nil
+		return nil, nil
 	}
 
-	return names
+	return names, last
 }
 
 func nameOf(c *certs.Certificate) string { return printableName(c.DisplayName()) }

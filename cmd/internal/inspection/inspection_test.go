@@ -67,6 +67,33 @@ func TestIntegrity(t *testing.T) {
 	}
 }
 
+func TestTaggedExpiryOfFileSignedAgain(t *testing.T) {
+	first := ofdtest.Value{Form: ofdtest.Message, Signer: ofdtest.Root(t, "First")}
+	second := ofdtest.Value{Form: ofdtest.Message, Signer: ofdtest.Root(t, "Second")}
+	for _, row := range []struct {
+		name, expires, omittedByFirst string
+		wantExpired                   bool
+	}{
+		{"signed by both", "2020年05月31日", "", true},
+		{"signed only by the second key", "2020年05月31日", ofdtest.TagFile, true},
+		{"in the future", "2090年05月31日", "", false},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			covers := func(name string) bool { return name != ofdbuild.ListFile && name != row.omittedByFirst }
+			file := ofdtest.Document().WithTags("有效期至", row.expires).
+				Sign(t, ofdtest.Signing{Value: first, Cover: covers}).
+				With("Doc_0/Pages/Page_1/Content.xml", []byte("<a/>")).
+				Sign(t, ofdtest.Signing{Value: second})
+
+			parsed, err := formats.Read(string(file.Zip(t)), nil)
+			v, report := Inspect(parsed, err, verdict.Input{Now: ofdtest.Now}, nil)
+			if report.Integrity != SignedAgain || report.Expired != row.wantExpired || v.Credential.Expires.IsZero() {
+				t.Errorf("Inspect = %+v with expiry date %v, want %s", report, v.Credential.Expires, row.expires)
+			}
+		})
+	}
+}
+
 func TestChain(t *testing.T) {
 	root := ofdtest.Root(t, "Root")
 	issue := func(by ofdtest.Holder, name string, from, until trust.Time) ofdtest.Holder {
