@@ -2,6 +2,7 @@ package province
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 
@@ -118,7 +119,30 @@ func (s *State) checkPlace(n Node) error {
 		}
 	}
 
-	return checkHosts(n.Host, n.Listen)
+	if err := checkHosts(n.Host, n.Listen); err != nil {
+		return err
+	}
+
+	return s.requireListenBehindNAT(n)
+}
+
+// requireListenBehindNAT rejects a node without a listen address in a cluster behind NAT. The node
+// would try to bind the gateway's address, or the other nodes would dial the gateway.
+func (s *State) requireListenBehindNAT(n Node) error {
+	if n.Listen != "" || s.Placement.Container || net.ParseIP(n.Host).IsLoopback() {
+		return nil
+	}
+
+	for _, other := range s.current() {
+		if other.Listen != "" && other.Listen != other.Host {
+			return fmt.Errorf(
+				"%s listens on %s instead of its host, so the cluster may be behind NAT; specify the machine's own IP address with --listen",
+				other.ID, other.Listen,
+			)
+		}
+	}
+
+	return nil
 }
 
 // Joined records that the cluster has the node.

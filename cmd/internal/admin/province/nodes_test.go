@@ -273,8 +273,6 @@ func TestAllowListFollowsNodes(t *testing.T) {
 }
 
 func TestListenAndAdvertisedAddresses(t *testing.T) {
-	w := newWorld(t, province.Options{Nodes: trusttest.Must(province.Layout([]string{"10.0.0.1"}, 7100, 0))})
-	w.join()
 	for name, test := range map[string]struct {
 		addresses province.Addresses
 		want      string // the member address, cluster.listen, api.listen and api.url
@@ -296,6 +294,8 @@ func TestListenAndAdvertisedAddresses(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, province.Options{Nodes: trusttest.Must(province.Layout([]string{"10.0.0.1"}, 7100, 0))})
+			w.join()
 			if _, _, err := w.province.MoveNode("310000-1", test.addresses, protector); err != nil {
 				t.Fatal(err)
 			}
