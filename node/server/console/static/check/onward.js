@@ -60,7 +60,6 @@ function followUpButton(kind, find) {
 
     place.replaceWith(followUp);
     followUp.scrollIntoView({ block: "nearest" });
-    $("h2", followUp)?.focus({ preventScroll: true });
     if (!licence.identifier || !module) {
       followUp = null; // The next press tries again.
     }

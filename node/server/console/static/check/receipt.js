@@ -33,8 +33,14 @@ export function renderReceipt({ verdict: v, province, node, envelope, png }, onC
   const warnings = v.result === "valid" ? [...findings(v), expiryNoteOf(v)].filter(Boolean).map(sentenceOf) : [];
   return h(
     "article.receipt",
+    h(
+      "p.buttons",
+      h("button.button.first", { type: "button", onclick: () => window.print() }, t("打印", "Print"), h("kbd", "F8")),
+      button(t("保存文件", "Save as a file"), () => download("receipt.json", "application/json", envelope)),
+      button(t("返回核验", "Back"), onClose, "Esc")
+    ),
     h("h1", t(isFile(v) ? "签章文件核验回执" : "电子证照核验回执", "Verification receipt")),
-    h("div.result", sign(kind), h("div", h("b", word), h("p", [explain(v), ...warnings].join(" ")))),
+    h("div.result", sign(kind), h("div", h("b", word), h("p", [explain(v), ...warnings].join(t("", " "))))),
     h(
       "dl.pairs",
       pair(t("核验时间", "Checked"), `${date(v.validAt)} ${clock(v.validAt, true)}`),
@@ -70,12 +76,6 @@ export function renderReceipt({ verdict: v, province, node, envelope, png }, onC
         )
       )
     ),
-    h("dl.signs", h("dt", t("经办人", "Clerk")), h("dd"), h("dt", t("日期", "Date")), h("dd")),
-    h(
-      "p.buttons",
-      h("button.button.first", { type: "button", onclick: () => window.print() }, t("打印", "Print"), h("kbd", "F8")),
-      button(t("保存文件", "Save as a file"), () => download("receipt.json", "application/json", envelope)),
-      button(t("返回核验", "Back"), onClose, "Esc")
-    )
+    h("dl.signs", h("dt", t("经办人", "Clerk")), h("dd"), h("dt", t("日期", "Date")), h("dd"))
   );
 }

@@ -86,7 +86,7 @@ async function isComplete(text) {
 export function listenForScans(field, { onStart, onScan, onCancel }) {
   let keys = [];
   let sent = 0; // how many of the keys onScan has seen
-  let timer, frame, refocusTimer;
+  let timer, frame;
   let suffixExpected = false;
   field.readOnly = false;
   field.inputMode = "none"; // no keyboard on the screen
@@ -225,24 +225,6 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
     }
   }
 
-  // Some systems deliver no inserted text at all to a button. The previous result would then pass
-  // for the next person's, so the focus must not rest on a button while a result is shown.
-  function scheduleRefocus() {
-    clearTimeout(refocusTimer);
-    refocusTimer = setTimeout(() => {
-      const focused = document.activeElement;
-      if (focused === field || elsewhere(focused)) {
-        return;
-      }
-
-      if (document.querySelector("#result .verdict, #result .receipt") && !String(getSelection())) {
-        field.focus({ preventScroll: true });
-      } else {
-        scheduleRefocus();
-      }
-    }, refocusAfter);
-  }
-
   // Inserted text may be lost unless the field has the focus.
   function click(event) {
     const byPointer = event.detail > 0;
@@ -265,7 +247,7 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
   }
 
   const elsewhere = (target) => target !== field && target.matches?.(":read-write, select, dialog[open] *");
-  const handlers = { keydown, paste, click, beforeinput, input, compositionend: input, focusin: scheduleRefocus };
+  const handlers = { keydown, paste, click, beforeinput, input, compositionend: input };
   const listener = (event) => elsewhere(event.target) || handlers[event.type](event);
   for (const type in handlers) {
     document.addEventListener(type, listener);
@@ -276,8 +258,63 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
       document.removeEventListener(type, listener);
     }
 
-    clearTimeout(refocusTimer);
     field.inputMode = "";
     reset();
   };
+}
+
+/**
+ * Keeps the result in container from passing for the next person's. Some systems deliver inserted
+ * text only to a text field, so the page cannot notice a scan while anything else has the focus.
+ * The focus therefore returns to field as early as possible, and the result is covered until then.
+ */
+export function guardResult(field, container) {
+  const root = document.documentElement;
+  const coverText = t(
+    "扫码已暂停，点击此处继续。如果刚才扫过码，请重新扫描。",
+    "Scanning is paused. Click here to resume, and repeat any scan that you just made."
+  );
+  root.style.setProperty("--paused-text", JSON.stringify(coverText));
+  let refocusTimer;
+
+  const canMissScan = () => document.activeElement !== field && !document.activeElement.matches(":read-write");
+
+  function refocus() {
+    if (canMissScan() && container.querySelector(".verdict, .receipt")) {
+      field.focus({ preventScroll: true });
+    }
+
+    root.classList.toggle("scan-paused", canMissScan());
+  }
+
+  function refocusUnlessSelecting() {
+    if (!String(getSelection()) && !document.activeElement.matches("select")) {
+      refocus();
+    }
+  }
+
+  // The focus must not rest on a button, because the Enter of a missed scan would press it.
+  for (const type of ["focusin", "focusout"]) {
+    document.addEventListener(type, () => {
+      root.classList.toggle("scan-paused", canMissScan());
+      clearTimeout(refocusTimer);
+      refocusTimer = setTimeout(refocusUnlessSelecting, refocusAfter);
+    });
+  }
+
+  // Unlike a click on text, a click on the cover does not clear the selection.
+  document.addEventListener("pointerdown", ({ target }) => {
+    if (target.matches(".scan-paused .face, .scan-paused .result")) {
+      getSelection().removeAllRanges();
+    }
+  });
+
+  document.addEventListener("click", ({ target }) => target.closest("button, summary") && refocus());
+  document.addEventListener("pointerup", refocusUnlessSelecting); // Scroll bars and disabled buttons send no click.
+  document.addEventListener("keyboardreleased", refocus); // by a PDF viewer
+  new MutationObserver(refocus).observe(container, { childList: true }); // A new result is never covered.
+
+  // Not every browser sends an event when the focused element is removed.
+  const removals = new MutationObserver(() => document.activeElement === document.body && refocusUnlessSelecting());
+  removals.observe(container.parentElement, { childList: true, subtree: true });
 }

@@ -3,7 +3,7 @@
 import { offerCamera } from "../lib/camera.js";
 import { $, button, fill, h, notice, sign } from "../lib/dom.js";
 import { listenForDrops } from "../lib/files.js";
-import { listenForScans } from "../lib/scanner.js";
+import { guardResult, listenForScans } from "../lib/scanner.js";
 import { startShell } from "../lib/shell.js";
 import { t } from "../lib/text.js";
 import { describe, startData } from "./data.js";
@@ -86,6 +86,7 @@ function listen() {
     onScan: (text) => check(new Blob([text])),
     onCancel: showWaiting,
   });
+  guardResult($("#code"), $("#result"));
   listenForDrops(checkFiles);
   offerCamera({ show: (element) => showMessage().replaceWith(element), sight, onCode: check, onClose: showWaiting });
   // Timers stop while a phone sleeps, so the last person's result would still stand when it wakes.

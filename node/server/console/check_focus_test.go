@@ -1,0 +1,89 @@
+//go:build e2e
+
+package console_test
+
+import (
+	"testing"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+)
+
+const (
+	resultCovered = `getComputedStyle(document.querySelector(".verdict .face"), "::after").content !== "none"`
+	readyToScan   = `document.activeElement === code && !(` + resultCovered + `)`
+)
+
+// The page's timers stand still in this test, so the focus cannot return merely because time passes.
+func TestResultIsVisibleOnlyWhileScansArrive(t *testing.T) {
+	g := newGallery(t)
+	run := func(name, file string, test func(*testing.T, *browsertest.Page)) {
+		t.Run(name, func(t *testing.T) {
+			p, _ := g.openBehind(t, browsertest.Script(counterScript))
+			p.Upload("#files", file)
+			p.WaitText(".verdict", "打印回执")
+			test(t, p)
+			p.Wait(readyToScan)
+		})
+	}
+
+	run("control pressed with the keyboard", g.licence, func(_ *testing.T, p *browsertest.Page) {
+		p.Wait(`audit.focus("summary", "设置与帮助")`)
+		p.Wait(resultCovered)
+		p.Audit("check-paused")
+		p.Press("设置与帮助")
+	})
+
+	run("selected text", g.licence, func(t *testing.T, p *browsertest.Page) {
+		browsertest.Only(t, "click with a mouse", browsertest.Chromium)
+		p.Eval(`code.blur(); getSelection().selectAllChildren(document.querySelector(".facts")); elapse(3000)`, nil)
+		p.Wait(resultCovered + ` && String(getSelection())`)
+		browsertest.RunChromedp(p, chromedp.Click(chromedp.CSS(".face")))
+	})
+
+	run("new result", g.licence, func(_ *testing.T, p *browsertest.Page) {
+		p.Wait(`audit.focus("summary", "设置与帮助")`)
+		p.Upload("#files", g.altered)
+		p.WaitText(".verdict.no", "不一致")
+	})
+
+	run("focused button removed", g.licence, func(_ *testing.T, p *browsertest.Page) {
+		p.Wait(`audit.focus("button", "打印回执")`)
+		p.Eval(`document.activeElement.remove()`, nil)
+	})
+
+	run("PDF viewer", g.longerPDF, func(t *testing.T, p *browsertest.Page) {
+		browsertest.Only(t, "show a PDF", browsertest.Chromium)
+		p.Keys(kb.F2)
+		p.Wait(`document.querySelector(".viewer iframe")`)
+		p.Eval(`document.querySelector(".viewer iframe").focus()`, nil)
+	})
+}
+
+func TestButtonsDoNotCoverReceipt(t *testing.T) {
+	g := newGallery(t)
+	inBothLanguages(t, func(t *testing.T, language string, setup browsertest.Action) {
+		p, _ := g.openBehind(t, setup)
+		p.Upload("#files", g.licence)
+		p.Wait(`document.querySelector(".verdict.ok")`)
+		p.Keys(kb.F8)
+		p.Wait(`document.querySelector(".receipt img")?.naturalWidth`)
+		p.Audit("receipt-file-" + language)
+
+		for _, size := range []browsertest.Size{browsertest.Laptop, browsertest.Phone} {
+			p.Resize(size)
+			var buttons, title struct{ Top, Right, Bottom, Left float64 }
+			p.Eval(`document.querySelector(".receipt .buttons").getBoundingClientRect().toJSON()`, &buttons)
+			p.Eval(`document.querySelector(".receipt h1").getBoundingClientRect().toJSON()`, &title)
+			if buttons.Bottom > title.Top && buttons.Left < title.Right {
+				t.Errorf("%s: buttons at %+v, want them above or beside the title at %+v", size.Name, buttons, title)
+			}
+
+			if buttons.Bottom > float64(size.Height) || buttons.Right > float64(size.Width) {
+				t.Errorf("%s: buttons at %+v, want them on the screen", size.Name, buttons)
+			}
+		}
+	})
+}
