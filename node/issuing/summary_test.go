@@ -41,6 +41,16 @@ func TestRequestsWithoutTheFile(t *testing.T) {
 		affirm  = "/v1/status-drafts?status=valid&kind=affirmation&expires=never"
 	)
 
+	t.Run("another authority's file looks like an unknown one", func(t *testing.T) {
+		read := func(ranges []trust.Digest) string {
+			return front.Send(post(k.OwnToken, history, api.HistoryRequest{Ranges: ranges})).Body.String()
+		}
+
+		if got, want := read(affirmed), read(unknown); got != want {
+			t.Errorf("history = %s, want %s", got, want)
+		}
+	})
+
 	for _, tt := range []struct {
 		name    string
 		path    string
@@ -68,6 +78,13 @@ func TestRequestsWithoutTheFile(t *testing.T) {
 			name:    "claimed by another authority meanwhile",
 			path:    affirm,
 			body:    api.FileSummary{Ranges: affirmed, Examined: true, Affirmable: true, Unclaimed: true},
+			byOther: true,
+			refusal: "contradiction",
+		},
+		{
+			name:    "digest of another authority",
+			path:    revoke,
+			body:    api.FileSummary{Ranges: affirmed},
 			byOther: true,
 			refusal: "contradiction",
 		},
