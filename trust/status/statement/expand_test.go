@@ -67,7 +67,7 @@ func (l *log) Named(name string) (trust.Subject, statuslog.State, error) {
 }
 
 // read reads NAME=VERB. The verb is a status, or affirm, issue, archive, correct or future. The
-// verb late states valid from two requests before.
+// verb late states valid from two requests before. The verb correct:STATUS corrects to that status.
 func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 	name, verb, _ := strings.Cut(text, "=")
 	s.Event = statuslog.Event{
@@ -82,6 +82,11 @@ func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 	if name == "F" {
 		s.Kind = statuslog.KindFile
 		s.Name = ""
+	}
+
+	if status, ok := strings.CutPrefix(verb, "correct:"); ok {
+		s.Status, _ = statuslog.ParseStatus(status)
+		verb = "correct"
 	}
 
 	switch verb {
@@ -187,6 +192,12 @@ func TestExpand(t *testing.T) {
 		{"1=affirm F=suspended F=suspended F=valid", "1=valid", ""},
 		{"1=affirm F=suspended F=suspended F=late", "1=suspended", ""},
 		{"1=affirm F=revoked F=correct", "1=valid", ""},
+		{"1=affirm F=revoked F=correct:cancelled", "1=cancelled", ""},
+		{"1=affirm F=revoked F=correct:suspended", "1=suspended", ""},
+		{"1=affirm F=cancelled F=correct:superseded", "1=valid", ""},
+		{"1=affirm 1=suspended F=cancelled F=correct:superseded", "1=suspended", ""},
+		{"1=affirm 1=revoked F=revoked F=correct:superseded", "1=revoked", ""},
+		{"1=affirm F=superseded F=correct:revoked", "1=revoked", ""},
 		{"1=affirm F=suspended 1=valid", "1=valid", statement.FileStays},
 		{"1=affirm 1=suspended F=suspended F=valid", "1=suspended", statement.LinkedStays},
 		{"1=affirm 1=revoked F=revoked F=correct", "1=revoked", statement.LinkedStays},

@@ -44,16 +44,14 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 		cli.ParsedFlag(c, &e.Status, parseStatus, "status", status.String(), choices)
 	}
 
-	if status == statuslog.StatusValid {
-		cli.ParsedFlag(
-			c,
-			&e.Corrects,
-			parseRef,
-			"corrects",
-			"",
-			"POSITION or POSITION/INDEX of the event whose final status is reversed",
-		)
-	}
+	cli.ParsedFlag(
+		c,
+		&e.Corrects,
+		parseRef,
+		"corrects",
+		"",
+		"POSITION or POSITION/INDEX of the event whose final status is reversed",
+	)
 
 	return withSender(c, func(s *sender, args []string) error {
 		if slices.ContainsFunc(args, cli.IsFolder) {
@@ -62,6 +60,10 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 
 		if len(args) > 1 && e.Status == statuslog.StatusValid { // revoke --status valid
 			return statement.ErrReinstatesInBulk
+		}
+
+		if len(args) > 1 && e.Corrects != nil {
+			return errors.New("--corrects applies to one credential at a time")
 		}
 
 		s.waitReplicated = *wait
