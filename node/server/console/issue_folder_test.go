@@ -219,6 +219,7 @@ func TestFolder(t *testing.T) {
 			f.revokeLostFile()
 			f.promiseOnlyWhatWasChecked()
 			f.withdrawOneCopy()
+			f.correctToFinalStatus()
 			f.showActivity()
 			f.rejectConnectorProposal()
 		})
@@ -375,7 +376,8 @@ func (f *folderTest) revokeLostFile() {
 	confirmChange(p)
 	p.Wait(`document.querySelector(".files.whole")`)
 	f.wantElsewhere(verdict.Valid, "first.pdf", "lost.pdf")
-	row := f.exportLedger()["lost.pdf"]
+	ledger := f.exportLedger()
+	row := ledger["lost.pdf"]
 	digests := row[1]
 
 	if err := os.WriteFile(filepath.Join(f.dir, "lost.pdf"), f.files["a.pdf"], 0o600); err != nil {
@@ -384,6 +386,14 @@ func (f *folderTest) revokeLostFile() {
 
 	p.Press("lost.pdf")
 	p.WaitText(".notice", f.text("列入清单后被改动", "after it was listed"))
+
+	twoCells := digests + "\r\n" + ledger["first.pdf"][1] + "\r\n"
+	f.paste(twoCells)
+	p.WaitText(".notice", f.text("一次只能粘贴", "one row of the ledger at a time"))
+	clickOn(p, "#q") // makes the field editable
+	p.Wait(fmt.Sprintf(`!document.querySelector("#q").dispatchEvent(
+		Object.assign(new Event("paste", { cancelable: true }), { clipboardData: { getData: () => %q } })
+	)`, twoCells))
 
 	truncated := digests[:len(digests)-16]
 	f.paste(truncated)
@@ -433,6 +443,14 @@ func (f *folderTest) withdrawOneCopy() {
 	confirmChange(f.page)
 	f.see("withdrawn", "全国已变更", "Superseded nationwide")
 	f.wantElsewhere(verdict.Invalid, "d.pdf")
+}
+
+func (f *folderTest) correctToFinalStatus() {
+	f.choose(f.page, "d.pdf")
+	f.press("更正", "Correct")
+	clickOn(f.page, "#revoked")
+	confirmChange(f.page)
+	f.page.WaitText("h1", f.text("全国已吊销", "Revoked nationwide"))
 }
 
 // connectorEvents returns a change as a connector sends it.

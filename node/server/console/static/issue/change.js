@@ -232,37 +232,46 @@ function commandTarget({ query }) {
   return query.identifier ?? "FILE";
 }
 
-// Creates the commands for an authority that signs for itself. A correction first reinstates.
+// Quotes text for sh, PowerShell and cmd alike. They escape differently, so the characters that are
+// special inside quotes become their full-width forms. PowerShell also ends a string at a curly quote.
+function quoteArgument(text) {
+  const toFullWidth = (character) => String.fromCharCode(character.charCodeAt(0) + 0xfee0);
+  return `"${text.replace(/[“”„]/g, '"').replace(/["$`\\!%]/g, toFullWidth)}"`;
+}
+
+// Returns the command that makes a change. It cannot name a successor.
+function changeCommand({ status, corrects, reason, effective }, credential) {
+  const verb = { valid: "reinstate", suspended: "suspend" }[status] ?? "revoke";
+  const words = [
+    verb,
+    commandTarget(credential),
+    verb === "revoke" && `--status ${status}`,
+    corrects && `--corrects ${corrects.position}/${corrects.index}`,
+    effective && `--effective ${effective}`,
+    reason && `--reason ${quoteArgument(reason)}`,
+  ];
+  return words.filter(Boolean).join(" ");
+}
+
+// Creates the commands for an authority that signs for itself. A table cannot reinstate, correct or
+// name a file, but only a table can name a successor.
 function commandEnding(draft, credential, cancel) {
-  const { status, corrects } = draft.event;
-  const target = commandTarget(credential);
-  const reinstate = `reinstate ${target}${corrects ? ` --corrects ${corrects.position}/${corrects.index}` : ""}`;
-  const fileHint =
-    credential.query.credential && h("p.muted", t("FILE 是存有证照码的文本文件。", "FILE is a text file with the code."));
-  if (status === "valid") {
-    return [ownSignature(reinstate), fileHint];
+  const { event, successor, fault } = draft;
+  if (fault) {
+    return h("div.buttons", cancel);
   }
 
-  const commands = corrects ? [reinstate] : [];
-  if (credential.ranges) {
-    const command = status === "suspended" ? `suspend ${target}` : `revoke ${target} --status ${status}`;
-    return ownSignature(...commands, command);
-  }
-
+  const needsCommand = event.status === "valid" || event.corrects || credential.ranges;
+  const needsTable = successor || !needsCommand;
   const file = "status.csv";
-  const messages = h("div");
-  const save = () => {
-    fill(messages, draft.fault && notice("no", draft.fault));
-    if (!draft.fault) {
-      download(file, "text/csv", importTable(draft, credential));
-    }
-  };
-
+  const commands = [needsCommand && changeCommand(event, credential), needsTable && `import ${file}`];
+  const save = () => download(file, "text/csv", importTable(draft, credential));
   return [
-    ownSignature(...commands, `import ${file}`),
-    corrects && fileHint,
-    messages,
-    h("div.buttons", firstButton(t(`下载 ${file}`, `Download ${file}`), save), cancel),
+    ownSignature(...commands.filter(Boolean)),
+    needsCommand &&
+      credential.query.credential &&
+      h("p.muted", t("FILE 是存有证照码的文本文件。", "FILE is a text file with the code.")),
+    h("div.buttons", needsTable && firstButton(t(`下载 ${file}`, `Download ${file}`), save), cancel),
   ];
 }
 

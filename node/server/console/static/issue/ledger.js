@@ -29,6 +29,10 @@ export const isLedger = (header) => header.some((name) => digestsColumn.includes
 /** Formats the digests of a file's signed ranges for people to copy. */
 export const formatRanges = (ranges) => ranges.map((digest) => rangePrefix + digest).join(" ");
 
+/** Reports whether pasted text has the digests of several rows, which must not pass for one file. */
+export const hasSeveralRows = (text) =>
+  text.toLowerCase().split(/[\r\n]/).filter((line) => line.includes(rangePrefix)).length > 1;
+
 /**
  * Returns the digests in a pasted cell or row of a ledger. It returns undefined if there are none, or
  * if any is malformed, because a change to the others would miss a revision of the file.

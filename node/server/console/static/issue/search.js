@@ -5,7 +5,7 @@ import { button, fill, h, notice } from "../lib/dom.js";
 import { isSystemFile } from "../lib/files.js";
 import { listenForScans } from "../lib/scanner.js";
 import { t } from "../lib/text.js";
-import { parseRanges } from "./ledger.js";
+import { hasSeveralRows, parseRanges } from "./ledger.js";
 import { queryOfFile } from "./lookup.js";
 import { current, go } from "./screen.js";
 
@@ -18,6 +18,11 @@ const identifierShape = /^verbatim:|^(\w+\.){4}/;
 const notAnIdentifier = t(
   "这不是证照标识，也不是台账中完整的摘要。证面上印的编号和文件的校验和不能用来查找。请拖入文件、扫码、输入以 1.2.156.3005.2 开头的证照标识，或粘贴台账中一行的全部摘要（以 range: 开头）。",
   "This is neither an identifier nor a ledger's complete digests. A printed licence number or a file's checksum finds nothing. Drop the file, scan its code, type its identifier (1.2.156.3005.2…), or paste all digests of one row of your ledger (range:…)."
+);
+
+const oneRowOnly = t(
+  "一次只能粘贴台账中的一行。同一份文件的几个摘要应写在一行，用空格分开。",
+  "Paste one row of the ledger at a time. The digests of one file belong on one line, separated by spaces."
 );
 
 /** Opens the screen that suits an array of queries. */
@@ -60,6 +65,8 @@ export function searchForm(signal, onQueries = openQueries) {
     const ranges = parseRanges(text);
     if (isCode(text)) {
       onQueries([{ credential: text }]);
+    } else if (hasSeveralRows(text)) {
+      fill(messages, notice("open", oneRowOnly));
     } else if (ranges) {
       onQueries([{ ranges }]);
     } else {
@@ -78,6 +85,14 @@ export function searchForm(signal, onQueries = openQueries) {
   }
 
   input.addEventListener("click", () => scanning && edit(""));
+
+  // The field would join the lines.
+  input.addEventListener("paste", (event) => {
+    if (hasSeveralRows(event.clipboardData.getData("text"))) {
+      event.preventDefault();
+      fill(messages, notice("open", oneRowOnly));
+    }
+  });
 
   function onsubmit(event) {
     event.preventDefault();
