@@ -96,7 +96,10 @@ func (l *FileList) Add(result phrase.Text, name string, details ...string) {
 
 	l.counts[word]++
 
-	resultWidth := Columns(l.out.Sprintf("%s", ResultWord(verdict.Indeterminate)))
+	resultWidth := max( // the longest word differs between the languages
+		Columns(l.out.Sprintf("%s", ResultWord(verdict.Indeterminate))),
+		Columns(l.out.Sprintf("%s", ResultWord(verdict.NotRead))),
+	)
 	line := pad(word, resultWidth) + "  " + pad(name, l.nameWidth) + "  " + strings.Join(details, l.out.Pick("；", "; "))
 	l.out.Printf("%s\n", i18n.Printable(strings.TrimRight(line, " ")))
 }

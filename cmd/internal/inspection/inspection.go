@@ -181,5 +181,9 @@ func nameOf(c *certs.Certificate) string { return printableName(c.DisplayName())
 func printableName(name string) string {
 	const maxRunes = 64
 	runes := []rune(i18n.Printable(name))
-	return string(runes[:min(len(runes), maxRunes)])
+	if len(runes) > maxRunes {
+		return string(runes[:maxRunes-1]) + "…"
+	}
+
+	return string(runes)
 }

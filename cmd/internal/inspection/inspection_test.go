@@ -4,6 +4,7 @@ package inspection
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
@@ -94,6 +95,12 @@ func TestTaggedExpiryOfFileSignedAgain(t *testing.T) {
 	}
 }
 
+func TestTruncatedNameIsMarked(t *testing.T) {
+	if got, want := printableName(strings.Repeat("局", 65)), strings.Repeat("局", 63)+"…"; got != want {
+		t.Errorf("printableName = %q, want %q", got, want)
+	}
+}
+
 func TestChain(t *testing.T) {
 	root := ofdtest.Root(t, "Root")
 	issue := func(by ofdtest.Holder, name string, from, until trust.Time) ofdtest.Holder {
@@ -118,6 +125,7 @@ func TestChain(t *testing.T) {
 		{"missing intermediate", below(ca), holders{root}, nil, false},
 		{"an intermediate is not a root", below(ca), holders{ca, namesake}, nil, false},
 		{"a carried root confirms nothing", below(namesake), holders{root}, holders{namesake}, false},
+		{"a different root with the same name", below(namesake), holders{root}, nil, false},
 		{"self-signed signer", namesake, holders{root}, nil, false},
 		{"CA certified after signing", below(lateCA), holders{lateCA, root}, nil, true},
 		{"CA expired before signing", below(expiredCA), holders{expiredCA, root}, nil, false},
@@ -140,6 +148,10 @@ func TestChain(t *testing.T) {
 			chain := report.Chain
 			if chain.Confirmed != row.want || (row.want && chain.RootDigest != root.Certificate.Digest()) {
 				t.Errorf("chain = %+v, want confirmed = %t", chain, row.want)
+			}
+
+			if chain.Root == "" && chain.MissingIssuer == "" && chain.Problem == "" {
+				t.Errorf("chain = %+v, want a root or a reason", chain)
 			}
 
 			if v.Result != verdict.Indeterminate {

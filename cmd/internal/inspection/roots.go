@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
@@ -47,6 +48,9 @@ type Chain struct {
 	RootDigest trust.Digest `json:"rootDigest,omitzero"`
 	// MissingIssuer names the CA at which the path ends, if no trusted root certifies that CA.
 	MissingIssuer string `json:"missingIssuer,omitzero"`
+	// Problem says in English why there is no path although no CA is missing, for example because
+	// the signer's certificate is forged or its CA may not sign certificates.
+	Problem string `json:"problem,omitzero"`
 }
 
 // check looks for a path from the signer of c. The certificates that c carries serve only as
@@ -66,7 +70,7 @@ func (r *Roots) check(c *credential.Credential, in verdict.Input) *Chain {
 			return &Chain{MissingIssuer: printableName(top.IssuerText)}
 		}
 
-		return new(Chain)
+		return &Chain{Problem: strings.TrimPrefix(err.Error(), certs.ErrNoPath.Error()+": ")}
 	}
 
 	// As in rule V5, a root may have certified the CA only after the signing time.
