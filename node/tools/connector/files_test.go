@@ -80,7 +80,7 @@ func filesByPath(o *office) {
 	o.wantVerdict("valid", files[0], files[1], files[2], twice)
 	o.wantVerdict("file-status-not-stated", files[3], files[4], files[5])
 	o.wantVerdict("credential-suspended", files[6])
-	o.wantReport("bad-file", "no-licence")
+	o.wantReport("bad-file", "unreadable-file")
 
 	must(0, os.Remove(filepath.Join(dir, "0")))
 	write(1, pdftest.Alter(files[1].Data))
