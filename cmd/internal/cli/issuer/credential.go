@@ -69,6 +69,10 @@ func (f *credentialFlags) read(c *cobra.Command, args []string) (err error) {
 	switch isFile := cli.IsFileName(args[0]); {
 	case unparsed == nil && keydir.Exists(args[0]):
 		return errors.New("the argument is both an identifier and the name of a file; put --identifier or ./ before it")
+	case !isFile && strings.HasPrefix(args[0], statement.RangePrefix):
+		return errors.New(
+			"the argument looks like the digest of a signed range; to change the file's status, put --digest before it",
+		)
 	case !isFile &&
 		(unparsed == nil ||
 			identifier.IsLocal(args[0]) ||

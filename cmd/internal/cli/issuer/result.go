@@ -123,6 +123,10 @@ func (out *pushedOutput) emit(c *cobra.Command, e statuslog.Event) error {
 		}
 
 		out.printResult(w, e)
+		if e.Kind == statuslog.KindAffirmation && out.hasStatusOf(e) {
+			printExpiry(w, e.Expires)
+		}
+
 		if out.Published {
 			w.Printf("replicated: another province has it\n")
 		}
@@ -164,6 +168,21 @@ func (out *pushedOutput) printResult(w i18n.Printer, e statuslog.Event) {
 	}
 }
 
+// printExpiry prints the expiry date of an affirmation, so that the officer can notice a typing
+// mistake and sees a date that was taken from the file.
+func printExpiry(w i18n.Printer, expiresAt trust.Time) {
+	switch {
+	case expiresAt.IsZero() || expiresAt == statuslog.NoEnd:
+		w.Printf("expiry date: none (permanent)\n")
+	case expiresAt <= cli.Now()+maxClockWait:
+		// A date that is changed to the past is logged as the next second, so the file may still
+		// have been valid when its state was read.
+		w.Printf("the expiry date that the authority has stated has passed\n")
+	default:
+		w.Printf("expiry date: %s\n", expiresAt.Std().In(trust.China).Format(time.DateOnly))
+	}
+}
+
 // printWhyNot explains a state that prevails over e.
 func printWhyNot(w i18n.Printer, e statuslog.Event, state *api.AuthorityStatus) {
 	if state.Status == statuslog.StatusUnknown {
@@ -177,7 +196,7 @@ func printWhyNot(w i18n.Printer, e statuslog.Event, state *api.AuthorityStatus) 
 		w.Pick(state.StatusZH, state.Status.String()), state.Since, state.Position.Position, state.Position.Index)
 	switch {
 	case state.Status == statuslog.StatusExpired:
-		w.Printf("the end that the authority has stated has passed\n")
+		w.Printf("the expiry date that the authority has stated has passed\n")
 	case state.Status == statuslog.StatusSuperseded:
 		w.Printf("a newer credential has replaced this one, and keeps its own status\n")
 	case state.Status.Final():
