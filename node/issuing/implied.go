@@ -118,7 +118,17 @@ func (s states) expand(ch *change) (err error) {
 	}
 
 	ch.events, ch.warnings, err = statement.Expand(all, s, s.log.Now)
-	return err
+	if err != nil {
+		return err
+	}
+
+	listed := s.log.Province.List
+	if listed != nil && slices.ContainsFunc(all, statement.Statement.IsAdverseByIdentifier) {
+		anchors := listed.Part(s.authority).Anchors
+		ch.warnings = append(ch.warnings, statement.IdentifierWarnings(anchors, s.authority)...)
+	}
+
+	return nil
 }
 
 // checkCorrection applies statement.CheckCorrection to a statement that names an identifier.

@@ -7,6 +7,7 @@ import (
 	"unicode"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -77,6 +78,30 @@ func CopyWarnings(ranges []Range, status statuslog.Status) []string {
 		return []string{NeverAffirmed}
 	case !slices.ContainsFunc(ranges, func(r Range) bool { return r.licence() != nil }):
 		return []string{OnlyThisFile}
+	}
+
+	return nil
+}
+
+// OnlyLinkedFiles is the warning of IdentifierWarnings.
+const OnlyLinkedFiles = "a change by identifier affects a PDF or other file without an identifier only if the two are linked; verify the file, and if it is still valid, change the status of the file itself"
+
+// IsAdverseByIdentifier reports whether s gives an adverse status to a licence that it names by its
+// identifier.
+func (s Statement) IsAdverseByIdentifier() bool {
+	return s.Kind == statuslog.KindCredential && s.Name != "" && adverse(s.Status)
+}
+
+// IdentifierWarnings returns a warning, in English, for an adverse status by identifier if one of
+// the authority's anchors is granted only files without an identifier. The log has no index from a
+// licence to its files, so the writer cannot tell whether the status reaches any file.
+func IdentifierWarnings(anchors []list.Anchor, authority string) []string {
+	for i := range anchors {
+		anchor := &anchors[i]
+		sealsOnlyBareFiles := len(anchor.CredentialTypes) == 0 || slices.Equal(anchor.Formats, []string{"PDF"})
+		if anchor.Authority == authority && anchor.HasRole(list.RoleIssuer) && sealsOnlyBareFiles {
+			return []string{OnlyLinkedFiles}
+		}
 	}
 
 	return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/status/signedranges"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -82,12 +83,29 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 		}
 
 		err := j.run(targets, s.newProgress(c))
+		if ch.hasAdverseIdentifier && j.done+j.proposed > 0 {
+			s.warnOfUnlinkedFiles(c.Context())
+		}
+
 		if s.unreplicated != nil && cli.Message(err) == "" {
 			return s.unreplicated
 		}
 
 		return err
 	})
+}
+
+// warnOfUnlinkedFiles prints statement.IdentifierWarnings. The change has already been sent, so an
+// unreadable trust list does not fail the command, and the warning is then printed to be safe.
+func (s *sender) warnOfUnlinkedFiles(ctx context.Context) {
+	warnings := []string{statement.OnlyLinkedFiles}
+	if trustList, err := s.trustList(ctx); err == nil {
+		warnings = statement.IdentifierWarnings(trustList.Anchors, s.authority.Authority)
+	}
+
+	for _, warning := range warnings {
+		s.notices.Printf("WARNING: %s\n", phrase.Word(warning))
+	}
 }
 
 // A change gives one status to credentials.
@@ -97,6 +115,8 @@ type change struct {
 	event statuslog.Event // without a subject
 	flags *fileFlags
 	files func() (*signedranges.Reader, error) // asks the node at the first bare file
+
+	hasAdverseIdentifier bool // a planned statement is adverse and names an identifier
 }
 
 // read finds the names of the credential in the target's argument.
@@ -159,6 +179,7 @@ func (ch *change) plan(ctx context.Context, t *target) (err error) {
 	}
 
 	for _, stated := range statements {
+		ch.hasAdverseIdentifier = ch.hasAdverseIdentifier || stated.IsAdverseByIdentifier()
 		if err := statement.CheckCurrent(stated, nodeStates{ctx, ch.sender}); err != nil {
 			return err
 		}
