@@ -173,8 +173,7 @@ func TestEachSourceHasItsState(t *testing.T) {
 		again = "\nstate directory"
 	)
 	for _, args := range []string{
-		"a.url a.sql", "b.url a.sql", "a.url b.sql", "a.url --query 1", "a.url --query 2", "a.csv",
-		"a.csv --whole",
+		"a.url a.sql", "b.url a.sql", "a.url b.sql", "a.url --query 1", "a.url --query 2", "a.csv --whole",
 	} {
 		d.run("sync "+args, cli.ExitCouldNotRun, first)
 		d.run("sync "+args, cli.ExitCouldNotRun, again)
@@ -184,6 +183,8 @@ func TestEachSourceHasItsState(t *testing.T) {
 	d.listed.Authority = seals
 	d.run("sync a.url a.sql", cli.ExitCouldNotRun, first)
 	d.run("sync a.url", cli.ExitCouldNotRun, "name a database and a query")
+	d.run("sync a.csv", cli.ExitCouldNotRun, "pass --whole")
+	d.run("sync - --state s", cli.ExitCouldNotRun, "pass --whole")
 	d.run("sync - --whole", cli.ExitCouldNotRun, "--state")
 
 	all, _ := filepath.Glob("b.sql*" + stateSuffix)
