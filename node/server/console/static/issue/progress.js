@@ -89,7 +89,7 @@ function describe({ position, recorded, provinces }, after, about) {
   ];
   const tile = (code) => {
     if (code === node.state?.province) {
-      return { kind: "own", note: t("本省", "own") };
+      return { kind: "own", note: t("本省", "local") };
     }
 
     const p = provinces.find((p) => p.province === code);
@@ -110,7 +110,7 @@ function describe({ position, recorded, provinces }, after, about) {
     state(
       needsAttention ? "open" : calmSign,
       headline(provinces, missing, result),
-      t(`${at} 由本省集群记录，记录号 ${number}。`, `Recorded by this province on ${at} as ${number}.`),
+      t(`${at} 由本省集群记录，记录号 ${number}。`, `Recorded by this province on ${at}, with record number ${number}.`),
       button(t("打印声明回执", "Print the receipt"), () => print())
     ),
     event &&
@@ -136,7 +136,7 @@ function describe({ position, recorded, provinces }, after, about) {
     remarks,
     sheet(
       t("各省接收情况", "Provinces"),
-      t("数字是从记录到收到最多用了多久", "The longest that each can have taken"),
+      t("数字是从记录到收到最多用了多久", "Maximum delivery time"),
       provinceGrid(tile, provinces.map((p) => p.province))
     ),
     missing.length > 0 &&

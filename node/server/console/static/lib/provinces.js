@@ -13,12 +13,12 @@ const regions = [
       "21 辽宁 辽 Liaoning,22 吉林 吉 Jilin,23 黑龙江 黑 Heilongjiang",
   ],
   [
-    t("华东", "E"),
+    t("华东", "East"),
     "31 上海 沪 Shanghai,32 江苏 苏 Jiangsu,33 浙江 浙 Zhejiang,34 安徽 皖 Anhui,35 福建 闽 Fujian," +
       "36 江西 赣 Jiangxi,37 山东 鲁 Shandong,71 台湾 台 Taiwan",
   ],
   [
-    t("中南", "S"),
+    t("中南", "South"),
     "41 河南 豫 Henan,42 湖北 鄂 Hubei,43 湖南 湘 Hunan,44 广东 粤 Guangdong,45 广西 桂 Guangxi," +
       "46 海南 琼 Hainan,81 香港 港 Hong Kong,82 澳门 澳 Macao",
   ],
@@ -65,5 +65,8 @@ export function provinceGrid(describe, codes) {
     rows.push([t("其他", "More"), others.splice(0, 8)]);
   }
 
-  return h("div.provinces", rows.map(([name, row]) => h("div.row", h("span", name), row.map(tile))));
+  // A small federation has room for wider tiles.
+  const grid = h("div.provinces", rows.map(([name, row]) => h("div.row", h("span", name), row.map(tile))));
+  grid.style.setProperty("--columns", Math.max(5, ...rows.map(([, row]) => row.length)));
+  return grid;
 }
