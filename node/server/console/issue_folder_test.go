@@ -478,6 +478,31 @@ func (f *folderTest) rejectConnectorProposal() {
 	f.page.WaitText(".notice", f.text("改正那一行之前", "until its row is fixed"))
 }
 
+func TestFolderFollowsChangeByDigest(t *testing.T) {
+	f := newFolderTest(t, "en")
+	f.page = f.signInAt("http://"+f.here.API(), "li")
+	f.savePDF("Revoked permit", "first.pdf", "second.pdf")
+	f.savePDF("Other permit", "other.pdf")
+	f.choose(f.page, "first.pdf", "second.pdf", "other.pdf")
+	fillEmptyDates(f.page, "2099-01-01")
+	confirmChange(f.page)
+	f.page.WaitText("h1", "3 of 3 files affirmed")
+
+	f.paste(f.exportLedger()["second.pdf"][1])
+	f.page.Press("Revoke, cancel")
+	f.confirmWithoutPromise()
+	f.page.Press("Back to the list")
+
+	ledger := f.exportLedger()
+	for name, want := range map[string]string{"first.pdf": "Revoked", "second.pdf": "Revoked", "other.pdf": "Valid"} {
+		if got := ledger[name][3]; got != want {
+			t.Errorf("the ledger's status of %s = %q, want %q", name, got, want)
+		}
+	}
+
+	wantRow(f.page, "second.pdf", "Invalid")
+}
+
 // saveLargeFolder saves 70 PDFs and then 30 OFD files with an identifier, and returns their total size.
 func (f *folderTest) saveLargeFolder() (names []string, size int) {
 	var padding strings.Builder
@@ -524,7 +549,7 @@ func TestLargeFolderIsUploadedOnce(t *testing.T) {
 	p.Wait(fmt.Sprintf(`document.activeElement.matches(%q)`, dateField("050.pdf")))
 	p.Wait(`document.querySelector("tbody").rows.length === 50`)
 	p.Keys("never")
-	fillEmptyDates(p, "2099-11-22")
+	fillEmptyDates(p, "２０９９、11、22") // as typed with a Chinese input method
 	confirmChange(p)
 	p.WaitText("h1", "100 of 100 files affirmed")
 	wantTraffic("affirming", 1.1)

@@ -9,7 +9,7 @@ import { Viewer } from "../lib/viewer.js";
 import { concerns, isOpen } from "./approval.js";
 import { counterView, loadPage, lookUp } from "./lookup.js";
 import { ask, profile } from "./requests.js";
-import { crumb, current, go, replace, state } from "./screen.js";
+import { crumb, current, go, replace, state, workspace } from "./screen.js";
 import { searchForm } from "./search.js";
 import { affirm, expiryText, explain, statuses, statusOf, verbOf, withdrawCopy } from "./words.js";
 import { Worklist } from "./worklist.js";
@@ -29,6 +29,7 @@ export async function credentialScreen({ page, show, signal }, query) {
       return fill(result, describeRefused(credential));
     }
 
+    workspace.list?.markOpened(credential);
     current.viewer = credential.verdict && viewerOf(credential);
     fill(result, describe(credential, proposals));
     if (query.file) {

@@ -111,6 +111,18 @@ export class Worklist {
     return this.rows.filter((row) => row.typedDate && !this.#hasFixedDate(row)).length;
   }
 
+  /**
+   * Marks the rows that a change to a credential would affect, so that they are examined again. These
+   * include other copies and revisions of its file, however the officer has found it.
+   */
+  markOpened(credential) {
+    const namesOf = ({ subject, subjects = [], ranges = [] }) => [subject, ...subjects, ...ranges];
+    const names = new Set(namesOf(credential));
+    for (const row of this.rows.filter((row) => row.credential?.subject)) {
+      row.wasOpened ||= namesOf(row.credential).some((name) => names.has(name));
+    }
+  }
+
   /** Uploads the files that have not been examined, and those that may have been changed on another screen. */
   examine({ show, signal }) {
     const rows = this.rows.filter((row) => !row.credential || row.wasOpened);
@@ -212,7 +224,9 @@ export class Worklist {
 
   /** Has the node parse a date, and returns { expires } or { unreadable }. */
   async parseDate(text) {
-    const request = () => ask(`status-drafts/expiry?${new URLSearchParams({ date: text })}`);
+    // Chinese input methods turn the keys / and . into 、 and 。, and may type full-width digits.
+    const date = text.normalize("NFKC").replaceAll("、", "/").replaceAll("。", ".");
+    const request = () => ask(`status-drafts/expiry?${new URLSearchParams({ date })}`);
     const result = await persist(request, () => {}).catch(() => ({ unreadable: true }));
     this.#dates.set(text, result);
     return result;
