@@ -4,6 +4,7 @@ package main
 
 import (
 	"crypto/rand"
+	"encoding/pem"
 	"math/big"
 	"os"
 	"path/filepath"
@@ -27,6 +28,7 @@ import (
 //     bureau/recent.pdf yesterday;
 //   - the authority $OFFICE signed office/patent.pdf under an unknown CA that names a CRL;
 //   - new/ca.cer certifies the CA's key again since 10 days ago;
+//   - chain.pem has the certificate of $BUREAU and both certificates of the CA;
 //   - replaced.crl revokes cas/old.cer without a reason, and compromised.crl reports a compromise;
 //   - ca.crl is the CA's own CRL.
 func writeEnrolmentFiles(ts *testscript.TestScript, _ bool, _ []string) {
@@ -81,10 +83,16 @@ func writeEnrolmentFiles(ts *testscript.TestScript, _ bool, _ []string) {
 		return certs.RevokedEntry{SerialDER: ca.Certificate.SerialDER, Revoked: daysAgo(10), Reason: reason}
 	}
 
+	var chain []byte
+	for _, der := range [][]byte{bureau.Certificate.Raw, newCertificate, ca.Certificate.Raw} {
+		chain = append(chain, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	}
+
 	for name, content := range map[string][]byte{
 		"root.cer":          root.Certificate.Raw,
 		"cas/old.cer":       ca.Certificate.Raw,
 		"new/ca.cer":        newCertificate,
+		"chain.pem":         chain,
 		"bureau/early.pdf":  sign(ofdtest.Value{Form: ofdtest.V4, Signer: bureau, Seal: seal, Time: daysAgo(70)}),
 		"bureau/recent.pdf": sign(ofdtest.Value{Form: ofdtest.V4, Signer: bureau, Seal: seal, Time: daysAgo(1)}),
 		"office/patent.pdf": sign(ofdtest.Value{Signer: office, Time: daysAgo(2)}),
