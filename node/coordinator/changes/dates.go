@@ -31,6 +31,8 @@ func changesOfThePast(old, next *list.List, appeared trust.Time) (found []findin
 		granted[a.Authority] = granted[a.Authority] || a.Status == list.Granted
 	}
 
+	isFirstIssuer := func(a list.Anchor) bool { return issues(&a) && !enrolled[a.Authority] }
+	enrolsAuthority := slices.ContainsFunc(next.Anchors, isFirstIssuer)
 	for i := range next.Anchors {
 		a := &next.Anchors[i]
 		past := appeared - signingTime
@@ -39,9 +41,11 @@ func changesOfThePast(old, next *list.List, appeared trust.Time) (found []findin
 			delete(gone, a.ID)
 			found = append(found, changeOfTheft(was, a)...)
 		} else {
-			// An authority's first anchors cover its existing licences. So do the CAs, seal makers and
+			// An authority's first anchors cover its existing licences. So do the seal makers and
 			// timestamp services that come with them, which are often listed under the operator's code.
-			if !issues(a) || !enrolled[a.Authority] {
+			// A CA only links others to a root, and is older than they are.
+			onlySupports := !issues(a) && (enrolsAuthority || a.HasRole(list.RoleCA))
+			if isFirstIssuer(*a) || onlySupports {
 				continue
 			}
 

@@ -174,16 +174,17 @@ func TestChangesOfThePast(t *testing.T) {
 		next anchors
 		want []api.WarningKind
 	}{
-		"nothing":                {a, anchors{a}, nil},
-		"a slow ceremony":        {a, anchors{a, anchor("b", "school", 6, 6)}, nil},
-		"a renewal":              {a, anchors{become(a, list.Withdrawn, 1), anchor("b", "police", 20, 20)}, nil},
-		"an old CA":              {a, anchors{a, ca}, nil},
-		"granted again":          {suspended, anchors{become(suspended, list.Granted, 1)}, nil},
-		"a new authority":        {a, anchors{a, anchor("b", "school", 20, 20), anchor("c", "school", 90, 90)}, nil},
-		"an old seal maker":      {a, anchors{a, maker}, nil},
-		"a maker's first issuer": {maker, anchors{maker, a}, nil},
-		"a backdated renewal":    {a, anchors{a, anchor("b", "police", 40, 40)}, kinds[1:2]},
-		"before its certificate": {a, anchors{a, anchor("b", "police", 10, 20)}, kinds[1:2]},
+		"nothing":                 {a, anchors{a}, nil},
+		"a slow ceremony":         {a, anchors{a, anchor("b", "school", 6, 6)}, nil},
+		"a renewal":               {a, anchors{become(a, list.Withdrawn, 1), anchor("b", "police", 20, 20)}, nil},
+		"an old CA":               {a, anchors{a, ca}, nil},
+		"granted again":           {suspended, anchors{become(suspended, list.Granted, 1)}, nil},
+		"a new authority":         {a, anchors{a, anchor("b", "school", 20, 20), anchor("c", "school", 90, 90)}, nil},
+		"an old seal maker":       {a, anchors{a, maker}, kinds[1:2]},
+		"a new authority's maker": {a, anchors{a, maker, anchor("b", "school", 20, 20)}, nil},
+		"a maker's first issuer":  {maker, anchors{maker, a}, nil},
+		"a backdated renewal":     {a, anchors{a, anchor("b", "police", 40, 40)}, kinds[1:2]},
+		"before its certificate":  {a, anchors{a, anchor("b", "police", 10, 20)}, kinds[1:2]},
 		"backdated, then withdrawn": {
 			a,
 			anchors{a, become(anchor("b", "police", 90, 90), list.Withdrawn, 1)},
