@@ -217,7 +217,7 @@ func (j *journey) verifyAll() {
 		}
 
 		out := j.expect(j.person("Zhejiang"), command, n/2, "")
-		if strings.Count(out, "\n"+want+"\n") != len(j.pki.Authorities) {
+		if strings.Count("\n"+out, "\n"+want+" ") != len(j.pki.Authorities) {
 			j.Fatalf("want licence %d of every authority to be %s:\n%s", n+1, want, out)
 		}
 	}
