@@ -66,7 +66,7 @@ func TestTaggedDates(t *testing.T) {
 		"an unsigned tag": {
 			unsignedTag, permanent, verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.ExpiryNotStated},
 		},
-		"covered by the issuer's second signature": {signedByPolice(t, unsignedTag), permanent, verdict.Invalid, expired},
+		"covered by a second signature": {signedByPolice(t, unsignedTag), permanent, verdict.Invalid, expired},
 		"an unsigned part was added after the second signature": {
 			signedByPolice(t, unsignedTag).With("CustomTag.xml", []byte("<a/>")),
 			permanent, verdict.Invalid, codes{verdict.Expired, verdict.ContentNotCovered},

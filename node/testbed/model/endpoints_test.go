@@ -295,8 +295,9 @@ func (v *visit) cases() (names []string) {
 		"a second CA":                 l.anchor.otherCA,
 		"a feed with doubts":          v.listsDoubts,
 
-		"a regenerated file":                    l.isRegenerated,
-		"a status through a licence key":        l.isRegenerated && isAdverse(l.truth.Shows) && !isAdverse(l.truth.Licence),
+		"a regenerated file": l.isRegenerated,
+		"a status through a licence key": l.isRegenerated && isAdverse(l.truth.Shows) &&
+			!isAdverse(l.truth.Licence),
 		"the earlier of two affirmed revisions": isAffirmed(l.later) && isAffirmed(l),
 		"the later of two affirmed revisions":   isAffirmed(l.earlier) && isAffirmed(l),
 	} {

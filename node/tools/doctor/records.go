@@ -22,7 +22,10 @@ func (r *Report) checkDelivery(state *api.NodeState, samples map[string]float64)
 		"Open the federation port (7200 by default) between your nodes and that province's nodes, and ask its operator whether they are running. Objections, queries and restores also need this direct connection.",
 	}
 	if state.Mirror != nil {
-		remedy = advice{operator, "Check the mirror's connection to its province's nodes, and run `hutong doctor` there."}
+		remedy = advice{
+			operator,
+			"Check the mirror's connection to its province's nodes, and run `hutong doctor` there.",
+		}
 	}
 
 	for _, p := range state.Provinces {

@@ -108,7 +108,9 @@ func (s *State) checkPlace(n Node) error {
 		if other.ID != n.ID && other.Member() == n.Member() {
 			return fmt.Errorf(
 				"%s and %s would both have the cluster address %s; specify a different --listen address for each node, or 0.0.0.0",
-				other.ID, n.ID, n.Member(),
+				other.ID,
+				n.ID,
+				n.Member(),
 			)
 		}
 	}
@@ -137,7 +139,8 @@ func (s *State) requireListenBehindNAT(n Node) error {
 		if other.Listen != "" && other.Listen != other.Host {
 			return fmt.Errorf(
 				"%s listens on %s instead of its host, so the cluster may be behind NAT; specify the machine's own IP address with --listen",
-				other.ID, other.Listen,
+				other.ID,
+				other.Listen,
 			)
 		}
 	}

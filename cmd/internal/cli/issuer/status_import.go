@@ -83,6 +83,7 @@ func (im *statusImport) loadDoubts(ctx context.Context) (err error) {
 		if node, token, err = dial(im.flags.doubtsNode, im.flags.doubtsTokenFile); err != nil {
 			return err
 		}
+
 		defer node.Close()
 	}
 
