@@ -257,8 +257,8 @@ func (j *journey) seeOverdue() {
 func (j *journey) routine(operator, laptopFlags string) {
 	j.steps["yaml"] = func(text string) { j.put("workstation", "settings.yaml", asOnWindows(text)) }
 	j.play("workstation", section(j.T, installPage, "Changing a setting"))
-	j.play("workstation", section(j.T, routinePage, "Each month"))
-	j.play("workstation", section(j.T, routinePage, "Records of use"))
+	j.play("workstation", section(j.T, routinePage, "Monthly tasks"))
+	j.play("workstation", section(j.T, routinePage, "Usage records"))
 
 	lost := j.person("machine 3")
 	j.must(lost.job.Process.Kill())
@@ -269,8 +269,8 @@ func (j *journey) routine(operator, laptopFlags string) {
 		"hutong status members --node "+j.addresses.Replace("https://10.31.0.1:8100"),
 		"310000-3  vote  …unhealthy…\n",
 	)
-	j.play("workstation", section(j.T, routinePage, "Finding out what is wrong"))
-	j.play("workstation", section(j.T, nodesPage, "A node whose data is lost"))
+	j.play("workstation", section(j.T, routinePage, "Troubleshooting"))
+	j.play("workstation", section(j.T, nodesPage, "Replacing a node after data loss"))
 	if !within(3*time.Minute, func() bool {
 		out, _ := j.run(j.person("workstation"), "hutong status members")
 		return regexp.MustCompile(`310000-4  (vote|leader) `).MatchString(out)
@@ -281,9 +281,9 @@ func (j *journey) routine(operator, laptopFlags string) {
 	j.play("workstation", section(j.T, routinePage, "Tokens"))
 	j.checkToken(accepted)
 	j.line("workstation", "hutong province access add laptop --operator "+laptopFlags, "")
-	j.play("workstation", section(j.T, routinePage, "A workstation without a network"))
-	j.play(operator, section(j.T, backupPage, "Each day"))
-	j.play(operator, section(j.T, routinePage, "Taking a token away"))
+	j.play("workstation", section(j.T, routinePage, "Using an offline workstation"))
+	j.play(operator, section(j.T, backupPage, "Daily backups"))
+	j.play(operator, section(j.T, routinePage, "Revoking a token"))
 	j.checkToken(refused)
 }
 

@@ -40,7 +40,7 @@ func TestPages(t *testing.T) {
 
 	t.Run("README", func(t *testing.T) {
 		t.Parallel()
-		playPage(t, withSetup(section(t, "../../README.md", "One check")), english)
+		playPage(t, withSetup(section(t, "../../README.md", "Verifying a credential")), english)
 	})
 
 	for _, file := range files {

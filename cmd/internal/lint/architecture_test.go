@@ -45,7 +45,7 @@ func TestArchitecture(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for _, title := range []string{"A revocation", "A check"} {
+	for _, title := range []string{"Life of a revocation", "Life of a verification"} {
 		_, section, _ := strings.Cut(string(page), "\n## "+title+"\n")
 		section, _, _ = strings.Cut(section, "\n## ")
 		t.Run(title, func(t *testing.T) { checkJourney(t, program, section) })

@@ -33,7 +33,7 @@ const (
 		"with an empty directory and a new id"
 	remedyNoFiles = "the disk is not at fault: restart the node (systemd does so) and raise the limit of open files: LimitNOFILE in the " +
 		"unit, `ulimit -n` elsewhere, or fs.file-max if the error says \"in system\"; no acknowledged write is lost"
-	remedyDamaged = "check the disk (dmesg, smartctl), wipe this node and join it under a new id (docs/operate/nodes.md, \"A node whose data is lost\"); " +
+	remedyDamaged = "check the disk (dmesg, smartctl), wipe this node and join it under a new id (docs/operate/nodes.md, \"Replacing a node after data loss\"); " +
 		"nothing is lost while a majority of the nodes have their data"
 )
 

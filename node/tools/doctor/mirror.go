@@ -9,7 +9,7 @@ import (
 var (
 	mendMirror = advice{
 		operator,
-		"Look up the symptom in docs/operate/mirrors.md, \"When something is wrong\". `journalctl -u hutong -n 50` has the details.",
+		"Look up the symptom in docs/operate/mirrors.md, \"Troubleshooting\". `journalctl -u hutong -n 50` has the details.",
 	}
 	mendUpstream = advice{
 		operator,
