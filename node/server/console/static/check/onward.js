@@ -116,7 +116,7 @@ export function onwardFrom(v, credential) {
     const shown = v.credential.disclosed
       ? v
       : await post("../v1/verify?disclose=true", credential, { session: await officeHeaders() }).catch(() => null);
-    const { identifier, face = [] } = shown?.credential ?? {};
+    const { identifier, fields = [] } = shown?.credential ?? {};
     if (!identifier) {
       return t("没有读到证照标识，请重新核验后再试。", "The identifier could not be read. Check the credential again.");
     }
@@ -125,7 +125,7 @@ export function onwardFrom(v, credential) {
       identifier,
       province: v.issuer.province,
       typeName: typeOf(v),
-      holder: holderIn(face),
+      holder: holderIn(fields),
       purpose: workstationPurpose(),
     };
   });

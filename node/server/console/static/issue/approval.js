@@ -84,7 +84,7 @@ export async function approvalScreen({ page, show, signal }, id, credentials = [
   const [first] = events;
   const credential = credentials.length === 1 && concerns(first, credentials[0]) ? credentials[0] : undefined;
   const fitsOneSentence =
-    p.count === 1 && ["credential", "file"].includes(first.kind) && !first.expires && !first.sourceCode;
+    p.count === 1 && ["credential", "file"].includes(first.kind) && !first.expires && !first.sourceStatusCode;
   const event = fitsOneSentence ? first : undefined;
   const people =
     t(`${p.proposer} 于${when(p.proposed)} 提请。`, `Proposed by ${p.proposer}, ${when(p.proposed)}. `) +
@@ -136,7 +136,7 @@ export async function approvalScreen({ page, show, signal }, id, credentials = [
 
 // A connector makes a valid licence indeterminate before it proposes a final status for it.
 function connectorNotice({ stage, events }) {
-  const endsLicence = (e) => /^sync($|[:@])/.test(e.sourceCode ?? "") && statusOf(e.status).final;
+  const endsLicence = (e) => /^sync($|[:@])/.test(e.sourceStatusCode ?? "") && statusOf(e.status).final;
   return (
     ["pending", "rejected"].includes(stage) &&
     events.some(endsLicence) &&

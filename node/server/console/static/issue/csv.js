@@ -7,7 +7,7 @@ import { reasonFault, statuses } from "./words.js";
 
 // There is no subject: a file's digest looks like one, and a status under it would reach nothing.
 const names = ["handle", "identifier"];
-const columns = [...names, "status", "reason", "sourceCode", "effective"];
+const columns = [...names, "status", "reason", "sourceStatusCode", "effective"];
 const numberColumns = ["localNumber", "本省证照号码", "证照编号"];
 const exportAgain = t("从签发系统重新导出这一行", "Export this line again");
 

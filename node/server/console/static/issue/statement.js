@@ -217,7 +217,7 @@ export function eventTable(events) {
       e.corrects && t("，收回声明 ", ", takes back statement ") + `${e.corrects.position}/${e.corrects.index}`,
       e.successor && t("，新证照 ", ", successor ") + linkOf(e.successor),
     ],
-    [e.reason ?? "–", e.sourceCode && ` (${e.sourceCode})`],
+    [e.reason ?? "–", e.sourceStatusCode && ` (${e.sourceStatusCode})`],
     [
       e.effective ? moment(e.effective) : t("声明时", "when said"),
       expiryOf(e) && t("，有效期至 ", ", expires ") + moment(e.expires),
@@ -262,7 +262,7 @@ function span(label, times) {
 export function summary(events, limit) {
   const grave = events.filter((e) => e.corrects || !aboutCredential(e));
   const sortOf = (e) =>
-    JSON.stringify([e.kind, e.status, e.reason, e.sourceCode, !e.effective, !expiryOf(e), !e.successor, !e.origin]);
+    JSON.stringify([e.kind, e.status, e.reason, e.sourceStatusCode, !e.effective, !expiryOf(e), !e.successor, !e.origin]);
   const sorts = groupBy(events.filter((e) => !e.corrects && aboutCredential(e)), sortOf)
     .map(([, all]) => all)
     .sort((a, b) => a.length - b.length);

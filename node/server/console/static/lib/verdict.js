@@ -412,7 +412,7 @@ function copy(v) {
       JSON.stringify(
         v,
         (key, value) =>
-          ["face", "tags", "identifier", "counter", "cause", "licences", "claimed"].includes(key) ? undefined : value,
+          ["fields", "tags", "identifier", "counter", "cause", "licences", "claimed"].includes(key) ? undefined : value,
         2
       )
     );

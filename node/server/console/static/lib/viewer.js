@@ -136,9 +136,9 @@ function pagePanel(svg, pages, number, turn) {
   ];
 }
 
-function fields({ face = [], tags = [], copy }) {
+function signedFields({ fields = [], tags = [], copy }) {
   const cause = copy?.cause ? [{ name: t("加注", "Marked for"), value: copy.cause }] : [];
-  const all = [...cause, ...ordered(face), ...tags]; // tags keep their order, because they may be rows of a table
+  const all = [...cause, ...ordered(fields), ...tags]; // tags keep their order, because they may be rows of a table
   return (
     all.length > 0 &&
     h(
@@ -164,7 +164,7 @@ export function documentPanel(shown, number, turn) {
   const panel = page.pdfBytes
     ? pdfPanel(signedRevision(page, shown.file))
     : shown.pageCount && pagePanel(page.svg, shown.pageCount, number, turn);
-  const signed = fields(shown.verdict.credential);
+  const signed = signedFields(shown.verdict.credential);
   return [
     page.omitted &&
       notice(
@@ -277,7 +277,7 @@ export class Viewer {
 
     const v = shown.verdict;
     if (v.result !== this.#verdict.result || !v.credential?.disclosed) {
-      delete v.credential?.face;
+      delete v.credential?.fields;
       delete v.credential?.tags;
       delete v.credential?.copy?.cause;
       return this.#onChange(v);

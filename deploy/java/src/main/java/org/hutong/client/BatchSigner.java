@@ -80,7 +80,7 @@ public final class BatchSigner {
             4, e.effective == null ? now : e.effective.getEpochSecond(),
             5, e.expires == null ? null : e.expires.getEpochSecond(),
             6, e.reason,
-            7, e.sourceCode,
+            7, e.sourceStatusCode,
             9, link(e.successor),
             10, e.corrects == null ? null : new ArrayList<>(e.corrects.values()));
     }

@@ -33,7 +33,7 @@ public final class StatusEvent {
     Instant effective;
     Instant expires;
     String reason;
-    String sourceCode;
+    String sourceStatusCode;
     Map<Object, Object> successor;
     Map<Object, Object> corrects;
 
@@ -80,8 +80,8 @@ public final class StatusEvent {
     }
 
     /** Sets the status code of the authority's own system. */
-    public StatusEvent sourceCode(String code) {
-        sourceCode = "".equals(code) ? null : code;
+    public StatusEvent sourceStatusCode(String code) {
+        sourceStatusCode = "".equals(code) ? null : code;
         return this;
     }
 
@@ -104,7 +104,7 @@ public final class StatusEvent {
             "effective", effective,
             "expires", expires,
             "reason", reason,
-            "sourceCode", sourceCode,
+            "sourceStatusCode", sourceStatusCode,
             "successor", successor,
             "corrects", corrects);
     }

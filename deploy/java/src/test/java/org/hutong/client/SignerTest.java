@@ -37,7 +37,7 @@ final class SignerTest {
         List<StatusEvent> events = Arrays.asList(
             StatusEvent.ofHandle(handle, Status.SUPERSEDED)
                 .reason("换证")
-                .sourceCode("08")
+                .sourceStatusCode("08")
                 .successor("310000", successor),
             StatusEvent.ofSubject(successor, Status.VALID)
                 .expires(Instant.parse("2200-01-01T00:00:00Z")));
