@@ -172,7 +172,7 @@ def _proven_older(v, state, history, void):
 
 
 def _by_table(v, state, history, void, further=False, is_ca=False):
-    """V13: the finding for one state. `further` selects the column of the further sources."""
+    """V13: the finding for one state. `further` selects the column of the additional sources."""
 
     def hidden(event):
         return (event.status == "revoked" or event.effective <= v.claims.issued) and not any(
@@ -207,7 +207,7 @@ def _by_table(v, state, history, void, further=False, is_ca=False):
 
 
 def _further_states(v):
-    """V13: (state, history, void events, whether the last column applies) of the further sources."""
+    """V13: (state, history, void events, whether the last column applies) of the additional sources."""
     signer = v.path[0]
     listed = dict.fromkeys(
         (cert, anchor.authority)
