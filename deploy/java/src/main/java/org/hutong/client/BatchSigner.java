@@ -21,7 +21,7 @@ import java.util.Map;
  * BouncyCastle.
  */
 public final class BatchSigner {
-    private static final String TYPE = "application/vnd.hutong.status-batch+cbor";
+    private static final String MEDIA_TYPE = "application/vnd.hutong.status-batch+cbor";
     private static final int SM2_WITH_SM3 = -70001;
     private static final int COSE_SIGN1 = 18;
 
@@ -43,7 +43,7 @@ public final class BatchSigner {
     public static String subjectOfHandle(String handle) throws GeneralSecurityException {
         MessageDigest sm3 = MessageDigest.getInstance("SM3");
         sm3.update("hutong/handle/v1\0".getBytes(US_ASCII));
-        return String.format("%064x", new BigInteger(1, sm3.digest(unhex(handle, 16))));
+        return String.format("%064x", new BigInteger(1, sm3.digest(decodeHex(handle, 16))));
     }
 
     /**
@@ -60,48 +60,48 @@ public final class BatchSigner {
         byte[] payload =
             Cbor.encode(Json.map(1, 1, 2, province, 3, authority, 4, number, 5, now, 6, false, 7, encoded));
         byte[] keyId = MessageDigest.getInstance("SM3").digest(key.getPublic().getEncoded());
-        byte[] header = Cbor.encode(Json.map(1, SM2_WITH_SM3, 4, keyId, 16, TYPE));
+        byte[] header = Cbor.encode(Json.map(1, SM2_WITH_SM3, 4, keyId, 16, MEDIA_TYPE));
         Signature sm2 = Signature.getInstance("SM3withSM2");
         sm2.initSign(key.getPrivate());
-        sm2.update(Cbor.encode(Arrays.asList("Signature1", header, TYPE.getBytes(US_ASCII), payload)));
-        return Cbor.tagged(COSE_SIGN1, Arrays.asList(header, Json.map(), payload, raw(sm2.sign())));
+        sm2.update(Cbor.encode(Arrays.asList("Signature1", header, MEDIA_TYPE.getBytes(US_ASCII), payload)));
+        return Cbor.encodeTagged(COSE_SIGN1, Arrays.asList(header, Json.map(), payload, derToRaw(sm2.sign())));
     }
 
     private static Map<Object, Object> encode(StatusEvent e, long now) throws GeneralSecurityException {
-        if (e.member.equals("identifier")) {
+        if (e.idMember.equals("identifier")) {
             throw new IllegalArgumentException("a signed event needs a handle, or the subject from statusByIdentifier");
         }
 
-        String subject = e.member.equals("handle") ? subjectOfHandle(e.credential) : e.credential;
+        String subject = e.idMember.equals("handle") ? subjectOfHandle(e.credentialId) : e.credentialId;
         return Json.map(
             1, 1,
-            2, unhex(subject, 32),
+            2, decodeHex(subject, 32),
             3, e.status.number,
             4, e.effective == null ? now : e.effective.getEpochSecond(),
             5, e.expires == null ? null : e.expires.getEpochSecond(),
             6, e.reason,
             7, e.sourceStatusCode,
-            9, link(e.successor),
+            9, encodeLink(e.successor),
             10, e.corrects == null ? null : new ArrayList<>(e.corrects.values()));
     }
 
-    private static List<Object> link(Map<Object, Object> to) {
-        return to == null ? null : Arrays.asList(to.get("province"), unhex((String) to.get("subject"), 32));
+    private static List<Object> encodeLink(Map<Object, Object> link) {
+        return link == null ? null : Arrays.asList(link.get("province"), decodeHex((String) link.get("subject"), 32));
     }
 
     /** Converts DER SEQUENCE {r, s} to two numbers of 32 bytes each. */
-    static byte[] raw(byte[] der) {
+    static byte[] derToRaw(byte[] der) {
         byte[] raw = new byte[64];
-        for (int at = 2, end = 32; end <= 64; end += 32) {
-            int length = Math.min(der[at + 1], 32);
-            at += 2 + der[at + 1];
-            System.arraycopy(der, at - length, raw, end - length, length);
+        for (int offset = 2, end = 32; end <= 64; end += 32) {
+            int length = Math.min(der[offset + 1], 32);
+            offset += 2 + der[offset + 1];
+            System.arraycopy(der, offset - length, raw, end - length, length);
         }
 
         return raw;
     }
 
-    private static byte[] unhex(String text, int size) {
+    private static byte[] decodeHex(String text, int size) {
         if (text.length() != 2 * size || !text.matches("[0-9a-fA-F]*")) {
             throw new IllegalArgumentException("want " + 2 * size + " hexadecimal digits");
         }

@@ -16,36 +16,36 @@ final class Cbor {
         return new Cbor().write(value).out.toByteArray();
     }
 
-    static byte[] tagged(int tag, Object value) {
-        return new Cbor().head(6, tag).write(value).out.toByteArray();
+    static byte[] encodeTagged(int tag, Object value) {
+        return new Cbor().writeHead(6, tag).write(value).out.toByteArray();
     }
 
     private Cbor write(Object value) {
         if (value instanceof Number) {
             long n = ((Number) value).longValue();
-            head(n < 0 ? 1 : 0, n < 0 ? ~n : n);
+            writeHead(n < 0 ? 1 : 0, n < 0 ? ~n : n);
         } else if (value instanceof byte[]) {
-            bytes(2, (byte[]) value);
+            writeBytes(2, (byte[]) value);
         } else if (value instanceof String) {
-            bytes(3, ((String) value).getBytes(StandardCharsets.UTF_8));
+            writeBytes(3, ((String) value).getBytes(StandardCharsets.UTF_8));
         } else if (value instanceof List) {
-            head(4, ((List<?>) value).size());
+            writeHead(4, ((List<?>) value).size());
             ((List<?>) value).forEach(this::write);
         } else if (value instanceof Map) {
-            head(5, ((Map<?, ?>) value).size());
+            writeHead(5, ((Map<?, ?>) value).size());
             ((Map<?, ?>) value).forEach((k, v) -> write(k).write(v));
         } else {
-            head(7, (Boolean) value ? 21 : 20);
+            writeHead(7, (Boolean) value ? 21 : 20);
         }
 
         return this;
     }
 
-    private void bytes(int major, byte[] content) {
-        head(major, content.length).out.write(content, 0, content.length);
+    private void writeBytes(int major, byte[] content) {
+        writeHead(major, content.length).out.write(content, 0, content.length);
     }
 
-    private Cbor head(int major, long n) {
+    private Cbor writeHead(int major, long n) {
         int size = n < 24 ? 0 : n < 1 << 8 ? 1 : n < 1 << 16 ? 2 : n < 1L << 32 ? 4 : 8;
         out.write(major << 5 | (size == 0 ? (int) n : 24 + Integer.numberOfTrailingZeros(size)));
         while (size-- > 0) {

@@ -7,8 +7,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import org.hutong.client.Address.Health;
-import org.hutong.client.Request.Again;
+import org.hutong.client.Endpoint.Health;
+import org.hutong.client.Request.RetryPolicy;
 import org.hutong.client.Request.Grade;
 
 /** One call of a client with several addresses, or with a large body (docs/formats/addresses.md). */
@@ -16,52 +16,52 @@ final class Failover {
     /**
      * The problems with which an address says that it did nothing, and that another one may not have.
      */
-    private static final List<String> NO_EFFECT = Arrays.asList(
+    private static final List<String> NO_EFFECT_CODES = Arrays.asList(
         "no-leader", "busy", "not-ready", "stopping", "audit-unavailable", "subject-key-missing", "home-unreachable",
         "counting");
 
-    private final AddressBook book;
+    private final EndpointPool pool;
     private final Request request;
-    private final AddressBook.Search search = new AddressBook.Search();
-    private final long limitMillis;
+    private final EndpointPool.Search search = new EndpointPool.Search();
+    private final long timeoutMillis;
     private long deadline; // an upload postpones it while it moves
     private long probeTimeout;
 
     private Json fallback; // the best response so far
-    private Grade fallbackGrade = Grade.LACKING;
-    private int lackingNodes;
-    private IOException doubt; // of the first write whose outcome is unknown
-    private ProblemException refusal; // the first problem
-    private IOException failure; // the first other error
+    private Grade fallbackGrade = Grade.MISSING_DATA;
+    private int nodesMissingData;
+    private IOException unknownOutcomeError; // of the first write whose outcome is unknown
+    private ProblemException firstRefusal; // the first problem
+    private IOException firstFailure; // the first other error
 
-    Failover(AddressBook book, Request request) {
-        this.book = book;
+    Failover(EndpointPool pool, Request request) {
+        this.pool = pool;
         this.request = request;
-        search.anywhere = request.anywhere && request.token == null;
-        limitMillis = book.readMillis + 1000L * request.waitSeconds;
-        deadline = search.start + limitMillis;
-        probeTimeout = book.probeTimeout;
+        search.mirrorAllowed = request.mirrorAllowed && request.token == null;
+        timeoutMillis = pool.readTimeoutMillis + 1000L * request.waitSeconds;
+        deadline = search.startedAt + timeoutMillis;
+        probeTimeout = pool.probeTimeout;
     }
 
     Json run() throws IOException, InterruptedException {
         while (true) {
-            Address a;
-            search.answered = fallback != null || refusal != null;
+            Endpoint endpoint;
+            search.hasResponse = fallback != null || firstRefusal != null;
             try {
-                a = book.pick(search, deadline);
-            } catch (IOException none) {
-                return result(refusal != null ? refusal : failure != null ? failure : none);
+                endpoint = pool.pick(search, deadline);
+            } catch (IOException noEndpoint) {
+                return fallbackOrThrow(firstRefusal != null ? firstRefusal : firstFailure != null ? firstFailure : noEndpoint);
             }
 
-            search.tried.add(a);
-            Exchange exchange = new Exchange(a.base, request, book.readMillis);
+            search.tried.add(endpoint);
+            Exchange exchange = new Exchange(endpoint.baseUrl, request, pool.readTimeoutMillis);
             try {
-                if (settles(a, watched(a, exchange))) {
+                if (recordResponse(endpoint, sendWithProbes(endpoint, exchange))) {
                     return fallback;
                 }
             } catch (IOException e) {
-                if (!goesOn(a, exchange.withhold(), e)) {
-                    return result(e);
+                if (!recordFailure(endpoint, exchange.preventSending(), e)) {
+                    return fallbackOrThrow(e);
                 }
             }
         }
@@ -71,12 +71,12 @@ final class Failover {
      * Records a response, and reports whether no other address is worth asking. Later calls avoid
      * an address that is not fresh.
      */
-    private boolean settles(Address a, Json response) throws IOException {
+    private boolean recordResponse(Endpoint endpoint, Json response) throws IOException {
         Grade grade = gradeOf(response);
         boolean notFresh = response.flag("notFresh");
-        boolean isFinal = grade == Grade.ADVERSE || grade != Grade.LACKING && !notFresh;
+        boolean isFinal = grade == Grade.ADVERSE || grade != Grade.MISSING_DATA && !notFresh;
         if (notFresh) {
-            book.set(a, Health.STALE, null);
+            pool.setHealth(endpoint, Health.STALE, null);
         }
 
         if (isFinal || grade.compareTo(fallbackGrade) >= 0) {
@@ -84,12 +84,12 @@ final class Failover {
             fallbackGrade = grade;
         }
 
-        search.nodesNext = true;
-        search.onlyFresh |= grade != Grade.LACKING;
+        search.preferNodes = true;
+        search.onlyFresh |= grade != Grade.MISSING_DATA;
         return isFinal
-            || request.again != Again.HARMLESS
+            || request.retry != RetryPolicy.READ_ONLY
             // if two nodes lack it, the province does
-            || grade == Grade.LACKING && book.isNode(a) && ++lackingNodes == 2;
+            || grade == Grade.MISSING_DATA && pool.isNode(endpoint) && ++nodesMissingData == 2;
     }
 
     private Grade gradeOf(Json response) throws IOException {
@@ -104,108 +104,108 @@ final class Failover {
      * After a write with an unknown outcome it never throws a refusal, which would say that nothing
      * happened.
      */
-    private Json result(IOException e) throws IOException {
+    private Json fallbackOrThrow(IOException e) throws IOException {
         if (fallback != null) {
             return fallback;
         }
 
-        throw doubt != null ? doubt : e;
+        throw unknownOutcomeError != null ? unknownOutcomeError : e;
     }
 
     /** Records a failed attempt, and reports whether another address may get the request. */
-    private boolean goesOn(Address a, boolean unsent, IOException e) {
+    private boolean recordFailure(Endpoint endpoint, boolean unsent, IOException e) {
         if (e instanceof ProblemException) {
-            ProblemException p = (ProblemException) e;
+            ProblemException problem = (ProblemException) e;
             // the JDK may drop the body of a 401
-            boolean gateway = p.code == null && p.status != 429 && p.status != 401;
-            if (p.status < 500 && p.status != 421 && !gateway
-                && !(search.anywhere && (p.status == 401 || p.status == 403))) {
+            boolean fromGateway = problem.code == null && problem.status != 429 && problem.status != 401;
+            if (problem.status < 500 && problem.status != 421 && !fromGateway
+                && !(search.mirrorAllowed && (problem.status == 401 || problem.status == 403))) {
                 return fallback != null; // another address would say the same, and a rate limit is the caller's to obey
             }
 
-            unsent = p.status == 421 || NO_EFFECT.contains(p.code);
-            refusal = refusal == null ? p : refusal;
-            if (p.status != 421 && !"busy".equals(p.code)) {
-                book.set(a, Health.STALE, null);
+            unsent = problem.status == 421 || NO_EFFECT_CODES.contains(problem.code);
+            firstRefusal = firstRefusal == null ? problem : firstRefusal;
+            if (problem.status != 421 && !"busy".equals(problem.code)) {
+                pool.setHealth(endpoint, Health.STALE, null);
             }
         } else {
-            failure = failure == null ? e : failure;
-            book.set(a, Health.DOWN, e);
+            firstFailure = firstFailure == null ? e : firstFailure;
+            pool.setHealth(endpoint, Health.DOWN, e);
         }
 
-        if (!unsent && request.again != Again.HARMLESS && doubt == null) {
-            doubt = e;
+        if (!unsent && request.retry != RetryPolicy.READ_ONLY && unknownOutcomeError == null) {
+            unknownOutcomeError = e;
         }
 
-        return unsent || request.again != Again.IF_UNSENT;
+        return unsent || request.retry != RetryPolicy.IF_UNSENT;
     }
 
     /**
      * Tells a slow response from a dead address by probes. So a large file or a long poll is not
      * sent twice.
      */
-    Json watched(Address a, Exchange exchange) throws IOException, InterruptedException {
-        CompletableFuture<Json> done = new CompletableFuture<>();
-        book.workers.start(exchange, (response, error) -> {
+    Json sendWithProbes(Endpoint endpoint, Exchange exchange) throws IOException, InterruptedException {
+        CompletableFuture<Json> future = new CompletableFuture<>();
+        pool.workers.start(exchange, (response, error) -> {
             if (error == null) {
-                done.complete(response);
+                future.complete(response);
             } else {
-                done.completeExceptionally(error);
+                future.completeExceptionally(error);
             }
         });
 
-        long start = AddressBook.now();
+        long startedAt = EndpointPool.now();
         try {
-            for (long pause = probeTimeout; AddressBook.now() < deadlineOf(exchange);
+            for (long pause = probeTimeout; EndpointPool.now() < deadlineOf(exchange);
                  pause = Math.min(2 * pause, 8 * probeTimeout)) {
                 try {
-                    return done.get(pause, TimeUnit.MILLISECONDS);
+                    return future.get(pause, TimeUnit.MILLISECONDS);
                 } catch (ExecutionException e) {
                     throw (IOException) e.getCause();
                 } catch (TimeoutException e) {
                     // An upload that fills the line delays the probes too, and would be no faster
                     // to another address.
-                    if (book.only() != null || AddressBook.now() < exchange.movingUntil) {
+                    if (pool.soleEndpoint() != null || EndpointPool.now() < exchange.inTransitUntil) {
                         continue;
                     }
 
-                    boolean silent = !book.responds(a, probeTimeout);
-                    long halfTime = (Math.max(start, exchange.movingUntil) + deadlineOf(exchange)
+                    boolean unresponsive = !pool.respondsWithin(endpoint, probeTimeout);
+                    long halfwayAt = (Math.max(startedAt, exchange.inTransitUntil) + deadlineOf(exchange)
                         + 1000L * request.waitSeconds) / 2;
                     // the probe took time
-                    boolean waiting = !done.isDone() && AddressBook.now() >= exchange.movingUntil;
-                    if (waiting && (silent || AddressBook.now() > halfTime) && book.hasOther(search, a)
-                        && mayLeave(exchange)) {
-                        giveAnotherTurn(a, silent);
+                    boolean waiting = !future.isDone() && EndpointPool.now() >= exchange.inTransitUntil;
+                    if (waiting && (unresponsive || EndpointPool.now() > halfwayAt) && pool.hasAlternative(search, endpoint)
+                        && prepareToResend(exchange)) {
+                        requeueIfUnresponsive(endpoint, unresponsive);
                         break;
                     }
                 }
             }
 
             throw new IOException(
-                exchange.partlySent() ? "the upload to " + a.base + " has stalled" : "no response from " + a.base);
+                exchange.isPartlySent() ? "the upload to " + endpoint.baseUrl + " has stalled" : "no response from " + endpoint.baseUrl);
         } finally {
             deadline = deadlineOf(exchange);
-            if (!done.isDone()) {
-                book.workers.abandon(exchange);
+            if (!future.isDone()) {
+                pool.workers.cancel(exchange);
             }
         }
     }
 
     private long deadlineOf(Exchange exchange) {
-        return Math.max(deadline, exchange.movingUntil + limitMillis);
+        return Math.max(deadline, exchange.inTransitUntil + timeoutMillis);
     }
 
-    private boolean mayLeave(Exchange exchange) {
-        return request.again != Again.IF_UNSENT || exchange.withhold();
+    private boolean prepareToResend(Exchange exchange) {
+        return request.retry != RetryPolicy.IF_UNSENT || exchange.preventSending();
     }
 
     /** A silent address may be only slow. It gets the request again once its probe returns. */
-    private void giveAnotherTurn(Address a, boolean silent) {
-        if (silent) {
-            search.tried.remove(a);
+    private void requeueIfUnresponsive(Endpoint endpoint, boolean unresponsive) {
+        if (unresponsive) {
+            search.tried.remove(endpoint);
             probeTimeout *= 2;
-            book.doubtAll();
+            pool.reprobeAll();
         }
     }
 }

@@ -11,7 +11,7 @@ public final class FeedPage extends Json {
     /**
      * Reports whether the caller must delete all rows of the province before it applies the changes.
      */
-    public boolean reset() {
+    public boolean requiresReset() {
         return text("reset") != null;
     }
 
@@ -28,7 +28,7 @@ public final class FeedPage extends Json {
     }
 
     /** Reports whether the caller's table is complete and fresh after this page. */
-    public boolean current() {
+    public boolean isCurrent() {
         return !flag("more") && "fresh".equals(text("standing"));
     }
 }

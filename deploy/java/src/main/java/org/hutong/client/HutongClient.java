@@ -11,7 +11,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.StringJoiner;
 import java.util.stream.Collectors;
-import org.hutong.client.Request.Again;
+import org.hutong.client.Request.RetryPolicy;
 import org.hutong.client.Request.Grade;
 
 /**
@@ -34,14 +34,14 @@ public final class HutongClient implements AutoCloseable {
      * The size in bytes of the largest file that a node verifies. A larger one is not sent, and
      * throws the problem too-large.
      */
-    public static final int MAX_FILE = 16 << 20;
+    public static final int MAX_FILE_BYTES = 16 << 20;
 
     private static final int PROBE_TIMEOUT_MILLIS = 500;
-    private static final int BUSY_ATTEMPTS = 15;
+    private static final int MAX_BUSY_ATTEMPTS = 15;
     private static final int MAX_PAUSE_SECONDS = 10;
-    private static final List<String> OLD_STANDINGS = Arrays.asList("stale", "expired", "unavailable");
+    private static final List<String> OUTDATED_STANDINGS = Arrays.asList("stale", "expired", "unavailable");
 
-    private final AddressBook book;
+    private final EndpointPool pool;
     private final String token;
 
     /**
@@ -64,11 +64,11 @@ public final class HutongClient implements AutoCloseable {
      *     address list names; null for no discovery
      */
     public HutongClient(String addresses, String token, String region, String discover) {
-        this(new AddressBook(addresses, region, discover, PROBE_TIMEOUT_MILLIS), token);
+        this(new EndpointPool(addresses, region, discover, PROBE_TIMEOUT_MILLIS), token);
     }
 
-    HutongClient(AddressBook book, String token) {
-        this.book = book;
+    HutongClient(EndpointPool pool, String token) {
+        this.pool = pool;
         this.token = token == null ? null : token.trim();
     }
 
@@ -84,20 +84,20 @@ public final class HutongClient implements AutoCloseable {
 
     /** Verifies with parameters such as validAt and disclose. */
     public Verdict verify(byte[] credential, Map<String, String> parameters) throws IOException {
-        if (credential.length > MAX_FILE) {
+        if (credential.length > MAX_FILE_BYTES) {
             throw new ProblemException(
-                413, new Json(Json.map("code", "too-large", "detail", "at most " + MAX_FILE + " bytes")), 0);
+                413, new Json(Json.map("code", "too-large", "detail", "at most " + MAX_FILE_BYTES + " bytes")), 0);
         }
 
-        Request r =
-            new Request("/v1/verify" + query(parameters), "result").post("application/octet-stream", credential);
+        Request request =
+            new Request("/v1/verify" + encodeQuery(parameters), "result").post("application/octet-stream", credential);
         if (!parameters.containsKey("purpose")) { // otherwise the home may spend a live code
-            r.again = Again.HARMLESS;
-            r.anywhere = !parameters.containsKey("index") && !"linearizable".equals(parameters.get("consistency"));
-            r.grade = response -> new Verdict(response).grade();
+            request.retry = RetryPolicy.READ_ONLY;
+            request.mirrorAllowed = !parameters.containsKey("index") && !"linearizable".equals(parameters.get("consistency"));
+            request.grade = response -> new Verdict(response).grade();
         }
 
-        return new Verdict(call(r));
+        return new Verdict(call(request));
     }
 
     /**
@@ -105,12 +105,12 @@ public final class HutongClient implements AutoCloseable {
      * prove validity. 查询状态
      */
     public Json status(String province, String handle) throws IOException {
-        return lookUp(Json.map("province", province, "handle", handle), true);
+        return lookUpStatus(Json.map("province", province, "handle", handle), true);
     }
 
     /** Returns the same for a 证照标识. It needs the token of an authority or an operator. */
     public Json statusByIdentifier(String province, String identifier) throws IOException {
-        return lookUp(Json.map("province", province, "identifier", identifier), false);
+        return lookUpStatus(Json.map("province", province, "identifier", identifier), false);
     }
 
     /**
@@ -119,31 +119,31 @@ public final class HutongClient implements AutoCloseable {
      * @param key 1 to 64 visible ASCII characters; requests with the same key count once within 24
      *     hours
      */
-    public Json push(String authority, String key, List<StatusEvent> events) throws IOException {
-        if (!key.matches("[!-~]{1,64}")) {
+    public Json push(String authority, String idempotencyKey, List<StatusEvent> events) throws IOException {
+        if (!idempotencyKey.matches("[!-~]{1,64}")) {
             throw new IllegalArgumentException("key: want 1 to 64 visible ASCII characters");
         }
 
         List<Object> encoded = events.stream().map(StatusEvent::json).collect(Collectors.toList());
-        return pushWhileBusy(
-            "application/json", key, Json.write(Json.map("authority", authority, "events", encoded)).getBytes(UTF_8));
+        return pushWithRetry(
+            "application/json", idempotencyKey, Json.write(Json.map("authority", authority, "events", encoded)).getBytes(UTF_8));
     }
 
     /** Pushes a batch from BatchSigner, and returns the receipt once it is durable. */
     public Json push(byte[] signedBatch) throws IOException {
-        return pushWhileBusy("application/cose", null, signedBatch);
+        return pushWithRetry("application/cose", null, signedBatch);
     }
 
     /**
      * Returns the changes after a cursor, which is null at first. The node waits 0 to 30 seconds
      * for a change. 订阅状态变更
      */
-    public FeedPage feed(String province, String after, int waitSeconds) throws IOException {
-        Request r =
-            new Request("/v1/feed/" + escape(province) + query(Json.map("after", after, "wait", waitSeconds)), "next");
-        r.again = Again.HARMLESS;
-        r.waitSeconds = waitSeconds;
-        return new FeedPage(call(r));
+    public FeedPage feed(String province, String cursor, int waitSeconds) throws IOException {
+        Request request =
+            new Request("/v1/feed/" + escape(province) + encodeQuery(Json.map("after", cursor, "wait", waitSeconds)), "next");
+        request.retry = RetryPolicy.READ_ONLY;
+        request.waitSeconds = waitSeconds;
+        return new FeedPage(call(request));
     }
 
     /**
@@ -153,69 +153,69 @@ public final class HutongClient implements AutoCloseable {
     @Override
     public void close() {
         try {
-            book.workers.close();
+            pool.workers.close();
         } catch (InterruptedException interrupted) {
             Thread.currentThread().interrupt();
         }
     }
 
-    private Json lookUp(Object body, boolean anywhere) throws IOException {
-        Request r = new Request("/v1/credentials/status", "statuses")
+    private Json lookUpStatus(Object body, boolean mirrorAllowed) throws IOException {
+        Request request = new Request("/v1/credentials/status", "statuses")
             .post("application/json", Json.write(body).getBytes(UTF_8));
-        r.again = Again.HARMLESS;
-        r.anywhere = anywhere;
-        r.grade = response -> OLD_STANDINGS.contains(response.text("standing")) ? Grade.LACKING
+        request.retry = RetryPolicy.READ_ONLY;
+        request.mirrorAllowed = mirrorAllowed;
+        request.grade = response -> OUTDATED_STANDINGS.contains(response.text("standing")) ? Grade.MISSING_DATA
             : response.objects("statuses").stream().allMatch(s -> "valid".equals(s.text("status"))) ? Grade.DECIDED
             : Grade.ADVERSE;
-        return call(r);
+        return call(request);
     }
 
-    private Json pushWhileBusy(String type, String key, byte[] body) throws IOException {
-        Request r = new Request("/v1/status-batches", "position").post(type, body);
-        r.again = Again.IDEMPOTENT; // by its key or its bytes
-        r.key = key;
+    private Json pushWithRetry(String contentType, String idempotencyKey, byte[] body) throws IOException {
+        Request request = new Request("/v1/status-batches", "position").post(contentType, body);
+        request.retry = RetryPolicy.IDEMPOTENT; // by its key or its bytes
+        request.idempotencyKey = idempotencyKey;
         for (int attempt = 1;; attempt++) {
             int seconds;
             try {
-                return call(r);
+                return call(request);
             } catch (ProblemException problem) {
-                if (!"busy".equals(problem.code) || attempt == BUSY_ATTEMPTS) {
+                if (!"busy".equals(problem.code) || attempt == MAX_BUSY_ATTEMPTS) {
                     throw problem;
                 }
 
-                seconds = Math.max(0, Math.min(problem.retryAfter, MAX_PAUSE_SECONDS));
+                seconds = Math.max(0, Math.min(problem.retryAfterSeconds, MAX_PAUSE_SECONDS));
             }
 
             try {
                 Thread.sleep((long) (seconds * (1000 + 500 * Math.random())));
             } catch (InterruptedException e) {
-                throw interrupted();
+                throw restoreInterrupt();
             }
         }
     }
 
-    private Json call(Request r) throws IOException {
-        r.token = token;
-        Address only = book.only();
+    private Json call(Request request) throws IOException {
+        request.token = token;
+        Endpoint endpoint = pool.soleEndpoint();
         try {
-            if (only == null || token != null && only.untrusted) { // Failover finds no node for that token
-                return new Failover(book, r).run();
+            if (endpoint == null || token != null && endpoint.untrusted) { // Failover finds no node for that token
+                return new Failover(pool, request).run();
             }
 
-            Exchange exchange = new Exchange(only.base, r, book.readMillis);
+            Exchange exchange = new Exchange(endpoint.baseUrl, request, pool.readTimeoutMillis);
             // a write to a socket has no timeout
-            return r.large() ? new Failover(book, r).watched(only, exchange) : exchange.call();
+            return request.hasLargeBody() ? new Failover(pool, request).sendWithProbes(endpoint, exchange) : exchange.call();
         } catch (InterruptedException e) {
-            throw interrupted();
+            throw restoreInterrupt();
         }
     }
 
-    private static InterruptedIOException interrupted() {
+    private static InterruptedIOException restoreInterrupt() {
         Thread.currentThread().interrupt();
         return new InterruptedIOException("interrupted while waiting for a node");
     }
 
-    private static String query(Map<?, ?> parameters) throws IOException {
+    private static String encodeQuery(Map<?, ?> parameters) throws IOException {
         StringJoiner query = new StringJoiner("&", "?", "").setEmptyValue("");
         for (Map.Entry<?, ?> p : parameters.entrySet()) {
             query.add(escape(p.getKey()) + "=" + escape(p.getValue()));

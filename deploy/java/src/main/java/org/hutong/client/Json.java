@@ -17,7 +17,7 @@ public class Json {
 
     /** Parses an object of a node's response, or throws IllegalArgumentException. */
     public static Json parse(String text) {
-        return new Json(new JsonParser(text).document());
+        return new Json(new JsonParser(text).parseDocument());
     }
 
     /** Returns a string member, or null if it is absent. */
@@ -42,12 +42,12 @@ public class Json {
 
     /** Returns a list of objects, which is empty if the member is absent. */
     public final List<Json> objects(String name) {
-        List<Json> all = new ArrayList<>();
+        List<Json> items = new ArrayList<>();
         for (Object item : members.containsKey(name) ? (List<?>) members.get(name) : Collections.emptyList()) {
-            all.add(new Json((Map<?, ?>) item));
+            items.add(new Json((Map<?, ?>) item));
         }
 
-        return all;
+        return items;
     }
 
     @Override

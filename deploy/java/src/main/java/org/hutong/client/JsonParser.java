@@ -13,81 +13,81 @@ import java.util.regex.Pattern;
  */
 final class JsonParser {
     private static final int MAX_DEPTH = 32;
-    private static final Object LEFT_OUT = new Object();
+    private static final Object OMITTED = new Object();
     private static final Pattern NUMBER = Pattern.compile("-?(0|[1-9][0-9]*)(\\.[0-9]+)?([eE][+-]?[0-9]+)?");
-    private static final Pattern WHOLE = Pattern.compile("[0-9]{1,16}");
+    private static final Pattern UNSIGNED_INTEGER = Pattern.compile("[0-9]{1,16}");
     private final String text;
-    private int at;
+    private int offset;
 
     JsonParser(String text) {
         this.text = text;
     }
 
-    Map<String, Object> document() {
-        require(take("{"));
-        Map<String, Object> members = object(1);
+    Map<String, Object> parseDocument() {
+        require(consume("{"));
+        Map<String, Object> members = parseObject(1);
         skipSpace();
-        require(at == text.length());
+        require(offset == text.length());
         return members;
     }
 
-    private Object value(int depth) {
+    private Object parseValue(int depth) {
         require(depth <= MAX_DEPTH);
-        if (take("{")) {
-            return object(depth + 1);
-        } else if (take("[")) {
-            return list(depth + 1);
-        } else if (take("\"")) {
-            return string();
-        } else if (take("true")) {
+        if (consume("{")) {
+            return parseObject(depth + 1);
+        } else if (consume("[")) {
+            return parseArray(depth + 1);
+        } else if (consume("\"")) {
+            return parseString();
+        } else if (consume("true")) {
             return true;
-        } else if (take("false")) {
+        } else if (consume("false")) {
             return false;
-        } else if (take("null")) {
-            return LEFT_OUT;
+        } else if (consume("null")) {
+            return OMITTED;
         }
 
-        int start = at;
+        int start = offset;
         skip("0123456789+-.eE");
-        String number = text.substring(start, at);
+        String number = text.substring(start, offset);
         require(NUMBER.matcher(number).matches());
-        return WHOLE.matcher(number).matches() ? Long.valueOf(number) : LEFT_OUT;
+        return UNSIGNED_INTEGER.matcher(number).matches() ? Long.valueOf(number) : OMITTED;
     }
 
-    private Map<String, Object> object(int depth) {
+    private Map<String, Object> parseObject(int depth) {
         Map<String, Object> members = new LinkedHashMap<>();
-        while (!take("}")) {
-            require((members.isEmpty() || take(",")) && take("\""));
-            String name = string();
-            require(take(":") && members.put(name, value(depth)) == null);
+        while (!consume("}")) {
+            require((members.isEmpty() || consume(",")) && consume("\""));
+            String name = parseString();
+            require(consume(":") && members.put(name, parseValue(depth)) == null);
         }
 
-        members.values().removeIf(value -> value == LEFT_OUT);
+        members.values().removeIf(value -> value == OMITTED);
         return members;
     }
 
-    private List<Object> list(int depth) {
+    private List<Object> parseArray(int depth) {
         List<Object> items = new ArrayList<>();
-        while (!take("]")) {
-            require(items.isEmpty() || take(","));
-            items.add(value(depth));
+        while (!consume("]")) {
+            require(items.isEmpty() || consume(","));
+            items.add(parseValue(depth));
         }
 
-        items.removeIf(item -> item == LEFT_OUT);
+        items.removeIf(item -> item == OMITTED);
         return items;
     }
 
-    private String string() {
+    private String parseString() {
         StringBuilder out = new StringBuilder();
         for (char c = next(); c != '"'; c = next()) {
             require(c >= ' ');
-            out.append(c == '\\' ? escaped() : c);
+            out.append(c == '\\' ? parseEscape() : c);
         }
 
         return out.toString();
     }
 
-    private char escaped() {
+    private char parseEscape() {
         char c = next();
         if (c == 'u') {
             String digits = new String(new char[] {next(), next(), next(), next()});
@@ -101,14 +101,14 @@ final class JsonParser {
     }
 
     private char next() {
-        require(at < text.length());
-        return text.charAt(at++);
+        require(offset < text.length());
+        return text.charAt(offset++);
     }
 
-    private boolean take(String token) {
+    private boolean consume(String token) {
         skipSpace();
-        boolean found = text.startsWith(token, at);
-        at += found ? token.length() : 0;
+        boolean found = text.startsWith(token, offset);
+        offset += found ? token.length() : 0;
         return found;
     }
 
@@ -117,14 +117,14 @@ final class JsonParser {
     }
 
     private void skip(String characters) {
-        while (at < text.length() && characters.indexOf(text.charAt(at)) >= 0) {
-            at++;
+        while (offset < text.length() && characters.indexOf(text.charAt(offset)) >= 0) {
+            offset++;
         }
     }
 
     private void require(boolean condition) {
         if (!condition) {
-            throw new IllegalArgumentException("malformed JSON at character " + at);
+            throw new IllegalArgumentException("malformed JSON at character " + offset);
         }
     }
 }

@@ -16,18 +16,18 @@ public final class ProblemException extends IOException {
     /** With wrong-number, the batch number that the node expects; otherwise null. */
     public final Long expected;
 
-    final int retryAfter; // seconds
+    final int retryAfterSeconds; // seconds
 
-    ProblemException(int status, Json problem, int retryAfter) {
+    ProblemException(int status, Json problem, int retryAfterSeconds) {
         super("HTTP " + status + " " + problem);
         this.status = status;
-        this.retryAfter = retryAfter;
+        this.retryAfterSeconds = retryAfterSeconds;
         this.code = problem.members.get("code") instanceof String ? problem.text("code") : null;
         this.expected = "wrong-number".equals(code) ? problem.number("expected") : null;
     }
 
     /** Reports whether the same request may succeed later. */
-    public boolean temporary() {
+    public boolean isTemporary() {
         return status == 408 || status == 429 || status >= 500;
     }
 }

@@ -27,8 +27,8 @@ public final class StatusEvent {
         }
     }
 
-    final String member;
-    final String credential;
+    final String idMember;
+    final String credentialId;
     final Status status;
     Instant effective;
     Instant expires;
@@ -37,9 +37,9 @@ public final class StatusEvent {
     Map<Object, Object> successor;
     Map<Object, Object> corrects;
 
-    private StatusEvent(String member, String credential, Status status) {
-        this.member = member;
-        this.credential = credential;
+    private StatusEvent(String idMember, String credentialId, Status status) {
+        this.idMember = idMember;
+        this.credentialId = credentialId;
         this.status = status;
     }
 
@@ -99,7 +99,7 @@ public final class StatusEvent {
 
     Map<Object, Object> json() {
         return Json.map(
-            member, credential,
+            idMember, credentialId,
             "status", status.name().toLowerCase(Locale.ROOT).replace('_', '-'),
             "effective", effective,
             "expires", expires,

@@ -10,7 +10,7 @@ public final class Verdict extends Json {
     public enum Result { VALID, INVALID, INDETERMINATE, NOT_READ }
 
     /** The reasons that describe the data of the address that judged, and not the credential. */
-    private static final List<String> LACKS = Arrays.asList(
+    private static final List<String> MISSING_DATA_REASONS = Arrays.asList(
         "stale-data",
         "stale-accepted",
         "data-past-grace",
@@ -18,7 +18,7 @@ public final class Verdict extends Json {
         "verifier-not-ready",
         "clock-in-doubt");
     /** These are final at a fresh address, because the next address may only not have seen the fork. */
-    private static final List<String> FORKS = Arrays.asList("equivocation");
+    private static final List<String> FORK_REASONS = Arrays.asList("equivocation");
 
     Verdict(Json json) {
         super(json.members);
@@ -46,16 +46,16 @@ public final class Verdict extends Json {
     Grade grade() {
         // a gateway's own "result"
         if (result() == Result.INDETERMINATE && !"indeterminate".equals(members.get("result"))) {
-            return Grade.LACKING;
+            return Grade.MISSING_DATA;
         }
 
         return result() == Result.INVALID ? Grade.ADVERSE
-            : has(FORKS) ? Grade.FORKED
-            : has(LACKS) ? Grade.LACKING
+            : hasAnyReason(FORK_REASONS) ? Grade.FORKED
+            : hasAnyReason(MISSING_DATA_REASONS) ? Grade.MISSING_DATA
             : Grade.DECIDED;
     }
 
-    private boolean has(List<String> codes) {
+    private boolean hasAnyReason(List<String> codes) {
         return reasons().stream().anyMatch(reason -> codes.contains(reason.text("code")));
     }
 }

@@ -23,7 +23,7 @@ final class Workers {
     });
 
     /** Starts an exchange. Another thread then gives done either the response or the error. */
-    synchronized void start(Exchange exchange, BiConsumer<Json, IOException> done) throws IOException {
+    synchronized void start(Exchange exchange, BiConsumer<Json, IOException> callback) throws IOException {
         if (threads.isShutdown()) {
             throw new IOException("the client is closed");
         }
@@ -41,25 +41,25 @@ final class Workers {
             }
 
             running.remove(exchange);
-            done.accept(response, error);
+            callback.accept(response, error);
         });
     }
 
     /** Ends an exchange without waiting. */
-    synchronized void abandon(Exchange exchange) {
-        exchange.withhold();
+    synchronized void cancel(Exchange exchange) {
+        exchange.preventSending();
         if (!threads.isShutdown()) {
-            threads.execute(exchange::abandon);
+            threads.execute(exchange::cancel);
         }
     }
 
     /** Ends all exchanges and waits for the threads. */
     void close() throws InterruptedException {
         synchronized (this) {
-            running.forEach(this::abandon);
+            running.forEach(this::cancel);
             threads.shutdown();
         }
 
-        threads.awaitTermination(2L * Exchange.READ_MILLIS, TimeUnit.MILLISECONDS);
+        threads.awaitTermination(2L * Exchange.READ_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS);
     }
 }

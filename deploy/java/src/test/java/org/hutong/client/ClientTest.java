@@ -118,7 +118,7 @@ final class ClientTest {
 
     private static void pushAndFollow(HutongClient node, HutongClient other, String authority) throws Exception {
         FeedPage first = node.feed(PROVINCE, null, 0);
-        equal("the first page resets and is current", first.reset() && first.current(), true);
+        equal("the first page resets and is current", first.requiresReset() && first.isCurrent(), true);
         FutureTask<FeedPage> poll = new FutureTask<>(() -> other.feed(PROVINCE, first.next(), 30));
         new Thread(poll).start();
         equal("a poll without changes", node.feed(PROVINCE, first.next(), 1).next(), first.next());
@@ -129,7 +129,7 @@ final class ClientTest {
         Json receipt = node.push(authority, "java-1", revoke);
         equal(
             "a repeated push", other.push(authority, "java-1", revoke).number("position"), receipt.number("position"));
-        equal("another node accepts the cursor", poll.get().reset(), false);
+        equal("another node accepts the cursor", poll.get().requiresReset(), false);
         equal("the change", poll.get().changes().get(0).text("reason"), reason);
         equal("the status", other.status(PROVINCE, HANDLE).objects("statuses").get(0).text("statusZh"), "吊销");
 

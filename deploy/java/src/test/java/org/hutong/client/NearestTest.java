@@ -22,8 +22,8 @@ import org.hutong.client.Verdict.Result;
 final class NearestTest {
     private static final String HERE = "330100";
     private static final String FAR = "330200";
-    private static final int HASTY = 100;
-    private static final int UNHURRIED = 60_000; // no test uses it up, so a slow machine changes no choice
+    private static final int SHORT_TIMEOUT = 100;
+    private static final int LONG_TIMEOUT = 60_000; // no test uses it up, so a slow machine changes no choice
     private static final List<HutongClient> CLIENTS = new ArrayList<>();
 
     public static void main(String[] args) {
@@ -33,7 +33,7 @@ final class NearestTest {
             failover();
             repetition();
             discovery();
-            fence();
+            allowlist();
             closing();
         } catch (Exception | AssertionError e) {
             e.printStackTrace();
@@ -52,7 +52,7 @@ final class NearestTest {
     }
 
     private static HutongClient open(String addresses, String token, String region, String discover, int probeTimeout) {
-        HutongClient client = new HutongClient(new AddressBook(addresses, region, discover, probeTimeout), token);
+        HutongClient client = new HutongClient(new EndpointPool(addresses, region, discover, probeTimeout), token);
         CLIENTS.add(client);
         return client;
     }
@@ -88,14 +88,14 @@ final class NearestTest {
 
         for (Consumer<Site> fail : failures) {
             Site[] sites = {mirror(HERE), mirror(HERE), mirror(FAR)};
-            HutongClient running = open(null, HERE, HASTY, sites);
+            HutongClient running = open(null, HERE, SHORT_TIMEOUT, sites);
             running.verify("x");
             fail.accept(sites[0]);
             fail.accept(sites[1]);
             equal("failure " + failures.indexOf(fail), running.verify("x").result(), Result.VALID);
             equal(
                 "failure " + failures.indexOf(fail) + " at the start",
-                open(null, null, HASTY, sites).verify("x").result(),
+                open(null, null, SHORT_TIMEOUT, sites).verify("x").result(),
                 Result.VALID);
         }
     }
@@ -103,22 +103,22 @@ final class NearestTest {
     private static void choice() throws Exception {
         Site far = node(FAR);
         Site city = mirror(HERE);
-        open(null, "330106", UNHURRIED, far, new Site(true, "330106", false), city).verify("x");
+        open(null, "330106", LONG_TIMEOUT, far, new Site(true, "330106", false), city).verify("x");
         equal("the fresh address in the city", city.calls.get(), 1);
         Site decided = node(HERE).does(Site.undecided("issuer-not-enrolled"));
-        equal("a final verdict", open(null, HERE, UNHURRIED, decided, far).verify("x").result(), Result.INDETERMINATE);
+        equal("a final verdict", open(null, HERE, LONG_TIMEOUT, decided, far).verify("x").result(), Result.INDETERMINATE);
         Site old = node(HERE).does(Site.undecided("stale-data"));
         equal(
             "stale everywhere",
-            open(null, HERE, UNHURRIED, old, node(FAR).does(Site.RESETS)).verify("x").result(),
+            open(null, HERE, LONG_TIMEOUT, old, node(FAR).does(Site.RESETS)).verify("x").result(),
             Result.INDETERMINATE);
 
-        HutongClient client = open(null, HERE, HASTY / 2, city, far);
+        HutongClient client = open(null, HERE, SHORT_TIMEOUT / 2, city, far);
         city.hung = true;
         client.verify("x");
         city.hung = false;
         city.calls.set(0);
-        for (long end = AddressBook.now() + 60_000; city.calls.get() == 0 && AddressBook.now() < end;) {
+        for (long end = EndpointPool.now() + 60_000; city.calls.get() == 0 && EndpointPool.now() < end;) {
             client.verify("x");
         }
 
@@ -128,18 +128,18 @@ final class NearestTest {
     private static void freshness() throws Exception {
         Site mirror = mirror(HERE);
         Site node = node(FAR).does(Site.says(200, "{\"result\":\"invalid\"}"));
-        HutongClient running = open(null, null, UNHURRIED, mirror, node);
+        HutongClient running = open(null, null, LONG_TIMEOUT, mirror, node);
         equal("a fresh mirror", running.verify("x").result(), Result.VALID);
         mirror.does(Site.notFresh("valid"));
-        for (HutongClient client : Arrays.asList(open(null, null, UNHURRIED, mirror, node), running, running)) {
+        for (HutongClient client : Arrays.asList(open(null, null, LONG_TIMEOUT, mirror, node), running, running)) {
             equal("past a mirror that is not fresh", client.verify("x").result(), Result.INVALID);
         }
 
         equal("calls of that mirror", mirror.calls.get(), 3);
         equal("probes", mirror.probes.get() + node.probes.get(), 0);
         Site knowing = node(FAR).does(Site.notFresh("invalid"));
-        equal("none is fresh", open(null, null, UNHURRIED, knowing, mirror).verify("x").result(), Result.INVALID);
-        equal("a fresh one lags", open(null, null, UNHURRIED, knowing, node(FAR)).verify("x").result(), Result.INVALID);
+        equal("none is fresh", open(null, null, LONG_TIMEOUT, knowing, mirror).verify("x").result(), Result.INVALID);
+        equal("a fresh one lags", open(null, null, LONG_TIMEOUT, knowing, node(FAR)).verify("x").result(), Result.INVALID);
     }
 
     private interface Call {
@@ -173,7 +173,7 @@ final class NearestTest {
                 Site[] sites = {mirror(HERE).does(Site.LOSES), node("330101").does(Site.LOSES), node(FAR)};
                 equal(
                     row[0] + " is repeated",
-                    succeeds(() -> ((Call) row[3]).on(open(token, HERE, UNHURRIED, sites))),
+                    succeeds(() -> ((Call) row[3]).on(open(token, HERE, LONG_TIMEOUT, sites))),
                     row[2]);
                 equal(
                     row[0] + " reaches a mirror with " + token,
@@ -185,20 +185,20 @@ final class NearestTest {
         equal("unclassified methods", unclassified.toString(), "[close]");
 
         Site only = node(HERE).does(Site.LOSES);
-        succeeds(() -> open("token", null, UNHURRIED, only).verify(new byte[1], live));
+        succeeds(() -> open("token", null, LONG_TIMEOUT, only).verify(new byte[1], live));
         equal("copies of a live code whose response is lost", only.calls.get(), 1);
         Site leaderless = node(HERE).does(Site.refuses(503, "no-leader"));
         equal(
             "an unspent code",
-            open("token", HERE, UNHURRIED, leaderless, node(FAR)).verify(new byte[1], live).result(),
+            open("token", HERE, LONG_TIMEOUT, leaderless, node(FAR)).verify(new byte[1], live).result(),
             Result.VALID);
         Site gateway = node(HERE).does(Site.says(404, "<html>"));
         equal(
             "a write past a gateway's page",
-            open("token", HERE, UNHURRIED, gateway, node(FAR)).push(new byte[1]).number("position"),
+            open("token", HERE, LONG_TIMEOUT, gateway, node(FAR)).push(new byte[1]).number("position"),
             7L);
         HutongClient doubting = open(
-            "token", HERE, UNHURRIED, node(HERE).does(Site.RESETS), node(FAR).does(Site.refuses(401, "unauthorized")));
+            "token", HERE, LONG_TIMEOUT, node(HERE).does(Site.RESETS), node(FAR).does(Site.refuses(401, "unauthorized")));
         fails("a refusal after an unknown outcome", IOException.class, () -> doubting.push(new byte[1]));
     }
 
@@ -207,11 +207,11 @@ final class NearestTest {
         Site mirror = mirror(HERE);
         Site seed =
             node(FAR).names(1, Site.entry(node.url, false, FAR), Site.entry(mirror.url, true, HERE)).does(Site.RESETS);
-        open(seed.url, null, HERE, "127.0.0.0/8", UNHURRIED).verify("x");
+        open(seed.url, null, HERE, "127.0.0.0/8", LONG_TIMEOUT).verify("x");
         equal("the discovered mirror", mirror.calls.get(), 1);
         equal(
             "the discovered node",
-            open(seed.url, "token", HERE, "127.0.0.1", UNHURRIED).push(new byte[1]).number("position"),
+            open(seed.url, "token", HERE, "127.0.0.1", LONG_TIMEOUT).push(new byte[1]).number("position"),
             7L);
 
         Site stranger = node(HERE);
@@ -229,7 +229,7 @@ final class NearestTest {
                 node(FAR).names(-1, inside).does(Site.RESETS),
                 node(FAR).names(1, 5).does(Site.RESETS),
                 redirecting)) {
-            equal("a verdict", succeeds(() -> open(liar.url, null, HERE, "127.0.0.1", UNHURRIED).verify("x")), false);
+            equal("a verdict", succeeds(() -> open(liar.url, null, HERE, "127.0.0.1", LONG_TIMEOUT).verify("x")), false);
         }
 
         equal("requests to a stranger", stranger.probes.get() + stranger.calls.get(), 0);
@@ -238,24 +238,24 @@ final class NearestTest {
             fails(
                 "a token by a mirror's list",
                 IOException.class,
-                () -> open(address, "token", HERE, "127.0.0.1", UNHURRIED).push(new byte[1]));
+                () -> open(address, "token", HERE, "127.0.0.1", LONG_TIMEOUT).push(new byte[1]));
         }
 
         fails(
             "a token for the only address",
             IOException.class,
-            () -> open("mirror:" + liar.url, "token", null, null, UNHURRIED).push(new byte[1]));
+            () -> open("mirror:" + liar.url, "token", null, null, LONG_TIMEOUT).push(new byte[1]));
         equal("tokens for a liar", liar.calls.get() + stranger.calls.get(), 0);
     }
 
-    private static void fence() {
-        Fence fence = new Fence("ZJ.example, 10.33.0.0/16,fd00::1");
+    private static void allowlist() {
+        Allowlist allowlist = new Allowlist("ZJ.example, 10.33.0.0/16,fd00::1");
         for (String good : new String[] {
                 "https://zj.example",
                 "https://m1.zj.example:8101/hutong",
                 "https://10.33.1.2:1",
                 "https://[fd00::1]:1"}) {
-            equal(good, fence.admits("https", good), true);
+            equal(good, allowlist.allows("https", good), true);
         }
 
         for (String bad : new String[] {
@@ -274,11 +274,11 @@ final class NearestTest {
                 "https://10.33.1.2.evil.example",
                 "https://[fd00::2]",
                 "https://[a21::1]"}) {
-            equal(bad, fence.admits("https", bad), false);
+            equal(bad, allowlist.allows("https", bad), false);
         }
 
         for (String bad : new String[] {"", "*.example", "0.1", "10.0.0.0/33"}) {
-            fails("discover " + bad, IllegalArgumentException.class, () -> new Fence(bad));
+            fails("discover " + bad, IllegalArgumentException.class, () -> new Allowlist(bad));
         }
 
         fails("a downgrade", IllegalArgumentException.class, () -> new HutongClient("https://a,http://b", null));
@@ -287,7 +287,7 @@ final class NearestTest {
     private static void closing() throws Exception {
         Site hole = node(FAR);
         hole.hung = true;
-        open(null, HERE, UNHURRIED, node(HERE), hole).verify("x");
+        open(null, HERE, LONG_TIMEOUT, node(HERE), hole).verify("x");
         CLIENTS.forEach(HutongClient::close);
         for (Thread thread : Thread.getAllStackTraces().keySet()) {
             if (thread.getName().equals(Workers.THREAD_NAME)) {

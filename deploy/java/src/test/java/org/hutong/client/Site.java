@@ -52,7 +52,7 @@ final class Site {
     private void read(InputStream body) throws IOException {
         byte[] buffer = new byte[8192];
         for (int total = 0, n = body.read(buffer); n >= 0; total += n, n = body.read(buffer)) {
-            if (total % Exchange.CHUNK + n >= Exchange.CHUNK) {
+            if (total % Exchange.CHUNK_BYTES + n >= Exchange.CHUNK_BYTES) {
                 LockSupport.parkNanos(pauseMillis * 1_000_000L);
             }
         }

@@ -11,7 +11,7 @@ import org.hutong.client.Verdict.Result;
 /** Tests slow and stalled uploads against servers of its own. It needs no node. */
 final class UploadTest {
     private static final String HERE = "330100";
-    private static final int READ_MILLIS = 3000;
+    private static final int READ_TIMEOUT_MILLIS = 3000;
 
     public static void main(String[] args) {
         try {
@@ -27,9 +27,9 @@ final class UploadTest {
     }
 
     private static HutongClient open(String addresses) {
-        AddressBook book = new AddressBook(addresses, HERE, null, 200);
-        book.readMillis = READ_MILLIS;
-        return new HutongClient(book, null);
+        EndpointPool pool = new EndpointPool(addresses, HERE, null, 200);
+        pool.readTimeoutMillis = READ_TIMEOUT_MILLIS;
+        return new HutongClient(pool, null);
     }
 
     private static void refusals() throws Exception {
@@ -37,11 +37,11 @@ final class UploadTest {
         HutongClient client = new HutongClient(site.url, null);
         equal(
             "too large",
-            fails("too large", ProblemException.class, () -> client.verify(new byte[HutongClient.MAX_FILE + 1])).code,
+            fails("too large", ProblemException.class, () -> client.verify(new byte[HutongClient.MAX_FILE_BYTES + 1])).code,
             "too-large");
         equal("requests for it", site.calls.get(), 0);
         ProblemException stalled = fails("408", ProblemException.class, () -> client.verify(new byte[1 << 20]));
-        equal("408", stalled.code + " " + stalled.temporary(), "upload-stalled true");
+        equal("408", stalled.code + " " + stalled.isTemporary(), "upload-stalled true");
     }
 
     /**
@@ -52,15 +52,15 @@ final class UploadTest {
         Site first = new Site(false, HERE, true);
         Site second = new Site(false, "330200", true);
         HutongClient client = open(first.url + "," + second.url);
-        for (long end = AddressBook.now() + 60_000; first.calls.get() == 0 && AddressBook.now() < end;) {
+        for (long end = EndpointPool.now() + 60_000; first.calls.get() == 0 && EndpointPool.now() < end;) {
             client.verify("x");
         }
 
         second.calls.set(0);
-        first.pauseMillis = 2 * READ_MILLIS / (HutongClient.MAX_FILE / Exchange.CHUNK) + 1; // a site has one thread
-        equal("two addresses", client.verify(new byte[HutongClient.MAX_FILE]).result(), Result.VALID);
+        first.pauseMillis = 2 * READ_TIMEOUT_MILLIS / (HutongClient.MAX_FILE_BYTES / Exchange.CHUNK_BYTES) + 1; // a site has one thread
+        equal("two addresses", client.verify(new byte[HutongClient.MAX_FILE_BYTES]).result(), Result.VALID);
         equal("calls of the second", second.calls.get(), 0);
-        equal("one address", open(first.url).verify(new byte[HutongClient.MAX_FILE]).result(), Result.VALID);
+        equal("one address", open(first.url).verify(new byte[HutongClient.MAX_FILE_BYTES]).result(), Result.VALID);
     }
 
     /** It takes up to a minute, the time that the client allows for the buffers of the sockets. */
@@ -68,7 +68,7 @@ final class UploadTest {
         try (ServerSocket deaf = new ServerSocket(0, 1, InetAddress.getByName("127.0.0.1"))) {
             HutongClient client = open("http://127.0.0.1:" + deaf.getLocalPort());
             String error =
-                fails("nobody reads", IOException.class, () -> client.verify(new byte[HutongClient.MAX_FILE]))
+                fails("nobody reads", IOException.class, () -> client.verify(new byte[HutongClient.MAX_FILE_BYTES]))
                     .getMessage();
             equal(error, error.endsWith("has stalled"), true);
         }

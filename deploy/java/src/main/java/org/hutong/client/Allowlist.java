@@ -10,7 +10,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /** The hosts that an address list may name (docs/formats/addresses.md). */
-final class Fence {
+final class Allowlist {
     private static final Pattern DOMAIN = Pattern.compile("[a-z0-9.-]*(?<![^.])[a-z][a-z0-9-]*");
     private static final Pattern IP =
         Pattern.compile("((25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)(\\.(?!$)|$)){4}|[0-9a-f]*:[0-9a-f:]*");
@@ -18,19 +18,19 @@ final class Fence {
         Pattern.compile("(https?)://([a-z0-9.-]+|\\[[0-9a-f:]+])(:\\d{1,5})?(/[\\w~-][\\w.~-]*+)*+");
 
     private final List<String> domains = new ArrayList<>();
-    private final List<String> ranges = new ArrayList<>(); // the leading digits of bits()
+    private final List<String> ipPrefixes = new ArrayList<>(); // the leading digits of bits()
 
     /** Reads domains, IP addresses and ranges with commas between them. Null means none. */
-    Fence(String text) {
+    Allowlist(String text) {
         for (String part : text == null ? new String[0] : text.toLowerCase(Locale.ROOT).split(",", -1)) {
             String[] range = part.trim().split("/", 2);
-            String bits = bits(range[0]);
+            String bits = toBitString(range[0]);
             if (bits == null && DOMAIN.matcher(part.trim()).matches()) {
                 domains.add(part.trim());
             } else if (bits != null && range.length == 1) {
-                ranges.add(bits);
+                ipPrefixes.add(bits);
             } else if (bits != null && range[1].matches("\\d{1,3}") && Integer.parseInt(range[1]) < bits.length()) {
-                ranges.add(bits.substring(0, 1 + Integer.parseInt(range[1])));
+                ipPrefixes.add(bits.substring(0, 1 + Integer.parseInt(range[1])));
             } else {
                 throw new IllegalArgumentException("discover: want domains, IP addresses or ranges, with commas");
             }
@@ -38,30 +38,30 @@ final class Fence {
     }
 
     boolean isEmpty() {
-        return domains.isEmpty() && ranges.isEmpty();
+        return domains.isEmpty() && ipPrefixes.isEmpty();
     }
 
     /**
      * Reports whether url is a plain address with this scheme and a host inside the fence. It asks
      * no name server.
      */
-    boolean admits(String scheme, String url) {
+    boolean allows(String scheme, String url) {
         Matcher parts = URL.matcher(url);
         if (!parts.matches() || !parts.group(1).equals(scheme)) {
             return false;
         }
 
         String host = parts.group(2);
-        String bits = bits(host.replaceAll("[\\[\\]]", ""));
+        String bits = toBitString(host.replaceAll("[\\[\\]]", ""));
         if (bits != null) {
-            return ranges.stream().anyMatch(bits::startsWith);
+            return ipPrefixes.stream().anyMatch(bits::startsWith);
         }
 
         return domains.stream().anyMatch(d -> host.equals(d) || host.endsWith("." + d));
     }
 
     /** Returns 4 or 6 and the binary digits of an IP address, or null for any other text. */
-    private static String bits(String text) {
+    private static String toBitString(String text) {
         if (!IP.matcher(text).matches()) {
             return null;
         }

@@ -1,0 +1,279 @@
+package org.hutong.client;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import org.hutong.client.Endpoint.Health;
+
+/**
+ * Knows a client's addresses and chooses among them, like the Go client. Only calls start probes,
+ * so an idle client sends nothing.
+ */
+final class EndpointPool {
+    private static final String MIRROR_PREFIX = "mirror:";
+    private static final int MAX_DISCOVERED = 64;
+    private static final long MAX_LIST_AGE_MILLIS = Duration.ofHours(24).toMillis();
+    // within one step the order of the addresses decides, so a client does not hop
+    private static final int RTT_BUCKET_MILLIS = 5;
+    private static final int PROBE_READ_FACTOR = 10; // these three are multiples of probeTimeout
+    private static final int REPROBE_FACTOR = 10;
+    private static final int LIST_REFRESH_FACTOR = 60;
+    private static final long EPOCH = System.nanoTime();
+
+    /** What one call needs, and what it has tried. */
+    static final class Search {
+        final long startedAt = now();
+        final List<Endpoint> tried = new ArrayList<>();
+        boolean mirrorAllowed;
+        boolean hasResponse; // the call has a response, so it waits only briefly for addresses that were down
+        boolean preferNodes; // a mirror lacked data
+        // the call has a decision from an address that is not fresh, and another such address is no
+        // better
+        boolean onlyFresh;
+    }
+
+    final int probeTimeout; // milliseconds
+    int readTimeoutMillis = Exchange.READ_TIMEOUT_MILLIS; // only tests change it, before the first call
+    final Workers workers = new Workers();
+    private final String region;
+    private final Allowlist allowlist;
+    private final Map<String, Endpoint> endpoints = new LinkedHashMap<>(); // the given ones, then the learnt ones
+    private final Endpoint firstEndpoint;
+    private final boolean hasSingleEndpoint;
+    private final boolean prefersNearest; // the client looks for the nearest address; otherwise it keeps the caller's order
+    private boolean listIsFromNode; // the source of the learnt addresses
+    private long listExpiresAt = -1; // of the learnt addresses
+
+    EndpointPool(String addresses, String region, String discover, int probeTimeout) {
+        for (String part : addresses.split(",", -1)) {
+            boolean mirror = part.trim().startsWith(MIRROR_PREFIX);
+            String baseUrl = part.trim().substring(mirror ? MIRROR_PREFIX.length() : 0).replaceAll("/+$", "");
+            if (!baseUrl.matches("https?://[^?#\\s]+")) {
+                throw new IllegalArgumentException("want an address such as https://host:port");
+            }
+
+            endpoints.computeIfAbsent(baseUrl, b -> new Endpoint(b, true)).untrusted |= mirror;
+        }
+
+        if (endpoints.values().stream().map(Endpoint::scheme).distinct().count() > 1) {
+            throw new IllegalArgumentException("want https in all addresses or in none");
+        }
+
+        if (region != null && !region.matches("\\d{6}")) {
+            throw new IllegalArgumentException("region: want six digits such as 330100");
+        }
+
+        this.region = region;
+        this.probeTimeout = probeTimeout;
+        allowlist = new Allowlist(discover);
+        firstEndpoint = endpoints.values().iterator().next();
+        hasSingleEndpoint = endpoints.size() == 1 && allowlist.isEmpty();
+        prefersNearest = region != null || !allowlist.isEmpty();
+    }
+
+    /** Returns milliseconds that never go back. */
+    static long now() {
+        return (System.nanoTime() - EPOCH) / 1_000_000;
+    }
+
+    /** Returns the address if there is never a choice, and otherwise null. */
+    Endpoint soleEndpoint() {
+        return hasSingleEndpoint ? firstEndpoint : null;
+    }
+
+    /**
+     * Returns the best address that s has not tried. If there is none by the deadline, it throws
+     * the cause.
+     */
+    synchronized Endpoint pick(Search search, long deadline) throws IOException, InterruptedException {
+        startDueProbes(search);
+        for (long enteredAt = now(), now = enteredAt; now < deadline; now = now()) {
+            Endpoint endpoint = endpoints.values().stream().filter(x -> isCandidate(search, x)).min(preferenceOrder(search, now)).orElse(null);
+            if (endpoint == null) {
+                boolean listPending = !search.onlyFresh && !allowlist.isEmpty() && listExpiresAt < now
+                    && endpoints.values().stream().anyMatch(x -> x.probeStartedAt >= 0);
+                if (!listPending) {
+                    throw new IOException("this call needs a node, and found only mirrors");
+                }
+            } else if (search.hasResponse && endpoint.health == Health.DOWN && now - enteredAt > 2L * probeTimeout) {
+                break;
+            } else if (endpoint.probeStartedAt < 0 && isUsable(search, endpoint)) {
+                return endpoint;
+            } else if (endpoint.probeStartedAt < 0 && endpoint.checkedAt > search.startedAt) {
+                throw new IOException("no address can take the call: " + endpoint.baseUrl + ": " + endpoint.error, endpoint.error);
+            } else if (endpoint.probeStartedAt < 0) { // nothing works, so look again at what failed earlier
+                endpoints.values().stream().filter(x -> isCandidate(search, x) && x.checkedAt <= search.startedAt).forEach(this::startProbe);
+            }
+
+            wait(probeTimeout / 2 + 1);
+        }
+
+        throw new IOException("no address has responded in time");
+    }
+
+    private boolean isCandidate(Search search, Endpoint endpoint) {
+        if (search.onlyFresh && endpoint.health != Health.FRESH && (endpoint.probeStartedAt < 0 || now() - endpoint.probeStartedAt >= probeTimeout)) {
+            return false;
+        }
+
+        return !search.tried.contains(endpoint) && (search.mirrorAllowed || !endpoint.isMirror());
+    }
+
+    private static boolean isUsable(Search search, Endpoint endpoint) {
+        return endpoint.health != Health.DOWN && (search.mirrorAllowed || endpoint.isNode());
+    }
+
+    private Comparator<Endpoint> preferenceOrder(Search search, long now) {
+        return Comparator.comparing((Endpoint endpoint) -> rank(search, endpoint, now))
+            .thenComparing(endpoint -> rank(search, endpoint, now) == Health.DOWN && endpoint.checkedAt > search.startedAt)
+            .thenComparing(endpoint -> search.preferNodes && endpoint.isMirror())
+            .thenComparing(endpoint -> Endpoint.regionDistance(region, endpoint.region))
+            .thenComparing(endpoint -> endpoint.rttMillis / RTT_BUCKET_MILLIS);
+    }
+
+    private Health rank(Search search, Endpoint endpoint, long now) {
+        if (endpoint.probeStartedAt < 0) {
+            return isUsable(search, endpoint) ? endpoint.health : Health.DOWN;
+        }
+
+        return endpoint.health == Health.DOWN || now - endpoint.probeStartedAt >= probeTimeout / 2 ? Health.PROBE_PENDING : endpoint.health;
+    }
+
+    /**
+     * Forgets an expired list and starts the probes that are due. An address that has not been
+     * tried needs one only if the client must know where it is, or whether it is a node. Whether it
+     * is fresh comes with its response.
+     */
+    private void startDueProbes(Search search) {
+        endpoints.values().removeIf(endpoint -> !endpoint.configured && listExpiresAt < now());
+        endpoints.values()
+            .stream()
+            .filter(endpoint -> endpoint.nextProbeAt <= now() || endpoint.checkedAt < 0 && (prefersNearest || !search.mirrorAllowed))
+            .forEach(this::startProbe);
+    }
+
+    /** Starts a probe, unless one is running. It carries nothing of the caller's. */
+    private void startProbe(Endpoint endpoint) {
+        if (endpoint.probeStartedAt >= 0) {
+            return;
+        }
+
+        Request r = new Request("/v1/addresses", "self");
+        r.maxResponseBytes = 1 << 20;
+        try {
+            Exchange exchange = new Exchange(endpoint.baseUrl, r, PROBE_READ_FACTOR * probeTimeout);
+            workers.start(exchange, (list, error) -> recordProbe(endpoint, list, exchange.rttMillis, error));
+            endpoint.probeStartedAt = now();
+        } catch (IOException | IllegalArgumentException e) {
+            setHealth(endpoint, Health.DOWN, new IOException(e));
+        }
+    }
+
+    private synchronized void recordProbe(Endpoint endpoint, Json list, long rttMillis, IOException error) {
+        endpoint.probeStartedAt = -1;
+        notifyAll();
+        int status = error instanceof ProblemException ? ((ProblemException) error).status : 0;
+        if (status == 429 && endpoint.claimsMirror != null && endpoint.health != Health.DOWN) {
+            setHealth(endpoint, endpoint.health, null);
+        } else if (error != null) {
+            // 404: a gateway passes only some routes
+            setHealth(endpoint, status == 429 || status == 404 ? Health.STALE : Health.DOWN, error);
+        } else {
+            try {
+                Json self = list.object("self");
+                endpoint.claimsMirror = !Boolean.FALSE.equals(self.members.get("mirror"));
+                endpoint.region = self.text("region") == null ? endpoint.region : self.text("region");
+                if (prefersNearest) {
+                    // one slow probe does not make an address far
+                    endpoint.rttMillis = Math.min(rttMillis, endpoint.rttMillis * 3 / 2 + 1);
+                }
+
+                setHealth(endpoint, self.flag("fresh") ? Health.FRESH : Health.STALE, null);
+                applyAddressList(endpoint, list);
+            } catch (RuntimeException malformed) { // a member has the wrong type
+                setHealth(endpoint, Health.DOWN, new IOException("the address list is malformed", malformed));
+            }
+        }
+    }
+
+    /**
+     * A list gives no address more trust than its source has, and only the caller's own addresses
+     * are sources.
+     */
+    private void applyAddressList(Endpoint source, Json list) {
+        long lifetime = list.text("expires") == null
+            ? 0
+            : Duration.between(Instant.now(), Instant.parse(list.text("expires"))).toMillis();
+        if (!source.configured || lifetime <= 0 || !source.isNode() && listIsFromNode && listExpiresAt > now()) {
+            return;
+        }
+
+        List<Json> entries = list.objects("addresses");
+        entries.removeIf(entry -> !allowlist.allows(source.scheme(), entry.text("url")));
+        Collections.shuffle(entries); // equal addresses share the clients
+        entries.sort(Comparator.comparing((Json entry) -> entry.flag("mirror"))
+            .thenComparing(entry -> Endpoint.regionDistance(region, entry.text("region"))));
+        List<Endpoint> discovered = new ArrayList<>();
+        for (Json entry : entries.subList(0, Math.min(entries.size(), MAX_DISCOVERED))) {
+            Endpoint endpoint = endpoints.computeIfAbsent(entry.text("url"), url -> new Endpoint(url, false));
+            if (!endpoint.configured) {
+                endpoint.untrusted = !source.isNode() || !Boolean.FALSE.equals(entry.members.get("mirror"));
+                endpoint.region = entry.text("region");
+                discovered.add(endpoint);
+            }
+        }
+
+        endpoints.values().removeIf(endpoint -> !endpoint.configured && !discovered.contains(endpoint));
+        listIsFromNode = source.isNode();
+        listExpiresAt = now() + Math.min(lifetime, MAX_LIST_AGE_MILLIS);
+    }
+
+    synchronized void setHealth(Endpoint endpoint, Health health, IOException error) {
+        endpoint.health = health;
+        endpoint.error = error;
+        endpoint.checkedAt = now();
+        if (health != Health.FRESH) {
+            endpoint.nextProbeAt = endpoint.checkedAt + (long) probeTimeout * REPROBE_FACTOR;
+        } else {
+            endpoint.nextProbeAt = endpoint.configured && !allowlist.isEmpty() ? endpoint.checkedAt + (long) probeTimeout * LIST_REFRESH_FACTOR : Long.MAX_VALUE;
+        }
+    }
+
+    /**
+     * Has the next choice probe all addresses, because what has silenced one may have silenced
+     * others.
+     */
+    synchronized void reprobeAll() {
+        endpoints.values().stream().filter(endpoint -> endpoint.checkedAt < 0 || now() - endpoint.checkedAt > probeTimeout).forEach(endpoint -> endpoint.nextProbeAt = 0);
+    }
+
+    /** Reports whether a answers a probe within timeout milliseconds. A recent answer counts. */
+    synchronized boolean respondsWithin(Endpoint endpoint, long timeout) throws InterruptedException {
+        long deadline = now() + timeout;
+        if (endpoint.checkedAt < 0 || now() - endpoint.checkedAt >= timeout || endpoint.health == Health.DOWN) {
+            startProbe(endpoint);
+        }
+
+        for (long remaining = timeout; endpoint.probeStartedAt >= 0 && remaining > 0; remaining = deadline - now()) {
+            wait(remaining);
+        }
+
+        return endpoint.probeStartedAt < 0 && endpoint.health != Health.DOWN;
+    }
+
+    /** Reports whether s has an address besides a that is not known to be down. */
+    synchronized boolean hasAlternative(Search search, Endpoint endpoint) {
+        startDueProbes(search);
+        return endpoints.values().stream().anyMatch(other -> other != endpoint && other.health != Health.DOWN && isCandidate(search, other));
+    }
+
+    synchronized boolean isNode(Endpoint endpoint) {
+        return endpoint.isNode();
+    }
+}
