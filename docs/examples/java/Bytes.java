@@ -13,16 +13,16 @@ final class Bytes {
     private Bytes() {}
 
     static byte[] join(byte[]... parts) {
-        ByteArrayOutputStream all = new ByteArrayOutputStream();
+        ByteArrayOutputStream out = new ByteArrayOutputStream();
         for (byte[] part : parts) {
-            all.writeBytes(part);
+            out.writeBytes(part);
         }
 
-        return all.toByteArray();
+        return out.toByteArray();
     }
 
     /** The lowest `count` bytes of a number, the highest first. */
-    static byte[] number(long value, int count) {
+    static byte[] bigEndian(long value, int count) {
         byte[] bytes = new byte[count];
         for (int i = count - 1; i >= 0; i--, value >>>= 8) {
             bytes[i] = (byte) value;
@@ -50,12 +50,12 @@ final class Bytes {
         } else if (value instanceof Map<?, ?> map) {
             Map<byte[], byte[]> sorted = new TreeMap<>(Arrays::compareUnsigned);
             map.forEach((key, member) -> sorted.put(cbor(key), cbor(member)));
-            byte[] all = head(5, map.size());
+            byte[] out = head(5, map.size());
             for (Map.Entry<byte[], byte[]> entry : sorted.entrySet()) {
-                all = join(all, entry.getKey(), entry.getValue());
+                out = join(out, entry.getKey(), entry.getValue());
             }
 
-            return all;
+            return out;
         }
 
         throw new IllegalArgumentException("no CBOR for " + value.getClass());
@@ -68,16 +68,16 @@ final class Bytes {
         }
 
         int size = n < 1L << 8 ? 0 : n < 1L << 16 ? 1 : n < 1L << 32 ? 2 : 3;
-        return join(new byte[] {(byte) (major << 5 | 24 + size)}, number(n, 1 << size));
+        return join(new byte[] {(byte) (major << 5 | 24 + size)}, bigEndian(n, 1 << size));
     }
 
     /** A zlib stream of one stored block, as writers of HT1 make it. */
-    static byte[] stored(byte[] data) {
-        Adler32 sum = new Adler32();
-        sum.update(data);
+    static byte[] zlibStored(byte[] data) {
+        Adler32 checksum = new Adler32();
+        checksum.update(data);
         int n = data.length;
         byte[] lengths = {(byte) n, (byte) (n >> 8), (byte) ~n, (byte) (~n >> 8)};
-        return join(new byte[] {0x78, 1, 1}, lengths, data, number(sum.getValue(), 4));
+        return join(new byte[] {0x78, 1, 1}, lengths, data, bigEndian(checksum.getValue(), 4));
     }
 
     /** RFC 9285. */

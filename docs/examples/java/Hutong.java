@@ -38,8 +38,8 @@ final class Hutong {
         Hutong revoke NODE HANDLE                   revokes a credential; the access token is in HUTONG_TOKEN
         Hutong check NODE DIGEST                    checks the lists and heads that a node serves, starting from the digest of the national list
         """;
-    static final String MEDIA = "application/vnd.hutong.";
-    static final Path FILE = Path.of("authority.properties");
+    static final String MEDIA_PREFIX = "application/vnd.hutong.";
+    static final Path STATE_FILE = Path.of("authority.properties");
     static final HexFormat HEX = HexFormat.of();
 
     public static void main(String[] args) throws Exception {
@@ -59,17 +59,17 @@ final class Hutong {
     // The authority.
 
     static void request(String province, String authority, String id, String name) throws IOException {
-        Properties own = new Properties();
+        Properties state = new Properties();
         BigInteger credentialKey = Sm2.newKey();
         BigInteger statusKey = Sm2.newKey();
-        own.putAll(Map.of(
+        state.putAll(Map.of(
             "province", province,
             "authority", authority,
             "id", id,
             "batches", "0",
             "credentialKey", credentialKey.toString(16),
             "statusKey", statusKey.toString(16)));
-        save(own);
+        save(state);
         // Codes and ids need no JSON escaping. This example assumes that the name contains no quotes.
         byte[] payload = """
             {"formatVersion":2,"province":"%s","authority":"%s","name":"%s","id":"%s","credentialKey":"%s","statusKey":"%s"}"""
@@ -81,22 +81,22 @@ final class Hutong {
                 base64(Sm2.publicKey(credentialKey)),
                 base64(Sm2.publicKey(statusKey)))
             .getBytes(StandardCharsets.UTF_8);
-        String kind = MEDIA + "issuer-request+json";
+        String mediaType = MEDIA_PREFIX + "issuer-request+json";
         List<String> signatures = new ArrayList<>();
         for (BigInteger key : List.of(credentialKey, statusKey)) {
             signatures.add("{\"keyid\":\"%s\",\"sig\":\"%s\"}".formatted(
-                HEX.formatHex(Sm2.sm3(Sm2.publicKey(key))), base64(Sm2.sign(key, signedText(kind, payload), Sm2.DER))));
+                HEX.formatHex(Sm2.sm3(Sm2.publicKey(key))), base64(Sm2.sign(key, signedText(mediaType, payload), Sm2.DER))));
         }
 
         System.out.printf(
             "{\"payloadType\":\"%s\",\"payload\":\"%s\",\"signatures\":[%s]}%n",
-            kind,
+            mediaType,
             base64(payload),
             String.join(",", signatures));
     }
 
     static void issue(String type, List<String> claims) throws IOException {
-        Properties own = load();
+        Properties state = load();
         long now = Instant.now().getEpochSecond();
         byte[] handle = new byte[16];
         new SecureRandom().nextBytes(handle);
@@ -106,116 +106,116 @@ final class Hutong {
         }
 
         byte[] payload = Bytes.cbor(Map.of(
-            1L, own.getProperty("province"),
+            1L, state.getProperty("province"),
             4L, now + 365 * 86400,
             6L, now,
-            -70001L, List.of(1L, 0L, own.getProperty("id"), type, own.getProperty("authority"), handle, face)));
-        byte[] token = cose(key(own, "credentialKey"), MEDIA + "qr+cwt", payload, 8);
-        System.out.println("HT1:" + Bytes.base45(Bytes.stored(token)));
+            -70001L, List.of(1L, 0L, state.getProperty("id"), type, state.getProperty("authority"), handle, face)));
+        byte[] token = signCose(key(state, "credentialKey"), MEDIA_PREFIX + "qr+cwt", payload, 8);
+        System.out.println("HT1:" + Bytes.base45(Bytes.zlibStored(token)));
         System.out.println(HEX.formatHex(handle));
     }
 
     static void revoke(String node, byte[] handle) throws IOException, InterruptedException {
-        Properties own = load();
-        send(node, own);
+        Properties state = load();
+        sendPendingBatch(node, state);
         long now = Instant.now().getEpochSecond();
         byte[] subject = Sm2.sm3("hutong/handle/v1\0".getBytes(StandardCharsets.US_ASCII), handle);
         byte[] batch = Bytes.cbor(Map.of(
             1L, 1L,
-            2L, own.getProperty("province"),
-            3L, own.getProperty("authority"),
-            4L, Long.parseLong(own.getProperty("batches")) + 1,
+            2L, state.getProperty("province"),
+            3L, state.getProperty("authority"),
+            4L, Long.parseLong(state.getProperty("batches")) + 1,
             5L, now,
             6L, false,
             7L, List.of(Map.of(1L, 1L, 2L, subject, 3L, 7L, 4L, now))));
-        own.setProperty("unconfirmed", base64(cose(key(own, "statusKey"), MEDIA + "status-batch+cbor", batch, 32)));
-        save(own);
-        send(node, own);
+        state.setProperty("unconfirmed", base64(signCose(key(state, "statusKey"), MEDIA_PREFIX + "status-batch+cbor", batch, 32)));
+        save(state);
+        sendPendingBatch(node, state);
     }
 
     /**
      * Sends the pending batch, if any. It stays on disk until a receipt arrives, because a retry
      * must send the same bytes.
      */
-    static void send(String node, Properties own) throws IOException, InterruptedException {
-        if (!own.containsKey("unconfirmed")) {
+    static void sendPendingBatch(String node, Properties state) throws IOException, InterruptedException {
+        if (!state.containsKey("unconfirmed")) {
             return;
         }
 
-        Map<?, ?> receipt = (Map<?, ?>) ask(
+        Map<?, ?> receipt = (Map<?, ?>) execute(
             HttpRequest.newBuilder(URI.create(node + "/v1/status-batches"))
                 .header("Content-Type", "application/cose")
                 .header("Authorization", "Bearer " + System.getenv("HUTONG_TOKEN"))
-                .POST(HttpRequest.BodyPublishers.ofByteArray(unbase64(own.getProperty("unconfirmed")))));
-        own.remove("unconfirmed");
-        own.setProperty("batches", receipt.get("number").toString());
-        save(own);
+                .POST(HttpRequest.BodyPublishers.ofByteArray(decodeBase64(state.getProperty("unconfirmed")))));
+        state.remove("unconfirmed");
+        state.setProperty("batches", receipt.get("number").toString());
+        save(state);
         System.out.printf("batch %s is at position %s%n", receipt.get("number"), receipt.get("position"));
     }
 
     /** A COSE_Sign1 under SM2 with SM3, whose kind is signed as header and as external_aad. */
-    static byte[] cose(BigInteger key, String kind, byte[] payload, int idBytes) {
+    static byte[] signCose(BigInteger key, String mediaType, byte[] payload, int idBytes) {
         byte[] id = Arrays.copyOf(Sm2.sm3(Sm2.publicKey(key)), idBytes);
-        byte[] head = Bytes.cbor(Map.of(1L, -70001L, 4L, id, 16L, kind));
-        byte[] signed = Bytes.cbor(List.of("Signature1", head, kind.getBytes(StandardCharsets.US_ASCII), payload));
+        byte[] head = Bytes.cbor(Map.of(1L, -70001L, 4L, id, 16L, mediaType));
+        byte[] signed = Bytes.cbor(List.of("Signature1", head, mediaType.getBytes(StandardCharsets.US_ASCII), payload));
         return Bytes.join(
             Bytes.head(6, 18), Bytes.cbor(List.of(head, Map.of(), payload, Sm2.sign(key, signed, Sm2.RAW))));
     }
 
-    static BigInteger key(Properties own, String name) {
-        return new BigInteger(own.getProperty(name), 16);
+    static BigInteger key(Properties state, String name) {
+        return new BigInteger(state.getProperty(name), 16);
     }
 
     static Properties load() throws IOException {
-        Properties own = new Properties();
-        try (InputStream in = Files.newInputStream(FILE)) {
-            own.load(in);
+        Properties state = new Properties();
+        try (InputStream in = Files.newInputStream(STATE_FILE)) {
+            state.load(in);
         }
 
-        return own;
+        return state;
     }
 
-    static void save(Properties own) throws IOException {
-        Path fresh = Files.createTempFile(
+    static void save(Properties state) throws IOException {
+        Path tempFile = Files.createTempFile(
             Path.of("."),
             "authority",
             "",
             PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
-        try (OutputStream out = Files.newOutputStream(fresh)) {
-            own.store(out, null);
+        try (OutputStream out = Files.newOutputStream(tempFile)) {
+            state.store(out, null);
         }
 
-        Files.move(fresh, FILE, StandardCopyOption.ATOMIC_MOVE);
+        Files.move(tempFile, STATE_FILE, StandardCopyOption.ATOMIC_MOVE);
     }
 
     // The verifier.
 
-    static void check(String node, String pinned) throws IOException, InterruptedException {
+    static void check(String node, String pinnedDigest) throws IOException, InterruptedException {
         Envelope list = new Envelope((Map<?, ?>) get(node + "/v1/national-list"));
-        if (!list.digest().equals(pinned)) {
-            throw new IllegalStateException("national list " + list.digest() + ", want " + pinned);
+        if (!list.digest().equals(pinnedDigest)) {
+            throw new IllegalStateException("national list " + list.digest() + ", want " + pinnedDigest);
         }
 
         Map<?, ?> national = list.value();
-        list.verify(MEDIA + "national-list+json", national.get("keys"), (Long) national.get("threshold"));
-        inTime("national list", national);
+        list.verify(MEDIA_PREFIX + "national-list+json", national.get("keys"), (Long) national.get("threshold"));
+        checkNotExpired("national list", national);
         System.out.printf("national list %s: good%n", national.get("sequence"));
         Map<Object, Map<?, ?>> provinces = new HashMap<>();
         for (Object province : (List<?>) national.get("provinces")) {
             provinces.put(((Map<?, ?>) province).get("code"), (Map<?, ?>) province);
         }
 
-        for (Object served : (List<?>) get(node + "/v1/heads")) {
-            Map<?, ?> province = provinces.get(((Map<?, ?>) served).get("province"));
+        for (Object headEntry : (List<?>) get(node + "/v1/heads")) {
+            Map<?, ?> province = provinces.get(((Map<?, ?>) headEntry).get("province"));
             Object code = province.get("code");
-            Envelope signedHead = new Envelope((Map<?, ?>) ((Map<?, ?>) served).get("envelope"));
-            signedHead.verify(MEDIA + "head+json", province.get("headKeys"), 1);
+            Envelope signedHead = new Envelope((Map<?, ?>) ((Map<?, ?>) headEntry).get("envelope"));
+            signedHead.verify(MEDIA_PREFIX + "head+json", province.get("headKeys"), 1);
             Envelope signedList = new Envelope((Map<?, ?>) get(node + "/v1/trust-lists/" + code));
             signedList.verify(
-                MEDIA + "trust-list+json", province.get("listKeys"), (Long) province.get("listThreshold"));
+                MEDIA_PREFIX + "trust-list+json", province.get("listKeys"), (Long) province.get("listThreshold"));
             Map<?, ?> head = signedHead.value();
-            Map<?, ?> trusted = signedList.value();
-            for (Map<?, ?> statement : List.of(head, trusted)) {
+            Map<?, ?> trustList = signedList.value();
+            for (Map<?, ?> statement : List.of(head, trustList)) {
                 if (!code.equals(statement.get("province")) || !province.get("epoch").equals(statement.get("epoch"))) {
                     throw new IllegalStateException(code + ": a statement of another province or epoch");
                 }
@@ -225,17 +225,17 @@ final class Hutong {
                 throw new IllegalStateException(code + ": the head names another trust list");
             }
 
-            inTime(code, trusted);
+            checkNotExpired(code, trustList);
             System.out.printf(
                 "%s: trust list %s with %d anchors, %s batches in the log: good%n",
                 code,
-                trusted.get("version"),
-                ((List<?>) trusted.get("anchors")).size(),
+                trustList.get("version"),
+                ((List<?>) trustList.get("anchors")).size(),
                 ((Map<?, ?>) head.get("log")).get("size"));
         }
     }
 
-    static void inTime(Object what, Map<?, ?> statement) {
+    static void checkNotExpired(Object what, Map<?, ?> statement) {
         if (Instant.parse((String) statement.get("nextUpdate")).isBefore(Instant.now())) {
             throw new IllegalStateException(what + ": expired " + statement.get("nextUpdate"));
         }
@@ -244,7 +244,7 @@ final class Hutong {
     /** A signed statement: docs/spec.md. */
     record Envelope(Map<?, ?> members) {
         byte[] payload() {
-            return unbase64((String) members.get("payload"));
+            return decodeBase64((String) members.get("payload"));
         }
 
         Map<?, ?> value() {
@@ -256,49 +256,49 @@ final class Hutong {
         }
 
         /** Fails unless `threshold` of the listed keys signed it as this kind of statement. */
-        void verify(String kind, Object keys, long threshold) {
-            Map<String, byte[]> listed = new HashMap<>();
+        void verify(String mediaType, Object keys, long threshold) {
+            Map<String, byte[]> keysById = new HashMap<>();
             for (Object key : (List<?>) keys) {
-                byte[] bytes = unbase64((String) ((Map<?, ?>) key).get("key"));
-                listed.put(HEX.formatHex(Sm2.sm3(bytes)), bytes);
+                byte[] bytes = decodeBase64((String) ((Map<?, ?>) key).get("key"));
+                keysById.put(HEX.formatHex(Sm2.sm3(bytes)), bytes);
             }
 
-            Set<Object> good = new HashSet<>();
+            Set<Object> validSigners = new HashSet<>();
             for (Object entry : (List<?>) members.get("signatures")) {
                 Map<?, ?> signature = (Map<?, ?>) entry;
-                byte[] key = listed.get(signature.get("keyid"));
+                byte[] key = keysById.get(signature.get("keyid"));
                 if (key != null
-                    && Sm2.verify(key, signedText(kind, payload()), unbase64((String) signature.get("sig")), Sm2.DER)) {
-                    good.add(signature.get("keyid"));
+                    && Sm2.verify(key, signedText(mediaType, payload()), decodeBase64((String) signature.get("sig")), Sm2.DER)) {
+                    validSigners.add(signature.get("keyid"));
                 }
             }
 
-            if (!kind.equals(members.get("payloadType")) || threshold < 1 || threshold > listed.size()
-                || good.size() < threshold) {
-                throw new IllegalStateException(kind + ": " + good.size() + " good signatures, want " + threshold);
+            if (!mediaType.equals(members.get("payloadType")) || threshold < 1 || threshold > keysById.size()
+                || validSigners.size() < threshold) {
+                throw new IllegalStateException(mediaType + ": " + validSigners.size() + " good signatures, want " + threshold);
             }
         }
     }
 
     /** The bytes that an envelope signature covers (DSSE's PAE). */
-    static byte[] signedText(String kind, byte[] payload) {
+    static byte[] signedText(String mediaType, byte[] payload) {
         return Bytes.join(
-            "DSSEv1 %d %s %d ".formatted(kind.length(), kind, payload.length).getBytes(StandardCharsets.US_ASCII),
+            "DSSEv1 %d %s %d ".formatted(mediaType.length(), mediaType, payload.length).getBytes(StandardCharsets.US_ASCII),
             payload);
     }
 
     static Object get(String url) throws IOException, InterruptedException {
-        return ask(HttpRequest.newBuilder(URI.create(url)));
+        return execute(HttpRequest.newBuilder(URI.create(url)));
     }
 
-    static Object ask(HttpRequest.Builder request) throws IOException, InterruptedException {
-        HttpResponse<String> answer =
+    static Object execute(HttpRequest.Builder request) throws IOException, InterruptedException {
+        HttpResponse<String> response =
             HttpClient.newHttpClient().send(request.build(), HttpResponse.BodyHandlers.ofString());
-        if (answer.statusCode() != 200) {
-            throw new IOException(answer.statusCode() + " " + answer.body());
+        if (response.statusCode() != 200) {
+            throw new IOException(response.statusCode() + " " + response.body());
         }
 
-        return Json.parse(answer.body());
+        return Json.parse(response.body());
     }
 
     static String base64(byte[] data) {
@@ -306,7 +306,7 @@ final class Hutong {
     }
 
     /** Decodes base64 and requires the canonical encoding. */
-    static byte[] unbase64(String text) {
+    static byte[] decodeBase64(String text) {
         byte[] data = Base64.getDecoder().decode(text);
         if (!base64(data).equals(text)) {
             throw new IllegalArgumentException("base64 with unused bits set");

@@ -6,7 +6,7 @@ import java.util.Map;
 /** Reads JSON as strictly as docs/spec.md requires: into Map, List, String, Long and Boolean. */
 final class Json {
     private final String text;
-    private int at;
+    private int offset;
 
     private Json(String text) {
         this.text = text;
@@ -14,70 +14,70 @@ final class Json {
 
     static Object parse(String text) {
         Json reader = new Json(text);
-        Object value = reader.value(0);
-        if (reader.next() != '\0') {
-            throw reader.fault("text after the value");
+        Object value = reader.parseValue(0);
+        if (reader.peek() != '\0') {
+            throw reader.syntaxError("text after the value");
         }
 
         return value;
     }
 
-    private IllegalArgumentException fault(String what) {
-        return new IllegalArgumentException("JSON, character " + at + ": " + what);
+    private IllegalArgumentException syntaxError(String detail) {
+        return new IllegalArgumentException("JSON, character " + offset + ": " + detail);
     }
 
     /** The next character that is not white space, or zero at the end. */
-    private char next() {
-        while (at < text.length() && " \t\r\n".indexOf(text.charAt(at)) >= 0) {
-            at++;
+    private char peek() {
+        while (offset < text.length() && " \t\r\n".indexOf(text.charAt(offset)) >= 0) {
+            offset++;
         }
 
-        return at < text.length() ? text.charAt(at) : '\0';
+        return offset < text.length() ? text.charAt(offset) : '\0';
     }
 
-    private boolean take(char wanted) {
-        boolean there = next() == wanted;
-        at += there ? 1 : 0;
-        return there;
+    private boolean consume(char expected) {
+        boolean found = peek() == expected;
+        offset += found ? 1 : 0;
+        return found;
     }
 
-    private void need(char wanted) {
-        if (!take(wanted)) {
-            throw fault("want " + wanted);
+    private void expect(char expected) {
+        if (!consume(expected)) {
+            throw syntaxError("want " + expected);
         }
     }
 
-    private Object value(int depth) {
+    private Object parseValue(int depth) {
         if (depth > 32) {
-            throw fault("nested too deeply");
+            throw syntaxError("nested too deeply");
         }
 
-        char first = next();
+        char first = peek();
         if (first == '"') {
-            return string();
-        } else if (take('[')) {
+            return parseString();
+        } else if (consume('[')) {
             List<Object> list = new ArrayList<>();
-            while (!take(']')) {
+            while (!consume(']')) {
                 if (!list.isEmpty()) {
-                    need(',');
+                    expect(',');
                 }
 
-                list.add(value(depth + 1));
+                list.add(parseValue(depth + 1));
             }
 
             return list;
-        } else if (take('{')) {
+        } else if (consume('{')) {
             Map<String, Object> object = new LinkedHashMap<>();
-            while (!take('}')) {
+            while (!consume('}')) {
                 if (!object.isEmpty()) {
-                    need(',');
+                    expect(',');
                 }
 
-                next();
-                String name = string();
-                need(':');
-                if (object.put(name, value(depth + 1)) != null) {
-                    throw fault(name + " appears twice");
+                peek();
+                String name = parseString();
+                expect(':');
+                if (object.put(name, parseValue(depth + 1)) != null) {
+                    throw syntaxError(name + " appears twice");
                 }
             }
 
@@ -85,49 +85,49 @@ final class Json {
         }
 
         for (Boolean word : new Boolean[] {true, false}) {
-            if (text.startsWith(word.toString(), at)) {
-                at += word.toString().length();
+            if (text.startsWith(word.toString(), offset)) {
+                offset += word.toString().length();
                 return word;
             }
         }
 
-        int start = at;
-        while (at < text.length() && Character.digit(text.charAt(at), 10) >= 0 && text.charAt(at) < 128) {
-            at++;
+        int start = offset;
+        while (offset < text.length() && Character.digit(text.charAt(offset), 10) >= 0 && text.charAt(offset) < 128) {
+            offset++;
         }
 
-        String digits = text.substring(start, at);
+        String digits = text.substring(start, offset);
         if (!digits.matches("0|[1-9][0-9]{0,15}") || Long.parseLong(digits) >= 1L << 53) {
-            throw fault("unexpected value");
+            throw syntaxError("unexpected value");
         }
 
         return Long.parseLong(digits);
     }
 
-    private String string() {
-        StringBuilder all = new StringBuilder();
-        for (at++; at < text.length(); at++) {
-            char c = text.charAt(at);
+    private String parseString() {
+        StringBuilder out = new StringBuilder();
+        for (offset++; offset < text.length(); offset++) {
+            char c = text.charAt(offset);
             if (c == '"') {
-                at++;
-                return all.toString();
+                offset++;
+                return out.toString();
             } else if (c < ' ') {
                 break;
             } else if (c != '\\') {
-                all.append(c);
-            } else if (text.startsWith("u", ++at)) {
-                all.append((char) Integer.parseInt(text, at + 1, at + 5, 16));
-                at += 4;
+                out.append(c);
+            } else if (text.startsWith("u", ++offset)) {
+                out.append((char) Integer.parseInt(text, offset + 1, offset + 5, 16));
+                offset += 4;
             } else {
-                int which = "\"\\/bfnrt".indexOf(text.charAt(at));
-                if (which < 0) {
+                int escapeIndex = "\"\\/bfnrt".indexOf(text.charAt(offset));
+                if (escapeIndex < 0) {
                     break;
                 }
 
-                all.append("\"\\/\b\f\n\r\t".charAt(which));
+                out.append("\"\\/\b\f\n\r\t".charAt(escapeIndex));
             }
         }
 
-        throw fault("truncated or invalid string");
+        throw syntaxError("truncated or invalid string");
     }
 }

@@ -2,7 +2,7 @@
 
 from collections import namedtuple
 
-from encoding import Refused, need
+from encoding import Refused, require
 
 Element = namedtuple("Element", "tag content raw")
 Tag = namedtuple("Tag", "number value")
@@ -19,67 +19,67 @@ def cbor_head(major, argument):
 
 def parse_cbor(data):
     """J6: one item in the core deterministic encoding (RFC 8949, section 4.2.1)."""
-    at = 0
+    offset = 0
 
-    def take(count):
-        nonlocal at
-        at += count
-        need(at <= len(data), "J6: truncated")
-        return data[at - count : at]
+    def read(count):
+        nonlocal offset
+        offset += count
+        require(offset <= len(data), "J6: truncated")
+        return data[offset - count : offset]
 
-    def item(level):
-        start = at
-        major, info = divmod(take(1)[0], 32)
-        need(info < 28, "J6: indefinite length")
-        argument = info if info < 24 else int.from_bytes(take(1 << info - 24))
+    def parse_item(level):
+        start = offset
+        major, info = divmod(read(1)[0], 32)
+        require(info < 28, "J6: indefinite length")
+        argument = info if info < 24 else int.from_bytes(read(1 << info - 24))
         if major == 7:
-            return info == 21 if info in (20, 21) else Simple(data[start:at])
+            return info == 21 if info in (20, 21) else Simple(data[start:offset])
 
-        need(data[start:at] == cbor_head(major, argument), "J6: not the shortest head")
+        require(data[start:offset] == cbor_head(major, argument), "J6: not the shortest head")
         if major < 2:
             return -1 - argument if major else argument
 
         if major < 4:
-            return take(argument) if major == 2 else take(argument).decode()
+            return read(argument) if major == 2 else read(argument).decode()
 
-        need(level <= 6, "J6: nesting")
+        require(level <= 6, "J6: nesting")
         if major == 4:
-            return [item(level + 1) for _ in range(argument)]
+            return [parse_item(level + 1) for _ in range(argument)]
 
         if major == 6:
-            return Tag(argument, item(level + 1))
+            return Tag(argument, parse_item(level + 1))
 
-        result, last = {}, b""
+        result, previous_key = {}, b""
         for _ in range(argument):
-            start, key = at, item(level + 1)
-            need(type(key) in (int, str) and data[start:at] > last, "J6: keys of a map")
-            last = data[start:at]
-            result[key] = item(level + 1)
+            start, key = offset, parse_item(level + 1)
+            require(type(key) in (int, str) and data[start:offset] > previous_key, "J6: keys of a map")
+            previous_key = data[start:offset]
+            result[key] = parse_item(level + 1)
 
         return result
 
     try:
-        value = item(1)
+        value = parse_item(1)
     except UnicodeDecodeError as error:
         raise Refused("malformed", "J6: UTF-8") from error
 
-    need(at == len(data), "J6: trailing bytes")
+    require(offset == len(data), "J6: trailing bytes")
     return value
 
 
 def parse_der(data):
     """Splits DER into its elements, one level deep."""
-    elements, at = [], 0
-    while at < len(data):
-        need(at + 2 <= len(data) and data[at] & 31 != 31, "DER: tag")
-        start, size = at + 2, data[at + 1]
+    elements, offset = [], 0
+    while offset < len(data):
+        require(offset + 2 <= len(data) and data[offset] & 31 != 31, "DER: tag")
+        start, size = offset + 2, data[offset + 1]
         if size > 127:
             start, size = start + size - 128, int.from_bytes(data[start : start + size - 128])
 
-        element = Element(data[at], data[start : start + size], data[at : start + size])
-        need(start + size <= len(data) and element.raw == der(element.tag, element.content), "DER: length")
+        element = Element(data[offset], data[start : start + size], data[offset : start + size])
+        require(start + size <= len(data) and element.raw == der(element.tag, element.content), "DER: length")
         elements.append(element)
-        at = start + size
+        offset = start + size
 
     return elements
 

@@ -7,7 +7,7 @@ from functools import cache, partial
 import rsa_ecdsa
 import sm2
 from cbor_der import der, parse_der
-from encoding import Refused, need, sm3
+from encoding import Refused, require, sm3
 
 BOOLEAN, INTEGER, BITS, OCTETS, OID, UTF8, SEQUENCE, SET = 1, 2, 3, 4, 6, 12, 0x30, 0x31
 CODECS = {
@@ -39,7 +39,7 @@ DIGITAL_SIGNATURE, NON_REPUDIATION, KEY_CERT_SIGN = 0x80, 0x40, 0x04
 
 
 def content(element, tag):
-    need(element.tag == tag, "C1: unexpected element")
+    require(element.tag == tag, "C1: unexpected element")
     return element.content
 
 
@@ -47,21 +47,21 @@ def children(element, tag=SEQUENCE):
     return parse_der(content(element, tag))
 
 
-def single(data):
+def parse_single(data):
     elements = parse_der(data)
-    need(len(elements) == 1, "C1: not one element")
+    require(len(elements) == 1, "C1: not one element")
     return elements[0]
 
 
 def _oid(element):
     arcs, arc = [], 0
     for byte in content(element, OID):
-        need(arc or byte != 0x80, "C1: object identifier")
+        require(arc or byte != 0x80, "C1: object identifier")
         arc = arc << 7 | byte & 127
         if byte < 128:
             arcs, arc = arcs + [arc], 0
 
-    need(arcs and not arc, "C1: object identifier")
+    require(arcs and not arc, "C1: object identifier")
     first = min(arcs[0] // 40, 2)
     return ".".join(map(str, [first, arcs[0] - 40 * first, *arcs[1:]]))
 
@@ -71,7 +71,7 @@ def _time(element):
     if element.tag == 0x17:
         value = ("20" if value < "50" else "19") + value
 
-    need(element.tag in (0x17, 0x18) and re.fullmatch(r"\d{14}Z", value), "C1: time")
+    require(element.tag in (0x17, 0x18) and re.fullmatch(r"\d{14}Z", value), "C1: time")
     return int(datetime.fromisoformat(f"{value[:8]}T{value[8:]}").timestamp())
 
 
@@ -86,11 +86,11 @@ def _as_utf8(element):
 def canonical_name(name):
     """C2. On bytes, lower() and split() concern ASCII alone."""
     rdns = []
-    for rdn in children(single(name)):
+    for rdn in children(parse_single(name)):
         attributes = []
         for attribute in children(rdn, SET):
             parts = children(attribute)
-            need(len(parts) == 2 and parts[0].tag == OID, "C2: attribute")
+            require(len(parts) == 2 and parts[0].tag == OID, "C2: attribute")
             value = _as_utf8(parts[1])
             value = parts[1].raw if value is None else der(UTF8, b" ".join(value.lower().split()))
             attributes.append(der(SEQUENCE, parts[0].raw + value))
@@ -111,7 +111,7 @@ def _verifier(key):
     identifier, bits = children(key)
     (name, *parameters), data = children(identifier), content(bits, BITS)[1:]
     if _oid(name) == RSA:
-        modulus, exponent = (int.from_bytes(content(e, INTEGER), signed=True) for e in children(single(data)))
+        modulus, exponent = (int.from_bytes(content(e, INTEGER), signed=True) for e in children(parse_single(data)))
         if modulus > 0 and modulus.bit_length() in range(2048, 8193, 2) and exponent in range(65537, 2**31, 2):
             return "RS256", cache(partial(rsa_ecdsa.verify_rsa, modulus, exponent))
 
@@ -124,14 +124,14 @@ def _verifier(key):
 
 class Certificate:
     def __init__(self, data):
-        need(len(data) <= 64 << 10, "C1: size")
-        tbs, algorithm, signature = children(single(data))
+        require(len(data) <= 64 << 10, "C1: size")
+        tbs, algorithm, signature = children(parse_single(data))
         fields = children(tbs)
-        version = content(single(fields.pop(0).content), INTEGER) if fields[0].tag == 0xA0 else b"\0"
+        version = content(parse_single(fields.pop(0).content), INTEGER) if fields[0].tag == 0xA0 else b"\0"
         serial, inner_algorithm, issuer, validity, subject, key, *rest = fields
         tags = [element.tag for element in rest]
-        need(version in (b"\0", b"\1", b"\2") and content(serial, INTEGER) and inner_algorithm == algorithm, "C1: form")
-        need(
+        require(version in (b"\0", b"\1", b"\2") and content(serial, INTEGER) and inner_algorithm == algorithm, "C1: form")
+        require(
             tags == [tag for tag in (0x81, 0x82, 0xA3) if tag in tags] and (0xA3 not in tags or version == b"\2"),
             "C1: form",
         )
@@ -143,7 +143,7 @@ class Certificate:
             sm3(subject.raw),
         )
         self.not_before, self.not_after = map(_time, children(validity))
-        self._read_extensions(children(single(rest[-1].content)) if 0xA3 in tags else [])
+        self._read_extensions(children(parse_single(rest[-1].content)) if 0xA3 in tags else [])
         self.algorithm, self.verifies = _verifier(key)
 
     def _read_extensions(self, extensions):
@@ -151,7 +151,7 @@ class Certificate:
         for extension in extensions:
             name, *critical, value = children(extension)
             name = _oid(name)
-            need(name not in values and len(critical) < 2 and len(values) < 64, "C1: extension")
+            require(name not in values and len(critical) < 2 and len(values) < 64, "C1: extension")
             values[name] = content(value, OCTETS)
             if (
                 name == NAME_CONSTRAINTS
@@ -161,21 +161,21 @@ class Certificate:
             ):
                 self.allowed_in_path = False  # C5
 
-        constraints = children(single(values.get(BASIC_CONSTRAINTS, b"\x30\0")))
+        constraints = children(parse_single(values.get(BASIC_CONSTRAINTS, b"\x30\0")))
         self.is_ca = any(e.tag == BOOLEAN and any(e.content) for e in constraints)
         self.path_length = next((int.from_bytes(e.content, signed=True) for e in constraints if e.tag == INTEGER), None)
         self.names_crl = DISTRIBUTION_POINTS in values
         self.key_usage = self.purposes = self.organization_code = None
         if KEY_USAGE in values:
-            self.key_usage = int.from_bytes(content(single(values[KEY_USAGE]), BITS)[1:2])
+            self.key_usage = int.from_bytes(content(parse_single(values[KEY_USAGE]), BITS)[1:2])
 
         if EXTENDED_KEY_USAGE in values:
-            self.purposes = set(map(_oid, children(single(values[EXTENDED_KEY_USAGE]))))
+            self.purposes = set(map(_oid, children(parse_single(values[EXTENDED_KEY_USAGE]))))
 
         if ORGANIZATION_CODE in values:
-            self.organization_code = (_as_utf8(single(values[ORGANIZATION_CODE])) or b"").decode()
+            self.organization_code = (_as_utf8(parse_single(values[ORGANIZATION_CODE])) or b"").decode()
 
-    def may(self, usages):
+    def allows_usage(self, usages):
         return self.key_usage is None or bool(self.key_usage & usages)
 
     def issued_by(self, issuer):
@@ -183,7 +183,7 @@ class Certificate:
         return (
             self.issuer == issuer.subject != der(SEQUENCE, b"")
             and issuer.is_ca
-            and issuer.may(KEY_CERT_SIGN)
+            and issuer.allows_usage(KEY_CERT_SIGN)
             and self.signature[:1] == b"\0"
             and issuer.verifies(self.signature_algorithm, self.signed, self.signature[1:])
         )
@@ -198,14 +198,14 @@ def certificate(data):
         raise Refused("malformed", "C1: no certificate") from error
 
 
-def readable(data):
+def certificate_or_none(data):
     try:
         return certificate(data)
     except Refused:
         return None
 
 
-def is_sound(path):
+def meets_constraints(path):
     """The length (C3), the path length constraints (C4) and the extensions (C5) of a path."""
     return len(path) <= 6 and all(
         c.allowed_in_path
@@ -216,15 +216,15 @@ def is_sound(path):
     )
 
 
-def paths(start, helpers, ends):
+def paths(prefix, intermediates, roots):
     """C3: every path that continues the certificates `start` through `helpers` to one of `ends`."""
-    if not is_sound(start):
+    if not meets_constraints(prefix):
         return
 
-    if start[-1] in ends:
-        yield start
+    if prefix[-1] in roots:
+        yield prefix
         return
 
-    for issuer in dict.fromkeys([*ends, *helpers]):
-        if issuer not in start and start[-1].issued_by(issuer):
-            yield from paths([*start, issuer], helpers, ends)
+    for issuer in dict.fromkeys([*roots, *intermediates]):
+        if issuer not in prefix and prefix[-1].issued_by(issuer):
+            yield from paths([*prefix, issuer], intermediates, roots)

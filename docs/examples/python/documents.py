@@ -9,7 +9,7 @@ import sm2
 from certificates import canonical_name, certificate
 from encoding import (
     address,
-    also,
+    constrained,
     anchor_id,
     any_object,
     any_time,
@@ -19,9 +19,9 @@ from encoding import (
     digest,
     distinct,
     extensions,
-    filled_string,
+    non_empty_string,
     matching,
-    need,
+    require,
     number,
     one_of,
     parse_json,
@@ -30,7 +30,7 @@ from encoding import (
     province,
     reason,
     record,
-    rising,
+    is_increasing,
     sm3,
     string,
     text,
@@ -63,36 +63,36 @@ def periods(holder):
     return [(p.status, p.since, p.reason) for p in (*holder.history, holder)]
 
 
-def status_at(holder, when):
-    return next((status for status, since, _ in reversed(periods(holder)) if since <= when), None)
+def status_at(holder, valid_at):
+    return next((status for status, since, _ in reversed(periods(holder)) if since <= valid_at), None)
 
 
-def _open(data, name, limit, document_form):
+def _parse_signed(data, name, limit, validator):
     envelope = Envelope(data, f"application/vnd.hutong.{name}+json", limit)
-    document = document_form(parse_json(envelope.payload))
+    document = validator(parse_json(envelope.payload))
     document.envelope, document.digest = envelope, envelope.digest
     return document
 
 
-def _consistent(condition, detail):
-    need(condition, detail, "contradiction")
+def _require_consistent(condition, detail):
+    require(condition, detail, "contradiction")
 
 
 def _check_log_state(state):
     """N2, H1."""
-    _consistent((state.root == EMPTY_ROOT) == (state.size == 0), "root of no leaves")
+    _require_consistent((state.root == EMPTY_ROOT) == (state.size == 0), "root of no leaves")
 
 
 def _ascending(element, member, high):
-    return also(
-        array(element, 0, high), lambda values: rising(getattr(value, member) for value in values), "ascending order"
+    return constrained(
+        array(element, 0, high), lambda values: is_increasing(getattr(value, member) for value in values), "ascending order"
     )
 
 
 PROVED_KEYS = array(record({"key": key, "proof": binary()}), 1, 32)
 CLOCKS = record({"headInterval": number(1, 3600), "maxHeadAge": number(0, 604800), "grace": number(0, 31622400)})
 HEAD_NAME = record({"epoch": number(1), "sequence": number(1), "digest": digest})
-AUTHORITIES = also(
+AUTHORITIES = constrained(
     matching(r"[0-9A-Z]+|[0-9A-Z]{8,}\*"), lambda p: home_of(p[:-1].ljust(18, "0") if "*" in p else p), "a home"
 )
 ENTRY = record(
@@ -180,17 +180,17 @@ def signing_keys(entry):
 def _check_entry(entry, issued):
     """N2 for one entry."""
     withdrawn, compromised = entry.status == "withdrawn", entry.compromised
-    _consistent(1 <= entry.listThreshold <= len(entry.listKeys), "N2: listThreshold")
-    _consistent(
-        rising(since for _, since, _ in periods(entry)) and all(p.status != "withdrawn" for p in entry.history),
+    _require_consistent(1 <= entry.listThreshold <= len(entry.listKeys), "N2: listThreshold")
+    _require_consistent(
+        is_increasing(since for _, since, _ in periods(entry)) and all(p.status != "withdrawn" for p in entry.history),
         "N2: periods",
     )
-    _consistent(bool(entry.lastHead) == withdrawn, "N2: lastHead")
-    _consistent(not withdrawn or entry.since <= issued and entry.lastHead.epoch == entry.epoch, "N2: withdrawal")
-    _consistent(not (entry.caKey and entry.caCertificate), "N2: caKey")
-    _consistent(entry.logState or entry.epoch == 1, "N2: logState")
-    _consistent(not compromised or compromised.head.epoch <= entry.epoch, "N2: compromised")
-    _consistent(not (is_compromised(entry) and entry.status == "admitted"), "N2: admitted in a compromised epoch")
+    _require_consistent(bool(entry.lastHead) == withdrawn, "N2: lastHead")
+    _require_consistent(not withdrawn or entry.since <= issued and entry.lastHead.epoch == entry.epoch, "N2: withdrawal")
+    _require_consistent(not (entry.caKey and entry.caCertificate), "N2: caKey")
+    _require_consistent(entry.logState or entry.epoch == 1, "N2: logState")
+    _require_consistent(not compromised or compromised.head.epoch <= entry.epoch, "N2: compromised")
+    _require_consistent(not (is_compromised(entry) and entry.status == "admitted"), "N2: admitted in a compromised epoch")
     for state in filter(None, (entry.logState, compromised and compromised.log)):
         _check_log_state(state)
 
@@ -198,27 +198,27 @@ def _check_entry(entry, issued):
 def _check_proofs(proved_keys, role, code):
     """N3."""
     message = f"hutong/key-proof/v1\0{role}\0{code}".encode()
-    need(all(sm2.verify_der(proved.key, message, proved.proof) for proved in proved_keys), "N3", "bad-signature")
+    require(all(sm2.verify_der(proved.key, message, proved.proof) for proved in proved_keys), "N3", "bad-signature")
 
 
 def national_list(data):
     """N1 to N4."""
-    doc = _open(data, "national-list", 2 << 20, NATIONAL_LIST)
+    doc = _parse_signed(data, "national-list", 2 << 20, NATIONAL_LIST)
     entries, all_series = doc.provinces, doc.revokedCertificates or ()
-    need(distinct(s.series for s in all_series) and sum(len(s.entries) for s in all_series) <= 4096, "N4")
+    require(distinct(s.series for s in all_series) and sum(len(s.entries) for s in all_series) <= 4096, "N4")
     for series in all_series:
-        need(rising(e.serial for e in series.entries), "N4")
-        _consistent(all(e.since <= series.thisUpdate for e in series.entries), "N4")
+        require(is_increasing(e.serial for e in series.entries), "N4")
+        _require_consistent(all(e.since <= series.thisUpdate for e in series.entries), "N4")
 
-    _consistent(
+    _require_consistent(
         doc.nextUpdate > doc.issued and (doc.previous is None) == (doc.sequence == 1), "N2: nextUpdate or previous"
     )
-    _consistent(1 <= doc.threshold <= len(doc.keys) and (doc.roots or not entries), "N2: threshold or roots")
-    _consistent(
+    _require_consistent(1 <= doc.threshold <= len(doc.keys) and (doc.roots or not entries), "N2: threshold or roots")
+    _require_consistent(
         all(c.maxHeadAge > c.headInterval for c in (doc.policy.clocks, *(e.clocks for e in entries)) if c), "N2: clocks"
     )
-    _consistent(distinct([k.key for k in doc.keys] + [k for e in entries for k in signing_keys(e)]), "N2: repeated key")
-    _consistent(distinct(p.id for e in entries for p in e.peers), "N2: repeated peer")
+    _require_consistent(distinct([k.key for k in doc.keys] + [k for e in entries for k in signing_keys(e)]), "N2: repeated key")
+    _require_consistent(distinct(p.id for e in entries for p in e.peers), "N2: repeated peer")
     _check_proofs(doc.keys, "national", "")
     for entry in entries:
         _check_entry(entry, doc.issued)
@@ -235,7 +235,7 @@ ANCHOR = record(
         "id": anchor_id,
         "name": text,
         "authority": text,
-        "roles": also(
+        "roles": constrained(
             unique(one_of("issuer", "sealMaker", "timeStamp", "copyMaker", "ca"), 1, 3),
             lambda roles: len(roles) == 1 or not {"copyMaker", "ca"} & set(roles),
             "roles that go together",
@@ -250,7 +250,7 @@ ANCHOR = record(
         "statusKeys": STATUS_KEYS,
         "statusSigner": one_of("self", "operator"),
         "statusCoverage": record({"kind": one_of("log", "none"), "since?": time, "interval?": number(3, 2678400)}),
-        "crls?": unique(filled_string, 1, 8),
+        "crls?": unique(non_empty_string, 1, 8),
     }
 )
 TRUST_LIST = versioned(
@@ -281,21 +281,21 @@ TRUST_LIST = versioned(
 def _check_anchor(anchor):
     """T2 for one anchor."""
     coverage = anchor.statusCoverage
-    _consistent(coverage.since if coverage.kind == "log" else not (coverage.since or coverage.interval), "T2: coverage")
-    _consistent(rising(since for _, since, _ in periods(anchor)), "T2: periods")
-    _consistent((anchor.compromisedSince is None) == (anchor.lastTrustedIndex is None), "T2: lastTrustedIndex")
+    _require_consistent(coverage.since if coverage.kind == "log" else not (coverage.since or coverage.interval), "T2: coverage")
+    _require_consistent(is_increasing(since for _, since, _ in periods(anchor)), "T2: periods")
+    _require_consistent((anchor.compromisedSince is None) == (anchor.lastTrustedIndex is None), "T2: lastTrustedIndex")
     if anchor.roles[0] in ("copyMaker", "ca"):
-        _consistent(not anchor.statusKeys and anchor.statusSigner == "self" and coverage.kind == "none", "T2: statuses")
+        _require_consistent(not anchor.statusKeys and anchor.statusSigner == "self" and coverage.kind == "none", "T2: statuses")
 
     if anchor.roles[0] == "ca":
-        _consistent(
+        _require_consistent(
             not (anchor.subjects or anchor.credentialTypes or anchor.formats or anchor.compromisedSince), "T2: role ca"
         )
 
 
 def trust_list(data):
     """T1, T2. Adds `status_keys`, `subject_keys`, and the heartbeat `intervals` by authority (F5)."""
-    doc = _open(data, "trust-list", 16 << 20, TRUST_LIST)
+    doc = _parse_signed(data, "trust-list", 16 << 20, TRUST_LIST)
     doc.status_keys = doc.operatorStatusKeys + [k for anchor in doc.anchors for k in anchor.statusKeys]
     doc.subject_keys = [d for d in (*(doc.earlierSubjectKeys or ()), doc.subjectKeyDigest) if d]
     doc.intervals = {}
@@ -304,14 +304,14 @@ def trust_list(data):
         if interval := anchor.statusCoverage.interval:
             doc.intervals[anchor.authority] = min(interval, doc.intervals.get(anchor.authority, interval))
 
-    _consistent(
+    _require_consistent(
         doc.nextUpdate > doc.issued and (doc.previous is None) == (doc.version == 1), "T2: nextUpdate or previous"
     )
-    _consistent(distinct([doc.encryptionKey, *(k.key for k in doc.status_keys)]), "T2: repeated key")
-    _consistent(doc.subjectKeyDigest or not doc.earlierSubjectKeys, "T2: earlierSubjectKeys")
-    _consistent(all(k.until is None or k.start < k.until for k in doc.status_keys), "T2: span")
-    need(distinct(doc.subject_keys), "T1: repeated subject key")
-    need(len(doc.intervals) <= 2048 and len({url for a in doc.anchors for url in a.crls or ()}) <= 4096, "T1: totals")
+    _require_consistent(distinct([doc.encryptionKey, *(k.key for k in doc.status_keys)]), "T2: repeated key")
+    _require_consistent(doc.subjectKeyDigest or not doc.earlierSubjectKeys, "T2: earlierSubjectKeys")
+    _require_consistent(all(k.until is None or k.start < k.until for k in doc.status_keys), "T2: span")
+    require(distinct(doc.subject_keys), "T1: repeated subject key")
+    require(len(doc.intervals) <= 2048 and len({url for a in doc.anchors for url in a.crls or ()}) <= 4096, "T1: totals")
     return doc
 
 
@@ -333,39 +333,39 @@ HEAD = versioned(
 def _leb128(data):
     value = shift = 0
     for byte in data:
-        need((byte or not shift) and shift < 64, "H1: LEB128")
+        require((byte or not shift) and shift < 64, "H1: LEB128")
         value, shift = value | (byte & 127) << shift, shift + 7
         if byte < 128:
             yield value
             value = shift = 0
 
-    need(not shift, "H1: LEB128")
+    require(not shift, "H1: LEB128")
 
 
 def head(data):
     """H1. Adds `beats`: for each entry of `heartbeats`, (first, latest) or None."""
-    doc = _open(data, "head", 48 << 10, HEAD)
+    doc = _parse_signed(data, "head", 48 << 10, HEAD)
     doc.beats, numbers = [], _leb128(doc.heartbeats or b"")
     for age in numbers:
         times = [doc.issued - n for n in (*islice(numbers, 1), age - 1)] if age else None
-        need(times is None or len(times) == 2 and min(times) > 0, "H1: heartbeats")
+        require(times is None or len(times) == 2 and min(times) > 0, "H1: heartbeats")
         doc.beats.append(times)
 
-    need(len(doc.beats) <= 2048, "H1: heartbeats")
+    require(len(doc.beats) <= 2048, "H1: heartbeats")
     _check_log_state(doc.log)
     return doc
 
 
 def _at_most(count, element):
     def check(value):
-        need(type(value) is not list or len(value) <= count, "E2", "too-large")
+        require(type(value) is not list or len(value) <= count, "E2", "too-large")
         return array(element)(value)
 
     return check
 
 
 SIDE = record({"leaf": binary(), "path": _at_most(53, digest)})
-PROOF = also(
+PROOF = constrained(
     record(
         {
             "kind": one_of("heads", "leaves", "nationalLists"),
@@ -382,7 +382,7 @@ PROOF = also(
 
 def evidence_file(data):
     """E2."""
-    need(len(data) <= 32 << 20, "E2", "too-large")
+    require(len(data) <= 32 << 20, "E2", "too-large")
     return versioned({"proofs": _at_most(512, PROOF)})(parse_json(data))
 
 
@@ -448,10 +448,10 @@ BATCH_RECEIPT = _lenient(
 
 def receipt(data):
     """Either kind of receipt: its envelope, its province and its time (R2)."""
-    need(len(data) <= 8 << 10, "S3", "too-large")
+    require(len(data) <= 8 << 10, "S3", "too-large")
     if any_object(parse_json(data)).get("payloadType") == "application/vnd.hutong.batch-receipt+json":
-        doc = _open(data, "batch-receipt", 8 << 10, BATCH_RECEIPT)
+        doc = _parse_signed(data, "batch-receipt", 8 << 10, BATCH_RECEIPT)
         return doc.envelope, doc.province, doc.recorded
 
-    doc = _open(data, "receipt", 4 << 10, RECEIPT)
+    doc = _parse_signed(data, "receipt", 4 << 10, RECEIPT)
     return doc.envelope, doc.province, doc.evaluatedAt

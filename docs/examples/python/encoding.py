@@ -22,7 +22,7 @@ class Refused(Exception):
         self.code = code
 
 
-def need(condition, detail, code="malformed"):
+def require(condition, detail, code="malformed"):
     if not condition:
         raise Refused(code, detail)
 
@@ -36,7 +36,7 @@ def distinct(values):
     return len(set(values)) == len(values)
 
 
-def rising(values):
+def is_increasing(values):
     values = list(values)
     return all(a < b for a, b in zip(values, values[1:]))
 
@@ -47,14 +47,14 @@ def parse_json(data):
     """
 
     def members(pairs):
-        need(distinct(name for name, _ in pairs), "J2: repeated member")
+        require(distinct(name for name, _ in pairs), "J2: repeated member")
         return dict(pairs)
 
     def walk(value, level):
         if isinstance(value, str):
             value.encode()  # fails on half of a surrogate pair
         elif isinstance(value, (list, dict)):
-            need(level <= 32, "J1: nesting")
+            require(level <= 32, "J1: nesting")
             for inner in [*value, *value.values()] if isinstance(value, dict) else value:
                 walk(inner, level + 1)
 
@@ -62,7 +62,7 @@ def parse_json(data):
         value = json.loads(
             data.decode(),
             object_pairs_hook=members,
-            parse_constant=lambda _: need(False, "J1: no JSON"),
+            parse_constant=lambda _: require(False, "J1: no JSON"),
             parse_int=lambda digits: int(digits) if digits.isdigit() else float(digits),
         )
         walk(value, 1)
@@ -72,40 +72,40 @@ def parse_json(data):
     return value
 
 
-def form(test, name):
+def validator(test, name):
     def check(value):
-        need(test(value), f"J3: expected {name}")
+        require(test(value), f"J3: expected {name}")
         return value
 
     return check
 
 
 def number(low=0, high=MAX_NUMBER):
-    return form(lambda value: type(value) is int and low <= value <= high, f"a number from {low} to {high}")
+    return validator(lambda value: type(value) is int and low <= value <= high, f"a number from {low} to {high}")
 
 
 def matching(expression):
     compiled = re.compile(expression, re.ASCII | re.DOTALL)
-    return form(lambda value: type(value) is str and compiled.fullmatch(value), expression)
+    return validator(lambda value: type(value) is str and compiled.fullmatch(value), expression)
 
 
 def one_of(*allowed):
-    return form(lambda value: any(type(value) is type(a) and value == a for a in allowed), f"one of {allowed}")
+    return validator(lambda value: any(type(value) is type(a) and value == a for a in allowed), f"one of {allowed}")
 
 
-def also(first, test, name):
+def constrained(first, test, name):
     """The form `first`, whose result must also pass a test."""
-    return lambda value: form(test, name)(first(value))
+    return lambda value: validator(test, name)(first(value))
 
 
 def array(element, low=0, high=MAX_NUMBER):
-    sized = form(lambda value: type(value) is list and low <= len(value) <= high, f"{low} to {high} elements")
+    sized = validator(lambda value: type(value) is list and low <= len(value) <= high, f"{low} to {high} elements")
     return lambda value: [element(inner) for inner in sized(value)]
 
 
 def unique(element, low=0, high=MAX_NUMBER, by=lambda value: value):
     """N1, T1: an array in which nothing occurs twice."""
-    return also(array(element, low, high), lambda values: distinct(map(by, values)), "no repetition")
+    return constrained(array(element, low, high), lambda values: distinct(map(by, values)), "no repetition")
 
 
 def row(*elements):
@@ -122,10 +122,10 @@ def record(table):
     labels = {label for label, _, _ in fields}
 
     def check_record(value):
-        need(type(value) is dict and value.keys() <= labels, "J2: no object, or an unknown member")
+        require(type(value) is dict and value.keys() <= labels, "J2: no object, or an unknown member")
         result = {}
         for label, name, check in fields:
-            need(label in value or name.endswith("?"), f"J2: {name} is missing")
+            require(label in value or name.endswith("?"), f"J2: {name} is missing")
             result[name.rstrip("?")] = check(value[label]) if label in value else None
 
         return SimpleNamespace(**result)
@@ -139,19 +139,19 @@ def versioned(table, label="formatVersion"):
 
     def check_document(value):
         version = value.get(label) if type(value) is dict else None
-        need(not (type(version) is int and version > 1), "J7", "unsupported-version")
+        require(not (type(version) is int and version > 1), "J7", "unsupported-version")
         return check(value)
 
     return check_document
 
 
 def bstr(low=0, high=MAX_NUMBER):
-    return form(lambda value: type(value) is bytes and low <= len(value) <= high, f"{low} to {high} bytes")
+    return validator(lambda value: type(value) is bytes and low <= len(value) <= high, f"{low} to {high} bytes")
 
 
 def tstr(low, high, forbidden):
     """CBOR text, measured in bytes, without the characters of the class `forbidden`."""
-    return also(
+    return constrained(
         matching(f"[^{forbidden}]*"), lambda value: low <= len(value.encode()) <= high, f"{low} to {high} bytes of text"
     )
 
@@ -165,7 +165,7 @@ def binary(low=0, high=MAX_NUMBER):
         except ValueError as error:
             raise Refused("malformed", "J3: base64") from error
 
-        need(base64.b64encode(data).decode() == value, "J3: base64")
+        require(base64.b64encode(data).decode() == value, "J3: base64")
         return bstr(low, high)(data)
 
     return check
@@ -183,10 +183,10 @@ def digest(value):
     return bytes.fromhex(_hex_digest(value))
 
 
-time = also(any_time, lambda seconds: seconds > 0, "a time after 1970")
+time = constrained(any_time, lambda seconds: seconds > 0, "a time after 1970")
 string = matching(".*")
-filled_string = matching(".+")
-any_object = form(lambda value: type(value) is dict, "an object")
+non_empty_string = matching(".+")
+any_object = validator(lambda value: type(value) is dict, "an object")
 province = matching(r"[1-9]\d0000")
 anchor_id = matching(r"[a-z0-9.-]{1,64}")
 _hex_digest = matching("(?!0{64})[0-9a-f]{64}")
@@ -241,7 +241,7 @@ def address(scheme="https", path=True, limit=512):
         found = len(value) <= limit and compiled.fullmatch(value)
         return found and _is_host(found[1]) and int(found[2] or 0) <= 65535
 
-    return also(string, is_address, "an address")
+    return constrained(string, is_address, "an address")
 
 
 peer = record(

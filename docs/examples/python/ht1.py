@@ -7,17 +7,17 @@ import zlib
 from datetime import datetime
 
 from cbor_der import parse_cbor
-from certificates import readable
+from certificates import certificate_or_none
 from encoding import (
     MAX_TIME,
     Refused,
-    also,
+    constrained,
     anchor_id,
     array,
     bstr,
     distinct,
     matching,
-    need,
+    require,
     number,
     one_of,
     province,
@@ -31,10 +31,10 @@ BASE45 = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ $%*+-./:"
 IDENTIFIER = "证照标识", "电子证照标识", "certificateidentifier", "certidentifier", "zzbs"
 START = "证照有效期起始日期", "有效期起始日期", "有效期自", "有效期起", "有效起始日期", "certificateeffectivedate", "zzyxqqsrq"
 END = "证照有效期截止日期", "有效期截止日期", "有效期至", "有效期止", "有效截止日期", "有效期限至", "certificateexpiringdate", "zzyxqjzrq"
-NOTHING = re.compile(r"[\s/／_＿\-\u2010-\u2015－]*|无|空|暂无|null|\(null\)|nil|none|n/a|undefined", re.IGNORECASE)
+PLACEHOLDER = re.compile(r"[\s/／_＿\-\u2010-\u2015－]*|无|空|暂无|null|\(null\)|nil|none|n/a|undefined", re.IGNORECASE)
 CONTROLS = r"\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069"
 TIME, CODE = number(1, MAX_TIME), matching("[!-~]{1,64}")
-FACE = also(
+FACE = constrained(
     array(row(tstr(1, 64, CONTROLS), tstr(1, 256, CONTROLS)), 0, 16),
     lambda face: distinct(n for n, _ in face),
     "unique names",
@@ -45,19 +45,19 @@ CLAIMS = record(
         (4, "exp?"): TIME,
         (5, "nbf?"): TIME,
         (6, "issued"): TIME,
-        (-70001, "own"): row(one_of(1), one_of(0, 1), anchor_id, CODE, CODE, also(bstr(16, 16), any, "a handle"), FACE),
+        (-70001, "own"): row(one_of(1), one_of(0, 1), anchor_id, CODE, CODE, constrained(bstr(16, 16), any, "a handle"), FACE),
     }
 )
 
 
 def _base45(text):
     """RFC 9285."""
-    need(len(text) % 3 != 1 and all(c in BASE45 for c in text), "base45", "scan-incomplete")
+    require(len(text) % 3 != 1 and all(c in BASE45 for c in text), "base45", "scan-incomplete")
     data = bytearray()
-    for at in range(0, len(text), 3):
-        group = text[at : at + 3]
+    for offset in range(0, len(text), 3):
+        group = text[offset : offset + 3]
         value = sum(BASE45.index(c) * 45**i for i, c in enumerate(group))
-        need(value < 256 ** (len(group) - 1), "base45", "scan-incomplete")
+        require(value < 256 ** (len(group) - 1), "base45", "scan-incomplete")
         data += value.to_bytes(len(group) - 1)
 
     return bytes(data)
@@ -71,21 +71,21 @@ def _inflate(data):
     except zlib.error as error:
         raise Refused("scan-incomplete", "zlib") from error
 
-    need(len(result) <= 16384, "decompressed data", "too-large")
-    need(stream.eof and not stream.unused_data, "zlib: not exactly one stream", "scan-incomplete")
-    need(data[2] & 7 != 1 or data[2] == 1, "zlib: padding of a single stored block", "scan-incomplete")
+    require(len(result) <= 16384, "decompressed data", "too-large")
+    require(stream.eof and not stream.unused_data, "zlib: not exactly one stream", "scan-incomplete")
+    require(data[2] & 7 != 1 or data[2] == 1, "zlib: padding of a single stored block", "scan-incomplete")
     return result
 
 
 def _x5chain(value):
     """None stands for a certificate that cannot be read (V4)."""
     return [
-        readable(data)
+        certificate_or_none(data)
         for data in (array(bstr(1, 2048), 2, 3)(value) if type(value) is list else [bstr(1, 2048)(value)])
     ]
 
 
-def _day(value):
+def _start_of_day(value):
     """The first second of a date in China, or None."""
     try:
         return (
@@ -97,27 +97,27 @@ def _day(value):
         return None
 
 
-def _claims(message):
+def _parse_claims(message):
     signed = Sign1(message, "application/vnd.hutong.qr+cwt", {(4, "kid"): bstr(8, 8), (33, "x5chain?"): _x5chain})
     c = CLAIMS(parse_cbor(signed.payload))
     _, presentation, c.anchor, c.type, c.authority, c.handle, face = c.own
-    need(c.exp is None or c.exp > max(c.issued, c.nbf or 0), "exp")
-    need(not presentation or c.exp and c.exp - c.issued <= 86400, "exp of a presentation")
+    require(c.exp is None or c.exp > max(c.issued, c.nbf or 0), "exp")
+    require(not presentation or c.exp and c.exp - c.issued <= 86400, "exp of a presentation")
 
-    def stated(names):
+    def values_of(names):
         return {
             value.strip()
             for name, value in face
             if re.sub("[ \u3000:：_-]", "", name).encode().lower().decode() in names
-            and not NOTHING.fullmatch(value.strip())
+            and not PLACEHOLDER.fullmatch(value.strip())
         }
 
-    need(len(stated(IDENTIFIER)) < 2, "two identifiers")
-    c.format, c.signed, c.kid, c.carried = "HT1", signed, signed.header.kid, signed.header.x5chain or []
-    c.identifier = min(stated(IDENTIFIER), default=None)
+    require(len(values_of(IDENTIFIER)) < 2, "two identifiers")
+    c.format, c.signed, c.kid, c.embedded_certs = "HT1", signed, signed.header.kid, signed.header.x5chain or []
+    c.identifier = min(values_of(IDENTIFIER), default=None)
     c.presentation_end, exp = (c.exp, None) if presentation else (None, c.exp)
-    starts, ends = [_day(v) for v in stated(START)], [_day(v) for v in stated(END) if v != "长期"]
-    c.unread_date = None in starts and not c.nbf or None in ends and not exp
+    starts, ends = [_start_of_day(v) for v in values_of(START)], [_start_of_day(v) for v in values_of(END) if v != "长期"]
+    c.has_unreadable_date = None in starts and not c.nbf or None in ends and not exp
     c.start = max([c.issued, c.nbf or 0, *(day for day in starts if day is not None)])
     c.end = min([exp or MAX_TIME, *(day + 86399 for day in ends if day is not None)])
     return c
@@ -125,10 +125,10 @@ def _claims(message):
 
 def read(text):
     """The claims of a code, given as bytes."""
-    need(len(text) <= 8192, "text", "too-large")
-    need(text.startswith(b"HT1:"), "prefix", "not-a-credential")
+    require(len(text) <= 8192, "text", "too-large")
+    require(text.startswith(b"HT1:"), "prefix", "not-a-credential")
     message = _inflate(_base45(text[4:]))
     try:
-        return _claims(message)
+        return _parse_claims(message)
     except Refused as error:
         raise Refused("unreadable", str(error)) from error

@@ -8,11 +8,11 @@ import documents
 import statuslog
 from cbor_der import parse_cbor
 from documents import is_compromised, periods, signing_keys
-from encoding import Refused, need, rising, sm3
+from encoding import Refused, require, is_increasing, sm3
 
 
 @dataclass
-class Stored:
+class ProvinceState:
     """What the reader has of one province."""
 
     head: object = None
@@ -38,7 +38,7 @@ class Stored:
         del self.leaves[keep:]
         self.equivocated = False
 
-    def return_to(self, compromised):
+    def roll_back_to(self, compromised):
         """H9."""
         self.truncate(compromised.log)
         if self.trust and self.trust.digest != compromised.trustList:
@@ -50,9 +50,9 @@ class Stored:
             self.head = None
 
 
-def _meets(doc, signers):
+def _meets_threshold(doc, signers):
     """Whether a national list meets the threshold of another, or its own."""
-    return doc.envelope.meets(signers.threshold, signers.keys)
+    return doc.envelope.meets_threshold(signers.threshold, signers.keys)
 
 
 def lists_contradict(doc, other):
@@ -83,23 +83,23 @@ def heads_contradict(a, b):
 def _check_succession(old, new):
     """N8 and N9 for one entry."""
 
-    def follows(condition, detail):
-        need(condition, f"N9: {detail}", "wrong-succession")
+    def require_succession(condition, detail):
+        require(condition, f"N9: {detail}", "wrong-succession")
 
-    follows(new, "a province is missing")
-    need(new.epoch >= old.epoch, "N8: epoch", "rollback")
-    follows(
+    require_succession(new, "a province is missing")
+    require(new.epoch >= old.epoch, "N8: epoch", "rollback")
+    require_succession(
         periods(new)[: len(periods(old))] == periods(old) and old.lastHead in (None, new.lastHead),
         "periods or lastHead",
     )
-    follows(new.epoch > old.epoch or new.logState == old.logState, "logState")
+    require_succession(new.epoch > old.epoch or new.logState == old.logState, "logState")
     if new.compromised != old.compromised:
-        follows(new.epoch == old.epoch and is_compromised(new), "compromised")
-        follows(not is_compromised(old) or new.compromised.head.sequence < old.compromised.head.sequence, "compromised")
+        require_succession(new.epoch == old.epoch and is_compromised(new), "compromised")
+        require_succession(not is_compromised(old) or new.compromised.head.sequence < old.compromised.head.sequence, "compromised")
 
     if is_compromised(old) and new.epoch > old.epoch:
         former = {proved.key for proved in old.listKeys + old.headKeys}
-        follows(
+        require_succession(
             new.logState == old.compromised.log and former.isdisjoint(signing_keys(new)),
             "the epoch after a compromised one",
         )
@@ -109,21 +109,21 @@ def _check_pinned_head(head, entry):
     """H4."""
     if is_compromised(entry):
         pinned = entry.compromised
-        need(
+        require(
             (head.sequence, head.digest, head.trustList.digest, head.log)
             == (pinned.head.sequence, pinned.head.digest, pinned.trustList, pinned.log),
             "H4",
             "wrong-succession",
         )
     elif entry.lastHead:
-        need(head.sequence <= entry.lastHead.sequence, "H4", "wrong-succession")
-        need(head.sequence < entry.lastHead.sequence or head.digest == entry.lastHead.digest, "H4", "digest-mismatch")
+        require(head.sequence <= entry.lastHead.sequence, "H4", "wrong-succession")
+        require(head.sequence < entry.lastHead.sequence or head.digest == entry.lastHead.digest, "H4", "digest-mismatch")
 
 
 def _check_progress(head, accepted, entry):
     """H5, H6."""
     if accepted:
-        need(
+        require(
             head.sequence > accepted.sequence
             and head.issued >= accepted.issued
             and head.nationalList.sequence >= accepted.nationalList.sequence,
@@ -132,26 +132,26 @@ def _check_progress(head, accepted, entry):
         )
 
     sequence, since = (accepted.sequence, accepted.issued) if accepted else (0, periods(entry)[0][1])
-    need(head.sequence - sequence <= 10 * (max(head.issued - since, 0) + 1), "H6", "fast-forward")
+    require(head.sequence - sequence <= 10 * (max(head.issued - since, 0) + 1), "H6", "fast-forward")
     if not accepted and entry.logState:
-        need(head.log.size >= entry.logState.size, "H6", "rollback")
-        need(head.log.size > entry.logState.size or head.log == entry.logState, "H6", "root-mismatch")
+        require(head.log.size >= entry.logState.size, "H6", "rollback")
+        require(head.log.size > entry.logState.size or head.log == entry.logState, "H6", "root-mismatch")
 
 
 def _extended_log(stored, new, head, accepted):
     """L1, H8."""
     new = [statuslog.Leaf(data) for data in new]
-    run = stored[-1:] + new
-    need(rising(leaf.position for leaf in run), "L1: positions")
-    need(all(a.recorded <= b.recorded for a, b in zip(run, run[1:])), "L1: recorded falls", "rollback")
-    need(
+    tail = stored[-1:] + new
+    require(is_increasing(leaf.position for leaf in tail), "L1: positions")
+    require(all(a.recorded <= b.recorded for a, b in zip(tail, tail[1:])), "L1: recorded falls", "rollback")
+    require(
         not accepted or all(leaf.recorded >= accepted.issued for leaf in new),
         "L1: recorded before the accepted head",
         "rollback",
     )
-    need(all(leaf.recorded <= head.issued for leaf in new), "L1: recorded after the head", "from-future")
+    require(all(leaf.recorded <= head.issued for leaf in new), "L1: recorded after the head", "from-future")
     leaves = stored + new
-    need(len(leaves) == head.log.size and statuslog.root(leaves) == head.log.root, "H8", "root-mismatch")
+    require(len(leaves) == head.log.size and statuslog.root(leaves) == head.log.root, "H8", "root-mismatch")
     return leaves
 
 
@@ -162,8 +162,8 @@ class Reader:
         self.pin, self.subject_keys = pin, {sm3(key): key for key in subject_keys}
         self.national = None  # the list in force
         self.lists, self.provinces = {}, {}
-        self.rivals = []  # for each rival list, the keys that have signed it (N11)
-        self.last_accepted = 0  # the latest time at which it has accepted data (V15)
+        self.rival_signers = []  # for each rival list, the keys that have signed it (N11)
+        self.last_accepted_at = 0  # the latest time at which it has accepted data (V15)
 
     @property
     def ready(self):
@@ -174,70 +174,70 @@ class Reader:
     def contested(self):
         """N11."""
         return any(
-            sum(k.key in signers for k in self.national.keys) >= self.national.threshold for signers in self.rivals
+            sum(k.key in signers for k in self.national.keys) >= self.national.threshold for signers in self.rival_signers
         )
 
     def accept_national_list(self, data, now):
         old = self.national
-        need(not old or self.ready, "F4", "not-ready")
+        require(not old or self.ready, "F4", "not-ready")
         new = documents.national_list(data)
-        near = [self.lists[n] for n in (new.sequence - 1, new.sequence) if n in self.lists]
+        adjacent = [self.lists[n] for n in (new.sequence - 1, new.sequence) if n in self.lists]
         if not old:
-            need(new.digest == self.pin, "N5", "not-pinned")
+            require(new.digest == self.pin, "N5", "not-pinned")
         elif new.sequence in self.lists and self.lists[new.sequence].digest == new.digest:
             return
-        elif any(lists_contradict(new, accepted) for accepted in near):
-            need(_meets(new, new) and _meets(new, near[0]), "N11", "threshold-missed")
-            self.rivals.append({k.key for k in old.keys if new.envelope.signed_by(k.key)})
+        elif any(lists_contradict(new, accepted) for accepted in adjacent):
+            require(_meets_threshold(new, new) and _meets_threshold(new, adjacent[0]), "N11", "threshold-missed")
+            self.rival_signers.append({k.key for k in old.keys if new.envelope.signed_by(k.key)})
             raise Refused("equivocation", "N11")
         else:
-            need(new.sequence > old.sequence, "N6", "rollback")
-            need(new.sequence == old.sequence + 1, "N6", "incomplete")
-            need(_meets(new, old), "N7", "threshold-missed")
-            need(new.issued >= old.issued and new.policy.formatVersion >= old.policy.formatVersion, "N8", "rollback")
+            require(new.sequence > old.sequence, "N6", "rollback")
+            require(new.sequence == old.sequence + 1, "N6", "incomplete")
+            require(_meets_threshold(new, old), "N7", "threshold-missed")
+            require(new.issued >= old.issued and new.policy.formatVersion >= old.policy.formatVersion, "N8", "rollback")
             for entry in old.provinces:
                 _check_succession(entry, new.entries.get(entry.code))
 
-        need(_meets(new, new), "N5, N7", "threshold-missed")
-        need(new.issued <= now + new.policy.skew, "N10", "from-future")
+        require(_meets_threshold(new, new), "N5, N7", "threshold-missed")
+        require(new.issued <= now + new.policy.skew, "N10", "from-future")
         self.national = self.lists[new.sequence] = new
-        self.last_accepted = max(self.last_accepted, now)
+        self.last_accepted_at = max(self.last_accepted_at, now)
         for entry in new.provinces:  # H9
-            stored = self.provinces.setdefault(entry.code, Stored())
+            stored = self.provinces.setdefault(entry.code, ProvinceState())
             former = old and old.entries.get(entry.code)
             if former and entry.epoch > former.epoch:
                 stored.truncate(entry.logState)
 
             if former and is_compromised(entry) and entry.compromised != former.compromised:
-                stored.return_to(entry.compromised)
+                stored.roll_back_to(entry.compromised)
 
     def _signed_head(self, code, data):
         """H1, H2."""
-        need(self.ready, "H2", "not-ready")
-        need(code in self.national.entries, "H2", "unknown-province")
+        require(self.ready, "H2", "not-ready")
+        require(code in self.national.entries, "H2", "unknown-province")
         head, keys = documents.head(data), [proved.key for proved in self.national.entries[code].headKeys]
-        need(head.province == code, "H2", "foreign-province")
-        need(
+        require(head.province == code, "H2", "foreign-province")
+        require(
             any(map(head.envelope.signed_by, keys)),
             "H2",
-            "bad-signature" if any(map(head.envelope.naming, keys)) else "unknown-key",
+            "bad-signature" if any(map(head.envelope.signatures_by, keys)) else "unknown-key",
         )
         return head
 
     def _trust_list(self, data, head, entry, old, now):
         """H7, T3, T4."""
-        need(data is not None or old and old.digest == head.trustList.digest, "H7", "incomplete")
+        require(data is not None or old and old.digest == head.trustList.digest, "H7", "incomplete")
         new = old if data is None else documents.trust_list(data)
-        need((new.digest, new.version) == (head.trustList.digest, head.trustList.version), "H7", "digest-mismatch")
-        need(new.province == entry.code, "T3", "foreign-province")
-        need(new.epoch == entry.epoch, "T3", "wrong-epoch")
+        require((new.digest, new.version) == (head.trustList.digest, head.trustList.version), "H7", "digest-mismatch")
+        require(new.province == entry.code, "T3", "foreign-province")
+        require(new.epoch == entry.epoch, "T3", "wrong-epoch")
         if data is not None:
-            need(new.envelope.meets(entry.listThreshold, entry.listKeys), "T3", "threshold-missed")
-            need(new.issued <= now + self.national.policy.skew, "T3", "from-future")
+            require(new.envelope.meets_threshold(entry.listThreshold, entry.listKeys), "T3", "threshold-missed")
+            require(new.issued <= now + self.national.policy.skew, "T3", "from-future")
 
         if old and old.epoch == new.epoch:
-            need(new.issued >= old.issued, "T4", "rollback")
-            need(new.version != old.version + 1 or new.previous == old.digest, "T4", "wrong-succession")
+            require(new.issued >= old.issued, "T4", "rollback")
+            require(new.version != old.version + 1 or new.previous == old.digest, "T4", "wrong-succession")
 
         return new
 
@@ -245,13 +245,13 @@ class Reader:
         head = self._signed_head(code, head_data)
         entry, stored = self.national.entries[code], self.provinces[code]
         accepted = stored.head_of(entry)
-        need(head.epoch == entry.epoch, "H3", "wrong-epoch")
+        require(head.epoch == entry.epoch, "H3", "wrong-epoch")
         repeated = accepted and accepted.digest == head.digest
         if accepted and heads_contradict(accepted, head):
             stored.equivocated = True
 
-        need(repeated or not stored.equivocated, "E1", "equivocation")
-        need(head.issued <= now + self.national.policy.skew, "H3", "from-future")
+        require(repeated or not stored.equivocated, "E1", "equivocation")
+        require(head.issued <= now + self.national.policy.skew, "H3", "from-future")
         _check_pinned_head(head, entry)
         if repeated:  # H5
             return
@@ -261,7 +261,7 @@ class Reader:
         stored.leaves = _extended_log(stored.leaves, leaves, head, accepted)
         stored.head, stored.trust = head, trust
         stored.subject_keys.update(trust.subject_keys)
-        self.last_accepted = max(self.last_accepted, now)
+        self.last_accepted_at = max(self.last_accepted_at, now)
 
     def accept_evidence(self, data):
         """E2. Each proof is an input of its own; the file has the code of the first that is refused."""
@@ -279,31 +279,31 @@ class Reader:
         """E3."""
         a, b = self._signed_head(proof.province, proof.a), self._signed_head(proof.province, proof.b)
         if fork := proof.fork:
-            need(a.epoch == b.epoch and fork.a.leaf != fork.b.leaf, "E3: no fork")
+            require(a.epoch == b.epoch and fork.a.leaf != fork.b.leaf, "E3: no fork")
             for head, side in (a, fork.a), (b, fork.b):
                 statuslog.LEAF(parse_cbor(side.leaf))
                 root = statuslog.root_by_path(side.leaf, fork.index, head.log.size, side.path)
-                need(root, "E3: index or length of a path")
-                need(root == head.log.root, "E3", "root-mismatch")
+                require(root, "E3: index or length of a path")
+                require(root == head.log.root, "E3", "root-mismatch")
         else:
-            need(heads_contradict(a, b), "E3: no contradiction")
+            require(heads_contradict(a, b), "E3: no contradiction")
 
         stored = self.provinces[proof.province]
-        need(stored.head, "E3", "incomplete")
-        need(a.epoch == self.national.entries[proof.province].epoch, "E3", "wrong-epoch")
+        require(stored.head, "E3", "incomplete")
+        require(a.epoch == self.national.entries[proof.province].epoch, "E3", "wrong-epoch")
         stored.equivocated = True
 
     def _check_fork_of_lists(self, proof):
         """E3."""
-        need(self.ready, "F4", "not-ready")
+        require(self.ready, "F4", "not-ready")
         a, b = sorted(map(documents.national_list, (proof.a, proof.b)), key=lambda doc: doc.sequence)
-        need(lists_contradict(b, a), "E3: no contradiction")
-        need(all(_meets(doc, doc) and _meets(doc, self.national) for doc in (a, b)), "E3", "threshold-missed")
+        require(lists_contradict(b, a), "E3: no contradiction")
+        require(all(_meets_threshold(doc, doc) and _meets_threshold(doc, self.national) for doc in (a, b)), "E3", "threshold-missed")
 
     def judge_receipt(self, data):
         """R1 to R3."""
         try:
-            envelope, code, made = documents.receipt(data)
+            envelope, code, signed_at = documents.receipt(data)
         except Refused:
             return "not-read"
 
@@ -311,9 +311,9 @@ class Reader:
         if not entry:
             return "indeterminate"
 
-        until = {k.key: made for k in entry.headKeys} | {k.key: k.until for k in entry.retiredHeadKeys or ()}
+        until = {k.key: signed_at for k in entry.headKeys} | {k.key: k.until for k in entry.retiredHeadKeys or ()}
         signers = list(filter(envelope.signed_by, until))
-        if entry.status == "admitted" and any(made <= until[key] for key in signers):
+        if entry.status == "admitted" and any(signed_at <= until[key] for key in signers):
             return "confirmed"
 
-        return "refused" if not signers and any(map(envelope.naming, until)) else "indeterminate"
+        return "refused" if not signers and any(map(envelope.signatures_by, until)) else "indeterminate"

@@ -5,7 +5,7 @@ SHA-384 or SHA-512.
 import hashlib
 
 from cbor_der import der
-from sm2 import Curve, pair
+from sm2 import Curve, parse_signature
 
 HASHES = {"sha256": 1, "sha384": 2, "sha512": 3}  # the last arcs of their object identifiers
 CURVES = {  # P-256, P-384 and P-521
@@ -71,7 +71,7 @@ SCHEMES = dict(_schemes())
 
 
 def verify_ecdsa(curve, point, algorithm, message, signature):
-    (scheme, name), (r, s), n = SCHEMES.get(algorithm, (None, None)), pair(signature), curve.n
+    (scheme, name), (r, s), n = SCHEMES.get(algorithm, (None, None)), parse_signature(signature), curve.n
     if not (scheme == "ecdsa" and 0 < r < n and 0 < s < n):
         return False
 

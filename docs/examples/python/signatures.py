@@ -2,9 +2,9 @@
 
 import sm2
 from cbor_der import Tag, cbor_head, parse_cbor
-from encoding import also, array, binary, bstr, need, one_of, parse_json, record, row, sm3, string
+from encoding import constrained, array, binary, bstr, require, one_of, parse_json, record, row, sm3, string
 
-key = also(binary(), sm2.point_of, "an SM2 key (S1)")
+key = constrained(binary(), sm2.point_of, "an SM2 key (S1)")
 _ENVELOPE = record(
     {
         "payloadType": string,
@@ -17,22 +17,22 @@ _ENVELOPE = record(
 class Envelope:
     def __init__(self, data, media_type, limit):
         """S3, S4."""
-        need(len(data) <= limit, "S3", "too-large")
+        require(len(data) <= limit, "S3", "too-large")
         fields = _ENVELOPE(parse_json(data))
-        need(fields.payloadType == media_type, "S3: payloadType")
+        require(fields.payloadType == media_type, "S3: payloadType")
         self.payload, self.signatures, self.digest = fields.payload, fields.signatures, sm3(fields.payload)
         self.message = b"DSSEv1 %d %b %d %b" % (len(media_type), media_type.encode(), len(self.payload), self.payload)
 
-    def naming(self, public_key):
+    def signatures_by(self, public_key):
         """The signatures whose keyid names the key."""
         key_id = sm3(public_key).hex()
         return [signature.sig for signature in self.signatures if signature.keyid == key_id]
 
     def signed_by(self, public_key):
         """S4."""
-        return any(sm2.verify_der(public_key, self.message, signature) for signature in self.naming(public_key))
+        return any(sm2.verify_der(public_key, self.message, signature) for signature in self.signatures_by(public_key))
 
-    def meets(self, threshold, proved_keys):
+    def meets_threshold(self, threshold, proved_keys):
         """S5."""
         return sum(map(self.signed_by, {proved.key for proved in proved_keys})) >= threshold
 
@@ -42,7 +42,7 @@ class Sign1:
 
     def __init__(self, data, media_type, headers):
         tagged = parse_cbor(data)
-        need(type(tagged) is Tag and tagged.number == 18, "no COSE_Sign1")
+        require(type(tagged) is Tag and tagged.number == 18, "no COSE_Sign1")
         protected, _, self.payload, self.signature = row(bstr(), one_of({}), bstr(), bstr(64, 64))(tagged.value)
         self.header = record({(1, "alg"): one_of(-70001), (16, "typ"): one_of(media_type), **headers})(
             parse_cbor(protected)

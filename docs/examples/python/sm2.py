@@ -90,7 +90,7 @@ def verify(key, message, r, s):
     return total is not None and (int.from_bytes(sm3(z + message)) + total[0]) % n == r
 
 
-def pair(signature):
+def parse_signature(signature):
     """r and s of SEQUENCE { r, s }, or zeros if encoding them again shows that it is not DER."""
     body = signature[3 if signature[1:2] == b"\x81" else 2 :]
     end = 2 + int.from_bytes(body[1:2])
@@ -103,4 +103,4 @@ def pair(signature):
 
 
 def verify_der(key, message, signature):
-    return verify(key, message, *pair(signature))
+    return verify(key, message, *parse_signature(signature))

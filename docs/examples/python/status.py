@@ -31,7 +31,7 @@ def _check_character(parts):
     return "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ"[(37 - product) % 36]
 
 
-def _parts(identifier):
+def _parse_identifier(identifier):
     """L11: the type, issuer, serial and version of a 证照标识, or None for any other text."""
     found = re.fullmatch(
         r"(?:1\.2\.156\.3005\.2\.)?([0-9A-Z]{18}[0-9]{3})\.([0-9A-Z]{1,32})\.([0-9A-Z]{1,64})\.(?!000)([0-9]{3})\.(.)",
@@ -45,26 +45,26 @@ def _parts(identifier):
 
 def issuer_in(identifier):
     """V9: the issuer of a 证照标识, or None."""
-    parts = _parts(identifier)
+    parts = _parse_identifier(identifier)
     return parts and parts[1]
 
 
 def _lower_versions(identifier):
     """V11: the identifiers of at most 8 lower versions, the highest first."""
-    own = _parts(identifier)
-    if not own:
+    current_parts = _parse_identifier(identifier)
+    if not current_parts:
         return
 
-    for version in range(int(own[3]) - 1, 0, -1)[:8]:
-        parts = [*own[:3], f"{version:03}"]
+    for version in range(int(current_parts[3]) - 1, 0, -1)[:8]:
+        parts = [*current_parts[:3], f"{version:03}"]
         yield ".".join(["1.2.156.3005.2", *parts, _check_character(parts)])
 
 
-def _lower_casts_doubt(v):
+def _lower_version_is_adverse(v):
     """V11."""
     for identifier in _lower_versions(v.claims.identifier):
         subjects = [subject_of("handle", handle) for handle in v.province.handles(identifier)]
-        if state := v.province.log.state(v.anchor.authority, "credential", subjects, v.when):
+        if state := v.province.log.state(v.anchor.authority, "credential", subjects, v.valid_at):
             status = state.event.status if state.status == "in-doubt" else state.status
             return status in ("suspended", "revoked", "rescinded")
 
@@ -87,7 +87,7 @@ def licence(v):
 
     handles = claims.identifier and province.handles(claims.identifier)
     subjects = [subject_of("handle", handle) for handle in (claims.handle, *(handles or ()))]
-    state = province.log.state(authority, "credential", subjects, v.when)
+    state = province.log.state(authority, "credential", subjects, v.valid_at)
     overdue, times = province.overdue(authority), province.heartbeat(authority)
     silent = overdue and times and times[1] + province.trust.intervals[authority] + province.clocks.grace < v.now
     status = state.status if state else "valid"
@@ -99,36 +99,36 @@ def licence(v):
         yield FAILED, 8, FAILING_STATES[status]
     elif status == "transferred":
         yield UNKNOWN, 8, "transfer-pending"
-    elif status != "valid" or (not state and _lower_casts_doubt(v)):
+    elif status != "valid" or (not state and _lower_version_is_adverse(v)):
         yield UNKNOWN, 8, "status-unknown"
 
     unstated = not state or _only_links(state)
     cases = (
-        (claims.identifier and province.lacks_key, "verifier-not-ready"),
+        (claims.identifier and province.is_key_missing, "verifier-not-ready"),
         (
             unstated and claims.identifier and coverage.kind == "log" and not province.trust.subject_keys,
             "verifier-not-ready",
         ),
         (overdue, "status-not-reported"),
-        (times and v.when < min(v.now, times[0]), "status-unknown"),
-        (v.when > v.now + v.skew, "valid-at-in-future"),
+        (times and v.valid_at < min(v.now, times[0]), "status-unknown"),
+        (v.valid_at > v.now + v.skew, "valid-at-in-future"),
         (handles and claims.handle not in handles, "status-unknown"),
-        (unstated and coverage.since and v.when < coverage.since, "status-unknown"),
+        (unstated and coverage.since and v.valid_at < coverage.since, "status-unknown"),
     )
     yield from ((UNKNOWN, 8, code) for applies, code in cases if applies)
     if unstated and coverage.kind == "none":
         yield NOTE, 8, "status-not-published"
 
 
-def _judged(v, path):
+def _certificates_to_judge(v, path):
     """V13: the certificates of a path, except a root above the anchor."""
     is_anchor = [cert.key for cert in path].index(certificate_of(v.anchor).key) == len(path) - 1
     return path if is_anchor else path[:-1]
 
 
-def _adverse_state(history, void, when):
+def _adverse_state(history, void, valid_at):
     """V13: a certificate's state, or None if it passes. A verdict does not apply L9 to it."""
-    state = state_of(history, void, when)
+    state = state_of(history, void, valid_at)
     return state if state and state.status not in ("valid", "expired") else None
 
 
@@ -138,12 +138,12 @@ def _logged_states(v, cert, authorities):
         history, void = v.province.log.events(
             authority, "certificate", [subject_of("certificate", cert.issuer + cert.serial.raw)]
         )
-        state = _adverse_state(history, void, v.when)
-        present = _adverse_state(history, void, v.now)
-        theft_applies = present and present.status == "revoked" and (not state or state.status in FINAL)
-        doubt_applies = present and present.status == "in-doubt" and not state
-        if theft_applies or doubt_applies:
-            state = present
+        state = _adverse_state(history, void, v.valid_at)
+        current_state = _adverse_state(history, void, v.now)
+        compromise_applies = current_state and current_state.status == "revoked" and (not state or state.status in FINAL)
+        doubt_applies = current_state and current_state.status == "in-doubt" and not state
+        if compromise_applies or doubt_applies:
+            state = current_state
 
         if state:
             yield state, history, void
@@ -155,7 +155,7 @@ def _certificate_states(v, cert):
     for series in v.national.revokedCertificates or ():
         for entry in series.entries if series.issuer == cert.issuer else ():
             status = REVOCATION_REASONS[entry.reason]
-            if entry.serial == cert.serial.content.hex() and (status == "revoked" or entry.since <= v.when):
+            if entry.serial == cert.serial.content.hex() and (status == "revoked" or entry.since <= v.valid_at):
                 event = SimpleNamespace(history=(CRLS,), status=status, source=entry.reason)
                 yield State(status, entry.since), [event], []
 
@@ -171,8 +171,8 @@ def _proven_older(v, state, history, void):
     return v.recorded_before(math.inf if _has_no_reason(history, void) else state.since)
 
 
-def _by_table(v, state, history, void, further=False, is_ca=False):
-    """V13: the finding for one state. `further` selects the column of the additional sources."""
+def _finding_for(v, state, history, void, additional=False, is_ca=False):
+    """V13: the finding for one state. `further` selects the column of the further sources."""
 
     def hidden(event):
         return (event.status == "revoked" or event.effective <= v.claims.issued) and not any(
@@ -185,14 +185,14 @@ def _by_table(v, state, history, void, further=False, is_ca=False):
         return UNKNOWN, 8, "status-unknown"
 
     if suspended and v.province.freshness == "expired":
-        return unconfirmed if further else (UNKNOWN, 8, "data-past-grace")
+        return unconfirmed if additional else (UNKNOWN, 8, "data-past-grace")
 
     if not suspended and state.status not in FINAL:
         return unconfirmed
 
     if state.since <= v.claims.issued:
         replaced = state.status == "superseded" or (state.status == "revoked" and _has_no_reason(history, void))
-        return unconfirmed if further or (is_ca and replaced) else (FAILED, 8, "signer-revoked")
+        return unconfirmed if additional or (is_ca and replaced) else (FAILED, 8, "signer-revoked")
 
     if len(history) > LONGEST_HISTORY:
         return unconfirmed
@@ -206,8 +206,8 @@ def _by_table(v, state, history, void, further=False, is_ca=False):
     return NOTE, 8, "signer-ended-later"
 
 
-def _further_states(v):
-    """V13: (state, history, void events, whether the last column applies) of the additional sources."""
+def _additional_states(v):
+    """V13: (state, history, void events, whether the last column applies) of the further sources."""
     signer = v.path[0]
     listed = dict.fromkeys(
         (cert, anchor.authority)
@@ -225,8 +225,8 @@ def _further_states(v):
 
 def judge_path(v, path):
     """V13: the findings of the three sources about the certificates of a path."""
-    for cert in _judged(v, path):
-        yield from (_by_table(v, *found, is_ca=cert is not path[0]) for found in _certificate_states(v, cert))
+    for cert in _certificates_to_judge(v, path):
+        yield from (_finding_for(v, *found, is_ca=cert is not path[0]) for found in _certificate_states(v, cert))
 
 
 def _judge_ca_keys(v):
@@ -235,7 +235,7 @@ def _judge_ca_keys(v):
         if any(cert.key == ca.key and cert is not ca for ca in v.path[1:]):
             for state, history, void in _certificate_states(v, cert):
                 if state.status == "in-doubt" or (state.status == "revoked" and not _has_no_reason(history, void)):
-                    yield _by_table(v, state, history, void)
+                    yield _finding_for(v, state, history, void)
 
 
 def certificates(v):
@@ -243,10 +243,10 @@ def certificates(v):
     yield from judge_path(v, v.path)
     yield from _judge_ca_keys(v)
 
-    for state, history, void, further in _further_states(v):
+    for state, history, void, additional in _additional_states(v):
         is_orderly_end = state.status in FINAL - {"revoked"}
         if not is_orderly_end:
-            yield _by_table(v, state, history, void, further)
+            yield _finding_for(v, state, history, void, additional)
 
 
 def crls(v):
@@ -259,12 +259,12 @@ def crls(v):
 
     province = v.province
     known = [*v.path, *v.national.roots, *province.cas]
-    for cert in _judged(v, v.path) if province.available else ():
+    for cert in _certificates_to_judge(v, v.path) if province.available else ():
         subjects = [subject_of("crl", cert.issuer + ca.key_id) for ca in known if ca.subject == cert.issuer]
         if last := [event for subject in subjects for event in province.log.history(CRLS, "crl", subject)]:
-            late = min(v.when, cert.not_after) - max(last, key=lambda e: e.effective).expires
-            if late > 0 and province.entry.status != "withdrawn":
-                yield (UNKNOWN, 8, "crl-unavailable") if late > province.clocks.grace else (NOTE, 8, "note")
+            overdue_seconds = min(v.valid_at, cert.not_after) - max(last, key=lambda e: e.effective).expires
+            if overdue_seconds > 0 and province.entry.status != "withdrawn":
+                yield (UNKNOWN, 8, "crl-unavailable") if overdue_seconds > province.clocks.grace else (NOTE, 8, "note")
         elif any(anchor.crls and certificate_of(anchor) is cert for anchor in province.anchors.values()):
             yield UNKNOWN, 8, "crl-unavailable"
         elif cert.names_crl and not (cert.is_ca and cert in v.path[-2:]):

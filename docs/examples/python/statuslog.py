@@ -8,12 +8,12 @@ from types import SimpleNamespace
 from cbor_der import parse_cbor
 from encoding import (
     MAX_TIME,
-    also,
+    constrained,
     array,
     bstr,
     distinct,
     extensions,
-    need,
+    require,
     number,
     one_of,
     province,
@@ -45,7 +45,7 @@ CRLS, DISPUTES = " crls", " disputes"
 LONGEST_HISTORY, UNDATED = 64, 86400  # L12; 1970-01-02T00:00:00Z
 
 
-def _word(words):
+def _enum(words):
     return lambda value: words[one_of(*words)(value)]
 
 
@@ -53,14 +53,14 @@ def _text(limit):
     return tstr(1, limit, r"\x00-\x1f\x7f-\x9f\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff")
 
 
-SUBJECT = also(bstr(32, 32), any, "a subject that is not all zero")
-TIME = also(number(-62135596800, MAX_TIME), bool, "a time that is not 0")
+SUBJECT = constrained(bstr(32, 32), any, "a subject that is not all zero")
+TIME = constrained(number(-62135596800, MAX_TIME), bool, "a time that is not 0")
 LINK = row(province, SUBJECT)
 EVENT = record(
     {
-        (1, "kind"): _word(KINDS),
+        (1, "kind"): _enum(KINDS),
         (2, "subject"): SUBJECT,
-        (3, "status"): _word(STATUSES),
+        (3, "status"): _enum(STATUSES),
         (4, "effective"): TIME,
         (5, "expires?"): TIME,
         (6, "reason?"): _text(256),
@@ -87,20 +87,20 @@ LEAF = row(number(), number(1, MAX_TIME), bstr(1))
 
 def _check_event(e, batch):
     """B2, B3."""
-    need(not e.successor or e.status in ("transferred", "superseded"), "B2: successor")
-    need((batch.province, e.subject) != e.successor, "B2: link to itself")
-    need(not e.licence or e.kind == "affirmation", "B2: licence")
+    require(not e.successor or e.status in ("transferred", "superseded"), "B2: successor")
+    require((batch.province, e.subject) != e.successor, "B2: link to itself")
+    require(not e.licence or e.kind == "affirmation", "B2: licence")
     if e.kind in ("crl", "issuance", "affirmation"):
-        need(e.status == "valid" and not (e.successor or e.corrects), "B2: kinds 4, 6 and 8")
+        require(e.status == "valid" and not (e.successor or e.corrects), "B2: kinds 4, 6 and 8")
 
-    need((e.kind != "crl" or e.expires) and not (e.kind == "file" and e.expires), "B2: expires")
-    need(e.kind != "crl" or re.fullmatch("[0-9]*", e.source or ""), "B2: source code of a CRL")
-    need(batch.operator or batch.authority not in (CRLS, DISPUTES), "B3: operator")
-    need(e.kind in ("certificate", "crl") if batch.authority == CRLS else e.kind != "crl", "B3: CRLs")
-    need(
+    require((e.kind != "crl" or e.expires) and not (e.kind == "file" and e.expires), "B2: expires")
+    require(e.kind != "crl" or re.fullmatch("[0-9]*", e.source or ""), "B2: source code of a CRL")
+    require(batch.operator or batch.authority not in (CRLS, DISPUTES), "B3: operator")
+    require(e.kind in ("certificate", "crl") if batch.authority == CRLS else e.kind != "crl", "B3: CRLs")
+    require(
         (batch.authority == DISPUTES) == (e.kind == "dispute") == (e.status in ("disputed", "settled")), "B3: disputes"
     )
-    need(e.kind != "dispute" or not (e.expires or e.reason or e.source or e.corrects), "B3: optional key")
+    require(e.kind != "dispute" or not (e.expires or e.reason or e.source or e.corrects), "B3: optional key")
 
 
 class Leaf:
@@ -110,7 +110,7 @@ class Leaf:
         """
         self.hash = leaf_hash(data)
         self.position, self.recorded, signed = LEAF(parse_cbor(data))
-        need(len(signed) <= 1 << 20, "B1", "too-large")
+        require(len(signed) <= 1 << 20, "B1", "too-large")
         self.signed = Sign1(signed, "application/vnd.hutong.status-batch+cbor", {(4, "kid"): bstr(32, 32)})
         self.batch = batch = BATCH(parse_cbor(self.signed.payload))
         for index, event in enumerate(batch.events):
@@ -118,7 +118,7 @@ class Leaf:
             event.number, event.recorded, event.place = batch.number, self.recorded, (self.position, index)
             event.history = batch.authority, event.kind, event.subject
 
-        need(distinct((e.kind, e.subject, e.effective) for e in batch.events), "B4", "contradiction")
+        require(distinct((e.kind, e.subject, e.effective) for e in batch.events), "B4", "contradiction")
 
 
 def leaf_hash(data):
@@ -175,7 +175,7 @@ def can_be_void(event):
     return event.kind in ("credential", "certificate", "seal", "file")
 
 
-def _gives_end(event):
+def _sets_expiry(event):
     """L9, L10."""
     return event.status == "valid" and (event.kind == "affirmation" or bool(event.expires))
 
@@ -186,7 +186,7 @@ def _order(event):
 
 def settles(event, void):
     """L10."""
-    fits = _gives_end(event) if void.status == "valid" else event.status == "valid"
+    fits = _sets_expiry(event) if void.status == "valid" else event.status == "valid"
     return fits and event.effective >= void.effective and _order(event) > _order(void)
 
 
@@ -194,50 +194,50 @@ def settles(event, void):
 State = namedtuple("State", "status since event remaining", defaults=(None, ()))
 
 
-def state_of(history, void, when):
+def state_of(history, void, valid_at):
     """L5 to L10 and L12: the state at a time, or None."""
     counts = Counter(e.subject for e in history)
     # L12: the last event of each such subject
     too_long = {e.subject: e for e in history if counts[e.subject] > LONGEST_HISTORY}
-    events = [e for e in history if e.effective <= when and too_long.get(e.subject, e) is e]  # L5
+    events = [e for e in history if e.effective <= valid_at and too_long.get(e.subject, e) is e]  # L5
     corrected = {e.corrects for e in events if e.corrects and e.corrects < e.place}  # L6
     events = [e for e in events if e.place not in corrected or e.subject in too_long]
     if final := [e for e in events if e.status in FINAL]:  # L7
         first = min(final, key=lambda e: e.effective)
-        stolen = first.kind in ("certificate", "seal") and any(e.status == "revoked" for e in final)
-        return State("revoked" if stolen else first.status, first.effective, first, events)
+        compromised = first.kind in ("certificate", "seal") and any(e.status == "revoked" for e in final)
+        return State("revoked" if compromised else first.status, first.effective, first, events)
 
     if too_long:
         return State("other", UNDATED, history[-1])
 
-    decides = None
+    deciding = None
     for event in events:  # L8
-        if not decides or event.effective >= decides.effective or decides.status == "valid" != event.status:
-            decides = event
+        if not deciding or event.effective >= deciding.effective or deciding.status == "valid" != event.status:
+            deciding = event
 
-    if not decides or decides.status == "valid":
+    if not deciding or deciding.status == "valid":
         for event in void:  # L10
-            if event.status != "valid" and event.effective <= when and not (decides and settles(decides, event)):
+            if event.status != "valid" and event.effective <= valid_at and not (deciding and settles(deciding, event)):
                 return State("in-doubt", event.effective, event, events)
 
-        ending = max(filter(_gives_end, reversed(events)), key=lambda e: e.effective, default=None)  # L9
-        if ending and ending.expires and when > ending.expires != MAX_TIME:
-            return State("expired", ending.expires + 1, decides, events)
+        expiry_event = max(filter(_sets_expiry, reversed(events)), key=lambda e: e.effective, default=None)  # L9
+        if expiry_event and expiry_event.expires and valid_at > expiry_event.expires != MAX_TIME:
+            return State("expired", expiry_event.expires + 1, deciding, events)
 
         limits = [
             e
             for e in void
             if e.status == "valid"
-            and e.effective <= when
-            and e.expires < when  # L10
-            and (decides or e.kind == "credential")
-            and not (ending and settles(ending, e))
+            and e.effective <= valid_at
+            and e.expires < valid_at  # L10
+            and (deciding or e.kind == "credential")
+            and not (expiry_event and settles(expiry_event, e))
         ]
         if limits:
             first = min(limits, key=lambda e: e.expires)
-            return State("in-doubt", first.expires + 1, decides or first, events)
+            return State("in-doubt", first.expires + 1, deciding or first, events)
 
-    return decides and State(decides.status, decides.effective, decides, events)
+    return deciding and State(deciding.status, deciding.effective, deciding, events)
 
 
 class Log:
@@ -247,16 +247,16 @@ class Log:
 
     def __init__(self, leaves, trust, removed):
         self.counted, self.void = defaultdict(list), defaultdict(list)
-        own = {(a.authority, sm3(k.key)): k for a in trust.anchors for k in a.statusKeys}
-        operators = {sm3(k.key): k for k in trust.operatorStatusKeys}
-        operated = {CRLS, DISPUTES} | {a.authority for a in trust.anchors if a.statusSigner == "operator"}
+        authority_keys = {(a.authority, sm3(k.key)): k for a in trust.anchors for k in a.statusKeys}
+        operator_keys = {sm3(k.key): k for k in trust.operatorStatusKeys}
+        delegating = {CRLS, DISPUTES} | {a.authority for a in trust.anchors if a.statusSigner == "operator"}
         last_number = defaultdict(int)
         for leaf in leaves:
             batch, kid = leaf.batch, leaf.signed.header.kid
             key = (
-                (batch.authority in operated and operators.get(kid))
+                (batch.authority in delegating and operator_keys.get(kid))
                 if batch.operator
-                else own.get((batch.authority, kid))
+                else authority_keys.get((batch.authority, kid))
             )
             in_span = key and key.start <= leaf.position and (key.until is None or leaf.position < key.until)
             in_order = in_span and batch.number > last_number[batch.authority]
@@ -275,11 +275,11 @@ class Log:
                     self.void[event.history].append(event)
 
         for event in removed:
-            again = self.counted.get(event.history, ())
+            republished = self.counted.get(event.history, ())
             if not any(
                 (e.number, e.status, e.effective) == (event.number, event.status, event.effective)
                 and (e.status != "valid" or e.expires == event.expires)
-                for e in again
+                for e in republished
             ):
                 self.void[event.history].append(event)
 
@@ -293,8 +293,8 @@ class Log:
     def history(self, authority, kind, subject):
         return self.counted.get((authority, kind, subject), [])
 
-    def state(self, authority, kind, subjects, when):
-        return state_of(*self.events(authority, kind, subjects), when)
+    def state(self, authority, kind, subjects, valid_at):
+        return state_of(*self.events(authority, kind, subjects), valid_at)
 
 
 def void_if_removed(leaves, keep, trust):
@@ -306,7 +306,7 @@ def void_if_removed(leaves, keep, trust):
         if leaf.batch.province == trust.province and leaf.signed.signed_by(listed.get(leaf.signed.header.kid, b""))
     ]
 
-    def lifted(event):
+    def is_lifted(event):
         return any(
             e.place > event.place and (e.corrects == event.place or event.status not in FINAL and settles(e, event))
             for e in log.history(*event.history)
@@ -316,5 +316,5 @@ def void_if_removed(leaves, keep, trust):
         SimpleNamespace(**vars(event) | {"source": None})
         for leaf in signed
         for event in leaf.batch.events
-        if can_be_void(event) and not lifted(event)
+        if can_be_void(event) and not is_lifted(event)
     ]

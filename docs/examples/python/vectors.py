@@ -40,7 +40,7 @@ def offer(reader, item, now):
     return "accepted"
 
 
-def status(province, query, when):
+def status(province, query, valid_at):
     if not province or not province.available:
         return UNAVAILABLE
 
@@ -51,7 +51,7 @@ def status(province, query, when):
     else:
         return UNAVAILABLE
 
-    state = province.log.state(query["authority"], query["kind"], subjects, when)
+    state = province.log.state(query["authority"], query["kind"], subjects, valid_at)
     if not state:
         return {"result": "none", "reason": province.standing}
 
@@ -69,19 +69,19 @@ def anchor(province, query):
 
 def answer(reader, query, now):
     (kind,) = query.keys() & {"status", "anchor", "receipt", "credential"}
-    asked, when = query[kind], time(query["validAt"]) if "validAt" in query else now
+    argument, valid_at = query[kind], time(query["validAt"]) if "validAt" in query else now
     if kind == "receipt":
-        return {"result": reader.judge_receipt(decode(asked)), "reason": ""}
+        return {"result": reader.judge_receipt(decode(argument)), "reason": ""}
 
     if kind == "credential":
         if query["format"] != "HT1":
             raise ValueError(f"unknown format {query['format']}")
 
-        result, reasons = verdict.verify(reader, decode(asked), now, when, query.get("acceptStale", False))
+        result, reasons = verdict.verify(reader, decode(argument), now, valid_at, query.get("acceptStale", False))
         return {"result": result, "reason": reasons[0] if reasons else ""}
 
-    province = view.provinces(reader, now).get(asked["province"])
-    return status(province, asked, when) if kind == "status" else anchor(province, asked)
+    province = view.provinces(reader, now).get(argument["province"])
+    return status(province, argument, valid_at) if kind == "status" else anchor(province, argument)
 
 
 def comparisons(vector):
@@ -107,16 +107,16 @@ def main(arguments):
                 outside += 1
                 continue
 
-            wrong = [(what, got, want) for what, got, want in comparisons(vector) if got != want]
+            mismatches = [(what, got, want) for what, got, want in comparisons(vector) if got != want]
         except Exception as error:  # whatever stops a vector fails the run
             print(f"{file}: cannot be run: {error!r}")
             unreadable += 1
             continue
 
-        for what, got, want in wrong:
+        for what, got, want in mismatches:
             print(f"{file}: {what}: got {got!r}, want {want!r}")
 
-        agree, disagree = agree + (not wrong), disagree + bool(wrong)
+        agree, disagree = agree + (not mismatches), disagree + bool(mismatches)
 
     print(f"{agree} agree, {disagree} disagree, {unreadable} unreadable, {outside} outside the scope (OFD, PDF)")
     return 0 if agree and not disagree and not unreadable else 1

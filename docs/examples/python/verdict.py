@@ -50,7 +50,7 @@ def is_credit_code(code):
     )
 
 
-def _names(anchor, cert):
+def _lists_subject(anchor, cert):
     """V3."""
     return cert.organization_code in anchor.subjects or cert.subject_digest.hex() in anchor.subjects
 
@@ -60,19 +60,19 @@ def _credit_code(cert):
     return cert.organization_code if is_credit_code(cert.organization_code or "") else None
 
 
-def _belongs(cert, anchor):
+def _belongs_to(cert, anchor):
     """V4."""
-    own, code = certificate_of(anchor), _credit_code(cert)
+    anchor_cert, code = certificate_of(anchor), _credit_code(cert)
     if code == anchor.authority:
         return True
 
-    if own.is_ca:
-        return (cert is own or not cert.is_ca) and _names(anchor, cert)
+    if anchor_cert.is_ca:
+        return (cert is anchor_cert or not cert.is_ca) and _lists_subject(anchor, cert)
 
-    return cert.subject == own.subject or (code is not None and code == _credit_code(own))
+    return cert.subject == anchor_cert.subject or (code is not None and code == _credit_code(anchor_cert))
 
 
-def _usage_fits(path):
+def _allows_signing(path):
     """V5."""
 
     def fits(purposes):
@@ -85,17 +85,17 @@ def _usage_fits(path):
             )
         )
 
-    return path[0].may(DIGITAL_SIGNATURE | NON_REPUDIATION) and all(fits(cert.purposes) for cert in path)
+    return path[0].allows_usage(DIGITAL_SIGNATURE | NON_REPUDIATION) and all(fits(cert.purposes) for cert in path)
 
 
 class Verification:
     """Each step yields findings: (FAILED, UNKNOWN or NOTE; the step's number; a reason code)."""
 
-    def __init__(self, reader, claims, now, when):
-        self.claims, self.now, self.when = claims, now, when
+    def __init__(self, reader, claims, now, valid_at):
+        self.claims, self.now, self.valid_at = claims, now, valid_at
         self.national, self.skew = reader.national, reader.national.policy.skew
         newest = max((stored.head.issued for stored in reader.provinces.values() if stored.head), default=0)
-        self.clock_in_doubt = now + self.skew < min(reader.last_accepted, newest)  # V15
+        self.clock_in_doubt = now + self.skew < min(reader.last_accepted_at, newest)  # V15
         self.provinces = view.provinces(reader, now)
         self.anchors = [(p, anchor) for p in self.provinces.values() for anchor in p.anchors.values()]
         self.province = self.provinces.get(claims.province)
@@ -105,7 +105,7 @@ class Verification:
     def run(self, accept_stale):
         yield from self.signature()
         if self.path:
-            for step in self.chain, self.standing, self.theft, self.grant, self.dates:
+            for step in self.chain, self.standing, self.key_compromise, self.grant, self.dates:
                 yield from step()
 
             for part in status.licence, status.certificates, status.crls:
@@ -113,30 +113,30 @@ class Verification:
 
         yield from self.freshness(accept_stale)
 
-    def covered(self, province, anchor):
+    def covered_paths(self, province, anchor):
         """V2, V3: the paths to a root of the certificates that have the claimed key id and that an
         anchor covers.
         """
-        own, carried = certificate_of(anchor), self.claims.carried
-        if not own or "ca" in anchor.roles or None in carried:
+        anchor_cert, embedded_certs = certificate_of(anchor), self.claims.embedded_certs
+        if not anchor_cert or "ca" in anchor.roles or None in embedded_certs:
             return []
 
         signers = [
             cert
-            for cert in dict.fromkeys([own, *carried[:1]])
+            for cert in dict.fromkeys([anchor_cert, *embedded_certs[:1]])
             if cert.key_id.startswith(self.claims.kid)
-            and (cert is own or not cert.is_ca)
-            and (_names(anchor, cert) if own.is_ca else cert is own)
+            and (cert is anchor_cert or not cert.is_ca)
+            and (_lists_subject(anchor, cert) if anchor_cert.is_ca else cert is anchor_cert)
         ]
         if not signers or province.rejection(anchor):
             return []
 
         cas = [*province.cas, *self.national.roots]
-        renewals = [ca for ca in cas if (ca.subject, ca.key) == (own.subject, own.key)]
+        renewals = [ca for ca in cas if (ca.subject, ca.key) == (anchor_cert.subject, anchor_cert.key)]
         return [
             path
             for signer in signers
-            for lower in paths([signer], carried[1:], [own, *renewals])
+            for lower in paths([signer], embedded_certs[1:], [anchor_cert, *renewals])
             for path in paths(lower, province.cas, self.national.roots)
         ]
 
@@ -150,7 +150,7 @@ class Verification:
     def preference(self, path):
         """V5: a key that is greater for a better path."""
         outcomes = [outcome for outcome, _, _ in status.judge_path(self, path)]
-        if not _usage_fits(path):
+        if not _allows_signing(path):
             outcomes.append(UNKNOWN)
 
         return self.in_force(path), min(outcomes, default=NOTE + 1), not self.is_certified_later(path)
@@ -162,48 +162,48 @@ class Verification:
             yield UNKNOWN, 2, "trust-list-unavailable"
             return
 
-        own = self.anchor and certificate_of(self.anchor)
-        signers = [own if own and own.key_id.startswith(claims.kid) else None, *claims.carried[:1]]
+        anchor_cert = self.anchor and certificate_of(self.anchor)
+        signers = [anchor_cert if anchor_cert and anchor_cert.key_id.startswith(claims.kid) else None, *claims.embedded_certs[:1]]
         if not all(claims.signed.signed_by(cert.key) for cert in signers if cert):
             yield FAILED, 2, "signature-invalid"
-        elif covered := self.anchor and self.covered(self.province, self.anchor):
+        elif covered := self.anchor and self.covered_paths(self.province, self.anchor):
             self.path = max(covered, key=self.preference)
         else:
-            yield self.not_covered(own)
+            yield self.uncovered_finding(anchor_cert)
 
-    def not_covered(self, own):
+    def uncovered_finding(self, anchor_cert):
         """V4."""
         claims, home = self.claims, self.provinces.get(home_of(self.claims.authority))
-        if self.anchor and self.province.rejection(self.anchor) or None in claims.carried:
+        if self.anchor and self.province.rejection(self.anchor) or None in claims.embedded_certs:
             return UNKNOWN, 2, "enrolment-incomplete"
 
-        if own and not claims.carried and not own.is_ca and not own.key_id.startswith(claims.kid):
+        if anchor_cert and not claims.embedded_certs and not anchor_cert.is_ca and not anchor_cert.key_id.startswith(claims.kid):
             return FAILED, 2, "issuer-impersonated"
 
         if self.type_is_complete():
             return FAILED, 2, "improperly-issued"
 
-        known = self.anchor or any(p is home for p, _ in self.listing(claims.authority))
+        known = self.anchor or any(p is home for p, _ in self.anchors_of(claims.authority))
         elsewhere = any(
-            claims.signed.signed_by(path[0].key) for p, anchor in self.anchors for path in self.covered(p, anchor)
+            claims.signed.signed_by(path[0].key) for p, anchor in self.anchors for path in self.covered_paths(p, anchor)
         )
-        return UNKNOWN, 2, "issuer-in-doubt" if known and not self.renewed() or elsewhere else "issuer-not-enrolled"
+        return UNKNOWN, 2, "issuer-in-doubt" if known and not self.is_renewed() or elsewhere else "issuer-not-enrolled"
 
-    def listing(self, authority):
+    def anchors_of(self, authority):
         """V3: the anchors, with their provinces, by which an authority is listed."""
         return [(p, anchor) for p, anchor in self.anchors if anchor.authority == authority and p.lists(anchor)]
 
-    def renewed(self):
+    def is_renewed(self):
         """V4."""
-        carried, anchors = self.claims.carried, [anchor for _, anchor in self.listing(self.claims.authority)]
+        embedded_certs, anchors = self.claims.embedded_certs, [anchor for _, anchor in self.anchors_of(self.claims.authority)]
         if self.anchor and self.province.lists(self.anchor):
             anchors.append(self.anchor)
 
-        helpers = carried[1:] + [ca for p in self.provinces.values() for ca in p.cas]
+        intermediates = embedded_certs[1:] + [ca for p in self.provinces.values() for ca in p.cas]
         return (
-            carried
-            and any(paths(carried[:1], helpers, self.national.roots))
-            and any(_belongs(carried[0], anchor) for anchor in anchors)
+            embedded_certs
+            and any(paths(embedded_certs[:1], intermediates, self.national.roots))
+            and any(_belongs_to(embedded_certs[0], anchor) for anchor in anchors)
         )
 
     def type_is_complete(self):
@@ -215,8 +215,8 @@ class Verification:
             and matches(home.entry.types, kind)
             and kind in (home.trust.completeTypes or ())
             and not (
-                self.renewed()
-                and any(kind in anchor.credentialTypes for _, anchor in self.listing(self.claims.authority))
+                self.is_renewed()
+                and any(kind in anchor.credentialTypes for _, anchor in self.anchors_of(self.claims.authority))
             )
         )
 
@@ -228,7 +228,7 @@ class Verification:
         if self.is_certified_later(self.path):
             yield NOTE, 3, "note"
 
-        if not _usage_fits(self.path):
+        if not _allows_signing(self.path):
             yield (NOTE, 3, "note") if len(self.path) == 1 and not self.path[0].is_ca else (
                 UNKNOWN,
                 3,
@@ -271,27 +271,27 @@ class Verification:
     def recorded_before(self, time):
         return any(event.recorded < time for event in self.issuances())
 
-    def theft(self):
+    def key_compromise(self):
         """V8."""
-        signer, issued, thefts = self.path[0], self.claims.issued, []
+        signer, issued, compromised_anchors = self.path[0], self.claims.issued, []
         keys = [cert.key for cert in self.path]
-        named = keys.index(certificate_of(self.anchor).key)
+        anchor_index = keys.index(certificate_of(self.anchor).key)
         for province, anchor in self.anchors:
             if not (anchor.compromisedSince and (cert := certificate_of(anchor))):
                 continue
 
             if province is self.province:
-                if cert.key in keys[: named + 1] or cert.key in keys and _names(anchor, signer):
-                    thefts.append(anchor)
+                if cert.key in keys[: anchor_index + 1] or cert.key in keys and _lists_subject(anchor, signer):
+                    compromised_anchors.append(anchor)
             elif cert.key == signer.key:
                 earlier = issued < anchor.compromisedSince and self.recorded_before(anchor.compromisedSince)
                 yield (NOTE, 8, "signer-ended-later") if earlier else (UNKNOWN, 8, "signer-unconfirmed")
 
-        if not thefts:
+        if not compromised_anchors:
             return
 
-        since = min(anchor.compromisedSince for anchor in thefts)
-        last_trusted = min(anchor.lastTrustedIndex for anchor in thefts)
+        since = min(anchor.compromisedSince for anchor in compromised_anchors)
+        last_trusted = min(anchor.lastTrustedIndex for anchor in compromised_anchors)
         if issued >= since:
             yield FAILED, 4, "signer-revoked"
         elif any(event.place[0] <= last_trusted and event.recorded < since for event in self.issuances()):
@@ -310,10 +310,10 @@ class Verification:
             yield FAILED, 5, "improperly-issued"
 
         if claims.authority != anchor.authority:
-            another = self.listing(claims.authority) or is_credit_code(claims.authority)
-            yield (FAILED, 5, "improperly-issued") if another else (NOTE, 5, "note")
+            is_other_authority = self.anchors_of(claims.authority) or is_credit_code(claims.authority)
+            yield (FAILED, 5, "improperly-issued") if is_other_authority else (NOTE, 5, "note")
 
-        if (issuer := status.issuer_in(claims.identifier)) != anchor.authority and self.listing(issuer):
+        if (issuer := status.issuer_in(claims.identifier)) != anchor.authority and self.anchors_of(issuer):
             yield FAILED, 5, "improperly-issued"
 
         if self.path[0].algorithm not in self.province.entry.algorithms:
@@ -326,16 +326,16 @@ class Verification:
             yield UNKNOWN, 7, "clock-in-doubt"
             return
 
-        if self.when > claims.end:
+        if self.valid_at > claims.end:
             yield FAILED, 7, "expired"
 
-        if claims.presentation_end and self.when > claims.presentation_end:
+        if claims.presentation_end and self.valid_at > claims.presentation_end:
             yield FAILED, 7, "presentation-expired"
 
-        if self.when + self.skew < claims.start:
+        if self.valid_at + self.skew < claims.start:
             yield FAILED, 7, "not-yet-valid"
 
-        if claims.unread_date:
+        if claims.has_unreadable_date:
             yield UNKNOWN, 7, "content-unconfirmed"
 
     def freshness(self, accept_stale):

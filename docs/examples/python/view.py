@@ -5,14 +5,14 @@ freshness (F1 to F5).
 from collections import Counter
 from functools import cached_property
 
-from certificates import paths, readable
+from certificates import paths, certificate_or_none
 from documents import home_of
 from encoding import matches
 from statuslog import Log, handle_of
 
 
 def certificate_of(anchor):
-    return readable(anchor.certificate)
+    return certificate_or_none(anchor.certificate)
 
 
 def provinces(reader, now):
@@ -22,7 +22,7 @@ def provinces(reader, now):
     )
 
 
-def _many_are_ahead(reader):
+def _many_provinces_are_ahead(reader):
     """F3. This reader belongs to no province."""
     admitted = [
         (entry, reader.provinces[entry.code]) for entry in reader.national.provinces if entry.status == "admitted"
@@ -39,7 +39,7 @@ class Province:
         self.clocks = entry.clocks or self.national.policy.clocks
         # T5
         self.trust = (
-            stored.trust if stored.head and stored.trust.envelope.meets(entry.listThreshold, entry.listKeys) else None
+            stored.trust if stored.head and stored.trust.envelope.meets_threshold(entry.listThreshold, entry.listKeys) else None
         )
         self.anchors = {anchor.id: anchor for anchor in self.trust.anchors} if self.trust else {}
         self.head = stored.head_of(entry)
@@ -85,7 +85,7 @@ class Province:
         return "ca" not in anchor.roles and not self.rejection(anchor)
 
     @property
-    def lacks_key(self):
+    def is_key_missing(self):
         """L11."""
         named = set(self.trust.subject_keys)
         return not self.stored.subject_keys <= named <= self.reader.subject_keys.keys()
@@ -94,7 +94,7 @@ class Province:
         """L11: the identifier's handle under each subject key; none if the reader lacks one."""
         return (
             []
-            if self.lacks_key
+            if self.is_key_missing
             else [handle_of(self.reader.subject_keys[digest], identifier) for digest in self.trust.subject_keys]
         )
 
@@ -116,14 +116,14 @@ class Province:
     def stale_cause(self):
         """F2, F3: the code of the first cause (V15) for which the data is not fresh, or None."""
         passed = [self.now > end for end, _ in self._deadlines]
-        ahead = self.entry.status == "admitted" and self.head.nationalList.sequence > self.national.sequence
+        is_ahead = self.entry.status == "admitted" and self.head.nationalList.sequence > self.national.sequence
         causes = (
             (passed[0], "verifier-not-ready"),
             (self.reader.contested, "equivocation"),
-            (_many_are_ahead(self.reader), "verifier-not-ready"),
+            (_many_provinces_are_ahead(self.reader), "verifier-not-ready"),
             (any(passed[1:]), "stale-data"),
             (self.stored.equivocated, "equivocation"),
-            (ahead, "verifier-not-ready"),
+            (is_ahead, "verifier-not-ready"),
         )
         return next((code for applies, code in causes if applies), None)
 
