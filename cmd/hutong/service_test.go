@@ -28,8 +28,8 @@ func TestDeployScripts(t *testing.T) {
 		code int
 		says string
 	}{
-		{[]string{"test.sh"}, 0, `NO DOCKER ENGINE: the Compose federation was not tried`},
-		{[]string{"up.sh", filepath.Join(dir, "made")}, 1, `no Docker engine answers`},
+		{[]string{"test.sh"}, 0, `NO DOCKER ENGINE: the Compose federation was not tested`},
+		{[]string{"up.sh", filepath.Join(dir, "made")}, 1, `cannot connect to a Docker engine`},
 		{[]string{"up.sh", "down", filepath.Join(dir, "none")}, 1, `has no compose.env`},
 		{[]string{"up.sh", "--help"}, 0, `takes it down|removes containers`},
 	} {

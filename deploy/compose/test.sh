@@ -10,11 +10,11 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 root=$(cd "$here/../.." && pwd)
 
 if ! timeout 15 docker version >/dev/null 2>&1; then
-  printf '\n*** NO DOCKER ENGINE: the Compose federation was not tried ***\n\n'
+  printf '\n*** NO DOCKER ENGINE: the Compose federation was not tested ***\n\n'
   exit 0
 fi
 if ! docker compose version >/dev/null 2>&1 && ! command -v docker-compose >/dev/null 2>&1; then
-  printf '\n*** NO DOCKER COMPOSE: the Compose federation was not tried ***\n\n'
+  printf '\n*** NO DOCKER COMPOSE: the Compose federation was not tested ***\n\n'
   exit 0
 fi
 
@@ -37,7 +37,7 @@ cleanup() {
       cat "$work/down.log"
     fi
     if [ -n "$left" ]; then # such as a container that the engine was about to make when the time was up
-      say "left behind, removing it: $left"
+      say "removing leftover resources: $left"
       docker ps -aq --filter "$mine" | xargs -r docker rm -f -v >/dev/null
       docker volume ls -q --filter "$mine" | xargs -r docker volume rm >/dev/null
       docker network ls -q --filter "$mine" | xargs -r docker network rm >/dev/null
@@ -46,7 +46,7 @@ cleanup() {
   fi
   rm -rf "$work"
   if [ "$code" -eq 0 ]; then
-    say "passed and taken down after ${SECONDS}s"
+    say "passed and cleaned up after ${SECONDS}s"
   else
     say "FAILED after ${SECONDS}s"
   fi
@@ -76,7 +76,7 @@ project() { sed -n 's/^HUTONG_PROJECT=//p' "$dir/compose.env"; }
 bounded() {
   local left=$((deadline - SECONDS))
   if [ "$left" -le 0 ]; then
-    say "out of time before: $*" >&2
+    say "timed out before running: $*" >&2
     return 124
   fi
   timeout -k 5 "$left" "$@"
@@ -95,7 +95,7 @@ eventually() {
     [ "$got" -ne "$want" ] || return 0
     if [ "$SECONDS" -ge "$deadline" ]; then
       cat "$work/said"
-      die "exit code $got, want $want, out of time: $*"
+      die "timed out with exit code $got, want $want: $*"
     fi
     sleep 0.3
   done
@@ -123,7 +123,7 @@ leaderOf() {
     done
     sleep 0.3
   done
-  die "none of $* leads"
+  die "no leader among $*"
 }
 
 healthy() {
@@ -146,7 +146,7 @@ say "up after ${SECONDS}s"
 
 secrets=$(sed -n 's/^HUTONG_SECRETS=//p' "$dir/compose.env")
 [ "$(stat -f -c %T "$secrets")" = tmpfs ] || die "the passphrases are on a disk, in $secrets"
-if grep -rlF -f <(cat "$secrets"/*) "$dir"; then die "a passphrase lies in clear beside the keys"; fi
+if grep -rlF -f <(cat "$secrets"/*) "$dir"; then die "a passphrase is stored in plain text next to the keys"; fi
 HUTONG_PASSPHRASE=$(cat "$secrets/offline")
 cat "$dir"/*/https-ca.pem >"$work/ca.pem"
 export HUTONG_PASSPHRASE HUTONG_CACERT=$work/ca.pem
@@ -169,7 +169,7 @@ leader=$(leaderOf zhejiang-1 zhejiang-2 zhejiang-3)
 say "stopping $leader, which leads zhejiang"
 bounded docker stop -t 45 "$(container "$leader")" >/dev/null
 code=$(docker inspect -f '{{.State.ExitCode}}' "$(container "$leader")")
-[ "$code" -eq 0 ] || die "$leader ended with exit code $code, want 0"
+[ "$code" -eq 0 ] || die "$leader exited with code $code, want 0"
 others=()
 for node in zhejiang-1 zhejiang-2 zhejiang-3; do
   [ "$node" = "$leader" ] || others+=("$node")
@@ -179,7 +179,7 @@ for node in "${others[@]}"; do
   judged 0 "$work/kept.txt" "$node"
 done
 say "zhejiang is led by $(leaderOf "${others[@]}")"
-say "revoking another one in shanghai"
+say "revoking a second credential in shanghai"
 hutong issuer revoke --dir "$dir/police" "$work/later.txt" --reason 违法
 for node in "${others[@]}" mirror; do
   judged 1 "$work/later.txt" "$node"

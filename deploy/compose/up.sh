@@ -31,8 +31,8 @@ hutong() { XDG_CONFIG_HOME=$dir/settings "$dir/image/hutong" "$@"; }
 
 # down removes only the resources that DIR/compose.env names.
 down() {
-  [ -f "$dir/compose.env" ] || die "$dir has no compose.env: nothing was started from there"
-  [ -O "$dir/compose.env" ] || die "$dir is another user's"
+  [ -f "$dir/compose.env" ] || die "$dir has no compose.env: no federation was started from this directory"
+  [ -O "$dir/compose.env" ] || die "$dir is owned by another user"
   load
   compose down --volumes --remove-orphans --timeout "${HUTONG_STOP_SECONDS:-45}"
   if docker image inspect "$HUTONG_IMAGE" >/dev/null 2>&1; then
@@ -51,7 +51,7 @@ load() {
 choose_names() {
   [ ! -e "$dir" ] || [ -z "$(ls -A "$dir")" ] || die "$dir is not empty; \`up.sh down $dir\` removes a federation"
   mkdir -p "$dir"
-  [ -O "$dir" ] || die "$dir is another user's"
+  [ -O "$dir" ] || die "$dir is owned by another user"
   dir=$(cd "$dir" && pwd)
   local project user net
   project="hutong-$(od -An -N4 -tx4 /dev/urandom | tr -d ' ')"
@@ -138,7 +138,7 @@ install_bundles() {
 again() {
   local output until=$((SECONDS + 60))
   until output=$("$@" 2>&1); do
-    [ "$SECONDS" -lt "$until" ] || die "no success within a minute: $*"$'\n'"$output"
+    [ "$SECONDS" -lt "$until" ] || die "command still failing after one minute: $*"$'\n'"$output"
     sleep 0.5
   done
   head -n 1 <<<"$output"
@@ -169,13 +169,13 @@ if [ "$command" = down ]; then
   down
   exit
 fi
-docker version >/dev/null 2>&1 || die "no Docker engine answers"
+docker version >/dev/null 2>&1 || die "cannot connect to a Docker engine"
 choose_names
 exec 3>&2
-trap '[ $? -eq 0 ] || say "not all of it came up; see $dir/founding.log, and remove the rest with: $here/up.sh down $dir" >&3' EXIT
+trap '[ $? -eq 0 ] || say "the federation did not start completely; see $dir/founding.log, and clean up with: $here/up.sh down $dir" >&3' EXIT
 say "building the image"
 image
-say "making keys, lists and bundles in $dir"
+say "creating keys, lists and bundles in $dir"
 cd "$dir"
 unset HUTONG_NODE HUTONG_TOKEN HUTONG_CACERT HUTONG_KEY_SERVER # each directory has a profile
 found >/dev/null 2>founding.log # their output has the passphrases

@@ -12,7 +12,7 @@ groups:
         expr: up{job=~"hutong.*"} == 0
         for: 1m
         labels: {severity: warning}
-        annotations: {summary: "A node is silent.", summary_zh: "节点没有响应。"}
+        annotations: {summary: "A node is not responding.", summary_zh: "节点没有响应。"}
 
       # With a forwarding agent on each node, "up" disappears instead of becoming 0. A job that was removed therefore alerts for a day.
       - alert: HutongClusterDown
@@ -31,24 +31,24 @@ groups:
         expr: hutong_cluster_failure_tolerance == 0 and hutong_cluster_healthy == 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "No further node may fail.", summary_zh: "不能再坏任何节点。"}
+        annotations: {summary: "The cluster cannot tolerate another node failure.", summary_zh: "不能再坏任何节点。"}
 
       - alert: HutongNodesDisagree
         expr: hutong_cluster_split == 1
         labels: {severity: critical}
-        annotations: {summary: "The nodes disagree.", summary_zh: "各节点的数据不一致。"}
+        annotations: {summary: "The nodes have inconsistent data.", summary_zh: "各节点的数据不一致。"}
 
       - alert: HutongBacklog
         expr: max by (job) (max_over_time(hutong_backlog_age_seconds[2m])) > 10
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "Status changes need over 10 s to reach other provinces.", summary_zh: "状态变更超过 10 秒仍未送达外省。"}
+        annotations: {summary: "Status changes are taking more than 10 s to reach other provinces.", summary_zh: "状态变更超过 10 秒仍未送达外省。"}
 
       - alert: HutongWritersRefused
         expr: sum by (job) (rate(hutong_backlog_refused_total[5m])) > 0
         for: 15m
         labels: {severity: warning}
-        annotations: {summary: "Authorities keep getting busy.", summary_zh: "签发机关的提交持续因繁忙被拒。"}
+        annotations: {summary: "Submissions from authorities are repeatedly refused because the cluster is busy.", summary_zh: "签发机关的提交持续因繁忙被拒。"}
 
       - alert: HutongSuspended
         expr: max by (job, status, reason) (hutong_suspended_timestamp_seconds)
@@ -79,7 +79,7 @@ groups:
         expr: min by (job, province) (hutong_anchors_refused) > 0 unless on (job, province) hutong_province_admitted == 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "An anchor is rejected, or its CA is revoked. Its credentials fail.", summary_zh: "某信任锚被拒绝或其 CA 已被吊销，其证照无法通过核验。"}
+        annotations: {summary: "An anchor is rejected, or its CA is revoked. Its credentials fail verification.", summary_zh: "某信任锚被拒绝或其 CA 已被吊销，其证照无法通过核验。"}
 
       - alert: HutongForeignAnchor
         expr: max by (job, province) (hutong_change_warnings{kind="foreign-name"}) unless on (job, province) hutong_province_admitted == 0
@@ -89,14 +89,14 @@ groups:
       - alert: HutongSuspiciousChange
         expr: max by (job, province, kind) (hutong_change_warnings{kind!="foreign-name"}) unless on (job, province) hutong_province_admitted == 0
         labels: {severity: warning}
-        annotations: {summary: "A province's trust list or revocations look wrong.", summary_zh: "某省的信任清单或吊销情况可疑。"}
+        annotations: {summary: "A province's trust list or revocations look suspicious.", summary_zh: "某省的信任清单或吊销情况可疑。"}
 
       - alert: HutongProvinceDisputed
         expr: >
           (hutong_equivocation == 1 or hutong_log_diverged == 1 or hutong_list_shrunk == 1)
           unless on (job, province) hutong_province_admitted == 0
         labels: {severity: critical}
-        annotations: {summary: "A province's data conflicts or shrank. Call the coordinator.", summary_zh: "某省数据矛盾或缩减，请联系国家协调方。"}
+        annotations: {summary: "A province's data is contradictory or has shrunk. Call the coordinator.", summary_zh: "某省数据矛盾或缩减，请联系国家协调方。"}
 
       - alert: HutongNotAccepted
         expr: max by (job) (hutong_standing_problems) > 0
@@ -115,7 +115,7 @@ groups:
         expr: hutong_statuses_in_doubt > 0 unless on (job, province) hutong_province_admitted == 0
         for: 5m
         labels: {severity: critical}
-        annotations: {summary: "Revocations of a province no longer count. Call that province.", summary_zh: "某省的吊销记录不再被采信，请联系该省。"}
+        annotations: {summary: "A province's revocations are no longer trusted. Call that province.", summary_zh: "某省的吊销记录不再被采信，请联系该省。"}
 
       # The last third of a list's default lifetime of 180 days.
       - alert: HutongListRenewal
@@ -136,7 +136,7 @@ groups:
       - alert: HutongHolidaysEnd
         expr: hutong:due:days{what="holidays"} < 17
         labels: {severity: warning}
-        annotations: {summary: "The holiday calendar ends. Add the next year.", summary_zh: "节假日表即将用完，请补充下一年。"}
+        annotations: {summary: "The holiday calendar is about to run out. Add next year's holidays.", summary_zh: "节假日表即将用完，请补充下一年。"}
 
       - alert: HutongOverdue
         expr: hutong:due:days{what=~"backup|head"} < 0
@@ -159,13 +159,13 @@ groups:
         expr: sum without (instance, health) (hutong_crl_partitions{health=~"stale|past-grace|not-loaded"}) > 0
         for: 30m
         labels: {severity: critical}
-        annotations: {summary: "A CRL has never arrived or is overdue. Credentials are indeterminate, or soon will be.", summary_zh: "证书吊销列表从未取得或已逾期，证照已经或即将无法判定。"}
+        annotations: {summary: "A CRL has never been fetched or is overdue. Credentials are indeterminate, or soon will be.", summary_zh: "证书吊销列表从未取得或已逾期，证照已经或即将无法判定。"}
 
       - alert: HutongDiskFilling
         expr: hutong_disk_free_bytes / hutong_disk_size_bytes < 0.2
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "Less than a fifth of the disk is free.", summary_zh: "磁盘剩余不足五分之一。"}
+        annotations: {summary: "Less than 20% of the disk is free.", summary_zh: "磁盘剩余不足五分之一。"}
 
       - alert: HutongAuditLog
         expr: hutong_auditlog_problem == 1
@@ -176,12 +176,12 @@ groups:
       - alert: HutongAuditOmits
         expr: increase(hutong_auditlog_omitted_total[15m]) > 0
         labels: {severity: warning}
-        annotations: {summary: "The audit log only counts some requests.", summary_zh: "审计日志对部分请求只计数。"}
+        annotations: {summary: "The audit log is counting some requests instead of recording them.", summary_zh: "审计日志对部分请求只计数。"}
 
       - alert: HutongDiskFailing
         expr: increase(hutong_state_background_errors_total[15m]) > 0 or increase(hutong_state_slow_disk_total[15m]) > 0
         labels: {severity: critical}
-        annotations: {summary: "The disk fails or stalls.", summary_zh: "磁盘出错或卡顿。"}
+        annotations: {summary: "The disk is failing or stalling.", summary_zh: "磁盘出错或卡顿。"}
 
       - alert: HutongServerErrors
         expr: sum by (job) (rate(hutong_http_errors_total{status=~"5.."}[5m])) > 0.1
@@ -193,7 +193,7 @@ groups:
         expr: sum by (job) (rate(hutong_verdicts_total{result="indeterminate"}[5m])) / sum by (job) (rate(hutong_verdicts_total[5m])) > 0.1
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "Over a tenth of all checks are indeterminate.", summary_zh: "超过一成的核验无法判定。"}
+        annotations: {summary: "More than 10% of all checks are indeterminate.", summary_zh: "超过一成的核验无法判定。"}
 
       - alert: HutongObjectionsOverdue
         expr: max by (job, side) (hutong_objections{condition="overdue"}) > 0
@@ -221,7 +221,7 @@ groups:
         expr: hutong_key_server_failing > 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "A node's key server does not work.", summary_zh: "节点的密钥服务器不能工作。"}
+        annotations: {summary: "A node's key server is failing.", summary_zh: "节点的密钥服务器不能工作。"}
 
       # A mirror behind a one-way gate never reports, so "never" raises no alert.
       - alert: HutongMirrorSilent
@@ -242,7 +242,7 @@ groups:
           or max by (job, mirror) (increase(hutong_mirrors_records_lost_total[1h])) > 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "A mirror cannot deliver its records of use.", summary_zh: "有镜像节点的用证记录无法送达。"}
+        annotations: {summary: "A mirror cannot deliver its usage records.", summary_zh: "有镜像节点的用证记录无法送达。"}
 
       # Other provinces relay signed data, so verdicts can be right while the direct connection is blocked.
       - alert: HutongRecordsUndelivered
@@ -260,10 +260,10 @@ groups:
           or (hutong_use_records_capacity_days > 0) < hutong_use_records_keep_days
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "Records of use are lost, or will not fit.", summary_zh: "用证记录已有丢失，或空间将不足。"}
+        annotations: {summary: "Usage records have been lost, or are running out of space.", summary_zh: "用证记录已有丢失，或空间将不足。"}
 
       - alert: HutongRecordsDatabase
         expr: hutong_use_records_database_failing_seconds > 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "PostgreSQL takes no records of use.", summary_zh: "用证记录无法写入 PostgreSQL。"}
+        annotations: {summary: "Usage records cannot be written to PostgreSQL.", summary_zh: "用证记录无法写入 PostgreSQL。"}

@@ -10,7 +10,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: warning}
-            exp_annotations: {summary: "A node is silent.", summary_zh: "节点没有响应。"}
+            exp_annotations: {summary: "A node is not responding.", summary_zh: "节点没有响应。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_raft_leader{job="hutong"}', values: 1x59 0x60}
@@ -31,7 +31,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: critical}
-            exp_annotations: {summary: "No further node may fail.", summary_zh: "不能再坏任何节点。"}
+            exp_annotations: {summary: "The cluster cannot tolerate another node failure.", summary_zh: "不能再坏任何节点。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_cluster_split{job="hutong"}', values: 0x59 1x60}
@@ -41,7 +41,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: critical}
-            exp_annotations: {summary: "The nodes disagree.", summary_zh: "各节点的数据不一致。"}
+            exp_annotations: {summary: "The nodes have inconsistent data.", summary_zh: "各节点的数据不一致。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_suspended_timestamp_seconds{job="hutong", status="suspended", reason="audit"}', values: _x60 3600x60}
@@ -76,8 +76,8 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, province: "330000", kind: backdated, severity: warning}
-            exp_annotations: {summary: "A province's trust list or revocations look wrong.", summary_zh: "某省的信任清单或吊销情况可疑。"}
-  # A withdrawn province raises nothing.
+            exp_annotations: {summary: "A province's trust list or revocations look suspicious.", summary_zh: "某省的信任清单或吊销情况可疑。"}
+  # A withdrawn province does not trigger any alert.
   - interval: 1m
     input_series:
       - {series: 'hutong_province_admitted{job="hutong", province="330000"}', values: 0x120}
@@ -120,7 +120,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, province: "310000", severity: critical}
-            exp_annotations: {summary: "An anchor is rejected, or its CA is revoked. Its credentials fail.", summary_zh: "某信任锚被拒绝或其 CA 已被吊销，其证照无法通过核验。"}
+            exp_annotations: {summary: "An anchor is rejected, or its CA is revoked. Its credentials fail verification.", summary_zh: "某信任锚被拒绝或其 CA 已被吊销，其证照无法通过核验。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_national_contested{job="hutong"}', values: 0x59 1x60}
@@ -166,7 +166,7 @@ tests:
         eval_time: 100m
         exp_alerts:
           - exp_labels: {job: hutong, severity: critical}
-            exp_annotations: {summary: "A CRL has never arrived or is overdue. Credentials are indeterminate, or soon will be.", summary_zh: "证书吊销列表从未取得或已逾期，证照已经或即将无法判定。"}
+            exp_annotations: {summary: "A CRL has never been fetched or is overdue. Credentials are indeterminate, or soon will be.", summary_zh: "证书吊销列表从未取得或已逾期，证照已经或即将无法判定。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_statuses_in_doubt{job="hutong"}', values: 0x59 1x60}
@@ -176,7 +176,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: critical}
-            exp_annotations: {summary: "Revocations of a province no longer count. Call that province.", summary_zh: "某省的吊销记录不再被采信，请联系该省。"}
+            exp_annotations: {summary: "A province's revocations are no longer trusted. Call that province.", summary_zh: "某省的吊销记录不再被采信，请联系该省。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_equivocation{job="hutong"}', values: 0x59 0x60}
@@ -187,7 +187,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: critical}
-            exp_annotations: {summary: "A province's data conflicts or shrank. Call the coordinator.", summary_zh: "某省数据矛盾或缩减，请联系国家协调方。"}
+            exp_annotations: {summary: "A province's data is contradictory or has shrunk. Call the coordinator.", summary_zh: "某省数据矛盾或缩减，请联系国家协调方。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_runs_out_timestamp_seconds{job="hutong",what="trust-list"}', values: 259200x59 172800x60}
@@ -227,7 +227,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: warning, what: holidays}
-            exp_annotations: {summary: "The holiday calendar ends. Add the next year.", summary_zh: "节假日表即将用完，请补充下一年。"}
+            exp_annotations: {summary: "The holiday calendar is about to run out. Add next year's holidays.", summary_zh: "节假日表即将用完，请补充下一年。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_backup_due_timestamp_seconds{job="hutong",instance="a"}', values: 4000x59 4000x60}
@@ -249,7 +249,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: warning}
-            exp_annotations: {summary: "Less than a fifth of the disk is free.", summary_zh: "磁盘剩余不足五分之一。"}
+            exp_annotations: {summary: "Less than 20% of the disk is free.", summary_zh: "磁盘剩余不足五分之一。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_state_slow_disk_total{job="hutong"}', values: 0x59 0+1x60}
@@ -259,7 +259,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: critical}
-            exp_annotations: {summary: "The disk fails or stalls.", summary_zh: "磁盘出错或卡顿。"}
+            exp_annotations: {summary: "The disk is failing or stalling.", summary_zh: "磁盘出错或卡顿。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_http_errors_total{job="hutong",status="500"}', values: 0x59 0+60x60}
@@ -280,7 +280,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: warning}
-            exp_annotations: {summary: "Over a tenth of all checks are indeterminate.", summary_zh: "超过一成的核验无法判定。"}
+            exp_annotations: {summary: "More than 10% of all checks are indeterminate.", summary_zh: "超过一成的核验无法判定。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_objections{job="hutong",side="home",condition="overdue"}', values: 0x59 1x60}
@@ -323,13 +323,13 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: warning}
-            exp_annotations: {summary: "Status changes need over 10 s to reach other provinces.", summary_zh: "状态变更超过 10 秒仍未送达外省。"}
+            exp_annotations: {summary: "Status changes are taking more than 10 s to reach other provinces.", summary_zh: "状态变更超过 10 秒仍未送达外省。"}
       - {alertname: HutongWritersRefused, eval_time: 59m}
       - alertname: HutongWritersRefused
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: warning}
-            exp_annotations: {summary: "Authorities keep getting busy.", summary_zh: "签发机关的提交持续因繁忙被拒。"}
+            exp_annotations: {summary: "Submissions from authorities are repeatedly refused because the cluster is busy.", summary_zh: "签发机关的提交持续因繁忙被拒。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_key_server_failing{job="hutong"}', values: 0x59 1x60}
@@ -339,7 +339,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: critical}
-            exp_annotations: {summary: "A node's key server does not work.", summary_zh: "节点的密钥服务器不能工作。"}
+            exp_annotations: {summary: "A node's key server is failing.", summary_zh: "节点的密钥服务器不能工作。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_standing_problems{job="hutong"}', values: 0x59 1x60}
@@ -366,7 +366,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: warning}
-            exp_annotations: {summary: "The audit log only counts some requests.", summary_zh: "审计日志对部分请求只计数。"}
+            exp_annotations: {summary: "The audit log is counting some requests instead of recording them.", summary_zh: "审计日志对部分请求只计数。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_mirrors_last_contact_timestamp_seconds{job="hutong",instance="a",mirror="silent"}', values: 1+60x59 3541x60}
@@ -397,9 +397,9 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, mirror: stuck, severity: warning}
-            exp_annotations: {summary: "A mirror cannot deliver its records of use.", summary_zh: "有镜像节点的用证记录无法送达。"}
+            exp_annotations: {summary: "A mirror cannot deliver its usage records.", summary_zh: "有镜像节点的用证记录无法送达。"}
           - exp_labels: {job: hutong, mirror: full, severity: warning}
-            exp_annotations: {summary: "A mirror cannot deliver its records of use.", summary_zh: "有镜像节点的用证记录无法送达。"}
+            exp_annotations: {summary: "A mirror cannot deliver its usage records.", summary_zh: "有镜像节点的用证记录无法送达。"}
 
   - name: records of use
     interval: 1m
@@ -414,15 +414,15 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {instance: a, severity: warning}
-            exp_annotations: {summary: "Records of use are lost, or will not fit.", summary_zh: "用证记录已有丢失，或空间将不足。"}
+            exp_annotations: {summary: "Usage records have been lost, or are running out of space.", summary_zh: "用证记录已有丢失，或空间将不足。"}
           - exp_labels: {instance: b, severity: warning}
-            exp_annotations: {summary: "Records of use are lost, or will not fit.", summary_zh: "用证记录已有丢失，或空间将不足。"}
+            exp_annotations: {summary: "Usage records have been lost, or are running out of space.", summary_zh: "用证记录已有丢失，或空间将不足。"}
       - {alertname: HutongRecordsDatabase, eval_time: 59m}
       - alertname: HutongRecordsDatabase
         eval_time: 90m
         exp_alerts:
           - exp_labels: {instance: a, severity: warning}
-            exp_annotations: {summary: "PostgreSQL takes no records of use.", summary_zh: "用证记录无法写入 PostgreSQL。"}
+            exp_annotations: {summary: "Usage records cannot be written to PostgreSQL.", summary_zh: "用证记录无法写入 PostgreSQL。"}
   - name: the last node stops
     interval: 1m
     input_series:

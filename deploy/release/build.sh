@@ -9,7 +9,7 @@ set -euo pipefail
 umask 022
 root=$(cd "$(dirname "$0")/../.." && pwd)
 out=$(realpath -m "${1:-dist}")
-[ ! -e "$out" ] || { echo "build.sh: $out exists" >&2; exit 1; }
+[ ! -e "$out" ] || { echo "build.sh: $out already exists" >&2; exit 1; }
 git -C "$root" diff --quiet HEAD || echo "build.sh: uncommitted changes are not part of the release" >&2
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -23,7 +23,7 @@ git -C "$root" -c tar.umask=022 -c core.autocrlf=false archive --prefix=source/ 
   cd "$work/source"
   version=${RELEASE_VERSION:-$(sed -n 's/^\tVersion = "\(.*\)"$/\1/p' node/base/release/release.go)}
   grep -qFx "$(checked_versions)" deploy/release/vulnerabilities.txt ||
-    { echo "build.sh: vulnerabilities.txt is about other versions; run deploy/release/vulnerabilities.sh --record and commit" >&2; exit 1; }
+    { echo "build.sh: vulnerabilities.txt is out of date; run deploy/release/vulnerabilities.sh --record and commit" >&2; exit 1; }
   names=$(go list -m)/node/base/release
   go -C deploy/release build -o "$work/package" .
   manual=hutong-${version:?}-manual

@@ -4,7 +4,7 @@
 export GOTOOLCHAIN=go1.27.3 GOFLAGS='-mod=readonly -trimpath -buildvcs=false' GOWORK=off CGO_ENABLED=0 GOAMD64=v1 GOARM64=v8.0 GOFIPS140=off
 export LC_ALL=C TZ=UTC
 unset GOROOT GOOS GOARCH
-[ -z "$(go env GOEXPERIMENT)" ] || { echo "${0##*/}: unset GOEXPERIMENT" >&2; exit 1; }
+[ -z "$(go env GOEXPERIMENT)" ] || { echo "${0##*/}: GOEXPERIMENT must not be set" >&2; exit 1; }
 
 # checked_versions prints the line of vulnerabilities.txt that identifies the versions of all foreign code. Run it in the source tree's root.
 checked_versions() {

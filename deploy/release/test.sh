@@ -41,7 +41,7 @@ expect() {
 eventually() {
   local until=$((SECONDS + 120))
   until ("$@"); do
-    [ $SECONDS -lt $until ] || die "no success in two minutes: $*"
+    [ $SECONDS -lt $until ] || die "command still failing after two minutes: $*"
     sleep 0.5
   done
 }
@@ -58,8 +58,8 @@ test_build
 test_notices
 test_signature
 if [ -z "$engine" ]; then
-  test_processors
-  say "*** NO DOCKER ENGINE: the image, the packages and the first hour were not tried ***"
+  test_architectures
+  say "*** NO DOCKER ENGINE: the image, the packages and the first hour were not tested ***"
   exit
 fi
 wait # not for its id: bash forgets the status of an ended job when a later process gets that id
@@ -69,6 +69,6 @@ test_first_hour
 on node3 systemctl stop hutong # the alert needs a minute, which the next tests use
 test_packages
 test_passphrases
-test_processors
+test_architectures
 test_alert
 say passed

@@ -60,4 +60,4 @@ statement >"$work/statement"
 cat "$work/statement"
 [ $# -eq 0 ] || cp "$work/statement" "$recorded"
 new=$(comm -23 <(findings "$work/statement") <(findings "$recorded") | xargs)
-[ -z "$new" ] || { echo "vulnerabilities.sh: $recorded does not list $new; update what is affected, or accept them with --record" >&2; exit 1; }
+[ -z "$new" ] || { echo "vulnerabilities.sh: $recorded does not list $new; update the affected modules, or accept the findings with --record" >&2; exit 1; }

@@ -17,12 +17,12 @@ test_build() {
   git clone -q "$here/../.." clone
   (umask 077 && TZ=Asia/Shanghai GOAMD64=v3 GOFLAGS=-gcflags=-N CGO_ENABLED=1 clone/deploy/release/build.sh again)
   diff -r -x SM3SUMS.sig release again
-  say "another clone, time and environment give the same bytes"
+  say "a different clone, time and environment produce the same bytes"
   RELEASE_VERSION=$next RELEASE_ARCHES=amd64 "$here/build.sh" next
 
   echo >>clone/go.sum
   git -C clone -c user.name=test -c user.email=test@example.org commit -qam "other versions"
-  expect 1 "is about other versions" clone/deploy/release/build.sh stale
+  expect 1 "is out of date" clone/deploy/release/build.sh stale
   grep -E "^(Database modified|NOT CHECKED) " "release/hutong-$version-vulnerabilities.txt"
   say "the release says how it was checked for vulnerabilities, and a stale statement is refused"
 }
@@ -34,12 +34,12 @@ test_notices() {
     # A line with "=>" follows a module that Hutong's own code replaces.
     modules=$(go version -m "$program" | awk '$1 == "dep" { m[++n] = $2 " " $3 } $1 == "=>" { n-- } END { for (; n; n--) print m[n] }')
     while read -r path number; do
-      grep -qFx "$path $number" "${program%-sdf}.notices.txt" || die "the notices of $program lack $path"
-      grep -qF "\"ref\": \"pkg:golang/$path@${number/+/%2B}\"" "${program%-sdf}.cdx.json" || die "the SBOM of $program lacks $path"
+      grep -qFx "$path $number" "${program%-sdf}.notices.txt" || die "the notices of $program are missing $path"
+      grep -qF "\"ref\": \"pkg:golang/$path@${number/+/%2B}\"" "${program%-sdf}.cdx.json" || die "the SBOM of $program is missing $path"
     done <<<"$modules"
   done
   for text in "stdlib 1." "go mod download github.com/hashicorp/raft@v" "- NOTICE -" "- pkcs8/LICENSE -" "Bigelow & Holmes" "Unicode, Inc."; do
-    grep -qF -- "$text" "$notices" || die "the notices lack $text"
+    grep -qF -- "$text" "$notices" || die "the notices are missing $text"
   done
   grep -F '"id": "MPL-2.0"' "$hutong.cdx.json"
   expect 1 "" grep -F -e "$(go env GOMODCACHE)" -e "$(go env GOROOT)" -e "$(dirname "$work")/" "$notices" "$hutong.cdx.json" release/*-vulnerabilities.txt
@@ -75,7 +75,7 @@ fetch_qemu() (
   dpkg-deb --fsys-tarfile ./*.deb | tar -x --strip-components 3 ./usr/bin/qemu-aarch64 ./usr/bin/qemu-loongarch64
 )
 
-test_processors() {
+test_architectures() {
   fetch_qemu
   expect 0 "passed on linux/arm64" qemu/qemu-aarch64 -cpu cortex-a72 release/hutong-*-linux-arm64 self-test
   say "the self-test passes on arm64"

@@ -13,7 +13,7 @@ test_packages() {
   on others 'test ! -e /usr/bin/hutong; systemctl is-active hutong'
   advice=$(on others grep "'systemctl disable'" refusal)
   on others "$advice"
-  say "both packages refuse a hand-made installation and say what to do"
+  say "both packages refuse a manual installation and say what to do"
   life _amd64.deb "dpkg -i" "dpkg --purge"
   life .x86_64.rpm "$rpm" "rpm -e"
 }
@@ -25,7 +25,7 @@ life() {
   on others 'cmp /usr/share/doc/hutong/copyright release/*-amd64.notices.txt'
   verdicts others "$zhejiang"
 
-  expect 0 "still runs the previous program" on others "$2 next/*$1"
+  expect 0 "is still running the previous version" on others "$2 next/*$1"
   expect 0 "hutong $version " on others "$running"
   on others 'systemctl is-enabled hutong; systemctl restart hutong; systemctl reload hutong'
   expect 0 "hutong $next " on others "$running"
@@ -35,5 +35,5 @@ life() {
   expect 1 "" on others pgrep -x hutong
   on others 'test -z "$(find /usr /etc/systemd -name "hutong*" ! -name hutong.service.d | tee /dev/stderr)"
     sha256sum -c configuration.sums; test -s /var/lib/hutong/data/identity.json'
-  say "${1##*.}: installed, started, upgraded and removed; keys and data stay"
+  say "${1##*.}: installed, started, upgraded and removed; keys and data are preserved"
 }

@@ -58,7 +58,7 @@ final class Bytes {
             return out;
         }
 
-        throw new IllegalArgumentException("no CBOR for " + value.getClass());
+        throw new IllegalArgumentException("unsupported type for CBOR encoding: " + value.getClass());
     }
 
     /** The head of an item: its major type and its number, length or tag. */

@@ -33,9 +33,9 @@ import java.util.Set;
  */
 final class Hutong {
     static final String USAGE = """
-        Hutong request PROVINCE AUTHORITY ID NAME   makes keys in authority.properties; prints the request to be listed
-        Hutong issue TYPE NAME=VALUE...             prints a credential, the text of a QR code, and then its handle
-        Hutong revoke NODE HANDLE                   revokes a credential; the access token is in HUTONG_TOKEN
+        Hutong request PROVINCE AUTHORITY ID NAME   generates keys in authority.properties and prints an enrolment request
+        Hutong issue TYPE NAME=VALUE...             prints a credential as the text of a QR code, followed by its handle
+        Hutong revoke NODE HANDLE                   revokes a credential, using the access token in HUTONG_TOKEN
         Hutong check NODE DIGEST                    checks the lists and heads that a node serves, starting from the digest of the national list
         """;
     static final String MEDIA_PREFIX = "application/vnd.hutong.";
@@ -193,7 +193,7 @@ final class Hutong {
     static void check(String node, String pinnedDigest) throws IOException, InterruptedException {
         Envelope list = new Envelope((Map<?, ?>) get(node + "/v1/national-list"));
         if (!list.digest().equals(pinnedDigest)) {
-            throw new IllegalStateException("national list " + list.digest() + ", want " + pinnedDigest);
+            throw new IllegalStateException("national list digest mismatch: got " + list.digest() + ", want " + pinnedDigest);
         }
 
         Map<?, ?> national = list.value();
@@ -217,12 +217,12 @@ final class Hutong {
             Map<?, ?> trustList = signedList.value();
             for (Map<?, ?> statement : List.of(head, trustList)) {
                 if (!code.equals(statement.get("province")) || !province.get("epoch").equals(statement.get("epoch"))) {
-                    throw new IllegalStateException(code + ": a statement of another province or epoch");
+                    throw new IllegalStateException(code + ": province or epoch mismatch in the head or trust list");
                 }
             }
 
             if (!signedList.digest().equals(((Map<?, ?>) head.get("trustList")).get("digest"))) {
-                throw new IllegalStateException(code + ": the head names another trust list");
+                throw new IllegalStateException(code + ": the trust list does not match the digest in the head");
             }
 
             checkNotExpired(code, trustList);
@@ -237,7 +237,7 @@ final class Hutong {
 
     static void checkNotExpired(Object what, Map<?, ?> statement) {
         if (Instant.parse((String) statement.get("nextUpdate")).isBefore(Instant.now())) {
-            throw new IllegalStateException(what + ": expired " + statement.get("nextUpdate"));
+            throw new IllegalStateException(what + ": expired at " + statement.get("nextUpdate"));
         }
     }
 
@@ -275,7 +275,7 @@ final class Hutong {
 
             if (!mediaType.equals(members.get("payloadType")) || threshold < 1 || threshold > keysById.size()
                 || validSigners.size() < threshold) {
-                throw new IllegalStateException(mediaType + ": " + validSigners.size() + " good signatures, want " + threshold);
+                throw new IllegalStateException("cannot verify %s: %d valid signatures, %d required".formatted(mediaType, validSigners.size(), threshold));
             }
         }
     }
@@ -309,7 +309,7 @@ final class Hutong {
     static byte[] decodeBase64(String text) {
         byte[] data = Base64.getDecoder().decode(text);
         if (!base64(data).equals(text)) {
-            throw new IllegalArgumentException("base64 with unused bits set");
+            throw new IllegalArgumentException("non-canonical base64 encoding");
         }
 
         return data;

@@ -16,14 +16,14 @@ final class Json {
         Json reader = new Json(text);
         Object value = reader.parseValue(0);
         if (reader.peek() != '\0') {
-            throw reader.syntaxError("text after the value");
+            throw reader.syntaxError("unexpected text after the value");
         }
 
         return value;
     }
 
     private IllegalArgumentException syntaxError(String detail) {
-        return new IllegalArgumentException("JSON, character " + offset + ": " + detail);
+        return new IllegalArgumentException("invalid JSON at character " + offset + ": " + detail);
     }
 
     /** The next character that is not white space, or zero at the end. */
@@ -43,7 +43,7 @@ final class Json {
 
     private void expect(char expected) {
         if (!consume(expected)) {
-            throw syntaxError("want " + expected);
+            throw syntaxError("expected " + expected);
         }
     }
 

@@ -24,25 +24,25 @@ def parse_cbor(data):
     def read(count):
         nonlocal offset
         offset += count
-        require(offset <= len(data), "J6: truncated")
+        require(offset <= len(data), "J6: truncated CBOR")
         return data[offset - count : offset]
 
     def parse_item(level):
         start = offset
         major, info = divmod(read(1)[0], 32)
-        require(info < 28, "J6: indefinite length")
+        require(info < 28, "J6: indefinite lengths are not allowed")
         argument = info if info < 24 else int.from_bytes(read(1 << info - 24))
         if major == 7:
             return info == 21 if info in (20, 21) else Simple(data[start:offset])
 
-        require(data[start:offset] == cbor_head(major, argument), "J6: not the shortest head")
+        require(data[start:offset] == cbor_head(major, argument), "J6: the head must use the shortest encoding")
         if major < 2:
             return -1 - argument if major else argument
 
         if major < 4:
             return read(argument) if major == 2 else read(argument).decode()
 
-        require(level <= 6, "J6: nesting")
+        require(level <= 6, "J6: nested too deeply")
         if major == 4:
             return [parse_item(level + 1) for _ in range(argument)]
 
@@ -52,7 +52,7 @@ def parse_cbor(data):
         result, previous_key = {}, b""
         for _ in range(argument):
             start, key = offset, parse_item(level + 1)
-            require(type(key) in (int, str) and data[start:offset] > previous_key, "J6: keys of a map")
+            require(type(key) in (int, str) and data[start:offset] > previous_key, "J6: invalid or unsorted map key")
             previous_key = data[start:offset]
             result[key] = parse_item(level + 1)
 
@@ -61,7 +61,7 @@ def parse_cbor(data):
     try:
         value = parse_item(1)
     except UnicodeDecodeError as error:
-        raise Refused("malformed", "J6: UTF-8") from error
+        raise Refused("malformed", "J6: invalid UTF-8") from error
 
     require(offset == len(data), "J6: trailing bytes")
     return value
@@ -71,13 +71,13 @@ def parse_der(data):
     """Splits DER into its elements, one level deep."""
     elements, offset = [], 0
     while offset < len(data):
-        require(offset + 2 <= len(data) and data[offset] & 31 != 31, "DER: tag")
+        require(offset + 2 <= len(data) and data[offset] & 31 != 31, "DER: invalid tag")
         start, size = offset + 2, data[offset + 1]
         if size > 127:
             start, size = start + size - 128, int.from_bytes(data[start : start + size - 128])
 
         element = Element(data[offset], data[start : start + size], data[offset : start + size])
-        require(start + size <= len(data) and element.raw == der(element.tag, element.content), "DER: length")
+        require(start + size <= len(data) and element.raw == der(element.tag, element.content), "DER: invalid length")
         elements.append(element)
         offset = start + size
 

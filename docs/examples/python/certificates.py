@@ -49,19 +49,19 @@ def children(element, tag=SEQUENCE):
 
 def parse_single(data):
     elements = parse_der(data)
-    require(len(elements) == 1, "C1: not one element")
+    require(len(elements) == 1, "C1: expected exactly one element")
     return elements[0]
 
 
 def _oid(element):
     arcs, arc = [], 0
     for byte in content(element, OID):
-        require(arc or byte != 0x80, "C1: object identifier")
+        require(arc or byte != 0x80, "C1: invalid object identifier")
         arc = arc << 7 | byte & 127
         if byte < 128:
             arcs, arc = arcs + [arc], 0
 
-    require(arcs and not arc, "C1: object identifier")
+    require(arcs and not arc, "C1: invalid object identifier")
     first = min(arcs[0] // 40, 2)
     return ".".join(map(str, [first, arcs[0] - 40 * first, *arcs[1:]]))
 
@@ -71,7 +71,7 @@ def _time(element):
     if element.tag == 0x17:
         value = ("20" if value < "50" else "19") + value
 
-    require(element.tag in (0x17, 0x18) and re.fullmatch(r"\d{14}Z", value), "C1: time")
+    require(element.tag in (0x17, 0x18) and re.fullmatch(r"\d{14}Z", value), "C1: invalid time")
     return int(datetime.fromisoformat(f"{value[:8]}T{value[8:]}").timestamp())
 
 
@@ -90,7 +90,7 @@ def canonical_name(name):
         attributes = []
         for attribute in children(rdn, SET):
             parts = children(attribute)
-            require(len(parts) == 2 and parts[0].tag == OID, "C2: attribute")
+            require(len(parts) == 2 and parts[0].tag == OID, "C2: invalid attribute")
             value = _as_utf8(parts[1])
             value = parts[1].raw if value is None else der(UTF8, b" ".join(value.lower().split()))
             attributes.append(der(SEQUENCE, parts[0].raw + value))
@@ -124,16 +124,16 @@ def _verifier(key):
 
 class Certificate:
     def __init__(self, data):
-        require(len(data) <= 64 << 10, "C1: size")
+        require(len(data) <= 64 << 10, "C1: certificate is too large")
         tbs, algorithm, signature = children(parse_single(data))
         fields = children(tbs)
         version = content(parse_single(fields.pop(0).content), INTEGER) if fields[0].tag == 0xA0 else b"\0"
         serial, inner_algorithm, issuer, validity, subject, key, *rest = fields
         tags = [element.tag for element in rest]
-        require(version in (b"\0", b"\1", b"\2") and content(serial, INTEGER) and inner_algorithm == algorithm, "C1: form")
+        require(version in (b"\0", b"\1", b"\2") and content(serial, INTEGER) and inner_algorithm == algorithm, "C1: invalid version, serial number or algorithm")
         require(
             tags == [tag for tag in (0x81, 0x82, 0xA3) if tag in tags] and (0xA3 not in tags or version == b"\2"),
-            "C1: form",
+            "C1: unexpected optional field",
         )
         self.der, self.signed, self.serial, self.key, self.key_id = data, tbs.raw, serial, key.raw, sm3(key.raw)
         self.signature_algorithm, self.signature = algorithm.raw, content(signature, BITS)
@@ -151,7 +151,7 @@ class Certificate:
         for extension in extensions:
             name, *critical, value = children(extension)
             name = _oid(name)
-            require(name not in values and len(critical) < 2 and len(values) < 64, "C1: extension")
+            require(name not in values and len(critical) < 2 and len(values) < 64, "C1: duplicate, malformed or too many extensions")
             values[name] = content(value, OCTETS)
             if (
                 name == NAME_CONSTRAINTS
@@ -195,7 +195,7 @@ def certificate(data):
     try:
         return Certificate(data)
     except (ValueError, IndexError) as error:
-        raise Refused("malformed", "C1: no certificate") from error
+        raise Refused("malformed", "C1: malformed certificate") from error
 
 
 def certificate_or_none(data):

@@ -80,7 +80,7 @@ def _require_consistent(condition, detail):
 
 def _check_log_state(state):
     """N2, H1."""
-    _require_consistent((state.root == EMPTY_ROOT) == (state.size == 0), "root of no leaves")
+    _require_consistent((state.root == EMPTY_ROOT) == (state.size == 0), "the log root must be the empty root exactly if the size is 0")
 
 
 def _ascending(element, member, high):
@@ -180,16 +180,16 @@ def signing_keys(entry):
 def _check_entry(entry, issued):
     """N2 for one entry."""
     withdrawn, compromised = entry.status == "withdrawn", entry.compromised
-    _require_consistent(1 <= entry.listThreshold <= len(entry.listKeys), "N2: listThreshold")
+    _require_consistent(1 <= entry.listThreshold <= len(entry.listKeys), "N2: listThreshold is out of range")
     _require_consistent(
         is_increasing(since for _, since, _ in periods(entry)) and all(p.status != "withdrawn" for p in entry.history),
-        "N2: periods",
+        "N2: periods are out of order or follow a withdrawal",
     )
-    _require_consistent(bool(entry.lastHead) == withdrawn, "N2: lastHead")
-    _require_consistent(not withdrawn or entry.since <= issued and entry.lastHead.epoch == entry.epoch, "N2: withdrawal")
-    _require_consistent(not (entry.caKey and entry.caCertificate), "N2: caKey")
-    _require_consistent(entry.logState or entry.epoch == 1, "N2: logState")
-    _require_consistent(not compromised or compromised.head.epoch <= entry.epoch, "N2: compromised")
+    _require_consistent(bool(entry.lastHead) == withdrawn, "N2: lastHead must be set exactly if the province is withdrawn")
+    _require_consistent(not withdrawn or entry.since <= issued and entry.lastHead.epoch == entry.epoch, "N2: the withdrawal has an invalid time or epoch")
+    _require_consistent(not (entry.caKey and entry.caCertificate), "N2: caKey and caCertificate cannot both be set")
+    _require_consistent(entry.logState or entry.epoch == 1, "N2: logState is missing")
+    _require_consistent(not compromised or compromised.head.epoch <= entry.epoch, "N2: compromised refers to a future epoch")
     _require_consistent(not (is_compromised(entry) and entry.status == "admitted"), "N2: admitted in a compromised epoch")
     for state in filter(None, (entry.logState, compromised and compromised.log)):
         _check_log_state(state)
@@ -211,14 +211,14 @@ def national_list(data):
         _require_consistent(all(e.since <= series.thisUpdate for e in series.entries), "N4")
 
     _require_consistent(
-        doc.nextUpdate > doc.issued and (doc.previous is None) == (doc.sequence == 1), "N2: nextUpdate or previous"
+        doc.nextUpdate > doc.issued and (doc.previous is None) == (doc.sequence == 1), "N2: invalid nextUpdate or previous"
     )
-    _require_consistent(1 <= doc.threshold <= len(doc.keys) and (doc.roots or not entries), "N2: threshold or roots")
+    _require_consistent(1 <= doc.threshold <= len(doc.keys) and (doc.roots or not entries), "N2: invalid threshold or missing roots")
     _require_consistent(
-        all(c.maxHeadAge > c.headInterval for c in (doc.policy.clocks, *(e.clocks for e in entries)) if c), "N2: clocks"
+        all(c.maxHeadAge > c.headInterval for c in (doc.policy.clocks, *(e.clocks for e in entries)) if c), "N2: maxHeadAge must exceed headInterval"
     )
-    _require_consistent(distinct([k.key for k in doc.keys] + [k for e in entries for k in signing_keys(e)]), "N2: repeated key")
-    _require_consistent(distinct(p.id for e in entries for p in e.peers), "N2: repeated peer")
+    _require_consistent(distinct([k.key for k in doc.keys] + [k for e in entries for k in signing_keys(e)]), "N2: duplicate key")
+    _require_consistent(distinct(p.id for e in entries for p in e.peers), "N2: duplicate peer")
     _check_proofs(doc.keys, "national", "")
     for entry in entries:
         _check_entry(entry, doc.issued)
@@ -281,15 +281,15 @@ TRUST_LIST = versioned(
 def _check_anchor(anchor):
     """T2 for one anchor."""
     coverage = anchor.statusCoverage
-    _require_consistent(coverage.since if coverage.kind == "log" else not (coverage.since or coverage.interval), "T2: coverage")
-    _require_consistent(is_increasing(since for _, since, _ in periods(anchor)), "T2: periods")
-    _require_consistent((anchor.compromisedSince is None) == (anchor.lastTrustedIndex is None), "T2: lastTrustedIndex")
+    _require_consistent(coverage.since if coverage.kind == "log" else not (coverage.since or coverage.interval), "T2: invalid statusCoverage")
+    _require_consistent(is_increasing(since for _, since, _ in periods(anchor)), "T2: periods are out of order")
+    _require_consistent((anchor.compromisedSince is None) == (anchor.lastTrustedIndex is None), "T2: compromisedSince and lastTrustedIndex must be set together")
     if anchor.roles[0] in ("copyMaker", "ca"):
-        _require_consistent(not anchor.statusKeys and anchor.statusSigner == "self" and coverage.kind == "none", "T2: statuses")
+        _require_consistent(not anchor.statusKeys and anchor.statusSigner == "self" and coverage.kind == "none", "T2: this role cannot publish statuses")
 
     if anchor.roles[0] == "ca":
         _require_consistent(
-            not (anchor.subjects or anchor.credentialTypes or anchor.formats or anchor.compromisedSince), "T2: role ca"
+            not (anchor.subjects or anchor.credentialTypes or anchor.formats or anchor.compromisedSince), "T2: a member is not allowed with the role ca"
         )
 
 
@@ -305,13 +305,13 @@ def trust_list(data):
             doc.intervals[anchor.authority] = min(interval, doc.intervals.get(anchor.authority, interval))
 
     _require_consistent(
-        doc.nextUpdate > doc.issued and (doc.previous is None) == (doc.version == 1), "T2: nextUpdate or previous"
+        doc.nextUpdate > doc.issued and (doc.previous is None) == (doc.version == 1), "T2: invalid nextUpdate or previous"
     )
-    _require_consistent(distinct([doc.encryptionKey, *(k.key for k in doc.status_keys)]), "T2: repeated key")
-    _require_consistent(doc.subjectKeyDigest or not doc.earlierSubjectKeys, "T2: earlierSubjectKeys")
-    _require_consistent(all(k.until is None or k.start < k.until for k in doc.status_keys), "T2: span")
-    require(distinct(doc.subject_keys), "T1: repeated subject key")
-    require(len(doc.intervals) <= 2048 and len({url for a in doc.anchors for url in a.crls or ()}) <= 4096, "T1: totals")
+    _require_consistent(distinct([doc.encryptionKey, *(k.key for k in doc.status_keys)]), "T2: duplicate key")
+    _require_consistent(doc.subjectKeyDigest or not doc.earlierSubjectKeys, "T2: earlierSubjectKeys requires subjectKeyDigest")
+    _require_consistent(all(k.until is None or k.start < k.until for k in doc.status_keys), "T2: a status key has an empty span")
+    require(distinct(doc.subject_keys), "T1: duplicate subject key")
+    require(len(doc.intervals) <= 2048 and len({url for a in doc.anchors for url in a.crls or ()}) <= 4096, "T1: too many heartbeat intervals or CRLs")
     return doc
 
 
@@ -333,13 +333,13 @@ HEAD = versioned(
 def _leb128(data):
     value = shift = 0
     for byte in data:
-        require((byte or not shift) and shift < 64, "H1: LEB128")
+        require((byte or not shift) and shift < 64, "H1: invalid LEB128")
         value, shift = value | (byte & 127) << shift, shift + 7
         if byte < 128:
             yield value
             value = shift = 0
 
-    require(not shift, "H1: LEB128")
+    require(not shift, "H1: truncated LEB128")
 
 
 def head(data):
@@ -348,10 +348,10 @@ def head(data):
     doc.beats, numbers = [], _leb128(doc.heartbeats or b"")
     for age in numbers:
         times = [doc.issued - n for n in (*islice(numbers, 1), age - 1)] if age else None
-        require(times is None or len(times) == 2 and min(times) > 0, "H1: heartbeats")
+        require(times is None or len(times) == 2 and min(times) > 0, "H1: invalid heartbeats")
         doc.beats.append(times)
 
-    require(len(doc.beats) <= 2048, "H1: heartbeats")
+    require(len(doc.beats) <= 2048, "H1: too many heartbeats")
     _check_log_state(doc.log)
     return doc
 

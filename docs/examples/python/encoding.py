@@ -47,14 +47,14 @@ def parse_json(data):
     """
 
     def members(pairs):
-        require(distinct(name for name, _ in pairs), "J2: repeated member")
+        require(distinct(name for name, _ in pairs), "J2: duplicate member")
         return dict(pairs)
 
     def walk(value, level):
         if isinstance(value, str):
             value.encode()  # fails on half of a surrogate pair
         elif isinstance(value, (list, dict)):
-            require(level <= 32, "J1: nesting")
+            require(level <= 32, "J1: nested too deeply")
             for inner in [*value, *value.values()] if isinstance(value, dict) else value:
                 walk(inner, level + 1)
 
@@ -62,12 +62,12 @@ def parse_json(data):
         value = json.loads(
             data.decode(),
             object_pairs_hook=members,
-            parse_constant=lambda _: require(False, "J1: no JSON"),
+            parse_constant=lambda _: require(False, "J1: invalid JSON"),
             parse_int=lambda digits: int(digits) if digits.isdigit() else float(digits),
         )
         walk(value, 1)
     except (ValueError, RecursionError) as error:
-        raise Refused("malformed", "J1: no JSON") from error
+        raise Refused("malformed", "J1: invalid JSON") from error
 
     return value
 
@@ -105,7 +105,7 @@ def array(element, low=0, high=MAX_NUMBER):
 
 def unique(element, low=0, high=MAX_NUMBER, by=lambda value: value):
     """N1, T1: an array in which nothing occurs twice."""
-    return constrained(array(element, low, high), lambda values: distinct(map(by, values)), "no repetition")
+    return constrained(array(element, low, high), lambda values: distinct(map(by, values)), "no duplicates")
 
 
 def row(*elements):
@@ -122,7 +122,7 @@ def record(table):
     labels = {label for label, _, _ in fields}
 
     def check_record(value):
-        require(type(value) is dict and value.keys() <= labels, "J2: no object, or an unknown member")
+        require(type(value) is dict and value.keys() <= labels, "J2: expected an object without unknown members")
         result = {}
         for label, name, check in fields:
             require(label in value or name.endswith("?"), f"J2: {name} is missing")
@@ -163,9 +163,9 @@ def binary(low=0, high=MAX_NUMBER):
         try:
             data = base64.b64decode(string(value), validate=True)
         except ValueError as error:
-            raise Refused("malformed", "J3: base64") from error
+            raise Refused("malformed", "J3: invalid base64") from error
 
-        require(base64.b64encode(data).decode() == value, "J3: base64")
+        require(base64.b64encode(data).decode() == value, "J3: non-canonical base64")
         return bstr(low, high)(data)
 
     return check
@@ -176,7 +176,7 @@ def any_time(value):
     try:
         return int(datetime.fromisoformat(matching(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ")(value)).timestamp())
     except ValueError as error:
-        raise Refused("malformed", "J3: time") from error
+        raise Refused("malformed", "J3: invalid time") from error
 
 
 def digest(value):

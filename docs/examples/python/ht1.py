@@ -52,12 +52,12 @@ CLAIMS = record(
 
 def _base45(text):
     """RFC 9285."""
-    require(len(text) % 3 != 1 and all(c in BASE45 for c in text), "base45", "scan-incomplete")
+    require(len(text) % 3 != 1 and all(c in BASE45 for c in text), "invalid base45", "scan-incomplete")
     data = bytearray()
     for offset in range(0, len(text), 3):
         group = text[offset : offset + 3]
         value = sum(BASE45.index(c) * 45**i for i, c in enumerate(group))
-        require(value < 256 ** (len(group) - 1), "base45", "scan-incomplete")
+        require(value < 256 ** (len(group) - 1), "invalid base45", "scan-incomplete")
         data += value.to_bytes(len(group) - 1)
 
     return bytes(data)
@@ -69,11 +69,11 @@ def _inflate(data):
     try:
         result = stream.decompress(data, 16384 + 1)
     except zlib.error as error:
-        raise Refused("scan-incomplete", "zlib") from error
+        raise Refused("scan-incomplete", "invalid zlib stream") from error
 
-    require(len(result) <= 16384, "decompressed data", "too-large")
-    require(stream.eof and not stream.unused_data, "zlib: not exactly one stream", "scan-incomplete")
-    require(data[2] & 7 != 1 or data[2] == 1, "zlib: padding of a single stored block", "scan-incomplete")
+    require(len(result) <= 16384, "the decompressed data is too large", "too-large")
+    require(stream.eof and not stream.unused_data, "zlib: expected exactly one stream", "scan-incomplete")
+    require(data[2] & 7 != 1 or data[2] == 1, "zlib: invalid padding in a single stored block", "scan-incomplete")
     return result
 
 
@@ -101,8 +101,8 @@ def _parse_claims(message):
     signed = Sign1(message, "application/vnd.hutong.qr+cwt", {(4, "kid"): bstr(8, 8), (33, "x5chain?"): _x5chain})
     c = CLAIMS(parse_cbor(signed.payload))
     _, presentation, c.anchor, c.type, c.authority, c.handle, face = c.own
-    require(c.exp is None or c.exp > max(c.issued, c.nbf or 0), "exp")
-    require(not presentation or c.exp and c.exp - c.issued <= 86400, "exp of a presentation")
+    require(c.exp is None or c.exp > max(c.issued, c.nbf or 0), "exp must be later than the issue time and nbf")
+    require(not presentation or c.exp and c.exp - c.issued <= 86400, "a presentation must expire within 24 hours")
 
     def values_of(names):
         return {
@@ -112,7 +112,7 @@ def _parse_claims(message):
             and not PLACEHOLDER.fullmatch(value.strip())
         }
 
-    require(len(values_of(IDENTIFIER)) < 2, "two identifiers")
+    require(len(values_of(IDENTIFIER)) < 2, "more than one identifier")
     c.format, c.signed, c.kid, c.embedded_certs = "HT1", signed, signed.header.kid, signed.header.x5chain or []
     c.identifier = min(values_of(IDENTIFIER), default=None)
     c.presentation_end, exp = (c.exp, None) if presentation else (None, c.exp)
@@ -125,8 +125,8 @@ def _parse_claims(message):
 
 def read(text):
     """The claims of a code, given as bytes."""
-    require(len(text) <= 8192, "text", "too-large")
-    require(text.startswith(b"HT1:"), "prefix", "not-a-credential")
+    require(len(text) <= 8192, "the text is too long", "too-large")
+    require(text.startswith(b"HT1:"), "missing HT1: prefix", "not-a-credential")
     message = _inflate(_base45(text[4:]))
     try:
         return _parse_claims(message)

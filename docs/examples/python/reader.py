@@ -87,21 +87,21 @@ def _check_succession(old, new):
         require(condition, f"N9: {detail}", "wrong-succession")
 
     require_succession(new, "a province is missing")
-    require(new.epoch >= old.epoch, "N8: epoch", "rollback")
+    require(new.epoch >= old.epoch, "N8: the epoch decreased", "rollback")
     require_succession(
         periods(new)[: len(periods(old))] == periods(old) and old.lastHead in (None, new.lastHead),
-        "periods or lastHead",
+        "earlier periods or lastHead changed",
     )
-    require_succession(new.epoch > old.epoch or new.logState == old.logState, "logState")
+    require_succession(new.epoch > old.epoch or new.logState == old.logState, "logState changed within an epoch")
     if new.compromised != old.compromised:
-        require_succession(new.epoch == old.epoch and is_compromised(new), "compromised")
-        require_succession(not is_compromised(old) or new.compromised.head.sequence < old.compromised.head.sequence, "compromised")
+        require_succession(new.epoch == old.epoch and is_compromised(new), "compromised must refer to the current epoch")
+        require_succession(not is_compromised(old) or new.compromised.head.sequence < old.compromised.head.sequence, "compromised can only move to an earlier head")
 
     if is_compromised(old) and new.epoch > old.epoch:
         former = {proved.key for proved in old.listKeys + old.headKeys}
         require_succession(
             new.logState == old.compromised.log and former.isdisjoint(signing_keys(new)),
-            "the epoch after a compromised one",
+            "the epoch after a compromise must use new keys and start from the pinned log",
         )
 
 
@@ -142,8 +142,8 @@ def _extended_log(stored, new, head, accepted):
     """L1, H8."""
     new = [statuslog.Leaf(data) for data in new]
     tail = stored[-1:] + new
-    require(is_increasing(leaf.position for leaf in tail), "L1: positions")
-    require(all(a.recorded <= b.recorded for a, b in zip(tail, tail[1:])), "L1: recorded falls", "rollback")
+    require(is_increasing(leaf.position for leaf in tail), "L1: positions must increase")
+    require(all(a.recorded <= b.recorded for a, b in zip(tail, tail[1:])), "L1: recorded must not decrease", "rollback")
     require(
         not accepted or all(leaf.recorded >= accepted.issued for leaf in new),
         "L1: recorded before the accepted head",
@@ -283,7 +283,7 @@ class Reader:
             for head, side in (a, fork.a), (b, fork.b):
                 statuslog.LEAF(parse_cbor(side.leaf))
                 root = statuslog.root_by_path(side.leaf, fork.index, head.log.size, side.path)
-                require(root, "E3: index or length of a path")
+                require(root, "E3: invalid index or path length")
                 require(root == head.log.root, "E3", "root-mismatch")
         else:
             require(heads_contradict(a, b), "E3: no contradiction")

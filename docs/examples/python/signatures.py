@@ -42,7 +42,7 @@ class Sign1:
 
     def __init__(self, data, media_type, headers):
         tagged = parse_cbor(data)
-        require(type(tagged) is Tag and tagged.number == 18, "no COSE_Sign1")
+        require(type(tagged) is Tag and tagged.number == 18, "expected a COSE_Sign1 message")
         protected, _, self.payload, self.signature = row(bstr(), one_of({}), bstr(), bstr(64, 64))(tagged.value)
         self.header = record({(1, "alg"): one_of(-70001), (16, "typ"): one_of(media_type), **headers})(
             parse_cbor(protected)

@@ -55,18 +55,18 @@ final class EndpointPool {
             boolean mirror = part.trim().startsWith(MIRROR_PREFIX);
             String baseUrl = part.trim().substring(mirror ? MIRROR_PREFIX.length() : 0).replaceAll("/+$", "");
             if (!baseUrl.matches("https?://[^?#\\s]+")) {
-                throw new IllegalArgumentException("want an address such as https://host:port");
+                throw new IllegalArgumentException("invalid address: expected the form https://host:port");
             }
 
             endpoints.computeIfAbsent(baseUrl, b -> new Endpoint(b, true)).untrusted |= mirror;
         }
 
         if (endpoints.values().stream().map(Endpoint::scheme).distinct().count() > 1) {
-            throw new IllegalArgumentException("want https in all addresses or in none");
+            throw new IllegalArgumentException("mixed URL schemes: either all addresses or none must use https");
         }
 
         if (region != null && !region.matches("\\d{6}")) {
-            throw new IllegalArgumentException("region: want six digits such as 330100");
+            throw new IllegalArgumentException("invalid region: must be a six-digit code such as 330100");
         }
 
         this.region = region;
@@ -99,14 +99,14 @@ final class EndpointPool {
                 boolean listPending = !search.onlyFresh && !allowlist.isEmpty() && listExpiresAt < now
                     && endpoints.values().stream().anyMatch(x -> x.probeStartedAt >= 0);
                 if (!listPending) {
-                    throw new IOException("this call needs a node, and found only mirrors");
+                    throw new IOException("no node is available: this call cannot be sent to a mirror");
                 }
             } else if (search.hasResponse && endpoint.health == Health.DOWN && now - enteredAt > 2L * probeTimeout) {
                 break;
             } else if (endpoint.probeStartedAt < 0 && isUsable(search, endpoint)) {
                 return endpoint;
             } else if (endpoint.probeStartedAt < 0 && endpoint.checkedAt > search.startedAt) {
-                throw new IOException("no address can take the call: " + endpoint.baseUrl + ": " + endpoint.error, endpoint.error);
+                throw new IOException("no endpoint is available: " + endpoint.baseUrl + ": " + endpoint.error, endpoint.error);
             } else if (endpoint.probeStartedAt < 0) { // nothing works, so look again at what failed earlier
                 endpoints.values().stream().filter(x -> isCandidate(search, x) && x.checkedAt <= search.startedAt).forEach(this::startProbe);
             }
@@ -114,7 +114,7 @@ final class EndpointPool {
             wait(probeTimeout / 2 + 1);
         }
 
-        throw new IOException("no address has responded in time");
+        throw new IOException("timed out waiting for an endpoint to respond");
     }
 
     private boolean isCandidate(Search search, Endpoint endpoint) {

@@ -57,7 +57,7 @@ final class Exchange implements Callable<Json> {
         connection.connect();
         if (!tryMarkSent()) {
             connection.disconnect();
-            throw new IOException("the request was abandoned");
+            throw new IOException("the request was cancelled");
         }
 
         long start = System.nanoTime();
@@ -150,7 +150,7 @@ final class Exchange implements Callable<Json> {
         for (int n = in.read(buffer); n >= 0; n = in.read(buffer)) {
             out.write(buffer, 0, n);
             if (out.size() > limit) {
-                throw new IOException("the response has more than " + limit + " bytes");
+                throw new IOException("the response is too large: the limit is " + limit + " bytes");
             }
         }
 

@@ -86,7 +86,7 @@ public final class HutongClient implements AutoCloseable {
     public Verdict verify(byte[] credential, Map<String, String> parameters) throws IOException {
         if (credential.length > MAX_FILE_BYTES) {
             throw new ProblemException(
-                413, new Json(Json.map("code", "too-large", "detail", "at most " + MAX_FILE_BYTES + " bytes")), 0);
+                413, new Json(Json.map("code", "too-large", "detail", "the file exceeds " + MAX_FILE_BYTES + " bytes")), 0);
         }
 
         Request request =
@@ -121,7 +121,7 @@ public final class HutongClient implements AutoCloseable {
      */
     public Json push(String authority, String idempotencyKey, List<StatusEvent> events) throws IOException {
         if (!idempotencyKey.matches("[!-~]{1,64}")) {
-            throw new IllegalArgumentException("key: want 1 to 64 visible ASCII characters");
+            throw new IllegalArgumentException("invalid idempotency key: must be 1 to 64 visible ASCII characters");
         }
 
         List<Object> encoded = events.stream().map(StatusEvent::json).collect(Collectors.toList());
