@@ -9,7 +9,7 @@ linters:
     - staticcheck
     - unused
     - ineffassign
-    - nolintlint # an exception names its linter and its reason
+    - nolintlint # each exception must specify a linter and a reason
     - lll # the lines that golines cannot shorten
     - wsl_v5 # blank lines
   settings:
@@ -29,7 +29,7 @@ linters:
       # A long string stays in one piece, so that a search for a message finds it.
       - linters: [lll]
         source: '^([^"`]|"([^"\\]|\\.)*"|`[^`]*`)*("([^"\\]|\\.){50,}"|`[^`]{50,})'
-      # The further lines of a raw string: gofmt starts code with a tab, a keyword or a closing bracket.
+      # Continuation lines of a raw string: gofmt starts code with a tab, a keyword or a closing bracket.
       - linters: [lll]
         source: '^([^\t/})cftv]|c[^o]|co[^n]|f[^u]|t[^y]|v[^a])'
       # Comments that cannot be reflowed: preformatted text and the output of examples.

@@ -1,62 +1,67 @@
-# Every setting of one node. `hutong province pack` writes this file into the node's bundle, and needs only the settings without a
-# default. To change one, put it under `nodes:` in the key directory's settings.yaml. `hutong node run --check` checks the result.
+# This example shows all settings of a single node. `hutong province pack` writes this file into the
+# node's bundle. Only settings without a default are required. To change a setting, add it under
+# `nodes:` in the key directory's settings.yaml. Use `hutong node run --check` to validate the
+# result.
 #
-# Keys and certificates lie beside this file under fixed names; the highest number is the newest key:
+# Keys and certificates are stored next to this file under the following names. The key with the
+# highest number N is the newest.
 #   national.json, settings.json             the pinned national list, and the province's signed settings
 #   head-N.pem, secret-N.pem, peer.pem       required
-#   subject-N.pem, encryption-N.pem, operator-N.pem, storage-N.pem (encrypts the data), audit-N.pem (switches the audit log on)
+#   subject-N.pem, encryption-N.pem, operator-N.pem, storage-N.pem (encrypts the data), audit-N.pem (enables the audit log)
 #   cluster.pem, cluster-key.pem, cluster-ca.pem     mutual TLS; required unless all members are on loopback
-#   https.pem, https-key.pem                 switch HTTPS on; may be replaced by a licensed CA's certificate and its plain key
+#   https.pem, https-key.pem                 enable HTTPS; may be replaced by a licensed CA's certificate and its unencrypted key
 #   tlcp-NAME.pem, tlcp-NAME-sign-key.pem, tlcp-NAME-encrypt-key.pem    for cluster, federation and api; console and stores may have their own
-#   tlcp-ca.pem                              the CAs of the other side; tlcp-NAME-ca.pem replaces it for one connection
+#   tlcp-ca.pem                              the CAs trusted for peers; tlcp-NAME-ca.pem replaces it for one connection
 #   store-NAME.token, store-NAME-key.pem, store-NAME-ca.pem, oidc.secret, oidc-ca.pem
 province: "310000"
 node: shanghai-1                     # one of cluster.members[].id
-# dataDir: /srv/disk/data            # default: /var/lib/hutong/data for /etc/hutong/node.yaml, else data beside this file.
+# dataDir: /srv/disk/data            # default: /var/lib/hutong/data for /etc/hutong/node.yaml, otherwise data next to this file.
                                      # Its parent must be writable, and it must be neither a mount point nor a link.
 
 cluster:
-  id: "5f1c0a7e5f1c0a7e5f1c0a7e5f1c0a7e5f1c0a7e5f1c0a7e5f1c0a7e5f1c0a7e" # random, made once for the cluster
-  members:                           # those without `joined: true` found the cluster; afterwards the registry decides membership
+  id: "5f1c0a7e5f1c0a7e5f1c0a7e5f1c0a7e5f1c0a7e5f1c0a7e5f1c0a7e5f1c0a7e" # generated randomly, once per cluster
+  # Members without `joined: true` bootstrap the cluster. After that, membership is managed in the
+  # registry.
+  members:
     - {id: shanghai-1, address: "10.31.0.1:7100"}
     - {id: shanghai-2, address: "10.31.0.2:7100"}
     - {id: shanghai-3, address: "10.31.0.3:7100"}
-  # listen: 192.168.0.1:7100         # behind a gateway or in a container; the other listeners follow its host
+  # listen: 192.168.0.1:7100         # set this behind a gateway or in a container; the other listeners use the same host
 
 federation:
   listen: 10.31.0.1:7200             # for other provinces; default: the cluster's port + 100
-  # via: {"10.33.0.1:7200": "10.31.0.9:9331"}   # listed address: the port of the local gateway that forwards to it
-  # directory: /gate/in              # also follow these files, from a gate or a memory stick: docs/operate/mirrors.md
+  # via: {"10.33.0.1:7200": "10.31.0.9:9331"}   # maps a listed address to the local gateway port that forwards to it
+  # directory: /gate/in              # also import files from a gate or a USB drive; see docs/operate/mirrors.md
 
 api:
   listen: 10.31.0.1:8100             # default: the cluster's port + 1000
   # drain: 5s                        # behind a load balancer: fail /readyz for this long before stopping (docs/operate/nodes.md)
-  # url: https://n1.hutong.example   # in the address list; default: the host of the cluster address, with this port
-  # region: "310100"                 # where the node stands; default: the province (docs/integrate/http.md)
+  # url: https://n1.hutong.example   # published in the address list; default: the host of the cluster address, with this port
+  # region: "310100"                 # the node's location; default: the province (docs/integrate/http.md)
   # monitor: 127.0.0.1:8102          # plain HTTP for probes and Prometheus; loopback only
 
 # tlcp:                              # docs/operate/assessment.md
-#   connections: [cluster, federation, api]   # these speak only TLCP
+#   connections: [cluster, federation, api]   # these connections use only TLCP
 #   console: 10.31.0.1:8200          # a second listener, for browsers
 #   requireClientCertificate: [api, console]  # api implies console
-#   oneClientCertificate: [stores]   # for peers that read the standard like GmSSL
+#   oneClientCertificate: [stores]   # for peers that interpret the standard as GmSSL does
 #   signMessages: [stores]
 
 # disk:
 #   cacheMiB: 192                    # read cache; may use twice as much memory. Default: about a sixth of the machine's or container's memory.
 
 # verify:
-#   tablesOff: true                  # only the library verifies SM2 signatures, more slowly: docs/reference/settings.md
+#   tablesOff: true                  # use only the slower SM2 library to verify signatures; see docs/reference/settings.md
 
 # records:
-#   maxMiB: 32768                    # default: a quarter of the disk; beyond it the largest province loses its oldest records
+#   maxMiB: 32768                    # default: a quarter of the disk; when full, the largest province's oldest records are deleted
 
 # audit:                             # docs/operate/assessment.md
 #   dir: data-audit                  # default: dataDir with -audit appended
-#   checkpoint: data-audit.checkpoint   # witnesses the end of the log; best on another volume
+#   checkpoint: data-audit.checkpoint   # used to detect truncation of the log; preferably on a separate volume
 
-# keys:                              # default: HUTONG_PASSPHRASE or HUTONG_KEY_SERVER, else these two paths where they exist
-#   passphraseFile: /run/hutong/passphrase   # mode 0600, never beside the keys
+# keys:                              # default: HUTONG_PASSPHRASE or HUTONG_KEY_SERVER, otherwise these two paths if they exist
+#   passphraseFile: /run/hutong/passphrase   # must have mode 0600; never store it next to the keys
 #   server: /run/hutong-keys/socket  # docs/operate/assessment.md
 
 log:
@@ -64,6 +69,6 @@ log:
 
 # settingsKey: MFkwEwYH...           # the public key that signs the province's settings (settings.yaml)
 
-# Keep this required setting last: a truncated file is then rejected.
-# SM3 of the payload of the national list to start from.
+# The SM3 digest of the payload of the initial national list. Keep this required setting last, so
+# that a truncated file is rejected.
 nationalPin: "0000000000000000000000000000000000000000000000000000000000000000"

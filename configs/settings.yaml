@@ -1,10 +1,13 @@
-# Every setting that is equal on all nodes of a province. It belongs in settings.yaml in the key directory, and `hutong province publish`
-# puts it in force. Nothing here is secret: tokens and keys are files in the nodes' directories (node.yaml lists their names).
+# This example shows all settings that the nodes of a province share. Put them in settings.yaml in
+# the key directory, and run `hutong province publish` to apply them. The file contains no secrets:
+# tokens and keys are separate files in each node's directory, as listed in node.yaml.
 api:
   allow: [127.0.0.0/8, 10.31.0.0/16] # allowed clients; default: loopback and the nodes' own addresses
-  rate: {perSecond: 200, burst: 400} # by client address, IPv6 by /56; default: no limit
-  followers: [10.31.8.0/24]          # may read the files for mirrors without a token; default: loopback and private ranges; []: nobody
-  trustedProxies: [10.31.0.250/32]   # front ends that set X-Forwarded-For and X-Forwarded-Proto
+  rate: {perSecond: 200, burst: 400} # per client address (per /56 for IPv6); default: no limit
+  # Clients that may download the files for mirrors without a token. The default is loopback and
+  # private ranges, and an empty list allows nobody.
+  followers: [10.31.8.0/24]
+  trustedProxies: [10.31.0.250/32]   # reverse proxies that set X-Forwarded-For and X-Forwarded-Proto
   machineTokensOnly: true            # people must sign in with SM2 certificates: docs/operate/assessment.md
   sharing: {publicURL: "https://hutong.example"} # serve GB/T 36906 and CertShare: docs/integrate/sharing.md
   oidc:                              # single sign-on: docs/operate/routine.md
@@ -14,25 +17,25 @@ api:
     roles: [{group: platform, role: operator}]
 
 cluster:
-  autopilot: {off: true}             # new nodes get their vote only from `hutong cluster role`
+  autopilot: {off: true}             # new nodes become voters only through `hutong cluster role`
 
 federation:
   allow: [10.0.0.0/8]                # ranges for inbound and outbound connections; default: all
 
-records:                             # records of use: docs/integrate/services.md
-  off: false                         # true keeps none
-  keep: 4320h                        # of verdicts: 180 days
-  keepQueries: 26304h              # of queries, with the fields and copies given out: three years
-  postgres: postgres://hutong@db.example/records?sslmode=verify-full&passfile=/etc/hutong/pgpass   # without a password
+records:                             # usage records: docs/integrate/services.md
+  off: false                         # true disables usage records
+  keep: 4320h                        # retention period for verdicts: 180 days
+  keepQueries: 26304h                # retention period for queries, including the fields and copies released: three years
+  postgres: postgres://hutong@db.example/records?sslmode=verify-full&passfile=/etc/hutong/pgpass   # must not contain a password
 
-services:                            # answers about this province's credentials: docs/integrate/services.md
+services:                            # queries about this province's credentials: docs/integrate/services.md
   identityType: 11990000000000001G001   # the credential type that identity checks use
-  openTypes: [11100000000019713D001]    # any requester may ask their status and compare them by identifier; default: none
+  openTypes: [11100000000019713D001]    # types open to all requesters for status queries and comparisons by identifier; default: none
   missesPerPerson: 10                # failed comparisons per hour and requesting province
   missesPerRequester: 300
-  offices:                           # names of own requesters on their copies; default: the name in the trust list
+  offices:                           # the names printed on copies for local requesters; default: the name in the trust list
     11310000002420164J: 示例区政务服务中心
-  rights:                            # allowed without the holder's code
+  rights:                            # operations that are allowed without the holder's code
     - province: "310000"
       authority: 11310000002420164J      # or "*" for all requesters of that province
       operations: [search, info, copy]   # also status, compare, identity
@@ -40,27 +43,31 @@ services:                            # answers about this province's credentials
       law: 个人信息保护法第三十四条
   codes:                             # what the province's own codes release (docs/integrate/services.md); default: the status and a masked name
     - pattern: app
-      types: [11990000000000001G001]     # closed types that the code opens
-      fields: [certificateHolderName]    # in full; holderPhoto releases the holder's photo
-      holderCode: [info, copy]       # showing a live code is consent to one of these
-      matchOnly: false               # true: not even the masked name
+      types: [11990000000000001G001]     # restricted types that the code gives access to
+      fields: [certificateHolderName]    # released unmasked; holderPhoto releases the holder's photo
+      holderCode: [info, copy]       # by showing a live code, the holder consents to one of these operations
+      matchOnly: false               # true withholds even the masked name
 
-stores:                              # docs/operate/stores.md. A licence belongs to the first that fits. Each needs store-NAME.token.
+# A licence is routed to the first store that matches it. Each store requires a store-NAME.token
+# file. See docs/operate/stores.md.
+stores:
   - {name: housing, types: ["11100000MB03271699001"], dialect: gbt36906, address: "https://titles.example/license/national", tlcp: true}
   - {name: library, patterns: [app-code], localNumbers: true, allIdentifiers: true, maxCalls: 512, dialect: adapter, address: "https://adapter.example"}
 
 objections:                          # docs/integrate/services.md
   acceptDays: 2                      # working days to accept or refuse
   decideDays: 5                      # working days from acceptance to the decision
-  checkingDays: 10                   # the same for a hard case
+  checkingDays: 10                   # replaces decideDays for a complex case
   holidays: ["2026-01-01", "2026-01-02"]   # from the State Council's yearly notice
   workdays: ["2026-01-04"]           # Saturdays and Sundays that are working days (调休)
-  keepDays: 180                      # after the last step
+  keepDays: 180                      # retention period, counted from an objection's last step
   quota: 10000                       # stored objections per filing province; one filer may use half
 
-crls:                                # that the trust list names, fetched from public and private addresses: docs/operate/enrol.md
-  interval: 1m                       # between two fetches of an address; 1s to 24h
-  allow: [100.64.0.0/10]             # further ranges
+# The CRLs in the trust list are fetched from public and private addresses. See
+# docs/operate/enrol.md.
+crls:
+  interval: 1m                       # how often each CRL is fetched; 1s to 24h
+  allow: [100.64.0.0/10]             # additional address ranges to fetch from
 
 audit:                               # docs/operate/assessment.md
   # readers: [MFkwEwYH...]           # SM2 public keys that can decrypt the entries; default: the key directory's auditor key

@@ -1,4 +1,5 @@
-# A cluster of one node, to try things out. It tolerates no failure: use three nodes for a province.
+# A single-node cluster for trying out Hutong. It cannot tolerate any failure, so use three nodes in
+# production.
 province: "330000"
 node: zhejiang-1
 cluster:

@@ -54,7 +54,7 @@ def running(line, **options):
             process.terminate()
 
 
-def against_the_demo(demo):
+def test_against_demo(demo):
     steps, nodes = {}, []
     for line in map(json.loads, demo.stdout):
         steps[line["step"]] = line
@@ -91,7 +91,7 @@ def free_base_port():
     raise OSError("no free ports")
 
 
-def with_an_own_key():
+def test_batch_signer():
     """Starts another province, because the demo does not reveal its authorities' keys."""
     authority, base = "11310000002420084Y", free_base_port()
     node = f"http://127.0.0.1:{base + 1001}"
@@ -145,6 +145,6 @@ with tempfile.TemporaryDirectory() as work:
     )
     java("NearestTest")
     java("UploadTest")
-    with_an_own_key()
+    test_batch_signer()
     with running("demo --serve --json") as process:
-        against_the_demo(process)
+        test_against_demo(process)

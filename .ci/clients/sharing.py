@@ -1,4 +1,4 @@
-"""The golden exchanges of GB/T 36906 and CertShare, and a Python client that plays them."""
+"""The golden exchanges of GB/T 36906 and CertShare, and a Python client that replays them."""
 
 import base64
 import json

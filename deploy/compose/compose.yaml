@@ -1,13 +1,15 @@
-# A federation of three provinces with three nodes each and a mirror, on one machine, to try things out: deploy/compose/up.sh makes
-# and installs the bundles, sets the variables below and starts it. In production each node has its own machine.
+# A trial federation on one machine: three provinces with three nodes each, and one mirror.
+# deploy/compose/up.sh creates and installs the bundles, sets the variables below and starts the
+# containers. In production, each node has its own machine.
 #
-# The nodes of a province share an isolated network for cluster traffic. In the network "between" the provinces exchange heads and
-# lists, and this machine reaches HTTPS on port 8100. No port is published.
+# The nodes of a province share an isolated network for cluster traffic. Provinces exchange heads
+# and lists over the network named "between", on which the host can also reach HTTPS on port 8100.
+# No ports are published.
 #
 #   HUTONG_IMAGE   the image, built from deploy/Dockerfile
 #   HUTONG_FOLDER  has a directory for each container, from `hutong province pack --container` and `hutong node install --dir --owner`
 #   HUTONG_SECRETS a directory in memory, with the passphrases of the bundles
-#   HUTONG_NET     first two bytes of the networks' addresses; the bundles name the same
+#   HUTONG_NET     first two bytes of the networks' addresses; the bundles must use the same prefix
 #   HUTONG_USER    numeric user and group that own the files in HUTONG_FOLDER
 
 x-node: &node
@@ -20,7 +22,7 @@ x-node: &node
   restart: on-failure
   stop_grace_period: 45s
   logging: {driver: json-file, options: {max-size: 10m, max-file: "3"}}
-  healthcheck: # at api.monitor, which is plain HTTP on the container's loopback, whatever the API speaks
+  healthcheck: # uses api.monitor, which always serves plain HTTP on the container's loopback interface
     test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8102"]
     interval: 10s
     timeout: 8s
@@ -76,7 +78,7 @@ services:
     secrets: [{source: guangdong, target: /run/hutong/passphrase}]
     networks: {guangdong: {ipv4_address: "${HUTONG_NET}.44.13"}, between: {ipv4_address: "${HUTONG_NET}.0.33"}}
 
-  mirror: # of 浙江; see docs/operate/mirrors.md
+  mirror: # a mirror of 浙江; see docs/operate/mirrors.md
     <<: *node
     volumes: ["${HUTONG_FOLDER}/mirror:/etc/hutong:ro", "mirror:/var/lib/hutong"]
     secrets: [{source: mirror, target: /run/hutong/passphrase}]

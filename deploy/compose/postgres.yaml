@@ -1,4 +1,5 @@
-# Gives 上海 a PostgreSQL for its records of use (docs/operate/routine.md). After `up.sh DIR`, in this directory:
+# Adds a PostgreSQL database for the usage records of 上海 (docs/operate/routine.md). After
+# `up.sh DIR`, run these commands in this directory:
 #
 #   set -a; . DIR/compose.env; HUTONG_POSTGRES_PASSWORD=$(od -An -N16 -tx4 /dev/urandom | tr -d ' '); set +a
 #   echo 'records: {postgres: "postgres://hutong@postgres/records"}' >>DIR/shanghai/settings.yaml

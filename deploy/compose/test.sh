@@ -3,7 +3,8 @@
 # once revoked. Verdicts and new revocations must still work after a leader's container is stopped.
 # The test takes at most four minutes and always cleans up. Without a Docker engine it prints a note and exits with 0.
 #
-# HUTONG_BINARY names a static Linux binary; else it is built, which does not count in the four minutes.
+# Set HUTONG_BINARY to the path of a static Linux binary. Otherwise, the script builds one before
+# the four minutes start.
 set -euo pipefail
 umask 077
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -20,7 +21,7 @@ fi
 
 work=$(mktemp -d "${TMPDIR:-/tmp}/hutong-compose-XXXXXX")
 dir=$work/federation
-export HUTONG_STOP_SECONDS=5 # nobody waits for an orderly stop at the end
+export HUTONG_STOP_SECONDS=5 # the final cleanup does not need a graceful shutdown
 
 cleanup() {
   local code=$?
@@ -36,7 +37,7 @@ cleanup() {
     if [ -n "$left" ] || [ "$code" -ne 0 ]; then
       cat "$work/down.log"
     fi
-    if [ -n "$left" ]; then # such as a container that the engine was about to make when the time was up
+    if [ -n "$left" ]; then # for example, a container that was being created when the test timed out
       say "removing leftover resources: $left"
       docker ps -aq --filter "$mine" | xargs -r docker rm -f -v >/dev/null
       docker volume ls -q --filter "$mine" | xargs -r docker volume rm >/dev/null
@@ -67,7 +68,7 @@ logs() {
   done
 }
 
-# containers prints the containers of this federation alone; container prints that of one node.
+# containers prints the IDs of this federation's containers, and container prints that of one node.
 containers() { docker ps "$@" -q --no-trunc --filter "label=com.docker.compose.project=$(project)"; }
 container() { containers -a --filter "label=com.docker.compose.service=$1"; }
 project() { sed -n 's/^HUTONG_PROJECT=//p' "$dir/compose.env"; }
@@ -85,7 +86,7 @@ bounded() {
 hutong() { XDG_CONFIG_HOME=$dir/settings bounded "$dir/image/hutong" "$@"; }
 address() { docker inspect -f "https://{{(index .NetworkSettings.Networks \"$(project)_between\").IPAddress}}:8100" "$(container "$1")"; }
 
-# eventually WANT COMMAND…: repeats it until its exit code is WANT.
+# eventually WANT COMMAND…: retries the command until its exit code is WANT.
 eventually() {
   local want=$1 got
   shift
@@ -111,7 +112,7 @@ judged() {
 
 leads() { hutong status --node "$(address "$1")" -o json | grep -Eq '"leading": ?true'; }
 
-# leaderOf prints which of some nodes leads.
+# leaderOf prints which of the given nodes is the leader.
 leaderOf() {
   local node
   while [ "$SECONDS" -lt "$deadline" ]; do
@@ -138,7 +139,7 @@ if [ -z "${HUTONG_BINARY:-}" ]; then
   (cd "$root" && CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o "$HUTONG_BINARY" ./cmd/hutong)
 fi
 SECONDS=0
-deadline=${HUTONG_TEST_SECONDS:-180} # the rest of the four minutes is for taking down
+deadline=${HUTONG_TEST_SECONDS:-180} # the rest of the four minutes is for cleanup
 
 bounded "$here/up.sh" "$dir" >"$work/up.log" 2>&1 || { cat "$work/up.log"; die "the federation did not come up"; }
 grep '^issued in' "$work/up.log"

@@ -2,12 +2,13 @@
 # Brings up a federation of three provinces with three nodes each and a mirror in containers, issues a credential in one province and
 # verifies it in all of them. "down" removes the federation.
 #
-#   deploy/compose/up.sh [DIR]        makes DIR (default: hutong-compose in the temporary directory) and starts
+#   deploy/compose/up.sh [DIR]        creates DIR (default: hutong-compose in the temporary directory) and starts the federation
 #   deploy/compose/up.sh down [DIR]   removes containers, volumes, networks and image of that federation, and DIR
 #
-# Needs a Docker engine on this Linux machine with Compose (docker compose or docker-compose), and Go, or a static Linux binary
-# named by HUTONG_BINARY. Everything that it creates is in DIR or has a unique name. It publishes no port.
-# The passphrases stay in memory (/dev/shm), so the federation does not outlast a reboot.
+# Requires Linux, a local Docker engine with Compose (docker compose or docker-compose), and either
+# Go or a static Linux binary specified in HUTONG_BINARY. Everything that the script creates is in
+# DIR or has a unique name, and no ports are published. Passphrases are kept in memory (/dev/shm),
+# so the federation does not survive a reboot.
 set -euo pipefail
 umask 077
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -56,7 +57,8 @@ choose_names() {
   local project user net
   project="hutong-$(od -An -N4 -tx4 /dev/urandom | tr -d ' ')"
   user="$(id -u):$(id -g)"
-  # Key files belong to their reader. Only root can give them to another user, and a node need not be root.
+  # Key files must be owned by the user that reads them. Only root can change their owner, and in
+  # that case the nodes run as an unprivileged user.
   [ "$(id -u)" -ne 0 ] || user=65532:65532
   net=$(freeNet)
   {
@@ -67,7 +69,7 @@ choose_names() {
   load
 }
 
-# freeNet prints two bytes, 10.N, that neither a network of the engine nor a route of this machine has.
+# freeNet prints a prefix 10.N that is not used by any Docker network or local route.
 freeNet() {
   local taken n
   taken=$(docker network ls -q | xargs -r docker network inspect -f '{{range .IPAM.Config}}{{.Subnet}} {{end}}')
@@ -95,9 +97,9 @@ image() {
   docker build -q --build-arg "UID=${HUTONG_USER%:*}" -t "$HUTONG_IMAGE" -f "$here/../Dockerfile" "$dir/image" >/dev/null
 }
 
-# found makes the keys and the national list, and enrols an authority of the first province. In production each of these directories
-# belongs to different people on different machines.
-found() {
+# bootstrap creates the keys and the national list, and enrols an authority in the first province.
+# In production, each of these directories belongs to different people on different machines.
+bootstrap() {
   local i name
   HUTONG_PASSPHRASE=$(od -An -N16 -tx4 /dev/urandom | tr -d ' ' | tee "$HUTONG_SECRETS/offline")
   export HUTONG_PASSPHRASE
@@ -134,8 +136,8 @@ install_bundles() {
   chown "$HUTONG_USER" "$HUTONG_SECRETS"/{shanghai,zhejiang,guangdong,mirror}
 }
 
-# again repeats a command for a minute, and prints the first line of its last output.
-again() {
+# retry runs a command until it succeeds, for up to a minute, and prints the first line of output.
+retry() {
   local output until=$((SECONDS + 60))
   until output=$("$@" 2>&1); do
     [ "$SECONDS" -lt "$until" ] || die "command still failing after one minute: $*"$'\n'"$output"
@@ -144,17 +146,18 @@ again() {
   head -n 1 <<<"$output"
 }
 
-# publish puts the lists into force, and waits until each province finds a credential of the first one valid.
+# publish puts the lists into force, and waits until every province accepts a credential issued in
+# the first province.
 publish() {
   local name answer
   for name in "${provinces[@]}"; do
-    (cd "$name" && again hutong province publish --yes) >>founding.log
+    (cd "$name" && retry hutong province publish --yes) >>founding.log
   done
   hutong use police/hutong.profile >>founding.log
   hutong issuer issue --dir police "$licence" --claim 姓名=张三 --claim 准驾车型=C1 >licence.txt
   for name in "${provinces[@]}"; do
     hutong use "$name/hutong.profile" >>founding.log
-    answer=$(again hutong verify licence.txt)
+    answer=$(retry hutong verify licence.txt)
     say "issued in shanghai, judged in $name: $answer"
   done
 }
@@ -178,7 +181,7 @@ image
 say "creating keys, lists and bundles in $dir"
 cd "$dir"
 unset HUTONG_NODE HUTONG_TOKEN HUTONG_CACERT HUTONG_KEY_SERVER # each directory has a profile
-found >/dev/null 2>founding.log # their output has the passphrases
+bootstrap >/dev/null 2>founding.log # discard the output, which contains passphrases
 install_bundles >/dev/null 2>>founding.log
 say "starting nine nodes and a mirror as project $HUTONG_PROJECT"
 compose up -d

@@ -1,7 +1,8 @@
-# An example that has not run on a real Kubernetes cluster. Test it before you rely on it.
+# This example has not been run on a real Kubernetes cluster. Test it before you rely on it.
 #
-# One province's cluster. docs/operate/install.md has the steps. Set the image, the disk and the addresses of the Services hutong-N, then
-# check the file and create its Secrets with `hutong province pack --kubernetes`. The passphrase has a Secret of its own.
+# This manifest deploys one province's cluster; see docs/operate/install.md. Set the image, the disk
+# size and the addresses of the hutong-N Services. Then run `hutong province pack --kubernetes` to
+# validate the file and create its Secrets. The passphrase is stored in a separate Secret.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -28,7 +29,7 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch # the default opens the data directory to the group, and the node rejects that
+        fsGroupChangePolicy: OnRootMismatch # the default makes the data directory group-accessible, which the node rejects
         seccompProfile: {type: RuntimeDefault}
       affinity:
         podAntiAffinity:
@@ -44,11 +45,13 @@ spec:
             - name: POD
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
-            # KEY:SERIAL for signed files (docs/operate/assessment.md). It is no Secret, so that their writers cannot change it.
+            # KEY:SERIAL for a signed configuration (docs/operate/assessment.md). The pin is not
+            # stored in a Secret, so that users who can write Secrets cannot change it.
             - {name: HUTONG_CONFIG_PIN, value: ""}
           ports:
             - {name: https, containerPort: 8100}
-          # The probes ask api.monitor inside the pod, so they need no CA, and api.allow need not admit the machines.
+          # The probes call api.monitor inside the pod, so they do not need a CA or an entry in
+          # api.allow.
           startupProbe:
             exec:
               command: [/hutong, status, --node, "http://127.0.0.1:8102"]
@@ -109,7 +112,7 @@ spec:
   publishNotReadyAddresses: true
   selector: {app.kubernetes.io/name: hutong}
 ---
-# Clients reach the ready nodes. The nodes' certificates include this Service's name; set its namespace to add NAME.NAMESPACE.svc.
+# This Service routes clients to the nodes that are ready. The nodes' certificates include this Service's name; set its namespace to add NAME.NAMESPACE.svc.
 apiVersion: v1
 kind: Service
 metadata: {name: hutong}

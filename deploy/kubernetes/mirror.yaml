@@ -1,12 +1,14 @@
-# An example that has not run on a real Kubernetes cluster. Test it before you rely on it.
+# This example has not been run on a real Kubernetes cluster. Test it before you rely on it.
 #
-# The mirror pudong. docs/operate/install.md has the steps. Set the image, and replace pudong with the name of your mirror.
-# `hutong province pack` writes its Secret. The passphrase has a Secret of its own.
+# This manifest deploys a mirror; see docs/operate/install.md. Set the image, and replace pudong
+# with the name of your mirror. `hutong province pack` writes the mirror's Secret. The passphrase is
+# stored in a separate Secret.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: hutong-mirror-pudong}
 spec:
-  # Records of use wait on the disk, and the province knows a mirror by its token. For a second mirror, copy this file under another name.
+  # Keep a single replica: usage records are queued on disk, and the province identifies a mirror by
+  # its token. To add a second mirror, copy this file and change the name.
   replicas: 1
   strategy: {type: Recreate}
   selector:
@@ -31,7 +33,7 @@ spec:
           args: [node, run, --config, /etc/hutong/node.yaml]
           ports:
             - {name: https, containerPort: 8100}
-          # The first download may take long. Meanwhile the mirror is alive and not ready.
+          # The first download can take a long time, during which the mirror is live but not ready.
           livenessProbe:
             exec:
               command: [/hutong, status, --node, "http://127.0.0.1:8102"]

@@ -58,7 +58,8 @@ groups:
           summary_zh: "国家协调方已暂停本省或让本省退出。"
           since: "{{ $value | humanizeTimestamp }}"
 
-      # Nobody here can mend a province that is suspended or withdrawn, so no alert is about one. A suspended cluster receives no data.
+      # Local operators cannot fix a suspended or withdrawn province, so the alerts exclude such
+      # provinces. A cluster that is itself suspended receives no data.
       # 300 seconds is the default of maxHeadAge. Change the threshold if the national list sets a different value.
       - alert: HutongProvinceStale
         expr: >
@@ -104,7 +105,8 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "Other provinces may not accept this province's data. Run hutong doctor.", summary_zh: "外省可能不接受本省的数据，请运行 hutong doctor。"}
 
-      # A fork under replaced keys contests nothing, but a thief's branch looks like that from inside.
+      # A fork signed with replaced keys does not contest the list. It still raises an alert,
+      # because that is also what a node sees if it is following an attacker's branch.
       - alert: HutongNationalListForked
         expr: hutong_national_contested == 1 or delta(hutong_national_forks[1d]) > 0
         labels: {severity: critical}
@@ -117,7 +119,7 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "A province's revocations are no longer trusted. Call that province.", summary_zh: "某省的吊销记录不再被采信，请联系该省。"}
 
-      # The last third of a list's default lifetime of 180 days.
+      # 60 days is the last third of a list's default lifetime of 180 days.
       - alert: HutongListRenewal
         expr: hutong:due:days{what=~"national-list|trust-list"} < 60
         labels: {severity: warning}
@@ -144,7 +146,8 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "A backup or a head is overdue.", summary_zh: "备份或声明已逾期。"}
 
-      # The value is the last success. hutong_crl_next_update_timestamp_seconds has the next update of the same address.
+      # The value is the time of the last successful fetch. hutong_crl_next_update_timestamp_seconds
+      # holds the next update time for the same address.
       - alert: HutongCRLFailing
         expr: max without (instance) (hutong_crl_last_success_timestamp_seconds)
         for: 30m
@@ -223,7 +226,7 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "A node's key server is failing.", summary_zh: "节点的密钥服务器不能工作。"}
 
-      # A mirror behind a one-way gate never reports, so "never" raises no alert.
+      # A mirror behind a one-way gate cannot report, so mirrors that never reported are excluded.
       - alert: HutongMirrorSilent
         expr: time() - max by (job, mirror) (hutong_mirrors_last_contact_timestamp_seconds > 0) > 300
         for: 5m

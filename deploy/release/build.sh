@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# Makes all files of a release from the commit HEAD, the same bytes each time (CONTRIBUTING.md). Needs Go, git, OpenSSL 3,
-# and Debian's mkdocs and mkdocs-material.
+# Builds all release files reproducibly from the HEAD commit (CONTRIBUTING.md). Requires Go, git,
+# OpenSSL 3, and Debian's mkdocs and mkdocs-material.
 #
 #   deploy/release/build.sh [DIR]    DIR (default: dist) must not exist
 #
-# RELEASE_KEY names the SM2 private key; without it the release is left for sign.sh. Tests set RELEASE_VERSION and RELEASE_ARCHES.
+# RELEASE_KEY is the path of the SM2 private key. If it is not set, sign the release later with
+# sign.sh. Tests set RELEASE_VERSION and RELEASE_ARCHES.
 set -euo pipefail
 umask 022
 root=$(cd "$(dirname "$0")/../.." && pwd)
@@ -34,7 +35,7 @@ git -C "$root" -c tar.umask=022 -c core.autocrlf=false archive --prefix=source/ 
   cp deploy/release/vulnerabilities.txt "$work/out/hutong-$version-vulnerabilities.txt"
   tar -c -C "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX "$manual" |
     gzip -n >"$work/out/$manual.tar.gz"
-  go generate ./cmd/hutong-wasm # with the tag verifier, the compiler fails without its files
+  go generate ./cmd/hutong-wasm # the verifier build tag requires these generated files
   for arch in ${RELEASE_ARCHES:-amd64 arm64 loong64}; do
     binary=$work/out/hutong-${version:?}-linux-$arch
     tags=

@@ -6,7 +6,7 @@ export LC_ALL=C TZ=UTC
 unset GOROOT GOOS GOARCH
 [ -z "$(go env GOEXPERIMENT)" ] || { echo "${0##*/}: GOEXPERIMENT must not be set" >&2; exit 1; }
 
-# checked_versions prints the line of vulnerabilities.txt that identifies the versions of all foreign code. Run it in the source tree's root.
+# checked_versions prints the line of vulnerabilities.txt that identifies the versions of all third-party code. Run it in the source tree's root.
 checked_versions() {
   echo "Versions 版本: $GOTOOLCHAIN; SHA-256 of go.mod and go.sum $(cat go.mod go.sum | sha256sum | cut -d' ' -f1)"
 }

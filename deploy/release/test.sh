@@ -13,7 +13,7 @@ export HUTONG_LANG=en
 . "$here/test/passphrases.sh"
 . "$here/test/province.sh"
 
-# The output of commands goes to a log, whose end is shown after a failure.
+# Command output goes to a log, and the last lines are shown after a failure.
 exec 3>&1 >"$work/log" 2>&1
 say() { printf '%4ds %s\n' $SECONDS "$*" >&3; }
 die() { echo "$*"; exit 1; }
@@ -30,14 +30,14 @@ trap 'exit 143' INT TERM
 set -E
 trap 'echo "${BASH_SOURCE[0]}:$LINENO: $BASH_COMMAND" >&2' ERR
 
-# expect CODE TEXT COMMAND... requires the exit code, and the text in the output.
+# expect CODE TEXT COMMAND... checks that the command exits with CODE and prints TEXT.
 expect() {
   local code=0 output
   output=$("${@:3}" 2>&1) || code=$?
   [[ $code -eq $1 && $output == *"$2"* ]] || die "$output"$'\n'"${*:3}: exit code $code, want $1 and \"$2\""
 }
 
-# eventually repeats a command for at most two minutes.
+# eventually retries a command for at most two minutes.
 eventually() {
   local until=$((SECONDS + 120))
   until ("$@"); do
@@ -62,11 +62,12 @@ if [ -z "$engine" ]; then
   say "*** NO DOCKER ENGINE: the image, the packages and the first hour were not tested ***"
   exit
 fi
-wait # not for its id: bash forgets the status of an ended job when a later process gets that id
+# Do not wait by process ID: bash forgets the status of a finished job when its ID is reused.
+wait
 test -e root.done
 test_image
 test_first_hour
-on node3 systemctl stop hutong # the alert needs a minute, which the next tests use
+on node3 systemctl stop hutong # the alert takes a minute to fire, so run other tests meanwhile
 test_packages
 test_passphrases
 test_architectures

@@ -15,7 +15,7 @@ recorded=deploy/release/vulnerabilities.txt
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# member prints the string that the JSON on its input has under the given name, and fails if there is none.
+# member prints the named string member of the JSON on standard input, and fails if it is missing.
 member() { sed -n "s/.*\"$1\": *\"\([^\"]*\)\".*/\1/p" | grep .; }
 
 # find_database sets database, address and modified. It leaves database empty if none is reachable.
@@ -49,7 +49,7 @@ statement() {
   echo "此后公布的漏洞不在检查范围内。列出某个漏洞，不表示互通调用了受影响的代码。"
   echo
   GOBIN=$work go install "$scanner" # `go run` would replace the exit code
-  # The verifier for browsers uses only modules that hutong has too.
+  # The verifier for browsers uses only modules that hutong also uses.
   GOOS=linux "$work/govulncheck" -db "$database" -scan package -show verbose ./cmd/hutong ./cmd/hutong-sdf || code=$?
   [[ $code -eq 0 || $code -eq 3 ]] # 3 means findings
 }

@@ -1,7 +1,7 @@
-# Machines are containers that boot systemd in a Debian root, on a network without a way out.
+# Each test machine is a Debian container that boots systemd on an isolated network.
 project=hutong-release-$(od -An -N4 -tx4 /dev/urandom | tr -d ' ')
 machines=()
-masked=(getty.target timers.target systemd-binfmt proc-sys-fs-binfmt_misc.automount systemd-sysctl) # they would touch the host
+masked=(getty.target timers.target systemd-binfmt proc-sys-fs-binfmt_misc.automount systemd-sysctl) # these units would affect the host
 
 make_root() {
   local root=${RELEASE_ROOT:-$work/root}
@@ -43,7 +43,7 @@ address() { docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}
 # put MACHINE FILE writes standard input to the file, which appears only when it is complete.
 put() { docker exec -i -w /root "$project-$1" sh -c "cat >incoming && mv incoming $2"; }
 
-# carry FROM FILE TO
+# carry FROM FILE TO copies a file from one machine to another.
 carry() { on "$1" cat "$2" | put "$3" "${2##*/}"; }
 
 journals() {

@@ -1,4 +1,4 @@
-# Takes the node of 浙江 from province.sh through the life of both kinds of package.
+# Tests installing, upgrading and removing both package types on the 浙江 node from province.sh.
 
 test_packages() {
   local rpm="rpm -U --nodeps" advice # Debian's packages are not in the database of rpm
@@ -14,12 +14,12 @@ test_packages() {
   advice=$(on others grep "'systemctl disable'" refusal)
   on others "$advice"
   say "both packages refuse a manual installation and say what to do"
-  life _amd64.deb "dpkg -i" "dpkg --purge"
-  life .x86_64.rpm "$rpm" "rpm -e"
+  test_lifecycle _amd64.deb "dpkg -i" "dpkg --purge"
+  test_lifecycle .x86_64.rpm "$rpm" "rpm -e"
 }
 
-# life SUFFIX INSTALL REMOVE
-life() {
+# test_lifecycle SUFFIX INSTALL REMOVE
+test_lifecycle() {
   local running='/proc/$(systemctl show -P MainPID hutong)/exe version'
   on others "$2 release/*$1; systemctl enable hutong; systemctl restart hutong"
   on others 'cmp /usr/share/doc/hutong/copyright release/*-amd64.notices.txt'

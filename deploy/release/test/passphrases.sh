@@ -6,7 +6,8 @@ test_passphrases() {
   image=$project:old boot old
   on old '! command -v systemd-creds'
   unattended old
-  # A missing or different key of the machine fails before the key server can try a wrong PIN.
+  # If the machine key is missing or wrong, decryption fails before the key server can try a wrong
+  # PIN.
   on old 'openssl rand -hex 32 >/var/lib/hutong-passphrase/key'
   expect 1 "cannot decrypt" on old hutong-passphrase open keyserver
   unattended new
@@ -38,7 +39,7 @@ unattended() {
     printf "%s\n" offline-only "a \\ \$keyserver %s" | hutong keys passphrase --dir node-keyserver
     cp node-keyserver/keyserver.json keys/node-1.tar .'
   secret='a \ $keyserver %s'
-  # The page's commands for a node.
+  # Run the commands that the documentation gives for a node.
   sed -n '/^install -d/,/^```/p' "$here/../../docs/operate/assessment.md" | sed '$d' | put "$1" keyserver.sh
   on "$1" "unset HUTONG_PASSPHRASE; bash -e keyserver.sh <<<'$secret'"
   starts_alone "$1"
@@ -50,7 +51,8 @@ unattended() {
   verified_start "$1"
 }
 
-# verified_start installs the check before each start with the page's commands, and then changes the program.
+# verified_start enables verification at startup with the documented commands, and then replaces the
+# program.
 verified_start() {
   put "$1" release.pem <release.pem
   grep '^install -D .*\(hutong-release\|hutong-verif\)' "$here/../../docs/operate/assessment.md" | put "$1" verify.sh

@@ -1,4 +1,5 @@
-# An operator's first hour for 上海, with the key directory on the machine "workstation". The machine "others" plays the coordinator and 浙江.
+# Simulates the first hour of an operator in 上海, whose key directory is on the machine
+# "workstation". The machine "others" acts as both the coordinator and 浙江.
 nodes=(node1 node2 node3)
 
 test_first_hour() {

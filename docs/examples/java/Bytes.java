@@ -21,7 +21,7 @@ final class Bytes {
         return out.toByteArray();
     }
 
-    /** The lowest `count` bytes of a number, the highest first. */
+    /** Returns the lowest `count` bytes of a number in big-endian order. */
     static byte[] bigEndian(long value, int count) {
         byte[] bytes = new byte[count];
         for (int i = count - 1; i >= 0; i--, value >>>= 8) {
@@ -61,7 +61,7 @@ final class Bytes {
         throw new IllegalArgumentException("unsupported type for CBOR encoding: " + value.getClass());
     }
 
-    /** The head of an item: its major type and its number, length or tag. */
+    /** Encodes the head of a CBOR item: its major type and its value, length or tag. */
     static byte[] head(int major, long n) {
         if (n < 24) {
             return new byte[] {(byte) (major << 5 | n)};
@@ -71,7 +71,7 @@ final class Bytes {
         return join(new byte[] {(byte) (major << 5 | 24 + size)}, bigEndian(n, 1 << size));
     }
 
-    /** A zlib stream of one stored block, as writers of HT1 make it. */
+    /** Wraps data in a zlib stream with a single uncompressed block, as HT1 issuers do. */
     static byte[] zlibStored(byte[] data) {
         Adler32 checksum = new Adler32();
         checksum.update(data);
@@ -80,7 +80,7 @@ final class Bytes {
         return join(new byte[] {0x78, 1, 1}, lengths, data, bigEndian(checksum.getValue(), 4));
     }
 
-    /** RFC 9285. */
+    /** Encodes data in base45 (RFC 9285). */
     static String base45(byte[] data) {
         StringBuilder text = new StringBuilder();
         for (int i = 0; i < data.length; i += 2) {

@@ -153,7 +153,10 @@ final class Hutong {
         System.out.printf("batch %s is at position %s%n", receipt.get("number"), receipt.get("position"));
     }
 
-    /** A COSE_Sign1 under SM2 with SM3, whose kind is signed as header and as external_aad. */
+    /**
+     * Returns a COSE_Sign1 message signed with SM2 and SM3. The media type is included both in the
+     * protected header and as external_aad.
+     */
     static byte[] signCose(BigInteger key, String mediaType, byte[] payload, int idBytes) {
         byte[] id = Arrays.copyOf(Sm2.sm3(Sm2.publicKey(key)), idBytes);
         byte[] head = Bytes.cbor(Map.of(1L, -70001L, 4L, id, 16L, mediaType));
@@ -255,7 +258,10 @@ final class Hutong {
             return HEX.formatHex(Sm2.sm3(payload()));
         }
 
-        /** Fails unless `threshold` of the listed keys signed it as this kind of statement. */
+        /**
+         * Throws an exception unless the envelope has the given media type and is signed by at
+         * least `threshold` of the keys.
+         */
         void verify(String mediaType, Object keys, long threshold) {
             Map<String, byte[]> keysById = new HashMap<>();
             for (Object key : (List<?>) keys) {
@@ -280,7 +286,7 @@ final class Hutong {
         }
     }
 
-    /** The bytes that an envelope signature covers (DSSE's PAE). */
+    /** Returns the bytes that an envelope signature covers (DSSE's PAE). */
     static byte[] signedText(String mediaType, byte[] payload) {
         return Bytes.join(
             "DSSEv1 %d %s %d ".formatted(mediaType.length(), mediaType, payload.length).getBytes(StandardCharsets.US_ASCII),

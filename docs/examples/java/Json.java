@@ -26,7 +26,7 @@ final class Json {
         return new IllegalArgumentException("invalid JSON at character " + offset + ": " + detail);
     }
 
-    /** The next character that is not white space, or zero at the end. */
+    /** Skips white space and returns the next character, or zero at the end of the text. */
     private char peek() {
         while (offset < text.length() && " \t\r\n".indexOf(text.charAt(offset)) >= 0) {
             offset++;

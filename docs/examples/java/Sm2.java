@@ -43,7 +43,7 @@ final class Sm2 {
         return sum;
     }
 
-    /** A private key: a number from 1 to n - 2. */
+    /** Generates a private key, which is a number from 1 to n - 2. */
     static BigInteger newKey() {
         BigInteger key;
         do {
@@ -53,7 +53,7 @@ final class Sm2 {
         return key;
     }
 
-    /** The public key as a SubjectPublicKeyInfo of 91 bytes. Its SM3 is the key id. */
+    /** Returns the public key as a 91-byte SubjectPublicKeyInfo. Its SM3 digest is the key ID. */
     static byte[] publicKey(BigInteger key) {
         return Bytes.join(SPKI, DOMAIN.getG().multiply(key).normalize().getEncoded(false));
     }

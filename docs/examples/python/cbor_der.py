@@ -6,7 +6,7 @@ from encoding import Refused, require
 
 Element = namedtuple("Element", "tag content raw")
 Tag = namedtuple("Tag", "number value")
-Simple = namedtuple("Simple", "encoding")  # a float, null or the like, which no form accepts
+Simple = namedtuple("Simple", "encoding")  # a float, null or the like, which no validator accepts
 
 
 def cbor_head(major, argument):
@@ -18,7 +18,7 @@ def cbor_head(major, argument):
 
 
 def parse_cbor(data):
-    """J6: one item in the core deterministic encoding (RFC 8949, section 4.2.1)."""
+    """Parses one item in the core deterministic encoding (J6; RFC 8949, section 4.2.1)."""
     offset = 0
 
     def read(count):

@@ -76,7 +76,7 @@ def _time(element):
 
 
 def _as_utf8(element):
-    """C2, step 1: None for another type or an invalid encoding."""
+    """Converts a string to UTF-8, or returns None if it is not a valid string (C2, step 1)."""
     try:
         return element.content.decode(CODECS[element.tag]).encode()
     except (KeyError, UnicodeError):
@@ -84,7 +84,7 @@ def _as_utf8(element):
 
 
 def canonical_name(name):
-    """C2. On bytes, lower() and split() concern ASCII alone."""
+    """Returns the canonical form of a name (C2). On bytes, lower() and split() affect only ASCII."""
     rdns = []
     for rdn in children(parse_single(name)):
         attributes = []
@@ -102,8 +102,8 @@ def canonical_name(name):
 
 
 def _verifier(key):
-    """C1: the key's name in an entry's `algorithms` (T7), and a function that checks (algorithm,
-    message, signature) under it.
+    """Returns the name of the key's algorithm (T7), and a function that verifies (algorithm,
+    message, signature) with the key (C1).
     """
     if sm2.point_of(key.raw):
         return "SM2", lambda algorithm, *signed: algorithm in SM2_WITH_SM3 and sm2.verify_der(key.raw, *signed)
@@ -179,7 +179,7 @@ class Certificate:
         return self.key_usage is None or bool(self.key_usage & usages)
 
     def issued_by(self, issuer):
-        """C3, and C4 without the path length."""
+        """Reports whether `issuer` issued this certificate (C3, and C4 except for the path length)."""
         return (
             self.issuer == issuer.subject != der(SEQUENCE, b"")
             and issuer.is_ca
@@ -191,7 +191,7 @@ class Certificate:
 
 @cache
 def certificate(data):
-    """C1. Equal bytes give the same object, so certificates can be compared by identity."""
+    """Parses a certificate (C1). Results are cached, so certificates can be compared by identity."""
     try:
         return Certificate(data)
     except (ValueError, IndexError) as error:
@@ -206,7 +206,7 @@ def certificate_or_none(data):
 
 
 def meets_constraints(path):
-    """The length (C3), the path length constraints (C4) and the extensions (C5) of a path."""
+    """Checks the length (C3), path length constraints (C4) and extensions (C5) of a path."""
     return len(path) <= 6 and all(
         c.allowed_in_path
         and (
@@ -217,7 +217,7 @@ def meets_constraints(path):
 
 
 def paths(prefix, intermediates, roots):
-    """C3: every path that continues the certificates `start` through `helpers` to one of `ends`."""
+    """Yields every path that extends `prefix` through `intermediates` to one of `roots` (C3)."""
     if not meets_constraints(prefix):
         return
 

@@ -48,7 +48,7 @@ REGIONS = {*range(10, 16), *range(21, 24), *range(31, 38), *range(41, 47), *rang
 
 
 def home_of(authority):
-    """T7."""
+    """Returns the code of an authority's home province, or None (T7)."""
     region = authority[2:8] if len(authority) == 18 else authority
     return region[:2] + "0000" if re.fullmatch("[0-9]{6}", region) and int(region[:2]) in REGIONS else None
 
@@ -79,8 +79,8 @@ def _require_consistent(condition, detail):
 
 
 def _check_log_state(state):
-    """N2, H1."""
-    _require_consistent((state.root == EMPTY_ROOT) == (state.size == 0), "the log root must be the empty root exactly if the size is 0")
+    """Checks that the log has the empty root if and only if it has no leaves (N2, H1)."""
+    _require_consistent((state.root == EMPTY_ROOT) == (state.size == 0), "the log root must be the empty root if and only if the size is 0")
 
 
 def _ascending(element, member, high):
@@ -178,14 +178,14 @@ def signing_keys(entry):
 
 
 def _check_entry(entry, issued):
-    """N2 for one entry."""
+    """Checks that a province's entry is consistent (N2)."""
     withdrawn, compromised = entry.status == "withdrawn", entry.compromised
     _require_consistent(1 <= entry.listThreshold <= len(entry.listKeys), "N2: listThreshold is out of range")
     _require_consistent(
         is_increasing(since for _, since, _ in periods(entry)) and all(p.status != "withdrawn" for p in entry.history),
         "N2: periods are out of order or follow a withdrawal",
     )
-    _require_consistent(bool(entry.lastHead) == withdrawn, "N2: lastHead must be set exactly if the province is withdrawn")
+    _require_consistent(bool(entry.lastHead) == withdrawn, "N2: lastHead must be set if and only if the province is withdrawn")
     _require_consistent(not withdrawn or entry.since <= issued and entry.lastHead.epoch == entry.epoch, "N2: the withdrawal has an invalid time or epoch")
     _require_consistent(not (entry.caKey and entry.caCertificate), "N2: caKey and caCertificate cannot both be set")
     _require_consistent(entry.logState or entry.epoch == 1, "N2: logState is missing")
@@ -196,13 +196,13 @@ def _check_entry(entry, issued):
 
 
 def _check_proofs(proved_keys, role, code):
-    """N3."""
+    """Verifies the proof of possession of each key (N3)."""
     message = f"hutong/key-proof/v1\0{role}\0{code}".encode()
     require(all(sm2.verify_der(proved.key, message, proved.proof) for proved in proved_keys), "N3", "bad-signature")
 
 
 def national_list(data):
-    """N1 to N4."""
+    """Parses and validates a national list (N1 to N4)."""
     doc = _parse_signed(data, "national-list", 2 << 20, NATIONAL_LIST)
     entries, all_series = doc.provinces, doc.revokedCertificates or ()
     require(distinct(s.series for s in all_series) and sum(len(s.entries) for s in all_series) <= 4096, "N4")
@@ -279,7 +279,7 @@ TRUST_LIST = versioned(
 
 
 def _check_anchor(anchor):
-    """T2 for one anchor."""
+    """Checks that an anchor is consistent (T2)."""
     coverage = anchor.statusCoverage
     _require_consistent(coverage.since if coverage.kind == "log" else not (coverage.since or coverage.interval), "T2: invalid statusCoverage")
     _require_consistent(is_increasing(since for _, since, _ in periods(anchor)), "T2: periods are out of order")
@@ -294,7 +294,9 @@ def _check_anchor(anchor):
 
 
 def trust_list(data):
-    """T1, T2. Adds `status_keys`, `subject_keys`, and the heartbeat `intervals` by authority (F5)."""
+    """Parses and validates a trust list (T1, T2). The result also has `status_keys`,
+    `subject_keys`, and the heartbeat `intervals` by authority (F5).
+    """
     doc = _parse_signed(data, "trust-list", 16 << 20, TRUST_LIST)
     doc.status_keys = doc.operatorStatusKeys + [k for anchor in doc.anchors for k in anchor.statusKeys]
     doc.subject_keys = [d for d in (*(doc.earlierSubjectKeys or ()), doc.subjectKeyDigest) if d]
@@ -343,7 +345,9 @@ def _leb128(data):
 
 
 def head(data):
-    """H1. Adds `beats`: for each entry of `heartbeats`, (first, latest) or None."""
+    """Parses and validates a head (H1). The result also has `beats`, which holds (first, latest) or
+    None for each entry of `heartbeats`.
+    """
     doc = _parse_signed(data, "head", 48 << 10, HEAD)
     doc.beats, numbers = [], _leb128(doc.heartbeats or b"")
     for age in numbers:
@@ -381,7 +385,7 @@ PROOF = constrained(
 
 
 def evidence_file(data):
-    """E2."""
+    """Parses an evidence file (E2)."""
     require(len(data) <= 32 << 20, "E2", "too-large")
     return versioned({"proofs": _at_most(512, PROOF)})(parse_json(data))
 
@@ -447,7 +451,7 @@ BATCH_RECEIPT = _lenient(
 
 
 def receipt(data):
-    """Either kind of receipt: its envelope, its province and its time (R2)."""
+    """Parses either kind of receipt, and returns its envelope, province and time (R2)."""
     require(len(data) <= 8 << 10, "S3", "too-large")
     if any_object(parse_json(data)).get("payloadType") == "application/vnd.hutong.batch-receipt+json":
         doc = _parse_signed(data, "batch-receipt", 8 << 10, BATCH_RECEIPT)

@@ -1,4 +1,4 @@
-"""JSON and the forms of values (J1 to J8). A form is a function that checks a decoded value and
+"""JSON parsing and validators (J1 to J8). A validator is a function that checks a decoded value and
 returns it ready for use.
 """
 
@@ -15,7 +15,7 @@ MAX_TIME = 253402300799  # 9999-12-31T23:59:59Z
 
 
 class Refused(Exception):
-    """An input breaks a rule; `code` is the specification's word for it."""
+    """Raised when an input breaks a rule. `code` is the refusal code from the specification."""
 
     def __init__(self, code, detail):
         super().__init__(f"{code}: {detail}")
@@ -42,8 +42,8 @@ def is_increasing(values):
 
 
 def parse_json(data):
-    """J1, and J2 for repeated members. A number that is not digits alone becomes a float, which no
-    form accepts (J3).
+    """Parses JSON (J1) and rejects duplicate members (J2). A number that contains anything but
+    digits becomes a float, which no validator accepts (J3).
     """
 
     def members(pairs):
@@ -94,7 +94,7 @@ def one_of(*allowed):
 
 
 def constrained(first, test, name):
-    """The form `first`, whose result must also pass a test."""
+    """Returns a validator that applies `first` and requires its result to pass `test`."""
     return lambda value: validator(test, name)(first(value))
 
 
@@ -104,19 +104,19 @@ def array(element, low=0, high=MAX_NUMBER):
 
 
 def unique(element, low=0, high=MAX_NUMBER, by=lambda value: value):
-    """N1, T1: an array in which nothing occurs twice."""
+    """Returns a validator for an array without duplicates (N1, T1)."""
     return constrained(array(element, low, high), lambda values: distinct(map(by, values)), "no duplicates")
 
 
 def row(*elements):
-    """An array with one form for each place."""
+    """Returns a validator for a fixed-length array, given a validator for each position."""
     sized = array(lambda value: value, len(elements), len(elements))
     return lambda value: tuple(element(inner) for element, inner in zip(elements, sized(value)))
 
 
 def record(table):
-    """J2, J6: an object or map. Keys are `name` or `name?`; a CBOR map has (label, name). An absent
-    member becomes None.
+    """Returns a validator for an object or map (J2, J6). The keys of `table` are `name`, `name?`
+    for an optional member, or (label, name) for CBOR. An absent member becomes None.
     """
     fields = [(*(key if type(key) is tuple else (key.rstrip("?"), key)), check) for key, check in table.items()]
     labels = {label for label, _, _ in fields}
@@ -134,7 +134,7 @@ def record(table):
 
 
 def versioned(table, label="formatVersion"):
-    """J7: the version is judged before any other member."""
+    """Returns a validator that checks the format version before any other member (J7)."""
     check = record({(label, "formatVersion"): one_of(1), **table})
 
     def check_document(value):
@@ -150,14 +150,14 @@ def bstr(low=0, high=MAX_NUMBER):
 
 
 def tstr(low, high, forbidden):
-    """CBOR text, measured in bytes, without the characters of the class `forbidden`."""
+    """Returns a validator for CBOR text of `low` to `high` bytes without `forbidden` characters."""
     return constrained(
         matching(f"[^{forbidden}]*"), lambda value: low <= len(value.encode()) <= high, f"{low} to {high} bytes of text"
     )
 
 
 def binary(low=0, high=MAX_NUMBER):
-    """J3, bytes: only the one base64 spelling that an encoder gives."""
+    """Returns a validator for bytes in canonical base64 (J3)."""
 
     def check(value):
         try:
@@ -172,7 +172,7 @@ def binary(low=0, high=MAX_NUMBER):
 
 
 def any_time(value):
-    """A time from the year 1, as seconds since 1970."""
+    """Parses a time in the year 1 or later, and returns it as seconds since 1970."""
     try:
         return int(datetime.fromisoformat(matching(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ")(value)).timestamp())
     except ValueError as error:
@@ -210,7 +210,7 @@ _NOT_DISPLAYED = re.sub(
 
 
 def display_text(limit):
-    """J4."""
+    """Returns a validator for text that is safe to display (J4)."""
     return matching(rf"(?![ \u3000])[^{''.join(_NOT_DISPLAYED)}]{{1,{limit}}}(?<![ \u3000])")
 
 
@@ -233,7 +233,7 @@ def _is_host(host):
 
 
 def address(scheme="https", path=True, limit=512):
-    """J5."""
+    """Returns a validator for a URL (J5)."""
     rest = r"(?:[/?](?:[\w/?:@!$&'()*+,;=.~-]|%[0-9A-Fa-f]{2})*)?" if path else ""
     compiled = re.compile(scheme + r"://([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\])(?::(0|[1-9]\d{0,4}))?" + rest, re.ASCII)
 
@@ -250,7 +250,7 @@ peer = record(
 
 
 def extensions(content):
-    """J8. `content` is `binary` in JSON and `bstr` in CBOR."""
+    """Returns a validator for extensions (J8). `content` is `binary` in JSON and `bstr` in CBOR."""
 
     def check(value):
         array(matching("[a-z0-9.-]{1,64}"), 1, 8)(list(any_object(value)))

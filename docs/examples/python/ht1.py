@@ -1,5 +1,5 @@
-"""Reading an HT1 code (docs/formats/qrcode.md): step 1 of a verification. A refusal has the
-verdict's reason as its code.
+"""Parses HT1 codes (docs/formats/qrcode.md), which is step 1 of a verification. The code of a
+refusal is used as the reason in the verdict.
 """
 
 import re
@@ -51,7 +51,7 @@ CLAIMS = record(
 
 
 def _base45(text):
-    """RFC 9285."""
+    """Decodes base45 (RFC 9285)."""
     require(len(text) % 3 != 1 and all(c in BASE45 for c in text), "invalid base45", "scan-incomplete")
     data = bytearray()
     for offset in range(0, len(text), 3):
@@ -64,7 +64,7 @@ def _base45(text):
 
 
 def _inflate(data):
-    """RFC 1950."""
+    """Decompresses a zlib stream (RFC 1950)."""
     stream = zlib.decompressobj()
     try:
         result = stream.decompress(data, 16384 + 1)
@@ -78,7 +78,7 @@ def _inflate(data):
 
 
 def _x5chain(value):
-    """None stands for a certificate that cannot be read (V4)."""
+    """Parses the embedded certificates. An unreadable certificate becomes None (V4)."""
     return [
         certificate_or_none(data)
         for data in (array(bstr(1, 2048), 2, 3)(value) if type(value) is list else [bstr(1, 2048)(value)])
@@ -86,7 +86,7 @@ def _x5chain(value):
 
 
 def _start_of_day(value):
-    """The first second of a date in China, or None."""
+    """Returns the start of a date in China Standard Time, or None if the date is invalid."""
     try:
         return (
             int(datetime.fromisoformat(value + "T00:00:00+08:00").timestamp())
@@ -124,7 +124,7 @@ def _parse_claims(message):
 
 
 def read(text):
-    """The claims of a code, given as bytes."""
+    """Parses a code, given as bytes, and returns its claims."""
     require(len(text) <= 8192, "the text is too long", "too-large")
     require(text.startswith(b"HT1:"), "missing HT1: prefix", "not-a-credential")
     message = _inflate(_base45(text[4:]))

@@ -13,7 +13,7 @@ from encoding import Refused, require, is_increasing, sm3
 
 @dataclass
 class ProvinceState:
-    """What the reader has of one province."""
+    """The data that the reader stores for one province."""
 
     head: object = None
     trust: object = None
@@ -26,7 +26,7 @@ class ProvinceState:
         return self.head if self.head and self.head.epoch == entry.epoch else None
 
     def truncate(self, state):
-        """H9."""
+        """Truncates the log to `state`, or clears it if it does not match that state (H9)."""
         keep = (
             state.size
             if state.size <= len(self.leaves) and statuslog.root(self.leaves[: state.size]) == state.root
@@ -39,7 +39,7 @@ class ProvinceState:
         self.equivocated = False
 
     def roll_back_to(self, compromised):
-        """H9."""
+        """Discards the data that follows the last trusted head of a compromised province (H9)."""
         self.truncate(compromised.log)
         if self.trust and self.trust.digest != compromised.trustList:
             self.trust, self.subject_keys = None, set()  # L11
@@ -51,12 +51,12 @@ class ProvinceState:
 
 
 def _meets_threshold(doc, signers):
-    """Whether a national list meets the threshold of another, or its own."""
+    """Reports whether the national list `doc` is signed by enough keys of the list `signers`."""
     return doc.envelope.meets_threshold(signers.threshold, signers.keys)
 
 
 def lists_contradict(doc, other):
-    """N11."""
+    """Reports whether two national lists prove a fork (N11)."""
     return (
         doc.sequence == other.sequence
         and doc.digest != other.digest
@@ -66,7 +66,7 @@ def lists_contradict(doc, other):
 
 
 def heads_contradict(a, b):
-    """E1."""
+    """Reports whether two heads prove equivocation (E1)."""
     a, b = sorted((a, b), key=lambda head: head.sequence)
     return a.epoch == b.epoch and (
         a.sequence == b.sequence
@@ -81,7 +81,7 @@ def heads_contradict(a, b):
 
 
 def _check_succession(old, new):
-    """N8 and N9 for one entry."""
+    """Checks that a province's new entry is a valid successor of its old entry (N8, N9)."""
 
     def require_succession(condition, detail):
         require(condition, f"N9: {detail}", "wrong-succession")
@@ -106,7 +106,7 @@ def _check_succession(old, new):
 
 
 def _check_pinned_head(head, entry):
-    """H4."""
+    """Checks a head against the one pinned for a compromised or withdrawn province (H4)."""
     if is_compromised(entry):
         pinned = entry.compromised
         require(
@@ -121,7 +121,7 @@ def _check_pinned_head(head, entry):
 
 
 def _check_progress(head, accepted, entry):
-    """H5, H6."""
+    """Checks that a head neither rolls back nor advances too quickly (H5, H6)."""
     if accepted:
         require(
             head.sequence > accepted.sequence
@@ -139,7 +139,7 @@ def _check_progress(head, accepted, entry):
 
 
 def _extended_log(stored, new, head, accepted):
-    """L1, H8."""
+    """Returns the log with the new leaves appended, after checking it against the head (L1, H8)."""
     new = [statuslog.Leaf(data) for data in new]
     tail = stored[-1:] + new
     require(is_increasing(leaf.position for leaf in tail), "L1: positions must increase")
@@ -167,12 +167,12 @@ class Reader:
 
     @property
     def ready(self):
-        """H2, F4."""
+        """Reports whether the reader has a national list with a supported format version (H2, F4)."""
         return self.national is not None and self.national.policy.formatVersion == 1
 
     @property
     def contested(self):
-        """N11."""
+        """Reports whether enough of the current national keys have signed a rival list (N11)."""
         return any(
             sum(k.key in signers for k in self.national.keys) >= self.national.threshold for signers in self.rival_signers
         )
@@ -212,7 +212,7 @@ class Reader:
                 stored.roll_back_to(entry.compromised)
 
     def _signed_head(self, code, data):
-        """H1, H2."""
+        """Parses a head and verifies its signature (H1, H2)."""
         require(self.ready, "H2", "not-ready")
         require(code in self.national.entries, "H2", "unknown-province")
         head, keys = documents.head(data), [proved.key for proved in self.national.entries[code].headKeys]
@@ -225,7 +225,7 @@ class Reader:
         return head
 
     def _trust_list(self, data, head, entry, old, now):
-        """H7, T3, T4."""
+        """Validates and returns the trust list that the head refers to (H7, T3, T4)."""
         require(data is not None or old and old.digest == head.trustList.digest, "H7", "incomplete")
         new = old if data is None else documents.trust_list(data)
         require((new.digest, new.version) == (head.trustList.digest, head.trustList.version), "H7", "digest-mismatch")
@@ -264,7 +264,7 @@ class Reader:
         self.last_accepted_at = max(self.last_accepted_at, now)
 
     def accept_evidence(self, data):
-        """E2. Each proof is an input of its own; the file has the code of the first that is refused."""
+        """Processes each proof independently, and then raises the first refusal, if any (E2)."""
         refusals = []
         for proof in documents.evidence_file(data).proofs:
             try:
@@ -276,7 +276,7 @@ class Reader:
             raise refusals[0]
 
     def _accept_proof(self, proof):
-        """E3."""
+        """Verifies a proof that a province has equivocated, and records the equivocation (E3)."""
         a, b = self._signed_head(proof.province, proof.a), self._signed_head(proof.province, proof.b)
         if fork := proof.fork:
             require(a.epoch == b.epoch and fork.a.leaf != fork.b.leaf, "E3: no fork")
@@ -294,14 +294,14 @@ class Reader:
         stored.equivocated = True
 
     def _check_fork_of_lists(self, proof):
-        """E3."""
+        """Verifies a proof that the national list has forked (E3)."""
         require(self.ready, "F4", "not-ready")
         a, b = sorted(map(documents.national_list, (proof.a, proof.b)), key=lambda doc: doc.sequence)
         require(lists_contradict(b, a), "E3: no contradiction")
         require(all(_meets_threshold(doc, doc) and _meets_threshold(doc, self.national) for doc in (a, b)), "E3", "threshold-missed")
 
     def judge_receipt(self, data):
-        """R1 to R3."""
+        """Verifies a receipt and returns the result (R1 to R3)."""
         try:
             envelope, code, signed_at = documents.receipt(data)
         except Refused:

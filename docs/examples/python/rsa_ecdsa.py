@@ -81,8 +81,8 @@ def verify_ecdsa(curve, point, algorithm, message, signature):
 
 
 def verify_rsa(modulus, exponent, algorithm, message, signature):
-    """RFC 8017, sections 8.2.2 and 8.1.2. The modulus has an even number of bits, so both encodings
-    are as long as it is.
+    """Verifies an RSA signature (RFC 8017, sections 8.2.2 and 8.1.2). The modulus has an even
+    number of bits, so both encodings have the same length as the modulus.
     """
     (scheme, name), size = SCHEMES.get(algorithm, (None, None)), (modulus.bit_length() + 7) // 8
     if scheme not in ("pkcs1", "pss") or len(signature) != size or int.from_bytes(signature) >= modulus:

@@ -16,7 +16,7 @@ _ENVELOPE = record(
 
 class Envelope:
     def __init__(self, data, media_type, limit):
-        """S3, S4."""
+        """Parses an envelope and computes the message that its signatures cover (S3, S4)."""
         require(len(data) <= limit, "S3", "too-large")
         fields = _ENVELOPE(parse_json(data))
         require(fields.payloadType == media_type, "S3: payloadType")
@@ -24,16 +24,16 @@ class Envelope:
         self.message = b"DSSEv1 %d %b %d %b" % (len(media_type), media_type.encode(), len(self.payload), self.payload)
 
     def signatures_by(self, public_key):
-        """The signatures whose keyid names the key."""
+        """Returns the signatures whose keyid matches the key, without verifying them."""
         key_id = sm3(public_key).hex()
         return [signature.sig for signature in self.signatures if signature.keyid == key_id]
 
     def signed_by(self, public_key):
-        """S4."""
+        """Reports whether the envelope has a valid signature by the key (S4)."""
         return any(sm2.verify_der(public_key, self.message, signature) for signature in self.signatures_by(public_key))
 
     def meets_threshold(self, threshold, proved_keys):
-        """S5."""
+        """Reports whether at least `threshold` distinct keys have signed the envelope (S5)."""
         return sum(map(self.signed_by, {proved.key for proved in proved_keys})) >= threshold
 
 

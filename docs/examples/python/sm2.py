@@ -32,7 +32,7 @@ class Curve:
         return x3, (m * (s - x3) - 8 * yy * yy) % p, 2 * y * z % p
 
     def _add(self, point, affine):
-        """None is the affine point at infinity."""
+        """Adds an affine point to a Jacobian point. None is the affine point at infinity."""
         (x, y, z), p = point, self.p
         if affine is None or z == 0:
             return (*affine, 1) if affine else point
@@ -72,13 +72,13 @@ USER_ID = b"1234567812345678"
 
 
 def point_of(key):
-    """S1: the point of a SubjectPublicKeyInfo, or None if it is no SM2 key."""
+    """Returns the point in a SubjectPublicKeyInfo, or None if it is not an SM2 key (S1)."""
     return SM2.point(key[len(KEY_PREFIX) :]) if key.startswith(KEY_PREFIX) else None
 
 
 @cache
 def verify(key, message, r, s):
-    """S2."""
+    """Reports whether (r, s) is a valid signature of the message (S2)."""
     point, n = point_of(key), SM2.n
     if not (point and 0 < r < n and 0 < s < n and r + s != n):
         return False
@@ -91,7 +91,7 @@ def verify(key, message, r, s):
 
 
 def parse_signature(signature):
-    """r and s of SEQUENCE { r, s }, or zeros if encoding them again shows that it is not DER."""
+    """Returns r and s from SEQUENCE { r, s }, or zeros if the encoding is not valid DER."""
     body = signature[3 if signature[1:2] == b"\x81" else 2 :]
     end = 2 + int.from_bytes(body[1:2])
     numbers = int.from_bytes(body[2:end]), int.from_bytes(body[end + 2 :])

@@ -61,7 +61,9 @@ def _lower_versions(identifier):
 
 
 def _lower_version_is_adverse(v):
-    """V11."""
+    """Reports whether the nearest lower version that has a status is suspended, revoked or
+    rescinded (V11).
+    """
     for identifier in _lower_versions(v.claims.identifier):
         subjects = [subject_of("handle", handle) for handle in v.province.handles(identifier)]
         if state := v.province.log.state(v.anchor.authority, "credential", subjects, v.valid_at):
@@ -72,14 +74,14 @@ def _lower_version_is_adverse(v):
 
 
 def _only_links(state):
-    """V12."""
+    """Reports whether the state only links the licence to a file, without stating a status (V12)."""
     return (state.status, state.since, state.event.source) == ("valid", UNDATED, "of-file") and not any(
         e.expires for e in state.remaining
     )
 
 
 def licence(v):
-    """V11, V12."""
+    """Yields the findings about the status of the licence (V11, V12)."""
     claims, province, authority, coverage = v.claims, v.province, v.anchor.authority, v.anchor.statusCoverage
     if not province.available:
         yield UNKNOWN, 8, "verifier-not-ready"
@@ -127,13 +129,13 @@ def _certificates_to_judge(v, path):
 
 
 def _adverse_state(history, void, valid_at):
-    """V13: a certificate's state, or None if it passes. A verdict does not apply L9 to it."""
+    """Returns a certificate's state, or None if it is not adverse (V13). L9 does not apply here."""
     state = state_of(history, void, valid_at)
     return state if state and state.status not in ("valid", "expired") else None
 
 
 def _logged_states(v, cert, authorities):
-    """V13: (state, history, void events) of a certificate, for each authority apart."""
+    """Yields a certificate's (state, history, void events) separately for each authority (V13)."""
     for authority in authorities if v.province.available else ():
         history, void = v.province.log.events(
             authority, "certificate", [subject_of("certificate", cert.issuer + cert.serial.raw)]
@@ -150,7 +152,7 @@ def _logged_states(v, cert, authorities):
 
 
 def _certificate_states(v, cert):
-    """V13: the same for the three sources."""
+    """Yields a certificate's adverse states from the authority, CRLs and national list (V13)."""
     yield from _logged_states(v, cert, (v.anchor.authority, CRLS))
     for series in v.national.revokedCertificates or ():
         for entry in series.entries if series.issuer == cert.issuer else ():
@@ -172,7 +174,9 @@ def _proven_older(v, state, history, void):
 
 
 def _finding_for(v, state, history, void, additional=False, is_ca=False):
-    """V13: the finding for one state. `further` selects the column of the further sources."""
+    """Returns the finding for one state from the table in V13. `additional` selects the column for
+    additional sources.
+    """
 
     def hidden(event):
         return (event.status == "revoked" or event.effective <= v.claims.issued) and not any(
@@ -207,7 +211,9 @@ def _finding_for(v, state, history, void, additional=False, is_ca=False):
 
 
 def _additional_states(v):
-    """V13: (state, history, void events, whether the last column applies) of the further sources."""
+    """Yields (state, history, void events, whether the table's last column applies) for the
+    additional sources (V13).
+    """
     signer = v.path[0]
     listed = dict.fromkeys(
         (cert, anchor.authority)
@@ -239,7 +245,7 @@ def _judge_ca_keys(v):
 
 
 def certificates(v):
-    """V13."""
+    """Yields the findings about the status of the signer's certificates (V13)."""
     yield from judge_path(v, v.path)
     yield from _judge_ca_keys(v)
 
@@ -250,7 +256,7 @@ def certificates(v):
 
 
 def crls(v):
-    """V14."""
+    """Yields the findings about missing or overdue CRLs (V14)."""
     if len(v.path) == 1 and not v.path[0].is_ca:
         if v.path[0].names_crl:
             yield NOTE, 8, "note"

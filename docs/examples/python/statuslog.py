@@ -86,7 +86,7 @@ LEAF = row(number(), number(1, MAX_TIME), bstr(1))
 
 
 def _check_event(e, batch):
-    """B2, B3."""
+    """Validates an event in the context of its batch (B2, B3)."""
     require(not e.successor or e.status in ("transferred", "superseded"), "B2: this status cannot have a successor")
     require((batch.province, e.subject) != e.successor, "B2: a subject cannot be its own successor")
     require(not e.licence or e.kind == "affirmation", "B2: only an affirmation can have a licence")
@@ -105,8 +105,8 @@ def _check_event(e, batch):
 
 class Leaf:
     def __init__(self, data):
-        """The form of a leaf (L1) and of its batch (B1 to B4). Each event learns its batch's number
-        and its place in the log.
+        """Parses a leaf (L1) and its batch (B1 to B4). Each event is annotated with its batch
+        number and its position in the log.
         """
         self.hash = leaf_hash(data)
         self.position, self.recorded, signed = LEAF(parse_cbor(data))
@@ -130,7 +130,7 @@ def _split(size):
 
 
 def root(leaves):
-    """L2."""
+    """Returns the Merkle root of the leaves (L2)."""
     if len(leaves) < 2:
         return leaves[0].hash if leaves else sm3(b"")
 
@@ -159,7 +159,7 @@ def subject_of(label, data):
 
 
 def handle_of(subject_key, identifier):
-    """L11. On bytes, upper() concerns ASCII alone."""
+    """Derives the handle of an identifier (L11). On bytes, upper() affects only ASCII."""
     name = identifier.encode().upper()
     if name.count(b".") == 4:
         name = b"1.2.156.3005.2." + name
@@ -168,7 +168,7 @@ def handle_of(subject_key, identifier):
 
 
 def can_be_void(event):
-    """L10: it is adverse, or it limits."""
+    """Reports whether the event is adverse or limits the period of validity (L10)."""
     if event.status == "valid":
         return event.kind in ("credential", "affirmation") and event.expires not in (None, MAX_TIME)
 
@@ -176,7 +176,7 @@ def can_be_void(event):
 
 
 def _sets_expiry(event):
-    """L9, L10."""
+    """Reports whether the event determines an expiry date (L9, L10)."""
     return event.status == "valid" and (event.kind == "affirmation" or bool(event.expires))
 
 
@@ -185,12 +185,12 @@ def _order(event):
 
 
 def settles(event, void):
-    """L10."""
+    """Reports whether `event` resolves the doubt caused by a void event (L10)."""
     fits = _sets_expiry(event) if void.status == "valid" else event.status == "valid"
     return fits and event.effective >= void.effective and _order(event) > _order(void)
 
 
-# the event that decides; those left by L5 and L6
+# `event` is the deciding event, and `remaining` holds the events left after applying L5 and L6.
 State = namedtuple("State", "status since event remaining", defaults=(None, ()))
 
 
@@ -241,8 +241,8 @@ def state_of(history, void, valid_at):
 
 
 class Log:
-    """A province's leaves, counted under one trust list (L3, L4, L10). `removed` has the void
-    events that H9 took from the log.
+    """A province's leaves, evaluated under one trust list (L3, L4, L10). `removed` holds the void
+    events that were removed from the log under H9.
     """
 
     def __init__(self, leaves, trust, removed):
@@ -266,7 +266,7 @@ class Log:
             if in_order:
                 last_number[batch.authority] = batch.number
                 for event in batch.events:
-                    if event.kind == "crl":  # its history has only the last event
+                    if event.kind == "crl":  # only the latest event is kept for a CRL
                         self.counted[event.history].clear()
 
                     self.counted[event.history].append(event)

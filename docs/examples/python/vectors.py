@@ -108,7 +108,7 @@ def main(arguments):
                 continue
 
             mismatches = [(what, got, want) for what, got, want in comparisons(vector) if got != want]
-        except Exception as error:  # whatever stops a vector fails the run
+        except Exception as error:  # any error in a vector fails the run
             print(f"{file}: cannot be run: {error!r}")
             unreadable += 1
             continue

@@ -40,7 +40,7 @@ def verify(reader, code, now, valid_at=None, accept_stale=False):
 
 
 def is_credit_code(code):
-    """GB 32100."""
+    """Reports whether `code` is a valid unified social credit code (GB 32100)."""
     alphabet = "0123456789ABCDEFGHJKLMNPQRTUWXY"
     return (
         len(code) == 18
@@ -51,17 +51,17 @@ def is_credit_code(code):
 
 
 def _lists_subject(anchor, cert):
-    """V3."""
+    """Reports whether the certificate's subject is among the anchor's subjects (V3)."""
     return cert.organization_code in anchor.subjects or cert.subject_digest.hex() in anchor.subjects
 
 
 def _credit_code(cert):
-    """V4."""
+    """Returns the certificate's unified social credit code, or None (V4)."""
     return cert.organization_code if is_credit_code(cert.organization_code or "") else None
 
 
 def _belongs_to(cert, anchor):
-    """V4."""
+    """Reports whether the certificate belongs to the anchor's owner (V4)."""
     anchor_cert, code = certificate_of(anchor), _credit_code(cert)
     if code == anchor.authority:
         return True
@@ -73,7 +73,7 @@ def _belongs_to(cert, anchor):
 
 
 def _allows_signing(path):
-    """V5."""
+    """Reports whether the key usages in the path allow documents to be signed (V5)."""
 
     def fits(purposes):
         return (
@@ -114,8 +114,8 @@ class Verification:
         yield from self.freshness(accept_stale)
 
     def covered_paths(self, province, anchor):
-        """V2, V3: the paths to a root of the certificates that have the claimed key id and that an
-        anchor covers.
+        """Returns the paths to a root from each certificate that has the claimed key ID and is
+        covered by the anchor (V2, V3).
         """
         anchor_cert, embedded_certs = certificate_of(anchor), self.claims.embedded_certs
         if not anchor_cert or "ca" in anchor.roles or None in embedded_certs:
@@ -141,14 +141,14 @@ class Verification:
         ]
 
     def in_force(self, path):
-        """V5: only the signer's certificate must have started."""
+        """Reports whether the path was valid at issuance. Only the signer's notBefore counts (V5)."""
         return path[0].not_before <= self.claims.issued <= min(cert.not_after for cert in path)
 
     def is_certified_later(self, path):
         return path[0].not_before <= self.claims.issued < max(cert.not_before for cert in path)
 
     def preference(self, path):
-        """V5: a key that is greater for a better path."""
+        """Returns a sort key that is greater for a better path (V5)."""
         outcomes = [outcome for outcome, _, _ in status.judge_path(self, path)]
         if not _allows_signing(path):
             outcomes.append(UNKNOWN)
@@ -156,7 +156,7 @@ class Verification:
         return self.in_force(path), min(outcomes, default=NOTE + 1), not self.is_certified_later(path)
 
     def signature(self):
-        """V2."""
+        """Verifies the signature and selects the best certificate path (V2)."""
         claims = self.claims
         if self.province and not self.province.trust:
             yield UNKNOWN, 2, "trust-list-unavailable"
@@ -172,7 +172,7 @@ class Verification:
             yield self.uncovered_finding(anchor_cert)
 
     def uncovered_finding(self, anchor_cert):
-        """V4."""
+        """Returns the finding for a signer that the anchor does not cover (V4)."""
         claims, home = self.claims, self.provinces.get(home_of(self.claims.authority))
         if self.anchor and self.province.rejection(self.anchor) or None in claims.embedded_certs:
             return UNKNOWN, 2, "enrolment-incomplete"
@@ -194,7 +194,7 @@ class Verification:
         return [(p, anchor) for p, anchor in self.anchors if anchor.authority == authority and p.lists(anchor)]
 
     def is_renewed(self):
-        """V4."""
+        """Reports whether the embedded certificate appears to renew an enrolled one (V4)."""
         embedded_certs, anchors = self.claims.embedded_certs, [anchor for _, anchor in self.anchors_of(self.claims.authority)]
         if self.anchor and self.province.lists(self.anchor):
             anchors.append(self.anchor)
@@ -207,7 +207,7 @@ class Verification:
         )
 
     def type_is_complete(self):
-        """V4, third row."""
+        """Reports whether the home province has enrolled all issuers of this type (V4, third row)."""
         home, kind = self.provinces.get(home_of(self.claims.authority)), self.claims.type
         return (
             home
@@ -221,7 +221,7 @@ class Verification:
         )
 
     def chain(self):
-        """V5."""
+        """Checks the validity periods and key usages of the certificate path (V5)."""
         if not self.in_force(self.path):
             yield FAILED, 3, "improperly-issued"
 
@@ -236,7 +236,7 @@ class Verification:
             )
 
     def standing(self):
-        """V6, V7."""
+        """Checks whether the anchor or the province is suspended or withdrawn (V6, V7)."""
         entry = self.province.entry
         anchor_then, province_then = status_at(self.anchor, self.claims.issued), status_at(entry, self.claims.issued)
         if anchor_then is None:
@@ -272,7 +272,7 @@ class Verification:
         return any(event.recorded < time for event in self.issuances())
 
     def key_compromise(self):
-        """V8."""
+        """Checks whether a key in the path has been reported as compromised (V8)."""
         signer, issued, compromised_anchors = self.path[0], self.claims.issued, []
         keys = [cert.key for cert in self.path]
         anchor_index = keys.index(certificate_of(self.anchor).key)
@@ -300,7 +300,7 @@ class Verification:
             yield UNKNOWN, 4, "signer-unconfirmed"
 
     def grant(self):
-        """V9."""
+        """Checks that the anchor is permitted to issue this credential (V9)."""
         claims, anchor = self.claims, self.anchor
         may_issue = "issuer" in anchor.roles and claims.type in anchor.credentialTypes
         if not may_issue or claims.format not in anchor.formats:
@@ -320,7 +320,9 @@ class Verification:
             yield UNKNOWN, 5, "algorithm-not-accepted"
 
     def dates(self):
-        """V10. HT1 has no rules for step 6, and the end by L9 is found with the status."""
+        """Checks the period of validity (V10). HT1 has no rules for step 6, and expiry under L9 is
+        checked together with the status.
+        """
         claims = self.claims
         if self.clock_in_doubt:
             yield UNKNOWN, 7, "clock-in-doubt"
@@ -339,7 +341,7 @@ class Verification:
             yield UNKNOWN, 7, "content-unconfirmed"
 
     def freshness(self, accept_stale):
-        """V15."""
+        """Checks that the province's data is fresh and that the clock is plausible (V15)."""
         freshness = self.province.freshness if self.province else "unavailable"
         if self.clock_in_doubt:
             yield UNKNOWN, 9, "clock-in-doubt"

@@ -16,14 +16,18 @@ def certificate_of(anchor):
 
 
 def provinces(reader, now):
-    """A view of each province in the national list in force; none under F4."""
+    """Returns a view of each province in the national list, or none if the reader is not ready
+    (F4).
+    """
     return (
         {code: Province(reader, entry, now) for code, entry in reader.national.entries.items()} if reader.ready else {}
     )
 
 
 def _many_provinces_are_ahead(reader):
-    """F3. This reader belongs to no province."""
+    """Reports whether enough provinces refer to a newer national list to make this one stale (F3).
+    This reader does not belong to any province.
+    """
     admitted = [
         (entry, reader.provinces[entry.code]) for entry in reader.national.provinces if entry.status == "admitted"
     ]
@@ -86,12 +90,12 @@ class Province:
 
     @property
     def is_key_missing(self):
-        """L11."""
+        """Reports whether the reader is missing one of the province's subject keys (L11)."""
         named = set(self.trust.subject_keys)
         return not self.stored.subject_keys <= named <= self.reader.subject_keys.keys()
 
     def handles(self, identifier):
-        """L11: the identifier's handle under each subject key; none if the reader lacks one."""
+        """Returns the identifier's handle under each subject key, or [] if a key is missing (L11)."""
         return (
             []
             if self.is_key_missing
@@ -100,8 +104,8 @@ class Province:
 
     @cached_property
     def _deadlines(self):
-        """F2: (last fresh second, grace) of the national list, then of the trust list and the head
-        if they age.
+        """Returns (last fresh second, grace period) for the national list, and also for the trust
+        list and the head unless the head is the province's last (F2).
         """
         deadlines, last = [(self.national.nextUpdate, self.national.policy.clocks.grace)], self.entry.lastHead
         if not last or self.head.sequence < last.sequence:
@@ -139,20 +143,20 @@ class Province:
 
     @property
     def standing(self):
-        """F3."""
+        """Returns the province's standing, which combines its status and its freshness (F3)."""
         if self.entry.status != "admitted":
             return self.entry.status
 
         return "equivocating" if self.stored.equivocated else self.freshness
 
     def heartbeat(self, authority):
-        """F5: (first, latest), or None."""
+        """Returns the times of the authority's first and latest heartbeats, or None (F5)."""
         authorities = sorted(self.trust.intervals, key=str.encode)
         return (
             dict(zip(authorities, self.head.beats)).get(authority) if len(authorities) == len(self.head.beats) else None
         )
 
     def overdue(self, authority):
-        """F5."""
+        """Reports whether the authority's heartbeat is overdue (F5)."""
         interval, times = self.trust.intervals.get(authority), self.heartbeat(authority)
         return interval is not None and (not times or times[1] < self.head.issued - interval)

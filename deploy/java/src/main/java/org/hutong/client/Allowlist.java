@@ -9,7 +9,7 @@ import java.util.Locale;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** The hosts that an address list may name (docs/formats/addresses.md). */
+/** The hosts that the client accepts from an address list (docs/formats/addresses.md). */
 final class Allowlist {
     private static final Pattern DOMAIN = Pattern.compile("[a-z0-9.-]*(?<![^.])[a-z][a-z0-9-]*");
     private static final Pattern IP =
@@ -18,9 +18,12 @@ final class Allowlist {
         Pattern.compile("(https?)://([a-z0-9.-]+|\\[[0-9a-f:]+])(:\\d{1,5})?(/[\\w~-][\\w.~-]*+)*+");
 
     private final List<String> domains = new ArrayList<>();
-    private final List<String> ipPrefixes = new ArrayList<>(); // the leading digits of bits()
+    private final List<String> ipPrefixes = new ArrayList<>(); // in the format of toBitString
 
-    /** Reads domains, IP addresses and ranges with commas between them. Null means none. */
+    /**
+     * Parses a comma-separated list of domains, IP addresses and IP ranges. If text is null, the
+     * allowlist is empty.
+     */
     Allowlist(String text) {
         for (String part : text == null ? new String[0] : text.toLowerCase(Locale.ROOT).split(",", -1)) {
             String[] range = part.trim().split("/", 2);
@@ -42,8 +45,8 @@ final class Allowlist {
     }
 
     /**
-     * Reports whether url is a plain address with this scheme and a host inside the fence. It asks
-     * no name server.
+     * Reports whether url is a plain base URL with the given scheme and an allowed host. It does
+     * not perform DNS lookups.
      */
     boolean allows(String scheme, String url) {
         Matcher parts = URL.matcher(url);
@@ -60,7 +63,10 @@ final class Allowlist {
         return domains.stream().anyMatch(d -> host.equals(d) || host.endsWith("." + d));
     }
 
-    /** Returns 4 or 6 and the binary digits of an IP address, or null for any other text. */
+    /**
+     * Returns the IP version (4 or 6) followed by the address in binary digits, or null if text is
+     * not an IP address.
+     */
     private static String toBitString(String text) {
         if (!IP.matcher(text).matches()) {
             return null;

@@ -30,8 +30,9 @@ public final class BatchSigner {
     private final KeyPair key;
 
     /**
-     * The authority is a 统一社会信用代码. The province's trust list must name the key, which is on the
-     * named curve sm2p256v1.
+     * Creates a signer for an authority, which is identified by its unified social credit code
+     * (统一社会信用代码). The key must be on the named curve sm2p256v1 and must appear in the province's
+     * trust list.
      */
     public BatchSigner(String province, String authority, KeyPair key) {
         this.province = province;
@@ -47,8 +48,8 @@ public final class BatchSigner {
     }
 
     /**
-     * Signs 1 to 4,096 events. The number starts at 1 and rises by one. Store the result first: a
-     * retry must send the same bytes.
+     * Signs a batch of 1 to 4,096 events. Batch numbers start at 1 and increase by one. Store the
+     * result before you send it, because a retry must send the same bytes.
      */
     public byte[] sign(long number, List<StatusEvent> events) throws GeneralSecurityException {
         long now = Instant.now().getEpochSecond();

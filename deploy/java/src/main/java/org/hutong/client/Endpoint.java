@@ -3,28 +3,28 @@ package org.hutong.client;
 import java.io.IOException;
 
 /**
- * A node or mirror. Its AddressBook guards the fields that change. Times are those of
- * AddressBook.now.
+ * A node or mirror that the client can call. The mutable fields are guarded by the lock of the
+ * EndpointPool, and all times come from EndpointPool.now.
  */
 final class Endpoint {
     /**
-     * In the order of preference. AWAITED is only a rank: the probe is late, or the address was
-     * down and is being probed.
+     * The health of an endpoint, from most to least preferred. PROBE_PENDING is used only for
+     * ranking: either a probe is overdue, or the endpoint was down and is being probed again.
      */
     enum Health { FRESH, STALE, PROBE_PENDING, DOWN }
 
     final String baseUrl;
-    final boolean configured; // by the caller; otherwise learnt from a list
+    final boolean configured; // false if the endpoint was discovered from an address list
 
-    boolean untrusted; // the caller or a list says that it is no node
-    Boolean claimsMirror; // null until it has said what it is
+    boolean untrusted; // the caller or an address list says that this is not a node
+    Boolean claimsMirror; // null until the endpoint has reported its role
     String region;
     Health health = Health.FRESH;
-    IOException error; // why it is down, or has not said what it is
+    IOException error; // why the endpoint is down, or why its role is unknown
     long rttMillis = Integer.MAX_VALUE;
     long checkedAt = -1;
-    long nextProbeAt = Long.MAX_VALUE; // of the next probe
-    long probeStartedAt = -1; // start of the running probe
+    long nextProbeAt = Long.MAX_VALUE;
+    long probeStartedAt = -1; // -1 if no probe is running
 
     Endpoint(String baseUrl, boolean configured) {
         this.baseUrl = baseUrl;
@@ -43,7 +43,10 @@ final class Endpoint {
         return claimsMirror != null && !isMirror();
     }
 
-    /** Orders regions as seen from own: the same one, the same city, an unknown one, any other. */
+    /**
+     * Ranks a region by its distance from the local region: 0 for the same region, 1 for the same
+     * city, 2 for an unknown region, and 3 for any other.
+     */
     static int regionDistance(String local, String other) {
         if (local == null || local.equals(other)) {
             return 0;

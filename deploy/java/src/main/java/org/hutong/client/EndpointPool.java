@@ -12,43 +12,46 @@ import java.util.Map;
 import org.hutong.client.Endpoint.Health;
 
 /**
- * Knows a client's addresses and chooses among them, like the Go client. Only calls start probes,
- * so an idle client sends nothing.
+ * Tracks a client's endpoints and chooses among them in the same way as the Go client. Probes are
+ * started only by calls, so an idle client sends no traffic.
  */
 final class EndpointPool {
     private static final String MIRROR_PREFIX = "mirror:";
     private static final int MAX_DISCOVERED = 64;
     private static final long MAX_LIST_AGE_MILLIS = Duration.ofHours(24).toMillis();
-    // within one step the order of the addresses decides, so a client does not hop
+    // Round-trip times in the same bucket count as equal, so that small variations do not make the
+    // client switch between endpoints.
     private static final int RTT_BUCKET_MILLIS = 5;
-    private static final int PROBE_READ_FACTOR = 10; // these three are multiples of probeTimeout
+    // The following three factors are multiplied by probeTimeout.
+    private static final int PROBE_READ_FACTOR = 10;
     private static final int REPROBE_FACTOR = 10;
     private static final int LIST_REFRESH_FACTOR = 60;
     private static final long EPOCH = System.nanoTime();
 
-    /** What one call needs, and what it has tried. */
+    /** The requirements of one call, and the endpoints that the call has already tried. */
     static final class Search {
         final long startedAt = now();
         final List<Endpoint> tried = new ArrayList<>();
         boolean mirrorAllowed;
-        boolean hasResponse; // the call has a response, so it waits only briefly for addresses that were down
-        boolean preferNodes; // a mirror lacked data
-        // the call has a decision from an address that is not fresh, and another such address is no
-        // better
+        // A call that already has a response waits only briefly for endpoints that were down.
+        boolean hasResponse;
+        boolean preferNodes; // set when a mirror was missing data
+        // Set when the call has a decision from a stale endpoint, because a second stale endpoint
+        // would be no better.
         boolean onlyFresh;
     }
 
     final int probeTimeout; // milliseconds
-    int readTimeoutMillis = Exchange.READ_TIMEOUT_MILLIS; // only tests change it, before the first call
+    int readTimeoutMillis = Exchange.READ_TIMEOUT_MILLIS; // overridden by tests before the first call
     final Workers workers = new Workers();
     private final String region;
     private final Allowlist allowlist;
-    private final Map<String, Endpoint> endpoints = new LinkedHashMap<>(); // the given ones, then the learnt ones
+    private final Map<String, Endpoint> endpoints = new LinkedHashMap<>(); // configured first, then discovered
     private final Endpoint firstEndpoint;
     private final boolean hasSingleEndpoint;
-    private final boolean prefersNearest; // the client looks for the nearest address; otherwise it keeps the caller's order
-    private boolean listIsFromNode; // the source of the learnt addresses
-    private long listExpiresAt = -1; // of the learnt addresses
+    private final boolean prefersNearest; // if false, endpoints are tried in the configured order
+    private boolean listIsFromNode; // whether the current address list came from a node
+    private long listExpiresAt = -1; // when the discovered endpoints are dropped
 
     EndpointPool(String addresses, String region, String discover, int probeTimeout) {
         for (String part : addresses.split(",", -1)) {
@@ -77,19 +80,19 @@ final class EndpointPool {
         prefersNearest = region != null || !allowlist.isEmpty();
     }
 
-    /** Returns milliseconds that never go back. */
+    /** Returns the time of a monotonic clock, in milliseconds. */
     static long now() {
         return (System.nanoTime() - EPOCH) / 1_000_000;
     }
 
-    /** Returns the address if there is never a choice, and otherwise null. */
+    /** Returns the endpoint if there is only one and discovery is off, or null otherwise. */
     Endpoint soleEndpoint() {
         return hasSingleEndpoint ? firstEndpoint : null;
     }
 
     /**
-     * Returns the best address that s has not tried. If there is none by the deadline, it throws
-     * the cause.
+     * Returns the best endpoint that the search has not tried yet. If none is available by the
+     * deadline, it throws an IOException that explains why.
      */
     synchronized Endpoint pick(Search search, long deadline) throws IOException, InterruptedException {
         startDueProbes(search);
@@ -107,7 +110,7 @@ final class EndpointPool {
                 return endpoint;
             } else if (endpoint.probeStartedAt < 0 && endpoint.checkedAt > search.startedAt) {
                 throw new IOException("no endpoint is available: " + endpoint.baseUrl + ": " + endpoint.error, endpoint.error);
-            } else if (endpoint.probeStartedAt < 0) { // nothing works, so look again at what failed earlier
+            } else if (endpoint.probeStartedAt < 0) { // nothing is usable, so probe the failed endpoints again
                 endpoints.values().stream().filter(x -> isCandidate(search, x) && x.checkedAt <= search.startedAt).forEach(this::startProbe);
             }
 
@@ -146,9 +149,9 @@ final class EndpointPool {
     }
 
     /**
-     * Forgets an expired list and starts the probes that are due. An address that has not been
-     * tried needs one only if the client must know where it is, or whether it is a node. Whether it
-     * is fresh comes with its response.
+     * Drops the endpoints of an expired address list and starts the probes that are due. An untried
+     * endpoint is probed only if the client needs to know its location or whether it is a node.
+     * Freshness does not require a probe, because responses report it.
      */
     private void startDueProbes(Search search) {
         endpoints.values().removeIf(endpoint -> !endpoint.configured && listExpiresAt < now());
@@ -158,7 +161,7 @@ final class EndpointPool {
             .forEach(this::startProbe);
     }
 
-    /** Starts a probe, unless one is running. It carries nothing of the caller's. */
+    /** Starts a probe unless one is running. Probes never include the caller's token or data. */
     private void startProbe(Endpoint endpoint) {
         if (endpoint.probeStartedAt >= 0) {
             return;
@@ -182,7 +185,7 @@ final class EndpointPool {
         if (status == 429 && endpoint.claimsMirror != null && endpoint.health != Health.DOWN) {
             setHealth(endpoint, endpoint.health, null);
         } else if (error != null) {
-            // 404: a gateway passes only some routes
+            // A 404 may come from a gateway that forwards only some routes.
             setHealth(endpoint, status == 429 || status == 404 ? Health.STALE : Health.DOWN, error);
         } else {
             try {
@@ -190,7 +193,8 @@ final class EndpointPool {
                 endpoint.claimsMirror = !Boolean.FALSE.equals(self.members.get("mirror"));
                 endpoint.region = self.text("region") == null ? endpoint.region : self.text("region");
                 if (prefersNearest) {
-                    // one slow probe does not make an address far
+                    // Limit the increase, so that one slow probe does not make an endpoint seem
+                    // distant.
                     endpoint.rttMillis = Math.min(rttMillis, endpoint.rttMillis * 3 / 2 + 1);
                 }
 
@@ -203,8 +207,9 @@ final class EndpointPool {
     }
 
     /**
-     * A list gives no address more trust than its source has, and only the caller's own addresses
-     * are sources.
+     * Replaces the discovered endpoints with those in an address list. Lists are accepted only from
+     * configured endpoints, and a listed endpoint is never trusted more than the source of the
+     * list.
      */
     private void applyAddressList(Endpoint source, Json list) {
         long lifetime = list.text("expires") == null
@@ -216,7 +221,7 @@ final class EndpointPool {
 
         List<Json> entries = list.objects("addresses");
         entries.removeIf(entry -> !allowlist.allows(source.scheme(), entry.text("url")));
-        Collections.shuffle(entries); // equal addresses share the clients
+        Collections.shuffle(entries); // spread clients across equally good endpoints
         entries.sort(Comparator.comparing((Json entry) -> entry.flag("mirror"))
             .thenComparing(entry -> Endpoint.regionDistance(region, entry.text("region"))));
         List<Endpoint> discovered = new ArrayList<>();
@@ -246,14 +251,17 @@ final class EndpointPool {
     }
 
     /**
-     * Has the next choice probe all addresses, because what has silenced one may have silenced
-     * others.
+     * Makes the next selection probe all endpoints, because a failure that affects one endpoint may
+     * affect others too.
      */
     synchronized void reprobeAll() {
         endpoints.values().stream().filter(endpoint -> endpoint.checkedAt < 0 || now() - endpoint.checkedAt > probeTimeout).forEach(endpoint -> endpoint.nextProbeAt = 0);
     }
 
-    /** Reports whether a answers a probe within timeout milliseconds. A recent answer counts. */
+    /**
+     * Reports whether the endpoint answers a probe within timeout milliseconds. A recent answer is
+     * accepted without a new probe.
+     */
     synchronized boolean respondsWithin(Endpoint endpoint, long timeout) throws InterruptedException {
         long deadline = now() + timeout;
         if (endpoint.checkedAt < 0 || now() - endpoint.checkedAt >= timeout || endpoint.health == Health.DOWN) {
@@ -267,7 +275,7 @@ final class EndpointPool {
         return endpoint.probeStartedAt < 0 && endpoint.health != Health.DOWN;
     }
 
-    /** Reports whether s has an address besides a that is not known to be down. */
+    /** Reports whether the search has another candidate that is not known to be down. */
     synchronized boolean hasAlternative(Search search, Endpoint endpoint) {
         startDueProbes(search);
         return endpoints.values().stream().anyMatch(other -> other != endpoint && other.health != Health.DOWN && isCandidate(search, other));

@@ -10,20 +10,20 @@ import java.net.HttpURLConnection;
 import java.net.URI;
 import java.util.concurrent.Callable;
 
-/** Sends one request to one address. Another thread may abandon it. */
+/** Sends one request to one endpoint. The exchange can be cancelled from another thread. */
 final class Exchange implements Callable<Json> {
     static final int CONNECT_TIMEOUT_MILLIS = 5_000;
     static final int READ_TIMEOUT_MILLIS = 35_000; // the node responds within 30 s
-    static final int CHUNK_BYTES = 64 << 10; // bytes; a node allows 10 s for each
-    private static final int MAX_TRANSIT_MILLIS = 60_000; // the buffers of sockets and proxies hold a few MiB
+    static final int CHUNK_BYTES = 64 << 10; // a node allows 10 s for each chunk
+    private static final int MAX_TRANSIT_MILLIS = 60_000; // sockets and proxies can buffer a few MiB
 
     private final HttpURLConnection connection;
     private final Request request;
-    private boolean sent; // guarded by this, like abandoned
+    private boolean sent; // sent and cancelled are guarded by this
     private boolean cancelled;
-    private volatile int bytesWritten; // bytes of a large body
-    volatile long inTransitUntil; // until when a large body may still be on its way, by AddressBook.now
-    long rttMillis; // without the handshakes; set by call
+    private volatile int bytesWritten; // counted only for a large body
+    volatile long inTransitUntil; // the EndpointPool.now time by which a large body should have arrived
+    long rttMillis; // set by call; excludes the handshakes
 
     Exchange(String baseUrl, Request request, int readTimeoutMillis) throws IOException {
         this.request = request;
@@ -44,8 +44,8 @@ final class Exchange implements Callable<Json> {
         if (request.body != null) {
             connection.setDoOutput(true);
             connection.setRequestProperty("Content-Type", request.contentType);
-            // Without streaming, the JDK repeats a POST whose response is lost, and hides the
-            // progress of the body.
+            // Without streaming mode, the JDK silently retries a POST whose response is lost, and
+            // the progress of the upload cannot be observed.
             if (request.retry == Request.RetryPolicy.IF_UNSENT || request.hasLargeBody()) {
                 connection.setFixedLengthStreamingMode(request.body.length);
             }
@@ -86,7 +86,8 @@ final class Exchange implements Callable<Json> {
 
             out.close();
         } catch (IOException e) {
-            // the JDK does not show a response that comes before the end of the body, such as a 408
+            // The JDK discards a response, such as a 408, that arrives before the upload is
+            // complete.
             connection.disconnect();
             throw new IOException(
                 "the upload stalled or was cut off after " + bytesWritten + " of " + request.body.length + " bytes", e);
@@ -94,8 +95,8 @@ final class Exchange implements Callable<Json> {
     }
 
     /**
-     * A write only shows that bytes have entered the buffers of the network. This is the time
-     * allowed for them to drain.
+     * Returns the time allowed for written bytes to reach the server. A successful write shows only
+     * that they have entered the network's buffers.
      */
     private static int transitMillis(int bytes) {
         return (int) Math.min(1000L * bytes / CHUNK_BYTES, MAX_TRANSIT_MILLIS);
@@ -111,13 +112,13 @@ final class Exchange implements Callable<Json> {
         return sent;
     }
 
-    /** Makes sure that the request is not sent from now on, and reports whether it never was. */
+    /** Prevents the request from being sent. Returns false if sending has already started. */
     synchronized boolean preventSending() {
         cancelled = true;
         return !sent;
     }
 
-    /** Ends the exchange. It blocks while a read stalls in the middle of a response. */
+    /** Cancels the exchange. This blocks if a read has stalled in the middle of a response. */
     void cancel() {
         if (!preventSending()) {
             connection.disconnect();

@@ -11,10 +11,14 @@ import org.hutong.client.Endpoint.Health;
 import org.hutong.client.Request.RetryPolicy;
 import org.hutong.client.Request.Grade;
 
-/** One call of a client with several addresses, or with a large body (docs/formats/addresses.md). */
+/**
+ * Runs one call, failing over between endpoints as described in docs/formats/addresses.md. It also
+ * supervises large uploads when there is only one endpoint.
+ */
 final class Failover {
     /**
-     * The problems with which an address says that it did nothing, and that another one may not have.
+     * The problem codes which guarantee that the request had no effect, and after which a different
+     * endpoint may succeed.
      */
     private static final List<String> NO_EFFECT_CODES = Arrays.asList(
         "no-leader", "busy", "not-ready", "stopping", "audit-unavailable", "subject-key-missing", "home-unreachable",
@@ -24,15 +28,15 @@ final class Failover {
     private final Request request;
     private final EndpointPool.Search search = new EndpointPool.Search();
     private final long timeoutMillis;
-    private long deadline; // an upload postpones it while it moves
+    private long deadline; // extended while an upload is making progress
     private long probeTimeout;
 
     private Json fallback; // the best response so far
     private Grade fallbackGrade = Grade.MISSING_DATA;
     private int nodesMissingData;
-    private IOException unknownOutcomeError; // of the first write whose outcome is unknown
-    private ProblemException firstRefusal; // the first problem
-    private IOException firstFailure; // the first other error
+    private IOException unknownOutcomeError; // from the first write that may have taken effect
+    private ProblemException firstRefusal;
+    private IOException firstFailure; // the first error that is not a ProblemException
 
     Failover(EndpointPool pool, Request request) {
         this.pool = pool;
@@ -68,8 +72,8 @@ final class Failover {
     }
 
     /**
-     * Records a response, and reports whether no other address is worth asking. Later calls avoid
-     * an address that is not fresh.
+     * Records a response and reports whether the call is finished. If the endpoint's data is not
+     * fresh, the endpoint is marked as stale so that later calls avoid it.
      */
     private boolean recordResponse(Endpoint endpoint, Json response) throws IOException {
         Grade grade = gradeOf(response);
@@ -88,7 +92,7 @@ final class Failover {
         search.onlyFresh |= grade != Grade.MISSING_DATA;
         return isFinal
             || request.retry != RetryPolicy.READ_ONLY
-            // if two nodes lack it, the province does
+            // If two nodes are missing the data, assume that the whole province is.
             || grade == Grade.MISSING_DATA && pool.isNode(endpoint) && ++nodesMissingData == 2;
     }
 
@@ -101,8 +105,8 @@ final class Failover {
     }
 
     /**
-     * After a write with an unknown outcome it never throws a refusal, which would say that nothing
-     * happened.
+     * Returns the best response so far, or throws if there is none. An unknown outcome of a write
+     * takes precedence over e, because a refusal would wrongly imply that nothing happened.
      */
     private Json fallbackOrThrow(IOException e) throws IOException {
         if (fallback != null) {
@@ -112,15 +116,17 @@ final class Failover {
         throw unknownOutcomeError != null ? unknownOutcomeError : e;
     }
 
-    /** Records a failed attempt, and reports whether another address may get the request. */
+    /** Records a failed attempt and reports whether to try another endpoint. */
     private boolean recordFailure(Endpoint endpoint, boolean unsent, IOException e) {
         if (e instanceof ProblemException) {
             ProblemException problem = (ProblemException) e;
-            // the JDK may drop the body of a 401
+            // The JDK may drop the body of a 401 response, and with it the problem code.
             boolean fromGateway = problem.code == null && problem.status != 429 && problem.status != 401;
             if (problem.status < 500 && problem.status != 421 && !fromGateway
                 && !(search.mirrorAllowed && (problem.status == 401 || problem.status == 403))) {
-                return fallback != null; // another address would say the same, and a rate limit is the caller's to obey
+                // Other endpoints would refuse the request too, and failover must not bypass a rate
+                // limit.
+                return fallback != null;
             }
 
             unsent = problem.status == 421 || NO_EFFECT_CODES.contains(problem.code);
@@ -141,8 +147,8 @@ final class Failover {
     }
 
     /**
-     * Tells a slow response from a dead address by probes. So a large file or a long poll is not
-     * sent twice.
+     * Runs the exchange, using probes to distinguish a slow response from a dead endpoint. This
+     * avoids sending a large file or a long poll twice.
      */
     Json sendWithProbes(Endpoint endpoint, Exchange exchange) throws IOException, InterruptedException {
         CompletableFuture<Json> future = new CompletableFuture<>();
@@ -163,8 +169,8 @@ final class Failover {
                 } catch (ExecutionException e) {
                     throw (IOException) e.getCause();
                 } catch (TimeoutException e) {
-                    // An upload that fills the line delays the probes too, and would be no faster
-                    // to another address.
+                    // An upload that saturates the network link also delays the probes, and would
+                    // not be faster to a different endpoint.
                     if (pool.soleEndpoint() != null || EndpointPool.now() < exchange.inTransitUntil) {
                         continue;
                     }
@@ -172,7 +178,7 @@ final class Failover {
                     boolean unresponsive = !pool.respondsWithin(endpoint, probeTimeout);
                     long halfwayAt = (Math.max(startedAt, exchange.inTransitUntil) + deadlineOf(exchange)
                         + 1000L * request.waitSeconds) / 2;
-                    // the probe took time
+                    // Check again, because the exchange may have made progress during the probe.
                     boolean waiting = !future.isDone() && EndpointPool.now() >= exchange.inTransitUntil;
                     if (waiting && (unresponsive || EndpointPool.now() > halfwayAt) && pool.hasAlternative(search, endpoint)
                         && prepareToResend(exchange)) {
@@ -200,7 +206,10 @@ final class Failover {
         return request.retry != RetryPolicy.IF_UNSENT || exchange.preventSending();
     }
 
-    /** A silent address may be only slow. It gets the request again once its probe returns. */
+    /**
+     * Makes an unresponsive endpoint eligible again once it answers a probe, because it may just be
+     * slow.
+     */
     private void requeueIfUnresponsive(Endpoint endpoint, boolean unresponsive) {
         if (unresponsive) {
             search.tried.remove(endpoint);

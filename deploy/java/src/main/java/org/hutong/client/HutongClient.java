@@ -15,24 +15,25 @@ import org.hutong.client.Request.RetryPolicy;
 import org.hutong.client.Request.Grade;
 
 /**
- * Calls the nodes and mirrors of one province (docs/integrate/http.md). It is safe for concurrent
- * use.
+ * A client for the nodes and mirrors of one province (docs/integrate/http.md). It is safe for
+ * concurrent use.
  *
- * <p>An error response throws ProblemException. Any IOException means "unknown", never "invalid".
- * Every call may be repeated with the same arguments, except verify with a purpose: the home may
- * have spent the code. While the node responds with busy, a push waits for Retry-After and tries up
- * to 15 times, about a minute.
+ * <p>Error responses are thrown as ProblemException. An IOException always means that the result is
+ * unknown, never that the credential is invalid. Every call can be retried with the same arguments,
+ * except verify with a purpose, because the home province may already have consumed the live code.
+ * If the node is busy, push waits for Retry-After and makes up to 15 attempts, which takes about a
+ * minute.
  *
- * <p>A file may take any time while it moves. If it stalls, the call throws an IOException that
- * says so, or the problem upload-stalled.
+ * <p>An upload has no time limit as long as it is making progress. If it stalls, the call throws an
+ * IOException, or a ProblemException with the code upload-stalled.
  *
- * <p>With several addresses, a call goes to the nearest fresh one, and to the next if that fails
- * and a repetition is safe (docs/integrate/http.md). A client with a token then uses only nodes.
+ * <p>If there are several addresses, a call goes to the nearest one that has fresh data, and fails
+ * over to the next if it is safe to retry. A client that has a token then uses only nodes.
  */
 public final class HutongClient implements AutoCloseable {
     /**
-     * The size in bytes of the largest file that a node verifies. A larger one is not sent, and
-     * throws the problem too-large.
+     * The size of the largest file that a node verifies. For a larger file, verify throws a
+     * ProblemException with the code too-large without sending the file.
      */
     public static final int MAX_FILE_BYTES = 16 << 20;
 
@@ -45,23 +46,23 @@ public final class HutongClient implements AutoCloseable {
     private final String token;
 
     /**
-     * Opens no connection.
+     * Creates a client without opening a connection.
      *
-     * @param addresses https://host:port, or several with commas; a mirror's has the form
-     *     mirror:https://host:port
-     * @param token may be null for verify and status
+     * @param addresses a comma-separated list of addresses of the form https://host:port, or
+     *     mirror:https://host:port for a mirror
+     * @param token the access token; may be null if you call only verify and status
      */
     public HutongClient(String addresses, String token) {
         this(addresses, token, null, null);
     }
 
     /**
-     * Also finds the nearest address. 就近访问
+     * Creates a client that prefers the nearest address. 就近访问
      *
-     * @param region where the caller is, as a GB/T 2260 code such as 330100; may be null
-     * @param discover the province's domains or IP ranges, with commas: the client also uses the
-     *     addresses in them that the province's
-     *     address list names; null for no discovery
+     * @param region the caller's location, as a GB/T 2260 code such as 330100; may be null
+     * @param discover a comma-separated list of the province's domains or IP ranges, or null to
+     *     disable discovery. The client also uses the matching entries of the province's address
+     *     list.
      */
     public HutongClient(String addresses, String token, String region, String discover) {
         this(new EndpointPool(addresses, region, discover, PROBE_TIMEOUT_MILLIS), token);
@@ -91,7 +92,7 @@ public final class HutongClient implements AutoCloseable {
 
         Request request =
             new Request("/v1/verify" + encodeQuery(parameters), "result").post("application/octet-stream", credential);
-        if (!parameters.containsKey("purpose")) { // otherwise the home may spend a live code
+        if (!parameters.containsKey("purpose")) { // with a purpose, the home province may consume a live code
             request.retry = RetryPolicy.READ_ONLY;
             request.mirrorAllowed = !parameters.containsKey("index") && !"linearizable".equals(parameters.get("consistency"));
             request.grade = response -> new Verdict(response).grade();
@@ -101,14 +102,17 @@ public final class HutongClient implements AutoCloseable {
     }
 
     /**
-     * Returns standing and statuses, which has one entry per authority. An empty list does not
-     * prove validity. 查询状态
+     * Looks up a credential's status. The response has the members "standing" and "statuses", the
+     * latter with one entry per authority. An empty list does not prove validity. 查询状态
      */
     public Json status(String province, String handle) throws IOException {
         return lookUpStatus(Json.map("province", province, "handle", handle), true);
     }
 
-    /** Returns the same for a 证照标识. It needs the token of an authority or an operator. */
+    /**
+     * Looks up a status by credential identifier (证照标识). This requires the token of an authority or
+     * an operator.
+     */
     public Json statusByIdentifier(String province, String identifier) throws IOException {
         return lookUpStatus(Json.map("province", province, "identifier", identifier), false);
     }
@@ -116,8 +120,8 @@ public final class HutongClient implements AutoCloseable {
     /**
      * Pushes events for the cluster to sign, and returns the receipt once they are durable. 提交状态变更
      *
-     * @param key 1 to 64 visible ASCII characters; requests with the same key count once within 24
-     *     hours
+     * @param idempotencyKey 1 to 64 visible ASCII characters; requests with the same key are
+     *     applied only once within 24 hours
      */
     public Json push(String authority, String idempotencyKey, List<StatusEvent> events) throws IOException {
         if (!idempotencyKey.matches("[!-~]{1,64}")) {
@@ -135,8 +139,8 @@ public final class HutongClient implements AutoCloseable {
     }
 
     /**
-     * Returns the changes after a cursor, which is null at first. The node waits 0 to 30 seconds
-     * for a change. 订阅状态变更
+     * Returns the changes after the cursor. Pass null as the cursor in the first call. The node
+     * waits up to waitSeconds (0 to 30) for a change. 订阅状态变更
      */
     public FeedPage feed(String province, String cursor, int waitSeconds) throws IOException {
         Request request =
@@ -147,8 +151,8 @@ public final class HutongClient implements AutoCloseable {
     }
 
     /**
-     * Ends the threads for several addresses and for large files, and waits for them. A connection
-     * that is being opened delays that by up to 5 s.
+     * Stops the background threads used for failover and large uploads, and waits for them to exit.
+     * This can take up to 5 s if a connection is being opened.
      */
     @Override
     public void close() {
@@ -172,7 +176,7 @@ public final class HutongClient implements AutoCloseable {
 
     private Json pushWithRetry(String contentType, String idempotencyKey, byte[] body) throws IOException {
         Request request = new Request("/v1/status-batches", "position").post(contentType, body);
-        request.retry = RetryPolicy.IDEMPOTENT; // by its key or its bytes
+        request.retry = RetryPolicy.IDEMPOTENT; // the node detects duplicates by key or by content
         request.idempotencyKey = idempotencyKey;
         for (int attempt = 1;; attempt++) {
             int seconds;
@@ -198,12 +202,14 @@ public final class HutongClient implements AutoCloseable {
         request.token = token;
         Endpoint endpoint = pool.soleEndpoint();
         try {
-            if (endpoint == null || token != null && endpoint.untrusted) { // Failover finds no node for that token
+            // If the only endpoint is a mirror, Failover reports an error instead of sending it the
+            // token.
+            if (endpoint == null || token != null && endpoint.untrusted) {
                 return new Failover(pool, request).run();
             }
 
             Exchange exchange = new Exchange(endpoint.baseUrl, request, pool.readTimeoutMillis);
-            // a write to a socket has no timeout
+            // Socket writes have no timeout, so a large upload must be supervised.
             return request.hasLargeBody() ? new Failover(pool, request).sendWithProbes(endpoint, exchange) : exchange.call();
         } catch (InterruptedException e) {
             throw restoreInterrupt();

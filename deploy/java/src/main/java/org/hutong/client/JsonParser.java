@@ -7,9 +7,9 @@ import java.util.Map;
 import java.util.regex.Pattern;
 
 /**
- * Parses a node's response. It refuses repeated names, and errors omit the text. It leaves out null
- * and all numbers but whole ones from 0 with up to 16 digits: only a member that a later release
- * has added can have them.
+ * Parses a node's response. Duplicate member names are rejected, and errors never quote the input.
+ * Nulls are omitted, as are numbers other than unsigned integers of up to 16 digits, because they
+ * can occur only in members added by a later release.
  */
 final class JsonParser {
     private static final int MAX_DEPTH = 32;

@@ -13,7 +13,7 @@ public final class ProblemException extends IOException {
     public final int status;
     /** The node's code, such as wrong-number, or null if the response has none. */
     public final String code;
-    /** With wrong-number, the batch number that the node expects; otherwise null. */
+    /** The batch number that the node expects if the code is wrong-number, or null otherwise. */
     public final Long expected;
 
     final int retryAfterSeconds; // seconds

@@ -43,19 +43,22 @@ public final class StatusEvent {
         this.status = status;
     }
 
-    /** Names the credential by its handle of 32 hexadecimal digits. */
+    /** Creates an event for the credential with the given handle (32 hexadecimal digits). */
     public static StatusEvent ofHandle(String handle, Status status) {
         return new StatusEvent("handle", handle, status);
     }
 
-    /** Names a credential by its 证照标识. A signed batch needs the subject instead. */
+    /**
+     * Creates an event for the credential with the given identifier (证照标识). For a signed batch, use
+     * ofSubject instead.
+     */
     public static StatusEvent ofIdentifier(String identifier, Status status) {
         return new StatusEvent("identifier", identifier, status);
     }
 
     /**
-     * Names the credential by its subject of 64 hexadecimal digits, which statusByIdentifier
-     * returns to its authority.
+     * Creates an event for the credential with the given subject (64 hexadecimal digits). The
+     * credential's authority can obtain the subject from statusByIdentifier.
      */
     public static StatusEvent ofSubject(String subject, Status status) {
         return new StatusEvent("subject", subject, status);
@@ -67,7 +70,7 @@ public final class StatusEvent {
         return this;
     }
 
-    /** Sets when the credential itself ends. */
+    /** Sets when the credential itself expires. */
     public StatusEvent expires(Instant time) {
         expires = time.truncatedTo(ChronoUnit.SECONDS);
         return this;
@@ -85,7 +88,7 @@ public final class StatusEvent {
         return this;
     }
 
-    /** Names the credential that replaces a TRANSFERRED or SUPERSEDED one. */
+    /** Sets the credential that replaces a TRANSFERRED or SUPERSEDED one. */
     public StatusEvent successor(String province, String subject) {
         successor = Json.map("province", province, "subject", subject);
         return this;

@@ -6,10 +6,10 @@ import org.hutong.client.Request.Grade;
 
 /** The verdict on a credential 核验结论 (docs/reference/reasons.md). */
 public final class Verdict extends Json {
-    /** Only VALID accepts a credential, and only INVALID counts against its holder. */
+    /** Accept a credential only if it is VALID. Only INVALID counts against its holder. */
     public enum Result { VALID, INVALID, INDETERMINATE, NOT_READ }
 
-    /** The reasons that describe the data of the address that judged, and not the credential. */
+    /** The reasons that describe a problem with the endpoint's data, not with the credential. */
     private static final List<String> MISSING_DATA_REASONS = Arrays.asList(
         "stale-data",
         "stale-accepted",
@@ -17,7 +17,10 @@ public final class Verdict extends Json {
         "trust-list-unavailable",
         "verifier-not-ready",
         "clock-in-doubt");
-    /** These are final at a fresh address, because the next address may only not have seen the fork. */
+    /**
+     * These reasons are final if the endpoint is fresh, because an endpoint that answers
+     * differently may simply not have seen the fork yet.
+     */
     private static final List<String> FORK_REASONS = Arrays.asList("equivocation");
 
     Verdict(Json json) {
@@ -44,7 +47,7 @@ public final class Verdict extends Json {
     }
 
     Grade grade() {
-        // a gateway's own "result"
+        // An unrecognised result may come from a gateway that has its own "result" member.
         if (result() == Result.INDETERMINATE && !"indeterminate".equals(members.get("result"))) {
             return Grade.MISSING_DATA;
         }

@@ -9,8 +9,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
 
 /**
- * Runs exchanges on daemon threads, because a HttpURLConnection cannot be interrupted. A thread
- * ends after an idle minute.
+ * Runs exchanges on daemon threads, because an HttpURLConnection cannot be interrupted. A thread
+ * exits after it has been idle for a minute.
  */
 final class Workers {
     static final String THREAD_NAME = "hutong-client";
@@ -22,7 +22,7 @@ final class Workers {
         return thread;
     });
 
-    /** Starts an exchange. Another thread then gives done either the response or the error. */
+    /** Starts an exchange on a worker thread, which passes the response or error to callback. */
     synchronized void start(Exchange exchange, BiConsumer<Json, IOException> callback) throws IOException {
         if (threads.isShutdown()) {
             throw new IOException("the client is closed");
@@ -36,7 +36,7 @@ final class Workers {
                 response = exchange.call();
             } catch (IOException e) {
                 error = e;
-            } catch (RuntimeException e) { // such as the JDK's after disconnect
+            } catch (RuntimeException e) { // the JDK can throw one after disconnect
                 error = new IOException(e);
             }
 
@@ -45,7 +45,7 @@ final class Workers {
         });
     }
 
-    /** Ends an exchange without waiting. */
+    /** Cancels an exchange without waiting. */
     synchronized void cancel(Exchange exchange) {
         exchange.preventSending();
         if (!threads.isShutdown()) {
@@ -53,7 +53,7 @@ final class Workers {
         }
     }
 
-    /** Ends all exchanges and waits for the threads. */
+    /** Cancels all exchanges and waits for the threads to exit. */
     void close() throws InterruptedException {
         synchronized (this) {
             running.forEach(this::cancel);

@@ -18,12 +18,12 @@ import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import org.hutong.client.Verdict.Result;
 
-/** Tests discovery and failover against servers of its own. It needs no node. */
+/** Tests discovery and failover against fake servers, without a real node. */
 final class NearestTest {
     private static final String HERE = "330100";
     private static final String FAR = "330200";
     private static final int SHORT_TIMEOUT = 100;
-    private static final int LONG_TIMEOUT = 60_000; // no test uses it up, so a slow machine changes no choice
+    private static final int LONG_TIMEOUT = 60_000; // never reached, so results do not depend on machine speed
     private static final List<HutongClient> CLIENTS = new ArrayList<>();
 
     public static void main(String[] args) {
@@ -40,7 +40,7 @@ final class NearestTest {
             System.exit(1);
         }
 
-        System.exit(0); // the sites have threads
+        System.exit(0); // the fake servers have non-daemon threads
     }
 
     private static Site node(String region) throws IOException {

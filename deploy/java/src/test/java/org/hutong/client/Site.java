@@ -15,7 +15,7 @@ import java.util.Map;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 
-/** A node or mirror on a real socket. It misbehaves on demand. */
+/** A fake node or mirror on a real socket. It misbehaves on demand. */
 final class Site {
     static final HttpHandler VALID = says(200, "{\"result\":\"valid\",\"position\":7,\"statuses\":[],\"next\":\"n\"}");
     static final HttpHandler HANGS = exchange -> {};

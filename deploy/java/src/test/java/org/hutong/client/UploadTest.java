@@ -8,7 +8,7 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import org.hutong.client.Verdict.Result;
 
-/** Tests slow and stalled uploads against servers of its own. It needs no node. */
+/** Tests slow and stalled uploads against fake servers, without a real node. */
 final class UploadTest {
     private static final String HERE = "330100";
     private static final int READ_TIMEOUT_MILLIS = 3000;
@@ -23,7 +23,7 @@ final class UploadTest {
             System.exit(1);
         }
 
-        System.exit(0); // the sites have threads
+        System.exit(0); // the fake servers have non-daemon threads
     }
 
     private static HutongClient open(String addresses) {
@@ -63,7 +63,7 @@ final class UploadTest {
         equal("one address", open(first.url).verify(new byte[HutongClient.MAX_FILE_BYTES]).result(), Result.VALID);
     }
 
-    /** It takes up to a minute, the time that the client allows for the buffers of the sockets. */
+    /** Takes up to a minute, which is how long the client waits for socket buffers to drain. */
     private static void stalled() throws Exception {
         try (ServerSocket deaf = new ServerSocket(0, 1, InetAddress.getByName("127.0.0.1"))) {
             HutongClient client = open("http://127.0.0.1:" + deaf.getLocalPort());
