@@ -33,7 +33,7 @@ import java.util.Set;
  */
 final class Hutong {
     static final String USAGE = """
-        Hutong request PROVINCE AUTHORITY ID NAME   generates keys in authority.properties and prints an enrolment request
+        Hutong request PROVINCE AUTHORITY ID NAME   creates keys in authority.properties and prints an enrolment request
         Hutong issue TYPE NAME=VALUE...             prints a credential as the text of a QR code, followed by its handle
         Hutong revoke NODE HANDLE                   revokes a credential, using the access token in HUTONG_TOKEN
         Hutong check NODE DIGEST                    checks the lists and heads that a node serves, starting from the digest of the national list
@@ -85,7 +85,8 @@ final class Hutong {
         List<String> signatures = new ArrayList<>();
         for (BigInteger key : List.of(credentialKey, statusKey)) {
             signatures.add("{\"keyid\":\"%s\",\"sig\":\"%s\"}".formatted(
-                HEX.formatHex(Sm2.sm3(Sm2.publicKey(key))), base64(Sm2.sign(key, signedText(mediaType, payload), Sm2.DER))));
+                HEX.formatHex(Sm2.sm3(Sm2.publicKey(key))),
+                base64(Sm2.sign(key, signedText(mediaType, payload), Sm2.DER))));
         }
 
         System.out.printf(
@@ -128,7 +129,8 @@ final class Hutong {
             5L, now,
             6L, false,
             7L, List.of(Map.of(1L, 1L, 2L, subject, 3L, 7L, 4L, now))));
-        state.setProperty("unconfirmed", base64(signCose(key(state, "statusKey"), MEDIA_PREFIX + "status-batch+cbor", batch, 32)));
+        state.setProperty(
+            "unconfirmed", base64(signCose(key(state, "statusKey"), MEDIA_PREFIX + "status-batch+cbor", batch, 32)));
         save(state);
         sendPendingBatch(node, state);
     }
@@ -196,7 +198,8 @@ final class Hutong {
     static void check(String node, String pinnedDigest) throws IOException, InterruptedException {
         Envelope list = new Envelope((Map<?, ?>) get(node + "/v1/national-list"));
         if (!list.digest().equals(pinnedDigest)) {
-            throw new IllegalStateException("national list digest mismatch: got " + list.digest() + ", want " + pinnedDigest);
+            throw new IllegalStateException(
+                "national list digest mismatch: got " + list.digest() + ", want " + pinnedDigest);
         }
 
         Map<?, ?> national = list.value();
@@ -274,14 +277,16 @@ final class Hutong {
                 Map<?, ?> signature = (Map<?, ?>) entry;
                 byte[] key = keysById.get(signature.get("keyid"));
                 if (key != null
-                    && Sm2.verify(key, signedText(mediaType, payload()), decodeBase64((String) signature.get("sig")), Sm2.DER)) {
+                    && Sm2.verify(
+                        key, signedText(mediaType, payload()), decodeBase64((String) signature.get("sig")), Sm2.DER)) {
                     validSigners.add(signature.get("keyid"));
                 }
             }
 
             if (!mediaType.equals(members.get("payloadType")) || threshold < 1 || threshold > keysById.size()
                 || validSigners.size() < threshold) {
-                throw new IllegalStateException("cannot verify %s: %d valid signatures, %d required".formatted(mediaType, validSigners.size(), threshold));
+                throw new IllegalStateException("cannot verify %s: %d valid signatures, %d required"
+                    .formatted(mediaType, validSigners.size(), threshold));
             }
         }
     }
@@ -289,7 +294,9 @@ final class Hutong {
     /** Returns the bytes that an envelope signature covers (DSSE's PAE). */
     static byte[] signedText(String mediaType, byte[] payload) {
         return Bytes.join(
-            "DSSEv1 %d %s %d ".formatted(mediaType.length(), mediaType, payload.length).getBytes(StandardCharsets.US_ASCII),
+            "DSSEv1 %d %s %d "
+                .formatted(mediaType.length(), mediaType, payload.length)
+                .getBytes(StandardCharsets.US_ASCII),
             payload);
     }
 

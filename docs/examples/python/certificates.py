@@ -130,7 +130,10 @@ class Certificate:
         version = content(parse_single(fields.pop(0).content), INTEGER) if fields[0].tag == 0xA0 else b"\0"
         serial, inner_algorithm, issuer, validity, subject, key, *rest = fields
         tags = [element.tag for element in rest]
-        require(version in (b"\0", b"\1", b"\2") and content(serial, INTEGER) and inner_algorithm == algorithm, "C1: invalid version, serial number or algorithm")
+        require(
+            version in (b"\0", b"\1", b"\2") and content(serial, INTEGER) and inner_algorithm == algorithm,
+            "C1: invalid version, serial number or algorithm",
+        )
         require(
             tags == [tag for tag in (0x81, 0x82, 0xA3) if tag in tags] and (0xA3 not in tags or version == b"\2"),
             "C1: unexpected optional field",
@@ -151,7 +154,10 @@ class Certificate:
         for extension in extensions:
             name, *critical, value = children(extension)
             name = _oid(name)
-            require(name not in values and len(critical) < 2 and len(values) < 64, "C1: duplicate, malformed or too many extensions")
+            require(
+                name not in values and len(critical) < 2 and len(values) < 64,
+                "C1: duplicate, malformed or too many extensions",
+            )
             values[name] = content(value, OCTETS)
             if (
                 name == NAME_CONSTRAINTS

@@ -80,12 +80,17 @@ def _require_consistent(condition, detail):
 
 def _check_log_state(state):
     """Checks that the log has the empty root if and only if it has no leaves (N2, H1)."""
-    _require_consistent((state.root == EMPTY_ROOT) == (state.size == 0), "the log root must be the empty root if and only if the size is 0")
+    _require_consistent(
+        (state.root == EMPTY_ROOT) == (state.size == 0),
+        "the log root must be the empty root if and only if the size is 0",
+    )
 
 
 def _ascending(element, member, high):
     return constrained(
-        array(element, 0, high), lambda values: is_increasing(getattr(value, member) for value in values), "ascending order"
+        array(element, 0, high),
+        lambda values: is_increasing(getattr(value, member) for value in values),
+        "ascending order",
     )
 
 
@@ -185,12 +190,21 @@ def _check_entry(entry, issued):
         is_increasing(since for _, since, _ in periods(entry)) and all(p.status != "withdrawn" for p in entry.history),
         "N2: periods are out of order or follow a withdrawal",
     )
-    _require_consistent(bool(entry.lastHead) == withdrawn, "N2: lastHead must be set if and only if the province is withdrawn")
-    _require_consistent(not withdrawn or entry.since <= issued and entry.lastHead.epoch == entry.epoch, "N2: the withdrawal has an invalid time or epoch")
+    _require_consistent(
+        bool(entry.lastHead) == withdrawn, "N2: lastHead must be set if and only if the province is withdrawn"
+    )
+    _require_consistent(
+        not withdrawn or entry.since <= issued and entry.lastHead.epoch == entry.epoch,
+        "N2: the withdrawal has an invalid time or epoch",
+    )
     _require_consistent(not (entry.caKey and entry.caCertificate), "N2: caKey and caCertificate cannot both be set")
     _require_consistent(entry.logState or entry.epoch == 1, "N2: logState is missing")
-    _require_consistent(not compromised or compromised.head.epoch <= entry.epoch, "N2: compromised refers to a future epoch")
-    _require_consistent(not (is_compromised(entry) and entry.status == "admitted"), "N2: admitted in a compromised epoch")
+    _require_consistent(
+        not compromised or compromised.head.epoch <= entry.epoch, "N2: compromised refers to a future epoch"
+    )
+    _require_consistent(
+        not (is_compromised(entry) and entry.status == "admitted"), "N2: admitted in a compromised epoch"
+    )
     for state in filter(None, (entry.logState, compromised and compromised.log)):
         _check_log_state(state)
 
@@ -211,13 +225,19 @@ def national_list(data):
         _require_consistent(all(e.since <= series.thisUpdate for e in series.entries), "N4")
 
     _require_consistent(
-        doc.nextUpdate > doc.issued and (doc.previous is None) == (doc.sequence == 1), "N2: invalid nextUpdate or previous"
+        doc.nextUpdate > doc.issued and (doc.previous is None) == (doc.sequence == 1),
+        "N2: invalid nextUpdate or previous",
     )
-    _require_consistent(1 <= doc.threshold <= len(doc.keys) and (doc.roots or not entries), "N2: invalid threshold or missing roots")
     _require_consistent(
-        all(c.maxHeadAge > c.headInterval for c in (doc.policy.clocks, *(e.clocks for e in entries)) if c), "N2: maxHeadAge must exceed headInterval"
+        1 <= doc.threshold <= len(doc.keys) and (doc.roots or not entries), "N2: invalid threshold or missing roots"
     )
-    _require_consistent(distinct([k.key for k in doc.keys] + [k for e in entries for k in signing_keys(e)]), "N2: duplicate key")
+    _require_consistent(
+        all(c.maxHeadAge > c.headInterval for c in (doc.policy.clocks, *(e.clocks for e in entries)) if c),
+        "N2: maxHeadAge must exceed headInterval",
+    )
+    _require_consistent(
+        distinct([k.key for k in doc.keys] + [k for e in entries for k in signing_keys(e)]), "N2: duplicate key"
+    )
     _require_consistent(distinct(p.id for e in entries for p in e.peers), "N2: duplicate peer")
     _check_proofs(doc.keys, "national", "")
     for entry in entries:
@@ -281,15 +301,25 @@ TRUST_LIST = versioned(
 def _check_anchor(anchor):
     """Checks that an anchor is consistent (T2)."""
     coverage = anchor.statusCoverage
-    _require_consistent(coverage.since if coverage.kind == "log" else not (coverage.since or coverage.interval), "T2: invalid statusCoverage")
+    _require_consistent(
+        coverage.since if coverage.kind == "log" else not (coverage.since or coverage.interval),
+        "T2: invalid statusCoverage",
+    )
     _require_consistent(is_increasing(since for _, since, _ in periods(anchor)), "T2: periods are out of order")
-    _require_consistent((anchor.compromisedSince is None) == (anchor.lastTrustedIndex is None), "T2: compromisedSince and lastTrustedIndex must be set together")
+    _require_consistent(
+        (anchor.compromisedSince is None) == (anchor.lastTrustedIndex is None),
+        "T2: compromisedSince and lastTrustedIndex must be set together",
+    )
     if anchor.roles[0] in ("copyMaker", "ca"):
-        _require_consistent(not anchor.statusKeys and anchor.statusSigner == "self" and coverage.kind == "none", "T2: this role cannot publish statuses")
+        _require_consistent(
+            not anchor.statusKeys and anchor.statusSigner == "self" and coverage.kind == "none",
+            "T2: this role cannot publish statuses",
+        )
 
     if anchor.roles[0] == "ca":
         _require_consistent(
-            not (anchor.subjects or anchor.credentialTypes or anchor.formats or anchor.compromisedSince), "T2: a member is not allowed with the role ca"
+            not (anchor.subjects or anchor.credentialTypes or anchor.formats or anchor.compromisedSince),
+            "T2: a member is not allowed with the role ca",
         )
 
 
@@ -307,13 +337,21 @@ def trust_list(data):
             doc.intervals[anchor.authority] = min(interval, doc.intervals.get(anchor.authority, interval))
 
     _require_consistent(
-        doc.nextUpdate > doc.issued and (doc.previous is None) == (doc.version == 1), "T2: invalid nextUpdate or previous"
+        doc.nextUpdate > doc.issued and (doc.previous is None) == (doc.version == 1),
+        "T2: invalid nextUpdate or previous",
     )
     _require_consistent(distinct([doc.encryptionKey, *(k.key for k in doc.status_keys)]), "T2: duplicate key")
-    _require_consistent(doc.subjectKeyDigest or not doc.earlierSubjectKeys, "T2: earlierSubjectKeys requires subjectKeyDigest")
-    _require_consistent(all(k.until is None or k.start < k.until for k in doc.status_keys), "T2: a status key has an empty span")
+    _require_consistent(
+        doc.subjectKeyDigest or not doc.earlierSubjectKeys, "T2: earlierSubjectKeys requires subjectKeyDigest"
+    )
+    _require_consistent(
+        all(k.until is None or k.start < k.until for k in doc.status_keys), "T2: a status key has an empty span"
+    )
     require(distinct(doc.subject_keys), "T1: duplicate subject key")
-    require(len(doc.intervals) <= 2048 and len({url for a in doc.anchors for url in a.crls or ()}) <= 4096, "T1: too many heartbeat intervals or CRLs")
+    require(
+        len(doc.intervals) <= 2048 and len({url for a in doc.anchors for url in a.crls or ()}) <= 4096,
+        "T1: too many heartbeat intervals or CRLs",
+    )
     return doc
 
 

@@ -45,7 +45,9 @@ CLAIMS = record(
         (4, "exp?"): TIME,
         (5, "nbf?"): TIME,
         (6, "issued"): TIME,
-        (-70001, "own"): row(one_of(1), one_of(0, 1), anchor_id, CODE, CODE, constrained(bstr(16, 16), any, "a handle"), FACE),
+        (-70001, "private"): row(
+            one_of(1), one_of(0, 1), anchor_id, CODE, CODE, constrained(bstr(16, 16), any, "a handle"), FACE
+        ),
     }
 )
 
@@ -100,7 +102,7 @@ def _start_of_day(value):
 def _parse_claims(message):
     signed = Sign1(message, "application/vnd.hutong.qr+cwt", {(4, "kid"): bstr(8, 8), (33, "x5chain?"): _x5chain})
     c = CLAIMS(parse_cbor(signed.payload))
-    _, presentation, c.anchor, c.type, c.authority, c.handle, face = c.own
+    _, presentation, c.anchor, c.type, c.authority, c.handle, face = c.private
     require(c.exp is None or c.exp > max(c.issued, c.nbf or 0), "exp must be later than the issue time and nbf")
     require(not presentation or c.exp and c.exp - c.issued <= 86400, "a presentation must expire within 24 hours")
 

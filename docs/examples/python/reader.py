@@ -94,8 +94,13 @@ def _check_succession(old, new):
     )
     require_succession(new.epoch > old.epoch or new.logState == old.logState, "logState changed within an epoch")
     if new.compromised != old.compromised:
-        require_succession(new.epoch == old.epoch and is_compromised(new), "compromised must refer to the current epoch")
-        require_succession(not is_compromised(old) or new.compromised.head.sequence < old.compromised.head.sequence, "compromised can only move to an earlier head")
+        require_succession(
+            new.epoch == old.epoch and is_compromised(new), "compromised must refer to the current epoch"
+        )
+        require_succession(
+            not is_compromised(old) or new.compromised.head.sequence < old.compromised.head.sequence,
+            "compromised can only move to an earlier head",
+        )
 
     if is_compromised(old) and new.epoch > old.epoch:
         former = {proved.key for proved in old.listKeys + old.headKeys}
@@ -117,7 +122,9 @@ def _check_pinned_head(head, entry):
         )
     elif entry.lastHead:
         require(head.sequence <= entry.lastHead.sequence, "H4", "wrong-succession")
-        require(head.sequence < entry.lastHead.sequence or head.digest == entry.lastHead.digest, "H4", "digest-mismatch")
+        require(
+            head.sequence < entry.lastHead.sequence or head.digest == entry.lastHead.digest, "H4", "digest-mismatch"
+        )
 
 
 def _check_progress(head, accepted, entry):
@@ -174,7 +181,8 @@ class Reader:
     def contested(self):
         """Reports whether enough of the current national keys have signed a rival list (N11)."""
         return any(
-            sum(k.key in signers for k in self.national.keys) >= self.national.threshold for signers in self.rival_signers
+            sum(k.key in signers for k in self.national.keys) >= self.national.threshold
+            for signers in self.rival_signers
         )
 
     def accept_national_list(self, data, now):
@@ -298,7 +306,11 @@ class Reader:
         require(self.ready, "F4", "not-ready")
         a, b = sorted(map(documents.national_list, (proof.a, proof.b)), key=lambda doc: doc.sequence)
         require(lists_contradict(b, a), "E3: no contradiction")
-        require(all(_meets_threshold(doc, doc) and _meets_threshold(doc, self.national) for doc in (a, b)), "E3", "threshold-missed")
+        require(
+            all(_meets_threshold(doc, doc) and _meets_threshold(doc, self.national) for doc in (a, b)),
+            "E3",
+            "threshold-missed",
+        )
 
     def judge_receipt(self, data):
         """Verifies a receipt and returns the result (R1 to R3)."""

@@ -142,7 +142,9 @@ def _logged_states(v, cert, authorities):
         )
         state = _adverse_state(history, void, v.valid_at)
         current_state = _adverse_state(history, void, v.now)
-        compromise_applies = current_state and current_state.status == "revoked" and (not state or state.status in FINAL)
+        compromise_applies = (
+            current_state and current_state.status == "revoked" and (not state or state.status in FINAL)
+        )
         doubt_applies = current_state and current_state.status == "in-doubt" and not state
         if compromise_applies or doubt_applies:
             state = current_state

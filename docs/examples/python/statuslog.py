@@ -93,14 +93,27 @@ def _check_event(e, batch):
     if e.kind in ("crl", "issuance", "affirmation"):
         require(e.status == "valid" and not (e.successor or e.corrects), "B2: invalid event of kind 4, 6 or 8")
 
-    require((e.kind != "crl" or e.expires) and not (e.kind == "file" and e.expires), "B2: expires is missing or not allowed")
-    require(e.kind != "crl" or re.fullmatch("[0-9]*", e.source or ""), "B2: the source status code of a CRL must be numeric")
-    require(batch.operator or batch.authority not in (CRLS, DISPUTES), "B3: only the operator can sign for this authority")
-    require(e.kind in ("certificate", "crl") if batch.authority == CRLS else e.kind != "crl", "B3: the kind is not allowed for this authority")
     require(
-        (batch.authority == DISPUTES) == (e.kind == "dispute") == (e.status in ("disputed", "settled")), "B3: the authority, kind and status of a dispute must be used together"
+        (e.kind != "crl" or e.expires) and not (e.kind == "file" and e.expires), "B2: expires is missing or not allowed"
     )
-    require(e.kind != "dispute" or not (e.expires or e.reason or e.source or e.corrects), "B3: a dispute cannot have optional keys")
+    require(
+        e.kind != "crl" or re.fullmatch("[0-9]*", e.source or ""), "B2: the source status code of a CRL must be numeric"
+    )
+    require(
+        batch.operator or batch.authority not in (CRLS, DISPUTES), "B3: only the operator can sign for this authority"
+    )
+    require(
+        e.kind in ("certificate", "crl") if batch.authority == CRLS else e.kind != "crl",
+        "B3: the kind is not allowed for this authority",
+    )
+    require(
+        (batch.authority == DISPUTES) == (e.kind == "dispute") == (e.status in ("disputed", "settled")),
+        "B3: the authority, kind and status of a dispute must be used together",
+    )
+    require(
+        e.kind != "dispute" or not (e.expires or e.reason or e.source or e.corrects),
+        "B3: a dispute cannot have optional keys",
+    )
 
 
 class Leaf:

@@ -163,7 +163,10 @@ class Verification:
             return
 
         anchor_cert = self.anchor and certificate_of(self.anchor)
-        signers = [anchor_cert if anchor_cert and anchor_cert.key_id.startswith(claims.kid) else None, *claims.embedded_certs[:1]]
+        signers = [
+            anchor_cert if anchor_cert and anchor_cert.key_id.startswith(claims.kid) else None,
+            *claims.embedded_certs[:1],
+        ]
         if not all(claims.signed.signed_by(cert.key) for cert in signers if cert):
             yield FAILED, 2, "signature-invalid"
         elif covered := self.anchor and self.covered_paths(self.province, self.anchor):
@@ -177,7 +180,12 @@ class Verification:
         if self.anchor and self.province.rejection(self.anchor) or None in claims.embedded_certs:
             return UNKNOWN, 2, "enrolment-incomplete"
 
-        if anchor_cert and not claims.embedded_certs and not anchor_cert.is_ca and not anchor_cert.key_id.startswith(claims.kid):
+        if (
+            anchor_cert
+            and not claims.embedded_certs
+            and not anchor_cert.is_ca
+            and not anchor_cert.key_id.startswith(claims.kid)
+        ):
             return FAILED, 2, "issuer-impersonated"
 
         if self.type_is_complete():
@@ -195,7 +203,10 @@ class Verification:
 
     def is_renewed(self):
         """Reports whether the embedded certificate appears to renew an enrolled one (V4)."""
-        embedded_certs, anchors = self.claims.embedded_certs, [anchor for _, anchor in self.anchors_of(self.claims.authority)]
+        embedded_certs, anchors = (
+            self.claims.embedded_certs,
+            [anchor for _, anchor in self.anchors_of(self.claims.authority)],
+        )
         if self.anchor and self.province.lists(self.anchor):
             anchors.append(self.anchor)
 

@@ -43,7 +43,9 @@ class Province:
         self.clocks = entry.clocks or self.national.policy.clocks
         # T5
         self.trust = (
-            stored.trust if stored.head and stored.trust.envelope.meets_threshold(entry.listThreshold, entry.listKeys) else None
+            stored.trust
+            if stored.head and stored.trust.envelope.meets_threshold(entry.listThreshold, entry.listKeys)
+            else None
         )
         self.anchors = {anchor.id: anchor for anchor in self.trust.anchors} if self.trust else {}
         self.head = stored.head_of(entry)

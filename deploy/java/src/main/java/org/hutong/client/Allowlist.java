@@ -35,7 +35,8 @@ final class Allowlist {
             } else if (bits != null && range[1].matches("\\d{1,3}") && Integer.parseInt(range[1]) < bits.length()) {
                 ipPrefixes.add(bits.substring(0, 1 + Integer.parseInt(range[1])));
             } else {
-                throw new IllegalArgumentException("invalid discover argument: expected a comma-separated list of domains, IP addresses or IP ranges");
+                throw new IllegalArgumentException(
+                    "invalid discover argument: expected a comma-separated list of domains, IP addresses or IP ranges");
             }
         }
     }

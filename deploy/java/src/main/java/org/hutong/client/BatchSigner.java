@@ -70,7 +70,8 @@ public final class BatchSigner {
 
     private static Map<Object, Object> encode(StatusEvent e, long now) throws GeneralSecurityException {
         if (e.idMember.equals("identifier")) {
-            throw new IllegalArgumentException("cannot sign an event that uses an identifier; use a handle, or the subject from statusByIdentifier");
+            throw new IllegalArgumentException(
+                "cannot sign an event that uses an identifier; use a handle, or the subject from statusByIdentifier");
         }
 
         String subject = e.idMember.equals("handle") ? subjectOfHandle(e.credentialId) : e.credentialId;
@@ -104,7 +105,8 @@ public final class BatchSigner {
 
     private static byte[] decodeHex(String text, int size) {
         if (text.length() != 2 * size || !text.matches("[0-9a-fA-F]*")) {
-            throw new IllegalArgumentException("invalid handle or subject: expected " + 2 * size + " hexadecimal digits");
+            throw new IllegalArgumentException(
+                "invalid handle or subject: expected " + 2 * size + " hexadecimal digits");
         }
 
         byte[] bytes = new byte[size];

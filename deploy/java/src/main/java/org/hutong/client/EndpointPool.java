@@ -97,7 +97,11 @@ final class EndpointPool {
     synchronized Endpoint pick(Search search, long deadline) throws IOException, InterruptedException {
         startDueProbes(search);
         for (long enteredAt = now(), now = enteredAt; now < deadline; now = now()) {
-            Endpoint endpoint = endpoints.values().stream().filter(x -> isCandidate(search, x)).min(preferenceOrder(search, now)).orElse(null);
+            Endpoint endpoint = endpoints.values()
+                .stream()
+                .filter(x -> isCandidate(search, x))
+                .min(preferenceOrder(search, now))
+                .orElse(null);
             if (endpoint == null) {
                 boolean listPending = !search.onlyFresh && !allowlist.isEmpty() && listExpiresAt < now
                     && endpoints.values().stream().anyMatch(x -> x.probeStartedAt >= 0);
@@ -109,9 +113,13 @@ final class EndpointPool {
             } else if (endpoint.probeStartedAt < 0 && isUsable(search, endpoint)) {
                 return endpoint;
             } else if (endpoint.probeStartedAt < 0 && endpoint.checkedAt > search.startedAt) {
-                throw new IOException("no endpoint is available: " + endpoint.baseUrl + ": " + endpoint.error, endpoint.error);
+                throw new IOException(
+                    "no endpoint is available: " + endpoint.baseUrl + ": " + endpoint.error, endpoint.error);
             } else if (endpoint.probeStartedAt < 0) { // nothing is usable, so probe the failed endpoints again
-                endpoints.values().stream().filter(x -> isCandidate(search, x) && x.checkedAt <= search.startedAt).forEach(this::startProbe);
+                endpoints.values()
+                    .stream()
+                    .filter(x -> isCandidate(search, x) && x.checkedAt <= search.startedAt)
+                    .forEach(this::startProbe);
             }
 
             wait(probeTimeout / 2 + 1);
@@ -121,7 +129,8 @@ final class EndpointPool {
     }
 
     private boolean isCandidate(Search search, Endpoint endpoint) {
-        if (search.onlyFresh && endpoint.health != Health.FRESH && (endpoint.probeStartedAt < 0 || now() - endpoint.probeStartedAt >= probeTimeout)) {
+        if (search.onlyFresh && endpoint.health != Health.FRESH
+            && (endpoint.probeStartedAt < 0 || now() - endpoint.probeStartedAt >= probeTimeout)) {
             return false;
         }
 
@@ -134,7 +143,8 @@ final class EndpointPool {
 
     private Comparator<Endpoint> preferenceOrder(Search search, long now) {
         return Comparator.comparing((Endpoint endpoint) -> rank(search, endpoint, now))
-            .thenComparing(endpoint -> rank(search, endpoint, now) == Health.DOWN && endpoint.checkedAt > search.startedAt)
+            .thenComparing(
+                endpoint -> rank(search, endpoint, now) == Health.DOWN && endpoint.checkedAt > search.startedAt)
             .thenComparing(endpoint -> search.preferNodes && endpoint.isMirror())
             .thenComparing(endpoint -> Endpoint.regionDistance(region, endpoint.region))
             .thenComparing(endpoint -> endpoint.rttMillis / RTT_BUCKET_MILLIS);
@@ -145,7 +155,9 @@ final class EndpointPool {
             return isUsable(search, endpoint) ? endpoint.health : Health.DOWN;
         }
 
-        return endpoint.health == Health.DOWN || now - endpoint.probeStartedAt >= probeTimeout / 2 ? Health.PROBE_PENDING : endpoint.health;
+        return endpoint.health == Health.DOWN || now - endpoint.probeStartedAt >= probeTimeout / 2
+            ? Health.PROBE_PENDING
+            : endpoint.health;
     }
 
     /**
@@ -157,7 +169,8 @@ final class EndpointPool {
         endpoints.values().removeIf(endpoint -> !endpoint.configured && listExpiresAt < now());
         endpoints.values()
             .stream()
-            .filter(endpoint -> endpoint.nextProbeAt <= now() || endpoint.checkedAt < 0 && (prefersNearest || !search.mirrorAllowed))
+            .filter(endpoint -> endpoint.nextProbeAt <= now()
+                || endpoint.checkedAt < 0 && (prefersNearest || !search.mirrorAllowed))
             .forEach(this::startProbe);
     }
 
@@ -246,7 +259,9 @@ final class EndpointPool {
         if (health != Health.FRESH) {
             endpoint.nextProbeAt = endpoint.checkedAt + (long) probeTimeout * REPROBE_FACTOR;
         } else {
-            endpoint.nextProbeAt = endpoint.configured && !allowlist.isEmpty() ? endpoint.checkedAt + (long) probeTimeout * LIST_REFRESH_FACTOR : Long.MAX_VALUE;
+            endpoint.nextProbeAt = endpoint.configured && !allowlist.isEmpty()
+                ? endpoint.checkedAt + (long) probeTimeout * LIST_REFRESH_FACTOR
+                : Long.MAX_VALUE;
         }
     }
 
@@ -255,7 +270,10 @@ final class EndpointPool {
      * affect others too.
      */
     synchronized void reprobeAll() {
-        endpoints.values().stream().filter(endpoint -> endpoint.checkedAt < 0 || now() - endpoint.checkedAt > probeTimeout).forEach(endpoint -> endpoint.nextProbeAt = 0);
+        endpoints.values()
+            .stream()
+            .filter(endpoint -> endpoint.checkedAt < 0 || now() - endpoint.checkedAt > probeTimeout)
+            .forEach(endpoint -> endpoint.nextProbeAt = 0);
     }
 
     /**
@@ -278,7 +296,9 @@ final class EndpointPool {
     /** Reports whether the search has another candidate that is not known to be down. */
     synchronized boolean hasAlternative(Search search, Endpoint endpoint) {
         startDueProbes(search);
-        return endpoints.values().stream().anyMatch(other -> other != endpoint && other.health != Health.DOWN && isCandidate(search, other));
+        return endpoints.values()
+            .stream()
+            .anyMatch(other -> other != endpoint && other.health != Health.DOWN && isCandidate(search, other));
     }
 
     synchronized boolean isNode(Endpoint endpoint) {

@@ -30,7 +30,8 @@ final class Exchange implements Callable<Json> {
         connection = (HttpURLConnection) URI.create(baseUrl + request.path).toURL().openConnection();
         connection.setConnectTimeout(CONNECT_TIMEOUT_MILLIS);
         connection.setReadTimeout(
-            readTimeoutMillis + 1000 * request.waitSeconds + (request.hasLargeBody() ? transitMillis(request.body.length) : 0));
+            readTimeoutMillis + 1000 * request.waitSeconds
+                + (request.hasLargeBody() ? transitMillis(request.body.length) : 0));
         connection.setInstanceFollowRedirects(false); // a redirect could send the token elsewhere
         connection.setRequestProperty("Accept", "application/json");
         if (request.token != null) {

@@ -54,7 +54,8 @@ final class Failover {
             try {
                 endpoint = pool.pick(search, deadline);
             } catch (IOException noEndpoint) {
-                return fallbackOrThrow(firstRefusal != null ? firstRefusal : firstFailure != null ? firstFailure : noEndpoint);
+                return fallbackOrThrow(
+                    firstRefusal != null ? firstRefusal : firstFailure != null ? firstFailure : noEndpoint);
             }
 
             search.tried.add(endpoint);
@@ -180,7 +181,8 @@ final class Failover {
                         + 1000L * request.waitSeconds) / 2;
                     // Check again, because the exchange may have made progress during the probe.
                     boolean waiting = !future.isDone() && EndpointPool.now() >= exchange.inTransitUntil;
-                    if (waiting && (unresponsive || EndpointPool.now() > halfwayAt) && pool.hasAlternative(search, endpoint)
+                    if (waiting && (unresponsive || EndpointPool.now() > halfwayAt)
+                        && pool.hasAlternative(search, endpoint)
                         && prepareToResend(exchange)) {
                         requeueIfUnresponsive(endpoint, unresponsive);
                         break;
@@ -189,7 +191,9 @@ final class Failover {
             }
 
             throw new IOException(
-                exchange.isPartlySent() ? "the upload to " + endpoint.baseUrl + " has stalled" : "no response from " + endpoint.baseUrl);
+                exchange.isPartlySent()
+                    ? "the upload to " + endpoint.baseUrl + " has stalled"
+                    : "no response from " + endpoint.baseUrl);
         } finally {
             deadline = deadlineOf(exchange);
             if (!future.isDone()) {

@@ -87,14 +87,17 @@ public final class HutongClient implements AutoCloseable {
     public Verdict verify(byte[] credential, Map<String, String> parameters) throws IOException {
         if (credential.length > MAX_FILE_BYTES) {
             throw new ProblemException(
-                413, new Json(Json.map("code", "too-large", "detail", "the file exceeds " + MAX_FILE_BYTES + " bytes")), 0);
+                413,
+                new Json(Json.map("code", "too-large", "detail", "the file exceeds " + MAX_FILE_BYTES + " bytes")),
+                0);
         }
 
         Request request =
             new Request("/v1/verify" + encodeQuery(parameters), "result").post("application/octet-stream", credential);
         if (!parameters.containsKey("purpose")) { // with a purpose, the home province may consume a live code
             request.retry = RetryPolicy.READ_ONLY;
-            request.mirrorAllowed = !parameters.containsKey("index") && !"linearizable".equals(parameters.get("consistency"));
+            request.mirrorAllowed =
+                !parameters.containsKey("index") && !"linearizable".equals(parameters.get("consistency"));
             request.grade = response -> new Verdict(response).grade();
         }
 
@@ -130,7 +133,9 @@ public final class HutongClient implements AutoCloseable {
 
         List<Object> encoded = events.stream().map(StatusEvent::json).collect(Collectors.toList());
         return pushWithRetry(
-            "application/json", idempotencyKey, Json.write(Json.map("authority", authority, "events", encoded)).getBytes(UTF_8));
+            "application/json",
+            idempotencyKey,
+            Json.write(Json.map("authority", authority, "events", encoded)).getBytes(UTF_8));
     }
 
     /** Pushes a batch from BatchSigner, and returns the receipt once it is durable. */
@@ -144,7 +149,8 @@ public final class HutongClient implements AutoCloseable {
      */
     public FeedPage feed(String province, String cursor, int waitSeconds) throws IOException {
         Request request =
-            new Request("/v1/feed/" + escape(province) + encodeQuery(Json.map("after", cursor, "wait", waitSeconds)), "next");
+            new Request(
+                "/v1/feed/" + escape(province) + encodeQuery(Json.map("after", cursor, "wait", waitSeconds)), "next");
         request.retry = RetryPolicy.READ_ONLY;
         request.waitSeconds = waitSeconds;
         return new FeedPage(call(request));
@@ -210,7 +216,9 @@ public final class HutongClient implements AutoCloseable {
 
             Exchange exchange = new Exchange(endpoint.baseUrl, request, pool.readTimeoutMillis);
             // Socket writes have no timeout, so a large upload must be supervised.
-            return request.hasLargeBody() ? new Failover(pool, request).sendWithProbes(endpoint, exchange) : exchange.call();
+            return request.hasLargeBody()
+                ? new Failover(pool, request).sendWithProbes(endpoint, exchange)
+                : exchange.call();
         } catch (InterruptedException e) {
             throw restoreInterrupt();
         }

@@ -106,7 +106,8 @@ final class NearestTest {
         open(null, "330106", LONG_TIMEOUT, far, new Site(true, "330106", false), city).verify("x");
         equal("the fresh address in the city", city.calls.get(), 1);
         Site decided = node(HERE).does(Site.undecided("issuer-not-enrolled"));
-        equal("a final verdict", open(null, HERE, LONG_TIMEOUT, decided, far).verify("x").result(), Result.INDETERMINATE);
+        equal(
+            "a final verdict", open(null, HERE, LONG_TIMEOUT, decided, far).verify("x").result(), Result.INDETERMINATE);
         Site old = node(HERE).does(Site.undecided("stale-data"));
         equal(
             "stale everywhere",
@@ -139,7 +140,10 @@ final class NearestTest {
         equal("probes", mirror.probes.get() + node.probes.get(), 0);
         Site knowing = node(FAR).does(Site.notFresh("invalid"));
         equal("none is fresh", open(null, null, LONG_TIMEOUT, knowing, mirror).verify("x").result(), Result.INVALID);
-        equal("a fresh one lags", open(null, null, LONG_TIMEOUT, knowing, node(FAR)).verify("x").result(), Result.INVALID);
+        equal(
+            "a fresh one lags",
+            open(null, null, LONG_TIMEOUT, knowing, node(FAR)).verify("x").result(),
+            Result.INVALID);
     }
 
     private interface Call {
@@ -198,7 +202,11 @@ final class NearestTest {
             open("token", HERE, LONG_TIMEOUT, gateway, node(FAR)).push(new byte[1]).number("position"),
             7L);
         HutongClient doubting = open(
-            "token", HERE, LONG_TIMEOUT, node(HERE).does(Site.RESETS), node(FAR).does(Site.refuses(401, "unauthorized")));
+            "token",
+            HERE,
+            LONG_TIMEOUT,
+            node(HERE).does(Site.RESETS),
+            node(FAR).does(Site.refuses(401, "unauthorized")));
         fails("a refusal after an unknown outcome", IOException.class, () -> doubting.push(new byte[1]));
     }
 
@@ -229,7 +237,8 @@ final class NearestTest {
                 node(FAR).names(-1, inside).does(Site.RESETS),
                 node(FAR).names(1, 5).does(Site.RESETS),
                 redirecting)) {
-            equal("a verdict", succeeds(() -> open(liar.url, null, HERE, "127.0.0.1", LONG_TIMEOUT).verify("x")), false);
+            equal(
+                "a verdict", succeeds(() -> open(liar.url, null, HERE, "127.0.0.1", LONG_TIMEOUT).verify("x")), false);
         }
 
         equal("requests to a stranger", stranger.probes.get() + stranger.calls.get(), 0);

@@ -27,7 +27,9 @@ final class SignerTest {
         padded[31] = 1;
         padded[63] = -1;
         equal(
-            "short r and s", Arrays.equals(BatchSigner.derToRaw(new byte[] {0x30, 7, 2, 1, 1, 2, 2, 0, -1}), padded), true);
+            "short r and s",
+            Arrays.equals(BatchSigner.derToRaw(new byte[] {0x30, 7, 2, 1, 1, 2, 2, 0, -1}), padded),
+            true);
 
         Security.addProvider(new BouncyCastleProvider());
         HutongClient node = new HutongClient(args[0], System.getenv("HUTONG_TOKEN"));

@@ -37,7 +37,8 @@ final class UploadTest {
         HutongClient client = new HutongClient(site.url, null);
         equal(
             "too large",
-            fails("too large", ProblemException.class, () -> client.verify(new byte[HutongClient.MAX_FILE_BYTES + 1])).code,
+            fails("too large", ProblemException.class, () -> client.verify(new byte[HutongClient.MAX_FILE_BYTES + 1]))
+                .code,
             "too-large");
         equal("requests for it", site.calls.get(), 0);
         ProblemException stalled = fails("408", ProblemException.class, () -> client.verify(new byte[1 << 20]));
@@ -57,7 +58,8 @@ final class UploadTest {
         }
 
         second.calls.set(0);
-        first.pauseMillis = 2 * READ_TIMEOUT_MILLIS / (HutongClient.MAX_FILE_BYTES / Exchange.CHUNK_BYTES) + 1; // a site has one thread
+        // A site has one thread.
+        first.pauseMillis = 2 * READ_TIMEOUT_MILLIS / (HutongClient.MAX_FILE_BYTES / Exchange.CHUNK_BYTES) + 1;
         equal("two addresses", client.verify(new byte[HutongClient.MAX_FILE_BYTES]).result(), Result.VALID);
         equal("calls of the second", second.calls.get(), 0);
         equal("one address", open(first.url).verify(new byte[HutongClient.MAX_FILE_BYTES]).result(), Result.VALID);
