@@ -80,7 +80,7 @@ var metrics = []struct{ name, label, help string }{
 	{"log_size", "province", "Leaves of the province's status log."},
 	{"log_diverged", "province", "1 while the local log differs from the one that the national list names."},
 	{"list_shrunk", "province", "1 while the trust list lacks entries of an earlier one."},
-	{"log_not_counting", "province", "Leaves of the province's status log that have no effect."},
+	{"log_ignored_leaves", "province", "Leaves of the province's status log that have no effect."},
 	{"authorities_heartbeat_overdue", "province", "Authorities of the province whose heartbeat is overdue."},
 	{
 		"authority_heartbeat_overdue",
@@ -263,7 +263,7 @@ func collectProvince(emit emitFunc, n *national.Document, p *registry.Province, 
 	}
 
 	emit("log_size", float64(p.Log.Size), code)
-	emit("log_not_counting", float64(len(p.NotCounting)), code)
+	emit("log_ignored_leaves", float64(len(p.IgnoredLeaves)), code)
 	emit("equivocation", bit(p.Equivocation != nil), code)
 	emit("log_diverged", bit(p.Diverged), code)
 	emit("list_shrunk", bit(p.Shrunk != ""), code)

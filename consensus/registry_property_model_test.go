@@ -260,7 +260,7 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 
 	for i, counts := range f.counts {
 		position := consensustest.Must(statuslog.ReadLeaf(leaves[i])).Position
-		if not := p.NotCounting.Has(position); not == counts {
+		if not := p.IgnoredLeaves.Has(position); not == counts {
 			t.Fatalf("leaf %d of %s counts: %v, want %v", i, p.Code, !not, counts)
 		}
 	}

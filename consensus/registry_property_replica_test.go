@@ -180,7 +180,7 @@ func differ(a, b *registry.View) string {
 			return "list of " + string(code)
 		case (p.Equivocation == nil) != (q.Equivocation == nil):
 			return "proof against " + string(code)
-		case len(p.NotCounting)+len(q.NotCounting) > 0 && !reflect.DeepEqual(p.NotCounting, q.NotCounting):
+		case len(p.IgnoredLeaves)+len(q.IgnoredLeaves) > 0 && !reflect.DeepEqual(p.IgnoredLeaves, q.IgnoredLeaves):
 			return "what counts of " + string(code)
 		}
 	}

@@ -146,9 +146,9 @@ func TestRestoredFromBeforeAnEpoch(t *testing.T) {
 
 			d.awaitRecovery()
 			d.published()
-			if v := m.View().Provinces[own]; v.Diverged || v.Log.Size != 7 || len(v.NotCounting) > 0 {
+			if v := m.View().Provinces[own]; v.Diverged || v.Log.Size != 7 || len(v.IgnoredLeaves) > 0 {
 				t.Errorf("restored from %s: log %+v, diverged %v, not counting %v; want 7 leaves",
-					name, v.Log, v.Diverged, v.NotCounting)
+					name, v.Log, v.Diverged, v.IgnoredLeaves)
 			}
 
 			if r := d.push(8, "afterwards"); r.Leaf != 7 {

@@ -234,9 +234,9 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 		d.checkEqual()
 		m := d.published()
 		p := m.View().Provinces[consensustest.Own]
-		if p.Log.Size != 7 || len(p.NotCounting) > 0 {
+		if p.Log.Size != 7 || len(p.IgnoredLeaves) > 0 {
 			t.Errorf("log after settling has %d leaves, not counting %v; want 7 that all count",
-				p.Log.Size, p.NotCounting)
+				p.Log.Size, p.IgnoredLeaves)
 		}
 
 		leaves, err := m.Leaves(consensustest.Own, 0, 6, 1<<30)

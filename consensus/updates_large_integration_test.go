@@ -75,7 +75,7 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 			t.Errorf("commands mark %d leaves, want %d", marked, want)
 		}
 
-		if n := len(m.View().Provinces[foreign].NotCounting); n != 0 {
+		if n := len(m.View().Provinces[foreign].IgnoredLeaves); n != 0 {
 			t.Errorf("%d leaves do not count, want none", n)
 		}
 

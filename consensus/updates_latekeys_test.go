@@ -37,10 +37,10 @@ func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 		}
 
 		checkEvents(t, m, foreign, event, 0)
-		got := m.View().Provinces[foreign].NotCounting
+		got := m.View().Provinces[foreign].IgnoredLeaves
 		want := (registry.Uncounted{{Why: string(statuslog.NoKey)}})
 		if !slices.Equal(got, want) {
-			t.Errorf("NotCounting = %v, want %v", got, want)
+			t.Errorf("IgnoredLeaves = %v, want %v", got, want)
 		}
 
 		time.Sleep(time.Second)

@@ -120,9 +120,9 @@ func TestStagedLeavesStay(t *testing.T) {
 			checkEvents(t, next, foreign, consensustest.Revoked(handle), 1)
 		}
 
-		if v := next.View().Provinces[foreign]; v.Log.Size != 26 || v.Staged.Size != 0 || len(v.NotCounting) != 0 {
+		if v := next.View().Provinces[foreign]; v.Log.Size != 26 || v.Staged.Size != 0 || len(v.IgnoredLeaves) != 0 {
 			t.Errorf("log of %d leaves, %d staged, %d not counting; want 26, 0, 0",
-				v.Log.Size, v.Staged.Size, len(v.NotCounting))
+				v.Log.Size, v.Staged.Size, len(v.IgnoredLeaves))
 		}
 
 		c.checkEqual()

@@ -21,13 +21,13 @@ func TestCRLRollback(t *testing.T) {
 		ca := trust.Subject{0xca}
 		crl := func(number, content string, made trust.Time) statuslog.Event {
 			return statuslog.Event{
-				Kind:       statuslog.KindCRL,
-				Subject:    ca,
-				Status:     statuslog.StatusValid,
-				SourceCode: number,
-				Reason:     content,
-				Effective:  made,
-				Expires:    now + 1000,
+				Kind:             statuslog.KindCRL,
+				Subject:          ca,
+				Status:           statuslog.StatusValid,
+				SourceStatusCode: number,
+				Reason:           content,
+				Effective:        made,
+				Expires:          now + 1000,
 			}
 		}
 
@@ -86,7 +86,7 @@ func TestCRLRollback(t *testing.T) {
 		defer d.Close()
 
 		last, err := d.Events(own, statuslog.CRLAuthority, statuslog.KindCRL, ca)
-		if err != nil || len(last) != 1 || last[0].SourceCode != "11" {
+		if err != nil || len(last) != 1 || last[0].SourceStatusCode != "11" {
 			t.Errorf("Events of kind crl = %v, %v, want only number 11", last, err)
 		}
 

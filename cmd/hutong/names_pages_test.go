@@ -34,8 +34,8 @@ func TestPagesNameWhatExists(t *testing.T) {
 	}
 
 	for text, want := range map[string]int{
-		"`--dry-run`, `api.allow`, `dataDir`, `POST /v1/verify`, `/v1/verify/pages/2`, `no-code`, `node.yaml`": 0,
-		"`GET /v1/files/latest`, `hutong/v1/storage`, `log.size`":                                              0,
+		"`--dry-run`, `api.allow`, `dataDir`, `POST /v1/verify`, `/v1/verify/pages/2`, `no-qr-code`, `node.yaml`": 0,
+		"`GET /v1/files/latest`, `hutong/v1/storage`, `log.size`":                                                 0,
 		"`log.weight`":           1,
 		"`--wet-run`":            1,
 		"`api.disallow`":         1,

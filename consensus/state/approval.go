@@ -153,7 +153,7 @@ func (p *province) checkUnapproved(
 
 // checkNoneNeedsApproval refuses events if NeedsApproval is true of one.
 func (p *province) checkNoneNeedsApproval(b *store.Batch, authority string, events []statuslog.Event) (err error) {
-	mayHaveVoid := len(p.log.leafCount.notCounting) > 0 || p.log.truncated > 0
+	mayHaveVoid := len(p.log.leafCount.ignoredLeaves) > 0 || p.log.truncated > 0
 	for _, e := range events {
 		var history []statuslog.Entry
 		if mayHaveVoid || e.Kind == statuslog.KindAffirmation {
@@ -190,8 +190,8 @@ func (p *province) entriesBefore(b *store.Batch, authority string, e statuslog.E
 		return nil, err
 	}
 
-	notCounting := p.log.leafCount.notCounting
-	hidden := func(position uint64) bool { return notCounting.Has(position) && !notCounting.Why(position).Voids() }
+	ignoredLeaves := p.log.leafCount.ignoredLeaves
+	hidden := func(position uint64) bool { return ignoredLeaves.Has(position) && !ignoredLeaves.Why(position).Voids() }
 	examined := 0
 	lower, upper := store.AuthorityEvents(p.code, uint8(e.Kind), e.Subject, authority)
 	err = b.Scan(lower, upper, func(key, _ []byte) error {
@@ -200,7 +200,7 @@ func (p *province) entriesBefore(b *store.Batch, authority string, e statuslog.E
 			return err
 		}
 
-		logged.Void = notCounting.Has(logged.Ref.Position)
+		logged.Void = ignoredLeaves.Has(logged.Ref.Position)
 		matches := found && logged.Subject == e.Subject && logged.Authority == authority
 		if matches && (!logged.Void || logged.CanBeVoid()) {
 			entries = append(entries, logged)
@@ -260,7 +260,7 @@ func (p *province) historyOf(b *store.Batch, authority string, events []statuslo
 	for _, e := range events {
 		lower, upper := store.AuthorityEvents(p.code, uint8(e.Kind), e.Subject, authority)
 		err := b.ScanBack(lower, upper, func(key, _ []byte) error {
-			last, ok, err := readEvent(b, p.code, key, p.log.leafCount.notCounting.Has)
+			last, ok, err := readEvent(b, p.code, key, p.log.leafCount.ignoredLeaves.Has)
 			if !ok || last.Subject != e.Subject || last.Authority != authority {
 				return err
 			}

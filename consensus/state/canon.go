@@ -90,7 +90,8 @@ func sumOfBatch(before Digest, s *statuslog.SignedBatch) (sum Digest) {
 
 func (c canon) event(e *statuslog.Event) canon {
 	c = append(c, byte(e.Kind))
-	c = c.digest(e.Subject).text(string(e.Status)).text(e.Reason).text(e.SourceCode).time(e.Effective).time(e.Expires)
+	c = c.digest(e.Subject).text(string(e.Status)).text(e.Reason).text(e.SourceStatusCode)
+	c = c.time(e.Effective).time(e.Expires)
 	c = c.flag(e.Successor != nil)
 	if e.Successor != nil {
 		c = c.text(string(e.Successor.Province)).digest(e.Successor.Subject)

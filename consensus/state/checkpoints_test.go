@@ -89,7 +89,7 @@ func (l *countedLog) nextList(change func(*list.List, *list.Anchor)) *list.Docum
 }
 
 func (l *countedLog) held() *registry.Province {
-	p := &registry.Province{Code: l.code, List: l.list.Indexed, NotCounting: l.log.leafCount.notCounting}
+	p := &registry.Province{Code: l.code, List: l.list.Indexed, IgnoredLeaves: l.log.leafCount.ignoredLeaves}
 	p.Log.Size = l.log.tree.Size()
 	return p
 }

@@ -55,21 +55,21 @@ func TestSummaryHasEveryField(t *testing.T) {
 	}
 
 	other := map[string]string{
-		"log":          "its fields are listed here",
-		"local":        "it follows from the entry",
-		"facts":        "those of the list",
-		"counter":      "it follows from the list, the log and the leaf count's sum",
-		"last":         "the same",
-		"notCounting":  "the leaf count's sum covers it",
-		"headEntry":    "which entry that was is no decision",
-		"pendingEntry": "the same",
-		"heartbeats":   "the next head has the issuer heartbeats, and the outcome of one shows the generation",
-		"truncated":    "it follows from the national lists and the logs that they truncated",
-		"dirty":        "when to make the summary",
-		"viewStale":    "when to make a view",
-		"sum":          "the summary",
-		"anchors":      "remembers the sum of what was found out about the list",
-		"eventsSum":    "goes into the digest of one entry",
+		"log":           "its fields are listed here",
+		"local":         "it follows from the entry",
+		"facts":         "those of the list",
+		"counter":       "it follows from the list, the log and the leaf count's sum",
+		"last":          "the same",
+		"ignoredLeaves": "the leaf count's sum covers it",
+		"headEntry":     "which entry that was is no decision",
+		"pendingEntry":  "the same",
+		"heartbeats":    "the next head has the issuer heartbeats, and the outcome of one shows the generation",
+		"truncated":     "it follows from the national lists and the logs that they truncated",
+		"dirty":         "when to make the summary",
+		"viewStale":     "when to make a view",
+		"sum":           "the summary",
+		"anchors":       "remembers the sum of what was found out about the list",
+		"eventsSum":     "goes into the digest of one entry",
 	}
 	before := func() *province {
 		p := newProvince("310000")

@@ -33,7 +33,7 @@ func CountDoubts(v *store.View, p *registry.Province, stop func() error) (n int,
 		return errors.Join(err, stop())
 	}
 
-	for _, u := range p.NotCounting {
+	for _, u := range p.IgnoredLeaves {
 		if !statuslog.Why(u.Why).Voids() {
 			continue
 		}

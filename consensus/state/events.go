@@ -35,7 +35,7 @@ func Events(
 
 	if kind == statuslog.KindCRL {
 		return lastCRL(v, p.Code, subject, func(position uint64) bool {
-			return hidden(p, position) || p.NotCounting.Has(position)
+			return hidden(p, position) || p.IgnoredLeaves.Has(position)
 		})
 	}
 
@@ -184,13 +184,13 @@ func visibleEvent(r store.Reader, p *registry.Province, key []byte) (e statuslog
 		return e, false, err
 	}
 
-	e.Void = p.NotCounting.Has(e.Ref.Position) // rule L10 of docs/spec.md
+	e.Void = p.IgnoredLeaves.Has(e.Ref.Position) // rule L10 of docs/spec.md
 	return e, !e.Void || e.CanBeVoid(), nil
 }
 
 // hidden reports whether the leaf at a position is staged or has never counted.
 func hidden(p *registry.Province, position uint64) bool {
-	why := p.NotCounting.Why(position)
+	why := p.IgnoredLeaves.Why(position)
 	return position >= p.Log.End || (why != statuslog.Counts && !why.Voids())
 }
 

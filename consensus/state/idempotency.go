@@ -72,13 +72,13 @@ type PriorResult struct {
 // PriorResultOf returns the result for an authority's key. It returns nil if the key is unused or
 // expired, or if the batch is lost or no longer counts in p's log.
 func PriorResultOf(r store.Reader, p *registry.Province, authority, key string) (*PriorResult, error) {
-	return priorResult(r, logStore{p.Code}, p.NotCounting, authority, key)
+	return priorResult(r, logStore{p.Code}, p.IgnoredLeaves, authority, key)
 }
 
 func priorResult(
 	r store.Reader,
 	db logStore,
-	notCounting registry.Uncounted,
+	ignoredLeaves registry.Uncounted,
 	authority, key string,
 ) (*PriorResult, error) {
 	var u use
@@ -88,7 +88,7 @@ func priorResult(
 	}
 
 	receipt, held, err := db.receipt(r, u.Batch)
-	if err != nil || !held || notCounting.Has(receipt.Position) {
+	if err != nil || !held || ignoredLeaves.Has(receipt.Position) {
 		return nil, err
 	}
 
@@ -163,7 +163,7 @@ func checkParts(b *store.Batch, l *statusLog, s *statuslog.SignedBatch, parts []
 		}
 
 		keys[part.Key] = true
-		before, err := priorResult(b, l.db(), l.leafCount.notCounting, s.Authority, part.Key)
+		before, err := priorResult(b, l.db(), l.leafCount.ignoredLeaves, s.Authority, part.Key)
 		if err != nil {
 			return err
 		}

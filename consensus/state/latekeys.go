@@ -46,7 +46,7 @@ func (db logStore) possiblyUnverified(
 ) (positions []uint64, counted uint64, err error) {
 	if p.List != nil {
 		difference, err := db.differenceFrom(v, p.List.Digest, l.Signers())
-		return unsettled(p.NotCounting, difference), p.Log.Size, err
+		return unsettled(p.IgnoredLeaves, difference), p.Log.Size, err
 	}
 
 	// A rollback has dropped the list and its leaf count.

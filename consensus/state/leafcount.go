@@ -16,11 +16,11 @@ import (
 
 // A leafCount tracks which leaves of a log count under one trust list.
 type leafCount struct {
-	facts       *Facts             // of the trust list; nil: there is none, and the leaf count stays empty
-	counter     *statuslog.Counter // created on first use, because many logs are empty and lists are long
-	last        map[string]uint64  // initial state of counter
-	notCounting registry.Uncounted // append-only: views share its prefixes
-	sum         Digest             // of notCounting
+	facts         *Facts             // of the trust list; nil: there is none, and the leaf count stays empty
+	counter       *statuslog.Counter // created on first use, because many logs are empty and lists are long
+	last          map[string]uint64  // initial state of counter
+	ignoredLeaves registry.Uncounted // append-only: views share its prefixes
+	sum           Digest             // of ignoredLeaves
 }
 
 // counting returns the counter. facts must be set.
@@ -72,7 +72,7 @@ func (t *leafCount) add(k *leafMetadata) error {
 	}
 
 	if why != statuslog.Counts {
-		t.notCounting = append(t.notCounting, registry.UncountedLeaf{Position: k.Position, Why: string(why)})
+		t.ignoredLeaves = append(t.ignoredLeaves, registry.UncountedLeaf{Position: k.Position, Why: string(why)})
 		t.sum = canon(nil).digest(t.sum).number(k.Position).text(string(why)).sum()
 	}
 
@@ -208,14 +208,14 @@ func (t *leafCount) lastNumbers() map[string]uint64 {
 
 // export serializes a leaf count that covers size leaves. It returns nil if too many do not count.
 func (t *leafCount) export(size uint64, root trust.Digest) *Counted {
-	c := &Counted{Size: size, Root: root, Sum: t.sum, Count: uint64(len(t.notCounting))}
+	c := &Counted{Size: size, Root: root, Sum: t.sum, Count: uint64(len(t.ignoredLeaves))}
 	numbers := t.lastNumbers()
 	for _, authority := range slices.Sorted(maps.Keys(numbers)) {
 		c.Last = append(c.Last, lastNumber{Authority: authority, Number: numbers[authority]})
 	}
 
 	last := uint64(0)
-	for _, leaf := range t.notCounting {
+	for _, leaf := range t.ignoredLeaves {
 		at := slices.Index(c.Whys, leaf.Why)
 		if at < 0 {
 			at = len(c.Whys)
@@ -277,7 +277,7 @@ func (c *Counted) restore(f *Facts) (leafCount, error) {
 	}
 
 	uncounted, err := c.uncounted()
-	return leafCount{facts: f, notCounting: uncounted, sum: c.Sum, last: last}, err
+	return leafCount{facts: f, ignoredLeaves: uncounted, sum: c.Sum, last: last}, err
 }
 
 // restoreCount sets the leaf count from c, which may be nil, and counts the remaining leaves.

@@ -62,7 +62,7 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 	}
 
 	r.apply(&PublishList{Now: later, Basis: basis, Raw: CompressList(doc.Raw), New: news})
-	not := m.View().Provinces[code].NotCounting
+	not := m.View().Provinces[code].IgnoredLeaves
 	if len(not) != int(held.Log.Size)-4+1 || not[0].Position != 4 {
 		t.Errorf("%v do not count, want those from position 4 to the new one", not)
 	}

@@ -66,8 +66,8 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 	}
 }
 
-// Proposals store events under the names of their Go fields. Renaming a field would drop it from
-// stored proposals.
+// Proposals store events under the names of their Go fields. A renamed field needs a cbor tag with
+// its old name, or it would be dropped from stored proposals.
 func TestProposedEventsKeepTheirEncoding(t *testing.T) {
 	raw := encode(statuslog.Event{Successor: &statuslog.Link{}, Corrects: &statuslog.EventRef{}})
 	for _, name := range strings.Fields(

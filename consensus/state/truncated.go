@@ -139,7 +139,7 @@ func keepTruncated(b *store.Batch, l *statusLog, from uint64) (err error) {
 		}
 
 		// after a compromise, no later lift counts
-		counts := l.leafCount.facts != nil && !l.leafCount.notCounting.Has(leaf.Position)
+		counts := l.leafCount.facts != nil && !l.leafCount.ignoredLeaves.Has(leaf.Position)
 		for _, e := range signed.Entries(leaf.Position, leaf.Recorded) {
 			h := history{e.Authority, e.Kind, e.Subject, counts}
 			length := lengths[h]

@@ -74,7 +74,7 @@ func (p *province) view(before *registry.Province) *registry.Province {
 	}
 
 	q.Equivocation = p.evidence
-	q.NotCounting = p.log.leafCount.notCounting
+	q.IgnoredLeaves = p.log.leafCount.ignoredLeaves
 	q.Truncated = p.log.truncated
 	q.MissingLog = p.missingLog()
 	q.Diverged = p.log.diverged && q.MissingLog == nil

@@ -66,10 +66,10 @@ type Event struct {
 	// 64 hexadecimal digits
 	Subject *trust.Subject `json:"subject,omitzero"`
 	// English word, Chinese word or certState code; of a seal also lost, 挂失, 停用 or ended
-	Status     string      `json:"status"`
-	Reason     string      `json:"reason,omitzero"`
-	SourceCode string      `json:"sourceCode,omitzero"`
-	Effective  *trust.Time `json:"effective,omitzero"` // default: when the cluster signs it
+	Status           string      `json:"status"`
+	Reason           string      `json:"reason,omitzero"`
+	SourceStatusCode string      `json:"sourceStatusCode,omitzero"`
+	Effective        *trust.Time `json:"effective,omitzero"` // default: when the cluster signs it
 	// the last valid second; required in an affirmation, where 9999-12-31T23:59:59Z means permanent
 	Expires   trust.Time `json:"expires,omitzero"`
 	Successor *Link      `json:"successor,omitzero"`

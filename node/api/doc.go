@@ -7,7 +7,9 @@
 // UnmarshalResponse ignores what a later node adds to a response. The request and the response of a
 // verification are in package verdict.
 //
-// docs/reference/stability.md names the stable part. Of this module it imports only packages under
-// trust, so a client links neither Raft nor libp2p. It opens no connection and reads no file, and
-// it does not check whether a node would accept a value.
+// The package is provisional: its Go declarations may change in a minor release, even where the
+// JSON that they describe is stable (docs/reference/stability.md).
+//
+// From this module it imports only packages under trust, so a client links neither Raft nor libp2p.
+// It does not open connections, read files, or check whether a node would accept a value.
 package api

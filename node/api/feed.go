@@ -37,15 +37,15 @@ type Change struct {
 	// as the authority stated it; an earlier event may prevail
 	Event statuslog.Status `json:"event"`
 	// the event no longer counts, and Status is in doubt, or InDoubtAfter or LinkInDoubt is set
-	Void       bool             `json:"void,omitzero"`
-	Reason     string           `json:"reason,omitzero"`
-	SourceCode string           `json:"sourceCode,omitzero"`
-	Effective  trust.Time       `json:"effective"`
-	Recorded   trust.Time       `json:"recorded"`
-	Status     statuslog.Status `json:"status,omitzero"` // in force after this event; absent means unknown
-	Since      trust.Time       `json:"since,omitzero"`
-	Expires    trust.Time       `json:"expires,omitzero"`
-	Successor  *Replacement     `json:"successor,omitzero"`
+	Void             bool             `json:"void,omitzero"`
+	Reason           string           `json:"reason,omitzero"`
+	SourceStatusCode string           `json:"sourceStatusCode,omitzero"`
+	Effective        trust.Time       `json:"effective"`
+	Recorded         trust.Time       `json:"recorded"`
+	Status           statuslog.Status `json:"status,omitzero"` // in force after this event; absent means unknown
+	Since            trust.Time       `json:"since,omitzero"`
+	Expires          trust.Time       `json:"expires,omitzero"`
+	Successor        *Replacement     `json:"successor,omitzero"`
 	// of an affirmation, or of the credential that one names: the file also has the status of this
 	// credential
 	Licence *trust.Subject `json:"licence,omitzero"`

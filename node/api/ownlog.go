@@ -61,14 +61,14 @@ type SubjectKey struct {
 // EventOf returns an event of a log in the form of a request.
 func EventOf(e *statuslog.Event) Event {
 	out := Event{
-		Kind:       e.Kind.String(),
-		Subject:    &e.Subject,
-		Status:     e.Status.String(),
-		Reason:     e.Reason,
-		SourceCode: e.SourceCode,
-		Expires:    e.Expires,
-		Successor:  (*Link)(e.Successor),
-		Licence:    e.Licence,
+		Kind:             e.Kind.String(),
+		Subject:          &e.Subject,
+		Status:           e.Status.String(),
+		Reason:           e.Reason,
+		SourceStatusCode: e.SourceStatusCode,
+		Expires:          e.Expires,
+		Successor:        (*Link)(e.Successor),
+		Licence:          e.Licence,
 	}
 	if !e.Effective.IsZero() {
 		out.Effective = &e.Effective

@@ -70,7 +70,7 @@ func convertEvent(in *api.Event, names route.Names) (e statuslog.Event, err erro
 	}
 
 	e.Reason = in.Reason
-	e.SourceCode = in.SourceCode
+	e.SourceStatusCode = in.SourceStatusCode
 	e.Expires = in.Expires
 	if e.Kind == statuslog.KindAffirmation {
 		if e.Expires, err = statement.LoggedExpiry(in.Expires); err != nil {

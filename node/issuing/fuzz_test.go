@@ -24,7 +24,7 @@ func FuzzEvents(f *testing.F) {
 		`{"subject":"` + subject + `","status":"吊销","kind":"certificate","effective":"2026-01-01T00:00:00Z"}`,
 		`{"handle":"` + handle + `","status":"06","successor":{"province":"330000","subject":"` + subject + `"}}`,
 		`{"handle":"` + handle +
-			`","status":"valid","corrects":{"position":1,"index":0},"reason":"r","sourceCode":"s"}`,
+			`","status":"valid","corrects":{"position":1,"index":0},"reason":"r","sourceStatusCode":"s"}`,
 		`{"identifier":"1.2.156.3005.2.X","status":"revoked"}`,
 		`{"identifier":"1 2","status":"revoked"}`,
 		`{"file":"` + subject + `","kind":"affirmation","status":"valid","expires":"9999-12-31T23:59:59Z"}`,

@@ -324,16 +324,16 @@ func foldByAuthority(log *registry.Log, entries []statuslog.Entry) ([]api.Author
 func statusOf(state statuslog.State) api.AuthorityStatus {
 	e := state.Entry
 	return api.AuthorityStatus{
-		Authority: e.Authority,
-		Status:    state.Status,
-		StatusZH:  state.Status.Chinese(),
-		Since:     state.Since,
-		Expires:   state.Expires,
-		Licence:   state.Licence,
-		Recorded:  e.Recorded,
-		Position:  api.Position{Position: e.Ref.Position, Index: e.Ref.Index},
-		Reason:    e.Event.Reason,
-		Source:    e.Event.SourceCode,
-		Operator:  e.Operator,
+		Authority:        e.Authority,
+		Status:           state.Status,
+		StatusZH:         state.Status.Chinese(),
+		Since:            state.Since,
+		Expires:          state.Expires,
+		Licence:          state.Licence,
+		Recorded:         e.Recorded,
+		Position:         api.Position{Position: e.Ref.Position, Index: e.Ref.Index},
+		Reason:           e.Event.Reason,
+		SourceStatusCode: e.Event.SourceStatusCode,
+		Operator:         e.Operator,
 	}
 }

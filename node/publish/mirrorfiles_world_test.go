@@ -149,7 +149,7 @@ func (w *world) grow(p *province, batches int) {
 		for i := range events {
 			events[i] = consensustest.Revoked(fmt.Sprint(p.position, "-", i))
 			events[i].Reason = strings.Repeat("r", statuslog.MaxReasonBytes)
-			events[i].SourceCode = strings.Repeat("s", statuslog.MaxSourceCodeBytes)
+			events[i].SourceStatusCode = strings.Repeat("s", statuslog.MaxSourceStatusCodeBytes)
 		}
 
 		p.log(events...)

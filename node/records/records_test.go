@@ -189,7 +189,7 @@ func TestNothingElseIsWritten(t *testing.T) {
 		v := judged(sh, one, verdict.Invalid)
 		v.Credential = &verdict.Credential{
 			Digest: trust.Digest{0xee},
-			Face:   []verdict.Claim{{Name: "姓名", Value: "张三"}},
+			Fields: []verdict.Claim{{Name: "姓名", Value: "张三"}},
 		}
 		d.Judged(v, "")
 		later(time.Minute)

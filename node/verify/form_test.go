@@ -64,7 +64,7 @@ func TestVerifyImage(t *testing.T) {
 			verdict.NotRead,
 			verdict.TooLarge,
 		},
-		{"no code", photo.PNG, blank(t), verdict.NotRead, verdict.NoCode},
+		{"no code", photo.PNG, blank(t), verdict.NotRead, verdict.NoQRCode},
 	} {
 		var v verdict.Verdict
 		apitest.Read(t, f.Send(apitest.Request{

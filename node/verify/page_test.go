@@ -34,7 +34,7 @@ func TestPage(t *testing.T) {
 		response := f.Send(post("/pages/1", body))
 		apitest.Read(t, response, &shown)
 		v := shown.Verdict
-		if v.Disclosed() != want || (want && v.Credential.Face == nil) || shown.Pages != nil || shown.PageCount != 0 {
+		if v.Disclosed() != want || (want && v.Credential.Fields == nil) || shown.Pages != nil || shown.PageCount != 0 {
 			t.Errorf("%.4q: disclosed = %v with %d pages, want %v and none", body, v.Disclosed(), shown.PageCount, want)
 		}
 

@@ -27,7 +27,7 @@ func TestVerifyText(t *testing.T) {
 	f := w.Front(t)
 	good, _ := apitest.Issue(t, w.Own)
 	claims := w.Own.Claims()
-	claims.Face = []credential.Claim{{Name: "姓名", Value: "张三"}}
+	claims.Fields = []credential.Claim{{Name: "姓名", Value: "张三"}}
 	named := w.Own.Encode(claims)
 	for _, c := range []struct {
 		name, query, kind, body string
@@ -56,7 +56,7 @@ func TestVerifyText(t *testing.T) {
 			route.JSONType,
 			apitest.VerifyBody(t, verdict.Request{Credential: named, HolderName: new("李四")}),
 			verdict.Indeterminate,
-			verdict.DemandNotMet,
+			verdict.RequirementNotMet,
 		},
 		{
 			"another type in the query",
@@ -64,7 +64,7 @@ func TestVerifyText(t *testing.T) {
 			apitest.TextType,
 			good,
 			verdict.Indeterminate,
-			verdict.DemandNotMet,
+			verdict.RequirementNotMet,
 		},
 		{
 			"too large",
@@ -103,8 +103,8 @@ func TestDemandsOnEveryRoute(t *testing.T) {
 			Body:   good,
 		}).Body.Bytes()
 		err := json.Unmarshal(body, &got)
-		if err != nil || got.Verdict.Result != verdict.Indeterminate || !got.Verdict.Has(verdict.DemandNotMet) {
-			t.Errorf("%s = %s, %v, want indeterminate for demand-not-met", path, body, err)
+		if err != nil || got.Verdict.Result != verdict.Indeterminate || !got.Verdict.Has(verdict.RequirementNotMet) {
+			t.Errorf("%s = %s, %v, want indeterminate for requirement-not-met", path, body, err)
 		}
 	}
 
@@ -125,8 +125,8 @@ func TestDemandsOnEveryRoute(t *testing.T) {
 		HolderName: new("李四"),
 		Type:       "other",
 	})
-	if err != nil || !v.Has(verdict.DemandNotMet) {
-		t.Errorf("Verify of a photo = %v, %v, want demand-not-met", v, err)
+	if err != nil || !v.Has(verdict.RequirementNotMet) {
+		t.Errorf("Verify of a photo = %v, %v, want requirement-not-met", v, err)
 	}
 }
 

@@ -38,7 +38,7 @@ func TestPDFStatesTheLicenceAndHidesTheOriginal(t *testing.T) {
 		c.Expires != original.Expires ||
 		c.CopyUntil != order.Now.Add(DefaultLifetime) ||
 		!slices.Equal(c.CopyCauses, []string{order.Cause}) ||
-		!slices.Equal(c.Face[:len(original.Face)], original.Face) ||
+		!slices.Equal(c.Fields[:len(original.Fields)], original.Fields) ||
 		c.Original.Issued != original.Issued {
 		t.Errorf("the copy states %+v, want the claims of %+v", c, original)
 	}
@@ -156,7 +156,7 @@ func TestPrintoutNamesTheHolderAlone(t *testing.T) {
 			items = append(items, ofd.Item{Name: pair[0], Value: pair[1]})
 		}
 
-		if got := fmt.Sprint(must(claimsOf(items, order.Now, newSealer(t, 4))).Face); got != row.want {
+		if got := fmt.Sprint(must(claimsOf(items, order.Now, newSealer(t, 4))).Fields); got != row.want {
 			t.Errorf("%s: the code has %s, want %s", name, got, row.want)
 		}
 	}

@@ -39,8 +39,8 @@ func claimsOf(items []ofd.Item, now trust.Time, s Sealer) (*credential.Credentia
 
 	// The code has what a clerk compares with the paper. Only the whole face tells whether a title
 	// names somebody.
-	title := []ofd.Item{{Name: "证照类型名称", Value: verdict.TypeName(c.Face)}}
-	c.Face = slices.Concat(
+	title := []ofd.Item{{Name: "证照类型名称", Value: verdict.TypeName(c.Fields)}}
+	c.Fields = slices.Concat(
 		claimsUnder(title, "证照类型名称"),
 		claimsUnder(items, "证照编号"),
 		claimsUnder(items, "持证主体", "持证人", "姓名"),

@@ -122,7 +122,7 @@ func TestPDFInOtherPrograms(t *testing.T) {
 				!c.Printout ||
 				!wholeCopy(c) ||
 				c.Identifier != licence ||
-				!slices.Contains(c.Face, credential.Claim{Name: "持证主体", Value: holder}) {
+				!slices.Contains(c.Fields, credential.Claim{Name: "持证主体", Value: holder}) {
 				t.Errorf("the code in the rendering of %s = %+v, %v", prefix, c, err)
 			}
 		}

@@ -95,7 +95,7 @@ type Credential struct {
 	// that no signature covers. Otherwise it is "".
 	PartOf string
 
-	Face    []Claim  // displayed claims, in the issuer's order
+	Fields  []Claim  // displayed claims, in the issuer's order
 	Defects []Defect // tolerated deviations from the format
 
 	// Digest identifies the token in caches and records. It is an SM3 over the COSE_Sign1, the

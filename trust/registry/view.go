@@ -92,8 +92,8 @@ type Province struct {
 	Staged LogInfo
 	// Equivocation proves that the province contradicted itself in this epoch; nil: nothing known.
 	Equivocation *Evidence
-	// NotCounting lists the leaves that do not count. They remain in the log and are reported.
-	NotCounting Uncounted
+	// IgnoredLeaves lists the leaves that do not count. They remain in the log and are reported.
+	IgnoredLeaves Uncounted
 	// Truncated is the number of adverse events that this cluster has kept from leaves that new
 	// epochs removed. It never falls.
 	Truncated uint64

@@ -108,7 +108,7 @@ func (a *Authority) Claims() qrcode.Claims {
 		Authority: a.Code,
 		Issued:    now.Add(-time.Hour),
 		Expires:   now + 365*Day,
-		Face: []credential.Claim{
+		Fields: []credential.Claim{
 			{Name: "姓名", Value: "张三"},
 			{Name: "证照号码", Value: "310***********0011"},
 			{Name: "住址", Value: "上海市黄浦区"},

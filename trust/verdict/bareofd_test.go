@@ -191,8 +191,8 @@ func TestOFDWithoutAnIdentifier(t *testing.T) {
 					name, coverage.Kind, v.Result, findingsOf(v), row.want, row.codes)
 			}
 
-			if slices.ContainsFunc(v.Credential.Face, func(c verdict.Claim) bool { return c.Value == "x" }) {
-				t.Errorf("%s: face = %v, want no unsigned field", name, v.Credential.Face)
+			if slices.ContainsFunc(v.Credential.Fields, func(c verdict.Claim) bool { return c.Value == "x" }) {
+				t.Errorf("%s: face = %v, want no unsigned field", name, v.Credential.Fields)
 			}
 		}
 	}

@@ -52,7 +52,7 @@ func TestSpentAnywhere(t *testing.T) {
 
 		for work := budget.Work(0); ; work += step {
 			v := judgeWithin(c.shown, c.text, work)
-			if v.Has(verdict.NoCode) { // the reader of photos skips what it cannot pay for, until it has a code
+			if v.Has(verdict.NoQRCode) { // the reader of photos skips what it cannot pay for, until it has a code
 				continue
 			}
 

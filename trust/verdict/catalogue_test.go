@@ -35,7 +35,7 @@ func catalogued(w *world, entries ...national.CredentialType) {
 }
 
 func titled(w *world, name string) {
-	w.c.Face = append(w.c.Face, credential.Claim{Name: "证照类型名称", Value: name})
+	w.c.Fields = append(w.c.Fields, credential.Claim{Name: "证照类型名称", Value: name})
 }
 
 func sensitive(w *world) {

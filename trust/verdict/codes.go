@@ -116,7 +116,7 @@ var (
 		"A receipt does not replace the credential, so ask for that. To learn whether the receipt is genuine, give it alone to the online check page.",
 	}).only(StepStructure)
 
-	NoCode = define("no-code", Unread, "图片中没有能识读的二维码", "No QR code can be read in the image.", Advice{
+	NoQRCode = define("no-qr-code", Unread, "图片中没有能识读的二维码", "No QR code can be read in the image.", Advice{
 		"请重拍：二维码完整、清晰、光线均匀，并占画面三分之一以上。",
 		"Take the photo again: the whole code, sharp, evenly lit, and filling a third of the image.",
 	}).only(StepStructure)
@@ -895,8 +895,8 @@ var (
 	).only(StepStatus)
 
 	// For a signed credential, the detail names the parameter.
-	demandNotMet = define(
-		"demand-not-met",
+	requirementNotMet = define(
+		"requirement-not-met",
 		Unknown,
 		"持证人、证照类型或发证省与所要求的不符",
 		"The holder, type or province is not the demanded one.",
@@ -905,21 +905,21 @@ var (
 			"Check the name, number, type and province that were entered, and ask for the holder's own credential of that type. This does not show that the credential is false.",
 		},
 	)
-	DemandNotMet = demandNotMet.finding(
-		"demand-not-met",
+	RequirementNotMet = requirementNotMet.finding(
+		"requirement-not-met",
 		StepStatus,
 		"证照的持证人、类型或发证省与所要求的不符",
 		"The credential has another holder, type or province than the request demands.",
 	)
-	CodeOfAnother = demandNotMet.finding(
+	CodeOfAnother = requirementNotMet.finding(
 		"code-of-another",
 		StepStatus,
 		"此码不能证实所问的持证人或证照",
 		"The code does not confirm the holder or credential that was asked about.",
 	)
 
-	DemandNotCompared = define(
-		"demand-not-compared",
+	RequirementNotChecked = define(
+		"requirement-not-checked",
 		Unknown,
 		"无法用签名的内容核对所要求的持证人或类型",
 		"The signed content does not tell whether the credential has the demanded holder or type.",

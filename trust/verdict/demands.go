@@ -47,7 +47,7 @@ func (v *Verdict) judgeDemands(c *credential.Credential, r Request) {
 	if v.intact() {
 		province = string(v.Issuer.Province)
 		if !c.IsBareFile() { // anybody may have written the metadata of a file that was handed in for sealing
-			holders = signedHolders(c.Face)
+			holders = signedHolders(c.Fields)
 			signedType = c.Type
 		}
 	} else if v.Result == Invalid {
@@ -60,7 +60,7 @@ func (v *Verdict) judgeDemands(c *credential.Credential, r Request) {
 	}
 
 	if r.CheckHolder() != nil {
-		v.report(DemandNotCompared, "holder")
+		v.report(RequirementNotChecked, "holder")
 	} else {
 		v.reportDemand("holder", holder.Name+holder.Number+holder.NumberType, held)
 	}
@@ -75,9 +75,9 @@ func (v *Verdict) reportDemand(parameter, stated string, match query.Match) {
 	switch {
 	case names.Tidy(stated) == "" || match == query.Same:
 	case match == query.Different:
-		v.report(DemandNotMet, parameter)
+		v.report(RequirementNotMet, parameter)
 	default:
-		v.report(DemandNotCompared, parameter)
+		v.report(RequirementNotChecked, parameter)
 	}
 }
 

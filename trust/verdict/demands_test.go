@@ -19,21 +19,21 @@ func demanding(r verdict.Request, changes ...func(*world)) func(*world) {
 	}
 }
 
-// codeWithFace issues a code with these names and values.
-func codeWithFace(face ...string) func(*world) {
+// codeWithFields issues a code with these names and values.
+func codeWithFields(face ...string) func(*world) {
 	return func(w *world) {
 		c := claims()
-		c.Face = nil
+		c.Fields = nil
 		for pair := range slices.Chunk(face, 2) {
-			c.Face = append(c.Face, credential.Claim{Name: pair[0], Value: pair[1]})
+			c.Fields = append(c.Fields, credential.Claim{Name: pair[0], Value: pair[1]})
 		}
 
 		w.c = w.issue(c, keys().policeKey)
 	}
 }
 
-// fileWithFace seals an OFD file with these further names and values.
-func fileWithFace(face ...string) func(*world) {
+// fileWithFields seals an OFD file with these further names and values.
+func fileWithFields(face ...string) func(*world) {
 	return func(w *world) { w.sealed(func(x *sealing) { x.metadata = append(x.metadata, face...) }) }
 }
 
@@ -46,11 +46,11 @@ var demandRows = func() []row {
 		other       = "990000199001010025"
 		anotherType = "11990000000000001G002"
 	)
-	unmet := verdict.DemandNotMet
-	unsure := verdict.DemandNotCompared
-	person := codeWithFace("姓名", "张三", "公民身份号码", own)
-	company := codeWithFace("持证主体", "示例公司", "姓名", "张三", "身份证号", own)
-	file := fileWithFace("持证主体", "张三,李四", "持证主体代码", own+","+other)
+	unmet := verdict.RequirementNotMet
+	unsure := verdict.RequirementNotChecked
+	person := codeWithFields("姓名", "张三", "公民身份号码", own)
+	company := codeWithFields("持证主体", "示例公司", "姓名", "张三", "身份证号", own)
+	file := fileWithFields("持证主体", "张三,李四", "持证主体代码", own+","+other)
 	affirmed := shownPDF(statuslog.StatusValid, asIssued)
 	return []row{
 		{
@@ -83,11 +83,11 @@ var demandRows = func() []row {
 			open,
 			codes{unsure},
 		},
-		{"the code has no face", demanding(request{HolderName: new("张三")}, codeWithFace()), open, codes{unsure}},
-		{"a masked name", demanding(request{HolderName: new("张*")}, codeWithFace("姓名", "张*")), open, codes{unsure}},
+		{"the code has no face", demanding(request{HolderName: new("张三")}, codeWithFields()), open, codes{unsure}},
+		{"a masked name", demanding(request{HolderName: new("张*")}, codeWithFields("姓名", "张*")), open, codes{unsure}},
 		{
 			"two names",
-			demanding(request{HolderName: new("张三")}, codeWithFace("持证主体", "张三", "CZZT", "李四", "姓名", "张三")),
+			demanding(request{HolderName: new("张三")}, codeWithFields("持证主体", "张三", "CZZT", "李四", "姓名", "张三")),
 			open,
 			codes{unsure},
 		},
@@ -96,7 +96,7 @@ var demandRows = func() []row {
 		{"its representative's number", demanding(request{HolderNumber: new(own)}, company), open, codes{unsure}},
 		{
 			"a person's number beside the holder",
-			demanding(request{HolderNumber: new(own)}, codeWithFace("持证主体", "张三", "姓名", "张三", "身份证号", own)),
+			demanding(request{HolderNumber: new(own)}, codeWithFields("持证主体", "张三", "姓名", "张三", "身份证号", own)),
 			good,
 			nil,
 		},

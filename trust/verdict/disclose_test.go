@@ -102,13 +102,13 @@ func TestWhatAThiefMayHaveSignedIsNotShown(t *testing.T) {
 		},
 	} {
 		w := newWorld(t)
-		w.c.Face = append(w.c.Face, credential.Claim{Name: "准驾车型", Value: "A2"})
+		w.c.Fields = append(w.c.Fields, credential.Claim{Name: "准驾车型", Value: "A2"})
 		w.lists[shanghai].Counter = []list.CounterFields{{Type: residence, Fields: []string{"准驾车型"}}}
 		w.q.Disclose = true
 		change(w)
 		v := w.judge()
 		want := code == verdict.KeyCompromisedLater
-		got := []bool{v.Credential.Intact, v.Disclosed(), v.Credential.Face != nil, v.Credential.Counter != nil}
+		got := []bool{v.Credential.Intact, v.Disclosed(), v.Credential.Fields != nil, v.Credential.CounterFields != nil}
 		if !v.Has(code) || slices.Contains(got, !want) {
 			t.Errorf("%s (%v): intact, mark, face and counter = %v, want all %v", code, v.Result, got, want)
 		}
@@ -251,15 +251,15 @@ func TestCounterFields(t *testing.T) {
 		}, "[]"},
 	} {
 		w := newWorld(t)
-		w.c.Face = append(
-			w.c.Face,
+		w.c.Fields = append(
+			w.c.Fields,
 			credential.Claim{Name: "准驾车型", Value: class},
 			credential.Claim{Name: "ZJCX", Value: "A2"},
 		)
 		r.change(w)
 		v := w.judge()
-		if got := fmt.Sprint(v.Credential.Counter); got != r.want || v.Credential.Face != nil || v.Disclosed() {
-			t.Errorf("%s: counter = %s, face = %v, want %s and no disclosure", r.name, got, v.Credential.Face, r.want)
+		if got := fmt.Sprint(v.Credential.CounterFields); got != r.want || v.Credential.Fields != nil || v.Disclosed() {
+			t.Errorf("%s: counter = %s, face = %v, want %s and no disclosure", r.name, got, v.Credential.Fields, r.want)
 		}
 
 		w.q.Disclose = true
@@ -280,7 +280,7 @@ func TestDisclosureOfTheCauseAlone(t *testing.T) {
 
 	v := w.judge()
 	c := v.Credential
-	disclosesMore := c.Identifier != "" || c.Face != nil || v.Document() != nil
+	disclosesMore := c.Identifier != "" || c.Fields != nil || v.Document() != nil
 	if c.Copy.Cause == "" || disclosesMore {
 		t.Errorf("credential = %+v with the cause %q, want the cause alone", c, c.Copy.Cause)
 	}

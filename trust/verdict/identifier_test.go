@@ -199,7 +199,7 @@ func TestCodeThatStatesAnIdentifier(t *testing.T) {
 			Authority: police,
 			Handle:    test.handle,
 			Issued:    issued,
-			Face:      []credential.Claim{{Name: "zzbs", Value: id}},
+			Fields:    []credential.Claim{{Name: "zzbs", Value: id}},
 		}, keys().policeKey, nil))))
 		if test.revoked != nil {
 			w.say(shanghai, police, 3, statuslog.Event{

@@ -31,9 +31,9 @@ func codeShowing(face ...string) func(*world) {
 	return func(w *world) {
 		c := claims()
 		c.Expires = 0
-		c.Face = nil
+		c.Fields = nil
 		for pair := range slices.Chunk(face, 2) {
-			c.Face = append(c.Face, credential.Claim{Name: pair[0], Value: pair[1]})
+			c.Fields = append(c.Fields, credential.Claim{Name: pair[0], Value: pair[1]})
 			if pair[1] == licenceID {
 				c.Handle = one.Handle(licenceID)
 			}

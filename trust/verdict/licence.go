@@ -37,7 +37,7 @@ func licenceOf(c *credential.Credential, a *list.Anchor) *licence {
 		handle:         c.Handle,
 		identifier:     c.Identifier,
 		from:           start,
-		face:           c.Face,
+		face:           c.Fields,
 	}
 	if !c.Presentation { // the end of a presentation code is its own
 		l.until = expires

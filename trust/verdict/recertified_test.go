@@ -39,7 +39,7 @@ func underCACertificates(certificates ...caCertificate) func(*world) {
 			if c.inLog {
 				event := certificateEvent(ca.Raw)
 				event.Status = revocation.StatusOf(c.reason)
-				event.SourceCode = c.reason.String()
+				event.SourceStatusCode = c.reason.String()
 				event.Effective = c.revokedAt
 				w.say(shanghai, statuslog.CRLAuthority, uint64(i), event)
 			} else if c.revokedAt != 0 {

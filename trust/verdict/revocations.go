@@ -51,7 +51,7 @@ func (j *judgement) statements(
 		r, listed := j.view.National.Revocation(c)
 		if listed && (r.Since <= j.validAt || r.Reason.MayBeTheft()) {
 			// The entry comes from a root's CRL, so it is judged as the event that an import would log.
-			event := statuslog.Event{Status: revocation.StatusOf(r.Reason), SourceCode: r.Reason.String()}
+			event := statuslog.Event{Status: revocation.StatusOf(r.Reason), SourceStatusCode: r.Reason.String()}
 			entries := []statuslog.Entry{{Authority: statuslog.CRLAuthority, Event: event}}
 			if !yield(entries, statuslog.State{Status: event.Status, Since: r.Since}) {
 				return

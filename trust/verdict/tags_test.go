@@ -121,12 +121,12 @@ func TestTagsAreOnlyShown(t *testing.T) {
 
 	w := newOFDWorld(t)
 	v := w.present(file)
-	if c := v.Credential; !v.Has(verdict.FileStatusNotStated) || c.Identified || c.Type != "" || len(c.Tags) != 3 {
+	if c := v.Credential; !v.Has(verdict.FileStatusNotStated) || c.HasIdentifier || c.Type != "" || len(c.Tags) != 3 {
 		t.Errorf("verdict = %v on %+v, want a bare file with three tags", findingsOf(v), c)
 	}
 
 	w.q.HolderName = new("示例商店")
-	if v := w.present(file); !v.Has(verdict.DemandNotCompared) {
+	if v := w.present(file); !v.Has(verdict.RequirementNotChecked) {
 		t.Errorf("with a required holder: verdict = %v, want that it was not compared", findingsOf(v))
 	}
 

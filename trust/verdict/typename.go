@@ -38,9 +38,9 @@ func mayShowTitle(title string, face []credential.Claim) bool {
 	})
 }
 
-// nameByFace sets the type's name if a listed issuer has signed the face. An issuer of one type
+// nameByFields sets the type's name if a listed issuer has signed the face. An issuer of one type
 // cannot give its credentials the name of another. It must run after steps 3, 5 and 6.
-func (v *Verdict) nameByFace(n *national.Document, face []credential.Claim) {
+func (v *Verdict) nameByFields(n *national.Document, face []credential.Claim) {
 	if v.Outcome(StepChain) != Passed || v.Outcome(StepFormat).worseThan(Passed) {
 		return
 	}
@@ -68,7 +68,7 @@ func (v *Verdict) nameByCatalogue(types national.Catalogue) {
 	}
 }
 
-// nameShown applies the rules of nameByFace and nameByCatalogue to what a home has answered.
+// nameShown applies the rules of nameByFields and nameByCatalogue to what a home has answered.
 func nameShown(n *national.Document, licences []query.Shown) {
 	for i := range licences {
 		l := &licences[i]

@@ -401,7 +401,7 @@ func TestClaimed(t *testing.T) {
 		t.Errorf("claimed = %+v, want the certificate's name and CA, the code and the seal, signed and chained", c)
 	}
 
-	if v.Issuer != nil || v.Credential.Face != nil || v.Credential.TypeName != "" {
+	if v.Issuer != nil || v.Credential.Fields != nil || v.Credential.TypeName != "" {
 		t.Errorf("issuer %v, credential %+v; want nothing shown as verified", v.Issuer, v.Credential)
 	}
 

@@ -80,7 +80,7 @@ func structureFinding(err error) (code Finding, detail string) {
 	case errors.Is(err, credential.ErrSeveral):
 		return SeveralCredentials, ""
 	case errors.Is(err, credential.ErrNoCode):
-		return NoCode, ""
+		return NoQRCode, ""
 	case errors.Is(err, credential.ErrManyCodes):
 		return SeveralCodes, ""
 	case errors.Is(err, credential.ErrUnsigned):

@@ -47,7 +47,7 @@ var unreadableRows = []struct {
 	{"a refusal", trust.Refuse(trust.Malformed, "x"), verdict.NotRead, verdict.Malformed},
 	{"a refusal for size", trust.Refuse(trust.TooLarge, "x"), verdict.NotRead, verdict.TooLarge},
 	{"a receipt", credential.Receipt("HR1:"), verdict.NotRead, verdict.IsAReceipt},
-	{"a picture without a code", fmt.Errorf("looking: %w", credential.ErrNoCode), verdict.NotRead, verdict.NoCode},
+	{"a picture without a code", fmt.Errorf("looking: %w", credential.ErrNoCode), verdict.NotRead, verdict.NoQRCode},
 	{"a picture of two codes", credential.ErrManyCodes, verdict.NotRead, verdict.SeveralCodes},
 	{
 		"a file without a signature",

@@ -257,7 +257,7 @@ func claims() qrcode.Claims {
 		Handle:    handle,
 		Issued:    issued,
 		Expires:   now + 365*day,
-		Face:      []credential.Claim{{Name: "姓名", Value: "张三"}},
+		Fields:    []credential.Claim{{Name: "姓名", Value: "张三"}},
 	}
 }
 

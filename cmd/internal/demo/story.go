@@ -55,7 +55,7 @@ func (s *story) issue(m *member, c authority.Claims) (issued, error) {
 	c.Type = cmp.Or(c.Type, m.typeCode)
 	c.Issued = cmp.Or(c.Issued, now())
 	c.Expires = cmp.Or(c.Expires, c.Issued.Add(10*year))
-	c.Face = []credential.Claim{{Name: "证照名称", Value: m.kind}, {Name: "持证主体", Value: holder}}
+	c.Fields = []credential.Claim{{Name: "证照名称", Value: m.kind}, {Name: "持证主体", Value: holder}}
 	text, handle, err := m.authority.Issue(c)
 	if err != nil {
 		return issued{}, fmt.Errorf("issuing in %s: %w", m.Code, err)

@@ -30,16 +30,10 @@ var stableRoutes = []string{
 	"GET /v1/trust-lists/{province}",
 }
 
-// stableGo lists the declarations of node/api/client. The types that they name are stable too.
-var stableGo = strings.Fields(`New NewKey ErrResponse ProblemError
-	Client.Close Client.Verify Client.Status Client.LookupStatus Client.PushBatch Client.PushEventsOnce`)
-
 // provisional lists the members of stable types that are not promised, in lower case: those of
-// queries, a reason's finding, and a client's further settings. A member of Request is also a
-// parameter of the routes.
+// queries, and a reason's finding. A member of Request is also a parameter of the routes.
 var provisional = strings.Fields(`verdict.home verdict.candidates credential.copy reason.finding
-	request.purpose request.clerk request.matter request.mattername request.case request.pattern
-	config.signer config.region config.discover config.probetimeout`)
+	request.purpose request.clerk request.matter request.mattername request.case request.pattern`)
 
 // stableFormats names the Go type of each core format.
 var stableFormats = map[string]string{
@@ -88,7 +82,6 @@ func TestStable(t *testing.T) {
 		t,
 		os.DirFS("."),
 		(*release).routes,
-		(*release).goAPI,
 		(*release).codes,
 		(*release).formats,
 		(*release).protocols,
@@ -196,18 +189,6 @@ func TestStableFindsBreaks(t *testing.T) {
 			"another exit code",
 			(*release).codes,
 			edited{source, "cmd/internal/cli/exit.go", "ExitNotRead", "4", "5"},
-			true,
-		},
-		{
-			"a new Go field",
-			(*release).goAPI,
-			edited{source, "node/api/client/client.go", "type Config", "{", "{Added int"},
-			false,
-		},
-		{
-			"another Go signature",
-			(*release).goAPI,
-			edited{source, "node/api/client/client.go", "func New(", "Config", "*Config"},
 			true,
 		},
 		{

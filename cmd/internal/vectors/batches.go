@@ -17,7 +17,7 @@ const (
 	eventEffective
 	eventExpires
 	eventReason
-	eventSourceCode
+	eventSourceStatusCode
 	eventUnassigned
 	eventSuccessor
 	eventCorrects
@@ -120,8 +120,8 @@ func batchForms() []definition {
 			batchCounts(
 				batchHas(cborFields{batchNumber: 1<<53 - 1, batchTime: int64(lastSecond)}),
 				eventHas(cborFields{
-					eventReason:     strings.Repeat("吊", 85) + ".",
-					eventSourceCode: strings.Repeat("7", 64),
+					eventReason:           strings.Repeat("吊", 85) + ".",
+					eventSourceStatusCode: strings.Repeat("7", 64),
 				}),
 				furtherEvent(cborFields{
 					eventStatus:    99,
@@ -266,10 +266,10 @@ func eventRules() []definition {
 		),
 		refused("B2-crl-number", "The source code of an event of kind 4 is no decimal number.",
 			reservedBatch(trust.Malformed, " crls", true, cborFields{
-				eventKind:       4,
-				eventStatus:     1,
-				eventExpires:    end,
-				eventSourceCode: "0x1",
+				eventKind:             4,
+				eventStatus:           1,
+				eventExpires:          end,
+				eventSourceStatusCode: "0x1",
 			})),
 	}
 }
@@ -293,7 +293,7 @@ func reservedBatch(expect trust.RefusalCode, authority string, operator bool, f 
 }
 
 func reservedAuthorities() []definition {
-	crl := cborFields{eventKind: 4, eventStatus: 1, eventExpires: int64(start + day), eventSourceCode: "17"}
+	crl := cborFields{eventKind: 4, eventStatus: 1, eventExpires: int64(start + day), eventSourceStatusCode: "17"}
 	dispute := cborFields{eventKind: 5, eventStatus: 10}
 	return []definition{
 		passes(

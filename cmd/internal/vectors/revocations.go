@@ -239,7 +239,7 @@ func revocationsWithoutReason() []definition {
 	const unconfirmed = "signer-unconfirmed"
 	revocation := func(s *showing, reason string, since trust.Time) statuslog.Event {
 		e := certificateEvent(s.authority.Certificate, isRevoked, since)
-		e.SourceCode = reason
+		e.SourceStatusCode = reason
 		return e
 	}
 

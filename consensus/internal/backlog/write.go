@@ -34,7 +34,7 @@ func Unsigned(authority string, events []statuslog.Event) Write {
 	w := Write{authority: authority, bytes: signatureBytes, small: len(events) <= smallEvents}
 	for i := range events {
 		e := &events[i]
-		w.bytes += eventBytes + len(e.Reason) + len(e.SourceCode)
+		w.bytes += eventBytes + len(e.Reason) + len(e.SourceStatusCode)
 		w.revokes = w.revokes || e.Status.Final() || e.Status == statuslog.StatusSuspended
 	}
 

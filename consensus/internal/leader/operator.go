@@ -83,7 +83,7 @@ func (o *Operator) Append(ctx context.Context, q Events) (state.Reply, error) {
 
 	w := &write{events: events, key: key, items: len(events)}
 	for _, e := range events {
-		w.size += 128 + len(e.Reason) + len(e.SourceCode)
+		w.size += 128 + len(e.Reason) + len(e.SourceStatusCode)
 	}
 
 	l := mergeGroup{

@@ -1,5 +1,5 @@
 // Package client calls the HTTP API of nodes and mirrors. The hutong commands use it too.
-// docs/reference/stability.md names its stable part.
+// The package is provisional: it may change in a minor release (docs/reference/stability.md).
 //
 // A credential that fails a check is a verdict, not an error. An error is a [*ProblemError] if the
 // node refused the request, wraps [ErrResponse] if the server is not a node, and otherwise comes

@@ -121,7 +121,7 @@ func keyOf(events []statuslog.Event) string {
 	for i := range events {
 		e := &events[i]
 		b = fmt.Appendf(b, "%x %d %d %d %d %q %q",
-			e.Subject, e.Kind, e.Status, e.Effective, e.Expires, e.Reason, e.SourceCode)
+			e.Subject, e.Kind, e.Status, e.Effective, e.Expires, e.Reason, e.SourceStatusCode)
 		if e.Corrects != nil {
 			b = fmt.Appendf(b, " %d %d", e.Corrects.Position, e.Corrects.Index)
 		}

@@ -76,7 +76,7 @@ func (h *Holds) extendedBy(l *Log) (bool, error) {
 
 	sameVoidEvents := was.Entry.Epoch == is.Entry.Epoch &&
 		was.Truncated == is.Truncated &&
-		slices.Equal(was.NotCounting, is.NotCounting)
+		slices.Equal(was.IgnoredLeaves, is.IgnoredLeaves)
 	if !sameVoidEvents {
 		return false, nil
 	}

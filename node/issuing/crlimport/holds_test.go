@@ -54,7 +54,7 @@ func TestHoldsReadOnlyNewLeaves(t *testing.T) {
 	check("after further leaves", 3)
 
 	for name, change := range map[string]func(*registry.Province){
-		"a closed key":  func(was *registry.Province) { was.NotCounting = registry.Uncounted{{Position: 1}} },
+		"a closed key":  func(was *registry.Province) { was.IgnoredLeaves = registry.Uncounted{{Position: 1}} },
 		"a truncation":  func(was *registry.Province) { was.Truncated++ },
 		"a shorter log": func(was *registry.Province) { was.Log.Size++ },
 		"another root":  func(was *registry.Province) { was.Log.Root[0]++ },

@@ -57,7 +57,7 @@ func (l *Log) activityOf(tx *state.ReadTx, x *authorityIndex, authority string, 
 		}
 
 		bytesRead += len(leaf.Signed)
-		isVoid := l.province.NotCounting.Why(leaf.Position) != statuslog.Counts
+		isVoid := l.province.IgnoredLeaves.Why(leaf.Position) != statuslog.Counts
 		for _, event := range batch.Entries(leaf.Position, leaf.Recorded) {
 			if statement.IsPin(&event) {
 				continue // it only prepares a link, and changes no status
@@ -70,7 +70,7 @@ func (l *Log) activityOf(tx *state.ReadTx, x *authorityIndex, authority string, 
 				Status:     event.Status.String(),
 				Events:     1,
 				Correction: event.Corrects != nil,
-				Connector:  statement.IsFromConnector(event.SourceCode),
+				Connector:  statement.IsFromConnector(event.SourceStatusCode),
 				Void:       isVoid,
 			})
 		}

@@ -65,7 +65,7 @@ func (l *Log) cursorAt(leaf *statuslog.Leaf, events int) cursor {
 	}
 
 	covered := leaf.Marshal()
-	for _, u := range l.province.NotCounting {
+	for _, u := range l.province.IgnoredLeaves {
 		if u.Position <= leaf.Position {
 			covered = binary.BigEndian.AppendUint64(covered, u.Position)
 		}

@@ -98,7 +98,7 @@ func (l *Log) following(index, position uint64) (uint64, error) {
 	}
 
 	// Only a leaf that does not count has void events.
-	uncounted := l.province.NotCounting
+	uncounted := l.province.IgnoredLeaves
 	at := sort.Search(len(uncounted), func(i int) bool { return uncounted[i].Position > position })
 	if at == len(uncounted) {
 		return l.province.Log.Size, nil
@@ -160,7 +160,7 @@ func (w *walk) readTruncated(skip uint64) (passed uint64, err error) {
 // not fit, or wholeLeaf.
 func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 	w.work += 1 + len(leaf.Signed)/64 // an event has about 64 bytes
-	why := w.log.province.NotCounting.Why(leaf.Position)
+	why := w.log.province.IgnoredLeaves.Why(leaf.Position)
 	void := why.Voids()
 	wanted := void || (why == statuslog.Counts && !w.log.onlyDoubts)
 	if skip == wholeLeaf || !wanted {
@@ -207,25 +207,25 @@ func (w *walk) add(e *statuslog.Entry, after statuslog.State) {
 	}
 
 	w.changes = append(w.changes, api.Change{
-		Province:     w.log.province.Code,
-		Position:     e.Ref.Position,
-		Index:        e.Ref.Index,
-		Authority:    e.Authority,
-		Kind:         e.Kind.String(),
-		Subject:      e.Subject,
-		Event:        e.Status,
-		Void:         e.Void,
-		Reason:       e.Reason,
-		SourceCode:   e.SourceCode,
-		Effective:    e.Effective,
-		Recorded:     e.Recorded,
-		Status:       after.Status,
-		Since:        after.Since,
-		Expires:      after.Expires,
-		Successor:    (*api.Replacement)(after.Successor),
-		Licence:      after.Licence,
-		InDoubtAfter: voidEnd,
-		LinkInDoubt:  after.VoidLink != nil,
+		Province:         w.log.province.Code,
+		Position:         e.Ref.Position,
+		Index:            e.Ref.Index,
+		Authority:        e.Authority,
+		Kind:             e.Kind.String(),
+		Subject:          e.Subject,
+		Event:            e.Status,
+		Void:             e.Void,
+		Reason:           e.Reason,
+		SourceStatusCode: e.SourceStatusCode,
+		Effective:        e.Effective,
+		Recorded:         e.Recorded,
+		Status:           after.Status,
+		Since:            after.Since,
+		Expires:          after.Expires,
+		Successor:        (*api.Replacement)(after.Successor),
+		Licence:          after.Licence,
+		InDoubtAfter:     voidEnd,
+		LinkInDoubt:      after.VoidLink != nil,
 	})
 }
 

@@ -43,8 +43,8 @@ func (m *memory) find(position uint64) (uint64, *statuslog.Leaf, error) {
 func (m *memory) events(of row) (entries []statuslog.Entry, _ error) {
 	for _, l := range m.all {
 		for _, e := range trusttest.Must(statuslog.ReadBatch(l.Signed)).Entries(l.Position, l.Recorded) {
-			e.Void = m.NotCounting.Why(l.Position).Voids() && e.CanBeVoid()
-			if of == (row{e.Authority, e.Kind, e.Subject}) && (e.Void || !m.NotCounting.Has(l.Position)) {
+			e.Void = m.IgnoredLeaves.Why(l.Position).Voids() && e.CanBeVoid()
+			if of == (row{e.Authority, e.Kind, e.Subject}) && (e.Void || !m.IgnoredLeaves.Has(l.Position)) {
 				entries = append(entries, e)
 			}
 		}
@@ -126,7 +126,7 @@ func TestPagesOfAnySizeHaveEachStatusOnce(t *testing.T) {
 	m.add(revoked, 2)
 	m.add(revoked, 1)
 	m.add(valid, 1, 2)
-	m.NotCounting = forged(1)
+	m.IgnoredLeaves = forged(1)
 	want := []statuslog.Status{suspended, suspended, suspended, revoked, revoked, valid}
 	for limit := 1; limit <= len(want)+1; limit++ {
 		var got []statuslog.Status
@@ -220,7 +220,7 @@ func TestDoubtsReachTheTable(t *testing.T) {
 	m.add(valid, 1)
 	m.add(statuslog.StatusRevoked, 2, 3)
 	m.add(valid, 3, 4)
-	m.NotCounting = registry.Uncounted{{Position: 1, Why: string(statuslog.OutsideSpan)}}
+	m.IgnoredLeaves = registry.Uncounted{{Position: 1, Why: string(statuslog.OutsideSpan)}}
 	for _, subject := range []byte{1, 4, 5, 6} {
 		event := statuslog.Event{
 			Kind:      statuslog.KindCredential,
@@ -304,8 +304,8 @@ func TestCursorAfterTheLogChanged(t *testing.T) {
 	}{
 		{"nothing", func(*memory) {}, "", 2},
 		{"a new epoch", func(m *memory) { m.Entry.Epoch++ }, api.ResetEpoch, 5},
-		{"a read leaf stops counting", func(m *memory) { m.NotCounting = forged(2) }, api.ResetRewritten, 4},
-		{"an unread leaf stops counting", func(m *memory) { m.NotCounting = forged(3) }, "", 1},
+		{"a read leaf stops counting", func(m *memory) { m.IgnoredLeaves = forged(2) }, api.ResetRewritten, 4},
+		{"an unread leaf stops counting", func(m *memory) { m.IgnoredLeaves = forged(3) }, "", 1},
 		{"an upstream reports other truncated events", func(m *memory) { m.reported = 7 }, api.ResetRewritten, 5},
 		{"the pin of a compromised epoch removes an unread leaf", func(m *memory) {
 			m.truncated = trusttest.Must(m.events(row{"A", statuslog.KindCredential, trust.Subject{5}}))
@@ -346,7 +346,7 @@ func TestOnlyDoubtsSkipsTheLeavesThatCount(t *testing.T) {
 	m.Log.Size = uint64(len(m.all))
 	for _, position := range []uint64{20, 21, 40, 70} {
 		void := registry.UncountedLeaf{Position: position, Why: string(statuslog.OutsideSpan)}
-		m.NotCounting = append(m.NotCounting, void)
+		m.IgnoredLeaves = append(m.IgnoredLeaves, void)
 	}
 
 	log := &Log{province: &m.Province, leaves: m, onlyDoubts: true}

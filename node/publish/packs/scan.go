@@ -46,7 +46,7 @@ type issuer struct {
 type scan struct {
 	// The state that the last step saw.
 	log              registry.LogInfo
-	notCounting      registry.Uncounted
+	ignoredLeaves    registry.Uncounted
 	list             trust.Digest // the published trust list
 	issuers          map[string]*issuer
 	truncatedVersion state.TruncatedVersion
@@ -119,7 +119,7 @@ func (s *step) followLog() error {
 		*s.scan = *newScan()
 	}
 
-	if position := firstDifference(s.notCounting, s.applied.NotCounting); position < s.log.End {
+	if position := firstDifference(s.ignoredLeaves, s.applied.IgnoredLeaves); position < s.log.End {
 		index, _, err := state.LeafAt(s.tx.Store(), s.applied, position)
 		if err != nil {
 			return err
@@ -129,7 +129,7 @@ func (s *step) followLog() error {
 	}
 
 	s.log = s.applied.Log
-	s.notCounting = s.applied.NotCounting
+	s.ignoredLeaves = s.applied.IgnoredLeaves
 	return nil
 }
 

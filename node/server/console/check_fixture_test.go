@@ -75,7 +75,7 @@ func newCounter(t testing.TB) *counter {
 
 	claims := func(a *trusttest.Authority) qrcode.Claims {
 		claims := a.Claims()
-		claims.Face = []credential.Claim{
+		claims.Fields = []credential.Claim{
 			{Name: "证照名称", Value: "机动车驾驶证"},
 			{Name: "持证主体", Value: counterHolder},
 			{Name: "准驾车型", Value: "C1"},

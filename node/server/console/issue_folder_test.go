@@ -455,7 +455,7 @@ func (f *folderTest) correctToFinalStatus() {
 
 // connectorEvents returns a change as a connector sends it.
 func (f *folderTest) connectorEvents(handle int, status string) api.Events {
-	event := api.Event{Handle: fmt.Sprintf("%032x", handle), Status: status, SourceCode: "sync"}
+	event := api.Event{Handle: fmt.Sprintf("%032x", handle), Status: status, SourceStatusCode: "sync"}
 	return api.Events{Authority: f.police.Code, Events: []api.Event{event}}
 }
 

@@ -251,7 +251,7 @@ func (g *gallery) testPDF(t *testing.T, p *browsertest.Page) {
 
 func (g *gallery) testJudgedAgain(t *testing.T, p *browsertest.Page) {
 	claims := g.police.Claims()
-	claims.Face = []credential.Claim{{Name: "持证主体", Value: counterHolder}}
+	claims.Fields = []credential.Claim{{Name: "持证主体", Value: counterHolder}}
 	code := g.police.Encode(claims)
 	counterPaste(p, code)
 	p.WaitText(".verdict.ok", "查看证照")

@@ -143,7 +143,7 @@ func TestVerifyForms(t *testing.T) {
 			t.Errorf("%s: %s %v, want %s", c.name, v.Result, v.Reasons, c.want)
 		}
 
-		if face := v.Credential != nil && len(v.Credential.Face) > 0; face != c.face {
+		if face := v.Credential != nil && len(v.Credential.Fields) > 0; face != c.face {
 			t.Errorf("%s: face claims told: %v, want %v", c.name, face, c.face)
 		}
 
@@ -267,7 +267,7 @@ func TestEvents(t *testing.T) {
 		t.Errorf("status before = %+v, want none", s)
 	}
 
-	first := push(api.Event{Handle: hexHandle, Status: "暂扣", Reason: "查验", SourceCode: "02"})
+	first := push(api.Event{Handle: hexHandle, Status: "暂扣", Reason: "查验", SourceStatusCode: "02"})
 	subject := statuslog.HandleSubject(handle[:])
 	second := push(api.Event{Subject: &subject, Status: "valid"})
 	if second.Number != first.Number+1 || second.Position <= first.Position {

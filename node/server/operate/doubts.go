@@ -44,7 +44,7 @@ type doubtCount struct {
 type doubtCause struct {
 	list             trust.Digest
 	epoch, truncated uint64
-	notCounting      int
+	ignoredLeaves    int
 }
 
 func newDoubtWatch(source *state.Source, f promauto.Factory, log *slog.Logger) *doubtWatch {
@@ -87,7 +87,7 @@ func (w *doubtWatch) count(ctx context.Context) error {
 
 		next := doubtCount{
 			last.subjects,
-			doubtCause{p.List.Digest, p.Entry.Epoch, p.Truncated, len(p.NotCounting)},
+			doubtCause{p.List.Digest, p.Entry.Epoch, p.Truncated, len(p.IgnoredLeaves)},
 			p.Log.Root,
 		}
 		if next.cause != last.cause || (last.subjects > 0 && next.log != last.log) {

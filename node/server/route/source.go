@@ -132,9 +132,9 @@ func (s Source) View() *registry.View {
 // LogState describes the status log of a province in a response.
 func LogState(p *registry.Province) api.LogState {
 	return api.LogState{
-		Size:        p.Log.Size,
-		Root:        p.Log.Root,
-		Next:        p.Log.End,
-		NotCounting: len(p.NotCounting),
+		Size:          p.Log.Size,
+		Root:          p.Log.Root,
+		Next:          p.Log.End,
+		IgnoredLeaves: len(p.IgnoredLeaves),
 	}
 }

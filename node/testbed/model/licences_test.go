@@ -165,7 +165,7 @@ func (l *licence) code(handle trusttest.Handle) []byte {
 		Authority: a.authority.Code,
 		Handle:    handle,
 		Issued:    trust.Time(l.truth.Issued),
-		Face:      face,
+		Fields:    face,
 	}, a.key, nil)))
 }
 

@@ -135,7 +135,7 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 	judge(renamed(original), "", "1")
 	data["certificate"] = original
 	data["certificateHolderName"] = clerk
-	call(0, national+"verifyfile", `indeterminate demand-not-met.*"result":"4"`)
+	call(0, national+"verifyfile", `indeterminate requirement-not-met.*"result":"4"`)
 	delete(data, "certificate")
 	delete(data, "certificateHolderName")
 

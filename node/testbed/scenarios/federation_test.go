@@ -276,7 +276,7 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 
 		v := judge(t, ctx, p.there, verdict.Request{Credential: issue(t, p.police, p.police.Claims())})
 		if v.Credential == nil ||
-			len(v.Credential.Face) != 0 ||
+			len(v.Credential.Fields) != 0 ||
 			v.Issuer == nil ||
 			v.Issuer.Province != home ||
 			v.Issuer.Authority != p.police.Code {

@@ -137,7 +137,7 @@ func TestOneAuthorityOwnsAnIdentifier(t *testing.T) {
 			claims.Handle[:],
 			trusttest.Must(hex.DecodeString(trusttest.Must(w.n.Client.LookupStatus(w.ctx, w.a.Token, lookUp)).Handle)),
 		)
-		claims.Face = []credential.Claim{{Name: "证照标识", Value: id}}
+		claims.Fields = []credential.Claim{{Name: "证照标识", Value: id}}
 		w.want("a code with it", w.b.Encode(claims), verdict.AuthorityMismatch)
 
 		id = trusttest.Must(identifier.NewLicence(

@@ -40,7 +40,7 @@ func (o *outbox) leavesWronglyValid(it *item, now trust.Time) bool {
 // licences stay valid, and the heartbeat is withheld instead.
 func (o *outbox) sendInterimStatuses(ctx context.Context, items []item) error {
 	now := trust.TimeOf(time.Now())
-	code := codeInLog(sourceCode(Unapproved.String()), o.cfg.Name)
+	code := codeInLog(sourceStatusCode(Unapproved.String()), o.cfg.Name)
 
 	var interimItems []item
 	var coveredItems []*item

@@ -541,11 +541,11 @@ func dueExpiryWaits(o *permitOffice) {
 	o.wantOverdue(o.a)
 }
 
-// otherProgramProposes has a program whose source code happens to be that of a connector.
+// otherProgramProposes has a program whose source status code happens to be that of a connector.
 func otherProgramProposes(o *permitOffice) {
 	must(o.node.Propose(o.Context(), o.cfg.Token, "sync-1", api.Events{
 		Authority: o.Code,
-		Events:    []api.Event{{Identifier: o.id(1), Status: "revoked", SourceCode: "sync"}},
+		Events:    []api.Event{{Identifier: o.id(1), Status: "revoked", SourceStatusCode: "sync"}},
 	}))
 
 	o.addRow(2, o.a, futureDate)

@@ -189,48 +189,48 @@ func (c *Connector) rememberSources(generation uint64, profile *api.AuthorityPro
 	return c.store.change().commit(true)
 }
 
-// In the log, the source code of a connector's event names its source, as in "sync@drugs:暂扣". The
-// default source leaves its name out. In a history, it is the connector's own source whose name is
-// left out. So fromConnector is false for another source's events, and they are protected like a
-// person's.
-const namedSourcePrefix = sourceCodePrefix + "@"
+// In the log, the source status code of a connector's event names its source, as in
+// "sync@drugs:暂扣". The default source leaves its name out. In a history, it is the connector's own
+// source whose name is left out. So fromConnector is false for another source's events, and they
+// are protected like a person's.
+const namedSourcePrefix = syncCodePrefix + "@"
 
-// codeInLog converts the source code of an event that the connector of a source sends.
+// codeInLog converts the source status code of an event that the connector of a source sends.
 func codeInLog(code, source string) string {
 	author, _, _ := strings.Cut(code, ":")
-	if author != sourceCodePrefix || source == statuslog.DefaultSource {
+	if author != syncCodePrefix || source == statuslog.DefaultSource {
 		return code
 	}
 
 	named := namedSourcePrefix + source + code[len(author):]
-	if len(named) > statuslog.MaxSourceCodeBytes {
+	if len(named) > statuslog.MaxSourceStatusCodeBytes {
 		return namedSourcePrefix + source
 	}
 
 	return named
 }
 
-// codeInHistory converts the source code of an event that the connector of a source reads.
+// codeInHistory converts the source status code of an event that the connector of a source reads.
 func codeInHistory(code, source string) string {
 	author, _, _ := strings.Cut(code, ":")
 	switch {
 	case source == statuslog.DefaultSource:
-	case author == sourceCodePrefix:
+	case author == syncCodePrefix:
 		return namedSourcePrefix + statuslog.DefaultSource + code[len(author):]
 	case author == namedSourcePrefix+source:
-		return sourceCodePrefix + code[len(author):]
+		return syncCodePrefix + code[len(author):]
 	}
 
 	return code
 }
 
 func fromOtherSource(e *statuslog.Entry) bool {
-	return strings.HasPrefix(e.SourceCode, namedSourcePrefix)
+	return strings.HasPrefix(e.SourceStatusCode, namedSourcePrefix)
 }
 
 // leftOtherSource reports whether e says only that another source has lost the licence's row.
 func leftOtherSource(e *statuslog.Entry) bool {
-	_, word, _ := strings.Cut(e.SourceCode, ":")
+	_, word, _ := strings.Cut(e.SourceStatusCode, ":")
 	return fromOtherSource(e) && e.Status == statuslog.StatusOther && word == Missing.String()
 }
 
@@ -242,7 +242,7 @@ func (h *history) movedAway() bool {
 		switch {
 		case e.Void:
 		case fromConnector(&e):
-			return takenOver && e.SourceCode == sourceCode(Missing.String())
+			return takenOver && e.SourceStatusCode == sourceStatusCode(Missing.String())
 		case fromOtherSource(&e):
 			takenOver = true
 		}

@@ -10,18 +10,18 @@ import (
 
 func TestASourceOwnsOnlyItsEvents(t *testing.T) {
 	names := []string{statuslog.DefaultSource, "drugs", "drugs2"}
-	longest := strings.Repeat("x", statuslog.MaxSourceCodeBytes-len("sync:"))
+	longest := strings.Repeat("x", statuslog.MaxSourceStatusCodeBytes-len("sync:"))
 	for _, word := range []string{"", "暂扣", longest} {
 		for _, writer := range names {
-			logged := codeInLog(sourceCode(word), writer)
-			if len(logged) > statuslog.MaxSourceCodeBytes {
-				t.Errorf("the source code %q is too long", logged)
+			logged := codeInLog(sourceStatusCode(word), writer)
+			if len(logged) > statuslog.MaxSourceStatusCodeBytes {
+				t.Errorf("the source status code %q is too long", logged)
 			}
 
 			for _, reader := range names {
-				e := &statuslog.Entry{Event: statuslog.Event{SourceCode: codeInHistory(logged, reader)}}
+				e := &statuslog.Entry{Event: statuslog.Event{SourceStatusCode: codeInHistory(logged, reader)}}
 				if fromConnector(e) != (reader == writer) || fromOtherSource(e) != (reader != writer) {
-					t.Errorf("%s reads the code %q of %s as %q", reader, logged, writer, e.SourceCode)
+					t.Errorf("%s reads the code %q of %s as %q", reader, logged, writer, e.SourceStatusCode)
 				}
 			}
 		}
@@ -39,7 +39,7 @@ func TestMovedAway(t *testing.T) {
 	} {
 		var h history
 		for code := range strings.FieldsSeq(codes) {
-			h.entries = append(h.entries, statuslog.Entry{Event: statuslog.Event{SourceCode: code}})
+			h.entries = append(h.entries, statuslog.Entry{Event: statuslog.Event{SourceStatusCode: code}})
 		}
 
 		if got := h.movedAway(); got != want {

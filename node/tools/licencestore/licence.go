@@ -69,7 +69,7 @@ func readLicence(file []byte) (*Licence, error) {
 
 	l := &Licence{Fields: map[string]string{}, Signer: c.KID}
 	l.From, l.Until = c.Extend(func(*credential.Credential) bool { return true }).Period()
-	for _, claim := range c.Face {
+	for _, claim := range c.Fields {
 		name := dialect.LongName(claim.Name)
 		value := strings.TrimSpace(claim.Value)
 		if name == "" || value == "" {

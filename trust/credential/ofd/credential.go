@@ -91,7 +91,7 @@ func (m *Metadata) Describe(c *credential.Credential) error {
 
 	for _, item := range m.Items {
 		if item.Name != OriginalField {
-			c.Face = append(c.Face, credential.Claim(item))
+			c.Fields = append(c.Fields, credential.Claim(item))
 			continue
 		}
 

@@ -192,8 +192,8 @@ func FuzzTags(f *testing.F) {
 			t.Fatal(err)
 		}
 
-		if c.Identifier != "" || len(c.Face) > 0 {
-			t.Errorf("identifier %q and face %v, want none", c.Identifier, c.Face)
+		if c.Identifier != "" || len(c.Fields) > 0 {
+			t.Errorf("identifier %q and face %v, want none", c.Identifier, c.Fields)
 		}
 
 		if c.Tags == nil {

@@ -15,12 +15,12 @@ const (
 	HandleSize = 16 // of the status handle
 	KIDSize    = 8  // of the key hint: the first bytes of the key id
 
-	MaxAnchor    = 64  // as in trust lists; of [a-z0-9.-]
-	MaxType      = 64  // of visible ASCII
-	MaxAuthority = 64  // of visible ASCII
-	MaxFace      = 16  // face claims
-	MaxFaceName  = 64  // of UTF-8
-	MaxFaceValue = 256 // of UTF-8
+	MaxAnchor     = 64  // as in trust lists; of [a-z0-9.-]
+	MaxType       = 64  // of visible ASCII
+	MaxAuthority  = 64  // of visible ASCII
+	MaxFields     = 16  // face claims
+	MaxFieldName  = 64  // of UTF-8
+	MaxFieldValue = 256 // of UTF-8
 
 	MaxChain       = 3       // certificates carried
 	MaxCertificate = 2 << 10 // of one certificate's DER
@@ -45,7 +45,7 @@ type Claims struct {
 	NotBefore trust.Time // zero: valid from Issued on
 	Expires   trust.Time // the last second of validity; zero: 长期, for credentials only
 
-	Face []credential.Claim // displayed claims, in order; include as few as possible
+	Fields []credential.Claim // displayed claims, in order; include as few as possible
 }
 
 // fault describes the first violated HT1 rule, or returns "". Encode and Decode share it, so they
@@ -62,24 +62,24 @@ func (c *Claims) fault() string {
 		return fmt.Sprintf("the authority is not 1 to %d visible ASCII characters", MaxAuthority)
 	case c.Handle == [HandleSize]byte{}:
 		return "the handle is all zero, not random"
-	case len(c.Face) > MaxFace:
-		return fmt.Sprintf("%d face claims, at most %d", len(c.Face), MaxFace)
+	case len(c.Fields) > MaxFields:
+		return fmt.Sprintf("%d face claims, at most %d", len(c.Fields), MaxFields)
 	}
 
 	if fault := c.timeFault(); fault != "" {
 		return fault
 	}
 
-	for i, claim := range c.Face {
-		if !isFaceText(claim.Name, MaxFaceName) {
-			return fmt.Sprintf("the name of face claim %d is not 1 to %d bytes of plain text", i, MaxFaceName)
+	for i, claim := range c.Fields {
+		if !isFieldText(claim.Name, MaxFieldName) {
+			return fmt.Sprintf("the name of face claim %d is not 1 to %d bytes of plain text", i, MaxFieldName)
 		}
 
-		if !isFaceText(claim.Value, MaxFaceValue) {
-			return fmt.Sprintf("the value of face claim %d is not 1 to %d bytes of plain text", i, MaxFaceValue)
+		if !isFieldText(claim.Value, MaxFieldValue) {
+			return fmt.Sprintf("the value of face claim %d is not 1 to %d bytes of plain text", i, MaxFieldValue)
 		}
 
-		for _, before := range c.Face[:i] {
+		for _, before := range c.Fields[:i] {
 			if before.Name == claim.Name {
 				return fmt.Sprintf("face claim %d has the name of an earlier one", i)
 			}
@@ -112,9 +112,9 @@ func (c *Claims) timeFault() string {
 	return ""
 }
 
-// isFaceText reports whether s is safe to display: UTF-8 without control characters, line or
+// isFieldText reports whether s is safe to display: UTF-8 without control characters, line or
 // paragraph separators, or bidirectional controls.
-func isFaceText(s string, most int) bool {
+func isFieldText(s string, most int) bool {
 	for _, c := range s {
 		if c < 0x80 {
 			if c < ' ' || c == 0x7F {

@@ -41,7 +41,7 @@ type (
 		Type, Authority, Identifier     string
 		NotBefore, Expires              int64
 		Cause                           string
-		Face                            [][2]string
+		Fields                          [][2]string
 		Seal                            []any
 		OriginalIssued, OriginalStamped int64
 		Issuance, Signer                []byte
@@ -50,7 +50,7 @@ type (
 )
 
 // EncodeCopy returns the code for the printouts of the copy c, which needs Signer, Original, one
-// cause, and the makers of both seals. key is Signer's. The code has those of c.Face that HT1 can
+// cause, and the makers of both seals. key is Signer's. The code has those of c.Fields that HT1 can
 // hold. It fails if the text would exceed MaxPrintable, or if Decode would reject it.
 func EncodeCopy(c *credential.Credential, key *sm2sig.PrivateKey) (string, error) {
 	own := copyClaims{
@@ -60,7 +60,7 @@ func EncodeCopy(c *credential.Credential, key *sm2sig.PrivateKey) (string, error
 		NotBefore:       int64(max(0, c.NotBefore)),
 		Expires:         int64(c.Expires),
 		Cause:           c.CopyCauses[0],
-		Face:            [][2]string{},
+		Fields:          [][2]string{},
 		Seal:            namedSeal(c.Seals),
 		OriginalIssued:  int64(c.Original.Issued),
 		OriginalStamped: int64(c.Original.Stamped),
@@ -68,9 +68,9 @@ func EncodeCopy(c *credential.Credential, key *sm2sig.PrivateKey) (string, error
 		Signer:          c.Original.Signer.Raw,
 		OriginalSeal:    namedSeal(c.Original.Seals),
 	}
-	for _, claim := range c.Face {
-		if fitsCopy(claim) && len(own.Face) < MaxFace {
-			own.Face = append(own.Face, [2]string{claim.Name, claim.Value})
+	for _, claim := range c.Fields {
+		if fitsCopy(claim) && len(own.Fields) < MaxFields {
+			own.Fields = append(own.Fields, [2]string{claim.Name, claim.Value})
 		}
 	}
 
@@ -78,8 +78,8 @@ func EncodeCopy(c *credential.Credential, key *sm2sig.PrivateKey) (string, error
 }
 
 func fitsCopy(c credential.Claim) bool {
-	return isFaceText(c.Name, MaxFaceName) &&
-		isFaceText(c.Value, MaxFaceValue) &&
+	return isFieldText(c.Name, MaxFieldName) &&
+		isFieldText(c.Value, MaxFieldValue) &&
 		fields.Of(c.Name) != fields.Identifier
 }
 
@@ -122,7 +122,7 @@ func readCopyClaims(c *credential.Credential, payload []byte) string {
 	c.NotBefore = readOptionalTime(&r, "the licence's start")
 	c.Expires = readOptionalTime(&r, "the licence's expiry")
 	c.CopyCauses = []string{r.string(1, maxCause, "the cause")}
-	c.Face = readFace(&r)
+	c.Fields = readFields(&r)
 	c.Seals = readSeal(&r, c.Issued)
 	o := &credential.Original{Issued: trust.Time(r.positive(maxTime, "the original's time"))}
 	o.Stamped = readOptionalTime(&r, "the original's time stamp")
@@ -160,9 +160,9 @@ func copyFault(c *credential.Credential) string {
 	switch {
 	case identifier.Check(identifier.Verbatim+c.Identifier) != nil:
 		return "the identifier is malformed"
-	case !isFaceText(c.Type+c.Authority+c.CopyCauses[0], MaxType+MaxAuthority+maxCause):
+	case !isFieldText(c.Type+c.Authority+c.CopyCauses[0], MaxType+MaxAuthority+maxCause):
 		return "the type, the authority or the cause is not plain text"
-	case slices.ContainsFunc(c.Face, func(f credential.Claim) bool { return !fitsCopy(f) }):
+	case slices.ContainsFunc(c.Fields, func(f credential.Claim) bool { return !fitsCopy(f) }):
 		return "a face claim is not plain text, or is a second identifier"
 	}
 

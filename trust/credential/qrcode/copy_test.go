@@ -22,7 +22,7 @@ func sampleCopy(t testing.TB) (*credential.Credential, ofdtest.Holder) {
 		CopyUntil:  300,
 		CopyCauses: []string{"入学"},
 		Signer:     signer.Certificate,
-		Face: []credential.Claim{
+		Fields: []credential.Claim{
 			{Name: "持证主体", Value: "王𠅤明"},
 			{Name: "ZZBS", Value: "local-2"},
 			{Name: "a", Value: "\n"},
@@ -60,7 +60,7 @@ func TestCopyRoundTrip(t *testing.T) {
 		c.NotBefore != 50 ||
 		c.Expires != 900 ||
 		c.CopyUntil != 300 ||
-		!slices.Equal(c.Face, want.Face[:1]) ||
+		!slices.Equal(c.Fields, want.Fields[:1]) ||
 		c.Seals != nil ||
 		o.Issued != 100 ||
 		o.Issuance != want.Original.Issuance ||

@@ -104,12 +104,12 @@ func TestDocumentedExample(t *testing.T) {
 		t.Error("the example's COSE_Sign1 does not hold its protected header and payload")
 	}
 
-	if !reflect.DeepEqual(c.Face, claims.Face) || c.Anchor != claims.Anchor || c.Expires != claims.Expires {
+	if !reflect.DeepEqual(c.Fields, claims.Fields) || c.Anchor != claims.Anchor || c.Expires != claims.Expires {
 		t.Errorf("Decode(example) = %+v, want the claims %+v", c, claims)
 	}
 
 	for _, value := range []string{string(claims.Province), claims.Anchor, claims.Type, claims.Authority,
-		claims.Face[0].Name, claims.Face[0].Value, claims.Issued.String(), claims.Expires.String()} {
+		claims.Fields[0].Name, claims.Fields[0].Value, claims.Issued.String(), claims.Expires.String()} {
 		if !strings.Contains(string(document), value) {
 			t.Errorf("the document does not tell the example's %q", value)
 		}
@@ -126,7 +126,7 @@ func TestDocumentedLimits(t *testing.T) {
 	for _, want := range []string{
 		fmt.Sprintf("%d bytes of text", MaxText), fmt.Sprintf("%d bytes decompressed", MaxInflated),
 		fmt.Sprintf("%d characters", MaxPrintable), fmt.Sprintf("1 to %d bytes of DER", MaxCertificate),
-		fmt.Sprintf("at most %d pairs", MaxFace), fmt.Sprintf("%d hours", int(MaxPresentation.Hours())),
+		fmt.Sprintf("at most %d pairs", MaxFields), fmt.Sprintf("%d hours", int(MaxPresentation.Hours())),
 		TypeHT1, fmt.Sprint(AlgorithmSM2),
 	} {
 		if !strings.Contains(string(document), want) {

@@ -33,7 +33,7 @@ type (
 		Type      string
 		Authority string
 		Handle    []byte
-		Face      [][2]string
+		Fields    [][2]string
 	}
 	unprotectedHT1 struct{}
 	sign1          struct {
@@ -155,14 +155,14 @@ func (c *Claims) payload() payloadHT1 {
 		Type:      c.Type,
 		Authority: c.Authority,
 		Handle:    c.Handle[:],
-		Face:      make([][2]string, 0, len(c.Face)),
+		Fields:    make([][2]string, 0, len(c.Fields)),
 	}
 	if c.Presentation {
 		own.Kind = kindPresentation
 	}
 
-	for _, claim := range c.Face {
-		own.Face = append(own.Face, [2]string{claim.Name, claim.Value})
+	for _, claim := range c.Fields {
+		own.Fields = append(own.Fields, [2]string{claim.Name, claim.Value})
 	}
 
 	return payloadHT1{

@@ -80,7 +80,7 @@ func checkHT1(t *testing.T, c *credential.Credential, cose []byte) {
 		Issued:       c.Issued,
 		NotBefore:    c.NotBefore,
 		Expires:      c.Expires,
-		Face:         c.Face,
+		Fields:       c.Fields,
 	}
 	again, err := deterministic.Marshal(claims.payload())
 	if err != nil || !bytes.Equal(again, payload) {

@@ -186,7 +186,7 @@ func readClaims(c *credential.Credential, payload []byte) string {
 	claims.Authority = r.string(1, MaxAuthority, "the authority")
 	handle := r.bytes(HandleSize, HandleSize, "the handle")
 	copy(claims.Handle[:], handle)
-	claims.Face = readFace(&r)
+	claims.Fields = readFields(&r)
 	r.end("the claims")
 	if r.fault != "" {
 		return r.fault
@@ -205,17 +205,17 @@ func readClaims(c *credential.Credential, payload []byte) string {
 	c.Issued = claims.Issued
 	c.NotBefore = claims.NotBefore
 	c.Expires = claims.Expires
-	c.Face = claims.Face
+	c.Fields = claims.Fields
 	var one bool
-	if c.Identifier, one = credential.ValueIn(c.Face, fields.Identifier); !one {
+	if c.Identifier, one = credential.ValueIn(c.Fields, fields.Identifier); !one {
 		return "the claims state two identifiers"
 	}
 
 	return ""
 }
 
-func readFace(r *reader) []credential.Claim {
-	n := r.count(majorArray, 0, MaxFace, "the face claims")
+func readFields(r *reader) []credential.Claim {
+	n := r.count(majorArray, 0, MaxFields, "the face claims")
 	if n == 0 {
 		return nil
 	}
@@ -223,8 +223,8 @@ func readFace(r *reader) []credential.Claim {
 	face := make([]credential.Claim, n)
 	for i := range face {
 		r.exactly(majorArray, 2, "the count of a face claim's parts")
-		face[i].Name = r.string(1, MaxFaceName, "a face claim's name")
-		face[i].Value = r.string(1, MaxFaceValue, "a face claim's value")
+		face[i].Name = r.string(1, MaxFieldName, "a face claim's name")
+		face[i].Value = r.string(1, MaxFieldValue, "a face claim's value")
 	}
 
 	return face

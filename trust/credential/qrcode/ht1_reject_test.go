@@ -142,7 +142,7 @@ func TestHT1ClaimsRejected(t *testing.T) {
 	good := goodClaims()
 	wrongOwn := goodOwn()
 	pair := func(name, value any) []any { return []any{[]any{name, value}} }
-	many := make([]any, MaxFace+1)
+	many := make([]any, MaxFields+1)
 	for i := range many {
 		many[i] = []any{strings.Repeat("n", i+1), "v"}
 	}
@@ -203,8 +203,8 @@ func TestHT1ClaimsRejected(t *testing.T) {
 		"face number":       withOwn(6, pair("n", 1)),
 		"face no name":      withOwn(6, pair("", "v")),
 		"face no value":     withOwn(6, pair("n", "")),
-		"face name long":    withOwn(6, pair(strings.Repeat("n", MaxFaceName+1), "v")),
-		"face value long":   withOwn(6, pair("n", strings.Repeat("v", MaxFaceValue+1))),
+		"face name long":    withOwn(6, pair(strings.Repeat("n", MaxFieldName+1), "v")),
+		"face value long":   withOwn(6, pair("n", strings.Repeat("v", MaxFieldValue+1))),
 		"face twice":        withOwn(6, []any{[]any{"n", "v"}, []any{"n", "w"}}),
 		"face new line":     withOwn(6, pair("n", "v\nw")),
 		"face NUL":          withOwn(6, pair("n", "v\x00")),
@@ -373,8 +373,8 @@ func TestEncodeRejected(t *testing.T) {
 		"no iat":               {spoil: func(c *Claims) { c.Issued = 0 }},
 		"negative nbf":         {spoil: func(c *Claims) { c.NotBefore = -1 }},
 		"exp before iat":       {spoil: func(c *Claims) { c.Expires = c.Issued - 1 }},
-		"too many face claims": {spoil: func(c *Claims) { c.Face = make([]credential.Claim, MaxFace+1) }},
-		"face not UTF-8":       {spoil: func(c *Claims) { c.Face[0].Value = "\xFF" }},
+		"too many face claims": {spoil: func(c *Claims) { c.Fields = make([]credential.Claim, MaxFields+1) }},
+		"face not UTF-8":       {spoil: func(c *Claims) { c.Fields[0].Value = "\xFF" }},
 		"presentation for ever": {spoil: func(c *Claims) {
 			c.Presentation = true
 			c.Expires = 0

@@ -34,7 +34,7 @@ func licence() Claims {
 		Issued:    1795334400, // 2026-11-22T08:00:00Z
 		NotBefore: 1795334400,
 		Expires:   1953043199, // 2031-11-21T15:59:59Z, the end of that day in China
-		Face: []credential.Claim{
+		Fields: []credential.Claim{
 			{Name: "持证主体", Value: "上海示例餐饮有限公司"},
 			{Name: "证照编号", Value: "JY23101010000001"},
 		},
@@ -46,7 +46,7 @@ func presentation() Claims {
 	c.Presentation = true
 	c.NotBefore = 0
 	c.Expires = c.Issued.Add(5 * time.Minute)
-	c.Face = nil
+	c.Fields = nil
 	return c
 }
 
@@ -66,11 +66,11 @@ func TestHT1RoundTrip(t *testing.T) {
 	forever := licence()
 	forever.Expires = 0
 	forever.NotBefore = 0
-	forever.Face = nil
+	forever.Fields = nil
 	full := licence()
-	full.Face = nil
-	for i := range MaxFace {
-		full.Face = append(full.Face, credential.Claim{Name: strings.Repeat("n", i+1), Value: strings.Repeat("值", 30)})
+	full.Fields = nil
+	for i := range MaxFields {
+		full.Fields = append(full.Fields, credential.Claim{Name: strings.Repeat("n", i+1), Value: strings.Repeat("值", 30)})
 	}
 
 	certificate := bytes.Repeat([]byte{0x30}, 700)
@@ -128,7 +128,7 @@ func TestHT1RoundTrip(t *testing.T) {
 				Chain:        test.chain,
 				Message:      got.Message,
 				Signature:    cose[len(cose)-64:],
-				Face:         test.claims.Face,
+				Fields:       test.claims.Fields,
 				Digest:       sm3.Sum(cose),
 			}
 			if !reflect.DeepEqual(got, want) {

@@ -338,11 +338,11 @@ func TestTheCatalogueHoldsOffline(t *testing.T) {
 		f.setList(d)
 		f.part.Head = f.province.NextHead(now, nil).Raw
 		claims := f.police.Claims()
-		claims.Face = []credential.Claim{{Name: "等级", Value: "甲"}}
+		claims.Fields = []credential.Claim{{Name: "等级", Value: "甲"}}
 		v := judge(f.verified(), f.police.Encode(claims), rightClock)
-		if c := v.Credential; v.Result != verdict.Valid || c.TypeName != "示例证" || len(c.Counter) != len(opened) {
+		if c := v.Credential; v.Result != verdict.Valid || c.TypeName != "示例证" || len(c.CounterFields) != len(opened) {
 			t.Errorf("opened %q: %s %v, named %q, counter %v, want valid, the name, and the field only if opened",
-				opened, v.Result, v.Reasons, c.TypeName, c.Counter)
+				opened, v.Result, v.Reasons, c.TypeName, c.CounterFields)
 		}
 	}
 }

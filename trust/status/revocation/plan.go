@@ -100,12 +100,12 @@ func (in *CheckedCRL) eventFor(subject trust.Subject, e *certs.RevokedEntry) sta
 	}
 
 	return statuslog.Event{
-		Kind:       statuslog.KindCertificate,
-		Subject:    subject,
-		Status:     StatusOf(e.Reason),
-		Effective:  in.since(e),
-		SourceCode: e.Reason.String(),
-		Reason:     in.reason(),
+		Kind:             statuslog.KindCertificate,
+		Subject:          subject,
+		Status:           StatusOf(e.Reason),
+		Effective:        in.since(e),
+		SourceStatusCode: e.Reason.String(),
+		Reason:           in.reason(),
 	}
 }
 
@@ -125,12 +125,12 @@ func (in *CheckedCRL) since(e *certs.RevokedEntry) trust.Time {
 
 func (in *CheckedCRL) lift(subject trust.Subject) statuslog.Event {
 	return statuslog.Event{
-		Kind:       statuslog.KindCertificate,
-		Subject:    subject,
-		Status:     statuslog.StatusValid,
-		Effective:  in.CRL.ThisUpdate,
-		SourceCode: certs.RemoveFromCRL.String(),
-		Reason:     in.tag,
+		Kind:             statuslog.KindCertificate,
+		Subject:          subject,
+		Status:           statuslog.StatusValid,
+		Effective:        in.CRL.ThisUpdate,
+		SourceStatusCode: certs.RemoveFromCRL.String(),
+		Reason:           in.tag,
 	}
 }
 
@@ -171,7 +171,7 @@ func WithoutReason(entries []statuslog.Entry) bool {
 			continue
 		}
 
-		if e.Authority != statuslog.CRLAuthority || e.SourceCode != certs.Unspecified.String() {
+		if e.Authority != statuslog.CRLAuthority || e.SourceStatusCode != certs.Unspecified.String() {
 			return false
 		}
 
@@ -241,7 +241,7 @@ func (in *CheckedCRL) compare(event statuslog.Event, entries []statuslog.Entry) 
 	// Both the CRL and the log have a final status.
 	crlRevokes := event.Status == statuslog.StatusRevoked
 	logRevokes := logged.Status == statuslog.StatusRevoked
-	statesTheft := crlRevokes && event.SourceCode != certs.Unspecified.String()
+	statesTheft := crlRevokes && event.SourceStatusCode != certs.Unspecified.String()
 	isVoid := func(e statuslog.Entry) bool { return e.Void }
 	switch {
 	case logRevokes && !crlRevokes:

@@ -134,11 +134,11 @@ func TestRecertifiedCA(t *testing.T) {
 				entry := &national.Province{Algorithms: []string{"SM2"}}
 				anchors := list.Evaluate(&list.Document{List: l}, entry, both).Anchors
 				w.log.append(statuslog.Event{
-					Kind:       statuslog.KindCertificate,
-					Subject:    statuslog.CertificateSubject(both[revoked].Issuer(), both[revoked].SerialDER),
-					Status:     revocation.StatusOf(reason),
-					SourceCode: reason.String(),
-					Effective:  now - 2*hour,
+					Kind:             statuslog.KindCertificate,
+					Subject:          statuslog.CertificateSubject(both[revoked].Issuer(), both[revoked].SerialDER),
+					Status:           revocation.StatusOf(reason),
+					SourceStatusCode: reason.String(),
+					Effective:        now - 2*hour,
 				})
 
 				crl := w.make(w.template(now - hour))

@@ -219,7 +219,7 @@ func TestImport(t *testing.T) {
 
 	last := p.Events[5]
 	if last.Kind != statuslog.KindCRL ||
-		last.SourceCode != "2" ||
+		last.SourceStatusCode != "2" ||
 		last.Effective != now-3*hour ||
 		last.Expires != now+24*hour ||
 		last.Subject != statuslog.CRLSubject(w.ca, nil) {

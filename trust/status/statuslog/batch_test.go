@@ -43,13 +43,13 @@ func fullBatch() *Batch {
 		Operator:  true,
 		Events: []Event{
 			{
-				Kind:       KindCredential,
-				Subject:    subjectOf(1),
-				Status:     StatusRevoked,
-				Reason:     "伪造材料",
-				SourceCode: "07",
-				Effective:  monday - 9*day,
-				Expires:    monday + 900*day,
+				Kind:             KindCredential,
+				Subject:          subjectOf(1),
+				Status:           StatusRevoked,
+				Reason:           "伪造材料",
+				SourceStatusCode: "07",
+				Effective:        monday - 9*day,
+				Expires:          monday + 900*day,
 			},
 			{
 				Kind:      KindCredential,
@@ -66,14 +66,14 @@ func fullBatch() *Batch {
 				Corrects:  &EventRef{12, 4095},
 			},
 			{
-				Kind:       KindCertificate,
-				Subject:    trust.Subject{7},
-				Status:     StatusValid,
-				SourceCode: "1234567890123456789012345678901234567890",
-				Effective:  monday,
-				Expires:    monday + 7*day,
+				Kind:             KindCertificate,
+				Subject:          trust.Subject{7},
+				Status:           StatusValid,
+				SourceStatusCode: "1234567890123456789012345678901234567890",
+				Effective:        monday,
+				Expires:          monday + 7*day,
 			},
-			{Kind: KindSeal, Subject: subjectOf(6), Status: StatusOther, SourceCode: "99", Effective: monday},
+			{Kind: KindSeal, Subject: subjectOf(6), Status: StatusOther, SourceStatusCode: "99", Effective: monday},
 		},
 	}
 }
@@ -252,18 +252,18 @@ func TestEventRules(t *testing.T) {
 		},
 		{"reason with an ideographic space", func(_ *Batch, e *Event) { e.Reason = "伪造\u3000材料" }, "", ""},
 		{
-			"source code with a line separator",
-			func(_ *Batch, e *Event) { e.SourceCode = "a\u2028" },
+			"source status code with a line separator",
+			func(_ *Batch, e *Event) { e.SourceStatusCode = "a\u2028" },
 			trust.Malformed,
-			"source code of event 1",
+			"source status code of event 1",
 		},
 		{"reason not UTF-8", func(_ *Batch, e *Event) { e.Reason = "\xff" }, trust.Malformed, "reason of event 1"},
-		{"source code of 64 bytes", func(_ *Batch, e *Event) { e.SourceCode = strings.Repeat("s", 64) }, "", ""},
+		{"source status code of 64 bytes", func(_ *Batch, e *Event) { e.SourceStatusCode = strings.Repeat("s", 64) }, "", ""},
 		{
-			"source code of 65 bytes",
-			func(_ *Batch, e *Event) { e.SourceCode = strings.Repeat("s", 65) },
+			"source status code of 65 bytes",
+			func(_ *Batch, e *Event) { e.SourceStatusCode = strings.Repeat("s", 65) },
 			trust.Malformed,
-			"source code of event 1",
+			"source status code of event 1",
 		},
 		{"a credential that names a licence", func(_ *Batch, e *Event) {
 			e.Status = StatusValid
@@ -329,7 +329,7 @@ func TestEventRules(t *testing.T) {
 			e.Kind = KindCRL
 			e.Status = StatusValid
 			e.Expires = monday
-			e.SourceCode = "0a"
+			e.SourceStatusCode = "0a"
 		}, trust.Malformed, "decimal"},
 		{"issuance", func(_ *Batch, e *Event) {
 			e.Kind = KindIssuance

@@ -9,11 +9,11 @@ func batchOf(n int) *Batch {
 	batch := &Batch{Province: "310000", Authority: "11310000MB2F30373R", Number: 1, Time: monday}
 	for i := range n {
 		batch.Events = append(batch.Events, Event{
-			Kind:       KindCredential,
-			Subject:    subjectOf(i),
-			Status:     StatusRevoked,
-			SourceCode: "07",
-			Effective:  monday,
+			Kind:             KindCredential,
+			Subject:          subjectOf(i),
+			Status:           StatusRevoked,
+			SourceStatusCode: "07",
+			Effective:        monday,
 		})
 	}
 

@@ -36,8 +36,8 @@ func (b *Batch) checkCRLAuthority(i int) error {
 // this-update) and Equivocation (a different CRL with the same number or, without numbers, the same
 // time). The number 0 may repeat, because the national roots give it to all their CRLs.
 func CheckCRLFollows(before, next *Event) error {
-	order := CompareCRLNumbers(before.SourceCode, next.SourceCode)
-	isNumbered := strings.Trim(next.SourceCode, "0") != ""
+	order := CompareCRLNumbers(before.SourceStatusCode, next.SourceStatusCode)
+	isNumbered := strings.Trim(next.SourceStatusCode, "0") != ""
 	sameTime := before.Effective == next.Effective
 	samePlaceInSeries := order == 0 && (isNumbered || sameTime)
 	sameCRL := before.Reason == next.Reason && sameTime && before.Expires == next.Expires
@@ -45,12 +45,12 @@ func CheckCRLFollows(before, next *Event) error {
 	switch {
 	case order > 0:
 		return trust.Refuse(trust.Rollback, "CRL number %q after number %q was imported",
-			next.SourceCode, before.SourceCode)
+			next.SourceStatusCode, before.SourceStatusCode)
 	case next.Effective < before.Effective:
 		return trust.Refuse(trust.Rollback, "CRL of %s after one of %s was imported", next.Effective, before.Effective)
 	case samePlaceInSeries && !sameCRL:
 		return trust.Refuse(trust.Equivocation, "another CRL with number %q of %s was imported before",
-			before.SourceCode, before.Effective)
+			before.SourceStatusCode, before.Effective)
 	}
 
 	return nil

@@ -9,12 +9,12 @@ import (
 func TestCheckCRLFollows(t *testing.T) {
 	crl := func(number, content string, made trust.Time) *Event {
 		return &Event{
-			Kind:       KindCRL,
-			Status:     StatusValid,
-			SourceCode: number,
-			Reason:     content,
-			Effective:  made,
-			Expires:    made + 30*day,
+			Kind:             KindCRL,
+			Status:           StatusValid,
+			SourceStatusCode: number,
+			Reason:           content,
+			Effective:        made,
+			Expires:          made + 30*day,
 		}
 	}
 
@@ -38,7 +38,7 @@ func TestCheckCRLFollows(t *testing.T) {
 		{
 			"the same number, another next update",
 			before,
-			&Event{SourceCode: "9", Reason: "a", Effective: monday, Expires: monday + 31*day},
+			&Event{SourceStatusCode: "9", Reason: "a", Effective: monday, Expires: monday + 31*day},
 			trust.Equivocation,
 		},
 		{"a number at last", unnumbered, crl("0", "b", monday+1), ""},

@@ -27,7 +27,7 @@ var heartbeatFormat = dsse.Format{Name: "issuer heartbeat", PayloadType: Heartbe
 const (
 	DefaultSource = "main" // the name of a source that was given no other
 	MaxSources    = 16     // of one authority
-	maxSourceName = 16     // in bytes; the connector puts the name into the source code of its events
+	maxSourceName = 16     // in bytes; the connector puts the name into the source status code of its events
 )
 
 // A SourceAction makes a Heartbeat change the set of sources. It then promises nothing about the log.

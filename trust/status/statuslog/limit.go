@@ -21,11 +21,11 @@ func Overflow(authority string, kind Kind, subject trust.Subject, first EventRef
 		Authority: authority,
 		Recorded:  FirstEffective,
 		Event: Event{
-			Kind:       kind,
-			Subject:    subject,
-			Status:     StatusOther,
-			Effective:  FirstEffective,
-			SourceCode: overflowCode,
+			Kind:             kind,
+			Subject:          subject,
+			Status:           StatusOther,
+			Effective:        FirstEffective,
+			SourceStatusCode: overflowCode,
 		},
 	}}
 	if last != nil && (last.Status.Final() || kind == KindDispute) {
@@ -38,7 +38,9 @@ func Overflow(authority string, kind Kind, subject trust.Subject, first EventRef
 const overflowCode = "too-many-events"
 
 // overflows reports whether e is the first entry of an Overflow.
-func (e *Entry) overflows() bool { return e.Recorded == FirstEffective && e.SourceCode == overflowCode }
+func (e *Entry) overflows() bool {
+	return e.Recorded == FirstEffective && e.SourceStatusCode == overflowCode
+}
 
 // HistoryLength returns the number of events that one authority's entries stand for. It is above
 // MaxHistory for an Overflow.

@@ -26,16 +26,16 @@ type batchMap struct {
 }
 
 type eventMap struct {
-	Kind       uint8     `cbor:"1,keyasint"`
-	Subject    []byte    `cbor:"2,keyasint"`
-	Status     uint8     `cbor:"3,keyasint"`
-	Effective  int64     `cbor:"4,keyasint"`
-	Expires    int64     `cbor:"5,keyasint,omitempty"`
-	Reason     string    `cbor:"6,keyasint,omitempty"`
-	SourceCode string    `cbor:"7,keyasint,omitempty"`
-	Successor  *linkPair `cbor:"9,keyasint,omitempty"`
-	Corrects   *refPair  `cbor:"10,keyasint,omitempty"`
-	Licence    []byte    `cbor:"11,keyasint,omitempty"`
+	Kind             uint8     `cbor:"1,keyasint"`
+	Subject          []byte    `cbor:"2,keyasint"`
+	Status           uint8     `cbor:"3,keyasint"`
+	Effective        int64     `cbor:"4,keyasint"`
+	Expires          int64     `cbor:"5,keyasint,omitempty"`
+	Reason           string    `cbor:"6,keyasint,omitempty"`
+	SourceStatusCode string    `cbor:"7,keyasint,omitempty"`
+	Successor        *linkPair `cbor:"9,keyasint,omitempty"`
+	Corrects         *refPair  `cbor:"10,keyasint,omitempty"`
+	Licence          []byte    `cbor:"11,keyasint,omitempty"`
 }
 
 type linkPair struct {
@@ -113,14 +113,14 @@ func encodeBatch(b *Batch) []byte {
 	for i := range b.Events {
 		e := &b.Events[i]
 		m.Events[i] = eventMap{
-			Kind:       uint8(e.Kind),
-			Subject:    e.Subject[:],
-			Status:     uint8(e.Status),
-			Effective:  int64(e.Effective),
-			Expires:    int64(e.Expires),
-			Reason:     e.Reason,
-			SourceCode: e.SourceCode,
-			Successor:  pairOf(e.Successor),
+			Kind:             uint8(e.Kind),
+			Subject:          e.Subject[:],
+			Status:           uint8(e.Status),
+			Effective:        int64(e.Effective),
+			Expires:          int64(e.Expires),
+			Reason:           e.Reason,
+			SourceStatusCode: e.SourceStatusCode,
+			Successor:        pairOf(e.Successor),
 		}
 		if e.Licence != nil {
 			m.Events[i].Licence = e.Licence[:]
@@ -170,13 +170,13 @@ func (m *eventMap) into(e *Event, i int) error {
 	}
 
 	*e = Event{
-		Kind:       Kind(m.Kind),
-		Subject:    trust.Subject(m.Subject),
-		Status:     Status(m.Status),
-		Effective:  trust.Time(m.Effective),
-		Expires:    trust.Time(m.Expires),
-		Reason:     m.Reason,
-		SourceCode: m.SourceCode,
+		Kind:             Kind(m.Kind),
+		Subject:          trust.Subject(m.Subject),
+		Status:           Status(m.Status),
+		Effective:        trust.Time(m.Effective),
+		Expires:          trust.Time(m.Expires),
+		Reason:           m.Reason,
+		SourceStatusCode: m.SourceStatusCode,
 	}
 	if m.Corrects != nil {
 		e.Corrects = &EventRef{Position: m.Corrects.Position, Index: m.Corrects.Index}

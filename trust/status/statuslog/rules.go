@@ -134,11 +134,11 @@ func (e *Event) check(home trust.Province, i int) error {
 			"reason of event %d, want UTF-8 without control or direction characters, at most %d bytes",
 			i, MaxReasonBytes,
 		)
-	case e.SourceCode != "" && !plainText(e.SourceCode, MaxSourceCodeBytes):
+	case e.SourceStatusCode != "" && !plainText(e.SourceStatusCode, MaxSourceStatusCodeBytes):
 		return trust.Refuse(
 			trust.Malformed,
-			"source code of event %d, want UTF-8 without control or direction characters, at most %d bytes",
-			i, MaxSourceCodeBytes,
+			"source status code of event %d, want UTF-8 without control or direction characters, at most %d bytes",
+			i, MaxSourceStatusCodeBytes,
 		)
 	}
 
@@ -206,10 +206,10 @@ func (e *Event) checkCRL(i int) error {
 		return trust.Refuse(trust.Malformed, "event %d of kind crl has a link or a correction", i)
 	}
 
-	if strings.Trim(e.SourceCode, "0123456789") != "" {
+	if strings.Trim(e.SourceStatusCode, "0123456789") != "" {
 		return trust.Refuse(
 			trust.Malformed,
-			"source code of event %d of kind crl, want the CRL's number in decimal digits",
+			"source status code of event %d of kind crl, want the CRL's number in decimal digits",
 			i,
 		)
 	}

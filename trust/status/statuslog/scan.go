@@ -117,7 +117,7 @@ func (c *cursor) event(e, previous *Event) {
 		case 6:
 			e.Reason = c.text(previous.Reason)
 		case 7:
-			e.SourceCode = c.text(previous.SourceCode)
+			e.SourceStatusCode = c.text(previous.SourceStatusCode)
 		case 9:
 			e.Successor = c.link()
 		case 10:

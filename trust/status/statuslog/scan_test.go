@@ -32,15 +32,15 @@ func edgeBatches() (all []*Batch) {
 		{Status: StatusRevoked, Effective: 1},
 		{Status: StatusOther, Effective: -24, Expires: 24, Reason: "注销", Corrects: &EventRef{}},
 		{Kind: KindAffirmation, Status: StatusValid, Effective: 1, Licence: new(subjectOf(2))},
-		{Status: StatusSuperseded, Effective: 256, Expires: 65536, SourceCode: "7", Successor: link},
+		{Status: StatusSuperseded, Effective: 256, Expires: 65536, SourceStatusCode: "7", Successor: link},
 		{
-			Status:     StatusSuperseded,
-			Effective:  minTime,
-			Expires:    maxTime,
-			Reason:     strings.Repeat("r", MaxReasonBytes),
-			SourceCode: strings.Repeat("s", MaxSourceCodeBytes),
-			Successor:  link,
-			Corrects:   &EventRef{MaxNumber, MaxEvents - 1},
+			Status:           StatusSuperseded,
+			Effective:        minTime,
+			Expires:          maxTime,
+			Reason:           strings.Repeat("r", MaxReasonBytes),
+			SourceStatusCode: strings.Repeat("s", MaxSourceStatusCodeBytes),
+			Successor:        link,
+			Corrects:         &EventRef{MaxNumber, MaxEvents - 1},
 		},
 	} {
 		e.Kind = max(e.Kind, KindCredential)

@@ -4,12 +4,12 @@ import "github.com/hutong-project/hutong/trust"
 
 // Limits of a status batch.
 const (
-	MaxEvents          = 4096      // events in a batch
-	MaxBatchBytes      = 1 << 20   // a signed batch as carried
-	MaxReasonBytes     = 256       // an event's reason
-	MaxSourceCodeBytes = 64        // an event's source code
-	MaxAuthorityBytes  = 512       // a batch's authority: a trust list allows 128 characters
-	MaxNumber          = 1<<53 - 1 // any number or position, so that JSON readers keep it exact
+	MaxEvents                = 4096      // events in a batch
+	MaxBatchBytes            = 1 << 20   // a signed batch as carried
+	MaxReasonBytes           = 256       // an event's reason
+	MaxSourceStatusCodeBytes = 64        // an event's source status code
+	MaxAuthorityBytes        = 512       // a batch's authority: a trust list allows 128 characters
+	MaxNumber                = 1<<53 - 1 // any number or position, so that JSON readers keep it exact
 )
 
 // FormatVersion is the one payload version of a batch that this package reads and writes.
@@ -40,15 +40,19 @@ func (r EventRef) Before(other EventRef) bool {
 
 // An Event is one change of status that an authority states.
 type Event struct {
-	Kind       Kind
-	Subject    trust.Subject
-	Status     Status
-	Reason     string     // for people; no personal data; at most MaxReasonBytes
-	SourceCode string     // the source's own status code, verbatim; no personal data; at most MaxSourceCodeBytes
-	Effective  trust.Time // may be in the past, and at most skew in the future
-	Expires    trust.Time // of the credential; zero: 长期 or not known. Of a CRL: its next update
-	Successor  *Link      // of a 转出 or a re-issue
-	Corrects   *EventRef  // the event that this one reverses, usually a final one
+	Kind    Kind
+	Subject trust.Subject
+	Status  Status
+	Reason  string // for people; no personal data; at most MaxReasonBytes
+
+	// SourceStatusCode is the source system's own status code, verbatim. It must not contain
+	// personal data or exceed MaxSourceStatusCodeBytes. The tag is its key in stored proposals.
+	SourceStatusCode string `cbor:"SourceCode"`
+
+	Effective trust.Time // may be in the past, and at most skew in the future
+	Expires   trust.Time // of the credential; zero: 长期 or not known. Of a CRL: its next update
+	Successor *Link      // of a 转出 or a re-issue
+	Corrects  *EventRef  // the event that this one reverses, usually a final one
 
 	// Licence is the licence that an affirmed file shows, or nil. The file has that licence's status
 	// too. Only an affirmation has one.

@@ -23,7 +23,7 @@ import (
 // It has no pages if the verdict disclosed nothing, or if the credential is a code, which has
 // fields and no page.
 type Showing struct {
-	// its credential.face and credential.tags have the signed fields
+	// its credential.fields and credential.tags have the signed fields
 	Verdict *verdict.Verdict `json:"verdict"`
 	// of the file; a PDF counts as one page; absent if the file cannot be opened
 	PageCount int `json:"pageCount,omitzero"`

@@ -40,7 +40,7 @@ func newFixture() (f fixture) {
 			Digest:   trust.Digest{1},
 			Type:     "secret",
 			TypeName: "驾驶证",
-			Face:     []verdict.Claim{{Name: "姓名", Value: "secret"}},
+			Fields:   []verdict.Claim{{Name: "姓名", Value: "secret"}},
 		},
 		Issuer: &verdict.Issuer{Province: f.other.Code, Name: "公安厅"},
 	})

@@ -157,13 +157,13 @@ func (f *logFiller) event(i int, at trust.Time) statuslog.Event {
 
 	const days = 5 * 365
 	e := statuslog.Event{
-		Kind:       statuslog.KindAffirmation,
-		Subject:    anySubject(),
-		Licence:    new(anySubject()),
-		Status:     statuslog.StatusValid,
-		SourceCode: "sync",
-		Effective:  at - rand.N[trust.Time](days)*trusttest.Day,
-		Expires:    at + (365+rand.N[trust.Time](days))*trusttest.Day,
+		Kind:             statuslog.KindAffirmation,
+		Subject:          anySubject(),
+		Licence:          new(anySubject()),
+		Status:           statuslog.StatusValid,
+		SourceStatusCode: "sync",
+		Effective:        at - rand.N[trust.Time](days)*trusttest.Day,
+		Expires:          at + (365+rand.N[trust.Time](days))*trusttest.Day,
 	}
 	if i%f.spacing() == 1 {
 		e.Subject = f.subjects.File(sampleFile(i))

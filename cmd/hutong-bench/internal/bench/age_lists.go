@@ -20,7 +20,7 @@ func (r *ageRun) renewList(ctx context.Context) error {
 	}
 
 	operation := "renewed list"
-	if p.Log.NotCounting > 0 {
+	if p.Log.IgnoredLeaves > 0 {
 		operation = "renewed list after a theft"
 	}
 

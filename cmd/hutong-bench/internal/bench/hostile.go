@@ -186,7 +186,7 @@ func (h *hostileRun) waitsDuring(ctx context.Context, work func() error) (waits 
 		})
 	}
 
-	code := codeWithFace(10)
+	code := codeWithFields(10)
 	probe(&waits.Revocation, func() error {
 		return h.writer.send(ctx, h.leader, &push{by: h.operated, first: h.writer.reserve(1), events: 1})
 	})

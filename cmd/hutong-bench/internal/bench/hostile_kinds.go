@@ -63,7 +63,7 @@ var hostileKinds = []hostileKind{
 	{name: "PNG", build: presenting(func() []byte { return costly.Deep(panicOnFatal{}, 4096, 3072) })},
 	{name: "JPEG", build: presenting(func() []byte { return costly.Passes(4096, 3072, hostilePasses) })},
 	{name: "JPEG beyond the budget", build: presenting(func() []byte { return costly.Passes(4096, 3072, 256) })},
-	{name: "code", build: presenting(func() []byte { return codeWithFace(2400) })},
+	{name: "code", build: presenting(func() []byte { return codeWithFields(2400) })},
 	{name: "join request", build: joinRequest},
 	{name: "status batch", build: fullBatch, replicated: true},
 	{name: "CRL", build: longCRL, replicated: true},
@@ -99,8 +99,8 @@ func presenting(build func() []byte) func(*hostileRun) attack {
 	}
 }
 
-// codeWithFace returns a code with size bytes of face claims, signed by an unlisted key.
-func codeWithFace(size int) []byte {
+// codeWithFields returns a code with size bytes of face claims, signed by an unlisted key.
+func codeWithFields(size int) []byte {
 	c := qrcode.Claims{
 		Province:  sample.Code,
 		Anchor:    "issuer-1",
@@ -109,10 +109,10 @@ func codeWithFace(size int) []byte {
 		Issued:    now(),
 		Handle:    [16]byte{1},
 	}
-	for ; size > 0; size -= qrcode.MaxFaceValue {
-		c.Face = append(c.Face, credential.Claim{
-			Name:  fmt.Sprint(len(c.Face)),
-			Value: strings.Repeat("x", min(size, qrcode.MaxFaceValue)),
+	for ; size > 0; size -= qrcode.MaxFieldValue {
+		c.Fields = append(c.Fields, credential.Claim{
+			Name:  fmt.Sprint(len(c.Fields)),
+			Value: strings.Repeat("x", min(size, qrcode.MaxFieldValue)),
 		})
 	}
 

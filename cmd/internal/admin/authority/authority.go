@@ -163,7 +163,7 @@ type Claims struct {
 	// zero: random, for a licence without an identifier; all forms of a licence share it
 	Handle [qrcode.HandleSize]byte
 	// the visible claims
-	Face []credential.Claim
+	Fields []credential.Claim
 }
 
 // NewHandle returns a new random status handle.
@@ -181,7 +181,7 @@ func (a *Authority) Issue(c Claims) (text string, handle [qrcode.HandleSize]byte
 	}
 
 	if handle = c.Handle; handle == [qrcode.HandleSize]byte{} {
-		if id, _ := credential.ValueIn(c.Face, fields.Identifier); id != "" {
+		if id, _ := credential.ValueIn(c.Fields, fields.Identifier); id != "" {
 			return "", handle, errors.New("a licence with an identifier needs the handle that a node derives from it")
 		}
 
@@ -198,7 +198,7 @@ func (a *Authority) Issue(c Claims) (text string, handle [qrcode.HandleSize]byte
 		Issued:       c.Issued,
 		NotBefore:    c.NotBefore,
 		Expires:      c.Expires,
-		Face:         c.Face,
+		Fields:       c.Fields,
 	}, key, nil)
 	return text, handle, err
 }

@@ -47,7 +47,7 @@ func TestIssue(t *testing.T) {
 		Type:    licence,
 		Issued:  now,
 		Expires: now + 3600,
-		Face:    []credential.Claim{{Name: "准驾车型", Value: "C1"}},
+		Fields:  []credential.Claim{{Name: "准驾车型", Value: "C1"}},
 	}
 	text, handle, err := a.Issue(claims)
 	if err != nil {
@@ -74,7 +74,7 @@ func TestIssue(t *testing.T) {
 		c.Type != licence ||
 		c.Issued != now ||
 		c.Expires != now+3600 ||
-		len(c.Face) != 1 {
+		len(c.Fields) != 1 {
 		t.Errorf("Decode(Issue(%+v)) = %+v, want the same claims", claims, c)
 	}
 

@@ -15,8 +15,18 @@ const eventsFile = "outbox/events.json"
 
 // unsignedRequest is a request to sign events that has no receipt yet.
 type unsignedRequest struct {
-	Key    string     `json:"key"` // idempotency key
-	Events api.Events `json:"events"`
+	Key  string     `json:"key"` // idempotency key
+	Body storedBody `json:"events"`
+}
+
+// storedBody is the stored form of api.Events.
+type storedBody struct {
+	Authority string        `json:"authority"`
+	Events    []storedEvent `json:"events"`
+}
+
+func (b storedBody) toAPI() api.Events {
+	return api.Events{Authority: b.Authority, Events: toAPIEvents(b.Events)}
 }
 
 // PushEvents asks the cluster to sign events for an authority that cannot sign. It calls send with
@@ -37,7 +47,10 @@ func (a *Authority) PushEvents(
 	defer unlock()
 
 	path := filepath.Join(a.dir, eventsFile)
-	now := unsignedRequest{Key: client.NewKey(), Events: api.Events{Authority: a.Authority, Events: events}}
+	now := unsignedRequest{
+		Key:  client.NewKey(),
+		Body: storedBody{Authority: a.Authority, Events: toStoredEvents(events)},
+	}
 	before, err := a.resendRequest(send)
 	resent = before != nil
 	if err != nil || (resent && reflect.DeepEqual(before.Events[:min(len(events), len(before.Events))], events)) {
@@ -48,7 +61,7 @@ func (a *Authority) PushEvents(
 		return resent, err
 	}
 
-	return resent, finishRequest(path, send(now.Key, now.Events))
+	return resent, finishRequest(path, send(now.Key, now.Body.toAPI()))
 }
 
 // resendRequest sends the request in the outbox and returns it, or nil if there is none.
@@ -63,12 +76,13 @@ func (a *Authority) resendRequest(send func(key string, in api.Events) error) (*
 		return nil, err
 	}
 
-	outcome := send(before.Key, before.Events)
+	body := before.Body.toAPI()
+	outcome := send(before.Key, body)
 	if isSenderError(outcome) { // the first attempt may have succeeded
-		return &before.Events, outcome
+		return &body, outcome
 	}
 
-	return &before.Events, finishRequest(path, outcome)
+	return &body, finishRequest(path, outcome)
 }
 
 // finishRequest removes the request from the outbox unless its outcome is unknown.

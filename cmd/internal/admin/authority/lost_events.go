@@ -20,9 +20,9 @@ const keptDir = "events"
 
 // A keptRequest is a request that the cluster has signed, and the batch that has it.
 type keptRequest struct {
-	Events []api.Event  `json:"events"` // each with its effective time
-	Batch  trust.Digest `json:"batch"`
-	First  uint32       `json:"first"`
+	Events []storedEvent `json:"events"` // each with its effective time
+	Batch  trust.Digest  `json:"batch"`
+	First  uint32        `json:"first"`
 }
 
 // KeepEvents stores events that the cluster has signed, for ResendEvents. They must name subjects,
@@ -42,7 +42,7 @@ func keepRequest(path string, events []api.Event, r api.Receipt) error {
 		events[i].Effective = cmp.Or(events[i].Effective, &r.Recorded)
 	}
 
-	return keydir.WriteJSON(path, keptRequest{Events: events, Batch: r.Digest, First: r.First})
+	return keydir.WriteJSON(path, keptRequest{Events: toStoredEvents(events), Batch: r.Digest, First: r.First})
 }
 
 // Logged has an authority's batches in the status log, by the SM3 of the signed batch.
@@ -118,17 +118,18 @@ func (a *Authority) resendKept(path string, logged Logged, log EventLog) (sent i
 		return 0, trust.Refuse(trust.Malformed, "%v", err)
 	case logged[kept.Batch]:
 		return 0, nil
-	case slices.ContainsFunc(kept.Events, func(e api.Event) bool { return e.Corrects != nil }):
+	case slices.ContainsFunc(kept.Events, func(e storedEvent) bool { return e.Corrects != nil }):
 		return 0, trust.Refuse(trust.Contradiction, "it corrects a position of the log that another event may have now")
 	}
 
+	events := toAPIEvents(kept.Events)
 	r, err := log.Send(fmt.Sprintf("resend-%x-%d", kept.Batch[:16], kept.First), api.Events{
 		Authority: a.Authority,
-		Events:    kept.Events,
+		Events:    events,
 	})
 	if err != nil {
 		return 0, err
 	}
 
-	return len(kept.Events), keepRequest(path, kept.Events, r)
+	return len(events), keepRequest(path, events, r)
 }

@@ -27,7 +27,7 @@ type EndedSeal struct {
 }
 
 // Untyped reports whether the row does not say why the seal ended. It then counts as lost.
-func (s *EndedSeal) Untyped() bool { return s.Fault == nil && s.Event.SourceCode == "" }
+func (s *EndedSeal) Untyped() bool { return s.Fault == nil && s.Event.SourceStatusCode == "" }
 
 // ReadSealList parses a list of ended seals: a JSON array, or CSV with a header line, in UTF-8 or
 // GB 18030. It ignores unknown members and columns. An error concerns the whole file.
@@ -114,7 +114,7 @@ func sealRowsOfCSV(text string) (rows []sealRow, _ error) {
 var roundedNumber = regexp.MustCompile(`^\s*\d(\.\d+)?[eE]\+\d+\s*$`)
 
 func (r sealRow) event() (none statuslog.Event, err error) {
-	e := statuslog.Event{Kind: statuslog.KindSeal, SourceCode: strings.TrimSpace(string(r.Type))}
+	e := statuslog.Event{Kind: statuslog.KindSeal, SourceStatusCode: strings.TrimSpace(string(r.Type))}
 	if roundedNumber.MatchString(string(r.Code)) {
 		return none, errors.New("a spreadsheet has rounded sealCode; export the column as text")
 	}
@@ -123,13 +123,13 @@ func (r sealRow) event() (none statuslog.Event, err error) {
 		return none, err
 	}
 
-	switch e.SourceCode {
+	switch e.SourceStatusCode {
 	case "", "0", "吊销", "2", "挂失": // only 撤销 rules out that somebody else has the seal
 		e.Status = statuslog.StatusRevoked
 	case "1", "撤销":
 		e.Status = statuslog.StatusRescinded
 	default:
-		return none, fmt.Errorf("invalidType %.20q, want 0, 1, 2 or none", e.SourceCode)
+		return none, fmt.Errorf("invalidType %.20q, want 0, 1, 2 or none", e.SourceStatusCode)
 	}
 
 	for _, layout := range []string{time.DateTime, time.RFC3339, "2006/1/2 15:04:05", "2006/1/2 15:04", time.DateOnly} {

@@ -30,7 +30,7 @@ func issuerImport() *cobra.Command {
 		cobra.MinimumNArgs(1),
 		"Import a spreadsheet of statuses, CRLs of the authority's CA, or the national list of ended seals",
 	)
-	c.Long = `A spreadsheet of statuses is CSV with identifier or handle, status, and optionally reason, sourceCode, effective and successor.
+	c.Long = `A spreadsheet of statuses is CSV with identifier or handle, status, and optionally reason, sourceStatusCode, effective and successor.
 It cannot reinstate: valid is accepted only in the output of hutong issuer show --doubts, for a subject that is still in doubt.
 A CRL is DER, PEM or base64. Its CA must be one of the authority's anchors or must have certified one.
 A list of seals is a JSON array or CSV with sealCode, sealName, revocationTime and optionally invalidType. A seal without invalidType counts as lost.

@@ -80,7 +80,7 @@ func issuerIssue() *cobra.Command {
 	c.Flags().StringArrayVar(&face, "claim", nil, "NAME=VALUE that the code shows; may be repeated")
 	c.MarkFlagsMutuallyExclusive("handle", "identifier")
 	return cli.Does(c, func(args []string) (err error) {
-		if claims.Face, err = faceClaims(face); err != nil {
+		if claims.Fields, err = faceClaims(face); err != nil {
 			return err
 		}
 
@@ -104,7 +104,7 @@ func issuerIssue() *cobra.Command {
 			return err
 		}
 
-		stated, _ := credential.ValueIn(claims.Face, fields.Identifier)
+		stated, _ := credential.ValueIn(claims.Fields, fields.Identifier)
 		if id = cmp.Or(id, stated); stated != "" && identifier.Canonical(id) != identifier.Canonical(stated) {
 			return errors.New("--identifier differs from the claim 证照标识")
 		}

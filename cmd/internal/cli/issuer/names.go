@@ -103,7 +103,7 @@ func (n nodeStates) entries(subject trust.Subject) ([]statuslog.Entry, error) {
 		to.Kind = statuslog.KindCredential
 		to.Effective = *cmp.Or(e.Effective, &logged.Recorded)
 		to.Expires = e.Expires
-		to.SourceCode = e.SourceCode
+		to.SourceStatusCode = e.SourceStatusCode
 		to.Corrects = (*statuslog.EventRef)(e.Corrects)
 	}
 
@@ -123,7 +123,7 @@ func stateOf(own []api.AuthorityStatus) statuslog.State {
 
 	deciding := &statuslog.Entry{
 		Ref:   statuslog.EventRef(st.Position),
-		Event: statuslog.Event{Status: st.Status, SourceCode: st.Source},
+		Event: statuslog.Event{Status: st.Status, SourceStatusCode: st.SourceStatusCode},
 	}
 	return statuslog.State{Status: st.Status, Since: st.Since, Final: st.Status.Final(), Entry: deciding}
 }

@@ -34,7 +34,8 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 
 	c.SetFlagErrorFunc(explainFlag)
 	c.Flags().StringVar(&e.Reason, "reason", "", "the reason, without personal data")
-	c.Flags().StringVar(&e.SourceCode, "source-code", "", "the status code of the authority's own system, verbatim")
+	c.Flags().StringVar(&e.SourceStatusCode, "source-status-code", "",
+		"the status code of the authority's own system, verbatim")
 	cli.TimeFlag(c, &e.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
 	wait := c.Flags().Bool(
 		"wait-replicated",

@@ -24,7 +24,7 @@ var statusColumns = []sheet.Column{
 	{EN: "handle", ZH: "状态句柄", Optional: true},
 	statusColumn,
 	{EN: "reason", ZH: "原因", Optional: true},
-	{EN: "sourceCode", ZH: "源状态码", Optional: true},
+	{EN: "sourceStatusCode", ZH: "源状态码", Optional: true},
 	{EN: "effective", ZH: "生效时间", Optional: true},
 	{EN: "successor", ZH: "新证照标识", Optional: true},
 	{EN: "kind", ZH: "类别", Optional: true},
@@ -71,7 +71,7 @@ func (r *statusRow) parse(record sheet.Row) (err error) {
 	}
 
 	r.Event.Reason = record.Text("reason")
-	r.Event.SourceCode = record.Text("sourceCode")
+	r.Event.SourceStatusCode = record.Text("sourceStatusCode")
 	if r.Event.Status, err = statuslog.ParseStatus(record.Text("status")); err != nil {
 		return errors.New(
 			"unknown status; use suspended, revoked, rescinded, cancelled, lapsed, superseded or transferred",

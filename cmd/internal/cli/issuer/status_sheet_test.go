@@ -14,6 +14,7 @@ func TestReadStatusSheet(t *testing.T) {
 		"doubt":             {"kind,subject,status,expires\naffirmation," + subject + ",valid,never", ""},
 		"no rows":           {"identifier,status\n,", "no rows"},
 		"unknown column":    {"identifier,status,corrects\nA,revoked,1", "column 3"},
+		"old column name":   {"identifier,status,sourceCode\nA,revoked,1", "column 3"},
 		"valid":             {"identifier,status\nA,valid", "cannot reinstate"},
 		"empty status":      {"identifier,status\nA,", "unknown status"},
 		"two names":         {"identifier,handle,status\nA," + subject[:32] + ",revoked", "exactly one"},

@@ -115,9 +115,9 @@ func detail(text string) phrase.Message { return phrase.Message(i18n.Printable(t
 // describeFields lists all signed fields after a disclosure, and otherwise those that a counter
 // sees at once. Without a node anybody may have signed them, so control characters are replaced.
 func describeFields(about *cli.Table, c *verdict.Credential) {
-	fields := c.Counter
-	if c.Face != nil {
-		fields = c.Face
+	fields := c.CounterFields
+	if c.Fields != nil {
+		fields = c.Fields
 	}
 
 	for _, claim := range slices.Concat(fields, c.Tags) {

@@ -37,7 +37,7 @@ func TestVerdictFitsTheScreen(t *testing.T) {
 			Issued:       1_700_000_000,
 			NotBefore:    1_700_000_001,
 			Expires:      1_900_000_000,
-			Face:         []verdict.Claim{{Name: "姓名", Value: long}},
+			Fields:       []verdict.Claim{{Name: "姓名", Value: long}},
 		},
 		Issuer: &verdict.Issuer{
 			Province:  "650000",
@@ -69,7 +69,7 @@ func TestClaimsAreNotTranslated(t *testing.T) {
 	c := cli.Root()
 	c.SetOut(&b)
 	printVerdict(cli.Stdout(c), &verdict.Verdict{
-		Credential: &verdict.Credential{Face: []verdict.Claim{{Name: "address", Value: "no leader"}}},
+		Credential: &verdict.Credential{Fields: []verdict.Claim{{Name: "address", Value: "no leader"}}},
 	})
 	for _, want := range []string{"\n证照", "address  no leader"} {
 		if !strings.Contains(b.String(), want) {

@@ -97,7 +97,7 @@ function followUpButtons(inForce, find) {
  * there are none.
  */
 export function onwardFrom(v, credential) {
-  if (!v.credential?.identified) {
+  if (!v.credential?.hasIdentifier) {
     return (
       v.result === "valid" &&
       !v.home &&

@@ -154,7 +154,8 @@ function nextStep(v) {
 }
 
 // Returns the fields that the issuing province shows without a request.
-const atOnce = ({ credential }) => credential?.counter && h("dl.at-once", credential.counter.map(fieldRow));
+const atOnce = ({ credential }) =>
+  credential?.counterFields && h("dl.at-once", credential.counterFields.map(fieldRow));
 
 function instructions(v) {
   if (v.result === "valid") {
@@ -412,7 +413,9 @@ function copy(v) {
       JSON.stringify(
         v,
         (key, value) =>
-          ["fields", "tags", "identifier", "counter", "cause", "licences", "claimed"].includes(key) ? undefined : value,
+          ["fields", "tags", "identifier", "counterFields", "cause", "licences", "claimed"].includes(key)
+            ? undefined
+            : value,
         2
       )
     );
