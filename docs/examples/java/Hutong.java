@@ -101,16 +101,16 @@ final class Hutong {
         long now = Instant.now().getEpochSecond();
         byte[] handle = new byte[16];
         new SecureRandom().nextBytes(handle);
-        List<Object> face = new ArrayList<>();
+        List<Object> fields = new ArrayList<>();
         for (String claim : claims) {
-            face.add(List.of(claim.split("=", 2)));
+            fields.add(List.of(claim.split("=", 2)));
         }
 
         byte[] payload = Bytes.cbor(Map.of(
             1L, state.getProperty("province"),
             4L, now + 365 * 86400,
             6L, now,
-            -70001L, List.of(1L, 0L, state.getProperty("id"), type, state.getProperty("authority"), handle, face)));
+            -70001L, List.of(1L, 0L, state.getProperty("id"), type, state.getProperty("authority"), handle, fields)));
         byte[] token = signCose(key(state, "credentialKey"), MEDIA_PREFIX + "qr+cwt", payload, 8);
         System.out.println("HT1:" + Bytes.base45(Bytes.zlibStored(token)));
         System.out.println(HEX.formatHex(handle));

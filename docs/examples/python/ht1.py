@@ -34,9 +34,9 @@ END = "证照有效期截止日期", "有效期截止日期", "有效期至", "�
 PLACEHOLDER = re.compile(r"[\s/／_＿\-\u2010-\u2015－]*|无|空|暂无|null|\(null\)|nil|none|n/a|undefined", re.IGNORECASE)
 CONTROLS = r"\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069"
 TIME, CODE = number(1, MAX_TIME), matching("[!-~]{1,64}")
-FACE = constrained(
+FIELDS = constrained(
     array(row(tstr(1, 64, CONTROLS), tstr(1, 256, CONTROLS)), 0, 16),
-    lambda face: distinct(n for n, _ in face),
+    lambda fields: distinct(n for n, _ in fields),
     "unique names",
 )
 CLAIMS = record(
@@ -46,7 +46,7 @@ CLAIMS = record(
         (5, "nbf?"): TIME,
         (6, "issued"): TIME,
         (-70001, "private"): row(
-            one_of(1), one_of(0, 1), anchor_id, CODE, CODE, constrained(bstr(16, 16), any, "a handle"), FACE
+            one_of(1), one_of(0, 1), anchor_id, CODE, CODE, constrained(bstr(16, 16), any, "a handle"), FIELDS
         ),
     }
 )
@@ -102,14 +102,14 @@ def _start_of_day(value):
 def _parse_claims(message):
     signed = Sign1(message, "application/vnd.hutong.qr+cwt", {(4, "kid"): bstr(8, 8), (33, "x5chain?"): _x5chain})
     c = CLAIMS(parse_cbor(signed.payload))
-    _, presentation, c.anchor, c.type, c.authority, c.handle, face = c.private
+    _, presentation, c.anchor, c.type, c.authority, c.handle, fields = c.private
     require(c.exp is None or c.exp > max(c.issued, c.nbf or 0), "exp must be later than the issue time and nbf")
     require(not presentation or c.exp and c.exp - c.issued <= 86400, "a presentation must expire within 24 hours")
 
     def values_of(names):
         return {
             value.strip()
-            for name, value in face
+            for name, value in fields
             if re.sub("[ \u3000:：_-]", "", name).encode().lower().decode() in names
             and not PLACEHOLDER.fullmatch(value.strip())
         }
