@@ -8,20 +8,25 @@ import (
 )
 
 func TestBlocksReadLikeThePayload(t *testing.T) {
-	for _, size := range []int{2 * blockSize, 2*blockSize + 9} {
-		payload := make([]byte, size)
-		rand.Read(payload[:blockSize+5])
-		kept := newBlocks(payload)
-		for _, from := range []int{0, blockSize - 1, blockSize, size - 1, size, size + 1} {
-			for _, length := range []int{1, 2, blockSize, size} {
-				got := make([]byte, length)
-				want := payload[min(from, size):min(from+length, size)]
-				n, err := kept.ReadAt(got, int64(from))
-				if !bytes.Equal(got[:n], want) || (err == io.EOF) != (n < length) {
-					t.Errorf("ReadAt(%d bytes, %d) of %d = %d, %v, want %d bytes of the payload",
-						length, from, size, n, err, len(want))
+	for name, size := range map[string]int{
+		"whole blocks":       2 * blockSize,
+		"partial last block": 2*blockSize + 9,
+	} {
+		t.Run(name, func(t *testing.T) {
+			payload := make([]byte, size)
+			rand.Read(payload[:blockSize+5])
+			kept := newBlocks(payload)
+			for _, from := range []int{0, blockSize - 1, blockSize, size - 1, size, size + 1} {
+				for _, length := range []int{1, 2, blockSize, size} {
+					got := make([]byte, length)
+					want := payload[min(from, size):min(from+length, size)]
+					n, err := kept.ReadAt(got, int64(from))
+					if !bytes.Equal(got[:n], want) || (err == io.EOF) != (n < length) {
+						t.Errorf("ReadAt(%d bytes, %d) of %d = %d, %v, want %d bytes of the payload",
+							length, from, size, n, err, len(want))
+					}
 				}
 			}
-		}
+		})
 	}
 }

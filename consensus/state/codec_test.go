@@ -40,10 +40,12 @@ func TestDecodeRefuses(t *testing.T) {
 		"other kind":    {kind, true},
 		"too large":     {make([]byte, MaxCommandBytes+1), false},
 	} {
-		body, err := Decode(tc.b)
-		if err == nil || errors.Is(err, ErrUnknown) != tc.unknown {
-			t.Errorf("Decode(%s) = %v, %v, want an error, ErrUnknown: %v", name, body, err, tc.unknown)
-		}
+		t.Run(name, func(t *testing.T) {
+			body, err := Decode(tc.b)
+			if err == nil || errors.Is(err, ErrUnknown) != tc.unknown {
+				t.Errorf("Decode(%s) = %v, %v, want an error, ErrUnknown: %v", name, body, err, tc.unknown)
+			}
+		})
 	}
 
 	if _, err := Encode("text"); err == nil {
@@ -52,11 +54,11 @@ func TestDecodeRefuses(t *testing.T) {
 }
 
 func TestReplyRoundTrip(t *testing.T) {
-	for _, want := range []Reply{
-		{Index: 7},
-		{Index: 8, Outcome: Refused, Code: trust.Rollback, Detail: "below"},
-		{Index: 9, Outcome: NumberWrong, Detail: "A", Got: 3, Expected: 2},
-		{
+	for name, want := range map[string]Reply{
+		"applied":      {Index: 7},
+		"refused":      {Index: 8, Outcome: Refused, Code: trust.Rollback, Detail: "below"},
+		"wrong number": {Index: 9, Outcome: NumberWrong, Detail: "A", Got: 3, Expected: 2},
+		"with a receipt": {
 			Index: 10,
 			Receipts: []Receipt{{
 				Authority: "A",
@@ -68,10 +70,12 @@ func TestReplyRoundTrip(t *testing.T) {
 			}},
 		},
 	} {
-		got, err := DecodeReply(want.Encode())
-		if err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("DecodeReply(Encode(%+v)) = %+v, %v", want, got, err)
-		}
+		t.Run(name, func(t *testing.T) {
+			got, err := DecodeReply(want.Encode())
+			if err != nil || !reflect.DeepEqual(got, want) {
+				t.Errorf("DecodeReply(Encode(%+v)) = %+v, %v", want, got, err)
+			}
+		})
 	}
 
 	wrong := Reply{Outcome: NumberWrong, Detail: "A", Got: 3, Expected: 2}.Err()

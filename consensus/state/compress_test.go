@@ -32,8 +32,10 @@ func TestCompressedList(t *testing.T) {
 			CompressList(make([]byte, 1))...,
 		),
 	} {
-		if again, err := DecompressList(bad); err == nil {
-			t.Errorf("%s: DecompressList() = %d bytes, want an error", name, len(again))
-		}
+		t.Run(name, func(t *testing.T) {
+			if again, err := DecompressList(bad); err == nil {
+				t.Errorf("DecompressList() = %d bytes, want an error", len(again))
+			}
+		})
 	}
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
@@ -98,11 +99,20 @@ func TestApplyChecksCommands(t *testing.T) {
 // Rule N5 of docs/spec.md.
 func TestFirstNationalListMustBePinned(t *testing.T) {
 	d := consensustest.New().National()
-	for pin, want := range map[trust.Digest]trust.RefusalCode{d.Digest: "", {1}: trust.NotPinned} {
-		reply, err := Refusal(checkNational(nil, d, &AcceptNational{Now: consensustest.Start, Pin: pin}))
-		if err != nil || reply.Code != want {
-			t.Errorf("checkNational(pin %s) = %q, %v, want %q", pin.Short(), reply.Code, err, want)
-		}
+	for _, c := range []struct {
+		name string
+		pin  trust.Digest
+		want trust.RefusalCode
+	}{
+		{"pinned", d.Digest, ""},
+		{"another list is pinned", trust.Digest{1}, trust.NotPinned},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			reply, err := Refusal(checkNational(nil, d, &AcceptNational{Now: consensustest.Start, Pin: c.pin}))
+			if err != nil || reply.Code != c.want {
+				t.Errorf("checkNational(pin %s) = %q, %v, want %q", c.pin.Short(), reply.Code, err, c.want)
+			}
+		})
 	}
 }
 
@@ -136,9 +146,11 @@ func TestLogExtends(t *testing.T) {
 		{"as long, with another root", log{Size: p.Log.Size, Root: earlier.Root}, false},
 		{"longer", log{Size: p.Log.Size + 1, Root: p.Log.Root}, false},
 	} {
-		if got, err := LogExtends(v, p, test.earlier); err != nil || got != test.want {
-			t.Errorf("LogExtends(%s) = %t, %v, want %t", test.name, got, err, test.want)
-		}
+		t.Run(test.name, func(t *testing.T) {
+			if got, err := LogExtends(v, p, test.earlier); err != nil || got != test.want {
+				t.Errorf("LogExtends(%s) = %t, %v, want %t", test.name, got, err, test.want)
+			}
+		})
 	}
 }
 
@@ -173,10 +185,12 @@ func TestVoidFinalStatusNeedsApproval(t *testing.T) {
 		statuslog.StatusRevoked:   true,
 		statuslog.StatusSuspended: false,
 	} {
-		history := []statuslog.Entry{{Void: true, Event: statuslog.Event{Kind: valid.Kind, Status: status}}}
-		if got := NeedsApproval(valid, history); got != want {
-			t.Errorf("NeedsApproval(valid after a void %v) = %t, want %t", status, got, want)
-		}
+		t.Run(status.String(), func(t *testing.T) {
+			history := []statuslog.Entry{{Void: true, Event: statuslog.Event{Kind: valid.Kind, Status: status}}}
+			if got := NeedsApproval(valid, history); got != want {
+				t.Errorf("NeedsApproval(valid after a void %v) = %t, want %t", status, got, want)
+			}
+		})
 	}
 }
 
@@ -261,35 +275,53 @@ func TestHeadWithinTheStagedLeaves(t *testing.T) {
 
 	tree := statuslog.NewTree()
 	tree.Append(staged[0])
-	for issued, want := range map[trust.Time]trust.RefusalCode{later: "", later - 1: trust.FromFuture} {
-		b := r.all[0].store.NewBatch()
-		defer b.Drop()
+	for _, c := range []struct {
+		name   string
+		issued trust.Time
+		want   trust.RefusalCode
+	}{
+		{"issued with the last leaf", later, ""},
+		{"issued before the last leaf", later - 1, trust.FromFuture},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			b := r.all[0].store.NewBatch()
+			defer b.Drop()
 
-		log := &newProvince(consensustest.Foreign).log
-		if err := log.stage(b, &StageLeaves{Leaves: staged}, 0, later); err != nil {
-			t.Fatal(err)
-		}
+			log := &newProvince(consensustest.Foreign).log
+			if err := log.stage(b, &StageLeaves{Leaves: staged}, 0, later); err != nil {
+				t.Fatal(err)
+			}
 
-		h := &head.Document{Head: head.Head{Issued: issued}}
-		h.Log.Size = tree.Size()
-		h.Log.Root = tree.Root()
-		_, err := log.pinnedLeaves(b, &AcceptUpdate{}, h, 0)
-		if reply, fatal := Refusal(err); fatal != nil || reply.Code != want {
-			t.Errorf("pinnedLeaves(a head %d s after its last leaf) = %v, want %q", issued-later, err, want)
-		}
+			h := &head.Document{Head: head.Head{Issued: c.issued}}
+			h.Log.Size = tree.Size()
+			h.Log.Root = tree.Root()
+			_, err := log.pinnedLeaves(b, &AcceptUpdate{}, h, 0)
+			if reply, fatal := Refusal(err); fatal != nil || reply.Code != c.want {
+				t.Errorf("pinnedLeaves(a head %d s after its last leaf) = %v, want %q", c.issued-later, err, c.want)
+			}
+		})
 	}
 }
 
 // Rule H7 of docs/spec.md.
 func TestHeadNeedsTheListThatItPins(t *testing.T) {
 	p := newReplicas(t, 1, 0).all[0].provinces[consensustest.Own]
-	for pinned, want := range map[trust.Digest]trust.RefusalCode{p.list.Digest: "", {1}: trust.Incomplete} {
-		h := *p.head
-		h.TrustList.Digest = pinned
-		_, err := p.pinnedList(nil, &h)
-		if reply, fatal := Refusal(err); fatal != nil || reply.Code != want {
-			t.Errorf("pinnedList(a head that pins %s) = %v, want %q", pinned.Short(), err, want)
-		}
+	for _, c := range []struct {
+		name   string
+		pinned trust.Digest
+		want   trust.RefusalCode
+	}{
+		{"the stored list", p.list.Digest, ""},
+		{"another list", trust.Digest{1}, trust.Incomplete},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			h := *p.head
+			h.TrustList.Digest = c.pinned
+			_, err := p.pinnedList(nil, &h)
+			if reply, fatal := Refusal(err); fatal != nil || reply.Code != c.want {
+				t.Errorf("pinnedList(a head that pins %s) = %v, want %q", c.pinned.Short(), err, c.want)
+			}
+		})
 	}
 }
 
@@ -307,8 +339,10 @@ func TestClusterVersionIsNeverLowered(t *testing.T) {
 	}
 
 	for newest, want := range map[uint64]error{2: ErrNewer, 3: nil} {
-		if err := CheckVersion(3, newest); !errors.Is(err, want) {
-			t.Errorf("CheckVersion(3, %d) = %v, want %v", newest, err, want)
-		}
+		t.Run(fmt.Sprintf("program supports version %d", newest), func(t *testing.T) {
+			if err := CheckVersion(3, newest); !errors.Is(err, want) {
+				t.Errorf("CheckVersion(3, %d) = %v, want %v", newest, err, want)
+			}
+		})
 	}
 }

@@ -84,20 +84,22 @@ func TestSummaryHasEveryField(t *testing.T) {
 	}
 
 	for _, f := range fields {
-		change := changes[f.Name]
-		if change == nil {
-			if other[f.Name] == "" {
-				t.Errorf("the summary of a province has no %s: add it there, or the reason why not here", f.Name)
+		t.Run(f.Name, func(t *testing.T) {
+			change := changes[f.Name]
+			if change == nil {
+				if other[f.Name] == "" {
+					t.Errorf("the summary of a province has no %s: add it there, or the reason why not here", f.Name)
+				}
+
+				return
 			}
 
-			continue
-		}
-
-		p := before()
-		change(p)
-		if p.summary(nil).sum() == plain {
-			t.Errorf("the summary of a province is the same with another %s", f.Name)
-		}
+			p := before()
+			change(p)
+			if p.summary(nil).sum() == plain {
+				t.Errorf("the summary of a province is the same with another %s", f.Name)
+			}
+		})
 	}
 }
 

@@ -76,7 +76,6 @@ func (r *replicas) checkReload() {
 }
 
 func TestRefusedHeartbeats(t *testing.T) {
-	r := withIntervals(t)
 	for name, c := range map[string]struct {
 		change func(*RecordHeartbeat)
 		want   trust.RefusalCode
@@ -92,11 +91,14 @@ func TestRefusedHeartbeats(t *testing.T) {
 		"an unlogged batch":  {func(c *RecordHeartbeat) { c.Heartbeat.Batch++ }, Conflict},
 		"another generation": {func(c *RecordHeartbeat) { c.Heartbeat.Generation-- }, Conflict},
 	} {
-		sign := r.heartbeatCommand(police, later)
-		c.change(sign)
-		if reply := r.try(sign); reply.Code != c.want || len(r.all[0].View().Overdue(r.own())) != 2 {
-			t.Errorf("%s: reply %+v, want %s and no effect", name, reply, c.want)
-		}
+		t.Run(name, func(t *testing.T) {
+			r := withIntervals(t)
+			sign := r.heartbeatCommand(police, later)
+			c.change(sign)
+			if reply := r.try(sign); reply.Code != c.want || len(r.all[0].View().Overdue(r.own())) != 2 {
+				t.Errorf("reply %+v, want %s and no effect", reply, c.want)
+			}
+		})
 	}
 }
 

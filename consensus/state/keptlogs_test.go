@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"fmt"
 	"log/slog"
 	"os"
 	"testing"
@@ -22,8 +23,8 @@ import (
 func TestKeptLogs(t *testing.T) {
 	logs := consensustest.Must(consensustest.ReadLogs(consensustest.Must(os.ReadFile("testdata/logs.gz"))))
 	entries := 0
-	for _, l := range logs {
-		applyKept(t, &l)
+	for i, l := range logs {
+		t.Run(fmt.Sprintf("%s %d", l.Name, i), func(t *testing.T) { applyKept(t, &l) })
 		entries += len(l.Entries)
 	}
 

@@ -105,32 +105,35 @@ func TestLeavesInParts(t *testing.T) {
 
 // Extensions follow the last event of a batch, so they belong to its last part.
 func TestPartsKeepExtensions(t *testing.T) {
-	r := newReplicas(t, 1, 0)
-	own := r.world.Provinces[consensustest.Own]
 	for _, size := range []int{1, partEvents, partEvents + 1} {
-		b := statuslog.Batch{
-			Province:   own.Code,
-			Authority:  consensustest.Police,
-			Number:     r.all[0].View().Provinces[own.Code].Log.End + 1,
-			Time:       r.world.Now(),
-			Extensions: trust.Extensions{"x": bytes.Repeat([]byte{7}, trust.MaxExtensionBytes)},
-		}
-		for i := range size {
-			b.Events = append(b.Events, consensustest.Revoked(fmt.Sprint(size, "-", i)))
-		}
+		t.Run(fmt.Sprintf("%d events", size), func(t *testing.T) {
+			r := newReplicas(t, 1, 0)
+			own := r.world.Provinces[consensustest.Own]
+			b := statuslog.Batch{
+				Province:   own.Code,
+				Authority:  consensustest.Police,
+				Number:     r.all[0].View().Provinces[own.Code].Log.End + 1,
+				Time:       r.world.Now(),
+				Extensions: trust.Extensions{"x": bytes.Repeat([]byte{7}, trust.MaxExtensionBytes)},
+			}
+			for i := range size {
+				b.Events = append(b.Events, consensustest.Revoked(fmt.Sprint(size, "-", i)))
+			}
 
-		signed := consensustest.Must(b.Sign(own.Authorities[0].StatusKey))
-		r.apply(&AppendBatches{Now: later, Batches: [][]byte{signed}})
-		v, p := r.read()
-		leaf := statuslog.Leaf{Position: p.Log.End - 1, Recorded: later, Signed: signed}
-		if got, err := Leaf(v, p.Code, leaf.Position); err != nil || !bytes.Equal(got, leaf.Marshal()) {
-			t.Errorf("Leaf(%d events) = %d bytes, %v, want it unchanged", size, len(got), err)
-		}
+			signed := consensustest.Must(b.Sign(own.Authorities[0].StatusKey))
+			r.apply(&AppendBatches{Now: later, Batches: [][]byte{signed}})
+			v, p := r.read()
+			leaf := statuslog.Leaf{Position: p.Log.End - 1, Recorded: later, Signed: signed}
+			if got, err := Leaf(v, p.Code, leaf.Position); err != nil || !bytes.Equal(got, leaf.Marshal()) {
+				t.Errorf("Leaf(%d events) = %d bytes, %v, want it unchanged", size, len(got), err)
+			}
 
-		last := b.Events[size-1]
-		if got, err := Events(v, p, "", last.Kind, last.Subject); err != nil || len(got) != 1 || got[0].Event != last {
-			t.Errorf("Events(the last of %d) = %+v, %v, want %+v", size, got, err, last)
-		}
+			last := b.Events[size-1]
+			got, err := Events(v, p, "", last.Kind, last.Subject)
+			if err != nil || len(got) != 1 || got[0].Event != last {
+				t.Errorf("Events(the last of %d) = %+v, %v, want %+v", size, got, err, last)
+			}
+		})
 	}
 }
 
@@ -187,15 +190,20 @@ func TestLongHistoryIsNotRead(t *testing.T) {
 	}
 
 	v, p = r.read()
-	for _, authority := range []string{"", consensustest.Police} {
-		got, err := Events(v, p, authority, statuslog.KindCredential, numbered(1))
-		if err != nil ||
-			len(got) != 2 ||
-			statuslog.HistoryLength(got) <= statuslog.MaxHistory ||
-			!statuslog.Fold(got, later).Final {
-			t.Errorf("Events(%q) = %d events, %v, want an overflow that ends with the revocation",
-				authority, len(got), err)
-		}
+	for name, authority := range map[string]string{
+		"all authorities": "",
+		"one authority":   consensustest.Police,
+	} {
+		t.Run(name, func(t *testing.T) {
+			got, err := Events(v, p, authority, statuslog.KindCredential, numbered(1))
+			if err != nil ||
+				len(got) != 2 ||
+				statuslog.HistoryLength(got) <= statuslog.MaxHistory ||
+				!statuslog.Fold(got, later).Final {
+				t.Errorf("Events(%q) = %d events, %v, want an overflow that ends with the revocation",
+					authority, len(got), err)
+			}
+		})
 	}
 }
 
@@ -206,20 +214,22 @@ func TestMissingPartIsAnError(t *testing.T) {
 		subjects = append(subjects, numbered(i+1))
 	}
 
-	r := newReplicas(t, 1, 0)
 	for n := range uint8(3) {
-		r.revoke(subjects...)
-		b := r.all[0].store.NewBatch()
-		b.Delete(store.PartKey(consensustest.Own, uint64(n+1), n))
-		if err := b.Commit(); err != nil {
-			t.Fatal(err)
-		}
+		t.Run(fmt.Sprintf("part %d", n), func(t *testing.T) {
+			r := newReplicas(t, 1, 0)
+			r.revoke(subjects...)
+			b := r.all[0].store.NewBatch()
+			b.Delete(store.PartKey(consensustest.Own, 1, n))
+			if err := b.Commit(); err != nil {
+				t.Fatal(err)
+			}
 
-		v, p := r.read()
-		_, lookUp := Events(v, p, "", statuslog.KindCredential, subjects[n*partEvents])
-		if _, err := Leaf(v, p.Code, uint64(n+1)); err == nil || lookUp == nil {
-			t.Errorf("without part %d: Leaf() = %v, Events() = %v, want errors", n, err, lookUp)
-		}
+			v, p := r.read()
+			_, lookUp := Events(v, p, "", statuslog.KindCredential, subjects[n*partEvents])
+			if _, err := Leaf(v, p.Code, 1); err == nil || lookUp == nil {
+				t.Errorf("without part %d: Leaf() = %v, Events() = %v, want errors", n, err, lookUp)
+			}
+		})
 	}
 }
 
@@ -247,16 +257,18 @@ func FuzzReadPart(f *testing.F) {
 // A scan that skipped a leaf would omit its revocations from an offline pack.
 func TestMissingLeafMetadataIsAnError(t *testing.T) {
 	for index := range uint64(3) {
-		r := newReplicas(t, 1, 2)
-		b := r.all[0].store.NewBatch()
-		b.Delete(store.LeafMetadataKey(consensustest.Own, index))
-		if err := b.Commit(); err != nil {
-			t.Fatal(err)
-		}
+		t.Run(fmt.Sprintf("leaf %d", index), func(t *testing.T) {
+			r := newReplicas(t, 1, 2)
+			b := r.all[0].store.NewBatch()
+			b.Delete(store.LeafMetadataKey(consensustest.Own, index))
+			if err := b.Commit(); err != nil {
+				t.Fatal(err)
+			}
 
-		v, p := r.read()
-		if BatchesFrom(v, p, 0, func(*statuslog.SignedBatch) error { return nil }) == nil {
-			t.Errorf("BatchesFrom() without the metadata of leaf %d succeeds, want an error", index)
-		}
+			v, p := r.read()
+			if BatchesFrom(v, p, 0, func(*statuslog.SignedBatch) error { return nil }) == nil {
+				t.Errorf("BatchesFrom() without the metadata of leaf %d succeeds, want an error", index)
+			}
+		})
 	}
 }

@@ -156,11 +156,13 @@ func TestMayPrepareHead(t *testing.T) {
 		{"no trust list", func(p *province) { p.list = nil }, trust.NotReady},
 		{"a trust list of an earlier epoch", func(p *province) { p.entry.Epoch++ }, trust.NotReady},
 	} {
-		p := &province{code: held.code, entry: new(*held.entry), list: held.list}
-		test.change(p)
-		if reply, err := Refusal(p.mayPrepareHead()); err != nil || reply.Code != test.want {
-			t.Errorf("%s: mayPrepareHead() = %q, %v, want %q", test.name, reply.Code, err, test.want)
-		}
+		t.Run(test.name, func(t *testing.T) {
+			p := &province{code: held.code, entry: new(*held.entry), list: held.list}
+			test.change(p)
+			if reply, err := Refusal(p.mayPrepareHead()); err != nil || reply.Code != test.want {
+				t.Errorf("mayPrepareHead() = %q, %v, want %q", reply.Code, err, test.want)
+			}
+		})
 	}
 }
 

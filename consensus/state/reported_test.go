@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
@@ -31,9 +32,11 @@ func TestTruncatedEventsOmitRepetitionsAfterAGap(t *testing.T) {
 
 	// The second of three leaves is the repetition.
 	for size, want := range []int{1, 1, 0, 0, 0} {
-		got := consensustest.Must(tx.TruncatedEvents(log.code, uint64(size)))
-		if len(got) != want {
-			t.Errorf("TruncatedEvents(size %d) has %d events, want %d", size, len(got), want)
-		}
+		t.Run(fmt.Sprintf("log size %d", size), func(t *testing.T) {
+			got := consensustest.Must(tx.TruncatedEvents(log.code, uint64(size)))
+			if len(got) != want {
+				t.Errorf("TruncatedEvents(size %d) has %d events, want %d", size, len(got), want)
+			}
+		})
 	}
 }

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -66,16 +67,18 @@ func TestEventsOfAClosedKey(t *testing.T) {
 // Rule L10 of docs/spec.md: a leaf that no listed key has signed puts no credential in doubt.
 func TestOnlySignedLeavesStayVoidAfterATruncation(t *testing.T) {
 	for verified, want := range map[bool]int{true: 1, false: 0} {
-		l := newCountedLog(t)
-		from := l.log.tree.Size()
-		consensustest.Must(l.log.append(l.b, &l.batch, l.log.nextPosition(), later, verified))
-		l.must(keepTruncated(l.b, &l.log, from))
+		t.Run(fmt.Sprintf("verified=%t", verified), func(t *testing.T) {
+			l := newCountedLog(t)
+			from := l.log.tree.Size()
+			consensustest.Must(l.log.append(l.b, &l.batch, l.log.nextPosition(), later, verified))
+			l.must(keepTruncated(l.b, &l.log, from))
 
-		e := l.batch.Events[0]
-		got, err := truncatedAbout(l.b, l.code, l.batch.Authority, e.Kind, e.Subject)
-		if err != nil || len(got) != want {
-			t.Errorf("the void events of a leaf (verified: %t) = %+v, %v, want %d", verified, got, err, want)
-		}
+			e := l.batch.Events[0]
+			got, err := truncatedAbout(l.b, l.code, l.batch.Authority, e.Kind, e.Subject)
+			if err != nil || len(got) != want {
+				t.Errorf("the void events of a leaf (verified: %t) = %+v, %v, want %d", verified, got, err, want)
+			}
+		})
 	}
 }
 
@@ -107,16 +110,18 @@ func TestSubjectsWithOnlyTruncatedEvents(t *testing.T) {
 	}
 
 	for from, want := range map[byte][]byte{0: {1, 2, 3, 4, 5}, 3: {3, 4, 5}, 5: {5}, 6: nil} {
-		var got []byte
-		note := func(s trust.Subject, _ []statuslog.Entry) error {
-			got = append(got, s[0])
-			return nil
-		}
+		t.Run(fmt.Sprintf("from subject %d", from), func(t *testing.T) {
+			var got []byte
+			note := func(s trust.Subject, _ []statuslog.Entry) error {
+				got = append(got, s[0])
+				return nil
+			}
 
-		err := Subjects(b, &p, statuslog.KindFile, trust.Subject{from}, note)
-		if err != nil || !slices.Equal(got, want) {
-			t.Errorf("Subjects(from %d) = %v, %v, want %v", from, got, err, want)
-		}
+			err := Subjects(b, &p, statuslog.KindFile, trust.Subject{from}, note)
+			if err != nil || !slices.Equal(got, want) {
+				t.Errorf("Subjects(from %d) = %v, %v, want %v", from, got, err, want)
+			}
+		})
 	}
 }
 

@@ -166,12 +166,14 @@ func TestAnotherAlgorithmHidesNothing(t *testing.T) {
 		verdict.KeyCompromised:  func(w *world) { stolen(w.police()) },
 		verdict.AnchorWithdrawn: func(w *world) { withdraw(w.police(), issued-day) },
 	} {
-		w := newWorld(t)
-		w.sealed(plain)
-		w.c.Algorithm = "SM2/SHA-1"
-		change(w)
-		if v := w.judge(); v.Result != verdict.Invalid || !v.Has(want) || !v.Has(verdict.AlgorithmNotAccepted) {
-			t.Errorf("verdict = %s %v, want invalid with %s", v.Result, findingsOf(v), want)
-		}
+		t.Run(string(want), func(t *testing.T) {
+			w := newWorld(t)
+			w.sealed(plain)
+			w.c.Algorithm = "SM2/SHA-1"
+			change(w)
+			if v := w.judge(); v.Result != verdict.Invalid || !v.Has(want) || !v.Has(verdict.AlgorithmNotAccepted) {
+				t.Errorf("verdict = %s %v, want invalid with %s", v.Result, findingsOf(v), want)
+			}
+		})
 	}
 }

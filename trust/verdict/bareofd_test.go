@@ -31,21 +31,21 @@ func TestOFDWithoutAnIdentifier(t *testing.T) {
 	withoutEntry := signing
 	withoutEntry.Cover = func(name string) bool { return name != "OFD.xml" && name != ofdbuild.ListFile }
 	ended := []byte(`<CustomDatas><CustomData Name="有效期至">20200101</CustomData></CustomDatas>`)
-	repacked := func(f ofdtest.Files) ofdtest.Files {
+	repacked := func(_ *testing.T, f ofdtest.Files) ofdtest.Files {
 		f = slices.Clone(f)
 		slices.Reverse(f)
 		return f.With(ofdbuild.ListFile, append(bytes.Clone(f.Data(ofdbuild.ListFile)), '\n'))
 	}
 
-	again := func(f ofdtest.Files) ofdtest.Files { return f.Sign(t, signing) }
-	byHarbour := func(f ofdtest.Files) ofdtest.Files {
+	again := func(t *testing.T, f ofdtest.Files) ofdtest.Files { return f.Sign(t, signing) }
+	byHarbour := func(t *testing.T, f ofdtest.Files) ofdtest.Files {
 		return f.Sign(t, ofdtest.Signing{
 			Value: ofdtest.Value{Form: ofdtest.Message, Signer: byHarbour().Value.Signer, Time: issued},
 		})
 	}
 
-	typed := func(metadata ...string) func(ofdtest.Files) ofdtest.Files {
-		return func(f ofdtest.Files) ofdtest.Files {
+	typed := func(metadata ...string) func(*testing.T, ofdtest.Files) ofdtest.Files {
+		return func(_ *testing.T, f ofdtest.Files) ofdtest.Files {
 			return f.With("OFD.xml", ofdtest.Document(metadata...).Data("OFD.xml"))
 		}
 	}
@@ -53,7 +53,7 @@ func TestOFDWithoutAnIdentifier(t *testing.T) {
 	for name, row := range map[string]struct {
 		files  ofdtest.Files
 		status statuslog.Status
-		change func(ofdtest.Files) ofdtest.Files
+		change func(*testing.T, ofdtest.Files) ofdtest.Files
 		want   verdict.Result
 		codes  codes
 	}{
@@ -168,32 +168,33 @@ func TestOFDWithoutAnIdentifier(t *testing.T) {
 		},
 	} {
 		for _, coverage := range []list.Coverage{{Kind: list.CoverageNone}, {Kind: list.CoverageLog, Since: grant}} {
-			w := newWorld(t)
-			w.pdfWorld()
-			w.police().Formats = []string{ofd.Format}
-			w.police().StatusCoverage = coverage
-			if row.status != 0 {
-				affirms(police, rangeOfSignature(row.files, 0))(w)
-			}
+			t.Run(fmt.Sprintf("%s/coverage %s", name, coverage.Kind), func(t *testing.T) {
+				w := newWorld(t)
+				w.pdfWorld()
+				w.police().Formats = []string{ofd.Format}
+				w.police().StatusCoverage = coverage
+				if row.status != 0 {
+					affirms(police, rangeOfSignature(row.files, 0))(w)
+				}
 
-			if row.status == revoked {
-				states(police, rangeOfSignature(row.files, 0), revoked)(w)
-			}
+				if row.status == revoked {
+					states(police, rangeOfSignature(row.files, 0), revoked)(w)
+				}
 
-			files := row.files
-			if row.change != nil {
-				files = row.change(files)
-			}
+				files := row.files
+				if row.change != nil {
+					files = row.change(t, files)
+				}
 
-			v := w.present(files.Zip(t))
-			if v.Result != row.want || !slices.Equal(findingsOf(v), row.codes) {
-				t.Errorf("%s, coverage %s: verdict = %s %v, want %s %v",
-					name, coverage.Kind, v.Result, findingsOf(v), row.want, row.codes)
-			}
+				v := w.present(files.Zip(t))
+				if v.Result != row.want || !slices.Equal(findingsOf(v), row.codes) {
+					t.Errorf("verdict = %s %v, want %s %v", v.Result, findingsOf(v), row.want, row.codes)
+				}
 
-			if slices.ContainsFunc(v.Credential.Fields, func(c verdict.Claim) bool { return c.Value == "x" }) {
-				t.Errorf("%s: face = %v, want no unsigned field", name, v.Credential.Fields)
-			}
+				if slices.ContainsFunc(v.Credential.Fields, func(c verdict.Claim) bool { return c.Value == "x" }) {
+					t.Errorf("face = %v, want no unsigned field", v.Credential.Fields)
+				}
+			})
 		}
 	}
 }

@@ -199,12 +199,14 @@ var homeRows = map[string]struct {
 
 func TestOfHome(t *testing.T) {
 	for name, r := range homeRows {
-		q := query.Query{Home: "440000", Holder: query.Holder{Name: r.name}}
-		v := verdict.OfHome(nil, verdict.Input{Now: 1}, verdict.HomeAnswer{Printed: r.printed}, &q, &r.answer)
-		if v.Result != r.want || !slices.Equal(findingsOf(v), r.codes) || v.Basis != verdict.ByHome {
-			t.Errorf("%s: OfHome = %s %v by %s, want %s %v by the home",
-				name, v.Result, findingsOf(v), v.Basis, r.want, r.codes)
-		}
+		t.Run(name, func(t *testing.T) {
+			q := query.Query{Home: "440000", Holder: query.Holder{Name: r.name}}
+			v := verdict.OfHome(nil, verdict.Input{Now: 1}, verdict.HomeAnswer{Printed: r.printed}, &q, &r.answer)
+			if v.Result != r.want || !slices.Equal(findingsOf(v), r.codes) || v.Basis != verdict.ByHome {
+				t.Errorf("OfHome = %s %v by %s, want %s %v by the home",
+					v.Result, findingsOf(v), v.Basis, r.want, r.codes)
+			}
+		})
 	}
 
 	if v := newWorld(t).judge(); v.Basis != verdict.BySignature {

@@ -39,42 +39,44 @@ func TestSpentAnywhere(t *testing.T) {
 		{"a sealed document", files, string(good.Zip(t)), verdict.Valid},
 		{"an altered one", files, string(altered.Zip(t)), verdict.Invalid},
 	} {
-		whole := judgeWithin(c.shown, c.text, verdict.MaxWork)
-		if whole.Result != c.want || whole.Has(verdict.TooCostly) {
-			t.Fatalf("%s: %s %v, want %s", c.name, whole.Result, findingsOf(whole), c.want)
-		}
-
-		spent := 0
-		step := budget.Work(20 * 1000) // a fifth of a signature
-		if photo.Kind(c.text) != "" {
-			step *= 100
-		}
-
-		for work := budget.Work(0); ; work += step {
-			v := judgeWithin(c.shown, c.text, work)
-			if v.Has(verdict.NoQRCode) { // the reader of photos skips what it cannot pay for, until it has a code
-				continue
+		t.Run(c.name, func(t *testing.T) {
+			whole := judgeWithin(c.shown, c.text, verdict.MaxWork)
+			if whole.Result != c.want || whole.Has(verdict.TooCostly) {
+				t.Fatalf("verdict = %s %v, want %s", whole.Result, findingsOf(whole), c.want)
 			}
 
-			if !v.Has(verdict.TooCostly) {
-				if v.Result != whole.Result || !slices.Equal(findingsOf(v), findingsOf(whole)) {
-					t.Errorf("%s: after %d of work %s %v, want %s %v",
-						c.name, work, v.Result, findingsOf(v), whole.Result, findingsOf(whole))
+			spent := 0
+			step := budget.Work(20 * 1000) // a fifth of a signature
+			if photo.Kind(c.text) != "" {
+				step *= 100
+			}
+
+			for work := budget.Work(0); ; work += step {
+				v := judgeWithin(c.shown, c.text, work)
+				if v.Has(verdict.NoQRCode) { // the reader of photos skips what it cannot pay for, until it has a code
+					continue
 				}
 
-				break
+				if !v.Has(verdict.TooCostly) {
+					if v.Result != whole.Result || !slices.Equal(findingsOf(v), findingsOf(whole)) {
+						t.Errorf("after %d of work %s %v, want %s %v",
+							work, v.Result, findingsOf(v), whole.Result, findingsOf(whole))
+					}
+
+					break
+				}
+
+				spent++
+				if v.Result != verdict.Indeterminate || len(v.Reasons) != 1 || v.Issuer != nil {
+					t.Errorf("after %d of work %s %v, want only that it costs too much",
+						work, v.Result, findingsOf(v))
+				}
 			}
 
-			spent++
-			if v.Result != verdict.Indeterminate || len(v.Reasons) != 1 || v.Issuer != nil {
-				t.Errorf("%s: after %d of work %s %v, want only that it costs too much",
-					c.name, work, v.Result, findingsOf(v))
+			if spent < 3 {
+				t.Errorf("spent at %d points, want several", spent)
 			}
-		}
-
-		if spent < 3 {
-			t.Errorf("%s: spent at %d points, want several", c.name, spent)
-		}
+		})
 	}
 }
 

@@ -48,33 +48,36 @@ func TestTheCatalogueNamesTheType(t *testing.T) {
 	both := []national.CredentialType{residenceEntry, healthEntry}
 	other := []national.CredentialType{healthEntry}
 	for _, r := range []struct {
+		name       string
 		entries    []national.CredentialType
 		face, want string
 		noted      bool
 	}{
-		{both, "", "居住证/Residence permit", false},
-		{both, "上海市居住证", "居住证/Residence permit", false},
-		{both, "中华人民共和国居住证", "居住证/Residence permit", false},
-		{both, "健康证", "居住证/Residence permit", true},
-		{other, "上海市居住证", "上海市居住证/", false},
-		{other, "健康证", "/", true},
-		{other, "中华人民共和国 健\u200b康证", "/", true},
-		{other, "HEALTH certificate", "/", true},
-		{nil, "健康证", "健康证/", false},
+		{"no title", both, "", "居住证/Residence permit", false},
+		{"local title", both, "上海市居住证", "居住证/Residence permit", false},
+		{"national title", both, "中华人民共和国居住证", "居住证/Residence permit", false},
+		{"title of another type", both, "健康证", "居住证/Residence permit", true},
+		{"unlisted type with its own title", other, "上海市居住证", "上海市居住证/", false},
+		{"unlisted type with a listed title", other, "健康证", "/", true},
+		{"unlisted type with a disguised title", other, "中华人民共和国 健\u200b康证", "/", true},
+		{"unlisted type with a listed English title", other, "HEALTH certificate", "/", true},
+		{"no catalogue", nil, "健康证", "健康证/", false},
 	} {
-		w := newWorld(t)
-		catalogued(w, r.entries...)
-		titled(w, r.face)
-		v := w.judge()
-		got := v.Credential.TypeName + "/" + v.Credential.TypeNameEN
-		if got != r.want || v.Has(verdict.TypeNameMismatch) != r.noted || v.Result != verdict.Valid {
-			t.Errorf("%d entries, face %q: %s, named %q with %v, want valid and %q",
-				len(r.entries), r.face, v.Result, got, findingsOf(v), r.want)
-		}
+		t.Run(r.name, func(t *testing.T) {
+			w := newWorld(t)
+			catalogued(w, r.entries...)
+			titled(w, r.face)
+			v := w.judge()
+			got := v.Credential.TypeName + "/" + v.Credential.TypeNameEN
+			if got != r.want || v.Has(verdict.TypeNameMismatch) != r.noted || v.Result != verdict.Valid {
+				t.Errorf("%d entries, face %q: %s, named %q with %v, want valid and %q",
+					len(r.entries), r.face, v.Result, got, findingsOf(v), r.want)
+			}
 
-		if got := receipt.New(shanghai, "node", v).Type; got != v.Credential.TypeName {
-			t.Errorf("face %q: the receipt's type = %q, want %q", r.face, got, v.Credential.TypeName)
-		}
+			if got := receipt.New(shanghai, "node", v).Type; got != v.Credential.TypeName {
+				t.Errorf("face %q: the receipt's type = %q, want %q", r.face, got, v.Credential.TypeName)
+			}
+		})
 	}
 }
 

@@ -5,6 +5,7 @@ package verdict_test
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -43,45 +44,49 @@ func TestConformanceLapses(t *testing.T) {
 		"ofd-maker-usage/code-and-stamping.ofd":   {verdict.Valid, verdict.SealMakerUnusual},
 		"time-stamper-without-usage/no-usage.ofd": {verdict.Valid, verdict.TimeStamped},
 	} {
-		c := must(formats.Read(string(read(file)), nil))
-		w := newWorld(t)
-		w.c = c
-		w.q.Now = must(trust.ParseTime("2027-01-10T00:00:00Z"))
-		w.national.NextUpdate = w.q.Now + day
-		w.national.Issued = w.q.Now - day
-		w.national.Roots = append(w.national.Roots, certificate("ca"))
-		w.lists[shanghai].Issued = w.q.Now - day
-		w.lists[shanghai].NextUpdate = w.q.Now + day
-		w.lists[shanghai].Anchors = []list.Anchor{}
-		w.age(10)
-		if v := w.judge(); !slices.Equal(findingsOf(v), notEnrolled) || !v.Claimed.Signed || !v.Claimed.ChainsToRoot {
-			t.Errorf("%s, nobody listed: %v %+v, want only issuer-not-enrolled, signed and chained",
-				file, findingsOf(v), v.Claimed)
-		}
-
-		for _, name := range []string{"maker", "maker-code", "maker-ended", "maker-server", "signer", "stamper-plain"} {
-			a := anchor(name, c.Authority, certificate(name))
-			a.Since = must(trust.ParseTime("2024-01-01T00:00:00Z"))
-			a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
-			a.Formats = []string{"OFD"}
-			a.CredentialTypes = []string{c.Type}
-			a.Roles = map[string][]list.Role{
-				"ma": {list.RoleSealMaker},
-				"si": {list.RoleIssuer},
-				"st": {list.RoleTimeStamp},
-			}[name[:2]]
-			w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
-		}
-
-		if v := w.judge(); v.Result != want.result || !v.Has(want.code) {
-			t.Errorf("%s: %s %v, want %v", file, v.Result, v.Reasons, want)
-		}
-
-		for _, a := range w.view().Provinces[shanghai].List.Evaluated().Anchors {
-			if err := a.CheckRoles(); err != nil {
-				t.Errorf("an import would refuse %s: %v", a.ID, err)
+		t.Run(file, func(t *testing.T) {
+			c := must(formats.Read(string(read(file)), nil))
+			w := newWorld(t)
+			w.c = c
+			w.q.Now = must(trust.ParseTime("2027-01-10T00:00:00Z"))
+			w.national.NextUpdate = w.q.Now + day
+			w.national.Issued = w.q.Now - day
+			w.national.Roots = append(w.national.Roots, certificate("ca"))
+			w.lists[shanghai].Issued = w.q.Now - day
+			w.lists[shanghai].NextUpdate = w.q.Now + day
+			w.lists[shanghai].Anchors = []list.Anchor{}
+			w.age(10)
+			v := w.judge()
+			if !slices.Equal(findingsOf(v), notEnrolled) || !v.Claimed.Signed || !v.Claimed.ChainsToRoot {
+				t.Errorf("nobody listed: %v %+v, want only issuer-not-enrolled, signed and chained",
+					findingsOf(v), v.Claimed)
 			}
-		}
+
+			names := []string{"maker", "maker-code", "maker-ended", "maker-server", "signer", "stamper-plain"}
+			for _, name := range names {
+				a := anchor(name, c.Authority, certificate(name))
+				a.Since = must(trust.ParseTime("2024-01-01T00:00:00Z"))
+				a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
+				a.Formats = []string{"OFD"}
+				a.CredentialTypes = []string{c.Type}
+				a.Roles = map[string][]list.Role{
+					"ma": {list.RoleSealMaker},
+					"si": {list.RoleIssuer},
+					"st": {list.RoleTimeStamp},
+				}[name[:2]]
+				w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
+			}
+
+			if v := w.judge(); v.Result != want.result || !v.Has(want.code) {
+				t.Errorf("verdict = %s %v, want %v", v.Result, v.Reasons, want)
+			}
+
+			for _, a := range w.view().Provinces[shanghai].List.Evaluated().Anchors {
+				if err := a.CheckRoles(); err != nil {
+					t.Errorf("an import would refuse %s: %v", a.ID, err)
+				}
+			}
+		})
 	}
 }
 
@@ -89,7 +94,7 @@ func TestConformanceLapses(t *testing.T) {
 // that was tampered with is invalid.
 func TestConformanceUnlisted(t *testing.T) {
 	dir := conformance.Dir(t)
-	claimed := 0
+	readable := 0
 	for _, pattern := range []string{"ofd/*.ofd", "../cases/real/*.ofd", "../cases/real/sm2*.pdf"} {
 		for _, file := range must(filepath.Glob(filepath.Join(dir, pattern))) {
 			c, err := formats.Read(string(must(os.ReadFile(file))), nil)
@@ -97,23 +102,24 @@ func TestConformanceUnlisted(t *testing.T) {
 				continue
 			}
 
-			w := newWorld(t)
-			w.c = c
-			v := w.judge()
-			t.Log(filepath.Base(file), v.Result, findingsOf(v))
-			want := filepath.Base(file) == "tampered-invoice.ofd"
-			if (v.Result == verdict.Invalid) != want || (!want && !v.Has(verdict.IssuerNotEnrolled)) {
-				t.Errorf("%s: %s %v", file, v.Result, v.Reasons)
-			} else if v.Claimed.Signed {
-				claimed++
-			} else {
-				t.Errorf("%s: claimed %+v, want a signature that verifies", file, v.Claimed)
-			}
+			readable++
+			t.Run(filepath.Base(file), func(t *testing.T) {
+				w := newWorld(t)
+				w.c = c
+				v := w.judge()
+				t.Log(filepath.Base(file), v.Result, findingsOf(v))
+				want := filepath.Base(file) == "tampered-invoice.ofd"
+				if (v.Result == verdict.Invalid) != want || (!want && !v.Has(verdict.IssuerNotEnrolled)) {
+					t.Errorf("verdict = %s %v", v.Result, v.Reasons)
+				} else if !v.Claimed.Signed {
+					t.Errorf("claimed %+v, want a signature that verifies", v.Claimed)
+				}
+			})
 		}
 	}
 
-	if claimed < 5 {
-		t.Errorf("%d files were judged, want at least 5", claimed)
+	if readable < 5 {
+		t.Errorf("%d files are readable, want at least 5", readable)
 	}
 }
 
@@ -152,21 +158,12 @@ func TestConformanceSealStatus(t *testing.T) {
 			continue
 		}
 
-		for _, s := range f.Signatures {
+		for i, s := range f.Signatures {
 			if s.Seal == nil {
 				continue
 			}
 
-			subject := must(statuslog.NamedSeal(s.Seal.EsID, s.Seal.Name))
-			for _, row := range []struct {
-				event change
-				want  verdict.Finding
-			}{
-				{aboutSeal(subject, police, sealLost, c.Issued-day), verdict.SealLost},
-				{aboutSeal(subject, cityHall, sealLost, c.Issued+day), verdict.SealLostUnproven},
-				{aboutSeal(subject, police, sealEnded, c.Issued+day), verdict.SealRetiredLater},
-				{aboutSeal(subject, library, sealLost, c.Issued-day), ""},
-			} {
+			newSampleWorld := func(t *testing.T) *world {
 				w := newWorld(t)
 				w.c = c
 				w.q.Now = max(now, c.Issued+day)
@@ -180,17 +177,42 @@ func TestConformanceSealStatus(t *testing.T) {
 				issuer.Since = c.Issued - day
 				maker.Since = c.Issued - day
 				w.lists[shanghai].Anchors = []list.Anchor{maker, issuer}
-				before := w.judge()
-				if before.Issuer == nil { // the sample's signature is broken
-					continue
-				}
+				return w
+			}
 
-				row.event(w)
-				added := slices.Compact(slices.DeleteFunc(findingsOf(w.judge()), before.Has))
+			before := newSampleWorld(t).judge()
+			if before.Issuer == nil { // the sample's signature is broken
+				continue
+			}
+
+			subject := must(statuslog.NamedSeal(s.Seal.EsID, s.Seal.Name))
+			for _, row := range []struct {
+				name  string
+				event change
+				want  verdict.Finding
+			}{
+				{"lost before the issue", aboutSeal(subject, police, sealLost, c.Issued-day), verdict.SealLost},
+				{
+					"lost after the issue",
+					aboutSeal(subject, cityHall, sealLost, c.Issued+day),
+					verdict.SealLostUnproven,
+				},
+				{
+					"retired after the issue",
+					aboutSeal(subject, police, sealEnded, c.Issued+day),
+					verdict.SealRetiredLater,
+				},
+				{"reported lost by a stranger", aboutSeal(subject, library, sealLost, c.Issued-day), ""},
+			} {
 				judged++
-				if (row.want == "" && len(added) > 0) || (row.want != "" && !slices.Equal(added, codes{row.want})) {
-					t.Errorf("%s: the event adds %v, want %q", f.File, added, row.want)
-				}
+				t.Run(fmt.Sprintf("%s/signature %d/%s", f.File, i, row.name), func(t *testing.T) {
+					w := newSampleWorld(t)
+					row.event(w)
+					added := slices.Compact(slices.DeleteFunc(findingsOf(w.judge()), before.Has))
+					if (row.want == "" && len(added) > 0) || (row.want != "" && !slices.Equal(added, codes{row.want})) {
+						t.Errorf("%s: the event adds %v, want %q", f.File, added, row.want)
+					}
+				})
 			}
 		}
 	}
@@ -228,25 +250,27 @@ func TestConformanceProvincialCAs(t *testing.T) {
 
 	for _, ca := range cas {
 		for _, subjects := range [][]string{{}, {police}} {
-			w := newWorld(t)
-			w.national.Roots = append(slices.Clone(w.national.Roots), roots...)
-			genuine := anchor("genuine", police, ca.Raw)
-			genuine.Subjects = subjects
-			w.lists[shanghai].Anchors = append([]list.Anchor{genuine}, w.lists[shanghai].Anchors...)
-			sortGenuine(w)
-			for _, chain := range [][][]byte{nil, {keys().leaf}} {
-				c := claims()
-				c.Anchor = "genuine"
-				w.c = w.issue(c, keys().leafKey, chain...)
-				if v := w.judge(); v.Result == verdict.Valid || !v.Has(verdict.IssuerInDoubt) {
-					t.Errorf("%s with %d subjects, %d carried: %s %v, want the issuer in doubt",
-						ca.SubjectText, len(subjects), len(chain), v.Result, findingsOf(v))
+			t.Run(fmt.Sprintf("%s/%d subjects", ca.SubjectText, len(subjects)), func(t *testing.T) {
+				w := newWorld(t)
+				w.national.Roots = append(slices.Clone(w.national.Roots), roots...)
+				genuine := anchor("genuine", police, ca.Raw)
+				genuine.Subjects = subjects
+				w.lists[shanghai].Anchors = append([]list.Anchor{genuine}, w.lists[shanghai].Anchors...)
+				sortGenuine(w)
+				for _, chain := range [][][]byte{nil, {keys().leaf}} {
+					c := claims()
+					c.Anchor = "genuine"
+					w.c = w.issue(c, keys().leafKey, chain...)
+					if v := w.judge(); v.Result == verdict.Valid || !v.Has(verdict.IssuerInDoubt) {
+						t.Errorf("%s with %d subjects, %d carried: %s %v, want the issuer in doubt",
+							ca.SubjectText, len(subjects), len(chain), v.Result, findingsOf(v))
+					}
 				}
-			}
 
-			if v := newWorldJudged(w); v.Result != verdict.Valid {
-				t.Errorf("another anchor beside %s: %s %v, want valid", ca.SubjectText, v.Result, findingsOf(v))
-			}
+				if v := newWorldJudged(w); v.Result != verdict.Valid {
+					t.Errorf("another anchor beside %s: %s %v, want valid", ca.SubjectText, v.Result, findingsOf(v))
+				}
+			})
 		}
 	}
 }
@@ -259,7 +283,7 @@ func sortGenuine(w *world) {
 
 // TestConformanceMakersHabits judges files in encodings that real seal software writes.
 func TestConformanceMakersHabits(t *testing.T) {
-	read := func(name string) []byte {
+	read := func(t *testing.T, name string) []byte {
 		data, err := os.ReadFile(filepath.Join(conformance.Dir(t), "..", "cases", "files", name))
 		if err != nil {
 			t.Fatalf("no such case: %v", err)
@@ -268,7 +292,9 @@ func TestConformanceMakersHabits(t *testing.T) {
 		return data
 	}
 
-	certificate := func(name string) []byte { return must(certs.ParsePEM(read("anchors/" + name + ".pem")))[0].Raw }
+	certificate := func(t *testing.T, name string) []byte {
+		return must(certs.ParsePEM(read(t, "anchors/"+name+".pem")))[0].Raw
+	}
 	for name, defect := range map[string]string{
 		"ofd-two-digit-year/licence.ofd":                  "time-kind-unusual",
 		"ofd-signer-list-type/licence.ofd":                "list-type-unusual",
@@ -276,32 +302,34 @@ func TestConformanceMakersHabits(t *testing.T) {
 		"signed-message-forms/indefinite-length.ofd":      "not-der",
 		"signed-message-forms/stray-digest-algorithm.ofd": "stray-digest",
 	} {
-		c, err := ofd.Read(read(name), nil)
-		if err != nil {
-			t.Errorf("Read(%s) = %v", name, err)
-			continue
-		}
+		t.Run(name, func(t *testing.T) {
+			c, err := ofd.Read(read(t, name), nil)
+			if err != nil {
+				t.Fatalf("Read(%s) = %v", name, err)
+			}
 
-		w := newWorld(t)
-		w.sealed(plain)
-		w.c = c
-		w.national.Roots = append(w.national.Roots, certificate("ca"))
-		issuer := w.police()
-		maker := w.anchor(shanghai, "second")
-		issuer.Certificate = certificate("signer")
-		issuer.Authority = c.Authority
-		issuer.CredentialTypes = []string{c.Type}
-		issuer.Since = ofdtest.Begin
-		maker.Certificate = certificate("maker")
-		maker.Since = ofdtest.Begin
-		var defects []string
-		for _, d := range c.Defects {
-			defects = append(defects, d.Detail)
-		}
+			w := newWorld(t)
+			w.sealed(plain)
+			w.c = c
+			w.national.Roots = append(w.national.Roots, certificate(t, "ca"))
+			issuer := w.police()
+			maker := w.anchor(shanghai, "second")
+			issuer.Certificate = certificate(t, "signer")
+			issuer.Authority = c.Authority
+			issuer.CredentialTypes = []string{c.Type}
+			issuer.Since = ofdtest.Begin
+			maker.Certificate = certificate(t, "maker")
+			maker.Since = ofdtest.Begin
+			var defects []string
+			for _, d := range c.Defects {
+				defects = append(defects, d.Detail)
+			}
 
-		if v := w.judge(); v.Result != verdict.Valid || !strings.Contains(strings.Join(defects, " "), defect) {
-			t.Errorf("%s is %s %v with the defects %q, want valid with %q", name, v.Result, v.Reasons, defects, defect)
-		}
+			if v := w.judge(); v.Result != verdict.Valid || !strings.Contains(strings.Join(defects, " "), defect) {
+				t.Errorf("%s is %s %v with the defects %q, want valid with %q",
+					name, v.Result, v.Reasons, defects, defect)
+			}
+		})
 	}
 }
 
@@ -329,11 +357,13 @@ func TestConformanceSealedPDF(t *testing.T) {
 	}
 
 	check := func(name string, result verdict.Result, code verdict.Finding) {
-		t.Helper()
-		v := w.shown().verdictOn(must(os.ReadFile(filepath.Join(cases, "sealed-pdf", name+".pdf"))))
-		if v.Result != result || v.Reasons[0].Finding != code {
-			t.Errorf("%s: %s %v, want %s %s", name, v.Result, findingsOf(v), result, code)
-		}
+		t.Run(name+"/"+string(code), func(t *testing.T) {
+			file := must(os.ReadFile(filepath.Join(cases, "sealed-pdf", name+".pdf")))
+			v := w.forSubtest(t).shown().verdictOn(file)
+			if v.Result != result || v.Reasons[0].Finding != code {
+				t.Errorf("%s: %s %v, want %s %s", name, v.Result, findingsOf(v), result, code)
+			}
+		})
 	}
 
 	for _, name := range []string{
@@ -399,24 +429,26 @@ func TestConformanceCodes(t *testing.T) {
 		name := row[0]
 		kind := pattern.Kind(row[2])
 		text := row[3]
-		if v, _ := newWorld(t).scan(text); v.Result != verdict.NotRead {
-			t.Errorf("%s without a grant = %s, want not-read", name, v.Result)
-		}
-
-		for _, input := range []string{text, photoOf(text)} {
-			v, _ := w.scan(input)
-			c := v.Candidates
-			if v.Result != verdict.Indeterminate ||
-				len(c) != 1 ||
-				c[0].Pattern != name ||
-				c[0].Province != homeOf[name] ||
-				c[0].Kind != kind {
-				t.Errorf("%s = %s %v with %v, want the one candidate of %s",
-					name, v.Result, findingsOf(v), c, homeOf[name])
-			}
-		}
-
 		recognized++
+		t.Run(name, func(t *testing.T) {
+			w := w.forSubtest(t)
+			if v, _ := newWorld(t).scan(text); v.Result != verdict.NotRead {
+				t.Errorf("%s without a grant = %s, want not-read", name, v.Result)
+			}
+
+			for _, input := range []string{text, photoOf(text)} {
+				v, _ := w.scan(input)
+				c := v.Candidates
+				if v.Result != verdict.Indeterminate ||
+					len(c) != 1 ||
+					c[0].Pattern != name ||
+					c[0].Province != homeOf[name] ||
+					c[0].Kind != kind {
+					t.Errorf("%s = %s %v with %v, want the one candidate of %s",
+						name, v.Result, findingsOf(v), c, homeOf[name])
+				}
+			}
+		})
 	}
 
 	if recognized != 9 {

@@ -70,6 +70,13 @@ func (c *copying) verify(file []byte) *verdict.Verdict {
 
 func (c *copying) check() error { return copies.Check(c.view(), &c.log, &c.query, c.copy, c.q) }
 
+// forSubtest is like [world.forSubtest], but keeps the copy and its query.
+func (c *copying) forSubtest(t *testing.T) *copying {
+	copied := *c
+	copied.world = c.world.forSubtest(t)
+	return &copied
+}
+
 func TestCopyIsJudgedAndChecked(t *testing.T) {
 	for name, row := range map[string]struct {
 		change func(*copying)
@@ -116,15 +123,17 @@ func TestCopyIsJudgedAndChecked(t *testing.T) {
 		},
 	} {
 		for _, format := range []string{copies.OFD, copies.PDF} {
-			c := newCopying(t, format)
-			row.change(c)
-			if v := c.verify(c.copy); v.Result != row.result || !v.Has(row.code) {
-				t.Errorf("%s, %s: verdict = %s %v, want %s %s", name, format, v.Result, v.Reasons, row.result, row.code)
-			}
+			t.Run(name+"/"+format, func(t *testing.T) {
+				c := newCopying(t, format)
+				row.change(c)
+				if v := c.verify(c.copy); v.Result != row.result || !v.Has(row.code) {
+					t.Errorf("verdict = %s %v, want %s %s", v.Result, v.Reasons, row.result, row.code)
+				}
 
-			if err := c.check(); !errors.Is(err, row.err) {
-				t.Errorf("%s, %s: Check = %v, want %v", name, format, err, row.err)
-			}
+				if err := c.check(); !errors.Is(err, row.err) {
+					t.Errorf("Check = %v, want %v", err, row.err)
+				}
+			})
 		}
 	}
 }
@@ -163,21 +172,26 @@ func TestCopyMustAnswerTheQuery(t *testing.T) {
 		"no expiry":        {foreign(), copies.ErrExpiry},
 		"a copy of a copy": {foreign("JZJYXQJZSJ", lastDay, "JZJZZSY", "贷款"), copies.ErrCopyOfCopy},
 	} {
-		c := newCopying(t, copies.OFD)
-		row.change(c)
-		if err := c.check(); !errors.Is(err, row.want) {
-			t.Errorf("%s: Check = %v, want %v", name, err, row.want)
-		}
+		t.Run(name, func(t *testing.T) {
+			c := newCopying(t, copies.OFD)
+			row.change(c)
+			if err := c.check(); !errors.Is(err, row.want) {
+				t.Errorf("Check = %v, want %v", err, row.want)
+			}
+		})
 	}
 }
 
 func TestCopyDisclosesItsCauseOnRequest(t *testing.T) {
 	c := newCopying(t, copies.PDF)
 	for disclose, cause := range map[bool]string{false: "", true: copies.CauseOf(&c.query)} {
-		c.q.Disclose = disclose
-		if got := *c.verify(c.copy).Credential.Copy; got != (verdict.Copy{Until: c.query.Until, Cause: cause}) {
-			t.Errorf("disclose %v: copy = %+v, want the cause %q", disclose, got, cause)
-		}
+		t.Run(fmt.Sprintf("disclose=%t", disclose), func(t *testing.T) {
+			c := c.forSubtest(t)
+			c.q.Disclose = disclose
+			if got := *c.verify(c.copy).Credential.Copy; got != (verdict.Copy{Until: c.query.Until, Cause: cause}) {
+				t.Errorf("disclose %v: copy = %+v, want the cause %q", disclose, got, cause)
+			}
+		})
 	}
 }
 
@@ -232,18 +246,19 @@ func TestCopyIsNoBetterThanItsOriginal(t *testing.T) {
 			}}
 		}, verdict.Invalid},
 	} {
-		c := &copying{world: newWorld(t)}
-		c.sealed(plain)
-		row.change(c.world)
-		successor := copies.Sealer{Key: k.leafKey, Certificate: k.leaf, Seal: seal, Originals: originals}
-		for form, file := range allCopies(c.file, c.q.Now, successor) {
-			original := c.verify(c.file)
-			v := c.verify(file)
-			if original.Result != row.want || v.Result != row.want {
-				t.Errorf("%s: original %s, %s %s %v, want %s",
-					name, original.Result, form, v.Result, v.Reasons, row.want)
+		t.Run(name, func(t *testing.T) {
+			c := &copying{world: newWorld(t)}
+			c.sealed(plain)
+			row.change(c.world)
+			successor := copies.Sealer{Key: k.leafKey, Certificate: k.leaf, Seal: seal, Originals: originals}
+			for form, file := range allCopies(c.file, c.q.Now, successor) {
+				original := c.verify(c.file)
+				v := c.verify(file)
+				if original.Result != row.want || v.Result != row.want {
+					t.Errorf("original %s, %s %s %v, want %s", original.Result, form, v.Result, v.Reasons, row.want)
+				}
 			}
-		}
+		})
 	}
 }
 
@@ -340,26 +355,28 @@ func TestCopyMakerSealsOnlyCopies(t *testing.T) {
 			a.LastTrustedIndex = new(uint64)
 		}, verdict.Invalid, verdict.KeyCompromised},
 	} {
-		w := newWorld(t)
-		identified(held, held)(w)
-		w.sealed(func(x *sealing) {
-			x.carried = true
-			x.metadata = row.metadata
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			identified(held, held)(w)
+			w.sealed(func(x *sealing) {
+				x.carried = true
+				x.metadata = row.metadata
+			})
+
+			w.police().StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: grant}
+			maker := w.anchor(shanghai, "ca")
+			maker.Roles = []list.Role{list.RoleCopyMaker}
+			maker.StatusKeys = []list.StatusKey{}
+			if row.change != nil {
+				row.change(w)
+			}
+
+			v := verdict.Judge(w.view(), &w.log, w.c, w.q)
+			if v.Result != row.result ||
+				!v.Has(row.code) ||
+				(v.Result == verdict.Valid && v.Has(verdict.StatusNotPublished)) {
+				t.Errorf("verdict = %s %v, want %s %s", v.Result, v.Reasons, row.result, row.code)
+			}
 		})
-
-		w.police().StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: grant}
-		maker := w.anchor(shanghai, "ca")
-		maker.Roles = []list.Role{list.RoleCopyMaker}
-		maker.StatusKeys = []list.StatusKey{}
-		if row.change != nil {
-			row.change(w)
-		}
-
-		v := verdict.Judge(w.view(), &w.log, w.c, w.q)
-		if v.Result != row.result ||
-			!v.Has(row.code) ||
-			(v.Result == verdict.Valid && v.Has(verdict.StatusNotPublished)) {
-			t.Errorf("%s: verdict = %s %v, want %s %s", name, v.Result, v.Reasons, row.result, row.code)
-		}
 	}
 }

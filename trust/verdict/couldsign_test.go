@@ -128,18 +128,20 @@ func TestOneRuleForEveryKey(t *testing.T) {
 		}, verdict.Indeterminate},
 	} {
 		for who, p := range allParties {
-			w := newWorld(t)
-			row.change(w, p.make(w), p)
-			v := w.judge()
-			want := row.want
-			if p.bad == verdict.TimeStampIgnored { // anybody can remove a stamp, so a bad one harms nothing
-				if v.Result != verdict.Valid || v.Has(verdict.TimeStamped) != (want == verdict.Valid) {
-					t.Errorf("%s, %s: verdict = %s %v, want valid, and the stamp to count: %v",
-						who, name, v.Result, findingsOf(v), want == verdict.Valid)
+			t.Run(name+"/"+who, func(t *testing.T) {
+				w := newWorld(t)
+				row.change(w, p.make(w), p)
+				v := w.judge()
+				want := row.want
+				if p.bad == verdict.TimeStampIgnored { // anybody can remove a stamp, so a bad one harms nothing
+					if v.Result != verdict.Valid || v.Has(verdict.TimeStamped) != (want == verdict.Valid) {
+						t.Errorf("verdict = %s %v, want valid, and the stamp to count: %v",
+							v.Result, findingsOf(v), want == verdict.Valid)
+					}
+				} else if v.Result != want || (want == verdict.Invalid && p.bad != "" && !v.Has(p.bad)) {
+					t.Errorf("verdict = %s %v, want %s", v.Result, findingsOf(v), want)
 				}
-			} else if v.Result != want || (want == verdict.Invalid && p.bad != "" && !v.Has(p.bad)) {
-				t.Errorf("%s, %s: verdict = %s %v, want %s", who, name, v.Result, findingsOf(v), want)
-			}
+			})
 		}
 	}
 }
@@ -440,12 +442,14 @@ func TestCarriedCACastsNoDoubt(t *testing.T) {
 			k.foreignCA.Raw,
 		},
 	} {
-		w := newWorld(t)
-		w.codeOfNewKey("440000", stranger)
-		w.c.Chain = chain
-		if v := w.judge(); !slices.Equal(findingsOf(v), notEnrolled) {
-			t.Errorf("%s: verdict = %s %v, want only issuer-not-enrolled", name, v.Result, findingsOf(v))
-		}
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.codeOfNewKey("440000", stranger)
+			w.c.Chain = chain
+			if v := w.judge(); !slices.Equal(findingsOf(v), notEnrolled) {
+				t.Errorf("verdict = %s %v, want only issuer-not-enrolled", v.Result, findingsOf(v))
+			}
+		})
 	}
 }
 
@@ -506,17 +510,19 @@ func TestCopyIsNoBetterThanEitherSeal(t *testing.T) {
 			verdict.Invalid,
 		},
 	} {
-		c := &copying{world: newWorld(t)}
-		c.sealed(plain)
-		row.change(c.world)
-		a := c.listAlso(maker.Certificate.Raw)
-		a.Roles = []list.Role{list.RoleSealMaker}
-		a.CredentialTypes = []string{}
-		for form, file := range allCopies(c.file, now, copies.Sealer{Key: k.policeKey, Seal: seal}) {
-			if v := c.verify(file); v.Result != row.want {
-				t.Errorf("%s, %s: verdict = %s %v, want %s", name, form, v.Result, findingsOf(v), row.want)
+		t.Run(name, func(t *testing.T) {
+			c := &copying{world: newWorld(t)}
+			c.sealed(plain)
+			row.change(c.world)
+			a := c.listAlso(maker.Certificate.Raw)
+			a.Roles = []list.Role{list.RoleSealMaker}
+			a.CredentialTypes = []string{}
+			for form, file := range allCopies(c.file, now, copies.Sealer{Key: k.policeKey, Seal: seal}) {
+				if v := c.verify(file); v.Result != row.want {
+					t.Errorf("%s: verdict = %s %v, want %s", form, v.Result, findingsOf(v), row.want)
+				}
 			}
-		}
+		})
 	}
 }
 
@@ -531,13 +537,15 @@ func TestCouldIssue(t *testing.T) {
 		{"stolen later", func(w *world) { compromise(w, issued+1) }, false},
 		{"no head", func(w *world) { delete(w.heads, shanghai) }, false},
 	} {
-		w := newWorld(t)
-		r.change(w)
+		t.Run(r.name, func(t *testing.T) {
+			w := newWorld(t)
+			r.change(w)
 
-		view := w.view()
-		got := verdict.CouldIssue(view, &w.log, view.Provinces[shanghai].Anchor("police"), issued, w.q)
-		if got != r.want {
-			t.Errorf("%s: CouldIssue = %t, want %t", r.name, got, r.want)
-		}
+			view := w.view()
+			got := verdict.CouldIssue(view, &w.log, view.Provinces[shanghai].Anchor("police"), issued, w.q)
+			if got != r.want {
+				t.Errorf("CouldIssue = %t, want %t", got, r.want)
+			}
+		})
 	}
 }

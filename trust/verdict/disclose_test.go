@@ -59,35 +59,37 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 		{"not asked for", plain, func(w *world) { w.q.Disclose = false }, false},
 		{"only the cause of a copy is asked for", plain, func(w *world) { w.q.CauseOnly = true }, false},
 	} {
-		w := newWorld(t)
-		w.sealed(func(x *sealing) {
-			x.metadata = append(x.metadata, "持证主体", name)
-			r.seal(x)
+		t.Run(r.name, func(t *testing.T) {
+			w := newWorld(t)
+			w.sealed(func(x *sealing) {
+				x.metadata = append(x.metadata, "持证主体", name)
+				r.seal(x)
+			})
+
+			w.q.Disclose = true
+			if r.after != nil {
+				r.after(w)
+			}
+
+			v := w.judge()
+			shown := disclosure.Show(v, 1, 0)
+			got := []bool{
+				bytes.Contains(must(strictjson.Marshal(shown)), []byte(name)),
+				v.Disclosed(),
+				len(shown.Pages) > 0,
+				disclosure.RecordOf(v) != nil,
+			}
+			if slices.Contains(got, !r.want) {
+				t.Errorf("%s (%v): name, mark, pages and record = %v, want all %v", r.name, v.Reasons, got, r.want)
+			}
+
+			v.Withhold()
+			if v.Disclosed() ||
+				bytes.Contains(must(strictjson.Marshal(disclosure.Show(v, 1, 0))), []byte(name)) ||
+				v.Document() != nil {
+				t.Error("Withhold leaves a disclosure")
+			}
 		})
-
-		w.q.Disclose = true
-		if r.after != nil {
-			r.after(w)
-		}
-
-		v := w.judge()
-		shown := disclosure.Show(v, 1, 0)
-		got := []bool{
-			bytes.Contains(must(strictjson.Marshal(shown)), []byte(name)),
-			v.Disclosed(),
-			len(shown.Pages) > 0,
-			disclosure.RecordOf(v) != nil,
-		}
-		if slices.Contains(got, !r.want) {
-			t.Errorf("%s (%v): name, mark, pages and record = %v, want all %v", r.name, v.Reasons, got, r.want)
-		}
-
-		v.Withhold()
-		if v.Disclosed() ||
-			bytes.Contains(must(strictjson.Marshal(disclosure.Show(v, 1, 0))), []byte(name)) ||
-			v.Document() != nil {
-			t.Errorf("%s: Withhold leaves a disclosure", r.name)
-		}
 	}
 }
 
@@ -101,40 +103,50 @@ func TestWhatAThiefMayHaveSignedIsNotShown(t *testing.T) {
 			proveAt(w, police, 4)
 		},
 	} {
-		w := newWorld(t)
-		w.c.Fields = append(w.c.Fields, credential.Claim{Name: "准驾车型", Value: "A2"})
-		w.lists[shanghai].Counter = []list.CounterFields{{Type: residence, Fields: []string{"准驾车型"}}}
-		w.q.Disclose = true
-		change(w)
-		v := w.judge()
-		want := code == verdict.KeyCompromisedLater
-		got := []bool{v.Credential.Intact, v.Disclosed(), v.Credential.Fields != nil, v.Credential.CounterFields != nil}
-		if !v.Has(code) || slices.Contains(got, !want) {
-			t.Errorf("%s (%v): intact, mark, face and counter = %v, want all %v", code, v.Result, got, want)
-		}
+		t.Run(string(code), func(t *testing.T) {
+			w := newWorld(t)
+			w.c.Fields = append(w.c.Fields, credential.Claim{Name: "准驾车型", Value: "A2"})
+			w.lists[shanghai].Counter = []list.CounterFields{{Type: residence, Fields: []string{"准驾车型"}}}
+			w.q.Disclose = true
+			change(w)
+			v := w.judge()
+			want := code == verdict.KeyCompromisedLater
+			got := []bool{v.Credential.Intact, v.Disclosed(), v.Credential.Fields != nil, v.Credential.CounterFields != nil}
+			if !v.Has(code) || slices.Contains(got, !want) {
+				t.Errorf("%s (%v): intact, mark, face and counter = %v, want all %v", code, v.Result, got, want)
+			}
+		})
 	}
 }
 
 func TestAPageThatIsNotDrawnIsSaid(t *testing.T) {
 	for _, r := range []struct {
+		name  string
 		page  int
 		spent bool
 		want  string
-	}{{1, false, "not-drawn"}, {2, false, "no-such-page"}, {0, false, "no-such-page"}, {1, true, "too-costly"}} {
-		w := newWorld(t)
-		w.sealed(plain) // its page has no size
-		w.q.Disclose = true
-		w.q.Budget = budget.New(verdict.MaxWork, nil)
-		v := w.judge()
-		if r.spent {
-			_ = w.q.Budget.Take(1, w.q.Budget.Left())
-		}
+	}{
+		{"page without a size", 1, false, "not-drawn"},
+		{"after the last page", 2, false, "no-such-page"},
+		{"page zero", 0, false, "no-such-page"},
+		{"budget exhausted", 1, true, "too-costly"},
+	} {
+		t.Run(r.name, func(t *testing.T) {
+			w := newWorld(t)
+			w.sealed(plain) // its page has no size
+			w.q.Disclose = true
+			w.q.Budget = budget.New(verdict.MaxWork, nil)
+			v := w.judge()
+			if r.spent {
+				_ = w.q.Budget.Take(1, w.q.Budget.Left())
+			}
 
-		s := disclosure.Show(v, r.page, 0).Pages[0]
-		if s.SVG != "" || len(s.Omitted) != 1 || s.Omitted[0].Code != r.want || v.Result != verdict.Valid {
-			t.Errorf("Show(page %d) omits %v of a verdict that is %s, want %s and valid",
-				r.page, s.Omitted, v.Result, r.want)
-		}
+			s := disclosure.Show(v, r.page, 0).Pages[0]
+			if s.SVG != "" || len(s.Omitted) != 1 || s.Omitted[0].Code != r.want || v.Result != verdict.Valid {
+				t.Errorf("Show(page %d) omits %v of a verdict that is %s, want %s and valid",
+					r.page, s.Omitted, v.Result, r.want)
+			}
+		})
 	}
 }
 
@@ -145,7 +157,8 @@ func TestFollowingPagesAreDrawnWhileTheyFit(t *testing.T) {
 	file := ofdtest.Files(specimen.Document("ZZBS", licenceID)).WithSecondPage().Sign(t, signing).Zip(t)
 
 	// show leaves so much work for drawing, unless that is 0, and returns how much was used.
-	show := func(number, maxBytes int, work budget.Work) ([]disclosure.ShownPage, budget.Work) {
+	show := func(t *testing.T, number, maxBytes int, work budget.Work) ([]disclosure.ShownPage, budget.Work) {
+		w := w.forSubtest(t)
 		b := budget.New(verdict.MaxWork, nil)
 		w.c = must(formats.Read(string(file), nil))
 		w.q.Disclose = true
@@ -159,8 +172,8 @@ func TestFollowingPagesAreDrawnWhileTheyFit(t *testing.T) {
 		return disclosure.Show(v, number, maxBytes).Pages, before - b.Left()
 	}
 
-	first, work := show(1, 0, 0)
-	second, _ := show(2, 0, 0)
+	first, work := show(t, 1, 0, 0)
+	second, _ := show(t, 2, 0, 0)
 	both := slices.Concat(first, second)
 	if len(both) != 2 || both[0].SVG == "" || both[1].SVG == "" {
 		t.Fatalf("alone, the two pages are %.200v", both)
@@ -178,9 +191,11 @@ func TestFollowingPagesAreDrawnWhileTheyFit(t *testing.T) {
 		{"from the second", 2, size, 0, second},
 		{"the first spends the work", 1, size, work + 1, first},
 	} {
-		if got, _ := show(r.number, r.maxBytes, r.work); !reflect.DeepEqual(got, r.want) {
-			t.Errorf("%s: %d pages, want %d that equal those drawn alone", r.name, len(got), len(r.want))
-		}
+		t.Run(r.name, func(t *testing.T) {
+			if got, _ := show(t, r.number, r.maxBytes, r.work); !reflect.DeepEqual(got, r.want) {
+				t.Errorf("%d pages, want %d that equal those drawn alone", len(got), len(r.want))
+			}
+		})
 	}
 }
 
@@ -196,15 +211,17 @@ func TestOnlyTheSignedRevisionOfAPDFIsShown(t *testing.T) {
 		{"altered", pdftest.Alter(file), nil, 0},
 		{"by anybody", pdftest.Seal(t, pdftest.Document(), byAnybody()).Data, nil, 0},
 	} {
-		w := newWorld(t)
-		w.pdfWorld()
-		w.c = must(formats.Read(string(r.file), nil))
-		w.q.Disclose = true
-		s := append(disclosure.Show(w.judge(), 1, 0).Pages, disclosure.ShownPage{})[0]
-		if !bytes.Equal(s.PDF, r.want) || s.PDFBytes != len(r.want) || len(s.Omitted) != r.omitted {
-			t.Errorf("%s: %d bytes and the omissions %v, want %d bytes and %d",
-				r.name, len(s.PDF), s.Omitted, len(r.want), r.omitted)
-		}
+		t.Run(r.name, func(t *testing.T) {
+			w := newWorld(t)
+			w.pdfWorld()
+			w.c = must(formats.Read(string(r.file), nil))
+			w.q.Disclose = true
+			s := append(disclosure.Show(w.judge(), 1, 0).Pages, disclosure.ShownPage{})[0]
+			if !bytes.Equal(s.PDF, r.want) || s.PDFBytes != len(r.want) || len(s.Omitted) != r.omitted {
+				t.Errorf("%d bytes and the omissions %v, want %d bytes and %d",
+					len(s.PDF), s.Omitted, len(r.want), r.omitted)
+			}
+		})
 	}
 }
 
@@ -250,24 +267,26 @@ func TestCounterFields(t *testing.T) {
 			w.c.Signature[0] ^= 1
 		}, "[]"},
 	} {
-		w := newWorld(t)
-		w.c.Fields = append(
-			w.c.Fields,
-			credential.Claim{Name: "准驾车型", Value: class},
-			credential.Claim{Name: "ZJCX", Value: "A2"},
-		)
-		r.change(w)
-		v := w.judge()
-		if got := fmt.Sprint(v.Credential.CounterFields); got != r.want || v.Credential.Fields != nil || v.Disclosed() {
-			t.Errorf("%s: counter = %s, face = %v, want %s and no disclosure", r.name, got, v.Credential.Fields, r.want)
-		}
+		t.Run(r.name, func(t *testing.T) {
+			w := newWorld(t)
+			w.c.Fields = append(
+				w.c.Fields,
+				credential.Claim{Name: "准驾车型", Value: class},
+				credential.Claim{Name: "ZJCX", Value: "A2"},
+			)
+			r.change(w)
+			v := w.judge()
+			if got := fmt.Sprint(v.Credential.CounterFields); got != r.want || v.Credential.Fields != nil || v.Disclosed() {
+				t.Errorf("counter = %s, face = %v, want %s and no disclosure", got, v.Credential.Fields, r.want)
+			}
 
-		w.q.Disclose = true
-		v = w.judge()
-		kept := fmt.Sprint(receipt.New(shanghai, "node", v), disclosure.RecordOf(v), v.Reasons, v.Checks)
-		if strings.Contains(kept, class) {
-			t.Errorf("%s: the receipt, the record or a reason has a field: %s", r.name, kept)
-		}
+			w.q.Disclose = true
+			v = w.judge()
+			kept := fmt.Sprint(receipt.New(shanghai, "node", v), disclosure.RecordOf(v), v.Reasons, v.Checks)
+			if strings.Contains(kept, class) {
+				t.Errorf("the receipt, the record or a reason has a field: %s", kept)
+			}
+		})
 	}
 }
 

@@ -26,23 +26,25 @@ func TestDocs(t *testing.T) {
 		"../../docs/reference/reasons.md":       codeTables(func(_, en string) string { return en }),
 		"../../docs/zh-CN/reference/reasons.md": codeTables(func(zh, _ string) string { return zh }),
 	} {
-		page, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		head, got, found := strings.Cut(string(page), tablesMarker)
-		if stampLine.ReplaceAllString(got, "") == want {
-			continue
-		}
-
-		if *update && found {
-			if err := os.WriteFile(path, []byte(head+tablesMarker+want), 0o644); err != nil {
+		t.Run(strings.TrimPrefix(path, "../../docs/"), func(t *testing.T) {
+			page, err := os.ReadFile(path)
+			if err != nil {
 				t.Fatal(err)
 			}
-		} else {
-			t.Errorf("%s differs from the code; run go test ./trust/verdict -update", path)
-		}
+
+			head, got, found := strings.Cut(string(page), tablesMarker)
+			if stampLine.ReplaceAllString(got, "") == want {
+				return
+			}
+
+			if *update && found {
+				if err := os.WriteFile(path, []byte(head+tablesMarker+want), 0o644); err != nil {
+					t.Fatal(err)
+				}
+			} else {
+				t.Errorf("%s differs from the code; run go test ./trust/verdict -update", path)
+			}
+		})
 	}
 }
 

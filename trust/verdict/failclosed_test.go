@@ -102,15 +102,18 @@ func TestPlatformWithoutALookUpAcrossAuthorities(t *testing.T) {
 		{"a revoked licence", numbered, registeredAndRevoked, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
 		{"a revoked file", bare, affirmedAndRevoked, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
 	} {
-		clear(w.log.entries)
-		w.c = must(formats.Read(string(c.file), nil))
-		c.change(w)
+		t.Run(c.name, func(t *testing.T) {
+			w := w.forSubtest(t)
+			clear(w.log.entries)
+			w.c = must(formats.Read(string(c.file), nil))
+			c.change(w)
 
-		v := verdict.Judge(view, log, w.c, w.q)
-		lacks := func(f verdict.Finding) bool { return !v.Has(f) }
-		if v.Result != c.result || slices.ContainsFunc(c.codes, lacks) {
-			t.Errorf("%s: Judge() = %s %v, want %s %v", c.name, v.Result, findingsOf(v), c.result, c.codes)
-		}
+			v := verdict.Judge(view, log, w.c, w.q)
+			lacks := func(f verdict.Finding) bool { return !v.Has(f) }
+			if v.Result != c.result || slices.ContainsFunc(c.codes, lacks) {
+				t.Errorf("Judge() = %s %v, want %s %v", v.Result, findingsOf(v), c.result, c.codes)
+			}
+		})
 	}
 }
 

@@ -188,42 +188,49 @@ func TestCodeThatStatesAnIdentifier(t *testing.T) {
 		"a random handle, revoked":    {[16]byte{1}, both, one, verdict.Invalid, verdict.CredentialRevoked},
 		"a random handle, no key":     {[16]byte{1}, nil, one, verdict.Indeterminate, verdict.SubjectKeyMissing},
 	} {
-		w := newWorld(t)
-		w.lists[shanghai].SubjectKeyDigest = two.Digest()
-		w.lists[shanghai].EarlierSubjectKeys = []trust.Digest{one.Digest()}
-		w.q.SubjectKeys = test.held
-		w.c = must(qrcode.Decode(must(qrcode.Encode(qrcode.Claims{
-			Province:  shanghai,
-			Anchor:    w.police().ID,
-			Type:      residence,
-			Authority: police,
-			Handle:    test.handle,
-			Issued:    issued,
-			Fields:    []credential.Claim{{Name: "zzbs", Value: id}},
-		}, keys().policeKey, nil))))
-		if test.revoked != nil {
-			w.say(shanghai, police, 3, statuslog.Event{
-				Subject:   test.revoked.Subject(id),
-				Status:    statuslog.StatusRevoked,
-				Effective: issued,
-			})
-		}
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.lists[shanghai].SubjectKeyDigest = two.Digest()
+			w.lists[shanghai].EarlierSubjectKeys = []trust.Digest{one.Digest()}
+			w.q.SubjectKeys = test.held
+			w.c = must(qrcode.Decode(must(qrcode.Encode(qrcode.Claims{
+				Province:  shanghai,
+				Anchor:    w.police().ID,
+				Type:      residence,
+				Authority: police,
+				Handle:    test.handle,
+				Issued:    issued,
+				Fields:    []credential.Claim{{Name: "zzbs", Value: id}},
+			}, keys().policeKey, nil))))
+			if test.revoked != nil {
+				w.say(shanghai, police, 3, statuslog.Event{
+					Subject:   test.revoked.Subject(id),
+					Status:    statuslog.StatusRevoked,
+					Effective: issued,
+				})
+			}
 
-		if v := w.judge(); v.Result != test.result || (test.reason != "" && !v.Has(test.reason)) {
-			t.Errorf("%s: verdict = %s %v, want %s %s", name, v.Result, v.Reasons, test.result, test.reason)
-		}
+			if v := w.judge(); v.Result != test.result || (test.reason != "" && !v.Has(test.reason)) {
+				t.Errorf("verdict = %s %v, want %s %s", v.Result, v.Reasons, test.result, test.reason)
+			}
+		})
 	}
 }
 
 // TestNoIdentifierInVerdicts checks that a verdict without disclose contains neither the identifier
 // nor a key.
 func TestNoIdentifierInVerdicts(t *testing.T) {
-	for _, held := range [][]*statuslog.SubjectKey{nil, onlyOne} {
-		w := newWorld(t)
-		saying(onlyOne, held, under(one, police, 3, statuslog.StatusRevoked))(w)
-		said := fmt.Sprintf("%+v", *w.judge())
-		if w.c.Identifier == "" || strings.Contains(said, w.c.Identifier) || strings.Contains(said, "20260001") {
-			t.Errorf("the answer is %s, want nothing of %q in it", said, w.c.Identifier)
-		}
+	for name, held := range map[string][]*statuslog.SubjectKey{
+		"without the subject key": nil,
+		"with the subject key":    onlyOne,
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			saying(onlyOne, held, under(one, police, 3, statuslog.StatusRevoked))(w)
+			said := fmt.Sprintf("%+v", *w.judge())
+			if w.c.Identifier == "" || strings.Contains(said, w.c.Identifier) || strings.Contains(said, "20260001") {
+				t.Errorf("the answer is %s, want nothing of %q in it", said, w.c.Identifier)
+			}
+		})
 	}
 }

@@ -159,11 +159,22 @@ var endRows = func() []row {
 }()
 
 func TestPlaceholderIsNoIdentifier(t *testing.T) {
-	for _, text := range []string{"无", "null", "NULL", "/", "-", "——", "N/A"} {
-		w := newWorld(t)
-		ofdShowing("ZZLXDM", residence, "ZZBS", text)(w)
-		if v := w.judge(); v.Result != verdict.Indeterminate {
-			t.Errorf("Judge(a file whose identifier is %q) = %s %v, want indeterminate", text, v.Result, findingsOf(v))
-		}
+	for name, text := range map[string]string{
+		"Chinese for none": "无",
+		"null":             "null",
+		"upper-case null":  "NULL",
+		"slash":            "/",
+		"hyphen":           "-",
+		"dash":             "——",
+		"not applicable":   "N/A",
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			ofdShowing("ZZLXDM", residence, "ZZBS", text)(w)
+			if v := w.judge(); v.Result != verdict.Indeterminate {
+				t.Errorf("Judge(a file whose identifier is %q) = %s %v, want indeterminate",
+					text, v.Result, findingsOf(v))
+			}
+		})
 	}
 }

@@ -78,27 +78,29 @@ func TestNeverValidPDF(t *testing.T) {
 // checks the verdict. Package ofd tests every byte.
 func TestNeverValidOFD(t *testing.T) {
 	for version, form := range map[int]string{1: ofdtest.V1, 4: ofdtest.V4, 5: ofdtest.V5} {
-		w := newWorld(t)
-		var files ofdtest.Files
-		w.sealed(func(x *sealing) {
-			x.form = form
-			x.seal.Version = version
-			x.after = func(f ofdtest.Files) ofdtest.Files {
-				files = f
-				return f
+		t.Run(fmt.Sprintf("version %d", version), func(t *testing.T) {
+			w := newWorld(t)
+			var files ofdtest.Files
+			w.sealed(func(x *sealing) {
+				x.form = form
+				x.seal.Version = version
+				x.after = func(f ofdtest.Files) ofdtest.Files {
+					files = f
+					return f
+				}
+			})
+
+			s := w.shown()
+			for _, file := range files {
+				if strings.HasSuffix(file.Name, "Signatures.xml") {
+					continue // not signed: it only says where the signatures are
+				}
+
+				s.never(t, fmt.Sprint(form, " ", file.Name), file.Data, 7, func(b []byte) string {
+					return string(files.With(file.Name, b).Zip(t))
+				})
 			}
 		})
-
-		s := w.shown()
-		for _, file := range files {
-			if strings.HasSuffix(file.Name, "Signatures.xml") {
-				continue // not signed: it only says where the signatures are
-			}
-
-			s.never(t, fmt.Sprint(form, " ", file.Name), file.Data, 7, func(b []byte) string {
-				return string(files.With(file.Name, b).Zip(t))
-			})
-		}
 	}
 }
 

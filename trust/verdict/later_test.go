@@ -225,22 +225,28 @@ func TestOrdersOfSignatures(t *testing.T) {
 		"SRx":   verdict.Indeterminate,
 		"xS":    verdict.Indeterminate,
 	} {
-		w := newWorld(t)
-		w.pdfWorld()
-		w.national.Roots = append(w.national.Roots, rsa.Certificate.Raw)
-		w.province(shanghai).Algorithms = []string{"SM2", "RS256"}
-		by := map[rune]pdftest.Signing{'S': byPolice(), 'R': messageBy(w.listFurther(police, rsa)), 'x': byAnybody()}
-		f := pdftest.Document()
-		for _, key := range order {
-			s := by[key]
-			s.Place.Room = 2000
-			f = pdftest.Seal(t, f, s)
-		}
+		t.Run(order, func(t *testing.T) {
+			w := newWorld(t)
+			w.pdfWorld()
+			w.national.Roots = append(w.national.Roots, rsa.Certificate.Raw)
+			w.province(shanghai).Algorithms = []string{"SM2", "RS256"}
+			by := map[rune]pdftest.Signing{
+				'S': byPolice(),
+				'R': messageBy(w.listFurther(police, rsa)),
+				'x': byAnybody(),
+			}
+			f := pdftest.Document()
+			for _, key := range order {
+				s := by[key]
+				s.Place.Room = 2000
+				f = pdftest.Seal(t, f, s)
+			}
 
-		affirms(police, rangeOf(f.Data))(w)
-		if v := w.present(f.Data); v.Result != want {
-			t.Errorf("%s: verdict = %s %v, want %s", order, v.Result, v.Reasons, want)
-		}
+			affirms(police, rangeOf(f.Data))(w)
+			if v := w.present(f.Data); v.Result != want {
+				t.Errorf("verdict = %s %v, want %s", v.Result, v.Reasons, want)
+			}
+		})
 	}
 }
 
@@ -310,17 +316,19 @@ func TestLaterSignerTakesNothingOver(t *testing.T) {
 			}
 		}, verdict.Indeterminate},
 	} {
-		w := newWorld(t)
-		by := w.furtherKey(library)
-		w.sealed(func(x *sealing) {
-			seal := x.seal
-			seal.Maker = by
-			row.change(x, ofdtest.Signing{Value: sealedValue(w, by.Certificate, by.Key, seal)})
-		})
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			by := w.furtherKey(library)
+			w.sealed(func(x *sealing) {
+				seal := x.seal
+				seal.Maker = by
+				row.change(x, ofdtest.Signing{Value: sealedValue(w, by.Certificate, by.Key, seal)})
+			})
 
-		if v := w.judge(); v.Result != row.want || v.Issuer.Authority != police || !v.Has(verdict.LaterSignature) {
-			t.Errorf("%s: verdict = %s %v by %s, want %s by the police",
-				name, v.Result, v.Reasons, v.Issuer.Anchor, row.want)
-		}
+			if v := w.judge(); v.Result != row.want || v.Issuer.Authority != police || !v.Has(verdict.LaterSignature) {
+				t.Errorf("verdict = %s %v by %s, want %s by the police",
+					v.Result, v.Reasons, v.Issuer.Anchor, row.want)
+			}
+		})
 	}
 }

@@ -23,15 +23,22 @@ import (
 
 func TestCopyDamagedInTransport(t *testing.T) {
 	c := newCopying(t, copies.PDF)
-	files := [][]byte{append(bytes.Clone(c.copy), "\r\n"...), append(bytes.Clone(c.copy), make([]byte, 500)...)}
+	files := map[string][]byte{
+		"line break appended": append(bytes.Clone(c.copy), "\r\n"...),
+		"padded with zeros":   append(bytes.Clone(c.copy), make([]byte, 500)...),
+	}
 	for _, lost := range []int{1, 2, 8, 100} {
-		files = append(files, c.copy[:len(c.copy)-lost])
+		files[fmt.Sprintf("%d bytes lost", lost)] = c.copy[:len(c.copy)-lost]
 	}
 
-	for _, file := range files {
-		if v := c.verify(file); v.Result != verdict.NotRead {
-			t.Errorf("%d of %d bytes: verdict = %s %v, want not-read", len(file), len(c.copy), v.Result, findingsOf(v))
-		}
+	for name, file := range files {
+		t.Run(name, func(t *testing.T) {
+			c := c.forSubtest(t)
+			if v := c.verify(file); v.Result != verdict.NotRead {
+				t.Errorf("%d of %d bytes: verdict = %s %v, want not-read",
+					len(file), len(c.copy), v.Result, findingsOf(v))
+			}
+		})
 	}
 }
 
@@ -63,17 +70,26 @@ func TestPDFCopyThatWasChanged(t *testing.T) {
 		"a page":      bytes.Replace(c.copy, []byte("MediaBox[0 0"), []byte("MediaBox[9 0"), 1),
 		"its purpose": bytes.Replace(c.copy, inHex("入学"), inHex("贷款"), 1),
 	} {
-		if v := c.verify(file); v.Result != verdict.Invalid || !v.Has(verdict.ContentAltered) {
-			t.Errorf("%s: verdict = %s %v, want content-altered", name, v.Result, v.Reasons)
-		}
+		t.Run(name, func(t *testing.T) {
+			c := c.forSubtest(t)
+			if v := c.verify(file); v.Result != verdict.Invalid || !v.Has(verdict.ContentAltered) {
+				t.Errorf("verdict = %s %v, want content-altered", v.Result, v.Reasons)
+			}
+		})
 	}
 
 	under(subjectKey(1), police, 1, statuslog.StatusRevoked)(c.world)
-	for _, update := range []string{"startxref\n7\n%%EOF\n", "9 0 obj\n<</HutongCopy[]>>\nendobj\n%%EOF\n"} {
-		if v := c.verify(append(bytes.Clone(c.copy), update...)); !v.Has(verdict.CredentialRevoked) {
-			t.Errorf("revoked, and %q follows: verdict = %s %v, want credential-revoked",
-				update, v.Result, findingsOf(v))
-		}
+	for name, update := range map[string]string{
+		"a wrong startxref follows":   "startxref\n7\n%%EOF\n",
+		"an empty copy entry follows": "9 0 obj\n<</HutongCopy[]>>\nendobj\n%%EOF\n",
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := c.forSubtest(t)
+			if v := c.verify(append(bytes.Clone(c.copy), update...)); !v.Has(verdict.CredentialRevoked) {
+				t.Errorf("revoked, and %q follows: verdict = %s %v, want credential-revoked",
+					update, v.Result, findingsOf(v))
+			}
+		})
 	}
 }
 
@@ -116,11 +132,14 @@ func TestForeignPDFGainsNothingByTheFields(t *testing.T) {
 			verdict.Malformed,
 		},
 	} {
-		c.police().Formats = row.formats
-		v := c.verify(row.file)
-		if !v.Has(row.want) || (v.Result == verdict.Valid) != (row.want == verdict.AnnotatedCopy) {
-			t.Errorf("%s: verdict = %s %v, want %s", name, v.Result, v.Reasons, row.want)
-		}
+		t.Run(name, func(t *testing.T) {
+			c := c.forSubtest(t)
+			c.police().Formats = row.formats // every case sets the whole grant
+			v := c.verify(row.file)
+			if !v.Has(row.want) || (v.Result == verdict.Valid) != (row.want == verdict.AnnotatedCopy) {
+				t.Errorf("verdict = %s %v, want %s", v.Result, v.Reasons, row.want)
+			}
+		})
 	}
 }
 
@@ -140,7 +159,7 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 			Maker:   ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
 		}.Make(t),
 	}
-	newMaking := func() *copying {
+	newMaking := func(t *testing.T) *copying {
 		c := newCopying(t, copies.OFD)
 		c.police().StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: grant}
 		a := c.anchor(shanghai, "ca")
@@ -150,7 +169,7 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 		return c
 	}
 
-	first := newMaking()
+	first := newMaking(t)
 	all := allCopies(first.file, now, maker)
 	for name, row := range map[string]struct {
 		change func(*world)
@@ -181,27 +200,32 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 			w.log.entries[key] = []statuslog.Entry{{Authority: cityHall, Event: lost}}
 		}, verdict.Invalid, verdict.SealLost},
 	} {
-		c := newMaking()
-		row.change(c.world)
-		for form, file := range all {
-			v := c.verify(file)
-			if v.Result != row.result ||
-				!v.Has(row.code) ||
-				(v.Result == verdict.Valid && v.Has(verdict.PrintedCopy) != (form == "printout")) {
-				t.Errorf("%s, %s: verdict = %s %v, want %s %s", name, form, v.Result, v.Reasons, row.result, row.code)
+		t.Run(name, func(t *testing.T) {
+			c := newMaking(t)
+			row.change(c.world)
+			for form, file := range all {
+				v := c.verify(file)
+				if v.Result != row.result ||
+					!v.Has(row.code) ||
+					(v.Result == verdict.Valid && v.Has(verdict.PrintedCopy) != (form == "printout")) {
+					t.Errorf("%s: verdict = %s %v, want %s %s", form, v.Result, v.Reasons, row.result, row.code)
+				}
 			}
-		}
+		})
 	}
 
 	for name, forge := range map[string]func(*credential.Credential){
 		"its own original": func(c *credential.Credential) { c.Original.Signer = c.Signer },
 		"a late expiry":    func(c *credential.Credential) { c.CopyUntil = now + trust.Time(92*day) },
 	} {
-		claims := must(pdf.Read(all[copies.PDF], nil))
-		forge(claims)
-		if v := first.verify([]byte(must(qrcode.EncodeCopy(claims, maker.Key)))); !v.Has(verdict.RoleNotGranted) {
-			t.Errorf("a code with %s: verdict = %s %v, want role-not-granted", name, v.Result, v.Reasons)
-		}
+		t.Run(name, func(t *testing.T) {
+			c := first.forSubtest(t)
+			claims := must(pdf.Read(all[copies.PDF], nil))
+			forge(claims)
+			if v := c.verify([]byte(must(qrcode.EncodeCopy(claims, maker.Key)))); !v.Has(verdict.RoleNotGranted) {
+				t.Errorf("a code with %s: verdict = %s %v, want role-not-granted", name, v.Result, v.Reasons)
+			}
+		})
 	}
 }
 
@@ -212,11 +236,14 @@ func TestPrintoutMustAgreeWithItsIdentifier(t *testing.T) {
 		"another authority": must(identifier.NewLicence(residence, cityHall, "20260001", 1)),
 		"another type":      must(identifier.NewLicence(residence[:len(residence)-3]+"999", police, "20260001", 1)),
 	} {
-		claims := must(pdf.Read(c.copy, nil))
-		claims.Identifier = id.Text()
-		if text, err := qrcode.EncodeCopy(claims, keys().policeKey); err == nil {
-			t.Errorf("%s: the code is read, and %s", name, c.verify([]byte(text)).Result)
-		}
+		t.Run(name, func(t *testing.T) {
+			c := c.forSubtest(t)
+			claims := must(pdf.Read(c.copy, nil))
+			claims.Identifier = id.Text()
+			if text, err := qrcode.EncodeCopy(claims, keys().policeKey); err == nil {
+				t.Errorf("the code is read, and %s", c.verify([]byte(text)).Result)
+			}
+		})
 	}
 
 	claims := must(pdf.Read(c.copy, nil))

@@ -2,7 +2,6 @@ package verdict_test
 
 import (
 	"bytes"
-	"fmt"
 	"slices"
 	"testing"
 
@@ -16,6 +15,12 @@ import (
 )
 
 var pdfLayouts = []pdfbuild.Layout{pdfbuild.Table, pdfbuild.Streams, pdfbuild.Hybrid}
+
+var layoutNames = map[pdfbuild.Layout]string{
+	pdfbuild.Table:   "table",
+	pdfbuild.Streams: "streams",
+	pdfbuild.Hybrid:  "hybrid",
+}
 
 func policeSigning(place pdfbuild.Signature) pdftest.Signing {
 	return pdftest.Signing{
@@ -159,15 +164,16 @@ func TestHostilePDFs(t *testing.T) {
 		}
 
 		for name, c := range all {
-			name = fmt.Sprintf("layout %d, %s", layout, name)
-			w := affirmingPDF(t, c.file)
-			w.anchor(zhejiang, "harbour").Formats = []string{pdf.Format}
-			v := w.judgePDF(c.file)
-			if c.want != "" {
-				wantUndecided(t, name, v, c.want)
-			} else if v.Result != verdict.Valid {
-				t.Errorf("%s: verdict = %s %v, want valid", name, v.Result, v.Reasons)
-			}
+			t.Run(layoutNames[layout]+"/"+name, func(t *testing.T) {
+				w := affirmingPDF(t, c.file)
+				w.anchor(zhejiang, "harbour").Formats = []string{pdf.Format}
+				v := w.judgePDF(c.file)
+				if c.want != "" {
+					wantUndecided(t, name, v, c.want)
+				} else if v.Result != verdict.Valid {
+					t.Errorf("verdict = %s %v, want valid", v.Result, v.Reasons)
+				}
+			})
 		}
 	}
 }

@@ -140,7 +140,9 @@ func TestPDFTools(t *testing.T) {
 			"encrypted.pdf": verdict.FileEncrypted,
 			"unsigned.pdf":  verdict.Unsigned,
 		} {
-			wantUndecided(t, name, dir.world(t, "SM2", "SM2-plain.pdf").judgePDF(dir.read(name)), want)
+			t.Run(name, func(t *testing.T) {
+				wantUndecided(t, name, dir.world(t, "SM2", "SM2-plain.pdf").judgePDF(dir.read(name)), want)
+			})
 		}
 	})
 
@@ -159,12 +161,14 @@ func TestPDFTools(t *testing.T) {
 	for name, w := range worlds {
 		dir.write(t, "in.pdf", dir.read(name))
 		for command, want := range rewriters {
-			dir.write(t, "out.pdf", dir.read(name))
-			dir.run(t, strings.Fields(command)...)
-			wantUndecided(t, name+": "+command, w.judgePDF(dir.read("out.pdf")), want)
-			if want != verdict.FileEncrypted { // or a reader that fails on the tool's output would pass
-				wantReadable(t, name+": "+command, dir.read("out.pdf"))
-			}
+			t.Run(name+"/"+command, func(t *testing.T) {
+				dir.write(t, "out.pdf", dir.read(name))
+				dir.run(t, strings.Fields(command)...)
+				wantUndecided(t, name, w.forSubtest(t).judgePDF(dir.read("out.pdf")), want)
+				if want != verdict.FileEncrypted { // or a reader that fails on the tool's output would pass
+					wantReadable(t, name, dir.read("out.pdf"))
+				}
+			})
 		}
 	}
 }

@@ -52,7 +52,7 @@ func TestPlatform(t *testing.T) {
 	withdraw(w.police(), issued-day) // the first anchor of the key must decide nothing
 	view := w.view()
 
-	expect := func(what string, file []byte, result verdict.Result, findings ...verdict.Finding) {
+	expect := func(t *testing.T, what string, file []byte, result verdict.Result, findings ...verdict.Finding) {
 		t.Helper()
 		v := verdict.Judge(view, &w.log, must(formats.Read(string(file), nil)), w.q)
 		lacks := func(f verdict.Finding) bool { return !v.Has(f) }
@@ -70,41 +70,45 @@ func TestPlatform(t *testing.T) {
 	}
 
 	stated := platformOFD(w, identifierOf(issuer))
-	expect("stated", stated, verdict.Valid)
-	expect("withdrawn", platformOFD(w, identifierOf(police)), verdict.Invalid, verdict.AnchorWithdrawn)
-	expect("unlisted", platformOFD(w, identifierOf(tenant(500))), verdict.Indeterminate, verdict.IssuerNotEnrolled)
+	expect(t, "stated", stated, verdict.Valid)
+	expect(t, "withdrawn", platformOFD(w, identifierOf(police)), verdict.Invalid, verdict.AnchorWithdrawn)
+	expect(t, "unlisted", platformOFD(w, identifierOf(tenant(500))), verdict.Indeterminate, verdict.IssuerNotEnrolled)
 
 	file := pdftest.Seal(t, pdftest.Document(), asPatent(w)).Data
 	affirms(cityHall, rangeOf(file))(w) // which does not list the key
-	expect("unaffirmed", file, verdict.Indeterminate, verdict.FileStatusNotStated, verdict.SeveralIssuers)
+	expect(t, "unaffirmed", file, verdict.Indeterminate, verdict.FileStatusNotStated, verdict.SeveralIssuers)
 	affirms(issuer, rangeOf(file))(w)
-	expect("affirmed", file, verdict.Valid)
+	expect(t, "affirmed", file, verdict.Valid)
 	states(other, rangeOf(file), statuslog.StatusRevoked)(w)
-	expect("revoked by another", file, verdict.Indeterminate, verdict.IssuersDisagree)
+	expect(t, "revoked by another", file, verdict.Indeterminate, verdict.IssuersDisagree)
 
 	for name, by := range map[string][2]ofdtest.Holder{
 		"the platform first": {policeHolder(), own},
 		"the platform last":  {own, policeHolder()},
 	} {
-		clear(w.log.entries)
-		once := pdftest.Seal(t, pdftest.Document(), messageBy(by[0]))
-		twice := pdftest.Seal(t, once, messageBy(by[1])).Data
-		affirms(issuer, rangeOf(twice))(w)
-		expect(name, twice, verdict.Valid)
-		states(issuer, rangeOf(once.Data), statuslog.StatusRevoked)(w)
-		expect(name+", revoked", twice, verdict.Invalid, verdict.CredentialRevoked)
+		t.Run(name, func(t *testing.T) {
+			w := w.forSubtest(t)
+			clear(w.log.entries)
+			once := pdftest.Seal(t, pdftest.Document(), messageBy(by[0]))
+			twice := pdftest.Seal(t, once, messageBy(by[1])).Data
+			affirms(issuer, rangeOf(twice))(w)
+			expect(t, "affirmed", twice, verdict.Valid)
+			states(issuer, rangeOf(once.Data), statuslog.StatusRevoked)(w)
+			expect(t, "revoked", twice, verdict.Invalid, verdict.CredentialRevoked)
+		})
 	}
 
+	clear(w.log.entries)
 	numbered := platformOFD(w, "L-1")
-	expect("no authority", numbered, verdict.Indeterminate)
+	expect(t, "no authority", numbered, verdict.Indeterminate)
 	w.c = must(formats.Read(string(numbered), nil))
 	w.say(shanghai, issuer, 7, w.issuance(issued))
-	expect("no authority, registered", numbered, verdict.Valid)
+	expect(t, "no authority, registered", numbered, verdict.Valid)
 	revoke(other, statuslog.Event{Subject: fileKey.Subject("L-1")})
-	expect("no authority, revoked by another", numbered, verdict.Indeterminate, verdict.IssuersDisagree)
+	expect(t, "no authority, revoked by another", numbered, verdict.Indeterminate, verdict.IssuersDisagree)
 
 	revoke(other, certificateEvent(keys().police))
-	expect("another reports a theft", stated, verdict.Indeterminate, verdict.KeyInDoubt)
+	expect(t, "another reports a theft", stated, verdict.Indeterminate, verdict.KeyInDoubt)
 }
 
 // Each authority lists the same CA for its own certificates.

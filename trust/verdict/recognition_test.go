@@ -274,55 +274,63 @@ var scanRows = map[string]struct {
 
 func TestRecognition(t *testing.T) {
 	for name, r := range scanRows {
-		w := scanWorld(t)
-		if r.change != nil {
-			r.change(w)
-		}
+		t.Run(name, func(t *testing.T) {
+			w := scanWorld(t)
+			if r.change != nil {
+				r.change(w)
+			}
 
-		v, sent := w.scan(r.input)
-		if !slices.Equal(findingsOf(v), codes{r.code}) ||
-			sent.Home.Province != r.sentTo ||
-			len(v.Candidates) != r.among {
-			t.Errorf("%s: %v with candidates %v, sent to %q; want %s with %d, sent to %q",
-				name, findingsOf(v), v.Candidates, sent.Home.Province, r.code, r.among, r.sentTo)
-		}
+			v, sent := w.scan(r.input)
+			if !slices.Equal(findingsOf(v), codes{r.code}) ||
+				sent.Home.Province != r.sentTo ||
+				len(v.Candidates) != r.among {
+				t.Errorf("%v with candidates %v, sent to %q; want %s with %d, sent to %q",
+					findingsOf(v), v.Candidates, sent.Home.Province, r.code, r.among, r.sentTo)
+			}
 
-		want := map[bool]verdict.Result{true: verdict.Indeterminate, false: verdict.NotRead}[r.among > 0]
-		if v.Result != want {
-			t.Errorf("%s: result %s, want %s", name, v.Result, want)
-		}
+			want := map[bool]verdict.Result{true: verdict.Indeterminate, false: verdict.NotRead}[r.among > 0]
+			if v.Result != want {
+				t.Errorf("result %s, want %s", v.Result, want)
+			}
 
-		if r.sentTo != "" &&
-			(!sent.Home.Pattern.Fits(sent.Code.Text()) ||
-				(sent.Home.Pattern.Kind == pattern.Printed) != (r.code == verdict.CodePrinted)) {
-			t.Errorf("%s: sent as %+v, which does not fit %s", name, sent.Home.Pattern, r.code)
-		}
+			if r.sentTo != "" &&
+				(!sent.Home.Pattern.Fits(sent.Code.Text()) ||
+					(sent.Home.Pattern.Kind == pattern.Printed) != (r.code == verdict.CodePrinted)) {
+				t.Errorf("sent as %+v, which does not fit %s", sent.Home.Pattern, r.code)
+			}
 
-		shown := fmt.Sprintf(
-			"%s %s %v %+v %#v",
-			must(json.Marshal(v)),
-			must(json.Marshal([]any{receipt.New(zhejiang, "1", v), sent})),
-			sent,
-			sent.Home,
-			sent,
-		)
-		if r.sentTo == "" {
-			shown = string(must(json.Marshal(v)))
-		}
+			shown := fmt.Sprintf(
+				"%s %s %v %+v %#v",
+				must(json.Marshal(v)),
+				must(json.Marshal([]any{receipt.New(zhejiang, "1", v), sent})),
+				sent,
+				sent.Home,
+				sent,
+			)
+			if r.sentTo == "" {
+				shown = string(must(json.Marshal(v)))
+			}
 
-		if strings.Contains(strings.ToLower(shown), strings.ToLower(secret)) ||
-			strings.Contains(shown, number) ||
-			v.Credential != nil {
-			t.Errorf("%s: the code or its digest is shown: %s", name, shown)
-		}
+			if strings.Contains(strings.ToLower(shown), strings.ToLower(secret)) ||
+				strings.Contains(shown, number) ||
+				v.Credential != nil {
+				t.Errorf("the code or its digest is shown: %s", shown)
+			}
+		})
 	}
 }
 
 func TestCredentialsWinOverPatterns(t *testing.T) {
 	text := must(qrcode.Encode(claims(), keys().policeKey, nil))
-	for _, input := range []string{text, strings.ToLower(text), photoOf(text)} {
-		if _, err := formats.Read(input, nil); err != nil {
-			t.Errorf("Read(a credential) = %v, want no error, so that no pattern sees it", err)
-		}
+	for name, input := range map[string]string{
+		"text":            text,
+		"lower-case text": strings.ToLower(text),
+		"photo":           photoOf(text),
+	} {
+		t.Run(name, func(t *testing.T) {
+			if _, err := formats.Read(input, nil); err != nil {
+				t.Errorf("Read(a credential) = %v, want no error, so that no pattern sees it", err)
+			}
+		})
 	}
 }

@@ -17,25 +17,27 @@ func TestOnlyTheSoleIssuerLiftsASuspension(t *testing.T) {
 	record := verdict.Record{Name: must(identifier.ParseName(id))}
 	subject := one.Subject(id)
 	for lifter, want := range map[string]string{police: query.Active, cityHall: query.Unknown} {
-		w := newWorld(t)
-		w.anchor(shanghai, "second").CredentialTypes = []string{health}
-		w.lists[shanghai].SubjectKeyDigest = one.Digest()
-		w.q.SubjectKeys = heldKeys{one}
-		w.say(shanghai, police, 1, statuslog.Event{
-			Subject:   subject,
-			Status:    statuslog.StatusSuspended,
-			Effective: issued,
+		t.Run("lifted by "+lifter, func(t *testing.T) {
+			w := newWorld(t)
+			w.anchor(shanghai, "second").CredentialTypes = []string{health}
+			w.lists[shanghai].SubjectKeyDigest = one.Digest()
+			w.q.SubjectKeys = heldKeys{one}
+			w.say(shanghai, police, 1, statuslog.Event{
+				Subject:   subject,
+				Status:    statuslog.StatusSuspended,
+				Effective: issued,
+			})
+			w.say(shanghai, lifter, 2, statuslog.Event{
+				Subject:   subject,
+				Status:    statuslog.StatusValid,
+				Effective: issued + 1,
+			})
+			view := w.view()
+			got := must(verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q)).With(query.Active)
+			if got != want {
+				t.Errorf("after a valid event of %s, the status is %q, want %q", lifter, got, want)
+			}
 		})
-		w.say(shanghai, lifter, 2, statuslog.Event{
-			Subject:   subject,
-			Status:    statuslog.StatusValid,
-			Effective: issued + 1,
-		})
-		view := w.view()
-		got := must(verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q)).With(query.Active)
-		if got != want {
-			t.Errorf("after a valid event of %s, the status is %q, want %q", lifter, got, want)
-		}
 	}
 }
 
@@ -64,17 +66,23 @@ func TestRecordOfUnlistedIssuerAboveRevokedVersion(t *testing.T) {
 		statuslog.StatusRevoked:    query.Unknown,
 		statuslog.StatusSuperseded: query.Active,
 	} {
-		w := newWorld(t)
-		w.lists[shanghai].SubjectKeyDigest = one.Digest()
-		w.q.SubjectKeys = heldKeys{one}
-		w.say(shanghai, police, 1, statuslog.Event{Subject: first, Status: statuslog.StatusValid, Effective: issued})
-		w.say(shanghai, police, 2, statuslog.Event{Subject: first, Status: later, Effective: issued + 1})
+		t.Run(later.String(), func(t *testing.T) {
+			w := newWorld(t)
+			w.lists[shanghai].SubjectKeyDigest = one.Digest()
+			w.q.SubjectKeys = heldKeys{one}
+			w.say(shanghai, police, 1, statuslog.Event{
+				Subject:   first,
+				Status:    statuslog.StatusValid,
+				Effective: issued,
+			})
+			w.say(shanghai, police, 2, statuslog.Event{Subject: first, Status: later, Effective: issued + 1})
 
-		view := w.view()
-		got := must(verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q)).With(query.Active)
-		if got != want {
-			t.Errorf("version 2 after version 1 was valid and then %s = %q, want %q", later, got, want)
-		}
+			view := w.view()
+			got := must(verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q)).With(query.Active)
+			if got != want {
+				t.Errorf("version 2 after version 1 was valid and then %s = %q, want %q", later, got, want)
+			}
+		})
 	}
 }
 
@@ -106,21 +114,23 @@ func TestStatusOfARecord(t *testing.T) {
 		{"unlinked, others issue the type", unlisted, true, steps(), query.Unknown},
 		{"unlinked, nobody issues the type", unlisted, true, nobodyIssues, ""},
 	} {
-		w := newWorld(t)
-		w.lists[shanghai].SubjectKeyDigest = one.Digest()
-		w.q.SubjectKeys = heldKeys{one}
-		r.change(w)
+		t.Run(r.name, func(t *testing.T) {
+			w := newWorld(t)
+			w.lists[shanghai].SubjectKeyDigest = one.Digest()
+			w.q.SubjectKeys = heldKeys{one}
+			r.change(w)
 
-		view := w.view()
-		record := verdict.Record{Name: must(identifier.ParseName(identifierOf(r.issuer))), Unlinked: r.unlinked}
-		got, err := verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q)
-		if err != nil || got.Status != r.want {
-			t.Errorf("%s: InForce = %+v, %v, want %q", r.name, got, err, r.want)
-		}
+			view := w.view()
+			record := verdict.Record{Name: must(identifier.ParseName(identifierOf(r.issuer))), Unlinked: r.unlinked}
+			got, err := verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q)
+			if err != nil || got.Status != r.want {
+				t.Errorf("InForce = %+v, %v, want %q", got, err, r.want)
+			}
 
-		w.breakLog(shanghai, statuslog.KindCredential, one.Subject(record.Name.Text()))
-		if got, err := verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q); err == nil {
-			t.Errorf("%s, unreadable log: InForce = %+v, want an error", r.name, got)
-		}
+			w.breakLog(shanghai, statuslog.KindCredential, one.Subject(record.Name.Text()))
+			if got, err := verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q); err == nil {
+				t.Errorf("unreadable log: InForce = %+v, want an error", got)
+			}
+		})
 	}
 }

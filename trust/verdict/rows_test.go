@@ -1,6 +1,7 @@
 package verdict_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -233,17 +234,19 @@ func TestStepOutcomes(t *testing.T) {
 			w.c.Anchor = ""
 		}, []verdict.Outcome{p, u, s, s, s, s, s, s, s}},
 	} {
-		w := newWorld(t)
-		r.change(w)
-		v := w.judge()
-		var got []verdict.Outcome
-		for _, c := range v.Checks {
-			got = append(got, c.Outcome)
-		}
+		t.Run(r.name, func(t *testing.T) {
+			w := newWorld(t)
+			r.change(w)
+			v := w.judge()
+			var got []verdict.Outcome
+			for _, c := range v.Checks {
+				got = append(got, c.Outcome)
+			}
 
-		if !slices.Equal(got, r.want) {
-			t.Errorf("%s: steps ended %v, want %v", r.name, got, r.want)
-		}
+			if !slices.Equal(got, r.want) {
+				t.Errorf("steps ended %v, want %v", got, r.want)
+			}
+		})
 	}
 }
 
@@ -280,17 +283,19 @@ func TestCheckNamesTheFirstWorstFinding(t *testing.T) {
 			preferGoodStanding(w.province(shanghai), national.Suspended, issued)
 		}, verdict.StepStanding, verdict.AnchorWithdrawn},
 	} {
-		w := newWorld(t)
-		r.change(w)
-		v := w.judge()
-		want := verdict.Reason{}
-		if i := slices.Index(findingsOf(v), r.want); i >= 0 {
-			want = v.Reasons[i]
-		}
+		t.Run(r.name, func(t *testing.T) {
+			w := newWorld(t)
+			r.change(w)
+			v := w.judge()
+			want := verdict.Reason{}
+			if i := slices.Index(findingsOf(v), r.want); i >= 0 {
+				want = v.Reasons[i]
+			}
 
-		if got := v.Checks[r.step-1]; want.Finding != r.want || got.Code != want.Code || got.Detail != want.Detail {
-			t.Errorf("%s: check = %+v among %v, want the code and detail of %q", r.name, got, findingsOf(v), r.want)
-		}
+			if got := v.Checks[r.step-1]; want.Finding != r.want || got.Code != want.Code || got.Detail != want.Detail {
+				t.Errorf("check = %+v among %v, want the code and detail of %q", got, findingsOf(v), r.want)
+			}
+		})
 	}
 }
 
@@ -304,9 +309,11 @@ func TestOutcomeOfAStep(t *testing.T) {
 		verdict.StepFormat:    verdict.Skipped,
 		verdict.StepFreshness: verdict.Passed,
 	} {
-		if got := v.Outcome(step); got != want {
-			t.Errorf("Outcome(%d) = %s, want %s", step, got, want)
-		}
+		t.Run(fmt.Sprintf("step %d", step), func(t *testing.T) {
+			if got := v.Outcome(step); got != want {
+				t.Errorf("Outcome(%d) = %s, want %s", step, got, want)
+			}
+		})
 	}
 
 	if got := verdict.Step(10).String() + verdict.Step(0).String(); got != "nonenone" {

@@ -225,28 +225,30 @@ func TestUnsignedPartsChooseNothing(t *testing.T) {
 			return f.With("Doc_0/Signs/Sign_0/"+pageFile, f.Data(pageFile)).Without(pageFile)
 		}, verdict.Invalid},
 	} {
-		w := newWorld(t)
-		var x *sealing
-		w.sealed(func(used *sealing) { x = used })
-		x.signing.Reference = func(name string) string { return name }
-		x.signing.Cover = func(name string) bool {
-			return name != ofdbuild.ListFile && (test.coverEntry || name != "OFD.xml")
-		}
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			var x *sealing
+			w.sealed(func(used *sealing) { x = used })
+			x.signing.Reference = func(name string) string { return name }
+			x.signing.Cover = func(name string) bool {
+				return name != ofdbuild.ListFile && (test.coverEntry || name != "OFD.xml")
+			}
 
-		files := test.files.Sign(t, x.signing)
-		if test.after != nil {
-			files = test.after(files)
-		}
+			files := test.files.Sign(t, x.signing)
+			if test.after != nil {
+				files = test.after(files)
+			}
 
-		got := verdict.NotRead
-		if c, err := ofd.Read(files.Zip(t), nil); err == nil {
-			w.c = c
-			got = w.judge().Result
-		}
+			got := verdict.NotRead
+			if c, err := ofd.Read(files.Zip(t), nil); err == nil {
+				w.c = c
+				got = w.judge().Result
+			}
 
-		if got != test.want {
-			t.Errorf("%s: verdict = %s, want %s", name, got, test.want)
-		}
+			if got != test.want {
+				t.Errorf("verdict = %s, want %s", got, test.want)
+			}
+		})
 	}
 }
 

@@ -1,6 +1,7 @@
 package verdict_test
 
 import (
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -28,16 +29,18 @@ type platform struct {
 
 // onPlatforms runs f with either authority as the issuer, because the order of their anchors must
 // decide nothing.
-func onPlatforms(t *testing.T, f func(platform)) {
+func onPlatforms(t *testing.T, name string, f func(*testing.T, platform)) {
 	for issuer, other := range map[string]string{police: library, library: police} {
-		p := platform{newWorld(t), issuer, other, map[rune]ofdtest.Holder{'S': policeHolder()}}
-		p.pdfWorld()
-		p.police().Formats = []string{ofd.Format, pdf.Format}
-		double(p.world, "shared", library).Formats = []string{ofd.Format, pdf.Format}
-		p.keys['O'] = p.furtherKey(other)
-		p.anchor(shanghai, "the-further").ID = "the-different"
-		p.keys['I'] = p.furtherKey(issuer)
-		f(p)
+		t.Run(name+"/issued by "+issuer, func(t *testing.T) {
+			p := platform{newWorld(t), issuer, other, map[rune]ofdtest.Holder{'S': policeHolder()}}
+			p.pdfWorld()
+			p.police().Formats = []string{ofd.Format, pdf.Format}
+			double(p.world, "shared", library).Formats = []string{ofd.Format, pdf.Format}
+			p.keys['O'] = p.furtherKey(other)
+			p.anchor(shanghai, "the-further").ID = "the-different"
+			p.keys['I'] = p.furtherKey(issuer)
+			f(t, p)
+		})
 	}
 }
 
@@ -77,12 +80,14 @@ func TestSharedKeyCountsForTheIssuer(t *testing.T) {
 	} {
 		for _, order := range []string{"S", "SS", "SI", "IS", "SSI", "SIS", "ISI", "ISS"} {
 			for _, ofIssuer := range []bool{false, true} {
-				onPlatforms(t, func(p platform) {
+				if ofIssuer && strings.Contains(order, "IS") {
+					continue // that signature does not count; see TestLaterSignatures
+				}
+
+				onPlatforms(t, fmt.Sprintf("%s/%s/ofIssuer=%t", name, order, ofIssuer), func(t *testing.T, p platform) {
 					changed := p.other
 					want := verdict.Valid
-					if ofIssuer && strings.Contains(order, "IS") {
-						return // that signature does not count; see TestLaterSignatures
-					} else if ofIssuer {
+					if ofIssuer {
 						changed = p.issuer
 						want = row.ofIssuer
 					}
@@ -106,7 +111,8 @@ func TestSharedKeyTakesNoFileOver(t *testing.T) {
 	for _, order := range []string{"SS", "SO", "IS", "SSS", "SSO", "SIS", "SIO", "ISS"} {
 		for _, end := range []trust.Time{0, ended.Expires} {
 			for _, affirmed := range []int{1, 2} {
-				onPlatforms(t, func(p platform) {
+				name := fmt.Sprintf("%s/expired=%t/%d ranges affirmed", order, end != 0, affirmed)
+				onPlatforms(t, name, func(t *testing.T, p platform) {
 					revisions := p.sign(t, order)
 					e := ended
 					slices.Reverse(revisions)
@@ -129,7 +135,7 @@ func TestSharedKeyTakesNoFileOver(t *testing.T) {
 // An issuer replaces its own expired file by signing it again.
 func TestSharedKeyRenews(t *testing.T) {
 	for _, order := range []string{"SS", "SI", "IS", "SSS"} {
-		onPlatforms(t, func(p platform) {
+		onPlatforms(t, order, func(t *testing.T, p platform) {
 			revisions := p.sign(t, order)
 			file := revisions[len(order)-1]
 			fileEvent(p.issuer, rangeOf(revisions[0]), ended)(p.world)
@@ -158,33 +164,35 @@ func TestOtherProvinceObjectsToTheFirstKey(t *testing.T) {
 		"an end": {notList, true},
 	} {
 		for withdrawn, want := range map[bool]verdict.Result{false: verdict.Valid, true: verdict.Indeterminate} {
-			w := newWorld(t)
-			w.pdfWorld()
-			w.police().Formats = []string{ofd.Format}
-			elsewhere := twin(w)
-			elsewhere.Formats = []string{ofd.Format}
-			if withdrawn {
-				withdraw(elsewhere, issued-day)
-			}
+			t.Run(fmt.Sprintf("%s/withdrawn=%t", name, withdrawn), func(t *testing.T) {
+				w := newWorld(t)
+				w.pdfWorld()
+				w.police().Formats = []string{ofd.Format}
+				elsewhere := twin(w)
+				elsewhere.Formats = []string{ofd.Format}
+				if withdrawn {
+					withdraw(elsewhere, issued-day)
+				}
 
-			first := ofdtest.Signing{
-				Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued},
-				Cover: row.cover,
-			}
-			second := ofdtest.Signing{
-				Value: ofdtest.Value{Form: ofdtest.Message, Signer: w.furtherKey(police), Time: issued},
-				Cover: notList,
-			}
-			file := ofdtest.Document().Sign(t, first).Sign(t, second).Zip(t)
-			ranges := must(formats.Read(string(file), nil)).File.Ranges
-			affirms(police, ranges[1].Digest)(w)
-			if row.ended {
-				fileEvent(police, ranges[0].Digest, ended)(w)
-			}
+				first := ofdtest.Signing{
+					Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued},
+					Cover: row.cover,
+				}
+				second := ofdtest.Signing{
+					Value: ofdtest.Value{Form: ofdtest.Message, Signer: w.furtherKey(police), Time: issued},
+					Cover: notList,
+				}
+				file := ofdtest.Document().Sign(t, first).Sign(t, second).Zip(t)
+				ranges := must(formats.Read(string(file), nil)).File.Ranges
+				affirms(police, ranges[1].Digest)(w)
+				if row.ended {
+					fileEvent(police, ranges[0].Digest, ended)(w)
+				}
 
-			if v := w.present(file); v.Result != want {
-				t.Errorf("%s, withdrawn %v: verdict = %s %v, want %s", name, withdrawn, v.Result, findingsOf(v), want)
-			}
+				if v := w.present(file); v.Result != want {
+					t.Errorf("withdrawn %v: verdict = %s %v, want %s", withdrawn, v.Result, findingsOf(v), want)
+				}
+			})
 		}
 	}
 }
@@ -231,47 +239,49 @@ func TestWhoJudgesACosigner(t *testing.T) {
 		},
 	} {
 		for signedWith, want := range map[string]verdict.Result{shared: c.shared, own: c.own, both: c.both} {
-			w := newWorld(t)
-			w.pdfWorld()
-			w.police().Formats = []string{ofd.Format}
-			twin(w).Formats = []string{ofd.Format}
-			cosigner := w.furtherKey(library)
-			w.anchor(shanghai, "the-further").ID = "the-cosigner"
-			w.lists[zhejiang].Anchors = append(
-				w.lists[zhejiang].Anchors,
-				anchor("the-cosigner", harbour, cosigner.Certificate.Raw),
-			)
-			further := w.furtherKey(police)
+			t.Run(c.name+"/"+signedWith, func(t *testing.T) {
+				w := newWorld(t)
+				w.pdfWorld()
+				w.police().Formats = []string{ofd.Format}
+				twin(w).Formats = []string{ofd.Format}
+				cosigner := w.furtherKey(library)
+				w.anchor(shanghai, "the-further").ID = "the-cosigner"
+				w.lists[zhejiang].Anchors = append(
+					w.lists[zhejiang].Anchors,
+					anchor("the-cosigner", harbour, cosigner.Certificate.Raw),
+				)
+				further := w.furtherKey(police)
 
-			files := ofdtest.Document("证照类型代码", residence)
-			sign := func(by ofdtest.Holder, omitted string) {
-				cover := func(name string) bool { return name != ofdbuild.ListFile && path.Base(name) != omitted }
-				files = files.Sign(t, ofdtest.Signing{
-					Value: ofdtest.Value{Form: ofdtest.Message, Signer: by, Time: issued},
-					Cover: cover,
-				})
-			}
+				files := ofdtest.Document("证照类型代码", residence)
+				sign := func(by ofdtest.Holder, omitted string) {
+					cover := func(name string) bool { return name != ofdbuild.ListFile && path.Base(name) != omitted }
+					files = files.Sign(t, ofdtest.Signing{
+						Value: ofdtest.Value{Form: ofdtest.Message, Signer: by, Time: issued},
+						Cover: cover,
+					})
+				}
 
-			sign(cosigner, "OFD.xml")
-			switch signedWith {
-			case shared:
-				sign(policeHolder(), "")
-			case own:
-				sign(further, "")
-			case both:
-				sign(policeHolder(), "Content.xml")
-				sign(further, "")
-			}
+				sign(cosigner, "OFD.xml")
+				switch signedWith {
+				case shared:
+					sign(policeHolder(), "")
+				case own:
+					sign(further, "")
+				case both:
+					sign(policeHolder(), "Content.xml")
+					sign(further, "")
+				}
 
-			file := files.Zip(t)
-			ranges := must(formats.Read(string(file), nil)).File.Ranges
-			affirms(police, ranges[len(ranges)-1].Digest)(w)
+				file := files.Zip(t)
+				ranges := must(formats.Read(string(file), nil)).File.Ranges
+				affirms(police, ranges[len(ranges)-1].Digest)(w)
 
-			c.act(w)
-			if v := w.present(file); v.Result != want {
-				t.Errorf("signed with %s; %s: verdict = %s %v, want %s",
-					signedWith, c.name, v.Result, findingsOf(v), want)
-			}
+				c.act(w)
+				if v := w.present(file); v.Result != want {
+					t.Errorf("signed with %s; %s: verdict = %s %v, want %s",
+						signedWith, c.name, v.Result, findingsOf(v), want)
+				}
+			})
 		}
 	}
 }
@@ -280,28 +290,31 @@ func TestWhoJudgesACosigner(t *testing.T) {
 // little under each that lists the key.
 func TestSharedFirstKeyCoversTooLittle(t *testing.T) {
 	for _, issuer := range []string{police, library} {
-		w := newWorld(t)
-		w.sealed(plain)
-		w.lists[shanghai].SubjectKeyDigest = fileKey.Digest()
-		w.q.SubjectKeys = heldKeys{fileKey}
-		double(w, "shared", library).Formats = []string{ofd.Format}
-		first := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}}
-		second := first
-		first.Cover = func(name string) bool {
-			return !strings.HasSuffix(name, "Content.xml") && name != ofdbuild.ListFile
-		}
+		t.Run("issued by "+issuer, func(t *testing.T) {
+			w := newWorld(t)
+			w.sealed(plain)
+			w.lists[shanghai].SubjectKeyDigest = fileKey.Digest()
+			w.q.SubjectKeys = heldKeys{fileKey}
+			double(w, "shared", library).Formats = []string{ofd.Format}
+			first := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}}
+			second := first
+			first.Cover = func(name string) bool {
+				return !strings.HasSuffix(name, "Content.xml") && name != ofdbuild.ListFile
+			}
 
-		second.Value.Signer = w.furtherKey(issuer)
-		file := ofdtest.Document("ZZBS", "L-1", "证照类型代码", residence).Sign(t, first).Sign(t, second).Zip(t)
-		if v := w.present(file); v.Result != verdict.Valid {
-			t.Errorf("by %s: verdict = %s %v, want valid", issuer, v.Result, findingsOf(v))
-		}
+			second.Value.Signer = w.furtherKey(issuer)
+			file := ofdtest.Document("ZZBS", "L-1", "证照类型代码", residence).Sign(t, first).Sign(t, second).Zip(t)
+			if v := w.present(file); v.Result != verdict.Valid {
+				t.Errorf("by %s: verdict = %s %v, want valid", issuer, v.Result, findingsOf(v))
+			}
 
-		suspend(map[string]*list.Anchor{police: w.police(), library: w.anchor(shanghai, "shared")}[issuer], issued-day)
-		if v := w.present(file); !v.Has(verdict.AnchorSuspended) {
-			t.Errorf("by %s during a suspension: verdict = %s %v, want anchor-suspended",
-				issuer, v.Result, findingsOf(v))
-		}
+			anchors := map[string]*list.Anchor{police: w.police(), library: w.anchor(shanghai, "shared")}
+			suspend(anchors[issuer], issued-day)
+			if v := w.present(file); !v.Has(verdict.AnchorSuspended) {
+				t.Errorf("by %s during a suspension: verdict = %s %v, want anchor-suspended",
+					issuer, v.Result, findingsOf(v))
+			}
+		})
 	}
 }
 
@@ -319,31 +332,33 @@ func TestSharedFirstKeyLiftsNothing(t *testing.T) {
 		"expired, and both ranges":        {now - day, true, true, verdict.Indeterminate},
 		"both ranges, and the shared key": {now - day, false, true, verdict.Indeterminate},
 	} {
-		w := newWorld(t)
-		w.pdfWorld()
-		w.police().Formats = []string{ofd.Format}
-		double(w, "shared", library).Formats = []string{ofd.Format}
-		s := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}}
-		s.Cover = func(name string) bool { return name != ofdbuild.ListFile }
-		once := ofdtest.Document().Sign(t, s)
-		if row.ownKey {
-			s.Value.Signer = w.furtherKey(library)
-		}
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.pdfWorld()
+			w.police().Formats = []string{ofd.Format}
+			double(w, "shared", library).Formats = []string{ofd.Format}
+			s := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}}
+			s.Cover = func(name string) bool { return name != ofdbuild.ListFile }
+			once := ofdtest.Document().Sign(t, s)
+			if row.ownKey {
+				s.Value.Signer = w.furtherKey(library)
+			}
 
-		twice := once.Sign(t, s).Zip(t)
-		ranges := must(formats.Read(string(twice), nil)).File.Ranges
-		fileEvent(police, ranges[0].Digest, statuslog.Event{
-			Kind:    statuslog.KindAffirmation,
-			Status:  statuslog.StatusValid,
-			Expires: row.end,
-		})(w)
-		affirms(library, ranges[1].Digest)(w)
-		if row.both {
-			affirms(library, ranges[0].Digest)(w)
-		}
+			twice := once.Sign(t, s).Zip(t)
+			ranges := must(formats.Read(string(twice), nil)).File.Ranges
+			fileEvent(police, ranges[0].Digest, statuslog.Event{
+				Kind:    statuslog.KindAffirmation,
+				Status:  statuslog.StatusValid,
+				Expires: row.end,
+			})(w)
+			affirms(library, ranges[1].Digest)(w)
+			if row.both {
+				affirms(library, ranges[0].Digest)(w)
+			}
 
-		if v := w.present(twice); v.Result != row.want {
-			t.Errorf("%s: verdict = %s %v, want %s", name, v.Result, findingsOf(v), row.want)
-		}
+			if v := w.present(twice); v.Result != row.want {
+				t.Errorf("verdict = %s %v, want %s", v.Result, findingsOf(v), row.want)
+			}
+		})
 	}
 }

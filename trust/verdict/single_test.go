@@ -158,12 +158,14 @@ func TestSignersOfPDFs(t *testing.T) {
 			codes{verdict.AnchorRefused, verdict.IssuerInDoubt},
 		},
 	} {
-		w := newWorld(t)
-		w.pdfWorld()
-		row.change(w, row.by)
-		v := w.shown().verdictOn(pdftest.Seal(t, pdftest.Document(), messageBy(row.by)).Data)
-		if v.Result != row.want || !slices.Equal(findingsOf(v), row.codes) {
-			t.Errorf("%s: %s %v, want %s %v", name, v.Result, findingsOf(v), row.want, row.codes)
-		}
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.pdfWorld()
+			row.change(w, row.by)
+			v := w.shown().verdictOn(pdftest.Seal(t, pdftest.Document(), messageBy(row.by)).Data)
+			if v.Result != row.want || !slices.Equal(findingsOf(v), row.codes) {
+				t.Errorf("verdict = %s %v, want %s %v", v.Result, findingsOf(v), row.want, row.codes)
+			}
+		})
 	}
 }

@@ -151,6 +151,7 @@ func TestCopiesKeepTaggedDates(t *testing.T) {
 	original := signedByPolice(t, files).Zip(t)
 	for form, file := range allCopies(original, now, copies.Sealer{Key: k.policeKey, Seal: seal}) {
 		t.Run(form, func(t *testing.T) {
+			c := c.forSubtest(t)
 			if v := c.verify(file); !v.Has(verdict.Expired) {
 				t.Errorf("verdict = %s %v, want expired", v.Result, findingsOf(v))
 			}

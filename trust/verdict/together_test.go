@@ -22,23 +22,38 @@ func TestTogether(t *testing.T) {
 	carried := w.c
 	hinted := *good
 	hinted.Anchor = ""
-	all := []*credential.Credential{&forged, good, nil, carried, &short, &hinted, good}
-	want := []verdict.Result{
-		verdict.Invalid, verdict.Valid, verdict.NotRead, verdict.Valid, verdict.Invalid, verdict.Valid,
-		verdict.Valid,
+	tests := []struct {
+		name       string
+		credential *credential.Credential
+		want       verdict.Result
+	}{
+		{"forged", &forged, verdict.Invalid},
+		{"good", good, verdict.Valid},
+		{"unreadable", nil, verdict.NotRead},
+		{"carried certificate", carried, verdict.Valid},
+		{"short signature", &short, verdict.Invalid},
+		{"no anchor ID", &hinted, verdict.Valid},
+		{"good again", good, verdict.Valid},
 	}
+	var all []*credential.Credential
+	for _, c := range tests {
+		all = append(all, c.credential)
+	}
+
 	view := w.view()
 	found := make([]verdict.Signature, len(all))
 	verdict.VerifyTogether(view, all, found)
-	for i, c := range all {
-		q := w.q
-		for j := range found { // also with the results of the others
-			q.Signature = found[j]
-			if got := verdict.Judge(view, &w.log, c, q); got.Result != want[i] {
-				t.Errorf("credential %d with the result of %d is %s %v, want %s",
-					i, j, got.Result, got.Reasons, want[i])
+	for _, c := range tests {
+		t.Run(c.name, func(t *testing.T) {
+			q := w.q
+			for j := range found { // also with the results of the others
+				q.Signature = found[j]
+				if got := verdict.Judge(view, &w.log, c.credential, q); got.Result != c.want {
+					t.Errorf("verdict with the result of %q = %s %v, want %s",
+						tests[j].name, got.Result, got.Reasons, c.want)
+				}
 			}
-		}
+		})
 	}
 
 	verdict.VerifyTogether(nil, all, found)

@@ -108,9 +108,11 @@ func TestUnreadable(t *testing.T) {
 		qrcode.StageSize, qrcode.StagePayload, qrcode.StagePrefix, qrcode.StageBase45, qrcode.StageCompression,
 		qrcode.StageCOSE, qrcode.StageClaims,
 	} {
-		v := verdict.Unreadable(nil, &qrcode.Error{Stage: stage}, verdict.Input{Now: now})
-		if v.Has(verdict.Malformed) {
-			t.Errorf("Unreadable of stage %s = %v, want a code of its own", stage, findingsOf(v))
-		}
+		t.Run(fmt.Sprintf("stage %s", stage), func(t *testing.T) {
+			v := verdict.Unreadable(nil, &qrcode.Error{Stage: stage}, verdict.Input{Now: now})
+			if v.Has(verdict.Malformed) {
+				t.Errorf("Unreadable of stage %s = %v, want a code of its own", stage, findingsOf(v))
+			}
+		})
 	}
 }

@@ -118,12 +118,14 @@ func TestSuccessorIsTold(t *testing.T) {
 			})
 		},
 	} {
-		w := newWorld(t)
-		change(w)
-		v := w.judge()
-		if v.Successor == nil || v.Successor.Province != zhejiang || v.Successor.Subject != successorSubject {
-			t.Errorf("%s: successor = %+v, want %+v", name, v.Successor, link)
-		}
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			change(w)
+			v := w.judge()
+			if v.Successor == nil || v.Successor.Province != zhejiang || v.Successor.Subject != successorSubject {
+				t.Errorf("successor = %+v, want %+v", v.Successor, link)
+			}
+		})
 	}
 
 	w := newWorld(t)
@@ -148,20 +150,22 @@ func TestNoPersonalData(t *testing.T) {
 		{"asked for, forged", true, func(w *world) { w.c.Signature[0] ^= 1 }, false},
 		{"asked for, issuer unknown", true, func(w *world) { w.c.Anchor = "nobody" }, false},
 	} {
-		w := newWorld(t)
-		if r.change != nil {
-			r.change(w)
-		}
+		t.Run(r.name, func(t *testing.T) {
+			w := newWorld(t)
+			if r.change != nil {
+				r.change(w)
+			}
 
-		w.q.Disclose = r.disclose
-		data := must(strictjson.Marshal(w.judge()))
-		if got := bytes.Contains(data, []byte(name)); got != r.want {
-			t.Errorf("%s: the answer holds the name: %v, want %v", r.name, got, r.want)
-		}
+			w.q.Disclose = r.disclose
+			data := must(strictjson.Marshal(w.judge()))
+			if got := bytes.Contains(data, []byte(name)); got != r.want {
+				t.Errorf("the answer holds the name: %v, want %v", got, r.want)
+			}
 
-		if bytes.Contains(data, []byte(credentialSubject().String())) {
-			t.Errorf("%s: the answer holds the credential's subject", r.name)
-		}
+			if bytes.Contains(data, []byte(credentialSubject().String())) {
+				t.Error("the answer holds the credential's subject")
+			}
+		})
 	}
 }
 

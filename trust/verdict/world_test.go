@@ -151,6 +151,14 @@ type world struct {
 	file []byte // of a sealed document
 }
 
+// forSubtest returns a shallow copy of the world that reports failures to t. The lists and the log
+// are shared, so a subtest that changes them needs a new world instead.
+func (w *world) forSubtest(t *testing.T) *world {
+	copied := *w
+	copied.t = t
+	return &copied
+}
+
 func newWorld(t testing.TB) *world {
 	k := keys()
 	w := &world{

@@ -11,19 +11,25 @@ import (
 func TestASourceOwnsOnlyItsEvents(t *testing.T) {
 	names := []string{statuslog.DefaultSource, "drugs", "drugs2"}
 	longest := strings.Repeat("x", statuslog.MaxSourceStatusCodeBytes-len("sync:"))
-	for _, word := range []string{"", "暂扣", longest} {
+	for name, word := range map[string]string{
+		"no word":      "",
+		"Chinese word": "暂扣",
+		"longest word": longest,
+	} {
 		for _, writer := range names {
-			logged := codeInLog(sourceStatusCode(word), writer)
-			if len(logged) > statuslog.MaxSourceStatusCodeBytes {
-				t.Errorf("the source status code %q is too long", logged)
-			}
-
-			for _, reader := range names {
-				e := &statuslog.Entry{Event: statuslog.Event{SourceStatusCode: codeInHistory(logged, reader)}}
-				if fromConnector(e) != (reader == writer) || fromOtherSource(e) != (reader != writer) {
-					t.Errorf("%s reads the code %q of %s as %q", reader, logged, writer, e.SourceStatusCode)
+			t.Run(name+"/written by "+writer, func(t *testing.T) {
+				logged := codeInLog(sourceStatusCode(word), writer)
+				if len(logged) > statuslog.MaxSourceStatusCodeBytes {
+					t.Errorf("the source status code %q is too long", logged)
 				}
-			}
+
+				for _, reader := range names {
+					e := &statuslog.Entry{Event: statuslog.Event{SourceStatusCode: codeInHistory(logged, reader)}}
+					if fromConnector(e) != (reader == writer) || fromOtherSource(e) != (reader != writer) {
+						t.Errorf("%s reads the code %q of %s as %q", reader, logged, writer, e.SourceStatusCode)
+					}
+				}
+			})
 		}
 	}
 }
@@ -37,46 +43,51 @@ func TestMovedAway(t *testing.T) {
 		"sync:missing sync@drugs sync": false,
 		"sync@drugs":                   false,
 	} {
-		var h history
-		for code := range strings.FieldsSeq(codes) {
-			h.entries = append(h.entries, statuslog.Entry{Event: statuslog.Event{SourceStatusCode: code}})
-		}
+		t.Run(codes, func(t *testing.T) {
+			var h history
+			for code := range strings.FieldsSeq(codes) {
+				h.entries = append(h.entries, statuslog.Entry{Event: statuslog.Event{SourceStatusCode: code}})
+			}
 
-		if got := h.movedAway(); got != want {
-			t.Errorf("movedAway(%s) = %v, want %v", codes, got, want)
-		}
+			if got := h.movedAway(); got != want {
+				t.Errorf("movedAway(%s) = %v, want %v", codes, got, want)
+			}
+		})
 	}
 }
 
 func TestHoldsOfASource(t *testing.T) {
-	n := newNodeless(t)
-	n.authority.Interval = 60
-	n.authority.types = map[string]bool{"granted": true}
 	for _, c := range []struct {
+		name      string
 		highest   uint64
 		foundType string
 		want      Hold
 	}{
-		{1, "granted", Hold{}},
-		{1, "", Hold{LacksTypes: true}},
-		{2, "granted", Hold{Replaces: true, TakenOver: true}},
+		{"no hold", 1, "granted", Hold{}},
+		{"missing types", 1, "", Hold{LacksTypes: true}},
+		{"taken over by another instance", 2, "granted", Hold{Replaces: true, TakenOver: true}},
 	} {
-		n.store.sourceProgress = sourceProgress{Source: n.cfg.Name, Instance: 1, Highest: c.highest}
-		n.compared = &reading{authority: n.authority, types: map[string]bool{c.foundType: true}}
-		var got Hold
-		if hold := trusttest.Must(n.checkSource(t.Context())); hold != nil {
-			trusttest.Must(0, n.publish(hold))
-			trusttest.Must(0, Confirm(n.dir, hold.Code))
-			got = *hold
-			got.Code = ""
-		}
+		t.Run(c.name, func(t *testing.T) {
+			n := newNodeless(t)
+			n.authority.Interval = 60
+			n.authority.types = map[string]bool{"granted": true}
+			n.store.sourceProgress = sourceProgress{Source: n.cfg.Name, Instance: 1, Highest: c.highest}
+			n.compared = &reading{authority: n.authority, types: map[string]bool{c.foundType: true}}
+			var got Hold
+			if hold := trusttest.Must(n.checkSource(t.Context())); hold != nil {
+				trusttest.Must(0, n.publish(hold))
+				trusttest.Must(0, Confirm(n.dir, hold.Code))
+				got = *hold
+				got.Code = ""
+			}
 
-		if got != c.want {
-			t.Errorf("checkSource() = %+v, want %+v", got, c.want)
-		}
+			if got != c.want {
+				t.Errorf("checkSource() = %+v, want %+v", got, c.want)
+			}
 
-		if hold := trusttest.Must(n.checkSource(t.Context())); hold != nil {
-			t.Errorf("checkSource() after the confirmation = %+v, want nil", hold)
-		}
+			if hold := trusttest.Must(n.checkSource(t.Context())); hold != nil {
+				t.Errorf("checkSource() after the confirmation = %+v, want nil", hold)
+			}
+		})
 	}
 }

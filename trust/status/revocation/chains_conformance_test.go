@@ -242,23 +242,25 @@ func readLimbo(t *testing.T) (cases []*chainCase) {
 func TestConformanceChains(t *testing.T) {
 	documented := documentedRules(t)
 	for suite, cases := range map[string][]*chainCase{"PKITS": readPKITS(t), "x509-limbo": readLimbo(t)} {
-		agreed := 0
-		by := map[string]int{}
-		for _, c := range cases {
-			err := c.answer()
-			if (err == nil) == c.valid {
-				agreed++
-				continue
+		t.Run(suite, func(t *testing.T) {
+			agreed := 0
+			by := map[string]int{}
+			for _, c := range cases {
+				err := c.answer()
+				if (err == nil) == c.valid {
+					agreed++
+					continue
+				}
+
+				rule := c.rule(err == nil)
+				by[rule]++
+				if !documented[rule] {
+					t.Errorf("%s: %v, want valid: %v, and no rule of docs/evidence/correctness.md says why (%q)",
+						c.id, err, c.valid, rule)
+				}
 			}
 
-			rule := c.rule(err == nil)
-			by[rule]++
-			if !documented[rule] {
-				t.Errorf("%s: %v, want valid: %v, and no rule of docs/evidence/correctness.md says why (%q)",
-					c.id, err, c.valid, rule)
-			}
-		}
-
-		t.Logf("%s: %d of %d agree; the others by rule: %v", suite, agreed, len(cases), by)
+			t.Logf("%s: %d of %d agree; the others by rule: %v", suite, agreed, len(cases), by)
+		})
 	}
 }

@@ -58,31 +58,38 @@ func TestDeltasOnlyAdd(t *testing.T) {
 			{delta, 3, certs.CertificateHold, held},
 		},
 	} {
-		w := newWorld(t)
-		p := w.listing([]string{first}, nil)
-		for i, s := range steps {
-			made := now - 10*hour + s.hour*hour
-			template := certs.CRLTemplate{Number: big.NewInt(int64(s.hour)), ThisUpdate: made, NextUpdate: now + hour}
-			if s.delta {
-				template.Base = big.NewInt(1)
-			}
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			p := w.listing([]string{first}, nil)
+			for i, s := range steps {
+				made := now - 10*hour + s.hour*hour
+				template := certs.CRLTemplate{
+					Number:     big.NewInt(int64(s.hour)),
+					ThisUpdate: made,
+					NextUpdate: now + hour,
+				}
+				if s.delta {
+					template.Base = big.NewInt(1)
+				}
 
-			if s.reason != omitted {
-				template.Entries = []certs.RevokedEntry{entry(0, s.reason, made-1)}
-			}
+				if s.reason != omitted {
+					template.Entries = []certs.RevokedEntry{entry(0, s.reason, made-1)}
+				}
 
-			in := trusttest.Must(revocation.CheckFetched(
-				w.make(template), &national.Document{}, p, p.CRLPartitions()[0], w.log, now, skew,
-			))
-			if !in.Done() {
-				w.apply(in, nil)
-			}
+				in := trusttest.Must(revocation.CheckFetched(
+					w.make(template), &national.Document{}, p, p.CRLPartitions()[0], w.log, now, skew,
+				))
+				if !in.Done() {
+					w.apply(in, nil)
+				}
 
-			got := statuslog.Fold(w.log.entries[statuslog.CertificateSubject(w.ca.Subject(), serial(0))], now).Status
-			if got != s.want {
-				t.Errorf("%s: status after step %d = %s, want %s", name, i, got, s.want)
+				subject := statuslog.CertificateSubject(w.ca.Subject(), serial(0))
+				got := statuslog.Fold(w.log.entries[subject], now).Status
+				if got != s.want {
+					t.Errorf("status after step %d = %s, want %s", i, got, s.want)
+				}
 			}
-		}
+		})
 	}
 }
 

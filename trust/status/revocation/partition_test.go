@@ -79,25 +79,37 @@ func TestFetchedCRLMustFit(t *testing.T) {
 		{"another CRL partition", apart, w.named(second, nil), false},
 		{"another CRL partition, whose address is listed", wrong, w.named(second, nil), false},
 	} {
-		_, err := revocation.CheckFetched(c.crl, &national.Document{}, c.of, c.of.CRLPartitions()[0], w.log, now, skew)
-		if (err == nil) != c.good {
-			t.Errorf("%s: CheckFetched = %v, want accepted: %v", c.name, err, c.good)
-		}
+		t.Run(c.name, func(t *testing.T) {
+			partition := c.of.CRLPartitions()[0]
+			_, err := revocation.CheckFetched(c.crl, &national.Document{}, c.of, partition, w.log, now, skew)
+			if (err == nil) != c.good {
+				t.Errorf("CheckFetched = %v, want accepted: %v", err, c.good)
+			}
+		})
 	}
 }
 
 func TestCertificatesIdentifyPartitions(t *testing.T) {
 	w := newWorld(t)
 	want := w.listing([]string{first}, []string{second}).CRLPartitions()
-	for address, foreign := range map[string]bool{mirror: false, second: true, "ldap://ca.example/cn=crl3,c=cn": true} {
-		got := w.listing([]string{address}, []string{second}).CRLPartitions()
-		if len(got) != 2 ||
-			got[0].Series[0] != want[0].Series[0] ||
-			got[1].Series[0] != want[1].Series[0] ||
-			(got[0].Foreign != nil) != foreign {
-			t.Errorf("with the address %s: partitions = %+v, want the same series as before, and foreign: %v",
-				address, got, foreign)
-		}
+	for _, c := range []struct {
+		name, address string
+		foreign       bool
+	}{
+		{"a mirror", mirror, false},
+		{"another listed partition", second, true},
+		{"an unlisted partition", "ldap://ca.example/cn=crl3,c=cn", true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			got := w.listing([]string{c.address}, []string{second}).CRLPartitions()
+			if len(got) != 2 ||
+				got[0].Series[0] != want[0].Series[0] ||
+				got[1].Series[0] != want[1].Series[0] ||
+				(got[0].Foreign != nil) != c.foreign {
+				t.Errorf("with the address %s: partitions = %+v, want the same series as before, and foreign: %v",
+					c.address, got, c.foreign)
+			}
+		})
 	}
 }
 

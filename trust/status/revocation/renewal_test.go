@@ -114,10 +114,12 @@ func TestRenewedCA(t *testing.T) {
 		"ended only":          {[]*list.Anchored{anchor(ended)}, false},
 		"ended, then renewed": {[]*list.Anchored{anchor(ended), anchor(current)}, true},
 	} {
-		_, err := revocation.Check(crl, &national.Document{}, c.anchors, police, w.log, now, skew)
-		if (err == nil) != c.good {
-			t.Errorf("%s: Check = %v, want it taken: %v", name, err, c.good)
-		}
+		t.Run(name, func(t *testing.T) {
+			_, err := revocation.Check(crl, &national.Document{}, c.anchors, police, w.log, now, skew)
+			if (err == nil) != c.good {
+				t.Errorf("Check = %v, want it taken: %v", err, c.good)
+			}
+		})
 	}
 }
 
@@ -195,10 +197,12 @@ func TestAuthorityCannotBlockTheImportsOfAnother(t *testing.T) {
 	})
 	crl := w.make(w.template(now))
 	for authority, accepted := range map[string]bool{police: true, other: false} {
-		_, err := revocation.Check(crl, &national.Document{}, w.anchors, authority, w.log, now, skew)
-		if (err == nil) != accepted {
-			t.Errorf("Check(as %s) = %v, want it accepted: %v", authority, err, accepted)
-		}
+		t.Run("imported by "+authority, func(t *testing.T) {
+			_, err := revocation.Check(crl, &national.Document{}, w.anchors, authority, w.log, now, skew)
+			if (err == nil) != accepted {
+				t.Errorf("Check(as %s) = %v, want it accepted: %v", authority, err, accepted)
+			}
+		})
 	}
 }
 

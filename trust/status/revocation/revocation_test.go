@@ -5,6 +5,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"errors"
+	"fmt"
 	"math/big"
 	mathrand "math/rand/v2"
 	"slices"
@@ -349,59 +350,81 @@ func TestParts(t *testing.T) {
 }
 
 func TestCheckRefuses(t *testing.T) {
-	w := newWorld(t)
-	w.number = 10
-	w.take(w.make(w.template(now-hour)), 10)
-	foreign := newWorld(t)
-	foreign.ca, foreign.key = newCA(t, "Foreign CA")
-	impostor := newWorld(t) // a CA of the same name with another key
 	for _, c := range []struct {
 		name   string
-		crl    func() *certs.CRL
+		crl    func(*world) *certs.CRL
 		caller string
 		code   trust.RefusalCode
 	}{
-		{"the next one", func() *certs.CRL { return w.make(w.template(now)) }, police, ""},
-		{"another authority's", func() *certs.CRL { return w.make(w.template(now)) }, other, trust.UnknownAuthority},
+		{"the next one", func(w *world) *certs.CRL { return w.make(w.template(now)) }, police, ""},
+		{
+			"another authority's",
+			func(w *world) *certs.CRL { return w.make(w.template(now)) },
+			other,
+			trust.UnknownAuthority,
+		},
 		{
 			"of a CA that nobody lists",
-			func() *certs.CRL { return foreign.make(foreign.template(now)) },
+			func(w *world) *certs.CRL {
+				foreign := newWorld(w.t)
+				foreign.ca, foreign.key = newCA(w.t, "Foreign CA")
+				return foreign.make(foreign.template(now))
+			},
 			police,
 			trust.UnknownAuthority,
 		},
 		{
 			"signed with another key",
-			func() *certs.CRL { return impostor.make(impostor.template(now)) },
+			func(w *world) *certs.CRL {
+				impostor := newWorld(w.t) // a CA of the same name with another key
+				return impostor.make(impostor.template(now))
+			},
 			police,
 			trust.BadSignature,
 		},
-		{"from the future", func() *certs.CRL { return w.make(w.template(now + 61)) }, police, trust.FromFuture},
-		{"expired", func() *certs.CRL {
+		{
+			"from the future",
+			func(w *world) *certs.CRL { return w.make(w.template(now + 61)) },
+			police,
+			trust.FromFuture,
+		},
+		{"expired", func(w *world) *certs.CRL {
 			c := w.template(now - hour)
 			c.NextUpdate = now
 			return w.make(c)
 		}, police, trust.Expired},
-		{"made after the CA had ended", func() *certs.CRL {
+		{"made after the CA had ended", func(w *world) *certs.CRL {
 			c := w.template(now - 10001*hour)
 			return w.make(c)
 		}, police, trust.BadSignature},
-		{"a lower number", func() *certs.CRL {
+		{"a lower number", func(w *world) *certs.CRL {
 			c := w.template(now)
 			c.Number = big.NewInt(10)
 			return w.make(c)
 		}, police, trust.Rollback},
-		{"an earlier time", func() *certs.CRL { return w.make(w.template(now - 2*hour)) }, police, trust.Rollback},
-		{"the same number, other content", func() *certs.CRL {
+		{
+			"an earlier time",
+			func(w *world) *certs.CRL { return w.make(w.template(now - 2*hour)) },
+			police,
+			trust.Rollback,
+		},
+		{"the same number, other content", func(w *world) *certs.CRL {
 			c := w.template(now-hour, entry(1, certs.Superseded, now-9*hour))
 			c.Number = big.NewInt(11)
 			return w.make(c)
 		}, police, trust.Equivocation},
 	} {
-		_, err := revocation.Check(c.crl(), &national.Document{}, w.anchors, c.caller, w.log, now, skew)
-		r, refused := trust.AsRefusal(err)
-		if (c.code == "" && err != nil) || (c.code != "" && (!refused || r.Code != c.code)) {
-			t.Errorf("%s: Check = %v, want code %q", c.name, err, c.code)
-		}
+		t.Run(c.name, func(t *testing.T) {
+			w := newWorld(t)
+			w.number = 10
+			w.take(w.make(w.template(now-hour)), 10)
+
+			_, err := revocation.Check(c.crl(w), &national.Document{}, w.anchors, c.caller, w.log, now, skew)
+			r, refused := trust.AsRefusal(err)
+			if (c.code == "" && err != nil) || (c.code != "" && (!refused || r.Code != c.code)) {
+				t.Errorf("Check = %v, want code %q", err, c.code)
+			}
+		})
 	}
 }
 
@@ -431,51 +454,53 @@ func TestPagedAndInterruptedImports(t *testing.T) {
 		certs.CertificateHold, certs.CertificateHold, certs.PrivilegeWithdrawn, certs.RemoveFromCRL,
 	}
 	for seed := range uint64(30) {
-		random := mathrand.New(mathrand.NewPCG(seed, 1))
-		whole := newWorld(t)
-		pages := *whole
-		pages.log = newMemory()
-		var held, final [12]bool
-		for n := range 6 {
-			made := now - hour*trust.Time(20-n)
-			var entries []certs.RevokedEntry
-			for i := range held {
-				held[i] = false
-				if random.IntN(2) == 0 {
-					continue
+		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
+			random := mathrand.New(mathrand.NewPCG(seed, 1))
+			whole := newWorld(t)
+			pages := *whole
+			pages.log = newMemory()
+			var held, final [12]bool
+			for n := range 6 {
+				made := now - hour*trust.Time(20-n)
+				var entries []certs.RevokedEntry
+				for i := range held {
+					held[i] = false
+					if random.IntN(2) == 0 {
+						continue
+					}
+
+					e := entry(i, reasons[random.IntN(len(reasons))], made-trust.Time(random.IntN(30))*hour)
+					held[i] = e.Reason == certs.CertificateHold
+					final[i] = final[i] || (!held[i] && e.Reason != certs.RemoveFromCRL)
+					entries = append(entries, e)
 				}
 
-				e := entry(i, reasons[random.IntN(len(reasons))], made-trust.Time(random.IntN(30))*hour)
-				held[i] = e.Reason == certs.CertificateHold
-				final[i] = final[i] || (!held[i] && e.Reason != certs.RemoveFromCRL)
-				entries = append(entries, e)
-			}
-
-			c := whole.make(whole.template(made, entries...))
-			whole.take(c, 1000)
-			if in, err := pages.check(c); err != nil {
-				t.Fatal(err)
-			} else if p, err := in.Plan(pages.log, 5); err != nil {
-				t.Fatal(err)
-			} else { // a partial import before a crash
-				pages.log.append(p.Events[:random.IntN(len(p.Events)+1)]...)
-			}
-
-			pages.take(c, 1+random.IntN(3))
-			for i := range held {
-				a := whole.status(i)
-				b := pages.status(i)
-				if a.Status != b.Status || a.Since != b.Since {
-					t.Fatalf("seed %d, CRL %d, certificate %d: whole %s since %s, in pages %s since %s",
-						seed, n, i, a.Status, a.Since, b.Status, b.Since)
+				c := whole.make(whole.template(made, entries...))
+				whole.take(c, 1000)
+				if in, err := pages.check(c); err != nil {
+					t.Fatal(err)
+				} else if p, err := in.Plan(pages.log, 5); err != nil {
+					t.Fatal(err)
+				} else { // a partial import before a crash
+					pages.log.append(p.Events[:random.IntN(len(p.Events)+1)]...)
 				}
 
-				if a.Final != final[i] || (!final[i] && held[i] != (a.Status == statuslog.StatusSuspended)) {
-					t.Fatalf("seed %d, CRL %d, certificate %d: %s, want final %v or held %v",
-						seed, n, i, a.Status, final[i], held[i])
+				pages.take(c, 1+random.IntN(3))
+				for i := range held {
+					a := whole.status(i)
+					b := pages.status(i)
+					if a.Status != b.Status || a.Since != b.Since {
+						t.Fatalf("seed %d, CRL %d, certificate %d: whole %s since %s, in pages %s since %s",
+							seed, n, i, a.Status, a.Since, b.Status, b.Since)
+					}
+
+					if a.Final != final[i] || (!final[i] && held[i] != (a.Status == statuslog.StatusSuspended)) {
+						t.Fatalf("seed %d, CRL %d, certificate %d: %s, want final %v or held %v",
+							seed, n, i, a.Status, final[i], held[i])
+					}
 				}
 			}
-		}
+		})
 	}
 }
 

@@ -50,9 +50,14 @@ func TestRead(t *testing.T) {
 	issuer := []list.Role{list.RoleIssuer}
 	furtherAnchor := list.Anchor{Authority: code, Roles: issuer, Certificate: further.Certificate.Raw}
 	neighbour := list.Anchor{Authority: "another", Roles: issuer, Certificate: other.Signer.Certificate.Raw}
-	for _, anchor := range []list.Anchor{
-		{Authority: code, Roles: issuer, Certificate: own.Signer.Certificate.Raw},
-		{Authority: code, Roles: issuer, Certificate: own.CA.Certificate.Raw, Subjects: []string{code}},
+	for name, anchor := range map[string]list.Anchor{
+		"listed signer": {Authority: code, Roles: issuer, Certificate: own.Signer.Certificate.Raw},
+		"listed CA": {
+			Authority:   code,
+			Roles:       issuer,
+			Certificate: own.CA.Certificate.Raw,
+			Subjects:    []string{code},
+		},
 	} {
 		r := signedranges.NewReader([]list.Anchor{neighbour, anchor, furtherAnchor}, code)
 		for _, c := range []struct {
@@ -87,10 +92,12 @@ func TestRead(t *testing.T) {
 			{"rewritten", pdftest.Rewrite(once.Data), nil, false, credential.ErrRewritten},
 			{"unsigned", pdftest.Document().Data, nil, false, credential.ErrUnsigned},
 		} {
-			got, err := r.Read(string(c.data))
-			if !slices.Equal(got.Ranges, c.ranges) || got.Whole != c.whole || !errors.Is(err, c.err) {
-				t.Errorf("Read(%s) = %+v, %v, want %v, whole = %v, %v", c.name, got, err, c.ranges, c.whole, c.err)
-			}
+			t.Run(name+"/"+c.name, func(t *testing.T) {
+				got, err := r.Read(string(c.data))
+				if !slices.Equal(got.Ranges, c.ranges) || got.Whole != c.whole || !errors.Is(err, c.err) {
+					t.Errorf("Read(%s) = %+v, %v, want %v, whole = %v, %v", c.name, got, err, c.ranges, c.whole, c.err)
+				}
+			})
 		}
 	}
 }
@@ -126,8 +133,10 @@ func TestReadIssued(t *testing.T) {
 		"bare":                   {bare, nil},
 		"bare and extended":      {bare.With("Doc_0/more.xml", nil), signedranges.ErrChanged},
 	} {
-		if _, _, err := r.ReadIssued(string(c.files.Zip(t))); !errors.Is(err, c.want) {
-			t.Errorf("%s: ReadIssued = %v, want %v", name, err, c.want)
-		}
+		t.Run(name, func(t *testing.T) {
+			if _, _, err := r.ReadIssued(string(c.files.Zip(t))); !errors.Is(err, c.want) {
+				t.Errorf("ReadIssued = %v, want %v", err, c.want)
+			}
+		})
 	}
 }

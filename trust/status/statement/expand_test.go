@@ -206,9 +206,11 @@ func TestExpand(t *testing.T) {
 		{"1=affirm F=superseded F=revoked", "1=valid", ""},
 		{"1=affirm 1=revoked 2=affirm", "1=revoked", "refused"},
 	} {
-		if got, told := play(t, c.story); got != c.want || strings.Join(told, "\n") != c.told {
-			t.Errorf("%s = %s with %q, want %s with %q", c.story, got, told, c.want, c.told)
-		}
+		t.Run(c.story, func(t *testing.T) {
+			if got, told := play(t, c.story); got != c.want || strings.Join(told, "\n") != c.told {
+				t.Errorf("%s = %s with %q, want %s with %q", c.story, got, told, c.want, c.told)
+			}
+		})
 	}
 }
 
@@ -231,13 +233,15 @@ func TestTooManyVersions(t *testing.T) {
 }
 
 func TestImpliedEventsMustFitIntoTheBatch(t *testing.T) {
-	l := new(log)
 	for stated, want := range map[int]error{statuslog.MaxEvents - 1: nil, statuslog.MaxEvents: statement.ErrTooMany} {
-		all := make([]statement.Statement, stated)
-		all[0] = l.read("2=valid", start) // supersedes version 1
-		if _, _, err := statement.Expand(all, l, start); !errors.Is(err, want) {
-			t.Errorf("Expand(%d statements that imply one event) = %v, want %v", stated, err, want)
-		}
+		t.Run(fmt.Sprintf("%d statements", stated), func(t *testing.T) {
+			l := new(log)
+			all := make([]statement.Statement, stated)
+			all[0] = l.read("2=valid", start) // supersedes version 1
+			if _, _, err := statement.Expand(all, l, start); !errors.Is(err, want) {
+				t.Errorf("Expand(%d statements that imply one event) = %v, want %v", stated, err, want)
+			}
+		})
 	}
 }
 
@@ -253,16 +257,18 @@ func TestCheckCurrent(t *testing.T) {
 		{"1=valid", "F=revoked", true},
 		{"1=superseded", "F=revoked", false},
 	} {
-		l := new(log)
-		l.entries = []statuslog.Entry{{Event: l.read(c.history, start).Event}}
-		s := l.read(c.request, start)
-		if s.Kind == statuslog.KindFile {
-			s.Linked = new(subjectOf("1"))
-		}
+		t.Run(c.request+" after "+c.history, func(t *testing.T) {
+			l := new(log)
+			l.entries = []statuslog.Entry{{Event: l.read(c.history, start).Event}}
+			s := l.read(c.request, start)
+			if s.Kind == statuslog.KindFile {
+				s.Linked = new(subjectOf("1"))
+			}
 
-		if err := statement.CheckCurrent(s, l); (err == nil) != c.accepted {
-			t.Errorf("CheckCurrent(%s after %s) = %v, want accepted: %t", c.request, c.history, err, c.accepted)
-		}
+			if err := statement.CheckCurrent(s, l); (err == nil) != c.accepted {
+				t.Errorf("CheckCurrent(%s after %s) = %v, want accepted: %t", c.request, c.history, err, c.accepted)
+			}
+		})
 	}
 }
 
@@ -279,9 +285,11 @@ func TestCheckCorrection(t *testing.T) {
 		"another event": {&statuslog.EventRef{Position: 7, Index: 1}, history, false},
 		"no history":    {&ref, nil, false},
 	} {
-		err := statement.CheckCorrection(statuslog.Event{Corrects: c.corrects}, c.history)
-		if (err == nil) != c.accepted {
-			t.Errorf("%s: CheckCorrection() = %v, want accepted: %t", name, err, c.accepted)
-		}
+		t.Run(name, func(t *testing.T) {
+			err := statement.CheckCorrection(statuslog.Event{Corrects: c.corrects}, c.history)
+			if (err == nil) != c.accepted {
+				t.Errorf("CheckCorrection() = %v, want accepted: %t", err, c.accepted)
+			}
+		})
 	}
 }

@@ -530,8 +530,10 @@ func TestOneEncodingOnly(t *testing.T) {
 		append([]byte{0x09}, bytes.Repeat([]byte{0x81}, 1000)...)...,
 	)
 	for name, p := range payloads {
-		_, err := ReadBatch(signAnyway(t, p, key))
-		checkRefusal(t, "ReadBatch, payload with "+name, err, trust.Malformed, "")
+		t.Run("payload/"+name, func(t *testing.T) {
+			_, err := ReadBatch(signAnyway(t, p, key))
+			checkRefusal(t, "ReadBatch, payload with "+name, err, trust.Malformed, "")
+		})
 	}
 
 	if _, err := ReadBatch(signAnyway(t, payload, key)); err != nil {
@@ -552,8 +554,10 @@ func TestOneEncodingOnly(t *testing.T) {
 		"one more private label": map[int]any{1: Algorithm, 4: id[:], 16: PayloadType, -70002: 1},
 	}
 	for name, p := range protected {
-		_, err := ReadBatch(signUnder(t, encode(p), payload, key))
-		checkRefusal(t, "ReadBatch, protected headers with "+name, err, trust.Malformed, "")
+		t.Run("protected headers/"+name, func(t *testing.T) {
+			_, err := ReadBatch(signUnder(t, encode(p), payload, key))
+			checkRefusal(t, "ReadBatch, protected headers with "+name, err, trust.Malformed, "")
+		})
 	}
 
 	good, err := ReadBatch(signAnyway(t, payload, key))
@@ -596,8 +600,10 @@ func TestOneEncodingOnly(t *testing.T) {
 		"text":             []byte("not a batch"),
 	}
 	for name, raw := range outer {
-		_, err := ReadBatch(raw)
-		checkRefusal(t, "ReadBatch, "+name, err, trust.Malformed, "")
+		t.Run("envelope/"+name, func(t *testing.T) {
+			_, err := ReadBatch(raw)
+			checkRefusal(t, "ReadBatch, "+name, err, trust.Malformed, "")
+		})
 	}
 }
 
@@ -634,24 +640,21 @@ func TestEveryFlippedBitIsNoticed(t *testing.T) {
 
 func TestCheckTime(t *testing.T) {
 	tests := []struct {
+		name            string
 		time, effective trust.Time
 		want            trust.RefusalCode
 	}{
-		{monday, monday, ""},
-		{monday + 60, monday + 60, ""},
-		{monday + 61, monday, trust.FromFuture},
-		{monday, monday + 61, trust.FromFuture},
-		{monday - 900*day, monday - 9000*day, ""},
+		{"now", monday, monday, ""},
+		{"at the limit of the clock skew", monday + 60, monday + 60, ""},
+		{"batch from the future", monday + 61, monday, trust.FromFuture},
+		{"event from the future", monday, monday + 61, trust.FromFuture},
+		{"long ago", monday - 900*day, monday - 9000*day, ""},
 	}
 	for _, tt := range tests {
-		b := &Batch{Time: tt.time, Events: []Event{{Effective: monday}, {Effective: tt.effective}}}
-		checkRefusal(
-			t,
-			fmt.Sprintf("CheckTime(time %d, effective %d)", tt.time-monday, tt.effective-monday),
-			b.CheckTime(monday, time.Minute),
-			tt.want,
-			"",
-		)
+		t.Run(tt.name, func(t *testing.T) {
+			b := &Batch{Time: tt.time, Events: []Event{{Effective: monday}, {Effective: tt.effective}}}
+			checkRefusal(t, "CheckTime", b.CheckTime(monday, time.Minute), tt.want, "")
+		})
 	}
 }
 

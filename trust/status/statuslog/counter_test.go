@@ -84,21 +84,23 @@ func TestCounterKeysAndSpans(t *testing.T) {
 		{"C itself", 60, "310000", "C", late, false, Counts},
 	}
 	for _, tt := range tests {
-		m := LeafMeta{tt.position, tt.province, tt.author, 1, tt.key.ID(), tt.operator}
-		c := NewCounter(l)
-		key, why := c.Key(m)
-		if why != tt.want || (key != nil) != (why == Counts) || (key != nil && !key.Equal(tt.key)) {
-			t.Errorf("%s: Key = %v, %q, want %q", tt.name, key, why, tt.want)
-		}
+		t.Run(tt.name, func(t *testing.T) {
+			m := LeafMeta{tt.position, tt.province, tt.author, 1, tt.key.ID(), tt.operator}
+			c := NewCounter(l)
+			key, why := c.Key(m)
+			if why != tt.want || (key != nil) != (why == Counts) || (key != nil && !key.Equal(tt.key)) {
+				t.Errorf("Key = %v, %q, want %q", key, why, tt.want)
+			}
 
-		counts, why := c.Next(m)
-		if counts != (tt.want == Counts) || why != tt.want {
-			t.Errorf("%s: Next = %v, %q, want %q", tt.name, counts, why, tt.want)
-		}
+			counts, why := c.Next(m)
+			if counts != (tt.want == Counts) || why != tt.want {
+				t.Errorf("Next = %v, %q, want %q", counts, why, tt.want)
+			}
 
-		if last := c.Last(); (len(last) == 1) != counts {
-			t.Errorf("%s: Last() = %v after a leaf that counts: %v", tt.name, last, counts)
-		}
+			if last := c.Last(); (len(last) == 1) != counts {
+				t.Errorf("Last() = %v after a leaf that counts: %v", last, counts)
+			}
+		})
 	}
 }
 
@@ -128,24 +130,26 @@ func TestCounterNumbers(t *testing.T) {
 
 	// Counting may stop and resume anywhere without a difference.
 	for stop := range len(leaves) + 1 {
-		c := NewCounter(l)
-		var got []Why
-		for i, m := range leaves {
-			if i == stop {
-				c = CounterOf(l.Signers(), c.Last())
+		t.Run(fmt.Sprintf("resumed at leaf %d", stop), func(t *testing.T) {
+			c := NewCounter(l)
+			var got []Why
+			for i, m := range leaves {
+				if i == stop {
+					c = CounterOf(l.Signers(), c.Last())
+				}
+
+				_, why := c.Next(m)
+				got = append(got, why)
 			}
 
-			_, why := c.Next(m)
-			got = append(got, why)
-		}
+			if !slices.Equal(got, want) || !maps.Equal(c.Last(), wantLast) {
+				t.Errorf("resumed at %d: %v, last %v, want %v, %v", stop, got, c.Last(), want, wantLast)
+			}
 
-		if !slices.Equal(got, want) || !maps.Equal(c.Last(), wantLast) {
-			t.Errorf("resumed at %d: %v, last %v, want %v, %v", stop, got, c.Last(), want, wantLast)
-		}
-
-		if c.Expected("A") != 11 || c.Expected("C") != 1 {
-			t.Errorf("Expected(A), Expected(C) = %d, %d, want 11, 1", c.Expected("A"), c.Expected("C"))
-		}
+			if c.Expected("A") != 11 || c.Expected("C") != 1 {
+				t.Errorf("Expected(A), Expected(C) = %d, %d, want 11, 1", c.Expected("A"), c.Expected("C"))
+			}
+		})
 	}
 }
 

@@ -49,10 +49,12 @@ func TestCheckCRLFollows(t *testing.T) {
 		{"none, of the same second", unnumbered, crl("", "b", monday), trust.Equivocation},
 		{"none, earlier", unnumbered, crl("", "b", monday-1), trust.Rollback},
 	} {
-		err := CheckCRLFollows(c.before, c.next)
-		if got := codeOf(err); got != c.want {
-			t.Errorf("%s: CheckCRLFollows = %v, want code %q", c.name, err, c.want)
-		}
+		t.Run(c.name, func(t *testing.T) {
+			err := CheckCRLFollows(c.before, c.next)
+			if got := codeOf(err); got != c.want {
+				t.Errorf("CheckCRLFollows = %v, want code %q", err, c.want)
+			}
+		})
 	}
 }
 

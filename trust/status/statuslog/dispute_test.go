@@ -1,6 +1,7 @@
 package statuslog
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
@@ -47,8 +48,10 @@ func TestDisputeRules(t *testing.T) {
 		{"with text", func(_ *Batch, e *Event) { e.Reason = "姓名有误" }, "optional field"},
 		{"with a correction", func(_ *Batch, e *Event) { e.Corrects = &EventRef{} }, "optional field"},
 	} {
-		_, err := ReadBatch(signAnyway(t, payload(test.change), key))
-		checkRefusal(t, test.name, err, trust.Malformed, test.says)
+		t.Run(test.name, func(t *testing.T) {
+			_, err := ReadBatch(signAnyway(t, payload(test.change), key))
+			checkRefusal(t, test.name, err, trust.Malformed, test.says)
+		})
 	}
 
 	good := payload(func(*Batch, *Event) {})
@@ -64,8 +67,10 @@ func TestDisputedSince(t *testing.T) {
 	}
 
 	for at, want := range []trust.Time{0, 0, 2, 2, 0, 5, 5} {
-		if got := DisputedSince(entries, trust.Time(at)); got != want {
-			t.Errorf("DisputedSince(at %d) = %d, want %d", at, got, want)
-		}
+		t.Run(fmt.Sprintf("at time %d", at), func(t *testing.T) {
+			if got := DisputedSince(entries, trust.Time(at)); got != want {
+				t.Errorf("DisputedSince(at %d) = %d, want %d", at, got, want)
+			}
+		})
 	}
 }

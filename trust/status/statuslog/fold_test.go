@@ -1,6 +1,7 @@
 package statuslog
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"reflect"
 	"testing"
@@ -161,18 +162,20 @@ func TestFold(t *testing.T) {
 		},
 	}
 	for _, tt := range tests {
-		entries := story(tt.events...)
-		for _, want := range tt.want {
-			got := Fold(entries, want.day*day)
-			if got.Status != want.status || got.Since != want.since*day || got.Final != want.status.Final() {
-				t.Errorf("%s: Fold(day %d) = %v since day %d, final %v, want %v since day %d",
-					tt.name, want.day, got.Status, got.Since/day, got.Final, want.status, want.since)
-			}
+		t.Run(tt.name, func(t *testing.T) {
+			entries := story(tt.events...)
+			for _, want := range tt.want {
+				got := Fold(entries, want.day*day)
+				if got.Status != want.status || got.Since != want.since*day || got.Final != want.status.Final() {
+					t.Errorf("Fold(day %d) = %v since day %d, final %v, want %v since day %d",
+						want.day, got.Status, got.Since/day, got.Final, want.status, want.since)
+				}
 
-			if (got.Entry == nil) != (got.Status == 0) || (got.Entry != nil && got.Entry.Status != got.Status) {
-				t.Errorf("%s: Fold(day %d).Entry = %+v, want the event that decided", tt.name, want.day, got.Entry)
+				if (got.Entry == nil) != (got.Status == 0) || (got.Entry != nil && got.Entry.Status != got.Status) {
+					t.Errorf("Fold(day %d).Entry = %+v, want the event that decided", want.day, got.Entry)
+				}
 			}
-		}
+		})
 	}
 }
 
@@ -183,11 +186,13 @@ func TestOnlyTheSameAuthorityCorrects(t *testing.T) {
 		"another kind":      func(e *Entry) { e.Kind = KindSeal },
 		"another index":     func(e *Entry) { e.Corrects = &EventRef{1, 1} },
 	} {
-		entries := story(ev(StatusRevoked, 5), ev(StatusValid, 6, 1))
-		change(&entries[1])
-		if got := Fold(entries, 9*day); got.Status != StatusRevoked || !got.Final {
-			t.Errorf("%s corrects: Fold = %v, want revoked", name, got.Status)
-		}
+		t.Run(name, func(t *testing.T) {
+			entries := story(ev(StatusRevoked, 5), ev(StatusValid, 6, 1))
+			change(&entries[1])
+			if got := Fold(entries, 9*day); got.Status != StatusRevoked || !got.Final {
+				t.Errorf("%s corrects: Fold = %v, want revoked", name, got.Status)
+			}
+		})
 	}
 }
 
@@ -226,10 +231,12 @@ func TestFoldLinks(t *testing.T) {
 		{"a word too old to be in force", []Event{ev(StatusSuspended, 7), out}, nil},
 	}
 	for _, tt := range tests {
-		got := Fold(story(tt.events...), 9*day)
-		if got.Successor != tt.successor {
-			t.Errorf("%s: Fold = successor %v, want %v", tt.name, got.Successor, tt.successor)
-		}
+		t.Run(tt.name, func(t *testing.T) {
+			got := Fold(story(tt.events...), 9*day)
+			if got.Successor != tt.successor {
+				t.Errorf("Fold = successor %v, want %v", got.Successor, tt.successor)
+			}
+		})
 	}
 }
 
@@ -257,9 +264,11 @@ func TestFoldExpires(t *testing.T) {
 		{"renewed by mistake", []Event{issued, renewed, ev(StatusValid, 5, 2)}, 10},
 	}
 	for _, tt := range tests {
-		if got := Fold(story(tt.events...), 9*day).Expires; got != tt.want*day {
-			t.Errorf("%s: Fold.Expires = day %d, want day %d", tt.name, got/day, tt.want)
-		}
+		t.Run(tt.name, func(t *testing.T) {
+			if got := Fold(story(tt.events...), 9*day).Expires; got != tt.want*day {
+				t.Errorf("Fold.Expires = day %d, want day %d", got/day, tt.want)
+			}
+		})
 	}
 
 	if got := Fold(story(issued, renewed), 4*day).Expires; got != 10*day {
@@ -342,13 +351,15 @@ func TestFoldNeverReadsADoubtAsValid(t *testing.T) {
 // signatures.
 func TestRevokedCertificatePrevails(t *testing.T) {
 	for kind, want := range map[Kind]Status{KindCertificate: StatusRevoked, KindCredential: StatusSuperseded} {
-		entries := []Entry{
-			{Event: Event{Kind: kind, Status: StatusSuperseded, Effective: 3}},
-			{Ref: EventRef{Position: 1}, Event: Event{Kind: kind, Status: StatusRevoked, Effective: 5}},
-		}
-		if got := Fold(entries, 9); got.Status != want || got.Since != 3 {
-			t.Errorf("Fold(%s) = %s since %d, want %s since 3", kind, got.Status, got.Since, want)
-		}
+		t.Run(kind.String(), func(t *testing.T) {
+			entries := []Entry{
+				{Event: Event{Kind: kind, Status: StatusSuperseded, Effective: 3}},
+				{Ref: EventRef{Position: 1}, Event: Event{Kind: kind, Status: StatusRevoked, Effective: 5}},
+			}
+			if got := Fold(entries, 9); got.Status != want || got.Since != 3 {
+				t.Errorf("Fold(%s) = %s since %d, want %s since 3", kind, got.Status, got.Since, want)
+			}
+		})
 	}
 }
 
@@ -378,14 +389,16 @@ func TestOnlyAFinalEventReplacesAnOverflow(t *testing.T) {
 		StatusRevoked:   StatusRevoked,
 	} {
 		for _, position := range []uint64{0, 2} { // before and after the event
-			entries := append(
-				story(ev(status, 5)),
-				Overflow("A", KindCredential, subjectOf(2), EventRef{Position: position}, nil)...,
-			)
-			SortEntries(entries)
-			if got := Fold(entries, 9*day).Status; got != want {
-				t.Errorf("Fold(%s at position 1, an overflow at %d) = %s, want %s", status, position, got, want)
-			}
+			t.Run(fmt.Sprintf("%s/overflow at position %d", status, position), func(t *testing.T) {
+				entries := append(
+					story(ev(status, 5)),
+					Overflow("A", KindCredential, subjectOf(2), EventRef{Position: position}, nil)...,
+				)
+				SortEntries(entries)
+				if got := Fold(entries, 9*day).Status; got != want {
+					t.Errorf("Fold(%s at position 1, an overflow at %d) = %s, want %s", status, position, got, want)
+				}
+			})
 		}
 	}
 }
@@ -396,8 +409,10 @@ func TestUncorrected(t *testing.T) {
 	correction.Corrects = &mistake.Ref
 
 	for at, first := range map[trust.Time]Entry{19: mistake, 20: correction} {
-		if got := Uncorrected([]Entry{mistake, correction}, at); got[0] != first {
-			t.Errorf("Uncorrected(at %d) begins with %v, want %v", at, got[0].Ref, first.Ref)
-		}
+		t.Run(fmt.Sprintf("at time %d", at), func(t *testing.T) {
+			if got := Uncorrected([]Entry{mistake, correction}, at); got[0] != first {
+				t.Errorf("Uncorrected(at %d) begins with %v, want %v", at, got[0].Ref, first.Ref)
+			}
+		})
 	}
 }

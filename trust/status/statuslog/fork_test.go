@@ -32,34 +32,36 @@ func TestFindFork(t *testing.T) {
 		{0, 1, 1}, {0, 9, 30}, {1, 1, 1}, {7, 1, 2}, {8, 8, 3}, {16, 1, 24}, {31, 2, 9}, {32, 1, 1},
 		{40, 100, 1}, {40, 1, 100}, {0, 0, 0}, {0, 0, 5}, {5, 0, 0}, {5, 0, 40}, {33, 30, 0},
 	} {
-		log := func(more int, mark string) [][]byte {
-			return append(slices.Clone(common[:test.common]), leavesOf(test.common+more, mark)[test.common:]...)
-		}
+		t.Run(fmt.Sprintf("%d common leaves, then %d and %d", test.common, test.a, test.b), func(t *testing.T) {
+			log := func(more int, mark string) [][]byte {
+				return append(slices.Clone(common[:test.common]), leavesOf(test.common+more, mark)[test.common:]...)
+			}
 
-		a := log(test.a, "x")
-		b := log(test.b, "y")
-		asked := 0
-		left := statuslogtest.Side(t, a)
-		right := statuslogtest.Side(t, b)
-		leaf := right.Leaf
-		right.Leaf = func(index uint64) (statuslog.Inclusion, error) {
-			asked++
-			return leaf(index)
-		}
+			a := log(test.a, "x")
+			b := log(test.b, "y")
+			asked := 0
+			left := statuslogtest.Side(t, a)
+			right := statuslogtest.Side(t, b)
+			leaf := right.Leaf
+			right.Leaf = func(index uint64) (statuslog.Inclusion, error) {
+				asked++
+				return leaf(index)
+			}
 
-		fork, err := statuslog.FindFork(left, right)
-		if most := bits.Len(uint(min(len(a), len(b)))); err != nil || asked > most {
-			t.Errorf("FindFork(%+v) asked for %d leaves, %v, want at most %d", test, asked, err, most)
-		}
+			fork, err := statuslog.FindFork(left, right)
+			if most := bits.Len(uint(min(len(a), len(b)))); err != nil || asked > most {
+				t.Errorf("FindFork(%+v) asked for %d leaves, %v, want at most %d", test, asked, err, most)
+			}
 
-		if forked := test.a > 0 && test.b > 0; forked != (fork != nil) {
-			t.Errorf("FindFork(%+v) = %+v, want a fork: %v", test, fork, forked)
-		}
+			if forked := test.a > 0 && test.b > 0; forked != (fork != nil) {
+				t.Errorf("FindFork(%+v) = %+v, want a fork: %v", test, fork, forked)
+			}
 
-		if fork != nil && (fork.Index != uint64(test.common) || fork.Check(left.Log, right.Log) != nil) {
-			t.Errorf("FindFork(%+v) = a fork at %d, Check() = %v, want one at %d that holds",
-				test, fork.Index, fork.Check(left.Log, right.Log), test.common)
-		}
+			if fork != nil && (fork.Index != uint64(test.common) || fork.Check(left.Log, right.Log) != nil) {
+				t.Errorf("FindFork(%+v) = a fork at %d, Check() = %v, want one at %d that holds",
+					test, fork.Index, fork.Check(left.Log, right.Log), test.common)
+			}
+		})
 	}
 }
 
@@ -80,10 +82,12 @@ func TestFindForkOfALiar(t *testing.T) {
 			"error",
 		},
 	} {
-		fork, err := statuslog.FindFork(honest, statuslog.LogSide{Log: honest.Log, Leaf: test.leaf})
-		if fork != nil || codeOf(err) != test.want {
-			t.Errorf("%s: FindFork() = %v, %v, want %q", name, fork, err, test.want)
-		}
+		t.Run(name, func(t *testing.T) {
+			fork, err := statuslog.FindFork(honest, statuslog.LogSide{Log: honest.Log, Leaf: test.leaf})
+			if fork != nil || codeOf(err) != test.want {
+				t.Errorf("FindFork() = %v, %v, want %q", fork, err, test.want)
+			}
+		})
 	}
 }
 
@@ -109,13 +113,15 @@ func TestFork(t *testing.T) {
 		{"no leaf", trust.Malformed, func(f *statuslog.Fork, _, _ *national.LogState) { f.A.Leaf = []byte{1} }},
 		{"another root", trust.RootMismatch, func(_ *statuslog.Fork, _, b *national.LogState) { b.Root[0] ^= 1 }},
 	} {
-		f := *statuslogtest.Fork(t, a, b)
-		x := sa
-		y := sb
-		test.change(&f, &x, &y)
-		if got := codeOf(f.Check(x, y)); got != test.want {
-			t.Errorf("Check(%s) = %q, want %q", test.name, got, test.want)
-		}
+		t.Run(test.name, func(t *testing.T) {
+			f := *statuslogtest.Fork(t, a, b)
+			x := sa
+			y := sb
+			test.change(&f, &x, &y)
+			if got := codeOf(f.Check(x, y)); got != test.want {
+				t.Errorf("Check(%s) = %q, want %q", test.name, got, test.want)
+			}
+		})
 	}
 }
 

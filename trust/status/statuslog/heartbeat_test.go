@@ -35,12 +35,21 @@ func TestOnlyTheAuthorityCanSignAHeartbeat(t *testing.T) {
 			{Authority: "another", StatusKeys: []list.StatusKey{{Key: other.Public()}}},
 		},
 	}
-	for _, key := range []*sm2sig.PrivateKey{own, other, operator} {
-		s := trusttest.Must(statuslog.ReadHeartbeat(trusttest.Must(exampleHeartbeat.Sign(key))))
-		id, err := s.VerifyUnder(l)
-		if (err == nil) != (key == own) || (err == nil && id != own.Public().ID()) || s.Heartbeat != exampleHeartbeat {
-			t.Errorf("VerifyUnder() of %+v = %s, %v; the key is the authority's: %t", s.Heartbeat, id, err, key == own)
-		}
+	for name, key := range map[string]*sm2sig.PrivateKey{
+		"the authority":     own,
+		"another authority": other,
+		"the operator":      operator,
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := trusttest.Must(statuslog.ReadHeartbeat(trusttest.Must(exampleHeartbeat.Sign(key))))
+			id, err := s.VerifyUnder(l)
+			if (err == nil) != (key == own) ||
+				(err == nil && id != own.Public().ID()) ||
+				s.Heartbeat != exampleHeartbeat {
+				t.Errorf("VerifyUnder() of %+v = %s, %v; the key is the authority's: %t",
+					s.Heartbeat, id, err, key == own)
+			}
+		})
 	}
 }
 
@@ -60,10 +69,13 @@ func TestHeartbeatVersions(t *testing.T) {
 		`{"formatVersion":2,"new":true}`: trust.UnsupportedVersion,
 		`{"province":"310000","authority":"A","generation":1,"time":"2026-11-22T09:00:00Z","batch":0}`: trust.Malformed,
 	} {
-		_, err := statuslog.ReadHeartbeat(trusttest.Must(dsse.New(statuslog.HeartbeatType, []byte(payload)).Marshal()))
-		if got, ok := trust.AsRefusal(err); !ok || got.Code != want {
-			t.Errorf("ReadHeartbeat(%s) = %v, want %s", payload, err, want)
-		}
+		t.Run(string(want), func(t *testing.T) {
+			envelope := trusttest.Must(dsse.New(statuslog.HeartbeatType, []byte(payload)).Marshal())
+			_, err := statuslog.ReadHeartbeat(envelope)
+			if got, ok := trust.AsRefusal(err); !ok || got.Code != want {
+				t.Errorf("ReadHeartbeat(%s) = %v, want %s", payload, err, want)
+			}
+		})
 	}
 
 	unsigned := exampleHeartbeat
@@ -90,10 +102,12 @@ func TestHeartbeatFields(t *testing.T) {
 		"action":    func(h *statuslog.Heartbeat) { h.Action = "pause" },
 		"source":    func(h *statuslog.Heartbeat) { h.Source = "a_b" },
 	} {
-		h := statuslog.Heartbeat{Version: 1, Province: "310000", Authority: "police", Source: "main", Time: 1}
-		change(&h)
-		if err := h.Check(); (err == nil) != (name == "unchanged") {
-			t.Errorf("%s: Check() = %v", name, err)
-		}
+		t.Run(name, func(t *testing.T) {
+			h := statuslog.Heartbeat{Version: 1, Province: "310000", Authority: "police", Source: "main", Time: 1}
+			change(&h)
+			if err := h.Check(); (err == nil) != (name == "unchanged") {
+				t.Errorf("Check() = %v", err)
+			}
+		})
 	}
 }

@@ -17,24 +17,26 @@ func TestLeafBytes(t *testing.T) {
 }
 
 func TestLeafRoundTrip(t *testing.T) {
-	for _, want := range []Leaf{
-		{0, 1, []byte{1}},
-		{MaxNumber, maxTime, make([]byte, MaxBatchBytes)},
+	for name, want := range map[string]Leaf{
+		"smallest": {0, 1, []byte{1}},
+		"largest":  {MaxNumber, maxTime, make([]byte, MaxBatchBytes)},
 	} {
-		b := want.Marshal()
-		got, err := ReadLeaf(b)
-		if err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("ReadLeaf(Marshal(position %d)) = position %d, %v", want.Position, got.Position, err)
-		}
+		t.Run(name, func(t *testing.T) {
+			b := want.Marshal()
+			got, err := ReadLeaf(b)
+			if err != nil || !reflect.DeepEqual(got, want) {
+				t.Errorf("ReadLeaf(Marshal(position %d)) = position %d, %v", want.Position, got.Position, err)
+			}
 
-		if len(b) > MaxLeafBytes {
-			t.Errorf("Marshal(position %d) has %d bytes, want at most %d", want.Position, len(b), MaxLeafBytes)
-		}
+			if len(b) > MaxLeafBytes {
+				t.Errorf("Marshal(position %d) has %d bytes, want at most %d", want.Position, len(b), MaxLeafBytes)
+			}
 
-		b[len(b)-1] ^= 1
-		if got.Signed[len(got.Signed)-1] != b[len(b)-1] {
-			t.Error("ReadLeaf copies the batch")
-		}
+			b[len(b)-1] ^= 1
+			if got.Signed[len(got.Signed)-1] != b[len(b)-1] {
+				t.Error("ReadLeaf copies the batch")
+			}
+		})
 	}
 }
 
@@ -62,13 +64,15 @@ func TestReadLeafRefuses(t *testing.T) {
 		{"cut short", "83001903e841"},
 	}
 	for _, tt := range tests {
-		b, err := hex.DecodeString(tt.hex)
-		if err != nil {
-			t.Fatal(err)
-		}
+		t.Run(tt.name, func(t *testing.T) {
+			b, err := hex.DecodeString(tt.hex)
+			if err != nil {
+				t.Fatal(err)
+			}
 
-		_, err = ReadLeaf(b)
-		checkRefusal(t, "ReadLeaf with "+tt.name, err, trust.Malformed, "")
+			_, err = ReadLeaf(b)
+			checkRefusal(t, "ReadLeaf with "+tt.name, err, trust.Malformed, "")
+		})
 	}
 
 	_, err := ReadLeaf(bytes.Repeat([]byte{0}, MaxLeafBytes+1))

@@ -147,9 +147,11 @@ func TestReadersAgree(t *testing.T) {
 
 	eachEdit(enveloped(encodeBatch(batchOf(1))), func(raw []byte) { readersAgree(t, raw) })
 	for n, want := range map[int]bool{0: false, MaxEvents: true, MaxEvents + 1: false} {
-		if got := readersAgree(t, enveloped(encodeBatch(batchOf(n)))); got != want {
-			t.Errorf("%d events: accepted = %v", n, got)
-		}
+		t.Run(fmt.Sprintf("%d events", n), func(t *testing.T) {
+			if got := readersAgree(t, enveloped(encodeBatch(batchOf(n)))); got != want {
+				t.Errorf("%d events: accepted = %v", n, got)
+			}
+		})
 	}
 }
 
@@ -166,10 +168,12 @@ func TestLastByteWrong(t *testing.T) {
 		"not UTF-8 in the payload":      signAnyway(t, slices.Concat(payload[:last], []byte{0xff}), key),
 		"a control code in the payload": signAnyway(t, slices.Concat(payload[:last], []byte{7}), key),
 	} {
-		s, err := ReadBatch(raw)
-		if r, ok := trust.AsRefusal(err); s != nil || !ok || r.Code != trust.Malformed {
-			t.Errorf("last byte %s: %v, want Malformed and no events", name, err)
-		}
+		t.Run(name, func(t *testing.T) {
+			s, err := ReadBatch(raw)
+			if r, ok := trust.AsRefusal(err); s != nil || !ok || r.Code != trust.Malformed {
+				t.Errorf("last byte %s: %v, want Malformed and no events", name, err)
+			}
+		})
 	}
 
 	for _, want := range []bool{true, false} {
@@ -183,20 +187,22 @@ func TestLastByteWrong(t *testing.T) {
 
 func TestContradictionAmongCollidingSubjects(t *testing.T) {
 	for _, n := range []int{3, MaxEvents} {
-		b := batchOf(n)
-		for i := range b.Events {
-			b.Events[i].Subject = trust.Subject{0xff, 0xff}
-			binary.BigEndian.PutUint16(b.Events[i].Subject[30:], uint16(i))
-		}
+		t.Run(fmt.Sprintf("%d events", n), func(t *testing.T) {
+			b := batchOf(n)
+			for i := range b.Events {
+				b.Events[i].Subject = trust.Subject{0xff, 0xff}
+				binary.BigEndian.PutUint16(b.Events[i].Subject[30:], uint16(i))
+			}
 
-		if err := b.Check(); err != nil {
-			t.Fatal(err)
-		}
+			if err := b.Check(); err != nil {
+				t.Fatal(err)
+			}
 
-		b.Events[n-1] = b.Events[n-2]
-		if r, ok := trust.AsRefusal(b.Check()); !ok || r.Code != trust.Contradiction {
-			t.Errorf("%d events: %v, want Contradiction", n, r)
-		}
+			b.Events[n-1] = b.Events[n-2]
+			if r, ok := trust.AsRefusal(b.Check()); !ok || r.Code != trust.Contradiction {
+				t.Errorf("%d events: %v, want Contradiction", n, r)
+			}
+		})
 	}
 }
 

@@ -19,25 +19,30 @@ func TestSealSubject(t *testing.T) {
 	}
 
 	for _, c := range []struct {
+		name string
 		a, b [2]string
 		same bool
 	}{
-		{[2]string{code, "甲"}, [2]string{code + " ", "乙"}, true},
-		{[2]string{code + "1", "甲"}, [2]string{code + "1", "乙"}, false},
-		{[2]string{"esID", "甲"}, [2]string{"esID", "乙"}, false},
-		{[2]string{"esID", "甲 （1）"}, [2]string{"esID", "甲(1)"}, true},
-		{[2]string{"ab", "c"}, [2]string{"a", "bc"}, false},
+		{"standard code ignores the name", [2]string{code, "甲"}, [2]string{code + " ", "乙"}, true},
+		{"longer code includes the name", [2]string{code + "1", "甲"}, [2]string{code + "1", "乙"}, false},
+		{"other ID includes the name", [2]string{"esID", "甲"}, [2]string{"esID", "乙"}, false},
+		{"name is normalised", [2]string{"esID", "甲 （1）"}, [2]string{"esID", "甲(1)"}, true},
+		{"ID and name are kept apart", [2]string{"ab", "c"}, [2]string{"a", "bc"}, false},
 	} {
-		if same := SealSubject(c.a[0], c.a[1]) == SealSubject(c.b[0], c.b[1]); same != c.same {
-			t.Errorf("%q and %q are one seal: %v, want %v", c.a, c.b, same, c.same)
-		}
+		t.Run(c.name, func(t *testing.T) {
+			if same := SealSubject(c.a[0], c.a[1]) == SealSubject(c.b[0], c.b[1]); same != c.same {
+				t.Errorf("%q and %q are one seal: %v, want %v", c.a, c.b, same, c.same)
+			}
+		})
 	}
 }
 
 func TestWordsForSeals(t *testing.T) {
 	for word, want := range map[string]string{"停用": "suspended", "ended": "cancelled", "吊销": "revoked"} {
-		if got, err := ParseSealStatus(word); err != nil || got.String() != want {
-			t.Errorf("ParseSealStatus(%q) = %s, %v, want %s", word, got, err, want)
-		}
+		t.Run(word, func(t *testing.T) {
+			if got, err := ParseSealStatus(word); err != nil || got.String() != want {
+				t.Errorf("ParseSealStatus(%q) = %s, %v, want %s", word, got, err, want)
+			}
+		})
 	}
 }

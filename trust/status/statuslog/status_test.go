@@ -1,6 +1,7 @@
 package statuslog
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
@@ -42,16 +43,20 @@ func TestParseStatus(t *testing.T) {
 		"99":          StatusOther,
 	}
 	for form, want := range accepted {
-		if got, err := ParseStatus(form); got != want || err != nil {
-			t.Errorf("ParseStatus(%q) = %v, %v, want %v", form, got, err, want)
-		}
+		t.Run("accepts "+form, func(t *testing.T) {
+			if got, err := ParseStatus(form); got != want || err != nil {
+				t.Errorf("ParseStatus(%q) = %v, %v, want %v", form, got, err, want)
+			}
+		})
 	}
 
 	for _, form := range []string{
 		"", "none", "Valid", "VALID", " valid", "08", "1", "7", "99 ", "00", "延续", "无", "canceled", "expired",
 	} {
-		_, err := ParseStatus(form)
-		checkRefusal(t, "ParseStatus of "+form, err, trust.Malformed, "status")
+		t.Run(fmt.Sprintf("rejects %q", form), func(t *testing.T) {
+			_, err := ParseStatus(form)
+			checkRefusal(t, "ParseStatus of "+form, err, trust.Malformed, "status")
+		})
 	}
 }
 
@@ -150,11 +155,13 @@ func TestStatusInJSON(t *testing.T) {
 	}
 
 	for _, word := range []string{"revoked", "吊销", "07"} {
-		var got form
-		text := `{"kind":"seal","status":"` + word + `","link":{"province":"330000","subject":"` +
-			want.Link.Subject.String() + `"}}`
-		if err := strictjson.Unmarshal([]byte(text), &got); err != nil || got != want {
-			t.Errorf("Unmarshal(%s) = %+v, %v, want %+v", text, got, err, want)
-		}
+		t.Run(word, func(t *testing.T) {
+			var got form
+			text := `{"kind":"seal","status":"` + word + `","link":{"province":"330000","subject":"` +
+				want.Link.Subject.String() + `"}}`
+			if err := strictjson.Unmarshal([]byte(text), &got); err != nil || got != want {
+				t.Errorf("Unmarshal(%s) = %+v, %v, want %+v", text, got, err, want)
+			}
+		})
 	}
 }

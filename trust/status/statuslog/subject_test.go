@@ -32,9 +32,11 @@ func TestSubjectKnownAnswers(t *testing.T) {
 		},
 	}
 	for _, tt := range tests {
-		if tt.got.String() != tt.want {
-			t.Errorf("%s = %s, want %s", tt.name, tt.got, tt.want)
-		}
+		t.Run(tt.name, func(t *testing.T) {
+			if tt.got.String() != tt.want {
+				t.Errorf("%s = %s, want %s", tt.name, tt.got, tt.want)
+			}
+		})
 	}
 }
 
@@ -84,25 +86,39 @@ func TestCRLSubject(t *testing.T) {
 		"another CA":  CRLSubject(made("A CA", keys[0]), nil),
 		"a part":      CRLSubject(made("The CA", keys[0]), part),
 	} {
-		if other == got {
-			t.Errorf("%s has the same series", name)
-		}
+		t.Run(name, func(t *testing.T) {
+			if other == got {
+				t.Errorf("%s has the same series", name)
+			}
+		})
 	}
 }
 
 func TestIdentifierSubjectTakesEitherCase(t *testing.T) {
 	key := []byte("subject key")
 	upper := IdentifierSubject(key, "1.2.156.ABC.X")
-	for _, same := range []string{"1.2.156.abc.x", "1.2.156.aBc.X"} {
-		if got := IdentifierSubject(key, same); got != upper {
-			t.Errorf("IdentifierSubject(%q) = %s, want %s", same, got, upper)
-		}
+	for name, same := range map[string]string{
+		"lower case": "1.2.156.abc.x",
+		"mixed case": "1.2.156.aBc.X",
+	} {
+		t.Run(name, func(t *testing.T) {
+			if got := IdentifierSubject(key, same); got != upper {
+				t.Errorf("IdentifierSubject(%q) = %s, want %s", same, got, upper)
+			}
+		})
 	}
 
-	for _, other := range []string{"1.2.156.ABC.Y", " 1.2.156.ABC.X", "1.2.156.ABC.X\x00", ""} {
-		if IdentifierSubject(key, other) == upper {
-			t.Errorf("IdentifierSubject(%q) is that of 1.2.156.ABC.X, want another", other)
-		}
+	for name, other := range map[string]string{
+		"another letter": "1.2.156.ABC.Y",
+		"leading space":  " 1.2.156.ABC.X",
+		"trailing NUL":   "1.2.156.ABC.X\x00",
+		"empty":          "",
+	} {
+		t.Run(name, func(t *testing.T) {
+			if IdentifierSubject(key, other) == upper {
+				t.Errorf("IdentifierSubject(%q) is that of 1.2.156.ABC.X, want another", other)
+			}
+		})
 	}
 
 	if IdentifierSubject([]byte("another key"), "1.2.156.ABC.X") == upper {

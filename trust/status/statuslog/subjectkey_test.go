@@ -36,19 +36,21 @@ func TestSubjectKey(t *testing.T) {
 		t.Error("NewSubjectKey from too little randomness = no error")
 	}
 
-	for _, bad := range [][]byte{
-		nil,
-		make([]byte, SubjectKeySize),
-		bytes.Repeat([]byte{1}, SubjectKeySize-1),
-		bytes.Repeat([]byte{1}, SubjectKeySize+1),
+	for name, bad := range map[string][]byte{
+		"empty":     nil,
+		"all zeros": make([]byte, SubjectKeySize),
+		"too short": bytes.Repeat([]byte{1}, SubjectKeySize-1),
+		"too long":  bytes.Repeat([]byte{1}, SubjectKeySize+1),
 	} {
-		refusal, ok := trust.AsRefusal(func() error {
-			_, err := ReadSubjectKey(bad)
-			return err
-		}())
-		if !ok || refusal.Code != trust.Malformed {
-			t.Errorf("ReadSubjectKey of %d bytes = %v, want %s", len(bad), refusal, trust.Malformed)
-		}
+		t.Run(name, func(t *testing.T) {
+			refusal, ok := trust.AsRefusal(func() error {
+				_, err := ReadSubjectKey(bad)
+				return err
+			}())
+			if !ok || refusal.Code != trust.Malformed {
+				t.Errorf("ReadSubjectKey of %d bytes = %v, want %s", len(bad), refusal, trust.Malformed)
+			}
+		})
 	}
 }
 

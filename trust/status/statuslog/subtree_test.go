@@ -106,7 +106,6 @@ func TestSubtreeVerifyRefuses(t *testing.T) {
 	leaves := leavesUpTo(45)
 	nodes := nodesOf(notedNodes(leaves))
 	root := merkleTreeHash(leaves)
-	good := func() *Subtree { return subtreeOf(t, leaves, nodes, 2, 6, 45) }
 	tests := []struct {
 		name   string
 		change func(*Subtree)
@@ -163,14 +162,16 @@ func TestSubtreeVerifyRefuses(t *testing.T) {
 	}
 
 	for _, tt := range tests {
-		s := good()
-		s.Leaves = slices.Clone(s.Leaves)
-		tt.change(s)
-		before, err := s.Verify(tt.size, tt.root)
-		checkRefusal(t, "Verify with "+tt.name, err, tt.want, "")
-		if (before == nil) != (tt.want != "") {
-			t.Errorf("Verify with %s returned a tree: %v", tt.name, before != nil)
-		}
+		t.Run(tt.name, func(t *testing.T) {
+			s := subtreeOf(t, leaves, nodes, 2, 6, 45)
+			s.Leaves = slices.Clone(s.Leaves)
+			tt.change(s)
+			before, err := s.Verify(tt.size, tt.root)
+			checkRefusal(t, "Verify with "+tt.name, err, tt.want, "")
+			if (before == nil) != (tt.want != "") {
+				t.Errorf("Verify with %s returned a tree: %v", tt.name, before != nil)
+			}
+		})
 	}
 }
 
@@ -181,10 +182,18 @@ func TestSubtreePathErrors(t *testing.T) {
 		t.Errorf("SubtreePath(unreadable nodes) = %v, want that error", err)
 	}
 
-	for _, place := range [][3]uint64{{0, 3, 3}, {2, 0, 3}, {60, 0, 3}, {0, 0, 0}, {0, 0, MaxNumber + 1}} {
-		if _, err := SubtreePath(uint(place[0]), place[1], place[2], fails); err == nil || errors.Is(err, broken) {
-			t.Errorf("SubtreePath(%v) = %v, want that the place is outside", place, err)
-		}
+	for name, place := range map[string][3]uint64{
+		"index beyond the log":        {0, 3, 3},
+		"subtree larger than the log": {2, 0, 3},
+		"level too high":              {60, 0, 3},
+		"empty log":                   {0, 0, 0},
+		"log too large":               {0, 0, MaxNumber + 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if _, err := SubtreePath(uint(place[0]), place[1], place[2], fails); err == nil || errors.Is(err, broken) {
+				t.Errorf("SubtreePath(%v) = %v, want that the place is outside", place, err)
+			}
+		})
 	}
 
 	if path, err := SubtreePath(3, 0, 8, fails); err != nil || len(path) != 0 {
@@ -207,14 +216,16 @@ func TestLargestCutsARange(t *testing.T) {
 		{5, 6, 16, []uint{0}},
 		{1 << 40, 1<<40 + 3, 16, []uint{1, 0}},
 	} {
-		var got []uint
-		for at := tt.from; at < tt.to; at += 1 << got[len(got)-1] {
-			got = append(got, Largest(at, tt.to, tt.most))
-		}
+		t.Run(fmt.Sprintf("%d to %d up to level %d", tt.from, tt.to, tt.most), func(t *testing.T) {
+			var got []uint
+			for at := tt.from; at < tt.to; at += 1 << got[len(got)-1] {
+				got = append(got, Largest(at, tt.to, tt.most))
+			}
 
-		if !slices.Equal(got, tt.want) {
-			t.Errorf("levels of [%d, %d) up to %d = %v, want %v", tt.from, tt.to, tt.most, got, tt.want)
-		}
+			if !slices.Equal(got, tt.want) {
+				t.Errorf("levels of [%d, %d) up to %d = %v, want %v", tt.from, tt.to, tt.most, got, tt.want)
+			}
+		})
 	}
 }
 

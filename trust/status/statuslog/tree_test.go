@@ -146,16 +146,18 @@ func TestExtend(t *testing.T) {
 		{"the size of another tree", leaves[5:], 19, merkleTreeHash(leaves[:19]), trust.RootMismatch},
 	}
 	for _, tt := range tests {
-		longer, err := base.Extend(tt.leaves, tt.size, tt.root)
-		checkRefusal(t, "Extend with "+tt.name, err, tt.want, "")
-		if err == nil && (longer.Size() != tt.size || longer.Root() != tt.root) {
-			t.Errorf("Extend with %s = size %d, root %s, want %d, %s",
-				tt.name, longer.Size(), longer.Root(), tt.size, tt.root)
-		}
+		t.Run(tt.name, func(t *testing.T) {
+			longer, err := base.Extend(tt.leaves, tt.size, tt.root)
+			checkRefusal(t, "Extend with "+tt.name, err, tt.want, "")
+			if err == nil && (longer.Size() != tt.size || longer.Root() != tt.root) {
+				t.Errorf("Extend with %s = size %d, root %s, want %d, %s",
+					tt.name, longer.Size(), longer.Root(), tt.size, tt.root)
+			}
 
-		if base.Size() != 5 || base.Root() != rootOf5 {
-			t.Errorf("Extend with %s changed the tree it started from", tt.name)
-		}
+			if base.Size() != 5 || base.Root() != rootOf5 {
+				t.Errorf("Extend with %s changed the tree it started from", tt.name)
+			}
+		})
 	}
 }
 
@@ -187,7 +189,9 @@ func TestUnmarshalTreeRefuses(t *testing.T) {
 		"size 2^53":     append([]byte{1, 0, 0x20, 0, 0, 0, 0, 0, 0}, make([]byte, 32)...),
 	}
 	for name, b := range tests {
-		_, err := UnmarshalTree(b)
-		checkRefusal(t, "UnmarshalTree of "+name, err, trust.Malformed, "stored tree")
+		t.Run(name, func(t *testing.T) {
+			_, err := UnmarshalTree(b)
+			checkRefusal(t, "UnmarshalTree of "+name, err, trust.Malformed, "stored tree")
+		})
 	}
 }

@@ -51,9 +51,11 @@ func TestVoidEntriesLeaveADoubt(t *testing.T) {
 			StatusValid,
 		},
 	} {
-		if got := Fold(test.entries, 100); got.Status != test.want || got.Final != test.want.Final() {
-			t.Errorf("%s: Fold() = %s, final %v; want %s", name, got.Status, got.Final, test.want)
-		}
+		t.Run(name, func(t *testing.T) {
+			if got := Fold(test.entries, 100); got.Status != test.want || got.Final != test.want.Final() {
+				t.Errorf("Fold() = %s, final %v; want %s", got.Status, got.Final, test.want)
+			}
+		})
 	}
 }
 
@@ -91,11 +93,13 @@ func TestRestates(t *testing.T) {
 		"another link":      func(e *Entry) { e.Licence = &other },
 		"no link":           func(e *Entry) { e.Licence = nil },
 	} {
-		e := Entry{Recorded: 20, Event: void.Event}
-		change(&e)
-		if e.Restates(&void) != (name == "the same") {
-			t.Errorf("%s: Restates() = %t", name, name != "the same")
-		}
+		t.Run(name, func(t *testing.T) {
+			e := Entry{Recorded: 20, Event: void.Event}
+			change(&e)
+			if e.Restates(&void) != (name == "the same") {
+				t.Errorf("Restates() = %t", name != "the same")
+			}
+		})
 	}
 }
 

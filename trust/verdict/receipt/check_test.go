@@ -50,7 +50,7 @@ func TestCheck(t *testing.T) {
 	}.Sign(f.list, []*sm2sig.PrivateKey{f.own.HeadKey()}))
 	suspended := f.rotated(at)
 	suspended.Provinces[0].Status = national.Suspended
-	edited := func(signed []byte, old, new string) string {
+	edited := func(t *testing.T, signed []byte, old, new string) string {
 		e := trusttest.Must(dsse.Parse(signed, len(signed)))
 		if !bytes.Contains(e.Payload, []byte(old)) {
 			t.Fatalf("the payload %s lacks %s", e.Payload, old)
@@ -73,51 +73,64 @@ func TestCheck(t *testing.T) {
 		"code with Caps Lock": {strings.ToLower(code), f.list, receipt.Confirmed, true},
 		"batch":               {string(batch), f.list, receipt.Confirmed, true},
 		"unknown reason": {
-			edited(genuine, "credential-revoked", "of-a-later-release"),
+			edited(t, genuine, "credential-revoked", "of-a-later-release"),
 			f.list,
 			receipt.Confirmed,
 			true,
 		},
-		"altered":                 {receipt.Code(altered), f.list, receipt.Refused, false},
-		"another province's key":  {string(foreign), f.list, receipt.Indeterminate, false},
-		"unknown province":        {edited(genuine, "310000", "440000"), f.list, receipt.Indeterminate, false},
-		"retired key":             {code, f.rotated(at), receipt.Confirmed, true},
-		"retired key, too late":   {code, f.rotated(at - 1), receipt.Indeterminate, true},
-		"retired key, altered":    {string(altered), f.rotated(at), receipt.Refused, false},
-		"batch, retired key":      {string(batch), f.rotated(at), receipt.Confirmed, true},
-		"batch, too late":         {string(batch), f.rotated(at - 1), receipt.Indeterminate, true},
-		"dropped key":             {code, f.rotated(0), receipt.Indeterminate, false},
-		"suspended province":      {code, suspended, receipt.Indeterminate, true},
-		"suspended, altered":      {string(altered), suspended, receipt.Refused, false},
-		"extensions":              {edited(batch, "}", `,"extensions":{"a":"AA=="}}`), f.list, receipt.Confirmed, true},
-		"empty extensions":        {edited(genuine, "{", `{"extensions":{},`), f.list, receipt.NotRead, false},
-		"batch, empty extensions": {edited(batch, "{", `{"extensions":{},`), f.list, receipt.NotRead, false},
+		"altered":                {receipt.Code(altered), f.list, receipt.Refused, false},
+		"another province's key": {string(foreign), f.list, receipt.Indeterminate, false},
+		"unknown province":       {edited(t, genuine, "310000", "440000"), f.list, receipt.Indeterminate, false},
+		"retired key":            {code, f.rotated(at), receipt.Confirmed, true},
+		"retired key, too late":  {code, f.rotated(at - 1), receipt.Indeterminate, true},
+		"retired key, altered":   {string(altered), f.rotated(at), receipt.Refused, false},
+		"batch, retired key":     {string(batch), f.rotated(at), receipt.Confirmed, true},
+		"batch, too late":        {string(batch), f.rotated(at - 1), receipt.Indeterminate, true},
+		"dropped key":            {code, f.rotated(0), receipt.Indeterminate, false},
+		"suspended province":     {code, suspended, receipt.Indeterminate, true},
+		"suspended, altered":     {string(altered), suspended, receipt.Refused, false},
+		"extensions": {
+			edited(t, batch, "}", `,"extensions":{"a":"AA=="}}`),
+			f.list,
+			receipt.Confirmed,
+			true,
+		},
+		"empty extensions":        {edited(t, genuine, "{", `{"extensions":{},`), f.list, receipt.NotRead, false},
+		"batch, empty extensions": {edited(t, batch, "{", `{"extensions":{},`), f.list, receipt.NotRead, false},
 		"version 0": {
-			edited(genuine, `"formatVersion":1`, `"formatVersion":0`),
+			edited(t, genuine, `"formatVersion":1`, `"formatVersion":0`),
 			f.list,
 			receipt.NotRead,
 			false,
 		},
 		"half a code": {code[:len(code)/2], f.list, receipt.NotRead, false},
 	} {
-		got := receipt.Check([]byte(row.input), row.list, nil)
-		if shown := got.Receipt != nil || got.Batch != nil; got.Outcome != row.want || shown != row.shown {
-			t.Errorf("%s: Check() = %+v, want %s with content: %t", name, got, row.want, row.shown)
-		}
+		t.Run(name, func(t *testing.T) {
+			got := receipt.Check([]byte(row.input), row.list, nil)
+			if shown := got.Receipt != nil || got.Batch != nil; got.Outcome != row.want || shown != row.shown {
+				t.Errorf("Check() = %+v, want %s with content: %t", got, row.want, row.shown)
+			}
 
-		_, err := formats.Read(row.input, nil)
-		v := verdict.Unreadable(nil, err, verdict.Input{})
-		if v.Result != verdict.NotRead || !v.Has(verdict.IsAReceipt) {
-			t.Errorf("%s as a credential = %s %v, want not-read, is-a-receipt", name, v.Result, v.Reasons)
-		}
+			_, err := formats.Read(row.input, nil)
+			v := verdict.Unreadable(nil, err, verdict.Input{})
+			if v.Result != verdict.NotRead || !v.Has(verdict.IsAReceipt) {
+				t.Errorf("%s as a credential = %s %v, want not-read, is-a-receipt", name, v.Result, v.Reasons)
+			}
+		})
 	}
 
-	for _, signed := range [][]byte{genuine, batch} {
-		got := receipt.Check([]byte(edited(signed, `"formatVersion":1`, `"formatVersion":7,"new":true`)), f.list, nil)
-		if got.Outcome != receipt.NotRead ||
-			!strings.Contains(got.EN, "Upgrade") ||
-			!strings.Contains(got.Detail, "version 7, but this program reads only version 1") {
-			t.Errorf("Check(a later version) = %+v, want not-read with both versions and the remedy", got)
-		}
+	for name, signed := range map[string][]byte{
+		"later version of a receipt": genuine,
+		"later version of a batch":   batch,
+	} {
+		t.Run(name, func(t *testing.T) {
+			input := edited(t, signed, `"formatVersion":1`, `"formatVersion":7,"new":true`)
+			got := receipt.Check([]byte(input), f.list, nil)
+			if got.Outcome != receipt.NotRead ||
+				!strings.Contains(got.EN, "Upgrade") ||
+				!strings.Contains(got.Detail, "version 7, but this program reads only version 1") {
+				t.Errorf("Check(a later version) = %+v, want not-read with both versions and the remedy", got)
+			}
+		})
 	}
 }

@@ -55,15 +55,20 @@ func TestRoundTrip(t *testing.T) {
 		t.Errorf("the payload has personal or unverified text: %s", f.payload)
 	}
 
-	for _, data := range [][]byte{f.raw, trusttest.Must(receipt.PNG(f.raw))} {
-		d, err := receipt.Read(data, budget.New(verdict.MaxWork, nil))
-		if err != nil {
-			t.Fatal(err)
-		}
+	for name, data := range map[string][]byte{
+		"file":    f.raw,
+		"picture": trusttest.Must(receipt.PNG(f.raw)),
+	} {
+		t.Run(name, func(t *testing.T) {
+			d, err := receipt.Read(data, budget.New(verdict.MaxWork, nil))
+			if err != nil {
+				t.Fatal(err)
+			}
 
-		if err := d.Verify(f.list); err != nil || !reflect.DeepEqual(d.Receipt, f.receipt) {
-			t.Errorf("Read() = %+v, Verify() = %v, want %+v, nil", d.Receipt, err, f.receipt)
-		}
+			if err := d.Verify(f.list); err != nil || !reflect.DeepEqual(d.Receipt, f.receipt) {
+				t.Errorf("Read() = %+v, Verify() = %v, want %+v, nil", d.Receipt, err, f.receipt)
+			}
+		})
 	}
 }
 
@@ -95,14 +100,16 @@ func TestRefusals(t *testing.T) {
 		"truncated": {f.raw[:len(f.raw)/2], trust.Malformed},
 		"too large": {bytes.Repeat(f.raw, 10), trust.TooLarge},
 	} {
-		d, err := receipt.Read(row.raw, nil)
-		if err == nil {
-			err = d.Verify(f.list)
-		}
+		t.Run(name, func(t *testing.T) {
+			d, err := receipt.Read(row.raw, nil)
+			if err == nil {
+				err = d.Verify(f.list)
+			}
 
-		if got, ok := trust.AsRefusal(err); !ok || got.Code != row.want {
-			t.Errorf("%s: got %v, want %s", name, err, row.want)
-		}
+			if got, ok := trust.AsRefusal(err); !ok || got.Code != row.want {
+				t.Errorf("got %v, want %s", err, row.want)
+			}
+		})
 	}
 }
 

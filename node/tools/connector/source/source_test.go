@@ -39,15 +39,19 @@ func TestParseTime(t *testing.T) {
 		"10000-01-01 07:59:59+08":      none,
 		"1900-01-01 00:00:00+08:05:43": none,
 	} {
-		if got, err := source.ParseTime(text, shanghai); err != nil || got.UTC().Format(time.RFC3339Nano) != want {
-			t.Errorf("ParseTime(%q) = %v, %v, want %s", text, got, err, want)
-		}
+		t.Run(fmt.Sprintf("accepts %q", text), func(t *testing.T) {
+			if got, err := source.ParseTime(text, shanghai); err != nil || got.UTC().Format(time.RFC3339Nano) != want {
+				t.Errorf("ParseTime(%q) = %v, %v, want %s", text, got, err, want)
+			}
+		})
 	}
 
 	for _, text := range []string{"yesterday", "2026-02-30 00:00:00+08", "2026-12-26 16:52:17 CST"} {
-		if _, err := source.ParseTime(text, shanghai); !errors.Is(err, source.ErrNoTime) {
-			t.Errorf("ParseTime(%q) = %v, want %v", text, err, source.ErrNoTime)
-		}
+		t.Run(fmt.Sprintf("rejects %q", text), func(t *testing.T) {
+			if _, err := source.ParseTime(text, shanghai); !errors.Is(err, source.ErrNoTime) {
+				t.Errorf("ParseTime(%q) = %v, want %v", text, err, source.ErrNoTime)
+			}
+		})
 	}
 }
 
@@ -105,14 +109,16 @@ var files = []struct{ name, text, want string }{
 
 func TestFile(t *testing.T) {
 	for _, c := range files {
-		rows, err := readFile(c.text)
-		if err != nil {
-			rows = []string{err.Error()}
-		}
+		t.Run(c.name, func(t *testing.T) {
+			rows, err := readFile(c.text)
+			if err != nil {
+				rows = []string{err.Error()}
+			}
 
-		if got := strings.Join(rows, "|"); got != c.want {
-			t.Errorf("Read(%s) = %s, want %s", c.name, got, c.want)
-		}
+			if got := strings.Join(rows, "|"); got != c.want {
+				t.Errorf("Read(%s) = %s, want %s", c.name, got, c.want)
+			}
+		})
 	}
 }
 
@@ -134,19 +140,24 @@ func TestColumnsOfFiles(t *testing.T) {
 }
 
 func TestRowsHaveTheTotal(t *testing.T) {
-	for _, text := range []string{"handle,status\nA,valid\n,\nB,valid\n", "{}\n\n{}"} {
-		var totals []int
-		_, err := source.File{Content: strings.NewReader(text)}.Read(
-			t.Context(),
-			time.Time{},
-			func(r *source.Row) error {
-				totals = append(totals, r.Total)
-				return nil
-			},
-		)
-		if err != nil || !slices.Equal(totals, []int{2, 2}) {
-			t.Errorf("Read(%q) gives the totals %v, %v, want 2 twice", text, totals, err)
-		}
+	for name, text := range map[string]string{
+		"CSV":        "handle,status\nA,valid\n,\nB,valid\n",
+		"JSON lines": "{}\n\n{}",
+	} {
+		t.Run(name, func(t *testing.T) {
+			var totals []int
+			_, err := source.File{Content: strings.NewReader(text)}.Read(
+				t.Context(),
+				time.Time{},
+				func(r *source.Row) error {
+					totals = append(totals, r.Total)
+					return nil
+				},
+			)
+			if err != nil || !slices.Equal(totals, []int{2, 2}) {
+				t.Errorf("Read(%q) gives the totals %v, %v, want 2 twice", text, totals, err)
+			}
+		})
 	}
 }
 
@@ -165,25 +176,27 @@ func FuzzFile(f *testing.F) {
 }
 
 func TestWrongAddressesHideThePassword(t *testing.T) {
-	for _, address := range []string{
-		"host=db password=SECRET",
-		"oracle://u:SECRET@db/x",
-		"postgres://u:SECRET%zz@db/x",
-		"postgres://u:12/SECRET@db/x",
-		"postgres://u:SECRET@db/x?sslmode=maybe",
-		"postgres://u:12?SECRET@db/x",
-		"postgres://u:12#SECRET@db/x",
-		"postgres://u:SECRET@db/x?sslmode=disable&sslrootcert=/missing",
-		"postgres://u:SECRET@localhost/x?sslrootcert=/missing",
-		"mysql://u:SECRET@localhost/x?sslrootcert=/missing",
-		"mysql://u:SECRET@db/x?sslmode=prefer",
-		"mysql://u:SECRET@db/x?allowAllFiles=true",
-		"mysql://u:SECRET@db/x?sslrootcert=/missing",
+	for name, address := range map[string]string{
+		"not a URL":                        "host=db password=SECRET",
+		"unknown scheme":                   "oracle://u:SECRET@db/x",
+		"invalid escape":                   "postgres://u:SECRET%zz@db/x",
+		"slash in the password":            "postgres://u:12/SECRET@db/x",
+		"unknown TLS mode":                 "postgres://u:SECRET@db/x?sslmode=maybe",
+		"question mark in the password":    "postgres://u:12?SECRET@db/x",
+		"hash in the password":             "postgres://u:12#SECRET@db/x",
+		"CA file without TLS":              "postgres://u:SECRET@db/x?sslmode=disable&sslrootcert=/missing",
+		"local PostgreSQL without CA file": "postgres://u:SECRET@localhost/x?sslrootcert=/missing",
+		"local MySQL without CA file":      "mysql://u:SECRET@localhost/x?sslrootcert=/missing",
+		"optional TLS":                     "mysql://u:SECRET@db/x?sslmode=prefer",
+		"unknown parameter":                "mysql://u:SECRET@db/x?allowAllFiles=true",
+		"remote MySQL without CA file":     "mysql://u:SECRET@db/x?sslrootcert=/missing",
 	} {
-		_, err := source.NewDatabase(source.Config{Address: address})
-		if err == nil || strings.Contains(err.Error(), "SECRET") {
-			t.Errorf("NewDatabase(%s) = %v, want an error without the password", address, err)
-		}
+		t.Run(name, func(t *testing.T) {
+			_, err := source.NewDatabase(source.Config{Address: address})
+			if err == nil || strings.Contains(err.Error(), "SECRET") {
+				t.Errorf("NewDatabase(%s) = %v, want an error without the password", address, err)
+			}
+		})
 	}
 }
 
@@ -205,18 +218,23 @@ func TestWrongPortNamesTheRemedy(t *testing.T) {
 		other.Addr().String(): "does not answer like a database",
 	} {
 		for _, scheme := range []string{"postgres", "mysql"} {
-			db, err := source.NewDatabase(source.Config{
-				Address: scheme + "://reader:SECRET@" + host + "/licences",
-				Query:   "SELECT 1",
-			})
-			if err == nil {
-				_, err = db.Read(t.Context(), time.Time{}, nil)
-			}
+			t.Run(scheme+"/"+want, func(t *testing.T) {
+				db, err := source.NewDatabase(source.Config{
+					Address: scheme + "://reader:SECRET@" + host + "/licences",
+					Query:   "SELECT 1",
+				})
+				if err == nil {
+					_, err = db.Read(t.Context(), time.Time{}, nil)
+				}
 
-			text := fmt.Sprint(err)
-			if !strings.Contains(text, want) || strings.Contains(text, "SECRET") || errors.As(err, new(*net.OpError)) {
-				t.Errorf("Read() of %s at %s = %v, want %q, no password and no network error", scheme, host, err, want)
-			}
+				text := fmt.Sprint(err)
+				if !strings.Contains(text, want) ||
+					strings.Contains(text, "SECRET") ||
+					errors.As(err, new(*net.OpError)) {
+					t.Errorf("Read() of %s at %s = %v, want %q, no password and no network error",
+						scheme, host, err, want)
+				}
+			})
 		}
 	}
 }
