@@ -62,7 +62,13 @@ const matrixFile = "testdata/matrix.txt"
 // TestMatrix judges every defect in every format and timing, and compares the results with
 // testdata/matrix.txt. -update rewrites it.
 func TestMatrix(t *testing.T) {
+	page, err := os.ReadFile(matrixFile)
+	if err != nil && !*update {
+		t.Fatal(err)
+	}
+
 	var lines []string
+	complete := true
 	part := ""
 	for _, d := range defects() {
 		if title, isTitle := strings.CutPrefix(d.name, "#"); isTitle {
@@ -90,7 +96,10 @@ func TestMatrix(t *testing.T) {
 		for _, at := range times { // timings with equal results share a row
 			own := ""
 			for i := range columns {
-				own += " " + matrixCell(t, part, &d, at, &columns[i]) + " |"
+				want := recordedCell(string(page), part, d.name, at.name, i)
+				cell := matrixCell(t, part, &d, at, &columns[i], want)
+				complete = complete && cell != ""
+				own += " " + cell + " |"
 			}
 
 			if len(names) > 0 && own != cells {
@@ -105,16 +114,17 @@ func TestMatrix(t *testing.T) {
 		flush()
 	}
 
+	if !complete {
+		return // the file as a whole can be compared or rewritten only if every subtest has run
+	}
+
 	want := matrixIntro + strings.Join(lines, "\n") + "\n" + pdfMatrix()
 	if *update {
 		if err := os.WriteFile(matrixFile, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
-	}
 
-	page, err := os.ReadFile(matrixFile)
-	if err != nil {
-		t.Fatal(err)
+		return
 	}
 
 	held := strings.Split(string(page), "\n")
@@ -126,7 +136,27 @@ func TestMatrix(t *testing.T) {
 	}
 }
 
-func matrixCell(t *testing.T, part string, d *defect, at timing, f *column) string {
+// recordedCell returns one cell of the recorded matrix, or "" if the matrix has no such row.
+func recordedCell(page, part, defectName, timingName string, columnIndex int) string {
+	_, section, _ := strings.Cut(page, "\n## "+part+"\n")
+	for line := range strings.Lines(section) {
+		row, found := strings.CutPrefix(line, "| "+defectName+" | ")
+		if !found {
+			continue
+		}
+
+		fields := strings.Split(row, " |")
+		if fields[0] == "any" || slices.Contains(strings.Split(fields[0], "; "), timingName) {
+			return strings.TrimSpace(fields[1+columnIndex])
+		}
+	}
+
+	return ""
+}
+
+// matrixCell checks one cell in a subtest and returns its text, or "" if the subtest was not
+// selected or did not finish.
+func matrixCell(t *testing.T, part string, d *defect, at timing, f *column, want string) string {
 	if slices.Contains(strings.Fields(d.not), f.format) {
 		return "–"
 	}
@@ -161,6 +191,10 @@ func matrixCell(t *testing.T, part string, d *defect, at timing, f *column) stri
 		cell += listed(said)
 		if v.Successor != nil {
 			cell += fmt.Sprintf(" → %s", v.Successor.Province)
+		}
+
+		if cell != want && !*update {
+			t.Errorf("verdict = %q, want %q as in %s", cell, want, matrixFile)
 		}
 	})
 
