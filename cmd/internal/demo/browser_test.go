@@ -87,7 +87,7 @@ func TestFirstMinute(t *testing.T) {
 	phone.Audit("demo-phone-english")
 	defer phone.Intercept("*/requests", http.StatusBadGateway, "{}")()
 
-	phone.WaitText("#problem", "The demo does not answer")
+	phone.WaitText("#problem", "The demo is not responding")
 	phone.Audit("demo-phone-unanswered")
 }
 
@@ -124,13 +124,13 @@ func checkRevoking(p *browsertest.Page, c Console) {
 		p.Press(text("吊销、注销或撤销", "Revoke, cancel or rescind"))
 		p.Wait(`audit.focus("#confirm", "")`)
 		p.Keys(" ")
-		p.Press(text("向全国声明", "Say nationwide"))
+		p.Press(text("向全国声明", "Publish nationwide"))
 		p.WaitText("h1", text("全国已吊销", "Revoked nationwide"))
 		checkInZhejiang()
 		p.WaitText(".verdict.no", text("吊销", "revoked"))
 		p.Audit("demo-refused-" + language)
 
-		p.Press(text("换一份新证照", "Take a new licence"))
+		p.Press(text("换一份新证照", "Start again with a new licence"))
 		p.Wait(`document.querySelector(".verdict.ok")`)
 	}
 }

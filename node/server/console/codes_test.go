@@ -104,9 +104,9 @@ func TestAProvincesOwnCode(t *testing.T) {
 
 	wantFormInSight(p)
 	p.Press("English")
-	p.WaitText("#result", "The result appears here")
+	p.WaitText("#result", "The result will appear here")
 	counterPaste(p, code)
-	see("Sign in for your office", "signed-out-en", 0)
+	see("Sign in with your office", "signed-out-en", 0)
 	wantFormInSight(p)
 	p.Press("中文")
 	p.WaitText("#result", "结果会显示在这里")

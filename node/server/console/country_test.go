@@ -184,8 +184,8 @@ func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
 	p.WaitText(".sheet", "不利证据")
 	p.Audit("country-compromised-member")
 	p.Press("English")
-	p.WaitText(".sheet", "Evidence against it")
-	p.Press("State")
+	p.WaitText(".sheet", "Evidence against this member")
+	p.Press("Overview")
 	p.WaitText(".members tbody tr:first-child", "compromised")
 	p.Audit("country-compromised-en")
 }
@@ -245,7 +245,7 @@ func (c *country) testHistory(t *testing.T, p *browsertest.Page) {
 	p.WaitText(newest+"details", "SM3")
 	p.Audit("country-history-en")
 
-	p.Press("Further authorities")
+	p.Press("Other authorities")
 	p.Wait(`document.querySelector(".history").innerText.match(/第\d+区/g).length === 301`)
 }
 

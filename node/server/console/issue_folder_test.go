@@ -207,7 +207,7 @@ func TestFolder(t *testing.T) {
 			}
 
 			f.saveOFD("f.ofd", ofdtest.Files(specimen.Document("证照名称", "采矿许可证", "有效期至", "20970304")))
-			f.see("home-empty", "还没有确认任何文件", "No file has been affirmed yet")
+			f.see("home-empty", "还没有确认任何文件", "No files have been affirmed yet")
 
 			f.typeDates()
 			f.leaveAndReturn()
@@ -244,7 +244,7 @@ func (f *folderTest) typeDates() {
 	}
 
 	p.Wait(`document.querySelector(".preview img") && document.activeElement.value === "2097-03-04"`)
-	wantRow(p, "e.pdf", f.text("日期无法识别", "Unreadable date"))
+	wantRow(p, "e.pdf", f.text("日期无法识别", "Skipped: invalid date"))
 }
 
 // leaveAndReturn keeps the typed dates while a file is open, and while another folder is offered.
@@ -257,7 +257,7 @@ func (f *folderTest) leaveAndReturn() {
 	p.Wait(`document.activeElement.value === "2099/1/2"`)
 
 	f.choose(p, "a.pdf", "b.pdf")
-	f.see("discard", "已填的 4 个日期还没有发出", "Dates typed but not sent: 4")
+	f.see("discard", "已填的 4 个日期还没有发出", "Dates entered but not yet sent: 4")
 	f.press("返回文件清单", "Back to the list")
 	f.see("review", "确认签发：4 份文件", "Affirm: 4 files")
 }
@@ -312,7 +312,7 @@ func (f *folderTest) previewSingleFile() {
 	f.page.Fill(dateField("f.ofd"), "never")
 	f.page.Keys(kb.F2)
 	f.page.Wait(`document.querySelector(".preview img")`)
-	f.see("preview", "以文件载明的期限为准", "the file's own date applies")
+	f.see("preview", "以文件载明的期限为准", "the date stated in the file applies")
 }
 
 // refuseTables uploads the ledger, an edited ledger, and a table that would lift a status.
@@ -322,8 +322,8 @@ func (f *folderTest) refuseTables() {
 	f.save("valid.csv", fmt.Appendf(nil, "identifier,handle,status\n%s,,valid\n,%032x,revoked\n", f.identifier, 1))
 	for _, table := range []struct{ name, zh, en string }{
 		{"ledger", "台账只供查阅", "cannot be uploaded"},
-		{"edited", "列名不对", "Wrong column names"},
-		{"valid", "不能批量恢复有效", "cannot make a licence valid"},
+		{"edited", "列名不对", "Invalid column names"},
+		{"valid", "不能批量恢复有效", "cannot be reinstated from a table"},
 	} {
 		f.choose(f.page, table.name+".csv")
 		f.see("upload-"+table.name, table.zh, table.en)
@@ -398,12 +398,12 @@ func (f *folderTest) revokeLostFile() {
 	truncated := digests[:len(digests)-16]
 	f.paste(truncated)
 	f.press("查找", "Find")
-	p.WaitText(".notice", f.text("完整的摘要", "complete digests"))
+	p.WaitText(".notice", f.text("完整的摘要", "complete set of digests"))
 	f.paste(truncated + strings.Repeat("0", 16))
-	f.see("unknown-digest", "没有找到这些摘要", "No record has these digests")
+	f.see("unknown-digest", "没有找到这些摘要", "No record matches these digests")
 
 	f.paste(strings.Join(row, "\t"))
-	f.see("digests", "状态记录：有效", "Stated status: valid")
+	f.see("digests", "状态记录：有效", "Recorded status: valid")
 	f.press("吊销、注销", "Revoke, cancel")
 	p.WaitText(".says", f.text("只影响这份文件", "only this file"))
 	f.confirmWithoutPromise()
@@ -423,9 +423,9 @@ func (f *folderTest) promiseOnlyWhatWasChecked() {
 	f.paste(f.identifier)
 	f.press("查找", "Find")
 	f.press("吊销、注销", "Revoke, cancel")
-	f.see("identifier", "已确认的文件仍然有效", "an affirmed file stays valid")
+	f.see("identifier", "已确认的文件仍然有效", "affirmed files remain valid")
 	f.confirmWithoutPromise()
-	f.see("identifier-revoked", "已确认的文件仍然有效", "an affirmed file stays valid")
+	f.see("identifier-revoked", "已确认的文件仍然有效", "affirmed files remain valid")
 
 	f.savePDF("Generated again", "regenerated.pdf")
 	f.choose(f.page, "regenerated.pdf")
@@ -472,10 +472,10 @@ func (f *folderTest) rejectConnectorProposal() {
 	trusttest.Must(f.here.Client.Propose(f.Context(), f.police.Token, "key", f.connectorEvents(2, "cancelled")))
 	goHome(f.page)
 	f.press("复核", "Review")
-	f.see("connector-proposal", "改正那一行之前", "until its row is fixed")
+	f.see("connector-proposal", "改正那一行之前", "until its row is corrected")
 	f.press("退回", "Reject")
 	f.page.WaitText("h1", f.text("已退回", "Rejected"))
-	f.page.WaitText(".notice", f.text("改正那一行之前", "until its row is fixed"))
+	f.page.WaitText(".notice", f.text("改正那一行之前", "until its row is corrected"))
 }
 
 func TestFolderFollowsChangeByDigest(t *testing.T) {
@@ -553,7 +553,7 @@ func TestLargeFolderIsUploadedOnce(t *testing.T) {
 	confirmChange(p)
 	p.WaitText("h1", "100 of 100 files affirmed")
 	wantTraffic("affirming", 1.1)
-	f.see("sampled", "", "a sample of each kind was verified")
+	f.see("sampled", "", "a sample of each kind of file was verified")
 	wantRow(p, "049.pdf", "Invalid")
 	wantRow(p, "040.pdf", "Status: Valid; not verified again")
 	f.wantElsewhere(verdict.Valid, slices.Concat(names[:49], names[50:])...)

@@ -22,7 +22,7 @@ func TestShell(t *testing.T) {
 	p.WaitText(".node.ok", "节点")
 	p.Press("大字版")
 	p.Press("English")
-	p.WaitText(".large .bar", "Normal type")
+	p.WaitText(".large .bar", "Normal text")
 	p.Audit("shell-large-en")
 }
 

@@ -16,7 +16,7 @@ async function install() {
     paths.map(async (path) => {
       const response = await fetch(path);
       if (!response.ok || response.headers.get("Hutong-Console") !== version) {
-        throw new Error(`${path} is not of version ${version}`);
+        throw new Error(`version mismatch for ${path}: expected ${version}`);
       }
 
       await cache.put(path, response);

@@ -17,7 +17,7 @@ export async function call(method, path) {
     if (!$("#problem .notice")) {
       fill(
         $("#problem"),
-        notice("open", t("演示没有应答。它还在运行吗？", "The demo does not answer. Is it still running?"))
+        notice("open", t("演示没有应答。它还在运行吗？", "The demo is not responding. Is it still running?"))
       );
     }
 

@@ -50,7 +50,7 @@ export function startCodes(licences) {
     const seconds = Math.ceil((renewAt - Date.now()) / 1000);
     fill(
       $("#countdown"),
-      t(`${seconds} 秒后刷新，点证照名称可立即刷新`, `New in ${seconds} s, or when you press a licence`)
+      t(`${seconds} 秒后刷新，点证照名称可立即刷新`, `Refreshes in ${seconds} s, or when you select a licence`)
     );
   });
 }

@@ -25,28 +25,28 @@ function show(id, content) {
 
 function question(request) {
   const wanted =
-    { copy: t("调取加注件", "A copy"), info: t("查询证照信息", "Its fields") }[request.operation] ??
-    t("证照信息或加注件", "Its fields or a copy");
+    { copy: t("调取加注件", "A copy"), info: t("查询证照信息", "Licence details") }[request.operation] ??
+    t("证照信息或加注件", "Licence details or a copy");
   const row = (name, value) => [h("dt", name), h("dd", value)];
   const agree = button(t("同意", "Agree"), () =>
-    decide(request, "agree", t("已同意。窗口可以继续办理。", "You agreed. The counter can go on."))
+    decide(request, "agree", t("已同意。窗口可以继续办理。", "You agreed. The clerk can now continue."))
   );
   agree.classList.add("first");
   return h(
     "div.asked.pad",
-    h("h2", t("有单位申请使用您的证照", "An office asks for your licence")),
+    h("h2", t("有单位申请使用您的证照", "An office is requesting your licence")),
     h(
       "dl",
       row(t("申请单位", "Office"), request.office),
       row(t("证照", "Licence"), request.licence),
-      row(t("申请内容", "It wants"), wanted),
-      row(t("仅限用于", "Only for"), request.purpose),
-      row(t("答复期限", "Answer by"), clock(request.expires))
+      row(t("申请内容", "Request"), wanted),
+      row(t("仅限用于", "Permitted use"), request.purpose),
+      row(t("答复期限", "Respond by"), clock(request.expires))
     ),
     h(
       "p.buttons",
       button(t("拒绝", "Refuse"), () =>
-        decide(request, "refuse", t("已拒绝。窗口得不到这份证照。", "You refused. The counter gets nothing."))
+        decide(request, "refuse", t("已拒绝。窗口得不到这份证照。", "You refused. The clerk will not receive your licence."))
       ),
       agree
     )

@@ -16,6 +16,6 @@ showGuide(async () => {
     name: "title.ofd",
     base64: sessionStorage.licence,
     authorityDesk: "authority",
-    controls: button(t("换一份新证照", "Take a new licence"), startAgain),
+    controls: button(t("换一份新证照", "Start again with a new licence"), startAgain),
   };
 });

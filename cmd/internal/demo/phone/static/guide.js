@@ -15,7 +15,7 @@ const atAuthority = {
 const atCounter = {
   text: t(
     "您是浙江的窗口工作人员，收到了同一份文件。下面是浙江节点的核验结果。",
-    "You are a clerk in Zhejiang, and were given the same file. Zhejiang's own node checks it below."
+    "You are a clerk in Zhejiang who has been given the same file. The result from Zhejiang's own node is shown below."
   ),
   label: t("回到签发机关", "Back to the authority"),
 };

@@ -65,7 +65,7 @@ function renderOperation({ method, path, operationId, description, parameters, r
   return entry(
     operationId,
     [h("code", `${method.toUpperCase()} ${path}`), " ", t(names["x-summary-zh"], names.summary), stable(names)],
-    h("p", description ?? t("不需要访问令牌。", "Needs no access token.")),
+    h("p", description ?? t("不需要访问令牌。", "Does not require an access token.")),
     part(t("参数", "Parameters"), parameters && h("dl.pairs", parameters.map(parameter))),
     part(t("请求", "Request"), requestBody && h("div", bodies(requestBody.content))),
     part(t("应答", "Responses"), h("dl.pairs", Object.entries(responses).map(response)))
@@ -85,7 +85,7 @@ function render({ openapi, tags, paths, components }) {
   return [
     h(
       "p.lead",
-      t("控制台能做的，程序都能通过这些接口做。", "Programs can do everything the console does through this API. "),
+      t("控制台能做的，程序都能通过这些接口做。", "Everything that you can do in the console is also available through this API. "),
       h(
         "a",
         { href: source, download: "openapi.json" },
@@ -94,7 +94,7 @@ function render({ openapi, tags, paths, components }) {
     ),
     h(
       "div.field",
-      h("label", { for: "filter" }, t("查找路径、用途或字段", "Find a path, purpose or field")),
+      h("label", { for: "filter" }, t("查找路径、用途或字段", "Search by path, purpose or field")),
       h("input", { type: "text", id: "filter", autocomplete: "off", oninput: filter })
     ),
     h("p", { id: "nothing", role: "status" }),
@@ -115,7 +115,7 @@ function filter() {
     group.hidden = !$("details:not([hidden])", group);
   }
 
-  fill($("#nothing"), !$("section:not([hidden])") && t("没有找到。", "Nothing matches."));
+  fill($("#nothing"), !$("section:not([hidden])") && t("没有找到。", "No matches found."));
 }
 
 function reveal(id) {

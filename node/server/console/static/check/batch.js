@@ -14,7 +14,7 @@ const unchecked = { kind: "unread", word: t("还没有核验", "Not checked yet"
 
 const columns = t(
   ["结果", "文件", "证照类型", "省份", "签发机关", "原因", "现在请"],
-  ["Result", "File", "Type", "Province", "Issued by", "Reason", "Do this now"]
+  ["Result", "File", "Type", "Province", "Issued by", "Reason", "What to do"]
 );
 
 // Returns the lines of a text file that has several credentials, and null for any other file.
@@ -184,7 +184,7 @@ export class Batch {
         h(
           "h1",
           { role: "alert" },
-          t(`共 ${rows.length} 份，${open} 份需要处理`, `${rows.length} in all, ${open} to attend to`)
+          t(`共 ${rows.length} 份，${open} 份需要处理`, `${rows.length} in total, ${open} needing attention`)
         ),
         h(
           "div.buttons",
@@ -204,7 +204,7 @@ export class Batch {
       more > 0 &&
         h(
           "p.pad.muted.small",
-          t(`需要处理的排在前面。另有 ${more} 份有效。`, `${more} more are valid. `),
+          t(`需要处理的排在前面。另有 ${more} 份有效。`, `Valid items not shown: ${more}. `),
           button(t("全部显示", "Show all"), () => this.#render(Infinity))
         )
     );

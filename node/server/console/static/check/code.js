@@ -16,12 +16,12 @@ export const signIn = () =>
     "sign-in",
     {
       zh: "这种码要以本单位的身份向发码省核验，现在没有登录或登录已过期",
-      en: "This code must be checked with its home in your office's name, and no office is signed in.",
+      en: "This code must be checked with its home province on behalf of your office, but you are not signed in with an office account.",
     },
     {
       zh: "请用办事单位的账号登录，之后自动核验，不用再扫。请勿打开、拍照或转发此码。",
       en:
-        "Sign in for your office; the code is then checked without another scan. Do not open, photograph or forward it.",
+        "Sign in with your office's account, and the code will be checked without being scanned again. Do not open, photograph or forward the code.",
     }
   );
 
@@ -32,11 +32,11 @@ export const needsNode = () =>
     "needs-node",
     {
       zh: "这种码要向发码省核验，本镜像节点不能办理",
-      en: "This code must be checked with its home, and this mirror cannot ask it.",
+      en: "This code must be checked with its home province, which this mirror cannot contact.",
     },
     {
       zh: "请使用本省节点的核验页。请勿打开、拍照或转发此码。",
-      en: "Use the check page of a node. Do not open, photograph or forward the code.",
+      en: "Use the Check page on one of your province's nodes. Do not open, photograph or forward the code.",
     }
   );
 
@@ -47,10 +47,10 @@ const lost = () =>
   localVerdict(
     "indeterminate",
     "unanswered",
-    { zh: "没有收到发码省的答复", en: "No answer came from the code's home." },
+    { zh: "没有收到发码省的答复", en: "The province that issued the code did not respond." },
     {
       zh: "请持证人刷新后再扫一次，刚才的码可能已被用掉。",
-      en: "Ask the holder for a fresh code, because this one may be spent.",
+      en: "Ask the holder for a new code, because this one may already have been used.",
     }
   );
 
@@ -92,7 +92,7 @@ export async function sendHome(credential, { province, pattern }, headers) {
         "indeterminate",
         "refused",
         { zh: message, en: message },
-        { zh: "请检查“设置与帮助”中的内容。", en: "Check the settings of this workstation." }
+        { zh: "请检查“设置与帮助”中的内容。", en: "Check the values under “Settings and help”." }
       ),
     };
   }

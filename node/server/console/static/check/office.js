@@ -10,7 +10,7 @@ import { startFollowUp } from "../services/followup.js";
 import { headersOf } from "./code.js";
 
 const objection = (user) =>
-  !["requester", "authority"].includes(user?.role) && t("请用办事单位的账号登录。", "Sign in for an office.");
+  !["requester", "authority"].includes(user?.role) && t("请用办事单位的账号登录。", "Sign in with an office account.");
 
 // Shows the sign-in form in place of an element's content, until an office has signed in. It
 // returns the user.
@@ -23,7 +23,7 @@ async function signIn(element, state) {
         "p",
         t(
           "这一步要以本单位的身份办理。请登录，之后会自动继续。",
-          "This step needs your office's sign-in. It continues afterwards."
+          "Sign in with your office's account. The request will then continue automatically."
         )
       ),
       signInForm(state, { role: "requester", objection, onDone })

@@ -22,7 +22,7 @@ export function tidyFollowUps() {
       followUp.prepend(
         h(
           "p.earlier",
-          t("这是此前的申请，不属于上面的结果。", "This is an earlier request. It does not belong to the result above.")
+          t("这是此前的申请，不属于上面的结果。", "This is an earlier request. It is not related to the result above.")
         )
       );
     }
@@ -34,7 +34,7 @@ addEventListener("pagehide", () => fill(tray));
 // find resolves to a licence of services/followup.js, or to a sentence that says why there is none.
 function followUpButton(kind, find) {
   let followUp;
-  const control = button(kind === "copy" ? t("调取加注件", "Get a copy") : t("提出异议", "Object"), async () => {
+  const control = button(kind === "copy" ? t("调取加注件", "Get a copy") : t("提出异议", "File an objection"), async () => {
     if (followUp?.isConnected) {
       return followUp.scrollIntoView();
     }
@@ -83,7 +83,7 @@ function followUpButtons(inForce, find) {
       remark(
         t(
           "调取加注件和提出异议需要登录，请使用 https:// 开头的地址。",
-          "Copies and objections need a sign-in, and so the https:// address."
+          "To request a copy or file an objection, open this page over HTTPS and sign in."
         )
       ),
     ];
@@ -105,7 +105,7 @@ export function onwardFrom(v, credential) {
       searchInstead(
         t(
           "此证照不带证照标识，不能由此调取加注件或提出异议。",
-          "It carries no identifier, so no copy or objection can start here."
+          "This credential has no identifier, so you cannot request a copy or file an objection from here."
         )
       )
     );
@@ -141,7 +141,7 @@ export function onwardFromHome({ province }, licence) {
     return searchInstead(
       t(
         "发码省没有给出证照标识，不能由此调取加注件或提出异议。",
-        "The home gave no identifier, so no copy or objection can start here."
+        "The home province did not provide an identifier, so you cannot request a copy or file an objection from here."
       )
     );
   }

@@ -50,7 +50,7 @@ export function renderReceipt({ verdict: v, province, node, envelope, png }, onC
         t(isFile(v) ? "文件摘要" : "证照摘要", "Digest"),
         v.credential && h("span.mono", v.credential.digest.slice(0, 16).match(/..../g).join(" "))
       ),
-      pair(t("答复编号", "Query"), v.home && h("span.mono", v.home.query)),
+      pair(t("答复编号", "Query ID"), v.home && h("span.mono", v.home.query)),
       pair(t("核验单位", "Workstation"), setting("workstation")),
       pair(t("核验节点", "Node"), `${provinceName(province)} ${node}`),
       pair(t("数据依据", "Evidence"), evidenceOf(v))
@@ -64,14 +64,14 @@ export function renderReceipt({ verdict: v, province, node, envelope, png }, onC
           "p.note",
           t(
             "本回执只说明核验时刻的结果，不含持证人信息，不能代替证照。同一证照再次核验，证照摘要不变。",
-            "This receipt states the result at that moment. It does not name the holder or replace the credential."
+            "This receipt states the result at the time of the check. It does not name the holder or replace the credential."
           )
         ),
         h(
           "p.note",
           t(
             "查验真伪：在任一省份的互通核验页扫描或拍下此二维码，不用登录。",
-            "To check this receipt, scan or photograph its code on the Hutong check page of any province. No sign-in is needed."
+            "To check this receipt, scan or photograph its code on the Hutong check page of any province. You do not need to sign in."
           )
         )
       )

@@ -25,7 +25,7 @@ function photo(base64) {
 
 const photoOmitted = t(
   "持证人照片过大或无法读取，已略去。请用身份证件核对本人。",
-  "The holder's photo is too large or unreadable, and was left out. Ask for an identity document."
+  "The holder's photo is not shown because it is too large or unreadable. Ask for an identity document."
 );
 
 function row(licence, home) {
@@ -37,7 +37,7 @@ function row(licence, home) {
     certificateIssuingAuthorityName: licence.authorityName ?? licence.authority,
   };
   const claims = Object.entries(fields).map(([name, value]) => ({ name, value })).filter(({ value }) => value);
-  const word = printed && kind === "ok" ? t("登记簿中有效", "in force in the register") : statusWord(licence.status);
+  const word = printed && kind === "ok" ? t("登记簿中有效", "registered as in force") : statusWord(licence.status);
   return h(
     "li",
     holderPhoto && photo(holderPhoto),

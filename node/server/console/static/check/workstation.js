@@ -68,7 +68,7 @@ export function record(v) {
 function render() {
   fill(
     $(".log h2"),
-    setting("workstation") || t("最近核验", "Last checks"),
+    setting("workstation") || t("最近核验", "Recent checks"),
     h("span.nowrap", t(`今天 ${countToday()} 次`, `${countToday()} today`))
   );
   fill(

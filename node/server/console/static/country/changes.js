@@ -11,12 +11,12 @@ const rollbackPoint = (before) =>
   before &&
   h(
     "details",
-    h("summary", t("如果这是盗用密钥的人做的", "If a thief did this")),
+    h("summary", t("如果这是盗用密钥的人做的", "If this change was made with a stolen key")),
     h(
       "p",
       t(
         `把该成员的数据退回到 ${when(before.issued)} 的声明，此后的全部作废。在 hutong national compromised 后加上：`,
-        `Go back to the member's head of ${when(before.issued)}, which drops everything after it. Give hutong national compromised this flag:`
+        `Roll back to the head that the member signed at this time: ${when(before.issued)}. All later data is discarded. To do so, pass this flag to hutong national compromised:`
       )
     ),
     h("p.code", `--head ${before.digest}`)
@@ -47,19 +47,19 @@ export function warningSheet({ warnings, behind }, limit) {
       : t("查看变更", "See the changes");
   const names = behind?.map(provinceName).join(t("、", ", "));
   return sheet(
-    t("可疑变更", "What looks wrong"),
-    limit ? h("a", { href: "#changes" }, link) : muted(t("警告不改变核验结果", "a warning changes no verdict")),
+    t("可疑变更", "Suspicious changes"),
+    limit ? h("a", { href: "#changes" }, link) : muted(t("警告不改变核验结果", "warnings do not affect verdicts")),
     names &&
       notice(
         "open",
         t(
           `本节点还没有检查完这些成员的最新数据，警告可能不全：${names}`,
-          `Warnings may be missing. This node has not examined the newest data of: ${names}`
+          `Some warnings may be missing, because this node has not yet examined the latest data from ${names}.`
         )
       ),
     warnings.length > 0
       ? h("ol.story.warnings", warnings.slice(0, limit).map((w) => warningRow(w, limit)))
-      : nothing(t("最近 7 天没有发现。", "Nothing in the last 7 days."))
+      : nothing(t("最近 7 天没有发现。", "None found in the last 7 days."))
   );
 }
 
@@ -73,7 +73,7 @@ export function changesScreen() {
         say(c.summary),
         t(
           "这里只有每个成员最近的几次变更。点成员的名字可以看到全部。",
-          "These are the last few changes of each member. Its name leads to all of them."
+          "Only the most recent changes are shown. Click a member's name to see all of its changes."
         )
       ),
       (c.warnings.length > 0 || c.behind) && warningSheet(c),

@@ -91,8 +91,8 @@ function omittedNote({ omitted, province }, isBrief) {
     omitted.dangerous ? "p.omitted.danger" : "p.omitted",
     t(`未显示：${counts.join("、")}。`, `Not shown: ${counts.join(", ")}. `),
     isBrief
-      ? h("a", { href: `#member=${province}` }, t("查看该成员的全部变更", "See all changes of this member"))
-      : t("变更太多，本节点只作了计数。", "There are so many that this node has only counted them.")
+      ? h("a", { href: `#member=${province}` }, t("查看该成员的全部变更", "See all changes by this member"))
+      : t("变更太多，本节点只作了计数。", "There are too many changes to list, so this node has only counted them.")
   );
 }
 
@@ -103,13 +103,13 @@ function entry(e, isBrief) {
   const folded = changed.slice(open);
   const foldedTitle = t(
     `另有 ${count(folded.length)} 个机关，均无危险变更`,
-    `Further authorities, without dangerous changes: ${count(folded.length)}`
+    `Other authorities, with no dangerous changes: ${count(folded.length)}`
   );
 
   return h(
     "li",
     h("h3", sign(e.warnings ? "open" : "paper"), " ", memberLink(e), " ", say(e.title), " ", muted(when(e.time))),
-    e.rows.length === 0 && nothing(t("除清单日期外没有变更。", "Nothing changes but the dates of the list.")),
+    e.rows.length === 0 && nothing(t("除清单日期外没有变更。", "Only the dates of the list changed.")),
     changed.length > 0 && changesTable(changed.slice(0, open)),
     e.omitted && omittedNote(e, isBrief),
     folded.length > 0 && fold(foldedTitle, () => changesTable(folded)),
@@ -121,11 +121,11 @@ function entry(e, isBrief) {
 /** Lists the history of an api.CountryChanges. isBrief says that it is the one of all members. */
 export const historySheet = ({ history, dropped }, { isBrief = false } = {}) =>
   sheet(
-    t("信任清单的变更", "History of trust lists"),
+    t("信任清单的变更", "Trust list history"),
     muted(t("最新的在上面", "newest first")),
     history.length > 0
       ? h("ol.history", history.map((e) => entry(e, isBrief)))
-      : nothing(t("还没有记录。", "There is no entry yet.")),
+      : nothing(t("还没有记录。", "There are no entries yet.")),
     dropped &&
-      nothing(t(`本节点不再保留更早 ${dropped} 份清单的变更。`, `Older lists that are no longer described: ${dropped}`))
+      nothing(t(`本节点不再保留更早 ${dropped} 份清单的变更。`, `Older lists whose changes are no longer stored: ${dropped}`))
   );

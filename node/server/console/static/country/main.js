@@ -10,7 +10,7 @@ import { overviewScreen } from "./overview.js";
 import { typesScreen } from "./types.js";
 
 const screens = [
-  { name: "", title: t("现状", "State"), create: overviewScreen },
+  { name: "", title: t("现状", "Overview"), create: overviewScreen },
   { name: "changes", title: t("变更", "Changes"), create: changesScreen },
   { name: "types", title: t("证照类型", "Types"), create: typesScreen },
 ];
@@ -40,7 +40,7 @@ function route() {
 startShell({ page: "country" }).then(() => {
   fill(
     $("#main"),
-    h("div.page", h("nav.tabs", { "aria-label": t("全国概况", "State of the country") }, tabs), content)
+    h("div.page", h("nav.tabs", { "aria-label": t("全国概况", "National overview") }, tabs), content)
   );
   addEventListener("hashchange", route);
   route();

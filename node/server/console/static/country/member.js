@@ -12,9 +12,9 @@ import { get, listNumber, muted, nothing, part, say, signs } from "./parts.js";
 const unknown = t("未知", "unknown");
 
 const comparisons = {
-  older: t("（不是最新的）", " (not the newest)"),
+  older: t("（不是最新的）", " (out of date)"),
   newer: t("（比本节点的新）", " (newer than this node's)"),
-  rival: t("（内容不同）", " (with other content)"),
+  rival: t("（内容不同）", " (content differs)"),
 };
 
 const coverages = { log: t("写入状态日志", "in the status log"), none: t("不报送", "not reported") };
@@ -33,9 +33,9 @@ export const dataAge = (m) => (m.issued ? ago(m.ageSeconds) : t("从未收到", 
 /** Says how many of a member's authorities report their revocations. */
 export const coverage = ({ total, none }) =>
   none > 0
-    ? h("b", t(`${count(none)} 个不报送`, `${count(none)} do not report`))
+    ? h("b", t(`${count(none)} 个不报送`, `${count(none)} not reporting`))
     : total > 0
-      ? t("全部报送", "all report")
+      ? t("全部报送", "all reporting")
       : "–";
 
 export function trustListEnd(m, now) {
@@ -60,7 +60,7 @@ function dueRow(d, now, linked) {
       "div",
       h("b", say(d.title)),
       h("p", say(d.text)),
-      h("p", t("由谁处理：", "Who acts: "), say(d.who), note && ` · ${note}`),
+      h("p", t("由谁处理：", "Responsible: "), say(d.who), note && ` · ${note}`),
       d.command && h("p.code", d.command)
     ),
     linked && d.members?.length === 1 && h("a.button", { href: `#member=${d.members[0]}` }, t("看详情", "See details"))
@@ -87,7 +87,7 @@ function facts(m, now) {
     h(
       "div.inside",
       pairs(
-        [t("持有的国家清单", "National list held"), held(m)],
+        [t("持有的国家清单", "National list in use"), held(m)],
         [t("数据更新于", "Data updated"), [dataAge(m), m.issued && t(`（${when(m.issued)}）`, ` (${when(m.issued)})`)]],
         [t("程序的格式版本", "Format version"), m.formatVersion || unknown],
         [
@@ -99,9 +99,9 @@ function facts(m, now) {
               )
             : unknown,
         ],
-        [t("信任清单到期", "Trust list ends"), trustListEnd(m, now)],
-        [t("签发机关的吊销信息", "Authorities' revocations"), kinds.join(t("，", ", "))],
-        [t("最早到期的证书", "First certificate to end"), a.firstEnd && date(a.firstEnd)]
+        [t("信任清单到期", "Trust list expires"), trustListEnd(m, now)],
+        [t("签发机关的吊销信息", "Revocation reporting"), kinds.join(t("，", ", "))],
+        [t("最早到期的证书", "Earliest certificate expiry"), a.firstEnd && date(a.firstEnd)]
       )
     )
   );
@@ -117,11 +117,11 @@ function authoritySheet({ member, authorities, next }, from) {
     t("代码", "Code"),
     t("吊销信息", "Revocations"),
     t("最近心跳", "Last issuer heartbeat"),
-    t("证书到期", "Certificate ends"),
+    t("证书到期", "Certificate expires"),
   ];
   const heartbeat = (a) => [
     a.overdue && h("b", t("心跳超时 ", "overdue ")),
-    a.asOf ? when(a.asOf) : !a.interval && muted(t("未设间隔", "no interval")),
+    a.asOf ? when(a.asOf) : !a.interval && muted(t("未设间隔", "no interval set")),
   ];
   const row = (a) =>
     h(
@@ -138,8 +138,8 @@ function authoritySheet({ member, authorities, next }, from) {
       null,
       nothing(
         member.trustList
-          ? t("没有签发机关。", "There are none.")
-          : t("本节点没有它的信任清单。", "This node has no trust list of it.")
+          ? t("没有签发机关。", "This member has no authorities.")
+          : t("本节点没有它的信任清单。", "This node does not have the member's trust list.")
       )
     );
   }
@@ -148,7 +148,7 @@ function authoritySheet({ member, authorities, next }, from) {
   return sheet(
     t("签发机关", "Authorities"),
     muted(
-      t("有问题的在上面 · ", "those with problems first · "),
+      t("有问题的在上面 · ", "problems listed first · "),
       range,
       next && [" · ", h("a", { href: `#member=${member.province}&from=${next}` }, t("下一页", "Next page"))]
     ),
@@ -169,7 +169,7 @@ export function memberScreen(query) {
         left,
         dueSheet(detail.due, now, false),
         story(
-          t("不利证据", "Evidence against it"),
+          t("不利证据", "Evidence against this member"),
           (m.evidence ?? []).map((e) => [say(e.text), e.since && when(e.since)])
         ),
         story(t("被拒绝的信任锚", "Refused anchors"), detail.refusedAnchors.map((a) => [a.id, a.detail]))

@@ -18,14 +18,14 @@ function draftSheet(d, inForce) {
     h(
       "p.who",
       d.emergency
-        ? t("紧急清单，尚未生效", "An emergency list, not in force yet")
-        : t("国家清单草稿，尚未生效", "A draft of the national list, not in force yet")
+        ? t("紧急清单，尚未生效", "Emergency list, not yet in force")
+        : t("国家清单草稿，尚未生效", "Draft national list, not yet in force")
     ),
     h(
       "h2.what",
       t(
         `第 ${d.number} 号清单已有 ${d.signed.length} 个签名，还差 ${d.missing} 个`,
-        `List ${d.number} is signed by ${d.signed.length} and needs ${d.missing} more`
+        `Signatures on list ${d.number}: ${d.signed.length} collected, ${d.missing} more needed`
       )
     ),
     d.number > inForce + 1 &&
@@ -42,7 +42,7 @@ function draftSheet(d, inForce) {
       "p",
       t(
         "清单只在本节点等待。签名人在自己的电脑上运行下面的命令，以命令显示的变更为准：",
-        "The list waits only at this node. A signer runs this on their own machine, and believes only the changes that it shows:"
+        "The draft is stored only on this node. Each signer should run the following command on their own machine, and trust only the changes that the command shows:"
       )
     ),
     h("p.code", `hutong national sign --node ${nodeAddress}`)
@@ -56,7 +56,7 @@ function nationalSheet(l) {
 
   return sheet(
     t("国家清单", "National list"),
-    muted(t("本节点正在使用的", "in force at this node")),
+    muted(t("本节点正在使用的", "in force on this node")),
     h(
       "div.inside",
       pairs(
@@ -67,7 +67,7 @@ function nationalSheet(l) {
             sign(l.contested ? "no" : "ok"),
             " ",
             l.forks.map(listNumber).join(t("、", ", ")),
-            l.contested ? t("，尚未解决", ", not settled") : t("，已解决", ", settled"),
+            l.contested ? t("，尚未解决", ", unresolved") : t("，已解决", ", resolved"),
           ],
         ],
         [t("签发", "Issued"), when(l.issued)],
@@ -101,14 +101,14 @@ function memberTable({ members, now }) {
   const heads = [
     t("成员", "Member"),
     t("状态", "State"),
-    t("持有的国家清单", "National list held"),
+    t("持有的国家清单", "National list in use"),
     t("数据更新于", "Data updated"),
     t("格式版本", "Format version"),
     t("签发机关", "Authorities"),
     t("吊销信息", "Revocations"),
     t("心跳超时", "Overdue"),
-    t("证书将到期", "Certificates ending"),
-    t("信任清单到期", "Trust list ends"),
+    t("证书将到期", "Expiring certificates"),
+    t("信任清单到期", "Trust list expires"),
   ];
   const row = (m) => {
     const known = (value) => (m.trustList ? value : t("未知", "unknown"));
@@ -134,7 +134,7 @@ function memberTable({ members, now }) {
   const rows = [...members.filter(needsAttention), ...members.filter((m) => !needsAttention(m))].map(row);
   return sheet(
     t(`${members.length} 个成员`, `${members.length} members`),
-    muted(t("有问题的在上面", "those with problems first")),
+    muted(t("有问题的在上面", "problems listed first")),
     scrolling(heads[0], h("table.stack.members", columns(...heads), h("tbody", rows)))
   );
 }
@@ -142,7 +142,7 @@ function memberTable({ members, now }) {
 export function overviewScreen() {
   const [due, grid, national, table] = [h("div.part"), h("div.part"), h("div.part"), h("div.part")];
   const state = part(
-    t("全国现状", "the state of the country"),
+    t("全国现状", "the national overview"),
     () => get("country"),
     (c) => {
       const describe = (code) => tile(c.members.find((m) => m.province === code));
@@ -151,7 +151,7 @@ export function overviewScreen() {
         grid,
         sheet(
           t("各成员", "Members"),
-          muted(t("数据多久前更新，或出了什么问题", "age of the data, or what is wrong")),
+          muted(t("数据多久前更新，或出了什么问题", "data age or current problem")),
           linkGrid(describe, c.members.map((m) => m.province))
         )
       );
@@ -162,7 +162,7 @@ export function overviewScreen() {
     [due, grid, national, table]
   );
   const drafts = part(
-    t("等待签名的清单", "the lists that wait for signatures"),
+    t("等待签名的清单", "the lists awaiting signatures"),
     () => get("national-drafts"),
     (all) => all.drafts.map((d) => draftSheet(d, all.inForce))
   );

@@ -21,7 +21,7 @@ export const nothing = (text) => h("p.nothing", text);
 const failure = (what, error) =>
   notice(
     "no",
-    h("strong", t(`读不到${what}。`, `Cannot read ${what}. `)),
+    h("strong", t(`读不到${what}。`, `Cannot load ${what}. `)),
     error.status ? error.message : t("节点没有应答。", "The node did not respond.")
   );
 
@@ -32,7 +32,7 @@ const failure = (what, error) =>
  * the elements in others, which render fills.
  */
 export function part(what, read, render, others = []) {
-  const element = h("div.part", nothing(t(`正在读取${what}…`, `Reading ${what}…`)));
+  const element = h("div.part", nothing(t(`正在读取${what}…`, `Loading ${what}…`)));
   let shown;
   let latest = 0;
 

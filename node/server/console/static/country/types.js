@@ -9,10 +9,10 @@ import { get, muted, nothing, part, say } from "./parts.js";
 const maxRows = 50; // The catalogue can have 2,048 types, and each takes a cell for every member.
 
 const marks = {
-  issues: ["yes", "●", t("签发", "issues it")],
-  opened: ["yes", "○", t("签发，并已开放这一敏感类型", "issues it, and has opened this sensitive type")],
-  not: ["", "·", t("不签发", "does not")],
-  unknown: ["missing", "?", t("本节点没有它的信任清单", "this node has no trust list of it")],
+  issues: ["yes", "●", t("签发", "issues this type")],
+  opened: ["yes", "○", t("签发，并已开放这一敏感类型", "issues this sensitive type and has opened access to it")],
+  not: ["", "·", t("不签发", "does not issue this type")],
+  unknown: ["missing", "?", t("本节点没有它的信任清单", "trust list not available on this node")],
 };
 
 function row(members, name, { issuedIn = [], openedIn = [] }) {
@@ -60,7 +60,7 @@ function kindRow(members, kind) {
   // Without a code, nobody can tell who issues it.
   const text = t(
     "国家目录里还没有这类证照的代码，无法知道谁在签发",
-    "The catalogue has no code for it yet, so its issuers are unknown"
+    "This type has no code in the catalogue yet, so its issuers are unknown"
   );
   return { name: say(kind.name), cells: h("td.missing.whole", { colspan: members.length + 1 }, text) };
 }
@@ -93,12 +93,12 @@ function allTypes({ members, types, uncatalogued, moreUncatalogued }) {
       found,
       matches.length > 0
         ? table(title, members, matches.slice(0, maxRows).map((type) => row(members, typeName(type), type)))
-        : nothing(t("没有这样的类型。", "There is no such type.")),
+        : nothing(t("没有这样的类型。", "No matching types found.")),
       matches.length > maxRows &&
         nothing(
           t(
             `共 ${count(matches.length)} 种，只显示前 ${maxRows} 种。请按名称或代码查找。`,
-            `These are the first ${maxRows} of ${count(matches.length)}. Search by name or code.`
+            `Showing the first ${maxRows} of ${count(matches.length)}. Search by name or code.`
           )
         )
     );
@@ -126,20 +126,20 @@ function allTypes({ members, types, uncatalogued, moreUncatalogued }) {
 function render(c) {
   const listed = c.nationwide.filter((kind) => kind.types.length > 0).length;
   const outside = c.uncatalogued.length;
-  const title = t("全国互认的十类证照", "The ten for nationwide recognition");
+  const title = t("全国互认的十类证照", "The ten kinds of credential to be recognised nationwide");
   return [
     headline(
       "paper",
       t(
         `全国互认的十类证照中，${listed} 类已列入国家目录`,
-        `The catalogue has ${listed} of the ten kinds for nationwide recognition`
+        `The catalogue includes ${listed} of the ten kinds of credential to be recognised nationwide`
       ),
       [
         t(`目录共有 ${count(c.types.length)} 种类型。`, `Types in the catalogue: ${count(c.types.length)}. `),
         outside > 0 &&
           t(
             `另有 ${count(outside)} 种有成员签发，但不在目录里。`,
-            `Issued by a member and not in it: ${count(outside)}.`
+            `Types issued by members but missing from the catalogue: ${count(outside)}.`
           ),
       ]
     ),

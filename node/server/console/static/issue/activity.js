@@ -24,7 +24,7 @@ function activityRow({ recorded, position, kind, status, correction, events, con
   const verb = reportsValid ? t("声明有效", "Report as valid") : verbOf({ kind, status, corrects: correction });
   return [
     link(when(recorded), () => go("progress", position)),
-    [t(`${verb}（${object}）`, `${verb} (${object})`), isVoid && t("，不再被采信", ", no longer counts")],
+    [t(`${verb}（${object}）`, `${verb} (${object})`), isVoid && t("，不再被采信", ", no longer trusted")],
     count(events),
     connector ? t("连接器", "Connector") : t("人工或接口", "Officer or API"),
   ];
@@ -52,6 +52,6 @@ export function recentActivity() {
   }
 
   load([]);
-  const note = t("节点不保存姓名和文件名", "Nodes store no holder or file names");
+  const note = t("节点不保存姓名和文件名", "Nodes do not store holder names or file names");
   return h("div.activity", sheet(t("最近办理", "Recent activity"), note, body));
 }

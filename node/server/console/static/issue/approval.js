@@ -22,11 +22,11 @@ import {
 import { affirms, count, numberOf, sentence, statusOf } from "./words.js";
 
 const stages = {
-  pending: t("等待复核，还没有声明", "Awaiting approval; nothing was said yet"),
-  approved: t("已复核，还不知道是否已记录", "Approved; not known to be recorded"),
-  recorded: t("已声明", "Said nationwide"),
-  rejected: t("已退回，没有声明", "Rejected; nothing was said"),
-  outdated: t("等待期间证照有了新的声明，本事项没有声明", "A credential changed while this waited; nothing was said"),
+  pending: t("等待复核，还没有声明", "Awaiting approval; not published yet"),
+  approved: t("已复核，还不知道是否已记录", "Approved; publication not confirmed yet"),
+  recorded: t("已声明", "Published nationwide"),
+  rejected: t("已退回，没有声明", "Rejected; not published"),
+  outdated: t("等待期间证照有了新的声明，本事项没有声明", "Not published, because a credential changed while approval was pending"),
   expired: t("已过期，请查看证照的状态记录", "Expired; see the credential's history"),
 };
 
@@ -64,7 +64,7 @@ export function proposalList(proposals) {
   ];
   return sheet(
     t("复核事项", "Approvals"),
-    t(`${open.length} 件等待复核`, `${open.length} waiting`),
+    t(`${open.length} 件等待复核`, `${open.length} pending`),
     proposals.length > 0 && table(heads, [...open, ...proposals.filter((p) => !isOpen(p)).slice(0, 20)].map(row))
   );
 }
@@ -94,7 +94,7 @@ export async function approvalScreen({ page, show, signal }, id, credentials = [
     p.stage !== "outdated" &&
     notice(
       "open",
-      t("这件事已先有了结果，您的决定没有记录。", "This was settled first. Your decision was not recorded.")
+      t("这件事已先有了结果，您的决定没有记录。", "This proposal had already been closed, so your decision was not recorded.")
     );
   if (p.stage === "recorded") {
     const remarks = [warning, h("p.lead", people)];
@@ -121,11 +121,11 @@ export async function approvalScreen({ page, show, signal }, id, credentials = [
     !event &&
       isOpen(p) &&
       sheet(
-        t("将声明", "To be said"),
+        t("将声明", "Changes to publish"),
         button(t("下载全部", "Download all"), save),
         summary(events, 20),
         p.count > 20 &&
-          h("details.pad", h("summary", t("按原顺序查看每一行", "Every line, in order")), eventTable(events))
+          h("details.pad", h("summary", t("按原顺序查看每一行", "Show all lines in their original order")), eventTable(events))
       ),
     h("section.says", isOpen(p) && speaker(), statement(lines), isOpen(p) && decision(p, event, credentials))
   );
@@ -144,7 +144,7 @@ function connectorNotice({ stage, events }) {
       "open",
       t(
         "本事项由连接器按业务系统的数据提请。退回不会恢复证照：在业务系统中改正那一行之前，原本有效的证照一直显示“无法判定”。",
-        "The connector proposed this from your table. Rejecting it does not restore a licence: one that was valid stays “Indeterminate” until its row is fixed in your system."
+        "The connector proposed this change based on your database. Rejecting it does not reinstate the licences: a licence that was valid stays “Indeterminate” until its row is corrected in your system."
       )
     )
   );
@@ -169,25 +169,25 @@ function comparison(events, credentials) {
       "open",
       t(
         "提请中没有姓名和文件名。请按决定书提供文件、扫码或输入证照标识，核对是不是同一证照。",
-        "A proposal has no names. Give the files, the code or the identifier that the decision names, to see whether they are the same."
+        "Proposals do not contain holder names or file names. To confirm that this is the right credential, provide the files, code or identifier named in the official decision."
       )
     );
   }
 
   const unnamed = events.filter((e) => !e.origin).length;
   if (unnamed === 0) {
-    return notice("ok", t("本事项只涉及您提供的证照。", "The proposal concerns only what you have given."));
+    return notice("ok", t("本事项只涉及您提供的证照。", "The proposal affects only the credentials that you provided."));
   }
 
   if (unnamed === events.length) {
-    return notice("no", t("本事项与您提供的证照不符。", "The proposal is not about what you have given."));
+    return notice("no", t("本事项与您提供的证照不符。", "The proposal does not match the credentials that you provided."));
   }
 
   return notice(
     "open",
     t(
       `有 ${count(unnamed)} 行与您提供的证照不符：可能是其旧版本或关联的证照，也可能是别的证照。`,
-      `Lines that are not about what you have given: ${count(unnamed)}. They may concern its lower versions, a linked licence, or another credential.`
+      `Lines that do not match the credentials you provided: ${count(unnamed)}. They may refer to earlier versions, a linked licence or a different credential.`
     )
   );
 }
@@ -229,7 +229,7 @@ function decision(p, event, credentials) {
       {
         pledge: event && t("我已核对证照和要作的改变", "I have checked the credential and the change"),
         lines: p.count,
-        text: t("同意，向全国声明", "Approve and say nationwide"),
+        text: t("同意，向全国声明", "Approve and publish nationwide"),
         action: decide("approve"),
       },
       reject

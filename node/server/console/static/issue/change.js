@@ -53,7 +53,7 @@ export function changeScreen({ page, show }, credential, chosen) {
     }
   }
 
-  const cancel = button(t("不改变", "Change nothing"), () => replace("credential", credential.query));
+  const cancel = button(t("不改变", "Leave unchanged"), () => replace("credential", credential.query));
   const pledge = t("我已核对证照和要作的改变", "I have checked the credential and the change");
   const ending = profile.operated ? confirmation({ pledge, action }, cancel) : h("div");
   const says = h("div", { "aria-live": "polite" });
@@ -75,8 +75,8 @@ export function changeScreen({ page, show }, credential, chosen) {
 
     $(".final", ending)?.replaceChildren(
       needsApproval(event)
-        ? t(`提请复核${verb}`, `Ask for approval: ${verb}`)
-        : t(`向全国声明${verb}`, `Say nationwide: ${verb}`)
+        ? t(`提请复核${verb}`, `Request approval: ${verb}`)
+        : t(`向全国声明${verb}`, `Publish nationwide: ${verb}`)
     );
   }
 
@@ -121,7 +121,7 @@ function changeForm({ status: before, ranges }, chosen) {
       "div.choice",
       h("input", { type: "radio", name: "status", id: name, value: name, checked: name === chosen }),
       h("label", { for: name }, words[name].verb),
-      h("span", words[name].hint ?? t("证照可以继续使用", "It can be used again"))
+      h("span", words[name].hint ?? t("证照可以继续使用", "The credential can be used again"))
     );
   const all = ["valid", "suspended", "revoked", "cancelled", "rescinded", "superseded"];
   const choices = all.filter((name) => name !== before);
@@ -129,12 +129,12 @@ function changeForm({ status: before, ranges }, chosen) {
     "form",
     { autocomplete: "off", onsubmit: (event) => event.preventDefault() },
     h("fieldset.field", h("legend", t("改为", "Change")), choices.map(choice)),
-    !ranges && field(t("新证照的标识", "Identifier of the successor"), h("input", { id: "successor", type: "text" })),
+    !ranges && field(t("新证照的标识", "Identifier of the new credential"), h("input", { id: "successor", type: "text" })),
     reasonField(),
     field(
       t("生效时间", "Effective from"),
       h("input", { id: "effective", type: "text", value: t("立即", "now") }),
-      t("“立即”，或过去的时间，如 2026-01-31 08:00", "“now”, or a past time such as 2026-01-31 08:00")
+      t("“立即”，或过去的时间，如 2026-01-31 08:00", "Enter “now” or a time in the past, such as 2026-01-31 08:00")
     )
   );
 }
@@ -150,7 +150,7 @@ function readForm({ elements }, base) {
 
   const successor = event.status === "superseded" && elements.successor?.value.normalize("NFKC").replace(/\s/g, "");
   if (successor === "") {
-    return { event, fault: t("请填写新证照的标识。", "Enter the identifier of the successor.") };
+    return { event, fault: t("请填写新证照的标识。", "Enter the identifier of the new credential.") };
   }
 
   if (["", "立即", "now"].includes(time)) {
@@ -191,7 +191,7 @@ function objectionTo(event, { fault, status }) {
   const { state } = statusOf(status);
   return t(
     `另一条声明优先，证照仍会是“${state}”。请返回查看状态记录。`,
-    `Another statement prevails, so it would stay “${state}”. Go back and read the history.`
+    `Another statement takes precedence, so the status would remain “${state}”. Go back and review the history.`
   );
 }
 
@@ -208,9 +208,9 @@ function effect(event, credential, approval) {
       approval
         ? t(
             `另一位经办人复核后，各省核验${what}都会显示：`,
-            `After a second officer approves, a check of ${what} in any province shows:`
+            `After a second officer approves the change, checking ${what} in any province will show:`
           )
-        : t(`各省收到后，核验${what}都会显示：`, `Once a province has the change, a check of ${what} there shows:`)
+        : t(`各省收到后，核验${what}都会显示：`, `Once a province receives the change, checking ${what} there will show:`)
     ),
     h(
       "p.shown.lead",
@@ -218,7 +218,7 @@ function effect(event, credential, approval) {
       " ",
       h("b", status.shown ? t("无效", "Invalid") : status.state),
       "　",
-      status.shown ?? t("前提是未过期，也没有其他问题", "unless it has expired or has another fault")
+      status.shown ?? t("前提是未过期，也没有其他问题", "unless it has expired or fails another check")
     ),
   ];
 }
@@ -270,7 +270,7 @@ function commandEnding(draft, credential, cancel) {
     ownSignature(...commands.filter(Boolean)),
     needsCommand &&
       credential.query.credential &&
-      h("p.muted", t("FILE 是存有证照码的文本文件。", "FILE is a text file with the code.")),
+      h("p.muted", t("FILE 是存有证照码的文本文件。", "FILE is a text file that contains the credential's code.")),
     h("div.buttons", needsTable && firstButton(t(`下载 ${file}`, `Download ${file}`), save), cancel),
   ];
 }

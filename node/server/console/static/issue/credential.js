@@ -51,10 +51,10 @@ function describeRefused({ foreign, verdict, query }) {
   if (query.ranges) {
     return state(
       "unread",
-      t("没有找到这些摘要的记录", "No record has these digests"),
+      t("没有找到这些摘要的记录", "No record matches these digests"),
       t(
         "摘要有误，或本机关从未确认过这份文件。请从台账中重新复制整个单元格。",
-        "A digest is wrong, or this authority never affirmed the file. Copy the whole cell from your ledger again."
+        "Either a digest is incorrect, or this authority never affirmed the file. Copy the whole cell from your ledger again."
       )
     );
   }
@@ -64,7 +64,7 @@ function describeRefused({ foreign, verdict, query }) {
     const reasons = verdict?.reasons.map(message).join(t("。", " "));
     const fileWasRead = query.file && verdict.result !== "not-read";
     if (fileWasRead) {
-      return state("open", t("不能用这份文件办理", "No status can be stated with this file"), [path, reasons]);
+      return state("open", t("不能用这份文件办理", "This file cannot be used to change a status"), [path, reasons]);
     }
 
     return state("unread", t("没有认出这个证照", "The credential was not recognised"), [path, reasons]);
@@ -75,7 +75,7 @@ function describeRefused({ foreign, verdict, query }) {
     ? t(`只有${issuer}能改变它的状态。`, `Only ${issuer} can change its status.`)
     : t(
         "只有其他机关声明过它的状态。如确属本机关，请提供文件或扫码。",
-        "Only other authorities have stated its status. If it is yours, give its file or its code."
+        "Only other authorities have published a status for this credential. If your authority issued it, provide its file or scan its code."
       );
   return state("open", t("不是本机关签发的", "Not issued by this authority"), [path, detail]);
 }
@@ -92,7 +92,7 @@ function describe(credential, proposals) {
         "open",
         t(
           "较早的摘要没有记录：那一版文件从未单独确认过，或摘要有误。如果有误，那一版不受本次办理影响。",
-          "An earlier digest has no record: either that revision was never affirmed by itself, or the digest is wrong. If it is wrong, a change will not affect that revision."
+          "There is no record of one of the earlier digests. Either that revision was never affirmed separately, or the digest is incorrect. If the digest is incorrect, your change will not affect that revision."
         )
       ),
     credential.unattributed &&
@@ -100,7 +100,7 @@ function describe(credential, proposals) {
         "open",
         t(
           "这份文件的签章证书由多个机关共用，还没有机关确认过它，系统无法判断是不是本机关签发的。",
-          "Several authorities share this file's certificate, and none has affirmed it. The system cannot tell whether you are the issuer."
+          "Several authorities share this file's certificate, and none has affirmed the file. The system cannot tell whether you are the issuer."
         )
       ),
     credential.disputedSince &&
@@ -108,14 +108,14 @@ function describe(credential, proposals) {
         "open",
         disputeOf(credential),
         " ",
-        h("a", { href: "services.html#objections" }, t("处理异议", "Open the objections"))
+        h("a", { href: "services.html#objections" }, t("处理异议", "View objections"))
       ),
     lowerVersion &&
       notice(
         "open",
         t(
           `第 ${lowerVersion} 版已被暂扣、吊销或撤销。声明本版本的状态之前，核验显示“无法判定”。`,
-          `Version ${lowerVersion} is suspended, revoked or rescinded. Checks are indeterminate until you state this version's status.`
+          `Version ${lowerVersion} is suspended, revoked or rescinded. Checks are indeterminate until you publish a status for this version.`
         )
       ),
     waiting &&
@@ -123,7 +123,7 @@ function describe(credential, proposals) {
         "open",
         t(
           `${waiting.proposer} 已提请${verbOf(waiting.events[0])}，等待复核。`,
-          `A proposal by ${waiting.proposer} awaits approval. `
+          `A proposal by ${waiting.proposer} is awaiting approval. `
         ),
         button(t("查看提请", "Open the proposal"), () => go("approval", waiting.id, [credential]))
       ),
@@ -167,7 +167,7 @@ function story(credential, events, issued) {
     const details = [
       when(event.effective),
       event.expires && expiryText(event.expires),
-      event.licence && t("与其证照标识共用状态", "shares the status of its licence's identifier"),
+      event.licence && t("与其证照标识共用状态", "shares its status with the licence identifier"),
       event.reason,
       when(recorded) !== when(event.effective) && t("记录于 ", "recorded ") + when(recorded),
     ];
@@ -183,7 +183,7 @@ function story(credential, events, issued) {
         "b",
         verbOf(event),
         corrected && t("（已被更正）", " (corrected)"),
-        takenBack && t("（不再被采信）", " (no longer counts)")
+        takenBack && t("（不再被采信）", " (no longer trusted)")
       ),
       h(
         "span",
@@ -222,9 +222,9 @@ const asked = {
   consent: t("请求授权", "Consent"),
   code: t("扫码核验", "Scanned code"),
   answered: t("已答复", "answered"),
-  same: t("一致", "same"),
-  different: t("不一致", "different"),
-  "cannot-tell": t("无法判定", "cannot tell"),
+  same: t("一致", "match"),
+  different: t("不一致", "no match"),
+  "cannot-tell": t("无法判定", "cannot be determined"),
   "not-found": t("没有记录", "not found"),
   "not-allowed": t("未获授权", "not allowed"),
 };
@@ -289,7 +289,7 @@ function uses(query) {
             )
           ),
         all.length > 0 && table([t("时间", "Time"), t("核验地", "Checked in"), t("结果", "Result")], all.map(useRow)),
-        gaps.length > 0 && notice("open", t("以下时段的记录可能不全", "Records of these periods may be missing")),
+        gaps.length > 0 && notice("open", t("以下时段的记录可能不全", "Records may be missing for the following periods")),
         gaps.length > 0 && table([t("自", "From"), t("至", "Until"), t("核验地", "Checked in")], gaps.map(gapRow)),
         page.next && h("p.pad", button(t("更早的记录", "Earlier records"), () => load(all, missing, gaps, page.next)))
       );
@@ -298,7 +298,7 @@ function uses(query) {
         body,
         h(
           "p.pad",
-          error.status === 404 ? t("本省不保存用证记录。", "This province keeps no records of use.") : explain(error)
+          error.status === 404 ? t("本省不保存用证记录。", "This province does not keep usage records.") : explain(error)
         )
       );
     }
@@ -306,14 +306,14 @@ function uses(query) {
 
   load([], [], []);
   return sheet(
-    t("用证记录", "Records of use"),
+    t("用证记录", "Usage records"),
     note,
     body,
     h(
       "p.pad.muted.small",
       t(
         "记录不含姓名和具体地点。查看本页会留下查询日志。",
-        "Records contain no names or exact places. Opening this page is logged."
+        "Records do not contain names or exact locations. Access to this page is logged."
       )
     )
   );

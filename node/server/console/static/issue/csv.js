@@ -63,7 +63,7 @@ function split(line) {
 
 const hexadecimal = (digits) => (text) => {
   if (text.length !== digits) {
-    return { problem: t(`有 ${text.length} 位，应为 ${digits} 位`, `${text.length} digits, not ${digits}`) };
+    return { problem: t(`有 ${text.length} 位，应为 ${digits} 位`, `Expected ${digits} digits, found ${text.length}`) };
   }
 
   return /^[0-9a-f]+$/i.test(text)
@@ -73,8 +73,8 @@ const hexadecimal = (digits) => (text) => {
 
 const time = (text) =>
   (/(Z|[+-]\d\d:\d\d)$/.test(text) && parseTime(text)) || {
-    problem: t("没有这个时间，或缺少时区", "Not a real time with a zone"),
-    remedy: t("写成 ", "Write it like ") + "2026-01-31T08:00:00+08:00",
+    problem: t("没有这个时间，或缺少时区", "Invalid time or missing time zone"),
+    remedy: t("写成 ", "Use the format ") + "2026-01-31T08:00:00+08:00",
   };
 
 // An old table that is uploaded again must not lift a later suspension.
@@ -82,14 +82,14 @@ function adverseStatus(text) {
   const status = statusByWord.get(text);
   if (status === "valid") {
     return {
-      problem: t("不能批量恢复有效", "A table cannot make a licence valid"),
+      problem: t("不能批量恢复有效", "Licences cannot be reinstated from a table"),
       remedy: t("删去这一行，打开该证照单独恢复", "Remove the line, then open that licence and reinstate it"),
     };
   }
 
   return (
     status ?? {
-      problem: t("没有这种状态", "No such status"),
+      problem: t("没有这种状态", "Unknown status"),
       remedy: t("填“注销”“吊销”“撤销”“失效”或“暂扣”", "Use cancelled, revoked, rescinded, lapsed or suspended"),
     }
   );
@@ -102,14 +102,17 @@ const readers = {
   status: adverseStatus,
   reason: (text) =>
     reasonFault(text)
-      ? { problem: reasonFault(text), remedy: t("改写。原因在全国可见", "Rewrite it: every province can read it") }
+      ? {
+        problem: reasonFault(text),
+        remedy: t("改写。原因在全国可见", "Rewrite the reason, because every province can read it"),
+      }
       : text,
 };
 
 // A fault quotes its field unless that may be personal data.
 function readLine(header, fields) {
   if (fields?.length !== header.length) {
-    return { problem: t(`读不出 ${header.length} 列`, `It does not have ${header.length} readable columns`) };
+    return { problem: t(`读不出 ${header.length} 列`, `Expected ${header.length} readable columns`) };
   }
 
   const event = {};
@@ -132,7 +135,7 @@ function readLine(header, fields) {
   }
 
   return {
-    problem: t("handle、identifier 应恰好填一个", "Give exactly one of handle and identifier"),
+    problem: t("handle、identifier 应恰好填一个", "Fill in either handle or identifier, but not both"),
   };
 }
 
@@ -146,7 +149,7 @@ export function readEvents(bytes) {
     return [
       {
         line: 1,
-        problem: t("台账只供查阅，不能上传", "A ledger is a record, and cannot be uploaded"),
+        problem: t("台账只供查阅，不能上传", "A ledger is for reference only and cannot be uploaded"),
         remedy: t("拖入文件办理，或把一行的摘要粘贴到查找框", "Drop the files, or paste one row's digests into the search box"),
       },
     ];
@@ -156,8 +159,11 @@ export function readEvents(bytes) {
     return [
       {
         line: 1,
-        problem: t("不能按证照编号声明状态", "A printed number has no status"),
-        remedy: t("删去该列，在 identifier 列填写证照标识", "Remove that column, and give the 证照标识 as identifier"),
+        problem: t("不能按证照编号声明状态", "A status cannot be changed by printed licence number"),
+        remedy: t(
+          "删去该列，在 identifier 列填写证照标识",
+          "Remove that column, and enter the credential identifier (证照标识) in the identifier column"
+        ),
       },
     ];
   }
@@ -167,8 +173,8 @@ export function readEvents(bytes) {
     return [
       {
         line: 1,
-        problem: t("列名不对", "Wrong column names"),
-        remedy: t("存为 CSV，第一行如 ", "Save as CSV with a first line like ") + "handle,status,reason",
+        problem: t("列名不对", "Invalid column names"),
+        remedy: t("存为 CSV，第一行如 ", "Save the file as CSV with a header row such as ") + "handle,status,reason",
       },
     ];
   }

@@ -39,7 +39,7 @@ export async function changeFiles(items, event, { report, signal }) {
   const rows = items.map((item) => item.row);
   const ambiguous = ambiguousSubjects(items);
   const plans = new Map(); // by their events, because two copies of a file must be stated once
-  const title = t("正在准备，还没有发出…", "Preparing; nothing was sent yet…");
+  const title = t("正在准备，还没有发出…", "Preparing; nothing has been sent yet…");
   const line = h("div");
   await withProgress(items, { title, report: (...bar) => report(bar, line), signal }, async ({ row, expires }) => {
     if (ambiguous.has(row.credential.subject)) {

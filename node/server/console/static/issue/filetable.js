@@ -43,7 +43,7 @@ function pagedTable(list, rows, heads, renderRow) {
 
   reveal(list.activeRow);
   const pager = rows.length > pageSize && h("div.buttons.pager", previous, range, next);
-  return { element: h("section.sheet.files", { "aria-label": t("文件清单", "The files") }, scroller, pager), reveal };
+  return { element: h("section.sheet.files", { "aria-label": t("文件清单", "File list") }, scroller, pager), reveal };
 }
 
 function nameCell(list, row) {
@@ -84,19 +84,19 @@ function expiryCell({ credential }) {
 
 const commonHeads = () => [
   h("th", t("文件", "File")),
-  h("th.counter", t("窗口现在核验的结果", "What a counter gets now")),
+  h("th.counter", t("窗口现在核验的结果", "Current result at a counter")),
   h("th", expiryHead),
 ];
 
 /** Returns the remark on a row that is left out: { kind, content }, where kind is that of a sign. */
-export const leftOut = (reason) => ({ kind: "no", content: [h("b", t("不办理：", "Left out: ")), reason] });
+export const leftOut = (reason) => ({ kind: "no", content: [h("b", t("不办理：", "Skipped: ")), reason] });
 
 /** The remarks on the rows that are not sent, by the state of their plan. */
 export const skipRemarks = {
-  unselected: { kind: "unread", content: t("未勾选，不办理", "Not ticked; left out") },
-  missingDate: { kind: "open", content: t("缺少有效期，不办理", "No date; left out") },
-  unreadableDate: { kind: "no", content: t("日期无法识别，不办理", "Unreadable date; left out") },
-  parsing: { kind: "unread", content: t("正在识别日期…", "Reading the date…") },
+  unselected: { kind: "unread", content: t("未勾选，不办理", "Skipped: not selected") },
+  missingDate: { kind: "open", content: t("缺少有效期，不办理", "Skipped: no expiry date") },
+  unreadableDate: { kind: "no", content: t("日期无法识别，不办理", "Skipped: invalid date") },
+  parsing: { kind: "unread", content: t("正在识别日期…", "Checking the date…") },
 };
 
 function plannedRemark(list, { credential }, { state, refusal, expires, isCapped }) {
@@ -105,13 +105,13 @@ function plannedRemark(list, { credential }, { state, refusal, expires, isCapped
   }
 
   if (list.change === changes.affirm && credential.terms && !expires) {
-    return { kind: "paper", content: t("此前已确认，期限不变", "Affirmed before; keeps its date") };
+    return { kind: "paper", content: t("此前已确认，期限不变", "Already affirmed; expiry date unchanged") };
   }
 
   const cautions = [
-    isCapped && t("以文件载明的期限为准", "the file's own date applies"),
+    isCapped && t("以文件载明的期限为准", "the date stated in the file applies"),
     hasPassed(expires) && t("已过期", "expired"),
-    credential.unattributed && t("共用证书，签发机关不明", "shared certificate, issuer not known"),
+    credential.unattributed && t("共用证书，签发机关不明", "shared certificate, issuer unknown"),
   ].filter(Boolean);
   const parts = [list.change.verb, expires && expiryText(expires), ...cautions];
   return { kind: cautions.length > 0 ? "open" : "paper", content: parts.filter(Boolean).join(t("，", ", ")) };
@@ -227,7 +227,7 @@ export function reviewTable(list, { onEdit, onActivate }) {
     onchange: () => edit(() => list.select(list.rows, selectAll.checked)),
   });
   const selectHead = h("th.tick", selectAll, h("span.phone-only", t("全选", "Select all")));
-  const heads = [selectHead, commonHeads(), h("th", t("将如何办理", "What will be done"))];
+  const heads = [selectHead, commonHeads(), h("th", t("将如何办理", "Planned action"))];
   const table = pagedTable(list, list.rows, heads, renderRow);
   return { element: table.element, focus, refresh };
 }

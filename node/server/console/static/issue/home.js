@@ -31,7 +31,7 @@ export async function homeScreen({ page, show, signal }) {
       update(top, headline(tasks.length + proposals.filter(isOpen).length));
       update(below, tasks.length > 0 && taskList(tasks), proposalList(proposals));
     } catch (error) {
-      const title = t("不知道本机关的证照能否通过核验", "Not known whether your licences pass");
+      const title = t("不知道本机关的证照能否通过核验", "Cannot determine whether your licences pass verification");
       update(top, state("open", title, explain(error)));
     }
 
@@ -50,26 +50,26 @@ function update(element, ...children) {
 function headline(toDo) {
   const obstacle = obstacleOf(profile);
   if (profile.obstacle === "anchor") {
-    return state("open", t("本机关有证照不能通过核验", "Not all your licences pass"), obstacle);
+    return state("open", t("本机关有证照不能通过核验", "Some of your licences do not pass verification"), obstacle);
   }
 
   // Licences whose age is proven outlast a theft.
   if (profile.obstacle === "certificate") {
-    return state("open", t("本机关的证照可能无法通过核验", "Your licences may not pass"), obstacle);
+    return state("open", t("本机关的证照可能无法通过核验", "Your licences may not pass verification"), obstacle);
   }
 
   if (obstacle) {
-    return state("no", t("本机关的证照现在不能通过核验", "Your licences do not pass now"), obstacle);
+    return state("no", t("本机关的证照现在不能通过核验", "Your licences currently do not pass verification"), obstacle);
   }
 
-  const tasks = toDo > 0 ? t(`，有 ${toDo} 件事要处理`, `; ${toDo} to do`) : "";
+  const tasks = toDo > 0 ? t(`，有 ${toDo} 件事要处理`, `; open tasks: ${toDo}`) : "";
   if (profile.lastBatch === 0) {
     return state(
       "paper",
-      t("还没有确认任何文件", "No file has been affirmed yet") + tasks,
+      t("还没有确认任何文件", "No files have been affirmed yet") + tasks,
       t(
         `${profile.name}。PDF 等没有证照标识的文件，确认之前不能通过核验。请把档案文件夹拖到本页。`,
-        `${profile.name}. A PDF or other file without an identifier does not pass until it is affirmed. Drop your archive on this page.`
+        `${profile.name}. A PDF or other file without an identifier does not pass verification until you affirm it. To begin, drop your archive folder on this page.`
       )
     );
   }
@@ -90,20 +90,20 @@ function sourceTasks() {
   if (profile.overdue && !profile.sources) {
     const text = t(
       "请技术人员启动连接器（hutong issuer sync）。没有数据库的，请省平台取消本机关的心跳间隔。",
-      "Have your engineer start the connector (hutong issuer sync). If you have no database, ask the provincial platform to remove your heartbeat interval."
+      "Ask your engineer to start the connector (hutong issuer sync). If you do not have a database, ask your province's operator to remove your heartbeat interval."
     );
-    return [{ by, title: t("还没有数据源上报", "No source has reported yet"), text }];
+    return [{ by, title: t("还没有数据源上报", "No data source has reported yet"), text }];
   }
 
   const overdue = (profile.sources ?? []).filter((source) => source.overdue);
   return overdue.map(({ name, asOf }) => ({
     by,
     title: asOf
-      ? t(`数据源 ${name} 自${when(asOf)} 起没有上报`, `The source ${name} has not reported since ${when(asOf)}`)
-      : t(`数据源 ${name} 还没有完成上报`, `The source ${name} has not finished reporting`),
+      ? t(`数据源 ${name} 自${when(asOf)} 起没有上报`, `Data source ${name} has not reported since ${when(asOf)}`)
+      : t(`数据源 ${name} 还没有完成上报`, `Data source ${name} has not finished reporting`),
     text: t(
       "请技术人员检查它的连接器（hutong issuer sync）：可能已停止，或在等待确认。",
-      "Have your engineer check its connector (hutong issuer sync). It has stopped, or waits for a confirmation."
+      "Ask your engineer to check the source's connector (hutong issuer sync). It may have stopped, or it may be waiting for confirmation."
     ),
   }));
 }
@@ -118,17 +118,17 @@ function certificateTask() {
   return {
     by: ended ? t("现在", "Now") : t("到期前", "Soon"),
     title: ended
-      ? t(`签发证书已于${day}到期`, `Your certificate ended on ${day}`)
-      : t(`签发证书将于${day}到期`, `Your certificate ends on ${day}`),
+      ? t(`签发证书已于${day}到期`, `Your certificate expired on ${day}`)
+      : t(`签发证书将于${day}到期`, `Your certificate expires on ${day}`),
     text: t(
       "到期后签发的证照不能通过核验。请向 CA 续期，并把新证书交给省平台登记。",
-      "Licences that are sealed later do not pass. Renew it with your CA, and give the new one to the provincial platform."
+      "Licences sealed after that date do not pass verification. Renew the certificate with your CA, and send the new one to your province's operator."
     ),
   };
 }
 
 async function objectionTask() {
-  const link = h("a.button", { href: "services.html#objections" }, t("处理异议", "Open the objections"));
+  const link = h("a.button", { href: "services.html#objections" }, t("处理异议", "View objections"));
   const waiting = [];
   try {
     let before;
@@ -142,7 +142,7 @@ async function objectionTask() {
       return null; // The province takes no objections.
     }
 
-    const title = t("没有读到异议", "The objections could not be read");
+    const title = t("没有读到异议", "The objections could not be loaded");
     return { by: t("今天", "Today"), title, text: explain(error), link };
   }
 
@@ -153,8 +153,8 @@ async function objectionTask() {
   const [due] = waiting.map((o) => o.due).filter(Boolean).sort();
   return {
     by: waiting.some((o) => o.overdue) ? t("已逾期", "Overdue") : t("期限内", "Soon"),
-    title: t(`${waiting.length} 件异议待本机关处理`, `Objections to decide: ${waiting.length}`),
-    text: due && t(`最早的期限是${when(due)}。`, `The first is due ${when(due)}.`),
+    title: t(`${waiting.length} 件异议待本机关处理`, `Objections awaiting your decision: ${waiting.length}`),
+    text: due && t(`最早的期限是${when(due)}。`, `The earliest deadline is ${when(due)}.`),
     link,
   };
 }

@@ -49,7 +49,7 @@ function warnBeforeLeaving(event) {
 }
 
 function watchLoss() {
-  const place = h("section.page.loss", { "aria-label": t("数据丢失", "Loss") });
+  const place = h("section.page.loss", { "aria-label": t("数据丢失", "Data loss") });
   const show = () => {
     const loss = node.state?.loss;
     place.hidden = !loss;
@@ -61,7 +61,7 @@ function watchLoss() {
           lossText(loss),
           t(
             "。请核对这段时间的状态变更、审批和异议，缺少的请重新办理。",
-            ". Check your status changes, approvals and objections of that time, and repeat those that are missing."
+            ". Review the status changes, approvals and objections from that period, and repeat any that are missing."
           )
         )
     );

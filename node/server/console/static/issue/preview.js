@@ -12,7 +12,7 @@ const isWholePDF = async ({ summary }, file) =>
 
 /** A Preview shows one row's document at a time. Its element is hidden until show is called. */
 export class Preview {
-  element = h("section.sheet.viewer.preview", { hidden: true, "aria-label": t("文件内容", "The document") });
+  element = h("section.sheet.viewer.preview", { hidden: true, "aria-label": t("文件内容", "Document preview") });
   #loading = new AbortController();
   #row;
   #pageNumber = 1;

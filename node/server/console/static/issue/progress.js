@@ -37,13 +37,13 @@ export async function progressScreen({ show, signal }, position, about = {}) {
     if (seen !== shown) {
       show(
         crumb(about.credential),
-        silent && notice("open", t("节点没有应答，正在重试。", "The node does not respond; retrying.")),
+        silent && notice("open", t("节点没有应答，正在重试。", "The node is not responding. Retrying…")),
         progress
           ? describe(progress, after, about)
           : state(
               "open",
               t("还没有查到记录", "No record yet"),
-              t("查到后这里会显示各省的情况。", "The provinces appear once there is one.")
+              t("查到后这里会显示各省的情况。", "Delivery to each province will be shown once the record is available.")
             )
       );
     }
@@ -94,7 +94,7 @@ function describe({ position, recorded, provinces }, after, about) {
 
     const p = provinces.find((p) => p.province === code);
     return (
-      p && (p.confirmed ? { note: delay(p.withinMillis) } : { kind: "stale", sign: "open", note: t("等待中", "waits") })
+      p && (p.confirmed ? { note: delay(p.withinMillis) } : { kind: "stale", sign: "open", note: t("等待中", "waiting") })
     );
   };
 
@@ -125,11 +125,11 @@ function describe({ position, recorded, provinces }, after, about) {
         "open",
         t(
           `${count(overruled)} 条没有改变状态：证照另有吊销、注销等记录，只能更正。`,
-          `${count(overruled)} of the events changed nothing: the credential has a final status, which only a correction lifts.`
+          `${count(overruled)} of the events had no effect, because the credential has a final status that only a correction can change.`
         )
       ),
     differs &&
-      notice("open", t("窗口现在核验的结果与这条声明不同。", "What a counter gets now differs from this statement.")),
+      notice("open", t("窗口现在核验的结果与这条声明不同。", "The current result at a counter does not match this statement.")),
     warnings.map((text) => notice("open", text)),
     after && !nodeHasWarned && reachNotice([after], event),
     after && counterView(after),
@@ -145,7 +145,7 @@ function describe({ position, recorded, provinces }, after, about) {
         h("strong", t(`${missing.join("、")}还没有确认收到。`, `Not confirmed yet by ${missing.join(", ")}. `)),
         t(
           "恢复连接后会自动收到，不用再操作。在此之前那里仍按原状态核验；数据滞后以后显示“无法判定”。",
-          "It arrives by itself once the link is back. Until then checks there use the earlier status, and show “Indeterminate” once the data is stale."
+          "The change will be delivered automatically once the connection is restored. Until then, checks there use the previous status, and show “Indeterminate” once the data is stale."
         )
       ),
   ];

@@ -78,7 +78,7 @@ async function render(name, args) {
       crumb(),
       state(
         "open",
-        t("没有完成", "Not completed"),
+        t("没有完成", "The request could not be completed"),
         explain(error),
         button(t("再试一次", "Try again"), () => replace(name, ...args))
       )
@@ -95,7 +95,7 @@ export const linkToList = () =>
 
 /** Creates the way back to a credential or to the start, and to the list of files. */
 export function crumb(credential) {
-  const text = credential ? t("返回证照", "Back to the credential") : t("返回首页", "Back to the start");
+  const text = credential ? t("返回证照", "Back to the credential") : t("返回首页", "Back to the home page");
   const onclick = () => (credential ? go("credential", credential.query) : go("home"));
   return h("p.crumb.noprint", linkToList(), link(text, onclick));
 }

@@ -17,12 +17,12 @@ const identifierShape = /^verbatim:|^(\w+\.){4}/;
 
 const notAnIdentifier = t(
   "这不是证照标识，也不是台账中完整的摘要。证面上印的编号和文件的校验和不能用来查找。请拖入文件、扫码、输入以 1.2.156.3005.2 开头的证照标识，或粘贴台账中一行的全部摘要（以 range: 开头）。",
-  "This is neither an identifier nor a ledger's complete digests. A printed licence number or a file's checksum finds nothing. Drop the file, scan its code, type its identifier (1.2.156.3005.2…), or paste all digests of one row of your ledger (range:…)."
+  "This is not an identifier or a complete set of digests from a ledger. You cannot search by printed licence number or file checksum. Drop the file, scan its code, enter its identifier (1.2.156.3005.2…), or paste all the digests from one row of your ledger (range:…)."
 );
 
 const oneRowOnly = t(
   "一次只能粘贴台账中的一行。同一份文件的几个摘要应写在一行，用空格分开。",
-  "Paste one row of the ledger at a time. The digests of one file belong on one line, separated by spaces."
+  "Paste one row of the ledger at a time. All the digests of a file must be on one line, separated by spaces."
 );
 
 /** Opens the screen that suits an array of queries. */

@@ -9,7 +9,13 @@ import { affirms, count, explain, filesIn, moment, numberOf, permanent, verbOf }
 
 /** Creates the first line of the box. */
 export const speaker = () =>
-  h("p.who", t(`确认后，将以${profile.name}的名义向全国声明：`, `Once confirmed, ${profile.name} says nationwide:`));
+  h(
+    "p.who",
+    t(
+      `确认后，将以${profile.name}的名义向全国声明：`,
+      `When you confirm, this statement will be published nationwide on behalf of ${profile.name}:`
+    )
+  );
 
 /** Creates the statement from its lines. */
 export const statement = (lines) => h("p.what", lines.map((line, i) => [i > 0 && h("br"), line]));
@@ -21,7 +27,7 @@ export const reasonField = () =>
     h("input", { id: "reason", type: "text" }),
     t(
       "全国各省都能看到。不要写姓名、证号和案情。",
-      "Every province can read it. Give no names, numbers or details of the case."
+      "Every province can read the reason. Do not include names, ID numbers or case details."
     )
   );
 
@@ -31,7 +37,7 @@ export const vouching = () =>
     "open",
     t(
       "确认即由本机关为文件担保。文件必须取自本机关自己的档案，不要确认持证人或其他人送来的文件。",
-      "By affirming a file, your authority vouches for it. It must come from your own archive. Never affirm one that a holder or anybody else has sent."
+      "By affirming a file, your authority vouches for it. The file must come from your own archive. Never affirm a file sent by a holder or anyone else."
     )
   );
 
@@ -41,7 +47,7 @@ export const identifierNotice = () =>
     "open",
     t(
       "按证照标识办理，不影响未与它关联的 PDF 等文件：已确认的文件仍然有效。请另外拖入这些文件办理。",
-      "A change by identifier does not affect a PDF or other file that is not linked to it: an affirmed file stays valid. Drop such files to change them too."
+      "A change made by identifier does not affect PDFs or other files that are not linked to that identifier, so affirmed files remain valid. To change those files too, drop them on this page."
     )
   );
 
@@ -60,11 +66,11 @@ export function reachNotice(credentials, { status }) {
     return notice(
       "no",
       isSingle
-        ? t("这份文件从未确认过，本次办理只影响这份文件。", "This file was never affirmed, and only this file is affected. ")
+        ? t("这份文件从未确认过，本次办理只影响这份文件。", "This file was never affirmed, so the change affects only this exact file. ")
         : t(`其中 ${filesIn(unaffirmed)}从未确认过。`, `Never affirmed: ${filesIn(unaffirmed)}. `),
       t(
         "如果是重新生成的，持证人手里的那份不受影响，可能仍然有效。请用当初发出的文件，或台账中的摘要办理。",
-        "If a file was generated again, the holder's copy is unaffected and may stay valid. Use the file that was handed out, or its digests from your ledger."
+        "If a file was regenerated, the holder's copy is not affected and may remain valid. Use the file that was originally issued, or its digests from your ledger."
       )
     );
   }
@@ -74,7 +80,7 @@ export function reachNotice(credentials, { status }) {
       "open",
       isSingle
         ? t("只影响这份文件。", "This affects only this file. ")
-        : t("未关联证照的文件，只有它本身受影响。", "For a file that is linked to no licence, this affects only that file. "),
+        : t("未关联证照的文件，只有它本身受影响。", "If a file is not linked to a licence, the change affects only that file. "),
       t("同一证照另行生成的文件状态不变。", "Other files that were generated for the same licence keep their status.")
     );
   }
@@ -84,7 +90,7 @@ export function reachNotice(credentials, { status }) {
 
 /** Creates the notice for a failed request that precedes a write. */
 export const nothingSentYet = () =>
-  notice("open", t("节点没有应答，还没有发出，正在重试。", "The node does not respond. Nothing was sent; retrying."));
+  notice("open", t("节点没有应答，还没有发出，正在重试。", "The node is not responding, and nothing has been sent yet. Retrying…"));
 
 /** Creates the notice for a write with an unknown outcome. */
 export const unknownOutcome = () =>
@@ -92,7 +98,7 @@ export const unknownOutcome = () =>
     "open",
     t(
       "还不知道是否已记录，正在用同一编号重试。不会重复声明。",
-      "It is not known yet whether this was recorded. Retrying with the same key; nothing is said twice."
+      "The node has not confirmed whether the change was recorded. The request is being retried, and the change will not be published twice."
     )
   );
 
@@ -129,7 +135,7 @@ function tickBox(pledge) {
   return {
     input,
     element: h("div.choice", input, h("label", { for: input.id }, pledge)),
-    request: t("请先核对并勾选。", "Check it, and tick the box."),
+    request: t("请先核对并勾选。", "Review the change, then tick the box to confirm."),
     isGiven: () => input.checked,
   };
 }
@@ -139,8 +145,8 @@ function linesField(lines) {
   const input = h("input.short", { id: "confirm", type: "text", autocomplete: "off" });
   return {
     input,
-    element: field(t("输入行数确认", "Type the number of lines"), input),
-    request: t("请输入行数确认。", "Type the number of lines."),
+    element: field(t("输入行数确认", "Enter the number of lines to confirm"), input),
+    request: t("请输入行数确认。", "Enter the number of lines to confirm."),
     isGiven: () => input.value.normalize("NFKC").replace(/[\s,]/g, "") === String(lines),
   };
 }
@@ -167,7 +173,7 @@ export function confirmation({ pledge, lines, text, action }, ...buttons) {
       "p.muted.lead",
       t(
         "声明会永久保留，更正之后仍可查到。声明中不含姓名、文件名和文件内容。",
-        "A statement is permanent. It stays visible after a correction, and contains no holder's name, file name or file."
+        "Statements are permanent and remain visible after a correction. They do not contain holder names, file names or file contents."
       )
     ),
     element,
@@ -182,7 +188,7 @@ export const ownSignature = (...commands) => [
     "p.lead",
     t(
       "本机关自己签名，浏览器里没有密钥。请在保管密钥的电脑上运行：",
-      "This authority signs for itself, and the browser has no key. Run this where the key is:"
+      "This authority signs its own statements, and the browser does not have its key. Run the following on the computer that has the key:"
     )
   ),
   h("p.lead", commands.map((command) => h("code", `hutong issuer ${command}`))),
@@ -197,8 +203,8 @@ const objects = {
   issuance: t("：一份证照", ": a credential"),
   affirmation: sealedFile,
   file: sealedFile,
-  seal: t("：印章及盖有该章的全部证照", ": a seal, with all licences that bear it"),
-  certificate: t("：签发证书及其下全部证照", ": a certificate, with all its credentials"),
+  seal: t("：印章及盖有该章的全部证照", ": a seal and all licences that bear it"),
+  certificate: t("：签发证书及其下全部证照", ": a certificate and all credentials issued under it"),
 };
 
 /** Returns what an event does, and to what if that is no credential. */
@@ -214,12 +220,12 @@ export function eventTable(events) {
     [h("span.mono", numberOf(e.subject)), e.origin && h("span.muted", " ", e.origin)],
     [
       effectOf(e),
-      e.corrects && t("，收回声明 ", ", takes back statement ") + `${e.corrects.position}/${e.corrects.index}`,
+      e.corrects && t("，收回声明 ", ", retracts statement ") + `${e.corrects.position}/${e.corrects.index}`,
       e.successor && t("，新证照 ", ", successor ") + linkOf(e.successor),
     ],
     [e.reason ?? "–", e.sourceStatusCode && ` (${e.sourceStatusCode})`],
     [
-      e.effective ? moment(e.effective) : t("声明时", "when said"),
+      e.effective ? moment(e.effective) : t("声明时", "on publication"),
       expiryOf(e) && t("，有效期至 ", ", expires ") + moment(e.expires),
       e.expires === permanent && t("，长期有效", ", permanent"),
     ],
@@ -274,7 +280,7 @@ export function summary(events, limit) {
         "open",
         t(
           `有 ${count(grave.length)} 行是更正或涉及签发证书，列在最前。`,
-          `Corrections and certificates come first: ${count(grave.length)}.`
+          `Lines that make a correction or affect a certificate are listed first (${count(grave.length)}).`
         )
       ),
     h(

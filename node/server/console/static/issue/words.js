@@ -9,32 +9,32 @@ export const statuses = {
   valid: status("恢复有效", "Reinstate", t("有效", "Valid"), { sign: "ok", also: ["有效", "01"] }),
   suspended: status("暂扣", "Suspend", t("已暂扣", "Suspended"), {
     also: ["02"],
-    hint: t("可以解除", "Can be lifted"),
+    hint: t("可以解除", "Can be lifted later"),
     shown: t("证照已被暂扣", "The credential is suspended."),
   }),
   revoked: status("吊销", "Revoke", t("已吊销", "Revoked"), {
     final: true,
     also: ["07"],
-    hint: t("因违法被处罚，不能恢复", "A penalty; final"),
+    hint: t("因违法被处罚，不能恢复", "Imposed as a penalty; cannot be undone"),
     shown: t("证照已被吊销", "The credential has been revoked."),
   }),
   cancelled: status("注销", "Cancel", t("已注销", "Cancelled"), {
     final: true,
     also: ["04"],
-    hint: t("本人申请、死亡或期满，不能恢复", "On request, death or expiry; final"),
+    hint: t("本人申请、死亡或期满，不能恢复", "At the holder's request, or on death or expiry; cannot be undone"),
     shown: t("证照已注销", "The credential has been cancelled."),
   }),
   rescinded: status("撤销", "Rescind", t("已撤销", "Rescinded"), {
     final: true,
     also: ["03"],
-    hint: t("当初不应签发，不能恢复", "It should not have been issued; final"),
+    hint: t("当初不应签发，不能恢复", "Should never have been issued; cannot be undone"),
     shown: t("证照已被撤销", "The credential has been rescinded."),
   }),
   lapsed: status("失效", "Lapse", t("已失效", "Lapsed"), { final: true, also: ["05"] }),
   superseded: status("变更", "Supersede", t("已变更", "Superseded"), {
     final: true,
     also: ["已变更", "已延续"],
-    hint: t("由新证照取代，不能恢复", "A new credential replaces it; final"),
+    hint: t("由新证照取代，不能恢复", "Replaced by a new credential; cannot be undone"),
     shown: t("证照已变更或延续，由新证照取代", "The credential has been replaced by a newer one."),
   }),
   transferred: status("转出", "Transfer", t("已转出", "Transferred"), { sign: "open", also: ["办理转出", "06"] }),
@@ -56,7 +56,10 @@ export const statusUnder = (current) => (current?.void ? "in-doubt" : current?.e
 /** The words for superseding a sealed file without a successor. */
 export const withdrawCopy = {
   verb: t("仅作废这份文件", "Withdraw only this copy"),
-  hint: t("如印错的文件；证照本身不受影响，不能恢复", "Such as a misprint; the licence is unaffected; final"),
+  hint: t(
+    "如印错的文件；证照本身不受影响，不能恢复",
+    "For example, a misprint. The licence itself is not affected. This cannot be undone."
+  ),
 };
 
 /** The verb of an affirmation. */
@@ -67,7 +70,7 @@ export const affirms = (event) => event.kind === "affirmation" || event.kind ===
 
 /** Returns what an event does. */
 export const verbOf = (event) =>
-  affirms(event) ? affirm : (event.corrects ? t("更正为", "Correct: ") : "") + statusOf(event.status).verb;
+  affirms(event) ? affirm : (event.corrects ? t("更正为", "Correction: ") : "") + statusOf(event.status).verb;
 
 /** Returns the last digits of a subject, for a credential that the page has not been given. */
 export const numberOf = (subject) => `…${subject.slice(-8, -4)} ${subject.slice(-4)}`;
@@ -132,7 +135,7 @@ export function sentence(event, label) {
     event.successor &&
       t(
         `新证照编号 ${numberOf(event.successor.subject)}。`,
-        `Its successor has the number ${numberOf(event.successor.subject)}.`
+        `It is replaced by credential number ${numberOf(event.successor.subject)}.`
       ),
     event.reason && t(`原因：${event.reason}。`, `Reason: ${event.reason}.`),
   ].filter(Boolean);
@@ -153,11 +156,11 @@ const namePattern = new RegExp(
 export function reasonFault(reason) {
   const plain = reason.normalize("NFKC");
   if (/(\d[ -]?){7}/.test(plain.replace(/\b\d{4}-\d\d-\d\d(?!\d)/g, "/"))) {
-    return t("像是含有证号或电话", "It seems to contain an ID or phone number");
+    return t("像是含有证号或电话", "It appears to contain an ID or phone number");
   }
 
   if (namePattern.test(plain)) {
-    return t("像是含有姓名", "It seems to contain a name");
+    return t("像是含有姓名", "It appears to contain a name");
   }
 
   if (new TextEncoder().encode(reason).length > 256) {
@@ -170,23 +173,23 @@ export function reasonFault(reason) {
 const obstacles = {
   province: t(
     "本省的数据不及时，或本省已被暂停。请联系省平台。",
-    "The province's data is not fresh, or the province is suspended. Call the provincial platform."
+    "The province's data is out of date, or the province is suspended. Contact your province's operator."
   ),
   "not-listed": t(
     "信任清单中没有本机关可用的证书。请联系省平台。",
-    "The trust list has no usable certificate of this authority. Call the provincial platform."
+    "The trust list does not contain a usable certificate for this authority. Contact your province's operator."
   ),
   overdue: t(
     "本机关的数据没有按时上报，窗口显示“无法判定”；已知吊销的仍为“无效”。",
-    "Your data is overdue, so counters get “Indeterminate”. Known revocations still count."
+    "Your authority has not reported its data on time, so checks show “Indeterminate”. Licences that are known to be revoked still show “Invalid”."
   ),
   anchor: t(
     "本机关有证书已被暂停，或全部证书已撤销登记。请联系省平台。",
-    "A certificate of this authority is suspended, or all are withdrawn. Call the provincial platform."
+    "One of this authority's certificates is suspended, or all of them have been withdrawn. Contact your province's operator."
   ),
   certificate: t(
     "本机关有证书被吊销、冻结或密钥失窃，或其 CA 的吊销列表没有按时更新。请核验一份文件查看原因，并联系省平台。",
-    "A certificate of this authority is revoked or on hold, its key is stolen, or its CA's CRL is out of date. Check a file for the reason, and call the provincial platform."
+    "One of this authority's certificates is revoked or on hold, its key is compromised, or its CA's CRL is out of date. Check a file to see the reason, and contact your province's operator."
   ),
 };
 
@@ -196,7 +199,7 @@ export const obstacleOf = ({ obstacle }) => obstacles[obstacle] ?? obstacle;
 // Says that the history has changed since the officer read it.
 const overtaken = t(
   "另一位经办人刚刚作了决定，您的这次操作没有记录。请返回查看最新状态。",
-  "Another officer has just decided. Your action was not recorded. Go back and read the new status."
+  "Another officer has just made a change, so yours was not recorded. Go back and review the new status."
 );
 
 const problems = {
@@ -205,13 +208,13 @@ const problems = {
   "same-officer": t("不能复核自己提请的事项。", "You cannot approve your own proposal."),
   "approval-required": t(
     "这项改变需要第二位经办人复核，例如今天的改变已经太多。请刷新本页后提请复核。",
-    "This change needs a second officer, for example after many changes today. Reload this page and propose it."
+    "This change requires a second officer's approval, for example because many changes were made today. Reload this page and request approval."
   ),
   "no-subject-key": t(
     "本省不按证照标识或文件记录状态。请扫码。",
-    "This province keeps no statuses by identifier or file. Scan the code."
+    "This province does not record statuses by identifier or file. Scan the code instead."
   ),
-  "unknown-key": t("本省平台不能代本机关签名。", "The province cannot sign for this authority."),
+  "unknown-key": t("本省平台不能代本机关签名。", "The province cannot sign on behalf of this authority."),
 };
 
 /** Thrown when a listed file no longer has the bytes that the node examined. */
@@ -234,5 +237,5 @@ export function explain(error) {
     return t("节点没有应答。", "The node did not respond.");
   }
 
-  return problems[error.problem.code] ?? t("节点没有接受：", "The node did not accept it: ") + error.message;
+  return problems[error.problem.code] ?? t("节点没有接受：", "The node rejected the request: ") + error.message;
 }

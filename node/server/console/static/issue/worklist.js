@@ -143,7 +143,7 @@ export class Worklist {
     const rows = this.rows.filter((row) => row.credential?.summary);
     const takesSamples = rows.filter(wasRecorded).length > maxFullyVerified;
     const confirmedClasses = new Set();
-    const title = t(`正在核对 ${filesIn(rows)}的状态…`, `Reading back the status of ${filesIn(rows)}…`);
+    const title = t(`正在核对 ${filesIn(rows)}的状态…`, `Confirming the status of ${filesIn(rows)}…`);
     return withProgress(rows, { title, report: show, signal }, async (row) => {
       let refreshed;
       try {

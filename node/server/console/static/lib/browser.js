@@ -30,7 +30,7 @@
     add(
       page,
       "p",
-      "Use a browser that is built on Chromium 86 or later, or Firefox 91, or Safari 15.4. If your browser has an Internet Explorer mode, leave that mode."
+      "Use Firefox 91, Safari 15.4, a browser based on Chromium 86, or a later version. If your browser is in Internet Explorer mode, turn that mode off."
     ).lang = "en";
   };
 })();

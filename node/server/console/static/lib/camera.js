@@ -12,50 +12,50 @@ const maxFailures = 3; // in a row
 const idleSeconds = 60;
 const wanted = { video: { facingMode: "environment", width: { ideal: 1920 }, height: { ideal: 1080 } } };
 
-const aim = t("把二维码放在画面中，拿稳。", "Hold the code steady in the picture.");
+const aim = t("把二维码放在画面中，拿稳。", "Hold the QR code steady in front of the camera.");
 
 // A title and a hint for each way in which the scanner ends without a code. The first two names are
 // those of getUserMedia.
 const endings = {
   NotAllowedError: [
-    t("浏览器不允许使用摄像头", "The camera was refused"),
+    t("浏览器不允许使用摄像头", "Camera access is blocked"),
     t(
       "请点地址栏旁的图标，允许本页使用摄像头。也可以改为拍照。",
-      "Allow it at the icon beside the address, or take a photo instead."
+      "Click the icon next to the address bar to allow access, or take a photo instead."
     ),
   ],
   NotFoundError: [
     t("没有找到摄像头", "No camera was found"),
-    t("请接上摄像头，或改用扫码枪、照片。", "Connect one, or use a scanner or a photo instead."),
+    t("请接上摄像头，或改用扫码枪、照片。", "Connect a camera, or use a barcode scanner or a photo instead."),
   ],
   broken: [
-    t("摄像头不能用", "The camera does not work"),
+    t("摄像头不能用", "The camera is not working"),
     t(
       "它可能被别的程序占用，或已断开。也可以改为拍照。",
-      "Another program may be using it, or it is unplugged. You can take a photo instead."
+      "Another program may be using it, or it may be unplugged. You can take a photo instead."
     ),
   ],
   insecure: [
-    t("本页没有加密，不能打开摄像头", "The camera needs HTTPS"),
+    t("本页没有加密，不能打开摄像头", "The camera requires HTTPS"),
     t(
       "请改为拍照，或向本省平台值班索取 https 开头的地址。",
-      "Take a photo instead, or ask the node's operator for the https address."
+      "Take a photo instead, or ask the node's operator for the HTTPS address."
     ),
   ],
   unanswered: [
-    t("现在不能识别画面", "The picture cannot be read now"),
-    t("核验服务没有应答，摄像头已关闭。", "The verifier did not answer. The camera is off."),
+    t("现在不能识别画面", "Cannot scan with the camera right now"),
+    t("核验服务没有应答，摄像头已关闭。", "The verification service did not respond, so the camera was turned off."),
   ],
   idle: [
     t("摄像头已关闭", "The camera is off"),
     t(
       `${idleSeconds} 秒内没有读到二维码。请再试一次，或改为拍照。`,
-      `It saw no code for ${idleSeconds} s. Try again, or take a photo instead.`
+      `No QR code was found in ${idleSeconds} seconds. Try again, or take a photo instead.`
     ),
   ],
   hidden: [
     t("摄像头已关闭", "The camera is off"),
-    t("离开本页时，摄像头自动关闭。", "It stops when you leave the page."),
+    t("离开本页时，摄像头自动关闭。", "The camera turns off when you leave the page."),
   ],
 };
 
@@ -78,7 +78,7 @@ class Camera {
   #video = Object.assign(h("video", { playsinline: true, "aria-hidden": "true" }), { muted: true });
   #hint = h(
     "p",
-    t("正在打开摄像头。浏览器询问时，请选“允许”。", "Starting the camera. If the browser asks, allow it.")
+    t("正在打开摄像头。浏览器询问时，请选“允许”。", "Starting the camera. If the browser asks for permission, choose Allow.")
   );
   #stream;
   #ended = false;
@@ -138,7 +138,7 @@ class Camera {
       }
 
       const hint =
-        codes === "several" ? t("画面中有多个二维码，请只留一个。", "There are several codes. Show only one.") : aim;
+        codes === "several" ? t("画面中有多个二维码，请只留一个。", "Several QR codes are in view. Show one at a time.") : aim;
       if (hint !== this.#hint.textContent) {
         fill(this.#hint, hint); // Screen readers speak each change.
       }

@@ -14,7 +14,7 @@ const known = new Map(
     [1, t("持证人", "Holder"), "持证主体 持证主体名称 certificateHolderName certificateHolder CZZT"],
     [2, t("持证人", "Holder"), "持证人 holder"],
     [3, t("姓名", "Name"), "姓名 name"],
-    [4, t("持证人号码", "Holder's number"), "持证主体代码 certificateHolderCode CZZTDM"],
+    [4, t("持证人号码", "Holder's ID number"), "持证主体代码 certificateHolderCode CZZTDM"],
     [5, t("证照名称", "Title"), "证照名称 certificateName ZZMC"],
     [5, t("证照编号", "Number"), "证照编号 certificateNumber ZZBH"],
     [7, t("有效期自", "Valid from"), "证照有效期起始日期 有效期起始日期 certificateEffectiveDate ZZYXQQSRQ"],

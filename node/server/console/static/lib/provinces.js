@@ -62,7 +62,7 @@ export function provinceGrid(describe, codes) {
     .map(([name, row]) => [name, row.filter(({ code }) => describe(code))])
     .filter(([, row]) => row.length > 0);
   while (others.length > 0) {
-    rows.push([t("其他", "More"), others.splice(0, 8)]);
+    rows.push([t("其他", "Other"), others.splice(0, 8)]);
   }
 
   // A small federation has room for wider tiles.

@@ -16,11 +16,11 @@ const roleNeeded = {
   ),
   authority: t(
     "本页只供签发机关使用，请用签发机关的令牌或账号登录。",
-    "This page is for issuing authorities. Sign in as an officer of one."
+    "This page is for issuing authorities. Sign in with an officer's token or account."
   ),
   requester: t(
     "本页只供办事单位和签发机关使用，请用其令牌或账号登录。",
-    "This page is for offices and issuing authorities. Sign in for one."
+    "This page is for offices and issuing authorities. Sign in with your organisation's token or account."
   ),
 };
 
@@ -45,13 +45,13 @@ export async function requireSession(role, ...others) {
         "p.lead",
         t(
           "核验不用登录。改变证照状态和管理节点需要登录。",
-          "Checking needs no sign-in. Changing a status and managing nodes do."
+          "You can check credentials without signing in. Sign in to change a status or to manage nodes."
         )
       ),
       signInForm(next, { role, objection, onDone }),
       h(
         "p",
-        h("a.button.quiet.node-only", { href: "country.html" }, t("全国概况", "State of the country")),
+        h("a.button.quiet.node-only", { href: "country.html" }, t("全国概况", "National overview")),
         h("a.button.quiet", { href: "api.html" }, t("接口文档", "API reference"))
       ),
     ]);
@@ -170,16 +170,16 @@ function lock() {
     user.id !== id && t(`只有 ${displayName} 能继续这一页。`, `Only ${displayName} can continue on this page.`);
   showUser(null);
   resuming = cover((onDone) => [
-    h("h1", t("登录已过期", "Your session has ended")),
+    h("h1", t("登录已过期", "Your session has expired")),
     h(
       "p.lead",
       t(
         `已填写的内容都还在。请 ${displayName} 重新登录后继续。`,
-        `What you typed is kept. Sign in again as ${displayName} to continue.`
+        `Your input has been kept. Sign in again as ${displayName} to continue.`
       )
     ),
     signInForm(state, { role, objection, onDone }),
-    h("p", button(t("放弃已填内容，换人登录", "Discard it and change user"), () => location.reload())),
+    h("p", button(t("放弃已填内容，换人登录", "Discard input and switch user"), () => location.reload())),
   ]).then((next) => {
     resuming = null;
     signIns++;

@@ -92,7 +92,7 @@ function skipToContent(event) {
 function sizeButton() {
   const { classList } = document.documentElement;
   const show = (large) =>
-    fill(button, classList.toggle("large", large) ? t("标准版", "Normal type") : t("大字版", "Large type"));
+    fill(button, classList.toggle("large", large) ? t("标准版", "Normal text") : t("大字版", "Large text"));
   const onclick = () => {
     show(!classList.contains("large"));
     saveSetting("large", classList.contains("large") ? "on" : "");
@@ -166,14 +166,14 @@ function describeNode() {
 function describeMirror({ province, provinces, mirror, clock: doubt }) {
   const name = province ? provinceName(province) + t("镜像节点", " mirror") : t("镜像节点", "Mirror");
   if (doubt) {
-    return ["open", t("时钟不可信", "Clock in doubt"), name];
+    return ["open", t("时钟不可信", "Unreliable clock"), name];
   }
 
   if (!node.ready) {
     return [
       "open",
       t("镜像节点未就绪", "Mirror not ready"),
-      mirror.catchingUp && t("正在获取数据", "fetching its data"),
+      mirror.catchingUp && t("正在获取数据", "fetching data"),
     ];
   }
 
@@ -184,5 +184,5 @@ function describeMirror({ province, provinces, mirror, clock: doubt }) {
     return ["open", name + t("：数据滞后", ": data is stale"), detail];
   }
 
-  return mirror.lastError ? ["open", name + t("：与上游断开", ": cut off"), detail] : ["ok", name, detail];
+  return mirror.lastError ? ["open", name + t("：与上游断开", ": disconnected"), detail] : ["ok", name, detail];
 }

@@ -13,12 +13,12 @@ export const outcomeChannel = "signin";
 const forPlatform = (zh, en) =>
   t(
     `${zh}请告知省平台，在此之前可用访问令牌登录。`,
-    `${en} Tell the provincial platform, and use an access token meanwhile.`
+    `${en} Report this to your province's operator, and use an access token in the meantime.`
   );
 
 /** Why signing in can fail. */
 export const failures = {
-  token: t("令牌不对，或已停用。", "The token is wrong or no longer in use."),
+  token: t("令牌不对，或已停用。", "The token is incorrect or has been disabled."),
   certificate: t(
     "证书未登记或已过期，或者登录码已失效。",
     "The certificate is not enrolled or has expired, or the sign-in code is no longer valid."
@@ -29,64 +29,64 @@ export const failures = {
   ),
   machine: t(
     "这是供程序使用的凭据（如登记时发的连接配置），不能登录。每位经办人须有自己的令牌，请向省平台申领（hutong province access add）。",
-    "This access is for a program, like the profile from enrolment, and cannot sign in. Each officer needs a token of their own: ask the provincial platform (hutong province access add)."
+    "This token or certificate is meant for a program (such as the profile issued at enrolment) and cannot be used to sign in. Each officer needs a personal token. Ask your province's operator to create one with hutong province access add."
   ),
   file: t("这个文件里应当有且只有一个访问令牌。", "The file must contain exactly one access token."),
   node: t("节点没有应答，请稍后再试。", "The node did not respond. Try again shortly."),
   cookie: t(
     "浏览器没有保存登录状态，请允许本站使用 Cookie。",
-    "The browser did not keep the session. Allow cookies for this site."
+    "The browser did not save the session. Allow cookies for this site."
   ),
   // The rest are the causes in node/security/access/openid/cause.go.
   refused: t("统一身份认证没有完成，请再试一次。", "Single sign-on did not complete. Try again."),
   "no-role": t(
     "这个账号没有本平台的权限，请联系省平台开通。",
-    "This account has no role here. Ask the provincial platform for one."
+    "This account has not been assigned a role. Ask your province's operator for access."
   ),
   unavailable: t(
     "统一身份认证现在连不上，请稍后再试，或用访问令牌登录。",
-    "Single sign-on is unreachable. Try later, or use an access token."
+    "Single sign-on is unreachable. Try again later, or use an access token."
   ),
   busy: t("现在登录的人太多，请稍后再试。", "Too many people are signing in. Try again shortly."),
   "other-browser": t(
     "这次登录不是从本页的地址开始的。请允许 Cookie，从省平台给的地址打开本页再试。",
-    "This sign-in did not start at this address. Allow cookies, and try again from the address that the provincial platform gave you."
+    "This sign-in was started from a different address. Allow cookies, and try again from the address that your province's operator gave you."
   ),
   late: t("登录用时超过了 10 分钟，请再试一次。", "Signing in took more than 10 minutes. Try again."),
   denied: t(
     "登录已取消，或统一身份认证不允许这个账号进入本平台。",
-    "The sign-in was cancelled, or single sign-on does not let this account in."
+    "The sign-in was cancelled, or the identity provider denied access to this account."
   ),
   "code-refused": t(
     "统一身份认证不认可这次登录，请再试一次。",
-    "Single sign-on did not recognize this attempt. Try again."
+    "The identity provider did not recognise this sign-in attempt. Try again."
   ),
   "other-attempt": t(
     "统一身份认证的答复不属于这次登录，请再试一次。",
-    "The answer of single sign-on belongs to another attempt. Try again."
+    "The identity provider's response belongs to a different sign-in attempt. Try again."
   ),
   "no-groups": forPlatform(
     "统一身份认证没有提供这个账号所属的组。",
-    "Single sign-on did not say which groups this account is in."
+    "The identity provider did not report which groups this account belongs to."
   ),
   untrusted: forPlatform(
     "节点不信任统一身份认证的证书。",
-    "The node does not trust the certificate of single sign-on."
+    "The node does not trust the identity provider's certificate."
   ),
-  discovery: forPlatform("节点读不懂统一身份认证的配置。", "The node cannot read the configuration of single sign-on."),
+  discovery: forPlatform("节点读不懂统一身份认证的配置。", "The node cannot read the identity provider's configuration."),
   "client-refused": forPlatform(
     "统一身份认证不接受本平台的客户端编号或密钥。",
-    "Single sign-on does not accept this platform's client ID or secret."
+    "The identity provider rejected this platform's client ID or secret."
   ),
-  "no-id-token": forPlatform("统一身份认证没有发来身份令牌。", "Single sign-on sent no ID token."),
-  algorithm: forPlatform("统一身份认证使用了不支持的签名算法。", "Single sign-on signs with an unsupported algorithm."),
-  "key-set": forPlatform("节点读不到统一身份认证的公钥。", "The node cannot read the public keys of single sign-on."),
-  signature: forPlatform("身份令牌的签名没有通过验证。", "The signature of the ID token does not verify."),
-  "other-issuer": forPlatform("身份令牌来自另一个认证服务。", "The ID token comes from another provider."),
-  "other-client": forPlatform("身份令牌是发给另一个系统的。", "The ID token is meant for another system."),
-  clock: forPlatform("节点与统一身份认证的时钟不一致。", "The clocks of the node and of single sign-on disagree."),
+  "no-id-token": forPlatform("统一身份认证没有发来身份令牌。", "The identity provider did not send an ID token."),
+  algorithm: forPlatform("统一身份认证使用了不支持的签名算法。", "The identity provider uses an unsupported signature algorithm."),
+  "key-set": forPlatform("节点读不到统一身份认证的公钥。", "The node cannot read the identity provider's public keys."),
+  signature: forPlatform("身份令牌的签名没有通过验证。", "The ID token's signature is invalid."),
+  "other-issuer": forPlatform("身份令牌来自另一个认证服务。", "The ID token was issued by a different identity provider."),
+  "other-client": forPlatform("身份令牌是发给另一个系统的。", "The ID token was issued for a different application."),
+  clock: forPlatform("节点与统一身份认证的时钟不一致。", "The clocks of the node and the identity provider are out of sync."),
   malformed: forPlatform("身份令牌的格式不对。", "The ID token is malformed."),
-  "no-name": forPlatform("身份令牌里没有可用的账号名。", "The ID token has no usable account name."),
+  "no-name": forPlatform("身份令牌里没有可用的账号名。", "The ID token does not contain a usable account name."),
 };
 
 const maxFileSize = 16 << 10;
@@ -189,7 +189,7 @@ export function signInForm(state, { role, objection, onDone }) {
   const openProvider = () => open(`../v1/session/oidc?role=${role ?? ""}`, "_blank", "noopener");
   const hint = t(
     "由省平台发放，本页不保存。关闭浏览器或 15 分钟不用即退出。",
-    "The provincial platform issues it; this page does not store it. Closing the browser or 15 idle minutes sign you out."
+    "Your province's operator issues the token, and this page does not store it. You are signed out when you close the browser or after 15 minutes of inactivity."
   );
   if (state.user && objection(state.user)) {
     fill(message, notice("open", objection(state.user)));
@@ -209,7 +209,7 @@ export function signInForm(state, { role, objection, onDone }) {
       h(
         "div.buttons",
         h("button.button.first", { type: "submit" }, t("登录", "Sign in")),
-        button(t("从文件读取", "Read from a file"), () => picker.click()),
+        button(t("从文件读取", "Load from a file"), () => picker.click()),
         state.certificate &&
           button(t("用证书登录", "Use my certificate"), () => start({ "Hutong-Login": "tlcp" }, failures.certificate)),
         state.oidc && button(t("用统一身份认证登录", "Use single sign-on"), openProvider)
@@ -222,21 +222,21 @@ export function signInForm(state, { role, objection, onDone }) {
 function insecureNotice() {
   const [what, advice] = isSecureContext
     ? [
-        t("节点不能确认连接已加密，不能登录", "The node cannot confirm encryption, so you cannot sign in"),
+        t("节点不能确认连接已加密，不能登录", "You cannot sign in because the node cannot confirm that the connection is encrypted"),
         t(
           "请省平台检查 api.trustedProxies 和 X-Forwarded-Proto。",
-          "Ask the provincial platform to check api.trustedProxies and X-Forwarded-Proto."
+          "Ask your province's operator to check api.trustedProxies and X-Forwarded-Proto."
         ),
       ]
     : [
         t("本页没有加密，不能登录", "This page is not encrypted, so you cannot sign in"),
         t(
           "令牌可能在途中被人看到。请向省平台索取以 https:// 开头的地址。",
-          "Others could read your token. Ask the provincial platform for the https:// address."
+          "Your token could be intercepted. Ask your province's operator for the HTTPS address."
         ),
       ];
   return [
     notice("no", h("strong", what), h("p", advice)),
-    h("a.button.to-check", { href: "./" }, t("去核验", "Go to Check")),
+    h("a.button.to-check", { href: "./" }, t("去核验", "Go to the Check page")),
   ];
 }

@@ -63,14 +63,14 @@ const reasonsOf = (v) =>
 export function explain(v) {
   const { code, finding } = v.reasons[0] ?? {};
   if (code === "scan-incomplete") {
-    return t("读到的内容不完整，可能是扫码中断或屏幕反光。", "The code is incomplete. The scan may have been cut off.");
+    return t("读到的内容不完整，可能是扫码中断或屏幕反光。", "The code is incomplete. The scan may have been interrupted.");
   }
 
   if (finding === "stale-head" && v.issuer && v.evidence.head) {
     const age = duration(v.evidence.head.ageSeconds);
     return t(
       `${provinceOf(v)}的数据 ${age}没有更新，证照现状不明。`,
-      `The data of ${provinceOf(v)} is ${age} old, so the status is unknown.`
+      `The data from ${provinceOf(v)} is ${age} old, so the status is unknown.`
     );
   }
 
@@ -78,7 +78,7 @@ export function explain(v) {
     const age = duration(v.evidence.authority.ageSeconds);
     return t(
       `${v.issuer.name}的数据 ${age}没有更新，证照现状不明。`,
-      `The data of ${v.issuer.name} is ${age} old, so the status is unknown.`
+      `The data from ${v.issuer.name} is ${age} old, so the status is unknown.`
     );
   }
 
@@ -89,7 +89,7 @@ export function explain(v) {
   if (code === "file-status-not-stated") {
     return t(
       `文件真实，由${v.issuer.name}签章，未被改动；状态不明。`,
-      `Genuine and unchanged, sealed by ${v.issuer.name}. Its status is not known.`
+      `The file is genuine, was sealed by ${v.issuer.name} and has not been altered. Its status is unknown.`
     );
   }
 
@@ -100,7 +100,7 @@ export function explain(v) {
   if (v.home) {
     return t(
       `${provinceOf(v)}在线答复：此${v.home.name}所示证照目前有效。`,
-      `${provinceOf(v)} answers online: what this ${v.home.name} shows is in force.`
+      `${provinceOf(v)} has confirmed online that the credentials shown by this ${v.home.name} are in force.`
     );
   }
 
@@ -108,15 +108,15 @@ export function explain(v) {
   if (isFile(v)) {
     return t(
       `文件真实，由${name}签章，未被改动；该机构声明其有效。`,
-      `Genuine and unchanged, sealed by ${name}, which states that it is in force.`
+      `The file is genuine and has not been altered. It was sealed by ${name}, which states that it is in force.`
     );
   }
 
   if (findings(v).length > 0) {
-    return t(`证照真实，由${name}签发。`, `Genuine, issued by ${name}.`);
+    return t(`证照真实，由${name}签发。`, `The credential is genuine and was issued by ${name}.`);
   }
 
-  return t(`证照真实，由${name}签发，目前有效。`, `Genuine, issued by ${name}, and in force.`);
+  return t(`证照真实，由${name}签发，目前有效。`, `The credential is genuine, was issued by ${name} and is in force.`);
 }
 
 /** Returns the sentences about an open dispute, or nothing. */
@@ -124,7 +124,7 @@ export const disputeOf = ({ disputedSince: since }) =>
   since &&
   t(
     `自${date(since)}起有异议，签发机关正在核查。异议不改变核验结果。`,
-    `Disputed since ${date(since)}. The issuer is examining it. This does not change the result.`
+    `An objection has been open since ${date(since)}, and the issuer is reviewing it. This does not affect the result.`
   );
 
 /** Names the data that a verdict used. */
@@ -133,7 +133,7 @@ export function evidenceOf({ evidence: { nationalList, trustList, log, head } = 
     nationalList && t(`国家清单第 ${nationalList} 号`, `national list ${nationalList}`),
     trustList && t(`信任清单第 ${trustList.version} 号`, `trust list ${trustList.version}`),
     log && t(`状态日志共 ${log.size} 条`, `status log of size ${log.size}`),
-    log?.position >= 0 && t(`依据位置 ${log.position}`, `decided at position ${log.position}`),
+    log?.position >= 0 && t(`依据位置 ${log.position}`, `based on log position ${log.position}`),
     head && t(`${ago(head.ageSeconds)}更新`, `updated ${ago(head.ageSeconds)}`),
   ].filter(Boolean).join(t("；", "; "));
 }
@@ -142,7 +142,7 @@ export function evidenceOf({ evidence: { nationalList, trustList, log, head } = 
 // hides that while the licence is shown.
 function nextStep(v) {
   const check = isFile(v)
-    ? t("核对文件的内容和当事人，然后办理。", "Check what the file says and about whom, then proceed.")
+    ? t("核对文件的内容和当事人，然后办理。", "Check what the file says and whom it concerns, then proceed.")
     : t("核对出示的人就是持证人本人，然后办理。", "Check that this person is the holder, then proceed.");
   const press = h(
     "span.press",
@@ -183,7 +183,7 @@ function refusal(v) {
   if (/^(changed-after-sealing|file-rewritten)$/.test(reason?.code)) {
     return t(
       "这份文件下载之后又被保存过，这很常见。请您重新下载，把原文件直接发给我。",
-      "This file was saved again after it was downloaded, which is common. Please download it again and send it as it is."
+      "This file was saved again after it was downloaded, which is common. Please download it again and send it without changing it."
     );
   }
 
@@ -212,12 +212,12 @@ function refusal(v) {
   if (v.result !== "invalid" && reason?.code !== "code-needs-refresh") {
     return t(
       "系统暂时无法确认，这不代表您的证照有问题。请您出示一下实体证照。",
-      "The system cannot confirm it right now. That does not mean anything is wrong with it. May I see the paper or card?"
+      "The system cannot confirm it right now. That does not mean anything is wrong with it. May I see the physical document?"
     );
   }
 
   if (/^(code-needs-refresh|presentation-expired)$/.test(reason.code)) {
-    return t("请您在自己的证照应用里重新出示一次。", "Please show it again from your own app.");
+    return t("请您在自己的证照应用里重新出示一次。", "Please open your own app and show me the code again.");
   }
 
   if (ended) {
@@ -254,7 +254,7 @@ function remark(v) {
 
   return t(
     "连续三次读不到，请按“无法判定”处理：不要当作有效，请对方出示实体证照。",
-    "After three tries, treat it as indeterminate: do not accept it, and ask for the paper or card."
+    "If three attempts fail, treat the result as indeterminate: do not accept the credential, and ask for the physical document."
   );
 }
 
@@ -276,7 +276,7 @@ function dateFact(v) {
   }
 
   if (!c.expires) {
-    return fact(t("有效期", "Expires"), expiryNoteOf(v) ? t("不明", "not known") : t("长期", "never"), issued);
+    return fact(t("有效期", "Expires"), expiryNoteOf(v) ? t("不明", "unknown") : t("长期", "never"), issued);
   }
 
   return c.presentation
@@ -297,7 +297,7 @@ function facts(v) {
       fact(
         t("文件", "File"),
         t(`带签章的 ${format}`, `Sealed ${format}`),
-        t("是什么文件，请看其内容", "read it to see what it is")
+        t("是什么文件，请看其内容", "open the file to see what kind of document it is")
       ),
       fact(t("盖章机构", "Sealed by"), v.issuer.name, province),
       fact(t("签章时间", "Sealed"), issued ? date(issued) : "–"),
@@ -320,22 +320,22 @@ function claims({ claimed: c }) {
   const quoted = (name) => name && `“${name}”`;
   const root = c.chainsToRoot
     ? t("可链至国家根证书", "Chains to a national root")
-    : t("未能链至国家根证书", "Chains to no national root");
+    : t("未能链至国家根证书", "Does not chain to a national root");
   return h(
     "dl.facts",
     fact(
       t("自称的签发者", "Claims to be from"),
       quoted(c.name ?? c.authority) ?? "–",
-      t("无人为此担保", "nobody vouches for this")
+      t("无人为此担保", "not verified")
     ),
     fact(t("自称的印章", "Claimed seal"), quoted(c.seal) ?? "–", c.name && c.authority),
-    fact(t("所附证书", "Its certificate"), c.name ? root : t("没有", "none"), quoted(c.certifiedBy)),
+    fact(t("所附证书", "Attached certificate"), c.name ? root : t("没有", "none"), quoted(c.certifiedBy)),
     fact(
       t("签名", "Signature"),
-      c.signed ? t("与所附证书相符", "Matches that certificate") : t("无法验证", "Could not be checked")
+      c.signed ? t("与所附证书相符", "Matches the attached certificate") : t("无法验证", "Could not be checked")
     ),
     c.lastSigner &&
-      fact(t("最后的签名者", "Signed last by"), quoted(c.lastSigner), t("无人为此担保", "nobody vouches for this"))
+      fact(t("最后的签名者", "Last signed by"), quoted(c.lastSigner), t("无人为此担保", "not verified"))
   );
 }
 
@@ -343,7 +343,7 @@ function claims({ claimed: c }) {
 const candidateFact = (c) =>
   fact(
     t(c.provinceZh, c.provinceEn),
-    c.name ?? t("码型不明", "unknown shape"),
+    c.name ?? t("码型不明", "unknown code format"),
     c.app && t(`请用${c.app}核验`, `check it with ${c.app}`)
   );
 
@@ -354,7 +354,7 @@ const stepNames = t(
     "Signature",
     "Certificate chain",
     "Issuer's standing",
-    "Right to issue",
+    "Permission to issue",
     "Format rules",
     "Dates",
     "Status",
@@ -362,12 +362,12 @@ const stepNames = t(
   ]
 );
 
-const stepName = (step) => stepNames[step - 1] ?? t("其他检查", "Further check");
+const stepName = (step) => stepNames[step - 1] ?? t("其他检查", "Additional check");
 
 const outcomes = {
   passed: { kind: "ok", word: t("通过", "passed") },
   failed: { kind: "no", word: t("未通过", "failed") },
-  unknown: { kind: "open", word: t("不明", "is unknown") },
+  unknown: { kind: "open", word: t("不明", "was inconclusive") },
 };
 
 function details(v) {
@@ -432,7 +432,7 @@ function expiryLine(v) {
 }
 
 const clerksPart = (v) => [
-  h("h2", t("现在请", "Do this now")),
+  h("h2", t("现在请", "What to do")),
   h(
     "div.do",
     instructions(v),

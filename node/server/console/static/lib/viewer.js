@@ -100,12 +100,12 @@ export function pdfPanel(blob, options = "view=FitH") {
           "p.no-viewer",
           t(
             "这个浏览器不能显示 PDF。请保存后用阅读器打开，用完删除。",
-            "This browser cannot show a PDF. Save it, open it in a reader, and delete it afterwards."
+            "This browser cannot display PDFs. Save the file, open it in a PDF reader, and delete it afterwards."
           )
         ),
     h(
       "div.buttons",
-      button(t("保存已签章的内容", "Save what was sealed"), () => download("sealed.pdf", blob.type, blob))
+      button(t("保存已签章的内容", "Save the sealed content"), () => download("sealed.pdf", blob.type, blob))
     ),
   ];
 }
@@ -137,13 +137,13 @@ function pagePanel(svg, pages, number, turn) {
 }
 
 function signedFields({ fields = [], tags = [], copy }) {
-  const cause = copy?.cause ? [{ name: t("加注", "Marked for"), value: copy.cause }] : [];
+  const cause = copy?.cause ? [{ name: t("加注", "Annotation"), value: copy.cause }] : [];
   const all = [...cause, ...ordered(fields), ...tags]; // tags keep their order, because they may be rows of a table
   return (
     all.length > 0 &&
     h(
       "div.signed",
-      h("h2", t("签发机关签名的字段", "Fields that the issuer signed")),
+      h("h2", t("签发机关签名的字段", "Fields signed by the issuer")),
       // An invoice has hundreds of tags. Their list scrolls, so that it stays beside the page.
       tags.length > 0 ? h("dl.tagged", { tabindex: 0 }, all.map(fieldRow)) : h("dl", all.map(fieldRow))
     )
@@ -169,19 +169,19 @@ export function documentPanel(shown, number, turn) {
     page.omitted &&
       notice(
         "open",
-        h("strong", t("未能完整显示。", "Not everything is shown. ")),
+        h("strong", t("未能完整显示。", "Some content could not be shown. ")),
         page.omitted.map(textOf).join(t("", " "))
       ),
     h("div.both", panel && h("div.paper", panel), signed),
     !panel &&
       !signed &&
       !page.omitted &&
-      h("p", t("证照中没有可显示的字段，请查验实体证照。", "It has no fields to show. Ask for the paper or card.")),
+      h("p", t("证照中没有可显示的字段，请查验实体证照。", "This credential has no fields to show. Ask for the physical document.")),
     h(
       "p.small.muted",
       t(
         "只显示签发机关签名的内容。本次查看已留记录，内容随结果一起收起。",
-        "Only what the issuer signed is shown. This view is on record, and leaves with the result."
+        "Only content signed by the issuer is shown. Your access has been recorded, and the document will close when the result is cleared."
       )
     ),
   ];

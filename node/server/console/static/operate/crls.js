@@ -11,7 +11,7 @@ const title = t("证书吊销列表", "CRLs");
 
 const healthNames = {
   "not-loaded": t("从未取得", "never fetched"),
-  "past-grace": t("已过宽限期", "past grace"),
+  "past-grace": t("已过宽限期", "grace period expired"),
   stale: t("已逾期", "overdue"),
   failing: t("获取失败", "failing"),
   partial: t("未读全", "partly read"),
@@ -27,7 +27,7 @@ function summary(all) {
   const bad = all.filter(needsAttention).length;
   return bad
     ? t(`${all.length} 份吊销列表中有 ${bad} 份获取不到`, `${bad} of ${all.length} CRLs cannot be fetched`)
-    : t(`本省获取 ${all.length} 份吊销列表`, `CRLs that the province fetches: ${all.length}`);
+    : t(`本省获取 ${all.length} 份吊销列表`, `CRLs fetched by this province: ${all.length}`);
 }
 
 /** Returns one task if any CRL has a problem. The node lists the worst first. */
@@ -42,11 +42,11 @@ export function crlTasks({ crls: { partitions } }) {
     : partitions[0].health === "partial"
       ? t(
           "增量吊销列表中的吊销可能遗漏。处理办法见 hutong status crls。",
-          "Revocations in a delta CRL may be missed. hutong status crls has the remedy."
+          "Revocations in a delta CRL may be missed. Run hutong status crls to see how to fix this."
         )
       : t(
           "新的吊销不会生效；宽限期过后证照“无法判定”。",
-          "New revocations are missed. After the grace period, credentials are indeterminate."
+          "New revocations are not being received. After the grace period, the affected credentials become indeterminate."
         );
   return [{ title: summary(partitions), text, urgent, href: "#crls" }];
 }
@@ -81,8 +81,8 @@ export function crlScreen(refresh) {
         partitions.some(needsAttention) ? "open" : "ok",
         summary(partitions),
         leader
-          ? t(`由领导节点 ${leader} 获取。`, `The leader, ${leader}, fetches them.`)
-          : t("领导节点没有响应，获取结果不明。", "The leader is silent, so the results are unknown.")
+          ? t(`由领导节点 ${leader} 获取。`, `CRLs are fetched by the leader, ${leader}.`)
+          : t("领导节点没有响应，获取结果不明。", "The leader is not responding, so the results are unknown.")
       ),
       refusal,
       sheet(

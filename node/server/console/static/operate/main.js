@@ -35,8 +35,8 @@ export async function refresh() {
         warning,
         notice(
           "no",
-          t("读不到节点的现状，正在重试。", "Cannot read the node's state. Retrying. "),
-          data && t(`最后一次读到是 ${clock(data.now)}。`, `Last read at ${clock(data.now)}.`)
+          t("读不到节点的现状，正在重试。", "Cannot load the node's state. Retrying… "),
+          data && t(`最后一次读到是 ${clock(data.now)}。`, `Last updated at ${clock(data.now)}.`)
         )
       )
     );

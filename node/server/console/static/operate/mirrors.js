@@ -10,7 +10,7 @@ const moment = (time) => `${date(time)} ${clock(time)}`;
 // Says what is wrong, in the order of api.AdmittedMirror.Problem.
 function problem(m) {
   if (m.health === "silent") {
-    return t(`自 ${moment(m.lastContact)} 起没有报告`, `silent since ${moment(m.lastContact)}`);
+    return t(`自 ${moment(m.lastContact)} 起没有报告`, `no report since ${moment(m.lastContact)}`);
   }
 
   if (m.lacking > 0) {
@@ -24,12 +24,12 @@ function problem(m) {
   if (m.waitingSeconds > 3600) {
     return t(
       `用证记录已积压 ${duration(m.waitingSeconds)}`,
-      `records of use have waited ${duration(m.waitingSeconds)}`
+      `usage records pending for ${duration(m.waitingSeconds)}`
     );
   }
 
   if (m.recordsLost > 0) {
-    return t(`丢失 ${count(m.recordsLost)} 条用证记录`, `records of use lost: ${count(m.recordsLost)}`);
+    return t(`丢失 ${count(m.recordsLost)} 条用证记录`, `usage records lost: ${count(m.recordsLost)}`);
   }
 
   return "";
@@ -48,7 +48,7 @@ export function mirrorTasks({ node: { mirrors = [] } }) {
   const named = bad.slice(0, 5).map((m) => m.name + t("：", ": ") + problem(m)).join(t("；", "; "));
   return [
     {
-      title: t(`${bad.length} 个镜像节点需要检查`, `Mirrors to check: ${bad.length}`),
+      title: t(`${bad.length} 个镜像节点需要检查`, `Mirrors that need attention: ${bad.length}`),
       text: named + (bad.length > 5 ? " …" : ""),
     },
   ];
@@ -56,7 +56,7 @@ export function mirrorTasks({ node: { mirrors = [] } }) {
 
 function row(m) {
   const never = m.health === "never-reported";
-  const state = never ? t("从未报告", "never heard of") : problem(m) || t("正常", "current");
+  const state = never ? t("从未报告", "never reported") : problem(m) || t("正常", "up to date");
   const version = m.release
     ? t(`${m.release}，格式 ${m.formatVersion}`, `${m.release}, format ${m.formatVersion}`)
     : "—";
@@ -77,7 +77,7 @@ export function mirrorSheet({ node: { mirrors = [] } }) {
     mirrors.length > 0 &&
     sheet(
       title,
-      h("span.muted", t(`${mirrors.length} 个中 ${current} 个数据及时`, `${current} of ${mirrors.length} keep up`)),
+      h("span.muted", t(`${mirrors.length} 个中 ${current} 个数据及时`, `${current} of ${mirrors.length} up to date`)),
       scrolling(
         title,
         h(

@@ -19,13 +19,13 @@ function sentence(data, all) {
 
   const fatal = data.failed.find((check) => !["leader", "recovery"].includes(check.name));
   if (fatal) {
-    return headline("no", t("本节点现在不能核验", "This node cannot check now"), checkName(fatal));
+    return headline("no", t("本节点现在不能核验", "This node cannot check credentials right now"), checkName(fatal));
   }
 
   if (data.failed.length > 0) {
     return headline(
       "open",
-      t("核验正常，但不能更新证照状态", "Checks work, but no status can change"),
+      t("核验正常，但不能更新证照状态", "Verification is working, but statuses cannot be changed"),
       checkName(data.failed[0])
     );
   }
@@ -34,21 +34,21 @@ function sentence(data, all) {
   const fresh = admitted.filter((p) => p.standing === "fresh").length;
   const coming = all.filter((task) => later(data, task)).length;
   const today = all.length - coming;
-  let title = t("核验服务正常，今天没有要处理的事", "Checks work; nothing is due today");
+  let title = t("核验服务正常，今天没有要处理的事", "Verification is working; nothing is due today");
   if (today > 0) {
-    title = t(`核验服务正常，今天有 ${today} 件事要处理`, `Checks work; ${today} to do today`);
+    title = t(`核验服务正常，今天有 ${today} 件事要处理`, `Verification is working; tasks due today: ${today}`);
   }
 
   if (all.length === 0 && fresh === admitted.length && data.healthy === data.voters) {
-    title = t("一切正常，没有要处理的事", "All is well; there is nothing to do");
+    title = t("一切正常，没有要处理的事", "Everything is working; no action is needed");
   }
 
   return headline("ok", title, [
     t(
       `已接入 ${admitted.length} 个省份，${fresh} 个数据及时。`,
-      `Provinces: ${admitted.length} connected, ${fresh} fresh. `
+      `Provinces: ${admitted.length} connected, ${fresh} with fresh data. `
     ),
-    coming > 0 && t(`另有 ${coming} 件事将在一个月内到期。`, `${coming} more due within a month.`),
+    coming > 0 && t(`另有 ${coming} 件事将在一个月内到期。`, `Other tasks due within a month: ${coming}.`),
   ]);
 }
 
@@ -116,7 +116,7 @@ export function overviewScreen() {
             ),
           sheet(
             t("各省数据", "Provinces"),
-            h("span.muted", t("数据多久前更新，收到不全时显示落后条数", "age of the data, or entries behind")),
+            h("span.muted", t("数据多久前更新，收到不全时显示落后条数", "data age, or number of entries behind")),
             linkGrid(
               (code) => tile(data.provinces.find((p) => p.province === code)),
               data.provinces.map((p) => p.province)

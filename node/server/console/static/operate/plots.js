@@ -53,8 +53,8 @@ export function plots(data) {
   const fullest = data.reports.reduce((a, b) => (free(b) < free(a) ? b : a));
   const silent = data.missing.length;
   const note = silent
-    ? t(`缺 ${silent} 个节点的数据`, `nodes missing: ${silent}`)
-    : t("数字是现在", "figures are current");
+    ? t(`缺 ${silent} 个节点的数据`, `nodes without data: ${silent}`)
+    : t("数字是现在", "figures show current values");
   return sheet(
     t("最近 24 小时", "Last 24 hours"),
     h("span.muted", note),
@@ -64,17 +64,17 @@ export function plots(data) {
         round(v) + t(" 次", "")
       ),
       plot(
-        t("判定耗时（99% 以内）", "Time to judge (99% within)"),
+        t("判定耗时（99% 以内）", "Verdict latency (99th percentile)"),
         series(data, (s) => s.verdictMicros, Math.max),
         (v) => round(v / 1e3) + t(" 毫秒", " ms")
       ),
       plot(
-        t("本省变更到首个外省生效", "Change reaches a first province"),
+        t("本省变更到首个外省生效", "Time for a change to reach the first province"),
         series(data, (s) => s.publishMicros, Math.max),
         (v) => round(v / 1e6) + t(" 秒", " s")
       ),
       plot(
-        t("磁盘剩余（最少的节点）", "Free disk (lowest node)"),
+        t("磁盘剩余（最少的节点）", "Free disk space (lowest node)"),
         series(data, (s) => s.diskFreeBytes, Math.min),
         size,
         fullest.diskBytes / 5

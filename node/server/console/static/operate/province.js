@@ -19,25 +19,25 @@ const statuses = {
 };
 
 const names = [
-  t("登记", "Entry"),
+  t("登记", "Listing"),
   t("机关", "Authority"),
   t("可签发", "May issue"),
   t("状态发布", "Status source"),
-  t("证书到期", "Certificate ends"),
+  t("证书到期", "Certificate expires"),
 ];
 
 function* steps(data, p) {
   const s = standing(p);
   if (s.disputed) {
-    yield [t("联系国家协调方", "Call the national coordinator"), p.equivocation ?? p.shrunk];
+    yield [t("联系国家协调方", "Contact the national coordinator"), p.equivocation ?? p.shrunk];
   }
 
   if (data.suspended && (s.late || p.province === data.suspended.province)) {
-    yield [t("联系国家协调方", "Call the national coordinator"), suspension(data.suspended).title];
+    yield [t("联系国家协调方", "Contact the national coordinator"), suspension(data.suspended).title];
   } else if (s.late && p.catchUp) {
-    yield [t("等待状态日志收完", "Wait for its status log")];
+    yield [t("等待状态日志收完", "Wait for the province's status log to finish downloading")];
   } else if (s.late && p.local) {
-    yield [t("检查本省的领导节点和清单", "Check your leader and the lists"), p.oldest];
+    yield [t("检查本省的领导节点和清单", "Check your cluster's leader, the trust list and the national list"), p.oldest];
   } else if (s.late) {
     const others = data.provinces.filter((q) => !q.local && q.standing === "fresh").length;
     const peers = p.peers ?? [];
@@ -46,7 +46,7 @@ function* steps(data, p) {
       others
         ? t(
             `其他 ${others} 个省的数据及时，问题多半在对方一侧`,
-            `Other provinces are fresh (${others}), so the fault is probably theirs`
+            `Data from other provinces (${others}) is fresh, so the problem is probably on that province's side`
           )
         : t("先检查本省的网络", "Check your own network first"),
       t(
@@ -54,7 +54,7 @@ function* steps(data, p) {
         `This node is connected to ${connected} of ${peers.length} peers.`
       ),
     ];
-    yield [t("联系该省平台值班", "Call that province's engineer on duty")];
+    yield [t("联系该省平台值班", "Contact that province's engineer on duty")];
   }
 
   if (p.overdue) {
@@ -79,7 +79,7 @@ function facts(p, list, entry) {
       t("最近一次声明", "Latest head"),
       p.issued && t(`第 ${p.sequence} 号，${when(p.issued)} 签发`, `no. ${p.sequence}, ${when(p.issued)}`),
     ],
-    [t("落后", "Behind"), t(`声明 ${p.headLag} 个，状态日志 `, `${p.headLag} heads, `) + entries(p.logLag)],
+    [t("落后", "Lag"), t(`声明 ${p.headLag} 个，状态日志 `, `${p.headLag} heads, `) + entries(p.logLag)],
     [
       t("信任清单", "Trust list"),
       list &&
@@ -146,7 +146,7 @@ function anchorRow(a, refusal, overdue, types) {
         : quiet ??
             (a.statusCoverage.kind === "log"
               ? t("状态日志", "status log")
-              : t("不发布，核验查不到吊销", "none: checks miss revocations"))
+              : t("不发布，核验查不到吊销", "none: checks cannot detect revocations"))
     ),
     end
   );
@@ -169,7 +169,7 @@ export function provinceScreen(code) {
 
   function draw() {
     if (!p) {
-      return fill(top, headline("open", t("国家清单中没有这个省份", "The national list has no such province")));
+      return fill(top, headline("open", t("国家清单中没有这个省份", "This province is not in the national list")));
     }
 
     const s = standing(p);
@@ -181,7 +181,7 @@ export function provinceScreen(code) {
       headline(s.kind, s.title, s.text),
       h(
         "div.two",
-        todo.length > 0 && h("div", sheet(t("现在请", "Do this now"), null, h("ol.todo.nth", todo))),
+        todo.length > 0 && h("div", sheet(t("现在请", "What to do"), null, h("ol.todo.nth", todo))),
         sheet(
           t("现状", "State"),
           null,
@@ -190,7 +190,7 @@ export function provinceScreen(code) {
       )
     );
     if (!list) {
-      return fill(title, t("还没有读到信任清单", "The trust list has not been read yet"));
+      return fill(title, t("还没有读到信任清单", "The trust list has not been loaded yet"));
     }
 
     const refused = new Map(p.refusedAnchors?.map((r) => [r.id, r]));
@@ -213,7 +213,7 @@ export function provinceScreen(code) {
           h(
             "td",
             { colspan: 5 },
-            t(`只显示前 ${maxRows} 个，请用查找。`, `Only the first ${maxRows} are shown. Use Find.`)
+            t(`只显示前 ${maxRows} 个，请用查找。`, `Only the first ${maxRows} are shown. Search to narrow the list.`)
           )
         )
     );

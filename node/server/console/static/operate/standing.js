@@ -5,14 +5,14 @@ import { duration, t, when } from "../lib/text.js";
 
 const indeterminate = t(
   "恢复之前，核验该省证照的结果是“无法判定”；已知吊销的仍为“无效”。",
-  "Its credentials are indeterminate for now; known revocations still count."
+  "Its credentials are indeterminate until it recovers. Those that are known to be revoked remain invalid."
 );
 
-const coordinator = t("请立即联系国家协调方。", "Call the national coordinator now.");
+const coordinator = t("请立即联系国家协调方。", "Contact the national coordinator immediately.");
 
 const decided = t(
   "这是国家协调方的决定。该省证照均不会被判为有效。",
-  "The national coordinator decided this. None of its credentials is valid."
+  "This was decided by the national coordinator. None of the province's credentials is valid."
 );
 
 const standings = {
@@ -21,7 +21,7 @@ const standings = {
   expired: [
     "no",
     t("数据过期", "expired"),
-    t("核验方即使同意接受旧数据也无法判定。", "Its credentials are indeterminate even for those who accept old data."),
+    t("核验方即使同意接受旧数据也无法判定。", "Its credentials are indeterminate, even for verifiers that accept stale data."),
   ],
   unavailable: [
     "open",
@@ -37,22 +37,22 @@ const standings = {
 const unknown = [
   "open",
   t("状态不明", "unknown"),
-  t("本页不认识节点报告的状态。请刷新本页。", "This page does not know the standing that the node reports. Reload it."),
+  t("本页不认识节点报告的状态。请刷新本页。", "The node reported a state that this page does not recognise. Reload the page."),
 ];
 
 /** Says that the own province is suspended or withdrawn, since when and why. */
 export function suspension(p) {
   const since = when(p.statusSince);
-  let title = t(`本省已被暂停（${since} 起）`, `This province is suspended since ${since}`);
+  let title = t(`本省已被暂停（${since} 起）`, `This province has been suspended since ${since}`);
   if (p.compromised) {
     title = t(
       `本省因密钥被盗已被暂停（${since} 起）`,
-      `This province is suspended since ${since}: its keys were stolen`
+      `This province has been suspended since ${since} because its keys were compromised`
     );
   }
 
   if (p.status === "withdrawn") {
-    title = t(`本省已退出（${since} 起）`, `This province is withdrawn since ${since}`);
+    title = t(`本省已退出（${since} 起）`, `This province has been withdrawn since ${since}`);
   }
 
   const reason = p.statusReason
@@ -64,7 +64,7 @@ export function suspension(p) {
       reason +
       t(
         "本省证照均不会被判为有效。本省收不到外省数据，外省证照在本省将“无法判定”。",
-        "None of its credentials is valid. It receives no data of other provinces, so their credentials become indeterminate here."
+        "None of this province's credentials is valid. It no longer receives data from other provinces, so their credentials will become indeterminate here."
       ),
   };
 }
@@ -76,7 +76,7 @@ export function suspension(p) {
 export function standing(p) {
   const [kind, word, text] =
     p.shrunk && p.standing === "fresh"
-      ? ["open", t("数据缩减", "shrank"), coordinator]
+      ? ["open", t("数据缩减", "data shrank"), coordinator]
       : standings[p.standing] ?? unknown;
   const title =
     provinceName(p.province) + t("：", ": ") + word + (p.standing === "stale" ? ` ${duration(p.ageSeconds)}` : "");

@@ -15,11 +15,11 @@ const checks = {
   leader: t("集群没有领导节点", "The cluster has no leader"),
   "caught-up": t("本节点还没有赶上集群", "This node has not caught up"),
   recovery: t("集群正在恢复数据", "The cluster is recovering"),
-  clock: t("本节点的时钟不可信", "This node's clock is in doubt"),
-  agreement: t("各节点的数据不一致", "The nodes disagree"),
+  clock: t("本节点的时钟不可信", "This node's clock is unreliable"),
+  agreement: t("各节点的数据不一致", "The nodes' data is inconsistent"),
   "national-list": t("没有可用的国家清单", "There is no usable national list"),
-  federation: t("收不到任何外省的数据", "No other province's data arrives"),
-  disk: t("磁盘不能写入", "The disk cannot be written"),
+  federation: t("收不到任何外省的数据", "No data is arriving from other provinces"),
+  disk: t("磁盘不能写入", "The disk is not writable"),
   membership: t("本节点已被集群排除", "The cluster has excluded this node"),
 };
 
@@ -27,7 +27,7 @@ const checks = {
 export const checkName = (check) => checks[check.name] ?? check.name;
 
 // Days of notice, the task, and the consequence, by kind of deadline.
-const apart = t("到期后节点之间不能连接。", "The nodes cannot connect after it expires.");
+const apart = t("到期后节点之间不能连接。", "After it expires, the nodes cannot connect to each other.");
 
 const renewals = {
   "national-list": [
@@ -40,20 +40,20 @@ const renewals = {
     t("签署新的信任清单", "Sign a new trust list"),
     t(
       "到期不换，全国核验本省证照都会“无法判定”。需要离线密钥。",
-      "After it expires, your credentials are indeterminate everywhere. You need the offline key."
+      "After it expires, your credentials are indeterminate everywhere. Signing requires the offline key."
     ),
   ],
   anchor: [
     30,
     t("更换签发机关的证书", "Renew an authority's certificate"),
-    t("到期后该机关不能签发新证照。", "The authority cannot issue after it expires."),
+    t("到期后该机关不能签发新证照。", "After it expires, the authority cannot issue credentials."),
   ],
   "cluster-certificate": [30, t("更换节点证书", "Renew the node's certificate"), apart],
   "cluster-ca": [30, t("更换集群根证书", "Renew the cluster's CA"), apart],
   "tlcp-certificate": [
     30,
     t("更换 TLCP 证书", "Renew the TLCP certificates"),
-    t("到期后对端拒绝连接。", "Peers refuse connections after they expire."),
+    t("到期后对端拒绝连接。", "After the certificates expire, peers will refuse connections."),
   ],
   "login-certificate": [
     30,
@@ -63,7 +63,7 @@ const renewals = {
   "api-certificate": [
     30,
     t("更换 HTTPS 证书", "Renew the HTTPS certificate"),
-    t("到期后浏览器打不开本页。", "Browsers refuse this page after it expires."),
+    t("到期后浏览器打不开本页。", "After it expires, browsers will refuse to open this page."),
   ],
 };
 
@@ -97,11 +97,11 @@ function* memberTasks(data) {
 
     yield {
       title: m.reachable
-        ? t(`节点 ${m.id} 没有跟上`, `Node ${m.id} lags`)
-        : t(`节点 ${m.id} 没有响应`, `Node ${m.id} is silent`),
+        ? t(`节点 ${m.id} 没有跟上`, `Node ${m.id} is lagging behind`)
+        : t(`节点 ${m.id} 没有响应`, `Node ${m.id} is not responding`),
       text:
         data.spare === 0
-          ? t("再坏一个节点，全省就不能更新状态。", "If one more node fails, no status can change.")
+          ? t("再坏一个节点，全省就不能更新状态。", "If one more node fails, statuses can no longer be changed.")
           : t("请检查这台机器和它的网络。", "Check the machine and its network."),
       href: "#members",
       since: m.healthSince,
@@ -120,7 +120,7 @@ export function overdueTask({ province, overdue }) {
   const names = overdue.slice(0, 10).map(withSources).join(t("、", ", ")) + (overdue.length > 10 ? " …" : "");
   return {
     title: t(`${overdue.length} 个签发机关心跳超时`, `Authorities with an overdue heartbeat: ${overdue.length}`),
-    text: t(`其证照“无法判定”。请联系：${names}`, `Their credentials are indeterminate. Call ${names}`),
+    text: t(`其证照“无法判定”。请联系：${names}`, `Their credentials are indeterminate. Contact ${names}`),
     href: `#province=${province}`,
   };
 }
@@ -129,14 +129,14 @@ function* provinceTasks(data) {
   if (data.contested) {
     yield {
       title: t("出现两份同号的国家清单", "Two national lists have the same number"),
-      text: t("请立即联系国家协调方。", "Call the coordinator now."),
+      text: t("请立即联系国家协调方。", "Contact the national coordinator immediately."),
     };
   }
 
   // it explains the age of all other provinces
   if (data.suspended) {
     yield {
-      title: t("联系国家协调方", "Call the national coordinator"),
+      title: t("联系国家协调方", "Contact the national coordinator"),
       text: suspension(data.suspended).title,
       urgent: true,
     };
@@ -157,7 +157,7 @@ function* provinceTasks(data) {
     if (refused) {
       yield {
         title: t(`${refused} 个签发机关未被接受`, `Refused authorities: ${refused}`),
-        text: t("请改正后重新签署信任清单。", "Correct and sign the trust list."),
+        text: t("请改正后重新签署信任清单。", "Correct the trust list and sign it again."),
         href: s.href,
       };
     }
@@ -172,8 +172,8 @@ function* storageTasks(data) {
     }
 
     yield {
-      title: t(`节点 ${r.id} 的磁盘快满了`, `The disk of ${r.id} is filling up`),
-      text: t(`只剩 ${size(free)}。`, `${size(free)} are left.`),
+      title: t(`节点 ${r.id} 的磁盘快满了`, `Node ${r.id} is running out of disk space`),
+      text: t(`只剩 ${size(free)}。`, `Only ${size(free)} is free.`),
       href: "#members",
     };
   }
@@ -181,7 +181,7 @@ function* storageTasks(data) {
   if (!data.backup || data.age(data.backup.last) > 2 * day) {
     yield {
       title: t("做一次备份", "Take a backup"),
-      text: t("应答的节点在两天内都没有备份记录。", "No responding node has sent one in the last two days."),
+      text: t("应答的节点在两天内都没有备份记录。", "None of the reachable nodes has recorded a backup in the last two days."),
       href: "#members",
     };
   }
@@ -196,7 +196,7 @@ export const tasks = (data) => [
           title: lossText(data.node.loss),
           text: t(
             "请运行 hutong province publish，再用 hutong status loss 查看报告，待各签发机关补发完毕后予以确认。",
-            "Run hutong province publish. Read hutong status loss, and acknowledge it once the authorities have resent their changes."
+            "Run hutong province publish. Then review the report from hutong status loss, and acknowledge it once the authorities have resent their changes."
           ),
           urgent: true,
         },

@@ -21,13 +21,13 @@ function headline({ doubt, issued, provinces }) {
       h("strong", doubts[doubt]),
       t(
         `数据生成于 ${made}，本机现在是 ${shown}。请校准时间，再联网更新。`,
-        ` The data is from ${made}; the device says ${shown}. Set the clock, then update online.`
+        ` The data was created on ${made}, and this device's clock shows ${shown}. Correct the clock, then go online and update the data.`
       )
     );
   }
 
   if (provinces.every((p) => p.freshness === "expired")) {
-    return notice("no", t("没有可用的离线数据，请联网更新。", "No data is usable. Update online."));
+    return notice("no", t("没有可用的离线数据，请联网更新。", "There is no usable offline data. Go online and update it."));
   }
 
   const age = ageOf(provinces.map((p) => p.issued).sort()[0]);
@@ -35,7 +35,7 @@ function headline({ doubt, issued, provinces }) {
     return h("p", t(`离线数据：${age}`, `Offline data from ${age}`));
   }
 
-  return notice("open", t(`${age}的数据，不含此后的吊销。`, `The data is from ${age}. Later revocations are missing.`));
+  return notice("open", t(`${age}的数据，不含此后的吊销。`, `The data is from ${age} and does not include later revocations.`));
 }
 
 function provinceRow(p, doubt) {
@@ -67,14 +67,14 @@ function contents({ provinces, doubt, falseHitOneIn }, choice) {
       "ul",
       provinces.map((p) => provinceRow(p, doubt)),
       missing.map((c) =>
-        h("li", sign("no"), t(` 节点没有 ${c.province} 的数据`, ` The node had no data of ${c.province}`))
+        h("li", sign("no"), t(` 节点没有 ${c.province} 的数据`, ` The node had no data for ${c.province}`))
       )
     ),
     h(
       "p.small.muted",
       t(
         `吊销记录经过压缩，每 ${oneIn} 次比对约有 1 次误中，所以命中后只提示联网核验。`,
-        `Revocations are compressed, and 1 lookup in ${oneIn} is a false hit. So a hit only means “ask online”.`
+        `Revocation data is compressed, so about 1 lookup in ${oneIn} is a false match. A match therefore only means that you need to check online.`
       )
     ),
   ];

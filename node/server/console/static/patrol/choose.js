@@ -40,7 +40,7 @@ function authorityList(province, picked) {
     }
 
     try {
-      const hint = h("p.small.muted", t("不勾选即为全部机关。", "Tick none to get all of them."));
+      const hint = h("p.small.muted", t("不勾选即为全部机关。", "Leave all boxes empty to include every authority."));
       fill(list, hint, [...(await authoritiesOf(province))].map(row));
     } catch {
       fill(list, t("连不上节点。", "The node is unreachable."));

@@ -13,21 +13,21 @@ const failures = {
   network: t("连不上节点。", "The node is unreachable."),
   busy: t("节点现在不能提供数据，请稍后再试。", "The node cannot supply the data now. Try again later."),
   malformed: t("数据不完整，没有采用。请重新下载。", "The data is incomplete and was not used. Download it again."),
-  "too-large": t("数据太多，请少选一些省份或机关。", "That is too much data. Choose fewer provinces or authorities."),
+  "too-large": t("数据太多，请少选一些省份或机关。", "The download is too large. Choose fewer provinces or authorities."),
   rollback: t("节点给的数据比本机的旧，没有采用。", "The node's data is older than this device's and was not used."),
   "not-pinned": t(
     "节点的国家清单与本机的接不上。请先向本省平台值班确认，再删除数据重新下载。",
-    "The node's national list does not continue this device's. Ask the node's operator before you remove the data and start anew."
+    "The node's national list is not a successor of the one on this device. Check with the node's operator before you remove the data and download it again."
   ),
   storage: t(
     "本机不能保存数据。请清理存储空间，或退出无痕模式。",
-    "This device cannot store the data. Free some space, or leave private browsing."
+    "This device cannot store the data. Free up some space, or turn off private browsing."
   ),
   damaged: t(
     "本机的离线数据有缺损。请联网更新，只会补下缺损的部分。",
-    "Some of this device's data is missing or damaged. Update online; that fetches only what is needed."
+    "Some of the data on this device is missing or corrupt. Go online and update it; only the affected parts will be downloaded."
   ),
-  engine: t("核验程序没能运行，请重新打开本页。", "The verifier did not run. Open this page again."),
+  engine: t("核验程序没能运行，请重新打开本页。", "The verifier could not run. Reload this page."),
 };
 
 /** Returns a sentence for a Failure. */
@@ -51,7 +51,7 @@ function showFailure(error) {
     notice(
       "open",
       describe(error),
-      pack.chosen() && error.code !== "damaged" && t("原有数据不变。", " The earlier data stays.")
+      pack.chosen() && error.code !== "damaged" && t("原有数据不变。", " Your existing data is unchanged.")
     )
   );
 }
@@ -112,10 +112,16 @@ async function choose() {
 }
 
 function confirmRemoval() {
-  const keep = button(t("保留", "Keep"), showControls);
+  const keep = button(t("保留", "Cancel"), showControls);
   fill(
     $("#controls"),
-    h("p", t("删除后，要联网重新下载才能核验。", "You will need a network before you can check again.")),
+    h(
+      "p",
+      t(
+        "删除后，要联网重新下载才能核验。",
+        "If you remove the data, you must go online and download it again before you can check credentials."
+      )
+    ),
     h("div.buttons", keep, button(t("确认删除", "Remove now"), () => run(pack.remove)))
   );
   keep.focus();

@@ -20,7 +20,7 @@ function watchForUpgrades(workers) {
     { id: "upgrade" },
     notice(
       "open",
-      t("核验程序有新版本。", "There is a new version of the verifier. "),
+      t("核验程序有新版本。", "A new version of the verifier is available. "),
       button(t("立即启用", "Use it now"), () => location.reload())
     )
   );
@@ -46,17 +46,17 @@ async function install() {
       sign("open"),
       t(
         " 本页没能存到本机，没有网络时打不开。请联网后重新打开。",
-        " This page could not be stored and will not open without a network. Reload it online."
+        " This page could not be saved for offline use. Reload it while you are online."
       )
     );
-  fill($("#installed"), t("正在把本页存到本机……", "Storing this page…"));
+  fill($("#installed"), t("正在把本页存到本机……", "Saving this page for offline use…"));
   try {
     navigator.serviceWorker.ready.then(() =>
       fill(
         $("#installed"),
         t(
           "本页没有网络也能打开。可在浏览器菜单中把它添加到主屏幕。",
-          "This page opens without a network. The browser's menu can add it to the home screen."
+          "This page is available offline. You can add it to your home screen from the browser's menu."
         )
       )
     );
@@ -75,7 +75,7 @@ function checkFiles(files) {
   if (files.length === 1) {
     check(files[0]);
   } else {
-    showMessage(t("一次请只给一个文件", "One file at a time, please"));
+    showMessage(t("一次请只给一个文件", "Choose one file at a time"));
   }
 }
 
@@ -130,10 +130,10 @@ async function lacksVerifier() {
 
 function showNoVerifier() {
   showMessage(
-    t("本节点不含离线核验程序", "This node has no offline verifier"),
+    t("本节点不含离线核验程序", "This node does not include the offline verifier"),
     t(
       "请使用核验页。需要离线核验时，请运维人员安装正式发布版。",
-      "Use the check page. If you need offline checks, ask the operator to install a release."
+      "Use the Check page instead. If you need offline checks, ask the operator to install an official release."
     )
   );
 }
@@ -141,7 +141,7 @@ function showNoVerifier() {
 async function start() {
   showMessage(
     t("正在准备", "Getting ready"),
-    t("第一次打开要下载核验程序。", "The first visit downloads the verifier.")
+    t("第一次打开要下载核验程序。", "The verifier is downloaded the first time you open this page.")
   );
   listen();
   if (await lacksVerifier()) {
@@ -149,7 +149,7 @@ async function start() {
   }
 
   await startData(dataChanged).catch(() =>
-    showMessage(t("现在不能核验", "Cannot check now"), describe({ code: "engine" }))
+    showMessage(t("现在不能核验", "Checks are unavailable right now"), describe({ code: "engine" }))
   );
   await install();
 }
@@ -161,17 +161,17 @@ if (navigator.serviceWorker) {
 startShell({ title: t("离线核验", "Offline"), watch: false });
 if (!window.WebAssembly) {
   showMessage(
-    t("这个浏览器不能离线核验", "This browser cannot check offline"),
+    t("这个浏览器不能离线核验", "This browser does not support offline checks"),
     t(
       "它没有 WebAssembly，或已将其关闭。请换一个浏览器，或联网使用核验页。",
-      "It lacks WebAssembly, or has it turned off. Use another browser, or the check page with a network."
+      "WebAssembly is unavailable or turned off. Use a different browser, or go online and use the Check page."
     )
   );
 } else if (isSecureContext) {
   start();
 } else {
   showMessage(
-    t("本页没有加密，不能离线核验", "Offline checks need HTTPS"),
-    t("请向本省平台值班索取 https 开头的地址。", "Ask the node's operator for the https address.")
+    t("本页没有加密，不能离线核验", "Offline checks require HTTPS"),
+    t("请向本省平台值班索取 https 开头的地址。", "Ask the node's operator for the HTTPS address.")
   );
 }

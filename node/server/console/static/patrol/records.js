@@ -43,7 +43,7 @@ async function list() {
             "p",
             t(
               `本机共查看 ${records.length} 次。不记姓名和证号。`,
-              `Views on this device: ${records.length}. No names or numbers are kept.`
+              `Documents viewed on this device: ${records.length}. Names and ID numbers are not stored.`
             )
           ),
           h("ul", records.slice(-listed).reverse().map(row)),

@@ -19,20 +19,20 @@ const onDevice = {
   "clock-in-doubt": {
     zh: "本机时间不对，或离线数据已过期",
     en: "This device's clock is wrong, or its data has expired.",
-    advice: { zh: "请校准时间，再联网更新离线数据。", en: "Set the clock, then update the offline data." },
+    advice: { zh: "请校准时间，再联网更新离线数据。", en: "Correct the clock, then update the offline data." },
   },
   "trust-list-unavailable": {
     zh: "本机没有该省份的数据",
-    en: "This device has no data of that province.",
-    advice: { zh: "请联网核验，或下载该省份的数据。", en: "Check online, or download that province." },
+    en: "This device has no data for that province.",
+    advice: { zh: "请联网核验，或下载该省份的数据。", en: "Check online, or download the data for that province." },
   },
   "is-a-receipt": {
     advice: {
       zh: "回执不能代替证照，请对方出示证照本身。本机不查回执的真伪，请联网后用核验页。",
-      en: "A receipt does not replace the credential, so ask for that. This device does not check receipts; the online check page does.",
+      en: "A receipt is not a substitute for the credential, so ask for the credential itself. To verify the receipt, go online and use the Check page.",
     },
   },
-  "stale-accepted": { zh: "离线数据不是最新的", en: "The offline data is not current." },
+  "stale-accepted": { zh: "离线数据不是最新的", en: "The offline data is out of date." },
   "stale-data": { advice: updateAdvice },
   "data-past-grace": { advice: updateAdvice },
 };
@@ -63,12 +63,12 @@ export function showWaiting() {
   if (pack.chosen()) {
     showMessage(
       t("请拍对方的亮证码", "Take a photo of the code"),
-      t("在本机核验，不需要网络。", "This device checks it, without a network.")
+      t("在本机核验，不需要网络。", "The code is checked on this device, without a network connection.")
     );
   } else {
     showMessage(
-      t("请先下载离线数据", "Download the data first"),
-      t("趁有网络时下载，之后没有网络也能核验。", "Then you can check without a network.")
+      t("请先下载离线数据", "Download the offline data first"),
+      t("趁有网络时下载，之后没有网络也能核验。", "You can then check credentials without a network connection.")
     );
   }
 }
@@ -111,13 +111,13 @@ function showOnline(blob, v) {
   };
 
   viewer = new Viewer(v, load, (changed) => showOnline(blob, changed));
-  showVerdict(v, [viewer.button, h("span.muted", t("这是节点的联网结果。", "This is the node's answer."))]);
+  showVerdict(v, [viewer.button, h("span.muted", t("这是节点的联网结果。", "This result was obtained online from the node."))]);
 }
 
 const onlineButtons = (blob) => h("div.buttons", onlineButton(blob));
 
 function onlineButton(blob) {
-  const control = button(t("联网核验", "Ask online"), async () => {
+  const control = button(t("联网核验", "Check online"), async () => {
     $("#result .buttons .notice")?.remove();
     const v = await askNode("../v1/verify", blob).catch(() => null);
     if (!control.isConnected) {
@@ -140,7 +140,7 @@ export async function check(input) {
     return;
   }
 
-  const placeholder = showMessage(t("正在核验", "Checking"));
+  const placeholder = showMessage(t("正在核验", "Checking…"));
   try {
     const [[v, blob]] = await Promise.all([judgeSmallFirst(input, pack.judge), refresh()]);
     if (placeholder.isConnected) {
@@ -149,7 +149,7 @@ export async function check(input) {
   } catch (error) {
     const why = describe({ code: ["damaged", "storage"].includes(error.code) ? "damaged" : "engine" });
     if (placeholder.isConnected) {
-      showMessage(t("没能核验，不要当作有效", "Not checked. Do not treat it as valid"), why).append(
+      showMessage(t("没能核验，不要当作有效", "The credential could not be checked. Do not treat it as valid"), why).append(
         onlineButtons(input)
       );
     }

@@ -25,7 +25,7 @@ const started = WebAssembly.instantiateStreaming(fetch("verdict.wasm"), go.impor
 
 const open = new Set(); // the ports of unanswered calls
 const answer = (port, message) => open.delete(port) && port.postMessage(message);
-go.exit = () => open.forEach((port) => answer(port, { code: "engine", detail: "the verdict code has ended" }));
+go.exit = () => open.forEach((port) => answer(port, { code: "engine", detail: "the verifier has exited" }));
 
 onmessage = async ({ data: { name, argument }, ports: [port] }) => {
   open.add(port);

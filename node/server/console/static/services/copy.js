@@ -30,42 +30,42 @@ export function copyScreen() {
       textField("purpose", t("用途", "Purpose"), {
         maxlength: 200,
         value: workstationPurpose(),
-        hint: t("会印在加注件上。", "It is printed on the copy."),
+        hint: t("会印在加注件上。", "The purpose is printed on the copy."),
       }),
       listField("format", t("文件格式", "Format"), [
         ["pdf", t("PDF（供阅读）", "PDF, for reading")],
-        ["ofd", t("OFD（供归档）", "OFD, for archives")],
+        ["ofd", t("OFD（供归档）", "OFD, for archiving")],
       ]),
       choiceField(
         "ground",
-        t("授权方式", "Authorization"),
+        t("授权方式", "Authorisation"),
         [
           [
             "phone",
-            t("请持证人在手机上确认", "The holder confirms on the phone"),
+            t("请持证人在手机上确认", "The holder confirms on their phone"),
             t("在签发省的应用里，10 分钟内", "In the home province's app, within 10 minutes"),
           ],
           [
             "code",
-            t("持证人已有授权码", "The holder has a code"),
-            t("用途须与授权时一字不差", "The purpose must match it exactly"),
+            t("持证人已有授权码", "The holder has a one-time code"),
+            t("用途须与授权时一字不差", "The purpose must exactly match the one that the holder approved"),
           ],
           [
             "law",
-            t("依法调取", "By law"),
-            t("签发省须已登记本单位的权限", "The home province must list this office's right"),
+            t("依法调取", "Authorised by law"),
+            t("签发省须已登记本单位的权限", "The home province must have granted your office this permission"),
           ],
         ],
         "phone"
       ),
-      textField("holderCode", t("授权码", "Holder's code")),
+      textField("holderCode", t("授权码", "One-time code")),
       matterFields(),
       h(
         "details",
-        h("summary", t("只有发证省自己的证照号码", "Only the home province's own number is known")),
+        h("summary", t("只有发证省自己的证照号码", "If you only have the home province's local licence number")),
         h(
           "p.muted.small",
-          t("把该号码填入“证照标识”，并填写以下两项。", "Type it as the identifier, and add these two.")
+          t("把该号码填入“证照标识”，并填写以下两项。", "Enter that number in the Identifier field, and fill in the two fields below.")
         ),
         textField("licenceType", t("证照类型代码", "Type code"), { required: false }),
         textField("issuer", t("颁发机构代码", "Issuer's credit code"), { required: false })
@@ -105,7 +105,7 @@ export function copyScreen() {
 
   const shortcut = t(
     "不必手输证照标识：在“核验”页扫描证照，或先“查找证照”，再按“调取加注件”。",
-    "You need not type the identifier: check or search the licence, and press “Get a copy”."
+    "To avoid typing the identifier, check the licence or search for it, then press “Get a copy”."
   );
   return [h("p.lead.muted", shortcut), h("div.two", form, answer)];
 }
@@ -126,7 +126,7 @@ export async function awaitConsent(query, result, ask) {
         t("等待持证人确认", "Waiting for the holder"),
         t(
           `请持证人在 ${until} 前打开签发省的应用确认。确认后这里会自动继续。`,
-          `Ask the holder to confirm in the home province's app by ${until}. This then continues by itself.`
+          `Ask the holder to confirm in the home province's app by ${until}. The request will then continue automatically.`
         ),
         button(t("不再等待", "Stop waiting"), () => (result.closest(".follow-up") ?? result).remove())
       )
@@ -162,7 +162,7 @@ export async function awaitConsent(query, result, ask) {
 
 /** Returns the sheet that offers a copy for saving. */
 export function received(a, { purpose }, onSaved) {
-  const advice = h("span", t("请现在保存，节点不留存文件。", "Save it now. The nodes do not keep it."));
+  const advice = h("span", t("请现在保存，节点不留存文件。", "Save the copy now, because the nodes do not store it."));
 
   function save() {
     download(
@@ -172,7 +172,7 @@ export function received(a, { purpose }, onSaved) {
     );
     fill(
       advice,
-      t("文件在浏览器的下载列表中，节点不留存。", "It is in the browser's downloads. The nodes do not keep it.")
+      t("文件在浏览器的下载列表中，节点不留存。", "The copy is in your browser's downloads. The nodes do not store it.")
     );
     onSaved?.();
   }
@@ -181,13 +181,13 @@ export function received(a, { purpose }, onSaved) {
     "ok",
     t("已收到加注件", "Copy received"),
     advice,
-    h("dl.pairs", pair(t("仅限用于", "Only for"), purpose), queryNumber(a)),
+    h("dl.pairs", pair(t("仅限用于", "Permitted use"), purpose), queryNumber(a)),
     firstButton(t("保存 ", "Save the ") + a.format.toUpperCase(), save),
     h(
       "p.muted.small",
       t(
         "是否有效以核验页的结果为准。持证人能看到这次调取。",
-        "The Check page says whether it is valid. The holder can see this request."
+        "Use the Check page to find out whether the copy is valid. The holder can see this request."
       )
     )
   );

@@ -24,7 +24,7 @@ const masked = (name) =>
 export function startFollowUp(kind, licence, askIn) {
   const body = h("div.pad", { "aria-live": "polite" });
   const about = [licence.typeName, masked(licence.holder ?? ""), clock(Date.now())].filter(Boolean).join(" · ");
-  const title = kind === "copy" ? t("调取加注件", "Get a copy") : t("提出异议", "Object");
+  const title = kind === "copy" ? t("调取加注件", "Get a copy") : t("提出异议", "File an objection");
   const element = h(
     "section.sheet.follow-up",
     h(
@@ -49,7 +49,7 @@ const filed = (o) =>
     "ok",
     t("异议已提交", "Objection filed"),
     t(o.zh, o.en),
-    h("a.button", { href: `services.html#objections=${o.id}`, target: "_blank" }, t("查看进展", "Follow it"))
+    h("a.button", { href: `services.html#objections=${o.id}`, target: "_blank" }, t("查看进展", "View progress"))
   );
 
 // Tries the holder's code or else the office's right, and asks the holder if the home wants
@@ -60,7 +60,7 @@ async function getCopy(element, body, licence, ask) {
   const request = () => ask("queries", { ...query, operation: "copy", format: "pdf", holderCode: licence.holderCode });
   const again = (more) => getCopy(element, body, { ...licence, ...more }, ask);
   element.classList.add("pending");
-  fill(body, h("p.muted", t("正在向签发省申请…", "Asking the home province…")));
+  fill(body, h("p.muted", t("正在向签发省申请…", "Contacting the home province…")));
   try {
     let a = await request();
     if (a.reason?.startsWith("code-") && body.isConnected) {

@@ -23,9 +23,9 @@ export const textField = (id, label, { hint, ...attributes } = {}) =>
 export const matterFields = () =>
   h(
     "details",
-    h("summary", t("事项和办件（部分省份要求填写）", "Matter and case (some provinces demand them)")),
-    textField("matterCode", t("事项编码", "Code of the matter"), { required: false }),
-    textField("matterName", t("事项名称", "Name of the matter"), { required: false }),
+    h("summary", t("事项和办件（部分省份要求填写）", "Service item and case (required by some provinces)")),
+    textField("matterCode", t("事项编码", "Service item code"), { required: false }),
+    textField("matterName", t("事项名称", "Service item name"), { required: false }),
     textField("case", t("办件编号", "Case number"), { required: false })
   );
 
@@ -73,13 +73,13 @@ export const answerSheet = (kind, title, detail, ...children) =>
   h("section.sheet.pad", h("div.state", sign(kind), h("div", h("h2", title), h("p", detail))), children);
 
 /** Creates the pair with the number of a query. */
-export const queryNumber = ({ id }) => pair(t("查询编号", "Query"), id && h("span.mono.small", id));
+export const queryNumber = ({ id }) => pair(t("查询编号", "Query ID"), id && h("span.mono.small", id));
 
 /** Creates the sheet for an outcome other than answered. */
 export const unanswered = (a) =>
   answerSheet(
     "open",
-    a.outcome === "try-later" ? t("请稍后再试", "Try again later") : t("没有办成", "Not completed"),
+    a.outcome === "try-later" ? t("请稍后再试", "Try again later") : t("没有办成", "The request could not be completed"),
     t(a.zh, a.en),
     h("dl.pairs", queryNumber(a))
   );
@@ -91,10 +91,10 @@ export function failure(error) {
   }
 
   if (error.status === 0 || error.status >= 500) {
-    return notice("open", t("节点没有给出结果，请再试一次。", "The node gave no result. Try again."));
+    return notice("open", t("节点没有给出结果，请再试一次。", "The node did not return a result. Try again."));
   }
 
-  return notice("no", t("节点没有接受：", "The node did not accept it: "), error.message);
+  return notice("no", t("节点没有接受：", "The node rejected the request: "), error.message);
 }
 
 /**

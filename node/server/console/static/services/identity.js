@@ -18,25 +18,28 @@ import {
 
 const noEvidence = t(
   "这不代表身份有问题，请查验实体证件。",
-  "This is no evidence against the person. Ask for the card."
+  "This does not mean that anything is wrong with the person's identity. Ask for their ID card."
 );
 
 const matches = {
   same: [
     "ok",
-    t("一致", "Same"),
-    t("姓名与号码相符。仍请核对来人就是本人。", "Name and number match. Still check that this is the person."),
+    t("一致", "Match"),
+    t(
+      "姓名与号码相符。仍请核对来人就是本人。",
+      "The name and number match. You still need to check that they belong to the person in front of you."
+    ),
   ],
   different: [
     "no",
-    t("不一致", "Different"),
+    t("不一致", "No match"),
     t(
       "姓名与号码不符。请核对输入，尝试次数有限。",
-      "Name and number do not match. Check your typing; attempts are limited."
+      "The name and number do not match. Check what you entered, because the number of attempts is limited."
     ),
   ],
   "not-found": ["open", t("该省没有记录", "Not found in that province"), noEvidence],
-  "cannot-tell": ["open", t("无法判定", "Cannot tell"), noEvidence],
+  "cannot-tell": ["open", t("无法判定", "Cannot be determined"), noEvidence],
 };
 
 /** Returns the content of the screen. */
@@ -50,7 +53,7 @@ export async function identityScreen() {
       "p.lead.muted",
       t(
         "只回答是否一致，不返回个人信息。本人能看到这次核验。",
-        "The answer contains no personal data. The person can see this check."
+        "The response does not contain personal data. The person can see that you made this check."
       )
     ),
     h(
@@ -59,7 +62,7 @@ export async function identityScreen() {
         [
           listField("province", t("证件签发省", "Issuing province"), [["", t("请选择", "Choose")], ...provinces]),
           textField("name", t("姓名", "Name")),
-          textField("number", t("公民身份号码", "Citizen's number")),
+          textField("number", t("公民身份号码", "Citizen ID number")),
           textField("purpose", t("用途", "Purpose"), { maxlength: 200, value: workstationPurpose() }),
           matterFields(),
         ],

@@ -10,9 +10,9 @@ import { ask, choiceField, failure, listField, pair, plain, queryForm, showField
 // Names of GB/T 36903. Other clients may send any name.
 const items = new Map([
   ["certificateHolderName", t("持证人名称", "Holder's name")],
-  ["certificateHolderCode", t("持证人号码", "Holder's number")],
+  ["certificateHolderCode", t("持证人号码", "Holder's ID number")],
   ["certificateNumber", t("证照编号", "Credential number")],
-  ["certificateExpiringDate", t("有效期", "Expiry")],
+  ["certificateExpiringDate", t("有效期", "Expiry date")],
   ["status", t("证照状态", "Status")],
   ["other", t("其他", "Other")],
 ]);
@@ -25,26 +25,26 @@ const usualGround = "窗口核验时发现该事项与实际情况不符";
 // issuer.
 const noScan = "(?!.*[Hh][TCRtcr]1[:：]).*";
 
-const closes = t("办结，须写明理由", "Final; needs a reason");
+const closes = t("办结，须写明理由", "Closes the objection; a reason is required");
 
 const states = {
   sending: { word: t("转送中", "Sending") },
   filed: { word: t("待受理", "Filed") },
   accepted: {
     word: t("已受理", "Accepted"),
-    hint: t("各省核验时会提示有异议", "Every province will show the dispute"),
+    hint: t("各省核验时会提示有异议", "Checks in every province will show that the credential is disputed"),
   },
   refused: { word: t("不予受理", "Refused"), hint: closes },
   checking: {
-    word: t("延期核查", "Extended check"),
-    hint: t("情况复杂，延长办理期限", "A hard case; extends the deadline"),
+    word: t("延期核查", "Extended review"),
+    hint: t("情况复杂，延长办理期限", "Extends the deadline for a complex case"),
   },
   corrected: {
     word: t("已更正", "Corrected"),
-    hint: t("办结，须先在“证照状态”声明变更", "Final; first supersede it under Credential status"),
+    hint: t("办结，须先在“证照状态”声明变更", "Closes the objection; first supersede the credential on the Credential status page"),
   },
   upheld: { word: t("维持原证照", "Credential upheld"), hint: closes },
-  unsettled: { word: t("无法核实", "Unsettled"), hint: closes },
+  unsettled: { word: t("无法核实", "Inconclusive"), hint: closes },
 };
 
 const wordOf = (state) => states[state]?.word ?? state;
@@ -58,7 +58,7 @@ const dueOf = (o) =>
     o.holidaysUnknown &&
       h(
         "small.muted",
-        t("（未配置该年节假日，期限可能偏早）", " (holidays of that year are not configured; it may be later)")
+        t("（未配置该年节假日，期限可能偏早）", " (the actual deadline may be later, because that year's holidays are not configured)")
       ),
   ];
 
@@ -84,7 +84,7 @@ async function showList(element, earlier, before) {
   const row = (o) => [
     h("a", { href: `#objections=${o.id}` }, itemOf(o), " …", o.id.slice(-6)),
     `${provinceName(o.from)} → ${provinceName(o.home)}`,
-    [wordOf(o.state), o.next?.length > 0 && h("b", t("，待本机关处理", ", your turn"))],
+    [wordOf(o.state), o.next?.length > 0 && h("b", t("，待本机关处理", ", awaiting your action"))],
     dueOf(o) ?? "–",
   ];
   const more = () => showList(element, all, page.next).catch((error) => element.append(failure(error)));
@@ -95,7 +95,7 @@ async function showList(element, earlier, before) {
       t("最近的在上面", "Newest first"),
       all.length > 0
         ? table(
-            [t("事项", "Item"), t("提出地 → 签发地", "From → home"), t("进展", "State"), t("办理期限", "Due")],
+            [t("事项", "Item"), t("提出地 → 签发地", "Filed in → issued in"), t("进展", "State"), t("办理期限", "Due")],
             all.map(row)
           )
         : !page.next && h("p.pad.muted", t("没有异议。", "There are no objections.")),
@@ -113,11 +113,11 @@ export function filingForm(identifier, ask, onFiled) {
   const [form, answer] = queryForm(
     [
       !identifier && textField("identifier", t("证照标识", "Identifier")),
-      choiceField("item", t("有误的事项", "Faulty item"), [...items]),
+      choiceField("item", t("有误的事项", "Incorrect item"), [...items]),
       textField("ground", t("补充说明", "Details"), {
         maxlength: 500,
         pattern: noScan,
-        hint: t("选“其他”时必填。不要写姓名和号码。", "Needed only for “Other”. Give no names or numbers."),
+        hint: t("选“其他”时必填。不要写姓名和号码。", "Required only if you choose “Other”. Do not include names or ID numbers."),
       }),
     ],
     t("提交给签发机关", "Send to the issuer"),
@@ -146,7 +146,7 @@ function showObjection(element, o) {
       h("b", wordOf(s.state)),
       h("span", when(s.time)),
       s.note && h("p", s.note),
-      s.successor && h("p", t("新证照 ", "Successor "), h("code", s.successor))
+      s.successor && h("p", t("新证照 ", "Replaced by "), h("code", s.successor))
     );
   return fill(
     element,
@@ -154,10 +154,10 @@ function showObjection(element, o) {
       notice(
         "open",
         o.reason === "not-found"
-          ? t("签发省没有这个证照。", "The home province has no such credential.")
+          ? t("签发省没有这个证照。", "The home province has no record of this credential.")
           : t(
               `上次联系签发省没有成功（${o.reason}）。`,
-              `The last exchange with the home province failed (${o.reason}).`
+              `The last attempt to contact the home province failed (${o.reason}).`
             )
       ),
     o.flagPending && flagNotice(o.id),
@@ -174,7 +174,7 @@ function showObjection(element, o) {
               "dl.pairs",
               pair(t("证照标识", "Identifier"), h("code", o.claim.identifier)),
               pair(t("事项", "Item"), itemOf(o)),
-              pair(t("理由", "Ground"), o.claim.ground),
+              pair(t("理由", "Grounds"), o.claim.ground),
               pair(t("证据摘要", "Evidence"), o.claim.evidence),
               pair(
                 t("提出方", "Filed by"),
@@ -192,7 +192,7 @@ function showObjection(element, o) {
         "div",
         o.next?.length > 0 && stepForm(o, (next) => showObjection(element, next)),
         o.steps.length > 0 &&
-          sheet(t("办理记录", "Steps"), t("最近的在上面", "Newest first"), h("ol.story", o.steps.map(step).reverse()))
+          sheet(t("办理记录", "History"), t("最近的在上面", "Newest first"), h("ol.story", o.steps.map(step).reverse()))
       )
     )
   );
@@ -200,7 +200,7 @@ function showObjection(element, o) {
 
 // Creates a notice that removes itself once the status log has the flag.
 function flagNotice(id) {
-  const element = notice("open", t("正在更新各省看到的异议标记。", "Updating the flag that other provinces see."));
+  const element = notice("open", t("正在更新各省看到的异议标记。", "Updating the dispute flag that other provinces see."));
 
   async function poll() {
     const o = element.isConnected && (await ask(`objections/${id}`).catch(() => ({ flagPending: true })));
@@ -219,8 +219,11 @@ function stepForm(o, onDone) {
   const [form, answer] = queryForm(
     [
       choiceField("state", t("处理为", "Decision"), o.next.map((name) => [name, wordOf(name), states[name]?.hint])),
-      textField("successor", t("新证照的标识", "Identifier of the successor")),
-      textField("note", t("说明", "Note"), { maxlength: 500, hint: t("提出方能看到。", "The filer can read it.") }),
+      textField("successor", t("新证照的标识", "Identifier of the new credential")),
+      textField("note", t("说明", "Note"), {
+        maxlength: 500,
+        hint: t("提出方能看到。", "Visible to whoever filed the objection."),
+      }),
     ],
     t("提交处理结果", "Record the decision"),
     async ({ state, note, successor }) => {

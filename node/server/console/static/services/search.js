@@ -49,7 +49,7 @@ export async function searchScreen() {
       listField("type", t("证照类型", "Type"), []),
       textField("typeCode", t("证照类型代码", "Type code")),
       textField("name", t("姓名", "Name")),
-      textField("number", t("公民身份号码", "Citizen's number")),
+      textField("number", t("公民身份号码", "Citizen ID number")),
       textField("purpose", t("用途", "Purpose"), { maxlength: 200, value: workstationPurpose() }),
       matterFields(),
     ],
@@ -60,7 +60,7 @@ export async function searchScreen() {
 
   function offer(listed) {
     const chosen = type.value;
-    const types = new Map([["", t("请选择", "Choose")], ...listed, ["other", t("其他类型", "Another type")]]);
+    const types = new Map([["", t("请选择", "Choose")], ...listed, ["other", t("其他类型", "Other type")]]);
     fill(type, [...types].map(([value, text]) => h("option", { value }, text)));
     type.value = types.has(chosen) ? chosen : "";
   }
@@ -79,7 +79,7 @@ export async function searchScreen() {
       "p.lead.muted",
       t(
         "签发省须已授予本单位查找权限。持证人能看到这次查找。",
-        "The home province must have given this office the right. The holder can see the search."
+        "Your office needs permission from the home province to search. The holder can see that you searched."
       )
     ),
     h("div.two", form, answer),
@@ -112,7 +112,7 @@ const nothingFound = (a) =>
     t("没有找到", "Nothing found"),
     t(
       "该省没有姓名和号码都相符的此类证照。请核对输入，尝试次数有限。",
-      "That province has no such licence with this name and number. Check your typing; attempts are limited."
+      "That province has no licence of this type with this name and number. Check what you entered, because the number of attempts is limited."
     ),
     h("dl.pairs", queryNumber(a))
   );
@@ -120,10 +120,10 @@ const nothingFound = (a) =>
 const noRight = (province) =>
   answerSheet(
     "open",
-    t("本单位没有查找权限", "This office may not search"),
+    t("本单位没有查找权限", "Your office does not have permission to search"),
     t(
       `${provinceName(province)}没有授权本单位查找此类证照。请持证人出示证照，在核验页继续办理。`,
-      `${provinceName(province)} has not allowed this office to search this type. Ask the holder to show the licence, and go on from Check.`
+      `${provinceName(province)} has not authorised your office to search for this type of licence. Ask the holder to show the licence, and continue on the Check page.`
     )
   );
 
@@ -151,13 +151,13 @@ function hits(a, common) {
         ? h(
             "div.buttons",
             button(t("调取加注件", "Get a copy"), start("copy")),
-            button(t("提出异议", "Object"), start("object"))
+            button(t("提出异议", "File an objection"), start("object"))
           )
         : h(
             "p.muted",
             t(
               "此证照没有证照标识，不能调取加注件或提出异议。",
-              "It has no identifier, so there can be no copy and no objection."
+              "This licence has no identifier, so you cannot request a copy or file an objection."
             )
           ),
       place
@@ -168,13 +168,13 @@ function hits(a, common) {
   return answerSheet(
     "paper",
     t(`找到 ${count} 份`, `${count} found`),
-    t("找到不代表目前有效。", "Found does not mean in force."),
+    t("找到不代表目前有效。", "A licence that appears here is not necessarily in force."),
     a.match === "cannot-tell" &&
       notice(
         "open",
         t(
           "号码相符，但姓名无法比对（可能含生僻字，或被隐去）。请对照实体证件核对姓名。",
-          "The number matches, but the name could not be compared: it may have a rare character, or be masked. Compare it with the card."
+          "The number matches, but the name could not be compared. It may be masked or contain a rare character. Compare the name with the holder's ID card."
         )
       ),
     h("ul.hits", a.found.map(row)),

@@ -9,7 +9,7 @@ import { t } from "../lib/text.js";
 
 const roles = {
   operator: {
-    title: t("平台运维：查看运行情况，管理节点和备份", "Operator: watches the platform, manages nodes and backups"),
+    title: t("平台运维：查看运行情况，管理节点和备份", "Operator: monitors the platform and manages nodes and backups"),
     home: "operate.html",
   },
   authority: {
@@ -23,7 +23,7 @@ const roles = {
     ),
     home: "./",
   },
-  holders: { title: t("持证人平台：只能通过接口办理", "Holder platform: works only through the API"), home: "./" },
+  holders: { title: t("持证人平台：只能通过接口办理", "Holder platform: has API access only"), home: "./" },
 };
 
 function showAccount(user) {
@@ -38,7 +38,7 @@ function showAccount(user) {
             "no",
             t(
               "节点没有应答，还没有退出。请重试，或关闭浏览器。",
-              "The node did not respond; you are still signed in. Try again or close the browser."
+              "The node did not respond, so you are still signed in. Try again or close the browser."
             )
           )
         )
