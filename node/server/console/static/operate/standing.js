@@ -81,6 +81,7 @@ export function standing(p) {
   const title =
     provinceName(p.province) + t("：", ": ") + word + (p.standing === "stale" ? ` ${duration(p.ageSeconds)}` : "");
   const late = ["stale", "expired", "unavailable"].includes(p.standing);
-  const disputed = text !== decided && (Boolean(p.shrunk) || text === coordinator);
+  const isExcluded = ["suspended", "withdrawn"].includes(p.standing);
+  const disputed = !isExcluded && (Boolean(p.shrunk) || p.standing === "equivocating");
   return { kind, word, text, title, late, disputed, href: `#province=${p.province}` };
 }

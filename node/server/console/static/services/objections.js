@@ -34,7 +34,7 @@ const states = {
     word: t("已受理", "Accepted"),
     hint: t("各省核验时会提示有异议", "Checks in every province will show that the credential is disputed"),
   },
-  refused: { word: t("不予受理", "Refused"), hint: closes },
+  refused: { word: t("不予受理", "Refused"), hint: closes, needsNote: true },
   checking: {
     word: t("延期核查", "Extended review"),
     hint: t("情况复杂，延长办理期限", "Extends the deadline for a complex case"),
@@ -43,8 +43,8 @@ const states = {
     word: t("已更正", "Corrected"),
     hint: t("办结，须先在“证照状态”声明变更", "Closes the objection; first supersede the credential on the Credential status page"),
   },
-  upheld: { word: t("维持原证照", "Credential upheld"), hint: closes },
-  unsettled: { word: t("无法核实", "Inconclusive"), hint: closes },
+  upheld: { word: t("维持原证照", "Credential upheld"), hint: closes, needsNote: true },
+  unsettled: { word: t("无法核实", "Inconclusive"), hint: closes, needsNote: true },
 };
 
 const wordOf = (state) => states[state]?.word ?? state;
@@ -239,7 +239,7 @@ function stepForm(o, onDone) {
   watch(form, () => {
     const state = new FormData(form).get("state");
     showField(form.elements.successor, state === "corrected");
-    form.elements.note.required = states[state]?.hint === closes;
+    form.elements.note.required = Boolean(states[state]?.needsNote);
   });
 
   return [form, answer];
