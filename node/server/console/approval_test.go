@@ -20,7 +20,7 @@ globalThis.document = { createElementNS: element, documentElement: element(), ad
 globalThis.addEventListener = () => {};
 globalThis.location = new URL("https://node.example/");
 Object.defineProperty(globalThis, "localStorage", { value: { getItem: (name) => name === "language" ? "en" : null } });
-const { summary } = await import("./issue/statement.js");
+const { renderSummary } = await import("./issue/statement.js");
 const subject = (n) => String(n).padStart(64, "0");
 const events = Array.from({ length: 4000 }, (_, n) =>
 	({ kind: "credential", subject: subject(n), status: "cancelled", expires: "2040-06-01T00:00:00Z" }));
@@ -29,7 +29,7 @@ events[2222].corrects = { position: 71, index: 5 };
 events[3333].status = "valid";
 events[3444].successor = { province: "520000", subject: subject(9876) };
 events[3555].expires = "2031-06-01T00:00:00Z";
-console.log(summary(events, 20).join(" "));
+console.log(renderSummary(events, 20).join(" "));
 `
 
 func TestSummaryShowsALineWhateverItsRow(t *testing.T) {

@@ -197,7 +197,7 @@ func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 	counterPaste(p, c.revoked)
 	p.WaitText(".verdict.no", "吊销")
 	p.Eval("release()", nil)
-	p.Wait(`(await import("/console/check/verify.js")).pending.size === 0`)
+	p.Wait(`(await import("/console/check/verify.js")).pendingRequests.size === 0`)
 	if got := p.Text(".word"); got != "无效" {
 		t.Errorf("after a late response the result is %q, want 无效", got)
 	}

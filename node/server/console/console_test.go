@@ -74,7 +74,7 @@ func TestNotesAreNoWarnings(t *testing.T) {
 		}
 	}
 
-	want := "const needsNoAction = [" + strings.Join(slices.Compact(codes), ", ") + "];"
+	want := "const informationalCodes = [" + strings.Join(slices.Compact(codes), ", ") + "];"
 	if !strings.Contains(string(trusttest.Must(os.ReadFile("static/lib/verdict.js"))), want) {
 		t.Errorf("lib/verdict.js lacks the line %s", want)
 	}

@@ -415,9 +415,9 @@ func (a *archive) badDrafts() {
 		{"one.pdf", "kind=affirmation&status=revoked", "kind"},
 	} {
 		var got string
-		a.li.Eval(fmt.Sprintf(`import("/console/issue/requests.js").then(({ askWithFile }) => {
+		a.li.Eval(fmt.Sprintf(`import("/console/issue/requests.js").then(({ postFile }) => {
 			const file = new Blob([Uint8Array.from(atob(%s), (c) => c.charCodeAt(0))]);
-			return askWithFile("status-drafts?%s", file).then(() => "a draft", (error) => error.message);
+			return postFile("status-drafts?%s", file).then(() => "a draft", (error) => error.message);
 		})`, trusttest.Must(json.Marshal(a.files[tt.name])), tt.query), &got)
 		if !strings.Contains(got, tt.want) {
 			a.Errorf("drafting %s for %s = %q, want a refusal with %q", tt.query, tt.name, got, tt.want)
@@ -459,8 +459,8 @@ func (a *archive) endingCertificate() {
 
 // tableOfSubjects has a file's digest in a table, where a revocation would reach nothing.
 func (a *archive) tableOfSubjects() {
-	a.li.Eval(`import("/console/issue/screen.js").then(({ go }) => {
-		go("upload", new File(["subject,status\n" + "ab".repeat(32) + ",revoked\n"], "digests.csv"));
+	a.li.Eval(`import("/console/issue/screen.js").then(({ navigate }) => {
+		navigate("upload", new File(["subject,status\n" + "ab".repeat(32) + ",revoked\n"], "digests.csv"));
 	})`, nil)
 	a.li.WaitText("table", "列名不对")
 }

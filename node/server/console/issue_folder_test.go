@@ -107,7 +107,7 @@ func (f *folderTest) saveOFD(name string, document ofdtest.Files) {
 
 // goHome opens the home screen without reloading the page.
 func goHome(p *browsertest.Page) {
-	p.Eval(`import(new URL("issue/screen.js", location)).then(({ go }) => void go("home"))`, nil)
+	p.Eval(`import(new URL("issue/screen.js", location)).then(({ navigate }) => void navigate("home"))`, nil)
 }
 
 // choose gives files from the disk to the home screen.

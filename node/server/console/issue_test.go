@@ -248,11 +248,11 @@ func (o *issueOffice) ownKey(foreign string) {
 	issueSee(p, "hutong issuer import", "own-key-en")
 
 	// A correction must not reinstate the licence first.
-	p.Eval(`import("/console/issue/screen.js").then(({ go }) => void go("change", {
+	p.Eval(`import("/console/issue/screen.js").then(({ navigate }) => void navigate("change", {
 		query: { credential: "code" },
 		subject: "0".repeat(64),
 		status: "revoked",
-		current: { position: { position: 7, index: 1 } },
+		currentEvent: { position: { position: 7, index: 1 } },
 	}, "cancelled"))`, nil)
 	p.Fill("#reason", "on $request")
 	p.WaitText(".says code", `hutong issuer revoke FILE --status cancelled --corrects 7/1 --reason "on ＄request"`)

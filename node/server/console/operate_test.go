@@ -58,7 +58,7 @@ func TestOperateCluster(t *testing.T) {
 	operateShows(p, "members-add", "hutong province node add")
 
 	var link struct{ Path string }
-	p.Eval(`import("/console/operate/data.js").then((m) => m.ask("snapshot-links", { method: "POST" }))`, &link)
+	p.Eval(`import("/console/operate/data.js").then((m) => m.callAPI("snapshot-links", { method: "POST" }))`, &link)
 
 	// a download manager's probe must not use it up
 	trusttest.Must(http.Head("http://" + nodes[0].API() + link.Path)).Body.Close()

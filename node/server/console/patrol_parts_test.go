@@ -79,7 +79,7 @@ func (p patrolPhone) onParts(call string, result any) {
 }
 
 func (p patrolPhone) storedParts() (names []string) {
-	p.onParts("names()", &names)
+	p.onParts("listNames()", &names)
 	return names
 }
 

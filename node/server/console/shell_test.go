@@ -36,10 +36,10 @@ func TestBeijingTimeInAnotherZone(t *testing.T) {
 
 	var got string
 	p.Eval(`(async () => {
-		const { when } = await import("/console/lib/text.js");
+		const { formatDayAndTime } = await import("/console/lib/text.js");
 		const { parseTime } = await import("/console/issue/csv.js");
 		const time = parseTime("2025-01-01T00:30:00");
-		return time + " " + when(time);
+		return time + " " + formatDayAndTime(time);
 	})()`, &got)
 
 	if want := "2024-12-31T16:30:00Z 2025年1月1日 00:30（北京时间）"; got != want {

@@ -70,10 +70,10 @@ func TestSignInWithToken(t *testing.T) {
 
 	// Two requests meet an ended session. One form appears, and both succeed afterwards.
 	p.EndSession()
-	p.Eval(`import("/console/lib/session.js").then(({ authorized }) => {
+	p.Eval(`import("/console/lib/session.js").then(({ fetchWithSession }) => {
 		main.append(Object.assign(document.createElement("input"), { id: "draft", value: "typed" }));
 		draft.focus();
-		Promise.all([1, 2].map(() => authorized("/v1/cluster/members")))
+		Promise.all([1, 2].map(() => fetchWithSession("/v1/cluster/members")))
 			.then((all) => window.statuses = all.map((r) => r.status).join());
 	})`, nil)
 	p.WaitText("h1", "登录已过期")
@@ -177,7 +177,7 @@ func TestSignInWithOIDC(t *testing.T) {
 
 	p.EndSession()
 	p.Eval(
-		`void import("/console/lib/session.js").then((s) => s.authorized("/v1/cluster/members")).then((r) => window.repeated = r.ok)`,
+		`void import("/console/lib/session.js").then((s) => s.fetchWithSession("/v1/cluster/members")).then((r) => window.repeated = r.ok)`,
 		nil,
 	)
 	p.Press("统一身份认证")

@@ -4,7 +4,7 @@ import { $, button, fill, notice } from "/console/lib/dom.js";
 import { t } from "/console/lib/text.js";
 
 /** Returns the JSON of a response, or throws. A notice stays from a failure until the next success. */
-export async function call(method, path) {
+export async function callDemo(method, path) {
   try {
     const response = await fetch(path, { method });
     if (!response.ok) {
@@ -26,14 +26,14 @@ export async function call(method, path) {
 }
 
 /** Runs step now, and again a second after it has ended. call has already shown a failure. */
-export function everySecond(step) {
-  step().catch(() => {}).then(() => setTimeout(everySecond, 1000, step));
+export function repeatEverySecond(step) {
+  step().catch(() => {}).then(() => setTimeout(repeatEverySecond, 1000, step));
 }
 
 /** Returns a button that copies text(). If the browser refuses, it offers the text in a dialog. */
-export function copyButton(label, text) {
+export function copyButton(label, getText) {
   const element = button(label, async () => {
-    await navigator.clipboard.writeText(text()).catch(() => prompt(label, text()));
+    await navigator.clipboard.writeText(getText()).catch(() => prompt(label, getText()));
     fill(element, t("已复制", "Copied"));
     setTimeout(fill, 2000, element, label);
   });

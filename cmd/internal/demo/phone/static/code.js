@@ -2,22 +2,22 @@
 
 import { $, button, fill } from "/console/lib/dom.js";
 import { t } from "/console/lib/text.js";
-import { call, copyButton, everySecond } from "./call.js";
+import { callDemo, copyButton, repeatEverySecond } from "./call.js";
 
-const shownFor = 30_000; // milliseconds; the store honours a code for longer
+const codeLifetimeMs = 30_000; // milliseconds; the store honours a code for longer
 
 /** Shows the licences ({ title, identifier }), and a code of the first one. */
 export function startCodes(licences) {
-  let chosen, renewAt;
-  const buttons = licences.map((licence) => button(licence.title, () => choose(licence)));
-  const choose = (licence) => {
-    [chosen, renewAt] = [licence, 0];
+  let selectedLicence, renewAt;
+  const buttons = licences.map((licence) => button(licence.title, () => selectLicence(licence)));
+  const selectLicence = (licence) => {
+    [selectedLicence, renewAt] = [licence, 0];
     buttons.forEach((b, i) => b.setAttribute("aria-pressed", licences[i] === licence));
-    show(null);
+    showCode(null);
   };
 
-  const copy = copyButton(t("复制动态码", "Copy the code"), () => $("#text").textContent);
-  const show = (code) => {
+  const copyCodeButton = copyButton(t("复制动态码", "Copy the code"), () => $("#text").textContent);
+  const showCode = (code) => {
     URL.revokeObjectURL($("#picture").src);
     if (code) {
       $("#picture").src = URL.createObjectURL(
@@ -26,31 +26,31 @@ export function startCodes(licences) {
     }
 
     $("#picture").style.visibility = code ? "" : "hidden";
-    copy.disabled = !code;
+    copyCodeButton.disabled = !code;
     fill($("#text"), code?.text ?? "…");
   };
 
   $("#picture").alt = t("动态码", "Live code");
   fill($("#licences"), buttons);
-  fill($("#copy"), copy);
-  choose(licences[0]);
+  fill($("#copy"), copyCodeButton);
+  selectLicence(licences[0]);
 
-  everySecond(async () => {
+  repeatEverySecond(async () => {
     if (Date.now() >= renewAt) {
-      const licence = chosen;
-      const code = await call("POST", `codes/${encodeURIComponent(licence.identifier)}`);
-      if (licence !== chosen) {
+      const licence = selectedLicence;
+      const code = await callDemo("POST", `codes/${encodeURIComponent(licence.identifier)}`);
+      if (licence !== selectedLicence) {
         return;
       }
 
-      renewAt = Date.now() + shownFor;
-      show(code);
+      renewAt = Date.now() + codeLifetimeMs;
+      showCode(code);
     }
 
-    const seconds = Math.ceil((renewAt - Date.now()) / 1000);
+    const secondsLeft = Math.ceil((renewAt - Date.now()) / 1000);
     fill(
       $("#countdown"),
-      t(`${seconds} 秒后刷新，点证照名称可立即刷新`, `Refreshes in ${seconds} s, or when you select a licence`)
+      t(`${secondsLeft} 秒后刷新，点证照名称可立即刷新`, `Refreshes in ${secondsLeft} s, or when you select a licence`)
     );
   });
 }

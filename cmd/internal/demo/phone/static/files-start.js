@@ -1,10 +1,10 @@
 // Leads from the printed link to the authority of the first file. A redirect would not do: the link
 // may be clicked on another site, such as a web terminal, and a node refuses that site a session.
 
-import { call } from "./call.js";
+import { callDemo } from "./call.js";
 
 sessionStorage.removeItem("file");
-call("GET", "files").then(
+callDemo("GET", "files").then(
   ([first]) => location.replace(`${first.desk}/enter`),
   () => {} // call has shown the failure.
 );

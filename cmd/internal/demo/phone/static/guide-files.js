@@ -2,22 +2,22 @@
 
 import { h } from "/console/lib/dom.js";
 import { t } from "/console/lib/text.js";
-import { call } from "./call.js";
-import { enter, isAuthority, showGuide } from "./guide.js";
+import { callDemo } from "./call.js";
+import { isAuthority, openDesk, showGuide } from "./guide.js";
 
 showGuide(async () => {
-  const files = await call("GET", "../../files");
+  const files = await callDemo("GET", "../../files");
   const index = Number(sessionStorage.file ?? 0);
   const onchange = ({ target }) => {
     sessionStorage.file = target.selectedIndex;
-    enter(isAuthority ? files[target.selectedIndex].desk : "counter");
+    openDesk(isAuthority ? files[target.selectedIndex].desk : "counter");
   };
 
   const menu = h("select", { id: "demo-file", onchange }, files.map(({ name }) => h("option", name)));
   menu.selectedIndex = index;
   return {
     name: files[index].name.split(/[\\/]/).pop(),
-    base64: await call("GET", `../../files/${index}`),
+    base64: await callDemo("GET", `../../files/${index}`),
     authorityDesk: files[index].desk,
     controls: [h("label", { for: menu.id }, t("您的文件", "Your file")), menu],
   };

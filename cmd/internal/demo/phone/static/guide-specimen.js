@@ -2,16 +2,16 @@
 
 import { button } from "/console/lib/dom.js";
 import { t } from "/console/lib/text.js";
-import { call } from "./call.js";
-import { enter, showGuide } from "./guide.js";
+import { callDemo } from "./call.js";
+import { openDesk, showGuide } from "./guide.js";
 
 function startAgain() {
   sessionStorage.removeItem("licence");
-  enter("authority");
+  openDesk("authority");
 }
 
 showGuide(async () => {
-  sessionStorage.licence ??= await call("POST", "../../licences");
+  sessionStorage.licence ??= await callDemo("POST", "../../licences");
   return {
     name: "title.ofd",
     base64: sessionStorage.licence,

@@ -4,7 +4,7 @@
 import { $, button, fill, h } from "/console/lib/dom.js";
 import { t } from "/console/lib/text.js";
 
-const atAuthority = {
+const authorityInstructions = {
   text: t(
     "您是广东的签发机关。在下面点击“吊销、注销或撤销”并确认，然后到浙江核验这份证照。",
     "You are the authority in Guangdong. Press “Revoke, cancel or rescind” below and confirm. Then check the licence in Zhejiang."
@@ -12,7 +12,7 @@ const atAuthority = {
   label: t("到浙江核验", "Check it in Zhejiang"),
 };
 
-const atCounter = {
+const counterInstructions = {
   text: t(
     "您是浙江的窗口工作人员，收到了同一份文件。下面是浙江节点的核验结果。",
     "You are a clerk in Zhejiang who has been given the same file. The result from Zhejiang's own node is shown below."
@@ -24,13 +24,13 @@ const atCounter = {
 export const isAuthority = location.pathname.endsWith("issue.html");
 
 /** Opens a desk, signed in. */
-export const enter = (desk) => location.assign(`../../${desk}/enter`);
+export const openDesk = (desk) => location.assign(`../../${desk}/enter`);
 
 // Chooses the file as a user would. The authority's page creates its input after it has loaded.
-function choose(file) {
+function selectFile(file) {
   const input = $("#files");
   if (!input) {
-    setTimeout(choose, 50, file);
+    setTimeout(selectFile, 50, file);
     return;
   }
 
@@ -45,7 +45,7 @@ function choose(file) {
  * controls }. The controls let the user take a different file.
  */
 export function showGuide(load) {
-  const { text, label } = isAuthority ? atAuthority : atCounter;
+  const { text, label } = isAuthority ? authorityInstructions : counterInstructions;
   const buttons = h("div.buttons");
   $("#main").before(
     h(
@@ -57,8 +57,8 @@ export function showGuide(load) {
 
   load().then(
     ({ name, base64, authorityDesk, controls }) => {
-      fill(buttons, button(label, () => enter(isAuthority ? "counter" : authorityDesk)), controls);
-      choose(new File([Uint8Array.from(atob(base64), (c) => c.charCodeAt(0))], name));
+      fill(buttons, button(label, () => openDesk(isAuthority ? "counter" : authorityDesk)), controls);
+      selectFile(new File([Uint8Array.from(atob(base64), (c) => c.charCodeAt(0))], name));
     },
     () => {} // The request has shown its failure.
   );

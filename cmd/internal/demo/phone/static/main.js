@@ -1,23 +1,23 @@
 // The demo's page: the holder's phone, and what to try with it.
 
-import { $, fill, h, sign } from "/console/lib/dom.js";
+import { $, fill, h, statusIcon } from "/console/lib/dom.js";
 import { startShell } from "/console/lib/shell.js";
 import { language, t } from "/console/lib/text.js";
-import { call, copyButton } from "./call.js";
+import { callDemo, copyButton } from "./call.js";
 import { startCodes } from "./code.js";
 import { startConsents } from "./consent.js";
 
-const sample = ({ file, valid, zh, en }) =>
+const renderSample = ({ file, valid, zh, en }) =>
   h(
     "li",
-    valid ? sign("ok", t("有效", "valid")) : sign("no", t("无效", "invalid")),
+    valid ? statusIcon("ok", t("有效", "valid")) : statusIcon("no", t("无效", "invalid")),
     h("a", { href: `samples/${file}`, download: file }, file),
     h("span", t(zh, en))
   );
 
 startShell({ title: t("演示", "Demo"), watch: false });
 
-call("GET", "config").then(
+callDemo("GET", "config").then(
   (config) => {
     fill($("#holder"), config.holder);
     fill(
@@ -29,7 +29,7 @@ call("GET", "config").then(
         t("打开窗口页面", "Open the counter")
       )
     );
-    fill($("#samples"), config.samples.map(sample));
+    fill($("#samples"), config.samples.map(renderSample));
     startCodes(config.licences);
     startConsents();
   },

@@ -5,17 +5,17 @@ import { $, fill, h, notice } from "../lib/dom.js";
 import { startShell } from "../lib/shell.js";
 import { t } from "../lib/text.js";
 
-const source = "../v1/openapi.json";
+const specURL = "../v1/openapi.json";
 const title = t("接口文档", "API reference");
 
-function typeOf(schema) {
+function renderSchemaType(schema) {
   const name = schema.$ref?.split("/").pop();
   if (name) {
-    return h("a", { href: `#${name}`, onclick: () => reveal(name) }, name);
+    return h("a", { href: `#${name}`, onclick: () => revealEntry(name) }, name);
   }
 
   if (schema.oneOf) {
-    return schema.oneOf.map(typeOf).join(" | ");
+    return schema.oneOf.map(renderSchemaType).join(" | ");
   }
 
   if (schema["x-extensible-enum"]) {
@@ -23,59 +23,76 @@ function typeOf(schema) {
   }
 
   if (schema.items) {
-    return [typeOf(schema.items), "[]"];
+    return [renderSchemaType(schema.items), "[]"];
   }
 
   if (schema.additionalProperties) {
-    return ["{string: ", typeOf(schema.additionalProperties), "}"];
+    return ["{string: ", renderSchemaType(schema.additionalProperties), "}"];
   }
 
   return schema.format ?? [schema.type ?? "JSON"].flat().join(" | ");
 }
 
 // Descriptions are CommonMark, of which they use only code spans.
-const withCode = (text) => text.split("`").map((piece, i) => (i % 2 ? h("code", piece) : piece));
-const comment = (text) => text && h("p.muted", { lang: "en" }, withCode(text));
-const stable = (item) => item["x-stability"] === "stable" && h("strong", t("（稳定）", " (stable)"));
-const provisional = (item) => item["x-stability"] === "provisional" && h("small.muted", t("（暂定）", " (provisional)"));
+const renderCodeSpans = (text) => text.split("`").map((piece, i) => (i % 2 ? h("code", piece) : piece));
+const renderDescription = (text) => text && h("p.muted", { lang: "en" }, renderCodeSpans(text));
+const stableBadge = (item) => item["x-stability"] === "stable" && h("strong", t("（稳定）", " (stable)"));
+const provisionalBadge = (item) =>
+  item["x-stability"] === "provisional" && h("small.muted", t("（暂定）", " (provisional)"));
 const row = (name, ...value) => [h("dt", h("code", name)), h("dd", value)];
-const optional = (required) => !required && h("small.muted", t("（可选）", " (optional)"));
-const part = (heading, content) => content && [h("h3", heading), content];
-const entry = (id, summary, ...body) => h("details", { id }, h("summary", summary), h("div.pad", body));
+const optionalBadge = (required) => !required && h("small.muted", t("（可选）", " (optional)"));
+const subsection = (heading, content) => content && [h("h3", heading), content];
+const collapsibleEntry = (id, summary, ...body) => h("details", { id }, h("summary", summary), h("div.pad", body));
 const section = (heading, entries) => h("section.sheet", h("div.head", h("h2", heading)), entries);
 
-const bodies = (content) =>
+const renderBodies = (content) =>
   Object.entries(content).map(([type, body]) =>
-    h("p", h("code", type, " ", typeOf(body["x-itemSchema"] ?? body.schema)))
+    h("p", h("code", type, " ", renderSchemaType(body["x-itemSchema"] ?? body.schema)))
   );
 
-function renderOperation({ method, path, operationId, description, parameters, requestBody, responses, ...names }) {
-  const parameter = (p) =>
+function renderOperation({ method, path, operationId, description, parameters, requestBody, responses, ...metadata }) {
+  const renderParameter = (p) =>
     row(
       p.name,
       { query: t("查询参数", "query"), path: t("路径", "path"), header: t("请求头", "header") }[p.in],
       " ",
-      h("code", typeOf(p.schema)),
-      optional(p.required),
-      provisional(p),
-      comment(p.description)
+      h("code", renderSchemaType(p.schema)),
+      optionalBadge(p.required),
+      provisionalBadge(p),
+      renderDescription(p.description)
     );
-  const response = ([status, r]) =>
-    row(status === "default" ? "4xx, 5xx" : status, r.content ? bodies(r.content) : r.description);
-  return entry(
+  const renderResponse = ([status, r]) =>
+    row(status === "default" ? "4xx, 5xx" : status, r.content ? renderBodies(r.content) : r.description);
+  return collapsibleEntry(
     operationId,
-    [h("code", `${method.toUpperCase()} ${path}`), " ", t(names["x-summary-zh"], names.summary), stable(names)],
+    [
+      h("code", `${method.toUpperCase()} ${path}`),
+      " ",
+      t(metadata["x-summary-zh"], metadata.summary),
+      stableBadge(metadata),
+    ],
     h("p", description ?? t("不需要访问令牌。", "Does not require an access token.")),
-    part(t("参数", "Parameters"), parameters && h("dl.pairs", parameters.map(parameter))),
-    part(t("请求", "Request"), requestBody && h("div", bodies(requestBody.content))),
-    part(t("应答", "Responses"), h("dl.pairs", Object.entries(responses).map(response)))
+    subsection(t("参数", "Parameters"), parameters && h("dl.pairs", parameters.map(renderParameter))),
+    subsection(t("请求", "Request"), requestBody && h("div", renderBodies(requestBody.content))),
+    subsection(t("应答", "Responses"), h("dl.pairs", Object.entries(responses).map(renderResponse)))
   );
 }
 
 function renderType([name, { description, properties = {}, required = [] }]) {
-  const field = ([key, schema]) =>
-    row(key, h("code", typeOf(schema)), optional(required.includes(key)), provisional(schema), comment(schema.description));
-  return entry(name, h("code", name), comment(description), h("dl.pairs", Object.entries(properties).map(field)));
+  const renderField = ([key, schema]) =>
+    row(
+      key,
+      h("code", renderSchemaType(schema)),
+      optionalBadge(required.includes(key)),
+      provisionalBadge(schema),
+      renderDescription(schema.description)
+    );
+  return collapsibleEntry(
+    name,
+    h("code", name),
+    renderDescription(description),
+    h("dl.pairs", Object.entries(properties).map(renderField))
+  );
 }
 
 function render({ openapi, tags, paths, components }) {
@@ -88,14 +105,14 @@ function render({ openapi, tags, paths, components }) {
       t("控制台能做的，程序都能通过这些接口做。", "Everything that you can do in the console is also available through this API. "),
       h(
         "a",
-        { href: source, download: "openapi.json" },
+        { href: specURL, download: "openapi.json" },
         t(`下载 OpenAPI ${openapi} 文件`, `Download as OpenAPI ${openapi}`)
       )
     ),
     h(
       "div.field",
       h("label", { for: "filter" }, t("查找路径、用途或字段", "Search by path, purpose or field")),
-      h("input", { type: "text", id: "filter", autocomplete: "off", oninput: filter })
+      h("input", { type: "text", id: "filter", autocomplete: "off", oninput: applyFilter })
     ),
     h("p", { id: "nothing", role: "status" }),
     tags.map((tag) =>
@@ -105,10 +122,10 @@ function render({ openapi, tags, paths, components }) {
   ];
 }
 
-function filter() {
-  const wanted = $("#filter").value.trim().toLowerCase();
+function applyFilter() {
+  const searchText = $("#filter").value.trim().toLowerCase();
   for (const item of document.querySelectorAll("details")) {
-    item.hidden = !item.textContent.toLowerCase().includes(wanted);
+    item.hidden = !item.textContent.toLowerCase().includes(searchText);
   }
 
   for (const group of document.querySelectorAll("section")) {
@@ -118,7 +135,7 @@ function filter() {
   fill($("#nothing"), !$("section:not([hidden])") && t("没有找到。", "No matches found."));
 }
 
-function reveal(id) {
+function revealEntry(id) {
   const item = document.getElementById(id);
   if (!item?.matches("details")) {
     return;
@@ -131,12 +148,12 @@ function reveal(id) {
 
 async function start() {
   startShell({ title });
-  const content = await api(source).then(render, () =>
+  const content = await api(specURL).then(render, () =>
     notice("no", t("节点连不上，请刷新重试。", "The node is unreachable. Reload to try again."))
   );
   fill($("#main"), h("div.page.narrow.reference", h("h1", title), content));
-  addEventListener("hashchange", () => reveal(location.hash.slice(1)));
-  reveal(location.hash.slice(1));
+  addEventListener("hashchange", () => revealEntry(location.hash.slice(1)));
+  revealEntry(location.hash.slice(1));
 }
 
 start();

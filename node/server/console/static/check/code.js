@@ -3,14 +3,14 @@
 
 import { api } from "../lib/api.js";
 import { button, h } from "../lib/dom.js";
-import { workstationPurpose, setting, t } from "../lib/text.js";
+import { loadSetting, t, workstationPurpose } from "../lib/text.js";
 import { localVerdict } from "./verify.js";
 
 /**
  * Returns the verdict on a code that cannot be sent because no office is signed in. The caller
  * shows the sign-in form with it.
  */
-export const signIn = () =>
+export const signInRequiredVerdict = () =>
   localVerdict(
     "indeterminate",
     "sign-in",
@@ -26,7 +26,7 @@ export const signIn = () =>
   );
 
 /** Returns the verdict on a code at a mirror that has no home node to send it through. */
-export const needsNode = () =>
+export const nodeRequiredVerdict = () =>
   localVerdict(
     "indeterminate",
     "needs-node",
@@ -41,9 +41,9 @@ export const needsNode = () =>
   );
 
 /** Returns the headers of a request in a user's session. */
-export const headersOf = (user) => ({ "Hutong-Session": user.id });
+export const sessionHeadersFor = (user) => ({ "Hutong-Session": user.id });
 
-const lost = () =>
+const noResponseVerdict = () =>
   localVerdict(
     "indeterminate",
     "unanswered",
@@ -55,9 +55,9 @@ const lost = () =>
   );
 
 /** Returns the clerk's session headers, or null unless an office is signed in. */
-export async function officeHeaders() {
+export async function fetchOfficeHeaders() {
   const { user } = await api("../v1/session", { timeout: 5000 }).catch(() => ({}));
-  return ["requester", "authority"].includes(user?.role) ? headersOf(user) : null;
+  return ["requester", "authority"].includes(user?.role) ? sessionHeadersFor(user) : null;
 }
 
 /**
@@ -65,14 +65,14 @@ export async function officeHeaders() {
  * /v1/verify/receipt does. The home may spend the code, so the request is never repeated and asks
  * for the receipt at once.
  */
-export async function sendHome(credential, { province, pattern }, headers) {
+export async function verifyWithHomeProvince(credential, { province, pattern }, headers) {
   const body = new FormData();
   body.set("credential", credential);
   for (const [name, value] of Object.entries({
     province,
     pattern,
     purpose: workstationPurpose(),
-    clerk: setting("workstation"),
+    clerk: loadSetting("workstation"),
   })) {
     if (value) {
       body.set(name, value);
@@ -84,7 +84,7 @@ export async function sendHome(credential, { province, pattern }, headers) {
     return await api("../v1/verify/receipt", { method: "POST", headers, body, timeout: 30_000 });
   } catch ({ status, message }) {
     if (status !== 400) {
-      return { verdict: [401, 403].includes(status) ? signIn() : lost() };
+      return { verdict: [401, 403].includes(status) ? signInRequiredVerdict() : noResponseVerdict() };
     }
 
     return {
@@ -102,7 +102,7 @@ export async function sendHome(credential, { province, pattern }, headers) {
  * Returns one button for each candidate. One that cannot be asked is shown too, so that the clerk
  * does not pick another for it.
  */
-export function choices(candidates, onChoice) {
+export function renderCandidateButtons(candidates, onChoice) {
   const label = (c) => `${t(c.provinceZh, c.provinceEn)} · ${c.app ?? c.name ?? "?"}`;
   return h(
     "div.buttons.choices",

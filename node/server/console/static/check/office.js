@@ -7,15 +7,15 @@ import { showUser } from "../lib/shell.js";
 import { signInForm } from "../lib/signin.js";
 import { t } from "../lib/text.js";
 import { startFollowUp } from "../services/followup.js";
-import { headersOf } from "./code.js";
+import { sessionHeadersFor } from "./code.js";
 
-const objection = (user) =>
+const validateUser = (user) =>
   !["requester", "authority"].includes(user?.role) && t("请用办事单位的账号登录。", "Sign in with an office account.");
 
 // Shows the sign-in form in place of an element's content, until an office has signed in. It
 // returns the user.
-async function signIn(element, state) {
-  const before = [...element.childNodes];
+async function promptForSignIn(element, session) {
+  const previousContent = [...element.childNodes];
   const { user } = await new Promise((onDone) => {
     fill(
       element,
@@ -26,13 +26,13 @@ async function signIn(element, state) {
           "Sign in with your office's account. The request will then continue automatically."
         )
       ),
-      signInForm(state, { role: "requester", objection, onDone })
+      signInForm(session, { role: "requester", validateUser, onDone })
     );
     $("input", element)?.focus();
   });
 
   showUser(user);
-  fill(element, before);
+  fill(element, previousContent);
   return user;
 }
 
@@ -42,33 +42,34 @@ async function signIn(element, state) {
  * that lands in the token's field may be another person's.
  */
 export async function signInForCode(onDone) {
-  let scanned = false;
+  let mayHaveScanned = false;
   let attempts = 0;
   const oninput = ({ target }) =>
-    (scanned ||= target.type === "password" && !/^(.{0,2}|h[tl]_[\w+/=-]*)$/.test(target.value.trim()));
-  const onsubmit = () => (scanned ||= ++attempts > 1); // A scan that was appended to a token looks like a wrong token.
-  const done = ({ user }) => {
+    (mayHaveScanned ||= target.type === "password" && !/^(.{0,2}|h[tl]_[\w+/=-]*)$/.test(target.value.trim()));
+  // A scan that was appended to a token looks like a wrong token.
+  const onsubmit = () => (mayHaveScanned ||= ++attempts > 1);
+  const onSignedIn = ({ user }) => {
     showUser(user);
-    onDone(scanned ? null : headersOf(user));
+    onDone(mayHaveScanned ? null : sessionHeadersFor(user));
   };
 
-  const state = await api("../v1/session", { timeout: 5000 });
+  const session = await api("../v1/session", { timeout: 5000 });
   return h(
     "div.sign-in",
     { oninput, onsubmit, "aria-live": "off" },
-    signInForm(state, { role: "requester", objection, onDone: done })
+    signInForm(session, { role: "requester", validateUser, onDone: onSignedIn })
   );
 }
 
 // Returns the ask of services/form.js for one follow-up.
-function askIn(element) {
-  let renewed = false; // Starting a follow-up counts as work, but polling does not.
-  return async (path, json, more) => {
-    const state = await api("../v1/session", { timeout: 5000 });
-    const user = objection(state.user) ? await signIn(element, state) : state.user;
-    const headers = headersOf(user);
-    if (!renewed) {
-      renewed = await api("../v1/session/renew", { method: "POST", headers, timeout: 5000 }).catch(() => false);
+function createAPICaller(element) {
+  let isRenewed = false; // Starting a follow-up counts as work, but polling does not.
+  return async (path, json, extraHeaders) => {
+    const session = await api("../v1/session", { timeout: 5000 });
+    const user = validateUser(session.user) ? await promptForSignIn(element, session) : session.user;
+    const headers = sessionHeadersFor(user);
+    if (!isRenewed) {
+      isRenewed = await api("../v1/session/renew", { method: "POST", headers, timeout: 5000 }).catch(() => false);
     }
 
     // The follow-up has ended. A sign-in in another window still wakes its form.
@@ -76,9 +77,9 @@ function askIn(element) {
       return new Promise(() => {});
     }
 
-    return api(`../v1/${path}`, { json, headers: { ...headers, ...more }, timeout: 30_000 });
+    return api(`../v1/${path}`, { json, headers: { ...headers, ...extraHeaders }, timeout: 30_000 });
   };
 }
 
 /** Like startFollowUp. */
-export const startForOffice = (kind, licence) => startFollowUp(kind, licence, askIn);
+export const startForOffice = (kind, licence) => startFollowUp(kind, licence, createAPICaller);

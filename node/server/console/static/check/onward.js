@@ -2,20 +2,20 @@
 // result, so nothing is stored or put in an address.
 
 import { $, button, fill, h, notice } from "../lib/dom.js";
-import { holderIn } from "../lib/fields.js";
-import { workstationPurpose, t } from "../lib/text.js";
-import { isFile, typeNameOf, typeOf } from "../lib/verdict.js";
-import { officeHeaders } from "./code.js";
-import { post } from "./verify.js";
+import { findHolderName } from "../lib/fields.js";
+import { t, workstationPurpose } from "../lib/text.js";
+import { credentialTypeOf, isUntypedFile, typeNameOf } from "../lib/verdict.js";
+import { fetchOfficeHeaders } from "./code.js";
+import { postCredential } from "./verify.js";
 
-const tray = $("#follow-ups");
+const followUpList = $("#follow-ups");
 
 /**
  * Removes the follow-ups, except those that wait or have an unsaved copy. It marks these, so that
  * they do not pass for the next person's.
  */
-export function tidyFollowUps() {
-  for (const followUp of [...tray.children]) {
+export function pruneFollowUps() {
+  for (const followUp of [...followUpList.children]) {
     if (!followUp.classList.contains("pending")) {
       followUp.remove();
     } else if (!$(".earlier", followUp)) {
@@ -29,23 +29,23 @@ export function tidyFollowUps() {
   }
 }
 
-addEventListener("pagehide", () => fill(tray));
+addEventListener("pagehide", () => fill(followUpList));
 
 // find resolves to a licence of services/followup.js, or to a sentence that says why there is none.
-function followUpButton(kind, find) {
+function followUpButton(kind, loadLicence) {
   let followUp;
   const control = button(kind === "copy" ? t("调取加注件", "Get a copy") : t("提出异议", "File an objection"), async () => {
     if (followUp?.isConnected) {
       return followUp.scrollIntoView();
     }
 
-    for (const other of tray.querySelectorAll(":scope > :not(.pending)")) {
+    for (const other of followUpList.querySelectorAll(":scope > :not(.pending)")) {
       other.remove();
     }
 
-    const place = (followUp = tray.appendChild(h("p.muted", t("正在读取…", "Loading…"))));
-    const [module, licence] = await Promise.all([import("./office.js").catch(() => null), find()]);
-    if (!place.isConnected) {
+    const placeholder = (followUp = followUpList.appendChild(h("p.muted", t("正在读取…", "Loading…"))));
+    const [module, licence] = await Promise.all([import("./office.js").catch(() => null), loadLicence()]);
+    if (!placeholder.isConnected) {
       return;
     }
 
@@ -58,7 +58,7 @@ function followUpButton(kind, find) {
       );
     }
 
-    place.replaceWith(followUp);
+    placeholder.replaceWith(followUp);
     followUp.scrollIntoView({ block: "nearest" });
     if (!licence.identifier || !module) {
       followUp = null; // The next press tries again.
@@ -70,14 +70,14 @@ function followUpButton(kind, find) {
 
 const remark = (...text) => h("p.small.muted.no-follow-up", text);
 
-const searchInstead = (why) =>
+const suggestSearch = (explanation) =>
   remark(
-    why,
+    explanation,
     " ",
     h("a", { href: "services.html#search", target: "_blank" }, t("按姓名和号码查找", "Search by name and number"))
   );
 
-function followUpButtons(inForce, find) {
+function followUpButtons(isInForce, loadLicence) {
   if (!isSecureContext) {
     return [
       remark(
@@ -89,20 +89,20 @@ function followUpButtons(inForce, find) {
     ];
   }
 
-  return [inForce && followUpButton("copy", find), followUpButton("object", find)];
+  return [isInForce && followUpButton("copy", loadLicence), followUpButton("object", loadLicence)];
 }
 
 /**
  * Returns the buttons that lead on from the verdict on a credential, or a sentence that says why
  * there are none.
  */
-export function onwardFrom(v, credential) {
-  if (!v.credential?.hasIdentifier) {
+export function followUpActions(verdict, credential) {
+  if (!verdict.credential?.hasIdentifier) {
     return (
-      v.result === "valid" &&
-      !v.home &&
-      !isFile(v) &&
-      searchInstead(
+      verdict.result === "valid" &&
+      !verdict.home &&
+      !isUntypedFile(verdict) &&
+      suggestSearch(
         t(
           "此证照不带证照标识，不能由此调取加注件或提出异议。",
           "This credential has no identifier, so you cannot request a copy or file an objection from here."
@@ -111,21 +111,23 @@ export function onwardFrom(v, credential) {
     );
   }
 
-  return followUpButtons(v.result === "valid", async () => {
+  return followUpButtons(verdict.result === "valid", async () => {
     // The identifier is personal data.
-    const shown = v.credential.disclosed
-      ? v
-      : await post("../v1/verify?disclose=true", credential, { session: await officeHeaders() }).catch(() => null);
-    const { identifier, fields = [] } = shown?.credential ?? {};
+    const disclosedVerdict = verdict.credential.disclosed
+      ? verdict
+      : await postCredential("../v1/verify?disclose=true", credential, {
+        session: await fetchOfficeHeaders(),
+      }).catch(() => null);
+    const { identifier, fields = [] } = disclosedVerdict?.credential ?? {};
     if (!identifier) {
       return t("没有读到证照标识，请重新核验后再试。", "The identifier could not be read. Check the credential again.");
     }
 
     return {
       identifier,
-      province: v.issuer.province,
-      typeName: typeOf(v),
-      holder: holderIn(fields),
+      province: verdict.issuer.province,
+      typeName: credentialTypeOf(verdict),
+      holder: findHolderName(fields),
       purpose: workstationPurpose(),
     };
   });
@@ -135,10 +137,10 @@ export function onwardFrom(v, credential) {
  * Like onwardFrom, for one licence that a province's own code shows. The code's purpose and consent
  * go with it.
  */
-export function onwardFromHome({ province }, licence) {
+export function homeLicenceActions({ province }, licence) {
   const { identifier, holderCode, holder } = licence;
   if (!identifier?.startsWith("1.2.156.3005.2.")) {
-    return searchInstead(
+    return suggestSearch(
       t(
         "发码省没有给出证照标识，不能由此调取加注件或提出异议。",
         "The home province did not provide an identifier, so you cannot request a copy or file an objection from here."

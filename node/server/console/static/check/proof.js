@@ -1,14 +1,14 @@
 // Says whether a receipt is genuine. It must never look like the verdict on a credential, so it has
 // no green field and no large word.
 
-import { h, notice, sign } from "../lib/dom.js";
+import { h, notice, statusIcon } from "../lib/dom.js";
 import { provinceName } from "../lib/shell.js";
-import { clock, date, t } from "../lib/text.js";
-import { typeNames } from "../lib/types.js";
-import { faceOf, sentenceOf, textOf } from "../lib/verdict.js";
-import { post } from "./verify.js";
+import { formatDate, formatTime, t } from "../lib/text.js";
+import { fetchTypeNames } from "../lib/types.js";
+import { localizedText, reasonSentence, resultStyleOf } from "../lib/verdict.js";
+import { postCredential } from "./verify.js";
 
-const outcomes = {
+const outcomeMessages = {
   confirmed: [
     "paper",
     t("这是一张回执，回执属实", "This is a genuine receipt"),
@@ -31,59 +31,70 @@ const outcomes = {
   ],
 };
 
-const unanswered = {
+const noResponseFinding = {
   outcome: "indeterminate",
   zh: "核验服务没有给出结果，请再试一次",
   en: "The service did not return a result. Try again.",
 };
 
-const moment = (time) => `${date(time)} ${clock(time, true)}`;
-const pair = (name, value) => value && [h("dt", name), h("dd", value)];
+const formatTimestamp = (time) => `${formatDate(time)} ${formatTime(time, true)}`;
+const definition = (name, value) => value && [h("dt", name), h("dd", value)];
 
 // The requester may have chosen validAt, so the time of signing is shown too.
-function statement({ receipt: r, reasons = [] }, names) {
-  const [who, word] = [`${provinceName(r.province)} ${r.node}`, faceOf(r).word];
+function renderReceiptStatement({ receipt, reasons = [] }, typeNames) {
+  const [nodeName, label] = [`${provinceName(receipt.province)} ${receipt.node}`, resultStyleOf(receipt).label];
   return [
     h(
       "p.then",
       t(
-        `回执记载：${who} 节点就 ${moment(r.validAt)} 这一时刻给出的结果是“${word}”。`,
-        `The receipt states that node ${who} gave the result “${word}” as of ${moment(r.validAt)}.`
+        `回执记载：${nodeName} 节点就 ${formatTimestamp(receipt.validAt)} 这一时刻给出的结果是“${label}”。`,
+        `The receipt states that node ${nodeName} gave the result “${label}” as of ${formatTimestamp(receipt.validAt)}.`
       )
     ),
     h(
       "dl.pairs",
-      pair(t("当时的原因", "Reasons given"), reasons.map(sentenceOf).join(" ")),
-      pair(
+      definition(t("当时的原因", "Reasons given"), reasons.map(reasonSentence).join(" ")),
+      definition(
         t("证照类型", "Type"),
-        r.type ?? Object.values(r.home?.types ?? {}).flat().map((code) => names?.get(code) ?? code).join(", ")
+        receipt.type ??
+          Object.values(receipt.home?.types ?? {}).flat().map((code) => typeNames?.get(code) ?? code).join(", ")
       ),
-      pair(t("签发机关", "Issued by"), r.issuedIn && [provinceName(r.issuedIn), r.issuer].filter(Boolean).join(" · ")),
-      pair(t("证照摘要", "Digest"), r.credential && h("span.mono", r.credential.slice(0, 16).match(/..../g).join(" "))),
-      pair(t("答复编号", "Query ID"), r.home && h("span.mono", r.home.query)),
-      pair(t("回执签署于", "Receipt signed"), moment(r.evaluatedAt))
+      definition(
+        t("签发机关", "Issued by"),
+        receipt.issuedIn && [provinceName(receipt.issuedIn), receipt.issuer].filter(Boolean).join(" · ")
+      ),
+      definition(
+        t("证照摘要", "Digest"),
+        receipt.credential && h("span.mono", receipt.credential.slice(0, 16).match(/..../g).join(" "))
+      ),
+      definition(t("答复编号", "Query ID"), receipt.home && h("span.mono", receipt.home.query)),
+      definition(t("回执签署于", "Receipt signed"), formatTimestamp(receipt.evaluatedAt))
     ),
   ];
 }
 
-const batchStatement = (b) =>
+const renderBatchStatement = (batch) =>
   h(
     "p.then",
     t(
-      `回执记载：${provinceName(b.province)}于 ${moment(b.recorded)} 记入了机关 ${b.authority} 的第 ${b.number} 批状态。`,
-      `The receipt states that on ${moment(b.recorded)}, ${provinceName(b.province)} logged batch ${b.number} of authority ${b.authority}.`
+      `回执记载：${provinceName(batch.province)}于 ${formatTimestamp(batch.recorded)} 记入了机关 ${batch.authority} 的第 ${batch.number} 批状态。`,
+      `The receipt states that on ${formatTimestamp(batch.recorded)}, ${provinceName(batch.province)} logged batch ${batch.number} of authority ${batch.authority}.`
     )
   );
 
 /** Asks the node about a receipt, which is text or a Blob, and returns the element with the answer. */
 export async function checkReceipt(input) {
   // without a file's name, for which the route has no parameter
-  const f = await post("../v1/receipts/check", input.slice()).catch(() => unanswered);
-  const names = f.receipt?.home && (await typeNames());
-  const [kind, title, advice] = outcomes[f.outcome] ?? outcomes.indeterminate;
+  const finding = await postCredential("../v1/receipts/check", input.slice()).catch(() => noResponseFinding);
+  const typeNames = finding.receipt?.home && (await fetchTypeNames());
+  const [kind, title, advice] = outcomeMessages[finding.outcome] ?? outcomeMessages.indeterminate;
   return h(
-    `section.sheet.pad.past.${f.outcome}`,
-    h("div.state", sign(kind), h("div", h("h1", title), h("p", textOf(f), t("。", " "), f !== unanswered && advice))),
+    `section.sheet.pad.past.${finding.outcome}`,
+    h(
+      "div.state",
+      statusIcon(kind),
+      h("div", h("h1", title), h("p", localizedText(finding), t("。", " "), finding !== noResponseFinding && advice))
+    ),
     notice(
       "open",
       h(
@@ -95,7 +106,7 @@ export async function checkReceipt(input) {
       ),
       t("办理业务请扫描证照本身。", "To proceed, scan the credential itself.")
     ),
-    f.receipt && statement(f, names),
-    f.batch && batchStatement(f.batch)
+    finding.receipt && renderReceiptStatement(finding, typeNames),
+    finding.batch && renderBatchStatement(finding.batch)
   );
 }

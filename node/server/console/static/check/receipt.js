@@ -1,21 +1,21 @@
 // Shows a signed receipt (docs/spec.md) for printing on A5.
 
-import { button, download, h, sign } from "../lib/dom.js";
+import { button, download, h, statusIcon } from "../lib/dom.js";
 import { provinceName } from "../lib/shell.js";
-import { clock, date, setting, t } from "../lib/text.js";
+import { formatDate, formatTime, loadSetting, t } from "../lib/text.js";
 import {
-  evidenceOf,
+  actionableReasons,
+  credentialTypeOf,
+  describeEvidence,
   expiryNoteOf,
-  explain,
-  faceOf,
-  findings,
-  isFile,
+  explainVerdict,
+  isUntypedFile,
   provinceOf,
-  sentenceOf,
-  typeOf,
+  reasonSentence,
+  resultStyleOf,
 } from "../lib/verdict.js";
 
-function qrCode(base64) {
+function renderQRCode(base64) {
   const src = URL.createObjectURL(
     new Blob([Uint8Array.from(atob(base64), (c) => c.charCodeAt(0))], { type: "image/png" })
   );
@@ -27,10 +27,12 @@ function qrCode(base64) {
 }
 
 /** Returns the element for a response of POST /v1/verify/receipt. */
-export function renderReceipt({ verdict: v, province, node, envelope, png }, onClose) {
-  const { kind, word } = faceOf(v);
-  const pair = (name, value) => value && [h("dt", name), h("dd", value)];
-  const warnings = v.result === "valid" ? [...findings(v), expiryNoteOf(v)].filter(Boolean).map(sentenceOf) : [];
+export function renderReceipt({ verdict, province, node, envelope, png }, onClose) {
+  const { kind, label } = resultStyleOf(verdict);
+  const definition = (name, value) => value && [h("dt", name), h("dd", value)];
+  const warnings = verdict.result === "valid"
+    ? [...actionableReasons(verdict), expiryNoteOf(verdict)].filter(Boolean).map(reasonSentence)
+    : [];
   return h(
     "article.receipt",
     h(
@@ -39,25 +41,32 @@ export function renderReceipt({ verdict: v, province, node, envelope, png }, onC
       button(t("保存文件", "Save as a file"), () => download("receipt.json", "application/json", envelope)),
       button(t("返回核验", "Back"), onClose, "Esc")
     ),
-    h("h1", t(isFile(v) ? "签章文件核验回执" : "电子证照核验回执", "Verification receipt")),
-    h("div.result", sign(kind), h("div", h("b", word), h("p", [explain(v), ...warnings].join(t("", " "))))),
+    h("h1", t(isUntypedFile(verdict) ? "签章文件核验回执" : "电子证照核验回执", "Verification receipt")),
+    h(
+      "div.result",
+      statusIcon(kind),
+      h("div", h("b", label), h("p", [explainVerdict(verdict), ...warnings].join(t("", " "))))
+    ),
     h(
       "dl.pairs",
-      pair(t("核验时间", "Checked"), `${date(v.validAt)} ${clock(v.validAt, true)}`),
-      pair(t("证照类型", "Type"), typeOf(v)),
-      pair(t("签发机关", "Issued by"), v.issuer ? `${provinceOf(v)} · ${v.issuer.name}` : provinceOf(v)),
-      pair(
-        t(isFile(v) ? "文件摘要" : "证照摘要", "Digest"),
-        v.credential && h("span.mono", v.credential.digest.slice(0, 16).match(/..../g).join(" "))
+      definition(t("核验时间", "Checked"), `${formatDate(verdict.validAt)} ${formatTime(verdict.validAt, true)}`),
+      definition(t("证照类型", "Type"), credentialTypeOf(verdict)),
+      definition(
+        t("签发机关", "Issued by"),
+        verdict.issuer ? `${provinceOf(verdict)} · ${verdict.issuer.name}` : provinceOf(verdict)
       ),
-      pair(t("答复编号", "Query ID"), v.home && h("span.mono", v.home.query)),
-      pair(t("核验单位", "Workstation"), setting("workstation")),
-      pair(t("核验节点", "Node"), `${provinceName(province)} ${node}`),
-      pair(t("数据依据", "Evidence"), evidenceOf(v))
+      definition(
+        t(isUntypedFile(verdict) ? "文件摘要" : "证照摘要", "Digest"),
+        verdict.credential && h("span.mono", verdict.credential.digest.slice(0, 16).match(/..../g).join(" "))
+      ),
+      definition(t("答复编号", "Query ID"), verdict.home && h("span.mono", verdict.home.query)),
+      definition(t("核验单位", "Workstation"), loadSetting("workstation")),
+      definition(t("核验节点", "Node"), `${provinceName(province)} ${node}`),
+      definition(t("数据依据", "Evidence"), describeEvidence(verdict))
     ),
     h(
       "div.proof",
-      qrCode(png),
+      renderQRCode(png),
       h(
         "div",
         h(

@@ -1,14 +1,14 @@
 // The column beside the result: the last checks, and the workstation's name and tones.
 
-import { $, fill, h, sign } from "../lib/dom.js";
-import { clock, date, saveSetting, setting, t } from "../lib/text.js";
-import { faceOf, findings, provinceOf, textOf, typeOf } from "../lib/verdict.js";
+import { $, fill, h, statusIcon } from "../lib/dom.js";
+import { formatDate, formatTime, loadSetting, saveSetting, t } from "../lib/text.js";
+import { actionableReasons, credentialTypeOf, localizedText, provinceOf, resultStyleOf } from "../lib/verdict.js";
 
-const [kept, shown] = [50, 7];
+const [maxStoredChecks, maxVisibleChecks] = [50, 7];
 
 // The members of a verdict that a check keeps: its result, and its type and province in both
 // languages.
-const members = [
+const storedVerdictFields = [
   "result",
   "issuer",
   "credential",
@@ -22,18 +22,18 @@ const members = [
 ];
 
 // The checks, newest first. Each has its number within its day. None has personal data.
-let checks = [];
-let audio;
+let recentChecks = [];
+let audioContext;
 
 /** Shows the stored checks and connects the settings. */
 export function startWorkstation() {
   try {
-    checks = JSON.parse(sessionStorage.getItem("checks")) ?? [];
+    recentChecks = JSON.parse(sessionStorage.getItem("checks")) ?? [];
   } catch {} // The list starts empty.
 
   for (const name of ["workstation", "purpose"]) {
     const input = $(`#${name}`);
-    input.value = setting(name);
+    input.value = loadSetting(name);
     input.oninput = () => {
       // A scan may land in this field.
       saveSetting(name, input.value.replace(/(H[TCR]1[:：]|https?[:：]|[a-z\d]*\d[a-z\d]{5}).*/i, ""));
@@ -43,49 +43,63 @@ export function startWorkstation() {
     input.addEventListener("keydown", (event) => event.key === "Enter" && !event.isComposing && $("#code").focus());
   }
 
-  $("#tones").checked = setting("tones") === "on";
+  $("#tones").checked = loadSetting("tones") === "on";
   $("#tones").onchange = ({ target }) => saveSetting("tones", target.checked ? "on" : "");
   render();
 }
 
-const countToday = () => (checks.length > 0 && date(checks[0].time) === date(Date.now()) ? checks[0].number : 0);
+const countToday = () =>
+  (recentChecks.length > 0 && formatDate(recentChecks[0].time) === formatDate(Date.now()) ? recentChecks[0].number : 0);
 
 /** Adds a verdict to the list and sounds its tone. */
-export function record(v) {
-  const [reason] = findings(v);
-  const check = { ...JSON.parse(JSON.stringify(v, members)), time: Date.now(), number: countToday() + 1 };
-  checks = [{ ...check, reason: reason && { zh: reason.zh, en: reason.en } }, ...checks].slice(0, kept);
+export function recordCheck(verdict) {
+  const [reason] = actionableReasons(verdict);
+  const check = {
+    ...JSON.parse(JSON.stringify(verdict, storedVerdictFields)),
+    time: Date.now(),
+    number: countToday() + 1,
+  };
+  recentChecks = [
+    { ...check, reason: reason && { zh: reason.zh, en: reason.en } },
+    ...recentChecks,
+  ].slice(0, maxStoredChecks);
   try {
-    sessionStorage.setItem("checks", JSON.stringify(checks));
+    sessionStorage.setItem("checks", JSON.stringify(recentChecks));
   } catch {} // The list lasts until the page is closed.
 
   render();
   if ($("#tones").checked) {
-    sound(v.result === "valid");
+    playTone(verdict.result === "valid");
   }
 }
 
 function render() {
   fill(
     $(".log h2"),
-    setting("workstation") || t("最近核验", "Recent checks"),
+    loadSetting("workstation") || t("最近核验", "Recent checks"),
     h("span.nowrap", t(`今天 ${countToday()} 次`, `${countToday()} today`))
   );
   fill(
     $(".log ol"),
-    checks.slice(0, shown).map((check) => {
-      const { kind, word } = faceOf(check);
-      const note = [provinceOf(check), check.reason && textOf(check.reason)].filter(Boolean).join(" · ");
-      return h("li", sign(kind, word), h("b", typeOf(check) || word), h("time", clock(check.time)), h("span", note));
+    recentChecks.slice(0, maxVisibleChecks).map((check) => {
+      const { kind, label } = resultStyleOf(check);
+      const note = [provinceOf(check), check.reason && localizedText(check.reason)].filter(Boolean).join(" · ");
+      return h(
+        "li",
+        statusIcon(kind, label),
+        h("b", credentialTypeOf(check) || label),
+        h("time", formatTime(check.time)),
+        h("span", note)
+      );
     })
   );
 }
 
 // Valid is short and high; everything else is long and low.
-function sound(valid) {
-  audio ??= new AudioContext();
-  const tone = new OscillatorNode(audio, { type: "triangle", frequency: valid ? 1047 : 262 });
-  tone.connect(new GainNode(audio, { gain: 0.3 })).connect(audio.destination);
+function playTone(isValid) {
+  audioContext ??= new AudioContext();
+  const tone = new OscillatorNode(audioContext, { type: "triangle", frequency: isValid ? 1047 : 262 });
+  tone.connect(new GainNode(audioContext, { gain: 0.3 })).connect(audioContext.destination);
   tone.start();
-  tone.stop(audio.currentTime + (valid ? 0.12 : 0.5));
+  tone.stop(audioContext.currentTime + (isValid ? 0.12 : 0.5));
 }

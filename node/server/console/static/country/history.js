@@ -1,20 +1,20 @@
 // The history of trust lists: a table for each list, with a row for each authority. The node
 // decides the order, what is dangerous and what is a detail.
 
-import { columns, count, sheet } from "../lib/dashboard.js";
-import { h, sign } from "../lib/dom.js";
-import { t, when } from "../lib/text.js";
-import { memberLink, muted, nothing, say } from "./parts.js";
+import { formatCount, sheet, tableHeader } from "../lib/dashboard.js";
+import { h, statusIcon } from "../lib/dom.js";
+import { formatDayAndTime, t } from "../lib/text.js";
+import { emptyMessage, localizedText, memberLink, muted } from "./parts.js";
 
 // Further rows are folded, unless they are dangerous.
-const openRoutineRows = 10;
+const maxVisibleRoutineRows = 10;
 
 const isDangerous = (row) => row.changes.some((change) => change.danger);
 
 /** Creates a closed fold. Its content can have thousands of lines, so it is built when it opens. */
-function fold(title, build) {
+function lazyDetails(title, buildContent) {
   const element = h("details", h("summary", title));
-  element.addEventListener("toggle", () => element.append(build()), { once: true });
+  element.addEventListener("toggle", () => element.append(buildContent()), { once: true });
 
   return element;
 }
@@ -34,16 +34,16 @@ const nameCell = (row) =>
 
 function changesCell({ changes }) {
   const hasSeveralAnchors = changes.some((change) => change.anchor !== changes[0].anchor);
-  const line = ({ anchor, text, danger }) => {
+  const renderChange = ({ anchor, text, danger }) => {
     const needsAnchor = anchor && (danger || hasSeveralAnchors);
 
-    return h("p", needsAnchor && muted(t(`信任锚 ${anchor} `, `anchor ${anchor} `)), say(text));
+    return h("p", needsAnchor && muted(t(`信任锚 ${anchor} `, `anchor ${anchor} `)), localizedText(text));
   };
 
-  const groups = groupBy(changes, (change) => change.danger && say(change.danger));
-  const heading = (danger) => h("p.danger", sign("no", t("危险", "Dangerous")), " ", danger);
+  const groups = groupBy(changes, (change) => change.danger && localizedText(change.danger));
+  const heading = (danger) => h("p.danger", statusIcon("no", t("危险", "Dangerous")), " ", danger);
 
-  return h("td", groups.map(([danger, same]) => h("div", danger && heading(danger), same.map(line))));
+  return h("td", groups.map(([danger, items]) => h("div", danger && heading(danger), items.map(renderChange))));
 }
 
 function typesCell({ types, moreTypes }) {
@@ -54,26 +54,26 @@ function typesCell({ types, moreTypes }) {
   return h(
     "td",
     { "data-h": t("证照类型", "Types") },
-    types.map(say).join(t("、", ", ")),
-    moreTypes && t(`，另有 ${count(moreTypes)} 类`, `, and ${count(moreTypes)} more`)
+    types.map(localizedText).join(t("、", ", ")),
+    moreTypes && t(`，另有 ${formatCount(moreTypes)} 类`, `, and ${formatCount(moreTypes)} more`)
   );
 }
 
 const changesTable = (rows) =>
   h(
     "table.stack.changes",
-    columns(t("机关", "Authority"), t("变更内容", "What changed"), t("证照类型", "Types")),
+    tableHeader(t("机关", "Authority"), t("变更内容", "What changed"), t("证照类型", "Types")),
     h("tbody", rows.map((row) => h(isDangerous(row) ? "tr.no" : "tr", nameCell(row), changesCell(row), typesCell(row))))
   );
 
 function detailsTable(rows) {
-  const group = ([anchor, same]) =>
-    h("div", anchor && h("b", t("信任锚 ", "Anchor "), anchor), same.map((detail) => h("p", say(detail.text))));
+  const group = ([anchor, items]) =>
+    h("div", anchor && h("b", t("信任锚 ", "Anchor "), anchor), items.map((detail) => h("p", localizedText(detail.text))));
   const cell = (row) => h("td.small", groupBy(row.details, (detail) => detail.anchor).map(group));
 
   return h(
     "table.stack",
-    columns(t("机关", "Authority"), t("技术细节", "Details")),
+    tableHeader(t("机关", "Authority"), t("技术细节", "Details")),
     h("tbody", rows.map((row) => h("tr", nameCell(row), cell(row))))
   );
 }
@@ -85,7 +85,7 @@ function omittedNote({ omitted, province }, isBrief) {
     [omitted.details, t("技术细节", "details")],
   ]
     .filter(([n]) => n > 0)
-    .map(([n, what]) => t(`${what} ${count(n)} 项`, `${what} (${count(n)})`));
+    .map(([n, label]) => t(`${label} ${formatCount(n)} 项`, `${label} (${formatCount(n)})`));
 
   return h(
     omitted.dangerous ? "p.omitted.danger" : "p.omitted",
@@ -96,25 +96,34 @@ function omittedNote({ omitted, province }, isBrief) {
   );
 }
 
-function entry(e, isBrief) {
-  const changed = e.rows.filter((row) => row.changes);
-  const detailed = e.rows.filter((row) => row.details);
-  const open = changed.filter(isDangerous).length + openRoutineRows;
-  const folded = changed.slice(open);
-  const foldedTitle = t(
-    `另有 ${count(folded.length)} 个机关，均无危险变更`,
-    `Other authorities, with no dangerous changes: ${count(folded.length)}`
+function renderEntry(entry, isBrief) {
+  const rowsWithChanges = entry.rows.filter((row) => row.changes);
+  const rowsWithDetails = entry.rows.filter((row) => row.details);
+  const visibleCount = rowsWithChanges.filter(isDangerous).length + maxVisibleRoutineRows;
+  const collapsedRows = rowsWithChanges.slice(visibleCount);
+  const collapsedTitle = t(
+    `另有 ${formatCount(collapsedRows.length)} 个机关，均无危险变更`,
+    `Other authorities, with no dangerous changes: ${formatCount(collapsedRows.length)}`
   );
 
   return h(
     "li",
-    h("h3", sign(e.warnings ? "open" : "paper"), " ", memberLink(e), " ", say(e.title), " ", muted(when(e.time))),
-    e.rows.length === 0 && nothing(t("除清单日期外没有变更。", "Only the dates of the list changed.")),
-    changed.length > 0 && changesTable(changed.slice(0, open)),
-    e.omitted && omittedNote(e, isBrief),
-    folded.length > 0 && fold(foldedTitle, () => changesTable(folded)),
-    detailed.length > 0 &&
-      fold(t("摘要、密钥、节点等技术细节", "Digests, keys, peers and other details"), () => detailsTable(detailed))
+    h(
+      "h3",
+      statusIcon(entry.warnings ? "open" : "paper"),
+      " ",
+      memberLink(entry),
+      " ",
+      localizedText(entry.title),
+      " ",
+      muted(formatDayAndTime(entry.time))
+    ),
+    entry.rows.length === 0 && emptyMessage(t("除清单日期外没有变更。", "Only the dates of the list changed.")),
+    rowsWithChanges.length > 0 && changesTable(rowsWithChanges.slice(0, visibleCount)),
+    entry.omitted && omittedNote(entry, isBrief),
+    collapsedRows.length > 0 && lazyDetails(collapsedTitle, () => changesTable(collapsedRows)),
+    rowsWithDetails.length > 0 &&
+      lazyDetails(t("摘要、密钥、节点等技术细节", "Digests, keys, peers and other details"), () => detailsTable(rowsWithDetails))
   );
 }
 
@@ -124,8 +133,8 @@ export const historySheet = ({ history, dropped }, { isBrief = false } = {}) =>
     t("信任清单的变更", "Trust list history"),
     muted(t("最新的在上面", "newest first")),
     history.length > 0
-      ? h("ol.history", history.map((e) => entry(e, isBrief)))
-      : nothing(t("还没有记录。", "There are no entries yet.")),
+      ? h("ol.history", history.map((entry) => renderEntry(entry, isBrief)))
+      : emptyMessage(t("还没有记录。", "There are no entries yet.")),
     dropped &&
-      nothing(t(`本节点不再保留更早 ${dropped} 份清单的变更。`, `Older lists whose changes are no longer stored: ${dropped}`))
+      emptyMessage(t(`本节点不再保留更早 ${dropped} 份清单的变更。`, `Older lists whose changes are no longer stored: ${dropped}`))
   );

@@ -17,22 +17,22 @@ const screens = [
 
 const tabs = screens.map(({ name, title }) => h("a", { href: `#${name}` }, title));
 const content = h("div");
-let screen, timer;
+let currentScreen, refreshTimer;
 
 /** Loads the screen's parts now, and again every 10 s. */
 export async function refresh() {
-  await Promise.all(screen.parts.map((part) => part.load()));
-  clearTimeout(timer);
-  timer = setTimeout(refresh, 10_000);
+  await Promise.all(currentScreen.panels.map((panel) => panel.load()));
+  clearTimeout(refreshTimer);
+  refreshTimer = setTimeout(refresh, 10_000);
 }
 
 function route() {
   const query = new URLSearchParams(location.hash.slice(1));
-  const chosen = screens.find(({ name }) => query.has(name)) ?? screens[0];
-  const member = /^\w+$/.test(query.get("member") ?? "");
-  screen = member ? memberScreen(query) : chosen.create(query);
-  tabs.forEach((tab, i) => tab.setAttribute("aria-current", !member && screens[i] === chosen));
-  fill(content, screen.element);
+  const selectedScreen = screens.find(({ name }) => query.has(name)) ?? screens[0];
+  const isMemberScreen = /^\w+$/.test(query.get("member") ?? "");
+  currentScreen = isMemberScreen ? memberScreen(query) : selectedScreen.create(query);
+  tabs.forEach((tab, i) => tab.setAttribute("aria-current", !isMemberScreen && screens[i] === selectedScreen));
+  fill(content, currentScreen.element);
   scrollTo(0, 0);
   refresh();
 }

@@ -1,142 +1,163 @@
 // One member: what is due for it, its state, the evidence against it, its authorities and its
 // history.
 
-import { columns, count, headline, pairs, redraw, sheet } from "../lib/dashboard.js";
-import { h, sign } from "../lib/dom.js";
+import { definitionList, formatCount, headline, redraw, sheet, tableHeader } from "../lib/dashboard.js";
+import { h, statusIcon } from "../lib/dom.js";
 import { provinceName } from "../lib/shell.js";
-import { ago, date, duration, t, when } from "../lib/text.js";
+import { formatAge, formatDate, formatDayAndTime, formatDuration, t } from "../lib/text.js";
 import { warningSheet } from "./changes.js";
 import { historySheet } from "./history.js";
-import { get, listNumber, muted, nothing, part, say, signs } from "./parts.js";
+import { createPanel, emptyMessage, fetchJSON, formatListNumber, iconByLevel, localizedText, muted } from "./parts.js";
 
-const unknown = t("未知", "unknown");
+const unknownLabel = t("未知", "unknown");
 
-const comparisons = {
+const comparisonLabels = {
   older: t("（不是最新的）", " (out of date)"),
   newer: t("（比本节点的新）", " (newer than this node's)"),
   rival: t("（内容不同）", " (content differs)"),
 };
 
-const coverages = { log: t("写入状态日志", "in the status log"), none: t("不报送", "not reported") };
+const coverageLabels = { log: t("写入状态日志", "in the status log"), none: t("不报送", "not reported") };
 
 /** Says which national list a member holds. */
-export function held(m) {
-  if (!m.nationalList) {
-    return unknown;
+export function describeNationalList(member) {
+  if (!member.nationalList) {
+    return unknownLabel;
   }
 
-  return comparisons[m.holds] ? h("b", listNumber(m.nationalList), comparisons[m.holds]) : listNumber(m.nationalList);
+  return comparisonLabels[member.holds]
+    ? h("b", formatListNumber(member.nationalList), comparisonLabels[member.holds])
+    : formatListNumber(member.nationalList);
 }
 
-export const dataAge = (m) => (m.issued ? ago(m.ageSeconds) : t("从未收到", "never"));
+export const describeDataAge = (member) => (member.issued ? formatAge(member.ageSeconds) : t("从未收到", "never"));
 
 /** Says how many of a member's authorities report their revocations. */
-export const coverage = ({ total, none }) =>
+export const describeCoverage = ({ total, none }) =>
   none > 0
-    ? h("b", t(`${count(none)} 个不报送`, `${count(none)} not reporting`))
+    ? h("b", t(`${formatCount(none)} 个不报送`, `${formatCount(none)} not reporting`))
     : total > 0
       ? t("全部报送", "all reporting")
       : "–";
 
-export function trustListEnd(m, now) {
-  if (!m.trustListUntil) {
-    return unknown;
+export function describeTrustListExpiry(member, now) {
+  if (!member.trustListUntil) {
+    return unknownLabel;
   }
 
-  return Date.parse(m.trustListUntil) < Date.parse(now) ? h("b", t("已过期", "expired")) : date(m.trustListUntil);
+  return Date.parse(member.trustListUntil) < Date.parse(now)
+    ? h("b", t("已过期", "expired"))
+    : formatDate(member.trustListUntil);
 }
 
-function dueRow(d, now, linked) {
-  const left = (Date.parse(d.until) - Date.parse(now)) / 1000;
-  const by =
-    { urgent: t("现在", "Now"), notice: left > 0 ? duration(left) : t("留意", "Note") }[d.level] ?? t("今天", "Today");
-  const note = d.until
-    ? t(`期限 ${when(d.until)}`, `deadline ${when(d.until)}`)
-    : d.since && t(`${when(d.since)} 起`, `since ${when(d.since)}`);
+function taskRow(task, now, withLinks) {
+  const secondsLeft = (Date.parse(task.until) - Date.parse(now)) / 1000;
+  const dueLabel =
+    { urgent: t("现在", "Now"), notice: secondsLeft > 0 ? formatDuration(secondsLeft) : t("留意", "Note") }[task.level] ??
+    t("今天", "Today");
+  const note = task.until
+    ? t(`期限 ${formatDayAndTime(task.until)}`, `deadline ${formatDayAndTime(task.until)}`)
+    : task.since && t(`${formatDayAndTime(task.since)} 起`, `since ${formatDayAndTime(task.since)}`);
   return h(
     "li",
-    h("span.by", by),
+    h("span.by", dueLabel),
     h(
       "div",
-      h("b", say(d.title)),
-      h("p", say(d.text)),
-      h("p", t("由谁处理：", "Responsible: "), say(d.who), note && ` · ${note}`),
-      d.command && h("p.code", d.command)
+      h("b", localizedText(task.title)),
+      h("p", localizedText(task.text)),
+      h("p", t("由谁处理：", "Responsible: "), localizedText(task.who), note && ` · ${note}`),
+      task.command && h("p.code", task.command)
     ),
-    linked && d.members?.length === 1 && h("a.button", { href: `#member=${d.members[0]}` }, t("看详情", "See details"))
+    withLinks && task.members?.length === 1 &&
+      h("a.button", { href: `#member=${task.members[0]}` }, t("看详情", "See details"))
   );
 }
 
 /** Lists what is due, if anything is. With linked, an item about one member leads to it. */
-export const dueSheet = (due, now, linked = true) =>
-  due.length > 0 &&
+export const taskSheet = (tasks, now, withLinks = true) =>
+  tasks.length > 0 &&
   sheet(
     t("要处理的事", "To do"),
     muted(t("最急的在上面", "most urgent first")),
-    h("ol.todo", due.map((d) => dueRow(d, now, linked)))
+    h("ol.todo", tasks.map((task) => taskRow(task, now, withLinks)))
   );
 
-function facts(m, now) {
-  const a = m.authorities;
-  const kinds = Object.entries(coverages)
-    .filter(([kind]) => a[kind] > 0)
-    .map(([kind, text]) => t(`${count(a[kind])} 个${text}`, `${count(a[kind])} ${text}`));
+function stateSheet(member, now) {
+  const authorities = member.authorities;
+  const coverageCounts = Object.entries(coverageLabels)
+    .filter(([kind]) => authorities[kind] > 0)
+    .map(([kind, text]) =>
+      t(`${formatCount(authorities[kind])} 个${text}`, `${formatCount(authorities[kind])} ${text}`));
   return sheet(
     t("现状", "State"),
     null,
     h(
       "div.inside",
-      pairs(
-        [t("持有的国家清单", "National list in use"), held(m)],
-        [t("数据更新于", "Data updated"), [dataAge(m), m.issued && t(`（${when(m.issued)}）`, ` (${when(m.issued)})`)]],
-        [t("程序的格式版本", "Format version"), m.formatVersion || unknown],
+      definitionList(
+        [t("持有的国家清单", "National list in use"), describeNationalList(member)],
+        [
+          t("数据更新于", "Data updated"),
+          [
+            describeDataAge(member),
+            member.issued && t(`（${formatDayAndTime(member.issued)}）`, ` (${formatDayAndTime(member.issued)})`),
+          ],
+        ],
+        [t("程序的格式版本", "Format version"), member.formatVersion || unknownLabel],
         [
           t("信任清单", "Trust list"),
-          m.trustList
+          member.trustList
             ? t(
-                `第 ${m.trustList} 版，${count(m.anchors)} 个信任锚`,
-                `version ${m.trustList}, ${count(m.anchors)} anchors`
+                `第 ${member.trustList} 版，${formatCount(member.anchors)} 个信任锚`,
+                `version ${member.trustList}, ${formatCount(member.anchors)} anchors`
               )
-            : unknown,
+            : unknownLabel,
         ],
-        [t("信任清单到期", "Trust list expires"), trustListEnd(m, now)],
-        [t("签发机关的吊销信息", "Revocation reporting"), kinds.join(t("，", ", "))],
-        [t("最早到期的证书", "Earliest certificate expiry"), a.firstEnd && date(a.firstEnd)]
+        [t("信任清单到期", "Trust list expires"), describeTrustListExpiry(member, now)],
+        [t("签发机关的吊销信息", "Revocation reporting"), coverageCounts.join(t("，", ", "))],
+        [t("最早到期的证书", "Earliest certificate expiry"), authorities.firstEnd && formatDate(authorities.firstEnd)]
       )
     )
   );
 }
 
-const story = (title, items) =>
+const problemSheet = (title, items) =>
   items.length > 0 &&
-  sheet(title, null, h("ul.story", items.map(([text, note]) => h("li", sign("no"), h("b", text), h("span", note)))));
+  sheet(
+    title,
+    null,
+    h("ul.story", items.map(([text, note]) => h("li", statusIcon("no"), h("b", text), h("span", note))))
+  );
 
-function authoritySheet({ member, authorities, next }, from) {
-  const heads = [
+function authoritySheet({ member, authorities, next }, offset) {
+  const headings = [
     t("名称", "Name"),
     t("代码", "Code"),
     t("吊销信息", "Revocations"),
     t("最近心跳", "Last issuer heartbeat"),
     t("证书到期", "Certificate expires"),
   ];
-  const heartbeat = (a) => [
-    a.overdue && h("b", t("心跳超时 ", "overdue ")),
-    a.asOf ? when(a.asOf) : !a.interval && muted(t("未设间隔", "no interval set")),
+  const describeHeartbeat = (authority) => [
+    authority.overdue && h("b", t("心跳超时 ", "overdue ")),
+    authority.asOf ? formatDayAndTime(authority.asOf) : !authority.interval && muted(t("未设间隔", "no interval set")),
   ];
-  const row = (a) =>
+  const renderRow = (authority) =>
     h(
-      a.overdue || a.ending ? "tr.open" : "tr",
-      h("td", a.name),
-      h("td.mono", a.authority),
-      [coverages[a.coverage], heartbeat(a), a.ending ? h("b", date(a.until)) : date(a.until)].map((cell, i) =>
-        h("td", { "data-h": heads[i + 2] }, cell)
+      authority.overdue || authority.ending ? "tr.open" : "tr",
+      h("td", authority.name),
+      h("td.mono", authority.authority),
+      [
+        coverageLabels[authority.coverage],
+        describeHeartbeat(authority),
+        authority.ending ? h("b", formatDate(authority.until)) : formatDate(authority.until),
+      ].map((cell, i) =>
+        h("td", { "data-h": headings[i + 2] }, cell)
       )
     );
   if (authorities.length === 0) {
     return sheet(
       t("签发机关", "Authorities"),
       null,
-      nothing(
+      emptyMessage(
         member.trustList
           ? t("没有签发机关。", "This member has no authorities.")
           : t("本节点没有它的信任清单。", "This node does not have the member's trust list.")
@@ -144,7 +165,7 @@ function authoritySheet({ member, authorities, next }, from) {
     );
   }
 
-  const range = `${count(from + 1)}–${count(from + authorities.length)} / ${count(member.authorities.total)}`;
+  const range = `${formatCount(offset + 1)}–${formatCount(offset + authorities.length)} / ${formatCount(member.authorities.total)}`;
   return sheet(
     t("签发机关", "Authorities"),
     muted(
@@ -152,45 +173,50 @@ function authoritySheet({ member, authorities, next }, from) {
       range,
       next && [" · ", h("a", { href: `#member=${member.province}&from=${next}` }, t("下一页", "Next page"))]
     ),
-    h("table.stack", columns(...heads), h("tbody", authorities.map(row)))
+    h("table.stack", tableHeader(...headings), h("tbody", authorities.map(renderRow)))
   );
 }
 
 /** query has member, and may have from, which continues the authorities. */
 export function memberScreen(query) {
-  const [code, from] = [query.get("member"), Number(query.get("from")) || 0];
-  const [left, right, table] = [h("div.part"), h("div.part"), h("div.part")];
-  const state = part(
+  const [code, offset] = [query.get("member"), Number(query.get("from")) || 0];
+  const [leftColumn, rightColumn, table] = [h("div.part"), h("div.part"), h("div.part")];
+  const statePanel = createPanel(
     t("该成员的现状", "the member's state"),
-    () => get(`country/members/${code}?from=${from}`),
+    () => fetchJSON(`country/members/${code}?from=${offset}`),
     (detail) => {
-      const { member: m, now } = detail;
+      const { member, now } = detail;
       redraw(
-        left,
-        dueSheet(detail.due, now, false),
-        story(
+        leftColumn,
+        taskSheet(detail.due, now, false),
+        problemSheet(
           t("不利证据", "Evidence against this member"),
-          (m.evidence ?? []).map((e) => [say(e.text), e.since && when(e.since)])
+          (member.evidence ?? []).map((e) => [localizedText(e.text), e.since && formatDayAndTime(e.since)])
         ),
-        story(t("被拒绝的信任锚", "Refused anchors"), detail.refusedAnchors.map((a) => [a.id, a.detail]))
+        problemSheet(t("被拒绝的信任锚", "Refused anchors"), detail.refusedAnchors.map((a) => [a.id, a.detail]))
       );
-      redraw(right, facts(m, now));
-      redraw(table, authoritySheet(detail, from));
+      redraw(rightColumn, stateSheet(member, now));
+      redraw(table, authoritySheet(detail, offset));
       return headline(
-        signs[m.level],
-        say(m.name) + t("：", ": ") + say(m.state),
-        t("成员代码 ", "Member ") + m.province
+        iconByLevel[member.level],
+        localizedText(member.name) + t("：", ": ") + localizedText(member.state),
+        t("成员代码 ", "Member ") + member.province
       );
     },
-    [left, right, table]
+    [leftColumn, rightColumn, table]
   );
-  const history = part(
+  const historyPanel = createPanel(
     t("该成员的变更", "the member's changes"),
-    () => get(`country/changes?province=${code}`),
+    () => fetchJSON(`country/changes?province=${code}`),
     (changes) => [changes.warnings.length > 0 && warningSheet(changes), historySheet(changes)]
   );
   return {
-    element: h("div.parts", state.element, h("div.ops", h("div", left, history.element), h("div", right)), table),
-    parts: [state, history],
+    element: h(
+      "div.parts",
+      statePanel.element,
+      h("div.ops", h("div", leftColumn, historyPanel.element), h("div", rightColumn)),
+      table
+    ),
+    panels: [statePanel, historyPanel],
   };
 }

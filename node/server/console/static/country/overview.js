@@ -2,41 +2,57 @@
 // and the members.
 
 import { nodeAddress } from "../lib/api.js";
-import { columns, count, headline, linkGrid, pairs, redraw, scrolling, sheet } from "../lib/dashboard.js";
-import { h, sign } from "../lib/dom.js";
-import { date, duration, t, when } from "../lib/text.js";
+import {
+  definitionList,
+  formatCount,
+  headline,
+  linkGrid,
+  redraw,
+  scrollRegion,
+  sheet,
+  tableHeader,
+} from "../lib/dashboard.js";
+import { h, statusIcon } from "../lib/dom.js";
+import { formatDate, formatDayAndTime, formatDuration, t } from "../lib/text.js";
 import { warningSheet } from "./changes.js";
-import { coverage, dataAge, dueSheet, held, trustListEnd } from "./member.js";
-import { get, listNumber, memberLink, muted, part, say, signs } from "./parts.js";
+import {
+  describeCoverage,
+  describeDataAge,
+  describeNationalList,
+  describeTrustListExpiry,
+  taskSheet,
+} from "./member.js";
+import { createPanel, fetchJSON, formatListNumber, iconByLevel, localizedText, memberLink, muted } from "./parts.js";
 
-const needsAttention = (m) => signs[m.level] !== "ok";
+const needsAttention = (member) => iconByLevel[member.level] !== "ok";
 
-function draftSheet(d, inForce) {
-  const keys = (ids) => ids.length > 0 && ids.map((id) => h("span.mono.key-id", { title: id }, id.slice(0, 16), " "));
+function draftSheet(draft, currentListNumber) {
+  const renderKeyIDs = (ids) =>
+    ids.length > 0 && ids.map((id) => h("span.mono.key-id", { title: id }, id.slice(0, 16), " "));
   return h(
     "section.says.draft",
     h(
       "p.who",
-      d.emergency
+      draft.emergency
         ? t("紧急清单，尚未生效", "Emergency list, not yet in force")
         : t("国家清单草稿，尚未生效", "Draft national list, not yet in force")
     ),
     h(
       "h2.what",
       t(
-        `第 ${d.number} 号清单已有 ${d.signed.length} 个签名，还差 ${d.missing} 个`,
-        `Signatures on list ${d.number}: ${d.signed.length} collected, ${d.missing} more needed`
+        `第 ${draft.number} 号清单已有 ${draft.signed.length} 个签名，还差 ${draft.missing} 个`,
+        `Signatures on list ${draft.number}: ${draft.signed.length} collected, ${draft.missing} more needed`
       )
     ),
-    d.number > inForce + 1 &&
-      h("p", t(`它要等第 ${d.number - 1} 号先生效。`, `List ${d.number - 1} must take effect first.`)),
-    d.warnings.map((text) => h("p.caution", sign("open"), say(text))),
-    h("ul", d.changes.map((text) => h("li", say(text)))),
-    pairs(
-      [t("起草于", "Drafted"), when(d.issued)],
-      [t("已签名的密钥", "Signed by"), keys(d.signed)],
-      [t("未签名的密钥", "Not signed by"), keys(d.unsigned)],
-      [t("摘要", "Digest"), h("span.mono", d.digest)]
+    draft.number > currentListNumber + 1 &&
+      h("p", t(`它要等第 ${draft.number - 1} 号先生效。`, `List ${draft.number - 1} must take effect first.`)),
+    draft.warnings.map((text) => h("p.caution", statusIcon("open"), localizedText(text))),
+    h("ul", draft.changes.map((text) => h("li", localizedText(text)))),
+    definitionList(
+      [t("起草于", "Drafted"), formatDayAndTime(draft.issued)],
+      [t("已签名的密钥", "Signed by"), renderKeyIDs(draft.signed)],
+      [t("未签名的密钥", "Not signed by"), renderKeyIDs(draft.unsigned)],
+      [t("摘要", "Digest"), h("span.mono", draft.digest)]
     ),
     h(
       "p",
@@ -49,8 +65,8 @@ function draftSheet(d, inForce) {
   );
 }
 
-function nationalSheet(l) {
-  if (!l) {
+function nationalListSheet(list) {
+  if (!list) {
     return null;
   }
 
@@ -59,46 +75,51 @@ function nationalSheet(l) {
     muted(t("本节点正在使用的", "in force on this node")),
     h(
       "div.inside",
-      pairs(
-        [t("编号", "Number"), listNumber(l.sequence)],
+      definitionList(
+        [t("编号", "Number"), formatListNumber(list.sequence)],
         [
           t("分叉", "Fork"),
-          l.forks && [
-            sign(l.contested ? "no" : "ok"),
+          list.forks && [
+            statusIcon(list.contested ? "no" : "ok"),
             " ",
-            l.forks.map(listNumber).join(t("、", ", ")),
-            l.contested ? t("，尚未解决", ", unresolved") : t("，已解决", ", resolved"),
+            list.forks.map(formatListNumber).join(t("、", ", ")),
+            list.contested ? t("，尚未解决", ", unresolved") : t("，已解决", ", resolved"),
           ],
         ],
-        [t("签发", "Issued"), when(l.issued)],
-        [t("有效期至", "Expires"), when(l.nextUpdate)],
-        [t("格式版本", "Format version"), l.formatVersion],
+        [t("签发", "Issued"), formatDayAndTime(list.issued)],
+        [t("有效期至", "Expires"), formatDayAndTime(list.nextUpdate)],
+        [t("格式版本", "Format version"), list.formatVersion],
         [
           t("最早到期的根", "First root to expire"),
-          l.roots.length > 0 && [l.roots[0].name, t("，", ", "), date(l.roots[0].until)],
+          list.roots.length > 0 && [list.roots[0].name, t("，", ", "), formatDate(list.roots[0].until)],
         ],
-        [t("摘要", "Digest"), h("span.mono", l.digest)]
+        [t("摘要", "Digest"), h("span.mono", list.digest)]
       )
     )
   );
 }
 
-function tile(m) {
-  if (!m) {
+function memberTile(member) {
+  if (!member) {
     return null;
   }
 
-  const href = `#member=${m.province}`;
-  const note = m.issued ? duration(m.ageSeconds) : t("没有数据", "no data");
-  if (!needsAttention(m)) {
-    return { href, note, kind: m.local ? "own" : "" };
+  const href = `#member=${member.province}`;
+  const note = member.issued ? formatDuration(member.ageSeconds) : t("没有数据", "no data");
+  if (!needsAttention(member)) {
+    return { href, note, kind: member.local ? "own" : "" };
   }
 
-  return { href, note: say(m.state), sign: signs[m.level], kind: { urgent: "gone", warning: "stale" }[m.level] };
+  return {
+    href,
+    note: localizedText(member.state),
+    icon: iconByLevel[member.level],
+    kind: { urgent: "gone", warning: "stale" }[member.level],
+  };
 }
 
 function memberTable({ members, now }) {
-  const heads = [
+  const headings = [
     t("成员", "Member"),
     t("状态", "State"),
     t("持有的国家清单", "National list in use"),
@@ -110,74 +131,86 @@ function memberTable({ members, now }) {
     t("证书将到期", "Expiring certificates"),
     t("信任清单到期", "Trust list expires"),
   ];
-  const row = (m) => {
-    const known = (value) => (m.trustList ? value : t("未知", "unknown"));
-    const some = (n) => known(n > 0 ? h("b", count(n)) : muted("0"));
+  const renderRow = (member) => {
+    const valueIfKnown = (value) => (member.trustList ? value : t("未知", "unknown"));
+    const highlightCount = (n) => valueIfKnown(n > 0 ? h("b", formatCount(n)) : muted("0"));
     const cells = [
-      held(m),
-      dataAge(m),
-      m.formatVersion || t("未知", "unknown"),
-      known(count(m.authorities.total)),
-      known(coverage(m.authorities)),
-      some(m.authorities.overdue),
-      some(m.authorities.ending),
-      trustListEnd(m, now),
+      describeNationalList(member),
+      describeDataAge(member),
+      member.formatVersion || t("未知", "unknown"),
+      valueIfKnown(formatCount(member.authorities.total)),
+      valueIfKnown(describeCoverage(member.authorities)),
+      highlightCount(member.authorities.overdue),
+      highlightCount(member.authorities.ending),
+      describeTrustListExpiry(member, now),
     ];
     return h(
-      `tr.${needsAttention(m) ? signs[m.level] : ""}`,
-      h("td", memberLink(m)),
-      h("td", sign(signs[m.level]), " ", say(m.state)),
-      cells.map((cell, i) => h("td", { "data-h": heads[i + 2] }, cell))
+      `tr.${needsAttention(member) ? iconByLevel[member.level] : ""}`,
+      h("td", memberLink(member)),
+      h("td", statusIcon(iconByLevel[member.level]), " ", localizedText(member.state)),
+      cells.map((cell, i) => h("td", { "data-h": headings[i + 2] }, cell))
     );
   };
 
-  const rows = [...members.filter(needsAttention), ...members.filter((m) => !needsAttention(m))].map(row);
+  const rows = [
+    ...members.filter(needsAttention),
+    ...members.filter((member) => !needsAttention(member)),
+  ].map(renderRow);
   return sheet(
     t(`${members.length} 个成员`, `${members.length} members`),
     muted(t("有问题的在上面", "problems listed first")),
-    scrolling(heads[0], h("table.stack.members", columns(...heads), h("tbody", rows)))
+    scrollRegion(headings[0], h("table.stack.members", tableHeader(...headings), h("tbody", rows)))
   );
 }
 
 export function overviewScreen() {
-  const [due, grid, national, table] = [h("div.part"), h("div.part"), h("div.part"), h("div.part")];
-  const state = part(
+  const [taskArea, gridArea, nationalListArea, tableArea] = [
+    h("div.part"),
+    h("div.part"),
+    h("div.part"),
+    h("div.part"),
+  ];
+  const statePanel = createPanel(
     t("全国现状", "the national overview"),
-    () => get("country"),
-    (c) => {
-      const describe = (code) => tile(c.members.find((m) => m.province === code));
-      redraw(due, dueSheet(c.due, c.now));
+    () => fetchJSON("country"),
+    (country) => {
+      const describeTile = (code) => memberTile(country.members.find((member) => member.province === code));
+      redraw(taskArea, taskSheet(country.due, country.now));
       redraw(
-        grid,
+        gridArea,
         sheet(
           t("各成员", "Members"),
           muted(t("数据多久前更新，或出了什么问题", "data age or current problem")),
-          linkGrid(describe, c.members.map((m) => m.province))
+          linkGrid(describeTile, country.members.map((member) => member.province))
         )
       );
-      redraw(national, nationalSheet(c.nationalList));
-      redraw(table, memberTable(c));
-      return headline(signs[c.level], say(c.headline), say(c.summary));
+      redraw(nationalListArea, nationalListSheet(country.nationalList));
+      redraw(tableArea, memberTable(country));
+      return headline(iconByLevel[country.level], localizedText(country.headline), localizedText(country.summary));
     },
-    [due, grid, national, table]
+    [taskArea, gridArea, nationalListArea, tableArea]
   );
-  const drafts = part(
+  const draftsPanel = createPanel(
     t("等待签名的清单", "the lists awaiting signatures"),
-    () => get("national-drafts"),
-    (all) => all.drafts.map((d) => draftSheet(d, all.inForce))
+    () => fetchJSON("national-drafts"),
+    (response) => response.drafts.map((draft) => draftSheet(draft, response.inForce))
   );
-  const warnings = part(
+  const warningsPanel = createPanel(
     t("可疑变更", "the warnings"),
-    () => get("country/changes"),
+    () => fetchJSON("country/changes"),
     (changes) => warningSheet(changes, 3)
   );
   return {
     element: h(
       "div.parts",
-      state.element,
-      h("div.ops", h("div", due, drafts.element, grid), h("div", warnings.element, national)),
-      table
+      statePanel.element,
+      h(
+        "div.ops",
+        h("div", taskArea, draftsPanel.element, gridArea),
+        h("div", warningsPanel.element, nationalListArea)
+      ),
+      tableArea
     ),
-    parts: [state, drafts, warnings],
+    panels: [statePanel, draftsPanel, warningsPanel],
   };
 }

@@ -6,22 +6,22 @@ import { h, notice } from "../lib/dom.js";
 import { t } from "../lib/text.js";
 
 /** Returns an api.Sentence in the user's language. */
-export const say = (sentence) => t(sentence.zh, sentence.en);
+export const localizedText = (sentence) => t(sentence.zh, sentence.en);
 
 /** The sign of each api.Level. */
-export const signs = { ok: "ok", notice: "ok", warning: "open", urgent: "no", unknown: "unread" };
+export const iconByLevel = { ok: "ok", notice: "ok", warning: "open", urgent: "no", unknown: "unread" };
 
-export const get = (path) => api(`../v1/${path}`, { timeout: 20_000 });
-export const listNumber = (n) => t(`第 ${n} 号`, `No. ${n}`);
-export const memberLink = ({ province, name }) => h("a", { href: `#member=${province}` }, say(name));
+export const fetchJSON = (path) => api(`../v1/${path}`, { timeout: 20_000 });
+export const formatListNumber = (n) => t(`第 ${n} 号`, `No. ${n}`);
+export const memberLink = ({ province, name }) => h("a", { href: `#member=${province}` }, localizedText(name));
 export const muted = (...text) => h("span.muted", text);
-export const nothing = (text) => h("p.nothing", text);
+export const emptyMessage = (text) => h("p.nothing", text);
 
 /** Says that what could not be read, and why. */
-const failure = (what, error) =>
+const errorNotice = (description, error) =>
   notice(
     "no",
-    h("strong", t(`读不到${what}。`, `Cannot load ${what}. `)),
+    h("strong", t(`读不到${description}。`, `Cannot load ${description}. `)),
     error.status ? error.message : t("节点没有应答。", "The node did not respond.")
   );
 
@@ -31,25 +31,25 @@ const failure = (what, error) =>
  * Unchanged data is not drawn again, so what the user opened or typed stays. An error also empties
  * the elements in others, which render fills.
  */
-export function part(what, read, render, others = []) {
-  const element = h("div.part", nothing(t(`正在读取${what}…`, `Loading ${what}…`)));
-  let shown;
-  let latest = 0;
+export function createPanel(description, fetchData, render, dependentElements = []) {
+  const element = h("div.part", emptyMessage(t(`正在读取${description}…`, `Loading ${description}…`)));
+  let renderedJSON;
+  let latestRequestID = 0;
 
   async function load() {
-    const turn = ++latest;
-    const { data, error } = await read().then((data) => ({ data }), (error) => ({ error }));
-    const next = JSON.stringify(error?.message ?? data);
-    if (turn !== latest || next === shown) {
+    const requestID = ++latestRequestID;
+    const { data, error } = await fetchData().then((data) => ({ data }), (error) => ({ error }));
+    const newJSON = JSON.stringify(error?.message ?? data);
+    if (requestID !== latestRequestID || newJSON === renderedJSON) {
       return;
     }
 
-    shown = next;
+    renderedJSON = newJSON;
     if (error) {
-      others.forEach((other) => redraw(other));
+      dependentElements.forEach((dependent) => redraw(dependent));
     }
 
-    redraw(element, error ? failure(what, error) : render(data));
+    redraw(element, error ? errorNotice(description, error) : render(data));
   }
 
   return { element, load };

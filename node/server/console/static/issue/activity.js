@@ -2,14 +2,14 @@
 
 import { button, fill, h } from "../lib/dom.js";
 import { sheet, table } from "../lib/parts.js";
-import { t, when } from "../lib/text.js";
-import { ask } from "./requests.js";
-import { go, link } from "./screen.js";
-import { count, explain, verbOf } from "./words.js";
+import { formatDayAndTime, t } from "../lib/text.js";
+import { callAPI } from "./requests.js";
+import { linkButton, navigate } from "./screen.js";
+import { explainError, formatCount, verbOf } from "./words.js";
 
-const heads = [t("时间", "Time"), t("办理", "Change"), t("记录数", "Records"), t("来源", "Made by")];
+const headings = [t("时间", "Time"), t("办理", "Change"), t("记录数", "Records"), t("来源", "Made by")];
 
-const objects = {
+const targetLabels = {
   affirmation: t("文件", "files"),
   file: t("文件", "files"),
   seal: t("印章", "seals"),
@@ -17,15 +17,15 @@ const objects = {
 };
 
 function activityRow({ recorded, position, kind, status, correction, events, connector, void: isVoid }) {
-  const object = objects[kind] ?? t("证照", "licences");
+  const targetLabel = targetLabels[kind] ?? t("证照", "licences");
 
   // The log does not tell a reinstatement from a licence's first report or its renewal.
   const reportsValid = kind === "credential" && status === "valid" && !correction;
   const verb = reportsValid ? t("声明有效", "Report as valid") : verbOf({ kind, status, corrects: correction });
   return [
-    link(when(recorded), () => go("progress", position)),
-    [t(`${verb}（${object}）`, `${verb} (${object})`), isVoid && t("，不再被采信", ", no longer trusted")],
-    count(events),
+    linkButton(formatDayAndTime(recorded), () => navigate("progress", position)),
+    [t(`${verb}（${targetLabel}）`, `${verb} (${targetLabel})`), isVoid && t("，不再被采信", ", no longer trusted")],
+    formatCount(events),
     connector ? t("连接器", "Connector") : t("人工或接口", "Officer or API"),
   ];
 }
@@ -34,24 +34,24 @@ function activityRow({ recorded, position, kind, status, correction, events, con
 export function recentActivity() {
   const body = h("div", h("p.pad.muted", t("正在读取…", "Loading…")));
 
-  async function load(newerChanges, before) {
+  async function loadPage(newerChanges, cursor) {
     const render = (changes, ...footer) =>
-      fill(body, changes.length > 0 && table(heads, changes.map(activityRow)), footer);
+      fill(body, changes.length > 0 && table(headings, changes.map(activityRow)), footer);
     try {
-      const page = await ask(before ? `authority/activity?before=${before}` : "authority/activity");
+      const page = await callAPI(cursor ? `authority/activity?before=${cursor}` : "authority/activity");
       const changes = [...newerChanges, ...page.changes];
       render(
         changes,
-        page.next && h("p.pad", button(t("更早的记录", "Earlier records"), () => load(changes, page.next))),
+        page.next && h("p.pad", button(t("更早的记录", "Earlier records"), () => loadPage(changes, page.next))),
         !page.next && changes.length === 0 && h("p.pad.muted", t("还没有办理过。", "Nothing has been recorded yet."))
       );
     } catch (error) {
-      const retry = link(t("再试一次", "Try again"), () => load(newerChanges, before));
-      render(newerChanges, h("p.pad", explain(error), " ", retry));
+      const retryLink = linkButton(t("再试一次", "Try again"), () => loadPage(newerChanges, cursor));
+      render(newerChanges, h("p.pad", explainError(error), " ", retryLink));
     }
   }
 
-  load([]);
+  loadPage([]);
   const note = t("节点不保存姓名和文件名", "Nodes do not store holder names or file names");
   return h("div.activity", sheet(t("最近办理", "Recent activity"), note, body));
 }

@@ -2,26 +2,26 @@
 // decide.
 
 import { $, button, download, h, notice } from "../lib/dom.js";
-import { pause, sheet, table } from "../lib/parts.js";
-import { t, when } from "../lib/text.js";
-import { examineFile, lookUp, withProgress } from "./lookup.js";
-import { ask, persist, profile } from "./requests.js";
-import { crumb, go, replace, state } from "./screen.js";
+import { sheet, sleep, table } from "../lib/parts.js";
+import { formatDayAndTime, t } from "../lib/text.js";
+import { examineFile, forEachWithProgress, lookUp } from "./lookup.js";
+import { callAPI, profile, retryUntilSettled } from "./requests.js";
+import { breadcrumb, navigate, replaceScreen, screenHeader } from "./screen.js";
 import { searchForm } from "./search.js";
 import {
-  attempt,
-  confirmation,
-  effectOf,
+  affirmationNotice,
+  confirmationForm,
+  describeEffect,
   eventTable,
-  speaker,
-  statement,
-  summary,
-  unknownOutcome,
-  vouching,
+  renderStatement,
+  renderSummary,
+  runWithControlsDisabled,
+  statementIntro,
+  unknownOutcomeNotice,
 } from "./statement.js";
-import { affirms, count, numberOf, sentence, statusOf } from "./words.js";
+import { abbreviateDigest, formatCount, isAffirmation, statementLines, statusInfo } from "./words.js";
 
-const stages = {
+const stageLabels = {
   pending: t("等待复核，还没有声明", "Awaiting approval; not published yet"),
   approved: t("已复核，还不知道是否已记录", "Approved; publication not confirmed yet"),
   recorded: t("已声明", "Published nationwide"),
@@ -31,15 +31,15 @@ const stages = {
 };
 
 /** Reports whether a proposal still needs an officer. */
-export const isOpen = (p) => p.stage === "pending" || p.stage === "approved";
+export const isOpen = (proposal) => proposal.stage === "pending" || proposal.stage === "approved";
 
 /** Reports whether an event is about a credential that was looked up. */
-export const concerns = (event, credential) => Boolean(credential.subjects?.includes(event.subject));
+export const isEventAbout = (event, credential) => Boolean(credential.subjects?.includes(event.subject));
 
-const titleOf = (p) =>
-  p.count === 1
-    ? `${effectOf(p.events[0])} ${numberOf(p.events[0].subject)}`
-    : t(`批量 ${count(p.count)} 行`, `${count(p.count)} lines`);
+const proposalTitle = (proposal) =>
+  proposal.count === 1
+    ? `${describeEffect(proposal.events[0])} ${abbreviateDigest(proposal.events[0].subject)}`
+    : t(`批量 ${formatCount(proposal.count)} 行`, `${formatCount(proposal.count)} lines`);
 
 /** Creates the list of all open proposals and the latest closed ones. */
 export function proposalList(proposals) {
@@ -47,15 +47,18 @@ export function proposalList(proposals) {
     return null;
   }
 
-  const open = proposals.filter(isOpen);
-  const row = (p) => [
-    titleOf(p),
-    `${p.proposer} ${when(p.proposed)}`,
-    stages[p.stage],
-    p.decider,
-    button(isOpen(p) && !p.own ? t("复核", "Review") : t("查看", "Open"), () => go("approval", p.id)),
+  const openProposals = proposals.filter(isOpen);
+  const renderRow = (proposal) => [
+    proposalTitle(proposal),
+    `${proposal.proposer} ${formatDayAndTime(proposal.proposed)}`,
+    stageLabels[proposal.stage],
+    proposal.decider,
+    button(
+      isOpen(proposal) && !proposal.own ? t("复核", "Review") : t("查看", "Open"),
+      () => navigate("approval", proposal.id)
+    ),
   ];
-  const heads = [
+  const headings = [
     t("事项", "Change"),
     t("提请", "Proposed"),
     t("进展", "Stage"),
@@ -64,8 +67,12 @@ export function proposalList(proposals) {
   ];
   return sheet(
     t("复核事项", "Approvals"),
-    t(`${open.length} 件等待复核`, `${open.length} pending`),
-    proposals.length > 0 && table(heads, [...open, ...proposals.filter((p) => !isOpen(p)).slice(0, 20)].map(row))
+    t(`${openProposals.length} 件等待复核`, `${openProposals.length} pending`),
+    proposals.length > 0 &&
+      table(
+        headings,
+        [...openProposals, ...proposals.filter((proposal) => !isOpen(proposal)).slice(0, 20)].map(renderRow)
+      )
   );
 }
 
@@ -74,72 +81,91 @@ export function proposalList(proposals) {
  * credentials that the officer has given lend it their names. late means that another decision came
  * first.
  */
-export async function approvalScreen({ page, show, signal }, id, credentials = [], late = false) {
-  const p = await ask(`status-proposals/${id}`);
+export async function approvalScreen({ page, show, signal }, id, credentials = [], wasAlreadyDecided = false) {
+  const proposal = await callAPI(`status-proposals/${id}`);
   if (signal.aborted) {
     return;
   }
 
-  const events = p.events.map((e) => ({ ...e, origin: credentials.find((c) => concerns(e, c))?.label }));
-  const [first] = events;
-  const credential = credentials.length === 1 && concerns(first, credentials[0]) ? credentials[0] : undefined;
+  const events = proposal.events.map((e) => ({ ...e, origin: credentials.find((c) => isEventAbout(e, c))?.label }));
+  const [firstEvent] = events;
+  const credential = credentials.length === 1 && isEventAbout(firstEvent, credentials[0]) ? credentials[0] : undefined;
   const fitsOneSentence =
-    p.count === 1 && ["credential", "file"].includes(first.kind) && !first.expires && !first.sourceStatusCode;
-  const event = fitsOneSentence ? first : undefined;
-  const people =
-    t(`${p.proposer} 于${when(p.proposed)} 提请。`, `Proposed by ${p.proposer}, ${when(p.proposed)}. `) +
-    (p.decider ? t(`${p.decider} 于${when(p.decided)} 决定。`, `Decided by ${p.decider}, ${when(p.decided)}.`) : "");
+    proposal.count === 1 && ["credential", "file"].includes(firstEvent.kind) && !firstEvent.expires &&
+    !firstEvent.sourceStatusCode;
+  const event = fitsOneSentence ? firstEvent : undefined;
+  const attribution =
+    t(
+      `${proposal.proposer} 于${formatDayAndTime(proposal.proposed)} 提请。`,
+      `Proposed by ${proposal.proposer}, ${formatDayAndTime(proposal.proposed)}. `
+    ) +
+    (proposal.decider
+      ? t(
+        `${proposal.decider} 于${formatDayAndTime(proposal.decided)} 决定。`,
+        `Decided by ${proposal.decider}, ${formatDayAndTime(proposal.decided)}.`
+      )
+      : "");
   const warning =
-    late &&
-    p.stage !== "outdated" &&
+    wasAlreadyDecided &&
+    proposal.stage !== "outdated" &&
     notice(
       "open",
       t("这件事已先有了结果，您的决定没有记录。", "This proposal had already been closed, so your decision was not recorded.")
     );
-  if (p.stage === "recorded") {
-    const remarks = [warning, h("p.lead", people)];
-    return replace("progress", p.position, { credential, event: credential ? first : event, remarks });
+  if (proposal.stage === "recorded") {
+    const remarks = [warning, h("p.lead", attribution)];
+    return replaceScreen("progress", proposal.position, {
+      credential,
+      event: credential ? firstEvent : event,
+      remarks,
+    });
   }
 
   history.replaceState(history.state, "", `#approval=${id}`);
   page.classList.add("narrow");
-  const lines = event ? sentence(event, event.origin) : [titleOf(p)];
-  const save = () =>
-    download("proposal.ndjson", "application/x-ndjson", p.events.map((e) => `${JSON.stringify(e)}\n`).join(""));
+  const lines = event ? statementLines(event, event.origin) : [proposalTitle(proposal)];
+  const downloadEvents = () =>
+    download("proposal.ndjson", "application/x-ndjson", proposal.events.map((e) => `${JSON.stringify(e)}\n`).join(""));
   show(
-    crumb(credential),
-    state(
-      isOpen(p) ? "open" : "no",
-      stages[p.stage],
-      people,
+    breadcrumb(credential),
+    screenHeader(
+      isOpen(proposal) ? "open" : "no",
+      stageLabels[proposal.stage],
+      attribution,
       event?.kind === "credential" &&
-        button(t("状态记录", "History"), () => go("credential", credential?.query ?? { subject: event.subject }))
+        button(t("状态记录", "History"), () => navigate("credential", credential?.query ?? { subject: event.subject }))
     ),
     warning,
-    connectorNotice(p),
-    isOpen(p) && !p.own && [comparison(events, credentials), searchForm(signal, (all) => replace("compare", id, all))],
+    connectorNotice(proposal),
+    isOpen(proposal) && !proposal.own &&
+      [comparisonNotice(events, credentials), searchForm(signal, (queries) => replaceScreen("compare", id, queries))],
     !event &&
-      isOpen(p) &&
+      isOpen(proposal) &&
       sheet(
         t("将声明", "Changes to publish"),
-        button(t("下载全部", "Download all"), save),
-        summary(events, 20),
-        p.count > 20 &&
+        button(t("下载全部", "Download all"), downloadEvents),
+        renderSummary(events, 20),
+        proposal.count > 20 &&
           h("details.pad", h("summary", t("按原顺序查看每一行", "Show all lines in their original order")), eventTable(events))
       ),
-    h("section.says", isOpen(p) && speaker(), statement(lines), isOpen(p) && decision(p, event, credentials))
+    h(
+      "section.says",
+      isOpen(proposal) && statementIntro(),
+      renderStatement(lines),
+      isOpen(proposal) && decisionForm(proposal, event, credentials)
+    )
   );
-  if (p.own && p.stage === "pending") {
-    await awaitDecision(p, credentials, signal);
+  if (proposal.own && proposal.stage === "pending") {
+    await awaitDecision(proposal, credentials, signal);
   }
 }
 
 // A connector makes a valid licence indeterminate before it proposes a final status for it.
 function connectorNotice({ stage, events }) {
-  const endsLicence = (e) => /^sync($|[:@])/.test(e.sourceStatusCode ?? "") && statusOf(e.status).final;
+  const terminatesLicence = (e) => /^sync($|[:@])/.test(e.sourceStatusCode ?? "") && statusInfo(e.status).final;
   return (
     ["pending", "rejected"].includes(stage) &&
-    events.some(endsLicence) &&
+    events.some(terminatesLicence) &&
     notice(
       "open",
       t(
@@ -154,16 +180,16 @@ function connectorNotice({ stage, events }) {
 export async function compareScreen({ show, signal }, id, queries) {
   const credentials = [];
   const title = t("正在核对…", "Comparing…");
-  await withProgress(queries, { title, report: show, signal }, async (query) => {
+  await forEachWithProgress(queries, { title, report: show, signal }, async (query) => {
     credentials.push(await (query.file ? examineFile(query) : lookUp(query)));
   });
 
   if (!signal.aborted) {
-    replace("approval", id, credentials);
+    replaceScreen("approval", id, credentials);
   }
 }
 
-function comparison(events, credentials) {
+function comparisonNotice(events, credentials) {
   if (credentials.length === 0) {
     return notice(
       "open",
@@ -174,42 +200,48 @@ function comparison(events, credentials) {
     );
   }
 
-  const unnamed = events.filter((e) => !e.origin).length;
-  if (unnamed === 0) {
+  const unmatchedCount = events.filter((e) => !e.origin).length;
+  if (unmatchedCount === 0) {
     return notice("ok", t("本事项只涉及您提供的证照。", "The proposal affects only the credentials that you provided."));
   }
 
-  if (unnamed === events.length) {
+  if (unmatchedCount === events.length) {
     return notice("no", t("本事项与您提供的证照不符。", "The proposal does not match the credentials that you provided."));
   }
 
   return notice(
     "open",
     t(
-      `有 ${count(unnamed)} 行与您提供的证照不符：可能是其旧版本或关联的证照，也可能是别的证照。`,
-      `Lines that do not match the credentials you provided: ${count(unnamed)}. They may refer to earlier versions, a linked licence or a different credential.`
+      `有 ${formatCount(unmatchedCount)} 行与您提供的证照不符：可能是其旧版本或关联的证照，也可能是别的证照。`,
+      `Lines that do not match the credentials you provided: ${formatCount(unmatchedCount)}. They may refer to earlier versions, a linked licence or a different credential.`
     )
   );
 }
 
-function decision(p, event, credentials) {
+function decisionForm(proposal, event, credentials) {
   const decide = (verb) => async (report) => {
     try {
-      await persist(() => ask(`status-proposals/${p.id}/${verb}`, {}), () => report(unknownOutcome()));
-      replace("approval", p.id, credentials);
+      await retryUntilSettled(
+        () => callAPI(`status-proposals/${proposal.id}/${verb}`, {}),
+        () => report(unknownOutcomeNotice())
+      );
+      replaceScreen("approval", proposal.id, credentials);
     } catch (error) {
       if (error.problem?.code !== "conflict") {
         throw error;
       }
 
-      replace("approval", p.id, credentials, true);
+      replaceScreen("approval", proposal.id, credentials, true);
     }
   };
 
-  const reject =
-    p.stage === "pending" &&
-    button(p.own ? t("撤回", "Withdraw") : t("退回", "Reject"), () => attempt($(".messages"), decide("reject")));
-  if (p.own && p.stage === "pending") {
+  const rejectButton =
+    proposal.stage === "pending" &&
+    button(
+      proposal.own ? t("撤回", "Withdraw") : t("退回", "Reject"),
+      () => runWithControlsDisabled($(".messages"), decide("reject"))
+    );
+  if (proposal.own && proposal.stage === "pending") {
     return [
       h(
         "p",
@@ -219,29 +251,29 @@ function decision(p, event, credentials) {
         )
       ),
       h("div.messages"),
-      reject,
+      rejectButton,
     ];
   }
 
   return [
-    p.events.some(affirms) && vouching(),
-    confirmation(
+    proposal.events.some(isAffirmation) && affirmationNotice(),
+    confirmationForm(
       {
-        pledge: event && t("我已核对证照和要作的改变", "I have checked the credential and the change"),
-        lines: p.count,
+        checkboxLabel: event && t("我已核对证照和要作的改变", "I have checked the credential and the change"),
+        lines: proposal.count,
         text: t("同意，向全国声明", "Approve and publish nationwide"),
         action: decide("approve"),
       },
-      reject
+      rejectButton
     ),
   ];
 }
 
 async function awaitDecision({ id }, credentials, signal) {
-  for (await pause(2000); !signal.aborted; await pause(2000)) {
-    const now = (await ask("status-proposals").catch(() => [])).find((p) => p.id === id);
-    if (now && !isOpen(now) && !signal.aborted) {
-      return replace("approval", id, credentials);
+  for (await sleep(2000); !signal.aborted; await sleep(2000)) {
+    const latestProposal = (await callAPI("status-proposals").catch(() => [])).find((proposal) => proposal.id === id);
+    if (latestProposal && !isOpen(latestProposal) && !signal.aborted) {
+      return replaceScreen("approval", id, credentials);
     }
   }
 }

@@ -1,55 +1,55 @@
 // The Credential screen: the document, what a counter gets for it, its history and where it was used.
 
-import { $, button, fill, h, notice, sign } from "../lib/dom.js";
-import { firstButton, sheet, table } from "../lib/parts.js";
+import { $, button, fill, h, notice, statusIcon } from "../lib/dom.js";
+import { primaryButton, sheet, table } from "../lib/parts.js";
 import { provinceName } from "../lib/shell.js";
-import { date, t, when } from "../lib/text.js";
-import { disputeOf } from "../lib/verdict.js";
+import { formatDate, formatDayAndTime, t } from "../lib/text.js";
+import { describeDispute } from "../lib/verdict.js";
 import { Viewer } from "../lib/viewer.js";
-import { concerns, isOpen } from "./approval.js";
+import { isEventAbout, isOpen } from "./approval.js";
 import { counterView, loadPage, lookUp } from "./lookup.js";
-import { ask, profile } from "./requests.js";
-import { crumb, current, go, replace, state, workspace } from "./screen.js";
+import { callAPI, profile } from "./requests.js";
+import { breadcrumb, currentScreen, navigate, replaceScreen, screenHeader, workspace } from "./screen.js";
 import { searchForm } from "./search.js";
-import { affirm, expiryText, explain, statuses, statusOf, verbOf, withdrawCopy } from "./words.js";
+import { affirmVerb, expiryText, explainError, statuses, statusInfo, verbOf, withdrawCopyLabels } from "./words.js";
 import { Worklist } from "./worklist.js";
 
 /** Shows the credential that query names. */
 export async function credentialScreen({ page, show, signal }, query) {
-  const result = h("div", { "aria-live": "polite" }, h("p.muted", t("正在读取…", "Loading…")));
-  show(crumb(), searchForm(signal), result);
+  const resultArea = h("div", { "aria-live": "polite" }, h("p.muted", t("正在读取…", "Loading…")));
+  show(breadcrumb(), searchForm(signal), resultArea);
   $("#q", page).focus();
   try {
-    const [proposals, credential] = await Promise.all([ask("status-proposals"), lookUp(query)]);
+    const [proposals, credential] = await Promise.all([callAPI("status-proposals"), lookUp(query)]);
     if (signal.aborted) {
       return;
     }
 
     if (!credential.subject || credential.foreign) {
-      return fill(result, describeRefused(credential));
+      return fill(resultArea, renderRefusal(credential));
     }
 
     workspace.list?.markOpened(credential);
-    current.viewer = credential.verdict && viewerOf(credential);
-    fill(result, describe(credential, proposals));
+    currentScreen.viewer = credential.verdict && createViewer(credential);
+    fill(resultArea, renderCredential(credential, proposals));
     if (query.file) {
-      current.viewer.toggle();
+      currentScreen.viewer.toggle();
     }
   } catch (error) {
-    const retry = button(t("再试一次", "Try again"), () => replace("credential", query));
-    fill(result, notice("open", explain(error)), retry);
+    const retryButton = button(t("再试一次", "Try again"), () => replaceScreen("credential", query));
+    fill(resultArea, notice("open", explainError(error)), retryButton);
   }
 }
 
-function viewerOf({ verdict, query }) {
-  return new Viewer(verdict, (number) => loadPage(query, number), () => replace("credential", query));
+function createViewer({ verdict, query }) {
+  return new Viewer(verdict, (number) => loadPage(query, number), () => replaceScreen("credential", query));
 }
 
-const message = (reason) => t(reason.zh, reason.en) ?? reason.code;
+const reasonText = (reason) => t(reason.zh, reason.en) ?? reason.code;
 
-function describeRefused({ foreign, verdict, query }) {
+function renderRefusal({ foreign, verdict, query }) {
   if (query.ranges) {
-    return state(
+    return screenHeader(
       "unread",
       t("没有找到这些摘要的记录", "No record matches these digests"),
       t(
@@ -61,13 +61,13 @@ function describeRefused({ foreign, verdict, query }) {
 
   const path = query.path && query.path + t("：", ": ");
   if (!foreign) {
-    const reasons = verdict?.reasons.map(message).join(t("。", " "));
+    const reasons = verdict?.reasons.map(reasonText).join(t("。", " "));
     const fileWasRead = query.file && verdict.result !== "not-read";
     if (fileWasRead) {
-      return state("open", t("不能用这份文件办理", "This file cannot be used to change a status"), [path, reasons]);
+      return screenHeader("open", t("不能用这份文件办理", "This file cannot be used to change a status"), [path, reasons]);
     }
 
-    return state("unread", t("没有认出这个证照", "The credential was not recognised"), [path, reasons]);
+    return screenHeader("unread", t("没有认出这个证照", "The credential was not recognised"), [path, reasons]);
   }
 
   const issuer = verdict?.issuer?.name;
@@ -77,14 +77,14 @@ function describeRefused({ foreign, verdict, query }) {
         "只有其他机关声明过它的状态。如确属本机关，请提供文件或扫码。",
         "Only other authorities have published a status for this credential. If your authority issued it, provide its file or scan its code."
       );
-  return state("open", t("不是本机关签发的", "Not issued by this authority"), [path, detail]);
+  return screenHeader("open", t("不是本机关签发的", "Not issued by this authority"), [path, detail]);
 }
 
-function describe(credential, proposals) {
+function renderCredential(credential, proposals) {
   const { query, verdict, subject, events, lowerVersion } = credential;
   const { presentation, copy, issued } = verdict?.credential ?? {};
   const hasOwnDates = presentation || copy;
-  const waiting = proposals.find((p) => isOpen(p) && concerns(p.events[0], credential));
+  const openProposal = proposals.find((p) => isOpen(p) && isEventAbout(p.events[0], credential));
   return [
     query.ranges &&
       credential.unknownRanges &&
@@ -106,7 +106,7 @@ function describe(credential, proposals) {
     credential.disputedSince &&
       notice(
         "open",
-        disputeOf(credential),
+        describeDispute(credential),
         " ",
         h("a", { href: "services.html#objections" }, t("处理异议", "View objections"))
       ),
@@ -118,72 +118,80 @@ function describe(credential, proposals) {
           `Version ${lowerVersion} is suspended, revoked or rescinded. Checks are indeterminate until you publish a status for this version.`
         )
       ),
-    waiting &&
+    openProposal &&
       notice(
         "open",
         t(
-          `${waiting.proposer} 已提请${verbOf(waiting.events[0])}，等待复核。`,
-          `A proposal by ${waiting.proposer} is awaiting approval. `
+          `${openProposal.proposer} 已提请${verbOf(openProposal.events[0])}，等待复核。`,
+          `A proposal by ${openProposal.proposer} is awaiting approval. `
         ),
-        button(t("查看提请", "Open the proposal"), () => go("approval", waiting.id, [credential]))
+        button(t("查看提请", "Open the proposal"), () => navigate("approval", openProposal.id, [credential]))
       ),
-    counterView(credential, actions(credential), current.viewer?.button),
-    h("div.two", story(credential, events, !hasOwnDates && issued), uses(query.identifier ? query : { subject })),
+    counterView(credential, actionButtons(credential), currentScreen.viewer?.button),
+    h(
+      "div.two",
+      historySheet(credential, events, !hasOwnDates && issued),
+      usageSheet(query.identifier ? query : { subject })
+    ),
   ];
 }
 
-function actions(credential) {
-  const status = statusOf(credential.status);
-  const change = (to) => () => go("change", credential, to);
+function actionButtons(credential) {
+  const status = statusInfo(credential.status);
+  const openChangeScreen = (newStatus) => () => navigate("change", credential, newStatus);
   if (status.final) {
-    return button(t("更正", "Correct"), change("valid"));
+    return button(t("更正", "Correct"), openChangeScreen("valid"));
   }
 
   const mayAffirm = credential.query.file && !credential.refusal;
-  const affirmLabel = credential.ranges && credential.current ? t("修改有效期", "Change the expiry date") : affirm;
-  const affirmButton = credential.ranges && !credential.current ? firstButton : button;
+  const affirmLabel = credential.ranges && credential.currentEvent ? t("修改有效期", "Change the expiry date") : affirmVerb;
+  const affirmButton = credential.ranges && !credential.currentEvent ? primaryButton : button;
   return [
-    mayAffirm && affirmButton(affirmLabel, () => go("list", new Worklist([credential.query]))),
+    mayAffirm && affirmButton(affirmLabel, () => navigate("list", new Worklist([credential.query]))),
     status === statuses.valid
-      ? button(statuses.suspended.verb, change("suspended"))
-      : firstButton(status === statuses.suspended ? t("解除暂扣", "Reinstate") : statuses.valid.verb, change("valid")),
-    button(t("吊销、注销或撤销", "Revoke, cancel or rescind"), change("revoked")),
-    button(credential.ranges ? withdrawCopy.verb : statuses.superseded.verb, change("superseded")),
+      ? button(statuses.suspended.verb, openChangeScreen("suspended"))
+      : primaryButton(
+        status === statuses.suspended ? t("解除暂扣", "Reinstate") : statuses.valid.verb,
+        openChangeScreen("valid")
+      ),
+    button(t("吊销、注销或撤销", "Revoke, cancel or rescind"), openChangeScreen("revoked")),
+    button(credential.ranges ? withdrawCopyLabels.verb : statuses.superseded.verb, openChangeScreen("superseded")),
   ];
 }
 
 // One statement about a file is an event for each of its signed ranges.
-const repeats = (logged, before) =>
-  logged.event.kind === "file" &&
-  before?.event.kind === "file" &&
-  before.event.status === logged.event.status &&
-  before.position.position === logged.position.position;
+const repeatsPreviousEvent = (entry, previous) =>
+  entry.event.kind === "file" &&
+  previous?.event.kind === "file" &&
+  previous.event.status === entry.event.status &&
+  previous.position.position === entry.position.position;
 
-function story(credential, events, issued) {
-  const item = ({ event, position, recorded, void: takenBack }) => {
-    const corrected = events.some(({ event: { corrects } }) =>
+function historySheet(credential, events, issued) {
+  const renderEntry = ({ event, position, recorded, void: isVoid }) => {
+    const isCorrected = events.some(({ event: { corrects } }) =>
       corrects?.position === position.position && corrects.index === position.index
     );
     const details = [
-      when(event.effective),
+      formatDayAndTime(event.effective),
       event.expires && expiryText(event.expires),
       event.licence && t("与其证照标识共用状态", "shares its status with the licence identifier"),
       event.reason,
-      when(recorded) !== when(event.effective) && t("记录于 ", "recorded ") + when(recorded),
+      formatDayAndTime(recorded) !== formatDayAndTime(event.effective) &&
+        t("记录于 ", "recorded ") + formatDayAndTime(recorded),
     ];
     const onclick = (click) => {
       click.preventDefault();
-      go("progress", position.position, { credential, event, index: position.index });
+      navigate("progress", position.position, { credential, event, index: position.index });
     };
 
     return h(
       "li",
-      sign(statusOf(event.status).sign),
+      statusIcon(statusInfo(event.status).icon),
       h(
         "b",
         verbOf(event),
-        corrected && t("（已被更正）", " (corrected)"),
-        takenBack && t("（不再被采信）", " (no longer trusted)")
+        isCorrected && t("（已被更正）", " (corrected)"),
+        isVoid && t("（不再被采信）", " (no longer trusted)")
       ),
       h(
         "span",
@@ -199,20 +207,20 @@ function story(credential, events, issued) {
     t("最近的在上面", "Newest first"),
     h(
       "ol.story",
-      events.filter((logged, i) => !repeats(logged, events[i - 1])).map(item).reverse(),
-      issued && h("li", sign("ok"), h("b", t("签发", "Issued")), h("span", date(issued)))
+      events.filter((entry, i) => !repeatsPreviousEvent(entry, events[i - 1])).map(renderEntry).reverse(),
+      issued && h("li", statusIcon("ok"), h("b", t("签发", "Issued")), h("span", formatDate(issued)))
     )
   );
 }
 
-const results = {
+const resultStyles = {
   valid: ["ok", t("有效", "Valid")],
   invalid: ["no", t("无效", "Invalid")],
   indeterminate: ["open", t("无法判定", "Indeterminate")],
 };
 
 // The operations and outcomes of queries.
-const asked = {
+const queryLabels = {
   search: t("检索", "Search"),
   info: t("读取信息", "Fields"),
   compare: t("信息比对", "Comparison"),
@@ -229,82 +237,90 @@ const asked = {
   "not-allowed": t("未获授权", "not allowed"),
 };
 
-function useRow({ time, province, requester, result, reasons, operation, outcome, purpose }) {
+function usageRow({ time, province, requester, result, reasons, operation, outcome, purpose }) {
   if (!result) {
     return [
-      when(time),
+      formatDayAndTime(time),
       provinceName(province),
       [
-        asked[operation] ?? operation,
+        queryLabels[operation] ?? operation,
         t("：", ": "),
-        asked[outcome] ?? t("未答复", "not answered"),
+        queryLabels[outcome] ?? t("未答复", "not answered"),
         purpose && t(`（${purpose}）`, ` (${purpose})`),
       ],
     ];
   }
 
-  const [kind, word] = results[result];
+  const [kind, label] = resultStyles[result];
   return [
-    when(time),
+    formatDayAndTime(time),
     // Showing the document on this screen leaves a record too.
     requester === profile.authority ? t("本机关", "This authority") : provinceName(province),
-    [sign(kind), " ", word, kind !== "ok" && reasons[0] && t("：", ": ") + message(reasons[0])],
+    [statusIcon(kind), " ", label, kind !== "ok" && reasons[0] && t("：", ": ") + reasonText(reasons[0])],
   ];
 }
 
 const gapRow = ({ from, until, province }) => [
-  when(from),
-  when(until),
+  formatDayAndTime(from),
+  formatDayAndTime(until),
   province ? provinceName(province) : t("各地", "anywhere"),
 ];
 
 // The records load by themselves, because a silent node delays them for seconds.
-function uses(query) {
+function usageSheet(query) {
   const [note, body] = [h("span"), h("div", h("p.pad.muted", t("正在读取…", "Loading…")))];
 
-  async function load(earlier, silent, named, before) {
+  async function loadPage(loadedRecords, knownMissingNodes, knownGaps, cursor) {
     try {
-      const page = await ask("credentials/uses", { ...query, before });
-      const [all, missing] = [[...earlier, ...page.uses], new Set([...silent, ...(page.missing ?? [])])];
+      const page = await callAPI("credentials/uses", { ...query, before: cursor });
+      const [records, missingNodes] = [
+        [...loadedRecords, ...page.uses],
+        new Set([...knownMissingNodes, ...(page.missing ?? [])]),
+      ];
       const gaps = [
-        ...named,
-        ...(page.gaps ?? []).filter((g) =>
-          !named.some((n) => n.province === g.province && n.from <= g.from && n.until >= g.until)
+        ...knownGaps,
+        ...(page.gaps ?? []).filter((gap) =>
+          !knownGaps.some((n) => n.province === gap.province && n.from <= gap.from && n.until >= gap.until)
         ),
       ];
-      const since = all.some((u) => u.time < page.since) ? page.queriesSince : page.since;
-      const [days, n] = [Math.round((Date.now() - new Date(since)) / 86_400_000), all.length + (page.next ? "+" : "")];
+      const since = records.some((u) => u.time < page.since) ? page.queriesSince : page.since;
+      const [days, n] = [
+        Math.round((Date.now() - new Date(since)) / 86_400_000),
+        records.length + (page.next ? "+" : ""),
+      ];
       fill(
         note,
         t(`最近 ${days} 天 ${n} 次，其他机关看不到`, `${n} in the last ${days} days; hidden from other authorities`)
       );
       fill(
         body,
-        missing.size > 0 &&
+        missingNodes.size > 0 &&
           notice(
             "open",
             t(
-              `${missing.size} 个节点没有应答，记录可能不全`,
-              `${missing.size} of the nodes did not respond; records may be missing`
+              `${missingNodes.size} 个节点没有应答，记录可能不全`,
+              `${missingNodes.size} of the nodes did not respond; records may be missing`
             )
           ),
-        all.length > 0 && table([t("时间", "Time"), t("核验地", "Checked in"), t("结果", "Result")], all.map(useRow)),
+        records.length > 0 &&
+          table([t("时间", "Time"), t("核验地", "Checked in"), t("结果", "Result")], records.map(usageRow)),
         gaps.length > 0 && notice("open", t("以下时段的记录可能不全", "Records may be missing for the following periods")),
         gaps.length > 0 && table([t("自", "From"), t("至", "Until"), t("核验地", "Checked in")], gaps.map(gapRow)),
-        page.next && h("p.pad", button(t("更早的记录", "Earlier records"), () => load(all, missing, gaps, page.next)))
+        page.next &&
+          h("p.pad", button(t("更早的记录", "Earlier records"), () => loadPage(records, missingNodes, gaps, page.next)))
       );
     } catch (error) {
       fill(
         body,
         h(
           "p.pad",
-          error.status === 404 ? t("本省不保存用证记录。", "This province does not keep usage records.") : explain(error)
+          error.status === 404 ? t("本省不保存用证记录。", "This province does not keep usage records.") : explainError(error)
         )
       );
     }
   }
 
-  load([], [], []);
+  loadPage([], [], []);
   return sheet(
     t("用证记录", "Usage records"),
     note,

@@ -3,16 +3,16 @@
 
 import { t } from "../lib/text.js";
 import { isLedger } from "./ledger.js";
-import { reasonFault, statuses } from "./words.js";
+import { statuses, validateReason } from "./words.js";
 
 // There is no subject: a file's digest looks like one, and a status under it would reach nothing.
-const names = ["handle", "identifier"];
-const columns = [...names, "status", "reason", "sourceStatusCode", "effective"];
+const keyColumns = ["handle", "identifier"];
+const allowedColumns = [...keyColumns, "status", "reason", "sourceStatusCode", "effective"];
 const numberColumns = ["localNumber", "本省证照号码", "证照编号"];
-const exportAgain = t("从签发系统重新导出这一行", "Export this line again");
+const defaultRemedy = t("从签发系统重新导出这一行", "Export this line again");
 
 const statusByWord = new Map(
-  Object.entries(statuses).flatMap(([name, s]) => [name, s.zh, ...s.also].map((word) => [word, name]))
+  Object.entries(statuses).flatMap(([name, s]) => [name, s.zh, ...s.aliases].map((word) => [word, name]))
 );
 
 /** Converts RFC 3339 to whole seconds in UTC, or returns undefined. The default zone is Beijing's. */
@@ -29,10 +29,11 @@ export function parseTime(text) {
 // refuses their line.
 function decode(bytes) {
   const text = new TextDecoder().decode(bytes);
-  const marked = bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf;
-  const wide = text.match(/[^\0-\x7f]/g) ?? [];
-  const han = wide.every((c) => c < "\u0800" && c.charCodeAt(0) % 64 > 32) && wide.some((c) => c >= "\u0250");
-  return !marked && (han || !isUTF8(bytes)) ? new TextDecoder("gb18030").decode(bytes) : text;
+  const hasBOM = bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf;
+  const nonASCII = text.match(/[^\0-\x7f]/g) ?? [];
+  const looksLikeGBK =
+    nonASCII.every((c) => c < "\u0800" && c.charCodeAt(0) % 64 > 32) && nonASCII.some((c) => c >= "\u0250");
+  return !hasBOM && (looksLikeGBK || !isUTF8(bytes)) ? new TextDecoder("gb18030").decode(bytes) : text;
 }
 
 function isUTF8(bytes) {
@@ -45,7 +46,7 @@ function isUTF8(bytes) {
 }
 
 // Returns the fields of a line, or null if it is too long, undecodable or wrongly quoted.
-function split(line) {
+function splitFields(line) {
   if (line.length > 8192 || line.includes("\ufffd")) {
     return null;
   }
@@ -61,7 +62,7 @@ function split(line) {
   return null;
 }
 
-const hexadecimal = (digits) => (text) => {
+const hexParser = (digits) => (text) => {
   if (text.length !== digits) {
     return { problem: t(`有 ${text.length} 位，应为 ${digits} 位`, `Expected ${digits} digits, found ${text.length}`) };
   }
@@ -71,14 +72,14 @@ const hexadecimal = (digits) => (text) => {
     : { problem: t("只能有 0–9 和 a–f", "Only 0–9 and a–f are allowed") };
 };
 
-const time = (text) =>
+const parseEffectiveTime = (text) =>
   (/(Z|[+-]\d\d:\d\d)$/.test(text) && parseTime(text)) || {
     problem: t("没有这个时间，或缺少时区", "Invalid time or missing time zone"),
     remedy: t("写成 ", "Use the format ") + "2026-01-31T08:00:00+08:00",
   };
 
 // An old table that is uploaded again must not lift a later suspension.
-function adverseStatus(text) {
+function parseAdverseStatus(text) {
   const status = statusByWord.get(text);
   if (status === "valid") {
     return {
@@ -96,21 +97,21 @@ function adverseStatus(text) {
 }
 
 // Each returns a column's value, or a fault.
-const readers = {
-  handle: hexadecimal(32),
-  effective: time,
-  status: adverseStatus,
+const columnParsers = {
+  handle: hexParser(32),
+  effective: parseEffectiveTime,
+  status: parseAdverseStatus,
   reason: (text) =>
-    reasonFault(text)
+    validateReason(text)
       ? {
-        problem: reasonFault(text),
+        problem: validateReason(text),
         remedy: t("改写。原因在全国可见", "Rewrite the reason, because every province can read it"),
       }
       : text,
 };
 
 // A fault quotes its field unless that may be personal data.
-function readLine(header, fields) {
+function parseLine(header, fields) {
   if (fields?.length !== header.length) {
     return { problem: t(`读不出 ${header.length} 列`, `Expected ${header.length} readable columns`) };
   }
@@ -122,15 +123,15 @@ function readLine(header, fields) {
       continue;
     }
 
-    const value = readers[column]?.(text) ?? text;
+    const value = columnParsers[column]?.(text) ?? text;
     if (value.problem) {
-      return { ...value, column, content: reasonFault(text) ? t("（不显示）", "(hidden)") : text.slice(0, 40) };
+      return { ...value, column, content: validateReason(text) ? t("（不显示）", "(hidden)") : text.slice(0, 40) };
     }
 
     event[column] = value;
   }
 
-  if (names.filter((name) => event[name]).length === 1) {
+  if (keyColumns.filter((name) => event[name]).length === 1) {
     return { event };
   }
 
@@ -143,8 +144,8 @@ function readLine(header, fields) {
  * Returns one row for each line that is not empty: { line, remedy }, and either event or
  * { problem, column, content }.
  */
-export function readEvents(bytes) {
-  const [header, ...lines] = decode(bytes).split(/\r?\n/).map(split);
+export function parseEvents(bytes) {
+  const [header, ...lines] = decode(bytes).split(/\r?\n/).map(splitFields);
   if (header && isLedger(header)) {
     return [
       {
@@ -168,8 +169,8 @@ export function readEvents(bytes) {
     ];
   }
 
-  const known = header?.every((name, i) => columns.includes(name) && header.indexOf(name) === i);
-  if (!known || !header.includes("status") || !names.some((name) => header.includes(name))) {
+  const hasValidColumns = header?.every((name, i) => allowedColumns.includes(name) && header.indexOf(name) === i);
+  if (!hasValidColumns || !header.includes("status") || !keyColumns.some((name) => header.includes(name))) {
     return [
       {
         line: 1,
@@ -180,6 +181,6 @@ export function readEvents(bytes) {
   }
 
   return lines.flatMap((fields, i) =>
-    fields?.every((f) => !f) ? [] : { line: i + 2, remedy: exportAgain, ...readLine(header, fields) }
+    fields?.every((f) => !f) ? [] : { line: i + 2, remedy: defaultRemedy, ...parseLine(header, fields) }
   );
 }

@@ -3,15 +3,15 @@
 
 import { h } from "../lib/dom.js";
 import { t } from "../lib/text.js";
-import { withProgress } from "./lookup.js";
-import { declare, draftFor, persist, preview } from "./requests.js";
-import { nothingSentYet, unknownOutcome } from "./statement.js";
-import { count, explain } from "./words.js";
+import { forEachWithProgress } from "./lookup.js";
+import { draftEvents, previewEvents, retryUntilSettled, submitEvents } from "./requests.js";
+import { notSentNotice, unknownOutcomeNotice } from "./statement.js";
+import { explainError, formatCount } from "./words.js";
 
 // Leaves room in a batch for long reasons and for implied events.
-const maxEvents = 500;
+const maxEventsPerBatch = 500;
 
-const conflict = {
+const conflictOutcome = {
   conflict: true,
   refusal: t(
     "冲突：列出清单后，这份文件有了新的状态记录。请核对后再办理。",
@@ -19,7 +19,7 @@ const conflict = {
   ),
 };
 
-const differentDates = {
+const dateMismatchOutcome = {
   refusal: t("同一份文件的几个副本填了不同的有效期。", "Copies of the same file were given different dates."),
 };
 
@@ -40,17 +40,24 @@ export async function changeFiles(items, event, { report, signal }) {
   const ambiguous = ambiguousSubjects(items);
   const plans = new Map(); // by their events, because two copies of a file must be stated once
   const title = t("正在准备，还没有发出…", "Preparing; nothing has been sent yet…");
-  const line = h("div");
-  await withProgress(items, { title, report: (...bar) => report(bar, line), signal }, async ({ row, expires }) => {
+  const connectionNotice = h("div");
+  await forEachWithProgress(items, {
+    title,
+    report: (...progressElements) => report(progressElements, connectionNotice),
+    signal,
+  }, async ({ row, expires }) => {
     if (ambiguous.has(row.credential.subject)) {
-      row.outcome = differentDates;
+      row.outcome = dateMismatchOutcome;
       return;
     }
 
     try {
-      const draft = () => draftFor(row.credential, { ...event, expires });
-      const { events, warnings } = await persist(draft, () => line.replaceChildren(nothingSentYet()));
-      line.replaceChildren();
+      const requestDraft = () => draftEvents(row.credential, { ...event, expires });
+      const { events, warnings } = await retryUntilSettled(
+        requestDraft,
+        () => connectionNotice.replaceChildren(notSentNotice())
+      );
+      connectionNotice.replaceChildren();
       const key = JSON.stringify(events);
       if (events.length === 0) {
         row.outcome = { unchanged: true };
@@ -60,81 +67,81 @@ export async function changeFiles(items, event, { report, signal }) {
         plans.set(key, { events, warnings, rows: [row] });
       }
     } catch (error) {
-      row.outcome = error.problem?.code === "conflict" ? conflict : { refusal: explain(error) };
+      row.outcome = error.problem?.code === "conflict" ? conflictOutcome : { refusal: explainError(error) };
     }
   });
 
-  for (const batch of batchesOf(plans.values())) {
-    const done = rows.filter((row) => row.outcome).length;
-    const share = `${count(done)} / ${count(rows.length)}`;
-    const progress = h("p", { role: "status" }, t(`正在发送，已办完 ${share}`, `Sending; ${share} done`));
+  for (const batch of splitIntoBatches(plans.values())) {
+    const doneCount = rows.filter((row) => row.outcome).length;
+    const progressText = `${formatCount(doneCount)} / ${formatCount(rows.length)}`;
+    const progress = h("p", { role: "status" }, t(`正在发送，已办完 ${progressText}`, `Sending; ${progressText} done`));
     report(progress);
-    await send(batch, (notice) => report(progress, notice));
+    await sendBatch(batch, (notice) => report(progress, notice));
   }
 }
 
 // The events of one file stay in one batch.
-function batchesOf(plans) {
+function splitIntoBatches(plans) {
   const batches = [];
-  let room = 0;
+  let remainingCapacity = 0;
   for (const plan of plans) {
-    if (plan.events.length > room) {
+    if (plan.events.length > remainingCapacity) {
       batches.push([]);
-      room = maxEvents;
+      remainingCapacity = maxEventsPerBatch;
     }
 
-    room -= plan.events.length;
+    remainingCapacity -= plan.events.length;
     batches[batches.length - 1].push(plan);
   }
 
   return batches;
 }
 
-function settle(plans, outcome) {
+function setOutcome(plans, outcome) {
   for (const row of plans.flatMap((plan) => plan.rows)) {
     row.outcome ??= outcome;
   }
 }
 
 // A file that the node refuses, or that needs a second officer, does not hold up the others.
-async function send(plans, report) {
-  const direct = [];
-  const proposed = [];
+async function sendBatch(plans, report) {
+  const directPlans = [];
+  const proposedPlans = [];
   try {
     const events = plans.flatMap((plan) => plan.events);
-    const previews = await persist(() => preview(events), () => report(nothingSentYet()));
+    const previews = await retryUntilSettled(() => previewEvents(events), () => report(notSentNotice()));
     for (const plan of plans) {
-      const own = previews.splice(0, plan.events.length);
-      const faulty = own.find((p) => p.fault);
-      if (faulty) {
-        settle([plan], { refusal: faulty.fault });
-      } else if (own.some((p) => p.approval)) {
-        proposed.push(plan);
+      const planPreviews = previews.splice(0, plan.events.length);
+      const rejectedPreview = planPreviews.find((p) => p.fault);
+      if (rejectedPreview) {
+        setOutcome([plan], { refusal: rejectedPreview.fault });
+      } else if (planPreviews.some((p) => p.approval)) {
+        proposedPlans.push(plan);
       } else {
-        direct.push(plan);
+        directPlans.push(plan);
       }
     }
 
-    await submit(direct, false, report);
-    await submit(proposed, true, report);
+    await submitPlans(directPlans, false, report);
+    await submitPlans(proposedPlans, true, report);
   } catch (error) {
-    settle(plans, { refusal: explain(error) });
+    setOutcome(plans, { refusal: explainError(error) });
   }
 }
 
-async function submit(plans, approval, report) {
+async function submitPlans(plans, approval, report) {
   if (plans.length === 0) {
     return;
   }
 
   // Two revisions of a file share their earlier ranges, and a batch takes an event only once.
-  const distinct = new Map(plans.flatMap((plan) => plan.events).map((e) => [JSON.stringify(e), e]));
+  const distinctEvents = new Map(plans.flatMap((plan) => plan.events).map((e) => [JSON.stringify(e), e]));
   const key = crypto.getRandomValues(new Uint32Array(4)).join("-");
-  const change = { events: [...distinct.values()], approval, key };
-  const { id, position, warnings: batchWarnings = [] } = await persist(
-    () => declare(change),
-    () => report(unknownOutcome())
+  const change = { events: [...distinctEvents.values()], approval, key };
+  const { id, position, warnings: batchWarnings = [] } = await retryUntilSettled(
+    () => submitEvents(change),
+    () => report(unknownOutcomeNotice())
   );
   const warnings = [...new Set([...plans.flatMap((plan) => plan.warnings), ...batchWarnings])];
-  settle(plans, approval ? { proposal: id, warnings } : { position, warnings });
+  setOutcome(plans, approval ? { proposal: id, warnings } : { position, warnings });
 }

@@ -1,32 +1,32 @@
 // The tables of a Worklist. They show one page of rows at a time, so that thousands of files do not
 // slow down typing.
 
-import { $, button, fill, h, sign } from "../lib/dom.js";
+import { $, button, fill, h, statusIcon } from "../lib/dom.js";
 import { t } from "../lib/text.js";
-import { faceOf, findings, textOf, typeOf } from "../lib/verdict.js";
-import { go, link } from "./screen.js";
-import { count, expiryText, hasPassed, isoDay, loggedStatus } from "./words.js";
-import { changes, knownExpiry } from "./worklist.js";
+import { actionableReasons, credentialTypeOf, localizedText, resultStyleOf } from "../lib/verdict.js";
+import { linkButton, navigate } from "./screen.js";
+import { describeLoggedStatus, expiryText, formatCount, formatISODate, hasPassed } from "./words.js";
+import { bulkChanges, knownExpiry } from "./worklist.js";
 
 const pageSize = 50;
-const parseDelay = 400; // milliseconds after the last key
+const parseDelayMs = 400; // milliseconds after the last key
 
 /** Creates a table with pages. reveal(row) turns to the page that has a row. */
-function pagedTable(list, rows, heads, renderRow) {
+function pagedTable(list, rows, headings, renderRow) {
   const body = h("tbody");
-  const scroller = h("div.rows", h("table.stack", h("thead", h("tr", heads)), body));
-  const range = h("span", { role: "status" });
-  const previous = button(t("上一页", "Previous"), () => showFrom(start - pageSize));
-  const next = button(t("下一页", "Next"), () => showFrom(start + pageSize));
-  let start;
+  const scroller = h("div.rows", h("table.stack", h("thead", h("tr", headings)), body));
+  const rangeLabel = h("span", { role: "status" });
+  const previousButton = button(t("上一页", "Previous"), () => showFrom(firstIndex - pageSize));
+  const nextButton = button(t("下一页", "Next"), () => showFrom(firstIndex + pageSize));
+  let firstIndex;
 
   function showFrom(index) {
-    start = index;
-    const end = Math.min(start + pageSize, rows.length);
-    fill(body, rows.slice(start, end).map(renderRow));
-    fill(range, `${count(start + 1)}–${count(end)} / ${count(rows.length)}`);
-    previous.disabled = start === 0;
-    next.disabled = end === rows.length;
+    firstIndex = index;
+    const end = Math.min(firstIndex + pageSize, rows.length);
+    fill(body, rows.slice(firstIndex, end).map(renderRow));
+    fill(rangeLabel, `${formatCount(firstIndex + 1)}–${formatCount(end)} / ${formatCount(rows.length)}`);
+    previousButton.disabled = firstIndex === 0;
+    nextButton.disabled = end === rows.length;
     scroller.scrollTop = 0;
   }
 
@@ -34,7 +34,7 @@ function pagedTable(list, rows, heads, renderRow) {
   function reveal(row) {
     const index = Math.max(0, rows.indexOf(row));
     const offset = index % pageSize;
-    if (index - offset !== start) {
+    if (index - offset !== firstIndex) {
       showFrom(index - offset);
     }
 
@@ -42,54 +42,54 @@ function pagedTable(list, rows, heads, renderRow) {
   }
 
   reveal(list.activeRow);
-  const pager = rows.length > pageSize && h("div.buttons.pager", previous, range, next);
+  const pager = rows.length > pageSize && h("div.buttons.pager", previousButton, rangeLabel, nextButton);
   return { element: h("section.sheet.files", { "aria-label": t("文件清单", "File list") }, scroller, pager), reveal };
 }
 
 function nameCell(list, row) {
-  const open = () => {
+  const openCredential = () => {
     list.activeRow = row;
     row.wasOpened = true;
-    go("credential", row.query);
+    navigate("credential", row.query);
   };
 
-  const details = row.credential?.subject && [" ", typeOf(row.listedVerdict), " ", row.credential.holder];
-  return h("td.name", link(row.query.path, open), h("span.muted", details));
+  const details = row.credential?.subject && [" ", credentialTypeOf(row.listedVerdict), " ", row.credential.holder];
+  return h("td.name", linkButton(row.query.path, openCredential), h("span.muted", details));
 }
 
 function verdictCell({ credential }) {
   if (!credential) {
-    return h("td.counter", sign("unread"), " ", h("b", t("还没有核验", "Not checked yet")));
+    return h("td.counter", statusIcon("unread"), " ", h("b", t("还没有核验", "Not checked yet")));
   }
 
   const { verdict } = credential;
   if (!verdict) {
-    const status = loggedStatus(credential);
+    const status = describeLoggedStatus(credential);
     return h("td.counter.muted", t(`状态记录：${status}；未再次核验`, `Status: ${status}; not verified again`));
   }
 
-  const { kind, word } = faceOf(verdict);
-  const [reason] = findings(verdict);
+  const { kind, label } = resultStyleOf(verdict);
+  const [reason] = actionableReasons(verdict);
   const isUnaffirmed = reason?.code === "file-status-not-stated";
-  const note = isUnaffirmed ? loggedStatus(credential) : reason && textOf(reason);
-  return h("td.counter", sign(kind), " ", h("b", word), " ", h("span.muted", note));
+  const note = isUnaffirmed ? describeLoggedStatus(credential) : reason && localizedText(reason);
+  return h("td.counter", statusIcon(kind), " ", h("b", label), " ", h("span.muted", note));
 }
 
-const expiryHead = t("有效期至", "Expiry date");
+const expiryHeading = t("有效期至", "Expiry date");
 
 function expiryCell({ credential }) {
-  const day = credential?.subject && isoDay(knownExpiry(credential));
-  return day ? h("td.nowrap", { "data-h": expiryHead }, day) : h("td.none", "–");
+  const day = credential?.subject && formatISODate(knownExpiry(credential));
+  return day ? h("td.nowrap", { "data-h": expiryHeading }, day) : h("td.none", "–");
 }
 
-const commonHeads = () => [
+const commonHeadings = () => [
   h("th", t("文件", "File")),
   h("th.counter", t("窗口现在核验的结果", "Current result at a counter")),
-  h("th", expiryHead),
+  h("th", expiryHeading),
 ];
 
 /** Returns the remark on a row that is left out: { kind, content }, where kind is that of a sign. */
-export const leftOut = (reason) => ({ kind: "no", content: [h("b", t("不办理：", "Skipped: ")), reason] });
+export const skippedRemark = (reason) => ({ kind: "no", content: [h("b", t("不办理：", "Skipped: ")), reason] });
 
 /** The remarks on the rows that are not sent, by the state of their plan. */
 export const skipRemarks = {
@@ -101,10 +101,10 @@ export const skipRemarks = {
 
 function plannedRemark(list, { credential }, { state, refusal, expires, isCapped }) {
   if (state !== "ready") {
-    return skipRemarks[state] ?? leftOut(refusal);
+    return skipRemarks[state] ?? skippedRemark(refusal);
   }
 
-  if (list.change === changes.affirm && credential.terms && !expires) {
+  if (list.change === bulkChanges.affirm && credential.terms && !expires) {
     return { kind: "paper", content: t("此前已确认，期限不变", "Already affirmed; expiry date unchanged") };
   }
 
@@ -126,16 +126,16 @@ export function reviewTable(list, { onEdit, onActivate }) {
   const refreshers = new WeakMap(); // by a row's element
   let parseTimer;
 
-  function edit(action) {
+  function applyEdit(action) {
     action();
     onEdit();
   }
 
   function dateField(row) {
     const oninput = ({ target }) => {
-      edit(() => (row.typedDate = target.value.trim()));
+      applyEdit(() => (row.typedDate = target.value.trim()));
       clearTimeout(parseTimer);
-      parseTimer = setTimeout(() => list.parseDates(onEdit), parseDelay);
+      parseTimer = setTimeout(() => list.parseDates(onEdit), parseDelayMs);
     };
 
     const onkeydown = (event) => {
@@ -146,14 +146,14 @@ export function reviewTable(list, { onEdit, onActivate }) {
       }
     };
 
-    const label = `${expiryHead} ${row.query.path}`;
+    const label = `${expiryHeading} ${row.query.path}`;
     return h("input.date", { type: "text", maxlength: 40, "aria-label": label, oninput, onkeydown });
   }
 
   function renderRow(row) {
-    const onchange = () => edit(() => list.select([row], checkbox.checked));
+    const onchange = () => applyEdit(() => list.select([row], checkbox.checked));
     const checkbox = h("input", { type: "checkbox", "aria-label": row.query.path, onchange });
-    const date = list.takesDate(row) && dateField(row);
+    const dateInput = list.acceptsDate(row) && dateField(row);
     const remark = h("td.remark");
     const element = h(
       "tr",
@@ -161,25 +161,25 @@ export function reviewTable(list, { onEdit, onActivate }) {
       h("td.tick", checkbox),
       nameCell(list, row),
       verdictCell(row),
-      date ? h("td", { "data-h": expiryHead }, date) : expiryCell(row),
+      dateInput ? h("td", { "data-h": expiryHeading }, dateInput) : expiryCell(row),
       remark
     );
 
     function refreshRow() {
       const plan = list.planOf(row);
       const { kind, content } = plannedRemark(list, row, plan);
-      fill(remark, sign(kind), " ", content);
+      fill(remark, statusIcon(kind), " ", content);
       checkbox.disabled = plan.state === "refused";
       checkbox.checked = list.selection.has(row) && !checkbox.disabled;
       element.classList.toggle("active", row === list.activeRow);
       element.classList.toggle("no", plan.state === "unreadableDate");
-      if (!date) {
+      if (!dateInput) {
         return;
       }
 
-      date.setAttribute("aria-invalid", plan.state === "unreadableDate");
-      if (date.value.trim() !== list.dateText(row)) {
-        date.value = list.dateText(row);
+      dateInput.setAttribute("aria-invalid", plan.state === "unreadableDate");
+      if (dateInput.value.trim() !== list.dateText(row)) {
+        dateInput.value = list.dateText(row);
       }
     }
 
@@ -206,7 +206,7 @@ export function reviewTable(list, { onEdit, onActivate }) {
 
   function focusNextDate(row, step) {
     for (let i = list.rows.indexOf(row) + step; list.rows[i]; i += step) {
-      if (list.selection.has(list.rows[i]) && list.takesDate(list.rows[i])) {
+      if (list.selection.has(list.rows[i]) && list.acceptsDate(list.rows[i])) {
         return focus(list.rows[i]).select();
       }
     }
@@ -224,11 +224,11 @@ export function reviewTable(list, { onEdit, onActivate }) {
     id: "select-all",
     type: "checkbox",
     "aria-label": t("全选", "Select all"),
-    onchange: () => edit(() => list.select(list.rows, selectAll.checked)),
+    onchange: () => applyEdit(() => list.select(list.rows, selectAll.checked)),
   });
-  const selectHead = h("th.tick", selectAll, h("span.phone-only", t("全选", "Select all")));
-  const heads = [selectHead, commonHeads(), h("th", t("将如何办理", "Planned action"))];
-  const table = pagedTable(list, list.rows, heads, renderRow);
+  const selectHeading = h("th.tick", selectAll, h("span.phone-only", t("全选", "Select all")));
+  const headings = [selectHeading, commonHeadings(), h("th", t("将如何办理", "Planned action"))];
+  const table = pagedTable(list, list.rows, headings, renderRow);
   return { element: table.element, focus, refresh };
 }
 
@@ -237,11 +237,11 @@ export function resultTable(list, remarks) {
   const rank = (row) => ["no", "open", "unread", "ok"].indexOf(remarks.get(row).kind);
   const renderRow = (row) => {
     const { kind, content } = remarks.get(row);
-    return h("tr", nameCell(list, row), verdictCell(row), expiryCell(row), h("td.remark", sign(kind), " ", content));
+    return h("tr", nameCell(list, row), verdictCell(row), expiryCell(row), h("td.remark", statusIcon(kind), " ", content));
   };
 
   const rows = [...list.rows].sort((a, b) => rank(a) - rank(b));
-  const { element } = pagedTable(list, rows, [commonHeads(), h("th", t("办理结果", "Result"))], renderRow);
+  const { element } = pagedTable(list, rows, [commonHeadings(), h("th", t("办理结果", "Result"))], renderRow);
   element.classList.add("whole");
   return element;
 }

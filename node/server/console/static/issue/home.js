@@ -2,71 +2,71 @@
 // what was done recently.
 
 import { $, button, fill, h } from "../lib/dom.js";
-import { pause, sheet } from "../lib/parts.js";
-import { date, t, when } from "../lib/text.js";
+import { sheet, sleep } from "../lib/parts.js";
+import { formatDate, formatDayAndTime, t } from "../lib/text.js";
 import { recentActivity } from "./activity.js";
 import { isOpen, proposalList } from "./approval.js";
-import { ask, loadProfile, profile } from "./requests.js";
-import { go, linkToList, state } from "./screen.js";
+import { callAPI, loadProfile, profile } from "./requests.js";
+import { linkToList, navigate, screenHeader } from "./screen.js";
 import { searchForm } from "./search.js";
-import { explain, obstacleOf } from "./words.js";
+import { describeObstacle, explainError } from "./words.js";
 
-const refreshEvery = 10_000; // milliseconds
+const refreshIntervalMs = 10_000; // milliseconds
 
 /** Shows the home, and keeps it current. */
 export async function homeScreen({ page, show, signal }) {
-  const top = h("div", { "aria-live": "polite" });
-  const below = h("div.sheets");
-  const upload = button(t("批量上传状态表（CSV）", "Upload a table of statuses (CSV)"), () => go("upload"));
+  const headlineArea = h("div", { "aria-live": "polite" });
+  const taskArea = h("div.sheets");
+  const uploadButton = button(t("批量上传状态表（CSV）", "Upload a table of statuses (CSV)"), () => navigate("upload"));
   const listLink = linkToList();
-  show(listLink && h("p.crumb", listLink), top, searchForm(signal), below, h("p.lead", upload), recentActivity());
+  show(listLink && h("p.crumb", listLink), headlineArea, searchForm(signal), taskArea, h("p.lead", uploadButton), recentActivity());
   $("#q", page).focus();
 
   // Reading objections is logged and may take many requests, so it is not repeated.
-  const objections = objectionTask();
+  const objectionsRequest = loadObjectionTask();
   while (!signal.aborted) {
     try {
-      const [proposals, objection] = await Promise.all([ask("status-proposals"), objections, loadProfile()]);
+      const [proposals, objection] = await Promise.all([callAPI("status-proposals"), objectionsRequest, loadProfile()]);
       const tasks = [...sourceTasks(), objection, certificateTask()].filter(Boolean);
-      update(top, headline(tasks.length + proposals.filter(isOpen).length));
-      update(below, tasks.length > 0 && taskList(tasks), proposalList(proposals));
+      updateIfChanged(headlineArea, headline(tasks.length + proposals.filter(isOpen).length));
+      updateIfChanged(taskArea, tasks.length > 0 && taskList(tasks), proposalList(proposals));
     } catch (error) {
       const title = t("不知道本机关的证照能否通过核验", "Cannot determine whether your licences pass verification");
-      update(top, state("open", title, explain(error)));
+      updateIfChanged(headlineArea, screenHeader("open", title, explainError(error)));
     }
 
-    await pause(refreshEvery);
+    await sleep(refreshIntervalMs);
   }
 }
 
 // Leaves unchanged content alone, so that it keeps the focus.
-function update(element, ...children) {
-  const next = h("div", children);
-  if (next.textContent !== element.textContent) {
-    fill(element, ...next.childNodes);
+function updateIfChanged(element, ...children) {
+  const newContent = h("div", children);
+  if (newContent.textContent !== element.textContent) {
+    fill(element, ...newContent.childNodes);
   }
 }
 
-function headline(toDo) {
-  const obstacle = obstacleOf(profile);
+function headline(taskCount) {
+  const obstacle = describeObstacle(profile);
   if (profile.obstacle === "anchor") {
-    return state("open", t("本机关有证照不能通过核验", "Some of your licences do not pass verification"), obstacle);
+    return screenHeader("open", t("本机关有证照不能通过核验", "Some of your licences do not pass verification"), obstacle);
   }
 
   // Licences whose age is proven outlast a theft.
   if (profile.obstacle === "certificate") {
-    return state("open", t("本机关的证照可能无法通过核验", "Your licences may not pass verification"), obstacle);
+    return screenHeader("open", t("本机关的证照可能无法通过核验", "Your licences may not pass verification"), obstacle);
   }
 
   if (obstacle) {
-    return state("no", t("本机关的证照现在不能通过核验", "Your licences currently do not pass verification"), obstacle);
+    return screenHeader("no", t("本机关的证照现在不能通过核验", "Your licences currently do not pass verification"), obstacle);
   }
 
-  const tasks = toDo > 0 ? t(`，有 ${toDo} 件事要处理`, `; open tasks: ${toDo}`) : "";
+  const taskSuffix = taskCount > 0 ? t(`，有 ${taskCount} 件事要处理`, `; open tasks: ${taskCount}`) : "";
   if (profile.lastBatch === 0) {
-    return state(
+    return screenHeader(
       "paper",
-      t("还没有确认任何文件", "No files have been affirmed yet") + tasks,
+      t("还没有确认任何文件", "No files have been affirmed yet") + taskSuffix,
       t(
         `${profile.name}。PDF 等没有证照标识的文件，确认之前不能通过核验。请把档案文件夹拖到本页。`,
         `${profile.name}. A PDF or other file without an identifier does not pass verification until you affirm it. To begin, drop your archive folder on this page.`
@@ -75,31 +75,31 @@ function headline(toDo) {
   }
 
   // The node knows the authority's standing, but not which files the authority has handed out.
-  const title = t("本机关状态正常", "Your authority is in good standing") + tasks;
+  const title = t("本机关状态正常", "Your authority is in good standing") + taskSuffix;
   const detail = t("。没有证照标识的文件须先确认。", ". A file without an identifier must be affirmed first.");
-  return state("ok", title, profile.name + detail);
+  return screenHeader("ok", title, profile.name + detail);
 }
 
 function taskList(tasks) {
-  const row = ({ by, title, text, link }) => h("li", h("span.by", by), h("div", h("b", title), h("p", text)), link);
+  const row = ({ dueLabel, title, text, link }) => h("li", h("span.by", dueLabel), h("div", h("b", title), h("p", text)), link);
   return sheet(t("要处理的事", "To do"), t("最急的在上面", "most urgent first"), h("ol.todo", tasks.map(row)));
 }
 
 function sourceTasks() {
-  const by = t("现在", "Now");
+  const dueLabel = t("现在", "Now");
   if (profile.overdue && !profile.sources) {
     const text = t(
       "请技术人员启动连接器（hutong issuer sync）。没有数据库的，请省平台取消本机关的心跳间隔。",
       "Ask your engineer to start the connector (hutong issuer sync). If you do not have a database, ask your province's operator to remove your heartbeat interval."
     );
-    return [{ by, title: t("还没有数据源上报", "No data source has reported yet"), text }];
+    return [{ dueLabel, title: t("还没有数据源上报", "No data source has reported yet"), text }];
   }
 
-  const overdue = (profile.sources ?? []).filter((source) => source.overdue);
-  return overdue.map(({ name, asOf }) => ({
-    by,
+  const overdueSources = (profile.sources ?? []).filter((source) => source.overdue);
+  return overdueSources.map(({ name, asOf }) => ({
+    dueLabel,
     title: asOf
-      ? t(`数据源 ${name} 自${when(asOf)} 起没有上报`, `Data source ${name} has not reported since ${when(asOf)}`)
+      ? t(`数据源 ${name} 自${formatDayAndTime(asOf)} 起没有上报`, `Data source ${name} has not reported since ${formatDayAndTime(asOf)}`)
       : t(`数据源 ${name} 还没有完成上报`, `Data source ${name} has not finished reporting`),
     text: t(
       "请技术人员检查它的连接器（hutong issuer sync）：可能已停止，或在等待确认。",
@@ -113,13 +113,13 @@ function certificateTask() {
     return null;
   }
 
-  const day = date(profile.certificateEnds);
-  const ended = new Date(profile.certificateEnds) < Date.now();
+  const expiryDate = formatDate(profile.certificateEnds);
+  const hasExpired = new Date(profile.certificateEnds) < Date.now();
   return {
-    by: ended ? t("现在", "Now") : t("到期前", "Soon"),
-    title: ended
-      ? t(`签发证书已于${day}到期`, `Your certificate expired on ${day}`)
-      : t(`签发证书将于${day}到期`, `Your certificate expires on ${day}`),
+    dueLabel: hasExpired ? t("现在", "Now") : t("到期前", "Soon"),
+    title: hasExpired
+      ? t(`签发证书已于${expiryDate}到期`, `Your certificate expired on ${expiryDate}`)
+      : t(`签发证书将于${expiryDate}到期`, `Your certificate expires on ${expiryDate}`),
     text: t(
       "到期后签发的证照不能通过核验。请向 CA 续期，并把新证书交给省平台登记。",
       "Licences sealed after that date do not pass verification. Renew the certificate with your CA, and send the new one to your province's operator."
@@ -127,34 +127,34 @@ function certificateTask() {
   };
 }
 
-async function objectionTask() {
+async function loadObjectionTask() {
   const link = h("a.button", { href: "services.html#objections" }, t("处理异议", "View objections"));
-  const waiting = [];
+  const openObjections = [];
   try {
-    let before;
+    let cursor;
     do {
-      const page = await ask(before ? `objections?before=${before}` : "objections");
-      waiting.push(...page.objections.filter((o) => o.next?.length > 0));
-      before = page.next;
-    } while (before);
+      const page = await callAPI(cursor ? `objections?before=${cursor}` : "objections");
+      openObjections.push(...page.objections.filter((o) => o.next?.length > 0));
+      cursor = page.next;
+    } while (cursor);
   } catch (error) {
     if (error.status === 404) {
       return null; // The province takes no objections.
     }
 
     const title = t("没有读到异议", "The objections could not be loaded");
-    return { by: t("今天", "Today"), title, text: explain(error), link };
+    return { dueLabel: t("今天", "Today"), title, text: explainError(error), link };
   }
 
-  if (waiting.length === 0) {
+  if (openObjections.length === 0) {
     return null;
   }
 
-  const [due] = waiting.map((o) => o.due).filter(Boolean).sort();
+  const [earliestDeadline] = openObjections.map((o) => o.due).filter(Boolean).sort();
   return {
-    by: waiting.some((o) => o.overdue) ? t("已逾期", "Overdue") : t("期限内", "Soon"),
-    title: t(`${waiting.length} 件异议待本机关处理`, `Objections awaiting your decision: ${waiting.length}`),
-    text: due && t(`最早的期限是${when(due)}。`, `The earliest deadline is ${when(due)}.`),
+    dueLabel: openObjections.some((o) => o.overdue) ? t("已逾期", "Overdue") : t("期限内", "Soon"),
+    title: t(`${openObjections.length} 件异议待本机关处理`, `Objections awaiting your decision: ${openObjections.length}`),
+    text: earliestDeadline && t(`最早的期限是${formatDayAndTime(earliestDeadline)}。`, `The earliest deadline is ${formatDayAndTime(earliestDeadline)}.`),
     link,
   };
 }

@@ -4,8 +4,8 @@
 
 import { toCSV } from "../lib/csv.js";
 import { download } from "../lib/dom.js";
-import { clock, t } from "../lib/text.js";
-import { isoDay, loggedStatus } from "./words.js";
+import { formatTime, t } from "../lib/text.js";
+import { describeLoggedStatus, formatISODate } from "./words.js";
 import { knownExpiry } from "./worklist.js";
 
 // The prefix tells the digest of a signed range from a file's checksum, and keeps a spreadsheet from
@@ -55,14 +55,14 @@ function ledgerRow({ query, credential }) {
     query.path,
     formatRanges(ranges),
     identifier,
-    loggedStatus(credential),
-    isoDay(knownExpiry(credential)),
-    `${isoDay(readAt)} ${clock(readAt)}`,
+    describeLoggedStatus(credential),
+    formatISODate(knownExpiry(credential)),
+    `${formatISODate(readAt)} ${formatTime(readAt)}`,
   ];
 }
 
 /** Saves the ledger of a Worklist's rows. It has what the node has recorded, and no unsent date. */
 export function exportLedger(rows) {
-  const name = `${t("台账", "ledger")}-${isoDay(Date.now())}.csv`;
+  const name = `${t("台账", "ledger")}-${formatISODate(Date.now())}.csv`;
   download(name, "text/csv", toCSV([columns, ...rows.map(ledgerRow)]));
 }

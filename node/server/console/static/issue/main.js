@@ -2,7 +2,7 @@
 
 import { $, fill, h, notice } from "../lib/dom.js";
 import { listenForDrops } from "../lib/files.js";
-import { lossText } from "../lib/loss.js";
+import { describeLoss } from "../lib/loss.js";
 import { requireSession } from "../lib/session.js";
 import { node, startShell } from "../lib/shell.js";
 import { t } from "../lib/text.js";
@@ -12,10 +12,10 @@ import { changeScreen } from "./change.js";
 import { credentialScreen } from "./credential.js";
 import { filesScreen, folderScreen, listScreen } from "./files.js";
 import { homeScreen } from "./home.js";
-import { queryOfFile } from "./lookup.js";
+import { fileQuery } from "./lookup.js";
 import { progressScreen } from "./progress.js";
 import { loadProfile } from "./requests.js";
-import { current, followHistory, replace, screens, workspace } from "./screen.js";
+import { currentScreen, followHistory, replaceScreen, screens, workspace } from "./screen.js";
 import { openQueries } from "./search.js";
 import { uploadScreen } from "./upload.js";
 
@@ -23,42 +23,42 @@ async function start({ signal }, fragment) {
   await loadProfile();
   const [, name = "home", id] = /^#(approval|progress)=([0-9a-f]+)$/.exec(fragment) ?? [];
   if (!signal.aborted) {
-    replace(name, id);
+    replaceScreen(name, id);
   }
 }
 
-function takeDrop(files) {
+function handleDrop(files) {
   // The officer must see the result of a change that is being sent.
-  if (!current.busy) {
-    const onQueries = current.onQueries ?? openQueries;
-    onQueries(files.map(queryOfFile));
+  if (!currentScreen.isBusy) {
+    const onQueries = currentScreen.onQueries ?? openQueries;
+    onQueries(files.map(fileQuery));
   }
 }
 
-function showOnF2(event) {
+function toggleViewerOnF2(event) {
   if (event.key === "F2") {
-    current.viewer?.toggle();
+    currentScreen.viewer?.toggle();
   }
 }
 
 function warnBeforeLeaving(event) {
-  if (current.busy || workspace.list?.unsentDates || current.list?.unsentDates) {
+  if (currentScreen.isBusy || workspace.list?.unsentDates || currentScreen.list?.unsentDates) {
     event.preventDefault();
     event.returnValue = "unsent"; // Chromium before 119 ignores preventDefault here.
   }
 }
 
-function watchLoss() {
-  const place = h("section.page.loss", { "aria-label": t("数据丢失", "Data loss") });
-  const show = () => {
+function watchForDataLoss() {
+  const banner = h("section.page.loss", { "aria-label": t("数据丢失", "Data loss") });
+  const updateBanner = () => {
     const loss = node.state?.loss;
-    place.hidden = !loss;
+    banner.hidden = !loss;
     fill(
-      place,
+      banner,
       loss &&
         notice(
           "no",
-          lossText(loss),
+          describeLoss(loss),
           t(
             "。请核对这段时间的状态变更、审批和异议，缺少的请重新办理。",
             ". Review the status changes, approvals and objections from that period, and repeat any that are missing."
@@ -67,9 +67,9 @@ function watchLoss() {
     );
   };
 
-  $("#main").before(place);
-  document.addEventListener("node", show);
-  show();
+  $("#main").before(banner);
+  document.addEventListener("node", updateBanner);
+  updateBanner();
 }
 
 Object.assign(screens, {
@@ -88,10 +88,10 @@ Object.assign(screens, {
 
 startShell({ page: "issue" }).then(async () => {
   await requireSession("authority");
-  watchLoss();
-  listenForDrops(takeDrop);
-  listenForPaging(() => current.viewer);
-  addEventListener("keydown", showOnF2);
+  watchForDataLoss();
+  listenForDrops(handleDrop);
+  listenForPaging(() => currentScreen.viewer);
+  addEventListener("keydown", toggleViewerOnF2);
   addEventListener("beforeunload", warnBeforeLeaving);
   addEventListener("popstate", followHistory);
   followHistory();

@@ -4,16 +4,16 @@ import { fill, h, notice } from "../lib/dom.js";
 import { t } from "../lib/text.js";
 import { documentPanel, pdfPanel } from "../lib/viewer.js";
 import { loadPage, readListedFile } from "./lookup.js";
-import { explain } from "./words.js";
+import { explainError } from "./words.js";
 
 // A PDF that is signed to its last byte is shown from the disk, so that it is not uploaded again.
-const isWholePDF = async ({ summary }, file) =>
+const isFullySignedPDF = async ({ summary }, file) =>
   summary?.ranges && summary.affirmable && (await file.slice(0, 5).text()) === "%PDF-";
 
 /** A Preview shows one row's document at a time. Its element is hidden until show is called. */
 export class Preview {
   element = h("section.sheet.viewer.preview", { hidden: true, "aria-label": t("文件内容", "Document preview") });
-  #loading = new AbortController();
+  #abortController = new AbortController();
   #row;
   #pageNumber = 1;
   #pageCount = 1;
@@ -21,23 +21,23 @@ export class Preview {
   /** Shows a page of a row's document. A page that arrives late is never shown beside another row. */
   async show(row, pageNumber = 1) {
     this.hide();
-    this.#loading = new AbortController();
+    this.#abortController = new AbortController();
     this.#row = row;
     this.#pageNumber = pageNumber;
 
-    const { signal } = this.#loading;
+    const { signal } = this.#abortController;
     const body = h("div", h("p.muted", t("正在打开…", "Opening…")));
     fill(this.element, h("h2", row.query.path), body).hidden = false;
     try {
       fill(body, await this.#load(row, pageNumber, signal));
     } catch (error) {
-      fill(body, notice("open", explain(error)));
+      fill(body, notice("open", explainError(error)));
     }
   }
 
   /** Removes the document, and cancels its transfer. */
   hide() {
-    this.#loading.abort();
+    this.#abortController.abort();
     this.#pageCount = 1;
     fill(this.element).hidden = true;
   }
@@ -45,22 +45,22 @@ export class Preview {
   /** Moves by a number of pages, as Viewer.turn does. */
   turn(step) {
     const hasPages = this.#pageCount > 1;
-    const target = this.#pageNumber + step;
-    if (hasPages && target >= 1 && target <= this.#pageCount) {
-      this.show(this.#row, target);
+    const targetPage = this.#pageNumber + step;
+    if (hasPages && targetPage >= 1 && targetPage <= this.#pageCount) {
+      this.show(this.#row, targetPage);
     }
 
     return hasPages;
   }
 
   async #load(row, pageNumber, signal) {
-    const unavailable = notice("open", t("这份文件不能显示。", "This file cannot be shown."));
+    const unavailableNotice = notice("open", t("这份文件不能显示。", "This file cannot be shown."));
     if (!row.credential?.subject) {
-      return unavailable;
+      return unavailableNotice;
     }
 
     const file = await readListedFile(row.query);
-    if (await isWholePDF(row.credential, file)) {
+    if (await isFullySignedPDF(row.credential, file)) {
       // The keyboard stays in the list, so the whole page must be visible without scrolling.
       const pdf = file.slice(0, file.size, "application/pdf");
       return signal.aborted ? null : h("div.paper", pdfPanel(pdf, "toolbar=0&view=Fit"));
@@ -68,10 +68,10 @@ export class Preview {
 
     const response = await loadPage({ file }, pageNumber, signal);
     if (signal.aborted || !response.verdict.credential?.disclosed) {
-      return unavailable;
+      return unavailableNotice;
     }
 
     this.#pageCount = response.pageCount ?? 1;
-    return documentPanel(response, pageNumber, (target) => this.show(row, target));
+    return documentPanel(response, pageNumber, (targetPage) => this.show(row, targetPage));
   }
 }

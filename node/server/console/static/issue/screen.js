@@ -1,9 +1,9 @@
 // Shows one screen at a time, follows the browser's Back and Forward buttons, and has the parts that
 // the screens share.
 
-import { $, button, fill, h, sign } from "../lib/dom.js";
+import { $, button, fill, h, statusIcon } from "../lib/dom.js";
 import { t } from "../lib/text.js";
-import { explain } from "./words.js";
+import { explainError } from "./words.js";
 
 /** The screens by name. Each is a function of a view and its own arguments. main.js fills the table. */
 export const screens = {};
@@ -12,7 +12,7 @@ export const screens = {};
  * What the open screen has set: onQueries, which takes dropped files; viewer, whose pages the keys
  * turn; and busy, while it sends a change.
  */
-export let current = {};
+export let currentScreen = {};
 
 /** What outlives a screen: list is the Worklist of the last folder, if there is one. */
 export const workspace = { list: null };
@@ -23,7 +23,7 @@ const visits = new Map();
 const maxVisits = 10;
 
 let visitID;
-let leaving = new AbortController();
+let screenAbortController = new AbortController();
 
 function addVisit(name, args) {
   visitID = Math.random();
@@ -40,13 +40,13 @@ function addVisit(name, args) {
  * which aborts when the user leaves. A screen that was left has a detached element, so a late
  * response never appears under another credential.
  */
-export function go(name, ...args) {
+export function navigate(name, ...args) {
   history.pushState(addVisit(name, args), "", location.pathname);
   return render(name, args);
 }
 
 /** Like go, but the Back button skips the screen that is open now. */
-export function replace(name, ...args) {
+export function replaceScreen(name, ...args) {
   visits.delete(history.state);
   history.replaceState(addVisit(name, args), "", location.pathname);
   return render(name, args);
@@ -55,51 +55,51 @@ export function replace(name, ...args) {
 /** Opens the screen that belongs to the browser's current history entry or address. */
 export function followHistory() {
   // The officer must see the result of a change that is being sent.
-  if (current.busy) {
+  if (currentScreen.isBusy) {
     history.pushState(visitID, "", location.pathname);
     return;
   }
 
   const { name, args } = visits.get(history.state) ?? { name: "start", args: [location.hash] };
-  replace(name, ...args);
+  replaceScreen(name, ...args);
 }
 
 async function render(name, args) {
-  leaving.abort();
-  leaving = new AbortController();
-  current = { name };
+  screenAbortController.abort();
+  screenAbortController = new AbortController();
+  currentScreen = { name };
   const page = h("div.page", h("p.muted", { role: "status" }, t("正在读取…", "Loading…")));
   fill($("#main"), page);
   const show = (...children) => $("h1", fill(page, children))?.focus();
   try {
-    await screens[name]({ page, show, signal: leaving.signal }, ...args);
+    await screens[name]({ page, show, signal: screenAbortController.signal }, ...args);
   } catch (error) {
     show(
-      crumb(),
-      state(
+      breadcrumb(),
+      screenHeader(
         "open",
         t("没有完成", "The request could not be completed"),
-        explain(error),
-        button(t("再试一次", "Try again"), () => replace(name, ...args))
+        explainError(error),
+        button(t("再试一次", "Try again"), () => replaceScreen(name, ...args))
       )
     );
   }
 }
 
 /** Creates a button that looks like a link. */
-export const link = (text, onclick) => h("button.link", { type: "button", onclick }, text);
+export const linkButton = (text, onclick) => h("button.link", { type: "button", onclick }, text);
 
 /** Creates the link to the last folder's list, unless there is no list or it is on the screen. */
 export const linkToList = () =>
-  workspace.list && current.name !== "folder" && link(t("返回文件清单", "Back to the list"), () => go("folder"));
+  workspace.list && currentScreen.name !== "folder" && linkButton(t("返回文件清单", "Back to the list"), () => navigate("folder"));
 
 /** Creates the way back to a credential or to the start, and to the list of files. */
-export function crumb(credential) {
+export function breadcrumb(credential) {
   const text = credential ? t("返回证照", "Back to the credential") : t("返回首页", "Back to the home page");
-  const onclick = () => (credential ? go("credential", credential.query) : go("home"));
-  return h("p.crumb.noprint", linkToList(), link(text, onclick));
+  const onclick = () => (credential ? navigate("credential", credential.query) : navigate("home"));
+  return h("p.crumb.noprint", linkToList(), linkButton(text, onclick));
 }
 
 /** Creates the sign and the sentence on top of a screen. */
-export const state = (kind, title, detail, ...buttons) =>
-  h("div.state", sign(kind), h("div", h("h1", { tabindex: -1 }, title), h("p", detail)), h("div.buttons", buttons));
+export const screenHeader = (kind, title, detail, ...buttons) =>
+  h("div.state", statusIcon(kind), h("div", h("h1", { tabindex: -1 }, title), h("p", detail)), h("div.buttons", buttons));

@@ -4,11 +4,11 @@ import { fill, h, notice } from "../lib/dom.js";
 import { field, table } from "../lib/parts.js";
 import { t } from "../lib/text.js";
 import { profile } from "./requests.js";
-import { current } from "./screen.js";
-import { affirms, count, explain, filesIn, moment, numberOf, permanent, verbOf } from "./words.js";
+import { currentScreen } from "./screen.js";
+import { abbreviateDigest, explainError, formatCount, formatDateTime, formatFileCount, isAffirmation, permanentExpiry, verbOf } from "./words.js";
 
 /** Creates the first line of the box. */
-export const speaker = () =>
+export const statementIntro = () =>
   h(
     "p.who",
     t(
@@ -18,7 +18,7 @@ export const speaker = () =>
   );
 
 /** Creates the statement from its lines. */
-export const statement = (lines) => h("p.what", lines.map((line, i) => [i > 0 && h("br"), line]));
+export const renderStatement = (lines) => h("p.what", lines.map((line, i) => [i > 0 && h("br"), line]));
 
 /** Creates the field for an event's reason. */
 export const reasonField = () =>
@@ -32,7 +32,7 @@ export const reasonField = () =>
   );
 
 /** Creates the notice that precedes every affirmation. */
-export const vouching = () =>
+export const affirmationNotice = () =>
   notice(
     "open",
     t(
@@ -55,7 +55,7 @@ export const identifierNotice = () =>
 export const wasNeverAffirmed = ({ ranges, terms }) => Boolean(ranges && !terms);
 
 /** Creates the notice that says which copies an adverse event about credentials does not affect, if any. */
-export function reachNotice(credentials, { status }) {
+export function scopeNotice(credentials, { status }) {
   if (status === "valid") {
     return null;
   }
@@ -67,7 +67,7 @@ export function reachNotice(credentials, { status }) {
       "no",
       isSingle
         ? t("这份文件从未确认过，本次办理只影响这份文件。", "This file was never affirmed, so the change affects only this exact file. ")
-        : t(`其中 ${filesIn(unaffirmed)}从未确认过。`, `Never affirmed: ${filesIn(unaffirmed)}. `),
+        : t(`其中 ${formatFileCount(unaffirmed)}从未确认过。`, `Never affirmed: ${formatFileCount(unaffirmed)}. `),
       t(
         "如果是重新生成的，持证人手里的那份不受影响，可能仍然有效。请用当初发出的文件，或台账中的摘要办理。",
         "If a file was regenerated, the holder's copy is not affected and may remain valid. Use the file that was originally issued, or its digests from your ledger."
@@ -85,15 +85,15 @@ export function reachNotice(credentials, { status }) {
     );
   }
 
-  return credentials.some(({ ranges, summary }) => !ranges && !summary) && identifierNotice();
+  return credentials.some(({ ranges, summary: renderSummary }) => !ranges && !renderSummary) && identifierNotice();
 }
 
 /** Creates the notice for a failed request that precedes a write. */
-export const nothingSentYet = () =>
+export const notSentNotice = () =>
   notice("open", t("节点没有应答，还没有发出，正在重试。", "The node is not responding, and nothing has been sent yet. Retrying…"));
 
 /** Creates the notice for a write with an unknown outcome. */
-export const unknownOutcome = () =>
+export const unknownOutcomeNotice = () =>
   notice(
     "open",
     t(
@@ -106,10 +106,10 @@ export const unknownOutcome = () =>
  * Disables the page's controls while action(report) runs. report(...children) fills messages, as
  * does an APIError.
  */
-export async function attempt(messages, action) {
-  const screen = current;
-  screen.busy = true;
-  const focused = document.activeElement;
+export async function runWithControlsDisabled(messages, action) {
+  const screen = currentScreen;
+  screen.isBusy = true;
+  const focusedElement = document.activeElement;
   const controls = messages.closest(".page").querySelectorAll("button:enabled, input:enabled");
   for (const control of controls) {
     control.disabled = true;
@@ -119,35 +119,35 @@ export async function attempt(messages, action) {
     fill(messages, h("p.muted", { role: "status" }, t("正在发送…", "Sending…")));
     await action((...children) => fill(messages, children));
   } catch (error) {
-    fill(messages, notice("no", explain(error)));
+    fill(messages, notice("no", explainError(error)));
   } finally {
-    screen.busy = false;
+    screen.isBusy = false;
     for (const control of controls) {
       control.disabled = false;
     }
 
-    focused.focus();
+    focusedElement.focus();
   }
 }
 
-function tickBox(pledge) {
+function confirmationCheckbox(checkboxLabel) {
   const input = h("input", { id: "confirm", type: "checkbox" });
   return {
     input,
-    element: h("div.choice", input, h("label", { for: input.id }, pledge)),
-    request: t("请先核对并勾选。", "Review the change, then tick the box to confirm."),
-    isGiven: () => input.checked,
+    element: h("div.choice", input, h("label", { for: input.id }, checkboxLabel)),
+    reminder: t("请先核对并勾选。", "Review the change, then tick the box to confirm."),
+    isConfirmed: () => input.checked,
   };
 }
 
 // Enter in the field does not submit, because a scanner ends with Enter.
-function linesField(lines) {
+function lineCountField(lines) {
   const input = h("input.short", { id: "confirm", type: "text", autocomplete: "off" });
   return {
     input,
     element: field(t("输入行数确认", "Enter the number of lines to confirm"), input),
-    request: t("请输入行数确认。", "Enter the number of lines to confirm."),
-    isGiven: () => input.value.normalize("NFKC").replace(/[\s,]/g, "") === String(lines),
+    reminder: t("请输入行数确认。", "Enter the number of lines to confirm."),
+    isConfirmed: () => input.value.normalize("NFKC").replace(/[\s,]/g, "") === String(lines),
   };
 }
 
@@ -155,15 +155,15 @@ function linesField(lines) {
  * Creates a form that attempts action once the user has ticked the sentence pledge or, without one,
  * has typed the number of lines.
  */
-export function confirmation({ pledge, lines, text, action }, ...buttons) {
-  const { input, element, request, isGiven } = pledge ? tickBox(pledge) : linesField(lines);
+export function confirmationForm({ checkboxLabel, lines, text, action }, ...buttons) {
+  const { input, element, reminder, isConfirmed } = checkboxLabel ? confirmationCheckbox(checkboxLabel) : lineCountField(lines);
   const messages = h("div.messages");
   const onclick = () => {
-    if (isGiven()) {
-      return attempt(messages, action);
+    if (isConfirmed()) {
+      return runWithControlsDisabled(messages, action);
     }
 
-    fill(messages, notice("no", t("还没有发出。", "Nothing was sent. "), request));
+    fill(messages, notice("no", t("还没有发出。", "Nothing was sent. "), reminder));
     input.focus();
   };
 
@@ -183,7 +183,7 @@ export function confirmation({ pledge, lines, text, action }, ...buttons) {
 }
 
 /** Tells an authority that signs for itself which command to run. */
-export const ownSignature = (...commands) => [
+export const signingInstructions = (...commands) => [
   h(
     "p.lead",
     t(
@@ -194,69 +194,69 @@ export const ownSignature = (...commands) => [
   h("p.lead", commands.map((command) => h("code", `hutong issuer ${command}`))),
 ];
 
-const aboutCredential = (e) => !e.kind || e.kind === "credential" || e.kind === "file" || affirms(e);
+const isCredentialEvent = (e) => !e.kind || e.kind === "credential" || e.kind === "file" || isAffirmation(e);
 
-const sealedFile = t("：一份盖章文件", ": a sealed file");
+const sealedFileSuffix = t("：一份盖章文件", ": a sealed file");
 
-const objects = {
+const targetSuffixes = {
   credential: "",
   issuance: t("：一份证照", ": a credential"),
-  affirmation: sealedFile,
-  file: sealedFile,
+  affirmation: sealedFileSuffix,
+  file: sealedFileSuffix,
   seal: t("：印章及盖有该章的全部证照", ": a seal and all licences that bear it"),
   certificate: t("：签发证书及其下全部证照", ": a certificate and all credentials issued under it"),
 };
 
 /** Returns what an event does, and to what if that is no credential. */
-export const effectOf = (e) => verbOf(e) + (objects[e.kind ?? "credential"] ?? objects.certificate);
+export const describeEffect = (e) => verbOf(e) + (targetSuffixes[e.kind ?? "credential"] ?? targetSuffixes.certificate);
 
-const expiryOf = (e) => e.expires !== permanent && e.expires;
+const expiryOf = (e) => e.expires !== permanentExpiry && e.expires;
 
-const linkOf = (link) => `${link.province} ${numberOf(link.subject)}`;
+const formatSuccessor = (successor) => `${successor.province} ${abbreviateDigest(successor.subject)}`;
 
 /** Creates a table with every member of the events. An event may have an origin to show. */
 export function eventTable(events) {
-  const row = (e) => [
-    [h("span.mono", numberOf(e.subject)), e.origin && h("span.muted", " ", e.origin)],
+  const renderRow = (event) => [
+    [h("span.mono", abbreviateDigest(event.subject)), event.origin && h("span.muted", " ", event.origin)],
     [
-      effectOf(e),
-      e.corrects && t("，收回声明 ", ", retracts statement ") + `${e.corrects.position}/${e.corrects.index}`,
-      e.successor && t("，新证照 ", ", successor ") + linkOf(e.successor),
+      describeEffect(event),
+      event.corrects && t("，收回声明 ", ", retracts statement ") + `${event.corrects.position}/${event.corrects.index}`,
+      event.successor && t("，新证照 ", ", successor ") + formatSuccessor(event.successor),
     ],
-    [e.reason ?? "–", e.sourceStatusCode && ` (${e.sourceStatusCode})`],
+    [event.reason ?? "–", event.sourceStatusCode && ` (${event.sourceStatusCode})`],
     [
-      e.effective ? moment(e.effective) : t("声明时", "on publication"),
-      expiryOf(e) && t("，有效期至 ", ", expires ") + moment(e.expires),
-      e.expires === permanent && t("，长期有效", ", permanent"),
+      event.effective ? formatDateTime(event.effective) : t("声明时", "on publication"),
+      expiryOf(event) && t("，有效期至 ", ", expires ") + formatDateTime(event.expires),
+      event.expires === permanentExpiry && t("，长期有效", ", permanent"),
     ],
   ];
   return table(
     [t("编号", "Number"), t("改为", "Change"), t("原因", "Reason"), t("生效时间", "Effective")],
-    events.map(row)
+    events.map(renderRow)
   );
 }
 
 // Returns the values by key(value), in order of first appearance.
-function groupBy(values, key) {
+function groupBy(values, keyOf) {
   const groups = new Map();
   for (const value of values) {
-    const k = key(value);
-    if (!groups.has(k)) {
-      groups.set(k, []);
+    const key = keyOf(value);
+    if (!groups.has(key)) {
+      groups.set(key, []);
     }
 
-    groups.get(k).push(value);
+    groups.get(key).push(value);
   }
 
   return [...groups];
 }
 
 // Describes the earliest and the latest value of a time, if any event has it.
-function span(label, times) {
+function renderTimeRange(label, times) {
   const sorted = times.filter(Boolean).map((time) => [Date.parse(time), time]).sort(([a], [b]) => a - b);
   return (
     sorted.length > 0 &&
-    h("p.pad", `${label} (${count(sorted.length)}): ${moment(sorted[0][1])} – ${moment(sorted[sorted.length - 1][1])}`)
+    h("p.pad", `${label} (${formatCount(sorted.length)}): ${formatDateTime(sorted[0][1])} – ${formatDateTime(sorted[sorted.length - 1][1])}`)
   );
 }
 
@@ -265,31 +265,31 @@ function span(label, times) {
  * and certificate, and then limit more events. The rarest sort of event comes first, so a line
  * cannot hide behind routine ones.
  */
-export function summary(events, limit) {
-  const grave = events.filter((e) => e.corrects || !aboutCredential(e));
-  const sortOf = (e) =>
+export function renderSummary(events, limit) {
+  const highRiskEvents = events.filter((e) => e.corrects || !isCredentialEvent(e));
+  const groupKeyOf = (e) =>
     JSON.stringify([e.kind, e.status, e.reason, e.sourceStatusCode, !e.effective, !expiryOf(e), !e.successor, !e.origin]);
-  const sorts = groupBy(events.filter((e) => !e.corrects && aboutCredential(e)), sortOf)
-    .map(([, all]) => all)
+  const groups = groupBy(events.filter((e) => !e.corrects && isCredentialEvent(e)), groupKeyOf)
+    .map(([, group]) => group)
     .sort((a, b) => a.length - b.length);
-  const others = [...sorts.map((all) => all[0]), ...sorts.flatMap((all) => all.slice(1))];
-  const rest = others.length - limit;
+  const routineEvents = [...groups.map((group) => group[0]), ...groups.flatMap((group) => group.slice(1))];
+  const hiddenCount = routineEvents.length - limit;
   return [
-    grave.length > 0 &&
+    highRiskEvents.length > 0 &&
       notice(
         "open",
         t(
-          `有 ${count(grave.length)} 行是更正或涉及签发证书，列在最前。`,
-          `Lines that make a correction or affect a certificate are listed first (${count(grave.length)}).`
+          `有 ${formatCount(highRiskEvents.length)} 行是更正或涉及签发证书，列在最前。`,
+          `Lines that make a correction or affect a certificate are listed first (${formatCount(highRiskEvents.length)}).`
         )
       ),
     h(
       "div.pad.sum",
-      groupBy(events, effectOf).map(([effect, all]) => h("div", effect, " ", h("b", count(all.length))))
+      groupBy(events, describeEffect).map(([effect, group]) => h("div", effect, " ", h("b", formatCount(group.length))))
     ),
-    span(t("指定生效时间", "Effective"), events.map((e) => e.effective)),
-    span(t("有效期至", "Expires"), events.map(expiryOf)),
-    eventTable([...grave, ...others.slice(0, limit)]),
-    rest > 0 && h("p.pad.muted", t(`还有 ${count(rest)} 行`, `${count(rest)} more lines`)),
+    renderTimeRange(t("指定生效时间", "Effective"), events.map((e) => e.effective)),
+    renderTimeRange(t("有效期至", "Expires"), events.map(expiryOf)),
+    eventTable([...highRiskEvents, ...routineEvents.slice(0, limit)]),
+    hiddenCount > 0 && h("p.pad.muted", t(`还有 ${formatCount(hiddenCount)} 行`, `${formatCount(hiddenCount)} more lines`)),
   ];
 }

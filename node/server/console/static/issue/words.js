@@ -1,60 +1,60 @@
 // What the officer's screens call statuses, credentials and errors.
 
-import { clock, date, inBeijing, t } from "../lib/text.js";
+import { formatDate, formatTime, t, toBeijingTime } from "../lib/text.js";
 
-const status = (zh, verb, state, more) => ({ zh, verb: t(zh, verb), state, sign: "no", ...more });
+const defineStatus = (zh, verb, state, overrides) => ({ zh, verb: t(zh, verb), state, icon: "no", ...overrides });
 
 /** The statuses of docs/spec.md. shown is the reason that a verdict gives. */
 export const statuses = {
-  valid: status("恢复有效", "Reinstate", t("有效", "Valid"), { sign: "ok", also: ["有效", "01"] }),
-  suspended: status("暂扣", "Suspend", t("已暂扣", "Suspended"), {
-    also: ["02"],
+  valid: defineStatus("恢复有效", "Reinstate", t("有效", "Valid"), { icon: "ok", aliases: ["有效", "01"] }),
+  suspended: defineStatus("暂扣", "Suspend", t("已暂扣", "Suspended"), {
+    aliases: ["02"],
     hint: t("可以解除", "Can be lifted later"),
-    shown: t("证照已被暂扣", "The credential is suspended."),
+    verdictReason: t("证照已被暂扣", "The credential is suspended."),
   }),
-  revoked: status("吊销", "Revoke", t("已吊销", "Revoked"), {
+  revoked: defineStatus("吊销", "Revoke", t("已吊销", "Revoked"), {
     final: true,
-    also: ["07"],
+    aliases: ["07"],
     hint: t("因违法被处罚，不能恢复", "Imposed as a penalty; cannot be undone"),
-    shown: t("证照已被吊销", "The credential has been revoked."),
+    verdictReason: t("证照已被吊销", "The credential has been revoked."),
   }),
-  cancelled: status("注销", "Cancel", t("已注销", "Cancelled"), {
+  cancelled: defineStatus("注销", "Cancel", t("已注销", "Cancelled"), {
     final: true,
-    also: ["04"],
+    aliases: ["04"],
     hint: t("本人申请、死亡或期满，不能恢复", "At the holder's request, or on death or expiry; cannot be undone"),
-    shown: t("证照已注销", "The credential has been cancelled."),
+    verdictReason: t("证照已注销", "The credential has been cancelled."),
   }),
-  rescinded: status("撤销", "Rescind", t("已撤销", "Rescinded"), {
+  rescinded: defineStatus("撤销", "Rescind", t("已撤销", "Rescinded"), {
     final: true,
-    also: ["03"],
+    aliases: ["03"],
     hint: t("当初不应签发，不能恢复", "Should never have been issued; cannot be undone"),
-    shown: t("证照已被撤销", "The credential has been rescinded."),
+    verdictReason: t("证照已被撤销", "The credential has been rescinded."),
   }),
-  lapsed: status("失效", "Lapse", t("已失效", "Lapsed"), { final: true, also: ["05"] }),
-  superseded: status("变更", "Supersede", t("已变更", "Superseded"), {
+  lapsed: defineStatus("失效", "Lapse", t("已失效", "Lapsed"), { final: true, aliases: ["05"] }),
+  superseded: defineStatus("变更", "Supersede", t("已变更", "Superseded"), {
     final: true,
-    also: ["已变更", "已延续"],
+    aliases: ["已变更", "已延续"],
     hint: t("由新证照取代，不能恢复", "Replaced by a new credential; cannot be undone"),
-    shown: t("证照已变更或延续，由新证照取代", "The credential has been replaced by a newer one."),
+    verdictReason: t("证照已变更或延续，由新证照取代", "The credential has been replaced by a newer one."),
   }),
-  transferred: status("转出", "Transfer", t("已转出", "Transferred"), { sign: "open", also: ["办理转出", "06"] }),
-  "not-active": status("未激活", "Deactivate", t("未激活", "Not active"), { also: [] }),
-  other: status("其他", "Other", t("其他状态", "Other status"), { sign: "open", also: ["99"] }),
+  transferred: defineStatus("转出", "Transfer", t("已转出", "Transferred"), { icon: "open", aliases: ["办理转出", "06"] }),
+  "not-active": defineStatus("未激活", "Deactivate", t("未激活", "Not active"), { aliases: [] }),
+  other: defineStatus("其他", "Other", t("其他状态", "Other status"), { icon: "open", aliases: ["99"] }),
 };
 
 // Statuses that no event states, so lists of statuses omit them.
-Object.defineProperty(statuses, "expired", { value: { sign: "no", state: t("已过期", "Expired") } });
-Object.defineProperty(statuses, "in-doubt", { value: { sign: "open", state: t("状态存疑", "In doubt") } });
+Object.defineProperty(statuses, "expired", { value: { icon: "no", state: t("已过期", "Expired") } });
+Object.defineProperty(statuses, "in-doubt", { value: { icon: "open", state: t("状态存疑", "In doubt") } });
 
 /** Returns the words for a status that a node has named. An unknown one is not valid. */
-export const statusOf = (name) =>
-  statuses[name] ?? { sign: "open", verb: name, state: t("状态不明", "Unknown status") };
+export const statusInfo = (name) =>
+  statuses[name] ?? { icon: "open", verb: name, state: t("状态不明", "Unknown status") };
 
 /** Returns the name of the status that the history's event in force gives, which may be absent. */
-export const statusUnder = (current) => (current?.void ? "in-doubt" : current?.event.status ?? "valid");
+export const statusFromEvent = (currentEvent) => (currentEvent?.void ? "in-doubt" : currentEvent?.event.status ?? "valid");
 
 /** The words for superseding a sealed file without a successor. */
-export const withdrawCopy = {
+export const withdrawCopyLabels = {
   verb: t("仅作废这份文件", "Withdraw only this copy"),
   hint: t(
     "如印错的文件；证照本身不受影响，不能恢复",
@@ -63,89 +63,89 @@ export const withdrawCopy = {
 };
 
 /** The verb of an affirmation. */
-export const affirm = t("确认签发", "Affirm");
+export const affirmVerb = t("确认签发", "Affirm");
 
 /** Reports whether an event states that the authority has issued something. */
-export const affirms = (event) => event.kind === "affirmation" || event.kind === "issuance";
+export const isAffirmation = (event) => event.kind === "affirmation" || event.kind === "issuance";
 
 /** Returns what an event does. */
 export const verbOf = (event) =>
-  affirms(event) ? affirm : (event.corrects ? t("更正为", "Correction: ") : "") + statusOf(event.status).verb;
+  isAffirmation(event) ? affirmVerb : (event.corrects ? t("更正为", "Correction: ") : "") + statusInfo(event.status).verb;
 
 /** Returns the last digits of a subject, for a credential that the page has not been given. */
-export const numberOf = (subject) => `…${subject.slice(-8, -4)} ${subject.slice(-4)}`;
+export const abbreviateDigest = (subject) => `…${subject.slice(-8, -4)} ${subject.slice(-4)}`;
 
 /** Formats a count: "1,204". */
-export const count = (n) => n.toLocaleString("en");
+export const formatCount = (n) => n.toLocaleString("en");
 
 /** Counts the files in an array: "14 files". */
-export const filesIn = ({ length }) => t(`${count(length)} 份文件`, length === 1 ? "1 file" : `${count(length)} files`);
+export const formatFileCount = ({ length }) => t(`${formatCount(length)} 份文件`, length === 1 ? "1 file" : `${formatCount(length)} files`);
 
 /** The expiry date of a permanent licence: statuslog.NoEnd. */
-export const permanent = "9999-12-31T23:59:59Z";
+export const permanentExpiry = "9999-12-31T23:59:59Z";
 
 /** Reports whether an expiry date, which may be absent, is in the past. */
 export const hasPassed = (expires) => Date.parse(expires) < Date.now();
 
 /** Describes an expiry date: "until 22 Nov 2031". */
 export const expiryText = (expires) =>
-  expires === permanent ? t("长期有效", "permanent") : t("有效期至 ", "until ") + date(expires);
+  expires === permanentExpiry ? t("长期有效", "permanent") : t("有效期至 ", "until ") + formatDate(expires);
 
 /** Formats a day in Beijing as an officer would type it: "2031-11-22", "never", or "" without a time. */
-export function isoDay(time) {
-  if (time === permanent) {
+export function formatISODate(time) {
+  if (time === permanentExpiry) {
     return t("长期", "never");
   }
 
-  return time ? inBeijing(time).toJSON().slice(0, 10) : "";
+  return time ? toBeijingTime(time).toJSON().slice(0, 10) : "";
 }
 
 /** Describes the status that the log and a credential's own date give it. This is not a verdict. */
-export function loggedStatus({ ranges, fileStatus, fileExpires, status, current }) {
+export function describeLoggedStatus({ ranges, fileStatus, fileExpires, status, currentEvent }) {
   const name = ranges ? fileStatus : status;
   if (!name) {
     return t("尚未确认", "Not affirmed");
   }
 
   if (name !== "valid") {
-    return statusOf(name).state;
+    return statusInfo(name).state;
   }
 
-  if (hasPassed(fileExpires) || hasPassed(current?.event.expires)) {
+  if (hasPassed(fileExpires) || hasPassed(currentEvent?.event.expires)) {
     return statuses.expired.state;
   }
 
-  return current ? statuses.valid.state : t("没有状态变更", "No change of status");
+  return currentEvent ? statuses.valid.state : t("没有状态变更", "No change of status");
 }
 
 /** Formats a time with its full date. */
-export const moment = (time) => `${date(time)} ${clock(time)}`;
+export const formatDateTime = (time) => `${formatDate(time)} ${formatTime(time)}`;
 
 /** Returns the statement that an event makes, as lines. label names its credential. */
-export function sentence(event, label) {
-  const from = event.effective
-    ? t(` ${moment(event.effective)} `, moment(event.effective))
+export function statementLines(event, label) {
+  const effectiveText = event.effective
+    ? t(` ${formatDateTime(event.effective)} `, formatDateTime(event.effective))
     : t("声明时", "the time of this statement");
-  const number = numberOf(event.subject);
-  const what = label ?? t(`证照（编号 ${number}）`, `The credential (number ${number})`);
-  const corrected = event.corrects ? "corrected to " : "";
-  const state = affirms(event) ? "affirmed" : statusOf(event.status).state.toLowerCase();
+  const number = abbreviateDigest(event.subject);
+  const subjectText = label ?? t(`证照（编号 ${number}）`, `The credential (number ${number})`);
+  const correctionPrefix = event.corrects ? "corrected to " : "";
+  const state = isAffirmation(event) ? "affirmed" : statusInfo(event.status).state.toLowerCase();
   return [
-    t(`${what}自${from}起${verbOf(event)}。`, `${what} is ${corrected}${state} from ${from}.`),
+    t(`${subjectText}自${effectiveText}起${verbOf(event)}。`, `${subjectText} is ${correctionPrefix}${state} from ${effectiveText}.`),
     event.successor &&
       t(
-        `新证照编号 ${numberOf(event.successor.subject)}。`,
-        `It is replaced by credential number ${numberOf(event.successor.subject)}.`
+        `新证照编号 ${abbreviateDigest(event.successor.subject)}。`,
+        `It is replaced by credential number ${abbreviateDigest(event.successor.subject)}.`
       ),
     event.reason && t(`原因：${event.reason}。`, `Reason: ${event.reason}.`),
   ].filter(Boolean);
 }
 
 // Common surnames, without those that begin ordinary reasons, such as 许 (许可) and 高.
-const surname = "[王李张刘陈杨黄赵吴周徐孙马朱胡郭何林罗郑梁谢宋唐韩冯邓曹彭肖田董袁潘蒋蔡杜叶苏魏吕丁沈姚卢姜崔谭]";
+const surnamePattern = "[王李张刘陈杨黄赵吴周徐孙马朱胡郭何林罗郑梁谢宋唐韩冯邓曹彭肖田董袁潘蒋蔡杜叶苏魏吕丁沈姚卢姜崔谭]";
 
 const namePattern = new RegExp(
-  `姓名\\s*:|先生|女士|${surname}某|(^|[\\s,、:(]|当事人|持证人|驾驶人)${surname}\\p{sc=Han}{1,2}($|[\\s,。、)因])|\\bM(r|s|rs)\\.? `,
+  `姓名\\s*:|先生|女士|${surnamePattern}某|(^|[\\s,、:(]|当事人|持证人|驾驶人)${surnamePattern}\\p{sc=Han}{1,2}($|[\\s,。、)因])|\\bM(r|s|rs)\\.? `,
   "u"
 );
 
@@ -153,13 +153,13 @@ const namePattern = new RegExp(
  * Returns why a reason must not be published, or "". It catches slips; it cannot recognise every
  * name.
  */
-export function reasonFault(reason) {
-  const plain = reason.normalize("NFKC");
-  if (/(\d[ -]?){7}/.test(plain.replace(/\b\d{4}-\d\d-\d\d(?!\d)/g, "/"))) {
+export function validateReason(reason) {
+  const normalized = reason.normalize("NFKC");
+  if (/(\d[ -]?){7}/.test(normalized.replace(/\b\d{4}-\d\d-\d\d(?!\d)/g, "/"))) {
     return t("像是含有证号或电话", "It appears to contain an ID or phone number");
   }
 
-  if (namePattern.test(plain)) {
+  if (namePattern.test(normalized)) {
     return t("像是含有姓名", "It appears to contain a name");
   }
 
@@ -170,7 +170,7 @@ export function reasonFault(reason) {
   return "";
 }
 
-const obstacles = {
+const obstacleMessages = {
   province: t(
     "本省的数据不及时，或本省已被暂停。请联系省平台。",
     "The province's data is out of date, or the province is suspended. Contact your province's operator."
@@ -194,17 +194,17 @@ const obstacles = {
 };
 
 /** Returns why the licences of the authority with this profile do not pass, or nothing. */
-export const obstacleOf = ({ obstacle }) => obstacles[obstacle] ?? obstacle;
+export const describeObstacle = ({ obstacle }) => obstacleMessages[obstacle] ?? obstacle;
 
 // Says that the history has changed since the officer read it.
-const overtaken = t(
+const conflictMessage = t(
   "另一位经办人刚刚作了决定，您的这次操作没有记录。请返回查看最新状态。",
   "Another officer has just made a change, so yours was not recorded. Go back and review the new status."
 );
 
-const problems = {
-  conflict: overtaken,
-  "key-reused": overtaken,
+const problemMessages = {
+  conflict: conflictMessage,
+  "key-reused": conflictMessage,
   "same-officer": t("不能复核自己提请的事项。", "You cannot approve your own proposal."),
   "approval-required": t(
     "这项改变需要第二位经办人复核，例如今天的改变已经太多。请刷新本页后提请复核。",
@@ -221,7 +221,7 @@ const problems = {
 export class FileChangedError extends Error {}
 
 /** Explains an APIError or a FileChangedError. Any other error is a defect of the page, and is thrown again. */
-export function explain(error) {
+export function explainError(error) {
   if (error instanceof FileChangedError) {
     return t(
       "这份文件在列入清单后被改动、移动或删除了。请重新拖入。",
@@ -237,5 +237,5 @@ export function explain(error) {
     return t("节点没有应答。", "The node did not respond.");
   }
 
-  return problems[error.problem.code] ?? t("节点没有接受：", "The node rejected the request: ") + error.message;
+  return problemMessages[error.problem.code] ?? t("节点没有接受：", "The node rejected the request: ") + error.message;
 }

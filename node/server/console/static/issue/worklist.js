@@ -10,10 +10,10 @@
 //   outcome        what became of it in the last change; see changeFiles
 
 import { t } from "../lib/text.js";
-import { textOf } from "../lib/verdict.js";
-import { examineFile, hasStatus, refreshStatus, withProgress } from "./lookup.js";
-import { ask, persist, profile } from "./requests.js";
-import { affirm, explain, filesIn, isoDay, permanent, statuses } from "./words.js";
+import { localizedText } from "../lib/verdict.js";
+import { examineFile, forEachWithProgress, hasStatus, refreshStatus } from "./lookup.js";
+import { callAPI, profile, retryUntilSettled } from "./requests.js";
+import { affirmVerb, explainError, formatFileCount, formatISODate, permanentExpiry, statuses } from "./words.js";
 
 const adverseChange = (status, command) => ({
   verb: statuses[status].verb,
@@ -23,9 +23,9 @@ const adverseChange = (status, command) => ({
 });
 
 /** The changes that can be made to many files at once. */
-export const changes = {
+export const bulkChanges = {
   affirm: {
-    verb: affirm,
+    verb: affirmVerb,
     result: t("已确认签发", "Affirmed"),
     event: { kind: "affirmation", status: "valid" },
     command: "affirm FILE… --expires DATE",
@@ -40,12 +40,12 @@ const maxFullyVerified = 20;
 
 /** Returns the expiry date that the log or the file itself states, the earlier of the two, or undefined. */
 export function knownExpiry({ terms, fileExpires }) {
-  const logged = terms && (terms.expires ?? permanent);
-  return [logged, fileExpires].filter(Boolean).sort()[0];
+  const loggedExpiry = terms && (terms.expires ?? permanentExpiry);
+  return [loggedExpiry, fileExpires].filter(Boolean).sort()[0];
 }
 
 /** Reports whether the verdict on a credential is the one that event should lead to. */
-export function verdictAgrees(credential, event) {
+export function verdictMatchesEvent(credential, event) {
   const isExpired = credential.verdict?.reasons[0]?.code === "expired";
   return hasStatus(credential, event.status) || (event.kind === "affirmation" && isExpired);
 }
@@ -56,10 +56,10 @@ const verdictClass = ({ listedVerdict }, { status, fileStatus, reason }) =>
 
 function setError(row, error) {
   row.credential = null;
-  row.error = explain(error);
+  row.error = explainError(error);
 }
 
-async function examine(row) {
+async function examineRow(row) {
   try {
     row.credential = await examineFile(row.query);
     row.query = row.credential.query;
@@ -73,22 +73,22 @@ async function examine(row) {
 /** A Worklist has the rows of the files that an officer has given together. */
 export class Worklist {
   rows;
-  change = changes.affirm;
+  change = bulkChanges.affirm;
   reason = "";
   /** The row that last had the focus. */
   activeRow = null;
   /** Whether the screen shows the results of the last change. */
   showsResults = false;
-  #toAffirm;
-  #toRestrict;
-  #dates = new Map(); // by the text that was typed: the result of parseDate
+  #affirmSelection;
+  #adverseSelection;
+  #parsedDates = new Map(); // by the text that was typed: the result of parseDate
 
   constructor(queries) {
     const { compare } = new Intl.Collator("zh", { numeric: true });
     this.rows = queries.map((query) => ({ query }));
     this.rows.sort((a, b) => compare(a.query.path, b.query.path));
-    this.#toAffirm = new Set(this.rows);
-    this.#toRestrict = new Set(this.rows.length === 1 ? this.rows : []);
+    this.#affirmSelection = new Set(this.rows);
+    this.#adverseSelection = new Set(this.rows.length === 1 ? this.rows : []);
   }
 
   /**
@@ -96,7 +96,7 @@ export class Worklist {
    * officer has ticked for affirming are exactly those that must not be revoked.
    */
   get selection() {
-    return this.change === changes.affirm ? this.#toAffirm : this.#toRestrict;
+    return this.change === bulkChanges.affirm ? this.#affirmSelection : this.#adverseSelection;
   }
 
   /** Ticks or unticks an array of rows. */
@@ -116,20 +116,20 @@ export class Worklist {
    * include other copies and revisions of its file, however the officer has found it.
    */
   markOpened(credential) {
-    const namesOf = ({ subject, subjects = [], ranges = [] }) => [subject, ...subjects, ...ranges];
-    const names = new Set(namesOf(credential));
+    const digestsOf = ({ subject, subjects = [], ranges = [] }) => [subject, ...subjects, ...ranges];
+    const digests = new Set(digestsOf(credential));
     for (const row of this.rows.filter((row) => row.credential?.subject)) {
-      row.wasOpened ||= namesOf(row.credential).some((name) => names.has(name));
+      row.wasOpened ||= digestsOf(row.credential).some((digest) => digests.has(digest));
     }
   }
 
   /** Uploads the files that have not been examined, and those that may have been changed on another screen. */
   examine({ show, signal }) {
     const rows = this.rows.filter((row) => !row.credential || row.wasOpened);
-    const title = t(`正在核验 ${filesIn(rows)}…`, `Checking ${filesIn(rows)}…`);
-    return withProgress(rows, { title, report: show, signal }, (row) => {
+    const title = t(`正在核验 ${formatFileCount(rows)}…`, `Checking ${formatFileCount(rows)}…`);
+    return forEachWithProgress(rows, { title, report: show, signal }, (row) => {
       row.wasOpened = false;
-      return examine(row);
+      return examineRow(row);
     });
   }
 
@@ -138,13 +138,13 @@ export class Worklist {
    * for its verdict. In a large change that happens only until one file of its class has the expected
    * verdict, as in `hutong issuer affirm`; the other files are left without a verdict.
    */
-  readBack({ show, signal }) {
+  refreshStatuses({ show, signal }) {
     const wasRecorded = (row) => row.outcome?.position !== undefined;
     const rows = this.rows.filter((row) => row.credential?.summary);
-    const takesSamples = rows.filter(wasRecorded).length > maxFullyVerified;
+    const usesSampling = rows.filter(wasRecorded).length > maxFullyVerified;
     const confirmedClasses = new Set();
-    const title = t(`正在核对 ${filesIn(rows)}的状态…`, `Confirming the status of ${filesIn(rows)}…`);
-    return withProgress(rows, { title, report: show, signal }, async (row) => {
+    const title = t(`正在核对 ${formatFileCount(rows)}的状态…`, `Confirming the status of ${formatFileCount(rows)}…`);
+    return forEachWithProgress(rows, { title, report: show, signal }, async (row) => {
       let refreshed;
       try {
         refreshed = await refreshStatus(row.credential);
@@ -153,7 +153,7 @@ export class Worklist {
       }
 
       if (!refreshed) {
-        return (wasRecorded(row) || row.outcome.refusal) && examine(row);
+        return (wasRecorded(row) || row.outcome.refusal) && examineRow(row);
       }
 
       const { revision, fileStatus } = row.credential;
@@ -163,13 +163,13 @@ export class Worklist {
       }
 
       const rowClass = verdictClass(row, refreshed);
-      if (takesSamples && confirmedClasses.has(rowClass)) {
+      if (usesSampling && confirmedClasses.has(rowClass)) {
         row.credential = refreshed;
         return;
       }
 
-      await examine(row);
-      if (row.credential && verdictAgrees(row.credential, this.change.event)) {
+      await examineRow(row);
+      if (row.credential && verdictMatchesEvent(row.credential, this.change.event)) {
         confirmedClasses.add(rowClass);
       }
     });
@@ -181,13 +181,13 @@ export class Worklist {
     this.activeRow = null;
     for (const row of this.rows) {
       const { skipped, refusal, conflict, proposal } = row.outcome;
-      if (conflict || (this.change === changes.affirm && !skipped && !refusal)) {
+      if (conflict || (this.change === bulkChanges.affirm && !skipped && !refusal)) {
         row.typedDate = undefined;
       }
 
       // Confirming the list again must not override a colleague, repeat a proposal, or revoke
       // the files that were just suspended.
-      if (conflict || proposal || this.change !== changes.affirm) {
+      if (conflict || proposal || this.change !== bulkChanges.affirm) {
         this.selection.delete(row);
       }
     }
@@ -200,15 +200,15 @@ export class Worklist {
     }
 
     if (!credential.subject) {
-      return credential.refusal ?? textOf(credential.verdict.reasons[0]);
+      return credential.refusal ?? localizedText(credential.verdict.reasons[0]);
     }
 
-    return this.change === changes.affirm && credential.refusal;
+    return this.change === bulkChanges.affirm && credential.refusal;
   }
 
   /** Reports whether the officer may enter a row's date. */
-  takesDate(row) {
-    const isAffirmable = profile.operated && this.change === changes.affirm && !this.refusalOf(row);
+  acceptsDate(row) {
+    const isAffirmable = profile.operated && this.change === bulkChanges.affirm && !this.refusalOf(row);
     return Boolean(isAffirmable && row.credential.ranges && !this.#hasFixedDate(row));
   }
 
@@ -219,22 +219,22 @@ export class Worklist {
 
   /** Returns the text of a row's date field. */
   dateText(row) {
-    return row.typedDate ?? isoDay(knownExpiry(row.credential));
+    return row.typedDate ?? formatISODate(knownExpiry(row.credential));
   }
 
   /** Has the node parse a date, and returns { expires } or { unreadable }. */
   async parseDate(text) {
     // Chinese input methods turn the keys / and . into 、 and 。, and may type full-width digits.
     const date = text.normalize("NFKC").replaceAll("、", "/").replaceAll("。", ".");
-    const request = () => ask(`status-drafts/expiry?${new URLSearchParams({ date })}`);
-    const result = await persist(request, () => {}).catch(() => ({ unreadable: true }));
-    this.#dates.set(text, result);
+    const request = () => callAPI(`status-drafts/expiry?${new URLSearchParams({ date })}`);
+    const result = await retryUntilSettled(request, () => {}).catch(() => ({ unreadable: true }));
+    this.#parsedDates.set(text, result);
     return result;
   }
 
   /** Parses the dates that were typed since the last call, and then calls onParsed() if there were any. */
   async parseDates(onParsed) {
-    const texts = new Set(this.rows.map((row) => row.typedDate).filter((text) => text && !this.#dates.has(text)));
+    const texts = new Set(this.rows.map((row) => row.typedDate).filter((text) => text && !this.#parsedDates.has(text)));
     if (texts.size > 0) {
       await Promise.all([...texts].map((text) => this.parseDate(text)));
       onParsed();
@@ -256,7 +256,7 @@ export class Worklist {
       return { state: "unselected" };
     }
 
-    if (!this.takesDate(row)) {
+    if (!this.acceptsDate(row)) {
       return { state: "ready" };
     }
 
@@ -268,7 +268,7 @@ export class Worklist {
       return { state: "ready", expires: knownExpiry(row.credential) };
     }
 
-    const { expires, unreadable } = this.#dates.get(row.typedDate) ?? {};
+    const { expires, unreadable } = this.#parsedDates.get(row.typedDate) ?? {};
     if (unreadable) {
       return { state: "unreadableDate" };
     }

@@ -16,7 +16,7 @@ export class APIError extends Error {
 }
 
 /** Returns an AbortSignal that aborts after a number of milliseconds. */
-export function deadline(ms) {
+export function timeoutSignal(ms) {
   const controller = new AbortController();
   setTimeout(() => controller.abort(), ms);
   return controller.signal;
@@ -39,7 +39,7 @@ export async function api(path, { json, timeout, send = fetch, ...init } = {}) {
 
   init.headers = { "Accept-Language": language, ...init.headers };
   if (timeout) {
-    init.signal = deadline(timeout);
+    init.signal = timeoutSignal(timeout);
   }
 
   let response;

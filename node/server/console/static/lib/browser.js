@@ -7,7 +7,7 @@
     return;
   }
 
-  function add(parent, tag, text) {
+  function appendElement(parent, tag, text) {
     var element = parent.appendChild(document.createElement(tag));
     element.appendChild(document.createTextNode(text));
     return element;
@@ -18,16 +18,16 @@
       document.body.removeChild(document.body.firstChild);
     }
 
-    var page = add(document.body, "div", "");
+    var page = appendElement(document.body, "div", "");
     page.className = "page narrow pad";
-    add(page, "h1", "浏览器版本太旧，打不开本页");
-    add(
+    appendElement(page, "h1", "浏览器版本太旧，打不开本页");
+    appendElement(
       page,
       "p",
       "请改用内核为 Chromium 86 或更新的浏览器，或 Firefox 91、Safari 15.4 及以上版本。双核浏览器请从“兼容模式”（IE 模式）切换到“极速模式”。"
     );
-    add(page, "h2", "This browser is too old for this page").lang = "en";
-    add(
+    appendElement(page, "h2", "This browser is too old for this page").lang = "en";
+    appendElement(
       page,
       "p",
       "Use Firefox 91, Safari 15.4, a browser based on Chromium 86, or a later version. If your browser is in Internet Explorer mode, turn that mode off."

@@ -1,22 +1,22 @@
 // The live scanner. It shows the camera's picture and has Hutong's own reader look at one frame
 // after another, until one shows a code.
 
-import { $, button, fill, h, sign } from "./dom.js";
-import { smallJPEG } from "./files.js";
-import { pause } from "./parts.js";
+import { $, button, fill, h, statusIcon } from "./dom.js";
+import { toSmallJPEG } from "./files.js";
+import { sleep } from "./parts.js";
 import { t } from "./text.js";
 
-const frameGap = 200; // ms from an answer to the next frame
-const failureGap = 1000; // the same after a failure
-const maxFailures = 3; // in a row
-const idleSeconds = 60;
-const wanted = { video: { facingMode: "environment", width: { ideal: 1920 }, height: { ideal: 1080 } } };
+const frameIntervalMs = 200; // ms from an answer to the next frame
+const retryDelayMs = 1000; // the same after a failure
+const maxConsecutiveFailures = 3; // in a row
+const idleTimeoutSeconds = 60;
+const cameraConstraints = { video: { facingMode: "environment", width: { ideal: 1920 }, height: { ideal: 1080 } } };
 
-const aim = t("把二维码放在画面中，拿稳。", "Hold the QR code steady in front of the camera.");
+const aimHint = t("把二维码放在画面中，拿稳。", "Hold the QR code steady in front of the camera.");
 
 // A title and a hint for each way in which the scanner ends without a code. The first two names are
 // those of getUserMedia.
-const endings = {
+const stopMessages = {
   NotAllowedError: [
     t("浏览器不允许使用摄像头", "Camera access is blocked"),
     t(
@@ -49,8 +49,8 @@ const endings = {
   idle: [
     t("摄像头已关闭", "The camera is off"),
     t(
-      `${idleSeconds} 秒内没有读到二维码。请再试一次，或改为拍照。`,
-      `No QR code was found in ${idleSeconds} seconds. Try again, or take a photo instead.`
+      `${idleTimeoutSeconds} 秒内没有读到二维码。请再试一次，或改为拍照。`,
+      `No QR code was found in ${idleTimeoutSeconds} seconds. Try again, or take a photo instead.`
     ),
   ],
   hidden: [
@@ -64,12 +64,12 @@ const endings = {
  * when that element leaves the page. sight(frame) resolves to a formats.Sighting. onCode(frame)
  * gets the JPEG Blob that shows a code, and must replace the view.
  */
-export function offerCamera({ show, sight, onCode, onClose }) {
+export function setUpCamera({ show, detectCodes, onCode, onClose }) {
   $(".scan").classList.toggle("live", Boolean(navigator.mediaDevices));
   $("#camera").onclick = () => {
     const element = h("div.wait.camera");
     show(element);
-    new Camera(element, onClose).scan(sight, onCode);
+    new Camera(element, onClose).scan(detectCodes, onCode);
   };
 }
 
@@ -81,96 +81,96 @@ class Camera {
     t("正在打开摄像头。浏览器询问时，请选“允许”。", "Starting the camera. If the browser asks for permission, choose Allow.")
   );
   #stream;
-  #ended = false;
-  #removal = new MutationObserver(() => this.#element.isConnected || this.#end());
-  #onHidden = () => document.hidden && this.#end("hidden");
+  #isStopped = false;
+  #removalObserver = new MutationObserver(() => this.#element.isConnected || this.#stop());
+  #onHidden = () => document.hidden && this.#stop("hidden");
 
   constructor(element, onClose) {
     this.#element = fill(element, this.#video, this.#hint, button(t("关闭摄像头", "Stop the camera"), onClose, "Esc"));
-    this.#removal.observe(document.body, { childList: true, subtree: true });
+    this.#removalObserver.observe(document.body, { childList: true, subtree: true });
     document.addEventListener("visibilitychange", this.#onHidden);
   }
 
-  async scan(sight, onCode) {
+  async scan(detectCodes, onCode) {
     if (!navigator.mediaDevices) {
-      return this.#end(isSecureContext ? "NotFoundError" : "insecure");
+      return this.#stop(isSecureContext ? "NotFoundError" : "insecure");
     }
 
     try {
-      this.#stream = await navigator.mediaDevices.getUserMedia(wanted);
-      if (this.#ended) {
-        return this.#end(); // The view went while the browser asked.
+      this.#stream = await navigator.mediaDevices.getUserMedia(cameraConstraints);
+      if (this.#isStopped) {
+        return this.#stop(); // The view went while the browser asked.
       }
 
-      this.#stream.getTracks()[0].onended = () => this.#end("broken");
+      this.#stream.getTracks()[0].onended = () => this.#stop("broken");
       this.#video.srcObject = this.#stream;
       await this.#video.play();
-      const frame = await this.#watch(sight);
-      if (this.#ended) {
+      const frame = await this.#waitForCode(detectCodes);
+      if (this.#isStopped) {
         return;
       }
 
-      this.#end();
+      this.#stop();
       onCode(frame);
     } catch ({ name }) {
-      this.#end(name in endings ? name : "broken");
+      this.#stop(name in stopMessages ? name : "broken");
     }
   }
 
   // Returns the frame with a code, unless the scanner ends first.
-  async #watch(sight) {
-    const idleAt = Date.now() + idleSeconds * 1000;
-    fill(this.#hint, aim);
-    for (let failures = 0; !this.#ended; await pause(failures > 0 ? failureGap : frameGap)) {
-      if (Date.now() > idleAt) {
-        return this.#end("idle");
+  async #waitForCode(detectCodes) {
+    const idleDeadline = Date.now() + idleTimeoutSeconds * 1000;
+    fill(this.#hint, aimHint);
+    for (let failures = 0; !this.#isStopped; await sleep(failures > 0 ? retryDelayMs : frameIntervalMs)) {
+      if (Date.now() > idleDeadline) {
+        return this.#stop("idle");
       }
 
-      const frame = await smallJPEG(this.#video, this.#video.videoWidth, this.#video.videoHeight);
-      const { codes } = await sight(frame).catch(() => ({}));
+      const frame = await toSmallJPEG(this.#video, this.#video.videoWidth, this.#video.videoHeight);
+      const { codes } = await detectCodes(frame).catch(() => ({}));
       if (codes === "one") {
         return frame;
       }
 
       failures = codes ? 0 : failures + 1;
-      if (failures === maxFailures) {
-        return this.#end("unanswered");
+      if (failures === maxConsecutiveFailures) {
+        return this.#stop("unanswered");
       }
 
       const hint =
-        codes === "several" ? t("画面中有多个二维码，请只留一个。", "Several QR codes are in view. Show one at a time.") : aim;
+        codes === "several" ? t("画面中有多个二维码，请只留一个。", "Several QR codes are in view. Show one at a time.") : aimHint;
       if (hint !== this.#hint.textContent) {
         fill(this.#hint, hint); // Screen readers speak each change.
       }
     }
   }
 
-  #end(ending) {
+  #stop(stopReason) {
     for (const track of this.#stream?.getTracks() ?? []) {
       track.stop();
     }
 
-    if (this.#ended) {
+    if (this.#isStopped) {
       return;
     }
 
-    this.#ended = true;
-    this.#removal.disconnect();
+    this.#isStopped = true;
+    this.#removalObserver.disconnect();
     document.removeEventListener("visibilitychange", this.#onHidden);
-    if (!ending) {
+    if (!stopReason) {
       return;
     }
 
-    const [title, hint] = endings[ending];
+    const [title, hint] = stopMessages[stopReason];
     fill(
       this.#element,
-      sign("unread"),
+      statusIcon("unread"),
       h("h1", title),
       h("p", hint),
       h(
         "div.buttons",
         button(t("拍照", "Take a photo"), () => $("[data-opens=photo]").click()),
-        ending !== "insecure" && button(t("再试一次", "Try again"), () => $("#camera").click())
+        stopReason !== "insecure" && button(t("再试一次", "Try again"), () => $("#camera").click())
       )
     );
   }

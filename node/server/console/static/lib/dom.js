@@ -3,25 +3,25 @@
 /** Returns the first element that matches a selector. */
 export const $ = (selector, root = document) => root.querySelector(selector);
 
-const present = (value) => value !== null && value !== undefined && value !== false;
+const isPresent = (value) => value !== null && value !== undefined && value !== false;
 
 /**
  * Replaces an element's children and returns it. It flattens arrays and skips null, undefined and
  * false.
  */
 export function fill(element, ...children) {
-  element.replaceChildren(...children.flat(Infinity).filter(present));
+  element.replaceChildren(...children.flat(Infinity).filter(isPresent));
   return element;
 }
 
-function build(namespace, name, children) {
+function createElement(namespace, name, children) {
   const [tag, ...classes] = name.split(".");
   const element = document.createElementNS(namespace, tag);
   const attributes = children[0]?.constructor === Object ? children.shift() : {};
   for (const [key, value] of Object.entries(attributes)) {
     if (key.startsWith("on")) {
       element.addEventListener(key.slice(2), value);
-    } else if (present(value)) {
+    } else if (isPresent(value)) {
       element.setAttribute(key, value === true ? "" : value);
     }
   }
@@ -37,17 +37,17 @@ function build(namespace, name, children) {
  * Creates an element: h("a.button.first", { href, onclick }, "text", child). The attributes are
  * optional.
  */
-export const h = (name, ...children) => build("http://www.w3.org/1999/xhtml", name, children);
+export const h = (name, ...children) => createElement("http://www.w3.org/1999/xhtml", name, children);
 
 /** Like h, for SVG elements. */
-export const svg = (name, ...children) => build("http://www.w3.org/2000/svg", name, children);
+export const svg = (name, ...children) => createElement("http://www.w3.org/2000/svg", name, children);
 
 /** Creates a button that does not submit a form. key names its shortcut, if it has one. */
 export const button = (text, onclick, key) =>
   h("button.button", { type: "button", onclick }, text, key && h("kbd", key));
 
 // The paths of each sign, by CSS class.
-const shapes = {
+const iconPaths = {
   ok: { f: "M4 48a44 44 0 1 0 88 0a44 44 0 1 0-88 0z", l: "M27 50l14 14 29-32" },
   no: { f: "M30 4h36l26 26v36L66 92H30L4 66V30z", l: "M33 33l30 30M63 33L33 63" },
   open: { f: "M48 6L94 88H2z", l: "M48 38v22M48 75v.1" },
@@ -59,14 +59,15 @@ const shapes = {
  * Creates a sign: ok (circle), no (octagon), open (triangle), paper or unread. Screen readers skip
  * it unless it has a label.
  */
-export function sign(kind, label) {
+export function statusIcon(kind, label) {
   const aria = label ? { role: "img", "aria-label": label } : { "aria-hidden": "true" };
-  const paths = Object.entries(shapes[kind]).map(([name, d]) => svg(`path.${name}`, { d }));
+  const paths = Object.entries(iconPaths[kind]).map(([name, d]) => svg(`path.${name}`, { d }));
   return svg(`svg.sign.${kind}`, { viewBox: "0 0 96 96", ...aria }, paths);
 }
 
 /** Creates a notice. kind is open (yellow) or no (red). */
-export const notice = (kind, ...children) => h(`div.notice.${kind}`, { role: "alert" }, sign(kind), h("div", children));
+export const notice = (kind, ...children) =>
+  h(`div.notice.${kind}`, { role: "alert" }, statusIcon(kind), h("div", children));
 
 /** Offers text or bytes as a file to save. */
 export function download(name, type, content) {

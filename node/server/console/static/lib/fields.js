@@ -2,14 +2,14 @@
 // English and a short name, and issuers use all three.
 
 import { h } from "./dom.js";
-import { date, t } from "./text.js";
+import { formatDate, t } from "./text.js";
 
-const NAMES = 3; // the last place of the fields that may name the holder
-const OWN = 6; // the place of the fields that the table lacks, such as 准驾车型
+const lastHolderNameRank = 3; // the last place of the fields that may name the holder
+const unknownFieldRank = 6; // the place of the fields that the table lacks, such as 准驾车型
 
 // Each row has a place in the list, a label, and the names. The holder comes first, and the long
 // codes last. The second and the third row may name a representative if the first is there.
-const known = new Map(
+const knownFields = new Map(
   [
     [1, t("持证人", "Holder"), "持证主体 持证主体名称 certificateHolderName certificateHolder CZZT"],
     [2, t("持证人", "Holder"), "持证人 holder"],
@@ -25,33 +25,34 @@ const known = new Map(
     [10, t("证照类型代码", "Type code"), "证照类型代码 certificateTypeCode ZZLXDM"],
     [10, t("颁发机构代码", "Issuer's credit code"), "证照颁发机构代码 certificateIssuingAuthorityCode ZZBFJGDM"],
     [11, t("证照标识", "Identifier"), "证照标识 电子证照标识 certificateIdentifier ZZBS"],
-  ].flatMap(([place, label, names]) => names.toLowerCase().split(" ").map((name) => [name, { place, label }]))
+  ].flatMap(([rank, label, names]) => names.toLowerCase().split(" ").map((name) => [name, { rank, label }]))
 );
 
-const about = ({ name }) => known.get(name.toLowerCase()) ?? { place: OWN, label: name };
+const fieldInfo = ({ name }) => knownFields.get(name.toLowerCase()) ?? { rank: unknownFieldRank, label: name };
 
 /** Returns claims ({ name, value }) in the order in which a clerk reads them. It drops none. */
-export const ordered = (claims) => [...claims].sort((a, b) => about(a).place - about(b).place);
+export const sortClaims = (claims) => [...claims].sort((a, b) => fieldInfo(a).rank - fieldInfo(b).rank);
 
 // Eight digits may as well be a number, so only the name makes a field a date: 初次领证日期, 有效期至,
 // certificateIssuedDate, ZZBFRQ.
-const dateName = /(日期|有效期限?[自至起止]|[a-z]Date|^ZZ[A-Z]+RQ)$/;
+const dateFieldPattern = /(日期|有效期限?[自至起止]|[a-z]Date|^ZZ[A-Z]+RQ)$/;
 
 // GB/T 36903 writes a date as YYYYMMDD. Any other value, such as 长期 or a day that does not exist,
 // stays as it was signed.
-function readable({ name, value }) {
-  const digits = dateName.test(name) && /^(\d{4})(\d\d)(\d\d)$/.exec(value);
+function formatClaimValue({ name, value }) {
+  const digits = dateFieldPattern.test(name) && /^(\d{4})(\d\d)(\d\d)$/.exec(value);
   if (!digits) {
     return value;
   }
 
   const [year, month, day] = digits.slice(1).map(Number);
   const noon = new Date(Date.UTC(year, month - 1, day, 4)); // in Beijing
-  return noon.getUTCFullYear() === year && noon.getUTCMonth() === month - 1 ? date(noon) : value;
+  return noon.getUTCFullYear() === year && noon.getUTCMonth() === month - 1 ? formatDate(noon) : value;
 }
 
 /** Returns the row of a <dl> for a claim. */
-export const fieldRow = (claim) => h("div", h("dt", about(claim).label), h("dd", readable(claim)));
+export const fieldRow = (claim) => h("div", h("dt", fieldInfo(claim).label), h("dd", formatClaimValue(claim)));
 
 /** Returns the holder's name among claims, or undefined. */
-export const holderIn = (claims) => ordered(claims).find((claim) => claim.value && about(claim).place <= NAMES)?.value;
+export const findHolderName = (claims) =>
+  sortClaims(claims).find((claim) => claim.value && fieldInfo(claim).rank <= lastHolderNameRank)?.value;

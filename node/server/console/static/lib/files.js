@@ -3,10 +3,10 @@
 import { h } from "./dom.js";
 import { t } from "./text.js";
 
-const [longSide, shortSide] = [4096, 3072]; // photo.MaxPixels
-const smallSide = 1400; // The reader finds most codes at this size, in a ninth of the bytes.
-const [tinyFile, smallFile] = [256 << 10, 4 << 20];
-const largestFile = 32 << 20; // formats.MaxFile
+const [maxLongSide, maxShortSide] = [4096, 3072]; // photo.MaxPixels
+const smallCopyLongSide = 1400; // The reader finds most codes at this size, in a ninth of the bytes.
+const [smallPhotoBytes, maxPhotoBytes] = [256 << 10, 4 << 20];
+const maxFileBytes = 32 << 20; // formats.MaxFile
 
 // Resolves to null if the image is empty.
 function toJPEG(image, width, height) {
@@ -23,9 +23,9 @@ function toJPEG(image, width, height) {
  * Resolves to a JPEG of an image or a video's frame of the given size, with at most 1,400 pixels on
  * its long side.
  */
-export function smallJPEG(image, width, height) {
-  const long = Math.max(width, height, smallSide);
-  return toJPEG(image, (width * smallSide) / long, (height * smallSide) / long);
+export function toSmallJPEG(image, width, height) {
+  const longSide = Math.max(width, height, smallCopyLongSide);
+  return toJPEG(image, (width * smallCopyLongSide) / longSide, (height * smallCopyLongSide) / longSide);
 }
 
 /**
@@ -33,8 +33,8 @@ export function smallJPEG(image, width, height) {
  * happens on the disk. A file that cannot be read becomes empty. Text, and a file that is too large
  * to be judged, stay as they are.
  */
-export async function inMemory(input) {
-  if (!(input instanceof File) || input.size > largestFile) {
+export async function copyToMemory(input) {
+  if (!(input instanceof File) || input.size > maxFileBytes) {
     return input;
   }
 
@@ -43,22 +43,22 @@ export async function inMemory(input) {
 
 // Yields what to verify, the smallest first. The last has the bytes of the input, unless that is an
 // image that nodes would not take.
-async function* copiesOf(input) {
+async function* candidateCopies(input) {
   const image = input.type?.startsWith("image/") && (await createImageBitmap(input).catch(() => null));
   if (!image) {
-    return yield await inMemory(input); // If it is a damaged image, the verdict will say so.
+    return yield await copyToMemory(input); // If it is a damaged image, the verdict will say so.
   }
 
   try {
     const { width, height } = image;
-    const [long, short] = [Math.max(width, height), Math.min(width, height)];
-    const scale = Math.min(1, longSide / long, shortSide / short);
-    const accepted = scale === 1 && input.size <= smallFile && /\/(png|jpeg|webp)$/.test(input.type);
-    if (long > smallSide && !(accepted && input.size <= tinyFile)) {
-      yield (await smallJPEG(image, width, height)) ?? input;
+    const [longSide, shortSide] = [Math.max(width, height), Math.min(width, height)];
+    const scale = Math.min(1, maxLongSide / longSide, maxShortSide / shortSide);
+    const isAcceptedAsIs = scale === 1 && input.size <= maxPhotoBytes && /\/(png|jpeg|webp)$/.test(input.type);
+    if (longSide > smallCopyLongSide && !(isAcceptedAsIs && input.size <= smallPhotoBytes)) {
+      yield (await toSmallJPEG(image, width, height)) ?? input;
     }
 
-    yield accepted ? input : ((await toJPEG(image, width * scale, height * scale)) ?? input);
+    yield isAcceptedAsIs ? input : ((await toJPEG(image, width * scale, height * scale)) ?? input);
   } finally {
     image.close();
   }
@@ -70,15 +70,15 @@ async function* copiesOf(input) {
  * requests about the result must send the returned credential.
  */
 export async function judgeSmallFirst(input, judge) {
-  let last;
-  for await (const copy of copiesOf(input)) {
-    last = [await judge(copy), copy];
-    if (last[0].result !== "not-read") {
+  let lastAttempt;
+  for await (const copy of candidateCopies(input)) {
+    lastAttempt = [await judge(copy), copy];
+    if (lastAttempt[0].result !== "not-read") {
       break;
     }
   }
 
-  return last;
+  return lastAttempt;
 }
 
 /** Reports whether a file in a folder belongs to the operating system rather than to the user. */
@@ -88,7 +88,7 @@ export const isSystemFile = ({ name }) => /^(\.|Thumbs\.db$|desktop\.ini$)/i.tes
 export const pathOf = (file) => file.path || file.webkitRelativePath || file.name;
 
 // An entry that cannot be read becomes an empty file, so that it appears in the results as not read.
-async function filesBelow(entry) {
+async function readFilesRecursively(entry) {
   const path = entry.fullPath.slice(1);
   try {
     if (entry.isFile) {
@@ -98,10 +98,10 @@ async function filesBelow(entry) {
     const reader = entry.createReader();
     const files = [];
     // at most 100 entries a call
-    for (let part; (part = await new Promise(reader.readEntries.bind(reader))).length > 0; ) {
-      for (const child of part) {
+    for (let entries; (entries = await new Promise(reader.readEntries.bind(reader))).length > 0; ) {
+      for (const child of entries) {
         if (!isSystemFile(child)) {
-          files.push(...(await filesBelow(child)));
+          files.push(...(await readFilesRecursively(child)));
         }
       }
     }
@@ -117,8 +117,8 @@ async function filesBelow(entry) {
  * those in folders.
  */
 export function listenForDrops(onFiles) {
-  const frame = h("div.drop", h("p", t("松开即核验", "Drop to check")));
-  frame.addEventListener("dragleave", () => frame.remove());
+  const dropOverlay = h("div.drop", h("p", t("松开即核验", "Drop to check")));
+  dropOverlay.addEventListener("dragleave", () => dropOverlay.remove());
   for (const type of ["dragenter", "dragover"]) {
     document.addEventListener(type, (event) => {
       if (!event.dataTransfer.types.includes("Files")) {
@@ -126,22 +126,22 @@ export function listenForDrops(onFiles) {
       }
 
       event.preventDefault();
-      if (!frame.isConnected) {
-        document.body.append(frame);
+      if (!dropOverlay.isConnected) {
+        document.body.append(dropOverlay);
       }
     });
   }
 
   document.addEventListener("drop", async (event) => {
     event.preventDefault();
-    frame.remove();
-    const found = [...event.dataTransfer.items].filter((item) => item.kind === "file").map((item) => {
+    dropOverlay.remove();
+    const droppedFiles = [...event.dataTransfer.items].filter((item) => item.kind === "file").map((item) => {
       const entry = item.webkitGetAsEntry();
-      return entry?.isDirectory ? filesBelow(entry) : item.getAsFile();
+      return entry?.isDirectory ? readFilesRecursively(entry) : item.getAsFile();
     });
 
-    if (found.length > 0) {
-      onFiles((await Promise.all(found)).flat());
+    if (droppedFiles.length > 0) {
+      onFiles((await Promise.all(droppedFiles)).flat());
     }
   });
 

@@ -7,10 +7,10 @@ export const sheet = (title, note, ...children) =>
   h("section.sheet", h("div.head", h("h2", title), h("span.muted", note)), children);
 
 /** Creates a table that becomes cards on a phone. */
-export const table = (heads, rows) =>
+export const table = (headings, rows) =>
   h(
     "table.stack",
-    h("thead", h("tr", heads.map((text) => h("th", text)))),
+    h("thead", h("tr", headings.map((text) => h("th", text)))),
     h("tbody", rows.map((row) => h("tr", row.map((cell) => h("td", cell)))))
   );
 
@@ -29,7 +29,7 @@ export function field(label, input, hint) {
 }
 
 /** Creates the main button of a screen. */
-export const firstButton = (text, onclick) => h("button.button.first", { type: "button", onclick }, text);
+export const primaryButton = (text, onclick) => h("button.button.first", { type: "button", onclick }, text);
 
 /** Resolves after a number of milliseconds. */
-export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));

@@ -1,6 +1,6 @@
 // The grid of provinces, in the order of their codes (GB/T 2260).
 
-import { h, sign } from "./dom.js";
+import { h, statusIcon } from "./dom.js";
 import { provinceName } from "./shell.js";
 import { t } from "./text.js";
 
@@ -27,8 +27,8 @@ const regions = [
 ].map(([name, provinces]) => [
   name,
   provinces.split(",").map((text) => {
-    const [digits, zh, short, ...en] = text.split(" ");
-    return { code: `${digits}0000`, long: t(zh, en.join(" ")), short };
+    const [digits, zh, abbreviation, ...en] = text.split(" ");
+    return { code: `${digits}0000`, fullName: t(zh, en.join(" ")), abbreviation };
   }),
 ]);
 
@@ -36,37 +36,37 @@ const regions = [
  * Returns the name of a province without 省, 市 or 自治区, or undefined for a code that has no place in
  * the grid.
  */
-export const placeName = (code) => regions.flatMap(([, row]) => row).find((p) => p.code === code)?.long;
+export const shortProvinceName = (code) => regions.flatMap(([, row]) => row).find((p) => p.code === code)?.fullName;
 
 /**
  * Creates the grid. describe(code) returns { kind, note, sign, href } for a tile, or nothing for a
  * province that is not connected, which gets no tile. kind is own, stale, gone or absent. Entries of
  * codes that belong to no region get rows at the end.
  */
-export function provinceGrid(describe, codes) {
-  const tile = ({ code, long, short }) => {
-    const d = describe(code);
+export function provinceGrid(describeTile, codes) {
+  const renderTile = ({ code, fullName, abbreviation }) => {
+    const tileInfo = describeTile(code);
     return h(
-      `${d.href ? "a" : "div"}.tile.${d.kind ?? ""}`,
-      { href: d.href },
-      h("b", h("span.long", long), h("span.short", short)),
-      h("small", d.note),
-      d.sign && sign(d.sign)
+      `${tileInfo.href ? "a" : "div"}.tile.${tileInfo.kind ?? ""}`,
+      { href: tileInfo.href },
+      h("b", h("span.long", fullName), h("span.short", abbreviation)),
+      h("small", tileInfo.note),
+      tileInfo.icon && statusIcon(tileInfo.icon)
     );
   };
 
-  const others = codes
-    .filter((code) => !placeName(code))
-    .map((code) => ({ code, long: provinceName(code), short: code.slice(0, 2) }));
+  const ungroupedProvinces = codes
+    .filter((code) => !shortProvinceName(code))
+    .map((code) => ({ code, fullName: provinceName(code), abbreviation: code.slice(0, 2) }));
   const rows = regions
-    .map(([name, row]) => [name, row.filter(({ code }) => describe(code))])
+    .map(([name, row]) => [name, row.filter(({ code }) => describeTile(code))])
     .filter(([, row]) => row.length > 0);
-  while (others.length > 0) {
-    rows.push([t("其他", "Other"), others.splice(0, 8)]);
+  while (ungroupedProvinces.length > 0) {
+    rows.push([t("其他", "Other"), ungroupedProvinces.splice(0, 8)]);
   }
 
   // A small federation has room for wider tiles.
-  const grid = h("div.provinces", rows.map(([name, row]) => h("div.row", h("span", name), row.map(tile))));
+  const grid = h("div.provinces", rows.map(([name, row]) => h("div.row", h("span", name), row.map(renderTile))));
   grid.style.setProperty("--columns", Math.max(5, ...rows.map(([, row]) => row.length)));
   return grid;
 }

@@ -6,15 +6,15 @@
 
 import { t } from "./text.js";
 
-const probeAfter = 20; // ms of silence after which a complete QR code is sent without Enter
-const sendAfter = 120; // the same for one that seems incomplete
-const endAfter = 1500; // ms of silence that end any scan
-const refocusAfter = 3000; // ms for which a button keeps the focus while a result is shown
-const maxLength = 65536;
-const prefix = /^H[TCR]1[:：]/i;
+const completeCodeDelayMs = 20; // ms of silence after which a complete QR code is sent without Enter
+const incompleteCodeDelayMs = 120; // the same for one that seems incomplete
+const scanTimeoutMs = 1500; // ms of silence that end any scan
+const refocusDelayMs = 3000; // ms for which a button keeps the focus while a result is shown
+const maxScanLength = 65536;
+const codePrefixPattern = /^H[TCR]1[:：]/i;
 
 // The US layout, which scanners assume: each key's character without and with Shift.
-const layout = {
+const usKeyboardLayout = {
   Space: "  ",
   Minus: "-_",
   Equal: "=+",
@@ -30,23 +30,25 @@ const layout = {
 };
 
 for (const c of "ABCDEFGHIJKLMNOPQRSTUVWXYZ") {
-  layout[`Key${c}`] = c.toLowerCase() + c;
+  usKeyboardLayout[`Key${c}`] = c.toLowerCase() + c;
 }
 
 for (const d of "0123456789") {
-  Object.assign(layout, { [`Digit${d}`]: d + ")!@#$%^&*("[d], [`Numpad${d}`]: d + d });
+  Object.assign(usKeyboardLayout, { [`Digit${d}`]: d + ")!@#$%^&*("[d], [`Numpad${d}`]: d + d });
 }
 
 /**
  * Undoes Caps Lock and full-width colons in a QR code's text. Other text, such as a province's own
  * code, is case-sensitive and stays.
  */
-const normalize = (text) => (prefix.test(text) ? text.toUpperCase().replaceAll("：", ":") : text);
+const normalize = (text) => (codePrefixPattern.test(text) ? text.toUpperCase().replaceAll("：", ":") : text);
 
-function textOf(keys) {
-  const physical = keys.map((k) => k.physical ?? k.typed).join("");
+function decodeKeys(keys) {
+  const physicalText = keys.map((k) => k.physical ?? k.typed).join("");
   return normalize(
-    prefix.test(physical) || /^https?:\/\//.test(physical) ? physical : keys.map((k) => k.typed ?? k.physical).join("")
+    codePrefixPattern.test(physicalText) || /^https?:\/\//.test(physicalText)
+      ? physicalText
+      : keys.map((k) => k.typed ?? k.physical).join("")
   );
 }
 
@@ -55,7 +57,7 @@ function textOf(keys) {
  * stream with the right checksum.
  */
 async function isComplete(text) {
-  if (!prefix.test(text)) {
+  if (!codePrefixPattern.test(text)) {
     return false;
   }
 
@@ -85,117 +87,117 @@ async function isComplete(text) {
  */
 export function listenForScans(field, { onStart, onScan, onCancel }) {
   let keys = [];
-  let sent = 0; // how many of the keys onScan has seen
-  let timer, frame;
-  let suffixExpected = false;
+  let sentKeyCount = 0; // how many of the keys onScan has seen
+  let timer, animationFrame;
+  let isSuffixExpected = false;
   field.readOnly = false;
   field.inputMode = "none"; // no keyboard on the screen
 
   function showCount() {
-    cancelAnimationFrame(frame); // A late frame would erase what the caller put into the field.
-    frame = 0;
-    const reading = field.classList.toggle("reading", keys.length > sent);
-    field.value = reading ? t(`正在读取，已收到 ${keys.length} 个字符`, `Reading: ${keys.length} characters`) : "";
+    cancelAnimationFrame(animationFrame); // A late frame would erase what the caller put into the field.
+    animationFrame = 0;
+    const isReading = field.classList.toggle("reading", keys.length > sentKeyCount);
+    field.value = isReading ? t(`正在读取，已收到 ${keys.length} 个字符`, `Reading: ${keys.length} characters`) : "";
   }
 
   function reset() {
     clearTimeout(timer);
-    [keys, sent] = [[], 0];
-    suffixExpected = false;
+    [keys, sentKeyCount] = [[], 0];
+    isSuffixExpected = false;
     field.readOnly = false;
     showCount();
   }
 
   // Enter may follow a paste, and CR LF is two of them.
   function expectSuffix() {
-    suffixExpected = true;
-    timer = setTimeout(() => (suffixExpected = false), endAfter);
+    isSuffixExpected = true;
+    timer = setTimeout(() => (isSuffixExpected = false), scanTimeoutMs);
   }
 
-  function send() {
-    if (keys.length === sent) {
+  function emitScan() {
+    if (keys.length === sentKeyCount) {
       return;
     }
 
-    if (/^H[TCR]1:/.test(textOf(keys.slice(sent, sent + 4)))) {
-      keys = keys.slice(sent); // a new credential
+    if (/^H[TCR]1:/.test(decodeKeys(keys.slice(sentKeyCount, sentKeyCount + 4)))) {
+      keys = keys.slice(sentKeyCount); // a new credential
     }
 
-    sent = keys.length;
+    sentKeyCount = keys.length;
     showCount();
     if (keys.length < 4) {
       onCancel?.();
     } else {
-      onScan(textOf(keys), { inputMethod: keys.some((k) => !k.typed || k.typed > "~") });
+      onScan(decodeKeys(keys), { inputMethod: keys.some((k) => !k.typed || k.typed > "~") });
     }
   }
 
-  function end() {
-    send();
+  function finishScan() {
+    emitScan();
     reset();
   }
 
-  async function probe() {
-    const own = (timer = setTimeout(pause, sendAfter - probeAfter));
-    if ((await isComplete(textOf(keys.slice(sent)))) && timer === own) {
-      send();
+  async function emitIfComplete() {
+    const scheduledTimer = (timer = setTimeout(handlePause, incompleteCodeDelayMs - completeCodeDelayMs));
+    if ((await isComplete(decodeKeys(keys.slice(sentKeyCount)))) && timer === scheduledTimer) {
+      emitScan();
     }
   }
 
-  function pause() {
-    if (prefix.test(textOf(keys))) {
-      send();
+  function handlePause() {
+    if (codePrefixPattern.test(decodeKeys(keys))) {
+      emitScan();
     }
 
-    timer = setTimeout(end, endAfter - sendAfter);
+    timer = setTimeout(finishScan, scanTimeoutMs - incompleteCodeDelayMs);
   }
 
-  function add(key) {
-    if (keys.length === sent) {
+  function addKey(key) {
+    if (keys.length === sentKeyCount) {
       field.focus();
       onStart?.();
     }
 
-    if (keys.length < maxLength) {
+    if (keys.length < maxScanLength) {
       keys.push(key);
     }
 
     if (field.readOnly) {
-      frame ||= requestAnimationFrame(showCount);
+      animationFrame ||= requestAnimationFrame(showCount);
     }
 
     clearTimeout(timer);
-    timer = setTimeout(probe, probeAfter);
+    timer = setTimeout(emitIfComplete, completeCodeDelayMs);
   }
 
-  function keydown(event) {
+  function onKeyDown(event) {
     if (event.ctrlKey || event.metaKey || event.altKey) {
       return;
     }
 
     const key = {
-      physical: layout[event.code]?.[+event.shiftKey],
+      physical: usKeyboardLayout[event.code]?.[+event.shiftKey],
       typed: event.key.length === 1 ? event.key : undefined,
     };
-    const is = (name) => event.key === name || event.code.endsWith(name);
-    if (is("Escape") && keys.length > 0) {
+    const isKey = (name) => event.key === name || event.code.endsWith(name);
+    if (isKey("Escape") && keys.length > 0) {
       reset();
       onCancel?.();
-    } else if ((is("Enter") || is("Tab")) && keys.length > 0) {
+    } else if ((isKey("Enter") || isKey("Tab")) && keys.length > 0) {
       event.preventDefault();
-      end();
+      finishScan();
       expectSuffix();
-    } else if (is("Enter") && !suffixExpected && !event.target.matches?.("a, button, summary")) {
+    } else if (isKey("Enter") && !isSuffixExpected && !event.target.matches?.("a, button, summary")) {
       onCancel?.(); // The text of a scan may have been lost.
     } else if ((key.physical ?? key.typed) && (keys.length > 0 || event.key !== " ")) {
       // A first space presses a button.
       event.preventDefault();
       field.readOnly ||= keys.length === 0;
-      add(key);
+      addKey(key);
     }
   }
 
-  function input(event) {
+  function onInput(event) {
     if (event.target !== field || field.readOnly) {
       return;
     }
@@ -209,31 +211,31 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
     const text = keys.length > 0 ? field.value : field.value.trimStart();
     field.value = "";
     for (const typed of text) {
-      add({ typed });
+      addKey({ typed });
     }
   }
 
   // Takes text that is inserted while a button or the page has the focus.
-  function beforeinput(event) {
+  function onBeforeInput(event) {
     if (event.target === field || !event.data) {
       return;
     }
 
     event.preventDefault();
     for (const typed of event.data.trimStart()) {
-      add({ typed });
+      addKey({ typed });
     }
   }
 
   // Inserted text may be lost unless the field has the focus.
-  function click(event) {
-    const byPointer = event.detail > 0;
-    if (byPointer && !String(getSelection()) && !elsewhere(document.activeElement)) {
+  function onClick(event) {
+    const isPointerClick = event.detail > 0;
+    if (isPointerClick && !String(getSelection()) && !isOtherInput(document.activeElement)) {
       field.focus({ preventScroll: true });
     }
   }
 
-  function paste(event) {
+  function onPaste(event) {
     const text = event.clipboardData.getData("text").replace(/[\r\n\t]+$/, "");
     if (!text || event.clipboardData.files.length > 0) {
       return;
@@ -246,9 +248,16 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
     onScan(normalize(text), { inputMethod: false });
   }
 
-  const elsewhere = (target) => target !== field && target.matches?.(":read-write, select, dialog[open] *");
-  const handlers = { keydown, paste, click, beforeinput, input, compositionend: input };
-  const listener = (event) => elsewhere(event.target) || handlers[event.type](event);
+  const isOtherInput = (target) => target !== field && target.matches?.(":read-write, select, dialog[open] *");
+  const handlers = {
+    keydown: onKeyDown,
+    paste: onPaste,
+    click: onClick,
+    beforeinput: onBeforeInput,
+    input: onInput,
+    compositionend: onInput,
+  };
+  const listener = (event) => isOtherInput(event.target) || handlers[event.type](event);
   for (const type in handlers) {
     document.addEventListener(type, listener);
   }
@@ -298,7 +307,7 @@ export function guardResult(field, container) {
     document.addEventListener(type, () => {
       root.classList.toggle("scan-paused", canMissScan());
       clearTimeout(refocusTimer);
-      refocusTimer = setTimeout(refocusUnlessSelecting, refocusAfter);
+      refocusTimer = setTimeout(refocusUnlessSelecting, refocusDelayMs);
     });
   }
 
@@ -315,6 +324,8 @@ export function guardResult(field, container) {
   new MutationObserver(refocus).observe(container, { childList: true }); // A new result is never covered.
 
   // Not every browser sends an event when the focused element is removed.
-  const removals = new MutationObserver(() => document.activeElement === document.body && refocusUnlessSelecting());
-  removals.observe(container.parentElement, { childList: true, subtree: true });
+  const removalObserver = new MutationObserver(
+    () => document.activeElement === document.body && refocusUnlessSelecting()
+  );
+  removalObserver.observe(container.parentElement, { childList: true, subtree: true });
 }

@@ -1,15 +1,15 @@
 // The session of a page. The browser keeps it in a cookie that scripts cannot read.
 
-import { api, deadline } from "./api.js";
+import { api, timeoutSignal } from "./api.js";
 import { $, button, h, notice } from "./dom.js";
 import { showUser } from "./shell.js";
 import { signInForm } from "./signin.js";
 import { t } from "./text.js";
 
-const header = "Hutong-Session";
-const renewEvery = 30_000; // milliseconds
+const sessionHeader = "Hutong-Session";
+const renewIntervalMs = 30_000; // milliseconds
 
-const roleNeeded = {
+const wrongRoleMessages = {
   operator: t(
     "本页只供平台运维人员使用，请用运维人员的令牌或账号登录。",
     "This page is for platform operators. Sign in as an operator."
@@ -24,22 +24,22 @@ const roleNeeded = {
   ),
 };
 
-let state = null; // the latest response of /v1/session that had this page's user
-let resuming = null; // a promise while the page is locked
-let signIns = 0; // how often the user has unlocked the page
+let session = null; // the latest response of /v1/session that had this page's user
+let pendingUnlock = null; // a promise while the page is locked
+let unlockCount = 0; // how often the user has unlocked the page
 let renewedAt = 0;
-let expiry;
+let expiryTimer;
 
 /**
  * Returns the user ({ name, displayName, role, authority }) once somebody with one of the roles is
  * signed in. Until then, the sign-in form replaces the page's content. Without a role, anybody will
  * do. A page calls it once, after startShell.
  */
-export async function requireSession(role, ...others) {
-  let next = await loadState();
-  const objection = (user) => role && ![role, ...others].includes(user.role) && roleNeeded[role];
-  if (!next.user || objection(next.user)) {
-    next = await cover((onDone) => [
+export async function requireSession(role, ...otherRoles) {
+  let newSession = await loadSessionWithRetry();
+  const validateUser = (user) => role && ![role, ...otherRoles].includes(user.role) && wrongRoleMessages[role];
+  if (!newSession.user || validateUser(newSession.user)) {
+    newSession = await showOverlay((onDone) => [
       h("h1", t("登录", "Sign in")),
       h(
         "p.lead",
@@ -48,7 +48,7 @@ export async function requireSession(role, ...others) {
           "You can check credentials without signing in. Sign in to change a status or to manage nodes."
         )
       ),
-      signInForm(next, { role, objection, onDone }),
+      signInForm(newSession, { role, validateUser, onDone }),
       h(
         "p",
         h("a.button.quiet.node-only", { href: "country.html" }, t("全国概况", "National overview")),
@@ -57,13 +57,13 @@ export async function requireSession(role, ...others) {
     ]);
   }
 
-  setSession(next);
+  setSession(newSession);
   for (const type of ["keydown", "pointerdown", "wheel"]) {
     addEventListener(type, keepAlive, { capture: true, passive: true });
   }
 
   document.addEventListener("visibilitychange", () => document.hidden || checkExpiry());
-  return next.user;
+  return newSession.user;
 }
 
 /**
@@ -71,26 +71,26 @@ export async function requireSession(role, ...others) {
  * and repeats the request. That is safe because status 401 means that the node did nothing. The
  * body must not be a stream.
  */
-export async function authorized(path, init = {}) {
+export async function fetchWithSession(path, init = {}) {
   let { signal } = init;
   for (;;) {
-    if (resuming) {
-      await resuming;
+    if (pendingUnlock) {
+      await pendingUnlock;
       if (signal?.aborted) {
-        signal = deadline(30_000); // Signing in used up the time.
+        signal = timeoutSignal(30_000); // Signing in used up the time.
       }
     }
 
-    const before = signIns;
+    const previousUnlockCount = unlockCount;
     const headers = new Headers(init.headers);
-    headers.set(header, state.user.id);
+    headers.set(sessionHeader, session.user.id);
     const response = await fetch(path, { ...init, headers, signal });
     if (response.status !== 401) {
       return response;
     }
 
-    if (before === signIns) {
-      lock();
+    if (previousUnlockCount === unlockCount) {
+      lockPage();
     }
   }
 }
@@ -100,7 +100,7 @@ export async function authorized(path, init = {}) {
  * polls still locks.
  */
 export async function keepAlive() {
-  if (resuming || Math.abs(Date.now() - renewedAt) < renewEvery) {
+  if (pendingUnlock || Math.abs(Date.now() - renewedAt) < renewIntervalMs) {
     return;
   }
 
@@ -120,56 +120,56 @@ export async function signOut() {
   }
 }
 
-const post = (path) => api(path, { method: "POST", headers: { [header]: state.user.id }, timeout: 10_000 });
-const fetchState = () => api("../v1/session", { timeout: 10_000 }).catch(() => null);
+const post = (path) => api(path, { method: "POST", headers: { [sessionHeader]: session.user.id }, timeout: 10_000 });
+const fetchSession = () => api("../v1/session", { timeout: 10_000 }).catch(() => null);
 
-async function loadState() {
+async function loadSessionWithRetry() {
   for (;;) {
-    const next = await fetchState();
-    if (next) {
-      return next;
+    const newSession = await fetchSession();
+    if (newSession) {
+      return newSession;
     }
 
-    await cover((retry) => [
+    await showOverlay((retry) => [
       notice("no", t("节点连不上。", "The node is unreachable.")),
       button(t("重试", "Try again"), retry),
     ]);
   }
 }
 
-function setSession(next) {
-  state = { ...next, endsAt: Date.now() + next.user.secondsLeft * 1000 };
-  showUser(state.user);
-  clearTimeout(expiry);
-  expiry = setTimeout(checkExpiry, (state.user.secondsLeft + 1) * 1000);
+function setSession(newSession) {
+  session = { ...newSession, expiresAt: Date.now() + newSession.user.secondsLeft * 1000 };
+  showUser(session.user);
+  clearTimeout(expiryTimer);
+  expiryTimer = setTimeout(checkExpiry, (session.user.secondsLeft + 1) * 1000);
 }
 
 // Asks the node, because another tab may have renewed or ended the session.
 async function checkExpiry() {
-  const before = signIns;
-  const next = await fetchState();
-  if (resuming || before !== signIns) {
+  const previousUnlockCount = unlockCount;
+  const newSession = await fetchSession();
+  if (pendingUnlock || previousUnlockCount !== unlockCount) {
     return;
   }
 
-  if (next?.user?.id === state.user.id) {
-    setSession(next);
-  } else if (next || Date.now() >= state.endsAt) {
-    lock();
+  if (newSession?.user?.id === session.user.id) {
+    setSession(newSession);
+  } else if (newSession || Date.now() >= session.expiresAt) {
+    lockPage();
   }
 }
 
 // Only the same person can unlock the page, so that nobody sends what somebody else prepared.
-function lock() {
-  if (resuming) {
+function lockPage() {
+  if (pendingUnlock) {
     return;
   }
 
-  const { id, role, displayName } = state.user;
-  const objection = (user) =>
+  const { id, role, displayName } = session.user;
+  const validateUser = (user) =>
     user.id !== id && t(`只有 ${displayName} 能继续这一页。`, `Only ${displayName} can continue on this page.`);
   showUser(null);
-  resuming = cover((onDone) => [
+  pendingUnlock = showOverlay((onDone) => [
     h("h1", t("登录已过期", "Your session has expired")),
     h(
       "p.lead",
@@ -178,35 +178,35 @@ function lock() {
         `Your input has been kept. Sign in again as ${displayName} to continue.`
       )
     ),
-    signInForm(state, { role, objection, onDone }),
+    signInForm(session, { role, validateUser, onDone }),
     h("p", button(t("放弃已填内容，换人登录", "Discard input and switch user"), () => location.reload())),
-  ]).then((next) => {
-    resuming = null;
-    signIns++;
-    setSession(next);
+  ]).then((newSession) => {
+    pendingUnlock = null;
+    unlockCount++;
+    setSession(newSession);
   });
 }
 
 // Hides the page's content and shows render(done) until done is called. It returns the argument of
 // done.
-async function cover(render) {
-  const [content, focused, top] = [$("main"), document.activeElement, scrollY];
-  const screen = h("main.signin");
+async function showOverlay(render) {
+  const [content, focusedElement, scrollPosition] = [$("main"), document.activeElement, scrollY];
+  const overlay = h("main.signin");
   // The hidden page must not take a token for a scan or an upload.
   for (const type of ["keydown", "paste", "drop"]) {
-    screen.addEventListener(type, (event) => event.stopPropagation());
+    overlay.addEventListener(type, (event) => event.stopPropagation());
   }
 
   const result = await new Promise((done) => {
-    screen.append(h("div.page.narrow", render(done)));
+    overlay.append(h("div.page.narrow", render(done)));
     content.hidden = $(".bar .account").hidden = true; // Following that link would lose what was typed.
-    content.after(screen);
-    $("input, button", screen)?.focus();
+    content.after(overlay);
+    $("input, button", overlay)?.focus();
   });
 
-  screen.remove();
+  overlay.remove();
   content.hidden = $(".bar .account").hidden = false;
-  focused?.focus();
-  scrollTo(0, top);
+  focusedElement?.focus();
+  scrollTo(0, scrollPosition);
   return result;
 }

@@ -1,8 +1,8 @@
 // The frame of every page: language, large type, and the header with the menu and the node's health.
 
-import { api, deadline } from "./api.js";
-import { fill, h, sign } from "./dom.js";
-import { ago, clock, duration, saveSetting, setting, t, translate } from "./text.js";
+import { api, timeoutSignal } from "./api.js";
+import { fill, h, statusIcon } from "./dom.js";
+import { formatAge, formatDuration, formatTime, loadSetting, saveSetting, t, translatePage } from "./text.js";
 
 const pages = [
   { name: "check", href: "./", title: t("核验", "Check") },
@@ -18,23 +18,23 @@ const pages = [
   { name: "services", href: "services.html", title: t("跨省服务", "Services"), roles: ["requester", "authority"] },
 ];
 
-const health = h("span.node");
-const account = h("a.account", { href: "signin.html" });
+const healthIndicator = h("span.node");
+const accountLink = h("a.account", { href: "signin.html" });
 let menu = h("span");
-let current = {};
+let currentPage = {};
 
 /**
  * What the header last learned. state is the latest response of GET /v1/node, and lostAt is the
  * Date since which the node has been unreachable; both may be null. The document receives a "node"
  * event after each attempt.
  */
-export const node = { state: null, ready: false, lostAt: null };
+export const node = { state: null, ready: false, unreachableSince: null };
 
 /** Reports whether a mirror serves the page. It signs no receipts and no offline packs. */
-export const onMirror = () => Boolean(node.state?.mirror);
+export const isMirror = () => Boolean(node.state?.mirror);
 
 /** Reports whether anybody can sign in here. A mirror needs a home node for that. */
-export const canSignIn = () => !onMirror() || Boolean(node.state.mirror.home);
+export const canSignIn = () => !isMirror() || Boolean(node.state.mirror.home);
 
 /** Returns the name of a province, or its code if the node has not named it. */
 export function provinceName(code) {
@@ -48,18 +48,21 @@ export function provinceName(code) {
  * the first attempt to reach the node.
  */
 export async function startShell({ page, title, watch = true }) {
-  current = { page, title: title ?? pages.find((p) => p.name === page).title };
-  translate();
-  const skip = h("a.skip", { href: "#main", onclick: skipToContent }, t("跳到主要内容", "Skip to content"));
-  const side = h("div.side", health, sizeButton(), languageButton(), account);
-  document.body.prepend(skip, h("header.bar", h("a.name", { href: "./" }, t("互通", "Hutong")), menu, side));
+  currentPage = { page, title: title ?? pages.find((p) => p.name === page).title };
+  translatePage();
+  const skipLink = h("a.skip", { href: "#main", onclick: skipToContent }, t("跳到主要内容", "Skip to content"));
+  const headerControls = h("div.side", healthIndicator, textSizeButton(), languageButton(), accountLink);
+  document.body.prepend(
+    skipLink,
+    h("header.bar", h("a.name", { href: "./" }, t("互通", "Hutong")), menu, headerControls)
+  );
   showUser(null);
   if (!watch) {
     return;
   }
 
-  const session = api("../v1/session", { timeout: 5000 }).then(({ user }) => user && showUser(user), () => {});
-  await Promise.all([watchNode(), session]);
+  const sessionRequest = api("../v1/session", { timeout: 5000 }).then(({ user }) => user && showUser(user), () => {});
+  await Promise.all([watchNode(), sessionRequest]);
 }
 
 /**
@@ -68,17 +71,21 @@ export async function startShell({ page, title, watch = true }) {
  */
 export function showUser(user) {
   const link = (p) =>
-    h(p.nodeOnly ? "a.node-only" : "a", { href: p.href, "aria-current": p.name === current.page && "page" }, p.title);
-  const next = user
+    h(
+      p.nodeOnly ? "a.node-only" : "a",
+      { href: p.href, "aria-current": p.name === currentPage.page && "page" },
+      p.title
+    );
+  const newMenu = user
     ? h(
         "nav",
         { "aria-label": t("主导航", "Main menu") },
         pages.filter((p) => !p.roles || p.roles.includes(user.role)).map(link)
       )
-    : h("span.place", current.title);
-  menu.replaceWith(next);
-  menu = next;
-  fill(account, user?.displayName ?? t("登录", "Sign in"));
+    : h("span.place", currentPage.title);
+  menu.replaceWith(newMenu);
+  menu = newMenu;
+  fill(accountLink, user?.displayName ?? t("登录", "Sign in"));
 }
 
 // Leaves the fragment alone, since pages may keep their state in it.
@@ -89,17 +96,17 @@ function skipToContent(event) {
   main.focus();
 }
 
-function sizeButton() {
+function textSizeButton() {
   const { classList } = document.documentElement;
-  const show = (large) =>
-    fill(button, classList.toggle("large", large) ? t("标准版", "Normal text") : t("大字版", "Large text"));
+  const applyTextSize = (isLarge) =>
+    fill(button, classList.toggle("large", isLarge) ? t("标准版", "Normal text") : t("大字版", "Large text"));
   const onclick = () => {
-    show(!classList.contains("large"));
+    applyTextSize(!classList.contains("large"));
     saveSetting("large", classList.contains("large") ? "on" : "");
   };
 
   const button = h("button", { type: "button", onclick });
-  return show(setting("large") === "on");
+  return applyTextSize(loadSetting("large") === "on");
 }
 
 function languageButton() {
@@ -111,40 +118,44 @@ function languageButton() {
   return h("button", { type: "button", lang: t("en", "zh-CN"), onclick }, t("English", "中文"));
 }
 
-let timer;
+let pollTimer;
 
 /** Asks for the node's health now, then every 10 s, or every 5 s after a failure. */
 export async function watchNode() {
   const timeout = 5000;
   try {
-    const readiness = fetch("../readyz", { signal: deadline(timeout) }).then((response) => response.status);
+    const readiness = fetch("../readyz", { signal: timeoutSignal(timeout) }).then((response) => response.status);
     const [state, status] = await Promise.all([api("../v1/node", { timeout }), readiness]);
-    Object.assign(node, { state, ready: status !== 503, lostAt: null });
+    Object.assign(node, { state, ready: status !== 503, unreachableSince: null });
   } catch (error) {
     if (error.status !== 429) {
-      Object.assign(node, { ready: false, lostAt: node.lostAt ?? new Date() });
+      Object.assign(node, { ready: false, unreachableSince: node.unreachableSince ?? new Date() });
     }
   }
 
-  clearTimeout(timer);
-  timer = setTimeout(watchNode, node.ready ? 10_000 : 5000);
-  if (node.state || node.lostAt) {
+  clearTimeout(pollTimer);
+  pollTimer = setTimeout(watchNode, node.ready ? 10_000 : 5000);
+  if (node.state || node.unreachableSince) {
     const [kind, name, detail] = describeNode();
-    health.className = `node ${kind}`;
-    fill(health, sign(kind), h("span.what", h("b", name), " ", h("span.muted", detail)));
-    account.hidden = !canSignIn();
-    document.documentElement.classList.toggle("mirror", onMirror());
+    healthIndicator.className = `node ${kind}`;
+    fill(healthIndicator, statusIcon(kind), h("span.what", h("b", name), " ", h("span.muted", detail)));
+    accountLink.hidden = !canSignIn();
+    document.documentElement.classList.toggle("mirror", isMirror());
   }
 
   document.dispatchEvent(new Event("node"));
 }
 
 function describeNode() {
-  if (node.lostAt) {
-    return ["no", t("节点连不上", "Node unreachable"), t(`${clock(node.lostAt)} 起`, `since ${clock(node.lostAt)}`)];
+  if (node.unreachableSince) {
+    return [
+      "no",
+      t("节点连不上", "Node unreachable"),
+      t(`${formatTime(node.unreachableSince)} 起`, `since ${formatTime(node.unreachableSince)}`),
+    ];
   }
 
-  if (onMirror()) {
+  if (isMirror()) {
     return describeMirror(node.state);
   }
 
@@ -159,13 +170,13 @@ function describeNode() {
   }
 
   const age = Math.max(...ages);
-  return ["ok", name, t(`数据 ${ago(age)}更新`, `data ${duration(age)} old`)];
+  return ["ok", name, t(`数据 ${formatAge(age)}更新`, `data ${formatDuration(age)} old`)];
 }
 
 // A mirror that is cut off stays ready, so its age is always shown.
-function describeMirror({ province, provinces, mirror, clock: doubt }) {
+function describeMirror({ province, provinces, mirror, clock: clockWarning }) {
   const name = province ? provinceName(province) + t("镜像节点", " mirror") : t("镜像节点", "Mirror");
-  if (doubt) {
+  if (clockWarning) {
     return ["open", t("时钟不可信", "Unreliable clock"), name];
   }
 
@@ -179,7 +190,7 @@ function describeMirror({ province, provinces, mirror, clock: doubt }) {
 
   const ages = provinces.filter((p) => p.freshness === "fresh").map((p) => p.ageSeconds);
   const age = Math.max(mirror.ageSeconds, ...ages);
-  const detail = t(`数据 ${ago(age)}更新`, `data ${duration(age)} old`);
+  const detail = t(`数据 ${formatAge(age)}更新`, `data ${formatDuration(age)} old`);
   if (ages.length === 0) {
     return ["open", name + t("：数据滞后", ": data is stale"), detail];
   }

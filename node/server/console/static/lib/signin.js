@@ -10,14 +10,14 @@ import { t } from "./text.js";
  */
 export const outcomeChannel = "signin";
 
-const forPlatform = (zh, en) =>
+const withOperatorAdvice = (zh, en) =>
   t(
     `${zh}请告知省平台，在此之前可用访问令牌登录。`,
     `${en} Report this to your province's operator, and use an access token in the meantime.`
   );
 
 /** Why signing in can fail. */
-export const failures = {
+export const failureMessages = {
   token: t("令牌不对，或已停用。", "The token is incorrect or has been disabled."),
   certificate: t(
     "证书未登记或已过期，或者登录码已失效。",
@@ -65,28 +65,28 @@ export const failures = {
     "统一身份认证的答复不属于这次登录，请再试一次。",
     "The identity provider's response belongs to a different sign-in attempt. Try again."
   ),
-  "no-groups": forPlatform(
+  "no-groups": withOperatorAdvice(
     "统一身份认证没有提供这个账号所属的组。",
     "The identity provider did not report which groups this account belongs to."
   ),
-  untrusted: forPlatform(
+  untrusted: withOperatorAdvice(
     "节点不信任统一身份认证的证书。",
     "The node does not trust the identity provider's certificate."
   ),
-  discovery: forPlatform("节点读不懂统一身份认证的配置。", "The node cannot read the identity provider's configuration."),
-  "client-refused": forPlatform(
+  discovery: withOperatorAdvice("节点读不懂统一身份认证的配置。", "The node cannot read the identity provider's configuration."),
+  "client-refused": withOperatorAdvice(
     "统一身份认证不接受本平台的客户端编号或密钥。",
     "The identity provider rejected this platform's client ID or secret."
   ),
-  "no-id-token": forPlatform("统一身份认证没有发来身份令牌。", "The identity provider did not send an ID token."),
-  algorithm: forPlatform("统一身份认证使用了不支持的签名算法。", "The identity provider uses an unsupported signature algorithm."),
-  "key-set": forPlatform("节点读不到统一身份认证的公钥。", "The node cannot read the identity provider's public keys."),
-  signature: forPlatform("身份令牌的签名没有通过验证。", "The ID token's signature is invalid."),
-  "other-issuer": forPlatform("身份令牌来自另一个认证服务。", "The ID token was issued by a different identity provider."),
-  "other-client": forPlatform("身份令牌是发给另一个系统的。", "The ID token was issued for a different application."),
-  clock: forPlatform("节点与统一身份认证的时钟不一致。", "The clocks of the node and the identity provider are out of sync."),
-  malformed: forPlatform("身份令牌的格式不对。", "The ID token is malformed."),
-  "no-name": forPlatform("身份令牌里没有可用的账号名。", "The ID token does not contain a usable account name."),
+  "no-id-token": withOperatorAdvice("统一身份认证没有发来身份令牌。", "The identity provider did not send an ID token."),
+  algorithm: withOperatorAdvice("统一身份认证使用了不支持的签名算法。", "The identity provider uses an unsupported signature algorithm."),
+  "key-set": withOperatorAdvice("节点读不到统一身份认证的公钥。", "The node cannot read the identity provider's public keys."),
+  signature: withOperatorAdvice("身份令牌的签名没有通过验证。", "The ID token's signature is invalid."),
+  "other-issuer": withOperatorAdvice("身份令牌来自另一个认证服务。", "The ID token was issued by a different identity provider."),
+  "other-client": withOperatorAdvice("身份令牌是发给另一个系统的。", "The ID token was issued for a different application."),
+  clock: withOperatorAdvice("节点与统一身份认证的时钟不一致。", "The clocks of the node and the identity provider are out of sync."),
+  malformed: withOperatorAdvice("身份令牌的格式不对。", "The ID token is malformed."),
+  "no-name": withOperatorAdvice("身份令牌里没有可用的账号名。", "The ID token does not contain a usable account name."),
 };
 
 const maxFileSize = 16 << 10;
@@ -96,93 +96,96 @@ const maxFileSize = 16 << 10;
  * response of GET /v1/session. objection(user) returns a text if that user will not do. onDone
  * receives the new state.
  */
-export function signInForm(state, { role, objection, onDone }) {
-  if (!isSecureContext || !state.secure) {
+export function signInForm(session, { role, validateUser, onDone }) {
+  if (!isSecureContext || !session.secure) {
     return insecureNotice();
   }
 
-  const message = h("div");
-  const field = h("input", {
+  const messageArea = h("div");
+  const tokenInput = h("input", {
     type: "password",
     id: "signin-token",
     "aria-describedby": "signin-hint",
     autocomplete: "off",
     required: true,
   });
-  const picker = h("input", { type: "file", id: "signin-file", hidden: true, onchange: readFile });
+  const filePicker = h("input", { type: "file", id: "signin-file", hidden: true, onchange: readTokenFile });
   const channel = new BroadcastChannel(outcomeChannel);
-  channel.onmessage = ({ data }) => (data === "done" ? finish() : fail(failures[data]));
+  channel.onmessage = ({ data }) => (data === "done" ? confirmSession() : showFailure(failureMessages[data]));
 
-  function fail(text) {
-    fill(message, notice("no", text));
-    field.focus();
+  function showFailure(text) {
+    fill(messageArea, notice("no", text));
+    tokenInput.focus();
   }
 
   // Reads the session back, which proves that the browser kept the cookie.
-  async function finish() {
-    const next = await api("../v1/session", { timeout: 10_000 }).catch(() => null);
-    if (!next?.user) {
-      return fail(next ? failures.cookie : failures.node);
+  async function confirmSession() {
+    const newSession = await api("../v1/session", { timeout: 10_000 }).catch(() => null);
+    if (!newSession?.user) {
+      return showFailure(newSession ? failureMessages.cookie : failureMessages.node);
     }
 
-    if (objection(next.user)) {
-      return fail(objection(next.user));
+    if (validateUser(newSession.user)) {
+      return showFailure(validateUser(newSession.user));
     }
 
     channel.close();
-    onDone(next);
+    onDone(newSession);
   }
 
-  async function send(token) {
-    field.value = "";
-    fill(message);
+  async function submitToken(token) {
+    tokenInput.value = "";
+    fill(messageArea);
     if (token.startsWith("hl_")) {
-      return sendCode(token.slice(3));
+      return submitSignInCode(token.slice(3));
     }
 
     if (!/^[!-~]{1,512}$/.test(token)) {
-      return fail(failures.token);
+      return showFailure(failureMessages.token);
     }
 
-    await start({ Authorization: `Bearer ${token}` }, failures.token);
+    await startSession({ Authorization: `Bearer ${token}` }, failureMessages.token);
   }
 
   // A code is the three headers of a signed request.
-  function sendCode(code) {
+  function submitSignInCode(code) {
     try {
       const [digest, input, signature] = atob(code).split("\n");
-      return start({ "Content-Digest": digest, "Signature-Input": input, Signature: signature }, failures.certificate);
+      return startSession(
+        { "Content-Digest": digest, "Signature-Input": input, Signature: signature },
+        failureMessages.certificate
+      );
     } catch {
-      return fail(failures.certificate);
+      return showFailure(failureMessages.certificate);
     }
   }
 
-  async function start(headers, refused) {
+  async function startSession(headers, refusalMessage) {
     const request = api("../v1/session", { method: "POST", headers, timeout: 10_000 });
-    await request.then(finish, (error) => {
+    await request.then(confirmSession, (error) => {
       if (["certificate-required", "machine"].includes(error.problem.code)) {
-        return fail(failures[error.problem.code]);
+        return showFailure(failureMessages[error.problem.code]);
       }
 
-      fail([400, 401, 403].includes(error.status) ? refused : failures.node);
+      showFailure([400, 401, 403].includes(error.status) ? refusalMessage : failureMessages.node);
     });
   }
 
-  async function readFile() {
-    const [file] = picker.files;
+  async function readTokenFile() {
+    const [file] = filePicker.files;
     if (!file) {
       return;
     }
 
     const text = file.size <= maxFileSize ? await file.text().catch(() => "") : "";
-    picker.value = "";
+    filePicker.value = "";
     const tokens = text.match(/ht_[\w-]+/g);
-    return tokens?.length === 1 ? send(tokens[0]) : fail(failures.file);
+    return tokens?.length === 1 ? submitToken(tokens[0]) : showFailure(failureMessages.file);
   }
 
   function onsubmit(event) {
     event.preventDefault();
-    send(field.value.trim());
+    submitToken(tokenInput.value.trim());
   }
 
   // The provider gets a window of its own, so that this page keeps what was typed.
@@ -191,36 +194,39 @@ export function signInForm(state, { role, objection, onDone }) {
     "由省平台发放，本页不保存。关闭浏览器或 15 分钟不用即退出。",
     "Your province's operator issues the token, and this page does not store it. You are signed out when you close the browser or after 15 minutes of inactivity."
   );
-  if (state.user && objection(state.user)) {
-    fill(message, notice("open", objection(state.user)));
+  if (session.user && validateUser(session.user)) {
+    fill(messageArea, notice("open", validateUser(session.user)));
   }
 
   return [
-    message,
+    messageArea,
     h(
       "form.sheet.pad",
       { onsubmit },
       h(
         "div.field",
-        h("label", { for: field.id }, t("访问令牌", "Access token")),
+        h("label", { for: tokenInput.id }, t("访问令牌", "Access token")),
         h("p.hint", { id: "signin-hint" }, hint),
-        field
+        tokenInput
       ),
       h(
         "div.buttons",
         h("button.button.first", { type: "submit" }, t("登录", "Sign in")),
-        button(t("从文件读取", "Load from a file"), () => picker.click()),
-        state.certificate &&
-          button(t("用证书登录", "Use my certificate"), () => start({ "Hutong-Login": "tlcp" }, failures.certificate)),
-        state.oidc && button(t("用统一身份认证登录", "Use single sign-on"), openProvider)
+        button(t("从文件读取", "Load from a file"), () => filePicker.click()),
+        session.certificate &&
+          button(
+            t("用证书登录", "Use my certificate"),
+            () => startSession({ "Hutong-Login": "tlcp" }, failureMessages.certificate)
+          ),
+        session.oidc && button(t("用统一身份认证登录", "Use single sign-on"), openProvider)
       ),
-      picker
+      filePicker
     ),
   ];
 }
 
 function insecureNotice() {
-  const [what, advice] = isSecureContext
+  const [title, advice] = isSecureContext
     ? [
         t("节点不能确认连接已加密，不能登录", "You cannot sign in because the node cannot confirm that the connection is encrypted"),
         t(
@@ -236,7 +242,7 @@ function insecureNotice() {
         ),
       ];
   return [
-    notice("no", h("strong", what), h("p", advice)),
+    notice("no", h("strong", title), h("p", advice)),
     h("a.button.to-check", { href: "./" }, t("去核验", "Go to the Check page")),
   ];
 }

@@ -1,7 +1,7 @@
 // The user's settings and language, and times in that language.
 
 /** Returns a setting (language, large, workstation or tones), or "" if it is not set. */
-export function setting(name) {
+export function loadSetting(name) {
   try {
     return localStorage.getItem(name) ?? "";
   } catch {
@@ -17,25 +17,25 @@ export function saveSetting(name, value) {
 }
 
 /** Returns the purpose that the workstation sends to other provinces. */
-export const workstationPurpose = () => setting("purpose").trim() || "政务服务事项办理";
+export const workstationPurpose = () => loadSetting("purpose").trim() || "政务服务事项办理";
 
 // A link chooses the language with ?lang=zh or ?lang=en. The parameter leaves the address, or it
 // would undo the user's next switch.
-function linkedLanguage() {
-  const address = new URL(location.href);
-  const linked = address.searchParams.get("lang");
-  if (linked !== "zh" && linked !== "en") {
+function takeLanguageFromURL() {
+  const url = new URL(location.href);
+  const requestedLanguage = url.searchParams.get("lang");
+  if (requestedLanguage !== "zh" && requestedLanguage !== "en") {
     return "";
   }
 
-  saveSetting("language", linked);
-  address.searchParams.delete("lang");
-  history.replaceState(history.state, "", address);
-  return linked;
+  saveSetting("language", requestedLanguage);
+  url.searchParams.delete("lang");
+  history.replaceState(history.state, "", url);
+  return requestedLanguage;
 }
 
 /** "zh" or "en". A change of language reloads the page. */
-export const language = (linkedLanguage() || setting("language")) === "en" ? "en" : "zh";
+export const language = (takeLanguageFromURL() || loadSetting("language")) === "en" ? "en" : "zh";
 
 /** Returns the text in the user's language. */
 export const t = (zh, en) => (language === "en" ? en : zh);
@@ -43,7 +43,7 @@ export const t = (zh, en) => (language === "en" ? en : zh);
 /**
  * Translates static HTML. An element has its Chinese text as content and its English text in data-en.
  */
-export function translate() {
+export function translatePage() {
   document.documentElement.lang = t("zh-CN", "en");
   if (language !== "en") {
     return;
@@ -55,50 +55,50 @@ export function translate() {
 }
 
 /** Formats seconds in the largest unit that fits: "8 秒", "3 天". */
-export function duration(seconds) {
-  const count = (unit) => Math.max(0, Math.floor(seconds / unit));
+export function formatDuration(seconds) {
+  const wholeUnits = (unit) => Math.max(0, Math.floor(seconds / unit));
   if (seconds < 60) {
-    return count(1) + t(" 秒", " s");
+    return wholeUnits(1) + t(" 秒", " s");
   }
 
   if (seconds < 3600) {
-    return count(60) + t(" 分钟", " min");
+    return wholeUnits(60) + t(" 分钟", " min");
   }
 
   if (seconds < 2 * 86400) {
-    return count(3600) + t(" 小时", " h");
+    return wholeUnits(3600) + t(" 小时", " h");
   }
 
-  return count(86400) + t(" 天", " days");
+  return wholeUnits(86400) + t(" 天", " days");
 }
 
 /** Formats an age in seconds: "8 秒前". */
-export const ago = (seconds) => duration(seconds) + t("前", " ago");
+export const formatAge = (seconds) => formatDuration(seconds) + t("前", " ago");
 
 // The functions below take whatever the Date constructor takes, and use Beijing time, in which
 // the days of a licence begin and end.
 // They avoid Intl, whose first use would delay the first result.
 
-const beijingOffset = 8 * 60; // minutes
+const beijingOffsetMinutes = 8 * 60; // minutes
 
 /** Returns a Date whose UTC fields are those of the time in Beijing. */
-export const inBeijing = (time) => new Date(new Date(time).getTime() + beijingOffset * 60_000);
+export const toBeijingTime = (time) => new Date(new Date(time).getTime() + beijingOffsetMinutes * 60_000);
 
 /** "09:12", or "09:12:07" with seconds. On a computer in another zone, "09:12（北京时间）". */
-export function clock(time, seconds = false) {
-  const d = inBeijing(time);
+export function formatTime(time, withSeconds = false) {
+  const d = toBeijingTime(time);
   const digits = [d.getUTCHours(), d.getUTCMinutes(), d.getUTCSeconds()]
-    .slice(0, seconds ? 3 : 2)
+    .slice(0, withSeconds ? 3 : 2)
     .map((n) => String(n).padStart(2, "0"))
     .join(":");
 
-  const sameZone = -new Date().getTimezoneOffset() === beijingOffset;
-  return sameZone ? digits : digits + t("（北京时间）", " (Beijing)");
+  const isBeijingZone = -new Date().getTimezoneOffset() === beijingOffsetMinutes;
+  return isBeijingZone ? digits : digits + t("（北京时间）", " (Beijing)");
 }
 
 /** "2026年12月18日". */
-export function date(time) {
-  const d = inBeijing(time);
+export function formatDate(time) {
+  const d = toBeijingTime(time);
   return t(
     `${d.getUTCFullYear()}年${d.getUTCMonth() + 1}月${d.getUTCDate()}日`,
     `${d.getUTCDate()} ${d.toUTCString().slice(8, 11)} ${d.getUTCFullYear()}`
@@ -106,4 +106,5 @@ export function date(time) {
 }
 
 /** "今天 09:12", or the date and time for another day. */
-export const when = (time) => `${date(time) === date(Date.now()) ? t("今天", "today") : date(time)} ${clock(time)}`;
+export const formatDayAndTime = (time) =>
+  `${formatDate(time) === formatDate(Date.now()) ? t("今天", "today") : formatDate(time)} ${formatTime(time)}`;

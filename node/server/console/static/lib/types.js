@@ -4,9 +4,9 @@ import { api } from "./api.js";
 import { t } from "./text.js";
 
 /** Returns a Map from code to name for the entries of a catalogue. */
-export const namesIn = (catalogue = []) =>
+export const typeNamesByCode = (catalogue = []) =>
   new Map(catalogue.map((type) => [type.code, t(type.nameZh, type.nameEn ?? type.nameZh)]));
 
 /** Asks the node for that Map. It is empty if the node gives no answer. */
-export const typeNames = () =>
-  api("../v1/credential-types?issuers=false").then(({ types }) => namesIn(types), () => new Map());
+export const fetchTypeNames = () =>
+  api("../v1/credential-types?issuers=false").then(({ types }) => typeNamesByCode(types), () => new Map());

@@ -2,11 +2,11 @@
 // serves the check page and the offline page.
 
 import { $, button, download, fill, h, notice } from "./dom.js";
-import { fieldRow, ordered } from "./fields.js";
+import { fieldRow, sortClaims } from "./fields.js";
 import { t } from "./text.js";
-import { isFile, showLabel, textOf } from "./verdict.js";
+import { isUntypedFile, localizedText, viewButtonLabel } from "./verdict.js";
 
-const frameIdleAfter = 20_000; // ms
+const frameIdleTimeoutMs = 20_000; // ms
 
 // Tells the page that somebody is reading the document, so that the result does not expire.
 const reportActivity = () => $(".viewer")?.dispatchEvent(new Event("viewed", { bubbles: true }));
@@ -18,7 +18,7 @@ for (const type of ["scroll", "wheel", "pointerdown"]) {
 // A PDF viewer hides its events from the page. From time to time its frame is therefore made
 // transparent to the pointer, until one movement has shown that somebody is still reading.
 function watchFrameActivity(container) {
-  const scheduleIdle = () => setTimeout(() => container.classList.add("idle"), frameIdleAfter);
+  const scheduleIdle = () => setTimeout(() => container.classList.add("idle"), frameIdleTimeoutMs);
   const wake = (event) => {
     if (!container.classList.contains("idle")) {
       return;
@@ -49,7 +49,7 @@ customElements.define(
         watchFrameActivity(this);
       }
 
-      this.watch =
+      this.focusTimer =
         frame &&
         setInterval(() => {
           if (document.activeElement !== frame) {
@@ -63,15 +63,15 @@ customElements.define(
     }
 
     disconnectedCallback() {
-      clearInterval(this.watch);
-      URL.revokeObjectURL(this.address);
+      clearInterval(this.focusTimer);
+      URL.revokeObjectURL(this.objectURL);
     }
   }
 );
 
-function sheet(blob, render) {
-  const address = URL.createObjectURL(blob);
-  return Object.assign(h("hutong-sheet", render(address)), { address });
+function blobSheet(blob, render) {
+  const objectURL = URL.createObjectURL(blob);
+  return Object.assign(h("hutong-sheet", render(objectURL)), { objectURL });
 }
 
 // Returns the signed revision. If the file that was judged begins with it, a node sends only its
@@ -95,7 +95,7 @@ export function pdfPanel(blob, options = "view=FitH") {
     });
   return [
     navigator.mimeTypes?.["application/pdf"]
-      ? sheet(blob, frame)
+      ? blobSheet(blob, frame)
       : h(
           "p.no-viewer",
           t(
@@ -111,70 +111,73 @@ export function pdfPanel(blob, options = "view=FitH") {
 }
 
 // An <img> runs no script and loads nothing, whatever the SVG says.
-function pagePanel(svg, pages, number, turn) {
-  const alt = t(`证照第 ${number} 页，共 ${pages} 页`, `Page ${number} of ${pages} of the licence`);
-  const page = svg && sheet(new Blob([svg], { type: "image/svg+xml" }), (src) => h("img", { src, alt }));
-  const zoom = button(t("放大", "Zoom in"), () => {
-    const zoomed = page.classList.toggle("zoomed");
+function pagePanel(svg, pageCount, pageNumber, goToPage) {
+  const alt = t(`证照第 ${pageNumber} 页，共 ${pageCount} 页`, `Page ${pageNumber} of ${pageCount} of the licence`);
+  const page = svg && blobSheet(new Blob([svg], { type: "image/svg+xml" }), (src) => h("img", { src, alt }));
+  const zoomButton = button(t("放大", "Zoom in"), () => {
+    const isZoomed = page.classList.toggle("zoomed");
     page.scrollTo((page.scrollWidth - page.clientWidth) / 2, (page.scrollHeight - page.clientHeight) / 2);
-    fill(zoom, zoomed ? t("缩小", "Zoom out") : t("放大", "Zoom in"));
+    fill(zoomButton, isZoomed ? t("缩小", "Zoom out") : t("放大", "Zoom in"));
   });
 
-  const step = (label, key, to) =>
-    Object.assign(button(label, () => turn(to), key), { disabled: to < 1 || to > pages });
+  const pageButton = (label, key, targetPage) =>
+    Object.assign(button(label, () => goToPage(targetPage), key), {
+      disabled: targetPage < 1 || targetPage > pageCount,
+    });
   return [
     page,
     h(
       "div.buttons",
-      pages > 1 && [
-        step(t("上一页", "Previous"), "PgUp", number - 1),
-        h("span.nowrap", `${number} / ${pages}`),
-        step(t("下一页", "Next"), "PgDn", number + 1),
+      pageCount > 1 && [
+        pageButton(t("上一页", "Previous"), "PgUp", pageNumber - 1),
+        h("span.nowrap", `${pageNumber} / ${pageCount}`),
+        pageButton(t("下一页", "Next"), "PgDn", pageNumber + 1),
       ],
-      page && zoom
+      page && zoomButton
     ),
   ];
 }
 
 function signedFields({ fields = [], tags = [], copy }) {
-  const cause = copy?.cause ? [{ name: t("加注", "Annotation"), value: copy.cause }] : [];
-  const all = [...cause, ...ordered(fields), ...tags]; // tags keep their order, because they may be rows of a table
+  const annotationFields = copy?.cause ? [{ name: t("加注", "Annotation"), value: copy.cause }] : [];
+  // tags keep their order, because they may be rows of a table
+  const allFields = [...annotationFields, ...sortClaims(fields), ...tags];
   return (
-    all.length > 0 &&
+    allFields.length > 0 &&
     h(
       "div.signed",
       h("h2", t("签发机关签名的字段", "Fields signed by the issuer")),
       // An invoice has hundreds of tags. Their list scrolls, so that it stays beside the page.
-      tags.length > 0 ? h("dl.tagged", { tabindex: 0 }, all.map(fieldRow)) : h("dl", all.map(fieldRow))
+      tags.length > 0 ? h("dl.tagged", { tabindex: 0 }, allFields.map(fieldRow)) : h("dl", allFields.map(fieldRow))
     )
   );
 }
 
-const pageOf = (shown, number) => shown.pages?.find((page) => page.number === number);
+const findPage = (response, pageNumber) => response.pages?.find((page) => page.number === pageNumber);
 
 /**
  * Reports whether a response of POST /v1/verify/pages has all there is to show for the page of this
  * number.
  */
-export const answers = (shown, number) => !shown.pageCount || Boolean(pageOf(shown, number));
+export const coversPage = (response, pageNumber) => !response.pageCount || Boolean(findPage(response, pageNumber));
 
 /** Creates a page and the signed fields from a response. Its buttons call turn(number). */
-export function documentPanel(shown, number, turn) {
-  const page = pageOf(shown, number) ?? {};
+export function documentPanel(response, pageNumber, goToPage) {
+  const page = findPage(response, pageNumber) ?? {};
   const panel = page.pdfBytes
-    ? pdfPanel(signedRevision(page, shown.file))
-    : shown.pageCount && pagePanel(page.svg, shown.pageCount, number, turn);
-  const signed = signedFields(shown.verdict.credential);
+    ? pdfPanel(signedRevision(page, response.file))
+    : response.pageCount && pagePanel(page.svg, response.pageCount, pageNumber, goToPage);
+  const signedFieldsPanel = signedFields(response.verdict.credential);
   return [
     page.omitted &&
       notice(
         "open",
         h("strong", t("未能完整显示。", "Some content could not be shown. ")),
-        page.omitted.map(textOf).join(t("", " "))
+        page.omitted.map(localizedText).join(t("", " "))
       ),
-    h("div.both", panel && h("div.paper", panel), signed),
+    h("div.both", panel && h("div.paper", panel), signedFieldsPanel),
     !panel &&
-      !signed &&
+      !signedFieldsPanel &&
       !page.omitted &&
       h("p", t("证照中没有可显示的字段，请查验实体证照。", "This credential has no fields to show. Ask for the physical document.")),
     h(
@@ -192,29 +195,30 @@ export class Viewer {
   /** The button that shows and hides, or false if nothing may be shown. */
   button = false;
   #verdict;
-  #load;
+  #loadPage;
   #onChange;
   #element = null;
-  #pages = []; // responses or their promises, by page number; each page is disclosed once while the viewer is open
-  #number = 0;
-  #count = 1;
+  // responses or their promises, by page number; each page is disclosed once while the viewer is open
+  #responsesByPage = [];
+  #pageNumber = 0;
+  #pageCount = 1;
 
   /**
    * load(number) returns a response of POST /v1/verify/pages/{number}, with the Blob that was sent
    * as file. If that has judged again and the result differs, nothing is shown, and onChange gets
    * the new verdict. The element sends a "viewed" event for each page, and when the user scrolls.
    */
-  constructor(verdict, load, onChange) {
-    [this.#verdict, this.#load, this.#onChange] = [verdict, load, onChange];
+  constructor(verdict, loadPage, onChange) {
+    [this.#verdict, this.#loadPage, this.#onChange] = [verdict, loadPage, onChange];
     if (!verdict.credential?.intact) {
       return;
     }
 
     this.button = button("", () => this.toggle());
-    this.#label(showLabel(verdict));
+    this.#setButtonLabel(viewButtonLabel(verdict));
   }
 
-  #label(text) {
+  #setButtonLabel(text) {
     fill(this.button, text, h("kbd", "F2")).setAttribute("aria-expanded", Boolean(this.#element));
   }
 
@@ -226,69 +230,69 @@ export class Viewer {
 
     const section = this.button.closest(".verdict");
     this.#element?.remove();
-    this.#pages = [];
+    this.#responsesByPage = [];
     this.#element = section.classList.toggle("viewing") ? h("div.viewer", { "aria-live": "off" }) : null;
     if (!this.#element) {
-      return this.#label(showLabel(this.#verdict));
+      return this.#setButtonLabel(viewButtonLabel(this.#verdict));
     }
 
-    this.#label(isFile(this.#verdict) ? t("收起文件", "Hide the file") : t("收起证照", "Hide the licence"));
+    this.#setButtonLabel(isUntypedFile(this.#verdict) ? t("收起文件", "Hide the file") : t("收起证照", "Hide the licence"));
     $(".now", section).after(this.#element);
-    this.#show(1);
+    this.#showPage(1);
   }
 
   /**
    * Moves by a number of pages, if there is such a page. It reports whether there are pages to turn.
    */
-  turn(by) {
-    const to = this.#number + by;
-    if (!this.#element?.isConnected || this.#count === 1) {
+  turn(step) {
+    const targetPage = this.#pageNumber + step;
+    if (!this.#element?.isConnected || this.#pageCount === 1) {
       return false;
     }
 
-    if (to >= 1 && to <= this.#count) {
-      this.#show(to);
+    if (targetPage >= 1 && targetPage <= this.#pageCount) {
+      this.#showPage(targetPage);
     }
 
     return true;
   }
 
-  async #show(number) {
-    const [element, pages] = [this.#element, this.#pages];
-    this.#number = number;
+  async #showPage(pageNumber) {
+    const [element, pages] = [this.#element, this.#responsesByPage];
+    this.#pageNumber = pageNumber;
     reportActivity();
-    if (!pages[number]) {
+    if (!pages[pageNumber]) {
       fill(element, h("p.muted", t("正在打开…", "Opening…")));
     }
 
-    const shown = await (pages[number] ??= this.#load(number).catch(() => null));
-    if (!element.isConnected || number !== this.#number) {
+    const response = await (pages[pageNumber] ??= this.#loadPage(pageNumber).catch(() => null));
+    if (!element.isConnected || pageNumber !== this.#pageNumber) {
       return;
     }
 
-    if (!shown?.verdict) {
-      delete pages[number];
+    if (!response?.verdict) {
+      delete pages[pageNumber];
       return fill(
         element,
         notice("open", t("内容没有加载出来，现在不能显示。", "The document did not load.")),
-        button(t("再试一次", "Try again"), () => this.#show(number))
+        button(t("再试一次", "Try again"), () => this.#showPage(pageNumber))
       );
     }
 
-    const v = shown.verdict;
-    if (v.result !== this.#verdict.result || !v.credential?.disclosed) {
-      delete v.credential?.fields;
-      delete v.credential?.tags;
-      delete v.credential?.copy?.cause;
-      return this.#onChange(v);
+    const verdict = response.verdict;
+    if (verdict.result !== this.#verdict.result || !verdict.credential?.disclosed) {
+      delete verdict.credential?.fields;
+      delete verdict.credential?.tags;
+      delete verdict.credential?.copy?.cause;
+      return this.#onChange(verdict);
     }
 
-    for (const page of shown.pages ?? []) {
-      pages[page.number] ??= shown;
+    for (const page of response.pages ?? []) {
+      pages[page.number] ??= response;
     }
 
-    this.#count = shown.pageCount ?? 1;
-    fill(element, documentPanel(shown, number, (to) => this.#show(to)));
+    this.#pageCount = response.pageCount ?? 1;
+    fill(element, documentPanel(response, pageNumber, (targetPage) => this.#showPage(targetPage)));
     reportActivity();
   }
 }
@@ -297,10 +301,10 @@ export class Viewer {
  * Lets Page Up and Page Down turn the pages of the Viewer that current() returns, if any. Otherwise
  * they scroll.
  */
-export function listenForPaging(current) {
+export function listenForPaging(getViewer) {
   document.addEventListener("keydown", (event) => {
-    const by = { PageUp: -1, PageDown: 1 }[event.key];
-    if (by && current()?.turn(by)) {
+    const step = { PageUp: -1, PageDown: 1 }[event.key];
+    if (step && getViewer()?.turn(step)) {
       event.preventDefault();
     }
   });

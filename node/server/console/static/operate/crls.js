@@ -1,15 +1,15 @@
 // The CRLs that the province fetches: a task, a sheet of the overview, and a screen with every
 // address.
 
-import { columns, headline, redraw, scrolling, sheet } from "../lib/dashboard.js";
+import { headline, redraw, scrollRegion, sheet, tableHeader } from "../lib/dashboard.js";
 import { h, notice } from "../lib/dom.js";
-import { clock, date, t } from "../lib/text.js";
-import { ask } from "./data.js";
-import { crumb } from "./parts.js";
+import { formatDate, formatTime, t } from "../lib/text.js";
+import { callAPI } from "./data.js";
+import { breadcrumb } from "./parts.js";
 
 const title = t("证书吊销列表", "CRLs");
 
-const healthNames = {
+const healthLabels = {
   "not-loaded": t("从未取得", "never fetched"),
   "past-grace": t("已过宽限期", "grace period expired"),
   stale: t("已逾期", "overdue"),
@@ -20,14 +20,14 @@ const healthNames = {
   unneeded: t("证书已过期", "not needed"),
 };
 
-const needsAttention = (p) => ["not-loaded", "past-grace", "stale", "partial", "failing"].includes(p.health);
-const moment = (time) => (time ? `${date(time)} ${clock(time)}` : "—");
+const needsAttention = (partition) => ["not-loaded", "past-grace", "stale", "partial", "failing"].includes(partition.health);
+const formatDateTime = (time) => (time ? `${formatDate(time)} ${formatTime(time)}` : "—");
 
-function summary(all) {
-  const bad = all.filter(needsAttention).length;
-  return bad
-    ? t(`${all.length} 份吊销列表中有 ${bad} 份获取不到`, `${bad} of ${all.length} CRLs cannot be fetched`)
-    : t(`本省获取 ${all.length} 份吊销列表`, `CRLs fetched by this province: ${all.length}`);
+function summarize(partitions) {
+  const failingCount = partitions.filter(needsAttention).length;
+  return failingCount
+    ? t(`${partitions.length} 份吊销列表中有 ${failingCount} 份获取不到`, `${failingCount} of ${partitions.length} CRLs cannot be fetched`)
+    : t(`本省获取 ${partitions.length} 份吊销列表`, `CRLs fetched by this province: ${partitions.length}`);
 }
 
 /** Returns one task if any CRL has a problem. The node lists the worst first. */
@@ -48,57 +48,57 @@ export function crlTasks({ crls: { partitions } }) {
           "新的吊销不会生效；宽限期过后证照“无法判定”。",
           "New revocations are not being received. After the grace period, the affected credentials become indeterminate."
         );
-  return [{ title: summary(partitions), text, urgent, href: "#crls" }];
+  return [{ title: summarize(partitions), text, urgent, href: "#crls" }];
 }
 
 export const crlSheet = ({ crls: { partitions } }) =>
   partitions.length > 0 &&
-  sheet(title, h("a", { href: "#crls" }, t("查看各地址", "See addresses")), h("p", summary(partitions)));
+  sheet(title, h("a", { href: "#crls" }, t("查看各地址", "See addresses")), h("p", summarize(partitions)));
 
-const row = (p, a) =>
+const addressRow = (partition, endpoint) =>
   h(
     "tr",
-    h("td", healthNames[p.health]),
-    h("td", a.address, a.error && h("p.muted", a.error)),
-    h("td", a.pending ? t("正在获取", "fetching") : moment(a.lastSuccess)),
-    h("td", moment(p.nextUpdate))
+    h("td", healthLabels[partition.health]),
+    h("td", endpoint.address, endpoint.error && h("p.muted", endpoint.error)),
+    h("td", endpoint.pending ? t("正在获取", "fetching") : formatDateTime(endpoint.lastSuccess)),
+    h("td", formatDateTime(partition.nextUpdate))
   );
 
 export function crlScreen(refresh) {
   const element = h("div.page");
-  let refusal;
-  const button = h("button.button", { type: "button", "data-key": "fetch" }, t("立即获取", "Fetch now"));
-  button.addEventListener("click", async () => {
-    refusal = await ask("crls/fetch", { method: "POST" }).then(() => null, (error) => notice("no", error.message));
+  let errorNotice;
+  const fetchButton = h("button.button", { type: "button", "data-key": "fetch" }, t("立即获取", "Fetch now"));
+  fetchButton.addEventListener("click", async () => {
+    errorNotice = await callAPI("crls/fetch", { method: "POST" }).then(() => null, (error) => notice("no", error.message));
     refresh();
   });
 
   function update({ crls: { leader, partitions } }) {
     redraw(
       element,
-      crumb(),
+      breadcrumb(),
       headline(
         partitions.some(needsAttention) ? "open" : "ok",
-        summary(partitions),
+        summarize(partitions),
         leader
           ? t(`由领导节点 ${leader} 获取。`, `CRLs are fetched by the leader, ${leader}.`)
           : t("领导节点没有响应，获取结果不明。", "The leader is not responding, so the results are unknown.")
       ),
-      refusal,
+      errorNotice,
       sheet(
         title,
-        button,
-        scrolling(
+        fetchButton,
+        scrollRegion(
           title,
           h(
             "table",
-            columns(
+            tableHeader(
               t("状态", "Health"),
               t("地址", "Address"),
               t("上次成功", "Last success"),
               t("下次更新", "Next update")
             ),
-            h("tbody", partitions.flatMap((p) => p.addresses.map((a) => row(p, a))))
+            h("tbody", partitions.flatMap((partition) => partition.addresses.map((endpoint) => addressRow(partition, endpoint))))
           )
         )
       )

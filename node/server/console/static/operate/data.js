@@ -1,22 +1,22 @@
 // Loads the state of the cluster and the federation.
 
-import { api, deadline } from "../lib/api.js";
-import { authorized } from "../lib/session.js";
+import { api, timeoutSignal } from "../lib/api.js";
+import { fetchWithSession } from "../lib/session.js";
 import { language } from "../lib/text.js";
 
 /** Calls the API as the signed-in operator. */
-export const ask = (path, options) => api(`../v1/${path}`, { send: authorized, ...options });
+export const callAPI = (path, options) => api(`../v1/${path}`, { send: fetchWithSession, ...options });
 
 /** Returns the payload of a signed list, which the node has verified. */
-export async function signedList(path) {
+export async function fetchSignedList(path) {
   const { payload } = await api(`../v1/${path}`, { timeout: 30_000 });
   return JSON.parse(new TextDecoder().decode(Uint8Array.from(atob(payload), (c) => c.charCodeAt(0))));
 }
 
-async function failedChecks() {
+async function fetchFailedChecks() {
   const response = await fetch("../readyz?verbose", {
     headers: { "Accept-Language": language },
-    signal: deadline(10_000),
+    signal: timeoutSignal(10_000),
   });
   const text = await response.text();
   if (!text.endsWith("ready\n")) {
@@ -30,33 +30,33 @@ async function failedChecks() {
  * Returns what the screens show. age(time) counts seconds by the node's clock; spare is the number
  * of voters that may fail; suspended is the own province unless it is admitted.
  */
-export async function load() {
-  const [node, failed, federation, { nodes: members }, reports, crls] = await Promise.all([
+export async function loadDashboardData() {
+  const [node, failedChecks, federation, { nodes: members }, reports, crls] = await Promise.all([
     api("../v1/node"),
-    failedChecks(),
-    ask("federation"),
-    ask("cluster/members"),
-    ask("cluster/reports"),
+    fetchFailedChecks(),
+    callAPI("federation"),
+    callAPI("cluster/members"),
+    callAPI("cluster/reports"),
     api("../v1/crls").catch(() => ({ partitions: [] })), // it fails without a log, which the checks report
   ]);
   const now = Date.parse(reports.now);
   const voters = members.filter((m) => m.voter);
-  const healthy = voters.filter((m) => m.reachable && m.health !== "unhealthy").length;
+  const healthyVoters = voters.filter((m) => m.reachable && m.health !== "unhealthy").length;
   return {
-    suspended: node.provinces.find((p) => p.province === node.province && p.status !== "admitted"),
+    localSuspension: node.provinces.find((p) => p.province === node.province && p.status !== "admitted"),
     node,
-    failed,
+    failedChecks,
     members,
     crls,
     now,
-    healthy,
-    voters: voters.length,
-    spare: healthy - Math.floor(voters.length / 2) - 1,
+    healthyVoters,
+    voterCount: voters.length,
+    failureTolerance: healthyVoters - Math.floor(voters.length / 2) - 1,
     contested: federation.contested,
     reports: reports.nodes,
     missing: reports.missing,
     provinces: federation.provinces.map((p) => ({ ...node.provinces.find((q) => q.province === p.province), ...p })),
     backup: reports.nodes.map((r) => r.backup).filter((b) => b.last).sort((a, b) => b.last.localeCompare(a.last))[0],
-    age: (time) => (now - Date.parse(time)) / 1000,
+    secondsSince: (time) => (now - Date.parse(time)) / 1000,
   };
 }

@@ -1,14 +1,14 @@
 // Nodes and backup: the members of the cluster, and changes to them.
 
-import { columns, headline, pairs, redraw, scrolling } from "../lib/dashboard.js";
-import { button, fill, h, notice, sign } from "../lib/dom.js";
-import { duration, t, when } from "../lib/text.js";
-import { ask } from "./data.js";
-import { crumb, entries, size } from "./parts.js";
+import { definitionList, headline, redraw, scrollRegion, tableHeader } from "../lib/dashboard.js";
+import { button, fill, h, notice, statusIcon } from "../lib/dom.js";
+import { formatDayAndTime, formatDuration, t } from "../lib/text.js";
+import { callAPI } from "./data.js";
+import { breadcrumb, formatBytes, formatEntryCount } from "./parts.js";
 
-const names = [t("节点", "Node"), t("角色", "Role"), t("健康", "Health"), t("落后", "Lag")];
+const headings = [t("节点", "Node"), t("角色", "Role"), t("健康", "Health"), t("落后", "Lag")];
 
-const refusals = {
+const refusalMessages = {
   "no-quorum": t(
     "没有执行：这样做之后，正常的投票节点将不过半数。",
     "Refused: the cluster would be left without a majority of healthy voters."
@@ -20,63 +20,63 @@ const refusals = {
   ),
 };
 
-function explain(error) {
-  const unknown = !error.status || error.status >= 500;
+function explainError(error) {
+  const isOutcomeUnknown = !error.status || error.status >= 500;
   return (
-    refusals[error.problem?.code] ??
-    (unknown
+    refusalMessages[error.problem?.code] ??
+    (isOutcomeUnknown
       ? t("还不知道是否已执行，请先看节点列表。", "The outcome is unknown. Check the list of nodes.")
       : t("没有执行：", "Refused: ") + error.message)
   );
 }
 
-function role(m) {
-  if (m.leader) {
+function describeRole(member) {
+  if (member.leader) {
     return t("领导节点", "leader");
   }
 
-  if (m.voter) {
+  if (member.voter) {
     return t("有投票权", "voter");
   }
 
-  return m.readOnly ? t("只读", "read-only") : t("没有投票权", "non-voter");
+  return member.readOnly ? t("只读", "read-only") : t("没有投票权", "non-voter");
 }
 
-function health(data, m) {
-  const since = (state) => m.health === state && m.healthSince && ` ${duration(data.age(m.healthSince))}`;
-  if (!m.reachable) {
-    return [sign("no"), t(" 没有响应", " unreachable"), since("unhealthy")];
+function describeHealth(data, member) {
+  const timeInState = (state) => member.health === state && member.healthSince && ` ${formatDuration(data.secondsSince(member.healthSince))}`;
+  if (!member.reachable) {
+    return [statusIcon("no"), t(" 没有响应", " unreachable"), timeInState("unhealthy")];
   }
 
-  if (m.health === "healthy") {
-    return [sign("ok"), t(" 正常", " healthy"), since("healthy")];
+  if (member.health === "healthy") {
+    return [statusIcon("ok"), t(" 正常", " healthy"), timeInState("healthy")];
   }
 
-  return m.health === "unknown" ? t("有响应", "reachable") : t("正在赶上", "catching up");
+  return member.health === "unknown" ? t("有响应", "reachable") : t("正在赶上", "catching up");
 }
 
-function row(data, m, ...more) {
-  const behind = Math.max(...data.members.map((other) => other.applied)) - m.applied;
+function memberRow(data, member, ...extraCells) {
+  const lag = Math.max(...data.members.map((other) => other.applied)) - member.applied;
   return h(
-    m.reachable ? "tr" : "tr.no",
-    h("td", m.id),
-    h("td", role(m)),
-    h("td", health(data, m)),
-    h("td", { "data-h": names[3] }, m.reachable ? entries(behind) : "–"),
-    more
+    member.reachable ? "tr" : "tr.no",
+    h("td", member.id),
+    h("td", describeRole(member)),
+    h("td", describeHealth(data, member)),
+    h("td", { "data-h": headings[3] }, member.reachable ? formatEntryCount(lag) : "–"),
+    extraCells
   );
 }
 
 /** Creates the overview's table of members. */
-export const memberTable = (data) => h("table", columns(...names), h("tbody", data.members.map((m) => row(data, m))));
+export const memberTable = (data) => h("table", tableHeader(...headings), h("tbody", data.members.map((member) => memberRow(data, member))));
 
-function sentence({ healthy, voters, spare }) {
-  const title = t(`${voters} 个投票节点中 ${healthy} 个正常`, `${healthy} of ${voters} voters are healthy`);
-  if (spare > 0) {
-    return headline("ok", title, t(`再坏 ${spare} 个也不影响服务。`, `The cluster can tolerate the loss of ${spare} more.`));
+function quorumHeadline({ healthyVoters, voterCount, failureTolerance }) {
+  const title = t(`${voterCount} 个投票节点中 ${healthyVoters} 个正常`, `${healthyVoters} of ${voterCount} voters are healthy`);
+  if (failureTolerance > 0) {
+    return headline("ok", title, t(`再坏 ${failureTolerance} 个也不影响服务。`, `The cluster can tolerate the loss of ${failureTolerance} more.`));
   }
 
-  if (spare < 0) {
+  if (failureTolerance < 0) {
     return headline(
       "no",
       title,
@@ -91,17 +91,17 @@ function sentence({ healthy, voters, spare }) {
   );
 }
 
-function removal(id, remove, close) {
-  const lose = h("input", { type: "checkbox", id: "lose-records" });
-  const confirm = h(
+function removalForm(id, remove, closeConfirmation) {
+  const acceptLossCheckbox = h("input", { type: "checkbox", id: "lose-records" });
+  const confirmButton = h(
     "button.button.final",
-    { type: "button", disabled: true, onclick: () => remove(lose.checked)() },
+    { type: "button", disabled: true, onclick: () => remove(acceptLossCheckbox.checked)() },
     t(`移除 ${id}`, `Remove ${id}`)
   );
-  const oninput = (event) => (confirm.disabled = event.target.value.trim() !== id);
+  const oninput = (event) => (confirmButton.disabled = event.target.value.trim() !== id);
   return h(
     "section.says",
-    { onkeydown: (event) => event.key === "Escape" && close() },
+    { onkeydown: (event) => event.key === "Escape" && closeConfirmation() },
     h("p.who", t("移除节点", "Remove a node")),
     h("p.what", t(`把 ${id} 永久移出本省集群？`, `Permanently remove ${id} from the cluster?`)),
     h(
@@ -124,7 +124,7 @@ function removal(id, remove, close) {
       h(
         "label",
         { for: "lose-records" },
-        lose,
+        acceptLossCheckbox,
         " ",
         t("即使只在该节点上的用证记录会丢失", "Accept the loss of usage records that are stored only on this node")
       )
@@ -134,18 +134,18 @@ function removal(id, remove, close) {
       h("label", { for: "member" }, t("输入节点编号确认", "Enter the node's ID to confirm")),
       h("input.short", { type: "text", id: "member", autocomplete: "off", oninput })
     ),
-    h("div.buttons", confirm, button(t("不移除", "Cancel"), close))
+    h("div.buttons", confirmButton, button(t("不移除", "Cancel"), closeConfirmation))
   );
 }
 
 function backupFacts({ backup, reports }) {
-  const sending = Math.max(...reports.map((r) => r.backup.sendingBytes ?? 0));
-  return pairs(
-    [t("正在备份", "In progress"), sending && size(sending)],
+  const sendingBytes = Math.max(...reports.map((r) => r.backup.sendingBytes ?? 0));
+  return definitionList(
+    [t("正在备份", "In progress"), sendingBytes && formatBytes(sendingBytes)],
     [
       t("上次备份", "Last backup"),
       backup
-        ? when(backup.last) + t("，", ", ") + size(backup.bytes)
+        ? formatDayAndTime(backup.last) + t("，", ", ") + formatBytes(backup.bytes)
         : t("应答的节点没有记录", "none recorded by the reachable nodes"),
     ],
     [
@@ -160,45 +160,45 @@ function backupFacts({ backup, reports }) {
 }
 
 export function membersScreen(refresh) {
-  const [top, message, question] = [h("div.part"), h("div.part"), h("div.part")];
-  const [rows, facts] = [h("tbody"), h("div")];
-  let busy;
+  const [headlineArea, messageArea, confirmationArea] = [h("div.part"), h("div.part"), h("div.part")];
+  const [tableBody, backupArea] = [h("tbody"), h("div")];
+  let isBusy;
 
   // Wraps an action, so that only one runs at a time and its failure is shown.
-  const act = (action) => async () => {
-    if (busy) {
+  const exclusiveAction = (action) => async () => {
+    if (isBusy) {
       return;
     }
 
-    busy = true;
-    fill(message);
+    isBusy = true;
+    fill(messageArea);
     await action().catch((error) =>
-      fill(message, notice("no", explain(error))).firstChild.scrollIntoView({ block: "nearest" })
+      fill(messageArea, notice("no", explainError(error))).firstChild.scrollIntoView({ block: "nearest" })
     );
-    busy = false;
+    isBusy = false;
     refresh();
   };
 
-  const close = () => fill(question);
-  const change = (name, id, more) => act(() => ask(`cluster/${name}`, { json: { id, ...more } }).then(close));
-  const download = act(async () => {
-    const { path } = await ask("snapshot-links", { method: "POST" });
+  const closeConfirmation = () => fill(confirmationArea);
+  const membershipAction = (name, id, options) => exclusiveAction(() => callAPI(`cluster/${name}`, { json: { id, ...options } }).then(closeConfirmation));
+  const downloadBackup = exclusiveAction(async () => {
+    const { path } = await callAPI("snapshot-links", { method: "POST" });
     h("a", { href: path, download: `hutong-${new Date().toISOString().slice(0, 10)}.backup` }).click();
     setTimeout(refresh, 1000);
   });
 
-  function actions(data, m) {
-    const action = (text, onclick) =>
-      h("button.button", { type: "button", onclick, "data-key": `${text} ${m.id}` }, text);
-    if (m.leader) {
-      return data.voters > 1 && action(t("交出领导", "Step down"), change("transfer-leader", ""));
+  function memberActions(data, member) {
+    const actionButton = (text, onclick) =>
+      h("button.button", { type: "button", onclick, "data-key": `${text} ${member.id}` }, text);
+    if (member.leader) {
+      return data.voterCount > 1 && actionButton(t("交出领导", "Step down"), membershipAction("transfer-leader", ""));
     }
 
     return [
-      m.voter && m.reachable && action(t("设为领导", "Make leader"), change("transfer-leader", m.id)),
-      !m.voter && !m.readOnly && action(t("给投票权", "Make voter"), change("promote", m.id)),
-      action(t("移除", "Remove"), () =>
-        fill(question, removal(m.id, (loseRecords) => change("remove", m.id, { loseRecords }), close))
+      member.voter && member.reachable && actionButton(t("设为领导", "Make leader"), membershipAction("transfer-leader", member.id)),
+      !member.voter && !member.readOnly && actionButton(t("给投票权", "Make voter"), membershipAction("promote", member.id)),
+      actionButton(t("移除", "Remove"), () =>
+        fill(confirmationArea, removalForm(member.id, (loseRecords) => membershipAction("remove", member.id, { loseRecords }), closeConfirmation))
           .querySelector("#member")
           .focus()
       ),
@@ -206,17 +206,17 @@ export function membersScreen(refresh) {
   }
 
   function update(data) {
-    fill(top, sentence(data));
-    fill(facts, backupFacts(data));
+    fill(headlineArea, quorumHeadline(data));
+    fill(backupArea, backupFacts(data));
     redraw(
-      rows,
-      data.members.map((m) =>
-        row(
+      tableBody,
+      data.members.map((member) =>
+        memberRow(
           data,
-          m,
-          h("td.mono", m.address),
-          h("td", { "data-h": t("版本", "Version") }, data.reports.find((r) => r.id === m.id)?.version || "–"),
-          h("td", h("div.buttons", actions(data, m)))
+          member,
+          h("td.mono", member.address),
+          h("td", { "data-h": t("版本", "Version") }, data.reports.find((r) => r.id === member.id)?.version || "–"),
+          h("td", h("div.buttons", memberActions(data, member)))
         )
       )
     );
@@ -224,19 +224,19 @@ export function membersScreen(refresh) {
 
   const element = h(
     "div.page",
-    crumb(),
-    top,
+    breadcrumb(),
+    headlineArea,
     h(
       "section.sheet",
-      scrolling(
-        names[0],
-        h("table.stack", columns(...names, t("地址", "Address"), t("版本", "Version"), t("操作", "Actions")), rows)
+      scrollRegion(
+        headings[0],
+        h("table.stack", tableHeader(...headings, t("地址", "Address"), t("版本", "Version"), t("操作", "Actions")), tableBody)
       )
     ),
-    message,
+    messageArea,
     h(
       "div.two",
-      question,
+      confirmationArea,
       h(
         "div",
         h(
@@ -254,8 +254,8 @@ export function membersScreen(refresh) {
         h(
           "section.sheet.pad",
           h("h2", t("备份", "Backup")),
-          facts,
-          h("div.buttons", button(t("下载备份", "Download a backup"), download))
+          backupArea,
+          h("div.buttons", button(t("下载备份", "Download a backup"), downloadBackup))
         )
       )
     )

@@ -1,35 +1,35 @@
 // The province's mirrors: a task, and a sheet of the overview.
 
-import { columns, count, scrolling, sheet } from "../lib/dashboard.js";
+import { formatCount, scrollRegion, sheet, tableHeader } from "../lib/dashboard.js";
 import { h } from "../lib/dom.js";
-import { clock, date, duration, t } from "../lib/text.js";
+import { formatDate, formatDuration, formatTime, t } from "../lib/text.js";
 
 const title = t("镜像节点", "Mirrors");
-const moment = (time) => `${date(time)} ${clock(time)}`;
+const formatDateTime = (time) => `${formatDate(time)} ${formatTime(time)}`;
 
 // Says what is wrong, in the order of api.AdmittedMirror.Problem.
-function problem(m) {
-  if (m.health === "silent") {
-    return t(`自 ${moment(m.lastContact)} 起没有报告`, `no report since ${moment(m.lastContact)}`);
+function describeProblem(mirror) {
+  if (mirror.health === "silent") {
+    return t(`自 ${formatDateTime(mirror.lastContact)} 起没有报告`, `no report since ${formatDateTime(mirror.lastContact)}`);
   }
 
-  if (m.lacking > 0) {
-    return t(`缺少 ${m.lacking} 个省的数据`, `provinces without data: ${m.lacking}`);
+  if (mirror.lacking > 0) {
+    return t(`缺少 ${mirror.lacking} 个省的数据`, `provinces without data: ${mirror.lacking}`);
   }
 
-  if (m.health === "behind") {
-    return t(`落后 ${duration(m.lagSeconds)}`, `${duration(m.lagSeconds)} behind`);
+  if (mirror.health === "behind") {
+    return t(`落后 ${formatDuration(mirror.lagSeconds)}`, `${formatDuration(mirror.lagSeconds)} behind`);
   }
 
-  if (m.waitingSeconds > 3600) {
+  if (mirror.waitingSeconds > 3600) {
     return t(
-      `用证记录已积压 ${duration(m.waitingSeconds)}`,
-      `usage records pending for ${duration(m.waitingSeconds)}`
+      `用证记录已积压 ${formatDuration(mirror.waitingSeconds)}`,
+      `usage records pending for ${formatDuration(mirror.waitingSeconds)}`
     );
   }
 
-  if (m.recordsLost > 0) {
-    return t(`丢失 ${count(m.recordsLost)} 条用证记录`, `usage records lost: ${count(m.recordsLost)}`);
+  if (mirror.recordsLost > 0) {
+    return t(`丢失 ${formatCount(mirror.recordsLost)} 条用证记录`, `usage records lost: ${formatCount(mirror.recordsLost)}`);
   }
 
   return "";
@@ -40,50 +40,50 @@ function problem(m) {
  * one-way gate never reports, so that is none.
  */
 export function mirrorTasks({ node: { mirrors = [] } }) {
-  const bad = mirrors.filter(problem);
-  if (bad.length === 0) {
+  const unhealthyMirrors = mirrors.filter(describeProblem);
+  if (unhealthyMirrors.length === 0) {
     return [];
   }
 
-  const named = bad.slice(0, 5).map((m) => m.name + t("：", ": ") + problem(m)).join(t("；", "; "));
+  const problemList = unhealthyMirrors.slice(0, 5).map((mirror) => mirror.name + t("：", ": ") + describeProblem(mirror)).join(t("；", "; "));
   return [
     {
-      title: t(`${bad.length} 个镜像节点需要检查`, `Mirrors that need attention: ${bad.length}`),
-      text: named + (bad.length > 5 ? " …" : ""),
+      title: t(`${unhealthyMirrors.length} 个镜像节点需要检查`, `Mirrors that need attention: ${unhealthyMirrors.length}`),
+      text: problemList + (unhealthyMirrors.length > 5 ? " …" : ""),
     },
   ];
 }
 
-function row(m) {
-  const never = m.health === "never-reported";
-  const state = never ? t("从未报告", "never reported") : problem(m) || t("正常", "up to date");
-  const version = m.release
-    ? t(`${m.release}，格式 ${m.formatVersion}`, `${m.release}, format ${m.formatVersion}`)
+function mirrorRow(mirror) {
+  const hasNeverReported = mirror.health === "never-reported";
+  const state = hasNeverReported ? t("从未报告", "never reported") : describeProblem(mirror) || t("正常", "up to date");
+  const version = mirror.release
+    ? t(`${mirror.release}，格式 ${mirror.formatVersion}`, `${mirror.release}, format ${mirror.formatVersion}`)
     : "—";
   return h(
     "tr",
-    h("td", m.name),
-    h("td", m.region),
+    h("td", mirror.name),
+    h("td", mirror.region),
     h("td", version),
-    h("td", never || m.health === "silent" ? "—" : duration(m.lagSeconds)),
-    h("td", problem(m) ? h("b", state) : state)
+    h("td", hasNeverReported || mirror.health === "silent" ? "—" : formatDuration(mirror.lagSeconds)),
+    h("td", describeProblem(mirror) ? h("b", state) : state)
   );
 }
 
 /** Lists the mirrors, those with problems first. */
 export function mirrorSheet({ node: { mirrors = [] } }) {
-  const current = mirrors.filter((m) => m.health === "current").length;
+  const upToDateCount = mirrors.filter((mirror) => mirror.health === "current").length;
   return (
     mirrors.length > 0 &&
     sheet(
       title,
-      h("span.muted", t(`${mirrors.length} 个中 ${current} 个数据及时`, `${current} of ${mirrors.length} up to date`)),
-      scrolling(
+      h("span.muted", t(`${mirrors.length} 个中 ${upToDateCount} 个数据及时`, `${upToDateCount} of ${mirrors.length} up to date`)),
+      scrollRegion(
         title,
         h(
           "table",
-          columns(t("名称", "Name"), t("地区", "Region"), t("版本", "Version"), t("落后", "Lag"), t("状态", "Health")),
-          h("tbody", [...mirrors.filter(problem), ...mirrors.filter((m) => !problem(m))].map(row))
+          tableHeader(t("名称", "Name"), t("地区", "Region"), t("版本", "Version"), t("落后", "Lag"), t("状态", "Health")),
+          h("tbody", [...mirrors.filter(describeProblem), ...mirrors.filter((mirror) => !describeProblem(mirror))].map(mirrorRow))
         )
       )
     )

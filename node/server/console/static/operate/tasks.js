@@ -5,13 +5,13 @@ import { provinceName } from "../lib/shell.js";
 import { t } from "../lib/text.js";
 import { crlTasks } from "./crls.js";
 import { mirrorTasks } from "./mirrors.js";
-import { size } from "./parts.js";
-import { lossText } from "../lib/loss.js";
-import { standing, suspension } from "./standing.js";
+import { formatBytes } from "./parts.js";
+import { describeLoss } from "../lib/loss.js";
+import { describeStanding, describeSuspension } from "./standing.js";
 
-const day = 86400;
+const secondsPerDay = 86400;
 
-const checks = {
+const checkFailureTitles = {
   leader: t("集群没有领导节点", "The cluster has no leader"),
   "caught-up": t("本节点还没有赶上集群", "This node has not caught up"),
   recovery: t("集群正在恢复数据", "The cluster is recovering"),
@@ -24,10 +24,10 @@ const checks = {
 };
 
 /** Names a failed check of /readyz. */
-export const checkName = (check) => checks[check.name] ?? check.name;
+export const describeFailedCheck = (check) => checkFailureTitles[check.name] ?? check.name;
 
 // Days of notice, the task, and the consequence, by kind of deadline.
-const apart = t("到期后节点之间不能连接。", "After it expires, the nodes cannot connect to each other.");
+const clusterExpiryText = t("到期后节点之间不能连接。", "After it expires, the nodes cannot connect to each other.");
 
 const renewals = {
   "national-list": [
@@ -48,8 +48,8 @@ const renewals = {
     t("更换签发机关的证书", "Renew an authority's certificate"),
     t("到期后该机关不能签发新证照。", "After it expires, the authority cannot issue credentials."),
   ],
-  "cluster-certificate": [30, t("更换节点证书", "Renew the node's certificate"), apart],
-  "cluster-ca": [30, t("更换集群根证书", "Renew the cluster's CA"), apart],
+  "cluster-certificate": [30, t("更换节点证书", "Renew the node's certificate"), clusterExpiryText],
+  "cluster-ca": [30, t("更换集群根证书", "Renew the cluster's CA"), clusterExpiryText],
   "tlcp-certificate": [
     30,
     t("更换 TLCP 证书", "Renew the TLCP certificates"),
@@ -69,42 +69,42 @@ const renewals = {
 
 /** Returns the renewals that are due, each once although every node reports it. */
 export function renewalTasks(data) {
-  const tasks = new Map();
+  const tasksByTitle = new Map();
   for (const report of data.reports) {
-    for (const { what, province, until, detail } of report.deadlines ?? []) {
-      const [days, task, text] = renewals[what] ?? [];
-      if (!task || -data.age(until) > days * day) {
+    for (const { what: deadlineKind, province, until, detail } of report.deadlines ?? []) {
+      const [noticeDays, taskTitle, text] = renewals[deadlineKind] ?? [];
+      if (!taskTitle || -data.secondsSince(until) > noticeDays * secondsPerDay) {
         continue;
       }
 
-      const belongsToNode = what.endsWith("-certificate") && what !== "login-certificate";
+      const belongsToNode = deadlineKind.endsWith("-certificate") && deadlineKind !== "login-certificate";
       const owner = belongsToNode ? report.id : province && provinceName(province);
-      const title = owner ? task + t(`（${owner}）`, ` (${owner})`) : task;
-      if (!tasks.has(title)) {
-        tasks.set(title, { title, text, until, detail, href: `#province=${province ?? data.node.province}` });
+      const title = owner ? taskTitle + t(`（${owner}）`, ` (${owner})`) : taskTitle;
+      if (!tasksByTitle.has(title)) {
+        tasksByTitle.set(title, { title, text, until, detail, href: `#province=${province ?? data.node.province}` });
       }
     }
   }
 
-  return [...tasks.values()].sort((a, b) => a.until.localeCompare(b.until));
+  return [...tasksByTitle.values()].sort((a, b) => a.until.localeCompare(b.until));
 }
 
 function* memberTasks(data) {
-  for (const m of data.members) {
-    if (m.health === "healthy" || (m.healthSince ? data.age(m.healthSince) < 60 : m.reachable)) {
+  for (const member of data.members) {
+    if (member.health === "healthy" || (member.healthSince ? data.secondsSince(member.healthSince) < 60 : member.reachable)) {
       continue;
     }
 
     yield {
-      title: m.reachable
-        ? t(`节点 ${m.id} 没有跟上`, `Node ${m.id} is lagging behind`)
-        : t(`节点 ${m.id} 没有响应`, `Node ${m.id} is not responding`),
+      title: member.reachable
+        ? t(`节点 ${member.id} 没有跟上`, `Node ${member.id} is lagging behind`)
+        : t(`节点 ${member.id} 没有响应`, `Node ${member.id} is not responding`),
       text:
-        data.spare === 0
+        data.failureTolerance === 0
           ? t("再坏一个节点，全省就不能更新状态。", "If one more node fails, statuses can no longer be changed.")
           : t("请检查这台机器和它的网络。", "Check the machine and its network."),
       href: "#members",
-      since: m.healthSince,
+      since: member.healthSince,
     };
   }
 }
@@ -134,51 +134,51 @@ function* provinceTasks(data) {
   }
 
   // it explains the age of all other provinces
-  if (data.suspended) {
+  if (data.localSuspension) {
     yield {
       title: t("联系国家协调方", "Contact the national coordinator"),
-      text: suspension(data.suspended).title,
+      text: describeSuspension(data.localSuspension).title,
       urgent: true,
     };
     return;
   }
 
-  for (const p of data.provinces.filter((q) => q.status === "admitted")) {
-    const s = standing(p);
-    if (s.disputed || (s.late && (p.standing !== "stale" || p.ageSeconds >= 900 || p.oldest !== "head"))) {
-      yield s;
+  for (const province of data.provinces.filter((q) => q.status === "admitted")) {
+    const standing = describeStanding(province);
+    if (standing.needsCoordinator || (standing.isDataLate && (province.standing !== "stale" || province.ageSeconds >= 900 || province.oldest !== "head"))) {
+      yield standing;
     }
 
-    if (p.overdue) {
-      yield overdueTask(p);
+    if (province.overdue) {
+      yield overdueTask(province);
     }
 
-    const refused = p.local && p.refusedAnchors?.length;
-    if (refused) {
+    const refusedCount = province.local && province.refusedAnchors?.length;
+    if (refusedCount) {
       yield {
-        title: t(`${refused} 个签发机关未被接受`, `Refused authorities: ${refused}`),
+        title: t(`${refusedCount} 个签发机关未被接受`, `Refused authorities: ${refusedCount}`),
         text: t("请改正后重新签署信任清单。", "Correct the trust list and sign it again."),
-        href: s.href,
+        href: standing.href,
       };
     }
   }
 }
 
 function* storageTasks(data) {
-  for (const r of data.reports) {
-    const free = r.samples.slice(-1)[0].diskFreeBytes;
-    if (free >= r.diskBytes / 5) {
+  for (const report of data.reports) {
+    const freeBytes = report.samples.slice(-1)[0].diskFreeBytes;
+    if (freeBytes >= report.diskBytes / 5) {
       continue;
     }
 
     yield {
-      title: t(`节点 ${r.id} 的磁盘快满了`, `Node ${r.id} is running out of disk space`),
-      text: t(`只剩 ${size(free)}。`, `Only ${size(free)} is free.`),
+      title: t(`节点 ${report.id} 的磁盘快满了`, `Node ${report.id} is running out of disk space`),
+      text: t(`只剩 ${formatBytes(freeBytes)}。`, `Only ${formatBytes(freeBytes)} is free.`),
       href: "#members",
     };
   }
 
-  if (!data.backup || data.age(data.backup.last) > 2 * day) {
+  if (!data.backup || data.secondsSince(data.backup.last) > 2 * secondsPerDay) {
     yield {
       title: t("做一次备份", "Take a backup"),
       text: t("应答的节点在两天内都没有备份记录。", "None of the reachable nodes has recorded a backup in the last two days."),
@@ -188,12 +188,12 @@ function* storageTasks(data) {
 }
 
 /** Returns all tasks, the most urgent first. */
-export const tasks = (data) => [
-  ...data.failed.map((check) => ({ title: checkName(check), text: check.detail, urgent: true })),
+export const collectTasks = (data) => [
+  ...data.failedChecks.map((check) => ({ title: describeFailedCheck(check), text: check.detail, urgent: true })),
   ...(data.node.loss
     ? [
         {
-          title: lossText(data.node.loss),
+          title: describeLoss(data.node.loss),
           text: t(
             "请运行 hutong province publish，再用 hutong status loss 查看报告，待各签发机关补发完毕后予以确认。",
             "Run hutong province publish. Then review the report from hutong status loss, and acknowledge it once the authorities have resent their changes."

@@ -1,27 +1,27 @@
 // Says what the pack holds and how old it is. The verdict code decides what is fresh and whether
 // the clock is plausible.
 
-import { $, fill, h, notice, sign } from "../lib/dom.js";
-import { ago, clock, date, t } from "../lib/text.js";
+import { $, fill, h, notice, statusIcon } from "../lib/dom.js";
+import { formatAge, formatDate, formatTime, t } from "../lib/text.js";
 
-const fullTime = (time) => `${date(time)} ${clock(time)}`;
-const ageOf = (time) => ago((Date.now() - new Date(time)) / 1000);
+const formatDateTime = (time) => `${formatDate(time)} ${formatTime(time)}`;
+const formatTimeSince = (time) => formatAge((Date.now() - new Date(time)) / 1000);
 
-const doubts = {
+const clockWarnings = {
   wrong: t("本机时间与节点不一致。", "This device's clock differs from the node's."),
   "set-back": t("本机时间被调回过。", "This device's clock was set back."),
   beyond: t("离线数据已过期，或本机时间不对。", "The data has expired, or this device's clock is wrong."),
 };
 
-function headline({ doubt, issued, provinces }) {
-  if (doubt) {
-    const [made, shown] = [fullTime(issued), fullTime(Date.now())];
+function headline({ doubt: clockProblem, issued, provinces }) {
+  if (clockProblem) {
+    const [createdAt, deviceTime] = [formatDateTime(issued), formatDateTime(Date.now())];
     return notice(
       "no",
-      h("strong", doubts[doubt]),
+      h("strong", clockWarnings[clockProblem]),
       t(
-        `数据生成于 ${made}，本机现在是 ${shown}。请校准时间，再联网更新。`,
-        ` The data was created on ${made}, and this device's clock shows ${shown}. Correct the clock, then go online and update the data.`
+        `数据生成于 ${createdAt}，本机现在是 ${deviceTime}。请校准时间，再联网更新。`,
+        ` The data was created on ${createdAt}, and this device's clock shows ${deviceTime}. Correct the clock, then go online and update the data.`
       )
     );
   }
@@ -30,7 +30,7 @@ function headline({ doubt, issued, provinces }) {
     return notice("no", t("没有可用的离线数据，请联网更新。", "There is no usable offline data. Go online and update it."));
   }
 
-  const age = ageOf(provinces.map((p) => p.issued).sort()[0]);
+  const age = formatTimeSince(provinces.map((p) => p.issued).sort()[0]);
   if (provinces.every((p) => p.freshness === "fresh")) {
     return h("p", t(`离线数据：${age}`, `Offline data from ${age}`));
   }
@@ -38,36 +38,36 @@ function headline({ doubt, issued, provinces }) {
   return notice("open", t(`${age}的数据，不含此后的吊销。`, `The data is from ${age} and does not include later revocations.`));
 }
 
-function provinceRow(p, doubt) {
+function provinceRow(province, clockProblem) {
   const state = {
-    stale: [sign("open"), t(" 数据滞后", " stale")],
-    expired: [sign("no"), t(" 不能使用", " unusable")],
-  }[p.freshness];
+    stale: [statusIcon("open"), t(" 数据滞后", " stale")],
+    expired: [statusIcon("no"), t(" 不能使用", " unusable")],
+  }[province.freshness];
   return h(
     "li",
-    h("p", h("b", t(p.nameZh, p.nameEn)), h("span", state)),
+    h("p", h("b", t(province.nameZh, province.nameEn)), h("span", state)),
     h(
       "small.muted",
       [
-        doubt ? fullTime(p.issued) : ageOf(p.issued),
-        p.authorities
-          ? t(`${p.authorities} 个机关`, `authorities: ${p.authorities}`)
+        clockProblem ? formatDateTime(province.issued) : formatTimeSince(province.issued),
+        province.authorities
+          ? t(`${province.authorities} 个机关`, `authorities: ${province.authorities}`)
           : t("全部机关", "all authorities"),
-        t(`${p.subjects} 条吊销等记录`, `entries: ${p.subjects}`),
+        t(`${province.subjects} 条吊销等记录`, `entries: ${province.subjects}`),
       ].join(" · ")
     )
   );
 }
 
-function contents({ provinces, doubt, falseHitOneIn }, choice) {
-  const missing = choice.filter((c) => !provinces.some((p) => p.province === c.province));
+function renderContents({ provinces, doubt: clockProblem, falseHitOneIn }, selection) {
+  const missingProvinces = selection.filter((c) => !provinces.some((p) => p.province === c.province));
   const oneIn = falseHitOneIn.toLocaleString("en");
   return [
     h(
       "ul",
-      provinces.map((p) => provinceRow(p, doubt)),
-      missing.map((c) =>
-        h("li", sign("no"), t(` 节点没有 ${c.province} 的数据`, ` The node had no data for ${c.province}`))
+      provinces.map((p) => provinceRow(p, clockProblem)),
+      missingProvinces.map((c) =>
+        h("li", statusIcon("no"), t(` 节点没有 ${c.province} 的数据`, ` The node had no data for ${c.province}`))
       )
     ),
     h(
@@ -81,11 +81,11 @@ function contents({ provinces, doubt, falseHitOneIn }, choice) {
 }
 
 /** Shows a pack.Summary, or nothing for null. choice lists the provinces that the user asked for. */
-export function showAge(summary, choice) {
-  const line = summary && headline(summary);
-  if (line?.textContent !== $("#age").textContent) {
-    fill($("#age"), line); // Screen readers announce every new notice.
+export function showAge(summary, selection) {
+  const ageNotice = summary && headline(summary);
+  if (ageNotice?.textContent !== $("#age").textContent) {
+    fill($("#age"), ageNotice); // Screen readers announce every new notice.
   }
 
-  fill($("#stored"), summary && contents(summary, choice));
+  fill($("#stored"), summary && renderContents(summary, selection));
 }

@@ -13,22 +13,22 @@ function checkbox(id, text, checked, onchange) {
 
 // Returns the names of a province's issuers by authority code. They only label the form, so the
 // signature is not checked here.
-async function authoritiesOf(province) {
+async function fetchAuthorities(province) {
   const { payload } = await api(`../v1/trust-lists/${province}`, { timeout });
   const { anchors } = JSON.parse(new TextDecoder().decode(Uint8Array.from(atob(payload), (c) => c.charCodeAt(0))));
   return new Map(anchors.filter((a) => a.credentialTypes.length > 0).map((a) => [a.authority, a.name]));
 }
 
 // Returns a folded list that edits the Set picked. An empty set means all authorities.
-function authorityList(province, picked) {
+function authorityList(province, selectedAuthorities) {
   const [title, list] = [h("summary"), h("div")];
-  const showCount = () => fill(title, t("签发机关：", "Authorities: "), picked.size || t("全部", "all"));
+  const showCount = () => fill(title, t("签发机关：", "Authorities: "), selectedAuthorities.size || t("全部", "all"));
   const row = ([code, name], i) =>
-    checkbox(`authority-${province}-${i}`, name, picked.has(code), (checked) => {
+    checkbox(`authority-${province}-${i}`, name, selectedAuthorities.has(code), (checked) => {
       if (checked) {
-        picked.add(code);
+        selectedAuthorities.add(code);
       } else {
-        picked.delete(code);
+        selectedAuthorities.delete(code);
       }
 
       showCount();
@@ -41,7 +41,7 @@ function authorityList(province, picked) {
 
     try {
       const hint = h("p.small.muted", t("不勾选即为全部机关。", "Leave all boxes empty to include every authority."));
-      fill(list, hint, [...(await authoritiesOf(province))].map(row));
+      fill(list, hint, [...(await fetchAuthorities(province))].map(row));
     } catch {
       fill(list, t("连不上节点。", "The node is unreachable."));
     }
@@ -54,47 +54,47 @@ function authorityList(province, picked) {
  * Returns the form, preset to choice or else to the node's province. It throws an APIError if the
  * node is unreachable.
  */
-export async function choiceForm(choice, { onChoose, onCancel }) {
+export async function selectionForm(selection, { onChoose, onCancel }) {
   const node = await api("../v1/node", { timeout });
   const rows = node.provinces.map(({ province, nameZh, nameEn }) => {
-    const before = (choice ?? [{ province: node.province }]).find((c) => c.province === province);
-    const picked = new Set(before?.authorities);
-    const list = Object.assign(authorityList(province, picked), { hidden: !before });
-    const box = checkbox(`province-${province}`, t(nameZh, nameEn), Boolean(before), changed);
-    return { province, picked, list, box };
+    const previousSelection = (selection ?? [{ province: node.province }]).find((c) => c.province === province);
+    const selectedAuthorities = new Set(previousSelection?.authorities);
+    const list = Object.assign(authorityList(province, selectedAuthorities), { hidden: !previousSelection });
+    const box = checkbox(`province-${province}`, t(nameZh, nameEn), Boolean(previousSelection), onSelectionChange);
+    return { province, selectedAuthorities, list, box };
   });
 
-  const ticked = (r) => $("input", r.box).checked;
-  const all = checkbox("province-all", t("全部省份", "All provinces"), rows.every(ticked), (checked) => {
+  const isChecked = (r) => $("input", r.box).checked;
+  const selectAll = checkbox("province-all", t("全部省份", "All provinces"), rows.every(isChecked), (checked) => {
     for (const r of rows) {
       $("input", r.box).checked = checked;
     }
 
-    changed();
+    onSelectionChange();
   });
 
-  function changed() {
+  function onSelectionChange() {
     for (const r of rows) {
-      r.list.hidden = !ticked(r);
+      r.list.hidden = !isChecked(r);
     }
 
-    $("input", all).checked = rows.every(ticked);
-    submit.disabled = !rows.some(ticked);
+    $("input", selectAll).checked = rows.every(isChecked);
+    submitButton.disabled = !rows.some(isChecked);
   }
 
-  const read = () => rows.filter(ticked).map((r) => ({ province: r.province, authorities: [...r.picked] }));
-  const submit = h("button.button.first", t("下载到本机", "Download"));
+  const readSelection = () => rows.filter(isChecked).map((r) => ({ province: r.province, authorities: [...r.selectedAuthorities] }));
+  const submitButton = h("button.button.first", t("下载到本机", "Download"));
   const onsubmit = (event) => {
     event.preventDefault();
-    onChoose(read());
+    onChoose(readSelection());
   };
 
   return h(
     "form",
     { onsubmit },
     h("p", t("要核验哪些省份签发的证照？", "Which provinces' credentials will you check?")),
-    all,
+    selectAll,
     h("ul", rows.map((r) => h("li", r.box, r.list))),
-    h("div.buttons", submit, choice && button(t("取消", "Cancel"), onCancel))
+    h("div.buttons", submitButton, selection && button(t("取消", "Cancel"), onCancel))
   );
 }

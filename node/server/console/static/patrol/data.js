@@ -3,13 +3,13 @@
 import { $, button, fill, h, notice } from "../lib/dom.js";
 import { t } from "../lib/text.js";
 import { showAge } from "./age.js";
-import { choiceForm } from "./choose.js";
+import { selectionForm } from "./choose.js";
 import * as pack from "./pack.js";
 
-const tickInterval = 5000;
-const updateInterval = 15 * 60_000; // between automatic updates, which cost mobile data
+const refreshIntervalMs = 5000;
+const autoUpdateIntervalMs = 15 * 60_000; // between automatic updates, which cost mobile data
 
-const failures = {
+const failureMessages = {
   network: t("连不上节点。", "The node is unreachable."),
   busy: t("节点现在不能提供数据，请稍后再试。", "The node cannot supply the data now. Try again later."),
   malformed: t("数据不完整，没有采用。请重新下载。", "The data is incomplete and was not used. Download it again."),
@@ -31,18 +31,18 @@ const failures = {
 };
 
 /** Returns a sentence for a Failure. */
-export const describe = ({ code }) =>
-  failures[code] ?? t("数据没有通过验证，没有采用。", "The data failed verification and was not used.");
+export const describeFailure = ({ code }) =>
+  failureMessages[code] ?? t("数据没有通过验证，没有采用。", "The data failed verification and was not used.");
 
 let onChange;
 let queue = Promise.resolve(); // keeps changes of the pack from overlapping
-let nextUpdate = 0; // by performance.now
-let saidDamaged = false;
+let nextUpdateAt = 0; // by performance.now
+let hasReportedCorruption = false;
 
 function enqueue(task) {
-  const done = queue.then(task);
-  queue = done.catch(() => {});
-  return done;
+  const result = queue.then(task);
+  queue = result.catch(() => {});
+  return result;
 }
 
 function showFailure(error) {
@@ -50,20 +50,20 @@ function showFailure(error) {
     $("#progress"),
     notice(
       "open",
-      describe(error),
-      pack.chosen() && error.code !== "damaged" && t("原有数据不变。", " Your existing data is unchanged.")
+      describeFailure(error),
+      pack.selectedProvinces() && error.code !== "damaged" && t("原有数据不变。", " Your existing data is unchanged.")
     )
   );
 }
 
 // Runs a task that the user asked for.
-async function run(task, doneText) {
+async function runUserTask(task, doneText) {
   $("#controls").disabled = true;
   fill($("#progress"), t("请稍候……", "Please wait…"));
   $("#progress").scrollIntoView({ block: "nearest" }); // The form with all provinces is longer than the screen.
   try {
     await enqueue(task);
-    saidDamaged = false;
+    hasReportedCorruption = false;
     await Promise.all([refresh(), showControls()]);
     fill($("#progress"), doneText);
     onChange();
@@ -79,32 +79,32 @@ function showProgress(text, value, max) {
 }
 
 // An automatic update stays silent, unless a task of the user is queued behind it.
-function waiting() {
+function onWaiting() {
   const text = t(
     "节点正在准备数据，可能需要较长时间。准备好后会自动下载。",
     "The node is preparing the data, which may take a while. The download starts when it is ready."
   );
-  const shown = $("#progress").textContent === text; // A screen reader would repeat it.
-  if ($("#controls").disabled && !shown) {
+  const isAlreadyShown = $("#progress").textContent === text; // A screen reader would repeat it.
+  if ($("#controls").disabled && !isAlreadyShown) {
     fill($("#progress"), h("label", { for: "bar" }, text), h("progress", { id: "bar" }));
   }
 }
 
-const megabytes = (bytes) => (bytes / 1e6).toFixed(1);
+const formatMegabytes = (bytes) => (bytes / 1e6).toFixed(1);
 
-function update(choice) {
-  const downloaded = (done, all) =>
-    showProgress(`${t("正在下载：", "Downloading: ")}${megabytes(done)} / ${megabytes(all)} MB`, done, all);
-  const verified = (lists) =>
-    showProgress(t(`已核对 ${lists} 个省份的清单`, `Trust lists verified: ${lists}`), lists, choice.length);
-  const progress = { downloaded, verified, waiting };
-  nextUpdate = performance.now() + updateInterval;
-  return run(() => pack.update(choice, progress), t("已保存到本机。", "Saved on this device."));
+function updatePack(selection) {
+  const onDownloaded = (storedBytes, totalBytes) =>
+    showProgress(`${t("正在下载：", "Downloading: ")}${formatMegabytes(storedBytes)} / ${formatMegabytes(totalBytes)} MB`, storedBytes, totalBytes);
+  const onVerified = (listCount) =>
+    showProgress(t(`已核对 ${listCount} 个省份的清单`, `Trust lists verified: ${listCount}`), listCount, selection.length);
+  const progress = { onDownloaded, onVerified, onWaiting };
+  nextUpdateAt = performance.now() + autoUpdateIntervalMs;
+  return runUserTask(() => pack.update(selection, progress), t("已保存到本机。", "Saved on this device."));
 }
 
-async function choose() {
+async function showSelectionForm() {
   try {
-    fill($("#controls"), await choiceForm(pack.chosen(), { onChoose: update, onCancel: showControls }));
+    fill($("#controls"), await selectionForm(pack.selectedProvinces(), { onChoose: updatePack, onCancel: showControls }));
     $("#controls input")?.focus({ preventScroll: true });
   } catch {
     showFailure({ code: "network" });
@@ -112,7 +112,7 @@ async function choose() {
 }
 
 function confirmRemoval() {
-  const keep = button(t("保留", "Cancel"), showControls);
+  const cancelButton = button(t("保留", "Cancel"), showControls);
   fill(
     $("#controls"),
     h(
@@ -122,24 +122,24 @@ function confirmRemoval() {
         "If you remove the data, you must go online and download it again before you can check credentials."
       )
     ),
-    h("div.buttons", keep, button(t("确认删除", "Remove now"), () => run(pack.remove)))
+    h("div.buttons", cancelButton, button(t("确认删除", "Remove now"), () => runUserTask(pack.remove)))
   );
-  keep.focus();
+  cancelButton.focus();
 }
 
 async function showControls() {
-  const choice = pack.chosen();
+  const selection = pack.selectedProvinces();
   fill(
     $("#controls"),
     h(
       "div.buttons",
-      choice && button(t("立即更新", "Update now"), () => update(choice)),
-      button(t("选择省份", "Choose provinces"), choose),
-      choice && button(t("删除数据", "Remove data"), confirmRemoval)
+      selection && button(t("立即更新", "Update now"), () => updatePack(selection)),
+      button(t("选择省份", "Choose provinces"), showSelectionForm),
+      selection && button(t("删除数据", "Remove data"), confirmRemoval)
     )
   );
-  if (!choice) {
-    await choose();
+  if (!selection) {
+    await showSelectionForm();
   }
 }
 
@@ -149,29 +149,29 @@ async function showControls() {
 export async function refresh() {
   let summary = null;
   try {
-    summary = await pack.summary();
+    summary = await pack.loadSummary();
   } catch (error) {
     showFailure(error);
   }
 
-  showAge(summary, pack.chosen() ?? []);
-  if (pack.damaged() !== saidDamaged && !$("#controls").disabled) {
-    saidDamaged = pack.damaged();
-    if (saidDamaged) {
+  showAge(summary, pack.selectedProvinces() ?? []);
+  if (pack.isCorrupt() !== hasReportedCorruption && !$("#controls").disabled) {
+    hasReportedCorruption = pack.isCorrupt();
+    if (hasReportedCorruption) {
       showFailure({ code: "damaged" });
     } else {
       fill($("#progress"));
     }
   }
 
-  const due =
-    pack.damaged() || summary?.provinces.filter((p) => p.freshness === "fresh").length < pack.chosen()?.length;
-  if (!due || document.hidden || performance.now() < nextUpdate) {
+  const isUpdateDue =
+    pack.isCorrupt() || summary?.provinces.filter((p) => p.freshness === "fresh").length < pack.selectedProvinces()?.length;
+  if (!isUpdateDue || document.hidden || performance.now() < nextUpdateAt) {
     return;
   }
 
-  nextUpdate = performance.now() + updateInterval;
-  enqueue(() => pack.chosen() && pack.update(pack.chosen(), { waiting })).then(refresh, (error) =>
+  nextUpdateAt = performance.now() + autoUpdateIntervalMs;
+  enqueue(() => pack.selectedProvinces() && pack.update(pack.selectedProvinces(), { onWaiting })).then(refresh, (error) =>
     error.code === "network" || showFailure(error)
   );
 }
@@ -180,14 +180,14 @@ export async function refresh() {
  * Loads the stored pack and shows the panel. It calls changed() then, and after each change by the
  * user. It throws if the engine fails.
  */
-export async function startData(changed) {
-  onChange = changed;
-  await pack.restore().catch((error) => (error.code === "engine" ? Promise.reject(error) : showFailure(error)));
+export async function startDataPanel(onDataChange) {
+  onChange = onDataChange;
+  await pack.openStoredPack().catch((error) => (error.code === "engine" ? Promise.reject(error) : showFailure(error)));
   await refresh();
   $("#data").hidden = false;
   onChange();
-  setInterval(refresh, tickInterval);
+  setInterval(refresh, refreshIntervalMs);
   document.addEventListener("visibilitychange", refresh);
-  addEventListener("online", () => (nextUpdate = 0));
+  addEventListener("online", () => (nextUpdateAt = 0));
   await showControls();
 }

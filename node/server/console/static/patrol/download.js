@@ -1,27 +1,27 @@
 // Fetches the parts of a pack that this device lacks (docs/formats/offline-pack.md).
 
-import { deadline } from "../lib/api.js";
-import { call } from "./engine.js";
+import { timeoutSignal } from "../lib/api.js";
+import { callVerifier } from "./engine.js";
 import * as parts from "./parts.js";
 import { Failure } from "./store.js";
 
-const requestTimeout = 10 * 60_000;
+const requestTimeoutMs = 10 * 60_000;
 const maxRequests = 100; // of 4 MiB each
 
 // A node answers "busy" while it reads a long log for the first time. That may take hours, so only
 // each request has a time limit.
-async function ask(request, onWaiting) {
+async function requestParts(request, onWaiting) {
   const response = await fetch("../v1/offline-pack", {
     method: "POST",
     headers: { "Content-Type": "application/json" },
     body: JSON.stringify(request),
     credentials: "omit",
-    signal: deadline(requestTimeout),
+    signal: timeoutSignal(requestTimeoutMs),
   }).catch(() => Promise.reject(new Failure("network")));
   if (!response.ok && (await response.json().catch(() => null))?.code === "busy") {
     onWaiting();
     await new Promise((resolve) => setTimeout(resolve, 1000));
-    return ask(request, onWaiting);
+    return requestParts(request, onWaiting);
   }
 
   if (!response.ok) {
@@ -33,7 +33,7 @@ async function ask(request, onWaiting) {
   return { received, bytes: new Uint8Array(body) };
 }
 
-const sizeOf = (refs) => refs.reduce((sum, ref) => sum + ref.size, 0);
+const totalSize = (refs) => refs.reduce((sum, ref) => sum + ref.size, 0);
 
 /**
  * Stores all parts of a new pack. It returns its signed manifest, which is not verified yet, and
@@ -41,15 +41,15 @@ const sizeOf = (refs) => refs.reduce((sum, ref) => sum + ref.size, 0);
  * the bytes that are stored, and those of the whole pack. onWaiting is called whenever the node is
  * still preparing the pack.
  */
-export async function download(request, onProgress, onWaiting) {
-  let have = await parts.names();
+export async function downloadPack(request, onProgress, onWaiting) {
+  let storedNames = await parts.listNames();
   for (let i = 0; i < maxRequests; i++) {
-    const { bytes, received } = await ask({ ...request, have }, onWaiting);
-    const { manifest, pinned, arrived } = await call("receive", { bytes });
-    have = await parts.names();
-    const stored = new Set(have);
-    const done = pinned.filter((ref) => stored.has(ref.digest));
-    if (done.length === pinned.length) {
+    const { bytes, received } = await requestParts({ ...request, have: storedNames }, onWaiting);
+    const { manifest, pinned, arrived } = await callVerifier("receive", { bytes });
+    storedNames = await parts.listNames();
+    const stored = new Set(storedNames);
+    const storedParts = pinned.filter((ref) => stored.has(ref.digest));
+    if (storedParts.length === pinned.length) {
       return { received, bytes: Uint8Array.from(atob(manifest), (c) => c.charCodeAt(0)) };
     }
 
@@ -57,7 +57,7 @@ export async function download(request, onProgress, onWaiting) {
       break;
     }
 
-    onProgress(sizeOf(done), sizeOf(pinned));
+    onProgress(totalSize(storedParts), totalSize(pinned));
   }
 
   throw new Failure("malformed");

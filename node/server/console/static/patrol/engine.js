@@ -4,7 +4,7 @@ import * as parts from "./parts.js";
 import { Failure } from "./store.js";
 
 let worker;
-let broken = false;
+let hasWorkerFailed = false;
 
 // Serves the worker's requests to the store.
 async function onmessage({ data: { method, args }, ports: [port] }) {
@@ -15,14 +15,14 @@ async function onmessage({ data: { method, args }, ports: [port] }) {
  * Calls a function of cmd/hutong-wasm and returns its value. It throws a Failure. Calls start in
  * order, but may end in another.
  */
-export function call(name, argument = {}) {
+export function callVerifier(name, argument = {}) {
   worker ??= Object.assign(new Worker(new URL("worker.js", import.meta.url)), {
     onmessage,
-    onerror: () => (broken = true),
+    onerror: () => (hasWorkerFailed = true),
   });
   return new Promise((resolve, reject) => {
     const fail = () => reject(new Failure("engine"));
-    if (broken) {
+    if (hasWorkerFailed) {
       return fail();
     }
 
@@ -32,7 +32,7 @@ export function call(name, argument = {}) {
       worker.removeEventListener("error", fail);
       port1.close();
       if (data.part) {
-        await parts.drop(data.part).catch(() => {}); // so that the next update fetches it
+        await parts.remove(data.part).catch(() => {}); // so that the next update fetches it
       }
 
       if (data.code) {

@@ -1,21 +1,21 @@
 // The offline page (docs/verify/offline.md).
 
-import { offerCamera } from "../lib/camera.js";
-import { $, button, fill, h, notice, sign } from "../lib/dom.js";
+import { setUpCamera } from "../lib/camera.js";
+import { $, button, fill, h, notice, statusIcon } from "../lib/dom.js";
 import { listenForDrops } from "../lib/files.js";
 import { guardResult, listenForScans } from "../lib/scanner.js";
 import { startShell } from "../lib/shell.js";
 import { t } from "../lib/text.js";
-import { describe, startData } from "./data.js";
-import { chosen, sight } from "./pack.js";
-import { check, showMessage, showWaiting, toggleViewer } from "./result.js";
+import { describeFailure, startDataPanel } from "./data.js";
+import { detectCodes, selectedProvinces } from "./pack.js";
+import { checkCredential, showMessage, showWaiting, toggleViewer } from "./result.js";
 
-const upgradeInterval = 60 * 60_000;
+const upgradeCheckIntervalMs = 60 * 60_000;
 
 // A page may stay open for weeks, and browsers look for a new version only when it loads. Reloading
 // unasked could lose a photo.
-function watchForUpgrades(workers) {
-  const offer = h(
+function watchForUpgrades(serviceWorkers) {
+  const upgradeNotice = h(
     "div",
     { id: "upgrade" },
     notice(
@@ -24,26 +24,26 @@ function watchForUpgrades(workers) {
       button(t("立即启用", "Use it now"), () => location.reload())
     )
   );
-  let installed = Boolean(workers.controller);
-  workers.addEventListener("controllerchange", () => {
-    if (installed) {
-      $("#age").before(offer);
+  let isInstalled = Boolean(serviceWorkers.controller);
+  serviceWorkers.addEventListener("controllerchange", () => {
+    if (isInstalled) {
+      $("#age").before(upgradeNotice);
     }
 
-    installed = true;
+    isInstalled = true;
   });
 
-  const look = async () => (await workers.ready).update().catch(() => {}); // It fails without a network.
-  setInterval(look, upgradeInterval);
-  addEventListener("online", look);
+  const checkForUpgrade = async () => (await serviceWorkers.ready).update().catch(() => {}); // It fails without a network.
+  setInterval(checkForUpgrade, upgradeCheckIntervalMs);
+  addEventListener("online", checkForUpgrade);
 }
 
 // Stores the page itself, and says so only when that has succeeded.
-async function install() {
-  const failed = () =>
+async function installServiceWorker() {
+  const showInstallFailure = () =>
     fill(
       $("#installed"),
-      sign("open"),
+      statusIcon("open"),
       t(
         " 本页没能存到本机，没有网络时打不开。请联网后重新打开。",
         " This page could not be saved for offline use. Reload it while you are online."
@@ -62,33 +62,33 @@ async function install() {
     );
     const { installing, active } = await navigator.serviceWorker.register("patrol-cache.js", { scope: "patrol" });
     if (!active) {
-      installing?.addEventListener("statechange", () => installing.state === "redundant" && failed(), { once: true });
+      installing?.addEventListener("statechange", () => installing.state === "redundant" && showInstallFailure(), { once: true });
     }
   } catch {
     if (!navigator.serviceWorker?.controller) {
-      failed();
+      showInstallFailure();
     }
   }
 }
 
 function checkFiles(files) {
   if (files.length === 1) {
-    check(files[0]);
+    checkCredential(files[0]);
   } else {
     showMessage(t("一次请只给一个文件", "Choose one file at a time"));
   }
 }
 
-function listen() {
+function listenForInput() {
   $("#code").placeholder = t("可以扫码了", "Ready to scan");
   listenForScans($("#code"), {
     onStart: showWaiting,
-    onScan: (text) => check(new Blob([text])),
+    onScan: (text) => checkCredential(new Blob([text])),
     onCancel: showWaiting,
   });
   guardResult($("#code"), $("#result"));
   listenForDrops(checkFiles);
-  offerCamera({ show: (element) => showMessage().replaceWith(element), sight, onCode: check, onClose: showWaiting });
+  setUpCamera({ show: (element) => showMessage().replaceWith(element), detectCodes, onCode: checkCredential, onClose: showWaiting });
   // Timers stop while a phone sleeps, so the last person's result would still stand when it wakes.
   document.addEventListener("visibilitychange", () => document.hidden && $(".verdict") && showWaiting());
   for (const opener of document.querySelectorAll("[data-opens]")) {
@@ -115,15 +115,15 @@ function listen() {
   });
 }
 
-function dataChanged() {
-  $(".scan").hidden = !chosen();
+function onDataChange() {
+  $(".scan").hidden = !selectedProvinces();
   $("#code").focus();
   showWaiting();
 }
 
 // Only the node's own answer counts: without a network, the stored verifier may still run. In the
 // demo, this request starts the build.
-async function lacksVerifier() {
+async function isVerifierMissing() {
   const response = await fetch("patrol/wasm_exec.js").catch(() => null);
   return response?.status === 404;
 }
@@ -143,15 +143,15 @@ async function start() {
     t("正在准备", "Getting ready"),
     t("第一次打开要下载核验程序。", "The verifier is downloaded the first time you open this page.")
   );
-  listen();
-  if (await lacksVerifier()) {
+  listenForInput();
+  if (await isVerifierMissing()) {
     return showNoVerifier();
   }
 
-  await startData(dataChanged).catch(() =>
-    showMessage(t("现在不能核验", "Checks are unavailable right now"), describe({ code: "engine" }))
+  await startDataPanel(onDataChange).catch(() =>
+    showMessage(t("现在不能核验", "Checks are unavailable right now"), describeFailure({ code: "engine" }))
   );
-  await install();
+  await installServiceWorker();
 }
 
 if (navigator.serviceWorker) {

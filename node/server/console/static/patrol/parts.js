@@ -3,10 +3,10 @@
 // then replaces that record, so an interruption at any point loses nothing. All functions throw a
 // Failure.
 
-import { storeOf } from "./store.js";
+import { transactionRunner } from "./store.js";
 
-const transact = storeOf("patrol", "packs");
-const record = "current";
+const transact = transactionRunner("patrol", "packs");
+const currentPackKey = "current";
 
 /** Returns the Uint8Array with this name, or undefined. */
 export const get = (name) => transact((store) => store.get(name));
@@ -18,41 +18,41 @@ export async function put(name, bytes) {
 }
 
 /** Deletes a damaged part. */
-export const drop = (name) => transact((store) => store.delete(name));
+export const remove = (name) => transact((store) => store.delete(name));
 
 /** Returns the names of all parts and indexes. */
-export const names = async () => (await transact((store) => store.getAllKeys())).filter((name) => name !== record);
+export const listNames = async () => (await transact((store) => store.getAllKeys())).filter((name) => name !== currentPackKey);
 
 /** Returns the record of the pack in use, or undefined. */
-export const current = () => get(record);
+export const loadCurrentPack = () => get(currentPackKey);
 
 /**
  * Replaces that record, unless one of pack.uses is missing, as when another tab has just cleaned up.
  */
-export const replace = (pack) =>
+export const replaceCurrentPack = (pack) =>
   transact((store) => {
     store.getAllKeys().onsuccess = ({ target }) => {
-      const stored = new Set(target.result);
-      if (!pack.uses.every((name) => stored.has(name))) {
+      const storedNames = new Set(target.result);
+      if (!pack.uses.every((name) => storedNames.has(name))) {
         store.transaction.abort();
       }
     };
 
-    return store.put(pack, record);
+    return store.put(pack, currentPackKey);
   });
 
 /** Deletes all that the pack in use does not need. */
 export const prune = () =>
   transact((store) => {
-    const [pack, all] = [store.get(record), store.getAllKeys()];
-    all.onsuccess = () => {
-      const used = new Set(pack.result?.uses).add(record);
-      for (const name of all.result.filter((name) => !used.has(name))) {
+    const [packRequest, keysRequest] = [store.get(currentPackKey), store.getAllKeys()];
+    keysRequest.onsuccess = () => {
+      const usedNames = new Set(packRequest.result?.uses).add(currentPackKey);
+      for (const name of keysRequest.result.filter((name) => !usedNames.has(name))) {
         store.delete(name);
       }
     };
 
-    return all;
+    return keysRequest;
   });
 
 /** Deletes everything. */

@@ -2,38 +2,38 @@
 // it. Removing the pack leaves it.
 
 import { $, button, download, fill, h } from "../lib/dom.js";
-import { t, when } from "../lib/text.js";
-import { faceOf, typeNameOf } from "../lib/verdict.js";
-import { storeOf } from "./store.js";
+import { formatDayAndTime, t } from "../lib/text.js";
+import { resultStyleOf, typeNameOf } from "../lib/verdict.js";
+import { transactionRunner } from "./store.js";
 
-const listed = 10;
-const transact = storeOf("patrol-records", "disclosures", { autoIncrement: true });
-const all = () => transact((records) => records.getAll());
+const maxVisibleRecords = 10;
+const transact = transactionRunner("patrol-records", "disclosures", { autoIncrement: true });
+const loadRecords = () => transact((records) => records.getAll());
 
 /** Stores a disclosure.Record, and resolves when it is on disk. It throws a Failure. */
-export async function keep(record) {
+export async function storeRecord(record) {
   await transact((records) => records.add(record));
   if ($("#records").open) {
-    list();
+    showRecords();
   }
 }
 
-async function save() {
+async function exportRecords() {
   download(
     "disclosures.jsonl",
     "application/x-ndjson",
-    (await all()).map((record) => `${JSON.stringify(record)}\n`).join("")
+    (await loadRecords()).map((record) => `${JSON.stringify(record)}\n`).join("")
   );
 }
 
-async function list() {
-  const records = await all().catch(() => null);
-  const row = (r) =>
+async function showRecords() {
+  const records = await loadRecords().catch(() => null);
+  const renderRecord = (record) =>
     h(
       "li",
-      h("b", typeNameOf(r) ?? t("文件", "File")),
-      ` · ${faceOf(r).word}`,
-      h("p.small.muted", `${when(r.time)} · ${r.issuer}`)
+      h("b", typeNameOf(record) ?? t("文件", "File")),
+      ` · ${resultStyleOf(record).label}`,
+      h("p.small.muted", `${formatDayAndTime(record.time)} · ${record.issuer}`)
     );
   fill(
     $("#records div"),
@@ -46,11 +46,11 @@ async function list() {
               `Documents viewed on this device: ${records.length}. Names and ID numbers are not stored.`
             )
           ),
-          h("ul", records.slice(-listed).reverse().map(row)),
-          records.length > 0 && button(t("导出全部记录", "Export all records"), save),
+          h("ul", records.slice(-maxVisibleRecords).reverse().map(renderRecord)),
+          records.length > 0 && button(t("导出全部记录", "Export all records"), exportRecords),
         ]
       : h("p", t("读不到本机的记录。", "This device's records cannot be read."))
   );
 }
 
-$("#records").addEventListener("toggle", list);
+$("#records").addEventListener("toggle", showRecords);

@@ -1,21 +1,21 @@
 // Judges one credential and shows the result. A result goes with the next scan, or after a minute.
 
 import { api } from "../lib/api.js";
-import { $, button, fill, h, notice, sign } from "../lib/dom.js";
-import { inMemory, judgeSmallFirst } from "../lib/files.js";
+import { $, button, fill, h, notice, statusIcon } from "../lib/dom.js";
+import { copyToMemory, judgeSmallFirst } from "../lib/files.js";
 import { t } from "../lib/text.js";
-import { uploader } from "../lib/upload.js";
+import { createUploader } from "../lib/upload.js";
 import { renderVerdict } from "../lib/verdict.js";
 import { listenForPaging, Viewer } from "../lib/viewer.js";
-import { describe, refresh } from "./data.js";
+import { describeFailure, refresh } from "./data.js";
 import * as pack from "./pack.js";
 
-const resultLifetime = 60_000;
+const resultLifetimeMs = 60_000;
 
 const updateAdvice = { zh: "请联网更新离线数据，或联网核验。", en: "Update the offline data, or check online." };
 
 // Texts that replace those of trust/verdict where they speak of a node, or advise waiting.
-const onDevice = {
+const offlineReasonOverrides = {
   "clock-in-doubt": {
     zh: "本机时间不对，或离线数据已过期",
     en: "This device's clock is wrong, or its data has expired.",
@@ -37,30 +37,30 @@ const onDevice = {
   "data-past-grace": { advice: updateAdvice },
 };
 
-let timer;
+let resultTimer;
 let viewer; // of the last verdict
 
 /** Shows or hides the page of the credential whose verdict is on the screen. */
 export const toggleViewer = () => viewer?.toggle();
 
-function keepResult() {
-  clearTimeout(timer);
-  timer = setTimeout(showWaiting, resultLifetime);
+function restartResultTimer() {
+  clearTimeout(resultTimer);
+  resultTimer = setTimeout(showWaiting, resultLifetimeMs);
 }
 
 listenForPaging(() => viewer);
-document.addEventListener("viewed", keepResult);
+document.addEventListener("viewed", restartResultTimer);
 
 /** Replaces the result with a title and a hint, and returns the new element. */
 export function showMessage(title, hint) {
-  clearTimeout(timer);
+  clearTimeout(resultTimer);
   viewer = null;
-  return fill($("#result"), h("div.wait", sign("unread"), h("h1", title), h("p", hint))).firstChild;
+  return fill($("#result"), h("div.wait", statusIcon("unread"), h("h1", title), h("p", hint))).firstChild;
 }
 
 /** Puts the result away. */
 export function showWaiting() {
-  if (pack.chosen()) {
+  if (pack.selectedProvinces()) {
     showMessage(
       t("请拍对方的亮证码", "Take a photo of the code"),
       t("在本机核验，不需要网络。", "The code is checked on this device, without a network connection.")
@@ -73,9 +73,9 @@ export function showWaiting() {
   }
 }
 
-function showVerdict(v, actions) {
-  fill($("#result"), renderVerdict(v, { actions: actions.filter(Boolean) }));
-  if (v.result === "indeterminate" && v.reasons.some((r) => r.code === "status-may-have-changed")) {
+function showVerdict(verdict, actions) {
+  fill($("#result"), renderVerdict(verdict, { actions: actions.filter(Boolean) }));
+  if (verdict.result === "indeterminate" && verdict.reasons.some((r) => r.code === "status-may-have-changed")) {
     // The usual sentence asks for the card, which would not show a revocation.
     fill(
       $(".now .say"),
@@ -87,31 +87,31 @@ function showVerdict(v, actions) {
   }
 
   scrollTo(0, 0);
-  keepResult();
+  restartResultTimer();
 }
 
-function showOffline(blob, v) {
-  for (const reason of v.reasons) {
-    Object.assign(reason, onDevice[reason.code]);
+function showOfflineVerdict(blob, verdict) {
+  for (const reason of verdict.reasons) {
+    Object.assign(reason, offlineReasonOverrides[reason.code]);
   }
 
-  viewer = new Viewer(v, (number) => pack.show(blob, number), (changed) => showOffline(blob, changed));
+  viewer = new Viewer(verdict, (pageNumber) => pack.disclosePage(blob, pageNumber), (newVerdict) => showOfflineVerdict(blob, newVerdict));
   // A home answers only offices.
-  showVerdict(v, [viewer.button, v.result !== "not-read" && !v.candidates && onlineButton(blob)]);
+  showVerdict(verdict, [viewer.button, verdict.result !== "not-read" && !verdict.candidates && onlineButton(blob)]);
 }
 
-const askNode = (path, body) =>
-  api(path, { method: "POST", body, headers: { "Content-Type": "application/octet-stream" }, send: uploader(20_000) });
+const postToNode = (path, body) =>
+  api(path, { method: "POST", body, headers: { "Content-Type": "application/octet-stream" }, send: createUploader(20_000) });
 
 // The node also shows the page then, and keeps that record.
-function showOnline(blob, v) {
-  const load = async (number) => {
-    const file = await inMemory(blob);
-    return { ...(await askNode(`../v1/verify/pages/${number}`, file)), file };
+function showOnlineVerdict(blob, verdict) {
+  const loadPage = async (pageNumber) => {
+    const file = await copyToMemory(blob);
+    return { ...(await postToNode(`../v1/verify/pages/${pageNumber}`, file)), file };
   };
 
-  viewer = new Viewer(v, load, (changed) => showOnline(blob, changed));
-  showVerdict(v, [viewer.button, h("span.muted", t("这是节点的联网结果。", "This result was obtained online from the node."))]);
+  viewer = new Viewer(verdict, loadPage, (newVerdict) => showOnlineVerdict(blob, newVerdict));
+  showVerdict(verdict, [viewer.button, h("span.muted", t("这是节点的联网结果。", "This result was obtained online from the node."))]);
 }
 
 const onlineButtons = (blob) => h("div.buttons", onlineButton(blob));
@@ -119,15 +119,15 @@ const onlineButtons = (blob) => h("div.buttons", onlineButton(blob));
 function onlineButton(blob) {
   const control = button(t("联网核验", "Check online"), async () => {
     $("#result .buttons .notice")?.remove();
-    const v = await askNode("../v1/verify", blob).catch(() => null);
+    const verdict = await postToNode("../v1/verify", blob).catch(() => null);
     if (!control.isConnected) {
       return;
     }
 
-    if (v) {
-      showOnline(blob, v);
+    if (verdict) {
+      showOnlineVerdict(blob, verdict);
     } else if (!$("#result .buttons .notice")) {
-      control.after(notice("open", describe({ code: "network" })));
+      control.after(notice("open", describeFailure({ code: "network" })));
     }
   });
 
@@ -135,21 +135,21 @@ function onlineButton(blob) {
 }
 
 /** Judges a Blob. If something else has replaced its placeholder by then, the verdict is dropped. */
-export async function check(input) {
-  if (!pack.chosen()) {
+export async function checkCredential(input) {
+  if (!pack.selectedProvinces()) {
     return;
   }
 
   const placeholder = showMessage(t("正在核验", "Checking…"));
   try {
-    const [[v, blob]] = await Promise.all([judgeSmallFirst(input, pack.judge), refresh()]);
+    const [[verdict, blob]] = await Promise.all([judgeSmallFirst(input, pack.judge), refresh()]);
     if (placeholder.isConnected) {
-      showOffline(blob, v);
+      showOfflineVerdict(blob, verdict);
     }
   } catch (error) {
-    const why = describe({ code: ["damaged", "storage"].includes(error.code) ? "damaged" : "engine" });
+    const explanation = describeFailure({ code: ["damaged", "storage"].includes(error.code) ? "damaged" : "engine" });
     if (placeholder.isConnected) {
-      showMessage(t("没能核验，不要当作有效", "The credential could not be checked. Do not treat it as valid"), why).append(
+      showMessage(t("没能核验，不要当作有效", "The credential could not be checked. Do not treat it as valid"), explanation).append(
         onlineButtons(input)
       );
     }

@@ -15,22 +15,22 @@ export class Failure extends Error {
  * Returns a function that runs a transaction on a store, and resolves to its request's result when
  * all is on disk. It throws a Failure.
  */
-export const storeOf = (database, store, options) => (makeRequest) =>
+export const transactionRunner = (databaseName, storeName, options) => (makeRequest) =>
   new Promise((resolve, reject) => {
     const fail = () => reject(new Failure("storage"));
-    const opening = indexedDB.open(database);
-    opening.onerror = fail;
-    opening.onupgradeneeded = () => opening.result.createObjectStore(store, options);
-    opening.onsuccess = () => {
-      const transaction = opening.result.transaction(store, "readwrite", { durability: "strict" });
+    const openRequest = indexedDB.open(databaseName);
+    openRequest.onerror = fail;
+    openRequest.onupgradeneeded = () => openRequest.result.createObjectStore(storeName, options);
+    openRequest.onsuccess = () => {
+      const transaction = openRequest.result.transaction(storeName, "readwrite", { durability: "strict" });
       transaction.onabort = fail;
       try {
-        const request = makeRequest(transaction.objectStore(store));
+        const request = makeRequest(transaction.objectStore(storeName));
         transaction.oncomplete = () => resolve(request.result);
       } catch {
         transaction.abort();
       }
 
-      opening.result.close();
+      openRequest.result.close();
     };
   });

@@ -4,7 +4,7 @@
 importScripts("wasm_exec.js");
 
 // The verdict code keeps the parts of its pack in the page's store.
-const askPage = (method) => (...args) =>
+const storeProxy = (method) => (...args) =>
   new Promise((resolve, reject) => {
     const { port1, port2 } = new MessageChannel();
     port1.onmessage = ({ data }) => {
@@ -15,24 +15,24 @@ const askPage = (method) => (...args) =>
     postMessage({ method, args }, [port2]);
   });
 
-self.hutongStore = { get: askPage("get"), put: askPage("put") };
+self.hutongStore = { get: storeProxy("get"), put: storeProxy("put") };
 
 const go = new Go();
 
-const started = WebAssembly.instantiateStreaming(fetch("verdict.wasm"), go.importObject).then(({ instance }) => {
+const verifierReady = WebAssembly.instantiateStreaming(fetch("verdict.wasm"), go.importObject).then(({ instance }) => {
   go.run(instance); // defines hutong, and never ends
 });
 
-const open = new Set(); // the ports of unanswered calls
-const answer = (port, message) => open.delete(port) && port.postMessage(message);
-go.exit = () => open.forEach((port) => answer(port, { code: "engine", detail: "the verifier has exited" }));
+const pendingPorts = new Set(); // the ports of unanswered calls
+const respond = (port, message) => pendingPorts.delete(port) && port.postMessage(message);
+go.exit = () => pendingPorts.forEach((port) => respond(port, { code: "engine", detail: "the verifier has exited" }));
 
 onmessage = async ({ data: { name, argument }, ports: [port] }) => {
-  open.add(port);
+  pendingPorts.add(port);
   try {
-    await started;
-    hutong[name](argument, (text) => answer(port, JSON.parse(text)));
+    await verifierReady;
+    hutong[name](argument, (text) => respond(port, JSON.parse(text)));
   } catch (error) {
-    answer(port, { code: "engine", detail: error.message });
+    respond(port, { code: "engine", detail: error.message });
   }
 };

@@ -1,30 +1,15 @@
 // Requests an annotated copy (加注件) from the home province.
 
 import { $, button, download, fill, h } from "../lib/dom.js";
-import { firstButton, pause } from "../lib/parts.js";
-import { clock, workstationPurpose, t } from "../lib/text.js";
-import {
-  answerSheet,
-  ask,
-  choiceField,
-  listField,
-  matterFields,
-  matterOf,
-  pair,
-  plain,
-  queryForm,
-  queryNumber,
-  showField,
-  textField,
-  unanswered,
-  watch,
-} from "./form.js";
+import { primaryButton, sleep } from "../lib/parts.js";
+import { formatTime, t, workstationPurpose } from "../lib/text.js";
+import { answerSheet, callAPI, definition, matterFields, matterOf, normalizeNumber, queryForm, queryIDDefinition, radioField, selectField, setFieldVisible, textField, unansweredSheet, watchForm } from "./form.js";
 
-const pollEvery = 2000; // milliseconds
+const pollIntervalMs = 2000; // milliseconds
 
 /** Returns the content of the screen. */
 export function copyScreen() {
-  const [form, answer] = queryForm(
+  const [form, answerArea] = queryForm(
     [
       textField("identifier", t("证照标识", "Identifier")),
       textField("purpose", t("用途", "Purpose"), {
@@ -32,11 +17,11 @@ export function copyScreen() {
         value: workstationPurpose(),
         hint: t("会印在加注件上。", "The purpose is printed on the copy."),
       }),
-      listField("format", t("文件格式", "Format"), [
+      selectField("format", t("文件格式", "Format"), [
         ["pdf", t("PDF（供阅读）", "PDF, for reading")],
         ["ofd", t("OFD（供归档）", "OFD, for archiving")],
       ]),
-      choiceField(
+      radioField(
         "ground",
         t("授权方式", "Authorisation"),
         [
@@ -72,18 +57,18 @@ export function copyScreen() {
       ),
     ],
     t("发出申请", "Send the request"),
-    send
+    requestCopy
   );
   const { ground, holderCode } = form.elements;
-  const update = () => showField(holderCode, ground.value === "code");
-  watch(form, update);
+  const update = () => setFieldVisible(holderCode, ground.value === "code");
+  watchForm(form, update);
 
-  async function send(values, result) {
-    const [number, type] = [plain(values.identifier), plain(values.licenceType)];
-    const licence = type ? { localNumber: number, type, issuer: plain(values.issuer) } : { identifier: number };
+  async function requestCopy(values, resultArea) {
+    const [number, type] = [normalizeNumber(values.identifier), normalizeNumber(values.licenceType)];
+    const licence = type ? { localNumber: number, type, issuer: normalizeNumber(values.issuer) } : { identifier: number };
     const query = { ...licence, purpose: values.purpose, ...matterOf(values) };
     if (values.ground === "phone") {
-      values.holderCode = await awaitConsent(query, result, ask);
+      values.holderCode = await awaitConsent(query, resultArea, callAPI);
       if (!values.holderCode) {
         return;
       }
@@ -93,82 +78,82 @@ export function copyScreen() {
       update();
     }
 
-    const a = await ask("queries", {
+    const answer = await callAPI("queries", {
       ...query,
       operation: "copy",
       format: values.format,
-      holderCode: values.holderCode && plain(values.holderCode),
+      holderCode: values.holderCode && normalizeNumber(values.holderCode),
     });
-    fill(result, a.outcome === "answered" ? received(a, query) : unanswered(a));
-    $(".first", result)?.focus(); // Another Enter saves the copy instead of discarding it.
+    fill(resultArea, answer.outcome === "answered" ? copyReceivedSheet(answer, query) : unansweredSheet(answer));
+    $(".first", resultArea)?.focus(); // Another Enter saves the copy instead of discarding it.
   }
 
-  const shortcut = t(
+  const shortcutHint = t(
     "不必手输证照标识：在“核验”页扫描证照，或先“查找证照”，再按“调取加注件”。",
     "To avoid typing the identifier, check the licence or search for it, then press “Get a copy”."
   );
-  return [h("p.lead.muted", shortcut), h("div.two", form, answer)];
+  return [h("p.lead.muted", shortcutHint), h("div.two", form, answerArea)];
 }
 
 /**
  * Returns the holder's code. It returns nothing if result has been detached, or after it has shown
  * there why there is no code.
  */
-export async function awaitConsent(query, result, ask) {
-  const request = (consent) => ask("queries", { ...query, operation: "consent", consent });
-  let a = await request({ operation: "copy" });
-  if (a.consent) {
-    const until = clock(a.consent.expires);
+export async function awaitConsent(query, resultArea, callAPI) {
+  const request = (consent) => callAPI("queries", { ...query, operation: "consent", consent });
+  let answer = await request({ operation: "copy" });
+  if (answer.consent) {
+    const deadline = formatTime(answer.consent.expires);
     fill(
-      result,
+      resultArea,
       answerSheet(
         "unread",
         t("等待持证人确认", "Waiting for the holder"),
         t(
-          `请持证人在 ${until} 前打开签发省的应用确认。确认后这里会自动继续。`,
-          `Ask the holder to confirm in the home province's app by ${until}. The request will then continue automatically.`
+          `请持证人在 ${deadline} 前打开签发省的应用确认。确认后这里会自动继续。`,
+          `Ask the holder to confirm in the home province's app by ${deadline}. The request will then continue automatically.`
         ),
-        button(t("不再等待", "Stop waiting"), () => (result.closest(".follow-up") ?? result).remove())
+        button(t("不再等待", "Stop waiting"), () => (resultArea.closest(".follow-up") ?? resultArea).remove())
       )
     );
   }
 
-  while (a.consent?.state === "pending" && result.isConnected) {
-    await pause(pollEvery);
-    const overdue = Date.now() > new Date(a.consent.expires);
-    const next = await request({ id: a.consent.id }).catch((error) => (overdue ? Promise.reject(error) : a));
-    if (overdue || next.outcome !== "try-later") {
-      a = next;
+  while (answer.consent?.state === "pending" && resultArea.isConnected) {
+    await sleep(pollIntervalMs);
+    const isOverdue = Date.now() > new Date(answer.consent.expires);
+    const nextAnswer = await request({ id: answer.consent.id }).catch((error) => (isOverdue ? Promise.reject(error) : answer));
+    if (isOverdue || nextAnswer.outcome !== "try-later") {
+      answer = nextAnswer;
     }
   }
 
-  if (!result.isConnected) {
+  if (!resultArea.isConnected) {
     return;
   }
 
-  if (a.consent?.grants) {
-    return a.consent.grants[0].holderCode;
+  if (answer.consent?.grants) {
+    return answer.consent.grants[0].holderCode;
   }
 
   const title =
-    a.consent?.state === "expired"
+    answer.consent?.state === "expired"
       ? t("持证人没有按时确认", "The holder did not confirm in time")
       : t("持证人没有同意", "The holder declined");
   fill(
-    result,
-    a.consent ? answerSheet("open", title, t("没有调取任何文件。", "No file was requested.")) : unanswered(a)
+    resultArea,
+    answer.consent ? answerSheet("open", title, t("没有调取任何文件。", "No file was requested.")) : unansweredSheet(answer)
   );
 }
 
 /** Returns the sheet that offers a copy for saving. */
-export function received(a, { purpose }, onSaved) {
+export function copyReceivedSheet(answer, { purpose }, onSaved) {
   const advice = h("span", t("请现在保存，节点不留存文件。", "Save the copy now, because the nodes do not store it."));
 
-  function save() {
+  function saveCopy() {
     download(
-      `copy-${a.id}.${a.format}`,
-      `application/${a.format}`,
-      Uint8Array.from(atob(a.file), (c) => c.charCodeAt(0))
+      `copy-${answer.id}.${answer.format}`,
+      `application/${answer.format}`,
+      Uint8Array.from(atob(answer.file), (c) => c.charCodeAt(0))
     );
     fill(
       advice,
@@ -181,8 +166,8 @@ export function received(a, { purpose }, onSaved) {
     "ok",
     t("已收到加注件", "Copy received"),
     advice,
-    h("dl.pairs", pair(t("仅限用于", "Permitted use"), purpose), queryNumber(a)),
-    firstButton(t("保存 ", "Save the ") + a.format.toUpperCase(), save),
+    h("dl.pairs", definition(t("仅限用于", "Permitted use"), purpose), queryIDDefinition(answer)),
+    primaryButton(t("保存 ", "Save the ") + answer.format.toUpperCase(), saveCopy),
     h(
       "p.muted.small",
       t(

@@ -2,16 +2,16 @@
 // and the search start follow-ups.
 
 import { $, button, fill, h } from "../lib/dom.js";
-import { clock, t } from "../lib/text.js";
-import { awaitConsent, received } from "./copy.js";
-import { answerSheet, failure, matterFields, matterOf, queryForm, unanswered } from "./form.js";
+import { formatTime, t } from "../lib/text.js";
+import { awaitConsent, copyReceivedSheet } from "./copy.js";
+import { answerSheet, errorNotice, matterFields, matterOf, queryForm, unansweredSheet } from "./form.js";
 import { filingForm } from "./objections.js";
 
-const lifetime = 15 * 60_000; // as that of an idle session
+const followUpLifetimeMs = 15 * 60_000; // as that of an idle session
 
 // Keeps the first character, as a home does. A follow-up may stay on the screen while the next
 // person is served.
-const masked = (name) =>
+const maskName = (name) =>
   name.includes("*") ? name : [...name].map((c, i, all) => (i === 0 && all.length > 1 ? c : "*")).join("");
 
 /**
@@ -21,74 +21,74 @@ const masked = (name) =>
  * licence is { identifier, province, typeName, holder, purpose, holderCode?, matter?, case? }.
  * askIn(body) returns a function like ask.
  */
-export function startFollowUp(kind, licence, askIn) {
+export function startFollowUp(kind, licence, createAPICaller) {
   const body = h("div.pad", { "aria-live": "polite" });
-  const about = [licence.typeName, masked(licence.holder ?? ""), clock(Date.now())].filter(Boolean).join(" · ");
+  const subtitle = [licence.typeName, maskName(licence.holder ?? ""), formatTime(Date.now())].filter(Boolean).join(" · ");
   const title = kind === "copy" ? t("调取加注件", "Get a copy") : t("提出异议", "File an objection");
   const element = h(
     "section.sheet.follow-up",
     h(
       "div.head",
-      h("div", h("h2", { tabindex: -1 }, title), h("p", about)),
+      h("div", h("h2", { tabindex: -1 }, title), h("p", subtitle)),
       button(t("关闭", "Close"), () => element.remove())
     ),
     body
   );
-  setTimeout(() => element.remove(), lifetime);
+  setTimeout(() => element.remove(), followUpLifetimeMs);
   if (kind === "copy") {
-    getCopy(element, body, { ...licence }, askIn(body));
+    requestCopy(element, body, { ...licence }, createAPICaller(body));
   } else {
-    fill(body, filingForm(licence.identifier, askIn(body), (o) => fill(body, filed(o))));
+    fill(body, filingForm(licence.identifier, createAPICaller(body), (objection) => fill(body, objectionFiledSheet(objection))));
   }
 
   return element;
 }
 
-const filed = (o) =>
+const objectionFiledSheet = (objection) =>
   answerSheet(
     "ok",
     t("异议已提交", "Objection filed"),
-    t(o.zh, o.en),
-    h("a.button", { href: `services.html#objections=${o.id}`, target: "_blank" }, t("查看进展", "View progress"))
+    t(objection.zh, objection.en),
+    h("a.button", { href: `services.html#objections=${objection.id}`, target: "_blank" }, t("查看进展", "View progress"))
   );
 
 // Tries the holder's code or else the office's right, and asks the holder if the home wants
 // consent. A code stays in licence until it is spent.
-async function getCopy(element, body, licence, ask) {
+async function requestCopy(element, body, licence, callAPI) {
   const { identifier, province, purpose, matter } = licence;
   const query = { identifier, province, purpose, matter, case: licence.case };
-  const request = () => ask("queries", { ...query, operation: "copy", format: "pdf", holderCode: licence.holderCode });
-  const again = (more) => getCopy(element, body, { ...licence, ...more }, ask);
+  const request = () => callAPI("queries", { ...query, operation: "copy", format: "pdf", holderCode: licence.holderCode });
+  const retry = (overrides) => requestCopy(element, body, { ...licence, ...overrides }, callAPI);
   element.classList.add("pending");
   fill(body, h("p.muted", t("正在向签发省申请…", "Contacting the home province…")));
   try {
-    let a = await request();
-    if (a.reason?.startsWith("code-") && body.isConnected) {
-      licence.holderCode = await awaitConsent(query, body, ask);
-      a = licence.holderCode && (await request());
+    let answer = await request();
+    if (answer.reason?.startsWith("code-") && body.isConnected) {
+      licence.holderCode = await awaitConsent(query, body, callAPI);
+      answer = licence.holderCode && (await request());
     }
 
-    if (a?.outcome === "answered") {
-      return fill(body, received(a, query, () => element.classList.remove("pending")));
+    if (answer?.outcome === "answered") {
+      return fill(body, copyReceivedSheet(answer, query, () => element.classList.remove("pending")));
     }
 
-    if (a) {
-      fill(body, unanswered(a));
+    if (answer) {
+      fill(body, unansweredSheet(answer));
     }
 
-    if (a?.reason === "store-refused" && !$("#matterCode")) {
-      body.append(matterForm(again));
-    } else if (!a || a.outcome === "try-later") {
-      body.append(button(t("再试一次", "Try again"), () => again()));
+    if (answer?.reason === "store-refused" && !$("#matterCode")) {
+      body.append(matterForm(retry));
+    } else if (!answer || answer.outcome === "try-later") {
+      body.append(button(t("再试一次", "Try again"), () => retry()));
     }
   } catch (error) {
-    fill(body, failure(error), button(t("再试一次", "Try again"), () => again()));
+    fill(body, errorNotice(error), button(t("再试一次", "Try again"), () => retry()));
   }
 
   element.classList.remove("pending");
 }
 
-function matterForm(again) {
+function matterForm(retry) {
   const fields = Object.assign(matterFields(), { open: true });
-  return queryForm([fields], t("再试一次", "Try again"), async (values) => again(matterOf(values)))[0];
+  return queryForm([fields], t("再试一次", "Try again"), async (values) => retry(matterOf(values)))[0];
 }

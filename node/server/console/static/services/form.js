@@ -1,19 +1,19 @@
 // The forms of the services page, and the answers beside them.
 
 import { api } from "../lib/api.js";
-import { fill, h, notice, sign } from "../lib/dom.js";
+import { fill, h, notice, statusIcon } from "../lib/dom.js";
 import { field } from "../lib/parts.js";
-import { authorized } from "../lib/session.js";
+import { fetchWithSession } from "../lib/session.js";
 import { t } from "../lib/text.js";
 
 /**
  * Calls the API below /v1/. It posts json, if given. It never retries, because a query can spend a
  * code or a quota.
  */
-export const ask = (path, json, headers) => api(`../v1/${path}`, { json, headers, send: authorized, timeout: 30_000 });
+export const callAPI = (path, json, headers) => api(`../v1/${path}`, { json, headers, send: fetchWithSession, timeout: 30_000 });
 
 /** Removes spaces and full-width forms from a typed number. */
-export const plain = (text) => text.normalize("NFKC").replace(/\s/g, "");
+export const normalizeNumber = (text) => text.normalize("NFKC").replace(/\s/g, "");
 
 /** Creates a text field, which is required by default. */
 export const textField = (id, label, { hint, ...attributes } = {}) =>
@@ -39,21 +39,21 @@ export const matterOf = (values) => ({
 });
 
 /** Creates a required list of [value, text] pairs. */
-export const listField = (id, label, options) =>
+export const selectField = (id, label, options) =>
   field(
     label,
     h("select", { id, name: id, required: true }, options.map(([value, text]) => h("option", { value }, text)))
   );
 
 /** Creates radio buttons from [value, label, hint] triples. */
-export const choiceField = (name, legend, choices, chosen) =>
+export const radioField = (name, legend, choices, selectedValue) =>
   h(
     "fieldset.field",
     h("legend", legend),
     choices.map(([value, label, hint]) =>
       h(
         "div.choice",
-        h("input", { type: "radio", name, id: value, value, required: true, checked: value === chosen }),
+        h("input", { type: "radio", name, id: value, value, required: true, checked: value === selectedValue }),
         h("label", { for: value }, label),
         hint && h("span", hint)
       )
@@ -61,31 +61,31 @@ export const choiceField = (name, legend, choices, chosen) =>
   );
 
 /** Shows a text field, or hides it and leaves it out of its form. */
-export function showField(input, shown) {
-  input.disabled = input.parentElement.hidden = !shown;
+export function setFieldVisible(input, isVisible) {
+  input.disabled = input.parentElement.hidden = !isVisible;
 }
 
 /** Creates a term and its value, or nothing without a value. */
-export const pair = (term, value) => (value ? [h("dt", term), h("dd", value)] : null);
+export const definition = (term, value) => (value ? [h("dt", term), h("dd", value)] : null);
 
 /** Creates the sheet for an answer. kind names its sign. */
 export const answerSheet = (kind, title, detail, ...children) =>
-  h("section.sheet.pad", h("div.state", sign(kind), h("div", h("h2", title), h("p", detail))), children);
+  h("section.sheet.pad", h("div.state", statusIcon(kind), h("div", h("h2", title), h("p", detail))), children);
 
 /** Creates the pair with the number of a query. */
-export const queryNumber = ({ id }) => pair(t("查询编号", "Query ID"), id && h("span.mono.small", id));
+export const queryIDDefinition = ({ id }) => definition(t("查询编号", "Query ID"), id && h("span.mono.small", id));
 
 /** Creates the sheet for an outcome other than answered. */
-export const unanswered = (a) =>
+export const unansweredSheet = (answer) =>
   answerSheet(
     "open",
-    a.outcome === "try-later" ? t("请稍后再试", "Try again later") : t("没有办成", "The request could not be completed"),
-    t(a.zh, a.en),
-    h("dl.pairs", queryNumber(a))
+    answer.outcome === "try-later" ? t("请稍后再试", "Try again later") : t("没有办成", "The request could not be completed"),
+    t(answer.zh, answer.en),
+    h("dl.pairs", queryIDDefinition(answer))
   );
 
 /** Creates the notice for an APIError. It throws any other error. */
-export function failure(error) {
+export function errorNotice(error) {
   if (error.status === undefined) {
     throw error;
   }
@@ -102,41 +102,41 @@ export function failure(error) {
  * fills the element result. Editing the form detaches that element, so an answer never appears
  * beside other values.
  */
-export function queryForm(fields, verb, send) {
-  const answer = h("div.answer", { "aria-live": "polite" });
-  let running;
+export function queryForm(fields, submitLabel, send) {
+  const answerArea = h("div.answer", { "aria-live": "polite" });
+  let pendingResultArea;
 
   async function onsubmit(event) {
     event.preventDefault();
-    if (running?.isConnected) {
+    if (pendingResultArea?.isConnected) {
       return;
     }
 
-    const result = (running = h("div", h("p.muted", t("正在发送…", "Sending…"))));
+    const resultArea = (pendingResultArea = h("div", h("p.muted", t("正在发送…", "Sending…"))));
     const values = Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, value.trim()]));
-    fill(answer, result);
-    await send(values, result).catch((error) => fill(result, failure(error)));
-    if (running === result) {
-      running = null;
+    fill(answerArea, resultArea);
+    await send(values, resultArea).catch((error) => fill(resultArea, errorNotice(error)));
+    if (pendingResultArea === resultArea) {
+      pendingResultArea = null;
     }
 
-    result.scrollIntoView({ block: "nearest" });
+    resultArea.scrollIntoView({ block: "nearest" });
   }
 
-  const clear = () => fill(answer);
+  const clear = () => fill(answerArea);
   const form = h(
     "form",
     { autocomplete: "off", onsubmit, oninput: clear, onreset: clear },
     fields,
-    h("div.buttons", h("button.button.first", verb), h("button.button", { type: "reset" }, t("清空", "Clear")))
+    h("div.buttons", h("button.button.first", submitLabel), h("button.button", { type: "reset" }, t("清空", "Clear")))
   );
-  return [form, answer];
+  return [form, answerArea];
 }
 
 /**
  * Calls update now and after each change of a form. A reset changes the values only after its event.
  */
-export function watch(form, update) {
+export function watchForm(form, update) {
   form.addEventListener("input", update);
   form.addEventListener("reset", () => setTimeout(update));
   update();

@@ -2,26 +2,15 @@
 
 import { fill, h } from "../lib/dom.js";
 import { node, provinceName } from "../lib/shell.js";
-import { workstationPurpose, t } from "../lib/text.js";
-import {
-  answerSheet,
-  ask,
-  listField,
-  matterFields,
-  matterOf,
-  plain,
-  queryForm,
-  queryNumber,
-  textField,
-  unanswered,
-} from "./form.js";
+import { t, workstationPurpose } from "../lib/text.js";
+import { answerSheet, callAPI, matterFields, matterOf, normalizeNumber, queryForm, queryIDDefinition, selectField, textField, unansweredSheet } from "./form.js";
 
-const noEvidence = t(
+const inconclusiveAdvice = t(
   "这不代表身份有问题，请查验实体证件。",
   "This does not mean that anything is wrong with the person's identity. Ask for their ID card."
 );
 
-const matches = {
+const matchMessages = {
   same: [
     "ok",
     t("一致", "Match"),
@@ -38,13 +27,13 @@ const matches = {
       "The name and number do not match. Check what you entered, because the number of attempts is limited."
     ),
   ],
-  "not-found": ["open", t("该省没有记录", "Not found in that province"), noEvidence],
-  "cannot-tell": ["open", t("无法判定", "Cannot be determined"), noEvidence],
+  "not-found": ["open", t("该省没有记录", "Not found in that province"), inconclusiveAdvice],
+  "cannot-tell": ["open", t("无法判定", "Cannot be determined"), inconclusiveAdvice],
 };
 
 /** Returns the content of the screen. */
 export async function identityScreen() {
-  const provinces = (node.state ?? (await ask("node"))).provinces.map(({ province }) => [
+  const provinces = (node.state ?? (await callAPI("node"))).provinces.map(({ province }) => [
     province,
     provinceName(province),
   ]);
@@ -60,28 +49,28 @@ export async function identityScreen() {
       "div.two",
       queryForm(
         [
-          listField("province", t("证件签发省", "Issuing province"), [["", t("请选择", "Choose")], ...provinces]),
+          selectField("province", t("证件签发省", "Issuing province"), [["", t("请选择", "Choose")], ...provinces]),
           textField("name", t("姓名", "Name")),
           textField("number", t("公民身份号码", "Citizen ID number")),
           textField("purpose", t("用途", "Purpose"), { maxlength: 200, value: workstationPurpose() }),
           matterFields(),
         ],
         t("比对", "Compare"),
-        send
+        checkIdentity
       )
     ),
   ];
 }
 
-async function send(values, result) {
+async function checkIdentity(values, resultArea) {
   const { province, name, purpose } = values;
-  const a = await ask("identity-checks", {
+  const answer = await callAPI("identity-checks", {
     province,
     name,
     purpose,
-    number: plain(values.number).toUpperCase(),
+    number: normalizeNumber(values.number).toUpperCase(),
     ...matterOf(values),
   });
-  const match = a.outcome === "answered" && matches[a.match];
-  fill(result, match ? answerSheet(...match, h("dl.pairs", queryNumber(a))) : unanswered(a));
+  const match = answer.outcome === "answered" && matchMessages[answer.match];
+  fill(resultArea, match ? answerSheet(...match, h("dl.pairs", queryIDDefinition(answer))) : unansweredSheet(answer));
 }

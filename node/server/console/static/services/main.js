@@ -6,7 +6,7 @@ import { requireSession } from "../lib/session.js";
 import { startShell } from "../lib/shell.js";
 import { t } from "../lib/text.js";
 import { copyScreen } from "./copy.js";
-import { failure } from "./form.js";
+import { errorNotice } from "./form.js";
 import { identityScreen } from "./identity.js";
 import { objectionsScreen } from "./objections.js";
 import { searchScreen } from "./search.js";
@@ -19,20 +19,20 @@ const screens = [
 ];
 
 // Each screen has its own element, so a late response never appears on the next one.
-async function open() {
+async function openScreen() {
   const [, name, id] = /^#(\w+)(?:=([\w-]+))?$/.exec(location.hash) ?? [];
   const screen = screens.find((s) => s.name === name) ?? screens[0];
-  const tab = (s) => h("a.button", { href: `#${s.name}`, "aria-current": s === screen && "page" }, s.title);
-  const top = [
-    h("nav.buttons", { "aria-label": t("服务", "Services") }, screens.map(tab)),
+  const renderTab = (s) => h("a.button", { href: `#${s.name}`, "aria-current": s === screen && "page" }, s.title);
+  const header = [
+    h("nav.buttons", { "aria-label": t("服务", "Services") }, screens.map(renderTab)),
     h("h1", { tabindex: -1 }, screen.title),
   ];
-  const page = h("div.page.narrow", top, h("p.muted", { role: "status" }, t("正在读取…", "Loading…")));
+  const page = h("div.page.narrow", header, h("p.muted", { role: "status" }, t("正在读取…", "Loading…")));
   fill($("#main"), page);
   try {
-    fill(page, top, await screen.render(id));
+    fill(page, header, await screen.render(id));
   } catch (error) {
-    fill(page, top, failure(error), button(t("再试一次", "Try again"), open));
+    fill(page, header, errorNotice(error), button(t("再试一次", "Try again"), openScreen));
   }
 
   $("h1", page).focus();
@@ -40,6 +40,6 @@ async function open() {
 
 startShell({ page: "services" }).then(async () => {
   await requireSession("requester", "authority");
-  addEventListener("hashchange", open);
-  open();
+  addEventListener("hashchange", openScreen);
+  openScreen();
 });

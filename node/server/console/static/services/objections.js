@@ -1,14 +1,14 @@
 // Objections (异议): those that this office filed, and those against its credentials. The node says
 // which steps the user may take.
 
-import { button, fill, h, notice, sign } from "../lib/dom.js";
+import { button, fill, h, notice, statusIcon } from "../lib/dom.js";
 import { sheet, table } from "../lib/parts.js";
 import { provinceName } from "../lib/shell.js";
-import { t, when } from "../lib/text.js";
-import { ask, choiceField, failure, listField, pair, plain, queryForm, showField, textField, watch } from "./form.js";
+import { formatDayAndTime, t } from "../lib/text.js";
+import { callAPI, definition, errorNotice, normalizeNumber, queryForm, radioField, selectField, setFieldVisible, textField, watchForm } from "./form.js";
 
 // Names of GB/T 36903. Other clients may send any name.
-const items = new Map([
+const itemLabels = new Map([
   ["certificateHolderName", t("持证人名称", "Holder's name")],
   ["certificateHolderCode", t("持证人号码", "Holder's ID number")],
   ["certificateNumber", t("证照编号", "Credential number")],
@@ -19,43 +19,43 @@ const items = new Map([
 
 // The ground of an objection without details. The issuer reads it, so it is Chinese in either
 // language.
-const usualGround = "窗口核验时发现该事项与实际情况不符";
+const defaultGround = "窗口核验时发现该事项与实际情况不符";
 
 // A scan may land in a text field, and its Enter would send the next person's credential to this
 // issuer.
-const noScan = "(?!.*[Hh][TCRtcr]1[:：]).*";
+const noScanPattern = "(?!.*[Hh][TCRtcr]1[:：]).*";
 
-const closes = t("办结，须写明理由", "Closes the objection; a reason is required");
+const closingHint = t("办结，须写明理由", "Closes the objection; a reason is required");
 
-const states = {
-  sending: { word: t("转送中", "Sending") },
-  filed: { word: t("待受理", "Filed") },
+const stateInfo = {
+  sending: { label: t("转送中", "Sending") },
+  filed: { label: t("待受理", "Filed") },
   accepted: {
-    word: t("已受理", "Accepted"),
+    label: t("已受理", "Accepted"),
     hint: t("各省核验时会提示有异议", "Checks in every province will show that the credential is disputed"),
   },
-  refused: { word: t("不予受理", "Refused"), hint: closes, needsNote: true },
+  refused: { label: t("不予受理", "Refused"), hint: closingHint, needsNote: true },
   checking: {
-    word: t("延期核查", "Extended review"),
+    label: t("延期核查", "Extended review"),
     hint: t("情况复杂，延长办理期限", "Extends the deadline for a complex case"),
   },
   corrected: {
-    word: t("已更正", "Corrected"),
+    label: t("已更正", "Corrected"),
     hint: t("办结，须先在“证照状态”声明变更", "Closes the objection; first supersede the credential on the Credential status page"),
   },
-  upheld: { word: t("维持原证照", "Credential upheld"), hint: closes, needsNote: true },
-  unsettled: { word: t("无法核实", "Inconclusive"), hint: closes, needsNote: true },
+  upheld: { label: t("维持原证照", "Credential upheld"), hint: closingHint, needsNote: true },
+  unsettled: { label: t("无法核实", "Inconclusive"), hint: closingHint, needsNote: true },
 };
 
-const wordOf = (state) => states[state]?.word ?? state;
+const stateLabel = (state) => stateInfo[state]?.label ?? state;
 
-const itemOf = (o) => items.get(o.claim.item) ?? o.claim.item;
+const itemLabel = (objection) => itemLabels.get(objection.claim.item) ?? objection.claim.item;
 
-const dueOf = (o) =>
-  o.due && [
-    t(`${when(o.due)} 前`, `by ${when(o.due)}`),
-    o.overdue && h("b.nowrap", " ", sign("no"), t(" 已逾期", " overdue")),
-    o.holidaysUnknown &&
+const renderDeadline = (objection) =>
+  objection.due && [
+    t(`${formatDayAndTime(objection.due)} 前`, `by ${formatDayAndTime(objection.due)}`),
+    objection.overdue && h("b.nowrap", " ", statusIcon("no"), t(" 已逾期", " overdue")),
+    objection.holidaysUnknown &&
       h(
         "small.muted",
         t("（未配置该年节假日，期限可能偏早）", " (the actual deadline may be later, because that year's holidays are not configured)")
@@ -65,11 +65,11 @@ const dueOf = (o) =>
 /** Returns the list without an id, the form for the id "new", and otherwise one objection. */
 export async function objectionsScreen(id) {
   if (id === "new") {
-    return h("div.two", filingForm(null, ask, (o) => (location.hash = `objections=${o.id}`)));
+    return h("div.two", filingForm(null, callAPI, (objection) => (location.hash = `objections=${objection.id}`)));
   }
 
   if (id) {
-    return showObjection(h("div"), await ask(`objections/${id}`));
+    return showObjection(h("div"), await callAPI(`objections/${id}`));
   }
 
   return [
@@ -78,28 +78,28 @@ export async function objectionsScreen(id) {
   ];
 }
 
-async function showList(element, earlier, before) {
-  const page = await ask(before ? `objections?before=${encodeURIComponent(before)}` : "objections");
-  const all = [...earlier, ...page.objections];
-  const row = (o) => [
-    h("a", { href: `#objections=${o.id}` }, itemOf(o), " …", o.id.slice(-6)),
-    `${provinceName(o.from)} → ${provinceName(o.home)}`,
-    [wordOf(o.state), o.next?.length > 0 && h("b", t("，待本机关处理", ", awaiting your action"))],
-    dueOf(o) ?? "–",
+async function showList(element, loadedObjections, cursor) {
+  const page = await callAPI(cursor ? `objections?before=${encodeURIComponent(cursor)}` : "objections");
+  const objections = [...loadedObjections, ...page.objections];
+  const renderRow = (objection) => [
+    h("a", { href: `#objections=${objection.id}` }, itemLabel(objection), " …", objection.id.slice(-6)),
+    `${provinceName(objection.from)} → ${provinceName(objection.home)}`,
+    [stateLabel(objection.state), objection.next?.length > 0 && h("b", t("，待本机关处理", ", awaiting your action"))],
+    renderDeadline(objection) ?? "–",
   ];
-  const more = () => showList(element, all, page.next).catch((error) => element.append(failure(error)));
+  const loadMore = () => showList(element, objections, page.next).catch((error) => element.append(errorNotice(error)));
   return fill(
     element,
     sheet(
       t("提出的和收到的", "Filed and received"),
       t("最近的在上面", "Newest first"),
-      all.length > 0
+      objections.length > 0
         ? table(
             [t("事项", "Item"), t("提出地 → 签发地", "Filed in → issued in"), t("进展", "State"), t("办理期限", "Due")],
-            all.map(row)
+            objections.map(renderRow)
           )
         : !page.next && h("p.pad.muted", t("没有异议。", "There are no objections.")),
-      page.next && h("p.pad", button(t("更早的异议", "Earlier objections"), more))
+      page.next && h("p.pad", button(t("更早的异议", "Earlier objections"), loadMore))
     )
   );
 }
@@ -108,81 +108,81 @@ async function showList(element, earlier, before) {
  * Returns the form that files an objection with ask, and then calls onFiled. It has a field for the
  * identifier unless one is given.
  */
-export function filingForm(identifier, ask, onFiled) {
-  let key; // stays the same until the text changes, so that a retry files nothing twice
-  const [form, answer] = queryForm(
+export function filingForm(identifier, callAPI, onFiled) {
+  let idempotencyKey; // stays the same until the text changes, so that a retry files nothing twice
+  const [form, answerArea] = queryForm(
     [
       !identifier && textField("identifier", t("证照标识", "Identifier")),
-      choiceField("item", t("有误的事项", "Incorrect item"), [...items]),
+      radioField("item", t("有误的事项", "Incorrect item"), [...itemLabels]),
       textField("ground", t("补充说明", "Details"), {
         maxlength: 500,
-        pattern: noScan,
+        pattern: noScanPattern,
         hint: t("选“其他”时必填。不要写姓名和号码。", "Required only if you choose “Other”. Do not include names or ID numbers."),
       }),
     ],
     t("提交给签发机关", "Send to the issuer"),
-    async ({ item, ground, ...typed }, result) => {
-      const claim = { identifier: identifier ?? plain(typed.identifier), item, ground: ground || usualGround };
-      const o = await ask("objections", claim, { "Idempotency-Key": key });
-      if (result.isConnected) {
-        onFiled(o);
+    async ({ item, ground, ...values }, resultArea) => {
+      const claim = { identifier: identifier ?? normalizeNumber(values.identifier), item, ground: ground || defaultGround };
+      const objection = await callAPI("objections", claim, { "Idempotency-Key": idempotencyKey });
+      if (resultArea.isConnected) {
+        onFiled(objection);
       }
     }
   );
-  watch(form, () => {
-    key = crypto.getRandomValues(new Uint32Array(4)).join("-");
+  watchForm(form, () => {
+    idempotencyKey = crypto.getRandomValues(new Uint32Array(4)).join("-");
     form.elements.ground.required = new FormData(form).get("item") === "other";
   });
 
-  return [form, answer];
+  return [form, answerArea];
 }
 
-function showObjection(element, o) {
+function showObjection(element, objection) {
   const refresh = () =>
-    ask(`objections/${o.id}`).then((next) => showObjection(element, next), (error) => element.prepend(failure(error)));
-  const step = (s) =>
+    callAPI(`objections/${objection.id}`).then((updatedObjection) => showObjection(element, updatedObjection), (error) => element.prepend(errorNotice(error)));
+  const renderStep = (step) =>
     h(
       "li",
-      h("b", wordOf(s.state)),
-      h("span", when(s.time)),
-      s.note && h("p", s.note),
-      s.successor && h("p", t("新证照 ", "Replaced by "), h("code", s.successor))
+      h("b", stateLabel(step.state)),
+      h("span", formatDayAndTime(step.time)),
+      step.note && h("p", step.note),
+      step.successor && h("p", t("新证照 ", "Replaced by "), h("code", step.successor))
     );
   return fill(
     element,
-    o.reason &&
+    objection.reason &&
       notice(
         "open",
-        o.reason === "not-found"
+        objection.reason === "not-found"
           ? t("签发省没有这个证照。", "The home province has no record of this credential.")
           : t(
-              `上次联系签发省没有成功（${o.reason}）。`,
-              `The last attempt to contact the home province failed (${o.reason}).`
+              `上次联系签发省没有成功（${objection.reason}）。`,
+              `The last attempt to contact the home province failed (${objection.reason}).`
             )
       ),
-    o.flagPending && flagNotice(o.id),
+    objection.flagPending && flagNotice(objection.id),
     h(
       "div.two",
       h(
         "div",
         sheet(
-          t(o.zh, o.en),
+          t(objection.zh, objection.en),
           "",
           h(
             "div.pad",
             h(
               "dl.pairs",
-              pair(t("证照标识", "Identifier"), h("code", o.claim.identifier)),
-              pair(t("事项", "Item"), itemOf(o)),
-              pair(t("理由", "Grounds"), o.claim.ground),
-              pair(t("证据摘要", "Evidence"), o.claim.evidence),
-              pair(
+              definition(t("证照标识", "Identifier"), h("code", objection.claim.identifier)),
+              definition(t("事项", "Item"), itemLabel(objection)),
+              definition(t("理由", "Grounds"), objection.claim.ground),
+              definition(t("证据摘要", "Evidence"), objection.claim.evidence),
+              definition(
                 t("提出方", "Filed by"),
-                `${provinceName(o.from)} ${o.filer === "holders" ? t("持证人", "holder") : o.filer}`
+                `${provinceName(objection.from)} ${objection.filer === "holders" ? t("持证人", "holder") : objection.filer}`
               ),
-              pair(t("签发机关", "Issuer"), `${provinceName(o.home)} ${o.issuer}`),
-              pair(t("办理期限", "Due"), dueOf(o)),
-              pair(t("异议编号", "Number"), h("code", o.id))
+              definition(t("签发机关", "Issuer"), `${provinceName(objection.home)} ${objection.issuer}`),
+              definition(t("办理期限", "Due"), renderDeadline(objection)),
+              definition(t("异议编号", "Number"), h("code", objection.id))
             ),
             button(t("刷新", "Refresh"), refresh)
           )
@@ -190,9 +190,9 @@ function showObjection(element, o) {
       ),
       h(
         "div",
-        o.next?.length > 0 && stepForm(o, (next) => showObjection(element, next)),
-        o.steps.length > 0 &&
-          sheet(t("办理记录", "History"), t("最近的在上面", "Newest first"), h("ol.story", o.steps.map(step).reverse()))
+        objection.next?.length > 0 && decisionForm(objection, (updatedObjection) => showObjection(element, updatedObjection)),
+        objection.steps.length > 0 &&
+          sheet(t("办理记录", "History"), t("最近的在上面", "Newest first"), h("ol.story", objection.steps.map(renderStep).reverse()))
       )
     )
   );
@@ -203,8 +203,8 @@ function flagNotice(id) {
   const element = notice("open", t("正在更新各省看到的异议标记。", "Updating the dispute flag that other provinces see."));
 
   async function poll() {
-    const o = element.isConnected && (await ask(`objections/${id}`).catch(() => ({ flagPending: true })));
-    if (o.flagPending) {
+    const objection = element.isConnected && (await callAPI(`objections/${id}`).catch(() => ({ flagPending: true })));
+    if (objection.flagPending) {
       setTimeout(poll, 5000);
     } else {
       element.remove();
@@ -215,10 +215,10 @@ function flagNotice(id) {
   return element;
 }
 
-function stepForm(o, onDone) {
-  const [form, answer] = queryForm(
+function decisionForm(objection, onDone) {
+  const [form, answerArea] = queryForm(
     [
-      choiceField("state", t("处理为", "Decision"), o.next.map((name) => [name, wordOf(name), states[name]?.hint])),
+      radioField("state", t("处理为", "Decision"), objection.next.map((name) => [name, stateLabel(name), stateInfo[name]?.hint])),
       textField("successor", t("新证照的标识", "Identifier of the new credential")),
       textField("note", t("说明", "Note"), {
         maxlength: 500,
@@ -228,19 +228,19 @@ function stepForm(o, onDone) {
     t("提交处理结果", "Record the decision"),
     async ({ state, note, successor }) => {
       onDone(
-        await ask(`objections/${o.id}/steps`, {
+        await callAPI(`objections/${objection.id}/steps`, {
           state,
           note: note || undefined,
-          successor: successor && plain(successor),
+          successor: successor && normalizeNumber(successor),
         })
       );
     }
   );
-  watch(form, () => {
+  watchForm(form, () => {
     const state = new FormData(form).get("state");
-    showField(form.elements.successor, state === "corrected");
-    form.elements.note.required = Boolean(states[state]?.needsNote);
+    setFieldVisible(form.elements.successor, state === "corrected");
+    form.elements.note.required = Boolean(stateInfo[state]?.needsNote);
   });
 
-  return [form, answer];
+  return [form, answerArea];
 }

@@ -2,34 +2,21 @@
 
 import { $, button, fill, h, notice } from "../lib/dom.js";
 import { node, provinceName } from "../lib/shell.js";
-import { workstationPurpose, t } from "../lib/text.js";
-import { typeNames } from "../lib/types.js";
+import { t, workstationPurpose } from "../lib/text.js";
+import { fetchTypeNames } from "../lib/types.js";
 import { startFollowUp } from "./followup.js";
-import {
-  answerSheet,
-  ask,
-  listField,
-  matterFields,
-  matterOf,
-  plain,
-  queryForm,
-  queryNumber,
-  showField,
-  textField,
-  unanswered,
-  watch,
-} from "./form.js";
+import { answerSheet, callAPI, matterFields, matterOf, normalizeNumber, queryForm, queryIDDefinition, selectField, setFieldVisible, textField, unansweredSheet, watchForm } from "./form.js";
 
 // Returns the types that a province's trust list grants, each with its name or else that of an
 // issuer. They are only suggestions, so nothing is verified.
-async function listedTypes(province, names) {
+async function fetchGrantedTypes(province, typeNames) {
   try {
-    const { payload } = await ask(`trust-lists/${province}`);
+    const { payload } = await callAPI(`trust-lists/${province}`);
     const { anchors } = JSON.parse(new TextDecoder().decode(Uint8Array.from(atob(payload), (c) => c.charCodeAt(0))));
-    return anchors.flatMap((a) =>
-      a.credentialTypes
+    return anchors.flatMap((anchor) =>
+      anchor.credentialTypes
         .filter((code) => code.length === 21)
-        .map((code) => [code, names.get(code) ?? `${a.name} · ${code}`])
+        .map((code) => [code, typeNames.get(code) ?? `${anchor.name} · ${code}`])
     );
   } catch {
     return [];
@@ -38,15 +25,15 @@ async function listedTypes(province, names) {
 
 /** Returns the content of the screen. */
 export async function searchScreen() {
-  const state = node.state ?? (await ask("node"));
-  const names = await typeNames();
-  const [form, answer] = queryForm(
+  const state = node.state ?? (await callAPI("node"));
+  const typeNames = await fetchTypeNames();
+  const [form, answerArea] = queryForm(
     [
-      listField("province", t("签发省", "Issuing province"), [
+      selectField("province", t("签发省", "Issuing province"), [
         ["", t("请选择", "Choose")],
         ...state.provinces.map(({ province }) => [province, provinceName(province)]),
       ]),
-      listField("type", t("证照类型", "Type"), []),
+      selectField("type", t("证照类型", "Type"), []),
       textField("typeCode", t("证照类型代码", "Type code")),
       textField("name", t("姓名", "Name")),
       textField("number", t("公民身份号码", "Citizen ID number")),
@@ -54,26 +41,26 @@ export async function searchScreen() {
       matterFields(),
     ],
     t("查找", "Search"),
-    (values, result) => send(values, result, names)
+    (values, resultArea) => searchLicences(values, resultArea, typeNames)
   );
   const { province, type, typeCode } = form.elements;
 
-  function offer(listed) {
-    const chosen = type.value;
-    const types = new Map([["", t("请选择", "Choose")], ...listed, ["other", t("其他类型", "Other type")]]);
+  function setTypeOptions(grantedTypes) {
+    const selectedType = type.value;
+    const types = new Map([["", t("请选择", "Choose")], ...grantedTypes, ["other", t("其他类型", "Other type")]]);
     fill(type, [...types].map(([value, text]) => h("option", { value }, text)));
-    type.value = types.has(chosen) ? chosen : "";
+    type.value = types.has(selectedType) ? selectedType : "";
   }
 
-  offer([]);
+  setTypeOptions([]);
   province.onchange = async ({ target: { value } }) => {
-    const listed = value ? await listedTypes(value, names) : [];
+    const grantedTypes = value ? await fetchGrantedTypes(value, typeNames) : [];
     if (province.value === value) {
-      offer(listed);
+      setTypeOptions(grantedTypes);
     }
   };
 
-  watch(form, () => showField(typeCode, type.value === "other"));
+  watchForm(form, () => setFieldVisible(typeCode, type.value === "other"));
   return [
     h(
       "p.lead.muted",
@@ -82,31 +69,31 @@ export async function searchScreen() {
         "Your office needs permission from the home province to search. The holder can see that you searched."
       )
     ),
-    h("div.two", form, answer),
+    h("div.two", form, answerArea),
   ];
 }
 
-async function send(values, result, names) {
+async function searchLicences(values, resultArea, typeNames) {
   const { province, name, purpose } = values;
-  const type = plain(values.typeCode ?? values.type).toUpperCase();
-  const common = { province, purpose, ...matterOf(values) };
-  const a = await ask("queries", {
-    ...common,
+  const type = normalizeNumber(values.typeCode ?? values.type).toUpperCase();
+  const sharedFields = { province, purpose, ...matterOf(values) };
+  const answer = await callAPI("queries", {
+    ...sharedFields,
     operation: "search",
     type,
-    holder: { name, number: plain(values.number).toUpperCase() },
+    holder: { name, number: normalizeNumber(values.number).toUpperCase() },
   });
-  if (a.outcome === "answered" && a.found) {
-    return fill(result, hits(a, { ...common, holder: name, typeName: names.get(type) ?? type }));
+  if (answer.outcome === "answered" && answer.found) {
+    return fill(resultArea, resultsSheet(answer, { ...sharedFields, holder: name, typeName: typeNames.get(type) ?? type }));
   }
 
   fill(
-    result,
-    a.outcome === "not-found" ? nothingFound(a) : a.reason === "right-needed" ? noRight(province) : unanswered(a)
+    resultArea,
+    answer.outcome === "not-found" ? notFoundSheet(answer) : answer.reason === "right-needed" ? permissionDeniedSheet(province) : unansweredSheet(answer)
   );
 }
 
-const nothingFound = (a) =>
+const notFoundSheet = (answer) =>
   answerSheet(
     "open",
     t("没有找到", "Nothing found"),
@@ -114,10 +101,10 @@ const nothingFound = (a) =>
       "该省没有姓名和号码都相符的此类证照。请核对输入，尝试次数有限。",
       "That province has no licence of this type with this name and number. Check what you entered, because the number of attempts is limited."
     ),
-    h("dl.pairs", queryNumber(a))
+    h("dl.pairs", queryIDDefinition(answer))
   );
 
-const noRight = (province) =>
+const permissionDeniedSheet = (province) =>
   answerSheet(
     "open",
     t("本单位没有查找权限", "Your office does not have permission to search"),
@@ -127,20 +114,20 @@ const noRight = (province) =>
     )
   );
 
-function hits(a, common) {
-  const row = ({ identifier, name }) => {
-    const place = h("div");
-    const licence = { ...common, identifier, typeName: name || common.typeName };
-    const start = (kind) => () => {
+function resultsSheet(answer, sharedFields) {
+  const renderLicence = ({ identifier, name }) => {
+    const followUpArea = h("div");
+    const licence = { ...sharedFields, identifier, typeName: name || sharedFields.typeName };
+    const followUpHandler = (kind) => () => {
       for (const other of document.querySelectorAll(".follow-up:not(.pending)")) {
         other.remove();
       }
 
-      if (!place.firstChild) {
-        fill(place, startFollowUp(kind, licence, () => ask));
+      if (!followUpArea.firstChild) {
+        fill(followUpArea, startFollowUp(kind, licence, () => callAPI));
       }
 
-      $("h2", place).focus();
+      $("h2", followUpArea).focus();
     };
 
     return h(
@@ -150,8 +137,8 @@ function hits(a, common) {
       identifier.startsWith("1.2.156.3005.2.")
         ? h(
             "div.buttons",
-            button(t("调取加注件", "Get a copy"), start("copy")),
-            button(t("提出异议", "File an objection"), start("object"))
+            button(t("调取加注件", "Get a copy"), followUpHandler("copy")),
+            button(t("提出异议", "File an objection"), followUpHandler("object"))
           )
         : h(
             "p.muted",
@@ -160,16 +147,16 @@ function hits(a, common) {
               "This licence has no identifier, so you cannot request a copy or file an objection."
             )
           ),
-      place
+      followUpArea
     );
   };
 
-  const count = a.found.length;
+  const count = answer.found.length;
   return answerSheet(
     "paper",
     t(`找到 ${count} 份`, `${count} found`),
     t("找到不代表目前有效。", "A licence that appears here is not necessarily in force."),
-    a.match === "cannot-tell" &&
+    answer.match === "cannot-tell" &&
       notice(
         "open",
         t(
@@ -177,7 +164,7 @@ function hits(a, common) {
           "The number matches, but the name could not be compared. It may be masked or contain a rare character. Compare the name with the holder's ID card."
         )
       ),
-    h("ul.hits", a.found.map(row)),
-    h("dl.pairs", queryNumber(a))
+    h("ul.hits", answer.found.map(renderLicence)),
+    h("dl.pairs", queryIDDefinition(answer))
   );
 }

@@ -4,7 +4,7 @@
 import { $, button, fill, h, notice } from "../lib/dom.js";
 import { requireSession, signOut } from "../lib/session.js";
 import { startShell } from "../lib/shell.js";
-import { failures, outcomeChannel } from "../lib/signin.js";
+import { failureMessages, outcomeChannel } from "../lib/signin.js";
 import { t } from "../lib/text.js";
 
 const roles = {
@@ -27,13 +27,13 @@ const roles = {
 };
 
 function showAccount(user) {
-  const message = h("div");
-  const leave = () =>
+  const messageArea = h("div");
+  const handleSignOut = () =>
     signOut().then(
       () => location.reload(),
       () =>
         fill(
-          message,
+          messageArea,
           notice(
             "no",
             t(
@@ -43,26 +43,26 @@ function showAccount(user) {
           )
         )
     );
-  const pair = (term, value) => value && [h("dt", term), h("dd", value)];
+  const definition = (term, value) => value && [h("dt", term), h("dd", value)];
   fill(
     $("#main"),
     h(
       "div.page.narrow",
       h("h1", t("已登录", "Signed in")),
-      message,
+      messageArea,
       h(
         "div.sheet.pad",
         h(
           "dl.pairs",
-          pair(t("用户", "User"), user.displayName),
-          pair(t("权限", "Role"), roles[user.role].title),
-          pair(t("机关代码", "Authority"), user.authority)
+          definition(t("用户", "User"), user.displayName),
+          definition(t("权限", "Role"), roles[user.role].title),
+          definition(t("机关代码", "Authority"), user.authority)
         )
       ),
       h(
         "div.buttons",
         h("a.button.first", { href: roles[user.role].home }, t("开始工作", "Start work")),
-        button(t("退出登录", "Sign out"), leave),
+        button(t("退出登录", "Sign out"), handleSignOut),
         h("a.button.quiet", { href: "api.html" }, t("接口文档", "API reference"))
       )
     )
@@ -71,7 +71,7 @@ function showAccount(user) {
 }
 
 const outcome = location.hash.slice(1);
-if (outcome === "done" || Object.keys(failures).includes(outcome)) {
+if (outcome === "done" || Object.keys(failureMessages).includes(outcome)) {
   history.replaceState(null, "", location.pathname);
   new BroadcastChannel(outcomeChannel).postMessage(outcome);
   close(); // If the browser refuses, the window goes on as the account page.
