@@ -7,7 +7,7 @@ import { showUser } from "../lib/shell.js";
 import { signInForm } from "../lib/signin.js";
 import { t } from "../lib/text.js";
 import { startFollowUp } from "../services/followup.js";
-import { sessionHeadersFor } from "./code.js";
+import { sessionHeadersFor } from "./provincecode.js";
 
 const validateUser = (user) =>
   !["requester", "authority"].includes(user?.role) && t("请用办事单位的账号登录。", "Sign in with an office account.");

@@ -4,8 +4,8 @@ import { formatCount, headline, sheet } from "../lib/dashboard.js";
 import { h, notice, statusIcon } from "../lib/dom.js";
 import { provinceName } from "../lib/shell.js";
 import { formatDayAndTime, t } from "../lib/text.js";
+import { createPanel, emptyMessage, fetchJSON, localizedText, memberLink, muted } from "./components.js";
 import { historySheet } from "./history.js";
-import { createPanel, emptyMessage, fetchJSON, localizedText, memberLink, muted } from "./parts.js";
 
 const rollbackInstructions = (previousHead) =>
   previousHead &&

@@ -4,7 +4,7 @@
 import { formatCount, sheet, tableHeader } from "../lib/dashboard.js";
 import { h, statusIcon } from "../lib/dom.js";
 import { formatDayAndTime, t } from "../lib/text.js";
-import { emptyMessage, localizedText, memberLink, muted } from "./parts.js";
+import { emptyMessage, localizedText, memberLink, muted } from "./components.js";
 
 // Further rows are folded, unless they are dangerous.
 const maxVisibleRoutineRows = 10;

@@ -6,8 +6,16 @@ import { h, statusIcon } from "../lib/dom.js";
 import { provinceName } from "../lib/shell.js";
 import { formatAge, formatDate, formatDayAndTime, formatDuration, t } from "../lib/text.js";
 import { warningSheet } from "./changes.js";
+import {
+  createPanel,
+  emptyMessage,
+  fetchJSON,
+  formatListNumber,
+  iconByLevel,
+  localizedText,
+  muted,
+} from "./components.js";
 import { historySheet } from "./history.js";
-import { createPanel, emptyMessage, fetchJSON, formatListNumber, iconByLevel, localizedText, muted } from "./parts.js";
 
 const unknownLabel = t("未知", "unknown");
 

@@ -16,13 +16,21 @@ import { h, statusIcon } from "../lib/dom.js";
 import { formatDate, formatDayAndTime, formatDuration, t } from "../lib/text.js";
 import { warningSheet } from "./changes.js";
 import {
+  createPanel,
+  fetchJSON,
+  formatListNumber,
+  iconByLevel,
+  localizedText,
+  memberLink,
+  muted,
+} from "./components.js";
+import {
   describeCoverage,
   describeDataAge,
   describeNationalList,
   describeTrustListExpiry,
   taskSheet,
 } from "./member.js";
-import { createPanel, fetchJSON, formatListNumber, iconByLevel, localizedText, memberLink, muted } from "./parts.js";
 
 const needsAttention = (member) => iconByLevel[member.level] !== "ok";
 

@@ -4,7 +4,7 @@ import { formatCount, headline, scrollRegion, sheet } from "../lib/dashboard.js"
 import { fill, h } from "../lib/dom.js";
 import { shortProvinceName } from "../lib/provinces.js";
 import { t } from "../lib/text.js";
-import { createPanel, emptyMessage, fetchJSON, localizedText, muted } from "./parts.js";
+import { createPanel, emptyMessage, fetchJSON, localizedText, muted } from "./components.js";
 
 const maxRows = 50; // The catalogue can have 2,048 types, and each takes a cell for every member.
 

@@ -1,11 +1,11 @@
 // The authority's recent changes, on the Home screen.
 
+import { sheet, table } from "../lib/components.js";
 import { button, fill, h } from "../lib/dom.js";
-import { sheet, table } from "../lib/parts.js";
 import { formatDayAndTime, t } from "../lib/text.js";
+import { explainError, formatCount, verbOf } from "./labels.js";
 import { callAPI } from "./requests.js";
 import { linkButton, navigate } from "./screen.js";
-import { explainError, formatCount, verbOf } from "./words.js";
 
 const headings = [t("时间", "Time"), t("办理", "Change"), t("记录数", "Records"), t("来源", "Made by")];
 

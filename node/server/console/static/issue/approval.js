@@ -1,9 +1,10 @@
 // The second officer's screens: the list of proposals, and one proposal. The node enforces who may
 // decide.
 
+import { sheet, sleep, table } from "../lib/components.js";
 import { $, button, download, h, notice } from "../lib/dom.js";
-import { sheet, sleep, table } from "../lib/parts.js";
 import { formatDayAndTime, t } from "../lib/text.js";
+import { abbreviateDigest, formatCount, isAffirmation, statementLines, statusInfo } from "./labels.js";
 import { examineFile, forEachWithProgress, lookUp } from "./lookup.js";
 import { callAPI, profile, retryUntilSettled } from "./requests.js";
 import { breadcrumb, navigate, replaceScreen, screenHeader } from "./screen.js";
@@ -19,7 +20,6 @@ import {
   statementIntro,
   unknownOutcomeNotice,
 } from "./statement.js";
-import { abbreviateDigest, formatCount, isAffirmation, statementLines, statusInfo } from "./words.js";
 
 const stageLabels = {
   pending: t("等待复核，还没有声明", "Awaiting approval; not published yet"),

@@ -1,10 +1,11 @@
 // The Change screen: the form, and beside it the sentence that the country will get.
 
+import { field, primaryButton } from "../lib/components.js";
 import { toCSV } from "../lib/csv.js";
 import { $, button, download, fill, h, notice, statusIcon } from "../lib/dom.js";
-import { field, primaryButton } from "../lib/parts.js";
 import { t } from "../lib/text.js";
 import { parseTime } from "./csv.js";
+import { statementLines, statuses, statusInfo, validateReason, verbOf, withdrawCopyLabels } from "./labels.js";
 import { formatRanges } from "./ledger.js";
 import { callAPI, draftEvents, previewEvents, profile, retryUntilSettled, submitEvents } from "./requests.js";
 import { breadcrumb, replaceScreen } from "./screen.js";
@@ -18,7 +19,6 @@ import {
   statementIntro,
   unknownOutcomeNotice,
 } from "./statement.js";
-import { statementLines, statuses, statusInfo, validateReason, verbOf, withdrawCopyLabels } from "./words.js";
 
 /**
  * Shows the form for a credential of the Credential screen, with a status chosen. A final status in

@@ -1,17 +1,17 @@
 // The Credential screen: the document, what a counter gets for it, its history and where it was used.
 
+import { primaryButton, sheet, table } from "../lib/components.js";
 import { $, button, fill, h, notice, statusIcon } from "../lib/dom.js";
-import { primaryButton, sheet, table } from "../lib/parts.js";
 import { provinceName } from "../lib/shell.js";
 import { formatDate, formatDayAndTime, t } from "../lib/text.js";
 import { describeDispute } from "../lib/verdict.js";
 import { Viewer } from "../lib/viewer.js";
 import { isEventAbout, isOpen } from "./approval.js";
+import { affirmVerb, expiryText, explainError, statuses, statusInfo, verbOf, withdrawCopyLabels } from "./labels.js";
 import { counterView, loadPage, lookUp } from "./lookup.js";
 import { callAPI, profile } from "./requests.js";
 import { breadcrumb, currentScreen, navigate, replaceScreen, screenHeader, workspace } from "./screen.js";
 import { searchForm } from "./search.js";
-import { affirmVerb, expiryText, explainError, statuses, statusInfo, verbOf, withdrawCopyLabels } from "./words.js";
 import { Worklist } from "./worklist.js";
 
 /** Shows the credential that query names. */

@@ -2,8 +2,8 @@
 // node checks each event again.
 
 import { t } from "../lib/text.js";
+import { statuses, validateReason } from "./labels.js";
 import { isLedger } from "./ledger.js";
-import { statuses, validateReason } from "./words.js";
 
 // There is no subject: a file's digest looks like one, and a status under it would reach nothing.
 const keyColumns = ["handle", "identifier"];

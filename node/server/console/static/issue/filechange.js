@@ -3,10 +3,10 @@
 
 import { h } from "../lib/dom.js";
 import { t } from "../lib/text.js";
+import { explainError, formatCount } from "./labels.js";
 import { forEachWithProgress } from "./lookup.js";
 import { draftEvents, previewEvents, retryUntilSettled, submitEvents } from "./requests.js";
 import { notSentNotice, unknownOutcomeNotice } from "./statement.js";
-import { explainError, formatCount } from "./words.js";
 
 // Leaves room in a batch for long reasons and for implied events.
 const maxEventsPerBatch = 500;

@@ -4,8 +4,8 @@
 import { $, button, fill, h, statusIcon } from "../lib/dom.js";
 import { t } from "../lib/text.js";
 import { actionableReasons, credentialTypeOf, localizedText, resultStyleOf } from "../lib/verdict.js";
+import { describeLoggedStatus, expiryText, formatCount, formatISODate, hasPassed } from "./labels.js";
 import { linkButton, navigate } from "./screen.js";
-import { describeLoggedStatus, expiryText, formatCount, formatISODate, hasPassed } from "./words.js";
 import { bulkChanges, knownExpiry } from "./worklist.js";
 
 const pageSize = 50;

@@ -1,15 +1,15 @@
 // The Home screen: whether anything blocks the authority's licences, what its officers have to do, and
 // what was done recently.
 
+import { sheet, sleep } from "../lib/components.js";
 import { $, button, fill, h } from "../lib/dom.js";
-import { sheet, sleep } from "../lib/parts.js";
 import { formatDate, formatDayAndTime, t } from "../lib/text.js";
 import { recentActivity } from "./activity.js";
 import { isOpen, proposalList } from "./approval.js";
+import { describeObstacle, explainError } from "./labels.js";
 import { callAPI, loadProfile, profile } from "./requests.js";
 import { linkToList, navigate, screenHeader } from "./screen.js";
 import { searchForm } from "./search.js";
-import { describeObstacle, explainError } from "./words.js";
 
 const refreshIntervalMs = 10_000; // milliseconds
 

@@ -5,7 +5,7 @@
 import { toCSV } from "../lib/csv.js";
 import { download } from "../lib/dom.js";
 import { formatTime, t } from "../lib/text.js";
-import { describeLoggedStatus, formatISODate } from "./words.js";
+import { describeLoggedStatus, formatISODate } from "./labels.js";
 import { knownExpiry } from "./worklist.js";
 
 // The prefix tells the digest of a signed range from a file's checksum, and keeps a spreadsheet from

@@ -3,8 +3,8 @@
 import { fill, h, notice } from "../lib/dom.js";
 import { t } from "../lib/text.js";
 import { documentPanel, pdfPanel } from "../lib/viewer.js";
+import { explainError } from "./labels.js";
 import { loadPage, readListedFile } from "./lookup.js";
-import { explainError } from "./words.js";
 
 // A PDF that is signed to its last byte is shown from the disk, so that it is not uploaded again.
 const isFullySignedPDF = async ({ summary }, file) =>

@@ -1,16 +1,16 @@
 // The Progress screen: which provinces have confirmed a position of the status log. That alone
 // does not show that a change has an effect, so only a verdict lets it name the result.
 
+import { sheet, sleep } from "../lib/components.js";
 import { button, h, notice } from "../lib/dom.js";
-import { sheet, sleep } from "../lib/parts.js";
 import { provinceGrid } from "../lib/provinces.js";
 import { node, provinceName } from "../lib/shell.js";
 import { formatDate, formatDuration, formatTime, t } from "../lib/text.js";
-import { scopeNotice, wasNeverAffirmed } from "./statement.js";
+import { formatCount, statementLines, statusInfo } from "./labels.js";
 import { counterView, hasStatus, lookUp } from "./lookup.js";
 import { callAPI, isTransient, profile } from "./requests.js";
 import { breadcrumb, screenHeader } from "./screen.js";
-import { formatCount, statementLines, statusInfo } from "./words.js";
+import { scopeNotice, wasNeverAffirmed } from "./statement.js";
 
 /**
  * Follows a position until every province has it. All of about is optional: credential; event and

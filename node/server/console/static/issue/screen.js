@@ -3,7 +3,7 @@
 
 import { $, button, fill, h, statusIcon } from "../lib/dom.js";
 import { t } from "../lib/text.js";
-import { explainError } from "./words.js";
+import { explainError } from "./labels.js";
 
 /** The screens by name. Each is a function of a view and its own arguments. main.js fills the table. */
 export const screens = {};

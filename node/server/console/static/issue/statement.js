@@ -1,11 +1,20 @@
 // The box that shows what the country will be told, and asks for confirmation.
 
+import { field, table } from "../lib/components.js";
 import { fill, h, notice } from "../lib/dom.js";
-import { field, table } from "../lib/parts.js";
 import { t } from "../lib/text.js";
+import {
+  abbreviateDigest,
+  explainError,
+  formatCount,
+  formatDateTime,
+  formatFileCount,
+  isAffirmation,
+  permanentExpiry,
+  verbOf,
+} from "./labels.js";
 import { profile } from "./requests.js";
 import { currentScreen } from "./screen.js";
-import { abbreviateDigest, explainError, formatCount, formatDateTime, formatFileCount, isAffirmation, permanentExpiry, verbOf } from "./words.js";
 
 /** Creates the first line of the box. */
 export const statementIntro = () =>

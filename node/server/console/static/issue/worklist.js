@@ -11,9 +11,9 @@
 
 import { t } from "../lib/text.js";
 import { localizedText } from "../lib/verdict.js";
+import { affirmVerb, explainError, formatFileCount, formatISODate, permanentExpiry, statuses } from "./labels.js";
 import { examineFile, forEachWithProgress, hasStatus, refreshStatus } from "./lookup.js";
 import { callAPI, profile, retryUntilSettled } from "./requests.js";
-import { affirmVerb, explainError, formatFileCount, formatISODate, permanentExpiry, statuses } from "./words.js";
 
 const adverseChange = (status, command) => ({
   verb: statuses[status].verb,

@@ -1,9 +1,9 @@
 // The live scanner. It shows the camera's picture and has Hutong's own reader look at one frame
 // after another, until one shows a code.
 
+import { sleep } from "./components.js";
 import { $, button, fill, h, statusIcon } from "./dom.js";
 import { toSmallJPEG } from "./files.js";
-import { sleep } from "./parts.js";
 import { t } from "./text.js";
 
 const frameIntervalMs = 200; // ms from an answer to the next frame

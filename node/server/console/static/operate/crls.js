@@ -4,8 +4,8 @@
 import { headline, redraw, scrollRegion, sheet, tableHeader } from "../lib/dashboard.js";
 import { h, notice } from "../lib/dom.js";
 import { formatDate, formatTime, t } from "../lib/text.js";
+import { breadcrumb } from "./components.js";
 import { callAPI } from "./data.js";
-import { breadcrumb } from "./parts.js";
 
 const title = t("证书吊销列表", "CRLs");
 

@@ -3,8 +3,8 @@
 import { definitionList, headline, redraw, scrollRegion, tableHeader } from "../lib/dashboard.js";
 import { button, fill, h, notice, statusIcon } from "../lib/dom.js";
 import { formatDayAndTime, formatDuration, t } from "../lib/text.js";
+import { breadcrumb, formatBytes, formatEntryCount } from "./components.js";
 import { callAPI } from "./data.js";
-import { breadcrumb, formatBytes, formatEntryCount } from "./parts.js";
 
 const headings = [t("节点", "Node"), t("角色", "Role"), t("健康", "Health"), t("落后", "Lag")];
 

@@ -3,7 +3,7 @@
 import { sheet } from "../lib/dashboard.js";
 import { h, svg } from "../lib/dom.js";
 import { t } from "../lib/text.js";
-import { formatBytes } from "./parts.js";
+import { formatBytes } from "./components.js";
 
 const sampleIntervalMs = 300_000; // milliseconds between samples
 const slotCount = 288;

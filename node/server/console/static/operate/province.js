@@ -4,8 +4,8 @@ import { definitionList, formatCount, headline, scrollRegion, sheet, tableHeader
 import { fill, h, statusIcon } from "../lib/dom.js";
 import { formatDate, formatDayAndTime, t } from "../lib/text.js";
 import { typeNamesByCode } from "../lib/types.js";
+import { breadcrumb, formatEntryCount } from "./components.js";
 import { fetchSignedList } from "./data.js";
-import { breadcrumb, formatEntryCount } from "./parts.js";
 import { describeStanding, describeSuspension } from "./standing.js";
 import { overdueSources, overdueTask, renewalTasks } from "./tasks.js";
 

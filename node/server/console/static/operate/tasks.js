@@ -1,12 +1,12 @@
 // Decides what the operator has to do. A task is { title, text, href, until, urgent }; without
 // until it is due today.
 
+import { describeLoss } from "../lib/loss.js";
 import { provinceName } from "../lib/shell.js";
 import { t } from "../lib/text.js";
+import { formatBytes } from "./components.js";
 import { crlTasks } from "./crls.js";
 import { mirrorTasks } from "./mirrors.js";
-import { formatBytes } from "./parts.js";
-import { describeLoss } from "../lib/loss.js";
 import { describeStanding, describeSuspension } from "./standing.js";
 
 const secondsPerDay = 86400;

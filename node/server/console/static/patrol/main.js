@@ -6,7 +6,7 @@ import { listenForDrops } from "../lib/files.js";
 import { guardResult, listenForScans } from "../lib/scanner.js";
 import { startShell } from "../lib/shell.js";
 import { t } from "../lib/text.js";
-import { describeFailure, startDataPanel } from "./data.js";
+import { describeFailure, startDataPanel } from "./datapanel.js";
 import { detectCodes, selectedProvinces } from "./pack.js";
 import { checkCredential, showMessage, showWaiting, toggleViewer } from "./result.js";
 

@@ -7,7 +7,7 @@ import { t } from "../lib/text.js";
 import { createUploader } from "../lib/upload.js";
 import { renderVerdict } from "../lib/verdict.js";
 import { listenForPaging, Viewer } from "../lib/viewer.js";
-import { describeFailure, refresh } from "./data.js";
+import { describeFailure, refresh } from "./datapanel.js";
 import * as pack from "./pack.js";
 
 const resultLifetimeMs = 60_000;

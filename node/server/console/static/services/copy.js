@@ -1,7 +1,7 @@
 // Requests an annotated copy (加注件) from the home province.
 
+import { primaryButton, sleep } from "../lib/components.js";
 import { $, button, download, fill, h } from "../lib/dom.js";
-import { primaryButton, sleep } from "../lib/parts.js";
 import { formatTime, t, workstationPurpose } from "../lib/text.js";
 import { answerSheet, callAPI, definition, matterFields, matterOf, normalizeNumber, queryForm, queryIDDefinition, radioField, selectField, setFieldVisible, textField, unansweredSheet, watchForm } from "./form.js";
 

@@ -1,8 +1,8 @@
 // The forms of the services page, and the answers beside them.
 
 import { api } from "../lib/api.js";
+import { field } from "../lib/components.js";
 import { fill, h, notice, statusIcon } from "../lib/dom.js";
-import { field } from "../lib/parts.js";
 import { fetchWithSession } from "../lib/session.js";
 import { t } from "../lib/text.js";
 

@@ -1,8 +1,8 @@
 // Objections (异议): those that this office filed, and those against its credentials. The node says
 // which steps the user may take.
 
+import { sheet, table } from "../lib/components.js";
 import { button, fill, h, notice, statusIcon } from "../lib/dom.js";
-import { sheet, table } from "../lib/parts.js";
 import { provinceName } from "../lib/shell.js";
 import { formatDayAndTime, t } from "../lib/text.js";
 import { callAPI, definition, errorNotice, normalizeNumber, queryForm, radioField, selectField, setFieldVisible, textField, watchForm } from "./form.js";

@@ -3,8 +3,8 @@
 import { $, button, fill, h, notice } from "../lib/dom.js";
 import { t } from "../lib/text.js";
 import { showAge } from "./age.js";
-import { selectionForm } from "./choose.js";
 import * as pack from "./pack.js";
+import { selectionForm } from "./selection.js";
 
 const refreshIntervalMs = 5000;
 const autoUpdateIntervalMs = 15 * 60_000; // between automatic updates, which cost mobile data

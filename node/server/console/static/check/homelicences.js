@@ -4,7 +4,7 @@ import { h, statusIcon } from "../lib/dom.js";
 import { fieldRow, sortClaims } from "../lib/fields.js";
 import { t } from "../lib/text.js";
 import { typeNameOf } from "../lib/verdict.js";
-import { homeLicenceActions } from "./onward.js";
+import { homeLicenceActions } from "./followups.js";
 
 const statusStyles = {
   active: ["ok", t("有效", "in force")],

@@ -5,7 +5,7 @@ import { $, button, fill, h, notice } from "../lib/dom.js";
 import { findHolderName } from "../lib/fields.js";
 import { t, workstationPurpose } from "../lib/text.js";
 import { credentialTypeOf, isUntypedFile, typeNameOf } from "../lib/verdict.js";
-import { fetchOfficeHeaders } from "./code.js";
+import { fetchOfficeHeaders } from "./provincecode.js";
 import { postCredential } from "./verify.js";
 
 const followUpList = $("#follow-ups");
