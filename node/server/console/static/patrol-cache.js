@@ -2,14 +2,16 @@
 // and never an API response. It lies outside patrol/ because a worker cannot control pages above
 // its own folder.
 
-// The node generates it. It defines version and files; a change makes the browser reinstall.
+// The node generates this script. It defines version and files; a change makes the browser
+// reinstall.
 importScripts("patrol/version.js");
 
 const prefix = "patrol-";
 const cacheName = prefix + version;
 const paths = files.map((name) => new URL(name, location).pathname);
 
-// If it fails, the installed version stays, and the browser tries again at the next update.
+// If installation fails, the installed version stays, and the browser tries again at the next
+// update.
 async function install() {
   const cache = await caches.open(cacheName);
   await Promise.all(

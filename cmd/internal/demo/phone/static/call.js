@@ -1,9 +1,12 @@
-// Requests to the demo, and the parts that report their results.
+// Sends requests to the demo and reports their results.
 
 import { $, button, fill, notice } from "/console/lib/dom.js";
 import { t } from "/console/lib/text.js";
 
-/** Returns the JSON of a response, or throws. A notice stays from a failure until the next success. */
+/**
+ * Returns the JSON body of a response. On failure it throws, and shows a notice until a later
+ * request succeeds.
+ */
 export async function callDemo(method, path) {
   try {
     const response = await fetch(path, { method });
@@ -25,12 +28,17 @@ export async function callDemo(method, path) {
   }
 }
 
-/** Runs step now, and again a second after it has ended. call has already shown a failure. */
+/**
+ * Runs step now, and again one second after each run. Errors are ignored because callDemo has
+ * already shown them.
+ */
 export function repeatEverySecond(step) {
   step().catch(() => {}).then(() => setTimeout(repeatEverySecond, 1000, step));
 }
 
-/** Returns a button that copies text(). If the browser refuses, it offers the text in a dialog. */
+/**
+ * Returns a button that copies getText(). If the browser refuses, it offers the text in a dialog.
+ */
 export function copyButton(label, getText) {
   const element = button(label, async () => {
     await navigator.clipboard.writeText(getText()).catch(() => prompt(label, getText()));

@@ -4,7 +4,7 @@ import { $, button, fill } from "/console/lib/dom.js";
 import { t } from "/console/lib/text.js";
 import { callDemo, copyButton, repeatEverySecond } from "./call.js";
 
-const codeLifetimeMs = 30_000; // milliseconds; the store honours a code for longer
+const codeLifetimeMs = 30_000; // The licence store accepts a code for longer than this.
 
 /** Shows the licences ({ title, identifier }), and a code of the first one. */
 export function startCodes(licences) {

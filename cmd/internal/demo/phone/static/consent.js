@@ -1,10 +1,10 @@
-// The oldest request that waits for the holder. It takes the place of the code.
+// Shows the oldest request that is waiting for the holder's consent, in place of the code.
 
 import { $, button, fill, h } from "/console/lib/dom.js";
 import { formatTime, t } from "/console/lib/text.js";
 import { callDemo, repeatEverySecond } from "./call.js";
 
-const decidedIDs = new Set(); // a list that was fetched before a decision still has the request
+const decidedIDs = new Set(); // A list fetched just before a decision still contains the request.
 let visibleRequestID;
 
 /** Watches for requests. */

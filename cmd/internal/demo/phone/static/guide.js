@@ -60,6 +60,6 @@ export function showGuide(load) {
       fill(buttons, button(label, () => openDesk(isAuthority ? "counter" : authorityDesk)), controls);
       selectFile(new File([Uint8Array.from(atob(base64), (c) => c.charCodeAt(0))], name));
     },
-    () => {} // The request has shown its failure.
+    () => {} // callDemo has already shown the error.
   );
 }

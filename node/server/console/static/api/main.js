@@ -1,4 +1,4 @@
-// Renders /v1/openapi.json. The fragment names the operation or type that is unfolded.
+// Renders /v1/openapi.json. The fragment names the operation or type that is expanded.
 
 import { api } from "../lib/api.js";
 import { $, fill, h, notice } from "../lib/dom.js";

@@ -1,4 +1,4 @@
-// Checks many files, or the lines of a text file, and lists first what needs a person.
+// Checks many files, or the lines of a text file. Results that need attention are listed first.
 
 import { toCSV } from "../lib/csv.js";
 import { button, download, fill, h, statusIcon } from "../lib/dom.js";
@@ -16,9 +16,9 @@ import {
 } from "../lib/verdict.js";
 import { verify, verifyLines } from "./verify.js";
 
-const maxRequestBytes = 60_000; // bytes; the node gives precedence to bodies below 64 KiB
+const maxRequestBytes = 60_000; // The node gives priority to bodies smaller than 64 KiB.
 const initialValidRows = 6;
-// the face of a row whose upload was interrupted
+// The style of a row whose upload was interrupted.
 const uncheckedStyle = { kind: "unread", label: t("还没有核验", "Not checked yet") };
 
 const columns = t(
@@ -108,7 +108,7 @@ const renderRow = ({ style, cells: [label, name, ...rest] }, onclick) =>
 export class Batch {
   element = h("section.sheet.batch", { "aria-live": "off" });
   #rows = null;
-  #rowsByJob = new Map(); // the rows of each job
+  #rowsByJob = new Map();
   #abortController = new AbortController();
   #maxRoutineRows = initialValidRows;
   #onOpen;
@@ -137,7 +137,7 @@ export class Batch {
     const progress = h("progress", { max: total, value: 0, "aria-label": title });
     fill(this.element, h("div.pad", h("h1", title), progress));
     for (const job of jobs) {
-      this.#rowsByJob.set(job, []); // keeps their order
+      this.#rowsByJob.set(job, []); // Inserting the keys now preserves the order of the jobs.
     }
 
     const queue = jobs.values(); // shared by the workers
@@ -173,7 +173,7 @@ export class Batch {
     this.#render(initialValidRows);
   }
 
-  /** Ends the uploads, and starts no further job. */
+  /** Cancels the uploads in progress and does not start any more jobs. */
   stop() {
     this.#abortController.abort();
   }

@@ -1,5 +1,5 @@
-// Leads from a result to a copy or an objection. These follow-ups stay on this page, below the
-// result, so nothing is stored or put in an address.
+// Lets the clerk request a copy or file an objection from a result. These follow-ups stay on this
+// page, below the result, so nothing is stored or put in a URL.
 
 import { $, button, fill, h, notice } from "../lib/dom.js";
 import { findHolderName } from "../lib/fields.js";
@@ -11,8 +11,8 @@ import { postCredential } from "./verify.js";
 const followUpList = $("#follow-ups");
 
 /**
- * Removes the follow-ups, except those that wait or have an unsaved copy. It marks these, so that
- * they do not pass for the next person's.
+ * Removes the follow-ups, except those that are pending or have an unsaved copy. The remaining ones
+ * are labelled so that they are not mistaken for the next person's.
  */
 export function pruneFollowUps() {
   for (const followUp of [...followUpList.children]) {
@@ -31,7 +31,8 @@ export function pruneFollowUps() {
 
 addEventListener("pagehide", () => fill(followUpList));
 
-// find resolves to a licence of services/followup.js, or to a sentence that says why there is none.
+// loadLicence resolves to a licence as defined in services/followup.js, or to a message that
+// explains why there is none.
 function followUpButton(kind, loadLicence) {
   let followUp;
   const control = button(kind === "copy" ? t("调取加注件", "Get a copy") : t("提出异议", "File an objection"), async () => {
@@ -92,10 +93,7 @@ function followUpButtons(isInForce, loadLicence) {
   return [isInForce && followUpButton("copy", loadLicence), followUpButton("object", loadLicence)];
 }
 
-/**
- * Returns the buttons that lead on from the verdict on a credential, or a sentence that says why
- * there are none.
- */
+/** Returns the follow-up buttons for a verdict, or a message that explains why there are none. */
 export function followUpActions(verdict, credential) {
   if (!verdict.credential?.hasIdentifier) {
     return (
@@ -134,8 +132,8 @@ export function followUpActions(verdict, credential) {
 }
 
 /**
- * Like onwardFrom, for one licence that a province's own code shows. The code's purpose and consent
- * go with it.
+ * Like followUpActions, for one licence that a province's own code shows. The code's purpose and consent
+ * are passed on to the follow-up.
  */
 export function homeLicenceActions({ province }, licence) {
   const { identifier, holderCode, holder } = licence;

@@ -1,4 +1,5 @@
-// Shows what a home province has said about its own code: the member "home" of a verdict.
+// Shows the home province's response to one of its own codes, which is the "home" field of a
+// verdict.
 
 import { h, statusIcon } from "../lib/dom.js";
 import { fieldRow, sortClaims } from "../lib/fields.js";
@@ -16,7 +17,8 @@ const statusStyles = {
 
 const statusLabel = (status) => statusStyles[status]?.[1] ?? t("状态不明", "status unknown");
 
-// The address is revoked once the image has loaded, so nothing keeps the photo after the verdict.
+// The object URL is revoked once the image has loaded, so nothing keeps the photo after the
+// verdict.
 function renderPhoto(base64) {
   const src = URL.createObjectURL(new Blob([Uint8Array.from(atob(base64), (c) => c.charCodeAt(0))]));
   const revoke = () => URL.revokeObjectURL(src);

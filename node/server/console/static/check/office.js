@@ -1,5 +1,5 @@
-// What the check page does in the name of the office. The page needs no session, so it never locks:
-// the sign-in form appears in the follow-up or the result that needs it.
+// The actions that the check page performs on behalf of the office. The page needs no session, so
+// it never locks: the sign-in form appears in the follow-up or the result that needs it.
 
 import { api } from "../lib/api.js";
 import { $, fill, h } from "../lib/dom.js";
@@ -61,9 +61,9 @@ export async function signInForCode(onDone) {
   );
 }
 
-// Returns the ask of services/form.js for one follow-up.
+// Returns a function like callAPI in services/form.js, for a single follow-up.
 function createAPICaller(element) {
-  let isRenewed = false; // Starting a follow-up counts as work, but polling does not.
+  let isRenewed = false; // Starting a follow-up counts as user activity, but polling does not.
   return async (path, json, extraHeaders) => {
     const session = await api("../v1/session", { timeout: 5000 });
     const user = validateUser(session.user) ? await promptForSignIn(element, session) : session.user;
@@ -72,7 +72,7 @@ function createAPICaller(element) {
       isRenewed = await api("../v1/session/renew", { method: "POST", headers, timeout: 5000 }).catch(() => false);
     }
 
-    // The follow-up has ended. A sign-in in another window still wakes its form.
+    // The follow-up has been closed, but a sign-in in another window can still complete its form.
     if (!element.isConnected) {
       return new Promise(() => {});
     }

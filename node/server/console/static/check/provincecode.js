@@ -1,5 +1,5 @@
-// A province's own code: the clerk's choice among candidates, and the one request that sends the
-// code home.
+// Handles codes in a province's own format: lets the clerk choose among the candidate provinces,
+// and sends the code to its home province in a single request.
 
 import { api } from "../lib/api.js";
 import { button, h } from "../lib/dom.js";
@@ -62,8 +62,8 @@ export async function fetchOfficeHeaders() {
 
 /**
  * Sends a code to one of its candidates and returns { verdict, envelope?, … } as POST
- * /v1/verify/receipt does. The home may spend the code, so the request is never repeated and asks
- * for the receipt at once.
+ * /v1/verify/receipt does. The home province may consume the code, so the request is never repeated
+ * and asks for the receipt at the same time.
  */
 export async function verifyWithHomeProvince(credential, { province, pattern }, headers) {
   const body = new FormData();
@@ -79,7 +79,8 @@ export async function verifyWithHomeProvince(credential, { province, pattern }, 
     }
   }
 
-  api("../v1/session/renew", { method: "POST", headers, timeout: 5000 }).catch(() => {}); // Scanning counts as work.
+  // Scanning counts as user activity, so it renews the session.
+  api("../v1/session/renew", { method: "POST", headers, timeout: 5000 }).catch(() => {});
   try {
     return await api("../v1/verify/receipt", { method: "POST", headers, body, timeout: 30_000 });
   } catch ({ status, message }) {
@@ -99,8 +100,8 @@ export async function verifyWithHomeProvince(credential, { province, pattern }, 
 }
 
 /**
- * Returns one button for each candidate. One that cannot be asked is shown too, so that the clerk
- * does not pick another for it.
+ * Returns one button for each candidate. Candidates that cannot be queried are shown as disabled,
+ * so that the clerk does not pick the wrong one instead.
  */
 export function renderCandidateButtons(candidates, onChoice) {
   const label = (c) => `${t(c.provinceZh, c.provinceEn)} · ${c.app ?? c.name ?? "?"}`;

@@ -1,5 +1,5 @@
 // Says whether a receipt is genuine. It must never look like the verdict on a credential, so it has
-// no green field and no large word.
+// no green background or large heading.
 
 import { h, notice, statusIcon } from "../lib/dom.js";
 import { provinceName } from "../lib/shell.js";
@@ -84,7 +84,7 @@ const renderBatchStatement = (batch) =>
 
 /** Asks the node about a receipt, which is text or a Blob, and returns the element with the answer. */
 export async function checkReceipt(input) {
-  // without a file's name, for which the route has no parameter
+  // slice drops the file name, for which this route has no parameter.
   const finding = await postCredential("../v1/receipts/check", input.slice()).catch(() => noResponseFinding);
   const typeNames = finding.receipt?.home && (await fetchTypeNames());
   const [kind, title, advice] = outcomeMessages[finding.outcome] ?? outcomeMessages.indeterminate;

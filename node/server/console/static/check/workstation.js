@@ -1,4 +1,4 @@
-// The column beside the result: the last checks, and the workstation's name and tones.
+// The sidebar of the check page, with the recent checks and the workstation's settings.
 
 import { $, fill, h, statusIcon } from "../lib/dom.js";
 import { formatDate, formatTime, loadSetting, saveSetting, t } from "../lib/text.js";
@@ -6,8 +6,8 @@ import { actionableReasons, credentialTypeOf, localizedText, provinceOf, resultS
 
 const [maxStoredChecks, maxVisibleChecks] = [50, 7];
 
-// The members of a verdict that a check keeps: its result, and its type and province in both
-// languages.
+// The fields of a verdict that are stored for each check: the result, and the type and province in
+// both languages.
 const storedVerdictFields = [
   "result",
   "issuer",
@@ -21,7 +21,7 @@ const storedVerdictFields = [
   "provinceEn",
 ];
 
-// The checks, newest first. Each has its number within its day. None has personal data.
+// The checks, newest first. They are numbered within each day and do not contain personal data.
 let recentChecks = [];
 let audioContext;
 
@@ -95,7 +95,7 @@ function render() {
   );
 }
 
-// Valid is short and high; everything else is long and low.
+// Plays a short, high tone for a valid result, and a long, low tone for any other.
 function playTone(isValid) {
   audioContext ??= new AudioContext();
   const tone = new OscillatorNode(audioContext, { type: "triangle", frequency: isValid ? 1047 : 262 });

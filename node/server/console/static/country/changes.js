@@ -1,4 +1,4 @@
-// What the members have changed in their trust lists, and what looks wrong.
+// Shows the changes that members have made to their trust lists, and warns about suspicious ones.
 
 import { formatCount, headline, sheet } from "../lib/dashboard.js";
 import { h, notice, statusIcon } from "../lib/dom.js";
@@ -42,7 +42,7 @@ const warningRow = (warning, isBrief) =>
   );
 
 /**
- * Lists the warnings of an api.CountryChanges. With a limit it shows only the first ones, and leads
+ * Lists the warnings of an api.CountryChanges. With a limit it shows only the first ones, and links
  * to the rest.
  */
 export function warningSheet({ warnings, behind }, limit) {

@@ -1,4 +1,4 @@
-// What the coordinator's screens share.
+// Components and helpers shared by the coordinator's screens.
 
 import { api } from "../lib/api.js";
 import { redraw } from "../lib/dashboard.js";
@@ -8,7 +8,7 @@ import { t } from "../lib/text.js";
 /** Returns an api.Sentence in the user's language. */
 export const localizedText = (sentence) => t(sentence.zh, sentence.en);
 
-/** The sign of each api.Level. */
+/** The icon for each api.Level. */
 export const iconByLevel = { ok: "ok", notice: "ok", warning: "open", urgent: "no", unknown: "unread" };
 
 export const fetchJSON = (path) => api(`../v1/${path}`, { timeout: 20_000 });
@@ -17,7 +17,7 @@ export const memberLink = ({ province, name }) => h("a", { href: `#member=${prov
 export const muted = (...text) => h("span.muted", text);
 export const emptyMessage = (text) => h("p.nothing", text);
 
-/** Says that what could not be read, and why. */
+/** Creates a notice that says what could not be loaded and why. */
 const errorNotice = (description, error) =>
   notice(
     "no",
@@ -26,10 +26,10 @@ const errorNotice = (description, error) =>
   );
 
 /**
- * Creates a part of a screen that loads and fails by itself. Its load() shows render(await read()).
- * An error replaces the content, because an old "all is well" must not stay on the screen.
- * Unchanged data is not drawn again, so what the user opened or typed stays. An error also empties
- * the elements in others, which render fills.
+ * Creates a panel that loads and fails independently of the rest of its screen. Its load() shows
+ * render(await fetchData()). An error replaces the content, because an outdated healthy state must
+ * not stay on the screen, and also empties dependentElements, which render fills. Unchanged data is
+ * not redrawn, which preserves whatever the user has expanded or typed.
  */
 export function createPanel(description, fetchData, render, dependentElements = []) {
   const element = h("div.part", emptyMessage(t(`正在读取${description}…`, `Loading ${description}…`)));

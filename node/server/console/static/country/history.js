@@ -6,12 +6,15 @@ import { h, statusIcon } from "../lib/dom.js";
 import { formatDayAndTime, t } from "../lib/text.js";
 import { emptyMessage, localizedText, memberLink, muted } from "./components.js";
 
-// Further rows are folded, unless they are dangerous.
+// Any additional rows are collapsed unless they are dangerous.
 const maxVisibleRoutineRows = 10;
 
 const isDangerous = (row) => row.changes.some((change) => change.danger);
 
-/** Creates a closed fold. Its content can have thousands of lines, so it is built when it opens. */
+/**
+ * Creates a collapsed <details> element. Its content can have thousands of lines, so it is built
+ * when it opens.
+ */
 function lazyDetails(title, buildContent) {
   const element = h("details", h("summary", title));
   element.addEventListener("toggle", () => element.append(buildContent()), { once: true });
@@ -127,7 +130,10 @@ function renderEntry(entry, isBrief) {
   );
 }
 
-/** Lists the history of an api.CountryChanges. isBrief says that it is the one of all members. */
+/**
+ * Lists the history of an api.CountryChanges. isBrief is set for the combined history of all
+ * members.
+ */
 export const historySheet = ({ history, dropped }, { isBrief = false } = {}) =>
   sheet(
     t("信任清单的变更", "Trust list history"),

@@ -1,5 +1,5 @@
-// The coordinator's page. The fragment selects a screen, which is { element, parts }; see part in
-// parts.js. The page changes nothing.
+// The coordinator's page. The fragment selects a screen, which is { element, panels }; see
+// createPanel in components.js. The page is read-only.
 
 import { $, fill, h } from "../lib/dom.js";
 import { startShell } from "../lib/shell.js";
@@ -19,7 +19,7 @@ const tabs = screens.map(({ name, title }) => h("a", { href: `#${name}` }, title
 const content = h("div");
 let currentScreen, refreshTimer;
 
-/** Loads the screen's parts now, and again every 10 s. */
+/** Loads the screen's panels now, and again every 10 s. */
 export async function refresh() {
   await Promise.all(currentScreen.panels.map((panel) => panel.load()));
   clearTimeout(refreshTimer);

@@ -1,4 +1,4 @@
-// One member: what is due for it, its state, the evidence against it, its authorities and its
+// The screen for one member: its tasks, its state, the evidence against it, its authorities and its
 // history.
 
 import { definitionList, formatCount, headline, redraw, sheet, tableHeader } from "../lib/dashboard.js";
@@ -81,7 +81,10 @@ function taskRow(task, now, withLinks) {
   );
 }
 
-/** Lists what is due, if anything is. With linked, an item about one member leads to it. */
+/**
+ * Lists the tasks, if there are any. If withLinks is set, a task about a single member links to
+ * that member.
+ */
 export const taskSheet = (tasks, now, withLinks = true) =>
   tasks.length > 0 &&
   sheet(
@@ -185,7 +188,10 @@ function authoritySheet({ member, authorities, next }, offset) {
   );
 }
 
-/** query has member, and may have from, which continues the authorities. */
+/**
+ * Creates the screen. query contains "member", and optionally "from", an offset into the list of
+ * authorities.
+ */
 export function memberScreen(query) {
   const [code, offset] = [query.get("member"), Number(query.get("from")) || 0];
   const [leftColumn, rightColumn, table] = [h("div.part"), h("div.part"), h("div.part")];

@@ -1,5 +1,5 @@
-// The state of the country: one sentence, what is due, lists that wait for signatures, warnings,
-// and the members.
+// The national overview: a headline, the tasks, the lists awaiting signatures, the warnings and the
+// members.
 
 import { nodeAddress } from "../lib/api.js";
 import {

@@ -30,7 +30,7 @@ function activityRow({ recorded, position, kind, status, correction, events, con
   ];
 }
 
-/** Creates the sheet of recent changes, which loads by itself. */
+/** Creates the sheet of recent changes, which loads its data in the background. */
 export function recentActivity() {
   const body = h("div", h("p.pad.muted", t("正在读取…", "Loading…")));
 

@@ -77,9 +77,9 @@ export function proposalList(proposals) {
 }
 
 /**
- * Shows a proposal, or its progress once it is recorded. A proposal has only digests, so the
- * credentials that the officer has given lend it their names. late means that another decision came
- * first.
+ * Shows a proposal, or its progress once it is recorded. A proposal contains only digests, so names
+ * are taken from the credentials that the officer has provided. wasAlreadyDecided means that
+ * another decision came first.
  */
 export async function approvalScreen({ page, show, signal }, id, credentials = [], wasAlreadyDecided = false) {
   const proposal = await callAPI(`status-proposals/${id}`);

@@ -1,4 +1,4 @@
-// The Change screen: the form, and beside it the sentence that the country will get.
+// The Change screen: a form, and next to it the statement that will be published.
 
 import { field, primaryButton } from "../lib/components.js";
 import { toCSV } from "../lib/csv.js";
@@ -21,8 +21,8 @@ import {
 } from "./statement.js";
 
 /**
- * Shows the form for a credential of the Credential screen, with a status chosen. A final status in
- * force makes it a correction.
+ * Shows the form for a credential, with initialStatus selected. If the credential already has a
+ * final status, the change is a correction.
  */
 export function changeScreen({ page, show }, credential, initialStatus) {
   const corrects = statusInfo(credential.status).final ? credential.currentEvent.position : undefined;
@@ -94,18 +94,19 @@ export function changeScreen({ page, show }, credential, initialStatus) {
   );
 }
 
-// An event with the licence's identifier also reaches its lower versions.
+// An event with the licence's identifier also applies to its earlier versions.
 const eventTargetOf = ({ identifier, subject }) => (identifier ? { identifier } : { subject });
 
 const withEventTarget = (event, credential) => ({ ...event, subject: undefined, ...eventTargetOf(credential) });
 
-// Returns the argument of declare, with a fault if it must not be sent.
+// Returns the argument for submitEvents. Its fault property is set if the change must not be sent.
 async function prepareChange(event, credential) {
   let change = { events: [withEventTarget(event, credential)], revision: credential.revision };
   if (credential.ranges) {
     const { events } = await draftEvents(credential, event);
 
-    // Two officers who decide on the same history share this key, so the log takes only one change.
+    // Two officers who decide on the same history share this key, so the log accepts only one
+    // change.
     change = { events, key: credential.revision };
   }
 

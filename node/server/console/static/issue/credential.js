@@ -1,4 +1,4 @@
-// The Credential screen: the document, what a counter gets for it, its history and where it was used.
+// The Credential screen: the document, its current verdict, its history and where it was used.
 
 import { primaryButton, sheet, table } from "../lib/components.js";
 import { $, button, fill, h, notice, statusIcon } from "../lib/dom.js";
@@ -159,7 +159,7 @@ function actionButtons(credential) {
   ];
 }
 
-// One statement about a file is an event for each of its signed ranges.
+// A statement about a file consists of one event for each of the file's signed ranges.
 const repeatsPreviousEvent = (entry, previous) =>
   entry.event.kind === "file" &&
   previous?.event.kind === "file" &&
@@ -266,7 +266,8 @@ const gapRow = ({ from, until, province }) => [
   province ? provinceName(province) : t("各地", "anywhere"),
 ];
 
-// The records load by themselves, because a silent node delays them for seconds.
+// The records are loaded separately, because an unresponsive node can delay them by several
+// seconds.
 function usageSheet(query) {
   const [note, body] = [h("span"), h("div", h("p.pad.muted", t("正在读取…", "Loading…")))];
 

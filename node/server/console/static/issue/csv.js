@@ -1,11 +1,12 @@
-// Reads tables of statuses (docs/issue/revoke.md) and names their faults by line and column. The
-// node checks each event again.
+// Reads tables of statuses (docs/issue/revoke.md) and reports errors by line and column. The node
+// checks each event again.
 
 import { t } from "../lib/text.js";
 import { statuses, validateReason } from "./labels.js";
 import { isLedger } from "./ledger.js";
 
-// There is no subject: a file's digest looks like one, and a status under it would reach nothing.
+// There is no subject column. A file's digest looks like a subject, but a status published under it
+// would have no effect.
 const keyColumns = ["handle", "identifier"];
 const allowedColumns = [...keyColumns, "status", "reason", "sourceStatusCode", "effective"];
 const numberColumns = ["localNumber", "本省证照号码", "证照编号"];
@@ -25,8 +26,8 @@ export function parseTime(text) {
   return new Date(zone ? text : `${text}+08:00`).toJSON()?.replace(/\.\d+/, "");
 }
 
-// Follows charset.Guesser: 失效 in GBK is valid UTF-8 too. Invalid bytes become U+FFFD, and split
-// refuses their line.
+// Follows charset.Guesser: 失效 in GBK is valid UTF-8 too. Invalid bytes become U+FFFD, and
+// splitFields rejects their line.
 function decode(bytes) {
   const text = new TextDecoder().decode(bytes);
   const hasBOM = bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf;
@@ -96,7 +97,7 @@ function parseAdverseStatus(text) {
   );
 }
 
-// Each returns a column's value, or a fault.
+// Each parser returns the column's value, or { problem, remedy } if the text is invalid.
 const columnParsers = {
   handle: hexParser(32),
   effective: parseEffectiveTime,
@@ -110,7 +111,7 @@ const columnParsers = {
       : text,
 };
 
-// A fault quotes its field unless that may be personal data.
+// An error includes the field's content unless the content may be personal data.
 function parseLine(header, fields) {
   if (fields?.length !== header.length) {
     return { problem: t(`读不出 ${header.length} 列`, `Expected ${header.length} readable columns`) };

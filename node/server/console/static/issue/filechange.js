@@ -31,14 +31,15 @@ function ambiguousSubjects(items) {
 }
 
 /**
- * States event about the file of each item, which is { row, expires }. It sets the row's outcome to
- * one of { refusal, conflict }, { unchanged }, { proposal, warnings } and { position, warnings }.
- * While the node is unreachable it keeps trying, and says so through report.
+ * Publishes event for the file of each item, which is { row, expires }. It sets the row's outcome
+ * to one of { refusal, conflict }, { unchanged }, { proposal, warnings } and { position, warnings
+ * }. While the node is unreachable it keeps trying, and says so through report.
  */
 export async function changeFiles(items, event, { report, signal }) {
   const rows = items.map((item) => item.row);
   const ambiguous = ambiguousSubjects(items);
-  const plans = new Map(); // by their events, because two copies of a file must be stated once
+  // Plans are keyed by their events, so that two copies of a file produce only one statement.
+  const plans = new Map();
   const title = t("正在准备，还没有发出…", "Preparing; nothing has been sent yet…");
   const connectionNotice = h("div");
   await forEachWithProgress(items, {
@@ -134,7 +135,7 @@ async function submitPlans(plans, approval, report) {
     return;
   }
 
-  // Two revisions of a file share their earlier ranges, and a batch takes an event only once.
+  // Two revisions of a file share their earlier ranges, and a batch accepts an event only once.
   const distinctEvents = new Map(plans.flatMap((plan) => plan.events).map((e) => [JSON.stringify(e), e]));
   const key = crypto.getRandomValues(new Uint32Array(4)).join("-");
   const change = { events: [...distinctEvents.values()], approval, key };

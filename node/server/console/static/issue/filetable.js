@@ -9,7 +9,7 @@ import { linkButton, navigate } from "./screen.js";
 import { bulkChanges, knownExpiry } from "./worklist.js";
 
 const pageSize = 50;
-const parseDelayMs = 400; // milliseconds after the last key
+const parseDelayMs = 400; // measured from the last keystroke
 
 /** Creates a table with pages. reveal(row) turns to the page that has a row. */
 function pagedTable(list, rows, headings, renderRow) {
@@ -88,7 +88,7 @@ const commonHeadings = () => [
   h("th", expiryHeading),
 ];
 
-/** Returns the remark on a row that is left out: { kind, content }, where kind is that of a sign. */
+/** Returns the remark for a skipped row as { kind, content }, where kind selects the icon. */
 export const skippedRemark = (reason) => ({ kind: "no", content: [h("b", t("不办理：", "Skipped: ")), reason] });
 
 /** The remarks on the rows that are not sent, by the state of their plan. */

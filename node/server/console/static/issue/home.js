@@ -11,9 +11,9 @@ import { callAPI, loadProfile, profile } from "./requests.js";
 import { linkToList, navigate, screenHeader } from "./screen.js";
 import { searchForm } from "./search.js";
 
-const refreshIntervalMs = 10_000; // milliseconds
+const refreshIntervalMs = 10_000;
 
-/** Shows the home, and keeps it current. */
+/** Shows the Home screen and refreshes it periodically. */
 export async function homeScreen({ page, show, signal }) {
   const headlineArea = h("div", { "aria-live": "polite" });
   const taskArea = h("div.sheets");
@@ -53,7 +53,7 @@ function headline(taskCount) {
     return screenHeader("open", t("本机关有证照不能通过核验", "Some of your licences do not pass verification"), obstacle);
   }
 
-  // Licences whose age is proven outlast a theft.
+  // Licences that provably predate a key compromise remain valid.
   if (profile.obstacle === "certificate") {
     return screenHeader("open", t("本机关的证照可能无法通过核验", "Your licences may not pass verification"), obstacle);
   }

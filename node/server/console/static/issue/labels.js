@@ -1,10 +1,10 @@
-// What the officer's screens call statuses, credentials and errors.
+// The labels and messages that the officer's screens use for statuses, credentials and errors.
 
 import { formatDate, formatTime, t, toBeijingTime } from "../lib/text.js";
 
 const defineStatus = (zh, verb, state, overrides) => ({ zh, verb: t(zh, verb), state, icon: "no", ...overrides });
 
-/** The statuses of docs/spec.md. shown is the reason that a verdict gives. */
+/** The statuses of docs/spec.md. verdictReason is the reason that a verdict gives. */
 export const statuses = {
   valid: defineStatus("恢复有效", "Reinstate", t("有效", "Valid"), { icon: "ok", aliases: ["有效", "01"] }),
   suspended: defineStatus("暂扣", "Suspend", t("已暂扣", "Suspended"), {
@@ -42,18 +42,20 @@ export const statuses = {
   other: defineStatus("其他", "Other", t("其他状态", "Other status"), { icon: "open", aliases: ["99"] }),
 };
 
-// Statuses that no event states, so lists of statuses omit them.
+// These statuses never appear in events, so they are not enumerable.
 Object.defineProperty(statuses, "expired", { value: { icon: "no", state: t("已过期", "Expired") } });
 Object.defineProperty(statuses, "in-doubt", { value: { icon: "open", state: t("状态存疑", "In doubt") } });
 
-/** Returns the words for a status that a node has named. An unknown one is not valid. */
+/**
+ * Returns the labels for a status reported by a node. An unknown status is never shown as valid.
+ */
 export const statusInfo = (name) =>
   statuses[name] ?? { icon: "open", verb: name, state: t("状态不明", "Unknown status") };
 
-/** Returns the name of the status that the history's event in force gives, which may be absent. */
+/** Returns the status that results from the event in force. currentEvent may be undefined. */
 export const statusFromEvent = (currentEvent) => (currentEvent?.void ? "in-doubt" : currentEvent?.event.status ?? "valid");
 
-/** The words for superseding a sealed file without a successor. */
+/** The labels for superseding a sealed file without a successor. */
 export const withdrawCopyLabels = {
   verb: t("仅作废这份文件", "Withdraw only this copy"),
   hint: t(
@@ -150,8 +152,8 @@ const namePattern = new RegExp(
 );
 
 /**
- * Returns why a reason must not be published, or "". It catches slips; it cannot recognise every
- * name.
+ * Returns why a reason must not be published, or "". It catches common mistakes, but cannot
+ * recognise every name.
  */
 export function validateReason(reason) {
   const normalized = reason.normalize("NFKC");
@@ -196,7 +198,7 @@ const obstacleMessages = {
 /** Returns why the licences of the authority with this profile do not pass, or nothing. */
 export const describeObstacle = ({ obstacle }) => obstacleMessages[obstacle] ?? obstacle;
 
-// Says that the history has changed since the officer read it.
+// Shown when the history has changed since the officer loaded it.
 const conflictMessage = t(
   "另一位经办人刚刚作了决定，您的这次操作没有记录。请返回查看最新状态。",
   "Another officer has just made a change, so yours was not recorded. Go back and review the new status."
@@ -220,7 +222,9 @@ const problemMessages = {
 /** Thrown when a listed file no longer has the bytes that the node examined. */
 export class FileChangedError extends Error {}
 
-/** Explains an APIError or a FileChangedError. Any other error is a defect of the page, and is thrown again. */
+/**
+ * Explains an APIError or a FileChangedError. Any other error is a bug in the page and is rethrown.
+ */
 export function explainError(error) {
   if (error instanceof FileChangedError) {
     return t(

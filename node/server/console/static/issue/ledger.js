@@ -1,6 +1,6 @@
 // The ledger (台账): an authority's own record of which file has which digests. Nodes store no file
-// names, so only the ledger leads from a lost file to its status. It is never an input, because an
-// old or edited copy would undo later changes.
+// names, so the ledger is the only way to find the status of a lost file. It is never accepted as
+// input, because an old or edited copy would undo later changes.
 
 import { toCSV } from "../lib/csv.js";
 import { download } from "../lib/dom.js";
@@ -29,7 +29,10 @@ export const isLedger = (header) => header.some((name) => digestsColumn.includes
 /** Formats the digests of a file's signed ranges for people to copy. */
 export const formatRanges = (ranges) => ranges.map((digest) => rangePrefix + digest).join(" ");
 
-/** Reports whether pasted text has the digests of several rows, which must not pass for one file. */
+/**
+ * Reports whether pasted text has the digests of several rows, which must not be mistaken for one
+ * file.
+ */
 export const hasSeveralRows = (text) =>
   text.toLowerCase().split(/[\r\n]/).filter((line) => line.includes(rangePrefix)).length > 1;
 

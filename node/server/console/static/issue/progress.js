@@ -1,5 +1,6 @@
-// The Progress screen: which provinces have confirmed a position of the status log. That alone
-// does not show that a change has an effect, so only a verdict lets it name the result.
+// The Progress screen: which provinces have confirmed a position of the status log. That alone does
+// not show that a change has an effect, so the screen states the result only if a verdict confirms
+// it.
 
 import { sheet, sleep } from "../lib/components.js";
 import { button, h, notice } from "../lib/dom.js";
@@ -13,9 +14,9 @@ import { breadcrumb, screenHeader } from "./screen.js";
 import { scopeNotice, wasNeverAffirmed } from "./statement.js";
 
 /**
- * Follows a position until every province has it. All of about is optional: credential; event and
- * its index in the batch; overruled, the number of events without effect; warnings, the node's texts;
- * remarks, elements to show.
+ * Polls a log position until every province has it. All fields of context are optional: credential;
+ * event and its index in the batch; overruled, the number of events without effect; warnings, the
+ * node's texts; remarks, elements to show.
  */
 export async function progressScreen({ show, signal }, position, context = {}) {
   history.replaceState(history.state, "", `#progress=${position}`);
@@ -59,7 +60,7 @@ export async function progressScreen({ show, signal }, position, context = {}) {
 
 const formatDelay = (ms) => (ms < 60_000 ? (Math.ceil(ms / 100) / 10).toFixed(1) + t(" 秒", " s") : formatDuration(ms / 1000));
 
-// inForce is the word for the status, if the verdict shows it.
+// statusLabel is set only if the verdict confirms the new status.
 function headline(provinces, unconfirmedProvinces, statusLabel) {
   const totalCount = provinces.length + 1;
   const confirmedCount = totalCount - unconfirmedProvinces.length;
@@ -98,7 +99,7 @@ function renderProgress({ position, recorded, provinces }, updatedCredential, co
     );
   };
 
-  // The holder may have another copy than a file that was never affirmed.
+  // If a file was never affirmed, the holder may have a different copy.
   const mayMissCopies = updatedCredential && wasNeverAffirmed(updatedCredential);
   const needsAttention = resultDiffers || overruled > 0 || mayMissCopies;
   const statusLabel = isInForce && !mayMissCopies && statusInfo(event.status).state;

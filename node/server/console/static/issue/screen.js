@@ -1,5 +1,5 @@
-// Shows one screen at a time, follows the browser's Back and Forward buttons, and has the parts that
-// the screens share.
+// Shows one screen at a time, follows the browser's Back and Forward buttons, and provides the
+// components that the screens share.
 
 import { $, button, fill, h, statusIcon } from "../lib/dom.js";
 import { t } from "../lib/text.js";
@@ -9,12 +9,12 @@ import { explainError } from "./labels.js";
 export const screens = {};
 
 /**
- * What the open screen has set: onQueries, which takes dropped files; viewer, whose pages the keys
- * turn; and busy, while it sends a change.
+ * The state of the open screen: onQueries receives dropped files, viewer receives the paging keys,
+ * and isBusy is true while a change is being sent.
  */
 export let currentScreen = {};
 
-/** What outlives a screen: list is the Worklist of the last folder, if there is one. */
+/** State that is kept across screens. list is the Worklist of the last folder, if there is one. */
 export const workspace = { list: null };
 
 // Browsers save their history to disk, so an entry has only the ID of a visit. The arguments, which
@@ -45,7 +45,7 @@ export function navigate(name, ...args) {
   return render(name, args);
 }
 
-/** Like go, but the Back button skips the screen that is open now. */
+/** Like navigate, but the Back button skips the screen that is open now. */
 export function replaceScreen(name, ...args) {
   visits.delete(history.state);
   history.replaceState(addVisit(name, args), "", location.pathname);
@@ -93,13 +93,13 @@ export const linkButton = (text, onclick) => h("button.link", { type: "button", 
 export const linkToList = () =>
   workspace.list && currentScreen.name !== "folder" && linkButton(t("返回文件清单", "Back to the list"), () => navigate("folder"));
 
-/** Creates the way back to a credential or to the start, and to the list of files. */
+/** Creates the links back to a credential or the Home screen, and to the list of files. */
 export function breadcrumb(credential) {
   const text = credential ? t("返回证照", "Back to the credential") : t("返回首页", "Back to the home page");
   const onclick = () => (credential ? navigate("credential", credential.query) : navigate("home"));
   return h("p.crumb.noprint", linkToList(), linkButton(text, onclick));
 }
 
-/** Creates the sign and the sentence on top of a screen. */
+/** Creates the icon, title and buttons at the top of a screen. */
 export const screenHeader = (kind, title, detail, ...buttons) =>
   h("div.state", statusIcon(kind), h("div", h("h1", { tabindex: -1 }, title), h("p", detail)), h("div.buttons", buttons));

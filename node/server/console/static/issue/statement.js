@@ -1,4 +1,4 @@
-// The box that shows what the country will be told, and asks for confirmation.
+// The box that shows the statement to be published and asks for confirmation.
 
 import { field, table } from "../lib/components.js";
 import { fill, h, notice } from "../lib/dom.js";
@@ -161,8 +161,8 @@ function lineCountField(lines) {
 }
 
 /**
- * Creates a form that attempts action once the user has ticked the sentence pledge or, without one,
- * has typed the number of lines.
+ * Creates a form that runs action once the user has ticked a checkbox or, if there is no
+ * checkboxLabel, has entered the number of lines.
  */
 export function confirmationForm({ checkboxLabel, lines, text, action }, ...buttons) {
   const { input, element, reminder, isConfirmed } = checkboxLabel ? confirmationCheckbox(checkboxLabel) : lineCountField(lines);
@@ -216,7 +216,7 @@ const targetSuffixes = {
   certificate: t("：签发证书及其下全部证照", ": a certificate and all credentials issued under it"),
 };
 
-/** Returns what an event does, and to what if that is no credential. */
+/** Describes what an event does, including its target if the target is not a credential. */
 export const describeEffect = (e) => verbOf(e) + (targetSuffixes[e.kind ?? "credential"] ?? targetSuffixes.certificate);
 
 const expiryOf = (e) => e.expires !== permanentExpiry && e.expires;
@@ -245,7 +245,7 @@ export function eventTable(events) {
   );
 }
 
-// Returns the values by key(value), in order of first appearance.
+// Groups values by idempotencyKey(value), in order of first appearance.
 function groupBy(values, keyOf) {
   const groups = new Map();
   for (const value of values) {
@@ -270,9 +270,9 @@ function renderTimeRange(label, times) {
 }
 
 /**
- * Creates the totals by effect, the spans of the dates, and a table. The table has every correction
- * and certificate, and then limit more events. The rarest sort of event comes first, so a line
- * cannot hide behind routine ones.
+ * Creates the totals by effect, the date ranges, and a table. The table has every correction and
+ * certificate, and then limit more events. The rarest sort of event comes first, so that an unusual
+ * line cannot be hidden among routine ones.
  */
 export function renderSummary(events, limit) {
   const highRiskEvents = events.filter((e) => e.corrects || !isCredentialEvent(e));

@@ -70,7 +70,7 @@ async function examineRow(row) {
   }
 }
 
-/** A Worklist has the rows of the files that an officer has given together. */
+/** A Worklist holds the files that an officer has opened together, one per row. */
 export class Worklist {
   rows;
   change = bulkChanges.affirm;
@@ -81,7 +81,7 @@ export class Worklist {
   showsResults = false;
   #affirmSelection;
   #adverseSelection;
-  #parsedDates = new Map(); // by the text that was typed: the result of parseDate
+  #parsedDates = new Map(); // results of parseDate, keyed by the text that was typed
 
   constructor(queries) {
     const { compare } = new Intl.Collator("zh", { numeric: true });
@@ -175,7 +175,7 @@ export class Worklist {
     });
   }
 
-  /** Turns to the results. The rows that were left out keep their dates for another attempt. */
+  /** Switches to the results. The rows that were skipped keep their dates for another attempt. */
   finishChange() {
     this.showsResults = true;
     this.activeRow = null;
@@ -212,7 +212,7 @@ export class Worklist {
     return Boolean(isAffirmable && row.credential.ranges && !this.#hasFixedDate(row));
   }
 
-  // A change of many files never changes a date.
+  // A bulk change never modifies the expiry date of a file that is already affirmed.
   #hasFixedDate({ credential }) {
     return Boolean(credential?.terms) && this.rows.length > 1;
   }
@@ -222,7 +222,7 @@ export class Worklist {
     return row.typedDate ?? formatISODate(knownExpiry(row.credential));
   }
 
-  /** Has the node parse a date, and returns { expires } or { unreadable }. */
+  /** Asks the node to parse a date, and returns { expires } or { unreadable }. */
   async parseDate(text) {
     // Chinese input methods turn the keys / and . into 、 and 。, and may type full-width digits.
     const date = text.normalize("NFKC").replaceAll("、", "/").replaceAll("。", ".");

@@ -3,10 +3,13 @@
 
 import { language } from "./text.js";
 
-/** The address of the node for a command's --node. */
+/** The node's URL, as it would be passed to a command's --node flag. */
 export const nodeAddress = new URL("..", location).href.slice(0, -1);
 
-/** A failed request. status is 0 if no complete response came. problem is the RFC 9457 body, or {}. */
+/**
+ * A failed request. status is 0 if no complete response was received. problem is the RFC 9457 body,
+ * or {}.
+ */
 export class APIError extends Error {
   constructor(status, problem = {}) {
     super(problem.detail ?? problem.title ?? `HTTP ${status}`);

@@ -1,8 +1,9 @@
-// Replaces the page with a plain sentence if the browser is too old. Every page loads it first.
-// It is no module and uses only ES3, so that Internet Explorer's modes run it too.
+// Replaces the page with a short message if the browser is too old. Every page loads this script
+// first. It is not a module and uses only ES3, so that it also runs in Internet Explorer modes.
 
 (function () {
-  // Both came with Chromium 86. A browser's name says little: vendors change it.
+  // Both features were added in Chromium 86. The user agent string is unreliable because vendors
+  // change it.
   if (document.documentElement.replaceChildren && window.CSS && CSS.supports("selector(:focus-visible)")) {
     return;
   }

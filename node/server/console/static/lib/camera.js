@@ -1,21 +1,21 @@
-// The live scanner. It shows the camera's picture and has Hutong's own reader look at one frame
-// after another, until one shows a code.
+// Scans QR codes with the camera. It shows the video and passes frames to Hutong's QR reader until
+// a frame contains a code.
 
 import { sleep } from "./components.js";
 import { $, button, fill, h, statusIcon } from "./dom.js";
 import { toSmallJPEG } from "./files.js";
 import { t } from "./text.js";
 
-const frameIntervalMs = 200; // ms from an answer to the next frame
-const retryDelayMs = 1000; // the same after a failure
-const maxConsecutiveFailures = 3; // in a row
+const frameIntervalMs = 200; // between a response and the next frame
+const retryDelayMs = 1000; // between a failure and the next frame
+const maxConsecutiveFailures = 3;
 const idleTimeoutSeconds = 60;
 const cameraConstraints = { video: { facingMode: "environment", width: { ideal: 1920 }, height: { ideal: 1080 } } };
 
 const aimHint = t("把二维码放在画面中，拿稳。", "Hold the QR code steady in front of the camera.");
 
-// A title and a hint for each way in which the scanner ends without a code. The first two names are
-// those of getUserMedia.
+// The title and hint for each reason why scanning can stop without a code. The first two keys are
+// the names of getUserMedia errors.
 const stopMessages = {
   NotAllowedError: [
     t("浏览器不允许使用摄像头", "Camera access is blocked"),
@@ -60,8 +60,8 @@ const stopMessages = {
 };
 
 /**
- * Connects the button #camera. Each press calls show(element) with a new view; the camera stops
- * when that element leaves the page. sight(frame) resolves to a formats.Sighting. onCode(frame)
+ * Sets up the #camera button. Each press calls show(element) with a new view; the camera stops when
+ * that element leaves the page. detectCodes(frame) resolves to a formats.Sighting. onCode(frame)
  * gets the JPEG Blob that shows a code, and must replace the view.
  */
 export function setUpCamera({ show, detectCodes, onCode, onClose }) {
@@ -99,7 +99,7 @@ class Camera {
     try {
       this.#stream = await navigator.mediaDevices.getUserMedia(cameraConstraints);
       if (this.#isStopped) {
-        return this.#stop(); // The view went while the browser asked.
+        return this.#stop(); // The view was removed while the browser was asking for permission.
       }
 
       this.#stream.getTracks()[0].onended = () => this.#stop("broken");
@@ -117,7 +117,7 @@ class Camera {
     }
   }
 
-  // Returns the frame with a code, unless the scanner ends first.
+  // Returns the first frame that contains a code, or undefined if the camera stops first.
   async #waitForCode(detectCodes) {
     const idleDeadline = Date.now() + idleTimeoutSeconds * 1000;
     fill(this.#hint, aimHint);

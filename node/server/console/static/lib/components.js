@@ -1,4 +1,4 @@
-// Parts of the pages that have forms.
+// Components shared by the pages that have forms.
 
 import { h } from "./dom.js";
 

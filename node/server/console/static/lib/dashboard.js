@@ -1,4 +1,4 @@
-// Parts of the pages that show a state and refresh it: the operator's and the coordinator's.
+// Components of the self-refreshing dashboards for the operator and the coordinator.
 
 import { fill, h, statusIcon } from "./dom.js";
 import { provinceGrid } from "./provinces.js";
@@ -29,8 +29,8 @@ export function redraw(element, ...children) {
 }
 
 /**
- * Like provinceGrid, for tiles that are links. The grid is one stop for Tab; the arrows move within
- * it.
+ * Like provinceGrid, for tiles that are links. The grid is a single tab stop, and the arrow keys
+ * move within it.
  */
 export function linkGrid(describeTile, codes) {
   const element = provinceGrid(describeTile, codes);

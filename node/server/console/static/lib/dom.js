@@ -46,7 +46,7 @@ export const svg = (name, ...children) => createElement("http://www.w3.org/2000/
 export const button = (text, onclick, key) =>
   h("button.button", { type: "button", onclick }, text, key && h("kbd", key));
 
-// The paths of each sign, by CSS class.
+// The SVG paths of each icon, keyed by CSS class.
 const iconPaths = {
   ok: { f: "M4 48a44 44 0 1 0 88 0a44 44 0 1 0-88 0z", l: "M27 50l14 14 29-32" },
   no: { f: "M30 4h36l26 26v36L66 92H30L4 66V30z", l: "M33 33l30 30M63 33L33 63" },
@@ -56,8 +56,8 @@ const iconPaths = {
 };
 
 /**
- * Creates a sign: ok (circle), no (octagon), open (triangle), paper or unread. Screen readers skip
- * it unless it has a label.
+ * Creates a status icon: ok (circle), no (octagon), open (triangle), paper or unread. Screen
+ * readers skip it unless it has a label.
  */
 export function statusIcon(kind, label) {
   const aria = label ? { role: "img", "aria-label": label } : { "aria-hidden": "true" };

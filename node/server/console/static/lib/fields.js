@@ -4,11 +4,12 @@
 import { h } from "./dom.js";
 import { formatDate, t } from "./text.js";
 
-const lastHolderNameRank = 3; // the last place of the fields that may name the holder
-const unknownFieldRank = 6; // the place of the fields that the table lacks, such as 准驾车型
+const lastHolderNameRank = 3; // Fields up to this rank may contain the holder's name.
+const unknownFieldRank = 6; // for fields that are not in the table, such as 准驾车型
 
-// Each row has a place in the list, a label, and the names. The holder comes first, and the long
-// codes last. The second and the third row may name a representative if the first is there.
+// Each row has a sort rank, a label and the field's names. The holder comes first and the long
+// codes last. If the first field is present, the second and third may name a representative
+// instead.
 const knownFields = new Map(
   [
     [1, t("持证人", "Holder"), "持证主体 持证主体名称 certificateHolderName certificateHolder CZZT"],
@@ -30,11 +31,13 @@ const knownFields = new Map(
 
 const fieldInfo = ({ name }) => knownFields.get(name.toLowerCase()) ?? { rank: unknownFieldRank, label: name };
 
-/** Returns claims ({ name, value }) in the order in which a clerk reads them. It drops none. */
+/**
+ * Returns claims ({ name, value }) in the order in which a clerk reads them. No claim is omitted.
+ */
 export const sortClaims = (claims) => [...claims].sort((a, b) => fieldInfo(a).rank - fieldInfo(b).rank);
 
-// Eight digits may as well be a number, so only the name makes a field a date: 初次领证日期, 有效期至,
-// certificateIssuedDate, ZZBFRQ.
+// An eight-digit value is not necessarily a date, so dates are recognised by field name: 初次领证日期,
+// 有效期至, certificateIssuedDate, ZZBFRQ.
 const dateFieldPattern = /(日期|有效期限?[自至起止]|[a-z]Date|^ZZ[A-Z]+RQ)$/;
 
 // GB/T 36903 writes a date as YYYYMMDD. Any other value, such as 长期 or a day that does not exist,

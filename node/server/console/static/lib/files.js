@@ -1,4 +1,4 @@
-// Takes files and folders that are dropped or pasted, and scales photos to what a node accepts.
+// Receives files and folders that are dropped or pasted, and scales photos to what a node accepts.
 
 import { h } from "./dom.js";
 import { t } from "./text.js";
@@ -41,12 +41,12 @@ export async function copyToMemory(input) {
   return new File([await input.arrayBuffer().catch(() => "")], input.name, { type: input.type });
 }
 
-// Yields what to verify, the smallest first. The last has the bytes of the input, unless that is an
-// image that nodes would not take.
+// Yields the versions of the input to verify, smallest first. The last version is the input itself,
+// unless the input is an image that nodes would reject.
 async function* candidateCopies(input) {
   const image = input.type?.startsWith("image/") && (await createImageBitmap(input).catch(() => null));
   if (!image) {
-    return yield await copyToMemory(input); // If it is a damaged image, the verdict will say so.
+    return yield await copyToMemory(input); // If it is a corrupt image, the verdict will say so.
   }
 
   try {
@@ -65,9 +65,9 @@ async function* candidateCopies(input) {
 }
 
 /**
- * Has a text or a Blob judged, and returns [verdict, credential]. judge(credential) resolves to a
- * verdict. It gets a small copy of a photo first, and a large one only if that is not read. Later
- * requests about the result must send the returned credential.
+ * Verifies a string or a Blob and returns [verdict, credential]. judge(credential) must resolve to
+ * a verdict. For a photo, it is called with a small copy first, and with a large copy only if the
+ * small one cannot be read. Later requests about the result must send the returned credential.
  */
 export async function judgeSmallFirst(input, judge) {
   let lastAttempt;
@@ -97,7 +97,7 @@ async function readFilesRecursively(entry) {
 
     const reader = entry.createReader();
     const files = [];
-    // at most 100 entries a call
+    // readEntries returns at most 100 entries per call.
     for (let entries; (entries = await new Promise(reader.readEntries.bind(reader))).length > 0; ) {
       for (const child of entries) {
         if (!isSystemFile(child)) {

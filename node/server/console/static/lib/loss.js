@@ -1,5 +1,5 @@
-// After a restore, operators and officers are told of the period until an operator acknowledges the
-// report.
+// After a restore, operators and officers are warned about the period in which changes may have
+// been lost, until an operator acknowledges the report.
 
 import { formatDayAndTime, t } from "./text.js";
 

@@ -39,9 +39,9 @@ const regions = [
 export const shortProvinceName = (code) => regions.flatMap(([, row]) => row).find((p) => p.code === code)?.fullName;
 
 /**
- * Creates the grid. describe(code) returns { kind, note, sign, href } for a tile, or nothing for a
- * province that is not connected, which gets no tile. kind is own, stale, gone or absent. Entries of
- * codes that belong to no region get rows at the end.
+ * Creates the grid. describeTile(code) returns { kind, note, icon, href } for a tile, or nothing
+ * for a province that is not connected, which gets no tile. kind is own, stale, gone or absent.
+ * Entries of codes that belong to no region get rows at the end.
  */
 export function provinceGrid(describeTile, codes) {
   const renderTile = ({ code, fullName, abbreviation }) => {

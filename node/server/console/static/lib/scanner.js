@@ -6,10 +6,10 @@
 
 import { t } from "./text.js";
 
-const completeCodeDelayMs = 20; // ms of silence after which a complete QR code is sent without Enter
-const incompleteCodeDelayMs = 120; // the same for one that seems incomplete
-const scanTimeoutMs = 1500; // ms of silence that end any scan
-const refocusDelayMs = 3000; // ms for which a button keeps the focus while a result is shown
+const completeCodeDelayMs = 20; // idle time before a complete QR code is emitted without Enter
+const incompleteCodeDelayMs = 120; // idle time before a code that seems incomplete is emitted
+const scanTimeoutMs = 1500; // idle time that ends any scan
+const refocusDelayMs = 3000; // how long a button keeps the focus while a result is shown
 const maxScanLength = 65536;
 const codePrefixPattern = /^H[TCR]1[:：]/i;
 
@@ -39,7 +39,7 @@ for (const d of "0123456789") {
 
 /**
  * Undoes Caps Lock and full-width colons in a QR code's text. Other text, such as a province's own
- * code, is case-sensitive and stays.
+ * code, is case-sensitive and is left unchanged.
  */
 const normalize = (text) => (codePrefixPattern.test(text) ? text.toUpperCase().replaceAll("：", ":") : text);
 
@@ -53,8 +53,8 @@ function decodeKeys(keys) {
 }
 
 /**
- * Reports whether a QR code's text has come to its end: its base45 (RFC 9285) holds a whole zlib
- * stream with the right checksum.
+ * Reports whether a QR code's text is complete, meaning that its base45 (RFC 9285) holds a whole
+ * zlib stream with the right checksum.
  */
 async function isComplete(text) {
   if (!codePrefixPattern.test(text)) {
@@ -80,10 +80,11 @@ async function isComplete(text) {
 }
 
 /**
- * Takes scans anywhere on the page, unless another text field has the focus. field shows only how
- * many characters came. It calls onStart() at the first character, and then onScan(text,
- * { inputMethod }), or onCancel() for a stray key, Escape, or Enter with nothing read. If a scanner
- * pauses in a code, onScan gets the part and later the whole. The returned function stops listening.
+ * Listens for scans anywhere on the page, unless another text field has the focus. field shows only
+ * how many characters have been received. It calls onStart() at the first character, and then
+ * onScan(text, { inputMethod }), or onCancel() for a stray key, Escape, or Enter with nothing read.
+ * If a scanner pauses in the middle of a code, onScan is called with the partial text and later
+ * with the full text. The returned function stops listening.
  */
 export function listenForScans(field, { onStart, onScan, onCancel }) {
   let keys = [];
@@ -91,7 +92,7 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
   let timer, animationFrame;
   let isSuffixExpected = false;
   field.readOnly = false;
-  field.inputMode = "none"; // no keyboard on the screen
+  field.inputMode = "none"; // Suppress the on-screen keyboard.
 
   function showCount() {
     cancelAnimationFrame(animationFrame); // A late frame would erase what the caller put into the field.
@@ -108,7 +109,7 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
     showCount();
   }
 
-  // Enter may follow a paste, and CR LF is two of them.
+  // A scanner may send Enter after a paste, and a CR LF suffix arrives as two Enter keys.
   function expectSuffix() {
     isSuffixExpected = true;
     timer = setTimeout(() => (isSuffixExpected = false), scanTimeoutMs);
@@ -120,7 +121,7 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
     }
 
     if (/^H[TCR]1:/.test(decodeKeys(keys.slice(sentKeyCount, sentKeyCount + 4)))) {
-      keys = keys.slice(sentKeyCount); // a new credential
+      keys = keys.slice(sentKeyCount); // A new credential has started.
     }
 
     sentKeyCount = keys.length;
@@ -190,7 +191,7 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
     } else if (isKey("Enter") && !isSuffixExpected && !event.target.matches?.("a, button, summary")) {
       onCancel?.(); // The text of a scan may have been lost.
     } else if ((key.physical ?? key.typed) && (keys.length > 0 || event.key !== " ")) {
-      // A first space presses a button.
+      // A leading space is ignored, because the space bar also presses buttons.
       event.preventDefault();
       field.readOnly ||= keys.length === 0;
       addKey(key);
@@ -215,7 +216,7 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
     }
   }
 
-  // Takes text that is inserted while a button or the page has the focus.
+  // Handles text that is inserted while a button or the page has the focus.
   function onBeforeInput(event) {
     if (event.target === field || !event.data) {
       return;
@@ -273,9 +274,10 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
 }
 
 /**
- * Keeps the result in container from passing for the next person's. Some systems deliver inserted
- * text only to a text field, so the page cannot notice a scan while anything else has the focus.
- * The focus therefore returns to field as early as possible, and the result is covered until then.
+ * Prevents the result in container from being mistaken for the next person's. Some systems deliver
+ * inserted text only to a text field, so the page cannot notice a scan while anything else has the
+ * focus. The focus therefore returns to field as early as possible, and the result is covered until
+ * then.
  */
 export function guardResult(field, container) {
   const root = document.documentElement;
@@ -320,7 +322,7 @@ export function guardResult(field, container) {
 
   document.addEventListener("click", ({ target }) => target.closest("button, summary") && refocus());
   document.addEventListener("pointerup", refocusUnlessSelecting); // Scroll bars and disabled buttons send no click.
-  document.addEventListener("keyboardreleased", refocus); // by a PDF viewer
+  document.addEventListener("keyboardreleased", refocus); // Sent when a PDF viewer loses the focus.
   new MutationObserver(refocus).observe(container, { childList: true }); // A new result is never covered.
 
   // Not every browser sends an event when the focused element is removed.

@@ -7,7 +7,7 @@ import { signInForm } from "./signin.js";
 import { t } from "./text.js";
 
 const sessionHeader = "Hutong-Session";
-const renewIntervalMs = 30_000; // milliseconds
+const renewIntervalMs = 30_000;
 
 const wrongRoleMessages = {
   operator: t(
@@ -24,7 +24,7 @@ const wrongRoleMessages = {
   ),
 };
 
-let session = null; // the latest response of /v1/session that had this page's user
+let session = null; // the latest /v1/session response for this page's user
 let pendingUnlock = null; // a promise while the page is locked
 let unlockCount = 0; // how often the user has unlocked the page
 let renewedAt = 0;
@@ -32,8 +32,8 @@ let expiryTimer;
 
 /**
  * Returns the user ({ name, displayName, role, authority }) once somebody with one of the roles is
- * signed in. Until then, the sign-in form replaces the page's content. Without a role, anybody will
- * do. A page calls it once, after startShell.
+ * signed in. Until then, the sign-in form replaces the page's content. Without a role, any user is
+ * accepted. A page calls it once, after startShell.
  */
 export async function requireSession(role, ...otherRoles) {
   let newSession = await loadSessionWithRetry();
@@ -77,7 +77,7 @@ export async function fetchWithSession(path, init = {}) {
     if (pendingUnlock) {
       await pendingUnlock;
       if (signal?.aborted) {
-        signal = timeoutSignal(30_000); // Signing in used up the time.
+        signal = timeoutSignal(30_000); // The original timeout expired while the user was signing in.
       }
     }
 
@@ -96,8 +96,8 @@ export async function fetchWithSession(path, init = {}) {
 }
 
 /**
- * Renews the session. Keys and the pointer do so by themselves, but requests do not: a page that
- * polls still locks.
+ * Renews the session. Keyboard and pointer events call it automatically, but requests do not, so an
+ * idle page still locks even if it polls.
  */
 export async function keepAlive() {
   if (pendingUnlock || Math.abs(Date.now() - renewedAt) < renewIntervalMs) {
@@ -192,7 +192,7 @@ function lockPage() {
 async function showOverlay(render) {
   const [content, focusedElement, scrollPosition] = [$("main"), document.activeElement, scrollY];
   const overlay = h("main.signin");
-  // The hidden page must not take a token for a scan or an upload.
+  // The hidden page must not mistake a token for a scan or an upload.
   for (const type of ["keydown", "paste", "drop"]) {
     overlay.addEventListener(type, (event) => event.stopPropagation());
   }

@@ -24,13 +24,13 @@ let menu = h("span");
 let currentPage = {};
 
 /**
- * What the header last learned. state is the latest response of GET /v1/node, and lostAt is the
- * Date since which the node has been unreachable; both may be null. The document receives a "node"
- * event after each attempt.
+ * The last known state of the node. state is the latest response of GET /v1/node, and
+ * unreachableSince is the Date since which the node has been unreachable; both may be null. The
+ * document receives a "node" event after each attempt.
  */
 export const node = { state: null, ready: false, unreachableSince: null };
 
-/** Reports whether a mirror serves the page. It signs no receipts and no offline packs. */
+/** Reports whether a mirror serves the page. A mirror cannot sign receipts or offline packs. */
 export const isMirror = () => Boolean(node.state?.mirror);
 
 /** Reports whether anybody can sign in here. A mirror needs a home node for that. */
@@ -173,7 +173,7 @@ function describeNode() {
   return ["ok", name, t(`数据 ${formatAge(age)}更新`, `data ${formatDuration(age)} old`)];
 }
 
-// A mirror that is cut off stays ready, so its age is always shown.
+// A disconnected mirror still reports that it is ready, so the age of its data is always shown.
 function describeMirror({ province, provinces, mirror, clock: clockWarning }) {
   const name = province ? provinceName(province) + t("镜像节点", " mirror") : t("镜像节点", "Mirror");
   if (clockWarning) {

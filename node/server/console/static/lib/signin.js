@@ -6,7 +6,7 @@ import { t } from "./text.js";
 
 /**
  * The BroadcastChannel on which the identity provider's window reports its outcome: "done" or a key
- * of failures.
+ * of failureMessages.
  */
 export const outcomeChannel = "signin";
 
@@ -16,7 +16,7 @@ const withOperatorAdvice = (zh, en) =>
     `${en} Report this to your province's operator, and use an access token in the meantime.`
   );
 
-/** Why signing in can fail. */
+/** The message for each cause of a failed sign-in. */
 export const failureMessages = {
   token: t("令牌不对，或已停用。", "The token is incorrect or has been disabled."),
   certificate: t(
@@ -92,9 +92,9 @@ export const failureMessages = {
 const maxFileSize = 16 << 10;
 
 /**
- * Creates the form, or a notice without any field if the connection is not secure. state is the
- * response of GET /v1/session. objection(user) returns a text if that user will not do. onDone
- * receives the new state.
+ * Creates the form, or a notice without any field if the connection is not secure. session is the
+ * response of GET /v1/session. validateUser(user) returns an error message if the user is not
+ * allowed. onDone receives the new session.
  */
 export function signInForm(session, { role, validateUser, onDone }) {
   if (!isSecureContext || !session.secure) {
@@ -147,7 +147,7 @@ export function signInForm(session, { role, validateUser, onDone }) {
     await startSession({ Authorization: `Bearer ${token}` }, failureMessages.token);
   }
 
-  // A code is the three headers of a signed request.
+  // A sign-in code encodes the three headers of a signed request.
   function submitSignInCode(code) {
     try {
       const [digest, input, signature] = atob(code).split("\n");

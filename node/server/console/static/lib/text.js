@@ -19,8 +19,8 @@ export function saveSetting(name, value) {
 /** Returns the purpose that the workstation sends to other provinces. */
 export const workstationPurpose = () => loadSetting("purpose").trim() || "政务服务事项办理";
 
-// A link chooses the language with ?lang=zh or ?lang=en. The parameter leaves the address, or it
-// would undo the user's next switch.
+// A link chooses the language with ?lang=zh or ?lang=en. The parameter is removed from the URL,
+// because it would otherwise undo the user's next switch.
 function takeLanguageFromURL() {
   const url = new URL(location.href);
   const requestedLanguage = url.searchParams.get("lang");
@@ -79,12 +79,15 @@ export const formatAge = (seconds) => formatDuration(seconds) + t("前", " ago")
 // the days of a licence begin and end.
 // They avoid Intl, whose first use would delay the first result.
 
-const beijingOffsetMinutes = 8 * 60; // minutes
+const beijingOffsetMinutes = 8 * 60;
 
 /** Returns a Date whose UTC fields are those of the time in Beijing. */
 export const toBeijingTime = (time) => new Date(new Date(time).getTime() + beijingOffsetMinutes * 60_000);
 
-/** "09:12", or "09:12:07" with seconds. On a computer in another zone, "09:12（北京时间）". */
+/**
+ * Formats a time as "09:12", or as "09:12:07" with seconds. If the computer is in a different time
+ * zone, the zone is appended: "09:12（北京时间）".
+ */
 export function formatTime(time, withSeconds = false) {
   const d = toBeijingTime(time);
   const digits = [d.getUTCHours(), d.getUTCMinutes(), d.getUTCSeconds()]
@@ -96,7 +99,7 @@ export function formatTime(time, withSeconds = false) {
   return isBeijingZone ? digits : digits + t("（北京时间）", " (Beijing)");
 }
 
-/** "2026年12月18日". */
+/** Formats a date: "2026年12月18日". */
 export function formatDate(time) {
   const d = toBeijingTime(time);
   return t(
@@ -105,6 +108,6 @@ export function formatDate(time) {
   );
 }
 
-/** "今天 09:12", or the date and time for another day. */
+/** Formats a time today as "今天 09:12", and any other time with its full date. */
 export const formatDayAndTime = (time) =>
   `${formatDate(time) === formatDate(Date.now()) ? t("今天", "today") : formatDate(time)} ${formatTime(time)}`;

@@ -1,4 +1,5 @@
-// The names of credential types, from the national catalogue. A verdict brings its own.
+// The names of credential types, from the national catalogue. Verdicts already include the name of
+// their type.
 
 import { api } from "./api.js";
 import { t } from "./text.js";
@@ -7,6 +8,6 @@ import { t } from "./text.js";
 export const typeNamesByCode = (catalogue = []) =>
   new Map(catalogue.map((type) => [type.code, t(type.nameZh, type.nameEn ?? type.nameZh)]));
 
-/** Asks the node for that Map. It is empty if the node gives no answer. */
+/** Fetches a Map from type code to name. The Map is empty if the request fails. */
 export const fetchTypeNames = () =>
   api("../v1/credential-types?issuers=false").then(({ types }) => typeNamesByCode(types), () => new Map());

@@ -5,7 +5,7 @@ import { button, fill, h, statusIcon } from "./dom.js";
 import { fieldRow } from "./fields.js";
 import { formatAge, formatDate, formatDayAndTime, formatDuration, formatTime, t } from "./text.js";
 
-/** The sign and the word of each result, in the order in which they need attention. */
+/** The icon and label of each result, most urgent first. */
 export const resultStyles = {
   invalid: { kind: "no", label: t("无效", "Invalid") },
   indeterminate: { kind: "open", label: t("无法判定", "Indeterminate") },
@@ -13,7 +13,7 @@ export const resultStyles = {
   valid: { kind: "ok", label: t("有效", "Valid") },
 };
 
-/** Returns the face of a verdict. An unknown result is indeterminate. */
+/** Returns the icon and label for a verdict. An unknown result is treated as indeterminate. */
 export const resultStyleOf = (verdict) => resultStyles[verdict.result] ?? resultStyles.indeterminate;
 
 /** Returns the text of a reason or of its advice in the user's language. */
@@ -22,23 +22,26 @@ export const localizedText = (message) => t(message.zh, message.en);
 /** Returns the message of a reason with a full stop. */
 export const reasonSentence = (reason) => t(`${reason.zh}。`, reason.en);
 
-/** The codes whose advice is to do nothing. */
+/** The reason codes that do not require any action. */
 const informationalCodes = ["home-confirmed", "note", "signer-ended-later"];
 
 /** Returns the note that no expiry date is known, if any. Many files have it, so it is not a warning. */
 export const expiryNoteOf = (verdict) => verdict.reasons.find((r) => r.code === "expiry-not-stated");
 
-/** Returns the reasons that ask for an action. Those of a valid verdict are its warnings. */
+/** Returns the reasons that require action. For a valid verdict, these are its warnings. */
 export const actionableReasons = (verdict) =>
   verdict.reasons.filter((r) => !informationalCodes.includes(r.code) && r !== expiryNoteOf(verdict));
 
 /**
- * Returns the name of the type of a verdict's credential, a home's licence or a record, or else its
- * code.
+ * Returns the type name of a credential, a home province's licence or a record. It falls back to
+ * the type code.
  */
 export const typeNameOf = (c) => t(c.typeName, c.typeNameEn ?? c.typeName) ?? c.type;
 
-/** Returns the credential's type, or "" if no known issuer signed it and no home named it. */
+/**
+ * Returns the credential's type, or "" if neither a known issuer nor the home province has stated
+ * it.
+ */
 export const credentialTypeOf = (verdict) =>
   verdict.home?.licences?.map(typeNameOf).join(t("、", ", ")) ?? (verdict.issuer && typeNameOf(verdict.credential)) ??
   "";
@@ -54,11 +57,12 @@ export const provinceOf = ({ issuer, home: origin = issuer }) =>
 export const isUntypedFile = (verdict) =>
   ["PDF", "OFD"].includes(verdict.credential?.format) && !verdict.credential.type && !verdict.credential.copy;
 
-/** Returns the words on the button that shows what was judged. */
+/** Returns the label of the button that opens the viewer. */
 export const viewButtonLabel = (verdict) =>
   (isUntypedFile(verdict) ? t("查看文件", "Show the file") : t("查看证照", "Show the licence"));
 
-// Returns the reasons in the words for v, which may be a file.
+// Returns the verdict's reasons for display. For an untyped file, they say "file" instead of
+// "credential".
 const displayReasons = (verdict) =>
   verdict.reasons.map((r) =>
     isUntypedFile(verdict) ? { ...r, zh: r.zh.replace(/证照/g, "文件"), en: r.en.replace(/credential/g, "file") } : r
@@ -143,8 +147,8 @@ export function describeEvidence({ evidence: { nationalList, trustList, log, hea
   ].filter(Boolean).join(t("；", "; "));
 }
 
-// Returns what to do with a valid credential. It names the button, if there is one; viewer.css
-// hides that while the licence is shown.
+// Returns the instructions for a valid credential. They mention the viewer's button if there is
+// one; viewer.css hides that part while the viewer is open.
 function nextStep(verdict) {
   const instruction = isUntypedFile(verdict)
     ? t("核对文件的内容和当事人，然后办理。", "Check what the file says and whom it concerns, then proceed.")
@@ -182,7 +186,7 @@ function renderInstructions(verdict) {
   return steps.length > 1 ? h("ol", steps.map((step) => h("li", step))) : steps;
 }
 
-// Returns what to say to the holder. It never speaks of forgery.
+// Returns what the clerk can say to the holder. The text never suggests forgery.
 function explanationForHolder(verdict) {
   const [reason] = displayReasons(verdict);
   const isNotInForce =
@@ -323,7 +327,7 @@ function renderFacts(verdict) {
   );
 }
 
-// Shows who a credential says that it is from. The signer chose these names, so they stand in
+// Shows who a credential claims to be from. The signer chose these names, so they are shown in
 // quotation marks.
 function renderClaimedIssuer({ claimed }) {
   const quote = (name) => name && `“${name}”`;
@@ -352,7 +356,8 @@ function renderClaimedIssuer({ claimed }) {
   );
 }
 
-// Says whose own code a scan may be, and which app checks it if no node can.
+// Shows a province that may have issued a scanned code, and the app that can check the code if no
+// node can.
 const renderCandidate = (candidate) =>
   renderFact(
     t(candidate.provinceZh, candidate.provinceEn),
@@ -458,7 +463,8 @@ const renderClerkGuidance = (verdict) => [
 
 /**
  * Returns the section that shows a verdict, with an array of buttons and an extra element. The
- * caller puts it into an aria-live region. now replaces what a clerk is told to do, and may be null.
+ * caller puts it into an aria-live region. guidance replaces the instructions for the clerk, and
+ * may be null.
  */
 export function renderVerdict(verdict, { actions = [], extra, guidance = renderClerkGuidance(verdict) } = {}) {
   const { kind, label } = resultStyleOf(verdict);

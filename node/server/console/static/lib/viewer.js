@@ -1,12 +1,12 @@
-// Shows what was judged: the licence's page and its signed fields. It makes no requests, so it
-// serves the check page and the offline page.
+// Shows the verified licence's pages and its signed fields. It makes no requests, so it serves the
+// check page and the offline page.
 
 import { $, button, download, fill, h, notice } from "./dom.js";
 import { fieldRow, sortClaims } from "./fields.js";
 import { t } from "./text.js";
 import { isUntypedFile, localizedText, viewButtonLabel } from "./verdict.js";
 
-const frameIdleTimeoutMs = 20_000; // ms
+const frameIdleTimeoutMs = 20_000;
 
 // Tells the page that somebody is reading the document, so that the result does not expire.
 const reportActivity = () => $(".viewer")?.dispatchEvent(new Event("viewed", { bubbles: true }));
@@ -37,12 +37,13 @@ function watchFrameActivity(container) {
   scheduleIdle();
 }
 
-// Holds the address of one Blob, and gives it up when it leaves the document, whoever removes it.
+// This element owns the object URL of a Blob, and revokes the URL when it is removed from the
+// document.
 customElements.define(
   "hutong-sheet",
   class extends HTMLElement {
-    // A PDF viewer takes the keyboard when it loads or is clicked, and no event reliably says so.
-    // The next scan would be lost in it, and the last result would stand.
+    // A PDF viewer takes the keyboard focus when it loads or is clicked, and no event reports this
+    // reliably. The viewer would swallow the next scan, leaving the previous result on the screen.
     connectedCallback() {
       const frame = $("iframe", this);
       if (frame) {
@@ -110,7 +111,7 @@ export function pdfPanel(blob, options = "view=FitH") {
   ];
 }
 
-// An <img> runs no script and loads nothing, whatever the SVG says.
+// An <img> never runs scripts or loads resources, regardless of what the SVG contains.
 function pagePanel(svg, pageCount, pageNumber, goToPage) {
   const alt = t(`证照第 ${pageNumber} 页，共 ${pageCount} 页`, `Page ${pageNumber} of ${pageCount} of the licence`);
   const page = svg && blobSheet(new Blob([svg], { type: "image/svg+xml" }), (src) => h("img", { src, alt }));
@@ -140,7 +141,7 @@ function pagePanel(svg, pageCount, pageNumber, goToPage) {
 
 function signedFields({ fields = [], tags = [], copy }) {
   const annotationFields = copy?.cause ? [{ name: t("加注", "Annotation"), value: copy.cause }] : [];
-  // tags keep their order, because they may be rows of a table
+  // Tags keep their order because they may be the rows of a table.
   const allFields = [...annotationFields, ...sortClaims(fields), ...tags];
   return (
     allFields.length > 0 &&
@@ -156,12 +157,12 @@ function signedFields({ fields = [], tags = [], copy }) {
 const findPage = (response, pageNumber) => response.pages?.find((page) => page.number === pageNumber);
 
 /**
- * Reports whether a response of POST /v1/verify/pages has all there is to show for the page of this
- * number.
+ * Reports whether a response from POST /v1/verify/pages contains everything needed to show the
+ * given page.
  */
 export const coversPage = (response, pageNumber) => !response.pageCount || Boolean(findPage(response, pageNumber));
 
-/** Creates a page and the signed fields from a response. Its buttons call turn(number). */
+/** Creates a page and the signed fields from a response. Its buttons call goToPage(pageNumber). */
 export function documentPanel(response, pageNumber, goToPage) {
   const page = findPage(response, pageNumber) ?? {};
   const panel = page.pdfBytes
@@ -192,21 +193,23 @@ export function documentPanel(response, pageNumber, goToPage) {
 
 /** A Viewer belongs to one verdict on the screen. Its button must be among that verdict's actions. */
 export class Viewer {
-  /** The button that shows and hides, or false if nothing may be shown. */
+  /** The button that toggles the viewer, or false if there is nothing that may be shown. */
   button = false;
   #verdict;
   #loadPage;
   #onChange;
   #element = null;
-  // responses or their promises, by page number; each page is disclosed once while the viewer is open
+  // Responses, or promises of them, are cached so that each page is disclosed only once while the
+  // viewer is open.
   #responsesByPage = [];
   #pageNumber = 0;
   #pageCount = 1;
 
   /**
-   * load(number) returns a response of POST /v1/verify/pages/{number}, with the Blob that was sent
-   * as file. If that has judged again and the result differs, nothing is shown, and onChange gets
-   * the new verdict. The element sends a "viewed" event for each page, and when the user scrolls.
+   * loadPage(pageNumber) returns a response of POST /v1/verify/pages/{number}, with the Blob that
+   * was sent as file. If the result in that response differs from the original, nothing is shown,
+   * and onChange gets the new verdict. The element sends a "viewed" event for each page, and when
+   * the user scrolls.
    */
   constructor(verdict, loadPage, onChange) {
     [this.#verdict, this.#loadPage, this.#onChange] = [verdict, loadPage, onChange];
@@ -222,7 +225,7 @@ export class Viewer {
     fill(this.button, text, h("kbd", "F2")).setAttribute("aria-expanded", Boolean(this.#element));
   }
 
-  /** Shows the first page, or puts everything away. */
+  /** Opens the viewer on the first page, or closes it. */
   toggle() {
     if (!this.button.isConnected) {
       return;
@@ -298,8 +301,8 @@ export class Viewer {
 }
 
 /**
- * Lets Page Up and Page Down turn the pages of the Viewer that current() returns, if any. Otherwise
- * they scroll.
+ * Lets Page Up and Page Down turn the pages of the Viewer that getViewer() returns, if any.
+ * Otherwise they scroll.
  */
 export function listenForPaging(getViewer) {
   document.addEventListener("keydown", (event) => {

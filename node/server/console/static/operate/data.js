@@ -27,8 +27,9 @@ async function fetchFailedChecks() {
 }
 
 /**
- * Returns what the screens show. age(time) counts seconds by the node's clock; spare is the number
- * of voters that may fail; suspended is the own province unless it is admitted.
+ * Loads the data for all screens. secondsSince(time) uses the node's clock. failureTolerance is the
+ * number of voters that may fail. localSuspension is the local province's entry if the province is
+ * suspended or withdrawn.
  */
 export async function loadDashboardData() {
   const [node, failedChecks, federation, { nodes: members }, reports, crls] = await Promise.all([
@@ -37,7 +38,8 @@ export async function loadDashboardData() {
     callAPI("federation"),
     callAPI("cluster/members"),
     callAPI("cluster/reports"),
-    api("../v1/crls").catch(() => ({ partitions: [] })), // it fails without a log, which the checks report
+    // This request fails if the node has no log, which the readiness checks already report.
+    api("../v1/crls").catch(() => ({ partitions: [] })),
   ]);
   const now = Date.parse(reports.now);
   const voters = members.filter((m) => m.voter);

@@ -46,7 +46,7 @@ export async function refresh() {
   showScreen();
 }
 
-// An old "all is well" must not stay on the screen.
+// Hides the screen if there is no data, because an outdated healthy state would be misleading.
 function showScreen() {
   if (!data) {
     currentScreen.element.remove();

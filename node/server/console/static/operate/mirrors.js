@@ -37,7 +37,7 @@ function describeProblem(mirror) {
 
 /**
  * Returns one task for all mirrors with a problem, and names the first five. A mirror behind a
- * one-way gate never reports, so that is none.
+ * one-way gate never reports, which is not counted as a problem.
  */
 export function mirrorTasks({ node: { mirrors = [] } }) {
   const unhealthyMirrors = mirrors.filter(describeProblem);

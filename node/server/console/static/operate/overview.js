@@ -1,4 +1,4 @@
-// The overview: one sentence, what is due, the provinces, the nodes and the plots.
+// The overview: a headline, the tasks, the provinces, the nodes and the plots.
 
 import { formatCount, headline, linkGrid, redraw, sheet } from "../lib/dashboard.js";
 import { h } from "../lib/dom.js";

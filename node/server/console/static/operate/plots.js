@@ -5,7 +5,7 @@ import { h, svg } from "../lib/dom.js";
 import { t } from "../lib/text.js";
 import { formatBytes } from "./components.js";
 
-const sampleIntervalMs = 300_000; // milliseconds between samples
+const sampleIntervalMs = 300_000;
 const slotCount = 288;
 const round = (n) => Number(n.toPrecision(n < 100 ? 2 : 4));
 

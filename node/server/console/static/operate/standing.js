@@ -1,4 +1,4 @@
-// Words for the standing of a province.
+// Describes the standing of a province.
 
 import { provinceName } from "../lib/shell.js";
 import { formatDayAndTime, formatDuration, t } from "../lib/text.js";
@@ -40,7 +40,7 @@ const unknownStanding = [
   t("本页不认识节点报告的状态。请刷新本页。", "The node reported a state that this page does not recognise. Reload the page."),
 ];
 
-/** Says that the own province is suspended or withdrawn, since when and why. */
+/** Describes when and why the local province was suspended or withdrawn. */
 export function describeSuspension(province) {
   const since = formatDayAndTime(province.statusSince);
   let title = t(`本省已被暂停（${since} 起）`, `This province has been suspended since ${since}`);
@@ -70,8 +70,8 @@ export function describeSuspension(province) {
 }
 
 /**
- * Describes a province. disputed means that only the coordinator can help, and late that its data
- * does not arrive.
+ * Describes a province's standing. needsCoordinator means that only the coordinator can resolve the
+ * problem, and isDataLate means that the province's data is not arriving.
  */
 export function describeStanding(province) {
   const [kind, label, text] =

@@ -26,9 +26,9 @@ const checkFailureTitles = {
 /** Names a failed check of /readyz. */
 export const describeFailedCheck = (check) => checkFailureTitles[check.name] ?? check.name;
 
-// Days of notice, the task, and the consequence, by kind of deadline.
 const clusterExpiryText = t("到期后节点之间不能连接。", "After it expires, the nodes cannot connect to each other.");
 
+// For each kind of deadline: the days of notice, the task and the consequence of missing it.
 const renewals = {
   "national-list": [
     2,
@@ -133,7 +133,8 @@ function* provinceTasks(data) {
     };
   }
 
-  // it explains the age of all other provinces
+  // A local suspension explains why the data of all other provinces is stale, so they are not
+  // listed.
   if (data.localSuspension) {
     yield {
       title: t("联系国家协调方", "Contact the national coordinator"),

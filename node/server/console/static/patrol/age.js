@@ -1,4 +1,4 @@
-// Says what the pack holds and how old it is. The verdict code decides what is fresh and whether
+// Shows what the pack contains and how old it is. The verifier decides what is fresh and whether
 // the clock is plausible.
 
 import { $, fill, h, notice, statusIcon } from "../lib/dom.js";
@@ -80,7 +80,9 @@ function renderContents({ provinces, doubt: clockProblem, falseHitOneIn }, selec
   ];
 }
 
-/** Shows a pack.Summary, or nothing for null. choice lists the provinces that the user asked for. */
+/**
+ * Shows a pack.Summary, or nothing for null. selection lists the provinces that the user asked for.
+ */
 export function showAge(summary, selection) {
   const ageNotice = summary && headline(summary);
   if (ageNotice?.textContent !== $("#age").textContent) {

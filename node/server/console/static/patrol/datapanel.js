@@ -36,7 +36,7 @@ export const describeFailure = ({ code }) =>
 
 let onChange;
 let queue = Promise.resolve(); // keeps changes of the pack from overlapping
-let nextUpdateAt = 0; // by performance.now
+let nextUpdateAt = 0; // on the performance.now() clock
 let hasReportedCorruption = false;
 
 function enqueue(task) {
@@ -177,8 +177,8 @@ export async function refresh() {
 }
 
 /**
- * Loads the stored pack and shows the panel. It calls changed() then, and after each change by the
- * user. It throws if the engine fails.
+ * Loads the stored pack and shows the panel. It calls onDataChange() once the pack is loaded, and
+ * again after each change by the user. It throws if the engine fails.
  */
 export async function startDataPanel(onDataChange) {
   onChange = onDataChange;

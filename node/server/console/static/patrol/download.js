@@ -1,4 +1,4 @@
-// Fetches the parts of a pack that this device lacks (docs/formats/offline-pack.md).
+// Fetches the parts of a pack that this device does not have (docs/formats/offline-pack.md).
 
 import { timeoutSignal } from "../lib/api.js";
 import { callVerifier } from "./engine.js";
@@ -28,7 +28,8 @@ async function requestParts(request, onWaiting) {
     throw new Failure(response.status === 413 ? "too-large" : "busy");
   }
 
-  const received = Math.floor(Date.now() / 1000); // before the body, which may take minutes
+  // Record the time before reading the body, which may take minutes.
+  const received = Math.floor(Date.now() / 1000);
   const body = await response.arrayBuffer().catch(() => Promise.reject(new Failure("network")));
   return { received, bytes: new Uint8Array(body) };
 }

@@ -1,4 +1,4 @@
-// Calls the verdict code in its worker.
+// Calls the verifier in its worker.
 
 import * as parts from "./parts.js";
 import { Failure } from "./store.js";
@@ -32,7 +32,7 @@ export function callVerifier(name, argument = {}) {
       worker.removeEventListener("error", fail);
       port1.close();
       if (data.part) {
-        await parts.remove(data.part).catch(() => {}); // so that the next update fetches it
+        await parts.remove(data.part).catch(() => {}); // The next update will fetch the part again.
       }
 
       if (data.code) {

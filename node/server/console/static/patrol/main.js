@@ -13,7 +13,7 @@ import { checkCredential, showMessage, showWaiting, toggleViewer } from "./resul
 const upgradeCheckIntervalMs = 60 * 60_000;
 
 // A page may stay open for weeks, and browsers look for a new version only when it loads. Reloading
-// unasked could lose a photo.
+// without asking could lose a photo.
 function watchForUpgrades(serviceWorkers) {
   const upgradeNotice = h(
     "div",
@@ -89,7 +89,8 @@ function listenForInput() {
   guardResult($("#code"), $("#result"));
   listenForDrops(checkFiles);
   setUpCamera({ show: (element) => showMessage().replaceWith(element), detectCodes, onCode: checkCredential, onClose: showWaiting });
-  // Timers stop while a phone sleeps, so the last person's result would still stand when it wakes.
+  // Timers stop while a phone sleeps, so the last person's result would still be shown when it
+  // wakes.
   document.addEventListener("visibilitychange", () => document.hidden && $(".verdict") && showWaiting());
   for (const opener of document.querySelectorAll("[data-opens]")) {
     const input = $(`#${opener.dataset.opens}`);
@@ -121,8 +122,8 @@ function onDataChange() {
   showWaiting();
 }
 
-// Only the node's own answer counts: without a network, the stored verifier may still run. In the
-// demo, this request starts the build.
+// Only a 404 from the node means that the verifier is missing. Without a network, the stored
+// verifier may still run. In the demo, this request starts the build.
 async function isVerifierMissing() {
   const response = await fetch("patrol/wasm_exec.js").catch(() => null);
   return response?.status === 404;

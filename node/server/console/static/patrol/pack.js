@@ -7,14 +7,14 @@ import { callVerifier } from "./engine.js";
 import * as parts from "./parts.js";
 import { storeRecord } from "./records.js";
 
-const maxFileBytes = 64 << 20; // More is not read into memory; the verdict code has a lower limit.
+const maxFileBytes = 64 << 20; // More is not read into memory; the verifier has a lower limit.
 
-let activePack = null; // { choice, received, latest, damaged } of the pack in use
+let activePack = null; // { choice, received, latest, isCorrupt }
 
 const nowSeconds = () => Math.floor(Date.now() / 1000);
 
 // Returns a pack.Clock. It records the highest reading, so that setting the clock back cannot make
-// data younger.
+// the data appear more recent.
 function readClock() {
   activePack.latest = Math.max(activePack.latest, nowSeconds());
   saveSetting("patrol-clock", activePack.latest);
@@ -29,10 +29,12 @@ export const loadSummary = async () => activePack && callVerifier("summary", { c
 
 const readBytes = async (blob) => new Uint8Array(await blob.slice(0, maxFileBytes).arrayBuffer());
 
-/** Tells whether a part of the pack is known to be missing. An update mends that. */
+/**
+ * Reports whether a part of the pack is known to be missing or corrupt. An update repairs the pack.
+ */
 export const isCorrupt = () => Boolean(activePack?.isCorrupt);
 
-// Calls a function of the verdict code that may read parts.
+// Calls a function of the verifier that may read parts.
 async function callWithPack(name, blob, options) {
   const bytes = await readBytes(blob);
   const packAtStart = activePack;
@@ -68,10 +70,10 @@ export async function disclosePage(blob, page) {
   return shown;
 }
 
-/** Tells whether a camera's frame shows a code. */
+/** Reports whether a camera's frame shows a code. */
 export const detectCodes = async (frame) => callVerifier("sight", { bytes: new Uint8Array(await frame.arrayBuffer()) });
 
-/** Starts the verdict code, and opens the stored pack if there is one. */
+/** Starts the verifier, and opens the stored pack if there is one. */
 export async function openStoredPack() {
   const [storedPack, storedNames] = await Promise.all([parts.loadCurrentPack(), parts.listNames(), callVerifier("forget")]);
   if (!storedPack) {
@@ -88,8 +90,8 @@ export async function openStoredPack() {
   };
 }
 
-// Verifies a manifest, and returns the names that its pack uses. The verdict code stores an index
-// of each new trust list.
+// Verifies a manifest, and returns the names that its pack uses. The verifier stores an index of
+// each new trust list.
 async function stageManifest(bytes, onProgress) {
   let listCount = 0;
   const onStored = () => onProgress(++listCount);
@@ -106,7 +108,8 @@ async function replacePack(choice, progress) {
   const usedNames = await stageManifest(bytes, progress.onVerified);
   await parts.replaceCurrentPack({ bytes, choice, received, uses: usedNames });
   const committed = callVerifier("commit");
-  activePack = { choice, received, latest: received }; // now, because all later calls see the new pack
+  // Switch without waiting for the commit, because all later calls already see the new pack.
+  activePack = { choice, received, latest: received };
   readClock();
   await committed;
 }
@@ -115,9 +118,9 @@ const noProgress = { onDownloaded() {}, onVerified() {}, onWaiting() {} };
 
 /**
  * Replaces the pack. The old one stays in use unless the new one is complete, verified and stored.
- * Calls must not overlap. progress.downloaded gets the bytes that are stored and those of the pack;
- * progress.verified gets the number of new trust lists so far; progress.waiting is called while the
- * node prepares the pack. Each is optional.
+ * Calls must not overlap. progress.onDownloaded gets the bytes that are stored and those of the
+ * pack; progress.onVerified gets the number of new trust lists so far; progress.onWaiting is called
+ * while the node prepares the pack. Each is optional.
  */
 export async function update(choice, progress) {
   try {
@@ -136,7 +139,7 @@ export async function update(choice, progress) {
   navigator.storage?.persist?.(); // asks the browser not to evict the data
 }
 
-/** Removes the pack, and with it the national list that later packs must continue. */
+/** Removes the pack, and with it the national list that later packs must descend from. */
 export async function remove() {
   await parts.clear();
   activePack = null;

@@ -1,5 +1,5 @@
-// The stored pack. Parts and indexes lie under their hexadecimal names. The record "current" has
-// the signed manifest and the names that it uses. An update adds parts beside the old ones, and
+// The stored pack. Parts and indexes are stored under their hexadecimal names. The record "current"
+// has the signed manifest and the names that it uses. An update adds parts beside the old ones, and
 // then replaces that record, so an interruption at any point loses nothing. All functions throw a
 // Failure.
 
@@ -17,7 +17,7 @@ export async function put(name, bytes) {
   document.dispatchEvent(new Event("stored"));
 }
 
-/** Deletes a damaged part. */
+/** Deletes a corrupt part. */
 export const remove = (name) => transact((store) => store.delete(name));
 
 /** Returns the names of all parts and indexes. */
@@ -27,7 +27,8 @@ export const listNames = async () => (await transact((store) => store.getAllKeys
 export const loadCurrentPack = () => get(currentPackKey);
 
 /**
- * Replaces that record, unless one of pack.uses is missing, as when another tab has just cleaned up.
+ * Replaces the record of the pack in use. It fails if a part in pack.uses is missing, for example
+ * because another tab has just pruned the store.
  */
 export const replaceCurrentPack = (pack) =>
   transact((store) => {
@@ -41,7 +42,7 @@ export const replaceCurrentPack = (pack) =>
     return store.put(pack, currentPackKey);
   });
 
-/** Deletes all that the pack in use does not need. */
+/** Deletes everything that the pack in use does not need. */
 export const prune = () =>
   transact((store) => {
     const [packRequest, keysRequest] = [store.get(currentPackKey), store.getAllKeys()];

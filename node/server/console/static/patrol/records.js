@@ -1,5 +1,5 @@
-// The record of what this device has shown. No node learns of an offline check, so the device keeps
-// it. Removing the pack leaves it.
+// Records the documents that this device has shown. Nodes never learn of offline checks, so the
+// records are stored on the device. They are kept when the pack is removed.
 
 import { $, button, download, fill, h } from "../lib/dom.js";
 import { formatDayAndTime, t } from "../lib/text.js";

@@ -1,4 +1,5 @@
-// Judges one credential and shows the result. A result goes with the next scan, or after a minute.
+// Judges one credential and shows the result. A result is cleared by the next scan, or after a
+// minute.
 
 import { api } from "../lib/api.js";
 import { $, button, fill, h, notice, statusIcon } from "../lib/dom.js";
@@ -14,7 +15,7 @@ const resultLifetimeMs = 60_000;
 
 const updateAdvice = { zh: "请联网更新离线数据，或联网核验。", en: "Update the offline data, or check online." };
 
-// Texts that replace those of trust/verdict where they speak of a node, or advise waiting.
+// These texts override the messages from trust/verdict that mention a node or advise waiting.
 const offlineReasonOverrides = {
   "clock-in-doubt": {
     zh: "本机时间不对，或离线数据已过期",
@@ -58,7 +59,7 @@ export function showMessage(title, hint) {
   return fill($("#result"), h("div.wait", statusIcon("unread"), h("h1", title), h("p", hint))).firstChild;
 }
 
-/** Puts the result away. */
+/** Clears the result and shows the initial prompt. */
 export function showWaiting() {
   if (pack.selectedProvinces()) {
     showMessage(
@@ -96,14 +97,15 @@ function showOfflineVerdict(blob, verdict) {
   }
 
   viewer = new Viewer(verdict, (pageNumber) => pack.disclosePage(blob, pageNumber), (newVerdict) => showOfflineVerdict(blob, newVerdict));
-  // A home answers only offices.
+  // A province's own code cannot be checked online here, because its home province only answers
+  // signed-in offices.
   showVerdict(verdict, [viewer.button, verdict.result !== "not-read" && !verdict.candidates && onlineButton(blob)]);
 }
 
 const postToNode = (path, body) =>
   api(path, { method: "POST", body, headers: { "Content-Type": "application/octet-stream" }, send: createUploader(20_000) });
 
-// The node also shows the page then, and keeps that record.
+// After an online check, the node also renders the pages and records their disclosure.
 function showOnlineVerdict(blob, verdict) {
   const loadPage = async (pageNumber) => {
     const file = await copyToMemory(blob);

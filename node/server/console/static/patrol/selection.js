@@ -19,7 +19,8 @@ async function fetchAuthorities(province) {
   return new Map(anchors.filter((a) => a.credentialTypes.length > 0).map((a) => [a.authority, a.name]));
 }
 
-// Returns a folded list that edits the Set picked. An empty set means all authorities.
+// Returns a collapsed list that edits the Set selectedAuthorities. An empty set means all
+// authorities.
 function authorityList(province, selectedAuthorities) {
   const [title, list] = [h("summary"), h("div")];
   const showCount = () => fill(title, t("签发机关：", "Authorities: "), selectedAuthorities.size || t("全部", "all"));
@@ -51,8 +52,8 @@ function authorityList(province, selectedAuthorities) {
 }
 
 /**
- * Returns the form, preset to choice or else to the node's province. It throws an APIError if the
- * node is unreachable.
+ * Returns the form, preset to selection or else to the node's province. It throws an APIError if
+ * the node is unreachable.
  */
 export async function selectionForm(selection, { onChoose, onCancel }) {
   const node = await api("../v1/node", { timeout });

@@ -1,9 +1,9 @@
-// Runs the verdict code (cmd/hutong-wasm) beside the page, which would otherwise freeze while a
+// Runs the verifier (cmd/hutong-wasm) in a worker, because the page would otherwise freeze while a
 // photo is read. wasm_exec.js and verdict.wasm are built, and not in this folder: see verifier.go.
 
 importScripts("wasm_exec.js");
 
-// The verdict code keeps the parts of its pack in the page's store.
+// The verifier keeps the parts of its pack in the page's store.
 const storeProxy = (method) => (...args) =>
   new Promise((resolve, reject) => {
     const { port1, port2 } = new MessageChannel();
@@ -20,7 +20,7 @@ self.hutongStore = { get: storeProxy("get"), put: storeProxy("put") };
 const go = new Go();
 
 const verifierReady = WebAssembly.instantiateStreaming(fetch("verdict.wasm"), go.importObject).then(({ instance }) => {
-  go.run(instance); // defines hutong, and never ends
+  go.run(instance); // This defines the global hutong and keeps running.
 });
 
 const pendingPorts = new Set(); // the ports of unanswered calls

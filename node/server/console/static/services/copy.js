@@ -5,7 +5,7 @@ import { $, button, download, fill, h } from "../lib/dom.js";
 import { formatTime, t, workstationPurpose } from "../lib/text.js";
 import { answerSheet, callAPI, definition, matterFields, matterOf, normalizeNumber, queryForm, queryIDDefinition, radioField, selectField, setFieldVisible, textField, unansweredSheet, watchForm } from "./form.js";
 
-const pollIntervalMs = 2000; // milliseconds
+const pollIntervalMs = 2000;
 
 /** Returns the content of the screen. */
 export function copyScreen() {
@@ -73,7 +73,8 @@ export function copyScreen() {
         return;
       }
 
-      // A failing store does not spend the code, so the form keeps it for another attempt.
+      // The code is not consumed if the licence store fails, so the form keeps it for another
+      // attempt.
       [ground.value, holderCode.value] = ["code", values.holderCode];
       update();
     }
@@ -96,8 +97,8 @@ export function copyScreen() {
 }
 
 /**
- * Returns the holder's code. It returns nothing if result has been detached, or after it has shown
- * there why there is no code.
+ * Waits for consent and returns the holder's one-time code. It returns undefined if resultArea has
+ * been detached, or after showing in resultArea why there is no code.
  */
 export async function awaitConsent(query, resultArea, callAPI) {
   const request = (consent) => callAPI("queries", { ...query, operation: "consent", consent });

@@ -1,5 +1,5 @@
-// A follow-up gets a copy of a known licence, or objects to it, with nothing typed. The check page
-// and the search start follow-ups.
+// A follow-up requests a copy of a known licence, or files an objection to it, without the clerk
+// having to type its details. Follow-ups start from the check page or from search results.
 
 import { $, button, fill, h } from "../lib/dom.js";
 import { formatTime, t } from "../lib/text.js";
@@ -7,19 +7,18 @@ import { awaitConsent, copyReceivedSheet } from "./copy.js";
 import { answerSheet, errorNotice, matterFields, matterOf, queryForm, unansweredSheet } from "./form.js";
 import { filingForm } from "./objections.js";
 
-const followUpLifetimeMs = 15 * 60_000; // as that of an idle session
+const followUpLifetimeMs = 15 * 60_000; // the same as a session's idle timeout
 
-// Keeps the first character, as a home does. A follow-up may stay on the screen while the next
-// person is served.
+// Masks all but the first character, as a home province does. A follow-up may stay on the screen
+// while the next person is served.
 const maskName = (name) =>
   name.includes("*") ? name : [...name].map((c, i, all) => (i === 0 && all.length > 1 ? c : "*")).join("");
 
 /**
  * Starts a follow-up of the kind "copy" or "object" and returns its element, which the caller
- * attaches at once. Removing it ends the follow-up. It has the class "pending" while that would
- * lose something.
- * licence is { identifier, province, typeName, holder, purpose, holderCode?, matter?, case? }.
- * askIn(body) returns a function like ask.
+ * attaches at once. Removing it ends the follow-up. It has the class "pending" while removing it
+ * would lose a request or an unsaved copy. licence is { identifier, province, typeName, holder,
+ * purpose, holderCode?, matter?, case? }. createAPICaller(body) returns a function like callAPI.
  */
 export function startFollowUp(kind, licence, createAPICaller) {
   const body = h("div.pad", { "aria-live": "polite" });
@@ -52,8 +51,8 @@ const objectionFiledSheet = (objection) =>
     h("a.button", { href: `services.html#objections=${objection.id}`, target: "_blank" }, t("查看进展", "View progress"))
   );
 
-// Tries the holder's code or else the office's right, and asks the holder if the home wants
-// consent. A code stays in licence until it is spent.
+// Requests a copy with the holder's code, or else with the office's own permission, and asks the
+// holder if the home province requires consent. The code is kept in licence until it has been used.
 async function requestCopy(element, body, licence, callAPI) {
   const { identifier, province, purpose, matter } = licence;
   const query = { identifier, province, purpose, matter, case: licence.case };

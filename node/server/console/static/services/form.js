@@ -19,7 +19,7 @@ export const normalizeNumber = (text) => text.normalize("NFKC").replace(/\s/g, "
 export const textField = (id, label, { hint, ...attributes } = {}) =>
   field(label, h("input", { id, name: id, type: "text", required: true, spellcheck: "false", ...attributes }), hint);
 
-/** Creates the optional fields that some licence stores demand. matterOf reads them. */
+/** Creates the optional fields that some licence stores require. matterOf reads them. */
 export const matterFields = () =>
   h(
     "details",
@@ -68,11 +68,11 @@ export function setFieldVisible(input, isVisible) {
 /** Creates a term and its value, or nothing without a value. */
 export const definition = (term, value) => (value ? [h("dt", term), h("dd", value)] : null);
 
-/** Creates the sheet for an answer. kind names its sign. */
+/** Creates the sheet for an answer. kind selects its icon. */
 export const answerSheet = (kind, title, detail, ...children) =>
   h("section.sheet.pad", h("div.state", statusIcon(kind), h("div", h("h2", title), h("p", detail))), children);
 
-/** Creates the pair with the number of a query. */
+/** Creates the term and value that show a query's ID. */
 export const queryIDDefinition = ({ id }) => definition(t("查询编号", "Query ID"), id && h("span.mono.small", id));
 
 /** Creates the sheet for an outcome other than answered. */
@@ -98,9 +98,9 @@ export function errorNotice(error) {
 }
 
 /**
- * Creates a form and the region for its answer. On submission it calls send(values, result), which
- * fills the element result. Editing the form detaches that element, so an answer never appears
- * beside other values.
+ * Creates a form and the region for its answer. On submission it calls send(values, resultArea),
+ * which fills resultArea. Editing the form detaches that element, so an answer never appears beside
+ * other values.
  */
 export function queryForm(fields, submitLabel, send) {
   const answerArea = h("div.answer", { "aria-live": "polite" });

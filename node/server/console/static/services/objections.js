@@ -105,11 +105,11 @@ async function showList(element, loadedObjections, cursor) {
 }
 
 /**
- * Returns the form that files an objection with ask, and then calls onFiled. It has a field for the
- * identifier unless one is given.
+ * Returns the form that files an objection through callAPI, and then calls onFiled. It has a field
+ * for the identifier unless one is given.
  */
 export function filingForm(identifier, callAPI, onFiled) {
-  let idempotencyKey; // stays the same until the text changes, so that a retry files nothing twice
+  let idempotencyKey; // The key changes only when the form does, so that a retry cannot file a duplicate.
   const [form, answerArea] = queryForm(
     [
       !identifier && textField("identifier", t("证照标识", "Identifier")),

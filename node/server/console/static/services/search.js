@@ -1,4 +1,5 @@
-// Finds a person's licences of one type in a province. Each hit leads on to a copy or an objection.
+// Finds a person's licences of one type in a province. From each result, the clerk can request a
+// copy or file an objection.
 
 import { $, button, fill, h, notice } from "../lib/dom.js";
 import { node, provinceName } from "../lib/shell.js";

@@ -74,7 +74,7 @@ const outcome = location.hash.slice(1);
 if (outcome === "done" || Object.keys(failureMessages).includes(outcome)) {
   history.replaceState(null, "", location.pathname);
   new BroadcastChannel(outcomeChannel).postMessage(outcome);
-  close(); // If the browser refuses, the window goes on as the account page.
+  close(); // If the browser refuses, the window stays open as the account page.
 }
 
 startShell({ title: t("登录", "Sign in") }).then(() => requireSession()).then(showAccount);
