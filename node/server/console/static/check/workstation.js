@@ -49,7 +49,7 @@ export function startWorkstation() {
 }
 
 const countToday = () =>
-  (recentChecks.length > 0 && formatDate(recentChecks[0].time) === formatDate(Date.now()) ? recentChecks[0].number : 0);
+  recentChecks.length > 0 && formatDate(recentChecks[0].time) === formatDate(Date.now()) ? recentChecks[0].number : 0;
 
 /** Adds a verdict to the list and sounds its tone. */
 export function recordCheck(verdict) {

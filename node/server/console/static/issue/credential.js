@@ -271,7 +271,7 @@ const gapRow = ({ from, until, province }) => [
 function usageSheet(query) {
   const [note, body] = [h("span"), h("div", h("p.pad.muted", t("正在读取…", "Loading…")))];
 
-  async function loadPage(loadedRecords, knownMissingNodes, knownGaps, cursor) {
+  async function loadRecords(loadedRecords, knownMissingNodes, knownGaps, cursor) {
     try {
       const page = await callAPI("credentials/uses", { ...query, before: cursor });
       const [records, missingNodes] = [
@@ -308,7 +308,7 @@ function usageSheet(query) {
         gaps.length > 0 && notice("open", t("以下时段的记录可能不全", "Records may be missing for the following periods")),
         gaps.length > 0 && table([t("自", "From"), t("至", "Until"), t("核验地", "Checked in")], gaps.map(gapRow)),
         page.next &&
-          h("p.pad", button(t("更早的记录", "Earlier records"), () => loadPage(records, missingNodes, gaps, page.next)))
+          h("p.pad", button(t("更早的记录", "Earlier records"), () => loadRecords(records, missingNodes, gaps, page.next)))
       );
     } catch (error) {
       fill(
@@ -321,7 +321,7 @@ function usageSheet(query) {
     }
   }
 
-  loadPage([], [], []);
+  loadRecords([], [], []);
   return sheet(
     t("用证记录", "Usage records"),
     note,

@@ -237,7 +237,13 @@ export function resultTable(list, remarks) {
   const rank = (row) => ["no", "open", "unread", "ok"].indexOf(remarks.get(row).kind);
   const renderRow = (row) => {
     const { kind, content } = remarks.get(row);
-    return h("tr", nameCell(list, row), verdictCell(row), expiryCell(row), h("td.remark", statusIcon(kind), " ", content));
+    return h(
+      "tr",
+      nameCell(list, row),
+      verdictCell(row),
+      expiryCell(row),
+      h("td.remark", statusIcon(kind), " ", content)
+    );
   };
 
   const rows = [...list.rows].sort((a, b) => rank(a) - rank(b));

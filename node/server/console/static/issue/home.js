@@ -19,7 +19,14 @@ export async function homeScreen({ page, show, signal }) {
   const taskArea = h("div.sheets");
   const uploadButton = button(t("批量上传状态表（CSV）", "Upload a table of statuses (CSV)"), () => navigate("upload"));
   const listLink = linkToList();
-  show(listLink && h("p.crumb", listLink), headlineArea, searchForm(signal), taskArea, h("p.lead", uploadButton), recentActivity());
+  show(
+    listLink && h("p.crumb", listLink),
+    headlineArea,
+    searchForm(signal),
+    taskArea,
+    h("p.lead", uploadButton),
+    recentActivity()
+  );
   $("#q", page).focus();
 
   // Reading objections is logged and may take many requests, so it is not repeated.
@@ -81,7 +88,8 @@ function headline(taskCount) {
 }
 
 function taskList(tasks) {
-  const row = ({ dueLabel, title, text, link }) => h("li", h("span.by", dueLabel), h("div", h("b", title), h("p", text)), link);
+  const row = ({ dueLabel, title, text, link }) =>
+    h("li", h("span.by", dueLabel), h("div", h("b", title), h("p", text)), link);
   return sheet(t("要处理的事", "To do"), t("最急的在上面", "most urgent first"), h("ol.todo", tasks.map(row)));
 }
 
@@ -99,7 +107,10 @@ function sourceTasks() {
   return overdueSources.map(({ name, asOf }) => ({
     dueLabel,
     title: asOf
-      ? t(`数据源 ${name} 自${formatDayAndTime(asOf)} 起没有上报`, `Data source ${name} has not reported since ${formatDayAndTime(asOf)}`)
+      ? t(
+        `数据源 ${name} 自${formatDayAndTime(asOf)} 起没有上报`,
+        `Data source ${name} has not reported since ${formatDayAndTime(asOf)}`
+      )
       : t(`数据源 ${name} 还没有完成上报`, `Data source ${name} has not finished reporting`),
     text: t(
       "请技术人员检查它的连接器（hutong issuer sync）：可能已停止，或在等待确认。",
@@ -154,7 +165,12 @@ async function loadObjectionTask() {
   return {
     dueLabel: openObjections.some((o) => o.overdue) ? t("已逾期", "Overdue") : t("期限内", "Soon"),
     title: t(`${openObjections.length} 件异议待本机关处理`, `Objections awaiting your decision: ${openObjections.length}`),
-    text: earliestDeadline && t(`最早的期限是${formatDayAndTime(earliestDeadline)}。`, `The earliest deadline is ${formatDayAndTime(earliestDeadline)}.`),
+    text:
+      earliestDeadline &&
+      t(
+        `最早的期限是${formatDayAndTime(earliestDeadline)}。`,
+        `The earliest deadline is ${formatDayAndTime(earliestDeadline)}.`
+      ),
     link,
   };
 }

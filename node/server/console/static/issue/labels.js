@@ -53,7 +53,8 @@ export const statusInfo = (name) =>
   statuses[name] ?? { icon: "open", verb: name, state: t("状态不明", "Unknown status") };
 
 /** Returns the status that results from the event in force. currentEvent may be undefined. */
-export const statusFromEvent = (currentEvent) => (currentEvent?.void ? "in-doubt" : currentEvent?.event.status ?? "valid");
+export const statusFromEvent = (currentEvent) =>
+  currentEvent?.void ? "in-doubt" : currentEvent?.event.status ?? "valid";
 
 /** The labels for superseding a sealed file without a successor. */
 export const withdrawCopyLabels = {
@@ -81,7 +82,8 @@ export const abbreviateDigest = (subject) => `…${subject.slice(-8, -4)} ${subj
 export const formatCount = (n) => n.toLocaleString("en");
 
 /** Counts the files in an array: "14 files". */
-export const formatFileCount = ({ length }) => t(`${formatCount(length)} 份文件`, length === 1 ? "1 file" : `${formatCount(length)} files`);
+export const formatFileCount = ({ length }) =>
+  t(`${formatCount(length)} 份文件`, length === 1 ? "1 file" : `${formatCount(length)} files`);
 
 /** The expiry date of a permanent licence: statuslog.NoEnd. */
 export const permanentExpiry = "9999-12-31T23:59:59Z";
@@ -133,7 +135,10 @@ export function statementLines(event, label) {
   const correctionPrefix = event.corrects ? "corrected to " : "";
   const state = isAffirmation(event) ? "affirmed" : statusInfo(event.status).state.toLowerCase();
   return [
-    t(`${subjectText}自${effectiveText}起${verbOf(event)}。`, `${subjectText} is ${correctionPrefix}${state} from ${effectiveText}.`),
+    t(
+      `${subjectText}自${effectiveText}起${verbOf(event)}。`,
+      `${subjectText} is ${correctionPrefix}${state} from ${effectiveText}.`
+    ),
     event.successor &&
       t(
         `新证照编号 ${abbreviateDigest(event.successor.subject)}。`,

@@ -58,7 +58,8 @@ export async function progressScreen({ show, signal }, position, context = {}) {
   }
 }
 
-const formatDelay = (ms) => (ms < 60_000 ? (Math.ceil(ms / 100) / 10).toFixed(1) + t(" 秒", " s") : formatDuration(ms / 1000));
+const formatDelay = (ms) =>
+  ms < 60_000 ? (Math.ceil(ms / 100) / 10).toFixed(1) + t(" 秒", " s") : formatDuration(ms / 1000);
 
 // statusLabel is set only if the verdict confirms the new status.
 function headline(provinces, unconfirmedProvinces, statusLabel) {
@@ -66,23 +67,32 @@ function headline(provinces, unconfirmedProvinces, statusLabel) {
   const confirmedCount = totalCount - unconfirmedProvinces.length;
   if (!statusLabel) {
     return confirmedCount < totalCount
-      ? t(`已记录，${totalCount} 省中 ${confirmedCount} 省已收到`, `Recorded; received by ${confirmedCount} of ${totalCount} provinces`)
+      ? t(
+        `已记录，${totalCount} 省中 ${confirmedCount} 省已收到`,
+        `Recorded; received by ${confirmedCount} of ${totalCount} provinces`
+      )
       : t("已记录，各省均已收到", "Recorded, and received by every province");
   }
 
   if (confirmedCount < totalCount) {
-    return t(`${totalCount} 省中 ${confirmedCount} 省${statusLabel}`, `${statusLabel} in ${confirmedCount} of ${totalCount} provinces`);
+    return t(
+      `${totalCount} 省中 ${confirmedCount} 省${statusLabel}`,
+      `${statusLabel} in ${confirmedCount} of ${totalCount} provinces`
+    );
   }
 
   const maxDelayMs = Math.max(0, ...provinces.map((p) => p.withinMillis));
-  const delayText = maxDelayMs > 0 && maxDelayMs < 60_000 ? t(`，用时不到 ${formatDelay(maxDelayMs)}`, ` within ${formatDelay(maxDelayMs)}`) : "";
+  const delayText = maxDelayMs > 0 && maxDelayMs < 60_000
+    ? t(`，用时不到 ${formatDelay(maxDelayMs)}`, ` within ${formatDelay(maxDelayMs)}`)
+    : "";
   return t(`全国${statusLabel}`, `${statusLabel} nationwide`) + delayText;
 }
 
 function renderProgress({ position, recorded, provinces }, updatedCredential, context) {
   const { credential, event, index, overruled, warnings = [], remarks } = context;
   const isInForce = updatedCredential && hasStatus(updatedCredential, event.status);
-  const resultDiffers = updatedCredential && (updatedCredential.verdict ? !isInForce : updatedCredential.status !== event.status);
+  const resultDiffers =
+    updatedCredential && (updatedCredential.verdict ? !isInForce : updatedCredential.status !== event.status);
   const unconfirmedProvinces = provinces.filter((p) => !p.confirmed).map((p) => provinceName(p.province));
   const [recordedAt, recordNumber] = [
     `${formatDate(recorded)} ${formatTime(recorded, true)}`,
@@ -95,7 +105,8 @@ function renderProgress({ position, recorded, provinces }, updatedCredential, co
 
     const p = provinces.find((p) => p.province === code);
     return (
-      p && (p.confirmed ? { note: formatDelay(p.withinMillis) } : { kind: "stale", icon: "open", note: t("等待中", "waiting") })
+      p &&
+      (p.confirmed ? { note: formatDelay(p.withinMillis) } : { kind: "stale", icon: "open", note: t("等待中", "waiting") })
     );
   };
 
@@ -111,7 +122,10 @@ function renderProgress({ position, recorded, provinces }, updatedCredential, co
     screenHeader(
       needsAttention ? "open" : normalIcon,
       headline(provinces, unconfirmedProvinces, statusLabel),
-      t(`${recordedAt} 由本省集群记录，记录号 ${recordNumber}。`, `Recorded by this province on ${recordedAt}, with record number ${recordNumber}.`),
+      t(
+        `${recordedAt} 由本省集群记录，记录号 ${recordNumber}。`,
+        `Recorded by this province on ${recordedAt}, with record number ${recordNumber}.`
+      ),
       button(t("打印声明回执", "Print the receipt"), () => print())
     ),
     event &&
@@ -143,7 +157,10 @@ function renderProgress({ position, recorded, provinces }, updatedCredential, co
     unconfirmedProvinces.length > 0 &&
       notice(
         "open",
-        h("strong", t(`${unconfirmedProvinces.join("、")}还没有确认收到。`, `Not confirmed yet by ${unconfirmedProvinces.join(", ")}. `)),
+        h(
+          "strong",
+          t(`${unconfirmedProvinces.join("、")}还没有确认收到。`, `Not confirmed yet by ${unconfirmedProvinces.join(", ")}. `)
+        ),
         t(
           "恢复连接后会自动收到，不用再操作。在此之前那里仍按原状态核验；数据滞后以后显示“无法判定”。",
           "The change will be delivered automatically once the connection is restored. Until then, checks there use the previous status, and show “Indeterminate” once the data is stale."

@@ -91,7 +91,9 @@ export const linkButton = (text, onclick) => h("button.link", { type: "button", 
 
 /** Creates the link to the last folder's list, unless there is no list or it is on the screen. */
 export const linkToList = () =>
-  workspace.list && currentScreen.name !== "folder" && linkButton(t("返回文件清单", "Back to the list"), () => navigate("folder"));
+  workspace.list &&
+  currentScreen.name !== "folder" &&
+  linkButton(t("返回文件清单", "Back to the list"), () => navigate("folder"));
 
 /** Creates the links back to a credential or the Home screen, and to the list of files. */
 export function breadcrumb(credential) {
@@ -102,4 +104,9 @@ export function breadcrumb(credential) {
 
 /** Creates the icon, title and buttons at the top of a screen. */
 export const screenHeader = (kind, title, detail, ...buttons) =>
-  h("div.state", statusIcon(kind), h("div", h("h1", { tabindex: -1 }, title), h("p", detail)), h("div.buttons", buttons));
+  h(
+    "div.state",
+    statusIcon(kind),
+    h("div", h("h1", { tabindex: -1 }, title), h("p", detail)),
+    h("div.buttons", buttons)
+  );

@@ -94,7 +94,7 @@ export function scopeNotice(credentials, { status }) {
     );
   }
 
-  return credentials.some(({ ranges, summary: renderSummary }) => !ranges && !renderSummary) && identifierNotice();
+  return credentials.some(({ ranges, summary }) => !ranges && !summary) && identifierNotice();
 }
 
 /** Creates the notice for a failed request that precedes a write. */
@@ -165,7 +165,9 @@ function lineCountField(lines) {
  * checkboxLabel, has entered the number of lines.
  */
 export function confirmationForm({ checkboxLabel, lines, text, action }, ...buttons) {
-  const { input, element, reminder, isConfirmed } = checkboxLabel ? confirmationCheckbox(checkboxLabel) : lineCountField(lines);
+  const { input, element, reminder, isConfirmed } = checkboxLabel
+    ? confirmationCheckbox(checkboxLabel)
+    : lineCountField(lines);
   const messages = h("div.messages");
   const onclick = () => {
     if (isConfirmed()) {
@@ -245,7 +247,7 @@ export function eventTable(events) {
   );
 }
 
-// Groups values by idempotencyKey(value), in order of first appearance.
+// Groups values by keyOf(value), in order of first appearance.
 function groupBy(values, keyOf) {
   const groups = new Map();
   for (const value of values) {
@@ -265,7 +267,10 @@ function renderTimeRange(label, times) {
   const sorted = times.filter(Boolean).map((time) => [Date.parse(time), time]).sort(([a], [b]) => a - b);
   return (
     sorted.length > 0 &&
-    h("p.pad", `${label} (${formatCount(sorted.length)}): ${formatDateTime(sorted[0][1])} – ${formatDateTime(sorted[sorted.length - 1][1])}`)
+    h(
+      "p.pad",
+      `${label} (${formatCount(sorted.length)}): ${formatDateTime(sorted[0][1])} – ${formatDateTime(sorted[sorted.length - 1][1])}`
+    )
   );
 }
 
@@ -277,7 +282,9 @@ function renderTimeRange(label, times) {
 export function renderSummary(events, limit) {
   const highRiskEvents = events.filter((e) => e.corrects || !isCredentialEvent(e));
   const groupKeyOf = (e) =>
-    JSON.stringify([e.kind, e.status, e.reason, e.sourceStatusCode, !e.effective, !expiryOf(e), !e.successor, !e.origin]);
+    JSON.stringify(
+      [e.kind, e.status, e.reason, e.sourceStatusCode, !e.effective, !expiryOf(e), !e.successor, !e.origin]
+    );
   const groups = groupBy(events.filter((e) => !e.corrects && isCredentialEvent(e)), groupKeyOf)
     .map(([, group]) => group)
     .sort((a, b) => a.length - b.length);
@@ -299,6 +306,7 @@ export function renderSummary(events, limit) {
     renderTimeRange(t("指定生效时间", "Effective"), events.map((e) => e.effective)),
     renderTimeRange(t("有效期至", "Expires"), events.map(expiryOf)),
     eventTable([...highRiskEvents, ...routineEvents.slice(0, limit)]),
-    hiddenCount > 0 && h("p.pad.muted", t(`还有 ${formatCount(hiddenCount)} 行`, `${formatCount(hiddenCount)} more lines`)),
+    hiddenCount > 0 &&
+      h("p.pad.muted", t(`还有 ${formatCount(hiddenCount)} 行`, `${formatCount(hiddenCount)} more lines`)),
   ];
 }

@@ -48,7 +48,7 @@ export const credentialTypeOf = (verdict) =>
 
 /** Returns the name of the issuer's province, or "". */
 export const provinceOf = ({ issuer, home: origin = issuer }) =>
-  (origin ? t(origin.provinceZh, origin.provinceEn) : "");
+  origin ? t(origin.provinceZh, origin.provinceEn) : "";
 
 /**
  * Reports whether a verdict is about a sealed file that states no type. That may be a letter, so
@@ -59,7 +59,7 @@ export const isUntypedFile = (verdict) =>
 
 /** Returns the label of the button that opens the viewer. */
 export const viewButtonLabel = (verdict) =>
-  (isUntypedFile(verdict) ? t("查看文件", "Show the file") : t("查看证照", "Show the licence"));
+  isUntypedFile(verdict) ? t("查看文件", "Show the file") : t("查看证照", "Show the licence");
 
 // Returns the verdict's reasons for display. For an untyped file, they say "file" instead of
 // "credential".

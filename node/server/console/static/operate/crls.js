@@ -20,13 +20,17 @@ const healthLabels = {
   unneeded: t("证书已过期", "not needed"),
 };
 
-const needsAttention = (partition) => ["not-loaded", "past-grace", "stale", "partial", "failing"].includes(partition.health);
+const needsAttention = (partition) =>
+  ["not-loaded", "past-grace", "stale", "partial", "failing"].includes(partition.health);
 const formatDateTime = (time) => (time ? `${formatDate(time)} ${formatTime(time)}` : "—");
 
 function summarize(partitions) {
   const failingCount = partitions.filter(needsAttention).length;
   return failingCount
-    ? t(`${partitions.length} 份吊销列表中有 ${failingCount} 份获取不到`, `${failingCount} of ${partitions.length} CRLs cannot be fetched`)
+    ? t(
+      `${partitions.length} 份吊销列表中有 ${failingCount} 份获取不到`,
+      `${failingCount} of ${partitions.length} CRLs cannot be fetched`
+    )
     : t(`本省获取 ${partitions.length} 份吊销列表`, `CRLs fetched by this province: ${partitions.length}`);
 }
 
@@ -69,7 +73,10 @@ export function crlScreen(refresh) {
   let errorNotice;
   const fetchButton = h("button.button", { type: "button", "data-key": "fetch" }, t("立即获取", "Fetch now"));
   fetchButton.addEventListener("click", async () => {
-    errorNotice = await callAPI("crls/fetch", { method: "POST" }).then(() => null, (error) => notice("no", error.message));
+    errorNotice = await callAPI("crls/fetch", { method: "POST" }).then(
+      () => null,
+      (error) => notice("no", error.message)
+    );
     refresh();
   });
 
@@ -98,7 +105,10 @@ export function crlScreen(refresh) {
               t("上次成功", "Last success"),
               t("下次更新", "Next update")
             ),
-            h("tbody", partitions.flatMap((partition) => partition.addresses.map((endpoint) => addressRow(partition, endpoint))))
+            h(
+              "tbody",
+              partitions.flatMap((partition) => partition.addresses.map((endpoint) => addressRow(partition, endpoint)))
+            )
           )
         )
       )

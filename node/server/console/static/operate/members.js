@@ -43,7 +43,8 @@ function describeRole(member) {
 }
 
 function describeHealth(data, member) {
-  const timeInState = (state) => member.health === state && member.healthSince && ` ${formatDuration(data.secondsSince(member.healthSince))}`;
+  const timeInState = (state) =>
+    member.health === state && member.healthSince && ` ${formatDuration(data.secondsSince(member.healthSince))}`;
   if (!member.reachable) {
     return [statusIcon("no"), t(" 没有响应", " unreachable"), timeInState("unhealthy")];
   }
@@ -68,12 +69,17 @@ function memberRow(data, member, ...extraCells) {
 }
 
 /** Creates the overview's table of members. */
-export const memberTable = (data) => h("table", tableHeader(...headings), h("tbody", data.members.map((member) => memberRow(data, member))));
+export const memberTable = (data) =>
+  h("table", tableHeader(...headings), h("tbody", data.members.map((member) => memberRow(data, member))));
 
 function quorumHeadline({ healthyVoters, voterCount, failureTolerance }) {
   const title = t(`${voterCount} 个投票节点中 ${healthyVoters} 个正常`, `${healthyVoters} of ${voterCount} voters are healthy`);
   if (failureTolerance > 0) {
-    return headline("ok", title, t(`再坏 ${failureTolerance} 个也不影响服务。`, `The cluster can tolerate the loss of ${failureTolerance} more.`));
+    return headline(
+      "ok",
+      title,
+      t(`再坏 ${failureTolerance} 个也不影响服务。`, `The cluster can tolerate the loss of ${failureTolerance} more.`)
+    );
   }
 
   if (failureTolerance < 0) {
@@ -180,7 +186,8 @@ export function membersScreen(refresh) {
   };
 
   const closeConfirmation = () => fill(confirmationArea);
-  const membershipAction = (name, id, options) => exclusiveAction(() => callAPI(`cluster/${name}`, { json: { id, ...options } }).then(closeConfirmation));
+  const membershipAction = (name, id, options) =>
+    exclusiveAction(() => callAPI(`cluster/${name}`, { json: { id, ...options } }).then(closeConfirmation));
   const downloadBackup = exclusiveAction(async () => {
     const { path } = await callAPI("snapshot-links", { method: "POST" });
     h("a", { href: path, download: `hutong-${new Date().toISOString().slice(0, 10)}.backup` }).click();
@@ -195,10 +202,21 @@ export function membersScreen(refresh) {
     }
 
     return [
-      member.voter && member.reachable && actionButton(t("设为领导", "Make leader"), membershipAction("transfer-leader", member.id)),
-      !member.voter && !member.readOnly && actionButton(t("给投票权", "Make voter"), membershipAction("promote", member.id)),
+      member.voter &&
+        member.reachable &&
+        actionButton(t("设为领导", "Make leader"), membershipAction("transfer-leader", member.id)),
+      !member.voter &&
+        !member.readOnly &&
+        actionButton(t("给投票权", "Make voter"), membershipAction("promote", member.id)),
       actionButton(t("移除", "Remove"), () =>
-        fill(confirmationArea, removalForm(member.id, (loseRecords) => membershipAction("remove", member.id, { loseRecords }), closeConfirmation))
+        fill(
+          confirmationArea,
+          removalForm(
+            member.id,
+            (loseRecords) => membershipAction("remove", member.id, { loseRecords }),
+            closeConfirmation
+          )
+        )
           .querySelector("#member")
           .focus()
       ),
@@ -230,7 +248,11 @@ export function membersScreen(refresh) {
       "section.sheet",
       scrollRegion(
         headings[0],
-        h("table.stack", tableHeader(...headings, t("地址", "Address"), t("版本", "Version"), t("操作", "Actions")), tableBody)
+        h(
+          "table.stack",
+          tableHeader(...headings, t("地址", "Address"), t("版本", "Version"), t("操作", "Actions")),
+          tableBody
+        )
       )
     ),
     messageArea,

@@ -45,7 +45,10 @@ export function mirrorTasks({ node: { mirrors = [] } }) {
     return [];
   }
 
-  const problemList = unhealthyMirrors.slice(0, 5).map((mirror) => mirror.name + t("：", ": ") + describeProblem(mirror)).join(t("；", "; "));
+  const problemList = unhealthyMirrors
+    .slice(0, 5)
+    .map((mirror) => mirror.name + t("：", ": ") + describeProblem(mirror))
+    .join(t("；", "; "));
   return [
     {
       title: t(`${unhealthyMirrors.length} 个镜像节点需要检查`, `Mirrors that need attention: ${unhealthyMirrors.length}`),
@@ -77,13 +80,19 @@ export function mirrorSheet({ node: { mirrors = [] } }) {
     mirrors.length > 0 &&
     sheet(
       title,
-      h("span.muted", t(`${mirrors.length} 个中 ${upToDateCount} 个数据及时`, `${upToDateCount} of ${mirrors.length} up to date`)),
+      h(
+        "span.muted",
+        t(`${mirrors.length} 个中 ${upToDateCount} 个数据及时`, `${upToDateCount} of ${mirrors.length} up to date`)
+      ),
       scrollRegion(
         title,
         h(
           "table",
           tableHeader(t("名称", "Name"), t("地区", "Region"), t("版本", "Version"), t("落后", "Lag"), t("状态", "Health")),
-          h("tbody", [...mirrors.filter(describeProblem), ...mirrors.filter((mirror) => !describeProblem(mirror))].map(mirrorRow))
+          h(
+            "tbody",
+            [...mirrors.filter(describeProblem), ...mirrors.filter((mirror) => !describeProblem(mirror))].map(mirrorRow)
+          )
         )
       )
     )

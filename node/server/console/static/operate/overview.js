@@ -10,16 +10,25 @@ import { plotSheet } from "./plots.js";
 import { describeStanding, describeSuspension } from "./standing.js";
 import { collectTasks, describeFailedCheck } from "./tasks.js";
 
-const isDueAfterToday = (data, task) => task.until && data.secondsSince(task.until) < 0 && formatDate(task.until) !== formatDate(data.now);
+const isDueAfterToday = (data, task) =>
+  task.until && data.secondsSince(task.until) < 0 && formatDate(task.until) !== formatDate(data.now);
 
 function overviewHeadline(data, tasks) {
   if (data.localSuspension) {
-    return headline("no", describeSuspension(data.localSuspension).title, describeSuspension(data.localSuspension).text);
+    return headline(
+      "no",
+      describeSuspension(data.localSuspension).title,
+      describeSuspension(data.localSuspension).text
+    );
   }
 
   const fatalCheck = data.failedChecks.find((check) => !["leader", "recovery"].includes(check.name));
   if (fatalCheck) {
-    return headline("no", t("本节点现在不能核验", "This node cannot check credentials right now"), describeFailedCheck(fatalCheck));
+    return headline(
+      "no",
+      t("本节点现在不能核验", "This node cannot check credentials right now"),
+      describeFailedCheck(fatalCheck)
+    );
   }
 
   if (data.failedChecks.length > 0) {
@@ -92,7 +101,9 @@ function provinceTile(province) {
   return {
     href,
     kind: province.local ? "own" : "",
-    note: province.logLag ? t(`落后 ${formatCount(province.logLag)} 条`, `${formatCount(province.logLag)} behind`) : formatDuration(province.ageSeconds),
+    note: province.logLag
+      ? t(`落后 ${formatCount(province.logLag)} 条`, `${formatCount(province.logLag)} behind`)
+      : formatDuration(province.ageSeconds),
   };
 }
 

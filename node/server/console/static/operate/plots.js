@@ -13,7 +13,8 @@ const round = (n) => Number(n.toPrecision(n < 100 ? 2 : 4));
 function buildSeries(data, valueOf, combine) {
   const points = new Map();
   for (const sample of data.reports.flatMap((r) => r.samples)) {
-    const slot = Math.floor(Date.parse(sample.from) / sampleIntervalMs) - Math.floor(data.now / sampleIntervalMs) + slotCount;
+    const slot =
+      Math.floor(Date.parse(sample.from) / sampleIntervalMs) - Math.floor(data.now / sampleIntervalMs) + slotCount;
     const value = valueOf(sample);
     if (value !== undefined && slot >= 0 && slot <= slotCount) {
       points.set(slot, points.has(slot) ? combine(points.get(slot), value) : value);
@@ -27,7 +28,9 @@ function buildSeries(data, valueOf, combine) {
 function renderPlot(title, points, format, alertThreshold) {
   const peak = Math.max(0, ...points.map(([, value]) => value));
   const toY = (value) => 39 - (36 * value) / (Math.max(peak, alertThreshold ?? 0) || 1);
-  const linePath = points.map(([x, value], i) => `${points[i - 1]?.[0] === x - 1 ? "L" : "M"}${x} ${toY(value)}h1`).join("");
+  const linePath = points
+    .map(([x, value], i) => `${points[i - 1]?.[0] === x - 1 ? "L" : "M"}${x} ${toY(value)}h1`)
+    .join("");
   const [slot, latestValue] = points.slice(-1)[0] ?? [];
   const note = alertThreshold
     ? t(`低于 ${format(alertThreshold)} 告警`, `alert below ${format(alertThreshold)}`)
@@ -60,7 +63,11 @@ export function plotSheet(data) {
     h("span.muted", note),
     h(
       "div.plots",
-      renderPlot(t("每秒核验", "Checks per second"), buildSeries(data, (s) => s.verdicts / s.seconds, (a, b) => a + b), (value) =>
+      renderPlot(t("每秒核验", "Checks per second"), buildSeries(
+        data,
+        (s) => s.verdicts / s.seconds,
+        (a, b) => a + b
+      ), (value) =>
         round(value) + t(" 次", "")
       ),
       renderPlot(

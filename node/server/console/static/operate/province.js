@@ -77,9 +77,16 @@ function provinceFacts(province, trustList, entry) {
     [t("原因", "Reason"), entry?.reason],
     [
       t("最近一次声明", "Latest head"),
-      province.issued && t(`第 ${province.sequence} 号，${formatDayAndTime(province.issued)} 签发`, `no. ${province.sequence}, ${formatDayAndTime(province.issued)}`),
+      province.issued &&
+        t(
+          `第 ${province.sequence} 号，${formatDayAndTime(province.issued)} 签发`,
+          `no. ${province.sequence}, ${formatDayAndTime(province.issued)}`
+        ),
     ],
-    [t("落后", "Lag"), t(`声明 ${province.headLag} 个，状态日志 `, `${province.headLag} heads, `) + formatEntryCount(province.logLag)],
+    [
+      t("落后", "Lag"),
+      t(`声明 ${province.headLag} 个，状态日志 `, `${province.headLag} heads, `) + formatEntryCount(province.logLag),
+    ],
     [
       t("信任清单", "Trust list"),
       trustList &&
@@ -91,9 +98,16 @@ function provinceFacts(province, trustList, entry) {
     [t("状态日志", "Status log"), formatEntryCount(province.log.size)],
     [
       fetchingLabel,
-      totalEntries && [`${formatCount(fetchedEntries)} / ${formatEntryCount(totalEntries)}`, h("progress", { value: fetchedEntries, max: totalEntries, "aria-label": fetchingLabel })],
+      totalEntries &&
+        [
+          `${formatCount(fetchedEntries)} / ${formatEntryCount(totalEntries)}`,
+          h("progress", { value: fetchedEntries, max: totalEntries, "aria-label": fetchingLabel }),
+        ],
     ],
-    [t("最近错误", "Latest error"), province.lastError && [province.lastErrorAt && formatDayAndTime(province.lastErrorAt), " ", province.lastError]]
+    [
+      t("最近错误", "Latest error"),
+      province.lastError && [province.lastErrorAt && formatDayAndTime(province.lastErrorAt), " ", province.lastError],
+    ]
   );
 }
 
@@ -130,7 +144,12 @@ function anchorRow(anchor, refusal, overdue, typeNames) {
       : t("尚未载入完毕", "not loaded yet")) + overdueSources(overdue);
   return h(
     "tr",
-    h("td", statusIcon(anchor.status === "granted" && !overdue ? "ok" : "open"), " ", statusLabels[anchor.status] ?? anchor.status),
+    h(
+      "td",
+      statusIcon(anchor.status === "granted" && !overdue ? "ok" : "open"),
+      " ",
+      statusLabels[anchor.status] ?? anchor.status
+    ),
     h("td", anchor.name),
     cell(
       2,
@@ -203,10 +222,13 @@ export function provinceScreen(code) {
     const typeNames = typeNamesByCode(nationalList?.catalogue);
     const matchingAnchors = trustList.anchors
       .filter((a) => `${a.name} ${a.id} ${a.authority}`.toLowerCase().includes(searchInput.value.trim().toLowerCase()))
-      .sort((a, b) => refusalsByAnchor.has(b.id) - refusalsByAnchor.has(a.id) || overdue.has(b.authority) - overdue.has(a.authority));
+      .sort((a, b) =>
+        refusalsByAnchor.has(b.id) - refusalsByAnchor.has(a.id) || overdue.has(b.authority) - overdue.has(a.authority));
     fill(
       tableBody,
-      matchingAnchors.slice(0, maxRows).map((a) => anchorRow(a, refusalsByAnchor.get(a.id), overdue.get(a.authority), typeNames)),
+      matchingAnchors
+        .slice(0, maxRows)
+        .map((a) => anchorRow(a, refusalsByAnchor.get(a.id), overdue.get(a.authority), typeNames)),
       matchingAnchors.length > maxRows &&
         h(
           "tr",

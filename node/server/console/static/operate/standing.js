@@ -79,7 +79,10 @@ export function describeStanding(province) {
       ? ["open", t("数据缩减", "data shrank"), contactCoordinatorText]
       : standingStyles[province.standing] ?? unknownStanding;
   const title =
-    provinceName(province.province) + t("：", ": ") + label + (province.standing === "stale" ? ` ${formatDuration(province.ageSeconds)}` : "");
+    provinceName(province.province) +
+    t("：", ": ") +
+    label +
+    (province.standing === "stale" ? ` ${formatDuration(province.ageSeconds)}` : "");
   const isDataLate = ["stale", "expired", "unavailable"].includes(province.standing);
   const isExcluded = ["suspended", "withdrawn"].includes(province.standing);
   const needsCoordinator = !isExcluded && (Boolean(province.shrunk) || province.standing === "equivocating");

@@ -91,7 +91,10 @@ export function renewalTasks(data) {
 
 function* memberTasks(data) {
   for (const member of data.members) {
-    if (member.health === "healthy" || (member.healthSince ? data.secondsSince(member.healthSince) < 60 : member.reachable)) {
+    if (
+      member.health === "healthy" ||
+      (member.healthSince ? data.secondsSince(member.healthSince) < 60 : member.reachable)
+    ) {
       continue;
     }
 
@@ -146,7 +149,11 @@ function* provinceTasks(data) {
 
   for (const province of data.provinces.filter((q) => q.status === "admitted")) {
     const standing = describeStanding(province);
-    if (standing.needsCoordinator || (standing.isDataLate && (province.standing !== "stale" || province.ageSeconds >= 900 || province.oldest !== "head"))) {
+    if (
+      standing.needsCoordinator ||
+      (standing.isDataLate &&
+        (province.standing !== "stale" || province.ageSeconds >= 900 || province.oldest !== "head"))
+    ) {
       yield standing;
     }
 

@@ -94,7 +94,11 @@ const formatMegabytes = (bytes) => (bytes / 1e6).toFixed(1);
 
 function updatePack(selection) {
   const onDownloaded = (storedBytes, totalBytes) =>
-    showProgress(`${t("正在下载：", "Downloading: ")}${formatMegabytes(storedBytes)} / ${formatMegabytes(totalBytes)} MB`, storedBytes, totalBytes);
+    showProgress(
+      `${t("正在下载：", "Downloading: ")}${formatMegabytes(storedBytes)} / ${formatMegabytes(totalBytes)} MB`,
+      storedBytes,
+      totalBytes
+    );
   const onVerified = (listCount) =>
     showProgress(t(`已核对 ${listCount} 个省份的清单`, `Trust lists verified: ${listCount}`), listCount, selection.length);
   const progress = { onDownloaded, onVerified, onWaiting };
@@ -104,7 +108,10 @@ function updatePack(selection) {
 
 async function showSelectionForm() {
   try {
-    fill($("#controls"), await selectionForm(pack.selectedProvinces(), { onChoose: updatePack, onCancel: showControls }));
+    fill(
+      $("#controls"),
+      await selectionForm(pack.selectedProvinces(), { onChoose: updatePack, onCancel: showControls })
+    );
     $("#controls input")?.focus({ preventScroll: true });
   } catch {
     showFailure({ code: "network" });
@@ -165,13 +172,16 @@ export async function refresh() {
   }
 
   const isUpdateDue =
-    pack.isCorrupt() || summary?.provinces.filter((p) => p.freshness === "fresh").length < pack.selectedProvinces()?.length;
+    pack.isCorrupt() ||
+    summary?.provinces.filter((p) => p.freshness === "fresh").length < pack.selectedProvinces()?.length;
   if (!isUpdateDue || document.hidden || performance.now() < nextUpdateAt) {
     return;
   }
 
   nextUpdateAt = performance.now() + autoUpdateIntervalMs;
-  enqueue(() => pack.selectedProvinces() && pack.update(pack.selectedProvinces(), { onWaiting })).then(refresh, (error) =>
+  enqueue(
+    () => pack.selectedProvinces() && pack.update(pack.selectedProvinces(), { onWaiting })
+  ).then(refresh, (error) =>
     error.code === "network" || showFailure(error)
   );
 }

@@ -33,7 +33,8 @@ function watchForUpgrades(serviceWorkers) {
     isInstalled = true;
   });
 
-  const checkForUpgrade = async () => (await serviceWorkers.ready).update().catch(() => {}); // It fails without a network.
+  // It fails without a network.
+  const checkForUpgrade = async () => (await serviceWorkers.ready).update().catch(() => {});
   setInterval(checkForUpgrade, upgradeCheckIntervalMs);
   addEventListener("online", checkForUpgrade);
 }
@@ -62,7 +63,11 @@ async function installServiceWorker() {
     );
     const { installing, active } = await navigator.serviceWorker.register("patrol-cache.js", { scope: "patrol" });
     if (!active) {
-      installing?.addEventListener("statechange", () => installing.state === "redundant" && showInstallFailure(), { once: true });
+      installing?.addEventListener(
+        "statechange",
+        () => installing.state === "redundant" && showInstallFailure(),
+        { once: true }
+      );
     }
   } catch {
     if (!navigator.serviceWorker?.controller) {
@@ -88,7 +93,12 @@ function listenForInput() {
   });
   guardResult($("#code"), $("#result"));
   listenForDrops(checkFiles);
-  setUpCamera({ show: (element) => showMessage().replaceWith(element), detectCodes, onCode: checkCredential, onClose: showWaiting });
+  setUpCamera({
+    show: (element) => showMessage().replaceWith(element),
+    detectCodes,
+    onCode: checkCredential,
+    onClose: showWaiting,
+  });
   // Timers stop while a phone sleeps, so the last person's result would still be shown when it
   // wakes.
   document.addEventListener("visibilitychange", () => document.hidden && $(".verdict") && showWaiting());

@@ -75,7 +75,9 @@ export const detectCodes = async (frame) => callVerifier("sight", { bytes: new U
 
 /** Starts the verifier, and opens the stored pack if there is one. */
 export async function openStoredPack() {
-  const [storedPack, storedNames] = await Promise.all([parts.loadCurrentPack(), parts.listNames(), callVerifier("forget")]);
+  const [storedPack, storedNames] = await Promise.all(
+    [parts.loadCurrentPack(), parts.listNames(), callVerifier("forget")]
+  );
   if (!storedPack) {
     return;
   }

@@ -21,7 +21,8 @@ export async function put(name, bytes) {
 export const remove = (name) => transact((store) => store.delete(name));
 
 /** Returns the names of all parts and indexes. */
-export const listNames = async () => (await transact((store) => store.getAllKeys())).filter((name) => name !== currentPackKey);
+export const listNames = async () =>
+  (await transact((store) => store.getAllKeys())).filter((name) => name !== currentPackKey);
 
 /** Returns the record of the pack in use, or undefined. */
 export const loadCurrentPack = () => get(currentPackKey);

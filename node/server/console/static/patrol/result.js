@@ -96,14 +96,23 @@ function showOfflineVerdict(blob, verdict) {
     Object.assign(reason, offlineReasonOverrides[reason.code]);
   }
 
-  viewer = new Viewer(verdict, (pageNumber) => pack.disclosePage(blob, pageNumber), (newVerdict) => showOfflineVerdict(blob, newVerdict));
+  viewer = new Viewer(
+    verdict,
+    (pageNumber) => pack.disclosePage(blob, pageNumber),
+    (newVerdict) => showOfflineVerdict(blob, newVerdict)
+  );
   // A province's own code cannot be checked online here, because its home province only answers
   // signed-in offices.
   showVerdict(verdict, [viewer.button, verdict.result !== "not-read" && !verdict.candidates && onlineButton(blob)]);
 }
 
 const postToNode = (path, body) =>
-  api(path, { method: "POST", body, headers: { "Content-Type": "application/octet-stream" }, send: createUploader(20_000) });
+  api(path, {
+    method: "POST",
+    body,
+    headers: { "Content-Type": "application/octet-stream" },
+    send: createUploader(20_000),
+  });
 
 // After an online check, the node also renders the pages and records their disclosure.
 function showOnlineVerdict(blob, verdict) {
@@ -113,7 +122,10 @@ function showOnlineVerdict(blob, verdict) {
   };
 
   viewer = new Viewer(verdict, loadPage, (newVerdict) => showOnlineVerdict(blob, newVerdict));
-  showVerdict(verdict, [viewer.button, h("span.muted", t("这是节点的联网结果。", "This result was obtained online from the node."))]);
+  showVerdict(
+    verdict,
+    [viewer.button, h("span.muted", t("这是节点的联网结果。", "This result was obtained online from the node."))]
+  );
 }
 
 const onlineButtons = (blob) => h("div.buttons", onlineButton(blob));
@@ -151,7 +163,10 @@ export async function checkCredential(input) {
   } catch (error) {
     const explanation = describeFailure({ code: ["damaged", "storage"].includes(error.code) ? "damaged" : "engine" });
     if (placeholder.isConnected) {
-      showMessage(t("没能核验，不要当作有效", "The credential could not be checked. Do not treat it as valid"), explanation).append(
+      showMessage(
+        t("没能核验，不要当作有效", "The credential could not be checked. Do not treat it as valid"),
+        explanation
+      ).append(
         onlineButtons(input)
       );
     }

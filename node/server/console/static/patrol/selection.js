@@ -83,7 +83,8 @@ export async function selectionForm(selection, { onChoose, onCancel }) {
     submitButton.disabled = !rows.some(isChecked);
   }
 
-  const readSelection = () => rows.filter(isChecked).map((r) => ({ province: r.province, authorities: [...r.selectedAuthorities] }));
+  const readSelection = () =>
+    rows.filter(isChecked).map((r) => ({ province: r.province, authorities: [...r.selectedAuthorities] }));
   const submitButton = h("button.button.first", t("下载到本机", "Download"));
   const onsubmit = (event) => {
     event.preventDefault();

@@ -3,7 +3,22 @@
 import { primaryButton, sleep } from "../lib/components.js";
 import { $, button, download, fill, h } from "../lib/dom.js";
 import { formatTime, t, workstationPurpose } from "../lib/text.js";
-import { answerSheet, callAPI, definition, matterFields, matterOf, normalizeNumber, queryForm, queryIDDefinition, radioField, selectField, setFieldVisible, textField, unansweredSheet, watchForm } from "./form.js";
+import {
+  answerSheet,
+  callAPI,
+  definition,
+  matterFields,
+  matterOf,
+  normalizeNumber,
+  queryForm,
+  queryIDDefinition,
+  radioField,
+  selectField,
+  setFieldVisible,
+  textField,
+  unansweredSheet,
+  watchForm,
+} from "./form.js";
 
 const pollIntervalMs = 2000;
 
@@ -65,7 +80,9 @@ export function copyScreen() {
 
   async function requestCopy(values, resultArea) {
     const [number, type] = [normalizeNumber(values.identifier), normalizeNumber(values.licenceType)];
-    const licence = type ? { localNumber: number, type, issuer: normalizeNumber(values.issuer) } : { identifier: number };
+    const licence = type
+      ? { localNumber: number, type, issuer: normalizeNumber(values.issuer) }
+      : { identifier: number };
     const query = { ...licence, purpose: values.purpose, ...matterOf(values) };
     if (values.ground === "phone") {
       values.holderCode = await awaitConsent(query, resultArea, callAPI);
@@ -122,7 +139,9 @@ export async function awaitConsent(query, resultArea, callAPI) {
   while (answer.consent?.state === "pending" && resultArea.isConnected) {
     await sleep(pollIntervalMs);
     const isOverdue = Date.now() > new Date(answer.consent.expires);
-    const nextAnswer = await request({ id: answer.consent.id }).catch((error) => (isOverdue ? Promise.reject(error) : answer));
+    const nextAnswer = await request({ id: answer.consent.id }).catch(
+      (error) => (isOverdue ? Promise.reject(error) : answer)
+    );
     if (isOverdue || nextAnswer.outcome !== "try-later") {
       answer = nextAnswer;
     }

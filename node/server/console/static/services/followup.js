@@ -22,7 +22,9 @@ const maskName = (name) =>
  */
 export function startFollowUp(kind, licence, createAPICaller) {
   const body = h("div.pad", { "aria-live": "polite" });
-  const subtitle = [licence.typeName, maskName(licence.holder ?? ""), formatTime(Date.now())].filter(Boolean).join(" · ");
+  const subtitle = [licence.typeName, maskName(licence.holder ?? ""), formatTime(Date.now())]
+    .filter(Boolean)
+    .join(" · ");
   const title = kind === "copy" ? t("调取加注件", "Get a copy") : t("提出异议", "File an objection");
   const element = h(
     "section.sheet.follow-up",
@@ -37,7 +39,10 @@ export function startFollowUp(kind, licence, createAPICaller) {
   if (kind === "copy") {
     requestCopy(element, body, { ...licence }, createAPICaller(body));
   } else {
-    fill(body, filingForm(licence.identifier, createAPICaller(body), (objection) => fill(body, objectionFiledSheet(objection))));
+    fill(
+      body,
+      filingForm(licence.identifier, createAPICaller(body), (objection) => fill(body, objectionFiledSheet(objection)))
+    );
   }
 
   return element;
@@ -56,7 +61,8 @@ const objectionFiledSheet = (objection) =>
 async function requestCopy(element, body, licence, callAPI) {
   const { identifier, province, purpose, matter } = licence;
   const query = { identifier, province, purpose, matter, case: licence.case };
-  const request = () => callAPI("queries", { ...query, operation: "copy", format: "pdf", holderCode: licence.holderCode });
+  const request = () =>
+    callAPI("queries", { ...query, operation: "copy", format: "pdf", holderCode: licence.holderCode });
   const retry = (overrides) => requestCopy(element, body, { ...licence, ...overrides }, callAPI);
   element.classList.add("pending");
   fill(body, h("p.muted", t("正在向签发省申请…", "Contacting the home province…")));

@@ -10,7 +10,8 @@ import { t } from "../lib/text.js";
  * Calls the API below /v1/. It posts json, if given. It never retries, because a query can spend a
  * code or a quota.
  */
-export const callAPI = (path, json, headers) => api(`../v1/${path}`, { json, headers, send: fetchWithSession, timeout: 30_000 });
+export const callAPI = (path, json, headers) =>
+  api(`../v1/${path}`, { json, headers, send: fetchWithSession, timeout: 30_000 });
 
 /** Removes spaces and full-width forms from a typed number. */
 export const normalizeNumber = (text) => text.normalize("NFKC").replace(/\s/g, "");

@@ -3,7 +3,18 @@
 import { fill, h } from "../lib/dom.js";
 import { node, provinceName } from "../lib/shell.js";
 import { t, workstationPurpose } from "../lib/text.js";
-import { answerSheet, callAPI, matterFields, matterOf, normalizeNumber, queryForm, queryIDDefinition, selectField, textField, unansweredSheet } from "./form.js";
+import {
+  answerSheet,
+  callAPI,
+  matterFields,
+  matterOf,
+  normalizeNumber,
+  queryForm,
+  queryIDDefinition,
+  selectField,
+  textField,
+  unansweredSheet,
+} from "./form.js";
 
 const inconclusiveAdvice = t(
   "这不代表身份有问题，请查验实体证件。",

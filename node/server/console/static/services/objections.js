@@ -5,7 +5,18 @@ import { sheet, table } from "../lib/components.js";
 import { button, fill, h, notice, statusIcon } from "../lib/dom.js";
 import { provinceName } from "../lib/shell.js";
 import { formatDayAndTime, t } from "../lib/text.js";
-import { callAPI, definition, errorNotice, normalizeNumber, queryForm, radioField, selectField, setFieldVisible, textField, watchForm } from "./form.js";
+import {
+  callAPI,
+  definition,
+  errorNotice,
+  normalizeNumber,
+  queryForm,
+  radioField,
+  selectField,
+  setFieldVisible,
+  textField,
+  watchForm,
+} from "./form.js";
 
 // Names of GB/T 36903. Other clients may send any name.
 const itemLabels = new Map([
@@ -122,7 +133,11 @@ export function filingForm(identifier, callAPI, onFiled) {
     ],
     t("提交给签发机关", "Send to the issuer"),
     async ({ item, ground, ...values }, resultArea) => {
-      const claim = { identifier: identifier ?? normalizeNumber(values.identifier), item, ground: ground || defaultGround };
+      const claim = {
+        identifier: identifier ?? normalizeNumber(values.identifier),
+        item,
+        ground: ground || defaultGround,
+      };
       const objection = await callAPI("objections", claim, { "Idempotency-Key": idempotencyKey });
       if (resultArea.isConnected) {
         onFiled(objection);
@@ -139,7 +154,10 @@ export function filingForm(identifier, callAPI, onFiled) {
 
 function showObjection(element, objection) {
   const refresh = () =>
-    callAPI(`objections/${objection.id}`).then((updatedObjection) => showObjection(element, updatedObjection), (error) => element.prepend(errorNotice(error)));
+    callAPI(`objections/${objection.id}`).then(
+      (updatedObjection) => showObjection(element, updatedObjection),
+      (error) => element.prepend(errorNotice(error))
+    );
   const renderStep = (step) =>
     h(
       "li",
@@ -190,9 +208,14 @@ function showObjection(element, objection) {
       ),
       h(
         "div",
-        objection.next?.length > 0 && decisionForm(objection, (updatedObjection) => showObjection(element, updatedObjection)),
+        objection.next?.length > 0 &&
+          decisionForm(objection, (updatedObjection) => showObjection(element, updatedObjection)),
         objection.steps.length > 0 &&
-          sheet(t("办理记录", "History"), t("最近的在上面", "Newest first"), h("ol.story", objection.steps.map(renderStep).reverse()))
+          sheet(
+            t("办理记录", "History"),
+            t("最近的在上面", "Newest first"),
+            h("ol.story", objection.steps.map(renderStep).reverse())
+          )
       )
     )
   );
@@ -218,7 +241,11 @@ function flagNotice(id) {
 function decisionForm(objection, onDone) {
   const [form, answerArea] = queryForm(
     [
-      radioField("state", t("处理为", "Decision"), objection.next.map((name) => [name, stateLabel(name), stateInfo[name]?.hint])),
+      radioField(
+        "state",
+        t("处理为", "Decision"),
+        objection.next.map((name) => [name, stateLabel(name), stateInfo[name]?.hint])
+      ),
       textField("successor", t("新证照的标识", "Identifier of the new credential")),
       textField("note", t("说明", "Note"), {
         maxlength: 500,

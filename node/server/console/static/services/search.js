@@ -6,7 +6,20 @@ import { node, provinceName } from "../lib/shell.js";
 import { t, workstationPurpose } from "../lib/text.js";
 import { fetchTypeNames } from "../lib/types.js";
 import { startFollowUp } from "./followup.js";
-import { answerSheet, callAPI, matterFields, matterOf, normalizeNumber, queryForm, queryIDDefinition, selectField, setFieldVisible, textField, unansweredSheet, watchForm } from "./form.js";
+import {
+  answerSheet,
+  callAPI,
+  matterFields,
+  matterOf,
+  normalizeNumber,
+  queryForm,
+  queryIDDefinition,
+  selectField,
+  setFieldVisible,
+  textField,
+  unansweredSheet,
+  watchForm,
+} from "./form.js";
 
 // Returns the types that a province's trust list grants, each with its name or else that of an
 // issuer. They are only suggestions, so nothing is verified.
@@ -85,12 +98,17 @@ async function searchLicences(values, resultArea, typeNames) {
     holder: { name, number: normalizeNumber(values.number).toUpperCase() },
   });
   if (answer.outcome === "answered" && answer.found) {
-    return fill(resultArea, resultsSheet(answer, { ...sharedFields, holder: name, typeName: typeNames.get(type) ?? type }));
+    return fill(
+      resultArea,
+      resultsSheet(answer, { ...sharedFields, holder: name, typeName: typeNames.get(type) ?? type })
+    );
   }
 
   fill(
     resultArea,
-    answer.outcome === "not-found" ? notFoundSheet(answer) : answer.reason === "right-needed" ? permissionDeniedSheet(province) : unansweredSheet(answer)
+    answer.outcome === "not-found"
+      ? notFoundSheet(answer)
+      : answer.reason === "right-needed" ? permissionDeniedSheet(province) : unansweredSheet(answer)
   );
 }
 
