@@ -176,7 +176,8 @@ function authoritySheet({ member, authorities, next }, offset) {
     );
   }
 
-  const range = `${formatCount(offset + 1)}–${formatCount(offset + authorities.length)} / ${formatCount(member.authorities.total)}`;
+  const end = offset + authorities.length;
+  const range = `${formatCount(offset + 1)}–${formatCount(end)} / ${formatCount(member.authorities.total)}`;
   return sheet(
     t("签发机关", "Authorities"),
     muted(

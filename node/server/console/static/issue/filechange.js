@@ -42,11 +42,8 @@ export async function changeFiles(items, event, { report, signal }) {
   const plans = new Map();
   const title = t("正在准备，还没有发出…", "Preparing; nothing has been sent yet…");
   const connectionNotice = h("div");
-  await forEachWithProgress(items, {
-    title,
-    report: (...progressElements) => report(progressElements, connectionNotice),
-    signal,
-  }, async ({ row, expires }) => {
+  const reportProgress = (...elements) => report(elements, connectionNotice);
+  await forEachWithProgress(items, { title, report: reportProgress, signal }, async ({ row, expires }) => {
     if (ambiguous.has(row.credential.subject)) {
       row.outcome = dateMismatchOutcome;
       return;

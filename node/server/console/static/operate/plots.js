@@ -63,12 +63,10 @@ export function plotSheet(data) {
     h("span.muted", note),
     h(
       "div.plots",
-      renderPlot(t("每秒核验", "Checks per second"), buildSeries(
-        data,
-        (s) => s.verdicts / s.seconds,
-        (a, b) => a + b
-      ), (value) =>
-        round(value) + t(" 次", "")
+      renderPlot(
+        t("每秒核验", "Checks per second"),
+        buildSeries(data, (s) => s.verdicts / s.seconds, (a, b) => a + b),
+        (value) => round(value) + t(" 次", "")
       ),
       renderPlot(
         t("判定耗时（99% 以内）", "Verdict latency (99th percentile)"),
