@@ -25,7 +25,7 @@ markdown_extensions:
 # One navigation for both languages. A title is "English | 中文"; a page without one has its heading.
 # DIR/*.md stands for the pages of that directory that are not named elsewhere, so a new page needs no line here.
 nav:
-  - Start | 入门: [index.md, demo.md, first-day.md, glossary.md]
+  - Start | 入门: [index.md, demo.md, pilot.md, first-day.md, glossary.md]
   - Clerk | 窗口人员: [verify/*.md]
   - Authority | 签发机关: [issue/revoke.md, issue/*.md]
   - Operator | 省级运维:
