@@ -15,48 +15,48 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A clusterCertificate is the TLS certificate or the TLCP pair for the cluster. The zero value
-// stands for plain TCP.
+// A clusterCertificate holds the TLS certificate or the TLCP certificate pair that secures the
+// traffic within the cluster. The zero value means plain TCP.
 type clusterCertificate struct {
-	tls  *clustertls.Files
-	tlcp *tlcpnodes.Cluster
-	own  trust.Province
+	tls           *clustertls.Files
+	tlcp          *tlcpnodes.Cluster
+	localProvince trust.Province
 }
 
 func openClusterCertificate(
 	cfg *config.Config,
 	protector keyfile.Protector,
 	log *slog.Logger,
-) (c clusterCertificate, err error) {
-	c.own = cfg.Code()
-	if t := cfg.Cluster.TLCP; t != nil {
-		c.tlcp, err = tlcpnodes.OpenCluster(server.Pair(cfg, t, protector, log), c.own, cfg.Node)
-	} else if t := cfg.Cluster.TLS; t != nil {
-		c.tls, err = clustertls.Open(clustertls.Config{
-			Province:    c.own,
+) (cert clusterCertificate, err error) {
+	cert.localProvince = cfg.Code()
+	if tlcpConfig := cfg.Cluster.TLCP; tlcpConfig != nil {
+		cert.tlcp, err = tlcpnodes.OpenCluster(server.Pair(cfg, tlcpConfig, protector, log), cert.localProvince, cfg.Node)
+	} else if tlsConfig := cfg.Cluster.TLS; tlsConfig != nil {
+		cert.tls, err = clustertls.Open(clustertls.Config{
+			Province:    cert.localProvince,
 			Node:        cfg.Node,
-			Certificate: t.Certificate,
-			Key:         t.Key,
-			CA:          t.CA,
+			Certificate: tlsConfig.Certificate,
+			Key:         tlsConfig.Key,
+			CA:          tlsConfig.CA,
 			Signed:      cfg.Source.Signed,
 			Protector:   protector,
 			Logger:      log.With("part", "consensus"),
 		})
 	}
 
-	return c, err
+	return cert, err
 }
 
 func (n *Node) openClusterCertificate() (err error) {
-	n.certificate, err = openClusterCertificate(n.server.Config, n.server.Protector, n.server.Log)
+	n.clusterCert, err = openClusterCertificate(n.server.Config, n.server.Protector, n.server.Log)
 	return err
 }
 
-func (c clusterCertificate) protect(registry *consensus.Config) {
+func (c clusterCertificate) applyTo(registryCfg *consensus.Config) {
 	if c.tlcp != nil {
-		registry.TLCP = c.tlcp
+		registryCfg.TLCP = c.tlcp
 	} else if c.tls != nil {
-		registry.TLS = c.tls
+		registryCfg.TLS = c.tls
 	}
 }
 
@@ -70,7 +70,7 @@ func (c clusterCertificate) checkValidity() error {
 	return nil
 }
 
-// Expires implements operate.Certificate.
+// ExpiresAt implements operate.Certificate.
 func (c clusterCertificate) Expires() time.Time {
 	if c.tlcp != nil {
 		return c.tlcp.Expires()
@@ -84,7 +84,7 @@ func (c clusterCertificate) Expires() time.Time {
 // Deadlines implements operate.Certificate.
 func (c clusterCertificate) Deadlines() []expiry.Deadline {
 	if c.tlcp != nil {
-		return c.tlcp.Deadlines(c.own)
+		return c.tlcp.Deadlines(c.localProvince)
 	} else if c.tls != nil {
 		return c.tls.Deadlines()
 	}
@@ -94,21 +94,21 @@ func (c clusterCertificate) Deadlines() []expiry.Deadline {
 
 func (n *Node) openFederationTLCP() (err error) {
 	s := n.server
-	if t := s.Config.Federation.TLCP; t != nil {
-		accepted := func() *national.Document { return s.Published.View().National }
+	if tlcpConfig := s.Config.Federation.TLCP; tlcpConfig != nil {
+		currentNationalList := func() *national.Document { return s.Published.View().National }
 		n.federationTLCP, err = tlcpnodes.OpenFederation(
-			server.Pair(s.Config, t, s.Protector, s.Log),
+			server.Pair(s.Config, tlcpConfig, s.Protector, s.Log),
 			s.Config.Code(),
 			s.Config.Node,
-			accepted,
+			currentNationalList,
 		)
 	}
 
 	return err
 }
 
-// checkFederationTLCP checks the keys, name, dates and issuer of the pair. Only a running node has
-// the national list for the rest.
+// checkFederationTLCP checks the keys, name, validity period and issuer of the federation's TLCP
+// certificate pair. The remaining checks need the national list, which only a running node has.
 func checkFederationTLCP(cfg *config.Config, protector keyfile.Protector) error {
 	if cfg.Federation.TLCP == nil {
 		return nil
@@ -131,14 +131,14 @@ func checkFederationTLCP(cfg *config.Config, protector keyfile.Protector) error 
 	return channel.CheckIssuer()
 }
 
-// pairDeadlines returns the expiry of the TLCP certificates for HTTP and the federation.
-func (n *Node) pairDeadlines() (all []expiry.Deadline) {
-	all = n.server.PairDeadlines()
+// tlcpDeadlines returns the expiry times of the TLCP certificates for HTTP and the federation.
+func (n *Node) tlcpDeadlines() (deadlines []expiry.Deadline) {
+	deadlines = n.server.PairDeadlines()
 	if n.federationTLCP != nil {
-		all = append(all, n.federationTLCP.Deadlines(n.server.Config.Code())...)
+		deadlines = append(deadlines, n.federationTLCP.Deadlines(n.server.Config.Code())...)
 	}
 
-	return all
+	return deadlines
 }
 
-func (n *Node) pairWarnings() []string { return n.federationTLCP.Warnings() }
+func (n *Node) tlcpWarnings() []string { return n.federationTLCP.Warnings() }

@@ -16,12 +16,12 @@ import (
 	"github.com/hutong-project/hutong/node/server/livesettings"
 )
 
-// Check opens the files that a configuration names and starts nothing. The error lists each file
-// that is unreadable or exposed to other users. Without a passphrase, the contents of key files are
-// not checked and decrypted is false.
-func Check(cfg *config.Config) (decrypted bool, err error) {
+// Check opens the files that a configuration refers to, without starting the node. The error lists
+// each file that is unreadable or exposed to other users. Without a passphrase, the contents of key
+// files are not checked and keysDecrypted is false.
+func Check(cfg *config.Config) (keysDecrypted bool, err error) {
 	if cfg.Mirror != nil {
-		return false, ErrMirror
+		return false, ErrMirrorConfig
 	}
 
 	if err := cfg.CheckSignature(); err != nil {
@@ -36,8 +36,8 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 		return false, err
 	}
 
-	protector, noProtector := server.Protector(cfg)
-	if noProtector == nil {
+	protector, protectorErr := server.Protector(cfg)
+	if protectorErr == nil {
 		defer protector.Close()
 	}
 
@@ -45,13 +45,13 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 		return false, err
 	}
 
-	signIn := server.CheckSignIn(cfg, protector)
-	// a bundle's secrets are encrypted like its keys
-	if noProtector != nil && errors.Is(signIn, keyfile.ErrNoPassphrase) {
-		signIn = nil
+	signInErr := server.CheckSignIn(cfg, protector)
+	// The secrets in a bundle are encrypted like its keys, so they too need the passphrase.
+	if protectorErr != nil && errors.Is(signInErr, keyfile.ErrNoPassphrase) {
+		signInErr = nil
 	}
 
-	if err := errors.Join(readable(cfg), signIn); err != nil {
+	if err := errors.Join(checkFileAccess(cfg), signInErr); err != nil {
 		return false, err
 	}
 
@@ -61,17 +61,17 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 		}
 	}
 
-	if errors.Is(noProtector, keyfile.ErrNoPassphrase) && cfg.Keys.PassphraseFile == "" {
+	if errors.Is(protectorErr, keyfile.ErrNoPassphrase) && cfg.Keys.PassphraseFile == "" {
 		return false, nil
 	}
 
-	if noProtector != nil {
-		return false, fmt.Errorf("reading %s: %w", cfg.Keys.PassphraseFile, noProtector)
+	if protectorErr != nil {
+		return false, fmt.Errorf("reading %s: %w", cfg.Keys.PassphraseFile, protectorErr)
 	}
 
-	if held, _, err := openKeys(cfg, protector); err != nil {
+	if keys, _, err := openKeys(cfg, protector); err != nil {
 		return false, err
-	} else if err := checkStorage(cfg, held.Storage); err != nil {
+	} else if err := checkStorageKeys(cfg, keys.Storage); err != nil {
 		return false, err
 	}
 
@@ -91,7 +91,7 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	return err == nil, err
 }
 
-// checkDataDir returns the error with which a start would refuse the data directory.
+// checkDataDir returns an error if the node would refuse the data directory at startup.
 func checkDataDir(cfg *config.Config) error {
 	if err := datadir.CheckPlace(cfg.DataDir); err != nil {
 		return err
@@ -103,43 +103,44 @@ func checkDataDir(cfg *config.Config) error {
 	)
 }
 
-// readable reports all files that are missing or have the wrong owner or mode.
-func readable(cfg *config.Config) error {
-	secret := append([]string{cfg.Keys.Operator, cfg.Keys.PassphraseFile, cfg.Federation.Identity}, cfg.Keys.Head...)
-	secret = append(secret, cfg.Keys.Subject...)
-	secret = append(secret, cfg.Keys.Audit, cfg.Keys.Secret)
-	secret = append(secret, cfg.Keys.EarlierSecrets...)
-	secret = append(secret, cfg.Keys.Storage...)
-	secret = append(secret, cfg.Keys.Encryption...)
-	var open []string
-	if t := cfg.Cluster.TLS; t != nil {
-		secret = append(secret, t.Key)
-		open = []string{t.Certificate, t.CA}
+// checkFileAccess returns an error that lists all key and certificate files that are missing or
+// have the wrong owner or mode.
+func checkFileAccess(cfg *config.Config) error {
+	secretFiles := append([]string{cfg.Keys.Operator, cfg.Keys.PassphraseFile, cfg.Federation.Identity}, cfg.Keys.Head...)
+	secretFiles = append(secretFiles, cfg.Keys.Subject...)
+	secretFiles = append(secretFiles, cfg.Keys.Audit, cfg.Keys.Secret)
+	secretFiles = append(secretFiles, cfg.Keys.EarlierSecrets...)
+	secretFiles = append(secretFiles, cfg.Keys.Storage...)
+	secretFiles = append(secretFiles, cfg.Keys.Encryption...)
+	var publicFiles []string
+	if tlsConfig := cfg.Cluster.TLS; tlsConfig != nil {
+		secretFiles = append(secretFiles, tlsConfig.Key)
+		publicFiles = []string{tlsConfig.Certificate, tlsConfig.CA}
 	}
 
-	for _, t := range []*config.TLCP{cfg.Cluster.TLCP, cfg.Federation.TLCP} {
-		if t != nil {
-			secret = append(secret, t.SignKey, t.EncryptKey)
-			open = append(open, t.Certificate)
+	for _, tlcpConfig := range []*config.TLCP{cfg.Cluster.TLCP, cfg.Federation.TLCP} {
+		if tlcpConfig != nil {
+			secretFiles = append(secretFiles, tlcpConfig.SignKey, tlcpConfig.EncryptKey)
+			publicFiles = append(publicFiles, tlcpConfig.Certificate)
 		}
 	}
 
-	for _, s := range cfg.HTTPOverTLCP() {
-		secret = append(secret, s.SignKey, s.EncryptKey)
-		open = append(open, slices.DeleteFunc([]string{s.Certificate, s.CA}, func(file string) bool {
+	for _, tlcpConfig := range cfg.HTTPOverTLCP() {
+		secretFiles = append(secretFiles, tlcpConfig.SignKey, tlcpConfig.EncryptKey)
+		publicFiles = append(publicFiles, slices.DeleteFunc([]string{tlcpConfig.Certificate, tlcpConfig.CA}, func(file string) bool {
 			return file == ""
 		})...)
 	}
 
 	var errs []error
-	for _, file := range secret {
+	for _, file := range secretFiles {
 		if file != "" {
 			_, err := keyfile.Read(file)
 			errs = append(errs, err)
 		}
 	}
 
-	for _, file := range open {
+	for _, file := range publicFiles {
 		_, err := os.ReadFile(file)
 		errs = append(errs, err)
 	}

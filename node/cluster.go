@@ -19,39 +19,41 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// compactionDelay leaves the cores to the start of the node.
+// compactionDelay postpones compaction so that it does not compete for the CPU while the node
+// starts.
 const compactionDelay = time.Second
 
-// registryFeature has no Close: Node.Close closes the registry last. tokens identifies the clients
-// whose requests other nodes forward.
-func (n *Node) registryFeature(tokens access.Authenticator, mirrors func(*registry.View) []string) feature.Feature {
-	s := n.server
-	f := feature.Step("opening the registry", func() error {
-		c := registryConfig(s.Config, s.Keys, &n.peers.federationRef, s.Log)
-		c.CompactionDelay = compactionDelay
-		c.Network = s.Network
-		c.Clock = s.Clock
-		c.Permit = permit(tokens)
-		c.OfficerOf = officerOf(tokens)
-		c.Calls = n.calls
-		c.Mirrors = mirrors
-		n.certificate.protect(&c)
-		opened, err := consensus.Open(c)
+// registryFeature returns the feature that opens and runs the registry. It has no Close, because
+// Node.Close closes the registry last. authenticator identifies the clients whose requests other
+// nodes forward.
+func (n *Node) registryFeature(authenticator access.Authenticator, awaitedMirrors func(*registry.View) []string) feature.Feature {
+	srv := n.server
+	step := feature.Step("opening the registry", func() error {
+		registryCfg := registryConfig(srv.Config, srv.Keys, &n.federation.federationRef, srv.Log)
+		registryCfg.CompactionDelay = compactionDelay
+		registryCfg.Network = srv.Network
+		registryCfg.Clock = srv.Clock
+		registryCfg.Permit = newPermitFunc(authenticator)
+		registryCfg.OfficerOf = newOfficerFunc(authenticator)
+		registryCfg.Calls = n.clusterCalls
+		registryCfg.Mirrors = awaitedMirrors
+		n.clusterCert.applyTo(&registryCfg)
+		reg, err := consensus.Open(registryCfg)
 		if err != nil {
 			return err
 		}
 
-		s.SetRegistry(opened)
-		return s.Metrics.Register(opened.Collector())
+		srv.SetRegistry(reg)
+		return srv.Metrics.Register(reg.Collector())
 	})
 
-	f.Run = func(ctx context.Context) error { return s.Registry.Run(ctx) }
-	return f
+	step.Run = func(ctx context.Context) error { return srv.Registry.Run(ctx) }
+	return step
 }
 
-func registryConfig(cfg *config.Config, held feature.Keys, w *federationRef, log *slog.Logger) consensus.Config {
+func registryConfig(cfg *config.Config, keys feature.Keys, fedRef *federationRef, log *slog.Logger) consensus.Config {
 	raftHeartbeat := time.Duration(cfg.Cluster.RaftHeartbeat)
-	c := consensus.Config{
+	registryCfg := consensus.Config{
 		Dir:              cfg.DataDir,
 		NodeID:           cfg.Node,
 		Bind:             cmp.Or(cfg.Cluster.Listen, cfg.Self().Address),
@@ -61,12 +63,12 @@ func registryConfig(cfg *config.Config, held feature.Keys, w *federationRef, log
 		Own:              cfg.Code(),
 		Pin:              cfg.Pin(),
 		Founded:          cfg.ClusterID(),
-		HeadKeys:         held.Head,
-		OperatorKey:      held.Operator,
-		Storage:          held.Storage,
-		Federation:       w,
-		PeerClock:        w.peerClock,
-		PeerProgress:     w.peerProgress,
+		HeadKeys:         keys.Head,
+		OperatorKey:      keys.Operator,
+		Storage:          keys.Storage,
+		Federation:       fedRef,
+		PeerClock:        fedRef.peerClockOffset,
+		PeerProgress:     fedRef.peerProgress,
 		Logger:           log.With("part", "consensus"),
 		HeartbeatTimeout: raftHeartbeat,
 		ElectionTimeout:  raftHeartbeat,
@@ -82,36 +84,38 @@ func registryConfig(cfg *config.Config, held feature.Keys, w *federationRef, log
 		},
 	}
 	for _, m := range cfg.Cluster.Members {
-		c.Members = append(c.Members, consensus.Member{ID: m.ID, Address: m.Address, Joined: m.Joined})
+		registryCfg.Members = append(registryCfg.Members, consensus.Member{ID: m.ID, Address: m.Address, Joined: m.Joined})
 	}
 
-	return c
+	return registryCfg
 }
 
-// admit checks the caller on every call, because a removed node may still have an open connection.
-func (n *Node) admit(from string) error {
-	if !n.serving.Load() {
+// checkCaller returns an error unless this node is serving and the caller is another member of the
+// cluster. It runs on every call, because a removed node may still have an open connection.
+func (n *Node) checkCaller(callerID string) error {
+	if !n.isServing.Load() {
 		return errors.New("the node is still starting")
 	}
 
-	if !slices.Contains(n.server.Members.Others(), from) {
-		return trust.Refuse(trust.UnknownMember, "%.100q is not a member of the cluster", from)
+	if !slices.Contains(n.server.Members.Others(), callerID) {
+		return trust.Refuse(trust.UnknownMember, "%.100q is not a member of the cluster", callerID)
 	}
 
 	return nil
 }
 
-// permit implements consensus.Config.Permit with the same rules as the HTTP interface.
-func permit(tokens access.Authenticator) func(token, authority string) error {
+// newPermitFunc returns a consensus.Config.Authorize that applies the same rules as the HTTP
+// interface.
+func newPermitFunc(authenticator access.Authenticator) func(token, authority string) error {
 	return func(token, authority string) error {
-		who, err := tokens.Principal(token)
+		principal, err := authenticator.Principal(token)
 		switch {
 		case err != nil:
 			return err
-		case authority == "" && !who.Operator():
+		case authority == "" && !principal.Operator():
 			return errors.New("it is not an operator's token")
-		case authority == statuslog.CRLAuthority && who.Authority != "": // the forwarding node has verified the CRL
-		case authority != who.Authority:
+		case authority == statuslog.CRLAuthority && principal.Authority != "": // the forwarding node has verified the CRL
+		case authority != principal.Authority:
 			return errors.New("it belongs to another authority")
 		}
 
@@ -119,10 +123,10 @@ func permit(tokens access.Authenticator) func(token, authority string) error {
 	}
 }
 
-// officerOf implements consensus.Config.OfficerOf.
-func officerOf(tokens access.Authenticator) func(token string) state.Officer {
+// newOfficerFunc returns an implementation of consensus.Config.OfficerOf.
+func newOfficerFunc(authenticator access.Authenticator) func(token string) state.Officer {
 	return func(token string) state.Officer {
-		who, _ := tokens.Principal(token) // permit reports an unknown token
-		return issuing.OfficerOf(who)
+		principal, _ := authenticator.Principal(token) // Config.Authorize reports an unknown token
+		return issuing.OfficerOf(principal)
 	}
 }

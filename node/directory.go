@@ -9,38 +9,39 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// directoryFeature follows federation.directory, beside the peers (docs/operate/mirrors.md).
-func directoryFeature() feature.Feature {
-	var d directory
+// sharedFolderFeature returns the feature that follows federation.directory as a source of data in
+// addition to the peers (docs/operate/mirrors.md).
+func sharedFolderFeature() feature.Feature {
+	var follower directoryFollower
 	return feature.Feature{
 		Open: func(host *feature.Host) error {
 			if host.Config.Federation.Directory == "" {
 				return feature.ErrOff
 			}
 
-			d = directory{host, files.Dir(host.Config.Federation.Directory), host.Log.With("part", "directory")}
+			follower = directoryFollower{host, files.Dir(host.Config.Federation.Directory), host.Log.With("part", "directory")}
 			return nil
 		},
 		Run: func(ctx context.Context) error {
-			return feature.Together(ctx, d.follow, func(ctx context.Context) error { return d.source.Tidy(ctx, d.log) })
+			return feature.Together(ctx, follower.run, func(ctx context.Context) error { return follower.source.Tidy(ctx, follower.log) })
 		},
 	}
 }
 
-type directory struct {
+type directoryFollower struct {
 	host   *feature.Host
 	source *files.Directory
 	log    *slog.Logger
 }
 
-// follow starts again when a recovery begins or ends, because a follower passes over the cluster's
-// own data at other times.
-func (d *directory) follow(ctx context.Context) error {
-	r := d.host.Registry
+// run follows the directory until ctx is done. It restarts the follower when a recovery begins or
+// ends, because a follower skips the cluster's own data except during a recovery.
+func (d *directoryFollower) run(ctx context.Context) error {
+	reg := d.host.Registry
 	for ctx.Err() == nil {
 		follower, err := files.NewFollower(files.FollowerConfig{
 			Sources:  []files.Source{d.source},
-			Registry: r,
+			Registry: reg,
 			Pin:      d.host.Config.Pin(),
 			Clock:    d.host.Clock,
 			Logger:   d.log,
@@ -49,9 +50,9 @@ func (d *directory) follow(ctx context.Context) error {
 			return err
 		}
 
-		recovering := r.View().Recovering != nil
+		wasRecovering := reg.View().Recovering != nil
 		err = feature.Together(ctx, follower.Run, func(ctx context.Context) error {
-			return r.Wait(ctx, func(v *registry.View) bool { return (v.Recovering != nil) != recovering })
+			return reg.Wait(ctx, func(v *registry.View) bool { return (v.Recovering != nil) != wasRecovering })
 		})
 		if err != nil {
 			<-ctx.Done() // the node or its registry is stopping, and the registry reports why

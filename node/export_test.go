@@ -19,7 +19,7 @@ func (n *Node) Leads() bool {
 }
 
 // LinkFrom returns a link that delivers calls to n as if the node from had an open connection.
-func (n *Node) LinkFrom(from string) transport.Link { return openLink{n.calls, from} }
+func (n *Node) LinkFrom(from string) transport.Link { return openLink{n.clusterCalls, from} }
 
 type openLink struct {
 	table transport.Table

@@ -15,60 +15,61 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// peers is the federation for the features, several of which open before it. It implements the
-// interfaces that they declare.
-type peers struct {
-	*federation.Node // nil until it has opened
+// A federationAdapter gives the features access to the federation, which opens after several of
+// them. It implements the interfaces that the features declare.
+type federationAdapter struct {
+	*federation.Node // nil until the federation has opened
 	federationRef    federationRef
 }
 
-// federationFeature has no Close: Node.Close closes the federation before the features that it
-// calls. records may be nil.
+// federationFeature returns the feature that starts and runs the federation. It has no Close,
+// because Node.Close closes the federation before the features that the federation calls. records
+// may be nil.
 func (n *Node) federationFeature(
 	subjectKeys registry.SubjectKeys,
 	records federation.Records,
-	mirrorsRead func() uint64,
+	mirrorFormatVersion func() uint64,
 ) feature.Feature {
 	return feature.Feature{
 		Step: "starting the federation",
-		Open: func(h *feature.Host) (err error) {
-			f := h.Config.Federation
-			c := federation.Config{
-				Listen:      f.Listen,
-				Own:         h.Config.Code(),
-				Pin:         h.Config.Pin(),
-				Registry:    h.Published,
+		Open: func(host *feature.Host) (err error) {
+			settings := host.Config.Federation
+			federationCfg := federation.Config{
+				Listen:      settings.Listen,
+				Own:         host.Config.Code(),
+				Pin:         host.Config.Pin(),
+				Registry:    host.Published,
 				SubjectKeys: subjectKeys,
 				Records:     records,
-				Identity:    n.identity,
-				Network:     h.Network,
-				Allow:       f.Ranges(),
-				Via:         f.Gateways(),
-				MirrorsRead: mirrorsRead,
-				Exchange:    time.Duration(f.Exchange),
-				Clock:       h.Clock,
-				Logger:      h.Log.With("part", "federation"),
-				Registerer:  h.Metrics,
+				Identity:    n.peerKey,
+				Network:     host.Network,
+				Allow:       settings.Ranges(),
+				Via:         settings.Gateways(),
+				MirrorsRead: mirrorFormatVersion,
+				Exchange:    time.Duration(settings.Exchange),
+				Clock:       host.Clock,
+				Logger:      host.Log.With("part", "federation"),
+				Registerer:  host.Metrics,
 			}
 			if n.federationTLCP != nil {
-				c.TLCP = n.federationTLCP
+				federationCfg.TLCP = n.federationTLCP
 			}
 
-			if n.peers.Node, err = federation.New(c); err != nil {
+			if n.federation.Node, err = federation.New(federationCfg); err != nil {
 				return err
 			}
 
-			n.peers.federationRef.Store(n.peers.Node)
+			n.federation.federationRef.Store(n.federation.Node)
 			return nil
 		},
-		Run: func(ctx context.Context) error { return n.peers.Run(ctx) },
+		Run: func(ctx context.Context) error { return n.federation.Run(ctx) },
 	}
 }
 
-// unlistedWarning tells a recovering node that no other province will talk to it, as after a
-// restore onto new node ids.
-func (p *peers) unlistedWarning(v *registry.View) string {
-	if v.Recovering.NoOtherProvince || v.National == nil || admission.Derive(v, v.Own, p.ID()).Listed {
+// unlistedWarning returns a warning if no other province will talk to this recovering node, for
+// example after a restore onto new node IDs. Otherwise it returns "".
+func (a *federationAdapter) unlistedWarning(view *registry.View) string {
+	if view.Recovering.NoOtherProvince || view.National == nil || admission.Derive(view, view.Own, a.ID()).Listed {
 		return ""
 	}
 
@@ -77,69 +78,69 @@ func (p *peers) unlistedWarning(v *registry.View) string {
 }
 
 // Provinces returns the state of the exchange with each province.
-func (p *peers) Provinces() []operate.ProvinceSync {
-	var all []operate.ProvinceSync
-	for _, s := range p.Status() {
-		sync := operate.ProvinceSync{
-			Province:      s.Province,
-			LastError:     s.LastError,
-			LastErrorAt:   s.LastErrorAt,
-			HeadLag:       s.Lag,
-			LogLag:        s.LogLag,
+func (a *federationAdapter) Provinces() []operate.ProvinceSync {
+	var provinces []operate.ProvinceSync
+	for _, status := range a.Status() {
+		syncState := operate.ProvinceSync{
+			Province:      status.Province,
+			LastError:     status.LastError,
+			LastErrorAt:   status.LastErrorAt,
+			HeadLag:       status.Lag,
+			LogLag:        status.LogLag,
 			Refusals:      map[string]uint64{},
-			LastPush:      s.LastPush,
-			LastPushError: s.LastPushError,
+			LastPush:      status.LastPush,
+			LastPushError: status.LastPushError,
 		}
-		for code, n := range s.Refused {
-			sync.Refusals[string(code)] = n
+		for reason, count := range status.Refused {
+			syncState.Refusals[string(reason)] = count
 		}
 
-		for _, q := range s.Peers {
-			peer := api.PeerState{
-				ID:            q.ID.String(),
-				Connected:     q.Connected,
-				LastError:     q.LastError,
-				Undialable:    q.Undialable,
-				FormatVersion: q.Reads,
+		for _, peerStatus := range status.Peers {
+			peerState := api.PeerState{
+				ID:            peerStatus.ID.String(),
+				Connected:     peerStatus.Connected,
+				LastError:     peerStatus.LastError,
+				Undialable:    peerStatus.Undialable,
+				FormatVersion: peerStatus.Reads,
 			}
-			if !q.LastOK.IsZero() {
-				peer.LastOK = trust.TimeOf(q.LastOK)
+			if !peerStatus.LastOK.IsZero() {
+				peerState.LastOK = trust.TimeOf(peerStatus.LastOK)
 			}
 
-			sync.Peers = append(sync.Peers, peer)
+			syncState.Peers = append(syncState.Peers, peerState)
 		}
 
-		if s.Source != "" {
-			sync.Source = s.Source.String()
+		if status.Source != "" {
+			syncState.Source = status.Source.String()
 		}
 
-		if c := s.CatchUp; c != nil {
-			sync.CatchUp = &api.CatchUp{
-				Have:            c.Have,
-				Of:              c.Of,
-				LeavesPerSecond: uint64(c.LeavesPerSecond),
+		if catchUp := status.CatchUp; catchUp != nil {
+			syncState.CatchUp = &api.CatchUp{
+				Have:            catchUp.Have,
+				Of:              catchUp.Of,
+				LeavesPerSecond: uint64(catchUp.LeavesPerSecond),
 				Sources:         []string{},
 			}
-			for _, id := range c.Sources {
-				sync.CatchUp.Sources = append(sync.CatchUp.Sources, id.String())
+			for _, id := range catchUp.Sources {
+				syncState.CatchUp.Sources = append(syncState.CatchUp.Sources, id.String())
 			}
 		}
 
-		all = append(all, sync)
+		provinces = append(provinces, syncState)
 	}
 
-	return all
+	return provinces
 }
 
-// federationRef gives the registry access to the federation. The registry is opened first and calls
-// it at once, so the pointer is nil for a while.
+// federationRef gives the registry access to the federation. The registry opens before the
+// federation and uses this reference immediately, so the pointer is nil at first.
 type federationRef struct {
 	atomic.Pointer[federation.Node]
 }
 
-// peerClock implements consensus.Config.PeerClock.
-func (w *federationRef) peerClock() (behind time.Duration, known bool) {
-	if f := w.Load(); f != nil {
+// peerClockOffset implements consensus.Config.PeerClockOffset.
+func (r *federationRef) peerClockOffset() (offset time.Duration, ok bool) {
+	if f := r.Load(); f != nil {
 		return f.ClockOffset()
 	}
 
@@ -147,8 +148,8 @@ func (w *federationRef) peerClock() (behind time.Duration, known bool) {
 }
 
 // peerProgress implements consensus.Config.PeerProgress.
-func (w *federationRef) peerProgress(epoch uint64) (size uint64, provinces int) {
-	if f := w.Load(); f != nil {
+func (r *federationRef) peerProgress(epoch uint64) (confirmedLeaves uint64, provinceCount int) {
+	if f := r.Load(); f != nil {
 		return f.Progress(epoch)
 	}
 
@@ -156,12 +157,12 @@ func (w *federationRef) peerProgress(epoch uint64) (size uint64, provinces int) 
 }
 
 // QueryHeads implements consensus.Federation.
-func (w *federationRef) QueryHeads(ctx context.Context, connected bool) (all []consensus.HeadReport) {
-	if f := w.Load(); f != nil {
-		for _, t := range f.QueryHeads(ctx, connected) {
-			all = append(all, consensus.HeadReport(t))
+func (r *federationRef) QueryHeads(ctx context.Context, connectedOnly bool) (reports []consensus.HeadReport) {
+	if f := r.Load(); f != nil {
+		for _, report := range f.QueryHeads(ctx, connectedOnly) {
+			reports = append(reports, consensus.HeadReport(report))
 		}
 	}
 
-	return all
+	return reports
 }

@@ -16,77 +16,79 @@ import (
 
 func (n *Node) openKeys() (err error) {
 	s := n.server
-	s.Keys, n.identity, err = openKeys(s.Config, s.Protector)
+	s.Keys, n.peerKey, err = openKeys(s.Config, s.Protector)
 	s.HideNames()
 	return err
 }
 
-// openKeys opens the files in parallel, because each derivation from a passphrase is slow on purpose.
-func openKeys(cfg *config.Config, protector keyfile.Protector) (held feature.Keys, identity crypto.PrivKey, err error) {
+// openKeys opens the key files in parallel, because deriving a key from a passphrase is
+// deliberately slow.
+func openKeys(cfg *config.Config, protector keyfile.Protector) (keys feature.Keys, peerKey crypto.PrivKey, err error) {
 	var tasks []func() error
-	held.Head = loadLater(&tasks, cfg.Keys.Head, protector, keyfile.LoadSM2)
-	held.EarlierSecrets = loadLater(&tasks, cfg.Keys.EarlierSecrets, protector, keyfile.LoadSM2)
-	held.Encryption = loadLater(&tasks, cfg.Keys.Encryption, protector, keyfile.LoadSM2)
-	held.Subject = loadLater(&tasks, cfg.Keys.Subject, protector, keyfile.LoadSubjectKey)
+	keys.Head = addLoadTasks(&tasks, cfg.Keys.Head, protector, keyfile.LoadSM2)
+	keys.EarlierSecrets = addLoadTasks(&tasks, cfg.Keys.EarlierSecrets, protector, keyfile.LoadSM2)
+	keys.Encryption = addLoadTasks(&tasks, cfg.Keys.Encryption, protector, keyfile.LoadSM2)
+	keys.Subject = addLoadTasks(&tasks, cfg.Keys.Subject, protector, keyfile.LoadSubjectKey)
 	tasks = append(tasks, func() (err error) {
-		held.Secret, err = keyfile.LoadSM2(cfg.Keys.Secret, protector)
+		keys.Secret, err = keyfile.LoadSM2(cfg.Keys.Secret, protector)
 		return err
 	}, func() (err error) {
 		if cfg.Keys.Audit != "" {
-			held.Audit, err = keyfile.LoadSM2(cfg.Keys.Audit, protector)
+			keys.Audit, err = keyfile.LoadSM2(cfg.Keys.Audit, protector)
 		}
 
 		return err
 	}, func() (err error) {
 		if cfg.Keys.Operator != "" {
-			held.Operator, err = keyfile.LoadSM2(cfg.Keys.Operator, protector)
+			keys.Operator, err = keyfile.LoadSM2(cfg.Keys.Operator, protector)
 		}
 
 		return err
 	}, func() (err error) {
-		identity, err = keyfile.LoadIdentity(cfg.Federation.Identity, cfg.Node, protector)
+		peerKey, err = keyfile.LoadIdentity(cfg.Federation.Identity, cfg.Node, protector)
 		return err
 	})
 
 	errs := make([]error, len(tasks))
-	var group sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, task := range tasks {
-		group.Go(func() { errs[i] = task() })
+		wg.Go(func() { errs[i] = task() })
 	}
 
-	group.Wait()
+	wg.Wait()
 	for _, err := range errs {
 		if err != nil {
-			return held, identity, err
+			return keys, peerKey, err
 		}
 	}
 
-	if slices.ContainsFunc(held.Head, func(k *sm2sig.PrivateKey) bool {
-		return k.Public().Equal(held.Secret.Public())
+	if slices.ContainsFunc(keys.Head, func(k *sm2sig.PrivateKey) bool {
+		return k.Public().Equal(keys.Secret.Public())
 	}) {
-		return held, identity, errors.New(
+		return keys, peerKey, errors.New(
 			"the newest secret-N.pem is also a head key; run `hutong province key rotate secret`",
 		)
 	}
 
-	held.Storage, err = server.OpenStorageKeys(cfg, protector)
-	return held, identity, err
+	keys.Storage, err = server.OpenStorageKeys(cfg, protector)
+	return keys, peerKey, err
 }
 
-// loadLater adds a task for each file, and returns the slice that the tasks fill.
-func loadLater[K any](
+// addLoadTasks appends a task that loads each file, and returns the slice that the tasks will fill
+// with the keys.
+func addLoadTasks[K any](
 	tasks *[]func() error,
 	files []string,
 	protector keyfile.Protector,
 	load func(string, keyfile.Protector) (K, error),
 ) []K {
-	all := make([]K, len(files))
+	keys := make([]K, len(files))
 	for i, file := range files {
 		*tasks = append(*tasks, func() (err error) {
-			all[i], err = load(file, protector)
+			keys[i], err = load(file, protector)
 			return err
 		})
 	}
 
-	return all
+	return keys
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/node/server/feature"
 )
 
-// ErrMirror is returned for the configuration of a mirror.
-var ErrMirror = errors.New("this is the configuration of a mirror: use `hutong node run --config`")
+// ErrMirrorConfig is returned if the configuration is for a mirror rather than a node.
+var ErrMirrorConfig = errors.New("this is the configuration of a mirror: use `hutong node run --config`")
 
 // Open starts a node. An error names the step that failed.
 func Open(cfg *config.Config, log *slog.Logger) (*Node, error) {
@@ -22,10 +22,10 @@ func Open(cfg *config.Config, log *slog.Logger) (*Node, error) {
 // An Environment replaces parts of the machine, for tests and measurements.
 type Environment = server.Environment
 
-// OpenIn is Open in another environment.
+// OpenIn is like Open, but runs the node in the given environment.
 func OpenIn(env Environment, cfg *config.Config, log *slog.Logger) (*Node, error) {
 	if cfg.Mirror != nil {
-		return nil, ErrMirror
+		return nil, ErrMirrorConfig
 	}
 
 	n := newNode(env, cfg, log)
@@ -33,17 +33,17 @@ func OpenIn(env Environment, cfg *config.Config, log *slog.Logger) (*Node, error
 		return nil, err
 	}
 
-	all := n.features()
-	n.calls = feature.Table(all, n.admit)
-	if err := n.server.OpenFeatures(all); err != nil {
+	features := n.features()
+	n.clusterCalls = feature.Table(features, n.checkCaller)
+	if err := n.server.OpenFeatures(features); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
 
-	n.serving.Store(true)
+	n.isServing.Store(true)
 	return n, nil
 }
 
-// newNode returns a Node that has opened nothing.
+// newNode returns a Node whose features have not been opened yet.
 func newNode(env Environment, cfg *config.Config, log *slog.Logger) *Node {
 	n := new(Node)
 	n.server = server.New(env, cfg, log, server.Owner{
@@ -54,15 +54,15 @@ func newNode(env Environment, cfg *config.Config, log *slog.Logger) *Node {
 			defer tx.Close()
 
 			n.server.Registry.Leader()
-			n.peers.Connected()
+			n.federation.Connected()
 		},
-		Details: func() []any { return []any{"p2p", n.peers.Addrs(), "peer", n.peers.ID().String()} },
+		Details: func() []any { return []any{"p2p", n.federation.Addrs(), "peer", n.federation.ID().String()} },
 	})
 
 	return n
 }
 
-func (n *Node) listen() error {
+func (n *Node) listenHTTP() error {
 	err := n.server.Listen()
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
 		return fmt.Errorf(

@@ -25,44 +25,46 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Restore rebuilds the data directory of a stopped node from a backup. It needs only the storage keys.
-// It keeps the node's records of use, and adds those of the backup. It reads file twice from its start.
+// Restore rebuilds the data directory of a stopped node from a backup. It needs only the storage
+// keys. It keeps the node's usage records and adds those in the backup. It reads backupFile twice
+// from the beginning.
 func Restore(
 	cfg *config.Config,
-	file io.ReadSeeker,
-	how repair.RestoreOptions,
+	backupFile io.ReadSeeker,
+	opts repair.RestoreOptions,
 	log *slog.Logger,
 ) (backup.Label, error) {
-	registry, err := replaceableRegistry(cfg, log)
+	registryCfg, err := registryConfigForRebuild(cfg, log)
 	if err != nil {
 		return backup.Label{}, err
 	}
 
-	if _, err := file.Seek(0, io.SeekStart); err != nil { // a pipe must fail before anything changes
+	if _, err := backupFile.Seek(0, io.SeekStart); err != nil { // a pipe must fail before anything changes
 		return backup.Label{}, err
 	}
 
-	label, err := repair.Restore(registry, file, how)
+	label, err := repair.Restore(registryCfg, backupFile, opts)
 	if err != nil {
 		return label, err
 	}
 
-	uses := records.Config{
+	recordsCfg := records.Config{
 		Dir:    filepath.Join(cfg.DataDir, records.Folder),
 		Own:    cfg.Code(),
 		Logger: log,
 		FS:     store.Disk,
-		Keys:   registry.Storage,
+		Keys:   registryCfg.Storage,
 	}
-	before := filepath.Join(cfg.DataDir+datadir.BeforeRestore, records.Folder)
-	if err := store.MoveDir(store.Disk, before, uses.Dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		// This is only logged: the cluster is restored, and a second restore would delete the records.
+	oldRecordsDir := filepath.Join(cfg.DataDir+datadir.BeforeRestore, records.Folder)
+	if err := store.MoveDir(store.Disk, oldRecordsDir, recordsCfg.Dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		// The error is only logged: the cluster is restored, and a second restore would delete the
+		// records.
 		log.Warn("cannot move the records of use into the restored data directory; move them before starting the node",
-			"records", before, "error", err)
+			"records", oldRecordsDir, "error", err)
 		return label, nil
 	}
 
-	if err := restoreRecords(uses, file); err != nil {
+	if err := restoreRecords(recordsCfg, backupFile); err != nil {
 		return label, fmt.Errorf(
 			"the state is restored, but not the backup's records of use; restore again before you start the node: %w",
 			err,
@@ -72,48 +74,48 @@ func Restore(
 	return label, nil
 }
 
-func restoreRecords(cfg records.Config, file io.ReadSeeker) error {
-	if _, err := file.Seek(0, io.SeekStart); err != nil {
+func restoreRecords(cfg records.Config, backupFile io.ReadSeeker) error {
+	if _, err := backupFile.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
 
-	saved, err := backup.OpenRecords(file, cfg.Keys)
-	if err != nil || saved == nil {
+	backupRecords, err := backup.OpenRecords(backupFile, cfg.Keys)
+	if err != nil || backupRecords == nil {
 		return err
 	}
 
-	return records.Restore(cfg, saved)
+	return records.Restore(cfg, backupRecords)
 }
 
-// CheckListed fails unless the lists of a backup, or the newer national list, name the peer key of
-// this node. Other provinces would refuse it, and its recovery would never end. newer may be nil.
-// It is not accepted, and its chain is not verified.
-func CheckListed(cfg *config.Config, saved *registry.View, newer *national.Document) error {
+// CheckListed returns an error unless the lists in a backup, or a newer national list, name the
+// peer key of this node. Other provinces would refuse an unlisted node, and its recovery would
+// never finish. newerList may be nil. CheckListed neither accepts newerList nor verifies its chain.
+func CheckListed(cfg *config.Config, backupView *registry.View, newerList *national.Document) error {
 	protector, err := server.Protector(cfg)
 	if err != nil {
 		return err
 	}
 
-	key, err := keyfile.LoadIdentity(cfg.Federation.Identity, cfg.Node, protector)
+	peerKey, err := keyfile.LoadIdentity(cfg.Federation.Identity, cfg.Node, protector)
 	if err != nil {
 		return err
 	}
 
-	self, err := peer.IDFromPrivateKey(key)
+	localID, err := peer.IDFromPrivateKey(peerKey)
 	if err != nil {
 		return err
 	}
 
-	lists := &registry.View{National: saved.National, Provinces: saved.Provinces}
-	if newer != nil && (saved.National == nil || newer.Sequence > saved.National.Sequence) {
-		if err := newer.CheckPinned(newer.Digest); err != nil { // it still lacks signatures
+	view := &registry.View{National: backupView.National, Provinces: backupView.Provinces}
+	if newerList != nil && (backupView.National == nil || newerList.Sequence > backupView.National.Sequence) {
+		if err := newerList.CheckPinned(newerList.Digest); err != nil { // the list is still missing signatures
 			return err
 		}
 
-		lists.National = newer
+		view.National = newerList
 	}
 
-	if !admission.Derive(lists, saved.Own, self).Listed {
+	if !admission.Derive(view, backupView.Own, localID).Listed {
 		return fmt.Errorf(
 			"no list names the new node %s, so other provinces would refuse it; keep the old ids (`hutong province node move`), "+
 				"or have the coordinator admit request.json and give the new list with --national",
@@ -124,31 +126,31 @@ func CheckListed(cfg *config.Config, saved *registry.View, newer *national.Docum
 	return nil
 }
 
-// Recover makes a cluster of one from a stopped node whose cluster permanently lost its majority:
-// see repair.Recover.
+// Recover turns a stopped node whose cluster has permanently lost its majority into a single-node
+// cluster. See repair.Recover.
 func Recover(
 	ctx context.Context,
 	cfg *config.Config,
-	how repair.RecoverOptions,
+	opts repair.RecoverOptions,
 	log *slog.Logger,
 ) (repair.Inspection, error) {
-	registry, err := replaceableRegistry(cfg, log)
+	registryCfg, err := registryConfigForRebuild(cfg, log)
 	if err != nil {
 		return repair.Inspection{}, err
 	}
 
-	return repair.Recover(ctx, registry, how)
+	return repair.Recover(ctx, registryCfg, opts)
 }
 
 // Resync copies the state of the other members to a stopped node over the Raft port: see repair.Resync.
 func Resync(
 	ctx context.Context,
 	cfg *config.Config,
-	from string,
-	progress func(done, total uint64),
+	sourceNodeID string,
+	onProgress func(done, total uint64),
 	log *slog.Logger,
 ) (repair.Resynced, error) {
-	registry, err := replaceableRegistry(cfg, log)
+	registryCfg, err := registryConfigForRebuild(cfg, log)
 	if err != nil {
 		return repair.Resynced{}, err
 	}
@@ -163,25 +165,26 @@ func Resync(
 		return repair.Resynced{}, err
 	}
 
-	certificate.protect(&registry)
-	return repair.Resync(ctx, registry, from, progress)
+	certificate.applyTo(&registryCfg)
+	return repair.Resync(ctx, registryCfg, sourceNodeID, onProgress)
 }
 
 // Inspect describes the data directory of a stopped node: see repair.Inspect.
 func Inspect(cfg *config.Config, log *slog.Logger) (repair.Inspection, error) {
-	registry, err := stoppedRegistry(cfg, log)
+	registryCfg, err := stoppedRegistryConfig(cfg, log)
 	if err != nil {
 		return repair.Inspection{}, err
 	}
 
-	return repair.Inspect(registry)
+	return repair.Inspect(registryCfg)
 }
 
-// replaceableRegistry is stoppedRegistry for work that replaces the data directory.
-func replaceableRegistry(cfg *config.Config, log *slog.Logger) (consensus.Config, error) {
+// registryConfigForRebuild is like stoppedRegistryConfig, but for operations that replace the data
+// directory.
+func registryConfigForRebuild(cfg *config.Config, log *slog.Logger) (consensus.Config, error) {
 	if err := datadir.CheckPlace(cfg.DataDir); err != nil {
 		return consensus.Config{}, err
 	}
 
-	return stoppedRegistry(cfg, log)
+	return stoppedRegistryConfig(cfg, log)
 }

@@ -24,9 +24,9 @@ var ErrNoStorageKey = errors.New(
 	"the node has no storage key: run `hutong province key rotate storage`, and install the new bundle",
 )
 
-// StorageKeys opens the storage keys. Without any it returns nil, and needs neither a passphrase
-// nor a key server.
-func StorageKeys(cfg *config.Config) (*atrest.Keys, error) {
+// OpenStorageKeys opens the storage keys. If none are configured, it returns nil and needs neither
+// a passphrase nor a key server.
+func OpenStorageKeys(cfg *config.Config) (*atrest.Keys, error) {
 	if len(cfg.Keys.Storage) == 0 {
 		return nil, nil
 	}
@@ -42,13 +42,14 @@ func StorageKeys(cfg *config.Config) (*atrest.Keys, error) {
 
 // A StorageReport says which storage keys encrypt a data directory.
 type StorageReport struct {
-	// files
+	// State counts the files of the state database.
 	State cryptfs.KeyCounts `json:"state"`
-	// files
+	// Records counts the files of the usage record database.
 	Records cryptfs.KeyCounts `json:"records"`
-	// entries; nil from SurveyStorage
+	// RaftLog counts the entries of the Raft log. InspectStorage leaves it nil.
 	RaftLog cryptfs.KeyCounts `json:"raftLog,omitzero"`
-	// directories that a repair left behind; they are not examined and may be plain
+	// Copies lists the directories that a repair left behind. They are not examined and may be
+	// unencrypted.
 	Copies []string `json:"copies,omitzero"`
 }
 
@@ -58,26 +59,27 @@ type database struct {
 	dir string
 }
 
-func databasesOf(cfg *config.Config, keys *atrest.Keys) (state, uses database) {
-	c := consensus.Config{Dir: cfg.DataDir, Storage: keys}.Store()
-	return database{c.Files(), c.Dir}, database{
+func databasesOf(cfg *config.Config, keys *atrest.Keys) (stateDB, recordsDB database) {
+	storeCfg := consensus.Config{Dir: cfg.DataDir, Storage: keys}.Store()
+	return database{storeCfg.Files(), storeCfg.Dir}, database{
 		records.Config{FS: store.Disk, Keys: keys}.Files(),
 		filepath.Join(cfg.DataDir, records.Folder),
 	}
 }
 
-// Databases returns the format of the files of the state and of the records of use, by directory.
+// Databases returns the file formats of the state database and the usage record database, keyed by
+// directory.
 func Databases(cfg *config.Config, keys *atrest.Keys) map[string]cryptfs.Database {
-	state, uses := databasesOf(cfg, keys)
-	return map[string]cryptfs.Database{state.dir: state.Database, uses.dir: uses.Database}
+	stateDB, recordsDB := databasesOf(cfg, keys)
+	return map[string]cryptfs.Database{stateDB.dir: stateDB.Database, recordsDB.dir: recordsDB.Database}
 }
 
-// checkStorage returns an error if keys do not fit the existing data.
-func checkStorage(cfg *config.Config, keys *atrest.Keys) error {
-	state, uses := databasesOf(cfg, keys)
-	err := state.Check(state.dir)
+// checkStorageKeys returns an error if keys do not match the existing data.
+func checkStorageKeys(cfg *config.Config, keys *atrest.Keys) error {
+	stateDB, recordsDB := databasesOf(cfg, keys)
+	err := stateDB.Check(stateDB.dir)
 	if err == nil {
-		err = uses.Check(uses.dir)
+		err = recordsDB.Check(recordsDB.dir)
 	}
 
 	if cryptfs.IsMismatch(err) {
@@ -87,92 +89,95 @@ func checkStorage(cfg *config.Config, keys *atrest.Keys) error {
 	return nil
 }
 
-// SurveyStorage reads the headers of a node's database files. It needs no keys and authenticates
+// InspectStorage reads the headers of a node's database files. It needs no keys and authenticates
 // nothing. The node may be running.
-func SurveyStorage(cfg *config.Config) (r StorageReport, err error) {
-	state, uses := databasesOf(cfg, nil)
+func InspectStorage(cfg *config.Config) (report StorageReport, err error) {
+	stateDB, recordsDB := databasesOf(cfg, nil)
 	for _, dir := range []string{
 		cfg.DataDir + datadir.BeforeRestore,
 		cfg.DataDir + datadir.BeforeRecover,
 		cfg.DataDir + datadir.Restoring,
 		cfg.DataDir + datadir.Recovering,
-		uses.dir + local.DamagedSuffix,
+		recordsDB.dir + local.DamagedSuffix,
 	} {
 		if _, err := os.Stat(dir); err == nil {
-			r.Copies = append(r.Copies, dir)
+			report.Copies = append(report.Copies, dir)
 		}
 	}
 
-	if r.State, err = state.Count(state.dir); err == nil {
-		r.Records, err = uses.Count(uses.dir)
+	if report.State, err = stateDB.Count(stateDB.dir); err == nil {
+		report.Records, err = recordsDB.Count(recordsDB.dir)
 	}
 
-	return r, err
+	return report, err
 }
 
-// VerifyStorage authenticates the state, the Raft log and the records of use of a node that has
-// stopped cleanly. The error names the first file that is altered, plain or under a missing key.
+// VerifyStorage authenticates the state, the Raft log and the usage records of a node that has
+// stopped cleanly. The error names the first file that has been altered, is unencrypted or is
+// encrypted with a missing key.
 func VerifyStorage(cfg *config.Config) (StorageReport, error) {
-	return verifyAfter(cfg, func(consensus.Config) error { return nil })
+	return modifyAndVerifyStorage(cfg, func(consensus.Config) error { return nil })
 }
 
-// EncryptStorage rewrites that data under the first storage key and verifies it. It accepts plain
-// data only with fromPlain. A second call finishes an interrupted one.
-func EncryptStorage(cfg *config.Config, fromPlain bool) (StorageReport, error) {
-	return verifyAfter(cfg, func(registry consensus.Config) error {
-		state, uses := databasesOf(cfg, registry.Storage)
-		if err := repair.EncryptLog(registry, fromPlain); err != nil {
+// EncryptStorage rewrites the state, the Raft log and the usage records with the first storage key,
+// and then verifies them. It accepts unencrypted data only if allowPlaintext is set. If it is
+// interrupted, a second call finishes the work.
+func EncryptStorage(cfg *config.Config, allowPlaintext bool) (StorageReport, error) {
+	return modifyAndVerifyStorage(cfg, func(registryCfg consensus.Config) error {
+		stateDB, recordsDB := databasesOf(cfg, registryCfg.Storage)
+		if err := repair.EncryptLog(registryCfg, allowPlaintext); err != nil {
 			return err
 		}
 
-		if err := uses.Encrypt(uses.dir, fromPlain); err != nil {
+		if err := recordsDB.Encrypt(recordsDB.dir, allowPlaintext); err != nil {
 			return err
 		}
 
-		return state.Encrypt(state.dir, fromPlain) // last, so that the node refuses to start while anything is plain
+		return stateDB.Encrypt(stateDB.dir, allowPlaintext) // The state is encrypted last, so that the node refuses to start while anything is unencrypted.
 	})
 }
 
-func verifyAfter(cfg *config.Config, change func(consensus.Config) error) (r StorageReport, _ error) {
-	registry, err := stoppedRegistry(cfg, slog.New(slog.DiscardHandler))
-	if registry.Storage == nil {
+func modifyAndVerifyStorage(cfg *config.Config, modify func(consensus.Config) error) (report StorageReport, _ error) {
+	registryCfg, err := stoppedRegistryConfig(cfg, slog.New(slog.DiscardHandler))
+	if registryCfg.Storage == nil {
 		if err != nil {
-			return r, err
+			return report, err
 		}
 
-		return r, ErrNoStorageKey
+		return report, ErrNoStorageKey
 	}
 
-	state, uses := databasesOf(cfg, registry.Storage)
-	err = repair.WhileStopped(registry, func() error {
-		if err := change(registry); err != nil {
+	stateDB, recordsDB := databasesOf(cfg, registryCfg.Storage)
+	err = repair.WhileStopped(registryCfg, func() error {
+		if err := modify(registryCfg); err != nil {
 			return err
 		}
 
-		entries, logErr := repair.VerifyLog(registry)
-		survey, surveyErr := SurveyStorage(cfg)
-		r = survey
-		r.RaftLog = entries
+		entryCounts, logErr := repair.VerifyLog(registryCfg)
+		fileReport, inspectErr := InspectStorage(cfg)
+		report = fileReport
+		report.RaftLog = entryCounts
 		if logErr != nil {
 			return logErr
 		}
 
-		if err := state.Verify(state.dir); err != nil {
+		if err := stateDB.Verify(stateDB.dir); err != nil {
 			return err
 		}
 
-		if err := uses.Verify(uses.dir); err != nil {
+		if err := recordsDB.Verify(recordsDB.dir); err != nil {
 			return err
 		}
 
-		return surveyErr
+		return inspectErr
 	})
 
-	return r, err
+	return report, err
 }
 
-// stoppedRegistry configures work on the files of a stopped node, which needs only the storage keys.
-func stoppedRegistry(cfg *config.Config, log *slog.Logger) (consensus.Config, error) {
-	storage, err := StorageKeys(cfg)
-	return registryConfig(cfg, feature.Keys{Storage: storage}, &federationRef{}, log), err
+// stoppedRegistryConfig returns the registry configuration for operations on the files of a stopped
+// node, which need only the storage keys.
+func stoppedRegistryConfig(cfg *config.Config, log *slog.Logger) (consensus.Config, error) {
+	storageKeys, err := OpenStorageKeys(cfg)
+	return registryConfig(cfg, feature.Keys{Storage: storageKeys}, &federationRef{}, log), err
 }

@@ -192,7 +192,7 @@ func (c *collector) tamperWithLog(log auditlog.Check) {
 func (c *collector) storage() {
 	p := c.check("storage/headers", "状态和使用记录以 SM4-GCM 密文存储",
 		"hutong province key rotate storage; hutong node encrypt --from-plain")
-	survey, err := node.SurveyStorage(c.cfg)
+	survey, err := node.InspectStorage(c.cfg)
 	plain := survey.State[cryptfs.Plain] + survey.Records[cryptfs.Plain]
 	total := 0
 	for _, census := range []cryptfs.KeyCounts{survey.State, survey.Records} {
@@ -223,7 +223,7 @@ func (c *collector) storage() {
 	c.check("storage/all", "全部数据、Raft 日志和备份完好", "").manual(
 		"停止节点后运行 hutong node encrypt --verify；对备份运行 hutong backup inspect",
 	)
-	keys, err := node.StorageKeys(c.cfg)
+	keys, err := node.OpenStorageKeys(c.cfg)
 	databases := node.Databases(c.cfg, keys)
 	for _, dir := range slices.Sorted(maps.Keys(databases)) {
 		db := databases[dir]

@@ -166,7 +166,7 @@ func StorageKeysFlags(c *cobra.Command) func() (*atrest.Keys, error) {
 			return nil, err
 		}
 
-		return node.StorageKeys(cfg)
+		return node.OpenStorageKeys(cfg)
 	}
 }
 
