@@ -16,8 +16,8 @@ const (
 )
 
 // Extensions is the one place in a signed document where a later release may add data without a new
-// format version. Such data must change no verdict, because readers check only the form, keep the
-// signed bytes and ignore the content. A nil map means that there are none.
+// format version. Such data must not affect any verdict, because readers check only the form, keep
+// the signed bytes and ignore the content. A nil map means that there are none.
 type Extensions map[string][]byte
 
 // Check returns a Malformed refusal unless e is nil or has 1 to MaxExtensions members, each with a
@@ -32,7 +32,7 @@ func (e Extensions) Check() error {
 		return BadField("extensions", "%d, want 1 to %d", len(e), MaxExtensions)
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(e)) { // so that all replicas name the same fault
+	for _, name := range slices.Sorted(maps.Keys(e)) { // sorted so that all replicas report the same error
 		if !characters.Only(name, characters.Lower+characters.Digits+".-", MaxExtensionNameBytes) {
 			return BadField("extensions", "name %.70q, want 1 to %d of a-z, 0-9, '.' and '-'",
 				name, MaxExtensionNameBytes)
@@ -47,7 +47,7 @@ func (e Extensions) Check() error {
 }
 
 // Lines describes each member, in order of name, for a signer's review. A reader cannot interpret a
-// value, so a line has all of it in hexadecimal.
+// value, so each line shows the whole value in hexadecimal.
 func (e Extensions) Lines() (lines []string) {
 	for _, name := range slices.Sorted(maps.Keys(e)) {
 		lines = append(lines, fmt.Sprintf("%s %x", name, e[name]))

@@ -33,7 +33,9 @@ func (d Digest) Short() string { return d.String()[:12] }
 func (d Digest) MarshalText() ([]byte, error) { return []byte(d.String()), nil }
 
 // UnmarshalText parses the text form. It rejects upper case.
-func (d *Digest) UnmarshalText(text []byte) error { return unhex((*[HashSize]byte)(d), text, "digest") }
+func (d *Digest) UnmarshalText(text []byte) error {
+	return decodeHexHash((*[HashSize]byte)(d), text, "digest")
+}
 
 // ParseDigest reads the text form.
 func ParseDigest(s string) (d Digest, err error) {
@@ -54,7 +56,9 @@ func (k KeyID) Short() string { return k.String()[:12] }
 func (k KeyID) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
 // UnmarshalText parses the text form. It rejects upper case.
-func (k *KeyID) UnmarshalText(text []byte) error { return unhex((*[HashSize]byte)(k), text, "key id") }
+func (k *KeyID) UnmarshalText(text []byte) error {
+	return decodeHexHash((*[HashSize]byte)(k), text, "key id")
+}
 
 // IsZero reports whether s is the absent subject.
 func (s Subject) IsZero() bool { return s == Subject{} }
@@ -67,17 +71,17 @@ func (s Subject) MarshalText() ([]byte, error) { return []byte(s.String()), nil 
 
 // UnmarshalText parses the text form. It rejects upper case.
 func (s *Subject) UnmarshalText(text []byte) error {
-	return unhex((*[HashSize]byte)(s), text, "subject")
+	return decodeHexHash((*[HashSize]byte)(s), text, "subject")
 }
 
-func unhex(dst *[HashSize]byte, text []byte, what string) error {
+func decodeHexHash(dst *[HashSize]byte, text []byte, kind string) error {
 	if len(text) != 2*HashSize {
-		return fmt.Errorf("reading a %s: %d characters, want %d", what, len(text), 2*HashSize)
+		return fmt.Errorf("reading a %s: %d characters, want %d", kind, len(text), 2*HashSize)
 	}
 
 	for _, c := range text {
 		if (c < '0' || c > '9') && (c < 'a' || c > 'f') {
-			return fmt.Errorf("reading a %s: %q is not a lower-case hexadecimal digit", what, c)
+			return fmt.Errorf("reading a %s: %q is not a lower-case hexadecimal digit", kind, c)
 		}
 	}
 

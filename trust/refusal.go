@@ -11,73 +11,73 @@ type RefusalCode string
 
 // The reasons for which a document, a batch or an update is refused.
 const (
-	// over the size limit, before any parsing
+	// The input exceeds the size limit, which is checked before parsing.
 	TooLarge RefusalCode = "too-large"
-	// fails strict parsing, or a rule about the document alone
+	// The document fails strict parsing, or breaks a rule that concerns only the document itself.
 	Malformed RefusalCode = "malformed"
-	// of a later format version than this program reads
+	// The format version is later than the version that this program reads.
 	UnsupportedVersion RefusalCode = "unsupported-version"
-	// a signature does not verify
+	// A signature does not verify.
 	BadSignature RefusalCode = "bad-signature"
-	// signed by no listed key
+	// The document is not signed by any listed key.
 	UnknownKey RefusalCode = "unknown-key"
-	// too few distinct listed keys signed
+	// Too few distinct listed keys have signed.
 	ThresholdMissed RefusalCode = "threshold-missed"
-	// not in the national list
+	// The province is not in the national list.
 	UnknownProvince RefusalCode = "unknown-province"
-	// belongs to another province than required
+	// The input belongs to the wrong province.
 	ForeignProvince RefusalCode = "foreign-province"
-	// no anchor of the list has this authority
+	// No anchor in the trust list belongs to this authority.
 	UnknownAuthority RefusalCode = "unknown-authority"
-	// a number, size or time below the one already accepted
+	// A number, size or time is lower than the value already accepted.
 	Rollback RefusalCode = "rollback"
-	// a number further ahead than time allows
+	// A number has advanced further than the elapsed time allows.
 	FastForward RefusalCode = "fast-forward"
-	// not the epoch that the national list names
+	// The epoch differs from the epoch in the national list.
 	WrongEpoch RefusalCode = "wrong-epoch"
-	// a batch's number is not the one expected
+	// A batch does not have the expected number.
 	WrongNumber RefusalCode = "wrong-number"
-	// does not continue the previous document
+	// The document does not follow on from the previous document.
 	WrongSuccession RefusalCode = "wrong-succession"
-	// contradicts a document signed before
+	// The document contradicts a document that was signed earlier.
 	Equivocation RefusalCode = "equivocation"
-	// a signed time further ahead than the skew
+	// A signed time is further in the future than the permitted clock skew.
 	FromFuture RefusalCode = "from-future"
-	// not the document that the head pins
+	// The document is not the one that the head pins.
 	DigestMismatch RefusalCode = "digest-mismatch"
-	// the leaves do not give the pinned root
+	// The leaves do not hash to the pinned root.
 	RootMismatch RefusalCode = "root-mismatch"
-	// data that the update depends on is missing
+	// Data that the update depends on is missing.
 	Incomplete RefusalCode = "incomplete"
-	// asks for more than the national list grants
+	// The document claims more than the national list grants.
 	OverClaim RefusalCode = "over-claim"
-	// no certificate path to a national root
+	// There is no certificate path to a national root.
 	NotChained RefusalCode = "not-chained"
-	// not the document whose digest the configuration names
+	// The document does not match the digest in the configuration.
 	NotPinned RefusalCode = "not-pinned"
-	// the state lacks a prerequisite, such as a national list
+	// The state is missing a prerequisite, such as a national list.
 	NotReady RefusalCode = "not-ready"
-	// fields of one document contradict each other
+	// Fields of the same document contradict each other.
 	Contradiction RefusalCode = "contradiction"
-	// an idempotency key that was used for another request
+	// The idempotency key was already used for a different request.
 	KeyReused RefusalCode = "key-reused"
-	// an unknown, expired or used join token, or an access token that the leader rejects
+	// A join token is unknown, expired or already used, or the leader rejects an access token.
 	BadToken RefusalCode = "bad-token"
-	// the id or address belongs to a current or former node
+	// The id or address belongs to a current or former node.
 	MemberExists RefusalCode = "member-exists"
-	// no node of the cluster has this id
+	// No node in the cluster has this id.
 	UnknownMember RefusalCode = "unknown-member"
-	// the change would leave no reachable majority
+	// The change would leave no reachable majority.
 	NoQuorum RefusalCode = "no-quorum"
-	// the node has not caught up with the leader
+	// The node has not caught up with the leader.
 	Behind RefusalCode = "behind"
-	// removing the node would lose records of use
+	// Removing the node would lose usage records.
 	HoldsRecords RefusalCode = "holds-records"
-	// too many leaves that no honest cluster would log
+	// There are too many leaves that no honest cluster would log.
 	UnauthenticatedLeaves RefusalCode = "unauthenticated-leaves"
-	// past its expiry time
+	// The expiry time has passed.
 	Expired RefusalCode = "expired"
-	// checking it would exceed the work budget
+	// Checking the input would exceed the work budget.
 	TooCostly RefusalCode = "too-costly"
 )
 
@@ -105,7 +105,8 @@ func BadField(path, format string, args ...any) error {
 	return Refuse(Malformed, "%s: %s", path, fmt.Sprintf(format, args...))
 }
 
-// Inconsistent returns a Contradiction refusal: the field at path conflicts with another field.
-func Inconsistent(path, format string, args ...any) error {
+// InconsistentField returns a Contradiction refusal: the field at path conflicts with another
+// field.
+func InconsistentField(path, format string, args ...any) error {
 	return Refuse(Contradiction, "%s: %s", path, fmt.Sprintf(format, args...))
 }

@@ -13,16 +13,16 @@ import (
 // where a format allows that. Parsing accepts the years 1 to 9999.
 type Time int64
 
-// timeForm is the JSON text form; each 0 stands for a digit.
-const timeForm = "0000-00-00T00:00:00Z"
+// timeTemplate is the JSON text form; each 0 stands for a digit.
+const timeTemplate = "0000-00-00T00:00:00Z"
 
-// TimeOf drops the fraction of a second of t.
+// TimeOf converts t to a Time, dropping any fraction of a second.
 func TimeOf(t time.Time) Time { return Time(t.Unix()) }
 
 // Std returns t as the standard library's time, in UTC.
 func (t Time) Std() time.Time { return time.Unix(int64(t), 0).UTC() }
 
-// Add returns t moved by d, whose fraction of a second is dropped.
+// Add returns t plus d, ignoring any fraction of a second in d.
 func (t Time) Add(d time.Duration) Time { return t + Time(d/time.Second) }
 
 // Sub returns t − u.
@@ -58,27 +58,28 @@ func appendDigits(dst []byte, n, digits int) []byte {
 // MarshalText returns the JSON text form.
 func (t Time) MarshalText() ([]byte, error) { return []byte(t.String()), nil }
 
-// UnmarshalText reads the one accepted text form.
+// UnmarshalText parses the canonical text form, as ParseTime does.
 func (t *Time) UnmarshalText(text []byte) error {
 	v, err := ParseTime(string(text))
 	*t = v
 	return err
 }
 
-// ParseTime reads the one accepted text form, such as 2026-11-22T08:00:00Z, of a moment from year 1 on.
+// ParseTime parses a time in year 1 or later. It accepts only the canonical text form, such as
+// 2026-11-22T08:00:00Z.
 func ParseTime(s string) (Time, error) {
 	var numbers [6]int // year to second
-	ok := len(s) == len(timeForm)
-	at := 0
-	for i := 0; ok && i < len(timeForm); i++ {
+	ok := len(s) == len(timeTemplate)
+	fieldIndex := 0
+	for i := 0; ok && i < len(timeTemplate); i++ {
 		switch c := s[i]; {
-		case timeForm[i] != '0':
-			ok = c == timeForm[i]
-			at = at + 1
+		case timeTemplate[i] != '0':
+			ok = c == timeTemplate[i]
+			fieldIndex = fieldIndex + 1
 		case c < '0' || c > '9':
 			ok = false
 		default:
-			numbers[at] = 10*numbers[at] + int(c-'0')
+			numbers[fieldIndex] = 10*numbers[fieldIndex] + int(c-'0')
 		}
 	}
 
@@ -97,13 +98,13 @@ func ParseTime(s string) (Time, error) {
 var errRFC3339 = errors.New("want RFC 3339, such as 2026-01-31T08:00:00Z or 2026-01-31T16:00:00+08:00")
 
 // ParseRFC3339 reads any date-time of RFC 3339, section 5.6, in the years 1 to 9999. It drops a
-// fraction, and reads a leap second as the second before it. The error does not repeat s.
+// fraction, and reads a leap second as the second before it. The error does not quote s.
 //
-// It is for unsigned requests, whose times a client's library formats. A signed format has one
-// encoding, and needs ParseTime. time.Parse would refuse lower case and leap seconds, and accept an
-// hour of one digit.
+// It is for unsigned requests, in which times are formatted by the client's library. A signed
+// format has one encoding, and needs ParseTime. time.Parse would refuse lower case and leap
+// seconds, and accept an hour of one digit.
 func ParseRFC3339(s string) (Time, error) {
-	if len(s) < len(timeForm) || !strings.Contains("Tt ", s[10:11]) {
+	if len(s) < len(timeTemplate) || !strings.Contains("Tt ", s[10:11]) {
 		return 0, errRFC3339
 	}
 
@@ -161,5 +162,5 @@ func parseOffset(s string) (_ time.Duration, ok bool) {
 	return time.Duration(seconds) * time.Second, true
 }
 
-// China is the time zone of dates without a time of day (UTC+8, no daylight saving).
-var China = time.FixedZone("UTC+8", 8*60*60)
+// ChinaZone is the time zone of dates without a time of day (UTC+8, no daylight saving).
+var ChinaZone = time.FixedZone("UTC+8", 8*60*60)

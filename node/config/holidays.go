@@ -17,14 +17,14 @@ const holidayNotice = 17 * 24 * 3600
 // HolidaysKnownUntil returns the start of the first year in Beijing, from that of t on, for which
 // no holiday is configured. Every year has holidays, so the calendar is unknown from then on.
 func (o *Objections) HolidaysKnownUntil(t trust.Time) trust.Time {
-	year := t.Std().In(trust.China).Year()
+	year := t.Std().In(trust.ChinaZone).Year()
 	for slices.ContainsFunc(o.Holidays, func(day string) bool {
 		return strings.HasPrefix(day, strconv.Itoa(year)+"-")
 	}) {
 		year++
 	}
 
-	return trust.TimeOf(time.Date(year, time.January, 1, 0, 0, 0, 0, trust.China))
+	return trust.TimeOf(time.Date(year, time.January, 1, 0, 0, 0, 0, trust.ChinaZone))
 }
 
 // HolidayDeadlines returns the end of the holiday calendar, or nothing if the province keeps none.

@@ -109,7 +109,7 @@ func rangeWith(status statuslog.Status) statement.Range {
 
 func (d drafting) testAffirmation(t *testing.T) {
 	affirmed := statement.Range{Affirmed: new(statement.Terms)}
-	end := trusttest.Must(statement.ParseExpiry("2090-01-01", trust.China))
+	end := trusttest.Must(statement.ParseExpiry("2090-01-01", trust.ChinaZone))
 	for name, c := range map[string]struct {
 		ranges []statement.Range
 		end    trust.Time

@@ -100,6 +100,6 @@ func checkLifetime(until, now trust.Time) error {
 // endOfDay returns the last second of t's day in China. Many stores write an expiry without a time
 // of day.
 func endOfDay(t trust.Time) trust.Time {
-	y, m, d := t.Std().In(trust.China).Date()
-	return trust.TimeOf(time.Date(y, m, d, 23, 59, 59, 0, trust.China))
+	y, m, d := t.Std().In(trust.ChinaZone).Date()
+	return trust.TimeOf(time.Date(y, m, d, 23, 59, 59, 0, trust.ChinaZone))
 }

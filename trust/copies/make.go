@@ -179,7 +179,7 @@ func (o Order) check() error {
 	return checkLifetime(o.Until, o.Now)
 }
 
-func chinaTime(t trust.Time) string { return t.Std().In(trust.China).Format(time.DateTime) }
+func chinaTime(t trust.Time) string { return t.Std().In(trust.ChinaZone).Format(time.DateTime) }
 
 // inspect runs the checks of an OFD file that need no anchors.
 func inspect(file []byte, now trust.Time) (*ofd.Package, *ofd.Report, error) {

@@ -152,7 +152,7 @@ func TestCopyMustAnswerTheQuery(t *testing.T) {
 		}
 	}
 
-	lastDay := newCopying(t, copies.OFD).query.Until.Std().In(trust.China).Format("20060102")
+	lastDay := newCopying(t, copies.OFD).query.Until.Std().In(trust.ChinaZone).Format("20060102")
 	for name, row := range map[string]struct {
 		change func(*copying)
 		want   error
@@ -270,7 +270,7 @@ func TestCopyMakerSealsOnlyCopies(t *testing.T) {
 		return fmt.Sprint(int64(issued), " ", strings.Repeat("1", 64), " ", base64.StdEncoding.EncodeToString(signer))
 	}
 
-	inDays := func(n trust.Time) string { return (issued + n*day).Std().In(trust.China).Format("20060102") }
+	inDays := func(n trust.Time) string { return (issued + n*day).Std().In(trust.ChinaZone).Format("20060102") }
 	marks := []string{"JZJZZSY", "入学", "JZJYXQJZSJ", inDays(90), "HutongOriginal", of(k.police)}
 	id := []string{"ZZBS", must(identifier.NewLicence(residence, police, "20260001", 1)).Text()}
 	good := slices.Concat(id, marks)

@@ -107,13 +107,13 @@ func (j *judgement) judgePeriod(v *Verdict, l *licence) {
 	for _, claim := range l.face {
 		switch fields.Of(claim.Name) {
 		case fields.From:
-			t, ok := fields.Start(claim.Value, trust.China)
+			t, ok := fields.Start(claim.Value, trust.ChinaZone)
 			from = max(from, t)
 			if !ok && l.from.IsZero() {
 				v.report(DateUnreadable, "its start")
 			}
 		case fields.Until:
-			t, ok := fields.End(claim.Value, trust.China)
+			t, ok := fields.End(claim.Value, trust.ChinaZone)
 			until = earlier(until, t)
 			if !ok && l.until.IsZero() {
 				v.report(DateUnreadable, "its end")

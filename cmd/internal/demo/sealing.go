@@ -69,7 +69,7 @@ func (m *member) seal(l licence, serial int) (ofdbuild.Files, error) {
 			"证照颁发机构",
 			by.Request.Name,
 			"证照颁发日期",
-			now().Std().In(trust.China).Format("20060102"),
+			now().Std().In(trust.ChinaZone).Format("20060102"),
 			"证照有效期截止日期",
 			"20991231",
 		},

@@ -36,7 +36,7 @@ func (g *Group) correction(f verdict.Finding) phrase.Text {
 	case verdict.AnchorNotYetGranted:
 		return phrase.New(
 			"the grant must start no later than %s; correct it with `hutong province anchor change --since`",
-			g.earliest.Std().In(trust.China).Format(time.DateOnly),
+			g.earliest.Std().In(trust.ChinaZone).Format(time.DateOnly),
 		)
 	case verdict.AnchorSuspended, verdict.AnchorWithdrawn, verdict.KeyCompromised:
 		return phrase.New("check the date from which the anchor is suspended, withdrawn or compromised")

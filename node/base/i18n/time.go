@@ -11,7 +11,7 @@ import (
 // flag or a sheet. English has local time, with UTC in parentheses if that differs.
 func (l Language) Time(t trust.Time) string {
 	if l == ZH {
-		beijing := t.Std().In(trust.China)
+		beijing := t.Std().In(trust.ChinaZone)
 		if beijing.Year() > 9999 {
 			return t.String() // it means "no end", and RFC 3339 has no year 10000
 		}

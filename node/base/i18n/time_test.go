@@ -43,7 +43,7 @@ func TestChineseHasBeijingTime(t *testing.T) {
 		}
 	}
 
-	if end, err := statement.ParseExpiry(beijing, trust.China); end != at {
+	if end, err := statement.ParseExpiry(beijing, trust.ChinaZone); end != at {
 		t.Errorf("ParseExpiry(%s) = %s, %v, want %s", beijing, end, err, at)
 	}
 }

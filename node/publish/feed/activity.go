@@ -97,8 +97,8 @@ func countEvent(changes []api.ActivityEntry, event api.ActivityEntry) []api.Acti
 func groupOf(entry api.ActivityEntry) api.ActivityEntry {
 	entry.Events = 0
 	if entry.Connector {
-		year, month, day := time.Unix(int64(entry.Recorded), 0).In(trust.China).Date()
-		entry.Recorded = trust.Time(time.Date(year, month, day, 0, 0, 0, 0, trust.China).Unix())
+		year, month, day := time.Unix(int64(entry.Recorded), 0).In(trust.ChinaZone).Date()
+		entry.Recorded = trust.Time(time.Date(year, month, day, 0, 0, 0, 0, trust.ChinaZone).Unix())
 		entry.Position = 0
 	}
 

@@ -12,7 +12,7 @@ import (
 )
 
 func TestCountEvent(t *testing.T) {
-	midnight := trust.Time(time.Date(2030, 1, 2, 0, 0, 0, 0, trust.China).Unix())
+	midnight := trust.Time(time.Date(2030, 1, 2, 0, 0, 0, 0, trust.ChinaZone).Unix())
 	for _, tt := range []struct {
 		name      string
 		connector bool

@@ -282,7 +282,7 @@ func TestARecordWithoutItsIdentifier(t *testing.T) {
 
 func TestTheNodeAppliesARecordsDates(t *testing.T) {
 	d := newCodeFixture(t)
-	today := d.now.Std().In(trust.China).Format(time.DateOnly)
+	today := d.now.Std().In(trust.ChinaZone).Format(time.DateOnly)
 	for _, c := range [][3]string{
 		{"certificateExpiringDate", "1999-01-01", expired},
 		{"certificateExpiringDate", today + " 00:00:00", active},

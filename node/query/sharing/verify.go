@@ -84,7 +84,7 @@ func verifyFile(x *exchange, member string) (any, error) {
 
 // remarks returns what the clerk must know besides the reasons.
 func remarks(v *verdict.Verdict) (text string) {
-	local := func(t trust.Time) string { return t.Std().In(trust.China).Format(time.DateTime) }
+	local := func(t trust.Time) string { return t.Std().In(trust.ChinaZone).Format(time.DateTime) }
 	if !v.DisputedSince.IsZero() {
 		text += "；自" + local(v.DisputedSince) + "起存在异议"
 	}

@@ -230,7 +230,7 @@ func (s *Store) copy(ctx context.Context, q *query.Query) query.Answer {
 	}
 
 	if !q.Until.IsZero() {
-		request["certificateCopyExpiringTime"] = q.Until.Std().In(trust.China).Format(time.DateTime)
+		request["certificateCopyExpiringTime"] = q.Until.Std().In(trust.ChinaZone).Format(time.DateTime)
 	}
 
 	a := s.call(ctx, operation, request, func(r *dialect.Reader, data any) query.Answer {

@@ -157,7 +157,7 @@ func (f *folderTest) wantExpiry(name, want string) {
 	v := trusttest.Must(f.elsewhere.Client.Verify(f.Context(), verdict.Request{Credential: string(f.files[name])}))
 	got := ""
 	if !v.Credential.Expires.IsZero() {
-		got = time.Unix(int64(v.Credential.Expires), 0).In(trust.China).Format(time.DateOnly)
+		got = time.Unix(int64(v.Credential.Expires), 0).In(trust.ChinaZone).Format(time.DateOnly)
 	}
 
 	if got != want {

@@ -75,7 +75,7 @@ func TestDates(t *testing.T) {
 		}
 
 		for _, text := range texts {
-			if got := show(Start(text, trust.China)) + " " + show(End(text, trust.China)); got != want {
+			if got := show(Start(text, trust.ChinaZone)) + " " + show(End(text, trust.ChinaZone)); got != want {
 				t.Errorf("Start and End of %q = %s, want %s", text, got, want)
 			}
 		}
@@ -85,8 +85,8 @@ func TestDates(t *testing.T) {
 func FuzzDates(f *testing.F) {
 	f.Add("2026-06-01 00:00:00+08")
 	f.Fuzz(func(t *testing.T, text string) {
-		start, ok := Start(text, trust.China)
-		if end, alsoOK := End(text, trust.China); ok && (!alsoOK || end.Sub(start).Abs() > 72*time.Hour) {
+		start, ok := Start(text, trust.ChinaZone)
+		if end, alsoOK := End(text, trust.ChinaZone); ok && (!alsoOK || end.Sub(start).Abs() > 72*time.Hour) {
 			t.Errorf("%q starts at %s and ends at %s, %t", text, start, end, alsoOK)
 		}
 	})

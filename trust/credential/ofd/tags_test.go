@@ -38,11 +38,11 @@ func describeTags(t *testing.T, file []byte) string {
 
 	start, expires := c.Period()
 	if !start.IsZero() {
-		parts = append(parts, "from "+start.Std().In(trust.China).Format(time.DateTime))
+		parts = append(parts, "from "+start.Std().In(trust.ChinaZone).Format(time.DateTime))
 	}
 
 	if !expires.IsZero() {
-		parts = append(parts, "until "+expires.Std().In(trust.China).Format(time.DateTime))
+		parts = append(parts, "until "+expires.Std().In(trust.ChinaZone).Format(time.DateTime))
 	}
 
 	if b.Left() != workLeft {

@@ -105,7 +105,7 @@ func (a *Anchor) checkStatus() error {
 		case p.Status != Granted && p.Status != Suspended && p.Status != Withdrawn:
 			return trust.BadField(a.at(), "status %.20q, want %s, %s or %s", p.Status, Granted, Suspended, Withdrawn)
 		case p.Since <= last:
-			return trust.Inconsistent(a.at(), "%s since %s, want later than %s", p.Status, p.Since, last)
+			return trust.InconsistentField(a.at(), "%s since %s, want later than %s", p.Status, p.Since, last)
 		}
 
 		if err := national.CheckReason(a.at()+".reason", p.Reason); err != nil {
@@ -118,9 +118,9 @@ func (a *Anchor) checkStatus() error {
 	compromised := !a.CompromisedSince.IsZero()
 	switch {
 	case compromised && a.LastTrustedIndex == nil:
-		return trust.Inconsistent(a.at(), "compromisedSince without lastTrustedIndex")
+		return trust.InconsistentField(a.at(), "compromisedSince without lastTrustedIndex")
 	case !compromised && a.LastTrustedIndex != nil:
-		return trust.Inconsistent(a.at(), "lastTrustedIndex without compromisedSince")
+		return trust.InconsistentField(a.at(), "lastTrustedIndex without compromisedSince")
 	}
 
 	return nil
@@ -136,11 +136,11 @@ func (a *Anchor) checkSigner() error {
 	case c.Kind != CoverageLog && c.Kind != CoverageNone:
 		return trust.BadField(a.at()+".statusCoverage.kind", "%.20q, want %s or %s", c.Kind, CoverageLog, CoverageNone)
 	case c.Kind == CoverageLog && c.Since.IsZero():
-		return trust.Inconsistent(a.at()+".statusCoverage", "log without a since")
+		return trust.InconsistentField(a.at()+".statusCoverage", "log without a since")
 	case c.Kind == CoverageNone && !c.Since.IsZero():
-		return trust.Inconsistent(a.at()+".statusCoverage", "none with a since")
+		return trust.InconsistentField(a.at()+".statusCoverage", "none with a since")
 	case c.Kind == CoverageNone && c.Interval != 0:
-		return trust.Inconsistent(a.at()+".statusCoverage", "none with an interval")
+		return trust.InconsistentField(a.at()+".statusCoverage", "none with an interval")
 	case c.Interval != 0 && (c.Interval < MinInterval || c.Interval > MaxInterval):
 		return trust.BadField(a.at()+".statusCoverage.interval", "%d s, want %d to %d",
 			c.Interval, MinInterval, MaxInterval)
@@ -148,7 +148,7 @@ func (a *Anchor) checkSigner() error {
 
 	if a.HasRole(RoleCopyMaker) &&
 		(len(a.StatusKeys) > 0 || a.StatusSigner != SignerSelf || a.StatusCoverage.Kind != CoverageNone) {
-		return trust.Inconsistent(
+		return trust.InconsistentField(
 			a.at(),
 			"a copyMaker states no status: want no status keys, the signer self and the coverage none",
 		)

@@ -17,12 +17,12 @@ func (a *Anchor) checkCA() error {
 	switch {
 	case !a.HasRole(RoleCA):
 	case grants > 0 || a.StatusSigner != SignerSelf || a.StatusCoverage.Kind != CoverageNone:
-		return trust.Inconsistent(
+		return trust.InconsistentField(
 			a.at(),
 			"the role ca only links paths: want no subjects, types, formats or status keys, the signer self and the coverage none",
 		)
 	case !a.CompromisedSince.IsZero():
-		return trust.Inconsistent(
+		return trust.InconsistentField(
 			a.at(),
 			"the role ca has no compromisedSince, which would stop nothing: mark the anchors below it, or import the CRL that revokes it",
 		)

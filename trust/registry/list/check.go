@@ -93,7 +93,7 @@ func (l *List) check() error {
 	}
 
 	if k := l.EncryptionKey; k != nil && keys[k.ID()] != "" {
-		return trust.Inconsistent("encryptionKey", "also appears in %s", keys[k.ID()])
+		return trust.InconsistentField("encryptionKey", "also appears in %s", keys[k.ID()])
 	}
 
 	return l.checkHeartbeatIntervals()
@@ -108,11 +108,11 @@ func (l *List) checkHead() error {
 	case l.Number < 1 || l.Number > strictjson.MaxInteger:
 		return trust.BadField("version", "%d, want 1 to %d", l.Number, uint64(strictjson.MaxInteger))
 	case l.Number == 1 && !l.Previous.IsZero():
-		return trust.Inconsistent("previous", "is set in list 1, the first of its epoch")
+		return trust.InconsistentField("previous", "is set in list 1, the first of its epoch")
 	case l.Number > 1 && l.Previous.IsZero():
-		return trust.Inconsistent("previous", "is missing in list %d", l.Number)
+		return trust.InconsistentField("previous", "is missing in list %d", l.Number)
 	case l.NextUpdate <= l.Issued:
-		return trust.Inconsistent("nextUpdate", "%s is not after issued %s", l.NextUpdate, l.Issued)
+		return trust.InconsistentField("nextUpdate", "%s is not after issued %s", l.NextUpdate, l.Issued)
 	}
 
 	return nil
@@ -151,11 +151,11 @@ func checkStatusKeys(at string, keys []StatusKey, place map[trust.KeyID]string) 
 
 	for i, k := range keys {
 		if k.Until != nil && k.From >= *k.Until {
-			return trust.Inconsistent(fmt.Sprintf("%s[%d]", at, i), "from %d is not below until %d", k.From, *k.Until)
+			return trust.InconsistentField(fmt.Sprintf("%s[%d]", at, i), "from %d is not below until %d", k.From, *k.Until)
 		}
 
 		if other, ok := place[k.Key.ID()]; ok {
-			return trust.Inconsistent(fmt.Sprintf("%s[%d]", at, i), "key %s also appears in %s",
+			return trust.InconsistentField(fmt.Sprintf("%s[%d]", at, i), "key %s also appears in %s",
 				k.Key.ID().Short(), other)
 		}
 

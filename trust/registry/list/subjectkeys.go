@@ -22,7 +22,7 @@ func (l *List) checkSubjectKeys() error {
 	case len(l.EarlierSubjectKeys) > MaxEarlierSubjectKeys:
 		return trust.BadField(at, "%d keys, want at most %d", len(l.EarlierSubjectKeys), MaxEarlierSubjectKeys)
 	case len(l.EarlierSubjectKeys) > 0 && l.SubjectKeyDigest.IsZero():
-		return trust.Inconsistent(at, "is set without subjectKeyDigest")
+		return trust.InconsistentField(at, "is set without subjectKeyDigest")
 	}
 
 	for i, d := range l.EarlierSubjectKeys {

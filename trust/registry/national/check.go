@@ -99,11 +99,11 @@ func (l *List) checkHead() error {
 	case l.Sequence < 1 || l.Sequence > strictjson.MaxInteger:
 		return trust.BadField("sequence", "%d, want 1 to %d", l.Sequence, uint64(strictjson.MaxInteger))
 	case l.Sequence == 1 && !l.Previous.IsZero():
-		return trust.Inconsistent("previous", "is set in list 1, which has no predecessor")
+		return trust.InconsistentField("previous", "is set in list 1, which has no predecessor")
 	case l.Sequence > 1 && l.Previous.IsZero():
-		return trust.Inconsistent("previous", "is missing in list %d", l.Sequence)
+		return trust.InconsistentField("previous", "is missing in list %d", l.Sequence)
 	case l.NextUpdate <= l.Issued:
-		return trust.Inconsistent("nextUpdate", "%s is not after issued %s", l.NextUpdate, l.Issued)
+		return trust.InconsistentField("nextUpdate", "%s is not after issued %s", l.NextUpdate, l.Issued)
 	}
 
 	return CheckText("operator", l.Operator)
@@ -128,7 +128,7 @@ func (c Clocks) check(at string) error {
 	case c.MaxHeadAge < 1 || c.MaxHeadAge > maxMaxHeadAge:
 		return trust.BadField(at+".maxHeadAge", "%d s, want 1 to %d", c.MaxHeadAge, maxMaxHeadAge)
 	case c.MaxHeadAge <= c.HeadInterval:
-		return trust.Inconsistent(at, "maxHeadAge %d s is not above headInterval %d s", c.MaxHeadAge, c.HeadInterval)
+		return trust.InconsistentField(at, "maxHeadAge %d s is not above headInterval %d s", c.MaxHeadAge, c.HeadInterval)
 	case c.Grace < 0 || c.Grace > maxGrace:
 		return trust.BadField(at+".grace", "%d s, want 0 to %d", c.Grace, maxGrace)
 	}
@@ -143,7 +143,7 @@ func (l *List) checkPeersOnce() error {
 		p := &l.Provinces[i]
 		for _, peer := range p.Peers {
 			if other, ok := owner[peer.ID]; ok {
-				return trust.Inconsistent(p.at()+".peers", "peer %s also appears in %s", peer.ID, other)
+				return trust.InconsistentField(p.at()+".peers", "peer %s also appears in %s", peer.ID, other)
 			}
 
 			owner[peer.ID] = p.Code
@@ -184,7 +184,7 @@ func (l *List) checkKeys() error {
 	once := func(at string, i int, key *sm2sig.PublicKey) error {
 		here := fmt.Sprintf("%s[%d]", at, i)
 		if other, ok := place[key.ID()]; ok {
-			return trust.Inconsistent(here, "key %s also appears in %s", key.ID().Short(), other)
+			return trust.InconsistentField(here, "key %s also appears in %s", key.ID().Short(), other)
 		}
 
 		place[key.ID()] = here
@@ -197,7 +197,7 @@ func (l *List) checkKeys() error {
 		}
 
 		if threshold < 1 || threshold > len(keys) {
-			return trust.Inconsistent(at, "threshold %d with %d keys, want 1 to %d", threshold, len(keys), len(keys))
+			return trust.InconsistentField(at, "threshold %d with %d keys, want 1 to %d", threshold, len(keys), len(keys))
 		}
 
 		for i, k := range keys {
@@ -272,10 +272,10 @@ func (s LogState) Check(at string) error {
 	case s.Root.IsZero():
 		return trust.BadField(at+".root", "is zero")
 	case s.Size == 0 && s.Root != emptyRoot:
-		return trust.Inconsistent(at, "root %s with size 0, want %s, the SM3 of the empty string",
+		return trust.InconsistentField(at, "root %s with size 0, want %s, the SM3 of the empty string",
 			s.Root.Short(), emptyRoot.Short())
 	case s.Size > 0 && s.Root == emptyRoot:
-		return trust.Inconsistent(at, "the root of an empty log with size %d", s.Size)
+		return trust.InconsistentField(at, "the root of an empty log with size %d", s.Size)
 	}
 
 	return nil

@@ -31,9 +31,9 @@ func (p *Province) checkCompromise() error {
 	case c.Head.Epoch < 1 || c.Head.Sequence < 1:
 		return trust.BadField(at, "names no head")
 	case c.Head.Epoch > p.Epoch:
-		return trust.Inconsistent(at, "epoch %d, want at most the entry's %d", c.Head.Epoch, p.Epoch)
+		return trust.InconsistentField(at, "epoch %d, want at most the entry's %d", c.Head.Epoch, p.Epoch)
 	case p.InCompromisedEpoch() && p.Status == Admitted:
-		return trust.Inconsistent(p.at(), "is admitted in its compromised epoch %d; begin a new epoch first", p.Epoch)
+		return trust.InconsistentField(p.at(), "is admitted in its compromised epoch %d; begin a new epoch first", p.Epoch)
 	}
 
 	return c.Log.Check(at + ".log")

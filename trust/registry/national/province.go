@@ -69,7 +69,7 @@ func (p *Province) checkCA() error {
 	case n > maxCertificate:
 		return trust.BadField(p.at()+".caCertificate", "%d bytes, want 1 to %d", n, maxCertificate)
 	case p.CAKey != nil:
-		return trust.Inconsistent(p.at(), "has both caKey and caCertificate")
+		return trust.InconsistentField(p.at(), "has both caKey and caCertificate")
 	}
 
 	return nil
@@ -88,9 +88,9 @@ func (p *Province) checkStatus(issued trust.Time) error {
 			return trust.BadField(p.at(), "status %.20q, want %s, %s or %s",
 				period.Status, Admitted, Suspended, Withdrawn)
 		case period.Status == Withdrawn && i < len(periods)-1:
-			return trust.Inconsistent(p.at()+".history", "contains a withdrawal, but a withdrawal is permanent")
+			return trust.InconsistentField(p.at()+".history", "contains a withdrawal, but a withdrawal is permanent")
 		case period.Since <= last:
-			return trust.Inconsistent(p.at(), "%s since %s, want later than %s", period.Status, period.Since, last)
+			return trust.InconsistentField(p.at(), "%s since %s, want later than %s", period.Status, period.Since, last)
 		}
 
 		if err := CheckReason(p.at()+".reason", period.Reason); err != nil {
@@ -102,11 +102,11 @@ func (p *Province) checkStatus(issued trust.Time) error {
 
 	switch withdrawn := p.Status == Withdrawn; {
 	case withdrawn && p.LastHead == nil:
-		return trust.Inconsistent(p.at(), "is withdrawn and lacks lastHead")
+		return trust.InconsistentField(p.at(), "is withdrawn and lacks lastHead")
 	case !withdrawn && p.LastHead != nil:
-		return trust.Inconsistent(p.at(), "has lastHead and is %s", p.Status)
+		return trust.InconsistentField(p.at(), "has lastHead and is %s", p.Status)
 	case withdrawn && p.Since > issued:
-		return trust.Inconsistent(
+		return trust.InconsistentField(
 			p.at(),
 			"withdrawn since %s, after the list was issued (%s): its last head cannot be known",
 			p.Since, issued,
@@ -123,7 +123,7 @@ func (p *Province) checkEpoch() error {
 
 	if h := p.LastHead; h != nil {
 		if h.Epoch != p.Epoch {
-			return trust.Inconsistent(p.at()+".lastHead", "epoch %d, want the entry's %d", h.Epoch, p.Epoch)
+			return trust.InconsistentField(p.at()+".lastHead", "epoch %d, want the entry's %d", h.Epoch, p.Epoch)
 		}
 
 		if h.Sequence < 1 {
@@ -133,7 +133,7 @@ func (p *Province) checkEpoch() error {
 
 	if p.LogState == nil {
 		if p.Epoch > 1 {
-			return trust.Inconsistent(p.at(), "epoch %d lacks logState, the state of the log at its start", p.Epoch)
+			return trust.InconsistentField(p.at(), "epoch %d lacks logState, the state of the log at its start", p.Epoch)
 		}
 
 		return nil
@@ -145,7 +145,7 @@ func (p *Province) checkEpoch() error {
 // checkGrants validates the entry's permissions.
 func (p *Province) checkGrants(l *List) error {
 	if len(l.Roots) == 0 {
-		return trust.Inconsistent(p.at(), "is in a list without roots, to which its anchors must chain")
+		return trust.InconsistentField(p.at(), "is in a list without roots, to which its anchors must chain")
 	}
 
 	if len(p.Algorithms) == 0 {

@@ -150,7 +150,7 @@ func (crl *RootCRL) checkEntries(at string) error {
 			return trust.BadField(at, "serial %s follows %s, want unique ascending serials",
 				r.Serial, crl.Entries[i-1].Serial)
 		case r.Since > crl.ThisUpdate:
-			return trust.Inconsistent(at, "serial %s since %s, want not after thisUpdate", r.Serial, r.Since)
+			return trust.InconsistentField(at, "serial %s since %s, want not after thisUpdate", r.Serial, r.Since)
 		case r.Reason == certs.RemoveFromCRL:
 			return trust.BadField(at, "%.70q is not allowed", r.Reason)
 		}

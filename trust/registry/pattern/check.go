@@ -91,11 +91,11 @@ func (p Pattern) Check(at string) error {
 	case !slices.Contains(Alphabets, p.Alphabet):
 		return trust.BadField(at+".alphabet", "%.20q, want one of %v", p.Alphabet, Alphabets)
 	case p.Alphabet == Bytes && !distinctive(p.Start):
-		return trust.Inconsistent(at+".alphabet", "%s needs a start that is not only digits", Bytes)
+		return trust.InconsistentField(at+".alphabet", "%s needs a start that is not only digits", Bytes)
 	case len(p.End) > MaxEnd || !ASCII.spells(p.End):
 		return trust.BadField(at+".end", "want at most %d visible ASCII characters", MaxEnd)
 	case p.MinLength < shortest || p.MaxLength < p.MinLength || p.MaxLength > longest:
-		return trust.Inconsistent(
+		return trust.InconsistentField(
 			at,
 			"lengths %d to %d, want a range within %d to %d bytes, which count start and end too",
 			p.MinLength, p.MaxLength, shortest, longest,

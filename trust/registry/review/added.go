@@ -178,4 +178,4 @@ func (a addition) statesStatuses() bool {
 }
 
 // day returns the date of t in Beijing.
-func day(t trust.Time) string { return t.Std().In(trust.China).Format("2006-01-02") }
+func day(t trust.Time) string { return t.Std().In(trust.ChinaZone).Format("2006-01-02") }

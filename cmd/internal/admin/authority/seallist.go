@@ -133,7 +133,7 @@ func (r sealRow) event() (none statuslog.Event, err error) {
 	}
 
 	for _, layout := range []string{time.DateTime, time.RFC3339, "2006/1/2 15:04:05", "2006/1/2 15:04", time.DateOnly} {
-		t, err := time.ParseInLocation(layout, strings.TrimSpace(string(r.Time)), trust.China)
+		t, err := time.ParseInLocation(layout, strings.TrimSpace(string(r.Time)), trust.ChinaZone)
 		if err == nil && t.Year() > 1970 {
 			e.Effective = trust.TimeOf(t)
 			return e, nil

@@ -98,7 +98,7 @@ func timeText(t trust.Time) string {
 		return ""
 	}
 
-	return t.Std().In(trust.China).Format(time.DateTime)
+	return t.Std().In(trust.ChinaZone).Format(time.DateTime)
 }
 
 func intervalText(seconds uint32) string {
@@ -253,7 +253,7 @@ var dateSeparators = strings.NewReplacer("/", "-", "年", "-", "月", "-", "日"
 func ParseTime(text string) (_ time.Time, ok bool) {
 	plain := strings.Join(strings.Fields(dateSeparators.Replace(text)), " ")
 	for _, layout := range []string{"2006-1-2 15:04:05", "2006-1-2 15:04", "2006-1-2", time.RFC3339} {
-		if t, err := time.ParseInLocation(layout, plain, trust.China); err == nil && t.Nanosecond() == 0 {
+		if t, err := time.ParseInLocation(layout, plain, trust.ChinaZone); err == nil && t.Nanosecond() == 0 {
 			return t, true
 		}
 	}

@@ -129,7 +129,7 @@ func copyExpiry(text string, now trust.Time) (trust.Time, error) {
 		text += " 23:59:59"
 	}
 
-	t, err := time.ParseInLocation(time.DateTime, text, trust.China)
+	t, err := time.ParseInLocation(time.DateTime, text, trust.ChinaZone)
 	if err != nil {
 		t, err = time.Parse(time.RFC3339, text) // as commands print it
 	}

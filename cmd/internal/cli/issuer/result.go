@@ -179,7 +179,7 @@ func printExpiry(w i18n.Printer, expiresAt trust.Time) {
 		// have been valid when its state was read.
 		w.Printf("the expiry date that the authority has stated has passed\n")
 	default:
-		w.Printf("expiry date: %s\n", expiresAt.Std().In(trust.China).Format(time.DateOnly))
+		w.Printf("expiry date: %s\n", expiresAt.Std().In(trust.ChinaZone).Format(time.DateOnly))
 	}
 }
 

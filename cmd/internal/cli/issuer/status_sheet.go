@@ -140,7 +140,7 @@ func (r *statusRow) parseDates(record sheet.Row) (err error) {
 		return statusimport.ErrChangesExpiry
 	}
 
-	r.Event.Expires, err = statement.ParseExpiry(text, trust.China)
+	r.Event.Expires, err = statement.ParseExpiry(text, trust.ChinaZone)
 	return err
 }
 

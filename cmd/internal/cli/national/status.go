@@ -194,7 +194,7 @@ func printMember(w i18n.Printer, d api.MemberDetail) {
 			coverage = phrase.New("OVERDUE")
 		}
 
-		until := a.Until.Std().In(trust.China).Format(time.DateOnly)
+		until := a.Until.Std().In(trust.ChinaZone).Format(time.DateOnly)
 		t.Row(i18n.Printable(a.Authority), coverage, until, i18n.Printable(a.Name))
 	}
 

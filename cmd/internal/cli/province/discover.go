@@ -149,7 +149,7 @@ func provinceAnchorList() *cobra.Command {
 				t.Row(
 					a.ID,
 					phrase.Word(a.Stage),
-					a.NotAfter.Std().In(trust.China).Format(time.DateOnly),
+					a.NotAfter.Std().In(trust.ChinaZone).Format(time.DateOnly),
 					describeAnchor(&a, now),
 				)
 			}

@@ -93,7 +93,7 @@ func (r *Reader) field(name string, v any) string {
 		ms, err := v.Int64()
 		if err == nil && len(v) > len("20060102") && len(v) <= 13 && strings.HasSuffix(name, "Date") {
 			r.Note("milliseconds", true)
-			return time.UnixMilli(ms).In(trust.China).Format(time.DateOnly)
+			return time.UnixMilli(ms).In(trust.ChinaZone).Format(time.DateOnly)
 		}
 	}
 
@@ -167,9 +167,9 @@ func Compare(field, stated, stored string) query.Match {
 }
 
 func sameDay(a, b string) bool {
-	x, _ := fields.Start(a, trust.China) // zero if it is unreadable
-	y, _ := fields.Start(b, trust.China)
+	x, _ := fields.Start(a, trust.ChinaZone) // zero if it is unreadable
+	y, _ := fields.Start(b, trust.ChinaZone)
 	return x != 0 &&
 		y != 0 &&
-		x.Std().In(trust.China).Format(time.DateOnly) == y.Std().In(trust.China).Format(time.DateOnly)
+		x.Std().In(trust.ChinaZone).Format(time.DateOnly) == y.Std().In(trust.ChinaZone).Format(time.DateOnly)
 }
