@@ -1,6 +1,6 @@
 // Package budget bounds the work that untrusted input may cause. Anybody can send a node a file,
-// and a small file can demand much decompression or many signature checks. Each input therefore
-// gets one Budget, which parsers and checks charge before they do the work.
+// and a small file can require a lot of decompression or many signature checks. Each input
+// therefore gets one Budget, which parsers and checks charge before they do the work.
 //
 // Work is counted, never timed, so an input costs the same on every machine and under any load. The
 // package reads no clock, but the creator of a budget can cancel it. An exhausted budget says
@@ -22,40 +22,40 @@ const Second Work = 1_000_000_000
 
 // The prices of operations.
 const (
-	Look      Work = 2       // examining a pixel
-	Byte      Work = 10      // decompressing and hashing a byte, or scanning it a few times
-	Pixel     Work = 20      // decoding a pixel
-	Element   Work = 1_000   // parsing and processing an XML element or attribute
-	Lookup    Work = 5_000   // reading the events of a subject from a status log
-	Signature Work = 100_000 // verifying a signature of any algorithm, or parsing a certificate
+	PixelScan   Work = 2       // examining a pixel
+	Byte        Work = 10      // decompressing and hashing a byte, or scanning it a few times
+	PixelDecode Work = 20      // decoding a pixel
+	Element     Work = 1_000   // parsing and processing an XML element or attribute
+	Lookup      Work = 5_000   // reading the events of a subject from a status log
+	Signature   Work = 100_000 // verifying a signature of any algorithm, or parsing a certificate
 )
 
-// The errors of Take and Err.
+// The errors of Charge and Err.
 var (
-	// ErrSpent is returned when the remaining budget is too small.
-	ErrSpent = errors.New("the work budget is exhausted")
-	// ErrEnded is returned when the budget was canceled. It wraps ErrSpent.
-	ErrEnded = fmt.Errorf("%w: the request took too long or was canceled", ErrSpent)
+	// ErrExhausted is returned when the remaining budget is too small.
+	ErrExhausted = errors.New("the work budget is exhausted")
+	// ErrCanceled is returned when the budget was canceled. It wraps ErrExhausted.
+	ErrCanceled = fmt.Errorf("%w: the request took too long or was canceled", ErrExhausted)
 )
 
 // A Budget is the remaining work for one input. It is safe for concurrent use. A nil Budget is
 // unlimited; use it for trusted input.
 type Budget struct {
-	left  atomic.Int64 // in Work; negative once exhausted
-	ended <-chan struct{}
+	remaining atomic.Int64 // in Work; negative once exhausted
+	done      <-chan struct{}
 }
 
-// New returns a budget that is canceled when ended is closed. ended is a context's Done channel, or
+// New returns a budget that is canceled when done is closed. done is a context's Done channel, or
 // nil.
-func New(work Work, ended <-chan struct{}) *Budget {
-	b := &Budget{ended: ended}
-	b.left.Store(int64(work))
+func New(work Work, done <-chan struct{}) *Budget {
+	b := &Budget{done: done}
+	b.remaining.Store(int64(work))
 	return b
 }
 
-// Take charges n operations in advance, where 0 ≤ n ≤ 2^32. An error is or wraps ErrSpent. After an
-// error the caller must skip the work, and all later calls fail too.
-func (b *Budget) Take(n int, price Work) error {
+// Charge deducts the cost of n operations in advance, where 0 ≤ n ≤ 2^32. An error is or wraps
+// ErrExhausted. After an error the caller must skip the work, and all later calls fail too.
+func (b *Budget) Charge(n int, price Work) error {
 	if b == nil {
 		return nil
 	}
@@ -64,47 +64,48 @@ func (b *Budget) Take(n int, price Work) error {
 		return err
 	}
 
-	if b.left.Add(-int64(n)*int64(price)) < 0 {
-		return ErrSpent
+	if b.remaining.Add(-int64(n)*int64(price)) < 0 {
+		return ErrExhausted
 	}
 
 	return nil
 }
 
-// Verify is Take for verifying one signature over a message of n bytes.
-func (b *Budget) Verify(n int) error {
-	if err := b.Take(n, Byte); err != nil {
+// ChargeSignature charges for verifying one signature over a message of n bytes.
+func (b *Budget) ChargeSignature(n int) error {
+	if err := b.Charge(n, Byte); err != nil {
 		return err
 	}
 
-	return b.Take(1, Signature)
+	return b.Charge(1, Signature)
 }
 
-// Err returns an error if the budget is exhausted or canceled. Long prepaid work should call it
-// between steps.
+// Err returns an error if the budget is exhausted or canceled. A long operation that was charged in
+// advance should call it between steps.
 func (b *Budget) Err() error {
 	if b == nil {
 		return nil
 	}
 
 	select {
-	case <-b.ended:
-		return ErrEnded
+	case <-b.done:
+		return ErrCanceled
 	default:
 	}
 
-	if b.left.Load() < 0 {
-		return ErrSpent
+	if b.remaining.Load() < 0 {
+		return ErrExhausted
 	}
 
 	return nil
 }
 
-// Left returns the remaining work: 0 for an exhausted budget and the maximum value for a nil one.
-func (b *Budget) Left() Work {
+// Remaining returns the remaining work: 0 for an exhausted budget and the maximum value for a nil
+// one.
+func (b *Budget) Remaining() Work {
 	if b == nil {
 		return 1<<63 - 1
 	}
 
-	return Work(max(0, b.left.Load()))
+	return Work(max(0, b.remaining.Load()))
 }

@@ -10,33 +10,33 @@ import (
 // A budget allows work up to its size and stays exhausted after an overdraft.
 func TestTake(t *testing.T) {
 	b := New(3*Signature, nil)
-	if err := b.Take(2, Signature); err != nil || b.Left() != Signature {
-		t.Fatalf("Take(2) of 3 = %v, %d left", err, b.Left())
+	if err := b.Charge(2, Signature); err != nil || b.Remaining() != Signature {
+		t.Fatalf("Take(2) of 3 = %v, %d left", err, b.Remaining())
 	}
 
-	if err := b.Take(2, Signature); err != ErrSpent {
+	if err := b.Charge(2, Signature); err != ErrExhausted {
 		t.Errorf("Take(2) of 1 = %v, want ErrSpent", err)
 	}
 
-	if err := b.Take(1, Byte); err != ErrSpent || b.Err() != ErrSpent || b.Left() != 0 {
-		t.Errorf("after that Take = %v, Err = %v, %d left", err, b.Err(), b.Left())
+	if err := b.Charge(1, Byte); err != ErrExhausted || b.Err() != ErrExhausted || b.Remaining() != 0 {
+		t.Errorf("after that Take = %v, Err = %v, %d left", err, b.Err(), b.Remaining())
 	}
 
-	if err := New(Byte, nil).Take(1<<32, Signature); err != ErrSpent {
+	if err := New(Byte, nil).Charge(1<<32, Signature); err != ErrExhausted {
 		t.Errorf("Take of the most = %v, want ErrSpent", err)
 	}
 }
 
-// A canceled budget allows no work, and its error matches ErrSpent.
+// A canceled budget allows no work, and its error matches ErrExhausted.
 func TestEnded(t *testing.T) {
 	ended := make(chan struct{})
 	b := New(Second, ended)
-	if err := b.Take(1, Element); err != nil {
+	if err := b.Charge(1, Element); err != nil {
 		t.Fatal(err)
 	}
 
 	close(ended)
-	if err := b.Take(0, Element); err != ErrEnded || !errors.Is(err, ErrSpent) {
+	if err := b.Charge(0, Element); err != ErrCanceled || !errors.Is(err, ErrExhausted) {
 		t.Errorf("Take = %v, want ErrEnded", err)
 	}
 }
@@ -44,7 +44,7 @@ func TestEnded(t *testing.T) {
 // A nil budget is unlimited.
 func TestNil(t *testing.T) {
 	var b *Budget
-	if b.Take(1<<32, Signature) != nil || b.Err() != nil || b.Left() < Second {
+	if b.Charge(1<<32, Signature) != nil || b.Err() != nil || b.Remaining() < Second {
 		t.Error("a nil budget refuses work")
 	}
 }
@@ -56,7 +56,7 @@ func TestConcurrentTake(t *testing.T) {
 	var wait sync.WaitGroup
 	for range 8 {
 		wait.Go(func() {
-			for b.Take(1, Element) == nil {
+			for b.Charge(1, Element) == nil {
 				done.Add(1)
 			}
 		})

@@ -150,7 +150,7 @@ func (d *Document) Pages() int { return len(d.pages) }
 
 // load returns the root element of the XML file that ref names in the file of from, or nil.
 func (d *Document) load(from *node, ref string) *node {
-	if from == nil || d.budget.Take(1, budget.Lookup) != nil {
+	if from == nil || d.budget.Charge(1, budget.Lookup) != nil {
 		return nil
 	}
 
@@ -172,7 +172,7 @@ func (d *Document) addResources(to resources, ref *node) {
 
 // use charges for reading n once more. It returns nil if the budget is spent.
 func (d *Document) use(n *node) *node {
-	if n == nil || d.budget.Take(n.size, 2*budget.Byte) != nil {
+	if n == nil || d.budget.Charge(n.size, 2*budget.Byte) != nil {
 		return nil
 	}
 
@@ -187,7 +187,7 @@ func (d *Document) resourceFile(ref *node) (file string, data []byte) {
 	}
 
 	base := d.trees[ref.file].attr("BaseLoc")
-	if !strings.HasPrefix(ref.value(), "/") && d.budget.Take(len(base), budget.Byte) == nil {
+	if !strings.HasPrefix(ref.value(), "/") && d.budget.Charge(len(base), budget.Byte) == nil {
 		if file, data = d.files.File(ref.file, path.Join(base, ref.value())); file != "" {
 			return file, data
 		}

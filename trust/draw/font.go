@@ -37,7 +37,7 @@ func (m *meter) ReadAt(p []byte, offset int64) (int, error) {
 		return 0, errors.New("the glyph is too large")
 	}
 
-	if err := m.budget.Take(call+len(p), budget.Byte); err != nil {
+	if err := m.budget.Charge(call+len(p), budget.Byte); err != nil {
 		return 0, err
 	}
 
@@ -95,10 +95,10 @@ func (f *font) outline(index sfnt.GlyphIndex) (p Path) {
 	em := float64(f.UnitsPerEm())
 	segments, err := f.LoadGlyph(&f.buffer, index, fixed.Int26_6(em), nil)
 	if err != nil && f.file.left < 0 { // it may have made a million points before it was stopped
-		_ = f.file.budget.Take(1, budget.Second/10) // Page returns the budget's error
+		_ = f.file.budget.Charge(1, budget.Second/10) // Page returns the budget's error
 	}
 
-	if f.file.budget.Take(len(segments), budget.Element/2) != nil || len(segments) > maxGlyphSegments {
+	if f.file.budget.Charge(len(segments), budget.Element/2) != nil || len(segments) > maxGlyphSegments {
 		segments = nil
 	}
 
@@ -133,7 +133,7 @@ func (f *font) outline(index sfnt.GlyphIndex) (p Path) {
 // and replaces the other tables, which the subsets in real files lack or get wrong.
 func readFont(data []byte, b *budget.Budget) *font {
 	// a few bytes can name every glyph
-	if len(data) < 12 || b.Take(len(data), 2*budget.Look) != nil || b.Take(0x10000, budget.Byte) != nil {
+	if len(data) < 12 || b.Charge(len(data), 2*budget.PixelScan) != nil || b.Charge(0x10000, budget.Byte) != nil {
 		return nil
 	}
 
@@ -142,7 +142,7 @@ func readFont(data []byte, b *budget.Budget) *font {
 	if data[0] == 1 { // the version of CFF
 		var count int
 		count, f.byCID = cffGlyphs(data)
-		if b.Take(len(f.byCID), 5*budget.Byte) != nil {
+		if b.Charge(len(f.byCID), 5*budget.Byte) != nil {
 			return nil
 		}
 

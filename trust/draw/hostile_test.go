@@ -148,7 +148,7 @@ func TestBudget(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	cost := verdict.MaxWork - b.Left()
+	cost := verdict.MaxWork - b.Remaining()
 	for short := budget.Work(1); short < cost; short += short/2 + 1 {
 		if err := drawn(budget.New(cost-short, nil)); refusal(err) != trust.TooCostly {
 			t.Errorf("with %d of %d: %v, want a spent budget", cost-short, cost, err)

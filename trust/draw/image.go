@@ -32,7 +32,7 @@ var imageTypes = []struct {
 // readImage returns nil for an unknown type, a broken header or too many pixels. The type comes
 // from the bytes, never from the file's word.
 func readImage(data []byte, b *budget.Budget) *Image {
-	if b.Take(len(data), budget.Look) != nil {
+	if b.Charge(len(data), budget.PixelScan) != nil {
 		return nil
 	}
 
@@ -50,7 +50,7 @@ func readImage(data []byte, b *budget.Budget) *Image {
 			return &Image{t.name, data, c.Width, c.Height}
 		}
 
-		if b.Take(len(data), budget.Byte) != nil || b.Take(c.Width*c.Height, 5*budget.Pixel) != nil {
+		if b.Charge(len(data), budget.Byte) != nil || b.Charge(c.Width*c.Height, 5*budget.PixelDecode) != nil {
 			return nil
 		}
 
@@ -103,7 +103,7 @@ func (d *drawing) picture(m *Image, at place) []Element {
 	if !d.shown[m] {
 		d.shown[m] = true
 		d.imageBytes = d.imageBytes + len(m.Data)
-		if d.budget.Take(len(m.Data), budget.Byte) != nil { // writing it out
+		if d.budget.Charge(len(m.Data), budget.Byte) != nil { // writing it out
 			return nil
 		}
 	}

@@ -33,7 +33,7 @@ func readJBIG2(data []byte, b *budget.Budget) image.Image {
 		w > 4096 ||
 		h > 4096 ||
 		len(r) > int(size)+1+2*11 ||
-		b.Take(int(w*h), 5*budget.Pixel) != nil { // only the ends of page and file may follow
+		b.Charge(int(w*h), 5*budget.PixelDecode) != nil { // only the ends of page and file may follow
 		return nil
 	}
 

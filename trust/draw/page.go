@@ -54,13 +54,13 @@ func (t *pageTotals) tooLarge() bool {
 // it out.
 func (d *drawing) addElement() bool {
 	d.elements++
-	return !d.tooLarge() && d.budget.Take(10, budget.Element) == nil
+	return !d.tooLarge() && d.budget.Charge(10, budget.Element) == nil
 }
 
 // addSegments is addElement for the segments of a path.
 func (d *drawing) addSegments(n int) bool {
 	d.segments += n
-	return !d.tooLarge() && d.budget.Take(n, budget.Element) == nil
+	return !d.tooLarge() && d.budget.Charge(n, budget.Element) == nil
 }
 
 // Page draws page n, counted from 1. The error is a budget error or a trust.Refusal: TooLarge

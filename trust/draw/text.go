@@ -154,7 +154,7 @@ func (t *typesetter) codes(n *node) (all []code) {
 			pending = append(pending, k)
 		}
 
-		if k.name != "TextCode" || t.budget.Take(len(k.text), 20*budget.Byte) != nil {
+		if k.name != "TextCode" || t.budget.Charge(len(k.text), 20*budget.Byte) != nil {
 			continue
 		}
 

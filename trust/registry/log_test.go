@@ -87,12 +87,12 @@ func TestReadsAreChargedAndEndWithTheRequest(t *testing.T) {
 
 	short := read(9, budget.New(10*budget.Lookup, ended))
 	long := read(10, budget.New(10*budget.Lookup, ended))
-	if short != nil || !errors.Is(long, budget.ErrSpent) {
-		t.Errorf("Events() = %v within the budget and %v beyond it, want nil and %v", short, long, budget.ErrSpent)
+	if short != nil || !errors.Is(long, budget.ErrExhausted) {
+		t.Errorf("Events() = %v within the budget and %v beyond it, want nil and %v", short, long, budget.ErrExhausted)
 	}
 
 	close(ended)
-	if err := read(0, budget.New(budget.Second, ended)); !errors.Is(err, budget.ErrEnded) {
-		t.Errorf("Events() after the request = %v, want %v", err, budget.ErrEnded)
+	if err := read(0, budget.New(budget.Second, ended)); !errors.Is(err, budget.ErrCanceled) {
+		t.Errorf("Events() after the request = %v, want %v", err, budget.ErrCanceled)
 	}
 }

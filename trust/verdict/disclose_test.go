@@ -138,7 +138,7 @@ func TestAPageThatIsNotDrawnIsSaid(t *testing.T) {
 			w.q.Budget = budget.New(verdict.MaxWork, nil)
 			v := w.judge()
 			if r.spent {
-				_ = w.q.Budget.Take(1, w.q.Budget.Left())
+				_ = w.q.Budget.Charge(1, w.q.Budget.Remaining())
 			}
 
 			s := disclosure.Show(v, r.page, 0).Pages[0]
@@ -165,11 +165,11 @@ func TestFollowingPagesAreDrawnWhileTheyFit(t *testing.T) {
 		w.q.Budget = b
 		v := w.judge()
 		if work > 0 {
-			_ = b.Take(1, b.Left()-work)
+			_ = b.Charge(1, b.Remaining()-work)
 		}
 
-		before := b.Left()
-		return disclosure.Show(v, number, maxBytes).Pages, before - b.Left()
+		before := b.Remaining()
+		return disclosure.Show(v, number, maxBytes).Pages, before - b.Remaining()
 	}
 
 	first, work := show(t, 1, 0, 0)

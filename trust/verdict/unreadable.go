@@ -36,7 +36,7 @@ func Unreadable(view *registry.View, err error, in Input) *Verdict {
 }
 
 func structureFinding(err error) (code Finding, detail string) {
-	if errors.Is(err, budget.ErrSpent) { // overrides any finding made before the budget ran out
+	if errors.Is(err, budget.ErrExhausted) { // overrides any finding made before the budget ran out
 		return TooCostly, err.Error()
 	}
 

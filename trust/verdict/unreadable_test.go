@@ -74,8 +74,8 @@ var unreadableRows = []struct {
 	},
 	{"a picture that no reader reads", credential.UnsupportedImage("HEIC"), verdict.NotRead, verdict.UnsupportedImage},
 	{"an archive of two credentials", credential.ErrSeveral, verdict.NotRead, verdict.SeveralCredentials},
-	{"too costly a file", fmt.Errorf("reading: %w", budget.ErrSpent), verdict.Indeterminate, verdict.TooCostly},
-	{"nobody waits any more", budget.ErrEnded, verdict.Indeterminate, verdict.TooCostly},
+	{"too costly a file", fmt.Errorf("reading: %w", budget.ErrExhausted), verdict.Indeterminate, verdict.TooCostly},
+	{"nobody waits any more", budget.ErrCanceled, verdict.Indeterminate, verdict.TooCostly},
 	{"any other error", errors.New("disk"), verdict.Indeterminate, verdict.ReadingFailed},
 	{"no error", nil, verdict.Indeterminate, verdict.ReadingFailed},
 }

@@ -54,7 +54,7 @@ func (m *Maker) continueScan(ctx context.Context) {
 	}
 
 	_, err := m.advance(r, published, budget.New(backgroundStep, ctx.Done()))
-	if err != nil && !errors.Is(err, budget.ErrSpent) {
+	if err != nil && !errors.Is(err, budget.ErrExhausted) {
 		m.cfg.Logger.Warn("cannot read a status log for offline packs", "province", code, "error", err)
 	}
 }
@@ -76,7 +76,7 @@ func (m *Maker) advance(r *state.ReadTx, published *registry.Province, b *budget
 		budget:    b,
 	}
 	err := s.advance()
-	if errors.Is(err, budget.ErrSpent) && !slices.Contains(m.unfinished, code) {
+	if errors.Is(err, budget.ErrExhausted) && !slices.Contains(m.unfinished, code) {
 		m.unfinished = append(m.unfinished, code)
 		m.wakeRun()
 	}

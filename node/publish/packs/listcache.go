@@ -59,7 +59,7 @@ func (m *Maker) compressList(code trust.Province, digest trust.Digest) ([]byte, 
 		return nil, err
 	}
 
-	_ = m.budget.Take(len(raw), compressByte) // stops the next list, so that every request advances
+	_ = m.budget.Charge(len(raw), compressByte) // stops the next list, so that every request advances
 	m.listCache[code] = cachedList{digest, pack.RefOf(content)}
 	if err := errors.Join(os.MkdirAll(m.cfg.Dir, 0o700), os.WriteFile(m.cacheFile(code), content, 0o600)); err != nil {
 		m.cfg.Logger.Warn("cannot keep a compressed trust list for offline packs", "province", code, "error", err)

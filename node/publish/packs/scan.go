@@ -183,7 +183,7 @@ func (s *step) followList() error {
 // keys, so it can look up only a handle. Only HT1 codes have one, and a code is never valid under an
 // anchor without that format. The anchor's status is ignored, because its earlier codes may be valid.
 func (s *step) issuesCodes(authority string) (bool, error) {
-	_ = s.budget.Take(1, budget.Signature)
+	_ = s.budget.Charge(1, budget.Signature)
 	anchor := list.First(s.published.Select(list.ByAuthority(authority)).Entries(), func(a *list.Anchor) bool {
 		return a.Authority == authority && a.AllowsFormat(qrcode.FormatHT1)
 	})
@@ -260,8 +260,8 @@ func (s *step) read(batch *statuslog.SignedBatch) error {
 	}
 
 	s.next++
-	_ = s.budget.Take(1, readBatch)
-	_ = s.budget.Take(len(batch.Events), readEvent)
+	_ = s.budget.Charge(1, readBatch)
+	_ = s.budget.Charge(len(batch.Events), readEvent)
 	return s.lookUpQueue()
 }
 
@@ -282,7 +282,7 @@ func (s *step) lookUpQueue() error {
 			return err
 		}
 
-		_ = s.budget.Take(1+len(entries), budget.Lookup)
+		_ = s.budget.Charge(1+len(entries), budget.Lookup)
 		if key.kind == statuslog.KindCRL {
 			s.replaceCRL(key.subject, entries)
 		} else {

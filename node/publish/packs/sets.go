@@ -44,7 +44,7 @@ type sets struct {
 // setsOf returns current or recent sets of a province, or state.ErrBusy.
 func (m *Maker) setsOf(r *state.ReadTx, published *registry.Province, now trust.Time) (*sets, error) {
 	s, err := m.advance(r, published, m.budget)
-	behind := errors.Is(err, budget.ErrSpent)
+	behind := errors.Is(err, budget.ErrExhausted)
 	if err != nil && !behind {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func (m *Maker) setsOf(r *state.ReadTx, published *registry.Province, now trust.
 			return nil, err
 		}
 
-		_ = m.budget.Take(encoded.changes, encodeChange) // stops the next province
+		_ = m.budget.Charge(encoded.changes, encodeChange) // stops the next province
 		encoded.reuseEnd = m.cfg.Clock().Add(min(time.Duration(encoded.changes)*reusePerChange, maxReuse))
 		s.sets = encoded
 		s.changed = false

@@ -175,7 +175,7 @@ func TestAnUpdateReadsOnlyNewBatches(t *testing.T) {
 		w := openWorld(t)
 		w.revoke(4000)
 		want := w.sets(budget.Second).whole.subjects
-		first := budget.Second - w.maker.budget.Left()
+		first := budget.Second - w.maker.budget.Remaining()
 
 		for name, change := range map[string]func(){
 			"a trust list":    func() { w.p.NextList(nil) },

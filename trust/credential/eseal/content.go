@@ -41,7 +41,7 @@ func (c *Content) SM3() (sum trust.Digest) {
 
 // sum returns a digest. It is nil for an algorithm that is not accepted, or an exhausted budget.
 func (c *Content) sum(a digests.Algorithm) []byte {
-	if c.sums[a] == nil && a.Accepted() && c.budget.Take(c.size, budget.Byte) == nil {
+	if c.sums[a] == nil && a.Accepted() && c.budget.Charge(c.size, budget.Byte) == nil {
 		c.sums[a] = a.Sum(c.parts...)
 	}
 
@@ -61,7 +61,7 @@ func (c *Content) hasDigest(a digests.Algorithm, want []byte, signer *certs.Cert
 
 // hasSumAfter reports whether want is SM3(z ‖ content).
 func (c *Content) hasSumAfter(z trust.Digest, want []byte) bool {
-	if c.budget.Take(c.size, budget.Byte) != nil {
+	if c.budget.Charge(c.size, budget.Byte) != nil {
 		return false
 	}
 
@@ -70,7 +70,7 @@ func (c *Content) hasSumAfter(z trust.Digest, want []byte) bool {
 }
 
 func (c *Content) equals(other []byte) bool {
-	if len(other) != c.size || c.budget.Take(c.size, budget.Look) != nil {
+	if len(other) != c.size || c.budget.Charge(c.size, budget.PixelScan) != nil {
 		return false
 	}
 
@@ -89,7 +89,7 @@ func (c *Content) equals(other []byte) bool {
 // directly over the content needs it.
 func (c *Content) joined() []byte {
 	if len(c.parts) != 1 {
-		if c.budget.Take(c.size, budget.Byte) != nil {
+		if c.budget.Charge(c.size, budget.Byte) != nil {
 			return nil
 		}
 

@@ -20,7 +20,7 @@ var errOFD = errors.New("it is an OFD file itself")
 
 // inArchive returns the one OFD file in a zip archive.
 func inArchive(file string, b *budget.Budget) (string, error) {
-	if err := b.Take(len(file), budget.Byte); err != nil {
+	if err := b.Charge(len(file), budget.Byte); err != nil {
 		return "", err
 	}
 
@@ -86,7 +86,7 @@ func extract(file string, entry *zip.File, b *budget.Budget) (string, error) {
 			entry.UncompressedSize64, ofd.MaxPackage)
 	}
 
-	if err := b.Take(int(entry.UncompressedSize64), budget.Byte); err != nil {
+	if err := b.Charge(int(entry.UncompressedSize64), budget.Byte); err != nil {
 		return "", err
 	}
 

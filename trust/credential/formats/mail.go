@@ -31,7 +31,7 @@ func isMail(text string) bool {
 func inMail(text string, b *budget.Budget) (string, error) {
 	// The library cannot be interrupted, so header fields and their parameters are paid for in
 	// advance. Base64 has neither separator.
-	if err := b.Take(strings.Count(text, ":")+strings.Count(text, ";"), 10*budget.Element); err != nil {
+	if err := b.Charge(strings.Count(text, ":")+strings.Count(text, ";"), 10*budget.Element); err != nil {
 		return "", err
 	}
 
@@ -49,7 +49,7 @@ func inMail(text string, b *budget.Budget) (string, error) {
 }
 
 func attachments(header textproto.MIMEHeader, body io.Reader, b *budget.Budget, depth int, found *[]string) error {
-	if err := b.Take(1, budget.Element); err != nil {
+	if err := b.Charge(1, budget.Element); err != nil {
 		return err
 	}
 

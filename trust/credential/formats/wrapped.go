@@ -53,7 +53,7 @@ const DefectBlanks = "base64_blanks"
 
 // readInner parses the only credential in JSON, base64 or an e-mail.
 func (r reader) readInner(text string) (*credential.Credential, error) {
-	if err := r.b.Take(len(text), budget.Byte); err != nil {
+	if err := r.b.Charge(len(text), budget.Byte); err != nil {
 		return nil, err
 	}
 
@@ -111,7 +111,7 @@ func inJSON(text string, b *budget.Budget) (string, error) {
 			found = appendDistinct(found, s)
 		}
 	})
-	if errors.Is(err, budget.ErrSpent) {
+	if errors.Is(err, budget.ErrExhausted) {
 		return "", err
 	} else if err != nil {
 		return "", trust.Refuse(trust.Malformed, "the enclosing JSON is damaged or truncated")
@@ -137,7 +137,7 @@ func searchJSON(text string, depth int, b *budget.Budget, visit func(string)) er
 	tokens := json.NewDecoder(strings.NewReader(text))
 	tokens.UseNumber()
 	for {
-		if err := b.Take(1, budget.Element); err != nil {
+		if err := b.Charge(1, budget.Element); err != nil {
 			return err
 		}
 

@@ -341,8 +341,8 @@ func FuzzWrapped(f *testing.F) {
 func TestMailHeadersDrawFromTheBudget(t *testing.T) {
 	for _, repeated := range []string{";a=b", "\nA: b"} {
 		text := "MIME-Version: 1.0\nContent-Type: a/b" + strings.Repeat(repeated, 200_000) + "\n\nx"
-		if _, err := readDeclared(text, budget.New(budget.Second, nil)); !errors.Is(err, budget.ErrSpent) {
-			t.Errorf("Read(many %q) = %v, want %v", repeated, err, budget.ErrSpent)
+		if _, err := readDeclared(text, budget.New(budget.Second, nil)); !errors.Is(err, budget.ErrExhausted) {
+			t.Errorf("Read(many %q) = %v, want %v", repeated, err, budget.ErrExhausted)
 		}
 	}
 }

@@ -27,7 +27,7 @@ func cost(t *testing.T, file []byte) budget.Work {
 		t.Fatal(err)
 	}
 
-	return 10*budget.Second - b.Left()
+	return 10*budget.Second - b.Remaining()
 }
 
 // A file in a package is charged once, even if many others name it.
@@ -43,8 +43,8 @@ func TestReadOnce(t *testing.T) {
 // All parts of a package share one budget. Exhausting it gives no partial result.
 func TestCostlyFile(t *testing.T) {
 	file := costly.OFD(t, 1, 199_000)
-	if _, err := ofd.Read(file, budget.New(budget.Second/2, nil)); !errors.Is(err, budget.ErrSpent) {
-		t.Errorf("Read with too little = %v, want %v", err, budget.ErrSpent)
+	if _, err := ofd.Read(file, budget.New(budget.Second/2, nil)); !errors.Is(err, budget.ErrExhausted) {
+		t.Errorf("Read with too little = %v, want %v", err, budget.ErrExhausted)
 	}
 }
 
@@ -66,7 +66,7 @@ func TestSharedHeaders(t *testing.T) {
 	file = append(file, 0, 0)
 	b := budget.New(budget.Second, nil)
 	_, err := ofd.Open(file, b)
-	if err == nil || fmt.Sprint(err) != "malformed: entries share bytes at offset 0" || b.Left() < budget.Second/2 {
-		t.Errorf("Open = %v with %d left, want shared bytes rejected", err, b.Left())
+	if err == nil || fmt.Sprint(err) != "malformed: entries share bytes at offset 0" || b.Remaining() < budget.Second/2 {
+		t.Errorf("Open = %v with %d left, want shared bytes rejected", err, b.Remaining())
 	}
 }

@@ -46,7 +46,7 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 		return nil, trust.Refuse(trust.TooLarge, "file of %d bytes, want at most %d", len(file), MaxPackage)
 	}
 
-	if err := b.Take(len(file), budget.Byte); err != nil {
+	if err := b.Charge(len(file), budget.Byte); err != nil {
 		return nil, err
 	}
 
@@ -123,7 +123,7 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 			continue
 		}
 
-		if err := b.Take(int(h.uncompressed), budget.Byte); err != nil {
+		if err := b.Charge(int(h.uncompressed), budget.Byte); err != nil {
 			return nil, err
 		}
 

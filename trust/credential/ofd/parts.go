@@ -105,7 +105,7 @@ func (p *Package) hasDigest(file string, method digests.Algorithm, want []byte) 
 	}
 
 	data, _ := p.File(file)
-	return p.budget.Take(len(data), budget.Byte) == nil && bytes.Equal(want, method.Sum(data))
+	return p.budget.Charge(len(data), budget.Byte) == nil && bytes.Equal(want, method.Sum(data))
 }
 
 // compare checks the digests of the files that a Signature.xml references. A reference always
@@ -119,7 +119,7 @@ func (p *Package) compare(info *signedInfo) (r references) {
 
 	r = references{method: method, covered: make(map[string]bool), altered: make(map[string]bool)}
 	for _, named := range info.references {
-		if p.budget.Take(1, budget.Element) != nil {
+		if p.budget.Charge(1, budget.Element) != nil {
 			return r
 		}
 

@@ -62,7 +62,7 @@ func (x *sealed) WithLater(c *credential.Credential, i int) *credential.Credenti
 		// This signature may cover additional tags. The request pays for reading them again, because
 		// many signatures would otherwise multiply the limit.
 		next.Tags = x.p.tagsSignedBy(s)
-		if next.Tags != nil && x.p.budget.Take(1, maxTagWork) != nil {
+		if next.Tags != nil && x.p.budget.Charge(1, maxTagWork) != nil {
 			return nil
 		}
 	}
@@ -92,7 +92,7 @@ func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFind
 	by := sealcheck.TrustOf(t)
 	issuer := x.issuer()
 	r, err := x.p.verify(by, issuer, func(i int) bool { return i == issuer || slices.Contains(x.covered, i) })
-	if errors.Is(err, budget.ErrSpent) {
+	if errors.Is(err, budget.ErrExhausted) {
 		return []credential.SealFinding{{Code: credential.ContentUndecided, Detail: err.Error()}}
 	}
 

@@ -34,7 +34,7 @@ func (h *header) readLocal(before []byte, b *budget.Budget) error {
 		return malformed("the entry %.64q extends beyond the data", h.name)
 	}
 
-	if err := b.Take(name+extra, budget.Byte); err != nil { // many entries may name one header
+	if err := b.Charge(name+extra, budget.Byte); err != nil { // many entries may name one header
 		return err
 	}
 

@@ -28,7 +28,7 @@ func describeTags(t *testing.T, file []byte) string {
 		t.Fatalf("Read = %v, want a credential whatever its tags are", err)
 	}
 
-	workLeft := b.Left()
+	workLeft := b.Remaining()
 	var parts []string
 	if c.Tags != nil {
 		for _, claim := range c.Tags.Fields() {
@@ -45,8 +45,8 @@ func describeTags(t *testing.T, file []byte) string {
 		parts = append(parts, "until "+expires.Std().In(trust.ChinaZone).Format(time.DateTime))
 	}
 
-	if b.Left() != workLeft {
-		t.Errorf("the tags took %d from the request's budget, want 0", workLeft-b.Left())
+	if b.Remaining() != workLeft {
+		t.Errorf("the tags took %d from the request's budget, want 0", workLeft-b.Remaining())
 	}
 
 	return strings.Join(parts, ", ")

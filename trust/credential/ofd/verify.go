@@ -41,7 +41,7 @@ func (p *Package) verify(t sealcheck.Trust, proved int, wanted func(index int) b
 	// Iterate backwards, because later signatures show which files were appended.
 	later := &laterSignatures{covered: make(map[string]bool)}
 	for _, j := range slices.Backward(all) {
-		if err := p.budget.Take(len(p.entries), budget.Element); err != nil {
+		if err := p.budget.Charge(len(p.entries), budget.Element); err != nil {
 			return nil, err // discard the findings: a step may have stopped early when the budget was exhausted
 		}
 

@@ -73,7 +73,7 @@ func scanTexts(data []byte, b *budget.Budget, what string, maxText int, begin, e
 		return trust.Refuse(trust.TooLarge, "%s has %d bytes, want at most %d", what, len(data), maxXML)
 	}
 
-	if err := b.Take(len(data), budget.Byte); err != nil {
+	if err := b.Charge(len(data), budget.Byte); err != nil {
 		return err
 	}
 
@@ -131,7 +131,7 @@ func scanTexts(data []byte, b *budget.Budget, what string, maxText int, begin, e
 				)
 			}
 
-			if err := b.Take(1+len(t.Attr), budget.Element); err != nil {
+			if err := b.Charge(1+len(t.Attr), budget.Element); err != nil {
 				return err
 			}
 

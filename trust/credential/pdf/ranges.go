@@ -71,7 +71,7 @@ func (d declaration) covered(file []byte) bool {
 // bytes can replace or break. With errTooManyRanges it returns the first ones.
 func declarations(file []byte, b *budget.Budget) (found []declaration, err error) {
 	const key = "/ByteRange"
-	if err := b.Take(len(file), budget.Look); err != nil {
+	if err := b.Charge(len(file), budget.PixelScan); err != nil {
 		return nil, err
 	}
 
@@ -82,7 +82,7 @@ func declarations(file []byte, b *budget.Budget) (found []declaration, err error
 		}
 
 		at += skip + len(key)
-		if err := b.Take(1, budget.Element); err != nil {
+		if err := b.Charge(1, budget.Element); err != nil {
 			return nil, err
 		}
 
@@ -126,7 +126,7 @@ func (r *reader) hash(spans []span) error {
 			return errTooManyRanges
 		}
 
-		if err := r.budget.Take(s.size(), budget.Byte); err != nil {
+		if err := r.budget.Charge(s.size(), budget.Byte); err != nil {
 			return err
 		}
 

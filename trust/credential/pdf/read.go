@@ -41,7 +41,7 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 
 	r := &reader{file: file, budget: b, sums: map[span]trust.Digest{}}
 	c, err := r.read()
-	if err != nil && len(r.sums) > 0 && b.Take(len(file), budget.Byte) == nil {
+	if err != nil && len(r.sums) > 0 && b.Charge(len(file), budget.Byte) == nil {
 		c = &credential.Credential{Format: Format, Digest: sm3.Sum(file), File: &credential.File{Flaw: err}}
 		err = nil
 	}
@@ -199,7 +199,7 @@ func (r *reader) credential(framed []signature) (*credential.Credential, error) 
 
 	value := bytes.TrimRight(own.value, "\x00")
 	later := r.file[own.end:]
-	if err := r.budget.Take(len(value)+len(later), budget.Byte); err != nil {
+	if err := r.budget.Charge(len(value)+len(later), budget.Byte); err != nil {
 		return nil, err
 	}
 

@@ -219,9 +219,9 @@ func TestReadSpendsItsBudget(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	needed := budget.Second - b.Left()
+	needed := budget.Second - b.Remaining()
 	for work := budget.Work(0); work < needed; work += needed / 50 {
-		if c, err := pdf.Read(file, budget.New(work, nil)); !errors.Is(err, budget.ErrSpent) {
+		if c, err := pdf.Read(file, budget.New(work, nil)); !errors.Is(err, budget.ErrExhausted) {
 			t.Errorf("Read with %d of %d = %+v, %v, want an exhausted budget", work, needed, c, err)
 		}
 	}

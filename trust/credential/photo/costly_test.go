@@ -20,15 +20,15 @@ func TestCanceled(t *testing.T) {
 		"JPEG": asJPEG(t, code(t, text, 4), 80),
 	} {
 		got, err := Read(data, nil, budget.New(budget.Second, ended))
-		if got != "" || !errors.Is(err, budget.ErrEnded) {
-			t.Errorf("%s: Read = %q, %v, want %v", name, got, err, budget.ErrEnded)
+		if got != "" || !errors.Is(err, budget.ErrCanceled) {
+			t.Errorf("%s: Read = %q, %v, want %v", name, got, err, budget.ErrCanceled)
 		}
 	}
 
 	s := newSearch(1<<20, nil, budget.New(budget.Second, ended))
 	s.scanSizes(luminance(code(t, text, 4)))
-	if _, err := s.result(); len(s.texts) > 0 || !errors.Is(err, budget.ErrEnded) {
-		t.Errorf("search = %q, %v, want %v", s.texts, err, budget.ErrEnded)
+	if _, err := s.result(); len(s.texts) > 0 || !errors.Is(err, budget.ErrCanceled) {
+		t.Errorf("search = %q, %v, want %v", s.texts, err, budget.ErrCanceled)
 	}
 }
 
@@ -56,9 +56,9 @@ func TestFrameWithoutCodeIsCheap(t *testing.T) {
 	} {
 		b := budget.New(budget.Second, nil)
 		_, err := Read(asJPEG(t, c.img, 80), nil, b)
-		if !errors.Is(err, credential.ErrNoCode) || budget.Second-b.Left() > c.most {
+		if !errors.Is(err, credential.ErrNoCode) || budget.Second-b.Remaining() > c.most {
 			t.Errorf("%s: Read = %v after %d ns of work, want no code after at most %d",
-				c.name, err, budget.Second-b.Left(), c.most)
+				c.name, err, budget.Second-b.Remaining(), c.most)
 		}
 	}
 }
@@ -83,7 +83,7 @@ func BenchmarkPrices(b *testing.B) {
 			for b.Loop() {
 				work := budget.New(budget.Second, nil)
 				_, _ = Read(data, isCredential, work)
-				charged += budget.Second - work.Left()
+				charged += budget.Second - work.Remaining()
 			}
 
 			b.ReportMetric(float64(b.Elapsed())/float64(charged), "ns/work")

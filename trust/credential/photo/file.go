@@ -32,7 +32,7 @@ func inspect(data []byte) (file, error) {
 			len(data), MaxBytes)
 	}
 
-	f := file{data: data, price: 2*budget.Pixel + 2*budget.Look} // assumes four 16-bit channels
+	f := file{data: data, price: 2*budget.PixelDecode + 2*budget.PixelScan} // assumes four 16-bit channels
 	config := jpeg.DecodeConfig
 	switch Kind(data) {
 	case PNG:
@@ -46,7 +46,7 @@ func inspect(data []byte) (file, error) {
 		// byte starts the scan header's length, and makes chance matches in metadata rare.
 		passes := bytes.Count(data, []byte{0xff, 0xda, 0})
 		f.open = jpeg.Decode
-		f.price = budget.Pixel + budget.Work(passes+2)*budget.Look
+		f.price = budget.PixelDecode + budget.Work(passes+2)*budget.PixelScan
 	default:
 		return file{}, trust.Refuse(trust.Malformed, "the image is not PNG, JPEG or WebP")
 	}
@@ -107,7 +107,7 @@ func Decodes(data []byte, maxPixels int, b *budget.Budget) bool {
 
 // decode returns the image in grayscale.
 func (f file) decode(b *budget.Budget) (gray, error) {
-	if err := b.Take(f.pixels(), f.price); err != nil {
+	if err := b.Charge(f.pixels(), f.price); err != nil {
 		return gray{}, err
 	}
 

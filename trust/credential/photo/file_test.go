@@ -33,8 +33,8 @@ func TestPixelLimits(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			// With an empty budget, any attempt to decode fails with ErrSpent.
-			if _, err := Read(test.largest, nil, budget.New(0, nil)); !errors.Is(err, budget.ErrSpent) {
-				t.Errorf("Read(largest) = %v, want %v", err, budget.ErrSpent)
+			if _, err := Read(test.largest, nil, budget.New(0, nil)); !errors.Is(err, budget.ErrExhausted) {
+				t.Errorf("Read(largest) = %v, want %v", err, budget.ErrExhausted)
 			}
 
 			_, err := Read(test.oversized, nil, budget.New(0, nil))

@@ -30,7 +30,7 @@ func TestCostlyImages(t *testing.T) {
 		want error
 		most budget.Work // 0 if the budget must be exhausted
 	}{
-		{"a JPEG of 256 passes", costly.Passes(4096, 3072, 256), budget.ErrSpent, 0},
+		{"a JPEG of 256 passes", costly.Passes(4096, 3072, 256), budget.ErrExhausted, 0},
 		{"a JPEG of one pass", costly.Passes(4096, 3072, 1), credential.ErrNoCode, budget.Second},
 		{"stripes", costly.Stripes(t, 4096, 3072), credential.ErrNoCode, budget.Second},
 		{"16 bits a channel", costly.Deep(t, 4096, 3072), credential.ErrNoCode, budget.Second},
@@ -43,7 +43,7 @@ func TestCostlyImages(t *testing.T) {
 
 		b := budget.New(have, nil)
 		_, err := Read(c.data, nil, b)
-		if spent := have - b.Left(); !errors.Is(err, c.want) || (c.most != 0 && spent > c.most) {
+		if spent := have - b.Remaining(); !errors.Is(err, c.want) || (c.most != 0 && spent > c.most) {
 			t.Errorf("%s (%d bytes): Read = %v after %d ns of work, want %v after at most %d",
 				c.name, len(c.data), err, spent, c.want, c.most)
 		}

@@ -32,7 +32,7 @@ type search struct {
 // newSearch returns the search of a file with this many pixels. A camera's preview is small and
 // mostly has no code, so it gets little spare work.
 func newSearch(pixels int, wanted func(string) bool, b *budget.Budget) *search {
-	return &search{wanted: wanted, budget: b, spare: min(budget.Work(pixels)*4*budget.Pixel, maxSpare)}
+	return &search{wanted: wanted, budget: b, spare: min(budget.Work(pixels)*4*budget.PixelDecode, maxSpare)}
 }
 
 // A view is the image in two sizes. Corners are found in the coarse one, which has less noise.
@@ -47,7 +47,7 @@ type view struct {
 //
 // It goes on after the first code, because a second one may show only in another size.
 func (s *search) scanSizes(g gray) {
-	if !s.afford(len(g.pixels), budget.Look) {
+	if !s.afford(len(g.pixels), budget.PixelScan) {
 		return
 	}
 

@@ -4,15 +4,15 @@ import "github.com/hutong-project/hutong/trust/budget"
 
 // The prices of the steps. BenchmarkPrices compares what is charged with the time that it takes.
 const (
-	scanCost    = 4 * budget.Look // a pixel: its threshold, and the runs of every other row
-	stepCost    = 2 * budget.Look // a pixel on a line across a possible corner
-	compareCost = 2 * budget.Look // two corners' positions
-	legCost     = 1_500           // a pair of corners: the pitches of both
-	joinCost    = 200             // three corners whose legs are alike: their angle, and their share of the sorting
-	uprightCost = 200             // a module: its 16 pixels, and their edges
-	followCost  = 250             // a module: the phases of both axes
-	sampleCost  = 50              // a module: its shade, and the mean around it
-	decodeCost  = 50              // a module: error correction and parsing
+	scanCost    = 4 * budget.PixelScan // a pixel: its threshold, and the runs of every other row
+	stepCost    = 2 * budget.PixelScan // a pixel on a line across a possible corner
+	compareCost = 2 * budget.PixelScan // two corners' positions
+	legCost     = 1_500                // a pair of corners: the pitches of both
+	joinCost    = 200                  // three corners whose legs are alike: their angle, and their share of the sorting
+	uprightCost = 200                  // a module: its 16 pixels, and their edges
+	followCost  = 250                  // a module: the phases of both axes
+	sampleCost  = 50                   // a module: its shade, and the mean around it
+	decodeCost  = 50                   // a module: error correction and parsing
 )
 
 // maxSpare limits the work on frames that are probably no code.
@@ -25,11 +25,11 @@ type afford func(n int, price budget.Work) bool
 // again. Once there is a wanted code, it exhausts the budget instead: the skipped work might have
 // shown a second one.
 func (s *search) afford(n int, price budget.Work) bool {
-	if len(s.texts) == 0 && s.budget.Left() < budget.Work(n)*price {
+	if len(s.texts) == 0 && s.budget.Remaining() < budget.Work(n)*price {
 		return false
 	}
 
-	return s.budget.Take(n, price) == nil
+	return s.budget.Charge(n, price) == nil
 }
 
 // payer returns what pays for a frame with this flaw. A doubtful frame, and any after the first

@@ -76,7 +76,7 @@ func (s *Signature) Verifies() bool {
 // stamp's own or one of known.
 func (s *Signature) stamper(known []*certs.Certificate) *certs.Certificate {
 	token, over := s.Parsed.Stamp()
-	if token == nil || s.Parsed.budget.Verify(len(token)) != nil {
+	if token == nil || s.Parsed.budget.ChargeSignature(len(token)) != nil {
 		return nil
 	}
 

@@ -63,7 +63,7 @@ func newCertificate(c *certs.Certificate) *Certificate {
 // Parse is the first half of Read, for formats in which one value may serve several signatures.
 // data has no padding. cached, if not nil, returns the parsed form of a DER certificate or nil.
 func Parse(data []byte, b *budget.Budget, cached func(der []byte) *Certificate) (*Value, error) {
-	if err := b.Take(len(data), budget.Byte); err != nil {
+	if err := b.Charge(len(data), budget.Byte); err != nil {
 		return nil, err
 	}
 
@@ -98,7 +98,7 @@ func Parse(data []byte, b *budget.Budget, cached func(der []byte) *Certificate) 
 
 // certificate parses a certificate, which takes half as long as verifying a signature.
 func (v *Value) certificate(der []byte, cached func([]byte) *Certificate) (*Certificate, error) {
-	if err := v.budget.Take(1, budget.Signature); err != nil {
+	if err := v.budget.Charge(1, budget.Signature); err != nil {
 		return nil, err
 	}
 

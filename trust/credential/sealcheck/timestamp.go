@@ -40,7 +40,7 @@ func (s *Signature) checkStamp(t *Trust) {
 // stamp verifies the time stamp over the encoded signature value (GB/T 38540; RFC 3161, appendix
 // A). It returns CodeStamped, CodeStampNotCounted or CodeStampInvalid.
 func (t *Trust) stamp(token, over []byte) (at trust.Time, code Code, detail string) {
-	if err := t.budget.Verify(len(token)); err != nil {
+	if err := t.budget.ChargeSignature(len(token)); err != nil {
 		return 0, CodeStampNotCounted, err.Error()
 	}
 

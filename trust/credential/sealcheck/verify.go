@@ -36,7 +36,7 @@ func (s *Signature) verify(t *Trust, proved bool) {
 	case proved:
 		s.Pass(StepSignature)
 	case s.Signer != nil:
-		if t.budget.Verify(len(s.Message)) != nil {
+		if t.budget.ChargeSignature(len(s.Message)) != nil {
 			return
 		}
 
@@ -79,7 +79,7 @@ func (s *Signature) findSigner(t *Trust) {
 			continue
 		}
 
-		if t.budget.Verify(len(s.Message)) != nil {
+		if t.budget.ChargeSignature(len(s.Message)) != nil {
 			return
 		}
 
@@ -100,7 +100,7 @@ func (s *Signature) findSigner(t *Trust) {
 // checkSeal performs step f and 6.2.2 c.
 func (s *Signature) checkSeal(t *Trust) {
 	maker := s.Parsed.Maker
-	if t.budget.Verify(2*len(s.Seal.Raw)) != nil { // hashed for the cache key and again for the signature
+	if t.budget.ChargeSignature(2*len(s.Seal.Raw)) != nil { // hashed for the cache key and again for the signature
 		return
 	}
 

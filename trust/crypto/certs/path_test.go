@@ -181,7 +181,7 @@ func TestPathGivesUpOnTooManyCandidates(t *testing.T) {
 	}
 
 	leaf := sample.issueAnyway(t, "Leaf")
-	if _, err := pathTo(leaf.Certificate, many, many[:1]); !errors.Is(err, budget.ErrSpent) {
+	if _, err := pathTo(leaf.Certificate, many, many[:1]); !errors.Is(err, budget.ErrExhausted) {
 		t.Errorf("Path among 600 namesakes = %v, want ErrSpent", err)
 	}
 }

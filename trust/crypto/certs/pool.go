@@ -170,7 +170,7 @@ func (p *Pool) issuerOf(c *Certificate, b *budget.Budget) (*issuer, error) {
 }
 
 func (p *Pool) signedBy(c *Certificate, by *issuer, b *budget.Budget) (bool, error) {
-	if err := b.Take(1, budget.Element); err != nil {
+	if err := b.Charge(1, budget.Element); err != nil {
 		return false, err
 	}
 
@@ -181,7 +181,7 @@ func (p *Pool) signedBy(c *Certificate, by *issuer, b *budget.Budget) (bool, err
 
 	var err error
 	signed := p.cache.once(cacheKey{kindCertificate, c.digest, ca.key.id}, func() bool {
-		err = b.Take(1, budget.Signature)
+		err = b.Charge(1, budget.Signature)
 		return err == nil && c.VerifiesUnder(ca)
 	})
 	if signed {

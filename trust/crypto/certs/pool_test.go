@@ -118,7 +118,7 @@ func TestLinks(t *testing.T) {
 		}
 	}
 
-	if spent := budget.Second - cost.Left(); spent != 2*(budget.Signature+budget.Element) {
+	if spent := budget.Second - cost.Remaining(); spent != 2*(budget.Signature+budget.Element) {
 		t.Errorf("three searches cost %d, want two signatures", spent)
 	}
 
@@ -135,7 +135,7 @@ func TestLinks(t *testing.T) {
 	}
 
 	_, err = second.Path(other.Certificate, certs.PathOptions{}, budget.New(0, nil))
-	if !errors.Is(err, budget.ErrSpent) {
+	if !errors.Is(err, budget.ErrExhausted) {
 		t.Errorf("without a link Path = %v, want ErrSpent", err)
 	}
 

@@ -165,7 +165,7 @@ func TestHostileListCostsItsBudget(t *testing.T) {
 		roots := []*certs.Certificate{root()}
 		work := budget.New(list.EvaluateWork, nil)
 		list.EvaluateWithin(d, entry(), roots, work)
-		spent := list.EvaluateWork - work.Left()
+		spent := list.EvaluateWork - work.Remaining()
 		if most := budget.Work(n*n) * (budget.Signature + budget.Element); spent == 0 || spent > most {
 			t.Errorf("%s: %d anchors cost %d, want at most %d and not nothing", name, n, spent, most)
 		}
@@ -179,12 +179,12 @@ func TestHostileListCostsItsBudget(t *testing.T) {
 			}
 		}
 
-		if little.Left() > 0 || costly == 0 || costly == n {
+		if little.Remaining() > 0 || costly == 0 || costly == n {
 			t.Errorf(
 				"%s: with a quarter of the work %d anchors are refused as too costly, and %d is left; want some, and nothing",
 				name,
 				costly,
-				little.Left(),
+				little.Remaining(),
 			)
 		}
 	}
@@ -196,7 +196,7 @@ func TestLargeHonestListFits(t *testing.T) {
 	d := signed(t, list1(), 0, 1)
 	work := budget.New(list.EvaluateWork, nil)
 	list.EvaluateWithin(d, entry(), []*certs.Certificate{root()}, work)
-	each := (list.EvaluateWork - work.Left()) / budget.Work(len(d.List.Anchors))
+	each := (list.EvaluateWork - work.Remaining()) / budget.Work(len(d.List.Anchors))
 	smallest := len(d.Raw) / len(d.List.Anchors)
 	if most := list.MaxBytes / smallest; each*budget.Work(most) > list.EvaluateWork {
 		t.Errorf("%d anchors of %d bytes fit into a list and cost %d each, which is more than the %d for all",

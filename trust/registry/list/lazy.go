@@ -53,7 +53,7 @@ func newWitnesses(parsed, roots, between []*certs.Certificate, work *budget.Budg
 		}
 	}
 
-	if worst >= work.Left() {
+	if worst >= work.Remaining() {
 		return deferrals{}
 	}
 

@@ -157,7 +157,7 @@ func open(v *verdict.Verdict, file *verdict.Document) (count int, pageAt func(in
 
 // undrawn returns the page that stands for an error from drawing.
 func undrawn(number int, err error) ShownPage {
-	if errors.Is(err, budget.ErrSpent) || isTooLarge(err) {
+	if errors.Is(err, budget.ErrExhausted) || isTooLarge(err) {
 		return ShownPage{Number: number, Omitted: []draw.Omission{tooCostly}}
 	}
 

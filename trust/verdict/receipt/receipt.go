@@ -191,7 +191,7 @@ func envelopeIn(data []byte, b *budget.Budget) (envelope []byte, _ error) {
 	_, err := formats.Read(string(data), b)
 	text, ok := errors.AsType[credential.Receipt](err)
 	switch {
-	case errors.Is(err, credential.ErrNoCode), errors.Is(err, credential.ErrManyCodes), errors.Is(err, budget.ErrSpent):
+	case errors.Is(err, credential.ErrNoCode), errors.Is(err, credential.ErrManyCodes), errors.Is(err, budget.ErrExhausted):
 		return nil, trust.Refuse(trust.Malformed, "receipt: %v", err)
 	case !ok:
 		return nil, trust.Refuse(trust.Malformed, "this is not a receipt")

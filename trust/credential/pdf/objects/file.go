@@ -50,7 +50,7 @@ func Open(data []byte, b *budget.Budget) (*File, error) {
 	}
 
 	at := bytes.LastIndex(data, []byte(startxref))
-	if err := b.Take(len(data)-at, budget.Byte); err != nil {
+	if err := b.Charge(len(data)-at, budget.Byte); err != nil {
 		return nil, err
 	}
 
@@ -88,7 +88,7 @@ func (f *File) Encrypted() bool { return f.encrypted }
 // even in a circle.
 func (f *File) Resolve(o Object) (Object, error) {
 	for range MaxDepth {
-		if err := f.budget.Take(1, step); err != nil {
+		if err := f.budget.Charge(1, step); err != nil {
 			return nil, err
 		}
 
@@ -159,7 +159,7 @@ func (f *File) scanAt(offset int, read func(*scanner) error) error {
 func (f *File) scan(data []byte, from int, read func(*scanner) error) error {
 	s := scanner{file: f, data: data, at: from}
 	err := read(&s)
-	if spent := f.budget.Take(max(s.at, s.peeked)-from, budget.Byte); spent != nil {
+	if spent := f.budget.Charge(max(s.at, s.peeked)-from, budget.Byte); spent != nil {
 		return spent
 	}
 

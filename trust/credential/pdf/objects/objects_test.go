@@ -308,7 +308,7 @@ func TestWorkIsCharged(t *testing.T) {
 			deflate("1 0 /A"+strings.Repeat(" ", size)),
 		)),
 	} {
-		if _, err := read(file, 1, budget.New(size*budget.Byte, nil)); !errors.Is(err, budget.ErrSpent) {
+		if _, err := read(file, 1, budget.New(size*budget.Byte, nil)); !errors.Is(err, budget.ErrExhausted) {
 			t.Errorf("%s: %v, want ErrSpent", name, err)
 		}
 	}
@@ -342,7 +342,7 @@ func walk(t *testing.T, data []byte, f *objects.File, o objects.Object) {
 
 func checkError(t *testing.T, err error) {
 	_, refused := trust.AsRefusal(err)
-	if err != nil && !refused && !errors.Is(err, budget.ErrSpent) && !errors.Is(err, objects.ErrEncrypted) {
+	if err != nil && !refused && !errors.Is(err, budget.ErrExhausted) && !errors.Is(err, objects.ErrEncrypted) {
 		t.Fatalf("an error of no documented kind: %v", err)
 	}
 }

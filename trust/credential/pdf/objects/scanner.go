@@ -135,7 +135,7 @@ func (f *File) spendValues(n int) error {
 		return tooMany("values", MaxValues)
 	}
 
-	return f.budget.Take(n, budget.Element)
+	return f.budget.Charge(n, budget.Element)
 }
 
 func (s *scanner) value(depth int) (Object, error) {

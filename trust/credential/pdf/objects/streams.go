@@ -135,7 +135,7 @@ const (
 
 // inflate decodes zlib data. Like viewers, it ignores the checksum, which some writers omit.
 func (f *File) inflate(data []byte, offset int) ([]byte, error) {
-	if err := f.budget.Take(1, inflater+budget.Work(len(data))*deflatedByte); err != nil {
+	if err := f.budget.Charge(1, inflater+budget.Work(len(data))*deflatedByte); err != nil {
 		return nil, err
 	}
 
@@ -151,7 +151,7 @@ func (f *File) inflate(data []byte, offset int) ([]byte, error) {
 			return nil, tooMany("bytes in cross-reference and object streams", MaxDecoded)
 		}
 
-		switch spent := f.budget.Take(int(n), 2*budget.Byte); { // inflated, and perhaps predicted
+		switch spent := f.budget.Charge(int(n), 2*budget.Byte); { // inflated, and perhaps predicted
 		case spent != nil:
 			return nil, spent
 		case errors.Is(err, io.EOF):

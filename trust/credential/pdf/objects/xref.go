@@ -193,7 +193,7 @@ func (f *File) reserve(n int) error {
 		return tooMany("cross-reference entries", MaxEntries)
 	}
 
-	return f.budget.Take(n, step)
+	return f.budget.Charge(n, step)
 }
 
 // add records e unless a newer section has listed the number.

@@ -49,7 +49,7 @@ func (d *Document) addImage(m *draw.Image, b *budget.Budget) int {
 		return d.add(pdfbuild.Stream(head+jpegSpaces[c.ColorModel]+"/Filter/DCTDecode", string(m.Data)))
 	}
 
-	if b.Take(m.Width*m.Height, budget.Pixel) != nil {
+	if b.Charge(m.Width*m.Height, budget.PixelDecode) != nil {
 		return 0
 	}
 
