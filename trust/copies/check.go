@@ -16,14 +16,14 @@ import (
 
 // Errors of Check and Make. None contains personal data, even when wrapped.
 var (
-	ErrFormat       = errors.New("the file is not a sealed document of the requested format")
-	ErrOtherLicence = errors.New("the file belongs to another credential or province")
-	ErrNotAnnotated = errors.New("the file is not marked as a copy")
-	ErrOtherCause   = errors.New("the copy was made for another query")
-	ErrCopyOfCopy   = errors.New("a copy of a copy is not allowed")
-	ErrExpiry       = errors.New("a copy must expire in the future, within 90 days and no later than requested")
-	ErrInvalid      = errors.New("the copy is invalid")
-	ErrUndecided    = errors.New("the copy cannot be verified")
+	ErrFormat          = errors.New("the file is not a sealed document of the requested format")
+	ErrLicenceMismatch = errors.New("the file belongs to another credential or province")
+	ErrNotAnnotated    = errors.New("the file is not marked as a copy")
+	ErrCauseMismatch   = errors.New("the copy was made for another query")
+	ErrCopyOfCopy      = errors.New("a copy of a copy is not allowed")
+	ErrExpiry          = errors.New("a copy must expire in the future, within 90 days and no later than requested")
+	ErrInvalid         = errors.New("the copy is invalid")
+	ErrUnverifiable    = errors.New("the copy cannot be verified")
 )
 
 // Check returns nil if file is a genuine copy that answers q. The other arguments are those of
@@ -31,66 +31,66 @@ var (
 //
 // It accepts an unknown status and stale evidence: delivery is not a verdict, and the receiver can
 // verify the file at any time.
-func Check(v *registry.View, s registry.StatusReader, q *query.Query, file []byte, in verdict.Input) error {
+func Check(view *registry.View, statusReader registry.StatusReader, q *query.Query, file []byte, input verdict.Input) error {
 	read := ofd.Read // no unwrapping, because a wrapper could also contain the original
 	if q.Format == PDF {
 		read = pdf.Read
 	}
 
-	c, err := read(file, in.Budget)
-	if err != nil || (c.File != nil && c.File.Flaw != nil) {
+	cred, err := read(file, input.Budget)
+	if err != nil || (cred.File != nil && cred.File.Flaw != nil) {
 		return ErrFormat // err may quote a path in the file
 	}
 
-	if err := checkAnnotations(c, q, in.Now); err != nil {
+	if err := checkAnnotations(cred, q, input.Now); err != nil {
 		return err
 	}
 
-	found := verdict.Judge(v, s, c, in)
-	if found.Result == verdict.Invalid {
-		return fmt.Errorf("%w: %s", ErrInvalid, found.Reasons[0].Finding)
+	result := verdict.Judge(view, statusReader, cred, input)
+	if result.Result == verdict.Invalid {
+		return fmt.Errorf("%w: %s", ErrInvalid, result.Reasons[0].Finding)
 	}
 
-	for _, step := range found.Checks[:verdict.StepDates] {
+	for _, step := range result.Checks[:verdict.StepDates] {
 		if step.Outcome != verdict.Passed {
-			return fmt.Errorf("%w: %s %s", ErrUndecided, step.Name, step.Code)
+			return fmt.Errorf("%w: %s %s", ErrUnverifiable, step.Name, step.Code)
 		}
 	}
 
-	if found.Has(verdict.LaterSignature) { // its files are unsigned, and could contain the original
-		return fmt.Errorf("%w: %s", ErrUndecided, verdict.LaterSignature)
+	if result.Has(verdict.LaterSignature) { // the later signature's files are unsigned, and could contain the original
+		return fmt.Errorf("%w: %s", ErrUnverifiable, verdict.LaterSignature)
 	}
 
-	if found.Issuer.Province != q.Home && !found.Has(verdict.SeveralIssuers) {
-		return ErrOtherLicence
+	if result.Issuer.Province != q.Home && !result.Has(verdict.SeveralIssuers) {
+		return ErrLicenceMismatch
 	}
 
 	return nil
 }
 
-func checkAnnotations(c *credential.Credential, q *query.Query, now trust.Time) error {
+func checkAnnotations(cred *credential.Credential, q *query.Query, now trust.Time) error {
 	switch {
-	case c.Identifier == "" || c.Identifier != q.Identifier:
-		return ErrOtherLicence
-	case len(c.CopyCauses) == 0:
+	case cred.Identifier == "" || cred.Identifier != q.Identifier:
+		return ErrLicenceMismatch
+	case len(cred.CopyCauses) == 0:
 		return ErrNotAnnotated
-	case len(c.CopyCauses) > 1:
+	case len(cred.CopyCauses) > 1:
 		return ErrCopyOfCopy
 	}
 
-	if c.CopyCauses[0] != CauseOf(q) {
-		return ErrOtherCause
+	if cred.CopyCauses[0] != CauseOf(q) {
+		return ErrCauseMismatch
 	}
 
-	if !q.Until.IsZero() && c.CopyUntil > endOfDay(q.Until) {
+	if !q.Until.IsZero() && cred.CopyUntil > endOfDay(q.Until) {
 		return ErrExpiry
 	}
 
-	return checkLifetime(c.CopyUntil, now)
+	return checkLifetime(cred.CopyUntil, now)
 }
 
-func checkLifetime(until, now trust.Time) error {
-	if until <= now || until > endOfDay(now.Add(MaxLifetime)) {
+func checkLifetime(expiresAt, now trust.Time) error {
+	if expiresAt <= now || expiresAt > endOfDay(now.Add(MaxLifetime)) {
 		return ErrExpiry
 	}
 

@@ -22,26 +22,26 @@ const (
 	namespace = "http://www.ofdspec.org/2016"
 )
 
-// copyField matches the names of the copy's fields in GB/T 36903, 5.4.
-var copyField = regexp.MustCompile(`(?i)^(加注件|certificate[ _-]?copy|jzj(zzsj|zzz|zzsy|yxqjzsj)$)`)
+// copyFieldPattern matches the names of the copy's fields in GB/T 36903, 5.4.
+var copyFieldPattern = regexp.MustCompile(`(?i)^(加注件|certificate[ _-]?copy|jzj(zzsj|zzz|zzsy|yxqjzsj)$)`)
 
 var errStructure = errors.New("want one document in one version, with readable pages and resources")
 
 // A draft is a copy before sealing.
 type draft struct {
-	original *ofd.Package
-	paths    []string                  // of the copy's files
-	edited   map[string]*etree.Element // root elements by path
-	body     *etree.Element            // DocBody of the entry file
-	stamps   []string                  // the positions of the original's seal
-	lastID   uint64                    // the highest object ID in use
+	original    *ofd.Package
+	paths       []string                  // the paths of the copy's files
+	editedRoots map[string]*etree.Element // root elements by path
+	body        *etree.Element            // DocBody of the entry file
+	stamps      []string                  // the positions of the original's seal
+	lastID      uint64                    // the highest object ID in use
 }
 
-// newDraft returns the content that lock covers, with the watermark on every page.
-func newDraft(p *ofd.Package, lock *ofd.Signature, watermark []string) (*draft, error) {
-	d := &draft{original: p, paths: p.Content(lock), edited: map[string]*etree.Element{}}
-	entry, _ := d.edit("/", entryFile)
-	signature := d.parse(lock.File)
+// newDraft returns the content that lockingSig covers, with the watermark on every page.
+func newDraft(pkg *ofd.Package, lockingSig *ofd.Signature, watermark []string) (*draft, error) {
+	d := &draft{original: pkg, paths: pkg.Content(lockingSig), editedRoots: map[string]*etree.Element{}}
+	entry, _ := d.editFile("/", entryFile)
+	signature := d.parseFile(lockingSig.File)
 	if entry == nil ||
 		signature == nil ||
 		len(entry.SelectElements("DocBody")) != 1 ||
@@ -50,7 +50,7 @@ func newDraft(p *ofd.Package, lock *ofd.Signature, watermark []string) (*draft, 
 	}
 
 	d.body = entry.SelectElement("DocBody")
-	child(d.body, "Signatures").SetText("/" + ofdbuild.ListFile)
+	ensureChild(d.body, "Signatures").SetText("/" + ofdbuild.ListFile)
 	for _, stamp := range signature.FindElements("SignedInfo/StampAnnot") {
 		stamp.Space = "ofd"
 		d.stamps = append(d.stamps, string(serialize(stamp)))
@@ -59,12 +59,12 @@ func newDraft(p *ofd.Package, lock *ofd.Signature, watermark []string) (*draft, 
 	return d, d.watermarkPages(watermark)
 }
 
-// parse returns the root element of one of the original's files, or nil.
-func (d *draft) parse(path string) *etree.Element {
+// parseFile returns the root element of one of the original's files, or nil.
+func (d *draft) parseFile(path string) *etree.Element {
 	data, _ := d.original.File(path)
 	doc := etree.NewDocument()
 	doc.ReadSettings.CharsetReader = func(label string, r io.Reader) (io.Reader, error) {
-		if _, known := charset.Named(label); !known {
+		if _, ok := charset.Named(label); !ok {
 			return r, nil // the decoder rejects invalid UTF-8
 		}
 
@@ -78,19 +78,19 @@ func (d *draft) parse(path string) *etree.Element {
 	return doc.Root()
 }
 
-// edit returns the root element and path of the file that base refers to, or nil. Changes to the
-// element become part of the copy.
-func (d *draft) edit(base, ref string) (*etree.Element, string) {
+// editFile returns the root element and path of the file that ref names relative to base, or nil.
+// Changes to the element become part of the copy.
+func (d *draft) editFile(base, ref string) (*etree.Element, string) {
 	path, found := d.original.Resolve(base, ref)
 	if !found || !slices.Contains(d.paths, path) {
 		return nil, ""
 	}
 
-	if d.edited[path] == nil {
-		d.edited[path] = d.parse(path)
+	if d.editedRoots[path] == nil {
+		d.editedRoots[path] = d.parseFile(path)
 	}
 
-	return d.edited[path], path
+	return d.editedRoots[path], path
 }
 
 func (d *draft) newID() string {
@@ -99,22 +99,22 @@ func (d *draft) newID() string {
 }
 
 // seal returns the OFD file with this metadata.
-func (d *draft) seal(items []ofd.Item, s Sealer, now trust.Time) ([]byte, error) {
+func (d *draft) seal(items []ofd.Item, sealer Sealer, now trust.Time) ([]byte, error) {
 	for _, name := range []string{"CustomData", "CuslomData"} { // package ofd reads both, at any depth
-		for _, old := range d.edited[entryFile].FindElements(".//" + name) {
+		for _, old := range d.editedRoots[entryFile].FindElements(".//" + name) {
 			old.Parent().RemoveChild(old)
 		}
 	}
 
-	metadata := child(child(d.body, "DocInfo"), "CustomDatas")
+	metadata := ensureChild(ensureChild(d.body, "DocInfo"), "CustomDatas")
 	for _, item := range items {
-		add(metadata, "CustomData", "Name", item.Name).SetText(item.Value)
+		addChild(metadata, "CustomData", "Name", item.Name).SetText(item.Value)
 	}
 
 	files := ofdbuild.Files{}
 	for _, path := range d.paths {
 		data, _ := d.original.File(path)
-		if root := d.edited[path]; root != nil {
+		if root := d.editedRoots[path]; root != nil {
 			data = append([]byte(xml.Header), serialize(root)...)
 		}
 
@@ -122,7 +122,7 @@ func (d *draft) seal(items []ofd.Item, s Sealer, now trust.Time) ([]byte, error)
 	}
 
 	files = files.With(ofdbuild.ListFile, []byte(`<ofd:Signatures xmlns:ofd="`+namespace+`"></ofd:Signatures>`))
-	files, err := files.Seal(s.Seal, s.Key, s.Certificate, now, d.stamps...)
+	files, err := files.Seal(sealer.Seal, sealer.Key, sealer.Certificate, now, d.stamps...)
 	if err != nil {
 		return nil, err
 	}
@@ -132,8 +132,8 @@ func (d *draft) seal(items []ofd.Item, s Sealer, now trust.Time) ([]byte, error)
 		return nil, err
 	}
 
-	if _, r, err := inspect(file, now); err != nil || len(r.Signatures) != 1 || !locks(&r.Signatures[0]) {
-		return nil, ErrSealer
+	if _, r, err := openAndVerify(file, now); err != nil || len(r.Signatures) != 1 || !isLockingSignature(&r.Signatures[0]) {
+		return nil, ErrInvalidSealer
 	}
 
 	return file, nil
@@ -145,8 +145,8 @@ func serialize(e *etree.Element) []byte {
 	return b.Bytes()
 }
 
-// add appends an element in its parent's namespace. attributes alternates names and values.
-func add(parent *etree.Element, name string, attributes ...string) *etree.Element {
+// addChild appends an element in its parent's namespace. attributes alternates names and values.
+func addChild(parent *etree.Element, name string, attributes ...string) *etree.Element {
 	e := parent.CreateElement(name)
 	e.Space = parent.Space
 	for pair := range slices.Chunk(attributes, 2) {
@@ -156,11 +156,11 @@ func add(parent *etree.Element, name string, attributes ...string) *etree.Elemen
 	return e
 }
 
-// child returns the first child with this name, which it adds if necessary.
-func child(parent *etree.Element, name string) *etree.Element {
+// ensureChild returns the first child with this name, which it adds if necessary.
+func ensureChild(parent *etree.Element, name string) *etree.Element {
 	if e := parent.SelectElement(name); e != nil {
 		return e
 	}
 
-	return add(parent, name)
+	return addChild(parent, name)
 }

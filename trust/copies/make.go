@@ -1,9 +1,9 @@
 // Package copies makes and checks annotated copies (加注件) of sealed OFD credentials.
 //
 // An office that obtains a licence for one procedure should not get an original that it could use
-// for any other. It gets a copy that states its receiver, its purpose and the end of its validity,
-// and that is sealed anew. The copy is an OFD file or a PDF. It keeps the identifier of the
-// credential, so a revocation also makes every copy invalid.
+// for any other. It gets a copy that states its receiver, its purpose and its expiry date, and that
+// has a new seal. The copy is an OFD file or a PDF. It keeps the identifier of the credential, so a
+// revocation also makes every copy invalid.
 //
 // The store that has the original calls Make. The nodes of both provinces that pass the copy on
 // call Check. Verifiers need neither: package verdict judges copies like other documents.
@@ -43,7 +43,7 @@ const (
 const (
 	DefaultLifetime = 30 * 24 * time.Hour
 	MaxLifetime     = 90 * 24 * time.Hour // as for copies of professional certificates (中国人事考试网)
-	MaxCause        = 340                 // characters; fits CauseOf with the longest name and purpose
+	MaxCauseLength  = 340                 // characters; fits CauseOf with the longest name and purpose
 )
 
 // maxSkew is how far the issuer's clock may be ahead of the maker's.
@@ -51,18 +51,18 @@ const maxSkew = time.Minute
 
 // Errors of Make.
 var (
-	ErrOriginal = errors.New("the original cannot be copied")
-	ErrSealer   = errors.New("the key, certificate and seal cannot seal a copy now")
+	ErrInvalidOriginal = errors.New("the original cannot be copied")
+	ErrInvalidSealer   = errors.New("the key, certificate and seal cannot seal a copy now")
 )
 
-// An Order describes the copy to make.
-type Order struct {
-	Cause  string // usually from CauseOf
-	Format string // OFD (the default) or PDF
-	Now    trust.Time
-	Until  trust.Time // default: Now plus DefaultLifetime
+// Options describes the copy to make.
+type Options struct {
+	Cause     string // usually from CauseOf
+	Format    string // OFD (the default) or PDF
+	Now       trust.Time
+	ExpiresAt trust.Time // default: Now plus DefaultLifetime
 
-	Warn func(Gaps) // called if a PDF copy lacks something; may be nil
+	Warn func(Gaps) // called if a PDF copy is incomplete; may be nil
 }
 
 // A Sealer seals copies. Verifiers accept them only from an issuer of the original's type or a copy
@@ -72,8 +72,9 @@ type Sealer struct {
 	Certificate []byte // DER; default: the original's
 	Seal        []byte // DER; default: the original's
 
-	// Originals lists the signers whose originals it copies, in addition to those sealed with Key.
-	Originals []*certs.Certificate
+	// OriginalSigners lists the signers whose originals may be copied, in addition to originals
+	// sealed with Key.
+	OriginalSigners []*certs.Certificate
 
 	Fonts *fonts.Set // for PDF copies; without any, Chinese characters become boxes
 }
@@ -82,107 +83,107 @@ type Sealer struct {
 // original's signatures, so its receiver cannot restore the original. Make verifies those
 // signatures first, but it knows neither the trust list nor the credential's status. The copy
 // therefore names the original's signer and signing time, which verifiers judge.
-func Make(original []byte, o Order, s Sealer) ([]byte, error) {
-	o.Until = cmp.Or(o.Until, o.Now.Add(DefaultLifetime))
-	if err := o.check(); err != nil {
+func Make(original []byte, opts Options, sealer Sealer) ([]byte, error) {
+	opts.ExpiresAt = cmp.Or(opts.ExpiresAt, opts.Now.Add(DefaultLifetime))
+	if err := opts.validate(); err != nil {
 		return nil, err
 	}
 
-	p, report, err := inspect(original, o.Now)
+	pkg, report, err := openAndVerify(original, opts.Now)
 	if err != nil {
-		return nil, fmt.Errorf("%w: it is not a readable OFD file", ErrOriginal)
+		return nil, fmt.Errorf("%w: it is not a readable OFD file", ErrInvalidOriginal)
 	}
 
-	issued, err := ofd.Read(original, budget.New(verdict.MaxWork, nil))
-	if err != nil || issued.Issued <= 0 || issued.Issued > o.Now.Add(maxSkew) {
-		return nil, fmt.Errorf("%w: want consistent metadata and a signature with a time in the past", ErrOriginal)
+	cred, err := ofd.Read(original, budget.New(verdict.MaxWork, nil))
+	if err != nil || cred.Issued <= 0 || cred.Issued > opts.Now.Add(maxSkew) {
+		return nil, fmt.Errorf("%w: want consistent metadata and a signature with a time in the past", ErrInvalidOriginal)
 	}
 
-	lock, err := s.accept(report, issued.Signer)
+	lockingSig, err := sealer.verifyOriginal(report, cred.Signer)
 	if err != nil {
 		return nil, err
 	}
 
-	if !namesAll(report, lock) {
+	if !earlierSignersMatch(report, lockingSig) {
 		return nil, fmt.Errorf(
 			"%w: an earlier signature has another key or seal, whose revocation would not reach the copy",
-			ErrOriginal,
+			ErrInvalidOriginal,
 		)
 	}
 
-	if s.Certificate == nil {
-		s.Certificate = lock.Signer.Raw
+	if sealer.Certificate == nil {
+		sealer.Certificate = lockingSig.Signer.Raw
 	}
 
-	if s.Seal == nil && lock.Seal != nil {
-		s.Seal = lock.Seal.Raw
+	if sealer.Seal == nil && lockingSig.Seal != nil {
+		sealer.Seal = lockingSig.Seal.Raw
 	}
 
-	m := report.Metadata
-	marks := []ofd.Item{
-		{Name: "加注件制作时间", Value: chinaTime(o.Now)},
-		{Name: "加注件制作者", Value: m.AuthorityCode},
-		{Name: "加注件制作事由", Value: o.Cause},
-		{Name: "加注件有效期截止时间", Value: chinaTime(o.Until)},
-		ofd.OriginalItem(lock),
+	metadata := report.Metadata
+	annotations := []ofd.Item{
+		{Name: "加注件制作时间", Value: formatChinaTime(opts.Now)},
+		{Name: "加注件制作者", Value: metadata.AuthorityCode},
+		{Name: "加注件制作事由", Value: opts.Cause},
+		{Name: "加注件有效期截止时间", Value: formatChinaTime(opts.ExpiresAt)},
+		ofd.OriginalItem(lockingSig),
 	}
 
 	// An original may have these fields as placeholders.
-	items := slices.DeleteFunc(slices.Clone(m.Items), func(i ofd.Item) bool { return copyField.MatchString(i.Name) })
-	items = append(withTaggedDates(items, issued), marks...)
-	if o.Format == PDF {
-		return makePDF(original, lock, items, o, s)
+	items := slices.DeleteFunc(slices.Clone(metadata.Items), func(i ofd.Item) bool { return copyFieldPattern.MatchString(i.Name) })
+	items = append(withTaggedDates(items, cred), annotations...)
+	if opts.Format == PDF {
+		return makePDF(original, lockingSig, items, opts, sealer)
 	}
 
-	d, err := newDraft(p, lock, watermarkText(o))
+	d, err := newDraft(pkg, lockingSig, watermarkText(opts))
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrOriginal, err)
+		return nil, fmt.Errorf("%w: %w", ErrInvalidOriginal, err)
 	}
 
-	return d.seal(items, s, o.Now)
+	return d.seal(items, sealer, opts.Now)
 }
 
 // withTaggedDates returns items with the dates of the original's custom tags, where those are stricter.
 // A PDF copy and its printed code have no tags, and would otherwise outlive the licence.
 func withTaggedDates(items []ofd.Item, original *credential.Credential) []ofd.Item {
-	set := func(field fields.Field, date trust.Time) {
+	setDate := func(field fields.Field, date trust.Time) {
 		items = slices.DeleteFunc(items, func(item ofd.Item) bool { return fields.Of(item.Name) == field })
-		items = append(items, ofd.Item{Name: field.Chinese(), Value: chinaTime(date)})
+		items = append(items, ofd.Item{Name: field.Chinese(), Value: formatChinaTime(date)})
 	}
 
-	// Sealer.accept has verified all signatures.
+	// Sealer.verifyOriginal has verified all signatures.
 	start, expires := original.Extend(func(*credential.Credential) bool { return true }).Period()
 	if start != original.NotBefore {
-		set(fields.From, start)
+		setDate(fields.From, start)
 	}
 
 	if expires != original.Expires {
-		set(fields.Until, expires)
+		setDate(fields.Until, expires)
 	}
 
 	return items
 }
 
-func (o Order) check() error {
+func (o Options) validate() error {
 	if o.Format != "" && o.Format != OFD && o.Format != PDF {
 		return trust.BadField("format", "want ofd or pdf")
 	}
 
-	hidden := func(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
+	isControl := func(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
 	if strings.TrimSpace(o.Cause) == "" ||
 		!utf8.ValidString(o.Cause) ||
-		utf8.RuneCountInString(o.Cause) > MaxCause ||
-		strings.ContainsFunc(o.Cause, hidden) {
-		return trust.BadField("cause", "want 1 to %d characters without control characters", MaxCause)
+		utf8.RuneCountInString(o.Cause) > MaxCauseLength ||
+		strings.ContainsFunc(o.Cause, isControl) {
+		return trust.BadField("cause", "want 1 to %d characters without control characters", MaxCauseLength)
 	}
 
-	return checkLifetime(o.Until, o.Now)
+	return checkLifetime(o.ExpiresAt, o.Now)
 }
 
-func chinaTime(t trust.Time) string { return t.Std().In(trust.ChinaZone).Format(time.DateTime) }
+func formatChinaTime(t trust.Time) string { return t.Std().In(trust.ChinaZone).Format(time.DateTime) }
 
-// inspect runs the checks of an OFD file that need no anchors.
-func inspect(file []byte, now trust.Time) (*ofd.Package, *ofd.Report, error) {
+// openAndVerify runs the checks of an OFD file that need no anchors.
+func openAndVerify(file []byte, now trust.Time) (*ofd.Package, *ofd.Report, error) {
 	p, err := ofd.Open(file, budget.New(verdict.MaxWork, nil))
 	if err != nil {
 		return nil, nil, err
@@ -192,57 +193,58 @@ func inspect(file []byte, now trust.Time) (*ofd.Package, *ofd.Report, error) {
 	return p, report, err
 }
 
-// accept returns the first signature in the issuer's name that locks the original. Without these
-// checks, sealing would turn a forgery into a genuine copy. Only a trust list could show that a
-// certificate with another name is the issuer's too.
-func (s Sealer) accept(r *ofd.Report, issuer *certs.Certificate) (lock *ofd.Signature, err error) {
-	m := r.Metadata
+// verifyOriginal returns the first signature in the issuer's name that locks the original. Without
+// these checks, sealing would turn a forgery into a genuine copy. Only a trust list could show that
+// a certificate with a different name also belongs to the issuer.
+func (s Sealer) verifyOriginal(report *ofd.Report, issuer *certs.Certificate) (lockingSig *ofd.Signature, err error) {
+	metadata := report.Metadata
 	switch {
-	case m == nil || m.Identifier == "":
-		return nil, fmt.Errorf("%w: it has no identifier, so a revocation would not reach the copy", ErrOriginal)
-	case !m.CopyUntil.IsZero() || len(m.CopyCauses) > 0:
+	case metadata == nil || metadata.Identifier == "":
+		return nil, fmt.Errorf("%w: it has no identifier, so a revocation would not reach the copy", ErrInvalidOriginal)
+	case !metadata.CopyUntil.IsZero() || len(metadata.CopyCauses) > 0:
 		return nil, ErrCopyOfCopy
-	case r.Unsupported != "":
-		return nil, fmt.Errorf("%w: it uses GM/T 0099", ErrOriginal)
+	case report.Unsupported != "":
+		return nil, fmt.Errorf("%w: it uses GM/T 0099", ErrInvalidOriginal)
 	}
 
-	for i := range r.Signatures {
-		signature := &r.Signatures[i]
-		if !passes(&signature.Signature, sealcheck.StepSignature, sealcheck.StepContent) {
-			return nil, fmt.Errorf("%w: it was altered, or a seal is invalid", ErrOriginal)
+	for i := range report.Signatures {
+		signature := &report.Signatures[i]
+		if !passesSteps(&signature.Signature, sealcheck.StepSignature, sealcheck.StepContent) {
+			return nil, fmt.Errorf("%w: it was altered, or a seal is invalid", ErrInvalidOriginal)
 		}
 
-		if !s.knows(signature.Signer) {
-			return nil, fmt.Errorf("%w: another key signed it", ErrOriginal)
+		if !s.isKnownSigner(signature.Signer) {
+			return nil, fmt.Errorf("%w: another key signed it", ErrInvalidOriginal)
 		}
 
-		if lock == nil &&
+		if lockingSig == nil &&
 			signature.Signer.Subject() == issuer.Subject() &&
-			locks(signature) &&
-			slices.Contains(signature.Covered, m.File) {
-			lock = signature
+			isLockingSignature(signature) &&
+			slices.Contains(signature.Covered, metadata.File) {
+			lockingSig = signature
 		}
 	}
 
-	if lock == nil {
-		return nil, fmt.Errorf("%w: the issuer's signature does not cover all of it", ErrOriginal)
+	if lockingSig == nil {
+		return nil, fmt.Errorf("%w: the issuer's signature does not cover all of it", ErrInvalidOriginal)
 	}
 
-	return lock, nil
+	return lockingSig, nil
 }
 
-// namesAll reports whether a copy that names lock names every key and seal on which a verdict on
-// the original depends. Those are the ones of lock and of the signatures before it.
-func namesAll(r *ofd.Report, lock *ofd.Signature) bool {
-	for i := range r.Signatures {
-		s := &r.Signatures[i]
-		if s == lock {
+// earlierSignersMatch reports whether the signatures before lockingSig use no other key or seal
+// than it does. A verdict on the original depends on all of those keys and seals, but a copy names
+// only those of lockingSig.
+func earlierSignersMatch(report *ofd.Report, lockingSig *ofd.Signature) bool {
+	for i := range report.Signatures {
+		s := &report.Signatures[i]
+		if s == lockingSig {
 			break
 		}
 
 		if s.Signer == nil ||
-			s.Signer.Digest() != lock.Signer.Digest() ||
-			(s.Seal != nil && (lock.Seal == nil || !bytes.Equal(s.Seal.Raw, lock.Seal.Raw))) {
+			s.Signer.Digest() != lockingSig.Signer.Digest() ||
+			(s.Seal != nil && (lockingSig.Seal == nil || !bytes.Equal(s.Seal.Raw, lockingSig.Seal.Raw))) {
 			return false
 		}
 	}
@@ -250,21 +252,21 @@ func namesAll(r *ofd.Report, lock *ofd.Signature) bool {
 	return true
 }
 
-func (s Sealer) knows(signer *certs.Certificate) bool {
+func (s Sealer) isKnownSigner(signer *certs.Certificate) bool {
 	return signer != nil &&
 		signer.SM2Key() != nil &&
-		(signer.SM2Key().Equal(s.Key.Public()) || s.Copies(signer.KeyID()))
+		(signer.SM2Key().Equal(s.Key.Public()) || s.CanCopy(signer.KeyID()))
 }
 
-// Copies reports whether s copies the originals that the key with this id has signed.
-func (s Sealer) Copies(signer trust.KeyID) bool {
+// CanCopy reports whether s may copy originals that were signed by the key with this id.
+func (s Sealer) CanCopy(signer trust.KeyID) bool {
 	return signer == s.Key.Public().ID() ||
-		slices.ContainsFunc(s.Originals, func(c *certs.Certificate) bool { return c.KeyID() == signer })
+		slices.ContainsFunc(s.OriginalSigners, func(c *certs.Certificate) bool { return c.KeyID() == signer })
 }
 
-// locks reports whether s verifies and covers all displayed files.
-func locks(s *ofd.Signature) bool {
-	return passes(
+// isLockingSignature reports whether s verifies and covers all displayed files.
+func isLockingSignature(s *ofd.Signature) bool {
+	return passesSteps(
 		&s.Signature,
 		sealcheck.StepSignature,
 		sealcheck.StepContent,
@@ -273,19 +275,19 @@ func locks(s *ofd.Signature) bool {
 	)
 }
 
-// passes reports whether s passed these steps and failed no other, and whether its certificate and
-// seal were in force. A copy does not state the period of its original's seal, so that must include
-// the time of any stamp too.
-func passes(s *sealcheck.Signature, steps ...sealcheck.Step) bool {
+// passesSteps reports whether sig passed these steps and failed no other, and whether its
+// certificate and seal were in force. A copy does not state the period of its original's seal, so
+// that period must also include the time of any timestamp.
+func passesSteps(sig *sealcheck.Signature, steps ...sealcheck.Step) bool {
 	for _, step := range steps {
-		if outcome, checked := s.Step(step); !checked || outcome != sealcheck.Passed {
+		if outcome, checked := sig.Step(step); !checked || outcome != sealcheck.Passed {
 			return false
 		}
 	}
 
-	if stamped := s.StampTime(); s.Seal != nil && stamped > s.Seal.Until {
+	if stampedAt := sig.StampTime(); sig.Seal != nil && stampedAt > sig.Seal.Until {
 		return false
 	}
 
-	return s.Outcome() != sealcheck.Failed && !s.Has(sealcheck.CodeZoneUnclear) && s.Signer.InForce(s.SigningTime)
+	return sig.Outcome() != sealcheck.Failed && !sig.Has(sealcheck.CodeZoneUnclear) && sig.Signer.InForce(sig.SigningTime)
 }

@@ -21,7 +21,7 @@ const (
 	stamp     = `<ofd:StampAnnot ID="1" PageRef="1" Boundary="9 9 40 40"/>`
 )
 
-var order = Order{
+var order = Options{
 	Cause: CauseOf(&query.Query{
 		From:          "310000",
 		Authority:     authority,
@@ -81,20 +81,20 @@ func TestOriginals(t *testing.T) {
 			issue(s, ofdbuild.Files(ofdtest.Files(document()).Without("Doc_0/PublicRes.xml"))),
 			nil,
 		},
-		"unsigned":                   {document(), ErrOriginal},
-		"altered":                    {good.With(ofdbuild.PageFile, []byte("<Page/>")), ErrOriginal},
-		"extended":                   {good.With("Doc_0/more.xml", []byte("<Page/>")), ErrOriginal},
-		"forged under the same name": {issue(other, document()), ErrOriginal},
+		"unsigned":                   {document(), ErrInvalidOriginal},
+		"altered":                    {good.With(ofdbuild.PageFile, []byte("<Page/>")), ErrInvalidOriginal},
+		"extended":                   {good.With("Doc_0/more.xml", []byte("<Page/>")), ErrInvalidOriginal},
+		"forged under the same name": {issue(other, document()), ErrInvalidOriginal},
 		"forged with the certificate": {
 			issue(Sealer{Key: other.Key, Certificate: s.Certificate, Seal: s.Seal}, document()),
-			ErrOriginal,
+			ErrInvalidOriginal,
 		},
-		"sealed jointly":  {issue(other, good), ErrOriginal},
-		"no identifier":   {issue(s, ofdbuild.Document("ZZMC", "证")), ErrOriginal},
-		"unreadable page": {issue(s, document().With(ofdbuild.PageFile, []byte("<"))), ErrOriginal},
+		"sealed jointly":  {issue(other, good), ErrInvalidOriginal},
+		"no identifier":   {issue(s, ofdbuild.Document("ZZMC", "证")), ErrInvalidOriginal},
+		"unreadable page": {issue(s, document().With(ofdbuild.PageFile, []byte("<"))), ErrInvalidOriginal},
 		"sealed tomorrow": {
 			must(document().Seal(s.Seal, s.Key, s.Certificate, order.Now+86400)),
-			ErrOriginal,
+			ErrInvalidOriginal,
 		},
 		"only a cause": {issue(s, document("JZJZZSY", "贷款")), ErrCopyOfCopy},
 	} {
@@ -114,11 +114,11 @@ func TestSealersAndOrders(t *testing.T) {
 	s := newSealer(t, 4)
 	successor := newSealer(t, 4)
 	original := must(issue(s, document()).Zip())
-	successor.Originals = []*certs.Certificate{must(certs.Parse(s.Certificate))}
+	successor.OriginalSigners = []*certs.Certificate{must(certs.Parse(s.Certificate))}
 	must(Make(original, order, successor))
 	successor.Seal = nil
-	for _, o := range []Order{order, asPDF(order)} {
-		if _, err := Make(original, o, successor); !errors.Is(err, ErrSealer) {
+	for _, o := range []Options{order, asPDF(order)} {
+		if _, err := Make(original, o, successor); !errors.Is(err, ErrInvalidSealer) {
 			t.Errorf("Make with another signer's seal = %v, want ErrSealer", err)
 		}
 	}
@@ -129,13 +129,13 @@ func TestSealersAndOrders(t *testing.T) {
 		must(Make(must(issue(s, document()).Zip()), asPDF(order), s))
 	}
 
-	for name, change := range map[string]func(*Order){
-		"no cause":             func(o *Order) { o.Cause = " " },
-		"reversed text":        func(o *Order) { o.Cause += "\u202e" },
-		"png":                  func(o *Order) { o.Format = "png" },
-		"ended":                func(o *Order) { o.Until = o.Now },
-		"91 days":              func(o *Order) { o.Until = o.Now + 91*86400 },
-		"after the seal's end": func(o *Order) { o.Now = ofdtest.End + 86400 },
+	for name, change := range map[string]func(*Options){
+		"no cause":             func(o *Options) { o.Cause = " " },
+		"reversed text":        func(o *Options) { o.Cause += "\u202e" },
+		"png":                  func(o *Options) { o.Format = "png" },
+		"ended":                func(o *Options) { o.ExpiresAt = o.Now },
+		"91 days":              func(o *Options) { o.ExpiresAt = o.Now + 91*86400 },
+		"after the seal's end": func(o *Options) { o.Now = ofdtest.End + 86400 },
 	} {
 		o := order
 		change(&o)
@@ -187,9 +187,9 @@ func FuzzPage(f *testing.F) {
 	s := newSealer(f, 4)
 	f.Add([]byte("<Page><Area><PhysicalBox>0 0 85 54</PhysicalBox></Area></Page>"))
 	f.Fuzz(func(t *testing.T, page []byte) {
-		for _, o := range []Order{order, asPDF(order)} {
+		for _, o := range []Options{order, asPDF(order)} {
 			_, err := Make(must(issue(s, document().With(ofdbuild.PageFile, page)).Zip()), o, s)
-			if err != nil && !errors.Is(err, ErrOriginal) {
+			if err != nil && !errors.Is(err, ErrInvalidOriginal) {
 				t.Error(err)
 			}
 		}
@@ -200,11 +200,11 @@ func TestCosignerCannotAddContent(t *testing.T) {
 	s := newSealer(t, 4)
 	a := ofdtest.NewAuthority(t, authority)
 	a.Signer = a.Issue(t, certs.Template{CommonName: "Cosigner", NotBefore: ofdtest.Begin, NotAfter: ofdtest.End})
-	s.Originals = []*certs.Certificate{a.Signer.Certificate}
+	s.OriginalSigners = []*certs.Certificate{a.Signer.Certificate}
 	good := issue(s, document())
 	for want, files := range map[error]ofdbuild.Files{
-		nil:         good,
-		ErrOriginal: good.With("Doc_0/more.xml", []byte("<Page/>")),
+		nil:                good,
+		ErrInvalidOriginal: good.With("Doc_0/more.xml", []byte("<Page/>")),
 	} {
 		_, err := Make(must(issue(sealerOf(t, a.Signer, a.Maker, 4), files).Zip()), order, s)
 		if !errors.Is(err, want) {
@@ -217,7 +217,7 @@ func TestCosignerCannotAddContent(t *testing.T) {
 func TestCopyHidesNothingOfItsOriginal(t *testing.T) {
 	s := newSealer(t, 4)
 	a := ofdtest.NewAuthority(t, authority)
-	s.Originals = []*certs.Certificate{a.Signer.Certificate}
+	s.OriginalSigners = []*certs.Certificate{a.Signer.Certificate}
 	signing := func(by ofdtest.Holder, until trust.Time, stamp *ofdtest.Stamp) ofdtest.Signing {
 		seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{by.Certificate.Raw}, Until: until}
 		return ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.V4, Signer: by, Seal: seal.Make(t), Stamp: stamp}}
@@ -237,10 +237,10 @@ func TestCopyHidesNothingOfItsOriginal(t *testing.T) {
 		},
 		"stamped after the seal's end": {
 			plain.Sign(t, signing(own, ofdtest.Signed+1, &ofdtest.Stamp{By: a.Maker, Time: ofdtest.Signed + 2})),
-			ErrOriginal,
+			ErrInvalidOriginal,
 		},
-		"sealed just after its end": {plain.Sign(t, signing(own, ofdtest.Signed-1, nil)), ErrOriginal},
-		"another key signed first":  {plain.Sign(t, cosigning).Sign(t, signing(own, ofdtest.End, nil)), ErrOriginal},
+		"sealed just after its end": {plain.Sign(t, signing(own, ofdtest.Signed-1, nil)), ErrInvalidOriginal},
+		"another key signed first":  {plain.Sign(t, cosigning).Sign(t, signing(own, ofdtest.End, nil)), ErrInvalidOriginal},
 	} {
 		if _, err := Make(row.files.Zip(t), order, s); !errors.Is(err, row.want) {
 			t.Errorf("%s: Make = %v, want %v", name, err, row.want)

@@ -22,153 +22,155 @@ func labelOf(item ofd.Item) string {
 	return item.Name
 }
 
-// claimsUnder returns the different values under the first of the labels that has any.
-func claimsUnder(items []ofd.Item, labels ...string) (found []credential.Claim) {
+// findClaims returns the distinct values of the first label that has any values.
+func findClaims(items []ofd.Item, labels ...string) (claims []credential.Claim) {
 	for _, label := range labels {
 		for _, item := range items {
 			claim := (credential.Claim{Name: label, Value: item.Value})
-			if item.Value != "" && labelOf(item) == label && !slices.Contains(found, claim) {
-				found = append(found, claim)
+			if item.Value != "" && labelOf(item) == label && !slices.Contains(claims, claim) {
+				claims = append(claims, claim)
 			}
 		}
 
-		if found != nil {
+		if claims != nil {
 			break
 		}
 	}
 
-	return found
+	return claims
 }
 
 // issuerName returns the name of the issuing authority from the metadata, or else from the
 // original's certificate.
-func issuerName(items []ofd.Item, lock *ofd.Signature) string {
-	if stated := claimsUnder(items, "证照颁发机构"); stated != nil {
-		return stated[0].Value
+func issuerName(items []ofd.Item, lockingSig *ofd.Signature) string {
+	if claims := findClaims(items, "证照颁发机构"); claims != nil {
+		return claims[0].Value
 	}
 
-	return lock.Signer.DisplayName()
+	return lockingSig.Signer.DisplayName()
 }
 
 // The geometry of the annotation pages, in millimetres from the upper left corner of A4.
 const (
-	pageWidth    = 210
-	pageHeight   = 297
-	left         = 20
-	valueLeft    = 66
-	right        = 190
-	top          = 26
-	bottom       = 278
-	textSize     = 3.6
-	lineHeight   = 5.4
-	smallestSize = 1.6
+	pageWidth     = 210
+	pageHeight    = 297
+	contentLeft   = 20
+	valueLeft     = 66
+	contentRight  = 190
+	contentTop    = 26
+	contentBottom = 278
+	textSize      = 3.6
+	lineHeight    = 5.4
+	minTextSize   = 1.6
 
-	module    = 0.7 // of the QR code; the largest one then fills the column of values
-	quietZone = 4 * module
+	qrModuleSize = 0.7 // at this size, the largest QR code fills the column of values
+	quietZone    = 4 * qrModuleSize
 )
 
 var (
-	aboutCode = []string{
+	codeNote = []string{
 		"在核验页面上传本文件。打印件请扫描下方的码，并核对持证人和证照编号。",
 		"Drop this file on the check page. For a printout, scan the code and compare the holder and the number.",
 	}
-	withoutCode = []string{
+	noCodeNote = []string{
 		"本加注件没有核验码，打印件无法核验。请核验 PDF 文件本身。",
 		"This copy has no code, so a printout cannot be checked. Check the PDF file itself.",
 	}
-	aboutBoxes = []string{
+	missingGlyphsNote = []string{
 		"方框代表字库中没有的字，框内是该字的 Unicode 编码。",
 		"A box stands for a character that the fonts lack, and shows its code point.",
 	}
 )
 
-// notes are the pages that follow the licence's own: the annotations, the code, and the signed fields.
-type notes struct {
-	order             Order
+// A notesWriter writes the pages that follow the licence's own pages: the annotations, the code,
+// and the signed fields.
+type notesWriter struct {
+	opts              Options
 	items             []ofd.Item
 	issuer, authority string
 	code              *qr.Code // may be nil
-	omitted           []omission
+	omissions         []omission
 
 	doc  *pdfdraw.Document
 	page *pdfdraw.Page
 	y    float64 // the baseline of the next line
 }
 
-func (n *notes) write(doc *pdfdraw.Document) {
+func (n *notesWriter) write(doc *pdfdraw.Document) {
 	n.doc = doc
 	n.newPage()
-	receiver, purpose, number := splitCause(n.order.Cause)
-	n.row("颁发机构 Issuer", fmt.Sprintf("%s（%s）", n.issuer, n.authority))
-	n.row("接收方 Receiver", receiver)
-	n.row("用途 Purpose", purpose)
-	n.row("编号 Number", number)
-	n.row("制作时间 Made", chinaTime(n.order.Now))
-	n.row("有效期至 Valid until", chinaTime(n.order.Until)+"（北京时间 UTC+8）")
-	for _, o := range n.omitted {
-		n.row("未能绘出 Not drawn", fmt.Sprintf("第 %d 页：%s", o.page, o.ZH), o.EN)
+	receiver, purpose, number := splitCause(n.opts.Cause)
+	n.writeRow("颁发机构 Issuer", fmt.Sprintf("%s（%s）", n.issuer, n.authority))
+	n.writeRow("接收方 Receiver", receiver)
+	n.writeRow("用途 Purpose", purpose)
+	n.writeRow("编号 Number", number)
+	n.writeRow("制作时间 Made", formatChinaTime(n.opts.Now))
+	n.writeRow("有效期至 Valid until", formatChinaTime(n.opts.ExpiresAt)+"（北京时间 UTC+8）")
+	for _, o := range n.omissions {
+		n.writeRow("未能绘出 Not drawn", fmt.Sprintf("第 %d 页：%s", o.page, o.ZH), o.EN)
 	}
 
-	n.rule()
+	n.drawRule()
 	n.writeCode()
-	n.rule()
+	n.drawRule()
 	for _, item := range n.items {
-		if !copyField.MatchString(item.Name) && item.Name != ofd.OriginalField {
-			n.row(labelOf(item), item.Value)
+		if !copyFieldPattern.MatchString(item.Name) && item.Name != ofd.OriginalField {
+			n.writeRow(labelOf(item), item.Value)
 		}
 	}
 
 	if doc.StandIns() > 0 {
-		n.rule()
-		n.row("缺字 Missing glyphs", aboutBoxes...)
+		n.drawRule()
+		n.writeRow("缺字 Missing glyphs", missingGlyphsNote...)
 	}
 }
 
-// newPage starts a page. It has no watermark, which would cross the code; its heading says the same.
-func (n *notes) newPage() {
+// newPage starts a page. The page has no watermark, which would run across the code; its heading
+// gives the same information.
+func (n *notesWriter) newPage() {
 	n.page = n.doc.AddPage(pageWidth, pageHeight)
-	n.page.Text(left, top, 6.5, watermarkTitle)
-	n.page.Text(left, bottom+9, 2.8, "有效期至 Valid until "+chinaTime(n.order.Until))
-	n.y = top + 1.4*lineHeight
-	n.rule()
+	n.page.Text(contentLeft, contentTop, 6.5, watermarkTitle)
+	n.page.Text(contentLeft, contentBottom+9, 2.8, "有效期至 Valid until "+formatChinaTime(n.opts.ExpiresAt))
+	n.y = contentTop + 1.4*lineHeight
+	n.drawRule()
 }
 
-// room starts a new page unless this one has so many millimetres left.
-func (n *notes) room(height float64) {
-	if n.y+height > bottom {
+// ensureSpace starts a new page unless the current page has height millimetres left.
+func (n *notesWriter) ensureSpace(height float64) {
+	if n.y+height > contentBottom {
 		n.newPage()
 	}
 }
 
-func (n *notes) rule() {
-	n.page.Rectangles([4]float64{left, n.y - textSize, right - left, 0.2})
+func (n *notesWriter) drawRule() {
+	n.page.Rectangles([4]float64{contentLeft, n.y - textSize, contentRight - contentLeft, 0.2})
 	n.y += lineHeight / 2
 }
 
-// row writes a label and its paragraphs side by side. It writes nothing for an empty value.
-func (n *notes) row(label string, paragraphs ...string) {
+// writeRow writes a label and its paragraphs side by side. It writes nothing for an empty value.
+func (n *notesWriter) writeRow(label string, paragraphs ...string) {
 	if strings.Join(paragraphs, "") == "" {
 		return
 	}
 
-	names := wrap(n.doc.Ems, (valueLeft-left-2)/textSize, label)
-	values := wrap(n.doc.Ems, (right-valueLeft)/textSize, paragraphs...)
+	labelLines := wrapText(n.doc.Ems, (valueLeft-contentLeft-2)/textSize, label)
+	valueLines := wrapText(n.doc.Ems, (contentRight-valueLeft)/textSize, paragraphs...)
 	size := textSize
-	if word := paragraphs[0]; len(paragraphs) == 1 && len(values) > 1 && isWord(word) {
-		if fitted := (right - valueLeft) / n.doc.Ems(word); fitted >= smallestSize {
-			values = paragraphs
-			size = fitted
+	if word := paragraphs[0]; len(paragraphs) == 1 && len(valueLines) > 1 && isWord(word) {
+		if fittedSize := (contentRight - valueLeft) / n.doc.Ems(word); fittedSize >= minTextSize {
+			valueLines = paragraphs
+			size = fittedSize
 		}
 	}
 
-	for i := range max(len(names), len(values)) {
-		n.room(0)
-		if i < len(names) {
-			n.page.Text(left, n.y, textSize, names[i])
+	for i := range max(len(labelLines), len(valueLines)) {
+		n.ensureSpace(0)
+		if i < len(labelLines) {
+			n.page.Text(contentLeft, n.y, textSize, labelLines[i])
 		}
 
-		if i < len(values) {
-			n.page.Text(valueLeft, n.y, size, values[i])
+		if i < len(valueLines) {
+			n.page.Text(valueLeft, n.y, size, valueLines[i])
 		}
 
 		n.y += lineHeight
@@ -183,17 +185,17 @@ func isWord(text string) bool {
 	return !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
-func (n *notes) writeCode() {
+func (n *notesWriter) writeCode() {
 	const label = "核验 To verify"
 	if n.code == nil {
-		n.row(label, withoutCode...)
+		n.writeRow(label, noCodeNote...)
 		return
 	}
 
-	n.row(label, aboutCode...)
-	side := float64(n.code.Size) * module
-	n.room(side + quietZone)
-	var dark [][4]float64
+	n.writeRow(label, codeNote...)
+	side := float64(n.code.Size) * qrModuleSize
+	n.ensureSpace(side + quietZone)
+	var darkRects [][4]float64
 	for y := range n.code.Size {
 		for x := range n.code.Size {
 			if !n.code.Black(x, y) {
@@ -201,13 +203,13 @@ func (n *notes) writeCode() {
 			}
 
 			if n.code.Black(x-1, y) {
-				dark[len(dark)-1][2] += module
+				darkRects[len(darkRects)-1][2] += qrModuleSize
 			} else {
-				dark = append(dark, [4]float64{valueLeft + float64(x)*module, n.y + float64(y)*module, module, module})
+				darkRects = append(darkRects, [4]float64{valueLeft + float64(x)*qrModuleSize, n.y + float64(y)*qrModuleSize, qrModuleSize, qrModuleSize})
 			}
 		}
 	}
 
-	n.page.Rectangles(dark...)
+	n.page.Rectangles(darkRects...)
 	n.y += side + quietZone + lineHeight
 }

@@ -9,57 +9,57 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// An omission is what one page of the licence lacks in a PDF copy.
+// An omission is something that is missing from one page of the licence in a PDF copy.
 type omission struct {
 	page int // from 1
 	draw.Omission
 }
 
 var (
-	laterPages = draw.Omission{
+	pagesOmission = draw.Omission{
 		Code: "pages",
 		ZH:   "自本页起的照面未能绘出。",
 		EN:   "This page and any later ones could not be drawn.",
 	}
-	badPicture = draw.Omission{Code: "picture", ZH: "有图像无法解码或过大。", EN: "An image is damaged or too large."}
+	pictureOmission = draw.Omission{Code: "picture", ZH: "有图像无法解码或过大。", EN: "An image is damaged or too large."}
 )
 
 // drawPages adds the original's pages with the watermark across each. A page that cannot be drawn
-// does not stop the copy: its signed fields still serve, and it says what is missing.
-func drawPages(doc *pdfdraw.Document, original []byte, watermark []string) (omitted []omission) {
-	b := budget.New(verdict.MaxWork, nil)
-	licence, err := draw.OpenOwn(original, b)
+// is not an error: the signed fields are still usable, and the copy says what is missing.
+func drawPages(doc *pdfdraw.Document, original []byte, watermark []string) (omissions []omission) {
+	workBudget := budget.New(verdict.MaxWork, nil)
+	licence, err := draw.OpenOwn(original, workBudget)
 	if err != nil {
-		return []omission{{1, laterPages}}
+		return []omission{{1, pagesOmission}}
 	}
 
 	for n := 1; n <= licence.Pages(); n++ {
 		list, err := licence.Page(n)
 		if err != nil {
-			return append(omitted, omission{n, laterPages})
+			return append(omissions, omission{n, pagesOmission})
 		}
 
 		page := doc.AddPage(list.Width, list.Height)
-		if !page.Draw(list.Elements, b) {
-			omitted = append(omitted, omission{n, badPicture})
+		if !page.Draw(list.Elements, workBudget) {
+			omissions = append(omissions, omission{n, pictureOmission})
 		}
 
 		for _, o := range list.Omitted {
-			if o.Code != "private-character" { // the store's fonts may have it, and the copy explains its own boxes
-				omitted = append(omitted, omission{n, o})
+			if o.Code != "private-character" { // The store's fonts may have the character, and the copy explains its own placeholder boxes.
+				omissions = append(omissions, omission{n, o})
 			}
 		}
 
 		watermarkPage(doc, page, box{0, 0, list.Width, list.Height}, watermark)
 	}
 
-	return omitted
+	return omissions
 }
 
-// watermarkPage writes the watermark as draft.draw does.
+// watermarkPage draws the same watermark on a PDF page that a draft draws on an OFD page.
 func watermarkPage(doc *pdfdraw.Document, page *pdfdraw.Page, area box, watermark []string) {
 	size := area.watermarkSize()
-	lines := wrap(doc.Ems, watermarkWidth, watermark...)
+	lines := wrapText(doc.Ems, watermarkWidth, watermark...)
 	for i, line := range lines {
 		start := draw.Matrix{
 			size,
@@ -73,8 +73,8 @@ func watermarkPage(doc *pdfdraw.Document, page *pdfdraw.Page, area box, watermar
 	}
 }
 
-func codesOf(omitted []omission) (codes []string) {
-	for _, o := range omitted {
+func omissionCodes(omissions []omission) (codes []string) {
+	for _, o := range omissions {
 		codes = append(codes, o.Code)
 	}
 

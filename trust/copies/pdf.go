@@ -17,42 +17,42 @@ import (
 
 // Gaps says what a PDF copy does not show. It has no personal data.
 type Gaps struct {
-	StandIns int      // different characters that no font has; each is a box with its code point
-	Omitted  []string // the codes of what the drawer left out of the licence's pages
-	NoCode   bool     // the certificates and the cause are too long for a QR code
+	MissingGlyphCount int      // MissingGlyphCount is the number of distinct characters that no font has. Each is drawn as a box with its code point.
+	OmissionCodes     []string // what could not be drawn on the licence's pages
+	NoQRCode          bool     // the certificates and the cause are too long for a QR code
 }
 
 // makePDF returns the sealed PDF of the original's pages, followed by the annotations. items are
 // all of the copy's metadata.
-func makePDF(original []byte, lock *ofd.Signature, items []ofd.Item, o Order, s Sealer) ([]byte, error) {
+func makePDF(original []byte, lockingSig *ofd.Signature, items []ofd.Item, opts Options, sealer Sealer) ([]byte, error) {
 	signature := pdfbuild.Signature{
 		SubFilter: "GM.sm2seal",
-		Time:      o.Now,
+		Time:      opts.Now,
 		Entries:   pdf.CopyEntry(items),
-		Room:      len(s.Seal) + len(s.Certificate) + 256,
-		Sign:      func(signed []byte) ([]byte, error) { return s.sealValue(signed, o.Now) },
+		Room:      len(sealer.Seal) + len(sealer.Certificate) + 256,
+		Sign:      func(signed []byte) ([]byte, error) { return sealer.signPDFBytes(signed, opts.Now) },
 	}
-	claims, err := claimsOf(items, o.Now, s)
+	claims, err := claimsOf(items, opts.Now, sealer)
 	if err != nil {
 		return nil, err
 	}
 
-	n := notes{order: o, items: items, issuer: issuerName(items, lock), authority: claims.Authority}
-	if n.code, err = printoutCode(claims, s); err != nil {
+	notes := notesWriter{opts: opts, items: items, issuer: issuerName(items, lockingSig), authority: claims.Authority}
+	if notes.code, err = printoutCode(claims, sealer); err != nil {
 		return nil, err
 	}
 
-	doc := pdfdraw.New(s.Fonts)
-	n.omitted = drawPages(doc, original, watermarkText(o))
-	n.write(doc)
+	doc := pdfdraw.New(sealer.Fonts)
+	notes.omissions = drawPages(doc, original, watermarkText(opts))
+	notes.write(doc)
 	file, err := sealPDF(doc, signature)
 	if err != nil {
 		return nil, err
 	}
 
-	gaps := (Gaps{doc.StandIns(), codesOf(n.omitted), n.code == nil})
-	if o.Warn != nil && (gaps.StandIns > 0 || gaps.Omitted != nil || gaps.NoCode) {
-		o.Warn(gaps)
+	gaps := (Gaps{doc.StandIns(), omissionCodes(notes.omissions), notes.code == nil})
+	if opts.Warn != nil && (gaps.MissingGlyphCount > 0 || gaps.OmissionCodes != nil || gaps.NoQRCode) {
+		opts.Warn(gaps)
 	}
 
 	return file, nil
@@ -60,7 +60,7 @@ func makePDF(original []byte, lock *ofd.Signature, items []ofd.Item, o Order, s 
 
 // sealPDF writes the document in one revision with a signature field, so that no prefix of the file
 // is an unsigned PDF.
-func sealPDF(doc *pdfdraw.Document, s pdfbuild.Signature) ([]byte, error) {
+func sealPDF(doc *pdfdraw.Document, signature pdfbuild.Signature) ([]byte, error) {
 	field := doc.Reserve()
 	value := doc.Reserve()
 	objects := doc.Objects(
@@ -68,23 +68,23 @@ func sealPDF(doc *pdfdraw.Document, s pdfbuild.Signature) ([]byte, error) {
 		fmt.Sprintf("/Annots[%d 0 R]", field),
 	)
 	objects[field] = fmt.Sprintf("<</Type/Annot/Subtype/Widget/FT/Sig/T(Seal)/V %d 0 R/F 132/Rect[0 0 0 0]>>", value)
-	f, err := pdfbuild.File{}.Sign(objects, value, s)
+	f, err := pdfbuild.File{}.Sign(objects, value, signature)
 	return f.Data, err
 }
 
-// sealValue returns the seal signature of a PDF's signed bytes, if it passes the checks that need
-// no anchors.
-func (s Sealer) sealValue(signed []byte, now trust.Time) ([]byte, error) {
-	value, err := ofdbuild.Sign(ofdbuild.ToSign(s.Seal, now, signed, pdf.CopyName), s.Key, s.Certificate)
+// signPDFBytes returns the seal signature of a PDF's signed bytes, if it passes the checks that
+// need no anchors.
+func (s Sealer) signPDFBytes(signedBytes []byte, now trust.Time) ([]byte, error) {
+	value, err := ofdbuild.Sign(ofdbuild.ToSign(s.Seal, now, signedBytes, pdf.CopyName), s.Key, s.Certificate)
 	if err != nil {
 		return nil, err
 	}
 
 	b := budget.New(verdict.MaxWork, nil)
-	read, err := sealcheck.Read(value, eseal.NewContent(b, signed), now, b)
+	signature, err := sealcheck.Read(value, eseal.NewContent(b, signedBytes), now, b)
 	if err != nil ||
-		!passes(read.Verify(sealcheck.Trust{Now: now}, false), sealcheck.StepSignature, sealcheck.StepContent) {
-		return nil, ErrSealer
+		!passesSteps(signature.Verify(sealcheck.Trust{Now: now}, false), sealcheck.StepSignature, sealcheck.StepContent) {
+		return nil, ErrInvalidSealer
 	}
 
 	return value, nil

@@ -15,13 +15,13 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-func asPDF(o Order) Order {
+func asPDF(o Options) Options {
 	o.Format = PDF
 	return o
 }
 
 // pdfOf returns the PDF copy of a document, and what it lacks.
-func pdfOf(s Sealer, f ofdbuild.Files, o Order) (file []byte, gaps Gaps) {
+func pdfOf(s Sealer, f ofdbuild.Files, o Options) (file []byte, gaps Gaps) {
 	o.Warn = func(g Gaps) { gaps = g }
 	file = must(Make(must(issue(s, f).Zip()), asPDF(o), s))
 	return file, gaps
@@ -60,17 +60,17 @@ func TestPDFStatesTheLicenceAndHidesTheOriginal(t *testing.T) {
 
 func TestPDFReportsItsGaps(t *testing.T) {
 	s := newSealer(t, 4)
-	if _, gaps := pdfOf(s, document(), order); gaps.StandIns == 0 || gaps.NoCode {
+	if _, gaps := pdfOf(s, document(), order); gaps.MissingGlyphCount == 0 || gaps.NoQRCode {
 		t.Errorf("without fonts: gaps = %+v, want stand-ins and a code", gaps)
 	}
 
 	_, gaps := pdfOf(s, document().With(ofdbuild.PageFile, []byte("<")), order)
-	if !slices.Equal(gaps.Omitted, []string{laterPages.Code}) {
+	if !slices.Equal(gaps.OmissionCodes, []string{pagesOmission.Code}) {
 		t.Errorf("with an unreadable page: gaps = %+v, want it reported", gaps)
 	}
 
 	_, gaps = pdfOf(s, ofdbuild.Document("ZZBS", "local-1", "ZZLXDM", strings.Repeat("9", 65)), order)
-	if !gaps.NoCode {
+	if !gaps.NoQRCode {
 		t.Errorf("with a type that no code can hold: gaps = %+v, want no code", gaps)
 	}
 }
@@ -88,7 +88,7 @@ func TestLongestCauseFits(t *testing.T) {
 		Purpose:       string(text),
 		ID:            query.NewID(),
 	}
-	if _, gaps := pdfOf(newSealer(t, 4), document(), Order{Cause: CauseOf(q), Now: order.Now}); gaps.NoCode {
+	if _, gaps := pdfOf(newSealer(t, 4), document(), Options{Cause: CauseOf(q), Now: order.Now}); gaps.NoQRCode {
 		t.Error("the copy has no code")
 	}
 
@@ -102,8 +102,8 @@ func TestLongestCauseFits(t *testing.T) {
 
 func TestWrapLosesNothing(t *testing.T) {
 	text := strings.Repeat("餐", 100) + " a few short words " + strings.Repeat("x", 100)
-	lines := wrap(ems, 20, text)
-	tooWide := slices.ContainsFunc(lines, func(line string) bool { return ems(line) > 20.01 })
+	lines := wrapText(widthInEms, 20, text)
+	tooWide := slices.ContainsFunc(lines, func(line string) bool { return widthInEms(line) > 20.01 })
 	got := strings.ReplaceAll(strings.Join(lines, ""), " ", "")
 	if got != strings.ReplaceAll(text, " ", "") || tooWide {
 		t.Errorf("wrap = %q", lines)

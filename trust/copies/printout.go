@@ -19,33 +19,33 @@ import (
 )
 
 // claimsOf returns what a verifier will read from the copy with this metadata.
-func claimsOf(items []ofd.Item, now trust.Time, s Sealer) (*credential.Credential, error) {
-	seal, sealErr := eseal.ParseSeal(s.Seal)
-	signer, err := certs.Parse(s.Certificate)
+func claimsOf(items []ofd.Item, now trust.Time, sealer Sealer) (*credential.Credential, error) {
+	seal, sealErr := eseal.ParseSeal(sealer.Seal)
+	signer, err := certs.Parse(sealer.Certificate)
 	if err != nil || sealErr != nil {
-		return nil, ErrSealer
+		return nil, ErrInvalidSealer
 	}
 
-	own := credential.Seal{Subject: statuslog.SealSubject(seal.ID, seal.Name), Made: seal.Created}
-	if own.Maker, err = certs.Parse(seal.Maker); err != nil {
-		return nil, ErrSealer
+	copySeal := credential.Seal{Subject: statuslog.SealSubject(seal.ID, seal.Name), Made: seal.Created}
+	if copySeal.Maker, err = certs.Parse(seal.Maker); err != nil {
+		return nil, ErrInvalidSealer
 	}
 
-	c := &credential.Credential{Issued: now, Signer: signer, Seals: []credential.Seal{own}}
-	if err := ofd.MetadataOf(items).Describe(c); err != nil || c.Identifier == "" || len(c.CopyCauses) != 1 {
+	cred := &credential.Credential{Issued: now, Signer: signer, Seals: []credential.Seal{copySeal}}
+	if err := ofd.MetadataOf(items).Describe(cred); err != nil || cred.Identifier == "" || len(cred.CopyCauses) != 1 {
 		return nil, fmt.Errorf("%w: want consistent metadata with an identifier, and a cause that is no placeholder",
-			ErrOriginal)
+			ErrInvalidOriginal)
 	}
 
-	// The code has what a clerk compares with the paper. Only the whole face tells whether a title
-	// names somebody.
-	title := []ofd.Item{{Name: "证照类型名称", Value: verdict.TypeName(c.Fields)}}
-	c.Fields = slices.Concat(
-		claimsUnder(title, "证照类型名称"),
-		claimsUnder(items, "证照编号"),
-		claimsUnder(items, "持证主体", "持证人", "姓名"),
+	// The code contains the fields that a clerk compares with the printout. All fields are needed
+	// to tell whether a title includes somebody's name.
+	title := []ofd.Item{{Name: "证照类型名称", Value: verdict.TypeName(cred.Fields)}}
+	cred.Fields = slices.Concat(
+		findClaims(title, "证照类型名称"),
+		findClaims(items, "证照编号"),
+		findClaims(items, "持证主体", "持证人", "姓名"),
 	)
-	return c, nil
+	return cred, nil
 }
 
 // printoutCode returns the QR code by which a printout is checked, or nil if the claims do not fit

@@ -68,7 +68,7 @@ func TestPDFInOtherPrograms(t *testing.T) {
 	set := must(fonts.New(must(os.ReadFile("/usr/share/fonts/opentype/noto/NotoSerifCJK-Regular.ttc"))))
 	dir.write(t, "copy.pdf", must(Make(original.Zip(t), o, Sealer{Key: a.Signer.Key, Fonts: set})))
 	dir.write(t, "fonts.conf", []byte("<fontconfig/>"))
-	if gaps.StandIns != 1 || gaps.Omitted != nil || gaps.NoCode {
+	if gaps.MissingGlyphCount != 1 || gaps.OmissionCodes != nil || gaps.NoQRCode {
 		t.Errorf("gaps = %+v, want one stand-in", gaps)
 	}
 

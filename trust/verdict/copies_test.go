@@ -44,7 +44,7 @@ func newCopying(t *testing.T, format string) *copying {
 		Format:     format,
 		Until:      w.q.Now + 3*86400,
 	}
-	order := copies.Order{Cause: copies.CauseOf(&q), Format: format, Now: w.q.Now, Until: q.Until}
+	order := copies.Options{Cause: copies.CauseOf(&q), Format: format, Now: w.q.Now, ExpiresAt: q.Until}
 	return &copying{w, q, must(copies.Make(w.file, order, copies.Sealer{Key: keys().policeKey}))}
 }
 
@@ -52,7 +52,7 @@ func newCopying(t *testing.T, format string) *copying {
 func allCopies(original []byte, now trust.Time, s copies.Sealer) map[string][]byte {
 	all := map[string][]byte{}
 	for _, format := range []string{copies.OFD, copies.PDF} {
-		all[format] = must(copies.Make(original, copies.Order{Cause: "入学", Format: format, Now: now}, s))
+		all[format] = must(copies.Make(original, copies.Options{Cause: "入学", Format: format, Now: now}, s))
 	}
 
 	all["printout"] = []byte(must(qrcode.EncodeCopy(must(pdf.Read(all[copies.PDF], nil)), s.Key)))
@@ -113,13 +113,13 @@ func TestCopyIsJudgedAndChecked(t *testing.T) {
 			func(c *copying) { c.q.ClockInDoubt = true },
 			verdict.Indeterminate,
 			verdict.ClockInDoubt,
-			copies.ErrUndecided,
+			copies.ErrUnverifiable,
 		},
 		"sealer without a grant": {
 			func(c *copying) { c.police().Formats = []string{"HT1"} },
 			verdict.Indeterminate,
 			verdict.FormatNotGranted,
-			copies.ErrUndecided,
+			copies.ErrUnverifiable,
 		},
 	} {
 		for _, format := range []string{copies.OFD, copies.PDF} {
@@ -161,12 +161,12 @@ func TestCopyMustAnswerTheQuery(t *testing.T) {
 		"HTML":             {func(c *copying) { c.copy = []byte("<html></html>") }, copies.ErrFormat},
 		"OFD for PDF":      {func(c *copying) { c.query.Format = copies.PDF }, copies.ErrFormat},
 		"the original":     {func(c *copying) { c.copy = c.file }, copies.ErrNotAnnotated},
-		"another licence":  {func(c *copying) { c.query.Identifier += "1" }, copies.ErrOtherLicence},
-		"another home":     {func(c *copying) { c.query.Home = "440000" }, copies.ErrOtherLicence},
-		"another query":    {func(c *copying) { c.query.ID = query.NewID() }, copies.ErrOtherCause},
-		"another receiver": {func(c *copying) { c.query.Authority = identifier.USCC(police) }, copies.ErrOtherCause},
-		"another name":     {func(c *copying) { c.query.AuthorityName = "某局" }, copies.ErrOtherCause},
-		"another purpose":  {func(c *copying) { c.query.Purpose = "入学" }, copies.ErrOtherCause},
+		"another licence":  {func(c *copying) { c.query.Identifier += "1" }, copies.ErrLicenceMismatch},
+		"another home":     {func(c *copying) { c.query.Home = "440000" }, copies.ErrLicenceMismatch},
+		"another query":    {func(c *copying) { c.query.ID = query.NewID() }, copies.ErrCauseMismatch},
+		"another receiver": {func(c *copying) { c.query.Authority = identifier.USCC(police) }, copies.ErrCauseMismatch},
+		"another name":     {func(c *copying) { c.query.AuthorityName = "某局" }, copies.ErrCauseMismatch},
+		"another purpose":  {func(c *copying) { c.query.Purpose = "入学" }, copies.ErrCauseMismatch},
 		"a day too long":   {func(c *copying) { c.query.Until -= 86400 }, copies.ErrExpiry},
 		"expiry as a day":  {foreign("JZJYXQJZSJ", lastDay), nil},
 		"no expiry":        {foreign(), copies.ErrExpiry},
@@ -250,7 +250,7 @@ func TestCopyIsNoBetterThanItsOriginal(t *testing.T) {
 			c := &copying{world: newWorld(t)}
 			c.sealed(plain)
 			row.change(c.world)
-			successor := copies.Sealer{Key: k.leafKey, Certificate: k.leaf, Seal: seal, Originals: originals}
+			successor := copies.Sealer{Key: k.leafKey, Certificate: k.leaf, Seal: seal, OriginalSigners: originals}
 			for form, file := range allCopies(c.file, c.q.Now, successor) {
 				original := c.verify(c.file)
 				v := c.verify(file)

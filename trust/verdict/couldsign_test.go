@@ -74,12 +74,12 @@ var allParties = map[string]party{
 			Maker:   ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
 		}
 		by := copies.Sealer{
-			Key:         k.leafKey,
-			Certificate: k.leaf,
-			Seal:        seal.Make(w.t),
-			Originals:   []*certs.Certificate{holderOf(k.police)},
+			Key:             k.leafKey,
+			Certificate:     k.leaf,
+			Seal:            seal.Make(w.t),
+			OriginalSigners: []*certs.Certificate{holderOf(k.police)},
 		}
-		w.c = must(ofd.Read(must(copies.Make(w.file, copies.Order{Cause: "入学", Now: now}, by)), nil))
+		w.c = must(ofd.Read(must(copies.Make(w.file, copies.Options{Cause: "入学", Now: now}, by)), nil))
 		return w.police()
 	}, func() *sm2sig.PrivateKey { return keys().policeKey }, ""},
 }
@@ -467,12 +467,12 @@ func TestCopyOfAPlatformsPaperIsNoForgery(t *testing.T) {
 		Maker:   ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
 	}
 	by := copies.Sealer{
-		Key:         k.leafKey,
-		Certificate: k.leaf,
-		Seal:        seal.Make(t),
-		Originals:   []*certs.Certificate{holderOf(k.police)},
+		Key:             k.leafKey,
+		Certificate:     k.leaf,
+		Seal:            seal.Make(t),
+		OriginalSigners: []*certs.Certificate{holderOf(k.police)},
 	}
-	v := c.verify(must(copies.Make(c.file, copies.Order{Cause: "入学", Now: now}, by)))
+	v := c.verify(must(copies.Make(c.file, copies.Options{Cause: "入学", Now: now}, by)))
 	if v.Result != verdict.Indeterminate || !v.Has(verdict.IssuerNotEnrolled) {
 		t.Errorf("verdict = %s %v, want issuer-not-enrolled, like its original", v.Result, findingsOf(v))
 	}

@@ -147,9 +147,9 @@ func TestForeignPDFGainsNothingByTheFields(t *testing.T) {
 func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 	k := keys()
 	maker := copies.Sealer{
-		Key:         k.leafKey,
-		Certificate: k.leaf,
-		Originals:   []*certs.Certificate{holderOf(k.police)},
+		Key:             k.leafKey,
+		Certificate:     k.leaf,
+		OriginalSigners: []*certs.Certificate{holderOf(k.police)},
 		Seal: ofdtest.Seal{
 			Version: 4,
 			Created: grant,

@@ -150,7 +150,7 @@ func copyOf(w *world, format string) []byte {
 		From:    grant,
 		Until:   end,
 	}
-	return must(copies.Make(w.file, copies.Order{Cause: "入学", Format: format, Now: now}, copies.Sealer{
+	return must(copies.Make(w.file, copies.Options{Cause: "入学", Format: format, Now: now}, copies.Sealer{
 		Key:  k.policeKey,
 		Seal: seal.Make(w.t),
 	}))

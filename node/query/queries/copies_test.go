@@ -39,7 +39,7 @@ func TestBothNodesCheckCopies(t *testing.T) {
 		return func(q query.Query) []byte {
 			return trusttest.Must(copies.Make(
 				original(by, id),
-				copies.Order{Cause: copies.CauseOf(&q), Now: f.now},
+				copies.Options{Cause: copies.CauseOf(&q), Now: f.now},
 				copies.Sealer{Key: by.Key},
 			))
 		}

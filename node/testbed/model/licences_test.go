@@ -149,7 +149,7 @@ const (
 // so they must share its verdict.
 func (l *licence) copies() []form {
 	issued := trust.Time(l.truth.Issued)
-	order := copies.Order{Cause: "测试", Format: copies.PDF, Now: issued, Until: issued.Add(copies.MaxLifetime)}
+	order := copies.Options{Cause: "测试", Format: copies.PDF, Now: issued, ExpiresAt: issued.Add(copies.MaxLifetime)}
 	file := must(copies.Make(l.forms[len(l.forms)-1].data, order, copies.Sealer{Key: l.anchor.key}))
 	return []form{{pdfCopy, file}, {printout, []byte(must(qrcode.EncodeCopy(must(pdf.Read(file, nil)), l.anchor.key)))}}
 }

@@ -111,7 +111,7 @@ func (s *Store) find(q *query.Query) (found []*Licence, err error) {
 // copy uses the purpose as the cause. The original never leaves the store.
 func (s answerer) copy(l *Licence, q *query.Query) (query.Answer, error) {
 	i := slices.IndexFunc(s.sealers, func(sealer copies.Sealer) bool {
-		return len(l.Signer) == len(trust.KeyID{}) && sealer.Copies(trust.KeyID(l.Signer))
+		return len(l.Signer) == len(trust.KeyID{}) && sealer.CanCopy(trust.KeyID(l.Signer))
 	})
 	if i < 0 {
 		s.log.Warn("cannot make a copy: no --issuer copies the originals of this signer",
@@ -124,10 +124,10 @@ func (s answerer) copy(l *Licence, q *query.Query) (query.Answer, error) {
 		return query.Answer{}, err
 	}
 
-	order := copies.Order{Cause: q.Purpose, Format: cmp.Or(q.Format, "ofd"), Now: now(), Until: q.Until}
+	order := copies.Options{Cause: q.Purpose, Format: cmp.Or(q.Format, "ofd"), Now: now(), ExpiresAt: q.Until}
 	order.Warn = func(g copies.Gaps) {
 		s.log.Warn("a PDF copy lacks something, and says so",
-			"type", l.Fields[dialect.TypeCode], "standIns", g.StandIns, "omitted", g.Omitted, "noCode", g.NoCode)
+			"type", l.Fields[dialect.TypeCode], "standIns", g.MissingGlyphCount, "omitted", g.OmissionCodes, "noCode", g.NoQRCode)
 	}
 
 	file, err := copies.Make(original, order, s.sealers[i])

@@ -43,6 +43,6 @@ func (a *Authority) Sealer() (s copies.Sealer, err error) {
 	}
 
 	s.Certificate = chain[0].Raw
-	s.Originals, err = keydir.Parse(filepath.Join(a.dir, OriginalsFile), certs.ParseFile)
+	s.OriginalSigners, err = keydir.Parse(filepath.Join(a.dir, OriginalsFile), certs.ParseFile)
 	return s, err
 }

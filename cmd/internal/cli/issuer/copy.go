@@ -55,7 +55,7 @@ func issuerCopy() *cobra.Command {
 	fontPaths := cli.FontFlag(c)
 	cli.Require(c, "cause", "out")
 	return cli.Does(c, func(args []string) (err error) {
-		order := copies.Order{
+		order := copies.Options{
 			Cause:  cause,
 			Format: strings.ToLower(strings.TrimPrefix(filepath.Ext(out), ".")),
 			Now:    cli.Now(),
@@ -64,7 +64,7 @@ func issuerCopy() *cobra.Command {
 			return errors.New("--out: want a name that ends in .ofd or .pdf")
 		}
 
-		if order.Until, err = copyExpiry(until, order.Now); err != nil {
+		if order.ExpiresAt, err = copyExpiry(until, order.Now); err != nil {
 			return err
 		}
 
@@ -94,26 +94,26 @@ func issuerCopy() *cobra.Command {
 			return err
 		}
 
-		return cli.Emit(c, copyOutput{out, order.Format, order.Until}, func(w i18n.Printer) {
-			w.Printf("wrote %s, valid until %s\n", out, order.Until)
+		return cli.Emit(c, copyOutput{out, order.Format, order.ExpiresAt}, func(w i18n.Printer) {
+			w.Printf("wrote %s, valid until %s\n", out, order.ExpiresAt)
 		})
 	})
 }
 
 func warnOfGaps(c *cobra.Command, g copies.Gaps) {
-	if g.StandIns > 0 {
+	if g.MissingGlyphCount > 0 {
 		cli.Stderr(c).Printf(
 			"warning: characters that no font has: %d; the copy shows a box with the code point for each. Add a font with --font\n",
-			g.StandIns,
+			g.MissingGlyphCount,
 		)
 	}
 
-	if len(g.Omitted) > 0 {
+	if len(g.OmissionCodes) > 0 {
 		cli.Stderr(c).Printf("warning: the copy says that parts of the licence's pages are not drawn: %s\n",
-			strings.Join(g.Omitted, ", "))
+			strings.Join(g.OmissionCodes, ", "))
 	}
 
-	if g.NoCode {
+	if g.NoQRCode {
 		cli.Stderr(c).Printf(
 			"warning: the certificates and the cause do not fit into a QR code, so a printout cannot be checked\n",
 		)
@@ -159,7 +159,7 @@ func (f sealerFiles) load(c *cobra.Command) (s copies.Sealer, err error) {
 	}
 
 	if f.originals != "" {
-		if s.Originals, err = keydir.Parse(f.originals, certs.ParseFile); err != nil {
+		if s.OriginalSigners, err = keydir.Parse(f.originals, certs.ParseFile); err != nil {
 			return s, err
 		}
 	}
