@@ -38,7 +38,7 @@ func Check(view *registry.View, statusReader registry.StatusReader, q *query.Que
 	}
 
 	cred, err := read(file, input.Budget)
-	if err != nil || (cred.File != nil && cred.File.Flaw != nil) {
+	if err != nil || (cred.File != nil && cred.File.SignatureErr != nil) {
 		return ErrFormat // err may quote a path in the file
 	}
 
@@ -82,11 +82,11 @@ func checkAnnotations(cred *credential.Credential, q *query.Query, now trust.Tim
 		return ErrCauseMismatch
 	}
 
-	if !q.Until.IsZero() && cred.CopyUntil > endOfDay(q.Until) {
+	if !q.Until.IsZero() && cred.CopyExpiresAt > endOfDay(q.Until) {
 		return ErrExpiry
 	}
 
-	return checkLifetime(cred.CopyUntil, now)
+	return checkLifetime(cred.CopyExpiresAt, now)
 }
 
 func checkLifetime(expiresAt, now trust.Time) error {

@@ -95,7 +95,7 @@ func Make(original []byte, opts Options, sealer Sealer) ([]byte, error) {
 	}
 
 	cred, err := ofd.Read(original, budget.New(verdict.MaxWork, nil))
-	if err != nil || cred.Issued <= 0 || cred.Issued > opts.Now.Add(maxSkew) {
+	if err != nil || cred.IssuedAt <= 0 || cred.IssuedAt > opts.Now.Add(maxSkew) {
 		return nil, fmt.Errorf("%w: want consistent metadata and a signature with a time in the past", ErrInvalidOriginal)
 	}
 
@@ -157,7 +157,7 @@ func withTaggedDates(items []ofd.Item, original *credential.Credential) []ofd.It
 		setDate(fields.From, start)
 	}
 
-	if expires != original.Expires {
+	if expires != original.ExpiresAt {
 		setDate(fields.Until, expires)
 	}
 

@@ -259,7 +259,7 @@ func FuzzOriginalField(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, value string) {
 		c, err := ofd.Read(must(issue(s, document("JZJZZSY", "贷款", item.Name, html.EscapeString(value))).Zip()), nil)
-		if err == nil && (c.Original == nil || c.Original.Issued <= 0) {
+		if err == nil && (c.Original == nil || c.Original.IssuedAt <= 0) {
 			t.Error("Read ignored the field")
 		}
 	})

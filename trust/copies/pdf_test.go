@@ -35,11 +35,11 @@ func TestPDFStatesTheLicenceAndHidesTheOriginal(t *testing.T) {
 	c := must(pdf.Read(data, nil))
 	if c.Identifier != licence ||
 		c.Type != original.Type ||
-		c.Expires != original.Expires ||
-		c.CopyUntil != order.Now.Add(DefaultLifetime) ||
+		c.ExpiresAt != original.ExpiresAt ||
+		c.CopyExpiresAt != order.Now.Add(DefaultLifetime) ||
 		!slices.Equal(c.CopyCauses, []string{order.Cause}) ||
 		!slices.Equal(c.Fields[:len(original.Fields)], original.Fields) ||
-		c.Original.Issued != original.Issued {
+		c.Original.IssuedAt != original.IssuedAt {
 		t.Errorf("the copy states %+v, want the claims of %+v", c, original)
 	}
 
@@ -112,7 +112,7 @@ func TestWrapLosesNothing(t *testing.T) {
 
 // wholeCopy reports whether c has all that ends a copy.
 func wholeCopy(c *credential.Credential) bool {
-	return c.Identifier != "" && !c.CopyUntil.IsZero() && c.Original != nil && c.Original.Signer != nil
+	return c.Identifier != "" && !c.CopyExpiresAt.IsZero() && c.Original != nil && c.Original.Signer != nil
 }
 
 func FuzzPDF(f *testing.F) {
@@ -123,7 +123,7 @@ func FuzzPDF(f *testing.F) {
 	f.Fuzz(func(t *testing.T, other []byte) {
 		changed := bytes.Clone(file)
 		copy(changed[at:at+len(entry)], append(other, bytes.Repeat([]byte(" "), len(entry))...))
-		if c, err := pdf.Read(changed, nil); err == nil && c.File.Flaw == nil && !wholeCopy(c) {
+		if c, err := pdf.Read(changed, nil); err == nil && c.File.SignatureErr == nil && !wholeCopy(c) {
 			t.Error("Read accepted a copy without its marks")
 		}
 	})

@@ -26,12 +26,12 @@ func claimsOf(items []ofd.Item, now trust.Time, sealer Sealer) (*credential.Cred
 		return nil, ErrInvalidSealer
 	}
 
-	copySeal := credential.Seal{Subject: statuslog.SealSubject(seal.ID, seal.Name), Made: seal.Created}
+	copySeal := credential.Seal{Subject: statuslog.SealSubject(seal.ID, seal.Name), CreatedAt: seal.Created}
 	if copySeal.Maker, err = certs.Parse(seal.Maker); err != nil {
 		return nil, ErrInvalidSealer
 	}
 
-	cred := &credential.Credential{Issued: now, Signer: signer, Seals: []credential.Seal{copySeal}}
+	cred := &credential.Credential{IssuedAt: now, Signer: signer, Seals: []credential.Seal{copySeal}}
 	if err := ofd.MetadataOf(items).Describe(cred); err != nil || cred.Identifier == "" || len(cred.CopyCauses) != 1 {
 		return nil, fmt.Errorf("%w: want consistent metadata with an identifier, and a cause that is no placeholder",
 			ErrInvalidOriginal)

@@ -119,7 +119,7 @@ func TestPDFInOtherPrograms(t *testing.T) {
 		for _, shown := range []string{picture, dir.run(t, "ZXingReader -format QRCode -bytes "+prefix+"-2.png")} {
 			c, err := formats.Read(shown, nil)
 			if err != nil ||
-				!c.Printout ||
+				!c.IsPrintout ||
 				!wholeCopy(c) ||
 				c.Identifier != licence ||
 				!slices.Contains(c.Fields, credential.Claim{Name: "持证主体", Value: holder}) {

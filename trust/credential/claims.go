@@ -2,10 +2,10 @@ package credential
 
 import "github.com/hutong-project/hutong/trust/credential/fields"
 
-// ValueIn returns the value that the claims state for a field, or "". It skips placeholders. ok is
-// false if they state different values.
-func ValueIn(face []Claim, field fields.Field) (value string, ok bool) {
-	for _, claim := range face {
+// FieldValue returns the value that the claims state for a field, or "". It skips placeholders. ok
+// is false if they state different values.
+func FieldValue(claims []Claim, field fields.Field) (value string, ok bool) {
+	for _, claim := range claims {
 		if fields.Of(claim.Name) == field && !fields.Empty(claim.Value) {
 			if value != "" && value != claim.Value {
 				return "", false

@@ -27,47 +27,48 @@ type Defect struct {
 
 // A Credential is a parsed credential or presentation code of any format.
 type Credential struct {
-	Format       string         // as in an anchor's formats[]: "HT1", "OFD" …
-	Presentation bool           // a short-lived presentation code, not the credential itself
-	Province     trust.Province // the signed issuing province; "" when the format leaves it out
-	Anchor       string         // signed anchor id; "" when the format has none
-	Type         string         // credential type code (证照类型代码)
-	Authority    string         // 颁发机构代码 that the credential names; "" when none
-	Handle       []byte         // 16-byte status handle; nil when none
+	Format         string         // as in an anchor's formats[]: "HT1", "OFD" …
+	IsPresentation bool           // a short-lived presentation code, not the credential itself
+	Province       trust.Province // the signed issuing province; "" when the format leaves it out
+	Anchor         string         // signed anchor id; "" when the format has none
+	Type           string         // credential type code (证照类型代码)
+	Authority      string         // the issuing authority code (颁发机构代码) that the credential names; "" if none
+	Handle         []byte         // 16-byte status handle; nil when none
 
 	// Identifier is the unmodified identifier that the credential states, or "". The status lookup
 	// derives the handle from it with the province's subject key. It may contain a citizen number
 	// and must not appear in logs, metrics or errors.
 	Identifier string
 
-	// Issued, NotBefore and Expires are zero if absent. A credential without Expires never expires
-	// (长期), unless Tags state a date; see Period.
-	Issued, NotBefore, Expires trust.Time
+	// IssuedAt, NotBefore and ExpiresAt are zero if absent. A credential without ExpiresAt never
+	// expires (长期), unless Tags state a date; see Period.
+	IssuedAt, NotBefore, ExpiresAt trust.Time
 
-	// CopyUntil is the expiry of an annotated copy (加注件), which the credential itself may
+	// CopyExpiresAt is the expiry of an annotated copy (加注件), which the credential itself may
 	// outlive. It is zero for originals.
-	CopyUntil trust.Time
+	CopyExpiresAt trust.Time
 	// CopyCauses lists the distinct causes (加注件制作事由) of an annotated copy. A copy of a copy
 	// may have several. They are personal data.
 	CopyCauses []string
 	// Original is a copy's statement about the signature that it replaces, or nil.
 	Original *Original
-	// Printout reports that this is the code on a copy's page, which covers only some of the copy's
-	// fields.
-	Printout bool
+	// IsPrintout reports that this is the code on a copy's page, which covers only some of the
+	// copy's fields.
+	IsPrintout bool
 
 	// KID is the key hint, or nil: a prefix, of at least 8 bytes, of the SM3 of the signer's
 	// SubjectPublicKeyInfo. It only narrows the search for an anchor. The signature decides.
 	KID []byte
 
-	// the claimed algorithm (a certs.Algorithm, or one that is not accepted); the anchor's key decides
+	// Algorithm is the algorithm that the credential claims: a certs.Algorithm, or the name of an
+	// algorithm that is not accepted. The anchor's key determines the actual algorithm.
 	Algorithm string
-	// up to 3 embedded DER certificates, leaf first; unsigned in some formats
+	// Chain holds up to 3 embedded DER certificates, leaf first. In some formats it is unsigned.
 	Chain [][]byte
 
-	// Unchecked reports that the issuer's signature, its seal or its references use an algorithm
-	// that is never accepted. Such a document is neither intact nor known to be altered.
-	Unchecked bool
+	// HasUnacceptedAlgorithm reports that the issuer's signature, its seal or its references use an
+	// algorithm that is never accepted. Such a document is neither intact nor known to be altered.
+	HasUnacceptedAlgorithm bool
 
 	// Signer is Chain[0] if the format's parser has already parsed it, and nil otherwise.
 	Signer *certs.Certificate
@@ -76,24 +77,25 @@ type Credential struct {
 	// SM2, and as in PKCS #1 for RSA.
 	Message, Signature []byte
 
-	// Sealed performs the additional checks of a sealed document. It is nil for other formats.
-	Sealed Sealed
+	// SealedDocument performs the additional checks of a sealed document. It is nil for other
+	// formats.
+	SealedDocument SealedDocument
 	// Seals are the electronic seals of a sealed document, starting with that of the issuer's
 	// signature if it has one.
 	Seals []Seal
-	// Later has the signer of each signature that the issuer's first one does not cover, in the
-	// order of signing. An entry is nil if its certificate is unreadable. Such a signature has no
-	// effect unless Extend accepts it.
-	Later []*certs.Certificate
+	// LaterSigners holds the signer of each signature that the issuer's first signature does not
+	// cover, in the order of signing. An entry is nil if its certificate is unreadable. Such a
+	// signature has no effect unless Extend accepts it.
+	LaterSigners []*certs.Certificate
 	// File describes the signed ranges of a PDF, or of an OFD without an identifier. It is nil
 	// otherwise.
 	File *File
 	// Tags are the custom tags that the issuer's signature on an OFD file covers, or nil.
 	Tags Tags
 
-	// PartOf names the input around the credential, such as "an image", if it can display content
-	// that no signature covers. Otherwise it is "".
-	PartOf string
+	// Container describes the input that encloses the credential, such as "an image", if that input
+	// can display content that no signature covers. Otherwise it is "".
+	Container string
 
 	Fields  []Claim  // displayed claims, in the issuer's order
 	Defects []Defect // tolerated deviations from the format
@@ -105,12 +107,12 @@ type Credential struct {
 
 // An Original names the signer, signing time and content of the document from which a copy was made.
 type Original struct {
-	Signer   *certs.Certificate
-	Issued   trust.Time
-	Stamped  trust.Time    // the time in its time stamp, which nobody has verified; 0 if it has none
-	Issuance trust.Subject // see statuslog.IssuanceSubject
-	Seals    []Seal        // that of the signature, if it had one, with Subject, Time, Maker and Made
+	Signer    *certs.Certificate
+	IssuedAt  trust.Time
+	StampedAt trust.Time    // the time in its unverified timestamp; 0 if it has none
+	Issuance  trust.Subject // see statuslog.IssuanceSubject
+	Seals     []Seal        // the signature's seal, if any, with Subject, SealedAt, Maker and CreatedAt set
 }
 
 // IsCopy reports whether c is an annotated copy (加注件).
-func (c *Credential) IsCopy() bool { return !c.CopyUntil.IsZero() || len(c.CopyCauses) > 0 }
+func (c *Credential) IsCopy() bool { return !c.CopyExpiresAt.IsZero() || len(c.CopyCauses) > 0 }

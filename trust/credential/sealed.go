@@ -5,39 +5,41 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// Sealed is a document that needs checks beyond the issuer's signature: seals and their makers,
-// file digests, and the signatures that the issuer's first one covers.
-type Sealed interface {
-	// WithLater returns a copy of c in which the signature of c.Later[i] is the issuer's. c is the
-	// credential that has this Sealed. The result is nil if that signature is unreadable, or leaves
-	// content uncovered while the issuer's covers everything.
-	WithLater(c *Credential, i int) *Credential
+// A SealedDocument is a document that needs checks beyond the issuer's signature: seals and their
+// makers, file digests, and the signatures that the issuer's first signature covers.
+type SealedDocument interface {
+	// WithLaterSignature returns a copy of c that treats the signature of c.LaterSigners[i] as the
+	// issuer's. c is the credential that this document belongs to. The result is nil if that
+	// signature is unreadable, or if it leaves content uncovered while the issuer's signature
+	// covers everything.
+	WithLaterSignature(c *Credential, i int) *Credential
 
-	// CheckSeals performs those checks. The caller checks the issuer's signature and certificate,
-	// and must verify that signature first. An empty result means that everything passed.
+	// CheckSeals performs the additional checks. The caller checks the issuer's signature and
+	// certificate, and must verify that signature first. An empty result means that everything
+	// passed.
 	CheckSeals(SealTrust) []SealFinding
 
-	// Stamped returns the time of a trusted time stamp on the issuer's signature, or 0. It calls
-	// its argument only if there is a stamp.
-	Stamped(func() SealTrust) trust.Time
+	// StampedAt returns the time of a trusted timestamp on the issuer's signature, or 0. It calls
+	// its argument only if there is a timestamp.
+	StampedAt(func() SealTrust) trust.Time
 
 	// Parties returns the other certificates whose signatures in the document verify. It consults
-	// no trust list. A time stamp may lack its certificate, which is then sought in known. intact
-	// is false if the issuer's signature or seal does not verify, if content was altered, or if the
-	// signature does not cover the claims.
-	Parties(known []*certs.Certificate) (parties []Party, intact bool)
+	// no trust list. If a timestamp does not include its certificate, the certificate is looked up
+	// in knownCerts. intact is false if the issuer's signature or seal does not verify, if content
+	// was altered, or if the signature does not cover the claims.
+	Parties(knownCerts []*certs.Certificate) (parties []Party, intact bool)
 
 	// CacheSharedParts is called after a valid verdict. It may speed up documents that share parts
 	// with this one, and has no other effect.
 	CacheSharedParts()
 }
 
-// Extend returns c as covered by the last signature of its issuer. A parser knows no trust list, so
-// it takes the first signature for the issuer's. Extend offers the later ones in order, each as a
-// credential, and issuers reports whether that one is the issuer's too.
-func (c *Credential) Extend(issuers func(next *Credential) bool) *Credential {
-	for i := range c.Later {
-		if next := c.Sealed.WithLater(c, i); next != nil && issuers(next) {
+// Extend returns c as covered by the last signature of its issuer. A parser has no trust list, so
+// it assumes that the first signature is the issuer's. Extend passes each later signature in order,
+// as a credential, to isIssuer, which reports whether the issuer made that signature too.
+func (c *Credential) Extend(isIssuer func(next *Credential) bool) *Credential {
+	for i := range c.LaterSigners {
+		if next := c.SealedDocument.WithLaterSignature(c, i); next != nil && isIssuer(next) {
 			c = next
 		}
 	}
@@ -45,33 +47,33 @@ func (c *Credential) Extend(issuers func(next *Credential) bool) *Credential {
 	return c
 }
 
-// A Party is a certificate that took part in a sealed document beside the issuer's.
+// A Party is a certificate, other than the issuer's, that took part in a sealed document.
 type Party struct {
-	Part        Part
-	Certificate *certs.Certificate
-	Covered     bool // the issuer's signature covers this part; anybody can add the others to a file
-	Late        bool // it made the seal after its certificate had expired
+	Role            Role
+	Certificate     *certs.Certificate
+	IsCovered       bool // IsCovered reports that the issuer's signature covers the party's contribution. Anybody can add uncovered contributions to a file.
+	MadeAfterExpiry bool // it made the seal after its certificate had expired
 }
 
-// A Part is what a Party did.
-type Part int
+// A Role is what a Party did.
+type Role int
 
-// The parts.
+// The roles of a Party.
 const (
-	SignedToo Part = iota
-	MadeSeal
-	StampedTime
+	RoleCosigner Role = iota
+	RoleSealMaker
+	RoleTimestamper
 )
 
 // A Seal is one use of an electronic seal (电子印章). The verdict looks up its status. CheckSeals
 // verifies it.
 type Seal struct {
-	Subject  trust.Subject      // see statuslog.SealSubject
-	ID, Name string             // the esID and the seal's name
-	Signers  [][]byte           // the DER certificates that may use it; nil if it lists digests
-	Maker    *certs.Certificate // nil if unreadable
-	Made     trust.Time         // as Maker states it
-	Time     trust.Time         // of the sealing, as its signer states it; 0 if absent
+	Subject   trust.Subject      // see statuslog.SealSubject
+	ID, Name  string             // the esID and the seal's name
+	Signers   [][]byte           // the DER certificates that may use it; nil if it lists digests
+	Maker     *certs.Certificate // nil if unreadable
+	CreatedAt trust.Time         // as stated by Maker
+	SealedAt  trust.Time         // as stated by the signer; 0 if absent
 
 	Additional *AdditionalSeal // nil for the seal of the issuer's signature
 }
@@ -80,47 +82,47 @@ type Seal struct {
 // older.
 type AdditionalSeal struct {
 	Signer *certs.Certificate // nil if unreadable
-	// Stamped is Sealed.Stamped for this signature.
-	Stamped func(func() SealTrust) trust.Time
+	// StampedAt is like SealedDocument.StampedAt, but for this signature.
+	StampedAt func(func() SealTrust) trust.Time
 }
 
-// ZoneError is the error of a China time that is labelled as UTC, in seconds. Real seal systems
-// write such times.
-const ZoneError trust.Time = 8 * 3600
+// TimeZoneSkew is the number of seconds by which a China time is wrong if it is labelled as UTC.
+// Real seal systems write such times.
+const TimeZoneSkew trust.Time = 8 * 3600
 
-// WithinZoneError reports whether at would lie in a period if it, or an end of the period, were
-// wrong by ZoneError.
-func WithinZoneError(at, from, until trust.Time) bool {
-	return from-ZoneError <= at && at <= until+ZoneError
+// WithinTimeZoneSkew reports whether t would lie within the period if t, or either end of the
+// period, were wrong by TimeZoneSkew.
+func WithinTimeZoneSkew(t, notBefore, notAfter trust.Time) bool {
+	return notBefore-TimeZoneSkew <= t && t <= notAfter+TimeZoneSkew
 }
 
-// A KeyUse is a signature in a document beside the issuer's.
+// A KeyUse is a signature in a document other than the issuer's.
 type KeyUse struct {
-	Part        Part // MadeSeal or SignedToo
+	Role        Role // RoleSealMaker or RoleCosigner
 	Certificate *certs.Certificate
-	At          trust.Time // of making the seal or of signing
-	Stamped     trust.Time // of a trusted time stamp on the document's signature; 0 if it has none
+	UsedAt      trust.Time // when the seal or the signature was made
+	StampedAt   trust.Time // from a trusted timestamp on the document's signature; 0 if it has none
 }
 
 // A KeyStatus says whether the key of a KeyUse could sign. Package verdict decides it.
 type KeyStatus int
 
-// The standings, from best to worst.
+// The key statuses, from best to worst.
 const (
-	Good      KeyStatus = iota
-	Unusual             // the certificate had expired or is for another use, but the list names that very certificate
-	Undecided           // no anchor covers it, or its status is unknown
-	Lapsed              // the certificate was not in force, or is for another use
-	Barred              // the certificate or a CA above it was revoked, the key stolen, or the anchor withdrawn
+	KeyGood      KeyStatus = iota
+	KeyUnusual             // the certificate had expired or is for a different use, but the list names this exact certificate
+	KeyUndecided           // no anchor covers it, or its status is unknown
+	KeyLapsed              // the certificate was not in force, or is for a different use
+	KeyBarred              // the certificate or a CA above it was revoked, the key stolen, or the anchor withdrawn
 )
 
-// OfMaker returns the finding for a seal's maker with this standing, or "".
-func (s KeyStatus) OfMaker() SealCode {
+// MakerFinding returns the finding for a seal's maker with this key status, or "".
+func (s KeyStatus) MakerFinding() SealCode {
 	return [...]SealCode{
-		Unusual:   SealMakerUnusual,
-		Undecided: SealUndecided,
-		Lapsed:    SealMakerLapse,
-		Barred:    SealMakerRevoked,
+		KeyUnusual:   SealMakerUnusual,
+		KeyUndecided: SealUndecided,
+		KeyLapsed:    SealMakerLapse,
+		KeyBarred:    SealMakerRevoked,
 	}[s]
 }
 
@@ -129,16 +131,16 @@ type SealTrust struct {
 	Now  trust.Time
 	Skew trust.Time // how many seconds a signing time may be ahead of Now
 
-	// KeyStatus judges the key of a seal's maker or of a further signer, and gives a detail. If it
-	// is nil, every key is Undecided.
+	// KeyStatus judges the key of a seal's maker or of an additional signer, and explains the
+	// result in detail. If it is nil, every key is KeyUndecided.
 	KeyStatus func(KeyUse) (_ KeyStatus, detail string)
 
-	Checks *certs.SignatureCache // optional
-	RSA    bool                  // the national list grants the province certs.RS256
+	SignatureCache *certs.SignatureCache // optional
+	AllowRSA       bool                  // the national list grants the province certs.RS256
 
-	// TimeStamper returns a time-stamping authority that satisfies named and could sign at the
-	// given time, or nil. If it is nil, no time stamp is trusted.
-	TimeStamper func(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate
+	// FindTimestamper returns a timestamping authority that satisfies match and was allowed to sign
+	// at stampedAt, or nil. If FindTimestamper is nil, no timestamp is trusted.
+	FindTimestamper func(stampedAt trust.Time, match func(*certs.Certificate) bool) *certs.Certificate
 }
 
 // A SealCode identifies a finding of CheckSeals.
@@ -146,45 +148,45 @@ type SealCode string
 
 // Seal findings. Each has a fixed effect on the verdict.
 const (
-	// fails: the maker's signature on the seal
+	// Fails: the maker's signature on the seal is invalid.
 	SealInvalid SealCode = "seal-invalid"
-	// undecided: the maker's certificate was not in force, or is for another use
+	// Undecided: the maker's certificate was not in force, or is for a different use.
 	SealMakerLapse SealCode = "seal-maker-lapse"
-	// passes with a note: the same, but the list names that very certificate
+	// Passes with a note: like SealMakerLapse, but the list names this exact certificate.
 	SealMakerUnusual SealCode = "seal-maker-unusual"
-	// fails: the maker is Barred
+	// Fails: the maker's key is KeyBarred.
 	SealMakerRevoked SealCode = "seal-maker-revoked"
-	// fails: the seal was not in force at the signing time
+	// Fails: the seal was not in force at the signing time.
 	SealNotInForce SealCode = "seal-not-in-force"
-	// undecided: the same, by at most ZoneError
+	// Undecided: like SealNotInForce, but by no more than TimeZoneSkew.
 	TimeZoneUnclear SealCode = "time-zone-unclear"
-	// passes with a note
+	// Passes with a note: the seal expired after the signing time.
 	SealEndedLater SealCode = "seal-ended-later"
-	// fails: the seal does not list the signer
+	// Fails: the seal does not list the signer.
 	SealOfOthers SealCode = "seal-of-others"
-	// fails
+	// Fails: the seal file differs from the seal in the signature.
 	SealFileDiffers SealCode = "seal-file-differs"
-	// fails: a referenced file is changed or missing
+	// Fails: a referenced file is changed or missing.
 	ContentAltered SealCode = "content-altered"
-	// undecided: a later signature changed a covered file
+	// Undecided: a later signature changed a covered file.
 	ContentAppended SealCode = "content-appended"
-	// undecided: a displayed file or the metadata is unsigned
+	// Undecided: a displayed file or the metadata is unsigned.
 	ContentNotCovered SealCode = "content-not-covered"
-	// undecided: unsupported digests or features
+	// Undecided: the document uses unsupported digests or features.
 	ContentUndecided SealCode = "content-undecided"
-	// undecided: the seal maker cannot be checked
+	// Undecided: the seal maker cannot be checked.
 	SealUndecided SealCode = "seal-undecided"
-	// passes with a note: the time stamp sets the signing time
-	TimeStamped SealCode = "time-stamped"
-	// passes with a note: the time stamp is malformed or untrusted
-	TimeStampIgnored SealCode = "time-stamp-ignored"
-	// fails: wrong imprint or invalid signature
-	TimeStampInvalid SealCode = "time-stamp-invalid"
-	// fails: another signature of the document
+	// Passes with a note: the timestamp sets the signing time.
+	Timestamped SealCode = "time-stamped"
+	// Passes with a note: the timestamp is malformed or untrusted.
+	TimestampIgnored SealCode = "time-stamp-ignored"
+	// Fails: the timestamp has the wrong imprint or an invalid signature.
+	TimestampInvalid SealCode = "time-stamp-invalid"
+	// Fails: another signature in the document fails its checks.
 	OtherSignatureBad SealCode = "other-signature-bad"
-	// fails: a Barred key is its only fault
+	// Fails: the only problem with another signature is that its key is KeyBarred.
 	OtherSignatureRevoked SealCode = "other-signature-revoked"
-	// undecided: another signature of the document
+	// Undecided: another signature in the document is undecided.
 	OtherSignatureOpen SealCode = "other-signature-open"
 )
 

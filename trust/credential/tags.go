@@ -6,11 +6,11 @@ import "github.com/hutong-project/hutong/trust"
 // Tags can only shorten the period of validity. They never supply the identifier, type, authority,
 // holder or signing time that a verdict uses.
 //
-// The methods parse the file on demand and are safe for concurrent use. Each has its own fixed
-// limit of work, outside the budget of the request, and ignores tags that it cannot read.
+// The methods parse the file on demand and are safe for concurrent use. Each has its own fixed work
+// limit, outside the budget of the request, and ignores tags that it cannot read.
 type Tags interface {
 	// Period returns the first and last second of validity. Each is zero if no tag states it.
-	Period() (start, expires trust.Time)
+	Period() (notBefore, expiresAt trust.Time)
 
 	// Fields returns the tagged fields in the order of the file. Names may repeat.
 	Fields() []Claim
@@ -19,19 +19,19 @@ type Tags interface {
 // Period returns the first and last second of validity that a sealed file states: the stricter of
 // its metadata and its tags. Each is zero if the file states no such date, which does not mean that
 // the file is permanent.
-func (c *Credential) Period() (start, expires trust.Time) {
+func (c *Credential) Period() (notBefore, expiresAt trust.Time) {
 	if c.Tags == nil {
-		return c.NotBefore, c.Expires
+		return c.NotBefore, c.ExpiresAt
 	}
 
-	start, expires = c.Tags.Period()
-	if start.IsZero() || (!c.NotBefore.IsZero() && c.NotBefore > start) {
-		start = c.NotBefore
+	notBefore, expiresAt = c.Tags.Period()
+	if notBefore.IsZero() || (!c.NotBefore.IsZero() && c.NotBefore > notBefore) {
+		notBefore = c.NotBefore
 	}
 
-	if expires.IsZero() || (!c.Expires.IsZero() && c.Expires < expires) {
-		expires = c.Expires
+	if expiresAt.IsZero() || (!c.ExpiresAt.IsZero() && c.ExpiresAt < expiresAt) {
+		expiresAt = c.ExpiresAt
 	}
 
-	return start, expires
+	return notBefore, expiresAt
 }

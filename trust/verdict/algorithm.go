@@ -14,7 +14,7 @@ import (
 // neverAccepted reports whether c is a sealed document with an algorithm that no list can grant,
 // such as SHA-1 or a short RSA key. Its signature is not checked.
 func neverAccepted(c *credential.Credential) bool {
-	return c.Sealed != nil && certs.Algorithm(c.Algorithm).Family() == ""
+	return c.SealedDocument != nil && certs.Algorithm(c.Algorithm).Family() == ""
 }
 
 // unchecked returns the verdict on such a document. Anybody can change the name of its algorithm,

@@ -46,7 +46,7 @@ func JudgeAlone(c *credential.Credential, readErr error, in Input) *Verdict {
 // own code from other text, so any single line may be one.
 func unreadableAlone(err error, in Input) *Verdict {
 	v := Unreadable(nil, err, in)
-	code, isForeign := errors.AsType[credential.Foreign](err)
+	code, isForeign := errors.AsType[credential.ForeignCodeError](err)
 	if !isForeign || len(code.Text()) < pattern.MinCode || strings.Contains(code.Text(), "\n") {
 		return v
 	}

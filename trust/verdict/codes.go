@@ -204,7 +204,7 @@ var (
 		"The seal file differs from the seal in the signature.",
 	)
 	TimeStampInvalid = signatureInvalid.finding(
-		Finding(credential.TimeStampInvalid),
+		Finding(credential.TimestampInvalid),
 		StepFormat,
 		"时间戳无效",
 		"The time stamp covers other data, or its signature does not verify.",
@@ -1470,13 +1470,13 @@ var (
 		"The certificate of the seal's maker had expired or is meant for another use; the trust list names it as a maker's.",
 	)
 	TimeStamped = plainNote.finding(
-		Finding(credential.TimeStamped),
+		Finding(credential.Timestamped),
 		StepFormat,
 		"签章带有可信时间戳，以其时间为准",
 		"A time stamp proves when the signature existed; that moment counts as the time of issue.",
 	)
 	TimeStampIgnored = plainNote.finding(
-		Finding(credential.TimeStampIgnored),
+		Finding(credential.TimestampIgnored),
 		StepFormat,
 		"时间戳不可采信，以签章人自述时间为准",
 		"The time stamp is unreadable or untrusted; the time stated by the signer applies.",

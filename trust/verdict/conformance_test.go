@@ -166,7 +166,7 @@ func TestConformanceSealStatus(t *testing.T) {
 			newSampleWorld := func(t *testing.T) *world {
 				w := newWorld(t)
 				w.c = c
-				w.q.Now = max(now, c.Issued+day)
+				w.q.Now = max(now, c.IssuedAt+day)
 
 				// They are single signers, because the CAs of the real documents are not available.
 				w.national.Roots = slices.CompactFunc([][]byte{c.Signer.Raw, c.Seals[0].Maker.Raw}, bytes.Equal)
@@ -174,8 +174,8 @@ func TestConformanceSealStatus(t *testing.T) {
 				maker := anchor("maker", cityHall, c.Seals[0].Maker.Raw)
 				maker.Roles = []list.Role{list.RoleSealMaker}
 				maker.CredentialTypes = []string{}
-				issuer.Since = c.Issued - day
-				maker.Since = c.Issued - day
+				issuer.Since = c.IssuedAt - day
+				maker.Since = c.IssuedAt - day
 				w.lists[shanghai].Anchors = []list.Anchor{maker, issuer}
 				return w
 			}
@@ -191,18 +191,18 @@ func TestConformanceSealStatus(t *testing.T) {
 				event change
 				want  verdict.Finding
 			}{
-				{"lost before the issue", aboutSeal(subject, police, sealLost, c.Issued-day), verdict.SealLost},
+				{"lost before the issue", aboutSeal(subject, police, sealLost, c.IssuedAt-day), verdict.SealLost},
 				{
 					"lost after the issue",
-					aboutSeal(subject, cityHall, sealLost, c.Issued+day),
+					aboutSeal(subject, cityHall, sealLost, c.IssuedAt+day),
 					verdict.SealLostUnproven,
 				},
 				{
 					"retired after the issue",
-					aboutSeal(subject, police, sealEnded, c.Issued+day),
+					aboutSeal(subject, police, sealEnded, c.IssuedAt+day),
 					verdict.SealRetiredLater,
 				},
-				{"reported lost by a stranger", aboutSeal(subject, library, sealLost, c.Issued-day), ""},
+				{"reported lost by a stranger", aboutSeal(subject, library, sealLost, c.IssuedAt-day), ""},
 			} {
 				judged++
 				t.Run(fmt.Sprintf("%s/signature %d/%s", f.File, i, row.name), func(t *testing.T) {

@@ -214,7 +214,7 @@ var keyRows = func() []row {
 	const (
 		affirmed = statuslog.StatusValid
 		revoked  = statuslog.StatusRevoked
-		zone     = credential.ZoneError
+		zone     = credential.TimeZoneSkew
 	)
 	disagree := codes{verdict.IssuersDisagree}
 	unclear := codes{verdict.TimeZoneUnclear}

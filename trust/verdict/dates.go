@@ -19,13 +19,13 @@ func (j *judgement) judgeDates(v *Verdict) {
 	j.judgeIssueTime(v)
 	switch c := j.cred; {
 	case v.Has(Expired): // the findings below would imply that the licence itself has not expired
-	case c.Presentation && !c.Expires.IsZero() && j.validAt > c.Expires:
-		v.report(CodeEnded, fmt.Sprintf("until %s, requested time %s", c.Expires, j.validAt))
-	case !c.CopyUntil.IsZero() && j.validAt > c.CopyUntil:
-		v.report(CopyEnded, fmt.Sprintf("until %s, requested time %s", c.CopyUntil, j.validAt))
+	case c.IsPresentation && !c.ExpiresAt.IsZero() && j.validAt > c.ExpiresAt:
+		v.report(CodeEnded, fmt.Sprintf("until %s, requested time %s", c.ExpiresAt, j.validAt))
+	case !c.CopyExpiresAt.IsZero() && j.validAt > c.CopyExpiresAt:
+		v.report(CopyEnded, fmt.Sprintf("until %s, requested time %s", c.CopyExpiresAt, j.validAt))
 	case c.IsCopy():
 		v.report(AnnotatedCopy, "")
-		if c.Printout {
+		if c.IsPrintout {
 			v.report(PrintedCopy, "")
 		}
 	}

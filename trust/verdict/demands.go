@@ -98,15 +98,15 @@ func compareCode(stated, signed string) query.Match {
 // A person's fields may describe a company's representative. They count only if the standard's
 // fields are absent, or if one of those names the same person.
 func signedHolders(face []credential.Claim) []query.Holder {
-	name, oneName := credential.ValueIn(face, fields.HolderName)
-	number, oneNumber := credential.ValueIn(face, fields.HolderNumber)
-	numberType, oneType := credential.ValueIn(face, fields.HolderType)
+	name, oneName := credential.FieldValue(face, fields.HolderName)
+	number, oneNumber := credential.FieldValue(face, fields.HolderNumber)
+	numberType, oneType := credential.FieldValue(face, fields.HolderType)
 	if !oneName || !oneNumber || !oneType {
 		return nil
 	}
 
-	personName, _ := credential.ValueIn(face, fields.PersonName)
-	personNumber, _ := credential.ValueIn(face, fields.PersonNumber)
+	personName, _ := credential.FieldValue(face, fields.PersonName)
+	personNumber, _ := credential.FieldValue(face, fields.PersonNumber)
 	personIsHolder := name+number == "" ||
 		names.Compare(name, personName) == query.Same ||
 		names.CompareNumbers(number, personNumber) == query.Same

@@ -28,12 +28,12 @@ var (
 func asFile(changes ...func(*world)) func(*world) {
 	return func(w *world) {
 		w.c.Handle = nil
-		w.c.Expires = 0
+		w.c.ExpiresAt = 0
 		w.c.File = &credential.File{
-			Ranges: []credential.Range{{Digest: firstRange, End: 1}, {Digest: lastRange, End: 2}},
-			Own:    lastRange,
-			Size:   2,
-			Sealed: 2,
+			Ranges:            []credential.Range{{Digest: firstRange, End: 1}, {Digest: lastRange, End: 2}},
+			IssuerRangeDigest: lastRange,
+			Size:              2,
+			SealedSize:        2,
 		}
 		w.lists[shanghai].SubjectKeyDigest = fileKey.Digest()
 		w.lists[shanghai].EarlierSubjectKeys = []trust.Digest{oldFileKey.Digest()}

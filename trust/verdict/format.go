@@ -12,17 +12,17 @@ const MaxPresentation = 24 * time.Hour
 
 // judgeFormat is step 6. It checks the lifetime of a presentation code and the seals of a document.
 func (j *judgement) judgeFormat(v *Verdict, s *signer) {
-	if j.cred.Presentation {
+	if j.cred.IsPresentation {
 		v.pass(StepFormat)
 
 		// Compare seconds, because a time.Duration could overflow.
-		lifetime := j.cred.Expires - j.cred.Issued
-		if j.cred.Expires.IsZero() || j.cred.Issued.IsZero() || lifetime > trust.Time(MaxPresentation/time.Second) {
+		lifetime := j.cred.ExpiresAt - j.cred.IssuedAt
+		if j.cred.ExpiresAt.IsZero() || j.cred.IssuedAt.IsZero() || lifetime > trust.Time(MaxPresentation/time.Second) {
 			v.report(PresentationUnbounded, fmt.Sprintf("at most %v from issue to expiry", MaxPresentation))
 		}
 	}
 
-	if j.cred.Sealed != nil {
+	if j.cred.SealedDocument != nil {
 		j.judgeSeals(v, s)
 	} else {
 		j.judgeNamedMakers(v, s)

@@ -21,7 +21,7 @@ import (
 func (j *judgement) judgeSigner(v *Verdict, s *signer) {
 	// A file without a signing time may have been sealed just now. A request about the past must not
 	// move its signature to a time before the key expired or was revoked.
-	if j.issueAssumed && j.cred.Sealed != nil && j.validAt < j.in.Now {
+	if j.issueAssumed && j.cred.SealedDocument != nil && j.validAt < j.in.Now {
 		present := *j
 		present.validAt = j.in.Now
 		present.issued = j.in.Now
@@ -52,8 +52,8 @@ func (j *judgement) judgeSignerAtIssue(v *Verdict, s *signer) {
 		authorities: []string{s.anchor.Authority},
 		granted:     j.issued,
 	}
-	if j.proved && j.cred.Issued < j.issued {
-		use.stated = j.cred.Issued
+	if j.proved && j.cred.IssuedAt < j.issued {
+		use.stated = j.cred.IssuedAt
 	}
 
 	j.couldSignUnder(v, s.anchor, &use)
@@ -174,21 +174,21 @@ func (j *judgement) listedForOthers(s signer) bool {
 
 // judgeIssueTime is the part of step 7 that requires the signature to exist at the requested time.
 func (j *judgement) judgeIssueTime(v *Verdict) {
-	ahead := j.cred.Issued - (j.validAt + j.skew)
+	ahead := j.cred.IssuedAt - (j.validAt + j.skew)
 	if ahead <= 0 {
 		return
 	}
 
 	code := NotYetValid
-	if j.hasZonedTimes() && ahead <= credential.ZoneError {
+	if j.hasZonedTimes() && ahead <= credential.TimeZoneSkew {
 		code = TimeZoneUnclear
 	}
 
-	v.once(code, fmt.Sprintf("from %s, requested time %s", j.cred.Issued, j.validAt))
+	v.once(code, fmt.Sprintf("from %s, requested time %s", j.cred.IssuedAt, j.validAt))
 }
 
 // hasZonedTimes reports whether the times of signing come from a sealed document, whose software
 // may mislabel the time zone. A code has Unix times.
 func (j *judgement) hasZonedTimes() bool {
-	return !j.issueAssumed && (j.cred.Sealed != nil || j.ofOriginal)
+	return !j.issueAssumed && (j.cred.SealedDocument != nil || j.ofOriginal)
 }

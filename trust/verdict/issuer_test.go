@@ -397,7 +397,7 @@ var severalIssuersRows = []row{
 		twin(w)
 		w.c.Province = ""
 		w.c.Authority = ""
-		w.q.Now = w.c.Expires + 1
+		w.q.Now = w.c.ExpiresAt + 1
 		w.newest = 0
 		everFresh(w)
 	},
@@ -574,48 +574,48 @@ var chainRows = []row{
 	}, verdict.Indeterminate, codes{verdict.ChainUnreadable, verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 
 	{"issued in the first second of the certificates", func(w *world) {
-		w.c.Issued = begin
+		w.c.IssuedAt = begin
 		since(w.police(), begin)
 	}, verdict.Valid, nil},
 	{"issued a second before", func(w *world) {
-		w.c.Issued = begin - 1
+		w.c.IssuedAt = begin - 1
 		since(w.police(), begin-1)
 	}, verdict.Invalid, codes{verdict.CertificateNotInForce}},
 	{"carried certificate, issued in its last second", func(w *world) {
 		w.carry(keys().shortLeaf)
-		w.c.Issued = issued + day
+		w.c.IssuedAt = issued + day
 	}, verdict.Valid, nil},
 	{"carried certificate, issued a second after its end", func(w *world) {
 		w.carry(keys().shortLeaf)
-		w.c.Issued = issued + day + 1
+		w.c.IssuedAt = issued + day + 1
 	}, verdict.Invalid, codes{verdict.CertificateNotInForce}},
 	{"carried certificate, issued a second before its begin", func(w *world) {
 		w.carry(keys().shortLeaf)
-		w.c.Issued = issued - day - 1
+		w.c.IssuedAt = issued - day - 1
 	}, verdict.Invalid, codes{verdict.CertificateNotInForce}},
 	{"certificates have ended since: no fault", func(w *world) {
 		w.q.Now = end + 1
-		w.c.Expires = end + day
+		w.c.ExpiresAt = end + day
 		everFresh(w)
 	}, verdict.Valid, nil},
 
 	{"no time of issue: the begin of validity decides", func(w *world) {
-		w.c.Issued = 0
+		w.c.IssuedAt = 0
 		w.c.NotBefore = begin - 1
 	},
 		verdict.Invalid, codes{verdict.CertificateNotInForce, verdict.AnchorNotYetGranted}},
 	{"no time of issue, begin of validity inside", func(w *world) {
-		w.c.Issued = 0
+		w.c.IssuedAt = 0
 		w.c.NotBefore = issued
 	}, verdict.Valid, nil},
 	{
 		"no time at all: the requested time decides",
-		func(w *world) { w.c.Issued = 0 },
+		func(w *world) { w.c.IssuedAt = 0 },
 		verdict.Valid,
 		codes{verdict.IssueTimeAbsent},
 	},
 	{"no time at all, asked about a day before the grant", func(w *world) {
-		w.c.Issued = 0
+		w.c.IssuedAt = 0
 		w.q.ValidAt = grant - 1
 	},
 		verdict.Indeterminate, codes{verdict.AnchorNotYetGranted, verdict.StatusNotCovered, verdict.IssueTimeAbsent}},

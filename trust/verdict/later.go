@@ -34,7 +34,7 @@ func judgeSignatures(
 	in Input,
 ) (*credential.Credential, *Verdict) {
 	first := judge(view, s, c, in)
-	if c == nil || len(c.Later) == 0 || first.Credential == nil {
+	if c == nil || len(c.LaterSigners) == 0 || first.Credential == nil {
 		return c, first
 	}
 
@@ -54,7 +54,7 @@ func judgeSignatures(
 	firstStated := ifStated(c, first)
 	last := c
 	found := first
-	ignored := len(c.Later)
+	ignored := len(c.LaterSigners)
 	var faults []string
 	c.Extend(func(next *credential.Credential) bool {
 		if next.Signer.KeyID() != c.Signer.KeyID() && !lists.shareAuthority(c, next) {
@@ -81,16 +81,16 @@ func judgeSignatures(
 
 	found.addFindings(forRange(last, *c, first).Reasons, "the first signature: %s", aboutCoverage...)
 	if ignored > 0 {
-		detail := fmt.Sprintf("%d of %d later signatures", ignored, len(c.Later))
+		detail := fmt.Sprintf("%d of %d later signatures", ignored, len(c.LaterSigners))
 		if len(faults) > 0 {
 			detail = fmt.Sprintf("%d of %d later signatures; under a key of the issuer: %s",
-				ignored, len(c.Later), strings.Join(slices.Compact(faults), ", "))
+				ignored, len(c.LaterSigners), strings.Join(slices.Compact(faults), ", "))
 		}
 
 		found.report(LaterSignature, detail)
 	}
 
-	lastSigner := c.Later[len(c.Later)-1]
+	lastSigner := c.LaterSigners[len(c.LaterSigners)-1]
 	if found.Claimed != nil && lastSigner != nil && lastSigner.KeyID() != c.Signer.KeyID() {
 		found.Claimed.LastSigner = printable(lastSigner.DisplayName())
 	}

@@ -39,7 +39,7 @@ func licenceOf(c *credential.Credential, a *list.Anchor) *licence {
 		from:           start,
 		face:           c.Fields,
 	}
-	if !c.Presentation { // the end of a presentation code is its own
+	if !c.IsPresentation { // the end of a presentation code is its own
 		l.until = expires
 	}
 
@@ -70,7 +70,7 @@ func (l *licence) names(p *registry.Province, keys registry.SubjectKeys) licence
 	n := licenceNames{kind: statuslog.KindCredential}
 	if l.file != nil {
 		n.kind = statuslog.KindAffirmation
-		n.own, n.missingKeys = p.FileSubjects(keys, l.file.Own)
+		n.own, n.missingKeys = p.FileSubjects(keys, l.file.IssuerRangeDigest)
 		for _, r := range slices.Backward(l.file.Ranges) { // a file can be cut back to an earlier revision
 			subjects, _ := p.FileSubjects(keys, r.Digest)
 			n.others = append(n.others, name{kind: statuslog.KindFile, subjects: subjects})

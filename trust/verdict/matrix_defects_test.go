@@ -296,8 +296,8 @@ func defects() []defect {
 			name: "presentation code without expiry",
 			not:  onlyHT1,
 			after: func(w *world, _ *column) {
-				w.c.Presentation = true
-				w.c.Expires = 0
+				w.c.IsPresentation = true
+				w.c.ExpiresAt = 0
 			},
 		},
 		seal("seal expires", true, func(x *sealing) { x.seal.Until = moment }),
@@ -341,13 +341,13 @@ func defects() []defect {
 		}),
 
 		{name: "#Dates"},
-		{name: "expires", timed: true, after: func(w *world, _ *column) { w.c.Expires = moment }},
+		{name: "expires", timed: true, after: func(w *world, _ *column) { w.c.ExpiresAt = moment }},
 		{
 			name:  "valid from, minus the clock skew",
 			timed: true,
 			after: func(w *world, _ *column) { w.c.NotBefore = moment + skew },
 		},
-		{name: "states no time of issue", timed: false, after: func(w *world, _ *column) { w.c.Issued = 0 }},
+		{name: "states no time of issue", timed: false, after: func(w *world, _ *column) { w.c.IssuedAt = 0 }},
 		{name: "the requested time is in the future", after: func(w *world, _ *column) { w.q.ValidAt = now + 61 }},
 		{name: "the clock is in doubt", after: func(w *world, _ *column) { w.q.ClockInDoubt = true }},
 
@@ -470,7 +470,7 @@ func defects() []defect {
 		{
 			name:   "head past grace, expired",
 			before: older(300 + 86400 + 1),
-			after:  func(w *world, _ *column) { w.c.Expires = moment },
+			after:  func(w *world, _ *column) { w.c.ExpiresAt = moment },
 		},
 	}
 }

@@ -24,7 +24,7 @@ func (j *judgement) fitsRole(a *list.Anchored) bool {
 	}
 
 	leadsToOriginal := c.Original != nil && c.Identifier != ""
-	expiresInTime := !c.CopyUntil.IsZero() && c.CopyUntil <= j.issued+maxCopyLifetime
+	expiresInTime := !c.CopyExpiresAt.IsZero() && c.CopyExpiresAt <= j.issued+maxCopyLifetime
 	return !j.ofOriginal && leadsToOriginal && expiresInTime
 }
 
@@ -55,7 +55,7 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 	cred := *j.cred
 	keyID := o.Signer.KeyID()
 	cred.Province = sealer.anchor.Province
-	cred.Issued = o.Issued
+	cred.IssuedAt = o.IssuedAt
 	cred.Seals = o.Seals
 	cred.Signer = o.Signer
 	cred.Chain = [][]byte{o.Signer.Raw}
@@ -90,7 +90,7 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 	}
 
 	signers = original.preferGranting(signers)
-	for _, at := range slices.Compact([]trust.Time{o.Issued, cmp.Or(o.Stamped, o.Issued)}) {
+	for _, at := range slices.Compact([]trust.Time{o.IssuedAt, cmp.Or(o.StampedAt, o.IssuedAt)}) {
 		original.issued = at
 		for _, found := range underEach(signers, original.assessOriginal) {
 			v.addFindings(found.Reasons, "the original's signature: %s")

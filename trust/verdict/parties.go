@@ -24,19 +24,19 @@ func (j *judgement) partyStatus(issuer *signer, k credential.KeyUse) (best crede
 	c := k.Certificate
 	role := list.RoleIssuer
 	use := j.issuersSigning(issuer)
-	use.at = k.At
+	use.at = k.UsedAt
 	use.undated = false
-	use.existed = min(j.issued, cmp.Or(k.Stamped, j.issued))
-	if k.Part == credential.MadeSeal {
+	use.existed = min(j.issued, cmp.Or(k.StampedAt, j.issued))
+	if k.Role == credential.RoleSealMaker {
 		role = list.RoleSealMaker
 
 		// real seals carry the date of an order or of an earlier certificate
-		if k.At < c.NotBefore && c.NotBefore <= j.issued {
+		if k.UsedAt < c.NotBefore && c.NotBefore <= j.issued {
 			use.at = c.NotBefore
 		}
 	}
 
-	best = credential.Undecided
+	best = credential.KeyUndecided
 	detail = "no anchor with the role " + string(role) + " covers the certificate"
 	covered := false
 	for a := range covering(issuer.province, c, role) {
@@ -57,7 +57,7 @@ func (j *judgement) partyStatus(issuer *signer, k credential.KeyUse) (best crede
 			covered = true
 		}
 
-		if best <= credential.Unusual {
+		if best <= credential.KeyUnusual {
 			break
 		}
 	}
@@ -77,7 +77,7 @@ func (j *judgement) timeStamper(issuer *signer, at trust.Time, named func(*certs
 		}
 
 		s := &signer{anchor: a, province: issuer.province, path: a.Path}
-		if status, _ := j.statusUnder(s, issuer, list.RoleTimeStamp, use, at); status == credential.Good {
+		if status, _ := j.statusUnder(s, issuer, list.RoleTimeStamp, use, at); status == credential.KeyGood {
 			return a.Certificate
 		}
 	}
@@ -103,16 +103,16 @@ func (j *judgement) statusUnder(
 		granted:     granted,
 	})
 	for _, r := range found.Reasons {
-		status := credential.Good
+		status := credential.KeyGood
 		switch {
 		case r.Finding == CertificateUsageUnusual:
-			status = credential.Unusual
+			status = credential.KeyUnusual
 		case r.Finding == CertificateMayNotSign || r.Finding == CertificateNotInForce:
-			status = credential.Lapsed
+			status = credential.KeyLapsed
 		case r.Outcome == Unknown:
-			status = credential.Undecided
+			status = credential.KeyUndecided
 		case r.Outcome == Failed:
-			status = credential.Barred
+			status = credential.KeyBarred
 		}
 
 		if status > worst {

@@ -216,7 +216,7 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 
 	for name, forge := range map[string]func(*credential.Credential){
 		"its own original": func(c *credential.Credential) { c.Original.Signer = c.Signer },
-		"a late expiry":    func(c *credential.Credential) { c.CopyUntil = now + trust.Time(92*day) },
+		"a late expiry":    func(c *credential.Credential) { c.CopyExpiresAt = now + trust.Time(92*day) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := first.forSubtest(t)

@@ -27,7 +27,7 @@ type Candidate struct {
 
 // A Scan is a province's own code with the one member that may be sent it.
 type Scan struct {
-	Code credential.Foreign // Text is a bearer secret
+	Code credential.ForeignCodeError // Text is a bearer secret
 	Home pattern.Candidate
 }
 
@@ -46,19 +46,19 @@ func ScanOf(view *registry.View, err error, r Request) (Scan, bool) {
 
 // recognize returns the one code behind err that somebody claims. It ignores a shop's code in the
 // same image, and never chooses between two.
-func recognize(view *registry.View, err error) (claimed credential.Foreign, found pattern.Recognition) {
-	if code, ok := errors.AsType[credential.Foreign](err); ok {
+func recognize(view *registry.View, err error) (claimed credential.ForeignCodeError, found pattern.Recognition) {
+	if code, ok := errors.AsType[credential.ForeignCodeError](err); ok {
 		return code, view.Patterns().Recognize(code.Text())
 	}
 
-	codes, _ := errors.AsType[credential.ManyForeign](err)
+	codes, _ := errors.AsType[credential.MultipleForeignCodesError](err)
 	for _, code := range codes {
 		r := view.Patterns().Recognize(code.Text())
 		isClaimed := len(r.Candidates) > 0
 		isSecond := isClaimed && len(found.Candidates) > 0
 		switch {
 		case r.Several || isSecond:
-			return credential.Foreign{}, pattern.Recognition{}
+			return credential.ForeignCodeError{}, pattern.Recognition{}
 		case isClaimed:
 			claimed = code
 			found = r

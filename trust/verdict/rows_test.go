@@ -224,9 +224,9 @@ func TestStepOutcomes(t *testing.T) {
 			[]verdict.Outcome{p, u, s, s, s, s, s, s, p},
 		},
 		{"presentation", func(w *world) {
-			w.c.Presentation = true
-			w.c.Issued = now
-			w.c.Expires = now + 60
+			w.c.IsPresentation = true
+			w.c.IssuedAt = now
+			w.c.ExpiresAt = now + 60
 		}, []verdict.Outcome{p, p, p, p, p, p, p, p, p}},
 		{"no national list", func(w *world) { w.noNational = true }, []verdict.Outcome{p, u, s, s, s, s, s, s, s}},
 		{"issuers disagree", func(w *world) {

@@ -9,7 +9,7 @@ import (
 // judgeSeals is step 6 for a sealed document.
 func (j *judgement) judgeSeals(v *Verdict, s *signer) {
 	v.pass(StepFormat)
-	for _, f := range j.cred.Sealed.CheckSeals(j.sealTrust(s)) {
+	for _, f := range j.cred.SealedDocument.CheckSeals(j.sealTrust(s)) {
 		v.report(Finding(f.Code), f.Detail)
 	}
 }
@@ -19,11 +19,11 @@ func (j *judgement) judgeSeals(v *Verdict, s *signer) {
 func (j *judgement) judgeNamedMakers(v *Verdict, s *signer) {
 	for _, seal := range j.cred.Seals {
 		status, detail := j.partyStatus(s, credential.KeyUse{
-			Part:        credential.MadeSeal,
+			Role:        credential.RoleSealMaker,
 			Certificate: seal.Maker,
-			At:          seal.Made,
+			UsedAt:      seal.CreatedAt,
 		})
-		if code := status.OfMaker(); code != "" {
+		if code := status.MakerFinding(); code != "" {
 			v.report(Finding(code), detail)
 		}
 	}
@@ -32,11 +32,11 @@ func (j *judgement) judgeNamedMakers(v *Verdict, s *signer) {
 // stamped returns the judgement to use for s. A trusted time stamp replaces the stated time of
 // issue in steps 3 to 6.
 func (j *judgement) stamped(s *signer) *judgement {
-	if j.cred.Sealed == nil {
+	if j.cred.SealedDocument == nil {
 		return j
 	}
 
-	at := j.cred.Sealed.Stamped(func() credential.SealTrust { return j.sealTrust(s) })
+	at := j.cred.SealedDocument.StampedAt(func() credential.SealTrust { return j.sealTrust(s) })
 	if at == 0 {
 		return j
 	}
@@ -52,12 +52,12 @@ func (j *judgement) stamped(s *signer) *judgement {
 // issuer's province decide.
 func (j *judgement) sealTrust(s *signer) credential.SealTrust {
 	return credential.SealTrust{
-		Now:       j.in.Now,
-		Skew:      j.skew,
-		Checks:    s.province.Checks(),
-		RSA:       s.province.Entry.MayUse(certs.RS256),
-		KeyStatus: func(k credential.KeyUse) (credential.KeyStatus, string) { return j.partyStatus(s, k) },
-		TimeStamper: func(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
+		Now:            j.in.Now,
+		Skew:           j.skew,
+		SignatureCache: s.province.Checks(),
+		AllowRSA:       s.province.Entry.MayUse(certs.RS256),
+		KeyStatus:      func(k credential.KeyUse) (credential.KeyStatus, string) { return j.partyStatus(s, k) },
+		FindTimestamper: func(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
 			return j.timeStamper(s, at, named)
 		},
 	}

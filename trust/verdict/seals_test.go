@@ -253,7 +253,7 @@ func TestUnsignedPartsChooseNothing(t *testing.T) {
 }
 
 var sealRows = []row{
-	{"inside an image", func(w *world) { w.c.PartOf = "an image" }, verdict.Valid, codes{verdict.PartJudged}},
+	{"inside an image", func(w *world) { w.c.Container = "an image" }, verdict.Valid, codes{verdict.PartJudged}},
 	{"a sealed document", func(w *world) { w.sealed(plain) }, verdict.Valid, codes{verdict.StatusNotPublished}},
 	{
 		"signer under a CA that lists it",

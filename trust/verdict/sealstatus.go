@@ -48,7 +48,7 @@ func (j *judgement) judgeSealStatuses(v *Verdict, s *signer, byIssuer signing) {
 				v.once(statusErrorFinding(err), "")
 			} else if len(entries) > 0 {
 				use := j.sealing(s, seal, byIssuer)
-				state := j.sealState(entries, byIssuer.log.Now, seal.Time, use.at)
+				state := j.sealState(entries, byIssuer.log.Now, seal.SealedAt, use.at)
 				what := fmt.Sprintf("seal %d, according to %s", i+1, authority)
 				j.judgeSigning(v, &use, &sealCodes, what, entries, state)
 			}
@@ -118,9 +118,9 @@ func (j *judgement) sealing(s *signer, seal *credential.Seal, use signing) signi
 		return use
 	}
 
-	use.at = seal.Time
+	use.at = seal.SealedAt
 	use.undated = false
-	if stamped := a.Stamped(func() credential.SealTrust { return j.sealTrust(s) }); stamped != 0 {
+	if stamped := a.StampedAt(func() credential.SealTrust { return j.sealTrust(s) }); stamped != 0 {
 		use.at = stamped
 		use.existed = stamped
 	}

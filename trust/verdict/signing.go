@@ -50,7 +50,7 @@ func (j *judgement) signingIn(p *registry.Province) signing {
 		log:      log,
 		logOpen:  err == nil,
 		at:       j.issued,
-		undated:  j.cred.Issued.IsZero() && !j.proved,
+		undated:  j.cred.IssuedAt.IsZero() && !j.proved,
 	}
 }
 
@@ -157,7 +157,7 @@ func (j *judgement) registered(use *signing, early func(statuslog.Entry) bool) b
 	}
 
 	if j.cred.IsBareFile() && !j.ofOriginal {
-		subjects, _ := use.province.FileSubjects(j.in.SubjectKeys, j.cred.File.Own)
+		subjects, _ := use.province.FileSubjects(j.in.SubjectKeys, j.cred.File.IssuerRangeDigest)
 		if proves(name{kind: statuslog.KindAffirmation, subjects: subjects}) {
 			return true
 		}

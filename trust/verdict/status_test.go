@@ -123,7 +123,7 @@ var statusRows = []row{
 	},
 		verdict.Invalid, codes{verdict.CredentialRevoked, verdict.ProvinceEquivocating}},
 	{"expired, past grace: it stays", func(w *world) {
-		w.c.Expires = now - 1
+		w.c.ExpiresAt = now - 1
 		graceEnds(w)
 	}, verdict.Invalid, codes{verdict.Expired, verdict.PastGrace}},
 
@@ -407,7 +407,7 @@ var certificateStatusRows = []row{
 	}), verdict.Indeterminate, codes{verdict.CertificateSuspendedLater}},
 	{"replaced later, no time of issue stated", func(w *world) {
 		certificateIs(keys().deepLeaf, police, statuslog.StatusSuperseded, issued+1)(w)
-		w.c.Issued = 0
+		w.c.IssuedAt = 0
 		w.c.NotBefore = issued
 	}, verdict.Invalid, codes{verdict.CertificateRevoked}},
 	{"revoked by another authority that lists its CA", func(w *world) {
@@ -586,27 +586,27 @@ var transferRows = []row{
 }
 
 var dateRows = []row{
-	{"last second", func(w *world) { w.c.Expires = now }, verdict.Valid, nil},
-	{"a second after", func(w *world) { w.c.Expires = now - 1 }, verdict.Invalid, codes{verdict.Expired}},
-	{"no expiry: for ever", func(w *world) { w.c.Expires = 0 }, verdict.Valid, nil},
+	{"last second", func(w *world) { w.c.ExpiresAt = now }, verdict.Valid, nil},
+	{"a second after", func(w *world) { w.c.ExpiresAt = now - 1 }, verdict.Invalid, codes{verdict.Expired}},
+	{"no expiry: for ever", func(w *world) { w.c.ExpiresAt = 0 }, verdict.Valid, nil},
 	{"expired, asked about its last second", func(w *world) {
-		w.c.Expires = now - day
+		w.c.ExpiresAt = now - day
 		w.q.ValidAt = now - day
 	}, verdict.Valid, nil},
 	{"expired, asked about a second after", func(w *world) {
-		w.c.Expires = now - day
+		w.c.ExpiresAt = now - day
 		w.q.ValidAt = now - day + 1
 	}, verdict.Invalid, codes{verdict.Expired}},
-	{"issued this second", func(w *world) { w.c.Issued = now }, verdict.Valid, nil},
+	{"issued this second", func(w *world) { w.c.IssuedAt = now }, verdict.Valid, nil},
 	{
 		"issued by a clock that is as far ahead as clocks may be",
-		func(w *world) { w.c.Issued = now + skew },
+		func(w *world) { w.c.IssuedAt = now + skew },
 		verdict.Valid,
 		nil,
 	},
 	{
 		"issued a second further ahead",
-		func(w *world) { w.c.Issued = now + skew + 1 },
+		func(w *world) { w.c.IssuedAt = now + skew + 1 },
 		verdict.Invalid,
 		codes{verdict.NotYetValid},
 	},
@@ -624,35 +624,35 @@ var dateRows = []row{
 	}, verdict.Invalid, codes{verdict.NotYetValid}},
 
 	{"presentation of 24 hours", func(w *world) {
-		w.c.Presentation = true
-		w.c.Issued = now - 1
-		w.c.Expires = now - 1 + day
+		w.c.IsPresentation = true
+		w.c.IssuedAt = now - 1
+		w.c.ExpiresAt = now - 1 + day
 	}, verdict.Valid, nil},
 	{"presentation of a second more", func(w *world) {
-		w.c.Presentation = true
-		w.c.Issued = now - 1
-		w.c.Expires = now + day
+		w.c.IsPresentation = true
+		w.c.IssuedAt = now - 1
+		w.c.ExpiresAt = now + day
 	}, verdict.Invalid, codes{verdict.PresentationUnbounded}},
 	{"presentation of more than a duration can hold", func(w *world) {
-		w.c.Presentation = true
-		w.c.Issued = now
-		w.c.Expires = 1 << 62
+		w.c.IsPresentation = true
+		w.c.IssuedAt = now
+		w.c.ExpiresAt = 1 << 62
 	}, verdict.Invalid, codes{verdict.PresentationUnbounded}},
 	{"presentation without expiry", func(w *world) {
-		w.c.Presentation = true
-		w.c.Issued = now
-		w.c.Expires = 0
+		w.c.IsPresentation = true
+		w.c.IssuedAt = now
+		w.c.ExpiresAt = 0
 	}, verdict.Invalid, codes{verdict.PresentationUnbounded}},
 	{"presentation without issue", func(w *world) {
-		w.c.Presentation = true
-		w.c.Issued = 0
-		w.c.Expires = 5
+		w.c.IsPresentation = true
+		w.c.IssuedAt = 0
+		w.c.ExpiresAt = 5
 	}, verdict.Invalid,
 		codes{verdict.PresentationUnbounded, verdict.CodeEnded, verdict.IssueTimeAbsent}},
 	{"presentation expired", func(w *world) {
-		w.c.Presentation = true
-		w.c.Issued = now - 60
-		w.c.Expires = now - 1
+		w.c.IsPresentation = true
+		w.c.IssuedAt = now - 60
+		w.c.ExpiresAt = now - 1
 	}, verdict.Invalid, codes{verdict.CodeEnded}},
 }
 
@@ -774,7 +774,7 @@ var clockRows = []row{
 	},
 	{"in doubt, expired: unknown", func(w *world) {
 		w.q.ClockInDoubt = true
-		w.c.Expires = now - 1
+		w.c.ExpiresAt = now - 1
 	}, verdict.Indeterminate, codes{verdict.ClockInDoubt, verdict.ClockInDoubt}},
 	{"in doubt, stale accepted: unknown", func(w *world) {
 		w.q.ClockInDoubt = true

@@ -50,7 +50,7 @@ func structureFinding(err error) (code Finding, detail string) {
 		return code, coded.Detail
 	}
 
-	if form, ok := errors.AsType[credential.UnacceptedForm](err); ok {
+	if form, ok := errors.AsType[credential.UnacceptedFormError](err); ok {
 		if form == credential.ErrBareRSA {
 			return AlgorithmNotAccepted, string(form)
 		}
@@ -66,10 +66,10 @@ func structureFinding(err error) (code Finding, detail string) {
 		return Malformed, refusal.Detail
 	}
 
-	var foreign credential.NotCredential
-	var image credential.UnsupportedImage
+	var foreign credential.NotCredentialError
+	var image credential.UnsupportedImageError
 	switch {
-	case errors.As(err, new(credential.Receipt)):
+	case errors.As(err, new(credential.ReceiptError)):
 		return IsAReceipt, ""
 	case errors.Is(err, credential.ErrNumber):
 		return OnlyANumber, ""
@@ -77,11 +77,11 @@ func structureFinding(err error) (code Finding, detail string) {
 		return NotACredential, string(foreign)
 	case errors.As(err, &image):
 		return UnsupportedImage, string(image)
-	case errors.Is(err, credential.ErrSeveral):
+	case errors.Is(err, credential.ErrMultipleCredentials):
 		return SeveralCredentials, ""
 	case errors.Is(err, credential.ErrNoCode):
 		return NoQRCode, ""
-	case errors.Is(err, credential.ErrManyCodes):
+	case errors.Is(err, credential.ErrMultipleCodes):
 		return SeveralCodes, ""
 	case errors.Is(err, credential.ErrUnsigned):
 		return Unsigned, ""
@@ -89,7 +89,7 @@ func structureFinding(err error) (code Finding, detail string) {
 		return FileRewritten, ""
 	case errors.Is(err, credential.ErrEncrypted):
 		return FileEncrypted, ""
-	case errors.Is(err, credential.ErrUnknown):
+	case errors.Is(err, credential.ErrUnknownFormat):
 		return NotACredential, ""
 	}
 

@@ -190,8 +190,8 @@ func TestForgedCredentialReadsAndDoesNotVerify(t *testing.T) {
 		t.Fatalf("Read(forged) = %v, want a readable credential", err)
 	}
 
-	if c.Expires != expiry.Add(year) {
-		t.Errorf("the forged credential ends at %v, want %v", c.Expires, expiry.Add(year))
+	if c.ExpiresAt != expiry.Add(year) {
+		t.Errorf("the forged credential ends at %v, want %v", c.ExpiresAt, expiry.Add(year))
 	}
 
 	if key.Public().VerifyRaw(c.Message, c.Signature) {

@@ -101,13 +101,13 @@ func (s *supposition) judge(ctx context.Context, file, content string) (f findin
 		return unread(err)
 	}
 
-	if c.Sealed != nil {
-		c.Sealed = watchedSeals{c.Sealed, &f.helpers}
+	if c.SealedDocument != nil {
+		c.SealedDocument = watchedSeals{c.SealedDocument, &f.helpers}
 	}
 
 	v := verdict.Judge(s.view, noEvents{}, c, in)
 	f.format = c.Format
-	f.issued = c.Issued
+	f.issued = c.IssuedAt
 	if v.Issuer != nil {
 		f.anchor = v.Issuer.Anchor
 		f.authority = v.Issuer.Authority
@@ -167,15 +167,15 @@ func (s *supposition) foreign(c *credential.Credential) bool {
 // watchedSeals records the certificates that a list vouches for while a document's seals are
 // checked. A verdict names only its issuer.
 type watchedSeals struct {
-	credential.Sealed
+	credential.SealedDocument
 	seen *[]*certs.Certificate
 }
 
-func (w watchedSeals) WithLater(c *credential.Credential, i int) *credential.Credential {
-	next := w.Sealed.WithLater(c, i)
+func (w watchedSeals) WithLaterSignature(c *credential.Credential, i int) *credential.Credential {
+	next := w.SealedDocument.WithLaterSignature(c, i)
 	if next != nil {
 		*w.seen = append(*w.seen, c.Signer, next.Signer)
-		next.Sealed = watchedSeals{next.Sealed, w.seen}
+		next.SealedDocument = watchedSeals{next.SealedDocument, w.seen}
 	}
 
 	return next
@@ -183,17 +183,17 @@ func (w watchedSeals) WithLater(c *credential.Credential, i int) *credential.Cre
 
 func (w watchedSeals) CheckSeals(t credential.SealTrust) []credential.SealFinding {
 	if t.KeyStatus == nil { // no anchor covers the issuer
-		return w.Sealed.CheckSeals(t)
+		return w.SealedDocument.CheckSeals(t)
 	}
 
 	standing := t.KeyStatus
-	stamper := t.TimeStamper
+	stamper := t.FindTimestamper
 	t.KeyStatus = func(k credential.KeyUse) (credential.KeyStatus, string) {
 		*w.seen = append(*w.seen, k.Certificate)
 		return standing(k)
 	}
 
-	t.TimeStamper = func(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
+	t.FindTimestamper = func(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
 		c := stamper(at, named)
 		if c != nil {
 			*w.seen = append(*w.seen, c)
@@ -202,7 +202,7 @@ func (w watchedSeals) CheckSeals(t credential.SealTrust) []credential.SealFindin
 		return c
 	}
 
-	return w.Sealed.CheckSeals(t)
+	return w.SealedDocument.CheckSeals(t)
 }
 
 // exercise adds the anchors that took part in the findings: issuers, helpers, and the CAs above them.

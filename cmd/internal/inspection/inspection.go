@@ -65,7 +65,7 @@ func (r *Report) IsSigned() bool { return r.Integrity == Intact || r.Integrity =
 // a readable signature. Inspect is safe for concurrent use.
 func Inspect(parsed *credential.Credential, readErr error, in verdict.Input, roots *Roots) (*verdict.Verdict, *Report) {
 	v := verdict.JudgeAlone(parsed, readErr, in)
-	if v.Credential == nil || parsed.Sealed == nil {
+	if v.Credential == nil || parsed.SealedDocument == nil {
 		return v, nil
 	}
 
@@ -75,9 +75,9 @@ func Inspect(parsed *credential.Credential, readErr error, in verdict.Input, roo
 		Integrity:     Unconfirmed,
 		Signer:        nameOf(signer),
 		SignedAt:      signedAt,
-		WeakAlgorithm: parsed.Unchecked,
-		CertificateNotInForce: !parsed.Issued.IsZero() &&
-			!credential.WithinZoneError(parsed.Issued, signer.NotBefore, signer.NotAfter),
+		WeakAlgorithm: parsed.HasUnacceptedAlgorithm,
+		CertificateNotInForce: !parsed.IssuedAt.IsZero() &&
+			!credential.WithinTimeZoneSkew(parsed.IssuedAt, signer.NotBefore, signer.NotAfter),
 	}
 
 	switch {
@@ -144,7 +144,7 @@ func coversEverything(v *verdict.Verdict) bool {
 func verifies(c *credential.Credential, v *verdict.Verdict) bool {
 	withoutCoverage := *v
 	withoutCoverage.Reasons = slices.DeleteFunc(slices.Clone(v.Reasons), isAboutCoverage)
-	return !c.Unchecked && v.Result != verdict.Invalid && withoutCoverage.MatchesOwnSignature()
+	return !c.HasUnacceptedAlgorithm && v.Result != verdict.Invalid && withoutCoverage.MatchesOwnSignature()
 }
 
 // laterSigners names those who signed after the first signer's last signature, if one of their
@@ -154,7 +154,7 @@ func laterSigners(first *credential.Credential, in verdict.Input) (names []strin
 	isCovered := false
 	last = first.Extend(func(next *credential.Credential) bool {
 		single := *next
-		single.Later = nil
+		single.LaterSigners = nil
 		v := verdict.JudgeAlone(&single, nil, in)
 		if !verifies(&single, v) {
 			return false

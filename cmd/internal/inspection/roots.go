@@ -74,7 +74,7 @@ func (r *Roots) check(c *credential.Credential, in verdict.Input) *Chain {
 	}
 
 	// As in rule V5, a root may have certified the CA only after the signing time.
-	signedAt := cmp.Or(c.Issued, in.Now)
+	signedAt := cmp.Or(c.IssuedAt, in.Now)
 	hadExpired := func(certificate *certs.Certificate) bool { return certificate.NotAfter < signedAt }
 	pathInForce, err := pool.Path(c.Signer, certs.PathOptions{Avoid: hadExpired}, in.Budget)
 	if err == nil {

@@ -62,7 +62,7 @@ func (c *patrolCorpus) add(name, text string) {
 		return
 	}
 
-	c.requests[name] = verdict.Request{Credential: text, ValidAt: read.Issued}
+	c.requests[name] = verdict.Request{Credential: text, ValidAt: read.IssuedAt}
 	if read.Signer == nil {
 		return
 	}

@@ -83,7 +83,7 @@ func readLicence(file []byte) (*Licence, error) {
 		l.Fields[name] = value
 	}
 
-	if !c.CopyUntil.IsZero() || l.Fields["certificateCopyCause"] != "" {
+	if !c.CopyExpiresAt.IsZero() || l.Fields["certificateCopyCause"] != "" {
 		return nil, trust.Refuse(trust.Malformed, "the file is an annotated copy, not an original")
 	}
 

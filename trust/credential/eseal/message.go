@@ -74,7 +74,7 @@ func readMessage(r reader) *Message {
 	signers := data.enter(asn1.SET, "signerInfos")
 	data.end("SignedData")
 	if n := signers.count(); n > 1 {
-		r.fail(credential.UnacceptedForm("a signed message with several signers"))
+		r.fail(credential.UnacceptedFormError("a signed message with several signers"))
 	} else if n != 1 {
 		r.malformed("signerInfos: %d signers, want 1", n)
 	}

@@ -46,7 +46,7 @@ func inArchive(file string, b *budget.Budget) (string, error) {
 		}
 
 		if len(found) > 0 {
-			return "", credential.ErrSeveral
+			return "", credential.ErrMultipleCredentials
 		}
 
 		data, err := extract(file, entry, b)

@@ -45,7 +45,7 @@ func (r reader) checkKind(text string) error {
 
 	switch {
 	case !matches && !isBase64(trimmed):
-		return credential.NotCredential(
+		return credential.NotCredentialError(
 			"a web page, or another kind of file than its name or media type says (网页，或与名称、媒体类型不符的文件)",
 		)
 	case r.as != AsZip &&
@@ -62,7 +62,7 @@ func (r reader) checkKind(text string) error {
 // unwrap parses the credential that open extracts from a wrapper of the given kind.
 func (r reader) unwrap(kind string, open func() (string, error)) (*credential.Credential, error) {
 	if r.as != kind && !r.inside {
-		return nil, credential.NotCredential(fmt.Sprintf("%s; send the credential in it, or declare as=%s",
+		return nil, credential.NotCredentialError(fmt.Sprintf("%s; send the credential in it, or declare as=%s",
 			wrappers[kind], kind))
 	}
 
@@ -73,7 +73,7 @@ func (r reader) unwrap(kind string, open func() (string, error)) (*credential.Cr
 
 	c, err := reader{b: r.b, inside: true, depth: r.depth + 1}.read(text)
 	if err == nil {
-		c.PartOf = wrappers[kind]
+		c.Container = wrappers[kind]
 	}
 
 	return c, err

@@ -22,7 +22,7 @@ var otherFiles = []struct{ begin, what string }{
 // officeDirs lists the directories that identify a zip archive as an Office document (ECMA-376).
 var officeDirs = []struct {
 	dir  string
-	what credential.NotCredential
+	what credential.NotCredentialError
 }{
 	{"word/", "a Word document (Word 文档)"},
 	{"xl/", "an Excel document (Excel 表格)"},
@@ -31,16 +31,16 @@ var officeDirs = []struct {
 
 // Errors for a file that other programs may open as another document.
 const (
-	errPDFInside = credential.NotCredential(
+	errPDFInside = credential.NotCredentialError(
 		"an archive or another file with a PDF inside; check the PDF by itself (含有 PDF 的压缩包或其他文件，请取出 PDF 单独核验)",
 	)
-	errArchiveToo = credential.NotCredential(
+	errArchiveToo = credential.NotCredentialError(
 		"a file with an archive inside, which other programs may open instead (内含压缩包的文件，其他软件可能打开其中的压缩包)",
 	)
 )
 
 // describeArchive describes an archive that contains no OFD file.
-func describeArchive(archive *zip.Reader) credential.NotCredential {
+func describeArchive(archive *zip.Reader) credential.NotCredentialError {
 	for _, entry := range archive.File {
 		for _, o := range officeDirs {
 			if strings.HasPrefix(entry.Name, o.dir) {
@@ -68,29 +68,29 @@ var unsupportedImages = []struct{ begin, name string }{
 func describeFile(data string) error {
 	for _, k := range otherFiles {
 		if strings.HasPrefix(data, k.begin) {
-			return credential.NotCredential(k.what)
+			return credential.NotCredentialError(k.what)
 		}
 	}
 
 	for _, p := range unsupportedImages {
 		if strings.HasPrefix(data, p.begin) {
-			return credential.UnsupportedImage(p.name)
+			return credential.UnsupportedImageError(p.name)
 		}
 	}
 
 	if len(data) >= 10 && data[:2] == "BM" && data[6:10] == "\x00\x00\x00\x00" {
-		return credential.UnsupportedImage("BMP")
+		return credential.UnsupportedImageError("BMP")
 	}
 
 	if len(data) >= 12 && data[4:8] == "ftyp" { // ISO/IEC 14496-12
 		switch data[8:12] {
 		case "heic", "heix", "heim", "heis", "hevc", "hevx", "mif1", "msf1":
-			return credential.UnsupportedImage("HEIC")
+			return credential.UnsupportedImageError("HEIC")
 		case "avif", "avis":
-			return credential.UnsupportedImage("AVIF")
+			return credential.UnsupportedImageError("AVIF")
 		}
 
-		return credential.NotCredential("a video (视频)")
+		return credential.NotCredentialError("a video (视频)")
 	}
 
 	return nil
@@ -109,11 +109,11 @@ func describeText(text string) error {
 	lower := strings.ToLower(text[:min(len(text), 16)])
 	switch {
 	case text == "":
-		return credential.NotCredential("nothing was received (没有收到内容)")
+		return credential.NotCredentialError("nothing was received (没有收到内容)")
 	case strings.HasPrefix(lower, "http://"), strings.HasPrefix(lower, "https://"), strings.HasPrefix(lower, "www."):
-		return credential.NotCredential("a web address (网址)")
+		return credential.NotCredentialError("a web address (网址)")
 	case strings.HasPrefix(text, "<"):
-		return credential.NotCredential("a web page or XML (网页或 XML)")
+		return credential.NotCredentialError("a web page or XML (网页或 XML)")
 	case IsNumber(text):
 		return credential.ErrNumber
 	}

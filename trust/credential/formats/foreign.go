@@ -15,7 +15,7 @@ const maxForeign = 8 << 10
 func readScan(scanned string) (*credential.Credential, error) {
 	text := normalize(scanned)
 	if IsReceipt(text) {
-		return nil, credential.Receipt(text)
+		return nil, credential.ReceiptError(text)
 	}
 
 	c, err := readText(text)
@@ -33,19 +33,19 @@ func readScan(scanned string) (*credential.Credential, error) {
 		scanned = withoutFraming(scanned)
 	}
 
-	return nil, credential.NewForeign(scanned, err)
+	return nil, credential.NewForeignCodeError(scanned, err)
 }
 
 // readScans returns the error for an image of several codes. It keeps those that readScan would pass
 // on. If one may be a credential, it keeps none, because nothing chooses between two credentials.
-func readScans(codes credential.ManyForeign) error {
-	var kept credential.ManyForeign
+func readScans(codes credential.MultipleForeignCodesError) error {
+	var kept credential.MultipleForeignCodesError
 	for _, code := range codes {
 		_, err := readScan(code.Text())
-		if foreign, ok := errors.AsType[credential.Foreign](err); ok {
+		if foreign, ok := errors.AsType[credential.ForeignCodeError](err); ok {
 			kept = append(kept, foreign)
 		} else if text := normalize(code.Text()); err == nil || containsCredential(text) || wrapped(text) {
-			return credential.ErrManyCodes
+			return credential.ErrMultipleCodes
 		}
 	}
 

@@ -132,7 +132,7 @@ func (r reader) read(text string) (*credential.Credential, error) {
 
 	if photo.Kind(text) != "" {
 		shown, err := readImage([]byte(text), r.b)
-		if many, ok := errors.AsType[credential.ManyForeign](err); ok {
+		if many, ok := errors.AsType[credential.MultipleForeignCodesError](err); ok {
 			return nil, readScans(many)
 		} else if err != nil {
 			return nil, err
@@ -140,7 +140,7 @@ func (r reader) read(text string) (*credential.Credential, error) {
 
 		c, err := readScan(shown)
 		if err == nil {
-			c.PartOf = "an image"
+			c.Container = "an image"
 		}
 
 		return c, err
@@ -148,7 +148,7 @@ func (r reader) read(text string) (*credential.Credential, error) {
 
 	switch normal := normalize(text); {
 	case IsReceipt(normal):
-		return nil, credential.Receipt(normal)
+		return nil, credential.ReceiptError(normal)
 	case wrapped(normal):
 		return r.readWrapped(normal)
 	case r.depth > 0:
@@ -180,7 +180,7 @@ func containsZip(file string) bool {
 func (r reader) readArchive(file string) (*credential.Credential, error) {
 	c, err := ofd.Read(bytesOf(file), r.b)
 	if err == nil && strings.Contains(file, pdfMagic) { // some viewers find a PDF anywhere in a file
-		c.PartOf = "a file that also contains a PDF"
+		c.Container = "a file that also contains a PDF"
 	}
 
 	if _, refused := trust.AsRefusal(err); !refused || r.b.Err() != nil {
@@ -205,7 +205,7 @@ func readText(text string) (*credential.Credential, error) {
 	}
 
 	if MediaType(text) == UnknownType {
-		return nil, credential.ErrUnknown
+		return nil, credential.ErrUnknownFormat
 	}
 
 	return qrcode.Decode(text)

@@ -40,8 +40,8 @@ func TestMediaType(t *testing.T) {
 
 // Read distinguishes other input from damaged credentials.
 func TestReadOthers(t *testing.T) {
-	if _, err := Read("\x30\x82\x01\x00", nil); !errors.Is(err, credential.ErrUnknown) {
-		t.Errorf("Read of DER = %v, want %v", err, credential.ErrUnknown)
+	if _, err := Read("\x30\x82\x01\x00", nil); !errors.Is(err, credential.ErrUnknownFormat) {
+		t.Errorf("Read of DER = %v, want %v", err, credential.ErrUnknownFormat)
 	}
 
 	if _, err := Read(string(ofdtest.Document().Zip(t)), nil); !errors.Is(err, credential.ErrUnsigned) {
@@ -76,7 +76,7 @@ func TestScannerAddsNothing(t *testing.T) {
 		"\x02\x00\xff\x03":          "\x02\x00\xff\x03",
 	} {
 		_, err := Read(scanned, nil)
-		if got, ok := errors.AsType[credential.Foreign](err); !ok || got.Text() != want {
+		if got, ok := errors.AsType[credential.ForeignCodeError](err); !ok || got.Text() != want {
 			t.Errorf("Read(%q) = %v, want a code with the text %q", scanned, err, want)
 		}
 	}

@@ -32,9 +32,9 @@ func Detect(frame []byte, b *budget.Budget) (Detection, error) {
 	}
 
 	switch _, err := readImage(frame, b); {
-	case err == nil, errors.As(err, new(credential.ManyForeign)): // a verdict tells a province's own code from a shop's
+	case err == nil, errors.As(err, new(credential.MultipleForeignCodesError)): // a verdict tells a province's own code from a shop's
 		return Detection{"one"}, nil
-	case errors.Is(err, credential.ErrManyCodes):
+	case errors.Is(err, credential.ErrMultipleCodes):
 		return Detection{"several"}, nil
 	case errors.Is(err, credential.ErrNoCode) || b.Err() != nil:
 		return Detection{"none"}, nil

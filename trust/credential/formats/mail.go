@@ -90,7 +90,7 @@ func attachments(header textproto.MIMEHeader, body io.Reader, b *budget.Budget, 
 
 	file := data.String()
 	inner, err := inArchive(file, b)
-	var other credential.NotCredential
+	var other credential.NotCredentialError
 	switch {
 	case errors.Is(err, errOFD):
 	case errors.As(err, &other):

@@ -166,7 +166,7 @@ func searchJSON(text string, depth int, b *budget.Budget, visit func(string)) er
 }
 
 // exactlyOne returns the only element of found, or an error.
-func exactlyOne(found []string, none credential.NotCredential) (string, error) {
+func exactlyOne(found []string, none credential.NotCredentialError) (string, error) {
 	switch len(found) {
 	case 0:
 		return "", none
@@ -174,7 +174,7 @@ func exactlyOne(found []string, none credential.NotCredential) (string, error) {
 		return found[0], nil
 	}
 
-	return "", credential.ErrSeveral
+	return "", credential.ErrMultipleCredentials
 }
 
 // isCredential reports whether text looks like a QR text.

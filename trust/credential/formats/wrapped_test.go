@@ -257,11 +257,11 @@ func TestReadRejects(t *testing.T) {
 		{
 			"an image of a code with an OFD file behind it",
 			string(picture) + file,
-			credential.ErrUnknown,
+			credential.ErrUnknownFormat,
 			"an archive inside",
 		},
-		{"the same with a byte more", string(picture) + file + "\n", credential.ErrUnknown, "an archive inside"},
-		{"an e-mail with an OFD file behind it", email(file) + file, credential.ErrUnknown, "an archive inside"},
+		{"the same with a byte more", string(picture) + file + "\n", credential.ErrUnknownFormat, "an archive inside"},
+		{"an e-mail with an OFD file behind it", email(file) + file, credential.ErrUnknownFormat, "an archive inside"},
 		{"a PDF that is an e-mail too", "%PDF-1.7: x\r\n" + email(file), nil, "the PDF has no startxref"},
 		{"an OFD around another, with a relative name", archive(t, "./OFD.xml", "x", "Doc_0/a.ofd", file), nil, ""},
 		{"an OFD around another, in lower case", archive(t, "ofd.xml", "x", "Doc_0/a.ofd", file), nil, ""},
@@ -273,40 +273,40 @@ func TestReadRejects(t *testing.T) {
 			"",
 		},
 		{"an OFD before an archive", file + archive(t, "a.ofd", file), nil, ""},
-		{"nothing", "", credential.ErrUnknown, "nothing"},
-		{"blanks", " \r\n", credential.ErrUnknown, "nothing"},
+		{"nothing", "", credential.ErrUnknownFormat, "nothing"},
+		{"blanks", " \r\n", credential.ErrUnknownFormat, "nothing"},
 		{"a PDF", "%PDF-1.7\n%\xe2\xe3", nil, "the PDF has no startxref"},
 		{"a PDF in base64", in64("%PDF-1.7\n and so on"), nil, "the PDF has no startxref"},
-		{"an address", "https://example.org/a?b=HT1:", credential.ErrUnknown, "a web address"},
+		{"an address", "https://example.org/a?b=HT1:", credential.ErrUnknownFormat, "a web address"},
 		{
 			"a Word document",
 			archive(t, "[Content_Types].xml", "x", "word/document.xml", "x"),
-			credential.ErrUnknown,
+			credential.ErrUnknownFormat,
 			"a Word document (Word 文档)",
 		},
 		{
 			"an Excel document in base64",
 			in64(archive(t, "[Content_Types].xml", "x", "xl/workbook.xml", "x")),
-			credential.ErrUnknown,
+			credential.ErrUnknownFormat,
 			"an Excel document (Excel 表格)",
 		},
 		{"a code after other text", "]Q1x" + code, nil, ""},
 		{
 			"a PDF in an archive",
 			archive(t, "a.pdf", string(pdftest.Document().Data)),
-			credential.ErrUnknown,
+			credential.ErrUnknownFormat,
 			"check the PDF by itself",
 		},
-		{"a barcode", "6901234567892", credential.ErrUnknown, "a number"},
-		{"a page", "<!DOCTYPE html>", credential.ErrUnknown, "a web page"},
+		{"a barcode", "6901234567892", credential.ErrUnknownFormat, "a number"},
+		{"a page", "<!DOCTYPE html>", credential.ErrUnknownFormat, "a web page"},
 		{"HEIC", "\x00\x00\x00\x24ftypheic\x00\x00\x00\x00", nil, "HEIC"},
-		{"an archive of other things", archive(t, "a.txt", "x"), credential.ErrUnknown, "zip archive without an OFD"},
-		{"an archive of two", archive(t, "a.ofd", file, "b.ofd", file), credential.ErrSeveral, ""},
+		{"an archive of other things", archive(t, "a.txt", "x"), credential.ErrUnknownFormat, "zip archive without an OFD"},
+		{"an archive of two", archive(t, "a.ofd", file, "b.ofd", file), credential.ErrMultipleCredentials, ""},
 		{"an archive in an archive, and so on", deep, nil, "layers of wrapping"},
-		{"an e-mail of two", email(file, string(ofdtest.Document("ZZBH", "2").Zip(t))), credential.ErrSeveral, ""},
-		{"an e-mail without any", email(), credential.ErrUnknown, "an e-mail without"},
-		{"JSON without any", `{"name":"x"}`, credential.ErrUnknown, "JSON without"},
-		{"JSON of two", `["` + code + `","` + other + `"]`, credential.ErrSeveral, ""},
+		{"an e-mail of two", email(file, string(ofdtest.Document("ZZBH", "2").Zip(t))), credential.ErrMultipleCredentials, ""},
+		{"an e-mail without any", email(), credential.ErrUnknownFormat, "an e-mail without"},
+		{"JSON without any", `{"name":"x"}`, credential.ErrUnknownFormat, "JSON without"},
+		{"JSON of two", `["` + code + `","` + other + `"]`, credential.ErrMultipleCredentials, ""},
 		{"JSON cut off", `{"credential":"` + code, nil, "JSON"},
 		{"base64 with a wrong character", string(damaged), nil, "base64"},
 		{"a blank inside", code[:40] + " " + code[40:], nil, ""},
@@ -382,7 +382,7 @@ func TestTwoFormatsAtOnce(t *testing.T) {
 			whole := strings.Contains(test.whole, as)
 			part := strings.Contains(test.part, as)
 			c, err := ReadAs(test.text, strings.ToUpper(as), nil)
-			if (err == nil) != (whole || part) || (err == nil && (c.PartOf != "") != part) {
+			if (err == nil) != (whole || part) || (err == nil && (c.Container != "") != part) {
 				t.Errorf("ReadAs(%s, %s): error %v, want it read whole: %v, as a part: %v", name, as, err, whole, part)
 			}
 		}

@@ -55,7 +55,7 @@ func readFile(t *testing.T, file []byte) (*credential.Credential, *Package) {
 		t.Fatal(err)
 	}
 
-	return c, c.Sealed.(*sealed).p
+	return c, c.SealedDocument.(*sealed).p
 }
 
 // knownFiles lists the files of a package that came from the cache.
@@ -85,7 +85,7 @@ func TestCacheSharedParts(t *testing.T) {
 			t.Fatalf("document %d: %d certificates are known", i, n)
 		}
 
-		c.Sealed.CacheSharedParts()
+		c.SealedDocument.CacheSharedParts()
 	}
 
 	for name, file := range map[string][]byte{"as before": next.Zip(t), "packed otherwise": next.ZipWithChecksums(t)} {
@@ -116,7 +116,7 @@ func TestCacheComparesBytes(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	for holder := range 3 {
 		c, _ := readFile(t, licence(t, a, holder).Zip(t))
-		c.Sealed.CacheSharedParts()
+		c.SealedDocument.CacheSharedParts()
 	}
 
 	files := licence(t, a, 4)
@@ -133,7 +133,7 @@ func TestCacheComparesBytes(t *testing.T) {
 		t.Error("another file was taken for the known one")
 	}
 
-	found := c.Sealed.CheckSeals(credential.SealTrust{Now: ofdtest.Now, KeyStatus: ofdtest.WhileInForce})
+	found := c.SealedDocument.CheckSeals(credential.SealTrust{Now: ofdtest.Now, KeyStatus: ofdtest.WhileInForce})
 	if !slices.ContainsFunc(found, func(f credential.SealFinding) bool { return f.Code == credential.ContentAltered }) {
 		t.Errorf("CheckSeals = %v, want %s", found, credential.ContentAltered)
 	}

@@ -52,7 +52,7 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 			x.covered = append(x.covered, i)
 		default:
 			x.later = append(x.later, i)
-			c.Later = append(c.Later, s.Signer)
+			c.LaterSigners = append(c.LaterSigners, s.Signer)
 		}
 	}
 
@@ -82,8 +82,8 @@ func (m *Metadata) Describe(c *credential.Credential) error {
 	c.Type = m.TypeCode
 	c.Authority = m.AuthorityCode
 	c.NotBefore = m.From
-	c.Expires = m.Until
-	c.CopyUntil = m.CopyUntil
+	c.ExpiresAt = m.Until
+	c.CopyExpiresAt = m.CopyUntil
 	c.CopyCauses = m.CopyCauses
 	if identifier.Check(identifier.Verbatim+m.Identifier) == nil {
 		c.Identifier = m.Identifier
@@ -170,7 +170,7 @@ func (r *contents) coversClaims(s *verification) bool {
 // every change to it breaks the signature, and neither the signed value nor the zip packing is part
 // of it.
 func (r *contents) file(own *verification) *credential.File {
-	f := &credential.File{Own: own.xml.digest, Partial: !own.whole}
+	f := &credential.File{IssuerRangeDigest: own.xml.digest, IsPartiallySigned: !own.whole}
 	for _, s := range r.signatures {
 		if s.xml.err == nil {
 			f.Ranges = append(f.Ranges, credential.Range{Digest: s.xml.digest})

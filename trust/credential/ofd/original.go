@@ -43,8 +43,8 @@ func parseOriginal(value string) *credential.Original {
 	}
 
 	issued, stamped, hasStamp := strings.Cut(fields[0], "/")
-	o := &credential.Original{Issued: parseSeconds(issued), Stamped: parseSeconds(stamped)}
-	if o.Issued == 0 || (hasStamp && o.Stamped == 0) || (len(fields) != 3 && len(fields) != 6) {
+	o := &credential.Original{IssuedAt: parseSeconds(issued), StampedAt: parseSeconds(stamped)}
+	if o.IssuedAt == 0 || (hasStamp && o.StampedAt == 0) || (len(fields) != 3 && len(fields) != 6) {
 		return nil
 	}
 
@@ -53,8 +53,8 @@ func parseOriginal(value string) *credential.Original {
 	}
 
 	if len(fields) == 6 {
-		seal := credential.Seal{Time: o.Issued, Made: parseSeconds(fields[5])}
-		if seal.Subject, seal.Maker = parsePair(fields[3], fields[4]); seal.Maker == nil || seal.Made == 0 {
+		seal := credential.Seal{SealedAt: o.IssuedAt, CreatedAt: parseSeconds(fields[5])}
+		if seal.Subject, seal.Maker = parsePair(fields[3], fields[4]); seal.Maker == nil || seal.CreatedAt == 0 {
 			return nil
 		}
 

@@ -77,7 +77,7 @@ func (j *verification) refusal() error {
 		why = j.value.err
 	}
 
-	if errors.As(why, new(credential.UnacceptedForm)) {
+	if errors.As(why, new(credential.UnacceptedFormError)) {
 		return why
 	}
 

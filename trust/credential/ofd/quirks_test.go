@@ -143,7 +143,7 @@ func TestQuirks(t *testing.T) {
 				t.Error("the issuer's signature does not verify")
 			}
 
-			if found := c.Sealed.CheckSeals(sealTrust(a)); len(found) > 0 {
+			if found := c.SealedDocument.CheckSeals(sealTrust(a)); len(found) > 0 {
 				t.Errorf("CheckSeals = %+v, want nothing", found)
 			}
 
@@ -217,7 +217,7 @@ func TestSignedAgain(t *testing.T) {
 			}
 
 			var got []credential.SealCode
-			for _, f := range read.Extend(signedBy(a.Signer)).Sealed.CheckSeals(sealTrust(a)) {
+			for _, f := range read.Extend(signedBy(a.Signer)).SealedDocument.CheckSeals(sealTrust(a)) {
 				got = append(got, f.Code)
 			}
 

@@ -34,7 +34,7 @@ func (x sealed) under(c *credential.Credential, issuer int) *credential.Credenti
 	}
 
 	c = judged[0].AsIssuers(c, "ofd")
-	c.Sealed = &x
+	c.SealedDocument = &x
 	c.Seals = sealcheck.Seals(judged...)
 	again := (credential.Defect{Code: "ofd", Detail: "signed-again"})
 	if r.signedAgain(issuer) && !slices.Contains(c.Defects, again) {
@@ -49,7 +49,7 @@ func (x sealed) under(c *credential.Credential, issuer int) *credential.Credenti
 }
 
 // WithLater implements credential.Sealed.
-func (x *sealed) WithLater(c *credential.Credential, i int) *credential.Credential {
+func (x *sealed) WithLaterSignature(c *credential.Credential, i int) *credential.Credential {
 	r := x.p.contents
 	previous := r.signatures[x.issuer()]
 	s := r.signatures[x.later[i]]
@@ -83,7 +83,7 @@ func (r *contents) extendsCoverage(s, previous *verification) bool {
 }
 
 // Stamped implements credential.Sealed.
-func (x *sealed) Stamped(by func() credential.SealTrust) trust.Time {
+func (x *sealed) StampedAt(by func() credential.SealTrust) trust.Time {
 	return x.p.contents.signatures[x.issuer()].StampedBy(by)
 }
 

@@ -39,12 +39,12 @@ type Stamp struct {
 // The error is ErrOtherFormat, a budget error or a trust.Refusal. Signed refuses a signature that
 // does not verify, altered files, and an unsigned entry file that chooses among signed roots.
 func Signed(c *credential.Credential) (*Shown, error) {
-	x, ok := c.Sealed.(*sealed)
+	x, ok := c.SealedDocument.(*sealed)
 	if !ok {
 		return nil, ErrOtherFormat
 	}
 
-	if c.Unchecked {
+	if c.HasUnacceptedAlgorithm {
 		return nil, trust.Refuse(
 			trust.BadSignature,
 			"the file is signed with an algorithm that is not accepted, so it was not checked",

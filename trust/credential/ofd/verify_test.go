@@ -39,7 +39,7 @@ func value(t testing.TB, a *ofdtest.Authority, form string) ofdtest.Value {
 func trusting(a *ofdtest.Authority) sealcheck.Trust {
 	underCA := func(k credential.KeyUse) (credential.KeyStatus, string) {
 		if !k.Certificate.VerifiesUnder(a.CA.Certificate) {
-			return credential.Undecided, "another CA"
+			return credential.KeyUndecided, "another CA"
 		}
 
 		return ofdtest.WhileInForce(k)
@@ -276,11 +276,11 @@ func TestFlow(t *testing.T) {
 	standing := func(of ofdtest.Holder, at trust.Time, is credential.KeyStatus) func(*sealcheck.Trust) {
 		return func(tr *sealcheck.Trust) {
 			tr.KeyStatus = func(k credential.KeyUse) (credential.KeyStatus, string) {
-				if k.Certificate.Digest() == of.Certificate.Digest() && k.At == at {
+				if k.Certificate.Digest() == of.Certificate.Digest() && k.UsedAt == at {
 					return is, ""
 				}
 
-				return credential.Good, ""
+				return credential.KeyGood, ""
 			}
 		}
 	}
@@ -415,7 +415,7 @@ func TestFlow(t *testing.T) {
 		{
 			name:  "signer barred",
 			s:     with(nothing),
-			trust: standing(a.Signer, ofdtest.Signed, credential.Barred),
+			trust: standing(a.Signer, ofdtest.Signed, credential.KeyBarred),
 			step:  sealcheck.StepSigner,
 			want:  sealcheck.Failed,
 			code:  sealcheck.CodeKeyBarred,
@@ -423,7 +423,7 @@ func TestFlow(t *testing.T) {
 		{
 			name:  "signer lapsed",
 			s:     with(nothing),
-			trust: standing(a.Signer, ofdtest.Signed, credential.Lapsed),
+			trust: standing(a.Signer, ofdtest.Signed, credential.KeyLapsed),
 			step:  sealcheck.StepSigner,
 			want:  sealcheck.Unknown,
 			code:  sealcheck.CodeKeyLapsed,
@@ -431,7 +431,7 @@ func TestFlow(t *testing.T) {
 		{
 			name:  "maker barred",
 			s:     seal(ofdtest.Seal{Created: ofdtest.Begin + day}),
-			trust: standing(a.Maker, ofdtest.Begin+day, credential.Barred),
+			trust: standing(a.Maker, ofdtest.Begin+day, credential.KeyBarred),
 			step:  sealcheck.StepSealMaker,
 			want:  sealcheck.Failed,
 			code:  sealcheck.CodeKeyBarred,
@@ -459,21 +459,21 @@ func TestFlow(t *testing.T) {
 		},
 		{
 			name: "seal not yet valid",
-			s:    seal(ofdtest.Seal{From: ofdtest.Signed + credential.ZoneError + 1}),
+			s:    seal(ofdtest.Seal{From: ofdtest.Signed + credential.TimeZoneSkew + 1}),
 			step: sealcheck.StepSealTime,
 			want: sealcheck.Failed,
 			code: sealcheck.CodeSealNotInForce,
 		},
 		{
 			name: "seal ended before",
-			s:    seal(ofdtest.Seal{Until: ofdtest.Signed - credential.ZoneError - 1}),
+			s:    seal(ofdtest.Seal{Until: ofdtest.Signed - credential.TimeZoneSkew - 1}),
 			step: sealcheck.StepSealTime,
 			want: sealcheck.Failed,
 			code: sealcheck.CodeSealNotInForce,
 		},
 		{
 			name: "seal begins within the error of a time zone",
-			s:    seal(ofdtest.Seal{From: ofdtest.Signed + credential.ZoneError}),
+			s:    seal(ofdtest.Seal{From: ofdtest.Signed + credential.TimeZoneSkew}),
 			step: sealcheck.StepSealTime,
 			want: sealcheck.Unknown,
 			code: sealcheck.CodeZoneUnclear,

@@ -39,9 +39,9 @@ const (
 )
 
 // ErrMethod is returned for a zip compression method other than stored and deflated.
-const ErrMethod = credential.UnacceptedForm("a zip compression method other than stored and deflated")
+const ErrMethod = credential.UnacceptedFormError("a zip compression method other than stored and deflated")
 
-const errEncrypted = credential.UnacceptedForm("an encrypted zip entry")
+const errEncrypted = credential.UnacceptedFormError("an encrypted zip entry")
 
 // deflateRatio is the maximum compression ratio that deflate can achieve.
 const deflateRatio = 1032

@@ -47,10 +47,10 @@ func TestConformanceSignaturesVerify(t *testing.T) {
 		}
 
 		c = c.Extend(func(*credential.Credential) bool { return true })
-		_, intact := c.Sealed.Parties(nil)
-		if intact == want.altered || (c.File.Sealed < len(file)) != want.longer || c.Issued == 0 {
+		_, intact := c.SealedDocument.Parties(nil)
+		if intact == want.altered || (c.File.SealedSize < len(file)) != want.longer || c.IssuedAt == 0 {
 			t.Errorf("Read(%s): intact %v, %d of %d bytes sealed at %s, want %+v",
-				name, intact, c.File.Sealed, len(file), c.Issued, want)
+				name, intact, c.File.SealedSize, len(file), c.IssuedAt, want)
 		}
 	}
 }

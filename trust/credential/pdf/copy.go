@@ -58,7 +58,7 @@ func (r *reader) readCopy(c *credential.Credential, own signature) error {
 		return err
 	}
 
-	if c.Identifier == "" || c.CopyUntil.IsZero() || c.Original == nil {
+	if c.Identifier == "" || c.CopyExpiresAt.IsZero() || c.Original == nil {
 		return trust.Refuse(trust.Malformed, "the PDF copy lacks its identifier, its expiry or its original's signer")
 	}
 

@@ -42,7 +42,7 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	r := &reader{file: file, budget: b, sums: map[span]trust.Digest{}}
 	c, err := r.read()
 	if err != nil && len(r.sums) > 0 && b.Charge(len(file), budget.Byte) == nil {
-		c = &credential.Credential{Format: Format, Digest: sm3.Sum(file), File: &credential.File{Flaw: err}}
+		c = &credential.Credential{Format: Format, Digest: sm3.Sum(file), File: &credential.File{SignatureErr: err}}
 		err = nil
 	}
 
@@ -119,8 +119,8 @@ func (r *reader) read() (*credential.Credential, error) {
 		return c, err
 	}
 
-	c.Later = nil
-	if c.File.Sealed == len(r.file) {
+	c.LaterSigners = nil
+	if c.File.SealedSize == len(r.file) {
 		return nil, credential.ErrRewritten // somebody signed a file whose earlier signature was broken already
 	}
 
@@ -172,7 +172,7 @@ func (r *reader) credential(framed []signature) (*credential.Credential, error) 
 		}
 
 		switch {
-		case i == 0 && errors.As(err, new(credential.UnacceptedForm)):
+		case i == 0 && errors.As(err, new(credential.UnacceptedFormError)):
 			return nil, err
 		case err != nil && i == 0:
 			return nil, trust.Refuse(trust.Malformed, "the signature of the PDF: %v", err)
@@ -187,11 +187,11 @@ func (r *reader) credential(framed []signature) (*credential.Credential, error) 
 	}
 
 	own := framed[0]
-	c := x.under(&credential.Credential{Format: Format, File: new(credential.File), Later: signers[1:]}, 0)
+	c := x.under(&credential.Credential{Format: Format, File: new(credential.File), LaterSigners: signers[1:]}, 0)
 	if value := x.signatures[0].Parsed.Sealed; value != nil && value.Property == CopyName {
 		// A copy needs no affirmation. If a later signature could extend it, so could anybody who
 		// hands in a file for sealing.
-		c.Later = nil
+		c.LaterSigners = nil
 		if err := r.readCopy(c, own); err != nil {
 			return nil, err
 		}
@@ -204,6 +204,6 @@ func (r *reader) credential(framed []signature) (*credential.Credential, error) 
 	}
 
 	// The range's digest stands for its bytes, which saves a pass over the file.
-	c.Digest = sm3.Sum(c.File.Own[:], binary.BigEndian.AppendUint32(nil, uint32(len(value))), value, later)
+	c.Digest = sm3.Sum(c.File.IssuerRangeDigest[:], binary.BigEndian.AppendUint32(nil, uint32(len(value))), value, later)
 	return c, nil
 }

@@ -78,10 +78,10 @@ func TestReadFindsTheSignature(t *testing.T) {
 
 			from, to := pdftest.Gap(file)
 			own := credential.Range{Digest: sm3.Sum(file[:from], file[to:]), End: len(file)}
-			_, intact := c.Sealed.Parties(nil)
+			_, intact := c.SealedDocument.Parties(nil)
 			if !intact ||
-				c.File.Own != own.Digest ||
-				c.File.Sealed != len(file) ||
+				c.File.IssuerRangeDigest != own.Digest ||
+				c.File.SealedSize != len(file) ||
 				!slices.Contains(c.File.Ranges, own) {
 				t.Errorf("%s, layout %d: intact %v, %+v, want the whole file sealed", name, layout, intact, c.File)
 			}
@@ -190,7 +190,7 @@ func TestIssuerIsWhoSignedFirst(t *testing.T) {
 
 		issuer := got.Signer.KeyID()
 		got = got.Extend(func(next *credential.Credential) bool { return next.Signer.KeyID() == issuer })
-		if got.File.Sealed != len(c.sealed.Data) ||
+		if got.File.SealedSize != len(c.sealed.Data) ||
 			len(got.File.Ranges) != c.ranges ||
 			got.File.Ranges[0].End != len(one.Data) {
 			t.Errorf("%d signatures: Read = %+v, %v, want %d bytes sealed", i+1, got.File, err, len(c.sealed.Data))
@@ -207,7 +207,7 @@ func TestAppendedRangesDisplaceNothing(t *testing.T) {
 	}
 
 	c, err := pdf.Read(append(file, make([]byte, 4<<20)...), budget.New(budget.Second, nil))
-	if err != nil || c.File.Flaw == nil || c.File.Ranges[0].Digest != own.File.Own {
+	if err != nil || c.File.SignatureErr == nil || c.File.Ranges[0].Digest != own.File.IssuerRangeDigest {
 		t.Errorf("Read = %+v, %v, want a flaw and the issuer's range", c, err)
 	}
 }
@@ -250,7 +250,7 @@ func TestSigningTime(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if c, err := read(f.Data); err != nil || c.Issued != want {
+		if c, err := read(f.Data); err != nil || c.IssuedAt != want {
 			t.Errorf("/M(%s): Read = %+v, %v, want the time %s", written, c, err, want)
 		}
 	}
@@ -278,8 +278,8 @@ func TestEncrypted(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if _, intact := c.Sealed.Parties(nil); !intact || c.Issued != want || c.File.Sealed != c.File.Size {
-			t.Errorf("intact %v, issued %s, %+v, want the whole file sealed at %s", intact, c.Issued, c.File, want)
+		if _, intact := c.SealedDocument.Parties(nil); !intact || c.IssuedAt != want || c.File.SealedSize != c.File.Size {
+			t.Errorf("intact %v, issued %s, %+v, want the whole file sealed at %s", intact, c.IssuedAt, c.File, want)
 		}
 	}
 
@@ -338,8 +338,8 @@ func TestUndatedSignatureInheritsNoTime(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if second := first.Sealed.WithLater(first, 0); first.Issued != ofdtest.Signed || !second.Issued.IsZero() {
-		t.Errorf("times of issue = %s and %s, want %s and none", first.Issued, second.Issued, ofdtest.Signed)
+	if second := first.SealedDocument.WithLaterSignature(first, 0); first.IssuedAt != ofdtest.Signed || !second.IssuedAt.IsZero() {
+		t.Errorf("times of issue = %s and %s, want %s and none", first.IssuedAt, second.IssuedAt, ofdtest.Signed)
 	}
 }
 
@@ -353,15 +353,15 @@ func FuzzRead(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, file []byte) {
 		c, err := pdf.Read(file, budget.New(budget.Second/10, nil))
-		if err != nil || c.File.Flaw != nil {
+		if err != nil || c.File.SignatureErr != nil {
 			return
 		}
 
-		if !slices.Contains(c.File.Ranges, credential.Range{Digest: c.File.Own, End: c.File.Sealed}) {
+		if !slices.Contains(c.File.Ranges, credential.Range{Digest: c.File.IssuerRangeDigest, End: c.File.SealedSize}) {
 			t.Errorf("File = %+v, want the issuer's range among the ranges", c.File)
 		}
 
-		c.Sealed.Parties(nil)
+		c.SealedDocument.Parties(nil)
 	})
 }
 
@@ -369,7 +369,7 @@ func FuzzRead(f *testing.F) {
 func read(file []byte) (*credential.Credential, error) {
 	c, err := pdf.Read(file, nil)
 	if err == nil {
-		err = c.File.Flaw
+		err = c.File.SignatureErr
 	}
 
 	return c, err

@@ -21,19 +21,19 @@ func (x sealed) under(c *credential.Credential, issuer int) *credential.Credenti
 	s := x.signatures[issuer]
 	own := x.ranges[issuer]
 	file := *c.File
-	file.Own = own.Digest
-	file.Sealed = own.End
+	file.IssuerRangeDigest = own.Digest
+	file.SealedSize = own.End
 	file.Revision = x.file[:own.End]
-	file.Partial = own.End < len(x.file)
+	file.IsPartiallySigned = own.End < len(x.file)
 	c = s.AsIssuers(c, "pdf")
-	c.Sealed = x
+	c.SealedDocument = x
 	c.Seals = sealcheck.Seals(s)
 	c.File = &file
 	return c
 }
 
 // WithLater implements credential.Sealed.
-func (x sealed) WithLater(c *credential.Credential, i int) *credential.Credential {
+func (x sealed) WithLaterSignature(c *credential.Credential, i int) *credential.Credential {
 	if x.signatures[i+1].Unusable() != nil {
 		return nil
 	}
@@ -48,7 +48,7 @@ func (x sealed) CheckSeals(t credential.SealTrust) []credential.SealFinding {
 }
 
 // Stamped implements credential.Sealed.
-func (x sealed) Stamped(by func() credential.SealTrust) trust.Time {
+func (x sealed) StampedAt(by func() credential.SealTrust) trust.Time {
 	return x.signatures[x.issuer].StampedBy(by)
 }
 

@@ -97,7 +97,7 @@ func TestSeveralCodes(t *testing.T) {
 		{"a dark and a light credential", canvas(500, 250, codes{{20, 20}: code(t, text, 4), {280, 40}: inverted}), ""},
 	} {
 		got, err := Read(asJPEG(t, c.img, 85), isCredential, budget.New(budget.Second, nil))
-		if got != c.want || (c.want == "") != errors.Is(err, credential.ErrManyCodes) {
+		if got != c.want || (c.want == "") != errors.Is(err, credential.ErrMultipleCodes) {
 			t.Errorf("%s: Read = %q, %v, want %q", c.name, got, err, c.want)
 		}
 	}

@@ -183,11 +183,11 @@ func (s *search) result() (string, error) {
 	case len(texts) == 0:
 		return "", credential.ErrNoCode
 	case len(s.texts) > 1:
-		return "", credential.ErrManyCodes
+		return "", credential.ErrMultipleCodes
 	case len(texts) > 1:
-		var many credential.ManyForeign
+		var many credential.MultipleForeignCodesError
 		for _, text := range texts {
-			many = append(many, credential.NewForeign(text, credential.ErrUnknown))
+			many = append(many, credential.NewForeignCodeError(text, credential.ErrUnknownFormat))
 		}
 
 		return "", many

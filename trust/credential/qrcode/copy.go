@@ -58,12 +58,12 @@ func EncodeCopy(c *credential.Credential, key *sm2sig.PrivateKey) (string, error
 		Authority:       c.Authority,
 		Identifier:      c.Identifier,
 		NotBefore:       int64(max(0, c.NotBefore)),
-		Expires:         int64(c.Expires),
+		Expires:         int64(c.ExpiresAt),
 		Cause:           c.CopyCauses[0],
 		Fields:          [][2]string{},
 		Seal:            namedSeal(c.Seals),
-		OriginalIssued:  int64(c.Original.Issued),
-		OriginalStamped: int64(c.Original.Stamped),
+		OriginalIssued:  int64(c.Original.IssuedAt),
+		OriginalStamped: int64(c.Original.StampedAt),
 		Issuance:        c.Original.Issuance[:],
 		Signer:          c.Original.Signer.Raw,
 		OriginalSeal:    namedSeal(c.Original.Seals),
@@ -74,7 +74,7 @@ func EncodeCopy(c *credential.Credential, key *sm2sig.PrivateKey) (string, error
 		}
 	}
 
-	return sign(copyPayload{int64(c.CopyUntil), int64(c.Issued), own}, key, [][]byte{c.Signer.Raw}, appendDeflated)
+	return sign(copyPayload{int64(c.CopyExpiresAt), int64(c.IssuedAt), own}, key, [][]byte{c.Signer.Raw}, appendDeflated)
 }
 
 func fitsCopy(c credential.Claim) bool {
@@ -91,7 +91,7 @@ func namedSeal(seals []credential.Seal) []any {
 	}
 
 	if s := seals[0]; s.Maker != nil {
-		return []any{s.Subject[:], s.Maker.Raw, int64(max(1, s.Made))}
+		return []any{s.Subject[:], s.Maker.Raw, int64(max(1, s.CreatedAt))}
 	}
 
 	return []any{seals[0].Subject[:]}
@@ -110,25 +110,25 @@ func appendDeflated(dst, data []byte) []byte {
 // of the error, or "".
 func readCopyClaims(c *credential.Credential, payload []byte) string {
 	r := reader{data: payload, text: string(payload), at: len(copyStart)}
-	c.Printout = true
-	c.CopyUntil = trust.Time(r.positive(maxTime, "exp"))
+	c.IsPrintout = true
+	c.CopyExpiresAt = trust.Time(r.positive(maxTime, "exp"))
 	r.exactly(majorUint, claimIssued, "the second claim key")
-	c.Issued = trust.Time(r.positive(maxTime, "iat"))
+	c.IssuedAt = trust.Time(r.positive(maxTime, "iat"))
 	r.exactly(majorNint, nint(claimCopy), "the last claim key's negative number")
 	r.exactly(majorArray, copyElements, "the count of a copy's claims")
 	c.Type = r.string(0, MaxType, "the credential type")
 	c.Authority = r.string(0, MaxAuthority, "the authority")
 	c.Identifier = r.string(1, maxIdentifier, "the identifier")
 	c.NotBefore = readOptionalTime(&r, "the licence's start")
-	c.Expires = readOptionalTime(&r, "the licence's expiry")
+	c.ExpiresAt = readOptionalTime(&r, "the licence's expiry")
 	c.CopyCauses = []string{r.string(1, maxCause, "the cause")}
 	c.Fields = readFields(&r)
-	c.Seals = readSeal(&r, c.Issued)
-	o := &credential.Original{Issued: trust.Time(r.positive(maxTime, "the original's time"))}
-	o.Stamped = readOptionalTime(&r, "the original's time stamp")
+	c.Seals = readSeal(&r, c.IssuedAt)
+	o := &credential.Original{IssuedAt: trust.Time(r.positive(maxTime, "the original's time"))}
+	o.StampedAt = readOptionalTime(&r, "the original's time stamp")
 	copy(o.Issuance[:], r.bytes(len(o.Issuance), len(o.Issuance), "the original's issuance"))
 	signer := r.bytes(1, MaxCertificate, "the original's certificate")
-	o.Seals = readSeal(&r, o.Issued)
+	o.Seals = readSeal(&r, o.IssuedAt)
 	r.end("the claims")
 	if r.fault != "" {
 		return r.fault
@@ -190,13 +190,13 @@ func readSeal(r *reader, at trust.Time) []credential.Seal {
 		return nil
 	}
 
-	seal := credential.Seal{Time: at}
+	seal := credential.Seal{SealedAt: at}
 	copy(seal.Subject[:], r.bytes(len(seal.Subject), len(seal.Subject), "a seal's subject"))
 	var err error
 	if seal.Maker, err = certs.Parse(r.bytes(1, MaxCertificate, "a seal's maker")); err != nil {
 		r.fail("the certificate of a seal's maker is unreadable")
 	}
 
-	seal.Made = trust.Time(r.positive(maxTime, "a seal's date"))
+	seal.CreatedAt = trust.Time(r.positive(maxTime, "a seal's date"))
 	return []credential.Seal{seal}
 }

@@ -11,28 +11,28 @@ import (
 
 func sampleCopy(t testing.TB) (*credential.Credential, ofdtest.Holder) {
 	signer := ofdtest.NewAuthority(t, "").Signer
-	seal := credential.Seal{Subject: trust.Subject{2}, Maker: signer.Certificate, Made: 40}
+	seal := credential.Seal{Subject: trust.Subject{2}, Maker: signer.Certificate, CreatedAt: 40}
 	return &credential.Credential{
-		Type:       "T",
-		Authority:  "A",
-		Identifier: "local-1",
-		Issued:     200,
-		NotBefore:  50,
-		Expires:    900,
-		CopyUntil:  300,
-		CopyCauses: []string{"入学"},
-		Signer:     signer.Certificate,
+		Type:          "T",
+		Authority:     "A",
+		Identifier:    "local-1",
+		IssuedAt:      200,
+		NotBefore:     50,
+		ExpiresAt:     900,
+		CopyExpiresAt: 300,
+		CopyCauses:    []string{"入学"},
+		Signer:        signer.Certificate,
 		Fields: []credential.Claim{
 			{Name: "持证主体", Value: "王𠅤明"},
 			{Name: "ZZBS", Value: "local-2"},
 			{Name: "a", Value: "\n"},
 		},
 		Original: &credential.Original{
-			Signer:   signer.Certificate,
-			Issued:   100,
-			Stamped:  110,
-			Issuance: trust.Subject{1},
-			Seals:    []credential.Seal{seal},
+			Signer:    signer.Certificate,
+			IssuedAt:  100,
+			StampedAt: 110,
+			Issuance:  trust.Subject{1},
+			Seals:     []credential.Seal{seal},
 		},
 	}, signer
 }
@@ -50,30 +50,30 @@ func TestCopyRoundTrip(t *testing.T) {
 	}
 
 	o := c.Original
-	if !c.Printout ||
-		c.Presentation ||
+	if !c.IsPrintout ||
+		c.IsPresentation ||
 		c.Handle != nil ||
 		c.Identifier != "local-1" ||
 		c.Type != "T" ||
 		c.Authority != "A" ||
-		c.Issued != 200 ||
+		c.IssuedAt != 200 ||
 		c.NotBefore != 50 ||
-		c.Expires != 900 ||
-		c.CopyUntil != 300 ||
+		c.ExpiresAt != 900 ||
+		c.CopyExpiresAt != 300 ||
 		!slices.Equal(c.Fields, want.Fields[:1]) ||
 		c.Seals != nil ||
-		o.Issued != 100 ||
+		o.IssuedAt != 100 ||
 		o.Issuance != want.Original.Issuance ||
 		o.Seals[0].Subject != (trust.Subject{2}) ||
-		o.Seals[0].Time != 100 ||
-		o.Stamped != 110 ||
-		o.Seals[0].Made != 40 ||
+		o.Seals[0].SealedAt != 100 ||
+		o.StampedAt != 110 ||
+		o.Seals[0].CreatedAt != 40 ||
 		o.Seals[0].Maker.Digest() != signer.Certificate.Digest() {
 		t.Errorf("Decode = %+v with %+v, want %+v", c, o, want)
 	}
 
 	for name, change := range map[string]func(*credential.Credential){
-		"no expiry":      func(c *credential.Credential) { c.CopyUntil = 0 },
+		"no expiry":      func(c *credential.Credential) { c.CopyExpiresAt = 0 },
 		"no identifier":  func(c *credential.Credential) { c.Identifier = "" },
 		"a space in it":  func(c *credential.Credential) { c.Identifier = "a b" },
 		"reversed cause": func(c *credential.Credential) { c.CopyCauses = []string{"\u202e"} },
@@ -105,7 +105,7 @@ func FuzzCopyClaims(f *testing.F) {
 	f.Fuzz(func(t *testing.T, rest []byte) {
 		var c credential.Credential
 		if readCopyClaims(&c, slices.Concat(copyStart, rest)) == "" &&
-			(c.Identifier == "" || c.CopyUntil <= 0 || c.Original.Signer == nil) {
+			(c.Identifier == "" || c.CopyExpiresAt <= 0 || c.Original.Signer == nil) {
 			t.Error("accepted a copy without its marks")
 		}
 	})

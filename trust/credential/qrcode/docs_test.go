@@ -104,7 +104,7 @@ func TestDocumentedExample(t *testing.T) {
 		t.Error("the example's COSE_Sign1 does not hold its protected header and payload")
 	}
 
-	if !reflect.DeepEqual(c.Fields, claims.Fields) || c.Anchor != claims.Anchor || c.Expires != claims.Expires {
+	if !reflect.DeepEqual(c.Fields, claims.Fields) || c.Anchor != claims.Anchor || c.ExpiresAt != claims.Expires {
 		t.Errorf("Decode(example) = %+v, want the claims %+v", c, claims)
 	}
 

@@ -42,7 +42,7 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 
-		if c.Format != FormatHT1 || c.Type == "" || c.Issued.IsZero() || len(c.Message) == 0 || c.Digest.IsZero() {
+		if c.Format != FormatHT1 || c.Type == "" || c.IssuedAt.IsZero() || len(c.Message) == 0 || c.Digest.IsZero() {
 			t.Errorf("Decode = %+v", c)
 		}
 
@@ -71,15 +71,15 @@ func checkHT1(t *testing.T, c *credential.Credential, cose []byte) {
 
 	payload := any4.Content.([]any)[2].([]byte)
 	claims := Claims{
-		Presentation: c.Presentation,
+		Presentation: c.IsPresentation,
 		Province:     c.Province,
 		Anchor:       c.Anchor,
 		Type:         c.Type,
 		Authority:    c.Authority,
 		Handle:       [HandleSize]byte(c.Handle),
-		Issued:       c.Issued,
+		Issued:       c.IssuedAt,
 		NotBefore:    c.NotBefore,
-		Expires:      c.Expires,
+		Expires:      c.ExpiresAt,
 		Fields:       c.Fields,
 	}
 	again, err := deterministic.Marshal(claims.payload())

@@ -196,18 +196,18 @@ func readClaims(c *credential.Credential, payload []byte) string {
 		return fault
 	}
 
-	c.Presentation = claims.Presentation
+	c.IsPresentation = claims.Presentation
 	c.Province = claims.Province
 	c.Anchor = claims.Anchor
 	c.Type = claims.Type
 	c.Authority = claims.Authority
 	c.Handle = handle
-	c.Issued = claims.Issued
+	c.IssuedAt = claims.Issued
 	c.NotBefore = claims.NotBefore
-	c.Expires = claims.Expires
+	c.ExpiresAt = claims.Expires
 	c.Fields = claims.Fields
 	var one bool
-	if c.Identifier, one = credential.ValueIn(c.Fields, fields.Identifier); !one {
+	if c.Identifier, one = credential.FieldValue(c.Fields, fields.Identifier); !one {
 		return "the claims state two identifiers"
 	}
 

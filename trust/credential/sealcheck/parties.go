@@ -25,26 +25,26 @@ func Parties(all []*Signature, issuer int, known []*certs.Certificate) (parties 
 			continue
 		}
 
-		add := func(part credential.Part, c *certs.Certificate) {
-			made := part == credential.MadeSeal
+		add := func(part credential.Role, c *certs.Certificate) {
+			made := part == credential.RoleSealMaker
 			parties = append(parties, credential.Party{
-				Part:        part,
-				Certificate: c,
-				Covered:     made && s == own,
-				Late:        made && s.Seal.Created > c.NotAfter,
+				Role:            part,
+				Certificate:     c,
+				IsCovered:       made && s == own,
+				MadeAfterExpiry: made && s.Seal.Created > c.NotAfter,
 			})
 		}
 
 		if s.Signer.Digest() != own.Signer.Digest() {
-			add(credential.SignedToo, s.Signer)
+			add(credential.RoleCosigner, s.Signer)
 		}
 
 		if s.Seal != nil {
-			add(credential.MadeSeal, s.Parsed.Maker.Certificate)
+			add(credential.RoleSealMaker, s.Parsed.Maker.Certificate)
 		}
 
 		if c := s.stamper(known); c != nil {
-			add(credential.StampedTime, c)
+			add(credential.RoleTimestamper, c)
 		}
 	}
 

@@ -195,7 +195,7 @@ func (s *Signature) setTime(own trust.Time) {
 		return
 	}
 
-	for _, allowed := range []trust.Time{0, credential.ZoneError, -credential.ZoneError} {
+	for _, allowed := range []trust.Time{0, credential.TimeZoneSkew, -credential.TimeZoneSkew} {
 		if off := stated - own - allowed; -timeSlack <= off && off <= timeSlack {
 			return
 		}

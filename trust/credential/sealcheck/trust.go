@@ -47,23 +47,23 @@ func (t *Trust) checkSigner(s *Signature) {
 		s.Pass(StepTime)
 	}
 
-	t.checkKey(s, StepSigner, credential.KeyUse{Part: credential.SignedToo, Certificate: s.Signer, At: s.SigningTime})
+	t.checkKey(s, StepSigner, credential.KeyUse{Role: credential.RoleCosigner, Certificate: s.Signer, UsedAt: s.SigningTime})
 }
 
 // keyChecks has the check for each credential.KeyStatus.
 var keyChecks = [...]Check{
-	credential.Good:      {},
-	credential.Unusual:   {Code: CodeKeyUnusual},
-	credential.Undecided: {Outcome: Unknown, Code: CodeKeyUndecided},
-	credential.Lapsed:    {Outcome: Unknown, Code: CodeKeyLapsed},
-	credential.Barred:    {Outcome: Failed, Code: CodeKeyBarred},
+	credential.KeyGood:      {},
+	credential.KeyUnusual:   {Code: CodeKeyUnusual},
+	credential.KeyUndecided: {Outcome: Unknown, Code: CodeKeyUndecided},
+	credential.KeyLapsed:    {Outcome: Unknown, Code: CodeKeyLapsed},
+	credential.KeyBarred:    {Outcome: Failed, Code: CodeKeyBarred},
 }
 
 // checkKey records the standing of a signer's or a maker's key.
 func (t *Trust) checkKey(s *Signature, step Step, use credential.KeyUse) {
-	status := credential.Undecided
+	status := credential.KeyUndecided
 	detail := "no trust list is given"
-	use.Stamped = s.Stamped
+	use.StampedAt = s.Stamped
 	if t.KeyStatus != nil {
 		status, detail = t.KeyStatus(use)
 	}

@@ -123,9 +123,9 @@ func (s *Signature) checkSeal(t *Trust) {
 		}
 
 		t.checkKey(s, StepSealMaker, credential.KeyUse{
-			Part:        credential.MadeSeal,
+			Role:        credential.RoleSealMaker,
 			Certificate: maker.Certificate,
-			At:          s.Seal.Created,
+			UsedAt:      s.Seal.Created,
 		})
 	}
 
@@ -135,7 +135,7 @@ func (s *Signature) checkSeal(t *Trust) {
 	case at < s.Seal.From || at > s.Seal.Until:
 		outcome := Failed
 		code := CodeSealNotInForce
-		if credential.WithinZoneError(at, s.Seal.From, s.Seal.Until) {
+		if credential.WithinTimeZoneSkew(at, s.Seal.From, s.Seal.Until) {
 			outcome = Unknown
 			code = CodeZoneUnclear
 		}

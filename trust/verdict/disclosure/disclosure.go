@@ -133,7 +133,7 @@ func Show(v *verdict.Verdict, number, maxBytes int) *Showing {
 func open(v *verdict.Verdict, file *verdict.Document) (count int, pageAt func(int) (ShownPage, error), _ error) {
 	if file.Format == pdf.Format {
 		whole := ShownPage{Number: 1, PDF: file.File.Revision, PDFBytes: len(file.File.Revision)}
-		if file.File.Partial {
+		if file.File.IsPartiallySigned {
 			whole.Omitted = []draw.Omission{laterBytes}
 		}
 

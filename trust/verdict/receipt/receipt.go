@@ -189,9 +189,9 @@ func Read(data []byte, b *budget.Budget) (*Document, error) {
 // envelopeIn uses the reader of credentials, so that both agree on what is a receipt.
 func envelopeIn(data []byte, b *budget.Budget) (envelope []byte, _ error) {
 	_, err := formats.Read(string(data), b)
-	text, ok := errors.AsType[credential.Receipt](err)
+	text, ok := errors.AsType[credential.ReceiptError](err)
 	switch {
-	case errors.Is(err, credential.ErrNoCode), errors.Is(err, credential.ErrManyCodes), errors.Is(err, budget.ErrExhausted):
+	case errors.Is(err, credential.ErrNoCode), errors.Is(err, credential.ErrMultipleCodes), errors.Is(err, budget.ErrExhausted):
 		return nil, trust.Refuse(trust.Malformed, "receipt: %v", err)
 	case !ok:
 		return nil, trust.Refuse(trust.Malformed, "this is not a receipt")

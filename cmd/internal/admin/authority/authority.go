@@ -181,7 +181,7 @@ func (a *Authority) Issue(c Claims) (text string, handle [qrcode.HandleSize]byte
 	}
 
 	if handle = c.Handle; handle == [qrcode.HandleSize]byte{} {
-		if id, _ := credential.ValueIn(c.Fields, fields.Identifier); id != "" {
+		if id, _ := credential.FieldValue(c.Fields, fields.Identifier); id != "" {
 			return "", handle, errors.New("a licence with an identifier needs the handle that a node derives from it")
 		}
 

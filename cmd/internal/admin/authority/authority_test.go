@@ -72,8 +72,8 @@ func TestIssue(t *testing.T) {
 		c.Anchor != a.ID ||
 		c.Authority != police ||
 		c.Type != licence ||
-		c.Issued != now ||
-		c.Expires != now+3600 ||
+		c.IssuedAt != now ||
+		c.ExpiresAt != now+3600 ||
 		len(c.Fields) != 1 {
 		t.Errorf("Decode(Issue(%+v)) = %+v, want the same claims", claims, c)
 	}
@@ -90,7 +90,7 @@ func TestIssue(t *testing.T) {
 		t.Errorf("Issue(presentation) = handle %x, %v, want the credential's %x", shown, err, handle)
 	}
 
-	if c, err := qrcode.Decode(text); err != nil || !c.Presentation {
+	if c, err := qrcode.Decode(text); err != nil || !c.IsPresentation {
 		t.Errorf("Decode(Issue(presentation)) = %+v, %v, want a presentation code", c, err)
 	}
 }
@@ -102,7 +102,7 @@ func TestIssueOfExpired(t *testing.T) {
 		t.Fatalf("Issue(expired) = %v, want a credential: a demonstration needs one", err)
 	}
 
-	if c, err := qrcode.Decode(text); err != nil || c.Expires != now-3600 {
+	if c, err := qrcode.Decode(text); err != nil || c.ExpiresAt != now-3600 {
 		t.Errorf("Decode() = %+v, %v, want one that expired at %v", c, err, now-3600)
 	}
 }

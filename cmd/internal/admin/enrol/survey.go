@@ -166,12 +166,12 @@ func readSample(path string, known []*certs.Certificate, work *budget.Budget) (*
 
 	c, err := formats.ReadAs(string(file), strings.TrimPrefix(filepath.Ext(path), "."), work)
 	if err == nil && c.File != nil {
-		err = c.File.Flaw
+		err = c.File.SignatureErr
 	}
 
 	if errors.Is(err, credential.ErrRewritten) {
 		return nil, phrase.New("a PDF that was saved anew; use the file as it was issued")
-	} else if errors.As(err, new(credential.UnacceptedForm)) {
+	} else if errors.As(err, new(credential.UnacceptedFormError)) {
 		return nil, phrase.New("signed or packed in a form that is not accepted")
 	} else if err != nil {
 		return nil, phrase.New("not a signed credential in a known format")
@@ -192,18 +192,18 @@ func readSample(path string, known []*certs.Certificate, work *budget.Budget) (*
 	}
 
 	intact := x.chain[0].Verify(certs.Algorithm(c.Algorithm), c.Message, c.Signature)
-	if intact && c.Sealed != nil {
-		x.parties, intact = c.Sealed.Parties(known)
+	if intact && c.SealedDocument != nil {
+		x.parties, intact = c.SealedDocument.Parties(known)
 	}
 
 	switch {
-	case c.Unchecked:
+	case c.HasUnacceptedAlgorithm:
 		return nil, phrase.New("signed with an algorithm that is not accepted, such as SHA-1")
 	case !intact:
 		return nil, phrase.New("a signature does not verify, or does not cover the data")
 	case c.IsCopy():
 		return nil, phrase.New("an annotated copy, which its issuer may not have sealed")
-	case !c.Issued.IsZero() && !x.chain[0].InForce(c.Issued):
+	case !c.IssuedAt.IsZero() && !x.chain[0].InForce(c.IssuedAt):
 		return nil, phrase.New("signed while its certificate was not in force")
 	}
 
@@ -246,16 +246,16 @@ func (s *Survey) add(x *sample) {
 	}
 
 	for _, p := range x.parties {
-		switch p.Part {
-		case credential.MadeSeal:
+		switch p.Role {
+		case credential.RoleSealMaker:
 			_, maker := s.sight(x, p.Certificate, list.RoleSealMaker, "")
-			maker.late = maker.late || p.Late
-			if p.Covered {
+			maker.late = maker.late || p.MadeAfterExpiry
+			if p.IsCovered {
 				maker.vouchers[issuerKey] = true
 			}
-		case credential.StampedTime:
+		case credential.RoleTimestamper:
 			s.sight(x, p.Certificate, list.RoleTimeStamp, "")
-		case credential.SignedToo:
+		case credential.RoleCosigner:
 			// Names do not tell an authority's second key from a holder's, so a person decides.
 			s.sight(x, p.Certificate, list.RoleIssuer, "")
 		}
@@ -288,9 +288,9 @@ func (s *Survey) sight(x *sample, c *certs.Certificate, role list.Role, claimed 
 	seen.samples++
 	seen.claimed = seen.claimed || review.IsCreditCode(claimed)
 	seen.formats[x.Format] = true
-	seen.last = max(seen.last, x.Issued)
-	if seen.first.IsZero() || (!x.Issued.IsZero() && x.Issued < seen.first) {
-		seen.first = x.Issued
+	seen.last = max(seen.last, x.IssuedAt)
+	if seen.first.IsZero() || (!x.IssuedAt.IsZero() && x.IssuedAt < seen.first) {
+		seen.first = x.IssuedAt
 	}
 
 	return key, seen

@@ -104,7 +104,7 @@ func issuerIssue() *cobra.Command {
 			return err
 		}
 
-		stated, _ := credential.ValueIn(claims.Fields, fields.Identifier)
+		stated, _ := credential.FieldValue(claims.Fields, fields.Identifier)
 		if id = cmp.Or(id, stated); stated != "" && identifier.Canonical(id) != identifier.Canonical(stated) {
 			return errors.New("--identifier differs from the claim 证照标识")
 		}

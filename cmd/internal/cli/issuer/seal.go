@@ -196,7 +196,7 @@ func sealsIn(text string) ([]credential.Seal, error) {
 		return nil, fmt.Errorf("the file is neither a seal nor a licence: %w", err)
 	}
 
-	if read.Printout { // nobody could see which seal it means, and a loss would spare the seal's certificates
+	if read.IsPrintout { // nobody could see which seal it means, and a loss would spare the seal's certificates
 		return nil, errors.New("the code of a printout does not name its seal; give the licence's file")
 	}
 

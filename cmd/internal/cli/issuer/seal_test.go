@@ -15,13 +15,13 @@ import (
 func TestPrintoutChoosesNoSeal(t *testing.T) {
 	signer := ofdtest.NewAuthority(t, "").Signer
 	code, err := qrcode.EncodeCopy(&credential.Credential{
-		Identifier: "local-1",
-		Issued:     2,
-		CopyUntil:  3,
-		CopyCauses: []string{"入学"},
-		Signer:     signer.Certificate,
-		Seals:      []credential.Seal{{Subject: trust.Subject{1}, Maker: signer.Certificate}},
-		Original:   &credential.Original{Signer: signer.Certificate, Issued: 1},
+		Identifier:    "local-1",
+		IssuedAt:      2,
+		CopyExpiresAt: 3,
+		CopyCauses:    []string{"入学"},
+		Signer:        signer.Certificate,
+		Seals:         []credential.Seal{{Subject: trust.Subject{1}, Maker: signer.Certificate}},
+		Original:      &credential.Original{Signer: signer.Certificate, IssuedAt: 1},
 	}, signer.Key)
 	if err != nil {
 		t.Fatal(err)

@@ -5,9 +5,9 @@ import "github.com/hutong-project/hutong/trust/credential"
 // WhileInForce is a credential.SealTrust.KeyStatus for tests without a trust list. It accepts any
 // certificate within its validity period.
 func WhileInForce(k credential.KeyUse) (credential.KeyStatus, string) {
-	if k.At > k.Certificate.NotAfter || (k.Part == credential.SignedToo && k.At < k.Certificate.NotBefore) {
-		return credential.Lapsed, "not in force"
+	if k.UsedAt > k.Certificate.NotAfter || (k.Role == credential.RoleCosigner && k.UsedAt < k.Certificate.NotBefore) {
+		return credential.KeyLapsed, "not in force"
 	}
 
-	return credential.Good, ""
+	return credential.KeyGood, ""
 }
