@@ -285,7 +285,7 @@ func passesSteps(sig *sealcheck.Signature, steps ...sealcheck.Step) bool {
 		}
 	}
 
-	if stampedAt := sig.StampTime(); sig.Seal != nil && stampedAt > sig.Seal.Until {
+	if stampedAt := sig.StampTime(); sig.Seal != nil && stampedAt > sig.Seal.NotAfter {
 		return false
 	}
 

@@ -26,7 +26,7 @@ func claimsOf(items []ofd.Item, now trust.Time, sealer Sealer) (*credential.Cred
 		return nil, ErrInvalidSealer
 	}
 
-	copySeal := credential.Seal{Subject: statuslog.SealSubject(seal.ID, seal.Name), CreatedAt: seal.Created}
+	copySeal := credential.Seal{Subject: statuslog.SealSubject(seal.ID, seal.Name), CreatedAt: seal.CreatedAt}
 	if copySeal.Maker, err = certs.Parse(seal.Maker); err != nil {
 		return nil, ErrInvalidSealer
 	}

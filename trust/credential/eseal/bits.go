@@ -6,12 +6,12 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// maxDropped limits how many trailing zero bytes a BIT STRING may omit. One random value in 2³²
-// ends in four.
-const maxDropped = 4
+// maxDroppedBytes limits how many trailing zero bytes a BIT STRING may omit. One random value in
+// 2³² ends in four zero bytes.
+const maxDroppedBytes = 4
 
-// bits reads a BIT STRING of whole bytes. It also accepts two non-standard forms that seal software
-// writes:
+// readBitString reads a BIT STRING of whole bytes. It also accepts two non-standard forms that seal
+// software writes:
 //
 //   - By default, OpenSSL marks trailing zero bits as unused and drops trailing zero bytes. Callers
 //     restore those bytes.
@@ -19,60 +19,60 @@ const maxDropped = 4
 //
 // Neither form enables a forgery: signatures cover the bytes as encoded, and the decoded value must
 // still be correct.
-func (r *reader) bits(what string) []byte {
-	content := r.enter(asn1.BIT_STRING, what).rest
+func (r *reader) readBitString(field string) []byte {
+	content := r.enter(asn1.BIT_STRING, field).rest
 	if len(content) == 0 {
-		r.malformed("%s, want a BIT STRING", what)
+		r.failMalformed("%s, want a BIT STRING", field)
 		return nil
 	}
 
-	unused := int(content[0])
+	unusedBits := int(content[0])
 	bits := []byte(content[1:])
 	switch {
-	case unused == 0:
-	case unused < 8 && len(bits) > 0 && bits[len(bits)-1]&(1<<unused-1) == 0:
-		r.note(BitsTrimmed)
-	case unused >= 8 && unused == len(bits):
-		r.note(BitsCounted)
+	case unusedBits == 0:
+	case unusedBits < 8 && len(bits) > 0 && bits[len(bits)-1]&(1<<unusedBits-1) == 0:
+		r.addDefect(BitsTrimmed)
+	case unusedBits >= 8 && unusedBits == len(bits):
+		r.addDefect(BitsCounted)
 	default:
-		r.malformed("%s, want a BIT STRING of whole bytes", what)
+		r.failMalformed("%s, want a BIT STRING of whole bytes", field)
 		return nil
 	}
 
 	return bits
 }
 
-// timeStamp reads a [0] EXPLICIT BIT STRING that contains a time stamp. It does not parse the time
-// stamp.
-func (r *reader) timeStamp() []byte {
-	inner := r.enter(tag(0), "timeStamp")
-	bits := inner.bits("timeStamp")
-	inner.end("timeStamp")
-	return r.restore(bits, declaredSize(bits))
+// readTimestamp reads a [0] EXPLICIT BIT STRING that contains a timestamp. It does not parse the
+// timestamp.
+func (r *reader) readTimestamp() []byte {
+	inner := r.enter(contextTag(0), "timeStamp")
+	bits := inner.readBitString("timeStamp")
+	inner.expectEnd("timeStamp")
+	return r.restoreTrailingZeros(bits, declaredSize(bits))
 }
 
-// signatureValue reads a BIT STRING that contains an SM2 signature: r ‖ s, or a SEQUENCE if it is
-// longer than that.
-func (r *reader) signatureValue(what string) []byte {
-	bits := r.bits(what)
+// readSignatureValue reads a BIT STRING that contains an SM2 signature: r ‖ s, or a SEQUENCE if it
+// is longer than that.
+func (r *reader) readSignatureValue(field string) []byte {
+	bits := r.readBitString(field)
 	size := sm2sig.RawSize
 	if len(bits) > size {
 		size = declaredSize(bits)
 	}
 
-	return r.restore(bits, size)
+	return r.restoreTrailingZeros(bits, size)
 }
 
-// restore pads bits to size bytes with trailing zeros. It returns bits unchanged unless 1 to
-// maxDropped bytes are missing.
-func (f *findings) restore(bits []byte, size int) []byte {
-	missing := size - len(bits)
-	if missing <= 0 || missing > maxDropped {
+// restoreTrailingZeros pads bits to size bytes with trailing zeros. It returns bits unchanged
+// unless 1 to maxDroppedBytes bytes are missing.
+func (s *parseState) restoreTrailingZeros(bits []byte, size int) []byte {
+	missingBytes := size - len(bits)
+	if missingBytes <= 0 || missingBytes > maxDroppedBytes {
 		return bits
 	}
 
-	f.note(BitsTrimmed)
-	return append(bits[:len(bits):len(bits)], make([]byte, missing)...)
+	s.addDefect(BitsTrimmed)
+	return append(bits[:len(bits):len(bits)], make([]byte, missingBytes)...)
 }
 
 // declaredSize returns the total size that the SEQUENCE header at the start of der declares, or 0

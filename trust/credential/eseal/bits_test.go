@@ -26,8 +26,8 @@ func TestReadBits(t *testing.T) {
 		{append([]byte{10}, long...), nil, nil},
 		{[]byte{8, 0x12, 0}, nil, nil},
 	} {
-		r := reader{rest: append([]byte{3, byte(len(c.content))}, c.content...), findings: new(findings)}
-		got := r.bits("value")
+		r := reader{rest: append([]byte{3, byte(len(c.content))}, c.content...), parseState: new(parseState)}
+		got := r.readBitString("value")
 		defects := r.defects
 		err := r.err
 		if (err == nil) != (c.want != nil) || !bytes.Equal(got, c.want) || !slices.Equal(defects, c.defects) {
@@ -36,14 +36,14 @@ func TestReadBits(t *testing.T) {
 	}
 }
 
-// restore adds at most maxDropped zero bytes.
+// restore adds at most maxDroppedBytes zero bytes.
 func TestRestore(t *testing.T) {
 	for _, c := range []struct{ have, size, want int }{
 		{32, 32, 32}, {31, 32, 32}, {28, 32, 32}, {27, 32, 27}, {33, 32, 33}, {3, 0, 3},
 	} {
 		value := bytes.Repeat([]byte{1}, c.have)
-		var f findings
-		got := f.restore(value, c.size)
+		var f parseState
+		got := f.restoreTrailingZeros(value, c.size)
 		defects := f.defects
 		want := append(bytes.Clone(value), make([]byte, c.want-c.have)...)
 		if !bytes.Equal(got, want) || (len(defects) > 0) != (c.want > c.have) {

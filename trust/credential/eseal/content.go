@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// Content is the bytes that a signed value is about. It computes each digest at most once. It is
-// not safe for concurrent use.
+// Content is the bytes that a signed value covers. It computes each digest at most once. It is not
+// safe for concurrent use.
 type Content struct {
 	parts  [][]byte
 	size   int
@@ -20,7 +20,7 @@ type Content struct {
 }
 
 // NewContent returns the concatenation of parts without copying them. Hashing is charged to b. Once
-// b is exhausted no digest matches, so callers must check b before they believe a mismatch.
+// b is exhausted no digest matches, so callers must check b before they rely on a mismatch.
 func NewContent(b *budget.Budget, parts ...[]byte) *Content {
 	c := &Content{parts: parts, budget: b, sums: make(map[digests.Algorithm][]byte, 1)}
 	for _, part := range parts {
@@ -39,28 +39,29 @@ func (c *Content) SM3() (sum trust.Digest) {
 	return sum
 }
 
-// sum returns a digest. It is nil for an algorithm that is not accepted, or an exhausted budget.
-func (c *Content) sum(a digests.Algorithm) []byte {
-	if c.sums[a] == nil && a.Accepted() && c.budget.Charge(c.size, budget.Byte) == nil {
-		c.sums[a] = a.Sum(c.parts...)
+// sum returns the digest of the content, or nil if the algorithm is not accepted or the budget is
+// exhausted.
+func (c *Content) sum(algorithm digests.Algorithm) []byte {
+	if c.sums[algorithm] == nil && algorithm.Accepted() && c.budget.Charge(c.size, budget.Byte) == nil {
+		c.sums[algorithm] = algorithm.Sum(c.parts...)
 	}
 
-	return c.sums[a]
+	return c.sums[algorithm]
 }
 
-// hasDigest reports whether want is the digest of the content. An SM3 may begin with the Z of
-// signer, as SM2 itself hashes a message.
-func (c *Content) hasDigest(a digests.Algorithm, want []byte, signer *certs.Certificate) bool {
-	if !a.Accepted() || len(want) != a.Size() {
+// hasDigest reports whether want is the digest of the content. For SM3, the hashed bytes may be
+// prefixed with the Z value of signer, which is how SM2 itself hashes a message.
+func (c *Content) hasDigest(algorithm digests.Algorithm, want []byte, signer *certs.Certificate) bool {
+	if !algorithm.Accepted() || len(want) != algorithm.Size() {
 		return false
 	}
 
-	return bytes.Equal(c.sum(a), want) ||
-		(a == digests.SM3 && signer != nil && signer.SM2Key() != nil && c.hasSumAfter(signer.SM2Key().Z(), want))
+	return bytes.Equal(c.sum(algorithm), want) ||
+		(algorithm == digests.SM3 && signer != nil && signer.SM2Key() != nil && c.hasDigestWithZ(signer.SM2Key().Z(), want))
 }
 
-// hasSumAfter reports whether want is SM3(z ‖ content).
-func (c *Content) hasSumAfter(z trust.Digest, want []byte) bool {
+// hasDigestWithZ reports whether want is SM3(z ‖ content).
+func (c *Content) hasDigestWithZ(z trust.Digest, want []byte) bool {
 	if c.budget.Charge(c.size, budget.Byte) != nil {
 		return false
 	}
@@ -85,9 +86,9 @@ func (c *Content) equals(other []byte) bool {
 	return true
 }
 
-// joined returns the content as one slice, or nil if the budget is exhausted. Only a signature
+// concat returns the content as one slice, or nil if the budget is exhausted. Only a signature
 // directly over the content needs it.
-func (c *Content) joined() []byte {
+func (c *Content) concat() []byte {
 	if len(c.parts) != 1 {
 		if c.budget.Charge(c.size, budget.Byte) != nil {
 			return nil

@@ -1,5 +1,5 @@
 // Package eseal parses the ASN.1 structures in sealed documents: electronic seals (电子印章), the
-// signatures made with them (电子签章), signed messages and time stamps. A seal is a picture with a
+// signatures made with them (电子签章), signed messages and timestamps. A seal is a picture with a
 // period of validity and the certificates that may use it, all signed by the seal's maker.
 //
 // The package verifies a signature value against a single certificate. It trusts no certificate:
@@ -18,7 +18,7 @@ const (
 	MaxSize         = 16 << 20 // bytes of a signed value
 	MaxCertificates = 10_000   // entries in a seal's list of signers
 	maxExtensions   = 256      // extensions of a seal or signature
-	maxText         = 4096     // bytes of one string
+	maxTextBytes    = 4096     // per string
 	maxMessageCerts = 16       // certificates in a GB/T 35275 message
 	maxAttributes   = 64       // attributes of a GB/T 35275 signer
 )
@@ -28,34 +28,34 @@ type Defect string
 
 // The defects that are tolerated and reported.
 const (
-	// r ‖ s in 64 bytes instead of a SEQUENCE
+	// The signature is r ‖ s in 64 bytes instead of a SEQUENCE.
 	RawSignature Defect = "raw-signature"
-	// r or s lacks its sign byte or has leading zeros
+	// Either r or s is missing its sign byte or has leading zeros.
 	SignatureIntegers Defect = "signature-integers"
-	// a BIT STRING marks trailing zero bits as unused or drops zero bytes
+	// A BIT STRING marks trailing zero bits as unused or drops zero bytes.
 	BitsTrimmed Defect = "bits-trimmed"
-	// a BIT STRING has its byte count in place of the number of unused bits
+	// A BIT STRING has its byte count in place of the number of unused bits.
 	BitsCounted Defect = "bits-counted"
-	// a signed message re-encodes the issuer name (order or string types)
+	// A signed message re-encodes the issuer name (order or string types).
 	IssuerRewritten Defect = "issuer-rewritten"
-	// 1.2.156.10197.501 instead of …1.501
+	// The algorithm OID is 1.2.156.10197.501 instead of …1.501.
 	AlgorithmTypo Defect = "algorithm-typo"
-	// the header ID is not "ES", or its version does not match the form
+	// The header ID is not "ES", or the header version does not match the form.
 	HeaderUnusual Defect = "header-unusual"
-	// read as UTC+8
+	// A time has no zone, and is read as UTC+8.
 	TimeWithoutZone Defect = "time-without-zone"
-	// text inside the BIT STRING of a v1 signature
+	// The time of a v1 signature is text inside a BIT STRING.
 	TimeAsText Defect = "time-as-text"
-	// a time stamp proves nothing: it is in a seal, in toSign, or unparsable
-	TimeStampUnproved Defect = "time-stamp-unproved"
-	// UTCTime instead of GeneralizedTime, or the reverse, in its tag or its digits
+	// A timestamp proves nothing, because it is in a seal, is in toSign, or cannot be parsed.
+	TimestampUnproved Defect = "time-stamp-unproved"
+	// A time has the tag or digits of a UTCTime instead of a GeneralizedTime, or the reverse.
 	TimeKindUnusual Defect = "time-kind-unusual"
-	// certListType does not say what the seal's list of signers contains
+	// The certListType does not match the contents of the seal's list of signers.
 	ListTypeUnusual Defect = "list-type-unusual"
-	// a signed message has indefinite or padded lengths, or a string in pieces
+	// A signed message has indefinite or padded lengths, or a chunked string.
 	NotDER Defect = "not-der"
-	// digestAlgorithms names an algorithm that the signer did not use
+	// The digestAlgorithms set names an algorithm that the signer did not use.
 	StrayDigest Defect = "stray-digest"
-	// the unsigned content type of a signed message is the OID 0.0
+	// The unsigned content type of a signed message is the OID 0.0.
 	ContentTypeZero Defect = "content-type-zero"
 )

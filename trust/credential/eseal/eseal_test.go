@@ -137,8 +137,8 @@ func TestSealOfManySigners(t *testing.T) {
 		t.Fatalf("ParseSeal of %d signers: %v", len(signers), err)
 	}
 
-	allowed, known := s.Allows(a.Signer.Certificate.Raw)
-	if other, _ := s.Allows(a.Maker.Certificate.Raw); !allowed || !known || other {
+	allowed, known := s.AllowsSigner(a.Signer.Certificate.Raw)
+	if other, _ := s.AllowsSigner(a.Maker.Certificate.Raw); !allowed || !known || other {
 		t.Errorf("Allows = %v of the last signer, %v of another, want true and false", allowed, other)
 	}
 
@@ -370,7 +370,7 @@ func FuzzParseSeal(f *testing.F) {
 			t.Error("Raw is not the input")
 		}
 
-		allowed, known := s.Allows([]byte("no certificate"))
+		allowed, known := s.AllowsSigner([]byte("no certificate"))
 		if allowed && known && len(s.Signers) == 0 && len(s.SignerDigests) == 0 {
 			t.Error("a seal without signers allows one")
 		}
@@ -458,6 +458,6 @@ func TestMessageIssuerReencoded(t *testing.T) {
 
 // verify checks the signature of v, without comparing any digest with data.
 func verify(v *eseal.Value, signer *certs.Certificate, data []byte) error {
-	signed := v.Signed(eseal.NewContent(nil, data))
+	signed := v.SignedData(eseal.NewContent(nil, data))
 	return signed.Verify(signer)
 }

@@ -21,7 +21,7 @@ const (
 	oidContentType      = "1.2.840.113549.1.9.3"
 	oidMessageDigest    = "1.2.840.113549.1.9.4"
 	oidSigningTime      = "1.2.840.113549.1.9.5"
-	oidTimeStampToken   = "1.2.840.113549.1.9.16.2.14"
+	oidTimestampToken   = "1.2.840.113549.1.9.16.2.14"
 	maxSignedAttributes = MaxSealSize // bytes; they may contain a seal or CRLs
 )
 
@@ -32,61 +32,61 @@ type Message struct {
 	Certificates [][]byte // DER, in their original order
 	Issuer       []byte   // issuer name of the signer's certificate, in DER; nil if the message names a key instead
 	Serial       []byte   // content octets of its serial number
-	Time         trust.Time
+	SigningTime  trust.Time
 	Defects      []Defect
 
-	attributes  []byte // DER with the tag of a SET; nil: none
+	attributes  []byte // DER with the tag of a SET; nil if absent
 	digest      []byte // messageDigest of the attributes
 	contentType string // from the attributes; "" if absent
 	keyID       []byte // the signer's subjectKeyIdentifier, if Issuer is nil
-	timeStamp   []byte // an unsigned attribute; nil if absent
+	timestamp   []byte // an unsigned attribute; nil if absent
 
 	digestAlgorithm digests.Algorithm
 	algorithm       string // OID
-	value           []byte
+	signature       []byte
 }
 
 // ParseMessage parses a ContentInfo with SignedData. It accepts the content types of GB/T 35275 and
 // PKCS #7.
 func ParseMessage(der []byte) (*Message, error) {
-	r := within(der, MaxSize, "signed message").openBER(der, "signed message")
-	return result(readMessage(r), r)
+	r := newParseState(der, MaxSize, "signed message").openBER(der, "signed message")
+	return valueOrError(readMessage(r), r)
 }
 
 func readMessage(r reader) *Message {
-	if kind := r.oid("contentType"); kind != oidSignedData && kind != oidSignedDataPKCS7 {
-		r.malformed("contentType %.40s, want signedData", kind)
+	if kind := r.readOID("contentType"); kind != oidSignedData && kind != oidSignedDataPKCS7 {
+		r.failMalformed("contentType %.40s, want signedData", kind)
 	}
 
-	wrapped := r.enter(tag(0), "content of the signed message")
-	r.end("signed message")
+	wrapped := r.enter(contextTag(0), "content of the signed message")
+	r.expectEnd("signed message")
 	data := r.openBER(wrapped.rest, "SignedData")
 
-	// time stamps use 3 and 4
-	if version := data.integer("SignedData version"); version != 1 && version != 3 && version != 4 {
-		r.malformed("SignedData version, want 1, 3 or 4")
+	// Timestamps use versions 3 and 4.
+	if version := data.readInteger("SignedData version"); version != 1 && version != 3 && version != 4 {
+		r.failMalformed("SignedData version, want 1, 3 or 4")
 	}
 
-	announced := data.enter(asn1.SET, "digestAlgorithms").apart()
-	m := &Message{Content: readContent(data.sequence("contentInfo"))}
-	m.readCertificates(data.optional(tag(0), "certificates"))
-	data.optional(tag(1), "crls")
+	declaredDigests := data.enter(asn1.SET, "digestAlgorithms").withNewState()
+	m := &Message{Content: readContent(data.readSequence("contentInfo"))}
+	m.readCertificates(data.enterOptional(contextTag(0), "certificates"))
+	data.enterOptional(contextTag(1), "crls")
 	signers := data.enter(asn1.SET, "signerInfos")
-	data.end("SignedData")
-	if n := signers.count(); n > 1 {
+	data.expectEnd("SignedData")
+	if n := signers.countElements(); n > 1 {
 		r.fail(credential.UnacceptedFormError("a signed message with several signers"))
 	} else if n != 1 {
-		r.malformed("signerInfos: %d signers, want 1", n)
+		r.failMalformed("signerInfos: %d signers, want 1", n)
 	}
 
-	m.readSigner(signers.sequence("SignerInfo"))
-	for n := 0; announced.more() && n < maxAttributes; n++ { // nobody signs this set, and it may be empty
-		if announced.digestAlgorithm("digestAlgorithms") != m.digestAlgorithm {
-			r.note(StrayDigest)
+	m.readSigner(signers.readSequence("SignerInfo"))
+	for n := 0; declaredDigests.hasMore() && n < maxAttributes; n++ { // this set is unsigned, and may be empty
+		if declaredDigests.readDigestAlgorithm("digestAlgorithms") != m.digestAlgorithm {
+			r.addDefect(StrayDigest)
 		}
 	}
 
-	signed := m.signed(NewContent(nil))
+	signed := m.signedData(NewContent(nil))
 	m.Defects = append(r.defects, signed.defects()...)
 	return m
 }
@@ -94,25 +94,25 @@ func readMessage(r reader) *Message {
 // readContent reads contentInfo. It returns nil for a detached message, which some signers write
 // with an empty content.
 func readContent(r reader) (content []byte) {
-	switch kind := r.oid("contentInfo type"); kind {
+	switch kind := r.readOID("contentInfo type"); kind {
 	case oidData, oidDataPKCS7, oidTSTInfo:
 	case oidZero:
-		r.note(ContentTypeZero)
+		r.addDefect(ContentTypeZero)
 	default:
-		r.malformed("contentInfo type %.40s, want data", kind)
+		r.failMalformed("contentInfo type %.40s, want data", kind)
 	}
 
-	wrapped := r.optional(tag(0), "contentInfo content")
-	r.end("contentInfo")
+	wrapper := r.enterOptional(contextTag(0), "contentInfo content")
+	r.expectEnd("contentInfo")
 	switch {
-	case !wrapped.more():
-	case wrapped.peek(asn1.OCTET_STRING | constructed):
-		content = wrapped.pieces("contentInfo content")
+	case !wrapper.hasMore():
+	case wrapper.peek(asn1.OCTET_STRING | constructedBit):
+		content = wrapper.readChunkedOctets("contentInfo content")
 	default: // PKCS #7 allows any type
-		content = wrapped.enter(asn1.Tag(wrapped.rest[0]), "contentInfo content").rest
+		content = wrapper.enter(asn1.Tag(wrapper.rest[0]), "contentInfo content").rest
 	}
 
-	wrapped.end("contentInfo content")
+	wrapper.expectEnd("contentInfo content")
 	if len(content) == 0 {
 		return nil
 	}
@@ -121,52 +121,52 @@ func readContent(r reader) (content []byte) {
 }
 
 func (m *Message) readCertificates(list reader) {
-	for n := 0; list.more(); n++ {
+	for n := 0; list.hasMore(); n++ {
 		switch {
 		case n == maxMessageCerts:
-			list.tooLarge("more than %d certificates in a signed message", maxMessageCerts)
-		case list.peek(tag(1)), list.peek(tag(2)): // time-stamping devices add attribute certificates
+			list.failTooLarge("more than %d certificates in a signed message", maxMessageCerts)
+		case list.peek(contextTag(1)), list.peek(contextTag(2)): // timestamping devices add attribute certificates
 			list.enter(asn1.Tag(list.rest[0]), "certificates")
 		default:
-			_, certificate := list.element(asn1.SEQUENCE, "certificates")
+			_, certificate := list.readElement(asn1.SEQUENCE, "certificates")
 			m.Certificates = append(m.Certificates, certificate)
 		}
 	}
 }
 
 func (m *Message) readSigner(r reader) {
-	switch r.integer("SignerInfo version") {
+	switch r.readInteger("SignerInfo version") {
 	case 1:
-		name := r.sequence("issuerAndSerialNumber")
-		_, m.Issuer = name.element(asn1.SEQUENCE, "issuer")
+		name := r.readSequence("issuerAndSerialNumber")
+		_, m.Issuer = name.readElement(asn1.SEQUENCE, "issuer")
 		m.Serial = name.enter(asn1.INTEGER, "serialNumber").rest
-		name.end("issuerAndSerialNumber")
+		name.expectEnd("issuerAndSerialNumber")
 	case 3:
 		m.keyID = r.enter(asn1.Tag(0).ContextSpecific(), "subjectKeyIdentifier").rest
 	default:
-		r.malformed("SignerInfo version, want 1 or 3")
+		r.failMalformed("SignerInfo version, want 1 or 3")
 	}
 
-	m.digestAlgorithm = r.digestAlgorithm("digestAlgorithm")
-	if r.peek(tag(0)) {
-		r.ber = false // their encoding is signed
-		m.readAttributes(r.element(tag(0), "authenticatedAttributes"))
-		r.ber = true
+	m.digestAlgorithm = r.readDigestAlgorithm("digestAlgorithm")
+	if r.peek(contextTag(0)) {
+		r.allowBER = false // the encoding of the attributes is signed
+		m.readAttributes(r.readElement(contextTag(0), "authenticatedAttributes"))
+		r.allowBER = true
 	}
 
-	m.algorithm = r.oid("digestEncryptionAlgorithm")
-	m.value = r.pieces("encryptedDigest")
-	m.readTimeStamp(r.optional(tag(1), "unauthenticatedAttributes").apart())
-	r.end("SignerInfo")
+	m.algorithm = r.readOID("digestEncryptionAlgorithm")
+	m.signature = r.readChunkedOctets("encryptedDigest")
+	m.readTimestamp(r.enterOptional(contextTag(1), "unauthenticatedAttributes").withNewState())
+	r.expectEnd("SignerInfo")
 }
 
-// readTimeStamp finds the first time stamp among the unsigned attributes (RFC 3161, appendix A). It
-// stops at a malformed one.
-func (m *Message) readTimeStamp(r reader) {
-	for n := 0; r.more() && n < maxAttributes && m.timeStamp == nil; n++ {
-		if attribute := r.sequence("attribute"); attribute.oid("attribute type") == oidTimeStampToken {
+// readTimestamp finds the first timestamp among the unsigned attributes (RFC 3161, appendix A). It
+// stops at a malformed attribute.
+func (m *Message) readTimestamp(r reader) {
+	for n := 0; r.hasMore() && n < maxAttributes && m.timestamp == nil; n++ {
+		if attribute := r.readSequence("attribute"); attribute.readOID("attribute type") == oidTimestampToken {
 			values := attribute.enter(asn1.SET, "attribute values")
-			_, m.timeStamp = values.element(asn1.SEQUENCE, "timeStamp")
+			_, m.timestamp = values.readElement(asn1.SEQUENCE, "timeStamp")
 		}
 	}
 }
@@ -175,7 +175,7 @@ func (m *Message) readTimeStamp(r reader) {
 // re-encoding would change the signed bytes.
 func (m *Message) readAttributes(r reader, raw []byte) {
 	if len(raw) > maxSignedAttributes {
-		r.tooLarge("attributes of %d bytes, want at most %d", len(raw), maxSignedAttributes)
+		r.failTooLarge("attributes of %d bytes, want at most %d", len(raw), maxSignedAttributes)
 	}
 
 	if r.err != nil {
@@ -184,95 +184,95 @@ func (m *Message) readAttributes(r reader, raw []byte) {
 
 	m.attributes = bytes.Clone(raw)
 	m.attributes[0] = byte(asn1.SET)
-	seen := make(map[string]bool)
-	for r.more() {
-		attribute := r.sequence("attribute")
-		kind := attribute.oid("attribute type")
+	seenTypes := make(map[string]bool)
+	for r.hasMore() {
+		attribute := r.readSequence("attribute")
+		kind := attribute.readOID("attribute type")
 		values := attribute.enter(asn1.SET, "attribute values")
-		attribute.end("attribute")
-		if seen[kind] || len(seen) == maxAttributes {
-			r.malformed("authenticatedAttributes: duplicate %s, or more than %d attributes", kind, maxAttributes)
+		attribute.expectEnd("attribute")
+		if seenTypes[kind] || len(seenTypes) == maxAttributes {
+			r.failMalformed("authenticatedAttributes: duplicate %s, or more than %d attributes", kind, maxAttributes)
 		}
 
-		seen[kind] = true
+		seenTypes[kind] = true
 		switch kind {
 		case oidMessageDigest:
-			m.digest = values.octets("messageDigest")
-			values.end("messageDigest")
+			m.digest = values.readOctets("messageDigest")
+			values.expectEnd("messageDigest")
 		case oidContentType:
-			m.contentType = values.oid("contentType")
-			values.end("contentType")
+			m.contentType = values.readOID("contentType")
+			values.expectEnd("contentType")
 		case oidSigningTime:
-			m.Time = values.time(asn1.UTCTime, "signingTime")
-			values.end("signingTime")
+			m.SigningTime = values.readTime(asn1.UTCTime, "signingTime")
+			values.expectEnd("signingTime")
 		}
 	}
 
 	if m.digest == nil {
-		r.malformed("authenticatedAttributes: no messageDigest")
+		r.failMalformed("authenticatedAttributes: no messageDigest")
 	}
 }
 
-// IsSigner reports whether the message names c as its signer. Some vendors re-encode the issuer
+// IsSigner reports whether the message names cert as its signer. Some vendors re-encode the issuer
 // name, so the order and the string types may differ.
-func (m *Message) IsSigner(c *certs.Certificate) bool {
+func (m *Message) IsSigner(cert *certs.Certificate) bool {
 	if m.Issuer == nil {
-		return len(m.keyID) > 0 && bytes.Equal(m.keyID, c.SubjectKeyID)
+		return len(m.keyID) > 0 && bytes.Equal(m.keyID, cert.SubjectKeyID)
 	}
 
-	serial := c.SerialDER[2:]
-	own := m.Serial
-	for len(own) > 1 && ((own[0] == 0 && own[1] < 0x80) || (own[0] == 0xff && own[1] >= 0x80)) {
-		own = own[1:]
+	certSerial := cert.SerialDER[2:]
+	messageSerial := m.Serial
+	for len(messageSerial) > 1 && ((messageSerial[0] == 0 && messageSerial[1] < 0x80) || (messageSerial[0] == 0xff && messageSerial[1] >= 0x80)) {
+		messageSerial = messageSerial[1:]
 	}
 
-	return bytes.Equal(own, serial) && (bytes.Equal(m.Issuer, c.RawIssuer) || certs.SameName(m.Issuer, c.RawIssuer))
+	return bytes.Equal(messageSerial, certSerial) && (bytes.Equal(m.Issuer, cert.RawIssuer) || certs.SameName(m.Issuer, cert.RawIssuer))
 }
 
-// NamesExactly reports whether the issuer name and serial number in the message, if any, match
-// those of c byte for byte.
-func (m *Message) NamesExactly(c *certs.Certificate) bool {
+// MatchesSignerExactly reports whether the issuer name and serial number in the message, if any,
+// match those of c byte for byte.
+func (m *Message) MatchesSignerExactly(c *certs.Certificate) bool {
 	return m.Issuer == nil || (bytes.Equal(m.Issuer, c.RawIssuer) && bytes.Equal(m.Serial, c.SerialDER[2:]))
 }
 
 // checkContent implements Value.CheckContent. The message must be detached, contain c, or contain
 // the digest of c. If it has attributes, their messageDigest must match.
 func (m *Message) checkContent(c *Content, signer *certs.Certificate) error {
-	if signed := m.signed(NewContent(nil)); signed.accepted() == "" {
+	if signed := m.signedData(NewContent(nil)); signed.acceptedAlgorithm() == "" {
 		return ErrAlgorithm
 	}
 
 	if m.Content != nil {
 		if !c.equals(m.Content) && !c.hasDigest(m.digestAlgorithm, m.Content, signer) {
-			return ErrContent
+			return ErrContentMismatch
 		}
 
 		c = NewContent(c.budget, m.Content)
 	}
 
 	if m.attributes != nil && !c.hasDigest(m.digestAlgorithm, m.digest, signer) {
-		return ErrContent
+		return ErrContentMismatch
 	}
 
 	return nil
 }
 
-// signed returns the signed bytes: the attributes if present, otherwise the message's content,
+// signedData returns the signed bytes: the attributes if present, otherwise the message's content,
 // otherwise c. The signature only vouches for c if checkContent accepts it.
-func (m *Message) signed(c *Content) Signed {
-	b := Signed{algorithm: m.algorithm, digest: m.digestAlgorithm, value: m.value}
+func (m *Message) signedData(c *Content) SignedData {
+	data := SignedData{algorithm: m.algorithm, digest: m.digestAlgorithm, value: m.signature}
 	if len(m.Content) == sha1Size { // adbe.pkcs7.sha1: whatever signs it, only SHA-1 ties it to the document
-		b.digest = digests.SHA1
+		data.digest = digests.SHA1
 	}
 
 	switch {
 	case m.attributes != nil:
-		b.Message = m.attributes
+		data.Message = m.attributes
 	case m.Content != nil:
-		b.Message = m.Content
+		data.Message = m.Content
 	default:
-		b.Message = c.joined()
+		data.Message = c.concat()
 	}
 
-	return b
+	return data
 }

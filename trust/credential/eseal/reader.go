@@ -13,85 +13,87 @@ import (
 )
 
 // A MalformedError names the part of a structure that violates its standard.
-type MalformedError struct{ What string }
+type MalformedError struct{ Detail string }
 
 // Error implements error.
-func (e *MalformedError) Error() string { return "malformed " + e.What }
+func (e *MalformedError) Error() string { return "malformed " + e.Detail }
 
 // ErrTooLarge is returned when the input exceeds a limit of this package.
 var ErrTooLarge = errors.New("too large")
 
-func tag(n uint8) asn1.Tag { return asn1.Tag(n).ContextSpecific().Constructed() }
+func contextTag(n uint8) asn1.Tag { return asn1.Tag(n).ContextSpecific().Constructed() }
 
-// A reader reads consecutive DER elements. It keeps the first error: after that, reads return zero
-// values and more reports false. The argument "what" of its methods names the field in error messages.
+// A reader reads consecutive DER elements. It keeps the first error, after which reads return zero
+// values and hasMore reports false. The field argument of its methods names the field in error
+// messages.
 type reader struct {
-	rest      cryptobyte.String
-	*findings      // shared with the readers of nested elements
-	ber       bool // lengths may be indefinite or padded, also in nested elements
+	rest        cryptobyte.String
+	*parseState      // shared with the readers of nested elements
+	allowBER    bool // lengths may be indefinite or padded, including in nested elements
 }
 
-// findings are the first error and the tolerated defects of one structure.
-type findings struct {
+// A parseState holds the first error and the tolerated defects of one structure.
+type parseState struct {
 	err     error
 	defects []Defect
 }
 
-func (f *findings) fail(err error) {
-	if f.err == nil {
-		f.err = err
+func (s *parseState) fail(err error) {
+	if s.err == nil {
+		s.err = err
 	}
 }
 
-func (f *findings) malformed(format string, args ...any) {
-	f.fail(&MalformedError{fmt.Sprintf(format, args...)})
+func (s *parseState) failMalformed(format string, args ...any) {
+	s.fail(&MalformedError{fmt.Sprintf(format, args...)})
 }
 
-func (f *findings) tooLarge(format string, args ...any) {
-	f.fail(fmt.Errorf("%w: %s", ErrTooLarge, fmt.Sprintf(format, args...)))
+func (s *parseState) failTooLarge(format string, args ...any) {
+	s.fail(fmt.Errorf("%w: %s", ErrTooLarge, fmt.Sprintf(format, args...)))
 }
 
-func (f *findings) note(d Defect) {
-	if !slices.Contains(f.defects, d) {
-		f.defects = append(f.defects, d)
+func (s *parseState) addDefect(d Defect) {
+	if !slices.Contains(s.defects, d) {
+		s.defects = append(s.defects, d)
 	}
 }
 
-// open returns a reader for the content of der, which must be exactly one SEQUENCE.
-func (f *findings) open(der cryptobyte.String, what string) reader {
-	r := reader{findings: f}
+// openDER returns a reader for the content of der, which must be exactly one SEQUENCE.
+func (s *parseState) openDER(der cryptobyte.String, field string) reader {
+	r := reader{parseState: s}
 	if !der.ReadASN1(&r.rest, asn1.SEQUENCE) {
-		f.malformed("%s: no SEQUENCE of definite length", what)
+		s.failMalformed("%s: no SEQUENCE of definite length", field)
 	} else if !der.Empty() {
-		f.malformed("%s: %d bytes after its end", what, len(der))
+		s.failMalformed("%s: %d bytes after its end", field, len(der))
 	}
 
 	return r
 }
 
-// openBER is open for a structure whose encoding nobody signs.
-func (f *findings) openBER(data cryptobyte.String, what string) reader {
-	outer := reader{rest: data, findings: f, ber: true}
-	r := outer.sequence(what)
-	if outer.more() {
-		f.malformed("%s: %d bytes after its end", what, len(outer.rest))
+// openBER is like openDER, but for a structure whose encoding is not signed.
+func (s *parseState) openBER(data cryptobyte.String, field string) reader {
+	outer := reader{rest: data, parseState: s, allowBER: true}
+	r := outer.readSequence(field)
+	if outer.hasMore() {
+		s.failMalformed("%s: %d bytes after its end", field, len(outer.rest))
 	}
 
 	return r
 }
 
-// within returns the findings for a structure of at most limit bytes.
-func within(der []byte, limit int, what string) *findings {
-	f := new(findings)
+// newParseState returns the state for parsing der. The state already has an error if der exceeds
+// limit bytes.
+func newParseState(der []byte, limit int, field string) *parseState {
+	state := new(parseState)
 	if len(der) > limit {
-		f.tooLarge("%s of %d bytes, want at most %d", what, len(der), limit)
+		state.failTooLarge("%s of %d bytes, want at most %d", field, len(der), limit)
 	}
 
-	return f
+	return state
 }
 
-// result returns v, or the error that occurred while reading it.
-func result[T any](v *T, r reader) (*T, error) {
+// valueOrError returns v, or the error that occurred while reading it.
+func valueOrError[T any](v *T, r reader) (*T, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
@@ -99,27 +101,27 @@ func result[T any](v *T, r reader) (*T, error) {
 	return v, nil
 }
 
-func (r *reader) more() bool { return r.err == nil && !r.rest.Empty() }
+func (r *reader) hasMore() bool { return r.err == nil && !r.rest.Empty() }
 
 func (r *reader) peek(t asn1.Tag) bool { return r.err == nil && r.rest.PeekASN1Tag(t) }
 
-// apart returns a reader whose errors and defects are not those of r, for a part on which nothing
-// depends.
-func (r reader) apart() reader {
-	r.findings = new(findings)
+// withNewState returns a reader that does not share its errors and defects with r. It is used for
+// parts on which nothing depends.
+func (r reader) withNewState() reader {
+	r.parseState = new(parseState)
 	return r
 }
 
-// end fails if any bytes are left.
-func (r *reader) end(what string) {
-	if r.more() {
-		r.malformed("%s: trailing bytes", what)
+// expectEnd fails if any bytes are left.
+func (r *reader) expectEnd(field string) {
+	if r.hasMore() {
+		r.failMalformed("%s: trailing bytes", field)
 	}
 }
 
-// count returns the number of elements left, up to seven, or −1 if one of those is malformed. It
-// consumes nothing.
-func (r *reader) count() (n int) {
+// countElements returns the number of elements left, up to seven, or −1 if one of those is
+// malformed. It consumes nothing.
+func (r *reader) countElements() (n int) {
 	for s := r.rest; !s.Empty() && n <= 6; n++ {
 		e, ok := readBER(s)
 		if !ok {
@@ -133,20 +135,20 @@ func (r *reader) count() (n int) {
 }
 
 // enter reads an element with tag t and returns a reader for its content.
-func (r *reader) enter(t asn1.Tag, what string) reader {
-	inner := reader{findings: r.findings, ber: r.ber}
+func (r *reader) enter(t asn1.Tag, field string) reader {
+	inner := reader{parseState: r.parseState, allowBER: r.allowBER}
 	if r.err != nil {
 		return inner
 	}
 
 	e, ok := readBER(r.rest)
-	if !ok || !r.peek(t) || (e.loose && !r.ber) {
-		r.malformed("%s, want an element with tag %#02x", what, uint8(t))
+	if !ok || !r.peek(t) || (e.hasLooseLength && !r.allowBER) {
+		r.failMalformed("%s, want an element with tag %#02x", field, uint8(t))
 		return inner
 	}
 
-	if e.loose {
-		r.note(NotDER)
+	if e.hasLooseLength {
+		r.addDefect(NotDER)
 	}
 
 	inner.rest = e.content
@@ -154,29 +156,29 @@ func (r *reader) enter(t asn1.Tag, what string) reader {
 	return inner
 }
 
-// optional is like enter, but returns an empty reader if the next element has a different tag.
-func (r *reader) optional(t asn1.Tag, what string) reader {
+// enterOptional is like enter, but returns an empty reader if the next element has a different tag.
+func (r *reader) enterOptional(t asn1.Tag, field string) reader {
 	if !r.peek(t) {
-		return reader{findings: r.findings}
+		return reader{parseState: r.parseState}
 	}
 
-	return r.enter(t, what)
+	return r.enter(t, field)
 }
 
-// element is like enter, and also returns the element as encoded, including its header.
-func (r *reader) element(t asn1.Tag, what string) (inner reader, raw []byte) {
-	before := r.rest
-	inner = r.enter(t, what)
-	return inner, before[:len(before)-len(r.rest)]
+// readElement is like enter, and also returns the element as encoded, including its header.
+func (r *reader) readElement(t asn1.Tag, field string) (inner reader, raw []byte) {
+	start := r.rest
+	inner = r.enter(t, field)
+	return inner, start[:len(start)-len(r.rest)]
 }
 
-func (r *reader) sequence(what string) reader { return r.enter(asn1.SEQUENCE, what) }
+func (r *reader) readSequence(field string) reader { return r.enter(asn1.SEQUENCE, field) }
 
-func (r *reader) octets(what string) []byte { return r.enter(asn1.OCTET_STRING, what).rest }
+func (r *reader) readOctets(field string) []byte { return r.enter(asn1.OCTET_STRING, field).rest }
 
-func (r *reader) integer(what string) (n int) {
+func (r *reader) readInteger(field string) (n int) {
 	if r.err == nil && !r.rest.ReadASN1Integer(&n) {
-		r.malformed("%s, want a small INTEGER", what)
+		r.failMalformed("%s, want a small INTEGER", field)
 	}
 
 	return n
@@ -188,9 +190,9 @@ const (
 	bmpString     asn1.Tag = 30
 )
 
-// text reads a string of any type that vendors use. It decodes UTF-8, UTF-16 (in a BMPString) and
-// GB 18030. Other bytes are returned unchanged, because no decision depends on them.
-func (r *reader) text(what string) string {
+// readText reads a string of any type that vendors use. It decodes UTF-8, UTF-16 (in a BMPString)
+// and GB 18030. Other bytes are returned unchanged, because no decision depends on them.
+func (r *reader) readText(field string) string {
 	for _, t := range []asn1.Tag{
 		asn1.IA5String, asn1.UTF8String, asn1.PrintableString, visibleString, asn1.T61String, generalString,
 		bmpString,
@@ -199,9 +201,9 @@ func (r *reader) text(what string) string {
 			continue
 		}
 
-		text := r.enter(t, what).rest
-		if len(text) > maxText {
-			r.tooLarge("%s of %d bytes, want at most %d", what, len(text), maxText)
+		text := r.enter(t, field).rest
+		if len(text) > maxTextBytes {
+			r.failTooLarge("%s of %d bytes, want at most %d", field, len(text), maxTextBytes)
 			return ""
 		}
 
@@ -212,21 +214,21 @@ func (r *reader) text(what string) string {
 		return string(text)
 	}
 
-	r.malformed("%s, want a string", what)
+	r.failMalformed("%s, want a string", field)
 	return ""
 }
 
-// oid reads an object identifier, either bare as in seals or inside an AlgorithmIdentifier. It
+// readOID reads an object identifier, either bare as in seals or inside an AlgorithmIdentifier. It
 // ignores the parameters, because the supported algorithms need none.
-func (r *reader) oid(what string) string {
+func (r *reader) readOID(field string) string {
 	if r.peek(asn1.SEQUENCE) {
-		inner := r.sequence(what)
+		inner := r.readSequence(field)
 		r = &inner
 	}
 
 	var oid stdasn1.ObjectIdentifier
 	if r.err == nil && !r.rest.ReadASN1ObjectIdentifier(&oid) {
-		r.malformed("%s, want an OBJECT IDENTIFIER", what)
+		r.failMalformed("%s, want an OBJECT IDENTIFIER", field)
 	}
 
 	return oid.String()
@@ -239,34 +241,34 @@ type Extension struct {
 	Value    []byte
 }
 
-// extensions reads the optional ExtensionDatas, either inside [0] or as a bare SEQUENCE. All real
-// v1 seals use the bare form.
-func (r *reader) extensions() (all []Extension) {
-	const what = "extDatas"
+// readExtensions reads the optional ExtensionDatas, either inside [0] or as a bare SEQUENCE. All
+// real v1 seals use the bare form.
+func (r *reader) readExtensions() (extensions []Extension) {
+	const field = "extDatas"
 	var list reader
-	if r.peek(tag(0)) {
-		wrapped := r.enter(tag(0), what)
-		list = wrapped.sequence(what)
-		wrapped.end(what)
+	if r.peek(contextTag(0)) {
+		wrapper := r.enter(contextTag(0), field)
+		list = wrapper.readSequence(field)
+		wrapper.expectEnd(field)
 	} else {
-		list = r.optional(asn1.SEQUENCE, what)
+		list = r.enterOptional(asn1.SEQUENCE, field)
 	}
 
-	for list.more() {
-		if len(all) == maxExtensions {
-			r.tooLarge("more than %d extensions", maxExtensions)
+	for list.hasMore() {
+		if len(extensions) == maxExtensions {
+			r.failTooLarge("more than %d extensions", maxExtensions)
 		}
 
-		one := list.sequence(what)
-		x := Extension{ID: one.oid(what)}
-		if one.peek(asn1.BOOLEAN) && !one.rest.ReadASN1Boolean(&x.Critical) {
-			r.malformed("criticality of an extension")
+		entry := list.readSequence(field)
+		ext := Extension{ID: entry.readOID(field)}
+		if entry.peek(asn1.BOOLEAN) && !entry.rest.ReadASN1Boolean(&ext.Critical) {
+			r.failMalformed("criticality of an extension")
 		}
 
-		x.Value = one.octets(what)
-		one.end(what)
-		all = append(all, x)
+		ext.Value = entry.readOctets(field)
+		entry.expectEnd(field)
+		extensions = append(extensions, ext)
 	}
 
-	return all
+	return extensions
 }

@@ -34,7 +34,7 @@ type Seal struct {
 	Signers       [][]byte
 	SignerDigests []SignerDigest
 
-	Created, From, Until trust.Time // the validity includes both From and Until
+	CreatedAt, NotBefore, NotAfter trust.Time // the validity period includes both NotBefore and NotAfter
 
 	PictureType   string
 	Picture       []byte
@@ -42,10 +42,10 @@ type Seal struct {
 	Extensions    []Extension
 
 	Maker     []byte // DER certificate of the seal maker (制章人)
-	TimeStamp []byte // V5 only; not verified; nil if absent
+	Timestamp []byte // V5 only; not verified; nil if absent
 	Defects   []Defect
 
-	signed Signed
+	signedData SignedData
 }
 
 // A SignerDigest names a signer's certificate.
@@ -57,127 +57,128 @@ type SignerDigest struct {
 // ParseSeal parses a seal. A seal of two elements is V1. With four or five elements, the header
 // selects V4 or V5. The error is a *MalformedError or wraps ErrTooLarge.
 func ParseSeal(data []byte) (*Seal, error) {
-	r := within(data, MaxSealSize, "seal").open(data, "seal")
-	s := &Seal{Raw: data}
-	elements := r.count()
-	switch elements {
+	r := newParseState(data, MaxSealSize, "seal").openDER(data, "seal")
+	seal := &Seal{Raw: data}
+	elementCount := r.countElements()
+	switch elementCount {
 	case 2:
-		s.Version = V1
+		seal.Version = V1
 	case 4, 5:
-		s.Version = V4
+		seal.Version = V4
 	default:
-		r.malformed("seal of %d elements, want 2, 4 or 5", elements)
+		r.failMalformed("seal of %d elements, want 2, 4 or 5", elementCount)
 	}
 
-	info, rawInfo := r.element(asn1.SEQUENCE, "eSealInfo")
-	s.readHeader(info.sequence("header"))
-	s.ID = info.text("esID")
-	s.readProperty(info.sequence("property"))
-	s.readPicture(info.sequence("picture"))
-	s.Extensions = info.extensions()
-	info.end("eSealInfo")
-	if s.Version == V1 {
-		r = r.sequence("signInfo") // the second and last element
+	info, rawInfo := r.readElement(asn1.SEQUENCE, "eSealInfo")
+	seal.readHeader(info.readSequence("header"))
+	seal.ID = info.readText("esID")
+	seal.readProperty(info.readSequence("property"))
+	seal.readPicture(info.readSequence("picture"))
+	seal.Extensions = info.readExtensions()
+	info.expectEnd("eSealInfo")
+	if seal.Version == V1 {
+		r = r.readSequence("signInfo") // the second and last element
 	}
 
-	s.readMaker(&r, rawInfo)
-	if elements == 5 {
-		s.TimeStamp = r.timeStamp()
-		r.note(TimeStampUnproved)
+	seal.readMaker(&r, rawInfo)
+	if elementCount == 5 {
+		seal.Timestamp = r.readTimestamp()
+		r.addDefect(TimestampUnproved)
 	}
 
-	r.end("seal")
-	s.Defects = r.defects
-	return result(s, r)
+	r.expectEnd("seal")
+	seal.Defects = r.defects
+	return valueOrError(seal, r)
 }
 
 func (s *Seal) readHeader(r reader) {
-	if r.text("header ID") != "ES" {
-		r.note(HeaderUnusual)
+	if r.readText("header ID") != "ES" {
+		r.addDefect(HeaderUnusual)
 	}
 
-	s.HeaderVersion = r.integer("header version")
-	s.Vendor = r.text("header Vid")
-	r.end("header")
+	s.HeaderVersion = r.readInteger("header version")
+	s.Vendor = r.readText("header Vid")
+	r.expectEnd("header")
 	switch {
 	case s.Version == V1 && s.HeaderVersion >= V4, s.Version == V4 && s.HeaderVersion < V4:
-		r.note(HeaderUnusual)
+		r.addDefect(HeaderUnusual)
 	case s.HeaderVersion == V5:
 		s.Version = V5
 	case s.HeaderVersion > V5 || s.HeaderVersion < 0:
-		r.malformed("header version %d, want at most %d", s.HeaderVersion, V5)
+		r.failMalformed("header version %d, want at most %d", s.HeaderVersion, V5)
 	}
 }
 
 func (s *Seal) readProperty(r reader) {
-	s.Type = r.integer("property type")
-	s.Name = r.text("property name")
+	s.Type = r.readInteger("property type")
+	s.Name = r.readText("property name")
 	listType := 1
 	timeTag := asn1.UTCTime
 	if s.Version != V1 {
-		listType = r.integer("certListType")
+		listType = r.readInteger("certListType")
 		timeTag = asn1.GeneralizedTime
 	}
 
-	s.readSigners(r.sequence("certList"), listType)
-	s.Created = r.time(timeTag, "createDate")
-	s.From = r.time(timeTag, "validStart")
-	s.Until = r.time(timeTag, "validEnd")
-	r.end("property")
+	s.readSigners(r.readSequence("certList"), listType)
+	s.CreatedAt = r.readTime(timeTag, "createDate")
+	s.NotBefore = r.readTime(timeTag, "validStart")
+	s.NotAfter = r.readTime(timeTag, "validEnd")
+	r.expectEnd("property")
 }
 
-// readSigners goes by the tag of each entry, because one vendor writes a listType of its own.
+// readSigners reads the list of signers. It relies on the tag of each entry, because one vendor
+// writes a non-standard listType.
 func (s *Seal) readSigners(r reader, listType int) {
-	for n := 0; r.more(); n++ {
-		kind := 1
+	for n := 0; r.hasMore(); n++ {
+		entryType := 1
 		switch {
 		case n == MaxCertificates:
-			r.tooLarge("more than %d entries in certList", MaxCertificates)
+			r.failTooLarge("more than %d entries in certList", MaxCertificates)
 		case r.peek(asn1.SEQUENCE):
-			kind = 2
-			entry := r.sequence("certDigestList entry")
+			entryType = 2
+			entry := r.readSequence("certDigestList entry")
 			s.SignerDigests = append(s.SignerDigests, SignerDigest{
-				entry.text("digest type"),
-				entry.octets("digest value"),
+				entry.readText("digest type"),
+				entry.readOctets("digest value"),
 			})
-			entry.end("certDigestList entry")
+			entry.expectEnd("certDigestList entry")
 		default:
-			s.Signers = append(s.Signers, r.octets("certList entry"))
+			s.Signers = append(s.Signers, r.readOctets("certList entry"))
 		}
 
-		if kind != listType {
-			r.note(ListTypeUnusual)
+		if entryType != listType {
+			r.addDefect(ListTypeUnusual)
 		}
 	}
 }
 
 func (s *Seal) readPicture(r reader) {
-	s.PictureType = r.text("picture type")
-	s.Picture = r.octets("picture data")
-	s.Width = r.integer("picture width")
-	s.Height = r.integer("picture height")
-	r.end("picture")
+	s.PictureType = r.readText("picture type")
+	s.Picture = r.readOctets("picture data")
+	s.Width = r.readInteger("picture width")
+	s.Height = r.readInteger("picture height")
+	r.expectEnd("picture")
 }
 
 // readMaker reads the maker's certificate, algorithm and signature. From V4 on, the maker signs
 // eSealInfo alone. In V1 it signs a SEQUENCE of eSealInfo, the certificate and the algorithm. The
 // seal does not contain the header of that SEQUENCE.
 func (s *Seal) readMaker(r *reader, info []byte) {
-	before := r.rest
-	s.Maker = r.octets("maker's certificate")
-	s.signed.algorithm = r.oid("maker's signature algorithm")
-	s.signed.Message = info
+	start := r.rest
+	s.Maker = r.readOctets("maker's certificate")
+	s.signedData.algorithm = r.readOID("maker's signature algorithm")
+	s.signedData.Message = info
 	if s.Version == V1 && r.err == nil {
-		s.signed.Message = der.Sequence(info, before[:len(before)-len(r.rest)])
+		s.signedData.Message = der.Sequence(info, start[:len(start)-len(r.rest)])
 	}
 
-	s.signed.value = r.signatureValue("maker's signature")
+	s.signedData.value = r.readSignatureValue("maker's signature")
 }
 
-// Allows reports whether the seal lists the DER certificate as a signer. known is false if nothing
-// matches and the list contains a digest with an algorithm other than SM3.
-func (s *Seal) Allows(certificate []byte) (allowed, known bool) {
-	known = true
+// AllowsSigner reports whether the seal lists the DER certificate as a signer. isCertain is false
+// if nothing matches and the list contains a digest with an algorithm other than SM3.
+func (s *Seal) AllowsSigner(certificate []byte) (allowed, isCertain bool) {
+	isCertain = true
 	for _, signer := range s.Signers {
 		if bytes.Equal(signer, certificate) {
 			return true, true
@@ -187,11 +188,11 @@ func (s *Seal) Allows(certificate []byte) (allowed, known bool) {
 	digest := sm3.Sum(certificate)
 	for _, d := range s.SignerDigests {
 		if digests.Named(d.Algorithm) != digests.SM3 {
-			known = false
+			isCertain = false
 		} else if bytes.Equal(d.Value, digest[:]) {
 			return true, true
 		}
 	}
 
-	return false, known
+	return false, isCertain
 }

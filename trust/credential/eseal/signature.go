@@ -10,62 +10,62 @@ import (
 
 // A Signature is a signature made with a seal (电子签章数据, SES_Signature). Its fields are read-only.
 type Signature struct {
-	Version    int // V1, V4 or V5
-	Seal       *Seal
-	Time       trust.Time // timeInfo, as claimed by the signer; zero if it is an unreadable time stamp
-	DataHash   []byte     // SM3 of the signed file, as claimed by the signer
-	Property   string     // propertyInfo: the path of the signed file
-	Signer     []byte     // DER of the signer's certificate
-	TimeStamp  []byte     // unparsed (see ParseTimeStamp); nil if absent
-	Extensions []Extension
-	Defects    []Defect // excluding the seal's defects
+	Version     int // V1, V4 or V5
+	Seal        *Seal
+	SigningTime trust.Time // readTimeInfo, as claimed by the signer; zero if it is an unreadable timestamp
+	DataHash    []byte     // SM3 of the signed file, as claimed by the signer
+	Property    string     // propertyInfo: the path of the signed file
+	Signer      []byte     // DER of the signer's certificate
+	Timestamp   []byte     // unparsed (see ParseTimestamp); nil if absent
+	Extensions  []Extension
+	Defects     []Defect // excluding the seal's defects
 
-	signed Signed
+	signedData SignedData
 }
 
-// Value returns the encoded signature value, which is the input of a time stamp. The caller must
-// not modify it.
-func (g *Signature) Value() []byte { return g.signed.value }
+// Value returns the encoded signature value, which is the input of a timestamp. The caller must not
+// modify it.
+func (s *Signature) Value() []byte { return s.signedData.value }
 
 // readSignature reads a SES_Signature of two (V1), four or five (V4, V5) elements.
 func readSignature(r reader) *Signature {
-	elements := r.count()
-	if elements != 2 && elements != 4 && elements != 5 {
-		r.malformed("signature of %d elements, want 2, 4 or 5", elements)
+	elementCount := r.countElements()
+	if elementCount != 2 && elementCount != 4 && elementCount != 5 {
+		r.failMalformed("signature of %d elements, want 2, 4 or 5", elementCount)
 	}
 
-	toSign, message := r.element(asn1.SEQUENCE, "toSign")
-	toSign.integer("toSign version")
-	_, rawSeal := toSign.element(asn1.SEQUENCE, "eseal")
+	toSign, message := r.readElement(asn1.SEQUENCE, "toSign")
+	toSign.readInteger("toSign version")
+	_, rawSeal := toSign.readElement(asn1.SEQUENCE, "eseal")
 	seal, err := ParseSeal(rawSeal)
 	if err != nil {
 		r.fail(fmt.Errorf("reading the embedded seal: %w", err))
 		return nil
 	}
 
-	g := &Signature{Version: V1, Seal: seal, signed: Signed{Message: message}}
-	g.Time = toSign.timeInfo()
-	g.DataHash = r.restore(toSign.bits("dataHash"), trust.HashSize) // a hash of any other length never matches
-	g.Property = toSign.text("propertyInfo")
-	signer := &toSign // V1 has the signer inside toSign, later versions after it
-	if elements > 2 {
-		g.Version = max(V4, seal.Version)
-		signer = &r
-		g.Extensions = toSign.extensions()
+	sig := &Signature{Version: V1, Seal: seal, signedData: SignedData{Message: message}}
+	sig.SigningTime = toSign.readTimeInfo()
+	sig.DataHash = r.restoreTrailingZeros(toSign.readBitString("dataHash"), trust.HashSize) // a hash of any other length never matches
+	sig.Property = toSign.readText("propertyInfo")
+	signerReader := &toSign // V1 has the signer inside toSign, later versions after it
+	if elementCount > 2 {
+		sig.Version = max(V4, seal.Version)
+		signerReader = &r
+		sig.Extensions = toSign.readExtensions()
 	}
 
-	g.Signer = signer.octets("signer's certificate")
-	g.signed.algorithm = signer.oid("signature algorithm")
-	toSign.end("toSign")
-	g.signed.value = r.signatureValue("signature")
-	if elements == 5 {
-		g.TimeStamp = r.timeStamp()
-		if _, err := ParseTimeStamp(g.TimeStamp); err != nil {
-			r.note(TimeStampUnproved)
+	sig.Signer = signerReader.readOctets("signer's certificate")
+	sig.signedData.algorithm = signerReader.readOID("signature algorithm")
+	toSign.expectEnd("toSign")
+	sig.signedData.value = r.readSignatureValue("signature")
+	if elementCount == 5 {
+		sig.Timestamp = r.readTimestamp()
+		if _, err := ParseTimestamp(sig.Timestamp); err != nil {
+			r.addDefect(TimestampUnproved)
 		}
 	}
 
-	r.end("signature")
-	g.Defects = append(r.defects, g.signed.defects()...)
-	return g
+	r.expectEnd("signature")
+	sig.Defects = append(r.defects, sig.signedData.defects()...)
+	return sig
 }

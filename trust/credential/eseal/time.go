@@ -11,22 +11,23 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// textTime matches the digits of a GeneralizedTime or UTCTime, with optional separators, fraction
-// and zone.
-var textTime = regexp.MustCompile(
+// timeTextPattern matches the digits of a GeneralizedTime or UTCTime, with optional separators,
+// fraction and zone.
+var timeTextPattern = regexp.MustCompile(
 	`^(\d{4}|\d{2})[-/.]?(\d{2})[-/.]?(\d{2})[ T]?(\d{2}):?(\d{2}):?(\d{2})(?:[.,]\d{1,9})?(Z|[+-]\d{2}:?\d{2})?$`,
 )
 
 // ParseTimeText parses the time formats found in Signature.xml and in v1 structures, such as
 // 20200723130907.763Z, 20221031141634, 2020-07-16 16:04:27 and 2020-01-25T07:31:56.377. It drops
-// fractions. A time without a zone is read as UTC+8, and zoned is false. Two-digit years are 1950 to 2049.
-func ParseTimeText(s string) (t trust.Time, zoned, ok bool) {
-	m := textTime.FindStringSubmatch(strings.TrimSpace(s))
-	if m == nil {
+// fractions. A time without a zone is read as UTC+8, and hasZone is false. Two-digit years are 1950
+// to 2049.
+func ParseTimeText(s string) (t trust.Time, hasZone, ok bool) {
+	match := timeTextPattern.FindStringSubmatch(strings.TrimSpace(s))
+	if match == nil {
 		return 0, false, false
 	}
 
-	year := m[1]
+	year := match[1]
 	if len(year) == 2 {
 		if year < "50" {
 			year = "20" + year
@@ -35,8 +36,8 @@ func ParseTimeText(s string) (t trust.Time, zoned, ok bool) {
 		}
 	}
 
-	zone := strings.ReplaceAll(m[7], ":", "")
-	zoned = zone != ""
+	zone := strings.ReplaceAll(match[7], ":", "")
+	hasZone = zone != ""
 	switch zone {
 	case "":
 		zone = "+0800"
@@ -44,71 +45,71 @@ func ParseTimeText(s string) (t trust.Time, zoned, ok bool) {
 		zone = "+0000"
 	}
 
-	parsed, err := time.Parse("20060102150405-0700", year+m[2]+m[3]+m[4]+m[5]+m[6]+zone)
+	parsed, err := time.Parse("20060102150405-0700", year+match[2]+match[3]+match[4]+match[5]+match[6]+zone)
 	if err != nil || parsed.UTC().Year() < 1 || parsed.UTC().Year() > 9999 {
 		return 0, false, false
 	}
 
-	return trust.TimeOf(parsed), zoned, true
+	return trust.TimeOf(parsed), hasZone, true
 }
 
-// time reads a UTCTime or GeneralizedTime. The number of digits decides whether the year has two or
-// four. A type other than want, or the digits of the other type, is a defect.
-func (r *reader) time(want asn1.Tag, what string) trust.Time {
+// readTime reads a UTCTime or GeneralizedTime. The number of digits decides whether the year has
+// two or four. A type other than want, or the digits of the other type, is a defect.
+func (r *reader) readTime(want asn1.Tag, field string) trust.Time {
 	kind := asn1.GeneralizedTime
-	digits := 14
+	wantDigits := 14
 	if r.peek(asn1.UTCTime) {
 		kind = asn1.UTCTime
-		digits = 12
+		wantDigits = 12
 	}
 
-	text := r.enter(kind, what).rest
-	found := len(text) - len(bytes.TrimLeft(text, "0123456789"))
-	if found != 12 && found != 14 {
-		r.malformed("%s, want a time to the second", what)
+	text := r.enter(kind, field).rest
+	digitCount := len(text) - len(bytes.TrimLeft(text, "0123456789"))
+	if digitCount != 12 && digitCount != 14 {
+		r.failMalformed("%s, want a time to the second", field)
 	}
 
-	t := r.timeText(text, what)
-	if kind != want || found != digits {
-		r.note(TimeKindUnusual)
+	t := r.parseTime(text, field)
+	if kind != want || digitCount != wantDigits {
+		r.addDefect(TimeKindUnusual)
 	}
 
 	return t
 }
 
-func (f *findings) timeText(text []byte, what string) trust.Time {
+func (s *parseState) parseTime(text []byte, field string) trust.Time {
 	if len(text) > 40 {
-		f.malformed("%s: too long for a time", what)
+		s.failMalformed("%s: too long for a time", field)
 		return 0
 	}
 
-	t, zoned, ok := ParseTimeText(string(text))
+	t, hasZone, ok := ParseTimeText(string(text))
 	if !ok {
-		f.malformed("%s, want a time to the second", what)
-	} else if !zoned {
-		f.note(TimeWithoutZone)
+		s.failMalformed("%s, want a time to the second", field)
+	} else if !hasZone {
+		s.addDefect(TimeWithoutZone)
 	}
 
 	return t
 }
 
-// timeInfo reads the signing time. It is a GeneralizedTime or, in v1, a BIT STRING that contains a
-// UTCTime, text or a time stamp. For a time stamp it returns genTime without verifying the
+// readTimeInfo reads the signing time. It is a GeneralizedTime or, in v1, a BIT STRING that
+// contains a UTCTime, text or a timestamp. For a timestamp it returns genTime without verifying the
 // signature, or zero if genTime is unreadable.
-func (r *reader) timeInfo() trust.Time {
-	const what = "timeInfo"
+func (r *reader) readTimeInfo() trust.Time {
+	const field = "timeInfo"
 	if !r.peek(asn1.BIT_STRING) {
-		return r.time(asn1.GeneralizedTime, what)
+		return r.readTime(asn1.GeneralizedTime, field)
 	}
 
-	inner := reader{rest: r.bits(what), findings: r.findings}
+	inner := reader{rest: r.readBitString(field), parseState: r.parseState}
 	switch {
 	case inner.peek(asn1.UTCTime), inner.peek(asn1.GeneralizedTime):
-		t := inner.time(asn1.UTCTime, what)
-		inner.end(what)
+		t := inner.readTime(asn1.UTCTime, field)
+		inner.expectEnd(field)
 		return t
 	case inner.peek(asn1.SEQUENCE):
-		r.note(TimeStampUnproved)
+		r.addDefect(TimestampUnproved)
 		if stamp, _, rest := readToken(inner.rest); rest.err == nil {
 			return stamp.Time
 		}
@@ -116,6 +117,6 @@ func (r *reader) timeInfo() trust.Time {
 		return 0 // a vendor's own format: the time in the signed XML applies
 	}
 
-	r.note(TimeAsText)
-	return r.timeText(inner.rest, what)
+	r.addDefect(TimeAsText)
+	return r.parseTime(inner.rest, field)
 }

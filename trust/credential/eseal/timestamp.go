@@ -8,110 +8,110 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/digests"
 )
 
-// A TimeStamp is a time-stamp token (RFC 3161; GM/T 0033 with SM3 and SM2), in which a third party
+// A Timestamp is a timestamp token (RFC 3161; GM/T 0033 with SM3 and SM2), in which a third party
 // attests that a value existed.
-type TimeStamp struct {
+type Timestamp struct {
 	Time trust.Time // genTime
 
-	imprint []byte            // digest of the stamped value
-	digest  digests.Algorithm // its algorithm
-	token   *Message
+	imprint          []byte // digest of the stamped value
+	imprintAlgorithm digests.Algorithm
+	token            *Message
 }
 
-// ParseTimeStamp parses a token or a TimeStampResp that contains one. It is strict: genTime must
+// ParseTimestamp parses a token or a TimeStampResp that contains one. It is strict: genTime must
 // have a zone and the imprint must be an SM3 or SHA-2 digest. The signed content type must be
-// TSTInfo, so that no other signed message can pass as a time stamp.
-func ParseTimeStamp(der []byte) (*TimeStamp, error) {
-	s, imprint, r := readToken(der)
-	switch m := s.token; {
+// TSTInfo, so that no other signed message can pass as a timestamp.
+func ParseTimestamp(der []byte) (*Timestamp, error) {
+	stamp, imprint, r := readToken(der)
+	switch m := stamp.token; {
 	case r.err != nil:
 		return nil, r.err
 	case m.attributes == nil || m.contentType != oidTSTInfo:
-		r.malformed("time stamp: the signed content type is not TSTInfo")
+		r.failMalformed("time stamp: the signed content type is not TSTInfo")
 	case !m.digestAlgorithm.Accepted():
 		r.fail(ErrAlgorithm)
 	case !NewContent(nil, m.Content).hasDigest(m.digestAlgorithm, m.digest, nil):
-		r.malformed("time stamp: messageDigest does not match the content")
+		r.failMalformed("time stamp: messageDigest does not match the content")
 	case len(r.defects) != 0:
-		r.malformed("genTime, want a GeneralizedTime with a zone")
+		r.failMalformed("genTime, want a GeneralizedTime with a zone")
 	}
 
-	s.digest = imprint.digestAlgorithm("messageImprint algorithm")
-	s.imprint = imprint.octets("hashedMessage")
-	imprint.end("messageImprint")
-	if !s.digest.Accepted() {
+	stamp.imprintAlgorithm = imprint.readDigestAlgorithm("messageImprint algorithm")
+	stamp.imprint = imprint.readOctets("hashedMessage")
+	imprint.expectEnd("messageImprint")
+	if !stamp.imprintAlgorithm.Accepted() {
 		r.fail(ErrAlgorithm)
-	} else if len(s.imprint) != s.digest.Size() {
-		r.malformed("messageImprint of %d bytes, want %d", len(s.imprint), s.digest.Size())
+	} else if len(stamp.imprint) != stamp.imprintAlgorithm.Size() {
+		r.failMalformed("messageImprint of %d bytes, want %d", len(stamp.imprint), stamp.imprintAlgorithm.Size())
 	}
 
-	// accuracy, ordering, nonce, tsa, extensions
-	for _, t := range []asn1.Tag{asn1.SEQUENCE, asn1.BOOLEAN, asn1.INTEGER, tag(0), tag(1)} {
-		r.optional(t, "TSTInfo after genTime")
+	// Skip accuracy, ordering, nonce, tsa and extensions.
+	for _, t := range []asn1.Tag{asn1.SEQUENCE, asn1.BOOLEAN, asn1.INTEGER, contextTag(0), contextTag(1)} {
+		r.enterOptional(t, "TSTInfo after genTime")
 	}
 
-	r.end("TSTInfo")
-	return result(s, r)
+	r.expectEnd("TSTInfo")
+	return valueOrError(stamp, r)
 }
 
 // readToken reads a token, or a TimeStampResp that grants one, up to genTime. It returns readers
-// for messageImprint and for the rest of TSTInfo. Their findings contain any error, and the defects
-// of genTime.
-func readToken(der []byte) (s *TimeStamp, imprint, rest reader) {
-	r := new(findings).openBER(der, "time stamp")
+// for messageImprint and for the rest of TSTInfo. Their parseState contains any error, and the
+// defects of genTime.
+func readToken(der []byte) (stamp *Timestamp, imprint, rest reader) {
+	r := new(parseState).openBER(der, "time stamp")
 	if r.peek(asn1.SEQUENCE) {
-		status := r.sequence("PKIStatusInfo")
-		if code := status.integer("PKIStatus"); code != 0 && code != 1 {
-			r.malformed("PKIStatus, want granted")
+		status := r.readSequence("PKIStatusInfo")
+		if code := status.readInteger("PKIStatus"); code != 0 && code != 1 {
+			r.failMalformed("PKIStatus, want granted")
 		}
 
 		der = r.rest
 	}
 
 	if r.err != nil {
-		return new(TimeStamp), r, r
+		return new(Timestamp), r, r
 	}
 
 	token, err := ParseMessage(der)
 	if err != nil {
 		r.fail(err)
-		return new(TimeStamp), r, r
+		return new(Timestamp), r, r
 	}
 
-	r = new(findings).open(token.Content, "TSTInfo")
-	if r.integer("TSTInfo version") != 1 {
-		r.malformed("TSTInfo version, want 1")
+	r = new(parseState).openDER(token.Content, "TSTInfo")
+	if r.readInteger("TSTInfo version") != 1 {
+		r.failMalformed("TSTInfo version, want 1")
 	}
 
-	r.oid("TSTInfo policy")
-	imprint = r.sequence("messageImprint")
+	r.readOID("TSTInfo policy")
+	imprint = r.readSequence("messageImprint")
 	r.enter(asn1.INTEGER, "TSTInfo serialNumber")
-	s = &TimeStamp{Time: r.time(asn1.GeneralizedTime, "genTime"), token: token}
-	return s, imprint, r
+	stamp = &Timestamp{Time: r.readTime(asn1.GeneralizedTime, "genTime"), token: token}
+	return stamp, imprint, r
 }
 
 // Covers reports whether the stamp was made over value.
-func (s *TimeStamp) Covers(value []byte) bool {
-	return NewContent(nil, value).hasDigest(s.digest, s.imprint, nil)
+func (t *Timestamp) Covers(value []byte) bool {
+	return NewContent(nil, value).hasDigest(t.imprintAlgorithm, t.imprint, nil)
 }
 
 // IsSigner reports whether the token names c as its signer.
-func (s *TimeStamp) IsSigner(c *certs.Certificate) bool { return s.token.IsSigner(c) }
+func (t *Timestamp) IsSigner(c *certs.Certificate) bool { return t.token.IsSigner(c) }
 
 // Certificates returns the readable certificates that the token carries.
-func (s *TimeStamp) Certificates() (all []*certs.Certificate) {
-	for _, der := range s.token.Certificates {
+func (t *Timestamp) Certificates() (certificates []*certs.Certificate) {
+	for _, der := range t.token.Certificates {
 		if c, err := certs.Parse(der); err == nil {
-			all = append(all, c)
+			certificates = append(certificates, c)
 		}
 	}
 
-	return all
+	return certificates
 }
 
 // Verify checks the token's signature under the key of authority. The caller must check that the
-// certificate allows time stamping. The errors are ErrSignature and ErrAlgorithm.
-func (s *TimeStamp) Verify(authority *certs.Certificate) error {
-	b := s.token.signed(NewContent(nil))
-	return b.Verify(authority)
+// certificate allows timestamping. The errors are ErrSignature and ErrAlgorithm.
+func (t *Timestamp) Verify(authority *certs.Certificate) error {
+	data := t.token.signedData(NewContent(nil))
+	return data.Verify(authority)
 }

@@ -15,42 +15,42 @@ import (
 // A Value is the content of a SignedValue file of OFD, or of the /Contents of a PDF signature.
 // Exactly one field is set.
 type Value struct {
-	Sealed  *Signature
-	Message *Message
-	Bare    []byte // SEQUENCE{r, s} or r ‖ s, without a certificate
+	SealSignature *Signature
+	Message       *Message
+	BareSignature []byte // SEQUENCE{r, s} or r ‖ s, without a certificate
 }
 
 // ParseValue parses a signed value. The first inner element determines the form: an OID (GB/T
 // 35275), an INTEGER (a bare SM2 signature) or a SEQUENCE (a signature with a seal). The error is a
-// *MalformedError, a credential.UnacceptedForm, or wraps ErrTooLarge.
+// *MalformedError, a credential.UnacceptedFormError, or wraps ErrTooLarge.
 func ParseValue(data []byte) (*Value, error) {
-	open := within(data, MaxSize, "signed value").open
+	open := newParseState(data, MaxSize, "signed value").openDER
 	if e, _ := readBER(data); bytes.HasPrefix(e.content, []byte{byte(asn1.OBJECT_IDENTIFIER)}) {
-		open = within(data, MaxSize, "signed value").openBER
+		open = newParseState(data, MaxSize, "signed value").openBER
 	}
 
 	r := open(data, "signed value")
 	v := new(Value)
 	switch {
 	case r.err != nil && len(data) == sm2sig.RawSize:
-		return &Value{Bare: data}, nil
+		return &Value{BareSignature: data}, nil
 	case isBareRSA(data):
 		return nil, credential.ErrBareRSA
 	case r.peek(asn1.OBJECT_IDENTIFIER):
 		v.Message = readMessage(r)
 	case r.peek(asn1.INTEGER):
 		if rs, _ := sm2sig.Normalize(data); rs == nil {
-			r.malformed("SM2 signature")
+			r.failMalformed("SM2 signature")
 		}
 
-		v.Bare = data
+		v.BareSignature = data
 	case r.peek(asn1.SEQUENCE):
-		v.Sealed = readSignature(r)
+		v.SealSignature = readSignature(r)
 	default:
-		r.malformed("signed value: not a sealed signature, a signed message or an SM2 signature")
+		r.failMalformed("signed value: not a sealed signature, a signed message or an SM2 signature")
 	}
 
-	return result(v, r)
+	return valueOrError(v, r)
 }
 
 // isBareRSA reports whether data is one OCTET STRING as long as an RSA key of 512 bits or more (ISO
@@ -60,44 +60,44 @@ func isBareRSA(data cryptobyte.String) bool {
 	return data.ReadASN1(&value, asn1.OCTET_STRING) && data.Empty() && len(value) >= 64
 }
 
-// Signed returns the signature with the exact bytes that it signs. It vouches for c only if
+// SignedData returns the signature with the exact bytes that it signs. It vouches for c only if
 // CheckContent accepts c.
-func (v *Value) Signed(c *Content) Signed {
+func (v *Value) SignedData(c *Content) SignedData {
 	switch {
-	case v.Sealed != nil:
-		return v.Sealed.signed
+	case v.SealSignature != nil:
+		return v.SealSignature.signedData
 	case v.Message != nil:
-		return v.Message.signed(c)
+		return v.Message.signedData(c)
 	}
 
-	return Signed{Message: c.joined(), value: v.Bare}
+	return SignedData{Message: c.concat(), value: v.BareSignature}
 }
 
-// CheckContent returns ErrContent unless the value is about c. An SM3 of c may be plain or SM3(Z ‖
-// c) with the Z of signer, which may be nil. A signature that is directly over c passes:
-// Signed.Verify decides. ErrAlgorithm says that the value names an algorithm that is not accepted,
-// so that its digest was not compared.
+// CheckContent returns ErrContentMismatch unless the value covers c. An SM3 of c may be plain, or
+// SM3(Z ‖ c) with the Z of signer, which may be nil. A signature made directly over c always
+// passes, and is left to SignedData.Verify. ErrAlgorithm means that the value names an algorithm
+// that is not accepted, so its digest was not compared.
 func (v *Value) CheckContent(c *Content, signer *certs.Certificate) error {
 	switch {
 	case v.Message != nil:
 		return v.Message.checkContent(c, signer)
-	case v.Sealed == nil || c.hasDigest(digests.SM3, v.Sealed.DataHash, signer):
+	case v.SealSignature == nil || c.hasDigest(digests.SM3, v.SealSignature.DataHash, signer):
 		return nil
-	case v.Sealed.signed.accepted() == "":
+	case v.SealSignature.signedData.acceptedAlgorithm() == "":
 		return ErrAlgorithm
 	}
 
-	return ErrContent
+	return ErrContentMismatch
 }
 
-// Stamp returns the unparsed time stamp on the signature (see ParseTimeStamp) and the bytes that it
-// must cover. token is nil if there is none.
-func (v *Value) Stamp() (token, over []byte) {
+// TimestampToken returns the unparsed timestamp on the signature (see ParseTimestamp) and the bytes
+// that it must cover. token is nil if there is none.
+func (v *Value) TimestampToken() (token, stampedBytes []byte) {
 	switch {
-	case v.Sealed != nil:
-		return v.Sealed.TimeStamp, v.Sealed.Value()
+	case v.SealSignature != nil:
+		return v.SealSignature.Timestamp, v.SealSignature.Value()
 	case v.Message != nil:
-		return v.Message.timeStamp, v.Message.value
+		return v.Message.timestamp, v.Message.signature
 	}
 
 	return nil, nil
@@ -106,12 +106,12 @@ func (v *Value) Stamp() (token, over []byte) {
 // Defects returns the value's defects, excluding those of the embedded seal.
 func (v *Value) Defects() []Defect {
 	switch {
-	case v.Sealed != nil:
-		return v.Sealed.Defects
+	case v.SealSignature != nil:
+		return v.SealSignature.Defects
 	case v.Message != nil:
 		return v.Message.Defects
 	}
 
-	b := Signed{value: v.Bare}
-	return b.defects()
+	data := SignedData{value: v.BareSignature}
+	return data.defects()
 }

@@ -326,11 +326,11 @@ func compareSeal(t *testing.T, got *eseal.Seal, want *sampleSeal) {
 	if got.HeaderVersion != want.HeaderVersion ||
 		got.ID != want.ID ||
 		got.Name != want.Name ||
-		got.From != from ||
-		got.Until != until {
+		got.NotBefore != from ||
+		got.NotAfter != until {
 		t.Errorf(
 			"seal = version %d, id %s, %s to %s; want %d, %s, %s to %s",
-			got.HeaderVersion, got.ID, got.From, got.Until, want.HeaderVersion, want.ID, from, until,
+			got.HeaderVersion, got.ID, got.NotBefore, got.NotAfter, want.HeaderVersion, want.ID, from, until,
 		)
 	}
 
@@ -395,7 +395,7 @@ func TestConformanceOFDSeals(t *testing.T) {
 			t.Errorf("%s: VerifyMaker = %v, want %v", want.File, got, want.Seal.Valid)
 		}
 
-		if want.MadeInTime != nil && maker.InForce(s.Created) != *want.MadeInTime {
+		if want.MadeInTime != nil && maker.InForce(s.CreatedAt) != *want.MadeInTime {
 			t.Errorf("%s: made while the maker's certificate was in force = %v, want %v",
 				want.File, !*want.MadeInTime, *want.MadeInTime)
 		}

@@ -29,7 +29,7 @@ func OriginalItem(s *Signature) Item {
 	if s.Seal != nil {
 		seal := statuslog.SealSubject(s.Seal.ID, s.Seal.Name)
 		value += fmt.Sprintf(" %x %s %d",
-			seal[:], base64.StdEncoding.EncodeToString(s.Seal.Maker), int64(max(1, s.Seal.Created)))
+			seal[:], base64.StdEncoding.EncodeToString(s.Seal.Maker), int64(max(1, s.Seal.CreatedAt)))
 	}
 
 	return Item{OriginalField, value}

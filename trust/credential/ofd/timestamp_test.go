@@ -126,7 +126,7 @@ func FuzzTimeStamp(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, der []byte) {
-		s, err := eseal.ParseTimeStamp(der)
+		s, err := eseal.ParseTimestamp(der)
 		if err != nil {
 			return
 		}
@@ -145,7 +145,7 @@ func TestTimeStampMutated(t *testing.T) {
 	good := 0
 	for i := range der {
 		der[i] ^= 1
-		if s, err := eseal.ParseTimeStamp(der); err == nil && s.Verify(tsa.Certificate) == nil && s.Covers(value) {
+		if s, err := eseal.ParseTimestamp(der); err == nil && s.Verify(tsa.Certificate) == nil && s.Covers(value) {
 			if s.Time != ofdtest.Signed {
 				t.Errorf("byte %d flipped: the stamp says %s and verifies", i, s.Time)
 			}

@@ -110,7 +110,7 @@ func (j *verification) read(of *parts) {
 	j.Signature.Signature = j.value.Over(content, j.xml.info.time)
 	if j.Seal != nil {
 		j.readSealFile()
-		if file, _ := j.p.Resolve("/", j.value.Sealed.Property); file != j.File {
+		if file, _ := j.p.Resolve("/", j.value.SealSignature.Property); file != j.File {
 			j.Defect("propertyInfo does not name the Signature.xml")
 		}
 	}

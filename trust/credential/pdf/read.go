@@ -188,7 +188,7 @@ func (r *reader) credential(framed []signature) (*credential.Credential, error) 
 
 	own := framed[0]
 	c := x.under(&credential.Credential{Format: Format, File: new(credential.File), LaterSigners: signers[1:]}, 0)
-	if value := x.signatures[0].Parsed.Sealed; value != nil && value.Property == CopyName {
+	if value := x.signatures[0].Parsed.SealSignature; value != nil && value.Property == CopyName {
 		// A copy needs no affirmation. If a later signature could extend it, so could anybody who
 		// hands in a file for sealing.
 		c.LaterSigners = nil

@@ -52,8 +52,8 @@ func TestConformanceValuesOfPDFs(t *testing.T) {
 					name, s.Verify(sealcheck.Untrusted(), false).Checks)
 			}
 
-			if token, over := s.Parsed.Stamp(); token != nil {
-				if stamp, err := eseal.ParseTimeStamp(token); err != nil || !stamp.Covers(over) {
+			if token, over := s.Parsed.TimestampToken(); token != nil {
+				if stamp, err := eseal.ParseTimestamp(token); err != nil || !stamp.Covers(over) {
 					t.Errorf("%s: its time stamp is not read (%v), or covers something else", name, err)
 				}
 			}

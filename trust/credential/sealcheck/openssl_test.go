@@ -63,7 +63,7 @@ func withStamp(t *testing.T, message []byte, stamp func(signature []byte) []byte
 		t.Fatal(err)
 	}
 
-	_, signature := v.Stamp()
+	_, signature := v.TimestampToken()
 	var rebuild func(element []byte, depth int) []byte
 	rebuild = func(element []byte, depth int) []byte {
 		var outer, last stdasn1.RawValue

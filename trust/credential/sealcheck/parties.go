@@ -31,7 +31,7 @@ func Parties(all []*Signature, issuer int, known []*certs.Certificate) (parties 
 				Role:            part,
 				Certificate:     c,
 				IsCovered:       made && s == own,
-				MadeAfterExpiry: made && s.Seal.Created > c.NotAfter,
+				MadeAfterExpiry: made && s.Seal.CreatedAt > c.NotAfter,
 			})
 		}
 
@@ -75,12 +75,12 @@ func (s *Signature) Verifies() bool {
 // stamper returns the certificate under which the time stamp on s verifies, or nil. It is the
 // stamp's own or one of known.
 func (s *Signature) stamper(known []*certs.Certificate) *certs.Certificate {
-	token, over := s.Parsed.Stamp()
+	token, over := s.Parsed.TimestampToken()
 	if token == nil || s.Parsed.budget.ChargeSignature(len(token)) != nil {
 		return nil
 	}
 
-	stamp, err := eseal.ParseTimeStamp(token)
+	stamp, err := eseal.ParseTimestamp(token)
 	if err != nil || !stamp.Covers(over) {
 		return nil
 	}

@@ -75,9 +75,9 @@ func Parse(data []byte, b *budget.Budget, cached func(der []byte) *Certificate) 
 	v := &Value{Value: parsed, budget: b}
 	var carried [][]byte
 	switch {
-	case v.Sealed != nil:
-		carried = [][]byte{v.Sealed.Signer}
-		v.Maker, _ = v.certificate(v.Sealed.Seal.Maker, cached) // checkSeal reports a missing one
+	case v.SealSignature != nil:
+		carried = [][]byte{v.SealSignature.Signer}
+		v.Maker, _ = v.certificate(v.SealSignature.Seal.Maker, cached) // checkSeal reports a missing one
 	case v.Message != nil:
 		carried = v.Message.Certificates
 	}
@@ -119,7 +119,7 @@ func (v *Value) certificate(der []byte, cached func([]byte) *Certificate) (*Cert
 // Over is the second half of Read. It performs steps a and e. The findings mean nothing if the
 // budget is exhausted afterwards.
 func (v *Value) Over(content *eseal.Content, stated trust.Time) Signature {
-	s := Signature{Form: "bare", Parsed: v, signed: v.Signed(content)}
+	s := Signature{Form: "bare", Parsed: v, signed: v.SignedData(content)}
 	s.Message = s.signed.Message
 	s.Value = s.signed.Signature()
 	for _, d := range v.Defects() {
@@ -133,11 +133,11 @@ func (v *Value) Over(content *eseal.Content, stated trust.Time) Signature {
 
 	s.Pass(StepStructure)
 	switch {
-	case v.Sealed != nil:
-		s.readSeal(v.Sealed)
+	case v.SealSignature != nil:
+		s.readSeal(v.SealSignature)
 	case v.Message != nil:
 		s.Form = "message"
-		s.setTime(v.Message.Time)
+		s.setTime(v.Message.SigningTime)
 	}
 
 	if v.Signer != nil {
@@ -159,7 +159,7 @@ func (v *Value) Over(content *eseal.Content, stated trust.Time) Signature {
 func (s *Signature) readSeal(g *eseal.Signature) {
 	s.Form = fmt.Sprintf("v%d", g.Version)
 	s.Seal = g.Seal
-	s.setTime(g.Time)
+	s.setTime(g.SigningTime)
 	for _, d := range slices.Concat(s.Seal.Defects, s.Seal.MakerDefects()) {
 		s.Defect("seal: " + string(d))
 	}
@@ -172,7 +172,7 @@ func (s *Signature) readSeal(g *eseal.Signature) {
 
 	if maker := s.Parsed.Maker; maker != nil {
 		s.certificateDefects("maker: ", maker)
-		if s.Seal.Created < maker.NotBefore {
+		if s.Seal.CreatedAt < maker.NotBefore {
 			s.Defect("seal: dated before its maker's certificate begins")
 		}
 	}
@@ -207,7 +207,7 @@ func (s *Signature) setTime(own trust.Time) {
 func (s *Signature) setSigner(c *Certificate) {
 	s.Signer = c.Certificate
 	s.certificateDefects("signer: ", c)
-	if m := s.Parsed.Message; m != nil && !m.NamesExactly(c.Certificate) {
+	if m := s.Parsed.Message; m != nil && !m.MatchesSignerExactly(c.Certificate) {
 		s.Defect(string(eseal.IssuerRewritten))
 	}
 }

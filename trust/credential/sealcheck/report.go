@@ -108,7 +108,7 @@ type Signature struct {
 	Defects []string
 
 	Parsed *Value // nil if the value is malformed; the only check then says why
-	signed eseal.Signed
+	signed eseal.SignedData
 
 	// Message is the exact signed bytes, and Value is the signature: r ‖ s for SM2, otherwise as
 	// encoded.

@@ -12,7 +12,7 @@ import (
 // stamp has no effect, because anyone could remove it from the file. A stamp that names a trusted
 // authority fails if its signature or imprint is wrong.
 func (s *Signature) checkStamp(t *Trust) {
-	token, over := s.Parsed.Stamp()
+	token, over := s.Parsed.TimestampToken()
 	if token == nil {
 		return
 	}
@@ -44,7 +44,7 @@ func (t *Trust) stamp(token, over []byte) (at trust.Time, code Code, detail stri
 		return 0, CodeStampNotCounted, err.Error()
 	}
 
-	stamp, err := eseal.ParseTimeStamp(token)
+	stamp, err := eseal.ParseTimestamp(token)
 	switch {
 	case err != nil:
 		return 0, CodeStampNotCounted, err.Error()
@@ -75,7 +75,7 @@ func (t *Trust) stamp(token, over []byte) (at trust.Time, code Code, detail stri
 
 // StampedBy implements credential.Sealed.Stamped for one signature.
 func (s *Signature) StampedBy(by func() credential.SealTrust) trust.Time {
-	token, over := s.Parsed.Stamp()
+	token, over := s.Parsed.TimestampToken()
 	if token == nil {
 		return 0
 	}
@@ -93,8 +93,8 @@ func (s *Signature) StampTime() trust.Time {
 		return 0
 	}
 
-	token, _ := s.Parsed.Stamp()
-	stamp, err := eseal.ParseTimeStamp(token)
+	token, _ := s.Parsed.TimestampToken()
+	stamp, err := eseal.ParseTimestamp(token)
 	if err != nil {
 		return 0
 	}

@@ -125,17 +125,17 @@ func (s *Signature) checkSeal(t *Trust) {
 		t.checkKey(s, StepSealMaker, credential.KeyUse{
 			Role:        credential.RoleSealMaker,
 			Certificate: maker.Certificate,
-			UsedAt:      s.Seal.Created,
+			UsedAt:      s.Seal.CreatedAt,
 		})
 	}
 
 	switch at := s.SigningTime; {
 	case at == 0:
 		s.Record(StepSealTime, Unknown, CodeTimeAbsent, "neither the signature nor the document states a time")
-	case at < s.Seal.From || at > s.Seal.Until:
+	case at < s.Seal.NotBefore || at > s.Seal.NotAfter:
 		outcome := Failed
 		code := CodeSealNotInForce
-		if credential.WithinTimeZoneSkew(at, s.Seal.From, s.Seal.Until) {
+		if credential.WithinTimeZoneSkew(at, s.Seal.NotBefore, s.Seal.NotAfter) {
 			outcome = Unknown
 			code = CodeZoneUnclear
 		}
@@ -144,20 +144,20 @@ func (s *Signature) checkSeal(t *Trust) {
 			StepSealTime,
 			outcome,
 			code,
-			fmt.Sprintf("the seal is valid from %s to %s, signed %s", s.Seal.From, s.Seal.Until, at),
+			fmt.Sprintf("the seal is valid from %s to %s, signed %s", s.Seal.NotBefore, s.Seal.NotAfter, at),
 		)
-	case t.Now > s.Seal.Until:
+	case t.Now > s.Seal.NotAfter:
 		s.Record(
 			StepSealTime,
 			Passed,
 			CodeSealExpiredSince,
-			fmt.Sprintf("the seal expired %s, signed %s", s.Seal.Until, at),
+			fmt.Sprintf("the seal expired %s, signed %s", s.Seal.NotAfter, at),
 		)
 	default:
 		s.Pass(StepSealTime)
 	}
 
-	switch allowed, known := s.Seal.Allows(s.Parsed.Sealed.Signer); {
+	switch allowed, known := s.Seal.AllowsSigner(s.Parsed.SealSignature.Signer); {
 	case allowed:
 		s.Pass(StepSealSigner)
 	case !known:
