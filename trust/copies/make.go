@@ -147,18 +147,18 @@ func Make(original []byte, opts Options, sealer Sealer) ([]byte, error) {
 // A PDF copy and its printed code have no tags, and would otherwise outlive the licence.
 func withTaggedDates(items []ofd.Item, original *credential.Credential) []ofd.Item {
 	setDate := func(field fields.Field, date trust.Time) {
-		items = slices.DeleteFunc(items, func(item ofd.Item) bool { return fields.Of(item.Name) == field })
-		items = append(items, ofd.Item{Name: field.Chinese(), Value: formatChinaTime(date)})
+		items = slices.DeleteFunc(items, func(item ofd.Item) bool { return fields.Lookup(item.Name) == field })
+		items = append(items, ofd.Item{Name: field.ChineseName(), Value: formatChinaTime(date)})
 	}
 
 	// Sealer.verifyOriginal has verified all signatures.
 	start, expires := original.Extend(func(*credential.Credential) bool { return true }).Period()
 	if start != original.NotBefore {
-		setDate(fields.From, start)
+		setDate(fields.StartDate, start)
 	}
 
 	if expires != original.ExpiresAt {
-		setDate(fields.Until, expires)
+		setDate(fields.ExpiryDate, expires)
 	}
 
 	return items

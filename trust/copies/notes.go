@@ -15,8 +15,8 @@ import (
 
 // labelOf returns the Chinese name of a field of GB/T 36903, and any other name as it is.
 func labelOf(item ofd.Item) string {
-	if f := fields.Of(item.Name); f.Standard() {
-		return f.Chinese()
+	if f := fields.Lookup(item.Name); f.IsStandard() {
+		return f.ChineseName()
 	}
 
 	return item.Name

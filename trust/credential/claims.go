@@ -6,7 +6,7 @@ import "github.com/hutong-project/hutong/trust/credential/fields"
 // is false if they state different values.
 func FieldValue(claims []Claim, field fields.Field) (value string, ok bool) {
 	for _, claim := range claims {
-		if fields.Of(claim.Name) == field && !fields.Empty(claim.Value) {
+		if fields.Lookup(claim.Name) == field && !fields.IsEmpty(claim.Value) {
 			if value != "" && value != claim.Value {
 				return "", false
 			}

@@ -105,15 +105,15 @@ func (j *judgement) judgePeriod(v *Verdict, l *licence) {
 	from := l.from
 	until := l.until
 	for _, claim := range l.face {
-		switch fields.Of(claim.Name) {
-		case fields.From:
-			t, ok := fields.Start(claim.Value, trust.ChinaZone)
+		switch fields.Lookup(claim.Name) {
+		case fields.StartDate:
+			t, ok := fields.ParseStart(claim.Value, trust.ChinaZone)
 			from = max(from, t)
 			if !ok && l.from.IsZero() {
 				v.report(DateUnreadable, "its start")
 			}
-		case fields.Until:
-			t, ok := fields.End(claim.Value, trust.ChinaZone)
+		case fields.ExpiryDate:
+			t, ok := fields.ParseExpiry(claim.Value, trust.ChinaZone)
 			until = earlier(until, t)
 			if !ok && l.until.IsZero() {
 				v.report(DateUnreadable, "its end")

@@ -17,7 +17,7 @@ const maxTypeName = 40 // characters
 // without disclose, so TypeName skips a title that contains the holder's name or any digit.
 func TypeName(face []credential.Claim) string {
 	for _, field := range [...]fields.Field{fields.TypeName, fields.Title} {
-		i := slices.IndexFunc(face, func(c credential.Claim) bool { return fields.Of(c.Name) == field })
+		i := slices.IndexFunc(face, func(c credential.Claim) bool { return fields.Lookup(c.Name) == field })
 		if i >= 0 && mayShowTitle(face[i].Value, face) {
 			return face[i].Value
 		}
@@ -34,7 +34,7 @@ func mayShowTitle(title string, face []credential.Claim) bool {
 
 	return !slices.ContainsFunc(face, func(c credential.Claim) bool {
 		inTitle := c.Value != "" && strings.Contains(title, c.Value)
-		return inTitle && slices.Contains([]fields.Field{fields.HolderName, fields.PersonName}, fields.Of(c.Name))
+		return inTitle && slices.Contains([]fields.Field{fields.HolderName, fields.PersonName}, fields.Lookup(c.Name))
 	})
 }
 

@@ -231,7 +231,7 @@ func (x *exchange) demands(r verdict.Request) verdict.Request {
 		fields.HolderType:   &r.NumberType,
 	}
 	for name := range x.data {
-		target := targets[fields.Of(name)]
+		target := targets[fields.Lookup(name)]
 		if target == nil {
 			continue
 		}

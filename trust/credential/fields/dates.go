@@ -9,72 +9,77 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// dateText matches a date with an optional time of day and zone. It has both separators or eight
-// digits, because 2026-12 is no day.
-var dateText = regexp.MustCompile(
+// datePattern matches a date with an optional time of day and zone. The date must have either both
+// separators or eight digits, because 2026-12 does not name a day.
+var datePattern = regexp.MustCompile(
 	`^(\d{4})([-/.年]\d{1,2}[-/.月]\d{1,2}|\d{4})日?(?:[ T]?(\d{1,2}):?(\d{2})(?::?(\d{2}))?(?:\.\d+)? ?(Z|[+-]\d{2}(?::?\d{2})?)?)?$`,
 )
 
-// noDate matches the days that databases write for "no date" and for "no end", with any time of
-// day. Other old dates count as written.
-var noDate = regexp.MustCompile(
+// placeholderDatePattern matches the dates that databases write for "no date" and for "no expiry",
+// with any time of day. Other old dates are taken literally.
+var placeholderDatePattern = regexp.MustCompile(
 	`^(0000\D?0?0\D?0?0|(0001|1753|1900|1970)(0101|\D0?1\D0?1)|(1899|1969)\D?12\D?3[01]|10000-01-01)(\d{6})?(\D|$)`,
 )
 
-// Start parses the date or time at which a licence begins. A date stands for its first second. zone
-// applies to a text without one; for a licence it is trust.China. The time is zero if the text
-// states none: it is Empty, a word such as 长期, a database's placeholder, or in the year 9999. ok
-// is false if the text is unreadable.
-func Start(text string, zone *time.Location) (t trust.Time, ok bool) { return parse(text, zone, From) }
-
-// End is Start for the end of a licence. A licence is in force through its last day, so a date
-// stands for its last second. So does a date with the time 00:00:00, as written or in zone, which
-// is how a column of timestamps holds a date.
-func End(text string, zone *time.Location) (t trust.Time, ok bool) { return parse(text, zone, Until) }
-
-// CopyEnd is End for an annotated copy. Its end is a time, not a date, so 00:00:00 counts as written.
-func CopyEnd(text string, zone *time.Location) (t trust.Time, ok bool) {
-	return parse(text, zone, CopyUntil)
+// ParseStart parses the date or time at which a licence becomes valid. A date stands for its first
+// second. zone applies if the text has no time zone; for a licence it is trust.ChinaZone. The
+// result is zero if the text states no time, that is, if it is empty (see IsEmpty), a word such as
+// 长期, a database's placeholder, or in the year 9999. ok is false if the text is unreadable.
+func ParseStart(text string, zone *time.Location) (t trust.Time, ok bool) {
+	return parseDate(text, zone, StartDate)
 }
 
-func parse(text string, zone *time.Location, f Field) (trust.Time, bool) {
+// ParseExpiry is like ParseStart, but for the expiry of a licence. A licence is in force through
+// its last day, so a date stands for its last second. So does a date whose time is 00:00:00, either
+// as written or in zone, because that is how a timestamp column stores a date.
+func ParseExpiry(text string, zone *time.Location) (t trust.Time, ok bool) {
+	return parseDate(text, zone, ExpiryDate)
+}
+
+// ParseCopyExpiry is like ParseExpiry, but for an annotated copy. A copy expires at a time rather
+// than on a date, so 00:00:00 is taken literally.
+func ParseCopyExpiry(text string, zone *time.Location) (t trust.Time, ok bool) {
+	return parseDate(text, zone, CopyExpiry)
+}
+
+func parseDate(text string, zone *time.Location, field Field) (trust.Time, bool) {
 	text = strings.TrimSpace(text)
 	switch strings.ToLower(text) {
 	case "长期", "长期有效", "永久", "永久有效", "终身", "终身有效", "无固定期限", "l", "infinity", "-infinity":
 		return 0, true
 	}
 
-	if Empty(text) || noDate.MatchString(text) {
+	if IsEmpty(text) || placeholderDatePattern.MatchString(text) {
 		return 0, true
 	}
 
-	parts := dateText.FindStringSubmatch(text)
+	parts := datePattern.FindStringSubmatch(text)
 	if parts == nil {
 		return 0, false
 	}
 
-	day := strings.FieldsFunc(parts[2], func(r rune) bool { return r < '0' || r > '9' })
-	if len(day) == 1 {
-		day = []string{day[0][:2], day[0][2:]}
+	monthAndDay := strings.FieldsFunc(parts[2], func(r rune) bool { return r < '0' || r > '9' })
+	if len(monthAndDay) == 1 {
+		monthAndDay = []string{monthAndDay[0][:2], monthAndDay[0][2:]}
 	}
 
-	written := parts[1] + "-" + day[0] + "-" + day[1] + " " + cmp.Or(parts[3], "0") + ":" + cmp.Or(parts[4], "00") +
+	dateTime := parts[1] + "-" + monthAndDay[0] + "-" + monthAndDay[1] + " " + cmp.Or(parts[3], "0") + ":" + cmp.Or(parts[4], "00") +
 		":" + cmp.Or(parts[5], "00")
-	t, err := time.ParseInLocation("2006-1-2 15:04:05", written, zone)
+	t, err := time.ParseInLocation("2006-1-2 15:04:05", dateTime, zone)
 	switch offset := strings.ReplaceAll(parts[6], ":", ""); {
 	case err != nil || t.Year() == 9999:
 		return 0, err == nil
-	case offset != "" && (f != Until || !isMidnight(t)):
+	case offset != "" && (field != ExpiryDate || !isMidnight(t)):
 		if len(offset) == len("+08") {
 			offset += "00"
 		}
 
-		if t, err = time.Parse("2006-1-2 15:04:05Z0700", written+offset); err != nil {
+		if t, err = time.Parse("2006-1-2 15:04:05Z0700", dateTime+offset); err != nil {
 			return 0, false
 		}
 	}
 
-	if t = t.In(zone); (f == Until && isMidnight(t)) || (f == CopyUntil && parts[3] == "") {
+	if t = t.In(zone); (field == ExpiryDate && isMidnight(t)) || (field == CopyExpiry && parts[3] == "") {
 		t = t.AddDate(0, 0, 1).Add(-time.Second)
 	}
 

@@ -25,21 +25,21 @@ const (
 	HolderTypeName
 	AuthorityName
 	AuthorityCode
-	Issued
-	From
-	Until
+	IssueDate
+	StartDate
+	ExpiryDate
 	CopyCause
-	CopyUntil
+	CopyExpiry
 
-	// PersonName and PersonNumber are not of the standard. They usually describe the holder, but on
-	// a company's licence they may describe its representative.
+	// PersonName and PersonNumber are not part of the standard. They usually describe the holder,
+	// but on a company's licence they may describe its representative.
 	PersonName
 	PersonNumber
 )
 
-// names has the names of each field: the standard's English one, its Chinese one, the one in
-// answers of CertShare (GB/T 36906), and others that are in use.
-var names = [...][]string{
+// namesByField lists the names of each field in this order: the standard's English name, its
+// Chinese name, the name in CertShare responses (GB/T 36906), and other names that are in use.
+var namesByField = [...][]string{
 	Identifier:     {"certificateIdentifier", "证照标识", "cert_identifier", "zzbs", "电子证照标识"},
 	Title:          {"certificateName", "证照名称", "zzmc", "certName"},
 	TypeCode:       {"certificateTypeCode", "证照类型代码", "zzlxdm", "certTypeCode"},
@@ -51,17 +51,17 @@ var names = [...][]string{
 	HolderTypeName: {"certificateHolderTypeName", "持证主体代码类型", "czztdmlx"},
 	AuthorityName:  {"certificateIssuingAuthorityName", "证照颁发机构", "zzbfjg", "证照颁发机构名称"},
 	AuthorityCode:  {"certificateIssuingAuthorityCode", "证照颁发机构代码", "zzbfjgdm"},
-	Issued:         {"certificateIssuedDate", "证照颁发日期", "zzbfrq"},
-	From: {
+	IssueDate:      {"certificateIssuedDate", "证照颁发日期", "zzbfrq"},
+	StartDate: {
 		"certificateEffectiveDate", "证照有效期起始日期", "zzyxqqsrq", "有效期起始日期", "有效期自", "有效期起",
 		"有效起始日期",
 	},
-	Until: {
+	ExpiryDate: {
 		"certificateExpiringDate", "证照有效期截止日期", "zzyxqjzrq", "有效期截止日期", "有效期至", "有效期止",
 		"有效截止日期", "有效期限至",
 	},
 	CopyCause: {"certificateCopyCause", "加注件制作事由", "jzjzzsy"},
-	CopyUntil: {
+	CopyExpiry: {
 		"certificateCopyExpiringTime",
 		"加注件有效期截止时间",
 		"jzjyxqjzsj",
@@ -72,15 +72,15 @@ var names = [...][]string{
 	PersonNumber: {"idNumber", "公民身份号码", "gmsfhm", "身份证号", "身份证号码", "证件号码"},
 }
 
-var byName = func() map[string]Field {
-	all := map[string]Field{}
-	for field, spellings := range names {
+var fieldsByName = func() map[string]Field {
+	index := map[string]Field{}
+	for field, spellings := range namesByField {
 		for _, name := range spellings {
-			all[string(appendKey(nil, name))] = Field(field)
+			index[string(appendKey(nil, name))] = Field(field)
 		}
 	}
 
-	return all
+	return index
 }()
 
 // appendKey appends name without separators and with lower-case ASCII letters. It uses no Unicode
@@ -101,25 +101,25 @@ func appendKey(key []byte, name string) []byte {
 	return key
 }
 
-// Of returns the field that a name stands for, or 0. It ignores the case of ASCII letters, blanks,
-// colons, hyphens and underscores, so certificate_type_code is CertificateTypeCode.
-func Of(name string) Field { return byName[string(appendKey(make([]byte, 0, 64), name))] }
+// Lookup returns the field that a name stands for, or 0. It ignores the case of ASCII letters,
+// blanks, colons, hyphens and underscores, so certificate_type_code is CertificateTypeCode.
+func Lookup(name string) Field { return fieldsByName[string(appendKey(make([]byte, 0, 64), name))] }
 
-// Standard reports whether GB/T 36903 defines f.
-func (f Field) Standard() bool { return f != 0 && f < PersonName }
+// IsStandard reports whether GB/T 36903 defines f.
+func (f Field) IsStandard() bool { return f != 0 && f < PersonName }
 
-// English returns the long name of a known field, such as certificateNumber.
-func (f Field) English() string { return names[f][0] }
+// EnglishName returns the long name of a known field, such as certificateNumber.
+func (f Field) EnglishName() string { return namesByField[f][0] }
 
-// Chinese returns the Chinese name of a known field, such as 证照编号.
-func (f Field) Chinese() string { return names[f][1] }
+// ChineseName returns the Chinese name of a known field, such as 证照编号.
+func (f Field) ChineseName() string { return namesByField[f][1] }
 
-// Short returns the name of a known field in answers of CertShare, such as certno.
-func (f Field) Short() string { return names[f][2] }
+// ShortName returns the name of a known field in CertShare responses, such as certno.
+func (f Field) ShortName() string { return namesByField[f][2] }
 
-// Empty reports whether text is blank, or one of the placeholders that templates and databases
+// IsEmpty reports whether text is blank, or one of the placeholders that templates and databases
 // write into an unused field.
-func Empty(text string) bool {
+func IsEmpty(text string) bool {
 	text = strings.Trim(text, " \t\r\n\u3000-—－–_/／\\")
 	if len(text) > len("undefined") {
 		return false

@@ -9,9 +9,9 @@ import (
 )
 
 func TestNames(t *testing.T) {
-	for field, spellings := range names {
+	for field, spellings := range namesByField {
 		for _, name := range spellings {
-			if got := Of(strings.ToUpper(name) + "："); got != Field(field) {
+			if got := Lookup(strings.ToUpper(name) + "："); got != Field(field) {
 				t.Errorf("Of(%q) = %d, want %d", name, got, field)
 			}
 		}
@@ -23,7 +23,7 @@ func TestNames(t *testing.T) {
 		"住址":                    0,
 		"":                      0,
 	} {
-		if got := Of(name); got != want {
+		if got := Lookup(name); got != want {
 			t.Errorf("Of(%q) = %d, want %d", name, got, want)
 		}
 	}
@@ -75,7 +75,7 @@ func TestDates(t *testing.T) {
 		}
 
 		for _, text := range texts {
-			if got := show(Start(text, trust.ChinaZone)) + " " + show(End(text, trust.ChinaZone)); got != want {
+			if got := show(ParseStart(text, trust.ChinaZone)) + " " + show(ParseExpiry(text, trust.ChinaZone)); got != want {
 				t.Errorf("Start and End of %q = %s, want %s", text, got, want)
 			}
 		}
@@ -85,8 +85,8 @@ func TestDates(t *testing.T) {
 func FuzzDates(f *testing.F) {
 	f.Add("2026-06-01 00:00:00+08")
 	f.Fuzz(func(t *testing.T, text string) {
-		start, ok := Start(text, trust.ChinaZone)
-		if end, alsoOK := End(text, trust.ChinaZone); ok && (!alsoOK || end.Sub(start).Abs() > 72*time.Hour) {
+		start, ok := ParseStart(text, trust.ChinaZone)
+		if end, alsoOK := ParseExpiry(text, trust.ChinaZone); ok && (!alsoOK || end.Sub(start).Abs() > 72*time.Hour) {
 			t.Errorf("%q starts at %s and ends at %s, %t", text, start, end, alsoOK)
 		}
 	})

@@ -201,7 +201,7 @@ func FuzzTags(f *testing.F) {
 		}
 
 		shown := c.Tags.Fields()
-		isExpiry := func(claim credential.Claim) bool { return fields.Of(claim.Name) == fields.Until }
+		isExpiry := func(claim credential.Claim) bool { return fields.Lookup(claim.Name) == fields.ExpiryDate }
 		if _, expires := c.Period(); !expires.IsZero() && len(shown) > 0 && !slices.ContainsFunc(shown, isExpiry) {
 			t.Errorf("the file expires at %s, but its fields are %v", expires, shown)
 		}

@@ -80,7 +80,7 @@ func EncodeCopy(c *credential.Credential, key *sm2sig.PrivateKey) (string, error
 func fitsCopy(c credential.Claim) bool {
 	return isFieldText(c.Name, MaxFieldName) &&
 		isFieldText(c.Value, MaxFieldValue) &&
-		fields.Of(c.Name) != fields.Identifier
+		fields.Lookup(c.Name) != fields.Identifier
 }
 
 // namedSeal returns the subject, the maker and the date of the first seal, or nothing. Decode

@@ -47,7 +47,7 @@ func (c CounterFields) Check() error {
 
 	folded := make([]string, len(c.Fields))
 	for i, name := range c.Fields {
-		if fields.Of(name) == fields.Identifier {
+		if fields.Lookup(name) == fields.Identifier {
 			return trust.BadField(at, "%s is the identifier, which is shown only on request", name)
 		}
 

@@ -29,8 +29,8 @@ const (
 
 // LongName returns a field's long name. A name that GB/T 36903 lacks stays as it is.
 func LongName(name string) string {
-	if f := fields.Of(name); f.Standard() {
-		return f.English()
+	if f := fields.Lookup(name); f.IsStandard() {
+		return f.EnglishName()
 	}
 
 	return name
@@ -43,8 +43,8 @@ var IdentifierIn = regexp.MustCompile(`1\.2\.156\.3005\.2(\.[\w-]+){3}\.\d{3}\.[
 func ShortNames(long map[string]string) map[string]string {
 	short := make(map[string]string, len(long))
 	for name, value := range long {
-		if f := fields.Of(name); f.Standard() {
-			name = f.Short()
+		if f := fields.Lookup(name); f.IsStandard() {
+			name = f.ShortName()
 		}
 
 		short[name] = value
@@ -56,8 +56,8 @@ func ShortNames(long map[string]string) map[string]string {
 // Dictionary returns the Chinese names of a licence's standard fields, by their names in CertShare.
 func Dictionary() map[string]string {
 	all := map[string]string{}
-	for f := fields.Identifier; f <= fields.Until; f++ {
-		all[f.Short()] = f.Chinese()
+	for f := fields.Identifier; f <= fields.ExpiryDate; f++ {
+		all[f.ShortName()] = f.ChineseName()
 	}
 
 	return all
@@ -167,8 +167,8 @@ func Compare(field, stated, stored string) query.Match {
 }
 
 func sameDay(a, b string) bool {
-	x, _ := fields.Start(a, trust.ChinaZone) // zero if it is unreadable
-	y, _ := fields.Start(b, trust.ChinaZone)
+	x, _ := fields.ParseStart(a, trust.ChinaZone) // zero if it is unreadable
+	y, _ := fields.ParseStart(b, trust.ChinaZone)
 	return x != 0 &&
 		y != 0 &&
 		x.Std().In(trust.ChinaZone).Format(time.DateOnly) == y.Std().In(trust.ChinaZone).Format(time.DateOnly)

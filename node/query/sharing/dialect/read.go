@@ -220,7 +220,7 @@ func (r *Reader) Expiry(v any) trust.Time {
 		return 0
 	}
 
-	t, _ := fields.CopyEnd(text, trust.ChinaZone) // zero if it is unreadable
+	t, _ := fields.ParseCopyExpiry(text, trust.ChinaZone) // zero if it is unreadable
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && len(text) == 13 {
 		r.Note("milliseconds", true)
 		t = trust.Time(ms / 1000)
