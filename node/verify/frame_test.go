@@ -59,7 +59,7 @@ func TestFrame(t *testing.T) {
 		},
 		{"text", one, http.StatusBadRequest, ""},
 		{"cut off", empty[:100], http.StatusBadRequest, ""},
-		{"too large", empty + strings.Repeat(" ", formats.MaxFrame), http.StatusRequestEntityTooLarge, ""},
+		{"too large", empty + strings.Repeat(" ", formats.MaxFrameBytes), http.StatusRequestEntityTooLarge, ""},
 		{"after the refusals", empty, http.StatusOK, "none"},
 	} {
 		response := f.Send(apitest.Request{

@@ -15,11 +15,11 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 )
 
-// errOFD is returned by inArchive when the archive is itself an OFD file.
-var errOFD = errors.New("it is an OFD file itself")
+// errArchiveIsOFD is returned by extractFromArchive when the archive is itself an OFD file.
+var errArchiveIsOFD = errors.New("it is an OFD file itself")
 
-// inArchive returns the one OFD file in a zip archive.
-func inArchive(file string, b *budget.Budget) (string, error) {
+// extractFromArchive returns the one OFD file in a zip archive.
+func extractFromArchive(file string, b *budget.Budget) (string, error) {
 	if err := b.Charge(len(file), budget.Byte); err != nil {
 		return "", err
 	}
@@ -30,13 +30,13 @@ func inArchive(file string, b *budget.Budget) (string, error) {
 
 	archive, err := zip.NewReader(strings.NewReader(file), int64(len(file)))
 	if err != nil {
-		return "", errOFD // assume a damaged OFD file
+		return "", errArchiveIsOFD // assume a corrupt OFD file
 	}
 
-	var found []string
+	var ofdFiles []string
 	for _, entry := range archive.File {
-		if namesEntryFile(entry.Name) {
-			return "", errOFD
+		if containsEntryFileName(entry.Name) {
+			return "", errArchiveIsOFD
 		}
 	}
 
@@ -45,24 +45,24 @@ func inArchive(file string, b *budget.Budget) (string, error) {
 			continue // macOS adds an AppleDouble "._" file for each file
 		}
 
-		if len(found) > 0 {
+		if len(ofdFiles) > 0 {
 			return "", credential.ErrMultipleCredentials
 		}
 
-		data, err := extract(file, entry, b)
+		data, err := extractEntry(file, entry, b)
 		if err != nil {
 			return "", err
 		}
 
-		found = append(found, data)
+		ofdFiles = append(ofdFiles, data)
 	}
 
-	return exactlyOne(found, describeArchive(archive))
+	return exactlyOne(ofdFiles, describeArchive(archive))
 }
 
-// namesEntryFile reports whether s contains the name of an OFD's entry file. Viewers differ in the
-// spellings and directories they accept.
-func namesEntryFile(s string) bool {
+// containsEntryFileName reports whether s contains the name of an OFD's entry file. Viewers differ
+// in the spellings and directories they accept.
+func containsEntryFileName(s string) bool {
 	for rest, found := s, true; found; {
 		var before string
 		before, rest, found = strings.Cut(rest, ".")
@@ -77,10 +77,10 @@ func namesEntryFile(s string) bool {
 	return false
 }
 
-// extract decompresses an entry of the archive file. It returns errOFD if any bytes outside the
-// entry name an entry file, even unlisted ones: a viewer could show the archive itself as a
-// document, and a genuine file inside must not vouch for that.
-func extract(file string, entry *zip.File, b *budget.Budget) (string, error) {
+// extractEntry decompresses an entry of the archive file. It returns errArchiveIsOFD if any bytes
+// outside the entry name an entry file, even unlisted ones: a viewer could show the archive itself
+// as a document, and a genuine file inside must not vouch for that.
+func extractEntry(file string, entry *zip.File, b *budget.Budget) (string, error) {
 	if entry.UncompressedSize64 > ofd.MaxPackage {
 		return "", trust.Refuse(trust.TooLarge, "the OFD file in the archive has %d bytes, want at most %d",
 			entry.UncompressedSize64, ofd.MaxPackage)
@@ -90,18 +90,18 @@ func extract(file string, entry *zip.File, b *budget.Budget) (string, error) {
 		return "", err
 	}
 
-	damaged := trust.Refuse(trust.Malformed, "the archive around the OFD file is damaged or encrypted")
-	begin, err := entry.DataOffset()
-	if err != nil || begin < 0 || begin > int64(len(file)) || entry.CompressedSize64 > uint64(int64(len(file))-begin) {
-		return "", damaged
+	corruptErr := trust.Refuse(trust.Malformed, "the archive around the OFD file is damaged or encrypted")
+	start, err := entry.DataOffset()
+	if err != nil || start < 0 || start > int64(len(file)) || entry.CompressedSize64 > uint64(int64(len(file))-start) {
+		return "", corruptErr
 	}
 
-	end := begin + int64(entry.CompressedSize64)
-	if namesEntryFile(file[:begin]) || namesEntryFile(file[end:]) {
-		return "", errOFD
+	end := start + int64(entry.CompressedSize64)
+	if containsEntryFileName(file[:start]) || containsEntryFileName(file[end:]) {
+		return "", errArchiveIsOFD
 	}
 
-	compressed := strings.NewReader(file[begin:end])
+	compressed := strings.NewReader(file[start:end])
 	content := io.Reader(compressed)
 	switch entry.Method {
 	case zip.Store:
@@ -114,12 +114,12 @@ func extract(file string, entry *zip.File, b *budget.Budget) (string, error) {
 	data, err := io.ReadAll(io.LimitReader(content, int64(entry.UncompressedSize64)+1))
 
 	// some vendors leave a checksum or padding after the stream
-	if namesEntryFile(file[end-int64(compressed.Len()) : end]) {
-		return "", errOFD
+	if containsEntryFileName(file[end-int64(compressed.Len()) : end]) {
+		return "", errArchiveIsOFD
 	}
 
 	if err != nil || uint64(len(data)) != entry.UncompressedSize64 || crc32.ChecksumIEEE(data) != entry.CRC32 {
-		return "", damaged
+		return "", corruptErr
 	}
 
 	return string(data), nil

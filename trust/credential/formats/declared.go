@@ -16,21 +16,22 @@ const (
 	AsHTML = "html"
 )
 
-// wrappers names the kinds of file that can enclose a credential.
-var wrappers = map[string]string{AsZip: "a zip archive", AsMail: "an e-mail", AsJSON: "JSON"}
+// wrapperDescriptions names the kinds of file that can enclose a credential.
+var wrapperDescriptions = map[string]string{AsZip: "a zip archive", AsMail: "an e-mail", AsJSON: "JSON"}
 
-// pdfMagic starts a PDF. Viewers accept it anywhere in the first pdfHead bytes.
+// pdfMagic starts a PDF. Viewers accept it anywhere in the first pdfHeaderWindow bytes.
 const (
-	pdfMagic = "%PDF-"
-	pdfHead  = 1024
+	pdfMagic        = "%PDF-"
+	pdfHeaderWindow = 1024
 )
 
-// checkKind rejects input that a viewer would open as another kind of file than this package does.
+// checkKind rejects input that a viewer would open as a different kind of file than this package
+// does.
 func (r reader) checkKind(text string) error {
-	trimmed := strings.TrimFunc(text, blank)
+	trimmed := strings.TrimFunc(text, isBlank)
 	isPDF := strings.HasPrefix(text, pdfMagic)
 	matches := true
-	switch r.as {
+	switch r.declaredKind {
 	case AsZip:
 		matches = strings.HasPrefix(text, zipMagic)
 	case AsMail:
@@ -48,10 +49,10 @@ func (r reader) checkKind(text string) error {
 		return credential.NotCredentialError(
 			"a web page, or another kind of file than its name or media type says (网页，或与名称、媒体类型不符的文件)",
 		)
-	case r.as != AsZip &&
-		!r.inside &&
+	case r.declaredKind != AsZip &&
+		!r.isInWrapper &&
 		!isPDF &&
-		strings.Contains(text[:min(len(text), pdfHead)], pdfMagic) &&
+		strings.Contains(text[:min(len(text), pdfHeaderWindow)], pdfMagic) &&
 		IsFile(text):
 		return errPDFInside
 	}
@@ -61,9 +62,9 @@ func (r reader) checkKind(text string) error {
 
 // unwrap parses the credential that open extracts from a wrapper of the given kind.
 func (r reader) unwrap(kind string, open func() (string, error)) (*credential.Credential, error) {
-	if r.as != kind && !r.inside {
+	if r.declaredKind != kind && !r.isInWrapper {
 		return nil, credential.NotCredentialError(fmt.Sprintf("%s; send the credential in it, or declare as=%s",
-			wrappers[kind], kind))
+			wrapperDescriptions[kind], kind))
 	}
 
 	text, err := open()
@@ -71,9 +72,9 @@ func (r reader) unwrap(kind string, open func() (string, error)) (*credential.Cr
 		return nil, err
 	}
 
-	c, err := reader{b: r.b, inside: true, depth: r.depth + 1}.read(text)
+	c, err := reader{budget: r.budget, isInWrapper: true, depth: r.depth + 1}.read(text)
 	if err == nil {
-		c.Container = wrappers[kind]
+		c.Container = wrapperDescriptions[kind]
 	}
 
 	return c, err

@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 )
 
-// otherFiles lists the magic numbers of files that users submit by mistake.
-var otherFiles = []struct{ begin, what string }{
+// unsupportedFiles lists the magic numbers of files that users submit by mistake.
+var unsupportedFiles = []struct{ magic, description string }{
 	{pdfMagic, "a PDF document with other bytes before it (前面带有其他内容的 PDF 文档)"},
 	{"\xd0\xcf\x11\xe0", "an Office document (Office 文档)"},
 	{"Rar!", "a RAR archive (RAR 压缩包)"},
@@ -21,20 +21,20 @@ var otherFiles = []struct{ begin, what string }{
 
 // officeDirs lists the directories that identify a zip archive as an Office document (ECMA-376).
 var officeDirs = []struct {
-	dir  string
-	what credential.NotCredentialError
+	dir string
+	err credential.NotCredentialError
 }{
 	{"word/", "a Word document (Word 文档)"},
 	{"xl/", "an Excel document (Excel 表格)"},
 	{"ppt/", "a PowerPoint document (PowerPoint 演示文稿)"},
 }
 
-// Errors for a file that other programs may open as another document.
+// Errors for a file that other programs may open as a different document.
 const (
 	errPDFInside = credential.NotCredentialError(
 		"an archive or another file with a PDF inside; check the PDF by itself (含有 PDF 的压缩包或其他文件，请取出 PDF 单独核验)",
 	)
-	errArchiveToo = credential.NotCredentialError(
+	errArchiveInside = credential.NotCredentialError(
 		"a file with an archive inside, which other programs may open instead (内含压缩包的文件，其他软件可能打开其中的压缩包)",
 	)
 )
@@ -42,9 +42,9 @@ const (
 // describeArchive describes an archive that contains no OFD file.
 func describeArchive(archive *zip.Reader) credential.NotCredentialError {
 	for _, entry := range archive.File {
-		for _, o := range officeDirs {
-			if strings.HasPrefix(entry.Name, o.dir) {
-				return o.what
+		for _, office := range officeDirs {
+			if strings.HasPrefix(entry.Name, office.dir) {
+				return office.err
 			}
 		}
 	}
@@ -59,22 +59,22 @@ func describeArchive(archive *zip.Reader) credential.NotCredentialError {
 }
 
 // unsupportedImages lists the magic numbers of unsupported image formats.
-var unsupportedImages = []struct{ begin, name string }{
+var unsupportedImages = []struct{ magic, name string }{
 	{"GIF8", "GIF"}, {"II*\x00", "TIFF"}, {"MM\x00*", "TIFF"},
 }
 
 // describeFile returns an error that describes the unsupported file starting with data, or nil if
 // the type is unknown.
 func describeFile(data string) error {
-	for _, k := range otherFiles {
-		if strings.HasPrefix(data, k.begin) {
-			return credential.NotCredentialError(k.what)
+	for _, fileType := range unsupportedFiles {
+		if strings.HasPrefix(data, fileType.magic) {
+			return credential.NotCredentialError(fileType.description)
 		}
 	}
 
-	for _, p := range unsupportedImages {
-		if strings.HasPrefix(data, p.begin) {
-			return credential.UnsupportedImageError(p.name)
+	for _, imageType := range unsupportedImages {
+		if strings.HasPrefix(data, imageType.magic) {
+			return credential.UnsupportedImageError(imageType.name)
 		}
 	}
 
@@ -121,8 +121,8 @@ func describeText(text string) error {
 	return nil
 }
 
-// maxNumber is the most characters of a text that IsNumber accepts.
-const maxNumber = 32
+// maxNumberLength is the maximum number of characters that IsNumber accepts.
+const maxNumberLength = 32
 
 // IsNumber reports whether text looks like the number that is printed on a licence: it is short,
 // and is at least half digits, like a credit code, or has the form of 沪卫证字2026第17号.
@@ -130,7 +130,7 @@ func IsNumber(text string) bool {
 	var digits, length int
 	for _, r := range text {
 		length++
-		if length > maxNumber || !unicode.IsPrint(r) {
+		if length > maxNumberLength || !unicode.IsPrint(r) {
 			return false
 		}
 

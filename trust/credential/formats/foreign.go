@@ -7,13 +7,15 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 )
 
-// maxForeign limits the texts that may be a province's own code, or two of them.
-const maxForeign = 8 << 10
+// maxForeignCodeBytes limits the size of a text that may be a province's own code, or two such
+// codes.
+const maxForeignCodeBytes = 8 << 10
 
-// readScan parses the text of a QR code. If it is of none of Hutong's formats, the error is a
-// credential.Foreign with the text as it was scanned, because such codes are case-sensitive.
-func readScan(scanned string) (*credential.Credential, error) {
-	text := normalize(scanned)
+// readScan parses the text of a QR code. If the text is not in any of Hutong's formats, the error
+// is a credential.ForeignCodeError with the text as it was scanned, because such codes are
+// case-sensitive.
+func readScan(scannedText string) (*credential.Credential, error) {
+	text := normalize(scannedText)
 	if IsReceipt(text) {
 		return nil, credential.ReceiptError(text)
 	}
@@ -21,39 +23,40 @@ func readScan(scanned string) (*credential.Credential, error) {
 	c, err := readText(text)
 	if err == nil ||
 		text == "" ||
-		len(scanned) > maxForeign ||
-		wrapped(text) ||
+		len(scannedText) > maxForeignCodeBytes ||
+		isWrapped(text) ||
 		isJSON(text) ||
 		containsCredential(text) ||
 		describeFile(text) != nil {
 		return c, err
 	}
 
-	if MediaType(text) != UnknownType { // any byte of a binary code may count
-		scanned = withoutFraming(scanned)
+	if MediaType(text) != UnknownType { // every byte of a binary code may be significant
+		scannedText = trimFraming(scannedText)
 	}
 
-	return nil, credential.NewForeignCodeError(scanned, err)
+	return nil, credential.NewForeignCodeError(scannedText, err)
 }
 
-// readScans returns the error for an image of several codes. It keeps those that readScan would pass
-// on. If one may be a credential, it keeps none, because nothing chooses between two credentials.
-func readScans(codes credential.MultipleForeignCodesError) error {
-	var kept credential.MultipleForeignCodesError
+// multipleCodesError returns the error for an image with several codes. The error keeps the codes
+// that readScan reports as foreign. If any code may be a credential, it keeps none, because there
+// is no way to choose between two credentials.
+func multipleCodesError(codes credential.MultipleForeignCodesError) error {
+	var foreignCodes credential.MultipleForeignCodesError
 	for _, code := range codes {
 		_, err := readScan(code.Text())
 		if foreign, ok := errors.AsType[credential.ForeignCodeError](err); ok {
-			kept = append(kept, foreign)
-		} else if text := normalize(code.Text()); err == nil || containsCredential(text) || wrapped(text) {
+			foreignCodes = append(foreignCodes, foreign)
+		} else if text := normalize(code.Text()); err == nil || containsCredential(text) || isWrapped(text) {
 			return credential.ErrMultipleCodes
 		}
 	}
 
-	return kept
+	return foreignCodes
 }
 
-// containsCredential reports whether text is a credential, however damaged, or has one after other
-// text. It must not be sent to anybody as a code.
+// containsCredential reports whether text is a credential, even a corrupt one, or contains a
+// credential after other text. Such text must not be sent to anybody as a code.
 func containsCredential(text string) bool {
 	return strings.Contains(strings.Map(toBase45, text), "HT1:")
 }

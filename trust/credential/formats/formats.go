@@ -7,7 +7,7 @@
 //
 // The danger is that a person looks at one thing while the verdict is about another. So the package
 // never joins or guesses text, and it rejects input with more than one credential. If the input can
-// display more than the signature covers, the credential's PartOf says so.
+// display more than the signature covers, the credential's Container says so.
 package formats
 
 import (
@@ -72,45 +72,46 @@ func IsFile(text string) bool {
 	return strings.HasPrefix(text, zipMagic) ||
 		strings.HasPrefix(text, pdfMagic) ||
 		photo.Kind(text) != "" ||
-		wrapped(strings.TrimFunc(text, blank))
+		isWrapped(strings.TrimFunc(text, isBlank))
 }
 
 // Read is ReadAs without a declared kind of file.
 func Read(text string, b *budget.Budget) (*credential.Credential, error) { return ReadAs(text, "", b) }
 
-// ReadAs parses an OFD file, a sealed PDF, or the text or image of a QR code. as is the kind of
-// file that the caller takes text for, as a file name's extension without the dot. It permits the
-// wrappers AsZip, AsMail and AsJSON. Input that is not of a declared kind is rejected, because a
-// viewer for that kind would display something else. Other values of as have no effect.
+// ReadAs parses an OFD file, a sealed PDF, or the text or image of a QR code. declaredKind is the
+// kind of file that the caller believes text to be, as a file name extension without the dot. The
+// wrappers AsZip, AsMail and AsJSON are opened only if they are declared. Input that does not match
+// its declared kind is rejected, because a viewer for that kind would display something else.
+// Unknown values of declaredKind have no effect.
 //
 // ReadAs charges b for files, including the later checks of a sealed document. Texts are too short
 // to need a budget. Errors come from b, the format's parser or package credential, and contain no
-// personal data. A text that may be a province's own code gives a credential.Foreign. A PDF may
-// come back with a File.Flaw in place of an error.
-func ReadAs(text, as string, b *budget.Budget) (*credential.Credential, error) {
-	c, err := reader{b: b, as: strings.ToLower(as)}.read(text)
-	if spent := b.Err(); spent != nil { // overrides the result of an interrupted parser
-		return nil, spent
+// personal data. A text that may be a province's own code gives a credential.ForeignCodeError. A
+// PDF may be returned with File.SignatureErr set instead of an error.
+func ReadAs(text, declaredKind string, b *budget.Budget) (*credential.Credential, error) {
+	c, err := reader{budget: b, declaredKind: strings.ToLower(declaredKind)}.read(text)
+	if budgetErr := b.Err(); budgetErr != nil { // overrides the result of an interrupted parser
+		return nil, budgetErr
 	}
 
 	return c, err
 }
 
-// maxWraps limits the layers around a credential. A zipped OFD file in a base64 e-mail attachment
-// has three.
-const maxWraps = 4
+// maxWrapDepth limits the layers around a credential. A zipped OFD file in a base64 e-mail
+// attachment has three.
+const maxWrapDepth = 4
 
 // A reader reads one layer of the input.
 type reader struct {
-	b      *budget.Budget
-	as     string // the declared kind of this layer
-	inside bool   // a declared wrapper encloses this layer, so it may be a wrapper too
-	depth  int
+	budget       *budget.Budget
+	declaredKind string
+	isInWrapper  bool // a declared wrapper encloses this layer, so it may be a wrapper too
+	depth        int
 }
 
 func (r reader) read(text string) (*credential.Credential, error) {
-	if r.depth > maxWraps {
-		return nil, trust.Refuse(trust.Malformed, "more than %d layers of wrapping", maxWraps)
+	if r.depth > maxWrapDepth {
+		return nil, trust.Refuse(trust.Malformed, "more than %d layers of wrapping", maxWrapDepth)
 	}
 
 	if err := r.checkKind(text); err != nil {
@@ -123,22 +124,22 @@ func (r reader) read(text string) (*credential.Credential, error) {
 
 	if strings.HasPrefix(text, pdfMagic) {
 		// an archive among its bytes does not change its format, or it would hide a revocation
-		return pdf.Read(bytesOf(text), r.b)
+		return pdf.Read(unsafeBytes(text), r.budget)
 	}
 
 	if containsZip(text) {
-		return nil, errArchiveToo
+		return nil, errArchiveInside
 	}
 
 	if photo.Kind(text) != "" {
-		shown, err := readImage([]byte(text), r.b)
-		if many, ok := errors.AsType[credential.MultipleForeignCodesError](err); ok {
-			return nil, readScans(many)
+		codeText, err := readImage([]byte(text), r.budget)
+		if codes, ok := errors.AsType[credential.MultipleForeignCodesError](err); ok {
+			return nil, multipleCodesError(codes)
 		} else if err != nil {
 			return nil, err
 		}
 
-		c, err := readScan(shown)
+		c, err := readScan(codeText)
 		if err == nil {
 			c.Container = "an image"
 		}
@@ -146,23 +147,23 @@ func (r reader) read(text string) (*credential.Credential, error) {
 		return c, err
 	}
 
-	switch normal := normalize(text); {
-	case IsReceipt(normal):
-		return nil, credential.ReceiptError(normal)
-	case wrapped(normal):
-		return r.readWrapped(normal)
+	switch normalized := normalize(text); {
+	case IsReceipt(normalized):
+		return nil, credential.ReceiptError(normalized)
+	case isWrapped(normalized):
+		return r.readWrapped(normalized)
 	case r.depth > 0:
-		return readText(normal)
+		return readText(normalized)
 	}
 
 	return readScan(text)
 }
 
-// readImage returns the text of the code in an image. Among several codes, it takes the credential
-// or receipt.
+// readImage returns the text of the code in an image. If there are several codes, it chooses the
+// credential or receipt.
 func readImage(image []byte, b *budget.Budget) (string, error) {
-	return photo.Read(image, func(shown string) bool {
-		text := normalize(shown)
+	return photo.Read(image, func(codeText string) bool {
+		text := normalize(codeText)
 		return isCredential(text) || IsReceipt(text)
 	}, b)
 }
@@ -178,21 +179,21 @@ func containsZip(file string) bool {
 
 // readArchive parses an OFD file. If the archive is not an OFD file itself, it looks for one inside.
 func (r reader) readArchive(file string) (*credential.Credential, error) {
-	c, err := ofd.Read(bytesOf(file), r.b)
+	c, err := ofd.Read(unsafeBytes(file), r.budget)
 	if err == nil && strings.Contains(file, pdfMagic) { // some viewers find a PDF anywhere in a file
 		c.Container = "a file that also contains a PDF"
 	}
 
-	if _, refused := trust.AsRefusal(err); !refused || r.b.Err() != nil {
+	if _, refused := trust.AsRefusal(err); !refused || r.budget.Err() != nil {
 		return c, err
 	}
 
-	inner, searched := inArchive(file, r.b)
+	inner, extractErr := extractFromArchive(file, r.budget)
 	switch {
-	case errors.Is(searched, errOFD):
+	case errors.Is(extractErr, errArchiveIsOFD):
 		return nil, err
-	case searched != nil:
-		return nil, searched
+	case extractErr != nil:
+		return nil, extractErr
 	}
 
 	return r.unwrap(AsZip, func() (string, error) { return inner, nil })
@@ -200,8 +201,8 @@ func (r reader) readArchive(file string) (*credential.Credential, error) {
 
 // readText parses a QR text. It never treats text as a file, so a QR code cannot contain one.
 func readText(text string) (*credential.Credential, error) {
-	if what := describeText(text); what != nil {
-		return nil, what
+	if err := describeText(text); err != nil {
+		return nil, err
 	}
 
 	if MediaType(text) == UnknownType {

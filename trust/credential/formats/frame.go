@@ -9,22 +9,22 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/photo"
 )
 
-// MaxFrame is the size limit of a camera's frame, in bytes. The console's frames have a tenth to a
-// third of it.
-const MaxFrame = 1 << 20
+// MaxFrameBytes is the size limit of a camera frame. The console's frames are between a tenth and a
+// third of this size.
+const MaxFrameBytes = 1 << 20
 
 // A Detection says whether a frame of a live camera is worth a verdict. It says nothing about a
 // credential.
 type Detection struct {
-	Codes string `json:"codes"` // none; one, which Read can judge or explain; or several credentials
+	Codes string `json:"codes"` // Codes is "none", "one" for a code that Read can judge or explain, or "several" for more than one credential.
 }
 
-// Detect looks for QR codes in a JPEG frame, as Read does. A frame that exhausts b has none.
-// Refusals: TooLarge, Malformed.
+// Detect looks for QR codes in a JPEG frame, as Read does. A frame that exhausts b is treated as
+// having no code. Refusals: TooLarge, Malformed.
 func Detect(frame []byte, b *budget.Budget) (Detection, error) {
-	if len(frame) > MaxFrame {
+	if len(frame) > MaxFrameBytes {
 		return Detection{}, trust.Refuse(trust.TooLarge, "the frame has %d bytes, want at most %d",
-			len(frame), MaxFrame)
+			len(frame), MaxFrameBytes)
 	}
 
 	if photo.Kind(frame) != photo.JPEG {
@@ -32,7 +32,7 @@ func Detect(frame []byte, b *budget.Budget) (Detection, error) {
 	}
 
 	switch _, err := readImage(frame, b); {
-	case err == nil, errors.As(err, new(credential.MultipleForeignCodesError)): // a verdict tells a province's own code from a shop's
+	case err == nil, errors.As(err, new(credential.MultipleForeignCodesError)): // It takes a verdict to distinguish a province's own code from, say, a shop's code.
 		return Detection{"one"}, nil
 	case errors.Is(err, credential.ErrMultipleCodes):
 		return Detection{"several"}, nil

@@ -27,8 +27,8 @@ func isMail(text string) bool {
 		(len(header) > 13 && strings.EqualFold(header[:13], "mime-version:"))
 }
 
-// inMail returns the only OFD file attached to an e-mail, directly or in an archive.
-func inMail(text string, b *budget.Budget) (string, error) {
+// extractFromMail returns the only OFD file attached to an e-mail, directly or in an archive.
+func extractFromMail(text string, b *budget.Budget) (string, error) {
 	// The library cannot be interrupted, so header fields and their parameters are paid for in
 	// advance. Base64 has neither separator.
 	if err := b.Charge(strings.Count(text, ":")+strings.Count(text, ";"), 10*budget.Element); err != nil {
@@ -40,40 +40,40 @@ func inMail(text string, b *budget.Budget) (string, error) {
 		return "", trust.Refuse(trust.Malformed, "the e-mail cannot be read")
 	}
 
-	var found []string
-	if err := attachments(textproto.MIMEHeader(message.Header), message.Body, b, 0, &found); err != nil {
+	var ofdFiles []string
+	if err := collectAttachments(textproto.MIMEHeader(message.Header), message.Body, b, 0, &ofdFiles); err != nil {
 		return "", err
 	}
 
-	return exactlyOne(found, "an e-mail without an OFD file (没有 OFD 文件的邮件)")
+	return exactlyOne(ofdFiles, "an e-mail without an OFD file (没有 OFD 文件的邮件)")
 }
 
-func attachments(header textproto.MIMEHeader, body io.Reader, b *budget.Budget, depth int, found *[]string) error {
+func collectAttachments(header textproto.MIMEHeader, body io.Reader, b *budget.Budget, depth int, ofdFiles *[]string) error {
 	if err := b.Charge(1, budget.Element); err != nil {
 		return err
 	}
 
-	kind, parameters, _ := mime.ParseMediaType(header.Get("Content-Type"))
-	if strings.HasPrefix(kind, "multipart/") && depth < maxWraps {
+	mediaType, parameters, _ := mime.ParseMediaType(header.Get("Content-Type"))
+	if strings.HasPrefix(mediaType, "multipart/") && depth < maxWrapDepth {
 		for parts := multipart.NewReader(body, parameters["boundary"]); ; {
 			part, err := parts.NextRawPart()
 			if err != nil {
 				return nil // end or truncation; the attachments found so far are complete
 			}
 
-			if err := attachments(part.Header, part, b, depth+1, found); err != nil {
+			if err := collectAttachments(part.Header, part, b, depth+1, ofdFiles); err != nil {
 				return err
 			}
 		}
 	}
 
-	if kind == "message/rfc822" && depth < maxWraps { // forwarded as an attachment; never encoded (RFC 2046, 5.2.1)
+	if mediaType == "message/rfc822" && depth < maxWrapDepth { // forwarded as an attachment; never encoded (RFC 2046, 5.2.1)
 		message, err := mail.ReadMessage(body)
 		if err != nil {
 			return nil
 		}
 
-		return attachments(textproto.MIMEHeader(message.Header), message.Body, b, depth+1, found)
+		return collectAttachments(textproto.MIMEHeader(message.Header), message.Body, b, depth+1, ofdFiles)
 	}
 
 	switch strings.ToLower(header.Get("Content-Transfer-Encoding")) {
@@ -89,11 +89,11 @@ func attachments(header textproto.MIMEHeader, body io.Reader, b *budget.Budget, 
 	}
 
 	file := data.String()
-	inner, err := inArchive(file, b)
-	var other credential.NotCredentialError
+	inner, err := extractFromArchive(file, b)
+	var notCredentialErr credential.NotCredentialError
 	switch {
-	case errors.Is(err, errOFD):
-	case errors.As(err, &other):
+	case errors.Is(err, errArchiveIsOFD):
+	case errors.As(err, &notCredentialErr):
 		return nil // office documents are archives, too
 	case err != nil:
 		return err
@@ -101,6 +101,6 @@ func attachments(header textproto.MIMEHeader, body io.Reader, b *budget.Budget, 
 		file = inner
 	}
 
-	*found = appendDistinct(*found, file)
+	*ofdFiles = appendDistinct(*ofdFiles, file)
 	return nil
 }

@@ -12,11 +12,12 @@ import (
 // Names lists the supported formats as they appear in trust list anchors.
 var Names = []string{qrcode.FormatHT1, ofd.Format, pdf.Format}
 
-// Named returns the element of Names that matches name, ignoring case. The error lists all formats.
-func Named(name string) (string, error) {
-	for _, known := range Names {
-		if strings.EqualFold(name, known) {
-			return known, nil
+// ParseName returns the element of Names that matches name, ignoring case. The error lists all
+// formats.
+func ParseName(name string) (string, error) {
+	for _, format := range Names {
+		if strings.EqualFold(name, format) {
+			return format, nil
 		}
 	}
 

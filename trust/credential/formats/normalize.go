@@ -8,15 +8,15 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 )
 
-// blank reports whether r can be trimmed from around a credential. Base45 (RFC 9285) includes the
+// isBlank reports whether r can be trimmed from around a credential. Base45 (RFC 9285) includes the
 // space, but no valid group ends in one.
-func blank(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b' }
+func isBlank(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b' }
 
 // normalize trims text and undoes keyboard effects on a QR text. Some scanners emulate a keyboard,
 // so Caps Lock and input methods can produce lower-case, full-width or Chinese characters. Base45
 // has none of these, so the mapping is unambiguous.
 func normalize(text string) string {
-	text = withoutFraming(text)
+	text = trimFraming(text)
 	if len(text) > 3*qrcode.MaxText || isUpperASCII(text) {
 		return text
 	}
@@ -28,39 +28,39 @@ func normalize(text string) string {
 	return strings.Map(toBase45, text)
 }
 
-// What a scanner puts before the text. Chinese input methods turn ] into 】, \ into 、 and the rest
-// into full-width forms.
+// These patterns match the prefixes that a scanner adds to the text. Chinese input methods turn ]
+// into 】, \ into 、 and the rest into full-width forms.
 var (
-	// ISO/IEC 15424, such as ]Q1
-	symbology = regexp.MustCompile(`^[\]］】][A-Za-zＡ-Ｚａ-ｚ][0-9A-Za-z０-９Ａ-Ｚａ-ｚ]`)
-	// the code's character set, such as \000026
-	leadingECI = regexp.MustCompile(`^[\\＼、][0-9０-９]{6}`)
-	eciEscape  = regexp.MustCompile(`\\(?:[0-9]{6}|(\\))`)
+	// symbologyPattern matches an ISO/IEC 15424 symbology identifier, such as ]Q1.
+	symbologyPattern = regexp.MustCompile(`^[\]］】][A-Za-zＡ-Ｚａ-ｚ][0-9A-Za-z０-９Ａ-Ｚａ-ｚ]`)
+	// leadingECIPattern matches the declaration of the code's character set, such as \000026.
+	leadingECIPattern = regexp.MustCompile(`^[\\＼、][0-9０-９]{6}`)
+	eciEscapePattern  = regexp.MustCompile(`\\(?:[0-9]{6}|(\\))`)
 )
 
-// framing reports whether r can surround a scan: a blank, STX or ETX.
-func framing(r rune) bool { return blank(r) || r == '\x02' || r == '\x03' }
+// isFraming reports whether r can surround a scan: a blank, STX or ETX.
+func isFraming(r rune) bool { return isBlank(r) || r == '\x02' || r == '\x03' }
 
-// withoutFraming removes what a scanner adds to the text of a code. For a code that declares a
+// trimFraming removes what a scanner adds to the text of a code. For a code that declares a
 // character set, a scanner follows the ECI protocol (ISO/IEC 18004, 14.3): it writes each
 // declaration as a backslash and six digits, and doubles the text's own backslashes.
-func withoutFraming(text string) string {
-	if len(text) > 3*qrcode.MaxText { // no scan
-		return strings.TrimFunc(text, blank)
+func trimFraming(text string) string {
+	if len(text) > 3*qrcode.MaxText { // too long to be a scan
+		return strings.TrimFunc(text, isBlank)
 	}
 
-	text = strings.TrimFunc(text, framing)
+	text = strings.TrimFunc(text, isFraming)
 	if isCredential(text) {
 		return text
 	}
 
-	id := symbology.FindString(text)
+	id := symbologyPattern.FindString(text)
 	text = text[len(id):]
-	if eci := leadingECI.FindString(text); eci != "" || strings.EqualFold(id, "]Q2") {
-		text = eciEscape.ReplaceAllString(text[len(eci):], "$1")
+	if eci := leadingECIPattern.FindString(text); eci != "" || strings.EqualFold(id, "]Q2") {
+		text = eciEscapePattern.ReplaceAllString(text[len(eci):], "$1")
 	}
 
-	return strings.TrimFunc(text, blank)
+	return strings.TrimFunc(text, isBlank)
 }
 
 // isUpperASCII reports whether text is ASCII without lower-case letters. This is the common case,

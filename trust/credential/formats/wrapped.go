@@ -15,8 +15,9 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/photo"
 )
 
-// wrapped reports whether trimmed text is JSON, base64 or an e-mail that may contain a credential.
-func wrapped(text string) bool {
+// isWrapped reports whether trimmed text is JSON, base64 or an e-mail that may contain a
+// credential.
+func isWrapped(text string) bool {
 	return !isCredential(text) && (isJSON(text) || isBase64(text) || isMail(text))
 }
 
@@ -24,7 +25,7 @@ func wrapped(text string) bool {
 func (r reader) readWrapped(text string) (*credential.Credential, error) {
 	c, err := r.readInner(text)
 	if err == nil ||
-		r.b.Err() != nil ||
+		r.budget.Err() != nil ||
 		isJSON(text) ||
 		!isBase64(text) ||
 		!strings.Contains(text, " ") ||
@@ -33,19 +34,19 @@ func (r reader) readWrapped(text string) (*credential.Credential, error) {
 	}
 
 	// Form decoding turns each unescaped + into a space.
-	fixed, other := r.readInner(strings.ReplaceAll(text, " ", "+"))
-	if _, refused := trust.AsRefusal(other); refused {
+	repaired, repairErr := r.readInner(strings.ReplaceAll(text, " ", "+"))
+	if _, refused := trust.AsRefusal(repairErr); refused {
 		return nil, err
 	}
 
-	if fixed != nil {
-		fixed.Defects = append(fixed.Defects, credential.Defect{
+	if repaired != nil {
+		repaired.Defects = append(repaired.Defects, credential.Defect{
 			Code:   DefectBlanks,
 			Detail: "the base64 has spaces in place of +, probably from a form that did not escape it",
 		})
 	}
 
-	return fixed, other
+	return repaired, repairErr
 }
 
 // DefectBlanks is the defect code for base64 in which each + became a space.
@@ -53,18 +54,18 @@ const DefectBlanks = "base64_blanks"
 
 // readInner parses the only credential in JSON, base64 or an e-mail.
 func (r reader) readInner(text string) (*credential.Credential, error) {
-	if err := r.b.Charge(len(text), budget.Byte); err != nil {
+	if err := r.budget.Charge(len(text), budget.Byte); err != nil {
 		return nil, err
 	}
 
 	switch {
 	case isJSON(text):
-		return r.unwrap(AsJSON, func() (string, error) { return inJSON(text, r.b) })
+		return r.unwrap(AsJSON, func() (string, error) { return extractFromJSON(text, r.budget) })
 	case !isBase64(text):
-		return r.unwrap(AsMail, func() (string, error) { return inMail(text, r.b) })
+		return r.unwrap(AsMail, func() (string, error) { return extractFromMail(text, r.budget) })
 	}
 
-	text, err := fromBase64(text) // an encoding of the whole, which leaves nothing unjudged
+	text, err := decodeBase64(text) // base64 encodes the whole input, so nothing is left unjudged
 	if err != nil {
 		return nil, err
 	}
@@ -81,34 +82,34 @@ func isJSON(text string) bool {
 // JSON object must have exactly the fields head and data, so that a request with other parameters
 // is not mistaken for one.
 func IsSharingResponse(text []byte) bool {
-	d := json.NewDecoder(bytes.NewReader(text))
-	if t, _ := d.Token(); t != json.Delim('{') {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	if t, _ := decoder.Token(); t != json.Delim('{') {
 		return false
 	}
 
 	names := map[json.Token]bool{}
-	for range 2 { // no budget applies yet, so further fields stay unread
-		name, err := d.Token()
-		if err != nil || d.Decode(new(json.RawMessage)) != nil {
+	for range 2 { // no budget applies yet, so additional fields are not read
+		name, err := decoder.Token()
+		if err != nil || decoder.Decode(new(json.RawMessage)) != nil {
 			return false
 		}
 
 		names[name] = true
 	}
 
-	return names["head"] && names["data"] && string(bytes.TrimSpace(text[d.InputOffset():])) == "}"
+	return names["head"] && names["data"] && string(bytes.TrimSpace(text[decoder.InputOffset():])) == "}"
 }
 
-// inJSON returns the only credential among the strings of a JSON text, including JSON nested in
-// strings. It considers images only if it finds nothing else, because a credential may come with a
-// portrait.
-func inJSON(text string, b *budget.Budget) (string, error) {
-	var found, images []string
+// extractFromJSON returns the only credential among the strings of a JSON text, including JSON
+// nested in strings. It considers images only if it finds nothing else, because a credential may
+// come with a portrait.
+func extractFromJSON(text string, b *budget.Budget) (string, error) {
+	var candidates, images []string
 	err := searchJSON(text, 0, b, func(s string) {
 		if photo.Kind(decodePrefix(s)) != "" {
 			images = appendDistinct(images, s)
 		} else {
-			found = appendDistinct(found, s)
+			candidates = appendDistinct(candidates, s)
 		}
 	})
 	if errors.Is(err, budget.ErrExhausted) {
@@ -117,31 +118,31 @@ func inJSON(text string, b *budget.Budget) (string, error) {
 		return "", trust.Refuse(trust.Malformed, "the enclosing JSON is damaged or truncated")
 	}
 
-	if len(found) == 0 {
-		found = images
+	if len(candidates) == 0 {
+		candidates = images
 	}
 
-	return exactlyOne(found, "JSON without a credential (没有证照的 JSON)")
+	return exactlyOne(candidates, "JSON without a credential (没有证照的 JSON)")
 }
 
 // appendDistinct appends s if it is new. It stops at two elements, which is enough to detect ambiguity.
-func appendDistinct(found []string, s string) []string {
-	if len(found) > 1 || slices.Contains(found, s) {
-		return found
+func appendDistinct(values []string, s string) []string {
+	if len(values) > 1 || slices.Contains(values, s) {
+		return values
 	}
 
-	return append(found, s)
+	return append(values, s)
 }
 
 func searchJSON(text string, depth int, b *budget.Budget, visit func(string)) error {
-	tokens := json.NewDecoder(strings.NewReader(text))
-	tokens.UseNumber()
+	decoder := json.NewDecoder(strings.NewReader(text))
+	decoder.UseNumber()
 	for {
 		if err := b.Charge(1, budget.Element); err != nil {
 			return err
 		}
 
-		token, err := tokens.Token()
+		token, err := decoder.Token()
 		if err == io.EOF {
 			return nil
 		}
@@ -157,7 +158,7 @@ func searchJSON(text string, depth int, b *budget.Budget, visit func(string)) er
 
 		s = normalize(s)
 		switch {
-		case isJSON(s) && depth < maxWraps:
+		case isJSON(s) && depth < maxWrapDepth:
 			_ = searchJSON(s, depth+1, b, visit) // ignore strings that only look like JSON
 		case isCredential(s) || isBase64(s):
 			visit(s)
@@ -165,13 +166,13 @@ func searchJSON(text string, depth int, b *budget.Budget, visit func(string)) er
 	}
 }
 
-// exactlyOne returns the only element of found, or an error.
-func exactlyOne(found []string, none credential.NotCredentialError) (string, error) {
-	switch len(found) {
+// exactlyOne returns the only element of candidates, or an error.
+func exactlyOne(candidates []string, emptyErr credential.NotCredentialError) (string, error) {
+	switch len(candidates) {
 	case 0:
-		return "", none
+		return "", emptyErr
 	case 1:
-		return found[0], nil
+		return candidates[0], nil
 	}
 
 	return "", credential.ErrMultipleCredentials
@@ -193,9 +194,9 @@ func isBase64(text string) bool {
 
 // decodePrefix decodes the start of a base64 text. It returns "" if the text is not base64.
 func decodePrefix(text string) string {
-	const enough = 32 // characters, which decode to 24 bytes
-	text = strings.Map(toStandardBase64, trimDataURL(text[:min(len(text), enough+64)]))
-	text = strings.TrimRight(text[:min(len(text), enough)], "=")
+	const prefixLength = 32 // characters, which decode to 24 bytes
+	text = strings.Map(toStandardBase64, trimDataURL(text[:min(len(text), prefixLength+64)]))
+	text = strings.TrimRight(text[:min(len(text), prefixLength)], "=")
 	head, err := base64.RawStdEncoding.DecodeString(text[:len(text)/4*4])
 	if err != nil {
 		return ""
@@ -229,7 +230,7 @@ func toStandardBase64(r rune) rune {
 	return r
 }
 
-func fromBase64(text string) (string, error) {
+func decodeBase64(text string) (string, error) {
 	text = strings.TrimRight(strings.Map(toStandardBase64, trimDataURL(text)), "=")
 	data, err := base64.RawStdEncoding.DecodeString(text)
 	if err != nil {

@@ -240,7 +240,7 @@ func TestReadRejects(t *testing.T) {
 	damaged := []byte(in64(file))
 	damaged[len(damaged)/2] = '*'
 	deep := file
-	for range maxWraps + 2 {
+	for range maxWrapDepth + 2 {
 		deep = archive(t, "a.ofd", deep)
 	}
 

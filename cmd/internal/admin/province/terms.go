@@ -57,7 +57,7 @@ func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list
 
 	dropped := slices.Clone(t.DropFormats)
 	for i, name := range dropped {
-		if known, err := formats.Named(name); err == nil && !slices.Contains(a.Formats, name) {
+		if known, err := formats.ParseName(name); err == nil && !slices.Contains(a.Formats, name) {
 			dropped[i] = known
 		}
 	}
@@ -142,7 +142,7 @@ func formatNames(names []string) ([]string, error) {
 	all := make([]string, len(names))
 	for i, name := range names {
 		var err error
-		if all[i], err = formats.Named(name); err != nil {
+		if all[i], err = formats.ParseName(name); err != nil {
 			return nil, err
 		}
 	}
