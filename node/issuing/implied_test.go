@@ -181,7 +181,7 @@ func TestImpliedEvents(t *testing.T) {
 	})
 
 	t.Run("a local name in the field for the identifier", func(t *testing.T) {
-		carried := identifier.Verbatim + identifier.LocalName(kind, k.Operated.Code, "N1")
+		carried := identifier.VerbatimPrefix + identifier.LocalName(kind, k.Operated.Code, "N1")
 		push("", of(api.Event{Identifier: carried, Status: "revoked"}))
 		want(carried, "revoked")
 	})

@@ -118,5 +118,5 @@ func Impossible(h query.Holder) bool {
 // isCitizen ignores the region, because foreigners' cards start with 9.
 func isCitizen(number string) bool {
 	c := identifier.CheckCitizen(number)
-	return c.Check && c.Date
+	return c.ChecksumOK && c.DateOK
 }

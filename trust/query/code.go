@@ -113,7 +113,7 @@ func (l *Shown) check() error {
 	}
 
 	_, notUSCC := identifier.ParseUSCC(l.Authority)
-	_, placed := identifier.Home(l.Authority)
+	_, placed := identifier.HomeProvince(l.Authority)
 	isOtherCode := placed && characters.Only(l.Authority, characters.Digits+characters.Upper, MaxText)
 	if err := require(notUSCC == nil || isOtherCode, "authority", "a code"); err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 // province in the authority's code if the national list has it. Otherwise, as for central bodies,
 // it is every province that is granted the authority. v must have a national list.
 func (v *View) Homes(authority string) (homes []trust.Province) {
-	if code, placed := identifier.Home(authority); placed {
+	if code, placed := identifier.HomeProvince(authority); placed {
 		if _, listed := v.National.Province(code); listed {
 			return []trust.Province{code}
 		}

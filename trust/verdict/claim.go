@@ -93,7 +93,7 @@ func (j *judgement) findHomes(c *claim) {
 
 	for i, code := range c.codes {
 		homes := j.homesOf(code)
-		_, placed := identifier.Home(code)
+		_, placed := identifier.HomeProvince(code)
 		c.placed = c.placed || placed
 
 		for _, home := range homes {
@@ -116,7 +116,7 @@ func (j *judgement) findHomes(c *claim) {
 // homesOf returns the provinces that are authoritative for an authority of the credential. A code
 // that belongs to no province is at home where the credential says that it is.
 func (j *judgement) homesOf(authority string) []trust.Province {
-	if _, placed := identifier.Home(authority); !placed && listedProvince(j.view, j.cred.Province) != nil {
+	if _, placed := identifier.HomeProvince(authority); !placed && listedProvince(j.view, j.cred.Province) != nil {
 		return []trust.Province{j.cred.Province}
 	}
 

@@ -59,12 +59,12 @@ func (s *signerSearch) hasOneHome(match *signer) bool {
 // homesOf returns the homes of the credential's authority, or else of the certificate's owner, or
 // else of the anchor's authority. The result is empty if the home is unknown.
 func (s *signerSearch) homesOf(match *signer) []trust.Province {
-	if _, placed := identifier.Home(s.cred.Authority); placed {
+	if _, placed := identifier.HomeProvince(s.cred.Authority); placed {
 		return s.view.Homes(s.cred.Authority)
 	}
 
 	for _, authority := range [...]string{match.owner(), match.anchor.Authority} {
-		if _, placed := identifier.Home(authority); placed {
+		if _, placed := identifier.HomeProvince(authority); placed {
 			return s.view.Homes(authority)
 		}
 	}

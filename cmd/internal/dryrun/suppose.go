@@ -158,7 +158,7 @@ func (s *supposition) lacksData(f verdict.Finding) bool {
 func (s *supposition) foreign(c *credential.Credential) bool {
 	home := c.Province
 	if home == "" {
-		home, _ = identifier.Home(c.Authority)
+		home, _ = identifier.HomeProvince(c.Authority)
 	}
 
 	return home != s.list.Province && s.view.Provinces[home] != nil

@@ -62,7 +62,7 @@ func issues(a *list.Anchor) bool { return a.HasRole(list.RoleIssuer) || a.HasRol
 func foreignOwner(member *national.Province, a *list.Anchor) (trust.Province, phrase.Text) {
 	allowed := member.Code
 	if member.Granted(a.Authority) { // the coordinator lets it list this outside authority
-		allowed, _ = identifier.Home(a.Authority)
+		allowed, _ = identifier.HomeProvince(a.Authority)
 	}
 
 	foreign := func(owner trust.Province) bool { return owner != "" && owner != member.Code && owner != allowed }
@@ -90,7 +90,7 @@ func foreignOwner(member *national.Province, a *list.Anchor) (trust.Province, ph
 	}
 
 	for _, code := range codes {
-		if owner, _ := identifier.Home(code); owner != "" && owner != member.Code && !member.Granted(code) {
+		if owner, _ := identifier.HomeProvince(code); owner != "" && owner != member.Code && !member.Granted(code) {
 			return owner, phrase.New("the code %s", code)
 		}
 	}

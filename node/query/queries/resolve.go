@@ -40,7 +40,7 @@ func speaksFor(v *registry.View, home trust.Province, credentialType, authority 
 		return false
 	}
 
-	_, placed := identifier.Home(authority)
+	_, placed := identifier.HomeProvince(authority)
 	return placed || p.Entry.Granted(authority) || p.HasAuthority(authority)
 }
 

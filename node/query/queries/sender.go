@@ -149,7 +149,7 @@ func (s *Sender) Destination(id string) (trust.Province, error) {
 		return "", err
 	}
 
-	region, _ := identifier.Home(licence.Issuer)
+	region, _ := identifier.HomeProvince(licence.Issuer)
 	if v.Provinces[region].Counts() && (len(licence.Issuer) != creditCodeLength || region == s.cfg.Own) {
 		return region, nil
 	}
@@ -170,7 +170,7 @@ func HomeOf(v *registry.View, id string) (trust.Province, error) {
 	}
 
 	lists := func(p *registry.Province) bool { return p.Counts() && p.HasAuthority(licence.Issuer) }
-	region, _ := identifier.Home(licence.Issuer)
+	region, _ := identifier.HomeProvince(licence.Issuer)
 	if p := v.Provinces[region]; lists(p) {
 		return region, nil
 	} else if v.National == nil || (p != nil && p.Entry != nil && !p.Counts()) {

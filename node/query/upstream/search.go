@@ -37,7 +37,7 @@ func (s *Store) search(ctx context.Context, q *query.Query) query.Answer {
 // the number is an organisation's if it can only be that, and otherwise a citizen's.
 func numberType(h query.Holder) string {
 	number := names.NumberKey(h.Number)
-	_, notCitizen := identifier.ParseCitizen(number)
+	_, notCitizen := identifier.ParseCitizenNumber(number)
 	if _, err := identifier.ParseUSCC(number); err == nil && notCitizen != nil {
 		return cmp.Or(h.NumberType, "001")
 	}

@@ -57,7 +57,7 @@ func Item(kind, value string) string {
 		value = names.NumberKey(value)
 	case "identifier":
 		value = strings.ToUpper(strings.Join(strings.Fields(value), ""))
-		value = identifier.Canonical(strings.TrimPrefix(value, strings.ToUpper(identifier.Verbatim)))
+		value = identifier.Canonical(strings.TrimPrefix(value, strings.ToUpper(identifier.VerbatimPrefix)))
 	}
 
 	return kind + ":" + clip(value)

@@ -8,7 +8,7 @@ import (
 
 // CheckCharacter returns the ISO/IEC 7064 MOD 37,36 (GB/T 17710-2008) check character of body. It
 // reports false unless body consists of 0-9 and A-Z and is not empty. The check detects every
-// single substitution and every adjacent transposition.
+// single substitution and almost every adjacent transposition.
 func CheckCharacter(body string) (byte, bool) {
 	p := 36
 	for i := range len(body) {

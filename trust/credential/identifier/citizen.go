@@ -10,9 +10,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Citizen is a citizen number (公民身份号码). Printing and encoding never reveal it.
-// Use Number to read or compare it.
-type Citizen struct {
+// A CitizenNumber is a citizen number (公民身份号码). Printing and encoding never reveal it. Use Number
+// to read or compare it.
+type CitizenNumber struct {
 	// fmt prints unexported fields of an enclosing struct without calling their methods, but it
 	// does not follow this pointer.
 	number *[18]byte
@@ -22,52 +22,52 @@ const maskedCitizen = "******************"
 
 // CitizenChecks has the result of each rule for a citizen number.
 type CitizenChecks struct {
-	Form     bool // 17 digits and a digit or capital X
-	Check    bool // form, and the check character of ISO 7064 MOD 11-2
-	Date     bool // the birth date exists
-	Province bool // the first two digits are a province's, or those of a residence permit
+	FormOK     bool // 17 digits and a digit or capital X
+	ChecksumOK bool // both the form and the ISO 7064 MOD 11-2 check character are correct
+	DateOK     bool // the birth date exists
+	ProvinceOK bool // the first two digits are a province's, or those of a residence permit
 }
 
 // OK reports whether all checks passed.
-func (c CitizenChecks) OK() bool { return c.Form && c.Check && c.Date && c.Province }
+func (c CitizenChecks) OK() bool { return c.FormOK && c.ChecksumOK && c.DateOK && c.ProvinceOK }
 
 // CheckCitizen tests s against each rule.
-func CheckCitizen(s string) (c CitizenChecks) {
+func CheckCitizen(s string) (checks CitizenChecks) {
 	if len(s) != 18 {
-		return c
+		return checks
 	}
 
-	c.Form = isDigits(s[:17]) && (isDigits(s[17:]) || s[17] == 'X')
-	c.Check = c.Form && s[17] == citizenCheck(s[:17])
+	checks.FormOK = isDigits(s[:17]) && (isDigits(s[17:]) || s[17] == 'X')
+	checks.ChecksumOK = checks.FormOK && s[17] == citizenCheckCharacter(s[:17])
 	if birth, err := time.Parse("20060102", s[6:14]); err == nil {
-		c.Date = isDigits(s[6:14]) && birth.Year() > 0
+		checks.DateOK = isDigits(s[6:14]) && birth.Year() > 0
 	}
 
-	c.Province = isDigits(s[:6]) && citizenProvince(s) != ""
-	return c
+	checks.ProvinceOK = isDigits(s[:6]) && citizenProvince(s) != ""
+	return checks
 }
 
-// ParseCitizen parses a citizen number. It returns a *RefusedError if a check fails. It rejects a
-// lower-case x and the obsolete 15-digit form.
-func ParseCitizen(s string) (Citizen, error) {
-	const what = "citizen number"
+// ParseCitizenNumber parses a citizen number. It returns a *RefusedError if a check fails. It
+// rejects a lower-case x and the obsolete 15-digit form.
+func ParseCitizenNumber(s string) (CitizenNumber, error) {
+	const kind = "citizen number"
 	switch c := CheckCitizen(s); {
-	case !c.Form:
-		return Citizen{}, &RefusedError{MalformedCode, what}
-	case !c.Check:
-		return Citizen{}, &RefusedError{WrongCheckCharacter, what}
-	case !c.Date:
-		return Citizen{}, &RefusedError{WrongDate, what}
-	case !c.Province:
-		return Citizen{}, &RefusedError{UnknownProvince, what}
+	case !c.FormOK:
+		return CitizenNumber{}, &RefusedError{MalformedCode, kind}
+	case !c.ChecksumOK:
+		return CitizenNumber{}, &RefusedError{WrongCheckCharacter, kind}
+	case !c.DateOK:
+		return CitizenNumber{}, &RefusedError{WrongDate, kind}
+	case !c.ProvinceOK:
+		return CitizenNumber{}, &RefusedError{UnknownProvince, kind}
 	}
 
-	return Citizen{(*[18]byte)([]byte(s))}, nil
+	return CitizenNumber{(*[18]byte)([]byte(s))}, nil
 }
 
-// Number returns the number itself, "" for the zero Citizen. It must not reach a log, a metric or
-// an error.
-func (c Citizen) Number() string {
+// Number returns the number itself, "" for the zero CitizenNumber. It must not reach a log, a
+// metric or an error.
+func (c CitizenNumber) Number() string {
 	if c.number == nil {
 		return ""
 	}
@@ -75,8 +75,8 @@ func (c Citizen) Number() string {
 	return string(c.number[:])
 }
 
-// Province returns the province of first registration, "" for the zero Citizen.
-func (c Citizen) Province() trust.Province {
+// Province returns the province of first registration, "" for the zero CitizenNumber.
+func (c CitizenNumber) Province() trust.Province {
 	if c.number == nil {
 		return ""
 	}
@@ -91,15 +91,15 @@ func citizenProvince(number string) trust.Province {
 		return "710000"
 	}
 
-	p := trust.Province(number[:2] + "0000")
-	if _, ok := provinces[p]; !ok || p == CentralBodies {
+	province := trust.Province(number[:2] + "0000")
+	if _, ok := provinceNames[province]; !ok || province == CentralBodies {
 		return ""
 	}
 
-	return p
+	return province
 }
 
-func citizenCheck(first17 string) byte {
+func citizenCheckCharacter(first17 string) byte {
 	weights := [17]int{7, 9, 10, 5, 8, 4, 2, 1, 6, 3, 7, 9, 10, 5, 8, 4, 2}
 	sum := 0
 	for i, w := range weights {
@@ -110,18 +110,18 @@ func citizenCheck(first17 string) byte {
 }
 
 // String returns asterisks.
-func (c Citizen) String() string { return maskedCitizen }
+func (c CitizenNumber) String() string { return maskedCitizen }
 
 // GoString returns asterisks.
-func (c Citizen) GoString() string { return maskedCitizen }
+func (c CitizenNumber) GoString() string { return maskedCitizen }
 
 // Format writes asterisks, whatever the verb.
-func (c Citizen) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, maskedCitizen) }
+func (c CitizenNumber) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, maskedCitizen) }
 
 // LogValue returns asterisks.
-func (c Citizen) LogValue() slog.Value { return slog.StringValue(maskedCitizen) }
+func (c CitizenNumber) LogValue() slog.Value { return slog.StringValue(maskedCitizen) }
 
 // MarshalText always fails, to prevent accidental disclosure.
-func (c Citizen) MarshalText() ([]byte, error) {
+func (c CitizenNumber) MarshalText() ([]byte, error) {
 	return nil, errors.New("writing a citizen number as text: call Number explicitly")
 }

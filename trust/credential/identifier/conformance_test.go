@@ -90,7 +90,7 @@ func TestConformanceLicences(t *testing.T) {
 		}
 
 		if err != nil {
-			if !slices.ContainsFunc(defects, identifier.Defect.Refuses) {
+			if !slices.ContainsFunc(defects, identifier.Defect.IsFatal) {
 				t.Errorf("ParseLicence(%q) refuses with defects %q, want one that refuses", c.ID, defects)
 			}
 
@@ -105,18 +105,18 @@ func TestConformanceLicences(t *testing.T) {
 			t.Errorf("ParseLicence(%q).Text() = %q", c.ID, l.Text())
 		}
 
-		if l.Strict() != c.StrictFormat || l.Strict() != strict.MatchString(c.ID) {
-			t.Errorf("ParseLicence(%q).Strict() = %v, want %v", c.ID, l.Strict(), c.StrictFormat)
+		if l.IsStandard() != c.StrictFormat || l.IsStandard() != strict.MatchString(c.ID) {
+			t.Errorf("ParseLicence(%q).Strict() = %v, want %v", c.ID, l.IsStandard(), c.StrictFormat)
 		}
 
 		if l.Type != c.Parts.Type ||
 			l.Issuer != c.Parts.Issuer ||
 			l.Serial != c.Parts.Serial ||
-			string(l.Check) != c.Parts.Check {
+			string(l.CheckCharacter) != c.Parts.Check {
 			t.Errorf("ParseLicence(%q) = %#v, want %+v", c.ID, l, c.Parts)
 		}
 
-		if home, _ := identifier.Home(l.Issuer); string(home) != c.IssuerProvinceCode {
+		if home, _ := identifier.HomeProvince(l.Issuer); string(home) != c.IssuerProvinceCode {
 			t.Errorf("Home(%q) = %q, want %q", l.Issuer, home, c.IssuerProvinceCode)
 		}
 	}
@@ -161,12 +161,12 @@ func TestConformanceCreditCodes(t *testing.T) {
 
 func TestConformanceCitizenNumbers(t *testing.T) {
 	for _, c := range readVectors(t).CitizenID.Vectors {
-		want := identifier.CitizenChecks{Form: c.FormatOK, Check: c.CheckOK, Date: c.DateOK, Province: c.ProvinceKnown}
+		want := identifier.CitizenChecks{FormOK: c.FormatOK, ChecksumOK: c.CheckOK, DateOK: c.DateOK, ProvinceOK: c.ProvinceKnown}
 		if got := identifier.CheckCitizen(c.Number); got != want {
 			t.Errorf("CheckCitizen = %+v, want %+v: %s", got, want, c.Why)
 		}
 
-		n, err := identifier.ParseCitizen(c.Number)
+		n, err := identifier.ParseCitizenNumber(c.Number)
 		if (err == nil) != want.OK() {
 			t.Errorf("ParseCitizen = %v, want accepted: %v: %s", err, want.OK(), c.Why)
 		}

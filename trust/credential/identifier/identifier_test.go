@@ -32,8 +32,8 @@ func TestParseLicenceAccepts(t *testing.T) {
 		}
 
 		want := i == len(published)-1
-		if slices.Contains(defects, identifier.IssuerNotUSCC) != want || l.Strict() == want {
-			t.Errorf("ParseLicence(%q) has defects %q and Strict() %v", s, defects, l.Strict())
+		if slices.Contains(defects, identifier.IssuerNotUSCC) != want || l.IsStandard() == want {
+			t.Errorf("ParseLicence(%q) has defects %q and Strict() %v", s, defects, l.IsStandard())
 		}
 	}
 }
@@ -90,13 +90,13 @@ func TestCheckCharacterDetectsTypos(t *testing.T) {
 		}
 
 		body := fmt.Sprintf("%s%s%s%03d", l.Type, l.Issuer, l.Serial, l.Version)
-		whole := body + string(l.Check)
+		whole := body + string(l.CheckCharacter)
 		right := func(s string) bool {
 			check, ok := identifier.CheckCharacter(s[:len(s)-1])
 			return ok && check == s[len(s)-1]
 		}
 		if !right(whole) {
-			t.Fatalf("CheckCharacter(%q) is not %c", body, l.Check)
+			t.Fatalf("CheckCharacter(%q) is not %c", body, l.CheckCharacter)
 		}
 
 		for i := range len(whole) {
@@ -162,16 +162,16 @@ func TestLicencePrintsWithoutSerial(t *testing.T) {
 }
 
 func TestCitizenIsMasked(t *testing.T) {
-	c, err := identifier.ParseCitizen(specimen)
+	c, err := identifier.ParseCitizenNumber(specimen)
 	if err != nil || c.Number() != specimen || c.Province() != "110000" {
 		t.Fatalf("ParseCitizen of the specimen: %v, province %s", err, c.Province())
 	}
 
-	type holder struct{ citizen identifier.Citizen }
+	type holder struct{ citizen identifier.CitizenNumber }
 	var log strings.Builder
 	slog.New(slog.NewTextHandler(&log, nil)).Info("read", "citizen", c, "holder", holder{c})
-	slog.New(slog.NewJSONHandler(&log, nil)).Info("read", "citizen", c, "holder", struct{ C identifier.Citizen }{c})
-	asJSON, _ := json.Marshal(struct{ C identifier.Citizen }{c})
+	slog.New(slog.NewJSONHandler(&log, nil)).Info("read", "citizen", c, "holder", struct{ C identifier.CitizenNumber }{c})
+	asJSON, _ := json.Marshal(struct{ C identifier.CitizenNumber }{c})
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%x", "%d"} {
 		fmt.Fprintf(&log, verb+verb, c, holder{c})
 	}
@@ -199,14 +199,14 @@ func TestParseCitizenRefuses(t *testing.T) {
 		{"330000180002300013", identifier.WrongDate},
 		{"999999180001010016", identifier.UnknownProvince},
 	} {
-		_, err := identifier.ParseCitizen(c.number)
+		_, err := identifier.ParseCitizenNumber(c.number)
 		refused := new(identifier.RefusedError)
 		if !errors.As(err, &refused) || refused.Defect != c.want {
 			t.Errorf("ParseCitizen = %v, want %s", err, c.want)
 		}
 	}
 
-	if got := (identifier.Citizen{}); got.Number() != "" || got.Province() != "" {
+	if got := (identifier.CitizenNumber{}); got.Number() != "" || got.Province() != "" {
 		t.Error("the zero Citizen has a number or a province")
 	}
 }
@@ -240,7 +240,7 @@ func TestProvinces(t *testing.T) {
 		"11A00000000013338W": "",
 		"1143000000612224４L": "",
 	} {
-		if got, ok := identifier.Home(code); got != want || ok != (want != "") {
+		if got, ok := identifier.HomeProvince(code); got != want || ok != (want != "") {
 			t.Errorf("Home(%q) = %q, %v, want %q", code, got, ok, want)
 		}
 	}
@@ -254,7 +254,7 @@ func FuzzParseLicence(f *testing.F) {
 	f.Add("1.2.156.3005.2.062301.1101101102.0624_001.001.U")
 	f.Fuzz(func(t *testing.T, s string) {
 		l, defects, err := identifier.ParseLicence(s)
-		if refuses := slices.ContainsFunc(defects, identifier.Defect.Refuses); refuses != (err != nil) {
+		if refuses := slices.ContainsFunc(defects, identifier.Defect.IsFatal); refuses != (err != nil) {
 			t.Fatalf("ParseLicence(%q) = %v with defects %q", s, err, defects)
 		}
 
@@ -286,7 +286,7 @@ func FuzzParseCitizen(f *testing.F) {
 	f.Add(specimen)
 	f.Add("330000180002300013")
 	f.Fuzz(func(t *testing.T, s string) {
-		c, err := identifier.ParseCitizen(s)
+		c, err := identifier.ParseCitizenNumber(s)
 		if err == nil && (c.Number() != s || c.Province() == "") {
 			t.Fatal("an accepted number is changed, or has no province")
 		}

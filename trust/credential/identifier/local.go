@@ -7,8 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/characters"
 )
 
-// localPrefix starts the name of a licence by its province's own number, such as the license_code
-// of 广东.
+// localPrefix starts a local name, which identifies a licence by its province's own number, such as
+// the license_code of 广东.
 const localPrefix = "LOCAL:"
 
 // A Name is one of the two names of a licence: its identifier, or LOCAL:TYPE:ISSUER:NUMBER. The
@@ -17,20 +17,21 @@ const localPrefix = "LOCAL:"
 // docs/operate/stores.md.
 type Name struct {
 	Type   string
-	Issuer string // empty only in a local name that a requester left open
+	Issuer string // empty only in a local name whose requester did not specify the issuer
 	text   string
 }
 
-// LocalName returns the text of a local name, without the blanks with which databases pad. It
+// LocalName returns the text of a local name, without the spaces that databases add as padding. It
 // validates nothing; see ParseName.
-func LocalName(kind, issuer, number string) string {
+func LocalName(typeCode, issuer, number string) string {
 	return Canonical(
-		localPrefix + strings.TrimSpace(kind) + ":" + strings.TrimSpace(issuer) + ":" + strings.TrimSpace(number),
+		localPrefix + strings.TrimSpace(typeCode) + ":" + strings.TrimSpace(issuer) + ":" + strings.TrimSpace(number),
 	)
 }
 
-// IsLocal reports whether text is written as a local name, well-formed or not. A text after
-// Verbatim is none: it stands in a credential's field for the 证照标识.
+// IsLocal reports whether text is written as a local name, well-formed or not. Text that follows
+// VerbatimPrefix is never a local name, because it comes from a credential's identifier field
+// (证照标识).
 func IsLocal(text string) bool {
 	return len(text) >= len(localPrefix) && strings.EqualFold(text[:len(localPrefix)], localPrefix)
 }
@@ -38,8 +39,8 @@ func IsLocal(text string) bool {
 // ParseName parses an identifier or a local name in its Canonical spelling. The error does not
 // quote text.
 func ParseName(text string) (Name, error) {
-	rest, local := strings.CutPrefix(text, localPrefix)
-	if !local {
+	rest, isLocal := strings.CutPrefix(text, localPrefix)
+	if !isLocal {
 		l, _, err := ParseLicence(text)
 		if err != nil {
 			return Name{}, err
@@ -49,19 +50,19 @@ func ParseName(text string) (Name, error) {
 	}
 
 	const alphabet = characters.Digits + characters.Upper
-	p := strings.Split(rest, ":")
-	if len(p) != 3 ||
-		len(p[0]) != typeLength ||
-		!characters.Only(p[0], alphabet, typeLength) ||
-		(p[1] != "" && !characters.Only(p[1], alphabet, maxIssuer)) ||
-		!characters.Only(p[2], alphabet+"-_/", maxSerial) {
-		return Name{}, errLocal
+	parts := strings.Split(rest, ":")
+	if len(parts) != 3 ||
+		len(parts[0]) != typeLength ||
+		!characters.Only(parts[0], alphabet, typeLength) ||
+		(parts[1] != "" && !characters.Only(parts[1], alphabet, maxIssuerLength)) ||
+		!characters.Only(parts[2], alphabet+"-_/", maxSerialLength) {
+		return Name{}, errInvalidLocalName
 	}
 
-	return Name{p[0], p[1], text}, nil
+	return Name{parts[0], parts[1], text}, nil
 }
 
-var errLocal = trust.Refuse(
+var errInvalidLocalName = trust.Refuse(
 	trust.Malformed,
 	"identifier: want LOCAL:TYPE:ISSUER:NUMBER with a type code, the issuer's credit code, and 1 to 64 letters, digits or -_/",
 )

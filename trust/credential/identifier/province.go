@@ -10,10 +10,10 @@ import (
 // CentralBodies is the code of the central government's bodies.
 const CentralBodies trust.Province = "100000"
 
-type name struct{ zh, en string }
+type bilingualName struct{ zh, en string }
 
-// The 34 units of GB/T 2260 at province level, and the central bodies.
-var provinces = map[trust.Province]name{
+// provinceNames lists the 34 province-level units of GB/T 2260, and the central bodies.
+var provinceNames = map[trust.Province]bilingualName{
 	CentralBodies: {"中央", "Central bodies"},
 	"110000":      {"北京市", "Beijing"},
 	"120000":      {"天津市", "Tianjin"},
@@ -53,17 +53,18 @@ var provinces = map[trust.Province]name{
 
 // ProvinceName returns the names of a GB/T 2260 province or of the central bodies. ok is false for
 // other codes.
-func ProvinceName(p trust.Province) (zh, en string, ok bool) {
-	n, ok := provinces[p]
+func ProvinceName(province trust.Province) (zh, en string, ok bool) {
+	n, ok := provinceNames[province]
 	return n.zh, n.en, ok
 }
 
 // Provinces returns the codes that ProvinceName knows, in order.
-func Provinces() []trust.Province { return slices.Sorted(maps.Keys(provinces)) }
+func Provinces() []trust.Province { return slices.Sorted(maps.Keys(provinceNames)) }
 
-// Home derives a province from characters 3 to 8 of an 18-character issuer code, or from a 6-digit
-// region code. It ignores the check character. The result is a lookup hint and authenticates nothing.
-func Home(code string) (trust.Province, bool) {
+// HomeProvince derives a province from characters 3 to 8 of an 18-character issuer code, or from a
+// 6-digit region code. It ignores the check character. The result is a lookup hint and
+// authenticates nothing.
+func HomeProvince(code string) (trust.Province, bool) {
 	switch {
 	case len(code) == usccLength:
 		code = code[2:8]
@@ -75,11 +76,11 @@ func Home(code string) (trust.Province, bool) {
 		return "", false
 	}
 
-	p := trust.Province(code[:2] + "0000")
-	_, ok := provinces[p]
+	province := trust.Province(code[:2] + "0000")
+	_, ok := provinceNames[province]
 	if !ok {
 		return "", false
 	}
 
-	return p, true
+	return province, true
 }

@@ -9,12 +9,12 @@ func TestSpellingsOfOneIdentifier(t *testing.T) {
 	const rootless = "11100000000013338W011.11430000006122244L.20230000403.001.U"
 	const whole = Root + "." + rootless
 	for text, want := range map[string]string{
-		whole:                           whole,
-		strings.ToLower(whole):          whole,
-		rootless:                        whole,
-		strings.ToLower(rootless):       whole,
-		Verbatim + rootless:             whole,
-		Verbatim + "1.2.156.3003.2.a_1": "1.2.156.3003.2.A_1",
+		whole:                                 whole,
+		strings.ToLower(whole):                whole,
+		rootless:                              whole,
+		strings.ToLower(rootless):             whole,
+		VerbatimPrefix + rootless:             whole,
+		VerbatimPrefix + "1.2.156.3003.2.a_1": "1.2.156.3003.2.A_1",
 	} {
 		got := Canonical(text)
 		err := Check(text)
@@ -28,7 +28,7 @@ func TestOtherTextsAreNoIdentifier(t *testing.T) {
 	const mistyped = "11100000000013338W011.11430000006122244L.20230000404.001.U"
 	for _, text := range []string{
 		"", "JY23101010000002", "4.403E+17", mistyped, Root + "." + mistyped,
-		Verbatim, Verbatim + "Q R", Verbatim + "许可", Verbatim + strings.Repeat("Q", maxLicence+1),
+		VerbatimPrefix, VerbatimPrefix + "Q R", VerbatimPrefix + "许可", VerbatimPrefix + strings.Repeat("Q", maxLicenceLength+1),
 	} {
 		err := Check(text)
 		if err == nil || !strings.Contains(err.Error(), "want") || (text != "" && strings.Contains(err.Error(), text)) {

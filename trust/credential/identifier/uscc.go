@@ -20,40 +20,40 @@ type USCC string
 // The embedded organization code may fail its own check (see OrganizationCodeOK), because such
 // codes have been issued.
 func ParseUSCC(s string) (USCC, error) {
-	const what = "unified social credit code"
+	const kind = "unified social credit code"
 	if len(s) != usccLength || !isDigits(s[2:8]) || !characters.Only(s, usccAlphabet, usccLength) {
-		return "", &RefusedError{MalformedCode, what}
+		return "", &RefusedError{MalformedCode, kind}
 	}
 
-	if s[17] != usccCheck(s[:17]) {
-		return "", &RefusedError{WrongCheckCharacter, what}
+	if s[17] != usccCheckCharacter(s[:17]) {
+		return "", &RefusedError{WrongCheckCharacter, kind}
 	}
 
 	return USCC(s), nil
 }
 
-// soundUSCC reports whether s is a code with two correct check characters.
-func soundUSCC(s string) bool {
+// isFullyValidUSCC reports whether s is a code with two correct check characters.
+func isFullyValidUSCC(s string) bool {
 	u, err := ParseUSCC(s)
 	return err == nil && u.OrganizationCodeOK()
 }
 
-// MakeUSCC makes a code of its parts with both check characters: department and kind of body (2
-// characters), region (6 digits), and the first 8 characters of the organization code.
+// MakeUSCC builds a code, including both check characters, from these parts: department and kind of
+// body (2 characters), region (6 digits), and the first 8 characters of the organization code.
 func MakeUSCC(body, region, organization string) (USCC, error) {
 	if len(body) != 2 || len(region) != 6 || len(organization) != 8 || !isBase36(organization) {
 		return "", fmt.Errorf("making a credit code: got parts of %d, %d and %d characters, want 2, 6 and 8 of 0-9 A-Z",
 			len(body), len(region), len(organization))
 	}
 
-	first := body + region + organization + string(rune(organizationCheck(organization)))
-	for i := range len(first) {
-		if strings.IndexByte(usccAlphabet, first[i]) < 0 {
+	first17 := body + region + organization + string(rune(organizationCheckCharacter(organization)))
+	for i := range len(first17) {
+		if strings.IndexByte(usccAlphabet, first17[i]) < 0 {
 			return "", fmt.Errorf("making a credit code: character %d is not in the code's alphabet", i+1)
 		}
 	}
 
-	return ParseUSCC(first + string(rune(usccCheck(first))))
+	return ParseUSCC(first17 + string(rune(usccCheckCharacter(first17))))
 }
 
 // OrganizationCode returns characters 9 to 17, the organization code of GB 11714 without its hyphen.
@@ -62,10 +62,10 @@ func (u USCC) OrganizationCode() string { return string(u[8:17]) }
 // OrganizationCodeOK reports whether the check character of the organization code is correct.
 func (u USCC) OrganizationCodeOK() bool {
 	code := u.OrganizationCode()
-	return code[8] == organizationCheck(code[:8])
+	return code[8] == organizationCheckCharacter(code[:8])
 }
 
-// Region returns the GB/T 2260 code of six digits where the body is registered.
+// Region returns the six-digit GB/T 2260 code of the region where the body is registered.
 func (u USCC) Region() string { return string(u[2:8]) }
 
 // Defects returns OrganizationCodeCheckFails if it applies, or nil.
@@ -77,9 +77,9 @@ func (u USCC) Defects() []Defect {
 	return []Defect{OrganizationCodeCheckFails}
 }
 
-// usccCheck computes the check character of GB 32100 over 17 characters of the alphabet: weights
-// 3^i mod 31.
-func usccCheck(first17 string) byte {
+// usccCheckCharacter computes the check character of GB 32100 over 17 characters of the alphabet:
+// weights 3^i mod 31.
+func usccCheckCharacter(first17 string) byte {
 	sum := 0
 	weight := 1
 	for i := range len(first17) {
@@ -90,8 +90,8 @@ func usccCheck(first17 string) byte {
 	return usccAlphabet[(31-sum%31)%31]
 }
 
-// organizationCheck computes the check character of GB 11714 over 8 characters 0-9 A-Z.
-func organizationCheck(first8 string) byte {
+// organizationCheckCharacter computes the check character of GB 11714 over 8 characters 0-9 A-Z.
+func organizationCheckCharacter(first8 string) byte {
 	weights := [8]int{3, 7, 9, 10, 5, 8, 4, 2}
 	sum := 0
 	for i := range len(first8) {

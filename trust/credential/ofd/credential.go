@@ -85,7 +85,7 @@ func (m *Metadata) Describe(c *credential.Credential) error {
 	c.ExpiresAt = m.Until
 	c.CopyExpiresAt = m.CopyUntil
 	c.CopyCauses = m.CopyCauses
-	if identifier.Check(identifier.Verbatim+m.Identifier) == nil {
+	if identifier.Check(identifier.VerbatimPrefix+m.Identifier) == nil {
 		c.Identifier = m.Identifier
 	}
 

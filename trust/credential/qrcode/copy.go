@@ -158,7 +158,7 @@ func readCopyClaims(c *credential.Credential, payload []byte) string {
 // quotes nothing.
 func copyFault(c *credential.Credential) string {
 	switch {
-	case identifier.Check(identifier.Verbatim+c.Identifier) != nil:
+	case identifier.Check(identifier.VerbatimPrefix+c.Identifier) != nil:
 		return "the identifier is malformed"
 	case !isFieldText(c.Type+c.Authority+c.CopyCauses[0], MaxType+MaxAuthority+maxCause):
 		return "the type, the authority or the cause is not plain text"

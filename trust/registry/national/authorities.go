@@ -28,7 +28,7 @@ func (p *Province) checkAuthorities() error {
 			example += strings.Repeat("0", creditCodeLength-len(prefix))
 		}
 
-		_, placed := identifier.Home(example)
+		_, placed := identifier.HomeProvince(example)
 		switch {
 		case !placed || strings.Trim(prefix, characters.Digits+characters.Upper) != "":
 			return trust.BadField(
@@ -52,7 +52,7 @@ const creditCodeLength = 18
 // MayName reports whether the province may list an issuer with this authority code. It may if the
 // code belongs to the province, belongs to no GB/T 2260 province, or matches Authorities.
 func (p *Province) MayName(authority string) bool {
-	home, placed := identifier.Home(authority)
+	home, placed := identifier.HomeProvince(authority)
 	return !placed || home == p.Code || p.Granted(authority)
 }
 

@@ -35,7 +35,7 @@ var names = map[string]string{
 	"2": version(2),
 	"3": version(3),
 	"F": "file",
-	"X": identifier.Verbatim + strings.Replace(version(2), ".1.002", ".1-1.002", 1),
+	"X": identifier.VerbatimPrefix + strings.Replace(version(2), ".1.002", ".1-1.002", 1),
 }
 
 // A log implements statement.Log. A subject is the short form of its name.

@@ -77,7 +77,7 @@ func (f *credentialFlags) read(c *cobra.Command, args []string) (err error) {
 		(unparsed == nil ||
 			identifier.IsLocal(args[0]) ||
 			strings.HasPrefix(name, identifier.Root+".") ||
-			strings.HasPrefix(args[0], identifier.Verbatim)):
+			strings.HasPrefix(args[0], identifier.VerbatimPrefix)):
 		f.identifier = args[0]
 	case !isFile && noHandle == nil:
 		return errors.New("the argument looks like a status handle; put --handle before it")
@@ -109,10 +109,10 @@ func (f *credentialFlags) resolve(owner *authority.Authority) (trust.Province, e
 	switch {
 	case err != nil:
 		return "", err
-	case identifier.Check(identifier.Verbatim+read.Identifier) == nil:
+	case identifier.Check(identifier.VerbatimPrefix+read.Identifier) == nil:
 		// It reaches every form, even if the handle does not belong to it. A code whose identifier
 		// no request can spell still has its handle.
-		f.identifier = identifier.Verbatim + read.Identifier
+		f.identifier = identifier.VerbatimPrefix + read.Identifier
 		f.start = read.NotBefore
 	case len(read.Handle) == statuslog.HandleSize:
 		f.handle = hex.EncodeToString(read.Handle)

@@ -70,7 +70,7 @@ LOCAL:TYPE:ISSUER:NUMBER. It prints no personal data. The exit status is 1 if a 
 			return err
 		}
 
-		home, _ := identifier.Home(p.Sample.Issuer)
+		home, _ := identifier.HomeProvince(p.Sample.Issuer)
 
 		// the issuer asks about its own licence
 		p.Use.Requester = adapter.Requester{Province: cmp.Or(home, "100000"), Authority: p.Sample.Issuer}
