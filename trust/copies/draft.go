@@ -39,7 +39,7 @@ type draft struct {
 
 // newDraft returns the content that lockingSig covers, with the watermark on every page.
 func newDraft(pkg *ofd.Package, lockingSig *ofd.Signature, watermark []string) (*draft, error) {
-	d := &draft{original: pkg, paths: pkg.Content(lockingSig), editedRoots: map[string]*etree.Element{}}
+	d := &draft{original: pkg, paths: pkg.ContentPaths(lockingSig), editedRoots: map[string]*etree.Element{}}
 	entry, _ := d.editFile("/", entryFile)
 	signature := d.parseFile(lockingSig.File)
 	if entry == nil ||

@@ -201,9 +201,9 @@ func (s Sealer) verifyOriginal(report *ofd.Report, issuer *certs.Certificate) (l
 	switch {
 	case metadata == nil || metadata.Identifier == "":
 		return nil, fmt.Errorf("%w: it has no identifier, so a revocation would not reach the copy", ErrInvalidOriginal)
-	case !metadata.CopyUntil.IsZero() || len(metadata.CopyCauses) > 0:
+	case !metadata.CopyExpiresAt.IsZero() || len(metadata.CopyCauses) > 0:
 		return nil, ErrCopyOfCopy
-	case report.Unsupported != "":
+	case report.UnsupportedFeature != "":
 		return nil, fmt.Errorf("%w: it uses GM/T 0099", ErrInvalidOriginal)
 	}
 
@@ -220,7 +220,7 @@ func (s Sealer) verifyOriginal(report *ofd.Report, issuer *certs.Certificate) (l
 		if lockingSig == nil &&
 			signature.Signer.Subject() == issuer.Subject() &&
 			isLockingSignature(signature) &&
-			slices.Contains(signature.Covered, metadata.File) {
+			slices.Contains(signature.CoveredFiles, metadata.File) {
 			lockingSig = signature
 		}
 	}

@@ -19,7 +19,7 @@ var ErrNotJudged = errors.New("no verdict has found a listed issuer's signature 
 
 // A Document is the signed part of an OFD file. It is not safe for concurrent use.
 type Document struct {
-	files  *ofd.Shown
+	files  *ofd.View
 	budget *budget.Budget
 	root   *node
 	pages  []*node
@@ -61,7 +61,7 @@ func Open(c *credential.Credential, v *verdict.Verdict, b *budget.Budget) (*Docu
 
 	issuers, others := sealsPassed(v)
 	for _, s := range d.stamps {
-		if (s.Issuers && !issuers) || (!s.Issuers && !others) {
+		if (s.IsByIssuer && !issuers) || (!s.IsByIssuer && !others) {
 			s.Picture = nil
 		}
 	}
@@ -102,7 +102,7 @@ func sealsPassed(v *verdict.Verdict) (issuers, others bool) {
 }
 
 func openSigned(c *credential.Credential, b *budget.Budget) (*Document, error) {
-	files, err := ofd.Signed(c)
+	files, err := ofd.SignedView(c)
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func openSigned(c *credential.Credential, b *budget.Budget) (*Document, error) {
 	return open(files, b)
 }
 
-func open(files *ofd.Shown, b *budget.Budget) (*Document, error) {
+func open(files *ofd.View, b *budget.Budget) (*Document, error) {
 	d := &Document{
 		files:  files,
 		budget: b,

@@ -7,7 +7,7 @@ import (
 
 // OpenUnsigned opens every file of a package, as if it were a seal's picture.
 func OpenUnsigned(file []byte, b *budget.Budget) (*Document, error) {
-	files, err := ofd.SealPicture(file, b)
+	files, err := ofd.OpenSealPicture(file, b)
 	if err != nil {
 		return nil, err
 	}

@@ -96,11 +96,11 @@ func (d *Document) Page(n int) (*Page, error) {
 		)
 	}
 
-	if d.files.Partial {
+	if d.files.IsPartial {
 		w.omit(unsignedPart)
 	}
 
-	if d.files.Later {
+	if d.files.HasLaterSignatures {
 		w.omit(laterSeal)
 	}
 

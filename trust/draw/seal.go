@@ -65,7 +65,7 @@ func (d *drawing) impression(s *stamp, m Matrix) []Element {
 	if !s.read {
 		s.read = true
 		s.image = readImage(s.Picture, d.budget)
-		if files, err := ofd.SealPicture(s.Picture, d.budget); err == nil {
+		if files, err := ofd.OpenSealPicture(s.Picture, d.budget); err == nil {
 			s.document, _ = open(files, d.budget) // the caller reports an unreadable picture
 		}
 	}

@@ -81,9 +81,9 @@ func containsEntryFileName(s string) bool {
 // outside the entry name an entry file, even unlisted ones: a viewer could show the archive itself
 // as a document, and a genuine file inside must not vouch for that.
 func extractEntry(file string, entry *zip.File, b *budget.Budget) (string, error) {
-	if entry.UncompressedSize64 > ofd.MaxPackage {
+	if entry.UncompressedSize64 > ofd.MaxPackageBytes {
 		return "", trust.Refuse(trust.TooLarge, "the OFD file in the archive has %d bytes, want at most %d",
-			entry.UncompressedSize64, ofd.MaxPackage)
+			entry.UncompressedSize64, ofd.MaxPackageBytes)
 	}
 
 	if err := b.Charge(int(entry.UncompressedSize64), budget.Byte); err != nil {
@@ -108,7 +108,7 @@ func extractEntry(file string, entry *zip.File, b *budget.Budget) (string, error
 	case zip.Deflate:
 		content = flate.NewReader(compressed) // entry.Open would not report bytes that hide after the stream
 	default:
-		return "", ofd.ErrMethod
+		return "", ofd.ErrCompressionMethod
 	}
 
 	data, err := io.ReadAll(io.LimitReader(content, int64(entry.UncompressedSize64)+1))

@@ -25,7 +25,7 @@ import (
 )
 
 // MaxFile is the maximum file size of any format, in bytes.
-const MaxFile = ofd.MaxPackage
+const MaxFile = ofd.MaxPackageBytes
 
 // Media types of the input to Read. Package photo defines the image types.
 const (

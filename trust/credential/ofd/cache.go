@@ -19,13 +19,13 @@ import (
 // file or certificate only after seeing it in valid documents of three different holders.
 
 const (
-	maxCacheBytes = 64 << 20 // compressed plus uncompressed
-	minCachedFile = 1 << 10  // bytes; hashing a smaller file is as fast as a lookup
-	maxSightings  = 1 << 16  // candidates seen with fewer than three holders; about 4 MiB
-	holdersNeeded = 3
+	maxCacheBytes      = 64 << 20 // compressed plus uncompressed
+	minCachedFileBytes = 1 << 10  // hashing a smaller file is as fast as a lookup
+	maxCandidates      = 1 << 16  // candidates seen with fewer than three holders; about 4 MiB
+	minHolders         = 3
 
-	maxCertificates = 4096
-	maxCertificate  = 4 << 10 // bytes; real certificates have 0.6 to 3 KiB
+	maxCertificates     = 4096
+	maxCertificateBytes = 4 << 10 // real certificates have 0.6 to 3 KiB
 )
 
 // sharedCache serves the whole process.
@@ -34,13 +34,13 @@ var sharedCache = newCache(maxCacheBytes)
 // A cache stores files in two generations. When the young one is full, it replaces the old one. A
 // hit moves a file to the young generation. A cache is safe for concurrent use.
 type cache struct {
-	limit int          // bytes of both generations
-	seed  maphash.Seed // prevents chosen collisions in sighted
+	maxBytes int          // for both generations together
+	seed     maphash.Seed // prevents chosen collisions in holdersByCandidate
 
-	mu         sync.RWMutex
-	young, old map[fileKey]*cachedFile
-	size       int                 // bytes of young
-	sighted    map[uint64][]uint64 // hash of a candidate → hashes of its holders
+	mu                 sync.RWMutex
+	young, old         map[fileKey]*cachedFile
+	youngBytes         int
+	holdersByCandidate map[uint64][]uint64 // hash of a candidate → hashes of its holders
 
 	certificates map[string]*sealcheck.Certificate // by their DER
 }
@@ -57,117 +57,117 @@ type cachedFile struct {
 
 func newCache(limit int) *cache {
 	return &cache{
-		limit:        limit,
-		seed:         maphash.MakeSeed(),
-		young:        map[fileKey]*cachedFile{},
-		sighted:      map[uint64][]uint64{},
-		certificates: map[string]*sealcheck.Certificate{},
+		maxBytes:           limit,
+		seed:               maphash.MakeSeed(),
+		young:              map[fileKey]*cachedFile{},
+		holdersByCandidate: map[uint64][]uint64{},
+		certificates:       map[string]*sealcheck.Certificate{},
 	}
 }
 
 // find returns the cached file for key if match accepts it, or nil.
-func (m *cache) find(key fileKey, match func(*cachedFile) bool) *cachedFile {
-	if key.size < minCachedFile {
+func (c *cache) find(key fileKey, match func(*cachedFile) bool) *cachedFile {
+	if key.size < minCachedFileBytes {
 		return nil
 	}
 
-	m.mu.RLock()
-	k, isYoung := m.young[key]
+	c.mu.RLock()
+	file, isYoung := c.young[key]
 	if !isYoung {
-		k = m.old[key]
+		file = c.old[key]
 	}
 
-	m.mu.RUnlock()
-	if k == nil || !match(k) {
+	c.mu.RUnlock()
+	if file == nil || !match(file) {
 		return nil
 	}
 
 	if !isYoung {
-		m.mu.Lock()
-		m.put(key, k)
-		m.mu.Unlock()
+		c.mu.Lock()
+		c.put(key, file)
+		c.mu.Unlock()
 	}
 
-	return k
+	return file
 }
 
 // put adds a file to the young generation. The caller holds mu.
-func (m *cache) put(key fileKey, k *cachedFile) {
-	size := len(k.compressed) + len(k.data)
-	if m.young[key] != nil || size > m.limit/16 {
+func (c *cache) put(key fileKey, file *cachedFile) {
+	size := len(file.compressed) + len(file.data)
+	if c.young[key] != nil || size > c.maxBytes/16 {
 		return
 	}
 
-	if m.size+size > m.limit/2 {
-		m.old = m.young
-		m.young = map[fileKey]*cachedFile{}
-		m.size = 0
+	if c.youngBytes+size > c.maxBytes/2 {
+		c.old = c.young
+		c.young = map[fileKey]*cachedFile{}
+		c.youngBytes = 0
 	}
 
-	m.young[key] = k
-	m.size = m.size + size
+	c.young[key] = file
+	c.youngBytes = c.youngBytes + size
 }
 
-// observe records that a valid document of holder contains e, which must be hashed.
-func (m *cache) observe(e *entry, holder string) {
-	if e.cached || e.key.size < minCachedFile {
+// observeFile records that a valid document of holder contains e, which must be hashed.
+func (c *cache) observeFile(e *entry, holder string) {
+	if e.isCached || e.key.size < minCachedFileBytes {
 		return
 	}
 
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
 
-	if m.young[e.key] == nil && m.isShared(e.digest[:], holder) {
-		m.put(e.key, &cachedFile{compressed: bytes.Clone(e.compressed), data: bytes.Clone(e.data), digest: e.digest})
+	if c.young[e.key] == nil && c.recordHolder(e.digest[:], holder) {
+		c.put(e.key, &cachedFile{compressed: bytes.Clone(e.compressed), data: bytes.Clone(e.data), digest: e.digest})
 	}
 }
 
-// isShared records that holder has the object with this digest, and reports whether enough holders
-// have it. The caller holds mu.
-func (m *cache) isShared(digest []byte, holder string) bool {
-	what := maphash.Bytes(m.seed, digest)
-	whose := maphash.String(m.seed, holder)
-	holders := m.sighted[what]
+// recordHolder records that holder has the object with this digest, and reports whether enough
+// holders have it to count as shared. The caller holds mu.
+func (c *cache) recordHolder(digest []byte, holder string) bool {
+	candidateHash := maphash.Bytes(c.seed, digest)
+	holderHash := maphash.String(c.seed, holder)
+	holders := c.holdersByCandidate[candidateHash]
 	switch {
-	case slices.Contains(holders, whose):
+	case slices.Contains(holders, holderHash):
 		return false
-	case len(holders)+1 >= holdersNeeded:
-		delete(m.sighted, what)
+	case len(holders)+1 >= minHolders:
+		delete(c.holdersByCandidate, candidateHash)
 		return true
-	case len(m.sighted) >= maxSightings:
-		clear(m.sighted)
+	case len(c.holdersByCandidate) >= maxCandidates:
+		clear(c.holdersByCandidate)
 	}
 
-	m.sighted[what] = append(holders, whose)
+	c.holdersByCandidate[candidateHash] = append(holders, holderHash)
 	return false
 }
 
-// certificate returns the cached certificate with this DER, or nil.
-func (m *cache) certificate(der []byte) *sealcheck.Certificate {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.certificates[string(der)]
+// findCertificate returns the cached certificate with this DER, or nil.
+func (c *cache) findCertificate(der []byte) *sealcheck.Certificate {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.certificates[string(der)]
 }
 
-// observeCertificate records that a valid document of holder contains c.
-func (m *cache) observeCertificate(c *sealcheck.Certificate, holder string) {
-	if c == nil || len(c.Raw) > maxCertificate || m.certificate(c.Raw) != nil {
+// observeCertificate records that a valid document of holder contains cert.
+func (c *cache) observeCertificate(cert *sealcheck.Certificate, holder string) {
+	if cert == nil || len(cert.Raw) > maxCertificateBytes || c.findCertificate(cert.Raw) != nil {
 		return
 	}
 
-	digest := c.Digest()
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	digest := cert.Digest()
+	c.mu.Lock()
+	defer c.mu.Unlock()
 
-	if !m.isShared(digest[:], holder) {
+	if !c.recordHolder(digest[:], holder) {
 		return
 	}
 
-	if len(m.certificates) >= maxCertificates {
-		clear(m.certificates)
+	if len(c.certificates) >= maxCertificates {
+		clear(c.certificates)
 	}
 
-	m.certificates[string(c.Raw)] = c
+	c.certificates[string(cert.Raw)] = cert
 }
 
 // An entry is one file of a package.
@@ -177,28 +177,28 @@ type entry struct {
 
 	key        fileKey
 	compressed []byte       // set only for plain deflate data
-	digest     trust.Digest // SM3 of data, if hashed
-	hashed     bool
-	cached     bool // data and digest come from the cache
+	digest     trust.Digest // SM3 of data, if isHashed
+	isHashed   bool
+	isCached   bool // data and digest come from the cache
 }
 
-// fill loads the entry from the cache or decompresses it.
-func (e *entry) fill(h *header, file []byte) error {
-	e.key = fileKey{h.uncompressed, h.crc}
-	compressed := file[h.begin:h.end]
-	k := sharedCache.find(e.key, func(k *cachedFile) bool {
-		return h.method == deflated && k.compressed != nil && bytes.Equal(k.compressed, compressed)
+// load fills the entry from the cache, or else by decompressing it.
+func (e *entry) load(h *header, file []byte) error {
+	e.key = fileKey{h.uncompressedSize, h.crc}
+	compressed := file[h.dataStart:h.dataEnd]
+	cached := sharedCache.find(e.key, func(candidate *cachedFile) bool {
+		return h.method == methodDeflated && candidate.compressed != nil && bytes.Equal(candidate.compressed, compressed)
 	})
-	if k == nil {
+	if cached == nil {
 		data, err := h.decompress(file)
 		if err != nil {
 			return err
 		}
 
-		// compressors differ
-		if k = sharedCache.find(e.key, func(k *cachedFile) bool { return bytes.Equal(k.data, data) }); k == nil {
+		// Different compressors produce different bytes, so also look for the uncompressed data.
+		if cached = sharedCache.find(e.key, func(candidate *cachedFile) bool { return bytes.Equal(candidate.data, data) }); cached == nil {
 			e.data = data
-			if h.method == deflated && !h.tail {
+			if h.method == methodDeflated && !h.hasTail {
 				e.compressed = compressed
 			}
 
@@ -206,9 +206,9 @@ func (e *entry) fill(h *header, file []byte) error {
 		}
 	}
 
-	e.data = k.data
-	e.digest = k.digest
-	e.hashed = true
-	e.cached = true
+	e.data = cached.data
+	e.digest = cached.digest
+	e.isHashed = true
+	e.isCached = true
 	return nil
 }

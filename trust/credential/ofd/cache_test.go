@@ -55,13 +55,13 @@ func readFile(t *testing.T, file []byte) (*credential.Credential, *Package) {
 		t.Fatal(err)
 	}
 
-	return c, c.SealedDocument.(*sealed).p
+	return c, c.SealedDocument.(*sealedDocument).pkg
 }
 
 // knownFiles lists the files of a package that came from the cache.
 func knownFiles(p *Package) (paths []string) {
 	for i := range p.entries {
-		if p.entries[i].cached {
+		if p.entries[i].isCached {
 			paths = append(paths, p.entries[i].path)
 		}
 	}
@@ -100,10 +100,10 @@ func TestCacheSharedParts(t *testing.T) {
 
 		signer := a.Signer.Certificate
 		maker := a.Maker.Certificate
-		if m.certificate(signer.Raw) == nil ||
-			m.certificate(maker.Raw) == nil ||
+		if m.findCertificate(signer.Raw) == nil ||
+			m.findCertificate(maker.Raw) == nil ||
 			len(m.certificates) != 2 ||
-			c.Signer != m.certificate(signer.Raw).Certificate {
+			c.Signer != m.findCertificate(signer.Raw).Certificate {
 			t.Errorf("%s: %d certificates are known, want those of signer and maker, and the document's to be one",
 				name, len(m.certificates))
 		}
@@ -123,7 +123,7 @@ func TestCacheComparesBytes(t *testing.T) {
 	other := filler(5000, 9)
 	file := files.With(fontFile, other).Zip(t)
 	_, p := readFile(t, file)
-	altered := p.entries[p.byPath["/"+fontFile]]
+	altered := p.entries[p.indexByPath["/"+fontFile]]
 	for _, k := range m.young { // simulate a CRC collision
 		m.young[altered.key] = k
 	}
@@ -147,7 +147,7 @@ func TestCacheIsBounded(t *testing.T) {
 	)
 	m := newCache(limit)
 	file := func(n int) *entry {
-		e := &entry{data: filler(size, byte(n)), key: fileKey{size, uint32(n)}, hashed: true}
+		e := &entry{data: filler(size, byte(n)), key: fileKey{size, uint32(n)}, isHashed: true}
 		e.digest[0] = byte(n)
 		e.digest[1] = byte(n >> 8)
 		return e
@@ -155,7 +155,7 @@ func TestCacheIsBounded(t *testing.T) {
 
 	right := func(*cachedFile) bool { return true }
 	for n := range maxCertificates + 10 {
-		for holder := range holdersNeeded {
+		for holder := range minHolders {
 			m.observeCertificate(
 				&sealcheck.Certificate{Certificate: &certs.Certificate{Raw: fmt.Append(nil, n)}},
 				fmt.Sprint(holder),
@@ -168,8 +168,8 @@ func TestCacheIsBounded(t *testing.T) {
 	}
 
 	for n := range 1000 {
-		for holder := range holdersNeeded {
-			m.observe(file(n), fmt.Sprint(holder))
+		for holder := range minHolders {
+			m.observeFile(file(n), fmt.Sprint(holder))
 		}
 
 		if m.find(fileKey{size, 0}, right) == nil {
@@ -185,14 +185,14 @@ func TestCacheIsBounded(t *testing.T) {
 		t.Error("the second file is known after a thousand others, or the last one is not")
 	}
 
-	for n := range maxSightings + 10 {
+	for n := range maxCandidates + 10 {
 		e := file(n)
 		e.digest[2] = byte(n >> 16)
 		e.key.crc = uint32(n + 2000)
-		m.observe(e, "one")
+		m.observeFile(e, "one")
 	}
 
-	if len(m.sighted) > maxSightings {
-		t.Errorf("%d files of one holder are counted, want at most %d", len(m.sighted), maxSightings)
+	if len(m.holdersByCandidate) > maxCandidates {
+		t.Errorf("%d files of one holder are counted, want at most %d", len(m.holdersByCandidate), maxCandidates)
 	}
 }

@@ -272,7 +272,7 @@ func compare(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 	}
 
 	pinned := want.Signer.PEM != "" && (want.Seal == nil || want.Seal.Maker.PEM != "")
-	if want.Verdict == "intact" && pinned && len(got.Uncovered) == 0 && got.Outcome() != sealcheck.Passed {
+	if want.Verdict == "intact" && pinned && len(got.UncoveredFiles) == 0 && got.Outcome() != sealcheck.Passed {
 		t.Errorf("signature %s: Outcome() = %v, want passed; checks %v", got.ID, got.Outcome(), got.Checks)
 	}
 
@@ -283,15 +283,15 @@ func compare(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 
 func compareReferences(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 	t.Helper()
-	if len(got.Covered) != want.References.Match || got.Missing != len(want.References.Missing) {
+	if len(got.CoveredFiles) != want.References.Match || got.MissingCount != len(want.References.Missing) {
 		t.Errorf("signature %s: %d references match, %d are missing, want %d and %d",
-			got.ID, len(got.Covered), got.Missing, want.References.Match, len(want.References.Missing))
+			got.ID, len(got.CoveredFiles), got.MissingCount, want.References.Match, len(want.References.Missing))
 	}
 
-	slices.Sort(got.Altered)
+	slices.Sort(got.AlteredFiles)
 	slices.Sort(want.References.Mismatched)
-	if !slices.Equal(got.Altered, want.References.Mismatched) {
-		t.Errorf("signature %s: altered %v, want %v", got.ID, got.Altered, want.References.Mismatched)
+	if !slices.Equal(got.AlteredFiles, want.References.Mismatched) {
+		t.Errorf("signature %s: altered %v, want %v", got.ID, got.AlteredFiles, want.References.Mismatched)
 	}
 
 	outcome, _ := got.Step(sealcheck.StepReferences)
@@ -300,7 +300,7 @@ func compareReferences(t *testing.T, got *ofd.Signature, want *sampleSignature) 
 		t.Errorf("signature %s: step references = %v, want passed %v", got.ID, outcome, intact)
 	}
 
-	uncovered := slices.Concat(got.Uncovered, got.Unshown)
+	uncovered := slices.Concat(got.UncoveredFiles, got.UndisplayedFiles)
 	for _, file := range want.NotReferenced {
 		if !slices.Contains(uncovered, file) {
 			t.Errorf("signature %s: %s is covered, want it not referenced", got.ID, file)

@@ -21,12 +21,12 @@ const (
 
 // A document is one DocBody of the entry file.
 type document struct {
-	signatures string   // path of the signature list; "" if none
-	roots      []string // paths at which a viewer starts: the document root and its versions
+	signatureList string   // path of the signature list; "" if none
+	roots         []string // paths at which a viewer starts: the document root and its versions
 }
 
-// maxRef is the maximum length of a reference in bytes. It allows for some ".." segments.
-const maxRef = 2 * maxName
+// maxRefBytes is the maximum length of a reference in bytes. It allows for some ".." segments.
+const maxRefBytes = 2 * maxNameBytes
 
 // Resolve returns the path that ref names relative to the file base. A leading slash means the
 // package root. Otherwise vendors mean either the directory of base (as the standard says) or the
@@ -34,37 +34,37 @@ const maxRef = 2 * maxName
 // reference is ambiguous.
 func (p *Package) Resolve(base, ref string) (file string, found bool) {
 	ref = strings.TrimSpace(ref)
-	if ref == "" || len(ref) > maxRef || strings.ContainsRune(ref, '\\') {
+	if ref == "" || len(ref) > maxRefBytes || strings.ContainsRune(ref, '\\') {
 		return ref, false
 	}
 
 	if strings.HasPrefix(ref, "/") {
 		file = path.Clean(ref)
-		_, found = p.byPath[file]
+		_, found = p.indexByPath[file]
 		return file, found
 	}
 
-	near := path.Join(path.Dir(base), ref)
-	far := path.Join("/", ref)
-	_, isNear := p.byPath[near]
-	_, isFar := p.byPath[far]
+	relativePath := path.Join(path.Dir(base), ref)
+	rootPath := path.Join("/", ref)
+	_, hasRelativePath := p.indexByPath[relativePath]
+	_, hasRootPath := p.indexByPath[rootPath]
 	switch {
-	case isNear && isFar && near != far:
-		return near, false
-	case isFar:
-		return far, true
-	case isNear:
-		return near, true
+	case hasRelativePath && hasRootPath && relativePath != rootPath:
+		return relativePath, false
+	case hasRootPath:
+		return rootPath, true
+	case hasRelativePath:
+		return relativePath, true
 	}
 
-	file = near
+	file = relativePath
 	for dir := path.Dir(path.Dir(base)); len(dir) > 1; dir = path.Dir(dir) {
-		if between := path.Join(dir, ref); p.has(between) {
+		if candidate := path.Join(dir, ref); p.hasFile(candidate) {
 			if found {
-				return near, false
+				return relativePath, false
 			}
 
-			file = between
+			file = candidate
 			found = true
 		}
 	}
@@ -72,19 +72,19 @@ func (p *Package) Resolve(base, ref string) (file string, found bool) {
 	return file, found
 }
 
-func (p *Package) has(file string) bool {
-	_, found := p.byPath[file]
+func (p *Package) hasFile(file string) bool {
+	_, found := p.indexByPath[file]
 	return found
 }
 
-// readEntry reads OFD.xml: the documents of the package and the metadata in it.
-func (p *Package) readEntry() (documents []document, items []Item, err error) {
+// readEntryFile reads OFD.xml: the documents of the package and the metadata in it.
+func (p *Package) readEntryFile() (documents []document, items []Item, err error) {
 	data, _ := p.File(entryFile)
 	const body = "OFD/DocBody"
 	root := ""
-	err = scan(data, p.budget, "OFD.xml", func(e *element) error {
+	err = scanXML(data, p.budget, "OFD.xml", func(e *element) error {
 		if !bytes.Contains(e.path, []byte("/")) && string(e.path) != "OFD" {
-			return malformed("the root element of OFD.xml is not OFD")
+			return malformedError("the root element of OFD.xml is not OFD")
 		}
 
 		if string(e.path) == body {
@@ -101,16 +101,16 @@ func (p *Package) readEntry() (documents []document, items []Item, err error) {
 		switch string(e.path) {
 		case body + "/DocRoot":
 			if root != "" {
-				return malformed("OFD.xml names two roots for one document")
+				return malformedError("OFD.xml names two roots for one document")
 			}
 
 			if root = e.text; root == "" {
-				return malformed("OFD.xml names an empty root")
+				return malformedError("OFD.xml names an empty root")
 			}
 
 			file, found := p.Resolve(entryFile, root)
 			if !found {
-				return malformed("OFD.xml names a root of the document that is not in the package")
+				return malformedError("OFD.xml names a root of the document that is not in the package")
 			}
 
 			d := &documents[len(documents)-1]
@@ -118,7 +118,7 @@ func (p *Package) readEntry() (documents []document, items []Item, err error) {
 		case body + "/Versions/Version":
 			file, found := p.Resolve(entryFile, e.attr("BaseLoc"))
 			if !found {
-				return malformed("OFD.xml names a version of the document that is not in the package")
+				return malformedError("OFD.xml names a version of the document that is not in the package")
 			}
 
 			d := &documents[len(documents)-1]
@@ -131,17 +131,17 @@ func (p *Package) readEntry() (documents []document, items []Item, err error) {
 
 			file, found := p.Resolve(entryFile, e.text)
 			if !found {
-				return malformed("OFD.xml names a list of signatures that is not in the package")
+				return malformedError("OFD.xml names a list of signatures that is not in the package")
 			}
 
-			if d.signatures != "" {
-				return malformed("OFD.xml names two lists of signatures for one document")
+			if d.signatureList != "" {
+				return malformedError("OFD.xml names two lists of signatures for one document")
 			}
 
-			d.signatures = file
+			d.signatureList = file
 		case body:
 			if root == "" {
-				return malformed("OFD.xml has a document without a root")
+				return malformedError("OFD.xml has a document without a root")
 			}
 		default:
 			return appendItem(&items, e)
@@ -150,7 +150,7 @@ func (p *Package) readEntry() (documents []document, items []Item, err error) {
 		return nil
 	})
 	if err == nil && len(documents) == 0 {
-		err = malformed("OFD.xml has no document")
+		err = malformedError("OFD.xml has no document")
 	}
 
 	return documents, items, err
@@ -181,23 +181,23 @@ func isDocumentRoot(data []byte) bool {
 // rootElement returns the local name of the first element of an XML file, or "". It validates nothing.
 func rootElement(data []byte) string {
 	for {
-		rest, opened := bytes.CutPrefix(bytes.TrimLeft(data, "\ufeff \t\r\n"), []byte("<"))
+		rest, isTag := bytes.CutPrefix(bytes.TrimLeft(data, "\ufeff \t\r\n"), []byte("<"))
 		switch {
-		case !opened:
+		case !isTag:
 			return ""
 		case bytes.HasPrefix(rest, []byte("!--")):
 			_, data, _ = bytes.Cut(rest, []byte("-->"))
 		case bytes.HasPrefix(rest, []byte("?")), bytes.HasPrefix(rest, []byte("!")):
 			_, data, _ = bytes.Cut(rest, []byte(">"))
 		default:
-			name := rest[:max(0, bytes.IndexAny(rest[:min(len(rest), maxName)], "/> \t\r\n"))]
+			name := rest[:max(0, bytes.IndexAny(rest[:min(len(rest), maxNameBytes)], "/> \t\r\n"))]
 			return string(name[bytes.IndexByte(name, ':')+1:])
 		}
 	}
 }
 
-// unsupported returns the unsupported GM/T 0099-2020 feature that the package uses, or "".
-func (p *Package) unsupported() string {
+// unsupportedFeature returns the unsupported GM/T 0099-2020 feature that the package uses, or "".
+func (p *Package) unsupportedFeature() string {
 	for _, e := range p.entries {
 		switch strings.ToLower(e.path) {
 		case "/encryptions.xml":

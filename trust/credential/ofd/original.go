@@ -18,18 +18,18 @@ const OriginalField = "HutongOriginal"
 
 // OriginalItem returns the metadata field in which a copy names its original's signature
 // (docs/formats/copy.md).
-func OriginalItem(s *Signature) Item {
-	issuance := statuslog.IssuanceSubject(s.Message, s.Value)
-	value := fmt.Sprint(int64(s.SigningTime))
-	if stamped := s.StampTime(); stamped != 0 {
-		value += fmt.Sprint("/", int64(stamped))
+func OriginalItem(sig *Signature) Item {
+	issuance := statuslog.IssuanceSubject(sig.Message, sig.Value)
+	value := fmt.Sprint(int64(sig.SigningTime))
+	if stampedAt := sig.StampTime(); stampedAt != 0 {
+		value += fmt.Sprint("/", int64(stampedAt))
 	}
 
-	value += fmt.Sprintf(" %x %s", issuance[:], base64.StdEncoding.EncodeToString(s.Signer.Raw))
-	if s.Seal != nil {
-		seal := statuslog.SealSubject(s.Seal.ID, s.Seal.Name)
+	value += fmt.Sprintf(" %x %s", issuance[:], base64.StdEncoding.EncodeToString(sig.Signer.Raw))
+	if sig.Seal != nil {
+		seal := statuslog.SealSubject(sig.Seal.ID, sig.Seal.Name)
 		value += fmt.Sprintf(" %x %s %d",
-			seal[:], base64.StdEncoding.EncodeToString(s.Seal.Maker), int64(max(1, s.Seal.CreatedAt)))
+			seal[:], base64.StdEncoding.EncodeToString(sig.Seal.Maker), int64(max(1, sig.Seal.CreatedAt)))
 	}
 
 	return Item{OriginalField, value}
@@ -42,26 +42,26 @@ func parseOriginal(value string) *credential.Original {
 		fields = slices.Insert(fields, 1, strings.Repeat("0", 64))
 	}
 
-	issued, stamped, hasStamp := strings.Cut(fields[0], "/")
-	o := &credential.Original{IssuedAt: parseSeconds(issued), StampedAt: parseSeconds(stamped)}
-	if o.IssuedAt == 0 || (hasStamp && o.StampedAt == 0) || (len(fields) != 3 && len(fields) != 6) {
+	issuedText, stampedText, hasStamp := strings.Cut(fields[0], "/")
+	original := &credential.Original{IssuedAt: parseSeconds(issuedText), StampedAt: parseSeconds(stampedText)}
+	if original.IssuedAt == 0 || (hasStamp && original.StampedAt == 0) || (len(fields) != 3 && len(fields) != 6) {
 		return nil
 	}
 
-	if o.Issuance, o.Signer = parsePair(fields[1], fields[2]); o.Signer == nil {
+	if original.Issuance, original.Signer = parseSubjectAndCert(fields[1], fields[2]); original.Signer == nil {
 		return nil
 	}
 
 	if len(fields) == 6 {
-		seal := credential.Seal{SealedAt: o.IssuedAt, CreatedAt: parseSeconds(fields[5])}
-		if seal.Subject, seal.Maker = parsePair(fields[3], fields[4]); seal.Maker == nil || seal.CreatedAt == 0 {
+		seal := credential.Seal{SealedAt: original.IssuedAt, CreatedAt: parseSeconds(fields[5])}
+		if seal.Subject, seal.Maker = parseSubjectAndCert(fields[3], fields[4]); seal.Maker == nil || seal.CreatedAt == 0 {
 			return nil
 		}
 
-		o.Seals = []credential.Seal{seal}
+		original.Seals = []credential.Seal{seal}
 	}
 
-	return o
+	return original
 }
 
 // parseSeconds parses a Unix time before the year 9999. It returns 0 for any other text.
@@ -74,11 +74,11 @@ func parseSeconds(text string) trust.Time {
 	return trust.Time(n)
 }
 
-// parsePair parses a subject in hexadecimal and a certificate in base64. The certificate is nil if
-// either is malformed.
-func parsePair(subject, encoded string) (s trust.Subject, _ *certs.Certificate) {
-	der, err := base64.StdEncoding.DecodeString(encoded)
-	if err != nil || s.UnmarshalText([]byte(subject)) != nil {
+// parseSubjectAndCert parses a subject in hexadecimal and a certificate in base64. The certificate
+// is nil if either is malformed.
+func parseSubjectAndCert(subjectHex, certBase64 string) (s trust.Subject, _ *certs.Certificate) {
+	der, err := base64.StdEncoding.DecodeString(certBase64)
+	if err != nil || s.UnmarshalText([]byte(subjectHex)) != nil {
 		return s, nil
 	}
 

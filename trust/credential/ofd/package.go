@@ -14,20 +14,20 @@ import (
 
 // Limits of a package. Credentials have tens of entries and at most a few MiB.
 const (
-	MaxPackage      = 32 << 20  // bytes of the file
-	MaxUncompressed = 128 << 20 // bytes of all entries together
-	MaxEntries      = 4096
-	MaxRatio        = 200 // compression ratio; applies only above MaxPackage uncompressed bytes, to allow blank scans
-	maxName         = 512 // bytes of an entry's path
-	maxPathDepth    = 16  // levels of an entry's path
+	MaxPackageBytes      = 32 << 20
+	MaxUncompressedBytes = 128 << 20 // all entries together
+	MaxEntries           = 4096
+	MaxCompressionRatio  = 200 // MaxCompressionRatio applies only if the uncompressed size exceeds MaxPackageBytes, to allow for blank scans.
+	maxNameBytes         = 512 // length of an entry's path
+	maxPathDepth         = 16  // levels of an entry's path
 )
 
 // A Package is a decompressed OFD file. Its files are immutable, and it is safe for concurrent use.
 type Package struct {
-	budget  *budget.Budget // charged for all work on the package
-	entries []entry
-	byPath  map[string]int
-	defects []string // defects of the archive itself
+	budget      *budget.Budget // charged for all work on the package
+	entries     []entry
+	indexByPath map[string]int
+	defects     []string // defects of the archive itself
 
 	once     sync.Once // guards contents and readErr
 	contents *contents
@@ -42,8 +42,8 @@ type Package struct {
 // rejects duplicate paths, paths that differ only in case or contain "..", overlapping entries,
 // bytes outside the entries, and local headers that contradict the directory.
 func Open(file []byte, b *budget.Budget) (*Package, error) {
-	if len(file) > MaxPackage {
-		return nil, trust.Refuse(trust.TooLarge, "file of %d bytes, want at most %d", len(file), MaxPackage)
+	if len(file) > MaxPackageBytes {
+		return nil, trust.Refuse(trust.TooLarge, "file of %d bytes, want at most %d", len(file), MaxPackageBytes)
 	}
 
 	if err := b.Charge(len(file), budget.Byte); err != nil {
@@ -55,99 +55,99 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 		return nil, err
 	}
 
-	p := &Package{budget: b, byPath: make(map[string]int)}
-	folded := make(map[string]string)
+	pkg := &Package{budget: b, indexByPath: make(map[string]int)}
+	namesByFoldedName := make(map[string]string)
 	dirs := make(map[string]bool)
-	var total uint64
+	var totalBytes uint64
 	for i := range headers {
 		h := &headers[i]
-		name, isDir, err := checkName(h.name)
+		name, isDir, err := parseEntryName(h.name)
 		if err != nil {
 			return nil, err
 		}
 
 		if isDir {
-			if h.uncompressed != 0 {
-				return nil, malformed("directory entry %d contains %d bytes", i, h.uncompressed)
+			if h.uncompressedSize != 0 {
+				return nil, malformedError("directory entry %d contains %d bytes", i, h.uncompressedSize)
 			}
 
 			continue
 		}
 
 		key := strings.ToLower(strings.ToUpper(name)) // some letters have two lower-case forms
-		if other, twice := folded[key]; twice {
-			if other == name {
-				return nil, malformed("two entries have the path %q", name)
+		if otherName, isDuplicate := namesByFoldedName[key]; isDuplicate {
+			if otherName == name {
+				return nil, malformedError("two entries have the path %q", name)
 			}
 
-			return nil, malformed("the paths %q and %q differ only in letter case", other, name)
+			return nil, malformedError("the paths %q and %q differ only in letter case", otherName, name)
 		}
 
-		folded[key] = name
+		namesByFoldedName[key] = name
 		for dir := path.Dir(name); dir != "/"; dir = path.Dir(dir) {
 			dirs[strings.ToLower(strings.ToUpper(dir))] = true
 		}
 
-		if total += uint64(h.uncompressed); total > MaxUncompressed {
-			return nil, trust.Refuse(trust.TooLarge, "the entries decompress to more than %d bytes", MaxUncompressed)
+		if totalBytes += uint64(h.uncompressedSize); totalBytes > MaxUncompressedBytes {
+			return nil, trust.Refuse(trust.TooLarge, "the entries decompress to more than %d bytes", MaxUncompressedBytes)
 		}
 
-		if total > MaxPackage && total > MaxRatio*uint64(len(file)) {
+		if totalBytes > MaxPackageBytes && totalBytes > MaxCompressionRatio*uint64(len(file)) {
 			return nil, trust.Refuse(
 				trust.TooLarge,
 				"the entries decompress to more than %d bytes and %d times the file size",
-				MaxPackage, MaxRatio,
+				MaxPackageBytes, MaxCompressionRatio,
 			)
 		}
 
-		p.byPath[name] = len(p.entries)
-		p.entries = append(p.entries, entry{path: name})
+		pkg.indexByPath[name] = len(pkg.entries)
+		pkg.entries = append(pkg.entries, entry{path: name})
 	}
 
-	for key, name := range folded {
+	for key, name := range namesByFoldedName {
 		if dirs[key] {
-			return nil, malformed("%q is a file and a directory", name)
+			return nil, malformedError("%q is a file and a directory", name)
 		}
 	}
 
-	if _, ok := p.byPath["/OFD.xml"]; !ok {
-		return nil, malformed("no OFD.xml at the root of the package")
+	if _, ok := pkg.indexByPath["/OFD.xml"]; !ok {
+		return nil, malformedError("no OFD.xml at the root of the package")
 	}
 
 	// Decompress only after all paths and sizes have passed.
-	at := 0
+	entryIndex := 0
 	for i := range headers {
 		h := &headers[i]
 		isDir := strings.HasSuffix(h.name, "/")
-		if isDir && h.compressed == 0 {
+		if isDir && h.compressedSize == 0 {
 			continue
 		}
 
-		if err := b.Charge(int(h.uncompressed), budget.Byte); err != nil {
+		if err := b.Charge(int(h.uncompressedSize), budget.Byte); err != nil {
 			return nil, err
 		}
 
 		e := new(entry) // check directories too: their compressed data could hide content
 		if !isDir {
-			e = &p.entries[at]
-			at = at + 1
+			e = &pkg.entries[entryIndex]
+			entryIndex = entryIndex + 1
 		}
 
-		if err := e.fill(h, file); err != nil {
+		if err := e.load(h, file); err != nil {
 			return nil, err
 		}
 
-		if h.tail && len(p.defects) == 0 {
-			p.defects = append(p.defects, "zip-checksum")
+		if h.hasTail && len(pkg.defects) == 0 {
+			pkg.defects = append(pkg.defects, "zip-checksum")
 		}
 	}
 
-	return p, nil
+	return pkg, nil
 }
 
 // File returns the bytes of the file with this path. The caller must not change them.
 func (p *Package) File(path string) ([]byte, bool) {
-	i, ok := p.byPath[path]
+	i, ok := p.indexByPath[path]
 	if !ok {
 		return nil, false
 	}
@@ -155,37 +155,37 @@ func (p *Package) File(path string) ([]byte, bool) {
 	return p.entries[i].data, true
 }
 
-// checkName validates an entry name. It returns the path with a leading slash and reports whether
-// it is a directory.
-func checkName(name string) (clean string, isDir bool, err error) {
+// parseEntryName validates an entry name. It returns the path with a leading slash and reports
+// whether it is a directory.
+func parseEntryName(name string) (cleanPath string, isDir bool, err error) {
 	switch {
-	case name == "" || len(name) > maxName:
-		return "", false, malformed("a path of %d bytes, want 1 to %d", len(name), maxName)
+	case name == "" || len(name) > maxNameBytes:
+		return "", false, malformedError("a path of %d bytes, want 1 to %d", len(name), maxNameBytes)
 	case !utf8.ValidString(name):
-		return "", false, malformed("a path that is neither UTF-8 nor GB 18030")
+		return "", false, malformedError("a path that is neither UTF-8 nor GB 18030")
 	case strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsGraphic(r) }):
-		return "", false, malformed("the path %q has unprintable characters", name)
+		return "", false, malformedError("the path %q has unprintable characters", name)
 	case strings.ContainsRune(name, '\\'):
-		return "", false, malformed("the path %q has a backslash", name)
+		return "", false, malformedError("the path %q has a backslash", name)
 	case strings.HasPrefix(name, "/"), len(name) > 1 && name[1] == ':':
-		return "", false, malformed("the path %q is absolute", name)
+		return "", false, malformedError("the path %q is absolute", name)
 	}
 
 	trimmed := strings.TrimSuffix(name, "/")
 	if strings.Count(trimmed, "/") > maxPathDepth {
-		return "", false, malformed("a path of more than %d levels", maxPathDepth)
+		return "", false, malformedError("a path of more than %d levels", maxPathDepth)
 	}
 
 	for _, part := range strings.Split(trimmed, "/") {
 		if part == "" || part == "." || part == ".." {
-			return "", false, malformed("the path %q has an empty part, . or ..", name)
+			return "", false, malformedError("the path %q has an empty part, . or ..", name)
 		}
 	}
 
 	return "/" + trimmed, trimmed != name, nil
 }
 
-func malformed(format string, args ...any) error {
+func malformedError(format string, args ...any) error {
 	return trust.Refuse(trust.Malformed, format, args...)
 }
 

@@ -85,7 +85,7 @@ func TestOpenRejects(t *testing.T) {
 	}{
 		{"nothing", nil, trust.Malformed, "not a zip file"},
 		{"no zip", []byte("%PDF-1.7 and more than twenty-two bytes"), trust.Malformed, "not a zip file"},
-		{"too large", make([]byte, ofd.MaxPackage+1), trust.TooLarge, "file of"},
+		{"too large", make([]byte, ofd.MaxPackageBytes+1), trust.TooLarge, "file of"},
 		{"bytes after the end", append(bytes.Clone(packed), 0), trust.Malformed, "not a zip file"},
 		{"bytes before the begin", append([]byte("MZ"), packed...), trust.Malformed, "directory"},
 		{"no OFD.xml", good[1:].Zip(t), trust.Malformed, "no OFD.xml"},
@@ -118,11 +118,11 @@ func TestOpenRejects(t *testing.T) {
 		{"deep path", good.With(strings.Repeat("a/", 20)+"a", nil).Zip(t), trust.Malformed, "levels"},
 		{"file and folder", good.With("Doc_0", []byte("x")).Zip(t), trust.Malformed, "a file and a directory"},
 		{"too many", many.With("OFD.xml", nil).Zip(t), trust.TooLarge, "entries"},
-		{"bomb", good.With("zero.bin", make([]byte, ofd.MaxPackage)).Zip(t), trust.TooLarge, "times the file"},
+		{"bomb", good.With("zero.bin", make([]byte, ofd.MaxPackageBytes)).Zip(t), trust.TooLarge, "times the file"},
 		{"bomb in pieces", func() []byte {
 			f := good
 			for i := range 8 {
-				f = f.With(fmt.Sprint(i), make([]byte, ofd.MaxPackage/8))
+				f = f.With(fmt.Sprint(i), make([]byte, ofd.MaxPackageBytes/8))
 			}
 
 			return f.Zip(t)

@@ -11,144 +11,146 @@ import (
 
 // laterSignatures summarizes the signatures that follow the current one in the lists.
 type laterSignatures struct {
-	found   bool            // at least one exists
-	covered map[string]bool // by the intact ones
+	hasAny       bool
+	coveredFiles map[string]bool // only intact signatures count
 }
 
-func (l *laterSignatures) add(j *verification) {
-	l.found = true
-	if !j.intact() {
+func (l *laterSignatures) add(sig *verification) {
+	l.hasAny = true
+	if !sig.isIntact() {
 		return
 	}
 
-	for _, file := range j.Covered {
-		l.covered[file] = true
+	for _, file := range sig.CoveredFiles {
+		l.coveredFiles[file] = true
 	}
 }
 
 // setReferences copies the result of the reference check into the report.
-func (j *verification) setReferences() {
-	r := &j.xml.references
-	withRSA := j.Signer != nil && j.Signer.Can(certs.RS256) // so SHA-2 counts only under the grant of RSA
-	if r.method != digests.SM3 && !(r.method.Accepted() && withRSA) {
-		j.Record(
+func (v *verification) setReferences() {
+	refs := &v.xml.references
+	signerUsesRSA := v.Signer != nil && v.Signer.Can(certs.RS256) // SHA-2 is thus accepted only where RSA is granted
+	if refs.method != digests.SM3 && !(refs.method.Accepted() && signerUsesRSA) {
+		v.Record(
 			sealcheck.StepReferences,
 			sealcheck.Unknown,
 			sealcheck.CodeCheckMethod,
-			"check method "+quote(j.xml.info.checkMethod)+", want SM3",
+			"check method "+quote(v.xml.info.checkMethod)+", want SM3",
 		)
 		return
 	}
 
-	j.Missing = r.missing
-	for i := range j.p.entries {
-		switch file := j.p.entries[i].path; {
-		case r.altered[file]:
-			j.Altered = append(j.Altered, file)
-		case r.covered[file]:
-			j.Covered = append(j.Covered, file)
+	v.MissingCount = refs.missingCount
+	for i := range v.pkg.entries {
+		switch file := v.pkg.entries[i].path; {
+		case refs.altered[file]:
+			v.AlteredFiles = append(v.AlteredFiles, file)
+		case refs.covered[file]:
+			v.CoveredFiles = append(v.CoveredFiles, file)
 		}
 	}
 }
 
-// hashed reports whether the reference digests were compared.
-func (j *verification) hashed() bool { return j.readable && !j.Has(sealcheck.CodeCheckMethod) }
+// hasComparedDigests reports whether the reference digests were compared.
+func (v *verification) hasComparedDigests() bool {
+	return v.isReadable && !v.Has(sealcheck.CodeCheckMethod)
+}
 
 // checkReferences classifies digest mismatches. A later signature changes the signature list and
 // possibly the entry file, which breaks an earlier signature over the whole document. That case is
 // reported separately from tampering. It still does not pass, because the entry file contains the
 // metadata.
-func (j *verification) checkReferences(later *laterSignatures, lists map[string]bool) {
-	if !j.hashed() {
+func (v *verification) checkReferences(later *laterSignatures, signatureLists map[string]bool) {
+	if !v.hasComparedDigests() {
 		return
 	}
 
-	references := len(j.xml.info.references)
+	referenceCount := len(v.xml.info.references)
 	switch {
-	case references == 0:
-		j.Record(
+	case referenceCount == 0:
+		v.Record(
 			sealcheck.StepReferences,
 			sealcheck.Failed,
 			sealcheck.CodeNoReferences,
 			"the signature references nothing",
 		)
-	case j.Missing > 0:
-		j.Record(
+	case v.MissingCount > 0:
+		v.Record(
 			sealcheck.StepReferences,
 			sealcheck.Failed,
 			sealcheck.CodeReferenceMissing,
-			fmt.Sprintf("%d of %d referenced files are missing", j.Missing, references),
+			fmt.Sprintf("%d of %d referenced files are missing", v.MissingCount, referenceCount),
 		)
-	case len(j.Altered) == 0:
-		j.Pass(sealcheck.StepReferences)
-	case later.found &&
-		!slices.ContainsFunc(j.Altered, func(file string) bool { return file != entryFile && !lists[file] }):
-		j.Record(
+	case len(v.AlteredFiles) == 0:
+		v.Pass(sealcheck.StepReferences)
+	case later.hasAny &&
+		!slices.ContainsFunc(v.AlteredFiles, func(file string) bool { return file != entryFile && !signatureLists[file] }):
+		v.Record(
 			sealcheck.StepReferences,
 			sealcheck.Unknown,
 			sealcheck.CodeAppended,
 			"a later signature changed the list of signatures or the entry file, which this one covers",
 		)
 	default:
-		j.Record(
+		v.Record(
 			sealcheck.StepReferences,
 			sealcheck.Failed,
 			sealcheck.CodeAltered,
-			fmt.Sprintf("%d of %d files differ from the signed ones", len(j.Altered), references),
+			fmt.Sprintf("%d of %d files differ from the signed ones", len(v.AlteredFiles), referenceCount),
 		)
 	}
 }
 
-// intact reports whether the signature verifies and all referenced files are unchanged.
-func (j *verification) intact() bool {
-	signed, checked := j.Step(sealcheck.StepSignature)
-	referenced, compared := j.Step(sealcheck.StepReferences)
-	content, _ := j.Step(sealcheck.StepContent)
-	return checked &&
-		compared &&
-		signed == sealcheck.Passed &&
-		referenced == sealcheck.Passed &&
-		content == sealcheck.Passed
+// isIntact reports whether the signature verifies and all referenced files are unchanged.
+func (v *verification) isIntact() bool {
+	signatureOutcome, signatureChecked := v.Step(sealcheck.StepSignature)
+	referencesOutcome, referencesChecked := v.Step(sealcheck.StepReferences)
+	contentOutcome, _ := v.Step(sealcheck.StepContent)
+	return signatureChecked &&
+		referencesChecked &&
+		signatureOutcome == sealcheck.Passed &&
+		referencesOutcome == sealcheck.Passed &&
+		contentOutcome == sealcheck.Passed
 }
 
 // checkCoverage finds the files that the signature does not reference.
-func (j *verification) checkCoverage(later *laterSignatures, unshown func(file string) bool) {
-	if !j.hashed() {
+func (v *verification) checkCoverage(later *laterSignatures, isUndisplayed func(file string) bool) {
+	if !v.hasComparedDigests() {
 		return
 	}
 
-	appended := true
-	for i := range j.p.entries {
-		file := j.p.entries[i].path
-		if r := &j.xml.references; r.covered[file] || r.altered[file] {
+	allCoveredLater := true
+	for i := range v.pkg.entries {
+		file := v.pkg.entries[i].path
+		if r := &v.xml.references; r.covered[file] || r.altered[file] {
 			continue
 		}
 
-		if unshown(file) {
-			j.Unshown = append(j.Unshown, file)
+		if isUndisplayed(file) {
+			v.UndisplayedFiles = append(v.UndisplayedFiles, file)
 			continue
 		}
 
-		j.Uncovered = append(j.Uncovered, file)
-		appended = appended && later.covered[file]
+		v.UncoveredFiles = append(v.UncoveredFiles, file)
+		allCoveredLater = allCoveredLater && later.coveredFiles[file]
 	}
 
 	switch {
-	case len(j.Uncovered) == 0:
-		j.Pass(sealcheck.StepCoverage)
-	case appended:
-		j.Record(
+	case len(v.UncoveredFiles) == 0:
+		v.Pass(sealcheck.StepCoverage)
+	case allCoveredLater:
+		v.Record(
 			sealcheck.StepCoverage,
 			sealcheck.Unknown,
 			sealcheck.CodeAppended,
-			fmt.Sprintf("%d files were added with later signatures", len(j.Uncovered)),
+			fmt.Sprintf("%d files were added with later signatures", len(v.UncoveredFiles)),
 		)
 	default:
-		j.Record(
+		v.Record(
 			sealcheck.StepCoverage,
 			sealcheck.Unknown,
 			sealcheck.CodePartiallyCovered,
-			fmt.Sprintf("%d files are not covered by any reference", len(j.Uncovered)),
+			fmt.Sprintf("%d files are not covered by any reference", len(v.UncoveredFiles)),
 		)
 	}
 }

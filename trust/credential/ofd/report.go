@@ -13,25 +13,26 @@ type Signature struct {
 	Type string // "Seal" or "Sign"
 	File string // the path of its Signature.xml
 
-	Covered   []string // paths whose references match
-	Altered   []string // paths whose references do not match
-	Missing   int      // number of unresolved references
-	Uncovered []string // displayed files without a reference
-	Unshown   []string // undisplayed files without a reference, such as signature files and OFD.xml
+	CoveredFiles     []string // paths whose references match
+	AlteredFiles     []string // paths whose references do not match
+	MissingCount     int      // number of unresolved references
+	UncoveredFiles   []string // displayed files without a reference
+	UndisplayedFiles []string // undisplayed files without a reference, such as signature files and OFD.xml
 }
 
-// common returns the parts of the reports that all formats have.
-func (r *Report) common() []*sealcheck.Signature {
-	all := make([]*sealcheck.Signature, len(r.Signatures))
+// baseSignatures returns the parts of the reports that all formats have.
+func (r *Report) baseSignatures() []*sealcheck.Signature {
+	signatures := make([]*sealcheck.Signature, len(r.Signatures))
 	for i := range r.Signatures {
-		all[i] = &r.Signatures[i].Signature
+		signatures[i] = &r.Signatures[i].Signature
 	}
 
-	return all
+	return signatures
 }
 
-// appendedTo reports whether the only problem is that the document was extended after signing.
-func (s *Signature) appendedTo() bool {
+// wasOnlyAppendedTo reports whether the only problem is that the document was extended after
+// signing.
+func (s *Signature) wasOnlyAppendedTo() bool {
 	return s.Outcome() == sealcheck.Unknown &&
 		!slices.ContainsFunc(s.Checks, func(c sealcheck.Check) bool {
 			return c.Outcome != sealcheck.Passed && c.Code != sealcheck.CodeAppended
@@ -44,15 +45,15 @@ type Report struct {
 	Metadata   *Metadata   // nil if absent
 
 	// MetadataCovered reports that a signature passed all checks and covers the metadata file.
-	MetadataCovered bool
-	Unsupported     string // an unsupported feature of the package, or ""
+	MetadataCovered    bool
+	UnsupportedFeature string // "" if none
 }
 
 // Outcome returns the worst outcome of all signatures. It is at best Unknown if the package is
 // unsigned or uses an unsupported feature.
 func (r *Report) Outcome() sealcheck.Outcome {
 	worst := sealcheck.Passed
-	if len(r.Signatures) == 0 || r.Unsupported != "" {
+	if len(r.Signatures) == 0 || r.UnsupportedFeature != "" {
 		worst = sealcheck.Unknown
 	}
 

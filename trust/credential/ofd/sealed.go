@@ -13,56 +13,57 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// sealed implements credential.Sealed. It names signatures by their index.
-type sealed struct {
-	p       *Package
-	own     []int  // the issuer's signatures; verdict steps 2 to 4 check the last
-	covered []int  // those that the first of own covers
-	later   []int  // all but those and the first of own, as in credential.Credential.Later
-	holder  string // identifies the holder for the cache
+// sealedDocument implements credential.SealedDocument. It names signatures by their index.
+type sealedDocument struct {
+	pkg         *Package
+	issuerSigs  []int  // the issuer's signatures; verdict steps 2 to 4 check the last
+	coveredSigs []int  // the signatures that the issuer's first signature covers
+	laterSigs   []int  // laterSigs lists all signatures except coveredSigs and the issuer's first, as in credential.Credential.LaterSigners.
+	holderID    string // identifies the holder for the cache
 }
 
-func (x *sealed) issuer() int { return x.own[len(x.own)-1] }
+func (d *sealedDocument) issuerIndex() int { return d.issuerSigs[len(d.issuerSigs)-1] }
 
-// under returns a copy of c in which the signature with this index is the issuer's last.
-func (x sealed) under(c *credential.Credential, issuer int) *credential.Credential {
-	x.own = append(slices.Clip(x.own), issuer)
-	r := x.p.contents
-	judged := []*sealcheck.Signature{&r.signatures[issuer].Signature.Signature}
-	for _, i := range x.covered {
-		judged = append(judged, &r.signatures[i].Signature.Signature)
+// withIssuerSignature returns a copy of cred in which the signature with this index is the issuer's
+// last.
+func (d sealedDocument) withIssuerSignature(cred *credential.Credential, index int) *credential.Credential {
+	d.issuerSigs = append(slices.Clip(d.issuerSigs), index)
+	pkgContents := d.pkg.contents
+	signatures := []*sealcheck.Signature{&pkgContents.signatures[index].Signature.Signature}
+	for _, i := range d.coveredSigs {
+		signatures = append(signatures, &pkgContents.signatures[i].Signature.Signature)
 	}
 
-	c = judged[0].AsIssuers(c, "ofd")
-	c.SealedDocument = &x
-	c.Seals = sealcheck.Seals(judged...)
-	again := (credential.Defect{Code: "ofd", Detail: "signed-again"})
-	if r.signedAgain(issuer) && !slices.Contains(c.Defects, again) {
-		c.Defects = append(slices.Clip(c.Defects), again)
+	cred = signatures[0].AsIssuers(cred, "ofd")
+	cred.SealedDocument = &d
+	cred.Seals = sealcheck.Seals(signatures...)
+	signedAgainDefect := (credential.Defect{Code: "ofd", Detail: "signed-again"})
+	if pkgContents.isSignedAgain(index) && !slices.Contains(cred.Defects, signedAgainDefect) {
+		cred.Defects = append(slices.Clip(cred.Defects), signedAgainDefect)
 	}
 
-	if c.Identifier == "" {
-		c.File = r.file(r.signatures[issuer])
+	if cred.Identifier == "" {
+		cred.File = pkgContents.signedRanges(pkgContents.signatures[index])
 	}
 
-	return c
+	return cred
 }
 
-// WithLater implements credential.Sealed.
-func (x *sealed) WithLaterSignature(c *credential.Credential, i int) *credential.Credential {
-	r := x.p.contents
-	previous := r.signatures[x.issuer()]
-	s := r.signatures[x.later[i]]
-	if s.Unusable() != nil || (!s.whole && previous.whole) {
+// WithLaterSignature implements credential.SealedDocument.
+func (d *sealedDocument) WithLaterSignature(c *credential.Credential, i int) *credential.Credential {
+	pkgContents := d.pkg.contents
+	previous := pkgContents.signatures[d.issuerIndex()]
+	sig := pkgContents.signatures[d.laterSigs[i]]
+	if sig.Unusable() != nil || (!sig.coversAll && previous.coversAll) {
 		return nil
 	}
 
-	next := x.under(c, x.later[i])
-	if r.extendsCoverage(s, previous) {
+	next := d.withIssuerSignature(c, d.laterSigs[i])
+	if pkgContents.extendsCoverage(sig, previous) {
 		// This signature may cover additional tags. The request pays for reading them again, because
 		// many signatures would otherwise multiply the limit.
-		next.Tags = x.p.tagsSignedBy(s)
-		if next.Tags != nil && x.p.budget.Charge(1, maxTagWork) != nil {
+		next.Tags = d.pkg.tagsSignedBy(sig)
+		if next.Tags != nil && d.pkg.budget.Charge(1, maxTagWork) != nil {
 			return nil
 		}
 	}
@@ -72,26 +73,26 @@ func (x *sealed) WithLaterSignature(c *credential.Credential, i int) *credential
 
 // extendsCoverage reports whether s covers all displayed files that previous covers, and at least
 // one more. Files that neither signature covers have no effect on the result.
-func (r *contents) extendsCoverage(s, previous *verification) bool {
+func (c *contents) extendsCoverage(s, previous *verification) bool {
 	coversMore := func(a, b *verification) bool {
-		return slices.ContainsFunc(a.Covered, func(file string) bool {
-			return !b.xml.references.covered[file] && !r.unshown(file)
+		return slices.ContainsFunc(a.CoveredFiles, func(file string) bool {
+			return !b.xml.references.covered[file] && !c.isUndisplayed(file)
 		})
 	}
 
 	return coversMore(s, previous) && !coversMore(previous, s)
 }
 
-// Stamped implements credential.Sealed.
-func (x *sealed) StampedAt(by func() credential.SealTrust) trust.Time {
-	return x.p.contents.signatures[x.issuer()].StampedBy(by)
+// StampedAt implements credential.SealedDocument.
+func (d *sealedDocument) StampedAt(getTrust func() credential.SealTrust) trust.Time {
+	return d.pkg.contents.signatures[d.issuerIndex()].StampedBy(getTrust)
 }
 
-// CheckSeals implements credential.Sealed.
-func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFinding) {
-	by := sealcheck.TrustOf(t)
-	issuer := x.issuer()
-	r, err := x.p.verify(by, issuer, func(i int) bool { return i == issuer || slices.Contains(x.covered, i) })
+// CheckSeals implements credential.SealedDocument.
+func (d *sealedDocument) CheckSeals(sealTrust credential.SealTrust) (findings []credential.SealFinding) {
+	checkTrust := sealcheck.TrustOf(sealTrust)
+	issuerIndex := d.issuerIndex()
+	report, err := d.pkg.verify(checkTrust, issuerIndex, func(i int) bool { return i == issuerIndex || slices.Contains(d.coveredSigs, i) })
 	if errors.Is(err, budget.ErrExhausted) {
 		return []credential.SealFinding{{Code: credential.ContentUndecided, Detail: err.Error()}}
 	}
@@ -100,58 +101,58 @@ func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFind
 		return []credential.SealFinding{{Code: credential.ContentAltered, Detail: err.Error()}}
 	}
 
-	note := func(code credential.SealCode, detail string) {
-		found = append(found, credential.SealFinding{Code: code, Detail: detail})
+	addFinding := func(code credential.SealCode, detail string) {
+		findings = append(findings, credential.SealFinding{Code: code, Detail: detail})
 	}
 
-	if r.Unsupported != "" {
-		note(credential.ContentUndecided, r.Unsupported)
+	if report.UnsupportedFeature != "" {
+		addFinding(credential.ContentUndecided, report.UnsupportedFeature)
 	}
 
-	read := x.p.contents
-	for _, i := range x.covered {
-		s := &r.Signatures[i]
-		extended := s.appendedTo() && read.signatures[issuer].whole // and the issuer signed the result
-		if code := s.Other(); code != "" && !extended {
-			note(code, "signature "+quote(s.ID))
+	pkgContents := d.pkg.contents
+	for _, i := range d.coveredSigs {
+		s := &report.Signatures[i]
+		isExtendedByIssuer := s.wasOnlyAppendedTo() && pkgContents.signatures[issuerIndex].coversAll // the issuer signed the extended document
+		if code := s.Other(); code != "" && !isExtendedByIssuer {
+			addFinding(code, "signature "+quote(s.ID))
 		}
 	}
 
-	// anybody can edit the list, and drop a revoked co-signer
-	for file := range read.signatures[issuer].xml.references.covered {
-		if !read.structural[file] && strings.EqualFold(path.Base(file), "Signature.xml") {
-			note(credential.OtherSignatureOpen, "the list lacks a signature that the issuer's covers")
+	// Anybody can edit the signature list to drop a revoked co-signer.
+	for file := range pkgContents.signatures[issuerIndex].xml.references.covered {
+		if !pkgContents.structuralFiles[file] && strings.EqualFold(path.Base(file), "Signature.xml") {
+			addFinding(credential.OtherSignatureOpen, "the list lacks a signature that the issuer's covers")
 			break
 		}
 	}
 
-	if !read.coversClaims(read.signatures[issuer]) {
-		note(credential.ContentNotCovered, "the metadata")
+	if !pkgContents.coversClaims(pkgContents.signatures[issuerIndex]) {
+		addFinding(credential.ContentNotCovered, "the metadata")
 	}
 
-	return append(found, r.Signatures[issuer].Findings()...)
+	return append(findings, report.Signatures[issuerIndex].Findings()...)
 }
 
-// CacheSharedParts implements credential.Sealed. It offers the cache the files that the issuer
-// signed, the seal and both certificates.
-func (x *sealed) CacheSharedParts() {
-	j := x.p.contents.signatures[x.issuer()]
-	for i := range x.p.entries {
-		if e := &x.p.entries[i]; e.hashed && (j.xml.references.covered[e.path] || e.path == j.sealFile) {
-			sharedCache.observe(e, x.holder)
+// CacheSharedParts implements credential.SealedDocument. It offers the cache the files that the
+// issuer signed, the seal and both certificates.
+func (d *sealedDocument) CacheSharedParts() {
+	sig := d.pkg.contents.signatures[d.issuerIndex()]
+	for i := range d.pkg.entries {
+		if e := &d.pkg.entries[i]; e.isHashed && (sig.xml.references.covered[e.path] || e.path == sig.sealFile) {
+			sharedCache.observeFile(e, d.holderID)
 		}
 	}
 
-	sharedCache.observeCertificate(j.value.Signer, x.holder)
-	sharedCache.observeCertificate(j.value.Maker, x.holder)
+	sharedCache.observeCertificate(sig.value.Signer, d.holderID)
+	sharedCache.observeCertificate(sig.value.Maker, d.holderID)
 }
 
-// Parties implements credential.Sealed.
-func (x *sealed) Parties(known []*certs.Certificate) (parties []credential.Party, intact bool) {
-	r, err := x.p.Verify(sealcheck.Untrusted())
-	if read := x.p.contents; err != nil || !read.coversClaims(read.signatures[x.issuer()]) {
+// Parties implements credential.SealedDocument.
+func (d *sealedDocument) Parties(knownCerts []*certs.Certificate) (parties []credential.Party, intact bool) {
+	report, err := d.pkg.Verify(sealcheck.Untrusted())
+	if pkgContents := d.pkg.contents; err != nil || !pkgContents.coversClaims(pkgContents.signatures[d.issuerIndex()]) {
 		return nil, false
 	}
 
-	return sealcheck.Parties(r.common(), x.issuer(), known)
+	return sealcheck.Parties(report.baseSignatures(), d.issuerIndex(), knownCerts)
 }

@@ -12,142 +12,142 @@ import (
 
 // A listEntry is an entry of a signature list.
 type listEntry struct {
-	id       string
-	kind     string // "Seal", the default, or "Sign"
-	relative string // the id of a signature that this one builds on (OFD 2.0); "" for none
-	file     string // the path of its Signature.xml
+	id         string
+	kind       string // "Seal", the default, or "Sign"
+	relativeID string // the id of a signature that this one builds on (OFD 2.0); "" for none
+	file       string // the path of its Signature.xml
 }
 
-// readList reads a Signatures.xml.
-func (p *Package) readList(file string) (all []listEntry, err error) {
+// readSignatureList reads a Signatures.xml.
+func (p *Package) readSignatureList(file string) (entries []listEntry, err error) {
 	data, _ := p.File(file)
-	const what = "the list of signatures"
-	seen := make(map[string]bool)
-	err = scan(data, p.budget, what, func(e *element) error {
+	const description = "the list of signatures"
+	seenIDs := make(map[string]bool)
+	err = scanXML(data, p.budget, description, func(e *element) error {
 		switch string(e.path) {
 		case "Signatures":
 		case "Signatures/Signature":
-			if len(all) == maxSignatures {
-				return trust.Refuse(trust.TooLarge, "%s has more than %d entries", what, maxSignatures)
+			if len(entries) == maxSignatures {
+				return trust.Refuse(trust.TooLarge, "%s has more than %d entries", description, maxSignatures)
 			}
 
-			l := listEntry{id: e.attr("ID"), kind: e.attr("Type"), relative: e.attr("Relative")}
-			if l.kind == "" {
-				l.kind = "Seal"
+			entry := listEntry{id: e.attr("ID"), kind: e.attr("Type"), relativeID: e.attr("Relative")}
+			if entry.kind == "" {
+				entry.kind = "Seal"
 			}
 
-			if l.id == "" || len(l.id) > 128 || seen[l.id] {
-				return malformed("%s has an entry with a missing, overlong or duplicate ID", what)
+			if entry.id == "" || len(entry.id) > 128 || seenIDs[entry.id] {
+				return malformedError("%s has an entry with a missing, overlong or duplicate ID", description)
 			}
 
-			seen[l.id] = true
+			seenIDs[entry.id] = true
 			var found bool
-			if l.file, found = p.Resolve(file, e.attr("BaseLoc")); !found {
-				return malformed("%s names a signature that is not in the package", what)
+			if entry.file, found = p.Resolve(file, e.attr("BaseLoc")); !found {
+				return malformedError("%s names a signature that is not in the package", description)
 			}
 
-			for i := range all {
-				if all[i].file == l.file {
-					return malformed("%s names one signature twice", what)
+			for i := range entries {
+				if entries[i].file == entry.file {
+					return malformedError("%s names one signature twice", description)
 				}
 			}
 
-			all = append(all, l)
+			entries = append(entries, entry)
 		default:
 			if !bytes.HasPrefix(e.path, []byte("Signatures/")) {
-				return malformed("the root element of %s is not Signatures", what)
+				return malformedError("the root element of %s is not Signatures", description)
 			}
 		}
 
 		return nil
 	}, func(*element) error { return nil })
 
-	return all, err
+	return entries, err
 }
 
 // A signedInfo is the content of a Signature.xml.
 type signedInfo struct {
 	method      string
-	time        trust.Time // SignatureDateTime; 0 if absent or malformed
+	signingTime trust.Time // SignatureDateTime; 0 if absent or malformed
 	timeText    string
 	checkMethod string
 	references  []reference
-	seal        string // the path of the seal file as written; "" for none
-	value       string // the path of the SignedValue as written
+	sealRef     string // the path of the seal file as written; "" for none
+	valueRef    string // the path of the SignedValue as written
 }
 
 type reference struct {
-	file  string // as written
-	value string // base64, as written
+	file       string // as written
+	checkValue string // base64, as written
 }
 
-// readSignature parses a Signature.xml. It rejects duplicate elements as ambiguous.
-func readSignature(data []byte, b *budget.Budget) (*signedInfo, error) {
-	const what = "a Signature.xml"
-	s := new(signedInfo)
-	count := make(map[string]int)
-	err := scan(data, b, what, func(e *element) error {
+// parseSignatureXML parses a Signature.xml. It rejects duplicate elements as ambiguous.
+func parseSignatureXML(data []byte, b *budget.Budget) (*signedInfo, error) {
+	const description = "a Signature.xml"
+	info := new(signedInfo)
+	countByPath := make(map[string]int)
+	err := scanXML(data, b, description, func(e *element) error {
 		switch string(e.path) {
 		case "Signature", "Signature/SignedInfo", "Signature/SignedInfo/References":
-			count[string(e.path)]++
-			if count[string(e.path)] > 1 {
-				return malformed("%s has %s twice", what, e.path)
+			countByPath[string(e.path)]++
+			if countByPath[string(e.path)] > 1 {
+				return malformedError("%s has %s twice", description, e.path)
 			}
 
 			if string(e.path) == "Signature/SignedInfo/References" {
-				s.checkMethod = e.attr("CheckMethod")
+				info.checkMethod = e.attr("CheckMethod")
 			}
 		case "Signature/SignedInfo/References/Reference":
-			if len(s.references) == maxReferences {
-				return trust.Refuse(trust.TooLarge, "%s has more than %d references", what, maxReferences)
+			if len(info.references) == maxReferences {
+				return trust.Refuse(trust.TooLarge, "%s has more than %d references", description, maxReferences)
 			}
 
-			s.references = append(s.references, reference{file: e.attr("FileRef")})
+			info.references = append(info.references, reference{file: e.attr("FileRef")})
 		default:
 			if !bytes.HasPrefix(e.path, []byte("Signature/")) {
-				return malformed("the root element of %s is not Signature", what)
+				return malformedError("the root element of %s is not Signature", description)
 			}
 		}
 
 		return nil
 	}, func(e *element) error {
-		var into *string
+		var dst *string
 		switch string(e.path) {
 		case "Signature/SignedInfo/SignatureMethod":
-			into = &s.method
+			dst = &info.method
 		case "Signature/SignedInfo/SignatureDateTime":
-			into = &s.timeText
+			dst = &info.timeText
 		case "Signature/SignedInfo/Seal/BaseLoc":
-			into = &s.seal
+			dst = &info.sealRef
 		case "Signature/SignedValue":
-			into = &s.value
+			dst = &info.valueRef
 		case "Signature/SignedInfo/References/Reference/CheckValue":
-			into = &s.references[len(s.references)-1].value
+			dst = &info.references[len(info.references)-1].checkValue
 		default:
 			return nil
 		}
 
-		if *into != "" {
-			return malformed("%s has %s twice", what, e.path)
+		if *dst != "" {
+			return malformedError("%s has %s twice", description, e.path)
 		}
 
-		*into = e.text
+		*dst = e.text
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
 
-	if s.value == "" {
-		return nil, malformed("%s names no SignedValue", what)
+	if info.valueRef == "" {
+		return nil, malformedError("%s names no SignedValue", description)
 	}
 
-	s.time, _, _ = eseal.ParseTimeText(s.timeText)
-	return s, nil
+	info.signingTime, _, _ = eseal.ParseTimeText(info.timeText)
+	return info, nil
 }
 
-// decodeValue decodes a base64 CheckValue. Some vendors wrap lines or omit the padding.
-func decodeValue(text string) ([]byte, bool) {
+// decodeCheckValue decodes a base64 CheckValue. Some vendors wrap lines or omit the padding.
+func decodeCheckValue(text string) ([]byte, bool) {
 	text = strings.TrimRight(strings.Join(strings.Fields(text), ""), "=")
 	raw, err := base64.RawStdEncoding.DecodeString(text)
 	return raw, err == nil

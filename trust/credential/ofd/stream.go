@@ -12,124 +12,124 @@ import (
 // last entry with a given path wins. The checks in this file ensure that such readers see the same
 // entries as this package.
 
-// records lists the record signatures that streaming readers search for when an entry's length is
-// unknown.
-var records = []string{"PK\x01\x02", "PK\x03\x04", "PK\x05\x06", "PK\x06\x06", "PK\x07\x08"}
+// recordSignatures lists the record signatures that streaming readers search for when an entry's
+// length is unknown.
+var recordSignatures = []string{"PK\x01\x02", "PK\x03\x04", "PK\x05\x06", "PK\x06\x06", "PK\x07\x08"}
 
-// readLocal checks the local header against the directory entry. before is the file up to the
+// readLocalHeader checks the local header against the directory entry. body is the file up to the
 // central directory.
-func (h *header) readLocal(before []byte, b *budget.Budget) error {
-	if h.offset > len(before)-localSize || !bytes.HasPrefix(before[h.offset:], []byte("PK\x03\x04")) {
-		return malformed("the entry %.64q has no local header", h.name)
+func (h *header) readLocalHeader(body []byte, b *budget.Budget) error {
+	if h.headerOffset > len(body)-localHeaderSize || !bytes.HasPrefix(body[h.headerOffset:], []byte("PK\x03\x04")) {
+		return malformedError("the entry %.64q has no local header", h.name)
 	}
 
-	local := before[h.offset:]
+	local := body[h.headerOffset:]
 	flags := u16(local[6:])
-	name := u16(local[26:])
-	extra := u16(local[28:])
-	h.begin = h.offset + localSize + name + extra
-	h.end = h.begin + int(h.compressed)
+	nameLength := u16(local[26:])
+	extraLength := u16(local[28:])
+	h.dataStart = h.headerOffset + localHeaderSize + nameLength + extraLength
+	h.dataEnd = h.dataStart + int(h.compressedSize)
 	h.hasDescriptor = flags&flagDescriptor != 0
-	if h.begin > len(before) || h.end > len(before) {
-		return malformed("the entry %.64q extends beyond the data", h.name)
+	if h.dataStart > len(body) || h.dataEnd > len(body) {
+		return malformedError("the entry %.64q extends beyond the data", h.name)
 	}
 
-	if err := b.Charge(name+extra, budget.Byte); err != nil { // many entries may name one header
+	if err := b.Charge(nameLength+extraLength, budget.Byte); err != nil { // many entries may name one header
 		return err
 	}
 
-	extras := local[localSize+name : localSize+name+extra]
+	extraFields := local[localHeaderSize+nameLength : localHeaderSize+nameLength+extraLength]
 	switch {
-	case !bytes.Equal(local[localSize:localSize+name], h.rawName) || u16(local[8:]) != h.method:
-		return malformed("the entry %.64q does not match its local header", h.name)
-	case otherPath(extras, h.name):
-		return malformed("the entry %.64q has another path in its extra fields", h.name)
+	case !bytes.Equal(local[localHeaderSize:localHeaderSize+nameLength], h.rawName) || u16(local[8:]) != h.method:
+		return malformedError("the entry %.64q does not match its local header", h.name)
+	case hasConflictingPath(extraFields, h.name):
+		return malformedError("the entry %.64q has another path in its extra fields", h.name)
 	case flags&(flagEncrypted|flagStrong|flagMasked) != 0:
 		return errEncrypted
 	}
 
 	// The CRC is not compared. A wrong CRC can make a reader reject the entry, but cannot change
 	// its content.
-	compressed := u32(local[18:])
-	uncompressed := u32(local[22:])
-	sound := readZip64(extras, &uncompressed, &compressed) || h.hasDescriptor
-	declared := compressed == h.compressed && uncompressed == h.uncompressed
+	compressedSize := u32(local[18:])
+	uncompressedSize := u32(local[22:])
+	sizesReadable := readZip64(extraFields, &uncompressedSize, &compressedSize) || h.hasDescriptor
+	sizesDeclared := compressedSize == h.compressedSize && uncompressedSize == h.uncompressedSize
 
 	// Streaming writers do not know the sizes yet and write zero or the zip64 marker.
-	fits := func(declared, size uint32) bool {
+	isConsistent := func(declared, size uint32) bool {
 		return declared == size || declared == 0 || (declared == zip64Sentinel && h.hasDescriptor)
 	}
-	if !sound || !fits(compressed, h.compressed) || !fits(uncompressed, h.uncompressed) {
-		return malformed("the entry %.64q has other sizes in its local header", h.name)
+	if !sizesReadable || !isConsistent(compressedSize, h.compressedSize) || !isConsistent(uncompressedSize, h.uncompressedSize) {
+		return malformedError("the entry %.64q has other sizes in its local header", h.name)
 	}
 
 	// Sizes may be missing, and readers ignore them if a descriptor follows. A deflated entry with
 	// a descriptor delimits itself. Otherwise a streaming reader stops at the next record
 	// signature, even one that starts in the entry's last bytes.
-	h.endUnknown = (!declared || h.hasDescriptor) && (h.method != deflated || !h.hasDescriptor)
+	h.endUnknown = (!sizesDeclared || h.hasDescriptor) && (h.method != methodDeflated || !h.hasDescriptor)
 	return nil
 }
 
 // checkRecords rejects an entry of unknown length if it contains a record signature.
-func (h *header) checkRecords(before []byte) error {
+func (h *header) checkRecords(body []byte) error {
 	if !h.endUnknown {
 		return nil
 	}
 
-	data := before[h.begin:min(h.end+3, len(before))]
+	data := body[h.dataStart:min(h.dataEnd+3, len(body))]
 	if containsRecord(data) {
-		return malformed("the entry %.64q contains a zip record, and its local header does not give its length", h.name)
+		return malformedError("the entry %.64q contains a zip record, and its local header does not give its length", h.name)
 	}
 
 	return nil
 }
 
-// maxTail limits the bytes after a deflate stream, apart from zeros at their end. The trailer of
-// zlib has 4, and that of gzip 8.
-const maxTail = 16
+// maxTailBytes limits the bytes after a deflate stream, apart from zeros at their end. The trailer
+// of zlib has 4, and the trailer of gzip has 8.
+const maxTailBytes = 16
 
-// harmlessTail reports whether the last n bytes of the entry, which follow its deflate stream, may
-// be ignored. Some vendors leave a checksum or padding there. A streaming reader takes these bytes
-// for the descriptor or the next header, and so loses its place. No record may therefore start in
-// them, and no entry in the real descriptor.
-func (h *header) harmlessTail(file []byte, n int) bool {
+// isHarmlessTail reports whether the last n bytes of the entry, which follow its deflate stream,
+// may be ignored. Some vendors leave a checksum or padding there. A streaming reader takes these
+// bytes for the descriptor or the next header, and so loses its place. Therefore no record may
+// start in these bytes, and no entry may start in the real descriptor.
+func (h *header) isHarmlessTail(file []byte, n int) bool {
 	const overlap = len("PK\x03\x04") - 1 // the central directory follows, so the file has these bytes
-	return len(bytes.TrimRight(file[h.end-n:h.end], "\x00")) <= maxTail &&
-		!containsRecord(file[h.end-n:h.end+overlap]) &&
-		!bytes.Contains(file[h.end:h.next+overlap], []byte("PK\x03\x04"))
+	return len(bytes.TrimRight(file[h.dataEnd-n:h.dataEnd], "\x00")) <= maxTailBytes &&
+		!containsRecord(file[h.dataEnd-n:h.dataEnd+overlap]) &&
+		!bytes.Contains(file[h.dataEnd:h.nextOffset+overlap], []byte("PK\x03\x04"))
 }
 
 func containsRecord(data []byte) bool {
-	return slices.ContainsFunc(records, func(r string) bool { return bytes.Contains(data, []byte(r)) })
+	return slices.ContainsFunc(recordSignatures, func(r string) bool { return bytes.Contains(data, []byte(r)) })
 }
 
 // checkExtents requires the entries to be contiguous from the first byte to the directory. Overlaps
 // enable zip bombs, and gaps can hide unlisted entries. Padding is rejected too, because streaming
 // readers stop at it.
-func checkExtents(before []byte, headers []header) error {
-	order := make([]*header, len(headers))
+func checkExtents(body []byte, headers []header) error {
+	byOffset := make([]*header, len(headers))
 	for i := range headers {
-		order[i] = &headers[i]
+		byOffset[i] = &headers[i]
 	}
 
-	slices.SortFunc(order, func(a, b *header) int { return a.offset - b.offset })
-	next := len(before)
-	for _, h := range slices.Backward(order) {
-		if h.end > next {
-			return malformed("entries share bytes at offset %d", next)
+	slices.SortFunc(byOffset, func(a, b *header) int { return a.headerOffset - b.headerOffset })
+	nextOffset := len(body)
+	for _, h := range slices.Backward(byOffset) {
+		if h.dataEnd > nextOffset {
+			return malformedError("entries share bytes at offset %d", nextOffset)
 		}
 
-		if after := before[h.end:next]; (len(after) > 0 || h.hasDescriptor) && !h.isDescriptor(after) {
-			return malformed("the entry %.64q is followed by %d bytes that are not its data descriptor",
-				h.name, len(after))
+		if gap := body[h.dataEnd:nextOffset]; (len(gap) > 0 || h.hasDescriptor) && !h.isDescriptor(gap) {
+			return malformedError("the entry %.64q is followed by %d bytes that are not its data descriptor",
+				h.name, len(gap))
 		}
 
-		h.next = next
-		next = h.offset
+		h.nextOffset = nextOffset
+		nextOffset = h.headerOffset
 	}
 
-	if next != 0 {
-		return malformed("%d bytes before the first entry", next)
+	if nextOffset != 0 {
+		return malformedError("%d bytes before the first entry", nextOffset)
 	}
 
 	return nil
@@ -141,10 +141,10 @@ func (h *header) isDescriptor(record []byte) bool {
 	record = bytes.TrimPrefix(record, []byte("PK\x07\x08"))
 	switch len(record) {
 	case 12:
-		return u32(record) == h.crc && u32(record[4:]) == h.compressed && u32(record[8:]) == h.uncompressed
+		return u32(record) == h.crc && u32(record[4:]) == h.compressedSize && u32(record[8:]) == h.uncompressedSize
 	case 20:
-		return u32(record) == h.crc && binary.LittleEndian.Uint64(record[4:]) == uint64(h.compressed) &&
-			binary.LittleEndian.Uint64(record[12:]) == uint64(h.uncompressed)
+		return u32(record) == h.crc && binary.LittleEndian.Uint64(record[4:]) == uint64(h.compressedSize) &&
+			binary.LittleEndian.Uint64(record[12:]) == uint64(h.uncompressedSize)
 	}
 
 	return false

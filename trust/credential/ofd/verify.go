@@ -17,78 +17,78 @@ func (p *Package) Verify(t sealcheck.Trust) (*Report, error) {
 	return p.verify(t, -1, func(int) bool { return true })
 }
 
-// verify is Verify for a caller that has verified the value of the signature with index proved, and
-// checks its signer itself. It skips the value of each signature that is not wanted. Such a
-// signature covers nothing, and its report is incomplete.
-func (p *Package) verify(t sealcheck.Trust, proved int, wanted func(index int) bool) (*Report, error) {
-	read, err := p.read()
+// verify is like Verify, but for a caller that has already verified the value of the signature at
+// verifiedIndex, and that checks its signer itself. It skips the value of each signature for which
+// shouldVerify is false. Such a signature covers nothing, and its report is incomplete.
+func (p *Package) verify(t sealcheck.Trust, verifiedIndex int, shouldVerify func(index int) bool) (*Report, error) {
+	pkgContents, err := p.loadContents()
 	if err != nil {
 		return nil, err
 	}
 
-	r := &Report{Metadata: read.metadata, Unsupported: read.unsupported}
-	all := make([]*verification, len(read.signatures))
-	for i, j := range read.signatures {
-		own := *j
-		own.Checks = slices.Clip(j.Checks) // so that appending copies them
-		if wanted(i) {
-			own.Signature.Signature = *j.Verify(t, i == proved)
+	report := &Report{Metadata: pkgContents.metadata, UnsupportedFeature: pkgContents.unsupportedFeature}
+	verifications := make([]*verification, len(pkgContents.signatures))
+	for i, sig := range pkgContents.signatures {
+		clone := *sig
+		clone.Checks = slices.Clip(sig.Checks) // so that appending copies them
+		if shouldVerify(i) {
+			clone.Signature.Signature = *sig.Verify(t, i == verifiedIndex)
 		}
 
-		all[i] = &own
+		verifications[i] = &clone
 	}
 
 	// Iterate backwards, because later signatures show which files were appended.
-	later := &laterSignatures{covered: make(map[string]bool)}
-	for _, j := range slices.Backward(all) {
+	later := &laterSignatures{coveredFiles: make(map[string]bool)}
+	for _, v := range slices.Backward(verifications) {
 		if err := p.budget.Charge(len(p.entries), budget.Element); err != nil {
 			return nil, err // discard the findings: a step may have stopped early when the budget was exhausted
 		}
 
-		j.checkReferences(later, read.lists)
-		j.checkCoverage(later, read.unshown)
-		later.add(j)
+		v.checkReferences(later, pkgContents.signatureLists)
+		v.checkCoverage(later, pkgContents.isUndisplayed)
+		later.add(v)
 	}
 
-	checkBases(all)
-	for _, j := range all {
-		r.Signatures = append(r.Signatures, j.Signature)
-		if r.Metadata != nil && j.Outcome() == sealcheck.Passed && slices.Contains(j.Covered, r.Metadata.File) {
-			r.MetadataCovered = true
+	checkBaseSignatures(verifications)
+	for _, v := range verifications {
+		report.Signatures = append(report.Signatures, v.Signature)
+		if report.Metadata != nil && v.Outcome() == sealcheck.Passed && slices.Contains(v.CoveredFiles, report.Metadata.File) {
+			report.MetadataCovered = true
 		}
 	}
 
-	return r, nil
+	return report, nil
 }
 
 // A verification is the working state for one signature.
 type verification struct {
 	Signature
-	p      *Package
-	listed listEntry
+	pkg   *Package
+	entry listEntry
 
-	xml       *signatureXML
-	value     *signedValue
-	files     []string // the signature's own files that are well-formed
-	valueFile string   // that of the signed value
-	sealFile  string   // the seal file among them, or ""
-	readable  bool
-	whole     bool // see contents.coversAll
+	xml        *signatureXML
+	value      *signedValue
+	files      []string // the signature's own files that are well-formed
+	valueFile  string   // the file that holds the signed value
+	sealFile   string   // the seal file if it is in files, or ""
+	isReadable bool
+	coversAll  bool // see contents.coversAll
 }
 
-// read performs steps a and e: it parses the signature and compares it with its Signature.xml.
-func (j *verification) read(of *parts) {
-	j.ID = j.listed.id
-	j.Type = j.listed.kind
-	j.File = j.listed.file
-	if j.xml = j.p.signatureXML(of, j.File); j.xml.err != nil {
-		j.Record(sealcheck.StepStructure, sealcheck.Failed, sealcheck.CodeMalformed, j.xml.err.Error())
+// parse performs steps a and e: it parses the signature and compares it with its Signature.xml.
+func (v *verification) parse(parsedFiles *signatureFiles) {
+	v.ID = v.entry.id
+	v.Type = v.entry.kind
+	v.File = v.entry.file
+	if v.xml = v.pkg.loadSignatureXML(parsedFiles, v.File); v.xml.err != nil {
+		v.Record(sealcheck.StepStructure, sealcheck.Failed, sealcheck.CodeMalformed, v.xml.err.Error())
 		return
 	}
 
-	file, found := j.p.Resolve(j.File, j.xml.info.value)
+	file, found := v.pkg.Resolve(v.File, v.xml.info.valueRef)
 	if !found {
-		j.Record(
+		v.Record(
 			sealcheck.StepStructure,
 			sealcheck.Failed,
 			sealcheck.CodeMalformed,
@@ -97,37 +97,37 @@ func (j *verification) read(of *parts) {
 		return
 	}
 
-	if j.value = j.p.signedValue(of, file); j.value.err != nil {
-		j.Record(sealcheck.StepStructure, sealcheck.Failed, sealcheck.CodeMalformed, j.value.err.Error())
+	if v.value = v.pkg.loadSignedValue(parsedFiles, file); v.value.err != nil {
+		v.Record(sealcheck.StepStructure, sealcheck.Failed, sealcheck.CodeMalformed, v.value.err.Error())
 		return
 	}
 
-	j.files = append(j.files, j.File, file)
-	j.valueFile = file
-	j.readable = true
-	content := eseal.NewContent(j.p.budget, j.xml.data)
-	content.SetSM3(j.xml.digest)
-	j.Signature.Signature = j.value.Over(content, j.xml.info.time)
-	if j.Seal != nil {
-		j.readSealFile()
-		if file, _ := j.p.Resolve("/", j.value.SealSignature.Property); file != j.File {
-			j.Defect("propertyInfo does not name the Signature.xml")
+	v.files = append(v.files, v.File, file)
+	v.valueFile = file
+	v.isReadable = true
+	content := eseal.NewContent(v.pkg.budget, v.xml.data)
+	content.SetSM3(v.xml.digest)
+	v.Signature.Signature = v.value.Over(content, v.xml.info.signingTime)
+	if v.Seal != nil {
+		v.readSealFile()
+		if file, _ := v.pkg.Resolve("/", v.value.SealSignature.Property); file != v.File {
+			v.Defect("propertyInfo does not name the Signature.xml")
 		}
 	}
 
-	if (j.Seal == nil) == (j.Type == "Seal") {
-		j.Defect("the list says type " + quote(j.Type) + ", the signature has form " + j.Form)
+	if (v.Seal == nil) == (v.Type == "Seal") {
+		v.Defect("the list says type " + quote(v.Type) + ", the signature has form " + v.Form)
 	}
 }
 
-func (j *verification) readSealFile() {
-	if j.xml.info.seal == "" {
+func (v *verification) readSealFile() {
+	if v.xml.info.sealRef == "" {
 		return
 	}
 
-	file, found := j.p.Resolve(j.File, j.xml.info.seal)
+	file, found := v.pkg.Resolve(v.File, v.xml.info.sealRef)
 	if !found {
-		j.Record(
+		v.Record(
 			sealcheck.StepSealFile,
 			sealcheck.Passed,
 			sealcheck.CodeSealMissing,
@@ -136,9 +136,9 @@ func (j *verification) readSealFile() {
 		return
 	}
 
-	data, _ := j.p.File(file)
-	if !bytes.Equal(data, j.Seal.Raw) {
-		j.Record(
+	data, _ := v.pkg.File(file)
+	if !bytes.Equal(data, v.Seal.Raw) {
+		v.Record(
 			sealcheck.StepSealFile,
 			sealcheck.Failed,
 			sealcheck.CodeSealDiffers,
@@ -147,38 +147,38 @@ func (j *verification) readSealFile() {
 		return
 	}
 
-	j.files = append(j.files, file)
-	j.sealFile = file
-	j.p.digest(file)
-	j.Pass(sealcheck.StepSealFile)
+	v.files = append(v.files, file)
+	v.sealFile = file
+	v.pkg.fileDigest(file)
+	v.Pass(sealcheck.StepSealFile)
 }
 
-// checkBases propagates the outcome of a base signature (OFD 2.0, Relative) to the signatures that
-// build on it. Additions after the base are acceptable if the later signature is intact and covers
-// them.
-func checkBases(all []*verification) {
-	for _, j := range all {
-		if j.listed.relative == "" {
+// checkBaseSignatures propagates the outcome of a base signature (OFD 2.0, Relative) to the
+// signatures that build on it. Additions after the base are acceptable if the later signature is
+// intact and covers them.
+func checkBaseSignatures(verifications []*verification) {
+	for _, v := range verifications {
+		if v.entry.relativeID == "" {
 			continue
 		}
 
 		outcome := sealcheck.Failed
-		for _, base := range all {
-			if base != j && base.ID == j.listed.relative {
+		for _, base := range verifications {
+			if base != v && base.ID == v.entry.relativeID {
 				outcome = base.Outcome()
-				covering, checked := j.Step(sealcheck.StepCoverage)
-				if checked && covering == sealcheck.Passed && j.intact() && base.appendedTo() {
+				coverageOutcome, checked := v.Step(sealcheck.StepCoverage)
+				if checked && coverageOutcome == sealcheck.Passed && v.isIntact() && base.wasOnlyAppendedTo() {
 					outcome = sealcheck.Passed
 				}
 			}
 		}
 
 		if outcome == sealcheck.Passed {
-			j.Pass(sealcheck.StepBase)
+			v.Pass(sealcheck.StepBase)
 			continue
 		}
 
-		j.Record(
+		v.Record(
 			sealcheck.StepBase,
 			outcome,
 			sealcheck.CodeBaseNotGood,

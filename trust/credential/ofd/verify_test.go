@@ -235,9 +235,9 @@ func TestFormsPass(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := verify(t, ofdtest.Document("ZZBH", "1").Sign(t, c.s).Zip(t), trusting(a))
 			s := &r.Signatures[0]
-			if r.Outcome() != sealcheck.Passed || s.Form != c.form || !r.MetadataCovered || len(s.Uncovered) > 0 {
+			if r.Outcome() != sealcheck.Passed || s.Form != c.form || !r.MetadataCovered || len(s.UncoveredFiles) > 0 {
 				t.Errorf("Verify = %v, form %s, metadata covered %v, uncovered %v; want passed, %s; checks %v",
-					r.Outcome(), s.Form, r.MetadataCovered, s.Uncovered, c.form, s.Checks)
+					r.Outcome(), s.Form, r.MetadataCovered, s.UncoveredFiles, c.form, s.Checks)
 			}
 
 			if (c.defect != "" && !slices.Contains(s.Defects, c.defect)) || (c.defect == "" && len(s.Defects) > 0) {
@@ -725,7 +725,7 @@ func TestUnsigned(t *testing.T) {
 	}
 
 	r = verify(t, ofdtest.Document().With("OFDEntries.xml", []byte("<a/>")).Zip(t), sealcheck.Trust{})
-	if r.Unsupported == "" {
+	if r.UnsupportedFeature == "" {
 		t.Error("the integrity protocol of GM/T 0099 is not reported")
 	}
 }
@@ -746,8 +746,8 @@ func TestMetadata(t *testing.T) {
 			m.TypeCode != "11100000000013338W011" ||
 			m.AuthorityCode != "11430000006122244L" ||
 			len(m.Defects) > 0 ||
-			m.Issued.String() != "2024-02-29T16:00:00Z" ||
-			m.Until.String() != "2027-02-28T15:59:59Z" {
+			m.IssuedAt.String() != "2024-02-29T16:00:00Z" ||
+			m.ExpiresAt.String() != "2027-02-28T15:59:59Z" {
 			t.Errorf("metadata under %v = %+v", names, m)
 		}
 	}
@@ -778,7 +778,7 @@ func TestMetadata(t *testing.T) {
 		"2027-02-28T00:00:00.0":     "2027-02-28T15:59:59Z",
 		"2027-02-28T00:00:00+08:00": "2027-02-28T15:59:59Z",
 	} {
-		if m := read("certificate_expiring_date", text); m == nil || m.Until.String() != want || len(m.Defects) > 0 {
+		if m := read("certificate_expiring_date", text); m == nil || m.ExpiresAt.String() != want || len(m.Defects) > 0 {
 			t.Errorf("an expiry of %s = %+v, want %s", text, m, want)
 		}
 	}
@@ -817,7 +817,7 @@ func TestMetadata(t *testing.T) {
 		},
 	} {
 		m := read(c.pairs...)
-		if m == nil || m.TypeCode != c.kind || m.AuthorityCode != c.authority || m.Contradicts() {
+		if m == nil || m.TypeCode != c.kind || m.AuthorityCode != c.authority || m.HasFatalDefect() {
 			t.Errorf("%s: metadata = %+v, want type %s of %s", c.what, m, c.kind, c.authority)
 		}
 	}
@@ -834,16 +834,16 @@ func TestMetadata(t *testing.T) {
 		"1970-11-01":                false,
 		"1965-01-01":                false,
 	} {
-		if m := read("有效期截止日期", date); (m.Until == 0) != null || len(m.Defects) > 0 {
+		if m := read("有效期截止日期", date); (m.ExpiresAt == 0) != null || len(m.Defects) > 0 {
 			t.Errorf("expiry %s = %+v, want no date: %v", date, m, null)
 		}
 	}
 
-	if m := read("加注件有效期截止时间", "2026-01-01"); m.CopyUntil == 0 {
+	if m := read("加注件有效期截止时间", "2026-01-01"); m.CopyExpiresAt == 0 {
 		t.Errorf("加注件有效期截止时间 = %+v, want the expiry of the copy", m)
 	}
 
-	if m := read("有效期截止日期", "长期"); m == nil || m.Until != 0 || len(m.Defects) > 0 {
+	if m := read("有效期截止日期", "长期"); m == nil || m.ExpiresAt != 0 || len(m.Defects) > 0 {
 		t.Errorf("an expiry 长期 = %+v, want none", m)
 	}
 

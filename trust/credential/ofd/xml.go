@@ -14,12 +14,12 @@ import (
 
 // Limits on each parsed XML file.
 const (
-	maxXML      = 8 << 20 // bytes
-	maxDepth    = 32
-	maxElements = 200_000
-	maxText     = 64 << 10 // bytes of one element's text
-	maxAttrs    = 64       // of one element
-	maxNameSize = 128      // bytes of an element's name
+	maxXMLBytes         = 8 << 20
+	maxDepth            = 32
+	maxElements         = 200_000
+	maxTextBytes        = 64 << 10 // per element
+	maxAttrs            = 64       // per element
+	maxElementNameBytes = 128
 )
 
 // An element is an open XML element. Names are local, because real files use one of two namespaces
@@ -46,19 +46,19 @@ func (e *element) attr(name string) string {
 	return ""
 }
 
-// scan parses an XML file and calls begin and end for each element. The text is available in end.
-// scan retains only the open elements. It rejects document types, custom entities, encodings other
-// than UTF-8 and GB 18030, multiple roots, and input beyond the limits. The error is a
+// scanXML parses an XML file and calls begin and end for each element. The text is available in
+// end. It retains only the open elements. It rejects document types, custom entities, encodings
+// other than UTF-8 and GB 18030, multiple roots, and input beyond the limits. The error is a
 // trust.Refusal or a budget error.
-func scan(data []byte, b *budget.Budget, what string, begin, end func(*element) error) error {
-	return scanTexts(data, b, what, maxText, begin, end)
+func scanXML(data []byte, b *budget.Budget, description string, begin, end func(*element) error) error {
+	return scanXMLWithTextLimit(data, b, description, maxTextBytes, begin, end)
 }
 
 // ScanPage parses an XML file of a document's pages as strictly as the files that the verifier
-// reads. Only a text may be longer: real licences have paths of 172 KB. Names are local, and the
-// text is not trimmed. The error is a trust.Refusal or a budget error.
+// reads. Only an element's text may be longer: real licences have paths of 172 KB. Names are local,
+// and the text is not trimmed. The error is a trust.Refusal or a budget error.
 func ScanPage(data []byte, b *budget.Budget, begin func(name string, attrs []xml.Attr), end func(text string)) error {
-	return scanTexts(data, b, "a file of the page", maxXML, func(e *element) error {
+	return scanXMLWithTextLimit(data, b, "a file of the page", maxXMLBytes, func(e *element) error {
 		begin(string(e.name()), e.attrs)
 		return nil
 	}, func(e *element) error {
@@ -67,67 +67,67 @@ func ScanPage(data []byte, b *budget.Budget, begin func(name string, attrs []xml
 	})
 }
 
-// scanTexts is scan with another limit on the bytes of one element's text.
-func scanTexts(data []byte, b *budget.Budget, what string, maxText int, begin, end func(*element) error) error {
-	if len(data) > maxXML {
-		return trust.Refuse(trust.TooLarge, "%s has %d bytes, want at most %d", what, len(data), maxXML)
+// scanXMLWithTextLimit is like scanXML, but limits the text of each element to textLimit bytes.
+func scanXMLWithTextLimit(data []byte, b *budget.Budget, description string, textLimit int, begin, end func(*element) error) error {
+	if len(data) > maxXMLBytes {
+		return trust.Refuse(trust.TooLarge, "%s has %d bytes, want at most %d", description, len(data), maxXMLBytes)
 	}
 
 	if err := b.Charge(len(data), budget.Byte); err != nil {
 		return err
 	}
 
-	d := xml.NewDecoder(bytes.NewReader(bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))))
-	d.CharsetReader = charset.Reader
-	var open []element
-	var names []byte // the path of the innermost open element
-	elements := 0
+	decoder := xml.NewDecoder(bytes.NewReader(bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))))
+	decoder.CharsetReader = charset.Reader
+	var openElements []element
+	var elementPath []byte // the path of the innermost open element
+	elementCount := 0
 	for {
-		token, err := d.Token()
+		token, err := decoder.Token()
 		if errors.Is(err, io.EOF) {
 			break
 		}
 
 		if err != nil {
-			return malformed("%s is not well-formed XML in UTF-8 or declared GB 18030", what)
+			return malformedError("%s is not well-formed XML in UTF-8 or declared GB 18030", description)
 		}
 
 		switch t := token.(type) {
 		case xml.Directive:
-			return malformed("%s has a document type declaration", what)
+			return malformedError("%s has a document type declaration", description)
 		case xml.ProcInst:
 			if t.Target != "xml" {
-				return malformed("%s has a processing instruction", what)
+				return malformedError("%s has a processing instruction", description)
 			}
 		case xml.CharData:
-			if len(open) == 0 {
+			if len(openElements) == 0 {
 				if len(bytes.TrimSpace(t)) > 0 {
-					return malformed("%s has text outside its root", what)
+					return malformedError("%s has text outside its root", description)
 				}
 
 				continue
 			}
 
-			e := &open[len(open)-1]
-			if len(e.raw)+len(t) > maxText {
-				return trust.Refuse(trust.TooLarge, "%s has a text of more than %d bytes", what, maxText)
+			e := &openElements[len(openElements)-1]
+			if len(e.raw)+len(t) > textLimit {
+				return trust.Refuse(trust.TooLarge, "%s has a text of more than %d bytes", description, textLimit)
 			}
 
 			e.raw = append(e.raw, t...)
 		case xml.StartElement:
-			if len(open) == 0 && elements > 0 {
-				return malformed("%s has two roots", what)
+			if len(openElements) == 0 && elementCount > 0 {
+				return malformedError("%s has two roots", description)
 			}
 
-			elements++
-			if elements > maxElements ||
-				len(open) == maxDepth ||
+			elementCount++
+			if elementCount > maxElements ||
+				len(openElements) == maxDepth ||
 				len(t.Attr) > maxAttrs ||
-				len(t.Name.Local) > maxNameSize {
+				len(t.Name.Local) > maxElementNameBytes {
 				return trust.Refuse(
 					trust.TooLarge,
 					"%s has more than %d elements, %d levels, %d attributes, or %d bytes in a name",
-					what, maxElements, maxDepth, maxAttrs, maxNameSize,
+					description, maxElements, maxDepth, maxAttrs, maxElementNameBytes,
 				)
 			}
 
@@ -135,43 +135,43 @@ func scanTexts(data []byte, b *budget.Budget, what string, maxText int, begin, e
 				return err
 			}
 
-			if err := checkAttributes(t.Attr, what); err != nil {
+			if err := checkAttributes(t.Attr, description); err != nil {
 				return err
 			}
 
-			if len(open) > 0 {
-				names = append(names, '/')
+			if len(openElements) > 0 {
+				elementPath = append(elementPath, '/')
 			}
 
-			names = append(names, t.Name.Local...)
-			open = append(open, element{path: names, attrs: t.Attr})
-			if err := begin(&open[len(open)-1]); err != nil {
+			elementPath = append(elementPath, t.Name.Local...)
+			openElements = append(openElements, element{path: elementPath, attrs: t.Attr})
+			if err := begin(&openElements[len(openElements)-1]); err != nil {
 				return err
 			}
 		case xml.EndElement:
-			e := &open[len(open)-1]
+			e := &openElements[len(openElements)-1]
 			e.text = strings.TrimSpace(string(e.raw))
 			if err := end(e); err != nil {
 				return err
 			}
 
-			open = open[:len(open)-1]
-			names = names[:0]
-			if len(open) > 0 {
-				names = names[:len(open[len(open)-1].path)]
+			openElements = openElements[:len(openElements)-1]
+			elementPath = elementPath[:0]
+			if len(openElements) > 0 {
+				elementPath = elementPath[:len(openElements[len(openElements)-1].path)]
 			}
 		}
 	}
 
-	if elements == 0 {
-		return malformed("%s is empty", what)
+	if elementCount == 0 {
+		return malformedError("%s is empty", description)
 	}
 
 	return nil
 }
 
 // checkAttributes rejects attributes with the same local name, which encoding/xml allows.
-func checkAttributes(attrs []xml.Attr, what string) error {
+func checkAttributes(attrs []xml.Attr, description string) error {
 	for i := range attrs {
 		if attrs[i].Name.Space == "xmlns" {
 			continue
@@ -179,7 +179,7 @@ func checkAttributes(attrs []xml.Attr, what string) error {
 
 		for j := range attrs[:i] {
 			if attrs[j].Name.Local == attrs[i].Name.Local && attrs[j].Name.Space != "xmlns" {
-				return malformed("%s has an attribute twice", what)
+				return malformedError("%s has an attribute twice", description)
 			}
 		}
 	}

@@ -18,18 +18,18 @@ import (
 // Constants of the zip format (APPNOTE.TXT 6.3.10). OFD does not use encryption, multiple disks, or
 // methods other than stored and deflated. Streaming writers use zip64 even for small files.
 const (
-	endSize       = 22 // end of central directory, without its comment
-	directorySize = 46 // an entry of the central directory, without its names
-	localSize     = 30 // a local header, without its names
-	maxComment    = 1<<16 - 1
-	zip64Sentinel = 0xffffffff
-	zip64Extra    = 1      // id of the extra field
-	pathExtra     = 0x7075 // ID of the Unicode path extra field
-	locatorSize   = 20     // of the zip64 end record
-	zip64EndSize  = 56     // of the zip64 end record, without extensions
+	endRecordSize      = 22 // end of central directory, without its comment
+	directoryEntrySize = 46 // an entry of the central directory, without its names
+	localHeaderSize    = 30 // a local header, without its names
+	maxCommentBytes    = 1<<16 - 1
+	zip64Sentinel      = 0xffffffff
+	zip64ExtraID       = 1      // id of the extra field
+	unicodePathExtraID = 0x7075 // ID of the Unicode path extra field
+	locatorSize        = 20     // the locator of the zip64 end record
+	zip64EndSize       = 56     // the zip64 end record, without extensions
 
-	stored   = 0
-	deflated = 8
+	methodStored   = 0
+	methodDeflated = 8
 
 	flagEncrypted  = 1 << 0
 	flagDescriptor = 1 << 3 // sizes follow the data
@@ -38,65 +38,65 @@ const (
 	flagMasked     = 1 << 13
 )
 
-// ErrMethod is returned for a zip compression method other than stored and deflated.
-const ErrMethod = credential.UnacceptedFormError("a zip compression method other than stored and deflated")
+// ErrCompressionMethod is returned for a zip compression method other than stored and deflated.
+const ErrCompressionMethod = credential.UnacceptedFormError("a zip compression method other than stored and deflated")
 
 const errEncrypted = credential.UnacceptedFormError("an encrypted zip entry")
 
-// deflateRatio is the maximum compression ratio that deflate can achieve.
-const deflateRatio = 1032
+// maxDeflateRatio is the maximum compression ratio that deflate can achieve.
+const maxDeflateRatio = 1032
 
 // A header is a central directory entry that has been checked against its local header.
 type header struct {
-	name                     string // decoded
-	rawName                  []byte // as encoded
-	method                   int
-	compressed, uncompressed uint32
-	crc                      uint32
-	offset, begin            int  // of the local header, and of the data
-	end, next                int  // after the data, and after its descriptor
-	hasDescriptor            bool // the local header says that a data descriptor follows
-	endUnknown               bool // a streaming reader must guess where the data ends
-	tail                     bool // bytes follow the deflate stream; set by decompress
+	name                             string // decoded
+	rawName                          []byte // as encoded
+	method                           int
+	compressedSize, uncompressedSize uint32
+	crc                              uint32
+	headerOffset, dataStart          int
+	dataEnd, nextOffset              int  // nextOffset follows the data descriptor
+	hasDescriptor                    bool // the local header says that a data descriptor follows
+	endUnknown                       bool // a streaming reader must guess where the data ends
+	hasTail                          bool // bytes follow the deflate stream; set by decompress
 }
 
 // readDirectory reads the central directory and checks the local headers against it.
 func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
-	at, err := findEnd(file)
+	endOffset, err := findEndRecord(file)
 	if err != nil {
 		return nil, err
 	}
 
-	end := file[at:]
-	if u16(end[4:]) != 0 || u16(end[6:]) != 0 || u16(end[8:]) != u16(end[10:]) {
-		return nil, malformed("the zip file spans several disks")
+	endRecord := file[endOffset:]
+	if u16(endRecord[4:]) != 0 || u16(endRecord[6:]) != 0 || u16(endRecord[8:]) != u16(endRecord[10:]) {
+		return nil, malformedError("the zip file spans several disks")
 	}
 
-	count := uint64(u16(end[10:]))
-	size := uint64(u32(end[12:]))
-	begin := uint64(u32(end[16:]))
-	if locator := at - locatorSize; locator >= 0 && bytes.HasPrefix(file[locator:], []byte("PK\x06\x07")) {
-		if at, count, size, begin, err = readZip64End(file[:locator+locatorSize], count, size, begin); err != nil {
+	entryCount := uint64(u16(endRecord[10:]))
+	dirSize := uint64(u32(endRecord[12:]))
+	dirStart := uint64(u32(endRecord[16:]))
+	if locator := endOffset - locatorSize; locator >= 0 && bytes.HasPrefix(file[locator:], []byte("PK\x06\x07")) {
+		if endOffset, entryCount, dirSize, dirStart, err = readZip64End(file[:locator+locatorSize], entryCount, dirSize, dirStart); err != nil {
 			return nil, err
 		}
 	}
 
 	switch {
-	case count > MaxEntries:
-		return nil, trust.Refuse(trust.TooLarge, "%d entries, want at most %d", count, MaxEntries)
-	case begin > uint64(at) || size != uint64(at)-begin:
-		return nil, malformed("the central directory does not end where its end record begins")
+	case entryCount > MaxEntries:
+		return nil, trust.Refuse(trust.TooLarge, "%d entries, want at most %d", entryCount, MaxEntries)
+	case dirStart > uint64(endOffset) || dirSize != uint64(endOffset)-dirStart:
+		return nil, malformedError("the central directory does not end where its end record begins")
 	}
 
-	rest := file[begin:at]
-	headers := make([]header, 0, count)
-	for range count {
-		h, length, err := readEntry(rest)
+	rest := file[dirStart:endOffset]
+	headers := make([]header, 0, entryCount)
+	for range entryCount {
+		h, length, err := readDirectoryEntry(rest)
 		if err != nil {
 			return nil, err
 		}
 
-		if err := h.readLocal(file[:begin], b); err != nil {
+		if err := h.readLocalHeader(file[:dirStart], b); err != nil {
 			return nil, err
 		}
 
@@ -105,15 +105,15 @@ func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
 	}
 
 	if len(rest) != 0 {
-		return nil, malformed("%d bytes after the %d entries of the central directory", len(rest), count)
+		return nil, malformedError("%d bytes after the %d entries of the central directory", len(rest), entryCount)
 	}
 
-	if err := checkExtents(file[:begin], headers); err != nil {
+	if err := checkExtents(file[:dirStart], headers); err != nil {
 		return nil, err
 	}
 
 	for i := range headers { // entries do not overlap, so each byte is searched once
-		if err := headers[i].checkRecords(file[:begin]); err != nil {
+		if err := headers[i].checkRecords(file[:dirStart]); err != nil {
 			return nil, err
 		}
 	}
@@ -121,29 +121,30 @@ func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
 	return headers, nil
 }
 
-// readZip64End reads the zip64 end record, whose locator ends before, and returns its offset and
-// values. The values must match those of the ordinary end record, except for zip64 markers.
-func readZip64End(before []byte, count, size, begin uint64) (at int, count64, size64, begin64 uint64, err error) {
-	locator := before[len(before)-locatorSize:]
+// readZip64End reads the zip64 end record, whose locator is at the end of data, and returns its
+// offset and values. The values must match those of the ordinary end record, except for zip64
+// markers.
+func readZip64End(data []byte, count, size, start uint64) (endOffset int, count64, size64, start64 uint64, err error) {
+	locator := data[len(data)-locatorSize:]
 	offset := binary.LittleEndian.Uint64(locator[8:])
-	room := uint64(len(before) - locatorSize)
-	if room < zip64EndSize || offset > room-zip64EndSize || u32(locator[4:]) != 0 {
-		return 0, 0, 0, 0, malformed("damaged zip64 end record")
+	locatorOffset := uint64(len(data) - locatorSize)
+	if locatorOffset < zip64EndSize || offset > locatorOffset-zip64EndSize || u32(locator[4:]) != 0 {
+		return 0, 0, 0, 0, malformedError("damaged zip64 end record")
 	}
 
-	at = int(offset)
-	end := before[at : len(before)-locatorSize]
-	count64 = binary.LittleEndian.Uint64(end[32:])
-	size64 = binary.LittleEndian.Uint64(end[40:])
-	begin64 = binary.LittleEndian.Uint64(end[48:])
-	agree := func(narrow, mark, wide uint64) bool { return narrow == mark || narrow == wide }
-	if !bytes.HasPrefix(end, []byte("PK\x06\x06")) || binary.LittleEndian.Uint64(end[4:]) != uint64(len(end)-12) ||
-		u32(end[16:]) != 0 || u32(end[20:]) != 0 || binary.LittleEndian.Uint64(end[24:]) != count64 ||
-		!agree(count, 0xffff, count64) || !agree(size, zip64Sentinel, size64) || !agree(begin, zip64Sentinel, begin64) {
-		return 0, 0, 0, 0, malformed("damaged zip64 end record, or one that contradicts the end record")
+	endOffset = int(offset)
+	endRecord := data[endOffset : len(data)-locatorSize]
+	count64 = binary.LittleEndian.Uint64(endRecord[32:])
+	size64 = binary.LittleEndian.Uint64(endRecord[40:])
+	start64 = binary.LittleEndian.Uint64(endRecord[48:])
+	agree := func(narrow, sentinel, wide uint64) bool { return narrow == sentinel || narrow == wide }
+	if !bytes.HasPrefix(endRecord, []byte("PK\x06\x06")) || binary.LittleEndian.Uint64(endRecord[4:]) != uint64(len(endRecord)-12) ||
+		u32(endRecord[16:]) != 0 || u32(endRecord[20:]) != 0 || binary.LittleEndian.Uint64(endRecord[24:]) != count64 ||
+		!agree(count, 0xffff, count64) || !agree(size, zip64Sentinel, size64) || !agree(start, zip64Sentinel, start64) {
+		return 0, 0, 0, 0, malformedError("damaged zip64 end record, or one that contradicts the end record")
 	}
 
-	return at, count64, size64, begin64, nil
+	return endOffset, count64, size64, start64, nil
 }
 
 // readZip64 replaces each zip64 marker in numbers with the next value from the zip64 extra field.
@@ -157,7 +158,7 @@ func readZip64(extra []byte, numbers ...*uint32) bool {
 
 		field := extra[4 : 4+size]
 		extra = extra[4+size:]
-		if id != zip64Extra {
+		if id != zip64ExtraID {
 			continue
 		}
 
@@ -186,9 +187,10 @@ func readZip64(extra []byte, numbers ...*uint32) bool {
 	return true
 }
 
-// otherPath reports whether an extra field names a different path. Some readers prefer that path.
-func otherPath(extra []byte, path string) bool {
-	const before = 5 // version, and the CRC of the header's path
+// hasConflictingPath reports whether an extra field names a different path. Some readers prefer
+// that path.
+func hasConflictingPath(extra []byte, path string) bool {
+	const prefixSize = 5 // version, and the CRC of the header's path
 	for len(extra) >= 4 {
 		id := u16(extra)
 		size := u16(extra[2:])
@@ -196,7 +198,7 @@ func otherPath(extra []byte, path string) bool {
 			return false
 		}
 
-		if field := extra[4 : 4+size]; id == pathExtra && size >= before && string(field[before:]) != path {
+		if field := extra[4 : 4+size]; id == unicodePathExtraID && size >= prefixSize && string(field[prefixSize:]) != path {
 			return true
 		}
 
@@ -206,36 +208,37 @@ func otherPath(extra []byte, path string) bool {
 	return false
 }
 
-// findEnd finds the last end record, whose comment must extend to the end of the file. Some readers use
-// the last record without checking the comment, so a record must not hide in the comment of another.
-func findEnd(file []byte) (int, error) {
-	lowest := max(0, len(file)-endSize-maxComment)
-	at := lowest + bytes.LastIndex(file[lowest:], []byte("PK\x05\x06"))
-	if at < lowest || at+endSize > len(file) || at+endSize+u16(file[at+20:]) != len(file) {
-		return 0, malformed("not a zip file, or truncated: no end of the central directory")
+// findEndRecord finds the last end record, whose comment must extend to the end of the file. Some
+// readers use the last record without checking the comment, so a record must not hide in the
+// comment of another.
+func findEndRecord(file []byte) (int, error) {
+	minOffset := max(0, len(file)-endRecordSize-maxCommentBytes)
+	offset := minOffset + bytes.LastIndex(file[minOffset:], []byte("PK\x05\x06"))
+	if offset < minOffset || offset+endRecordSize > len(file) || offset+endRecordSize+u16(file[offset+20:]) != len(file) {
+		return 0, malformedError("not a zip file, or truncated: no end of the central directory")
 	}
 
-	return at, nil
+	return offset, nil
 }
 
-func readEntry(rest []byte) (h header, length int, err error) {
-	if len(rest) < directorySize || !bytes.HasPrefix(rest, []byte("PK\x01\x02")) {
-		return h, 0, malformed("damaged central directory")
+func readDirectoryEntry(rest []byte) (h header, length int, err error) {
+	if len(rest) < directoryEntrySize || !bytes.HasPrefix(rest, []byte("PK\x01\x02")) {
+		return h, 0, malformedError("damaged central directory")
 	}
 
-	name := u16(rest[28:])
-	extra := u16(rest[30:])
-	comment := u16(rest[32:])
-	if length = directorySize + name + extra + comment; length > len(rest) {
-		return h, 0, malformed("damaged central directory")
+	nameLength := u16(rest[28:])
+	extraLength := u16(rest[30:])
+	commentLength := u16(rest[32:])
+	if length = directoryEntrySize + nameLength + extraLength + commentLength; length > len(rest) {
+		return h, 0, malformedError("damaged central directory")
 	}
 
 	h = header{
-		rawName:      rest[directorySize : directorySize+name],
-		method:       u16(rest[10:]),
-		crc:          u32(rest[16:]),
-		compressed:   u32(rest[20:]),
-		uncompressed: u32(rest[24:]),
+		rawName:          rest[directoryEntrySize : directoryEntrySize+nameLength],
+		method:           u16(rest[10:]),
+		crc:              u32(rest[16:]),
+		compressedSize:   u32(rest[20:]),
+		uncompressedSize: u32(rest[24:]),
 	}
 	h.name = string(h.rawName)
 	if u16(rest[8:])&flagUTF8 == 0 { // without the flag, Chinese tools write GB 18030
@@ -245,62 +248,63 @@ func readEntry(rest []byte) (h header, length int, err error) {
 	}
 
 	offset := u32(rest[42:])
-	sound := readZip64(rest[directorySize+name:directorySize+name+extra], &h.uncompressed, &h.compressed, &offset)
-	h.offset = int(offset)
+	sizesReadable := readZip64(rest[directoryEntrySize+nameLength:directoryEntrySize+nameLength+extraLength], &h.uncompressedSize, &h.compressedSize, &offset)
+	h.headerOffset = int(offset)
 	switch {
-	case otherPath(rest[directorySize+name:directorySize+name+extra], h.name):
-		return h, 0, malformed("the entry %.64q has another path in its extra fields", h.name)
-	case !sound:
-		return h, 0, malformed("a damaged zip64 entry, or one above 4 GiB")
+	case hasConflictingPath(rest[directoryEntrySize+nameLength:directoryEntrySize+nameLength+extraLength], h.name):
+		return h, 0, malformedError("the entry %.64q has another path in its extra fields", h.name)
+	case !sizesReadable:
+		return h, 0, malformedError("a damaged zip64 entry, or one above 4 GiB")
 	case u16(rest[8:])&(flagEncrypted|flagStrong|flagMasked) != 0:
 		return h, 0, errEncrypted
-	case h.method != stored && h.method != deflated:
-		return h, 0, ErrMethod
-	case h.method == stored && h.compressed != h.uncompressed:
-		return h, 0, malformed("a stored entry with two sizes")
+	case h.method != methodStored && h.method != methodDeflated:
+		return h, 0, ErrCompressionMethod
+	case h.method == methodStored && h.compressedSize != h.uncompressedSize:
+		return h, 0, malformedError("a stored entry with two sizes")
 	case u16(rest[34:]) != 0:
-		return h, 0, malformed("an entry on another disk")
+		return h, 0, malformedError("an entry on another disk")
 	}
 
 	return h, length, nil
 }
 
-// inflaters pools flate readers, which need about 40 KiB each. A custom in-memory inflater would make a
-// verdict on a large font 10% faster, which does not justify more code that parses untrusted input.
-var inflaters = sync.Pool{New: func() any { return flate.NewReader(bytes.NewReader(nil)) }}
+// inflaterPool pools flate readers, which need about 40 KiB each. A custom in-memory inflater would
+// make a verdict on a large font 10% faster, which does not justify more code that parses untrusted
+// input.
+var inflaterPool = sync.Pool{New: func() any { return flate.NewReader(bytes.NewReader(nil)) }}
 
 // decompress returns the entry's content after checking its size and CRC against the directory.
 func (h *header) decompress(file []byte) (data []byte, err error) {
-	compressed := file[h.begin:h.end]
+	compressed := file[h.dataStart:h.dataEnd]
 	data = compressed
-	if h.method == deflated {
-		if uint64(h.uncompressed) > deflateRatio*uint64(len(compressed)) {
-			return nil, malformed("the entry %.64q claims a size that its data cannot have", h.name)
+	if h.method == methodDeflated {
+		if uint64(h.uncompressedSize) > maxDeflateRatio*uint64(len(compressed)) {
+			return nil, malformedError("the entry %.64q claims a size that its data cannot have", h.name)
 		}
 
 		source := bytes.NewReader(compressed)
-		r := inflaters.Get().(io.Reader)
-		defer inflaters.Put(r)
+		r := inflaterPool.Get().(io.Reader)
+		defer inflaterPool.Put(r)
 
 		if err := r.(flate.Resetter).Reset(source, nil); err != nil {
-			return nil, malformed("the entry %.64q is damaged", h.name)
+			return nil, malformedError("the entry %.64q is damaged", h.name)
 		}
 
-		data = make([]byte, h.uncompressed)
+		data = make([]byte, h.uncompressedSize)
 		if _, err := io.ReadFull(r, data); err != nil {
-			return nil, malformed("the entry %.64q is damaged", h.name)
+			return nil, malformedError("the entry %.64q is damaged", h.name)
 		}
 
-		var more [1]byte
-		n, err := r.Read(more[:])
-		h.tail = source.Len() > 0
-		if n != 0 || err != io.EOF || (h.tail && !h.harmlessTail(file, source.Len())) {
-			return nil, malformed("the entry %.64q does not have its declared size", h.name)
+		var extraByte [1]byte
+		n, err := r.Read(extraByte[:])
+		h.hasTail = source.Len() > 0
+		if n != 0 || err != io.EOF || (h.hasTail && !h.isHarmlessTail(file, source.Len())) {
+			return nil, malformedError("the entry %.64q does not have its declared size", h.name)
 		}
 	}
 
 	if crc32.ChecksumIEEE(data) != h.crc {
-		return nil, malformed("the entry %.64q is damaged: CRC mismatch", h.name)
+		return nil, malformedError("the entry %.64q is damaged: CRC mismatch", h.name)
 	}
 
 	return data, nil

@@ -54,7 +54,7 @@ func (r *reader) readCopy(c *credential.Credential, own signature) error {
 		return trust.Refuse(trust.Malformed, "the fields of the PDF copy are missing or unreadable")
 	}
 
-	if err := ofd.MetadataOf(items).Describe(c); err != nil {
+	if err := ofd.NewMetadata(items).SetClaims(c); err != nil {
 		return err
 	}
 

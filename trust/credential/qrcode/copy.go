@@ -140,12 +140,12 @@ func readCopyClaims(c *credential.Credential, payload []byte) string {
 	}
 
 	c.Original = o
-	m := ofd.MetadataOf([]ofd.Item{
+	m := ofd.NewMetadata([]ofd.Item{
 		{Name: "ZZLXDM", Value: c.Type},
 		{Name: "ZZBFJGDM", Value: c.Authority},
 		{Name: "ZZBS", Value: c.Identifier},
 	})
-	if m.Contradicts() { // the revocations of the identifier's own authority would miss it
+	if m.HasFatalDefect() { // the revocations of the identifier's own authority would miss it
 		return "the type or the authority contradicts the identifier"
 	}
 

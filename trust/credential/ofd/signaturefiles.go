@@ -1,0 +1,141 @@
+package ofd
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
+	"github.com/hutong-project/hutong/trust/crypto/digests"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// signatureFiles stores parsed signature files by path, so each is parsed once even if many
+// signatures name it.
+type signatureFiles struct {
+	xmlByPath   map[string]*signatureXML
+	valueByPath map[string]*signedValue
+}
+
+// A signatureXML is a parsed Signature.xml with the result of checking its references.
+type signatureXML struct {
+	data       []byte
+	digest     trust.Digest
+	info       *signedInfo
+	err        error // set if info is nil
+	references referenceResults
+}
+
+// referenceResults is the result of comparing the digests in a Signature.xml with the files. The
+// zero value means they were not compared.
+type referenceResults struct {
+	method           digests.Algorithm
+	covered, altered map[string]bool
+	missingCount     int // unresolved references
+}
+
+// A signedValue is a parsed SignedValue file with its embedded certificates.
+type signedValue struct {
+	*sealcheck.Value
+	err error // set if Value is nil
+}
+
+func (p *Package) loadSignatureXML(parsedFiles *signatureFiles, file string) *signatureXML {
+	if x := parsedFiles.xmlByPath[file]; x != nil {
+		return x
+	}
+
+	x := new(signatureXML)
+	parsedFiles.xmlByPath[file] = x
+	x.data, _ = p.File(file)
+	if x.info, x.err = parseSignatureXML(x.data, p.budget); x.err == nil {
+		x.digest = p.fileDigest(file)
+		x.references = p.compareReferences(x.info)
+	}
+
+	return x
+}
+
+func (p *Package) loadSignedValue(parsedFiles *signatureFiles, file string) *signedValue {
+	if v := parsedFiles.valueByPath[file]; v != nil {
+		return v
+	}
+
+	v := new(signedValue)
+	parsedFiles.valueByPath[file] = v
+	data, _ := p.File(file)
+	v.Value, v.err = sealcheck.Parse(data, p.budget, sharedCache.findCertificate)
+	return v
+}
+
+// refusal returns the error for a file whose first signature is v, and whose signatures are all
+// unusable.
+func (v *verification) refusal() error {
+	cause := v.Unusable()
+	if v.value != nil && v.value.err != nil {
+		cause = v.value.err
+	}
+
+	if errors.As(cause, new(credential.UnacceptedFormError)) {
+		return cause
+	}
+
+	return malformedError("the file has no readable signature: %v", v.Unusable())
+}
+
+// fileDigest returns the SM3 of a file and stores it for later calls. It may only be called from
+// within loadContents.
+func (p *Package) fileDigest(file string) trust.Digest {
+	e := &p.entries[p.indexByPath[file]]
+	if !e.isHashed {
+		// Open already charged the budget for these bytes
+		e.digest = sm3.Sum(e.data)
+		e.isHashed = true
+	}
+
+	return e.digest
+}
+
+// hasDigest reports whether want is the digest of a file. It is false if the budget is exhausted.
+func (p *Package) hasDigest(file string, method digests.Algorithm, want []byte) bool {
+	if method == digests.SM3 {
+		digest := p.fileDigest(file)
+		return bytes.Equal(want, digest[:])
+	}
+
+	data, _ := p.File(file)
+	return p.budget.Charge(len(data), budget.Byte) == nil && bytes.Equal(want, method.Sum(data))
+}
+
+// compareReferences checks the digests of the files that a Signature.xml references. A reference
+// always starts at the package root. Otherwise a file could be moved to where this package finds it
+// and a viewer does not.
+func (p *Package) compareReferences(info *signedInfo) (results referenceResults) {
+	method := digests.Named(info.checkMethod)
+	if !method.Accepted() {
+		return results
+	}
+
+	results = referenceResults{method: method, covered: make(map[string]bool), altered: make(map[string]bool)}
+	for _, ref := range info.references {
+		if p.budget.Charge(1, budget.Element) != nil {
+			return results
+		}
+
+		file, found := p.Resolve(entryFile, ref.file)
+		if !found {
+			results.missingCount++
+			continue
+		}
+
+		if want, ok := decodeCheckValue(ref.checkValue); ok && p.hasDigest(file, method, want) {
+			results.covered[file] = true
+		} else {
+			results.altered[file] = true
+		}
+	}
+
+	return results
+}
