@@ -50,7 +50,7 @@ func newDraft(pkg *ofd.Package, lockingSig *ofd.Signature, watermark []string) (
 	}
 
 	d.body = entry.SelectElement("DocBody")
-	ensureChild(d.body, "Signatures").SetText("/" + ofdbuild.ListFile)
+	ensureChild(d.body, "Signatures").SetText("/" + ofdbuild.SignatureListFile)
 	for _, stamp := range signature.FindElements("SignedInfo/StampAnnot") {
 		stamp.Space = "ofd"
 		d.stamps = append(d.stamps, string(serialize(stamp)))
@@ -121,7 +121,7 @@ func (d *draft) seal(items []ofd.Item, sealer Sealer, now trust.Time) ([]byte, e
 		files = append(files, ofdbuild.File{Name: path[1:], Data: data})
 	}
 
-	files = files.With(ofdbuild.ListFile, []byte(`<ofd:Signatures xmlns:ofd="`+namespace+`"></ofd:Signatures>`))
+	files = files.WithFile(ofdbuild.SignatureListFile, []byte(`<ofd:Signatures xmlns:ofd="`+namespace+`"></ofd:Signatures>`))
 	files, err := files.Seal(sealer.Seal, sealer.Key, sealer.Certificate, now, d.stamps...)
 	if err != nil {
 		return nil, err

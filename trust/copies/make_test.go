@@ -82,8 +82,8 @@ func TestOriginals(t *testing.T) {
 			nil,
 		},
 		"unsigned":                   {document(), ErrInvalidOriginal},
-		"altered":                    {good.With(ofdbuild.PageFile, []byte("<Page/>")), ErrInvalidOriginal},
-		"extended":                   {good.With("Doc_0/more.xml", []byte("<Page/>")), ErrInvalidOriginal},
+		"altered":                    {good.WithFile(ofdbuild.PageFile, []byte("<Page/>")), ErrInvalidOriginal},
+		"extended":                   {good.WithFile("Doc_0/more.xml", []byte("<Page/>")), ErrInvalidOriginal},
 		"forged under the same name": {issue(other, document()), ErrInvalidOriginal},
 		"forged with the certificate": {
 			issue(Sealer{Key: other.Key, Certificate: s.Certificate, Seal: s.Seal}, document()),
@@ -91,7 +91,7 @@ func TestOriginals(t *testing.T) {
 		},
 		"sealed jointly":  {issue(other, good), ErrInvalidOriginal},
 		"no identifier":   {issue(s, ofdbuild.Document("ZZMC", "证")), ErrInvalidOriginal},
-		"unreadable page": {issue(s, document().With(ofdbuild.PageFile, []byte("<"))), ErrInvalidOriginal},
+		"unreadable page": {issue(s, document().WithFile(ofdbuild.PageFile, []byte("<"))), ErrInvalidOriginal},
 		"sealed tomorrow": {
 			must(document().Seal(s.Seal, s.Key, s.Certificate, order.Now+86400)),
 			ErrInvalidOriginal,
@@ -152,13 +152,13 @@ func TestSealersAndOrders(t *testing.T) {
 func TestEveryPageIsMarked(t *testing.T) {
 	s := newSealer(t, 4)
 	files := issue(s, document().
-		With(
+		WithFile(
 			"Doc_0/Document.xml",
 			[]byte(
 				`<Document><Pages><Page BaseLoc="Pages/Page_0/Content.xml"/><Page BaseLoc="2.xml"/></Pages></Document>`,
 			),
 		).
-		With(
+		WithFile(
 			"Doc_0/2.xml",
 			[]byte("<?xml version='1.0' encoding='GBK'?><Page><Content>\xd6\xa4\xd5\xd5</Content></Page>"),
 		))
@@ -188,7 +188,7 @@ func FuzzPage(f *testing.F) {
 	f.Add([]byte("<Page><Area><PhysicalBox>0 0 85 54</PhysicalBox></Area></Page>"))
 	f.Fuzz(func(t *testing.T, page []byte) {
 		for _, o := range []Options{order, asPDF(order)} {
-			_, err := Make(must(issue(s, document().With(ofdbuild.PageFile, page)).Zip()), o, s)
+			_, err := Make(must(issue(s, document().WithFile(ofdbuild.PageFile, page)).Zip()), o, s)
 			if err != nil && !errors.Is(err, ErrInvalidOriginal) {
 				t.Error(err)
 			}
@@ -204,7 +204,7 @@ func TestCosignerCannotAddContent(t *testing.T) {
 	good := issue(s, document())
 	for want, files := range map[error]ofdbuild.Files{
 		nil:                good,
-		ErrInvalidOriginal: good.With("Doc_0/more.xml", []byte("<Page/>")),
+		ErrInvalidOriginal: good.WithFile("Doc_0/more.xml", []byte("<Page/>")),
 	} {
 		_, err := Make(must(issue(sealerOf(t, a.Signer, a.Maker, 4), files).Zip()), order, s)
 		if !errors.Is(err, want) {

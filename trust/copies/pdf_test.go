@@ -64,7 +64,7 @@ func TestPDFReportsItsGaps(t *testing.T) {
 		t.Errorf("without fonts: gaps = %+v, want stand-ins and a code", gaps)
 	}
 
-	_, gaps := pdfOf(s, document().With(ofdbuild.PageFile, []byte("<")), order)
+	_, gaps := pdfOf(s, document().WithFile(ofdbuild.PageFile, []byte("<")), order)
 	if !slices.Equal(gaps.OmissionCodes, []string{pagesOmission.Code}) {
 		t.Errorf("with an unreadable page: gaps = %+v, want it reported", gaps)
 	}

@@ -70,7 +70,7 @@ func (x *province) signing(by, maker ofdtest.Holder, picture []byte, except ...s
 	return ofdtest.Signing{
 		Value:  ofdtest.Value{Form: ofdtest.V4, Signer: by, Seal: seal.Make(x), Time: now},
 		Stamps: []string{stamp},
-		Cover:  func(name string) bool { return name != ofdbuild.ListFile && !slices.Contains(except, name) },
+		Cover:  func(name string) bool { return name != ofdbuild.SignatureListFile && !slices.Contains(except, name) },
 	}
 }
 

@@ -29,12 +29,12 @@ func TestOFDWithoutAnIdentifier(t *testing.T) {
 	signing := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}}
 	sign := func(metadata ...string) ofdtest.Files { return ofdtest.Document(metadata...).Sign(t, signing) }
 	withoutEntry := signing
-	withoutEntry.Cover = func(name string) bool { return name != "OFD.xml" && name != ofdbuild.ListFile }
+	withoutEntry.Cover = func(name string) bool { return name != "OFD.xml" && name != ofdbuild.SignatureListFile }
 	ended := []byte(`<CustomDatas><CustomData Name="有效期至">20200101</CustomData></CustomDatas>`)
 	repacked := func(_ *testing.T, f ofdtest.Files) ofdtest.Files {
 		f = slices.Clone(f)
 		slices.Reverse(f)
-		return f.With(ofdbuild.ListFile, append(bytes.Clone(f.Data(ofdbuild.ListFile)), '\n'))
+		return f.With(ofdbuild.SignatureListFile, append(bytes.Clone(f.Data(ofdbuild.SignatureListFile)), '\n'))
 	}
 
 	again := func(t *testing.T, f ofdtest.Files) ofdtest.Files { return f.Sign(t, signing) }

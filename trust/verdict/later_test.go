@@ -195,7 +195,7 @@ func TestRevokedCosignerCannotBeDropped(t *testing.T) {
 		return ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: by, Time: issued}, Cover: cover}
 	}
 
-	notList := func(name string) bool { return name != ofdbuild.ListFile }
+	notList := func(name string) bool { return name != ofdbuild.SignatureListFile }
 	content := func(name string) bool { return notList(name) && name != "OFD.xml" }
 	files := ofdtest.Document("ZZBS", licenceID).Sign(
 		t,
@@ -206,8 +206,8 @@ func TestRevokedCosignerCannotBeDropped(t *testing.T) {
 		t.Errorf("as issued: verdict = %s %v, want other-signature-revoked", v.Result, findingsOf(v))
 	}
 
-	entries := strings.SplitAfter(string(files.Data(ofdbuild.ListFile)), "<ofd:Signature ")
-	v := w.present(files.With(ofdbuild.ListFile, []byte(entries[0]+entries[2])).Zip(t))
+	entries := strings.SplitAfter(string(files.Data(ofdbuild.SignatureListFile)), "<ofd:Signature ")
+	v := w.present(files.With(ofdbuild.SignatureListFile, []byte(entries[0]+entries[2])).Zip(t))
 	if !v.Has(verdict.OtherSignatureOpen) {
 		t.Errorf("without the first entry: verdict = %s %v, want other-signature-open", v.Result, findingsOf(v))
 	}

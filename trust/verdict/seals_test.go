@@ -231,7 +231,7 @@ func TestUnsignedPartsChooseNothing(t *testing.T) {
 			w.sealed(func(used *sealing) { x = used })
 			x.signing.Reference = func(name string) string { return name }
 			x.signing.Cover = func(name string) bool {
-				return name != ofdbuild.ListFile && (test.coverEntry || name != "OFD.xml")
+				return name != ofdbuild.SignatureListFile && (test.coverEntry || name != "OFD.xml")
 			}
 
 			files := test.files.Sign(t, x.signing)

@@ -150,7 +150,7 @@ func TestSharedKeyRenews(t *testing.T) {
 // Another province lists the first key too, and only it knows that the key was withdrawn. Nothing
 // that the second signature mends hides that.
 func TestOtherProvinceObjectsToTheFirstKey(t *testing.T) {
-	notList := func(name string) bool { return name != ofdbuild.ListFile }
+	notList := func(name string) bool { return name != ofdbuild.SignatureListFile }
 	for name, row := range map[string]struct {
 		cover func(string) bool // of the first signature
 		ended bool              // the first range was affirmed, and has expired
@@ -254,7 +254,7 @@ func TestWhoJudgesACosigner(t *testing.T) {
 
 				files := ofdtest.Document("证照类型代码", residence)
 				sign := func(by ofdtest.Holder, omitted string) {
-					cover := func(name string) bool { return name != ofdbuild.ListFile && path.Base(name) != omitted }
+					cover := func(name string) bool { return name != ofdbuild.SignatureListFile && path.Base(name) != omitted }
 					files = files.Sign(t, ofdtest.Signing{
 						Value: ofdtest.Value{Form: ofdtest.Message, Signer: by, Time: issued},
 						Cover: cover,
@@ -299,7 +299,7 @@ func TestSharedFirstKeyCoversTooLittle(t *testing.T) {
 			first := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}}
 			second := first
 			first.Cover = func(name string) bool {
-				return !strings.HasSuffix(name, "Content.xml") && name != ofdbuild.ListFile
+				return !strings.HasSuffix(name, "Content.xml") && name != ofdbuild.SignatureListFile
 			}
 
 			second.Value.Signer = w.furtherKey(issuer)
@@ -338,7 +338,7 @@ func TestSharedFirstKeyLiftsNothing(t *testing.T) {
 			w.police().Formats = []string{ofd.Format}
 			double(w, "shared", library).Formats = []string{ofd.Format}
 			s := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}}
-			s.Cover = func(name string) bool { return name != ofdbuild.ListFile }
+			s.Cover = func(name string) bool { return name != ofdbuild.SignatureListFile }
 			once := ofdtest.Document().Sign(t, s)
 			if row.ownKey {
 				s.Value.Signer = w.furtherKey(library)

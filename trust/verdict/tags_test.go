@@ -19,7 +19,7 @@ import (
 func signedByPolice(t *testing.T, files ofdtest.Files, unsigned ...string) ofdtest.Files {
 	return files.Sign(t, ofdtest.Signing{
 		Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued},
-		Cover: func(name string) bool { return name != ofdbuild.ListFile && !slices.Contains(unsigned, name) },
+		Cover: func(name string) bool { return name != ofdbuild.SignatureListFile && !slices.Contains(unsigned, name) },
 	})
 }
 

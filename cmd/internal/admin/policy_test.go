@@ -131,7 +131,7 @@ func samples() (all []sample) {
 
 	add("credential", "", must(qrcode.Encode(c, key, nil)))
 	seal := must(ofdbuild.Sign(
-		ofdbuild.SealInfo{Version: 4, Created: now, From: now, Until: now}.DER(),
+		ofdbuild.SealInfo{Version: 4, CreatedAt: now, NotBefore: now, NotAfter: now}.DER(),
 		key,
 		certificate,
 	))

@@ -26,13 +26,13 @@ func (m *member) makeSeal(owner *issuer) ([]byte, error) {
 
 	start := now().Add(-time.Minute)
 	info := ofdbuild.SealInfo{
-		Version: 4,
-		Name:    "样本专用章",
-		Picture: picture,
-		Signers: [][]byte{owner.certificate},
-		Created: start,
-		From:    start,
-		Until:   start.Add(year),
+		Version:   4,
+		Name:      "样本专用章",
+		Picture:   picture,
+		Signers:   [][]byte{owner.certificate},
+		CreatedAt: start,
+		NotBefore: start,
+		NotAfter:  start.Add(year),
 	}
 	return ofdbuild.Sign(info.DER(), maker, m.sealMaker.certificate)
 }
@@ -91,6 +91,6 @@ func (s *story) sealedDocuments(m *member) (good, altered string, err error) {
 	}
 
 	page := bytes.Replace(files.Data(ofdbuild.PageFile), []byte(holder), []byte(impostor), 1)
-	changed, err := files.With(ofdbuild.PageFile, page).Zip()
+	changed, err := files.WithFile(ofdbuild.PageFile, page).Zip()
 	return string(original), string(changed), err
 }

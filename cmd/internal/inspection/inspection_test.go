@@ -80,7 +80,7 @@ func TestTaggedExpiryOfFileSignedAgain(t *testing.T) {
 		{"in the future", "2090年05月31日", "", false},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			covers := func(name string) bool { return name != ofdbuild.ListFile && name != row.omittedByFirst }
+			covers := func(name string) bool { return name != ofdbuild.SignatureListFile && name != row.omittedByFirst }
 			file := ofdtest.Document().WithTags("有效期至", row.expires).
 				Sign(t, ofdtest.Signing{Value: first, Cover: covers}).
 				With("Doc_0/Pages/Page_1/Content.xml", []byte("<a/>")).

@@ -174,13 +174,13 @@ func (l *licence) seal(a *anchor) []byte {
 	maker := l.home().sealMaker
 	issued := trust.Time(l.truth.Issued)
 	info := ofdbuild.SealInfo{
-		Version: 4,
-		ID:      sealID,
-		Name:    a.id,
-		Signers: [][]byte{a.certificate.Raw},
-		Created: issued,
-		From:    issued,
-		Until:   issued + year,
+		Version:   4,
+		ID:        sealID,
+		Name:      a.id,
+		Signers:   [][]byte{a.certificate.Raw},
+		CreatedAt: issued,
+		NotBefore: issued,
+		NotAfter:  issued + year,
 	}
 	return must(ofdbuild.Sign(info.DER(), maker.Key, maker.Certificate.Raw))
 }

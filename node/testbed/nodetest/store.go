@@ -117,12 +117,12 @@ func (s *Store) Issue(name, number string, more ...ofdbuild.File) (id string, fi
 	now := trust.TimeOf(time.Now())
 	id = trusttest.Must(identifier.NewLicence(LicenceType, a.Code, fmt.Sprintf("TEST%012d", s.serial.Add(1)), 1)).Text()
 	info := ofdbuild.SealInfo{
-		Version: 4,
-		Name:    "测试专用章",
-		Signers: [][]byte{a.Certificate.Raw},
-		Created: now,
-		From:    now,
-		Until:   now + trusttest.Day,
+		Version:   4,
+		Name:      "测试专用章",
+		Signers:   [][]byte{a.Certificate.Raw},
+		CreatedAt: now,
+		NotBefore: now,
+		NotAfter:  now + trusttest.Day,
 	}
 	seal := trusttest.Must(ofdbuild.Sign(info.DER(), s.maker.Key, s.maker.Certificate.Raw))
 	document := append(

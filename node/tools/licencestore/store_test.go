@@ -43,12 +43,12 @@ func id(serial int) string {
 func sealed(metadata ...string) ofdbuild.Files {
 	certificate := issuer.Certificate.Raw
 	info := ofdbuild.SealInfo{
-		Version: 4,
-		Name:    "章",
-		Signers: [][]byte{certificate},
-		Created: now(),
-		From:    now(),
-		Until:   now() + trusttest.Day,
+		Version:   4,
+		Name:      "章",
+		Signers:   [][]byte{certificate},
+		CreatedAt: now(),
+		NotBefore: now(),
+		NotAfter:  now() + trusttest.Day,
 	}
 	return must(ofdbuild.Document(metadata...).Seal(
 		must(ofdbuild.Sign(info.DER(), issuer.Key, certificate)),
@@ -223,7 +223,7 @@ func TestTokensAndUploads(t *testing.T) {
 		{
 			"/licences",
 			AdminTokenFile,
-			must(sealed("ZZBS", id(1)).With(ofdbuild.PageFile, []byte("<a/>")).Zip()),
+			must(sealed("ZZBS", id(1)).WithFile(ofdbuild.PageFile, []byte("<a/>")).Zip()),
 			"broken",
 		},
 		{"/license/national/queryinfo", AdminTokenFile, query, "未获得授权"},

@@ -135,7 +135,7 @@ func TestTags(t *testing.T) {
 
 	signWithout := func(files ofdtest.Files, unsigned string) ofdtest.Files {
 		partial := signing
-		partial.Cover = func(name string) bool { return name != unsigned && name != ofdbuild.ListFile }
+		partial.Cover = func(name string) bool { return name != unsigned && name != ofdbuild.SignatureListFile }
 		return files.Sign(t, partial)
 	}
 
@@ -166,7 +166,7 @@ func TestTags(t *testing.T) {
 		"a different root":        withRoot.Replace("OFD.xml", taggedRoot, "Other.xml"),
 		"a second document": withRoot.Replace("OFD.xml", "</ofd:OFD>",
 			"<DocBody><DocRoot>Other.xml</DocRoot></DocBody></ofd:OFD>"),
-		"the tag file as a signature": signed.Replace(ofdbuild.ListFile, "</ofd:Signatures>",
+		"the tag file as a signature": signed.Replace(ofdbuild.SignatureListFile, "</ofd:Signatures>",
 			fmt.Sprintf(`<Signature ID="9" BaseLoc="/%s"/></ofd:Signatures>`, tagFile)),
 	} {
 		t.Run("the holder adds "+name, func(t *testing.T) {

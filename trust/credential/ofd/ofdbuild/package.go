@@ -31,16 +31,16 @@ type Files []File
 
 // Names of files in the package that Document returns.
 const (
-	PageFile = "Doc_0/Pages/Page_0/Content.xml"
-	ListFile = "Doc_0/Signs/Signatures.xml" // the signature list
+	PageFile          = "Doc_0/Pages/Page_0/Content.xml"
+	SignatureListFile = "Doc_0/Signs/Signatures.xml"
 )
 
 // Document returns a small unsigned package with an entry file, a document, a page and a resource.
 // metadata alternates names and values.
 func Document(metadata ...string) Files {
-	var custom strings.Builder
+	var customData strings.Builder
 	for i := 0; i+1 < len(metadata); i += 2 {
-		fmt.Fprintf(&custom, `<ofd:CustomData Name="%s">%s</ofd:CustomData>`, metadata[i], metadata[i+1])
+		fmt.Fprintf(&customData, `<ofd:CustomData Name="%s">%s</ofd:CustomData>`, metadata[i], metadata[i+1])
 	}
 
 	const ns = `xmlns:ofd="http://www.ofdspec.org/2016"`
@@ -50,9 +50,9 @@ func Document(metadata ...string) Files {
 			[]byte(
 				`<?xml version="1.0" encoding="UTF-8"?><ofd:OFD ` + ns +
 					` DocType="OFD" Version="1.1"><ofd:DocBody><ofd:DocInfo><ofd:DocID>1</ofd:DocID><ofd:CustomDatas>` +
-					custom.String() +
+					customData.String() +
 					`</ofd:CustomDatas></ofd:DocInfo><ofd:DocRoot>Doc_0/Document.xml</ofd:DocRoot><ofd:Signatures>/` +
-					ListFile + `</ofd:Signatures></ofd:DocBody></ofd:OFD>`,
+					SignatureListFile + `</ofd:Signatures></ofd:DocBody></ofd:OFD>`,
 			),
 		},
 		{
@@ -64,34 +64,34 @@ func Document(metadata ...string) Files {
 		},
 		{"Doc_0/PublicRes.xml", []byte(`<ofd:Res ` + ns + `/>`)},
 		{PageFile, []byte(`<ofd:Page ` + ns + `><ofd:Content>证照</ofd:Content></ofd:Page>`)},
-		{ListFile, []byte(`<ofd:Signatures ` + ns + `></ofd:Signatures>`)},
+		{SignatureListFile, []byte(`<ofd:Signatures ` + ns + `></ofd:Signatures>`)},
 	}
 }
 
-// ListSignature adds an entry of type "Seal" or "Sign" to the signature list. If relative is set,
-// it is the ID of the signature that the new one builds on. The caller writes Signature.xml and
-// SignedValue.dat to dir, which ends in a slash.
-func (f Files) ListSignature(kind, relative string) (listed Files, dir string) {
-	list := f.Data(ListFile)
+// AddSignatureEntry adds an entry of type "Seal" or "Sign" to the signature list. If relativeID is
+// set, it is the ID of the signature that the new one builds on. The caller writes Signature.xml
+// and SignedValue.dat to dir, which ends in a slash.
+func (f Files) AddSignatureEntry(kind, relativeID string) (updated Files, dir string) {
+	list := f.Data(SignatureListFile)
 	n := bytes.Count(list, []byte("<ofd:Signature "))
 	dir = fmt.Sprintf("Doc_0/Signs/Sign_%d/", n)
-	if relative != "" {
-		relative = ` Relative="` + relative + `"`
+	if relativeID != "" {
+		relativeID = ` Relative="` + relativeID + `"`
 	}
 
 	line := fmt.Sprintf(`<ofd:Signature ID="s%d" Type="%s" BaseLoc="/%sSignature.xml"%s/></ofd:Signatures>`,
-		n+1, kind, dir, relative)
-	return f.With(ListFile, bytes.Replace(list, []byte("</ofd:Signatures>"), []byte(line), 1)), dir
+		n+1, kind, dir, relativeID)
+	return f.WithFile(SignatureListFile, bytes.Replace(list, []byte("</ofd:Signatures>"), []byte(line), 1)), dir
 }
 
 // SignedInfo describes a Signature.xml.
 type SignedInfo struct {
-	DateTime    string                   // usually in TimeLayout
-	CheckMethod string                   // default: the OID of SM3
-	Cover       func(name string) bool   // selects the files to reference; default: all but ListFile
-	Reference   func(name string) string // formats a path; default: adds a leading slash
-	SealFile    bool                     // whether to name the seal file Seal.esl
-	Stamps      []string                 // StampAnnot elements, which place the picture of the seal on pages
+	DateTime        string                   // usually in TimeLayout
+	CheckMethod     string                   // default: the OID of SM3
+	ShouldCover     func(name string) bool   // selects the files to reference; default: all but SignatureListFile
+	FormatReference func(name string) string // formats a path; default: adds a leading slash
+	HasSealFile     bool                     // whether to name the seal file Seal.esl
+	Stamps          []string                 // StampAnnot elements, which place the picture of the seal on pages
 }
 
 // TimeLayout is the usual layout of SignatureDateTime, in UTC.
@@ -99,12 +99,12 @@ const TimeLayout = "20060102150405Z"
 
 // XML returns the Signature.xml that references the files.
 func (s SignedInfo) XML(files Files) []byte {
-	if s.Reference == nil {
-		s.Reference = func(name string) string { return "/" + name }
+	if s.FormatReference == nil {
+		s.FormatReference = func(name string) string { return "/" + name }
 	}
 
-	if s.Cover == nil {
-		s.Cover = func(name string) bool { return name != ListFile }
+	if s.ShouldCover == nil {
+		s.ShouldCover = func(name string) bool { return name != SignatureListFile }
 	}
 
 	method := digests.Named(s.CheckMethod)
@@ -122,14 +122,14 @@ func (s SignedInfo) XML(files Files) []byte {
 		cmp.Or(s.CheckMethod, "1.2.156.10197.1.401"),
 	)
 	for _, file := range files {
-		if s.Cover(file.Name) {
+		if s.ShouldCover(file.Name) {
 			fmt.Fprintf(&b, `<ofd:Reference FileRef="%s"><ofd:CheckValue>%s</ofd:CheckValue></ofd:Reference>`,
-				s.Reference(file.Name), base64.StdEncoding.EncodeToString(method.Sum(file.Data)))
+				s.FormatReference(file.Name), base64.StdEncoding.EncodeToString(method.Sum(file.Data)))
 		}
 	}
 
 	b.WriteString(`</ofd:References>` + strings.Join(s.Stamps, ""))
-	if s.SealFile {
+	if s.HasSealFile {
 		b.WriteString(`<ofd:Seal><ofd:BaseLoc>Seal.esl</ofd:BaseLoc></ofd:Seal>`)
 	}
 
@@ -137,8 +137,8 @@ func (s SignedInfo) XML(files Files) []byte {
 	return b.Bytes()
 }
 
-// With returns a copy of the package with the named file replaced or added.
-func (f Files) With(name string, data []byte) Files {
+// WithFile returns a copy of the package with the named file replaced or added.
+func (f Files) WithFile(name string, data []byte) Files {
 	f = append(Files(nil), f...)
 	for i := range f {
 		if f[i].Name == name {

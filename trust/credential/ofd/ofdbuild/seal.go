@@ -16,14 +16,14 @@ var SM2WithSM3 = []int{1, 2, 156, 10197, 1, 501}
 
 // SealInfo describes eSealInfo, the part of a seal that its maker signs.
 type SealInfo struct {
-	Version              int    // 1, 4 or 5
-	ID                   string // the esID; default: seal-1
-	Name                 string
-	Signers              [][]byte // certificates that may use the seal, in DER
-	Digests              bool     // list SM3 digests instead of the certificates (v4, v5)
-	Created, From, Until trust.Time
-	Extensions           [][]byte // in DER
-	Picture              Picture  // default: a few bytes that no viewer can draw
+	Version                        int    // 1, 4 or 5
+	ID                             string // the esID; default: seal-1
+	Name                           string
+	Signers                        [][]byte // certificates that may use the seal, in DER
+	ListDigests                    bool     // list SM3 digests instead of the certificates (v4, v5)
+	CreatedAt, NotBefore, NotAfter trust.Time
+	Extensions                     [][]byte // in DER
+	Picture                        Picture  // default: a few bytes that no viewer can draw
 }
 
 // A Picture is the impression of a seal, 40 mm square.
@@ -39,19 +39,19 @@ func (s SealInfo) DER() []byte {
 		millimetres  = 40
 	)
 	listType := 1
-	moment := der.GeneralizedTime
-	if s.Digests {
+	encodeTime := der.GeneralizedTime
+	if s.ListDigests {
 		listType = 2
 	}
 
 	if s.Version == 1 {
-		moment = der.UTCTime
+		encodeTime = der.UTCTime
 	}
 
 	signers := make([][]byte, len(s.Signers))
 	for i, certificate := range s.Signers {
 		signers[i] = der.Octets(certificate)
-		if s.Digests {
+		if s.ListDigests {
 			sum := sm3.Sum(certificate)
 			signers[i] = der.Sequence(der.Element(asn1.PrintableString, []byte("SM3")), der.Octets(sum[:]))
 		}
@@ -63,16 +63,16 @@ func (s SealInfo) DER() []byte {
 		der.Element(asn1.UTF8String, []byte(s.Name)),
 		der.If(s.Version != 1, der.Int(listType)),
 		der.Sequence(signers...),
-		moment(s.Created),
-		moment(s.From),
-		moment(s.Until),
+		encodeTime(s.CreatedAt),
+		encodeTime(s.NotBefore),
+		encodeTime(s.NotAfter),
 	)
-	shown := s.Picture
-	if shown.Data == nil {
-		shown = Picture{"PNG", []byte("picture")}
+	image := s.Picture
+	if image.Data == nil {
+		image = Picture{"PNG", []byte("picture")}
 	}
 
-	picture := der.Sequence(der.IA5(shown.Type), der.Octets(shown.Data), der.Int(millimetres), der.Int(millimetres))
+	picture := der.Sequence(der.IA5(image.Type), der.Octets(image.Data), der.Int(millimetres), der.Int(millimetres))
 	return der.Sequence(
 		header,
 		der.IA5(cmp.Or(s.ID, "seal-1")),
@@ -94,9 +94,9 @@ func Sign(content []byte, key *sm2sig.PrivateKey, certificate []byte) ([]byte, e
 }
 
 // ToSign returns the signed part of a v4 signature over data, which property names. Pass it to Sign.
-func ToSign(seal []byte, at trust.Time, data []byte, property string) []byte {
+func ToSign(seal []byte, signedAt trust.Time, data []byte, property string) []byte {
 	sum := sm3.Sum(data)
-	return der.Sequence(der.Int(4), seal, der.GeneralizedTime(at), der.Bits(sum[:]), der.IA5(property))
+	return der.Sequence(der.Int(4), seal, der.GeneralizedTime(signedAt), der.Bits(sum[:]), der.IA5(property))
 }
 
 // Seal returns the package with a v4 signature that uses seal and covers every file but the
@@ -105,11 +105,11 @@ func (f Files) Seal(
 	seal []byte,
 	key *sm2sig.PrivateKey,
 	certificate []byte,
-	at trust.Time,
+	signedAt trust.Time,
 	stamps ...string,
 ) (Files, error) {
-	f, dir := f.ListSignature("Seal", "")
-	xml := SignedInfo{DateTime: at.Std().Format(TimeLayout), Stamps: stamps}.XML(f)
-	value, err := Sign(ToSign(seal, at, xml, "/"+dir+"Signature.xml"), key, certificate)
+	f, dir := f.AddSignatureEntry("Seal", "")
+	xml := SignedInfo{DateTime: signedAt.Std().Format(TimeLayout), Stamps: stamps}.XML(f)
+	value, err := Sign(ToSign(seal, signedAt, xml, "/"+dir+"Signature.xml"), key, certificate)
 	return append(f, File{dir + "Signature.xml", xml}, File{dir + "SignedValue.dat", value}), err
 }

@@ -13,11 +13,11 @@ func TestSealedDocumentVerifies(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	signer := a.Signer.Certificate.Raw
 	info := ofdbuild.SealInfo{
-		Version: 4,
-		Signers: [][]byte{signer},
-		Created: ofdtest.Begin,
-		From:    ofdtest.Begin,
-		Until:   ofdtest.End,
+		Version:   4,
+		Signers:   [][]byte{signer},
+		CreatedAt: ofdtest.Begin,
+		NotBefore: ofdtest.Begin,
+		NotAfter:  ofdtest.End,
 	}
 	seal, err := ofdbuild.Sign(info.DER(), a.Maker.Key, a.Maker.Certificate.Raw)
 	if err != nil {
@@ -31,7 +31,7 @@ func TestSealedDocumentVerifies(t *testing.T) {
 
 	for want, files := range map[sealcheck.Outcome]ofdbuild.Files{
 		sealcheck.Passed: files,
-		sealcheck.Failed: files.With(ofdbuild.PageFile, []byte("<a/>")),
+		sealcheck.Failed: files.WithFile(ofdbuild.PageFile, []byte("<a/>")),
 	} {
 		p, err := ofd.Open(ofdtest.Files(files).Zip(t), nil)
 		if err != nil {

@@ -42,18 +42,18 @@ func (f Files) Sign(t T, s Signing) Files {
 		kind = "Sign"
 	}
 
-	files, dir := ofdbuild.Files(f).ListSignature(kind, s.Relative)
+	files, dir := ofdbuild.Files(f).AddSignatureEntry(kind, s.Relative)
 	if s.SealFile != nil {
 		files = append(files, File{Name: dir + "Seal.esl", Data: s.SealFile(s.Value.Seal)})
 	}
 
 	xml := ofdbuild.SignedInfo{
-		DateTime:    cmp.Or(s.DateTime, cmp.Or(s.Value.Time, Signed).Std().Format(ofdbuild.TimeLayout)),
-		CheckMethod: s.CheckMethod,
-		Cover:       s.Cover,
-		Reference:   s.Reference,
-		SealFile:    s.SealFile != nil,
-		Stamps:      s.Stamps,
+		DateTime:        cmp.Or(s.DateTime, cmp.Or(s.Value.Time, Signed).Std().Format(ofdbuild.TimeLayout)),
+		CheckMethod:     s.CheckMethod,
+		ShouldCover:     s.Cover,
+		FormatReference: s.Reference,
+		HasSealFile:     s.SealFile != nil,
+		Stamps:          s.Stamps,
 	}.XML(files)
 	var extra []byte
 	for _, name := range s.Extra {
@@ -79,7 +79,9 @@ func (f Files) Sign(t T, s Signing) Files {
 }
 
 // With returns a copy of the package with the named file replaced or added.
-func (f Files) With(name string, data []byte) Files { return Files(ofdbuild.Files(f).With(name, data)) }
+func (f Files) With(name string, data []byte) Files {
+	return Files(ofdbuild.Files(f).WithFile(name, data))
+}
 
 // Without returns the package without one file.
 func (f Files) Without(name string) Files {

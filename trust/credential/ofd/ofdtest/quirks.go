@@ -111,7 +111,7 @@ func (f Files) withAnnotations() Files {
 // signature list.
 func signedTwice(t T, f Files, s Signing) Files {
 	t.Helper()
-	s.Cover = func(name string) bool { return name != "OFD.xml" && name != ofdbuild.ListFile }
+	s.Cover = func(name string) bool { return name != "OFD.xml" && name != ofdbuild.SignatureListFile }
 	f = f.annotated().With(annotationFile, []byte(annotation)).Sign(t, s).withAnnotations()
 	s.Cover = func(string) bool { return true }
 	return f.Sign(t, s)
@@ -121,7 +121,7 @@ func signedTwice(t T, f Files, s Signing) Files {
 // omits Document.xml, because the watermark changes that file.
 func Watermarked(t T, f Files, first, again Signing) Files {
 	t.Helper()
-	first.Cover = func(name string) bool { return name != documentFile && name != ofdbuild.ListFile }
+	first.Cover = func(name string) bool { return name != documentFile && name != ofdbuild.SignatureListFile }
 	f = f.Sign(t, first).annotated().withAnnotations()
 	if again.Cover == nil {
 		again.Cover = func(string) bool { return true }

@@ -35,16 +35,16 @@ func (s Seal) Make(t T) []byte {
 	if s.Info == nil {
 		extension := der.Sequence(der.OID(1, 2, 3), der.If(s.Critical, der.True()), der.Octets([]byte{1}))
 		s.Info = ofdbuild.SealInfo{
-			Version:    s.Version,
-			ID:         s.ID,
-			Name:       cmp.Or(s.Name, "测试专用章"),
-			Signers:    s.Signers,
-			Digests:    s.Digests,
-			Created:    cmp.Or(s.Created, Begin),
-			From:       cmp.Or(s.From, Begin),
-			Until:      cmp.Or(s.Until, End),
-			Extensions: slices.Repeat([][]byte{extension}, s.Extensions),
-			Picture:    s.Picture,
+			Version:     s.Version,
+			ID:          s.ID,
+			Name:        cmp.Or(s.Name, "测试专用章"),
+			Signers:     s.Signers,
+			ListDigests: s.Digests,
+			CreatedAt:   cmp.Or(s.Created, Begin),
+			NotBefore:   cmp.Or(s.From, Begin),
+			NotAfter:    cmp.Or(s.Until, End),
+			Extensions:  slices.Repeat([][]byte{extension}, s.Extensions),
+			Picture:     s.Picture,
 		}.DER()
 	}
 

@@ -155,7 +155,7 @@ func (c *canvas) files(metadata []string) ofdbuild.Files {
 	files := ofdbuild.Document(safe...)
 	media := ""
 	write := func(name, root, format string, args ...any) {
-		files = files.With(
+		files = files.WithFile(
 			name,
 			fmt.Appendf(nil, `%s<ofd:%s xmlns:ofd="http://www.ofdspec.org/2016"%s</ofd:%[2]s>`,
 				xml.Header, root, fmt.Sprintf(format, args...)),
@@ -163,7 +163,7 @@ func (c *canvas) files(metadata []string) ofdbuild.Files {
 	}
 
 	if c.jpeg != nil {
-		files = files.With("Doc_0/Res/Portrait.jpg", c.jpeg)
+		files = files.WithFile("Doc_0/Res/Portrait.jpg", c.jpeg)
 		media = fmt.Sprintf(
 			`<ofd:MultiMedias><ofd:MultiMedia ID="%d" Type="Image" Format="JPEG"><ofd:MediaFile>Portrait.jpg</ofd:MediaFile>`+
 				`</ofd:MultiMedia></ofd:MultiMedias>`,
