@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 )
 
-// The IDs of a document. Graphic objects take those that follow.
+// The fixed object IDs of a document. Graphic objects use the IDs that follow.
 const (
 	pageID = 1 + iota
 	layerID
@@ -28,11 +28,11 @@ type canvas struct {
 }
 
 func newCanvas(width, height float64) *canvas {
-	return &canvas{box: "0 0 " + number(width) + " " + number(height), lastID: imageID}
+	return &canvas{box: "0 0 " + formatNumber(width) + " " + formatNumber(height), lastID: imageID}
 }
 
-// add appends an element with the next ID. format continues its start tag.
-func (c *canvas) add(element, format string, args ...any) {
+// addObject appends an element with the next ID. format continues its start tag.
+func (c *canvas) addObject(element, format string, args ...any) {
 	c.lastID++
 	fmt.Fprintf(&c.objects, "<ofd:%s ID=\"%d\" %s</ofd:%[1]s>\n", element, c.lastID, fmt.Sprintf(format, args...))
 }
@@ -43,23 +43,23 @@ type pen struct {
 	width        float64
 }
 
-func (c *canvas) path(p pen, o outline) {
+func (c *canvas) drawPath(p pen, o outline) {
 	paint := fmt.Sprintf(`Fill="true" Stroke="false"><ofd:FillColor Value="%s"/>`, p.fill)
 	if p.stroke != "" {
-		paint = fmt.Sprintf(`LineWidth="%s"><ofd:StrokeColor Value="%s"/>`, number(p.width), p.stroke)
+		paint = fmt.Sprintf(`LineWidth="%s"><ofd:StrokeColor Value="%s"/>`, formatNumber(p.width), p.stroke)
 	}
 
-	c.add("PathObject", `Boundary="%s" %s<ofd:AbbreviatedData>%s</ofd:AbbreviatedData>`,
+	c.addObject("PathObject", `Boundary="%s" %s<ofd:AbbreviatedData>%s</ofd:AbbreviatedData>`,
 		c.box, paint, strings.TrimSpace(string(o)))
 }
 
-func (c *canvas) image(x, y, width, height float64, jpeg []byte) {
+func (c *canvas) drawImage(x, y, width, height float64, jpeg []byte) {
 	c.jpeg = jpeg
-	c.add("ImageObject", `Boundary="%g %g %g %g" CTM="%[3]g 0 0 %[4]g 0 0" ResourceID="%d">`,
+	c.addObject("ImageObject", `Boundary="%g %g %g %g" CTM="%[3]g 0 0 %[4]g 0 0" ResourceID="%d">`,
 		x, y, width, height, imageID)
 }
 
-// A font is a way to set 宋体.
+// A font is a style for setting text in 宋体.
 type font struct {
 	size, spacing float64
 	colour        string
@@ -78,37 +78,37 @@ func (f font) advance(char rune) float64 {
 	return f.size + f.spacing
 }
 
-// fit returns f, made smaller if text needs more than room, and the width of text in that font.
-func (f font) fit(text string, room float64) (fitted font, width float64) {
+// fit returns f, made smaller if text needs more than maxWidth, and the width of text in that font.
+func (f font) fit(text string, maxWidth float64) (fitted font, width float64) {
 	for _, char := range text {
 		width += f.advance(char)
 	}
 
-	if width -= f.spacing; width > room {
-		f.size = f.size * room / width
-		f.spacing = f.spacing * room / width
-		width = room
+	if width -= f.spacing; width > maxWidth {
+		f.size = f.size * maxWidth / width
+		f.spacing = f.spacing * maxWidth / width
+		width = maxWidth
 	}
 
 	return f, width
 }
 
-// text writes a line whose baseline starts at x, y, and which is at most room long.
-func (c *canvas) text(x, y float64, f font, room float64, text string) {
+// drawText writes a line whose baseline starts at x, y, and which is at most maxWidth wide.
+func (c *canvas) drawText(x, y float64, f font, maxWidth float64, text string) {
 	if text == "" {
 		return
 	}
 
-	f, _ = f.fit(text, room)
-	var steps []string
+	f, _ = f.fit(text, maxWidth)
+	var advances []string
 	for _, char := range text {
-		steps = append(steps, number(f.advance(char)))
+		advances = append(advances, formatNumber(f.advance(char)))
 	}
 
 	deltas := ""
 	weight := 400
-	if len(steps) > 1 {
-		deltas = ` DeltaX="` + strings.Join(steps[:len(steps)-1], " ") + `"`
+	if len(advances) > 1 {
+		deltas = ` DeltaX="` + strings.Join(advances[:len(advances)-1], " ") + `"`
 	}
 
 	if f.bold {
@@ -117,42 +117,42 @@ func (c *canvas) text(x, y float64, f font, room float64, text string) {
 
 	sin, cos := math.Sincos(f.angle)
 	matrix := strings.TrimSpace(fmt.Sprintf("%v%v%v", point{cos, sin}, point{-sin, cos}, point{x, y}))
-	c.add(
+	c.addObject(
 		"TextObject",
 		`Boundary="%s" CTM="%s" Font="%d" Size="%s" Weight="%d" Alpha="%d"><ofd:FillColor Value="%s"/>`+
 			`<ofd:TextCode X="0" Y="0"%s>%s</ofd:TextCode>`,
 		c.box,
 		matrix,
 		fontID,
-		number(f.size),
+		formatNumber(f.size),
 		weight,
 		cmp.Or(f.alpha, 255),
 		f.colour,
 		deltas,
-		escaped(text),
+		escapeXML(text),
 	)
 }
 
-// centred is text with x in the middle of the line.
-func (c *canvas) centred(x, y float64, f font, room float64, text string) {
-	_, width := f.fit(text, room)
-	c.text(x-width/2, y, f, room, text)
+// drawCentredText is like drawText, but x is the middle of the line.
+func (c *canvas) drawCentredText(x, y float64, f font, maxWidth float64, text string) {
+	_, width := f.fit(text, maxWidth)
+	c.drawText(x-width/2, y, f, maxWidth, text)
 }
 
-func escaped(text string) string {
+func escapeXML(text string) string {
 	var b strings.Builder
 	_ = xml.EscapeText(&b, []byte(text)) // a Builder does not fail
 	return b.String()
 }
 
-// files returns the unsigned package of the page. metadata alternates names and values.
-func (c *canvas) files(metadata []string) ofdbuild.Files {
-	safe := make([]string, len(metadata))
+// buildFiles returns the unsigned package of the page. metadata alternates names and values.
+func (c *canvas) buildFiles(metadata []string) ofdbuild.Files {
+	escapedMetadata := make([]string, len(metadata))
 	for i, text := range metadata {
-		safe[i] = escaped(text)
+		escapedMetadata[i] = escapeXML(text)
 	}
 
-	files := ofdbuild.Document(safe...)
+	files := ofdbuild.Document(escapedMetadata...)
 	media := ""
 	write := func(name, root, format string, args ...any) {
 		files = files.WithFile(

@@ -59,13 +59,13 @@ const (
 // ZZBS at its foot. It lists the first eight other fields. The portrait depends on 持证主体 alone.
 func Document(metadata ...string) ofdbuild.Files {
 	c := newCanvas(Width, Height)
-	placed := map[string]string{}
+	fixedFields := map[string]string{}
 	var rows [][]string
 	var holder string
 	for field := range slices.Chunk(metadata[:len(metadata)&^1], 2) {
 		switch field[0] {
 		case "证照名称", "证照颁发机构", "证照颁发日期", "证照标识", "ZZBS":
-			placed[field[0]] = field[1]
+			fixedFields[field[0]] = field[1]
 			continue
 		case "持证主体":
 			holder = field[1]
@@ -74,21 +74,21 @@ func Document(metadata ...string) ofdbuild.Files {
 		rows = append(rows, field)
 	}
 
-	c.background()
-	c.frame()
-	c.heading(cmp.Or(placed["证照名称"], "电子证照"))
-	c.rows(rows[:min(len(rows), maxRows)])
-	c.image(152, 46, 30, 40, portrait(holder))
-	c.path(pen{stroke: gold, width: 0.3}, rectangle(151.2, 45.2, 31.6, 41.6))
-	c.centred(167, 108, font{size: 4, colour: ink}, 56, placed["证照颁发机构"])
-	c.centred(167, 115, font{size: 3.6, colour: ink}, 56, spelled(placed["证照颁发日期"]))
-	c.centred(Width/2, 133.5, font{size: 2.8, colour: grey}, 170, cmp.Or(placed["证照标识"], placed["ZZBS"]))
-	c.mark()
-	return c.files(metadata)
+	c.drawBackground()
+	c.drawFrame()
+	c.drawHeading(cmp.Or(fixedFields["证照名称"], "电子证照"))
+	c.drawRows(rows[:min(len(rows), maxRows)])
+	c.drawImage(152, 46, 30, 40, drawPortrait(holder))
+	c.drawPath(pen{stroke: gold, width: 0.3}, rectangle(151.2, 45.2, 31.6, 41.6))
+	c.drawCentredText(167, 108, font{size: 4, colour: ink}, 56, fixedFields["证照颁发机构"])
+	c.drawCentredText(167, 115, font{size: 3.6, colour: ink}, 56, formatDate(fixedFields["证照颁发日期"]))
+	c.drawCentredText(Width/2, 133.5, font{size: 2.8, colour: grey}, 170, cmp.Or(fixedFields["证照标识"], fixedFields["ZZBS"]))
+	c.drawWatermark()
+	return c.buildFiles(metadata)
 }
 
-// spelled returns a date of the form 20260131 as 2026年1月31日, and any other text as it is.
-func spelled(text string) string {
+// formatDate returns a date of the form 20260131 as 2026年1月31日, and any other text as it is.
+func formatDate(text string) string {
 	if day, err := time.Parse("20060102", text); err == nil {
 		return day.Format("2006年1月2日")
 	}
@@ -96,29 +96,29 @@ func spelled(text string) string {
 	return text
 }
 
-// background tints the page and draws a rosette in its middle.
-func (c *canvas) background() {
+// drawBackground tints the page and draws a rosette in its middle.
+func (c *canvas) drawBackground() {
 	const (
 		petals  = 12
 		steps   = 96
 		strands = 4
 	)
-	c.path(pen{fill: paper}, rectangle(0, 0, Width, Height))
+	c.drawPath(pen{fill: paper}, rectangle(0, 0, Width, Height))
 	var rosette outline
-	for _, ring := range []struct{ radius, swing float64 }{{36, 6}, {25, 5}, {15, 5}} {
+	for _, ring := range []struct{ radius, amplitude float64 }{{36, 6}, {25, 5}, {15, 5}} {
 		for strand := range strands {
 			rosette += curve(steps, func(t float64) point {
-				r := ring.radius + ring.swing*math.Sin(2*math.Pi*(petals*t+float64(strand)/strands))
+				r := ring.radius + ring.amplitude*math.Sin(2*math.Pi*(petals*t+float64(strand)/strands))
 				return polar(point{Width / 2, 84}, r, 2*math.Pi*t)
 			})
 		}
 	}
 
-	c.path(pen{stroke: "222 238 230", width: 0.2}, rosette)
+	c.drawPath(pen{stroke: "222 238 230", width: 0.2}, rosette)
 }
 
-// frame draws a band of interwoven waves between two lines, with a square in each corner.
-func (c *canvas) frame() {
+// drawFrame draws a band of interwoven waves between two lines, with a square in each corner.
+func (c *canvas) drawFrame() {
 	const (
 		outer   = 5.0
 		band    = 6.0
@@ -129,7 +129,7 @@ func (c *canvas) frame() {
 		middle = outer + band/2
 	)
 	ring := func(margin float64) outline { return rectangle(margin, margin, Width-2*margin, Height-2*margin) }
-	c.path(pen{stroke: mint, width: band}, ring(middle))
+	c.drawPath(pen{stroke: mint, width: band}, ring(middle))
 	var waves, squares, dots outline
 	corners := []point{
 		{middle, middle},
@@ -154,46 +154,46 @@ func (c *canvas) frame() {
 		dots += star(from, 4, 2.4, 0.9)
 	}
 
-	c.path(pen{stroke: green, width: 0.18}, waves)
-	c.path(pen{fill: green}, squares)
-	c.path(pen{fill: mint}, dots)
-	c.path(pen{stroke: green, width: 0.45}, ring(outer)+ring(inner))
-	c.path(pen{stroke: gold, width: 0.25}, ring(inner+1.3))
+	c.drawPath(pen{stroke: green, width: 0.18}, waves)
+	c.drawPath(pen{fill: green}, squares)
+	c.drawPath(pen{fill: mint}, dots)
+	c.drawPath(pen{stroke: green, width: 0.45}, ring(outer)+ring(inner))
+	c.drawPath(pen{stroke: gold, width: 0.25}, ring(inner+1.3))
 }
 
-func (c *canvas) heading(title string) {
-	c.centred(Width/2, 30, font{size: 10.5, colour: green, bold: true, spacing: 2.5}, 160, title)
-	c.centred(Width/2, 39, font{size: 3.2, colour: gold, spacing: 0.6}, 60, "样本，不作为任何凭证")
-	c.path(
+func (c *canvas) drawHeading(title string) {
+	c.drawCentredText(Width/2, 30, font{size: 10.5, colour: green, bold: true, spacing: 2.5}, 160, title)
+	c.drawCentredText(Width/2, 39, font{size: 3.2, colour: gold, spacing: 0.6}, 60, "样本，不作为任何凭证")
+	c.drawPath(
 		pen{stroke: gold, width: 0.25},
 		line(point{42, 37.9}, point{80, 37.9})+line(point{130, 37.9}, point{168, 37.9}),
 	)
 }
 
-func (c *canvas) rows(fields [][]string) {
+func (c *canvas) drawRows(fields [][]string) {
 	const (
-		left   = 24
-		values = 52
-		right  = 134
-		top    = 53
+		left      = 24
+		valueLeft = 52
+		right     = 134
+		top       = 53
 	)
 	step := min(12, 70/float64(max(1, len(fields)-1)))
 	var rules outline
 	for i, field := range fields {
 		y := top + float64(i)*step
-		c.text(left, y, font{size: 4, colour: green}, values-left-3, cmp.Or(labels[field[0]], field[0]))
-		c.text(values, y, font{size: 5, colour: ink}, right-values, spelled(field[1]))
-		rules += line(point{values - 1, y + 2}, point{right, y + 2})
+		c.drawText(left, y, font{size: 4, colour: green}, valueLeft-left-3, cmp.Or(labels[field[0]], field[0]))
+		c.drawText(valueLeft, y, font{size: 5, colour: ink}, right-valueLeft, formatDate(field[1]))
+		rules += line(point{valueLeft - 1, y + 2}, point{right, y + 2})
 	}
 
 	if rules != "" {
-		c.path(pen{stroke: "160 190 182", width: 0.15}, rules)
+		c.drawPath(pen{stroke: "160 190 182", width: 0.15}, rules)
 	}
 }
 
-// mark writes 样本 SPECIMEN across the page.
-func (c *canvas) mark() {
-	c.text(
+// drawWatermark writes 样本 SPECIMEN across the page.
+func (c *canvas) drawWatermark() {
+	c.drawText(
 		46,
 		119,
 		font{size: 15, colour: red, alpha: 60, bold: true, spacing: 1.2, angle: -0.4},

@@ -9,18 +9,20 @@ import (
 // A point is a position on the page, with y downwards.
 type point struct{ x, y float64 }
 
-func (p point) String() string { return number(p.x) + " " + number(p.y) + " " }
+func (p point) String() string { return formatNumber(p.x) + " " + formatNumber(p.y) + " " }
 
-// number writes v with at most three decimals.
-func number(v float64) string { return strconv.FormatFloat(math.Round(v*1000)/1000+0, 'f', -1, 64) }
+// formatNumber writes v with at most three decimals.
+func formatNumber(v float64) string {
+	return strconv.FormatFloat(math.Round(v*1000)/1000+0, 'f', -1, 64)
+}
 
 // polar returns the point at distance r from centre. The angle is in radians, clockwise from the top.
 func polar(centre point, r, angle float64) point {
 	return point{centre.x + r*math.Sin(angle), centre.y - r*math.Cos(angle)}
 }
 
-// An outline is the AbbreviatedData of a path (GB/T 33190, 9.3). The sum of two outlines has the
-// parts of both.
+// An outline is the AbbreviatedData of a path (GB/T 33190, 9.3). Outlines can be combined by
+// concatenation.
 type outline string
 
 // line joins the points.
@@ -47,22 +49,22 @@ func star(centre point, tips int, outer, inner float64) outline {
 	return line(points...) + "C "
 }
 
-// curve follows a smooth function from at(0) to at(1) in Bézier segments.
-func curve(segments int, at func(t float64) point) outline {
-	const near = 1e-5
+// curve follows a smooth function from pointAt(0) to pointAt(1) in Bézier segments.
+func curve(segments int, pointAt func(t float64) point) outline {
+	const epsilon = 1e-5
 	step := 1 / float64(segments)
 	control := func(t, direction float64) point { // a third of a step along the tangent
-		p := at(t)
-		q := at(t + near)
-		reach := direction * step / 3 / near
-		return point{p.x + (q.x-p.x)*reach, p.y + (q.y-p.y)*reach}
+		p := pointAt(t)
+		q := pointAt(t + epsilon)
+		scale := direction * step / 3 / epsilon
+		return point{p.x + (q.x-p.x)*scale, p.y + (q.y-p.y)*scale}
 	}
 
 	var o strings.Builder
-	o.WriteString("M " + at(0).String())
+	o.WriteString("M " + pointAt(0).String())
 	for i := range segments {
 		t := float64(i) * step
-		o.WriteString("B " + control(t, 1).String() + control(t+step, -1).String() + at(t+step).String())
+		o.WriteString("B " + control(t, 1).String() + control(t+step, -1).String() + pointAt(t+step).String())
 	}
 
 	return outline(o.String())

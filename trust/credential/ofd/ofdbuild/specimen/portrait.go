@@ -11,7 +11,8 @@ import (
 // A portrait has 3 by 4 units of 80 pixels. The face is centred on x = 0.
 const pixelsPerUnit = 80
 
-// A shape returns about the distance of a point from its edge, which is negative inside.
+// A shape returns the approximate distance of a point from the shape's edge. The distance is
+// negative inside the shape.
 type shape func(x, y float64) float64
 
 func ellipse(cx, cy, rx, ry float64) shape {
@@ -22,16 +23,16 @@ func ellipse(cx, cy, rx, ry float64) shape {
 	}
 }
 
-// wedge is the V with its tip at y on the middle line, which widens upwards by slope.
+// wedge returns a V whose tip is on the centre line at y = tip, and which widens upwards by slope.
 func wedge(tip, slope float64) shape {
 	return func(x, y float64) float64 { return math.Abs(x) - (tip-y)*slope }
 }
 
-func (s shape) within(t shape) shape {
+func (s shape) intersect(t shape) shape {
 	return func(x, y float64) float64 { return max(s(x, y), t(x, y)) }
 }
 
-func (s shape) without(t shape) shape {
+func (s shape) subtract(t shape) shape {
 	return func(x, y float64) float64 { return max(s(x, y), -t(x, y)) }
 }
 
@@ -40,7 +41,7 @@ func (s shape) mirrored() shape { return func(x, y float64) float64 { return s(m
 
 // arch is the upper edge of an ellipse if thickness is positive, and else the lower edge.
 func arch(cx, cy, rx, ry, thickness float64) shape {
-	return ellipse(cx, cy, rx, ry).without(ellipse(cx, cy+thickness, 1.1*rx, ry))
+	return ellipse(cx, cy, rx, ry).subtract(ellipse(cx, cy+thickness, 1.1*rx, ry))
 }
 
 // A layer paints a shape over the layers before it.
@@ -50,9 +51,9 @@ type layer struct {
 	blur   float64 // the width of the edge, beyond one pixel
 }
 
-// layers returns a person who does not exist, drawn as a cartoon. The seed chooses the hair and the
-// jacket.
-func layers(seed uint32) []layer {
+// portraitLayers returns a person who does not exist, drawn as a cartoon. The seed chooses the hair
+// and the jacket.
+func portraitLayers(seed uint32) []layer {
 	const (
 		hair  = 0x2a2226
 		skin  = 0xf3cfb0
@@ -61,18 +62,18 @@ func layers(seed uint32) []layer {
 	jacket := []int{0x2c3e5c, 0x3d4148, 0x5c3440}[seed/2%3]
 	body := ellipse(0, 4.2, 1.5, 1.3)
 	face := ellipse(0, 1.76, 0.68, 0.88)
-	back := ellipse(0, 1.38, 0.79, 0.8)
+	backHair := ellipse(0, 1.38, 0.79, 0.8)
 	if seed%2 == 0 {
-		back = ellipse(0, 1.85, 0.93, 1.27).without(ellipse(0, 3.7, 3, 1))
+		backHair = ellipse(0, 1.85, 0.93, 1.27).subtract(ellipse(0, 3.7, 3, 1))
 	}
 
 	eye := ellipse(0.28, 1.75, 0.125, 0.062)
 	return []layer{
 		{ellipse(0, 1.8, 1.3, 1.6), 0xd5e6f5, 2},
-		{back, hair, 0},
+		{backHair, hair, 0},
 		{body, jacket, 0},
-		{body.within(wedge(4.3, 0.4)), 0xfafafa, 0},
-		{ellipse(0, 2.7, 0.3, 0.9).within(wedge(3.36, 0.85)), shade, 0},
+		{body.intersect(wedge(4.3, 0.4)), 0xfafafa, 0},
+		{ellipse(0, 2.7, 0.3, 0.9).intersect(wedge(3.36, 0.85)), shade, 0},
 		{ellipse(0.68, 1.84, 0.1, 0.18).mirrored(), shade, 0},
 		{face, skin, 0},
 		{ellipse(0.4, 2.05, 0.1, 0.08).mirrored(), 0xf1bfa4, 0.25},
@@ -82,31 +83,31 @@ func layers(seed uint32) []layer {
 				1.3,
 				0.74,
 				0.62,
-			).without(ellipse(0.2, 1.75, 0.5, 0.62)).without(ellipse(-0.08, 1.85, 0.57, 0.58)),
+			).subtract(ellipse(0.2, 1.75, 0.5, 0.62)).subtract(ellipse(-0.08, 1.85, 0.57, 0.58)),
 			hair,
 			0,
 		},
 		{arch(0.29, 1.61, 0.17, 0.08, 0.04).mirrored(), hair, 0},
 		{eye.mirrored(), 0xffffff, 0},
-		{ellipse(0.275, 1.745, 0.062, 0.066).within(eye).mirrored(), 0x35241e, 0},
+		{ellipse(0.275, 1.745, 0.062, 0.066).intersect(eye).mirrored(), 0x35241e, 0},
 		{arch(0.28, 1.76, 0.14, 0.08, 0.026).mirrored(), hair, 0},
 		{arch(0, 2.01, 0.1, 0.07, -0.035), 0xcf9a78, 0.01},
 		{arch(0, 2.22, 0.21, 0.11, -0.06), 0xc06a62, 0},
 	}
 }
 
-// portrait returns a JPEG of 240 by 320 pixels. A name always gets the same face.
-func portrait(name string) []byte {
+// drawPortrait returns a JPEG of 240 by 320 pixels. A name always gets the same face.
+func drawPortrait(name string) []byte {
 	picture := image.NewRGBA(image.Rect(0, 0, 3*pixelsPerUnit, 4*pixelsPerUnit))
-	person := layers(crc32.ChecksumIEEE([]byte(name)))
+	person := portraitLayers(crc32.ChecksumIEEE([]byte(name)))
 	for i := range len(picture.Pix) / 4 {
 		x := float64(i%picture.Rect.Dx())/pixelsPerUnit - 1.5
 		y := float64(i/picture.Rect.Dx()) / pixelsPerUnit
 		rgb := [3]float64{0x9d, 0xc0, 0xe4}
 		for _, l := range person {
-			cover := min(1, 0.5-l.shape(x, y)/(l.blur+1.0/pixelsPerUnit))
-			for k := 0; k < len(rgb) && cover > 0; k++ {
-				rgb[k] += cover * (float64(l.colour>>(16-8*k)&0xff) - rgb[k])
+			opacity := min(1, 0.5-l.shape(x, y)/(l.blur+1.0/pixelsPerUnit))
+			for k := 0; k < len(rgb) && opacity > 0; k++ {
+				rgb[k] += opacity * (float64(l.colour>>(16-8*k)&0xff) - rgb[k])
 			}
 		}
 

@@ -6,11 +6,11 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 )
 
-// Seal returns the picture of a round red seal, with the owner's name around a star and 样本专用章
-// below it. The picture is itself an OFD file, as on electronic invoices, so its text needs no font
-// of ours.
+// Seal returns the picture of a round red seal, with the owner's name around a star and 样本专用章 below
+// it. The picture is itself an OFD file, as on electronic invoices, so we do not have to supply a
+// font for its text.
 func Seal(owner string) (ofdbuild.Picture, error) {
-	// the name takes at most arc radians
+	// The name spans at most arc radians.
 	const (
 		side     = 40
 		baseline = 13.2
@@ -18,8 +18,8 @@ func Seal(owner string) (ofdbuild.Picture, error) {
 	)
 	c := newCanvas(side, side)
 	centre := point{side / 2, side / 2}
-	c.path(pen{stroke: red, width: 1.1}, curve(12, func(t float64) point { return polar(centre, 19.2, 2*math.Pi*t) }))
-	c.path(pen{fill: red}, star(centre, 5, 6.2, 2.37))
+	c.drawPath(pen{stroke: red, width: 1.1}, curve(12, func(t float64) point { return polar(centre, 19.2, 2*math.Pi*t) }))
+	c.drawPath(pen{fill: red}, star(centre, 5, 6.2, 2.37))
 	name := []rune(owner)
 	step := min(0.46, arc/float64(max(1, len(name))))
 	f := font{size: min(4.8, baseline*step), colour: red, bold: true}
@@ -27,10 +27,10 @@ func Seal(owner string) (ofdbuild.Picture, error) {
 		f.angle = step * (float64(i) - float64(len(name)-1)/2)
 		foot := polar(centre, baseline, f.angle)
 		start := polar(foot, -f.advance(char)/2, f.angle+math.Pi/2)
-		c.text(start.x, start.y, f, side, string(char))
+		c.drawText(start.x, start.y, f, side, string(char))
 	}
 
-	c.centred(centre.x, 32.6, font{size: 3.6, colour: red, bold: true, spacing: 0.2}, 22, "样本专用章")
-	file, err := c.files(nil).Zip()
+	c.drawCentredText(centre.x, 32.6, font{size: 3.6, colour: red, bold: true, spacing: 0.2}, 22, "样本专用章")
+	file, err := c.buildFiles(nil).Zip()
 	return ofdbuild.Picture{Type: "OFD", Data: file}, err
 }
