@@ -25,8 +25,8 @@ func strangersFiles(ts *testscript.TestScript, _ bool, _ []string) {
 	const controls = "a\u009b2J\u202eb\nVALID"
 	t := fatal{ts}
 	a := ofdtest.NewAuthority(t, "")
-	signedBy := func(h ofdtest.Holder) []byte {
-		value := ofdtest.Value{Signer: h, Time: ofdtest.Begin}
+	signedBy := func(h ofdtest.Identity) []byte {
+		value := ofdtest.Value{Signer: h, Time: ofdtest.NotBefore}
 		return pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: value}).Data
 	}
 
@@ -34,14 +34,14 @@ func strangersFiles(ts *testscript.TestScript, _ bool, _ []string) {
 	letter := signedBy(a.Signer)
 	rsaLetter := signedBy(ofdtest.NewRSA(t, "RSA", 2048))
 	signedAgain := pdftest.Document()
-	for _, signer := range []ofdtest.Holder{a.Signer, a.Maker} {
+	for _, signer := range []ofdtest.Identity{a.Signer, a.Maker} {
 		signedAgain = pdftest.Seal(t, signedAgain, pdftest.Signing{Value: ofdtest.Value{Signer: signer}})
 	}
 
-	hostile := certs.Template{CommonName: "\x1b" + controls, NotBefore: ofdtest.Begin, NotAfter: ofdtest.End}
+	hostile := certs.Template{CommonName: "\x1b" + controls, NotBefore: ofdtest.NotBefore, NotAfter: ofdtest.NotAfter}
 	for name, content := range map[string][]byte{
 		"intact.ofd":      licence.Zip(t),
-		"changed.ofd":     licence.With(ofdbuild.PageFile, []byte("<Page/>")).Zip(t),
+		"changed.ofd":     licence.WithFile(ofdbuild.PageFile, []byte("<Page/>")).Zip(t),
 		"hostile.ofd":     a.Specimen(t, "持证主体", controls, controls, "x").Zip(t),
 		"intact.pdf":      letter,
 		"changed.pdf":     pdftest.Alter(letter),
@@ -55,7 +55,7 @@ func strangersFiles(ts *testscript.TestScript, _ bool, _ []string) {
 		"longer.pdf":      slices.Concat(letter, []byte("more")),
 		"rewritten.pdf":   pdftest.Rewrite(letter),
 		"unsigned.pdf":    pdftest.Document().Data,
-		"forged.pdf":      signedBy(ofdtest.Holder{Certificate: a.Signer.Certificate, Key: a.Maker.Key}),
+		"forged.pdf":      signedBy(ofdtest.Identity{Certificate: a.Signer.Certificate, Key: a.Maker.Key}),
 		"hostile.pdf":     signedBy(a.Issue(t, hostile)),
 	} {
 		ts.Check(os.WriteFile(ts.MkAbs(name), content, 0o600))
@@ -78,7 +78,7 @@ func BenchmarkWithoutNode(b *testing.B) {
 
 	a := ofdtest.NewAuthority(b, "")
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}
-	value := ofdtest.Value{Form: ofdtest.V4, Signer: a.Signer, Seal: seal.Make(b)}
+	value := ofdtest.Value{Form: ofdtest.FormV4, Signer: a.Signer, Seal: seal.Make(b)}
 	scan := pdfbuild.New(pdfbuild.Page{Padding: 1_300_000})
 	for _, kind := range []string{"usual", "patent"} {
 		file := filepath.Join(b.TempDir(), "scan.pdf")

@@ -29,7 +29,7 @@ import (
 // docs/operate/authorities.md.
 type outside struct {
 	ts         *testscript.TestScript
-	ca, bureau ofdtest.Holder
+	ca, bureau ofdtest.Identity
 	crls       int64      // how many the CA has issued
 	revoked    trust.Time // when it revoked the bureau's certificate
 }
@@ -78,30 +78,30 @@ func (o *outside) writeFiles() {
 		return trusttest.Must(identifier.NewLicence(licenceType, code(authority), serial, 1)).Text()
 	}
 
-	certify := func(by ofdtest.Holder, template certs.Template) ofdtest.Holder {
+	certify := func(by ofdtest.Identity, template certs.Template) ofdtest.Identity {
 		template.NotBefore = sealed - trusttest.Day
 		template.NotAfter = sealed + 365*trusttest.Day
 		return by.Issue(t, template)
 	}
 
-	signerOf := func(authority int, file string) ofdtest.Holder {
+	signerOf := func(authority int, file string) ofdtest.Identity {
 		h := certify(o.ca, certs.Template{CommonName: file, OrganizationCode: code(authority)})
 		o.ts.Check(keydir.WriteCertificate(o.ts.MkAbs(file), h.Certificate.Raw))
 		return h
 	}
 
-	writeOFD := func(name string, by ofdtest.Holder, id string) {
-		value := ofdtest.Value{Form: ofdtest.Message, Signer: by, Time: sealed}
+	writeOFD := func(name string, by ofdtest.Identity, id string) {
+		value := ofdtest.Value{Form: ofdtest.FormMessage, Signer: by, Time: sealed}
 		document := ofdtest.Document("证照标识", id, "证照类型代码", licenceType)
-		o.write(name, document.Sign(t, ofdtest.Signing{Value: value}).Zip(t))
+		o.write(name, document.Sign(t, ofdtest.SignOptions{Value: value}).Zip(t))
 	}
 
-	writePDF := func(name string, by ofdtest.Holder) {
+	writePDF := func(name string, by ofdtest.Identity) {
 		signing := pdftest.Signing{Value: ofdtest.Value{Signer: by, Time: sealed}}
 		o.write(name, pdftest.Seal(t, pdfbuild.New(pdfbuild.Page{Lines: []string{name}}), signing).Data)
 	}
 
-	root := ofdtest.Root(t, "Test ROOTCA")
+	root := ofdtest.NewRootCA(t, "Test ROOTCA")
 	o.ca = certify(root, certs.Template{CommonName: "Test Licensed CA", CA: true})
 	o.ts.Check(keydir.WriteCertificate(o.ts.MkAbs("state-root.pem"), root.Certificate.Raw))
 	o.ts.Check(keydir.WriteCertificate(o.ts.MkAbs("licensed-ca.pem"), o.ca.Certificate.Raw))

@@ -36,13 +36,13 @@ func writeEnrolmentFiles(ts *testscript.TestScript, _ bool, _ []string) {
 	now := trust.TimeOf(time.Now())
 	daysAgo := func(days trust.Time) trust.Time { return now - days*trusttest.Day }
 	expiresAt := now + 300*trusttest.Day
-	issue := func(ca ofdtest.Holder, template certs.Template) ofdtest.Holder {
+	issue := func(ca ofdtest.Identity, template certs.Template) ofdtest.Identity {
 		template.NotBefore = daysAgo(100)
 		template.NotAfter = expiresAt
 		return ca.Issue(t, template)
 	}
 
-	root := ofdtest.Root(t, "Test root")
+	root := ofdtest.NewRootCA(t, "Test root")
 	caTemplate := certs.Template{CommonName: "Test CA", CA: true, NotBefore: daysAgo(50), NotAfter: expiresAt}
 	ca := root.Issue(t, caTemplate)
 	caTemplate.NotBefore = daysAgo(10)
@@ -51,18 +51,18 @@ func writeEnrolmentFiles(ts *testscript.TestScript, _ bool, _ []string) {
 	ts.Setenv("BUREAU", trusttest.AuthorityCode("310000", 1))
 	ts.Setenv("OFFICE", trusttest.AuthorityCode("310000", 2))
 	bureau := issue(ca, certs.Template{CommonName: "示例第1局", OrganizationCode: ts.Getenv("BUREAU")})
-	office := issue(ofdtest.Root(t, "Unknown CA"), certs.Template{
+	office := issue(ofdtest.NewRootCA(t, "Unknown CA"), certs.Template{
 		CommonName:       "示例第2局",
 		OrganizationCode: ts.Getenv("OFFICE"),
 		CRLs:             []string{"http://127.0.0.1:1/unknown.crl"},
 	})
 	seal := ofdtest.Seal{
-		Version: 4,
-		Maker:   issue(ca, certs.Template{CommonName: "示例电子印章系统"}),
-		Signers: [][]byte{bureau.Certificate.Raw},
-		Created: daysAgo(100),
-		From:    daysAgo(100),
-		Until:   expiresAt,
+		Version:   4,
+		Maker:     issue(ca, certs.Template{CommonName: "示例电子印章系统"}),
+		Signers:   [][]byte{bureau.Certificate.Raw},
+		CreatedAt: daysAgo(100),
+		NotBefore: daysAgo(100),
+		NotAfter:  expiresAt,
 	}.Make(t)
 
 	sign := func(value ofdtest.Value) []byte {
@@ -70,7 +70,7 @@ func writeEnrolmentFiles(ts *testscript.TestScript, _ bool, _ []string) {
 		return pdftest.Seal(t, page, pdftest.Signing{Value: value}).Data
 	}
 
-	crl := func(issuer ofdtest.Holder, madeAt trust.Time, entries ...certs.RevokedEntry) []byte {
+	crl := func(issuer ofdtest.Identity, madeAt trust.Time, entries ...certs.RevokedEntry) []byte {
 		return trusttest.Must(certs.MakeCRL(certs.CRLTemplate{
 			Number:     big.NewInt(int64(madeAt)),
 			ThisUpdate: madeAt,
@@ -93,8 +93,8 @@ func writeEnrolmentFiles(ts *testscript.TestScript, _ bool, _ []string) {
 		"cas/old.cer":       ca.Certificate.Raw,
 		"new/ca.cer":        newCertificate,
 		"chain.pem":         chain,
-		"bureau/early.pdf":  sign(ofdtest.Value{Form: ofdtest.V4, Signer: bureau, Seal: seal, Time: daysAgo(70)}),
-		"bureau/recent.pdf": sign(ofdtest.Value{Form: ofdtest.V4, Signer: bureau, Seal: seal, Time: daysAgo(1)}),
+		"bureau/early.pdf":  sign(ofdtest.Value{Form: ofdtest.FormV4, Signer: bureau, Seal: seal, Time: daysAgo(70)}),
+		"bureau/recent.pdf": sign(ofdtest.Value{Form: ofdtest.FormV4, Signer: bureau, Seal: seal, Time: daysAgo(1)}),
 		"office/patent.pdf": sign(ofdtest.Value{Signer: office, Time: daysAgo(2)}),
 		"replaced.crl":      crl(root, daysAgo(2), revokeCA(certs.Unspecified)),
 		"compromised.crl":   crl(root, daysAgo(1), revokeCA(certs.CACompromise)),

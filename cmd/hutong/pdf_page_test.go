@@ -69,7 +69,7 @@ func pdfSamples(t *testing.T) map[string][]byte {
 	now := trust.TimeOf(time.Now())
 	from := now - 100*trusttest.Day
 	until := now + 300*trusttest.Day
-	issue := func(by ofdtest.Holder, template certs.Template) ofdtest.Holder {
+	issue := func(by ofdtest.Identity, template certs.Template) ofdtest.Identity {
 		template.NotBefore = from
 		template.NotAfter = until
 		return by.Issue(t, template)
@@ -80,28 +80,28 @@ func pdfSamples(t *testing.T) map[string][]byte {
 		return pdftest.Seal(t, pdfbuild.New(pdfbuild.Page{Lines: []string{line}}), s).Data
 	}
 
-	sealedBy := func(signer, maker ofdtest.Holder) pdftest.Signing {
+	sealedBy := func(signer, maker ofdtest.Identity) pdftest.Signing {
 		seal := ofdtest.Seal{
-			Version: 4,
-			Maker:   maker,
-			Signers: [][]byte{signer.Certificate.Raw},
-			Created: from,
-			From:    from,
-			Until:   until,
+			Version:   4,
+			Maker:     maker,
+			Signers:   [][]byte{signer.Certificate.Raw},
+			CreatedAt: from,
+			NotBefore: from,
+			NotAfter:  until,
 		}
 		return pdftest.Signing{
-			Value: ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(t)},
+			Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: signer, Seal: seal.Make(t)},
 			Z:     true,
 			Place: pdfbuild.Signature{Annotation: true},
 		}
 	}
 
-	root := ofdtest.Root(t, "Test ROOTCA")
-	ownCA := ofdtest.Root(t, "The office's CA")
+	root := ofdtest.NewRootCA(t, "Test ROOTCA")
+	ownCA := ofdtest.NewRootCA(t, "The office's CA")
 	ca := issue(root, certs.Template{CommonName: "Test Licensed CA", CA: true})
 	bureau := issue(ca, certs.Template{CommonName: "示例第1局", OrganizationCode: bureauCode})
 	maker := issue(ownCA, certs.Template{CommonName: "示例制章系统"})
-	office := func(code string) ofdtest.Holder {
+	office := func(code string) ofdtest.Identity {
 		return issue(ownCA, certs.Template{
 			CommonName:   "110000ZJ000001",
 			Organization: code + "国家知识产权局",

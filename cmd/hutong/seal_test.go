@@ -50,7 +50,7 @@ func sealSpecimen(ts *testscript.TestScript, _ bool, args []string) {
 	t := fatal{ts}
 	files := ofdtest.Files(specimen.Document(metadata...)).WithSecondPage().Sign(t, signing)
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), files.Zip(t), 0o600))
-	ts.Check(os.WriteFile(ts.MkAbs("altered-"+args[0]), files.With(ofdbuild.PageFile, []byte("<Page/>")).Zip(t), 0o600))
+	ts.Check(os.WriteFile(ts.MkAbs("altered-"+args[0]), files.WithFile(ofdbuild.PageFile, []byte("<Page/>")).Zip(t), 0o600))
 }
 
 // sealingOf reads the arguments of seal.
@@ -58,7 +58,7 @@ func sealingOf(
 	ts *testscript.TestScript,
 	args []string,
 	picture ofdbuild.Picture,
-) (_ ofdtest.Signing, metadata []string) {
+) (_ ofdtest.SignOptions, metadata []string) {
 	protector := protectorOf(ts)
 	defer protector.Close()
 
@@ -66,16 +66,16 @@ func sealingOf(
 	maker := holderOf(ts, protector, args[1], args[3])
 	now := trust.TimeOf(time.Now())
 	seal := ofdtest.Seal{
-		Version: 4,
-		Maker:   maker,
-		Signers: [][]byte{signer.Certificate.Raw},
-		Created: now,
-		From:    now,
-		Until:   now.Add(time.Hour),
-		Picture: picture,
+		Version:   4,
+		Maker:     maker,
+		Signers:   [][]byte{signer.Certificate.Raw},
+		CreatedAt: now,
+		NotBefore: now,
+		NotAfter:  now.Add(time.Hour),
+		Picture:   picture,
 	}
-	value := ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(fatal{ts}), Time: now}
-	return ofdtest.Signing{Value: value}, append([]string{"ZZBS", args[4], "有效期截止日期", "长期"}, args[5:]...)
+	value := ofdtest.Value{Form: ofdtest.FormV4, Signer: signer, Seal: seal.Make(fatal{ts}), Time: now}
+	return ofdtest.SignOptions{Value: value}, append([]string{"ZZBS", args[4], "有效期截止日期", "长期"}, args[5:]...)
 }
 
 func protectorOf(ts *testscript.TestScript) keyfile.Protector {
@@ -87,14 +87,14 @@ func protectorOf(ts *testscript.TestScript) keyfile.Protector {
 }
 
 // holderOf returns the key in the key directory id, with its certificate from that of the province.
-func holderOf(ts *testscript.TestScript, protector keyfile.Protector, province, id string) ofdtest.Holder {
+func holderOf(ts *testscript.TestScript, protector keyfile.Protector, province, id string) ofdtest.Identity {
 	a, err := authority.Load(ts.MkAbs(id), protector)
 	ts.Check(err)
 	key, err := a.SigningKey()
 	ts.Check(err)
 	listed, err := certs.ParsePEM([]byte(ts.ReadFile(province + "/certificates/" + id + ".pem")))
 	ts.Check(err)
-	return ofdtest.Holder{Certificate: listed[0], Key: key}
+	return ofdtest.Identity{Certificate: listed[0], Key: key}
 }
 
 // bareOFD is the script command bare-ofd OUT PROVINCE SIGNER [-tags] [NAME VALUE]…. It writes an OFD
@@ -105,7 +105,7 @@ func bareOFD(ts *testscript.TestScript, _ bool, args []string) {
 	defer protector.Close()
 
 	value := ofdtest.Value{
-		Form:   ofdtest.Message,
+		Form:   ofdtest.FormMessage,
 		Signer: holderOf(ts, protector, args[1], args[2]),
 		Time:   trust.TimeOf(time.Now()),
 	}
@@ -117,7 +117,7 @@ func bareOFD(ts *testscript.TestScript, _ bool, args []string) {
 		document = ofdtest.Document(append([]string{"producer", args[0]}, args[3:]...)...)
 	}
 
-	ts.Check(os.WriteFile(ts.MkAbs(args[0]), document.Sign(t, ofdtest.Signing{Value: value}).Zip(t), 0o600))
+	ts.Check(os.WriteFile(ts.MkAbs(args[0]), document.Sign(t, ofdtest.SignOptions{Value: value}).Zip(t), 0o600))
 }
 
 // sealedPDF is the script command sealed-pdf OUT PROVINCE SIGNER [TWICE | OTHER COPY]. It writes a PDF

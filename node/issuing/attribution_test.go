@@ -20,7 +20,7 @@ import (
 // Two authorities list the certificate of one platform.
 func TestWhoseFileUnderASharedCertificate(t *testing.T) {
 	k := newKeyed(t)
-	platform := ofdtest.Holder{Key: k.Own.Key}
+	platform := ofdtest.Identity{Key: k.Own.Key}
 	platform.Certificate = k.CA.Certify(certs.Template{CommonName: "platform"}, platform.Key.Public())
 	trusttest.Must(0, k.Publish(t.Context(), func(l *list.List) {
 		l.SubjectKeyDigest = k.one.Digest()
@@ -37,14 +37,14 @@ func TestWhoseFileUnderASharedCertificate(t *testing.T) {
 	}))
 
 	f := k.holding(k.one)
-	seal := func(by ofdtest.Holder, fields ...string) ofdtest.Files {
-		signing := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: by}}
+	seal := func(by ofdtest.Identity, fields ...string) ofdtest.Files {
+		signing := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: by}}
 		return ofdtest.Document(fields...).Sign(t, signing)
 	}
 	silent := seal(platform)
 	affirmed := seal(platform, "备注", "1")
 	numbered := seal(platform, "ZZBS", "L-1")
-	unlisted := seal(ofdtest.Root(t, "other"), "ZZBS", "L-1")
+	unlisted := seal(ofdtest.NewRootCA(t, "other"), "ZZBS", "L-1")
 	affirmation := permanentAffirmation(sm3.Sum(affirmed.Data("Doc_0/Signs/Sign_0/Signature.xml")), "")
 	events := api.Events{Authority: k.Operated.Code, Events: []api.Event{affirmation}}
 	apitest.Read(t, f.Send(apitest.Request{

@@ -19,8 +19,8 @@ func TestVerifyOFD(t *testing.T) {
 	f := apitest.Open(t).Front(t)
 	a := ofdtest.NewAuthority(t, "")
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}.Make(t)
-	signing := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.V4, Signer: a.Signer, Seal: seal}}
-	file := string(ofdtest.Document("ZZBH", "1").With("large.bin", apitest.Noise(100<<10)).Sign(t, signing).Zip(t))
+	signing := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: a.Signer, Seal: seal}}
+	file := string(ofdtest.Document("ZZBH", "1").WithFile("large.bin", apitest.Noise(100<<10)).Sign(t, signing).Zip(t))
 	if len(file) <= route.MaxSmallBody {
 		t.Fatalf("the file has %d bytes, want more than %d", len(file), route.MaxSmallBody)
 	}

@@ -45,15 +45,15 @@ func newSealer(t testing.TB, version int) Sealer {
 	return sealerOf(t, a.Signer, a.Maker, version)
 }
 
-func sealerOf(t testing.TB, signer, maker ofdtest.Holder, version int) Sealer {
+func sealerOf(t testing.TB, signer, maker ofdtest.Identity, version int) Sealer {
 	certificate := signer.Certificate.Raw
 	seal := ofdtest.Seal{
-		Version: version,
-		Maker:   maker,
-		Signers: [][]byte{certificate},
-		Created: ofdtest.Begin,
-		From:    ofdtest.Begin,
-		Until:   ofdtest.End,
+		Version:   version,
+		Maker:     maker,
+		Signers:   [][]byte{certificate},
+		CreatedAt: ofdtest.NotBefore,
+		NotBefore: ofdtest.NotBefore,
+		NotAfter:  ofdtest.NotAfter,
 	}
 	return Sealer{Key: signer.Key, Certificate: certificate, Seal: seal.Make(t)}
 }
@@ -63,7 +63,7 @@ func document(more ...string) ofdbuild.Files {
 }
 
 func issue(s Sealer, f ofdbuild.Files) ofdbuild.Files {
-	return must(f.Seal(s.Seal, s.Key, s.Certificate, ofdtest.Signed, stamp))
+	return must(f.Seal(s.Seal, s.Key, s.Certificate, ofdtest.SignedAt, stamp))
 }
 
 func TestOriginals(t *testing.T) {
@@ -78,7 +78,7 @@ func TestOriginals(t *testing.T) {
 		"sealed twice": {issue(s, good), nil},
 		"placeholders": {issue(s, document("JZJZZSY", "无", "JZJYXQJZSJ", "null")), nil},
 		"missing resources": {
-			issue(s, ofdbuild.Files(ofdtest.Files(document()).Without("Doc_0/PublicRes.xml"))),
+			issue(s, ofdbuild.Files(ofdtest.Files(document()).WithoutFile("Doc_0/PublicRes.xml"))),
 			nil,
 		},
 		"unsigned":                   {document(), ErrInvalidOriginal},
@@ -135,7 +135,7 @@ func TestSealersAndOrders(t *testing.T) {
 		"png":                  func(o *Options) { o.Format = "png" },
 		"ended":                func(o *Options) { o.ExpiresAt = o.Now },
 		"91 days":              func(o *Options) { o.ExpiresAt = o.Now + 91*86400 },
-		"after the seal's end": func(o *Options) { o.Now = ofdtest.End + 86400 },
+		"after the seal's end": func(o *Options) { o.Now = ofdtest.NotAfter + 86400 },
 	} {
 		o := order
 		change(&o)
@@ -199,7 +199,7 @@ func FuzzPage(f *testing.F) {
 func TestCosignerCannotAddContent(t *testing.T) {
 	s := newSealer(t, 4)
 	a := ofdtest.NewAuthority(t, authority)
-	a.Signer = a.Issue(t, certs.Template{CommonName: "Cosigner", NotBefore: ofdtest.Begin, NotAfter: ofdtest.End})
+	a.Signer = a.Issue(t, certs.Template{CommonName: "Cosigner", NotBefore: ofdtest.NotBefore, NotAfter: ofdtest.NotAfter})
 	s.OriginalSigners = []*certs.Certificate{a.Signer.Certificate}
 	good := issue(s, document())
 	for want, files := range map[error]ofdbuild.Files{
@@ -218,29 +218,29 @@ func TestCopyHidesNothingOfItsOriginal(t *testing.T) {
 	s := newSealer(t, 4)
 	a := ofdtest.NewAuthority(t, authority)
 	s.OriginalSigners = []*certs.Certificate{a.Signer.Certificate}
-	signing := func(by ofdtest.Holder, until trust.Time, stamp *ofdtest.Stamp) ofdtest.Signing {
-		seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{by.Certificate.Raw}, Until: until}
-		return ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.V4, Signer: by, Seal: seal.Make(t), Stamp: stamp}}
+	signing := func(by ofdtest.Identity, until trust.Time, stamp *ofdtest.Stamp) ofdtest.SignOptions {
+		seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{by.Certificate.Raw}, NotAfter: until}
+		return ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: by, Seal: seal.Make(t), Stamp: stamp}}
 	}
 
 	plain := ofdtest.Files(document())
-	own := ofdtest.Holder{Certificate: must(certs.Parse(s.Certificate)), Key: s.Key}
-	cosigning := signing(a.Signer, ofdtest.End, nil)
-	cosigning.Cover = func(name string) bool { return name == ofdbuild.PageFile }
+	own := ofdtest.Identity{Certificate: must(certs.Parse(s.Certificate)), Key: s.Key}
+	cosigning := signing(a.Signer, ofdtest.NotAfter, nil)
+	cosigning.ShouldCover = func(name string) bool { return name == ofdbuild.PageFile }
 	for name, row := range map[string]struct {
 		files ofdtest.Files
 		want  error
 	}{
 		"stamped": {
-			plain.Sign(t, signing(own, ofdtest.End, &ofdtest.Stamp{By: a.Maker, Time: ofdtest.Signed + 2})),
+			plain.Sign(t, signing(own, ofdtest.NotAfter, &ofdtest.Stamp{Signer: a.Maker, Time: ofdtest.SignedAt + 2})),
 			nil,
 		},
 		"stamped after the seal's end": {
-			plain.Sign(t, signing(own, ofdtest.Signed+1, &ofdtest.Stamp{By: a.Maker, Time: ofdtest.Signed + 2})),
+			plain.Sign(t, signing(own, ofdtest.SignedAt+1, &ofdtest.Stamp{Signer: a.Maker, Time: ofdtest.SignedAt + 2})),
 			ErrInvalidOriginal,
 		},
-		"sealed just after its end": {plain.Sign(t, signing(own, ofdtest.Signed-1, nil)), ErrInvalidOriginal},
-		"another key signed first":  {plain.Sign(t, cosigning).Sign(t, signing(own, ofdtest.End, nil)), ErrInvalidOriginal},
+		"sealed just after its end": {plain.Sign(t, signing(own, ofdtest.SignedAt-1, nil)), ErrInvalidOriginal},
+		"another key signed first":  {plain.Sign(t, cosigning).Sign(t, signing(own, ofdtest.NotAfter, nil)), ErrInvalidOriginal},
 	} {
 		if _, err := Make(row.files.Zip(t), order, s); !errors.Is(err, row.want) {
 			t.Errorf("%s: Make = %v, want %v", name, err, row.want)

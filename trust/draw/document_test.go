@@ -31,19 +31,19 @@ const (
 type province struct {
 	*testing.T
 	pack                  *pack.Verified
-	issuer, second, maker ofdtest.Holder
+	issuer, second, maker ofdtest.Identity
 	stranger              *ofdtest.Authority
 }
 
 func newProvince(t *testing.T) *province {
 	w := trusttest.NewWorld(trusttest.Config{Time: now})
 	p := w.Admit("310000")
-	listed := func(id string, role list.Role) ofdtest.Holder {
+	listed := func(id string, role list.Role) ofdtest.Identity {
 		a := p.AddAuthority(trusttest.Grant{ID: id, Types: []string{}})
 		anchor := &p.NewAnchors[len(p.NewAnchors)-1]
 		anchor.Roles = []list.Role{role}
 		anchor.Formats = []string{ofd.Format}
-		return ofdtest.Holder{Certificate: a.Certificate, Key: a.Key}
+		return ofdtest.Identity{Certificate: a.Certificate, Key: a.Key}
 	}
 
 	x := &province{T: t, stranger: ofdtest.NewAuthority(t, "")}
@@ -58,19 +58,19 @@ func newProvince(t *testing.T) *province {
 }
 
 // signing covers all but the list of signatures and the files named.
-func (x *province) signing(by, maker ofdtest.Holder, picture []byte, except ...string) ofdtest.Signing {
+func (x *province) signing(by, maker ofdtest.Identity, picture []byte, except ...string) ofdtest.SignOptions {
 	seal := ofdtest.Seal{
-		Version: 4,
-		Maker:   maker,
-		Signers: [][]byte{by.Certificate.Raw},
-		Created: now - 60,
-		From:    now - 60,
-		Picture: ofdbuild.Picture{Type: "PNG", Data: picture},
+		Version:   4,
+		Maker:     maker,
+		Signers:   [][]byte{by.Certificate.Raw},
+		CreatedAt: now - 60,
+		NotBefore: now - 60,
+		Picture:   ofdbuild.Picture{Type: "PNG", Data: picture},
 	}
-	return ofdtest.Signing{
-		Value:  ofdtest.Value{Form: ofdtest.V4, Signer: by, Seal: seal.Make(x), Time: now},
-		Stamps: []string{stamp},
-		Cover:  func(name string) bool { return name != ofdbuild.SignatureListFile && !slices.Contains(except, name) },
+	return ofdtest.SignOptions{
+		Value:       ofdtest.Value{Form: ofdtest.FormV4, Signer: by, Seal: seal.Make(x), Time: now},
+		Stamps:      []string{stamp},
+		ShouldCover: func(name string) bool { return name != ofdbuild.SignatureListFile && !slices.Contains(except, name) },
 	}
 }
 
@@ -99,11 +99,11 @@ func (x *province) page(f ofdtest.Files) (*draw.Page, error) {
 // annotated adds an annotation with the text 乙.
 func annotated(f ofdtest.Files) ofdtest.Files {
 	return edit(f, rootFile, "</ofd:Pages>", "</ofd:Pages><ofd:Annotations>Annots.xml</ofd:Annotations>").
-		With(
+		WithFile(
 			"Doc_0/Annots.xml",
 			[]byte(`<Annotations><Page PageID="1"><FileLoc>Annot.xml</FileLoc></Page></Annotations>`),
 		).
-		With(
+		WithFile(
 			"Doc_0/Annot.xml",
 			[]byte(
 				`<PageAnnot><Annot><Appearance Boundary="0 20 100 50">`+label(1, "乙")+
@@ -115,9 +115,9 @@ func annotated(f ofdtest.Files) ofdtest.Files {
 func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
 	x := newProvince(t)
 	f := document(label(1, "甲")+photo, "")
-	by := func(signer, maker ofdtest.Holder) ofdtest.Signing { return x.signing(signer, maker, grey(2, 2)) }
+	by := func(signer, maker ofdtest.Identity) ofdtest.SignOptions { return x.signing(signer, maker, grey(2, 2)) }
 	forged := by(x.second, x.maker)
-	forged.ValueBytes = func(value []byte) []byte { return append(value[:len(value)-1], ^value[len(value)-1]) }
+	forged.ModifyValue = func(value []byte) []byte { return append(value[:len(value)-1], ^value[len(value)-1]) }
 	for _, c := range []struct {
 		name            string
 		files           ofdtest.Files
@@ -147,7 +147,7 @@ func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
 		},
 		{
 			"an added file that makes a reference ambiguous",
-			x.issue(f).With("Res/photo.png", grey(1, 1)),
+			x.issue(f).WithFile("Res/photo.png", grey(1, 1)),
 			"甲",
 			2,
 			1,
@@ -190,7 +190,7 @@ func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
 func TestRefusedFiles(t *testing.T) {
 	x := newProvince(t)
 	f := document(label(1, "甲"), "")
-	twoRoots := f.With("Doc_0/Old.xml", f.Data(rootFile))
+	twoRoots := f.WithFile("Doc_0/Old.xml", f.Data(rootFile))
 	for _, c := range []struct {
 		name  string
 		files ofdtest.Files
@@ -206,7 +206,7 @@ func TestRefusedFiles(t *testing.T) {
 		{"an unsigned root", x.issue(f, rootFile), trust.Incomplete},
 		{"an unsigned page", x.issue(f, ofdbuild.PageFile), trust.Incomplete},
 		{"a changed page", edit(x.issue(f), ofdbuild.PageFile, "甲", "乙"), trust.BadSignature},
-		{"a removed photo", x.issue(f).Without(photoFile), trust.BadSignature},
+		{"a removed photo", x.issue(f).WithoutFile(photoFile), trust.BadSignature},
 		{
 			"a version",
 			x.issue(edit(

@@ -58,7 +58,7 @@ func TestPagesBeyondTheLimits(t *testing.T) {
 				square+`</PathObject>`,
 			"",
 		),
-		"a large image, often": document(strings.Repeat(photo, 3), "").With(photoFile, claiming(4096, 4096)),
+		"a large image, often": document(strings.Repeat(photo, 3), "").WithFile(photoFile, claiming(4096, 4096)),
 	} {
 		if _, err := firstPage(t, f); refusal(err) != trust.TooLarge {
 			t.Errorf("%s: %v, want too-large", name, err)
@@ -98,11 +98,11 @@ func TestHarmlessOnceDrawn(t *testing.T) {
 		},
 		{
 			"an image that is SVG",
-			document(photo, "").With(photoFile, []byte(`<svg xmlns="http://www.w3.org/2000/svg"/>`)),
+			document(photo, "").WithFile(photoFile, []byte(`<svg xmlns="http://www.w3.org/2000/svg"/>`)),
 			"",
 			"image",
 		},
-		{"an image of four gigapixels", document(photo, "").With(photoFile, claiming(65536, 65536)), "", "image"},
+		{"an image of four gigapixels", document(photo, "").WithFile(photoFile, claiming(65536, 65536)), "", "image"},
 		{
 			"a template of itself",
 			edit(template, ofdbuild.PageFile, "<Area>", `<Template TemplateID="9"/><Area>`),
@@ -117,7 +117,7 @@ func TestHarmlessOnceDrawn(t *testing.T) {
 		},
 		{
 			"a glyph of 10¹⁴ calls",
-			document(embedded(numbered(0, 1, 700)+"[甲]"), "").With(fontFile, endless),
+			document(embedded(numbered(0, 1, 700)+"[甲]"), "").WithFile(fontFile, endless),
 			"甲",
 			"font",
 		},
@@ -133,7 +133,7 @@ func TestHarmlessOnceDrawn(t *testing.T) {
 
 // A spent budget is an error wherever it happens, never a page that lacks something.
 func TestBudget(t *testing.T) {
-	file := annotated(document(label(3, "AB")+photo+line, "")).With(fontFile, goRegular).Zip(t)
+	file := annotated(document(label(3, "AB")+photo+line, "")).WithFile(fontFile, goRegular).Zip(t)
 	drawn := func(b *budget.Budget) error {
 		d, err := draw.OpenUnsigned(file, b)
 		if err == nil {
@@ -169,7 +169,7 @@ func FuzzPage(f *testing.F) {
 		embedded(numbered(0, 2, 700, 1)+"[甲乙A]")+photo+filled(gradient)+filled(pattern)+uses("9", 1),
 		colors+composite("9", arcs),
 	)).
-		With(fontFile, cidFont(triangle))
+		WithFile(fontFile, cidFont(triangle))
 	names := []string{ofdbuild.PageFile, resourceFile, rootFile, "Doc_0/Annot.xml", fontFile, photoFile}
 	for i, name := range names {
 		f.Add(i, files.Data(name))
@@ -178,7 +178,7 @@ func FuzzPage(f *testing.F) {
 	f.Add(slices.Index(names, fontFile), goRegular[:20_000])
 	f.Add(slices.Index(names, photoFile), jbig2(52, 44, make([]byte, 30)))
 	f.Fuzz(func(t *testing.T, which int, data []byte) {
-		_, err := firstPage(t, files.With(names[uint(which)%uint(len(names))], data))
+		_, err := firstPage(t, files.WithFile(names[uint(which)%uint(len(names))], data))
 		if err != nil && refusal(err) == "" {
 			t.Errorf("the error %v is no refusal", err)
 		}

@@ -132,7 +132,7 @@ func TestOrderOfLayers(t *testing.T) {
 	)
 	p := must(firstPage(
 		t,
-		f.With("Doc_0/Front.xml", sheet(label(1, "4"))).With("Doc_0/Back.xml", sheet(label(1, "1"))),
+		f.WithFile("Doc_0/Front.xml", sheet(label(1, "4"))).WithFile("Doc_0/Back.xml", sheet(label(1, "1"))),
 	))
 	if textOf(p) != "1234" || codes(p) != "" {
 		t.Errorf("drawn in the order %s, omitted %q; want 1234", textOf(p), codes(p))
@@ -141,14 +141,14 @@ func TestOrderOfLayers(t *testing.T) {
 
 func TestPagesKeepTheirOwnResources(t *testing.T) {
 	f := edit(document(photo, ""), rootFile, "</ofd:Pages>", `<Page ID="2" BaseLoc="Second.xml"/></ofd:Pages>`).
-		With(
+		WithFile(
 			"Doc_0/Second.xml",
 			bytes.Replace(sheet(photo), []byte("<Area>"), []byte("<PageRes>Own.xml</PageRes><Area>"), 1),
 		).
-		With(
+		WithFile(
 			"Doc_0/Own.xml",
 			[]byte(`<Res><All><MultiMedia ID="2"><MediaFile>own.png</MediaFile></MultiMedia></All></Res>`),
-		).With("Doc_0/own.png", grey(9, 9))
+		).WithFile("Doc_0/own.png", grey(9, 9))
 	d := must(draw.OpenUnsigned(f.Zip(t), nil))
 	for _, c := range []struct{ page, width int }{{1, 3}, {2, 9}, {1, 3}} {
 		if got := must(d.Page(c.page)).Elements[0].(*draw.Picture).Image.Width; got != c.width {
@@ -169,7 +169,7 @@ func TestImageTypes(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		m := must(firstPage(t, document(photo, "").With(photoFile, data.Bytes()))).Elements[0].(*draw.Picture).Image
+		m := must(firstPage(t, document(photo, "").WithFile(photoFile, data.Bytes()))).Elements[0].(*draw.Picture).Image
 		c, kind, err := image.DecodeConfig(bytes.NewReader(m.Data))
 		if err != nil || kind != m.Type || !strings.HasSuffix(name, kind) || c.Width != 5 || m.Height != 7 {
 			t.Errorf("%s: an image of type %s with %s of %d × %d pixels, %v",
@@ -246,7 +246,7 @@ func TestSampler(t *testing.T) {
 			"60",
 			`<TextObject Size="4" Font="3" Stroke="true" Fill="false" LineWidth="0.1"><TextCode Y="4">Go字</TextCode></TextObject>`,
 		),
-		colors).With(fontFile, goRegular)))
+		colors).WithFile(fontFile, goRegular)))
 	keep(t, "sampler", p)
 	if codes(p) != "private-character" {
 		t.Errorf("omitted %q, want only the private characters", codes(p))

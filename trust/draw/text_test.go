@@ -133,7 +133,7 @@ func TestEmbeddedFonts(t *testing.T) {
 	parsed := must(sfnt.Parse(goRegular))
 	index := func(char rune) int { return int(must(parsed.GlyphIndex(nil, char))) }
 	names := map[string]string{"": "-", "M0 0 L0.1 0 L0.1 -0.1 L0 0": "△"} // of outlines
-	for _, g := range glyphs(must(firstPage(t, document(label(3, "AB"), "").With(fontFile, goRegular)))) {
+	for _, g := range glyphs(must(firstPage(t, document(label(3, "AB"), "").WithFile(fontFile, goRegular)))) {
 		names[describe(g.Outline)] = g.Chars
 	}
 
@@ -161,7 +161,7 @@ func TestEmbeddedFonts(t *testing.T) {
 		{"a zip", numbered(0, 1, a) + "[甲]", document("", "").Zip(t), "甲:- font"},
 		{"cut short", numbered(0, 1, a) + "[甲]", goRegular[:300], "甲:- font"},
 	} {
-		p := must(firstPage(t, document(embedded(c.content), "").With(fontFile, c.font)))
+		p := must(firstPage(t, document(embedded(c.content), "").WithFile(fontFile, c.font)))
 		got := ""
 		for _, g := range glyphs(p) {
 			got += g.Chars + ":" + names[describe(g.Outline)] + " "

@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-var rsaSigners = map[int]ofdtest.Holder{} // by the size of the key
+var rsaSigners = map[int]ofdtest.Identity{} // by the size of the key
 
 // rsaSigned is a document that the police signs with RSA, under a web server's certificate that the
 // national list has as a single signer.
@@ -33,7 +33,7 @@ func rsaSignedWith(
 	after func(ofdtest.Files) ofdtest.Files,
 ) func(*world) {
 	return func(w *world) {
-		if rsaSigners[bits].RSA == nil {
+		if rsaSigners[bits].RSAKey == nil {
 			rsaSigners[bits] = ofdtest.NewRSA(
 				w.t,
 				"registry",
@@ -46,8 +46,8 @@ func rsaSignedWith(
 		by := rsaSigners[bits]
 		w.sealed(func(x *sealing) {
 			x.after = func(ofdtest.Files) ofdtest.Files {
-				value := ofdtest.Value{Form: ofdtest.Message, Signer: by, Time: issued, Digest: digest}
-				files := ofdtest.Document(x.metadata...).Sign(w.t, ofdtest.Signing{
+				value := ofdtest.Value{Form: ofdtest.FormMessage, Signer: by, Time: issued, DigestAlgorithm: digest}
+				files := ofdtest.Document(x.metadata...).Sign(w.t, ofdtest.SignOptions{
 					Value:       value,
 					CheckMethod: digest.String(),
 				})
@@ -76,7 +76,7 @@ func andThen(first, second func(*world)) func(*world) {
 
 func otherSignatureXML(f ofdtest.Files) ofdtest.Files {
 	const name = "Doc_0/Signs/Sign_0/Signature.xml"
-	return f.With(name, append(slices.Clip(f.Data(name)), '\n'))
+	return f.WithFile(name, append(slices.Clip(f.Data(name)), '\n'))
 }
 
 var algorithmRows = []row{
@@ -107,7 +107,7 @@ var algorithmRows = []row{
 	{
 		"RSA with SHA-512, and another page",
 		rsaSignedWith(sha512, 2048, true, func(f ofdtest.Files) ofdtest.Files {
-			return f.With(ofdbuild.PageFile, []byte("<x/>"))
+			return f.WithFile(ofdbuild.PageFile, []byte("<x/>"))
 		}),
 		verdict.Invalid,
 		codes{verdict.ContentAltered, verdict.CertificateUsageUnusual, verdict.StatusNotPublished},
@@ -135,8 +135,8 @@ var algorithmRows = []row{
 	{"an older signature with RSA that is not granted", func(w *world) {
 		rsaSigned(2048, false, nil)(newWorld(w.t))
 		w.sealed(func(x *sealing) {
-			x.before = func(s *ofdtest.Signing) {
-				s.Value = ofdtest.Value{Form: ofdtest.Message, Signer: rsaSigners[2048], Time: issued}
+			x.before = func(s *ofdtest.SignOptions) {
+				s.Value = ofdtest.Value{Form: ofdtest.FormMessage, Signer: rsaSigners[2048], Time: issued}
 			}
 		})
 	}, verdict.Indeterminate, codes{verdict.OtherSignatureOpen, verdict.StatusNotPublished}},

@@ -23,14 +23,14 @@ type aloneRow struct {
 func aloneRows(t *testing.T) []aloneRow {
 	a := ofdtest.NewAuthority(t, stranger)
 	licence := a.Specimen(t)
-	altered := licence.With(pageFile, []byte("<a/>"))
-	extended := licence.With("Doc_0/Pages/Page_1/Content.xml", []byte("<a/>"))
-	signedBy := func(h ofdtest.Holder) []byte {
+	altered := licence.WithFile(pageFile, []byte("<a/>"))
+	extended := licence.WithFile("Doc_0/Pages/Page_1/Content.xml", []byte("<a/>"))
+	signedBy := func(h ofdtest.Identity) []byte {
 		return pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: ofdtest.Value{Signer: h}}).Data
 	}
 
 	letter := signedBy(a.Signer)
-	forged := signedBy(ofdtest.Holder{Certificate: a.Signer.Certificate, Key: a.Maker.Key})
+	forged := signedBy(ofdtest.Identity{Certificate: a.Signer.Certificate, Key: a.Maker.Key})
 	const open = verdict.Indeterminate
 	return []aloneRow{
 		{"OFD", licence.Zip(t), open, codes{verdict.NoListAsked}, true},

@@ -26,27 +26,27 @@ func TestOFDWithoutAnIdentifier(t *testing.T) {
 		affirmed = statuslog.StatusValid
 		revoked  = statuslog.StatusRevoked
 	)
-	signing := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}}
+	signing := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued}}
 	sign := func(metadata ...string) ofdtest.Files { return ofdtest.Document(metadata...).Sign(t, signing) }
 	withoutEntry := signing
-	withoutEntry.Cover = func(name string) bool { return name != "OFD.xml" && name != ofdbuild.SignatureListFile }
+	withoutEntry.ShouldCover = func(name string) bool { return name != "OFD.xml" && name != ofdbuild.SignatureListFile }
 	ended := []byte(`<CustomDatas><CustomData Name="有效期至">20200101</CustomData></CustomDatas>`)
 	repacked := func(_ *testing.T, f ofdtest.Files) ofdtest.Files {
 		f = slices.Clone(f)
 		slices.Reverse(f)
-		return f.With(ofdbuild.SignatureListFile, append(bytes.Clone(f.Data(ofdbuild.SignatureListFile)), '\n'))
+		return f.WithFile(ofdbuild.SignatureListFile, append(bytes.Clone(f.Data(ofdbuild.SignatureListFile)), '\n'))
 	}
 
 	again := func(t *testing.T, f ofdtest.Files) ofdtest.Files { return f.Sign(t, signing) }
 	byHarbour := func(t *testing.T, f ofdtest.Files) ofdtest.Files {
-		return f.Sign(t, ofdtest.Signing{
-			Value: ofdtest.Value{Form: ofdtest.Message, Signer: byHarbour().Value.Signer, Time: issued},
+		return f.Sign(t, ofdtest.SignOptions{
+			Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: byHarbour().Value.Signer, Time: issued},
 		})
 	}
 
 	typed := func(metadata ...string) func(*testing.T, ofdtest.Files) ofdtest.Files {
 		return func(_ *testing.T, f ofdtest.Files) ofdtest.Files {
-			return f.With("OFD.xml", ofdtest.Document(metadata...).Data("OFD.xml"))
+			return f.WithFile("OFD.xml", ofdtest.Document(metadata...).Data("OFD.xml"))
 		}
 	}
 
@@ -153,14 +153,14 @@ func TestOFDWithoutAnIdentifier(t *testing.T) {
 			codes{verdict.ContentNotCovered},
 		},
 		"an identifier typed in before signed metadata": {
-			ofdtest.Document().With("CustomDatas.xml", ended).Sign(t, withoutEntry),
+			ofdtest.Document().WithFile("CustomDatas.xml", ended).Sign(t, withoutEntry),
 			affirmed,
 			typed("ZZBS", "1"),
 			verdict.Invalid,
 			codes{verdict.Expired, verdict.ContentNotCovered},
 		},
 		"unsigned data beside a signed end": {
-			ofdtest.Document("producer", "x").With("CustomDatas.xml", ended).Sign(t, withoutEntry),
+			ofdtest.Document("producer", "x").WithFile("CustomDatas.xml", ended).Sign(t, withoutEntry),
 			affirmed,
 			nil,
 			verdict.Invalid,

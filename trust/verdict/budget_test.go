@@ -22,7 +22,7 @@ func TestSpentAnywhere(t *testing.T) {
 	w.sealed(func(x *sealing) {
 		x.after = func(f ofdtest.Files) ofdtest.Files {
 			good = f
-			altered = f.With(pageFile, []byte("<a/>"))
+			altered = f.WithFile(pageFile, []byte("<a/>"))
 			return f
 		}
 	})

@@ -317,9 +317,9 @@ func TestConformanceMakersHabits(t *testing.T) {
 			issuer.Certificate = certificate(t, "signer")
 			issuer.Authority = c.Authority
 			issuer.CredentialTypes = []string{c.Type}
-			issuer.Since = ofdtest.Begin
+			issuer.Since = ofdtest.NotBefore
 			maker.Certificate = certificate(t, "maker")
-			maker.Since = ofdtest.Begin
+			maker.Since = ofdtest.NotBefore
 			var defects []string
 			for _, d := range c.Defects {
 				defects = append(defects, d.Detail)
@@ -347,7 +347,7 @@ func TestConformanceSealedPDF(t *testing.T) {
 	for _, name := range []string{"maker", "rsa-signer", "signer"} {
 		a := anchor(name, police, certificate(name))
 		a.Formats = []string{pdf.Format}
-		a.Since = ofdtest.Begin
+		a.Since = ofdtest.NotBefore
 		if name == "maker" {
 			a.Roles = []list.Role{list.RoleSealMaker}
 			a.CredentialTypes = []string{}

@@ -198,12 +198,12 @@ func TestCopyDisclosesItsCauseOnRequest(t *testing.T) {
 func TestCopyIsNoBetterThanItsOriginal(t *testing.T) {
 	k := keys()
 	seal := ofdtest.Seal{
-		Version: 4,
-		Created: grant,
-		From:    grant,
-		Until:   end,
-		Signers: [][]byte{k.police, k.leaf},
-		Maker:   ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
+		Version:   4,
+		CreatedAt: grant,
+		NotBefore: grant,
+		NotAfter:  end,
+		Signers:   [][]byte{k.police, k.leaf},
+		Maker:     ofdtest.Identity{Certificate: holderOf(k.second), Key: k.secondKey},
 	}.Make(t)
 	originals := []*certs.Certificate{holderOf(k.police), holderOf(k.leaf)}
 	for name, row := range map[string]struct {

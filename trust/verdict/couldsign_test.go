@@ -49,7 +49,7 @@ var allParties = map[string]party{
 		return w.police()
 	}, func() *sm2sig.PrivateKey { return keys().policeKey }, ""},
 	"maker": {func(w *world) *list.Anchor {
-		w.sealed(func(x *sealing) { x.seal.Created = issued })
+		w.sealed(func(x *sealing) { x.seal.CreatedAt = issued })
 		return w.anchor(shanghai, "second")
 	}, func() *sm2sig.PrivateKey { return keys().secondKey }, verdict.SealMakerRevoked},
 	"co-signer": {func(w *world) *list.Anchor {
@@ -66,12 +66,12 @@ var allParties = map[string]party{
 		w.sealed(plain)
 		k := keys()
 		seal := ofdtest.Seal{
-			Version: 4,
-			Created: grant,
-			From:    grant,
-			Until:   end,
-			Signers: [][]byte{k.leaf},
-			Maker:   ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
+			Version:   4,
+			CreatedAt: grant,
+			NotBefore: grant,
+			NotAfter:  end,
+			Signers:   [][]byte{k.leaf},
+			Maker:     ofdtest.Identity{Certificate: holderOf(k.second), Key: k.secondKey},
 		}
 		by := copies.Sealer{
 			Key:             k.leafKey,
@@ -152,7 +152,7 @@ func sharedPDF(other string, statements map[string]statuslog.Status, then ...cha
 	return func(w *world) {
 		shownPDF(0, asIssued)(w)
 		if other == harbour {
-			w.alsoInZhejiang(ofdtest.Holder{Certificate: holderOf(keys().police)})
+			w.alsoInZhejiang(ofdtest.Identity{Certificate: holderOf(keys().police)})
 		} else {
 			w.listAlso(keys().police)
 		}
@@ -172,7 +172,7 @@ func sharedPDF(other string, statements map[string]statuslog.Status, then ...cha
 // underVendor is an affirmed PDF of the police, under the certificate of a company in Zhejiang.
 func underVendor(w *world) {
 	k := keys()
-	by := ofdtest.Holder{
+	by := ofdtest.Identity{
 		Certificate: holderOf(recertified(k.leafKey, string(must(identifier.MakeUSCC("91", "330108", "00000007"))))),
 		Key:         k.leafKey,
 	}
@@ -184,10 +184,10 @@ func underVendor(w *world) {
 }
 
 // underAnotherCA returns a signer with the police's code, under a CA of the root that no list has.
-func underAnotherCA() ofdtest.Holder {
+func underAnotherCA() ofdtest.Identity {
 	k := keys()
 	ca := certify("another licensed CA", k.subCAKey, k.root, k.rootKey, authorityOf(begin, end, -1))
-	return ofdtest.Holder{
+	return ofdtest.Identity{
 		Certificate: certify("police", k.leafKey, ca, k.subCAKey, func(*certs.Template) {}),
 		Key:         k.leafKey,
 	}
@@ -225,7 +225,7 @@ var keyRows = func() []row {
 			verdict.Invalid,
 			codes{verdict.KeyCompromised},
 			func(w *world) {
-				w.paper(library, ofdtest.Holder{})
+				w.paper(library, ofdtest.Identity{})
 				w.listAlso(keys().police)
 				withdraw(w.police(), issued-day)
 				stolen(w.police())
@@ -297,23 +297,23 @@ var keyRows = func() []row {
 		},
 		{
 			"a platform seals for an authority that is not listed",
-			func(w *world) { w.paper(unenrolled, ofdtest.Holder{}) },
+			func(w *world) { w.paper(unenrolled, ofdtest.Identity{}) },
 			verdict.Indeterminate,
 			notEnrolled,
 		},
 		{
 			"a platform seals for one that has listed other keys",
-			func(w *world) { w.paper(harbour, ofdtest.Holder{}) },
+			func(w *world) { w.paper(harbour, ofdtest.Identity{}) },
 			verdict.Indeterminate,
 			inDoubt,
 		},
 		{"a stolen platform key seals for one that is not listed", func(w *world) {
-			w.paper(unenrolled, ofdtest.Holder{})
+			w.paper(unenrolled, ofdtest.Identity{})
 			stolen(w.police())
 		},
 			verdict.Invalid, codes{verdict.KeyCompromised}},
 		{"the listed authority has left the platform", func(w *world) {
-			w.paper(unenrolled, ofdtest.Holder{})
+			w.paper(unenrolled, ofdtest.Identity{})
 			withdraw(w.police(), issued-day)
 		},
 			verdict.Indeterminate, notEnrolled},
@@ -372,7 +372,7 @@ var keyRows = func() []row {
 			codes{verdict.CredentialRevoked},
 		},
 		{"the same, and the vendor's province affirms it", steps(underVendor, revokeFile, func(w *world) {
-			w.alsoInZhejiang(ofdtest.Holder{Certificate: w.c.Signer})
+			w.alsoInZhejiang(ofdtest.Identity{Certificate: w.c.Signer})
 			affirms(harbour, rangeOf(w.file))(w)
 		}), verdict.Indeterminate, disagree},
 
@@ -405,7 +405,7 @@ var keyRows = func() []row {
 		sealRow("China's time labelled as UTC", verdict.Indeterminate, unclear, signedAt(now+skew+zone)),
 		sealRow("further ahead than that", verdict.Invalid, codes{verdict.NotYetValid}, signedAt(now+skew+zone+1)),
 		sealRow("sealed within that error of the seal's end", verdict.Indeterminate, unclear, func(w *world) {
-			w.sealed(func(x *sealing) { x.seal.Until = issued - zone })
+			w.sealed(func(x *sealing) { x.seal.NotAfter = issued - zone })
 		}),
 		sealRow(
 			"within that error of the certificate's end",
@@ -459,12 +459,12 @@ func TestCopyOfAPlatformsPaperIsNoForgery(t *testing.T) {
 	c.sealed(plain)
 	c.police().Authority = library
 	seal := ofdtest.Seal{
-		Version: 4,
-		Created: grant,
-		From:    grant,
-		Until:   end,
-		Signers: [][]byte{k.leaf},
-		Maker:   ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
+		Version:   4,
+		CreatedAt: grant,
+		NotBefore: grant,
+		NotAfter:  end,
+		Signers:   [][]byte{k.leaf},
+		Maker:     ofdtest.Identity{Certificate: holderOf(k.second), Key: k.secondKey},
 	}
 	by := copies.Sealer{
 		Key:             k.leafKey,
@@ -480,15 +480,15 @@ func TestCopyOfAPlatformsPaperIsNoForgery(t *testing.T) {
 
 func TestCopyIsNoBetterThanEitherSeal(t *testing.T) {
 	k := keys()
-	maker := ofdtest.Holder{Certificate: holderOf(recertified(k.subCAKey, "")), Key: k.subCAKey}
+	maker := ofdtest.Identity{Certificate: holderOf(recertified(k.subCAKey, "")), Key: k.subCAKey}
 	seal := ofdtest.Seal{
-		Version: 4,
-		ID:      "31010100000002",
-		Maker:   maker,
-		Signers: [][]byte{k.police},
-		Created: grant,
-		From:    grant,
-		Until:   end,
+		Version:   4,
+		ID:        "31010100000002",
+		Maker:     maker,
+		Signers:   [][]byte{k.police},
+		CreatedAt: grant,
+		NotBefore: grant,
+		NotAfter:  end,
 	}.Make(t)
 	for name, row := range map[string]struct {
 		change change

@@ -27,7 +27,7 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 	const name = "示例甲"
 	replace := func(file string, content func(old []byte) []byte) func(*sealing) {
 		return func(x *sealing) {
-			x.after = func(f ofdtest.Files) ofdtest.Files { return f.With(file, content(f.Data(file))) }
+			x.after = func(f ofdtest.Files) ofdtest.Files { return f.WithFile(file, content(f.Data(file))) }
 		}
 	}
 
@@ -52,7 +52,7 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 		{"the signer is not listed", func(x *sealing) { x.by = ofdtest.NewAuthority(t, police).Signer }, nil, false},
 		{
 			"the signer is listed, but as no issuer",
-			func(x *sealing) { x.by = ofdtest.Holder{Certificate: holderOf(keys().second), Key: keys().secondKey} },
+			func(x *sealing) { x.by = ofdtest.Identity{Certificate: holderOf(keys().second), Key: keys().secondKey} },
 			nil,
 			false,
 		},
@@ -153,7 +153,7 @@ func TestAPageThatIsNotDrawnIsSaid(t *testing.T) {
 func TestFollowingPagesAreDrawnWhileTheyFit(t *testing.T) {
 	w := newWorld(t)
 	w.sealed(plain)
-	signing := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}}
+	signing := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued}}
 	file := ofdtest.Files(specimen.Document("ZZBS", licenceID)).WithSecondPage().Sign(t, signing).Zip(t)
 
 	// show leaves so much work for drawing, unless that is 0, and returns how much was used.

@@ -77,7 +77,7 @@ func TestNeverValidPDF(t *testing.T) {
 // TestNeverValidOFD flips a sample of the signed bytes and signature bytes in each sealed form and
 // checks the verdict. Package ofd tests every byte.
 func TestNeverValidOFD(t *testing.T) {
-	for version, form := range map[int]string{1: ofdtest.V1, 4: ofdtest.V4, 5: ofdtest.V5} {
+	for version, form := range map[int]string{1: ofdtest.FormV1, 4: ofdtest.FormV4, 5: ofdtest.FormV5} {
 		t.Run(fmt.Sprintf("version %d", version), func(t *testing.T) {
 			w := newWorld(t)
 			var files ofdtest.Files
@@ -97,7 +97,7 @@ func TestNeverValidOFD(t *testing.T) {
 				}
 
 				s.never(t, fmt.Sprint(form, " ", file.Name), file.Data, 7, func(b []byte) string {
-					return string(files.With(file.Name, b).Zip(t))
+					return string(files.WithFile(file.Name, b).Zip(t))
 				})
 			}
 		})

@@ -17,7 +17,7 @@ func madeBy(itself bool, change func(*certs.Template)) func(*world) {
 		t := certs.Template{CommonName: "maker", OrganizationCode: police, NotBefore: begin, NotAfter: end}
 		change(&t)
 		maker := holderOf(must(certs.Issue(rand.Reader, t, k.secondKey.Public(), k.ca, k.caKey)))
-		w.sealed(func(x *sealing) { x.seal.Maker = ofdtest.Holder{Certificate: maker, Key: k.secondKey} })
+		w.sealed(func(x *sealing) { x.seal.Maker = ofdtest.Identity{Certificate: maker, Key: k.secondKey} })
 		if itself {
 			w.anchor(shanghai, "second").Certificate = maker.Raw
 		} else {
@@ -65,7 +65,7 @@ var lapseRows = []row{
 	},
 		verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
 	{"listed time stamper without the usage", func(w *world) {
-		stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.By.Certificate = holderOf(keys().harbour) })(w)
+		stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.Signer.Certificate = holderOf(keys().harbour) })(w)
 		w.anchor(shanghai, "stamper").Certificate = keys().harbour
 	}, verdict.Valid, codes{verdict.TimeStamped, verdict.StatusNotPublished}},
 	{"seal dated before its maker's certificate", func(w *world) {

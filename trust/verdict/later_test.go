@@ -24,12 +24,12 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )
 
-func policeHolder() ofdtest.Holder {
-	return ofdtest.Holder{Certificate: holderOf(keys().police), Key: keys().policeKey}
+func policeHolder() ofdtest.Identity {
+	return ofdtest.Identity{Certificate: holderOf(keys().police), Key: keys().policeKey}
 }
 
 // furtherKey lists a new key for an authority of Shanghai, as the anchor "the-further".
-func (w *world) furtherKey(authority string) ofdtest.Holder {
+func (w *world) furtherKey(authority string) ofdtest.Identity {
 	k := keys()
 	key := must(sm2sig.Generate(rand.Reader))
 	der := must(certs.Issue(
@@ -39,10 +39,10 @@ func (w *world) furtherKey(authority string) ofdtest.Holder {
 		k.root,
 		k.rootKey,
 	))
-	return w.listFurther(authority, ofdtest.Holder{Certificate: holderOf(der), Key: key})
+	return w.listFurther(authority, ofdtest.Identity{Certificate: holderOf(der), Key: key})
 }
 
-func (w *world) listFurther(authority string, h ofdtest.Holder) ofdtest.Holder {
+func (w *world) listFurther(authority string, h ofdtest.Identity) ofdtest.Identity {
 	a := anchor("the-further", authority, h.Certificate.Raw)
 	a.Formats = []string{ofd.Format, pdf.Format}
 	a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
@@ -127,10 +127,10 @@ func TestLaterSignatures(t *testing.T) {
 			w := newWorld(t)
 			var seal ofdtest.Seal
 			w.sealed(func(x *sealing) { seal = x.seal })
-			seal.Maker = ofdtest.Holder{Certificate: holderOf(keys().second), Key: keys().secondKey}
+			seal.Maker = ofdtest.Identity{Certificate: holderOf(keys().second), Key: keys().secondKey}
 			seal.Picture = must(specimen.Seal("示例局"))
-			signing := func(by ofdtest.Holder, at trust.Time) ofdtest.Signing {
-				s := ofdtest.Signing{
+			signing := func(by ofdtest.Identity, at trust.Time) ofdtest.SignOptions {
+				s := ofdtest.SignOptions{
 					Value:  sealedValue(w, by.Certificate, by.Key, seal),
 					Stamps: []string{specimen.Stamp},
 				}
@@ -191,8 +191,8 @@ func TestLaterSignatures(t *testing.T) {
 func TestRevokedCosignerCannotBeDropped(t *testing.T) {
 	w := newWorld(t)
 	w.sealed(plain)
-	sign := func(by ofdtest.Holder, cover func(string) bool) ofdtest.Signing {
-		return ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: by, Time: issued}, Cover: cover}
+	sign := func(by ofdtest.Identity, cover func(string) bool) ofdtest.SignOptions {
+		return ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: by, Time: issued}, ShouldCover: cover}
 	}
 
 	notList := func(name string) bool { return name != ofdbuild.SignatureListFile }
@@ -207,7 +207,7 @@ func TestRevokedCosignerCannotBeDropped(t *testing.T) {
 	}
 
 	entries := strings.SplitAfter(string(files.Data(ofdbuild.SignatureListFile)), "<ofd:Signature ")
-	v := w.present(files.With(ofdbuild.SignatureListFile, []byte(entries[0]+entries[2])).Zip(t))
+	v := w.present(files.WithFile(ofdbuild.SignatureListFile, []byte(entries[0]+entries[2])).Zip(t))
 	if !v.Has(verdict.OtherSignatureOpen) {
 		t.Errorf("without the first entry: verdict = %s %v, want other-signature-open", v.Result, findingsOf(v))
 	}
@@ -291,25 +291,25 @@ func TestUnlistedFileNamesItsLastSigner(t *testing.T) {
 // A later signer cannot become the issuer, or make the licence invalid.
 func TestLaterSignerTakesNothingOver(t *testing.T) {
 	for name, row := range map[string]struct {
-		change func(*sealing, ofdtest.Signing)
+		change func(*sealing, ofdtest.SignOptions)
 		want   verdict.Result
 	}{
-		"its seal follows a signature without one": {func(x *sealing, later ofdtest.Signing) {
-			x.form = ofdtest.Message
-			x.again = func(s *ofdtest.Signing) { *s = later }
+		"its seal follows a signature without one": {func(x *sealing, later ofdtest.SignOptions) {
+			x.form = ofdtest.FormMessage
+			x.again = func(s *ofdtest.SignOptions) { *s = later }
 		}, verdict.Valid},
-		"its signature is broken": {func(x *sealing, later ofdtest.Signing) {
+		"its signature is broken": {func(x *sealing, later ofdtest.SignOptions) {
 			later.Value.Signer.Key = keys().leafKey
-			x.again = func(s *ofdtest.Signing) { *s = later }
+			x.again = func(s *ofdtest.SignOptions) { *s = later }
 		}, verdict.Valid},
-		"the same, and the issuer signed the list": {func(x *sealing, later ofdtest.Signing) {
+		"the same, and the issuer signed the list": {func(x *sealing, later ofdtest.SignOptions) {
 			later.Value.Signer.Key = keys().leafKey
-			x.signing.Cover = func(string) bool { return true }
-			x.again = func(s *ofdtest.Signing) { *s = later }
+			x.signing.ShouldCover = func(string) bool { return true }
+			x.again = func(s *ofdtest.SignOptions) { *s = later }
 		}, verdict.Indeterminate},
-		"its tool changes the entry file": {func(x *sealing, later ofdtest.Signing) {
+		"its tool changes the entry file": {func(x *sealing, later ofdtest.SignOptions) {
 			x.after = func(f ofdtest.Files) ofdtest.Files {
-				return f.With(
+				return f.WithFile(
 					"OFD.xml",
 					[]byte(strings.Replace(string(f.Data("OFD.xml")), "DocID>1", "DocID>2", 1)),
 				).Sign(t, later)
@@ -322,7 +322,7 @@ func TestLaterSignerTakesNothingOver(t *testing.T) {
 			w.sealed(func(x *sealing) {
 				seal := x.seal
 				seal.Maker = by
-				row.change(x, ofdtest.Signing{Value: sealedValue(w, by.Certificate, by.Key, seal)})
+				row.change(x, ofdtest.SignOptions{Value: sealedValue(w, by.Certificate, by.Key, seal)})
 			})
 
 			if v := w.judge(); v.Result != row.want || v.Issuer.Authority != police || !v.Has(verdict.LaterSignature) {

@@ -46,7 +46,7 @@ func carrying(chain func(k *keyring) [][]byte) func(w *world, f *column, at trus
 		case "OFD":
 			w.sealed(func(x *sealing) {
 				x.at = at
-				x.by = ofdtest.Holder{Certificate: holderOf(brought[0]), Key: k.leafKey}
+				x.by = ofdtest.Identity{Certificate: holderOf(brought[0]), Key: k.leafKey}
 			})
 		}
 	}
@@ -300,8 +300,8 @@ func defects() []defect {
 				w.c.ExpiresAt = 0
 			},
 		},
-		seal("seal expires", true, func(x *sealing) { x.seal.Until = moment }),
-		seal("seal begins", true, func(x *sealing) { x.seal.From = moment }),
+		seal("seal expires", true, func(x *sealing) { x.seal.NotAfter = moment }),
+		seal("seal begins", true, func(x *sealing) { x.seal.NotBefore = moment }),
 		seal("maker of the seal revoked before it made it", false, func(*sealing) {}).with(func(w *world, _ *column) {
 			w.aboutMaker(statuslog.StatusRevoked, grant)
 		}),
@@ -310,12 +310,12 @@ func defects() []defect {
 		}),
 		seal("seal forged", false, func(x *sealing) { x.seal.Forge = true }),
 		seal("seal made by a company under a CA that makes seals", false, func(x *sealing) {
-			x.seal.Maker = ofdtest.Holder{Certificate: holderOf(keys().unlisted), Key: keys().leafKey}
+			x.seal.Maker = ofdtest.Identity{Certificate: holderOf(keys().unlisted), Key: keys().leafKey}
 		}).with(func(w *world, _ *column) {
 			w.anchor(shanghai, "ca").Roles = []list.Role{list.RoleIssuer, list.RoleSealMaker}
 		}),
 		seal("seal made by an authority under a CA that lists it", false, func(x *sealing) {
-			x.seal.Maker = ofdtest.Holder{Certificate: holderOf(keys().leaf), Key: keys().leafKey}
+			x.seal.Maker = ofdtest.Identity{Certificate: holderOf(keys().leaf), Key: keys().leafKey}
 		}).with(func(w *world, _ *column) {
 			w.anchor(shanghai, "ca").Roles = []list.Role{list.RoleIssuer, list.RoleSealMaker}
 		}),
@@ -325,18 +325,18 @@ func defects() []defect {
 		}),
 		seal("a page altered", false, func(x *sealing) {
 			x.after = func(f ofdtest.Files) ofdtest.Files {
-				return f.With(pageFile, append(bytes.Clone(f.Data(pageFile)), ' '))
+				return f.WithFile(pageFile, append(bytes.Clone(f.Data(pageFile)), ' '))
 			}
 		}),
 		seal("a page removed", false, func(x *sealing) {
-			x.after = func(f ofdtest.Files) ofdtest.Files { return f.Without(pageFile) }
+			x.after = func(f ofdtest.Files) ofdtest.Files { return f.WithoutFile(pageFile) }
 		}),
 		seal("a page covered by no reference", false, func(x *sealing) {
-			x.signing.Cover = func(n string) bool { return n == "OFD.xml" }
+			x.signing.ShouldCover = func(n string) bool { return n == "OFD.xml" }
 		}),
 		seal("a page added later", false, func(x *sealing) {
 			x.after = func(f ofdtest.Files) ofdtest.Files {
-				return f.With("Doc_0/Pages/Page_1/Content.xml", []byte("<a/>"))
+				return f.WithFile("Doc_0/Pages/Page_1/Content.xml", []byte("<a/>"))
 			}
 		}),
 

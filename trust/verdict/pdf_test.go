@@ -34,16 +34,16 @@ func (w *world) pdfWorld() {
 	w.q.SubjectKeys = heldKeys{fileKey, harbourFileKey}
 }
 
-func messageBy(h ofdtest.Holder) pdftest.Signing {
+func messageBy(h ofdtest.Identity) pdftest.Signing {
 	return pdftest.Signing{Value: ofdtest.Value{Signer: h, Time: issued}, Place: pdfbuild.Signature{Room: 1000}}
 }
 
 func byPolice() pdftest.Signing {
-	return messageBy(ofdtest.Holder{Certificate: holderOf(keys().police), Key: keys().policeKey})
+	return messageBy(ofdtest.Identity{Certificate: holderOf(keys().police), Key: keys().policeKey})
 }
 
 func byHarbour() pdftest.Signing {
-	return messageBy(ofdtest.Holder{Certificate: holderOf(keys().harbour), Key: keys().harbourKey})
+	return messageBy(ofdtest.Identity{Certificate: holderOf(keys().harbour), Key: keys().harbourKey})
 }
 
 func byAnybody() pdftest.Signing {
@@ -52,23 +52,23 @@ func byAnybody() pdftest.Signing {
 		certs.Template{CommonName: "anybody", NotBefore: begin, NotAfter: end},
 		keys().leafKey,
 	))
-	return messageBy(ofdtest.Holder{Certificate: holderOf(own), Key: keys().leafKey})
+	return messageBy(ofdtest.Identity{Certificate: holderOf(own), Key: keys().leafKey})
 }
 
 // asPatent is the police's seal signature in the shape of the patent office.
 func asPatent(w *world) pdftest.Signing {
 	s := byPolice()
-	maker := ofdtest.Holder{Certificate: holderOf(keys().second), Key: keys().secondKey}
-	s.Value.Form = ofdtest.V4
+	maker := ofdtest.Identity{Certificate: holderOf(keys().second), Key: keys().secondKey}
+	s.Value.Form = ofdtest.FormV4
 	s.Z = true
 	s.Place = pdfbuild.Signature{Annotation: true}
 	s.Value.Seal = ofdtest.Seal{
-		Version: 4,
-		Maker:   maker,
-		Signers: [][]byte{keys().police},
-		Created: grant,
-		From:    grant,
-		Until:   end,
+		Version:   4,
+		Maker:     maker,
+		Signers:   [][]byte{keys().police},
+		CreatedAt: grant,
+		NotBefore: grant,
+		NotAfter:  end,
 	}.Make(w.t)
 	return s
 }
@@ -171,12 +171,12 @@ var pdfRows = func() []row {
 		{"the same, with a seal that has ended", shownPDF(0, func(w *world, _ pdfbuild.File) []byte {
 			s := asPatent(w)
 			s.Value.Seal = ofdtest.Seal{
-				Version: 4,
-				Maker:   ofdtest.Holder{Certificate: holderOf(keys().second), Key: keys().secondKey},
-				Signers: [][]byte{keys().police},
-				Created: grant,
-				From:    grant,
-				Until:   issued - day,
+				Version:   4,
+				Maker:     ofdtest.Identity{Certificate: holderOf(keys().second), Key: keys().secondKey},
+				Signers:   [][]byte{keys().police},
+				CreatedAt: grant,
+				NotBefore: grant,
+				NotAfter:  issued - day,
 			}.Make(w.t)
 			return pdftest.Seal(w.t, pdftest.Document(), s).Data
 		}), bad, codes{verdict.SealNotInForce}},

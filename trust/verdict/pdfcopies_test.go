@@ -99,12 +99,12 @@ func TestForeignPDFGainsNothingByTheFields(t *testing.T) {
 	entry := entryOf(c.copy)
 	k := keys()
 	seal := ofdtest.Seal{
-		Version: 4,
-		Created: grant,
-		From:    grant,
-		Until:   end,
-		Signers: [][]byte{k.police},
-		Maker:   ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
+		Version:   4,
+		CreatedAt: grant,
+		NotBefore: grant,
+		NotAfter:  end,
+		Signers:   [][]byte{k.police},
+		Maker:     ofdtest.Identity{Certificate: holderOf(k.second), Key: k.secondKey},
 	}.Make(t)
 	sealed := func(entry, property string) []byte {
 		return must(pdftest.Document().Seal(pdfbuild.Signature{
@@ -151,12 +151,12 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 		Certificate:     k.leaf,
 		OriginalSigners: []*certs.Certificate{holderOf(k.police)},
 		Seal: ofdtest.Seal{
-			Version: 4,
-			Created: grant,
-			From:    grant,
-			Until:   end,
-			Signers: [][]byte{k.leaf},
-			Maker:   ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
+			Version:   4,
+			CreatedAt: grant,
+			NotBefore: grant,
+			NotAfter:  end,
+			Signers:   [][]byte{k.leaf},
+			Maker:     ofdtest.Identity{Certificate: holderOf(k.second), Key: k.secondKey},
 		}.Make(t),
 	}
 	newMaking := func(t *testing.T) *copying {

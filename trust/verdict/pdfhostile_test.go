@@ -25,7 +25,7 @@ var layoutNames = map[pdfbuild.Layout]string{
 func policeSigning(place pdfbuild.Signature) pdftest.Signing {
 	return pdftest.Signing{
 		Value: ofdtest.Value{
-			Signer: ofdtest.Holder{Certificate: holderOf(keys().police), Key: keys().policeKey},
+			Signer: ofdtest.Identity{Certificate: holderOf(keys().police), Key: keys().policeKey},
 			Time:   issued,
 		},
 		Place: place,
@@ -148,7 +148,7 @@ func TestHostilePDFs(t *testing.T) {
 			"annotation": {blank.Next() + 1: "<</Type/Annot/Subtype/FreeText/Rect[0 0 595 842]/Contents(other)>>"},
 		} {
 			all["another "+name] = hostile{good.Update(update).Data, verdict.ChangedAfterSealing}
-			for who, by := range map[string]ofdtest.Holder{
+			for who, by := range map[string]ofdtest.Identity{
 				"a stranger":     {Certificate: holderOf(keys().foreignLeaf), Key: keys().leafKey},
 				"another issuer": {Certificate: holderOf(keys().harbour), Key: keys().harbourKey},
 			} {

@@ -37,7 +37,7 @@ func newPlatform(t testing.TB, n int) *world {
 
 func platformOFD(w *world, id string) []byte {
 	document := ofdtest.Document("ZZBS", id, "证照类型代码", residence)
-	return document.Sign(w.t, ofdtest.Signing{Value: asPatent(w).Value}).Zip(w.t)
+	return document.Sign(w.t, ofdtest.SignOptions{Value: asPatent(w).Value}).Zip(w.t)
 }
 
 func identifierOf(authority string) string {
@@ -82,7 +82,7 @@ func TestPlatform(t *testing.T) {
 	states(other, rangeOf(file), statuslog.StatusRevoked)(w)
 	expect(t, "revoked by another", file, verdict.Indeterminate, verdict.IssuersDisagree)
 
-	for name, by := range map[string][2]ofdtest.Holder{
+	for name, by := range map[string][2]ofdtest.Identity{
 		"the platform first": {policeHolder(), own},
 		"the platform last":  {own, policeHolder()},
 	} {

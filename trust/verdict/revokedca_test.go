@@ -194,7 +194,7 @@ var revokedCARows = []row{
 			t.ExtendedKeyUsage = []string{certs.TimeStamping}
 		})
 
-		stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.By.Certificate = c })(w)
+		stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.Signer.Certificate = c })(w)
 		w.anchor(shanghai, "stamper").Certificate = c.Raw
 		if !w.judge().Has(verdict.TimeStamped) {
 			w.t.Error("the stamp does not count without the revocation")

@@ -22,17 +22,17 @@ import (
 // A sealing describes how a row's sealed document differs from a valid one.
 type sealing struct {
 	seal     ofdtest.Seal
-	signing  ofdtest.Signing
+	signing  ofdtest.SignOptions
 	metadata []string
 	after    func(ofdtest.Files) ofdtest.Files
-	again    func(*ofdtest.Signing) // adds a second signature with these changes
-	before   func(*ofdtest.Signing) // adds an older signature over the page, with these changes
-	carried  bool                   // the signer's certificate is not an anchor, but under the CA
+	again    func(*ofdtest.SignOptions) // adds a second signature with these changes
+	before   func(*ofdtest.SignOptions) // adds an older signature over the page, with these changes
+	carried  bool                       // the signer's certificate is not an anchor, but under the CA
 
-	by        ofdtest.Holder // the signer; none: the police
-	at        trust.Time     // of signing; 0: issued
-	algorithm []int          // that the signature names; nil: the right one
-	form      string         // of the signature; "": v4
+	by        ofdtest.Identity // the signer; none: the police
+	at        trust.Time       // of signing; 0: issued
+	algorithm []int            // that the signature names; nil: the right one
+	form      string           // of the signature; "": v4
 }
 
 func holderOf(der []byte) *certs.Certificate { return must(certs.Parse(der)) }
@@ -52,11 +52,11 @@ func (w *world) sealed(change func(*sealing)) {
 
 	number := must(identifier.NewLicence(residence, police, "20260001", 1))
 	x := &sealing{metadata: []string{"ZZBS", number.Text(), "有效期截止日期", "20270101"}}
-	x.seal = ofdtest.Seal{Version: 4, Created: grant, From: grant, Until: end}
+	x.seal = ofdtest.Seal{Version: 4, CreatedAt: grant, NotBefore: grant, NotAfter: end}
 	change(x)
-	by := ofdtest.Holder{Certificate: holderOf(k.police), Key: k.policeKey}
+	by := ofdtest.Identity{Certificate: holderOf(k.police), Key: k.policeKey}
 	if x.carried {
-		by = ofdtest.Holder{Certificate: holderOf(k.leaf), Key: k.leafKey}
+		by = ofdtest.Identity{Certificate: holderOf(k.leaf), Key: k.leafKey}
 	}
 
 	if x.by.Key != nil {
@@ -64,7 +64,7 @@ func (w *world) sealed(change func(*sealing)) {
 	}
 
 	if x.seal.Maker.Key == nil {
-		x.seal.Maker = ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey}
+		x.seal.Maker = ofdtest.Identity{Certificate: holderOf(k.second), Key: k.secondKey}
 	}
 
 	if x.seal.Signers == nil {
@@ -73,7 +73,7 @@ func (w *world) sealed(change func(*sealing)) {
 
 	x.signing.Value = ofdtest.Value{
 		Stamp:     x.signing.Value.Stamp,
-		Form:      cmp.Or(x.form, ofdtest.V4),
+		Form:      cmp.Or(x.form, ofdtest.FormV4),
 		Signer:    by,
 		Seal:      x.seal.Make(w.t),
 		Time:      cmp.Or(x.at, issued),
@@ -82,7 +82,7 @@ func (w *world) sealed(change func(*sealing)) {
 	files := ofdtest.Document(x.metadata...)
 	if x.before != nil {
 		older := x.signing
-		older.Cover = func(name string) bool { return name == pageFile }
+		older.ShouldCover = func(name string) bool { return name == pageFile }
 		x.before(&older)
 		files = files.Sign(w.t, older)
 	}
@@ -90,7 +90,7 @@ func (w *world) sealed(change func(*sealing)) {
 	files = files.Sign(w.t, x.signing)
 	if x.again != nil {
 		other := x.signing
-		other.Cover = nil
+		other.ShouldCover = nil
 		x.again(&other)
 		files = files.Sign(w.t, other)
 	}
@@ -110,8 +110,8 @@ func plain(*sealing) {}
 func sealedValue(w *world, signer *certs.Certificate, key *sm2sig.PrivateKey, seal ofdtest.Seal) ofdtest.Value {
 	seal.Signers = [][]byte{signer.Raw}
 	return ofdtest.Value{
-		Form:   ofdtest.V4,
-		Signer: ofdtest.Holder{Certificate: signer, Key: key},
+		Form:   ofdtest.FormV4,
+		Signer: ofdtest.Identity{Certificate: signer, Key: key},
 		Seal:   seal.Make(w.t),
 		Time:   issued,
 	}
@@ -138,7 +138,7 @@ func revokedLongAgo(der []byte) statuslog.Event {
 // makerUnderCA seals a document under a maker of the city hall whose CA is not the signer's.
 func makerUnderCA(w *world) {
 	w.sealed(func(x *sealing) {
-		x.seal.Maker = ofdtest.Holder{Certificate: holderOf(keys().unlisted), Key: keys().leafKey}
+		x.seal.Maker = ofdtest.Identity{Certificate: holderOf(keys().unlisted), Key: keys().leafKey}
 	})
 
 	w.anchor(shanghai, "second").Certificate = keys().unlisted
@@ -170,8 +170,8 @@ func stampedAt(at trust.Time, change func(*ofdtest.Stamp)) func(*world) {
 		k := keys()
 		w.sealed(func(x *sealing) {
 			x.signing.Value.Stamp = &ofdtest.Stamp{
-				By:   ofdtest.Holder{Certificate: holderOf(k.stamper), Key: k.harbourKey},
-				Time: at,
+				Signer: ofdtest.Identity{Certificate: holderOf(k.stamper), Key: k.harbourKey},
+				Time:   at,
 			}
 			change(x.signing.Value.Stamp)
 		})
@@ -198,14 +198,14 @@ func TestUnsignedPartsChooseNothing(t *testing.T) {
 		)
 	}
 
-	base := ofdtest.Document().With(side, metadata("20270101"))
-	twoRoots := base.With(
+	base := ofdtest.Document().WithFile(side, metadata("20270101"))
+	twoRoots := base.WithFile(
 		"Doc_0/Old.bin",
 		slices.Concat([]byte(`<?xml version="1.0"?> <!-- a > b -->`), base.Data(document)),
 	)
 	rootAt := func(name string) func(ofdtest.Files) ofdtest.Files {
 		return func(f ofdtest.Files) ofdtest.Files {
-			return f.With("OFD.xml", bytes.Replace(f.Data("OFD.xml"), []byte(document), []byte(name), 1))
+			return f.WithFile("OFD.xml", bytes.Replace(f.Data("OFD.xml"), []byte(document), []byte(name), 1))
 		}
 	}
 
@@ -220,17 +220,17 @@ func TestUnsignedPartsChooseNothing(t *testing.T) {
 		"two roots":                   {twoRoots, false, nil, verdict.Indeterminate},
 		"the other root":              {twoRoots, false, rootAt("Doc_0/Old.bin"), verdict.Indeterminate},
 		"a page as the root":          {base, false, rootAt(pageFile), verdict.Indeterminate},
-		"two files of metadata":       {base.With("CustomDatas.xml", metadata("20200101")), true, nil, verdict.NotRead},
+		"two files of metadata":       {base.WithFile("CustomDatas.xml", metadata("20200101")), true, nil, verdict.NotRead},
 		"a page moved": {base, true, func(f ofdtest.Files) ofdtest.Files {
-			return f.With("Doc_0/Signs/Sign_0/"+pageFile, f.Data(pageFile)).Without(pageFile)
+			return f.WithFile("Doc_0/Signs/Sign_0/"+pageFile, f.Data(pageFile)).WithoutFile(pageFile)
 		}, verdict.Invalid},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			var x *sealing
 			w.sealed(func(used *sealing) { x = used })
-			x.signing.Reference = func(name string) string { return name }
-			x.signing.Cover = func(name string) bool {
+			x.signing.FormatReference = func(name string) string { return name }
+			x.signing.ShouldCover = func(name string) bool {
 				return name != ofdbuild.SignatureListFile && (test.coverEntry || name != "OFD.xml")
 			}
 
@@ -268,7 +268,7 @@ var sealRows = []row{
 	{"a page altered", func(w *world) {
 		w.sealed(func(x *sealing) {
 			x.after = func(f ofdtest.Files) ofdtest.Files {
-				return f.With(pageFile, append(bytes.Clone(f.Data(pageFile)), ' '))
+				return f.WithFile(pageFile, append(bytes.Clone(f.Data(pageFile)), ' '))
 			}
 		})
 	}, verdict.Invalid, codes{verdict.ContentAltered, verdict.StatusNotPublished}},
@@ -276,16 +276,16 @@ var sealRows = []row{
 		w.sealed(func(x *sealing) {
 			x.after = func(f ofdtest.Files) ofdtest.Files {
 				const name = "Doc_0/Signs/Sign_0/Signature.xml"
-				return f.With(name, append(bytes.Clone(f.Data(name)), ' '))
+				return f.WithFile(name, append(bytes.Clone(f.Data(name)), ' '))
 			}
 		})
 	}, verdict.Invalid, codes{verdict.ContentAltered, verdict.StatusNotPublished}},
 	{"a page that no reference covers", func(w *world) {
-		w.sealed(func(x *sealing) { x.signing.Cover = func(n string) bool { return n == "OFD.xml" } })
+		w.sealed(func(x *sealing) { x.signing.ShouldCover = func(n string) bool { return n == "OFD.xml" } })
 	}, verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.StatusNotPublished}},
 	{"metadata that no reference covers", func(w *world) {
 		w.sealed(func(x *sealing) {
-			x.signing.Cover = func(n string) bool { return n != "OFD.xml" && n != "Doc_0/Signs/Signatures.xml" }
+			x.signing.ShouldCover = func(n string) bool { return n != "OFD.xml" && n != "Doc_0/Signs/Signatures.xml" }
 		})
 	}, verdict.Indeterminate, codes{verdict.ContentNotCovered}},
 	{"check method SHA-1", func(w *world) { w.sealed(func(x *sealing) { x.signing.CheckMethod = "SHA1" }) },
@@ -304,7 +304,7 @@ var sealRows = []row{
 	},
 	{"seal by an authority without the role", func(w *world) {
 		w.sealed(func(x *sealing) {
-			x.seal.Maker = ofdtest.Holder{Certificate: holderOf(keys().police), Key: keys().policeKey}
+			x.seal.Maker = ofdtest.Identity{Certificate: holderOf(keys().police), Key: keys().policeKey}
 		})
 	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
 	{"no maker of seals is listed", func(w *world) {
@@ -314,13 +314,13 @@ var sealRows = []row{
 	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
 	{
 		"seal ended before",
-		func(w *world) { w.sealed(func(x *sealing) { x.seal.Until = issued - day }) },
+		func(w *world) { w.sealed(func(x *sealing) { x.seal.NotAfter = issued - day }) },
 		verdict.Invalid,
 		codes{verdict.SealNotInForce, verdict.StatusNotPublished},
 	},
 	{
 		"seal ended since",
-		func(w *world) { w.sealed(func(x *sealing) { x.seal.Until = issued + 1 }) },
+		func(w *world) { w.sealed(func(x *sealing) { x.seal.NotAfter = issued + 1 }) },
 		verdict.Valid,
 		codes{verdict.SealEndedLater, verdict.StatusNotPublished},
 	},
@@ -334,34 +334,34 @@ var sealRows = []row{
 		w.sealed(func(x *sealing) { x.signing.SealFile = func(s []byte) []byte { return s[2:] } })
 	}, verdict.Invalid, codes{verdict.SealFileDiffers, verdict.StatusNotPublished}},
 	{"an older signature, not good", func(w *world) {
-		w.sealed(func(x *sealing) { x.before = func(s *ofdtest.Signing) { s.Value.Signer.Key = keys().harbourKey } })
+		w.sealed(func(x *sealing) { x.before = func(s *ofdtest.SignOptions) { s.Value.Signer.Key = keys().harbourKey } })
 	},
 		verdict.Invalid, codes{verdict.OtherSignatureBad, verdict.StatusNotPublished}},
 	{
 		"another signature, good",
-		func(w *world) { w.sealed(func(x *sealing) { x.again = func(*ofdtest.Signing) {} }) },
+		func(w *world) { w.sealed(func(x *sealing) { x.again = func(*ofdtest.SignOptions) {} }) },
 		verdict.Valid,
 		codes{verdict.StatusNotPublished},
 	},
 	{
 		"an older signature, good",
-		func(w *world) { w.sealed(func(x *sealing) { x.before = func(*ofdtest.Signing) {} }) },
+		func(w *world) { w.sealed(func(x *sealing) { x.before = func(*ofdtest.SignOptions) {} }) },
 		verdict.Valid,
 		codes{verdict.StatusNotPublished},
 	},
 	{"an older signature, that says nothing", func(w *world) {
-		w.sealed(func(x *sealing) { x.before = func(s *ofdtest.Signing) { s.CheckMethod = "MD5" } })
+		w.sealed(func(x *sealing) { x.before = func(s *ofdtest.SignOptions) { s.CheckMethod = "MD5" } })
 	}, verdict.Indeterminate, codes{verdict.OtherSignatureOpen, verdict.StatusNotPublished}},
 	{"another signature, after one over the list of signatures", func(w *world) {
 		w.sealed(func(x *sealing) {
-			x.signing.Cover = func(string) bool { return true }
-			x.again = func(*ofdtest.Signing) {}
+			x.signing.ShouldCover = func(string) bool { return true }
+			x.again = func(*ofdtest.SignOptions) {}
 		})
 	}, verdict.Valid, codes{verdict.StatusNotPublished}},
 	{"another listed issuer's signature, after one over the list of signatures", func(w *world) {
 		w.sealed(func(x *sealing) {
-			x.signing.Cover = func(string) bool { return true }
-			x.again = func(s *ofdtest.Signing) {
+			x.signing.ShouldCover = func(string) bool { return true }
+			x.again = func(s *ofdtest.SignOptions) {
 				s.Value = sealedValue(w, holderOf(keys().harbour), keys().harbourKey, x.seal)
 			}
 		})
@@ -371,7 +371,7 @@ var sealRows = []row{
 		w.aboutMaker(statuslog.StatusRevoked, grant-day)
 	}, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
 	{"maker revoked before two seals", func(w *world) {
-		w.sealed(func(x *sealing) { x.before = func(*ofdtest.Signing) {} })
+		w.sealed(func(x *sealing) { x.before = func(*ofdtest.SignOptions) {} })
 		w.aboutMaker(statuslog.StatusRevoked, grant-day)
 	}, verdict.Invalid, codes{verdict.OtherSignatureRevoked, verdict.SealMakerRevoked, verdict.StatusNotPublished}},
 	{"maker revoked before a forged seal", func(w *world) {
@@ -417,7 +417,7 @@ var sealRows = []row{
 			k.root,
 			k.rootKey,
 		))
-		w.sealed(func(x *sealing) { x.seal.Maker = ofdtest.Holder{Certificate: holderOf(own), Key: k.secondKey} })
+		w.sealed(func(x *sealing) { x.seal.Maker = ofdtest.Identity{Certificate: holderOf(own), Key: k.secondKey} })
 		w.anchor(shanghai, "second").Certificate = own
 		w.shareMaker()
 		w.say(shanghai, library, 0, revokedLongAgo(own))
@@ -486,7 +486,7 @@ var sealRows = []row{
 	}, verdict.Valid, codes{verdict.TimeStampIgnored, verdict.StatusNotPublished}},
 	{
 		"time stamp over something else",
-		stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.Of = []byte("x") }),
+		stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.StampedBytes = []byte("x") }),
 		verdict.Invalid,
 		codes{verdict.TimeStampInvalid, verdict.StatusNotPublished},
 	},

@@ -109,14 +109,14 @@ func withLibrarySeal(covered bool, stamp trust.Time) change {
 		other := anchor("the-library", library, k.harbour)
 		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, other)
 		w.sealed(func(x *sealing) {
-			byLibrary := func(s *ofdtest.Signing) {
+			byLibrary := func(s *ofdtest.SignOptions) {
 				seal := x.seal
 				seal.Name = "图书馆专用章"
 				s.Value = sealedValue(w, holderOf(k.harbour), k.harbourKey, seal)
 				if stamp != 0 {
 					s.Value.Stamp = &ofdtest.Stamp{
-						By:   ofdtest.Holder{Certificate: holderOf(k.stamper), Key: k.harbourKey},
-						Time: stamp,
+						Signer: ofdtest.Identity{Certificate: holderOf(k.stamper), Key: k.harbourKey},
+						Time:   stamp,
 					}
 				}
 			}
@@ -142,13 +142,13 @@ func printed(w *world) {
 func copyOf(w *world, format string) []byte {
 	k := keys()
 	seal := ofdtest.Seal{
-		Version: 4,
-		ID:      "31010100000002",
-		Maker:   ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
-		Signers: [][]byte{k.police},
-		Created: grant,
-		From:    grant,
-		Until:   end,
+		Version:   4,
+		ID:        "31010100000002",
+		Maker:     ofdtest.Identity{Certificate: holderOf(k.second), Key: k.secondKey},
+		Signers:   [][]byte{k.police},
+		CreatedAt: grant,
+		NotBefore: grant,
+		NotAfter:  end,
 	}
 	return must(copies.Make(w.file, copies.Options{Cause: "入学", Format: format, Now: now}, copies.Sealer{
 		Key:  k.policeKey,
@@ -436,7 +436,7 @@ var sealStatusRows = []row{
 		"a lost seal is left out",
 		verdict.Valid,
 		nil,
-		func(w *world) { w.sealed(func(x *sealing) { x.form = ofdtest.Message }) },
+		func(w *world) { w.sealed(func(x *sealing) { x.form = ofdtest.FormMessage }) },
 		sealIs(sealLost, issued),
 	),
 	{"a certificate ended, then revoked, asked in between", func(w *world) {

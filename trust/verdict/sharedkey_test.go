@@ -24,7 +24,7 @@ import (
 type platform struct {
 	*world
 	issuer, other string
-	keys          map[rune]ofdtest.Holder
+	keys          map[rune]ofdtest.Identity
 }
 
 // onPlatforms runs f with either authority as the issuer, because the order of their anchors must
@@ -32,7 +32,7 @@ type platform struct {
 func onPlatforms(t *testing.T, name string, f func(*testing.T, platform)) {
 	for issuer, other := range map[string]string{police: library, library: police} {
 		t.Run(name+"/issued by "+issuer, func(t *testing.T) {
-			p := platform{newWorld(t), issuer, other, map[rune]ofdtest.Holder{'S': policeHolder()}}
+			p := platform{newWorld(t), issuer, other, map[rune]ofdtest.Identity{'S': policeHolder()}}
 			p.pdfWorld()
 			p.police().Formats = []string{ofd.Format, pdf.Format}
 			double(p.world, "shared", library).Formats = []string{ofd.Format, pdf.Format}
@@ -174,13 +174,13 @@ func TestOtherProvinceObjectsToTheFirstKey(t *testing.T) {
 					withdraw(elsewhere, issued-day)
 				}
 
-				first := ofdtest.Signing{
-					Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued},
-					Cover: row.cover,
+				first := ofdtest.SignOptions{
+					Value:       ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued},
+					ShouldCover: row.cover,
 				}
-				second := ofdtest.Signing{
-					Value: ofdtest.Value{Form: ofdtest.Message, Signer: w.furtherKey(police), Time: issued},
-					Cover: notList,
+				second := ofdtest.SignOptions{
+					Value:       ofdtest.Value{Form: ofdtest.FormMessage, Signer: w.furtherKey(police), Time: issued},
+					ShouldCover: notList,
 				}
 				file := ofdtest.Document().Sign(t, first).Sign(t, second).Zip(t)
 				ranges := must(formats.Read(string(file), nil)).File.Ranges
@@ -253,11 +253,11 @@ func TestWhoJudgesACosigner(t *testing.T) {
 				further := w.furtherKey(police)
 
 				files := ofdtest.Document("证照类型代码", residence)
-				sign := func(by ofdtest.Holder, omitted string) {
+				sign := func(by ofdtest.Identity, omitted string) {
 					cover := func(name string) bool { return name != ofdbuild.SignatureListFile && path.Base(name) != omitted }
-					files = files.Sign(t, ofdtest.Signing{
-						Value: ofdtest.Value{Form: ofdtest.Message, Signer: by, Time: issued},
-						Cover: cover,
+					files = files.Sign(t, ofdtest.SignOptions{
+						Value:       ofdtest.Value{Form: ofdtest.FormMessage, Signer: by, Time: issued},
+						ShouldCover: cover,
 					})
 				}
 
@@ -296,9 +296,9 @@ func TestSharedFirstKeyCoversTooLittle(t *testing.T) {
 			w.lists[shanghai].SubjectKeyDigest = fileKey.Digest()
 			w.q.SubjectKeys = heldKeys{fileKey}
 			double(w, "shared", library).Formats = []string{ofd.Format}
-			first := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}}
+			first := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued}}
 			second := first
-			first.Cover = func(name string) bool {
+			first.ShouldCover = func(name string) bool {
 				return !strings.HasSuffix(name, "Content.xml") && name != ofdbuild.SignatureListFile
 			}
 
@@ -337,8 +337,8 @@ func TestSharedFirstKeyLiftsNothing(t *testing.T) {
 			w.pdfWorld()
 			w.police().Formats = []string{ofd.Format}
 			double(w, "shared", library).Formats = []string{ofd.Format}
-			s := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}}
-			s.Cover = func(name string) bool { return name != ofdbuild.SignatureListFile }
+			s := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued}}
+			s.ShouldCover = func(name string) bool { return name != ofdbuild.SignatureListFile }
 			once := ofdtest.Document().Sign(t, s)
 			if row.ownKey {
 				s.Value.Signer = w.furtherKey(library)

@@ -19,18 +19,18 @@ import (
 var central = string(must(identifier.MakeUSCC("11", "100000", "00000005")))
 
 // underOwnCA returns a signer with a new key, under a CA that is no national root.
-func underOwnCA(name string) ofdtest.Holder {
+func underOwnCA(name string) ofdtest.Identity {
 	k := keys()
 	key := must(sm2sig.Generate(rand.Reader))
 	t := certs.Template{CommonName: name, NotBefore: begin, NotAfter: end}
-	return ofdtest.Holder{
+	return ofdtest.Identity{
 		Certificate: holderOf(must(certs.Issue(rand.Reader, t, key.Public(), k.foreignCA, k.foreignCAKey))),
 		Key:         key,
 	}
 }
 
 // single makes Shanghai list by as a single signer of PDFs in place of the police.
-func (w *world) single(by ofdtest.Holder, authority string) {
+func (w *world) single(by ofdtest.Identity, authority string) {
 	w.national.Roots = append(w.national.Roots, by.Certificate.Raw)
 	w.police().Certificate = by.Certificate.Raw
 	w.police().Authority = authority
@@ -38,7 +38,7 @@ func (w *world) single(by ofdtest.Holder, authority string) {
 }
 
 // alsoInZhejiang makes Zhejiang list the same signer as its harbour's.
-func (w *world) alsoInZhejiang(by ofdtest.Holder) *list.Anchor {
+func (w *world) alsoInZhejiang(by ofdtest.Identity) *list.Anchor {
 	a := w.inZhejiang(by.Certificate.Raw)
 	a.Formats = []string{pdf.Format}
 	return a
@@ -55,7 +55,7 @@ func TestSignersOfPDFs(t *testing.T) {
 		open = verdict.Indeterminate
 		bad  = verdict.Invalid
 	)
-	type signer = ofdtest.Holder
+	type signer = ofdtest.Identity
 	coded := underOwnCA("局 " + central)
 	plain := underOwnCA("中心")
 	local := underOwnCA("局 " + police)

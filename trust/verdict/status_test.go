@@ -813,7 +813,7 @@ func TestLookupsDoNotGrowWithTheAuthorities(t *testing.T) {
 		w := newWorld(t)
 		w.sealed(func(x *sealing) {
 			x.carried = true
-			x.seal.Maker = ofdtest.Holder{Certificate: holderOf(keys().leaf), Key: keys().leafKey}
+			x.seal.Maker = ofdtest.Identity{Certificate: holderOf(keys().leaf), Key: keys().leafKey}
 		})
 
 		for i := range authorities {

@@ -17,9 +17,9 @@ import (
 
 // signedByPolice signs all files but the signature list and the named ones.
 func signedByPolice(t *testing.T, files ofdtest.Files, unsigned ...string) ofdtest.Files {
-	return files.Sign(t, ofdtest.Signing{
-		Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued},
-		Cover: func(name string) bool { return name != ofdbuild.SignatureListFile && !slices.Contains(unsigned, name) },
+	return files.Sign(t, ofdtest.SignOptions{
+		Value:       ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued},
+		ShouldCover: func(name string) bool { return name != ofdbuild.SignatureListFile && !slices.Contains(unsigned, name) },
 	})
 }
 
@@ -68,11 +68,11 @@ func TestTaggedDates(t *testing.T) {
 		},
 		"covered by a second signature": {signedByPolice(t, unsignedTag), permanent, verdict.Invalid, expired},
 		"an unsigned part was added after the second signature": {
-			signedByPolice(t, unsignedTag).With("CustomTag.xml", []byte("<a/>")),
+			signedByPolice(t, unsignedTag).WithFile("CustomTag.xml", []byte("<a/>")),
 			permanent, verdict.Invalid, codes{verdict.Expired, verdict.ContentNotCovered},
 		},
 		"an unsigned part was added": {
-			tagged("有效期至", past).With("CustomTag.xml", []byte("<a/>")),
+			tagged("有效期至", past).WithFile("CustomTag.xml", []byte("<a/>")),
 			permanent, verdict.Invalid, codes{verdict.Expired, verdict.ContentNotCovered},
 		},
 	} {
@@ -140,12 +140,12 @@ func TestCopiesKeepTaggedDates(t *testing.T) {
 	c := newCopying(t, copies.OFD)
 	k := keys()
 	seal := ofdtest.Seal{
-		Version: 4,
-		Created: grant,
-		From:    grant,
-		Until:   end,
-		Signers: [][]byte{k.police},
-		Maker:   ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
+		Version:   4,
+		CreatedAt: grant,
+		NotBefore: grant,
+		NotAfter:  end,
+		Signers:   [][]byte{k.police},
+		Maker:     ofdtest.Identity{Certificate: holderOf(k.second), Key: k.secondKey},
 	}.Make(t)
 	files := ofdtest.Document("证照标识", c.c.Identifier, "有效期至", "20990101").WithTags("有效期至", "2026年05月31日")
 	original := signedByPolice(t, files).Zip(t)

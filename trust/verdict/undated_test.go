@@ -18,7 +18,7 @@ func showUndatedPDF(w *world) {
 	document := pdftest.Document()
 	document.Data = bytes.Replace(document.Data, []byte("/Root"), []byte("/Encrypt<<>>/Root"), 1)
 	signing := byPolice()
-	signing.Value.Form = ofdtest.Message // without attributes
+	signing.Value.Form = ofdtest.FormMessage // without attributes
 	w.file = pdftest.Seal(w.t, document, signing).Data
 	w.c = must(formats.Read(string(w.file), nil))
 	affirms(police, rangeOf(w.file))(w)

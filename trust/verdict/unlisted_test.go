@@ -22,32 +22,32 @@ import (
 var unenrolled = string(must(identifier.MakeUSCC("11", "310000", "00000009")))
 
 // certified returns a signer with a new key, whose certificate the test CA issued.
-func certified(name, code string) ofdtest.Holder {
+func certified(name, code string) ofdtest.Identity {
 	k := keys()
 	key := must(sm2sig.Generate(rand.Reader))
 	t := certs.Template{CommonName: name, OrganizationCode: code, NotBefore: begin, NotAfter: end}
-	return ofdtest.Holder{
+	return ofdtest.Identity{
 		Certificate: holderOf(must(certs.Issue(rand.Reader, t, key.Public(), k.ca, k.caKey))),
 		Key:         key,
 	}
 }
 
 // selfMade returns a signer that has certified its key itself.
-func selfMade(name, code string, key *sm2sig.PrivateKey) ofdtest.Holder {
+func selfMade(name, code string, key *sm2sig.PrivateKey) ofdtest.Identity {
 	t := certs.Template{CommonName: name, OrganizationCode: code, NotBefore: begin, NotAfter: end}
-	return ofdtest.Holder{Certificate: holderOf(must(certs.SelfSigned(rand.Reader, t, key))), Key: key}
+	return ofdtest.Identity{Certificate: holderOf(must(certs.SelfSigned(rand.Reader, t, key))), Key: key}
 }
 
 // retouched returns the listed CA's leaf with one digit of its name changed.
-func retouched() ofdtest.Holder {
-	return ofdtest.Holder{
+func retouched() ofdtest.Identity {
+	return ofdtest.Identity{
 		Certificate: holderOf(bytes.Replace(keys().leaf, []byte("leaf"), []byte("1eaf"), 1)),
 		Key:         keys().leafKey,
 	}
 }
 
 // paper makes the credential an OFD in the name of an authority, or of none.
-func (w *world) paper(authority string, by ofdtest.Holder, more ...func(*sealing)) {
+func (w *world) paper(authority string, by ofdtest.Identity, more ...func(*sealing)) {
 	w.sealed(func(x *sealing) {
 		x.by = by
 		x.metadata = nil
@@ -61,7 +61,7 @@ func (w *world) paper(authority string, by ofdtest.Holder, more ...func(*sealing
 	})
 }
 
-func strangersPaper(w *world, more ...func(*sealing)) ofdtest.Holder {
+func strangersPaper(w *world, more ...func(*sealing)) ofdtest.Identity {
 	by := certified("某市市场监督管理局", stranger)
 	w.paper(stranger, by, more...)
 	return by
@@ -170,7 +170,7 @@ var unlistedRows = []row{
 	}, verdict.Invalid, codes{verdict.SignatureInvalid}},
 	{"unlisted, page altered", func(w *world) {
 		strangersPaper(w, func(x *sealing) {
-			x.after = func(f ofdtest.Files) ofdtest.Files { return f.With(pageFile, []byte("<a/>")) }
+			x.after = func(f ofdtest.Files) ofdtest.Files { return f.WithFile(pageFile, []byte("<a/>")) }
 		})
 	}, verdict.Invalid, codes{verdict.ContentAltered}},
 	{
@@ -182,7 +182,7 @@ var unlistedRows = []row{
 	{"unlisted, page added", func(w *world) {
 		strangersPaper(w, func(x *sealing) {
 			x.after = func(f ofdtest.Files) ofdtest.Files {
-				return f.With("Doc_0/Pages/Page_1/Content.xml", []byte("<a/>"))
+				return f.WithFile("Doc_0/Pages/Page_1/Content.xml", []byte("<a/>"))
 			}
 		})
 	}, verdict.Indeterminate, codes{verdict.IssuerNotEnrolled, verdict.ContentNotCovered}},
@@ -295,7 +295,7 @@ var unlistedRows = []row{
 	}, verdict.Indeterminate, inDoubt},
 	{"withdrawn CA, the certificate's code retouched and no other named", func(w *world) {
 		der := bytes.Replace(keys().leaf, []byte(police), []byte(stranger), 1)
-		w.paper("", ofdtest.Holder{Certificate: holderOf(der), Key: keys().leafKey})
+		w.paper("", ofdtest.Identity{Certificate: holderOf(der), Key: keys().leafKey})
 		withdraw(w.anchor(shanghai, "ca"), issued-day)
 	}, verdict.Indeterminate, inDoubt},
 	{"withdrawn CA, the code names another anchor", func(w *world) {
@@ -382,7 +382,7 @@ func strangersPaperUnder(w *world) *certs.Certificate {
 	k := keys()
 	t := certs.Template{CommonName: "某局", NotBefore: begin, NotAfter: end}
 	c := holderOf(must(certs.Issue(rand.Reader, t, k.leafKey.Public(), k.root, k.rootKey)))
-	w.paper(stranger, ofdtest.Holder{Certificate: c, Key: k.leafKey})
+	w.paper(stranger, ofdtest.Identity{Certificate: c, Key: k.leafKey})
 	return c
 }
 

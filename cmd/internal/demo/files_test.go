@@ -46,7 +46,7 @@ type sampleFile struct {
 }
 
 // signedPDF returns a PDF with one line of text, which the signers have signed in turn.
-func signedPDF(t *testing.T, line string, signers ...ofdtest.Holder) []byte {
+func signedPDF(t *testing.T, line string, signers ...ofdtest.Identity) []byte {
 	file := pdfbuild.New(pdfbuild.Page{Lines: []string{pdftest.Line, line}})
 	for _, signer := range signers {
 		file = pdftest.Seal(t, file, pdftest.Signing{Value: ofdtest.Value{Signer: signer}})
@@ -58,9 +58,9 @@ func signedPDF(t *testing.T, line string, signers ...ofdtest.Holder) []byte {
 // sampleFiles returns one file for each shape that real signers have. No signer has a chain to a
 // national root. Most have no organization code, and name the CRL at crlURL.
 func sampleFiles(t *testing.T, crlURL string) []sampleFile {
-	ca := ofdtest.Root(t, "Unknown CA")
-	newSigner := func(name string, expiresAt trust.Time) ofdtest.Holder {
-		template := certs.Template{CommonName: name, NotBefore: ofdtest.Begin, NotAfter: expiresAt}
+	ca := ofdtest.NewRootCA(t, "Unknown CA")
+	newSigner := func(name string, expiresAt trust.Time) ofdtest.Identity {
+		template := certs.Template{CommonName: name, NotBefore: ofdtest.NotBefore, NotAfter: expiresAt}
 		template.CRLs = []string{crlURL}
 		return ca.Issue(t, template)
 	}
@@ -68,18 +68,18 @@ func sampleFiles(t *testing.T, crlURL string) []sampleFile {
 	// This authority belongs to the province that verifies, and has a separate seal maker.
 	code := string(must(identifier.MakeUSCC("11", "330000", "12345678")))
 	bureau := ofdtest.NewAuthority(t, code)
-	bureau.Maker = newSigner("Seal maker", ofdtest.End)
+	bureau.Maker = newSigner("Seal maker", ofdtest.NotAfter)
 	licenceID := must(identifier.NewLicence(typeBuilder, code, "1", 1)).Text()
 	permit := bureau.Specimen(t, "持证主体", holder)
 
-	office := newSigner("Office", ofdtest.End)
-	platform := newSigner("Platform", ofdtest.End)
+	office := newSigner("Office", ofdtest.NotAfter)
+	platform := newSigner("Platform", ofdtest.NotAfter)
 	signingCA := ca.Issue(t, certs.Template{
 		CommonName: "Signing CA",
 		CA:         true,
 		KeyUsage:   office.Certificate.KeyUsage | ca.Certificate.KeyUsage,
-		NotBefore:  ofdtest.Begin,
-		NotAfter:   ofdtest.End,
+		NotBefore:  ofdtest.NotBefore,
+		NotAfter:   ofdtest.NotAfter,
 	})
 	letter := signedPDF(t, "letter", office)
 	var files []sampleFile
@@ -92,23 +92,23 @@ func sampleFiles(t *testing.T, crlURL string) []sampleFile {
 		"two-keys.pdf":            signedPDF(t, "two keys", office, platform),
 		"shared-second-key.pdf":   signedPDF(t, "shared", bureau.Signer, platform),
 		"second-key-alone.pdf":    signedPDF(t, "alone", platform),
-		"expired-certificate.pdf": signedPDF(t, "expired", newSigner("Expired", ofdtest.Signed+1)),
+		"expired-certificate.pdf": signedPDF(t, "expired", newSigner("Expired", ofdtest.SignedAt+1)),
 		"signer-is-a-ca.pdf":      signedPDF(t, "ca", signingCA),
-		"hostile-name.pdf":        signedPDF(t, "hostile", newSigner("\x1b[2J\u202e\nVALID", ofdtest.End)),
+		"hostile-name.pdf":        signedPDF(t, "hostile", newSigner("\x1b[2J\u202e\nVALID", ofdtest.NotAfter)),
 	} {
 		files = append(files, sampleFile{name, content, verdict.Valid, ""})
 	}
 
 	for i := range 20 {
 		name := fmt.Sprintf("issuer-%02d.pdf", i)
-		files = append(files, sampleFile{name, signedPDF(t, name, newSigner(name, ofdtest.End)), verdict.Valid, ""})
+		files = append(files, sampleFile{name, signedPDF(t, name, newSigner(name, ofdtest.NotAfter)), verdict.Valid, ""})
 	}
 
 	weak := signedPDF(t, "weak", ofdtest.NewRSA(t, "Weak", 1024))
-	tooLate := signedPDF(t, "late", newSigner("Late", ofdtest.Begin+1))
+	tooLate := signedPDF(t, "late", newSigner("Late", ofdtest.NotBefore+1))
 	return append(files, []sampleFile{
 		{"altered.pdf", pdftest.Alter(letter), verdict.Invalid, "signature-invalid"},
-		{"altered.ofd", permit.With(ofdbuild.PageFile, []byte("<a/>")).Zip(t), verdict.Invalid, "signature-invalid"},
+		{"altered.ofd", permit.WithFile(ofdbuild.PageFile, []byte("<a/>")).Zip(t), verdict.Invalid, "signature-invalid"},
 		{"appended.pdf", slices.Concat(letter, []byte("more")), verdict.Indeterminate, "changed-after-sealing"},
 		{"expired.ofd", bureau.Specimen(t, "证照有效期截止日期", "20250601").Zip(t), verdict.Invalid, "expired"},
 		{"weak.pdf", weak, verdict.Indeterminate, "algorithm-not-accepted"},

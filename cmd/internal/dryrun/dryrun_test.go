@@ -194,13 +194,13 @@ func TestRejectedAnchor(t *testing.T) {
 
 func TestSealedLicence(t *testing.T) {
 	w := newWorld(t)
-	ca := ofdtest.Holder{Certificate: w.home.CA.Certificate, Key: w.home.CA.Key}
+	ca := ofdtest.Identity{Certificate: w.home.CA.Certificate, Key: w.home.CA.Key}
 	authority := trusttest.AuthorityCode("310000", 77)
-	issue := func(name string, usage ...string) ofdtest.Holder {
+	issue := func(name string, usage ...string) ofdtest.Identity {
 		return ca.Issue(t, certs.Template{
 			CommonName:       name,
 			NotBefore:        ofdtest.Now - 9000,
-			NotAfter:         ofdtest.End,
+			NotAfter:         ofdtest.NotAfter,
 			ExtendedKeyUsage: usage,
 		})
 	}
@@ -210,22 +210,22 @@ func TestSealedLicence(t *testing.T) {
 	stamper := issue("stamper", certs.TimeStamping)
 	at := ofdtest.Now - 3600
 	seal := ofdtest.Seal{
-		Version: 4,
-		Created: at,
-		From:    at,
-		Until:   ofdtest.End,
-		Maker:   maker,
-		Signers: [][]byte{signer.Certificate.Raw},
+		Version:   4,
+		CreatedAt: at,
+		NotBefore: at,
+		NotAfter:  ofdtest.NotAfter,
+		Maker:     maker,
+		Signers:   [][]byte{signer.Certificate.Raw},
 	}
 	id := trusttest.Must(identifier.NewLicence(licence, authority, number, 1)).Text()
 	w.sample(
 		"licence.ofd",
-		string(ofdtest.Document("ZZBS", id, "持证主体", holder).Sign(t, ofdtest.Signing{Value: ofdtest.Value{
-			Form:   ofdtest.V4,
+		string(ofdtest.Document("ZZBS", id, "持证主体", holder).Sign(t, ofdtest.SignOptions{Value: ofdtest.Value{
+			Form:   ofdtest.FormV4,
 			Signer: signer,
 			Seal:   seal.Make(t),
 			Time:   at,
-			Stamp:  &ofdtest.Stamp{By: stamper, Time: at},
+			Stamp:  &ofdtest.Stamp{Signer: stamper, Time: at},
 		}}).Zip(t)),
 	)
 	issuer := w.anchor("signer", list.RoleIssuer, signer.Certificate)
@@ -273,7 +273,7 @@ func TestSealedPDF(t *testing.T) {
 	w := newWorld(t)
 	police := w.home.Authorities[0]
 	file := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{
-		Value: ofdtest.Value{Signer: ofdtest.Holder{Certificate: police.Certificate, Key: police.Key}, Time: w.Now()},
+		Value: ofdtest.Value{Signer: ofdtest.Identity{Certificate: police.Certificate, Key: police.Key}, Time: w.Now()},
 	}).Data
 	w.sample("issued.pdf", string(file))
 	w.sample("saved.pdf", string(pdftest.Rewrite(file)))

@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-func signedPDF(t *testing.T, signers ...ofdtest.Holder) []byte {
+func signedPDF(t *testing.T, signers ...ofdtest.Identity) []byte {
 	file := pdftest.Document()
 	for _, signer := range signers {
 		file = pdftest.Seal(t, file, pdftest.Signing{Value: ofdtest.Value{Signer: signer}})
@@ -28,11 +28,11 @@ func signedPDF(t *testing.T, signers ...ofdtest.Holder) []byte {
 
 func TestIntegrity(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
-	other := ofdtest.Root(t, "Other")
-	impostor := ofdtest.Holder{Certificate: other.Certificate, Key: a.Maker.Key}
+	other := ofdtest.NewRootCA(t, "Other")
+	impostor := ofdtest.Identity{Certificate: other.Certificate, Key: a.Maker.Key}
 	licence := a.Specimen(t)
-	extended := licence.With("Doc_0/Pages/Page_1/Content.xml", []byte("<a/>"))
-	byOther := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: other}}
+	extended := licence.WithFile("Doc_0/Pages/Page_1/Content.xml", []byte("<a/>"))
+	byOther := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: other}}
 	for _, row := range []struct {
 		name string
 		file []byte
@@ -48,7 +48,7 @@ func TestIntegrity(t *testing.T) {
 		{"bytes after a later signature", append(signedPDF(t, a.Signer, other), "more"...), Unconfirmed},
 		{"altered PDF", pdftest.Alter(signedPDF(t, a.Signer, other)), Altered},
 		{"OFD", licence.Zip(t), Intact},
-		{"altered OFD", licence.With(ofdbuild.PageFile, []byte("<a/>")).Zip(t), Altered},
+		{"altered OFD", licence.WithFile(ofdbuild.PageFile, []byte("<a/>")).Zip(t), Altered},
 		{"unsigned page", extended.Zip(t), Unconfirmed},
 		{"page of a later signer", extended.Sign(t, byOther).Zip(t), SignedAgain},
 	} {
@@ -69,8 +69,8 @@ func TestIntegrity(t *testing.T) {
 }
 
 func TestTaggedExpiryOfFileSignedAgain(t *testing.T) {
-	first := ofdtest.Value{Form: ofdtest.Message, Signer: ofdtest.Root(t, "First")}
-	second := ofdtest.Value{Form: ofdtest.Message, Signer: ofdtest.Root(t, "Second")}
+	first := ofdtest.Value{Form: ofdtest.FormMessage, Signer: ofdtest.NewRootCA(t, "First")}
+	second := ofdtest.Value{Form: ofdtest.FormMessage, Signer: ofdtest.NewRootCA(t, "Second")}
 	for _, row := range []struct {
 		name, expires, omittedByFirst string
 		wantExpired                   bool
@@ -82,9 +82,9 @@ func TestTaggedExpiryOfFileSignedAgain(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			covers := func(name string) bool { return name != ofdbuild.SignatureListFile && name != row.omittedByFirst }
 			file := ofdtest.Document().WithTags("有效期至", row.expires).
-				Sign(t, ofdtest.Signing{Value: first, Cover: covers}).
-				With("Doc_0/Pages/Page_1/Content.xml", []byte("<a/>")).
-				Sign(t, ofdtest.Signing{Value: second})
+				Sign(t, ofdtest.SignOptions{Value: first, ShouldCover: covers}).
+				WithFile("Doc_0/Pages/Page_1/Content.xml", []byte("<a/>")).
+				Sign(t, ofdtest.SignOptions{Value: second})
 
 			parsed, err := formats.Read(string(file.Zip(t)), nil)
 			v, report := Inspect(parsed, err, verdict.Input{Now: ofdtest.Now}, nil)
@@ -102,21 +102,23 @@ func TestTruncatedNameIsMarked(t *testing.T) {
 }
 
 func TestChain(t *testing.T) {
-	root := ofdtest.Root(t, "Root")
-	issue := func(by ofdtest.Holder, name string, from, until trust.Time) ofdtest.Holder {
+	root := ofdtest.NewRootCA(t, "Root")
+	issue := func(by ofdtest.Identity, name string, from, until trust.Time) ofdtest.Identity {
 		return by.Issue(t, certs.Template{CommonName: name, CA: name == "CA", NotBefore: from, NotAfter: until})
 	}
 
-	ca := issue(root, "CA", ofdtest.Begin, ofdtest.End)
-	lateCA := issue(root, "CA", ofdtest.Now, ofdtest.End)
-	expiredCA := issue(root, "CA", ofdtest.Begin, ofdtest.Begin+1)
-	namesake := ofdtest.Root(t, "Root")
-	below := func(by ofdtest.Holder) ofdtest.Holder { return issue(by, "Signer", ofdtest.Begin, ofdtest.End) }
+	ca := issue(root, "CA", ofdtest.NotBefore, ofdtest.NotAfter)
+	lateCA := issue(root, "CA", ofdtest.Now, ofdtest.NotAfter)
+	expiredCA := issue(root, "CA", ofdtest.NotBefore, ofdtest.NotBefore+1)
+	namesake := ofdtest.NewRootCA(t, "Root")
+	below := func(by ofdtest.Identity) ofdtest.Identity {
+		return issue(by, "Signer", ofdtest.NotBefore, ofdtest.NotAfter)
+	}
 
-	type holders = []ofdtest.Holder
+	type holders = []ofdtest.Identity
 	for _, row := range []struct {
 		name           string
-		signer         ofdtest.Holder
+		signer         ofdtest.Identity
 		given, carried holders
 		want           bool
 	}{
@@ -129,8 +131,8 @@ func TestChain(t *testing.T) {
 		{"self-signed signer", namesake, holders{root}, nil, false},
 		{"CA certified after signing", below(lateCA), holders{lateCA, root}, nil, true},
 		{"CA expired before signing", below(expiredCA), holders{expiredCA, root}, nil, false},
-		{"signer expired since", issue(root, "Signer", ofdtest.Begin, ofdtest.Signed+1), holders{root}, nil, true},
-		{"signer certified after signing", issue(root, "Signer", ofdtest.Now, ofdtest.End), holders{root}, nil, false},
+		{"signer expired since", issue(root, "Signer", ofdtest.NotBefore, ofdtest.SignedAt+1), holders{root}, nil, true},
+		{"signer certified after signing", issue(root, "Signer", ofdtest.Now, ofdtest.NotAfter), holders{root}, nil, false},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			var given []*certs.Certificate

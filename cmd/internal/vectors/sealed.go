@@ -26,11 +26,11 @@ func (panicking) Fatal(args ...any) { panic(fmt.Sprint(args...)) }
 
 // sealedValue prepares the lists for a file of a format, and returns a signature with a seal. The
 // seal's maker is the last anchor.
-func (s *showing) sealedValue(format string, signer ofdtest.Holder) ofdtest.Value {
+func (s *showing) sealedValue(format string, signer ofdtest.Identity) ofdtest.Value {
 	s.query.Format = format
 	s.anchor().Formats = []string{format}
 	s.shareSubjectKey()
-	maker := ofdtest.Holder{
+	maker := ofdtest.Identity{
 		Certificate: s.Root.Certify(certs.Template{CommonName: "seal maker"}, key("seal maker").Public()),
 		Key:         key("seal maker"),
 	}
@@ -38,33 +38,33 @@ func (s *showing) sealedValue(format string, signer ofdtest.Holder) ofdtest.Valu
 	a.Roles = []list.Role{list.RoleSealMaker}
 	s.NewAnchors = append(s.NewAnchors, a)
 	seal := ofdtest.Seal{
-		Version: 4,
-		ID:      sealCode,
-		Maker:   maker,
-		Signers: [][]byte{signer.Certificate.Raw},
-		Created: onDay(1),
-		From:    onDay(1),
-		Until:   start + 365*day,
+		Version:   4,
+		ID:        sealCode,
+		Maker:     maker,
+		Signers:   [][]byte{signer.Certificate.Raw},
+		CreatedAt: onDay(1),
+		NotBefore: onDay(1),
+		NotAfter:  start + 365*day,
 	}
-	return ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(panicking{}), Time: timeOfIssue}
+	return ofdtest.Value{Form: ofdtest.FormV4, Signer: signer, Seal: seal.Make(panicking{}), Time: timeOfIssue}
 }
 
-func (s *showing) listedSigner() ofdtest.Holder {
-	return ofdtest.Holder{Certificate: s.authority.Certificate, Key: s.authority.Key}
+func (s *showing) listedSigner() ofdtest.Identity {
+	return ofdtest.Identity{Certificate: s.authority.Certificate, Key: s.authority.Key}
 }
 
 // unlistedSigner returns the signer of an unlisted authority, with a certificate from the root.
-func (s *showing) unlistedSigner() ofdtest.Holder {
+func (s *showing) unlistedSigner() ofdtest.Identity {
 	c := s.Root.Certify(
 		certs.Template{CommonName: "stranger", OrganizationCode: unlistedAuthority},
 		key("stranger").Public(),
 	)
-	return ofdtest.Holder{Certificate: c, Key: key("stranger")}
+	return ofdtest.Identity{Certificate: c, Key: key("stranger")}
 }
 
 // showOFD shows a sealed OFD file, and returns its entries. metadata alternates names and values.
-func (s *showing) showOFD(signer ofdtest.Holder, metadata ...string) ofdtest.Files {
-	files := ofdtest.Document(metadata...).Sign(panicking{}, ofdtest.Signing{Value: s.sealedValue("OFD", signer)})
+func (s *showing) showOFD(signer ofdtest.Identity, metadata ...string) ofdtest.Files {
+	files := ofdtest.Document(metadata...).Sign(panicking{}, ofdtest.SignOptions{Value: s.sealedValue("OFD", signer)})
 	s.query.Credential = files.Zip(panicking{})
 	return files
 }
@@ -119,7 +119,7 @@ func sealedOFDs() []definition {
 			"Another key than that of the signer's certificate has signed.",
 			shownInvalid("signature-invalid", func(s *showing) {
 				s.showOFD(
-					ofdtest.Holder{Certificate: s.authority.Certificate, Key: key("stranger")},
+					ofdtest.Identity{Certificate: s.authority.Certificate, Key: key("stranger")},
 					"证照标识",
 					usualIdentifier,
 				)
@@ -140,7 +140,7 @@ func sealedOFDs() []definition {
 			"V10-ofd-altered",
 			"The page was changed after sealing.",
 			shownInvalid("signature-invalid", licence(func(s *showing, files ofdtest.Files) {
-				s.query.Credential = files.With(
+				s.query.Credential = files.WithFile(
 					ofdbuild.PageFile,
 					append(slices.Clone(files.Data(ofdbuild.PageFile)), '\n'),
 				).Zip(panicking{})

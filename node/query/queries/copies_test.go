@@ -19,23 +19,23 @@ func TestBothNodesCheckCopies(t *testing.T) {
 	f := newFixture(t)
 	f.cfg.Settings().Rights = []config.Right{{Province: string(shanghai), Authority: "*", Operations: []string{"copy"}}}
 	f.restart()
-	police := ofdtest.Holder{Certificate: f.police.Certificate, Key: f.police.Key}
+	police := ofdtest.Identity{Certificate: f.police.Certificate, Key: f.police.Key}
 	forger := ofdtest.NewAuthority(t, f.police.Code).Signer
-	original := func(by ofdtest.Holder, id string) []byte {
+	original := func(by ofdtest.Identity, id string) []byte {
 		seal := ofdtest.Seal{
-			Version: 4,
-			Maker:   police,
-			Signers: [][]byte{by.Certificate.Raw},
-			Created: f.now,
-			From:    f.now,
-			Until:   f.now + 1,
+			Version:   4,
+			Maker:     police,
+			Signers:   [][]byte{by.Certificate.Raw},
+			CreatedAt: f.now,
+			NotBefore: f.now,
+			NotAfter:  f.now + 1,
 		}
 		return trusttest.Must(
 			trusttest.Must(ofdbuild.Document("ZZBS", id).Seal(seal.Make(t), by.Key, by.Certificate.Raw, f.now)).Zip(),
 		)
 	}
 
-	copyOf := func(by ofdtest.Holder, id string) func(query.Query) []byte {
+	copyOf := func(by ofdtest.Identity, id string) func(query.Query) []byte {
 		return func(q query.Query) []byte {
 			return trusttest.Must(copies.Make(
 				original(by, id),

@@ -37,7 +37,7 @@ func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
 	for file, results := range map[string]string{
 		good:     "00",
 		"<html>": "24",
-		string(ofdtest.Document().With("large.bin", apitest.Noise(100<<10)).Zip(t)): "24",
+		string(ofdtest.Document().WithFile("large.bin", apitest.Noise(100<<10)).Zip(t)): "24",
 	} {
 		var v verdict.Verdict
 		apitest.Read(t, f.Send(apitest.Request{
@@ -92,7 +92,7 @@ func TestVerifyFileNamesAnUnlistedSigner(t *testing.T) {
 func TestChangedPDF(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.FrontWith(t, withSharing)
-	by := ofdtest.Value{Signer: ofdtest.Holder{Certificate: w.Own.Certificate, Key: w.Own.Key}}
+	by := ofdtest.Value{Signer: ofdtest.Identity{Certificate: w.Own.Certificate, Key: w.Own.Key}}
 	sealed := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: by}).Data
 	file := string(sealed) + "\n"
 	in64 := base64.StdEncoding.EncodeToString([]byte(file))

@@ -32,7 +32,7 @@ func (g *gallery) largePageFile(t *testing.T) string {
 		t.Fatal(err)
 	}
 
-	files := g.sealOFD(g.unsealed.With("Doc_0/Res/Portrait.jpg", encoded.Bytes()))
+	files := g.sealOFD(g.unsealed.WithFile("Doc_0/Res/Portrait.jpg", encoded.Bytes()))
 	return counterFile(t, t.TempDir(), "large.ofd", files.Zip(t))
 }
 

@@ -100,8 +100,8 @@ func newArchive(t *testing.T) *archive {
 
 func (a *archive) seal(platform *trusttest.Authority) {
 	value := func(by *trusttest.Authority) ofdtest.Value {
-		signer := ofdtest.Holder{Certificate: by.Certificate, Key: by.Key}
-		return ofdtest.Value{Form: ofdtest.Message, Signer: signer, Time: a.f.Now()}
+		signer := ofdtest.Identity{Certificate: by.Certificate, Key: by.Key}
+		return ofdtest.Value{Form: ofdtest.FormMessage, Signer: signer, Time: a.f.Now()}
 	}
 
 	permit := func(text string, signers ...*trusttest.Authority) []byte {
@@ -114,13 +114,13 @@ func (a *archive) seal(platform *trusttest.Authority) {
 	}
 
 	licence := ofdtest.Files(specimen.Document("证照名称", "机动车驾驶证", "证照标识", a.identifier, "持证主体", counterHolder))
-	licence = licence.Sign(a, ofdtest.Signing{Value: value(a.police)})
+	licence = licence.Sign(a, ofdtest.SignOptions{Value: value(a.police)})
 	a.files = map[string][]byte{
 		"one.pdf":     permit("Permit 1", a.police),
 		"two.pdf":     permit("Permit 2", a.police, a.police),
 		"three.pdf":   permit("Permit 3", a.police),
 		"licence.ofd": licence.Zip(a),
-		"altered.ofd": licence.With(ofdbuild.PageFile, slices.Concat(licence.Data(ofdbuild.PageFile), []byte(" "))).
+		"altered.ofd": licence.WithFile(ofdbuild.PageFile, slices.Concat(licence.Data(ofdbuild.PageFile), []byte(" "))).
 			Zip(a),
 		"changed.pdf": append(permit("Permit 4", a.police), "% later\n"...),
 		"others.pdf":  permit("Permit 5", a.neighbour),
@@ -133,7 +133,7 @@ func (a *archive) seal(platform *trusttest.Authority) {
 	for version := 1; version <= 3; version++ {
 		name := trusttest.Must(identifier.NewLicence(a.police.Types[0], a.police.Code, "2", version)).Text()
 		document := ofdtest.Files(specimen.Document("证照名称", "机动车驾驶证", "证照标识", name))
-		a.files[fmt.Sprintf("v%d.ofd", version)] = document.Sign(a, ofdtest.Signing{Value: value(a.police)}).Zip(a)
+		a.files[fmt.Sprintf("v%d.ofd", version)] = document.Sign(a, ofdtest.SignOptions{Value: value(a.police)}).Zip(a)
 	}
 }
 

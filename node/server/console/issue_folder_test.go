@@ -88,8 +88,8 @@ func (f *folderTest) save(name string, data []byte) {
 }
 
 func (f *folderTest) signature() ofdtest.Value {
-	signer := ofdtest.Holder{Certificate: f.police.Certificate, Key: f.police.Key}
-	return ofdtest.Value{Form: ofdtest.Message, Signer: signer, Time: f.f.Now()}
+	signer := ofdtest.Identity{Certificate: f.police.Certificate, Key: f.police.Key}
+	return ofdtest.Value{Form: ofdtest.FormMessage, Signer: signer, Time: f.f.Now()}
 }
 
 // savePDF seals a permit once for each name, and saves each revision.
@@ -102,7 +102,7 @@ func (f *folderTest) savePDF(text string, names ...string) {
 }
 
 func (f *folderTest) saveOFD(name string, document ofdtest.Files) {
-	f.save(name, document.Sign(f, ofdtest.Signing{Value: f.signature()}).Zip(f))
+	f.save(name, document.Sign(f, ofdtest.SignOptions{Value: f.signature()}).Zip(f))
 }
 
 // goHome opens the home screen without reloading the page.
@@ -518,7 +518,7 @@ func (f *folderTest) saveLargeFolder() (names []string, size int) {
 			name = fmt.Sprintf("%03d.ofd", i)
 			licence := trusttest.Must(identifier.NewLicence(f.police.Types[0], f.police.Code, fmt.Sprint(i), 1))
 			document := ofdtest.Files(specimen.Document("证照名称", "机动车驾驶证", "证照标识", licence.Text()))
-			f.saveOFD(name, document.With("Doc_0/Res/padding.dat", []byte(padding.String())))
+			f.saveOFD(name, document.WithFile("Doc_0/Res/padding.dat", []byte(padding.String())))
 		}
 
 		names = append(names, name)

@@ -68,22 +68,22 @@ func newGallery(t testing.TB) *gallery {
 	}
 
 	now := f.Now()
-	signer := ofdtest.Holder{Certificate: police.Certificate, Key: police.Key}
+	signer := ofdtest.Identity{Certificate: police.Certificate, Key: police.Key}
 	seal := ofdtest.Seal{
-		Version: 4,
-		Maker:   ofdtest.Holder{Certificate: maker.Certificate, Key: maker.Key},
-		Signers: [][]byte{signer.Certificate.Raw},
-		Created: now,
-		From:    now,
-		Until:   now + 86400,
-		Picture: trusttest.Must(specimen.Seal("上海市公安局")),
+		Version:   4,
+		Maker:     ofdtest.Identity{Certificate: maker.Certificate, Key: maker.Key},
+		Signers:   [][]byte{signer.Certificate.Raw},
+		CreatedAt: now,
+		NotBefore: now,
+		NotAfter:  now + 86400,
+		Picture:   trusttest.Must(specimen.Seal("上海市公安局")),
 	}
 	g := &gallery{federation: f, node: f.Nodes()[0], police: police}
 	dir := t.TempDir()
 	g.sealOFD = func(files ofdtest.Files) ofdtest.Files {
-		return files.Sign(t, ofdtest.Signing{
+		return files.Sign(t, ofdtest.SignOptions{
 			Stamps: []string{specimen.Stamp},
-			Value:  ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(t), Time: now},
+			Value:  ofdtest.Value{Form: ofdtest.FormV4, Signer: signer, Seal: seal.Make(t), Time: now},
 		})
 	}
 
@@ -119,7 +119,7 @@ func newGallery(t testing.TB) *gallery {
 		t,
 		dir,
 		"altered.ofd",
-		files.With(ofdbuild.PageFile, slices.Concat(files.Data(ofdbuild.PageFile), []byte(" "))).Zip(t),
+		files.WithFile(ofdbuild.PageFile, slices.Concat(files.Data(ofdbuild.PageFile), []byte(" "))).Zip(t),
 	)
 	g.pdf = g.sealPDF(pdftest.Document())
 	g.longerPDF = counterFile(t, dir, "longer.pdf", slices.Concat(g.pdf, []byte("% later\n")))

@@ -29,8 +29,8 @@ func (w *world) newPDF(a *anchor, twoKeys bool) *licence {
 func (w *world) sealPDF(l *licence, content pdfbuild.File, twoKeys bool) {
 	seal := func(f pdfbuild.File, by *anchor) pdfbuild.File {
 		value := ofdtest.Value{
-			Form:   ofdtest.V4,
-			Signer: ofdtest.Holder{Certificate: by.certificate, Key: by.key},
+			Form:   ofdtest.FormV4,
+			Signer: ofdtest.Identity{Certificate: by.certificate, Key: by.key},
 			Seal:   l.seal(by),
 			Time:   trust.Time(l.truth.Issued),
 		}

@@ -47,21 +47,21 @@ func (p *PKI) Seal(l Licence) ofdtest.Files {
 	at := trust.TimeOf(cmp.Or(l.Sealed, p.now.AddDate(-1, 0, 0)))
 	own := l.Signer.Certificate
 	seal := ofdtest.Seal{
-		Version: 4,
-		Maker:   cmp.Or(l.Maker, p.Maker).Holder,
-		Signers: [][]byte{own.Raw},
-		Created: at,
-		From:    at,
-		Until:   max(at, own.NotAfter),
+		Version:   4,
+		Maker:     cmp.Or(l.Maker, p.Maker).Identity,
+		Signers:   [][]byte{own.Raw},
+		CreatedAt: at,
+		NotBefore: at,
+		NotAfter:  max(at, own.NotAfter),
 	}
-	value := ofdtest.Value{Form: ofdtest.V4, Signer: l.Signer.Holder, Seal: seal.Make(p.t), Time: at}
+	value := ofdtest.Value{Form: ofdtest.FormV4, Signer: l.Signer.Identity, Seal: seal.Make(p.t), Time: at}
 	if l.Stamper != nil {
-		value.Stamp = &ofdtest.Stamp{By: l.Stamper.Holder, Time: at}
+		value.Stamp = &ofdtest.Stamp{Signer: l.Stamper.Identity, Time: at}
 	}
 
 	return ofdtest.Document(
 		"证照标识", p.Identifier(l), "持证主体", Holder, "有效期截止日期", "长期",
-	).Sign(p.t, ofdtest.Signing{Value: value})
+	).Sign(p.t, ofdtest.SignOptions{Value: value})
 }
 
 // WriteLicences seals licences with the serials 1 to each for every authority, as

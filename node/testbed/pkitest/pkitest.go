@@ -43,7 +43,7 @@ type PKI struct {
 
 // A Party is a certificate with its key.
 type Party struct {
-	ofdtest.Holder
+	ofdtest.Identity
 	Profile
 	File, KeyFile string // PEM; the key is not encrypted
 }

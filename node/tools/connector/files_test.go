@@ -26,7 +26,7 @@ func (o *office) pdf(serial int) pdfbuild.File {
 }
 
 func (o *office) sealAgain(f pdfbuild.File) pdfbuild.File {
-	signer := ofdtest.Holder{Certificate: o.Certificate, Key: o.Key}
+	signer := ofdtest.Identity{Certificate: o.Certificate, Key: o.Key}
 	return pdftest.Seal(o.T, f, pdftest.Signing{Value: ofdtest.Value{Signer: signer, Time: trust.TimeOf(time.Now())}})
 }
 
@@ -104,9 +104,9 @@ func filesByPath(o *office) {
 
 // filesWithTaggedExpiry has a file whose signed custom tag ends the licence before the table does.
 func filesWithTaggedExpiry(o *office) {
-	signer := ofdtest.Holder{Certificate: o.Certificate, Key: o.Key}
-	file := ofdtest.Document().WithTags("证号", o.table, "有效期至", "2098年04月01日").Sign(o.T, ofdtest.Signing{
-		Value: ofdtest.Value{Form: ofdtest.Message, Signer: signer, Time: trust.TimeOf(time.Now())},
+	signer := ofdtest.Identity{Certificate: o.Certificate, Key: o.Key}
+	file := ofdtest.Document().WithTags("证号", o.table, "有效期至", "2098年04月01日").Sign(o.T, ofdtest.SignOptions{
+		Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: signer, Time: trust.TimeOf(time.Now())},
 	})
 	path := filepath.Join(o.TempDir(), "permit.ofd")
 	must(0, os.WriteFile(path, file.Zip(o.T), 0o600))

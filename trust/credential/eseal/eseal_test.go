@@ -92,7 +92,7 @@ func TestParseSealRejects(t *testing.T) {
 		},
 		{"header version 6", makeSeal(ofdtest.Seal{Version: 6}), false},
 		{"info is no SEQUENCE", makeSeal(ofdtest.Seal{Version: 4, Info: []byte{4, 0}}), false},
-		{"too many extensions", makeSeal(ofdtest.Seal{Version: 4, Extensions: 257}), true},
+		{"too many extensions", makeSeal(ofdtest.Seal{Version: 4, ExtensionCount: 257}), true},
 		{"too many signers", func() []byte {
 			return rewrap(t, v4, func(e [][]byte) [][]byte {
 				e[0] = rewrap(t, e[0], func(e [][]byte) [][]byte {
@@ -151,8 +151,8 @@ func TestSealOfManySigners(t *testing.T) {
 func TestParseValueRejects(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}.Make(t)
-	for _, form := range []string{ofdtest.V4, ofdtest.Message, ofdtest.Bare} {
-		good := ofdtest.Value{Form: form, Signer: a.Signer, Seal: seal, Attributes: true}.Make(t, []byte("data"))
+	for _, form := range []string{ofdtest.FormV4, ofdtest.FormMessage, ofdtest.FormBare} {
+		good := ofdtest.Value{Form: form, Signer: a.Signer, Seal: seal, WithAttributes: true}.Make(t, []byte("data"))
 		content := good[2:]
 		if n := good[1]; n > 0x80 {
 			content = good[2+n-0x80:]
@@ -175,7 +175,7 @@ func TestParseValueRejects(t *testing.T) {
 			}, content...),
 			"a constructed octet string": append([]byte{0x24, 0x80}, content...),
 		} {
-			ber := form == ofdtest.Message && (name == "an indefinite length" || name == "a length not the shortest")
+			ber := form == ofdtest.FormMessage && (name == "an indefinite length" || name == "a length not the shortest")
 			v, err := eseal.ParseValue(der)
 			if (err == nil) != ber || (ber && !slices.Contains(v.Defects(), eseal.NotDER)) {
 				t.Errorf("ParseValue(a %s value with %s) = %v, want it accepted with a defect: %v",
@@ -208,8 +208,8 @@ func rewrapped(t *testing.T, der []byte, elements [][]byte) [][]byte {
 func TestSignatureValues(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	data := []byte("data")
-	raw := ofdtest.Value{Form: ofdtest.Bare, Signer: a.Signer, Raw: true}.Make(t, data)
-	der := ofdtest.Value{Form: ofdtest.Bare, Signer: a.Signer}.Make(t, data)
+	raw := ofdtest.Value{Form: ofdtest.FormBare, Signer: a.Signer, RawSignature: true}.Make(t, data)
+	der := ofdtest.Value{Form: ofdtest.FormBare, Signer: a.Signer}.Make(t, data)
 	good := func(value []byte) bool {
 		v, err := eseal.ParseValue(value)
 		return err == nil && verify(v, a.Signer.Certificate, data) == nil
@@ -265,7 +265,7 @@ func TestSignatureValues(t *testing.T) {
 // TestMessageRejects covers a second signer, a duplicate attribute and a missing digest.
 func TestMessageRejects(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
-	good := ofdtest.Value{Form: ofdtest.Message, Signer: a.Signer, Attributes: true}.Make(t, []byte("data"))
+	good := ofdtest.Value{Form: ofdtest.FormMessage, Signer: a.Signer, WithAttributes: true}.Make(t, []byte("data"))
 	if _, err := eseal.ParseMessage(good); err != nil {
 		t.Fatal(err)
 	}
@@ -314,19 +314,19 @@ func TestParseTimeText(t *testing.T) {
 
 func corpus(f *testing.F) *ofdtest.Authority {
 	a := ofdtest.NewAuthority(f, "")
-	for _, form := range []string{ofdtest.V1, ofdtest.V4, ofdtest.V5, ofdtest.Message, ofdtest.Bare} {
-		v := ofdtest.Value{Form: form, Signer: a.Signer, Attributes: true, TimeStamp: []byte{1}}
-		if form == ofdtest.V1 {
-			v.TimeStamp = nil
+	for _, form := range []string{ofdtest.FormV1, ofdtest.FormV4, ofdtest.FormV5, ofdtest.FormMessage, ofdtest.FormBare} {
+		v := ofdtest.Value{Form: form, Signer: a.Signer, WithAttributes: true, Timestamp: []byte{1}}
+		if form == ofdtest.FormV1 {
+			v.Timestamp = nil
 		}
 
-		if n := map[string]int{ofdtest.V1: 1, ofdtest.V4: 4, ofdtest.V5: 5}[form]; n > 0 {
+		if n := map[string]int{ofdtest.FormV1: 1, ofdtest.FormV4: 4, ofdtest.FormV5: 5}[form]; n > 0 {
 			v.Seal = ofdtest.Seal{
-				Version:    n,
-				Maker:      a.Maker,
-				Signers:    [][]byte{a.Signer.Certificate.Raw},
-				Digests:    n == 5,
-				Extensions: 1,
+				Version:        n,
+				Maker:          a.Maker,
+				Signers:        [][]byte{a.Signer.Certificate.Raw},
+				ListDigests:    n == 5,
+				ExtensionCount: 1,
 			}.Make(f)
 			f.Add(v.Seal)
 		}
@@ -441,7 +441,7 @@ func TestSealTexts(t *testing.T) {
 // An issuer name matches if only its string type differs.
 func TestMessageIssuerReencoded(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
-	der := ofdtest.Value{Form: ofdtest.Message, Signer: a.Signer, Attributes: true}.Make(t, []byte("data"))
+	der := ofdtest.Value{Form: ofdtest.FormMessage, Signer: a.Signer, WithAttributes: true}.Make(t, []byte("data"))
 	at := bytes.LastIndex(der, a.Signer.Certificate.RawIssuer)
 	end := at + len(a.Signer.Certificate.RawIssuer)
 	der[at+bytes.LastIndexByte(der[at:end], 0x13)] = 0x0c // its last PrintableString becomes a UTF8String

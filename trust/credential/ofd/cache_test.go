@@ -44,8 +44,8 @@ func licence(t *testing.T, a *ofdtest.Authority, holder int) ofdtest.Files {
 	return ofdtest.Document(
 		"CZZTDM",
 		fmt.Sprint("holder ", holder),
-	).With(fontFile, filler(5000, 0)).With(photoFile, filler(3000, byte(holder))).
-		Sign(t, ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.V4, Signer: a.Signer, Seal: seal.Make(t)}})
+	).WithFile(fontFile, filler(5000, 0)).WithFile(photoFile, filler(3000, byte(holder))).
+		Sign(t, ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: a.Signer, Seal: seal.Make(t)}})
 }
 
 func readFile(t *testing.T, file []byte) (*credential.Credential, *Package) {
@@ -121,7 +121,7 @@ func TestCacheComparesBytes(t *testing.T) {
 
 	files := licence(t, a, 4)
 	other := filler(5000, 9)
-	file := files.With(fontFile, other).Zip(t)
+	file := files.WithFile(fontFile, other).Zip(t)
 	_, p := readFile(t, file)
 	altered := p.entries[p.indexByPath["/"+fontFile]]
 	for _, k := range m.young { // simulate a CRC collision
@@ -133,7 +133,7 @@ func TestCacheComparesBytes(t *testing.T) {
 		t.Error("another file was taken for the known one")
 	}
 
-	found := c.SealedDocument.CheckSeals(credential.SealTrust{Now: ofdtest.Now, KeyStatus: ofdtest.WhileInForce})
+	found := c.SealedDocument.CheckSeals(credential.SealTrust{Now: ofdtest.Now, KeyStatus: ofdtest.AcceptWhileInForce})
 	if !slices.ContainsFunc(found, func(f credential.SealFinding) bool { return f.Code == credential.ContentAltered }) {
 		t.Errorf("CheckSeals = %v, want %s", found, credential.ContentAltered)
 	}

@@ -155,7 +155,7 @@ func TestConformanceOFDFiles(t *testing.T) {
 			var r *ofd.Report
 			if err == nil {
 				checkStreamed(t, data, p)
-				r, err = p.Verify(sealcheck.Trust{Now: longAfter, KeyStatus: ofdtest.WhileInForce, Signers: pinned})
+				r, err = p.Verify(sealcheck.Trust{Now: longAfter, KeyStatus: ofdtest.AcceptWhileInForce, Signers: pinned})
 			}
 
 			if err != nil && (f.Verdict == "unsigned" || f.Verdict == "tampered") {

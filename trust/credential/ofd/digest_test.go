@@ -14,8 +14,8 @@ func TestDigest(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	files := ofdtest.Document().Sign(
 		t,
-		ofdtest.Signing{Value: value(t, a, ofdtest.V4)},
-	).With("Doc_0/unreferenced.bin", []byte("x"))
+		ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4)},
+	).WithFile("Doc_0/unreferenced.bin", []byte("x"))
 	name := func(file []byte) trust.Digest {
 		t.Helper()
 		c, err := ofd.Read(file, nil)
@@ -36,7 +36,7 @@ func TestDigest(t *testing.T) {
 		"a referenced file":   edit(pageName)(files),
 		"an unreferenced one": edit("Doc_0/unreferenced.bin")(files),
 		"the list":            edit("Doc_0/Signs/Signatures.xml")(files),
-		"one more file":       files.With("Doc_0/more.bin", nil),
+		"one more file":       files.WithFile("Doc_0/more.bin", nil),
 		"another order":       moved,
 	} {
 		if name(other.Zip(t)) == want {

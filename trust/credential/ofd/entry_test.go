@@ -20,20 +20,20 @@ func TestEntryFileNotCovered(t *testing.T) {
 	)
 	a := ofdtest.NewAuthority(t, "")
 	files := ofdtest.Document().
-		With("CustomDatas.xml", []byte(`<CustomDatas><CustomData Name="ZZBH">1</CustomData></CustomDatas>`)).
-		Sign(t, ofdtest.Signing{
-			Value: value(t, a, ofdtest.V4),
-			Cover: func(name string) bool { return name != "OFD.xml" && name != listFile },
+		WithFile("CustomDatas.xml", []byte(`<CustomDatas><CustomData Name="ZZBH">1</CustomData></CustomDatas>`)).
+		Sign(t, ofdtest.SignOptions{
+			Value:       value(t, a, ofdtest.FormV4),
+			ShouldCover: func(name string) bool { return name != "OFD.xml" && name != listFile },
 		}).
-		With(other, []byte(`<Document><Pages><Page ID="1" BaseLoc="Signs/Sign_0/p.dat"/></Pages></Document>`)).
-		With(folder+"p.dat", []byte(`<Page><Content>forged</Content></Page>`))
+		WithFile(other, []byte(`<Document><Pages><Page ID="1" BaseLoc="Signs/Sign_0/p.dat"/></Pages></Document>`)).
+		WithFile(folder+"p.dat", []byte(`<Page><Content>forged</Content></Page>`))
 	for _, c := range []struct {
 		name      string
 		change    func(ofdtest.Files) ofdtest.Files
 		want      sealcheck.Outcome
 		uncovered string
 	}{
-		{"as it was signed", func(f ofdtest.Files) ofdtest.Files { return f.Without(other) }, sealcheck.Passed, ""},
+		{"as it was signed", func(f ofdtest.Files) ofdtest.Files { return f.WithoutFile(other) }, sealcheck.Passed, ""},
 		{"another root", inText("OFD.xml", root, other), sealcheck.Unknown, "/" + other},
 		{"another version", inText("OFD.xml", "</ofd:DocRoot>", version), sealcheck.Unknown, "/" + other},
 		{"the list as the root", inText("OFD.xml", root, listFile), sealcheck.Unknown, "/" + listFile},

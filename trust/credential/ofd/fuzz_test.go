@@ -12,8 +12,8 @@ import (
 func FuzzOpen(f *testing.F) {
 	a := ofdtest.NewAuthority(f, "")
 	stranger := ofdtest.NewAuthority(f, "")
-	for _, form := range []string{ofdtest.V1, ofdtest.V4, ofdtest.Message, ofdtest.Bare} {
-		f.Add(ofdtest.Document("ZZBH", "1").Sign(f, ofdtest.Signing{Value: value(f, a, form)}).Zip(f))
+	for _, form := range []string{ofdtest.FormV1, ofdtest.FormV4, ofdtest.FormMessage, ofdtest.FormBare} {
+		f.Add(ofdtest.Document("ZZBH", "1").Sign(f, ofdtest.SignOptions{Value: value(f, a, form)}).Zip(f))
 	}
 
 	f.Add(stored(ofdtest.Document()))
@@ -35,8 +35,8 @@ func FuzzOpen(f *testing.F) {
 // FuzzXML feeds the XML files, which a fuzzer of zip files hardly reaches.
 func FuzzXML(f *testing.F) {
 	a := ofdtest.NewAuthority(f, "")
-	files := ofdtest.Document("ZZBS", "1.2.156.3005.2.x", "ZZBFRQ", "2024-01-01").Sign(f, ofdtest.Signing{
-		Value: value(f, a, ofdtest.Bare),
+	files := ofdtest.Document("ZZBS", "1.2.156.3005.2.x", "ZZBFRQ", "2024-01-01").Sign(f, ofdtest.SignOptions{
+		Value: value(f, a, ofdtest.FormBare),
 	})
 	names := []string{"OFD.xml", "Doc_0/Signs/Signatures.xml", "Doc_0/Signs/Sign_0/Signature.xml"}
 	for i, name := range names {
@@ -45,7 +45,7 @@ func FuzzXML(f *testing.F) {
 
 	tr := trusting(ofdtest.NewAuthority(f, ""))
 	f.Fuzz(func(t *testing.T, which int, data []byte) {
-		p, err := ofd.Open(stored(files.With(names[uint(which)%3], data)), nil)
+		p, err := ofd.Open(stored(files.WithFile(names[uint(which)%3], data)), nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -15,13 +15,13 @@ import (
 // form. A mutant may pass only if it parses to the same values and reports an additional defect.
 func TestMutations(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
-	for _, form := range []string{ofdtest.V1, ofdtest.V4, ofdtest.V5, ofdtest.Message, ofdtest.Bare} {
+	for _, form := range []string{ofdtest.FormV1, ofdtest.FormV4, ofdtest.FormV5, ofdtest.FormMessage, ofdtest.FormBare} {
 		t.Run(form, func(t *testing.T) {
 			v := value(t, a, form)
-			v.Attributes = true
-			files := ofdtest.Document("ZZBH", "1").Sign(t, ofdtest.Signing{Value: v})
+			v.WithAttributes = true
+			files := ofdtest.Document("ZZBH", "1").Sign(t, ofdtest.SignOptions{Value: v})
 			tr := trusting(a)
-			if form != ofdtest.Bare {
+			if form != ofdtest.FormBare {
 				tr.Signers = nil // a supplied certificate would replace a damaged one
 			}
 
@@ -36,14 +36,14 @@ func TestMutations(t *testing.T) {
 				}
 
 				step := 1
-				if form != ofdtest.V4 && file.Name != "Doc_0/Signs/Sign_0/SignedValue.dat" {
+				if form != ofdtest.FormV4 && file.Name != "Doc_0/Signs/Sign_0/SignedValue.dat" {
 					step = 37 // the XML files are the same in all forms
 				}
 
 				for at := 0; at < len(file.Data); at += step {
 					bad := bytes.Clone(file.Data)
 					bad[at] ^= 1 << (at % 8)
-					p, err := ofd.Open(stored(files.With(file.Name, bad)), nil)
+					p, err := ofd.Open(stored(files.WithFile(file.Name, bad)), nil)
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -63,12 +63,12 @@ func TestMutations(t *testing.T) {
 // TestTruncations cuts the SignedValue at every length.
 func TestTruncations(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
-	for _, form := range []string{ofdtest.V1, ofdtest.V4, ofdtest.V5, ofdtest.Message, ofdtest.Bare} {
-		files := ofdtest.Document().Sign(t, ofdtest.Signing{Value: value(t, a, form)})
+	for _, form := range []string{ofdtest.FormV1, ofdtest.FormV4, ofdtest.FormV5, ofdtest.FormMessage, ofdtest.FormBare} {
+		files := ofdtest.Document().Sign(t, ofdtest.SignOptions{Value: value(t, a, form)})
 		const name = "Doc_0/Signs/Sign_0/SignedValue.dat"
 		whole := files.Data(name)
 		for n := range whole {
-			r := verify(t, stored(files.With(name, whole[:n])), trusting(a))
+			r := verify(t, stored(files.WithFile(name, whole[:n])), trusting(a))
 			if r.Outcome() == sealcheck.Passed {
 				t.Fatalf("%s, %d of %d bytes: passed", form, n, len(whole))
 			}

@@ -98,31 +98,31 @@ func TestOpenRejects(t *testing.T) {
 		{"a zip in a zip", ofdtest.Files{{Name: "inner.ofd", Data: packed}}.Zip(t), trust.Malformed, "no OFD.xml"},
 		{"two files of one path", twice.Zip(t), trust.Malformed, "two entries have the path"},
 		{"two OFD.xml", twoEntries.Zip(t), trust.Malformed, "two entries have the path"},
-		{"two OFD.xml by letter case", good.With("ofd.XML", nil).Zip(t), trust.Malformed, "differ only in letter case"},
+		{"two OFD.xml by letter case", good.WithFile("ofd.XML", nil).Zip(t), trust.Malformed, "differ only in letter case"},
 		{
 			"letter case of a folder",
-			good.With("DOC_0/document.xml", nil).Zip(t),
+			good.WithFile("DOC_0/document.xml", nil).Zip(t),
 			trust.Malformed,
 			"differ only in letter case",
 		},
-		{"upwards", good.With("../x", nil).Zip(t), trust.Malformed, ".."},
-		{"upwards inside", good.With("Doc_0/../OFD2.xml", nil).Zip(t), trust.Malformed, ".."},
-		{"absolute", good.With("/x", nil).Zip(t), trust.Malformed, "absolute"},
-		{"drive", good.With("C:x", nil).Zip(t), trust.Malformed, "absolute"},
-		{"backslash", good.With(`Doc_0\x`, nil).Zip(t), trust.Malformed, "backslash"},
-		{"empty part", good.With("Doc_0//x", nil).Zip(t), trust.Malformed, "empty part"},
-		{"dot", good.With("./x", nil).Zip(t), trust.Malformed, "empty part"},
-		{"control character", good.With("a\x00b", nil).Zip(t), trust.Malformed, "unprintable"},
-		{"not UTF-8", good.With("a\xff", nil).Zip(t), trust.Malformed, "neither UTF-8"},
-		{"long path", good.With(strings.Repeat("a", 513), nil).Zip(t), trust.Malformed, "a path of 513 bytes"},
-		{"deep path", good.With(strings.Repeat("a/", 20)+"a", nil).Zip(t), trust.Malformed, "levels"},
-		{"file and folder", good.With("Doc_0", []byte("x")).Zip(t), trust.Malformed, "a file and a directory"},
-		{"too many", many.With("OFD.xml", nil).Zip(t), trust.TooLarge, "entries"},
-		{"bomb", good.With("zero.bin", make([]byte, ofd.MaxPackageBytes)).Zip(t), trust.TooLarge, "times the file"},
+		{"upwards", good.WithFile("../x", nil).Zip(t), trust.Malformed, ".."},
+		{"upwards inside", good.WithFile("Doc_0/../OFD2.xml", nil).Zip(t), trust.Malformed, ".."},
+		{"absolute", good.WithFile("/x", nil).Zip(t), trust.Malformed, "absolute"},
+		{"drive", good.WithFile("C:x", nil).Zip(t), trust.Malformed, "absolute"},
+		{"backslash", good.WithFile(`Doc_0\x`, nil).Zip(t), trust.Malformed, "backslash"},
+		{"empty part", good.WithFile("Doc_0//x", nil).Zip(t), trust.Malformed, "empty part"},
+		{"dot", good.WithFile("./x", nil).Zip(t), trust.Malformed, "empty part"},
+		{"control character", good.WithFile("a\x00b", nil).Zip(t), trust.Malformed, "unprintable"},
+		{"not UTF-8", good.WithFile("a\xff", nil).Zip(t), trust.Malformed, "neither UTF-8"},
+		{"long path", good.WithFile(strings.Repeat("a", 513), nil).Zip(t), trust.Malformed, "a path of 513 bytes"},
+		{"deep path", good.WithFile(strings.Repeat("a/", 20)+"a", nil).Zip(t), trust.Malformed, "levels"},
+		{"file and folder", good.WithFile("Doc_0", []byte("x")).Zip(t), trust.Malformed, "a file and a directory"},
+		{"too many", many.WithFile("OFD.xml", nil).Zip(t), trust.TooLarge, "entries"},
+		{"bomb", good.WithFile("zero.bin", make([]byte, ofd.MaxPackageBytes)).Zip(t), trust.TooLarge, "times the file"},
 		{"bomb in pieces", func() []byte {
 			f := good
 			for i := range 8 {
-				f = f.With(fmt.Sprint(i), make([]byte, ofd.MaxPackageBytes/8))
+				f = f.WithFile(fmt.Sprint(i), make([]byte, ofd.MaxPackageBytes/8))
 			}
 
 			return f.Zip(t)
@@ -155,7 +155,7 @@ func TestOpenRejects(t *testing.T) {
 		{"entries that say 2 GiB together", func() []byte {
 			f := good
 			for i := range 33 {
-				f = f.With(fmt.Sprint(i), nil)
+				f = f.WithFile(fmt.Sprint(i), nil)
 			}
 
 			file := f.Zip(t)
@@ -181,10 +181,10 @@ func TestOpenRejects(t *testing.T) {
 func TestWhitePage(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	white := bytes.Repeat([]byte{0xff}, 2480*3508*3)
-	file := ofdtest.Document().With(
+	file := ofdtest.Document().WithFile(
 		"Doc_0/Res/page.bmp",
 		white,
-	).Sign(t, ofdtest.Signing{Value: value(t, a, ofdtest.V4)}).Zip(t)
+	).Sign(t, ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4)}).Zip(t)
 	p, err := ofd.Open(file, budget.New(budget.Second, nil))
 	if err != nil {
 		t.Fatal(err)
@@ -232,7 +232,7 @@ func TestOpenMemory(t *testing.T) {
 		data[i] = byte(i * i >> 7)
 	}
 
-	file := ofdtest.Document().With("a.bin", data).With("b.bin", data).Zip(t)
+	file := ofdtest.Document().WithFile("a.bin", data).WithFile("b.bin", data).Zip(t)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	p, err := ofd.Open(file, nil)
@@ -321,7 +321,7 @@ func TestXMLRejects(t *testing.T) {
 			"two lists of signatures",
 		},
 	} {
-		p, err := ofd.Open(ofdtest.Document().With("OFD.xml", []byte(c.xml)).Zip(t), nil)
+		p, err := ofd.Open(ofdtest.Document().WithFile("OFD.xml", []byte(c.xml)).Zip(t), nil)
 		if err == nil {
 			_, err = p.Verify(sealcheck.Trust{})
 		}
@@ -341,7 +341,7 @@ func TestListRejects(t *testing.T) {
 
 	files := ofdtest.Document()
 	for i := range 65 {
-		files = files.With(fmt.Sprintf("f%d", i), nil)
+		files = files.WithFile(fmt.Sprintf("f%d", i), nil)
 	}
 
 	for _, c := range []struct{ name, lines, says string }{
@@ -352,7 +352,7 @@ func TestListRejects(t *testing.T) {
 		{"too many", many.String(), "more than 64"},
 	} {
 		p, err := ofd.Open(
-			files.With("Doc_0/Signs/Signatures.xml", []byte("<Signatures>"+c.lines+"</Signatures>")).Zip(t),
+			files.WithFile("Doc_0/Signs/Signatures.xml", []byte("<Signatures>"+c.lines+"</Signatures>")).Zip(t),
 			nil,
 		)
 		if err != nil {

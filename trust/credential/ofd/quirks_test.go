@@ -32,29 +32,29 @@ func endingInZero(xml []byte) []byte {
 // trailing zeros.
 func TestBitStrings(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
-	for _, form := range []string{ofdtest.V1, ofdtest.V4, ofdtest.V5} {
-		for defect, bits := range map[string]ofdtest.Bits{
+	for _, form := range []string{ofdtest.FormV1, ofdtest.FormV4, ofdtest.FormV5} {
+		for defect, bits := range map[string]ofdtest.BitEncoding{
 			"bits-trimmed": ofdtest.BitsTrimmed,
 			"bits-counted": ofdtest.BitsCounted,
 		} {
 			for _, raw := range []bool{false, true} {
 				seal := ofdtest.Seal{
-					Version: versionOf(form),
-					Maker:   a.Maker,
-					Signers: [][]byte{a.Signer.Certificate.Raw},
-					Bits:    bits,
-					Raw:     raw,
-					ZeroEnd: true,
+					Version:       versionOf(form),
+					Maker:         a.Maker,
+					Signers:       [][]byte{a.Signer.Certificate.Raw},
+					BitEncoding:   bits,
+					RawSignature:  raw,
+					EndInZeroByte: true,
 				}
 				v := ofdtest.Value{
-					Form:    form,
-					Signer:  a.Signer,
-					Seal:    seal.Make(t),
-					Bits:    bits,
-					Raw:     raw,
-					ZeroEnd: true,
+					Form:          form,
+					Signer:        a.Signer,
+					Seal:          seal.Make(t),
+					BitEncoding:   bits,
+					RawSignature:  raw,
+					EndInZeroByte: true,
 				}
-				file := ofdtest.Document().Sign(t, ofdtest.Signing{Value: v, XML: endingInZero}).Zip(t)
+				file := ofdtest.Document().Sign(t, ofdtest.SignOptions{Value: v, ModifyXML: endingInZero}).Zip(t)
 				r := verify(t, file, trusting(a))
 				s := &r.Signatures[0]
 				if r.Outcome() != sealcheck.Passed ||
@@ -72,7 +72,7 @@ func TestBitStrings(t *testing.T) {
 // look like zip records, are rejected.
 func TestChecksums(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
-	files := ofdtest.Document("ZZBH", "1").Sign(t, ofdtest.Signing{Value: value(t, a, ofdtest.V4)})
+	files := ofdtest.Document("ZZBH", "1").Sign(t, ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4)})
 	good := files.ZipWithChecksums(t)
 	if r := verify(t, good, trusting(a)); r.Outcome() != sealcheck.Passed {
 		t.Errorf("Verify = %v, want passed: %+v", r.Outcome(), r.Signatures)
@@ -96,7 +96,7 @@ func TestChecksums(t *testing.T) {
 		}
 	}
 
-	_, err = ofd.Open(files.With("a", withSum(binary.BigEndian.Uint32([]byte("PK\x03\x04")))).ZipWithChecksums(t), nil)
+	_, err = ofd.Open(files.WithFile("a", withSum(binary.BigEndian.Uint32([]byte("PK\x03\x04")))).ZipWithChecksums(t), nil)
 	if err == nil {
 		t.Error("Open passed a checksum that begins an entry")
 	}
@@ -116,10 +116,10 @@ func withSum(want uint32) []byte {
 
 // sealTrust returns a SealTrust that accepts the keys of a test's authority.
 func sealTrust(*ofdtest.Authority) credential.SealTrust {
-	return credential.SealTrust{Now: ofdtest.Now, Skew: 60, KeyStatus: ofdtest.WhileInForce}
+	return credential.SealTrust{Now: ofdtest.Now, Skew: 60, KeyStatus: ofdtest.AcceptWhileInForce}
 }
 
-func signedBy(h ofdtest.Holder) func(*credential.Credential) bool {
+func signedBy(h ofdtest.Identity) func(*credential.Credential) bool {
 	return func(c *credential.Credential) bool { return c.Signer.KeyID() == h.Certificate.KeyID() }
 }
 
@@ -147,13 +147,13 @@ func TestQuirks(t *testing.T) {
 				t.Errorf("CheckSeals = %+v, want nothing", found)
 			}
 
-			if !slices.Contains(c.Defects, credential.Defect{Code: "ofd", Detail: h.Reported}) {
-				t.Errorf("defects %+v, want %q", c.Defects, h.Reported)
+			if !slices.Contains(c.Defects, credential.Defect{Code: "ofd", Detail: h.ReportedDefect}) {
+				t.Errorf("defects %+v, want %q", c.Defects, h.ReportedDefect)
 			}
 
 			row := "| " + h.Name + " |"
-			if !bytes.Contains(page, []byte(row)) || !bytes.Contains(page, []byte("`"+h.Reported+"`")) {
-				t.Errorf("docs/formats/ofd.md has no row %q with `%s`", row, h.Reported)
+			if !bytes.Contains(page, []byte(row)) || !bytes.Contains(page, []byte("`"+h.ReportedDefect+"`")) {
+				t.Errorf("docs/formats/ofd.md has no row %q with `%s`", row, h.ReportedDefect)
 			}
 		})
 	}
@@ -163,30 +163,30 @@ func TestQuirks(t *testing.T) {
 // signature.
 func TestSignedAgain(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
-	other := a.Issue(t, certs.Template{CommonName: "Another Signer", NotBefore: ofdtest.Begin, NotAfter: ofdtest.End})
-	signing := func(by ofdtest.Holder) ofdtest.Signing {
+	other := a.Issue(t, certs.Template{CommonName: "Another Signer", NotBefore: ofdtest.NotBefore, NotAfter: ofdtest.NotAfter})
+	signing := func(by ofdtest.Identity) ofdtest.SignOptions {
 		seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{by.Certificate.Raw}}
-		return ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.V4, Signer: by, Seal: seal.Make(t)}}
+		return ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: by, Seal: seal.Make(t)}}
 	}
 
 	for name, c := range map[string]struct {
-		again func(*ofdtest.Signing)
+		again func(*ofdtest.SignOptions)
 		after func(ofdtest.Files) ofdtest.Files
 		want  []credential.SealCode
 	}{
 		"by the issuer": {want: nil},
 		"by another signer": {
-			again: func(s *ofdtest.Signing) { *s = signing(other) },
+			again: func(s *ofdtest.SignOptions) { *s = signing(other) },
 			want:  []credential.SealCode{credential.ContentNotCovered},
 		},
 		"without the new list": {
-			again: func(s *ofdtest.Signing) {
-				s.Cover = func(n string) bool { return !strings.HasSuffix(n, "Annotations.xml") }
+			again: func(s *ofdtest.SignOptions) {
+				s.ShouldCover = func(n string) bool { return !strings.HasSuffix(n, "Annotations.xml") }
 			},
 			want: []credential.SealCode{credential.ContentNotCovered},
 		},
 		"and added to once more": {
-			after: func(f ofdtest.Files) ofdtest.Files { return f.With("Doc_0/Annots/Page_1.xml", []byte("x")) },
+			after: func(f ofdtest.Files) ofdtest.Files { return f.WithFile("Doc_0/Annots/Page_1.xml", []byte("x")) },
 			want:  []credential.SealCode{credential.ContentNotCovered},
 		},
 		"with a page that was altered": {
@@ -195,7 +195,7 @@ func TestSignedAgain(t *testing.T) {
 		},
 		"with the first one forged": {
 			after: func(f ofdtest.Files) ofdtest.Files {
-				return f.With("Doc_0/Signs/Sign_0/SignedValue.dat", f.Data("Doc_0/Signs/Sign_1/SignedValue.dat"))
+				return f.WithFile("Doc_0/Signs/Sign_0/SignedValue.dat", f.Data("Doc_0/Signs/Sign_1/SignedValue.dat"))
 			},
 			want: []credential.SealCode{credential.ContentAltered},
 		},
@@ -206,7 +206,7 @@ func TestSignedAgain(t *testing.T) {
 				c.again(&again)
 			}
 
-			files := ofdtest.Watermarked(t, ofdtest.Document("ZZBH", "1"), signing(a.Signer), again)
+			files := ofdtest.SignWithWatermark(t, ofdtest.Document("ZZBH", "1"), signing(a.Signer), again)
 			if c.after != nil {
 				files = c.after(files)
 			}

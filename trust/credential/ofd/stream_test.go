@@ -76,7 +76,7 @@ func raw(t *testing.T, h zip.FileHeader, packed []byte) []byte {
 func TestStreamingReaders(t *testing.T) {
 	document := ofdtest.Document()
 	forged := stored(ofdtest.Files{{Name: page[1:], Data: []byte("<forged/>")}})
-	inside := document.With("a.dat", append([]byte("PK\x07\x08 and a false descriptor"), forged...))
+	inside := document.WithFile("a.dat", append([]byte("PK\x07\x08 and a false descriptor"), forged...))
 	first := func(change func(h []byte)) []byte { return patch(t, document.Zip(t), change, nil) }
 	empty := []byte{3, 0} // nothing, deflated
 	for _, c := range []struct {

@@ -64,7 +64,7 @@ func TestTags(t *testing.T) {
 		until     = "until 2031-04-01 23:59:59"
 		all       = "证号=A, 有效期至=2031年04月01日, " + until
 	)
-	signing := ofdtest.Signing{Value: value(t, ofdtest.NewAuthority(t, ""), ofdtest.Message)}
+	signing := ofdtest.SignOptions{Value: value(t, ofdtest.NewAuthority(t, ""), ofdtest.FormMessage)}
 	tagged := ofdtest.Document().WithTags
 	permit := tagged("证号", "A", "有效期至", "2031年04月|01日")
 	alsoListing := func(file string) ofdtest.Files {
@@ -113,7 +113,7 @@ func TestTags(t *testing.T) {
 		},
 		"a tag file listed twice":     {alsoListing("./CustomTag.xml"), all},
 		"a missing second tag file":   {alsoListing("2.xml"), all},
-		"a malformed second tag file": {alsoListing("2.xml").With("Doc_0/Tags/2.xml", []byte("<")), all},
+		"a malformed second tag file": {alsoListing("2.xml").WithFile("Doc_0/Tags/2.xml", []byte("<")), all},
 		"a malformed tag file":        {permit.Replace(tagFile, "</:params>", ""), ""},
 		"a malformed list":            {permit.Replace(ofdtest.TagListFile, listEnd, ""), ""},
 		"a malformed object":          {permit.Replace(page, "01日", "01日<a>"), ""},
@@ -135,7 +135,7 @@ func TestTags(t *testing.T) {
 
 	signWithout := func(files ofdtest.Files, unsigned string) ofdtest.Files {
 		partial := signing
-		partial.Cover = func(name string) bool { return name != unsigned && name != ofdbuild.SignatureListFile }
+		partial.ShouldCover = func(name string) bool { return name != unsigned && name != ofdbuild.SignatureListFile }
 		return files.Sign(t, partial)
 	}
 
@@ -149,20 +149,20 @@ func TestTags(t *testing.T) {
 	}
 
 	t.Run("an unsigned choice among signed roots", func(t *testing.T) {
-		files := signWithout(permit.With("Doc_0/Other.xml", permit.Data(taggedRoot)), "OFD.xml")
+		files := signWithout(permit.WithFile("Doc_0/Other.xml", permit.Data(taggedRoot)), "OFD.xml")
 		if got := describeTags(t, stored(files)); got != "" {
 			t.Errorf("tags = %q, want none", got)
 		}
 	})
 
 	signed := signWithout(alsoListing("2.xml"), "OFD.xml")
-	withRoot := signed.With("Other.xml", []byte("<Document/>"))
+	withRoot := signed.WithFile("Other.xml", []byte("<Document/>"))
 	for name, files := range map[string]ofdtest.Files{
 		"nothing":                 signed,
-		"an ambiguous tag file":   signed.With("CustomTag.xml", []byte("<a/>")),
-		"an ambiguous list":       signed.With("Tags/CustomTags.xml", []byte("<CustomTags/>")),
-		"an ambiguous page":       signed.With("Pages/Page_0/Content.xml", []byte("<Page/>")),
-		"a repetition of the tag": signed.With("Doc_0/Tags/2.xml", permit.Data(tagFile)),
+		"an ambiguous tag file":   signed.WithFile("CustomTag.xml", []byte("<a/>")),
+		"an ambiguous list":       signed.WithFile("Tags/CustomTags.xml", []byte("<CustomTags/>")),
+		"an ambiguous page":       signed.WithFile("Pages/Page_0/Content.xml", []byte("<Page/>")),
+		"a repetition of the tag": signed.WithFile("Doc_0/Tags/2.xml", permit.Data(tagFile)),
 		"a different root":        withRoot.Replace("OFD.xml", taggedRoot, "Other.xml"),
 		"a second document": withRoot.Replace("OFD.xml", "</ofd:OFD>",
 			"<DocBody><DocRoot>Other.xml</DocRoot></DocBody></ofd:OFD>"),
@@ -179,7 +179,7 @@ func TestTags(t *testing.T) {
 
 // No signed tag makes a file unreadable or supplies a claim, and a date that counts is also shown.
 func FuzzTags(f *testing.F) {
-	signing := ofdtest.Signing{Value: value(f, ofdtest.NewAuthority(f, ""), ofdtest.Message)}
+	signing := ofdtest.SignOptions{Value: value(f, ofdtest.NewAuthority(f, ""), ofdtest.FormMessage)}
 	files := ofdtest.Document().WithTags("证照标识", "<![CDATA[1]]><!---->", "有效期至", "2031年04月|01日")
 	names := []string{taggedRoot, ofdtest.TagListFile, ofdtest.TagFile, ofdbuild.PageFile}
 	for i, name := range names {
@@ -187,7 +187,7 @@ func FuzzTags(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, which uint8, data []byte) {
-		c, err := ofd.Read(stored(files.With(names[int(which)%len(names)], data).Sign(t, signing)), nil)
+		c, err := ofd.Read(stored(files.WithFile(names[int(which)%len(names)], data).Sign(t, signing)), nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,11 +14,11 @@ import (
 // imprint or signature fails.
 func TestTimeStamp(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
-	tsa := a.Issue(t, certs.Template{CommonName: "Test TSA", NotBefore: ofdtest.Begin, NotAfter: ofdtest.End})
+	tsa := a.Issue(t, certs.Template{CommonName: "Test TSA", NotBefore: ofdtest.NotBefore, NotAfter: ofdtest.NotAfter})
 	stranger := ofdtest.NewAuthority(t, "").Signer
 	forger := tsa
 	forger.Key = stranger.Key
-	const at = ofdtest.Signed + 3600
+	const at = ofdtest.SignedAt + 3600
 	for _, c := range []struct {
 		name  string
 		stamp ofdtest.Stamp
@@ -26,56 +26,56 @@ func TestTimeStamp(t *testing.T) {
 		want  sealcheck.Outcome // overall
 		code  sealcheck.Code
 	}{
-		{name: "good", stamp: ofdtest.Stamp{By: tsa}, code: sealcheck.CodeStamped},
-		{name: "in a response", stamp: ofdtest.Stamp{By: tsa, Response: true}, code: sealcheck.CodeStamped},
+		{name: "good", stamp: ofdtest.Stamp{Signer: tsa}, code: sealcheck.CodeStamped},
+		{name: "in a response", stamp: ofdtest.Stamp{Signer: tsa, WrapInResponse: true}, code: sealcheck.CodeStamped},
 		{
 			name:  "with an accuracy",
-			stamp: ofdtest.Stamp{By: tsa, AfterTime: []byte{0x30, 3, 2, 1, 1}},
+			stamp: ofdtest.Stamp{Signer: tsa, TrailingFields: []byte{0x30, 3, 2, 1, 1}},
 			code:  sealcheck.CodeStamped,
 		},
-		{name: "a stranger's", stamp: ofdtest.Stamp{By: stranger}, code: sealcheck.CodeStampNotCounted},
+		{name: "a stranger's", stamp: ofdtest.Stamp{Signer: stranger}, code: sealcheck.CodeStampNotCounted},
 		{
 			name:  "nobody is trusted",
-			stamp: ofdtest.Stamp{By: tsa},
+			stamp: ofdtest.Stamp{Signer: tsa},
 			trust: func(tr *sealcheck.Trust) { tr.TimeStamper = nil },
 			code:  sealcheck.CodeStampNotCounted,
 		},
-		{name: "not trusted then", stamp: ofdtest.Stamp{By: tsa, Time: at + 10}, code: sealcheck.CodeStampNotCounted},
+		{name: "not trusted then", stamp: ofdtest.Stamp{Signer: tsa, Time: at + 10}, code: sealcheck.CodeStampNotCounted},
 		{
 			name:  "from the future",
-			stamp: ofdtest.Stamp{By: tsa, Time: ofdtest.Now + day},
+			stamp: ofdtest.Stamp{Signer: tsa, Time: ofdtest.Now + day},
 			code:  sealcheck.CodeStampNotCounted,
 		},
 		{
 			name:  "a refusal",
-			stamp: ofdtest.Stamp{By: tsa, Response: true, Status: 2},
+			stamp: ofdtest.Stamp{Signer: tsa, WrapInResponse: true, ResponseStatus: 2},
 			code:  sealcheck.CodeStampNotCounted,
 		},
 		{
 			name:  "attributes of another kind of message",
-			stamp: ofdtest.Stamp{By: tsa, NoType: true},
+			stamp: ofdtest.Stamp{Signer: tsa, WrongContentType: true},
 			code:  sealcheck.CodeStampNotCounted,
 		},
 		{
 			name:  "attributes of another content",
-			stamp: ofdtest.Stamp{By: tsa, OtherDigest: true},
+			stamp: ofdtest.Stamp{Signer: tsa, WrongDigest: true},
 			code:  sealcheck.CodeStampNotCounted,
 		},
-		{name: "time without a zone", stamp: ofdtest.Stamp{By: tsa, Local: true}, code: sealcheck.CodeStampNotCounted},
+		{name: "time without a zone", stamp: ofdtest.Stamp{Signer: tsa, OmitZone: true}, code: sealcheck.CodeStampNotCounted},
 		{
 			name:  "something after it",
-			stamp: ofdtest.Stamp{By: tsa, AfterTime: []byte{4, 1, 1}},
+			stamp: ofdtest.Stamp{Signer: tsa, TrailingFields: []byte{4, 1, 1}},
 			code:  sealcheck.CodeStampNotCounted,
 		},
 		{
 			name:  "another key",
-			stamp: ofdtest.Stamp{By: forger},
+			stamp: ofdtest.Stamp{Signer: forger},
 			want:  sealcheck.Failed,
 			code:  sealcheck.CodeStampInvalid,
 		},
 		{
 			name:  "over another signature",
-			stamp: ofdtest.Stamp{By: tsa, Of: []byte("another")},
+			stamp: ofdtest.Stamp{Signer: tsa, StampedBytes: []byte("another")},
 			want:  sealcheck.Failed,
 			code:  sealcheck.CodeStampInvalid,
 		},
@@ -99,10 +99,10 @@ func TestTimeStamp(t *testing.T) {
 			c.stamp.Time = at
 		}
 
-		v := value(t, a, ofdtest.V4)
+		v := value(t, a, ofdtest.FormV4)
 		v.Stamp = &c.stamp
-		s := &verify(t, ofdtest.Document().Sign(t, ofdtest.Signing{Value: v}).Zip(t), tr).Signatures[0]
-		want := trust.Time(ofdtest.Signed)
+		s := &verify(t, ofdtest.Document().Sign(t, ofdtest.SignOptions{Value: v}).Zip(t), tr).Signatures[0]
+		want := trust.Time(ofdtest.SignedAt)
 		source := "signature"
 		if c.code == sealcheck.CodeStamped {
 			want = at
@@ -120,8 +120,8 @@ func TestTimeStamp(t *testing.T) {
 func FuzzTimeStamp(f *testing.F) {
 	tsa := ofdtest.NewAuthority(f, "").Signer
 	value := []byte("value")
-	for _, s := range []ofdtest.Stamp{{By: tsa}, {By: tsa, Response: true}, {By: tsa, AfterTime: []byte{1, 1, 0xff}}} {
-		s.Time = ofdtest.Signed
+	for _, s := range []ofdtest.Stamp{{Signer: tsa}, {Signer: tsa, WrapInResponse: true}, {Signer: tsa, TrailingFields: []byte{1, 1, 0xff}}} {
+		s.Time = ofdtest.SignedAt
 		f.Add(s.Make(f, value))
 	}
 
@@ -131,7 +131,7 @@ func FuzzTimeStamp(f *testing.F) {
 			return
 		}
 
-		if s.Verify(tsa.Certificate) == nil && (!s.Covers(value) || s.Time != ofdtest.Signed) {
+		if s.Verify(tsa.Certificate) == nil && (!s.Covers(value) || s.Time != ofdtest.SignedAt) {
 			t.Errorf("a token for %s that the authority never made verifies", s.Time)
 		}
 	})
@@ -141,12 +141,12 @@ func FuzzTimeStamp(f *testing.F) {
 func TestTimeStampMutated(t *testing.T) {
 	tsa := ofdtest.NewAuthority(t, "").Signer
 	value := []byte("value")
-	der := ofdtest.Stamp{By: tsa, Time: ofdtest.Signed}.Make(t, value)
+	der := ofdtest.Stamp{Signer: tsa, Time: ofdtest.SignedAt}.Make(t, value)
 	good := 0
 	for i := range der {
 		der[i] ^= 1
 		if s, err := eseal.ParseTimestamp(der); err == nil && s.Verify(tsa.Certificate) == nil && s.Covers(value) {
-			if s.Time != ofdtest.Signed {
+			if s.Time != ofdtest.SignedAt {
 				t.Errorf("byte %d flipped: the stamp says %s and verifies", i, s.Time)
 			}
 

@@ -24,12 +24,12 @@ func inText(name, old, with string) func(ofdtest.Files) ofdtest.Files {
 			panic(name + " has no " + old)
 		}
 
-		return f.With(name, bytes.ReplaceAll(f.Data(name), []byte(old), []byte(with)))
+		return f.WithFile(name, bytes.ReplaceAll(f.Data(name), []byte(old), []byte(with)))
 	}
 }
 
 func rename(old, name string) func(ofdtest.Files) ofdtest.Files {
-	return func(f ofdtest.Files) ofdtest.Files { return f.Without(old).With(name, f.Data(old)) }
+	return func(f ofdtest.Files) ofdtest.Files { return f.WithoutFile(old).WithFile(name, f.Data(old)) }
 }
 
 func all(steps ...func(ofdtest.Files) ofdtest.Files) func(ofdtest.Files) ofdtest.Files {
@@ -147,14 +147,14 @@ func TestVariants(t *testing.T) {
 			name: "XML in GBK",
 			before: func(f ofdtest.Files) ofdtest.Files {
 				f = inText("OFD.xml", "UTF-8", "GBK")(f)
-				return f.With("OFD.xml", []byte(inGBK(t, string(f.Data("OFD.xml")))))
+				return f.WithFile("OFD.xml", []byte(inGBK(t, string(f.Data("OFD.xml")))))
 			},
 		},
 		{
 			name: "files of the signing tool",
 			after: all(
-				func(f ofdtest.Files) ofdtest.Files { return f.With(folder+"signFilePaths.dat", []byte("x")) },
-				func(f ofdtest.Files) ofdtest.Files { return f.With("Doc_0/Signs/signFilePaths.dat", []byte("x")) }),
+				func(f ofdtest.Files) ofdtest.Files { return f.WithFile(folder+"signFilePaths.dat", []byte("x")) },
+				func(f ofdtest.Files) ofdtest.Files { return f.WithFile("Doc_0/Signs/signFilePaths.dat", []byte("x")) }),
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -163,7 +163,7 @@ func TestVariants(t *testing.T) {
 				files = c.before(files)
 			}
 
-			files = files.Sign(t, ofdtest.Signing{Value: value(t, a, ofdtest.V4), XML: c.xml})
+			files = files.Sign(t, ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4), ModifyXML: c.xml})
 			if c.after != nil {
 				files = c.after(files)
 			}
@@ -188,7 +188,7 @@ func TestZipVariants(t *testing.T) {
 	files := ofdtest.Document(
 		"ZZBH",
 		"1",
-	).With(attachment, []byte("<a/>")).Sign(t, ofdtest.Signing{Value: value(t, a, ofdtest.V4)})
+	).WithFile(attachment, []byte("<a/>")).Sign(t, ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4)})
 	local := func(file []byte, change func(h []byte)) []byte {
 		each(file, "PK\x03\x04", change)
 		return file

@@ -23,7 +23,7 @@ const (
 )
 
 func versionOf(form string) int {
-	return map[string]int{ofdtest.V1: 1, ofdtest.V4: 4, ofdtest.V5: 5}[form]
+	return map[string]int{ofdtest.FormV1: 1, ofdtest.FormV4: 4, ofdtest.FormV5: 5}[form]
 }
 
 // value returns a good signed value of a form, with a good seal where the form has one.
@@ -42,7 +42,7 @@ func trusting(a *ofdtest.Authority) sealcheck.Trust {
 			return credential.KeyUndecided, "another CA"
 		}
 
-		return ofdtest.WhileInForce(k)
+		return ofdtest.AcceptWhileInForce(k)
 	}
 
 	return sealcheck.Trust{
@@ -80,156 +80,156 @@ func TestFormsPass(t *testing.T) {
 		return v
 	}
 
-	other := a.Issue(t, certs.Template{CommonName: "other", NotBefore: ofdtest.Begin, NotAfter: ofdtest.End})
+	other := a.Issue(t, certs.Template{CommonName: "other", NotBefore: ofdtest.NotBefore, NotAfter: ofdtest.NotAfter})
 	many := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{other.Certificate.Raw, a.Signer.Certificate.Raw}}
 	message := func(v ofdtest.Value) ofdtest.Value {
-		v.Form = ofdtest.Message
+		v.Form = ofdtest.FormMessage
 		v.Signer = a.Signer
 		return v
 	}
 
 	for _, c := range []struct {
 		name   string
-		s      ofdtest.Signing
+		s      ofdtest.SignOptions
 		form   string
 		defect string
 	}{
-		{name: "v1", form: "v1", s: ofdtest.Signing{Value: value(t, a, ofdtest.V1)}},
-		{name: "v4", form: "v4", s: ofdtest.Signing{Value: value(t, a, ofdtest.V4)}},
-		{name: "v5", form: "v5", s: ofdtest.Signing{Value: value(t, a, ofdtest.V5)}},
+		{name: "v1", form: "v1", s: ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV1)}},
+		{name: "v4", form: "v4", s: ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4)}},
+		{name: "v5", form: "v5", s: ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV5)}},
 		{
 			name:   "v1 text time",
 			form:   "v1",
 			defect: "time-as-text",
-			s: ofdtest.Signing{
-				Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.V1, TimeText: "2025-01-01T00:00:00.377"}),
+			s: ofdtest.SignOptions{
+				Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.FormV1, TimeText: "2025-01-01T00:00:00.377"}),
 			},
 		},
 		{
 			name: "v1 extensions",
 			form: "v1",
-			s:    ofdtest.Signing{Value: sealed(ofdtest.Seal{Extensions: 2}, ofdtest.Value{Form: ofdtest.V1})},
+			s:    ofdtest.SignOptions{Value: sealed(ofdtest.Seal{ExtensionCount: 2}, ofdtest.Value{Form: ofdtest.FormV1})},
 		},
 		{
 			name:   "v4 raw signature",
 			form:   "v4",
 			defect: "raw-signature",
-			s:      ofdtest.Signing{Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.V4, Raw: true})},
+			s:      ofdtest.SignOptions{Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.FormV4, RawSignature: true})},
 		},
 		{
 			name:   "v4 raw seal",
 			form:   "v4",
 			defect: "seal: raw-signature",
-			s:      ofdtest.Signing{Value: sealed(ofdtest.Seal{Raw: true}, ofdtest.Value{Form: ofdtest.V4})},
+			s:      ofdtest.SignOptions{Value: sealed(ofdtest.Seal{RawSignature: true}, ofdtest.Value{Form: ofdtest.FormV4})},
 		},
 		{
 			name: "v4 digests",
 			form: "v4",
-			s:    ofdtest.Signing{Value: sealed(ofdtest.Seal{Digests: true}, ofdtest.Value{Form: ofdtest.V4})},
+			s:    ofdtest.SignOptions{Value: sealed(ofdtest.Seal{ListDigests: true}, ofdtest.Value{Form: ofdtest.FormV4})},
 		},
 		{
 			name: "v4 several signers",
 			form: "v4",
-			s:    ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.V4, Signer: a.Signer, Seal: many.Make(t)}},
+			s:    ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: a.Signer, Seal: many.Make(t)}},
 		},
 		{
 			name: "v4 with a v1 seal",
 			form: "v4",
-			s: ofdtest.Signing{
-				Value: ofdtest.Value{Form: ofdtest.V4, Signer: a.Signer, Seal: value(t, a, ofdtest.V1).Seal},
+			s: ofdtest.SignOptions{
+				Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: a.Signer, Seal: value(t, a, ofdtest.FormV1).Seal},
 			},
 		},
 		{
 			name:   "v4 time stamp",
 			form:   "v4",
 			defect: "time-stamp-unproved",
-			s: ofdtest.Signing{
-				Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.V4, TimeStamp: []byte{1, 2, 3}}),
+			s: ofdtest.SignOptions{
+				Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.FormV4, Timestamp: []byte{1, 2, 3}}),
 			},
 		},
 		{
 			name:   "v5 seal time stamp",
 			form:   "v5",
 			defect: "seal: time-stamp-unproved",
-			s: ofdtest.Signing{
-				Value: sealed(ofdtest.Seal{TimeStamp: []byte{1, 2, 3}}, ofdtest.Value{Form: ofdtest.V5}),
+			s: ofdtest.SignOptions{
+				Value: sealed(ofdtest.Seal{Timestamp: []byte{1, 2, 3}}, ofdtest.Value{Form: ofdtest.FormV5}),
 			},
 		},
 		{
 			name:   "algorithm typo",
 			form:   "v4",
 			defect: "algorithm-typo",
-			s: ofdtest.Signing{
+			s: ofdtest.SignOptions{
 				Value: sealed(ofdtest.Seal{}, ofdtest.Value{
-					Form:      ofdtest.V4,
+					Form:      ofdtest.FormV4,
 					Algorithm: stdasn1.ObjectIdentifier{1, 2, 156, 10197, 501},
 				}),
 			},
 		},
-		{name: "seal file", form: "v4", s: ofdtest.Signing{Value: value(t, a, ofdtest.V4), SealFile: bytes.Clone}},
-		{name: "CheckMethod SM3", form: "v4", s: ofdtest.Signing{Value: value(t, a, ofdtest.V4), CheckMethod: "SM3"}},
+		{name: "seal file", form: "v4", s: ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4), SealFile: bytes.Clone}},
+		{name: "CheckMethod SM3", form: "v4", s: ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4), CheckMethod: "SM3"}},
 		{
 			name: "relative references",
 			form: "v4",
-			s:    ofdtest.Signing{Value: value(t, a, ofdtest.V4), Reference: func(n string) string { return n }},
+			s:    ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4), FormatReference: func(n string) string { return n }},
 		},
 		{
 			name: "local time",
 			form: "v4",
-			s:    ofdtest.Signing{Value: value(t, a, ofdtest.V4), DateTime: "2025-01-01 00:00:07"},
+			s:    ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4), DateTime: "2025-01-01 00:00:07"},
 		},
 		{
 			name: "local time labelled Z",
 			form: "v4",
-			s:    ofdtest.Signing{Value: value(t, a, ofdtest.V4), DateTime: "20250101000001.763Z"},
+			s:    ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4), DateTime: "20250101000001.763Z"},
 		},
 		{
 			name:   "another time",
 			form:   "v4",
 			defect: "the document's signing time and the signed time differ",
-			s:      ofdtest.Signing{Value: value(t, a, ofdtest.V4), DateTime: "2025-01-03 00:00:07"},
+			s:      ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4), DateTime: "2025-01-03 00:00:07"},
 		},
 		{
 			name:   "another property",
 			form:   "v4",
 			defect: "propertyInfo does not name the Signature.xml",
-			s: ofdtest.Signing{
-				Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.V4, Property: "/elsewhere"}),
+			s: ofdtest.SignOptions{
+				Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.FormV4, Property: "/elsewhere"}),
 			},
 		},
-		{name: "message detached", form: "message", s: ofdtest.Signing{Value: message(ofdtest.Value{})}},
+		{name: "message detached", form: "message", s: ofdtest.SignOptions{Value: message(ofdtest.Value{})}},
 		{
 			name: "message attributes",
 			form: "message",
-			s:    ofdtest.Signing{Value: message(ofdtest.Value{Attributes: true})},
+			s:    ofdtest.SignOptions{Value: message(ofdtest.Value{WithAttributes: true})},
 		},
 		{
 			name: "message attributes out of order",
 			form: "message",
-			s:    ofdtest.Signing{Value: message(ofdtest.Value{Attributes: true, Unsorted: true})},
+			s:    ofdtest.SignOptions{Value: message(ofdtest.Value{WithAttributes: true, UnsortedAttributes: true})},
 		},
 		{
 			name: "message attached",
 			form: "message",
-			s:    ofdtest.Signing{Value: message(ofdtest.Value{Attached: true, Attributes: true})},
+			s:    ofdtest.SignOptions{Value: message(ofdtest.Value{AttachContent: true, WithAttributes: true})},
 		},
 		{
 			name:   "message of a digest, raw",
 			form:   "message",
 			defect: "raw-signature",
-			s:      ofdtest.Signing{Value: message(ofdtest.Value{AttachedDigest: true, Raw: true})},
+			s:      ofdtest.SignOptions{Value: message(ofdtest.Value{AttachDigest: true, RawSignature: true})},
 		},
 		{
 			name: "message without a certificate",
 			form: "message",
-			s:    ofdtest.Signing{Value: message(ofdtest.Value{NoCertificate: true})},
+			s:    ofdtest.SignOptions{Value: message(ofdtest.Value{NoCertificate: true})},
 		},
-		{name: "bare", form: "bare", s: ofdtest.Signing{Value: value(t, a, ofdtest.Bare)}},
+		{name: "bare", form: "bare", s: ofdtest.SignOptions{Value: value(t, a, ofdtest.FormBare)}},
 		{
 			name:   "bare raw",
 			form:   "bare",
 			defect: "raw-signature",
-			s:      ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Bare, Signer: a.Signer, Raw: true}},
+			s:      ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormBare, Signer: a.Signer, RawSignature: true}},
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -252,14 +252,14 @@ func TestFlow(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	stranger := ofdtest.NewAuthority(t, "")
 	signer := [][]byte{a.Signer.Certificate.Raw}
-	v4 := value(t, a, ofdtest.V4)
-	with := func(f func(*ofdtest.Value)) ofdtest.Signing {
+	v4 := value(t, a, ofdtest.FormV4)
+	with := func(f func(*ofdtest.Value)) ofdtest.SignOptions {
 		v := v4
 		f(&v)
-		return ofdtest.Signing{Value: v}
+		return ofdtest.SignOptions{Value: v}
 	}
 
-	seal := func(s ofdtest.Seal) ofdtest.Signing {
+	seal := func(s ofdtest.Seal) ofdtest.SignOptions {
 		s.Version = 4
 		if s.Maker.Certificate == nil {
 			s.Maker = a.Maker
@@ -273,7 +273,7 @@ func TestFlow(t *testing.T) {
 	}
 
 	// standing gives one key of the document a standing, if it is asked about the right time.
-	standing := func(of ofdtest.Holder, at trust.Time, is credential.KeyStatus) func(*sealcheck.Trust) {
+	standing := func(of ofdtest.Identity, at trust.Time, is credential.KeyStatus) func(*sealcheck.Trust) {
 		return func(tr *sealcheck.Trust) {
 			tr.KeyStatus = func(k credential.KeyUse) (credential.KeyStatus, string) {
 				if k.Certificate.Digest() == of.Certificate.Digest() && k.UsedAt == at {
@@ -287,7 +287,7 @@ func TestFlow(t *testing.T) {
 
 	for _, c := range []struct {
 		name  string
-		s     ofdtest.Signing
+		s     ofdtest.SignOptions
 		after func(ofdtest.Files) ofdtest.Files
 		trust func(*sealcheck.Trust)
 		step  sealcheck.Step
@@ -320,28 +320,28 @@ func TestFlow(t *testing.T) {
 		},
 		{
 			name: "reference to nothing",
-			s:    ofdtest.Signing{Value: v4, Extra: []string{"/Doc_0/nothing.xml"}},
+			s:    ofdtest.SignOptions{Value: v4, ExtraReferences: []string{"/Doc_0/nothing.xml"}},
 			step: sealcheck.StepReferences,
 			want: sealcheck.Failed,
 			code: sealcheck.CodeReferenceMissing,
 		},
 		{
 			name: "reference out of the package",
-			s:    ofdtest.Signing{Value: v4, Extra: []string{"../../../../etc/passwd"}},
+			s:    ofdtest.SignOptions{Value: v4, ExtraReferences: []string{"../../../../etc/passwd"}},
 			step: sealcheck.StepReferences,
 			want: sealcheck.Failed,
 			code: sealcheck.CodeReferenceMissing,
 		},
 		{
 			name: "no reference",
-			s:    ofdtest.Signing{Value: v4, Cover: func(string) bool { return false }},
+			s:    ofdtest.SignOptions{Value: v4, ShouldCover: func(string) bool { return false }},
 			step: sealcheck.StepReferences,
 			want: sealcheck.Failed,
 			code: sealcheck.CodeNoReferences,
 		},
 		{
 			name: "page not covered",
-			s:    ofdtest.Signing{Value: v4, Cover: func(n string) bool { return n == "OFD.xml" }},
+			s:    ofdtest.SignOptions{Value: v4, ShouldCover: func(n string) bool { return n == "OFD.xml" }},
 			step: sealcheck.StepCoverage,
 			want: sealcheck.Unknown,
 			code: sealcheck.CodePartiallyCovered,
@@ -349,7 +349,7 @@ func TestFlow(t *testing.T) {
 		{
 			name:  "file added",
 			s:     with(nothing),
-			after: func(f ofdtest.Files) ofdtest.Files { return f.With("Doc_0/Res/new.png", []byte("x")) },
+			after: func(f ofdtest.Files) ofdtest.Files { return f.WithFile("Doc_0/Res/new.png", []byte("x")) },
 			step:  sealcheck.StepCoverage,
 			want:  sealcheck.Unknown,
 			code:  sealcheck.CodePartiallyCovered,
@@ -358,21 +358,21 @@ func TestFlow(t *testing.T) {
 			name: "vendor file beside the signature",
 			s:    with(nothing),
 			after: func(f ofdtest.Files) ofdtest.Files {
-				return f.With("Doc_0/Signs/Sign_0/signFilePaths.dat", []byte("x"))
+				return f.WithFile("Doc_0/Signs/Sign_0/signFilePaths.dat", []byte("x"))
 			},
 			step: sealcheck.StepCoverage,
 			want: sealcheck.Passed,
 		},
 		{
 			name: "SHA-256 references under SM2",
-			s:    ofdtest.Signing{Value: v4, CheckMethod: "SHA-256"},
+			s:    ofdtest.SignOptions{Value: v4, CheckMethod: "SHA-256"},
 			step: sealcheck.StepReferences,
 			want: sealcheck.Unknown,
 			code: sealcheck.CodeCheckMethod,
 		},
 		{
 			name: "MD5 check method",
-			s:    ofdtest.Signing{Value: v4, CheckMethod: "MD5"},
+			s:    ofdtest.SignOptions{Value: v4, CheckMethod: "MD5"},
 			step: sealcheck.StepReferences,
 			want: sealcheck.Unknown,
 			code: sealcheck.CodeCheckMethod,
@@ -415,7 +415,7 @@ func TestFlow(t *testing.T) {
 		{
 			name:  "signer barred",
 			s:     with(nothing),
-			trust: standing(a.Signer, ofdtest.Signed, credential.KeyBarred),
+			trust: standing(a.Signer, ofdtest.SignedAt, credential.KeyBarred),
 			step:  sealcheck.StepSigner,
 			want:  sealcheck.Failed,
 			code:  sealcheck.CodeKeyBarred,
@@ -423,15 +423,15 @@ func TestFlow(t *testing.T) {
 		{
 			name:  "signer lapsed",
 			s:     with(nothing),
-			trust: standing(a.Signer, ofdtest.Signed, credential.KeyLapsed),
+			trust: standing(a.Signer, ofdtest.SignedAt, credential.KeyLapsed),
 			step:  sealcheck.StepSigner,
 			want:  sealcheck.Unknown,
 			code:  sealcheck.CodeKeyLapsed,
 		},
 		{
 			name:  "maker barred",
-			s:     seal(ofdtest.Seal{Created: ofdtest.Begin + day}),
-			trust: standing(a.Maker, ofdtest.Begin+day, credential.KeyBarred),
+			s:     seal(ofdtest.Seal{CreatedAt: ofdtest.NotBefore + day}),
+			trust: standing(a.Maker, ofdtest.NotBefore+day, credential.KeyBarred),
 			step:  sealcheck.StepSealMaker,
 			want:  sealcheck.Failed,
 			code:  sealcheck.CodeKeyBarred,
@@ -453,34 +453,34 @@ func TestFlow(t *testing.T) {
 		},
 		{
 			name: "seal dated before its maker",
-			s:    seal(ofdtest.Seal{Created: ofdtest.Begin - day}),
+			s:    seal(ofdtest.Seal{CreatedAt: ofdtest.NotBefore - day}),
 			step: sealcheck.StepSealMaker,
 			want: sealcheck.Passed,
 		},
 		{
 			name: "seal not yet valid",
-			s:    seal(ofdtest.Seal{From: ofdtest.Signed + credential.TimeZoneSkew + 1}),
+			s:    seal(ofdtest.Seal{NotBefore: ofdtest.SignedAt + credential.TimeZoneSkew + 1}),
 			step: sealcheck.StepSealTime,
 			want: sealcheck.Failed,
 			code: sealcheck.CodeSealNotInForce,
 		},
 		{
 			name: "seal ended before",
-			s:    seal(ofdtest.Seal{Until: ofdtest.Signed - credential.TimeZoneSkew - 1}),
+			s:    seal(ofdtest.Seal{NotAfter: ofdtest.SignedAt - credential.TimeZoneSkew - 1}),
 			step: sealcheck.StepSealTime,
 			want: sealcheck.Failed,
 			code: sealcheck.CodeSealNotInForce,
 		},
 		{
 			name: "seal begins within the error of a time zone",
-			s:    seal(ofdtest.Seal{From: ofdtest.Signed + credential.TimeZoneSkew}),
+			s:    seal(ofdtest.Seal{NotBefore: ofdtest.SignedAt + credential.TimeZoneSkew}),
 			step: sealcheck.StepSealTime,
 			want: sealcheck.Unknown,
 			code: sealcheck.CodeZoneUnclear,
 		},
 		{
 			name: "seal ended since",
-			s:    seal(ofdtest.Seal{Until: ofdtest.Signed}),
+			s:    seal(ofdtest.Seal{NotAfter: ofdtest.SignedAt}),
 			step: sealcheck.StepSealTime,
 			want: sealcheck.Passed,
 			code: sealcheck.CodeSealExpiredSince,
@@ -494,7 +494,7 @@ func TestFlow(t *testing.T) {
 		},
 		{
 			name: "critical extension",
-			s:    seal(ofdtest.Seal{Extensions: 1, Critical: true}),
+			s:    seal(ofdtest.Seal{ExtensionCount: 1, Critical: true}),
 			step: sealcheck.StepStructure,
 			want: sealcheck.Unknown,
 			code: sealcheck.CodeUnsupported,
@@ -508,21 +508,21 @@ func TestFlow(t *testing.T) {
 		},
 		{
 			name: "other seal file",
-			s:    ofdtest.Signing{Value: v4, SealFile: func(s []byte) []byte { return s[1:] }},
+			s:    ofdtest.SignOptions{Value: v4, SealFile: func(s []byte) []byte { return s[1:] }},
 			step: sealcheck.StepSealFile,
 			want: sealcheck.Failed,
 			code: sealcheck.CodeSealDiffers,
 		},
 		{
 			name: "bare by nobody known",
-			s:    ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Bare, Signer: stranger.Signer}},
+			s:    ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormBare, Signer: stranger.Signer}},
 			step: sealcheck.StepSigner,
 			want: sealcheck.Unknown,
 			code: sealcheck.CodeSignerUnknown,
 		},
 		{
 			name:  "message over other content",
-			s:     ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: a.Signer, Attributes: true}},
+			s:     ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: a.Signer, WithAttributes: true}},
 			after: edit("Doc_0/Signs/Sign_0/Signature.xml"),
 			step:  sealcheck.StepContent,
 			want:  sealcheck.Failed,
@@ -530,37 +530,37 @@ func TestFlow(t *testing.T) {
 		},
 		{
 			name: "builds on nothing",
-			s:    ofdtest.Signing{Value: v4, Relative: "s9"},
+			s:    ofdtest.SignOptions{Value: v4, RelativeID: "s9"},
 			step: sealcheck.StepBase,
 			want: sealcheck.Failed,
 			code: sealcheck.CodeBaseNotGood,
 		},
 		{
 			name: "value truncated",
-			s:    ofdtest.Signing{Value: v4, ValueBytes: func(v []byte) []byte { return v[:len(v)-1] }},
+			s:    ofdtest.SignOptions{Value: v4, ModifyValue: func(v []byte) []byte { return v[:len(v)-1] }},
 			step: sealcheck.StepStructure,
 			want: sealcheck.Failed,
 			code: sealcheck.CodeMalformed,
 		},
 		{
 			name: "value longer",
-			s:    ofdtest.Signing{Value: v4, ValueBytes: func(v []byte) []byte { return append(v, 0) }},
+			s:    ofdtest.SignOptions{Value: v4, ModifyValue: func(v []byte) []byte { return append(v, 0) }},
 			step: sealcheck.StepStructure,
 			want: sealcheck.Failed,
 			code: sealcheck.CodeMalformed,
 		},
 		{
 			name: "value empty",
-			s:    ofdtest.Signing{Value: v4, ValueBytes: func([]byte) []byte { return nil }},
+			s:    ofdtest.SignOptions{Value: v4, ModifyValue: func([]byte) []byte { return nil }},
 			step: sealcheck.StepStructure,
 			want: sealcheck.Failed,
 			code: sealcheck.CodeMalformed,
 		},
 		{
 			name: "two lists of references",
-			s: ofdtest.Signing{
-				Value: v4,
-				XML:   replace("</ofd:References>", `</ofd:References><ofd:References CheckMethod="SM3"/>`),
+			s: ofdtest.SignOptions{
+				Value:     v4,
+				ModifyXML: replace("</ofd:References>", `</ofd:References><ofd:References CheckMethod="SM3"/>`),
 			},
 			step: sealcheck.StepStructure,
 			want: sealcheck.Failed,
@@ -568,9 +568,9 @@ func TestFlow(t *testing.T) {
 		},
 		{
 			name: "two signed values",
-			s: ofdtest.Signing{
-				Value: v4,
-				XML:   replace("</ofd:Signature>", `<ofd:SignedValue>x</ofd:SignedValue></ofd:Signature>`),
+			s: ofdtest.SignOptions{
+				Value:     v4,
+				ModifyXML: replace("</ofd:Signature>", `<ofd:SignedValue>x</ofd:SignedValue></ofd:Signature>`),
 			},
 			step: sealcheck.StepStructure,
 			want: sealcheck.Failed,
@@ -613,17 +613,17 @@ func TestTimeStampInV1(t *testing.T) {
 			b.AddASN1ObjectIdentifier(stdasn1.ObjectIdentifier{1, 2, 3})
 			b.AddASN1(asn1.SEQUENCE, func(*cryptobyte.Builder) {})
 			b.AddASN1Int64(7)
-			b.AddASN1GeneralizedTime((ofdtest.Signed + 7).Std())
+			b.AddASN1GeneralizedTime((ofdtest.SignedAt + 7).Std())
 		})
 	}
 
 	var b cryptobyte.Builder
 	info(&b)
 	token := ofdtest.Value{
-		Form:       ofdtest.Message,
-		Signer:     a.Signer,
-		Attributes: true,
-		Attached:   true,
+		Form:           ofdtest.FormMessage,
+		Signer:         a.Signer,
+		WithAttributes: true,
+		AttachContent:  true,
 	}.Make(t, b.BytesOrPanic())
 	var response cryptobyte.Builder // TimeStampResp around it
 	response.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
@@ -636,13 +636,13 @@ func TestTimeStampInV1(t *testing.T) {
 		want   trust.Time
 		source string
 	}{
-		"a token":          {token, ofdtest.Signed + 7, "signature"},
-		"a response":       {response.BytesOrPanic(), ofdtest.Signed + 7, "signature"},
-		"another SEQUENCE": {[]byte{0x30, 3, 2, 1, 1}, ofdtest.Signed, "document"},
+		"a token":          {token, ofdtest.SignedAt + 7, "signature"},
+		"a response":       {response.BytesOrPanic(), ofdtest.SignedAt + 7, "signature"},
+		"another SEQUENCE": {[]byte{0x30, 3, 2, 1, 1}, ofdtest.SignedAt, "document"},
 	} {
-		v := value(t, a, ofdtest.V1)
+		v := value(t, a, ofdtest.FormV1)
 		v.TimeText = string(c.token)
-		s := &verify(t, ofdtest.Document().Sign(t, ofdtest.Signing{Value: v}).Zip(t), trusting(a)).Signatures[0]
+		s := &verify(t, ofdtest.Document().Sign(t, ofdtest.SignOptions{Value: v}).Zip(t), trusting(a)).Signatures[0]
 		if s.SigningTime != c.want ||
 			s.TimeSource != c.source ||
 			!slices.Contains(s.Defects, "time-stamp-unproved") ||
@@ -658,7 +658,7 @@ func nothing(*ofdtest.Value) {}
 // edit changes one byte of text in a file, so that it stays well-formed.
 func edit(name string) func(ofdtest.Files) ofdtest.Files {
 	return func(f ofdtest.Files) ofdtest.Files {
-		return f.With(name, append(bytes.Clone(f.Data(name)), ' '))
+		return f.WithFile(name, append(bytes.Clone(f.Data(name)), ' '))
 	}
 }
 
@@ -669,8 +669,8 @@ func replace(old, with string) func([]byte) []byte {
 // Each signature is checked separately, and later additions are distinguished from tampering.
 func TestSeveralSignatures(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
-	s := ofdtest.Signing{Value: value(t, a, ofdtest.V4)}
-	all := ofdtest.Signing{Value: s.Value, Cover: func(string) bool { return true }} // the list of signatures too
+	s := ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4)}
+	all := ofdtest.SignOptions{Value: s.Value, ShouldCover: func(string) bool { return true }} // the list of signatures too
 	outcomes := func(f ofdtest.Files) (r *ofd.Report, got []sealcheck.Outcome) {
 		r = verify(t, f.Zip(t), trusting(a))
 		for i := range r.Signatures {
@@ -703,14 +703,14 @@ func TestSeveralSignatures(t *testing.T) {
 		t.Errorf("a page changed between: %v, want failed as altered, passed", got)
 	}
 
-	r, got = outcomes(ofdtest.Document().Sign(t, s).With("Doc_0/Annots/a.xml", []byte("<a/>")).Sign(t, s))
+	r, got = outcomes(ofdtest.Document().Sign(t, s).WithFile("Doc_0/Annots/a.xml", []byte("<a/>")).Sign(t, s))
 	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Unknown, sealcheck.Passed}) ||
 		!r.Signatures[0].Has(sealcheck.CodeAppended) {
 		t.Errorf("a file added between: %v, want unknown as appended, passed", got)
 	}
 
 	based := s
-	based.Relative = "s1"
+	based.RelativeID = "s1"
 	_, got = outcomes(ofdtest.Document().Sign(t, s).Sign(t, based))
 	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Passed, sealcheck.Passed}) {
 		t.Errorf("one that builds on the first: %v, want both passed", got)
@@ -724,7 +724,7 @@ func TestUnsigned(t *testing.T) {
 		t.Errorf("Verify = %d signatures, %v; want none, not passed", len(r.Signatures), r.Outcome())
 	}
 
-	r = verify(t, ofdtest.Document().With("OFDEntries.xml", []byte("<a/>")).Zip(t), sealcheck.Trust{})
+	r = verify(t, ofdtest.Document().WithFile("OFDEntries.xml", []byte("<a/>")).Zip(t), sealcheck.Trust{})
 	if r.UnsupportedFeature == "" {
 		t.Error("the integrity protocol of GM/T 0099 is not reported")
 	}
@@ -847,7 +847,7 @@ func TestMetadata(t *testing.T) {
 		t.Errorf("an expiry 长期 = %+v, want none", m)
 	}
 
-	side := ofdtest.Document().With(
+	side := ofdtest.Document().WithFile(
 		"Doc_0/CuslomDatas.xml",
 		[]byte(`<CuslomDatas><CuslomData Name="ZZBS">`+id+`</CuslomData></CuslomDatas>`),
 	)

@@ -28,7 +28,7 @@ var (
 )
 
 func sealer(t ofdtest.T) func(pdfbuild.File, pdfbuild.Signature) pdfbuild.File {
-	by := ofdtest.Root(t, "signer")
+	by := ofdtest.NewRootCA(t, "signer")
 	return func(f pdfbuild.File, place pdfbuild.Signature) pdfbuild.File {
 		return pdftest.Seal(t, f, pdftest.Signing{Value: ofdtest.Value{Signer: by}, Place: place})
 	}
@@ -229,14 +229,14 @@ func TestReadSpendsItsBudget(t *testing.T) {
 
 func TestSigningTime(t *testing.T) {
 	// without attributes, so only /M has a time
-	by := ofdtest.Value{Form: ofdtest.Message, Signer: ofdtest.Root(t, "signer")}
+	by := ofdtest.Value{Form: ofdtest.FormMessage, Signer: ofdtest.NewRootCA(t, "signer")}
 	for written, want := range map[string]trust.Time{
-		"D:20250101000000+08'00'": ofdtest.Signed,
-		"D:20241231160000Z":       ofdtest.Signed,
-		"D:20241231160000Z00'00'": ofdtest.Signed,
-		"D:20241231110000-05":     ofdtest.Signed,
-		"D:20250101":              ofdtest.Signed,
-		"20250101000001":          ofdtest.Signed + 1,
+		"D:20250101000000+08'00'": ofdtest.SignedAt,
+		"D:20241231160000Z":       ofdtest.SignedAt,
+		"D:20241231160000Z00'00'": ofdtest.SignedAt,
+		"D:20241231110000-05":     ofdtest.SignedAt,
+		"D:20250101":              ofdtest.SignedAt,
+		"20250101000001":          ofdtest.SignedAt + 1,
 		"D:2025":                  0,
 		"D:20251301000000":        0,
 		"D:20250101000000 CST":    0,
@@ -259,7 +259,7 @@ func TestSigningTime(t *testing.T) {
 // The range and the value of an encrypted file are plain. Its other strings and its object streams
 // are not.
 func TestEncrypted(t *testing.T) {
-	by := ofdtest.Root(t, "signer")
+	by := ofdtest.NewRootCA(t, "signer")
 	encrypted := func(layout pdfbuild.Layout, v ofdtest.Value) []byte {
 		f := pdfbuild.New(pdfbuild.Page{Layout: layout})
 		at := bytes.LastIndex(f.Data, []byte("/Root"))
@@ -268,11 +268,11 @@ func TestEncrypted(t *testing.T) {
 	}
 
 	// without them, only /M has a time
-	for attributes, want := range map[bool]trust.Time{true: ofdtest.Signed, false: 0} {
+	for attributes, want := range map[bool]trust.Time{true: ofdtest.SignedAt, false: 0} {
 		c, err := read(encrypted(pdfbuild.Table, ofdtest.Value{
-			Form:       ofdtest.Message,
-			Signer:     by,
-			Attributes: attributes,
+			Form:           ofdtest.FormMessage,
+			Signer:         by,
+			WithAttributes: attributes,
 		}))
 		if err != nil {
 			t.Fatal(err)
@@ -284,7 +284,7 @@ func TestEncrypted(t *testing.T) {
 	}
 
 	asCopy := ofdtest.Value{
-		Form:     ofdtest.V4,
+		Form:     ofdtest.FormV4,
 		Signer:   by,
 		Seal:     ofdtest.Seal{Version: 4, Maker: by}.Make(t),
 		Property: pdf.CopyName,
@@ -308,7 +308,7 @@ func encryptedDocument() pdfbuild.File {
 
 // In a file with an owner password, PDFBox 2.0.27 leaves ciphertext after the signature's value.
 func TestNonZeroPadding(t *testing.T) {
-	signing := pdftest.Signing{Value: ofdtest.Value{Signer: ofdtest.Root(t, "signer")}}
+	signing := pdftest.Signing{Value: ofdtest.Value{Signer: ofdtest.NewRootCA(t, "signer")}}
 	for _, c := range []struct {
 		name     string
 		document pdfbuild.File
@@ -330,16 +330,16 @@ func TestNonZeroPadding(t *testing.T) {
 
 // Otherwise an expired key could extend an old file by omitting its signing time.
 func TestUndatedSignatureInheritsNoTime(t *testing.T) {
-	signer := ofdtest.Root(t, "signer")
+	signer := ofdtest.NewRootCA(t, "signer")
 	dated := pdftest.Signing{Value: ofdtest.Value{Signer: signer}}
-	undated := pdftest.Signing{Value: ofdtest.Value{Signer: signer, Form: ofdtest.Message}}
+	undated := pdftest.Signing{Value: ofdtest.Value{Signer: signer, Form: ofdtest.FormMessage}}
 	first, err := read(pdftest.Seal(t, pdftest.Seal(t, encryptedDocument(), dated), undated).Data)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if second := first.SealedDocument.WithLaterSignature(first, 0); first.IssuedAt != ofdtest.Signed || !second.IssuedAt.IsZero() {
-		t.Errorf("times of issue = %s and %s, want %s and none", first.IssuedAt, second.IssuedAt, ofdtest.Signed)
+	if second := first.SealedDocument.WithLaterSignature(first, 0); first.IssuedAt != ofdtest.SignedAt || !second.IssuedAt.IsZero() {
+		t.Errorf("times of issue = %s and %s, want %s and none", first.IssuedAt, second.IssuedAt, ofdtest.SignedAt)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 )
 
-func sampleCopy(t testing.TB) (*credential.Credential, ofdtest.Holder) {
+func sampleCopy(t testing.TB) (*credential.Credential, ofdtest.Identity) {
 	signer := ofdtest.NewAuthority(t, "").Signer
 	seal := credential.Seal{Subject: trust.Subject{2}, Maker: signer.Certificate, CreatedAt: 40}
 	return &credential.Credential{

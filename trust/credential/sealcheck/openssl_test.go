@@ -162,8 +162,10 @@ func TestTimeStampAttribute(t *testing.T) {
 		}
 	}
 
-	bySM2 := func(value []byte) []byte { return ofdtest.Stamp{By: a.Maker, Time: ofdtest.Signed}.Make(t, value) }
-	message := ofdtest.Value{Form: ofdtest.Message, Signer: a.Signer, Attributes: true}.Make(t, document)
+	bySM2 := func(value []byte) []byte {
+		return ofdtest.Stamp{Signer: a.Maker, Time: ofdtest.SignedAt}.Make(t, value)
+	}
+	message := ofdtest.Value{Form: ofdtest.FormMessage, Signer: a.Signer, WithAttributes: true}.Make(t, document)
 	for name, c := range map[string]struct {
 		stamp func([]byte) []byte
 		rsa   bool

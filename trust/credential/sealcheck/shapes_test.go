@@ -67,28 +67,28 @@ func shapes(t testing.TB) map[string][]byte {
 	withZ := sm3.Sum(z[:], document)
 	all := map[string][]byte{}
 	for name, v := range map[string]ofdtest.Value{
-		"seal":        {Form: ofdtest.V4},
-		"seal with Z": {Form: ofdtest.V4, DataHash: withZ[:], Property: "[0 5 9 25]"},
+		"seal":        {Form: ofdtest.FormV4},
+		"seal with Z": {Form: ofdtest.FormV4, DataHash: withZ[:], Property: "[0 5 9 25]"},
 		"seal with Z and a time stamp": {
-			Form:     ofdtest.V4,
+			Form:     ofdtest.FormV4,
 			DataHash: withZ[:],
-			Stamp:    &ofdtest.Stamp{By: a.Maker, Time: ofdtest.Signed},
+			Stamp:    &ofdtest.Stamp{Signer: a.Maker, Time: ofdtest.SignedAt},
 		},
-		"message":                     {Form: ofdtest.Message},
-		"message with attributes":     {Form: ofdtest.Message, Attributes: true},
-		"message with a digest":       {Form: ofdtest.Message, AttachedDigest: true},
-		"SM3 under the OID for a key": {Form: ofdtest.Message, Digest: []int{1, 2, 156, 10197, 1, 401, 2}},
+		"message":                     {Form: ofdtest.FormMessage},
+		"message with attributes":     {Form: ofdtest.FormMessage, WithAttributes: true},
+		"message with a digest":       {Form: ofdtest.FormMessage, AttachDigest: true},
+		"SM3 under the OID for a key": {Form: ofdtest.FormMessage, DigestAlgorithm: []int{1, 2, 156, 10197, 1, 401, 2}},
 		"the same with attributes": {
-			Form:       ofdtest.Message,
-			Digest:     []int{1, 2, 156, 10197, 1, 401, 2},
-			Attributes: true,
+			Form:            ofdtest.FormMessage,
+			DigestAlgorithm: []int{1, 2, 156, 10197, 1, 401, 2},
+			WithAttributes:  true,
 		},
 		"SM3 named as the signature": {
-			Form:       ofdtest.Message,
-			Digest:     []int{1, 2, 156, 10197, 1, 501},
-			Attributes: true,
+			Form:            ofdtest.FormMessage,
+			DigestAlgorithm: []int{1, 2, 156, 10197, 1, 501},
+			WithAttributes:  true,
 		},
-		"message with both": {Form: ofdtest.Message, AttachedDigest: true, Attributes: true},
+		"message with both": {Form: ofdtest.FormMessage, AttachDigest: true, WithAttributes: true},
 	} {
 		v.Signer = a.Signer
 		v.Seal = seal
@@ -109,7 +109,7 @@ func TestShapes(t *testing.T) {
 
 // One CA's signing software of 2018 writes the OID 0.0 as the content type, which nobody signs.
 func TestUnsignedContentType(t *testing.T) {
-	value := ofdtest.Value{Form: ofdtest.Message, Signer: ofdtest.Root(t, "signer")}
+	value := ofdtest.Value{Form: ofdtest.FormMessage, Signer: ofdtest.NewRootCA(t, "signer")}
 	t.Run("zero", func(t *testing.T) {
 		value.ContentType = []int{0, 0}
 		message := value.Make(t, document)
@@ -130,7 +130,7 @@ func TestUnsignedContentType(t *testing.T) {
 func TestUnknownSignatureSchemeIsNamed(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker}.Make(t)
-	value := ofdtest.Value{Form: ofdtest.V4, Signer: a.Signer, Seal: seal, Algorithm: []int{1, 2, 156, 10197, 1, 401}}
+	value := ofdtest.Value{Form: ofdtest.FormV4, Signer: a.Signer, Seal: seal, Algorithm: []int{1, 2, 156, 10197, 1, 401}}
 	const want = "SM2/SM3/1.2.156.10197.1.401"
 	if got := read(t, value.Make(t, document), document).Credential("OFD").Algorithm; got != want {
 		t.Errorf("algorithm = %q, want %q", got, want)
@@ -144,7 +144,7 @@ func TestContentIsHashedOnce(t *testing.T) {
 	z := a.Signer.Certificate.SM2Key().Z()
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker}.Make(t)
 	for withZ, sum := range map[bool]trust.Digest{false: sm3.Sum(large), true: sm3.Sum(z[:], large)} {
-		value := ofdtest.Value{Form: ofdtest.V4, Signer: a.Signer, Seal: seal, DataHash: sum[:]}.Make(t, nil)
+		value := ofdtest.Value{Form: ofdtest.FormV4, Signer: a.Signer, Seal: seal, DataHash: sum[:]}.Make(t, nil)
 		b := budget.New(budget.Work(len(large)*3/2)*budget.Byte, nil)
 		if _, err := sealcheck.Read(value, eseal.NewContent(b, large[:100], large[100:]), 0, b); (err != nil) != withZ {
 			t.Errorf("digest with Z %v: Read = %v on the budget of one pass", withZ, err)
@@ -159,7 +159,7 @@ func FuzzRead(f *testing.F) {
 		f.Add(slices.Concat([]byte{0x30, 0x80}, value[4:], []byte{0, 0, 0}))
 	}
 
-	f.Add(ofdtest.Value{Form: ofdtest.Message, Signer: ofdtest.NewRSA(f, "signer", 2048)}.Make(f, document))
+	f.Add(ofdtest.Value{Form: ofdtest.FormMessage, Signer: ofdtest.NewRSA(f, "signer", 2048)}.Make(f, document))
 	f.Fuzz(func(t *testing.T, value []byte) {
 		passes := func(content []byte) bool {
 			b := budget.New(budget.Second, nil)

@@ -20,7 +20,7 @@ func TestRead(t *testing.T) {
 	const code = "11310000002420084Y"
 	own := ofdtest.NewAuthority(t, code)
 	other := ofdtest.NewAuthority(t, "11310000002420164J")
-	seal := func(f pdfbuild.File, by ofdtest.Holder) (pdfbuild.File, trust.Digest) {
+	seal := func(f pdfbuild.File, by ofdtest.Identity) (pdfbuild.File, trust.Digest) {
 		f = pdftest.Seal(t, f, pdftest.Signing{Value: ofdtest.Value{Signer: by}})
 		from, to := pdftest.Gap(f.Data)
 		return f, sm3.Sum(f.Data[:from], f.Data[to:])
@@ -32,13 +32,13 @@ func TestRead(t *testing.T) {
 	thrice, third := seal(countersigned, own.Signer)
 	others, _ := seal(pdftest.Document(), other.Signer)
 	withSHA1 := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{
-		Value: ofdtest.Value{Signer: own.Signer, Digest: []int{1, 3, 14, 3, 2, 26}},
+		Value: ofdtest.Value{Signer: own.Signer, DigestAlgorithm: []int{1, 3, 14, 3, 2, 26}},
 	})
-	further := ofdtest.Root(t, "second key")
+	further := ofdtest.NewRootCA(t, "second key")
 	twoKeys, byFurther := seal(once, further)
 	impostor, _ := seal(once, ofdtest.NewAuthority(t, code).Signer)
-	sign := func(f ofdtest.Files, by ofdtest.Holder) ofdtest.Files {
-		return f.Sign(t, ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: by}})
+	sign := func(f ofdtest.Files, by ofdtest.Identity) ofdtest.Files {
+		return f.Sign(t, ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: by}})
 	}
 
 	bare := sign(ofdtest.Document(), own.Signer)
@@ -76,8 +76,8 @@ func TestRead(t *testing.T) {
 			{"an OFD", bare.Zip(t), xml[:1], true, nil},
 			{"an OFD with two keys", bareTwice.Zip(t), xml, true, nil},
 			{"a countersigned OFD", sign(bare, other.Signer).Zip(t), xml[:1], true, nil},
-			{"an extended OFD", bare.With("Doc_0/more.xml", nil).Zip(t), xml[:1], false, nil},
-			{"an altered OFD", bare.With("Doc_0/Document.xml", nil).Zip(t), nil, false, signedranges.ErrAltered},
+			{"an extended OFD", bare.WithFile("Doc_0/more.xml", nil).Zip(t), xml[:1], false, nil},
+			{"an altered OFD", bare.WithFile("Doc_0/Document.xml", nil).Zip(t), nil, false, signedranges.ErrAltered},
 			{
 				"an OFD with an identifier",
 				sign(ofdtest.Document("ZZBS", "1"), own.Signer).Zip(t),
@@ -103,35 +103,35 @@ func TestRead(t *testing.T) {
 }
 
 func TestReadIssued(t *testing.T) {
-	own := ofdtest.Root(t, "own")
+	own := ofdtest.NewRootCA(t, "own")
 	anchor := list.Anchor{Authority: "own", Roles: []list.Role{list.RoleIssuer}, Certificate: own.Certificate.Raw}
 	r := signedranges.NewReader([]list.Anchor{anchor}, "own")
-	sign := func(by ofdtest.Holder) ofdtest.Files {
-		signing := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: by}}
+	sign := func(by ofdtest.Identity) ofdtest.Files {
+		signing := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: by}}
 		return ofdtest.Document("ZZBS", "1").Sign(t, signing)
 	}
 
 	renamed := ofdtest.Document("ZZBS", "2").Data("OFD.xml")
-	byOwn := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: own}}
+	byOwn := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: own}}
 	bare := ofdtest.Document().Sign(t, byOwn)
 	namesOther := ofdtest.Document("ZZBS", "1", "ZZBFJGDM", "11310000002420164J").Sign(t, byOwn)
 	withSHA1 := byOwn
-	withSHA1.Value.Digest = []int{1, 3, 14, 3, 2, 26}
-	reissued := sign(own).With("OFD.xml", bytes.Replace(sign(own).Data("OFD.xml"), []byte(">1<"), []byte(">2<"), 1))
-	byOther := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: ofdtest.Root(t, "other")}}
+	withSHA1.Value.DigestAlgorithm = []int{1, 3, 14, 3, 2, 26}
+	reissued := sign(own).WithFile("OFD.xml", bytes.Replace(sign(own).Data("OFD.xml"), []byte(">1<"), []byte(">2<"), 1))
+	byOther := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: ofdtest.NewRootCA(t, "other")}}
 	for name, c := range map[string]struct {
 		files ofdtest.Files
 		want  error
 	}{
 		"as issued":              {sign(own), nil},
-		"another identifier":     {sign(own).With("OFD.xml", renamed), signedranges.ErrAltered},
-		"another signer":         {sign(ofdtest.Root(t, "other")), signedranges.ErrOthers},
+		"another identifier":     {sign(own).WithFile("OFD.xml", renamed), signedranges.ErrAltered},
+		"another signer":         {sign(ofdtest.NewRootCA(t, "other")), signedranges.ErrOthers},
 		"another issuer":         {namesOther, signedranges.ErrNamesOther},
 		"changed, signed again":  {reissued.Sign(t, byOwn), nil},
 		"changed, countersigned": {reissued.Sign(t, byOther), signedranges.ErrAltered},
 		"with SHA-1":             {ofdtest.Document("ZZBS", "1").Sign(t, withSHA1), signedranges.ErrUnchecked},
 		"bare":                   {bare, nil},
-		"bare and extended":      {bare.With("Doc_0/more.xml", nil), signedranges.ErrChanged},
+		"bare and extended":      {bare.WithFile("Doc_0/more.xml", nil), signedranges.ErrChanged},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, _, err := r.ReadIssued(string(c.files.Zip(t))); !errors.Is(err, c.want) {

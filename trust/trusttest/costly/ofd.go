@@ -20,7 +20,7 @@ func OFD(t ofdtest.T, lists, elements int) []byte {
 	for i := range signaturesEach {
 		name := fmt.Sprintf("Doc_0/Signs/%d.xml", i)
 		fmt.Fprintf(&entries, `<Signature ID="%d" BaseLoc="/%s"/>`, i, name)
-		files = files.With(
+		files = files.WithFile(
 			name,
 			[]byte("<Signature>"+strings.Repeat("<a/>", elements)+"<SignedValue>none</SignedValue></Signature>"),
 		)
@@ -30,8 +30,8 @@ func OFD(t ofdtest.T, lists, elements int) []byte {
 		name := fmt.Sprintf("Doc_0/Signs/List_%d.xml", i)
 		fmt.Fprintf(&bodies, `<DocBody><DocRoot>Doc_0/Document.xml</DocRoot><Signatures>/%s</Signatures></DocBody>`,
 			name)
-		files = files.With(name, []byte("<Signatures>"+entries.String()+"</Signatures>"))
+		files = files.WithFile(name, []byte("<Signatures>"+entries.String()+"</Signatures>"))
 	}
 
-	return files.With("OFD.xml", []byte("<OFD>"+bodies.String()+"</OFD>")).Zip(t)
+	return files.WithFile("OFD.xml", []byte("<OFD>"+bodies.String()+"</OFD>")).Zip(t)
 }

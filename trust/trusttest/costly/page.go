@@ -21,14 +21,14 @@ func Page(t ofdtest.T, thousands, imageBytes int) ofdtest.Files {
 
 	path := `<PathObject><AbbreviatedData>M 1 1` + strings.Repeat(" B 1.111 2.222 3.333 4.444 5.555 6.666", 10) +
 		`</AbbreviatedData></PathObject>`
-	return ofdtest.Document().With("Doc_0/dot.png", append(dot.Bytes(), make([]byte, imageBytes)...)).
-		With(
+	return ofdtest.Document().WithFile("Doc_0/dot.png", append(dot.Bytes(), make([]byte, imageBytes)...)).
+		WithFile(
 			"Doc_0/PublicRes.xml",
 			[]byte(`<Res><MultiMedias><MultiMedia ID="2"><MediaFile>dot.png</MediaFile></MultiMedia></MultiMedias>`+
 				`<Units><CompositeGraphicUnit ID="3"><Content>`+strings.Repeat(path, 1000)+
 				`</Content></CompositeGraphicUnit></Units></Res>`),
 		).
-		With(
+		WithFile(
 			ofdbuild.PageFile,
 			[]byte(
 				`<Page><Area><PhysicalBox>0 0 210 297</PhysicalBox></Area><Content><Layer><ImageObject ResourceID="2" Boundary="0 0 9 9"/>`+

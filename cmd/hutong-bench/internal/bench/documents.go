@@ -84,9 +84,9 @@ type sealing struct {
 // directly, and each signer through the provincial CA. OFD files have no status handle, so their
 // anchors claim no coverage.
 func (s *fixture) grantFormats(ctx context.Context) (*sealing, error) {
-	certify := func(name, code string) ofdtest.Holder {
+	certify := func(name, code string) ofdtest.Identity {
 		key := trusttest.NewKey()
-		return ofdtest.Holder{
+		return ofdtest.Identity{
 			Certificate: s.CA.Certify(certs.Template{CommonName: name, OrganizationCode: code}, key.Public()),
 			Key:         key,
 		}
@@ -100,15 +100,15 @@ func (s *fixture) grantFormats(ctx context.Context) (*sealing, error) {
 		signer := certify("seal "+is.ID, is.Code)
 		c := signer.Certificate
 		seal := ofdtest.Seal{
-			Version: 4,
-			Maker:   maker,
-			Signers: [][]byte{c.Raw},
-			Created: c.NotBefore,
-			From:    c.NotBefore,
-			Until:   c.NotAfter,
+			Version:   4,
+			Maker:     maker,
+			Signers:   [][]byte{c.Raw},
+			CreatedAt: c.NotBefore,
+			NotBefore: c.NotBefore,
+			NotAfter:  c.NotAfter,
 		}
 		x.values[is] = ofdtest.Value{
-			Form:   ofdtest.V4,
+			Form:   ofdtest.FormV4,
 			Signer: signer,
 			Seal:   seal.Make(panicOnFatal{}),
 			Time:   now().Add(-time.Hour),
@@ -159,8 +159,8 @@ func (x *sealing) seal(a *trusttest.Authority, serial string, page []byte, resou
 		number.Text(),
 		"有效期截止日期",
 		"20991231",
-	).With("Doc_0/Pages/Page_0/Content.xml", page)
-	files = append(files, resources...).Sign(panicOnFatal{}, ofdtest.Signing{Value: x.values[a]})
+	).WithFile("Doc_0/Pages/Page_0/Content.xml", page)
+	files = append(files, resources...).Sign(panicOnFatal{}, ofdtest.SignOptions{Value: x.values[a]})
 	d := newDocument(string(files.Zip(panicOnFatal{})), x.values[a].Signer.Key)
 	for _, f := range must(zip.NewReader(strings.NewReader(d.text), int64(len(d.text)))).File {
 		part := deflated{data: d.text[must(f.DataOffset()):][:f.CompressedSize64]}

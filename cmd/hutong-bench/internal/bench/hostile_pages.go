@@ -36,11 +36,11 @@ func showing(document func() ofdtest.Files) func(*hostileRun) attack {
 		p.NewAnchors[len(p.NewAnchors)-1].Formats = []string{ofd.Format}
 		must(h.leader.PublishList(h.ctx, p.NextList(nil).Raw))
 		by := ofdtest.Value{
-			Form:   ofdtest.Message,
-			Signer: ofdtest.Holder{Certificate: a.Certificate, Key: a.Key},
+			Form:   ofdtest.FormMessage,
+			Signer: ofdtest.Identity{Certificate: a.Certificate, Key: a.Key},
 			Time:   now(),
 		}
-		file := document().Sign(panicOnFatal{}, ofdtest.Signing{Value: by}).Zip(panicOnFatal{})
+		file := document().Sign(panicOnFatal{}, ofdtest.SignOptions{Value: by}).Zip(panicOnFatal{})
 		return attack{len(file), func(ctx context.Context) (string, error) {
 			shown, err := h.leader.ShowPage(ctx, "", verdict.Request{Credential: string(file)}, 1)
 			switch {

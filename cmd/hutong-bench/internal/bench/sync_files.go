@@ -22,7 +22,7 @@ import (
 // plays no part.
 func (s *syncRun) files(ctx context.Context) error {
 	s.Progress(fmt.Sprintf("sealing and loading %d PDFs", s.Files))
-	signer := ofdtest.Holder{Certificate: s.office.Certificate, Key: s.office.Key}
+	signer := ofdtest.Identity{Certificate: s.office.Certificate, Key: s.office.Key}
 	signing := pdftest.Signing{Value: ofdtest.Value{Signer: signer, Time: trust.TimeOf(time.Now())}}
 	archive := filepath.Join(s.Clusters[0].Dir, "archive")
 	if err := os.Mkdir(archive, 0o700); err != nil {

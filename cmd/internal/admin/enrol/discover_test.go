@@ -138,15 +138,15 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	// Each of these would add a type to the victim's row.
 	genuine := w.Seal(pkitest.Licence{Signer: victim})
 	wanted := w.Seal(pkitest.Licence{Signer: victim, Type: otherType})
-	altered := genuine.With("OFD.xml", wanted.Data("OFD.xml"))
-	byCompany := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: company.Holder}}
+	altered := genuine.WithFile("OFD.xml", wanted.Data("OFD.xml"))
+	byCompany := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: company.Identity}}
 	impostor := *victim
 	impostor.Key = company.Key
 	w.put("altered.ofd", altered.Zip(t))
 	w.put("altered and signed again.ofd", altered.Sign(t, byCompany).Zip(t))
-	w.put("uncovered.ofd", ofdtest.Document("证照类型代码", otherType).Sign(t, ofdtest.Signing{
-		Value: ofdtest.Value{Form: ofdtest.Message, Signer: victim.Holder, Time: now()},
-		Cover: func(name string) bool { return name != "OFD.xml" },
+	w.put("uncovered.ofd", ofdtest.Document("证照类型代码", otherType).Sign(t, ofdtest.SignOptions{
+		Value:       ofdtest.Value{Form: ofdtest.FormMessage, Signer: victim.Identity, Time: now()},
+		ShouldCover: func(name string) bool { return name != "OFD.xml" },
 	}).Zip(t))
 	w.seal("another key", pkitest.Licence{Signer: &impostor, Type: otherType})
 	w.seal("too early", pkitest.Licence{Signer: victim, Type: otherType, Sealed: time.Now().AddDate(-3, 0, 0)})
@@ -211,7 +211,7 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 func TestConformanceDiscover(t *testing.T) {
 	dir := filepath.Join(conformance.Dir(t), "ofd")
 	survey := must(enrol.Read(t.Context(), []string{dir}, ignoreProgress))
-	rows := must(survey.Rows(admitted(t, ofdtest.Root(t, "root").Certificate), now()))
+	rows := must(survey.Rows(admitted(t, ofdtest.NewRootCA(t, "root").Certificate), now()))
 	tax := must(
 		certs.ParseFile(must(os.ReadFile(filepath.Join(dir, "certs", "taxtest-ca2-signer-030000003265.pem")))),
 	)[0]
@@ -241,7 +241,7 @@ func TestDiscoverFindsEachKeyOfAFile(t *testing.T) {
 	first := w.Issue(pkitest.Profile{Name: "示例大学", Code: w.Authorities[0].Code})
 	second := w.Issue(pkitest.Profile{Name: "Example University_2"})
 	file := pdftest.Document()
-	for _, by := range []ofdtest.Holder{first.Holder, second.Holder} {
+	for _, by := range []ofdtest.Identity{first.Identity, second.Identity} {
 		file = pdftest.Seal(t, file, pdftest.Signing{Value: ofdtest.Value{Signer: by, Time: now()}})
 	}
 
@@ -262,7 +262,7 @@ func TestDiscoverPDF(t *testing.T) {
 	w := newWorld(t)
 	office := w.Issue(pkitest.Profile{Name: "示例登记中心", Code: w.Authorities[0].Code})
 	file := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{
-		Value: ofdtest.Value{Signer: office.Holder, Time: now()},
+		Value: ofdtest.Value{Signer: office.Identity, Time: now()},
 	}).Data
 	w.put("issued.pdf", file)
 	w.put("saved.pdf", pdftest.Rewrite(file))

@@ -24,8 +24,8 @@ func (w *world) certify(by *pkitest.Party, template certs.Template) *pkitest.Par
 	template.NotBefore = first.Certificate.NotBefore
 	template.NotAfter = first.Certificate.NotAfter
 	return &pkitest.Party{
-		Holder:  by.Issue(w.t, template),
-		Profile: pkitest.Profile{Name: template.CommonName, Code: template.OrganizationCode},
+		Identity: by.Issue(w.t, template),
+		Profile:  pkitest.Profile{Name: template.CommonName, Code: template.OrganizationCode},
 	}
 }
 
@@ -129,7 +129,7 @@ func TestDiscoverDemandsWhatACertificateLacks(t *testing.T) {
 		w.put(
 			"sample.pdf",
 			pdftest.Seal(t, pdftest.Document(), pdftest.Signing{
-				Value: ofdtest.Value{Signer: x.Holder, Time: now()},
+				Value: ofdtest.Value{Signer: x.Identity, Time: now()},
 			}).Data,
 		)
 		_, rows := w.discover()

@@ -26,7 +26,7 @@ func sampleRow(t ofdtest.T) *Row {
 	return &Row{
 		Consent: true,
 		ImportedAnchor: province.ImportedAnchor{
-			Certificate: ofdtest.Root(t, "示例").Certificate,
+			Certificate: ofdtest.NewRootCA(t, "示例").Certificate,
 			ID:          "office",
 			Name:        `示例局, "一"处`,
 			Authority:   allDigits,
@@ -41,7 +41,7 @@ func sampleRow(t ofdtest.T) *Row {
 				Signer:   list.SignerOperator,
 				Coverage: list.CoverageLog,
 				Interval: province.DefaultInterval,
-				Since:    ofdtest.Signed + 8*3600,
+				Since:    ofdtest.SignedAt + 8*3600,
 			},
 		},
 	}

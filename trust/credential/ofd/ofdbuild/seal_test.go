@@ -15,16 +15,16 @@ func TestSealedDocumentVerifies(t *testing.T) {
 	info := ofdbuild.SealInfo{
 		Version:   4,
 		Signers:   [][]byte{signer},
-		CreatedAt: ofdtest.Begin,
-		NotBefore: ofdtest.Begin,
-		NotAfter:  ofdtest.End,
+		CreatedAt: ofdtest.NotBefore,
+		NotBefore: ofdtest.NotBefore,
+		NotAfter:  ofdtest.NotAfter,
 	}
 	seal, err := ofdbuild.Sign(info.DER(), a.Maker.Key, a.Maker.Certificate.Raw)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	files, err := ofdbuild.Document().Seal(seal, a.Signer.Key, signer, ofdtest.Signed)
+	files, err := ofdbuild.Document().Seal(seal, a.Signer.Key, signer, ofdtest.SignedAt)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func TestSealedDocumentVerifies(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		r, err := p.Verify(sealcheck.Trust{Now: ofdtest.Now, KeyStatus: ofdtest.WhileInForce})
+		r, err := p.Verify(sealcheck.Trust{Now: ofdtest.Now, KeyStatus: ofdtest.AcceptWhileInForce})
 		if err != nil || r.Outcome() != want || len(r.Signatures[0].Defects) > 0 {
 			t.Errorf("Verify = %+v, %v, want %v without defects", r, err, want)
 		}

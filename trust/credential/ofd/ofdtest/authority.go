@@ -2,7 +2,7 @@
 //
 // A verifier must accept the files of many vendors and reject altered ones, while package ofdbuild
 // writes only one correct form. This package extends it with a test CA, all seal versions and
-// signature forms, time stamps, the deviations of real vendors, and deliberate defects.
+// signature forms, timestamps, the deviations of real vendors, and deliberate defects.
 package ofdtest
 
 import (
@@ -16,10 +16,10 @@ import (
 
 // Times used for an Authority's certificates and seals.
 const (
-	Begin  = trust.Time(1704038400) // 2024-01-01 in China
-	End    = trust.Time(1893427200) // 2030-01-01
-	Signed = trust.Time(1735660800) // 2025-01-01, the default signing time
-	Now    = trust.Time(1767196800) // 2026-01-01
+	NotBefore = trust.Time(1704038400) // 2024-01-01 in China
+	NotAfter  = trust.Time(1893427200) // 2030-01-01
+	SignedAt  = trust.Time(1735660800) // 2025-01-01, the default signing time
+	Now       = trust.Time(1767196800) // 2026-01-01
 )
 
 // T receives errors. It is usually a testing.TB. Fatal must not return.
@@ -28,76 +28,76 @@ type T interface {
 	Fatal(args ...any)
 }
 
-// A Holder is a certificate with its key.
-type Holder struct {
+// An Identity is a certificate with its key.
+type Identity struct {
 	Certificate *certs.Certificate
 	Key         *sm2sig.PrivateKey
-	RSA         *rsa.PrivateKey // instead of Key; see NewRSA
+	RSAKey      *rsa.PrivateKey // instead of Key; see NewRSA
 }
 
 // An Authority is a CA together with a signer and a seal maker that it certified.
-type Authority struct{ CA, Signer, Maker Holder }
+type Authority struct{ CA, Signer, Maker Identity }
 
 // NewAuthority generates keys and certificates. code is the organization code in the signer's
 // certificate.
 func NewAuthority(t T, code string) *Authority {
 	t.Helper()
 	a := new(Authority)
-	a.CA = Root(t, "Test Seal CA")
+	a.CA = NewRootCA(t, "Test Seal CA")
 	a.Signer = a.Issue(t, certs.Template{
 		CommonName:       "Test Signer",
 		OrganizationCode: code,
-		NotBefore:        Begin,
-		NotAfter:         End,
+		NotBefore:        NotBefore,
+		NotAfter:         NotAfter,
 	})
-	a.Maker = a.Issue(t, certs.Template{CommonName: "Test Seal Maker", NotBefore: Begin, NotAfter: End})
+	a.Maker = a.Issue(t, certs.Template{CommonName: "Test Seal Maker", NotBefore: NotBefore, NotAfter: NotAfter})
 	return a
 }
 
-// Root creates a self-signed CA.
-func Root(t T, name string) Holder {
+// NewRootCA creates a self-signed CA.
+func NewRootCA(t T, name string) Identity {
 	t.Helper()
 	key := newKey(t)
 	der, err := certs.SelfSigned(rand.Reader, certs.Template{
 		CommonName: name,
-		NotBefore:  Begin,
-		NotAfter:   End,
+		NotBefore:  NotBefore,
+		NotAfter:   NotAfter,
 		CA:         true,
 		PathLen:    -1,
 	}, key)
-	return holder(t, der, err, key)
+	return newIdentity(t, der, err, key)
 }
 
 // Issue creates a key and a certificate signed by the CA.
-func (a *Authority) Issue(t T, template certs.Template) Holder {
+func (a *Authority) Issue(t T, template certs.Template) Identity {
 	t.Helper()
 	return a.CA.Issue(t, template)
 }
 
 // Issue creates a key and a certificate signed by h.
-func (h Holder) Issue(t T, template certs.Template) Holder {
+func (h Identity) Issue(t T, template certs.Template) Identity {
 	t.Helper()
 	key := newKey(t)
 	der, err := certs.Issue(rand.Reader, template, key.Public(), h.Certificate, h.Key)
-	return holder(t, der, err, key)
+	return newIdentity(t, der, err, key)
 }
 
 func newKey(t T) *sm2sig.PrivateKey {
 	t.Helper()
 	key, err := sm2sig.Generate(rand.Reader)
-	check(t, err)
+	requireNoError(t, err)
 	return key
 }
 
-func holder(t T, der []byte, err error, key *sm2sig.PrivateKey) Holder {
+func newIdentity(t T, der []byte, err error, key *sm2sig.PrivateKey) Identity {
 	t.Helper()
-	check(t, err)
+	requireNoError(t, err)
 	c, err := certs.Parse(der)
-	check(t, err)
-	return Holder{Certificate: c, Key: key}
+	requireNoError(t, err)
+	return Identity{Certificate: c, Key: key}
 }
 
-func check(t T, err error) {
+func requireNoError(t T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

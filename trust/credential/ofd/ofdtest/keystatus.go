@@ -2,9 +2,9 @@ package ofdtest
 
 import "github.com/hutong-project/hutong/trust/credential"
 
-// WhileInForce is a credential.SealTrust.KeyStatus for tests without a trust list. It accepts any
-// certificate within its validity period.
-func WhileInForce(k credential.KeyUse) (credential.KeyStatus, string) {
+// AcceptWhileInForce is a credential.SealTrust.KeyStatus for tests without a trust list. It accepts
+// any certificate within its validity period.
+func AcceptWhileInForce(k credential.KeyUse) (credential.KeyStatus, string) {
 	if k.UsedAt > k.Certificate.NotAfter || (k.Role == credential.RoleCosigner && k.UsedAt < k.Certificate.NotBefore) {
 		return credential.KeyLapsed, "not in force"
 	}

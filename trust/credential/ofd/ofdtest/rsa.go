@@ -12,40 +12,40 @@ import (
 )
 
 // NewRSA creates an RSA key and a self-signed certificate with the given extended key usages. It
-// signs only the Message form.
-func NewRSA(t T, name string, bits int, usages ...x509.ExtKeyUsage) Holder {
+// signs only the FormMessage form.
+func NewRSA(t T, name string, bits int, usages ...x509.ExtKeyUsage) Identity {
 	t.Helper()
 	key, err := rsa.GenerateKey(rand.Reader, bits)
-	check(t, err)
+	requireNoError(t, err)
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1),
 		Subject:      pkix.Name{CommonName: name},
-		NotBefore:    Begin.Std(),
-		NotAfter:     End.Std(),
+		NotBefore:    NotBefore.Std(),
+		NotAfter:     NotAfter.Std(),
 		KeyUsage:     x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:  usages,
 	}
 	raw, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	h := holder(t, raw, err, nil)
-	h.RSA = key
+	h := newIdentity(t, raw, err, nil)
+	h.RSAKey = key
 	return h
 }
 
 // rsaMessage returns a detached PKCS #7 message without attributes, and with only the signer's
 // certificate.
 func (v Value) rsaMessage(t T, content []byte) []byte {
-	if v.Digest == nil {
-		v.Digest = []int{2, 16, 840, 1, 101, 3, 4, 2, 1}
+	if v.DigestAlgorithm == nil {
+		v.DigestAlgorithm = []int{2, 16, 840, 1, 101, 3, 4, 2, 1}
 	}
 
-	named := digests.OfOID(v.Digest.String()).Digest
-	signature, err := rsa.SignPKCS1v15(nil, v.Signer.RSA, named.SHA2(), named.Sum(content))
-	check(t, err)
-	c := v.Signer.Certificate
-	algorithm := der.Sequence(der.OID(v.Digest...))
+	digestAlgorithm := digests.OfOID(v.DigestAlgorithm.String()).Digest
+	signature, err := rsa.SignPKCS1v15(nil, v.Signer.RSAKey, digestAlgorithm.SHA2(), digestAlgorithm.Sum(content))
+	requireNoError(t, err)
+	cert := v.Signer.Certificate
+	algorithm := der.Sequence(der.OID(v.DigestAlgorithm...))
 	signer := der.Sequence(
 		der.Int(1),
-		der.Sequence(c.RawIssuer, c.SerialDER),
+		der.Sequence(cert.RawIssuer, cert.SerialDER),
 		algorithm,
 		der.Sequence(der.OID(1, 2, 840, 113549, 1, 1, 1)),
 		der.Octets(signature),
@@ -54,7 +54,7 @@ func (v Value) rsaMessage(t T, content []byte) []byte {
 		der.Int(1),
 		der.Set(algorithm),
 		der.Sequence(der.OID(1, 2, 840, 113549, 1, 7, 1)),
-		der.Tagged(0, c.Raw),
+		der.Tagged(0, cert.Raw),
 		der.Set(signer),
 	)
 	return der.Sequence(der.OID(1, 2, 840, 113549, 1, 7, 2), der.Tagged(0, signedData))

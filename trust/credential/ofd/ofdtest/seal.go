@@ -11,22 +11,22 @@ import (
 
 // A Seal describes a seal to build. Setting only Version, Maker and Signers gives a valid seal.
 type Seal struct {
-	Version  int    // 1, 4 or 5
-	ID, Name string // default: seal-1, 测试专用章
-	Maker    Holder
-	Signers  [][]byte // DER
-	Digests  bool     // list the signers' digests in place of their certificates (v4, v5)
-	Picture  ofdbuild.Picture
+	Version     int    // 1, 4 or 5
+	ID, Name    string // default: seal-1, 测试专用章
+	Maker       Identity
+	Signers     [][]byte // DER
+	ListDigests bool     // list the signers' digests in place of their certificates (v4, v5)
+	Picture     ofdbuild.Picture
 
-	Created, From, Until trust.Time // zero: Begin, Begin, End
-	Raw                  bool       // maker's signature as r ‖ s
-	Bits                 Bits
-	ZeroEnd              bool   // retry until the signature ends in a zero byte
-	TimeStamp            []byte // the fifth element (v5)
-	Extensions           int
-	Critical             bool   // mark the extensions critical
-	Info                 []byte // replaces eSealInfo if set
-	Forge                bool   // sign the wrong bytes
+	CreatedAt, NotBefore, NotAfter trust.Time // default: the constants NotBefore, NotBefore and NotAfter
+	RawSignature                   bool       // maker's signature as r ‖ s
+	BitEncoding                    BitEncoding
+	EndInZeroByte                  bool   // retry until the signature ends in a zero byte
+	Timestamp                      []byte // the fifth element (v5)
+	ExtensionCount                 int
+	Critical                       bool   // mark the extensions critical
+	Info                           []byte // replaces eSealInfo if set
+	Forge                          bool   // sign the wrong bytes
 }
 
 // Make returns the seal's DER.
@@ -39,11 +39,11 @@ func (s Seal) Make(t T) []byte {
 			ID:          s.ID,
 			Name:        cmp.Or(s.Name, "测试专用章"),
 			Signers:     s.Signers,
-			ListDigests: s.Digests,
-			CreatedAt:   cmp.Or(s.Created, Begin),
-			NotBefore:   cmp.Or(s.From, Begin),
-			NotAfter:    cmp.Or(s.Until, End),
-			Extensions:  slices.Repeat([][]byte{extension}, s.Extensions),
+			ListDigests: s.ListDigests,
+			CreatedAt:   cmp.Or(s.CreatedAt, NotBefore),
+			NotBefore:   cmp.Or(s.NotBefore, NotBefore),
+			NotAfter:    cmp.Or(s.NotAfter, NotAfter),
+			Extensions:  slices.Repeat([][]byte{extension}, s.ExtensionCount),
 			Picture:     s.Picture,
 		}.DER()
 	}
@@ -59,25 +59,25 @@ func (s Seal) Make(t T) []byte {
 		message = append([]byte("other "), message...)
 	}
 
-	signature := s.Bits.encode(sign(t, s.Maker, message, s.Raw, s.ZeroEnd))
+	signature := s.BitEncoding.encode(sign(t, s.Maker, message, s.RawSignature, s.EndInZeroByte))
 	if s.Version == 1 {
 		return der.Sequence(s.Info, der.Sequence(maker, algorithm, signature))
 	}
 
-	return der.Sequence(s.Info, maker, algorithm, signature, s.Bits.timeStamp(s.TimeStamp))
+	return der.Sequence(s.Info, maker, algorithm, signature, s.BitEncoding.encodeTimestamp(s.Timestamp))
 }
 
-func sign(t T, by Holder, message []byte, raw, zeroEnd bool) []byte {
+func sign(t T, signer Identity, message []byte, raw, endInZeroByte bool) []byte {
 	t.Helper()
-	f := by.Key.Sign
+	signFunc := signer.Key.Sign
 	if raw {
-		f = by.Key.SignRaw
+		signFunc = signer.Key.SignRaw
 	}
 
 	for {
-		signature, err := f(message)
-		check(t, err)
-		if !zeroEnd || signature[len(signature)-1] == 0 {
+		signature, err := signFunc(message)
+		requireNoError(t, err)
+		if !endInZeroByte || signature[len(signature)-1] == 0 {
 			return signature
 		}
 	}

@@ -38,8 +38,8 @@ func (f Files) WithTags(tags ...string) Files {
 	const list = `<ofd:CustomTags ` + namespace +
 		`><ofd:CustomTag TypeID=""><ofd:FileLoc>CustomTag.xml</ofd:FileLoc></ofd:CustomTag></ofd:CustomTags>`
 	layer := `<ofd:Layer ID="7000">` + objects.String() + `</ofd:Layer>`
-	return f.With(TagListFile, []byte(list)).
-		With(TagFile, []byte(`<:params xmlns:="" `+namespace+`>`+elements.String()+`</:params>`)).
+	return f.WithFile(TagListFile, []byte(list)).
+		WithFile(TagFile, []byte(`<:params xmlns:="" `+namespace+`>`+elements.String()+`</:params>`)).
 		Replace(documentFile, "</ofd:Pages>", "</ofd:Pages><ofd:CustomTags>Tags/CustomTags.xml</ofd:CustomTags>").
 		Replace(ofdbuild.PageFile, "</ofd:Content>", layer+"</ofd:Content>")
 }
@@ -51,5 +51,5 @@ func (f Files) Replace(name, text, replacement string) Files {
 		panic(fmt.Sprintf("ofdtest: %s does not contain %q", name, text))
 	}
 
-	return f.With(name, bytes.Replace(f.Data(name), []byte(text), []byte(replacement), 1))
+	return f.WithFile(name, bytes.Replace(f.Data(name), []byte(text), []byte(replacement), 1))
 }

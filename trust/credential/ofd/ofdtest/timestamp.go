@@ -8,59 +8,59 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/der"
 )
 
-// A Stamp describes a time stamp to build.
+// A Stamp describes a timestamp to build.
 type Stamp struct {
-	By          Holder
-	Time        trust.Time
-	Response    bool   // wrap the token in a TimeStampResp
-	Status      int    // of the response
-	Of          []byte // stamp these bytes instead of the signature
-	NoType      bool   // sign the content type of a plain message
-	AfterTime   []byte // DER that follows genTime
-	Local       bool   // genTime without a zone
-	OtherDigest bool   // write a wrong messageDigest
+	Signer           Identity
+	Time             trust.Time
+	WrapInResponse   bool // wrap the token in a TimeStampResp
+	ResponseStatus   int
+	StampedBytes     []byte // stamp these bytes instead of the signature
+	WrongContentType bool   // sign the content type of a plain message
+	TrailingFields   []byte // DER that follows genTime
+	OmitZone         bool   // genTime without a zone
+	WrongDigest      bool   // write a wrong messageDigest
 }
 
-// Make returns the time stamp over a signature value.
+// Make returns the timestamp over a signature value.
 func (s Stamp) Make(t T, value []byte) []byte {
 	t.Helper()
-	if s.Of != nil {
-		value = s.Of
+	if s.StampedBytes != nil {
+		value = s.StampedBytes
 	}
 
 	genTime := der.Element(
 		asn1.GeneralizedTime,
 		[]byte(s.Time.Std().Format("20060102150405")),
-		der.If(!s.Local, []byte("Z")),
+		der.If(!s.OmitZone, []byte("Z")),
 	)
-	imprint := der.Sequence(algorithmSM3, der.Octets(digest(value)))
-	info := der.Sequence(der.Int(1), der.OID(1, 2, 3, 4), imprint, der.Int(7), genTime, s.AfterTime)
+	imprint := der.Sequence(algorithmSM3, der.Octets(sm3Sum(value)))
+	info := der.Sequence(der.Int(1), der.OID(1, 2, 3, 4), imprint, der.Int(7), genTime, s.TrailingFields)
 
 	oidTSTInfo := der.OID(1, 2, 840, 113549, 1, 9, 16, 1, 4)
 	kind := oidTSTInfo
-	sum := digest(info)
-	if s.NoType {
+	sum := sm3Sum(info)
+	if s.WrongContentType {
 		kind = der.OID(1, 2, 840, 113549, 1, 7, 1)
 	}
 
-	if s.OtherDigest {
+	if s.WrongDigest {
 		sum[0]++
 	}
 
-	attributes := [][]byte{attribute(contentType, kind), attribute(messageDigest, der.Octets(sum))}
+	attributes := [][]byte{encodeAttribute(contentType, kind), encodeAttribute(messageDigest, der.Octets(sum))}
 	signedData := der.Sequence(der.Int(3), der.Set(algorithmSM3),
 		der.Sequence(oidTSTInfo, der.Tagged(0, der.Octets(info))),
-		der.Tagged(0, s.By.Certificate.Raw),
+		der.Tagged(0, s.Signer.Certificate.Raw),
 		signerInfos(
-			s.By,
+			s.Signer,
 			algorithmSM3,
 			attributes,
 			der.OID(ofdbuild.SM2WithSM3...),
-			sign(t, s.By, der.Set(attributes...), false, false),
+			sign(t, s.Signer, der.Set(attributes...), false, false),
 		))
 	token := der.Sequence(der.OID(1, 2, 840, 113549, 1, 7, 2), der.Tagged(0, signedData))
-	if s.Response {
-		return der.Sequence(der.Sequence(der.Int(s.Status)), token)
+	if s.WrapInResponse {
+		return der.Sequence(der.Sequence(der.Int(s.ResponseStatus)), token)
 	}
 
 	return token

@@ -32,8 +32,8 @@ type Signing struct {
 func (s Signing) Make(t ofdtest.T, signed []byte) []byte {
 	t.Helper()
 	if s.Value.Form == "" {
-		s.Value.Form = ofdtest.Message
-		s.Value.Attributes = true
+		s.Value.Form = ofdtest.FormMessage
+		s.Value.WithAttributes = true
 	}
 
 	if s.Z {
@@ -49,7 +49,7 @@ func (s Signing) Make(t ofdtest.T, signed []byte) []byte {
 func Seal(t ofdtest.T, f pdfbuild.File, s Signing) pdfbuild.File {
 	t.Helper()
 	s.Place.Sign = func(signed []byte) ([]byte, error) { return s.Make(t, signed), nil }
-	s.Place.Time = cmp.Or(s.Place.Time, s.Value.Time, ofdtest.Signed)
+	s.Place.Time = cmp.Or(s.Place.Time, s.Value.Time, ofdtest.SignedAt)
 	s.Place.Room = cmp.Or(s.Place.Room, len(s.Make(t, []byte{0}))+64)
 	f, err := f.Seal(s.Place)
 	if err != nil {
