@@ -15,10 +15,10 @@ import (
 
 // CopyName marks an annotated copy (docs/formats/copy.md). It is the propertyInfo of the copy's
 // seal signature, and the key of its fields in the signature's dictionary. The signer writes both,
-// so no document can bring them along when it is handed in for sealing.
+// so they cannot be smuggled in with a document that is submitted for sealing.
 const CopyName = "HutongCopy"
 
-// maxCopyFields is above the number that an OFD file's metadata may have.
+// maxCopyFields is higher than the number of fields that an OFD file's metadata may have.
 const maxCopyFields = 2048
 
 // utf8BOM starts a text string in UTF-8 (ISO 32000-2, 7.9.2.2).
@@ -34,45 +34,45 @@ func CopyEntry(items []ofd.Item) string {
 	return "/" + CopyName + "[" + entry.String() + "]"
 }
 
-// readCopy gives c the claims that its signature own states.
-func (r *reader) readCopy(c *credential.Credential, own signature) error {
-	if later := r.file[own.end:]; len(later) > 0 {
-		if len(bytes.TrimLeft(later, whitespace)) == 0 {
+// readCopy sets the claims of cred to those that issuerSig states.
+func (r *reader) readCopy(cred *credential.Credential, issuerSig signature) error {
+	if appendedBytes := r.file[issuerSig.end:]; len(appendedBytes) > 0 {
+		if len(bytes.TrimLeft(appendedBytes, whitespace)) == 0 {
 			return trust.Refuse(trust.Malformed, "the PDF was damaged in transport: white space follows its end")
 		}
 
 		// An update can supply another dictionary around the same value.
-		signed := find(r.file[:own.end], r.budget).framed
-		own.fields = nil
-		if i := slices.IndexFunc(signed, func(s signature) bool { return s.span == own.span }); i >= 0 {
-			own.fields = signed[i].fields
+		revisionSigs := findSignatures(r.file[:issuerSig.end], r.budget).signatures
+		issuerSig.copyFields = nil
+		if i := slices.IndexFunc(revisionSigs, func(s signature) bool { return s.span == issuerSig.span }); i >= 0 {
+			issuerSig.copyFields = revisionSigs[i].copyFields
 		}
 	}
 
-	items, ok := copyFields(own.fields)
+	items, ok := parseCopyFields(issuerSig.copyFields)
 	if !ok {
 		return trust.Refuse(trust.Malformed, "the fields of the PDF copy are missing or unreadable")
 	}
 
-	if err := ofd.NewMetadata(items).SetClaims(c); err != nil {
+	if err := ofd.NewMetadata(items).SetClaims(cred); err != nil {
 		return err
 	}
 
-	if c.Identifier == "" || c.CopyExpiresAt.IsZero() || c.Original == nil {
+	if cred.Identifier == "" || cred.CopyExpiresAt.IsZero() || cred.Original == nil {
 		return trust.Refuse(trust.Malformed, "the PDF copy lacks its identifier, its expiry or its original's signer")
 	}
 
 	return nil
 }
 
-// copyFields reverses CopyEntry. It follows no references.
-func copyFields(o objects.Object) (items []ofd.Item, ok bool) {
-	written, _ := o.(objects.Array)
-	if len(written) == 0 || len(written)%2 != 0 || len(written) > 2*maxCopyFields {
+// parseCopyFields reverses CopyEntry. It follows no references.
+func parseCopyFields(o objects.Object) (items []ofd.Item, ok bool) {
+	array, _ := o.(objects.Array)
+	if len(array) == 0 || len(array)%2 != 0 || len(array) > 2*maxCopyFields {
 		return nil, false
 	}
 
-	for pair := range slices.Chunk(written, 2) {
+	for pair := range slices.Chunk(array, 2) {
 		name, isName := utf8Text(pair[0])
 		value, isValue := utf8Text(pair[1])
 		if !isName || !isValue {
@@ -87,6 +87,6 @@ func copyFields(o objects.Object) (items []ofd.Item, ok bool) {
 
 func utf8Text(o objects.Object) (string, bool) {
 	s, _ := o.(objects.String)
-	text, marked := strings.CutPrefix(string(s.Value), utf8BOM)
-	return text, marked && utf8.ValidString(text)
+	text, hasBOM := strings.CutPrefix(string(s.Value), utf8BOM)
+	return text, hasBOM && utf8.ValidString(text)
 }

@@ -12,18 +12,18 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// The limits of one file. The most that a real one had are 12 signatures.
+// Limits on one file. No real file seen so far has had more than 12 signatures.
 const (
-	maxRanges = 64       // declarations, and signatures
-	maxHashed = 48 << 20 // bytes of all ranges together: half the budget of a request
+	maxRanges      = 64       // applies to declarations and to signatures
+	maxHashedBytes = 48 << 20 // bytes of all ranges together: half the budget of a request
 )
 
 var errTooManyRanges = trust.Refuse(trust.TooLarge, "the PDF has more than %d byte ranges, or more than %d MiB in them",
-	maxRanges, maxHashed>>20)
+	maxRanges, maxHashedBytes>>20)
 
-// A span is the byte range [0 from to end−to]: all bytes before end, except for the gap from from
-// to to.
-type span struct{ from, to, end int }
+// A span is the byte range [0 gapStart gapEnd end−gapEnd]: all bytes before end, except for those
+// from gapStart to gapEnd.
+type span struct{ gapStart, gapEnd, end int }
 
 // spanOf returns the span of the four numbers of a /ByteRange, and whether they have that form.
 func spanOf(n [4]int64) (span, bool) {
@@ -36,68 +36,71 @@ func spanOf(n [4]int64) (span, bool) {
 }
 
 func (s span) compare(other span) int {
-	return cmp.Or(s.end-other.end, s.from-other.from, s.to-other.to)
+	return cmp.Or(s.end-other.end, s.gapStart-other.gapStart, s.gapEnd-other.gapEnd)
 }
 
-// parts returns the signed bytes. They share memory with file.
-func (s span) parts(file []byte) [][]byte { return [][]byte{file[:s.from], file[s.to:s.end]} }
+// signedParts returns the signed bytes. They share memory with file.
+func (s span) signedParts(file []byte) [][]byte {
+	return [][]byte{file[:s.gapStart], file[s.gapEnd:s.end]}
+}
 
-func (s span) size() int { return s.end - (s.to - s.from) }
+func (s span) size() int { return s.end - (s.gapEnd - s.gapStart) }
 
-// delimited reports whether the gap begins and ends like a hexadecimal string.
-func (s span) delimited(file []byte) bool {
-	return s.to <= len(file) && file[s.from] == '<' && file[s.to-1] == '>'
+// hasHexDelimiters reports whether the gap begins and ends like a hexadecimal string.
+func (s span) hasHexDelimiters(file []byte) bool {
+	return s.gapEnd <= len(file) && file[s.gapStart] == '<' && file[s.gapEnd-1] == '>'
 }
 
 const whitespace = "\x00\t\n\f\r "
 
-func endsWithMarker(file []byte) bool {
+func endsWithEOFMarker(file []byte) bool {
 	return bytes.HasSuffix(bytes.TrimRight(file[max(0, len(file)-1024):], whitespace), []byte("%%EOF"))
 }
 
 // A declaration is text that reads like a /ByteRange entry. It need not belong to a signature.
 type declaration struct {
 	span
-	at int
+	offset int
 }
 
-// covered reports whether file contains the span, and the span its own declaration. That holds for
-// a real signature, whatever happens to the bytes that it does not sign.
-func (d declaration) covered(file []byte) bool {
-	return d.end <= len(file) && d.at < d.end && (d.at < d.from || d.at >= d.to)
+// coversItself reports whether file contains the span, and the span contains its own declaration.
+// That holds for a real signature, whatever happens to the bytes that it does not sign.
+func (d declaration) coversItself(file []byte) bool {
+	return d.end <= len(file) && d.offset < d.end && (d.offset < d.gapStart || d.offset >= d.gapEnd)
 }
 
-// declarations searches the raw bytes. It does not depend on the cross-references, which appended
-// bytes can replace or break. With errTooManyRanges it returns the first ones.
-func declarations(file []byte, b *budget.Budget) (found []declaration, err error) {
+// findDeclarations searches the raw bytes for declarations. It does not depend on the
+// cross-references, which appended bytes can replace or break. If it returns errTooManyRanges, it
+// also returns the declarations found so far.
+func findDeclarations(file []byte, b *budget.Budget) (declarations []declaration, err error) {
 	const key = "/ByteRange"
 	if err := b.Charge(len(file), budget.PixelScan); err != nil {
 		return nil, err
 	}
 
-	for at := 0; ; {
-		skip := bytes.Index(file[at:], []byte(key))
-		if skip < 0 {
-			return found, nil
+	for offset := 0; ; {
+		index := bytes.Index(file[offset:], []byte(key))
+		if index < 0 {
+			return declarations, nil
 		}
 
-		at += skip + len(key)
+		offset += index + len(key)
 		if err := b.Charge(1, budget.Element); err != nil {
 			return nil, err
 		}
 
-		if s, ok := spanOf(fourNumbers(file[at:min(len(file), at+256)])); ok {
-			if len(found) == maxRanges {
-				return found, errTooManyRanges
+		if s, ok := spanOf(parseByteRange(file[offset:min(len(file), offset+256)])); ok {
+			if len(declarations) == maxRanges {
+				return declarations, errTooManyRanges
 			}
 
-			found = append(found, declaration{s, at})
+			declarations = append(declarations, declaration{s, offset})
 		}
 	}
 }
 
-// fourNumbers reads "[a b c d" at the start of text. It returns zeros if text starts otherwise.
-func fourNumbers(text []byte) (n [4]int64) {
+// parseByteRange reads "[a b c d" at the start of text. It returns zeros if text starts otherwise.
+func parseByteRange(text []byte) (n [4]int64) {
 	text, ok := bytes.CutPrefix(bytes.TrimLeft(text, whitespace), []byte("["))
 	if !ok {
 		return n
@@ -113,16 +116,17 @@ func fourNumbers(text []byte) (n [4]int64) {
 	return n
 }
 
-// hash adds the ranges of those spans that it does not have yet. It takes short revisions first, so
-// that appended ranges cannot displace the issuer's before the limit is reached.
-func (r *reader) hash(spans []span) error {
+// hashSpans computes the digest of each span that has not been hashed yet. It starts with the
+// shortest revisions, so that appended ranges cannot use up the limit before the issuer's range is
+// hashed.
+func (r *reader) hashSpans(spans []span) error {
 	slices.SortFunc(spans, span.compare)
 	for _, s := range spans {
-		if _, done := r.sums[s]; done {
+		if _, done := r.digestsBySpan[s]; done {
 			continue
 		}
 
-		if r.hashed += s.size(); r.hashed > maxHashed {
+		if r.hashedBytes += s.size(); r.hashedBytes > maxHashedBytes {
 			return errTooManyRanges
 		}
 
@@ -130,17 +134,17 @@ func (r *reader) hash(spans []span) error {
 			return err
 		}
 
-		r.sums[s] = sm3.Sum(s.parts(r.file)...)
+		r.digestsBySpan[s] = sm3.Sum(s.signedParts(r.file)...)
 	}
 
 	return nil
 }
 
-// ranges returns all that were hashed, shortest revision first.
-func (r *reader) ranges() (all []credential.Range) {
-	for _, s := range slices.SortedFunc(maps.Keys(r.sums), span.compare) {
-		all = append(all, credential.Range{Digest: r.sums[s], End: s.end})
+// hashedRanges returns all ranges that were hashed, shortest revision first.
+func (r *reader) hashedRanges() (ranges []credential.Range) {
+	for _, s := range slices.SortedFunc(maps.Keys(r.digestsBySpan), span.compare) {
+		ranges = append(ranges, credential.Range{Digest: r.digestsBySpan[s], End: s.end})
 	}
 
-	return all
+	return ranges
 }

@@ -20,29 +20,30 @@ const MaxFile = 32 << 20
 
 // A reader is the working state of Read.
 type reader struct {
-	file   []byte
-	budget *budget.Budget
-	sums   map[span]trust.Digest
-	hashed int // bytes
+	file          []byte
+	budget        *budget.Budget
+	digestsBySpan map[span]trust.Digest
+	hashedBytes   int
 }
 
 // Read parses a PDF as a credential. The issuer's signature is the first one; see
-// credential.Credential.Extend for the later ones. If File.Sealed is less than File.Size, bytes
+// credential.Credential.Extend for the later ones. If File.SealedSize is less than File.Size, bytes
 // follow that signature's revision; they are not examined.
 //
 // All work on the file, including CheckSeals, is charged to b. The error is a budget error, a
 // trust.Refusal, or one of credential.ErrUnsigned, ErrRewritten and ErrEncrypted. But if the file
 // contains a byte range, Read returns any such error other than the budget's as the credential's
-// File.Flaw, so that a revocation can still be found. The credential shares memory with file.
+// File.SignatureErr, so that a revocation can still be found. The credential shares memory with
+// file.
 func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	if len(file) > MaxFile {
 		return nil, trust.Refuse(trust.TooLarge, "file of %d bytes, want at most %d", len(file), MaxFile)
 	}
 
-	r := &reader{file: file, budget: b, sums: map[span]trust.Digest{}}
-	c, err := r.read()
-	if err != nil && len(r.sums) > 0 && b.Charge(len(file), budget.Byte) == nil {
-		c = &credential.Credential{Format: Format, Digest: sm3.Sum(file), File: &credential.File{SignatureErr: err}}
+	r := &reader{file: file, budget: b, digestsBySpan: map[span]trust.Digest{}}
+	cred, err := r.read()
+	if err != nil && len(r.digestsBySpan) > 0 && b.Charge(len(file), budget.Byte) == nil {
+		cred = &credential.Credential{Format: Format, Digest: sm3.Sum(file), File: &credential.File{SignatureErr: err}}
 		err = nil
 	}
 
@@ -54,77 +55,77 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 		return nil, err
 	}
 
-	c.File.Ranges = r.ranges()
-	c.File.Size = len(file)
-	return c, nil
+	cred.File.Ranges = r.hashedRanges()
+	cred.File.Size = len(file)
+	return cred, nil
 }
 
 func (r *reader) read() (*credential.Credential, error) {
-	declared, tooMany := declarations(r.file, r.budget)
+	declarations, limitErr := findDeclarations(r.file, r.budget)
 	var spans []span
-	for _, d := range declared {
-		if d.covered(r.file) {
+	for _, d := range declarations {
+		if d.coversItself(r.file) {
 			spans = append(spans, d.span)
 		}
 	}
 
-	if err := r.hash(spans); err != nil {
+	if err := r.hashSpans(spans); err != nil {
 		return nil, err
 	}
 
-	if tooMany != nil {
-		return nil, tooMany
+	if limitErr != nil {
+		return nil, limitErr
 	}
 
-	w := find(r.file, r.budget)
+	w := findSignatures(r.file, r.budget)
 
-	// an update can drop a signature from the form, or break the cross-references
+	// An update can drop a signature from the form, or break the cross-references.
 	for _, s := range slices.Backward(spans) {
-		if s.end < len(r.file) && s.delimited(r.file) && !w.has(s) {
-			earlier := find(r.file[:s.end], r.budget)
-			w.framed = append(w.framed, slices.DeleteFunc(earlier.framed, func(e signature) bool {
-				return w.has(e.span)
+		if s.end < len(r.file) && s.hasHexDelimiters(r.file) && !w.hasSignature(s) {
+			revision := findSignatures(r.file[:s.end], r.budget)
+			w.signatures = append(w.signatures, slices.DeleteFunc(revision.signatures, func(e signature) bool {
+				return w.hasSignature(e.span)
 			})...)
 		}
 	}
 
-	slices.SortFunc(w.framed, func(a, b signature) int { return a.compare(b.span) })
+	slices.SortFunc(w.signatures, func(a, b signature) int { return a.compare(b.span) })
 	spans = spans[:0]
-	for _, s := range w.framed {
+	for _, s := range w.signatures {
 		spans = append(spans, s.span)
 	}
 
-	if err := r.hash(spans); err != nil {
+	if err := r.hashSpans(spans); err != nil {
 		return nil, err
 	}
 
-	if w.fault != nil {
-		return nil, w.fault
+	if w.fatalErr != nil {
+		return nil, w.fatalErr
 	}
 
-	if len(w.framed) == 0 {
-		return nil, r.whyNone(w, declared)
+	if len(w.signatures) == 0 {
+		return nil, r.noSignatureError(w, declarations)
 	}
 
-	if w.encrypted() {
-		dropPadding(w.framed)
+	if w.isEncrypted() {
+		dropPadding(w.signatures)
 	}
 
-	c, err := r.credential(w.framed)
-	if _, damaged := err.(*trust.Refusal); damaged && w.encrypted() {
+	cred, err := r.buildCredential(w.signatures)
+	if _, isCorrupt := err.(*trust.Refusal); isCorrupt && w.isEncrypted() {
 		return nil, credential.ErrEncrypted // the value, or the fields of a copy, may be ciphertext
 	}
 
-	if err != nil || w.unframed == 0 {
-		return c, err
+	if err != nil || w.badRangeCount == 0 {
+		return cred, err
 	}
 
-	c.LaterSigners = nil
-	if c.File.SealedSize == len(r.file) {
+	cred.LaterSigners = nil
+	if cred.File.SealedSize == len(r.file) {
 		return nil, credential.ErrRewritten // somebody signed a file whose earlier signature was broken already
 	}
 
-	return c, nil
+	return cred, nil
 }
 
 // dropPadding removes whatever follows each signature's value. In an encrypted file, PDFBox 2.0.27
@@ -137,38 +138,40 @@ func dropPadding(signatures []signature) {
 	}
 }
 
-// whyNone returns why a file has no signature that frames its value.
-func (r *reader) whyNone(w *walk, declared []declaration) error {
-	beyond := func(d declaration) bool { return d.end > len(r.file) && d.from < len(r.file) && r.file[d.from] == '<' }
-	lacksLineEnd := func(d declaration) bool {
-		return beyond(d) && d.delimited(r.file) && d.end-len(r.file) <= len("\r\n")
+// noSignatureError explains why a file has no signature whose range leaves out exactly its value.
+func (r *reader) noSignatureError(w *walker, declarations []declaration) error {
+	exceedsFile := func(d declaration) bool {
+		return d.end > len(r.file) && d.gapStart < len(r.file) && r.file[d.gapStart] == '<'
+	}
+	isMissingLineEnd := func(d declaration) bool {
+		return exceedsFile(d) && d.hasHexDelimiters(r.file) && d.end-len(r.file) <= len("\r\n")
 	}
 
-	displaced := func(d declaration) bool { return !d.delimited(r.file) || d.end != len(r.file) }
+	isDisplaced := func(d declaration) bool { return !d.hasHexDelimiters(r.file) || d.end != len(r.file) }
 	switch {
-	case w.encrypted():
+	case w.isEncrypted():
 		return credential.ErrEncrypted
-	case !endsWithMarker(r.file) && slices.ContainsFunc(declared, beyond), slices.ContainsFunc(declared, lacksLineEnd):
+	case !endsWithEOFMarker(r.file) && slices.ContainsFunc(declarations, exceedsFile), slices.ContainsFunc(declarations, isMissingLineEnd):
 		return trust.Refuse(trust.Malformed, "the PDF is cut short: its signature covers more bytes than it has")
-	case w.unframed > 0, w.damage != nil && slices.ContainsFunc(declared, displaced):
+	case w.badRangeCount > 0, w.corruptionErr != nil && slices.ContainsFunc(declarations, isDisplaced):
 		return credential.ErrRewritten
-	case w.damage != nil:
-		return w.damage
+	case w.corruptionErr != nil:
+		return w.corruptionErr
 	}
 
 	return credential.ErrUnsigned
 }
 
-// credential reads the values of the signatures, which are in the order of signing.
-func (r *reader) credential(framed []signature) (*credential.Credential, error) {
-	x := sealed{file: r.file}
+// buildCredential reads the values of the signatures, which are in the order of signing.
+func (r *reader) buildCredential(signatures []signature) (*credential.Credential, error) {
+	doc := sealedDocument{file: r.file}
 	var signers []*certs.Certificate
-	for i, s := range framed {
-		content := eseal.NewContent(r.budget, s.parts(r.file)...)
-		content.SetSM3(r.sums[s.span])
-		read, err := sealcheck.Read(s.value, content, s.stated, r.budget)
+	for i, sig := range signatures {
+		content := eseal.NewContent(r.budget, sig.signedParts(r.file)...)
+		content.SetSM3(r.digestsBySpan[sig.span])
+		parsedSig, err := sealcheck.Read(sig.value, content, sig.signingTime, r.budget)
 		if err == nil {
-			err = read.Unusable()
+			err = parsedSig.Unusable()
 		}
 
 		switch {
@@ -177,33 +180,33 @@ func (r *reader) credential(framed []signature) (*credential.Credential, error) 
 		case err != nil && i == 0:
 			return nil, trust.Refuse(trust.Malformed, "the signature of the PDF: %v", err)
 		case err != nil:
-			read = new(sealcheck.Signature)
-			read.Record(sealcheck.StepStructure, sealcheck.Unknown, sealcheck.CodeMalformed, err.Error())
+			parsedSig = new(sealcheck.Signature)
+			parsedSig.Record(sealcheck.StepStructure, sealcheck.Unknown, sealcheck.CodeMalformed, err.Error())
 		}
 
-		x.signatures = append(x.signatures, read)
-		signers = append(signers, read.Signer)
-		x.ranges = append(x.ranges, credential.Range{Digest: r.sums[s.span], End: s.end})
+		doc.signatures = append(doc.signatures, parsedSig)
+		signers = append(signers, parsedSig.Signer)
+		doc.ranges = append(doc.ranges, credential.Range{Digest: r.digestsBySpan[sig.span], End: sig.end})
 	}
 
-	own := framed[0]
-	c := x.under(&credential.Credential{Format: Format, File: new(credential.File), LaterSigners: signers[1:]}, 0)
-	if value := x.signatures[0].Parsed.SealSignature; value != nil && value.Property == CopyName {
+	issuerSig := signatures[0]
+	cred := doc.withIssuerSignature(&credential.Credential{Format: Format, File: new(credential.File), LaterSigners: signers[1:]}, 0)
+	if value := doc.signatures[0].Parsed.SealSignature; value != nil && value.Property == CopyName {
 		// A copy needs no affirmation. If a later signature could extend it, so could anybody who
-		// hands in a file for sealing.
-		c.LaterSigners = nil
-		if err := r.readCopy(c, own); err != nil {
+		// submits a file for sealing.
+		cred.LaterSigners = nil
+		if err := r.readCopy(cred, issuerSig); err != nil {
 			return nil, err
 		}
 	}
 
-	value := bytes.TrimRight(own.value, "\x00")
-	later := r.file[own.end:]
-	if err := r.budget.Charge(len(value)+len(later), budget.Byte); err != nil {
+	value := bytes.TrimRight(issuerSig.value, "\x00")
+	appendedBytes := r.file[issuerSig.end:]
+	if err := r.budget.Charge(len(value)+len(appendedBytes), budget.Byte); err != nil {
 		return nil, err
 	}
 
 	// The range's digest stands for its bytes, which saves a pass over the file.
-	c.Digest = sm3.Sum(c.File.IssuerRangeDigest[:], binary.BigEndian.AppendUint32(nil, uint32(len(value))), value, later)
-	return c, nil
+	cred.Digest = sm3.Sum(cred.File.IssuerRangeDigest[:], binary.BigEndian.AppendUint32(nil, uint32(len(value))), value, appendedBytes)
+	return cred, nil
 }

@@ -7,60 +7,61 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// sealed implements credential.Sealed.
-type sealed struct {
-	file       []byte
-	signatures []*sealcheck.Signature // in the order of signing
-	ranges     []credential.Range     // one for each signature
-	issuer     int                    // index of the issuer's signature
+// sealedDocument implements credential.SealedDocument.
+type sealedDocument struct {
+	file        []byte
+	signatures  []*sealcheck.Signature // in the order of signing
+	ranges      []credential.Range     // one for each signature
+	issuerIndex int                    // index of the issuer's signature
 }
 
-// under returns a copy of c in which the signature with this index is the issuer's.
-func (x sealed) under(c *credential.Credential, issuer int) *credential.Credential {
-	x.issuer = issuer
-	s := x.signatures[issuer]
-	own := x.ranges[issuer]
-	file := *c.File
-	file.IssuerRangeDigest = own.Digest
-	file.SealedSize = own.End
-	file.Revision = x.file[:own.End]
-	file.IsPartiallySigned = own.End < len(x.file)
-	c = s.AsIssuers(c, "pdf")
-	c.SealedDocument = x
-	c.Seals = sealcheck.Seals(s)
-	c.File = &file
-	return c
+// withIssuerSignature returns a copy of cred in which the signature with this index is the
+// issuer's.
+func (d sealedDocument) withIssuerSignature(cred *credential.Credential, index int) *credential.Credential {
+	d.issuerIndex = index
+	sig := d.signatures[index]
+	issuerRange := d.ranges[index]
+	file := *cred.File
+	file.IssuerRangeDigest = issuerRange.Digest
+	file.SealedSize = issuerRange.End
+	file.Revision = d.file[:issuerRange.End]
+	file.IsPartiallySigned = issuerRange.End < len(d.file)
+	cred = sig.AsIssuers(cred, "pdf")
+	cred.SealedDocument = d
+	cred.Seals = sealcheck.Seals(sig)
+	cred.File = &file
+	return cred
 }
 
-// WithLater implements credential.Sealed.
-func (x sealed) WithLaterSignature(c *credential.Credential, i int) *credential.Credential {
-	if x.signatures[i+1].Unusable() != nil {
+// WithLaterSignature implements credential.SealedDocument.
+func (d sealedDocument) WithLaterSignature(c *credential.Credential, i int) *credential.Credential {
+	if d.signatures[i+1].Unusable() != nil {
 		return nil
 	}
 
-	return x.under(c, i+1)
+	return d.withIssuerSignature(c, i+1)
 }
 
-// CheckSeals implements credential.Sealed.
-func (x sealed) CheckSeals(t credential.SealTrust) []credential.SealFinding {
-	by := sealcheck.TrustOf(t)
-	return x.signatures[x.issuer].Verify(by, true).Findings()
+// CheckSeals implements credential.SealedDocument.
+func (d sealedDocument) CheckSeals(t credential.SealTrust) []credential.SealFinding {
+	checkTrust := sealcheck.TrustOf(t)
+	return d.signatures[d.issuerIndex].Verify(checkTrust, true).Findings()
 }
 
-// Stamped implements credential.Sealed.
-func (x sealed) StampedAt(by func() credential.SealTrust) trust.Time {
-	return x.signatures[x.issuer].StampedBy(by)
+// StampedAt implements credential.SealedDocument.
+func (d sealedDocument) StampedAt(getTrust func() credential.SealTrust) trust.Time {
+	return d.signatures[d.issuerIndex].StampedBy(getTrust)
 }
 
-// Parties implements credential.Sealed.
-func (x sealed) Parties(known []*certs.Certificate) ([]credential.Party, bool) {
-	all := make([]*sealcheck.Signature, len(x.signatures))
-	for i, s := range x.signatures {
-		all[i] = s.Verify(sealcheck.Untrusted(), false)
+// Parties implements credential.SealedDocument.
+func (d sealedDocument) Parties(knownCerts []*certs.Certificate) ([]credential.Party, bool) {
+	signatures := make([]*sealcheck.Signature, len(d.signatures))
+	for i, s := range d.signatures {
+		signatures[i] = s.Verify(sealcheck.Untrusted(), false)
 	}
 
-	return sealcheck.Parties(all, x.issuer, known)
+	return sealcheck.Parties(signatures, d.issuerIndex, knownCerts)
 }
 
-// CacheSharedParts implements credential.Sealed. PDFs share nothing that is worth keeping.
-func (sealed) CacheSharedParts() {}
+// CacheSharedParts implements credential.SealedDocument. PDFs share nothing that is worth keeping.
+func (sealedDocument) CacheSharedParts() {}
