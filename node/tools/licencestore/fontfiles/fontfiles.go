@@ -80,4 +80,4 @@ func read(path string) ([]byte, error) {
 }
 
 // HasChinese reports whether set can write common Chinese text.
-func HasChinese(set *fonts.Set) bool { return set.Has('证') }
+func HasChinese(set *fonts.Set) bool { return set.HasGlyph('证') }

@@ -4,7 +4,7 @@
 // characters that few fonts have, and a whole Chinese font is too large to embed. The package takes
 // the needed outlines from several TrueType and OpenType files and writes them as one new font. A
 // character that no file has becomes a visible box with its code point, because omitting it would
-// turn the name into another name.
+// turn the name into a different name.
 //
 // It does not shape, kern or hint. It trusts the font files: they are the operator's, never a
 // document's.
@@ -24,25 +24,25 @@ import (
 	"golang.org/x/image/math/fixed"
 )
 
-// em is the number of glyph units in one em, as PDF expects it.
-const em = 1000
+// unitsPerEm is the number of glyph units in one em, as PDF expects it.
+const unitsPerEm = 1000
 
 // A Set is a list of fonts. The first that has a character supplies its glyph, and a built-in Latin
 // font comes last. A nil Set has only that font. A Set is safe for concurrent use.
 type Set struct{ faces []*sfnt.Font }
 
-var latin = sync.OnceValue(func() *sfnt.Font {
-	f, _ := sfnt.Parse(goregular.TTF) // constant, and TestLatin reads it
+var latinFont = sync.OnceValue(func() *sfnt.Font {
+	f, _ := sfnt.Parse(goregular.TTF) // cannot fail: the data is constant, and TestLatin parses it
 	return f
 })
 
 // New parses the contents of .ttf, .otf and .ttc files, which the caller must not change
-// afterwards. Of a collection it takes the font for simplified Chinese, or else the first. The
-// error names the position of a file that it cannot read, from 1.
+// afterwards. From a collection it takes the font for simplified Chinese, or else the first font.
+// The error gives the position, starting at 1, of the file that cannot be read.
 func New(files ...[]byte) (*Set, error) {
 	s := new(Set)
 	for i, file := range files {
-		face, err := parse(file)
+		face, err := parseFont(file)
 		if err != nil {
 			return nil, fmt.Errorf("reading font %d: %w", i+1, err)
 		}
@@ -53,16 +53,16 @@ func New(files ...[]byte) (*Set, error) {
 	return s, nil
 }
 
-// parse prefers a family such as "Noto Serif CJK SC". That collection starts with Japanese, where
-// 直 and 骨 have other strokes.
-func parse(file []byte) (*sfnt.Font, error) {
-	all, err := sfnt.ParseCollection(file)
+// parseFont parses a font file. In a collection it prefers a family such as "Noto Serif CJK SC",
+// because that collection starts with the Japanese font, in which 直 and 骨 have different strokes.
+func parseFont(file []byte) (*sfnt.Font, error) {
+	collection, err := sfnt.ParseCollection(file)
 	if err != nil {
 		return nil, err
 	}
 
-	for i := range all.NumFonts() {
-		if face, err := all.Font(i); err == nil {
+	for i := range collection.NumFonts() {
+		if face, err := collection.Font(i); err == nil {
 			family, _ := face.Name(nil, sfnt.NameIDFamily) // a font without a name is not preferred
 			if words := strings.Fields(family); slices.Contains(words, "SC") || slices.Contains(words, "CN") {
 				return face, nil
@@ -70,43 +70,43 @@ func parse(file []byte) (*sfnt.Font, error) {
 		}
 	}
 
-	if face, err := all.Font(0); err == nil {
+	if face, err := collection.Font(0); err == nil {
 		return face, nil
 	}
 
-	return sfnt.Parse(aligned(file))
+	return sfnt.Parse(alignTables(file))
 }
 
-// aligned returns the first font of a collection with every table at a multiple of four bytes.
-// Package sfnt insists on that, and the collections of WenQuanYi and Arphic do not keep to it.
+// alignTables returns the first font of a collection with every table at a multiple of four bytes.
+// Package sfnt requires this alignment, which the WenQuanYi and Arphic collections do not have.
 // Anything else is returned as it is.
-func aligned(file []byte) []byte {
-	// bytes in a table directory (ISO/IEC 14496-22, 4.5)
+func alignTables(file []byte) []byte {
+	// Sizes in bytes of the parts of a table directory (ISO/IEC 14496-22, 4.5).
 	const (
-		header = 12
-		record = 16
+		headerSize = 12
+		recordSize = 16
 	)
-	number := binary.BigEndian.Uint32
-	if len(file) < 16 || string(file[:4]) != "ttcf" || uint64(number(file[12:]))+header > uint64(len(file)) {
+	readUint32 := binary.BigEndian.Uint32
+	if len(file) < 16 || string(file[:4]) != "ttcf" || uint64(readUint32(file[12:]))+headerSize > uint64(len(file)) {
 		return file
 	}
 
-	directory := file[number(file[12:]):]
-	end := header + record*int(binary.BigEndian.Uint16(directory[4:]))
+	directory := file[readUint32(file[12:]):]
+	end := headerSize + recordSize*int(binary.BigEndian.Uint16(directory[4:]))
 	if end > len(directory) {
 		return file
 	}
 
 	out := slices.Clone(directory[:end])
-	for at := header; at < end; at += record {
-		offset := uint64(number(out[at+8:]))
-		length := uint64(number(out[at+12:]))
+	for pos := headerSize; pos < end; pos += recordSize {
+		offset := uint64(readUint32(out[pos+8:]))
+		length := uint64(readUint32(out[pos+12:]))
 		if offset+length > uint64(len(file)) || len(out) > 2*len(file) {
 			return file
 		}
 
 		out = append(out, make([]byte, -len(out)&3)...)
-		binary.BigEndian.PutUint32(out[at+8:], uint32(len(out)))
+		binary.BigEndian.PutUint32(out[pos+8:], uint32(len(out)))
 		out = append(out, file[offset:offset+length]...)
 	}
 
@@ -119,43 +119,43 @@ type shape struct {
 	advance int
 }
 
-// Has reports whether r would be drawn as itself, and not as a box.
-func (s *Set) Has(r rune) bool {
-	_, found := s.shape(r)
+// HasGlyph reports whether r would be drawn as itself, and not as a box.
+func (s *Set) HasGlyph(r rune) bool {
+	_, found := s.findShape(r)
 	return found
 }
 
-func (s *Set) shape(r rune) (shape, bool) {
+func (s *Set) findShape(r rune) (shape, bool) {
 	if unicode.In(r, unicode.Variation_Selector, unicode.Join_Control) ||
 		r == '\u200b' ||
 		r == '\u2060' ||
 		r == '\ufeff' {
-		return shape{}, true // these have no picture of their own
+		return shape{}, true // these characters are invisible
 	}
 
 	if s != nil {
 		for _, face := range s.faces {
-			if found, ok := load(face, r, em); ok {
-				return found, true
+			if glyph, ok := loadShape(face, r, unitsPerEm); ok {
+				return glyph, true
 			}
 		}
 	}
 
 	switch {
 	case r == '\u3000':
-		return shape{advance: em}, true
+		return shape{advance: unitsPerEm}, true
 	case unicode.IsSpace(r):
-		return load(latin(), ' ', em)
+		return loadShape(latinFont(), ' ', unitsPerEm)
 	case unicode.Is(unicode.Co, r): // the Latin font's private characters are not the document's
 		return shape{}, false
 	}
 
-	return load(latin(), r, em)
+	return loadShape(latinFont(), r, unitsPerEm)
 }
 
-// load returns the glyph of r, scaled so that one em has size units. Some fonts map characters to
-// empty glyphs; those count as absent.
-func load(face *sfnt.Font, r rune, size fixed.Int26_6) (shape, bool) {
+// loadShape returns the glyph of r, scaled so that one em has size units. Some fonts map characters
+// to empty glyphs; those count as absent.
+func loadShape(face *sfnt.Font, r rune, size fixed.Int26_6) (shape, bool) {
 	var b sfnt.Buffer
 	index, err := face.GlyphIndex(&b, r)
 	if err != nil || index == 0 {
@@ -175,15 +175,16 @@ func load(face *sfnt.Font, r rune, size fixed.Int26_6) (shape, bool) {
 	return shape{outline, int(advance)}, true
 }
 
-// standIn returns a frame with the hexadecimal digits in two rows. An empty text gives an empty frame.
-func standIn(digits string) shape {
+// placeholderShape returns a frame with the hexadecimal digits in two rows. An empty text gives an
+// empty frame.
+func placeholderShape(digits string) shape {
 	const (
 		digitSize  = 400
 		pitch      = 250
 		lineHeight = 370
 	)
 	var outline sfnt.Segments
-	for _, corners := range [][4][2]fixed.Int26_6{ // the inner one runs the other way, and so cuts the hole
+	for _, corners := range [][4][2]fixed.Int26_6{ // the inner rectangle runs the other way, which cuts the hole
 		{{40, 100}, {960, 100}, {960, -860}, {40, -860}},
 		{{80, 60}, {80, -820}, {920, -820}, {920, 60}},
 	} {
@@ -196,19 +197,19 @@ func standIn(digits string) shape {
 
 	columns := (len(digits) + 1) / 2
 	for i, r := range digits {
-		digit, _ := load(latin(), r, digitSize)
-		at := fixed.Point26_6{
-			X: fixed.Int26_6((em-columns*pitch)/2 + i%columns*pitch + (pitch-digit.advance)/2),
+		digit, _ := loadShape(latinFont(), r, digitSize)
+		origin := fixed.Point26_6{
+			X: fixed.Int26_6((unitsPerEm-columns*pitch)/2 + i%columns*pitch + (pitch-digit.advance)/2),
 			Y: fixed.Int26_6(-420 + i/columns*lineHeight),
 		}
 		for _, segment := range digit.outline {
 			for j := range segment.Args {
-				segment.Args[j] = segment.Args[j].Add(at)
+				segment.Args[j] = segment.Args[j].Add(origin)
 			}
 
 			outline = append(outline, segment)
 		}
 	}
 
-	return shape{outline, em}
+	return shape{outline, unitsPerEm}
 }

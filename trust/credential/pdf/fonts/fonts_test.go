@@ -12,26 +12,26 @@ import (
 )
 
 func TestLatin(t *testing.T) {
-	u := (*fonts.Set)(nil).Subset()
+	u := (*fonts.Set)(nil).NewSubset()
 	for _, row := range []struct {
 		r       rune
 		advance float64
 	}{{'0', .556}, {'\t', .278}, {'\u3000', 1}, {'\U000E0100', 0}, {'王', 1}, {'\uf800', 1}, {'\u202e', 1}, {'王', 1}} {
-		if got := u.Glyph(row.r); got.Advance != row.advance || got.Code == 0 {
+		if got := u.AddGlyph(row.r); got.Advance != row.advance || got.Code == 0 {
 			t.Errorf("Glyph(%U) = %v, want a code and an advance of %v", row.r, got, row.advance)
 		}
 	}
 
-	if got, want := u.Missing(), []rune{'王', '\uf800', '\u202e'}; !slices.Equal(got, want) {
+	if got, want := u.MissingRunes(), []rune{'王', '\uf800', '\u202e'}; !slices.Equal(got, want) {
 		t.Errorf("Missing() = %U, want %U", got, want)
 	}
 }
 
 func TestWidened(t *testing.T) {
-	u := (*fonts.Set)(nil).Subset()
-	dot := u.Glyph('.')
-	wide := u.Widened(dot, .5)
-	if wide.Advance != .5 || wide.Code == dot.Code || u.Widened(dot, .51) != wide || u.Widened(dot, .2) != dot {
+	u := (*fonts.Set)(nil).NewSubset()
+	dot := u.AddGlyph('.')
+	wide := u.WidenGlyph(dot, .5)
+	if wide.Advance != .5 || wide.Code == dot.Code || u.WidenGlyph(dot, .51) != wide || u.WidenGlyph(dot, .2) != dot {
 		t.Errorf("Widened(%v, 0.5) = %v, want one further glyph of that advance, and none for a narrower cell",
 			dot, wide)
 	}
@@ -43,7 +43,7 @@ func TestFirstFontWins(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if got := set.Subset().Glyph('i').Advance; got != .6 {
+	if got := set.NewSubset().AddGlyph('i').Advance; got != .6 {
 		t.Errorf("Glyph(i).Advance = %v, want 0.6 of the given font", got)
 	}
 
@@ -63,7 +63,7 @@ func TestCollectionWithOddOffsets(t *testing.T) {
 	}
 
 	set, err := fonts.New(file)
-	if err != nil || set.Subset().Glyph('i').Advance != .6 {
+	if err != nil || set.NewSubset().AddGlyph('i').Advance != .6 {
 		t.Errorf("New(a collection with odd offsets) = %v, want its glyphs", err)
 	}
 

@@ -15,141 +15,142 @@ const ObjectCount = 5
 
 // A Glyph is a character's place in a Subset.
 type Glyph struct {
-	Code    uint16  // a string of the content stream has it as two bytes, the high one first
+	Code    uint16  // written as two big-endian bytes in a string of the content stream
 	Advance float64 // in em
 }
 
 // A Subset collects the glyphs of one PDF. It is not safe for concurrent use.
 type Subset struct {
-	set     *Set
-	codes   map[rune]uint16
-	widened map[Glyph]uint16 // by the original's code and the new advance
-	runes   []rune           // by code; code 0 stands for no character
-	shapes  []shape          // by code
-	missing []rune
-	unshown map[rune]bool // boxes that are not yet in missing
+	set              *Set
+	codes            map[rune]uint16
+	widenedCodes     map[Glyph]uint16 // by the original's code and the new advance
+	runes            []rune           // by code; code 0 stands for no character
+	shapes           []shape          // by code
+	missingRunes     []rune
+	invisibleMissing map[rune]bool // characters without a glyph that are not yet in missingRunes
 }
 
-// Subset returns an empty Subset.
-func (s *Set) Subset() *Subset {
+// NewSubset returns an empty Subset.
+func (s *Set) NewSubset() *Subset {
 	return &Subset{
-		set:     s,
-		codes:   map[rune]uint16{},
-		widened: map[Glyph]uint16{},
-		unshown: map[rune]bool{},
-		runes:   []rune{0},
-		shapes:  []shape{standIn("")},
+		set:              s,
+		codes:            map[rune]uint16{},
+		widenedCodes:     map[Glyph]uint16{},
+		invisibleMissing: map[rune]bool{},
+		runes:            []rune{0},
+		shapes:           []shape{placeholderShape("")},
 	}
 }
 
-// Glyph adds r to the subset. If no font has r, its glyph is a box of one em with the code point;
-// copied text still has r itself. A font has at most 65,535 glyphs, so further characters share an
-// empty box.
-func (u *Subset) Glyph(r rune) Glyph {
-	g := u.Invisible(r)
-	if u.unshown[r] {
-		delete(u.unshown, r)
-		u.missing = append(u.missing, r)
+// AddGlyph adds r to the subset. If no font has r, its glyph is a box of one em with the code
+// point; copied text still has r itself. A font has at most 65,535 glyphs, so additional characters
+// share an empty box.
+func (s *Subset) AddGlyph(r rune) Glyph {
+	g := s.AddInvisibleGlyph(r)
+	if s.invisibleMissing[r] {
+		delete(s.invisibleMissing, r)
+		s.missingRunes = append(s.missingRunes, r)
 	}
 
 	return g
 }
 
-// Invisible is Glyph for text that is only searched and copied. Nobody sees its boxes, so Missing
-// leaves them out.
-func (u *Subset) Invisible(r rune) Glyph {
-	code, known := u.codes[r]
-	if !known {
-		code = u.add(r)
-		u.codes[r] = code
+// AddInvisibleGlyph is like AddGlyph, but for text that is only searched and copied. Nobody sees
+// its boxes, so MissingRunes omits them.
+func (s *Subset) AddInvisibleGlyph(r rune) Glyph {
+	code, ok := s.codes[r]
+	if !ok {
+		code = s.add(r)
+		s.codes[r] = code
 	}
 
-	return Glyph{code, float64(u.shapes[code].advance) / em}
+	return Glyph{code, float64(s.shapes[code].advance) / unitsPerEm}
 }
 
-// Widened returns a glyph that looks like g and has nearly the given advance, or g if that is as wide.
-// A viewer copies the gap after a narrow glyph as a space, unless the glyph's own advance fills it.
-func (u *Subset) Widened(g Glyph, advance float64) Glyph {
-	const step = em / 20 // viewers ignore gaps below a tenth of an em
-	units := int(math.Round(min(advance, 2)*em)) / step * step
-	if advance = float64(units) / em; advance <= g.Advance || g.Code == 0 {
+// WidenGlyph returns a glyph that looks like g and has nearly the given advance, or g if g is
+// already wide enough. A viewer copies the gap after a narrow glyph as a space, unless the glyph's
+// own advance fills it.
+func (s *Subset) WidenGlyph(g Glyph, advance float64) Glyph {
+	const step = unitsPerEm / 20 // viewers ignore gaps below a tenth of an em
+	units := int(math.Round(min(advance, 2)*unitsPerEm)) / step * step
+	if advance = float64(units) / unitsPerEm; advance <= g.Advance || g.Code == 0 {
 		return g
 	}
 
-	code, known := u.widened[Glyph{g.Code, advance}]
-	if !known {
-		if len(u.shapes) >= math.MaxUint16/2 { // the rest is for characters
+	code, ok := s.widenedCodes[Glyph{g.Code, advance}]
+	if !ok {
+		if len(s.shapes) >= math.MaxUint16/2 { // the remaining codes are reserved for characters
 			return g
 		}
 
-		code = uint16(len(u.shapes))
-		u.runes = append(u.runes, u.runes[g.Code])
-		u.shapes = append(u.shapes, shape{u.shapes[g.Code].outline, units})
-		u.widened[Glyph{g.Code, advance}] = code
+		code = uint16(len(s.shapes))
+		s.runes = append(s.runes, s.runes[g.Code])
+		s.shapes = append(s.shapes, shape{s.shapes[g.Code].outline, units})
+		s.widenedCodes[Glyph{g.Code, advance}] = code
 	}
 
 	return Glyph{code, advance}
 }
 
-func (u *Subset) add(r rune) uint16 {
-	if len(u.shapes) == math.MaxUint16 {
-		u.unshown[r] = true
+func (s *Subset) add(r rune) uint16 {
+	if len(s.shapes) == math.MaxUint16 {
+		s.invisibleMissing[r] = true
 		return 0
 	}
 
-	glyph, found := u.set.shape(r)
+	glyph, found := s.set.findShape(r)
 	if !found {
-		glyph = standIn(fmt.Sprintf("%04X", r))
-		u.unshown[r] = true
+		glyph = placeholderShape(fmt.Sprintf("%04X", r))
+		s.invisibleMissing[r] = true
 	}
 
-	u.runes = append(u.runes, r)
-	u.shapes = append(u.shapes, glyph)
-	return uint16(len(u.shapes) - 1)
+	s.runes = append(s.runes, r)
+	s.shapes = append(s.shapes, glyph)
+	return uint16(len(s.shapes) - 1)
 }
 
-// Missing returns the characters that became boxes, in the order of their first use. They may be
-// part of a name, so do not log them.
-func (u *Subset) Missing() []rune { return slices.Clone(u.missing) }
+// MissingRunes returns the characters that became boxes, in the order of their first use. They may
+// be part of a name, so do not log them.
+func (s *Subset) MissingRunes() []rune { return slices.Clone(s.missingRunes) }
 
-// Objects returns the font as the ObjectCount objects from first on. A page's resources name object
-// first.
-func (u *Subset) Objects(first int) pdfbuild.Objects {
-	name := u.tag() + "+Hutong"
+// Objects returns the font as ObjectCount objects, numbered from firstID. A page's resources refer
+// to object firstID.
+func (s *Subset) Objects(firstID int) pdfbuild.Objects {
+	name := s.tag() + "+Hutong"
 	var widths strings.Builder
-	for _, s := range u.shapes {
-		fmt.Fprintf(&widths, "%d ", s.advance)
+	for _, glyph := range s.shapes {
+		fmt.Fprintf(&widths, "%d ", glyph.advance)
 	}
 
 	return pdfbuild.Objects{
-		first: fmt.Sprintf(
+		firstID: fmt.Sprintf(
 			"<</Type/Font/Subtype/Type0/BaseFont/%s/Encoding/Identity-H/DescendantFonts[%d 0 R]/ToUnicode %d 0 R>>",
-			name, first+1, first+4,
+			name, firstID+1, firstID+4,
 		),
-		first + 1: fmt.Sprintf(
+		firstID + 1: fmt.Sprintf(
 			"<</Type/Font/Subtype/CIDFontType0/BaseFont/%s/CIDSystemInfo<</Registry(Adobe)/Ordering(Identity)/Supplement 0>>"+
 				"/FontDescriptor %d 0 R/W[0[%s]]>>",
 			name,
-			first+2,
+			firstID+2,
 			&widths,
 		),
-		first + 2: fmt.Sprintf(
+		firstID + 2: fmt.Sprintf(
 			"<</Type/FontDescriptor/FontName/%s/Flags 4/FontBBox%v/ItalicAngle 0/Ascent 880/Descent -120/CapHeight 730/StemV 80"+
 				"/FontFile3 %d 0 R>>",
 			name,
-			bounds(u.shapes),
-			first+3,
+			bounds(s.shapes),
+			firstID+3,
 		),
-		first + 3: pdfbuild.Deflated("/Subtype/CIDFontType0C", compactFont(name, u.shapes)),
-		first + 4: pdfbuild.Deflated("", u.toUnicode()),
+		firstID + 3: pdfbuild.Deflated("/Subtype/CIDFontType0C", encodeCFF(name, s.shapes)),
+		firstID + 4: pdfbuild.Deflated("", s.toUnicode()),
 	}
 }
 
 // tag returns the six capitals that mark a subset and tell it from others (9.9.2). Tools that merge
 // files rely on them.
-func (u *Subset) tag() string {
+func (s *Subset) tag() string {
 	var letters [6]byte
-	for i, sum := 0, crc32.ChecksumIEEE([]byte(string(u.runes))); i < len(letters); i, sum = i+1, sum/26 {
+	for i, sum := 0, crc32.ChecksumIEEE([]byte(string(s.runes))); i < len(letters); i, sum = i+1, sum/26 {
 		letters[i] = 'A' + byte(sum%26)
 	}
 
@@ -157,13 +158,13 @@ func (u *Subset) tag() string {
 }
 
 // toUnicode returns the map by which viewers search and copy text (9.10.3).
-func (u *Subset) toUnicode() []byte {
+func (s *Subset) toUnicode() []byte {
 	const maxBlock = 100 // entries; Adobe Technical Note 5014
 	b := []byte("/CIDInit /ProcSet findresource begin\n12 dict begin\nbegincmap\n" +
 		"/CIDSystemInfo << /Registry (Adobe) /Ordering (UCS) /Supplement 0 >> def\n/CMapName /Adobe-Identity-UCS def\n/CMapType 2 def\n" +
 		"1 begincodespacerange\n<0000> <FFFF>\nendcodespacerange\n")
 	code := 0
-	for block := range slices.Chunk(u.runes[1:], maxBlock) {
+	for block := range slices.Chunk(s.runes[1:], maxBlock) {
 		b = fmt.Appendf(b, "%d beginbfchar\n", len(block))
 		for _, r := range block {
 			code++

@@ -29,7 +29,7 @@ const size = 100 // pixels in one em
 func pageOf(u *fonts.Subset, text []rune) []byte {
 	var content strings.Builder
 	for i, r := range text {
-		fmt.Fprintf(&content, "BT /F %d Tf %d %d Td <%04X> Tj ET\n", size, i*size, size/2, u.Glyph(r).Code)
+		fmt.Fprintf(&content, "BT /F %d Tf %d %d Td <%04X> Tj ET\n", size, i*size, size/2, u.AddGlyph(r).Code)
 	}
 
 	objects := u.Objects(5)
@@ -120,7 +120,7 @@ func TestViewers(t *testing.T) {
 		const absent = '\U0010FF00'
 		text := append([]rune(row.text), absent)
 		file := filepath.Join(t.TempDir(), "text.pdf")
-		if err := os.WriteFile(file, pageOf(set.Subset(), text), 0o600); err != nil {
+		if err := os.WriteFile(file, pageOf(set.NewSubset(), text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 

@@ -43,7 +43,7 @@ type Document struct {
 // New returns a document without pages. set may be nil.
 func New(set *fonts.Set) *Document {
 	return &Document{
-		font:    set.Subset(),
+		font:    set.NewSubset(),
 		objects: pdfbuild.Objects{},
 		next:    fontObject + fonts.ObjectCount,
 		images:  map[*draw.Image]int{},
@@ -80,14 +80,14 @@ func (d *Document) add(object string) int {
 // Ems returns the width of text that the caller is about to write.
 func (d *Document) Ems(text string) (width float64) {
 	for _, r := range text {
-		width += d.font.Glyph(r).Advance
+		width += d.font.AddGlyph(r).Advance
 	}
 
 	return width
 }
 
 // StandIns returns how many different characters have become boxes so far.
-func (d *Document) StandIns() int { return len(d.font.Missing()) }
+func (d *Document) StandIns() int { return len(d.font.MissingRunes()) }
 
 // Objects ends the document. catalog and lastPage are further entries of those dictionaries.
 func (d *Document) Objects(catalog, lastPage string) pdfbuild.Objects {

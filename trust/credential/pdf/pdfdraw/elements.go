@@ -146,9 +146,9 @@ func (p *Page) text(t *draw.Text) {
 			switch {
 			case unicode.IsSpace(r):
 			case g.Outline == nil:
-				p.glyph(font.Widened(font.Glyph(r), cell(t.Glyphs[i:])), g, mode, t.Italic)
+				p.glyph(font.WidenGlyph(font.AddGlyph(r), cell(t.Glyphs[i:])), g, mode, t.Italic)
 			default:
-				p.glyph(font.Widened(font.Invisible(r), cell(t.Glyphs[i:])), g, invisible, false)
+				p.glyph(font.WidenGlyph(font.AddInvisibleGlyph(r), cell(t.Glyphs[i:])), g, invisible, false)
 			}
 		}
 	}
@@ -203,7 +203,7 @@ func (p *Page) Line(m draw.Matrix, color draw.Color, line string) {
 	placed := draw.Matrix{1, 0, 0, -1, 0, 0}.Then(m)
 	p.op("Tm <", placed[:]...)
 	for _, r := range line {
-		fmt.Fprintf(&p.content, "%04x", p.doc.font.Glyph(r).Code)
+		fmt.Fprintf(&p.content, "%04x", p.doc.font.AddGlyph(r).Code)
 	}
 
 	p.op(">Tj ET Q")
