@@ -168,7 +168,7 @@ func (w *walker) visitField(f field) {
 	}
 }
 
-func (w *walker) isEncrypted() bool { return w.file != nil && w.file.Encrypted() }
+func (w *walker) isEncrypted() bool { return w.file != nil && w.file.IsEncrypted() }
 
 func (w *walker) hasSignature(s span) bool {
 	return slices.ContainsFunc(w.signatures, func(sig signature) bool { return sig.span == s })

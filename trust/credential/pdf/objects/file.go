@@ -8,66 +8,66 @@ import (
 
 // A File is the newest revision of a PDF file. It is not safe for concurrent use.
 type File struct {
-	data   []byte
-	base   int // offset of the header, from which the file's own offsets count
-	budget *budget.Budget
+	data         []byte
+	headerOffset int // the file's own offsets are relative to this
+	budget       *budget.Budget
 
 	trailer   Dict
 	encrypted bool
-	entries   map[int]entry // by object number; the newest entry wins
-	sections  map[int]bool  // the offsets in the chain of cross-reference sections, as written
+	entries   map[int]xrefEntry // by object number; the newest entry wins
+	sections  map[int]bool      // the offsets in the chain of cross-reference sections, as written
 
-	read       map[int]result     // by object number
-	containers map[int]*container // object streams, by object number
-	depth      int                // objects that are being read
+	objectCache   map[int]cachedObject  // by object number
+	objectStreams map[int]*objectStream // by object number
+	depth         int                   // the number of objects currently being read
 
-	entryCount, valueCount, decodedCount int // towards the limits
+	entryCount, valueCount, decodedBytes int // totals that count towards the limits
 }
 
-type result struct {
+type cachedObject struct {
 	object Object
 	err    error
 }
 
-// headerWithin is how many bytes viewers tolerate before the header.
-const headerWithin = 1024
+// headerWindow is how many bytes viewers tolerate before the header.
+const headerWindow = 1024
 
 // Open reads the cross-references that the last "startxref" in data leads to. Any bytes may follow
 // that revision; see EndsRevision. The File keeps data, which must not change, and charges b now
 // and in every later call. To read an earlier revision, open a prefix.
 func Open(data []byte, b *budget.Budget) (*File, error) {
 	f := &File{
-		data:       data,
-		base:       bytes.Index(data[:min(len(data), headerWithin)], []byte("%PDF-")),
-		budget:     b,
-		entries:    map[int]entry{},
-		sections:   map[int]bool{},
-		read:       map[int]result{},
-		containers: map[int]*container{},
+		data:          data,
+		headerOffset:  bytes.Index(data[:min(len(data), headerWindow)], []byte("%PDF-")),
+		budget:        b,
+		entries:       map[int]xrefEntry{},
+		sections:      map[int]bool{},
+		objectCache:   map[int]cachedObject{},
+		objectStreams: map[int]*objectStream{},
 	}
-	if f.base < 0 {
-		return nil, malformed("the file has no PDF header")
+	if f.headerOffset < 0 {
+		return nil, malformedError("the file has no PDF header")
 	}
 
-	at := bytes.LastIndex(data, []byte(startxref))
-	if err := b.Charge(len(data)-at, budget.Byte); err != nil {
+	keywordOffset := bytes.LastIndex(data, []byte(startxref))
+	if err := b.Charge(len(data)-keywordOffset, budget.Byte); err != nil {
 		return nil, err
 	}
 
-	if at < 0 {
-		return nil, malformed("the PDF has no startxref; it may be cut short")
+	if keywordOffset < 0 {
+		return nil, malformedError("the PDF has no startxref; it may be cut short")
 	}
 
-	var first int
-	err := f.scan(data, at+len(startxref), func(s *scanner) (err error) {
-		first, err = s.count()
+	var xrefOffset int
+	err := f.scan(data, keywordOffset+len(startxref), func(s *scanner) (err error) {
+		xrefOffset, err = s.readCount()
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
 
-	if err := f.readSections(first); err != nil {
+	if err := f.readSections(xrefOffset); err != nil {
 		return nil, err
 	}
 
@@ -78,17 +78,18 @@ func Open(data []byte, b *budget.Budget) (*File, error) {
 // /Root is the catalog.
 func (f *File) Trailer() Dict { return f.trailer }
 
-// Encrypted reports whether a trailer has an /Encrypt entry. The file's strings are then ciphertext,
-// except for the /Contents of a signature (7.6.2), and its object streams cannot be read.
-func (f *File) Encrypted() bool { return f.encrypted }
+// IsEncrypted reports whether a trailer has an /Encrypt entry. The file's strings are then
+// ciphertext, except for the /Contents of a signature (7.6.2), and its object streams cannot be
+// read.
+func (f *File) IsEncrypted() bool { return f.encrypted }
 
-// Resolve follows o if it is a reference, and returns any other object as it is. A reference to a
-// free or unlisted object gives nil (7.3.10); one to a damaged object gives an error and leaves the
-// others readable. Each call is charged, so a walk that resolves at every step ends with the budget
-// even in a circle.
+// Resolve follows o if it is a reference, and returns any other object unchanged. A reference to a
+// free or unlisted object resolves to nil (7.3.10). A reference to a corrupt object is an error,
+// but other objects remain readable. Each call is charged, so the budget stops a walk that resolves
+// at every step, even in a cycle.
 func (f *File) Resolve(o Object) (Object, error) {
 	for range MaxDepth {
-		if err := f.budget.Charge(1, step); err != nil {
+		if err := f.budget.Charge(1, lookupPrice); err != nil {
 			return nil, err
 		}
 
@@ -98,69 +99,69 @@ func (f *File) Resolve(o Object) (Object, error) {
 		}
 
 		var err error
-		if o, err = f.object(ref); err != nil {
+		if o, err = f.loadObject(ref); err != nil {
 			return nil, err
 		}
 	}
 
-	return nil, malformed("references of the PDF form a circle")
+	return nil, malformedError("references of the PDF form a circle")
 }
 
-// step is the price of one look-up or one cross-reference entry.
-const step = budget.Element / 4
+// lookupPrice is the price of one lookup or one cross-reference entry.
+const lookupPrice = budget.Element / 4
 
-func (f *File) object(ref Ref) (Object, error) {
-	e := f.entries[ref.Number]
-	if e.kind == free || e.generation != ref.Generation {
+func (f *File) loadObject(ref Ref) (Object, error) {
+	xref := f.entries[ref.Number]
+	if xref.kind == entryFree || xref.generation != ref.Generation {
 		return nil, nil
 	}
 
-	if r, ok := f.read[ref.Number]; ok {
+	if r, ok := f.objectCache[ref.Number]; ok {
 		return r.object, r.err
 	}
 
 	// An object stream's length or filter may be another object, which may claim to be in that stream.
 	if f.depth >= MaxDepth {
-		return nil, malformed("object streams of the PDF depend on each other")
+		return nil, malformedError("object streams of the PDF depend on each other")
 	}
 
 	f.depth++
 	defer func() { f.depth-- }()
 
-	var r result
-	if e.kind == compressed {
-		r.object, r.err = f.contained(e.at, ref.Number)
+	var r cachedObject
+	if xref.kind == entryCompressed {
+		r.object, r.err = f.readFromObjectStream(xref.location, ref.Number)
 	} else {
-		r.err = f.scanAt(e.at, func(s *scanner) (err error) {
-			var found Ref
-			if found, r.object, err = s.indirect(); err == nil && found != ref {
-				return malformed("object %d of the PDF is not at offset %d", ref.Number, e.at)
+		r.err = f.scanAt(xref.location, func(s *scanner) (err error) {
+			var actualRef Ref
+			if actualRef, r.object, err = s.readIndirectObject(); err == nil && actualRef != ref {
+				return malformedError("object %d of the PDF is not at offset %d", ref.Number, xref.location)
 			}
 
 			return err
 		})
 	}
 
-	f.read[ref.Number] = r
+	f.objectCache[ref.Number] = r
 	return r.object, r.err
 }
 
-// scanAt is scan from an offset that the file names.
+// scanAt is like scan, but starts at an offset that is written in the file.
 func (f *File) scanAt(offset int, read func(*scanner) error) error {
-	if offset >= len(f.data)-f.base {
-		return malformed("offset %d is beyond the end of the PDF", offset)
+	if offset >= len(f.data)-f.headerOffset {
+		return malformedError("offset %d is beyond the end of the PDF", offset)
 	}
 
-	return f.scan(f.data, f.base+offset, read)
+	return f.scan(f.data, f.headerOffset+offset, read)
 }
 
-// scan calls read with a scanner at data[from:], and charges the bytes that it passed even if it
-// fails: objects may overlap.
-func (f *File) scan(data []byte, from int, read func(*scanner) error) error {
-	s := scanner{file: f, data: data, at: from}
+// scan calls read with a scanner at data[start:]. It charges for the scanned bytes even if read
+// fails, because objects may overlap.
+func (f *File) scan(data []byte, start int, read func(*scanner) error) error {
+	s := scanner{file: f, data: data, pos: start}
 	err := read(&s)
-	if spent := f.budget.Charge(max(s.at, s.peeked)-from, budget.Byte); spent != nil {
-		return spent
+	if budgetErr := f.budget.Charge(max(s.pos, s.maxPeekPos)-start, budget.Byte); budgetErr != nil {
+		return budgetErr
 	}
 
 	return err

@@ -3,12 +3,12 @@
 // streams. Package pdf uses it to find signatures.
 //
 // It reads an object only when asked for it, never copies the file, and charges all work to a
-// budget. It decodes no stream other than cross-reference and object streams, so damage to pages,
-// fonts and pictures goes unnoticed. Unlike a viewer, it does not repair: an object that the
+// budget. It decodes no stream other than cross-reference and object streams, so corruption in
+// pages, fonts and pictures goes unnoticed. Unlike a viewer, it does not repair: an object that the
 // cross-references do not lead to does not exist, whatever the bytes look like. It does not
 // decrypt, and knows nothing of signatures.
 //
-// Every error is ErrEncrypted, wraps budget.ErrSpent, or is a refusal (trust.Refuse) as
+// Every error is ErrEncrypted, wraps budget.ErrExhausted, or is a refusal (trust.Refuse) as
 // trust.Malformed or trust.TooLarge. Errors name offsets and object numbers, never content, which
 // may be personal data.
 package objects
@@ -19,14 +19,14 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// The limits of one file. Real certificates have some hundred objects, and a few kilobytes in the
+// The limits of one file. Real certificates have a few hundred objects, and a few kilobytes in the
 // streams that this package decodes.
 const (
-	MaxEntries  = 1 << 18  // cross-reference entries of all sections together
-	MaxSections = 512      // cross-reference sections; each update adds one
-	MaxValues   = 1 << 19  // numbers, names, strings and other values in the objects that were read
-	MaxDecoded  = 16 << 20 // bytes of all decoded streams together
-	MaxDepth    = 64       // arrays and dictionaries inside each other, or references that lead to references
+	MaxEntries      = 1 << 18  // cross-reference entries of all sections together
+	MaxSections     = 512      // cross-reference sections; each update adds one
+	MaxValues       = 1 << 19  // numbers, names, strings and other values in the objects that were read
+	MaxDecodedBytes = 16 << 20 // bytes of all decoded streams together
+	MaxDepth        = 64       // arrays and dictionaries inside each other, or references that lead to references
 )
 
 // ErrEncrypted is returned for an object in an object stream of an encrypted file.
@@ -55,11 +55,11 @@ type Array []Object
 
 // A Dict is a dictionary. The zero Dict is empty, and stands for an absent one.
 type Dict struct {
-	entries  map[Name]Object
-	repeated bool
+	entries        map[Name]Object
+	hasRepeatedKey bool
 }
 
-// Get returns the value of key, which may be a reference, or nil. Of a repeated key it returns the
+// Get returns the value of key, which may be a reference, or nil. For a repeated key it returns the
 // last value.
 func (d Dict) Get(key Name) Object { return d.entries[key] }
 
@@ -68,30 +68,30 @@ func (d Dict) Len() int { return len(d.entries) }
 
 // HasRepeatedKey reports whether some key occurs twice. The standard forbids that, and viewers
 // differ in which value they take.
-func (d Dict) HasRepeatedKey() bool { return d.repeated }
+func (d Dict) HasRepeatedKey() bool { return d.hasRepeatedKey }
 
 // A Stream is a stream's dictionary. Its data is not read.
 type Stream struct {
-	Dict  Dict
-	start int // of the data in the file
+	Dict       Dict
+	dataOffset int // in the file
 }
 
 // A Ref refers to an indirect object. It is comparable, so a walk can keep the set of objects that
 // it has seen.
 type Ref struct{ Number, Generation int }
 
-// As resolves o and returns it as a T. It returns the zero T if o is absent or of another type, and
-// fails as Resolve does.
+// As resolves o and returns it as a T. It returns the zero T if o is absent or of a different type,
+// and fails as Resolve does.
 func As[T bool | int64 | Name | String | Array | Dict](f *File, o Object) (T, error) {
 	o, err := f.Resolve(o)
 	v, _ := o.(T)
 	return v, err
 }
 
-func malformed(format string, args ...any) error {
+func malformedError(format string, args ...any) error {
 	return trust.Refuse(trust.Malformed, format, args...)
 }
 
-func tooMany(what string, limit int) error {
-	return trust.Refuse(trust.TooLarge, "the PDF has more than %d %s", limit, what)
+func tooManyError(noun string, limit int) error {
+	return trust.Refuse(trust.TooLarge, "the PDF has more than %d %s", limit, noun)
 }

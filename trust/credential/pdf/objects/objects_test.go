@@ -156,7 +156,7 @@ func TestTheNewestRevisionWins(t *testing.T) {
 				}
 			}
 
-			if !bytes.Equal(objects.Earlier(data), first.Data) || objects.Earlier(first.Data) != nil {
+			if !bytes.Equal(objects.PreviousRevision(data), first.Data) || objects.PreviousRevision(first.Data) != nil {
 				t.Errorf("layouts %d, %d: Earlier does not go back by one revision", older, newer)
 			}
 		}
@@ -215,7 +215,7 @@ func TestEncrypted(t *testing.T) {
 		strings.Replace(with("1"), "/Root", "/Encrypt 9 0 R/Root", 1),
 		streamed("0", "/W[1 1 1]/Size 0/Encrypt<<>>", ""),
 	} {
-		if f, err := objects.Open([]byte(file), nil); err != nil || !f.Encrypted() {
+		if f, err := objects.Open([]byte(file), nil); err != nil || !f.IsEncrypted() {
 			t.Errorf("Open(%q) = %v, want an encrypted file", file, err)
 		}
 	}
@@ -283,7 +283,7 @@ func TestRejects(t *testing.T) {
 
 	all["many updates"] = rejection{string(updated.Data), "sections"}
 	all["bomb"] = rejection{
-		packed(pdfbuild.Stream("/N 1/First 4/Filter/FlateDecode", deflate(strings.Repeat(" ", objects.MaxDecoded+1)))),
+		packed(pdfbuild.Stream("/N 1/First 4/Filter/FlateDecode", deflate(strings.Repeat(" ", objects.MaxDecodedBytes+1)))),
 		"bytes in",
 	}
 	for name, c := range all {
@@ -375,7 +375,7 @@ func FuzzOpen(f *testing.F) {
 			file.EndsRevision(len(data))
 		}
 
-		earlier := objects.Earlier(data)
+		earlier := objects.PreviousRevision(data)
 		if (earlier != nil && len(earlier) >= len(data)) || !bytes.Equal(data, before) {
 			t.Fatal("Earlier does not shorten the file, or the file was changed")
 		}

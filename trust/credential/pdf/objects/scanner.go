@@ -9,158 +9,159 @@ import (
 
 // A scanner reads the syntax of 7.2 and 7.3.
 type scanner struct {
-	file      *File // pays for values
-	data      []byte
-	at        int
-	peeked    int  // the farthest offset from which the scanner went back
-	contained bool // data is an object stream, not the file
+	file           *File // charged for each value
+	data           []byte
+	pos            int
+	maxPeekPos     int  // the farthest offset from which the scanner went back
+	inObjectStream bool // data is an object stream, not the file
 }
 
 const whiteSpace = "\x00\t\n\f\r "
 
 // The classes of characters.
 const (
-	regular = iota
-	space
-	delimiter
+	classRegular = iota
+	classSpace
+	classDelimiter
 )
 
-var classes = func() (c [256]byte) {
+var charClasses = func() (c [256]byte) {
 	for _, b := range []byte(whiteSpace) {
-		c[b] = space
+		c[b] = classSpace
 	}
 
 	for _, b := range []byte("()<>[]{}/%") {
-		c[b] = delimiter
+		c[b] = classDelimiter
 	}
 
 	return c
 }()
 
-func (s *scanner) want(what string) error {
-	if s.contained {
-		return malformed("an object stream of the PDF is damaged: want %s", what)
+func (s *scanner) syntaxError(expected string) error {
+	if s.inObjectStream {
+		return malformedError("an object stream of the PDF is damaged: want %s", expected)
 	}
 
-	return malformed("the PDF is damaged near offset %d: want %s", s.at, what)
+	return malformedError("the PDF is damaged near offset %d: want %s", s.pos, expected)
 }
 
-// skip passes white space and comments.
-func (s *scanner) skip() {
-	for comment := false; s.at < len(s.data); s.at++ {
-		switch c := s.data[s.at]; {
+// skipSpace advances past white space and comments.
+func (s *scanner) skipSpace() {
+	for inComment := false; s.pos < len(s.data); s.pos++ {
+		switch c := s.data[s.pos]; {
 		case c == '%':
-			comment = true
+			inComment = true
 		case c == '\r' || c == '\n':
-			comment = false
-		case !comment && classes[c] != space:
+			inComment = false
+		case !inComment && charClasses[c] != classSpace:
 			return
 		}
 	}
 }
 
-// run reads regular characters.
-func (s *scanner) run() []byte {
-	from := s.at
-	for s.at < len(s.data) && classes[s.data[s.at]] == regular {
-		s.at++
+// readRegular reads regular characters.
+func (s *scanner) readRegular() []byte {
+	start := s.pos
+	for s.pos < len(s.data) && charClasses[s.data[s.pos]] == classRegular {
+		s.pos++
 	}
 
-	return s.data[from:s.at]
+	return s.data[start:s.pos]
 }
 
-// word reads a keyword or number. It is empty at a delimiter and at the end.
-func (s *scanner) word() []byte {
-	s.skip()
-	return s.run()
+// readWord reads a keyword or number. It is empty at a delimiter and at the end.
+func (s *scanner) readWord() []byte {
+	s.skipSpace()
+	return s.readRegular()
 }
 
 // accept reads text if it comes next.
 func (s *scanner) accept(text string) bool {
-	s.skip()
-	found := len(s.data)-s.at >= len(text) && string(s.data[s.at:s.at+len(text)]) == text
+	s.skipSpace()
+	found := len(s.data)-s.pos >= len(text) && string(s.data[s.pos:s.pos+len(text)]) == text
 	if found {
-		s.at += len(text)
+		s.pos += len(text)
 	}
 
 	return found
 }
 
-// digits reads an integer without a sign, up to maxCount.
-func (s *scanner) digits() (int, bool) {
-	s.skip()
-	from := s.at
+// readDigits reads an integer without a sign, up to maxCount.
+func (s *scanner) readDigits() (int, bool) {
+	s.skipSpace()
+	start := s.pos
 	n := int64(0)
-	for ; s.at < len(s.data) && s.data[s.at]-'0' <= 9 && n <= maxCount; s.at++ {
-		n = n*10 + int64(s.data[s.at]-'0')
+	for ; s.pos < len(s.data) && s.data[s.pos]-'0' <= 9 && n <= maxCount; s.pos++ {
+		n = n*10 + int64(s.data[s.pos]-'0')
 	}
 
-	return int(n), s.at > from && n <= maxCount
+	return int(n), s.pos > start && n <= maxCount
 }
 
-func (s *scanner) count() (int, error) {
-	n, ok := s.digits()
+func (s *scanner) readCount() (int, error) {
+	n, ok := s.readDigits()
 	if !ok {
-		return 0, s.want("a number")
+		return 0, s.syntaxError("a number")
 	}
 
 	return n, nil
 }
 
-func (s *scanner) pair() (a, b int, err error) {
-	if a, err = s.count(); err == nil {
-		b, err = s.count()
+func (s *scanner) readPair() (a, b int, err error) {
+	if a, err = s.readCount(); err == nil {
+		b, err = s.readCount()
 	}
 
 	return a, b, err
 }
 
-// indirect reads "1 0 obj" and the object. It stops at a stream's data, and does not require "endobj".
-func (s *scanner) indirect() (ref Ref, o Object, err error) {
-	if ref.Number, ref.Generation, err = s.pair(); err != nil || !s.accept("obj") {
-		return ref, nil, s.want("an object")
+// readIndirectObject reads "1 0 obj" and the object. It stops at a stream's data, and does not
+// require "endobj".
+func (s *scanner) readIndirectObject() (ref Ref, o Object, err error) {
+	if ref.Number, ref.Generation, err = s.readPair(); err != nil || !s.accept("obj") {
+		return ref, nil, s.syntaxError("an object")
 	}
 
-	o, err = s.value(0)
+	o, err = s.readValue(0)
 	if d, ok := o.(Dict); ok && s.accept("stream") {
-		o = Stream{Dict: d, start: afterLineEnd(s.data, s.at)}
+		o = Stream{Dict: d, dataOffset: skipLineEnd(s.data, s.pos)}
 	}
 
 	return ref, o, err
 }
 
-// spendValues accounts for n more values.
-func (f *File) spendValues(n int) error {
+// chargeValues accounts for n more values.
+func (f *File) chargeValues(n int) error {
 	if f.valueCount = min(f.valueCount+n, maxCount); f.valueCount > MaxValues {
-		return tooMany("values", MaxValues)
+		return tooManyError("values", MaxValues)
 	}
 
 	return f.budget.Charge(n, budget.Element)
 }
 
-func (s *scanner) value(depth int) (Object, error) {
+func (s *scanner) readValue(depth int) (Object, error) {
 	if depth > MaxDepth {
-		return nil, tooMany("levels of nesting", MaxDepth)
+		return nil, tooManyError("levels of nesting", MaxDepth)
 	}
 
-	if err := s.file.spendValues(1); err != nil {
+	if err := s.file.chargeValues(1); err != nil {
 		return nil, err
 	}
 
 	switch {
 	case s.accept("/"):
-		return s.name(), nil
+		return s.readName(), nil
 	case s.accept("<<"):
-		return s.dict(depth)
+		return s.readDict(depth)
 	case s.accept("["):
-		return s.array(depth)
+		return s.readArray(depth)
 	case s.accept("<"):
-		return s.text(true)
+		return s.readString(true)
 	case s.accept("("):
-		return s.text(false)
+		return s.readString(false)
 	}
 
-	word := s.run()
+	word := s.readRegular()
 	switch string(word) {
 	case "null":
 		return nil, nil
@@ -169,7 +170,7 @@ func (s *scanner) value(depth int) (Object, error) {
 	}
 
 	if len(word) == 0 || len(bytes.TrimLeft(word, "+-.0123456789")) > 0 {
-		return nil, s.want("a value")
+		return nil, s.syntaxError("a value")
 	}
 
 	n, err := strconv.ParseInt(string(word), 10, 64)
@@ -177,19 +178,19 @@ func (s *scanner) value(depth int) (Object, error) {
 		return Real(word), nil //nolint:nilerr // any other number
 	}
 
-	after := s.at
-	if generation, ok := s.digits(); ok && 0 <= n && n <= maxCount && s.accept("R") {
+	numberEnd := s.pos
+	if generation, ok := s.readDigits(); ok && 0 <= n && n <= maxCount && s.accept("R") {
 		return Ref{int(n), generation}, nil
 	}
 
-	s.at, s.peeked = after, max(s.peeked, s.at)
+	s.pos, s.maxPeekPos = numberEnd, max(s.maxPeekPos, s.pos)
 	return n, nil
 }
 
-func (s *scanner) array(depth int) (Object, error) {
+func (s *scanner) readArray(depth int) (Object, error) {
 	array := Array{}
 	for !s.accept("]") {
-		o, err := s.value(depth + 1)
+		o, err := s.readValue(depth + 1)
 		if err != nil {
 			return nil, err
 		}
@@ -200,21 +201,21 @@ func (s *scanner) array(depth int) (Object, error) {
 	return array, nil
 }
 
-func (s *scanner) dict(depth int) (Object, error) {
+func (s *scanner) readDict(depth int) (Object, error) {
 	d := Dict{entries: map[Name]Object{}}
 	for !s.accept(">>") {
 		if !s.accept("/") {
-			return nil, s.want("a key")
+			return nil, s.syntaxError("a key")
 		}
 
-		key := s.name()
-		o, err := s.value(depth + 1)
+		key := s.readName()
+		o, err := s.readValue(depth + 1)
 		if err != nil {
 			return nil, err
 		}
 
-		if _, seen := d.entries[key]; seen {
-			d.repeated = true
+		if _, exists := d.entries[key]; exists {
+			d.hasRepeatedKey = true
 		}
 
 		d.entries[key] = o

@@ -9,86 +9,86 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 )
 
-// A container is a decoded object stream (7.5.7).
-type container struct {
+// An objectStream is a decoded object stream (7.5.7).
+type objectStream struct {
 	data    []byte
 	offsets map[int]int // in data, by object number
 	err     error
 }
 
-// contained reads an object from the object stream with the given number.
-func (f *File) contained(stream, number int) (o Object, err error) {
-	c := f.containers[stream]
-	if c == nil {
-		c = &container{offsets: map[int]int{}}
-		c.err = f.unpack(stream, c)
-		f.containers[stream] = c
+// readFromObjectStream reads the object with the given number from an object stream.
+func (f *File) readFromObjectStream(streamNumber, number int) (o Object, err error) {
+	objStream := f.objectStreams[streamNumber]
+	if objStream == nil {
+		objStream = &objectStream{offsets: map[int]int{}}
+		objStream.err = f.loadObjectStream(streamNumber, objStream)
+		f.objectStreams[streamNumber] = objStream
 	}
 
-	if c.err != nil {
-		return nil, c.err
+	if objStream.err != nil {
+		return nil, objStream.err
 	}
 
-	at, ok := c.offsets[number]
-	if !ok || at >= len(c.data) {
-		return nil, malformed("object %d of the PDF is not in object stream %d", number, stream)
+	offset, ok := objStream.offsets[number]
+	if !ok || offset >= len(objStream.data) {
+		return nil, malformedError("object %d of the PDF is not in object stream %d", number, streamNumber)
 	}
 
-	err = f.scan(c.data, at, func(s *scanner) (err error) {
-		s.contained = true
-		o, err = s.value(0)
+	err = f.scan(objStream.data, offset, func(s *scanner) (err error) {
+		s.inObjectStream = true
+		o, err = s.readValue(0)
 		return err
 	})
 
 	return o, err
 }
 
-func (f *File) unpack(number int, c *container) error {
+func (f *File) loadObjectStream(number int, objStream *objectStream) error {
 	if f.encrypted {
 		return ErrEncrypted
 	}
 
-	o, err := f.object(Ref{Number: number})
+	o, err := f.loadObject(Ref{Number: number})
 	if err != nil {
 		return err
 	}
 
 	stream, _ := o.(Stream)
 	n, hasN := asCount(stream.Dict.Get("N"))
-	first, hasFirst := asCount(stream.Dict.Get("First"))
+	firstOffset, hasFirst := asCount(stream.Dict.Get("First"))
 	if !hasN || !hasFirst {
-		return malformed("object %d of the PDF is not an object stream", number)
+		return malformedError("object %d of the PDF is not an object stream", number)
 	}
 
-	if err := f.spendValues(n); err != nil {
+	if err := f.chargeValues(n); err != nil {
 		return err
 	}
 
-	if c.data, err = f.decode(stream, f.Resolve); err != nil {
+	if objStream.data, err = f.decodeStream(stream, f.Resolve); err != nil {
 		return err
 	}
 
-	return f.scan(c.data, 0, func(s *scanner) error {
-		s.contained = true
+	return f.scan(objStream.data, 0, func(s *scanner) error {
+		s.inObjectStream = true
 		for range n {
-			object, at, err := s.pair()
+			objectNumber, offset, err := s.readPair()
 			if err != nil {
 				return err
 			}
 
-			c.offsets[object] = first + at
+			objStream.offsets[objectNumber] = firstOffset + offset
 		}
 
 		return nil
 	})
 }
 
-// decode returns the data of a stream that has no filter or FlateDecode. resolve is applied to the
-// values of its dictionary.
-func (f *File) decode(s Stream, resolve func(Object) (Object, error)) ([]byte, error) {
+// decodeStream returns the data of a stream that has no filter or FlateDecode. resolve is applied
+// to the values of its dictionary.
+func (f *File) decodeStream(stream Stream, resolve func(Object) (Object, error)) ([]byte, error) {
 	var values [3]Object
 	for i, key := range []Name{"Length", "Filter", "DecodeParms"} {
-		o, err := resolve(s.Dict.Get(key))
+		o, err := resolve(stream.Dict.Get(key))
 		if list, ok := o.(Array); ok && len(list) == 1 {
 			o, err = resolve(list[0])
 		}
@@ -101,76 +101,76 @@ func (f *File) decode(s Stream, resolve func(Object) (Object, error)) ([]byte, e
 	}
 
 	length, ok := asCount(values[0])
-	if !ok || length > len(f.data)-s.start {
-		return nil, malformed("the stream at offset %d of the PDF has a wrong length", s.start)
+	if !ok || length > len(f.data)-stream.dataOffset {
+		return nil, malformedError("the stream at offset %d of the PDF has a wrong length", stream.dataOffset)
 	}
 
-	data := f.data[s.start : s.start+length]
+	data := f.data[stream.dataOffset : stream.dataOffset+length]
 	if values[1] == nil {
 		return data, nil
 	}
 
 	if values[1] != Object(Name("FlateDecode")) {
-		return nil, malformed("the stream at offset %d of the PDF has a filter other than FlateDecode", s.start)
+		return nil, malformedError("the stream at offset %d of the PDF has a filter other than FlateDecode", stream.dataOffset)
 	}
 
-	data, err := f.inflate(data, s.start)
+	data, err := f.inflate(data, stream.dataOffset)
 	if err != nil {
 		return nil, err
 	}
 
 	parameters, _ := values[2].(Dict)
-	if data, ok = unpredict(data, parameters); !ok {
-		return nil, malformed("the stream at offset %d of the PDF does not fit its predictor", s.start)
+	if data, ok = undoPredictor(data, parameters); !ok {
+		return nil, malformedError("the stream at offset %d of the PDF does not fit its predictor", stream.dataOffset)
 	}
 
 	return data, nil
 }
 
-// The prices of inflating, besides that of the output.
+// The prices of inflating, in addition to the price of the output.
 const (
-	inflater     = 50 * budget.Element // its window and tables
-	deflatedByte = 20 * budget.Byte    // a dozen bytes can demand new Huffman tables and yield nothing
+	inflaterPrice     = 50 * budget.Element // its window and tables
+	deflatedBytePrice = 20 * budget.Byte    // a dozen bytes can require new Huffman tables and yield nothing
 )
 
 // inflate decodes zlib data. Like viewers, it ignores the checksum, which some writers omit.
 func (f *File) inflate(data []byte, offset int) ([]byte, error) {
-	if err := f.budget.Charge(1, inflater+budget.Work(len(data))*deflatedByte); err != nil {
+	if err := f.budget.Charge(1, inflaterPrice+budget.Work(len(data))*deflatedBytePrice); err != nil {
 		return nil, err
 	}
 
 	const (
-		header = 2
-		chunk  = 32 << 10
+		zlibHeaderSize = 2
+		chunkSize      = 32 << 10
 	)
-	r := flate.NewReader(bytes.NewReader(data[min(header, len(data)):]))
+	r := flate.NewReader(bytes.NewReader(data[min(zlibHeaderSize, len(data)):]))
 	var out bytes.Buffer
 	for {
-		n, err := io.CopyN(&out, r, chunk)
-		if f.decodedCount += int(n); f.decodedCount > MaxDecoded {
-			return nil, tooMany("bytes in cross-reference and object streams", MaxDecoded)
+		n, err := io.CopyN(&out, r, chunkSize)
+		if f.decodedBytes += int(n); f.decodedBytes > MaxDecodedBytes {
+			return nil, tooManyError("bytes in cross-reference and object streams", MaxDecodedBytes)
 		}
 
-		switch spent := f.budget.Charge(int(n), 2*budget.Byte); { // inflated, and perhaps predicted
-		case spent != nil:
-			return nil, spent
+		switch budgetErr := f.budget.Charge(int(n), 2*budget.Byte); { // inflated, and perhaps predicted
+		case budgetErr != nil:
+			return nil, budgetErr
 		case errors.Is(err, io.EOF):
 			return out.Bytes(), nil
 		case err != nil:
-			return nil, malformed("the stream at offset %d of the PDF is damaged", offset)
+			return nil, malformedError("the stream at offset %d of the PDF is damaged", offset)
 		}
 	}
 }
 
-// unpredict undoes a predictor (7.4.4.4) in place. It knows samples of one byte, the only ones that
-// suit these streams.
-func unpredict(data []byte, parameters Dict) ([]byte, bool) {
-	get := func(key Name, otherwise int) int {
+// undoPredictor undoes a predictor (7.4.4.4) in place. It supports only one-byte samples, since no
+// others suit these streams.
+func undoPredictor(data []byte, parameters Dict) ([]byte, bool) {
+	parameter := func(key Name, defaultValue int) int {
 		if n, ok := asCount(parameters.Get(key)); ok {
 			return n
 		}
 
-		return otherwise
+		return defaultValue
 	}
 
 	const (
@@ -179,12 +179,12 @@ func unpredict(data []byte, parameters Dict) ([]byte, bool) {
 		firstPNG = 10
 		lastPNG  = 15
 	)
-	predictor := get("Predictor", none)
-	columns := get("Columns", 1)
+	predictor := parameter("Predictor", none)
+	columns := parameter("Columns", 1)
 	switch {
 	case predictor == none:
 		return data, true
-	case columns == 0 || get("Colors", 1) != 1 || get("BitsPerComponent", 8) != 8:
+	case columns == 0 || parameter("Colors", 1) != 1 || parameter("BitsPerComponent", 8) != 8:
 		return nil, false
 	case predictor == tiff:
 		for i := range data {

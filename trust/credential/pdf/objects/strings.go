@@ -6,64 +6,64 @@ import (
 	"strings"
 )
 
-// name reads a name after its slash (7.3.5). A # without two digits stands for itself, as it did
-// before PDF 1.2.
-func (s *scanner) name() Name {
-	written := s.run()
-	if bytes.IndexByte(written, '#') < 0 {
-		return Name(written)
+// readName reads a name after its slash (7.3.5). A # without two digits stands for itself, as it
+// did before PDF 1.2.
+func (s *scanner) readName() Name {
+	raw := s.readRegular()
+	if bytes.IndexByte(raw, '#') < 0 {
+		return Name(raw)
 	}
 
-	name := make([]byte, 0, len(written))
-	for i := 0; i < len(written); i++ {
-		if written[i] == '#' && i+2 < len(written) {
-			if longer, err := hex.AppendDecode(name, written[i+1:i+3]); err == nil {
-				name = longer
+	name := make([]byte, 0, len(raw))
+	for i := 0; i < len(raw); i++ {
+		if raw[i] == '#' && i+2 < len(raw) {
+			if decoded, err := hex.AppendDecode(name, raw[i+1:i+3]); err == nil {
+				name = decoded
 				i = i + 2
 				continue
 			}
 		}
 
-		name = append(name, written[i])
+		name = append(name, raw[i])
 	}
 
 	return Name(name)
 }
 
-// text reads a string after its opening bracket (7.3.4).
-func (s *scanner) text(isHex bool) (Object, error) {
-	start := s.at - 1
-	read := s.literal
+// readString reads a string after its opening bracket (7.3.4).
+func (s *scanner) readString(isHex bool) (Object, error) {
+	start := s.pos - 1
+	read := s.readLiteralString
 	if isHex {
-		read = s.hexadecimal
+		read = s.readHexString
 	}
 
 	value, ok := read()
 	switch {
 	case !ok:
-		return nil, s.want("a string")
-	case s.contained:
+		return nil, s.syntaxError("a string")
+	case s.inObjectStream:
 		return String{Value: value, Hex: isHex}, nil
 	}
 
-	return String{Value: value, Hex: isHex, Start: start, End: s.at}, nil
+	return String{Value: value, Hex: isHex, Start: start, End: s.pos}, nil
 }
 
-func (s *scanner) hexadecimal() ([]byte, bool) {
-	written, _, closed := bytes.Cut(s.data[s.at:], []byte(">"))
-	s.at += len(written)
+func (s *scanner) readHexString() ([]byte, bool) {
+	raw, _, closed := bytes.Cut(s.data[s.pos:], []byte(">"))
+	s.pos += len(raw)
 	if !closed {
 		return nil, false
 	}
 
-	s.at++
-	if value, err := hex.AppendDecode(nil, written); err == nil {
+	s.pos++
+	if value, err := hex.AppendDecode(nil, raw); err == nil {
 		return value, true
 	}
 
-	digits := make([]byte, 0, len(written)+1)
-	for _, c := range written {
-		if classes[c] != space {
+	digits := make([]byte, 0, len(raw)+1)
+	for _, c := range raw {
+		if charClasses[c] != classSpace {
 			digits = append(digits, c)
 		}
 	}
@@ -76,23 +76,23 @@ func (s *scanner) hexadecimal() ([]byte, bool) {
 	return digits[:n], err == nil
 }
 
-func (s *scanner) literal() ([]byte, bool) {
+func (s *scanner) readLiteralString() ([]byte, bool) {
 	var value []byte
-	for open := 1; s.at < len(s.data); {
-		c := s.data[s.at]
-		s.at++
+	for depth := 1; s.pos < len(s.data); {
+		c := s.data[s.pos]
+		s.pos++
 		switch c {
 		case '\\':
-			value = s.escape(value)
+			value = s.appendEscape(value)
 			continue
 		case '\r':
 			c = '\n'
-			s.at = afterLineEnd(s.data, s.at-1)
+			s.pos = skipLineEnd(s.data, s.pos-1)
 		case '(':
-			open++
+			depth++
 		case ')':
-			open--
-			if open == 0 {
+			depth--
+			if depth == 0 {
 				return value, true
 			}
 		}
@@ -103,21 +103,21 @@ func (s *scanner) literal() ([]byte, bool) {
 	return nil, false
 }
 
-// escape reads what follows a backslash and appends its meaning to value.
-func (s *scanner) escape(value []byte) []byte {
-	from := s.at
-	if s.at = afterLineEnd(s.data, from); s.at > from || s.at == len(s.data) {
+// appendEscape reads what follows a backslash and appends its meaning to value.
+func (s *scanner) appendEscape(value []byte) []byte {
+	start := s.pos
+	if s.pos = skipLineEnd(s.data, start); s.pos > start || s.pos == len(s.data) {
 		return value
 	}
 
 	var c byte
-	for ; s.at < min(from+3, len(s.data)) && s.data[s.at]-'0' <= 7; s.at++ {
-		c = c<<3 | (s.data[s.at] - '0')
+	for ; s.pos < min(start+3, len(s.data)) && s.data[s.pos]-'0' <= 7; s.pos++ {
+		c = c<<3 | (s.data[s.pos] - '0')
 	}
 
-	if s.at == from {
-		c = s.data[s.at]
-		s.at++
+	if s.pos == start {
+		c = s.data[s.pos]
+		s.pos++
 		if i := strings.IndexByte("nrtbf", c); i >= 0 {
 			c = "\n\r\t\b\f"[i]
 		}

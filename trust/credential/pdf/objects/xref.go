@@ -1,17 +1,17 @@
 package objects
 
-// An entry says where an object is (7.5.8.3). The zero entry is free.
-type entry struct {
+// A xrefEntry says where an object is (7.5.8.3). The zero entry is free.
+type xrefEntry struct {
 	kind       int
-	at         int // the offset of a plain object, or the number of a compressed object's stream
+	location   int // the offset of a plain object, or the number of a compressed object's stream
 	generation int
 }
 
 // The kinds of entries, numbered as in cross-reference streams.
 const (
-	free = iota
-	plain
-	compressed
+	entryFree = iota
+	entryPlain
+	entryCompressed
 )
 
 // readSections follows /Prev from the newest section. A linearized file needs nothing more: its
@@ -19,20 +19,20 @@ const (
 func (f *File) readSections(offset int) error {
 	for {
 		if f.sections[offset] {
-			return malformed("the cross-references of the PDF form a circle")
+			return malformedError("the cross-references of the PDF form a circle")
 		}
 
 		if len(f.sections) == MaxSections {
-			return tooMany("cross-reference sections", MaxSections)
+			return tooManyError("cross-reference sections", MaxSections)
 		}
 
 		f.sections[offset] = true
 		var trailer Dict
 		err := f.scanAt(offset, func(s *scanner) (err error) {
 			if s.accept("xref") {
-				trailer, err = f.readTable(s)
+				trailer, err = f.readXrefTable(s)
 			} else {
-				trailer, err = f.readStream(s)
+				trailer, err = f.readXrefStream(s)
 			}
 
 			return err
@@ -53,119 +53,120 @@ func (f *File) readSections(offset int) error {
 
 		var ok bool
 		if offset, ok = asCount(prev); !ok {
-			return malformed("a /Prev of the PDF is not an offset")
+			return malformedError("a /Prev of the PDF is not an offset")
 		}
 	}
 }
 
-// readTable reads a table (7.5.4) and returns its trailer. It reads words, not columns, because
+// readXrefTable reads a table (7.5.4) and returns its trailer. It reads words, not columns, because
 // writers get the line ends wrong.
-func (f *File) readTable(s *scanner) (Dict, error) {
-	var freed []int
+func (f *File) readXrefTable(s *scanner) (Dict, error) {
+	var freeNumbers []int
 	for !s.accept("trailer") {
-		first, n, err := s.pair()
+		firstNumber, n, err := s.readPair()
 		if err != nil {
 			return Dict{}, err
 		}
 
-		if err := f.reserve(n); err != nil {
+		if err := f.chargeEntries(n); err != nil {
 			return Dict{}, err
 		}
 
 		for i := range n {
-			at, generation, err := s.pair()
+			offset, generation, err := s.readPair()
 			if err != nil {
 				return Dict{}, err
 			}
 
-			switch kind := string(s.word()); {
-			case kind == "f", kind == "n" && at == 0: // macOS lists unused numbers at offset 0
-				freed = append(freed, first+i)
+			switch kind := string(s.readWord()); {
+			case kind == "f", kind == "n" && offset == 0: // macOS lists unused numbers at offset 0
+				freeNumbers = append(freeNumbers, firstNumber+i)
 			case kind == "n":
-				f.add(first+i, entry{plain, at, generation})
+				f.addEntry(firstNumber+i, xrefEntry{entryPlain, offset, generation})
 			default:
-				return Dict{}, s.want("n or f")
+				return Dict{}, s.syntaxError("n or f")
 			}
 		}
 	}
 
-	o, err := s.value(0)
+	o, err := s.readValue(0)
 	if err != nil {
 		return Dict{}, err
 	}
 
 	trailer, ok := o.(Dict)
 	if !ok {
-		return Dict{}, s.want("a trailer")
+		return Dict{}, s.syntaxError("a trailer")
 	}
 
-	// A hybrid file lists as free, for old viewers, what its stream then supplies (7.5.8.4).
-	if hidden, ok := asCount(trailer.Get("XRefStm")); ok {
-		err = f.scanAt(hidden, func(s *scanner) error {
-			_, err := f.readStream(s)
+	// For the sake of old viewers, a hybrid file lists as free the objects that its cross-reference
+	// stream then supplies (7.5.8.4).
+	if streamOffset, ok := asCount(trailer.Get("XRefStm")); ok {
+		err = f.scanAt(streamOffset, func(s *scanner) error {
+			_, err := f.readXrefStream(s)
 			return err
 		})
 	}
 
-	for _, number := range freed {
-		f.add(number, entry{})
+	for _, number := range freeNumbers {
+		f.addEntry(number, xrefEntry{})
 	}
 
 	return trailer, err
 }
 
-// readStream reads a cross-reference stream (7.5.8) and returns its dictionary, whose values must
-// be direct.
-func (f *File) readStream(s *scanner) (Dict, error) {
-	_, o, err := s.indirect()
+// readXrefStream reads a cross-reference stream (7.5.8) and returns its dictionary, whose values
+// must be direct.
+func (f *File) readXrefStream(s *scanner) (Dict, error) {
+	_, o, err := s.readIndirectObject()
 	if err != nil {
 		return Dict{}, err
 	}
 
 	stream, _ := o.(Stream)
-	d := stream.Dict
-	widths, ok := asCounts(d.Get("W"))
-	if d.Get("Type") != Object(Name("XRef")) || !ok || len(widths) != 3 || max(widths[0], widths[1], widths[2]) > 8 {
-		return Dict{}, s.want("cross-references")
+	dict := stream.Dict
+	widths, ok := asCounts(dict.Get("W"))
+	if dict.Get("Type") != Object(Name("XRef")) || !ok || len(widths) != 3 || max(widths[0], widths[1], widths[2]) > 8 {
+		return Dict{}, s.syntaxError("cross-references")
 	}
 
-	listed := d.Get("Index")
-	if listed == nil {
-		listed = Array{int64(0), d.Get("Size")}
+	indexObject := dict.Get("Index")
+	if indexObject == nil {
+		indexObject = Array{int64(0), dict.Get("Size")}
 	}
 
-	index, ok := asCounts(listed)
+	index, ok := asCounts(indexObject)
 	if !ok || len(index)%2 != 0 {
-		return Dict{}, s.want("an /Index of pairs")
+		return Dict{}, s.syntaxError("an /Index of pairs")
 	}
 
-	rows, err := f.decode(stream, func(o Object) (Object, error) { return o, nil })
+	rows, err := f.decodeStream(stream, func(o Object) (Object, error) { return o, nil })
 	if err != nil {
 		return Dict{}, err
 	}
 
-	width := widths[0] + widths[1] + widths[2]
+	rowWidth := widths[0] + widths[1] + widths[2]
 	for ; len(index) > 0; index = index[2:] {
-		first := index[0]
+		firstNumber := index[0]
 		n := index[1]
-		if err := f.reserve(n); err != nil {
+		if err := f.chargeEntries(n); err != nil {
 			return Dict{}, err
 		}
 
-		if n*width > len(rows) {
-			return Dict{}, s.want("as many cross-references as /Index says")
+		if n*rowWidth > len(rows) {
+			return Dict{}, s.syntaxError("as many cross-references as /Index says")
 		}
 
 		for i := range n {
-			f.add(first+i, rowEntry(rows, widths))
-			rows = rows[width:]
+			f.addEntry(firstNumber+i, parseXrefRow(rows, widths))
+			rows = rows[rowWidth:]
 		}
 	}
 
-	return d, nil
+	return dict, nil
 }
 
-func rowEntry(row []byte, widths []int) entry {
+func parseXrefRow(row []byte, widths []int) xrefEntry {
 	var fields [3]int
 	for i, width := range widths {
 		var v uint64
@@ -178,32 +179,33 @@ func rowEntry(row []byte, widths []int) entry {
 	}
 
 	switch {
-	case widths[0] == 0 || fields[0] == plain:
-		return entry{plain, fields[1], fields[2]}
-	case fields[0] == compressed:
-		return entry{kind: compressed, at: fields[1]}
+	case widths[0] == 0 || fields[0] == entryPlain:
+		return xrefEntry{entryPlain, fields[1], fields[2]}
+	case fields[0] == entryCompressed:
+		return xrefEntry{kind: entryCompressed, location: fields[1]}
 	}
 
-	return entry{} // unknown kinds are null
+	return xrefEntry{} // unknown kinds are null
 }
 
-// reserve accounts for n more entries.
-func (f *File) reserve(n int) error {
+// chargeEntries accounts for n more entries.
+func (f *File) chargeEntries(n int) error {
 	if f.entryCount += n; f.entryCount > MaxEntries {
-		return tooMany("cross-reference entries", MaxEntries)
+		return tooManyError("cross-reference entries", MaxEntries)
 	}
 
-	return f.budget.Charge(n, step)
+	return f.budget.Charge(n, lookupPrice)
 }
 
-// add records e unless a newer section has listed the number.
-func (f *File) add(number int, e entry) {
+// addEntry records e unless a newer section has listed the number.
+func (f *File) addEntry(number int, e xrefEntry) {
 	if _, listed := f.entries[number]; !listed {
 		f.entries[number] = e
 	}
 }
 
-// maxCount bounds offsets, lengths and object numbers, so that the sum of two fits an int everywhere.
+// maxCount bounds offsets, lengths and object numbers, so that the sum of two fits in an int on
+// every architecture.
 const maxCount = 1<<30 - 1
 
 func asCount(o Object) (int, bool) {
