@@ -92,7 +92,7 @@ func pdfSamples(t *testing.T) map[string][]byte {
 		return pdftest.Signing{
 			Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: signer, Seal: seal.Make(t)},
 			Z:     true,
-			Place: pdfbuild.Signature{Annotation: true},
+			Place: pdfbuild.Signature{AnnotationOnly: true},
 		}
 	}
 

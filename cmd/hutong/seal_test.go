@@ -130,7 +130,7 @@ func sealedPDF(ts *testscript.TestScript, _ bool, args []string) {
 
 	by := func(id string) pdftest.Signing {
 		value := ofdtest.Value{Signer: holderOf(ts, protector, args[1], id), Time: trust.TimeOf(time.Now())}
-		return pdftest.Signing{Value: value, Place: pdfbuild.Signature{Room: 2048}}
+		return pdftest.Signing{Value: value, Place: pdfbuild.Signature{ReservedBytes: 2048}}
 	}
 
 	f := pdftest.Seal(t, pdfbuild.New(pdfbuild.Page{Lines: []string{args[0]}}), by(args[2]))

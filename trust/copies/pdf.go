@@ -26,11 +26,11 @@ type Gaps struct {
 // all of the copy's metadata.
 func makePDF(original []byte, lockingSig *ofd.Signature, items []ofd.Item, opts Options, sealer Sealer) ([]byte, error) {
 	signature := pdfbuild.Signature{
-		SubFilter: "GM.sm2seal",
-		Time:      opts.Now,
-		Entries:   pdf.CopyEntry(items),
-		Room:      len(sealer.Seal) + len(sealer.Certificate) + 256,
-		Sign:      func(signed []byte) ([]byte, error) { return sealer.signPDFBytes(signed, opts.Now) },
+		SubFilter:     "GM.sm2seal",
+		Time:          opts.Now,
+		ExtraEntries:  pdf.CopyEntry(items),
+		ReservedBytes: len(sealer.Seal) + len(sealer.Certificate) + 256,
+		Sign:          func(signed []byte) ([]byte, error) { return sealer.signPDFBytes(signed, opts.Now) },
 	}
 	claims, err := claimsOf(items, opts.Now, sealer)
 	if err != nil {

@@ -238,7 +238,7 @@ func TestOrdersOfSignatures(t *testing.T) {
 			f := pdftest.Document()
 			for _, key := range order {
 				s := by[key]
-				s.Place.Room = 2000
+				s.Place.ReservedBytes = 2000
 				f = pdftest.Seal(t, f, s)
 			}
 

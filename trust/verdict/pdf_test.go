@@ -35,7 +35,7 @@ func (w *world) pdfWorld() {
 }
 
 func messageBy(h ofdtest.Identity) pdftest.Signing {
-	return pdftest.Signing{Value: ofdtest.Value{Signer: h, Time: issued}, Place: pdfbuild.Signature{Room: 1000}}
+	return pdftest.Signing{Value: ofdtest.Value{Signer: h, Time: issued}, Place: pdfbuild.Signature{ReservedBytes: 1000}}
 }
 
 func byPolice() pdftest.Signing {
@@ -61,7 +61,7 @@ func asPatent(w *world) pdftest.Signing {
 	maker := ofdtest.Identity{Certificate: holderOf(keys().second), Key: keys().secondKey}
 	s.Value.Form = ofdtest.FormV4
 	s.Z = true
-	s.Place = pdfbuild.Signature{Annotation: true}
+	s.Place = pdfbuild.Signature{AnnotationOnly: true}
 	s.Value.Seal = ofdtest.Seal{
 		Version:   4,
 		Maker:     maker,
@@ -99,7 +99,7 @@ func updated(objects pdfbuild.Objects) pdfChange {
 func signedAgain(by func() pdftest.Signing, with pdfbuild.Objects) pdfChange {
 	return func(w *world, f pdfbuild.File) []byte {
 		s := by()
-		s.Place.With = with
+		s.Place.ExtraObjects = with
 		return pdftest.Seal(w.t, f, s).Data
 	}
 }
@@ -123,7 +123,7 @@ func inGap(text string) pdfChange {
 // withoutSignature are the objects of an update that drops the first signature from the form and
 // the page.
 func withoutSignature() pdfbuild.Objects {
-	return pdfbuild.Objects{pdftest.Document().Next() + 1: "<</Type/Annot/Subtype/Text>>"}
+	return pdfbuild.Objects{pdftest.Document().NextObjectNumber() + 1: "<</Type/Annot/Subtype/Text>>"}
 }
 
 // shownPDF shows a changed PDF of the police, about whose original range they have stated the

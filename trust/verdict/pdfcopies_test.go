@@ -108,7 +108,7 @@ func TestForeignPDFGainsNothingByTheFields(t *testing.T) {
 	}.Make(t)
 	sealed := func(entry, property string) []byte {
 		return must(pdftest.Document().Seal(pdfbuild.Signature{
-			Entries: entry,
+			ExtraEntries: entry,
 			Sign: func(signed []byte) ([]byte, error) {
 				return ofdbuild.Sign(ofdbuild.ToSign(seal, c.q.Now, signed, property), k.policeKey, k.police)
 			},

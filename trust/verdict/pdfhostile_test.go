@@ -14,12 +14,12 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-var pdfLayouts = []pdfbuild.Layout{pdfbuild.Table, pdfbuild.Streams, pdfbuild.Hybrid}
+var pdfLayouts = []pdfbuild.Layout{pdfbuild.LayoutTable, pdfbuild.LayoutStreams, pdfbuild.LayoutHybrid}
 
 var layoutNames = map[pdfbuild.Layout]string{
-	pdfbuild.Table:   "table",
-	pdfbuild.Streams: "streams",
-	pdfbuild.Hybrid:  "hybrid",
+	pdfbuild.LayoutTable:   "table",
+	pdfbuild.LayoutStreams: "streams",
+	pdfbuild.LayoutHybrid:  "hybrid",
 }
 
 func policeSigning(place pdfbuild.Signature) pdftest.Signing {
@@ -67,7 +67,7 @@ func TestHostilePDFs(t *testing.T) {
 		}
 
 		withRange := func(change func(r *[4]int)) []byte {
-			return seal(blank, pdfbuild.Signature{Range: func(r [4]int) [4]int {
+			return seal(blank, pdfbuild.Signature{OverrideRange: func(r [4]int) [4]int {
 				change(&r)
 				return r
 			}})
@@ -75,8 +75,8 @@ func TestHostilePDFs(t *testing.T) {
 
 		withPages := func(pages string) []byte {
 			return seal(blank, pdfbuild.Signature{
-				Annotation: true,
-				With:       pdfbuild.Objects{pdfbuild.PagesObject: pages},
+				AnnotationOnly: true,
+				ExtraObjects:   pdfbuild.Objects{pdfbuild.PagesObject: pages},
 			})
 		}
 
@@ -107,11 +107,11 @@ func TestHostilePDFs(t *testing.T) {
 			"cut short":                 {good.Data[:len(good.Data)-8], verdict.Malformed},
 			"encrypted":                 {edited("/Root", "/Encrypt 1 0 R/Root"), verdict.FileEncrypted},
 			"two /ByteRange entries": {
-				seal(blank, pdfbuild.Signature{Entries: "/ByteRange[0 1 2 3]"}),
+				seal(blank, pdfbuild.Signature{ExtraEntries: "/ByteRange[0 1 2 3]"}),
 				verdict.Malformed,
 			},
 			"two /Contents entries": {
-				seal(blank, pdfbuild.Signature{Entries: "/Contents<00>"}),
+				seal(blank, pdfbuild.Signature{ExtraEntries: "/Contents<00>"}),
 				verdict.Malformed,
 			},
 			"ranges that overlap":     {withRange(func(r *[4]int) { r[1] = r[2] + 1 }), verdict.FileRewritten},
@@ -138,14 +138,14 @@ func TestHostilePDFs(t *testing.T) {
 			},
 		}
 
-		if layout != pdfbuild.Table {
+		if layout != pdfbuild.LayoutTable {
 			all["a damaged object stream"] = hostile{edited("/First", "/Burst"), verdict.Malformed}
 		}
 
 		for name, update := range map[string]pdfbuild.Objects{
 			"page":       {pdfbuild.ContentObject: pdfbuild.Content("别的证书")},
 			"font":       {pdfbuild.FontObject: "<</Type/Font/Subtype/Type1/BaseFont/Symbol>>"},
-			"annotation": {blank.Next() + 1: "<</Type/Annot/Subtype/FreeText/Rect[0 0 595 842]/Contents(other)>>"},
+			"annotation": {blank.NextObjectNumber() + 1: "<</Type/Annot/Subtype/FreeText/Rect[0 0 595 842]/Contents(other)>>"},
 		} {
 			all["another "+name] = hostile{good.Update(update).Data, verdict.ChangedAfterSealing}
 			for who, by := range map[string]ofdtest.Identity{
@@ -154,7 +154,7 @@ func TestHostilePDFs(t *testing.T) {
 			} {
 				again := pdftest.Signing{
 					Value: ofdtest.Value{Signer: by, Time: issued},
-					Place: pdfbuild.Signature{With: update},
+					Place: pdfbuild.Signature{ExtraObjects: update},
 				}
 				all["another "+name+", signed by "+who] = hostile{
 					pdftest.Seal(t, good, again).Data,

@@ -152,7 +152,7 @@ func TestPDFTools(t *testing.T) {
 	}
 	for _, layout := range pdfLayouts {
 		name := fmt.Sprintf("own-%d.pdf", layout)
-		signing := policeSigning(pdfbuild.Signature{Annotation: layout == pdfbuild.Streams})
+		signing := policeSigning(pdfbuild.Signature{AnnotationOnly: layout == pdfbuild.LayoutStreams})
 		dir.write(t, name, pdftest.Seal(t, pdfbuild.New(pdfbuild.Page{Layout: layout}), signing).Data)
 		dir.run(t, "qpdf", "--check", name)
 		worlds[name] = affirmingPDF(t, dir.read(name))

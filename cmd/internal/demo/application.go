@@ -74,7 +74,7 @@ func (s *story) applied(ctx context.Context) error {
 	}{
 		{
 			phrase.New("PDF, number altered"),
-			bytes.Replace(file.Data, []byte(pdfbuild.Text(serial)), []byte(pdfbuild.Text("第 0002 号")), 1),
+			bytes.Replace(file.Data, []byte(pdfbuild.HexText(serial)), []byte(pdfbuild.HexText("第 0002 号")), 1),
 			expect{"invalid", "signature-invalid"},
 		},
 		{

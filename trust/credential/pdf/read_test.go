@@ -23,8 +23,8 @@ type objects = pdfbuild.Objects
 
 // The numbers of the first signature's dictionary and field.
 var (
-	value = pdftest.Document().Next()
-	field = pdftest.Document().Next() + 1
+	value = pdftest.Document().NextObjectNumber()
+	field = pdftest.Document().NextObjectNumber() + 1
 )
 
 func sealer(t ofdtest.T) func(pdfbuild.File, pdfbuild.Signature) pdfbuild.File {
@@ -39,33 +39,33 @@ func TestReadFindsTheSignature(t *testing.T) {
 	catalog := func(more string) string { return "<</Type/Catalog/Pages 2 0 R" + more + ">>" }
 	for name, place := range map[string]pdfbuild.Signature{
 		"a form field":       {},
-		"an annotation":      {Annotation: true, Filter: "BJCA.PKILib", SubFilter: "BJCA.pkcs7.detached"},
-		"a gap of 80 KB":     {Room: 40_000},
-		"a field on no page": {With: objects{pdfbuild.PageObject: "<</Type/Page>>"}},
+		"an annotation":      {AnnotationOnly: true, Filter: "BJCA.PKILib", SubFilter: "BJCA.pkcs7.detached"},
+		"a gap of 80 KB":     {ReservedBytes: 40_000},
+		"a field on no page": {ExtraObjects: objects{pdfbuild.PageObject: "<</Type/Page>>"}},
 		"a second range in the catalog": {
-			Annotation: true,
-			With:       objects{pdfbuild.CatalogObject: catalog("/ByteRange[0 10 20 30]")},
+			AnnotationOnly: true,
+			ExtraObjects:   objects{pdfbuild.CatalogObject: catalog("/ByteRange[0 10 20 30]")},
 		},
 		"a page tree with a circle": {
-			Annotation: true,
-			With:       objects{pdfbuild.PagesObject: "<</Type/Pages/Kids[2 0 R 3 0 R 2 0 R]>>"},
+			AnnotationOnly: true,
+			ExtraObjects:   objects{pdfbuild.PagesObject: "<</Type/Pages/Kids[2 0 R 3 0 R 2 0 R]>>"},
 		},
 		"a damaged page beside it": {
-			Annotation: true,
-			With:       objects{pdfbuild.PagesObject: "<</Type/Pages/Kids[30 0 R 3 0 R]>>", 30: "<</A"},
+			AnnotationOnly: true,
+			ExtraObjects:   objects{pdfbuild.PagesObject: "<</Type/Pages/Kids[30 0 R 3 0 R]>>", 30: "<</A"},
 		},
-		"a type from the parent field": {With: objects{
+		"a type from the parent field": {ExtraObjects: objects{
 			pdfbuild.CatalogObject: catalog("/AcroForm<</Fields[30 0 R]>>"),
 			30:                     fmt.Sprintf("<</FT/Sig/Kids[30 0 R %d 0 R]>>", field),
 			field:                  fmt.Sprintf("<</V %d 0 R>>", value),
 		}},
 		"an empty field beside it": {
-			Annotation: true,
-			With:       objects{pdfbuild.CatalogObject: catalog("/AcroForm<</Fields[<</FT/Sig>>]>>")},
+			AnnotationOnly: true,
+			ExtraObjects:   objects{pdfbuild.CatalogObject: catalog("/AcroForm<</Fields[<</FT/Sig>>]>>")},
 		},
 	} {
-		for _, layout := range []pdfbuild.Layout{pdfbuild.Table, pdfbuild.Streams, pdfbuild.Hybrid} {
-			if layout != pdfbuild.Table && strings.Contains(name, "damaged") {
+		for _, layout := range []pdfbuild.Layout{pdfbuild.LayoutTable, pdfbuild.LayoutStreams, pdfbuild.LayoutHybrid} {
+			if layout != pdfbuild.LayoutTable && strings.Contains(name, "damaged") {
 				continue
 			}
 
@@ -94,7 +94,7 @@ func TestReadRejects(t *testing.T) {
 	plain := pdftest.Document()
 	good := seal(plain, pdfbuild.Signature{}).Data
 	ranged := func(change func(r *[4]int)) pdfbuild.File {
-		return seal(plain, pdfbuild.Signature{Range: func(r [4]int) [4]int {
+		return seal(plain, pdfbuild.Signature{OverrideRange: func(r [4]int) [4]int {
 			change(&r)
 			return r
 		}})
@@ -119,16 +119,16 @@ func TestReadRejects(t *testing.T) {
 			unsigned,
 		},
 		"a signature that nothing names": {
-			seal(plain, pdfbuild.Signature{With: objects{field: "<<>>"}}).Data,
+			seal(plain, pdfbuild.Signature{ExtraObjects: objects{field: "<<>>"}}).Data,
 			unsigned,
 		},
-		"usage rights": {seal(plain, pdfbuild.Signature{With: objects{
+		"usage rights": {seal(plain, pdfbuild.Signature{ExtraObjects: objects{
 			field:                  "<<>>",
 			pdfbuild.CatalogObject: fmt.Sprintf("<</Pages 2 0 R/Perms<</UR3 %d 0 R>>>>", value),
 		}}).Data, unsigned},
 		"a document time stamp": {
 			bytes.Replace(
-				seal(plain, pdfbuild.Signature{Entries: "/X/12345678"}).Data,
+				seal(plain, pdfbuild.Signature{ExtraEntries: "/X/12345678"}).Data,
 				[]byte("/Type/Sig/Filter/Adobe.PPKLite"),
 				[]byte("/Type/DocTimeStamp/Filter/Adob"),
 				1,
@@ -149,7 +149,7 @@ func TestReadRejects(t *testing.T) {
 		"a range that ends within a revision": {ranged(func(r *[4]int) { r[3] -= 20 }).Data, rewritten},
 		"a signature over a broken one":       {seal(wide, pdfbuild.Signature{}).Data, rewritten},
 		"two ranges in one dictionary": {
-			seal(plain, pdfbuild.Signature{Entries: "/ByteRange[0 1 2 3]"}).Data,
+			seal(plain, pdfbuild.Signature{ExtraEntries: "/ByteRange[0 1 2 3]"}).Data,
 			"repeats a key",
 		},
 		"cut short": {good[:len(good)-40], "cut short"},
@@ -243,8 +243,8 @@ func TestSigningTime(t *testing.T) {
 		"":                        0,
 	} {
 		f, err := pdftest.Document().Seal(pdfbuild.Signature{
-			Entries: "/M(" + written + ")",
-			Sign:    func(signed []byte) ([]byte, error) { return by.Make(t, signed), nil },
+			ExtraEntries: "/M(" + written + ")",
+			Sign:         func(signed []byte) ([]byte, error) { return by.Make(t, signed), nil },
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -269,7 +269,7 @@ func TestEncrypted(t *testing.T) {
 
 	// without them, only /M has a time
 	for attributes, want := range map[bool]trust.Time{true: ofdtest.SignedAt, false: 0} {
-		c, err := read(encrypted(pdfbuild.Table, ofdtest.Value{
+		c, err := read(encrypted(pdfbuild.LayoutTable, ofdtest.Value{
 			Form:           ofdtest.FormMessage,
 			Signer:         by,
 			WithAttributes: attributes,
@@ -290,8 +290,8 @@ func TestEncrypted(t *testing.T) {
 		Property: pdf.CopyName,
 	}
 	for name, file := range map[string][]byte{
-		"object streams": encrypted(pdfbuild.Streams, ofdtest.Value{Signer: by}),
-		"a copy":         encrypted(pdfbuild.Table, asCopy),
+		"object streams": encrypted(pdfbuild.LayoutStreams, ofdtest.Value{Signer: by}),
+		"a copy":         encrypted(pdfbuild.LayoutTable, asCopy),
 	} {
 		if _, err := read(file); !errors.Is(err, credential.ErrEncrypted) {
 			t.Errorf("%s: Read = %v, want %v", name, err, credential.ErrEncrypted)
@@ -345,8 +345,8 @@ func TestUndatedSignatureInheritsNoTime(t *testing.T) {
 
 func FuzzRead(f *testing.F) {
 	seal := sealer(f)
-	for _, layout := range []pdfbuild.Layout{pdfbuild.Table, pdfbuild.Streams} {
-		one := seal(pdfbuild.New(pdfbuild.Page{Layout: layout}), pdfbuild.Signature{Annotation: true})
+	for _, layout := range []pdfbuild.Layout{pdfbuild.LayoutTable, pdfbuild.LayoutStreams} {
+		one := seal(pdfbuild.New(pdfbuild.Page{Layout: layout}), pdfbuild.Signature{AnnotationOnly: true})
 		f.Add(one.Data)
 		f.Add(seal(one, pdfbuild.Signature{}).Update(objects{field: "null"}).Data)
 	}

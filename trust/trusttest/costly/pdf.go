@@ -10,14 +10,14 @@ import (
 // object stream. It has the given number of revisions, each with a signature on no page. A reader
 // that looks for them walks the tree once for each revision.
 func PDF(revisions, nodes int) []byte {
-	f := pdfbuild.New(pdfbuild.Page{Layout: pdfbuild.Streams})
+	f := pdfbuild.New(pdfbuild.Page{Layout: pdfbuild.LayoutStreams})
 	f = f.Update(pdfbuild.Objects{pdfbuild.PagesObject: "<</Kids[" + strings.Repeat("<</A 0>>", nodes) + "]>>"})
 	for range revisions {
 		// cannot fail
 		f, _ = f.Seal(pdfbuild.Signature{
-			Annotation: true,
-			Room:       1,
-			Sign:       func([]byte) ([]byte, error) { return nil, nil },
+			AnnotationOnly: true,
+			ReservedBytes:  1,
+			Sign:           func([]byte) ([]byte, error) { return nil, nil },
 		})
 	}
 

@@ -21,7 +21,7 @@ const (
 func (x *sealing) pdfMaker(z bool) func(*trusttest.Authority) *document {
 	return func(a *trusttest.Authority) *document {
 		blank := pdfbuild.New(pdfbuild.Page{Lines: []string{a.Code}, Padding: pdfScans})
-		signing := pdftest.Signing{Value: x.values[a], Z: z, Place: pdfbuild.Signature{Annotation: z, Room: pdfRoom}}
+		signing := pdftest.Signing{Value: x.values[a], Z: z, Place: pdfbuild.Signature{AnnotationOnly: z, ReservedBytes: pdfRoom}}
 		file := pdftest.Seal(panicOnFatal{}, blank, signing).Data
 		from, to := pdftest.Gap(file)
 		d := newDocument(string(file), signing.Value.Signer.Key)

@@ -141,8 +141,8 @@ func (s *Subset) Objects(firstID int) pdfbuild.Objects {
 			bounds(s.shapes),
 			firstID+3,
 		),
-		firstID + 3: pdfbuild.Deflated("/Subtype/CIDFontType0C", encodeCFF(name, s.shapes)),
-		firstID + 4: pdfbuild.Deflated("", s.toUnicode()),
+		firstID + 3: pdfbuild.DeflatedStream("/Subtype/CIDFontType0C", encodeCFF(name, s.shapes)),
+		firstID + 4: pdfbuild.DeflatedStream("", s.toUnicode()),
 	}
 }
 
@@ -168,7 +168,7 @@ func (s *Subset) toUnicode() []byte {
 		b = fmt.Appendf(b, "%d beginbfchar\n", len(block))
 		for _, r := range block {
 			code++
-			b = fmt.Appendf(b, "<%04X> <%s>\n", code, pdfbuild.Text(string(r)))
+			b = fmt.Appendf(b, "<%04X> <%s>\n", code, pdfbuild.HexText(string(r)))
 		}
 
 		b = append(b, "endbfchar\n"...)

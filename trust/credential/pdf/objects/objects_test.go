@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
 )
 
-var layouts = []pdfbuild.Layout{pdfbuild.Table, pdfbuild.Streams, pdfbuild.Hybrid}
+var layouts = []pdfbuild.Layout{pdfbuild.LayoutTable, pdfbuild.LayoutStreams, pdfbuild.LayoutHybrid}
 
 // with returns a file with a table whose objects 1, 2, … have these texts.
 func with(texts ...string) string {
@@ -350,8 +350,8 @@ func checkError(t *testing.T, err error) {
 func FuzzOpen(f *testing.F) {
 	for _, layout := range layouts {
 		file, err := pdfbuild.New(pdfbuild.Page{Layout: layout}).Seal(pdfbuild.Signature{
-			Room: 4,
-			Sign: func([]byte) ([]byte, error) { return nil, nil },
+			ReservedBytes: 4,
+			Sign:          func([]byte) ([]byte, error) { return nil, nil },
 		})
 		if err != nil {
 			f.Fatal(err)

@@ -1,6 +1,6 @@
 // Package pdfbuild writes small PDF files and adds signatures to them, in the layouts that real
-// sealing software uses (ISO 32000-2, 7.5 and 12.8). Package copies writes annotated copies in PDF
-// with it. The demo, the benchmarks and tests make their sealed samples with it.
+// sealing software uses (ISO 32000-2, 7.5 and 12.8). Package copies uses it to write annotated
+// copies as PDF files. The demo, the benchmarks and the tests use it to make their sealed samples.
 //
 // It is not a general writer: it extends only its own files, objects are given as text, and it
 // checks nothing. It has no keys, so the caller computes the signature values.
@@ -21,19 +21,19 @@ type Layout int
 
 // The layouts.
 const (
-	Table   Layout = iota // a table
-	Streams               // a stream with a predictor, and objects in object streams
-	Hybrid                // a table, and a stream for the objects in object streams
+	LayoutTable   Layout = iota // a table
+	LayoutStreams               // a stream with a predictor, and objects in object streams
+	LayoutHybrid                // a table, and a stream for the objects in object streams
 )
 
 // A File is a PDF. Its methods return a new File and leave the old one as it is. File{} has no
 // revision yet.
 type File struct {
 	Data   []byte
-	Layout Layout // of the revisions to come
+	Layout Layout // used for future revisions
 
-	size, xref          int    // the newest revision's /Size and startxref
-	annotations, fields string // references to those of Seal
+	size, xrefOffset          int    // the newest revision's /Size and startxref
+	annotationRefs, fieldRefs string // references to the objects that Seal has added
 }
 
 // Objects maps object numbers to their text, without "obj" and "endobj". Object 1 is the catalog.
@@ -44,42 +44,42 @@ func Stream(entries, data string) string {
 	return fmt.Sprintf("<<%s/Length %d>>\nstream\n%s\nendstream", entries, len(data), data)
 }
 
-// Deflated is Stream with compressed data.
-func Deflated(entries string, data []byte) string {
+// DeflatedStream is Stream with compressed data.
+func DeflatedStream(entries string, data []byte) string {
 	return Stream(entries+"/Filter/FlateDecode", deflate(data))
 }
 
-// Next returns the first object number that is not in use.
-func (f File) Next() int { return max(f.size, 1) }
+// NextObjectNumber returns the first object number that is not in use.
+func (f File) NextObjectNumber() int { return max(f.size, 1) }
 
-// A place is a row of a cross-reference stream: a kind and two numbers (7.5.8.3).
-type place struct{ kind, at, index int }
+// An xrefEntry is a row of a cross-reference stream: a kind and two numbers (7.5.8.3).
+type xrefEntry struct{ kind, location, index int }
 
-// The kinds of places.
+// The kinds of cross-reference entries.
 const (
-	free = iota
-	plain
-	packed
+	entryFree = iota
+	entryUncompressed
+	entryCompressed
 )
 
 // Update returns the file with one more revision, which adds or replaces the objects.
 func (f File) Update(objects Objects) File {
 	out := bytes.NewBuffer(slices.Clip(f.Data))
-	places := map[int]place{}
-	prev := fmt.Sprintf("/Prev %d", f.xref)
+	xrefs := map[int]xrefEntry{}
+	trailerLinks := fmt.Sprintf("/Prev %d", f.xrefOffset)
 	if len(f.Data) == 0 {
 		out.WriteString("%PDF-1.7\n%\xe2\xe3\xcf\xd3\n")
-		places[0] = place{free, 0, 65535}
-		prev = ""
+		xrefs[0] = xrefEntry{entryFree, 0, 65535}
+		trailerLinks = ""
 	}
 
-	write := func(number int, text string) {
-		places[number] = place{kind: plain, at: out.Len()}
+	writeObject := func(number int, text string) {
+		xrefs[number] = xrefEntry{kind: entryUncompressed, location: out.Len()}
 		fmt.Fprintf(out, "%d 0 obj\n%s\nendobj\n", number, text)
 	}
 
-	next := func() int {
-		f.size = f.Next() + 1
+	allocateNumber := func() int {
+		f.size = f.NextObjectNumber() + 1
 		return f.size - 1
 	}
 
@@ -87,89 +87,90 @@ func (f File) Update(objects Objects) File {
 	for _, number := range slices.Sorted(maps.Keys(objects)) {
 		f.size = max(f.size, number+1)
 
-		// A signature's value must stand in the file itself.
+		// A signature's value must appear directly in the file, not in an object stream.
 		text := objects[number]
-		if f.Layout == Table || strings.HasSuffix(text, "endstream") || strings.Contains(text, "/ByteRange") {
-			write(number, text)
+		if f.Layout == LayoutTable || strings.HasSuffix(text, "endstream") || strings.Contains(text, "/ByteRange") {
+			writeObject(number, text)
 		} else {
 			toPack = append(toPack, number)
 		}
 	}
 
-	hidden := map[int]place{}
+	compressedXrefs := map[int]xrefEntry{}
 	if len(toPack) > 0 {
-		container := next()
-		write(container, objectStream(objects, toPack))
+		container := allocateNumber()
+		writeObject(container, objectStream(objects, toPack))
 		for i, number := range toPack {
-			hidden[number] = place{packed, container, i}
+			compressedXrefs[number] = xrefEntry{entryCompressed, container, i}
 		}
 	}
 
-	trailer := func() string { return fmt.Sprintf("/Size %d/Root 1 0 R%s", f.size, prev) }
-	if f.Layout == Streams {
-		number := next()
-		f.xref = out.Len()
-		maps.Copy(places, hidden)
-		places[number] = place{kind: plain, at: f.xref}
-		write(number, xrefStream(places, trailer()))
+	trailer := func() string { return fmt.Sprintf("/Size %d/Root 1 0 R%s", f.size, trailerLinks) }
+	if f.Layout == LayoutStreams {
+		number := allocateNumber()
+		f.xrefOffset = out.Len()
+		maps.Copy(xrefs, compressedXrefs)
+		xrefs[number] = xrefEntry{kind: entryUncompressed, location: f.xrefOffset}
+		writeObject(number, xrefStream(xrefs, trailer()))
 	} else {
-		if len(hidden) > 0 {
-			number := next()
-			prev += fmt.Sprintf("/XRefStm %d", out.Len())
-			write(number, xrefStream(hidden, fmt.Sprintf("/Size %d", f.size)))
+		if len(compressedXrefs) > 0 {
+			number := allocateNumber()
+			trailerLinks += fmt.Sprintf("/XRefStm %d", out.Len())
+			writeObject(number, xrefStream(compressedXrefs, fmt.Sprintf("/Size %d", f.size)))
 		}
 
-		f.xref = out.Len()
-		fmt.Fprintf(out, "xref\n%strailer\n<<%s>>\n", xrefTable(places), trailer())
+		f.xrefOffset = out.Len()
+		fmt.Fprintf(out, "xref\n%strailer\n<<%s>>\n", xrefTable(xrefs), trailer())
 	}
 
-	fmt.Fprintf(out, "startxref\n%d\n%%%%EOF\n", f.xref)
+	fmt.Fprintf(out, "startxref\n%d\n%%%%EOF\n", f.xrefOffset)
 	f.Data = out.Bytes()
 	return f
 }
 
-// runs splits the sorted numbers of places where they are not consecutive.
-func runs(places map[int]place) (all [][]int) {
-	for _, number := range slices.Sorted(maps.Keys(places)) {
-		if _, follows := places[number-1]; !follows {
-			all = append(all, nil)
+// consecutiveRuns sorts the object numbers in xrefs and splits them into runs of consecutive
+// numbers.
+func consecutiveRuns(xrefs map[int]xrefEntry) (runs [][]int) {
+	for _, number := range slices.Sorted(maps.Keys(xrefs)) {
+		if _, hasPrev := xrefs[number-1]; !hasPrev {
+			runs = append(runs, nil)
 		}
 
-		all[len(all)-1] = append(all[len(all)-1], number)
+		runs[len(runs)-1] = append(runs[len(runs)-1], number)
 	}
 
-	return all
+	return runs
 }
 
-func xrefTable(places map[int]place) string {
+func xrefTable(xrefs map[int]xrefEntry) string {
 	var table strings.Builder
-	for _, run := range runs(places) {
+	for _, run := range consecutiveRuns(xrefs) {
 		fmt.Fprintf(&table, "%d %d\n", run[0], len(run))
 		for _, number := range run {
-			p := places[number]
-			fmt.Fprintf(&table, "%010d %05d %c \n", p.at, p.index, "fn"[p.kind])
+			entry := xrefs[number]
+			fmt.Fprintf(&table, "%010d %05d %c \n", entry.location, entry.index, "fn"[entry.kind])
 		}
 	}
 
 	return table.String()
 }
 
-func xrefStream(places map[int]place, entries string) string {
-	const up = 2 // the PNG predictor that subtracts the row above
+func xrefStream(xrefs map[int]xrefEntry, entries string) string {
+	const predictorUp = 2 // the PNG predictor that subtracts the row above
 	var index, rows []byte
-	var above [7]byte
-	for _, run := range runs(places) {
+	var prevRow [7]byte
+	for _, run := range consecutiveRuns(xrefs) {
 		index = fmt.Appendf(index, " %d %d", run[0], len(run))
 		for _, number := range run {
-			p := places[number]
+			entry := xrefs[number]
 			row := binary.BigEndian.AppendUint16(
-				binary.BigEndian.AppendUint32([]byte{byte(p.kind)}, uint32(p.at)),
-				uint16(p.index),
+				binary.BigEndian.AppendUint32([]byte{byte(entry.kind)}, uint32(entry.location)),
+				uint16(entry.index),
 			)
-			rows = append(rows, up)
+			rows = append(rows, predictorUp)
 			for i, c := range row {
-				rows = append(rows, c-above[i])
-				above[i] = c
+				rows = append(rows, c-prevRow[i])
+				prevRow[i] = c
 			}
 		}
 	}
@@ -182,15 +183,15 @@ func xrefStream(places map[int]place, entries string) string {
 }
 
 func objectStream(objects Objects, numbers []int) string {
-	var head, body []byte
+	var header, body []byte
 	for _, number := range numbers {
-		head = fmt.Appendf(head, "%d %d ", number, len(body))
+		header = fmt.Appendf(header, "%d %d ", number, len(body))
 		body = fmt.Appendln(body, objects[number])
 	}
 
 	return Stream(
-		fmt.Sprintf("/Type/ObjStm/N %d/First %d/Filter/FlateDecode", len(numbers), len(head)),
-		deflate(append(head, body...)),
+		fmt.Sprintf("/Type/ObjStm/N %d/First %d/Filter/FlateDecode", len(numbers), len(header)),
+		deflate(append(header, body...)),
 	)
 }
 

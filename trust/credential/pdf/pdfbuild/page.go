@@ -40,7 +40,7 @@ const HanDescriptor = "<</Type/FontDescriptor/FontName/STSong-Light/Flags 6/Font
 // A Page describes a document of one A4 page.
 type Page struct {
 	Lines   []string
-	Padding int // bytes of a picture of noise that is not shown, to give the file the size of a scan
+	Padding int // size in bytes of a hidden picture of noise, which makes the file as large as a scan
 	Layout  Layout
 }
 
@@ -48,36 +48,36 @@ type Page struct {
 func New(p Page) File {
 	noise := make([]byte, max(p.Padding, 1))
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise) // cannot fail
-	const glyphs = AppearanceObject + 1
+	const glyphsObject = AppearanceObject + 1
 	return File{Layout: p.Layout}.Update(Objects{
-		CatalogObject: catalog(""),
+		CatalogObject: catalogDict(""),
 		PagesObject:   fmt.Sprintf("<</Type/Pages/Count 1/Kids[%d 0 R]>>", PageObject),
-		PageObject:    page(""),
+		PageObject:    pageDict(""),
 		ContentObject: Content(p.Lines...),
-		FontObject:    HanFont(glyphs),
+		FontObject:    HanFont(glyphsObject),
 		PictureObject: Stream(
 			fmt.Sprintf("/Subtype/Image/Width %d/Height 1/ColorSpace/DeviceGray/BitsPerComponent 8", len(noise)),
 			string(noise),
 		),
 		AppearanceObject: Stream("/Subtype/Form/BBox[0 0 80 80]", "1 0 0 RG 3 w 4 4 72 72 re S"),
-		glyphs:           HanGlyphs(glyphs),
-		glyphs + 1:       HanDescriptor,
+		glyphsObject:     HanGlyphs(glyphsObject),
+		glyphsObject + 1: HanDescriptor,
 	})
 }
 
 // Content returns a ContentObject that shows the lines. It is not compressed, so a test can find
-// and change Text(line).
+// and change HexText(line).
 func Content(lines ...string) string {
 	var text strings.Builder
 	for _, line := range lines {
-		fmt.Fprintf(&text, "<%s> '\n", Text(line))
+		fmt.Fprintf(&text, "<%s> '\n", HexText(line))
 	}
 
 	return Stream("", "BT /F 16 Tf 28 TL 72 770 Td\n"+text.String()+"ET")
 }
 
-// Text returns the hexadecimal digits with which Content writes s.
-func Text(s string) string {
+// HexText returns the hexadecimal digits with which Content writes s.
+func HexText(s string) string {
 	var digits []byte
 	for _, unit := range utf16.Encode([]rune(s)) {
 		digits = fmt.Appendf(digits, "%04X", unit)
@@ -86,11 +86,11 @@ func Text(s string) string {
 	return string(digits)
 }
 
-func catalog(entries string) string {
+func catalogDict(entries string) string {
 	return fmt.Sprintf("<</Type/Catalog/Pages %d 0 R%s>>", PagesObject, entries)
 }
 
-func page(entries string) string {
+func pageDict(entries string) string {
 	return fmt.Sprintf(
 		"<</Type/Page/Parent %d 0 R/MediaBox[0 0 595 842]/Contents %d 0 R/Resources<</Font<</F %d 0 R>>/XObject<</P %d 0 R>>>>%s>>",
 		PagesObject,

@@ -27,16 +27,16 @@ func get[T objects.Dict | objects.Array | objects.String](t *testing.T, f *objec
 }
 
 func TestEachSealFramesItsRevision(t *testing.T) {
-	for _, layout := range []pdfbuild.Layout{pdfbuild.Table, pdfbuild.Streams, pdfbuild.Hybrid} {
+	for _, layout := range []pdfbuild.Layout{pdfbuild.LayoutTable, pdfbuild.LayoutStreams, pdfbuild.LayoutHybrid} {
 		file := pdfbuild.New(pdfbuild.Page{Lines: []string{"专利证书"}, Padding: 1000, Layout: layout})
 		var ends []int
 		for _, annotation := range []bool{true, false} {
 			var err error
 			file, err = file.Seal(pdfbuild.Signature{
-				Annotation: annotation,
-				Time:       1_700_000_000,
-				Room:       32,
-				Sign:       digest,
+				AnnotationOnly: annotation,
+				Time:           1_700_000_000,
+				ReservedBytes:  32,
+				Sign:           digest,
 			})
 			if err != nil {
 				t.Fatal(err)
@@ -86,7 +86,7 @@ func TestEachSealFramesItsRevision(t *testing.T) {
 func TestSealFails(t *testing.T) {
 	file := pdfbuild.New(pdfbuild.Page{})
 	broken := errors.New("no key")
-	if _, err := file.Seal(pdfbuild.Signature{Room: 31, Sign: digest}); err == nil {
+	if _, err := file.Seal(pdfbuild.Signature{ReservedBytes: 31, Sign: digest}); err == nil {
 		t.Error("Seal put 32 bytes into the room for 31")
 	}
 

@@ -13,86 +13,87 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Signature describes a signature dictionary and where it hangs. Only Sign is required.
+// A Signature describes a signature dictionary and where it is attached. Only Sign is required.
 type Signature struct {
-	// Sign returns the value of /Contents for the bytes of the range.
-	Sign func(signed []byte) ([]byte, error)
-	Room int // bytes reserved for the value; default: 8,192
+	// Sign returns the value of /Contents for the bytes that /ByteRange covers.
+	Sign          func(signedBytes []byte) ([]byte, error)
+	ReservedBytes int // space for the signature value; default: 8,192
 
-	Annotation        bool       // hang it on a page annotation without a form field, as the patent office does
+	AnnotationOnly    bool       // AnnotationOnly attaches the signature to a page annotation without a form field, as the patent office does.
 	Filter, SubFilter string     // default: Adobe.PPKLite and adbe.pkcs7.detached
 	Time              trust.Time // /M; omitted if zero
-	Entries           string     // further entries of the dictionary, before /ByteRange
+	ExtraEntries      string     // added to the dictionary before /ByteRange
 
-	// further objects of the same revision, which may replace those of Seal
-	With Objects
-	// returns the /ByteRange to write and sign in place of the right one; it must lie in the file
-	Range func(right [4]int) [4]int
+	// ExtraObjects are added to the same revision. They may replace the objects that Seal writes.
+	ExtraObjects Objects
+	// OverrideRange returns the /ByteRange to write and sign in place of the correct one. The range
+	// must lie within the file.
+	OverrideRange func(correct [4]int) [4]int
 }
 
 // Seal returns the file, which must come from New, with one more revision that holds the signature.
-// The dictionary is object f.Next(), and its field or annotation is the next. It fails if Sign
-// does, or if the value needs more room.
-func (f File) Seal(s Signature) (File, error) {
-	value := f.Next()
-	holder := f.Next() + 1
+// The signature dictionary is object f.NextObjectNumber(), and its field or annotation is the
+// object after that. Seal fails if sig.Sign fails, or if the value exceeds the reserved space.
+func (f File) Seal(sig Signature) (File, error) {
+	sigObject := f.NextObjectNumber()
+	annotationObject := f.NextObjectNumber() + 1
 	subtype := "BJCA:Annot"
-	f.annotations += fmt.Sprintf(" %d 0 R", holder)
-	objects := Objects{PageObject: page("/Annots[" + f.annotations + "]")}
-	if !s.Annotation {
+	f.annotationRefs += fmt.Sprintf(" %d 0 R", annotationObject)
+	objects := Objects{PageObject: pageDict("/Annots[" + f.annotationRefs + "]")}
+	if !sig.AnnotationOnly {
 		subtype = "Widget"
-		f.fields += fmt.Sprintf(" %d 0 R", holder)
-		objects[CatalogObject] = catalog("/AcroForm<</SigFlags 3/Fields[" + f.fields + "]>>")
+		f.fieldRefs += fmt.Sprintf(" %d 0 R", annotationObject)
+		objects[CatalogObject] = catalogDict("/AcroForm<</SigFlags 3/Fields[" + f.fieldRefs + "]>>")
 	}
 
-	objects[holder] = fmt.Sprintf(
+	objects[annotationObject] = fmt.Sprintf(
 		"<</Type/Annot/Subtype/%s/FT/Sig/T(Seal%d)/V %[2]d 0 R/P %d 0 R/F 132/Rect[400 500 480 580]/AP<</N %d 0 R>>>>",
-		subtype, value, PageObject, AppearanceObject,
+		subtype, sigObject, PageObject, AppearanceObject,
 	)
-	return f.Sign(objects, value, s)
+	return f.Sign(objects, sigObject, sig)
 }
 
-// Sign returns the file with one more revision, which has the objects and, as the object value, the
-// signature's dictionary. The caller's objects must hang it on a field; s.Annotation has no effect.
-// It fails as Seal does.
-func (f File) Sign(objects Objects, value int, s Signature) (File, error) {
+// Sign returns the file with one more revision, which contains the objects and the signature
+// dictionary, numbered sigObject. The caller's objects must attach the dictionary to a field;
+// sig.AnnotationOnly has no effect. Sign fails in the same cases as Seal.
+func (f File) Sign(objects Objects, sigObject int, sig Signature) (File, error) {
 	objects = maps.Clone(objects)
-	if s.Time != 0 {
-		s.Entries += time.Unix(int64(s.Time), 0).In(time.FixedZone("", 8*60*60)).Format("/M(D:20060102150405") +
+	if sig.Time != 0 {
+		sig.ExtraEntries += time.Unix(int64(sig.Time), 0).In(time.FixedZone("", 8*60*60)).Format("/M(D:20060102150405") +
 			"+08'00')"
 	}
 
-	room := cmp.Or(s.Room, 8192)
-	blank := "/ByteRange" + strings.Repeat(" ", 48) + "/Contents"
-	objects[value] = fmt.Sprintf(
+	reservedBytes := cmp.Or(sig.ReservedBytes, 8192)
+	placeholder := "/ByteRange" + strings.Repeat(" ", 48) + "/Contents"
+	objects[sigObject] = fmt.Sprintf(
 		"<</Type/Sig/Filter/%s/SubFilter/%s%s%s<%s>>>",
-		cmp.Or(s.Filter, "Adobe.PPKLite"),
-		cmp.Or(s.SubFilter, "adbe.pkcs7.detached"),
-		s.Entries,
-		blank,
-		strings.Repeat("00", room),
+		cmp.Or(sig.Filter, "Adobe.PPKLite"),
+		cmp.Or(sig.SubFilter, "adbe.pkcs7.detached"),
+		sig.ExtraEntries,
+		placeholder,
+		strings.Repeat("00", reservedBytes),
 	)
-	maps.Copy(objects, s.With)
+	maps.Copy(objects, sig.ExtraObjects)
 
 	f = f.Update(objects)
-	at := bytes.LastIndex(f.Data, []byte(blank)) // a picture before it may have these bytes too
-	from := at + len(blank)
-	to := from + len("<>") + 2*room
-	r := [4]int{0, from, to, len(f.Data) - to}
-	if s.Range != nil {
-		r = s.Range(r)
+	placeholderStart := bytes.LastIndex(f.Data, []byte(placeholder)) // an earlier picture may contain the same bytes
+	valueStart := placeholderStart + len(placeholder)
+	valueEnd := valueStart + len("<>") + 2*reservedBytes
+	r := [4]int{0, valueStart, valueEnd, len(f.Data) - valueEnd}
+	if sig.OverrideRange != nil {
+		r = sig.OverrideRange(r)
 	}
 
-	copy(f.Data[at+len("/ByteRange"):], fmt.Sprint(r))
-	signature, err := s.Sign(slices.Concat(f.Data[r[0]:r[0]+r[1]], f.Data[r[2]:r[2]+r[3]]))
+	copy(f.Data[placeholderStart+len("/ByteRange"):], fmt.Sprint(r))
+	signature, err := sig.Sign(slices.Concat(f.Data[r[0]:r[0]+r[1]], f.Data[r[2]:r[2]+r[3]]))
 	if err != nil {
 		return File{}, fmt.Errorf("signing the PDF: %w", err)
 	}
 
-	if len(signature) > room {
-		return File{}, fmt.Errorf("the signature has %d bytes, want at most %d", len(signature), room)
+	if len(signature) > reservedBytes {
+		return File{}, fmt.Errorf("the signature has %d bytes, want at most %d", len(signature), reservedBytes)
 	}
 
-	hex.Encode(f.Data[from+1:], signature)
+	hex.Encode(f.Data[valueStart+1:], signature)
 	return f, nil
 }

@@ -98,7 +98,7 @@ func (d *Document) Objects(catalog, lastPage string) pdfbuild.Objects {
 			entries = lastPage
 		}
 
-		content := d.add(pdfbuild.Deflated("", p.content.Bytes()))
+		content := d.add(pdfbuild.DeflatedStream("", p.content.Bytes()))
 		fmt.Fprintf(
 			&kids,
 			"%d 0 R ",

@@ -61,10 +61,10 @@ func (d *Document) addImage(m *draw.Image, b *budget.Budget) int {
 	rgb, alpha := planes(decoded, m.Width, m.Height)
 	mask := ""
 	if slices.ContainsFunc(alpha, func(a byte) bool { return a != 0xff }) {
-		mask = fmt.Sprintf("/SMask %d 0 R", d.add(pdfbuild.Deflated(head+"DeviceGray", alpha)))
+		mask = fmt.Sprintf("/SMask %d 0 R", d.add(pdfbuild.DeflatedStream(head+"DeviceGray", alpha)))
 	}
 
-	return d.add(pdfbuild.Deflated(head+"DeviceRGB"+mask, rgb))
+	return d.add(pdfbuild.DeflatedStream(head+"DeviceRGB"+mask, rgb))
 }
 
 // planes returns three bytes of colour and one of opacity for each pixel, row by row.

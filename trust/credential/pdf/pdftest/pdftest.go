@@ -50,7 +50,7 @@ func Seal(t ofdtest.T, f pdfbuild.File, s Signing) pdfbuild.File {
 	t.Helper()
 	s.Place.Sign = func(signed []byte) ([]byte, error) { return s.Make(t, signed), nil }
 	s.Place.Time = cmp.Or(s.Place.Time, s.Value.Time, ofdtest.SignedAt)
-	s.Place.Room = cmp.Or(s.Place.Room, len(s.Make(t, []byte{0}))+64)
+	s.Place.ReservedBytes = cmp.Or(s.Place.ReservedBytes, len(s.Make(t, []byte{0}))+64)
 	f, err := f.Seal(s.Place)
 	if err != nil {
 		t.Fatal(err)
@@ -78,7 +78,7 @@ func Replace(file []byte, value func(signed []byte) []byte) []byte {
 
 // Alter returns file with another number on its page.
 func Alter(file []byte) []byte {
-	return bytes.Replace(file, []byte(pdfbuild.Text(Line)), []byte(pdfbuild.Text("示例证书 0002")), 1)
+	return bytes.Replace(file, []byte(pdfbuild.HexText(Line)), []byte(pdfbuild.HexText("示例证书 0002")), 1)
 }
 
 // Rewrite returns file with everything after its first line moved, as by a tool that saves it anew.
