@@ -119,7 +119,7 @@ func (n *notesWriter) write(doc *pdfdraw.Document) {
 		}
 	}
 
-	if doc.StandIns() > 0 {
+	if doc.MissingGlyphCount() > 0 {
 		n.drawRule()
 		n.writeRow("缺字 Missing glyphs", missingGlyphsNote...)
 	}
@@ -129,8 +129,8 @@ func (n *notesWriter) write(doc *pdfdraw.Document) {
 // gives the same information.
 func (n *notesWriter) newPage() {
 	n.page = n.doc.AddPage(pageWidth, pageHeight)
-	n.page.Text(contentLeft, contentTop, 6.5, watermarkTitle)
-	n.page.Text(contentLeft, contentBottom+9, 2.8, "有效期至 Valid until "+formatChinaTime(n.opts.ExpiresAt))
+	n.page.WriteText(contentLeft, contentTop, 6.5, watermarkTitle)
+	n.page.WriteText(contentLeft, contentBottom+9, 2.8, "有效期至 Valid until "+formatChinaTime(n.opts.ExpiresAt))
 	n.y = contentTop + 1.4*lineHeight
 	n.drawRule()
 }
@@ -143,7 +143,7 @@ func (n *notesWriter) ensureSpace(height float64) {
 }
 
 func (n *notesWriter) drawRule() {
-	n.page.Rectangles([4]float64{contentLeft, n.y - textSize, contentRight - contentLeft, 0.2})
+	n.page.FillRectangles([4]float64{contentLeft, n.y - textSize, contentRight - contentLeft, 0.2})
 	n.y += lineHeight / 2
 }
 
@@ -153,11 +153,11 @@ func (n *notesWriter) writeRow(label string, paragraphs ...string) {
 		return
 	}
 
-	labelLines := wrapText(n.doc.Ems, (valueLeft-contentLeft-2)/textSize, label)
-	valueLines := wrapText(n.doc.Ems, (contentRight-valueLeft)/textSize, paragraphs...)
+	labelLines := wrapText(n.doc.WidthInEms, (valueLeft-contentLeft-2)/textSize, label)
+	valueLines := wrapText(n.doc.WidthInEms, (contentRight-valueLeft)/textSize, paragraphs...)
 	size := textSize
 	if word := paragraphs[0]; len(paragraphs) == 1 && len(valueLines) > 1 && isWord(word) {
-		if fittedSize := (contentRight - valueLeft) / n.doc.Ems(word); fittedSize >= minTextSize {
+		if fittedSize := (contentRight - valueLeft) / n.doc.WidthInEms(word); fittedSize >= minTextSize {
 			valueLines = paragraphs
 			size = fittedSize
 		}
@@ -166,11 +166,11 @@ func (n *notesWriter) writeRow(label string, paragraphs ...string) {
 	for i := range max(len(labelLines), len(valueLines)) {
 		n.ensureSpace(0)
 		if i < len(labelLines) {
-			n.page.Text(contentLeft, n.y, textSize, labelLines[i])
+			n.page.WriteText(contentLeft, n.y, textSize, labelLines[i])
 		}
 
 		if i < len(valueLines) {
-			n.page.Text(valueLeft, n.y, size, valueLines[i])
+			n.page.WriteText(valueLeft, n.y, size, valueLines[i])
 		}
 
 		n.y += lineHeight
@@ -210,6 +210,6 @@ func (n *notesWriter) writeCode() {
 		}
 	}
 
-	n.page.Rectangles(darkRects...)
+	n.page.FillRectangles(darkRects...)
 	n.y += side + quietZone + lineHeight
 }

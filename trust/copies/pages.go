@@ -59,17 +59,17 @@ func drawPages(doc *pdfdraw.Document, original []byte, watermark []string) (omis
 // watermarkPage draws the same watermark on a PDF page that a draft draws on an OFD page.
 func watermarkPage(doc *pdfdraw.Document, page *pdfdraw.Page, area box, watermark []string) {
 	size := area.watermarkSize()
-	lines := wrapText(doc.Ems, watermarkWidth, watermark...)
+	lines := wrapText(doc.WidthInEms, watermarkWidth, watermark...)
 	for i, line := range lines {
 		start := draw.Matrix{
 			size,
 			0,
 			0,
 			size,
-			-size * doc.Ems(line) / 2,
+			-size * doc.WidthInEms(line) / 2,
 			watermarkLeading * size * float64(i-len(lines)/2),
 		}
-		page.Line(start.Then(area.watermarkMatrix()), draw.Color{R: 0.78, G: 0.12, B: 0.12, A: 0.43}, line)
+		page.WriteLine(start.Then(area.watermarkMatrix()), draw.Color{R: 0.78, G: 0.12, B: 0.12, A: 0.43}, line)
 	}
 }
 

@@ -50,7 +50,7 @@ func makePDF(original []byte, lockingSig *ofd.Signature, items []ofd.Item, opts 
 		return nil, err
 	}
 
-	gaps := (Gaps{doc.StandIns(), omissionCodes(notes.omissions), notes.code == nil})
+	gaps := (Gaps{doc.MissingGlyphCount(), omissionCodes(notes.omissions), notes.code == nil})
 	if opts.Warn != nil && (gaps.MissingGlyphCount > 0 || gaps.OmissionCodes != nil || gaps.NoQRCode) {
 		opts.Warn(gaps)
 	}
@@ -61,9 +61,9 @@ func makePDF(original []byte, lockingSig *ofd.Signature, items []ofd.Item, opts 
 // sealPDF writes the document in one revision with a signature field, so that no prefix of the file
 // is an unsigned PDF.
 func sealPDF(doc *pdfdraw.Document, signature pdfbuild.Signature) ([]byte, error) {
-	field := doc.Reserve()
-	value := doc.Reserve()
-	objects := doc.Objects(
+	field := doc.ReserveObjectNumber()
+	value := doc.ReserveObjectNumber()
+	objects := doc.Finish(
 		fmt.Sprintf("/Lang(zh-CN)/AcroForm<</SigFlags 3/Fields[%d 0 R]>>", field),
 		fmt.Sprintf("/Annots[%d 0 R]", field),
 	)

@@ -32,25 +32,26 @@ const pointsPerMM = 72 / 25.4
 
 // A Document collects pages. It is not safe for concurrent use.
 type Document struct {
-	font    *fonts.Subset
-	pages   []*Page
-	objects pdfbuild.Objects
-	next    int                 // the first free object number
-	images  map[*draw.Image]int // their objects; 0 if unreadable
-	states  []string            // the dictionaries of the graphics states
+	font           *fonts.Subset
+	pages          []*Page
+	objects        pdfbuild.Objects
+	nextObject     int                 // the first free object number
+	imageObjects   map[*draw.Image]int // object numbers; 0 if the image is unreadable
+	graphicsStates []string            // as PDF dictionaries
 }
 
-// New returns a document without pages. set may be nil.
-func New(set *fonts.Set) *Document {
+// New returns a document without pages. fontSet may be nil.
+func New(fontSet *fonts.Set) *Document {
 	return &Document{
-		font:    set.NewSubset(),
-		objects: pdfbuild.Objects{},
-		next:    fontObject + fonts.ObjectCount,
-		images:  map[*draw.Image]int{},
+		font:         fontSet.NewSubset(),
+		objects:      pdfbuild.Objects{},
+		nextObject:   fontObject + fonts.ObjectCount,
+		imageObjects: map[*draw.Image]int{},
 	}
 }
 
-// A Page takes lengths in millimetres from its top left corner, with y downwards.
+// A Page is one page of a Document. Coordinates are in millimetres from its top left corner, with y
+// pointing down.
 type Page struct {
 	doc           *Document
 	width, height float64
@@ -60,25 +61,25 @@ type Page struct {
 // AddPage appends an empty page.
 func (d *Document) AddPage(width, height float64) *Page {
 	p := &Page{doc: d, width: width, height: height}
-	p.op("cm", pointsPerMM, 0, 0, -pointsPerMM, 0, height*pointsPerMM)
+	p.writeOp("cm", pointsPerMM, 0, 0, -pointsPerMM, 0, height*pointsPerMM)
 	d.pages = append(d.pages, p)
 	return p
 }
 
-// Reserve returns an object number for the caller's use.
-func (d *Document) Reserve() int {
-	d.next++
-	return d.next - 1
+// ReserveObjectNumber returns an object number for the caller's use.
+func (d *Document) ReserveObjectNumber() int {
+	d.nextObject++
+	return d.nextObject - 1
 }
 
-func (d *Document) add(object string) int {
-	number := d.Reserve()
+func (d *Document) addObject(object string) int {
+	number := d.ReserveObjectNumber()
 	d.objects[number] = object
 	return number
 }
 
-// Ems returns the width of text that the caller is about to write.
-func (d *Document) Ems(text string) (width float64) {
+// WidthInEms returns the width of text that the caller is about to write.
+func (d *Document) WidthInEms(text string) (width float64) {
 	for _, r := range text {
 		width += d.font.AddGlyph(r).Advance
 	}
@@ -86,44 +87,45 @@ func (d *Document) Ems(text string) (width float64) {
 	return width
 }
 
-// StandIns returns how many different characters have become boxes so far.
-func (d *Document) StandIns() int { return len(d.font.MissingRunes()) }
+// MissingGlyphCount returns how many distinct characters have been drawn as boxes so far.
+func (d *Document) MissingGlyphCount() int { return len(d.font.MissingRunes()) }
 
-// Objects ends the document. catalog and lastPage are further entries of those dictionaries.
-func (d *Document) Objects(catalog, lastPage string) pdfbuild.Objects {
+// Finish completes the document and returns its objects. catalogEntries and lastPageEntries are
+// added to the dictionaries of the catalog and the last page.
+func (d *Document) Finish(catalogEntries, lastPageEntries string) pdfbuild.Objects {
 	var kids, images, states strings.Builder
-	for i, p := range d.pages {
+	for i, page := range d.pages {
 		entries := ""
 		if i == len(d.pages)-1 {
-			entries = lastPage
+			entries = lastPageEntries
 		}
 
-		content := d.add(pdfbuild.DeflatedStream("", p.content.Bytes()))
+		contentObject := d.addObject(pdfbuild.DeflatedStream("", page.content.Bytes()))
 		fmt.Fprintf(
 			&kids,
 			"%d 0 R ",
-			d.add(fmt.Sprintf(
+			d.addObject(fmt.Sprintf(
 				"<</Type/Page/Parent %d 0 R/Resources %d 0 R/MediaBox[0 0 %s]/Contents %d 0 R%s>>",
 				pagesObject,
 				resourcesObject,
-				appendNumbers(nil, p.width*pointsPerMM, p.height*pointsPerMM),
-				content,
+				appendNumbers(nil, page.width*pointsPerMM, page.height*pointsPerMM),
+				contentObject,
 				entries,
 			)),
 		)
 	}
 
-	for _, number := range slices.Sorted(maps.Values(d.images)) {
+	for _, number := range slices.Sorted(maps.Values(d.imageObjects)) {
 		if number != 0 {
 			fmt.Fprintf(&images, "/P%d %[1]d 0 R", number)
 		}
 	}
 
-	for i, state := range d.states {
+	for i, state := range d.graphicsStates {
 		fmt.Fprintf(&states, "/G%d%s", i, state)
 	}
 
-	d.objects[catalogObject] = fmt.Sprintf("<</Type/Catalog/Pages %d 0 R%s>>", pagesObject, catalog)
+	d.objects[catalogObject] = fmt.Sprintf("<</Type/Catalog/Pages %d 0 R%s>>", pagesObject, catalogEntries)
 	d.objects[pagesObject] = fmt.Sprintf("<</Type/Pages/Count %d/Kids[%s]>>", len(d.pages), &kids)
 	d.objects[resourcesObject] = fmt.Sprintf("<</Font<</F %d 0 R>>/XObject<<%s>>/ExtGState<<%s>>>>",
 		fontObject, &images, &states)
@@ -131,19 +133,19 @@ func (d *Document) Objects(catalog, lastPage string) pdfbuild.Objects {
 	return d.objects
 }
 
-// op writes an operator after its operands.
-func (p *Page) op(operator string, operands ...float64) {
+// writeOp writes an operator after its operands.
+func (p *Page) writeOp(operator string, operands ...float64) {
 	p.content.Write(appendNumbers(p.content.AvailableBuffer(), operands...))
 	p.content.WriteString(operator + "\n")
 }
 
-// state sets entries of the graphics state.
-func (p *Page) state(format string, args ...any) {
+// setGraphicsState sets entries of the graphics state.
+func (p *Page) setGraphicsState(format string, args ...any) {
 	state := "<<" + fmt.Sprintf(format, args...) + ">>"
-	i := slices.Index(p.doc.states, state)
+	i := slices.Index(p.doc.graphicsStates, state)
 	if i < 0 {
-		i = len(p.doc.states)
-		p.doc.states = append(p.doc.states, state)
+		i = len(p.doc.graphicsStates)
+		p.doc.graphicsStates = append(p.doc.graphicsStates, state)
 	}
 
 	fmt.Fprintf(&p.content, "/G%d gs\n", i)
@@ -158,12 +160,12 @@ func appendNumbers(b []byte, values ...float64) []byte {
 	return b
 }
 
-// Rectangles fills rectangles, each x, y, width and height, in black. They form one path, so
-// viewers leave no seams between them.
-func (p *Page) Rectangles(all ...[4]float64) {
-	for _, r := range all {
-		p.op("re", r[:]...)
+// FillRectangles fills rectangles in black. Each is given as x, y, width and height. They form one
+// path, so viewers leave no seams between them.
+func (p *Page) FillRectangles(rects ...[4]float64) {
+	for _, r := range rects {
+		p.writeOp("re", r[:]...)
 	}
 
-	p.op("f")
+	p.writeOp("f")
 }

@@ -57,7 +57,7 @@ func TestMuPDFShowsTheElements(t *testing.T) {
 	}, nil)
 	render := exec.Command(tier.Need(t, "mutool"), "draw", "-q", "-r", "25.4", "-F", "png", "-o", "-", "page.pdf")
 	render.Dir = t.TempDir()
-	err := os.WriteFile(filepath.Join(render.Dir, "page.pdf"), pdfbuild.File{}.Update(d.Objects("", "")).Data, 0o600)
+	err := os.WriteFile(filepath.Join(render.Dir, "page.pdf"), pdfbuild.File{}.Update(d.Finish("", "")).Data, 0o600)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func TestMuPDFShowsTheElements(t *testing.T) {
 		}
 	}
 
-	if d.StandIns() != 0 {
+	if d.MissingGlyphCount() != 0 {
 		t.Error("a glyph with an outline counts as missing")
 	}
 }

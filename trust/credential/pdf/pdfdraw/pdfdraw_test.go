@@ -29,12 +29,12 @@ func TestEmbeddedGlyphKeepsItsCharacter(t *testing.T) {
 	d := New(nil)
 	page := d.AddPage(10, 10)
 	page.Draw([]draw.Element{&draw.Text{Glyphs: []draw.Glyph{{Chars: "𠅤", Outline: square(0, -1, 1), Width: 1}}}}, nil)
-	if !bytes.Contains(page.content.Bytes(), []byte("3 Tr<0001>Tj")) || d.StandIns() != 0 {
-		t.Errorf("%d stand-ins and the content %q, want none and invisible text", d.StandIns(), &page.content)
+	if !bytes.Contains(page.content.Bytes(), []byte("3 Tr<0001>Tj")) || d.MissingGlyphCount() != 0 {
+		t.Errorf("%d stand-ins and the content %q, want none and invisible text", d.MissingGlyphCount(), &page.content)
 	}
 
-	page.Text(0, 0, 1, "𠅤𠅤")
-	if d.StandIns() != 1 {
-		t.Errorf("%d stand-ins once the box is shown, want 1", d.StandIns())
+	page.WriteText(0, 0, 1, "𠅤𠅤")
+	if d.MissingGlyphCount() != 1 {
+		t.Errorf("%d stand-ins once the box is shown, want 1", d.MissingGlyphCount())
 	}
 }
