@@ -27,7 +27,7 @@ func strangersFiles(ts *testscript.TestScript, _ bool, _ []string) {
 	a := ofdtest.NewAuthority(t, "")
 	signedBy := func(h ofdtest.Identity) []byte {
 		value := ofdtest.Value{Signer: h, Time: ofdtest.NotBefore}
-		return pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: value}).Data
+		return pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{Value: value}).Data
 	}
 
 	licence := a.Specimen(t, "持证主体", "示例甲")
@@ -35,7 +35,7 @@ func strangersFiles(ts *testscript.TestScript, _ bool, _ []string) {
 	rsaLetter := signedBy(ofdtest.NewRSA(t, "RSA", 2048))
 	signedAgain := pdftest.Document()
 	for _, signer := range []ofdtest.Identity{a.Signer, a.Maker} {
-		signedAgain = pdftest.Seal(t, signedAgain, pdftest.Signing{Value: ofdtest.Value{Signer: signer}})
+		signedAgain = pdftest.Seal(t, signedAgain, pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer}})
 	}
 
 	hostile := certs.Template{CommonName: "\x1b" + controls, NotBefore: ofdtest.NotBefore, NotAfter: ofdtest.NotAfter}
@@ -82,7 +82,7 @@ func BenchmarkWithoutNode(b *testing.B) {
 	scan := pdfbuild.New(pdfbuild.Page{Padding: 1_300_000})
 	for _, kind := range []string{"usual", "patent"} {
 		file := filepath.Join(b.TempDir(), "scan.pdf")
-		sealed := pdftest.Seal(b, scan, pdftest.Signing{Value: value, Z: kind == "patent"})
+		sealed := pdftest.Seal(b, scan, pdftest.SignatureSpec{Value: value, HashWithZ: kind == "patent"})
 		if err := os.WriteFile(file, sealed.Data, 0o600); err != nil {
 			b.Fatal(err)
 		}

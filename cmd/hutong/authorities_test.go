@@ -97,7 +97,7 @@ func (o *outside) writeFiles() {
 	}
 
 	writePDF := func(name string, by ofdtest.Identity) {
-		signing := pdftest.Signing{Value: ofdtest.Value{Signer: by, Time: sealed}}
+		signing := pdftest.SignatureSpec{Value: ofdtest.Value{Signer: by, Time: sealed}}
 		o.write(name, pdftest.Seal(t, pdfbuild.New(pdfbuild.Page{Lines: []string{name}}), signing).Data)
 	}
 

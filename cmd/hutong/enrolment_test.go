@@ -67,7 +67,7 @@ func writeEnrolmentFiles(ts *testscript.TestScript, _ bool, _ []string) {
 
 	sign := func(value ofdtest.Value) []byte {
 		page := pdfbuild.New(pdfbuild.Page{Lines: []string{value.Time.String()}})
-		return pdftest.Seal(t, page, pdftest.Signing{Value: value}).Data
+		return pdftest.Seal(t, page, pdftest.SignatureSpec{Value: value}).Data
 	}
 
 	crl := func(issuer ofdtest.Identity, madeAt trust.Time, entries ...certs.RevokedEntry) []byte {

@@ -75,12 +75,12 @@ func pdfSamples(t *testing.T) map[string][]byte {
 		return by.Issue(t, template)
 	}
 
-	signed := func(line string, s pdftest.Signing) []byte {
+	signed := func(line string, s pdftest.SignatureSpec) []byte {
 		s.Value.Time = now - trusttest.Day
 		return pdftest.Seal(t, pdfbuild.New(pdfbuild.Page{Lines: []string{line}}), s).Data
 	}
 
-	sealedBy := func(signer, maker ofdtest.Identity) pdftest.Signing {
+	sealedBy := func(signer, maker ofdtest.Identity) pdftest.SignatureSpec {
 		seal := ofdtest.Seal{
 			Version:   4,
 			Maker:     maker,
@@ -89,10 +89,10 @@ func pdfSamples(t *testing.T) map[string][]byte {
 			NotBefore: from,
 			NotAfter:  until,
 		}
-		return pdftest.Signing{
-			Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: signer, Seal: seal.Make(t)},
-			Z:     true,
-			Place: pdfbuild.Signature{AnnotationOnly: true},
+		return pdftest.SignatureSpec{
+			Value:     ofdtest.Value{Form: ofdtest.FormV4, Signer: signer, Seal: seal.Make(t)},
+			HashWithZ: true,
+			Placement: pdfbuild.Signature{AnnotationOnly: true},
 		}
 	}
 
@@ -113,7 +113,7 @@ func pdfSamples(t *testing.T) map[string][]byte {
 	transcript := pdfbuild.New(pdfbuild.Page{Lines: []string{"transcript"}})
 	for _, name := range []string{"Example University SM2", "Example University_2"} {
 		value := ofdtest.Value{Signer: issue(ownCA, certs.Template{CommonName: name}), Time: now - trusttest.Day}
-		transcript = pdftest.Seal(t, transcript, pdftest.Signing{Value: value})
+		transcript = pdftest.Seal(t, transcript, pdftest.SignatureSpec{Value: value})
 	}
 
 	return map[string][]byte{
@@ -125,7 +125,7 @@ func pdfSamples(t *testing.T) map[string][]byte {
 		"central/university/transcript.pdf": transcript.Data,
 		"central/patents/2026.pdf":          signed("patent", sealedBy(office(officeCode), maker)),
 		"central/patents/2023.pdf":          signed("patent of 2023", sealedBy(office(companyCode), maker)),
-		"central/copyright/software.pdf":    signed("copyright", pdftest.Signing{Value: ofdtest.Value{Signer: centre}}),
+		"central/copyright/software.pdf":    signed("copyright", pdftest.SignatureSpec{Value: ofdtest.Value{Signer: centre}}),
 	}
 }
 

@@ -128,21 +128,21 @@ func sealedPDF(ts *testscript.TestScript, _ bool, args []string) {
 	t := fatal{ts}
 	defer protector.Close()
 
-	by := func(id string) pdftest.Signing {
+	by := func(id string) pdftest.SignatureSpec {
 		value := ofdtest.Value{Signer: holderOf(ts, protector, args[1], id), Time: trust.TimeOf(time.Now())}
-		return pdftest.Signing{Value: value, Place: pdfbuild.Signature{ReservedBytes: 2048}}
+		return pdftest.SignatureSpec{Value: value, Placement: pdfbuild.Signature{ReservedBytes: 2048}}
 	}
 
 	f := pdftest.Seal(t, pdfbuild.New(pdfbuild.Page{Lines: []string{args[0]}}), by(args[2]))
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), f.Data, 0o600))
-	from, to := pdftest.Gap(f.Data)
+	from, to := pdftest.ContentsRange(f.Data)
 	ts.Setenv("RANGE", trust.Digest(sm3.Sum(f.Data[:from], f.Data[to:])).String())
 	ts.Setenv("WHOLE", trust.Digest(sm3.Sum(f.Data)).String())
 	switch len(args) {
 	case 4:
 		ts.Check(os.WriteFile(ts.MkAbs(args[3]), pdftest.Seal(t, f, by(args[2])).Data, 0o600))
 	case 5:
-		ts.Check(os.WriteFile(ts.MkAbs(args[4]), pdftest.Replace(f.Data, func(signed []byte) []byte {
+		ts.Check(os.WriteFile(ts.MkAbs(args[4]), pdftest.ReplaceSignature(f.Data, func(signed []byte) []byte {
 			return by(args[3]).Make(t, signed)
 		}), 0o600))
 	}

@@ -26,7 +26,7 @@ func aloneRows(t *testing.T) []aloneRow {
 	altered := licence.WithFile(pageFile, []byte("<a/>"))
 	extended := licence.WithFile("Doc_0/Pages/Page_1/Content.xml", []byte("<a/>"))
 	signedBy := func(h ofdtest.Identity) []byte {
-		return pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: ofdtest.Value{Signer: h}}).Data
+		return pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{Value: ofdtest.Value{Signer: h}}).Data
 	}
 
 	letter := signedBy(a.Signer)

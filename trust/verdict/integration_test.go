@@ -23,9 +23,9 @@ func passesOrIsGenuine(v *verdict.Verdict) bool {
 
 // TestNeverValidPDF changes every byte of an affirmed file and of a revoked one.
 func TestNeverValidPDF(t *testing.T) {
-	for name, signings := range map[string]func(*world) []pdftest.Signing{
-		"a seal":       func(w *world) []pdftest.Signing { return []pdftest.Signing{asPatent(w)} },
-		"two messages": func(*world) []pdftest.Signing { return []pdftest.Signing{byPolice(), byPolice()} },
+	for name, signings := range map[string]func(*world) []pdftest.SignatureSpec{
+		"a seal":       func(w *world) []pdftest.SignatureSpec { return []pdftest.SignatureSpec{asPatent(w)} },
+		"two messages": func(*world) []pdftest.SignatureSpec { return []pdftest.SignatureSpec{byPolice(), byPolice()} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -51,7 +51,7 @@ func TestNeverValidPDF(t *testing.T) {
 				t.Fatalf("the file itself is %v if affirmed, and %v if revoked", findingsOf(a), findingsOf(b))
 			}
 
-			from, to := pdftest.Gap(f.Data)
+			from, to := pdftest.ContentsRange(f.Data)
 			file := bytes.Clone(f.Data)
 			for at := 0; at < len(file); at++ {
 				file[at] ^= 1 << (at % 8)

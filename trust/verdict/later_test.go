@@ -230,7 +230,7 @@ func TestOrdersOfSignatures(t *testing.T) {
 			w.pdfWorld()
 			w.national.Roots = append(w.national.Roots, rsa.Certificate.Raw)
 			w.province(shanghai).Algorithms = []string{"SM2", "RS256"}
-			by := map[rune]pdftest.Signing{
+			by := map[rune]pdftest.SignatureSpec{
 				'S': byPolice(),
 				'R': messageBy(w.listFurther(police, rsa)),
 				'x': byAnybody(),
@@ -238,7 +238,7 @@ func TestOrdersOfSignatures(t *testing.T) {
 			f := pdftest.Document()
 			for _, key := range order {
 				s := by[key]
-				s.Place.ReservedBytes = 2000
+				s.Placement.ReservedBytes = 2000
 				f = pdftest.Seal(t, f, s)
 			}
 

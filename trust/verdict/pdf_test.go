@@ -34,19 +34,19 @@ func (w *world) pdfWorld() {
 	w.q.SubjectKeys = heldKeys{fileKey, harbourFileKey}
 }
 
-func messageBy(h ofdtest.Identity) pdftest.Signing {
-	return pdftest.Signing{Value: ofdtest.Value{Signer: h, Time: issued}, Place: pdfbuild.Signature{ReservedBytes: 1000}}
+func messageBy(h ofdtest.Identity) pdftest.SignatureSpec {
+	return pdftest.SignatureSpec{Value: ofdtest.Value{Signer: h, Time: issued}, Placement: pdfbuild.Signature{ReservedBytes: 1000}}
 }
 
-func byPolice() pdftest.Signing {
+func byPolice() pdftest.SignatureSpec {
 	return messageBy(ofdtest.Identity{Certificate: holderOf(keys().police), Key: keys().policeKey})
 }
 
-func byHarbour() pdftest.Signing {
+func byHarbour() pdftest.SignatureSpec {
 	return messageBy(ofdtest.Identity{Certificate: holderOf(keys().harbour), Key: keys().harbourKey})
 }
 
-func byAnybody() pdftest.Signing {
+func byAnybody() pdftest.SignatureSpec {
 	own := must(certs.SelfSigned(
 		rand.Reader,
 		certs.Template{CommonName: "anybody", NotBefore: begin, NotAfter: end},
@@ -56,12 +56,12 @@ func byAnybody() pdftest.Signing {
 }
 
 // asPatent is the police's seal signature in the shape of the patent office.
-func asPatent(w *world) pdftest.Signing {
+func asPatent(w *world) pdftest.SignatureSpec {
 	s := byPolice()
 	maker := ofdtest.Identity{Certificate: holderOf(keys().second), Key: keys().secondKey}
 	s.Value.Form = ofdtest.FormV4
-	s.Z = true
-	s.Place = pdfbuild.Signature{AnnotationOnly: true}
+	s.HashWithZ = true
+	s.Placement = pdfbuild.Signature{AnnotationOnly: true}
 	s.Value.Seal = ofdtest.Seal{
 		Version:   4,
 		Maker:     maker,
@@ -75,7 +75,7 @@ func asPatent(w *world) pdftest.Signing {
 
 // rangeOf computes the digest of the last range without the reader.
 func rangeOf(file []byte) trust.Digest {
-	from, to := pdftest.Gap(file)
+	from, to := pdftest.ContentsRange(file)
 	return sm3.Sum(file[:from], file[to:])
 }
 
@@ -96,17 +96,17 @@ func updated(objects pdfbuild.Objects) pdfChange {
 	return func(_ *world, f pdfbuild.File) []byte { return f.Update(objects).Data }
 }
 
-func signedAgain(by func() pdftest.Signing, with pdfbuild.Objects) pdfChange {
+func signedAgain(by func() pdftest.SignatureSpec, with pdfbuild.Objects) pdfChange {
 	return func(w *world, f pdfbuild.File) []byte {
 		s := by()
-		s.Place.ExtraObjects = with
+		s.Placement.ExtraObjects = with
 		return pdftest.Seal(w.t, f, s).Data
 	}
 }
 
-func valueOf(by func() pdftest.Signing) pdfChange {
+func valueOf(by func() pdftest.SignatureSpec) pdfChange {
 	return func(w *world, f pdfbuild.File) []byte {
-		return pdftest.Replace(f.Data, func(signed []byte) []byte { return by().Make(w.t, signed) })
+		return pdftest.ReplaceSignature(f.Data, func(signed []byte) []byte { return by().Make(w.t, signed) })
 	}
 }
 
@@ -114,7 +114,7 @@ func valueOf(by func() pdftest.Signing) pdfChange {
 func inGap(text string) pdfChange {
 	return func(_ *world, f pdfbuild.File) []byte {
 		file := bytes.Clone(f.Data)
-		_, to := pdftest.Gap(file)
+		_, to := pdftest.ContentsRange(file)
 		copy(file[to-len(text):], text)
 		return file
 	}
@@ -278,7 +278,7 @@ var pdfRows = func() []row {
 			return bytes.ReplaceAll(f.Data, []byte("2a811ccf55018311"), []byte("2a811ccf55018312")) // the OID of SM3
 		}), open, codes{verdict.AlgorithmNotAccepted}},
 		{"revoked, and the value is unreadable", shownPDF(revoked, func(_ *world, f pdfbuild.File) []byte {
-			return pdftest.Replace(f.Data, func([]byte) []byte { return []byte{1} })
+			return pdftest.ReplaceSignature(f.Data, func([]byte) []byte { return []byte{1} })
 		}), verdict.NotRead, codes{verdict.Malformed}},
 	}
 }()

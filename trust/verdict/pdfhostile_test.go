@@ -22,13 +22,13 @@ var layoutNames = map[pdfbuild.Layout]string{
 	pdfbuild.LayoutHybrid:  "hybrid",
 }
 
-func policeSigning(place pdfbuild.Signature) pdftest.Signing {
-	return pdftest.Signing{
+func policeSigning(place pdfbuild.Signature) pdftest.SignatureSpec {
+	return pdftest.SignatureSpec{
 		Value: ofdtest.Value{
 			Signer: ofdtest.Identity{Certificate: holderOf(keys().police), Key: keys().policeKey},
 			Time:   issued,
 		},
-		Place: place,
+		Placement: place,
 	}
 }
 
@@ -61,7 +61,7 @@ func (w *world) judgePDF(file []byte) *verdict.Verdict {
 
 func TestHostilePDFs(t *testing.T) {
 	for _, layout := range pdfLayouts {
-		blank := pdfbuild.New(pdfbuild.Page{Lines: []string{pdftest.Line}, Layout: layout})
+		blank := pdfbuild.New(pdfbuild.Page{Lines: []string{pdftest.DocumentText}, Layout: layout})
 		seal := func(f pdfbuild.File, place pdfbuild.Signature) []byte {
 			return pdftest.Seal(t, f, policeSigning(place)).Data
 		}
@@ -152,9 +152,9 @@ func TestHostilePDFs(t *testing.T) {
 				"a stranger":     {Certificate: holderOf(keys().foreignLeaf), Key: keys().leafKey},
 				"another issuer": {Certificate: holderOf(keys().harbour), Key: keys().harbourKey},
 			} {
-				again := pdftest.Signing{
-					Value: ofdtest.Value{Signer: by, Time: issued},
-					Place: pdfbuild.Signature{ExtraObjects: update},
+				again := pdftest.SignatureSpec{
+					Value:     ofdtest.Value{Signer: by, Time: issued},
+					Placement: pdfbuild.Signature{ExtraObjects: update},
 				}
 				all["another "+name+", signed by "+who] = hostile{
 					pdftest.Seal(t, good, again).Data,

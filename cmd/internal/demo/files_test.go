@@ -47,9 +47,9 @@ type sampleFile struct {
 
 // signedPDF returns a PDF with one line of text, which the signers have signed in turn.
 func signedPDF(t *testing.T, line string, signers ...ofdtest.Identity) []byte {
-	file := pdfbuild.New(pdfbuild.Page{Lines: []string{pdftest.Line, line}})
+	file := pdfbuild.New(pdfbuild.Page{Lines: []string{pdftest.DocumentText, line}})
 	for _, signer := range signers {
-		file = pdftest.Seal(t, file, pdftest.Signing{Value: ofdtest.Value{Signer: signer}})
+		file = pdftest.Seal(t, file, pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer}})
 	}
 
 	return file.Data

@@ -272,7 +272,7 @@ func TestSealedLicence(t *testing.T) {
 func TestSealedPDF(t *testing.T) {
 	w := newWorld(t)
 	police := w.home.Authorities[0]
-	file := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{
+	file := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{
 		Value: ofdtest.Value{Signer: ofdtest.Identity{Certificate: police.Certificate, Key: police.Key}, Time: w.Now()},
 	}).Data
 	w.sample("issued.pdf", string(file))

@@ -20,7 +20,7 @@ import (
 func signedPDF(t *testing.T, signers ...ofdtest.Identity) []byte {
 	file := pdftest.Document()
 	for _, signer := range signers {
-		file = pdftest.Seal(t, file, pdftest.Signing{Value: ofdtest.Value{Signer: signer}})
+		file = pdftest.Seal(t, file, pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer}})
 	}
 
 	return file.Data

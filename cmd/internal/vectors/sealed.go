@@ -71,8 +71,8 @@ func (s *showing) showOFD(signer ofdtest.Identity, metadata ...string) ofdtest.F
 
 // showPDF shows a sealed PDF, and returns the subject of its signed range.
 func (s *showing) showPDF(value ofdtest.Value) trust.Subject {
-	file := pdftest.Seal(panicking{}, pdftest.Document(), pdftest.Signing{Value: value}).Data
-	from, to := pdftest.Gap(file)
+	file := pdftest.Seal(panicking{}, pdftest.Document(), pdftest.SignatureSpec{Value: value}).Data
+	from, to := pdftest.ContentsRange(file)
 	s.query.Credential = file
 	return subjectOfFile(newSubjectKey, sm3.Sum(file[:from], file[to:]))
 }

@@ -93,7 +93,7 @@ func TestChangedPDF(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.FrontWith(t, withSharing)
 	by := ofdtest.Value{Signer: ofdtest.Identity{Certificate: w.Own.Certificate, Key: w.Own.Key}}
-	sealed := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: by}).Data
+	sealed := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{Value: by}).Data
 	file := string(sealed) + "\n"
 	in64 := base64.StdEncoding.EncodeToString([]byte(file))
 	length := fmt.Sprintf(`"sealedBytes":%d`, len(sealed))

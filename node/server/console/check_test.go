@@ -421,7 +421,7 @@ func (c *counter) testPDF(t *testing.T, p *browsertest.Page) {
 	police := c.Provinces["310000"].Authorities[0]
 	dir := t.TempDir()
 	by := ofdtest.Value{Signer: ofdtest.Identity{Certificate: police.Certificate, Key: police.Key}, Time: c.Now()}
-	file := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: by}).Data
+	file := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{Value: by}).Data
 	p.Upload("#files", counterFile(t, dir, "issued.pdf", file))
 	p.WaitText(".verdict.open", "文件真实，由上海市公安局签章，未被改动；状态不明")
 	p.Wait(

@@ -107,7 +107,7 @@ func (a *archive) seal(platform *trusttest.Authority) {
 	permit := func(text string, signers ...*trusttest.Authority) []byte {
 		file := pdfbuild.New(pdfbuild.Page{Lines: []string{text}})
 		for _, by := range signers {
-			file = pdftest.Seal(a, file, pdftest.Signing{Value: value(by)})
+			file = pdftest.Seal(a, file, pdftest.SignatureSpec{Value: value(by)})
 		}
 
 		return file.Data

@@ -96,7 +96,7 @@ func (f *folderTest) signature() ofdtest.Value {
 func (f *folderTest) savePDF(text string, names ...string) {
 	file := pdfbuild.New(pdfbuild.Page{Lines: []string{text}})
 	for _, name := range names {
-		file = pdftest.Seal(f, file, pdftest.Signing{Value: f.signature()})
+		file = pdftest.Seal(f, file, pdftest.SignatureSpec{Value: f.signature()})
 		f.save(name, file.Data)
 	}
 }

@@ -88,7 +88,7 @@ func newGallery(t testing.TB) *gallery {
 	}
 
 	g.sealPDF = func(file pdfbuild.File) []byte {
-		return pdftest.Seal(t, file, pdftest.Signing{Value: ofdtest.Value{Signer: signer, Time: now}}).Data
+		return pdftest.Seal(t, file, pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer, Time: now}}).Data
 	}
 
 	g.unsealed = ofdtest.Files(specimen.Document(

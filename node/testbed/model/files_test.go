@@ -34,7 +34,7 @@ func (w *world) sealPDF(l *licence, content pdfbuild.File, twoKeys bool) {
 			Seal:   l.seal(by),
 			Time:   trust.Time(l.truth.Issued),
 		}
-		return pdftest.Seal(w.rapid, f, pdftest.Signing{Value: value})
+		return pdftest.Seal(w.rapid, f, pdftest.SignatureSpec{Value: value})
 	}
 
 	file := seal(content, l.anchor)
@@ -45,7 +45,7 @@ func (w *world) sealPDF(l *licence, content pdfbuild.File, twoKeys bool) {
 	}
 
 	data := file.Data
-	from, to := pdftest.Gap(data)
+	from, to := pdftest.ContentsRange(data)
 	l.pdf = file
 	l.truth.File = true
 	l.signed = sm3.Sum(data[:from], data[to:])

@@ -22,12 +22,12 @@ import (
 
 // pdf returns a file that the office has sealed.
 func (o *office) pdf(serial int) pdfbuild.File {
-	return o.sealAgain(pdfbuild.New(pdfbuild.Page{Lines: []string{pdftest.Line, fmt.Sprint(o.table, " ", serial)}}))
+	return o.sealAgain(pdfbuild.New(pdfbuild.Page{Lines: []string{pdftest.DocumentText, fmt.Sprint(o.table, " ", serial)}}))
 }
 
 func (o *office) sealAgain(f pdfbuild.File) pdfbuild.File {
 	signer := ofdtest.Identity{Certificate: o.Certificate, Key: o.Key}
-	return pdftest.Seal(o.T, f, pdftest.Signing{Value: ofdtest.Value{Signer: signer, Time: trust.TimeOf(time.Now())}})
+	return pdftest.Seal(o.T, f, pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer, Time: trust.TimeOf(time.Now())}})
 }
 
 // wantVerdict waits for the first reason, or "valid". A heartbeat counts only from the next head on.
@@ -132,7 +132,7 @@ func filesByDigest(o *office) {
 	o.sql("ALTER TABLE $T ADD sm3 varchar(200), ADD ends varchar(20) DEFAULT 'never'")
 	files := []pdfbuild.File{o.pdf(0), o.pdf(1), o.pdf(2), o.pdf(3)}
 	for n, f := range files {
-		from, to := pdftest.Gap(f.Data)
+		from, to := pdftest.ContentsRange(f.Data)
 		o.sql("UPDATE $T SET sm3 = 'range:%s' WHERE n = %d", trust.Digest(sm3.Sum(f.Data[:from], f.Data[to:])), n)
 	}
 

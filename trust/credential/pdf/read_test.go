@@ -30,7 +30,7 @@ var (
 func sealer(t ofdtest.T) func(pdfbuild.File, pdfbuild.Signature) pdfbuild.File {
 	by := ofdtest.NewRootCA(t, "signer")
 	return func(f pdfbuild.File, place pdfbuild.Signature) pdfbuild.File {
-		return pdftest.Seal(t, f, pdftest.Signing{Value: ofdtest.Value{Signer: by}, Place: place})
+		return pdftest.Seal(t, f, pdftest.SignatureSpec{Value: ofdtest.Value{Signer: by}, Placement: place})
 	}
 }
 
@@ -76,7 +76,7 @@ func TestReadFindsTheSignature(t *testing.T) {
 				continue
 			}
 
-			from, to := pdftest.Gap(file)
+			from, to := pdftest.ContentsRange(file)
 			own := credential.Range{Digest: sm3.Sum(file[:from], file[to:]), End: len(file)}
 			_, intact := c.SealedDocument.Parties(nil)
 			if !intact ||
@@ -154,11 +154,11 @@ func TestReadRejects(t *testing.T) {
 		},
 		"cut short": {good[:len(good)-40], "cut short"},
 		"a value that is no signature": {
-			pdftest.Replace(good, func([]byte) []byte { return []byte{0x30, 1, 5} }),
+			pdftest.ReplaceSignature(good, func([]byte) []byte { return []byte{0x30, 1, 5} }),
 			"the signature of the PDF",
 		},
 		"a bare RSA value": {
-			pdftest.Replace(good, func([]byte) []byte { return der.Octets(make([]byte, 128)) }),
+			pdftest.ReplaceSignature(good, func([]byte) []byte { return der.Octets(make([]byte, 128)) }),
 			"not accepted: a bare RSA",
 		},
 		"encrypted": {
@@ -264,7 +264,7 @@ func TestEncrypted(t *testing.T) {
 		f := pdfbuild.New(pdfbuild.Page{Layout: layout})
 		at := bytes.LastIndex(f.Data, []byte("/Root"))
 		f.Data = slices.Concat(f.Data[:at], []byte("/Encrypt<<>>"), f.Data[at:])
-		return pdftest.Seal(t, f, pdftest.Signing{Value: v}).Data
+		return pdftest.Seal(t, f, pdftest.SignatureSpec{Value: v}).Data
 	}
 
 	// without them, only /M has a time
@@ -308,7 +308,7 @@ func encryptedDocument() pdfbuild.File {
 
 // In a file with an owner password, PDFBox 2.0.27 leaves ciphertext after the signature's value.
 func TestNonZeroPadding(t *testing.T) {
-	signing := pdftest.Signing{Value: ofdtest.Value{Signer: ofdtest.NewRootCA(t, "signer")}}
+	signing := pdftest.SignatureSpec{Value: ofdtest.Value{Signer: ofdtest.NewRootCA(t, "signer")}}
 	for _, c := range []struct {
 		name     string
 		document pdfbuild.File
@@ -319,7 +319,7 @@ func TestNonZeroPadding(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			file := pdftest.Seal(t, c.document, signing).Data
-			_, gapEnd := pdftest.Gap(file)
+			_, gapEnd := pdftest.ContentsRange(file)
 			copy(file[gapEnd-len("9f3c>"):], "9f3c>")
 			if _, err := read(file); (err == nil) != c.readable {
 				t.Errorf("Read() = %v, want success: %v", err, c.readable)
@@ -331,8 +331,8 @@ func TestNonZeroPadding(t *testing.T) {
 // Otherwise an expired key could extend an old file by omitting its signing time.
 func TestUndatedSignatureInheritsNoTime(t *testing.T) {
 	signer := ofdtest.NewRootCA(t, "signer")
-	dated := pdftest.Signing{Value: ofdtest.Value{Signer: signer}}
-	undated := pdftest.Signing{Value: ofdtest.Value{Signer: signer, Form: ofdtest.FormMessage}}
+	dated := pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer}}
+	undated := pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer, Form: ofdtest.FormMessage}}
 	first, err := read(pdftest.Seal(t, pdftest.Seal(t, encryptedDocument(), dated), undated).Data)
 	if err != nil {
 		t.Fatal(err)

@@ -131,7 +131,7 @@ func TestUndecided(t *testing.T) {
 func TestSealedPDF(t *testing.T) {
 	f := newFixture()
 	by := ofdtest.Value{Signer: ofdtest.Identity{Certificate: f.police.Certificate, Key: f.police.Key}, Time: now}
-	file := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: by}).Data
+	file := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{Value: by}).Data
 	for want, file := range map[verdict.Finding][]byte{
 		verdict.FormatNotGranted: file,
 		verdict.ContentAltered:   pdftest.Alter(file),

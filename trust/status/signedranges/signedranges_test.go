@@ -21,8 +21,8 @@ func TestRead(t *testing.T) {
 	own := ofdtest.NewAuthority(t, code)
 	other := ofdtest.NewAuthority(t, "11310000002420164J")
 	seal := func(f pdfbuild.File, by ofdtest.Identity) (pdfbuild.File, trust.Digest) {
-		f = pdftest.Seal(t, f, pdftest.Signing{Value: ofdtest.Value{Signer: by}})
-		from, to := pdftest.Gap(f.Data)
+		f = pdftest.Seal(t, f, pdftest.SignatureSpec{Value: ofdtest.Value{Signer: by}})
+		from, to := pdftest.ContentsRange(f.Data)
 		return f, sm3.Sum(f.Data[:from], f.Data[to:])
 	}
 
@@ -31,7 +31,7 @@ func TestRead(t *testing.T) {
 	countersigned, _ := seal(once, other.Signer)
 	thrice, third := seal(countersigned, own.Signer)
 	others, _ := seal(pdftest.Document(), other.Signer)
-	withSHA1 := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{
+	withSHA1 := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{
 		Value: ofdtest.Value{Signer: own.Signer, DigestAlgorithm: []int{1, 3, 14, 3, 2, 26}},
 	})
 	further := ofdtest.NewRootCA(t, "second key")

@@ -21,9 +21,9 @@ const (
 func (x *sealing) pdfMaker(z bool) func(*trusttest.Authority) *document {
 	return func(a *trusttest.Authority) *document {
 		blank := pdfbuild.New(pdfbuild.Page{Lines: []string{a.Code}, Padding: pdfScans})
-		signing := pdftest.Signing{Value: x.values[a], Z: z, Place: pdfbuild.Signature{AnnotationOnly: z, ReservedBytes: pdfRoom}}
+		signing := pdftest.SignatureSpec{Value: x.values[a], HashWithZ: z, Placement: pdfbuild.Signature{AnnotationOnly: z, ReservedBytes: pdfRoom}}
 		file := pdftest.Seal(panicOnFatal{}, blank, signing).Data
-		from, to := pdftest.Gap(file)
+		from, to := pdftest.ContentsRange(file)
 		d := newDocument(string(file), signing.Value.Signer.Key)
 		d.hashed = slices.Concat(file[:from], file[to:])
 		d.undecided = verdict.FileStatusNotStated

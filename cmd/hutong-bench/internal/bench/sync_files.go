@@ -23,7 +23,7 @@ import (
 func (s *syncRun) files(ctx context.Context) error {
 	s.Progress(fmt.Sprintf("sealing and loading %d PDFs", s.Files))
 	signer := ofdtest.Identity{Certificate: s.office.Certificate, Key: s.office.Key}
-	signing := pdftest.Signing{Value: ofdtest.Value{Signer: signer, Time: trust.TimeOf(time.Now())}}
+	signing := pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer, Time: trust.TimeOf(time.Now())}}
 	archive := filepath.Join(s.Clusters[0].Dir, "archive")
 	if err := os.Mkdir(archive, 0o700); err != nil {
 		return err

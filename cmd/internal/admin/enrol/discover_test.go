@@ -242,7 +242,7 @@ func TestDiscoverFindsEachKeyOfAFile(t *testing.T) {
 	second := w.Issue(pkitest.Profile{Name: "Example University_2"})
 	file := pdftest.Document()
 	for _, by := range []ofdtest.Identity{first.Identity, second.Identity} {
-		file = pdftest.Seal(t, file, pdftest.Signing{Value: ofdtest.Value{Signer: by, Time: now()}})
+		file = pdftest.Seal(t, file, pdftest.SignatureSpec{Value: ofdtest.Value{Signer: by, Time: now()}})
 	}
 
 	w.put("transcript.pdf", file.Data)
@@ -261,7 +261,7 @@ func TestDiscoverFindsEachKeyOfAFile(t *testing.T) {
 func TestDiscoverPDF(t *testing.T) {
 	w := newWorld(t)
 	office := w.Issue(pkitest.Profile{Name: "示例登记中心", Code: w.Authorities[0].Code})
-	file := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{
+	file := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{
 		Value: ofdtest.Value{Signer: office.Identity, Time: now()},
 	}).Data
 	w.put("issued.pdf", file)

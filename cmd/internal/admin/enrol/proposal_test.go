@@ -128,7 +128,7 @@ func TestDiscoverDemandsWhatACertificateLacks(t *testing.T) {
 		x := w.certify(w.CA, c.template)
 		w.put(
 			"sample.pdf",
-			pdftest.Seal(t, pdftest.Document(), pdftest.Signing{
+			pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{
 				Value: ofdtest.Value{Signer: x.Identity, Time: now()},
 			}).Data,
 		)

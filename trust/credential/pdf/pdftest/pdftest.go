@@ -14,44 +14,44 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// Line is the text of Document.
-const Line = "示例证书 0001"
+// DocumentText is the text of Document.
+const DocumentText = "示例证书 0001"
 
 // Document returns an unsigned PDF of one page.
-func Document() pdfbuild.File { return pdfbuild.New(pdfbuild.Page{Lines: []string{Line}}) }
+func Document() pdfbuild.File { return pdfbuild.New(pdfbuild.Page{Lines: []string{DocumentText}}) }
 
-// A Signing describes a signature. Value needs a Signer; without a Form it is a signed message with
-// attributes.
-type Signing struct {
-	Value ofdtest.Value
-	Z     bool               // the dataHash is SM3(Z ‖ range), as the patent office's
-	Place pdfbuild.Signature // without Sign; its Time is that of Value, and its Room is small
+// A SignatureSpec describes a signature. Value must have a Signer. If Value has no Form, it is a
+// signed message with attributes.
+type SignatureSpec struct {
+	Value     ofdtest.Value
+	HashWithZ bool               // the dataHash is SM3(Z ‖ range), as in the patent office's files
+	Placement pdfbuild.Signature // Placement is given without Sign. By default, its Time is that of Value, and it reserves little space.
 }
 
 // Make returns the signature's value over the signed bytes.
-func (s Signing) Make(t ofdtest.T, signed []byte) []byte {
+func (s SignatureSpec) Make(t ofdtest.T, signedBytes []byte) []byte {
 	t.Helper()
 	if s.Value.Form == "" {
 		s.Value.Form = ofdtest.FormMessage
 		s.Value.WithAttributes = true
 	}
 
-	if s.Z {
+	if s.HashWithZ {
 		z := s.Value.Signer.Certificate.SM2Key().Z()
-		sum := sm3.Sum(z[:], signed)
+		sum := sm3.Sum(z[:], signedBytes)
 		s.Value.DataHash = sum[:]
 	}
 
-	return s.Value.Make(t, signed)
+	return s.Value.Make(t, signedBytes)
 }
 
 // Seal returns f with one more revision, which holds the signature.
-func Seal(t ofdtest.T, f pdfbuild.File, s Signing) pdfbuild.File {
+func Seal(t ofdtest.T, f pdfbuild.File, s SignatureSpec) pdfbuild.File {
 	t.Helper()
-	s.Place.Sign = func(signed []byte) ([]byte, error) { return s.Make(t, signed), nil }
-	s.Place.Time = cmp.Or(s.Place.Time, s.Value.Time, ofdtest.SignedAt)
-	s.Place.ReservedBytes = cmp.Or(s.Place.ReservedBytes, len(s.Make(t, []byte{0}))+64)
-	f, err := f.Seal(s.Place)
+	s.Placement.Sign = func(signedBytes []byte) ([]byte, error) { return s.Make(t, signedBytes), nil }
+	s.Placement.Time = cmp.Or(s.Placement.Time, s.Value.Time, ofdtest.SignedAt)
+	s.Placement.ReservedBytes = cmp.Or(s.Placement.ReservedBytes, len(s.Make(t, []byte{0}))+64)
+	f, err := f.Seal(s.Placement)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,29 +59,30 @@ func Seal(t ofdtest.T, f pdfbuild.File, s Signing) pdfbuild.File {
 	return f
 }
 
-// Gap returns where the last /Contents string of a file of Seal starts and ends, with its brackets.
-func Gap(file []byte) (from, to int) {
-	from = bytes.LastIndex(file, []byte("/Contents<")) + len("/Contents")
-	return from, from + bytes.IndexByte(file[from:], '>') + 1
+// ContentsRange returns where the last /Contents string starts and ends, including its brackets.
+// The file must come from Seal.
+func ContentsRange(file []byte) (start, end int) {
+	start = bytes.LastIndex(file, []byte("/Contents<")) + len("/Contents")
+	return start, start + bytes.IndexByte(file[start:], '>') + 1
 }
 
-// Replace returns file with another value in its last signature, which must fit. No signed byte
-// changes. value gets those bytes.
-func Replace(file []byte, value func(signed []byte) []byte) []byte {
+// ReplaceSignature returns file with a different value in its last signature. makeValue receives
+// the signed bytes, which do not change, and its result must fit the reserved space.
+func ReplaceSignature(file []byte, makeValue func(signedBytes []byte) []byte) []byte {
 	file = bytes.Clone(file)
-	from, to := Gap(file)
-	room := file[from+1 : to-1]
-	copy(room, bytes.Repeat([]byte("0"), len(room)))
-	hex.Encode(room, value(slices.Concat(file[:from], file[to:])))
+	start, end := ContentsRange(file)
+	valueHex := file[start+1 : end-1]
+	copy(valueHex, bytes.Repeat([]byte("0"), len(valueHex)))
+	hex.Encode(valueHex, makeValue(slices.Concat(file[:start], file[end:])))
 	return file
 }
 
-// Alter returns file with another number on its page.
+// Alter returns file with a different number on its page.
 func Alter(file []byte) []byte {
-	return bytes.Replace(file, []byte(pdfbuild.HexText(Line)), []byte(pdfbuild.HexText("示例证书 0002")), 1)
+	return bytes.Replace(file, []byte(pdfbuild.HexText(DocumentText)), []byte(pdfbuild.HexText("示例证书 0002")), 1)
 }
 
-// Rewrite returns file with everything after its first line moved, as by a tool that saves it anew.
+// Rewrite returns file with everything after its first line moved, as if a tool had saved it again.
 func Rewrite(file []byte) []byte {
 	return bytes.Replace(file, []byte("\n"), []byte("\n%saved anew\n"), 1)
 }
