@@ -47,7 +47,7 @@ func TestSpentAnywhere(t *testing.T) {
 
 			spent := 0
 			step := budget.Work(20 * 1000) // a fifth of a signature
-			if photo.Kind(c.text) != "" {
+			if photo.MediaType(c.text) != "" {
 				step *= 100
 			}
 

@@ -44,5 +44,5 @@ func readPhoto(text string) (file []byte, ok bool) {
 		return nil, false
 	}
 
-	return file, photo.Decodes(file, query.MaxPhotoPixels, budget.New(photoWork, nil))
+	return file, photo.CanDecode(file, query.MaxPhotoPixels, budget.New(photoWork, nil))
 }

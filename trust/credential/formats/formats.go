@@ -50,7 +50,7 @@ func MediaType(text string) string {
 		return PDFType
 	}
 
-	if kind := photo.Kind(text); kind != "" {
+	if kind := photo.MediaType(text); kind != "" {
 		return kind
 	}
 
@@ -71,7 +71,7 @@ func MediaType(text string) string {
 func IsFile(text string) bool {
 	return strings.HasPrefix(text, zipMagic) ||
 		strings.HasPrefix(text, pdfMagic) ||
-		photo.Kind(text) != "" ||
+		photo.MediaType(text) != "" ||
 		isWrapped(strings.TrimFunc(text, isBlank))
 }
 
@@ -131,7 +131,7 @@ func (r reader) read(text string) (*credential.Credential, error) {
 		return nil, errArchiveInside
 	}
 
-	if photo.Kind(text) != "" {
+	if photo.MediaType(text) != "" {
 		codeText, err := readImage([]byte(text), r.budget)
 		if codes, ok := errors.AsType[credential.MultipleForeignCodesError](err); ok {
 			return nil, multipleCodesError(codes)

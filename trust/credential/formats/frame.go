@@ -27,7 +27,7 @@ func Detect(frame []byte, b *budget.Budget) (Detection, error) {
 			len(frame), MaxFrameBytes)
 	}
 
-	if photo.Kind(frame) != photo.JPEG {
+	if photo.MediaType(frame) != photo.JPEG {
 		return Detection{}, trust.Refuse(trust.Malformed, "the frame is not JPEG")
 	}
 

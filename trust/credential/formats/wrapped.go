@@ -106,7 +106,7 @@ func IsSharingResponse(text []byte) bool {
 func extractFromJSON(text string, b *budget.Budget) (string, error) {
 	var candidates, images []string
 	err := searchJSON(text, 0, b, func(s string) {
-		if photo.Kind(decodePrefix(s)) != "" {
+		if photo.MediaType(decodePrefix(s)) != "" {
 			images = appendDistinct(images, s)
 		} else {
 			candidates = appendDistinct(candidates, s)
@@ -187,7 +187,7 @@ func isCredential(text string) bool {
 func isBase64(text string) bool {
 	head := decodePrefix(text)
 	return strings.HasPrefix(head, zipMagic) ||
-		photo.Kind(head) != "" ||
+		photo.MediaType(head) != "" ||
 		describeFile(head) != nil ||
 		strings.HasPrefix(head, "HT1:")
 }

@@ -5,166 +5,172 @@ import (
 	"slices"
 )
 
-// A plane is an image with a threshold for each block of 8 × 8 pixels.
-type plane struct {
-	gray
-	limits  gray     // one pixel for each block; darker pixels are dark
-	corners []corner // the clearest first
+// A thresholdedImage is an image with a threshold for each block of 8 × 8 pixels.
+type thresholdedImage struct {
+	grayImage
+	thresholds grayImage // one value for each block; pixels below it count as dark
+	corners    []corner  // the clearest first
 }
 
-// newPlane sets each threshold a little below the mean of 7 × 7 blocks, so that an even surface is
-// light in spite of noise.
-func newPlane(g gray) *plane {
-	p := &plane{gray: g, limits: newGray((g.width+7)/8, (g.height+7)/8)}
-	means := make([]float32, len(p.limits.pixels))
+// newThresholdedImage sets each threshold a little below the mean of 7 × 7 blocks, so that an even
+// surface counts as light despite noise.
+func newThresholdedImage(g grayImage) *thresholdedImage {
+	img := &thresholdedImage{grayImage: g, thresholds: newGrayImage((g.width+7)/8, (g.height+7)/8)}
+	means := make([]float32, len(img.thresholds.pixels))
 	for i := range means {
-		left := i % p.limits.width * 8
-		top := i / p.limits.width * 8
+		left := i % img.thresholds.width * 8
+		top := i / img.thresholds.width * 8
 		sum := 0
-		n := 0
+		count := 0
 		for y := top; y < min(top+8, g.height); y += 2 {
 			part := g.row(y)[left:min(left+8, g.width)]
 			for _, shade := range part {
 				sum += int(shade)
 			}
 
-			n += len(part)
+			count += len(part)
 		}
 
-		means[i] = float32(sum) / float32(n)
+		means[i] = float32(sum) / float32(count)
 	}
 
-	for i, mean := range boxMean(means, p.limits.width, 3) {
-		p.limits.pixels[i] = byte(max(0, mean*0.97-1))
+	for i, mean := range boxMean(means, img.thresholds.width, 3) {
+		img.thresholds.pixels[i] = byte(max(0, mean*0.97-1))
 	}
 
-	return p
+	return img
 }
 
-func (p *plane) limit(x, y int) byte { return p.limits.pixels[y>>3*p.limits.width+x>>3] }
+func (t *thresholdedImage) thresholdAt(x, y int) byte {
+	return t.thresholds.pixels[y>>3*t.thresholds.width+x>>3]
+}
 
 // A corner is a finder pattern: a dark square of 3 modules, in a light ring and a dark ring
 // (ISO/IEC 18004, 6.3.3).
 type corner struct {
-	at     point   // the middle
-	module float64 // pixels along a module
-	hits   int     // how often, and how clearly, rows met it
+	centre     point
+	moduleSize float64 // in pixels
+	score      int     // how often, and how clearly, the scanned rows crossed the corner
 }
 
 func (c corner) scaled(factor float64) corner {
-	return corner{c.at * complex(factor, 0), c.module * factor, c.hits}
+	return corner{c.centre * complex(factor, 0), c.moduleSize * factor, c.score}
 }
 
-// distance returns the pixels to a point, along rows and columns.
-func (c corner) distance(to point) float64 { return math.Abs(real(c.at-to)) + math.Abs(imag(c.at-to)) }
+// distanceTo returns the Manhattan distance to p, in pixels.
+func (c corner) distanceTo(p point) float64 {
+	return math.Abs(real(c.centre-p)) + math.Abs(imag(c.centre-p))
+}
 
-// covers reports whether a point is so near that it stands for the same corner.
-func (c corner) covers(at point) bool { return c.distance(at) < 3*c.module }
+// covers reports whether p is close enough to count as the same corner.
+func (c corner) covers(p point) bool { return c.distanceTo(p) < 3*c.moduleSize }
 
-// runs are the lengths of five stretches along a line: dark, light, dark, light, dark.
-type runs [5]int
+// runLengths holds the lengths of five consecutive runs of pixels along a line: dark, light, dark,
+// light, dark.
+type runLengths [5]int
 
-func (r *runs) length() int { return r[0] + r[1] + r[2] + r[3] + r[4] }
+func (r *runLengths) total() int { return r[0] + r[1] + r[2] + r[3] + r[4] }
 
-// crossCorner compares the runs with 1:1:3:1:1. It measures from edge to like edge, which blur and
-// glare do not change.
-func (r *runs) crossCorner() bool {
-	all := r.length()
+// matchesCorner reports whether the runs have the ratio 1:1:3:1:1. It measures between edges of the
+// same kind, because blur and glare do not change those distances.
+func (r *runLengths) matchesCorner() bool {
+	total := r.total()
 
-	// half a module and 0.7 pixels
-	near := func(n, modules int) bool { return max(14*n-2*modules*all, 2*modules*all-14*n) <= all+10 }
-	return all >= 7 &&
+	// The tolerance is half a module plus 0.7 pixels.
+	isNear := func(n, modules int) bool { return max(14*n-2*modules*total, 2*modules*total-14*n) <= total+10 }
+	return total >= 7 &&
 		r[2] > max(r[0], r[4]) &&
-		near(r[0]+r[1], 2) &&
-		near(r[1]+r[2], 4) &&
-		near(r[2]+r[3], 4) &&
-		near(r[3]+r[4], 2)
+		isNear(r[0]+r[1], 2) &&
+		isNear(r[1]+r[2], 4) &&
+		isNear(r[2]+r[3], 4) &&
+		isNear(r[3]+r[4], 2)
 }
 
-// maxCorners ends the search for corners in one view. A sheet of 600 codes has fewer.
+// maxCorners limits the search for corners in one view. A sheet of 600 codes has fewer.
 const maxCorners = 2000
 
-// findCorners collects the corners that every other row crosses.
-func (p *plane) findCorners(pay afford) {
-	var found []corner
-	for y := 1; y < p.height && len(found) <= maxCorners; y += 2 {
-		limits := p.limits.row(y >> 3)
-		var r runs
-		start := 0
-		dark := false
-		for x, shade := range p.row(y) {
-			if shade < limits[x>>3] == dark {
+// findCorners scans every second row and collects the corners that those rows cross.
+func (t *thresholdedImage) findCorners(charge chargeFunc) {
+	var corners []corner
+	for y := 1; y < t.height && len(corners) <= maxCorners; y += 2 {
+		thresholds := t.thresholds.row(y >> 3)
+		var r runLengths
+		runStart := 0
+		isDark := false
+		for x, shade := range t.row(y) {
+			if shade < thresholds[x>>3] == isDark {
 				continue
 			}
 
-			r[0], r[1], r[2], r[3], r[4] = r[1], r[2], r[3], r[4], x-start
-			start = x
-			dark = !dark
-			if dark || r[2] < 3 || !r.crossCorner() {
+			r[0], r[1], r[2], r[3], r[4] = r[1], r[2], r[3], r[4], x-runStart
+			runStart = x
+			isDark = !isDark
+			if isDark || r[2] < 3 || !r.matchesCorner() {
 				continue
 			}
 
-			if c, ok := p.confirm(x-r[4]-r[3]-(r[2]+1)/2, y, r.length(), pay); ok && pay(len(found), compareCost) {
-				found = merge(found, c)
+			if c, ok := t.confirmCorner(x-r[4]-r[3]-(r[2]+1)/2, y, r.total(), charge); ok && charge(len(corners), compareCost) {
+				corners = mergeCorner(corners, c)
 			}
 		}
 	}
 
-	slices.SortStableFunc(found, func(a, b corner) int { return b.hits - a.hits })
-	p.corners = found
+	slices.SortStableFunc(corners, func(a, b corner) int { return b.score - a.score })
+	t.corners = corners
 }
 
-// confirm checks a corner that a row shows around x, y: along its column, its middle row and at
-// least one diagonal.
-func (p *plane) confirm(x, y, width int, pay afford) (corner, bool) {
-	if !pay(4*width, stepCost) {
+// confirmCorner checks a candidate corner that the row scan found around x, y. The pattern must
+// also appear along its column, its middle row and at least one diagonal.
+func (t *thresholdedImage) confirmCorner(x, y, width int, charge chargeFunc) (corner, bool) {
+	if !charge(4*width, stepCost) {
 		return corner{}, false
 	}
 
-	down, height, ok := p.cross(x, y, 0, 1, 2*width)
-	if !ok || 3*height < width || !pay(6*width+4*height, stepCost) {
+	offsetY, height, ok := t.crossCheck(x, y, 0, 1, 2*width)
+	if !ok || 3*height < width || !charge(6*width+4*height, stepCost) {
 		return corner{}, false
 	}
 
-	middleY := float64(y) + down
-	right, width, ok := p.cross(x, int(middleY), 1, 0, width)
+	centreY := float64(y) + offsetY
+	offsetX, width, ok := t.crossCheck(x, int(centreY), 1, 0, width)
 	if !ok {
 		return corner{}, false
 	}
 
-	c := corner{at: complex(float64(x)+right, middleY), module: float64(width+height) / 14, hits: 1}
-	_, _, falling := p.cross(int(real(c.at)), int(middleY), 1, 1, width+height)
-	_, _, rising := p.cross(int(real(c.at)), int(middleY), 1, -1, width+height)
-	if falling && rising {
-		c.hits = 3
+	c := corner{centre: complex(float64(x)+offsetX, centreY), moduleSize: float64(width+height) / 14, score: 1}
+	_, _, fallingDiagonalOK := t.crossCheck(int(real(c.centre)), int(centreY), 1, 1, width+height)
+	_, _, risingDiagonalOK := t.crossCheck(int(real(c.centre)), int(centreY), 1, -1, width+height)
+	if fallingDiagonalOK && risingDiagonalOK {
+		c.score = 3
 	}
 
-	return c, falling || rising
+	return c, fallingDiagonalOK || risingDiagonalOK
 }
 
-// cross looks for a corner on the line through x, y in the direction dx, dy, at most reach steps
-// each way. It returns the offset of the corner's middle and its length, both in steps.
-func (p *plane) cross(x, y, dx, dy, reach int) (offset float64, length int, ok bool) {
-	before, ok := p.rings(x, y, -dx, -dy, reach)
+// crossCheck looks for a corner on the line through x, y in the direction dx, dy, at most maxSteps
+// steps each way. It returns the offset of the corner's centre and the corner's length, both in
+// steps.
+func (t *thresholdedImage) crossCheck(x, y, dx, dy, maxSteps int) (offset float64, length int, ok bool) {
+	backRuns, ok := t.measureRings(x, y, -dx, -dy, maxSteps)
 	if !ok {
 		return 0, 0, false
 	}
 
-	after, ok := p.rings(x+dx, y+dy, dx, dy, reach-1)
-	r := runs{before[2], before[1], before[0] + after[0], after[1], after[2]}
-	return float64(2*(after[0]-before[0])+after[1]-before[1])/4 + 1, r.length(), ok && r.crossCorner()
+	forwardRuns, ok := t.measureRings(x+dx, y+dy, dx, dy, maxSteps-1)
+	r := runLengths{backRuns[2], backRuns[1], backRuns[0] + forwardRuns[0], forwardRuns[1], forwardRuns[2]}
+	return float64(2*(forwardRuns[0]-backRuns[0])+forwardRuns[1]-backRuns[1])/4 + 1, r.total(), ok && r.matchesCorner()
 }
 
-// rings measures a dark, a light and a dark run from x, y outward. The image's border may end the
-// last one.
-func (p *plane) rings(x, y, dx, dy, reach int) (lengths [3]int, ok bool) {
+// measureRings measures a dark, a light and a dark run from x, y outward. The image's border may
+// end the last one.
+func (t *thresholdedImage) measureRings(x, y, dx, dy, maxSteps int) (lengths [3]int, ok bool) {
 	run := 0
-	for range reach + 1 {
-		if x < 0 || y < 0 || x >= p.width || y >= p.height {
+	for range maxSteps + 1 {
+		if x < 0 || y < 0 || x >= t.width || y >= t.height {
 			return lengths, run == 2
 		}
 
-		if dark := p.pixels[y*p.width+x] < p.limit(x, y); dark == (run == 1) {
+		if isDark := t.pixels[y*t.width+x] < t.thresholdAt(x, y); isDark == (run == 1) {
 			run++
 			if run == 3 {
 				return lengths, true
@@ -178,19 +184,19 @@ func (p *plane) rings(x, y, dx, dy, reach int) (lengths [3]int, ok bool) {
 	return lengths, false
 }
 
-// merge averages c into the corner that covers it, or else appends it.
-func merge(found []corner, c corner) []corner {
-	for i, f := range found {
-		if f.covers(c.at) {
-			share := float64(c.hits) / float64(f.hits+c.hits)
-			found[i] = corner{
-				f.at + (c.at-f.at)*complex(share, 0),
-				f.module + (c.module-f.module)*share,
-				f.hits + c.hits,
+// mergeCorner averages c into the corner that covers it, or else appends it.
+func mergeCorner(corners []corner, c corner) []corner {
+	for i, existing := range corners {
+		if existing.covers(c.centre) {
+			share := float64(c.score) / float64(existing.score+c.score)
+			corners[i] = corner{
+				existing.centre + (c.centre-existing.centre)*complex(share, 0),
+				existing.moduleSize + (c.moduleSize-existing.moduleSize)*share,
+				existing.score + c.score,
 			}
-			return found
+			return corners
 		}
 	}
 
-	return append(found, c)
+	return append(corners, c)
 }

@@ -26,15 +26,15 @@ func TestCanceled(t *testing.T) {
 	}
 
 	s := newSearch(1<<20, nil, budget.New(budget.Second, ended))
-	s.scanSizes(luminance(code(t, text, 4)))
-	if _, err := s.result(); len(s.texts) > 0 || !errors.Is(err, budget.ErrCanceled) {
-		t.Errorf("search = %q, %v, want %v", s.texts, err, budget.ErrCanceled)
+	s.scanSizes(toGray(code(t, text, 4)))
+	if _, err := s.result(); len(s.wantedTexts) > 0 || !errors.Is(err, budget.ErrCanceled) {
+		t.Errorf("search = %q, %v, want %v", s.wantedTexts, err, budget.ErrCanceled)
 	}
 }
 
 // texture returns blots of about size pixels. It has many false corners.
 func texture(width, height, size int) *image.Gray {
-	blots := newGray(width/size+2, height/size+2)
+	blots := newGrayImage(width/size+2, height/size+2)
 	g := image.NewGray(image.Rect(0, 0, width, height))
 	_, _ = rand.NewChaCha8([32]byte{}).Read(blots.pixels) // never fails
 	for i := range g.Pix {

@@ -13,12 +13,12 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
-// This file joins the parts of gozxing's decoder itself. The library's own Decoder refuses a code
-// that declares a character set which it does not know, GBK and GB 18030 among them, and has no way
-// to add one.
+// This file calls the stages of gozxing's decoder directly. The library's own Decoder refuses a
+// code that declares a character set which it does not know, GBK and GB 18030 among them, and has
+// no way to add one.
 
 // decodeModules corrects errors and returns the text, or "". The modules may be mirrored.
-func decodeModules(size int, dark func(x, y int) bool) (text string) {
+func decodeModules(size int, isDark func(x, y int) bool) (text string) {
 	defer func() { _ = recover() }() // the library derives indexes from the bits, and can panic
 
 	bits, err := gozxing.NewSquareBitMatrix(size)
@@ -28,7 +28,7 @@ func decodeModules(size int, dark func(x, y int) bool) (text string) {
 
 	for y := range size {
 		for x := range size {
-			if dark(x, y) {
+			if isDark(x, y) {
 				bits.Set(x, y)
 			}
 		}
@@ -83,43 +83,43 @@ func decodeMatrix(parser *decoder.BitMatrixParser) string {
 	corrector := reedsolomon.NewReedSolomonDecoder(reedsolomon.GenericGF_QR_CODE_FIELD_256)
 	for _, block := range blocks {
 		words := make([]int, len(block.GetCodewords()))
-		n := block.GetNumDataCodewords()
+		dataCount := block.GetNumDataCodewords()
 		for i, word := range block.GetCodewords() {
 			words[i] = int(word)
 		}
 
-		if corrector.Decode(words, len(words)-n) != nil {
+		if corrector.Decode(words, len(words)-dataCount) != nil {
 			return ""
 		}
 
-		for _, word := range words[:n] {
+		for _, word := range words[:dataCount] {
 			data = append(data, byte(word))
 		}
 	}
 
-	s := segments{bits: common.NewBitSource(data), version: version, eci: undeclared}
-	return s.read()
+	reader := segmentReader{bits: common.NewBitSource(data), version: version, eci: noECI}
+	return reader.readAll()
 }
 
-// undeclared stands for the ECI of a code that has none.
-const undeclared = -1
+// noECI is the ECI value of a code that does not declare a character set.
+const noECI = -1
 
-// segments is the state of reading a code's data (ISO/IEC 18004, 7.4).
-type segments struct {
+// A segmentReader reads the segments of a code's data (ISO/IEC 18004, 7.4).
+type segmentReader struct {
 	bits    *common.BitSource
 	version *decoder.Version
-	fnc1    bool
+	hasFNC1 bool
 
-	text    []byte
-	eci     int    // the Extended Channel Interpretation in force, which declares a character set
-	pending []byte // not yet decoded, because a writer may split one character between segments
+	text         []byte
+	eci          int    // the Extended Channel Interpretation in force, which declares a character set
+	pendingBytes []byte // not yet decoded, because a writer may split one character between segments
 }
 
-// read returns the text of all segments, or "" if one is malformed.
-func (s *segments) read() string {
+// readAll returns the text of all segments, or "" if one is malformed.
+func (s *segmentReader) readAll() string {
 	const modeBits = 4
 	for s.bits.Available() >= modeBits {
-		indicator, _ := s.bits.ReadBits(modeBits) // they are available
+		indicator, _ := s.bits.ReadBits(modeBits) // cannot fail: enough bits are available
 		mode, err := decoder.ModeForBits(indicator)
 		if mode == decoder.Mode_TERMINATOR {
 			break
@@ -134,10 +134,10 @@ func (s *segments) read() string {
 	return string(s.text)
 }
 
-func (s *segments) readSegment(mode *decoder.Mode) (err error) {
+func (s *segmentReader) readSegment(mode *decoder.Mode) (err error) {
 	switch mode {
 	case decoder.Mode_FNC1_FIRST_POSITION, decoder.Mode_FNC1_SECOND_POSITION:
-		s.fnc1 = true
+		s.hasFNC1 = true
 		return nil
 	case decoder.Mode_STRUCTURED_APPEND:
 		_, err = s.bits.ReadBits(16) // the position and the parity
@@ -159,9 +159,9 @@ func (s *segments) readSegment(mode *decoder.Mode) (err error) {
 
 	switch mode {
 	case decoder.Mode_NUMERIC:
-		s.pending, err = decoder.DecodedBitStreamParser_decodeNumericSegment(s.bits, s.pending, count)
+		s.pendingBytes, err = decoder.DecodedBitStreamParser_decodeNumericSegment(s.bits, s.pendingBytes, count)
 	case decoder.Mode_ALPHANUMERIC:
-		s.pending, err = decoder.DecodedBitStreamParser_decodeAlphanumericSegment(s.bits, s.pending, count, s.fnc1)
+		s.pendingBytes, err = decoder.DecodedBitStreamParser_decodeAlphanumericSegment(s.bits, s.pendingBytes, count, s.hasFNC1)
 	case decoder.Mode_HANZI:
 		s.flush()
 		s.text, err = decoder.DecodedBitStreamParser_decodeHanziSegment(s.bits, s.text, count)
@@ -172,26 +172,26 @@ func (s *segments) readSegment(mode *decoder.Mode) (err error) {
 		for ; count > 0 && err == nil; count-- {
 			var b int
 			b, err = s.bits.ReadBits(8)
-			s.pending = append(s.pending, byte(b))
+			s.pendingBytes = append(s.pendingBytes, byte(b))
 		}
 	}
 
 	return err
 }
 
-func (s *segments) flush() {
-	text, ok := decodeDeclared(s.eci, s.pending)
+func (s *segmentReader) flush() {
+	text, ok := decodeCharset(s.eci, s.pendingBytes)
 	if !ok { // keep the bytes, as a scanner does
-		text = string(s.pending)
+		text = string(s.pendingBytes)
 	}
 
 	s.text = append(s.text, text...)
-	s.pending = s.pending[:0]
+	s.pendingBytes = s.pendingBytes[:0]
 }
 
-// decodeDeclared decodes b in the character set with this number in the AIM's ECI register. ok is
-// false if the set is undeclared or unknown, or if b is not in it.
-func decodeDeclared(eci int, b []byte) (text string, ok bool) {
+// decodeCharset decodes b in the character set with this number in the AIM's ECI register. ok is
+// false if the set is undeclared or unknown, or if b is not valid in that set.
+func decodeCharset(eci int, b []byte) (text string, ok bool) {
 	const (
 		gb2312  = 29
 		gbk     = 31
@@ -211,12 +211,12 @@ func decodeDeclared(eci int, b []byte) (text string, ok bool) {
 		return decodeUTF32(b, binary.LittleEndian)
 	}
 
-	known, _ := common.GetCharacterSetECIByValue(eci) // nil with an error
-	if known == nil {
+	characterSet, _ := common.GetCharacterSetECIByValue(eci) // nil on error
+	if characterSet == nil {
 		return "", false
 	}
 
-	text, err := known.GetCharset().NewDecoder().String(string(b))
+	text, err := characterSet.GetCharset().NewDecoder().String(string(b))
 	return text, err == nil
 }
 

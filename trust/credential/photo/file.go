@@ -15,60 +15,60 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 )
 
-// A file is an encoded image of a permitted size.
-type file struct {
+// An imageFile is an encoded image of a permitted size.
+type imageFile struct {
 	data          []byte
 	width, height int
-	open          func(io.Reader) (image.Image, error)
-	price         budget.Work // of decode, per pixel
+	decodeImage   func(io.Reader) (image.Image, error)
+	costPerPixel  budget.Work // charged by decode
 }
 
-func (f file) pixels() int { return f.width * f.height }
+func (f imageFile) pixelCount() int { return f.width * f.height }
 
-// inspect reads an image's header and checks its size.
-func inspect(data []byte) (file, error) {
+// inspectImage reads an image's header and checks its size.
+func inspectImage(data []byte) (imageFile, error) {
 	if len(data) > MaxBytes {
-		return file{}, trust.Refuse(trust.TooLarge, "the image has %d bytes, must have at most %d; scale it down",
+		return imageFile{}, trust.Refuse(trust.TooLarge, "the image has %d bytes, must have at most %d; scale it down",
 			len(data), MaxBytes)
 	}
 
-	f := file{data: data, price: 2*budget.PixelDecode + 2*budget.PixelScan} // assumes four 16-bit channels
-	config := jpeg.DecodeConfig
-	switch Kind(data) {
+	f := imageFile{data: data, costPerPixel: 2*budget.PixelDecode + 2*budget.PixelScan} // assumes four 16-bit channels
+	decodeConfig := jpeg.DecodeConfig
+	switch MediaType(data) {
 	case PNG:
-		config = png.DecodeConfig
-		f.open = png.Decode
+		decodeConfig = png.DecodeConfig
+		f.decodeImage = png.Decode
 	case WebP:
-		config = webp.DecodeConfig
-		f.open = webp.Decode
+		decodeConfig = webp.DecodeConfig
+		f.decodeImage = webp.Decode
 	case JPEG:
 		// Count the scans over the whole image; cameras and browsers write one to ten. The third
 		// byte starts the scan header's length, and makes chance matches in metadata rare.
-		passes := bytes.Count(data, []byte{0xff, 0xda, 0})
-		f.open = jpeg.Decode
-		f.price = budget.PixelDecode + budget.Work(passes+2)*budget.PixelScan
+		scanCount := bytes.Count(data, []byte{0xff, 0xda, 0})
+		f.decodeImage = jpeg.Decode
+		f.costPerPixel = budget.PixelDecode + budget.Work(scanCount+2)*budget.PixelScan
 	default:
-		return file{}, trust.Refuse(trust.Malformed, "the image is not PNG, JPEG or WebP")
+		return imageFile{}, trust.Refuse(trust.Malformed, "the image is not PNG, JPEG or WebP")
 	}
 
-	size, err := config(bytes.NewReader(data))
+	config, err := decodeConfig(bytes.NewReader(data))
 	if err != nil {
-		return file{}, unreadable(err)
+		return imageFile{}, unreadableImageError(err)
 	}
 
 	limit := MaxPixels
-	if isCameraJPEG(data, size) {
+	if isCameraJPEG(data, config) {
 		limit = MaxCameraPixels
 	}
 
-	if size.Width < 1 || size.Height < 1 || size.Width > limit/size.Height {
-		return file{}, trust.Refuse(trust.TooLarge,
+	if config.Width < 1 || config.Height < 1 || config.Width > limit/config.Height {
+		return imageFile{}, trust.Refuse(trust.TooLarge,
 			"the image has %d × %d pixels, must have at most %d in total; scale it down",
-			size.Width, size.Height, limit)
+			config.Width, config.Height, limit)
 	}
 
-	f.width = size.Width
-	f.height = size.Height
+	f.width = config.Width
+	f.height = config.Height
 	return f, nil
 }
 
@@ -77,7 +77,7 @@ func inspect(data []byte) (file, error) {
 // takes 15.
 func isCameraJPEG(data []byte, config image.Config) bool {
 	components := map[color.Model]byte{color.GrayModel: 1, color.YCbCrModel: 3}
-	if Kind(data) != JPEG || components[config.ColorModel] == 0 {
+	if MediaType(data) != JPEG || components[config.ColorModel] == 0 {
 		return false
 	}
 
@@ -89,15 +89,15 @@ func isCameraJPEG(data []byte, config image.Config) bool {
 	return !bytes.Contains(data, header)
 }
 
-// Decodes reports whether data is a complete JPEG or PNG of at most maxPixels that can be decoded
-// within b. It checks the size in the header before it allocates any pixel.
-func Decodes(data []byte, maxPixels int, b *budget.Budget) bool {
-	if kind := Kind(data); kind != JPEG && kind != PNG {
+// CanDecode reports whether data is a complete JPEG or PNG of at most maxPixels that can be decoded
+// within b. It checks the size in the header before it allocates any pixels.
+func CanDecode(data []byte, maxPixels int, b *budget.Budget) bool {
+	if kind := MediaType(data); kind != JPEG && kind != PNG {
 		return false
 	}
 
-	f, err := inspect(data)
-	if err != nil || f.pixels() > min(maxPixels, MaxPixels) {
+	f, err := inspectImage(data)
+	if err != nil || f.pixelCount() > min(maxPixels, MaxPixels) {
 		return false
 	}
 
@@ -106,27 +106,27 @@ func Decodes(data []byte, maxPixels int, b *budget.Budget) bool {
 }
 
 // decode returns the image in grayscale.
-func (f file) decode(b *budget.Budget) (gray, error) {
-	if err := b.Charge(f.pixels(), f.price); err != nil {
-		return gray{}, err
+func (f imageFile) decode(b *budget.Budget) (grayImage, error) {
+	if err := b.Charge(f.pixelCount(), f.costPerPixel); err != nil {
+		return grayImage{}, err
 	}
 
-	img, err := f.open(&pacedReader{data: f.data, budget: b})
+	img, err := f.decodeImage(&budgetReader{data: f.data, budget: b})
 	if err != nil {
-		return gray{}, unreadable(err)
+		return grayImage{}, unreadableImageError(err)
 	}
 
-	return luminance(img), nil
+	return toGray(img), nil
 }
 
-// A pacedReader returns small chunks, so that decoding stops soon after the budget fails.
-type pacedReader struct {
+// A budgetReader returns small chunks, so that decoding stops soon after the budget fails.
+type budgetReader struct {
 	data   []byte
 	budget *budget.Budget
 }
 
 // Read implements io.Reader.
-func (r *pacedReader) Read(p []byte) (int, error) {
+func (r *budgetReader) Read(p []byte) (int, error) {
 	if err := r.budget.Err(); err != nil {
 		return 0, err
 	}
@@ -140,6 +140,6 @@ func (r *pacedReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-func unreadable(err error) error {
+func unreadableImageError(err error) error {
 	return trust.Refuse(trust.Malformed, "the image cannot be read: %.100s", err.Error())
 }

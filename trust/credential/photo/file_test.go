@@ -32,7 +32,7 @@ func TestPixelLimits(t *testing.T) {
 		{"progressive", costly.Passes(4096, 3072, 1), costly.Passes(4096, 3073, 1), MaxPixels},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			// With an empty budget, any attempt to decode fails with ErrSpent.
+			// With an empty budget, any attempt to decode fails with ErrExhausted.
 			if _, err := Read(test.largest, nil, budget.New(0, nil)); !errors.Is(err, budget.ErrExhausted) {
 				t.Errorf("Read(largest) = %v, want %v", err, budget.ErrExhausted)
 			}

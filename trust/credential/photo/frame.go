@@ -10,10 +10,10 @@ import (
 // A frame is three corners that may belong to one code. With its weights it determines a projective
 // map, so it needs neither a fourth corner nor an alignment pattern.
 type frame struct {
-	corners [3]corner  // top left, top right, bottom left
-	weights [2]float64 // projective, of the last two corners; the first has 1
-	modules float64    // along a side of the code; an estimate
-	flaw    float64    // 0 for a small, clear code seen from the front
+	corners       [3]corner  // top left, top right, bottom left
+	weights       [2]float64 // projective weights of the last two corners; the first has weight 1
+	estimatedSize float64    // modules along a side of the code
+	penalty       float64    // 0 for a small, clear code seen from the front
 }
 
 func (f frame) scaled(factor float64) frame {
@@ -24,88 +24,88 @@ func (f frame) scaled(factor float64) frame {
 	return f
 }
 
-// A leg leads from the middle of one corner to that of another. The zero leg joins corners that
-// cannot belong together.
+// A leg is the line between the centres of two corners. The zero value means that the corners
+// cannot belong to the same code.
 type leg struct {
-	modules float64    // the distance over the geometric mean of both pitches
-	weight  float64    // the root of the ratio of both pitches
-	course  complex128 // the logarithm of the vector: of its length, and its angle
-	blocked bool       // by another corner
+	modules   float64    // the distance divided by the geometric mean of the two corners' pitches
+	weight    float64    // the square root of the ratio of the two pitches
+	logVector complex128 // the real part is the logarithm of the length, the imaginary part the angle
+	isBlocked bool       // a third corner lies in between
 }
 
-// frames returns the frames that the corners can form, the best first.
-func (p *plane) frames(corners []corner, pay afford) (all []frame) {
-	if n := len(corners); !pay(n*(n-1)/2, legCost) || !pay(n*n*(n+len(p.corners)/2), compareCost) {
+// findFrames returns the frames that the corners can form, the best first.
+func (t *thresholdedImage) findFrames(corners []corner, charge chargeFunc) (frames []frame) {
+	if n := len(corners); !charge(n*(n-1)/2, legCost) || !charge(n*n*(n+len(t.corners)/2), compareCost) {
 		return nil
 	}
 
-	for i, legs := range p.legs(corners) {
-		for j, right := range legs {
-			for k, down := range legs {
-				short := min(right.modules, down.modules)
-				long := max(right.modules, down.modules)
+	for i, legs := range t.measureLegs(corners) {
+		for j, rightLeg := range legs {
+			for k, downLeg := range legs {
+				short := min(rightLeg.modules, downLeg.modules)
+				long := max(rightLeg.modules, downLeg.modules)
 				if short < 11 || long > min(185, 1.25*short) { // codes have legs of 14 to 170 modules
 					continue
 				}
 
-				if f, ok := join([3]corner{corners[i], corners[j], corners[k]}, right, down); ok {
-					all = append(all, f)
+				if f, ok := newFrame([3]corner{corners[i], corners[j], corners[k]}, rightLeg, downLeg); ok {
+					frames = append(frames, f)
 				}
 			}
 		}
 	}
 
-	if !pay(len(all), joinCost) {
+	if !charge(len(frames), joinCost) {
 		return nil
 	}
 
-	slices.SortFunc(all, func(a, b frame) int { return cmp.Compare(a.flaw, b.flaw) })
-	return all
+	slices.SortFunc(frames, func(a, b frame) int { return cmp.Compare(a.penalty, b.penalty) })
+	return frames
 }
 
-// join makes a frame if the legs are roughly square to each other.
-func join(corners [3]corner, right, down leg) (frame, bool) {
-	turn := down.course - right.course
-	skew := math.Abs(math.Remainder(imag(turn)-math.Pi/2, 2*math.Pi))
-	stretch := math.Abs(real(turn))
+// newFrame makes a frame if the legs are roughly perpendicular.
+func newFrame(corners [3]corner, rightLeg, downLeg leg) (frame, bool) {
+	logRatio := downLeg.logVector - rightLeg.logVector
+	skew := math.Abs(math.Remainder(imag(logRatio)-math.Pi/2, 2*math.Pi))
+	stretch := math.Abs(real(logRatio))
 	if skew >= 0.9 || stretch >= 1 {
 		return frame{}, false
 	}
 
-	unequal := math.Abs(math.Log(right.modules / down.modules))
-	perspective := math.Abs(math.Log(right.weight)) + math.Abs(math.Log(down.weight))
-	faint := 1 / float64(min(corners[0].hits, corners[1].hits, corners[2].hits))
-	flaw := 3*unequal + (skew+stretch)/3 + perspective + faint + right.modules/500
-	if right.blocked || down.blocked {
-		flaw++
+	imbalance := math.Abs(math.Log(rightLeg.modules / downLeg.modules))
+	perspective := math.Abs(math.Log(rightLeg.weight)) + math.Abs(math.Log(downLeg.weight))
+	faintness := 1 / float64(min(corners[0].score, corners[1].score, corners[2].score))
+	penalty := 3*imbalance + (skew+stretch)/3 + perspective + faintness + rightLeg.modules/500
+	if rightLeg.isBlocked || downLeg.isBlocked {
+		penalty++
 	}
 
-	return frame{corners, [2]float64{right.weight, down.weight}, (right.modules+down.modules)/2 + 7, flaw}, true
+	return frame{corners, [2]float64{rightLeg.weight, downLeg.weight}, (rightLeg.modules+downLeg.modules)/2 + 7, penalty}, true
 }
 
-// legs returns the leg from each corner to each other one.
-func (p *plane) legs(corners []corner) [][]leg {
+// measureLegs returns the leg from each corner to every other corner.
+func (t *thresholdedImage) measureLegs(corners []corner) [][]leg {
 	legs := make([][]leg, len(corners))
 	for i, a := range corners {
 		legs[i] = make([]leg, len(corners))
 		for j, b := range corners[:i] {
-			line := b.at - a.at
+			line := b.centre - a.centre
 			distance := cmplx.Abs(line)
-			if a.module >= 2.2*b.module ||
-				b.module >= 2.2*a.module ||
-				distance <= 7*a.module ||
-				distance >= 220*a.module {
+			if a.moduleSize >= 2.2*b.moduleSize ||
+				b.moduleSize >= 2.2*a.moduleSize ||
+				distance <= 7*a.moduleSize ||
+				distance >= 220*a.moduleSize {
 				continue
 			}
 
 			direction := line * complex(1/distance, 0)
-			from := p.pitch(a, direction)
-			to := p.pitch(b, direction)
-			if from > 0 && to > 0 {
-				modules := distance / math.Sqrt(from*to)
-				blocked := slices.ContainsFunc(p.corners, func(c corner) bool { return c.blocks(a, b, direction) })
-				legs[i][j] = leg{modules, math.Sqrt(from / to), cmplx.Log(line), blocked}
-				legs[j][i] = leg{modules, math.Sqrt(to / from), cmplx.Log(-line), blocked}
+			pitchA := t.modulePitch(a, direction)
+			pitchB := t.modulePitch(b, direction)
+			if pitchA > 0 && pitchB > 0 {
+				modules := distance / math.Sqrt(pitchA*pitchB)
+				isBlocked := slices.ContainsFunc(t.corners, func(c corner) bool { return c.blocks(a, b, direction) })
+				legs[i][j] = leg{modules, math.Sqrt(pitchA / pitchB), cmplx.Log(line), isBlocked}
+				legs[j][i] = leg{modules, math.Sqrt(pitchB / pitchA), cmplx.Log(-line), isBlocked}
 			}
 		}
 	}
@@ -113,85 +113,86 @@ func (p *plane) legs(corners []corner) [][]leg {
 	return legs
 }
 
-// blocks reports whether c lies between a and b, and is nearly as clear. On a sheet of codes, those
-// two then belong to different ones. direction leads from a to b, and has length 1.
+// blocks reports whether c lies between a and b, and is nearly as clear as they are. On a sheet of
+// codes, a and b then belong to different codes. direction is the unit vector from a to b.
 func (c corner) blocks(a, b corner, direction point) bool {
-	fromA := (c.at - a.at) * cmplx.Conj(direction)
-	fromB := (c.at - b.at) * cmplx.Conj(direction)
-	between := real(fromA) > 7*c.module && real(fromB) < -7*c.module && math.Abs(imag(fromA)) < 2*c.module
-	return between && c.hits >= clearHits && 3*c.hits >= 2*max(a.hits, b.hits)
+	fromA := (c.centre - a.centre) * cmplx.Conj(direction)
+	fromB := (c.centre - b.centre) * cmplx.Conj(direction)
+	isBetween := real(fromA) > 7*c.moduleSize && real(fromB) < -7*c.moduleSize && math.Abs(imag(fromA)) < 2*c.moduleSize
+	return isBetween && c.score >= clearCornerScore && 3*c.score >= 2*max(a.score, b.score)
 }
 
-// pitch returns the pixels along a corner's modules in a direction of length 1, or 0 if its rings
-// do not show there.
-func (p *plane) pitch(c corner, direction point) float64 {
-	ahead := p.ringEdges(c, direction)
-	behind := p.ringEdges(c, -direction)
-	if ahead == 0 || behind == 0 {
+// modulePitch returns the size in pixels of a corner's modules along the unit vector direction, or
+// 0 if the corner's rings are not visible in that direction.
+func (t *thresholdedImage) modulePitch(c corner, direction point) float64 {
+	forwardSum := t.sumRingEdges(c, direction)
+	backwardSum := t.sumRingEdges(c, -direction)
+	if forwardSum == 0 || backwardSum == 0 {
 		return 0
 	}
 
-	return (ahead + behind) / 12 // on each side, the edges are 2.5 and 3.5 modules from the middle
+	return (forwardSum + backwardSum) / 12 // on each side, the edges are 2.5 and 3.5 modules from the centre
 }
 
-// ringEdges returns the sum of the distances from a corner's middle to both edges of its dark ring,
-// or 0. Blur moves the two edges in opposite directions, so it leaves the sum alone.
-func (p *plane) ringEdges(c corner, direction point) (sum float64) {
-	limit := float64(p.limit(int(real(c.at)), int(imag(c.at))))
-	step := c.module / 4
-	edges := 0
-	before := -1.0
-	for distance := 0.0; edges < 3; distance += step {
-		if distance > 9*c.module {
+// sumRingEdges returns the sum of the distances from a corner's centre to both edges of its dark
+// ring, or 0. Blur moves the two edges in opposite directions, so it does not change the sum.
+func (t *thresholdedImage) sumRingEdges(c corner, direction point) (sum float64) {
+	threshold := float64(t.thresholdAt(int(real(c.centre)), int(imag(c.centre))))
+	step := c.moduleSize / 4
+	edgeCount := 0
+	prevLevel := -1.0
+	for distance := 0.0; edgeCount < 3; distance += step {
+		if distance > 9*c.moduleSize {
 			return 0
 		}
 
-		at := c.at + direction*complex(distance, 0)
-		above := float64(p.interpolate(real(at), imag(at))) - limit + 0.5
-		if above*before < 0 {
-			edges++
-			if edges > 1 {
-				sum += distance - step*above/(above-before)
+		pos := c.centre + direction*complex(distance, 0)
+		level := float64(t.interpolate(real(pos), imag(pos))) - threshold + 0.5
+		if level*prevLevel < 0 {
+			edgeCount++
+			if edgeCount > 1 {
+				sum += distance - step*level/(level-prevLevel)
 			}
 		}
 
-		before = above
+		prevLevel = level
 	}
 
 	return sum
 }
 
-// The layout of an upright image.
+// The layout of a rectified image.
 const (
-	perModule = 4 // pixels
-	margin    = 5 // modules around the code
+	pixelsPerModule = 4
+	margin          = 5 // modules around the code
 )
 
-// upright returns the code seen from the front, as if it had size modules a side.
-func (f frame) upright(from gray, size int) gray {
-	side := (size + 2*margin) * perModule
-	along := make([]float64, side) // 0 in the middle of the first corner, 1 in that of the next
-	for i := range along {
-		along[i] = ((float64(i)+0.5)/perModule - margin - 3.5) / float64(size-7)
+// rectify returns an image of the code as seen from the front, assuming that it has size modules on
+// each side.
+func (f frame) rectify(src grayImage, size int) grayImage {
+	side := (size + 2*margin) * pixelsPerModule
+	coords := make([]float64, side) // 0 at the centre of the first corner, 1 at the centre of the next
+	for i := range coords {
+		coords[i] = ((float64(i)+0.5)/pixelsPerModule - margin - 3.5) / float64(size-7)
 	}
 
-	g := newGray(side, side)
-	first := f.corners[0].at
-	right := f.corners[1].at
-	down := f.corners[2].at
-	for y, v := range along {
-		row := g.row(y)
-		for x, u := range along {
+	dst := newGrayImage(side, side)
+	topLeft := f.corners[0].centre
+	topRight := f.corners[1].centre
+	bottomLeft := f.corners[2].centre
+	for y, v := range coords {
+		row := dst.row(y)
+		for x, u := range coords {
 			a := 1 - u - v
 			b := f.weights[0] * u
 			c := f.weights[1] * v
 			scale := 1 / (a + b + c)
-			row[x] = from.interpolate(
-				(a*real(first)+b*real(right)+c*real(down))*scale,
-				(a*imag(first)+b*imag(right)+c*imag(down))*scale,
+			row[x] = src.interpolate(
+				(a*real(topLeft)+b*real(topRight)+c*real(bottomLeft))*scale,
+				(a*imag(topLeft)+b*imag(topRight)+c*imag(bottomLeft))*scale,
 			)
 		}
 	}
 
-	return g
+	return dst
 }

@@ -7,38 +7,39 @@ import (
 
 // A grid recovers the positions of modules as a modem recovers its clock. Edges lie on the borders
 // of modules, so the squared gradient has a period of one module. Its local phase says where the
-// borders are, also on bent paper.
+// borders are, even on bent paper.
 //
-// Its tables have one cell for each module of the upright image, margin included, in row-major order.
+// The grid's tables have one cell for each module of the rectified image, including the margin, in
+// row-major order.
 type grid struct {
-	upright gray
-	size    int     // modules along the code, as assumed
-	side    int     // cells along a table
-	waves   [2]wave // along x and along y
+	image      grayImage
+	size       int     // assumed number of modules along a side of the code
+	tableWidth int     // in cells
+	waves      [2]wave // along x and along y
 }
 
 // A wave is the part of the squared gradient that has the period of one module.
 type wave struct {
 	cos, sin []float32 // for each cell
-	energy   float64   // the whole squared gradient
+	energy   float64   // the sum of the squared gradient
 }
 
 // A drift says for each cell by how many modules the true grid is shifted, along x and along y.
 type drift [2][]float32
 
-func newGrid(upright gray, size int) *grid {
-	g := &grid{upright: upright, size: size, side: size + 2*margin}
-	sums := make([][2][perModule]int32, g.side*g.side) // by axis, and by the position within the cell
-	for y := 1; y < upright.height; y++ {
-		row := upright.row(y)
-		above := upright.row(y - 1)
-		cells := sums[y/perModule*g.side:]
+func newGrid(img grayImage, size int) *grid {
+	g := &grid{image: img, size: size, tableWidth: size + 2*margin}
+	sums := make([][2][pixelsPerModule]int32, g.tableWidth*g.tableWidth) // by axis, and by the position within the cell
+	for y := 1; y < img.height; y++ {
+		row := img.row(y)
+		prevRow := img.row(y - 1)
+		cells := sums[y/pixelsPerModule*g.tableWidth:]
 		for x := uint(1); x < uint(len(row)); x++ {
 			dx := int32(row[x]) - int32(row[x-1])
-			dy := int32(row[x]) - int32(above[x])
-			cell := &cells[x/perModule]
-			cell[0][x%perModule] += dx * dx
-			cell[1][uint(y)%perModule] += dy * dy
+			dy := int32(row[x]) - int32(prevRow[x])
+			cell := &cells[x/pixelsPerModule]
+			cell[0][x%pixelsPerModule] += dx * dx
+			cell[1][uint(y)%pixelsPerModule] += dy * dy
 		}
 	}
 
@@ -57,10 +58,10 @@ func newGrid(upright gray, size int) *grid {
 	return g
 }
 
-// follow returns the drift, smoothed over radius modules. tone is the strength of the grid's
-// period, from 0 to 1.
-func (g *grid) follow(radius int) (d drift, tone float64) {
-	smooth := func(table []float32) []float32 { return boxMean(boxMean(table, g.side, radius), g.side, 1) }
+// estimateDrift returns the drift, smoothed over radius modules. periodicity is the strength of the
+// grid's period, from 0 to 1.
+func (g *grid) estimateDrift(radius int) (d drift, periodicity float64) {
+	smooth := func(table []float32) []float32 { return boxMean(boxMean(table, g.tableWidth, radius), g.tableWidth, 1) }
 	for axis, w := range g.waves {
 		cos := smooth(w.cos)
 		sin := smooth(w.sin)
@@ -69,80 +70,81 @@ func (g *grid) follow(radius int) (d drift, tone float64) {
 		for i := range phases {
 			phases[i] = float32(math.Atan2(float64(sin[i]), float64(cos[i])) / (2 * math.Pi))
 			strengths[i] = float32(math.Sqrt(float64(cos[i]*cos[i] + sin[i]*sin[i])))
-			tone += float64(strengths[i]) / w.energy / 2
+			periodicity += float64(strengths[i]) / w.energy / 2
 		}
 
-		g.unwrap(phases, strengths)
+		g.unwrapPhases(phases, strengths)
 		d[axis] = phases
 	}
 
-	return d, tone
+	return d, periodicity
 }
 
-// cell returns the index of a module in the tables.
-func (g *grid) cell(x, y int) int { return (margin+y)*g.side + margin + x }
+// cellIndex returns the index of a module in the tables.
+func (g *grid) cellIndex(x, y int) int { return (margin+y)*g.tableWidth + margin + x }
 
-// unwrap adds whole modules to the phases, so that they are continuous. It starts in the top left
-// corner. Cells with a weak tone come last, so that glare or a stain cannot mislead the cells
-// behind it.
-func (g *grid) unwrap(phases, strengths []float32) {
+// unwrapPhases adds whole modules to the phases, so that they are continuous. It starts in the top
+// left corner. Cells with a weak signal come last, so that glare or a stain cannot mislead the
+// cells behind it.
+func (g *grid) unwrapPhases(phases, strengths []float32) {
 	var queues [16][]int // the strength halves with every second queue
-	strongest := slices.Max(strengths) + 1
+	maxStrength := slices.Max(strengths) + 1
 	seen := make([]bool, len(phases))
-	queues[0] = []int{g.cell(3, 3)}
-	seen[g.cell(3, 3)] = true
+	queues[0] = []int{g.cellIndex(3, 3)}
+	seen[g.cellIndex(3, 3)] = true
 	for level := 0; level < len(queues); {
 		if len(queues[level]) == 0 {
 			level++
 			continue
 		}
 
-		at := queues[level][0]
+		cell := queues[level][0]
 		queues[level] = queues[level][1:]
-		column := at % g.side
-		inside := [4]bool{column+1 < g.side, at+g.side < len(phases), column > 0, at >= g.side}
-		for i, next := range [4]int{at + 1, at + g.side, at - 1, at - g.side} {
-			if !inside[i] || seen[next] {
+		column := cell % g.tableWidth
+		inBounds := [4]bool{column+1 < g.tableWidth, cell+g.tableWidth < len(phases), column > 0, cell >= g.tableWidth}
+		for i, neighbour := range [4]int{cell + 1, cell + g.tableWidth, cell - 1, cell - g.tableWidth} {
+			if !inBounds[i] || seen[neighbour] {
 				continue
 			}
 
-			seen[next] = true
-			phases[next] -= float32(math.Round(float64(phases[next] - phases[at])))
-			weakness := float64(strongest / (strengths[next] + 1e-3))
-			to := min(max(math.Ilogb(weakness*weakness), 0), len(queues)-1)
-			queues[to] = append(queues[to], next)
-			level = min(level, to)
+			seen[neighbour] = true
+			phases[neighbour] -= float32(math.Round(float64(phases[neighbour] - phases[cell])))
+			weakness := float64(maxStrength / (strengths[neighbour] + 1e-3))
+			neighbourLevel := min(max(math.Ilogb(weakness*weakness), 0), len(queues)-1)
+			queues[neighbourLevel] = append(queues[neighbourLevel], neighbour)
+			level = min(level, neighbourLevel)
 		}
 	}
 }
 
-// count returns the modules along the code. If the assumed size is wrong, the drift adds up to the
-// difference between the corners.
-func (g *grid) count(d drift) float64 {
-	return float64(g.size) - float64(d[0][g.cell(g.size-4, 3)]+d[1][g.cell(3, g.size-4)])/2
+// measureSize returns the number of modules along a side of the code. If the assumed size is wrong,
+// the drift that accumulates between the corners equals the error.
+func (g *grid) measureSize(d drift) float64 {
+	return float64(g.size) - float64(d[0][g.cellIndex(g.size-4, 3)]+d[1][g.cellIndex(3, g.size-4)])/2
 }
 
-// still returns the drift of flat paper.
-func (g *grid) still() drift {
-	none := make([]float32, g.side*g.side)
-	return drift{none, none}
+// zeroDrift returns the drift of flat paper.
+func (g *grid) zeroDrift() drift {
+	zeros := make([]float32, g.tableWidth*g.tableWidth)
+	return drift{zeros, zeros}
 }
 
-// sample returns the shade of each module and of a border of one, in (size+2)² cells.
-func (g *grid) sample(d drift) []float32 {
+// sampleModules returns the shade of each module and of a border one module wide, in (size+2)²
+// cells.
+func (g *grid) sampleModules(d drift) []float32 {
 	shades := make([]float32, 0, (g.size+2)*(g.size+2))
-	within := func(position float64) int { return min(max(int(position), 0), g.side-1) }
+	clamp := func(position float64) int { return min(max(int(position), 0), g.tableWidth-1) }
 	for row := range g.size + 2 {
 		for column := range g.size + 2 {
 			u := float64(column+margin) - 0.5
 			v := float64(row+margin) - 0.5
 			x, y := u, v
-			for range 2 { // the drift that counts is the one where the module really is
-				at := within(y)*g.side + within(x)
-				x, y = u+float64(d[0][at]), v+float64(d[1][at])
+			for range 2 { // use the drift at the module's actual position
+				cell := clamp(y)*g.tableWidth + clamp(x)
+				x, y = u+float64(d[0][cell]), v+float64(d[1][cell])
 			}
 
-			shades = append(shades, float32(g.upright.interpolate(x*perModule, y*perModule)))
+			shades = append(shades, float32(g.image.interpolate(x*pixelsPerModule, y*pixelsPerModule)))
 		}
 	}
 

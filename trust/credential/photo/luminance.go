@@ -4,39 +4,39 @@ import (
 	"image"
 )
 
-// A gray is a grayscale image in row-major order, from 0 (black) to 255 (white).
-type gray struct {
+// A grayImage is a grayscale image in row-major order, from 0 (black) to 255 (white).
+type grayImage struct {
 	pixels        []byte
 	width, height int
 }
 
 // A point is a position in an image, in pixels. The real part runs to the right, the imaginary part
-// down. The middle of the first pixel is 0.5+0.5i.
+// down. The centre of the first pixel is 0.5+0.5i.
 type point = complex128
 
-func newGray(width, height int) gray {
-	return gray{pixels: make([]byte, width*height), width: width, height: height}
+func newGrayImage(width, height int) grayImage {
+	return grayImage{pixels: make([]byte, width*height), width: width, height: height}
 }
 
-func (g gray) side() int { return max(g.width, g.height) }
+func (g grayImage) longerSide() int { return max(g.width, g.height) }
 
-func (g gray) row(y int) []byte { return g.pixels[y*g.width:][:g.width] }
+func (g grayImage) row(y int) []byte { return g.pixels[y*g.width:][:g.width] }
 
-func (g gray) invert() {
+func (g grayImage) invert() {
 	for i, shade := range g.pixels {
 		g.pixels[i] = ^shade
 	}
 }
 
 // halve averages squares of 2 × 2 pixels.
-func (g gray) halve() gray {
-	half := newGray(g.width/2, g.height/2)
+func (g grayImage) halve() grayImage {
+	half := newGrayImage(g.width/2, g.height/2)
 	for y := range half.height {
 		upper := g.row(2 * y)
 		lower := g.row(2*y + 1)
-		to := half.row(y)
-		for x := range to {
-			to[x] = byte((int(upper[2*x]) + int(upper[2*x+1]) + int(lower[2*x]) + int(lower[2*x+1]) + 2) >> 2)
+		dst := half.row(y)
+		for x := range dst {
+			dst[x] = byte((int(upper[2*x]) + int(upper[2*x+1]) + int(lower[2*x]) + int(lower[2*x+1]) + 2) >> 2)
 		}
 	}
 
@@ -45,23 +45,23 @@ func (g gray) halve() gray {
 
 // interpolate returns the bilinear interpolation at a point. Points outside the image are white,
 // and so are infinite ones.
-func (g *gray) interpolate(x, y float64) byte {
+func (g *grayImage) interpolate(x, y float64) byte {
 	x, y = x-0.5, y-0.5
-	if inside := x >= 0 && y >= 0 && x < float64(g.width-1) && y < float64(g.height-1); !inside {
+	if inBounds := x >= 0 && y >= 0 && x < float64(g.width-1) && y < float64(g.height-1); !inBounds {
 		return 255
 	}
 
 	left := int(x)
 	top := int(y)
-	at := top*g.width + left
+	i := top*g.width + left
 	dx, dy := x-float64(left), y-float64(top)
-	upper := float64(g.pixels[at])*(1-dx) + float64(g.pixels[at+1])*dx
-	lower := float64(g.pixels[at+g.width])*(1-dx) + float64(g.pixels[at+g.width+1])*dx
+	upper := float64(g.pixels[i])*(1-dx) + float64(g.pixels[i+1])*dx
+	lower := float64(g.pixels[i+g.width])*(1-dx) + float64(g.pixels[i+g.width+1])*dx
 	return byte(upper*(1-dy) + lower*dy + 0.5)
 }
 
 // boxMean averages a row-major table of width columns over squares of 2·radius+1 cells. The squares
-// are cut at the borders.
+// are clipped at the borders.
 func boxMean(table []float32, width, radius int) []float32 {
 	return meanOfRows(meanOfRows(table, width, radius), len(table)/width, radius)
 }
@@ -93,22 +93,22 @@ func meanOfRows(table []float32, width, radius int) []float32 {
 	return means
 }
 
-// luminance converts a decoder's image to grayscale. It may reuse the image's memory.
-func luminance(img image.Image) gray {
+// toGray converts a decoder's image to grayscale. It may reuse the image's memory.
+func toGray(img image.Image) grayImage {
 	b := img.Bounds()
 	switch p := img.(type) {
 	case *image.YCbCr:
-		return gray{pixels: p.Y, width: p.YStride}.crop(b.Dx(), b.Dy())
+		return grayImage{pixels: p.Y, width: p.YStride}.crop(b.Dx(), b.Dy())
 	case *image.Gray:
-		return gray{pixels: p.Pix, width: p.Stride}.crop(b.Dx(), b.Dy())
+		return grayImage{pixels: p.Pix, width: p.Stride}.crop(b.Dx(), b.Dy())
 	}
 
-	g := newGray(b.Dx(), b.Dy())
-	shade := shader(img)
+	g := newGrayImage(b.Dx(), b.Dy())
+	shadeAt := shadeFunc(img)
 	for y := range g.height {
 		row := g.row(y)
 		for x := range row {
-			row[x] = shade(b.Min.X+x, b.Min.Y+y)
+			row[x] = shadeAt(b.Min.X+x, b.Min.Y+y)
 		}
 	}
 
@@ -116,16 +116,16 @@ func luminance(img image.Image) gray {
 }
 
 // crop returns the top left part of g. It overwrites g's pixels.
-func (g gray) crop(width, height int) gray {
+func (g grayImage) crop(width, height int) grayImage {
 	for y := range height {
 		copy(g.pixels[y*width:(y+1)*width], g.pixels[y*g.width:])
 	}
 
-	return gray{pixels: g.pixels[:width*height], width: width, height: height}
+	return grayImage{pixels: g.pixels[:width*height], width: width, height: height}
 }
 
-// shader returns a function that gives the luminance of a pixel. Transparent pixels are white.
-func shader(img image.Image) func(x, y int) byte {
+// shadeFunc returns a function that gives the luminance of a pixel. Transparent pixels are white.
+func shadeFunc(img image.Image) func(x, y int) byte {
 	switch p := img.(type) {
 	case *image.Paletted:
 		shades := make([]byte, 256)

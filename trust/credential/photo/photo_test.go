@@ -148,8 +148,8 @@ func TestRead(t *testing.T) {
 			t.Errorf("%s: Read = %q, %v, want %q", c.name, got, err, c.want)
 		}
 
-		if Kind(c.data) == "" || Kind(string(c.data)) != Kind(c.data) {
-			t.Errorf("%s: Kind = %q, want an image's", c.name, Kind(c.data))
+		if MediaType(c.data) == "" || MediaType(string(c.data)) != MediaType(c.data) {
+			t.Errorf("%s: Kind = %q, want an image's", c.name, MediaType(c.data))
 		}
 	}
 }
@@ -230,7 +230,7 @@ func TestReadScans(t *testing.T) {
 
 // scanned returns a slightly blurred A4 page at 300 dpi with a code of 4.4 pixels per module.
 func scanned(p image.Image, degrees float64) *image.Gray {
-	code := luminance(p)
+	code := toGray(p)
 	page := image.NewGray(image.Rect(0, 0, 2480, 3508))
 	for i := range page.Pix {
 		page.Pix[i] = 250
@@ -358,14 +358,14 @@ func FuzzRead(f *testing.F) {
 
 // FuzzScan generates pixels directly, so that far more inputs reach the scanner.
 func FuzzScan(f *testing.F) {
-	small := luminance(code(f, "HT1:ABC", 2))
+	small := toGray(code(f, "HT1:ABC", 2))
 	f.Add(small.pixels, uint16(small.width))
 	f.Fuzz(func(t *testing.T, shades []byte, width uint16) {
 		if width == 0 || len(shades) > 1<<16 {
 			return
 		}
 
-		g := gray{pixels: shades, width: int(width), height: len(shades) / int(width)}
+		g := grayImage{pixels: shades, width: int(width), height: len(shades) / int(width)}
 		g.pixels = g.pixels[:g.width*g.height]
 		if g.height > 0 {
 			newSearch(len(g.pixels), nil, budget.New(budget.Second, nil)).scanSizes(g)

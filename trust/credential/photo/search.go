@@ -11,138 +11,138 @@ import (
 
 // The limits of a search.
 const (
-	bestSide      = 900 // pixels; the copy nearest to this size comes first
-	invertedViews = 2   // light codes on a dark ground come from screens, which do not need every size
-	maxJoined     = 40  // corners that are joined into frames at a time
-	clearHits     = 6   // of a corner that is surely one: two rows, with both diagonals
-	maxFailures   = 8   // frames in a row that are no code, in one view
-	credible      = 0.9 // a frame with a greater flaw is doubtful: most often it is print or texture
+	preferredSide      = 900 // in pixels; the view nearest to this size is scanned first
+	maxInvertedViews   = 2   // Light codes on a dark background come from screens, and need not be searched at every size.
+	maxJoinedCorners   = 40  // how many corners are joined into frames at a time
+	clearCornerScore   = 6   // the score of an unmistakable corner: two rows, with both diagonals
+	maxFailures        = 8   // consecutive frames without a code, in one view
+	maxCrediblePenalty = 0.9 // A frame with a higher penalty is doubtful: it is usually print or texture.
 )
 
 // A search collects the codes of one image.
 type search struct {
-	wanted func(string) bool // may be nil
-	budget *budget.Budget
-	spare  budget.Work // what frames that are probably no code may still cost; see payer
+	isWanted  func(string) bool // may be nil
+	budget    *budget.Budget
+	spareWork budget.Work // work left for frames that are probably not codes; see chargerFor
 
-	texts, others []string // distinct; those that are wanted, and the rest
-	taken         []point  // the corners of their codes, in the image's pixels
+	wantedTexts, otherTexts []string // without duplicates
+	usedCorners             []point  // corners of the codes read so far, in the image's pixels
 }
 
-// newSearch returns the search of a file with this many pixels. A camera's preview is small and
-// mostly has no code, so it gets little spare work.
-func newSearch(pixels int, wanted func(string) bool, b *budget.Budget) *search {
-	return &search{wanted: wanted, budget: b, spare: min(budget.Work(pixels)*4*budget.PixelDecode, maxSpare)}
+// newSearch returns a search for an image of pixelCount pixels. A camera's preview is small and
+// usually has no code, so it gets little spare work.
+func newSearch(pixelCount int, isWanted func(string) bool, b *budget.Budget) *search {
+	return &search{isWanted: isWanted, budget: b, spareWork: min(budget.Work(pixelCount)*4*budget.PixelDecode, maxSpareWork)}
 }
 
 // A view is the image in two sizes. Corners are found in the coarse one, which has less noise.
 // Modules are read from the fine one.
 type view struct {
-	coarse, fine gray
-	zoom         float64 // pixels of fine along one of coarse
-	shrunk       float64 // pixels of the image along one of coarse
+	coarse, fine grayImage
+	fineScale    float64 // scale factor from coarse to fine
+	imageScale   float64 // scale factor from coarse to the full image
 }
 
 // scanSizes scans g and its halved copies, and leaves g inverted.
 //
-// It goes on after the first code, because a second one may show only in another size.
-func (s *search) scanSizes(g gray) {
-	if !s.afford(len(g.pixels), budget.PixelScan) {
+// It continues after the first code, because a second code may be visible only at a different size.
+func (s *search) scanSizes(g grayImage) {
+	if !s.charge(len(g.pixels), budget.PixelScan) {
 		return
 	}
 
-	shrunk := 1.0
-	views := []view{{coarse: g, fine: g, zoom: 1, shrunk: shrunk}}
-	for g.side() > 400 && min(g.width, g.height) > 64 {
-		shrunk *= 2
-		views = append(views, view{coarse: g.halve(), fine: g, zoom: 2, shrunk: shrunk})
+	imageScale := 1.0
+	views := []view{{coarse: g, fine: g, fineScale: 1, imageScale: imageScale}}
+	for g.longerSide() > 400 && min(g.width, g.height) > 64 {
+		imageScale *= 2
+		views = append(views, view{coarse: g.halve(), fine: g, fineScale: 2, imageScale: imageScale})
 		g = views[len(views)-1].coarse
 	}
 
-	away := func(v view) float64 { return math.Abs(math.Log(float64(v.coarse.side()) / bestSide)) }
-	slices.SortStableFunc(views, func(a, b view) int { return cmp.Compare(away(a), away(b)) })
+	sizeDistance := func(v view) float64 { return math.Abs(math.Log(float64(v.coarse.longerSide()) / preferredSide)) }
+	slices.SortStableFunc(views, func(a, b view) int { return cmp.Compare(sizeDistance(a), sizeDistance(b)) })
 	for _, v := range views {
-		s.scan(v)
+		s.scanView(v)
 	}
 
 	for _, v := range views {
-		v.coarse.invert() // which is also the next view's fine image
+		v.coarse.invert() // this also inverts the next view's fine image
 	}
 
-	for _, v := range views[:min(len(views), invertedViews)] {
-		s.scan(v)
+	for _, v := range views[:min(len(views), maxInvertedViews)] {
+		s.scanView(v)
 	}
 }
 
-// scan reads the codes of one view.
-func (s *search) scan(v view) {
-	if s.decided() || !s.afford(len(v.coarse.pixels), scanCost) {
+// scanView reads the codes of one view.
+func (s *search) scanView(v view) {
+	if s.isDecided() || !s.charge(len(v.coarse.pixels), scanCost) {
 		return
 	}
 
-	p := newPlane(v.coarse)
-	p.findCorners(s.afford)
-	free := s.free(v, p.corners)
-	s.try(v, p.frames(free[:min(len(free), maxJoined)], s.afford))
-	if len(free) > maxJoined && len(s.taken) > 0 {
-		s.sweep(v, p)
+	img := newThresholdedImage(v.coarse)
+	img.findCorners(s.charge)
+	corners := s.unusedCorners(v, img.corners)
+	s.tryFrames(v, img.findFrames(corners[:min(len(corners), maxJoinedCorners)], s.charge))
+	if len(corners) > maxJoinedCorners && len(s.usedCorners) > 0 {
+		s.scanSheet(v, img)
 	}
 }
 
-// sweep reads a sheet of codes, which has too many corners to join at once. It joins those around
-// each clear corner.
-func (s *search) sweep(v view, p *plane) {
-	covered := map[corner]bool{}
-	for _, middle := range p.corners {
-		if middle.hits < clearHits || s.decided() {
+// scanSheet reads a sheet of codes, which has too many corners to join at once. It joins the
+// corners around each clear corner.
+func (s *search) scanSheet(v view, img *thresholdedImage) {
+	isCovered := map[corner]bool{}
+	for _, pivot := range img.corners {
+		if pivot.score < clearCornerScore || s.isDecided() {
 			return
 		}
 
-		if covered[middle] || s.isTaken(middle.scaled(v.shrunk)) || !s.payer(0)(len(p.corners), joinCost) {
+		if isCovered[pivot] || s.isCornerUsed(pivot.scaled(v.imageScale)) || !s.chargerFor(0)(len(img.corners), joinCost) {
 			continue
 		}
 
-		near := slices.DeleteFunc(s.free(v, p.corners), func(c corner) bool { return 3*c.hits < middle.hits })
-		slices.SortFunc(near, func(a, b corner) int {
-			return cmp.Compare(a.distance(middle.at), b.distance(middle.at))
+		neighbours := slices.DeleteFunc(s.unusedCorners(v, img.corners), func(c corner) bool { return 3*c.score < pivot.score })
+		slices.SortFunc(neighbours, func(a, b corner) int {
+			return cmp.Compare(a.distanceTo(pivot.centre), b.distanceTo(pivot.centre))
 		})
 
-		for _, c := range near[:min(len(near), maxJoined/4)] { // their partners are among the rest
-			covered[c] = true
+		for _, c := range neighbours[:min(len(neighbours), maxJoinedCorners/4)] { // their partners are among the rest
+			isCovered[c] = true
 		}
 
-		frames := p.frames(near[:min(len(near), maxJoined)], s.payer(0))
-		s.try(v, slices.DeleteFunc(frames, func(f frame) bool { return f.flaw > credible }))
+		frames := img.findFrames(neighbours[:min(len(neighbours), maxJoinedCorners)], s.chargerFor(0))
+		s.tryFrames(v, slices.DeleteFunc(frames, func(f frame) bool { return f.penalty > maxCrediblePenalty }))
 	}
 }
 
-// free returns the corners that belong to no code that was read.
-func (s *search) free(v view, corners []corner) []corner {
-	if !s.afford(len(corners)*len(s.taken), compareCost) {
+// unusedCorners returns the corners that do not belong to a code that has already been read.
+func (s *search) unusedCorners(v view, corners []corner) []corner {
+	if !s.charge(len(corners)*len(s.usedCorners), compareCost) {
 		return nil
 	}
 
-	return slices.DeleteFunc(slices.Clone(corners), func(c corner) bool { return s.isTaken(c.scaled(v.shrunk)) })
+	return slices.DeleteFunc(slices.Clone(corners), func(c corner) bool { return s.isCornerUsed(c.scaled(v.imageScale)) })
 }
 
-// try reads frames in their order.
-func (s *search) try(v view, frames []frame) {
+// tryFrames tries to read a code from each frame, in order.
+func (s *search) tryFrames(v view, frames []frame) {
 	failures := 0
 	for _, f := range frames {
 		if failures == maxFailures ||
-			s.decided() ||
-			(len(s.texts) > 0 && f.flaw > credible) ||
-			!s.afford(3*len(s.taken), compareCost) {
+			s.isDecided() ||
+			(len(s.wantedTexts) > 0 && f.penalty > maxCrediblePenalty) ||
+			!s.charge(3*len(s.usedCorners), compareCost) {
 			return
 		}
 
-		placed := f.scaled(v.shrunk)
-		if s.overlaps(placed) {
+		imageFrame := f.scaled(v.imageScale)
+		if s.hasUsedCorner(imageFrame) {
 			continue
 		}
 
-		if text := f.scaled(v.zoom).read(v.fine, s.payer(f.flaw)); text != "" {
-			s.add(text, placed)
+		if text := f.scaled(v.fineScale).readCode(v.fine, s.chargerFor(f.penalty)); text != "" {
+			s.addCode(text, imageFrame)
 			failures = 0
 			continue
 		}
@@ -151,30 +151,32 @@ func (s *search) try(v view, frames []frame) {
 	}
 }
 
-func (s *search) add(text string, f frame) {
-	s.taken = append(s.taken, f.corners[0].at, f.corners[1].at, f.corners[2].at)
+func (s *search) addCode(text string, f frame) {
+	s.usedCorners = append(s.usedCorners, f.corners[0].centre, f.corners[1].centre, f.corners[2].centre)
 	switch {
-	case slices.Contains(s.texts, text) || slices.Contains(s.others, text):
-	case s.wanted == nil || s.wanted(text):
-		s.texts = append(s.texts, text)
-		s.spare = maxSpare
+	case slices.Contains(s.wantedTexts, text) || slices.Contains(s.otherTexts, text):
+	case s.isWanted == nil || s.isWanted(text):
+		s.wantedTexts = append(s.wantedTexts, text)
+		s.spareWork = maxSpareWork
 	default:
-		s.others = append(s.others, text)
+		s.otherTexts = append(s.otherTexts, text)
 	}
 }
 
-// isTaken reports whether a corner, in the image's pixels, belongs to a code that was read.
-func (s *search) isTaken(c corner) bool { return slices.ContainsFunc(s.taken, c.covers) }
+// isCornerUsed reports whether a corner, in the image's pixels, belongs to a code that was read.
+func (s *search) isCornerUsed(c corner) bool { return slices.ContainsFunc(s.usedCorners, c.covers) }
 
-func (s *search) overlaps(f frame) bool { return slices.ContainsFunc(f.corners[:], s.isTaken) }
+func (s *search) hasUsedCorner(f frame) bool {
+	return slices.ContainsFunc(f.corners[:], s.isCornerUsed)
+}
 
-// decided reports whether no further code can change the result.
-func (s *search) decided() bool { return len(s.texts) > 1 }
+// isDecided reports whether no additional code can change the result.
+func (s *search) isDecided() bool { return len(s.wantedTexts) > 1 }
 
 func (s *search) result() (string, error) {
-	texts := s.texts
+	texts := s.wantedTexts
 	if len(texts) == 0 {
-		texts = s.others
+		texts = s.otherTexts
 	}
 
 	switch err := s.budget.Err(); {
@@ -182,15 +184,15 @@ func (s *search) result() (string, error) {
 		return "", err
 	case len(texts) == 0:
 		return "", credential.ErrNoCode
-	case len(s.texts) > 1:
+	case len(s.wantedTexts) > 1:
 		return "", credential.ErrMultipleCodes
 	case len(texts) > 1:
-		var many credential.MultipleForeignCodesError
+		var manyErr credential.MultipleForeignCodesError
 		for _, text := range texts {
-			many = append(many, credential.NewForeignCodeError(text, credential.ErrUnknownFormat))
+			manyErr = append(manyErr, credential.NewForeignCodeError(text, credential.ErrUnknownFormat))
 		}
 
-		return "", many
+		return "", manyErr
 	}
 
 	return texts[0], nil

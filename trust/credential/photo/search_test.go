@@ -59,7 +59,7 @@ func TestFineCodeInLargeJPEG(t *testing.T) {
 // warped returns a square image of p. from maps its points to those of p; both run from -1 to 1.
 // blur is a radius in pixels.
 func warped(p image.Image, blur int, from func(x, y float64) (u, v float64)) image.Image {
-	source := luminance(p)
+	source := toGray(p)
 	side := source.width * 3 / 2
 	half := float64(source.width) / 2
 	shades := make([]float32, side*side)

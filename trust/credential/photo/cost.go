@@ -1,0 +1,53 @@
+package photo
+
+import "github.com/hutong-project/hutong/trust/budget"
+
+// The costs of the steps. BenchmarkPrices compares the work that is charged with the time actually
+// taken.
+const (
+	scanCost    = 4 * budget.PixelScan // per pixel: its threshold, and the runs of every second row
+	stepCost    = 2 * budget.PixelScan // per pixel on a line across a candidate corner
+	compareCost = 2 * budget.PixelScan // per comparison of two corners' positions
+	legCost     = 1_500                // per pair of corners: the pitches of both
+	joinCost    = 200                  // per three corners with similar legs: their angle, and their share of the sorting
+	rectifyCost = 200                  // per module: its 16 pixels, and their edges
+	driftCost   = 250                  // per module: the phases of both axes
+	sampleCost  = 50                   // per module: its shade, and the mean around it
+	decodeCost  = 50                   // per module: error correction and parsing
+)
+
+// maxSpareWork limits the work on frames that are probably not codes.
+const maxSpareWork = budget.Second / 4
+
+// A chargeFunc charges for n operations in advance. If it returns false, the caller must skip them.
+type chargeFunc func(n int, unitCost budget.Work) bool
+
+// charge is the default chargeFunc. It skips work that the budget cannot pay for, so that a
+// cluttered photo yields "no code" and the user retakes it. Once a wanted code has been found, it
+// exhausts the budget instead, because the skipped work might have revealed a second code.
+func (s *search) charge(n int, unitCost budget.Work) bool {
+	if len(s.wantedTexts) == 0 && s.budget.Remaining() < budget.Work(n)*unitCost {
+		return false
+	}
+
+	return s.budget.Charge(n, unitCost) == nil
+}
+
+// chargerFor returns the chargeFunc for a frame with the given penalty. A doubtful frame, and any
+// frame after the first wanted code, also uses up spare work. That way, a patterned tablecloth
+// neither delays the result nor exhausts the budget.
+func (s *search) chargerFor(penalty float64) chargeFunc {
+	if penalty <= maxCrediblePenalty && len(s.wantedTexts) == 0 {
+		return s.charge
+	}
+
+	return func(n int, unitCost budget.Work) bool {
+		cost := budget.Work(n) * unitCost
+		if cost > s.spareWork {
+			return false
+		}
+
+		s.spareWork -= cost
+		return s.charge(n, unitCost)
+	}
+}
