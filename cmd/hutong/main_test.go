@@ -228,7 +228,7 @@ func picture(ts *testscript.TestScript, _ bool, args []string) {
 	desk := image.NewGray(image.Rect(0, 0, 1600, 800))
 	draw.Draw(desk, desk.Bounds(), image.White, image.Point{}, draw.Src)
 	for i, name := range args[1:] {
-		drawn, err := qrcode.PNG(strings.TrimSpace(ts.ReadFile(name)))
+		drawn, err := qrcode.RenderPNG(strings.TrimSpace(ts.ReadFile(name)))
 		ts.Check(err)
 		code, err := png.Decode(bytes.NewReader(drawn))
 		ts.Check(err)

@@ -111,7 +111,7 @@ func (f front) get(address, path string, header ...string) *http.Response {
 
 // photo returns a PNG of several megabytes with a QR code on a noisy background.
 func photo(text string) string {
-	code := trusttest.Must(png.Decode(bytes.NewReader(trusttest.Must(qrcode.PNG(text)))))
+	code := trusttest.Must(png.Decode(bytes.NewReader(trusttest.Must(qrcode.RenderPNG(text)))))
 	const side = 1000
 	picture := image.NewGray(image.Rect(0, 0, 2400, 1800))
 	_, _ = rand.Read(picture.Pix)

@@ -27,7 +27,7 @@ func TestVerifyImage(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.Front(t)
 	good, _ := apitest.Issue(t, w.Own)
-	drawn := string(apitest.Must[[]byte](t)(qrcode.PNG(good)))
+	drawn := string(apitest.Must[[]byte](t)(qrcode.RenderPNG(good)))
 	for _, c := range []struct {
 		name, kind, body string
 		result           verdict.Result
@@ -127,7 +127,7 @@ func TestVerifyForm(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.Front(t)
 	good, _ := apitest.Issue(t, w.Own)
-	drawn := string(apitest.Must[[]byte](t)(qrcode.PNG(good)))
+	drawn := string(apitest.Must[[]byte](t)(qrcode.RenderPNG(good)))
 	credential := part{name: "credential", value: good}
 	for _, c := range []struct {
 		name  string

@@ -82,7 +82,7 @@ func TestFrame(t *testing.T) {
 
 // qrPNG also draws texts that are no credential.
 func qrPNG(text string) []byte {
-	if file, err := qrcode.PNG(text); err == nil {
+	if file, err := qrcode.RenderPNG(text); err == nil {
 		return file
 	}
 

@@ -121,7 +121,7 @@ func TestDemandsOnEveryRoute(t *testing.T) {
 	defer c.Close()
 
 	v, err := c.Verify(t.Context(), verdict.Request{
-		Credential: string(trusttest.Must(qrcode.PNG(good))),
+		Credential: string(trusttest.Must(qrcode.RenderPNG(good))),
 		HolderName: new("李四"),
 		Type:       "other",
 	})
@@ -163,7 +163,7 @@ func TestABlankHolderIsRefused(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.Front(t)
 	good, _ := apitest.Issue(t, w.Own)
-	picture := string(trusttest.Must(qrcode.PNG(good)))
+	picture := string(trusttest.Must(qrcode.RenderPNG(good)))
 	server := httptest.NewServer(f)
 	defer server.Close()
 

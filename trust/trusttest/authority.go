@@ -106,8 +106,8 @@ func (a *Authority) Claims() qrcode.Claims {
 		Anchor:    a.ID,
 		Type:      a.Types[0],
 		Authority: a.Code,
-		Issued:    now.Add(-time.Hour),
-		Expires:   now + 365*Day,
+		IssuedAt:  now.Add(-time.Hour),
+		ExpiresAt: now + 365*Day,
 		Fields: []credential.Claim{
 			{Name: "姓名", Value: "张三"},
 			{Name: "证照号码", Value: "310***********0011"},

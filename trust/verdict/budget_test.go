@@ -35,7 +35,7 @@ func TestSpentAnywhere(t *testing.T) {
 		want  verdict.Result
 	}{
 		{"a code", codes, code, verdict.Valid},
-		{"a picture of it", codes, string(must(qrcode.PNG(code))), verdict.Valid},
+		{"a picture of it", codes, string(must(qrcode.RenderPNG(code))), verdict.Valid},
 		{"a sealed document", files, string(good.Zip(t)), verdict.Valid},
 		{"an altered one", files, string(altered.Zip(t)), verdict.Invalid},
 	} {

@@ -199,7 +199,7 @@ func TestCodeThatStatesAnIdentifier(t *testing.T) {
 				Type:      residence,
 				Authority: police,
 				Handle:    test.handle,
-				Issued:    issued,
+				IssuedAt:  issued,
 				Fields:    []credential.Claim{{Name: "zzbs", Value: id}},
 			}, keys().policeKey, nil))))
 			if test.revoked != nil {

@@ -30,7 +30,7 @@ func ofdShowing(metadata ...string) func(*world) {
 func codeShowing(face ...string) func(*world) {
 	return func(w *world) {
 		c := claims()
-		c.Expires = 0
+		c.ExpiresAt = 0
 		c.Fields = nil
 		for pair := range slices.Chunk(face, 2) {
 			c.Fields = append(c.Fields, credential.Claim{Name: pair[0], Value: pair[1]})

@@ -889,7 +889,7 @@ var compromiseRows = []row{
 		proveAt(w, police, 1)
 		w.state(statuslog.StatusValid, issued)
 		forged := claims()
-		forged.Expires = 0
+		forged.ExpiresAt = 0
 		w.c = w.issue(forged, keys().policeKey)
 	}, verdict.Indeterminate, codes{verdict.KeyCompromisedUnproven}},
 	{"compromised and withdrawn, issued between", func(w *world) {

@@ -41,7 +41,7 @@ func carrying(chain func(k *keyring) [][]byte) func(w *world, f *column, at trus
 		case "HT1":
 			c := claims()
 			c.Anchor = "ca"
-			c.Issued = at
+			c.IssuedAt = at
 			w.c = w.issue(c, k.leafKey, brought...)
 		case "OFD":
 			w.sealed(func(x *sealing) {

@@ -21,7 +21,7 @@ type column struct {
 var columns = []column{
 	{"HT1", func(w *world, at trust.Time) {
 		c := claims()
-		c.Issued = at
+		c.IssuedAt = at
 		w.c = w.issue(c, keys().policeKey)
 	}},
 	{"OFD", func(w *world, at trust.Time) { w.sealed(func(x *sealing) { x.at = at }) }},

@@ -26,7 +26,7 @@ var unreadableRows = []struct {
 	want verdict.Result
 	code verdict.Finding
 }{
-	{"too long a text", decodeError("HT1:" + strings.Repeat("0", qrcode.MaxText)), verdict.NotRead, verdict.TooLarge},
+	{"too long a text", decodeError("HT1:" + strings.Repeat("0", qrcode.MaxTextSize)), verdict.NotRead, verdict.TooLarge},
 	{"no payload", decodeError("https://example.org/"), verdict.NotRead, verdict.NotAQRPayload},
 	{"another prefix", decodeError("XX1:NCF"), verdict.NotRead, verdict.WrongPrefix},
 	{"not base45", decodeError("HT1:~~~"), verdict.NotRead, verdict.BadBase45},

@@ -263,8 +263,8 @@ func claims() qrcode.Claims {
 		Type:      residence,
 		Authority: police,
 		Handle:    handle,
-		Issued:    issued,
-		Expires:   now + 365*day,
+		IssuedAt:  issued,
+		ExpiresAt: now + 365*day,
 		Fields:    []credential.Claim{{Name: "姓名", Value: "张三"}},
 	}
 }

@@ -173,8 +173,8 @@ func TestForgedCredentialReadsAndDoesNotVerify(t *testing.T) {
 		Type:      typeIdentity,
 		Authority: "11310000000000003L",
 		Handle:    [16]byte{1},
-		Issued:    expiry - 60,
-		Expires:   expiry,
+		IssuedAt:  expiry - 60,
+		ExpiresAt: expiry,
 	}, key, nil)
 	if err != nil {
 		t.Fatal(err)

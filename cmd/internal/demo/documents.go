@@ -107,7 +107,7 @@ func (s *story) keepDocument(name, content string) error {
 
 // photograph returns a JPEG of the code on an off-white desk.
 func photograph(text string) (string, error) {
-	drawn, err := qrcode.PNG(text)
+	drawn, err := qrcode.RenderPNG(text)
 	if err != nil {
 		return "", err
 	}

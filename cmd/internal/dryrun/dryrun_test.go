@@ -127,7 +127,7 @@ func TestWorstFirst(t *testing.T) {
 	w := newWorld(t)
 	police := w.home.Authorities[0]
 	code, _ := police.Issue()
-	w.sample("police/2.png", string(trusttest.Must(qrcode.PNG(code))))
+	w.sample("police/2.png", string(trusttest.Must(qrcode.RenderPNG(code))))
 	w.sample("forged.txt", trusttest.Must(qrcode.Encode(police.Claims(), trusttest.NewKey(), nil)))
 	code, _ = w.home.AddAuthority(trusttest.Grant{ID: "new", Types: []string{licence}}).Issue()
 	w.sample("new.txt", code)

@@ -105,7 +105,7 @@ func (w *world) enrol(id string, point ...string) *certs.Certificate {
 	anchor.Certificate = a.Certificate.Raw
 	anchor.CRLs = a.Certificate.CRLAddresses()
 	claims := a.Claims()
-	claims.Issued = w.f.Now()
+	claims.IssuedAt = w.f.Now()
 	w.certificates[id] = a.Certificate
 	w.licences[id] = a.Encode(claims)
 	return a.Certificate

@@ -68,7 +68,7 @@ func TestVerifyFileNamesAnUnlistedSigner(t *testing.T) {
 	key := trusttest.NewKey()
 	name := certs.Template{CommonName: "某局”；[valid]", NotBefore: 1, NotAfter: 2}
 	code := trusttest.Must(qrcode.Encode(
-		qrcode.Claims{Province: "530000", Anchor: "a", Type: "t", Authority: "x", Handle: [16]byte{1}, Issued: 1},
+		qrcode.Claims{Province: "530000", Anchor: "a", Type: "t", Authority: "x", Handle: [16]byte{1}, IssuedAt: 1},
 		key,
 		[][]byte{trusttest.Must(certs.SelfSigned(rand.Reader, name, key))},
 	))
@@ -128,7 +128,7 @@ func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
 		fmt.Sprintf(page, good):                      "application/json",
 		fmt.Sprintf(`["%%PDF-1.7 forged",%q]`, good): "",
 		string(
-			apitest.Must[[]byte](t)(qrcode.PNG(good)),
+			apitest.Must[[]byte](t)(qrcode.RenderPNG(good)),
 		): "text/plain image/png application/ofd application/octet-stream",
 	} {
 		for _, kind := range strings.Fields(

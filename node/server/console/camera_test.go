@@ -52,7 +52,7 @@ func scene(width, height, side int, texts ...string) *image.RGBA {
 	picture := image.NewRGBA(image.Rect(0, 0, width, height))
 	draw.Draw(picture, picture.Rect, image.NewUniform(color.Gray{Y: 170}), image.Point{}, draw.Src)
 	for i, text := range texts {
-		code := trusttest.Must(png.Decode(bytes.NewReader(trusttest.Must(qrcode.PNG(text)))))
+		code := trusttest.Must(png.Decode(bytes.NewReader(trusttest.Must(qrcode.RenderPNG(text)))))
 		for y := range side {
 			for x := range side {
 				picture.Set(100+i*(side+50)+x, 100+y, code.At(x*code.Bounds().Dx()/side, y*code.Bounds().Dy()/side))

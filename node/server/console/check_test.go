@@ -345,7 +345,7 @@ func (c *counter) wantPrinted(t *testing.T, p *browsertest.Page, want verdict.Re
 
 // counterPhoto returns a picture of a code that has more pixels than a node accepts.
 func counterPhoto(t *testing.T, text string) []byte {
-	code := trusttest.Must(png.Decode(bytes.NewReader(trusttest.Must(qrcode.PNG(text)))))
+	code := trusttest.Must(png.Decode(bytes.NewReader(trusttest.Must(qrcode.RenderPNG(text)))))
 	photo := image.NewGray(image.Rect(0, 0, 4624, 3472))
 	copy(photo.Pix, bytes.Repeat([]byte{220}, len(photo.Pix)))
 	for y := range 2 * code.Bounds().Dy() {
@@ -370,7 +370,7 @@ func (c *counter) testFiles(t *testing.T, p *browsertest.Page) {
 	request := fmt.Sprintf(`{"credential":%q,"validAt":"%s"}`, c.revoked, c.Now()-1800)
 	dir := t.TempDir()
 	asking := counterFile(t, dir, "=request.json", []byte(request))
-	picture := counterFile(t, dir, "z/吊销.png", trusttest.Must(qrcode.PNG(c.revoked)))
+	picture := counterFile(t, dir, "z/吊销.png", trusttest.Must(qrcode.RenderPNG(c.revoked)))
 	p.Upload("#files", asking, picture)
 	p.WaitText("h1", "共 2 份，2 份需要处理")
 	p.Press("导出表格")

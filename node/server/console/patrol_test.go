@@ -76,7 +76,7 @@ func (p patrolPhone) tick(selector string) {
 
 // patrolPhoto writes a QR code into a JPEG file of a camera's size, and returns its path.
 func patrolPhoto(t *testing.T, text string) string {
-	code := trusttest.Must(png.Decode(bytes.NewReader(trusttest.Must(qrcode.PNG(text)))))
+	code := trusttest.Must(png.Decode(bytes.NewReader(trusttest.Must(qrcode.RenderPNG(text)))))
 	photo := image.NewGray(image.Rect(0, 0, 4000, 3000))
 	const side = 1500
 	for y := range side {

@@ -164,7 +164,7 @@ func (l *licence) code(handle trusttest.Handle) []byte {
 		Type:      licenceType,
 		Authority: a.authority.Code,
 		Handle:    handle,
-		Issued:    trust.Time(l.truth.Issued),
+		IssuedAt:  trust.Time(l.truth.Issued),
 		Fields:    face,
 	}, a.key, nil)))
 }

@@ -300,7 +300,7 @@ func checkSilent(t *testing.T, ctx context.Context, n *nodetest.Node, code trust
 			Anchor:    fmt.Sprintf("%s-%03d", anchor, i),
 			Type:      genuineType,
 			Authority: subject,
-			Issued:    now,
+			IssuedAt:  now,
 		}
 		_, _ = rand.Read(c.Handle[:])
 		text, err := qrcode.Encode(c, key, [][]byte{der})

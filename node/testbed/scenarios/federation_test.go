@@ -160,24 +160,24 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 		}{
 			{name: "a credential", result: verdict.Valid},
 			{name: "one that its authority's operator speaks for", signer: p.hospital, result: verdict.Valid},
-			{name: "for ever", change: func(c *qrcode.Claims) { c.Expires = 0 }, result: verdict.Valid},
+			{name: "for ever", change: func(c *qrcode.Claims) { c.ExpiresAt = 0 }, result: verdict.Valid},
 			{
 				name: "a presentation",
 				change: func(c *qrcode.Claims) {
-					c.Presentation = true
-					c.Expires = c.Issued.Add(2 * time.Hour)
+					c.IsPresentation = true
+					c.ExpiresAt = c.IssuedAt.Add(2 * time.Hour)
 				},
 				result: verdict.Valid,
 			},
 			{
 				name:   "in its last second",
 				in:     verdict.Request{ValidAt: now.Add(-10 * time.Minute)},
-				change: func(c *qrcode.Claims) { c.Expires = now.Add(-10 * time.Minute) },
+				change: func(c *qrcode.Claims) { c.ExpiresAt = now.Add(-10 * time.Minute) },
 				result: verdict.Valid,
 			},
 			{
 				name:   "expired",
-				change: func(c *qrcode.Claims) { c.Expires = now.Add(-time.Minute) },
+				change: func(c *qrcode.Claims) { c.ExpiresAt = now.Add(-time.Minute) },
 				result: verdict.Invalid,
 				code:   verdict.Expired,
 			},
@@ -253,7 +253,7 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 			},
 			{
 				name:   "issued before the authority was granted anything",
-				change: func(c *qrcode.Claims) { c.Issued = p.police.Certificate.NotBefore - 1 },
+				change: func(c *qrcode.Claims) { c.IssuedAt = p.police.Certificate.NotBefore - 1 },
 				result: verdict.Invalid,
 				code:   verdict.AnchorNotYetGranted,
 			},
@@ -407,7 +407,7 @@ func TestStatusTravels(t *testing.T) {
 				first, last)
 		}
 
-		before := judge(t, ctx, p.there, verdict.Request{Credential: text, ValidAt: claims.Issued.Add(time.Minute)})
+		before := judge(t, ctx, p.there, verdict.Request{Credential: text, ValidAt: claims.IssuedAt.Add(time.Minute)})
 		wants(t, "before it was suspended", before, verdict.Valid, "")
 
 		status, err := p.there.Client.Status(ctx, home, hex.EncodeToString(claims.Handle[:]))
@@ -461,7 +461,7 @@ func TestIssuerWithdrawn(t *testing.T) {
 		p := startPair(t, ctx, 1)
 		older := p.police.Claims()
 		newer := p.police.Claims()
-		newer.Issued = trust.TimeOf(time.Now())
+		newer.IssuedAt = trust.TimeOf(time.Now())
 		oldText := issue(t, p.police, older)
 		newText := issue(t, p.police, newer)
 		becomes(t, ctx, p.there, newText, verdict.Valid, "")
@@ -474,7 +474,7 @@ func TestIssuerWithdrawn(t *testing.T) {
 			if a := &l.Anchors[i]; a.ID == p.police.ID {
 				a.History = append(slices.Clone(a.History), list.Period{Status: a.Status, Since: a.Since})
 				a.Status = list.Withdrawn
-				a.Since = newer.Issued
+				a.Since = newer.IssuedAt
 				a.Reason = "测试"
 			}
 		}

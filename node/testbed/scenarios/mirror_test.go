@@ -246,7 +246,7 @@ func TestWrongClock(t *testing.T) {
 				}, w.node.URL())
 
 				claims := w.police.Claims()
-				claims.Expires = trust.TimeOf(time.Now().Add(day / 2))
+				claims.ExpiresAt = trust.TimeOf(time.Now().Add(day / 2))
 				code := w.police.Encode(claims)
 				for range 2 {
 					shift.Store(int64(offset))

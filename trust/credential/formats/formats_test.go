@@ -13,7 +13,7 @@ import (
 )
 
 func TestMediaType(t *testing.T) {
-	picture, err := qrcode.PNG("HT1:ABC")
+	picture, err := qrcode.RenderPNG("HT1:ABC")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +85,7 @@ func TestScannerAddsNothing(t *testing.T) {
 // An image gives the same result as its text, and that text is never treated as a file.
 func TestReadImage(t *testing.T) {
 	const text = "HT1:NOT A CREDENTIAL"
-	picture, err := qrcode.PNG(text)
+	picture, err := qrcode.RenderPNG(text)
 	if err != nil {
 		t.Fatal(err)
 	}

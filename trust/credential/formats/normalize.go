@@ -17,7 +17,7 @@ func isBlank(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '
 // has none of these, so the mapping is unambiguous.
 func normalize(text string) string {
 	text = trimFraming(text)
-	if len(text) > 3*qrcode.MaxText || isUpperASCII(text) {
+	if len(text) > 3*qrcode.MaxTextSize || isUpperASCII(text) {
 		return text
 	}
 
@@ -45,7 +45,7 @@ func isFraming(r rune) bool { return isBlank(r) || r == '\x02' || r == '\x03' }
 // character set, a scanner follows the ECI protocol (ISO/IEC 18004, 14.3): it writes each
 // declaration as a backslash and six digits, and doubles the text's own backslashes.
 func trimFraming(text string) string {
-	if len(text) > 3*qrcode.MaxText { // too long to be a scan
+	if len(text) > 3*qrcode.MaxTextSize { // too long to be a scan
 		return strings.TrimFunc(text, isBlank)
 	}
 

@@ -35,7 +35,7 @@ func samples(t testing.TB) (code, file string) {
 		Type:      "11100000000013127D001",
 		Authority: "11310000002420011X",
 		Handle:    [16]byte{1},
-		Issued:    issued,
+		IssuedAt:  issued,
 	}, key, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -160,7 +160,7 @@ func TestReadWrapped(t *testing.T) {
 		}
 	}
 
-	picture, err := qrcode.PNG(code)
+	picture, err := qrcode.RenderPNG(code)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -244,7 +244,7 @@ func TestReadRejects(t *testing.T) {
 		deep = archive(t, "a.ofd", deep)
 	}
 
-	picture, err := qrcode.PNG(code)
+	picture, err := qrcode.RenderPNG(code)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -353,7 +353,7 @@ func TestTwoFormatsAtOnce(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	signed := ofdtest.Document().Sign(t, ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: a.Signer}})
 	file := string(signed.Zip(t))
-	picture, err := qrcode.PNG(code)
+	picture, err := qrcode.RenderPNG(code)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ var base45Values = func() (values [256]byte) {
 // single trailing character and out-of-range groups, so each byte string has exactly one encoding.
 func appendBase45Decoded(dst []byte, s string) ([]byte, error) {
 	if len(s)%3 == 1 {
-		return dst, refuse(StageBase45, "%d characters: one is left over", len(s))
+		return dst, stageErrorf(StageBase45, "%d characters: one is left over", len(s))
 	}
 
 	i := 0
@@ -31,12 +31,12 @@ func appendBase45Decoded(dst []byte, s string) ([]byte, error) {
 		b := base45Values[s[i+1]]
 		c := base45Values[s[i+2]]
 		if a == notBase45 || b == notBase45 || c == notBase45 {
-			return dst, badBase45Character(s, i)
+			return dst, base45CharacterError(s, i)
 		}
 
 		value := uint(a) + 45*uint(b) + 45*45*uint(c)
 		if value > 0xFFFF {
-			return dst, refuse(StageBase45, "the group at character %d decodes to %d, above 65535", i, value)
+			return dst, stageErrorf(StageBase45, "the group at character %d decodes to %d, above 65535", i, value)
 		}
 
 		dst = append(dst, byte(value>>8), byte(value))
@@ -46,12 +46,12 @@ func appendBase45Decoded(dst []byte, s string) ([]byte, error) {
 		a := base45Values[s[i]]
 		b := base45Values[s[i+1]]
 		if a == notBase45 || b == notBase45 {
-			return dst, badBase45Character(s, i)
+			return dst, base45CharacterError(s, i)
 		}
 
 		value := uint(a) + 45*uint(b)
 		if value > 0xFF {
-			return dst, refuse(StageBase45, "the last group decodes to %d, above 255", value)
+			return dst, stageErrorf(StageBase45, "the last group decodes to %d, above 255", value)
 		}
 
 		dst = append(dst, byte(value))
@@ -60,12 +60,12 @@ func appendBase45Decoded(dst []byte, s string) ([]byte, error) {
 	return dst, nil
 }
 
-func badBase45Character(s string, from int) error {
-	for base45Values[s[from]] != notBase45 {
-		from++
+func base45CharacterError(s string, pos int) error {
+	for base45Values[s[pos]] != notBase45 {
+		pos++
 	}
 
-	return refuse(StageBase45, "byte %#02x at character %d is not in the alphabet", s[from], from)
+	return stageErrorf(StageBase45, "byte %#02x at character %d is not in the alphabet", s[pos], pos)
 }
 
 // appendBase45 appends the base45 text of data.

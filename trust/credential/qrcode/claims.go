@@ -12,75 +12,76 @@ import (
 
 // Limits on HT1 claims, in bytes unless noted.
 const (
-	HandleSize = 16 // of the status handle
-	KIDSize    = 8  // of the key hint: the first bytes of the key id
+	HandleSize = 16 // the status handle
+	KIDSize    = 8  // the key hint: the first bytes of the key id
 
-	MaxAnchor     = 64  // as in trust lists; of [a-z0-9.-]
-	MaxType       = 64  // of visible ASCII
-	MaxAuthority  = 64  // of visible ASCII
-	MaxFields     = 16  // face claims
-	MaxFieldName  = 64  // of UTF-8
-	MaxFieldValue = 256 // of UTF-8
+	MaxAnchorLen     = 64  // as in trust lists; characters from [a-z0-9.-]
+	MaxTypeLen       = 64  // visible ASCII
+	MaxAuthorityLen  = 64  // visible ASCII
+	MaxFields        = 16  // number of displayed fields
+	MaxFieldNameLen  = 64  // UTF-8
+	MaxFieldValueLen = 256 // UTF-8
 
-	MaxChain       = 3       // certificates carried
-	MaxCertificate = 2 << 10 // of one certificate's DER
+	MaxChainLen        = 3       // number of embedded certificates
+	MaxCertificateSize = 2 << 10 // one certificate's DER
 )
 
-// MaxPresentation is the maximum lifetime of a presentation code. Issuers should choose a few minutes.
-const MaxPresentation = 24 * time.Hour
+// MaxPresentationLifetime is the maximum lifetime of a presentation code. Issuers should choose a
+// few minutes.
+const MaxPresentationLifetime = 24 * time.Hour
 
 // maxTime is 9999-12-31T23:59:59Z, the latest trust.Time that can be formatted.
 const maxTime = 253402300799
 
 // Claims is the signed content of an HT1 code.
 type Claims struct {
-	Presentation bool           // a short-lived presentation code
-	Province     trust.Province // the province whose trust list contains the anchor
-	Anchor       string         // ID of the issuing anchor in that list
-	Type         string         // 证照类型代码
-	Authority    string         // 颁发机构代码
-	Handle       [HandleSize]byte
+	IsPresentation bool           // a short-lived presentation code
+	Province       trust.Province // the province whose trust list contains the anchor
+	Anchor         string         // ID of the issuing anchor in that list
+	Type           string         // 证照类型代码
+	Authority      string         // 颁发机构代码
+	Handle         [HandleSize]byte
 
-	Issued    trust.Time // required
-	NotBefore trust.Time // zero: valid from Issued on
-	Expires   trust.Time // the last second of validity; zero: 长期, for credentials only
+	IssuedAt  trust.Time // required
+	NotBefore trust.Time // zero means valid from IssuedAt
+	ExpiresAt trust.Time // ExpiresAt is the last second of validity. Zero means no expiry (长期), which a presentation code may not use.
 
 	Fields []credential.Claim // displayed claims, in order; include as few as possible
 }
 
-// fault describes the first violated HT1 rule, or returns "". Encode and Decode share it, so they
-// accept the same claims. It never quotes values, which are personal data.
-func (c *Claims) fault() string {
+// findProblem describes the first violated HT1 rule, or returns "". Encode and Decode share it, so
+// they accept the same claims. It never quotes values, which are personal data.
+func (c *Claims) findProblem() string {
 	switch {
 	case !c.Province.Valid():
 		return "iss is not a province code"
 	case !isAnchorID(c.Anchor):
-		return fmt.Sprintf("the anchor id is not 1 to %d of [a-z0-9.-]", MaxAnchor)
-	case !isVisibleASCII(c.Type, MaxType):
-		return fmt.Sprintf("the credential type is not 1 to %d visible ASCII characters", MaxType)
-	case !isVisibleASCII(c.Authority, MaxAuthority):
-		return fmt.Sprintf("the authority is not 1 to %d visible ASCII characters", MaxAuthority)
+		return fmt.Sprintf("the anchor id is not 1 to %d of [a-z0-9.-]", MaxAnchorLen)
+	case !isVisibleASCII(c.Type, MaxTypeLen):
+		return fmt.Sprintf("the credential type is not 1 to %d visible ASCII characters", MaxTypeLen)
+	case !isVisibleASCII(c.Authority, MaxAuthorityLen):
+		return fmt.Sprintf("the authority is not 1 to %d visible ASCII characters", MaxAuthorityLen)
 	case c.Handle == [HandleSize]byte{}:
 		return "the handle is all zero, not random"
 	case len(c.Fields) > MaxFields:
 		return fmt.Sprintf("%d face claims, at most %d", len(c.Fields), MaxFields)
 	}
 
-	if fault := c.timeFault(); fault != "" {
-		return fault
+	if problem := c.findTimeProblem(); problem != "" {
+		return problem
 	}
 
 	for i, claim := range c.Fields {
-		if !isFieldText(claim.Name, MaxFieldName) {
-			return fmt.Sprintf("the name of face claim %d is not 1 to %d bytes of plain text", i, MaxFieldName)
+		if !isFieldText(claim.Name, MaxFieldNameLen) {
+			return fmt.Sprintf("the name of face claim %d is not 1 to %d bytes of plain text", i, MaxFieldNameLen)
 		}
 
-		if !isFieldText(claim.Value, MaxFieldValue) {
-			return fmt.Sprintf("the value of face claim %d is not 1 to %d bytes of plain text", i, MaxFieldValue)
+		if !isFieldText(claim.Value, MaxFieldValueLen) {
+			return fmt.Sprintf("the value of face claim %d is not 1 to %d bytes of plain text", i, MaxFieldValueLen)
 		}
 
-		for _, before := range c.Fields[:i] {
-			if before.Name == claim.Name {
+		for _, earlierClaim := range c.Fields[:i] {
+			if earlierClaim.Name == claim.Name {
 				return fmt.Sprintf("face claim %d has the name of an earlier one", i)
 			}
 		}
@@ -89,24 +90,24 @@ func (c *Claims) fault() string {
 	return ""
 }
 
-func (c *Claims) timeFault() string {
-	for _, t := range [...]trust.Time{c.Issued, c.NotBefore, c.Expires} {
+func (c *Claims) findTimeProblem() string {
+	for _, t := range [...]trust.Time{c.IssuedAt, c.NotBefore, c.ExpiresAt} {
 		if t < 0 || t > maxTime {
 			return "a time is before 1970 or after 9999"
 		}
 	}
 
 	switch {
-	case c.Issued.IsZero():
+	case c.IssuedAt.IsZero():
 		return "iat is missing"
-	case !c.Expires.IsZero() && c.Expires <= c.Issued:
+	case !c.ExpiresAt.IsZero() && c.ExpiresAt <= c.IssuedAt:
 		return "exp is not after iat"
-	case !c.Expires.IsZero() && c.Expires <= c.NotBefore:
+	case !c.ExpiresAt.IsZero() && c.ExpiresAt <= c.NotBefore:
 		return "exp is not after nbf"
-	case c.Presentation && c.Expires.IsZero():
+	case c.IsPresentation && c.ExpiresAt.IsZero():
 		return "a presentation code has no exp"
-	case c.Presentation && c.Expires.Sub(c.Issued) > MaxPresentation:
-		return fmt.Sprintf("a presentation code is valid for longer than %v", MaxPresentation)
+	case c.IsPresentation && c.ExpiresAt.Sub(c.IssuedAt) > MaxPresentationLifetime:
+		return fmt.Sprintf("a presentation code is valid for longer than %v", MaxPresentationLifetime)
 	}
 
 	return ""
@@ -114,7 +115,7 @@ func (c *Claims) timeFault() string {
 
 // isFieldText reports whether s is safe to display: UTF-8 without control characters, line or
 // paragraph separators, or bidirectional controls.
-func isFieldText(s string, most int) bool {
+func isFieldText(s string, maxLen int) bool {
 	for _, c := range s {
 		if c < 0x80 {
 			if c < ' ' || c == 0x7F {
@@ -129,7 +130,7 @@ func isFieldText(s string, most int) bool {
 		}
 	}
 
-	return len(s) >= 1 && len(s) <= most && utf8.ValidString(s)
+	return len(s) >= 1 && len(s) <= maxLen && utf8.ValidString(s)
 }
 
 func altersLayout(c rune) bool {
@@ -145,7 +146,7 @@ func altersLayout(c rune) bool {
 	return false
 }
 
-// isAnchorID reports whether s consists of 1 to MaxAnchor characters from [a-z0-9.-].
+// isAnchorID reports whether s consists of 1 to MaxAnchorLen characters from [a-z0-9.-].
 func isAnchorID(s string) bool {
 	for _, c := range []byte(s) {
 		if (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '.' && c != '-' {
@@ -153,7 +154,7 @@ func isAnchorID(s string) bool {
 		}
 	}
 
-	return len(s) >= 1 && len(s) <= MaxAnchor
+	return len(s) >= 1 && len(s) <= MaxAnchorLen
 }
 
 // isVisibleASCII reports whether s consists of 1 to limit printable ASCII characters other than space.

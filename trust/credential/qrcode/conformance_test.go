@@ -60,7 +60,7 @@ func TestConformanceLayers(t *testing.T) {
 			t.Fatalf("%s: %v", file, err)
 		}
 
-		if !hasPrefixShape(c.Text) {
+		if !hasFormatPrefix(c.Text) {
 			continue
 		}
 
@@ -87,7 +87,7 @@ func (c *layersCase) observe(t *testing.T, file string) map[string]bool {
 	packed, err := appendBase45Decoded(nil, c.Text[4:])
 	flags["EXPECTEDB45DECODE"] = err == nil &&
 		(c.Compressed == "" || strings.EqualFold(hex.EncodeToString(packed), c.Compressed))
-	cose, err := (&scratch{compressed: packed}).inflate()
+	cose, err := (&inflater{compressed: packed}).inflate()
 	flags["EXPECTEDCOMPRESSION"] = err == nil && (c.COSE == "" || strings.EqualFold(hex.EncodeToString(cose), c.COSE))
 	if err != nil {
 		return flags
@@ -98,7 +98,7 @@ func (c *layersCase) observe(t *testing.T, file string) map[string]bool {
 		// The reader may reject only what the library rejects too, or encodes differently.
 		var item any
 		if cbor.Unmarshal(cose, &item) == nil && c.Expected["EXPECTEDVERIFY"] {
-			if again, _ := deterministic.Marshal(item); bytes.Equal(again, cose) {
+			if again, _ := deterministicCBOR.Marshal(item); bytes.Equal(again, cose) {
 				t.Errorf("%s: reading the COSE_Sign1: %s", file, fault)
 			}
 		}
@@ -122,28 +122,28 @@ func (c *layersCase) observe(t *testing.T, file string) map[string]bool {
 // readSign1 reads a COSE_Sign1 with any tags. It skips the unprotected header, whose values are
 // numbers and byte strings.
 func readSign1(cose []byte) (protected, payload, signature []byte, fault string) {
-	r := reader{data: cose}
-	for r.is(majorTag) {
-		r.head(majorTag, "a tag")
+	r := cborReader{data: cose}
+	for r.nextIs(majorTag) {
+		r.readHead(majorTag, "a tag")
 	}
 
-	r.exactly(majorArray, 4, "the count of elements")
-	protected = r.bytes(0, MaxInflated, "the protected header")
-	for range 2 * r.count(majorMap, 0, 8, "the unprotected header") {
+	r.expectHead(majorArray, 4, "the count of elements")
+	protected = r.readBytes(0, MaxInflatedSize, "the protected header")
+	for range 2 * r.readCount(majorMap, 0, 8, "the unprotected header") {
 		switch {
-		case r.is(majorUint):
-			r.head(majorUint, "a label")
-		case r.is(majorNint):
-			r.head(majorNint, "a value")
+		case r.nextIs(majorUint):
+			r.readHead(majorUint, "a label")
+		case r.nextIs(majorNegInt):
+			r.readHead(majorNegInt, "a value")
 		default:
-			r.bytes(0, MaxInflated, "a value")
+			r.readBytes(0, MaxInflatedSize, "a value")
 		}
 	}
 
-	payload = r.bytes(1, MaxInflated, "the payload")
-	signature = r.bytes(1, MaxInflated, "the signature")
-	r.end("the COSE_Sign1")
-	return protected, payload, signature, r.fault
+	payload = r.readBytes(1, MaxInflatedSize, "the payload")
+	signature = r.readBytes(1, MaxInflatedSize, "the signature")
+	r.expectEnd("the COSE_Sign1")
+	return protected, payload, signature, r.problem
 }
 
 // verifies checks the case's signature with the standard library. It shows that message is the

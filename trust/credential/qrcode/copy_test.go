@@ -97,14 +97,14 @@ func FuzzCopyClaims(f *testing.F) {
 	}
 
 	at := len(c.Message) - 1
-	for readCopyClaims(new(credential.Credential), c.Message[at-len(copyStart):]) != "" {
+	for readCopyClaims(new(credential.Credential), c.Message[at-len(copyPayloadPrefix):]) != "" {
 		at--
 	}
 
 	f.Add(c.Message[at:])
 	f.Fuzz(func(t *testing.T, rest []byte) {
 		var c credential.Credential
-		if readCopyClaims(&c, slices.Concat(copyStart, rest)) == "" &&
+		if readCopyClaims(&c, slices.Concat(copyPayloadPrefix, rest)) == "" &&
 			(c.Identifier == "" || c.CopyExpiresAt <= 0 || c.Original.Signer == nil) {
 			t.Error("accepted a copy without its marks")
 		}

@@ -94,7 +94,7 @@ func TestDocumentedExample(t *testing.T) {
 
 	equal("COSE_Sign1", cose, unhex("COSE_Sign1"))
 	claims := licence()
-	payload, err := deterministic.Marshal(claims.payload())
+	payload, err := deterministicCBOR.Marshal(claims.payload())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,12 +104,12 @@ func TestDocumentedExample(t *testing.T) {
 		t.Error("the example's COSE_Sign1 does not hold its protected header and payload")
 	}
 
-	if !reflect.DeepEqual(c.Fields, claims.Fields) || c.Anchor != claims.Anchor || c.ExpiresAt != claims.Expires {
+	if !reflect.DeepEqual(c.Fields, claims.Fields) || c.Anchor != claims.Anchor || c.ExpiresAt != claims.ExpiresAt {
 		t.Errorf("Decode(example) = %+v, want the claims %+v", c, claims)
 	}
 
 	for _, value := range []string{string(claims.Province), claims.Anchor, claims.Type, claims.Authority,
-		claims.Fields[0].Name, claims.Fields[0].Value, claims.Issued.String(), claims.Expires.String()} {
+		claims.Fields[0].Name, claims.Fields[0].Value, claims.IssuedAt.String(), claims.ExpiresAt.String()} {
 		if !strings.Contains(string(document), value) {
 			t.Errorf("the document does not tell the example's %q", value)
 		}
@@ -124,9 +124,9 @@ func TestDocumentedLimits(t *testing.T) {
 	}
 
 	for _, want := range []string{
-		fmt.Sprintf("%d bytes of text", MaxText), fmt.Sprintf("%d bytes decompressed", MaxInflated),
-		fmt.Sprintf("%d characters", MaxPrintable), fmt.Sprintf("1 to %d bytes of DER", MaxCertificate),
-		fmt.Sprintf("at most %d pairs", MaxFields), fmt.Sprintf("%d hours", int(MaxPresentation.Hours())),
+		fmt.Sprintf("%d bytes of text", MaxTextSize), fmt.Sprintf("%d bytes decompressed", MaxInflatedSize),
+		fmt.Sprintf("%d characters", MaxPrintableLen), fmt.Sprintf("1 to %d bytes of DER", MaxCertificateSize),
+		fmt.Sprintf("at most %d pairs", MaxFields), fmt.Sprintf("%d hours", int(MaxPresentationLifetime.Hours())),
 		TypeHT1, fmt.Sprint(AlgorithmSM2),
 	} {
 		if !strings.Contains(string(document), want) {
@@ -163,7 +163,7 @@ func exampleLines(t *testing.T) string {
 	}
 
 	claims := licence()
-	payload, err := deterministic.Marshal(claims.payload())
+	payload, err := deterministicCBOR.Marshal(claims.payload())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,20 +12,20 @@ import (
 // The structures that Encode writes. The encoder sorts the keys (RFC 8949 section 4.2.1),
 // regardless of field order.
 type (
-	protectedHT1 struct {
+	ht1ProtectedHeader struct {
 		Algorithm int64  `cbor:"1,keyasint"`
 		KID       []byte `cbor:"4,keyasint"`
 		Type      string `cbor:"16,keyasint"`
 		X5Chain   any    `cbor:"33,keyasint,omitempty"` // []byte or [][]byte
 	}
-	payloadHT1 struct {
-		Issuer    string    `cbor:"1,keyasint"`
-		Expires   int64     `cbor:"4,keyasint,omitempty"`
-		NotBefore int64     `cbor:"5,keyasint,omitempty"`
-		Issued    int64     `cbor:"6,keyasint"`
-		Own       claimsHT1 `cbor:"-70001,keyasint"`
+	ht1Payload struct {
+		Issuer        string           `cbor:"1,keyasint"`
+		ExpiresAt     int64            `cbor:"4,keyasint,omitempty"`
+		NotBefore     int64            `cbor:"5,keyasint,omitempty"`
+		IssuedAt      int64            `cbor:"6,keyasint"`
+		PrivateClaims ht1PrivateClaims `cbor:"-70001,keyasint"`
 	}
-	claimsHT1 struct {
+	ht1PrivateClaims struct {
 		_         struct{} `cbor:",toarray"`
 		Version   uint
 		Kind      uint
@@ -35,45 +35,45 @@ type (
 		Handle    []byte
 		Fields    [][2]string
 	}
-	unprotectedHT1 struct{}
-	sign1          struct {
+	ht1UnprotectedHeader struct{}
+	coseSign1            struct {
 		_           struct{} `cbor:",toarray"`
 		Protected   []byte
-		Unprotected unprotectedHT1
+		Unprotected ht1UnprotectedHeader
 		Payload     []byte
 		Signature   []byte
 	}
 )
 
-var deterministic = func() cbor.EncMode {
+var deterministicCBOR = func() cbor.EncMode {
 	mode, err := cbor.CoreDetEncOptions().EncMode()
 	if err != nil {
-		panic(err) // the library's own options
+		panic(err) // cannot happen: these are the library's own options
 	}
 
 	return mode
 }()
 
-// Encode signs c and returns a QR text of at most MaxPrintable characters. chain lists the
+// Encode signs c and returns a QR text of at most MaxPrintableLen characters. chain lists the
 // certificates from the signer's up to, but excluding, the anchor's. It is empty if the anchor is
 // the signer's certificate. Encode fails if Decode would reject the result.
 func Encode(c Claims, key *sm2sig.PrivateKey, chain [][]byte) (string, error) {
-	if fault := c.fault(); fault != "" {
-		return "", fmt.Errorf("encoding an HT1 code: %s", fault)
+	if problem := c.findProblem(); problem != "" {
+		return "", fmt.Errorf("encoding an HT1 code: %s", problem)
 	}
 
-	return sign(c.payload(), key, chain, appendStored)
+	return signAndEncode(c.payload(), key, chain, appendStored)
 }
 
-// sign returns the QR text of a payload. pack appends the zlib stream of its second argument to the
-// first.
-func sign(claims any, key *sm2sig.PrivateKey, chain [][]byte, pack func(dst, cose []byte) []byte) (string, error) {
-	protected, err := protectedHeader(key, chain)
+// signAndEncode signs a payload and returns its QR text. appendZlib appends the zlib stream of its
+// second argument to the first.
+func signAndEncode(claims any, key *sm2sig.PrivateKey, chain [][]byte, appendZlib func(dst, cose []byte) []byte) (string, error) {
+	protected, err := encodeProtectedHeader(key, chain)
 	if err != nil {
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)
 	}
 
-	payload, err := deterministic.Marshal(claims)
+	payload, err := deterministicCBOR.Marshal(claims)
 	if err != nil {
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)
 	}
@@ -84,9 +84,9 @@ func sign(claims any, key *sm2sig.PrivateKey, chain [][]byte, pack func(dst, cos
 		return "", fmt.Errorf("signing an HT1 code: %w", err)
 	}
 
-	cose, err := deterministic.Marshal(cbor.Tag{
+	cose, err := deterministicCBOR.Marshal(cbor.Tag{
 		Number: tagSign1,
-		Content: sign1{
+		Content: coseSign1{
 			Protected: protected,
 			Payload:   payload,
 			Signature: signature,
@@ -96,7 +96,7 @@ func sign(claims any, key *sm2sig.PrivateKey, chain [][]byte, pack func(dst, cos
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)
 	}
 
-	text, err := packedText(FormatHT1, pack(nil, cose))
+	text, err := encodeText(FormatHT1, appendZlib(nil, cose))
 	if err != nil {
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)
 	}
@@ -109,24 +109,24 @@ func sign(claims any, key *sm2sig.PrivateKey, chain [][]byte, pack func(dst, cos
 	return text, nil
 }
 
-// packedText returns the QR text of a zlib stream.
-func packedText(format string, compressed []byte) (string, error) {
+// encodeText returns the QR text of a zlib stream.
+func encodeText(format string, compressed []byte) (string, error) {
 	text := appendBase45([]byte(format+":"), compressed)
-	if len(text) > MaxPrintable {
-		return "", fmt.Errorf("%d characters, a QR code holds at most %d", len(text), MaxPrintable)
+	if len(text) > MaxPrintableLen {
+		return "", fmt.Errorf("%d characters, a QR code holds at most %d", len(text), MaxPrintableLen)
 	}
 
 	return string(text), nil
 }
 
-func protectedHeader(key *sm2sig.PrivateKey, chain [][]byte) ([]byte, error) {
-	if len(chain) > MaxChain {
-		return nil, fmt.Errorf("%d certificates, at most %d", len(chain), MaxChain)
+func encodeProtectedHeader(key *sm2sig.PrivateKey, chain [][]byte) ([]byte, error) {
+	if len(chain) > MaxChainLen {
+		return nil, fmt.Errorf("%d certificates, at most %d", len(chain), MaxChainLen)
 	}
 
 	for i, der := range chain {
-		if len(der) == 0 || len(der) > MaxCertificate {
-			return nil, fmt.Errorf("certificate %d has %d bytes, want 1 to %d", i, len(der), MaxCertificate)
+		if len(der) == 0 || len(der) > MaxCertificateSize {
+			return nil, fmt.Errorf("certificate %d has %d bytes, want 1 to %d", i, len(der), MaxCertificateSize)
 		}
 	}
 
@@ -135,7 +135,7 @@ func protectedHeader(key *sm2sig.PrivateKey, chain [][]byte) ([]byte, error) {
 	}
 
 	id := key.Public().ID()
-	header := protectedHT1{Algorithm: AlgorithmSM2, KID: id[:KIDSize], Type: TypeHT1}
+	header := ht1ProtectedHeader{Algorithm: AlgorithmSM2, KID: id[:KIDSize], Type: TypeHT1}
 	switch len(chain) {
 	case 0:
 	case 1:
@@ -144,11 +144,11 @@ func protectedHeader(key *sm2sig.PrivateKey, chain [][]byte) ([]byte, error) {
 		header.X5Chain = chain
 	}
 
-	return deterministic.Marshal(header)
+	return deterministicCBOR.Marshal(header)
 }
 
-func (c *Claims) payload() payloadHT1 {
-	own := claimsHT1{
+func (c *Claims) payload() ht1Payload {
+	privateClaims := ht1PrivateClaims{
 		Version:   HT1Version,
 		Kind:      kindCredential,
 		Anchor:    c.Anchor,
@@ -157,19 +157,19 @@ func (c *Claims) payload() payloadHT1 {
 		Handle:    c.Handle[:],
 		Fields:    make([][2]string, 0, len(c.Fields)),
 	}
-	if c.Presentation {
-		own.Kind = kindPresentation
+	if c.IsPresentation {
+		privateClaims.Kind = kindPresentation
 	}
 
 	for _, claim := range c.Fields {
-		own.Fields = append(own.Fields, [2]string{claim.Name, claim.Value})
+		privateClaims.Fields = append(privateClaims.Fields, [2]string{claim.Name, claim.Value})
 	}
 
-	return payloadHT1{
-		Issuer:    string(c.Province),
-		Own:       own,
-		Expires:   int64(c.Expires),
-		NotBefore: int64(c.NotBefore),
-		Issued:    int64(c.Issued),
+	return ht1Payload{
+		Issuer:        string(c.Province),
+		PrivateClaims: privateClaims,
+		ExpiresAt:     int64(c.ExpiresAt),
+		NotBefore:     int64(c.NotBefore),
+		IssuedAt:      int64(c.IssuedAt),
 	}
 }

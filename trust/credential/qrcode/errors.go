@@ -26,6 +26,6 @@ type Error struct {
 // Error returns the stage and the detail.
 func (e *Error) Error() string { return "reading a QR code: " + string(e.Stage) + ": " + e.Detail }
 
-func refuse(stage Stage, format string, args ...any) error {
+func stageErrorf(stage Stage, format string, args ...any) error {
 	return &Error{Stage: stage, Detail: fmt.Sprintf(format, args...)}
 }

@@ -28,7 +28,7 @@ func FuzzDecode(f *testing.F) {
 
 	f.Add(sign1Of(f, goodHeader(), header{}, goodClaims()))
 	f.Fuzz(func(t *testing.T, cose []byte) {
-		if len(cose) > MaxInflated {
+		if len(cose) > MaxInflatedSize {
 			return
 		}
 
@@ -59,7 +59,7 @@ func checkHT1(t *testing.T, c *credential.Credential, cose []byte) {
 			t.Fatalf("%s is read here but not by the library: %v", name, err)
 		}
 
-		again, err := deterministic.Marshal(item)
+		again, err := deterministicCBOR.Marshal(item)
 		if err != nil || !bytes.Equal(again, data) {
 			t.Errorf("%s is not deterministic: %x, want %x, %v", name, data, again, err)
 		}
@@ -71,18 +71,18 @@ func checkHT1(t *testing.T, c *credential.Credential, cose []byte) {
 
 	payload := any4.Content.([]any)[2].([]byte)
 	claims := Claims{
-		Presentation: c.IsPresentation,
-		Province:     c.Province,
-		Anchor:       c.Anchor,
-		Type:         c.Type,
-		Authority:    c.Authority,
-		Handle:       [HandleSize]byte(c.Handle),
-		Issued:       c.IssuedAt,
-		NotBefore:    c.NotBefore,
-		Expires:      c.ExpiresAt,
-		Fields:       c.Fields,
+		IsPresentation: c.IsPresentation,
+		Province:       c.Province,
+		Anchor:         c.Anchor,
+		Type:           c.Type,
+		Authority:      c.Authority,
+		Handle:         [HandleSize]byte(c.Handle),
+		IssuedAt:       c.IssuedAt,
+		NotBefore:      c.NotBefore,
+		ExpiresAt:      c.ExpiresAt,
+		Fields:         c.Fields,
 	}
-	again, err := deterministic.Marshal(claims.payload())
+	again, err := deterministicCBOR.Marshal(claims.payload())
 	if err != nil || !bytes.Equal(again, payload) {
 		t.Errorf("writing what was read gives other claims: %x, want %x, %v", again, payload, err)
 	}
@@ -90,7 +90,7 @@ func checkHT1(t *testing.T, c *credential.Credential, cose []byte) {
 	if len(c.Signature) != signatureSize ||
 		!bytes.HasSuffix(cose, c.Signature) ||
 		len(c.KID) != KIDSize ||
-		len(c.Chain) > MaxChain {
+		len(c.Chain) > MaxChainLen {
 		t.Errorf("Decode = %+v", c)
 	}
 }

@@ -57,7 +57,7 @@ func withOwn(i int, value any) header {
 func sign1Of(t testing.TB, protected, unprotected, payload any) []byte {
 	t.Helper()
 	marshal := func(v any) []byte {
-		data, err := deterministic.Marshal(v)
+		data, err := deterministicCBOR.Marshal(v)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -116,7 +116,7 @@ func TestHT1HeaderRejected(t *testing.T) {
 		"x5chain none":         with(good, 33, [][]byte{}),
 		"x5chain array of one": with(good, 33, [][]byte{{1}}),
 		"x5chain of four":      with(good, 33, [][]byte{{1}, {2}, {3}, {4}}),
-		"x5chain large":        with(good, 33, make([]byte, MaxCertificate+1)),
+		"x5chain large":        with(good, 33, make([]byte, MaxCertificateSize+1)),
 		"x5chain text":         with(good, 33, "x"),
 		"x5chain of text":      with(good, 33, []string{"x", "y"}),
 		"array":                []any{1, AlgorithmSM2},
@@ -183,14 +183,14 @@ func TestHT1ClaimsRejected(t *testing.T) {
 		"kind as bool":      withOwn(1, true),
 		"no anchor":         withOwn(2, ""),
 		"anchor upper case": withOwn(2, "A-1"),
-		"anchor long":       withOwn(2, strings.Repeat("a", MaxAnchor+1)),
+		"anchor long":       withOwn(2, strings.Repeat("a", MaxAnchorLen+1)),
 		"no type":           withOwn(3, ""),
 		"type with space":   withOwn(3, "T 1"),
-		"type long":         withOwn(3, strings.Repeat("T", MaxType+1)),
+		"type long":         withOwn(3, strings.Repeat("T", MaxTypeLen+1)),
 		"type Chinese":      withOwn(3, "营业执照"),
 		"no authority":      withOwn(4, ""),
 		"authority null":    withOwn(4, nil),
-		"authority long":    withOwn(4, strings.Repeat("A", MaxAuthority+1)),
+		"authority long":    withOwn(4, strings.Repeat("A", MaxAuthorityLen+1)),
 		"handle short":      withOwn(5, make([]byte, 15)),
 		"handle long":       withOwn(5, make([]byte, 17)),
 		"handle zero":       withOwn(5, make([]byte, 16)),
@@ -203,8 +203,8 @@ func TestHT1ClaimsRejected(t *testing.T) {
 		"face number":       withOwn(6, pair("n", 1)),
 		"face no name":      withOwn(6, pair("", "v")),
 		"face no value":     withOwn(6, pair("n", "")),
-		"face name long":    withOwn(6, pair(strings.Repeat("n", MaxFieldName+1), "v")),
-		"face value long":   withOwn(6, pair("n", strings.Repeat("v", MaxFieldValue+1))),
+		"face name long":    withOwn(6, pair(strings.Repeat("n", MaxFieldNameLen+1), "v")),
+		"face value long":   withOwn(6, pair("n", strings.Repeat("v", MaxFieldValueLen+1))),
 		"face twice":        withOwn(6, []any{[]any{"n", "v"}, []any{"n", "w"}}),
 		"face new line":     withOwn(6, pair("n", "v\nw")),
 		"face NUL":          withOwn(6, pair("n", "v\x00")),
@@ -234,18 +234,18 @@ func TestHT1OtherEncodingsRejected(t *testing.T) {
 	good := sign1Of(t, goodHeader(), header{}, goodClaims())
 
 	// inner replaces within the payload, whose length head follows the change.
-	payload, err := deterministic.Marshal(goodClaims())
+	payload, err := deterministicCBOR.Marshal(goodClaims())
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	protected, err := deterministic.Marshal(goodHeader())
+	protected, err := deterministicCBOR.Marshal(goodHeader())
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	assemble := func(protected, payload string) []byte {
-		cose, err := deterministic.Marshal(cbor.Tag{
+		cose, err := deterministicCBOR.Marshal(cbor.Tag{
 			Number:  18,
 			Content: []any{[]byte(protected), header{}, []byte(payload), make([]byte, 64)},
 		})
@@ -302,7 +302,7 @@ func TestHT1OtherEncodingsRejected(t *testing.T) {
 			StageCOSE,
 		},
 		{"detached payload", func() []byte {
-			cose, _ := deterministic.Marshal(cbor.Tag{
+			cose, _ := deterministicCBOR.Marshal(cbor.Tag{
 				Number:  18,
 				Content: []any{protected, header{}, nil, make([]byte, 64)},
 			})
@@ -359,7 +359,7 @@ func TestHT1OtherEncodingsRejected(t *testing.T) {
 
 func TestEncodeRejected(t *testing.T) {
 	key := newKey(t)
-	certificate := make([]byte, MaxCertificate)
+	certificate := make([]byte, MaxCertificateSize)
 	for name, test := range map[string]struct {
 		spoil func(c *Claims)
 		chain [][]byte
@@ -370,22 +370,22 @@ func TestEncodeRejected(t *testing.T) {
 		"no type":              {spoil: func(c *Claims) { c.Type = "" }},
 		"no authority":         {spoil: func(c *Claims) { c.Authority = "" }},
 		"no handle":            {spoil: func(c *Claims) { c.Handle = [HandleSize]byte{} }},
-		"no iat":               {spoil: func(c *Claims) { c.Issued = 0 }},
+		"no iat":               {spoil: func(c *Claims) { c.IssuedAt = 0 }},
 		"negative nbf":         {spoil: func(c *Claims) { c.NotBefore = -1 }},
-		"exp before iat":       {spoil: func(c *Claims) { c.Expires = c.Issued - 1 }},
+		"exp before iat":       {spoil: func(c *Claims) { c.ExpiresAt = c.IssuedAt - 1 }},
 		"too many face claims": {spoil: func(c *Claims) { c.Fields = make([]credential.Claim, MaxFields+1) }},
 		"face not UTF-8":       {spoil: func(c *Claims) { c.Fields[0].Value = "\xFF" }},
 		"presentation for ever": {spoil: func(c *Claims) {
-			c.Presentation = true
-			c.Expires = 0
+			c.IsPresentation = true
+			c.ExpiresAt = 0
 		}},
 		"presentation too long": {spoil: func(c *Claims) {
-			c.Presentation = true
-			c.Expires = c.Issued.Add(25 * time.Hour)
+			c.IsPresentation = true
+			c.ExpiresAt = c.IssuedAt.Add(25 * time.Hour)
 		}},
 		"four certificates":   {chain: [][]byte{{1}, {2}, {3}, {4}}},
 		"empty certificate":   {chain: [][]byte{{}}},
-		"large certificate":   {chain: [][]byte{make([]byte, MaxCertificate+1)}},
+		"large certificate":   {chain: [][]byte{make([]byte, MaxCertificateSize+1)}},
 		"too much for a code": {chain: [][]byte{certificate, certificate}},
 	} {
 		c := licence()

@@ -31,9 +31,9 @@ func licence() Claims {
 		Type:      "1100010110050001",
 		Authority: "11310000MB00000196",
 		Handle:    [HandleSize]byte{0x5A, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15},
-		Issued:    1795334400, // 2026-11-22T08:00:00Z
+		IssuedAt:  1795334400, // 2026-11-22T08:00:00Z
 		NotBefore: 1795334400,
-		Expires:   1953043199, // 2031-11-21T15:59:59Z, the end of that day in China
+		ExpiresAt: 1953043199, // 2031-11-21T15:59:59Z, the end of that day in China
 		Fields: []credential.Claim{
 			{Name: "持证主体", Value: "上海示例餐饮有限公司"},
 			{Name: "证照编号", Value: "JY23101010000001"},
@@ -43,9 +43,9 @@ func licence() Claims {
 
 func presentation() Claims {
 	c := licence()
-	c.Presentation = true
+	c.IsPresentation = true
 	c.NotBefore = 0
-	c.Expires = c.Issued.Add(5 * time.Minute)
+	c.ExpiresAt = c.IssuedAt.Add(5 * time.Minute)
 	c.Fields = nil
 	return c
 }
@@ -64,7 +64,7 @@ func TestHT1RoundTrip(t *testing.T) {
 	key := newKey(t)
 	id := key.Public().ID()
 	forever := licence()
-	forever.Expires = 0
+	forever.ExpiresAt = 0
 	forever.NotBefore = 0
 	forever.Fields = nil
 	full := licence()
@@ -92,7 +92,7 @@ func TestHT1RoundTrip(t *testing.T) {
 		{"three certificates", licence(), [][]byte{certificate, certificate[:1], certificate[:24]}},
 		{"longest presentation", func() Claims {
 			c := presentation()
-			c.Expires = c.Issued.Add(24 * time.Hour)
+			c.ExpiresAt = c.IssuedAt.Add(24 * time.Hour)
 			return c
 		}(), nil},
 	} {
@@ -114,15 +114,15 @@ func TestHT1RoundTrip(t *testing.T) {
 
 			want := &credential.Credential{
 				Format:         "HT1",
-				IsPresentation: test.claims.Presentation,
+				IsPresentation: test.claims.IsPresentation,
 				Province:       test.claims.Province,
 				Anchor:         test.claims.Anchor,
 				Type:           test.claims.Type,
 				Authority:      test.claims.Authority,
 				Handle:         test.claims.Handle[:],
-				IssuedAt:       test.claims.Issued,
+				IssuedAt:       test.claims.IssuedAt,
 				NotBefore:      test.claims.NotBefore,
-				ExpiresAt:      test.claims.Expires,
+				ExpiresAt:      test.claims.ExpiresAt,
 				KID:            id[:8],
 				Algorithm:      "SM2",
 				Chain:          test.chain,

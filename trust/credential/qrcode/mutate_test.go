@@ -45,7 +45,7 @@ func TestHT1OtherContextFails(t *testing.T) {
 	}
 
 	claims := licence()
-	payload, err := deterministic.Marshal(claims.payload())
+	payload, err := deterministicCBOR.Marshal(claims.payload())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func TestHT1OtherContextFails(t *testing.T) {
 
 func protectedOf(t *testing.T, key *sm2sig.PrivateKey) []byte {
 	t.Helper()
-	protected, err := protectedHeader(key, nil)
+	protected, err := encodeProtectedHeader(key, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

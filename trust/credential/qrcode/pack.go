@@ -16,14 +16,14 @@ func Pack(prefix string, data []byte) string {
 	return string(appendBase45([]byte(prefix), compressed.Bytes()))
 }
 
-// Unpack reverses Pack, for at most MaxInflated bytes of data. The error is always an *Error.
+// Unpack reverses Pack, for at most MaxInflatedSize bytes of data. The error is always an *Error.
 func Unpack(prefix, text string) (_ []byte, err error) {
 	rest, ok := strings.CutPrefix(text, prefix)
-	if !ok || len(text) > MaxText {
-		return nil, refuse(StagePayload, "want %s and at most %d bytes", prefix, MaxText)
+	if !ok || len(text) > MaxTextSize {
+		return nil, stageErrorf(StagePayload, "want %s and at most %d bytes", prefix, MaxTextSize)
 	}
 
-	var buf scratch
+	var buf inflater
 	if buf.compressed, err = appendBase45Decoded(nil, rest); err != nil {
 		return nil, err
 	}

@@ -6,10 +6,10 @@ import (
 	"rsc.io/qr"
 )
 
-// PNG renders text as a QR image in alphanumeric mode, with a quiet zone and eight pixels per
+// RenderPNG renders text as a QR image in alphanumeric mode, with a quiet zone and eight pixels per
 // module. It uses error correction level M (15%), or L (7%) if the text is too long for M. It
 // rejects text without a format prefix and text that would need byte mode.
-func PNG(text string) ([]byte, error) {
+func RenderPNG(text string) ([]byte, error) {
 	code, err := Symbol(text)
 	if err != nil {
 		return nil, err
@@ -20,11 +20,11 @@ func PNG(text string) ([]byte, error) {
 
 // Symbol returns the modules that PNG draws, without the quiet zone.
 func Symbol(text string) (*qr.Code, error) {
-	if len(text) > MaxPrintable {
-		return nil, fmt.Errorf("drawing a QR code: %d characters, at most %d fit", len(text), MaxPrintable)
+	if len(text) > MaxPrintableLen {
+		return nil, fmt.Errorf("drawing a QR code: %d characters, at most %d fit", len(text), MaxPrintableLen)
 	}
 
-	if !hasPrefixShape(text) {
+	if !hasFormatPrefix(text) {
 		return nil, fmt.Errorf("drawing a QR code: the text has no format prefix such as %s", FormatHT1+":")
 	}
 

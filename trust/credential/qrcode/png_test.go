@@ -23,9 +23,9 @@ func TestPNG(t *testing.T) {
 		{"11-M", "HT1:" + strings.Repeat("A", 312-4), 11},
 		{"13-M", encode(t, licence(), newKey(t)), 13},
 		{"40-M", "HT1:" + strings.Repeat(":", 3391-4), 40},
-		{"40-L", "HT1:" + strings.Repeat(":", MaxPrintable-4), 40},
+		{"40-L", "HT1:" + strings.Repeat(":", MaxPrintableLen-4), 40},
 	} {
-		data, err := PNG(test.text)
+		data, err := RenderPNG(test.text)
 		if err != nil {
 			t.Errorf("PNG(%s) = %v", test.name, err)
 			continue
@@ -53,9 +53,9 @@ func TestPNGRejected(t *testing.T) {
 		"HT1:a",
 		"HT1:\n",
 		"HT1:é",
-		"HT1:" + strings.Repeat("A", MaxPrintable-3),
+		"HT1:" + strings.Repeat("A", MaxPrintableLen-3),
 	} {
-		if _, err := PNG(text); err == nil {
+		if _, err := RenderPNG(text); err == nil {
 			t.Errorf("PNG(%.10q) succeeds, want an error", text)
 		}
 	}

@@ -6,9 +6,9 @@
 // signature is SM2-with-SM3 over deterministic CBOR. There is one encoding, in which every bit is
 // signed or checked. docs/formats/qrcode.md specifies it.
 //
-// Decode takes untrusted text. It checks sizes before each step, decompresses at most MaxInflated
-// bytes and never panics. Its result comes from the signed bytes, but it verifies nothing: package
-// verdict checks the signature and the dates.
+// Decode takes untrusted text. It checks sizes before each step, decompresses at most
+// MaxInflatedSize bytes and never panics. Its result comes from the signed bytes, but it verifies
+// nothing: package verdict checks the signature and the dates.
 package qrcode
 
 import (
@@ -17,14 +17,14 @@ import (
 
 // Size limits.
 const (
-	// MaxText is the maximum size of a code's text in bytes. It exceeds MaxPrintable to allow for
-	// codes sent as files.
-	MaxText = 8 << 10
-	// MaxInflated is the maximum size of the COSE_Sign1. Decompression stops at this limit.
-	MaxInflated = 16 << 10
-	// MaxPrintable is the alphanumeric capacity of the largest QR code (version 40-L). Encode and
-	// PNG reject longer texts.
-	MaxPrintable = 4296
+	// MaxTextSize is the maximum size of a code's text in bytes. It exceeds MaxPrintableLen to
+	// allow for codes sent as files.
+	MaxTextSize = 8 << 10
+	// MaxInflatedSize is the maximum size of the COSE_Sign1. Decompression stops at this limit.
+	MaxInflatedSize = 16 << 10
+	// MaxPrintableLen is the alphanumeric capacity of the largest QR code (version 40-L). Encode
+	// and PNG reject longer texts.
+	MaxPrintableLen = 4296
 )
 
 // FormatHT1 is the name of the format, as in an anchor's formats[]. A code's text starts with the
@@ -35,20 +35,20 @@ const FormatHT1 = "HT1"
 // is always an *Error. Decode is safe for concurrent use. Results are independent, but the slices
 // within one result share memory and are read-only.
 func Decode(text string) (*credential.Credential, error) {
-	if len(text) > MaxText {
-		return nil, refuse(StageSize, "%d bytes of text, want at most %d", len(text), MaxText)
+	if len(text) > MaxTextSize {
+		return nil, stageErrorf(StageSize, "%d bytes of text, want at most %d", len(text), MaxTextSize)
 	}
 
-	if !hasPrefixShape(text) {
-		return nil, refuse(StagePayload, "the text does not begin with a format prefix such as %s:", FormatHT1)
+	if !hasFormatPrefix(text) {
+		return nil, stageErrorf(StagePayload, "the text does not begin with a format prefix such as %s:", FormatHT1)
 	}
 
 	if text[:3] != FormatHT1 {
-		return nil, refuse(StagePrefix, "prefix %q, want %s:", text[:4], FormatHT1)
+		return nil, stageErrorf(StagePrefix, "prefix %q, want %s:", text[:4], FormatHT1)
 	}
 
-	buf := scratchPool.Get().(*scratch)
-	defer scratchPool.Put(buf)
+	buf := inflaterPool.Get().(*inflater)
+	defer inflaterPool.Put(buf)
 
 	var err error
 	if buf.compressed, err = appendBase45Decoded(buf.compressed[:0], text[4:]); err != nil {
@@ -60,12 +60,12 @@ func Decode(text string) (*credential.Credential, error) {
 		return nil, err
 	}
 
-	return readHT1(cose) // it must copy what it keeps, because the buffers return to the pool
+	return readHT1(cose) // readHT1 must copy what it keeps, because the buffers return to the pool
 }
 
-// hasPrefixShape reports whether text starts with three letters or digits and a colon. Lower-case
+// hasFormatPrefix reports whether text starts with three letters or digits and a colon. Lower-case
 // letters match, although no valid prefix has them.
-func hasPrefixShape(text string) bool {
+func hasFormatPrefix(text string) bool {
 	if len(text) < 4 || text[3] != ':' {
 		return false
 	}

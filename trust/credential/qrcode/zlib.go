@@ -9,36 +9,37 @@ import (
 	"sync"
 )
 
-// A scratch contains the reusable buffers of Decode. Results never point into it.
-type scratch struct {
+// An inflater holds the reusable buffers of Decode. Results never point into it.
+type inflater struct {
 	compressed []byte // the zlib stream
 	inflated   []byte
 	source     bytes.Reader // an io.ByteReader, so zlib does not read past the end of the stream
-	stream     io.ReadCloser
+	zlibReader io.ReadCloser
 }
 
-var scratchPool = sync.Pool{New: func() any {
-	return &scratch{compressed: make([]byte, 0, 1024), inflated: make([]byte, 0, 2048)}
+var inflaterPool = sync.Pool{New: func() any {
+	return &inflater{compressed: make([]byte, 0, 1024), inflated: make([]byte, 0, 2048)}
 }}
 
 // inflate decompresses r.compressed, which must be exactly one zlib stream. The result aliases r's
 // buffers.
-func (r *scratch) inflate() ([]byte, error) {
+func (r *inflater) inflate() ([]byte, error) {
 	if len(r.compressed) >= zlibHeaderSize && r.compressed[1]&presetDictionary != 0 {
 		// compress/zlib would accept a stream that names the empty dictionary.
-		return nil, refuse(StageCompression, "the zlib stream requires a preset dictionary")
+		return nil, stageErrorf(StageCompression, "the zlib stream requires a preset dictionary")
 	}
 
-	if data, ok, err := storedBlock(r.compressed); ok || err != nil {
+	if data, ok, err := readStoredBlock(r.compressed); ok || err != nil {
 		return data, err
 	}
 
 	r.source.Reset(r.compressed)
-	if err := r.open(); err != nil {
-		return nil, refuse(StageCompression, "%v", err)
+	if err := r.resetReader(); err != nil {
+		return nil, stageErrorf(StageCompression, "%v", err)
 	}
 
-	// Read at most one byte past the limit, so that a stream of exactly MaxInflated bytes passes.
+	// Read at most one byte past the limit, so that a stream of exactly MaxInflatedSize bytes
+	// passes.
 	out := r.inflated[:0]
 	for {
 		if len(out) == cap(out) {
@@ -46,15 +47,15 @@ func (r *scratch) inflate() ([]byte, error) {
 		}
 
 		free := out[len(out):cap(out)]
-		if most := MaxInflated + 1 - len(out); len(free) > most {
-			free = free[:most]
+		if limit := MaxInflatedSize + 1 - len(out); len(free) > limit {
+			free = free[:limit]
 		}
 
-		n, err := r.stream.Read(free)
+		n, err := r.zlibReader.Read(free)
 		out = out[:len(out)+n]
 		r.inflated = out
-		if len(out) > MaxInflated {
-			return nil, refuse(StageSize, "the code decompresses to more than %d bytes", MaxInflated)
+		if len(out) > MaxInflatedSize {
+			return nil, stageErrorf(StageSize, "the code decompresses to more than %d bytes", MaxInflatedSize)
 		}
 
 		if err == io.EOF {
@@ -62,27 +63,28 @@ func (r *scratch) inflate() ([]byte, error) {
 		}
 
 		if err != nil {
-			return nil, refuse(StageCompression, "%v", err)
+			return nil, stageErrorf(StageCompression, "%v", err)
 		}
 	}
 
-	if rest := r.source.Len(); rest > 0 {
-		return nil, refuse(StageCompression, "%d bytes after the zlib stream", rest)
+	if trailingBytes := r.source.Len(); trailingBytes > 0 {
+		return nil, stageErrorf(StageCompression, "%d bytes after the zlib stream", trailingBytes)
 	}
 
 	return out, nil
 }
 
-// open starts r.stream on r.source, reusing its tables. It rejects streams that need a dictionary.
-func (r *scratch) open() (err error) {
-	if r.stream != nil {
-		return r.stream.(zlib.Resetter).Reset(&r.source, nil)
+// resetReader starts r.zlibReader on r.source, reusing its tables. It rejects streams that need a
+// dictionary.
+func (r *inflater) resetReader() (err error) {
+	if r.zlibReader != nil {
+		return r.zlibReader.(zlib.Resetter).Reset(&r.source, nil)
 	}
 
-	// If NewReader fails, r.stream stays nil and the next call retries.
+	// If NewReader fails, r.zlibReader stays nil and the next call retries.
 	stream, err := zlib.NewReader(&r.source)
 	if err == nil {
-		r.stream = stream
+		r.zlibReader = stream
 	}
 
 	return err
@@ -94,44 +96,45 @@ const (
 	zlibTrailerSize  = 4 // Adler-32, big-endian
 	storedOverhead   = zlibHeaderSize + storedHeadSize + zlibTrailerSize
 	deflate32K       = 0x78 // the first header byte: deflate with a window of 32 KiB
-	presetDictionary = 0x20 // FDICT in the second
+	presetDictionary = 0x20 // FDICT in the second header byte
 	storedFinal      = 0x01 // the last block, stored, padding zero
 	storedTypeMask   = 0x07
 )
 
-// storedBlock is the fast path for a stream of one stored block. Encode writes this form, because
-// short, partly random data hardly compresses. Unlike compress/zlib, it requires the five padding
-// bits to be zero, so no bit of such a code can change unnoticed. For other streams it returns
-// false and no error.
-func storedBlock(compressed []byte) (data []byte, ok bool, err error) {
+// readStoredBlock is the fast path for a stream of one stored block. Encode writes this form,
+// because short, partly random data hardly compresses. Unlike compress/zlib, it requires the five
+// padding bits to be zero, so no bit of such a code can change unnoticed. For other streams it
+// returns false and no error.
+func readStoredBlock(compressed []byte) (data []byte, ok bool, err error) {
 	if len(compressed) < storedOverhead || compressed[2]&storedTypeMask != storedFinal {
 		return nil, false, nil
 	}
 
 	header := binary.BigEndian.Uint16(compressed)
 	if compressed[0] != deflate32K || header%31 != 0 {
-		return nil, false, refuse(StageCompression, "zlib header %#04x", header)
+		return nil, false, stageErrorf(StageCompression, "zlib header %#04x", header)
 	}
 
 	size := int(binary.LittleEndian.Uint16(compressed[3:]))
 	data = compressed[zlibHeaderSize+storedHeadSize : len(compressed)-zlibTrailerSize]
 	switch {
 	case compressed[2] != storedFinal:
-		return nil, false, refuse(StageCompression, "padding %#02x of a stored block, want zero", compressed[2]>>3)
+		return nil, false, stageErrorf(StageCompression, "padding %#02x of a stored block, want zero", compressed[2]>>3)
 	case binary.LittleEndian.Uint16(compressed[5:]) != ^uint16(size):
-		return nil, false, refuse(StageCompression, "a stored block's length and its complement disagree")
+		return nil, false, stageErrorf(StageCompression, "a stored block's length and its complement disagree")
 	case size != len(data):
-		return nil, false, refuse(StageCompression, "a stored block of %d bytes, want %d", size, len(data))
-	case size > MaxInflated:
-		return nil, false, refuse(StageSize, "the code decompresses to more than %d bytes", MaxInflated)
+		return nil, false, stageErrorf(StageCompression, "a stored block of %d bytes, want %d", size, len(data))
+	case size > MaxInflatedSize:
+		return nil, false, stageErrorf(StageSize, "the code decompresses to more than %d bytes", MaxInflatedSize)
 	case binary.BigEndian.Uint32(compressed[len(compressed)-zlibTrailerSize:]) != adler32.Checksum(data):
-		return nil, false, refuse(StageCompression, "Adler-32 mismatch")
+		return nil, false, stageErrorf(StageCompression, "Adler-32 mismatch")
 	}
 
 	return data, true, nil
 }
 
-// appendStored appends data as a zlib stream of one stored block. data has at most MaxInflated bytes.
+// appendStored appends data as a zlib stream of one stored block. data has at most MaxInflatedSize
+// bytes.
 func appendStored(dst, data []byte) []byte {
 	dst = append(dst, deflate32K, 0x01, storedFinal)
 	dst = binary.LittleEndian.AppendUint16(dst, uint16(len(data)))

@@ -60,7 +60,7 @@ func TestBombStaysSmall(t *testing.T) {
 		t.Fatalf("the bomb has %d bytes, want about 1 MiB", len(packed))
 	}
 
-	r := &scratch{compressed: packed}
+	r := &inflater{compressed: packed}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	_, err := r.inflate()
@@ -70,8 +70,8 @@ func TestBombStaysSmall(t *testing.T) {
 		t.Errorf("inflating a bomb allocates %d bytes, want at most 256 KiB", got)
 	}
 
-	if got := cap(r.inflated); got > 4*MaxInflated {
-		t.Errorf("a bomb leaves a buffer of %d bytes, want at most %d", got, 4*MaxInflated)
+	if got := cap(r.inflated); got > 4*MaxInflatedSize {
+		t.Errorf("a bomb leaves a buffer of %d bytes, want at most %d", got, 4*MaxInflatedSize)
 	}
 
 	_, err = Decode("HT1:" + qrcodetest.Base45(packed))
@@ -83,7 +83,7 @@ func TestBombStaysSmall(t *testing.T) {
 }
 
 func TestBombFitsText(t *testing.T) {
-	if text := "HT1:" + qrcodetest.Base45(bomb(t, 5)); len(text) > MaxText {
+	if text := "HT1:" + qrcodetest.Base45(bomb(t, 5)); len(text) > MaxTextSize {
 		t.Errorf("the small bomb has %d characters, above MaxText: it tests nothing", len(text))
 	}
 }
@@ -91,9 +91,9 @@ func TestBombFitsText(t *testing.T) {
 func TestTextLimit(t *testing.T) {
 	_, err := Decode("HT1:" + strings.Repeat("A", 65<<10))
 	wantStage(t, "Decode(65 KiB)", err, StageSize)
-	_, err = Decode("HT1:" + strings.Repeat("0", MaxText-4+1))
+	_, err = Decode("HT1:" + strings.Repeat("0", MaxTextSize-4+1))
 	wantStage(t, "Decode(MaxText+1)", err, StageSize)
-	_, err = Decode("HT1:" + strings.Repeat("0", MaxText-4-1))
+	_, err = Decode("HT1:" + strings.Repeat("0", MaxTextSize-4-1))
 	wantStage(t, "Decode(MaxText−1)", err, StageCompression)
 }
 
@@ -101,10 +101,10 @@ func TestInflateLimit(t *testing.T) {
 	for _, test := range []struct {
 		size int
 		ok   bool
-	}{{0, true}, {1, true}, {MaxInflated - 1, true}, {MaxInflated, true}, {MaxInflated + 1, false}, {65535, false}} {
+	}{{0, true}, {1, true}, {MaxInflatedSize - 1, true}, {MaxInflatedSize, true}, {MaxInflatedSize + 1, false}, {65535, false}} {
 		data := bytes.Repeat([]byte{7}, test.size)
 		for name, packed := range map[string][]byte{"stored": appendStored(nil, data), "deflated": deflated(t, data)} {
-			got, err := (&scratch{compressed: packed}).inflate()
+			got, err := (&inflater{compressed: packed}).inflate()
 			if (err == nil) != test.ok || (test.ok && !bytes.Equal(got, data)) {
 				t.Errorf("inflating %d bytes, %s = %d bytes, %v, want ok = %v", test.size, name, len(got), err, test.ok)
 			}
@@ -159,7 +159,7 @@ func TestInflateRejected(t *testing.T) {
 		"stored, not the last":     change(stored, 2, 0x00),
 		"stored, empty, no length": {0x78, 0x01, 0x01, 0, 0, 0xFF, 0xFF},
 	} {
-		_, err := (&scratch{compressed: packed}).inflate()
+		_, err := (&inflater{compressed: packed}).inflate()
 		wantStage(t, "inflating: "+name, err, StageCompression)
 	}
 }
@@ -168,7 +168,7 @@ func TestInflateRejected(t *testing.T) {
 func TestScratchReuse(t *testing.T) {
 	data := []byte(strings.Repeat("a credential, a credential, ", 20))
 	good := deflated(t, data)
-	r := &scratch{}
+	r := &inflater{}
 	for i, packed := range [][]byte{
 		nil, good[:1], good, good[:len(good)-3], good, {0x78, 0x9C, 0xFF}, good, appendStored(nil, data),
 	} {

@@ -167,7 +167,7 @@ func entry(l *national.List, code trust.Province) national.Province {
 func Code(envelope []byte) string { return qrcode.Pack(formats.ReceiptPrefix, envelope) }
 
 // PNG draws the Code of an envelope.
-func PNG(envelope []byte) ([]byte, error) { return qrcode.PNG(Code(envelope)) }
+func PNG(envelope []byte) ([]byte, error) { return qrcode.RenderPNG(Code(envelope)) }
 
 // A Document is a parsed receipt. Its content is unproven until Verify succeeds.
 type Document struct {

@@ -106,13 +106,13 @@ func codeWithFields(size int) []byte {
 		Anchor:    "issuer-1",
 		Type:      titleType,
 		Authority: "issuer",
-		Issued:    now(),
+		IssuedAt:  now(),
 		Handle:    [16]byte{1},
 	}
-	for ; size > 0; size -= qrcode.MaxFieldValue {
+	for ; size > 0; size -= qrcode.MaxFieldValueLen {
 		c.Fields = append(c.Fields, credential.Claim{
 			Name:  fmt.Sprint(len(c.Fields)),
-			Value: strings.Repeat("x", min(size, qrcode.MaxFieldValue)),
+			Value: strings.Repeat("x", min(size, qrcode.MaxFieldValueLen)),
 		})
 	}
 

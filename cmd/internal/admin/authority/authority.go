@@ -189,16 +189,16 @@ func (a *Authority) Issue(c Claims) (text string, handle [qrcode.HandleSize]byte
 	}
 
 	text, err = qrcode.Encode(qrcode.Claims{
-		Presentation: c.Presentation,
-		Province:     a.Province,
-		Anchor:       a.ID,
-		Type:         c.Type,
-		Authority:    a.Authority,
-		Handle:       handle,
-		Issued:       c.Issued,
-		NotBefore:    c.NotBefore,
-		Expires:      c.Expires,
-		Fields:       c.Fields,
+		IsPresentation: c.Presentation,
+		Province:       a.Province,
+		Anchor:         a.ID,
+		Type:           c.Type,
+		Authority:      a.Authority,
+		Handle:         handle,
+		IssuedAt:       c.Issued,
+		NotBefore:      c.NotBefore,
+		ExpiresAt:      c.Expires,
+		Fields:         c.Fields,
 	}, key, nil)
 	return text, handle, err
 }

@@ -221,7 +221,7 @@ func (s *sender) licenceHandle(ctx context.Context, id string) (handle [qrcode.H
 }
 
 func writePNG(file, text string) error {
-	image, err := qrcode.PNG(text)
+	image, err := qrcode.RenderPNG(text)
 	if err != nil {
 		return err
 	}
@@ -244,8 +244,8 @@ func lifetime(claims *authority.Claims, days int, presentation time.Duration) er
 	switch {
 	case days < 0 || days > 100*366:
 		return fmt.Errorf("--days %d, want 0 (no expiry) to %d", days, 100*366)
-	case presentation < 0 || presentation > qrcode.MaxPresentation:
-		return fmt.Errorf("--presentation %v, want at most %v", presentation, qrcode.MaxPresentation)
+	case presentation < 0 || presentation > qrcode.MaxPresentationLifetime:
+		return fmt.Errorf("--presentation %v, want at most %v", presentation, qrcode.MaxPresentationLifetime)
 	case presentation > 0:
 		claims.Presentation = true
 		claims.Expires = claims.Issued.Add(max(presentation, time.Second))
