@@ -61,11 +61,11 @@ func FromBase45(text string) ([]byte, error) {
 
 // Pack compresses and encodes a COSE message as an HT1 text.
 func Pack(cose []byte) string {
-	var packed bytes.Buffer
-	w := zlib.NewWriter(&packed)
+	var compressed bytes.Buffer
+	w := zlib.NewWriter(&compressed)
 	w.Write(cose)
 	w.Close()
-	return "HT1:" + Base45(packed.Bytes())
+	return "HT1:" + Base45(compressed.Bytes())
 }
 
 // Unpack returns the COSE message in a code's text.
@@ -75,12 +75,12 @@ func Unpack(text string) ([]byte, error) {
 		return nil, fmt.Errorf("unpacking a code: no prefix")
 	}
 
-	packed, err := FromBase45(rest)
+	compressed, err := FromBase45(rest)
 	if err != nil {
 		return nil, err
 	}
 
-	r, err := zlib.NewReader(bytes.NewReader(packed))
+	r, err := zlib.NewReader(bytes.NewReader(compressed))
 	if err != nil {
 		return nil, fmt.Errorf("unpacking a code: %w", err)
 	}
