@@ -189,7 +189,7 @@ func openAndVerify(file []byte, now trust.Time) (*ofd.Package, *ofd.Report, erro
 		return nil, nil, err
 	}
 
-	report, err := p.Verify(sealcheck.Trust{Now: now})
+	report, err := p.Verify(sealcheck.TrustOptions{Now: now})
 	return p, report, err
 }
 
@@ -280,14 +280,14 @@ func isLockingSignature(s *ofd.Signature) bool {
 // that period must also include the time of any timestamp.
 func passesSteps(sig *sealcheck.Signature, steps ...sealcheck.Step) bool {
 	for _, step := range steps {
-		if outcome, checked := sig.Step(step); !checked || outcome != sealcheck.Passed {
+		if outcome, checked := sig.StepOutcome(step); !checked || outcome != sealcheck.Passed {
 			return false
 		}
 	}
 
-	if stampedAt := sig.StampTime(); sig.Seal != nil && stampedAt > sig.Seal.NotAfter {
+	if stampedAt := sig.UnverifiedTimestamp(); sig.Seal != nil && stampedAt > sig.Seal.NotAfter {
 		return false
 	}
 
-	return sig.Outcome() != sealcheck.Failed && !sig.Has(sealcheck.CodeZoneUnclear) && sig.Signer.InForce(sig.SigningTime)
+	return sig.Outcome() != sealcheck.Failed && !sig.HasCode(sealcheck.CodeZoneUnclear) && sig.Signer.InForce(sig.SigningTime)
 }

@@ -83,7 +83,7 @@ func (s Sealer) signPDFBytes(signedBytes []byte, now trust.Time) ([]byte, error)
 	b := budget.New(verdict.MaxWork, nil)
 	signature, err := sealcheck.Read(value, eseal.NewContent(b, signedBytes), now, b)
 	if err != nil ||
-		!passesSteps(signature.Verify(sealcheck.Trust{Now: now}, false), sealcheck.StepSignature, sealcheck.StepContent) {
+		!passesSteps(signature.Verify(sealcheck.TrustOptions{Now: now}, false), sealcheck.StepSignature, sealcheck.StepContent) {
 		return nil, ErrInvalidSealer
 	}
 

@@ -99,7 +99,7 @@ func intact(file []byte) bool {
 		return false
 	}
 
-	report, err := p.Verify(sealcheck.Trust{Now: now(), Skew: 300})
+	report, err := p.Verify(sealcheck.TrustOptions{Now: now(), Skew: 300})
 	if err != nil {
 		return false
 	}

@@ -142,7 +142,7 @@ func TestConformanceOFDFiles(t *testing.T) {
 			p, err := ofd.Open(data, nil)
 			if f.Verdict == "malformed" {
 				if err == nil {
-					_, err = p.Verify(sealcheck.Trust{})
+					_, err = p.Verify(sealcheck.TrustOptions{})
 				}
 
 				if err == nil {
@@ -155,7 +155,7 @@ func TestConformanceOFDFiles(t *testing.T) {
 			var r *ofd.Report
 			if err == nil {
 				checkStreamed(t, data, p)
-				r, err = p.Verify(sealcheck.Trust{Now: longAfter, KeyStatus: ofdtest.AcceptWhileInForce, Signers: pinned})
+				r, err = p.Verify(sealcheck.TrustOptions{Now: longAfter, KeyStatus: ofdtest.AcceptWhileInForce, Signers: pinned})
 			}
 
 			if err != nil && (f.Verdict == "unsigned" || f.Verdict == "tampered") {
@@ -200,7 +200,7 @@ func judgeUnknown(t *testing.T, file string) {
 		return
 	}
 
-	if r, err := p.Verify(sealcheck.Trust{Now: longAfter}); err == nil && r.Outcome() == sealcheck.Passed {
+	if r, err := p.Verify(sealcheck.TrustOptions{Now: longAfter}); err == nil && r.Outcome() == sealcheck.Passed {
 		t.Errorf("%s: passed, although nobody is trusted", filepath.Base(file))
 	}
 }
@@ -238,7 +238,7 @@ func compare(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 			return // no expected result
 		}
 
-		if outcome, checked := got.Step(step); (checked && outcome == sealcheck.Passed) != *want {
+		if outcome, checked := got.StepOutcome(step); (checked && outcome == sealcheck.Passed) != *want {
 			t.Errorf("signature %s: step %s = %v (checked %v), want passed %v; checks %v",
 				got.ID, step, outcome, checked, *want, got.Checks)
 		}
@@ -257,7 +257,7 @@ func compare(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 		t.Errorf("signature %s: another signer", got.ID)
 	}
 
-	if !got.Has(sealcheck.CodeCheckMethod) { // otherwise the references were not compared
+	if !got.HasCode(sealcheck.CodeCheckMethod) { // otherwise the references were not compared
 		compareReferences(t, got, want)
 	}
 
@@ -268,7 +268,7 @@ func compare(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 	step(sealcheck.StepSealTime, want.InSealWindow)
 	if want.Seal != nil {
 		compareSeal(t, got.Seal, want.Seal)
-		is("maker's signature", !got.Has(sealcheck.CodeMakerInvalid), want.Seal.Valid)
+		is("maker's signature", !got.HasCode(sealcheck.CodeMakerInvalid), want.Seal.Valid)
 	}
 
 	pinned := want.Signer.PEM != "" && (want.Seal == nil || want.Seal.Maker.PEM != "")
@@ -294,7 +294,7 @@ func compareReferences(t *testing.T, got *ofd.Signature, want *sampleSignature) 
 		t.Errorf("signature %s: altered %v, want %v", got.ID, got.AlteredFiles, want.References.Mismatched)
 	}
 
-	outcome, _ := got.Step(sealcheck.StepReferences)
+	outcome, _ := got.StepOutcome(sealcheck.StepReferences)
 	intact := len(want.References.Mismatched)+len(want.References.Missing) == 0
 	if intact != (outcome == sealcheck.Passed) {
 		t.Errorf("signature %s: step references = %v, want passed %v", got.ID, outcome, intact)
@@ -428,7 +428,7 @@ func TestConformanceOFDStrictChain(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		r, err := p.Verify(sealcheck.Trust{Now: longAfter})
+		r, err := p.Verify(sealcheck.TrustOptions{Now: longAfter})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -23,7 +23,7 @@ func cost(t *testing.T, file []byte) budget.Work {
 		t.Fatal(err)
 	}
 
-	if _, err := p.Verify(sealcheck.Trust{}); err != nil {
+	if _, err := p.Verify(sealcheck.TrustOptions{}); err != nil {
 		t.Fatal(err)
 	}
 

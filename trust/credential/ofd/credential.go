@@ -128,7 +128,7 @@ func (c *contents) signedMetadata(p *Package) *Metadata {
 
 // refersTo reports whether the signature is usable and references a file, intact or not.
 func (v *verification) refersTo(file string) bool {
-	return v.Unusable() == nil && (v.xml.references.covered[file] || v.xml.references.altered[file])
+	return v.CheckUsable() == nil && (v.xml.references.covered[file] || v.xml.references.altered[file])
 }
 
 // issuerIndex returns the index of the issuer's signature as described at Read, or −1. A reference
@@ -142,7 +142,7 @@ func (c *contents) issuerIndex(m *Metadata) int {
 		}
 	}
 
-	return slices.IndexFunc(c.signatures, func(s *verification) bool { return s.Unusable() == nil })
+	return slices.IndexFunc(c.signatures, func(s *verification) bool { return s.CheckUsable() == nil })
 }
 
 // isSignedAgain reports whether the given signature covers everything while an earlier one does

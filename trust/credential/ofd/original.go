@@ -21,7 +21,7 @@ const OriginalField = "HutongOriginal"
 func OriginalItem(sig *Signature) Item {
 	issuance := statuslog.IssuanceSubject(sig.Message, sig.Value)
 	value := fmt.Sprint(int64(sig.SigningTime))
-	if stampedAt := sig.StampTime(); stampedAt != 0 {
+	if stampedAt := sig.UnverifiedTimestamp(); stampedAt != 0 {
 		value += fmt.Sprint("/", int64(stampedAt))
 	}
 

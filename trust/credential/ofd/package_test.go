@@ -240,7 +240,7 @@ func TestOpenMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, err := p.Verify(sealcheck.Trust{}); err != nil {
+	if _, err := p.Verify(sealcheck.TrustOptions{}); err != nil {
 		t.Fatal(err)
 	}
 
@@ -323,7 +323,7 @@ func TestXMLRejects(t *testing.T) {
 	} {
 		p, err := ofd.Open(ofdtest.Document().WithFile("OFD.xml", []byte(c.xml)).Zip(t), nil)
 		if err == nil {
-			_, err = p.Verify(sealcheck.Trust{})
+			_, err = p.Verify(sealcheck.TrustOptions{})
 		}
 
 		if _, ok := trust.AsRefusal(err); !ok || !strings.Contains(err.Error(), c.says) {
@@ -359,7 +359,7 @@ func TestListRejects(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if _, err := p.Verify(sealcheck.Trust{}); err == nil || !strings.Contains(err.Error(), c.says) {
+		if _, err := p.Verify(sealcheck.TrustOptions{}); err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: Verify = %v, want a refusal with %q", c.name, err, c.says)
 		}
 	}

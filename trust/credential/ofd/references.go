@@ -53,7 +53,7 @@ func (v *verification) setReferences() {
 
 // hasComparedDigests reports whether the reference digests were compared.
 func (v *verification) hasComparedDigests() bool {
-	return v.isReadable && !v.Has(sealcheck.CodeCheckMethod)
+	return v.isReadable && !v.HasCode(sealcheck.CodeCheckMethod)
 }
 
 // checkReferences classifies digest mismatches. A later signature changes the signature list and
@@ -82,7 +82,7 @@ func (v *verification) checkReferences(later *laterSignatures, signatureLists ma
 			fmt.Sprintf("%d of %d referenced files are missing", v.MissingCount, referenceCount),
 		)
 	case len(v.AlteredFiles) == 0:
-		v.Pass(sealcheck.StepReferences)
+		v.RecordPass(sealcheck.StepReferences)
 	case later.hasAny &&
 		!slices.ContainsFunc(v.AlteredFiles, func(file string) bool { return file != entryFile && !signatureLists[file] }):
 		v.Record(
@@ -103,9 +103,9 @@ func (v *verification) checkReferences(later *laterSignatures, signatureLists ma
 
 // isIntact reports whether the signature verifies and all referenced files are unchanged.
 func (v *verification) isIntact() bool {
-	signatureOutcome, signatureChecked := v.Step(sealcheck.StepSignature)
-	referencesOutcome, referencesChecked := v.Step(sealcheck.StepReferences)
-	contentOutcome, _ := v.Step(sealcheck.StepContent)
+	signatureOutcome, signatureChecked := v.StepOutcome(sealcheck.StepSignature)
+	referencesOutcome, referencesChecked := v.StepOutcome(sealcheck.StepReferences)
+	contentOutcome, _ := v.StepOutcome(sealcheck.StepContent)
 	return signatureChecked &&
 		referencesChecked &&
 		signatureOutcome == sealcheck.Passed &&
@@ -137,7 +137,7 @@ func (v *verification) checkCoverage(later *laterSignatures, isUndisplayed func(
 
 	switch {
 	case len(v.UncoveredFiles) == 0:
-		v.Pass(sealcheck.StepCoverage)
+		v.RecordPass(sealcheck.StepCoverage)
 	case allCoveredLater:
 		v.Record(
 			sealcheck.StepCoverage,

@@ -34,7 +34,7 @@ func (d sealedDocument) withIssuerSignature(cred *credential.Credential, index i
 		signatures = append(signatures, &pkgContents.signatures[i].Signature.Signature)
 	}
 
-	cred = signatures[0].AsIssuers(cred, "ofd")
+	cred = signatures[0].UseAsIssuerSignature(cred, "ofd")
 	cred.SealedDocument = &d
 	cred.Seals = sealcheck.Seals(signatures...)
 	signedAgainDefect := (credential.Defect{Code: "ofd", Detail: "signed-again"})
@@ -54,7 +54,7 @@ func (d *sealedDocument) WithLaterSignature(c *credential.Credential, i int) *cr
 	pkgContents := d.pkg.contents
 	previous := pkgContents.signatures[d.issuerIndex()]
 	sig := pkgContents.signatures[d.laterSigs[i]]
-	if sig.Unusable() != nil || (!sig.coversAll && previous.coversAll) {
+	if sig.CheckUsable() != nil || (!sig.coversAll && previous.coversAll) {
 		return nil
 	}
 
@@ -85,12 +85,12 @@ func (c *contents) extendsCoverage(s, previous *verification) bool {
 
 // StampedAt implements credential.SealedDocument.
 func (d *sealedDocument) StampedAt(getTrust func() credential.SealTrust) trust.Time {
-	return d.pkg.contents.signatures[d.issuerIndex()].StampedBy(getTrust)
+	return d.pkg.contents.signatures[d.issuerIndex()].TrustedTimestamp(getTrust)
 }
 
 // CheckSeals implements credential.SealedDocument.
 func (d *sealedDocument) CheckSeals(sealTrust credential.SealTrust) (findings []credential.SealFinding) {
-	checkTrust := sealcheck.TrustOf(sealTrust)
+	checkTrust := sealcheck.NewTrustOptions(sealTrust)
 	issuerIndex := d.issuerIndex()
 	report, err := d.pkg.verify(checkTrust, issuerIndex, func(i int) bool { return i == issuerIndex || slices.Contains(d.coveredSigs, i) })
 	if errors.Is(err, budget.ErrExhausted) {
@@ -113,7 +113,7 @@ func (d *sealedDocument) CheckSeals(sealTrust credential.SealTrust) (findings []
 	for _, i := range d.coveredSigs {
 		s := &report.Signatures[i]
 		isExtendedByIssuer := s.wasOnlyAppendedTo() && pkgContents.signatures[issuerIndex].coversAll // the issuer signed the extended document
-		if code := s.Other(); code != "" && !isExtendedByIssuer {
+		if code := s.AdditionalSignatureFinding(); code != "" && !isExtendedByIssuer {
 			addFinding(code, "signature "+quote(s.ID))
 		}
 	}
@@ -149,7 +149,7 @@ func (d *sealedDocument) CacheSharedParts() {
 
 // Parties implements credential.SealedDocument.
 func (d *sealedDocument) Parties(knownCerts []*certs.Certificate) (parties []credential.Party, intact bool) {
-	report, err := d.pkg.Verify(sealcheck.Untrusted())
+	report, err := d.pkg.Verify(sealcheck.EmptyTrustOptions())
 	if pkgContents := d.pkg.contents; err != nil || !pkgContents.coversClaims(pkgContents.signatures[d.issuerIndex()]) {
 		return nil, false
 	}

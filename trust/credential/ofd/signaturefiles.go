@@ -73,7 +73,7 @@ func (p *Package) loadSignedValue(parsedFiles *signatureFiles, file string) *sig
 // refusal returns the error for a file whose first signature is v, and whose signatures are all
 // unusable.
 func (v *verification) refusal() error {
-	cause := v.Unusable()
+	cause := v.CheckUsable()
 	if v.value != nil && v.value.err != nil {
 		cause = v.value.err
 	}
@@ -82,7 +82,7 @@ func (v *verification) refusal() error {
 		return cause
 	}
 
-	return malformedError("the file has no readable signature: %v", v.Unusable())
+	return malformedError("the file has no readable signature: %v", v.CheckUsable())
 }
 
 // fileDigest returns the SM3 of a file and stores it for later calls. It may only be called from

@@ -22,7 +22,7 @@ func TestTimeStamp(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		stamp ofdtest.Stamp
-		trust func(*sealcheck.Trust)
+		trust func(*sealcheck.TrustOptions)
 		want  sealcheck.Outcome // overall
 		code  sealcheck.Code
 	}{
@@ -37,7 +37,7 @@ func TestTimeStamp(t *testing.T) {
 		{
 			name:  "nobody is trusted",
 			stamp: ofdtest.Stamp{Signer: tsa},
-			trust: func(tr *sealcheck.Trust) { tr.TimeStamper = nil },
+			trust: func(tr *sealcheck.TrustOptions) { tr.FindTimestamper = nil },
 			code:  sealcheck.CodeStampNotCounted,
 		},
 		{name: "not trusted then", stamp: ofdtest.Stamp{Signer: tsa, Time: at + 10}, code: sealcheck.CodeStampNotCounted},
@@ -81,7 +81,7 @@ func TestTimeStamp(t *testing.T) {
 		},
 	} {
 		tr := trusting(a)
-		tr.TimeStamper = func(moment trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
+		tr.FindTimestamper = func(moment trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
 			for _, c := range []*certs.Certificate{a.Signer.Certificate, tsa.Certificate} {
 				if moment <= at && named(c) {
 					return c
@@ -109,7 +109,7 @@ func TestTimeStamp(t *testing.T) {
 			source = "time-stamp"
 		}
 
-		if s.Outcome() != c.want || !s.Has(c.code) || s.SigningTime != want || s.TimeSource != source {
+		if s.Outcome() != c.want || !s.HasCode(c.code) || s.SigningTime != want || s.TimeSource != source {
 			t.Errorf("%s: %v %v, signed %s from %q; want %v with %s, signed %s from %q",
 				c.name, s.Outcome(), s.Checks, s.SigningTime, s.TimeSource, c.want, c.code, want, source)
 		}

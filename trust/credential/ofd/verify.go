@@ -13,14 +13,14 @@ import (
 // Verify checks each signature and reads the metadata. Problems with a signature appear in the
 // report. The error is a budget error, or a trust.Refusal if the entry file or a signature list
 // cannot be parsed.
-func (p *Package) Verify(t sealcheck.Trust) (*Report, error) {
+func (p *Package) Verify(t sealcheck.TrustOptions) (*Report, error) {
 	return p.verify(t, -1, func(int) bool { return true })
 }
 
 // verify is like Verify, but for a caller that has already verified the value of the signature at
 // verifiedIndex, and that checks its signer itself. It skips the value of each signature for which
 // shouldVerify is false. Such a signature covers nothing, and its report is incomplete.
-func (p *Package) verify(t sealcheck.Trust, verifiedIndex int, shouldVerify func(index int) bool) (*Report, error) {
+func (p *Package) verify(t sealcheck.TrustOptions, verifiedIndex int, shouldVerify func(index int) bool) (*Report, error) {
 	pkgContents, err := p.loadContents()
 	if err != nil {
 		return nil, err
@@ -107,16 +107,16 @@ func (v *verification) parse(parsedFiles *signatureFiles) {
 	v.isReadable = true
 	content := eseal.NewContent(v.pkg.budget, v.xml.data)
 	content.SetSM3(v.xml.digest)
-	v.Signature.Signature = v.value.Over(content, v.xml.info.signingTime)
+	v.Signature.Signature = v.value.SignatureOver(content, v.xml.info.signingTime)
 	if v.Seal != nil {
 		v.readSealFile()
 		if file, _ := v.pkg.Resolve("/", v.value.SealSignature.Property); file != v.File {
-			v.Defect("propertyInfo does not name the Signature.xml")
+			v.RecordDefect("propertyInfo does not name the Signature.xml")
 		}
 	}
 
 	if (v.Seal == nil) == (v.Type == "Seal") {
-		v.Defect("the list says type " + quote(v.Type) + ", the signature has form " + v.Form)
+		v.RecordDefect("the list says type " + quote(v.Type) + ", the signature has form " + v.Form)
 	}
 }
 
@@ -150,7 +150,7 @@ func (v *verification) readSealFile() {
 	v.files = append(v.files, file)
 	v.sealFile = file
 	v.pkg.fileDigest(file)
-	v.Pass(sealcheck.StepSealFile)
+	v.RecordPass(sealcheck.StepSealFile)
 }
 
 // checkBaseSignatures propagates the outcome of a base signature (OFD 2.0, Relative) to the
@@ -166,7 +166,7 @@ func checkBaseSignatures(verifications []*verification) {
 		for _, base := range verifications {
 			if base != v && base.ID == v.entry.relativeID {
 				outcome = base.Outcome()
-				coverageOutcome, checked := v.Step(sealcheck.StepCoverage)
+				coverageOutcome, checked := v.StepOutcome(sealcheck.StepCoverage)
 				if checked && coverageOutcome == sealcheck.Passed && v.isIntact() && base.wasOnlyAppendedTo() {
 					outcome = sealcheck.Passed
 				}
@@ -174,7 +174,7 @@ func checkBaseSignatures(verifications []*verification) {
 		}
 
 		if outcome == sealcheck.Passed {
-			v.Pass(sealcheck.StepBase)
+			v.RecordPass(sealcheck.StepBase)
 			continue
 		}
 

@@ -36,7 +36,7 @@ func value(t testing.TB, a *ofdtest.Authority, form string) ofdtest.Value {
 	return v
 }
 
-func trusting(a *ofdtest.Authority) sealcheck.Trust {
+func trusting(a *ofdtest.Authority) sealcheck.TrustOptions {
 	underCA := func(k credential.KeyUse) (credential.KeyStatus, string) {
 		if !k.Certificate.VerifiesUnder(a.CA.Certificate) {
 			return credential.KeyUndecided, "another CA"
@@ -45,7 +45,7 @@ func trusting(a *ofdtest.Authority) sealcheck.Trust {
 		return ofdtest.AcceptWhileInForce(k)
 	}
 
-	return sealcheck.Trust{
+	return sealcheck.TrustOptions{
 		Now:       ofdtest.Now,
 		Skew:      60,
 		KeyStatus: underCA,
@@ -53,7 +53,7 @@ func trusting(a *ofdtest.Authority) sealcheck.Trust {
 	}
 }
 
-func verify(t testing.TB, file []byte, trust sealcheck.Trust) *ofd.Report {
+func verify(t testing.TB, file []byte, trust sealcheck.TrustOptions) *ofd.Report {
 	t.Helper()
 	p, err := ofd.Open(file, nil)
 	if err != nil {
@@ -273,8 +273,8 @@ func TestFlow(t *testing.T) {
 	}
 
 	// standing gives one key of the document a standing, if it is asked about the right time.
-	standing := func(of ofdtest.Identity, at trust.Time, is credential.KeyStatus) func(*sealcheck.Trust) {
-		return func(tr *sealcheck.Trust) {
+	standing := func(of ofdtest.Identity, at trust.Time, is credential.KeyStatus) func(*sealcheck.TrustOptions) {
+		return func(tr *sealcheck.TrustOptions) {
 			tr.KeyStatus = func(k credential.KeyUse) (credential.KeyStatus, string) {
 				if k.Certificate.Digest() == of.Certificate.Digest() && k.UsedAt == at {
 					return is, ""
@@ -289,7 +289,7 @@ func TestFlow(t *testing.T) {
 		name  string
 		s     ofdtest.SignOptions
 		after func(ofdtest.Files) ofdtest.Files
-		trust func(*sealcheck.Trust)
+		trust func(*sealcheck.TrustOptions)
 		step  sealcheck.Step
 		want  sealcheck.Outcome
 		code  sealcheck.Code
@@ -439,7 +439,7 @@ func TestFlow(t *testing.T) {
 		{
 			name:  "nobody judges keys",
 			s:     with(nothing),
-			trust: func(tr *sealcheck.Trust) { tr.KeyStatus = nil },
+			trust: func(tr *sealcheck.TrustOptions) { tr.KeyStatus = nil },
 			step:  sealcheck.StepSigner,
 			want:  sealcheck.Unknown,
 			code:  sealcheck.CodeKeyUndecided,
@@ -590,8 +590,8 @@ func TestFlow(t *testing.T) {
 
 			r := verify(t, files.Zip(t), tr)
 			s := &r.Signatures[0]
-			got, checked := s.Step(c.step)
-			if !checked || got != c.want || (c.code != "" && !s.Has(c.code)) {
+			got, checked := s.StepOutcome(c.step)
+			if !checked || got != c.want || (c.code != "" && !s.HasCode(c.code)) {
 				t.Errorf("step %s = %v (checked %v), want %v with %q; checks %v",
 					c.step, got, checked, c.want, c.code, s.Checks)
 			}
@@ -687,25 +687,25 @@ func TestSeveralSignatures(t *testing.T) {
 
 	r, got := outcomes(ofdtest.Document().Sign(t, all).Sign(t, s))
 	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Unknown, sealcheck.Passed}) ||
-		!r.Signatures[0].Has(sealcheck.CodeAppended) {
+		!r.Signatures[0].HasCode(sealcheck.CodeAppended) {
 		t.Errorf("the first over the list of signatures: %v %v, want unknown as appended, passed",
 			got, r.Signatures[0].Checks)
 	}
 
 	r, got = outcomes(edit("Doc_0/Signs/Signatures.xml")(ofdtest.Document().Sign(t, all)))
-	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Failed}) || !r.Signatures[0].Has(sealcheck.CodeAltered) {
+	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Failed}) || !r.Signatures[0].HasCode(sealcheck.CodeAltered) {
 		t.Errorf("the list changed without a later signature: %v, want failed as altered", got)
 	}
 
 	r, got = outcomes(edit("Doc_0/Pages/Page_0/Content.xml")(ofdtest.Document().Sign(t, all)).Sign(t, s))
 	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Failed, sealcheck.Passed}) ||
-		!r.Signatures[0].Has(sealcheck.CodeAltered) {
+		!r.Signatures[0].HasCode(sealcheck.CodeAltered) {
 		t.Errorf("a page changed between: %v, want failed as altered, passed", got)
 	}
 
 	r, got = outcomes(ofdtest.Document().Sign(t, s).WithFile("Doc_0/Annots/a.xml", []byte("<a/>")).Sign(t, s))
 	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Unknown, sealcheck.Passed}) ||
-		!r.Signatures[0].Has(sealcheck.CodeAppended) {
+		!r.Signatures[0].HasCode(sealcheck.CodeAppended) {
 		t.Errorf("a file added between: %v, want unknown as appended, passed", got)
 	}
 
@@ -719,12 +719,12 @@ func TestSeveralSignatures(t *testing.T) {
 
 // A package without signatures does not pass.
 func TestUnsigned(t *testing.T) {
-	r := verify(t, ofdtest.Document().Zip(t), sealcheck.Trust{})
+	r := verify(t, ofdtest.Document().Zip(t), sealcheck.TrustOptions{})
 	if len(r.Signatures) != 0 || r.Outcome() == sealcheck.Passed {
 		t.Errorf("Verify = %d signatures, %v; want none, not passed", len(r.Signatures), r.Outcome())
 	}
 
-	r = verify(t, ofdtest.Document().WithFile("OFDEntries.xml", []byte("<a/>")).Zip(t), sealcheck.Trust{})
+	r = verify(t, ofdtest.Document().WithFile("OFDEntries.xml", []byte("<a/>")).Zip(t), sealcheck.TrustOptions{})
 	if r.UnsupportedFeature == "" {
 		t.Error("the integrity protocol of GM/T 0099 is not reported")
 	}
@@ -733,7 +733,7 @@ func TestUnsigned(t *testing.T) {
 func TestMetadata(t *testing.T) {
 	const id = "1.2.156.3005.2.11100000000013338W011.11430000006122244L.20230000403.001.U"
 	read := func(pairs ...string) *ofd.Metadata {
-		return verify(t, ofdtest.Document(pairs...).Zip(t), sealcheck.Trust{}).Metadata
+		return verify(t, ofdtest.Document(pairs...).Zip(t), sealcheck.TrustOptions{}).Metadata
 	}
 
 	for _, names := range [][]string{
@@ -851,7 +851,7 @@ func TestMetadata(t *testing.T) {
 		"Doc_0/CuslomDatas.xml",
 		[]byte(`<CuslomDatas><CuslomData Name="ZZBS">`+id+`</CuslomData></CuslomDatas>`),
 	)
-	m := verify(t, side.Zip(t), sealcheck.Trust{}).Metadata
+	m := verify(t, side.Zip(t), sealcheck.TrustOptions{}).Metadata
 	if m == nil || m.File != "/Doc_0/CuslomDatas.xml" || m.Identifier != id {
 		t.Errorf("metadata in a file of its own, with the misspelt names = %+v", m)
 	}

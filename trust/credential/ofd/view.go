@@ -53,13 +53,13 @@ func SignedView(c *credential.Credential) (*View, error) {
 	}
 
 	isRelevant := func(i int) bool { return slices.Contains(doc.issuerSigs, i) || slices.Contains(doc.coveredSigs, i) }
-	report, err := doc.pkg.verify(sealcheck.Untrusted(), -1, isRelevant)
+	report, err := doc.pkg.verify(sealcheck.EmptyTrustOptions(), -1, isRelevant)
 	if err != nil {
 		return nil, err
 	}
 
 	issuerSig := &report.Signatures[doc.issuerIndex()]
-	if !issuerSig.Verifies() {
+	if !issuerSig.IsIntact() {
 		return nil, trust.Refuse(
 			trust.BadSignature,
 			"the issuer's signature or seal does not verify, or a signed file was changed",
@@ -81,7 +81,7 @@ func SignedView(c *credential.Credential) (*View, error) {
 		signature := &report.Signatures[i]
 		stamp := Stamp{IsByIssuer: slices.Contains(doc.issuerSigs, i)}
 		stamp.XML, _ = doc.pkg.File(signature.File)
-		if signature.Seal != nil && signature.Verifies() {
+		if signature.Seal != nil && signature.IsIntact() {
 			stamp.Picture = signature.Seal.Picture
 		}
 

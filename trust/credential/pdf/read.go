@@ -171,7 +171,7 @@ func (r *reader) buildCredential(signatures []signature) (*credential.Credential
 		content.SetSM3(r.digestsBySpan[sig.span])
 		parsedSig, err := sealcheck.Read(sig.value, content, sig.signingTime, r.budget)
 		if err == nil {
-			err = parsedSig.Unusable()
+			err = parsedSig.CheckUsable()
 		}
 
 		switch {
@@ -191,7 +191,7 @@ func (r *reader) buildCredential(signatures []signature) (*credential.Credential
 
 	issuerSig := signatures[0]
 	cred := doc.withIssuerSignature(&credential.Credential{Format: Format, File: new(credential.File), LaterSigners: signers[1:]}, 0)
-	if value := doc.signatures[0].Parsed.SealSignature; value != nil && value.Property == CopyName {
+	if value := doc.signatures[0].ParsedValue.SealSignature; value != nil && value.Property == CopyName {
 		// A copy needs no affirmation. If a later signature could extend it, so could anybody who
 		// submits a file for sealing.
 		cred.LaterSigners = nil

@@ -26,7 +26,7 @@ func (d sealedDocument) withIssuerSignature(cred *credential.Credential, index i
 	file.SealedSize = issuerRange.End
 	file.Revision = d.file[:issuerRange.End]
 	file.IsPartiallySigned = issuerRange.End < len(d.file)
-	cred = sig.AsIssuers(cred, "pdf")
+	cred = sig.UseAsIssuerSignature(cred, "pdf")
 	cred.SealedDocument = d
 	cred.Seals = sealcheck.Seals(sig)
 	cred.File = &file
@@ -35,7 +35,7 @@ func (d sealedDocument) withIssuerSignature(cred *credential.Credential, index i
 
 // WithLaterSignature implements credential.SealedDocument.
 func (d sealedDocument) WithLaterSignature(c *credential.Credential, i int) *credential.Credential {
-	if d.signatures[i+1].Unusable() != nil {
+	if d.signatures[i+1].CheckUsable() != nil {
 		return nil
 	}
 
@@ -44,20 +44,20 @@ func (d sealedDocument) WithLaterSignature(c *credential.Credential, i int) *cre
 
 // CheckSeals implements credential.SealedDocument.
 func (d sealedDocument) CheckSeals(t credential.SealTrust) []credential.SealFinding {
-	checkTrust := sealcheck.TrustOf(t)
+	checkTrust := sealcheck.NewTrustOptions(t)
 	return d.signatures[d.issuerIndex].Verify(checkTrust, true).Findings()
 }
 
 // StampedAt implements credential.SealedDocument.
 func (d sealedDocument) StampedAt(getTrust func() credential.SealTrust) trust.Time {
-	return d.signatures[d.issuerIndex].StampedBy(getTrust)
+	return d.signatures[d.issuerIndex].TrustedTimestamp(getTrust)
 }
 
 // Parties implements credential.SealedDocument.
 func (d sealedDocument) Parties(knownCerts []*certs.Certificate) ([]credential.Party, bool) {
 	signatures := make([]*sealcheck.Signature, len(d.signatures))
 	for i, s := range d.signatures {
-		signatures[i] = s.Verify(sealcheck.Untrusted(), false)
+		signatures[i] = s.Verify(sealcheck.EmptyTrustOptions(), false)
 	}
 
 	return sealcheck.Parties(signatures, d.issuerIndex, knownCerts)

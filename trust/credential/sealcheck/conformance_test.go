@@ -47,12 +47,12 @@ func TestConformanceValuesOfPDFs(t *testing.T) {
 
 			value, _ := hex.DecodeString(string(file[number(1)+1 : number(2)-1]))
 			s := read(t, value, slices.Concat(file[:number(1)], file[number(2):][:number(3)]))
-			if outcome(s, sealcheck.Untrusted()) != sealcheck.Passed {
+			if outcome(s, sealcheck.EmptyTrustOptions()) != sealcheck.Passed {
 				t.Errorf("%s: %v, want signature and content to pass",
-					name, s.Verify(sealcheck.Untrusted(), false).Checks)
+					name, s.Verify(sealcheck.EmptyTrustOptions(), false).Checks)
 			}
 
-			if token, over := s.Parsed.TimestampToken(); token != nil {
+			if token, over := s.ParsedValue.TimestampToken(); token != nil {
 				if stamp, err := eseal.ParseTimestamp(token); err != nil || !stamp.Covers(over) {
 					t.Errorf("%s: its time stamp is not read (%v), or covers something else", name, err)
 				}

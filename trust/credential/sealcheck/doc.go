@@ -2,11 +2,12 @@
 // its times (GM/T 0031-2014, 6.2.3). OFD and PDF embed the same signature values, so these rules
 // are written once for both.
 //
-// The format's package finds each signature value and the bytes that it signs. Read turns such a pair
-// into a Signature and does the checks that need no trusted key. Signature.Verify does the rest. It
-// does not decide itself whether a key could sign, but asks the caller through Trust.KeyStatus. The
-// format then adds what only it knows, such as which parts of the document a signature covers.
-// Credential, Seals, Findings, Other and Parties translate the result for package verdict.
+// The format's package finds each signature value and the bytes that it signs. Read turns such a
+// pair into a Signature and does the checks that need no trusted key. Signature.Verify does the
+// rest. It does not decide itself whether a key could sign, but asks the caller through
+// TrustOptions.KeyStatus. The format then adds what only it knows, such as which parts of the
+// document a signature covers. Credential, Seals, Findings, AdditionalSignatureFinding and Parties
+// translate the result for package verdict.
 //
 // docs/formats/signed-values.md and docs/formats/ofd.md have the rules.
 package sealcheck

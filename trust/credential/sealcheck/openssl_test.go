@@ -127,8 +127,8 @@ func TestOpenSSLSigns(t *testing.T) {
 		checkShape(t, options, value, want)
 		s := read(t, value, document)
 		got := s.Credential("PDF").Algorithm
-		if s.Unusable() != nil || (certs.Algorithm(got).Family() == certs.RS256) != (want == sealcheck.Passed) {
-			t.Errorf("%s: algorithm %s, unusable: %v", options, got, s.Unusable())
+		if s.CheckUsable() != nil || (certs.Algorithm(got).Family() == certs.RS256) != (want == sealcheck.Passed) {
+			t.Errorf("%s: algorithm %s, unusable: %v", options, got, s.CheckUsable())
 		}
 
 		// OpenSSL 3.0 signs with RSA-PSS on request. Its name must differ from that of PKCS #1 v1.5.
@@ -136,7 +136,7 @@ func TestOpenSSLSigns(t *testing.T) {
 			t.Errorf("%s: algorithm = %q, want %q", options, got, want)
 		}
 
-		if got := outcome(s, sealcheck.Trust{}); got != sealcheck.Unknown {
+		if got := outcome(s, sealcheck.TrustOptions{}); got != sealcheck.Unknown {
 			t.Errorf("%s without a grant of RSA: %v, want unknown", options, got)
 		}
 	}
@@ -186,10 +186,10 @@ func TestTimeStampAttribute(t *testing.T) {
 	} {
 		value := withStamp(t, message, c.stamp)
 		checkShape(t, name, value, sealcheck.Passed)
-		s := read(t, value, document).Verify(sealcheck.Trust{
-			Now: trust.TimeOf(time.Now().Add(time.Hour)),
-			RSA: c.rsa,
-			TimeStamper: func(_ trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
+		s := read(t, value, document).Verify(sealcheck.TrustOptions{
+			Now:      trust.TimeOf(time.Now().Add(time.Hour)),
+			AllowRSA: c.rsa,
+			FindTimestamper: func(_ trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
 				if named(stamper) {
 					return stamper
 				}
@@ -197,8 +197,8 @@ func TestTimeStampAttribute(t *testing.T) {
 				return a.Maker.Certificate
 			},
 		}, false)
-		if !s.Has(c.want) || (s.Stamped != 0) != (c.want == sealcheck.CodeStamped) {
-			t.Errorf("%s: stamped %v with %v, want %s", name, s.Stamped, s.Checks, c.want)
+		if !s.HasCode(c.want) || (s.StampedAt != 0) != (c.want == sealcheck.CodeStamped) {
+			t.Errorf("%s: stamped %v with %v, want %s", name, s.StampedAt, s.Checks, c.want)
 		}
 	}
 }

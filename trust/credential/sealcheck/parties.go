@@ -8,53 +8,53 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// Untrusted returns the input under which Verify consults no list and no clock. Its date,
-// 9999-12-31, is after every signing time.
-func Untrusted() Trust { return Trust{Now: 253402214400, RSA: true} }
+// EmptyTrustOptions returns options with which Verify consults neither a trust list nor a clock.
+// Their date, 9999-12-31, is after every signing time.
+func EmptyTrustOptions() TrustOptions { return TrustOptions{Now: 253402214400, AllowRSA: true} }
 
-// Parties implements credential.Sealed.Parties. all are the results of Verify under Untrusted, and
-// issuer is an index into them.
-func Parties(all []*Signature, issuer int, known []*certs.Certificate) (parties []credential.Party, intact bool) {
-	own := all[issuer]
-	if !own.Verifies() {
+// Parties implements credential.SealedDocument.Parties. signatures are the results of Verify with
+// EmptyTrustOptions, and issuerIndex is the index of the issuer's signature.
+func Parties(signatures []*Signature, issuerIndex int, knownCerts []*certs.Certificate) (parties []credential.Party, intact bool) {
+	issuerSig := signatures[issuerIndex]
+	if !issuerSig.IsIntact() {
 		return nil, false
 	}
 
-	for _, s := range all {
-		if !s.Verifies() {
+	for _, sig := range signatures {
+		if !sig.IsIntact() {
 			continue
 		}
 
-		add := func(part credential.Role, c *certs.Certificate) {
-			made := part == credential.RoleSealMaker
+		addParty := func(part credential.Role, c *certs.Certificate) {
+			isMaker := part == credential.RoleSealMaker
 			parties = append(parties, credential.Party{
 				Role:            part,
 				Certificate:     c,
-				IsCovered:       made && s == own,
-				MadeAfterExpiry: made && s.Seal.CreatedAt > c.NotAfter,
+				IsCovered:       isMaker && sig == issuerSig,
+				MadeAfterExpiry: isMaker && sig.Seal.CreatedAt > c.NotAfter,
 			})
 		}
 
-		if s.Signer.Digest() != own.Signer.Digest() {
-			add(credential.RoleCosigner, s.Signer)
+		if sig.Signer.Digest() != issuerSig.Signer.Digest() {
+			addParty(credential.RoleCosigner, sig.Signer)
 		}
 
-		if s.Seal != nil {
-			add(credential.RoleSealMaker, s.Parsed.Maker.Certificate)
+		if sig.Seal != nil {
+			addParty(credential.RoleSealMaker, sig.ParsedValue.Maker.Certificate)
 		}
 
-		if c := s.stamper(known); c != nil {
-			add(credential.RoleTimestamper, c)
+		if c := sig.timestamperCertificate(knownCerts); c != nil {
+			addParty(credential.RoleTimestamper, c)
 		}
 	}
 
 	return parties, true
 }
 
-// Verifies reports whether the signature and its seal verify under the certificates that they
+// IsIntact reports whether the signature and its seal verify under the certificates that they
 // carry, and no covered file was altered.
-func (s *Signature) Verifies() bool {
-	if outcome, checked := s.Step(StepSignature); !checked || outcome != Passed {
+func (s *Signature) IsIntact() bool {
+	if outcome, checked := s.StepOutcome(StepSignature); !checked || outcome != Passed {
 		return false
 	}
 
@@ -72,20 +72,20 @@ func (s *Signature) Verifies() bool {
 	})
 }
 
-// stamper returns the certificate under which the time stamp on s verifies, or nil. It is the
-// stamp's own or one of known.
-func (s *Signature) stamper(known []*certs.Certificate) *certs.Certificate {
-	token, over := s.Parsed.TimestampToken()
-	if token == nil || s.Parsed.budget.ChargeSignature(len(token)) != nil {
+// timestamperCertificate returns the certificate under which the timestamp on s verifies, or nil.
+// The certificate is either embedded in the timestamp or one of knownCerts.
+func (s *Signature) timestamperCertificate(knownCerts []*certs.Certificate) *certs.Certificate {
+	token, stampedData := s.ParsedValue.TimestampToken()
+	if token == nil || s.ParsedValue.budget.ChargeSignature(len(token)) != nil {
 		return nil
 	}
 
 	stamp, err := eseal.ParseTimestamp(token)
-	if err != nil || !stamp.Covers(over) {
+	if err != nil || !stamp.Covers(stampedData) {
 		return nil
 	}
 
-	candidates := slices.Concat(known, stamp.Certificates())
+	candidates := slices.Concat(knownCerts, stamp.Certificates())
 	if i := slices.IndexFunc(candidates, stamp.IsSigner); i >= 0 && stamp.Verify(candidates[i]) == nil {
 		return candidates[i]
 	}

@@ -11,12 +11,13 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// Read parses a signed value, which zeros may follow, and compares it with content. stated is the
-// signing time that the document states beside the value, or 0. All work on the signature, also
-// later, is charged to b. The error is a budget error, an *eseal.MalformedError or an error of
-// eseal.ParseValue. Altered content is a finding of StepContent.
-func Read(padded []byte, content *eseal.Content, stated trust.Time, b *budget.Budget) (*Signature, error) {
-	data, err := eseal.Unpad(padded)
+// Read parses a signed value, which may be padded with zeros, and compares it with content.
+// documentTime is the signing time that the document states next to the value, or 0. All work on
+// the signature, including later verification, is charged to b. The error is a budget error, an
+// *eseal.MalformedError or an error of eseal.ParseValue. Altered content is a finding of
+// StepContent.
+func Read(paddedValue []byte, content *eseal.Content, documentTime trust.Time, b *budget.Budget) (*Signature, error) {
+	data, err := eseal.Unpad(paddedValue)
 	if err != nil {
 		return nil, err
 	}
@@ -26,7 +27,7 @@ func Read(padded []byte, content *eseal.Content, stated trust.Time, b *budget.Bu
 		return nil, err
 	}
 
-	s := v.Over(content, stated)
+	s := v.SignatureOver(content, documentTime)
 	if err := b.Err(); err != nil {
 		return nil, err
 	}
@@ -38,10 +39,10 @@ func Read(padded []byte, content *eseal.Content, stated trust.Time, b *budget.Bu
 type Value struct {
 	*eseal.Value
 	Signer *Certificate // nil if absent or malformed
-	Maker  *Certificate // of the seal; nil if absent or malformed
+	Maker  *Certificate // the seal's maker; nil if absent or malformed
 
-	others     []*Certificate // the readable ones beside the signer's
-	unreadable error          // why a candidate for the signer's certificate is malformed
+	otherCerts []*Certificate // the readable certificates other than the signer's
+	certErr    error          // why a candidate for the signer's certificate is malformed
 	budget     *budget.Budget
 }
 
@@ -61,8 +62,9 @@ func newCertificate(c *certs.Certificate) *Certificate {
 }
 
 // Parse is the first half of Read, for formats in which one value may serve several signatures.
-// data has no padding. cached, if not nil, returns the parsed form of a DER certificate or nil.
-func Parse(data []byte, b *budget.Budget, cached func(der []byte) *Certificate) (*Value, error) {
+// data has no padding. lookupCached, if not nil, returns the parsed form of a DER certificate or
+// nil.
+func Parse(data []byte, b *budget.Budget, lookupCached func(der []byte) *Certificate) (*Value, error) {
 	if err := b.Charge(len(data), budget.Byte); err != nil {
 		return nil, err
 	}
@@ -72,38 +74,38 @@ func Parse(data []byte, b *budget.Budget, cached func(der []byte) *Certificate) 
 		return nil, err
 	}
 
-	v := &Value{Value: parsed, budget: b}
-	var carried [][]byte
+	value := &Value{Value: parsed, budget: b}
+	var embeddedCerts [][]byte
 	switch {
-	case v.SealSignature != nil:
-		carried = [][]byte{v.SealSignature.Signer}
-		v.Maker, _ = v.certificate(v.SealSignature.Seal.Maker, cached) // checkSeal reports a missing one
-	case v.Message != nil:
-		carried = v.Message.Certificates
+	case value.SealSignature != nil:
+		embeddedCerts = [][]byte{value.SealSignature.Signer}
+		value.Maker, _ = value.parseCertificate(value.SealSignature.Seal.Maker, lookupCached) // checkSeal reports a missing maker
+	case value.Message != nil:
+		embeddedCerts = value.Message.Certificates
 	}
 
-	for _, der := range carried {
-		switch c, err := v.certificate(der, cached); {
+	for _, der := range embeddedCerts {
+		switch c, err := value.parseCertificate(der, lookupCached); {
 		case err != nil:
-			v.unreadable = err
-		case v.Signer == nil && (v.Message == nil || v.Message.IsSigner(c.Certificate)):
-			v.Signer = c
+			value.certErr = err
+		case value.Signer == nil && (value.Message == nil || value.Message.IsSigner(c.Certificate)):
+			value.Signer = c
 		default:
-			v.others = append(v.others, c)
+			value.otherCerts = append(value.otherCerts, c)
 		}
 	}
 
-	return v, nil
+	return value, nil
 }
 
-// certificate parses a certificate, which takes half as long as verifying a signature.
-func (v *Value) certificate(der []byte, cached func([]byte) *Certificate) (*Certificate, error) {
+// parseCertificate parses a certificate, which takes half as long as verifying a signature.
+func (v *Value) parseCertificate(der []byte, lookupCached func([]byte) *Certificate) (*Certificate, error) {
 	if err := v.budget.Charge(1, budget.Signature); err != nil {
 		return nil, err
 	}
 
-	if cached != nil {
-		if c := cached(der); c != nil {
+	if lookupCached != nil {
+		if c := lookupCached(der); c != nil {
 			return c, nil
 		}
 	}
@@ -116,104 +118,105 @@ func (v *Value) certificate(der []byte, cached func([]byte) *Certificate) (*Cert
 	return newCertificate(c), nil
 }
 
-// Over is the second half of Read. It performs steps a and e. The findings mean nothing if the
-// budget is exhausted afterwards.
-func (v *Value) Over(content *eseal.Content, stated trust.Time) Signature {
-	s := Signature{Form: "bare", Parsed: v, signed: v.SignedData(content)}
-	s.Message = s.signed.Message
-	s.Value = s.signed.Signature()
+// SignatureOver is the second half of Read. It performs steps a and e. The findings mean nothing if
+// the budget is exhausted afterwards.
+func (v *Value) SignatureOver(content *eseal.Content, documentTime trust.Time) Signature {
+	sig := Signature{Form: "bare", ParsedValue: v, signedData: v.SignedData(content)}
+	sig.Message = sig.signedData.Message
+	sig.Value = sig.signedData.Signature()
 	for _, d := range v.Defects() {
-		s.Defect(string(d))
+		sig.RecordDefect(string(d))
 	}
 
-	if stated != 0 {
-		s.SigningTime = stated
-		s.TimeSource = "document"
+	if documentTime != 0 {
+		sig.SigningTime = documentTime
+		sig.TimeSource = "document"
 	}
 
-	s.Pass(StepStructure)
+	sig.RecordPass(StepStructure)
 	switch {
 	case v.SealSignature != nil:
-		s.readSeal(v.SealSignature)
+		sig.readSeal(v.SealSignature)
 	case v.Message != nil:
-		s.Form = "message"
-		s.setTime(v.Message.SigningTime)
+		sig.Form = "message"
+		sig.setSigningTime(v.Message.SigningTime)
 	}
 
 	if v.Signer != nil {
-		s.setSigner(v.Signer)
+		sig.setSigner(v.Signer)
 	}
 
-	switch err := v.CheckContent(content, s.Signer); err {
+	switch err := v.CheckContent(content, sig.Signer); err {
 	case nil:
-		s.Pass(StepContent)
+		sig.RecordPass(StepContent)
 	case eseal.ErrAlgorithm:
-		s.Record(StepContent, Unknown, CodeAlgorithm, err.Error())
+		sig.Record(StepContent, Unknown, CodeAlgorithm, err.Error())
 	default:
-		s.Record(StepContent, Failed, CodeContentDiffers, err.Error())
+		sig.Record(StepContent, Failed, CodeContentDiffers, err.Error())
 	}
 
-	return s
+	return sig
 }
 
-func (s *Signature) readSeal(g *eseal.Signature) {
-	s.Form = fmt.Sprintf("v%d", g.Version)
-	s.Seal = g.Seal
-	s.setTime(g.SigningTime)
+func (s *Signature) readSeal(sealSig *eseal.Signature) {
+	s.Form = fmt.Sprintf("v%d", sealSig.Version)
+	s.Seal = sealSig.Seal
+	s.setSigningTime(sealSig.SigningTime)
 	for _, d := range slices.Concat(s.Seal.Defects, s.Seal.MakerDefects()) {
-		s.Defect("seal: " + string(d))
+		s.RecordDefect("seal: " + string(d))
 	}
 
-	for _, x := range slices.Concat(s.Seal.Extensions, g.Extensions) {
-		if x.Critical { // none is implemented
-			s.Record(StepStructure, Unknown, CodeUnsupported, "critical extension "+fmt.Sprintf("%.32q", x.ID))
+	for _, ext := range slices.Concat(s.Seal.Extensions, sealSig.Extensions) {
+		if ext.Critical { // no extension is implemented
+			s.Record(StepStructure, Unknown, CodeUnsupported, "critical extension "+fmt.Sprintf("%.32q", ext.ID))
 		}
 	}
 
-	if maker := s.Parsed.Maker; maker != nil {
-		s.certificateDefects("maker: ", maker)
+	if maker := s.ParsedValue.Maker; maker != nil {
+		s.addCertificateDefects("maker: ", maker)
 		if s.Seal.CreatedAt < maker.NotBefore {
-			s.Defect("seal: dated before its maker's certificate begins")
+			s.RecordDefect("seal: dated before its maker's certificate begins")
 		}
 	}
 }
 
-// timeSlack allows for the two times of a signature, which are not written simultaneously.
-const timeSlack = trust.Time(5 * 60)
+// signingTimeTolerance allows for the difference between the two times of a signature, which are
+// not written simultaneously.
+const signingTimeTolerance = trust.Time(5 * 60)
 
-// setTime prefers the time in the signed value to the document's. It reports a defect unless they
-// differ by about 0 or 8 hours.
-func (s *Signature) setTime(own trust.Time) {
-	if own == 0 {
+// setSigningTime prefers the time in the signed value to the document's. It reports a defect unless
+// they differ by about 0 or 8 hours.
+func (s *Signature) setSigningTime(signedAt trust.Time) {
+	if signedAt == 0 {
 		return
 	}
 
-	stated := s.SigningTime
-	s.SigningTime = own
+	documentTime := s.SigningTime
+	s.SigningTime = signedAt
 	s.TimeSource = "signature"
-	if stated == 0 {
+	if documentTime == 0 {
 		return
 	}
 
-	for _, allowed := range []trust.Time{0, credential.TimeZoneSkew, -credential.TimeZoneSkew} {
-		if off := stated - own - allowed; -timeSlack <= off && off <= timeSlack {
+	for _, zoneOffset := range []trust.Time{0, credential.TimeZoneSkew, -credential.TimeZoneSkew} {
+		if diff := documentTime - signedAt - zoneOffset; -signingTimeTolerance <= diff && diff <= signingTimeTolerance {
 			return
 		}
 	}
 
-	s.Defect("the document's signing time and the signed time differ")
+	s.RecordDefect("the document's signing time and the signed time differ")
 }
 
 func (s *Signature) setSigner(c *Certificate) {
 	s.Signer = c.Certificate
-	s.certificateDefects("signer: ", c)
-	if m := s.Parsed.Message; m != nil && !m.MatchesSignerExactly(c.Certificate) {
-		s.Defect(string(eseal.IssuerRewritten))
+	s.addCertificateDefects("signer: ", c)
+	if m := s.ParsedValue.Message; m != nil && !m.MatchesSignerExactly(c.Certificate) {
+		s.RecordDefect(string(eseal.IssuerRewritten))
 	}
 }
 
-func (s *Signature) certificateDefects(whose string, c *Certificate) {
+func (s *Signature) addCertificateDefects(prefix string, c *Certificate) {
 	for _, d := range c.defects {
-		s.Defect(whose + d)
+		s.RecordDefect(prefix + d)
 	}
 }

@@ -40,7 +40,7 @@ const (
 	StepSealTime   Step = "seal-time"   // f: the seal was in force at the signing time
 	StepSealSigner Step = "seal-signer" // 6.2.2 c: the seal lists the signer
 	StepSealFile   Step = "seal-file"   // the seal file equals the embedded seal
-	StepTimeStamp  Step = "time-stamp"  // d: the optional time stamp over the signature value
+	StepTimestamp  Step = "time-stamp"  // d: the optional timestamp over the signature value
 	StepBase       Step = "base"        // the signature that this one builds on is good
 )
 
@@ -53,11 +53,11 @@ const (
 	CodeUnsupported      Code = "unsupported"
 	CodeSignatureInvalid Code = "signature-invalid"
 	CodeAlgorithm        Code = "algorithm-unsupported"
-	// no embedded certificate, and none of Trust.Signers matches
+	// no embedded certificate, and none of TrustOptions.Signers matches
 	CodeSignerUnknown Code = "signer-unknown"
 	// a certificate cannot be read
 	CodeCertificate Code = "certificate-malformed"
-	// this and the next three: see credential.KeyStatus
+	// For this code and the next three, see credential.KeyStatus.
 	CodeKeyUnusual           Code = "key-unusual"
 	CodeKeyUndecided         Code = "key-undecided"
 	CodeKeyLapsed            Code = "key-lapsed"
@@ -73,7 +73,7 @@ const (
 	CodePartiallyCovered     Code = "partially-covered"
 	CodeMakerInvalid         Code = "maker-signature-invalid"
 	CodeSealNotInForce       Code = "seal-not-in-force"
-	CodeZoneUnclear          Code = "time-zone-unclear" // the seal was not in force, by at most credential.ZoneError
+	CodeZoneUnclear          Code = "time-zone-unclear" // the seal was not in force, by at most credential.TimeZoneSkew
 	CodeSealExpiredSince     Code = "seal-expired-since"
 	CodeSignerNotListed      Code = "signer-not-in-seal"
 	CodeSignerListUnreadable Code = "signer-list-unreadable"
@@ -100,15 +100,15 @@ type Signature struct {
 
 	Signer      *certs.Certificate // nil if absent or malformed
 	Seal        *eseal.Seal        // nil if the form has no seal
-	SigningTime trust.Time         // from a trusted time stamp, otherwise as claimed by the signer; 0 if unknown
+	SigningTime trust.Time         // from a trusted timestamp, otherwise as claimed by the signer; 0 if unknown
 	TimeSource  string             // "time-stamp", "signature", "document", or ""
-	Stamped     trust.Time         // time of a trusted time stamp; 0 if none
+	StampedAt   trust.Time         // time of a trusted timestamp; 0 if none
 
 	Checks  []Check
 	Defects []string
 
-	Parsed *Value // nil if the value is malformed; the only check then says why
-	signed eseal.SignedData
+	ParsedValue *Value // nil if the value is malformed; the only check then says why
+	signedData  eseal.SignedData
 
 	// Message is the exact signed bytes, and Value is the signature: r ‖ s for SM2, otherwise as
 	// encoded.
@@ -125,8 +125,8 @@ func (s *Signature) Outcome() Outcome {
 	return worst
 }
 
-// Step returns the worst outcome of one step, and whether the step was checked at all.
-func (s *Signature) Step(step Step) (worst Outcome, checked bool) {
+// StepOutcome returns the worst outcome of one step, and whether the step was checked at all.
+func (s *Signature) StepOutcome(step Step) (worst Outcome, checked bool) {
 	for i := range s.Checks {
 		if s.Checks[i].Step == step {
 			worst = max(worst, s.Checks[i].Outcome)
@@ -137,18 +137,18 @@ func (s *Signature) Step(step Step) (worst Outcome, checked bool) {
 	return worst, checked
 }
 
-// Has reports whether any check has this code.
-func (s *Signature) Has(code Code) bool {
+// HasCode reports whether any check has this code.
+func (s *Signature) HasCode(code Code) bool {
 	return slices.ContainsFunc(s.Checks, func(c Check) bool { return c.Code == code })
 }
 
 // Record adds a finding.
-func (s *Signature) Record(step Step, o Outcome, code Code, detail string) {
-	s.Checks = append(s.Checks, Check{step, o, code, detail})
+func (s *Signature) Record(step Step, outcome Outcome, code Code, detail string) {
+	s.Checks = append(s.Checks, Check{step, outcome, code, detail})
 }
 
-// Pass records that a step passed.
-func (s *Signature) Pass(step Step) { s.Record(step, Passed, "", "") }
+// RecordPass records that a step passed.
+func (s *Signature) RecordPass(step Step) { s.Record(step, Passed, "", "") }
 
-// Defect records a tolerated deviation.
-func (s *Signature) Defect(text string) { s.Defects = append(s.Defects, text) }
+// RecordDefect records a tolerated deviation.
+func (s *Signature) RecordDefect(text string) { s.Defects = append(s.Defects, text) }

@@ -32,10 +32,10 @@ func read(t testing.TB, value, content []byte) *sealcheck.Signature {
 }
 
 // outcome returns the worse of the steps signature and content.
-func outcome(s *sealcheck.Signature, t sealcheck.Trust) sealcheck.Outcome {
+func outcome(s *sealcheck.Signature, t sealcheck.TrustOptions) sealcheck.Outcome {
 	s = s.Verify(t, false)
-	signature, checked := s.Step(sealcheck.StepSignature)
-	content, _ := s.Step(sealcheck.StepContent)
+	signature, checked := s.StepOutcome(sealcheck.StepSignature)
+	content, _ := s.StepOutcome(sealcheck.StepContent)
 	if !checked {
 		signature = sealcheck.Unknown
 	}
@@ -47,15 +47,15 @@ func outcome(s *sealcheck.Signature, t sealcheck.Trust) sealcheck.Outcome {
 // any other must stay unknown.
 func checkShape(t *testing.T, name string, value []byte, want sealcheck.Outcome) {
 	t.Helper()
-	if s := read(t, value, document); outcome(s, sealcheck.Untrusted()) != want {
-		t.Errorf("%s: %v, want %v", name, s.Verify(sealcheck.Untrusted(), false).Checks, want)
+	if s := read(t, value, document); outcome(s, sealcheck.EmptyTrustOptions()) != want {
+		t.Errorf("%s: %v, want %v", name, s.Verify(sealcheck.EmptyTrustOptions(), false).Checks, want)
 	}
 
 	if want == sealcheck.Passed {
 		want = sealcheck.Failed
 	}
 
-	if got := outcome(read(t, value, bytes.ToUpper(document)), sealcheck.Untrusted()); got != want {
+	if got := outcome(read(t, value, bytes.ToUpper(document)), sealcheck.EmptyTrustOptions()); got != want {
 		t.Errorf("%s over other bytes: %v, want %v", name, got, want)
 	}
 }
@@ -164,13 +164,13 @@ func FuzzRead(f *testing.F) {
 		passes := func(content []byte) bool {
 			b := budget.New(budget.Second, nil)
 			s, err := sealcheck.Read(value, eseal.NewContent(b, content), 0, b)
-			if err != nil || s.Unusable() != nil {
+			if err != nil || s.CheckUsable() != nil {
 				return false
 			}
 
 			s.Credential("PDF")
-			sealcheck.Parties([]*sealcheck.Signature{s.Verify(sealcheck.Untrusted(), false)}, 0, nil)
-			return outcome(s, sealcheck.Untrusted()) == sealcheck.Passed
+			sealcheck.Parties([]*sealcheck.Signature{s.Verify(sealcheck.EmptyTrustOptions(), false)}, 0, nil)
+			return outcome(s, sealcheck.EmptyTrustOptions()) == sealcheck.Passed
 		}
 		if passes(document) && passes(document[1:]) {
 			t.Error("one value passes for two contents")

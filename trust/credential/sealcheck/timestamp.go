@@ -8,38 +8,38 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/eseal"
 )
 
-// checkStamp replaces the claimed signing time with the time of a trusted time stamp. An untrusted
-// stamp has no effect, because anyone could remove it from the file. A stamp that names a trusted
-// authority fails if its signature or imprint is wrong.
-func (s *Signature) checkStamp(t *Trust) {
-	token, over := s.Parsed.TimestampToken()
+// checkTimestamp replaces the claimed signing time with the time of a trusted timestamp. An
+// untrusted timestamp has no effect, because anyone could remove it from the file. A timestamp that
+// names a trusted authority fails if its signature or imprint is wrong.
+func (s *Signature) checkTimestamp(opts *TrustOptions) {
+	token, stampedData := s.ParsedValue.TimestampToken()
 	if token == nil {
 		return
 	}
 
-	at, code, detail := t.stamp(token, over)
+	stampedAt, code, detail := opts.verifyTimestamp(token, stampedData)
 	switch code {
 	case CodeStampNotCounted:
-		s.Record(StepTimeStamp, Passed, code, detail)
+		s.Record(StepTimestamp, Passed, code, detail)
 		return
 	case CodeStampInvalid:
-		s.Record(StepTimeStamp, Failed, code, detail)
+		s.Record(StepTimestamp, Failed, code, detail)
 		return
 	}
 
-	if s.SigningTime > at+t.Skew+timeSlack {
-		s.Defect("the claimed signing time is after the time stamp")
+	if s.SigningTime > stampedAt+opts.Skew+signingTimeTolerance {
+		s.RecordDefect("the claimed signing time is after the time stamp")
 	}
 
-	s.Record(StepTimeStamp, Passed, code, detail)
-	s.Stamped = at
-	s.SigningTime = at
+	s.Record(StepTimestamp, Passed, code, detail)
+	s.StampedAt = stampedAt
+	s.SigningTime = stampedAt
 	s.TimeSource = "time-stamp"
 }
 
-// stamp verifies the time stamp over the encoded signature value (GB/T 38540; RFC 3161, appendix
-// A). It returns CodeStamped, CodeStampNotCounted or CodeStampInvalid.
-func (t *Trust) stamp(token, over []byte) (at trust.Time, code Code, detail string) {
+// verifyTimestamp verifies the timestamp over the encoded signature value (GB/T 38540; RFC 3161,
+// appendix A). It returns CodeStamped, CodeStampNotCounted or CodeStampInvalid.
+func (t *TrustOptions) verifyTimestamp(token, stampedData []byte) (stampedAt trust.Time, code Code, detail string) {
 	if err := t.budget.ChargeSignature(len(token)); err != nil {
 		return 0, CodeStampNotCounted, err.Error()
 	}
@@ -51,49 +51,49 @@ func (t *Trust) stamp(token, over []byte) (at trust.Time, code Code, detail stri
 	case stamp.Time > t.Now+t.Skew:
 		return 0, CodeStampNotCounted, fmt.Sprintf("the time stamp is in the future: stamped %s, now %s",
 			stamp.Time, t.Now)
-	case t.TimeStamper == nil:
+	case t.FindTimestamper == nil:
 		return 0, CodeStampNotCounted, "no time-stamping authority is given"
 	}
 
-	authority := t.TimeStamper(stamp.Time, stamp.IsSigner)
+	authority := t.FindTimestamper(stamp.Time, stamp.IsSigner)
 	if authority == nil {
 		return 0, CodeStampNotCounted, fmt.Sprintf("its signer was not a trusted time-stamping authority at %s",
 			stamp.Time)
 	}
 
 	switch err := stamp.Verify(authority); {
-	case err == eseal.ErrAlgorithm, !t.accepts(authority):
+	case err == eseal.ErrAlgorithm, !t.acceptsKey(authority):
 		return 0, CodeStampNotCounted, eseal.ErrAlgorithm.Error()
 	case err != nil:
 		return 0, CodeStampInvalid, err.Error()
-	case !stamp.Covers(over):
+	case !stamp.Covers(stampedData):
 		return 0, CodeStampInvalid, "the time stamp covers a different signature"
 	}
 
 	return stamp.Time, CodeStamped, fmt.Sprintf("stamped %s", stamp.Time)
 }
 
-// StampedBy implements credential.Sealed.Stamped for one signature.
-func (s *Signature) StampedBy(by func() credential.SealTrust) trust.Time {
-	token, over := s.Parsed.TimestampToken()
+// TrustedTimestamp implements credential.SealedDocument.StampedAt for one signature.
+func (s *Signature) TrustedTimestamp(getTrust func() credential.SealTrust) trust.Time {
+	token, stampedData := s.ParsedValue.TimestampToken()
 	if token == nil {
 		return 0
 	}
 
-	t := TrustOf(by())
-	t.budget = s.Parsed.budget
-	at, _, _ := t.stamp(token, over)
-	return at
+	opts := NewTrustOptions(getTrust())
+	opts.budget = s.ParsedValue.budget
+	stampedAt, _, _ := opts.verifyTimestamp(token, stampedData)
+	return stampedAt
 }
 
-// StampTime returns the time that the time stamp on s states, or 0 if it has no readable one. It
-// verifies nothing.
-func (s *Signature) StampTime() trust.Time {
-	if s.Parsed == nil {
+// UnverifiedTimestamp returns the time stated by the timestamp on s, or 0 if s has no readable
+// timestamp. It verifies nothing.
+func (s *Signature) UnverifiedTimestamp() trust.Time {
+	if s.ParsedValue == nil {
 		return 0
 	}
 
-	token, _ := s.Parsed.TimestampToken()
+	token, _ := s.ParsedValue.TimestampToken()
 	stamp, err := eseal.ParseTimestamp(token)
 	if err != nil {
 		return 0

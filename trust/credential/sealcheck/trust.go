@@ -9,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// Trust is the trusted input of a verification. Everything in the document is untrusted.
-type Trust struct {
+// TrustOptions is the trusted input of a verification. Everything in the document is untrusted.
+type TrustOptions struct {
 	Now  trust.Time
 	Skew trust.Time // how many seconds a signing time may be ahead of Now
 
@@ -18,25 +18,26 @@ type Trust struct {
 	// tried.
 	Signers []*certs.Certificate
 
-	// KeyStatus and TimeStamper are those of credential.SealTrust. This package judges no key itself.
-	KeyStatus   func(credential.KeyUse) (credential.KeyStatus, string)
-	TimeStamper func(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate
+	// KeyStatus and FindTimestamper come from credential.SealTrust. This package does not judge
+	// keys itself.
+	KeyStatus       func(credential.KeyUse) (credential.KeyStatus, string)
+	FindTimestamper func(stampedAt trust.Time, match func(*certs.Certificate) bool) *certs.Certificate
 
-	RSA bool // signers and time-stamping authorities may use certs.RS256
+	AllowRSA bool // signers and timestamping authorities may use certs.RS256
 
-	// Checks optionally caches valid signatures on seals.
-	Checks *certs.SignatureCache
+	// SignatureCache optionally caches valid signatures on seals.
+	SignatureCache *certs.SignatureCache
 
-	budget *budget.Budget // the document's
+	budget *budget.Budget // the document's budget
 }
 
-// accepts reports whether signatures under the key of c may count.
-func (t *Trust) accepts(c *certs.Certificate) bool { return t.RSA || c.Can(certs.SM2) }
+// acceptsKey reports whether signatures under the key of c may count.
+func (t *TrustOptions) acceptsKey(c *certs.Certificate) bool { return t.AllowRSA || c.Can(certs.SM2) }
 
 const maxSigners = 128
 
 // checkSigner performs steps c and d.
-func (t *Trust) checkSigner(s *Signature) {
+func (t *TrustOptions) checkSigner(s *Signature) {
 	switch {
 	case s.SigningTime == 0:
 		s.Record(StepTime, Unknown, CodeTimeAbsent, "neither the signature nor the document states a time")
@@ -44,14 +45,14 @@ func (t *Trust) checkSigner(s *Signature) {
 	case s.SigningTime > t.Now+t.Skew:
 		s.Record(StepTime, Failed, CodeTimeFuture, fmt.Sprintf("signed %s, now %s", s.SigningTime, t.Now))
 	default:
-		s.Pass(StepTime)
+		s.RecordPass(StepTime)
 	}
 
 	t.checkKey(s, StepSigner, credential.KeyUse{Role: credential.RoleCosigner, Certificate: s.Signer, UsedAt: s.SigningTime})
 }
 
-// keyChecks has the check for each credential.KeyStatus.
-var keyChecks = [...]Check{
+// checksByKeyStatus holds the check to record for each credential.KeyStatus.
+var checksByKeyStatus = [...]Check{
 	credential.KeyGood:      {},
 	credential.KeyUnusual:   {Code: CodeKeyUnusual},
 	credential.KeyUndecided: {Outcome: Unknown, Code: CodeKeyUndecided},
@@ -59,14 +60,14 @@ var keyChecks = [...]Check{
 	credential.KeyBarred:    {Outcome: Failed, Code: CodeKeyBarred},
 }
 
-// checkKey records the standing of a signer's or a maker's key.
-func (t *Trust) checkKey(s *Signature, step Step, use credential.KeyUse) {
+// checkKey records the status of a signer's or a maker's key.
+func (t *TrustOptions) checkKey(s *Signature, step Step, use credential.KeyUse) {
 	status := credential.KeyUndecided
 	detail := "no trust list is given"
-	use.StampedAt = s.Stamped
+	use.StampedAt = s.StampedAt
 	if t.KeyStatus != nil {
 		status, detail = t.KeyStatus(use)
 	}
 
-	s.Record(step, keyChecks[status].Outcome, keyChecks[status].Code, detail)
+	s.Record(step, checksByKeyStatus[status].Outcome, checksByKeyStatus[status].Code, detail)
 }

@@ -9,82 +9,82 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/eseal"
 )
 
-// Verify returns a copy of s with the parts of steps b to f that depend on trust. If proved is set,
-// the caller has verified the signature value and performs steps c and d itself. The findings mean
-// nothing if the budget is exhausted afterwards. Verify is safe for concurrent use.
-func (s *Signature) Verify(t Trust, proved bool) *Signature {
-	own := *s
+// Verify returns a copy of s with the parts of steps b to f that depend on trust. If valueVerified
+// is set, the caller has verified the signature value and performs steps c and d itself. The
+// findings mean nothing if the budget is exhausted afterwards. Verify is safe for concurrent use.
+func (s *Signature) Verify(opts TrustOptions, valueVerified bool) *Signature {
+	result := *s
 
-	// so that appending copies them
-	own.Checks = slices.Clip(s.Checks)
-	own.Defects = slices.Clip(s.Defects)
-	if s.Parsed != nil && s.Parsed.budget.Err() == nil {
-		t.budget = s.Parsed.budget
-		own.verify(&t, proved)
+	// Clip the slices, so that appending copies them.
+	result.Checks = slices.Clip(s.Checks)
+	result.Defects = slices.Clip(s.Defects)
+	if s.ParsedValue != nil && s.ParsedValue.budget.Err() == nil {
+		opts.budget = s.ParsedValue.budget
+		result.verify(&opts, valueVerified)
 	}
 
-	return &own
+	return &result
 }
 
-func (s *Signature) verify(t *Trust, proved bool) {
-	s.checkStamp(t)
+func (s *Signature) verify(opts *TrustOptions, valueVerified bool) {
+	s.checkTimestamp(opts)
 	if s.Signer == nil {
-		s.findSigner(t)
+		s.findSigner(opts)
 	}
 
 	switch {
-	case proved:
-		s.Pass(StepSignature)
+	case valueVerified:
+		s.RecordPass(StepSignature)
 	case s.Signer != nil:
-		if t.budget.ChargeSignature(len(s.Message)) != nil {
+		if opts.budget.ChargeSignature(len(s.Message)) != nil {
 			return
 		}
 
-		s.checkValue(t)
+		s.checkValue(opts)
 	}
 
 	if s.Seal != nil {
-		s.checkSeal(t)
+		s.checkSeal(opts)
 	}
 }
 
 // checkValue performs steps b to d. Nothing is held against a signer whose algorithm is not accepted.
-func (s *Signature) checkValue(t *Trust) {
-	switch err := s.signed.Verify(s.Signer); {
+func (s *Signature) checkValue(opts *TrustOptions) {
+	switch err := s.signedData.Verify(s.Signer); {
 	case err == eseal.ErrSignature:
 		s.Record(StepSignature, Failed, CodeSignatureInvalid, err.Error())
-	case err != nil || !t.accepts(s.Signer):
+	case err != nil || !opts.acceptsKey(s.Signer):
 		s.Record(StepSignature, Unknown, CodeAlgorithm, eseal.ErrAlgorithm.Error())
 		return
 	default:
-		s.Pass(StepSignature)
+		s.RecordPass(StepSignature)
 	}
 
-	t.checkSigner(s)
+	opts.checkSigner(s)
 }
 
-// findSigner searches t.Signers for the signer of a signature without an embedded certificate.
-func (s *Signature) findSigner(t *Trust) {
-	if s.Parsed.unreadable != nil {
+// findSigner searches opts.Signers for the signer of a signature without an embedded certificate.
+func (s *Signature) findSigner(opts *TrustOptions) {
+	if s.ParsedValue.certErr != nil {
 		s.Record(StepSigner, Failed, CodeCertificate, "the signer's certificate cannot be read")
 		return
 	}
 
-	for i, c := range t.Signers {
+	for i, candidate := range opts.Signers {
 		if i == maxSigners {
 			break
 		}
 
-		if s.Parsed.Message != nil && !s.Parsed.Message.IsSigner(c) {
+		if s.ParsedValue.Message != nil && !s.ParsedValue.Message.IsSigner(candidate) {
 			continue
 		}
 
-		if t.budget.ChargeSignature(len(s.Message)) != nil {
+		if opts.budget.ChargeSignature(len(s.Message)) != nil {
 			return
 		}
 
-		if s.signed.Verify(c) == nil {
-			s.setSigner(newCertificate(c))
+		if s.signedData.Verify(candidate) == nil {
+			s.setSigner(newCertificate(candidate))
 			return
 		}
 	}
@@ -98,9 +98,9 @@ func (s *Signature) findSigner(t *Trust) {
 }
 
 // checkSeal performs step f and 6.2.2 c.
-func (s *Signature) checkSeal(t *Trust) {
-	maker := s.Parsed.Maker
-	if t.budget.ChargeSignature(2*len(s.Seal.Raw)) != nil { // hashed for the cache key and again for the signature
+func (s *Signature) checkSeal(opts *TrustOptions) {
+	maker := s.ParsedValue.Maker
+	if opts.budget.ChargeSignature(2*len(s.Seal.Raw)) != nil { // hashed for the cache key and again for the signature
 		return
 	}
 
@@ -108,34 +108,34 @@ func (s *Signature) checkSeal(t *Trust) {
 		s.Record(StepSealMaker, Failed, CodeCertificate, "the certificate of the seal's maker cannot be read")
 	} else {
 		var err error
-		t.Checks.Seal(sha256.Sum256(s.Seal.Raw), maker.Certificate, func() bool {
+		opts.SignatureCache.Seal(sha256.Sum256(s.Seal.Raw), maker.Certificate, func() bool {
 			err = s.Seal.VerifyMaker(maker.Certificate)
 			return err == nil
 		})
 
 		switch err {
 		case nil:
-			s.Pass(StepSealMaker)
+			s.RecordPass(StepSealMaker)
 		case eseal.ErrAlgorithm:
 			s.Record(StepSealMaker, Unknown, CodeAlgorithm, err.Error())
 		default:
 			s.Record(StepSealMaker, Failed, CodeMakerInvalid, "the seal's own signature does not verify")
 		}
 
-		t.checkKey(s, StepSealMaker, credential.KeyUse{
+		opts.checkKey(s, StepSealMaker, credential.KeyUse{
 			Role:        credential.RoleSealMaker,
 			Certificate: maker.Certificate,
 			UsedAt:      s.Seal.CreatedAt,
 		})
 	}
 
-	switch at := s.SigningTime; {
-	case at == 0:
+	switch signedAt := s.SigningTime; {
+	case signedAt == 0:
 		s.Record(StepSealTime, Unknown, CodeTimeAbsent, "neither the signature nor the document states a time")
-	case at < s.Seal.NotBefore || at > s.Seal.NotAfter:
+	case signedAt < s.Seal.NotBefore || signedAt > s.Seal.NotAfter:
 		outcome := Failed
 		code := CodeSealNotInForce
-		if credential.WithinTimeZoneSkew(at, s.Seal.NotBefore, s.Seal.NotAfter) {
+		if credential.WithinTimeZoneSkew(signedAt, s.Seal.NotBefore, s.Seal.NotAfter) {
 			outcome = Unknown
 			code = CodeZoneUnclear
 		}
@@ -144,23 +144,23 @@ func (s *Signature) checkSeal(t *Trust) {
 			StepSealTime,
 			outcome,
 			code,
-			fmt.Sprintf("the seal is valid from %s to %s, signed %s", s.Seal.NotBefore, s.Seal.NotAfter, at),
+			fmt.Sprintf("the seal is valid from %s to %s, signed %s", s.Seal.NotBefore, s.Seal.NotAfter, signedAt),
 		)
-	case t.Now > s.Seal.NotAfter:
+	case opts.Now > s.Seal.NotAfter:
 		s.Record(
 			StepSealTime,
 			Passed,
 			CodeSealExpiredSince,
-			fmt.Sprintf("the seal expired %s, signed %s", s.Seal.NotAfter, at),
+			fmt.Sprintf("the seal expired %s, signed %s", s.Seal.NotAfter, signedAt),
 		)
 	default:
-		s.Pass(StepSealTime)
+		s.RecordPass(StepSealTime)
 	}
 
-	switch allowed, known := s.Seal.AllowsSigner(s.Parsed.SealSignature.Signer); {
+	switch allowed, listReadable := s.Seal.AllowsSigner(s.ParsedValue.SealSignature.Signer); {
 	case allowed:
-		s.Pass(StepSealSigner)
-	case !known:
+		s.RecordPass(StepSealSigner)
+	case !listReadable:
 		s.Record(
 			StepSealSigner,
 			Unknown,
