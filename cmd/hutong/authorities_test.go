@@ -102,7 +102,7 @@ func (o *outside) writeFiles() {
 	}
 
 	root := ofdtest.NewRootCA(t, "Test ROOTCA")
-	o.ca = certify(root, certs.Template{CommonName: "Test Licensed CA", CA: true})
+	o.ca = certify(root, certs.Template{CommonName: "Test Licensed CA", IsCA: true})
 	o.ts.Check(keydir.WriteCertificate(o.ts.MkAbs("state-root.pem"), root.Certificate.Raw))
 	o.ts.Check(keydir.WriteCertificate(o.ts.MkAbs("licensed-ca.pem"), o.ca.Certificate.Raw))
 
@@ -160,7 +160,7 @@ func (o *outside) writeCRL(reason string) {
 		o.revoked = issued
 	}
 
-	entry := certs.RevokedEntry{SerialDER: o.bureau.Certificate.SerialDER, Revoked: o.revoked}
+	entry := certs.RevokedEntry{SerialDER: o.bureau.Certificate.SerialDER, RevokedAt: o.revoked}
 	o.ts.Check(entry.Reason.UnmarshalText([]byte(reason)))
 
 	template := certs.CRLTemplate{

@@ -43,7 +43,7 @@ func writeEnrolmentFiles(ts *testscript.TestScript, _ bool, _ []string) {
 	}
 
 	root := ofdtest.NewRootCA(t, "Test root")
-	caTemplate := certs.Template{CommonName: "Test CA", CA: true, NotBefore: daysAgo(50), NotAfter: expiresAt}
+	caTemplate := certs.Template{CommonName: "Test CA", IsCA: true, NotBefore: daysAgo(50), NotAfter: expiresAt}
 	ca := root.Issue(t, caTemplate)
 	caTemplate.NotBefore = daysAgo(10)
 	newCertificate := trusttest.Must(certs.Issue(rand.Reader, caTemplate, ca.Key.Public(), root.Certificate, root.Key))
@@ -54,7 +54,7 @@ func writeEnrolmentFiles(ts *testscript.TestScript, _ bool, _ []string) {
 	office := issue(ofdtest.NewRootCA(t, "Unknown CA"), certs.Template{
 		CommonName:       "示例第2局",
 		OrganizationCode: ts.Getenv("OFFICE"),
-		CRLs:             []string{"http://127.0.0.1:1/unknown.crl"},
+		CRLAddresses:     []string{"http://127.0.0.1:1/unknown.crl"},
 	})
 	seal := ofdtest.Seal{
 		Version:   4,
@@ -80,7 +80,7 @@ func writeEnrolmentFiles(ts *testscript.TestScript, _ bool, _ []string) {
 	}
 
 	revokeCA := func(reason certs.Reason) certs.RevokedEntry {
-		return certs.RevokedEntry{SerialDER: ca.Certificate.SerialDER, Revoked: daysAgo(10), Reason: reason}
+		return certs.RevokedEntry{SerialDER: ca.Certificate.SerialDER, RevokedAt: daysAgo(10), Reason: reason}
 	}
 
 	var chain []byte

@@ -41,9 +41,9 @@ func makeCRL(ts *testscript.TestScript, _ bool, args []string) {
 		name, value, given := strings.Cut(arg, "=")
 		switch {
 		case name == "delta":
-			t.Base = big.NewInt(1)
+			t.BaseNumber = big.NewInt(1)
 		case name == "indirect":
-			t.Extra = []pkix.Extension{{Id: []int{2, 5, 29, 28}, Critical: true, Value: []byte{0x30, 3, 0x84, 1, 0xff}}}
+			t.ExtraExtensions = []pkix.Extension{{Id: []int{2, 5, 29, 28}, Critical: true, Value: []byte{0x30, 3, 0x84, 1, 0xff}}}
 		case !given:
 			spoil = name
 		case name == "made" || name == "next":
@@ -80,7 +80,7 @@ func revokedEntry(ts *testscript.TestScript, reason, file string, now trust.Time
 	ts.Check(err)
 	for r := certs.Unspecified; r <= certs.AACompromise; r++ {
 		if r.String() == reason {
-			return certs.RevokedEntry{SerialDER: c[0].SerialDER, Revoked: now - 600, Reason: r}
+			return certs.RevokedEntry{SerialDER: c[0].SerialDER, RevokedAt: now - 600, Reason: r}
 		}
 	}
 

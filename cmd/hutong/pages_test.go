@@ -90,9 +90,9 @@ func withSetup(page string) string {
 // withExistingRoot puts root.pem into the working directory, as the state would publish it.
 func withExistingRoot(env *testscript.Env) error {
 	now := trust.TimeOf(time.Now())
-	root := trusttest.Must(certs.SelfSigned(rand.Reader, certs.Template{
+	root := trusttest.Must(certs.CreateSelfSigned(rand.Reader, certs.Template{
 		CommonName: "ROOTCA",
-		CA:         true,
+		IsCA:       true,
 		PathLen:    -1,
 		NotBefore:  now.Add(-time.Hour),
 		NotAfter:   now.Add(certs.MaxValidity / 2),

@@ -98,14 +98,14 @@ func pdfSamples(t *testing.T) map[string][]byte {
 
 	root := ofdtest.NewRootCA(t, "Test ROOTCA")
 	ownCA := ofdtest.NewRootCA(t, "The office's CA")
-	ca := issue(root, certs.Template{CommonName: "Test Licensed CA", CA: true})
+	ca := issue(root, certs.Template{CommonName: "Test Licensed CA", IsCA: true})
 	bureau := issue(ca, certs.Template{CommonName: "示例第1局", OrganizationCode: bureauCode})
 	maker := issue(ownCA, certs.Template{CommonName: "示例制章系统"})
 	office := func(code string) ofdtest.Identity {
 		return issue(ownCA, certs.Template{
 			CommonName:   "110000ZJ000001",
 			Organization: code + "国家知识产权局",
-			CRLs:         []string{"ldap:///cn=crl1,c=cn"},
+			CRLAddresses: []string{"ldap:///cn=crl1,c=cn"},
 		})
 	}
 

@@ -45,7 +45,7 @@ func ExampleSigner_Sign() {
 		NotBefore:  trust.TimeOf(now),
 		NotAfter:   trust.TimeOf(now.AddDate(1, 0, 0)),
 	}
-	certificate := trusttest.Must(certs.Parse(trusttest.Must(certs.SelfSigned(rand.Reader, template, key))))
+	certificate := trusttest.Must(certs.Parse(trusttest.Must(certs.CreateSelfSigned(rand.Reader, template, key))))
 	signer := api.Signer{Certificate: certificate, Key: key, Audience: "310000"}
 
 	r := trusttest.Must(http.NewRequest(http.MethodGet, "https://node.example/v1/federation", nil))

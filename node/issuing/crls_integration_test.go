@@ -32,7 +32,7 @@ func TestImportCRL(t *testing.T) {
 	for i := range 4 * statuslog.MaxEvents {
 		entries = append(entries, certs.RevokedEntry{
 			SerialDER: serialOf(i),
-			Revoked:   now - 1000,
+			RevokedAt: now - 1000,
 			Reason:    certs.KeyCompromise,
 		})
 	}
@@ -40,7 +40,7 @@ func TestImportCRL(t *testing.T) {
 	for i := range statuslog.MaxEvents + 10 { // more events than fit in one batch
 		entries = append(entries, certs.RevokedEntry{
 			SerialDER: serialOf(1<<20 + i),
-			Revoked:   now - 1000,
+			RevokedAt: now - 1000,
 			Reason:    certs.CertificateHold,
 		})
 	}
@@ -103,7 +103,7 @@ func TestImportCRL(t *testing.T) {
 	bad.Body = string(spoilt)
 	extra := func(last int, value []byte) certs.CRLTemplate {
 		c := crl(7, now)
-		c.Extra = []pkix.Extension{{Id: []int{2, 5, 29, last}, Critical: true, Value: value}}
+		c.ExtraExtensions = []pkix.Extension{{Id: []int{2, 5, 29, last}, Critical: true, Value: value}}
 		return c
 	}
 
@@ -219,8 +219,8 @@ func TestImportCRL(t *testing.T) {
 func foreignCRL(t *testing.T, now trust.Time) []byte {
 	t.Helper()
 	key := apitest.Must[*sm2sig.PrivateKey](t)(sm2sig.Generate(nil))
-	ca := certs.Template{CommonName: "foreign CA", CA: true, PathLen: -1, NotBefore: now - 1000, NotAfter: now + 1000}
-	der := apitest.Must[[]byte](t)(certs.SelfSigned(rand.Reader, ca, key))
+	ca := certs.Template{CommonName: "foreign CA", IsCA: true, PathLen: -1, NotBefore: now - 1000, NotAfter: now + 1000}
+	der := apitest.Must[[]byte](t)(certs.CreateSelfSigned(rand.Reader, ca, key))
 	return apitest.Must[[]byte](t)(certs.MakeCRL(
 		certs.CRLTemplate{ThisUpdate: now, NextUpdate: now + 500},
 		apitest.Must[*certs.Certificate](t)(certs.Parse(der)),

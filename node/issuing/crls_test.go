@@ -68,7 +68,7 @@ func TestOldOrForgedCRLIsRefused(t *testing.T) {
 	f := w.FrontWith(t, func(c *apitest.Config) { c.Audit = audit })
 	now := trust.TimeOf(time.Now())
 	request := func(number int64, made trust.Time) apitest.Request {
-		entry := certs.RevokedEntry{SerialDER: serialOf(0), Revoked: now - 1000, Reason: certs.KeyCompromise}
+		entry := certs.RevokedEntry{SerialDER: serialOf(0), RevokedAt: now - 1000, Reason: certs.KeyCompromise}
 		return crlRequest(t, &w, apitest.CRLsPath, w.OperatedToken, crl(number, made, entry))
 	}
 

@@ -151,20 +151,20 @@ func (f *fetching) status(serial []byte) statuslog.Status {
 
 // revoking returns a complete CRL that revokes serialOf(n). It has the number n.
 func (f *fetching) revoking(n int) certs.CRLTemplate {
-	entry := certs.RevokedEntry{SerialDER: serialOf(n), Revoked: f.now - 5000, Reason: certs.KeyCompromise}
+	entry := certs.RevokedEntry{SerialDER: serialOf(n), RevokedAt: f.now - 5000, Reason: certs.KeyCompromise}
 	return crl(int64(n), f.now-1000+trust.Time(n), entry)
 }
 
 // named gives a CRL an issuingDistributionPoint.
 func named(template certs.CRLTemplate, uri string) certs.CRLTemplate {
 	point := der.Sequence(der.Tagged(0, der.Tagged(0, der.Element(0x86, []byte(uri)))))
-	template.Extra = append(template.Extra, pkix.Extension{Id: []int{2, 5, 29, 28}, Critical: true, Value: point})
+	template.ExtraExtensions = append(template.ExtraExtensions, pkix.Extension{Id: []int{2, 5, 29, 28}, Critical: true, Value: point})
 	return template
 }
 
 // asDelta turns a CRL into a delta to the CRL with the number 1.
 func asDelta(template certs.CRLTemplate) certs.CRLTemplate {
-	template.Base = crl(1, 0).Number
+	template.BaseNumber = crl(1, 0).Number
 	return template
 }
 
@@ -300,12 +300,12 @@ func TestFetchImportsOnlyThePartitionsCRL(t *testing.T) {
 		{name: "a shared address", address: "ldap://100.64.0.1/cn=shared", fault: "crls.allow"},
 	}
 	for i, test := range tests {
-		f.enrol(fmt.Sprint("a", i), certs.Template{CRLs: []string{cmp.Or(test.point, test.address)}}, test.address)
+		f.enrol(fmt.Sprint("a", i), certs.Template{CRLAddresses: []string{cmp.Or(test.point, test.address)}}, test.address)
 	}
 
 	// For a CA, the CRL of CAs is preferred.
 	forCAs := ldapEntry("cn=ca", authorityAttribute, der.Octets(sign(right())))
-	f.enrol("subordinate", certs.Template{CA: true}, serveEntries(t, "cn=ca", complete("cn=ca", wrong()), forCAs))
+	f.enrol("subordinate", certs.Template{IsCA: true}, serveEntries(t, "cn=ca", complete("cn=ca", wrong()), forCAs))
 
 	f.start("127.0.0.1:7101")
 	all := f.settled()
@@ -339,8 +339,8 @@ func TestFetchFromLoopbackNeedsAllowInARealCluster(t *testing.T) {
 func TestFetchedHoldEndsOnlyWithANewerCRL(t *testing.T) {
 	f := newFetching(t)
 	address := f.web.url + "/crl"
-	c := f.enrol("a", certs.Template{CRLs: []string{address}}, address)
-	hold := certs.RevokedEntry{SerialDER: c.SerialDER, Revoked: f.now - 500, Reason: certs.CertificateHold}
+	c := f.enrol("a", certs.Template{CRLAddresses: []string{address}}, address)
+	hold := certs.RevokedEntry{SerialDER: c.SerialDER, RevokedAt: f.now - 500, Reason: certs.CertificateHold}
 	sign := func(number int64, entries ...certs.RevokedEntry) []byte {
 		return f.world.CA.CRL(named(crl(number, f.now-100+trust.Time(number), entries...), address))
 	}
@@ -378,7 +378,7 @@ func TestHealthOfFetchedCRLs(t *testing.T) {
 	unread := f.web.url + "/delta"
 	freshest := der.Sequence(der.Sequence(der.Tagged(0, der.Tagged(0, der.Element(0x86, []byte(unread))))))
 	namesDelta := f.revoking(1)
-	namesDelta.Extra = []pkix.Extension{{Id: []int{2, 5, 29, 46}, Value: freshest}}
+	namesDelta.ExtraExtensions = []pkix.Extension{{Id: []int{2, 5, 29, 46}, Value: freshest}}
 
 	f.enrol("plain", certs.Template{}, serve("/plain", 1))
 	f.enrol("expiring", certs.Template{NotAfter: f.now + hour}, serve("/expiring", 1))

@@ -35,7 +35,7 @@ func TestProfileNamesTheObstacle(t *testing.T) {
 
 	check("at first", k.OperatedToken, "")
 
-	revoked := certs.RevokedEntry{SerialDER: k.Operated.Certificate.SerialDER, Revoked: now - 100}
+	revoked := certs.RevokedEntry{SerialDER: k.Operated.Certificate.SerialDER, RevokedAt: now - 100}
 	request := crlRequest(t, k.World, apitest.CRLsPath, k.OperatedToken, crl(1, now-50, revoked))
 	apitest.Read(t, f.Send(request), new(api.CRLImport))
 	check("with a revoked certificate", k.OperatedToken, api.ObstacleCertificate)

@@ -38,7 +38,7 @@ func (l *Log) MissesDelta(c *certs.Certificate, complete *statuslog.Entry, at tr
 	}
 
 	named := last(statuslog.DeltaNamedSubject(complete.Subject))
-	if c.NamesDelta() ||
+	if c.HasFreshestCRL() ||
 		(named != nil && named.Effective >= complete.Effective) ||
 		(delta != nil && delta.Expires >= complete.Effective) {
 		return true, err

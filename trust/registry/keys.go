@@ -28,7 +28,7 @@ func (p *Province) ListedKey(c *certs.Certificate) (key ListedKey) {
 		return key
 	}
 
-	id := c.SigningKey()
+	id := c.CanonicalKeyID()
 	encoded := c.KeyID()
 	if known, ok := p.index.keys.Load(encoded); ok {
 		return known.(ListedKey)
@@ -41,7 +41,7 @@ func (p *Province) ListedKey(c *certs.Certificate) (key ListedKey) {
 	}
 
 	add := func(a *list.Anchor, of *certs.Certificate) bool {
-		if of == nil || of.SigningKey() != id {
+		if of == nil || of.CanonicalKeyID() != id {
 			return false
 		}
 

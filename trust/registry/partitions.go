@@ -28,7 +28,7 @@ type CRLPartition struct {
 // anchor of p (RFC 5280, 6.3.3). A delta CRL may also name a point of a certificate's freshestCRL.
 func (p *CRLPartition) Covers(crl *certs.CRL) bool {
 	points := slices.Clip(p.points)
-	if crl.Delta {
+	if crl.IsDelta {
 		for _, address := range p.Certificate().CRLAddresses() {
 			points = append(points, crladdress.PointOf(address))
 		}
@@ -42,7 +42,7 @@ func (p *CRLPartition) Covers(crl *certs.CRL) bool {
 // but only some may name a delta CRL.
 func (p *CRLPartition) Certificate() *certs.Certificate {
 	return p.Anchors[max(0, slices.IndexFunc(p.Anchors, func(a *list.Anchored) bool {
-		return a.Certificate.NamesDelta()
+		return a.Certificate.HasFreshestCRL()
 	}))].Certificate
 }
 

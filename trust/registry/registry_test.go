@@ -79,7 +79,7 @@ func anchorOf(id string, der []byte) list.Anchor {
 }
 
 func certificate(key *sm2sig.PrivateKey, name string) []byte {
-	return must(certs.SelfSigned(rand.Reader, certs.Template{
+	return must(certs.CreateSelfSigned(rand.Reader, certs.Template{
 		CommonName: name,
 		NotBefore:  now - day,
 		NotAfter:   now + day,
@@ -306,11 +306,11 @@ func TestCandidates(t *testing.T) {
 	a := certificate(one, "a")
 	b := certificate(two, "b")
 	renewed := certificate(one, "a renewed")
-	ca := must(certs.SelfSigned(rand.Reader, certs.Template{
+	ca := must(certs.CreateSelfSigned(rand.Reader, certs.Template{
 		CommonName: "ca",
 		NotBefore:  now - day,
 		NotAfter:   now + day,
-		CA:         true,
+		IsCA:       true,
 		PathLen:    -1,
 	}, two))
 	speaking := anchorOf("ca", ca)
@@ -425,8 +425,8 @@ func candidates(v *registry.View, c *credential.Credential) (found []*list.Ancho
 func TestChainedCA(t *testing.T) {
 	rootKey := must(sm2sig.Generate(rand.Reader))
 	caKey := must(sm2sig.Generate(rand.Reader))
-	template := certs.Template{CommonName: "root", NotBefore: now - day, NotAfter: now + day, CA: true, PathLen: -1}
-	root := must(certs.Parse(must(certs.SelfSigned(rand.Reader, template, rootKey))))
+	template := certs.Template{CommonName: "root", NotBefore: now - day, NotAfter: now + day, IsCA: true, PathLen: -1}
+	root := must(certs.Parse(must(certs.CreateSelfSigned(rand.Reader, template, rootKey))))
 	template.CommonName = "ca"
 	a := anchorOf("ca", must(certs.Issue(rand.Reader, template, caKey.Public(), root, rootKey)))
 	a.Subjects = []string{"11310000000000000X"}

@@ -20,12 +20,12 @@ type CA struct {
 func newRoot(key *sm2sig.PrivateKey, now trust.Time) *CA {
 	t := certs.Template{
 		CommonName: "test root",
-		CA:         true,
+		IsCA:       true,
 		PathLen:    -1,
 		NotBefore:  now - 400*Day,
 		NotAfter:   now + 9000*Day,
 	}
-	return &CA{Must(certs.Parse(Must(certs.SelfSigned(rand.Reader, t, key)))), key}
+	return &CA{Must(certs.Parse(Must(certs.CreateSelfSigned(rand.Reader, t, key)))), key}
 }
 
 // Certify issues a certificate for key. If t has no validity period, the certificate gets that of
@@ -39,7 +39,7 @@ func (ca *CA) Certify(t certs.Template, key *sm2sig.PublicKey) *certs.Certificat
 // Subordinate returns a new CA below ca.
 func (ca *CA) Subordinate(name string) *CA {
 	key := NewKey()
-	return &CA{ca.Certify(certs.Template{CommonName: name, CA: true, PathLen: -1}, key.Public()), key}
+	return &CA{ca.Certify(certs.Template{CommonName: name, IsCA: true, PathLen: -1}, key.Public()), key}
 }
 
 // CRL signs a CRL.

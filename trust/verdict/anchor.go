@@ -26,7 +26,7 @@ func CouldIssue(view *registry.View, status registry.StatusReader, a *list.Ancho
 		signing:     signing{province: log.Province, log: log, logOpen: true, at: at},
 		role:        list.RoleIssuer,
 		path:        a.Path,
-		startsAtCA:  a.Certificate.CA,
+		startsAtCA:  a.Certificate.IsCA,
 		authorities: []string{a.Authority},
 		granted:     at,
 	})

@@ -143,8 +143,8 @@ func (j *judgement) findRoot(c *claim, carried []*certs.Certificate) {
 	}
 
 	pool := certs.NewPool(j.view.National.Roots, between[1:])
-	path, _ := pool.Path(c.leaf, certs.PathOptions{}, j.in.Budget)
-	isSingleSigner := len(path) == 1 && !c.leaf.CA // rule C3
+	path, _ := pool.FindPath(c.leaf, certs.PathOptions{}, j.in.Budget)
+	isSingleSigner := len(path) == 1 && !c.leaf.IsCA // rule C3
 	if len(path) > 1 || isSingleSigner {
 		c.rooted = true
 		c.path = path
@@ -164,14 +164,14 @@ func (j *judgement) findRoot(c *claim, carried []*certs.Certificate) {
 		return below.SignatureError() == certs.ErrAlgorithm && below.Issuer() != below.Subject()
 	}
 
-	c.miscertified = pool.Top(c.leaf) == nil &&
+	c.miscertified = pool.TopCertificate(c.leaf) == nil &&
 		slices.ContainsFunc(carried, namesKnown) &&
 		!slices.ContainsFunc(carried, unchecked)
 }
 
 // creditCode returns the unified social credit code of a certificate's owner, or "".
 func creditCode(c *certs.Certificate) string {
-	for _, code := range slices.Concat(c.PossibleCodes()) {
+	for _, code := range slices.Concat(c.CandidateOwnerCodes()) {
 		// Outside its own extension, a code needs both check characters: a citizen number may pass
 		// one by chance.
 		u, err := identifier.ParseUSCC(code)
@@ -189,7 +189,7 @@ func (c *claim) belongsTo(a *list.Anchored) bool {
 		return true
 	}
 
-	if a.Certificate.CA {
+	if a.Certificate.IsCA {
 		return false
 	}
 

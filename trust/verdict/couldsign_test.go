@@ -197,7 +197,7 @@ func underAnotherCA() ofdtest.Identity {
 func namingCRL() []byte {
 	k := keys()
 	return certify("leaf", k.leafKey, k.ca, k.caKey, func(t *certs.Template) {
-		t.CRLs = []string{"ldap://ca.example/cn=crl37"}
+		t.CRLAddresses = []string{"ldap://ca.example/cn=crl37"}
 	}).Raw
 }
 
@@ -388,7 +388,7 @@ var keyRows = func() []row {
 		}, verdict.Valid, nil},
 		{"the CRL of a single signer, which nobody can fetch", func(w *world) {
 			k := keys()
-			namesCRL := func(t *certs.Template) { t.CRLs = []string{crlAddress} }
+			namesCRL := func(t *certs.Template) { t.CRLAddresses = []string{crlAddress} }
 			w.police().Certificate = certify("police", k.policeKey, k.foreignCA, k.foreignCAKey, namesCRL).Raw
 			w.national.Roots = append(w.national.Roots, w.police().Certificate)
 		}, verdict.Valid, codes{verdict.SingleSignerCRL}},
@@ -397,8 +397,8 @@ var keyRows = func() []row {
 			w.carry(k.deepLeaf, certify("test sub CA", k.subCAKey, k.ca, k.caKey, func(t *certs.Template) {
 				t.Organization = "Hutong test"
 				t.OrganizationCode = ""
-				t.CA = true
-				t.CRLs = []string{crlAddress}
+				t.IsCA = true
+				t.CRLAddresses = []string{crlAddress}
 			}).Raw)
 		}, verdict.Valid, codes{verdict.CRLNotChecked}},
 

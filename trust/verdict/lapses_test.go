@@ -27,7 +27,7 @@ func madeBy(itself bool, change func(*certs.Template)) func(*world) {
 }
 
 func expiredEarly(t *certs.Template) { t.NotAfter = grant - day }
-func forStamps(t *certs.Template)    { t.ExtendedKeyUsage = []string{certs.TimeStamping} }
+func forStamps(t *certs.Template)    { t.ExtendedKeyUsage = []string{certs.Timestamping} }
 
 var lapseRows = []row{
 	{

@@ -56,7 +56,7 @@ func carrying(chain func(k *keyring) [][]byte) func(w *world, f *column, at trus
 // chain of 50.
 func ownIssuer() []byte {
 	t := certs.Template{CommonName: "own issuer", OrganizationCode: police, NotBefore: begin, NotAfter: end}
-	return must(certs.SelfSigned(rand.Reader, t, keys().leafKey))
+	return must(certs.CreateSelfSigned(rand.Reader, t, keys().leafKey))
 }
 
 func deepChain() [][]byte {
@@ -65,7 +65,7 @@ func deepChain() [][]byte {
 	key := k.caKey
 	for range 50 {
 		next := must(sm2sig.Generate(rand.Reader))
-		t := certs.Template{CommonName: "deep", CA: true, PathLen: -1, NotBefore: begin, NotAfter: end}
+		t := certs.Template{CommonName: "deep", IsCA: true, PathLen: -1, NotBefore: begin, NotAfter: end}
 		above = must(certs.Parse(must(certs.Issue(rand.Reader, t, next.Public(), above, key))))
 		key = next
 	}

@@ -42,8 +42,8 @@ func (j *judgement) partyStatus(issuer *signer, k credential.KeyUse) (best crede
 	for a := range covering(issuer.province, c, role) {
 		s := &signer{anchor: a, province: issuer.province, path: a.Path}
 		if a.Certificate.Digest() != c.Digest() { // a is a CA, which must have issued c
-			pool := s.province.Checks().Pool([]*certs.Certificate{a.Certificate}, nil)
-			if _, err := pool.Path(c, certs.PathOptions{}, j.in.Budget); err != nil {
+			pool := s.province.Checks().NewPool([]*certs.Certificate{a.Certificate}, nil)
+			if _, err := pool.FindPath(c, certs.PathOptions{}, j.in.Budget); err != nil {
 				continue
 			}
 
@@ -72,7 +72,7 @@ func (j *judgement) timeStamper(issuer *signer, at trust.Time, named func(*certs
 	use.at = at
 	use.undated = false
 	for a := range issuer.province.List.Flagged(list.RoleTimeStamp.Flag()).Anchors() {
-		if !use.logOpen || a.Certificate.CA || !named(a.Certificate) {
+		if !use.logOpen || a.Certificate.IsCA || !named(a.Certificate) {
 			continue
 		}
 

@@ -21,7 +21,7 @@ func certify(
 	t := certs.Template{CommonName: name, OrganizationCode: police, NotBefore: begin, NotAfter: end, PathLen: -1}
 	change(&t)
 	if by == nil {
-		return must(certs.Parse(must(certs.SelfSigned(rand.Reader, t, of))))
+		return must(certs.Parse(must(certs.CreateSelfSigned(rand.Reader, t, of))))
 	}
 
 	return must(certs.Parse(must(certs.Issue(rand.Reader, t, of.Public(), by, byKey))))
@@ -29,7 +29,7 @@ func certify(
 
 func authorityOf(from, until trust.Time, pathLen int) func(*certs.Template) {
 	return func(t *certs.Template) {
-		t.CA = true
+		t.IsCA = true
 		t.PathLen = pathLen
 		t.NotBefore = from
 		t.NotAfter = until
@@ -65,7 +65,7 @@ var pathRows = []row{
 		"certificate for time stamps",
 		verdict.Indeterminate,
 		codes{verdict.CertificateMayNotSign},
-		certs.TimeStamping,
+		certs.Timestamping,
 	),
 	purposeRow("certificate for mail and logging in", verdict.Valid, nil, "1.3.6.1.5.5.7.3.2", "1.3.6.1.5.5.7.3.4"),
 

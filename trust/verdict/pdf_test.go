@@ -47,7 +47,7 @@ func byHarbour() pdftest.SignatureSpec {
 }
 
 func byAnybody() pdftest.SignatureSpec {
-	own := must(certs.SelfSigned(
+	own := must(certs.CreateSelfSigned(
 		rand.Reader,
 		certs.Template{CommonName: "anybody", NotBefore: begin, NotAfter: end},
 		keys().leafKey,

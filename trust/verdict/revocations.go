@@ -49,7 +49,7 @@ func (j *judgement) statements(
 ) iter.Seq2[[]statuslog.Entry, statuslog.State] {
 	return func(yield func([]statuslog.Entry, statuslog.State) bool) {
 		r, listed := j.view.National.Revocation(c)
-		if listed && (r.Since <= j.validAt || r.Reason.MayBeTheft()) {
+		if listed && (r.Since <= j.validAt || r.Reason.MayBeCompromise()) {
 			// The entry comes from a root's CRL, so it is judged as the event that an import would log.
 			event := statuslog.Event{Status: revocation.StatusOf(r.Reason), SourceStatusCode: r.Reason.String()}
 			entries := []statuslog.Entry{{Authority: statuslog.CRLAuthority, Event: event}}

@@ -191,7 +191,7 @@ var revokedCARows = []row{
 	{"above the time stamper", func(w *world) {
 		k := keys()
 		c := certify("stamper", k.harbourKey, k.ca, k.caKey, func(t *certs.Template) {
-			t.ExtendedKeyUsage = []string{certs.TimeStamping}
+			t.ExtendedKeyUsage = []string{certs.Timestamping}
 		})
 
 		stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.Signer.Certificate = c })(w)

@@ -160,7 +160,7 @@ func yieldsTo(s *signer, v *Verdict, other *signer, underOther *Verdict) bool {
 	a := s.anchor.Certificate
 	b := other.anchor.Certificate
 	bothListed := s.carried == 0 && other.carried == 0
-	isRenewal := bothListed && s.sameAuthority(*other) && a.SigningKey() == b.SigningKey() && a.NotAfter != b.NotAfter
+	isRenewal := bothListed && s.sameAuthority(*other) && a.CanonicalKeyID() == b.CanonicalKeyID() && a.NotAfter != b.NotAfter
 	if !isRenewal || s.anchor.Status == list.Suspended || !coversIssue(underOther) {
 		return false
 	}

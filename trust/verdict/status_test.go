@@ -461,7 +461,7 @@ var certificateStatusRows = []row{
 			Organization: "Hutong test",
 			NotBefore:    begin,
 			NotAfter:     end,
-			CA:           true,
+			IsCA:         true,
 			PathLen:      -1,
 		}
 		rekeyed := must(certs.Issue(rand.Reader, template, keys().subCAKey.Public(), keys().root, keys().rootKey))

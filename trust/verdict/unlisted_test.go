@@ -35,7 +35,7 @@ func certified(name, code string) ofdtest.Identity {
 // selfMade returns a signer that has certified its key itself.
 func selfMade(name, code string, key *sm2sig.PrivateKey) ofdtest.Identity {
 	t := certs.Template{CommonName: name, OrganizationCode: code, NotBefore: begin, NotAfter: end}
-	return ofdtest.Identity{Certificate: holderOf(must(certs.SelfSigned(rand.Reader, t, key))), Key: key}
+	return ofdtest.Identity{Certificate: holderOf(must(certs.CreateSelfSigned(rand.Reader, t, key))), Key: key}
 }
 
 // retouched returns the listed CA's leaf with one digit of its name changed.

@@ -96,7 +96,7 @@ var keys = sync.OnceValue(func() *keyring {
 			Organization: "Hutong test",
 			NotBefore:    begin,
 			NotAfter:     end,
-			CA:           true,
+			IsCA:         true,
 			PathLen:      pathLen,
 		}
 	}
@@ -109,15 +109,15 @@ var keys = sync.OnceValue(func() *keyring {
 		return must(certs.Issue(rand.Reader, t, of.Public(), by, byKey))
 	}
 
-	k.root = parse(must(certs.SelfSigned(rand.Reader, ca("test root", -1), k.rootKey)))
+	k.root = parse(must(certs.CreateSelfSigned(rand.Reader, ca("test root", -1), k.rootKey)))
 	k.ca = parse(issue(ca("test CA", -1), k.caKey, k.root, k.rootKey))
 	k.subCA = parse(issue(ca("test sub CA", 0), k.subCAKey, k.ca, k.caKey))
-	k.foreignCA = parse(must(certs.SelfSigned(rand.Reader, ca("foreign root", -1), k.foreignCAKey)))
+	k.foreignCA = parse(must(certs.CreateSelfSigned(rand.Reader, ca("foreign root", -1), k.foreignCAKey)))
 	k.police = issue(leaf("police", ""), k.policeKey, k.root, k.rootKey)
 	k.second = issue(leaf("second", ""), k.secondKey, k.root, k.rootKey)
 	k.harbour = issue(leaf("harbour", ""), k.harbourKey, k.root, k.rootKey)
 	stamper := leaf("stamper", "")
-	stamper.ExtendedKeyUsage = []string{certs.TimeStamping}
+	stamper.ExtendedKeyUsage = []string{certs.Timestamping}
 	k.stamper = issue(stamper, k.harbourKey, k.root, k.rootKey)
 	k.leaf = issue(leaf("leaf", police), k.leafKey, k.ca, k.caKey)
 	k.unlisted = issue(leaf("a company", stranger), k.leafKey, k.ca, k.caKey)

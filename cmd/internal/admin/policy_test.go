@@ -100,11 +100,11 @@ func samples() (all []sample) {
 		}, &l)),
 	)
 
-	certificate := must(certs.SelfSigned(rand.Reader, certs.Template{
+	certificate := must(certs.CreateSelfSigned(rand.Reader, certs.Template{
 		CommonName: "a",
 		NotBefore:  now,
 		NotAfter:   now + 1,
-		CA:         true,
+		IsCA:       true,
 	}, key))
 	add("root ca login", "", certificate)
 	add(

@@ -118,10 +118,10 @@ func judgeDevice(p pending, device string, keys []Key) {
 }
 
 func unnamed(place string, c *certs.Certificate) Certificate {
-	use := pick(c.CA, "CA", pick(c.KeyUsagePresent && c.KeyUsage&certs.DigitalSignature == 0, "加密", "签名"))
+	use := pick(c.IsCA, "CA", pick(c.KeyUsagePresent && c.KeyUsage&certs.DigitalSignature == 0, "加密", "签名"))
 	return Certificate{
 		Place:     place,
-		Algorithm: pick(c.KeyName() == "?", "其他", c.KeyName()),
+		Algorithm: pick(c.KeyType() == "?", "其他", c.KeyType()),
 		Use:       use,
 		NotBefore: c.NotBefore,
 		NotAfter:  c.NotAfter,

@@ -84,7 +84,7 @@ func TestFirstListFitsAScreen(t *testing.T) {
 		"stamper",
 		900,
 		list.RoleTimeStamp,
-		cas[0].Certify(certs.Template{CommonName: "时间戳", ExtendedKeyUsage: []string{certs.TimeStamping}}, key),
+		cas[0].Certify(certs.Template{CommonName: "时间戳", ExtendedKeyUsage: []string{certs.Timestamping}}, key),
 	)
 
 	preview := trusttest.Must(p.List.Preview(now, signing.DefaultDays))

@@ -148,7 +148,7 @@ func (e *enrolment) addAnchor(f *userFile, signer enrol.Signer) {
 		anchor.Types = union(anchor.Types, f.signers.Types)
 	}
 
-	if certificate.CA { // as self-signed certificates often are; a CA covers only the listed subjects
+	if certificate.IsCA { // as self-signed certificates often are; a CA covers only the listed subjects
 		anchor.Subjects = []string{certificate.SubjectDigest().String()}
 	}
 

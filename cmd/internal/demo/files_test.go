@@ -61,7 +61,7 @@ func sampleFiles(t *testing.T, crlURL string) []sampleFile {
 	ca := ofdtest.NewRootCA(t, "Unknown CA")
 	newSigner := func(name string, expiresAt trust.Time) ofdtest.Identity {
 		template := certs.Template{CommonName: name, NotBefore: ofdtest.NotBefore, NotAfter: expiresAt}
-		template.CRLs = []string{crlURL}
+		template.CRLAddresses = []string{crlURL}
 		return ca.Issue(t, template)
 	}
 
@@ -76,7 +76,7 @@ func sampleFiles(t *testing.T, crlURL string) []sampleFile {
 	platform := newSigner("Platform", ofdtest.NotAfter)
 	signingCA := ca.Issue(t, certs.Template{
 		CommonName: "Signing CA",
-		CA:         true,
+		IsCA:       true,
 		KeyUsage:   office.Certificate.KeyUsage | ca.Certificate.KeyUsage,
 		NotBefore:  ofdtest.NotBefore,
 		NotAfter:   ofdtest.NotAfter,

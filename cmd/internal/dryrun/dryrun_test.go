@@ -207,7 +207,7 @@ func TestSealedLicence(t *testing.T) {
 
 	signer := issue("signer")
 	maker := issue("maker")
-	stamper := issue("stamper", certs.TimeStamping)
+	stamper := issue("stamper", certs.Timestamping)
 	at := ofdtest.Now - 3600
 	seal := ofdtest.Seal{
 		Version:   4,

@@ -104,7 +104,7 @@ func TestTruncatedNameIsMarked(t *testing.T) {
 func TestChain(t *testing.T) {
 	root := ofdtest.NewRootCA(t, "Root")
 	issue := func(by ofdtest.Identity, name string, from, until trust.Time) ofdtest.Identity {
-		return by.Issue(t, certs.Template{CommonName: name, CA: name == "CA", NotBefore: from, NotAfter: until})
+		return by.Issue(t, certs.Template{CommonName: name, IsCA: name == "CA", NotBefore: from, NotAfter: until})
 	}
 
 	ca := issue(root, "CA", ofdtest.NotBefore, ofdtest.NotAfter)

@@ -64,9 +64,9 @@ func (r *Roots) check(c *credential.Credential, in verdict.Input) *Chain {
 	}
 
 	pool := certs.NewPool(r.roots, intermediates)
-	path, err := pool.Path(c.Signer, certs.PathOptions{}, in.Budget)
+	path, err := pool.FindPath(c.Signer, certs.PathOptions{}, in.Budget)
 	if err != nil {
-		if top := pool.Top(c.Signer); top != nil {
+		if top := pool.TopCertificate(c.Signer); top != nil {
 			return &Chain{MissingIssuer: printableName(top.IssuerText)}
 		}
 
@@ -76,7 +76,7 @@ func (r *Roots) check(c *credential.Credential, in verdict.Input) *Chain {
 	// As in rule V5, a root may have certified the CA only after the signing time.
 	signedAt := cmp.Or(c.IssuedAt, in.Now)
 	hadExpired := func(certificate *certs.Certificate) bool { return certificate.NotAfter < signedAt }
-	pathInForce, err := pool.Path(c.Signer, certs.PathOptions{Avoid: hadExpired}, in.Budget)
+	pathInForce, err := pool.FindPath(c.Signer, certs.PathOptions{Exclude: hadExpired}, in.Budget)
 	if err == nil {
 		path = pathInForce
 	}

@@ -10,7 +10,7 @@ import (
 
 // recertifyCA lists a second certificate with the name and key of ca, after all other anchors.
 func (s *showing) recertifyCA(ca *trusttest.CA, notBefore trust.Time) *certs.Certificate {
-	template := certs.Template{CommonName: ca.Certificate.DisplayName(), CA: true, NotBefore: notBefore}
+	template := certs.Template{CommonName: ca.Certificate.DisplayName(), IsCA: true, NotBefore: notBefore}
 	c := s.Root.Certify(template, ca.Key.Public())
 	a := trusttest.BareAnchor("z-ca-2", c.Raw)
 	a.Roles = []list.Role{list.RoleCA}

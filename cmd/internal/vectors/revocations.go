@@ -334,7 +334,7 @@ func crlAges() []definition {
 		passes("V14-single-signer", "A single signer names a CRL, and its anchor has the address.",
 			shownNoted("note", func(s *showing) {
 				addresses := []string{"http://crl.example.cn/ca.crl"}
-				c := selfCertified(certs.Template{CommonName: anchorID, CRLs: addresses}, s.authority.Key)
+				c := selfCertified(certs.Template{CommonName: anchorID, CRLAddresses: addresses}, s.authority.Key)
 				s.anchor().Certificate = c.Raw
 				s.anchor().CRLs = addresses
 				s.nationalEdits = []edit{set("roots.1", c.Raw)}

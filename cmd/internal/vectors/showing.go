@@ -145,7 +145,7 @@ func (s *showing) recertify(ca *trusttest.CA, t certs.Template) *certs.Certifica
 // belowListedCA lists a CA below the root with the role ca, and lets it certify the usual anchor's key.
 func (s *showing) belowListedCA(t certs.Template) *trusttest.CA {
 	t.CommonName = "intermediate"
-	t.CA = true
+	t.IsCA = true
 	ca := &trusttest.CA{Certificate: s.Root.Certify(t, key(t.CommonName).Public()), Key: key(t.CommonName)}
 	s.recertify(ca, certs.Template{NotBefore: s.Root.Certificate.NotBefore, NotAfter: s.Root.Certificate.NotAfter})
 	a := trusttest.BareAnchor("z-ca", ca.Certificate.Raw)
@@ -175,7 +175,7 @@ func (s *showing) carry(k *sm2sig.PrivateKey, chain ...*certs.Certificate) {
 func selfCertified(t certs.Template, k *sm2sig.PrivateKey) *certs.Certificate {
 	t.NotBefore = start - 365*day
 	t.NotAfter = start + 365*day
-	return must(certs.Parse(must(certs.SelfSigned(rand.Reader, t, k))))
+	return must(certs.Parse(must(certs.CreateSelfSigned(rand.Reader, t, k))))
 }
 
 // shareSubjectKey lets the trust list name a subject key, which the reader has.

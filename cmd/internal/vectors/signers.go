@@ -148,7 +148,7 @@ func coveredSigners() []definition {
 	// The CA's certificate has the usual organization code, and may sign documents.
 	signsItself := func(subjects ...string) func(*showing) {
 		return func(s *showing) {
-			s.recertify(s.Root, certs.Template{CA: true, KeyUsage: certs.KeyCertSign | certs.DigitalSignature})
+			s.recertify(s.Root, certs.Template{IsCA: true, KeyUsage: certs.KeyCertSign | certs.DigitalSignature})
 			s.anchor().Subjects = subjects
 		}
 	}

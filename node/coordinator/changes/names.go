@@ -81,7 +81,7 @@ func foreignOwner(member *national.Province, a *list.Anchor) (trust.Province, ph
 	}
 
 	codes := append([]string{a.Authority}, a.Subjects...)
-	if c, err := certs.Parse(a.Certificate); err == nil && !c.CA {
+	if c, err := certs.Parse(a.Certificate); err == nil && !c.IsCA {
 		if owner := ownerOfName(c.DisplayName(), member.Code); foreign(owner) {
 			return owner, phrase.New("a certificate for %s", c.DisplayName())
 		}

@@ -29,7 +29,7 @@ var (
 // choose returns the CRLs of a partition among those that an address has. A CA with two keys may
 // have two. If none fits, it returns one whose import tells why.
 func choose(p *registry.CRLPartition, all []found) ([]found, error) {
-	hasEndEntity := slices.ContainsFunc(p.Anchors, func(a *list.Anchored) bool { return !a.Certificate.CA })
+	hasEndEntity := slices.ContainsFunc(p.Anchors, func(a *list.Anchored) bool { return !a.Certificate.IsCA })
 	if hasEndEntity {
 		all = slices.DeleteFunc(slices.Clone(all), func(f found) bool { return f.ofCAs })
 		if len(all) == 0 {
@@ -43,11 +43,11 @@ func choose(p *registry.CRLPartition, all []found) ([]found, error) {
 		return all[:1], nil
 	}
 
-	all = prefer(all, func(f found) bool { return f.crl.Scope.Named })
+	all = prefer(all, func(f found) bool { return f.crl.Scope.HasPointName })
 	all = prefer(all, func(f found) bool { return f.ofCAs })
 
 	// Without a name in the CRL, only its entry tells which partition it is for.
-	if !all[0].crl.Scope.Named && slices.ContainsFunc(all, func(f found) bool { return f.entry != all[0].entry }) {
+	if !all[0].crl.Scope.HasPointName && slices.ContainsFunc(all, func(f found) bool { return f.entry != all[0].entry }) {
 		return nil, errAmbiguous
 	}
 
@@ -69,8 +69,8 @@ type imported struct{ complete, delta *certs.CRL }
 // importFor imports the partition's complete CRLs, and then its delta CRLs. It fails if the address
 // has CRLs of a kind and none of them was accepted. The result is valid in either case.
 func (s *scheduler) importFor(ctx context.Context, u use, all []found) (got imported, err error) {
-	complete := slices.DeleteFunc(slices.Clone(all), func(f found) bool { return f.crl.Delta })
-	deltas := slices.DeleteFunc(slices.Clone(all), func(f found) bool { return !f.crl.Delta })
+	complete := slices.DeleteFunc(slices.Clone(all), func(f found) bool { return f.crl.IsDelta })
+	deltas := slices.DeleteFunc(slices.Clone(all), func(f found) bool { return !f.crl.IsDelta })
 	foreign := false // a delta CRL often has an entry of its own
 	if len(complete) > 0 {
 		foreign = slices.Contains(u.partition.Foreign, u.address)
@@ -80,7 +80,7 @@ func (s *scheduler) importFor(ctx context.Context, u use, all []found) (got impo
 		// a search below a base also finds those of other partitions
 		deltas = slices.DeleteFunc(deltas, func(f found) bool {
 			inChosenEntry := len(chosen) > 0 && f.entry == chosen[0].entry
-			belongs := u.partition.Covers(f.crl) && (f.crl.Scope.Named || inChosenEntry)
+			belongs := u.partition.Covers(f.crl) && (f.crl.Scope.HasPointName || inChosenEntry)
 			return !belongs
 		})
 	}
@@ -106,7 +106,7 @@ func (s *scheduler) importKind(ctx context.Context, u use, all []found, foreign 
 
 	var failures []error
 	for _, f := range chosen {
-		if !f.crl.Scope.Named && foreign {
+		if !f.crl.Scope.HasPointName && foreign {
 			failures = append(failures, errForeign)
 		} else if err := s.importOne(ctx, u, f.crl); err != nil {
 			failures = append(failures, err)

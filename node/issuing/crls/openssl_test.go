@@ -33,7 +33,7 @@ func newOpenSSLCA(t *testing.T, above *trusttest.CA) *opensslCA {
 	ca := &opensslCA{t: t, dir: t.TempDir(), start: time.Now().Add(-time.Hour)}
 	ca.run("genpkey", "-algorithm", "SM2", "-out", "key.pem")
 	public := trusttest.Must(sm2sig.ParsePublicKey(ca.run("pkey", "-in", "key.pem", "-pubout", "-outform", "DER")))
-	ca.certificate = above.Certify(certs.Template{CommonName: "Licensed CA", CA: true}, public)
+	ca.certificate = above.Certify(certs.Template{CommonName: "Licensed CA", IsCA: true}, public)
 	ca.write("ca.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ca.certificate.Raw})))
 	return ca
 }

@@ -352,7 +352,7 @@ func TestNewCRLCountsWhileAServerHangs(t *testing.T) {
 	w.wantVerdict("other", verdict.Valid, "")
 	w.must(w.slapd.PutCRL(rootDN, rootCRL(w.f.Now(), certs.RevokedEntry{
 		SerialDER: w.ca.certificate.SerialDER,
-		Revoked:   w.f.Now() - trusttest.Day,
+		RevokedAt: w.f.Now() - trusttest.Day,
 		Reason:    certs.CACompromise,
 	})))
 	w.wantVerdict("other", verdict.Invalid, verdict.CertificateRevoked)

@@ -64,12 +64,12 @@ func (m *Maker) stolenIn(p *registry.Province) ([]trust.KeyID, error) {
 	var keys []trust.KeyID
 	marked := p.List.Flagged(list.Stolen)
 	for a := range marked.Anchors() {
-		keys = append(keys, a.Certificate.SigningKey())
+		keys = append(keys, a.Certificate.CanonicalKeyID())
 	}
 
 	for r := range marked.Refused() {
 		if r.Certificate != nil {
-			keys = append(keys, r.Certificate.SigningKey())
+			keys = append(keys, r.Certificate.CanonicalKeyID())
 		}
 	}
 

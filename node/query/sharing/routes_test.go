@@ -70,7 +70,7 @@ func TestVerifyFileNamesAnUnlistedSigner(t *testing.T) {
 	code := trusttest.Must(qrcode.Encode(
 		qrcode.Claims{Province: "530000", Anchor: "a", Type: "t", Authority: "x", Handle: [16]byte{1}, IssuedAt: 1},
 		key,
-		[][]byte{trusttest.Must(certs.SelfSigned(rand.Reader, name, key))},
+		[][]byte{trusttest.Must(certs.CreateSelfSigned(rand.Reader, name, key))},
 	))
 	body := fmt.Sprintf(`{"data":{"certificate":%q,"content":%[1]q,"contentType":"base64"}}`,
 		base64.StdEncoding.EncodeToString([]byte(code)))

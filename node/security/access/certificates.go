@@ -41,7 +41,7 @@ func (p *Principal) parseCertificate() error {
 		return err
 	case c.Digest().String() != p.Digest:
 		return errors.New("digest is not the SM3 of the certificate")
-	case c.SM2Key() == nil || c.CA || (c.KeyUsagePresent && c.KeyUsage&certs.DigitalSignature == 0):
+	case c.SM2Key() == nil || c.IsCA || (c.KeyUsagePresent && c.KeyUsage&certs.DigitalSignature == 0):
 		return errors.New("want an SM2 certificate for signing that is not a CA's")
 	}
 
@@ -90,7 +90,7 @@ func Enrol(path string, who Principal, c *certs.Certificate) error {
 	for _, p := range file.Tokens {
 		switch {
 		case p.Digest == who.Digest,
-			p.Name != who.Name && p.enrolled != nil && p.enrolled.SigningKey() == c.SigningKey():
+			p.Name != who.Name && p.enrolled != nil && p.enrolled.CanonicalKeyID() == c.CanonicalKeyID():
 			return fmt.Errorf("this certificate or its key is already enrolled as %q", p.Name)
 		case p.Name == who.Name &&
 			(cmp.Or(p.Role, RoleAuthority) != cmp.Or(who.Role, RoleAuthority) || p.Requester() != who.Requester()):

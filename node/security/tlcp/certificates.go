@@ -75,7 +75,7 @@ var errOneCertificate = errors.New("TLCP needs a signing and an encryption certi
 
 func checkPair(sign, encrypt *certs.Certificate) error {
 	switch {
-	case sign == nil || encrypt == nil || sign.CA || encrypt.CA:
+	case sign == nil || encrypt == nil || sign.IsCA || encrypt.IsCA:
 		return errOneCertificate
 	case sign.SM2Key() == nil || encrypt.SM2Key() == nil:
 		return errors.New("a TLCP certificate has no SM2 key")
@@ -113,7 +113,7 @@ func NewAuthorities(roots []*certs.Certificate, revoked ...trust.KeyID) *Authori
 
 // Revokes reports whether a key of p is revoked. a may be nil.
 func (a *Authorities) Revokes(p *Peer) bool {
-	return a != nil && (a.revoked[p.Sign.SigningKey()] || (p.Encrypt != nil && a.revoked[p.Encrypt.SigningKey()]))
+	return a != nil && (a.revoked[p.Sign.CanonicalKeyID()] || (p.Encrypt != nil && a.revoked[p.Encrypt.CanonicalKeyID()]))
 }
 
 var errNoAuthority = errors.New("no CA is configured for TLCP peers")
@@ -136,9 +136,9 @@ func (a *Authorities) Verify(p *Peer, server bool, at time.Time) error {
 	}
 
 	foreign := func(c *certs.Certificate) bool { return c.SM2Key() == nil }
-	pool := a.cache.Pool(a.roots, slices.DeleteFunc(slices.Clone(p.Chain), foreign))
+	pool := a.cache.NewPool(a.roots, slices.DeleteFunc(slices.Clone(p.Chain), foreign))
 	for _, leaf := range p.Leaves() {
-		path, err := pool.Path(leaf, certs.PathOptions{At: trust.TimeOf(at)}, nil)
+		path, err := pool.FindPath(leaf, certs.PathOptions{InForceAt: trust.TimeOf(at)}, nil)
 		if err != nil {
 			return fmt.Errorf("verifying a TLCP certificate: %w", err)
 		}
@@ -174,8 +174,8 @@ func parsePeer(list [][]byte, single bool) (*Peer, error) {
 		}
 	}
 
-	if !slices.ContainsFunc(all[1:], func(c *certs.Certificate) bool { return !c.CA }) {
-		if sign := all[0]; !single || sign.CA || sign.SM2Key() == nil || sign.KeyUsage&certs.DigitalSignature == 0 {
+	if !slices.ContainsFunc(all[1:], func(c *certs.Certificate) bool { return !c.IsCA }) {
+		if sign := all[0]; !single || sign.IsCA || sign.SM2Key() == nil || sign.KeyUsage&certs.DigitalSignature == 0 {
 			return nil, errOneCertificate
 		}
 
@@ -184,7 +184,7 @@ func parsePeer(list [][]byte, single bool) (*Peer, error) {
 
 	// Implementations of the older GM/T 0024 send the encryption certificate after the CAs.
 	last := len(all) - 1
-	if all[1].CA {
+	if all[1].IsCA {
 		all[1], all[last] = all[last], all[1]
 	}
 

@@ -11,7 +11,7 @@ import (
 )
 
 func revoking(c *certs.Certificate) *Authorities {
-	return NewAuthorities([]*certs.Certificate{root.cert}, c.SigningKey())
+	return NewAuthorities([]*certs.Certificate{root.cert}, c.CanonicalKeyID())
 }
 
 func TestRevokedKeyFailsTheHandshake(t *testing.T) {

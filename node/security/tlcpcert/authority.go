@@ -34,9 +34,9 @@ type Authority struct {
 // NewAuthority certifies key as a root CA for ten years.
 func NewAuthority(name string, key *sm2sig.PrivateKey, now time.Time) (*Authority, error) {
 	from := trust.TimeOf(now.Add(-slack))
-	der, err := certs.SelfSigned(rand.Reader, certs.Template{
+	der, err := certs.CreateSelfSigned(rand.Reader, certs.Template{
 		CommonName: name,
-		CA:         true,
+		IsCA:       true,
 		NotBefore:  from,
 		NotAfter:   from.Add(certs.MaxValidity),
 	}, key)
@@ -61,8 +61,8 @@ type Subject struct {
 // Issue certifies two keys for 730 days and returns the content of Paths.Certificate. It includes
 // the CA unless that is a root.
 func (a *Authority) Issue(s Subject, sign, encrypt *sm2sig.PublicKey, now time.Time) ([]byte, error) {
-	if len(s.Name) > certs.MaxName { // it identifies the owner, so it must not be shortened
-		return nil, fmt.Errorf("the name of a TLCP pair has %d bytes, want at most %d", len(s.Name), certs.MaxName)
+	if len(s.Name) > certs.MaxNameLen { // it identifies the owner, so it must not be shortened
+		return nil, fmt.Errorf("the name of a TLCP pair has %d bytes, want at most %d", len(s.Name), certs.MaxNameLen)
 	}
 
 	t := certs.Template{

@@ -48,7 +48,7 @@ func ParseRequest(text []byte) (r Request, err error) {
 		return r, errors.New("want a certificate request and a public key, as `hutong keys request` writes them")
 	}
 
-	if r.Sign, err = certs.RequestKey(first.Bytes); err != nil {
+	if r.Sign, err = certs.KeyFromRequest(first.Bytes); err != nil {
 		return Request{}, err
 	}
 

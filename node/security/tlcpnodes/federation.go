@@ -129,7 +129,7 @@ func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Pro
 
 	if entry.CAKey != nil {
 		pinned := slices.DeleteFunc(slices.Clone(p.Chain), func(ca *certs.Certificate) bool {
-			return ca.SigningKey() != entry.CAKey.ID()
+			return ca.CanonicalKeyID() != entry.CAKey.ID()
 		})
 		if tlcp.NewAuthorities(pinned).Verify(&tlcp.Peer{Sign: p.Sign, Encrypt: p.Encrypt}, server, now) == nil {
 			return code, nil
@@ -143,7 +143,7 @@ func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Pro
 	// The CAs of all provinces lead to the same roots. The coordinator writes the province's name
 	// into each.
 	own := *p
-	name := certs.ShortName(entry.NameZH)
+	name := certs.TruncateName(entry.NameZH)
 	own.Chain = slices.DeleteFunc(slices.Clone(p.Chain), func(ca *certs.Certificate) bool {
 		return attribute(ca.RawSubject, organization) != name
 	})
@@ -164,7 +164,7 @@ func (f *Federation) rootsOf(list *national.Document) *tlcp.Authorities {
 	roots := f.roots.Load()
 	if roots == nil || roots.list != list.Digest {
 		// a single signer is no node
-		cas := slices.DeleteFunc(slices.Clone(list.Roots), func(c *certs.Certificate) bool { return !c.CA })
+		cas := slices.DeleteFunc(slices.Clone(list.Roots), func(c *certs.Certificate) bool { return !c.IsCA })
 		roots = &listedRoots{list.Digest, tlcp.NewAuthorities(cas)}
 		f.roots.Store(roots)
 	}

@@ -47,8 +47,8 @@ func nodeOf(p *tlcp.Peer) (trust.Province, string, error) {
 	for _, c := range p.Leaves() {
 		if !slices.Contains(c.ExtendedKeyUsage, tlcpcert.ServerAuth) ||
 			!slices.Contains(c.ExtendedKeyUsage, tlcpcert.ClientAuth) ||
-			c.CanSign(certs.SignDocuments) == nil ||
-			c.CanSign(certs.StampTime) == nil {
+			c.CheckCanSign(certs.SignDocuments) == nil ||
+			c.CheckCanSign(certs.SignTimestamps) == nil {
 			return "", "", errPurpose
 		}
 

@@ -28,7 +28,7 @@ func TestCAKeysAndRevokedCAs(t *testing.T) {
 		Certificate: w.Root.Certify(certs.Template{
 			CommonName:   "ca",
 			Organization: w.Admit("330000").Entry.NameZH,
-			CA:           true,
+			IsCA:         true,
 		}, key.Public()),
 	}
 	list := w.NextNational(nil)

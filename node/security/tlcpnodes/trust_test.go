@@ -42,7 +42,7 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 			Certificate: parent.Certify(certs.Template{
 				CommonName:   "ca",
 				Organization: name,
-				CA:           true,
+				IsCA:         true,
 				PathLen:      -1,
 			}, key.Public()),
 		}
@@ -101,7 +101,7 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	}
 
 	for _, c := range []*certs.Certificate{good.Sign, good.Encrypt} {
-		_, err := certs.NewPool(list.Roots, good.Chain).Path(c, certs.PathOptions{Use: certs.SignDocuments}, nil)
+		_, err := certs.NewPool(list.Roots, good.Chain).FindPath(c, certs.PathOptions{Use: certs.SignDocuments}, nil)
 		if !errors.Is(err, certs.ErrExtendedUsage) {
 			t.Errorf("Path(a node's certificate, for credentials) = %v, want ErrExtendedUsage", err)
 		}

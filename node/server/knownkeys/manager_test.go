@@ -88,7 +88,7 @@ func held(code trust.Province, keys ...*sm2sig.PrivateKey) *list.Indexed {
 	var roots []*certs.Certificate // each anchor is a single signer
 	for i, key := range keys {
 		name := fmt.Sprintf("a%d", i)
-		der := must(certs.SelfSigned(rand.Reader, certs.Template{
+		der := must(certs.CreateSelfSigned(rand.Reader, certs.Template{
 			CommonName: name,
 			NotBefore:  now,
 			NotAfter:   now + 1000,

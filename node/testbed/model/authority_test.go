@@ -473,13 +473,13 @@ func (w *world) crl() bool {
 		entries = append(entries, certs.RevokedEntry{
 			SerialDER: a.certificate.SerialDER,
 			Reason:    reason,
-			Revoked:   now() - trust.Time(w.number("hours ago", 2)*hour),
+			RevokedAt: now() - trust.Time(w.number("hours ago", 2)*hour),
 		})
 	case entries[i].Reason == certs.Unspecified:
 		entries[i].Reason = certs.KeyCompromise
 	case entries[i].Reason == certs.CertificateHold:
 		entries[i].Reason = certs.RemoveFromCRL
-		entries[i].Revoked = now()
+		entries[i].RevokedAt = now()
 	}
 
 	w.affected = p
@@ -494,7 +494,7 @@ func (w *world) crl() bool {
 	published.Entries = where(entries, func(e certs.RevokedEntry) bool { return e.Reason != certs.RemoveFromCRL })
 	if delta { // it has only this certificate, and its removeFromCRL states nothing
 		same := func(e certs.RevokedEntry) bool { return slices.Equal(e.SerialDER, a.certificate.SerialDER) }
-		published.Base, published.Entries, entries = big.NewInt(1), where(entries, same), where(published.Entries, same)
+		published.BaseNumber, published.Entries, entries = big.NewInt(1), where(entries, same), where(published.Entries, same)
 	}
 
 	var stated []*model.Fact
@@ -503,7 +503,7 @@ func (w *world) crl() bool {
 			return slices.Equal(e.SerialDER, a.certificate.SerialDER)
 		})
 
-		f := w.state(p, model.CRL, p.anchors[i].keyName(), crlStatuses[e.Reason], e.Revoked)
+		f := w.state(p, model.CRL, p.anchors[i].keyName(), crlStatuses[e.Reason], e.RevokedAt)
 		f.NoReason = e.Reason == certs.Unspecified
 		stated = append(stated, f)
 		w.notef("the CA states: %s (%s)", describe(f), e.Reason)

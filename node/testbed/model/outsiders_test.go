@@ -28,7 +28,7 @@ func (l *licence) enrolled() bool { return !l.truth.Forged && l.truth.Outsider =
 
 func selfMade(name, code string, key *sm2sig.PrivateKey) *certs.Certificate {
 	t := certs.Template{CommonName: name, OrganizationCode: code, NotBefore: now() - year, NotAfter: now() + year}
-	return must(certs.Parse(must(certs.SelfSigned(rand.Reader, t, key))))
+	return must(certs.Parse(must(certs.CreateSelfSigned(rand.Reader, t, key))))
 }
 
 // outsider has somebody seal a file under a certificate that no list has.

@@ -18,7 +18,7 @@ import (
 // federation.
 func NodeAuthority(w *trusttest.World, p *trusttest.Province) *tlcpcert.Authority {
 	key := trusttest.NewKey()
-	t := certs.Template{CommonName: string(p.Code), Organization: p.Entry.NameZH, CA: true}
+	t := certs.Template{CommonName: string(p.Code), Organization: p.Entry.NameZH, IsCA: true}
 	return &tlcpcert.Authority{Key: key, Certificate: w.Root.Certify(t, key.Public())}
 }
 

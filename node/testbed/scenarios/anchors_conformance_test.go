@@ -72,7 +72,7 @@ func readGenuine(t *testing.T) *genuine {
 		switch {
 		case e.File == e.ChainsTo && g.root == nil:
 			g.root = c
-		case e.ProvinceCode.Valid() && e.ChainsTo != "" && e.Result == "valid" && c.CA:
+		case e.ProvinceCode.Valid() && e.ChainsTo != "" && e.Result == "valid" && c.IsCA:
 			if _, known := g.provinces[e.ProvinceCode]; !known && len(g.provinces) == maxGenuine {
 				t.Logf("%s is left out: each province is a cluster", e.File)
 				continue
@@ -104,7 +104,7 @@ func findForeign(t *testing.T, dir string, seen map[trust.Digest]bool, root *cer
 
 		for _, c := range readPEM(t, path) {
 			algorithm, ok := c.Algorithm()
-			_, err := certs.NewPool([]*certs.Certificate{root}, nil).Path(c, certs.PathOptions{}, nil)
+			_, err := certs.NewPool([]*certs.Certificate{root}, nil).FindPath(c, certs.PathOptions{}, nil)
 			if err == nil || seen[c.Digest()] || !ok || algorithm != certs.SM2 {
 				continue
 			}
@@ -281,7 +281,7 @@ func checkSilent(t *testing.T, ctx context.Context, n *nodetest.Node, code trust
 
 	now := trust.TimeOf(time.Now())
 	subject := subjectOf(t, code)
-	der, err := certs.SelfSigned(rand.Reader, certs.Template{
+	der, err := certs.CreateSelfSigned(rand.Reader, certs.Template{
 		CommonName:       "签发机构",
 		OrganizationCode: subject,
 		NotBefore:        now.Add(-time.Hour),

@@ -93,10 +93,10 @@ func TestADoubtIsNotClearedCheaply(t *testing.T) {
 			NextUpdate: now + trusttest.Day,
 			Entries: []certs.RevokedEntry{
 				{
-					SerialDER: w.a.Certificate.SerialDER,
-					Revoked:   now - 60,
-					Invalid:   now - trusttest.Day,
-					Reason:    certs.KeyCompromise,
+					SerialDER:      w.a.Certificate.SerialDER,
+					RevokedAt:      now - 60,
+					InvalidityDate: now - trusttest.Day,
+					Reason:         certs.KeyCompromise,
 				},
 			},
 		})

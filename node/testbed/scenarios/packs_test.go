@@ -96,7 +96,7 @@ func TestImportedCRLReachesThePack(t *testing.T) {
 		text, _ := police.Issue()
 		hold := []certs.RevokedEntry{{
 			SerialDER: police.Certificate.SerialDER,
-			Revoked:   f.Now() - 100,
+			RevokedAt: f.Now() - 100,
 			Reason:    certs.CertificateHold,
 		}}
 		for i, entries := range [][]certs.RevokedEntry{nil, hold, nil} {

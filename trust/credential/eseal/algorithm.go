@@ -37,7 +37,7 @@ func (d *SignedData) acceptedAlgorithm() certs.Algorithm {
 	case declared.Key == digests.SM2 && cmp.Or(d.digest, digests.SM3) == digests.SM3:
 		return certs.SM2
 	case declared.Key == digests.RSA && cmp.Or(declared.Digest, d.digest) == d.digest:
-		return certs.RSAWith(d.digest)
+		return certs.RSAWithDigest(d.digest)
 	}
 
 	return ""
@@ -47,7 +47,7 @@ func (d *SignedData) acceptedAlgorithm() certs.Algorithm {
 // supports it. Otherwise it returns ErrAlgorithm and a description for people, such as
 // "RSA-1024/SHA-1", which no key verifies.
 func (d *SignedData) Algorithm(c *certs.Certificate) (certs.Algorithm, error) {
-	if algorithm := d.acceptedAlgorithm(); c.Can(algorithm) {
+	if algorithm := d.acceptedAlgorithm(); c.CanVerify(algorithm) {
 		return algorithm, nil
 	}
 
@@ -58,12 +58,12 @@ func (d *SignedData) Algorithm(c *certs.Certificate) (certs.Algorithm, error) {
 // signature scheme where those two alone would read like an accepted algorithm.
 func (d *SignedData) describeRejected(c *certs.Certificate) string {
 	digest := cmp.Or(d.digest, digests.OfOID(d.algorithm).Digest, digests.Algorithm(d.algorithm), digests.SM3)
-	name := fmt.Sprintf("%s/%.32s", c.KeyName(), digest)
+	name := fmt.Sprintf("%s/%.32s", c.KeyType(), digest)
 	if rest, isRSA := strings.CutPrefix(name, "RSA-"); isRSA && d.algorithm == oidRSAPSS {
 		return "RSA-PSS-" + rest
 	}
 
-	looksAccepted := c.Can(certs.RSAWith(digest)) || (digest == digests.SM3 && c.Can(certs.SM2))
+	looksAccepted := c.CanVerify(certs.RSAWithDigest(digest)) || (digest == digests.SM3 && c.CanVerify(certs.SM2))
 	if looksAccepted {
 		return fmt.Sprintf("%s/%.32s", name, d.algorithm)
 	}

@@ -76,7 +76,7 @@ func (s *Seal) VerifyMaker(maker *certs.Certificate) error { return s.signedData
 
 // CanVerifyMaker reports whether VerifyMaker can check the signature under the key of maker.
 func (s *Seal) CanVerifyMaker(maker *certs.Certificate) bool {
-	return maker.Can(s.signedData.acceptedAlgorithm())
+	return maker.CanVerify(s.signedData.acceptedAlgorithm())
 }
 
 // MakerDefects returns the defects of the maker's signature.

@@ -436,7 +436,7 @@ func TestConformanceOFDStrictChain(t *testing.T) {
 		for i := range r.Signatures {
 			s := &r.Signatures[i]
 			checked++
-			_, err := certs.NewPool([]*certs.Certificate{root}, nil).Path(s.Signer, certs.PathOptions{}, nil)
+			_, err := certs.NewPool([]*certs.Certificate{root}, nil).FindPath(s.Signer, certs.PathOptions{}, nil)
 			if err == nil || !s.Signer.VerifiesUnder(root) {
 				t.Errorf("%s, signature %s: Path = %v, want none under a CA without keyCertSign whose key fits",
 					f.File, s.ID, err)

@@ -29,7 +29,7 @@ func (l *laterSignatures) add(sig *verification) {
 // setReferences copies the result of the reference check into the report.
 func (v *verification) setReferences() {
 	refs := &v.xml.references
-	signerUsesRSA := v.Signer != nil && v.Signer.Can(certs.RS256) // SHA-2 is thus accepted only where RSA is granted
+	signerUsesRSA := v.Signer != nil && v.Signer.CanVerify(certs.RS256) // SHA-2 is thus accepted only where RSA is granted
 	if refs.method != digests.SM3 && !(refs.method.Accepted() && signerUsesRSA) {
 		v.Record(
 			sealcheck.StepReferences,

@@ -32,7 +32,9 @@ type TrustOptions struct {
 }
 
 // acceptsKey reports whether signatures under the key of c may count.
-func (t *TrustOptions) acceptsKey(c *certs.Certificate) bool { return t.AllowRSA || c.Can(certs.SM2) }
+func (t *TrustOptions) acceptsKey(c *certs.Certificate) bool {
+	return t.AllowRSA || c.CanVerify(certs.SM2)
+}
 
 const maxSigners = 128
 

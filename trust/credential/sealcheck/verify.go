@@ -108,7 +108,7 @@ func (s *Signature) checkSeal(opts *TrustOptions) {
 		s.Record(StepSealMaker, Failed, CodeCertificate, "the certificate of the seal's maker cannot be read")
 	} else {
 		var err error
-		opts.SignatureCache.Seal(sha256.Sum256(s.Seal.Raw), maker.Certificate, func() bool {
+		opts.SignatureCache.VerifySeal(sha256.Sum256(s.Seal.Raw), maker.Certificate, func() bool {
 			err = s.Seal.VerifyMaker(maker.Certificate)
 			return err == nil
 		})

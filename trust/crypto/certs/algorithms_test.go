@@ -92,11 +92,11 @@ func TestECKeysSignNoCredentials(t *testing.T) {
 			c.Verify(certs.SM2, message, raw) ||
 			c.Verify(certs.RS256, message, raw) ||
 			c.Verify("", message, raw) {
-			t.Errorf("a %s key verifies a credential", c.KeyName())
+			t.Errorf("a %s key verifies a credential", c.KeyType())
 		}
 
-		if err := c.CanSign(certs.SignDocuments); !errors.Is(err, certs.ErrKeyAlgorithm) {
-			t.Errorf("CanSign with %s = %v, want ErrKeyAlgorithm", c.KeyName(), err)
+		if err := c.CheckCanSign(certs.SignDocuments); !errors.Is(err, certs.ErrKeyAlgorithm) {
+			t.Errorf("CanSign with %s = %v, want ErrKeyAlgorithm", c.KeyType(), err)
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/crypto/cryptobyte/asn1"
 )
 
-// maxBundle is the most certificates in a PKCS #7 bundle.
-const maxBundle = 256
+// maxBundleCerts is the maximum number of certificates in a PKCS #7 bundle.
+const maxBundleCerts = 256
 
 // signedDataTypes are the encoded content types of signed data: 1.2.840.113549.1.7.2, and
 // 1.2.156.10197.6.1.4.2.2 of GB/T 35275.
@@ -21,10 +21,10 @@ var signedDataTypes = []string{
 	"\x06\x0a\x2a\x81\x1c\xcf\x55\x06\x01\x04\x02\x02",
 }
 
-var errBundle = errors.New("parsing a PKCS #7 bundle: it is malformed or has no certificate")
+var errInvalidBundle = errors.New("parsing a PKCS #7 bundle: it is malformed or has no certificate")
 
-// bundleIn returns the PKCS #7 message that content is, such as a .p7b file, or nil.
-func bundleIn(content []byte, form fileForm) []byte {
+// findBundle returns the PKCS #7 message in content, as in a .p7b file, or nil if there is none.
+func findBundle(content []byte, form fileForm) []byte {
 	if form == formPEM {
 		if block, _ := pem.Decode(content); block != nil && (block.Type == "PKCS7" || block.Type == "CMS") {
 			return block.Bytes
@@ -44,49 +44,49 @@ func bundleIn(content []byte, form fileForm) []byte {
 
 // parseBundle returns the certificates of a SignedData (RFC 2315, 9.1), and ignores the rest. A
 // bundle has no order, so end entities come first, as in a PEM chain.
-func parseBundle(s cryptobyte.String) ([]*Certificate, error) {
-	explicit := asn1.Tag(0).Constructed().ContextSpecific()
-	found := enterBER(&s, asn1.SEQUENCE) &&
-		s.SkipASN1(asn1.OBJECT_IDENTIFIER) &&
-		enterBER(&s, explicit) &&
-		enterBER(&s, asn1.SEQUENCE) &&
-		s.SkipASN1(asn1.INTEGER) &&
-		skipBER(&s, 0) &&
-		skipBER(&s, 0) &&
-		enterBER(&s, explicit)
-	var ends, cas []*Certificate
-	for found && !s.Empty() && !bytes.HasPrefix(s, endOfContents) {
+func parseBundle(input cryptobyte.String) ([]*Certificate, error) {
+	explicitTag := asn1.Tag(0).Constructed().ContextSpecific()
+	hasCerts := enterBER(&input, asn1.SEQUENCE) &&
+		input.SkipASN1(asn1.OBJECT_IDENTIFIER) &&
+		enterBER(&input, explicitTag) &&
+		enterBER(&input, asn1.SEQUENCE) &&
+		input.SkipASN1(asn1.INTEGER) &&
+		skipBER(&input, 0) &&
+		skipBER(&input, 0) &&
+		enterBER(&input, explicitTag)
+	var endEntities, cas []*Certificate
+	for hasCerts && !input.Empty() && !bytes.HasPrefix(input, endOfContents) {
 		var der cryptobyte.String
-		if !s.ReadASN1Element(&der, asn1.SEQUENCE) || len(ends)+len(cas) == maxBundle {
-			return nil, errBundle
+		if !input.ReadASN1Element(&der, asn1.SEQUENCE) || len(endEntities)+len(cas) == maxBundleCerts {
+			return nil, errInvalidBundle
 		}
 
 		c, err := Parse(der)
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("parsing a PKCS #7 bundle: %w", err)
-		case c.CA:
+		case c.IsCA:
 			cas = append(cas, c)
 		default:
-			ends = append(ends, c)
+			endEntities = append(endEntities, c)
 		}
 	}
 
-	if len(ends)+len(cas) == 0 {
-		return nil, errBundle
+	if len(endEntities)+len(cas) == 0 {
+		return nil, errInvalidBundle
 	}
 
-	return append(ends, cas...), nil
+	return append(endEntities, cas...), nil
 }
 
 // endOfContents ends a BER element of indefinite length, which Java's libraries write.
 var endOfContents = []byte{0, 0}
 
-func indefinite(s cryptobyte.String) bool { return len(s) >= 2 && s[1] == 0x80 }
+func hasIndefiniteLength(s cryptobyte.String) bool { return len(s) >= 2 && s[1] == 0x80 }
 
 // enterBER moves s to the content of its first element.
 func enterBER(s *cryptobyte.String, tag asn1.Tag) bool {
-	if indefinite(*s) {
+	if hasIndefiniteLength(*s) {
 		return s.PeekASN1Tag(tag) && s.Skip(2)
 	}
 
@@ -96,9 +96,9 @@ func enterBER(s *cryptobyte.String, tag asn1.Tag) bool {
 	return ok
 }
 
-// skipBER moves s behind its first element.
+// skipBER advances s past its first element.
 func skipBER(s *cryptobyte.String, depth int) bool {
-	if !indefinite(*s) {
+	if !hasIndefiniteLength(*s) {
 		var content cryptobyte.String
 		var tag asn1.Tag
 		return s.ReadAnyASN1(&content, &tag)

@@ -6,8 +6,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// maxCached is the capacity of a SignatureCache in entries, about 300 KiB.
-const maxCached = 2048
+// maxCacheEntries is the capacity of a SignatureCache in entries, about 300 KiB.
+const maxCacheEntries = 2048
 
 // A SignatureCache caches valid signatures on certificates and seals, which recur in every
 // credential of an issuing authority.
@@ -19,10 +19,10 @@ const maxCached = 2048
 //
 // The zero value is ready to use, and a nil cache stores nothing. It is safe for concurrent use.
 type SignatureCache struct {
-	mu    sync.Mutex
-	known map[cacheKey]bool
-	order []cacheKey // insertion order; a ring buffer once full
-	next  int        // index of the oldest entry in order
+	mu          sync.Mutex
+	entries     map[cacheKey]bool
+	order       []cacheKey // insertion order; a ring buffer once full
+	oldestIndex int        // index of the oldest entry in order
 }
 
 // A cacheKey identifies a signed object and the key that signed it.
@@ -40,55 +40,55 @@ const (
 	kindSeal
 )
 
-// Seal reports whether the maker's key signed a seal. It calls verify unless a success is cached.
-// digest must cover the seal's entire DER, always with the same collision-resistant hash.
-func (k *SignatureCache) Seal(digest [32]byte, maker *Certificate, verify func() bool) bool {
-	return k.once(cacheKey{kindSeal, digest, maker.keyID}, verify)
+// VerifySeal reports whether the maker's key signed a seal. It calls verify unless a success is
+// cached. digest must cover the seal's entire DER, always with the same collision-resistant hash.
+func (s *SignatureCache) VerifySeal(digest [32]byte, maker *Certificate, verify func() bool) bool {
+	return s.verifyCached(cacheKey{kindSeal, digest, maker.keyID}, verify)
 }
 
-func (k *SignatureCache) contains(c cacheKey) bool {
-	if k == nil {
+func (s *SignatureCache) contains(key cacheKey) bool {
+	if s == nil {
 		return false
 	}
 
-	k.mu.Lock()
-	defer k.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 
-	return k.known[c]
+	return s.entries[key]
 }
 
-// once calls verify unless c is cached, and caches a success.
-func (k *SignatureCache) once(c cacheKey, verify func() bool) bool {
-	if k.contains(c) {
+// verifyCached calls verify unless key is cached, and caches a success.
+func (s *SignatureCache) verifyCached(key cacheKey, verify func() bool) bool {
+	if s.contains(key) {
 		return true
 	}
 
 	ok := verify()
-	if ok && k != nil {
-		k.add(c)
+	if ok && s != nil {
+		s.add(key)
 	}
 
 	return ok
 }
 
-func (k *SignatureCache) add(c cacheKey) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+func (s *SignatureCache) add(key cacheKey) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 
 	switch {
-	case k.known[c]:
+	case s.entries[key]:
 		return
-	case k.known == nil:
-		k.known = make(map[cacheKey]bool)
+	case s.entries == nil:
+		s.entries = make(map[cacheKey]bool)
 	}
 
-	k.known[c] = true
-	if len(k.order) < maxCached {
-		k.order = append(k.order, c)
+	s.entries[key] = true
+	if len(s.order) < maxCacheEntries {
+		s.order = append(s.order, key)
 		return
 	}
 
-	delete(k.known, k.order[k.next])
-	k.order[k.next] = c
-	k.next = (k.next + 1) % maxCached
+	delete(s.entries, s.order[s.oldestIndex])
+	s.order[s.oldestIndex] = key
+	s.oldestIndex = (s.oldestIndex + 1) % maxCacheEntries
 }

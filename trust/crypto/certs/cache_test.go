@@ -39,13 +39,13 @@ func TestSignatureCache(t *testing.T) {
 		{numbered(2), maker, false, false, 4},
 		{numbered(1), other, false, false, 5},
 	} {
-		if got := k.Seal(row.digest, row.maker, answer(row.answer)); got != row.want || asked != row.asked {
+		if got := k.VerifySeal(row.digest, row.maker, answer(row.answer)); got != row.want || asked != row.asked {
 			t.Errorf("row %d: Seal = %v after %d queries, want %v after %d", i, got, asked, row.want, row.asked)
 		}
 	}
 
 	var none *certs.SignatureCache
-	if !none.Seal(numbered(1), maker, answer(true)) || none.Seal(numbered(1), maker, answer(false)) {
+	if !none.VerifySeal(numbered(1), maker, answer(true)) || none.VerifySeal(numbered(1), maker, answer(false)) {
 		t.Error("a nil Checks does not give the answer itself")
 	}
 }
@@ -61,12 +61,12 @@ func TestSignatureCacheIsBounded(t *testing.T) {
 	yes := func() bool { return true }
 	no := func() bool { return false }
 	for n := range more {
-		k.Seal(numbered(n), maker, yes)
-		k.Seal(numbered(n), maker, yes)
+		k.VerifySeal(numbered(n), maker, yes)
+		k.VerifySeal(numbered(n), maker, yes)
 	}
 
 	for n := range more {
-		if got, want := k.Seal(numbered(n), maker, no), n >= more-limit; got != want {
+		if got, want := k.VerifySeal(numbered(n), maker, no), n >= more-limit; got != want {
 			t.Fatalf("result %d of %d is held: %v, want %v", n, more, got, want)
 		}
 	}
@@ -81,12 +81,12 @@ func TestPathWithCache(t *testing.T) {
 	leaf := sub.issue(t, leafTemplate("Leaf"))
 	var k certs.SignatureCache
 	for range 2 {
-		path, err := k.Pool(list(root), list(sub)).Path(leaf.Certificate, certs.PathOptions{}, nil)
+		path, err := k.NewPool(list(root), list(sub)).FindPath(leaf.Certificate, certs.PathOptions{}, nil)
 		if err != nil || !slices.Equal(path, list(leaf, sub, root)) {
 			t.Fatalf("Path = %d certificates, %v, want 3", len(path), err)
 		}
 
-		if _, err := k.Pool(list(other), list(sub)).Path(leaf.Certificate, certs.PathOptions{}, nil); err == nil {
+		if _, err := k.NewPool(list(other), list(sub)).FindPath(leaf.Certificate, certs.PathOptions{}, nil); err == nil {
 			t.Fatal("a path leads to another root of the same name")
 		}
 	}

@@ -21,9 +21,9 @@ type Name string
 // emptyName never matches an issuer.
 const emptyName Name = "\x30\x00"
 
-// NameOf returns the canonical form of a DER name. It returns a malformed name unchanged.
-func NameOf(raw []byte) Name {
-	parts, ok := canonicalRDNs(raw, foldedText)
+// CanonicalName returns the canonical form of a DER name. It returns a malformed name unchanged.
+func CanonicalName(raw []byte) Name {
+	parts, ok := canonicalRDNs(raw, decodeAndFold)
 	if !ok {
 		return Name(raw)
 	}
@@ -34,16 +34,16 @@ func NameOf(raw []byte) Name {
 // SameName reports whether two DER names have the same RDNs in any order, even if one uses GB 18030.
 // It is for structures that re-encode a name. Certificates are compared by Name.
 func SameName(a, b []byte) bool {
-	ours, ok := canonicalRDNs(a, anyText)
-	theirs, ok2 := canonicalRDNs(b, anyText)
-	slices.SortFunc(ours, bytes.Compare)
-	slices.SortFunc(theirs, bytes.Compare)
-	return ok && ok2 && len(ours) > 0 && slices.EqualFunc(ours, theirs, bytes.Equal)
+	rdnsA, ok := canonicalRDNs(a, decodeWithFallback)
+	rdnsB, ok2 := canonicalRDNs(b, decodeWithFallback)
+	slices.SortFunc(rdnsA, bytes.Compare)
+	slices.SortFunc(rdnsB, bytes.Compare)
+	return ok && ok2 && len(rdnsA) > 0 && slices.EqualFunc(rdnsA, rdnsB, bytes.Equal)
 }
 
 // canonicalRDNs returns the re-encoded relative distinguished names in order. It skips empty ones,
 // which occur in practice.
-func canonicalRDNs(raw []byte, read stringDecoder) (parts [][]byte, ok bool) {
+func canonicalRDNs(raw []byte, decode stringDecoder) (rdns [][]byte, ok bool) {
 	input := cryptobyte.String(raw)
 	var list cryptobyte.String
 	if !input.ReadASN1(&list, asn1.SEQUENCE) || !input.Empty() {
@@ -60,19 +60,19 @@ func canonicalRDNs(raw []byte, read stringDecoder) (parts [][]byte, ok bool) {
 			continue
 		}
 
-		part, ok := canonicalRDN(set, read)
+		rdn, ok := canonicalRDN(set, decode)
 		if !ok {
 			return nil, false
 		}
 
-		parts = append(parts, part)
+		rdns = append(rdns, rdn)
 	}
 
-	return parts, true
+	return rdns, true
 }
 
 // canonicalRDN re-encodes one RDN and sorts its attributes by their new encoding, as DER requires.
-func canonicalRDN(set cryptobyte.String, read stringDecoder) (raw []byte, ok bool) {
+func canonicalRDN(set cryptobyte.String, decode stringDecoder) (raw []byte, ok bool) {
 	var attributes [][]byte
 	for !set.Empty() {
 		oid, tag, value, ok := readAttribute(&set)
@@ -80,9 +80,9 @@ func canonicalRDN(set cryptobyte.String, read stringDecoder) (raw []byte, ok boo
 			return nil, false
 		}
 
-		if utf, ok := read(tag, value); ok {
+		if text, ok := decode(tag, value); ok {
 			tag = asn1.UTF8String
-			value = utf
+			value = text
 		}
 
 		var b cryptobyte.Builder
@@ -91,12 +91,12 @@ func canonicalRDN(set cryptobyte.String, read stringDecoder) (raw []byte, ok boo
 			b.AddASN1(tag, func(b *cryptobyte.Builder) { b.AddBytes(value) })
 		})
 
-		whole, err := b.Bytes()
+		attribute, err := b.Bytes()
 		if err != nil {
 			return nil, false
 		}
 
-		attributes = append(attributes, whole)
+		attributes = append(attributes, attribute)
 	}
 
 	slices.SortFunc(attributes, bytes.Compare)
@@ -112,27 +112,27 @@ const (
 )
 
 // A stringDecoder converts an attribute value to UTF-8. It reports false if it cannot.
-type stringDecoder func(tag asn1.Tag, value []byte) (utf []byte, ok bool)
+type stringDecoder func(tag asn1.Tag, value []byte) (text []byte, ok bool)
 
-// foldedText is the stringDecoder for names in certificates and CRLs.
-func foldedText(tag asn1.Tag, value []byte) (utf []byte, ok bool) {
-	utf, ok = text(tag, value)
-	return fold(utf), ok
+// decodeAndFold is the stringDecoder for names in certificates and CRLAddresses.
+func decodeAndFold(tag asn1.Tag, value []byte) (text []byte, ok bool) {
+	text, ok = decodeString(tag, value)
+	return foldCaseAndSpace(text), ok
 }
 
-// anyText is like text, but falls back to GB 18030.
-func anyText(tag asn1.Tag, value []byte) (utf []byte, ok bool) {
-	if utf, ok = text(tag, value); ok || !slices.Contains(stringTypes, tag) || tag == bmpString {
-		return utf, ok
+// decodeWithFallback is like decodeString, but falls back to GB 18030.
+func decodeWithFallback(tag asn1.Tag, value []byte) (text []byte, ok bool) {
+	if text, ok = decodeString(tag, value); ok || !slices.Contains(stringTypes, tag) || tag == bmpString {
+		return text, ok
 	}
 
 	decoded, ok := charset.Decode(value)
 	return []byte(decoded), ok
 }
 
-// text converts a string of any ASN.1 type to UTF-8. It reports false for other types and for
-// invalid encodings.
-func text(tag asn1.Tag, value []byte) (utf []byte, ok bool) {
+// decodeString converts a string of any ASN.1 type to UTF-8. It reports false for other types and
+// for invalid encodings.
+func decodeString(tag asn1.Tag, value []byte) (text []byte, ok bool) {
 	switch tag {
 	case asn1.UTF8String, asn1.PrintableString, asn1.T61String, asn1.IA5String, numericString, visibleString:
 		return value, utf8.Valid(value)
@@ -146,29 +146,29 @@ func text(tag asn1.Tag, value []byte) (utf []byte, ok bool) {
 				return nil, false
 			}
 
-			utf = utf8.AppendRune(utf, rune(r))
+			text = utf8.AppendRune(text, rune(r))
 		}
 
-		return utf, len(value) == 0
+		return text, len(value) == 0
 	}
 
 	return nil, false
 }
 
-// fold lower-cases ASCII letters, trims whitespace and collapses each inner run to one space.
-// Whitespace is U+0020 and U+0009 to U+000D.
-func fold(text []byte) []byte {
+// foldCaseAndSpace lower-cases ASCII letters, trims whitespace and collapses each inner run to one
+// space. Whitespace is U+0020 and U+0009 to U+000D.
+func foldCaseAndSpace(text []byte) []byte {
 	folded := make([]byte, 0, len(text))
-	blank := false
+	pendingSpace := false
 	for _, c := range text {
 		if c == ' ' || ('\t' <= c && c <= '\r') {
-			blank = len(folded) > 0
+			pendingSpace = len(folded) > 0
 			continue
 		}
 
-		if blank {
+		if pendingSpace {
 			folded = append(folded, ' ')
-			blank = false
+			pendingSpace = false
 		}
 
 		if 'A' <= c && c <= 'Z' {

@@ -31,7 +31,7 @@ func example(t *testing.T, heading string) []byte {
 
 // Equivalent names have the same canonical form, and the documented example is correct.
 func TestNameOf(t *testing.T) {
-	if got, want := certs.NameOf(example(t, "name")), example(t, "canonical"); string(got) != string(want) {
+	if got, want := certs.CanonicalName(example(t, "name")), example(t, "canonical"); string(got) != string(want) {
 		t.Errorf("NameOf the page's example = %x, want %x", got, want)
 	}
 
@@ -84,20 +84,20 @@ func TestNameOf(t *testing.T) {
 		{"bytes that are no string", sequence(part(4, "A")), sequence(part(4, "a")), false},
 		{"malformed", []byte{0x30, 1}, []byte{0x30, 2}, false},
 	} {
-		if got := certs.NameOf(c.a) == certs.NameOf(c.b); got != c.same {
+		if got := certs.CanonicalName(c.a) == certs.CanonicalName(c.b); got != c.same {
 			t.Errorf("%s: the same = %v, want %v", c.name, got, c.same)
 		}
 	}
 }
 
-// NameOf is idempotent and grows a name by a small factor at most.
+// CanonicalName is idempotent and grows a name by a small factor at most.
 func FuzzNameOf(f *testing.F) {
 	f.Add(commonName("Example  CA"))
 	f.Add(sequence(element(0x31, sequence(oid(2, 5, 4, 3), element(30, []byte("\x8b\xa4"))))))
 	f.Add([]byte{0x30, 0})
 	f.Fuzz(func(t *testing.T, der []byte) {
-		name := certs.NameOf(der)
-		if again := certs.NameOf([]byte(name)); again != name {
+		name := certs.CanonicalName(der)
+		if again := certs.CanonicalName([]byte(name)); again != name {
 			t.Errorf("NameOf(NameOf(%x)) = %x, want %x", der, again, name)
 		}
 

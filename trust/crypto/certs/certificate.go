@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// KeyUsage is the set of purposes in the keyUsage extension (RFC 5280, 4.2.1.3), first bit lowest.
+// KeyUsage is the set of purposes in the keyUsage extension (RFC 5280, 4.2.1.3). The extension's
+// first bit is the least significant.
 type KeyUsage uint16
 
 // Key usages.
@@ -51,7 +52,7 @@ type Certificate struct {
 	NotBefore trust.Time // inclusive
 	NotAfter  trust.Time // inclusive
 
-	CA      bool // basicConstraints has cA
+	IsCA    bool // basicConstraints has cA
 	PathLen int  // maximum number of CAs between this CA and an end entity; −1 if unlimited
 
 	KeyUsage                KeyUsage // 0 if the extension is absent
@@ -65,18 +66,18 @@ type Certificate struct {
 	// content.
 	Defects []string
 
-	otherCodes []string // see codeExtensions
+	additionalCodes []string // see codeExtensions
 
 	envelope
-	key         publicKey
-	orgCode     string
-	critical    []string // critical extensions that this package does not understand
-	crlPoints   []byte   // the value of cRLDistributionPoints
-	deltaPoints []byte   // the value of freshestCRL
-	digest      trust.Digest
-	keyID       trust.KeyID
-	issuer      Name
-	subject     Name
+	key               publicKey
+	orgCode           string
+	unhandledCritical []string // critical extensions that this package does not understand
+	crlPoints         []byte   // the value of cRLDistributionPoints
+	deltaPoints       []byte   // the value of freshestCRL
+	digest            trust.Digest
+	keyID             trust.KeyID
+	issuer            Name
+	subject           Name
 }
 
 // Digest returns the SM3 of the certificate's DER.
@@ -85,9 +86,9 @@ func (c *Certificate) Digest() trust.Digest { return c.digest }
 // KeyID returns the SM3 of the SubjectPublicKeyInfo as encoded in the certificate.
 func (c *Certificate) KeyID() trust.KeyID { return c.keyID }
 
-// SigningKey returns the SM3 of the canonical SubjectPublicKeyInfo. All certificates for one key
-// have the same SigningKey.
-func (c *Certificate) SigningKey() trust.KeyID { return c.key.id }
+// CanonicalKeyID returns the SM3 of the canonical SubjectPublicKeyInfo. All certificates for one
+// key have the same CanonicalKeyID.
+func (c *Certificate) CanonicalKeyID() trust.KeyID { return c.key.id }
 
 // SubjectDigest returns the SM3 of the subject name's DER, by which a trust list can name an end
 // entity.
@@ -99,8 +100,8 @@ func (c *Certificate) Subject() Name { return c.subject }
 // Issuer returns the canonical issuer name.
 func (c *Certificate) Issuer() Name { return c.issuer }
 
-// SameSerial reports whether both certificates have one issuer and serial number, by which a
-// revocation names them.
+// SameSerial reports whether both certificates have the same issuer and serial number, which is how
+// a revocation identifies a certificate.
 func (c *Certificate) SameSerial(other *Certificate) bool {
 	return c.issuer == other.issuer && bytes.Equal(c.SerialDER, other.SerialDER)
 }
@@ -113,14 +114,14 @@ func (c *Certificate) OrganizationCode() string { return c.orgCode }
 // there is none.
 func (c *Certificate) Algorithm() (Algorithm, bool) { return c.key.algorithm() }
 
-// Can reports whether the key may verify credentials with alg.
-func (c *Certificate) Can(alg Algorithm) bool {
-	own, ok := c.Algorithm()
-	return ok && own == alg.Family()
+// CanVerify reports whether the key may verify credentials with alg.
+func (c *Certificate) CanVerify(alg Algorithm) bool {
+	family, ok := c.Algorithm()
+	return ok && family == alg.Family()
 }
 
-// KeyName describes the key for people: "SM2", "RSA-1024", "P-256" or "?".
-func (c *Certificate) KeyName() string {
+// KeyType describes the key for display: "SM2", "RSA-1024", "P-256" or "?".
+func (c *Certificate) KeyType() string {
 	switch k := c.key; {
 	case k.sm2 != nil:
 		return "SM2"
@@ -137,14 +138,15 @@ func (c *Certificate) KeyName() string {
 func (c *Certificate) SM2Key() *sm2sig.PublicKey { return c.key.sm2 }
 
 // Verify reports whether signature is valid for message under the certificate's key. An SM2
-// signature (default user ID) is r ‖ s in 64 bytes. Verify returns false unless the key Can do alg.
+// signature (default user ID) is r ‖ s in 64 bytes. Verify returns false unless CanVerify(alg) is
+// true.
 func (c *Certificate) Verify(alg Algorithm, message, signature []byte) bool {
 	return c.key.verify(alg, message, signature)
 }
 
-func (c *Certificate) checkCritical() error {
-	if len(c.critical) > 0 {
-		return fmt.Errorf("%w: %s", ErrCriticalExtension, strings.Join(c.critical, ", "))
+func (c *Certificate) checkCriticalExtensions() error {
+	if len(c.unhandledCritical) > 0 {
+		return fmt.Errorf("%w: %s", ErrCriticalExtension, strings.Join(c.unhandledCritical, ", "))
 	}
 
 	return nil
@@ -156,6 +158,6 @@ func (c *Certificate) InForce(t trust.Time) bool { return c.NotBefore <= t && t 
 func (c *Certificate) computeDigests() {
 	c.digest = sm3.Sum(c.Raw)
 	c.keyID = trust.KeyID(sm3.Sum(c.RawSPKI))
-	c.issuer = NameOf(c.RawIssuer)
-	c.subject = NameOf(c.RawSubject)
+	c.issuer = CanonicalName(c.RawIssuer)
+	c.subject = CanonicalName(c.RawSubject)
 }

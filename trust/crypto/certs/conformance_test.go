@@ -242,9 +242,9 @@ func TestConformanceTestChain(t *testing.T) {
 	for _, want := range file.Certs {
 		c := readCertificate(t, dir, want.File)
 		switch {
-		case c.CA && c.CheckSignatureFrom(c) == nil:
+		case c.IsCA && c.CheckSignatureFrom(c) == nil:
 			roots = append(roots, c)
-		case c.CA:
+		case c.IsCA:
 			intermediates = append(intermediates, c)
 		}
 	}
@@ -323,11 +323,11 @@ func TestConformanceOtherAlgorithms(t *testing.T) {
 		}
 
 		read++
-		if _, ok := c.Algorithm(); !ok && !errors.Is(c.CanSign(certs.SignDocuments), certs.ErrKeyAlgorithm) {
-			t.Errorf("%s: no algorithm, but CanSign = %v", name, c.CanSign(certs.SignDocuments))
+		if _, ok := c.Algorithm(); !ok && !errors.Is(c.CheckCanSign(certs.SignDocuments), certs.ErrKeyAlgorithm) {
+			t.Errorf("%s: no algorithm, but CanSign = %v", name, c.CheckCanSign(certs.SignDocuments))
 		}
 
-		if err := c.CanSign(certs.SignDocuments); err != nil {
+		if err := c.CheckCanSign(certs.SignDocuments); err != nil {
 			t.Logf("%s may not sign credentials: %v", name, err)
 		}
 	}
@@ -360,11 +360,11 @@ func TestConformanceRootWithoutCertSign(t *testing.T) {
 			t.Errorf("%s: Digest() = %s, want %s", want.File, got, want.Cert.SM3Der)
 		}
 
-		if err := c.CanSign(certs.SignDocuments); err != nil && !c.CA {
+		if err := c.CheckCanSign(certs.SignDocuments); err != nil && !c.IsCA {
 			t.Errorf("%s: CanSign = %v, want nil", want.File, err)
 		}
 
-		if root == nil && c.CA {
+		if root == nil && c.IsCA {
 			root = c
 		}
 

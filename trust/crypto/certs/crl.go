@@ -25,51 +25,51 @@ type CRL struct {
 	// IssuerText is for display: RFC 4514 order, printable characters only.
 	IssuerText string
 
-	// Part is the raw issuingDistributionPoint of a partitioned CRL. It is nil if the CRL has none.
-	// Scope is its meaning.
-	Part  []byte
-	Scope Scope
+	// RawPartition is the raw issuingDistributionPoint of a partitioned CRL. It is nil if the CRL
+	// has none. Scope is its parsed form.
+	RawPartition []byte
+	Scope        Scope
 
 	// Number is the decimal CRL number without leading zeros, or "" if absent.
 	Number string
 
-	// Delta is true for a delta CRL, which lists only the changes since a complete one (RFC 5280,
+	// IsDelta is true for a delta CRL, which lists only the changes since a complete one (RFC 5280,
 	// 5.2.4).
-	Delta bool
-	Base  string // of a delta: the Number of that complete CRL
-	// NamesDelta is true if the CRL has freshestCRL (5.2.6). DeltaAddresses are the URIs in it, as
-	// in Certificate.CRLAddresses.
-	NamesDelta     bool
+	IsDelta    bool
+	BaseNumber string // for a delta CRL, the Number of that complete CRL
+	// HasFreshestCRL is true if the CRL has freshestCRL (5.2.6). DeltaAddresses are the URIs in it,
+	// as in Certificate.CRLAddresses.
+	HasFreshestCRL bool
 	DeltaAddresses []string
 
 	ThisUpdate     trust.Time // when the CA issued the CRL
 	NextUpdate     trust.Time // when the next CRL is due; always after ThisUpdate
 	AuthorityKeyID []byte     // nil if absent
-	Len            int        // number of distinct certificates
+	EntryCount     int        // number of distinct certificates
 
 	// Defects describes, for operators, deviations from the standard that do not affect the meaning.
 	Defects []string
 
 	envelope
-	entries  cryptobyte.String        // content of revokedCertificates
-	repeated map[string]*RevokedEntry // merged entries for duplicate serial numbers, by SerialDER
-	content  trust.Digest
-	issuer   Name
+	entries       cryptobyte.String        // content of revokedCertificates
+	mergedEntries map[string]*RevokedEntry // merged entries for duplicate serial numbers, by SerialDER
+	contentDigest trust.Digest
+	issuer        Name
 }
 
 // Issuer returns the canonical issuer name.
 func (c *CRL) Issuer() Name { return c.issuer }
 
-// Content returns the SM3 of the signed part. It stays the same if the CA signs the CRL again,
-// although SM2 signatures are randomized.
-func (c *CRL) Content() trust.Digest { return c.content }
+// ContentDigest returns the SM3 of the signed part. It stays the same if the CA signs the CRL
+// again, although SM2 signatures are randomized.
+func (c *CRL) ContentDigest() trust.Digest { return c.contentDigest }
 
 // ParseCRL parses a DER CRL. The error is a *trust.Refusal: TooLarge before parsing, or Malformed
 // with the name of the field.
 //
-// It accepts complete, partitioned and delta CRLs for a CA's own certificates. It rejects indirect
-// CRLs and unknown critical extensions. nextUpdate is required. The CRL number is optional, because
-// some CAs omit it. Duplicate entries are merged into the most severe one.
+// It accepts complete, partitioned and delta CRLAddresses for a CA's own certificates. It rejects
+// indirect CRLAddresses and unknown critical extensions. nextUpdate is required. The CRL number is
+// optional, because some CAs omit it. Duplicate entries are merged into the most severe one.
 //
 // The CRL retains der, which the caller must not modify. Parsing temporarily needs eight more bytes
 // per entry.
@@ -96,17 +96,17 @@ func parseCRL(der []byte) (*CRL, error) {
 		return nil, err
 	}
 
-	c.content = sm3.Sum(c.rawTBS)
+	c.contentDigest = sm3.Sum(c.rawTBS)
 	return c, nil
 }
 
-// checkLength gives specific errors for truncated CRLs and for trailing bytes.
+// checkLength gives specific errors for truncated CRLAddresses and for trailing bytes.
 func checkLength(der []byte) error {
 	if len(der) < 2 || der[0] != 0x30 {
 		return errors.New("no SEQUENCE at the start")
 	}
 
-	header := 2
+	headerLen := 2
 	length := int(der[1])
 	if length >= 0x80 {
 		octets := length - 0x80
@@ -114,18 +114,18 @@ func checkLength(der []byte) error {
 			return errors.New("no SEQUENCE of known length at the start")
 		}
 
-		header = 2 + octets
+		headerLen = 2 + octets
 		length = 0
-		for _, b := range der[2:header] {
+		for _, b := range der[2:headerLen] {
 			length = length<<8 | int(b)
 		}
 	}
 
-	switch have := len(der) - header; {
-	case have < length:
-		return fmt.Errorf("truncated: the header declares %d bytes, got %d", length, have)
-	case have > length:
-		return fmt.Errorf("%d bytes after its end", have-length)
+	switch actualLen := len(der) - headerLen; {
+	case actualLen < length:
+		return fmt.Errorf("truncated: the header declares %d bytes, got %d", length, actualLen)
+	case actualLen > length:
+		return fmt.Errorf("%d bytes after its end", actualLen-length)
 	}
 
 	return nil
@@ -137,13 +137,13 @@ func (c *CRL) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, err error)
 		return nil, errors.New("malformed tbsCertList")
 	}
 
-	first := !tbs.PeekASN1Tag(asn1.INTEGER)
-	if first {
+	isV1 := !tbs.PeekASN1Tag(asn1.INTEGER)
+	if isV1 {
 		c.Defects = append(c.Defects, "version 1, which has no extensions")
 	}
 
 	switch {
-	case !first && (!tbs.ReadASN1Integer(&version) || version != 1):
+	case !isV1 && (!tbs.ReadASN1Integer(&version) || version != 1):
 		return nil, errors.New("malformed version, want 1 or 2")
 	case !tbs.ReadASN1(&alg, asn1.SEQUENCE):
 		return nil, errors.New("malformed signature algorithm")
@@ -151,7 +151,7 @@ func (c *CRL) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, err error)
 		return nil, errors.New("malformed issuer")
 	}
 
-	if c.issuer = NameOf(c.RawIssuer); c.issuer == emptyName {
+	if c.issuer = CanonicalName(c.RawIssuer); c.issuer == emptyName {
 		return nil, errors.New("the issuer's name is empty")
 	}
 
@@ -170,7 +170,7 @@ func (c *CRL) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, err error)
 	}
 
 	// Read the extensions before the entries, so that an indirect CRL is reported as such.
-	if first && !tbs.Empty() {
+	if isV1 && !tbs.Empty() {
 		return nil, errors.New("extensions in a list of version 1")
 	}
 
@@ -178,7 +178,7 @@ func (c *CRL) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, err error)
 		return nil, err
 	}
 
-	if c.IssuerText, err = nameText(c.RawIssuer); err != nil {
+	if c.IssuerText, err = formatName(c.RawIssuer); err != nil {
 		c.Defects = append(c.Defects, fmt.Sprintf("unreadable issuer name: %v", err))
 	}
 
@@ -206,12 +206,12 @@ func (c *CRL) readTimes(tbs *cryptobyte.String) (err error) {
 	return nil
 }
 
-// ErrNotCRLSigner is returned when the CRL issuer may not sign CRLs. An issuer with keyUsage needs
-// cRLSign, and one without must be a CA. Some CAs sign CRLs with a separate key that has a non-CA
-// certificate.
+// ErrNotCRLSigner is returned when the CRL issuer may not sign CRLAddresses. An issuer with
+// keyUsage needs cRLSign, and one without must be a CA. Some CAs sign CRLAddresses with a separate
+// key that has a non-CA certificate.
 var ErrNotCRLSigner = errors.New("the CRL issuer may not sign CRLs")
 
-// CheckSignatureFrom checks that ca is the CRL's named issuer, may sign CRLs, and made the
+// CheckSignatureFrom checks that ca is the CRL's named issuer, may sign CRLAddresses, and made the
 // signature. It does not check time or revocation. The errors are ErrIssuerName, ErrNotCRLSigner,
 // ErrCriticalExtension, ErrAlgorithm and ErrSignature.
 func (c *CRL) CheckSignatureFrom(ca *Certificate) error {
@@ -219,7 +219,7 @@ func (c *CRL) CheckSignatureFrom(ca *Certificate) error {
 		return ErrIssuerName
 	}
 
-	if !ca.CA && !ca.KeyUsagePresent {
+	if !ca.IsCA && !ca.KeyUsagePresent {
 		return fmt.Errorf("%w: it is not marked as a CA", ErrNotCRLSigner)
 	}
 
@@ -227,7 +227,7 @@ func (c *CRL) CheckSignatureFrom(ca *Certificate) error {
 		return fmt.Errorf("%w: its key usage lacks cRLSign", ErrNotCRLSigner)
 	}
 
-	if err := ca.checkCritical(); err != nil {
+	if err := ca.checkCriticalExtensions(); err != nil {
 		return err
 	}
 

@@ -83,15 +83,15 @@ func compareCRL(t *testing.T, name string, data []byte, cas []*certs.Certificate
 	}
 
 	t.Logf("%s: %s, number %s, %d entries, part %x, defects %q",
-		name, crl.IssuerText, crl.Number, crl.Len, crl.Part, crl.Defects)
+		name, crl.IssuerText, crl.Number, crl.EntryCount, crl.RawPartition, crl.Defects)
 	other, err := smx509.ParseRevocationList(der)
 	if err != nil {
 		t.Logf("%s: the library refuses it: %v", name, err)
 		return
 	}
 
-	if len(other.RevokedCertificateEntries) != crl.Len {
-		t.Errorf("%s: %d entries, the library has %d", name, crl.Len, len(other.RevokedCertificateEntries))
+	if len(other.RevokedCertificateEntries) != crl.EntryCount {
+		t.Errorf("%s: %d entries, the library has %d", name, crl.EntryCount, len(other.RevokedCertificateEntries))
 	}
 
 	for _, ca := range cas {

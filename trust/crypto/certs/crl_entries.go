@@ -54,24 +54,24 @@ func (r Reason) String() string {
 
 // A RevokedEntry is one entry of a CRL.
 type RevokedEntry struct {
-	SerialDER []byte     // normalized like Certificate.SerialDER; read-only
-	Revoked   trust.Time // revocationDate
-	Reason    Reason
-	Invalid   trust.Time // invalidityDate: when the key may have been compromised; zero if absent
+	SerialDER      []byte     // normalized like Certificate.SerialDER; read-only
+	RevokedAt      trust.Time // revocationDate
+	Reason         Reason
+	InvalidityDate trust.Time // when the key may have been compromised; zero if absent
 }
 
 // Entries iterates over the entries in order, parsing one at a time. Duplicates of a serial number
 // are merged into the most severe entry, which appears at the position of the first.
 func (c *CRL) Entries() iter.Seq[RevokedEntry] {
 	return func(yield func(RevokedEntry) bool) {
-		given := map[string]bool{}
+		yieldedSerials := map[string]bool{}
 		for e := range c.rawEntries() {
-			if merged := c.repeated[string(e.SerialDER)]; merged != nil {
-				if given[string(e.SerialDER)] {
+			if merged := c.mergedEntries[string(e.SerialDER)]; merged != nil {
+				if yieldedSerials[string(e.SerialDER)] {
 					continue
 				}
 
-				given[string(e.SerialDER)] = true
+				yieldedSerials[string(e.SerialDER)] = true
 				e = *merged
 			}
 
@@ -99,10 +99,10 @@ func (c *CRL) rawEntries() iter.Seq[RevokedEntry] {
 type entryDefects uint8
 
 const (
-	serialNotShortest entryDefects = 1 << iota
-	serialNegative
-	unknownReason
-	removeInComplete
+	defectSerialNotShortest entryDefects = 1 << iota
+	defectSerialNegative
+	defectUnknownReason
+	defectRemoveInCompleteCRL
 )
 
 var entryDefectTexts = []string{
@@ -113,43 +113,43 @@ var entryDefectTexts = []string{
 // checkEntries validates and counts the entries and merges duplicates.
 func (c *CRL) checkEntries() error {
 	seed := maphash.MakeSeed()
-	var sums []uint64 // hashes of the serial numbers
-	counts := make([]int, len(entryDefectTexts))
-	late := 0
+	var serialHashes []uint64
+	defectCounts := make([]int, len(entryDefectTexts))
+	postdatedCount := 0
 	rest := c.entries
 	for !rest.Empty() {
-		e, defects, err := readEntry(&rest)
+		entry, defects, err := readEntry(&rest)
 		if err != nil {
-			return fmt.Errorf("entry %d: %w", len(sums), err)
+			return fmt.Errorf("entry %d: %w", len(serialHashes), err)
 		}
 
-		if c.Delta {
-			defects &^= removeInComplete
+		if c.IsDelta {
+			defects &^= defectRemoveInCompleteCRL
 		}
 
-		for i := range counts {
-			counts[i] += int(defects >> i & 1)
+		for i := range defectCounts {
+			defectCounts[i] += int(defects >> i & 1)
 		}
 
-		if e.Revoked > c.ThisUpdate {
-			late++
+		if entry.RevokedAt > c.ThisUpdate {
+			postdatedCount++
 		}
 
-		sums = append(sums, maphash.Bytes(seed, e.SerialDER))
+		serialHashes = append(serialHashes, maphash.Bytes(seed, entry.SerialDER))
 	}
 
-	c.Len = len(sums)
-	for i, n := range counts {
+	c.EntryCount = len(serialHashes)
+	for i, n := range defectCounts {
 		if n > 0 {
 			c.Defects = append(c.Defects, fmt.Sprintf("%d entries: %s", n, entryDefectTexts[i]))
 		}
 	}
 
-	if late > 0 {
-		c.Defects = append(c.Defects, fmt.Sprintf("%d entries: revocation date after thisUpdate", late))
+	if postdatedCount > 0 {
+		c.Defects = append(c.Defects, fmt.Sprintf("%d entries: revocation date after thisUpdate", postdatedCount))
 	}
 
-	return c.mergeRepeated(seed, sums)
+	return c.mergeDuplicates(seed, serialHashes)
 }
 
 // MarshalText returns the standard's name.
@@ -158,7 +158,7 @@ func (r Reason) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 // UnmarshalText accepts only the standard's names.
 func (r *Reason) UnmarshalText(text []byte) error {
 	for reason := range AACompromise + 1 {
-		if name, known := reasonNames[reason]; known && name == string(text) {
+		if name, ok := reasonNames[reason]; ok && name == string(text) {
 			*r = reason
 			return nil
 		}
@@ -167,53 +167,53 @@ func (r *Reason) UnmarshalText(text []byte) error {
 	return fmt.Errorf("%.30q is not a reason of RFC 5280", text)
 }
 
-// MayBeTheft reports whether the reason is final and does not rule out a stolen key.
-func (r Reason) MayBeTheft() bool { return r.Severity() >= Unspecified.Severity() }
+// MayBeCompromise reports whether the reason is final and does not rule out a compromised key.
+func (r Reason) MayBeCompromise() bool { return r.Severity() >= Unspecified.Severity() }
 
-// maxRepeated limits the duplicate serial numbers in a CRL. Some CAs add an entry for each status
-// change, but such changes are rare.
-const maxRepeated = 1000
+// maxDuplicateSerials limits the duplicate serial numbers in a CRL. Some CAs add an entry for each
+// status change, but such changes are rare.
+const maxDuplicateSerials = 1000
 
-// mergeRepeated merges entries with the same serial number. It compares only entries whose hashes
+// mergeDuplicates merges entries with the same serial number. It compares only entries whose hashes
 // collide.
-func (c *CRL) mergeRepeated(seed maphash.Seed, sums []uint64) error {
-	slices.Sort(sums)
-	met := map[uint64]bool{}
-	for i := 1; i < len(sums); i++ {
-		if sums[i] == sums[i-1] {
-			met[sums[i]] = true
+func (c *CRL) mergeDuplicates(seed maphash.Seed, serialHashes []uint64) error {
+	slices.Sort(serialHashes)
+	collidingHashes := map[uint64]bool{}
+	for i := 1; i < len(serialHashes); i++ {
+		if serialHashes[i] == serialHashes[i-1] {
+			collidingHashes[serialHashes[i]] = true
 		}
 	}
 
 	switch {
-	case len(met) == 0:
+	case len(collidingHashes) == 0:
 		return nil
-	case len(met) > maxRepeated:
-		return fmt.Errorf("%d serial numbers appear twice, want at most %d", len(met), maxRepeated)
+	case len(collidingHashes) > maxDuplicateSerials:
+		return fmt.Errorf("%d serial numbers appear twice, want at most %d", len(collidingHashes), maxDuplicateSerials)
 	}
 
-	seen := map[string]*RevokedEntry{}
-	c.repeated = map[string]*RevokedEntry{}
-	for e := range c.rawEntries() {
-		if !met[maphash.Bytes(seed, e.SerialDER)] {
+	entriesBySerial := map[string]*RevokedEntry{}
+	c.mergedEntries = map[string]*RevokedEntry{}
+	for entry := range c.rawEntries() {
+		if !collidingHashes[maphash.Bytes(seed, entry.SerialDER)] {
 			continue
 		}
 
-		serial := string(e.SerialDER)
-		if first := seen[serial]; first != nil {
-			first.merge(&e)
-			c.repeated[serial] = first
-			c.Len--
+		serial := string(entry.SerialDER)
+		if firstEntry := entriesBySerial[serial]; firstEntry != nil {
+			firstEntry.merge(&entry)
+			c.mergedEntries[serial] = firstEntry
+			c.EntryCount--
 			continue
 		}
 
-		seen[serial] = &e
+		entriesBySerial[serial] = &entry
 	}
 
-	if len(c.repeated) > 0 {
+	if len(c.mergedEntries) > 0 {
 		c.Defects = append(
 			c.Defects,
-			fmt.Sprintf("%d serial numbers appear twice: the most severe entry applies", len(c.repeated)),
+			fmt.Sprintf("%d serial numbers appear twice: the most severe entry applies", len(c.mergedEntries)),
 		)
 	}
 
@@ -222,9 +222,9 @@ func (c *CRL) mergeRepeated(seed maphash.Seed, sums []uint64) error {
 
 // merge combines two entries for one certificate, keeping the earlier dates and the more severe reason.
 func (e *RevokedEntry) merge(other *RevokedEntry) {
-	e.Revoked = min(e.Revoked, other.Revoked)
-	if e.Invalid.IsZero() || (!other.Invalid.IsZero() && other.Invalid < e.Invalid) {
-		e.Invalid = other.Invalid
+	e.RevokedAt = min(e.RevokedAt, other.RevokedAt)
+	if e.InvalidityDate.IsZero() || (!other.InvalidityDate.IsZero() && other.InvalidityDate < e.InvalidityDate) {
+		e.InvalidityDate = other.InvalidityDate
 	}
 
 	if other.Reason.Severity() > e.Reason.Severity() {
@@ -258,7 +258,7 @@ func readEntry(rest *cryptobyte.String) (e RevokedEntry, defects entryDefects, e
 		return e, 0, err
 	}
 
-	if e.Revoked, err = readTime(&entry); err != nil {
+	if e.RevokedAt, err = readTime(&entry); err != nil {
 		return e, 0, fmt.Errorf("reading revocationDate: %w", err)
 	}
 
@@ -271,13 +271,13 @@ func readEntry(rest *cryptobyte.String) (e RevokedEntry, defects entryDefects, e
 		return e, 0, errors.New("malformed extensions")
 	}
 
-	err = eachExtension(list, maxEntryExtensions, e.readExtension)
-	switch _, known := reasonNames[e.Reason]; {
-	case !known:
+	err = forEachExtension(list, maxEntryExtensions, e.readExtension)
+	switch _, isKnownReason := reasonNames[e.Reason]; {
+	case !isKnownReason:
 		e.Reason = Unspecified
-		defects = defects | unknownReason
+		defects = defects | defectUnknownReason
 	case e.Reason == RemoveFromCRL:
-		defects |= removeInComplete
+		defects |= defectRemoveInCompleteCRL
 	}
 
 	return e, defects, err
@@ -294,7 +294,7 @@ func (e *RevokedEntry) readExtension(id string, critical bool, value cryptobyte.
 		e.Reason = Reason(code)
 	case oidInvalidityDate:
 		var err error
-		if e.Invalid, err = readTime(&value); err != nil || !value.Empty() {
+		if e.InvalidityDate, err = readTime(&value); err != nil || !value.Empty() {
 			return errors.New("malformed invalidityDate")
 		}
 	case oidCertificateIssuer:
@@ -311,22 +311,22 @@ func (e *RevokedEntry) readExtension(id string, critical bool, value cryptobyte.
 // readEntrySerial normalizes an INTEGER element to its minimal encoding. It copies only if the
 // encoding changes.
 func readEntrySerial(element cryptobyte.String) (der []byte, defects entryDefects, err error) {
-	whole := []byte(element)
+	original := []byte(element)
 	var serial cryptobyte.String
-	if !element.ReadASN1(&serial, asn1.INTEGER) || len(serial) == 0 || len(serial) > maxSerial {
-		return nil, 0, fmt.Errorf("serial number of %d bytes, want 1 to %d", len(serial), maxSerial)
+	if !element.ReadASN1(&serial, asn1.INTEGER) || len(serial) == 0 || len(serial) > maxSerialSize {
+		return nil, 0, fmt.Errorf("serial number of %d bytes, want 1 to %d", len(serial), maxSerialSize)
 	}
 
 	shortest := shortestInteger(serial)
 	if shortest[0] >= 0x80 || (len(shortest) == 1 && shortest[0] == 0) {
-		defects |= serialNegative
+		defects |= defectSerialNegative
 	}
 
 	if len(shortest) == len(serial) {
-		return whole, defects, nil
+		return original, defects, nil
 	}
 
-	return append([]byte{byte(asn1.INTEGER), byte(len(shortest))}, shortest...), defects | serialNotShortest, nil
+	return append([]byte{byte(asn1.INTEGER), byte(len(shortest))}, shortest...), defects | defectSerialNotShortest, nil
 }
 
 // shortestInteger strips redundant leading bytes from the content of an INTEGER.

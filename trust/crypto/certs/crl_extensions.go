@@ -20,7 +20,7 @@ const (
 	oidDistributionPoint = "2.5.29.28"
 	oidCertificateIssuer = "2.5.29.29"
 	oidFreshestCRL       = "2.5.29.46"
-	maxCRLNumber         = 20 // bytes, RFC 5280, 5.2.3
+	maxCRLNumberSize     = 20 // bytes, RFC 5280, 5.2.3
 	maxEntryExtensions   = 16
 )
 
@@ -37,7 +37,7 @@ func (c *CRL) readExtensions(tbs cryptobyte.String) error {
 			return errors.New("malformed extensions")
 		}
 
-		if err := eachExtension(list, maxExtensions, c.readExtension); err != nil {
+		if err := forEachExtension(list, maxExtensions, c.readExtension); err != nil {
 			return err
 		}
 	}
@@ -56,8 +56,8 @@ func (c *CRL) readExtensions(tbs cryptobyte.String) error {
 // readCRLNumber reads a CRLNumber (RFC 5280, 5.2.3) as decimal digits.
 func readCRLNumber(value cryptobyte.String, digits *string) error {
 	number := new(big.Int)
-	if !value.ReadASN1Integer(number) || !value.Empty() || number.Sign() < 0 || len(number.Bytes()) > maxCRLNumber {
-		return fmt.Errorf("malformed CRL number, want 0 or more in at most %d bytes", maxCRLNumber)
+	if !value.ReadASN1Integer(number) || !value.Empty() || number.Sign() < 0 || len(number.Bytes()) > maxCRLNumberSize {
+		return fmt.Errorf("malformed CRL number, want 0 or more in at most %d bytes", maxCRLNumberSize)
 	}
 
 	*digits = number.String()
@@ -67,10 +67,10 @@ func readCRLNumber(value cryptobyte.String, digits *string) error {
 func (c *CRL) readExtension(id string, critical bool, value cryptobyte.String) error {
 	switch id {
 	case oidDeltaCRL:
-		c.Delta = true
-		return readCRLNumber(value, &c.Base)
+		c.IsDelta = true
+		return readCRLNumber(value, &c.BaseNumber)
 	case oidDistributionPoint:
-		return c.readPart(value)
+		return c.readIssuingDistributionPoint(value)
 	case oidCRLNumber:
 		return readCRLNumber(value, &c.Number)
 	case oidAuthorityKeyID:
@@ -83,8 +83,8 @@ func (c *CRL) readExtension(id string, critical bool, value cryptobyte.String) e
 
 		c.AuthorityKeyID = bytes.Clone(keyID)
 	case oidFreshestCRL:
-		c.NamesDelta = true
-		c.DeltaAddresses = readPoints(value, c.RawIssuer).uris
+		c.HasFreshestCRL = true
+		c.DeltaAddresses = readDistributionPoints(value, c.RawIssuer).uris
 	case oidIssuerAltName:
 	default:
 		if critical {
@@ -95,11 +95,11 @@ func (c *CRL) readExtension(id string, critical bool, value cryptobyte.String) e
 	return nil
 }
 
-// readPart reads issuingDistributionPoint (RFC 5280, 5.2.5). It accepts partitions by distribution
-// point, certificate type or reason. It rejects indirect and attribute-certificate CRLs, whose
-// serial numbers do not identify this CA's certificates.
-func (c *CRL) readPart(value cryptobyte.String) error {
-	c.Part = bytes.Clone(value)
+// readIssuingDistributionPoint reads issuingDistributionPoint (RFC 5280, 5.2.5). It accepts
+// partitions by distribution point, certificate type or reason. It rejects indirect and
+// attribute-certificate CRLAddresses, whose serial numbers do not identify this CA's certificates.
+func (c *CRL) readIssuingDistributionPoint(value cryptobyte.String) error {
+	c.RawPartition = bytes.Clone(value)
 	var point cryptobyte.String
 	if !value.ReadASN1(&point, asn1.SEQUENCE) || !value.Empty() {
 		return errors.New("malformed issuingDistributionPoint")
@@ -108,30 +108,30 @@ func (c *CRL) readPart(value cryptobyte.String) error {
 	for tag := range uint8(6) {
 		var content cryptobyte.String
 		var present bool
-		context := asn1.Tag(tag).ContextSpecific()
+		contextTag := asn1.Tag(tag).ContextSpecific()
 		if tag == 0 {
-			context = context.Constructed()
+			contextTag = contextTag.Constructed()
 		}
 
-		if !point.ReadOptionalASN1(&content, &present, context) {
+		if !point.ReadOptionalASN1(&content, &present, contextTag) {
 			return errors.New("malformed issuingDistributionPoint")
 		}
 
-		switch set := present && !bytes.Equal(content, []byte{0}); {
+		switch isTrue := present && !bytes.Equal(content, []byte{0}); {
 		case present && tag == 0:
 			var names pointNames
 			names.read(content, c.RawIssuer)
-			c.Scope.Named = true
+			c.Scope.HasPointName = true
 			c.Scope.Points = names.points()
-		case set && tag == 1:
+		case isTrue && tag == 1:
 			c.Scope.OnlyUsers = true
-		case set && tag == 2:
+		case isTrue && tag == 2:
 			c.Scope.OnlyCAs = true
 		case present && tag == 3:
-			c.Scope.SomeReasons = true
-		case set && tag == 4:
+			c.Scope.OnlySomeReasons = true
+		case isTrue && tag == 4:
 			return errors.New("an indirect CRL (indirectCRL), want one of the CA's own certificates")
-		case set && tag == 5:
+		case isTrue && tag == 5:
 			return errors.New("a CRL of attribute certificates (onlyContainsAttributeCerts)")
 		}
 	}

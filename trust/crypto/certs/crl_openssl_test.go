@@ -45,19 +45,19 @@ issuingDistributionPoint = critical,@users
 onlyuser = TRUE
 `
 
-// We parse and verify CRLs that OpenSSL creates with each algorithm.
+// We parse and verify CRLAddresses that OpenSSL creates with each algorithm.
 func TestOpenSSLMakesCRLs(t *testing.T) {
 	openssl := tier.Need(t, "openssl")
 	want := []certs.RevokedEntry{ // OpenSSL sorts them
-		{SerialDER: []byte{2, 1, 5}, Revoked: date("2026-05-01")},
-		{SerialDER: []byte{2, 1, 8}, Revoked: date("2026-05-04"), Reason: certs.Superseded},
-		{SerialDER: []byte{2, 1, 9}, Revoked: date("2026-05-05"), Reason: certs.CessationOfOperation},
-		{SerialDER: []byte{2, 2, 0x70, 1}, Revoked: date("2026-05-03"), Reason: certs.CertificateHold},
+		{SerialDER: []byte{2, 1, 5}, RevokedAt: date("2026-05-01")},
+		{SerialDER: []byte{2, 1, 8}, RevokedAt: date("2026-05-04"), Reason: certs.Superseded},
+		{SerialDER: []byte{2, 1, 9}, RevokedAt: date("2026-05-05"), Reason: certs.CessationOfOperation},
+		{SerialDER: []byte{2, 2, 0x70, 1}, RevokedAt: date("2026-05-03"), Reason: certs.CertificateHold},
 		{
-			SerialDER: []byte{2, 3, 0, 0xff, 0xff},
-			Revoked:   date("2026-05-02"),
-			Reason:    certs.KeyCompromise,
-			Invalid:   date("2026-04-01"),
+			SerialDER:      []byte{2, 3, 0, 0xff, 0xff},
+			RevokedAt:      date("2026-05-02"),
+			Reason:         certs.KeyCompromise,
+			InvalidityDate: date("2026-04-01"),
 		},
 	}
 	const userID = "distid:1234567812345678"
@@ -154,7 +154,7 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 				t.Errorf("number %s, %s to %s, defects %q", crl.Number, crl.ThisUpdate, crl.NextUpdate, crl.Defects)
 			}
 
-			if part, err := makeCRL("-crlexts", "part"); err != nil || part.Part == nil || part.Len != len(want) {
+			if part, err := makeCRL("-crlexts", "part"); err != nil || part.RawPartition == nil || part.EntryCount != len(want) {
 				t.Errorf("a list for a part: ParseCRL = %v, want its part and %d entries", err, len(want))
 			}
 
@@ -174,7 +174,7 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 				}
 			}
 
-			if delta, err := makeCRL("-crlexts", "delta"); err != nil || !delta.Delta || crl.Delta {
+			if delta, err := makeCRL("-crlexts", "delta"); err != nil || !delta.IsDelta || crl.IsDelta {
 				t.Errorf("ParseCRL(a delta CRL) = %v, want that only it is a delta", err)
 			}
 
@@ -194,10 +194,10 @@ func TestOpenSSLAcceptsOurCRL(t *testing.T) {
 		NextUpdate: date("2026-07-01"),
 		Entries: []certs.RevokedEntry{
 			{
-				SerialDER: []byte{2, 2, 0, 0xab},
-				Revoked:   date("2026-05-01"),
-				Reason:    certs.KeyCompromise,
-				Invalid:   date("2026-04-01"),
+				SerialDER:      []byte{2, 2, 0, 0xab},
+				RevokedAt:      date("2026-05-01"),
+				Reason:         certs.KeyCompromise,
+				InvalidityDate: date("2026-04-01"),
 			},
 		},
 	}, ca.Certificate, ca.key)

@@ -133,19 +133,19 @@ func TestParseCRL(t *testing.T) {
 				),
 			}
 		}, []certs.RevokedEntry{
-			{SerialDER: []byte{2, 1, 5}, Revoked: date("2026-05-01")},
-			{SerialDER: []byte{2, 2, 0, 0x80}, Revoked: date("2026-05-02"), Reason: certs.CertificateHold},
+			{SerialDER: []byte{2, 1, 5}, RevokedAt: date("2026-05-01")},
+			{SerialDER: []byte{2, 2, 0, 0x80}, RevokedAt: date("2026-05-02"), Reason: certs.CertificateHold},
 			{
-				SerialDER: []byte{2, 1, 6},
-				Revoked:   date("2026-05-03"),
-				Reason:    certs.KeyCompromise,
-				Invalid:   date("2026-04-01"),
+				SerialDER:      []byte{2, 1, 6},
+				RevokedAt:      date("2026-05-03"),
+				Reason:         certs.KeyCompromise,
+				InvalidityDate: date("2026-04-01"),
 			},
 		}, "7", nil},
 		{
 			"a serial number that is too long meets its certificate all the same",
 			func(c *craftedCRL) { c.entries = [][]byte{entryOf([]byte{0, 0, 5}, "260501000000Z")} },
-			[]certs.RevokedEntry{{SerialDER: []byte{2, 1, 5}, Revoked: date("2026-05-01")}},
+			[]certs.RevokedEntry{{SerialDER: []byte{2, 1, 5}, RevokedAt: date("2026-05-01")}},
 			"7",
 			[]string{"1 entries: serial number is not in its shortest form"},
 		},
@@ -155,8 +155,8 @@ func TestParseCRL(t *testing.T) {
 				c.entries = [][]byte{entryOf([]byte{0xfb}, "260501000000Z"), entryOf([]byte{0}, "260501000000Z")}
 			},
 			[]certs.RevokedEntry{
-				{SerialDER: []byte{2, 1, 0xfb}, Revoked: date("2026-05-01")},
-				{SerialDER: []byte{2, 1, 0}, Revoked: date("2026-05-01")},
+				{SerialDER: []byte{2, 1, 0xfb}, RevokedAt: date("2026-05-01")},
+				{SerialDER: []byte{2, 1, 0}, RevokedAt: date("2026-05-01")},
 			},
 			"7",
 			[]string{"2 entries: serial number is negative or zero"},
@@ -166,7 +166,7 @@ func TestParseCRL(t *testing.T) {
 			func(c *craftedCRL) {
 				c.entries = [][]byte{entryOf([]byte{5}, "260501000000Z", ext(21, false, []byte{10, 1, 7}))}
 			},
-			[]certs.RevokedEntry{{SerialDER: []byte{2, 1, 5}, Revoked: date("2026-05-01")}},
+			[]certs.RevokedEntry{{SerialDER: []byte{2, 1, 5}, RevokedAt: date("2026-05-01")}},
 			"7",
 			[]string{"1 entries: unknown reason code"},
 		},
@@ -177,7 +177,7 @@ func TestParseCRL(t *testing.T) {
 			},
 			[]certs.RevokedEntry{{
 				SerialDER: []byte{2, 1, 5},
-				Revoked:   date("2026-06-02"),
+				RevokedAt: date("2026-06-02"),
 				Reason:    certs.RemoveFromCRL,
 			}},
 			"7",
@@ -197,12 +197,12 @@ func TestParseCRL(t *testing.T) {
 			}
 		}, []certs.RevokedEntry{
 			{
-				SerialDER: []byte{2, 1, 5},
-				Revoked:   date("2026-05-01"),
-				Reason:    certs.KeyCompromise,
-				Invalid:   date("2026-04-01"),
+				SerialDER:      []byte{2, 1, 5},
+				RevokedAt:      date("2026-05-01"),
+				Reason:         certs.KeyCompromise,
+				InvalidityDate: date("2026-04-01"),
 			},
-			{SerialDER: []byte{2, 1, 6}, Revoked: date("2026-05-01")},
+			{SerialDER: []byte{2, 1, 6}, RevokedAt: date("2026-05-01")},
 		}, "7", []string{"1 serial numbers appear twice"}},
 		{
 			"no number, no key identifier",
@@ -226,7 +226,7 @@ func TestParseCRL(t *testing.T) {
 			},
 			[]certs.RevokedEntry{{
 				SerialDER: []byte{2, 1, 5},
-				Revoked:   date("2026-05-01"),
+				RevokedAt: date("2026-05-01"),
 				Reason:    certs.RemoveFromCRL,
 			}},
 			"7",
@@ -249,12 +249,12 @@ func TestParseCRL(t *testing.T) {
 		}
 
 		if got.Number != c.number ||
-			got.Len != len(c.want) ||
+			got.EntryCount != len(c.want) ||
 			got.ThisUpdate != date("2026-06-01") ||
 			got.NextUpdate != date("2026-07-01") ||
 			!bytes.Equal(got.RawIssuer, ca.RawSubject) {
 			t.Errorf("%s: number %s, %d entries, %s to %s, want number %s, %d",
-				c.name, got.Number, got.Len, got.ThisUpdate, got.NextUpdate, c.number, len(c.want))
+				c.name, got.Number, got.EntryCount, got.ThisUpdate, got.NextUpdate, c.number, len(c.want))
 		}
 
 		if entries := slices.Collect(got.Entries()); !slices.EqualFunc(entries, c.want, sameEntry) {
@@ -276,9 +276,9 @@ func TestParseCRL(t *testing.T) {
 
 func sameEntry(a, b certs.RevokedEntry) bool {
 	return bytes.Equal(a.SerialDER, b.SerialDER) &&
-		a.Revoked == b.Revoked &&
+		a.RevokedAt == b.RevokedAt &&
 		a.Reason == b.Reason &&
-		a.Invalid == b.Invalid
+		a.InvalidityDate == b.InvalidityDate
 }
 
 func TestParseCRLRejects(t *testing.T) {
@@ -406,7 +406,7 @@ func TestParseCRLRejects(t *testing.T) {
 	}
 }
 
-// TestParseCRLPart covers the partitioned CRLs of large CAs.
+// TestParseCRLPart covers the partitioned CRLAddresses of large CAs.
 func TestParseCRLPart(t *testing.T) {
 	ca := testCA(t)
 	point := element(0xa0, element(0xa0, element(0x86, []byte("ldap://ca.example/cn=crl17"))))
@@ -420,7 +420,7 @@ func TestParseCRLPart(t *testing.T) {
 		crafted := plainCRL(ca)
 		crafted.extensions = append(crafted.extensions, ext(28, true, part))
 		crl, err := certs.ParseCRL(crafted.sign(t, ca.key))
-		if err != nil || !bytes.Equal(crl.Part, part) || crl.CheckSignatureFrom(ca.Certificate) != nil {
+		if err != nil || !bytes.Equal(crl.RawPartition, part) || crl.CheckSignatureFrom(ca.Certificate) != nil {
 			t.Errorf("%s: ParseCRL = %+v, %v, want its part", name, crl, err)
 		}
 	}
@@ -550,9 +550,9 @@ func TestCRLSigner(t *testing.T) {
 	}
 
 	again, err := certs.ParseCRL(plainCRL(ca).sign(t, ca.key))
-	if err != nil || again.Content() != crl.Content() || bytes.Equal(again.Raw, crl.Raw) {
+	if err != nil || again.ContentDigest() != crl.ContentDigest() || bytes.Equal(again.Raw, crl.Raw) {
 		t.Errorf("signed again: content %s and %s (%v), want one content in other bytes",
-			again.Content().Short(), crl.Content().Short(), err)
+			again.ContentDigest().Short(), crl.ContentDigest().Short(), err)
 	}
 }
 
@@ -561,7 +561,7 @@ func manyEntries(n int) []certs.RevokedEntry {
 	entries := make([]certs.RevokedEntry, n)
 	for i := range entries {
 		serial := fmt.Appendf([]byte{2, 16}, "%016d", (i*7919)%n)
-		entries[i] = certs.RevokedEntry{SerialDER: serial, Revoked: date("2026-05-01") + trust.Time(i)}
+		entries[i] = certs.RevokedEntry{SerialDER: serial, RevokedAt: date("2026-05-01") + trust.Time(i)}
 		if i%3 == 0 {
 			entries[i].Reason = certs.Superseded
 		}
@@ -605,7 +605,7 @@ func BenchmarkParseCRL(b *testing.B) {
 	})
 }
 
-// ParseCRL terminates, is deterministic, and reports a Len that matches Entries.
+// ParseCRL terminates, is deterministic, and reports an EntryCount that matches Entries.
 func FuzzParseCRL(f *testing.F) {
 	ca := testCA(f)
 	crafted := plainCRL(ca)
@@ -632,8 +632,8 @@ func FuzzParseCRL(f *testing.F) {
 			seen[string(e.SerialDER)] = true
 		}
 
-		if len(seen) != c.Len {
-			t.Errorf("%d different serial numbers, want %d", len(seen), c.Len)
+		if len(seen) != c.EntryCount {
+			t.Errorf("%d different serial numbers, want %d", len(seen), c.EntryCount)
 		}
 
 		if c.NextUpdate <= c.ThisUpdate || len(c.Raw) != len(der) {

@@ -13,24 +13,24 @@ import (
 
 // Recognized extensions.
 const (
-	oidSubjectKeyID      = "2.5.29.14"
-	oidKeyUsage          = "2.5.29.15"
-	oidSubjectAltName    = "2.5.29.17"
-	oidNameConstraints   = "2.5.29.30" // always treated as critical
-	oidBasicConstraints  = "2.5.29.19"
-	oidCRLPoints         = "2.5.29.31"
-	oidCertPolicies      = "2.5.29.32"
-	oidAuthorityKeyID    = "2.5.29.35"
-	oidExtendedKeyUsage  = "2.5.29.37"
-	oidOrganizationCode  = "1.2.156.10260.4.1.4"
-	maxOrganizationCode  = 64
-	maxExtensions        = 64
-	maxExtendedKeyUsages = 32
+	oidSubjectKeyID        = "2.5.29.14"
+	oidKeyUsage            = "2.5.29.15"
+	oidSubjectAltName      = "2.5.29.17"
+	oidNameConstraints     = "2.5.29.30" // always treated as critical
+	oidBasicConstraints    = "2.5.29.19"
+	oidCRLPoints           = "2.5.29.31"
+	oidCertPolicies        = "2.5.29.32"
+	oidAuthorityKeyID      = "2.5.29.35"
+	oidExtendedKeyUsage    = "2.5.29.37"
+	oidOrganizationCode    = "1.2.156.10260.4.1.4"
+	maxOrganizationCodeLen = 64
+	maxExtensions          = 64
+	maxExtendedKeyUsages   = 32
 )
 
-// harmlessCritical lists extensions that need no extra handling when critical. This package never
-// matches alternative names, requires no policies, and always checks extended key usage.
-var harmlessCritical = map[string]bool{
+// harmlessCriticalOIDs lists extensions that need no extra handling when critical. This package
+// never matches alternative names, requires no policies, and always checks extended key usage.
+var harmlessCriticalOIDs = map[string]bool{
 	oidSubjectAltName:   true,
 	oidCertPolicies:     true,
 	oidExtendedKeyUsage: true,
@@ -45,17 +45,17 @@ func (c *Certificate) readExtensions(raw cryptobyte.String) error {
 		return errors.New("malformed extensions")
 	}
 
-	return eachExtension(list, maxExtensions, c.readExtension)
+	return forEachExtension(list, maxExtensions, c.readExtension)
 }
 
-// eachExtension calls read for each of at most limit extensions. It rejects duplicates.
-func eachExtension(
+// forEachExtension calls read for each of at most limit extensions. It rejects duplicates.
+func forEachExtension(
 	list cryptobyte.String,
 	limit int,
 	read func(id string, critical bool, value cryptobyte.String) error,
 ) error {
 	var buf [8]string // avoids an allocation for typical input
-	seen := buf[:0]
+	seenOIDs := buf[:0]
 	for !list.Empty() {
 		var extension, value cryptobyte.String
 		var oid stdasn1.ObjectIdentifier
@@ -73,11 +73,11 @@ func eachExtension(
 		}
 
 		id := oid.String()
-		if slices.Contains(seen, id) {
+		if slices.Contains(seenOIDs, id) {
 			return fmt.Errorf("extension %s appears twice", id)
 		}
 
-		if seen = append(seen, id); len(seen) > limit {
+		if seenOIDs = append(seenOIDs, id); len(seenOIDs) > limit {
 			return fmt.Errorf("more than %d extensions", limit)
 		}
 
@@ -119,14 +119,14 @@ func (c *Certificate) readExtension(id string, critical bool, value cryptobyte.S
 		c.readExtendedKeyUsage(value)
 	case oidOrganizationCode:
 		var ok bool
-		if c.orgCode, ok = organizationCode(value); !ok {
+		if c.orgCode, ok = parseOrganizationCode(value); !ok {
 			c.Defects = append(c.Defects, "malformed organization code extension")
 		}
 	}
 
-	c.readOtherCode(id, value)
-	if (critical && !harmlessCritical[id]) || id == oidNameConstraints {
-		c.critical = append(c.critical, id)
+	c.readAdditionalCode(id, value)
+	if (critical && !harmlessCriticalOIDs[id]) || id == oidNameConstraints {
+		c.unhandledCritical = append(c.unhandledCritical, id)
 	}
 
 	return nil
@@ -138,7 +138,7 @@ func (c *Certificate) readBasicConstraints(value cryptobyte.String) error {
 		return errors.New("not one SEQUENCE")
 	}
 
-	if sequence.PeekASN1Tag(asn1.BOOLEAN) && !sequence.ReadASN1Boolean(&c.CA) {
+	if sequence.PeekASN1Tag(asn1.BOOLEAN) && !sequence.ReadASN1Boolean(&c.IsCA) {
 		return errors.New("malformed cA")
 	}
 
@@ -170,8 +170,8 @@ func (c *Certificate) readKeyUsage(value cryptobyte.String) error {
 	return nil
 }
 
-// readExtendedKeyUsage records no purposes for a malformed extension, so the key may be used for
-// nothing.
+// readExtendedKeyUsage records no purposes for a malformed extension, so the key may not be used
+// for anything.
 func (c *Certificate) readExtendedKeyUsage(value cryptobyte.String) {
 	var list cryptobyte.String
 	c.ExtendedKeyUsagePresent = true
@@ -189,9 +189,9 @@ func (c *Certificate) readExtendedKeyUsage(value cryptobyte.String) {
 	}
 }
 
-// organizationCode parses the extension value. The standard specifies a PrintableString. Some CAs
-// write a UTF8String, an IA5String, or bare characters without a tag.
-func organizationCode(value cryptobyte.String) (string, bool) {
+// parseOrganizationCode parses the extension value. The standard specifies a PrintableString. Some
+// CAs write a UTF8String, an IA5String, or bare characters without a tag.
+func parseOrganizationCode(value cryptobyte.String) (string, bool) {
 	text := []byte(value)
 	for _, tag := range []asn1.Tag{asn1.PrintableString, asn1.UTF8String, asn1.IA5String} {
 		if value.PeekASN1Tag(tag) {
@@ -205,7 +205,7 @@ func organizationCode(value cryptobyte.String) (string, bool) {
 		}
 	}
 
-	if len(text) == 0 || len(text) > maxOrganizationCode {
+	if len(text) == 0 || len(text) > maxOrganizationCodeLen {
 		return "", false
 	}
 

@@ -19,9 +19,9 @@ const (
 	formPEM
 )
 
-// fileContent detects DER, base64 of DER, and PEM with surrounding text. Text may start with a byte
-// order mark. It returns the DER or the PEM text, or data unchanged if the form is unknown.
-func fileContent(data []byte) ([]byte, fileForm) {
+// detectFileForm detects DER, base64 of DER, and PEM with surrounding text. Text may start with a
+// byte order mark. It returns the DER or the PEM text, or data unchanged if the form is unknown.
+func detectFileForm(data []byte) ([]byte, fileForm) {
 	text := bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))
 	switch {
 	case len(data) > 1 && data[0] == 0x30 && data[1] >= 0x80: // text never starts like this
@@ -45,8 +45,8 @@ func ParseFile(data []byte) ([]*Certificate, error) {
 		return nil, fmt.Errorf("parsing a file with certificates: %d bytes, want at most %d", len(data), MaxPEMSize)
 	}
 
-	content, form := fileContent(data)
-	switch bundle := bundleIn(content, form); {
+	content, form := detectFileForm(data)
+	switch bundle := findBundle(content, form); {
 	case form == formUnknown:
 		return nil, errors.New("parsing a file with certificates: it is neither PEM, DER nor base64 of DER")
 	case bundle != nil:
@@ -66,7 +66,7 @@ func ParseFile(data []byte) ([]*Certificate, error) {
 // CRLFromFile returns the DER of the single CRL in a PEM, DER or base64 file. It returns other data
 // unchanged, for ParseCRL to reject.
 func CRLFromFile(data []byte) ([]byte, error) {
-	content, form := fileContent(data)
+	content, form := detectFileForm(data)
 	if form != formPEM {
 		return content, nil
 	}

@@ -66,7 +66,7 @@ func TestMadeCRL(t *testing.T) {
 	}
 
 	der, err = certs.MakeCRL(
-		certs.CRLTemplate{Base: big.NewInt(1), ThisUpdate: date("2026-06-01"), NextUpdate: date("2026-07-01")},
+		certs.CRLTemplate{BaseNumber: big.NewInt(1), ThisUpdate: date("2026-06-01"), NextUpdate: date("2026-07-01")},
 		ca.Certificate,
 		ca.key,
 	)
@@ -74,7 +74,7 @@ func TestMadeCRL(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if delta, err := certs.ParseCRL(der); err != nil || !delta.Delta {
+	if delta, err := certs.ParseCRL(der); err != nil || !delta.IsDelta {
 		t.Errorf("ParseCRL(a made delta) = %v, want a delta CRL", err)
 	}
 }

@@ -19,31 +19,31 @@ var (
 	ErrAlgorithm = errors.New(
 		"the signature of the certificate issuer or CRL issuer has an algorithm that is not accepted, so it was not checked",
 	)
-	// ErrIssuerName is returned when the certificate names another issuer.
+	// ErrIssuerName is returned when the certificate names a different issuer.
 	ErrIssuerName = errors.New("X.509 issuer name does not match")
 )
 
-// allows checks the rules that apply to every certificate in a path, including the leaf.
-func (c *Certificate) allows(a PathOptions) error {
-	if !a.At.IsZero() && !c.InForce(a.At) {
-		return fmt.Errorf("%w at %s: it is valid from %s to %s", ErrNotInForce, a.At, c.NotBefore, c.NotAfter)
+// checkPathRules checks the rules that apply to every certificate in a path, including the leaf.
+func (c *Certificate) checkPathRules(opts PathOptions) error {
+	if !opts.InForceAt.IsZero() && !c.InForce(opts.InForceAt) {
+		return fmt.Errorf("%w at %s: it is valid from %s to %s", ErrNotInForce, opts.InForceAt, c.NotBefore, c.NotAfter)
 	}
 
-	if a.Avoid != nil && a.Avoid(c) {
+	if opts.Exclude != nil && opts.Exclude(c) {
 		return ErrNotInForce
 	}
 
-	if err := c.checkCritical(); err != nil {
+	if err := c.checkCriticalExtensions(); err != nil {
 		return err
 	}
 
-	return c.checkUse(a.Use)
+	return c.checkUse(opts.Use)
 }
 
-// mayIssue checks the rules for an issuer. below is the number of CAs that count against its path
-// length.
-func (c *Certificate) mayIssue(below int, a PathOptions) error {
-	if !c.CA {
+// checkCanIssue checks the rules for an issuer. casBelow is the number of CAs that count against
+// its path length.
+func (c *Certificate) checkCanIssue(casBelow int, opts PathOptions) error {
+	if !c.IsCA {
 		return fmt.Errorf("%w: it is not marked as a CA", ErrNotCA)
 	}
 
@@ -51,16 +51,16 @@ func (c *Certificate) mayIssue(below int, a PathOptions) error {
 		return fmt.Errorf("%w: its key usage lacks keyCertSign", ErrNotCA)
 	}
 
-	if c.PathLen >= 0 && below > c.PathLen {
-		return fmt.Errorf("%w: want at most %d CAs below it, got %d", ErrPathLength, c.PathLen, below)
+	if c.PathLen >= 0 && casBelow > c.PathLen {
+		return fmt.Errorf("%w: want at most %d CAs below it, got %d", ErrPathLength, c.PathLen, casBelow)
 	}
 
-	return c.allows(a)
+	return c.checkPathRules(opts)
 }
 
-// selfIssued reports whether a CA issued the certificate to itself, as it does when it changes its
-// key. Path lengths do not count such certificates.
-func (c *Certificate) selfIssued() bool { return c.issuer == c.subject }
+// isSelfIssued reports whether a CA issued the certificate to itself, as it does when it changes
+// its key. Path lengths do not count such certificates.
+func (c *Certificate) isSelfIssued() bool { return c.issuer == c.subject }
 
 // CheckSignatureFrom checks that parent is the named issuer of c, may sign certificates, and made
 // the signature. It does not check validity, path length or revocation.
@@ -69,7 +69,7 @@ func (c *Certificate) CheckSignatureFrom(parent *Certificate) error {
 		return ErrIssuerName
 	}
 
-	if err := parent.mayIssue(0, PathOptions{}); err != nil {
+	if err := parent.checkCanIssue(0, PathOptions{}); err != nil {
 		return err
 	}
 

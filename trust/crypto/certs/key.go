@@ -23,19 +23,19 @@ const (
 
 var rsaDigests = map[Algorithm]digests.Algorithm{RS256: digests.SHA256, RS384: digests.SHA384, RS512: digests.SHA512}
 
-// RSAWith returns the algorithm of RSA with this digest, or "" if there is none.
-func RSAWith(digest digests.Algorithm) Algorithm {
-	for a, own := range rsaDigests {
-		if own == digest {
-			return a
+// RSAWithDigest returns the RSA algorithm that uses this digest, or "" if there is none.
+func RSAWithDigest(digest digests.Algorithm) Algorithm {
+	for alg, algDigest := range rsaDigests {
+		if algDigest == digest {
+			return alg
 		}
 	}
 
 	return ""
 }
 
-// Family returns the name under which a key and a grant include a: SM2, or RS256 for RSA with any
-// digest. It is "" if a is not supported.
+// Family returns the name by which keys and grants refer to the algorithm: SM2, or RS256 for RSA
+// with any digest. It returns "" if the algorithm is not supported.
 func (a Algorithm) Family() Algorithm {
 	switch {
 	case a == SM2:
@@ -49,17 +49,17 @@ func (a Algorithm) Family() Algorithm {
 
 // A publicKey contains at most one key. The zero value rejects all signatures.
 type publicKey struct {
-	id  trust.KeyID // see identify
+	id  trust.KeyID // see canonicalID
 	sm2 *sm2sig.PublicKey
-	ec  *ecdsa.PublicKey // a NIST curve; it verifies only certificates and CRLs
+	ec  *ecdsa.PublicKey // a NIST curve; it verifies only certificates and CRLAddresses
 	rsa *rsa.PublicKey
 
-	rsaBits int // also of an RSA key that is unusable
+	rsaBits int // set even if the RSA key is unusable
 }
 
-// identify returns the SM3 of the key's canonical encoding. Only SM2 keys have several accepted
+// canonicalID returns the SM3 of the key's canonical encoding. Only SM2 keys have several accepted
 // encodings. All other keys, including unusable ones, are hashed as encoded.
-func (k publicKey) identify(spki []byte) trust.KeyID {
+func (k publicKey) canonicalID(spki []byte) trust.KeyID {
 	if k.sm2 != nil {
 		return k.sm2.ID()
 	}

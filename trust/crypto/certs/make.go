@@ -27,71 +27,73 @@ const (
 	// MaxValidity is the longest time from NotBefore to NotAfter. Template does not enforce it,
 	// because tests imitate other CAs.
 	MaxValidity = 3653 * 24 * time.Hour
-	// MaxName is the length of a common name or an organization in bytes. RFC 5280 counts characters.
-	MaxName = 64
+	// MaxNameLen is the maximum length of a common name or an organization in bytes. RFC 5280
+	// counts characters.
+	MaxNameLen = 64
 )
 
-// ShortName returns a name as Template writes it. One of more than MaxName bytes is cut, and ends in
-// "…" and eight hexadecimal digits of its SM3, so that names with the same beginning stay distinct.
-func ShortName(name string) string {
-	if len(name) <= MaxName {
+// TruncateName returns a name as Template writes it. A name longer than MaxNameLen bytes is
+// truncated, and ends in "…" and eight hexadecimal digits of its SM3, so that names with the same
+// beginning stay distinct.
+func TruncateName(name string) string {
+	if len(name) <= MaxNameLen {
 		return name
 	}
 
-	end := "…" + sm3.Sum([]byte(name)).String()[:8]
-	return strings.ToValidUTF8(name[:MaxName-len(end)], "") + end
+	suffix := "…" + sm3.Sum([]byte(name)).String()[:8]
+	return strings.ToValidUTF8(name[:MaxNameLen-len(suffix)], "") + suffix
 }
 
 // A Template describes a certificate to create.
 type Template struct {
-	CommonName   string // see ShortName
-	Organization string // likewise
+	CommonName   string // see TruncateName
+	Organization string // see TruncateName
 
 	// OrganizationCode is an optional 统一社会信用代码 for extension 1.2.156.10260.4.1.4.
 	OrganizationCode string
 
 	NotBefore, NotAfter trust.Time
 
-	CA      bool
+	IsCA    bool
 	PathLen int // maximum number of CAs between this CA and an end entity; negative for no limit
 
-	ExtendedKeyUsage []string // object identifiers, dotted, such as TimeStamping; nil: no such extension
-	KeyUsage         KeyUsage // zero: signing, or for a CA signing certificates and CRLs
+	ExtendedKeyUsage []string // dotted OIDs, such as Timestamping; nil omits the extension
+	KeyUsage         KeyUsage // zero means signing or, for a CA, signing certificates and CRLAddresses
 	Hosts            []string // DNS names and IP addresses, as alternative names
-	CRLs             []string // URIs of the distribution point
+	CRLAddresses     []string // URIs of the distribution point
 
 	Serial []byte // big-endian, positive, at most 20 bytes; nil for 16 random bytes
 }
 
-// SelfSigned creates a self-signed certificate: a root if t.CA is set, otherwise an end-entity
-// certificate for pinning.
-func SelfSigned(rand io.Reader, t Template, key *sm2sig.PrivateKey) ([]byte, error) {
-	signed, err := t.fill(rand, key.Public())
+// CreateSelfSigned creates a self-signed certificate: a root if t.IsCA is set, otherwise an
+// end-entity certificate for pinning.
+func CreateSelfSigned(rand io.Reader, t Template, key *sm2sig.PrivateKey) ([]byte, error) {
+	template, err := t.toX509(rand, key.Public())
 	if err != nil {
 		return nil, fmt.Errorf("making a self-signed certificate: %w", err)
 	}
 
-	signed.AuthorityKeyId = signed.SubjectKeyId
-	return create(rand, signed, signed, key.Public(), key)
+	template.AuthorityKeyId = template.SubjectKeyId
+	return createCertificate(rand, template, template, key.Public(), key)
 }
 
-// Issue creates a certificate for public. It fails if issuer is not a CA, if issuerKey does not
+// Issue creates a certificate for publicKey. It fails if issuer is not a CA, if issuerKey does not
 // match issuer, or if the issuer's path length forbids the new certificate.
 func Issue(
 	rand io.Reader,
 	t Template,
-	public *sm2sig.PublicKey,
+	publicKey *sm2sig.PublicKey,
 	issuer *Certificate,
 	issuerKey *sm2sig.PrivateKey,
 ) ([]byte, error) {
-	signed, err := t.fill(rand, public)
+	template, err := t.toX509(rand, publicKey)
 	switch {
 	case err != nil:
-	case !issuer.CA || (issuer.KeyUsagePresent && issuer.KeyUsage&KeyCertSign == 0):
+	case !issuer.IsCA || (issuer.KeyUsagePresent && issuer.KeyUsage&KeyCertSign == 0):
 		err = ErrNotCA
 	case issuer.key.sm2 == nil || issuer.key.sm2.ID() != issuerKey.Public().ID():
 		err = errors.New("the signing key is not the one in the CA's certificate")
-	case t.CA && issuer.PathLen == 0:
+	case t.IsCA && issuer.PathLen == 0:
 		err = fmt.Errorf("%w for a CA: its path length is 0", ErrNotCA)
 	}
 
@@ -100,22 +102,22 @@ func Issue(
 	}
 
 	parent := &smx509.Certificate{RawSubject: issuer.RawSubject, SubjectKeyId: issuer.SubjectKeyID}
-	signed.AuthorityKeyId = issuer.SubjectKeyID
-	return create(rand, signed, parent, public, issuerKey)
+	template.AuthorityKeyId = issuer.SubjectKeyID
+	return createCertificate(rand, template, parent, publicKey, issuerKey)
 }
 
-func create(
+func createCertificate(
 	rand io.Reader,
-	t, parent *smx509.Certificate,
-	public *sm2sig.PublicKey,
+	template, parent *smx509.Certificate,
+	publicKey *sm2sig.PublicKey,
 	key *sm2sig.PrivateKey,
 ) ([]byte, error) {
-	spki, err := smx509.ParsePKIXPublicKey(public.Bytes())
+	spki, err := smx509.ParsePKIXPublicKey(publicKey.Bytes())
 	if err != nil {
 		return nil, fmt.Errorf("making a certificate: %w", err)
 	}
 
-	der, err := smx509.CreateCertificate(rand, t, parent, spki, key.CryptoSigner())
+	der, err := smx509.CreateCertificate(rand, template, parent, spki, key.CryptoSigner())
 	if err != nil {
 		return nil, fmt.Errorf("making a certificate: %w", err)
 	}
@@ -123,7 +125,7 @@ func create(
 	return der, nil
 }
 
-func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certificate, error) {
+func (t Template) toX509(rand io.Reader, publicKey *sm2sig.PublicKey) (*smx509.Certificate, error) {
 	if t.CommonName == "" {
 		return nil, errors.New("the common name is empty")
 	}
@@ -132,24 +134,24 @@ func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certif
 		return nil, fmt.Errorf("the validity ends at %v, which is not after its start %v", t.NotAfter, t.NotBefore)
 	}
 
-	serial, err := t.serial(rand)
+	serial, err := t.serialNumber(rand)
 	if err != nil {
 		return nil, err
 	}
 
-	name := pkix.Name{CommonName: ShortName(t.CommonName), Country: []string{"CN"}}
+	name := pkix.Name{CommonName: TruncateName(t.CommonName), Country: []string{"CN"}}
 	if t.Organization != "" {
-		name.Organization = []string{ShortName(t.Organization)}
+		name.Organization = []string{TruncateName(t.Organization)}
 	}
 
-	keyID := public.ID()
-	c := &smx509.Certificate{
+	keyID := publicKey.ID()
+	cert := &smx509.Certificate{
 		SerialNumber:          serial,
 		Subject:               name,
 		NotBefore:             t.NotBefore.Std(),
 		NotAfter:              t.NotAfter.Std(),
 		MaxPathLen:            -1,
-		CRLDistributionPoints: t.CRLs,
+		CRLDistributionPoints: t.CRLAddresses,
 		SubjectKeyId:          keyID[:20],
 		SignatureAlgorithm:    smx509.SM2WithSM3,
 		KeyUsage:              smx509.KeyUsageDigitalSignature | smx509.KeyUsageContentCommitment,
@@ -157,25 +159,25 @@ func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certif
 
 	// In an end entity, basicConstraints would be an empty sequence, which GmSSL refuses. RFC 5280
 	// lets it be absent.
-	if t.CA {
-		c.BasicConstraintsValid = true
-		c.IsCA = true
-		c.KeyUsage = smx509.KeyUsageCertSign | smx509.KeyUsageCRLSign
+	if t.IsCA {
+		cert.BasicConstraintsValid = true
+		cert.IsCA = true
+		cert.KeyUsage = smx509.KeyUsageCertSign | smx509.KeyUsageCRLSign
 		if t.PathLen >= 0 {
-			c.MaxPathLen = t.PathLen
-			c.MaxPathLenZero = t.PathLen == 0
+			cert.MaxPathLen = t.PathLen
+			cert.MaxPathLenZero = t.PathLen == 0
 		}
 	}
 
 	if t.KeyUsage != 0 {
-		c.KeyUsage = smx509.KeyUsage(t.KeyUsage)
+		cert.KeyUsage = smx509.KeyUsage(t.KeyUsage)
 	}
 
 	for _, host := range t.Hosts {
 		if ip, err := netip.ParseAddr(host); err == nil {
-			c.IPAddresses = append(c.IPAddresses, ip.AsSlice())
+			cert.IPAddresses = append(cert.IPAddresses, ip.AsSlice())
 		} else {
-			c.DNSNames = append(c.DNSNames, host)
+			cert.DNSNames = append(cert.DNSNames, host)
 		}
 	}
 
@@ -190,11 +192,11 @@ func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certif
 			oid = append(oid, n)
 		}
 
-		c.UnknownExtKeyUsage = append(c.UnknownExtKeyUsage, oid)
+		cert.UnknownExtKeyUsage = append(cert.UnknownExtKeyUsage, oid)
 	}
 
 	if t.OrganizationCode != "" {
-		if _, ok := organizationCode([]byte(t.OrganizationCode)); !ok {
+		if _, ok := parseOrganizationCode([]byte(t.OrganizationCode)); !ok {
 			return nil, errors.New("the organization code has characters other than letters, digits and hyphens")
 		}
 
@@ -203,13 +205,13 @@ func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certif
 			return nil, fmt.Errorf("encoding the organization code: %w", err)
 		}
 
-		c.ExtraExtensions = []pkix.Extension{{Id: stdasn1.ObjectIdentifier{1, 2, 156, 10260, 4, 1, 4}, Value: value}}
+		cert.ExtraExtensions = []pkix.Extension{{Id: stdasn1.ObjectIdentifier{1, 2, 156, 10260, 4, 1, 4}, Value: value}}
 	}
 
-	return c, nil
+	return cert, nil
 }
 
-func (t Template) serial(rand io.Reader) (*big.Int, error) {
+func (t Template) serialNumber(rand io.Reader) (*big.Int, error) {
 	raw := bytes.Clone(t.Serial)
 	if raw == nil {
 		raw = make([]byte, 16)

@@ -15,32 +15,32 @@ import (
 
 // A CRLTemplate describes a CRL to create.
 type CRLTemplate struct {
-	Number                 *big.Int // nil: none
-	Base                   *big.Int // makes it a delta CRL to the complete one with this number
+	Number                 *big.Int // nil omits the CRL number
+	BaseNumber             *big.Int // if set, the CRL is a delta of the complete CRL with this number
 	ThisUpdate, NextUpdate trust.Time
 	Entries                []RevokedEntry
-	Extra                  []pkix.Extension // appended to the key identifier and number; the OIDs must be valid
+	ExtraExtensions        []pkix.Extension // appended to the key identifier and number; the OIDs must be valid
 }
 
-// MakeCRL creates a signed CRL for tools and tests. It does not validate t, so it can create CRLs
-// that ParseCRL rejects.
+// MakeCRL creates a signed CRL for tools and tests. It does not validate t, so it can create
+// CRLAddresses that ParseCRL rejects.
 func MakeCRL(t CRLTemplate, issuer *Certificate, key *sm2sig.PrivateKey) ([]byte, error) {
 	if issuer.key.sm2 == nil || !issuer.key.sm2.Equal(key.Public()) {
 		return nil, errors.New("making a CRL: the signing key is not the one in the CA's certificate")
 	}
 
 	extensions := [][]byte{
-		encodeExtension(idCE(35), false, der.Sequence(der.Element(asn1.Tag(0).ContextSpecific(), issuer.SubjectKeyID))),
+		encodeExtension(extensionOID(35), false, der.Sequence(der.Element(asn1.Tag(0).ContextSpecific(), issuer.SubjectKeyID))),
 	}
 	if t.Number != nil {
-		extensions = append(extensions, encodeExtension(idCE(20), false, der.BigInt(t.Number)))
+		extensions = append(extensions, encodeExtension(extensionOID(20), false, der.BigInt(t.Number)))
 	}
 
-	if t.Base != nil {
-		extensions = append(extensions, encodeExtension(idCE(27), true, der.BigInt(t.Base)))
+	if t.BaseNumber != nil {
+		extensions = append(extensions, encodeExtension(extensionOID(27), true, der.BigInt(t.BaseNumber)))
 	}
 
-	for _, e := range t.Extra {
+	for _, e := range t.ExtraExtensions {
 		extensions = append(extensions, encodeExtension(der.OID(e.Id...), e.Critical, e.Value))
 	}
 
@@ -63,22 +63,22 @@ func MakeCRL(t CRLTemplate, issuer *Certificate, key *sm2sig.PrivateKey) ([]byte
 func (e *RevokedEntry) encode() []byte {
 	var extensions []byte
 	if e.Reason != Unspecified {
-		extensions = encodeExtension(idCE(21), false, der.Enum(int(e.Reason)))
+		extensions = encodeExtension(extensionOID(21), false, der.Enum(int(e.Reason)))
 	}
 
-	if !e.Invalid.IsZero() {
-		extensions = append(extensions, encodeExtension(idCE(24), false, der.GeneralizedTime(e.Invalid))...)
+	if !e.InvalidityDate.IsZero() {
+		extensions = append(extensions, encodeExtension(extensionOID(24), false, der.GeneralizedTime(e.InvalidityDate))...)
 	}
 
-	return der.Sequence(e.SerialDER, encodeTime(e.Revoked), der.If(extensions != nil, der.Sequence(extensions)))
+	return der.Sequence(e.SerialDER, encodeTime(e.RevokedAt), der.If(extensions != nil, der.Sequence(extensions)))
 }
 
 func encodeExtension(id []byte, critical bool, value []byte) []byte {
 	return der.Sequence(id, der.If(critical, der.True()), der.Octets(value))
 }
 
-// idCE returns the OID of a standard X.509 extension.
-func idCE(last int) []byte { return der.OID(2, 5, 29, last) }
+// extensionOID returns the OID of a standard X.509 extension.
+func extensionOID(lastArc int) []byte { return der.OID(2, 5, 29, lastArc) }
 
 // encodeTime returns a UTCTime for the years 1950 to 2049 and a GeneralizedTime otherwise, as RFC
 // 5280 requires.

@@ -42,7 +42,7 @@ func caTemplate(name string, pathLen int) certs.Template {
 		Organization: "Test Authority",
 		NotBefore:    begin,
 		NotAfter:     begin.Add(3650 * day),
-		CA:           true,
+		IsCA:         true,
 		PathLen:      pathLen,
 	}
 }
@@ -70,7 +70,7 @@ func newRoot(t testing.TB, template certs.Template) authority {
 
 func rootWithKey(t testing.TB, template certs.Template, key *sm2sig.PrivateKey) authority {
 	t.Helper()
-	der, err := certs.SelfSigned(rand.Reader, template, key)
+	der, err := certs.CreateSelfSigned(rand.Reader, template, key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,9 +116,9 @@ func TestMadeCertificates(t *testing.T) {
 		t.Error("KeyID() is not the key's own id")
 	}
 
-	if !root.CA || root.PathLen != -1 || !sub.CA || sub.PathLen != 0 || leaf.CA || leaf.PathLen != -1 {
+	if !root.IsCA || root.PathLen != -1 || !sub.IsCA || sub.PathLen != 0 || leaf.IsCA || leaf.PathLen != -1 {
 		t.Errorf("cA and path length: root %v %d, sub %v %d, leaf %v %d",
-			root.CA, root.PathLen, sub.CA, sub.PathLen, leaf.CA, leaf.PathLen)
+			root.IsCA, root.PathLen, sub.IsCA, sub.PathLen, leaf.IsCA, leaf.PathLen)
 	}
 
 	if root.KeyUsage != certs.KeyCertSign|certs.CRLSign ||
@@ -145,11 +145,11 @@ func TestMadeCertificates(t *testing.T) {
 		t.Error("key identifiers do not match")
 	}
 
-	if err := leaf.CanSign(certs.SignDocuments); err != nil {
+	if err := leaf.CheckCanSign(certs.SignDocuments); err != nil {
 		t.Errorf("CanSign of the leaf = %v", err)
 	}
 
-	if err := root.CanSign(certs.SignDocuments); !errors.Is(err, certs.ErrKeyUsage) {
+	if err := root.CheckCanSign(certs.SignDocuments); !errors.Is(err, certs.ErrKeyUsage) {
 		t.Errorf("CanSign of the root = %v, want ErrKeyUsage", err)
 	}
 

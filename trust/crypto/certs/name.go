@@ -18,9 +18,9 @@ import (
 
 // Limits on the display form of a name.
 const (
-	maxNameText  = 512 // bytes of the whole text
-	maxValueText = 128 // runes of one value
-	maxNameParts = 32  // relative names
+	maxNameTextBytes = 512 // for the whole text
+	maxValueRunes    = 128 // for one value
+	maxNameParts     = 32  // number of RDNs
 )
 
 var attributeNames = map[string]string{
@@ -40,13 +40,13 @@ var attributeNames = map[string]string{
 // NameText formats the DER of a name like Certificate.SubjectText. It returns "" if the name is
 // unreadable.
 func NameText(raw []byte) string {
-	text, _ := nameText(raw)
+	text, _ := formatName(raw)
 	return text
 }
 
-// nameText formats a name for display in RFC 4514 order. It replaces unprintable characters and
+// formatName formats a name for display in RFC 4514 order. It replaces unprintable characters and
 // skips empty RDNs.
-func nameText(raw []byte) (string, error) {
+func formatName(raw []byte) (string, error) {
 	parts, err := nameParts(raw)
 	if err != nil {
 		return "", err
@@ -54,7 +54,7 @@ func nameText(raw []byte) (string, error) {
 
 	slices.Reverse(parts)
 	text := strings.Join(parts, ",")
-	for len(text) > maxNameText {
+	for len(text) > maxNameTextBytes {
 		_, size := utf8.DecodeLastRuneInString(text)
 		text = text[:len(text)-size]
 	}
@@ -114,7 +114,7 @@ func attributeText(oid stdasn1.ObjectIdentifier, tag asn1.Tag, value []byte) str
 	}
 
 	if !slices.Contains(stringTypes, tag) {
-		return name + "=#" + hex.EncodeToString(value[:min(len(value), maxValueText)])
+		return name + "=#" + hex.EncodeToString(value[:min(len(value), maxValueRunes)])
 	}
 
 	text := string(value)
@@ -125,7 +125,7 @@ func attributeText(oid stdasn1.ObjectIdentifier, tag asn1.Tag, value []byte) str
 	var b strings.Builder
 	for i, r := range []rune(text) {
 		switch {
-		case i == maxValueText:
+		case i == maxValueRunes:
 			return name + "=" + b.String() + "…"
 		case !characters.Printable(r):
 			r = utf8.RuneError

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 )
 
-// codeExtensions are the further extensions in which CAs write the unified social credit code: the
-// registration and tax numbers of GM/T 0015, the three older extensions that preceded that
+// codeExtensions are the additional extensions in which CAs write the unified social credit code:
+// the registration and tax numbers of GM/T 0015, the three older extensions that preceded that
 // standard, and Guangdong CA's own.
 var codeExtensions = []string{
 	"1.2.156.10260.4.1.3",
@@ -21,48 +21,50 @@ var codeExtensions = []string{
 	"1.2.86.11.7.7550243.1",
 }
 
-// readOtherCode keeps the value of one of the codeExtensions. It ignores a malformed value, because
-// no verdict depends on it.
-func (c *Certificate) readOtherCode(id string, value cryptobyte.String) {
+// readAdditionalCode stores the value of one of the codeExtensions. It ignores a malformed value,
+// because no verdict depends on it.
+func (c *Certificate) readAdditionalCode(id string, value cryptobyte.String) {
 	if !slices.Contains(codeExtensions, id) {
 		return
 	}
 
-	if code, ok := organizationCode(value); ok {
-		c.otherCodes = append(c.otherCodes, code)
+	if code, ok := parseOrganizationCode(value); ok {
+		c.additionalCodes = append(c.additionalCodes, code)
 	}
 }
 
-// PossibleCodes returns the texts that may be the code of the certificate's owner: OrganizationCode
-// and the values of other extensions for such codes, and each run of digits and capitals in the
-// subject name. The caller must check their form. One may be a citizen number.
-func (c *Certificate) PossibleCodes() (inExtensions, inName []string) {
+// CandidateOwnerCodes returns the texts that may be the code of the certificate's owner:
+// OrganizationCode and the values of other extensions for such codes, and each run of digits and
+// capitals in the subject name. The caller must check their form. Any of them may be a citizen
+// number.
+func (c *Certificate) CandidateOwnerCodes() (inExtensions, inName []string) {
 	inName = strings.FieldsFunc(c.SubjectText, func(r rune) bool {
 		return (r < '0' || r > '9') && (r < 'A' || r > 'Z')
 	})
 
-	return append(strings.Fields(c.orgCode), c.otherCodes...), inName
+	return append(strings.Fields(c.orgCode), c.additionalCodes...), inName
 }
 
-// CommonName returns the subject's last common name, or "". It may be a serial number, so people
-// get DisplayName instead.
+// CommonName returns the subject's last common name, or "". It may be a serial number, so use
+// DisplayName for display.
 func (c *Certificate) CommonName() string { return cmp.Or(c.subjectValues("CN")...) }
 
 var (
-	// numbers matches what CAs write beside a name: a code or serial number of at least seven
-	// digits, and the counters in 041@…@1.
-	numbers = regexp.MustCompile(`^\d+@|@\d+$|[(（]?(?:[A-Z]*\d){7,}[A-Z]*[)）]?`)
-	// word matches a letter beyond ASCII, or a Latin word of three letters or more. A country code
-	// or a serial number has neither.
-	word = regexp.MustCompile(`[^\PL[:ascii:]]|(?:^|[[:^alnum:]])[[:alpha:]]{3,}\d?(?:$|[[:^alnum:]])`)
+	// nameNumberPattern matches what CAs write beside a name: a code or serial number of at least
+	// seven digits, and the counters in 041@…@1.
+	nameNumberPattern = regexp.MustCompile(`^\d+@|@\d+$|[(（]?(?:[A-Z]*\d){7,}[A-Z]*[)）]?`)
+	// wordPattern matches a letter beyond ASCII, or a Latin word of three letters or more. A
+	// country code or a serial number has neither.
+	wordPattern = regexp.MustCompile(`[^\PL[:ascii:]]|(?:^|[[:^alnum:]])[[:alpha:]]{3,}\d?(?:$|[[:^alnum:]])`)
 )
 
 // OwnerName returns the name of the certificate's owner without codes, or "" if the subject has
-// none. Some CAs fill the common names with a serial number or "CN", so it is the last common name
-// that has a word, or else the last such organization. The applicant may have chosen it.
+// none. Some CAs fill the common names with a serial number or "CN", so the result is the last
+// common name that contains a word, or else the last such organization. The applicant may have
+// chosen the name.
 func (c *Certificate) OwnerName() string {
 	for _, value := range append(c.subjectValues("CN"), c.subjectValues("O")...) {
-		if name := strings.Trim(numbers.ReplaceAllString(value, ""), " @_-"); word.MatchString(name) {
+		if name := strings.Trim(nameNumberPattern.ReplaceAllString(value, ""), " @_-"); wordPattern.MatchString(name) {
 			return name
 		}
 	}

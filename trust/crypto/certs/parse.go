@@ -20,8 +20,8 @@ const MaxSize = 64 << 10
 // MaxPEMSize is the maximum size of a PEM file in bytes.
 const MaxPEMSize = 4 << 20
 
-// maxSerial is the maximum size of a serial number in bytes. RFC 5280 allows 20.
-const maxSerial = 64
+// maxSerialSize is the maximum size of a serial number in bytes. RFC 5280 allows 20.
+const maxSerialSize = 64
 
 // Parse parses a DER certificate.
 //
@@ -44,14 +44,14 @@ func Parse(der []byte) (*Certificate, error) {
 }
 
 // ParsePEM parses all certificates in a PEM file, in order, and ignores text between them. A
-// damaged block or a block of another type is an error, so that no certificate is silently dropped.
+// corrupt block or a block of another type is an error, so that no certificate is silently dropped.
 func ParsePEM(data []byte) ([]*Certificate, error) {
 	if len(data) > MaxPEMSize {
 		return nil, fmt.Errorf("parsing a PEM file: %d bytes, want at most %d", len(data), MaxPEMSize)
 	}
 
-	begun := bytes.Count(data, []byte("-----BEGIN "))
-	var all []*Certificate
+	blockCount := bytes.Count(data, []byte("-----BEGIN "))
+	var certs []*Certificate
 	for rest := data; ; {
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil {
@@ -59,26 +59,26 @@ func ParsePEM(data []byte) ([]*Certificate, error) {
 		}
 
 		if block.Type != "CERTIFICATE" {
-			return nil, fmt.Errorf("parsing a PEM file: block %d is %.40q, want CERTIFICATE", len(all)+1, block.Type)
+			return nil, fmt.Errorf("parsing a PEM file: block %d is %.40q, want CERTIFICATE", len(certs)+1, block.Type)
 		}
 
 		c, err := Parse(block.Bytes)
 		if err != nil {
-			return nil, fmt.Errorf("parsing a PEM file: block %d: %w", len(all)+1, err)
+			return nil, fmt.Errorf("parsing a PEM file: block %d: %w", len(certs)+1, err)
 		}
 
-		all = append(all, c)
+		certs = append(certs, c)
 	}
 
-	if len(all) == 0 {
+	if len(certs) == 0 {
 		return nil, errors.New("parsing a PEM file: it has no certificate")
 	}
 
-	if len(all) != begun {
-		return nil, fmt.Errorf("parsing a PEM file: %d blocks begin, but only %d are complete", begun, len(all))
+	if len(certs) != blockCount {
+		return nil, fmt.Errorf("parsing a PEM file: %d blocks begin, but only %d are complete", blockCount, len(certs))
 	}
 
-	return all, nil
+	return certs, nil
 }
 
 // parseCertificate parses the fields that this package uses. The result retains der.
@@ -88,19 +88,19 @@ func parseCertificate(der []byte) (*Certificate, error) {
 		return nil, err
 	}
 
-	if _, form := sm2sig.Normalize(c.signature); c.signatureAlg.kind == digests.SM2 && form != sm2sig.FormDER {
+	if _, form := sm2sig.Normalize(c.signature); c.signatureAlg.keyType == digests.SM2 && form != sm2sig.FormDER {
 		c.Defects = append(c.Defects, "signature is not in DER")
 	}
 
 	var keyDefects []string
 	c.key, keyDefects = parseKey(c.RawSPKI)
-	c.key.id = c.key.identify(c.RawSPKI)
+	c.key.id = c.key.canonicalID(c.RawSPKI)
 	c.Defects = append(c.Defects, keyDefects...)
 	if c.KeyUsage&signingUsages != 0 && c.KeyUsage&encryptingUsages != 0 {
 		c.Defects = append(c.Defects, "mixed key usage: the same key signs and encrypts")
 	}
 
-	if err := c.checkCritical(); err != nil {
+	if err := c.checkCriticalExtensions(); err != nil {
 		c.Defects = append(c.Defects, err.Error())
 	}
 
@@ -151,12 +151,12 @@ func (c *Certificate) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, er
 		}
 	}
 
-	// These texts are for display only. Comparisons use NameOf.
-	if c.SubjectText, err = nameText(c.RawSubject); err != nil {
+	// These texts are for display only. Comparisons use CanonicalName.
+	if c.SubjectText, err = formatName(c.RawSubject); err != nil {
 		c.Defects = append(c.Defects, fmt.Sprintf("unreadable subject name: %v", err))
 	}
 
-	if c.IssuerText, err = nameText(c.RawIssuer); err != nil {
+	if c.IssuerText, err = formatName(c.RawIssuer); err != nil {
 		c.Defects = append(c.Defects, fmt.Sprintf("unreadable issuer name: %v", err))
 	}
 
@@ -164,8 +164,8 @@ func (c *Certificate) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, er
 }
 
 func (c *Certificate) readSerial(serial []byte) error {
-	if len(serial) == 0 || len(serial) > maxSerial {
-		return fmt.Errorf("serial number of %d bytes, want 1 to %d", len(serial), maxSerial)
+	if len(serial) == 0 || len(serial) > maxSerialSize {
+		return fmt.Errorf("serial number of %d bytes, want 1 to %d", len(serial), maxSerialSize)
 	}
 
 	shortest := shortestInteger(serial)

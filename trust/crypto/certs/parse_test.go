@@ -164,7 +164,7 @@ func TestParseTolerates(t *testing.T) {
 			c.validity = sequence(element(24, []byte("20260101000000Z")), element(24, []byte("20990101000000Z")))
 		}, "", nil, func(c *certs.Certificate) bool { return c.NotAfter.String() == "2099-01-01T00:00:00Z" }},
 		"v1": {func(c *crafted) { c.version = -1 }, "", nil, func(c *certs.Certificate) bool {
-			return !c.CA && !c.KeyUsagePresent
+			return !c.IsCA && !c.KeyUsagePresent
 		}},
 		"no key usage": {
 			func(c *crafted) { c.extensions = []extension{{"2.5.29.14", false, element(4, []byte("id"))}} },
@@ -290,7 +290,7 @@ func TestParseTolerates(t *testing.T) {
 			t.Errorf("%s: defects = %q, want %q", name, defects, c.defect)
 		}
 
-		if err := got.CanSign(certs.SignDocuments); !errors.Is(err, c.signing) {
+		if err := got.CheckCanSign(certs.SignDocuments); !errors.Is(err, c.signing) {
 			t.Errorf("%s: CanSign = %v, want %v", name, err, c.signing)
 		}
 
@@ -509,7 +509,7 @@ func FuzzParse(f *testing.F) {
 
 		_, _ = pathTo(c, []*certs.Certificate{c}, []*certs.Certificate{root.Certificate})
 		certs.AllInForce([]*certs.Certificate{c}, trust.Time(0))
-		_ = c.CanSign(certs.SignDocuments)
+		_ = c.CheckCanSign(certs.SignDocuments)
 		c.Verify(certs.SM2, der, make([]byte, 64))
 	})
 }

@@ -12,7 +12,7 @@ import (
 // chains have two to four.
 const MaxPathLength = 6
 
-// Errors of Path.
+// Errors of FindPath.
 var (
 	// ErrNoPath is returned when no path leads from the certificate to a root.
 	ErrNoPath = errors.New("no path to a root")
@@ -23,177 +23,178 @@ var (
 
 // PathOptions are the requirements on a path.
 type PathOptions struct {
-	// all certificates must be in force at this time; zero skips the check
-	At trust.Time
-	// all certificates must allow this use
+	// InForceAt is the time at which all certificates must be in force. Zero skips the check.
+	InForceAt trust.Time
+	// Use is the use that all certificates must allow.
 	Use Use
-	// the first certificate acts as an issuer: if it is a CA, it counts against path lengths
+	// FirstIsCertificateIssuer treats the first certificate as an issuer: if it is a CA, it counts
+	// against path lengths.
 	FirstIsCertificateIssuer bool
-	// Renewed allows the path to start at any certificate with the same name and key.
-	Renewed bool
-	Avoid   func(*Certificate) bool // if not nil, the path has no certificate for which it returns true
+	// AllowRenewed allows the path to start at any certificate with the same name and key.
+	AllowRenewed bool
+	Exclude      func(*Certificate) bool // if not nil, the path has no certificate for which it returns true
 	// SignedBy, if not nil, is a CA whose key is known to have signed the certificate. The
 	// signature is not verified again.
 	SignedBy *Certificate
 }
 
-// Path returns a shortest path from c to a root, starting with c, by the rules of docs/spec.md. If
-// c is a root, the path contains only c.
+// FindPath returns a shortest path from c to a root, starting with c, by the rules of docs/spec.md.
+// If c is a root, the path contains only c.
 //
 // The error wraps ErrNoPath and the reason, or an error from b. After a budget error, a path may
 // still exist. A nil b is unlimited. For any input, the pool verifies each signature at most once,
 // and a search visits each issuer at most MaxPathLength times.
-func (p *Pool) Path(c *Certificate, a PathOptions, b *budget.Budget) ([]*Certificate, error) {
-	s := search{pool: p, options: a, fewest: make(map[*issuer]int), reason: ErrIssuerName}
-	level, root := s.begin(c)
+func (p *Pool) FindPath(c *Certificate, opts PathOptions, b *budget.Budget) ([]*Certificate, error) {
+	s := pathSearch{pool: p, options: opts, minCAsBelow: make(map[*issuer]int), lastErr: ErrIssuerName}
+	level, root := s.initialSteps(c)
 	if root != nil {
 		return root.path(1), nil
 	}
 
 	for length := 2; length <= MaxPathLength && len(level) > 0; length++ {
-		var next []*step
-		for _, below := range level {
-			by, err := s.issuerOf(below.certificate, c, b)
+		var nextLevel []*pathStep
+		for _, child := range level {
+			issuer, err := s.issuerOf(child.certificate, c, b)
 			if err != nil {
 				return nil, fmt.Errorf("looking for a path: %w", err)
 			}
 
-			above, root := s.climb(below, by)
+			parents, root := s.extendPath(child, issuer)
 			if root != nil {
 				return root.path(length), nil
 			}
 
-			next = append(next, above...)
+			nextLevel = append(nextLevel, parents...)
 		}
 
-		level = next
+		level = nextLevel
 	}
 
-	return nil, fmt.Errorf("%w: %w", ErrNoPath, s.reason)
+	return nil, fmt.Errorf("%w: %w", ErrNoPath, s.lastErr)
 }
 
-// issuerOf is Pool.issuerOf for a search that started at first.
-func (s *search) issuerOf(c, first *Certificate, b *budget.Budget) (*issuer, error) {
-	if ca := s.options.SignedBy; ca != nil && c == first {
+// issuerOf is Pool.issuerOf for a search that started at leaf.
+func (s *pathSearch) issuerOf(c, leaf *Certificate, b *budget.Budget) (*issuer, error) {
+	if ca := s.options.SignedBy; ca != nil && c == leaf {
 		return s.pool.issuers[issuerID{c.issuer, ca.key.id}], nil
 	}
 
 	return s.pool.issuerOf(c, b)
 }
 
-// begin returns the starting steps, or a starting step that is already a root.
-func (s *search) begin(c *Certificate) (first []*step, root *step) {
-	if by := s.pool.issuers[issuerID{c.subject, c.key.id}]; s.options.Renewed && by != nil {
-		return s.climb(&step{}, by)
+// initialSteps returns the starting steps, or a starting step that is already a root.
+func (s *pathSearch) initialSteps(c *Certificate) (steps []*pathStep, root *pathStep) {
+	if issuer := s.pool.issuers[issuerID{c.subject, c.key.id}]; s.options.AllowRenewed && issuer != nil {
+		return s.extendPath(&pathStep{}, issuer)
 	}
 
-	if err := c.allows(s.options); err != nil {
-		s.reason = err
+	if err := c.checkPathRules(s.options); err != nil {
+		s.lastErr = err
 		return nil, nil
 	}
 
-	own := &step{certificate: c}
-	if s.options.FirstIsCertificateIssuer && c.CA && !c.selfIssued() {
-		own.cas = 1
+	leafStep := &pathStep{certificate: c}
+	if s.options.FirstIsCertificateIssuer && c.IsCA && !c.isSelfIssued() {
+		leafStep.caCount = 1
 	}
 
 	if s.pool.roots[c.digest] {
-		return nil, own
+		return nil, leafStep
 	}
 
-	return []*step{own}, nil
+	return []*pathStep{leafStep}, nil
 }
 
-// A search is a breadth-first search from a certificate towards the roots.
-type search struct {
+// A pathSearch is a breadth-first search from a certificate towards the roots.
+type pathSearch struct {
 	pool    *Pool
 	options PathOptions
-	// fewest records the lowest number of CAs below each visited issuer. A later visit has a longer
-	// path, so it only helps if it has fewer CAs. This also prevents cycles.
-	fewest map[*issuer]int
-	reason error // why the most advanced attempt failed
+	// minCAsBelow records the lowest number of CAs below each visited issuer. A later visit has a
+	// longer path, so it only helps if it has fewer CAs. This also prevents cycles.
+	minCAsBelow map[*issuer]int
+	lastErr     error // why the most advanced attempt failed
 }
 
-// A step is a certificate in a partial path, linked to the step below it.
-type step struct {
+// A pathStep is a certificate in a partial path, linked to the step below it.
+type pathStep struct {
 	certificate *Certificate
-	below       *step
-	cas         int // CAs at or below this step, excluding self-issued ones
+	child       *pathStep
+	caCount     int // CAs at or below this step, excluding self-issued ones
 }
 
-// path returns the length certificates of the path, leaf first.
-func (s *step) path(length int) []*Certificate {
+// path returns the path that ends at s, leaf first. length is the number of certificates in it.
+func (s *pathStep) path(length int) []*Certificate {
 	path := make([]*Certificate, length)
 	for i := length - 1; i >= 0; i-- {
 		path[i] = s.certificate
-		s = s.below
+		s = s.child
 	}
 
 	return path
 }
 
-// climb extends a path by each usable certificate of an issuer. It stops at the first root.
-func (s *search) climb(below *step, by *issuer) (above []*step, root *step) {
-	if by == nil {
-		if below.below == nil && len(s.pool.byName[below.certificate.issuer]) > 0 {
-			s.reason = below.certificate.SignatureError()
+// extendPath extends a path by each usable certificate of an issuer. It stops at the first root.
+func (s *pathSearch) extendPath(child *pathStep, issuer *issuer) (parents []*pathStep, root *pathStep) {
+	if issuer == nil {
+		if child.child == nil && len(s.pool.byName[child.certificate.issuer]) > 0 {
+			s.lastErr = child.certificate.SignatureError()
 		}
 
 		return nil, nil
 	}
 
-	if before, reached := s.fewest[by]; reached && before <= below.cas {
+	if prevCount, visited := s.minCAsBelow[issuer]; visited && prevCount <= child.caCount {
 		return nil, nil
 	}
 
-	s.fewest[by] = below.cas
-	for _, ca := range by.certificates {
-		if err := ca.mayIssue(below.cas, s.options); err != nil {
-			s.reason = err
+	s.minCAsBelow[issuer] = child.caCount
+	for _, ca := range issuer.certificates {
+		if err := ca.checkCanIssue(child.caCount, s.options); err != nil {
+			s.lastErr = err
 			continue
 		}
 
-		up := &step{certificate: ca, below: below, cas: below.cas}
-		if !ca.selfIssued() {
-			up.cas++
+		parent := &pathStep{certificate: ca, child: child, caCount: child.caCount}
+		if !ca.isSelfIssued() {
+			parent.caCount++
 		}
 
 		if s.pool.roots[ca.digest] {
-			return nil, up
+			return nil, parent
 		}
 
-		above = append(above, up)
+		parents = append(parents, parent)
 	}
 
-	if len(above) > 0 {
-		s.reason = errNoRoot
+	if len(parents) > 0 {
+		s.lastErr = errNoRoot
 	}
 
-	return above, nil
+	return parents, nil
 }
 
 var errNoRoot = errors.New("its chain of certificate issuers does not reach a root")
 
 // CheckPath checks the constraints of a path that was assembled from verified segments. It does not
 // verify signatures.
-func CheckPath(path []*Certificate, a PathOptions) error {
+func CheckPath(path []*Certificate, opts PathOptions) error {
 	if len(path) > MaxPathLength {
 		return fmt.Errorf("%w: %d certificates, at most %d", ErrNoPath, len(path), MaxPathLength)
 	}
 
-	cas := 0
+	caCount := 0
 	for i, c := range path {
-		err := c.allows(a)
+		err := c.checkPathRules(opts)
 		if i > 0 {
-			err = c.mayIssue(cas, a)
+			err = c.checkCanIssue(caCount, opts)
 		}
 
 		if err != nil {
 			return fmt.Errorf("%w: certificate %d: %w", ErrNoPath, i+1, err)
 		}
 
-		if (i > 0 || (a.FirstIsCertificateIssuer && c.CA)) && !c.selfIssued() {
-			cas++
+		if (i > 0 || (opts.FirstIsCertificateIssuer && c.IsCA)) && !c.isSelfIssued() {
+			caCount++
 		}
 	}
 
@@ -202,9 +203,9 @@ func CheckPath(path []*Certificate, a PathOptions) error {
 
 // AllInForce reports whether every certificate in path is in force at the given time. If not, it
 // returns the first that fails.
-func AllInForce(path []*Certificate, at trust.Time) (bad *Certificate, ok bool) {
+func AllInForce(path []*Certificate, t trust.Time) (failedCert *Certificate, ok bool) {
 	for _, c := range path {
-		if !c.InForce(at) {
+		if !c.InForce(t) {
 			return c, false
 		}
 	}

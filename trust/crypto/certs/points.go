@@ -18,21 +18,21 @@ const maxPointNames = 16
 
 // pointNames are the names of distribution points (RFC 5280, 4.2.1.13).
 type pointNames struct {
-	uris, dns []string
-	ends      []int // for each point with URIs, the length of uris after it
+	uris, dirNames []string
+	groupEnds      []int // for each point with URIs, the index in uris at which its URIs end
 }
 
 // CRLAddresses returns the distinct URIs of cRLDistributionPoints and then of freshestCRL (RFC
 // 5280, 4.2.1.15), in order and as written, but in UTF-8. They may be unusable; see
 // crladdress.Parse. It omits points that serve only some reasons or another issuer's CRL.
 //
-// A directoryName has no server, so it is no address by itself. But if an LDAP URI names only a
+// A directoryName has no server, so it is not an address by itself. But if an LDAP URI names only a
 // server and a base, such as ldap://host/c=cn, and a directoryName lies below that base, the result
 // has the address of that entry instead.
 func (c *Certificate) CRLAddresses() (addresses []string) {
 	for _, uri := range append(
-		readPoints(c.crlPoints, c.RawIssuer).uris,
-		readPoints(c.deltaPoints, c.RawIssuer).uris...,
+		readDistributionPoints(c.crlPoints, c.RawIssuer).uris,
+		readDistributionPoints(c.deltaPoints, c.RawIssuer).uris...,
 	) {
 		if !slices.Contains(addresses, uri) {
 			addresses = append(addresses, uri)
@@ -45,16 +45,16 @@ func (c *Certificate) CRLAddresses() (addresses []string) {
 // CRLPoints returns the distribution points that cRLDistributionPoints names, by URI or by
 // directoryName.
 func (c *Certificate) CRLPoints() []crladdress.Point {
-	return readPoints(c.crlPoints, c.RawIssuer).points()
+	return readDistributionPoints(c.crlPoints, c.RawIssuer).points()
 }
 
-// CRLAlternatives returns the addresses of cRLDistributionPoints, grouped by DistributionPoint.
-// Those of one group serve the same CRL (RFC 5280, 4.2.1.13). Another group may serve a copy of it,
-// or its delta CRL.
+// CRLAlternatives returns the addresses of cRLDistributionPoints, grouped by DistributionPoint. The
+// addresses in a group serve the same CRL (RFC 5280, 4.2.1.13). Another group may serve a copy of
+// that CRL, or its delta CRL.
 func (c *Certificate) CRLAlternatives() (groups [][]string) {
-	names := readPoints(c.crlPoints, c.RawIssuer)
+	names := readDistributionPoints(c.crlPoints, c.RawIssuer)
 	start := 0
-	for _, end := range names.ends {
+	for _, end := range names.groupEnds {
 		groups = append(groups, names.uris[start:end:end])
 		start = end
 	}
@@ -62,40 +62,42 @@ func (c *Certificate) CRLAlternatives() (groups [][]string) {
 	return groups
 }
 
-// NamesCRL reports whether c has the extension cRLDistributionPoints or freshestCRL.
-func (c *Certificate) NamesCRL() bool { return len(c.crlPoints) > 0 || c.NamesDelta() }
+// HasCRLPoints reports whether c has the extension cRLDistributionPoints or freshestCRL.
+func (c *Certificate) HasCRLPoints() bool { return len(c.crlPoints) > 0 || c.HasFreshestCRL() }
 
-// NamesDelta reports whether c has the extension freshestCRL.
-func (c *Certificate) NamesDelta() bool { return len(c.deltaPoints) > 0 }
+// HasFreshestCRL reports whether c has the extension freshestCRL.
+func (c *Certificate) HasFreshestCRL() bool { return len(c.deltaPoints) > 0 }
 
-// readPoints reads the value of cRLDistributionPoints or freshestCRL up to the first malformed part.
-func readPoints(value cryptobyte.String, issuer []byte) (names pointNames) {
+// readDistributionPoints reads the value of cRLDistributionPoints or freshestCRL up to the first
+// malformed part.
+func readDistributionPoints(value cryptobyte.String, issuer []byte) (names pointNames) {
 	var list, point, name cryptobyte.String
 	if !value.ReadASN1(&list, asn1.SEQUENCE) {
 		return names
 	}
 
 	for list.ReadASN1(&point, asn1.SEQUENCE) {
-		// no reasons and no cRLIssuer
+		// Accept only points that have neither reasons nor cRLIssuer.
 		if point.ReadASN1(&name, asn1.Tag(0).Constructed().ContextSpecific()) && point.Empty() {
-			before := len(names.uris)
+			prevCount := len(names.uris)
 			names.read(name, issuer)
-			if len(names.uris) > before {
-				names.ends = append(names.ends, len(names.uris))
+			if len(names.uris) > prevCount {
+				names.groupEnds = append(names.groupEnds, len(names.uris))
 			}
 		}
 	}
 
 	for i, uri := range names.uris {
-		names.uris[i] = entryBelow(uri, names.dns)
+		names.uris[i] = resolveLDAPEntry(uri, names.dirNames)
 	}
 
 	return names
 }
 
-// entryBelow returns the address of the first of dns that lies below the LDAP base uri, or else uri.
-func entryBelow(uri string, dns []string) string {
-	for _, dn := range dns {
+// resolveLDAPEntry returns the address of the first of dirNames that lies below the LDAP base uri.
+// If there is none, it returns uri.
+func resolveLDAPEntry(uri string, dirNames []string) string {
+	for _, dn := range dirNames {
 		if a, err := crladdress.Parse(uri); err == nil {
 			if entry, ok := a.Below(dn); ok {
 				return entry
@@ -134,9 +136,9 @@ func (n *pointNames) read(choice cryptobyte.String, issuer cryptobyte.String) {
 }
 
 func (n *pointNames) addDN(raw []byte) {
-	if parts, err := nameParts(raw); err == nil && len(parts) > 0 && len(n.dns) < maxPointNames {
+	if parts, err := nameParts(raw); err == nil && len(parts) > 0 && len(n.dirNames) < maxPointNames {
 		slices.Reverse(parts)
-		n.dns = append(n.dns, strings.Join(parts, ","))
+		n.dirNames = append(n.dirNames, strings.Join(parts, ","))
 	}
 }
 
@@ -145,7 +147,7 @@ func (n pointNames) points() (points []crladdress.Point) {
 		points = append(points, crladdress.PointOf(uri))
 	}
 
-	for _, dn := range n.dns {
+	for _, dn := range n.dirNames {
 		points = append(points, crladdress.PointOfDN(dn))
 	}
 
@@ -155,19 +157,19 @@ func (n pointNames) points() (points []crladdress.Point) {
 // A Scope is what the issuingDistributionPoint of a CRL says about the certificates that it covers.
 // The zero value excludes none.
 type Scope struct {
-	Named       bool               // the CRL names its distribution point
-	Points      []crladdress.Point // those of its names that can be read
-	OnlyUsers   bool
-	OnlyCAs     bool
-	SomeReasons bool
+	HasPointName    bool               // the CRL names its distribution point
+	Points          []crladdress.Point // the readable names of that point
+	OnlyUsers       bool
+	OnlyCAs         bool
+	OnlySomeReasons bool
 }
 
 // Covers reports whether the CRL is complete for c, given that c's distribution point has these names.
 func (s *Scope) Covers(c *Certificate, points []crladdress.Point) bool {
-	if s.SomeReasons || (s.OnlyUsers && c.CA) || (s.OnlyCAs && !c.CA) {
+	if s.OnlySomeReasons || (s.OnlyUsers && c.IsCA) || (s.OnlyCAs && !c.IsCA) {
 		return false
 	}
 
-	return !s.Named ||
+	return !s.HasPointName ||
 		slices.ContainsFunc(s.Points, func(p crladdress.Point) bool { return slices.Contains(points, p) })
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 )
 
-// A Pool is a set of certificates from which Path builds certification paths.
+// A Pool is a set of certificates from which FindPath builds certification paths.
 //
 // Certificates with the same name and key form one issuer, because a renewal does not change a CA's
 // signatures. The pool verifies each pair of certificate and issuer at most once, and stops at the
@@ -16,13 +16,13 @@ import (
 //
 // A Pool is safe for concurrent use only after Freeze.
 type Pool struct {
-	roots   map[trust.Digest]bool
-	issuers map[issuerID]*issuer
-	byName  map[Name][]*issuer
-	byKeyID map[string]*issuer           // by name and subject key identifier; tried first
-	signer  map[trust.Digest]trust.KeyID // the key that signed each certificate; zero if it is not in the pool
-	cache   *SignatureCache
-	frozen  bool
+	roots        map[trust.Digest]bool
+	issuers      map[issuerID]*issuer
+	byName       map[Name][]*issuer
+	byKeyID      map[string]*issuer           // by name and subject key identifier; tried first
+	signerByCert map[trust.Digest]trust.KeyID // the key that signed each certificate; zero if it is not in the pool
+	cache        *SignatureCache
+	frozen       bool
 }
 
 type issuerID struct {
@@ -38,20 +38,22 @@ type issuer struct {
 
 // NewPool returns a pool of trusted roots and untrusted intermediates. Their order only breaks ties
 // between equally short paths.
-func NewPool(roots, others []*Certificate) *Pool { return (*SignatureCache)(nil).Pool(roots, others) }
+func NewPool(roots, intermediates []*Certificate) *Pool {
+	return (*SignatureCache)(nil).NewPool(roots, intermediates)
+}
 
-// Pool is like NewPool, but the pool uses k to avoid repeated verification.
-func (k *SignatureCache) Pool(roots, others []*Certificate) *Pool {
+// NewPool is like NewPool, but the pool uses s to avoid repeated verification.
+func (s *SignatureCache) NewPool(roots, intermediates []*Certificate) *Pool {
 	p := &Pool{
-		roots:   make(map[trust.Digest]bool, len(roots)),
-		issuers: make(map[issuerID]*issuer),
-		byName:  make(map[Name][]*issuer),
-		byKeyID: make(map[string]*issuer),
-		signer:  make(map[trust.Digest]trust.KeyID),
-		cache:   k,
+		roots:        make(map[trust.Digest]bool, len(roots)),
+		issuers:      make(map[issuerID]*issuer),
+		byName:       make(map[Name][]*issuer),
+		byKeyID:      make(map[string]*issuer),
+		signerByCert: make(map[trust.Digest]trust.KeyID),
+		cache:        s,
 	}
-	seen := make(map[trust.Digest]bool, len(roots)+len(others))
-	for i, c := range slices.Concat(roots, others) {
+	seen := make(map[trust.Digest]bool, len(roots)+len(intermediates))
+	for i, c := range slices.Concat(roots, intermediates) {
 		if i < len(roots) {
 			p.roots[c.digest] = true
 		}
@@ -68,45 +70,45 @@ func (k *SignatureCache) Pool(roots, others []*Certificate) *Pool {
 
 func (p *Pool) add(c *Certificate) {
 	id := issuerID{c.subject, c.key.id}
-	by := p.issuers[id]
-	if by == nil {
-		by = &issuer{issuerID: id}
-		p.issuers[id] = by
-		p.byName[id.name] = append(p.byName[id.name], by)
+	group := p.issuers[id]
+	if group == nil {
+		group = &issuer{issuerID: id}
+		p.issuers[id] = group
+		p.byName[id.name] = append(p.byName[id.name], group)
 	}
 
-	by.certificates = append(by.certificates, c)
+	group.certificates = append(group.certificates, c)
 	if hint := string(id.name) + string(c.SubjectKeyID); len(c.SubjectKeyID) > 0 && p.byKeyID[hint] == nil {
-		p.byKeyID[hint] = by
+		p.byKeyID[hint] = group
 	}
 }
 
 // Renewals returns the certificates in the pool that have the same name and key as ca, possibly
 // including ca. The result is read-only.
 func (p *Pool) Renewals(ca *Certificate) []*Certificate {
-	if by := p.issuers[issuerID{ca.subject, ca.key.id}]; by != nil {
-		return by.certificates
+	if group := p.issuers[issuerID{ca.subject, ca.key.id}]; group != nil {
+		return group.certificates
 	}
 
 	return nil
 }
 
-// Top follows the signatures that Path has verified, upwards from c. It returns the certificate at
-// which they end because the pool has no issuer of that name, or because it is self-signed and not
-// a root. It returns nil if they end otherwise.
-func (p *Pool) Top(c *Certificate) *Certificate {
+// TopCertificate follows the signatures that FindPath has verified, upwards from c. It returns the
+// last certificate of that chain if the pool has no issuer of the required name, or if the
+// certificate is self-signed and not a root. It returns nil if the chain ends for any other reason.
+func (p *Pool) TopCertificate(c *Certificate) *Certificate {
 	for range MaxPathLength {
-		by := p.issuers[issuerID{c.issuer, p.signer[c.digest]}]
+		parent := p.issuers[issuerID{c.issuer, p.signerByCert[c.digest]}]
 		switch {
 		case p.roots[c.digest]:
 			return nil
-		case len(p.byName[c.issuer]) == 0, by != nil && by.certificates[0].digest == c.digest:
+		case len(p.byName[c.issuer]) == 0, parent != nil && parent.certificates[0].digest == c.digest:
 			return c
-		case by == nil:
+		case parent == nil:
 			return nil
 		}
 
-		c = by.certificates[0]
+		c = parent.certificates[0]
 	}
 
 	return nil
@@ -120,8 +122,8 @@ type Link struct {
 
 // Links returns all verified and added links, sorted by certificate digest.
 func (p *Pool) Links() []Link {
-	links := make([]Link, 0, len(p.signer))
-	for certificate, key := range p.signer {
+	links := make([]Link, 0, len(p.signerByCert))
+	for certificate, key := range p.signerByCert {
 		if key != (trust.KeyID{}) {
 			links = append(links, Link{certificate, key})
 		}
@@ -134,7 +136,7 @@ func (p *Pool) Links() []Link {
 // AddLinks adds links without verifying them. They must come from a trusted source.
 func (p *Pool) AddLinks(links []Link) {
 	for _, l := range links {
-		p.signer[l.Certificate] = l.Issuer
+		p.signerByCert[l.Certificate] = l.Issuer
 	}
 }
 
@@ -144,49 +146,49 @@ func (p *Pool) Freeze() { p.frozen = true }
 // issuerOf returns the issuer in the pool that signed c, or nil. It charges budget.Element for each
 // candidate and budget.Signature for each verification. It returns only errors from b.
 func (p *Pool) issuerOf(c *Certificate, b *budget.Budget) (*issuer, error) {
-	if key, known := p.signer[c.digest]; known || p.frozen {
+	if key, ok := p.signerByCert[c.digest]; ok || p.frozen {
 		return p.issuers[issuerID{c.issuer, key}], nil
 	}
 
-	likely := p.byKeyID[string(c.issuer)+string(c.AuthorityKeyID)]
-	if likely != nil {
-		if signed, err := p.signedBy(c, likely, b); signed || err != nil {
-			return likely, err
+	hintedIssuer := p.byKeyID[string(c.issuer)+string(c.AuthorityKeyID)]
+	if hintedIssuer != nil {
+		if signed, err := p.isSignedBy(c, hintedIssuer, b); signed || err != nil {
+			return hintedIssuer, err
 		}
 	}
 
-	for _, by := range p.byName[c.issuer] {
-		if by == likely {
+	for _, candidate := range p.byName[c.issuer] {
+		if candidate == hintedIssuer {
 			continue
 		}
 
-		if signed, err := p.signedBy(c, by, b); signed || err != nil {
-			return by, err
+		if signed, err := p.isSignedBy(c, candidate, b); signed || err != nil {
+			return candidate, err
 		}
 	}
 
-	p.signer[c.digest] = trust.KeyID{}
+	p.signerByCert[c.digest] = trust.KeyID{}
 	return nil, nil
 }
 
-func (p *Pool) signedBy(c *Certificate, by *issuer, b *budget.Budget) (bool, error) {
+func (p *Pool) isSignedBy(c *Certificate, candidate *issuer, b *budget.Budget) (bool, error) {
 	if err := b.Charge(1, budget.Element); err != nil {
 		return false, err
 	}
 
-	ca := by.certificates[0]
-	if !c.signatureAlg.fits(ca.key) {
+	ca := candidate.certificates[0]
+	if !c.signatureAlg.matchesKey(ca.key) {
 		return false, nil
 	}
 
 	var err error
-	signed := p.cache.once(cacheKey{kindCertificate, c.digest, ca.key.id}, func() bool {
+	isSigned := p.cache.verifyCached(cacheKey{kindCertificate, c.digest, ca.key.id}, func() bool {
 		err = b.Charge(1, budget.Signature)
 		return err == nil && c.VerifiesUnder(ca)
 	})
-	if signed {
-		p.signer[c.digest] = by.key
+	if isSigned {
+		p.signerByCert[c.digest] = candidate.key
 	}
 
-	return signed, err
+	return isSigned, err
 }

@@ -35,14 +35,14 @@ func TestPathAtAMoment(t *testing.T) {
 		{11, list(leaf, newCA, newRoot)},
 		{13, nil}, // the leaf has expired
 	} {
-		got, err := pool.Path(leaf.Certificate, certs.PathOptions{At: begin.Add(time365(c.year))}, nil)
+		got, err := pool.FindPath(leaf.Certificate, certs.PathOptions{InForceAt: begin.Add(time365(c.year))}, nil)
 		if !slices.Equal(got, c.want) || (c.want == nil && !errors.Is(err, certs.ErrNotInForce)) {
 			t.Errorf("after %d years Path = %d certificates, %v, want %d", c.year, len(got), err, len(c.want))
 		}
 	}
 
 	between := begin.Add(time365(5) + 100*day) // neither of the CA's certificates
-	_, err := pool.Path(leaf.Certificate, certs.PathOptions{At: between}, nil)
+	_, err := pool.FindPath(leaf.Certificate, certs.PathOptions{InForceAt: between}, nil)
 	if !errors.Is(err, certs.ErrNotInForce) {
 		t.Errorf("between two certificates of the CA Path = %v, want ErrNotInForce", err)
 	}
@@ -83,7 +83,7 @@ func TestPathLength(t *testing.T) {
 			true,
 		},
 	} {
-		path, err := pool.Path(c.of, c.ask, nil)
+		path, err := pool.FindPath(c.of, c.ask, nil)
 		if c.wants != (err == nil) || (!c.wants && !errors.Is(err, certs.ErrPathLength)) {
 			t.Errorf("%s: Path = %d certificates, %v, want one: %v", c.name, len(path), err, c.wants)
 		}
@@ -113,7 +113,7 @@ func TestLinks(t *testing.T) {
 	first := certs.NewPool(list(root), list(sub))
 	cost := budget.New(budget.Second, nil)
 	for range 3 {
-		if _, err := first.Path(leaf.Certificate, certs.PathOptions{}, cost); err != nil {
+		if _, err := first.FindPath(leaf.Certificate, certs.PathOptions{}, cost); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -129,18 +129,18 @@ func TestLinks(t *testing.T) {
 
 	second := certs.NewPool(list(root), list(sub))
 	second.AddLinks(links)
-	path, err := second.Path(leaf.Certificate, certs.PathOptions{}, budget.New(0, nil))
+	path, err := second.FindPath(leaf.Certificate, certs.PathOptions{}, budget.New(0, nil))
 	if err != nil || len(path) != 3 {
 		t.Errorf("with links Path = %d certificates, %v, want 3 for nothing", len(path), err)
 	}
 
-	_, err = second.Path(other.Certificate, certs.PathOptions{}, budget.New(0, nil))
+	_, err = second.FindPath(other.Certificate, certs.PathOptions{}, budget.New(0, nil))
 	if !errors.Is(err, budget.ErrExhausted) {
 		t.Errorf("without a link Path = %v, want ErrSpent", err)
 	}
 
 	second.Freeze()
-	if _, err := second.Path(other.Certificate, certs.PathOptions{}, nil); !errors.Is(err, certs.ErrNoPath) {
+	if _, err := second.FindPath(other.Certificate, certs.PathOptions{}, nil); !errors.Is(err, certs.ErrNoPath) {
 		t.Errorf("settled, Path = %v, want ErrNoPath", err)
 	}
 }
@@ -161,7 +161,7 @@ func TestManyRenewals(t *testing.T) {
 	pool := certs.NewPool(list(newRoot(t, caTemplate("Same", -1))), many)
 	work := budget.New(2*300*(budget.Signature+budget.Element), nil)
 	for _, c := range many {
-		_, err := pool.Path(c, certs.PathOptions{FirstIsCertificateIssuer: true}, work)
+		_, err := pool.FindPath(c, certs.PathOptions{FirstIsCertificateIssuer: true}, work)
 		if !errors.Is(err, certs.ErrNoPath) {
 			t.Fatalf("Path = %v, want ErrNoPath within two signatures a certificate", err)
 		}

@@ -11,13 +11,13 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-const maxRequest = 16 << 10 // bytes
+const maxRequestSize = 16 << 10 // bytes
 
-// MakeRequest creates a certificate request (PKCS #10) for key, with the subject that Template
-// gives a common name.
+// MakeRequest creates a certificate request (PKCS #10) for key, with the same subject that a
+// Template would produce for commonName.
 func MakeRequest(rand io.Reader, commonName string, key *sm2sig.PrivateKey) ([]byte, error) {
 	t := &smx509.CertificateRequest{
-		Subject:            pkix.Name{CommonName: ShortName(commonName), Country: []string{"CN"}},
+		Subject:            pkix.Name{CommonName: TruncateName(commonName), Country: []string{"CN"}},
 		SignatureAlgorithm: smx509.SM2WithSM3,
 	}
 	der, err := smx509.CreateCertificateRequest(rand, t, key.CryptoSigner())
@@ -28,10 +28,10 @@ func MakeRequest(rand io.Reader, commonName string, key *sm2sig.PrivateKey) ([]b
 	return der, nil
 }
 
-// RequestKey returns the SM2 key of a certificate request, if that key has signed it. It ignores
-// the subject and the attributes, which the issuer decides.
-func RequestKey(der []byte) (*sm2sig.PublicKey, error) {
-	if len(der) > maxRequest {
+// KeyFromRequest returns the SM2 key of a certificate request, if that key has signed it. It
+// ignores the subject and the attributes, which the issuer decides.
+func KeyFromRequest(der []byte) (*sm2sig.PublicKey, error) {
+	if len(der) > maxRequestSize {
 		return nil, errors.New("the certificate request is too large")
 	}
 

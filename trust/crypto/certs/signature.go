@@ -26,24 +26,24 @@ type envelope struct {
 	signature    []byte
 }
 
-// parse reads the envelope. It calls parseTBS with the signed part, which errors call tbsName.
-// parseTBS returns the signed algorithm.
+// parse reads the envelope. It calls parseTBS with the signed part, which is called tbsName in
+// error messages. parseTBS returns the signed algorithm.
 func (e *envelope) parse(
 	input cryptobyte.String,
 	tbsName string,
 	parseTBS func(cryptobyte.String) (cryptobyte.String, error),
 ) error {
-	var whole, outerAlg cryptobyte.String
+	var body, outerAlg cryptobyte.String
 	switch {
-	case !input.ReadASN1(&whole, asn1.SEQUENCE):
+	case !input.ReadASN1(&body, asn1.SEQUENCE):
 		return errors.New("no SEQUENCE of known length at the start")
 	case !input.Empty():
 		return fmt.Errorf("%d bytes after its end", len(input))
-	case !whole.ReadASN1Element((*cryptobyte.String)(&e.rawTBS), asn1.SEQUENCE):
+	case !body.ReadASN1Element((*cryptobyte.String)(&e.rawTBS), asn1.SEQUENCE):
 		return errors.New("malformed " + tbsName)
-	case !whole.ReadASN1(&outerAlg, asn1.SEQUENCE):
+	case !body.ReadASN1(&outerAlg, asn1.SEQUENCE):
 		return errors.New("malformed signatureAlgorithm")
-	case !whole.ReadASN1BitStringAsBytes(&e.signature) || !whole.Empty():
+	case !body.ReadASN1BitStringAsBytes(&e.signature) || !body.Empty():
 		return errors.New("malformed signatureValue")
 	}
 
@@ -63,7 +63,7 @@ func (e *envelope) parse(
 // SignatureError returns the error for a signature that no key has verified: ErrAlgorithm if it
 // cannot be checked, or else ErrSignature.
 func (e *envelope) SignatureError() error {
-	if e.signatureAlg.kind == digests.NoKey {
+	if e.signatureAlg.keyType == digests.NoKey {
 		return ErrAlgorithm
 	}
 
@@ -73,9 +73,9 @@ func (e *envelope) SignatureError() error {
 // A signatureScheme is the signature algorithm of a certificate or CRL. The zero value means
 // unsupported.
 type signatureScheme struct {
-	kind digests.Key
-	hash crypto.Hash // 0 for SM2, whose hash is always SM3
-	pss  bool
+	keyType digests.Key
+	hash    crypto.Hash // 0 for SM2, whose hash is always SM3
+	isPSS   bool
 }
 
 const oidRSAPSS = "1.2.840.113549.1.1.10"
@@ -96,8 +96,8 @@ func parseScheme(alg cryptobyte.String) signatureScheme {
 		return signatureScheme{}
 	}
 
-	if named := digests.OfOID(oid.String()); named.Key != digests.NoKey && named.Digest.Accepted() {
-		return signatureScheme{kind: named.Key, hash: named.Digest.SHA2()}
+	if info := digests.OfOID(oid.String()); info.Key != digests.NoKey && info.Digest.Accepted() {
+		return signatureScheme{keyType: info.Key, hash: info.Digest.SHA2()}
 	}
 
 	return signatureScheme{}
@@ -112,12 +112,12 @@ func sameAlgorithm(a, b cryptobyte.String) bool {
 // pssHashes maps each accepted encoding of RSASSA-PSS-params to its hash. The message and MGF1 must use
 // the same hash, and the salt must be as long as the digest. The hash parameters may be NULL or absent.
 var pssHashes = func() map[string]crypto.Hash {
-	known := make(map[string]crypto.Hash)
-	for last, hash := range map[int]crypto.Hash{1: crypto.SHA256, 2: crypto.SHA384, 3: crypto.SHA512} {
-		for _, null := range []bool{true, false} {
-			identifier := der.Sequence(der.OID(2, 16, 840, 1, 101, 3, 4, 2, last), der.If(null, stdasn1.NullBytes))
+	hashesByParams := make(map[string]crypto.Hash)
+	for lastArc, hash := range map[int]crypto.Hash{1: crypto.SHA256, 2: crypto.SHA384, 3: crypto.SHA512} {
+		for _, hasNull := range []bool{true, false} {
+			identifier := der.Sequence(der.OID(2, 16, 840, 1, 101, 3, 4, 2, lastArc), der.If(hasNull, stdasn1.NullBytes))
 			mgf1 := der.Sequence(der.OID(1, 2, 840, 113549, 1, 1, 8), identifier)
-			known[string(der.Sequence(
+			hashesByParams[string(der.Sequence(
 				der.Tagged(0, identifier),
 				der.Tagged(1, mgf1),
 				der.Tagged(2, der.Int(hash.Size())),
@@ -125,7 +125,7 @@ var pssHashes = func() map[string]crypto.Hash {
 		}
 	}
 
-	return known
+	return hashesByParams
 }()
 
 func parsePSS(params cryptobyte.String) signatureScheme {
@@ -134,35 +134,35 @@ func parsePSS(params cryptobyte.String) signatureScheme {
 		return signatureScheme{}
 	}
 
-	return signatureScheme{kind: digests.RSA, hash: hash, pss: true}
+	return signatureScheme{keyType: digests.RSA, hash: hash, isPSS: true}
 }
 
-// fits reports whether the key type matches the scheme.
-func (s signatureScheme) fits(key publicKey) bool {
-	return (s.kind == digests.SM2 && key.sm2 != nil) ||
-		(s.kind == digests.ECDSA && key.ec != nil) ||
-		(s.kind == digests.RSA && key.rsa != nil)
+// matchesKey reports whether the key type matches the scheme.
+func (s signatureScheme) matchesKey(key publicKey) bool {
+	return (s.keyType == digests.SM2 && key.sm2 != nil) ||
+		(s.keyType == digests.ECDSA && key.ec != nil) ||
+		(s.keyType == digests.RSA && key.rsa != nil)
 }
 
 // verify checks a signature. The key type must match the scheme, so ECDSA and SM2 cannot be confused.
-func (s signatureScheme) verify(key publicKey, signed, signature []byte) bool {
+func (s signatureScheme) verify(key publicKey, message, signature []byte) bool {
 	switch {
-	case s.kind == digests.SM2 && key.sm2 != nil:
+	case s.keyType == digests.SM2 && key.sm2 != nil:
 		rs, _ := sm2sig.Normalize(signature)
-		return key.sm2.VerifyRaw(signed, rs)
-	case s.kind == digests.ECDSA && key.ec != nil:
-		return ecdsa.VerifyASN1(key.ec, s.sum(signed), signature)
-	case s.kind == digests.RSA && key.rsa != nil && s.pss:
+		return key.sm2.VerifyRaw(message, rs)
+	case s.keyType == digests.ECDSA && key.ec != nil:
+		return ecdsa.VerifyASN1(key.ec, s.digest(message), signature)
+	case s.keyType == digests.RSA && key.rsa != nil && s.isPSS:
 		options := &rsa.PSSOptions{SaltLength: rsa.PSSSaltLengthEqualsHash, Hash: s.hash}
-		return rsa.VerifyPSS(key.rsa, s.hash, s.sum(signed), signature, options) == nil
-	case s.kind == digests.RSA && key.rsa != nil:
-		return rsa.VerifyPKCS1v15(key.rsa, s.hash, s.sum(signed), signature) == nil
+		return rsa.VerifyPSS(key.rsa, s.hash, s.digest(message), signature, options) == nil
+	case s.keyType == digests.RSA && key.rsa != nil:
+		return rsa.VerifyPKCS1v15(key.rsa, s.hash, s.digest(message), signature) == nil
 	}
 
 	return false
 }
 
-func (s signatureScheme) sum(message []byte) []byte {
+func (s signatureScheme) digest(message []byte) []byte {
 	h := s.hash.New()
 	h.Write(message)
 	return h.Sum(nil)

@@ -42,8 +42,8 @@ var curves = map[string]elliptic.Curve{
 // parseKey parses a SubjectPublicKeyInfo. An unusable key is only a defect, so the certificate can
 // still be displayed and identified.
 func parseKey(spki []byte) (key publicKey, defects []string) {
-	if own, err := sm2sig.ParsePublicKey(spki); err == nil { // fast path: a canonical SM2 key
-		return publicKey{sm2: own}, nil
+	if sm2Key, err := sm2sig.ParsePublicKey(spki); err == nil { // fast path: a canonical SM2 key
+		return publicKey{sm2: sm2Key}, nil
 	}
 
 	key, defect, err := readKey(spki)
@@ -72,17 +72,17 @@ func readKey(spki cryptobyte.String) (key publicKey, defect string, err error) {
 	}
 
 	parameters := identifier
-	named := identifier.ReadASN1ObjectIdentifier(&curve) && identifier.Empty()
+	hasNamedCurve := identifier.ReadASN1ObjectIdentifier(&curve) && identifier.Empty()
 	switch id := algorithm.String(); {
 	case id == oidRSA && string(parameters) == string(stdasn1.NullBytes):
 		key.rsa, key.rsaBits, err = readRSA(data)
-	case id == oidEC && named && curve.String() == oidSM2Curve:
+	case id == oidEC && hasNamedCurve && curve.String() == oidSM2Curve:
 		defect = "non-canonical encoding of the public key"
 		key.sm2, err = sm2sig.FromPoint(data)
-	case id == oidEC && named && curve.String() == oidSM2Signature:
+	case id == oidEC && hasNamedCurve && curve.String() == oidSM2Signature:
 		defect = "public key names the SM2 signature as its curve"
 		key.sm2, err = sm2sig.FromPoint(data)
-	case id == oidEC && named && curves[curve.String()] != nil:
+	case id == oidEC && hasNamedCurve && curves[curve.String()] != nil:
 		key.ec, err = ecdsa.ParseUncompressedPublicKey(curves[curve.String()], data)
 	case id == oidSM2Curve, id == oidSM2Signature: // instead of id-ecPublicKey with a curve parameter
 		defect = "public key names the SM2 curve as its algorithm"

@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-var errTime = errors.New("neither a UTCTime nor a GeneralizedTime with whole seconds")
+var errInvalidTime = errors.New("neither a UTCTime nor a GeneralizedTime with whole seconds")
 
 // readTime reads a UTCTime or GeneralizedTime (RFC 5280, section 4.1.2.5). It also accepts UTC
 // offsets and a UTCTime without seconds, which older CAs write.
@@ -19,36 +19,36 @@ func readTime(s *cryptobyte.String) (trust.Time, error) {
 	var content cryptobyte.String
 	var tag asn1.Tag
 	if !s.ReadAnyASN1(&content, &tag) || (tag != asn1.UTCTime && tag != asn1.GeneralizedTime) {
-		return 0, errTime
+		return 0, errInvalidTime
 	}
 
 	r := digitReader{rest: content}
 	var year int
 	if tag == asn1.GeneralizedTime {
-		year = r.pair()*100 + r.pair()
-	} else if year = 1900 + r.pair(); year < 1950 {
+		year = r.readTwoDigits()*100 + r.readTwoDigits()
+	} else if year = 1900 + r.readTwoDigits(); year < 1950 {
 		year += 100
 	}
 
-	month := r.pair()
-	day := r.pair()
-	hour := r.pair()
-	minute := r.pair()
+	month := r.readTwoDigits()
+	day := r.readTwoDigits()
+	hour := r.readTwoDigits()
+	minute := r.readTwoDigits()
 	second := 0
 	if tag == asn1.GeneralizedTime || (len(r.rest) > 0 && r.rest[0] >= '0' && r.rest[0] <= '9') {
-		second = r.pair()
+		second = r.readTwoDigits()
 	}
 
-	offset := r.zone()
+	offset := r.readZone()
 	t := time.Date(year, time.Month(month), day, hour, minute, second, 0, time.UTC)
-	if r.bad ||
+	if r.failed ||
 		len(r.rest) > 0 ||
 		t.Month() != time.Month(month) ||
 		t.Day() != day ||
 		hour > 23 ||
 		minute > 59 ||
 		second > 59 {
-		return 0, errTime
+		return 0, errInvalidTime
 	}
 
 	t = t.Add(-offset)
@@ -61,13 +61,13 @@ func readTime(s *cryptobyte.String) (trust.Time, error) {
 
 // A digitReader consumes pairs of digits from rest.
 type digitReader struct {
-	rest []byte
-	bad  bool // set on unexpected input
+	rest   []byte
+	failed bool // set on unexpected input
 }
 
-func (r *digitReader) pair() int {
+func (r *digitReader) readTwoDigits() int {
 	if len(r.rest) < 2 || r.rest[0] < '0' || r.rest[0] > '9' || r.rest[1] < '0' || r.rest[1] > '9' {
-		r.bad = true
+		r.failed = true
 		return 0
 	}
 
@@ -76,10 +76,10 @@ func (r *digitReader) pair() int {
 	return n
 }
 
-// zone reads Z or a non-zero UTC offset.
-func (r *digitReader) zone() time.Duration {
+// readZone reads Z or a non-zero UTC offset.
+func (r *digitReader) readZone() time.Duration {
 	if len(r.rest) == 0 {
-		r.bad = true
+		r.failed = true
 		return 0
 	}
 
@@ -89,10 +89,10 @@ func (r *digitReader) zone() time.Duration {
 		return 0
 	}
 
-	hours := r.pair()
-	minutes := r.pair()
+	hours := r.readTwoDigits()
+	minutes := r.readTwoDigits()
 	offset := time.Duration(hours)*time.Hour + time.Duration(minutes)*time.Minute
-	r.bad = r.bad || (sign != '+' && sign != '-') || hours > 23 || minutes > 59 || offset == 0
+	r.failed = r.failed || (sign != '+' && sign != '-') || hours > 23 || minutes > 59 || offset == 0
 	if sign == '-' {
 		return -offset
 	}

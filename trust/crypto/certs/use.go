@@ -12,12 +12,12 @@ type Use uint8
 
 // Key purposes.
 const (
-	AnyUse        Use = iota // ignore extended key usage
-	SignDocuments            // credentials, documents and seals
-	StampTime                // time stamps (RFC 3161)
+	AnyUse         Use = iota // ignore extended key usage
+	SignDocuments             // credentials, documents and seals
+	SignTimestamps            // timestamps (RFC 3161)
 )
 
-// Errors of CanSign.
+// Errors of CheckCanSign.
 var (
 	// ErrKeyUsage is returned when the keyUsage extension does not allow the key to sign documents.
 	ErrKeyUsage = errors.New("key usage has neither digitalSignature nor nonRepudiation")
@@ -31,19 +31,19 @@ var (
 
 // Extended key usage OIDs from RFC 5280.
 const (
-	anyPurpose      = "2.5.29.37.0"
-	pkixPurposes    = "1.3.6.1.5.5.7.3." // id-kp
-	clientAuth      = pkixPurposes + "2"
-	emailProtection = pkixPurposes + "4"
+	oidAnyPurpose      = "2.5.29.37.0"
+	pkixPurposePrefix  = "1.3.6.1.5.5.7.3." // id-kp
+	oidClientAuth      = pkixPurposePrefix + "2"
+	oidEmailProtection = pkixPurposePrefix + "4"
 )
 
 // Purposes for Template.ExtendedKeyUsage.
 const (
-	TimeStamping    = pkixPurposes + "8"  // required by RFC 3161
-	DocumentSigning = pkixPurposes + "36" // RFC 9336
+	Timestamping    = pkixPurposePrefix + "8"  // required by RFC 3161
+	DocumentSigning = pkixPurposePrefix + "36" // RFC 9336
 )
 
-// serverAndCodePurposes lists the web server and code signing purposes outside pkixPurposes.
+// serverAndCodePurposes lists the web server and code signing purposes outside pkixPurposePrefix.
 var serverAndCodePurposes = []string{
 	"1.3.6.1.4.1.311.10.3.3",
 	"2.16.840.1.113730.4.1",
@@ -51,12 +51,12 @@ var serverAndCodePurposes = []string{
 	"1.3.6.1.4.1.311.2.1.22",
 }
 
-// CanSign checks that the certificate allows its key to sign for u. It requires a supported
+// CheckCanSign checks that the certificate allows its key to sign for u. It requires a supported
 // algorithm, a matching extended key usage, and no unknown critical extension. A certificate
-// without extended key usage allows both uses, as real time-stamping certificates need. If keyUsage
-// is present, it must include digitalSignature or nonRepudiation. Other bits are allowed, because
-// real tax certificates set all of them.
-func (c *Certificate) CanSign(u Use) error {
+// without extended key usage allows both uses, which real timestamping certificates rely on. If
+// keyUsage is present, it must include digitalSignature or nonRepudiation. Other bits are allowed,
+// because real tax certificates set all of them.
+func (c *Certificate) CheckCanSign(u Use) error {
 	if _, ok := c.Algorithm(); !ok {
 		return ErrKeyAlgorithm
 	}
@@ -69,28 +69,29 @@ func (c *Certificate) CanSign(u Use) error {
 		return err
 	}
 
-	return c.checkCritical()
+	return c.checkCriticalExtensions()
 }
 
-// CanSignAsListed is CanSign without the usages, for a certificate whose role a trust list decides.
-func (c *Certificate) CanSignAsListed() error {
-	if err := c.CanSign(AnyUse); !errors.Is(err, ErrKeyUsage) {
+// CheckCanSignAsListed is like CheckCanSign, but ignores key usage and extended key usage. It is
+// for a certificate whose role a trust list decides.
+func (c *Certificate) CheckCanSignAsListed() error {
+	if err := c.CheckCanSign(AnyUse); !errors.Is(err, ErrKeyUsage) {
 		return err
 	}
 
-	return c.checkCritical()
+	return c.checkCriticalExtensions()
 }
 
 // checkUse applies to every certificate in a path, so a CA's extended key usage restricts the
 // certificates below it.
 func (c *Certificate) checkUse(u Use) error {
-	if u == AnyUse || !c.ExtendedKeyUsagePresent || slices.Contains(c.ExtendedKeyUsage, anyPurpose) {
+	if u == AnyUse || !c.ExtendedKeyUsagePresent || slices.Contains(c.ExtendedKeyUsage, oidAnyPurpose) {
 		return nil
 	}
 
-	allowed := slices.Contains(c.ExtendedKeyUsage, TimeStamping)
+	allowed := slices.Contains(c.ExtendedKeyUsage, Timestamping)
 	if u == SignDocuments {
-		allowed = signsDocuments(c.ExtendedKeyUsage)
+		allowed = allowsDocumentSigning(c.ExtendedKeyUsage)
 	}
 
 	switch {
@@ -103,25 +104,25 @@ func (c *Certificate) checkUse(u Use) error {
 	return nil
 }
 
-// signsDocuments reports whether the purposes allow signing documents. Email protection, document
-// signing and private purposes do. So does clientAuth on its own, because people and organizations
-// sign with login certificates. It does not count next to other purposes, because server
-// certificates list it too.
-func signsDocuments(purposes []string) bool {
-	login := false
-	foreign := false
+// allowsDocumentSigning reports whether the purposes allow signing documents. Email protection,
+// document signing and private purposes do. So does oidClientAuth on its own, because people and
+// organizations sign with login certificates. It does not count next to other purposes, because
+// server certificates list it too.
+func allowsDocumentSigning(purposes []string) bool {
+	hasClientAuth := false
+	hasOtherPurpose := false
 	for _, p := range purposes {
 		switch {
-		case p == emailProtection, p == DocumentSigning:
+		case p == oidEmailProtection, p == DocumentSigning:
 			return true
-		case p == clientAuth:
-			login = true
-		case strings.HasPrefix(p, pkixPurposes), slices.Contains(serverAndCodePurposes, p):
-			foreign = true
+		case p == oidClientAuth:
+			hasClientAuth = true
+		case strings.HasPrefix(p, pkixPurposePrefix), slices.Contains(serverAndCodePurposes, p):
+			hasOtherPurpose = true
 		default:
 			return true
 		}
 	}
 
-	return login && !foreign
+	return hasClientAuth && !hasOtherPurpose
 }

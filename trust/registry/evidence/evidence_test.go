@@ -46,9 +46,9 @@ func newWorld() *world {
 		Policy:     national.DefaultPolicy(),
 		Keys:       []national.Key{must(national.NewKey(w.coordinator, national.RoleNational, ""))},
 		Roots: [][]byte{
-			must(certs.SelfSigned(rand.Reader, certs.Template{
+			must(certs.CreateSelfSigned(rand.Reader, certs.Template{
 				CommonName: "root",
-				CA:         true,
+				IsCA:       true,
 				NotBefore:  start,
 				NotAfter:   start + 1000,
 			}, w.coordinator)),

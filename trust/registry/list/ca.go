@@ -34,11 +34,11 @@ func (a *Anchor) checkCA() error {
 // whyNotChained explains the error of a search for a path from c. It names the certificate that is
 // missing, if one is.
 func whyNotChained(pool *certs.Pool, c *certs.Certificate, err error) string {
-	top := pool.Top(c)
+	top := pool.TopCertificate(c)
 	switch {
 	case !errors.Is(err, certs.ErrNoPath) || top == nil:
 		return err.Error()
-	case top.Issuer() == top.Subject() && !top.CA:
+	case top.Issuer() == top.Subject() && !top.IsCA:
 		return fmt.Sprintf(
 			"%q has signed its own certificate; the coordinator admits it with `hutong national root add --single`",
 			top.SubjectText,
@@ -76,7 +76,7 @@ func (a *Anchored) revoked(n *national.Document, now trust.Time) *RefusedAnchor 
 
 	hasOtherRevocation := slices.ContainsFunc(path, func(c *certs.Certificate) bool {
 		r, revoked := n.Revocation(c)
-		return revoked && (!c.CA || !r.MayBeReplacement())
+		return revoked && (!c.IsCA || !r.MayBeReplacement())
 	})
 
 	return &RefusedAnchor{

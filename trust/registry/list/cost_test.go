@@ -30,14 +30,14 @@ func (c *crowd) ReadAt(p []byte, offset int64) (int, error) {
 
 func selfSigned(serial, n int, ca bool, crls ...string) *certs.Certificate {
 	t := certs.Template{
-		CommonName: "office",
-		CA:         ca,
-		Serial:     []byte{byte(serial + 1)},
-		NotBefore:  start,
-		NotAfter:   start + day,
-		CRLs:       crls,
+		CommonName:   "office",
+		IsCA:         ca,
+		Serial:       []byte{byte(serial + 1)},
+		NotBefore:    start,
+		NotAfter:     start + day,
+		CRLAddresses: crls,
 	}
-	return must(certs.Parse(must(certs.SelfSigned(rand.Reader, t, key(n)))))
+	return must(certs.Parse(must(certs.CreateSelfSigned(rand.Reader, t, key(n)))))
 }
 
 func newCrowd(t *testing.T, fill func(i int, a *list.Anchor)) *crowd {

@@ -155,7 +155,7 @@ func TestPathsEndInTheRoot(t *testing.T) {
 // A CA's path length limit also applies to end entities, whose paths extend those of their CAs.
 func TestPathLength(t *testing.T) {
 	x := pkiOnce()
-	template := certs.Template{CommonName: "narrow CA", CA: true, PathLen: 0, NotBefore: start, NotAfter: start + day}
+	template := certs.Template{CommonName: "narrow CA", IsCA: true, PathLen: 0, NotBefore: start, NotAfter: start + day}
 	narrow := must(certs.Issue(rand.Reader, template, key(15).Public(), root(), key(10)))
 	wide := must(certs.Parse(narrow))
 	wide.PathLen = -1 // lets certs issue a CA below one that allows none
@@ -163,7 +163,7 @@ func TestPathLength(t *testing.T) {
 	template.PathLen = -1
 	deep := must(certs.Issue(rand.Reader, template, key(16).Public(), wide, key(15)))
 	template.CommonName = "entity"
-	template.CA = false
+	template.IsCA = false
 	under := must(certs.Issue(rand.Reader, template, key(17).Public(), must(certs.Parse(narrow)), key(15)))
 	tooDeep := must(certs.Issue(rand.Reader, template, key(18).Public(), must(certs.Parse(deep)), key(16)))
 	l := list1()
@@ -206,7 +206,7 @@ func TestSpeaksFor(t *testing.T) {
 	below := issue(certs.Template{
 		CommonName:       "CA of the listed",
 		OrganizationCode: "11310000MB0000000B",
-		CA:               true,
+		IsCA:             true,
 		PathLen:          -1,
 	}, 34)
 	l := list1()

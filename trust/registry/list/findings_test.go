@@ -127,15 +127,15 @@ func TestHeldListThatIsDamaged(t *testing.T) {
 func TestHostileListCostsItsBudget(t *testing.T) {
 	const n = 60
 	issue := func(name string, ca bool, key, by *sm2sig.PrivateKey, issuer *certs.Certificate) []byte {
-		template := certs.Template{CommonName: name, CA: ca, PathLen: -1, NotBefore: start, NotAfter: start + day}
+		template := certs.Template{CommonName: name, IsCA: ca, PathLen: -1, NotBefore: start, NotAfter: start + day}
 		return must(certs.Issue(rand.Reader, template, key.Public(), issuer, by))
 	}
 
 	liar := must(
 		certs.Parse(
-			must(certs.SelfSigned(rand.Reader, certs.Template{
+			must(certs.CreateSelfSigned(rand.Reader, certs.Template{
 				CommonName: "CA",
-				CA:         true,
+				IsCA:       true,
 				PathLen:    -1,
 				NotBefore:  start,
 				NotAfter:   start + day,

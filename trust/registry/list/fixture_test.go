@@ -52,13 +52,13 @@ var pkiOnce = sync.OnceValue(func() (x pki) {
 		t := certs.Template{
 			CommonName:       name,
 			OrganizationCode: code,
-			CA:               ca,
+			IsCA:             ca,
 			PathLen:          -1,
 			NotBefore:        start - 100*day,
 			NotAfter:         start + 1000*day,
 		}
 		if issuer == nil {
-			return must(certs.SelfSigned(rand.Reader, t, key(n)))
+			return must(certs.CreateSelfSigned(rand.Reader, t, key(n)))
 		}
 
 		return must(certs.Issue(rand.Reader, t, key(n).Public(), must(certs.Parse(issuer)), key(by)))

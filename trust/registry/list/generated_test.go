@@ -50,20 +50,20 @@ func someOf[T any](s *sample, all ...T) []T {
 func (s *sample) issue(name string, ca bool, n int, by *issuer) *certs.Certificate {
 	t := certs.Template{
 		CommonName: name,
-		CA:         ca,
+		IsCA:       ca,
 		PathLen:    oneOf(s, -1, -1, -1, 0),
 		NotBefore:  start - 100*day,
 		NotAfter:   start + oneOf[trust.Time](s, -50, 10, 20, 500)*day,
 	}
 	if !ca {
 		t.OrganizationCode = oneOf(s, append(sampleCodes, "")...)
-		t.CRLs = someOf(s, sampleAddresses...)
+		t.CRLAddresses = someOf(s, sampleAddresses...)
 	}
 
 	t.Serial = []byte{byte(1 + s.IntN(40))}
 	var der []byte
 	if by == nil {
-		der = must(certs.SelfSigned(crand.Reader, t, key(n)))
+		der = must(certs.CreateSelfSigned(crand.Reader, t, key(n)))
 	} else {
 		careless := *by.Certificate // it ignores its own path length
 		careless.PathLen = -1
@@ -126,12 +126,12 @@ func (s *sample) anchor(id string, c *certs.Certificate) list.Anchor {
 	}
 
 	switch none := (list.Coverage{Kind: list.CoverageNone}); {
-	case c.CA && s.IntN(3) == 0:
+	case c.IsCA && s.IntN(3) == 0:
 		a.Roles = []list.Role{list.RoleCA}
 		a.CredentialTypes = nil
 		a.Formats = nil
 		a.StatusCoverage = none
-	case c.CA || s.IntN(20) == 0:
+	case c.IsCA || s.IntN(20) == 0:
 		a.Subjects = someOf(
 			s,
 			append(sampleCodes, c.SubjectDigest().String(), oneOf(s, s.certificates...).SubjectDigest().String())...,

@@ -43,7 +43,7 @@ func newWitnesses(parsed, roots, between []*certs.Certificate, work *budget.Budg
 			w.lacking[ca.Subject()] = map[trust.KeyID]bool{}
 		}
 
-		w.lacking[ca.Subject()][ca.SigningKey()] = true
+		w.lacking[ca.Subject()][ca.CanonicalKeyID()] = true
 	}
 
 	var worst budget.Work
@@ -69,8 +69,8 @@ func newWitnesses(parsed, roots, between []*certs.Certificate, work *budget.Budg
 
 // add notes the path of an anchor that counts.
 func (w deferrals) add(path []*certs.Certificate) {
-	if !path[0].CA && len(path) > 1 {
-		delete(w.lacking[path[1].Subject()], path[1].SigningKey())
+	if !path[0].IsCA && len(path) > 1 {
+		delete(w.lacking[path[1].Subject()], path[1].CanonicalKeyID())
 	}
 }
 
@@ -79,7 +79,7 @@ func (w deferrals) canWait(c *certs.Certificate) bool {
 	lacking, named := w.lacking[c.Issuer()]
 	return named &&
 		len(lacking) == 0 &&
-		!c.CA &&
+		!c.IsCA &&
 		certs.CheckPath([]*certs.Certificate{c}, certs.PathOptions{}) == nil &&
 		!slices.ContainsFunc(w.roots, func(root *certs.Certificate) bool { return root.Digest() == c.Digest() })
 }

@@ -122,7 +122,7 @@ func (c comparison) lists() {
 		}
 
 		cas = append(cas, slices.DeleteFunc(slices.Clone(want.Path), func(c *certs.Certificate) bool {
-			return !c.CA
+			return !c.IsCA
 		})...)
 	}
 
@@ -134,7 +134,7 @@ func (c comparison) lists() {
 			want.ID,
 			nil,
 		})
-		if want.Certificate != nil && want.Certificate.CA {
+		if want.Certificate != nil && want.Certificate.IsCA {
 			cas = append(cas, want.Certificate)
 		}
 	}
@@ -236,7 +236,7 @@ func (c comparison) candidates(carried *certs.Certificate, cred *credential.Cred
 	}
 
 	want := append(idsWhere(c.e.Anchors, signs), idsWhere(c.e.Anchors, func(a *list.Anchored) bool {
-		return a.Certificate.CA && len(a.Subjects) > 0 && a.Certificate.Subject() == carried.Issuer() && !signs(a)
+		return a.Certificate.IsCA && len(a.Subjects) > 0 && a.Certificate.Subject() == carried.Issuer() && !signs(a)
 	})...)
 
 	search := registry.Search{Credential: cred, Issuers: []certs.Name{carried.Issuer()}}

@@ -256,7 +256,7 @@ func (h *Indexed) restore(at uint32, a *Anchor) *item {
 		chain = cas.chains[n]
 	}
 
-	if !c.CA {
+	if !c.IsCA {
 		chain = slices.Concat([]*certs.Certificate{c}, chain)
 	} else if len(chain) == 0 || chain[0].Digest() != c.Digest() {
 		h.note(errors.New("the findings do not fit anchor " + a.ID))

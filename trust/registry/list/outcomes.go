@@ -53,7 +53,7 @@ const (
 
 // chain returns the CAs of a's path.
 func (a *Anchored) chain() []*certs.Certificate {
-	if a.Certificate.CA {
+	if a.Certificate.IsCA {
 		return a.Path
 	}
 
@@ -156,7 +156,7 @@ func (r *recorder) count(a *Anchored) {
 	}
 
 	r.Of = append(r.Of, n)
-	if !a.Certificate.CA && len(a.Path) > 1 {
+	if !a.Certificate.IsCA && len(a.Path) > 1 {
 		r.Issuing = append(r.Issuing, n)
 	}
 }
@@ -171,7 +171,7 @@ func (r *recorder) refuse(a *RefusedAnchor) {
 	r.left -= len(detail)
 	r.Refused = append(r.Refused, refusedOutcome{Anchor: uint32(len(r.Of)), Code: a.Code, Detail: detail})
 	r.Of = append(r.Of, refused)
-	if c := a.Certificate; c != nil && c.CA {
+	if c := a.Certificate; c != nil && c.IsCA {
 		r.RefusedCAs = append(r.RefusedCAs, r.numbers[c.Digest()])
 		r.Names = append(r.Names, ByName(c.Subject()))
 	}

@@ -35,11 +35,11 @@ func poolOf(roots []*certs.Certificate, chains [][]*certs.Certificate) *certs.Po
 
 			seen[c.Digest()] = true
 			if i+1 < len(chain) {
-				links = append(links, certs.Link{Certificate: c.Digest(), Issuer: chain[i+1].SigningKey()})
+				links = append(links, certs.Link{Certificate: c.Digest(), Issuer: chain[i+1].CanonicalKeyID()})
 			}
 
-			if renewals[c.SigningKey()] < maxRenewals {
-				renewals[c.SigningKey()]++
+			if renewals[c.CanonicalKeyID()] < maxRenewals {
+				renewals[c.CanonicalKeyID()]++
 				cas = append(cas, c)
 			}
 		}
@@ -72,23 +72,23 @@ const (
 // The path may avoid a certificate whose key was reported compromised. The caller must therefore
 // also check the other certificates of each key, as CheckNotRevoked does.
 func (a *Anchored) BestPath(asIssuer bool, rank func(ca *certs.Certificate) Rank) []*certs.Certificate {
-	hasAlternative := func(c *certs.Certificate) bool { return c.CA && len(a.pool.Renewals(c)) > 1 }
+	hasAlternative := func(c *certs.Certificate) bool { return c.IsCA && len(a.pool.Renewals(c)) > 1 }
 	if a.pool == nil || !slices.ContainsFunc(a.Path, hasAlternative) {
 		return a.Path
 	}
 
-	options := certs.PathOptions{FirstIsCertificateIssuer: true, Renewed: asIssuer && a.Certificate.CA}
+	options := certs.PathOptions{FirstIsCertificateIssuer: true, AllowRenewed: asIssuer && a.Certificate.IsCA}
 	if len(a.Path) > 1 {
 		options.SignedBy = a.Path[1]
 	}
 
 	ranks := map[trust.Digest]Rank{}
-	if !options.Renewed {
+	if !options.AllowRenewed {
 		ranks[a.Certificate.Digest()] = RankInForce // every path starts with it
 	}
 
 	for limit := range RankExpired {
-		options.Avoid = func(c *certs.Certificate) bool {
+		options.Exclude = func(c *certs.Certificate) bool {
 			if _, ok := ranks[c.Digest()]; !ok {
 				ranks[c.Digest()] = rank(c)
 			}
@@ -96,11 +96,11 @@ func (a *Anchored) BestPath(asIssuer bool, rank func(ca *certs.Certificate) Rank
 			return ranks[c.Digest()] > limit
 		}
 
-		if !slices.ContainsFunc(a.Path, options.Avoid) {
+		if !slices.ContainsFunc(a.Path, options.Exclude) {
 			break
 		}
 
-		if path, err := a.pool.Path(a.Certificate, options, nil); err == nil {
+		if path, err := a.pool.FindPath(a.Certificate, options, nil); err == nil {
 			return path
 		}
 	}
@@ -115,7 +115,7 @@ func (a *Anchored) PathAt(n *national.Document, t trust.Time, asIssuer bool) []*
 		switch r, revoked := n.Revocation(ca); {
 		case t > ca.NotAfter:
 			return RankExpired
-		case revoked && t < r.Since && !r.Reason.MayBeTheft():
+		case revoked && t < r.Since && !r.Reason.MayBeCompromise():
 			return RankRevokedLater
 		case revoked && r.MayBeReplacement():
 			return RankUndecided

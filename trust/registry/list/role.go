@@ -33,11 +33,11 @@ func (a *Anchored) checkRole(role Role) error {
 	switch {
 	case role == RoleCA:
 		return nil
-	case role == RoleTimeStamp && c.CA:
+	case role == RoleTimeStamp && c.IsCA:
 		return errors.New("it is a CA's")
 	case role == RoleTimeStamp:
-		use = certs.StampTime
-	case c.CA && len(a.Subjects) > 0: // it does not sign itself
+		use = certs.SignTimestamps
+	case c.IsCA && len(a.Subjects) > 0: // it does not sign itself
 		return certs.CheckPath(a.Path, certs.PathOptions{Use: use})
 	case !a.Covers(c):
 		return errors.New("it is a CA's, and the anchor names no subject")
@@ -47,7 +47,7 @@ func (a *Anchored) checkRole(role Role) error {
 		return fmt.Errorf("it ended %s, before its grant starts %s", c.NotAfter, first)
 	}
 
-	needsSM2 := role != RoleIssuer && (role != RoleTimeStamp || !c.Can(certs.RS256))
+	needsSM2 := role != RoleIssuer && (role != RoleTimeStamp || !c.CanVerify(certs.RS256))
 	for _, format := range sm2Formats {
 		needsSM2 = needsSM2 || a.AllowsFormat(format)
 	}
@@ -57,10 +57,10 @@ func (a *Anchored) checkRole(role Role) error {
 	}
 
 	if role == RoleSealMaker {
-		return c.CanSignAsListed() // a verdict only notes an odd usage or an expiry
+		return c.CheckCanSignAsListed() // a verdict only notes an odd usage or an expiry
 	}
 
-	err := c.CanSign(use)
+	err := c.CheckCanSign(use)
 	if err == nil {
 		err = certs.CheckPath(a.Path, certs.PathOptions{Use: use})
 	}

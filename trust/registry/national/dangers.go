@@ -20,7 +20,7 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 	lines = append(catalogueDangers(old.Catalogue, new.Catalogue), codeDangers(old, new)...)
 	for _, crl := range old.RevokedCertificates {
 		for _, was := range crl.Entries {
-			if is, listed := new.revoked[certs.NameOf(crl.Issuer)][was.Serial]; !listed || is.Worse(was) != is {
+			if is, listed := new.revoked[certs.CanonicalName(crl.Issuer)][was.Serial]; !listed || is.Worse(was) != is {
 				lines = append(
 					lines,
 					phrase.New("DANGEROUS: this revocation ends or becomes milder: %s",
@@ -33,7 +33,7 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 	for _, crl := range new.RevokedCertificates {
 		harsher := 0
 		for _, is := range crl.Entries {
-			if was, listed := old.revoked[certs.NameOf(crl.Issuer)][is.Serial]; !listed || was.Worse(is) != was {
+			if was, listed := old.revoked[certs.CanonicalName(crl.Issuer)][is.Serial]; !listed || was.Worse(is) != was {
 				harsher++
 			}
 		}
@@ -51,7 +51,7 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 	}
 
 	for _, root := range without(new.Roots, old.Roots) {
-		if !root.CA {
+		if !root.IsCA {
 			lines = append(
 				lines,
 				phrase.New(

@@ -50,9 +50,9 @@ func proved(n int, role national.Role, code trust.Province) national.Key {
 }
 
 var rootDER = sync.OnceValue(func() []byte {
-	return must(certs.SelfSigned(rand.Reader, certs.Template{
+	return must(certs.CreateSelfSigned(rand.Reader, certs.Template{
 		CommonName: "test root",
-		CA:         true,
+		IsCA:       true,
 		NotBefore:  start - 1000*day,
 		NotAfter:   start + 9000*day,
 	}, key(99)))

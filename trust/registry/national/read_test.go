@@ -15,7 +15,7 @@ import (
 )
 
 func endEntity() []byte {
-	return must(certs.SelfSigned(rand.Reader, certs.Template{
+	return must(certs.CreateSelfSigned(rand.Reader, certs.Template{
 		CommonName: "no CA",
 		NotBefore:  start,
 		NotAfter:   start + day,

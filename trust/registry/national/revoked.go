@@ -56,7 +56,7 @@ type revocations map[certs.Name]map[string]Revocation
 func indexRevocations(crls []RootCRL) revocations {
 	index := revocations{}
 	for _, crl := range crls {
-		name := certs.NameOf(crl.Issuer)
+		name := certs.CanonicalName(crl.Issuer)
 		if index[name] == nil {
 			index[name] = make(map[string]Revocation, len(crl.Entries))
 		}
@@ -91,7 +91,7 @@ func (r Revocation) MayBeReplacement() bool {
 
 // ReportsCompromise reports whether the reason says that the certificate's key is compromised.
 func (r Revocation) ReportsCompromise() bool {
-	return r.Reason.MayBeTheft() && !r.MayBeReplacement()
+	return r.Reason.MayBeCompromise() && !r.MayBeReplacement()
 }
 
 // CheckNotRevoked returns a NotChained refusal if a certificate of path was revoked or on hold at a
@@ -99,7 +99,7 @@ func (r Revocation) ReportsCompromise() bool {
 // theft applies to all.
 func (d *Document) CheckNotRevoked(path []*certs.Certificate, at trust.Time) error {
 	for _, c := range path {
-		if r, listed := d.Revocation(c); listed && (r.Since <= at || r.Reason.MayBeTheft()) {
+		if r, listed := d.Revocation(c); listed && (r.Since <= at || r.Reason.MayBeCompromise()) {
 			return trust.Refuse(trust.NotChained, "the national list revokes %q since %s: %s",
 				c.SubjectText, r.Since, r.Reason)
 		}

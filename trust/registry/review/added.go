@@ -36,7 +36,7 @@ func indexAnchors(anchors []list.Anchor) anchorIndex {
 		}
 
 		if c, err := certs.Parse(a.Certificate); err == nil {
-			x.stopped[c.SigningKey()] = a.ID
+			x.stopped[c.CanonicalKeyID()] = a.ID
 		}
 	}
 
@@ -50,7 +50,7 @@ func (d *Difference) add(a *list.Anchor, listed anchorIndex) {
 	c, _ := certs.Parse(a.Certificate) // the review warns that nodes reject an anchor without one
 	if c != nil {
 		// a CA is listed for the authority that relies on it
-		if owner := OwnerOf(c); !c.CA && owner.Code != "" && !owner.Is(a.Authority) {
+		if owner := OwnerOf(c); !c.IsCA && owner.Code != "" && !owner.Is(a.Authority) {
 			d.note(
 				riskOtherAuthority,
 				a.ID,
@@ -58,7 +58,7 @@ func (d *Difference) add(a *list.Anchor, listed anchorIndex) {
 			)
 		}
 
-		if id := listed.stopped[c.SigningKey()]; id != "" {
+		if id := listed.stopped[c.CanonicalKeyID()]; id != "" {
 			d.note(riskRegrant, a.ID, phrase.New("has the key of anchor %s", id))
 		}
 	}

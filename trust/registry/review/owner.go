@@ -18,7 +18,7 @@ type Owner struct {
 
 // OwnerOf returns the organization that c names. An extension takes precedence over the subject name.
 func OwnerOf(c *certs.Certificate) Owner {
-	inExtensions, inName := c.PossibleCodes()
+	inExtensions, inName := c.CandidateOwnerCodes()
 	if i := slices.IndexFunc(inExtensions, IsCreditCode); i >= 0 {
 		return Owner{inExtensions[i], true}
 	}

@@ -35,7 +35,7 @@ func certificateFor(authority, key int) *certs.Certificate {
 	template := certs.Template{
 		CommonName:       "某局",
 		OrganizationCode: trusttest.AuthorityCode("310000", authority),
-		CRLs:             []string{ownCRL},
+		CRLAddresses:     []string{ownCRL},
 	}
 	return summaryCA().Certify(template, summaryKeys()[key])
 }

@@ -55,7 +55,7 @@ func (c *chainCase) answer() error {
 
 	others := parse(c.others)
 	pool := certs.NewPool(parse(c.roots), others)
-	path, err := pool.Path(leaf, certs.PathOptions{At: c.at}, budget.New(budget.Second, nil))
+	path, err := pool.FindPath(leaf, certs.PathOptions{InForceAt: c.at}, budget.New(budget.Second, nil))
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (c *chainCase) answer() error {
 	// Any certificate that chains to the same roots may sign CRLs under its name.
 	anchors := []*list.Anchored{{Anchor: list.Anchor{Authority: police}, Path: path}}
 	for _, ca := range others {
-		if above, err := pool.Path(ca, certs.PathOptions{At: c.at, FirstIsCertificateIssuer: true}, nil); err == nil {
+		if above, err := pool.FindPath(ca, certs.PathOptions{InForceAt: c.at, FirstIsCertificateIssuer: true}, nil); err == nil {
 			anchors = append(anchors, &list.Anchored{Anchor: list.Anchor{Authority: police}, Path: above})
 		}
 	}
@@ -81,7 +81,7 @@ func (c *chainCase) answer() error {
 			err = takeIn(crl, anchors, log, c.at)
 		}
 
-		taken = taken || (err == nil && !crl.Delta && crl.Issuer() == leaf.Issuer())
+		taken = taken || (err == nil && !crl.IsDelta && crl.Issuer() == leaf.Issuer())
 		refused = errors.Join(refused, err)
 	}
 

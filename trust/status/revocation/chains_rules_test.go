@@ -72,7 +72,7 @@ var deviations = []deviation{
 		return slices.ContainsFunc(c.crls, func(der []byte) bool {
 			crl, err := certs.ParseCRL(der)
 			return err == nil &&
-				crl.Delta &&
+				crl.IsDelta &&
 				slices.ContainsFunc(slices.Collect(crl.Entries()), func(e certs.RevokedEntry) bool {
 					return e.Reason == certs.RemoveFromCRL
 				})
@@ -81,7 +81,7 @@ var deviations = []deviation{
 	{"lists for a part", true, func(c *chainCase, _ []*x509.Certificate) bool {
 		return slices.ContainsFunc(c.crls, func(der []byte) bool {
 			crl, err := certs.ParseCRL(der)
-			return err == nil && crl.Part != nil
+			return err == nil && crl.RawPartition != nil
 		})
 	}},
 }
@@ -180,5 +180,5 @@ func documentedRules(t *testing.T) map[string]bool {
 // in for SM2 in the suites.
 func usableKey(c *certs.Certificate) bool {
 	_, ok := c.Algorithm()
-	return ok || c.KeyName() == "P-256"
+	return ok || c.KeyType() == "P-256"
 }

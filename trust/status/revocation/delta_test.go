@@ -69,7 +69,7 @@ func TestDeltasOnlyAdd(t *testing.T) {
 					NextUpdate: now + hour,
 				}
 				if s.delta {
-					template.Base = big.NewInt(1)
+					template.BaseNumber = big.NewInt(1)
 				}
 
 				if s.reason != omitted {
@@ -97,8 +97,8 @@ func TestDeltasHaveTheirOwnOrder(t *testing.T) {
 	w := newWorld(t)
 	older := w.template(now - 2*hour)
 	newer := w.template(now - hour)
-	older.Base = big.NewInt(1)
-	newer.Base = big.NewInt(1)
+	older.BaseNumber = big.NewInt(1)
+	newer.BaseNumber = big.NewInt(1)
 	events := w.take(w.make(newer), 1).Events
 	if len(events) != 1 || events[0].Subject != statuslog.DeltaSubject(statuslog.CRLSubject(w.ca, nil)) {
 		t.Errorf("events of a delta CRL = %+v, want one that does not count as a complete CRL", events)
@@ -117,7 +117,7 @@ func TestDeltaIsCurrentOnlyWithItsBase(t *testing.T) {
 	fetch := func(number int64, base *big.Int, entries ...certs.RevokedEntry) int {
 		crl := w.make(certs.CRLTemplate{
 			Number:     big.NewInt(number),
-			Base:       base,
+			BaseNumber: base,
 			ThisUpdate: now - trust.Time(5-number)*hour,
 			NextUpdate: now + hour,
 			Entries:    entries,

@@ -37,12 +37,12 @@ func CheckDelivered(
 		hasAuthority := slices.ContainsFunc(part.Anchors, isOfAuthority)
 		isPreferred := hasAuthority || in.partition == nil // the authority's own, or else the first
 		switch {
-		case !crl.Scope.Named && hasAuthority:
+		case !crl.Scope.HasPointName && hasAuthority:
 			return nil, trust.Refuse(
 				trust.Contradiction,
 				"CRL: it names no distribution point, and the trust list has addresses for this authority's CRL; let the province fetch it",
 			)
-		case crl.Scope.Named && isPreferred && part.Covers(crl):
+		case crl.Scope.HasPointName && isPreferred && part.Covers(crl):
 			in.partition = part
 		}
 	}
@@ -91,7 +91,7 @@ func CheckFetched(
 // ServedAt makes the import of a fetched CRL record, once, that address serves complete CRLs: see
 // registry.Log.MissesDelta. That also counts for an LDAP base above address that the certificates name.
 func (in *CheckedCRL) ServedAt(address string, log Log) error {
-	if in.CRL.Delta {
+	if in.CRL.IsDelta {
 		return nil
 	}
 
@@ -120,7 +120,7 @@ func (in *CheckedCRL) ServedAt(address string, log Log) error {
 // checkKeepsRevoked recognizes another CRL partition that has no name: it lacks an anchor that this
 // series has revoked. A CA must keep the entry until the certificate expires (RFC 5280, 3.3).
 func (in *CheckedCRL) checkKeepsRevoked(log Log) error {
-	if in.Again || in.CRL.Scope.Named || in.CRL.Delta {
+	if in.Again || in.CRL.Scope.HasPointName || in.CRL.IsDelta {
 		return nil
 	}
 
@@ -173,7 +173,7 @@ func (in *CheckedCRL) covers(s trust.Subject) bool {
 		)
 	}
 
-	return in.CRL.Part == nil &&
+	return in.CRL.RawPartition == nil &&
 		slices.ContainsFunc(in.anchors, func(a *list.Anchored) bool { return slices.ContainsFunc(a.Path, hasSubject) })
 }
 

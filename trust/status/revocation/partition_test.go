@@ -27,7 +27,7 @@ const (
 func (w *world) listing(ofPolice, ofOther []string) *registry.Province {
 	var l list.List
 	for i, authority := range []string{police, other} {
-		t := certs.Template{CommonName: authority, Serial: serial(i)[2:], CRLs: []string{first, second}[i : i+1]}
+		t := certs.Template{CommonName: authority, Serial: serial(i)[2:], CRLAddresses: []string{first, second}[i : i+1]}
 		a := trusttest.BareAnchor(
 			authority,
 			(&trusttest.CA{Certificate: w.ca, Key: w.key}).Certify(t, trusttest.NewKey().Public()).Raw,
@@ -46,7 +46,7 @@ func (w *world) listing(ofPolice, ofOther []string) *registry.Province {
 func (w *world) named(uri string, more []byte, entries ...certs.RevokedEntry) *certs.CRL {
 	t := w.template(now-hour+trust.Time(w.number), entries...)
 	point := der.Sequence(der.Tagged(0, der.Tagged(0, der.Element(0x86, []byte(uri)))), more)
-	t.Extra = []pkix.Extension{{Id: []int{2, 5, 29, 28}, Critical: true, Value: point}}
+	t.ExtraExtensions = []pkix.Extension{{Id: []int{2, 5, 29, 28}, Critical: true, Value: point}}
 	return w.make(t)
 }
 
@@ -225,7 +225,7 @@ func TestAnAddressIsRecordedOnceForCompleteCRLs(t *testing.T) {
 		{"the second", nil, 1},
 	} {
 		template := w.template(now - hour + trust.Time(i))
-		template.Base = c.base
+		template.BaseNumber = c.base
 		in := trusttest.Must(w.fetch(p, w.make(template)))
 
 		err := in.ServedAt(first, w.log)

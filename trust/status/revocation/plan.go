@@ -37,7 +37,7 @@ func (in *CheckedCRL) Plan(log Log, limit int) (*Plan, error) {
 	for e := range in.CRL.Entries() {
 		// A newer complete CRL has decided whether such a hold still applies.
 		isOutdatedHold := e.Reason == certs.CertificateHold && in.outdated
-		if in.CRL.Delta && (e.Reason == certs.RemoveFromCRL || isOutdatedHold) {
+		if in.CRL.IsDelta && (e.Reason == certs.RemoveFromCRL || isOutdatedHold) {
 			continue
 		}
 
@@ -60,7 +60,7 @@ func (in *CheckedCRL) Plan(log Log, limit int) (*Plan, error) {
 		p.add(event, change)
 	}
 
-	if !in.CRL.Delta {
+	if !in.CRL.IsDelta {
 		err := in.liftOmitted(p, log, listed, limit)
 		switch {
 		case errors.Is(err, errFull):
@@ -111,9 +111,9 @@ func (in *CheckedCRL) eventFor(subject trust.Subject, e *certs.RevokedEntry) sta
 
 // since returns the earliest of the revocation date, the invalidity date and the CRL's thisUpdate.
 func (in *CheckedCRL) since(e *certs.RevokedEntry) trust.Time {
-	since := min(e.Revoked, in.CRL.ThisUpdate)
-	if !e.Invalid.IsZero() {
-		since = min(since, e.Invalid)
+	since := min(e.RevokedAt, in.CRL.ThisUpdate)
+	if !e.InvalidityDate.IsZero() {
+		since = min(since, e.InvalidityDate)
 	}
 
 	if since.IsZero() { // zero means "absent" in an event

@@ -81,11 +81,11 @@ func TestTwoKeys(t *testing.T) {
 func TestRenewedCA(t *testing.T) {
 	w := newWorld(t)
 	renewed := func(from, until trust.Time) *certs.Certificate {
-		der, err := certs.SelfSigned(rand.Reader, certs.Template{
+		der, err := certs.CreateSelfSigned(rand.Reader, certs.Template{
 			CommonName: "CRL CA",
 			NotBefore:  from,
 			NotAfter:   until,
-			CA:         true,
+			IsCA:       true,
 			PathLen:    -1,
 		}, w.key)
 		if err != nil {
@@ -129,8 +129,8 @@ func TestRecertifiedCA(t *testing.T) {
 		for revoked := range 2 {
 			t.Run(fmt.Sprintf("%s, certificate %d", reason, revoked), func(t *testing.T) {
 				w := newWorld(t)
-				template := certs.Template{CommonName: "CRL CA", CA: true, NotBefore: now - 9*hour, NotAfter: now}
-				renewal := trusttest.Must(certs.Parse(trusttest.Must(certs.SelfSigned(rand.Reader, template, w.key))))
+				template := certs.Template{CommonName: "CRL CA", IsCA: true, NotBefore: now - 9*hour, NotAfter: now}
+				renewal := trusttest.Must(certs.Parse(trusttest.Must(certs.CreateSelfSigned(rand.Reader, template, w.key))))
 				both := []*certs.Certificate{w.ca, renewal}
 				l := list.List{Anchors: []list.Anchor{{Authority: police, Certificate: w.ca.Raw}}}
 				entry := &national.Province{Algorithms: []string{"SM2"}}

@@ -92,11 +92,11 @@ func newCA(t *testing.T, name string) (*certs.Certificate, *sm2sig.PrivateKey) {
 		t.Fatal(err)
 	}
 
-	der, err := certs.SelfSigned(rand.Reader, certs.Template{
+	der, err := certs.CreateSelfSigned(rand.Reader, certs.Template{
 		CommonName: name,
 		NotBefore:  now - 10000*hour,
 		NotAfter:   now + 10000*hour,
-		CA:         true,
+		IsCA:       true,
 		PathLen:    -1,
 	}, key)
 	if err != nil {
@@ -124,7 +124,7 @@ func newWorld(t *testing.T) *world {
 func serial(n int) []byte { return []byte{2, 2, byte(1 + n>>8&0x3f), byte(n)} }
 
 func entry(n int, r certs.Reason, revoked trust.Time) certs.RevokedEntry {
-	return certs.RevokedEntry{SerialDER: serial(n), Revoked: revoked, Reason: r}
+	return certs.RevokedEntry{SerialDER: serial(n), RevokedAt: revoked, Reason: r}
 }
 
 func (w *world) template(made trust.Time, entries ...certs.RevokedEntry) certs.CRLTemplate {
@@ -203,7 +203,7 @@ func (w *world) want(n int, status statuslog.Status, since trust.Time) {
 func TestImport(t *testing.T) {
 	w := newWorld(t)
 	invalid := entry(4, certs.KeyCompromise, now-5*hour)
-	invalid.Invalid = now - 50*hour
+	invalid.InvalidityDate = now - 50*hour
 	late := entry(5, certs.Unspecified, now+hour)
 	first := w.make(w.template(
 		now-3*hour,
@@ -322,7 +322,7 @@ func TestParts(t *testing.T) {
 	part := func(name byte, number int64, made trust.Time, entries ...certs.RevokedEntry) *certs.CRL {
 		c := w.template(made, entries...)
 		c.Number = big.NewInt(number)
-		c.Extra = []pkix.Extension{{
+		c.ExtraExtensions = []pkix.Extension{{
 			Id:       asn1.ObjectIdentifier{2, 5, 29, 28},
 			Critical: true,
 			Value:    []byte{0x30, 7, 0xa0, 5, 0xa0, 3, 0x86, 1, name},
@@ -508,7 +508,7 @@ func TestPagedAndInterruptedImports(t *testing.T) {
 func TestEventsFitBatches(t *testing.T) {
 	w := newWorld(t)
 	odd := entry(2, certs.KeyCompromise, now-hour)
-	odd.Invalid = 1
+	odd.InvalidityDate = 1
 	var entries []certs.RevokedEntry
 	for i := range 4100 {
 		entries = append(entries, entry(i+3, certs.AACompromise, now-hour))

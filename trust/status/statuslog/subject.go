@@ -57,7 +57,7 @@ func CertificateSubject(issuer certs.Name, serialDER []byte) trust.Subject {
 // CRLSubject returns the subject of the series of CRLs that are signed with the key of ca. For
 // partitioned CRLs, part is their issuingDistributionPoint as a whole DER element.
 func CRLSubject(ca *certs.Certificate, part []byte) trust.Subject {
-	key := ca.SigningKey()
+	key := ca.CanonicalKeyID()
 	return trust.Subject(sm3.Sum([]byte(crlPrefix), []byte(ca.Subject()), key[:], part))
 }
 

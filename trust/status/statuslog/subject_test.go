@@ -43,11 +43,11 @@ func TestSubjectKnownAnswers(t *testing.T) {
 // A CA has one series of CRLs for each of its keys, whatever certificate it has for it.
 func TestCRLSubject(t *testing.T) {
 	made := func(name string, key *sm2sig.PrivateKey) *certs.Certificate {
-		der, err := certs.SelfSigned(rand.Reader, certs.Template{
+		der, err := certs.CreateSelfSigned(rand.Reader, certs.Template{
 			CommonName: name,
 			NotBefore:  1,
 			NotAfter:   2,
-			CA:         true,
+			IsCA:       true,
 		}, key)
 		if err != nil {
 			t.Fatal(err)

@@ -145,7 +145,7 @@ func longCRL(h *hostileRun) attack {
 	}
 	for i := range hostileRevoked {
 		serial := binary.BigEndian.AppendUint32([]byte{2, 5, 1}, uint32(i)) // a DER INTEGER
-		t.Entries = append(t.Entries, certs.RevokedEntry{SerialDER: serial, Revoked: now() - 1})
+		t.Entries = append(t.Entries, certs.RevokedEntry{SerialDER: serial, RevokedAt: now() - 1})
 	}
 
 	der := h.Provinces[sample.Code].CA.CRL(t)

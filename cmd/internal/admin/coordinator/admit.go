@@ -213,7 +213,7 @@ func (c *Coordinator) caCertificate(
 	return certs.Issue(rand.Reader, certs.Template{
 		CommonName:   r.NameZH + "证照签发机构认证中心",
 		Organization: r.NameZH,
-		CA:           true,
+		IsCA:         true,
 		PathLen:      0,
 		NotBefore:    from,
 		NotAfter:     from.Add(certs.MaxValidity),

@@ -42,16 +42,16 @@ func (c *Coordinator) ImportCRL(crl *certs.CRL, now trust.Time) (*CRLImport, err
 		return nil, err
 	case crl.ThisUpdate > now+trust.Time(n.Policy.Skew):
 		return nil, trust.Refuse(trust.FromFuture, "the CRL's thisUpdate %s is later than %s", crl.ThisUpdate, now)
-	case crl.Len > national.MaxRevocations:
+	case crl.EntryCount > national.MaxRevocations:
 		return nil, trust.Refuse(trust.TooLarge, "the CRL has %d entries; the national list holds at most %d",
-			crl.Len, national.MaxRevocations)
+			crl.EntryCount, national.MaxRevocations)
 	}
 
 	draft := c.Draft
-	series := trust.Digest(statuslog.CRLSubject(root, crl.Part))
+	series := trust.Digest(statuslog.CRLSubject(root, crl.RawPartition))
 	draft.RevokedCertificates = slices.Clone(draft.RevokedCertificates)
 	at := slices.IndexFunc(draft.RevokedCertificates, func(held national.RootCRL) bool { return held.Series == series })
-	if at < 0 && crl.Delta {
+	if at < 0 && crl.IsDelta {
 		return nil, trust.Refuse(trust.Contradiction, "this is a delta CRL; import the root's complete CRL first")
 	} else if at < 0 {
 		at = len(draft.RevokedCertificates)
@@ -96,10 +96,10 @@ func rootOf(crl *certs.CRL, roots []*certs.Certificate) (*certs.Certificate, err
 // merge replaces held.Entries and held.ThisUpdate. Of two CRLs with one thisUpdate neither is
 // newer, so neither lifts a hold.
 func merge(held *national.RootCRL, crl *certs.CRL) *CRLImport {
-	listed := make(map[string]national.Revocation, crl.Len)
+	listed := make(map[string]national.Revocation, crl.EntryCount)
 	for e := range crl.Entries() {
 		if e.Reason != certs.RemoveFromCRL {
-			since := max(1, min(e.Revoked, cmp.Or(e.Invalid, e.Revoked), crl.ThisUpdate))
+			since := max(1, min(e.RevokedAt, cmp.Or(e.InvalidityDate, e.RevokedAt), crl.ThisUpdate))
 			serial := national.SerialOf(e.SerialDER)
 			listed[serial] = national.Revocation{Serial: serial, Since: since, Reason: e.Reason}
 		}
@@ -109,7 +109,7 @@ func merge(held *national.RootCRL, crl *certs.CRL) *CRLImport {
 	for _, old := range held.Entries {
 		stated, still := listed[old.Serial]
 		switch {
-		case !still && old.Reason == certs.CertificateHold && !crl.Delta && crl.ThisUpdate > held.ThisUpdate:
+		case !still && old.Reason == certs.CertificateHold && !crl.IsDelta && crl.ThisUpdate > held.ThisUpdate:
 			done.Lifted++
 		case !still:
 			listed[old.Serial] = old

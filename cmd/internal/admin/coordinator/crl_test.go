@@ -36,7 +36,7 @@ func TestImportCRL(t *testing.T) {
 		Roots:    []*certs.Certificate{root.Certificate},
 	}, now))
 	entry := func(serial byte, reason certs.Reason, hoursAgo trust.Time) certs.RevokedEntry {
-		return certs.RevokedEntry{SerialDER: []byte{2, 1, serial}, Reason: reason, Revoked: now - hoursAgo*hour}
+		return certs.RevokedEntry{SerialDER: []byte{2, 1, serial}, Reason: reason, RevokedAt: now - hoursAgo*hour}
 	}
 
 	held := func(serial string, reason certs.Reason, hoursAgo trust.Time) national.Revocation {
@@ -51,7 +51,7 @@ func TestImportCRL(t *testing.T) {
 	last := []national.Revocation{held("01", certs.CACompromise, 30), held("03", certs.Superseded, 10)}
 	delta := func(made trust.Time, entries ...certs.RevokedEntry) *certs.CRL {
 		return trusttest.Must(certs.ParseCRL(root.CRL(certs.CRLTemplate{
-			Base:       new(big.Int),
+			BaseNumber: new(big.Int),
 			ThisUpdate: made,
 			NextUpdate: made + 1,
 			Entries:    entries,
@@ -63,7 +63,7 @@ func TestImportCRL(t *testing.T) {
 	}
 
 	stolen := entry(1, certs.CACompromise, 10)
-	stolen.Invalid = now - 30*hour
+	stolen.InvalidityDate = now - 30*hour
 	for _, step := range []struct {
 		name    string
 		crl     *certs.CRL

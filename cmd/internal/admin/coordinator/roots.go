@@ -24,7 +24,7 @@ func ReadRoots(file []byte) ([]*certs.Certificate, error) {
 	}
 
 	for _, c := range roots {
-		if !c.CA {
+		if !c.IsCA {
 			return nil, trust.Refuse(
 				trust.Malformed,
 				"%q is not a CA certificate; `hutong national root add --single` admits one signer",
@@ -55,11 +55,11 @@ func ReadSingle(file []byte) ([]*certs.Certificate, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case len(all) != 1 || all[0].CA:
+	case len(all) != 1 || all[0].IsCA:
 		return nil, trust.Refuse(trust.Malformed, "--single wants a file with one certificate, which is not a CA's")
-	case !all[0].Can(certs.SM2) && !all[0].Can(certs.RS256):
+	case !all[0].CanVerify(certs.SM2) && !all[0].CanVerify(certs.RS256):
 		return nil, trust.Refuse(trust.Malformed, "%q has the key %s, want SM2, or RSA of 2048 bits or more",
-			all[0].SubjectText, all[0].KeyName())
+			all[0].SubjectText, all[0].KeyType())
 	}
 
 	return all, nil

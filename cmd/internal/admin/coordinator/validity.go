@@ -33,10 +33,10 @@ func start(since, now trust.Time) trust.Time {
 func due(c *certs.Certificate, now trust.Time) bool { return c.NotAfter < now.Add(renewAhead) }
 
 func rootFor(name, operator string, key *sm2sig.PrivateKey, from trust.Time) ([]byte, error) {
-	return certs.SelfSigned(rand.Reader, certs.Template{
+	return certs.CreateSelfSigned(rand.Reader, certs.Template{
 		CommonName:   name,
 		Organization: operator,
-		CA:           true,
+		IsCA:         true,
 		PathLen:      -1,
 		NotBefore:    from,
 		NotAfter:     from.Add(certs.MaxValidity),

@@ -140,7 +140,7 @@ func TestOpenSSLIssuesACRL(t *testing.T) {
 	w := newWorld(t)
 	crl, err := certs.ParseCRL(w.CRL(1, w.Authorities[1]))
 	if err != nil ||
-		crl.Len != 1 ||
+		crl.EntryCount != 1 ||
 		!crl.Scope.Covers(w.Authorities[1].Certificate, w.Authorities[1].Certificate.CRLPoints()) ||
 		crl.Scope.Covers(w.Authorities[0].Certificate, w.Authorities[0].Certificate.CRLPoints()) {
 		t.Errorf("CRL = %+v, %v, want one entry, and only its partition covered", crl, err)

@@ -42,7 +42,7 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 	}
 	mixed := slices.Concat(unusable, usable)
 	signer := func(by *pkitest.Party, addresses []string) *pkitest.Party {
-		return w.certify(by, certs.Template{CommonName: "示例局", OrganizationCode: code, CRLs: addresses})
+		return w.certify(by, certs.Template{CommonName: "示例局", OrganizationCode: code, CRLAddresses: addresses})
 	}
 
 	check := func(what string, listed []string, said string) {
@@ -81,7 +81,7 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 	renewed := must(w.p.List.RenewAnchor(doubted.ID, signer(w.CA, mixed).Certificate.Raw, false, now()))[0]
 	check("RenewAnchor", renewed.Anchor.CRLs, fmt.Sprint(renewed.Notes))
 
-	ca := w.certify(w.CA, certs.Template{CommonName: "示例下级CA", CA: true, CRLs: mixed})
+	ca := w.certify(w.CA, certs.Template{CommonName: "示例下级CA", IsCA: true, CRLAddresses: mixed})
 	var chain []byte
 	for _, party := range []*pkitest.Party{signer(ca, mixed), ca} {
 		chain = append(chain, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: party.Certificate.Raw})...)

@@ -42,7 +42,7 @@ func (s *Survey) Rows(p *province.Province, now trust.Time) ([]*Row, error) {
 
 	for _, c := range s.certificates {
 		if x.cas[c.Digest()] == nil &&
-			c.CA &&
+			c.IsCA &&
 			!slices.ContainsFunc(p.National.Roots, func(root *certs.Certificate) bool {
 				return root.Digest() == c.Digest()
 			}) {

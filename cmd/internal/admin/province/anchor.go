@@ -268,7 +268,7 @@ func (d *Draft) SameKey(a *list.Anchor) (ids []string) {
 	for i := range d.Anchors {
 		other := &d.Anchors[i]
 		c, err := certs.Parse(other.Certificate)
-		if err == nil && other.ID != a.ID && c.SigningKey() == own.SigningKey() {
+		if err == nil && other.ID != a.ID && c.CanonicalKeyID() == own.CanonicalKeyID() {
 			ids = append(ids, other.ID)
 		}
 	}

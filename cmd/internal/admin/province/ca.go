@@ -40,7 +40,7 @@ func (e *Enrollment) loadCA() error {
 			ca.KeyID().Short(), e.Request.CAKey.ID().Short(), caKey)
 	}
 
-	_, err = certs.NewPool(e.National.Roots, nil).Path(ca, certs.PathOptions{FirstIsCertificateIssuer: true}, nil)
+	_, err = certs.NewPool(e.National.Roots, nil).FindPath(ca, certs.PathOptions{FirstIsCertificateIssuer: true}, nil)
 	if err == nil {
 		e.ca = ca
 	}

@@ -286,7 +286,7 @@ func (e *Enrollment) issueCertificate(
 		NotAfter:         now.Add(certificateYears * year),
 	}
 	if slices.Contains(roles, list.RoleTimeStamp) {
-		t.ExtendedKeyUsage = []string{certs.TimeStamping}
+		t.ExtendedKeyUsage = []string{certs.Timestamping}
 		if len(roles) > 1 {
 			t.ExtendedKeyUsage = append(t.ExtendedKeyUsage, certs.DocumentSigning)
 		}

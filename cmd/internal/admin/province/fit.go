@@ -19,7 +19,7 @@ func (l *TrustList) checkFit(r *Imported, a *list.Anchored) {
 		r.object(trust.Refuse(trust.Contradiction, "%v", err))
 	}
 
-	if a.Certificate.CA {
+	if a.Certificate.IsCA {
 		return
 	}
 

@@ -83,11 +83,11 @@ func TestCertificatesByGmSSLsRules(t *testing.T) {
 		size := 0
 		for i, c := range all {
 			size += len(c.Raw)
-			if err := gmsslRules(c.Raw, i == 1 && !c.CA); err != nil {
+			if err := gmsslRules(c.Raw, i == 1 && !c.IsCA); err != nil {
 				t.Errorf("certificate %d of %s: %v", i+1, name, err)
 			}
 
-			if c.CA && !c.InForce(now+8*365*86400) {
+			if c.IsCA && !c.InForce(now+8*365*86400) {
 				t.Errorf("the CA in %s ends at %s, want at least eight more years", name, c.NotAfter)
 			}
 		}

@@ -135,7 +135,7 @@ func (t TLCP) privateCA(protector keyfile.Protector, now time.Time) (*tlcpcert.A
 	}
 
 	for _, c := range all {
-		if c.SigningKey() == key.Public().ID() {
+		if c.CanonicalKeyID() == key.Public().ID() {
 			return &tlcpcert.Authority{Key: key, Certificate: c}, nil
 		}
 	}

@@ -37,14 +37,14 @@ func TestAdmittingAgainRenewsTheRootAndTheCA(t *testing.T) {
 		}
 		pool := certs.NewPool(roots, []*certs.Certificate{renewed})
 		old := trusttest.Must(certs.Parse(first))
-		if _, err := pool.Path(old, certs.PathOptions{At: now, FirstIsCertificateIssuer: true}, nil); err != nil {
+		if _, err := pool.FindPath(old, certs.PathOptions{InForceAt: now, FirstIsCertificateIssuer: true}, nil); err != nil {
 			t.Errorf("Path(the old CA, at the founding) = %v", err)
 		}
 
-		_, err := pool.Path(old, certs.PathOptions{
-			At:                       now + 14*year,
+		_, err := pool.FindPath(old, certs.PathOptions{
+			InForceAt:                now + 14*year,
 			FirstIsCertificateIssuer: true,
-			Renewed:                  true,
+			AllowRenewed:             true,
 		}, nil)
 		if err != nil {
 			t.Errorf("Path(the renewal of the old CA, after 14 years) = %v", err)

@@ -123,12 +123,12 @@ type Revocation struct {
 func (t TLCP) Revoke(pairs []*tlcp.Peer) (r Revocation, err error) {
 	for _, p := range pairs {
 		for _, c := range p.Leaves() {
-			if c.CA {
+			if c.IsCA {
 				return r, errors.New("a CA cannot be revoked; docs/operate/assessment.md describes how to replace it")
 			}
 
-			if !slices.Contains(r.Keys, c.SigningKey()) {
-				r.Keys = append(r.Keys, c.SigningKey())
+			if !slices.Contains(r.Keys, c.CanonicalKeyID()) {
+				r.Keys = append(r.Keys, c.CanonicalKeyID())
 			}
 		}
 	}
@@ -150,7 +150,7 @@ func (t TLCP) Revoke(pairs []*tlcp.Peer) (r Revocation, err error) {
 	}
 
 	for _, e := range entries {
-		if c := e.Enrolled(); c != nil && slices.Contains(r.Keys, c.SigningKey()) {
+		if c := e.Enrolled(); c != nil && slices.Contains(r.Keys, c.CanonicalKeyID()) {
 			if _, err := access.Remove(tokens, e.Digest); err != nil {
 				return r, err
 			}
@@ -165,7 +165,7 @@ func (t TLCP) Revoke(pairs []*tlcp.Peer) (r Revocation, err error) {
 // Enrol is access.Enrol for TokensFile. It refuses a key that TLCP.Revoke has listed, in any
 // certificate.
 func (p *Province) Enrol(who access.Principal, c *certs.Certificate) error {
-	if err := checkNotRevoked(p.dir, who.Name, c.SigningKey()); err != nil {
+	if err := checkNotRevoked(p.dir, who.Name, c.CanonicalKeyID()); err != nil {
 		return err
 	}
 

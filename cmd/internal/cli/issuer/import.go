@@ -139,7 +139,7 @@ func importCRL(c *cobra.Command, n *client.Client, token string, crl *certs.CRL)
 		Number:     crl.Number,
 		ThisUpdate: crl.ThisUpdate,
 		NextUpdate: crl.NextUpdate,
-		Entries:    crl.Len,
+		Entries:    crl.EntryCount,
 		Defects:    append([]string{}, crl.Defects...),
 	}
 	for {

@@ -40,7 +40,7 @@ func rootCRL(ws *workspace) action {
 			Issuer:     crl.IssuerText,
 			ThisUpdate: crl.ThisUpdate,
 			NextUpdate: crl.NextUpdate,
-			Entries:    crl.Len,
+			Entries:    crl.EntryCount,
 			CRLImport:  *done,
 		}
 		if ws.typed("node") || ws.probe() {
@@ -66,7 +66,7 @@ func rootCRL(ws *workspace) action {
 				)
 			}
 
-			if crl.NamesDelta {
+			if crl.HasFreshestCRL {
 				w.Printf("It names a delta CRL, which may have further revocations: import that too.\n")
 			}
 

@@ -140,9 +140,9 @@ func found(t *testing.T) *country {
 		c.carry(name+"/signer.json", "centre/"+name+".json")
 	}
 
-	root := trusttest.Must(certs.SelfSigned(rand.Reader, certs.Template{
+	root := trusttest.Must(certs.CreateSelfSigned(rand.Reader, certs.Template{
 		CommonName: "ROOTCA",
-		CA:         true,
+		IsCA:       true,
 		PathLen:    -1,
 		NotBefore:  cli.Now() - 60,
 		NotAfter:   cli.Now() + 86400,

@@ -56,10 +56,10 @@ func describeRoots(roots []*certs.Certificate, d *coordinator.Draft) []rootOutpu
 			Fingerprint: c.Digest(),
 			NotBefore:   c.NotBefore,
 			NotAfter:    c.NotAfter,
-			Single:      !c.CA,
+			Single:      !c.IsCA,
 		}
 		for _, crl := range d.RevokedCertificates {
-			if certs.NameOf(crl.Issuer) == c.Subject() {
+			if certs.CanonicalName(crl.Issuer) == c.Subject() {
 				out[i].CRL = max(out[i].CRL, crl.ThisUpdate)
 				out[i].Revoked = out[i].Revoked + len(crl.Entries)
 			}

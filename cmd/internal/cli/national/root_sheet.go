@@ -32,7 +32,7 @@ func singlesInSheet(file []byte, f *coordinator.Coordinator, notices i18n.Printe
 			return nil, fmt.Errorf("row %d %.40q: %w", r.Number, r.Name, r.Err)
 		}
 
-		if r.Certificate.CA {
+		if r.Certificate.IsCA {
 			cas = append(cas, r.Certificate)
 		}
 	}
@@ -46,11 +46,11 @@ func singlesInSheet(file []byte, f *coordinator.Coordinator, notices i18n.Printe
 	options := certs.PathOptions{FirstIsCertificateIssuer: true}
 	var singles []*certs.Certificate
 	for _, r := range rows {
-		if _, err := pool.Path(r.Certificate, options, budget.New(budget.Second, nil)); err == nil {
+		if _, err := pool.FindPath(r.Certificate, options, budget.New(budget.Second, nil)); err == nil {
 			continue
 		}
 
-		if r.Certificate.CA {
+		if r.Certificate.IsCA {
 			return nil, fmt.Errorf(
 				"row %d %.40q is a CA, and --single admits only signers; remove its consent",
 				r.Number,

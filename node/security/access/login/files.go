@@ -40,7 +40,7 @@ func Create(path, name string, days int, protector keyfile.Protector) (*certs.Ce
 		NotBefore:  trust.TimeOf(now.Add(-time.Hour)),
 		NotAfter:   trust.TimeOf(now.AddDate(0, 0, days)),
 	}
-	der, err := certs.SelfSigned(rand.Reader, t, key)
+	der, err := certs.CreateSelfSigned(rand.Reader, t, key)
 	if err == nil {
 		err = keyfile.Write(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 	}
@@ -74,7 +74,7 @@ func Load(path string, audience trust.Province, protector keyfile.Protector) (*a
 		return nil, err
 	}
 
-	if certificate.SigningKey() != key.Public().ID() {
+	if certificate.CanonicalKeyID() != key.Public().ID() {
 		return nil, fmt.Errorf("%s is not the key of %s", KeyFile(path), path)
 	}
 

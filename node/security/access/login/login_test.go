@@ -28,7 +28,7 @@ type fixture struct {
 
 func newFixture() *fixture {
 	key := trusttest.Must(sm2sig.Generate(nil))
-	der := trusttest.Must(certs.SelfSigned(rand.Reader, certs.Template{
+	der := trusttest.Must(certs.CreateSelfSigned(rand.Reader, certs.Template{
 		CommonName: "a",
 		NotBefore:  1,
 		NotAfter:   2e9,

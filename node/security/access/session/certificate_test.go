@@ -24,7 +24,7 @@ func TestCertificateEnds(t *testing.T) {
 			template := certs.Template{CommonName: "li", NotBefore: now, NotAfter: now.Add(time.Minute)}
 			c := trusttest.Must(
 				certs.Parse(
-					trusttest.Must(certs.SelfSigned(rand.Reader, template, trusttest.Must(sm2sig.Generate(nil)))),
+					trusttest.Must(certs.CreateSelfSigned(rand.Reader, template, trusttest.Must(sm2sig.Generate(nil)))),
 				),
 			)
 			err := errors.Join(

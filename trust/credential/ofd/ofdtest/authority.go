@@ -58,11 +58,11 @@ func NewAuthority(t T, code string) *Authority {
 func NewRootCA(t T, name string) Identity {
 	t.Helper()
 	key := newKey(t)
-	der, err := certs.SelfSigned(rand.Reader, certs.Template{
+	der, err := certs.CreateSelfSigned(rand.Reader, certs.Template{
 		CommonName: name,
 		NotBefore:  NotBefore,
 		NotAfter:   NotAfter,
-		CA:         true,
+		IsCA:       true,
 		PathLen:    -1,
 	}, key)
 	return newIdentity(t, der, err, key)
