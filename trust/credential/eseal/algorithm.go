@@ -16,7 +16,7 @@ const sha1Size = 20
 // name.
 func (r *reader) readDigestAlgorithm(field string) digests.Algorithm {
 	oid := r.readOID(field)
-	return cmp.Or(digests.OfOID(oid).Digest, digests.Algorithm(oid))
+	return cmp.Or(digests.LookupOID(oid).Digest, digests.Algorithm(oid))
 }
 
 // oidSM2WithSM3Typo is the OID of SM2-with-SM3 as older versions of one library write it.
@@ -28,7 +28,7 @@ const oidRSAPSS = "1.2.840.113549.1.1.10"
 // acceptedAlgorithm returns the algorithm that the signature names, or "" if it is not accepted.
 // Only a signed message may use RSA.
 func (d *SignedData) acceptedAlgorithm() certs.Algorithm {
-	declared := digests.OfOID(d.algorithm)
+	declared := digests.LookupOID(d.algorithm)
 	if d.algorithm == "" || d.algorithm == oidSM2WithSM3Typo { // a bare signature names no algorithm
 		declared.Key = digests.SM2
 	}
@@ -57,7 +57,7 @@ func (d *SignedData) Algorithm(c *certs.Certificate) (certs.Algorithm, error) {
 // describeRejected names the key and the digest of a signature that is not accepted. It adds the
 // signature scheme where those two alone would read like an accepted algorithm.
 func (d *SignedData) describeRejected(c *certs.Certificate) string {
-	digest := cmp.Or(d.digest, digests.OfOID(d.algorithm).Digest, digests.Algorithm(d.algorithm), digests.SM3)
+	digest := cmp.Or(d.digest, digests.LookupOID(d.algorithm).Digest, digests.Algorithm(d.algorithm), digests.SM3)
 	name := fmt.Sprintf("%s/%.32s", c.KeyType(), digest)
 	if rest, isRSA := strings.CutPrefix(name, "RSA-"); isRSA && d.algorithm == oidRSAPSS {
 		return "RSA-PSS-" + rest

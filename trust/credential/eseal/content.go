@@ -42,7 +42,7 @@ func (c *Content) SM3() (sum trust.Digest) {
 // sum returns the digest of the content, or nil if the algorithm is not accepted or the budget is
 // exhausted.
 func (c *Content) sum(algorithm digests.Algorithm) []byte {
-	if c.sums[algorithm] == nil && algorithm.Accepted() && c.budget.Charge(c.size, budget.Byte) == nil {
+	if c.sums[algorithm] == nil && algorithm.IsAccepted() && c.budget.Charge(c.size, budget.Byte) == nil {
 		c.sums[algorithm] = algorithm.Sum(c.parts...)
 	}
 
@@ -52,7 +52,7 @@ func (c *Content) sum(algorithm digests.Algorithm) []byte {
 // hasDigest reports whether want is the digest of the content. For SM3, the hashed bytes may be
 // prefixed with the Z value of signer, which is how SM2 itself hashes a message.
 func (c *Content) hasDigest(algorithm digests.Algorithm, want []byte, signer *certs.Certificate) bool {
-	if !algorithm.Accepted() || len(want) != algorithm.Size() {
+	if !algorithm.IsAccepted() || len(want) != algorithm.Size() {
 		return false
 	}
 

@@ -187,7 +187,7 @@ func (s *Seal) AllowsSigner(certificate []byte) (allowed, isCertain bool) {
 
 	digest := sm3.Sum(certificate)
 	for _, d := range s.SignerDigests {
-		if digests.Named(d.Algorithm) != digests.SM3 {
+		if digests.LookupName(d.Algorithm) != digests.SM3 {
 			isCertain = false
 		} else if bytes.Equal(d.Value, digest[:]) {
 			return true, true

@@ -28,7 +28,7 @@ func ParseTimestamp(der []byte) (*Timestamp, error) {
 		return nil, r.err
 	case m.attributes == nil || m.contentType != oidTSTInfo:
 		r.failMalformed("time stamp: the signed content type is not TSTInfo")
-	case !m.digestAlgorithm.Accepted():
+	case !m.digestAlgorithm.IsAccepted():
 		r.fail(ErrAlgorithm)
 	case !NewContent(nil, m.Content).hasDigest(m.digestAlgorithm, m.digest, nil):
 		r.failMalformed("time stamp: messageDigest does not match the content")
@@ -39,7 +39,7 @@ func ParseTimestamp(der []byte) (*Timestamp, error) {
 	stamp.imprintAlgorithm = imprint.readDigestAlgorithm("messageImprint algorithm")
 	stamp.imprint = imprint.readOctets("hashedMessage")
 	imprint.expectEnd("messageImprint")
-	if !stamp.imprintAlgorithm.Accepted() {
+	if !stamp.imprintAlgorithm.IsAccepted() {
 		r.fail(ErrAlgorithm)
 	} else if len(stamp.imprint) != stamp.imprintAlgorithm.Size() {
 		r.failMalformed("messageImprint of %d bytes, want %d", len(stamp.imprint), stamp.imprintAlgorithm.Size())

@@ -30,7 +30,7 @@ func (l *laterSignatures) add(sig *verification) {
 func (v *verification) setReferences() {
 	refs := &v.xml.references
 	signerUsesRSA := v.Signer != nil && v.Signer.CanVerify(certs.RS256) // SHA-2 is thus accepted only where RSA is granted
-	if refs.method != digests.SM3 && !(refs.method.Accepted() && signerUsesRSA) {
+	if refs.method != digests.SM3 && !(refs.method.IsAccepted() && signerUsesRSA) {
 		v.Record(
 			sealcheck.StepReferences,
 			sealcheck.Unknown,

@@ -113,8 +113,8 @@ func (p *Package) hasDigest(file string, method digests.Algorithm, want []byte) 
 // always starts at the package root. Otherwise a file could be moved to where this package finds it
 // and a viewer does not.
 func (p *Package) compareReferences(info *signedInfo) (results referenceResults) {
-	method := digests.Named(info.checkMethod)
-	if !method.Accepted() {
+	method := digests.LookupName(info.checkMethod)
+	if !method.IsAccepted() {
 		return results
 	}
 

@@ -73,7 +73,7 @@ func (e *envelope) SignatureError() error {
 // A signatureScheme is the signature algorithm of a certificate or CRL. The zero value means
 // unsupported.
 type signatureScheme struct {
-	keyType digests.Key
+	keyType digests.KeyType
 	hash    crypto.Hash // 0 for SM2, whose hash is always SM3
 	isPSS   bool
 }
@@ -96,7 +96,7 @@ func parseScheme(alg cryptobyte.String) signatureScheme {
 		return signatureScheme{}
 	}
 
-	if info := digests.OfOID(oid.String()); info.Key != digests.NoKey && info.Digest.Accepted() {
+	if info := digests.LookupOID(oid.String()); info.Key != digests.NoKey && info.Digest.IsAccepted() {
 		return signatureScheme{keyType: info.Key, hash: info.Digest.SHA2()}
 	}
 

@@ -1,7 +1,7 @@
 // Package digests maps the names of digest algorithms to the algorithms.
 //
 // Signers name the same algorithm in many ways: by its OID, by the OID of a signature algorithm
-// that uses it, by a word or by a URI. Signed messages, seals, time stamps, OFD references,
+// that uses it, by a word or by a URI. Signed messages, seals, timestamps, OFD references,
 // certificates and CRLs all consult this one table, so that they agree on what a name means.
 //
 // The table also has algorithms that are never accepted, so that a verdict can say which one a
@@ -34,26 +34,26 @@ const (
 	MD5    Algorithm = "MD5"
 )
 
-// A Key is the kind of key that a signature algorithm needs.
-type Key int
+// A KeyType is the kind of key that a signature algorithm needs.
+type KeyType int
 
 // The kinds of key. RSA means PKCS #1 v1.5.
 const (
-	NoKey Key = iota
+	NoKey KeyType = iota
 	SM2
 	ECDSA
 	RSA
 )
 
-// A Meaning is what a name says. A digest algorithm has no Key, and an OID that names only a kind
-// of key has no Digest.
-type Meaning struct {
-	Key    Key
+// An Info describes what an algorithm name stands for. A digest algorithm has no Key, and an OID
+// that names only a key type has no Digest.
+type Info struct {
+	Key    KeyType
 	Digest Algorithm
 }
 
-// names has the OIDs, and the words in the form that Named gives them.
-var names = map[string]Meaning{
+// infoByName is keyed by OIDs, and by words in the form to which LookupName normalizes them.
+var infoByName = map[string]Info{
 	"1.2.156.10197.1.401":   {NoKey, SM3}, // GM/T 0006
 	"1.2.156.10197.1.401.1": {NoKey, SM3},
 	"1.2.156.10197.1.401.2": {NoKey, SM3}, // "SM3 with a key"; signers write it for plain SM3
@@ -92,15 +92,16 @@ var names = map[string]Meaning{
 	"1.2.840.10045.4.3.4": {ECDSA, SHA512},
 }
 
-// OfOID returns the meaning of an OID in dotted form. It is zero for an unknown OID.
-func OfOID(oid string) Meaning { return names[oid] }
+// LookupOID returns the meaning of an OID in dotted form. It is zero for an unknown OID.
+func LookupOID(oid string) Info { return infoByName[oid] }
 
-var separators = strings.NewReplacer("-", "", "_", "", " ", "")
+var separatorRemover = strings.NewReplacer("-", "", "_", "", " ", "")
 
-// Named returns the algorithm that a text names: an OID, bare or as a URN, a word in any letter case,
-// or a URI of XML Signature. Some signers name a signature algorithm where they mean its digest.
-func Named(text string) Algorithm {
-	if m, ok := names[text]; ok {
+// LookupName returns the algorithm that a text names: an OID, bare or as a URN, a word in any
+// letter case, or a URI of XML Signature. Some signers name a signature algorithm where they mean
+// its digest.
+func LookupName(text string) Algorithm {
+	if m, ok := infoByName[text]; ok {
 		return m.Digest
 	}
 
@@ -109,10 +110,10 @@ func Named(text string) Algorithm {
 		_, text, _ = strings.Cut(text, "#")
 	}
 
-	return names[separators.Replace(text)].Digest
+	return infoByName[separatorRemover.Replace(text)].Digest
 }
 
-// SHA2 returns the identifier of an accepted algorithm of that family, and 0 for any other.
+// SHA2 returns the crypto.Hash of an accepted SHA-2 algorithm, and 0 for any other algorithm.
 func (a Algorithm) SHA2() crypto.Hash {
 	switch a {
 	case SHA256:
@@ -138,8 +139,8 @@ func (a Algorithm) Size() int {
 	return 0
 }
 
-// Accepted reports whether a digest of this algorithm can count.
-func (a Algorithm) Accepted() bool { return a.Size() != 0 }
+// IsAccepted reports whether digests of this algorithm are accepted.
+func (a Algorithm) IsAccepted() bool { return a.Size() != 0 }
 
 // Sum returns the digest of the concatenated parts, or nil if the algorithm is not accepted.
 func (a Algorithm) Sum(parts ...[]byte) []byte {

@@ -26,7 +26,7 @@ func TestNamed(t *testing.T) {
 		"HMAC-SM3":                                "",
 		"http://example.org/#sm3":                 "",
 	} {
-		if got := Named(text); got != want {
+		if got := LookupName(text); got != want {
 			t.Errorf("Named(%q) = %q, want %q", text, got, want)
 		}
 	}
@@ -45,9 +45,9 @@ func TestSum(t *testing.T) {
 		"":     "",
 	} {
 		sum := a.Sum([]byte("a"), []byte("bc"))
-		if !strings.HasPrefix(hex.EncodeToString(sum), want) || len(sum) != a.Size() || a.Accepted() != (want != "") {
+		if !strings.HasPrefix(hex.EncodeToString(sum), want) || len(sum) != a.Size() || a.IsAccepted() != (want != "") {
 			t.Errorf("%s: Sum = %x, Size = %d, Accepted = %v, want a sum that starts with %q",
-				a, sum, a.Size(), a.Accepted(), want)
+				a, sum, a.Size(), a.IsAccepted(), want)
 		}
 	}
 }

@@ -107,8 +107,8 @@ func (s SignedInfo) XML(files Files) []byte {
 		s.ShouldCover = func(name string) bool { return name != SignatureListFile }
 	}
 
-	method := digests.Named(s.CheckMethod)
-	if !method.Accepted() {
+	method := digests.LookupName(s.CheckMethod)
+	if !method.IsAccepted() {
 		method = digests.SM3
 	}
 

@@ -38,7 +38,7 @@ func (v Value) rsaMessage(t T, content []byte) []byte {
 		v.DigestAlgorithm = []int{2, 16, 840, 1, 101, 3, 4, 2, 1}
 	}
 
-	digestAlgorithm := digests.OfOID(v.DigestAlgorithm.String()).Digest
+	digestAlgorithm := digests.LookupOID(v.DigestAlgorithm.String()).Digest
 	signature, err := rsa.SignPKCS1v15(nil, v.Signer.RSAKey, digestAlgorithm.SHA2(), digestAlgorithm.Sum(content))
 	requireNoError(t, err)
 	cert := v.Signer.Certificate
