@@ -12,15 +12,15 @@ import (
 func (c *collector) knownAnswers() {
 	const remedy = "不要在这台机器上运行节点"
 	c.check("algorithms/sm2", "算法 SM2 的已知答案正确", remedy).observed(
-		knownanswers.SM2(),
+		knownanswers.CheckSM2(),
 		"用原消息和改动的消息验证 OpenSSL 生成的签名",
 	)
-	c.check("algorithms/sm3", "算法 SM3 的已知答案正确", remedy).observed(knownanswers.SM3(), "比对 GB/T 32905 的示例")
+	c.check("algorithms/sm3", "算法 SM3 的已知答案正确", remedy).observed(knownanswers.CheckSM3(), "比对 GB/T 32905 的示例")
 	c.check(
 		"algorithms/sm4",
 		"算法 SM4-GCM 的已知答案正确",
 		remedy,
-	).observed(knownanswers.SM4(), "比对 RFC 8998 附录 A.1")
+	).observed(knownanswers.CheckSM4(), "比对 RFC 8998 附录 A.1")
 	c.check("algorithms/others", "其他算法的用途已在方案中说明", "").manual(
 		"程序还使用 Ed25519、Noise、SHA-256 等，见算法表。不得将它们申报为保护措施",
 	)

@@ -17,9 +17,9 @@ import (
 // process, because an emulated program cannot start a copy of itself.
 func SelfTest(ctx context.Context, out i18n.Printer) (err error) {
 	for name, right := range map[string]bool{
-		"SM2": knownanswers.SM2(),
-		"SM3": knownanswers.SM3(),
-		"SM4": knownanswers.SM4(),
+		"SM2": knownanswers.CheckSM2(),
+		"SM3": knownanswers.CheckSM3(),
+		"SM4": knownanswers.CheckSM4(),
 	} {
 		if !right {
 			return fmt.Errorf("%s gives a wrong result on this processor; do not run a node here", name)
