@@ -21,13 +21,13 @@ type Signature struct {
 // can have signed, are skipped.
 func VerifyTogether(v *registry.View, credentials []*credential.Credential, found []Signature) {
 	_ = found[:len(credentials)]
-	signed := make([]sm2sig.Signed, 0, len(credentials))
+	signed := make([]sm2sig.SignedMessage, 0, len(credentials))
 	at := make([]int, 0, len(credentials)) // index of each in credentials
 	for i, c := range credentials {
 		found[i] = Signature{}
 		if under := likelySigner(v, c); under != nil {
 			found[i] = Signature{of: c, under: under}
-			signed = append(signed, sm2sig.Signed{Key: under.SM2Key(), Message: c.Message, Signature: c.Signature})
+			signed = append(signed, sm2sig.SignedMessage{Key: under.SM2Key(), Message: c.Message, Signature: c.Signature})
 			at = append(at, i)
 		}
 	}

@@ -138,7 +138,7 @@ func (m *Manager) Run(ctx context.Context) error {
 			for ctx.Err() == nil && tables.BuildNext() {
 			}
 
-			wake = tables.Wake()
+			wake = tables.WorkAvailable()
 		}
 
 		loaded := m.loaded
@@ -187,7 +187,7 @@ func (m *Manager) follow(v *registry.View) {
 		}
 	}
 
-	m.currentTables().Admit(keys)
+	m.currentTables().SetKeysLazy(keys)
 }
 
 // Stats returns the statistics of the tables, or zero if they are disabled.
@@ -212,7 +212,7 @@ func (m *Manager) Register(r prometheus.Registerer) error {
 		gauge(
 			"hutong_known_keys",
 			"Keys of anchors, heads and status signers that are in memory, and so eligible for a table.",
-			func(s sm2sig.TablesStats) float64 { return float64(s.Known) },
+			func(s sm2sig.TablesStats) float64 { return float64(s.KnownKeys) },
 		),
 		gauge("hutong_known_key_tables", "Keys that have a table.", func(s sm2sig.TablesStats) float64 {
 			return float64(s.Tables)
@@ -228,6 +228,6 @@ func (m *Manager) Register(r prometheus.Registerer) error {
 		r.Register(prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "hutong_known_key_misses_total",
 			Help: "Verifications under known keys without a table.",
-		}, func() float64 { return float64(m.Stats().Missed) })),
+		}, func() float64 { return float64(m.Stats().Misses) })),
 	)
 }

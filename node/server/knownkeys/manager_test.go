@@ -148,11 +148,11 @@ func TestManagerFollowsTheLists(t *testing.T) {
 			synctest.Wait()
 			got := k.Stats()
 			want := sm2sig.TablesStats{
-				Known:  known,
-				Tables: tables,
-				Bytes:  int64(tables) * sm2sig.TableSize,
-				Budget: 3 * sm2sig.TableSize,
-				Missed: got.Missed,
+				KnownKeys: known,
+				Tables:    tables,
+				Bytes:     int64(tables) * sm2sig.TableSize,
+				Budget:    3 * sm2sig.TableSize,
+				Misses:    got.Misses,
 			}
 			if got != want {
 				t.Errorf("%s: Stats = %+v, want %+v", what, got, want)
@@ -176,9 +176,9 @@ func TestManagerFollowsTheLists(t *testing.T) {
 
 		use(t, home, "a1", all[1], 64)
 		check("a fourth busy anchor", 6, 3)
-		missed := k.Stats().Missed
+		missed := k.Stats().Misses
 		use(t, home, "a1", all[1], 1)
-		if k.Stats().Missed != missed {
+		if k.Stats().Misses != missed {
 			t.Error("the key that is used has no table, want one in place of another's")
 		}
 

@@ -40,7 +40,7 @@ type key struct {
 // A privateKey is an *sm2sig.PrivateKey or a deviceKey.
 type privateKey interface {
 	SignRaw(message []byte) ([]byte, error)
-	Decrypt(ciphertext []byte, order sm2sig.Order) ([]byte, error)
+	Decrypt(ciphertext []byte, order sm2sig.CiphertextOrder) ([]byte, error)
 	DeriveKey(purpose string) ([32]byte, error)
 }
 
@@ -56,7 +56,7 @@ func (k deviceKey) SignRaw(message []byte) ([]byte, error) {
 }
 
 // Decrypt implements privateKey for C1C3C2.
-func (k deviceKey) Decrypt(ciphertext []byte, _ sm2sig.Order) ([]byte, error) {
+func (k deviceKey) Decrypt(ciphertext []byte, _ sm2sig.CiphertextOrder) ([]byte, error) {
 	return k.device.Decrypt(k.Origin.Index, k.public, ciphertext)
 }
 

@@ -100,7 +100,7 @@ func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 		errOf(key.Decrypt(must(key.Public().Encrypt(secret, sm2sig.C1C3C2)), sm2sig.C1C3C2)),
 		refused,
 	)
-	for _, order := range []sm2sig.Order{sm2sig.C1C3C2, sm2sig.C1C2C3} {
+	for _, order := range []sm2sig.CiphertextOrder{sm2sig.C1C3C2, sm2sig.C1C2C3} {
 		key, _ := h.Key(keyclient.RoleEncryption)
 		ciphertext := must(key.Public().Encrypt(secret, order))
 		if got := must(key.Decrypt(ciphertext, order)); !bytes.Equal(got, secret) {

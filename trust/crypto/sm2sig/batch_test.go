@@ -14,7 +14,7 @@ func TestVerifyBatch(t *testing.T) {
 	tables := newTables(t, 2*TableSize)
 	tables.SetKeys([]*PublicKey{private[0].Public(), private[1].Public()})
 	tables.build()
-	var all []Signed
+	var all []SignedMessage
 	for i := range 2*batchSize + 3 {
 		k := private[i%3]
 		message := make([]byte, 1+i*3)
@@ -24,7 +24,7 @@ func TestVerifyBatch(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		s := Signed{k.Public(), message, rs}
+		s := SignedMessage{k.Public(), message, rs}
 		switch i % 11 {
 		case 1:
 			s.Signature = bytes.Clone(rs)
@@ -36,7 +36,7 @@ func TestVerifyBatch(t *testing.T) {
 		case 4:
 			s.Signature = rs[:63]
 		case 5:
-			s.Signature = DER(rs)
+			s.Signature = RawToDER(rs)
 		case 6:
 			s.Signature = make([]byte, RawSize)
 		case 7:
@@ -88,10 +88,10 @@ func TestProvokedInBatch(t *testing.T) {
 	}
 
 	inverse := new(big.Int).ModInverse(new(big.Int).SetBytes(unhex(t, sampleD)), n)
-	var batch []Signed
+	var batch []SignedMessage
 	for i := range int64(3 * batchSize) {
 		if i%3 == 0 {
-			batch = append(batch, Signed{honest.Public(), message, good})
+			batch = append(batch, SignedMessage{honest.Public(), message, good})
 			continue
 		}
 
@@ -103,7 +103,7 @@ func TestProvokedInBatch(t *testing.T) {
 
 		r := u.Sub(u, s).Mod(u, n)
 		rs := append(r.FillBytes(make([]byte, 32)), s.FillBytes(make([]byte, 32))...)
-		batch = append(batch, Signed{hostile.Public(), message, rs})
+		batch = append(batch, SignedMessage{hostile.Public(), message, rs})
 	}
 
 	answers := make([]bool, len(batch))
@@ -114,7 +114,7 @@ func TestProvokedInBatch(t *testing.T) {
 		}
 	}
 
-	if s := tables.Stats(); s.Tables != 2 || s.Missed != 0 {
+	if s := tables.Stats(); s.Tables != 2 || s.Misses != 0 {
 		t.Errorf("Stats = %+v, want 2 tables and nothing missed", s)
 	}
 }
@@ -131,9 +131,9 @@ func TestBatchAllocates(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	batch := make([]Signed, 1000)
+	batch := make([]SignedMessage, 1000)
 	for i := range batch {
-		batch[i] = Signed{k.Public(), message, rs}
+		batch[i] = SignedMessage{k.Public(), message, rs}
 	}
 
 	good := make([]bool, len(batch))

@@ -123,7 +123,7 @@ func TestConformanceSM2(t *testing.T) {
 		}
 	}
 
-	if missed := tables.Stats().Missed; missed > 0 {
+	if missed := tables.Stats().Misses; missed > 0 {
 		t.Errorf("%d verifications had no table, want none", missed)
 	}
 

@@ -8,24 +8,25 @@ import (
 	"github.com/emmansun/gmsm/sm2"
 )
 
-// An Order is the layout of an SM2 ciphertext. C1 is an uncompressed point with its leading 04, C2
-// is the encrypted message, and C3 is an SM3 digest.
-type Order int
+// A CiphertextOrder is the layout of an SM2 ciphertext. C1 is an uncompressed point with its
+// leading 04, C2 is the encrypted message, and C3 is an SM3 digest.
+type CiphertextOrder int
 
 // The layouts.
 const (
-	C1C3C2 Order = iota // GB/T 32918.4
-	C1C2C3              // the draft of 2010, which deployed systems still use
+	C1C3C2 CiphertextOrder = iota // GB/T 32918.4
+	C1C2C3                        // the draft of 2010, which deployed systems still use
 )
 
 // CiphertextOverhead is the number of bytes that Encrypt adds to a message.
 const CiphertextOverhead = pointSize + 32
 
-// ErrDecryption is returned when a ciphertext is malformed, altered or for another key.
+// ErrDecryption is returned when a ciphertext is malformed, altered or encrypted for a different
+// key.
 var ErrDecryption = errors.New("the SM2 ciphertext is malformed, altered or for another key")
 
 // Encrypt encrypts a non-empty message to k (GB/T 32918.4). It does not authenticate the sender.
-func (k *PublicKey) Encrypt(message []byte, order Order) ([]byte, error) {
+func (k *PublicKey) Encrypt(message []byte, order CiphertextOrder) ([]byte, error) {
 	if k == nil || k.point == nil || len(message) == 0 {
 		return nil, errors.New("encrypting with SM2: want a key and a non-empty message")
 	}
@@ -50,13 +51,13 @@ func (k *PublicKey) Encrypt(message []byte, order Order) ([]byte, error) {
 
 // Decrypt reverses Encrypt. It rejects compressed points and ASN.1. It returns ErrDecryption for a
 // bad ciphertext. Only a remote key has other errors.
-func (k *PrivateKey) Decrypt(ciphertext []byte, order Order) ([]byte, error) {
+func (k *PrivateKey) Decrypt(ciphertext []byte, order CiphertextOrder) ([]byte, error) {
 	if k == nil || k.public == nil || len(ciphertext) <= CiphertextOverhead || ciphertext[0] != 4 {
 		return nil, ErrDecryption
 	}
 
 	if k.remote != nil {
-		return k.decryptHeld(ciphertext, order)
+		return k.decryptRemote(ciphertext, order)
 	}
 
 	layout := sm2.C1C3C2

@@ -16,7 +16,7 @@ func TestEncryptionOrders(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for order, ciphertext := range map[Order][]byte{
+	for order, ciphertext := range map[CiphertextOrder][]byte{
 		C1C2C3: old,
 		C1C3C2: slices.Concat(old[:65], old[68:], old[65:68]),
 	} {

@@ -25,7 +25,7 @@ func Normalize(value []byte) (rs []byte, form Form) {
 	isSequence := input.ReadASN1(&content, asn1.SEQUENCE) && input.Empty() && content.ReadASN1(&r, asn1.INTEGER) &&
 		content.ReadASN1(&s, asn1.INTEGER) && content.Empty()
 	rs = make([]byte, RawSize)
-	fits := isSequence && pad(rs[:RawSize/2], r) && pad(rs[RawSize/2:], s)
+	fits := isSequence && leftPad(rs[:RawSize/2], r) && leftPad(rs[RawSize/2:], s)
 	switch {
 	case fits && isShortest(r) && isShortest(s):
 		return rs, FormDER
@@ -43,8 +43,8 @@ func isShortest(n []byte) bool {
 	return len(n) > 0 && n[0] < 0x80 && (len(n) == 1 || n[0] != 0 || n[1] >= 0x80)
 }
 
-// pad right-aligns the unsigned integer n in dst and reports whether it fits.
-func pad(dst, n []byte) bool {
+// leftPad right-aligns the unsigned integer n in dst and reports whether it fits.
+func leftPad(dst, n []byte) bool {
 	if len(n) == 0 {
 		return false
 	}

@@ -54,7 +54,7 @@ func TestNormalize(t *testing.T) {
 		}
 
 		rs, form := Normalize(der)
-		if form != FormDER || !k.Public().VerifyRaw([]byte("message"), rs) || !bytes.Equal(DER(rs), der) {
+		if form != FormDER || !k.Public().VerifyRaw([]byte("message"), rs) || !bytes.Equal(RawToDER(rs), der) {
 			t.Fatalf("Normalize(%x) = %x, %v", der, rs, form)
 		}
 	}

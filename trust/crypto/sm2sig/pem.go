@@ -14,19 +14,19 @@ import (
 )
 
 // ErrPassphrase is returned when decryption fails. CBC is unauthenticated, so a wrong passphrase
-// looks the same as a damaged file.
+// looks the same as a corrupt file.
 var ErrPassphrase = errors.New("wrong passphrase or damaged file")
 
 // ErrNotEncrypted is returned for an unencrypted private key.
 var ErrNotEncrypted = errors.New("private key is not encrypted; `openssl pkcs8 -topk8 -iter 100000` encrypts it")
 
 const (
-	encryptedType = "ENCRYPTED PRIVATE KEY"
+	encryptedPEMType = "ENCRYPTED PRIVATE KEY"
 
-	// Rounds is the number of PBKDF2-HMAC-SHA256 rounds of EncryptPEM. One derivation takes about
-	// 45 ms.
-	Rounds   = 100_000
-	saltSize = 16
+	// DefaultPBKDF2Rounds is the number of PBKDF2-HMAC-SHA256 rounds of EncryptPEM. One derivation
+	// takes about 45 ms.
+	DefaultPBKDF2Rounds = 100_000
+	saltSize            = 16
 
 	// maxRounds limits the key derivation to about one second. OpenSSL's default is 2,048.
 	maxRounds = 2_000_000
@@ -48,8 +48,8 @@ var (
 		{1, 2, 840, 113549, 2, 10},
 		{1, 2, 840, 113549, 2, 11},
 	}
-	// cbcBlockSizes has the bytes in a block of SM4, AES-128, AES-192, AES-256, and Triple DES,
-	// which `openssl req` 3.0 uses.
+	// cbcBlockSizes holds the block sizes in bytes of SM4, AES-128, AES-192, AES-256, and Triple
+	// DES, which `openssl req` 3.0 uses.
 	cbcBlockSizes = map[string]int{
 		"1.2.156.10197.1.104.2":   16,
 		"2.16.840.1.101.3.4.1.2":  16,
@@ -76,23 +76,24 @@ type encryptedKeyInfo struct {
 // EncryptPEM returns k as PEM-encoded PKCS#8, using PBES2 with PBKDF2-HMAC-SHA256 and AES-256-CBC.
 // OpenSSL and BouncyCastle can read it; see EncryptPEMForGmSSL. The passphrase must not be empty.
 func (k *PrivateKey) EncryptPEM(passphrase []byte) ([]byte, error) {
-	return k.EncryptPEMRounds(passphrase, Rounds)
+	return k.EncryptPEMRounds(passphrase, DefaultPBKDF2Rounds)
 }
 
-// EncryptPEMRounds is EncryptPEM with another number of rounds, for tests and random passphrases.
+// EncryptPEMRounds is EncryptPEM with a different number of rounds, for tests and random
+// passphrases.
 func (k *PrivateKey) EncryptPEMRounds(passphrase []byte, rounds int) ([]byte, error) {
 	if err := k.checkExport(passphrase); err != nil {
 		return nil, err
 	}
 
-	// OpenSSL 3.0 has no HMAC-SM3 here, and BouncyCastle 1.72 no SM4.
+	// OpenSSL 3.0 does not support HMAC-SM3 here, and BouncyCastle 1.72 does not support SM4.
 	encrypter := pkcs.NewPBESEncrypter(pkcs.AES256CBC, pkcs.NewPBKDF2Opts(pkcs.SHA256, saltSize, rounds))
 	der, err := pkcs8.MarshalPrivateKey(k.key, passphrase, encrypter)
 	if err != nil {
 		return nil, fmt.Errorf("encrypting a private key: %w", err)
 	}
 
-	return pem.EncodeToMemory(&pem.Block{Type: encryptedType, Bytes: der}), nil
+	return pem.EncodeToMemory(&pem.Block{Type: encryptedPEMType, Bytes: der}), nil
 }
 
 func (k *PrivateKey) checkExport(passphrase []byte) error {
@@ -121,11 +122,11 @@ func DecryptPEM(data, passphrase []byte) (*PrivateKey, error) {
 	}
 
 	switch block.Type {
-	case encryptedType:
+	case encryptedPEMType:
 	case "PRIVATE KEY", "EC PRIVATE KEY", "SM2 PRIVATE KEY":
 		return nil, fmt.Errorf("reading a private key: %w", ErrNotEncrypted)
 	default:
-		return nil, fmt.Errorf("reading a private key: PEM block of type %.40q, want %q", block.Type, encryptedType)
+		return nil, fmt.Errorf("reading a private key: PEM block of type %.40q, want %q", block.Type, encryptedPEMType)
 	}
 
 	if len(block.Headers) != 0 || len(bytes.TrimSpace(rest)) != 0 {
@@ -187,14 +188,14 @@ func checkEncryption(der []byte) error {
 	}
 
 	cipher := scheme.EncryptionScheme
-	block, known := cbcBlockSizes[cipher.Algorithm.String()]
-	if !known {
+	blockSize, ok := cbcBlockSizes[cipher.Algorithm.String()]
+	if !ok {
 		return fmt.Errorf("the key file uses the unsupported algorithm %s", cipher.Algorithm)
 	}
 
 	var iv []byte
 	_, err := asn1.Unmarshal(cipher.Parameters.FullBytes, &iv)
-	if err != nil || len(iv) != block || len(info.Data) == 0 || len(info.Data)%block != 0 {
+	if err != nil || len(iv) != blockSize || len(info.Data) == 0 || len(info.Data)%blockSize != 0 {
 		return ErrPassphrase // the library assumes whole blocks
 	}
 

@@ -29,23 +29,23 @@ func (k *PrivateKey) EncryptPEMForGmSSL(passphrase []byte) ([]byte, error) {
 		return nil, fmt.Errorf("encrypting a private key: %w", err)
 	}
 
-	return pem.EncodeToMemory(&pem.Block{Type: encryptedType, Bytes: der}), nil
+	return pem.EncodeToMemory(&pem.Block{Type: encryptedPEMType, Bytes: der}), nil
 }
 
 func (k *PrivateKey) encryptForGmSSL(passphrase []byte) ([]byte, error) {
-	plain, err := k.keyInfoWithCurve()
+	plaintext, err := k.keyInfoWithCurve()
 	if err != nil {
 		return nil, err
 	}
-	defer clear(plain)
+	defer clear(plaintext)
 
-	encrypter := pkcs.NewPBESEncrypter(pkcs.SM4CBC, bareHMAC{pkcs.NewPBKDF2Opts(pkcs.SM3, saltSize, Rounds)})
-	algorithm, encrypted, err := encrypter.Encrypt(rand.Reader, passphrase, plain)
+	encrypter := pkcs.NewPBESEncrypter(pkcs.SM4CBC, gmsslKDFOpts{pkcs.NewPBKDF2Opts(pkcs.SM3, saltSize, DefaultPBKDF2Rounds)})
+	algorithm, ciphertext, err := encrypter.Encrypt(rand.Reader, passphrase, plaintext)
 	if err != nil {
 		return nil, err
 	}
 
-	return asn1.Marshal(encryptedKeyInfo{*algorithm, encrypted})
+	return asn1.Marshal(encryptedKeyInfo{*algorithm, ciphertext})
 }
 
 // keyInfoWithCurve returns a PrivateKeyInfo whose ECPrivateKey (RFC 5915) repeats the curve. The
@@ -53,7 +53,7 @@ func (k *PrivateKey) encryptForGmSSL(passphrase []byte) ([]byte, error) {
 func (k *PrivateKey) keyInfoWithCurve() ([]byte, error) {
 	spki := k.public.Bytes()
 	point := spki[len(spki)-65:] // 04 ‖ x ‖ y
-	inner, err := asn1.Marshal(struct {
+	ecKey, err := asn1.Marshal(struct {
 		Version int
 		Scalar  []byte
 		Curve   asn1.ObjectIdentifier `asn1:"explicit,tag:0"`
@@ -62,22 +62,22 @@ func (k *PrivateKey) keyInfoWithCurve() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer clear(inner)
+	defer clear(ecKey)
 
 	return asn1.Marshal(struct {
 		Version   int
 		Algorithm []asn1.ObjectIdentifier
 		Key       []byte
-	}{0, []asn1.ObjectIdentifier{oidECPublicKey, oidSM2Curve}, inner})
+	}{0, []asn1.ObjectIdentifier{oidECPublicKey, oidSM2Curve}, ecKey})
 }
 
-// bareHMAC names HMAC-SM3 without parameters. The library adds a NULL, which GmSSL refuses.
-type bareHMAC struct{ pkcs.PBKDF2Opts }
+// gmsslKDFOpts names HMAC-SM3 without parameters. The library adds a NULL, which GmSSL refuses.
+type gmsslKDFOpts struct{ pkcs.PBKDF2Opts }
 
 // DeriveKey implements pkcs.KDFOpts.
-func (o bareHMAC) DeriveKey(passphrase, salt []byte, size int) ([]byte, pkcs.KDFParameters, error) {
-	key, _, err := o.PBKDF2Opts.DeriveKey(passphrase, salt, size)
-	return key, pbkdf2Params{salt, o.IterationCount, size, pkix.AlgorithmIdentifier{Algorithm: oidHMACSM3}}, err
+func (k gmsslKDFOpts) DeriveKey(passphrase, salt []byte, size int) ([]byte, pkcs.KDFParameters, error) {
+	key, _, err := k.PBKDF2Opts.DeriveKey(passphrase, salt, size)
+	return key, pbkdf2Params{salt, k.IterationCount, size, pkix.AlgorithmIdentifier{Algorithm: oidHMACSM3}}, err
 }
 
 // KeyLength implements pkcs.KDFParameters.

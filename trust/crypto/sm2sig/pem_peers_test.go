@@ -62,7 +62,7 @@ func TestKeyFileByGmSSLsRules(t *testing.T) {
 
 	block, _ := pem.Decode(succeed(k.EncryptPEMForGmSSL(passphrase)))
 	found := regexp.MustCompile(
-		"^" + fmt.Sprintf(layout, Rounds, "(.{32})", "(.{32})", ".{320}") + "$",
+		"^" + fmt.Sprintf(layout, DefaultPBKDF2Rounds, "(.{32})", "(.{32})", ".{320}") + "$",
 	).FindStringSubmatch(hex.EncodeToString(block.Bytes))
 	if found == nil || block.Type != "ENCRYPTED PRIVATE KEY" {
 		t.Fatalf("EncryptPEMForGmSSL() = %s %x, want GmSSL's layout", block.Type, block.Bytes)
@@ -70,11 +70,11 @@ func TestKeyFileByGmSSLsRules(t *testing.T) {
 
 	salt := succeed(hex.DecodeString(found[1]))
 	iv := succeed(hex.DecodeString(found[2]))
-	if want := encrypt(Rounds, salt, iv); !bytes.Equal(block.Bytes, want) {
+	if want := encrypt(DefaultPBKDF2Rounds, salt, iv); !bytes.Equal(block.Bytes, want) {
 		t.Errorf("EncryptPEMForGmSSL() = %x, want %x", block.Bytes, want)
 	}
 
-	got, err := DecryptPEM(pemOf(encryptedType, encrypt(65536, salt, iv)), passphrase)
+	got, err := DecryptPEM(pemOf(encryptedPEMType, encrypt(65536, salt, iv)), passphrase)
 	if err != nil || !got.key.Equal(k.key) {
 		t.Errorf("DecryptPEM(a file as `gmssl sm2keygen` writes it) = %v, %v, want %v", got, err, k)
 	}

@@ -24,8 +24,8 @@ func TestPEMRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if block, rest := pem.Decode(text); block == nil || block.Type != encryptedType || len(rest) != 0 {
-		t.Fatalf("EncryptPEM = %s, want one block of %s", text, encryptedType)
+	if block, rest := pem.Decode(text); block == nil || block.Type != encryptedPEMType || len(rest) != 0 {
+		t.Fatalf("EncryptPEM = %s, want one block of %s", text, encryptedPEMType)
 	}
 
 	got, err := DecryptPEM(text, passphrase)
@@ -70,7 +70,7 @@ func TestDecryptPEMRejects(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		return pemOf(encryptedType, der)
+		return pemOf(encryptedPEMType, der)
 	}
 
 	badPadding := bytes.Clone(block.Bytes)
@@ -87,22 +87,22 @@ func TestDecryptPEMRejects(t *testing.T) {
 	}{
 		{"wrong passphrase", good, []byte("correct horse"), ErrPassphrase, ""},
 		{"no passphrase", good, nil, ErrPassphrase, ""},
-		{"cut", pemOf(encryptedType, block.Bytes[:len(block.Bytes)-1]), passphrase, ErrPassphrase, ""},
+		{"cut", pemOf(encryptedPEMType, block.Bytes[:len(block.Bytes)-1]), passphrase, ErrPassphrase, ""},
 		{
 			"byte after the end",
-			pemOf(encryptedType, append(bytes.Clone(block.Bytes), 0)),
+			pemOf(encryptedPEMType, append(bytes.Clone(block.Bytes), 0)),
 			passphrase,
 			ErrPassphrase,
 			"",
 		},
-		{"bad padding", pemOf(encryptedType, badPadding), passphrase, ErrPassphrase, ""},
+		{"bad padding", pemOf(encryptedPEMType, badPadding), passphrase, ErrPassphrase, ""},
 		{"in the clear", pemOf("PRIVATE KEY", clear), passphrase, ErrNotEncrypted, ""},
 		{"in the clear, without passphrase", pemOf("PRIVATE KEY", clear), nil, ErrNotEncrypted, ""},
 		{"SEC 1", pemOf("EC PRIVATE KEY", clear), passphrase, ErrNotEncrypted, ""},
-		{"in the clear under the encrypted type", pemOf(encryptedType, clear), nil, ErrPassphrase, ""},
+		{"in the clear under the encrypted type", pemOf(encryptedPEMType, clear), nil, ErrPassphrase, ""},
 		{
 			"in the clear under the encrypted type, with passphrase",
-			pemOf(encryptedType, clear),
+			pemOf(encryptedPEMType, clear),
 			passphrase,
 			ErrPassphrase,
 			"",
@@ -124,7 +124,7 @@ func TestDecryptPEMRejects(t *testing.T) {
 			nil,
 			"unsupported algorithm 1.2.840.113549.2.13",
 		},
-		{"half a block", pemOf(encryptedType, halfBlock), passphrase, ErrPassphrase, ""},
+		{"half a block", pemOf(encryptedPEMType, halfBlock), passphrase, ErrPassphrase, ""},
 		{"two blocks", append(bytes.Clone(good), good...), passphrase, nil, "nothing after it"},
 		{"text after", append(bytes.Clone(good), "more"...), passphrase, nil, "nothing after it"},
 		{"no PEM", block.Bytes, passphrase, nil, "no PEM block"},
@@ -165,7 +165,7 @@ func FuzzDecryptPEM(f *testing.F) {
 	f.Add(der, passphrase)
 	f.Add(k.Public().Bytes(), passphrase)
 	f.Fuzz(func(t *testing.T, der, passphrase []byte) {
-		if key, err := DecryptPEM(pemOf(encryptedType, der), passphrase); (err == nil) == (key == nil) {
+		if key, err := DecryptPEM(pemOf(encryptedPEMType, der), passphrase); (err == nil) == (key == nil) {
 			t.Errorf("DecryptPEM = %v, %v, want one of the two", key, err)
 		}
 	})

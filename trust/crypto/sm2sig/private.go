@@ -20,7 +20,7 @@ type PrivateKey struct {
 	public *PublicKey
 }
 
-// Generate makes a key from random; nil means crypto/rand.
+// Generate generates a key with randomness from random, or from crypto/rand if random is nil.
 func Generate(random io.Reader) (*PrivateKey, error) {
 	if random == nil {
 		random = rand.Reader
@@ -50,7 +50,7 @@ func (k *PrivateKey) Public() *PublicKey { return k.public }
 // envelopes and certificates.
 func (k *PrivateKey) Sign(message []byte) ([]byte, error) {
 	if k != nil && k.remote != nil {
-		return k.signHeld(message)
+		return k.signRemote(message)
 	}
 
 	if k == nil || k.key == nil {

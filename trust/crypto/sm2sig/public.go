@@ -59,7 +59,7 @@ type PublicKey struct {
 	id    trust.KeyID
 	za    trust.Digest // SM3 of user id, curve and point: the start of every hash under this key
 
-	known atomic.Pointer[knownKey] // set by Tables.SetKeys; affects only speed
+	tableEntry atomic.Pointer[knownKey] // set by Tables.SetKeys; affects only speed
 }
 
 // ParsePublicKey parses a canonical DER SubjectPublicKeyInfo. It rejects compressed points, other
@@ -122,7 +122,7 @@ func (k *PublicKey) ID() trust.KeyID { return k.id }
 // Bytes returns the SubjectPublicKeyInfo DER; the caller may change it.
 func (k *PublicKey) Bytes() []byte { return bytes.Clone(k.spki[:]) }
 
-// Equal reports whether both are the same point.
+// Equal reports whether k and other are the same point.
 func (k *PublicKey) Equal(other *PublicKey) bool {
 	return k != nil && other != nil && k.point != nil && k.spki == other.spki
 }
@@ -149,7 +149,7 @@ func (k *PublicKey) UnmarshalText(text []byte) error {
 		return fmt.Errorf("reading an SM2 public key: %d characters, want %d of standard base64", len(text), want)
 	}
 
-	if bytes.ContainsAny(text, "\r\n") { // which the decoder would skip
+	if bytes.ContainsAny(text, "\r\n") { // the decoder would silently skip these
 		return errors.New("reading an SM2 public key: line break inside base64")
 	}
 

@@ -8,8 +8,8 @@ func ReferenceVerify(k *PublicKey, message, der []byte) bool {
 	return k != nil && k.point != nil && sm2.VerifyASN1WithSM2(k.point, nil, message, der)
 }
 
-// DER converts a raw signature to DER. It returns nil if rs has the wrong length.
-func DER(rs []byte) []byte {
+// RawToDER converts a raw signature to DER. It returns nil if rs has the wrong length.
+func RawToDER(rs []byte) []byte {
 	if len(rs) != RawSize {
 		return nil
 	}

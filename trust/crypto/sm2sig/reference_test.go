@@ -15,7 +15,7 @@ func TestReferenceVerify(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	der := DER(rs)
+	der := RawToDER(rs)
 	broken := bytes.Clone(der)
 	broken[len(broken)-1] ^= 1
 	for _, c := range []struct {
@@ -41,7 +41,7 @@ func TestReferenceVerify(t *testing.T) {
 		}
 	}
 
-	if got := DER(rs[1:]); got != nil {
+	if got := RawToDER(rs[1:]); got != nil {
 		t.Errorf("DER(63 bytes) = %x, want nil", got)
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// ErrUnavailable is returned when the key server of a key is absent, too slow or answers wrongly.
-// It says nothing about the input, and a later call may succeed.
+// ErrUnavailable is returned when the key server of a key is unreachable, is too slow or sends a
+// wrong response. It says nothing about the input, and a later call may succeed.
 var ErrUnavailable = errors.New("the key server is unavailable")
 
 // A Remote uses one private key outside this process. Its methods must be safe for concurrent use
@@ -34,7 +34,7 @@ func NewRemote(public *PublicKey, remote Remote) *PrivateKey {
 // Remote returns the argument of NewRemote, or nil if the key is in this process.
 func (k *PrivateKey) Remote() Remote { return k.remote }
 
-func (k *PrivateKey) signHeld(message []byte) ([]byte, error) {
+func (k *PrivateKey) signRemote(message []byte) ([]byte, error) {
 	rs, err := k.remote.Sign(message)
 	if err == nil && !k.public.VerifyRaw(message, rs) {
 		err = fmt.Errorf("%w: its signature is invalid", ErrUnavailable)
@@ -47,7 +47,7 @@ func (k *PrivateKey) signHeld(message []byte) ([]byte, error) {
 	return appendDER(nil, (*[RawSize]byte)(rs)), nil
 }
 
-func (k *PrivateKey) decryptHeld(ciphertext []byte, order Order) ([]byte, error) {
+func (k *PrivateKey) decryptRemote(ciphertext []byte, order CiphertextOrder) ([]byte, error) {
 	size := len(ciphertext) - CiphertextOverhead
 	if order == C1C2C3 {
 		c2 := ciphertext[pointSize : pointSize+size]

@@ -32,33 +32,33 @@ func selfTest(newTable func(point []byte, window int) (*fixedbase.Table, error))
 	var checks []fixedbase.Check
 	var want []fixedbase.Outcome
 
-	// unchanged, and with one bit of e flipped
-	both := func(table *fixedbase.Table, e [32]byte, sig fixedbase.Signature) {
+	// addChecks adds one check with e unchanged, and one with a bit of e flipped.
+	addChecks := func(table *fixedbase.Table, e [32]byte, sig fixedbase.Signature) {
 		checks = append(checks, fixedbase.Check{Table: table, Digest: e, Signature: sig})
 		e[len(checks)%len(e)] ^= 1 << (len(checks) % 8)
 		checks = append(checks, fixedbase.Check{Table: table, Digest: e, Signature: sig})
 		want = append(want, fixedbase.Valid, fixedbase.Invalid)
 	}
 
-	table, err := newTable(fromHex(samplePoint), fixedbase.KeyWindow)
+	table, err := newTable(mustDecodeHex(samplePoint), fixedbase.KeyWindow)
 	if err != nil {
 		return fmt.Errorf("running the self-test: %w: %w", ErrSelfTest, err)
 	}
 
-	sig, ok := fixedbase.ParseRaw(fromHex(sampleSignature))
+	sig, ok := fixedbase.ParseRaw(mustDecodeHex(sampleSignature))
 	if !ok {
 		return fmt.Errorf("running the self-test: %w: the sample does not parse", ErrSelfTest)
 	}
 
-	e := [32]byte(fromHex(sampleDigest))
-	both(table, e, sig)
+	e := [32]byte(mustDecodeHex(sampleDigest))
+	addChecks(table, e, sig)
 
-	k, err := Generate(nil)
+	key, err := Generate(nil)
 	if err != nil {
 		return fmt.Errorf("running the self-test: %w", err)
 	}
 
-	if table, err = newTable(k.public.Point()[1:], fixedbase.KeyWindow); err != nil {
+	if table, err = newTable(key.public.Point()[1:], fixedbase.KeyWindow); err != nil {
 		return fmt.Errorf("running the self-test: %w: %w", ErrSelfTest, err)
 	}
 
@@ -68,12 +68,12 @@ func selfTest(newTable func(point []byte, window int) (*fixedbase.Table, error))
 		}
 
 		// Without options the library signs e as a digest. Only the self-test may do this.
-		der, err := k.key.Sign(rand.Reader, e[:], nil)
+		der, err := key.key.Sign(rand.Reader, e[:], nil)
 		if err != nil {
 			return fmt.Errorf("running the self-test: %w", err)
 		}
 
-		if !sm2.VerifyASN1(k.public.point, e[:], der) {
+		if !sm2.VerifyASN1(key.public.point, e[:], der) {
 			return errors.New("running the self-test: the library rejects its own signature")
 		}
 
@@ -81,7 +81,7 @@ func selfTest(newTable func(point []byte, window int) (*fixedbase.Table, error))
 			return fmt.Errorf("running the self-test: %w: a valid signature does not parse", ErrSelfTest)
 		}
 
-		both(table, e, sig)
+		addChecks(table, e, sig)
 	}
 
 	outcomes := make([]fixedbase.Outcome, len(checks))
@@ -97,10 +97,10 @@ func selfTest(newTable func(point []byte, window int) (*fixedbase.Table, error))
 	return nil
 }
 
-func fromHex(s string) []byte {
+func mustDecodeHex(s string) []byte {
 	b, err := hex.DecodeString(s)
 	if err != nil {
-		panic(err) // a constant of this file
+		panic(err) // cannot happen: s is one of this file's constants
 	}
 
 	return b

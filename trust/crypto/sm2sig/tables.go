@@ -29,13 +29,13 @@ type Tables struct {
 	clock atomic.Int64  // logical clock: counts misses
 	wake  chan struct{} // signals that BuildNext may have work
 
-	mu      sync.Mutex // held for at most one pass over the keys
-	budget  int64
-	used    int64 // bytes, including tables being built
-	known   map[trust.KeyID]*knownKey
-	order   []*knownKey // acceptance order
-	waiting []*knownKey // for BuildNext
-	built   []*knownKey // those with a table
+	mu            sync.Mutex // held for at most one pass over the keys
+	budgetBytes   int64
+	usedBytes     int64 // including tables being built
+	keysByID      map[trust.KeyID]*knownKey
+	orderedKeys   []*knownKey // in acceptance order
+	buildQueue    []*knownKey // for BuildNext
+	keysWithTable []*knownKey
 }
 
 // A knownKey is shared by all PublicKey values for the same point.
@@ -44,11 +44,11 @@ type knownKey struct {
 	point  [fixedbase.PointSize]byte
 	table  atomic.Pointer[fixedbase.Table]
 
-	lastUse atomic.Int64 // clock at the last use of the table
-	misses  atomic.Int64 // verifications without a table since it last competed for one
-	since   atomic.Int64 // clock at the first of those misses
+	lastUseTick   atomic.Int64 // clock at the last use of the table
+	misses        atomic.Int64 // verifications without a table since it last competed for one
+	firstMissTick atomic.Int64 // clock at the first of those misses
 
-	building, removed bool // owned by tables.mu
+	isBuilding, isRemoved bool // guarded by tables.mu
 }
 
 // NewTables returns an empty Tables limited to budget bytes. A budget of 0 disables tables.
@@ -59,7 +59,7 @@ func NewTables(budget int64) (*Tables, error) {
 		return nil, err
 	}
 
-	return &Tables{budget: max(budget, 0), known: make(map[trust.KeyID]*knownKey), wake: make(chan struct{}, 1)}, nil
+	return &Tables{budgetBytes: max(budget, 0), keysByID: make(map[trust.KeyID]*knownKey), wake: make(chan struct{}, 1)}, nil
 }
 
 // SetKeys replaces the set of known keys. Keys that remain keep their tables, and the other tables
@@ -68,44 +68,44 @@ func (t *Tables) SetKeys(keys []*PublicKey) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	t.replace(keys)
+	t.replaceKeys(keys)
 	t.enqueueAll()
 }
 
-// Admit is SetKeys for keys that may never be used: a key gets a table only after 64 misses.
-func (t *Tables) Admit(keys []*PublicKey) {
+// SetKeysLazy is SetKeys for keys that may never be used: a key gets a table only after 64 misses.
+func (t *Tables) SetKeysLazy(keys []*PublicKey) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.replace(keys)
+	t.replaceKeys(keys)
 }
 
-func (t *Tables) replace(keys []*PublicKey) {
-	before := t.known
-	t.known = make(map[trust.KeyID]*knownKey, len(keys))
-	t.order = nil
+func (t *Tables) replaceKeys(keys []*PublicKey) {
+	oldKeys := t.keysByID
+	t.keysByID = make(map[trust.KeyID]*knownKey, len(keys))
+	t.orderedKeys = nil
 	for _, k := range keys {
 		if k == nil || k.point == nil {
 			continue
 		}
 
-		n := t.known[k.id]
-		if n == nil {
-			if n = before[k.id]; n == nil {
-				n = &knownKey{tables: t}
-				copy(n.point[:], k.spki[len(spkiPrefix)+1:])
+		entry := t.keysByID[k.id]
+		if entry == nil {
+			if entry = oldKeys[k.id]; entry == nil {
+				entry = &knownKey{tables: t}
+				copy(entry.point[:], k.spki[len(spkiPrefix)+1:])
 			}
 
-			t.known[k.id] = n
-			t.order = append(t.order, n)
+			t.keysByID[k.id] = entry
+			t.orderedKeys = append(t.orderedKeys, entry)
 		}
 
-		k.known.Store(n)
+		k.tableEntry.Store(entry)
 	}
 
-	for id, n := range before {
-		if t.known[id] == nil {
-			n.removed = true
-			t.drop(n)
+	for id, entry := range oldKeys {
+		if t.keysByID[id] == nil {
+			entry.isRemoved = true
+			t.dropTable(entry)
 		}
 	}
 }
@@ -117,10 +117,10 @@ func (t *Tables) SetBudget(budget int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	grew := budget > t.budget
-	t.budget = max(budget, 0)
-	for t.used > t.budget && len(t.built) > 0 {
-		t.drop(t.leastRecentlyUsed())
+	grew := budget > t.budgetBytes
+	t.budgetBytes = max(budget, 0)
+	for t.usedBytes > t.budgetBytes && len(t.keysWithTable) > 0 {
+		t.dropTable(t.leastRecentlyUsed())
 	}
 
 	if grew {
@@ -130,103 +130,104 @@ func (t *Tables) SetBudget(budget int64) {
 
 // enqueueAll queues every key without a table, in acceptance order.
 func (t *Tables) enqueueAll() {
-	t.waiting = nil
-	for _, n := range t.order {
-		if n.table.Load() == nil {
-			t.waiting = append(t.waiting, n)
+	t.buildQueue = nil
+	for _, key := range t.orderedKeys {
+		if key.table.Load() == nil {
+			t.buildQueue = append(t.buildQueue, key)
 		}
 	}
 
 	t.wakeUp()
 }
 
-// Wake returns a channel that signals when BuildNext may have work.
-func (t *Tables) Wake() <-chan struct{} { return t.wake }
+// WorkAvailable returns a channel that signals when BuildNext may have work.
+func (t *Tables) WorkAvailable() <-chan struct{} { return t.wake }
 
 // BuildNext builds the table of the next queued key. It returns false if no queued key fits the budget.
 func (t *Tables) BuildNext() bool {
-	n := t.next()
-	if n == nil {
+	key := t.dequeue()
+	if key == nil {
 		return false
 	}
 
-	table, err := fixedbase.NewTable(n.point[:], fixedbase.KeyWindow)
+	table, err := fixedbase.NewTable(key.point[:], fixedbase.KeyWindow)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	n.building = false
+	key.isBuilding = false
 
 	// NewTable cannot fail, because the point was validated when parsed. If it did, the key would
 	// still work without a table.
-	if err != nil || n.removed || t.used > t.budget {
-		t.used -= TableSize
+	if err != nil || key.isRemoved || t.usedBytes > t.budgetBytes {
+		t.usedBytes -= TableSize
 		return true
 	}
 
-	n.lastUse.Store(t.clock.Load())
-	n.table.Store(table)
-	t.built = append(t.built, n)
+	key.lastUseTick.Store(t.clock.Load())
+	key.table.Store(table)
+	t.keysWithTable = append(t.keysWithTable, key)
 	return true
 }
 
-// next dequeues a key and reserves memory for its table.
-func (t *Tables) next() *knownKey {
+// dequeue dequeues a key and reserves memory for its table.
+func (t *Tables) dequeue() *knownKey {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	for len(t.waiting) > 0 {
-		n := t.waiting[0]
-		t.waiting = t.waiting[1:]
-		if n.removed || n.building || n.table.Load() != nil || !t.makeRoom(n) {
+	for len(t.buildQueue) > 0 {
+		key := t.buildQueue[0]
+		t.buildQueue = t.buildQueue[1:]
+		if key.isRemoved || key.isBuilding || key.table.Load() != nil || !t.makeRoom(key) {
 			continue
 		}
 
-		n.building = true
-		t.used += TableSize
-		return n
+		key.isBuilding = true
+		t.usedBytes += TableSize
+		return key
 	}
 
-	t.waiting = nil
+	t.buildQueue = nil
 	return nil
 }
 
-// makeRoom reports whether n's table fits the budget. It may evict a table that was unused during
-// n's misses.
-func (t *Tables) makeRoom(n *knownKey) bool {
-	competes := n.misses.Swap(0) >= missThreshold
-	if t.used+TableSize <= t.budget {
+// makeRoom reports whether key's table fits the budget. It may evict a table that was unused during
+// key's misses.
+func (t *Tables) makeRoom(key *knownKey) bool {
+	canEvict := key.misses.Swap(0) >= missThreshold
+	if t.usedBytes+TableSize <= t.budgetBytes {
 		return true
 	}
 
-	if !competes || len(t.built) == 0 || t.used > t.budget {
+	if !canEvict || len(t.keysWithTable) == 0 || t.usedBytes > t.budgetBytes {
 		return false
 	}
 
-	idlest := t.leastRecentlyUsed()
-	if idlest.lastUse.Load() >= n.since.Load() {
+	lruKey := t.leastRecentlyUsed()
+	if lruKey.lastUseTick.Load() >= key.firstMissTick.Load() {
 		return false
 	}
 
-	t.drop(idlest)
-	return t.used+TableSize <= t.budget
+	t.dropTable(lruKey)
+	return t.usedBytes+TableSize <= t.budgetBytes
 }
 
-// leastRecentlyUsed requires at least one built table.
+// leastRecentlyUsed returns the key whose table has been unused the longest. At least one key must
+// have a table.
 func (t *Tables) leastRecentlyUsed() *knownKey {
-	return slices.MinFunc(t.built, func(a, b *knownKey) int { return int(a.lastUse.Load() - b.lastUse.Load()) })
+	return slices.MinFunc(t.keysWithTable, func(a, b *knownKey) int { return int(a.lastUseTick.Load() - b.lastUseTick.Load()) })
 }
 
-// drop drops n's table, if it has one.
-func (t *Tables) drop(n *knownKey) {
-	at := slices.Index(t.built, n)
-	if at < 0 {
+// dropTable drops key's table, if it has one.
+func (t *Tables) dropTable(key *knownKey) {
+	i := slices.Index(t.keysWithTable, key)
+	if i < 0 {
 		return
 	}
 
-	t.built = slices.Delete(t.built, at, at+1)
-	t.used -= TableSize
-	n.misses.Store(0)
-	n.table.Store(nil)
+	t.keysWithTable = slices.Delete(t.keysWithTable, i, i+1)
+	t.usedBytes -= TableSize
+	key.misses.Store(0)
+	key.table.Store(nil)
 }
 
 func (t *Tables) wakeUp() {
@@ -236,49 +237,49 @@ func (t *Tables) wakeUp() {
 	}
 }
 
-// use records a use of the key and returns its table, or nil on a miss.
-func (n *knownKey) use() *fixedbase.Table {
-	if table := n.table.Load(); table != nil {
+// useTable records a use of the key and returns its table, or nil on a miss.
+func (k *knownKey) useTable() *fixedbase.Table {
+	if table := k.table.Load(); table != nil {
 		// The clock advances only on misses, so this write is rare and uncontended.
-		if now := n.tables.clock.Load(); n.lastUse.Load() != now {
-			n.lastUse.Store(now)
+		if now := k.tables.clock.Load(); k.lastUseTick.Load() != now {
+			k.lastUseTick.Store(now)
 		}
 
 		return table
 	}
 
-	now := n.tables.clock.Add(1)
-	switch n.misses.Add(1) {
+	now := k.tables.clock.Add(1)
+	switch k.misses.Add(1) {
 	case 1:
-		n.since.Store(now)
+		k.firstMissTick.Store(now)
 	case missThreshold:
-		n.tables.enqueue(n)
+		k.tables.enqueue(k)
 	}
 
 	return nil
 }
 
-// enqueue lets n compete for a table.
-func (t *Tables) enqueue(n *knownKey) {
+// enqueue lets key compete for a table.
+func (t *Tables) enqueue(key *knownKey) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	if n.removed || n.building || t.budget < TableSize {
-		n.misses.Store(0)
+	if key.isRemoved || key.isBuilding || t.budgetBytes < TableSize {
+		key.misses.Store(0)
 		return
 	}
 
-	t.waiting = append(t.waiting, n)
+	t.buildQueue = append(t.buildQueue, key)
 	t.wakeUp()
 }
 
 // TablesStats describes the state of Tables.
 type TablesStats struct {
-	Known  int    // keys
-	Tables int    // keys with a table
-	Bytes  int64  // including tables being built
-	Budget int64  // in bytes; 0 if disabled
-	Missed uint64 // verifications under known keys that had no table
+	KnownKeys int
+	Tables    int    // keys with a table
+	Bytes     int64  // including tables being built
+	Budget    int64  // in bytes; 0 if disabled
+	Misses    uint64 // verifications under known keys that had no table
 }
 
 // Stats returns the current statistics.
@@ -286,10 +287,10 @@ func (t *Tables) Stats() TablesStats {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return TablesStats{
-		Known:  len(t.known),
-		Tables: len(t.built),
-		Bytes:  t.used,
-		Budget: t.budget,
-		Missed: uint64(t.clock.Load()),
+		KnownKeys: len(t.keysByID),
+		Tables:    len(t.keysWithTable),
+		Bytes:     t.usedBytes,
+		Budget:    t.budgetBytes,
+		Misses:    uint64(t.clock.Load()),
 	}
 }

@@ -40,7 +40,7 @@ func publicKeys(t testing.TB, n int) (keys []*PublicKey) {
 func tabled(keys []*PublicKey) string {
 	var out []byte
 	for _, k := range keys {
-		if n := k.known.Load(); n != nil && n.table.Load() != nil {
+		if n := k.tableEntry.Load(); n != nil && n.table.Load() != nil {
 			out = append(out, 'x')
 		} else {
 			out = append(out, '-')
@@ -62,7 +62,7 @@ func again(t testing.TB, k *PublicKey) *PublicKey {
 }
 
 func TestTableSize(t *testing.T) {
-	table, err := fixedbase.NewTable(fromHex(samplePoint), fixedbase.KeyWindow)
+	table, err := fixedbase.NewTable(mustDecodeHex(samplePoint), fixedbase.KeyWindow)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +77,7 @@ func TestAccept(t *testing.T) {
 	tables := newTables(t, 3*TableSize+1)
 	tables.SetKeys([]*PublicKey{keys[0], nil, keys[1], {}, again(t, keys[0])})
 	select {
-	case <-tables.Wake():
+	case <-tables.WorkAvailable():
 	default:
 		t.Error("SetKeys left no token")
 	}
@@ -90,7 +90,7 @@ func TestAccept(t *testing.T) {
 		t.Errorf("built %d tables, for %s, want 2, for xx--", n, tabled(keys))
 	}
 
-	kept := keys[1].known.Load().table.Load()
+	kept := keys[1].tableEntry.Load().table.Load()
 
 	// The next list drops the first key, has a copy of the second and adds two. All three fit.
 	renewed := again(t, keys[1])
@@ -99,18 +99,18 @@ func TestAccept(t *testing.T) {
 		t.Errorf("built %d tables, for %s, want 2, for -xxx", n, tabled(keys))
 	}
 
-	if renewed.known.Load().table.Load() != kept {
+	if renewed.tableEntry.Load().table.Load() != kept {
 		t.Error("a key that stayed did not keep its table")
 	}
 
 	got := tables.Stats()
-	want := (TablesStats{Known: 3, Tables: 3, Bytes: 3 * TableSize, Budget: 3*TableSize + 1})
+	want := (TablesStats{KnownKeys: 3, Tables: 3, Bytes: 3 * TableSize, Budget: 3*TableSize + 1})
 	if got != want {
 		t.Errorf("Stats = %+v, want %+v", got, want)
 	}
 
 	tables.SetKeys(nil)
-	if got := tables.Stats(); got.Known != 0 || got.Tables != 0 || got.Bytes != 0 || tabled(keys) != "----" {
+	if got := tables.Stats(); got.KnownKeys != 0 || got.Tables != 0 || got.Bytes != 0 || tabled(keys) != "----" {
 		t.Errorf("after all keys went: %+v, %s", got, tabled(keys))
 	}
 
@@ -129,20 +129,20 @@ func TestKeyRemovedDuringBuild(t *testing.T) {
 		"goes and comes": func(t *Tables) {
 			t.SetKeys(nil)
 			t.SetKeys(keys)
-			t.waiting = nil
+			t.buildQueue = nil
 		},
 	} {
 		tables := newTables(t, 2*TableSize)
 		tables.SetKeys(keys)
-		n := tables.next()
+		n := tables.dequeue()
 		change(tables)
 		tables.mu.Lock() // as BuildNext does after building
-		n.building = false
-		if !n.removed && tables.used <= tables.budget {
+		n.isBuilding = false
+		if !n.isRemoved && tables.usedBytes <= tables.budgetBytes {
 			t.Errorf("%s: the table would be kept", name)
 		}
 
-		tables.used -= TableSize
+		tables.usedBytes -= TableSize
 		tables.mu.Unlock()
 		if got := tables.Stats(); got.Bytes != 0 || tabled(keys) != "-" {
 			t.Errorf("%s: %+v, %s", name, got, tabled(keys))
@@ -170,17 +170,17 @@ func TestBudget(t *testing.T) {
 		t.Fatalf("built %d tables, for %s, want 3, for xxx---", n, tabled(keys))
 	}
 
-	<-tables.Wake()
+	<-tables.WorkAvailable()
 
 	use(missThreshold-1, keys[3])
 	select {
-	case <-tables.Wake():
+	case <-tables.WorkAvailable():
 		t.Error("a key that was used too little asked for a table")
 	default:
 	}
 
 	use(1, keys[0], keys[2], keys[3]) // the second is the one not used meanwhile
-	<-tables.Wake()
+	<-tables.WorkAvailable()
 	if n := tables.build(); n != 1 || tabled(keys) != "x-xx--" {
 		t.Errorf("built %d tables, for %s, want 1, for x-xx--", n, tabled(keys))
 	}
@@ -193,7 +193,7 @@ func TestBudget(t *testing.T) {
 		}
 	}
 
-	if got := tables.Stats(); got.Tables != 3 || got.Bytes != 3*TableSize || got.Missed == 0 {
+	if got := tables.Stats(); got.Tables != 3 || got.Bytes != 3*TableSize || got.Misses == 0 {
 		t.Errorf("Stats = %+v, want 3 tables and some missed", got)
 	}
 
@@ -276,7 +276,7 @@ func TestManyKeys(t *testing.T) {
 		t.Errorf("built %d tables, want 4", n)
 	}
 
-	if got := tables.Stats(); got.Known != len(many) || got.Bytes != 4*TableSize {
+	if got := tables.Stats(); got.KnownKeys != len(many) || got.Bytes != 4*TableSize {
 		t.Errorf("Stats = %+v, want %d keys and 4 tables", got, len(many))
 	}
 }
@@ -305,7 +305,7 @@ func TestSelfTest(t *testing.T) {
 		},
 		"no tables": func([]byte, int) (*fixedbase.Table, error) { return nil, rejected },
 		"another key's only for keys that are no sample": func(p []byte, w int) (*fixedbase.Table, error) {
-			if bytes.Equal(p, fromHex(samplePoint)) {
+			if bytes.Equal(p, mustDecodeHex(samplePoint)) {
 				return fixedbase.NewTable(p, w)
 			}
 
@@ -324,7 +324,7 @@ func TestTablesInTraffic(t *testing.T) {
 	tables := newTables(t, 2*TableSize)
 	message := []byte("m")
 	var keys []*PublicKey
-	var batch []Signed
+	var batch []SignedMessage
 	var want []bool
 	for i, k := range private {
 		rs, err := k.SignRaw(message)
@@ -335,7 +335,7 @@ func TestTablesInTraffic(t *testing.T) {
 		keys = append(keys, k.Public())
 		broken := bytes.Clone(rs)
 		broken[i] ^= 1
-		batch = append(batch, Signed{k.Public(), message, rs}, Signed{k.Public(), message, broken})
+		batch = append(batch, SignedMessage{k.Public(), message, rs}, SignedMessage{k.Public(), message, broken})
 		want = append(want, true, false)
 	}
 

@@ -45,7 +45,7 @@ func (k *PublicKey) verifyHash(e trust.Digest, der []byte) bool {
 // bytes r ‖ s, both in [1, n−1].
 func (k *PublicKey) VerifyRaw(message, rs []byte) bool { return k.VerifyRawParts(nil, message, rs) }
 
-// VerifyRawParts is VerifyRaw for the message prefix ‖ rest. It saves the copy of a long message.
+// VerifyRawParts is VerifyRaw for the message prefix ‖ rest. It avoids copying a long message.
 func (k *PublicKey) VerifyRawParts(prefix, rest, rs []byte) bool {
 	if k == nil || k.point == nil || len(rs) != RawSize {
 		return false
@@ -67,7 +67,7 @@ func (k *PublicKey) verifyRawHash(e trust.Digest, rs []byte) bool {
 		}
 	}
 
-	return k.libraryRaw(e, rs)
+	return k.verifyRawWithLibrary(e, rs)
 }
 
 // SignedWithoutID reports whether rs is valid under the empty user ID, which OpenSSL before 4.0 uses
@@ -79,19 +79,19 @@ func (k *PublicKey) SignedWithoutID(message, rs []byte) bool {
 
 	curve := zaPrefix[len(zaPrefix)-4*32:]
 	za := sm3.Sum([]byte{0, 0}, curve, k.spki[len(spkiPrefix)+1:])
-	return k.libraryRaw(sm3.Sum(za[:], message), rs)
+	return k.verifyRawWithLibrary(sm3.Sum(za[:], message), rs)
 }
 
-// libraryRaw verifies the 64 bytes rs against e using the library.
-func (k *PublicKey) libraryRaw(e trust.Digest, rs []byte) bool {
+// verifyRawWithLibrary verifies the 64 bytes rs against e using the library.
+func (k *PublicKey) verifyRawWithLibrary(e trust.Digest, rs []byte) bool {
 	var buf [maxDERSize]byte
 	return sm2.VerifyASN1(k.point, e[:], appendDER(buf[:0], (*[RawSize]byte)(rs)))
 }
 
 // table returns k's table, or nil.
 func (k *PublicKey) table() *fixedbase.Table {
-	if known := k.known.Load(); known != nil {
-		return known.use()
+	if entry := k.tableEntry.Load(); entry != nil {
+		return entry.useTable()
 	}
 
 	return nil

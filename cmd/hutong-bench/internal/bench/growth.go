@@ -166,7 +166,7 @@ func (r *GrowthReport) measureIssuers(ctx context.Context, s *fixture, d time.Du
 	row := &IssuersRow{Issuers: len(s.Issuers), Cost: cost[0], Tables: s.Known.Stats().Tables}
 	r.Figures.Issuers = append(r.Figures.Issuers, row)
 	if row.Tables < row.Issuers {
-		s.Known.SetBudget(int64(s.Known.Stats().Known) * sm2sig.TableSize)
+		s.Known.SetBudget(int64(s.Known.Stats().KnownKeys) * sm2sig.TableSize)
 		if cost, err = s.costs(ctx, d, onAllCores(s.good, s.verifyCode)); err == nil {
 			row.AllTables = &cost[0]
 		}

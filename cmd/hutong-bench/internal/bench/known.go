@@ -49,14 +49,14 @@ func newKnownKeys(like []*signature) *knownKeys {
 
 // batches verifies the signatures of the one issuer, one batch per call.
 func (k *knownKeys) batches() *workload {
-	all := make([][]sm2sig.Signed, knownSignatures/knownBatch)
+	all := make([][]sm2sig.SignedMessage, knownSignatures/knownBatch)
 	for i, s := range k.one {
-		all[i/knownBatch] = append(all[i/knownBatch], s.Signed)
+		all[i/knownBatch] = append(all[i/knownBatch], s.SignedMessage)
 	}
 
 	return newWorkload(cores(), knownBatch, func(worker int) func() error {
 		good := make([]bool, knownBatch)
-		return cycle(all, worker*stride, func(batch []sm2sig.Signed) error {
+		return cycle(all, worker*stride, func(batch []sm2sig.SignedMessage) error {
 			clear(good)
 			sm2sig.VerifyBatch(batch, good)
 			return require(!slices.Contains(good, false), "a good signature is rejected in a batch")
@@ -67,9 +67,9 @@ func (k *knownKeys) batches() *workload {
 // checkTables returns an error if any verification ran without a table, which invalidates the
 // measurement.
 func (k *knownKeys) checkTables() error {
-	if s := k.tables.Stats(); s.Missed > 0 || s.Tables != knownIssuers+1 {
+	if s := k.tables.Stats(); s.Misses > 0 || s.Tables != knownIssuers+1 {
 		return fmt.Errorf("measuring known keys: %d of %d keys have tables, %d verifications had none",
-			s.Tables, s.Known, s.Missed)
+			s.Tables, s.KnownKeys, s.Misses)
 	}
 
 	return nil

@@ -26,7 +26,7 @@ func Passphrase(directory []byte, cluster trust.Digest) (string, error) {
 		sha256.New,
 		string(directory),
 		[]byte("hutong/v1/bundle/"+cluster.String()+"/"),
-		sm2sig.Rounds,
+		sm2sig.DefaultPBKDF2Rounds,
 		16,
 	)
 	return hex.EncodeToString(key), err

@@ -23,7 +23,7 @@ type Protector struct {
 	Rounds     int // of the key derivation for new files; 0 means sm2sig.Rounds; fewer suit only a random passphrase
 }
 
-func (g Protector) rounds() int { return cmp.Or(g.Rounds, sm2sig.Rounds) }
+func (g Protector) rounds() int { return cmp.Or(g.Rounds, sm2sig.DefaultPBKDF2Rounds) }
 
 // Under returns the protector of files that are encrypted with a passphrase.
 func Under(passphrase string) Protector { return Protector{Passphrase: []byte(passphrase)} }
