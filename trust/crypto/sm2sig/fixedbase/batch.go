@@ -18,8 +18,8 @@ const batchSize = 64
 // VerifyBatch needs about half a megabyte for any number of checks.
 func VerifyBatch(checks []Check, outcomes []Outcome) {
 	_ = outcomes[:len(checks)]
-	b := batches.Get().(*batch)
-	defer batches.Put(b)
+	b := batchPool.Get().(*batch)
+	defer batchPool.Put(b)
 
 	for len(checks) > 0 {
 		n := min(len(checks), batchSize)
@@ -29,47 +29,47 @@ func VerifyBatch(checks []Check, outcomes []Outcome) {
 	}
 }
 
-var batches = sync.Pool{New: func() any { return new(batch) }}
+var batchPool = sync.Pool{New: func() any { return new(batch) }}
 
 // A batch adds up the points of each of its signatures as a tree of affine additions: at each level
 // all pairs of all signatures share one inversion.
 type batch struct {
-	points  []affine // the points of all terms, concatenated
-	terms   []term
-	dx      []element // the divisor of each pair at the current level
-	product []element // prefix products of dx
+	points         []affine // the points of all terms, concatenated
+	terms          []term
+	dx             []element // the divisor of each pair at the current level
+	prefixProducts []element // of dx
 }
 
 // A term tracks the points of one signature that remain to be added.
 type term struct {
 	equation
-	first, count int  // its range in batch.points
-	undecided    bool // the addition formula did not apply, so its points are meaningless
+	start, count int  // its range in batch.points
+	isUndecided  bool // the addition formula did not apply, so its points are meaningless
 }
 
-func (b *batch) verify(g *Table, checks []Check, outcomes []Outcome) {
+func (b *batch) verify(gTable *Table, checks []Check, outcomes []Outcome) {
 	b.points = b.points[:0]
 	b.terms = b.terms[:0]
 	for i := range checks {
 		c := &checks[i]
-		t := term{first: len(b.points)}
+		t := term{start: len(b.points)}
 		var ok bool
 		if t.equation, ok = newEquation(&c.Digest, &c.Signature); ok {
-			b.points = c.Table.appendPoints(g.appendPoints(b.points, &c.Signature.s), &t.t)
-			t.count = len(b.points) - t.first
+			b.points = c.Table.appendPoints(gTable.appendPoints(b.points, &c.Signature.s), &t.t)
+			t.count = len(b.points) - t.start
 		}
 
 		b.terms = append(b.terms, t)
 	}
 
-	for b.level() {
+	for b.addPairs() {
 	}
 
 	for i := range b.terms {
 		switch t := &b.terms[i]; {
-		case t.undecided:
+		case t.isUndecided:
 			outcomes[i] = Undecided
-		case t.count == 1 && t.matches(&b.points[t.first].x, &one):
+		case t.count == 1 && t.matches(&b.points[t.start].x, &one):
 			outcomes[i] = Valid
 		default:
 			outcomes[i] = Invalid
@@ -77,26 +77,26 @@ func (b *batch) verify(g *Table, checks []Check, outcomes []Outcome) {
 	}
 }
 
-// level adds the points of each term in pairs and reports whether there was a pair.
-func (b *batch) level() bool {
+// addPairs adds the points of each term in pairs and reports whether there was a pair.
+func (b *batch) addPairs() bool {
 	b.dx = b.dx[:0]
-	b.product = b.product[:0]
-	all := one
+	b.prefixProducts = b.prefixProducts[:0]
+	product := one
 	for i := range b.terms {
 		t := &b.terms[i]
-		for points := b.points[t.first : t.first+t.count]; len(points) > 1; points = points[2:] {
+		for points := b.points[t.start : t.start+t.count]; len(points) > 1; points = points[2:] {
 			var dx element
 			sub(&dx, &points[1].x, &points[0].x)
 			if dx.isZero() {
 				// The points are equal or opposite. Mark this term undecided and use 1 as the
 				// divisor, so the product stays invertible and the other terms are unaffected.
-				t.undecided = true
+				t.isUndecided = true
 				dx = one
 			}
 
 			b.dx = append(b.dx, dx)
-			b.product = append(b.product, all)
-			mul(&all, &all, &dx)
+			b.prefixProducts = append(b.prefixProducts, product)
+			mul(&product, &product, &dx)
 		}
 	}
 
@@ -104,32 +104,33 @@ func (b *batch) level() bool {
 		return false
 	}
 
-	inv(&all, &all)
+	inv(&product, &product)
 
-	// In this backward loop, all is the inverse of the product of the divisors up to the current pair.
+	// In this backward loop, product is the inverse of the product of the divisors up to the
+	// current pair.
 	pair := len(b.dx)
 	for i := len(b.terms) - 1; i >= 0; i-- {
 		t := &b.terms[i]
-		points := b.points[t.first : t.first+t.count]
+		points := b.points[t.start : t.start+t.count]
 		for j := len(points)/2 - 1; j >= 0; j-- {
 			pair--
 			var inverse element
-			mul(&inverse, &all, &b.product[pair])
-			mul(&all, &all, &b.dx[pair])
+			mul(&inverse, &product, &b.prefixProducts[pair])
+			mul(&product, &product, &b.dx[pair])
 			addAffine(&points[2*j], &points[2*j], &points[2*j+1], &inverse)
 		}
 	}
 
 	for i := range b.terms {
-		b.terms[i].halve(b.points)
+		b.terms[i].compact(b.points)
 	}
 
 	return true
 }
 
-// halve moves the sums and any unpaired point to the front.
-func (t *term) halve(points []affine) {
-	points = points[t.first : t.first+t.count]
+// compact moves the sums and any unpaired point to the front.
+func (t *term) compact(points []affine) {
+	points = points[t.start : t.start+t.count]
 	t.count = (t.count + 1) / 2
 	for j := 1; j < t.count; j++ {
 		points[j] = points[2*j]

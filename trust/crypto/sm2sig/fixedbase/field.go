@@ -32,9 +32,10 @@ func fromWords(w *[4]uint64) (z element) {
 	return z
 }
 
-// fromBytes returns the element of 32 bytes, big-endian, and false when they are not below p.
+// fromBytes converts 32 big-endian bytes to an element. It returns false if their value is not
+// below p.
 func fromBytes(in []byte) (z element, ok bool) {
-	w := wordsOf(in)
+	w := wordsFromBytes(in)
 	if !less(&w, &[4]uint64{p0, p1, p2, p3}) {
 		return z, false
 	}
@@ -42,8 +43,8 @@ func fromBytes(in []byte) (z element, ok bool) {
 	return fromWords(&w), true
 }
 
-// wordsOf reads 32 bytes, big-endian.
-func wordsOf(in []byte) [4]uint64 {
+// wordsFromBytes converts 32 big-endian bytes to limbs.
+func wordsFromBytes(in []byte) [4]uint64 {
 	return [4]uint64{
 		binary.BigEndian.Uint64(in[24:32]), binary.BigEndian.Uint64(in[16:24]),
 		binary.BigEndian.Uint64(in[8:16]), binary.BigEndian.Uint64(in[0:8]),

@@ -28,7 +28,7 @@ func number(hexadecimal string) *big.Int {
 	return n
 }
 
-func words(n *big.Int) [4]uint64 { return wordsOf(n.FillBytes(make([]byte, 32))) }
+func words(n *big.Int) [4]uint64 { return wordsFromBytes(n.FillBytes(make([]byte, 32))) }
 
 func integerOf(w [4]uint64) *big.Int {
 	n := new(big.Int)
@@ -112,7 +112,7 @@ func TestConstants(t *testing.T) {
 		"y of G":  {valueOf(&generator.y), bigG[1]},
 		"n":       {integerOf(order), bigN},
 		"(n-1)/2": {integerOf(halfOrder), new(big.Int).Rsh(bigN, 1)},
-		"p-n":     {integerOf(primeLessOrder), new(big.Int).Sub(bigP, bigN)},
+		"p-n":     {integerOf(primeMinusOrder), new(big.Int).Sub(bigP, bigN)},
 		"-1/p modulo 2^64": {
 			new(big.Int).Mod(new(big.Int).Neg(integerOf([4]uint64{p0})), new(big.Int).Lsh(big.NewInt(1), 64)),
 			big.NewInt(1),

@@ -23,9 +23,9 @@ func bigMultiple(k *big.Int, p bigPoint) (z bigPoint) {
 func checkTable(t *testing.T, table *Table, p bigPoint) {
 	t.Helper()
 	base := p
-	for first := 0; first < len(table.points); first += table.row {
+	for first := 0; first < len(table.points); first += table.pointsPerRow {
 		var want bigPoint
-		for j := range table.row {
+		for j := range table.pointsPerRow {
 			want = bigSum(want, base)
 			if got := table.points[first+j].big(); !same(got, want) {
 				t.Fatalf("entry %d of the row at %d, windows of %d bits = %x, want %x",

@@ -111,7 +111,7 @@ func mul(z, x, y *element) {
 	t2, b = bits.Sub64(t2, l, b)
 	t3 = k - b
 
-	// The whole is (x·y + m·p)/2^256 with m < 2^256: below (p² + 2^256·p)/2^256 < 2p.
+	// The result is (x·y + m·p)/2^256 with m < 2^256: below (p² + 2^256·p)/2^256 < 2p.
 	t4, c = bits.Add64(t4, t0, 0)
 	t5, c = bits.Add64(t5, t1, c)
 	t6, c = bits.Add64(t6, t2, c)
@@ -119,8 +119,8 @@ func mul(z, x, y *element) {
 	z[0], z[1], z[2], z[3] = reduceOnce(t4, t5, t6, t7, c)
 }
 
-// sqr sets z = x²/2^256 mod p, with ten products of limbs in place of sixteen: those of two
-// different limbs are summed, doubled and then joined by the squares.
+// sqr sets z = x²/2^256 mod p, with ten products of limbs in place of sixteen: the products of two
+// different limbs are summed and doubled, and then the squares are added.
 func sqr(z, x *element) {
 	x0, x1, x2, x3 := x[0], x[1], x[2], x[3]
 	var c uint64
@@ -164,7 +164,7 @@ func sqr(z, x *element) {
 	t6, c = bits.Add64(t6, l3, c)
 	t7 += h3 + c // x² < 2^512
 
-	// The reduction of mul.
+	// This is the same reduction as in mul.
 	h, l := t0>>32, t0<<32
 	k := t0 - h
 	lo, b := bits.Sub64(l, t0, 0)
@@ -222,27 +222,27 @@ func sqrTimes(z, x *element, n int) {
 // x^(2^N − 1).
 func inv(z, x *element) {
 	var x2, x4, x8, x16, x30, x31, x32, r, t element
-	grow := func(to, from *element, n int, by *element) { // appends the n-bit exponent of by
-		sqrTimes(&t, from, n)
-		mul(to, &t, by)
+	sqrMul := func(dst, src *element, n int, factor *element) { // appends the n-bit exponent of factor to the exponent of src
+		sqrTimes(&t, src, n)
+		mul(dst, &t, factor)
 	}
 
 	x1 := *x
-	grow(&x2, &x1, 1, &x1)
-	grow(&x4, &x2, 2, &x2)
-	grow(&x8, &x4, 4, &x4)
-	grow(&x16, &x8, 8, &x8)
-	grow(&r, &x16, 8, &x8)
-	grow(&r, &r, 4, &x4)
-	grow(&x30, &r, 2, &x2)
-	grow(&x31, &x30, 1, &x1)
-	grow(&x32, &x31, 1, &x1)
+	sqrMul(&x2, &x1, 1, &x1)
+	sqrMul(&x4, &x2, 2, &x2)
+	sqrMul(&x8, &x4, 4, &x4)
+	sqrMul(&x16, &x8, 8, &x8)
+	sqrMul(&r, &x16, 8, &x8)
+	sqrMul(&r, &r, 4, &x4)
+	sqrMul(&x30, &r, 2, &x2)
+	sqrMul(&x31, &x30, 1, &x1)
+	sqrMul(&x32, &x31, 1, &x1)
 	sqr(&r, &x31) // fffffffe
 	for range 4 {
-		grow(&r, &r, 32, &x32)
+		sqrMul(&r, &r, 32, &x32)
 	}
 
-	grow(&r, &r, 64, &x32) // 00000000 ffffffff
-	grow(&r, &r, 30, &x30)
-	grow(z, &r, 2, &x1) // fffffffd
+	sqrMul(&r, &r, 64, &x32) // 00000000 ffffffff
+	sqrMul(&r, &r, 30, &x30)
+	sqrMul(z, &r, 2, &x1) // fffffffd
 }

@@ -9,17 +9,17 @@ var generator = affine{
 	y: element{0xc1354e593c2d0ddd, 0xc1f5e5788d3295fa, 0x8d4cfb066e2a48f8, 0x63cd65d481d735bd},
 }
 
-// onCurve reports whether y² = x³ − 3x + b, b being curveB.
-func (p *affine) onCurve() bool {
-	var left, right, t element
-	sqr(&left, &p.y)
-	sqr(&right, &p.x)
-	mul(&right, &right, &p.x)
+// isOnCurve reports whether y² = x³ − 3x + b, b being curveB.
+func (p *affine) isOnCurve() bool {
+	var lhs, rhs, t element
+	sqr(&lhs, &p.y)
+	sqr(&rhs, &p.x)
+	mul(&rhs, &rhs, &p.x)
 	add(&t, &p.x, &p.x)
 	add(&t, &t, &p.x)
-	sub(&right, &right, &t)
-	add(&right, &right, &curveB)
-	return left == right
+	sub(&rhs, &rhs, &t)
+	add(&rhs, &rhs, &curveB)
+	return lhs == rhs
 }
 
 // An xyzz is a finite point with x = X/ZZ, y = Y/ZZZ and ZZ³ = ZZZ². ZZ and ZZZ are never zero.
@@ -80,25 +80,25 @@ func (s *xyzz) add(x, y *element) bool {
 	return true
 }
 
-// toAffine sets dst[i] to from[i], with one inversion for all.
-func toAffine(dst []affine, from []xyzz) {
-	// before[i] is the product of the ZZZ values before i. After the inversion, product is the
-	// inverse of the product of all of them.
-	before := make([]element, len(from))
+// toAffine converts each src[i] to dst[i], using a single inversion for all points.
+func toAffine(dst []affine, src []xyzz) {
+	// prefixProducts[i] is the product of the ZZZ values before i. After the inversion, product is
+	// the inverse of the product of all of them.
+	prefixProducts := make([]element, len(src))
 	product := one
-	for i := range from {
-		before[i] = product
-		mul(&product, &product, &from[i].zzz)
+	for i := range src {
+		prefixProducts[i] = product
+		mul(&product, &product, &src[i].zzz)
 	}
 
 	inv(&product, &product)
 	var t, z element
-	for i := len(from) - 1; i >= 0; i-- {
-		mul(&t, &product, &before[i]) // 1/ZZZ
-		mul(&product, &product, &from[i].zzz)
-		mul(&dst[i].y, &from[i].y, &t)
-		mul(&z, &t, &from[i].zz) // ZZ/ZZZ, whose square is 1/ZZ as ZZ³ = ZZZ²
+	for i := len(src) - 1; i >= 0; i-- {
+		mul(&t, &product, &prefixProducts[i]) // 1/ZZZ
+		mul(&product, &product, &src[i].zzz)
+		mul(&dst[i].y, &src[i].y, &t)
+		mul(&z, &t, &src[i].zz) // ZZ/ZZZ, whose square is 1/ZZ as ZZ³ = ZZZ²
 		sqr(&z, &z)
-		mul(&dst[i].x, &from[i].x, &z)
+		mul(&dst[i].x, &src[i].x, &z)
 	}
 }

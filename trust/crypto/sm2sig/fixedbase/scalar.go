@@ -9,50 +9,52 @@ type scalar [4]uint64
 var (
 	order     = scalar{0x53bbf40939d54123, 0x7203df6b21c6052b, 0xffffffffffffffff, 0xfffffffeffffffff}
 	halfOrder = scalar{0xa9ddfa049ceaa091, 0xb901efb590e30295, 0xffffffffffffffff, 0x7fffffff7fffffff} // (n−1)/2
-	// primeLessOrder is p − n. c + n is a possible x coordinate only if c is below it.
-	primeLessOrder = scalar{0xac440bf6c62abedc, 0x8dfc2093de39fad5, 0, 0}
+	// primeMinusOrder is p − n. c + n is a possible x coordinate only if c is below it.
+	primeMinusOrder = scalar{0xac440bf6c62abedc, 0x8dfc2093de39fad5, 0, 0}
 )
 
 func (x *scalar) isZero() bool { return x[0]|x[1]|x[2]|x[3] == 0 }
 
-// scalarBelow returns the scalar of 32 bytes, big-endian, and false when they are not below n.
-func scalarBelow(in []byte) (scalar, bool) {
-	w := wordsOf(in)
+// scalarFromBytes converts 32 big-endian bytes to a scalar. It returns false if their value is not
+// below n.
+func scalarFromBytes(in []byte) (scalar, bool) {
+	w := wordsFromBytes(in)
 	return w, less(&w, (*[4]uint64)(&order))
 }
 
-// reduced returns 32 bytes, big-endian, mod n: as 2^256 < 2n, one subtraction is enough.
-func reduced(in []byte) scalar {
-	x := scalar(wordsOf(in))
+// reduceModOrder returns the value of 32 big-endian bytes mod n. Since 2^256 < 2n, one subtraction
+// is enough.
+func reduceModOrder(in []byte) scalar {
+	x := scalar(wordsFromBytes(in))
 	if !less((*[4]uint64)(&x), (*[4]uint64)(&order)) {
-		subtract(&x, &x, &order)
+		subWithBorrow(&x, &x, &order)
 	}
 
 	return x
 }
 
-// sum sets z = x + y as integers and returns the carry.
-func sum(z, x, y *scalar) (c uint64) {
-	z[0], c = bits.Add64(x[0], y[0], 0)
-	z[1], c = bits.Add64(x[1], y[1], c)
-	z[2], c = bits.Add64(x[2], y[2], c)
-	z[3], c = bits.Add64(x[3], y[3], c)
-	return c
+// addWithCarry sets z = x + y as integers and returns the carry.
+func addWithCarry(z, x, y *scalar) (carry uint64) {
+	z[0], carry = bits.Add64(x[0], y[0], 0)
+	z[1], carry = bits.Add64(x[1], y[1], carry)
+	z[2], carry = bits.Add64(x[2], y[2], carry)
+	z[3], carry = bits.Add64(x[3], y[3], carry)
+	return carry
 }
 
-// subtract sets z = x − y as integers and returns the borrow.
-func subtract(z, x, y *scalar) (b uint64) {
-	z[0], b = bits.Sub64(x[0], y[0], 0)
-	z[1], b = bits.Sub64(x[1], y[1], b)
-	z[2], b = bits.Sub64(x[2], y[2], b)
-	z[3], b = bits.Sub64(x[3], y[3], b)
-	return b
+// subWithBorrow sets z = x − y as integers and returns the borrow.
+func subWithBorrow(z, x, y *scalar) (borrow uint64) {
+	z[0], borrow = bits.Sub64(x[0], y[0], 0)
+	z[1], borrow = bits.Sub64(x[1], y[1], borrow)
+	z[2], borrow = bits.Sub64(x[2], y[2], borrow)
+	z[3], borrow = bits.Sub64(x[3], y[3], borrow)
+	return borrow
 }
 
 // addMod returns x + y mod n. The sum is below 2n < 2^257.
 func addMod(x, y *scalar) (z scalar) {
-	if c := sum(&z, x, y); c != 0 || !less((*[4]uint64)(&z), (*[4]uint64)(&order)) {
-		subtract(&z, &z, &order)
+	if c := addWithCarry(&z, x, y); c != 0 || !less((*[4]uint64)(&z), (*[4]uint64)(&order)) {
+		subWithBorrow(&z, &z, &order)
 	}
 
 	return z
@@ -60,8 +62,8 @@ func addMod(x, y *scalar) (z scalar) {
 
 // subMod returns x − y mod n.
 func subMod(x, y *scalar) (z scalar) {
-	if subtract(&z, x, y) != 0 {
-		sum(&z, &z, &order)
+	if subWithBorrow(&z, x, y) != 0 {
+		addWithCarry(&z, &z, &order)
 	}
 
 	return z
@@ -88,12 +90,12 @@ func recode(d *[maxDigits]int16, k *scalar, w int) {
 	v := *k
 	sign := int16(1)
 	if less((*[4]uint64)(&halfOrder), (*[4]uint64)(&v)) {
-		subtract(&v, &order, &v)
+		subWithBorrow(&v, &order, &v)
 		sign = -1
 	}
 
-	half := int32(1) << (w - 1)
-	full := int32(1) << w
+	halfRadix := int32(1) << (w - 1)
+	radix := int32(1) << w
 	mask := uint64(1)<<w - 1
 	carry := int32(0)
 	for i := range digitCount(w) {
@@ -104,13 +106,13 @@ func recode(d *[maxDigits]int16, k *scalar, w int) {
 			bits |= v[limb+1] << (64 - shift)
 		}
 
-		x := int32(bits&mask) + carry
+		digit := int32(bits&mask) + carry
 		carry = 0
-		if x > half {
-			x -= full
+		if digit > halfRadix {
+			digit -= radix
 			carry = 1
 		}
 
-		d[i] = sign * int16(x)
+		d[i] = sign * int16(digit)
 	}
 }

@@ -13,12 +13,12 @@ func ParseDER(der []byte) (sig Signature, ok bool) {
 		return Signature{}, false
 	}
 
-	r, rest, ok := integer(der[2:])
+	r, rest, ok := readInteger(der[2:])
 	if !ok {
 		return Signature{}, false
 	}
 
-	s, rest, ok := integer(rest)
+	s, rest, ok := readInteger(rest)
 	if !ok || len(rest) != 0 {
 		return Signature{}, false
 	}
@@ -26,8 +26,8 @@ func ParseDER(der []byte) (sig Signature, ok bool) {
 	return Signature{r, s}, true
 }
 
-// integer reads one INTEGER of [1, n−1] and returns what follows it.
-func integer(in []byte) (x scalar, rest []byte, ok bool) {
+// readInteger reads one INTEGER in [1, n−1] and also returns what follows it.
+func readInteger(in []byte) (x scalar, rest []byte, ok bool) {
 	if len(in) < 3 || in[0] != 0x02 {
 		return x, nil, false
 	}
@@ -56,19 +56,19 @@ func integer(in []byte) (x scalar, rest []byte, ok bool) {
 
 	var buf [32]byte
 	copy(buf[32-len(value):], value)
-	x, ok = scalarBelow(buf[:])
+	x, ok = scalarFromBytes(buf[:])
 	return x, rest, ok && !x.isZero()
 }
 
-// ParseRaw reads r ‖ s, 32 bytes each, big-endian. It returns false for another length and for
+// ParseRaw reads r ‖ s, 32 bytes each, big-endian. It returns false for any other length and for
 // integers outside [1, n−1].
 func ParseRaw(rs []byte) (sig Signature, ok bool) {
 	if len(rs) != 64 {
 		return Signature{}, false
 	}
 
-	r, okR := scalarBelow(rs[:32])
-	s, okS := scalarBelow(rs[32:])
+	r, okR := scalarFromBytes(rs[:32])
+	s, okS := scalarFromBytes(rs[32:])
 	if !okR || !okS || r.isZero() || s.isZero() {
 		return Signature{}, false
 	}

@@ -12,15 +12,15 @@ const PointSize = 64
 // KeyWindow is the width in bits of a key's windows: 32 windows of 128 points, 256 KiB.
 const KeyWindow = 8
 
-// generatorWindow is the width of the one table for G, which serves every verification.
+// generatorWindow is the window width of the single table for G, which serves every verification.
 const generatorWindow = 12
 
 // A Table holds multiples of one point P: in row i, j·2^(window·i)·P for each j from 1 to
 // 2^(window−1). It does not change and is safe for concurrent use.
 type Table struct {
-	window int
-	row    int // points in a row
-	points []affine
+	window       int
+	pointsPerRow int
+	points       []affine
 }
 
 // NewTable computes the table of a public key for a window width of 2 to 15 bits. It takes about 3
@@ -38,7 +38,7 @@ func NewTable(point []byte, window int) (*Table, error) {
 	x, okX := fromBytes(point[:32])
 	y, okY := fromBytes(point[32:])
 	p := affine{x, y}
-	if !okX || !okY || !p.onCurve() {
+	if !okX || !okY || !p.isOnCurve() {
 		return nil, errors.New("making a table of a key: the point is not on the curve")
 	}
 
@@ -49,24 +49,24 @@ func NewTable(point []byte, window int) (*Table, error) {
 var generatorTable = sync.OnceValue(func() *Table { return newTable(&generator, generatorWindow) })
 
 func newTable(p *affine, window int) *Table {
-	rows := digitCount(window)
-	t := &Table{window: window, row: 1 << (window - 1)}
-	t.points = make([]affine, rows*t.row)
+	rowCount := digitCount(window)
+	t := &Table{window: window, pointsPerRow: 1 << (window - 1)}
+	t.points = make([]affine, rowCount*t.pointsPerRow)
 
-	starts := make([]xyzz, rows)
+	rowStarts := make([]xyzz, rowCount)
 	var s xyzz
 	s.set(p)
-	for i := range starts {
-		starts[i] = s
+	for i := range rowStarts {
+		rowStarts[i] = s
 		for range window {
 			s.double()
 		}
 	}
 
-	bases := make([]affine, rows)
-	toAffine(bases, starts)
+	bases := make([]affine, rowCount)
+	toAffine(bases, rowStarts)
 
-	row := make([]xyzz, t.row)
+	row := make([]xyzz, t.pointsPerRow)
 	for i := range bases {
 		s.set(&bases[i])
 		row[0] = s
@@ -78,7 +78,7 @@ func newTable(p *affine, window int) *Table {
 			s.add(&bases[i].x, &bases[i].y)
 		}
 
-		toAffine(t.points[i*t.row:(i+1)*t.row], row)
+		toAffine(t.points[i*t.pointsPerRow:(i+1)*t.pointsPerRow], row)
 	}
 
 	return t
@@ -88,7 +88,7 @@ func newTable(p *affine, window int) *Table {
 func (t *Table) appendPoints(points []affine, k *scalar) []affine {
 	var digits [maxDigits]int16
 	recode(&digits, k, t.window)
-	for i, base := 0, 0; base < len(t.points); i, base = i+1, base+t.row {
+	for i, base := 0, 0; base < len(t.points); i, base = i+1, base+t.pointsPerRow {
 		switch d := int(digits[i]); {
 		case d > 0:
 			points = append(points, t.points[base+d-1])

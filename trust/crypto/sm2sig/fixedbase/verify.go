@@ -16,15 +16,15 @@ func (t *Table) Verify(e *[32]byte, sig *Signature) Outcome {
 	return t.verify(generatorTable(), e, sig)
 }
 
-func (t *Table) verify(g *Table, e *[32]byte, sig *Signature) Outcome {
-	c, ok := newEquation(e, sig)
+func (t *Table) verify(gTable *Table, e *[32]byte, sig *Signature) Outcome {
+	eq, ok := newEquation(e, sig)
 	if !ok {
 		return Invalid
 	}
 
 	// Fetch all points before the first addition, so that the cache misses overlap.
 	var buf [64]affine
-	points := t.appendPoints(g.appendPoints(buf[:0], &sig.s), &c.t)
+	points := t.appendPoints(gTable.appendPoints(buf[:0], &sig.s), &eq.t)
 	if len(points) == 0 {
 		return Undecided
 	}
@@ -37,7 +37,7 @@ func (t *Table) verify(g *Table, e *[32]byte, sig *Signature) Outcome {
 		}
 	}
 
-	if c.matches(&total.x, &total.zz) {
+	if eq.matches(&total.x, &total.zz) {
 		return Valid
 	}
 
@@ -49,30 +49,30 @@ func (t *Table) verify(g *Table, e *[32]byte, sig *Signature) Outcome {
 type equation struct{ t, x scalar }
 
 // newEquation returns false if r or s is zero or r + s = n.
-func newEquation(e *[32]byte, sig *Signature) (c equation, ok bool) {
-	c.t = addMod(&sig.r, &sig.s)
-	digest := reduced(e[:])
-	c.x = subMod(&sig.r, &digest)
-	return c, !sig.r.isZero() && !sig.s.isZero() && !c.t.isZero()
+func newEquation(e *[32]byte, sig *Signature) (eq equation, ok bool) {
+	eq.t = addMod(&sig.r, &sig.s)
+	digest := reduceModOrder(e[:])
+	eq.x = subMod(&sig.r, &digest)
+	return eq, !sig.r.isZero() && !sig.s.isZero() && !eq.t.isZero()
 }
 
 // matches checks the x coordinate X/ZZ without dividing.
 func (c *equation) matches(x, zz *element) bool {
-	if equals(&c.x, x, zz) {
+	if equalsAffineX(&c.x, x, zz) {
 		return true
 	}
 
-	if !less((*[4]uint64)(&c.x), (*[4]uint64)(&primeLessOrder)) {
+	if !less((*[4]uint64)(&c.x), (*[4]uint64)(&primeMinusOrder)) {
 		return false
 	}
 
-	var other scalar
-	sum(&other, &c.x, &order)
-	return equals(&other, x, zz)
+	var xPlusOrder scalar
+	addWithCarry(&xPlusOrder, &c.x, &order)
+	return equalsAffineX(&xPlusOrder, x, zz)
 }
 
-// equals reports whether c·ZZ = X, for c below p.
-func equals(c *scalar, x, zz *element) bool {
+// equalsAffineX reports whether c·ZZ = X, for c below p.
+func equalsAffineX(c *scalar, x, zz *element) bool {
 	m := fromWords((*[4]uint64)(c))
 	mul(&m, &m, zz)
 	return m == *x
