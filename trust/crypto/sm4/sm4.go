@@ -20,9 +20,9 @@ const (
 	nonceSize = 12
 )
 
-// ErrOpen is returned when a ciphertext is truncated or altered, or was encrypted with another key
-// or context.
-var ErrOpen = errors.New("the SM4-GCM ciphertext is altered or for another key")
+// ErrDecryption is returned when a ciphertext is truncated or altered, or was encrypted with a
+// different key or context.
+var ErrDecryption = errors.New("the SM4-GCM ciphertext is altered or for another key")
 
 // A Cipher encrypts under one key. It is safe for concurrent use. Nonces are random, so a key may
 // encrypt at most 2^32 messages.
@@ -50,15 +50,15 @@ func (c *Cipher) Encrypt(plaintext, context []byte) []byte {
 	return c.gcm.Seal(nonce, nonce, plaintext, context)
 }
 
-// Decrypt reverses Encrypt. Its only error is ErrOpen.
-func (c *Cipher) Decrypt(encrypted, context []byte) ([]byte, error) {
-	if len(encrypted) < Overhead {
-		return nil, ErrOpen
+// Decrypt reverses Encrypt. Its only error is ErrDecryption.
+func (c *Cipher) Decrypt(ciphertext, context []byte) ([]byte, error) {
+	if len(ciphertext) < Overhead {
+		return nil, ErrDecryption
 	}
 
-	plaintext, err := c.gcm.Open(nil, encrypted[:nonceSize], encrypted[nonceSize:], context)
+	plaintext, err := c.gcm.Open(nil, ciphertext[:nonceSize], ciphertext[nonceSize:], context)
 	if err != nil {
-		return nil, ErrOpen
+		return nil, ErrDecryption
 	}
 
 	return plaintext, nil

@@ -189,7 +189,7 @@ func (d *Device) Wrap(secret []byte) ([]byte, error) {
 func (d *Device) Unwrap(wrapped []byte) ([]byte, error) {
 	const split = sm2sig.CiphertextOverhead + sm4.KeySize
 	if len(wrapped) < split {
-		return nil, sm4.ErrOpen
+		return nil, sm4.ErrDecryption
 	}
 
 	public, err := d.Public(d.settings.MasterIndex, true)
