@@ -105,7 +105,7 @@ func Write(w io.Writer, s *store.Store, label Label, records *Records, log *slog
 	label.Index = h.Index
 	label.Term = h.Term
 	if s.Keys() != nil {
-		label.StorageKey = s.Keys().Current()
+		label.StorageKey = s.Keys().CurrentKeyID()
 	}
 
 	if records != nil {
@@ -162,12 +162,12 @@ func Open(r io.Reader, keys *atrest.Keys, fromPlain bool) (Label, io.Reader, err
 	switch {
 	case err != nil:
 	case label.StorageKey != "":
-		if r, err = keys.NewReader(r, purpose(head.Bytes())); err != nil && !errors.Is(err, atrest.ErrKey) {
+		if r, err = keys.NewReader(r, purpose(head.Bytes())); err != nil && !errors.Is(err, atrest.ErrMissingKey) {
 			err = fmt.Errorf("%w: %w", ErrInvalid, err)
 		}
 	case keys != nil && !fromPlain:
 		err = fmt.Errorf("%w: %w; if it predates the key and you trust its origin, restore it with --from-plain",
-			ErrInvalid, atrest.ErrPlain)
+			ErrInvalid, atrest.ErrNotEncrypted)
 	}
 
 	return label, r, err
@@ -236,7 +236,7 @@ func Verify(r io.Reader) (Label, error) {
 	}
 
 	if label.StorageKey != "" {
-		if err := atrest.Scan(r); err != nil {
+		if err := atrest.VerifyChecksums(r); err != nil {
 			return label, fmt.Errorf("%w: %w", ErrInvalid, err)
 		}
 

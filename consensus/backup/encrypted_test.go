@@ -59,7 +59,7 @@ func TestEncryptedBackup(t *testing.T) {
 			slices.Concat(trusttest.Must(redated.bytes()), file[len(trusttest.Must(label.bytes())):]),
 			atrest.ErrAltered,
 		},
-		"plain": {slices.Concat(trusttest.Must(plain.bytes()), archive), atrest.ErrPlain},
+		"plain": {slices.Concat(trusttest.Must(plain.bytes()), archive), atrest.ErrNotEncrypted},
 	} {
 		if err := restore(test.file); !errors.Is(err, test.want) {
 			t.Errorf("restore(%s) = %v, want %v", what, err, test.want)

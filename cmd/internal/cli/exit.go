@@ -68,7 +68,7 @@ func ExitCode(err error) int {
 		return ExitRefused
 	case errors.Is(err, backup.ErrInvalid), errors.Is(err, repair.ErrRestore), errors.Is(err, repair.ErrRecover),
 		errors.Is(err, repair.ErrResync),
-		errors.Is(err, atrest.ErrAltered), errors.Is(err, atrest.ErrPlain),
+		errors.Is(err, atrest.ErrAltered), errors.Is(err, atrest.ErrNotEncrypted),
 		errors.Is(err, signing.ErrPending), errors.Is(err, signing.ErrComplete), errors.Is(err, keylog.ErrDamaged),
 		errors.Is(err, sdf.ErrPIN):
 		return ExitRefused

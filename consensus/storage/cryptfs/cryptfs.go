@@ -69,7 +69,7 @@ func (d Database) decrypt(f vfs.File, path string) (*io.SectionReader, error) {
 	}
 
 	if !d.isJournal(path) {
-		return d.Keys.NewTable(f, info.Size(), d.purpose(path))
+		return d.Keys.NewReaderAt(f, info.Size(), d.purpose(path))
 	}
 
 	data := make([]byte, info.Size())
@@ -77,10 +77,10 @@ func (d Database) decrypt(f vfs.File, path string) (*io.SectionReader, error) {
 		return nil, err
 	}
 
-	if len(data) <= atrest.HeaderSize && atrest.Unfinished(data) {
+	if len(data) <= atrest.HeaderSize && atrest.IsUnfinished(data) {
 		data = nil
 	} else {
-		data, err = d.Keys.OpenJournal(data, d.purpose(path))
+		data, err = d.Keys.DecryptJournal(data, d.purpose(path))
 	}
 
 	return io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))), err
@@ -137,7 +137,7 @@ func (e *encrypted) Stat(path string) (vfs.FileInfo, error) {
 	}
 
 	if !e.of.isJournal(path) {
-		return sized{info, atrest.PlainSize(info.Size())}, nil
+		return sized{info, atrest.PlaintextSize(info.Size())}, nil
 	}
 
 	f, err := e.Open(path)
@@ -151,7 +151,7 @@ func (e *encrypted) Stat(path string) (vfs.FileInfo, error) {
 
 // IsMismatch reports whether err means that the storage keys do not fit data that may well be intact.
 func IsMismatch(err error) bool {
-	return errors.Is(err, atrest.ErrKey) || errors.Is(err, atrest.ErrPlain)
+	return errors.Is(err, atrest.ErrMissingKey) || errors.Is(err, atrest.ErrNotEncrypted)
 }
 
 // damage names a file that is not authentic. It returns other errors unchanged.

@@ -17,9 +17,9 @@ import (
 // altered data counts as damage.
 func Refusal(path string, err error) error {
 	switch {
-	case errors.Is(err, atrest.ErrKey):
+	case errors.Is(err, atrest.ErrMissingKey):
 		return fmt.Errorf("reading %s: %w; restore the key and keep the data", path, err)
-	case errors.Is(err, atrest.ErrPlain):
+	case errors.Is(err, atrest.ErrNotEncrypted):
 		return fmt.Errorf(
 			"reading %s: %w; if you have just set it, run `hutong node encrypt --from-plain`; otherwise somebody replaced the file",
 			path,
@@ -74,7 +74,7 @@ func (d Database) visit(path string, f func(path string, header []byte) error) e
 // the file matters.
 func (d Database) Check(dir string) error {
 	return d.walk(dir, func(path string, header []byte) error {
-		if err := d.Keys.Check(header); IsMismatch(err) && !atrest.Unfinished(header) {
+		if err := d.Keys.CheckHeader(header); IsMismatch(err) && !atrest.IsUnfinished(header) {
 			return Refusal(path, err)
 		}
 
@@ -90,7 +90,7 @@ const Plain = "plain"
 
 // Add counts the item that starts with header.
 func (c KeyCounts) Add(header []byte) {
-	id, _ := atrest.KeyOf(header)
+	id, _ := atrest.KeyIDFromHeader(header)
 	c[cmp.Or(id, Plain)]++
 }
 
@@ -98,7 +98,7 @@ func (c KeyCounts) Add(header []byte) {
 func (d Database) Count(dir string) (KeyCounts, error) {
 	c := KeyCounts{}
 	return c, d.walk(dir, func(_ string, header []byte) error {
-		if !atrest.Unfinished(header) {
+		if !atrest.IsUnfinished(header) {
 			c.Add(header)
 		}
 
@@ -121,13 +121,13 @@ func (d Database) Verify(dir string) error {
 // second call finishes an interrupted one. Its needs are those of Verify.
 func (d Database) Encrypt(dir string, fromPlain bool) error {
 	return d.walk(dir, func(path string, header []byte) error {
-		id, _ := atrest.KeyOf(header)
-		switch err := d.Keys.Check(header); {
-		case atrest.Unfinished(header), err == nil && id == d.Keys.Current():
+		id, _ := atrest.KeyIDFromHeader(header)
+		switch err := d.Keys.CheckHeader(header); {
+		case atrest.IsUnfinished(header), err == nil && id == d.Keys.CurrentKeyID():
 			return nil
 		case err == nil:
 			return d.rewrite(d.FS(), path)
-		case fromPlain && errors.Is(err, atrest.ErrPlain):
+		case fromPlain && errors.Is(err, atrest.ErrNotEncrypted):
 			return d.rewrite(d.Disk, path)
 		default:
 			return Refusal(path, err)

@@ -81,7 +81,7 @@ func (r *reader) ReadAt(b []byte, offset int64) (int, error) {
 }
 
 func (r *reader) Prefetch(offset, length int64) error {
-	return r.File.Prefetch(atrest.FrameOf(offset), length)
+	return r.File.Prefetch(atrest.FrameOffset(offset), length)
 }
 
 func (r *reader) Stat() (vfs.FileInfo, error) { return stat(r.File, r.plain.Size()) }

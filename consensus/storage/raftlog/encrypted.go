@@ -85,7 +85,7 @@ func (l Encrypted) Encrypt(fromPlain bool) error {
 	var all []*raft.Log
 	err := l.each(func(e *raft.Log) error {
 		all = append(all, e)
-		if fromPlain && errors.Is(l.Keys.Check(e.Data), atrest.ErrPlain) {
+		if fromPlain && errors.Is(l.Keys.CheckHeader(e.Data), atrest.ErrNotEncrypted) {
 			return nil
 		}
 

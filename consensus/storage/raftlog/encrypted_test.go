@@ -26,7 +26,7 @@ func TestEncryptedRefusesForgedEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for want, data := range map[error][]byte{atrest.ErrAltered: stored.Data, atrest.ErrPlain: []byte("x")} {
+	for want, data := range map[error][]byte{atrest.ErrAltered: stored.Data, atrest.ErrNotEncrypted: []byte("x")} {
 		if err := file.StoreLog(&raft.Log{Index: 2, Term: 1, Data: data}); err != nil {
 			t.Fatal(err)
 		}

@@ -139,7 +139,7 @@ func TestEncryptResumesAfterACrash(t *testing.T) {
 	fill(cryptfs.Database{Disk: mem}, func(int) {})
 	d := cryptfs.Database{Disk: mem, Keys: keys, Name: "test"}
 	for _, err := range []error{read(d, rows), d.Encrypt("/db", false)} {
-		if !errors.Is(err, atrest.ErrPlain) || disk.IsDamaged(err) {
+		if !errors.Is(err, atrest.ErrNotEncrypted) || disk.IsDamaged(err) {
 			t.Errorf("plain files: %v, want ErrPlain and no damage", err)
 		}
 	}
@@ -151,7 +151,7 @@ func TestEncryptResumesAfterACrash(t *testing.T) {
 		}
 	}).Encrypt("/db", true))
 
-	if err := read(cryptfs.Database{Disk: mem}, rows); !errors.Is(err, atrest.ErrKey) || disk.IsDamaged(err) {
+	if err := read(cryptfs.Database{Disk: mem}, rows); !errors.Is(err, atrest.ErrMissingKey) || disk.IsDamaged(err) {
 		t.Errorf("without keys: %v, want ErrKey and no damage", err)
 	}
 

@@ -105,7 +105,7 @@ func backupInspect() *cobra.Command {
 		progress := cli.NewProgress(c)
 		out, err := inspectBackup(args[0], keys, progress.Bytes(phrase.New("verifying")))
 		progress.Stop()
-		if errors.Is(err, atrest.ErrKey) {
+		if errors.Is(err, atrest.ErrMissingKey) {
 			return fmt.Errorf(
 				"%w; run this in the province's key directory, or name a node that has the key with --config",
 				err,

@@ -148,7 +148,7 @@ func (s *Search) InDir(t *testing.T, dir string) map[string][]string {
 		}
 
 		data := must(os.ReadFile(path))
-		if _, err := atrest.KeyOf(data); err != nil && filepath.Ext(path) == ".sst" {
+		if _, err := atrest.KeyIDFromHeader(data); err != nil && filepath.Ext(path) == ".sst" {
 			data = append(tableEntries(t, data), data...)
 		}
 

@@ -64,12 +64,12 @@ func TestRoundTrip(t *testing.T) {
 		}
 
 		got := make([]byte, n/2)
-		_, err := must(k.NewTable(r, r.Size(), "p")).ReadAt(got, int64(n/3))
+		_, err := must(k.NewReaderAt(r, r.Size(), "p")).ReadAt(got, int64(n/3))
 		if !bytes.Equal(got, plain[n/3:][:n/2]) {
 			t.Fatalf("ReadAt in %d bytes differs: %v", n, err)
 		}
 
-		if err := errors.Join(iotest.TestReader(must(k.NewReader(r, "p")), plain), Scan(file)); err != nil {
+		if err := errors.Join(iotest.TestReader(must(k.NewReader(r, "p")), plain), VerifyChecksums(file)); err != nil {
 			t.Fatalf("%d bytes: %.200v", n, err)
 		}
 	}
@@ -84,7 +84,7 @@ func TestTampering(t *testing.T) {
 		bad[i] ^= 1
 		wantRefused(t, i, k, bad, ErrAltered)
 		wantRefused(t, i, k, small[:max(i, len(magic))], ErrAltered)
-		if Scan(bytes.NewReader(bad)) == nil || Scan(bytes.NewReader(small[:i])) == nil {
+		if VerifyChecksums(bytes.NewReader(bad)) == nil || VerifyChecksums(bytes.NewReader(small[:i])) == nil {
 			t.Fatalf("Scan accepts a change or a cut at byte %d", i)
 		}
 	}
@@ -99,7 +99,7 @@ func TestTampering(t *testing.T) {
 	changed := bytes.Clone(file[a : b-crcSize])
 	changed[9] ^= 1
 	forger := newKeys()
-	forger.all[0].prefix = k.all[0].prefix
+	forger.secrets[0].headerPrefix = k.secrets[0].headerPrefix
 	for what, bad := range map[string][]byte{
 		"changed with a new CRC": slices.Concat(file[:a], appendCRC(changed, 0), file[b:]),
 		"reordered":              slices.Concat(file[:a], file[b:c], file[a:b], file[c:]),
@@ -113,7 +113,7 @@ func TestTampering(t *testing.T) {
 		wantRefused(t, what, k, bad, ErrAltered)
 	}
 
-	wantRefused(t, "plain", k, plain, ErrPlain)
+	wantRefused(t, "plain", k, plain, ErrNotEncrypted)
 }
 
 func TestKeys(t *testing.T) {
@@ -123,11 +123,11 @@ func TestKeys(t *testing.T) {
 	both := must(NewKeys(next, old))
 	must(both.Decrypt(file, "p"))
 	must(must(NewKeys(next)).Decrypt(both.Encrypt(nil, "p"), "p"))
-	wantRefused(t, "other key", must(NewKeys(next)), file, ErrKey)
-	wantRefused(t, "no key", nil, file, ErrKey)
+	wantRefused(t, "other key", must(NewKeys(next)), file, ErrMissingKey)
+	wantRefused(t, "no key", nil, file, ErrMissingKey)
 	wrong := newKeys()
-	copy(wrong.all[0].prefix, file[:checkAt])
-	wantRefused(t, "a key server derives another secret", wrong, file, ErrKey)
+	copy(wrong.secrets[0].headerPrefix, file[:checkValueOffset])
+	wantRefused(t, "a key server derives another secret", wrong, file, ErrMissingKey)
 }
 
 // The file was made from the format's page with OpenSSL, through Python's cryptography 48.
@@ -137,7 +137,7 @@ func TestKnownAnswer(t *testing.T) {
 		"0006a9e426d762e711270e8a10f5dc97cfd5e86ad1883d6a2a44a44c0000df2bd07a132712bef2274418975940e276777c8f"))
 	k := &Keys{
 		[]secret{{
-			file[:saltAt],
+			file[:saltOffset],
 			[32]byte(must(hex.DecodeString("6d52ff06c7fd983916388a0c8a10d090b603e1b5b324325f1a0c25cd5e0d6bb1"))),
 		}},
 	}
@@ -158,30 +158,30 @@ func TestJournal(t *testing.T) {
 	for i := range file.Len() {
 		bad := bytes.Clone(file.Bytes())
 		bad[i] ^= 1
-		got, err := k.OpenJournal(bad, "p")
+		got, err := k.DecryptJournal(bad, "p")
 		if (i < durable && !errors.Is(err, ErrAltered)) || (i >= durable && string(got) != "durable") {
 			t.Errorf("OpenJournal(byte %d changed, %d durable) = %q, %v", i, durable, got, err)
 		}
 	}
 
-	if got := must(k.OpenJournal(file.Bytes(), "p")); string(got) != "durable and torn" {
+	if got := must(k.DecryptJournal(file.Bytes(), "p")); string(got) != "durable and torn" {
 		t.Errorf("OpenJournal = %q, want all", got)
 	}
 }
 
 func FuzzRead(f *testing.F) {
-	k := &Keys{[]secret{{prefix: []byte(magic + "0123456789abcdef")}}}
+	k := &Keys{[]secret{{headerPrefix: []byte(magic + "0123456789abcdef")}}}
 	plain := []byte("the only content")
 	f.Add(k.Encrypt(plain, "p"))
 	f.Fuzz(func(t *testing.T, file []byte) {
-		scanErr := Scan(bytes.NewReader(file))
+		scanErr := VerifyChecksums(bytes.NewReader(file))
 		streamed, streamErr := readStream(k, file)
 		opened, err := k.Decrypt(file, "p")
 		if (err == nil) != (streamErr == nil) || (err == nil && (scanErr != nil || !bytes.Equal(opened, plain))) {
 			t.Fatalf("Open = %q, %v; Read = %v; Scan = %v", opened, err, streamErr, scanErr)
 		}
 
-		got, _ := k.OpenJournal(bytes.Clone(file), "p")
+		got, _ := k.DecryptJournal(bytes.Clone(file), "p")
 		if !bytes.HasPrefix(plain, got) || !bytes.HasPrefix(plain, streamed) {
 			t.Fatalf("released %q and %q, want prefixes of %q", got, streamed, plain)
 		}

@@ -8,34 +8,34 @@ import (
 )
 
 // A frame is length ‖ ciphertext ‖ tag ‖ CRC. A marker is a frame of length 0. The CRC lets a
-// reader without keys notice accidents.
+// reader without keys detect accidental corruption.
 const (
 	lengthSize = 2
 	tagSize    = 16
 	crcSize    = 4
 	markerSize = lengthSize + tagSize + crcSize
-	chunkSize  = 4096 // most plaintext in a frame; the size of Pebble's blocks, so a lookup decrypts two frames
+	chunkSize  = 4096 // chunkSize is the maximum amount of plaintext in a frame. It equals Pebble's block size, so a lookup decrypts two frames.
 	frameSize  = chunkSize + markerSize
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func appendCRC(b []byte, from int) []byte {
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b[from:], castagnoli))
+func appendCRC(b []byte, start int) []byte {
+	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b[start:], castagnoli))
 }
 
-func hasCRC(b []byte) bool {
+func hasValidCRC(b []byte) bool {
 	n := len(b) - crcSize
 	return crc32.Checksum(b[:n], castagnoli) == binary.BigEndian.Uint32(b[n:])
 }
 
-func alteredAt(offset int64) error {
+func alteredError(offset int64) error {
 	return fmt.Errorf("%w: changed or cut off after byte %d", ErrAltered, offset)
 }
 
-// nonce is a frame's offset in its file. Files only grow, and are never reopened for writing, so no
-// nonce repeats under a key.
-func nonce(offset int64) []byte {
+// frameNonce returns the nonce of a frame, which is its offset in the file. Files only grow, and
+// are never reopened for writing, so no nonce repeats under a key.
+func frameNonce(offset int64) []byte {
 	return binary.BigEndian.AppendUint64(make([]byte, 4, 12), uint64(offset))
 }
 
@@ -46,7 +46,7 @@ func firstFrame(b []byte) []byte {
 	}
 
 	n := int(binary.BigEndian.Uint16(b)) + markerSize
-	if n > min(len(b), frameSize) || !hasCRC(b[:n]) {
+	if n > min(len(b), frameSize) || !hasValidCRC(b[:n]) {
 		return nil
 	}
 
@@ -56,21 +56,21 @@ func firstFrame(b []byte) []byte {
 // A fileKey encrypts the frames of one file. It is safe for concurrent use.
 type fileKey struct{ gcm cipher.AEAD }
 
-// encrypt appends a frame to out.
-func (k fileKey) encrypt(out, plain []byte, offset int64) []byte {
-	from := len(out)
-	out = binary.BigEndian.AppendUint16(out, uint16(len(plain)))
-	return appendCRC(k.gcm.Seal(out, nonce(offset), plain, nil), from)
+// appendFrame appends a frame to out.
+func (k fileKey) appendFrame(out, plaintext []byte, offset int64) []byte {
+	start := len(out)
+	out = binary.BigEndian.AppendUint16(out, uint16(len(plaintext)))
+	return appendCRC(k.gcm.Seal(out, frameNonce(offset), plaintext, nil), start)
 }
 
-// open decrypts a result of firstFrame in place.
-func (k fileKey) open(frame []byte, offset int64) ([]byte, error) {
+// decryptFrame decrypts a result of firstFrame in place.
+func (k fileKey) decryptFrame(frame []byte, offset int64) ([]byte, error) {
 	if frame != nil {
 		body := frame[lengthSize : len(frame)-crcSize]
-		if plain, err := k.gcm.Open(body[:0], nonce(offset), body, nil); err == nil {
-			return plain, nil
+		if plaintext, err := k.gcm.Open(body[:0], frameNonce(offset), body, nil); err == nil {
+			return plaintext, nil
 		}
 	}
 
-	return nil, alteredAt(offset)
+	return nil, alteredError(offset)
 }

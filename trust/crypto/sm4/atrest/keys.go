@@ -1,5 +1,5 @@
-// Package atrest encrypts and authenticates stored data with SM4-GCM, against somebody who can read
-// or write a disk or a backup but lacks the storage key.
+// Package atrest encrypts and authenticates stored data with SM4-GCM. It protects against an
+// attacker who can read or write a disk or a backup but does not have the storage key.
 //
 // A file is a header and a sequence of frames that are authenticated one by one, so a reader need
 // not load all of it and still releases only authenticated bytes. Each file has a key of its own,
@@ -17,8 +17,9 @@
 //	file key     the first 16 bytes of HMAC-SM3(secret, "file" ‖ salt ‖ purpose)
 //	pseudonym    the first 8 bytes of HMAC-SM3(secret, "name" ‖ name), in hexadecimal
 //
-// A file does not contain its purpose; the reader supplies it. For a file of Pebble it is "state/" or
-// "records/" and the file's name, and for the data of a Raft entry "raft/INDEX/TERM/TYPE", in decimal.
+// A file does not contain its purpose; the reader supplies it. For a Pebble file it is "state/" or
+// "records/" and the file's name, and for the data of a Raft entry "raft/INDEX/TERM/TYPE", in
+// decimal.
 //
 // # Layout
 //
@@ -37,8 +38,9 @@
 //	n + 16  ciphertext and tag, without associated data; the 12-byte nonce is the frame's offset from the start of the header
 //	     4  CRC-32C of the frame's earlier bytes, with which a reader without the key detects accidents
 //
-// A stream has frames of 4096 bytes, at most one shorter frame, and a sync frame. A moved frame has the
-// wrong nonce, a frame of another file has the wrong key, and a truncated stream lacks its sync frame.
+// A stream has frames of 4096 bytes, at most one shorter frame, and a sync frame. A moved frame has
+// the wrong nonce, a frame of another file has the wrong key, and a truncated stream is missing its
+// sync frame.
 //
 // A journal has frames of any length. The writer syncs the header first, and appends a sync frame
 // after each sync. If a sync frame with a valid CRC follows a bad frame, the journal was altered.
@@ -60,35 +62,35 @@ import (
 )
 
 var (
-	// ErrAltered is returned when data is damaged, truncated or forged, or was written for another
+	// ErrAltered is returned when data is corrupt, truncated or forged, or was written for another
 	// purpose.
 	ErrAltered = errors.New("the encrypted data is altered")
-	// ErrKey is returned when the key of the data is missing. The data may be intact.
-	ErrKey = errors.New("no storage key opens the encrypted data")
-	// ErrPlain is returned when data should be encrypted and is not.
-	ErrPlain = errors.New("the data is not encrypted although there is a storage key")
+	// ErrMissingKey is returned when the key of the data is missing. The data may be intact.
+	ErrMissingKey = errors.New("no storage key opens the encrypted data")
+	// ErrNotEncrypted is returned when data should be encrypted and is not.
+	ErrNotEncrypted = errors.New("the data is not encrypted although there is a storage key")
 )
 
 // A header is magic ‖ key id ‖ check value ‖ salt ‖ tag ‖ CRC.
 const (
-	magic   = "HUTONGSM4GCM\x00\x00\x00\x01"
-	idAt    = len(magic)
-	checkAt = idAt + 8
-	saltAt  = checkAt + 8
-	tagAt   = saltAt + 24
+	magic            = "HUTONGSM4GCM\x00\x00\x00\x01"
+	keyIDOffset      = len(magic)
+	checkValueOffset = keyIDOffset + 8
+	saltOffset       = checkValueOffset + 8
+	tagOffset        = saltOffset + 24
 
 	// HeaderSize is the number of bytes before the first frame.
-	HeaderSize = tagAt + tagSize + crcSize
+	HeaderSize = tagOffset + tagSize + crcSize
 )
 
 // Keys are the secrets of a list of storage keys. The first encrypts, and all decrypt. Keys are
 // safe for concurrent use. A nil *Keys means that encryption is off: it refuses encrypted data with
-// ErrKey, and must not be given to a writer.
-type Keys struct{ all []secret }
+// ErrMissingKey, and must not be given to a writer.
+type Keys struct{ secrets []secret }
 
 type secret struct {
-	prefix []byte // of its headers, up to the salt
-	root   [32]byte
+	headerPrefix []byte // the start of this key's headers, up to the salt
+	rootKey      [32]byte
 }
 
 // NewKeys derives the secrets, or returns nil for an empty list. No other function needs the private
@@ -101,81 +103,83 @@ func NewKeys(keys ...*sm2sig.PrivateKey) (*Keys, error) {
 	k := new(Keys)
 	for _, key := range keys {
 		id := key.Public().ID()
-		root, err := key.DeriveKey("hutong/v1/storage")
+		rootKey, err := key.DeriveKey("hutong/v1/storage")
 		if err != nil {
 			return nil, fmt.Errorf("opening storage key %s: %w", id.Short(), err)
 		}
 
-		check := sm3.HMAC(root[:], []byte("check"))
-		k.all = append(k.all, secret{append(append([]byte(magic), id[:8]...), check[:8]...), root})
+		checkValue := sm3.HMAC(rootKey[:], []byte("check"))
+		k.secrets = append(k.secrets, secret{append(append([]byte(magic), id[:8]...), checkValue[:8]...), rootKey})
 	}
 
 	return k, nil
 }
 
-// Current returns the first 16 hexadecimal digits of the id of the key that encrypts.
-func (k *Keys) Current() string { return hex.EncodeToString(k.all[0].prefix[idAt:checkAt]) }
+// CurrentKeyID returns the first 16 hexadecimal digits of the id of the key that encrypts.
+func (k *Keys) CurrentKeyID() string {
+	return hex.EncodeToString(k.secrets[0].headerPrefix[keyIDOffset:checkValueOffset])
+}
 
 // Pseudonym returns 16 hexadecimal digits that replace a name. They change with the key that encrypts.
 func (k *Keys) Pseudonym(name string) string {
-	sum := sm3.HMAC(k.all[0].root[:], []byte("name"+name))
+	sum := sm3.HMAC(k.secrets[0].rootKey[:], []byte("name"+name))
 	return hex.EncodeToString(sum[:8])
 }
 
-// KeyOf returns the key that the header at the start of data names, in the form of Current. It
-// authenticates nothing. The error wraps ErrPlain or ErrAltered.
-func KeyOf(data []byte) (string, error) {
-	// The CRC also recognizes a header whose magic is damaged.
-	intact := len(data) >= HeaderSize && hasCRC(append([]byte(magic), data[idAt:HeaderSize]...))
-	switch marked := bytes.HasPrefix(data, []byte(magic)); {
-	case marked && intact:
-		return hex.EncodeToString(data[idAt:checkAt]), nil
-	case marked || intact:
-		return "", alteredAt(0)
+// KeyIDFromHeader returns the key ID in the header at the start of data, in the same form as
+// CurrentKeyID. It authenticates nothing. The error wraps ErrNotEncrypted or ErrAltered.
+func KeyIDFromHeader(data []byte) (string, error) {
+	// The CRC also recognizes a header whose magic is corrupt.
+	crcMatches := len(data) >= HeaderSize && hasValidCRC(append([]byte(magic), data[keyIDOffset:HeaderSize]...))
+	switch hasMagic := bytes.HasPrefix(data, []byte(magic)); {
+	case hasMagic && crcMatches:
+		return hex.EncodeToString(data[keyIDOffset:checkValueOffset]), nil
+	case hasMagic || crcMatches:
+		return "", alteredError(0)
 	}
 
-	return "", ErrPlain
+	return "", ErrNotEncrypted
 }
 
-// Unfinished reports whether data is what a crash can leave of a new file: zeros, or a part of a
+// IsUnfinished reports whether data is what a crash can leave of a new file: zeros, or a part of a
 // header.
-func Unfinished(data []byte) bool {
+func IsUnfinished(data []byte) bool {
 	return len(bytes.TrimLeft(data, "\x00")) == 0 ||
-		(len(data) < HeaderSize && bytes.HasPrefix([]byte(magic), data[:min(len(data), idAt)]))
+		(len(data) < HeaderSize && bytes.HasPrefix([]byte(magic), data[:min(len(data), keyIDOffset)]))
 }
 
-// Check reports whether k fits the header at the start of data. Plain data fits a nil k. The error
-// wraps ErrKey, ErrPlain or ErrAltered.
-func (k *Keys) Check(data []byte) error {
-	_, err := k.find(data)
-	if k == nil && errors.Is(err, ErrPlain) {
+// CheckHeader returns an error unless k has the key named by the header at the start of data. A nil
+// k accepts unencrypted data. The error wraps ErrMissingKey, ErrNotEncrypted or ErrAltered.
+func (k *Keys) CheckHeader(data []byte) error {
+	_, err := k.findSecret(data)
+	if k == nil && errors.Is(err, ErrNotEncrypted) {
 		return nil
 	}
 
 	return err
 }
 
-// find compares the check value too. A key server that derives a wrong secret therefore causes
-// ErrKey, and the data does not seem damaged.
-func (k *Keys) find(header []byte) (*secret, error) {
-	id, err := KeyOf(header)
+// findSecret returns the secret that header names. It also compares the check value, so that a key
+// server that derives a wrong secret causes ErrMissingKey instead of making the data look corrupt.
+func (k *Keys) findSecret(header []byte) (*secret, error) {
+	id, err := KeyIDFromHeader(header)
 	if err != nil {
 		return nil, err
 	}
 
-	for i := 0; k != nil && i < len(k.all); i++ {
-		if s := &k.all[i]; bytes.HasPrefix(header, s.prefix) {
+	for i := 0; k != nil && i < len(k.secrets); i++ {
+		if s := &k.secrets[i]; bytes.HasPrefix(header, s.headerPrefix) {
 			return s, nil
-		} else if bytes.HasPrefix(header, s.prefix[:checkAt]) {
-			return nil, fmt.Errorf("%w: storage key %s now yields another secret; check its key server", ErrKey, id)
+		} else if bytes.HasPrefix(header, s.headerPrefix[:checkValueOffset]) {
+			return nil, fmt.Errorf("%w: storage key %s now yields another secret; check its key server", ErrMissingKey, id)
 		}
 	}
 
-	return nil, fmt.Errorf("%w: storage key %s", ErrKey, id)
+	return nil, fmt.Errorf("%w: storage key %s", ErrMissingKey, id)
 }
 
-func (s *secret) fileKey(salt []byte, purpose string) fileKey {
-	key := sm3.HMAC(s.root[:], []byte("file"+string(salt)+purpose))
+func (s *secret) deriveFileKey(salt []byte, purpose string) fileKey {
+	key := sm3.HMAC(s.rootKey[:], []byte("file"+string(salt)+purpose))
 	block, err := sm4.NewCipher(key[:16])
 	if err != nil {
 		panic(err) // the key size is constant
@@ -191,22 +195,22 @@ func (s *secret) fileKey(salt []byte, purpose string) fileKey {
 
 // newHeader returns the key and the header of a new file.
 func (k *Keys) newHeader(purpose string) (fileKey, []byte) {
-	header := make([]byte, tagAt, HeaderSize)
-	copy(header, k.all[0].prefix)
-	_, _ = rand.Read(header[saltAt:]) // never fails
-	key := k.all[0].fileKey(header[saltAt:], purpose)
-	return key, appendCRC(append(header, key.gcm.Seal(nil, nonce(0), nil, header)...), 0)
+	header := make([]byte, tagOffset, HeaderSize)
+	copy(header, k.secrets[0].headerPrefix)
+	_, _ = rand.Read(header[saltOffset:]) // never fails
+	key := k.secrets[0].deriveFileKey(header[saltOffset:], purpose)
+	return key, appendCRC(append(header, key.gcm.Seal(nil, frameNonce(0), nil, header)...), 0)
 }
 
 // openHeader authenticates the header at the start of data.
 func (k *Keys) openHeader(data []byte, purpose string) (fileKey, error) {
-	s, err := k.find(data)
+	s, err := k.findSecret(data)
 	if err != nil {
 		return fileKey{}, err
 	}
 
-	key := s.fileKey(data[saltAt:tagAt], purpose)
-	if _, err := key.gcm.Open(nil, nonce(0), data[tagAt:tagAt+tagSize], data[:tagAt]); err != nil {
+	key := s.deriveFileKey(data[saltOffset:tagOffset], purpose)
+	if _, err := key.gcm.Open(nil, frameNonce(0), data[tagOffset:tagOffset+tagSize], data[:tagOffset]); err != nil {
 		return fileKey{}, fmt.Errorf("%w: it is forged or belongs elsewhere", ErrAltered)
 	}
 

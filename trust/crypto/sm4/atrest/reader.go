@@ -6,20 +6,20 @@ import (
 	"io"
 )
 
-// frames splits a stream.
-type frames struct {
+// A frameReader splits a stream into frames.
+type frameReader struct {
 	r      *bufio.Reader
 	offset int64 // of the next frame
 }
 
-func readHeader(r io.Reader) (*frames, []byte, error) {
-	f := &frames{bufio.NewReaderSize(r, writeSize), int64(HeaderSize)}
+func readHeader(r io.Reader) (*frameReader, []byte, error) {
+	f := &frameReader{bufio.NewReaderSize(r, writeSize), int64(HeaderSize)}
 	header, err := io.ReadAll(io.LimitReader(f.r, f.offset))
 	return f, header, err
 }
 
-// next returns a frame that is valid until the next call. It rejects data after a marker.
-func (f *frames) next() ([]byte, error) {
+// nextFrame returns a frame that is valid until the next call. It rejects data after a marker.
+func (f *frameReader) nextFrame() ([]byte, error) {
 	b, err := f.r.Peek(frameSize)
 	if err != nil && err != io.EOF {
 		return nil, err
@@ -27,7 +27,7 @@ func (f *frames) next() ([]byte, error) {
 
 	frame := firstFrame(b)
 	if frame == nil || (len(frame) == markerSize && len(b) > markerSize) {
-		return nil, alteredAt(f.offset)
+		return nil, alteredError(f.offset)
 	}
 
 	f.offset += int64(len(frame))
@@ -35,23 +35,23 @@ func (f *frames) next() ([]byte, error) {
 	return frame, err
 }
 
-// Scan checks without a key that a stream is complete and has no accidental damage. It cannot
-// detect a forgery.
-func Scan(r io.Reader) error {
+// VerifyChecksums checks without a key that a stream is complete and has no accidental corruption.
+// It cannot detect a forgery.
+func VerifyChecksums(r io.Reader) error {
 	f, header, err := readHeader(r)
 	if err == nil {
-		_, err = KeyOf(header)
+		_, err = KeyIDFromHeader(header)
 	}
 
 	for frame := []byte(nil); err == nil && len(frame) != markerSize; {
-		frame, err = f.next()
+		frame, err = f.nextFrame()
 	}
 
 	return err
 }
 
 // NewReader decrypts a stream in constant memory. The stream is complete only when Read returns
-// io.EOF. Errors are those of r, or wrap ErrKey, ErrPlain or ErrAltered.
+// io.EOF. Errors are those of r, or wrap ErrMissingKey, ErrNotEncrypted or ErrAltered.
 func (k *Keys) NewReader(r io.Reader, purpose string) (io.Reader, error) {
 	f, header, err := readHeader(r)
 	if err != nil {
@@ -63,92 +63,92 @@ func (k *Keys) NewReader(r io.Reader, purpose string) (io.Reader, error) {
 		return nil, err
 	}
 
-	return &reader{frames: f, key: key}, nil
+	return &decryptingReader{frameReader: f, key: key}, nil
 }
 
-type reader struct {
-	*frames
-	key   fileKey
-	plain []byte // unread part of the last frame
-	err   error
+type decryptingReader struct {
+	*frameReader
+	key       fileKey
+	plaintext []byte // unread part of the last frame
+	err       error
 }
 
-func (r *reader) Read(b []byte) (done int, _ error) {
-	for done < len(b) && r.err == nil {
-		if len(r.plain) == 0 {
-			r.plain, r.err = r.decrypt()
+func (r *decryptingReader) Read(b []byte) (total int, _ error) {
+	for total < len(b) && r.err == nil {
+		if len(r.plaintext) == 0 {
+			r.plaintext, r.err = r.decryptNextFrame()
 		}
 
-		n := copy(b[done:], r.plain)
-		done = done + n
-		r.plain = r.plain[n:]
+		n := copy(b[total:], r.plaintext)
+		total = total + n
+		r.plaintext = r.plaintext[n:]
 	}
 
-	if done > 0 {
-		return done, nil
+	if total > 0 {
+		return total, nil
 	}
 
 	return 0, r.err
 }
 
-func (r *reader) decrypt() ([]byte, error) {
+func (r *decryptingReader) decryptNextFrame() ([]byte, error) {
 	offset := r.offset
-	frame, err := r.next()
+	frame, err := r.nextFrame()
 	if err != nil {
 		return nil, err
 	}
 
-	plain, err := r.key.open(frame, offset)
-	if err == nil && len(plain) == 0 {
+	plaintext, err := r.key.decryptFrame(frame, offset)
+	if err == nil && len(plaintext) == 0 {
 		err = io.EOF
 	}
 
-	return plain, err
+	return plaintext, err
 }
 
-// Decrypt reverses Encrypt. The error wraps ErrKey, ErrPlain or ErrAltered.
-func (k *Keys) Decrypt(encrypted []byte, purpose string) ([]byte, error) {
-	if k == nil && k.Check(encrypted) == nil {
-		return encrypted, nil
+// Decrypt reverses Encrypt. The error wraps ErrMissingKey, ErrNotEncrypted or ErrAltered.
+func (k *Keys) Decrypt(ciphertext []byte, purpose string) ([]byte, error) {
+	if k == nil && k.CheckHeader(ciphertext) == nil {
+		return ciphertext, nil
 	}
 
-	t, err := k.NewTable(bytes.NewReader(encrypted), int64(len(encrypted)), purpose)
+	r, err := k.NewReaderAt(bytes.NewReader(ciphertext), int64(len(ciphertext)), purpose)
 	if err != nil {
 		return nil, err
 	}
 
-	plain := make([]byte, t.Size())
-	if _, err := io.ReadFull(t, plain); err != nil {
+	plaintext := make([]byte, r.Size())
+	if _, err := io.ReadFull(r, plaintext); err != nil {
 		return nil, err
 	}
 
-	return plain, nil
+	return plaintext, nil
 }
 
-// OpenJournal decrypts a journal in place. A crash may tear whatever follows the last marker, so
+// DecryptJournal decrypts a journal in place. A crash may tear whatever follows the last marker, so
 // the journal ends at a bad frame there. A bad frame before a marker is ErrAltered.
-func (k *Keys) OpenJournal(data []byte, purpose string) ([]byte, error) {
+func (k *Keys) DecryptJournal(data []byte, purpose string) ([]byte, error) {
 	key, err := k.openHeader(data, purpose)
 	if err != nil {
 		return nil, err
 	}
 
-	all := data[:0]
-	for at := HeaderSize; ; {
-		frame := firstFrame(data[at:])
-		plain, err := key.open(frame, int64(at))
+	journal := data[:0]
+	for offset := HeaderSize; ; {
+		frame := firstFrame(data[offset:])
+		plaintext, err := key.decryptFrame(frame, int64(offset))
 		if err == nil {
-			all = append(all, plain...)
-			at = at + len(frame)
+			journal = append(journal, plaintext...)
+			offset = offset + len(frame)
 			continue
 		}
 
-		for ; at+markerSize <= len(data); at++ {
-			if firstFrame(data[at:at+markerSize]) != nil { // by its CRC, because removed bytes would have moved it
+		for ; offset+markerSize <= len(data); offset++ {
+			if firstFrame(data[offset:offset+markerSize]) != nil { // Recognize a marker by its CRC alone, because removing bytes would have changed its offset.
 				return nil, err
 			}
 		}
 
-		return all, nil
+		return journal, nil
 	}
 }

@@ -12,72 +12,72 @@ const writeSize = 64 << 10
 
 // A Writer encrypts one file. The first error is sticky. It is not safe for concurrent use.
 type Writer struct {
-	w       io.Writer
-	key     fileKey
-	partial []byte // plaintext of less than a frame
-	out     []byte // frames that w has not received
-	written int64
-	err     error
+	w             io.Writer
+	key           fileKey
+	partialChunk  []byte // plaintext of less than a frame
+	pendingFrames []byte // frames that w has not received
+	bytesWritten  int64
+	err           error
 }
 
 // NewWriter starts a file. Its reader must name the same purpose. Write and Close make a stream,
-// for NewReader and NewTable. Write, Flush and WriteMarker make a journal, for OpenJournal. A
+// for NewReader and NewReaderAt. Write, Flush and WriteMarker make a journal, for DecryptJournal. A
 // stream and a journal must never share a purpose.
 func (k *Keys) NewWriter(w io.Writer, purpose string) *Writer {
 	key, header := k.newHeader(purpose)
-	return &Writer{w: w, key: key, out: header}
+	return &Writer{w: w, key: key, pendingFrames: header}
 }
 
 // Write implements io.Writer.
-func (w *Writer) Write(b []byte) (done int, _ error) {
-	for done < len(b) && w.err == nil {
-		part := b[done:min(len(b), done+chunkSize-len(w.partial))]
-		done += len(part)
+func (w *Writer) Write(b []byte) (total int, _ error) {
+	for total < len(b) && w.err == nil {
+		part := b[total:min(len(b), total+chunkSize-len(w.partialChunk))]
+		total += len(part)
 		if len(part) == chunkSize {
-			w.frame(part)
-		} else if w.partial = append(w.partial, part...); len(w.partial) == chunkSize {
+			w.appendFrame(part)
+		} else if w.partialChunk = append(w.partialChunk, part...); len(w.partialChunk) == chunkSize {
 			w.endFrame()
 		}
 
-		if len(w.out) >= writeSize {
-			w.send()
+		if len(w.pendingFrames) >= writeSize {
+			w.writePending()
 		}
 	}
 
-	return done, w.err
+	return total, w.err
 }
 
-func (w *Writer) frame(plain []byte) {
-	w.out = w.key.encrypt(slices.Grow(w.out, len(plain)+markerSize), plain, w.written+int64(len(w.out)))
+func (w *Writer) appendFrame(plaintext []byte) {
+	w.pendingFrames = w.key.appendFrame(slices.Grow(w.pendingFrames, len(plaintext)+markerSize), plaintext, w.bytesWritten+int64(len(w.pendingFrames)))
 }
 
 func (w *Writer) endFrame() {
-	if len(w.partial) > 0 {
-		w.frame(w.partial)
-		w.partial = w.partial[:0]
+	if len(w.partialChunk) > 0 {
+		w.appendFrame(w.partialChunk)
+		w.partialChunk = w.partialChunk[:0]
 	}
 }
 
-func (w *Writer) send() {
-	if w.err == nil && len(w.out) > 0 {
-		_, w.err = w.w.Write(w.out)
+func (w *Writer) writePending() {
+	if w.err == nil && len(w.pendingFrames) > 0 {
+		_, w.err = w.w.Write(w.pendingFrames)
 	}
 
-	w.written = w.written + int64(len(w.out))
-	w.out = w.out[:0]
+	w.bytesWritten = w.bytesWritten + int64(len(w.pendingFrames))
+	w.pendingFrames = w.pendingFrames[:0]
 }
 
 // Flush passes all data of a journal to the underlying writer.
 func (w *Writer) Flush() error {
 	w.endFrame()
-	w.send()
+	w.writePending()
 	return w.err
 }
 
 // WriteMarker records in a journal that all earlier data is durable. Flush and sync first.
 func (w *Writer) WriteMarker() error {
 	w.endFrame()
-	w.frame(nil)
+	w.appendFrame(nil)
 	return w.Flush()
 }
 
@@ -88,15 +88,15 @@ func (w *Writer) Close() error {
 	return err
 }
 
-// Encrypt returns plain as a stream. A nil k returns plain itself.
-func (k *Keys) Encrypt(plain []byte, purpose string) []byte {
+// Encrypt returns plaintext encrypted as a stream. If k is nil, it returns plaintext unchanged.
+func (k *Keys) Encrypt(plaintext []byte, purpose string) []byte {
 	if k == nil {
-		return plain
+		return plaintext
 	}
 
-	out := bytes.NewBuffer(make([]byte, 0, HeaderSize+len(plain)+(len(plain)/chunkSize+2)*markerSize))
+	out := bytes.NewBuffer(make([]byte, 0, HeaderSize+len(plaintext)+(len(plaintext)/chunkSize+2)*markerSize))
 	w := k.NewWriter(out, purpose)
-	_, _ = w.Write(plain) // a Buffer never fails
+	_, _ = w.Write(plaintext) // a Buffer never fails
 	_ = w.Close()
 	return out.Bytes()
 }
