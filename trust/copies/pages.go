@@ -28,13 +28,13 @@ var (
 // is not an error: the signed fields are still usable, and the copy says what is missing.
 func drawPages(doc *pdfdraw.Document, original []byte, watermark []string) (omissions []omission) {
 	workBudget := budget.New(verdict.MaxWork, nil)
-	licence, err := draw.OpenOwn(original, workBudget)
+	licence, err := draw.OpenTrusted(original, workBudget)
 	if err != nil {
 		return []omission{{1, pagesOmission}}
 	}
 
-	for n := 1; n <= licence.Pages(); n++ {
-		list, err := licence.Page(n)
+	for n := 1; n <= licence.PageCount(); n++ {
+		list, err := licence.RenderPage(n)
 		if err != nil {
 			return append(omissions, omission{n, pagesOmission})
 		}
@@ -44,7 +44,7 @@ func drawPages(doc *pdfdraw.Document, original []byte, watermark []string) (omis
 			omissions = append(omissions, omission{n, pictureOmission})
 		}
 
-		for _, o := range list.Omitted {
+		for _, o := range list.Omissions {
 			if o.Code != "private-character" { // The store's fonts may have the character, and the copy explains its own placeholder boxes.
 				omissions = append(omissions, omission{n, o})
 			}

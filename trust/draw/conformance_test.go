@@ -30,7 +30,7 @@ func TestConformancePages(t *testing.T) {
 		}
 
 		b := budget.New(verdict.MaxWork, nil)
-		d, err := draw.OpenOwn(file, b)
+		d, err := draw.OpenTrusted(file, b)
 		if err == nil {
 			signed++
 		} else {
@@ -44,8 +44,8 @@ func TestConformancePages(t *testing.T) {
 		}
 
 		files++
-		for n := 1; n <= d.Pages(); n++ {
-			p, err := d.Page(n)
+		for n := 1; n <= d.PageCount(); n++ {
+			p, err := d.RenderPage(n)
 			if err != nil {
 				t.Errorf("%s: Page(%d) = %v", name, n, err)
 				continue
@@ -54,7 +54,7 @@ func TestConformancePages(t *testing.T) {
 			checkPage(t, p)
 			keep(t, fmt.Sprintf("%s-%d", name, n), p)
 			pages++
-			if len(p.Omitted) == 0 {
+			if len(p.Omissions) == 0 {
 				complete++
 			}
 

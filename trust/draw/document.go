@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// ErrNotJudged is returned when a verdict is about another credential, or did not find the
+// ErrNotJudged is returned when a verdict is about a different credential, or did not find the
 // signature to be a listed issuer's.
 var ErrNotJudged = errors.New("no verdict has found a listed issuer's signature on the file")
 
@@ -25,10 +25,10 @@ type Document struct {
 	pages  []*node
 	stamps []*stamp
 
-	shared resources         // of all pages
-	trees  map[string]*node  // by path; nil if unreadable
-	fonts  map[string]*font  // by path; nil if unreadable
-	images map[string]*Image // likewise
+	sharedResources resources         // available to all pages
+	xmlTrees        map[string]*node  // by path; nil if unreadable
+	fonts           map[string]*font  // by path; nil if unreadable
+	images          map[string]*Image // by path; nil if unreadable
 }
 
 type resources map[resourceID]*node
@@ -36,44 +36,45 @@ type resources map[resourceID]*node
 // A resourceID names a resource or template by its element's name and its ID.
 type resourceID struct{ kind, id string }
 
-// Open returns the pages of c, an OFD file, on which v is the verdict. v need not be valid: a
-// revoked licence has a page too. It decides which seals are drawn. The issuer's later signatures
-// count only if c is from v.Document. All work on the document is charged to b, except that the
-// budget under which c was read pays for verifying its signatures again.
+// Open returns the pages of c, an OFD file, whose verdict is v. The verdict need not be valid,
+// because a revoked licence can be shown too. The verdict decides which seals are drawn. The
+// issuer's later signatures count only if c is from v.Document. All work on the document is charged
+// to b, except that the budget under which c was read pays for verifying its signatures again.
 //
-// The error is ErrNotJudged or one of ofd.Signed: ofd.ErrOtherFormat, a budget error or a
+// The error is ErrNotJudged or one of ofd.SignedView: ofd.ErrNotOFD, a budget error or a
 // trust.Refusal.
 func Open(c *credential.Credential, v *verdict.Verdict, b *budget.Budget) (*Document, error) {
 	if c == nil || v == nil || v.Credential == nil || v.Credential.Digest != c.Digest {
 		return nil, ErrNotJudged
 	}
 
-	// Only verdict.JudgeAlone hands over the file of an unlisted signer. Its seals are not drawn.
-	isListed := v.Issuer != nil && passed(v, verdict.StepSignature)
+	// Only verdict.JudgeStandalone hands over the file of an unlisted signer. Its seals are not
+	// drawn.
+	isListed := v.Issuer != nil && hasPassed(v, verdict.StepSignature)
 	if !isListed && v.Document() == nil {
 		return nil, ErrNotJudged
 	}
 
-	d, err := openSigned(c, b)
+	doc, err := openSigned(c, b)
 	if err != nil {
 		return nil, err
 	}
 
-	issuers, others := sealsPassed(v)
-	for _, s := range d.stamps {
-		if (s.IsByIssuer && !issuers) || (!s.IsByIssuer && !others) {
+	issuerSealsOK, otherSealsOK := sealsPassed(v)
+	for _, s := range doc.stamps {
+		if (s.IsByIssuer && !issuerSealsOK) || (!s.IsByIssuer && !otherSealsOK) {
 			s.Picture = nil
 		}
 	}
 
-	return d, nil
+	return doc, nil
 }
 
-// OpenOwn is Open for a file that the caller vouches for, such as a licence in its own store. No
-// trust list is consulted: the signatures need only verify under the certificates that they carry.
-// All of them count as the issuer's, so never show a stranger's file with it. The errors are those
-// of ofd.Read and ofd.Signed.
-func OpenOwn(file []byte, b *budget.Budget) (*Document, error) {
+// OpenTrusted is Open for a file that the caller vouches for, such as a licence in its own store.
+// No trust list is consulted: the signatures need only verify under the certificates that they
+// carry. All of them count as the issuer's, so never show a stranger's file with it. The errors are
+// those of ofd.Read and ofd.SignedView.
+func OpenTrusted(file []byte, b *budget.Budget) (*Document, error) {
 	c, err := ofd.Read(file, b)
 	if err != nil {
 		return nil, err
@@ -82,7 +83,7 @@ func OpenOwn(file []byte, b *budget.Budget) (*Document, error) {
 	return openSigned(c.Extend(func(*credential.Credential) bool { return true }), b)
 }
 
-func passed(v *verdict.Verdict, step verdict.Step) bool {
+func hasPassed(v *verdict.Verdict, step verdict.Step) bool {
 	return slices.ContainsFunc(v.Checks, func(c verdict.Check) bool {
 		return c.Step == step && c.Outcome == verdict.Passed
 	})
@@ -90,15 +91,15 @@ func passed(v *verdict.Verdict, step verdict.Step) bool {
 
 // sealsPassed reports whether v accepts the issuer's seals, and those of the older signatures. A
 // verdict does not say which of the others is at fault, so they pass or fail together.
-func sealsPassed(v *verdict.Verdict) (issuers, others bool) {
-	issuers = passed(v, verdict.StepChain) &&
-		passed(v, verdict.StepStanding) &&
+func sealsPassed(v *verdict.Verdict) (issuerSealsOK, otherSealsOK bool) {
+	issuerSealsOK = hasPassed(v, verdict.StepChain) &&
+		hasPassed(v, verdict.StepStanding) &&
 		!slices.ContainsFunc(v.Reasons, func(r verdict.Reason) bool {
 			return r.Outcome != verdict.Passed &&
 				(strings.HasPrefix(string(r.Finding), "seal-") || r.Finding == verdict.TimeStampInvalid)
 		})
 
-	return issuers, issuers && passed(v, verdict.StepFormat)
+	return issuerSealsOK, issuerSealsOK && hasPassed(v, verdict.StepFormat)
 }
 
 func openSigned(c *credential.Credential, b *budget.Budget) (*Document, error) {
@@ -107,30 +108,30 @@ func openSigned(c *credential.Credential, b *budget.Budget) (*Document, error) {
 		return nil, err
 	}
 
-	return open(files, b)
+	return newDocument(files, b)
 }
 
-func open(files *ofd.View, b *budget.Budget) (*Document, error) {
-	d := &Document{
-		files:  files,
-		budget: b,
-		shared: resources{},
-		trees:  map[string]*node{},
-		fonts:  map[string]*font{},
-		images: map[string]*Image{},
+func newDocument(files *ofd.View, b *budget.Budget) (*Document, error) {
+	doc := &Document{
+		files:           files,
+		budget:          b,
+		sharedResources: resources{},
+		xmlTrees:        map[string]*node{},
+		fonts:           map[string]*font{},
+		images:          map[string]*Image{},
 	}
 	for _, s := range files.Stamps {
-		d.stamps = append(d.stamps, &stamp{Stamp: s, places: parse("", s.XML, b).all("SignedInfo", "StampAnnot")})
+		doc.stamps = append(doc.stamps, &stamp{Stamp: s, annotations: parseXML("", s.XML, b).findAll("SignedInfo", "StampAnnot")})
 	}
 
-	d.root = d.load(&node{}, files.Root)
-	d.pages = d.root.all("Pages", "Page")
-	for _, n := range d.root.all("CommonData", "*") {
+	doc.root = doc.loadXML(&node{}, files.Root)
+	doc.pages = doc.root.findAll("Pages", "Page")
+	for _, n := range doc.root.findAll("CommonData", "*") {
 		switch n.name {
 		case "PublicRes", "DocumentRes":
-			d.addResources(d.shared, n)
+			doc.addResources(doc.sharedResources, n)
 		case "TemplatePage":
-			d.shared[resourceID{n.name, n.attr("ID")}] = n
+			doc.sharedResources[resourceID{n.name, n.attr("ID")}] = n
 		}
 	}
 
@@ -138,40 +139,41 @@ func open(files *ofd.View, b *budget.Budget) (*Document, error) {
 		return nil, err
 	}
 
-	if len(d.pages) == 0 {
+	if len(doc.pages) == 0 {
 		return nil, trust.Refuse(trust.Malformed, "the root of the document is unreadable or names no page")
 	}
 
-	return d, nil
+	return doc, nil
 }
 
-// Pages returns the number of pages, which is at least 1.
-func (d *Document) Pages() int { return len(d.pages) }
+// PageCount returns the number of pages, which is at least 1.
+func (d *Document) PageCount() int { return len(d.pages) }
 
-// load returns the root element of the XML file that ref names in the file of from, or nil.
-func (d *Document) load(from *node, ref string) *node {
-	if from == nil || d.budget.Charge(1, budget.Lookup) != nil {
+// loadXML returns the root element of the XML file that ref names, or nil. ref is resolved against
+// the file that contains referrer.
+func (d *Document) loadXML(referrer *node, ref string) *node {
+	if referrer == nil || d.budget.Charge(1, budget.Lookup) != nil {
 		return nil
 	}
 
-	file, data := d.files.File(from.file, ref)
-	if _, seen := d.trees[file]; !seen && file != "" {
-		d.trees[file] = parse(file, data, d.budget)
+	file, data := d.files.File(referrer.file, ref)
+	if _, seen := d.xmlTrees[file]; !seen && file != "" {
+		d.xmlTrees[file] = parseXML(file, data, d.budget)
 	}
 
-	return d.trees[file]
+	return d.xmlTrees[file]
 }
 
-// addResources reads a list of resources. A missing list is no fault until an object needs one of
-// its entries.
-func (d *Document) addResources(to resources, ref *node) {
-	for _, n := range d.use(d.load(ref, ref.value())).all("*", "*") {
-		to[resourceID{n.name, n.attr("ID")}] = n
+// addResources reads a list of resources. A missing list is not an error until an object needs one
+// of its entries.
+func (d *Document) addResources(dst resources, ref *node) {
+	for _, n := range d.chargeNode(d.loadXML(ref, ref.trimmedText())).findAll("*", "*") {
+		dst[resourceID{n.name, n.attr("ID")}] = n
 	}
 }
 
-// use charges for reading n once more. It returns nil if the budget is spent.
-func (d *Document) use(n *node) *node {
+// chargeNode charges for reading n once more. It returns nil if the budget is spent.
+func (d *Document) chargeNode(n *node) *node {
 	if n == nil || d.budget.Charge(n.size, 2*budget.Byte) != nil {
 		return nil
 	}
@@ -179,19 +181,19 @@ func (d *Document) use(n *node) *node {
 	return n
 }
 
-// resourceFile returns the file that a child of a resource names, or "" and nil. Vendors count from
-// the list's BaseLoc or from the list.
+// resourceFile returns the file that a child of a resource names, or "" and nil. Depending on the
+// vendor, the path is relative to the resource list's BaseLoc or to the list itself.
 func (d *Document) resourceFile(ref *node) (file string, data []byte) {
 	if ref == nil {
 		return "", nil
 	}
 
-	base := d.trees[ref.file].attr("BaseLoc")
-	if !strings.HasPrefix(ref.value(), "/") && d.budget.Charge(len(base), budget.Byte) == nil {
-		if file, data = d.files.File(ref.file, path.Join(base, ref.value())); file != "" {
+	base := d.xmlTrees[ref.file].attr("BaseLoc")
+	if !strings.HasPrefix(ref.trimmedText(), "/") && d.budget.Charge(len(base), budget.Byte) == nil {
+		if file, data = d.files.File(ref.file, path.Join(base, ref.trimmedText())); file != "" {
 			return file, data
 		}
 	}
 
-	return d.files.File(ref.file, ref.value())
+	return d.files.File(ref.file, ref.trimmedText())
 }

@@ -93,7 +93,7 @@ func (x *province) page(f ofdtest.Files) (*draw.Page, error) {
 		return nil, err
 	}
 
-	return d.Page(1)
+	return d.RenderPage(1)
 }
 
 // annotated adds an annotation with the text 乙.
@@ -241,13 +241,13 @@ func TestOpenNeedsTheFilesVerdict(t *testing.T) {
 		}
 	}
 
-	d := must(draw.OpenOwn(unlisted.Zip(t), nil))
-	if p := must(d.Page(1)); seals(p) != 1 {
+	d := must(draw.OpenTrusted(unlisted.Zip(t), nil))
+	if p := must(d.RenderPage(1)); seals(p) != 1 {
 		t.Errorf("OpenOwn: %d seals, want 1", seals(p))
 	}
 
 	for _, n := range []int{0, 2} {
-		if _, err := d.Page(n); refusal(err) != trust.Malformed {
+		if _, err := d.RenderPage(n); refusal(err) != trust.Malformed {
 			t.Errorf("Page(%d) = %v, want malformed", n, err)
 		}
 	}
@@ -266,7 +266,7 @@ func TestReasonsAboutSeals(t *testing.T) {
 		verdict.StatusMayHaveChanged: 1,
 	} {
 		v.Reasons = []verdict.Reason{code.Reason()}
-		if got := seals(must(must(draw.Open(c, v, nil)).Page(1))); got != want {
+		if got := seals(must(must(draw.Open(c, v, nil)).RenderPage(1))); got != want {
 			t.Errorf("after %s: %d seals, want %d", code, got, want)
 		}
 	}
@@ -279,7 +279,7 @@ func TestSealsDoNotNest(t *testing.T) {
 		file = document(label(1, text), "").Sign(t, x.signing(x.issuer, x.maker, file)).Zip(t)
 	}
 
-	if p := must(must(draw.OpenOwn(file, nil)).Page(1)); textOf(p) != "甲乙" || seals(p) != 1 {
+	if p := must(must(draw.OpenTrusted(file, nil)).RenderPage(1)); textOf(p) != "甲乙" || seals(p) != 1 {
 		t.Errorf("text %q with %d seals, want the page and its own seal", textOf(p), seals(p))
 	}
 }
@@ -315,7 +315,7 @@ func TestSpecimen(t *testing.T) {
 	file := ofdtest.NewAuthority(t, "").Specimen(
 		t, "证照名称", "示例许可证", "持证主体", "王𠅤明\ue863", "证照颁发机构", "示例市行政审批局",
 	).Zip(t)
-	p := must(must(draw.OpenOwn(file, nil)).Page(1))
+	p := must(must(draw.OpenTrusted(file, nil)).RenderPage(1))
 	checkPage(t, p)
 	keep(t, "specimen", p)
 	if !strings.Contains(textOf(p), "王𠅤明\ue863") || seals(p) != 1 || codes(p) != "private-character" {
@@ -327,7 +327,7 @@ func TestSpecimen(t *testing.T) {
 func BenchmarkSpecimen(b *testing.B) {
 	file := ofdtest.NewAuthority(b, "").Specimen(b, "证照名称", "示例许可证", "持证主体", "示例甲").Zip(b)
 	for b.Loop() {
-		must(must(draw.OpenOwn(file, nil)).Page(1)).SVG()
+		must(must(draw.OpenTrusted(file, nil)).RenderPage(1)).SVG()
 	}
 }
 

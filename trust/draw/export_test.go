@@ -12,5 +12,5 @@ func OpenUnsigned(file []byte, b *budget.Budget) (*Document, error) {
 		return nil, err
 	}
 
-	return open(files, b)
+	return newDocument(files, b)
 }

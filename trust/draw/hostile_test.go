@@ -137,7 +137,7 @@ func TestBudget(t *testing.T) {
 	drawn := func(b *budget.Budget) error {
 		d, err := draw.OpenUnsigned(file, b)
 		if err == nil {
-			_, err = d.Page(1)
+			_, err = d.RenderPage(1)
 		}
 
 		return err

@@ -14,12 +14,12 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 )
 
-// imageTypes lists what is read. Those without a decoder go to the viewer as they are; the others
-// become PNG.
+// imageTypes lists the supported image types. Types without a decoder are passed to the viewer
+// unchanged; the others are converted to PNG.
 var imageTypes = []struct {
-	name, magic string
-	header      func(io.Reader) (image.Config, error)
-	decode      func(io.Reader) (image.Image, error)
+	name, magic  string
+	decodeConfig func(io.Reader) (image.Config, error)
+	decode       func(io.Reader) (image.Image, error)
 }{
 	{"png", "\x89PNG", png.DecodeConfig, nil},
 	{"jpeg", "\xff\xd8", jpeg.DecodeConfig, nil},
@@ -30,87 +30,88 @@ var imageTypes = []struct {
 }
 
 // readImage returns nil for an unknown type, a broken header or too many pixels. The type comes
-// from the bytes, never from the file's word.
+// from the bytes, never from what the file declares.
 func readImage(data []byte, b *budget.Budget) *Image {
 	if b.Charge(len(data), budget.PixelScan) != nil {
 		return nil
 	}
 
-	for _, t := range imageTypes {
-		if !bytes.HasPrefix(data, []byte(t.magic)) {
+	for _, imageType := range imageTypes {
+		if !bytes.HasPrefix(data, []byte(imageType.magic)) {
 			continue
 		}
 
-		c, err := t.header(bytes.NewReader(data))
-		if err != nil || c.Width <= 0 || c.Height <= 0 || c.Width > MaxPixels/c.Height {
+		config, err := imageType.decodeConfig(bytes.NewReader(data))
+		if err != nil || config.Width <= 0 || config.Height <= 0 || config.Width > MaxPixels/config.Height {
 			return nil
 		}
 
-		if t.decode == nil {
-			return &Image{t.name, data, c.Width, c.Height}
+		if imageType.decode == nil {
+			return &Image{imageType.name, data, config.Width, config.Height}
 		}
 
-		if b.Charge(len(data), budget.Byte) != nil || b.Charge(c.Width*c.Height, 5*budget.PixelDecode) != nil {
+		if b.Charge(len(data), budget.Byte) != nil || b.Charge(config.Width*config.Height, 5*budget.PixelDecode) != nil {
 			return nil
 		}
 
-		m, err := t.decode(bytes.NewReader(data))
+		img, err := imageType.decode(bytes.NewReader(data))
 		if err != nil {
 			return nil
 		}
 
-		return asPNG(m)
+		return encodePNG(img)
 	}
 
-	return asPNG(readJBIG2(data, b))
+	return encodePNG(readJBIG2(data, b))
 }
 
-// asPNG returns nil for a nil or empty image.
-func asPNG(m image.Image) *Image {
+// encodePNG returns nil for a nil or empty image.
+func encodePNG(img image.Image) *Image {
 	var out bytes.Buffer
-	if m == nil || (&png.Encoder{CompressionLevel: png.BestSpeed}).Encode(&out, m) != nil {
+	if img == nil || (&png.Encoder{CompressionLevel: png.BestSpeed}).Encode(&out, img) != nil {
 		return nil
 	}
 
-	return &Image{"png", out.Bytes(), m.Bounds().Dx(), m.Bounds().Dy()}
+	return &Image{"png", out.Bytes(), img.Bounds().Dx(), img.Bounds().Dy()}
 }
 
-func (d *drawing) imageObject(n *node, at place) []Element {
-	if n.attr("ImageMask") != "" || n.one("Border") != nil {
-		d.omit(imageEffect)
+func (r *pageRenderer) drawImageObject(n *node, state drawState) []Element {
+	if n.attr("ImageMask") != "" || n.find("Border") != nil {
+		r.recordOmission(omissionImageEffect)
 	}
 
-	if n.attr("ResourceID") == "" { // an empty frame of a form
+	if n.attr("ResourceID") == "" { // an empty placeholder in a form
 		return nil
 	}
 
-	file, data := d.resourceFile(d.resource("MultiMedia", n.attr("ResourceID")).one("MediaFile"))
-	if _, seen := d.images[file]; !seen {
-		d.images[file] = readImage(data, d.budget)
+	file, data := r.resourceFile(r.resource("MultiMedia", n.attr("ResourceID")).find("MediaFile"))
+	if _, seen := r.images[file]; !seen {
+		r.images[file] = readImage(data, r.budget)
 	}
 
-	if d.images[file] == nil {
-		d.omit(missingImage)
+	if r.images[file] == nil {
+		r.recordOmission(omissionImage)
 		return nil
 	}
 
-	return d.picture(d.images[file], at)
+	return r.drawPicture(r.images[file], state)
 }
 
-// picture counts the pixels at each use, because the viewer scales them each time.
-func (d *drawing) picture(m *Image, at place) []Element {
-	d.pixels += m.Width * m.Height
-	if !d.shown[m] {
-		d.shown[m] = true
-		d.imageBytes = d.imageBytes + len(m.Data)
-		if d.budget.Charge(len(m.Data), budget.Byte) != nil { // writing it out
+// drawPicture places an image on the page. It counts the pixels at each use, because the viewer
+// scales them each time.
+func (r *pageRenderer) drawPicture(img *Image, state drawState) []Element {
+	r.pixelCount += img.Width * img.Height
+	if !r.seenImages[img] {
+		r.seenImages[img] = true
+		r.imageBytes = r.imageBytes + len(img.Data)
+		if r.budget.Charge(len(img.Data), budget.Byte) != nil { // the cost of writing the image out
 			return nil
 		}
 	}
 
-	p := &Picture{Matrix: at.matrix, Image: m, Alpha: at.alpha}
-	if !d.paper.meets(p.extent()) && !at.repeated {
-		d.omit(misplaced)
+	p := &Picture{Matrix: state.matrix, Image: img, Alpha: state.alpha}
+	if !r.pageBounds.overlaps(p.extent()) && !state.inPattern {
+		r.recordOmission(omissionMisplaced)
 	}
 
 	return []Element{p}

@@ -12,77 +12,77 @@ import (
 func readJBIG2(data []byte, b *budget.Budget) image.Image {
 	// offsets of the two segment headers
 	const (
-		page   = 13
-		region = 13 + 11 + 19
+		pageOffset   = 13
+		regionOffset = 13 + 11 + 19
 	)
-	if len(data) < region+11+26 ||
+	if len(data) < regionOffset+11+26 ||
 		string(data[:9]) != "\x97JB2\r\n\x1a\n\x01" ||
-		data[page+4] != 48 ||
-		data[region+4]&^1 != 38 {
+		data[pageOffset+4] != 48 ||
+		data[regionOffset+4]&^1 != 38 {
 		return nil
 	}
 
-	r := data[region+11:]
-	w := int64(be.Uint32(r))
-	h := int64(be.Uint32(r[4:]))
-	size := int64(be.Uint32(data[region+7:]))
-	if !bytes.Equal(r[:8], data[page+11:][:8]) ||
-		r[17]&^8 != 0 ||
+	region := data[regionOffset+11:]
+	width := int64(bigEndian.Uint32(region))
+	height := int64(bigEndian.Uint32(region[4:]))
+	size := int64(bigEndian.Uint32(data[regionOffset+7:]))
+	if !bytes.Equal(region[:8], data[pageOffset+11:][:8]) ||
+		region[17]&^8 != 0 ||
 		size < 26 ||
-		size > int64(len(r)) ||
-		w > 4096 ||
-		h > 4096 ||
-		len(r) > int(size)+1+2*11 ||
-		b.Charge(int(w*h), 5*budget.PixelDecode) != nil { // only the ends of page and file may follow
+		size > int64(len(region)) ||
+		width > 4096 ||
+		height > 4096 ||
+		len(region) > int(size)+1+2*11 ||
+		b.Charge(int(width*height), 5*budget.PixelDecode) != nil { // only the end-of-page and end-of-file segments may follow
 		return nil
 	}
 
-	at := func(i int) [2]int { return [2]int{int(int8(r[18+2*i])), int(int8(r[19+2*i]))} }
+	atPixel := func(i int) [2]int { return [2]int{int(int8(region[18+2*i])), int(int8(region[19+2*i]))} }
 	template := [16][2]int{
-		at(3), {-1, -2}, {0, -2}, {1, -2}, at(2), at(1), {-2, -1}, {-1, -1}, {0, -1}, {1, -1}, {2, -1}, at(0),
+		atPixel(3), {-1, -2}, {0, -2}, {1, -2}, atPixel(2), atPixel(1), {-2, -1}, {-1, -1}, {0, -1}, {1, -1}, {2, -1}, atPixel(0),
 		{-4, 0}, {-3, 0}, {-2, 0}, {-1, 0},
 	}
-	m := image.NewGray(image.Rect(0, 0, int(w), int(h)))
-	q := newArithmetic(r[26:size])
-	same := 0
-	for y := range int(h) {
-		if r[17] == 8 {
-			same ^= q.bit(0x9b25)
+	img := image.NewGray(image.Rect(0, 0, int(width), int(height)))
+	decoder := newMQDecoder(region[26:size])
+	repeatRow := 0
+	for y := range int(height) {
+		if region[17] == 8 {
+			repeatRow ^= decoder.decodeBit(0x9b25)
 		}
 
-		for x := range int(w) {
-			if same == 1 {
-				m.SetGray(x, y, m.GrayAt(x, y-1))
+		for x := range int(width) {
+			if repeatRow == 1 {
+				img.SetGray(x, y, img.GrayAt(x, y-1))
 				continue
 			}
 
 			context := 0
 			for _, t := range template {
-				context = context<<1 | int(m.GrayAt(x+t[0], y+t[1]).Y)
+				context = context<<1 | int(img.GrayAt(x+t[0], y+t[1]).Y)
 			}
 
-			m.Pix[y*m.Stride+x] = byte(q.bit(context))
+			img.Pix[y*img.Stride+x] = byte(decoder.decodeBit(context))
 		}
 	}
 
-	for i := range m.Pix {
-		m.Pix[i]-- // 1 is black, 0 is white
+	for i := range img.Pix {
+		img.Pix[i]-- // 1 is black, 0 is white
 	}
 
-	return m
+	return img
 }
 
-// An arithmetic is the MQ decoder of T.88, annex E.
-type arithmetic struct {
-	data        []byte
-	a, c        uint32
-	left        int
-	state, more [1 << 16]uint8
+// A mqDecoder is the MQ decoder of T.88, annex E.
+type mqDecoder struct {
+	data             []byte
+	a, c             uint32
+	bitsLeft         int
+	state, likelyBit [1 << 16]uint8
 }
 
-// estimates is table E.1: the probability, and the next state after the likelier and after the
-// other bit.
-var estimates = [47][3]uint32{
+// probabilityEstimates is table E.1: the probability, and the next state after the more likely bit
+// and after the less likely bit.
+var probabilityEstimates = [47][3]uint32{
 	{0x5601, 1, 1}, {0x3401, 2, 6}, {0x1801, 3, 9}, {0xac1, 4, 12}, {0x521, 5, 29}, {0x221, 38, 33},
 	{0x5601, 7, 6}, {0x5401, 8, 14}, {0x4801, 9, 14}, {0x3801, 10, 14}, {0x3001, 11, 17}, {0x2401, 12, 18},
 	{0x1c01, 13, 20}, {0x1601, 29, 21}, {0x5601, 15, 14}, {0x5401, 16, 14}, {0x5101, 17, 15}, {0x4801, 18, 16},
@@ -93,59 +93,59 @@ var estimates = [47][3]uint32{
 	{0x15, 43, 40}, {0x9, 44, 41}, {0x5, 45, 42}, {0x1, 45, 43}, {0x5601, 46, 46},
 }
 
-func newArithmetic(data []byte) *arithmetic {
-	q := &arithmetic{data: append(bytes.Clone(data), 0xff, 0xac), a: 0x8000}
-	q.c = uint32(q.data[0]) << 16
-	q.fill()
-	q.c = q.c << 7
-	q.left = q.left - 7
-	return q
+func newMQDecoder(data []byte) *mqDecoder {
+	d := &mqDecoder{data: append(bytes.Clone(data), 0xff, 0xac), a: 0x8000}
+	d.c = uint32(d.data[0]) << 16
+	d.readByte()
+	d.c = d.c << 7
+	d.bitsLeft = d.bitsLeft - 7
+	return d
 }
 
-func (q *arithmetic) fill() {
+func (d *mqDecoder) readByte() {
 	switch {
-	case q.data[0] != 0xff:
-		q.c = q.c + uint32(q.data[1])<<8
-		q.left = 8
-		q.data = q.data[1:]
-	case q.data[1] > 0x8f:
-		q.c = q.c + 0xff00
-		q.left = 8
+	case d.data[0] != 0xff:
+		d.c = d.c + uint32(d.data[1])<<8
+		d.bitsLeft = 8
+		d.data = d.data[1:]
+	case d.data[1] > 0x8f:
+		d.c = d.c + 0xff00
+		d.bitsLeft = 8
 	default:
-		q.c = q.c + uint32(q.data[1])<<9
-		q.left = 7
-		q.data = q.data[1:]
+		d.c = d.c + uint32(d.data[1])<<9
+		d.bitsLeft = 7
+		d.data = d.data[1:]
 	}
 }
 
-func (q *arithmetic) bit(context int) int {
-	state := q.state[context]
-	bit := int(q.more[context])
-	e := estimates[state]
-	q.a -= e[0]
-	unlikely := q.a < e[0]
-	if q.c>>16 < e[0] {
-		unlikely = !unlikely
-		q.a = e[0]
+func (d *mqDecoder) decodeBit(context int) int {
+	state := d.state[context]
+	bit := int(d.likelyBit[context])
+	estimate := probabilityEstimates[state]
+	d.a -= estimate[0]
+	isUnlikely := d.a < estimate[0]
+	if d.c>>16 < estimate[0] {
+		isUnlikely = !isUnlikely
+		d.a = estimate[0]
 	} else {
-		q.c -= e[0] << 16
-		if q.a&0x8000 != 0 {
+		d.c -= estimate[0] << 16
+		if d.a&0x8000 != 0 {
 			return bit
 		}
 	}
 
-	q.state[context] = uint8(e[1])
-	if unlikely {
+	d.state[context] = uint8(estimate[1])
+	if isUnlikely {
 		bit = 1 - bit
-		q.state[context] = uint8(e[2])
+		d.state[context] = uint8(estimate[2])
 		if state == 0 || state == 6 || state == 14 {
-			q.more[context] ^= 1
+			d.likelyBit[context] ^= 1
 		}
 	}
 
-	for ; q.a&0x8000 == 0; q.a, q.c, q.left = q.a<<1, q.c<<1, q.left-1 {
-		if q.left == 0 {
-			q.fill()
+	for ; d.a&0x8000 == 0; d.a, d.c, d.bitsLeft = d.a<<1, d.c<<1, d.bitsLeft-1 {
+		if d.bitsLeft == 0 {
+			d.readByte()
 		}
 	}
 

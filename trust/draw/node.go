@@ -15,34 +15,34 @@ type node struct {
 	name, text string
 	file       string // path in the package
 	attrs      []xml.Attr
-	kids       []*node
-	size       int // about its bytes with all descendants; each use is charged for them
+	children   []*node
+	size       int // approximate size in bytes, including descendants; charged on each use
 }
 
-// parse returns the root element of a file, or nil.
-func parse(file string, data []byte, b *budget.Budget) *node {
-	open := []*node{{}}
+// parseXML returns the root element of a file, or nil.
+func parseXML(file string, data []byte, b *budget.Budget) *node {
+	stack := []*node{{}}
 	err := ofd.ScanPage(data, b, func(name string, attrs []xml.Attr) {
 		n := &node{name: name, file: file, attrs: attrs, size: 16}
 		for _, a := range attrs {
 			n.size += 16 + len(a.Value)
 		}
 
-		open = append(open, n)
+		stack = append(stack, n)
 	}, func(text string) {
-		n := open[len(open)-1]
-		parent := open[len(open)-2]
+		n := stack[len(stack)-1]
+		parent := stack[len(stack)-2]
 		n.text = text
 		n.size = n.size + len(text)
-		parent.kids = append(parent.kids, n)
+		parent.children = append(parent.children, n)
 		parent.size = parent.size + n.size
-		open = open[:len(open)-1]
+		stack = stack[:len(stack)-1]
 	})
 	if err != nil {
 		return nil
 	}
 
-	return open[0].kids[0]
+	return stack[0].children[0]
 }
 
 func (n *node) attr(name string) string {
@@ -59,17 +59,17 @@ func (n *node) attr(name string) string {
 	return ""
 }
 
-// flag returns an attribute of type xs:boolean.
-func (n *node) flag(name string, otherwise bool) bool {
+// boolAttr returns an attribute of type xs:boolean.
+func (n *node) boolAttr(name string, fallback bool) bool {
 	if v, err := strconv.ParseBool(n.attr(name)); err == nil {
 		return v
 	}
 
-	return otherwise
+	return fallback
 }
 
-// all returns the descendants along a path of names; "*" is any name.
-func (n *node) all(names ...string) (found []*node) {
+// findAll returns the descendants along a path of names; "*" is any name.
+func (n *node) findAll(names ...string) (matches []*node) {
 	if n == nil {
 		return nil
 	}
@@ -78,25 +78,25 @@ func (n *node) all(names ...string) (found []*node) {
 		return []*node{n}
 	}
 
-	for _, k := range n.kids {
-		if k.name == names[0] || names[0] == "*" {
-			found = append(found, k.all(names[1:]...)...)
+	for _, child := range n.children {
+		if child.name == names[0] || names[0] == "*" {
+			matches = append(matches, child.findAll(names[1:]...)...)
 		}
 	}
 
-	return found
+	return matches
 }
 
-// one returns the first of all, or nil.
-func (n *node) one(names ...string) *node {
-	if found := n.all(names...); len(found) > 0 {
-		return found[0]
+// find returns the first result of findAll, or nil.
+func (n *node) find(names ...string) *node {
+	if matches := n.findAll(names...); len(matches) > 0 {
+		return matches[0]
 	}
 
 	return nil
 }
 
-func (n *node) value() string {
+func (n *node) trimmedText() string {
 	if n == nil {
 		return ""
 	}
@@ -104,8 +104,8 @@ func (n *node) value() string {
 	return strings.TrimSpace(n.text)
 }
 
-// first returns an attribute of the first node that has it.
-func first(name string, chain ...*node) string {
+// firstAttr returns an attribute of the first node that has it.
+func firstAttr(name string, chain ...*node) string {
 	for _, n := range chain {
 		if v := n.attr(name); v != "" {
 			return v
@@ -115,43 +115,43 @@ func first(name string, chain ...*node) string {
 	return ""
 }
 
-// number reads a decimal number, or a hexadecimal one after "#". It returns otherwise for NaN and
-// for values beyond ±10⁷.
-func number(s string, otherwise float64) float64 {
-	if digits, hex := strings.CutPrefix(s, "#"); hex {
+// parseNumber reads a decimal number, or a hexadecimal one after "#". It returns fallback for NaN
+// and for values beyond ±10⁷.
+func parseNumber(s string, fallback float64) float64 {
+	if digits, isHex := strings.CutPrefix(s, "#"); isHex {
 		s = "0x" + digits + "p0"
 	}
 
 	if s == "" || len(s) > 40 {
-		return otherwise
+		return fallback
 	}
 
 	if v, err := strconv.ParseFloat(s, 64); err == nil && math.Abs(v) < 1e7 {
 		return v
 	}
 
-	return otherwise
+	return fallback
 }
 
-// numbers reads at most limit numbers. "g 3 v" means v three times.
-func numbers(s string, limit int) (list []float64) {
-	repeat := 1
-	counting := false
+// parseNumbers reads at most limit numbers. "g 3 v" means v three times.
+func parseNumbers(s string, limit int) (list []float64) {
+	repeatCount := 1
+	expectCount := false
 	for word := range strings.FieldsSeq(s) {
 		switch {
 		case len(list) == limit:
 			return list
 		case word == "g":
-			counting = true
-		case counting:
-			repeat = int(number(word, 0))
-			counting = false
+			expectCount = true
+		case expectCount:
+			repeatCount = int(parseNumber(word, 0))
+			expectCount = false
 		default:
-			for v := number(word, 0); repeat > 0 && len(list) < limit; repeat-- {
+			for v := parseNumber(word, 0); repeatCount > 0 && len(list) < limit; repeatCount-- {
 				list = append(list, v)
 			}
 
-			repeat = 1
+			repeatCount = 1
 		}
 	}
 
@@ -159,6 +159,6 @@ func numbers(s string, limit int) (list []float64) {
 }
 
 // opacity returns the attribute Alpha, from 0 to 1.
-func (n *node) opacity() float64 { return unit(number(n.attr("Alpha"), 255) / 255) }
+func (n *node) opacity() float64 { return clampUnit(parseNumber(n.attr("Alpha"), 255) / 255) }
 
-func unit(v float64) float64 { return min(1, max(0, v)) }
+func clampUnit(v float64) float64 { return min(1, max(0, v)) }

@@ -5,24 +5,24 @@ import (
 	"slices"
 )
 
-// A place is what an object inherits from those around it.
-type place struct {
-	matrix   Matrix  // to the page
-	alpha    float64 // from 0 to 1
-	params   []*node // drawing parameters, nearest first
-	depth    int
-	repeated bool // it is a cell of a pattern, which may well leave the page
+// A drawState is the state that an object inherits from the objects that enclose it.
+type drawState struct {
+	matrix    Matrix  // maps the object's coordinates to the page
+	alpha     float64 // from 0 to 1
+	params    []*node // drawing parameters, nearest first
+	depth     int
+	inPattern bool // the object is in a pattern cell, which may extend beyond the page
 }
 
-func (p place) within(m Matrix) place {
-	p.matrix = m.Then(p.matrix)
-	return p
+func (s drawState) withTransform(m Matrix) drawState {
+	s.matrix = m.Then(s.matrix)
+	return s
 }
 
-// params returns the chain of drawing parameters that n names, nearest first.
-func (d *drawing) params(n *node) (chain []*node) {
+// paramChain returns the chain of drawing parameters that n names, nearest first.
+func (r *pageRenderer) paramChain(n *node) (chain []*node) {
 	for id := n.attr("DrawParam"); id != "" && len(chain) < maxNesting; {
-		p := d.resource("DrawParam", id)
+		p := r.resource("DrawParam", id)
 		if p == nil {
 			break
 		}
@@ -34,60 +34,60 @@ func (d *drawing) params(n *node) (chain []*node) {
 	return chain
 }
 
-// block draws the objects of a layer, page block, appearance, composite object or cell. The caller
-// has charged for reading it.
-func (d *drawing) block(block *node, at place) (elements []Element) {
-	at.depth++
-	if at.depth > maxNesting {
-		d.tooDeep = true
+// drawBlock draws the objects of a layer, page block, appearance, composite object or cell. The
+// caller has charged for reading it.
+func (r *pageRenderer) drawBlock(block *node, state drawState) (elements []Element) {
+	state.depth++
+	if state.depth > maxNesting {
+		r.isTooDeep = true
 	}
 
-	for _, n := range block.all("*") {
+	for _, n := range block.findAll("*") {
 		switch {
-		case !d.addElement():
+		case !r.chargeElement():
 			return nil
-		case !n.flag("Visible", true):
+		case !n.boolAttr("Visible", true):
 		case n.name == "PageBlock":
-			elements = append(elements, d.block(n, at)...)
+			elements = append(elements, r.drawBlock(n, state)...)
 		default:
-			elements = append(elements, d.object(n, at)...)
+			elements = append(elements, r.drawObject(n, state)...)
 		}
 	}
 
 	return elements
 }
 
-// object draws a graphic unit (GB/T 33190, 8.5).
-func (d *drawing) object(n *node, around place) (elements []Element) {
+// drawObject draws a graphic unit (GB/T 33190, 8.5).
+func (r *pageRenderer) drawObject(n *node, parentState drawState) (elements []Element) {
 	boundary := readBox(n.attr("Boundary"))
-	corner := around.within(boundary.origin())
-	corner.alpha *= n.opacity()
-	corner.params = slices.Concat(d.params(n), around.params)
-	at := corner.within(readMatrix(n.attr("CTM"), identity))
+	originState := parentState.withTransform(boundary.originMatrix())
+	originState.alpha *= n.opacity()
+	originState.params = slices.Concat(r.paramChain(n), parentState.params)
+	state := originState.withTransform(readMatrix(n.attr("CTM"), identity))
 	switch n.name {
 	case "PathObject":
-		elements = d.shape(n, at)
+		elements = r.drawShape(n, state)
 	case "TextObject":
-		elements = d.text(n, at)
+		elements = r.drawText(n, state)
 	case "ImageObject":
-		elements = d.imageObject(n, corner.within(readMatrix(n.attr("CTM"), scale(boundary[2], boundary[3]))))
+		elements = r.drawImageObject(n, originState.withTransform(readMatrix(n.attr("CTM"), scaling(boundary[2], boundary[3]))))
 	case "CompositeObject":
-		content := d.resource("CompositeGraphicUnit", n.attr("ResourceID")).one("Content")
+		content := r.resource("CompositeGraphicUnit", n.attr("ResourceID")).find("Content")
 		if content == nil {
-			d.omit(missingPart)
+			r.recordOmission(omissionMissingPart)
 		}
 
-		elements = d.block(content, at)
+		elements = r.drawBlock(content, state)
 	default:
-		d.omit(unknown)
+		r.recordOmission(omissionUnknownObject)
 	}
 
-	elements = d.confine(elements, boundary, around.matrix)
-	if !n.one("Clips").flag("TransFlag", true) {
-		at = corner
+	elements = r.clipToBoundary(elements, boundary, parentState.matrix)
+	if !n.find("Clips").boolAttr("TransFlag", true) {
+		state = originState
 	}
 
-	elements = d.clip(elements, n.all("Clips", "Clip"), at.matrix)
+	elements = r.applyClips(elements, n.findAll("Clips", "Clip"), state.matrix)
 	if blend := n.attr("BlendMode"); len(elements) > 0 && (blend == "Darken" || blend == "Multiply") {
 		return []Element{&Group{Multiply: true, Elements: elements}}
 	}
@@ -95,104 +95,104 @@ func (d *drawing) object(n *node, around place) (elements []Element) {
 	return elements
 }
 
-// confine clips elements to their object's boundary, if they leave it. Writers put the boundary on
-// the middle of a line, so strokes get some room. Text is only reported: writers misjudge its
-// boundary, and no character must be lost for that.
-func (d *drawing) confine(elements []Element, boundary box, m Matrix) []Element {
-	if len(elements) == 0 || boundary.empty() {
+// clipToBoundary clips elements to their object's boundary if they extend beyond it. Writers put
+// the boundary on the centre of a line, so strokes get a margin. Text is reported but not clipped:
+// writers often get its boundary wrong, and no character may be lost because of that.
+func (r *pageRenderer) clipToBoundary(elements []Element, boundary box, m Matrix) []Element {
+	if len(elements) == 0 || boundary.isEmpty() {
 		return elements
 	}
 
-	room := 0.1
-	last := elements[len(elements)-1]
-	switch element := last.(type) {
+	margin := 0.1
+	lastElement := elements[len(elements)-1]
+	switch element := lastElement.(type) {
 	case *Shape:
-		room += element.Paint.Width * stretch(element.Matrix) / stretch(m)
+		margin += element.Paint.StrokeWidth * scaleFactor(element.Matrix) / scaleFactor(m)
 	case *Text:
-		room += stretch(element.Glyphs[0].Matrix.Then(element.Matrix)) / stretch(m) / 2
+		margin += scaleFactor(element.Glyphs[0].Matrix.Then(element.Matrix)) / scaleFactor(m) / 2
 	}
 
-	clip := boundary.grown(bounded(room)).path().Moved(m)
-	inside := clip.extent(identity)
-	all := extentOf(elements)
-	if inside.contains(all) {
+	clip := boundary.withMargin(clampCoordinate(margin)).path().Transform(m)
+	clipExtent := clip.extent(identity)
+	contentExtent := extentOf(elements)
+	if clipExtent.contains(contentExtent) {
 		return elements
 	}
 
-	switch last.(type) {
+	switch lastElement.(type) {
 	case *Text:
-		d.omit(misplaced)
+		r.recordOmission(omissionMisplaced)
 		return elements
 	case *Picture:
-		if !inside.meets(all) {
-			d.omit(misplaced)
+		if !clipExtent.overlaps(contentExtent) {
+			r.recordOmission(omissionMisplaced)
 		}
 	}
 
-	d.addSegments(len(clip))
+	r.chargeSegments(len(clip))
 	return []Element{&Group{Clip: clip, Elements: elements}}
 }
 
-// stretch returns about how much m enlarges lengths. It is positive.
-func stretch(m Matrix) float64 { return max(1e-9, math.Hypot(m[0], m[1]), math.Hypot(m[2], m[3])) }
+// scaleFactor returns the approximate factor by which m scales lengths. The result is positive.
+func scaleFactor(m Matrix) float64 { return max(1e-9, math.Hypot(m[0], m[1]), math.Hypot(m[2], m[3])) }
 
-// clip limits elements to the intersection of clips. Each clip is the union of its areas.
-func (d *drawing) clip(elements []Element, clips []*node, m Matrix) []Element {
+// applyClips limits elements to the intersection of clips. Each clip is the union of its areas.
+func (r *pageRenderer) applyClips(elements []Element, clips []*node, m Matrix) []Element {
 	if len(clips) > maxNesting {
-		d.tooDeep = true
+		r.isTooDeep = true
 	}
 
 	for _, clip := range clips {
-		g := &Group{Elements: elements}
-		for _, area := range clip.all("Area") {
-			if len(elements) == 0 || !d.addElement() {
+		group := &Group{Elements: elements}
+		for _, area := range clip.findAll("Area") {
+			if len(elements) == 0 || !r.chargeElement() {
 				return nil
 			}
 
-			p := area.one("Path")
-			if p == nil {
-				d.omit(textClip)
+			pathNode := area.find("Path")
+			if pathNode == nil {
+				r.recordOmission(omissionTextClip)
 			}
 
-			own := readMatrix(
-				p.attr("CTM"),
+			areaMatrix := readMatrix(
+				pathNode.attr("CTM"),
 				identity,
-			).Then(readBox(p.attr("Boundary")).origin()).Then(readMatrix(area.attr("CTM"), identity))
-			g.Clip = append(g.Clip, d.path(p).Moved(own.Then(m))...)
-			g.EvenOdd = p.attr("Rule") == "Even-Odd"
+			).Then(readBox(pathNode.attr("Boundary")).originMatrix()).Then(readMatrix(area.attr("CTM"), identity))
+			group.Clip = append(group.Clip, r.readPath(pathNode).Transform(areaMatrix.Then(m))...)
+			group.EvenOdd = pathNode.attr("Rule") == "Even-Odd"
 		}
 
-		if len(g.Clip) > 0 {
-			elements = []Element{g}
+		if len(group.Clip) > 0 {
+			elements = []Element{group}
 		}
 	}
 
 	return elements
 }
 
-func (d *drawing) shape(n *node, at place) (elements []Element) {
-	s := &Shape{Matrix: at.matrix, Path: d.path(n)}
-	if len(s.Path) == 0 {
+func (r *pageRenderer) drawShape(n *node, state drawState) (elements []Element) {
+	shape := &Shape{Matrix: state.matrix, Path: r.readPath(n)}
+	if len(shape.Path) == 0 {
 		return nil
 	}
 
-	style := d.style(n, at)
-	s.Paint = style.line()
-	if n.flag("Stroke", true) {
-		s.Paint.Stroke = d.plain(style.child("StrokeColor"), black, at)
+	style := r.resolveStyle(n, state)
+	shape.Paint = style.basePaint()
+	if n.boolAttr("Stroke", true) {
+		shape.Paint.Stroke = r.solidColor(style.child("StrokeColor"), black, state)
 	}
 
 	fill := style.child("FillColor")
-	if n.flag("Fill", false) {
-		if elements = d.shading(fill, s.Path.extent(identity), at); elements == nil {
-			s.Paint.Fill = d.plain(fill, Color{}, at)
-		} else if d.addSegments(len(s.Path)) {
-			elements = []Element{&Group{Clip: s.Path.Moved(s.Matrix), EvenOdd: s.Paint.EvenOdd, Elements: elements}}
+	if n.boolAttr("Fill", false) {
+		if elements = r.drawShading(fill, shape.Path.extent(identity), state); elements == nil {
+			shape.Paint.Fill = r.solidColor(fill, Color{}, state)
+		} else if r.chargeSegments(len(shape.Path)) {
+			elements = []Element{&Group{Clip: shape.Path.Transform(shape.Matrix), EvenOdd: shape.Paint.EvenOdd, Elements: elements}}
 		}
 	}
 
-	if s.Paint.Fill.A > 0 || s.Paint.Stroke.A > 0 {
-		elements = append(elements, s)
+	if shape.Paint.Fill.A > 0 || shape.Paint.Stroke.A > 0 {
+		elements = append(elements, shape)
 	}
 
 	return elements

@@ -151,7 +151,7 @@ func TestPagesKeepTheirOwnResources(t *testing.T) {
 		).WithFile("Doc_0/own.png", grey(9, 9))
 	d := must(draw.OpenUnsigned(f.Zip(t), nil))
 	for _, c := range []struct{ page, width int }{{1, 3}, {2, 9}, {1, 3}} {
-		if got := must(d.Page(c.page)).Elements[0].(*draw.Picture).Image.Width; got != c.width {
+		if got := must(d.RenderPage(c.page)).Elements[0].(*draw.Picture).Image.Width; got != c.width {
 			t.Errorf("page %d has the image of width %d, want %d", c.page, got, c.width)
 		}
 	}
@@ -198,7 +198,7 @@ func TestOmissions(t *testing.T) {
 
 func TestOmissionsAreDocumented(t *testing.T) {
 	text := string(must(os.ReadFile("../../docs/formats/ofd.md")))
-	for _, o := range draw.Omissions() {
+	for _, o := range draw.AllOmissions() {
 		if !strings.Contains(text, "| `"+o.Code+"` |") {
 			t.Errorf("docs/formats/ofd.md has no row for %s", o.Code)
 		}

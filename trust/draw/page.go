@@ -11,69 +11,69 @@ import (
 
 // Limits of a page. They bound the size of its SVG and the viewer's work.
 const (
-	MaxPixels     = 40 << 20 // of all uses of images together; A4 at 600 dpi has 35 million
-	maxImageBytes = 16 << 20 // of its distinct images
+	MaxPixels     = 40 << 20 // summed over all uses of images; A4 at 600 dpi has 35 million
+	maxImageBytes = 16 << 20 // summed over the page's distinct images
 	maxElements   = 30_000   // objects, clips and glyphs
-	maxSegments   = 300_000  // of all paths and glyphs
-	maxNesting    = 16       // of blocks, composite objects and patterns; also the clips of one object
+	maxSegments   = 300_000  // summed over all paths and glyphs
+	maxNesting    = 16       // depth of blocks, composite objects and patterns; also limits an object's clips
 	maxSide       = 5000     // millimetres
 )
 
-// A drawing is the work on one page.
-type drawing struct {
+// A pageRenderer holds the state of drawing one page.
+type pageRenderer struct {
 	*Document
 	*pageTotals
-	own resources // of the page and its templates
+	pageResources resources // including those of the page's templates
 }
 
 // resource returns the resource or template with this ID, or nil.
-func (d *drawing) resource(kind, id string) *node {
-	return d.use(cmp.Or(d.own[resourceID{kind, id}], d.shared[resourceID{kind, id}]))
+func (r *pageRenderer) resource(kind, id string) *node {
+	return r.chargeNode(cmp.Or(r.pageResources[resourceID{kind, id}], r.sharedResources[resourceID{kind, id}]))
 }
 
-// pageTotals is what a page has so far, including the pages inside its seals.
+// pageTotals records what has been drawn on a page so far, including the pages inside its seals.
 type pageTotals struct {
-	paper                                  extent
-	omitted                                map[Omission]bool
-	shown                                  map[*Image]bool
-	elements, segments, pixels, imageBytes int
-	tooDeep                                bool
+	pageBounds                                         extent
+	omissions                                          map[Omission]bool
+	seenImages                                         map[*Image]bool
+	elementCount, segmentCount, pixelCount, imageBytes int
+	isTooDeep                                          bool
 }
 
-func (t *pageTotals) omit(o Omission) { t.omitted[o] = true }
+func (t *pageTotals) recordOmission(o Omission) { t.omissions[o] = true }
 
-func (t *pageTotals) tooLarge() bool {
-	return t.elements > maxElements ||
-		t.segments > maxSegments ||
-		t.pixels > MaxPixels ||
+func (t *pageTotals) isTooLarge() bool {
+	return t.elementCount > maxElements ||
+		t.segmentCount > maxSegments ||
+		t.pixelCount > MaxPixels ||
 		t.imageBytes > maxImageBytes ||
-		t.tooDeep
+		t.isTooDeep
 }
 
-// addElement counts an element, and reports whether drawing may go on. The price includes writing
-// it out.
-func (d *drawing) addElement() bool {
-	d.elements++
-	return !d.tooLarge() && d.budget.Charge(10, budget.Element) == nil
+// chargeElement counts an element, and reports whether drawing may continue. The charge includes
+// the cost of writing the element out.
+func (r *pageRenderer) chargeElement() bool {
+	r.elementCount++
+	return !r.isTooLarge() && r.budget.Charge(10, budget.Element) == nil
 }
 
-// addSegments is addElement for the segments of a path.
-func (d *drawing) addSegments(n int) bool {
-	d.segments += n
-	return !d.tooLarge() && d.budget.Charge(n, budget.Element) == nil
+// chargeSegments is chargeElement for the segments of a path.
+func (r *pageRenderer) chargeSegments(n int) bool {
+	r.segmentCount += n
+	return !r.isTooLarge() && r.budget.Charge(n, budget.Element) == nil
 }
 
-// Page draws page n, counted from 1. The error is a budget error or a trust.Refusal: TooLarge
+// RenderPage draws page n, counted from 1. The error is a budget error or a trust.Refusal: TooLarge
 // beyond the limits of a page, Malformed if there is no such page or it has no size, and Incomplete
 // if its file is missing, unsigned or unreadable.
-func (d *Document) Page(n int) (*Page, error) {
+func (d *Document) RenderPage(n int) (*Page, error) {
 	if n < 1 || n > len(d.pages) {
 		return nil, trust.Refuse(trust.Malformed, "page %d, want 1 to %d", n, len(d.pages))
 	}
 
-	w := &drawing{d, &pageTotals{omitted: map[Omission]bool{}, shown: map[*Image]bool{}}, resources{}}
+	renderer := &pageRenderer{d, &pageTotals{omissions: map[Omission]bool{}, seenImages: map[*Image]bool{}}, resources{}}
 	entry := d.pages[n-1]
-	content, area, err := w.sheet(entry)
+	content, area, err := renderer.loadPage(entry)
 	if err != nil {
 		if budgetErr := d.budget.Err(); budgetErr != nil {
 			return nil, budgetErr
@@ -82,13 +82,13 @@ func (d *Document) Page(n int) (*Page, error) {
 		return nil, err
 	}
 
-	w.paper = extent{0, 0, area[2], area[3]}
-	elements := w.page(entry, content, place{matrix: shift(-area[0], -area[1]), alpha: 1})
+	renderer.pageBounds = extent{0, 0, area[2], area[3]}
+	elements := renderer.drawPage(entry, content, drawState{matrix: translation(-area[0], -area[1]), alpha: 1})
 	if err := d.budget.Err(); err != nil {
 		return nil, err
 	}
 
-	if w.tooLarge() {
+	if renderer.isTooLarge() {
 		return nil, trust.Refuse(
 			trust.TooLarge,
 			"page %d has more than %d elements, %d segments, %d pixels, %d bytes of images or %d levels",
@@ -97,25 +97,25 @@ func (d *Document) Page(n int) (*Page, error) {
 	}
 
 	if d.files.IsPartial {
-		w.omit(unsignedPart)
+		renderer.recordOmission(omissionUnsignedPart)
 	}
 
 	if d.files.HasLaterSignatures {
-		w.omit(laterSeal)
+		renderer.recordOmission(omissionLaterSignature)
 	}
 
-	omitted := slices.SortedFunc(maps.Keys(w.omitted), func(a, b Omission) int { return cmp.Compare(a.Code, b.Code) })
-	return &Page{Width: area[2], Height: area[3], Elements: elements, Omitted: omitted}, nil
+	omissions := slices.SortedFunc(maps.Keys(renderer.omissions), func(a, b Omission) int { return cmp.Compare(a.Code, b.Code) })
+	return &Page{Width: area[2], Height: area[3], Elements: elements, Omissions: omissions}, nil
 }
 
-// sheet returns the content and the physical box of the page that an entry of the root names.
-func (d *drawing) sheet(entry *node) (content *node, area box, err error) {
-	if content = d.use(d.load(entry, entry.attr("BaseLoc"))); content == nil {
+// loadPage returns the content and the physical box of the page that an entry of the root names.
+func (r *pageRenderer) loadPage(entry *node) (content *node, area box, err error) {
+	if content = r.chargeNode(r.loadXML(entry, entry.attr("BaseLoc"))); content == nil {
 		return nil, area, trust.Refuse(trust.Incomplete, "the page is missing, unsigned or unreadable")
 	}
 
-	if area = readBox(content.one("Area", "PhysicalBox").value()); area.empty() {
-		area = readBox(d.use(d.root).one("CommonData", "PageArea", "PhysicalBox").value())
+	if area = readBox(content.find("Area", "PhysicalBox").trimmedText()); area.isEmpty() {
+		area = readBox(r.chargeNode(r.root).find("CommonData", "PageArea", "PhysicalBox").trimmedText())
 	}
 
 	if min(area[2], area[3]) < 1 || max(area[2], area[3]) > maxSide {
@@ -125,34 +125,34 @@ func (d *drawing) sheet(entry *node) (content *node, area box, err error) {
 	return content, area, nil
 }
 
-func (d *drawing) page(entry, content *node, at place) []Element {
-	for _, ref := range content.all("PageRes") {
-		d.addResources(d.own, ref)
+func (r *pageRenderer) drawPage(entry, content *node, state drawState) []Element {
+	for _, ref := range content.findAll("PageRes") {
+		r.addResources(r.pageResources, ref)
 	}
 
-	elements := slices.Concat(d.templates(content, false, at), d.layers(content, at), d.templates(content, true, at))
-	return slices.Concat(elements, d.annotations(entry.attr("ID"), at), d.seals(entry.attr("ID"), at))
+	elements := slices.Concat(r.drawTemplates(content, false, state), r.drawLayers(content, state), r.drawTemplates(content, true, state))
+	return slices.Concat(elements, r.drawAnnotations(entry.attr("ID"), state), r.drawSeals(entry.attr("ID"), state))
 }
 
-// templates draws those behind the page's own layers, or those in front. A template cannot use
-// another (GB/T 33190, 7.7).
-func (d *drawing) templates(page *node, front bool, at place) (elements []Element) {
-	for _, use := range page.all("Template") {
-		t := d.resource("TemplatePage", use.attr("TemplateID"))
-		if (first("ZOrder", use, t) == "Foreground") != front || !d.addElement() {
+// drawTemplates draws the templates behind the page's own layers or, if foreground is set, those in
+// front of them. A template cannot use another template (GB/T 33190, 7.7).
+func (r *pageRenderer) drawTemplates(page *node, foreground bool, state drawState) (elements []Element) {
+	for _, templateRef := range page.findAll("Template") {
+		template := r.resource("TemplatePage", templateRef.attr("TemplateID"))
+		if (firstAttr("ZOrder", templateRef, template) == "Foreground") != foreground || !r.chargeElement() {
 			continue
 		}
 
-		content := d.use(d.load(t, t.attr("BaseLoc")))
-		if content == nil || content.one("Template") != nil {
-			d.omit(missingPart)
+		content := r.chargeNode(r.loadXML(template, template.attr("BaseLoc")))
+		if content == nil || content.find("Template") != nil {
+			r.recordOmission(omissionMissingPart)
 		}
 
-		for _, ref := range content.all("PageRes") {
-			d.addResources(d.own, ref)
+		for _, ref := range content.findAll("PageRes") {
+			r.addResources(r.pageResources, ref)
 		}
 
-		elements = append(elements, d.layers(content, at)...)
+		elements = append(elements, r.drawLayers(content, state)...)
 	}
 
 	return elements
@@ -160,13 +160,13 @@ func (d *drawing) templates(page *node, front bool, at place) (elements []Elemen
 
 var layerRanks = map[string]int{"Background": -1, "Foreground": 1}
 
-func (d *drawing) layers(page *node, at place) (elements []Element) {
-	layers := page.all("Content", "Layer")
+func (r *pageRenderer) drawLayers(page *node, state drawState) (elements []Element) {
+	layers := page.findAll("Content", "Layer")
 	for rank := -1; rank <= 1; rank++ {
 		for _, l := range layers {
-			if layerRanks[l.attr("Type")] == rank && d.addElement() {
-				at.params = d.params(l)
-				elements = append(elements, d.block(l, at)...)
+			if layerRanks[l.attr("Type")] == rank && r.chargeElement() {
+				state.params = r.paramChain(l)
+				elements = append(elements, r.drawBlock(l, state)...)
 			}
 		}
 	}
@@ -174,26 +174,26 @@ func (d *drawing) layers(page *node, at place) (elements []Element) {
 	return elements
 }
 
-func (d *drawing) annotations(pageID string, at place) (elements []Element) {
-	ref := d.use(d.root).one("Annotations")
-	index := d.use(d.load(ref, ref.value()))
-	if index == nil && ref.value() != "" {
-		d.omit(missingPart)
+func (r *pageRenderer) drawAnnotations(pageID string, state drawState) (elements []Element) {
+	ref := r.chargeNode(r.root).find("Annotations")
+	index := r.chargeNode(r.loadXML(ref, ref.trimmedText()))
+	if index == nil && ref.trimmedText() != "" {
+		r.recordOmission(omissionMissingPart)
 	}
 
-	for _, p := range index.all("Page") {
-		if p.attr("PageID") != pageID || !d.addElement() {
+	for _, p := range index.findAll("Page") {
+		if p.attr("PageID") != pageID || !r.chargeElement() {
 			continue
 		}
 
-		list := d.use(d.load(p, p.one("FileLoc").value()))
+		list := r.chargeNode(r.loadXML(p, p.find("FileLoc").trimmedText()))
 		if list == nil {
-			d.omit(missingPart)
+			r.recordOmission(omissionMissingPart)
 		}
 
-		for _, a := range list.all("Annot") {
-			if look := a.one("Appearance"); look != nil && a.flag("Visible", true) {
-				elements = append(elements, d.block(look, at.within(readBox(look.attr("Boundary")).origin()))...)
+		for _, a := range list.findAll("Annot") {
+			if appearance := a.find("Appearance"); appearance != nil && a.boolAttr("Visible", true) {
+				elements = append(elements, r.drawBlock(appearance, state.withTransform(readBox(appearance.attr("Boundary")).originMatrix()))...)
 			}
 		}
 	}

@@ -10,10 +10,10 @@ var black = Color{A: 1}
 // A style is an object and its drawing parameters, nearest first.
 type style []*node
 
-func (d *drawing) style(n *node, at place) style {
+func (r *pageRenderer) resolveStyle(n *node, state drawState) style {
 	s := style{n}
-	for _, p := range at.params {
-		s = append(s, d.use(p))
+	for _, p := range state.params {
+		s = append(s, r.chargeNode(p))
 	}
 
 	return s
@@ -21,7 +21,7 @@ func (d *drawing) style(n *node, at place) style {
 
 func (s style) child(name string) *node {
 	for _, n := range s {
-		if c := n.one(name); c != nil {
+		if c := n.find(name); c != nil {
 			return c
 		}
 	}
@@ -29,19 +29,19 @@ func (s style) child(name string) *node {
 	return nil
 }
 
-// line returns a Paint without colours. The defaults are those of GB/T 33190, 8.2.
-func (s style) line() Paint {
+// basePaint returns a Paint without colours. The defaults are those of GB/T 33190, 8.2.
+func (s style) basePaint() Paint {
 	p := Paint{
-		EvenOdd:    s[0].attr("Rule") == "Even-Odd",
-		Width:      max(0, number(first("LineWidth", s...), 0.353)),
-		Join:       max(0, slices.Index([]string{"Miter", "Round", "Bevel"}, first("Join", s...))),
-		Cap:        max(0, slices.Index([]string{"Butt", "Round", "Square"}, first("Cap", s...))),
-		MiterLimit: max(1, number(first("MiterLimit", s...), 3.528)),
-		DashOffset: number(first("DashOffset", s...), 0),
+		EvenOdd:     s[0].attr("Rule") == "Even-Odd",
+		StrokeWidth: max(0, parseNumber(firstAttr("LineWidth", s...), 0.353)),
+		Join:        max(0, slices.Index([]string{"Miter", "Round", "Bevel"}, firstAttr("Join", s...))),
+		Cap:         max(0, slices.Index([]string{"Butt", "Round", "Square"}, firstAttr("Cap", s...))),
+		MiterLimit:  max(1, parseNumber(firstAttr("MiterLimit", s...), 3.528)),
+		DashOffset:  parseNumber(firstAttr("DashOffset", s...), 0),
 	}
 
-	// Finer dashes look like a solid line, and cost the viewer without bound.
-	dashes := numbers(first("DashPattern", s...), 16)
+	// Finer dashes look like a solid line, and could cause the viewer unbounded work.
+	dashes := parseNumbers(firstAttr("DashPattern", s...), 16)
 	if len(dashes) > 0 && slices.Min(dashes) >= 0 && slices.Max(dashes) >= 0.01 {
 		p.Dashes = dashes
 	}
@@ -49,57 +49,58 @@ func (s style) line() Paint {
 	return p
 }
 
-// plain returns one colour for a CT_Color, which may be nil. For a gradient it is the middle one.
-func (d *drawing) plain(c *node, otherwise Color, at place) Color {
-	color := otherwise
-	if c != nil {
-		color = d.color(c, otherwise)
+// solidColor returns a single colour for a CT_Color, which may be nil. For a gradient, it returns
+// the colour at the midpoint.
+func (r *pageRenderer) solidColor(colorNode *node, fallback Color, state drawState) Color {
+	color := fallback
+	if colorNode != nil {
+		color = r.readColor(colorNode, fallback)
 	}
 
-	if c.one("*") != nil {
-		d.omit(plainColor)
-		if stops := d.stops(c.one("*")); stops != nil {
-			color = stops.at(0.5)
-			color.A *= c.opacity()
+	if colorNode.find("*") != nil {
+		r.recordOmission(omissionColor)
+		if stops := r.readColorStops(colorNode.find("*")); stops != nil {
+			color = stops.colorAt(0.5)
+			color.A *= colorNode.opacity()
 		}
 	}
 
-	color.A *= at.alpha
+	color.A *= state.alpha
 	return color
 }
 
-// color reads the value of a CT_Color, or its entry of a palette. The number of components tells
-// grey, RGB and CMYK apart.
-func (d *drawing) color(c *node, otherwise Color) Color {
-	value := c.attr("Value")
-	space := d.resource("ColorSpace", c.attr("ColorSpace"))
-	if index := c.attr("Index"); value == "" && index != "" {
-		palette := space.all("Palette", "CV")
-		i := int(number(index, -1))
+// readColor reads the value of a CT_Color, or its entry in a palette. The number of components
+// tells grey, RGB and CMYK apart.
+func (r *pageRenderer) readColor(colorNode *node, fallback Color) Color {
+	value := colorNode.attr("Value")
+	space := r.resource("ColorSpace", colorNode.attr("ColorSpace"))
+	if index := colorNode.attr("Index"); value == "" && index != "" {
+		palette := space.findAll("Palette", "CV")
+		i := int(parseNumber(index, -1))
 		if i >= 0 && i < len(palette) {
-			value = palette[i].value()
+			value = palette[i].trimmedText()
 		}
 	}
 
-	v := numbers(value, 4)
-	full := math.Exp2(min(16, max(1, number(space.attr("BitsPerComponent"), 8)))) - 1
+	v := parseNumbers(value, 4)
+	maxComponent := math.Exp2(min(16, max(1, parseNumber(space.attr("BitsPerComponent"), 8)))) - 1
 	for i := range v {
-		v[i] = unit(v[i] / full)
+		v[i] = clampUnit(v[i] / maxComponent)
 	}
 
 	switch len(v) {
 	case 1:
-		return Color{v[0], v[0], v[0], c.opacity()}
+		return Color{v[0], v[0], v[0], colorNode.opacity()}
 	case 3:
-		return Color{v[0], v[1], v[2], c.opacity()}
+		return Color{v[0], v[1], v[2], colorNode.opacity()}
 	case 4:
-		return Color{(1 - v[0]) * (1 - v[3]), (1 - v[1]) * (1 - v[3]), (1 - v[2]) * (1 - v[3]), c.opacity()}
+		return Color{(1 - v[0]) * (1 - v[3]), (1 - v[1]) * (1 - v[3]), (1 - v[2]) * (1 - v[3]), colorNode.opacity()}
 	}
 
-	if value != "" || c.attr("Index") != "" {
-		d.omit(plainColor)
+	if value != "" || colorNode.attr("Index") != "" {
+		r.recordOmission(omissionColor)
 	}
 
-	otherwise.A *= c.opacity()
-	return otherwise
+	fallback.A *= colorNode.opacity()
+	return fallback
 }

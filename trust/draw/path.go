@@ -9,7 +9,7 @@ import (
 // An Op is the kind of a Segment.
 type Op byte
 
-// The kinds. Their values are the letters of SVG.
+// The segment kinds. Their values are SVG's path command letters.
 const (
 	Move  Op = 'M' // one point
 	Line  Op = 'L' // one point
@@ -26,35 +26,35 @@ type Segment struct {
 // A Path starts with a Move.
 type Path []Segment
 
-// Moved returns a copy of p under m.
-func (p Path) Moved(m Matrix) Path {
-	to := make(Path, len(p))
+// Transform returns a copy of p transformed by m.
+func (p Path) Transform(m Matrix) Path {
+	result := make(Path, len(p))
 	for i, s := range p {
 		v := make([]float64, len(s.Points))
 		for j := 0; j < len(v); j += 2 {
 			v[j], v[j+1] = m.Apply(s.Points[j], s.Points[j+1])
 		}
 
-		to[i] = Segment{s.Op, v}
+		result[i] = Segment{s.Op, v}
 	}
 
-	return to
+	return result
 }
 
-// extent includes the control points.
+// extent returns the bounding box of p transformed by m, including the control points.
 func (p Path) extent(m Matrix) extent {
-	e := nowhere
+	e := emptyExtent
 	for _, s := range p {
 		for j := 0; j < len(s.Points); j += 2 {
-			e = e.with(m.Apply(s.Points[j], s.Points[j+1]))
+			e = e.withPoint(m.Apply(s.Points[j], s.Points[j+1]))
 		}
 	}
 
 	return e
 }
 
-// pen returns the current point.
-func (p Path) pen() (x, y float64) {
+// currentPoint returns the point at which the next segment starts.
+func (p Path) currentPoint() (x, y float64) {
 	for i, closed := len(p)-1, false; i >= 0; i-- {
 		if s := p[i]; s.Op == Close {
 			closed = true
@@ -66,29 +66,29 @@ func (p Path) pen() (x, y float64) {
 	return 0, 0
 }
 
-func (p Path) quadratic(v []float64) Path {
-	x, y := p.pen()
+func (p Path) appendQuadratic(v []float64) Path {
+	x, y := p.currentPoint()
 	return append(p, Segment{
 		Curve,
 		[]float64{(x + 2*v[0]) / 3, (y + 2*v[1]) / 3, (v[2] + 2*v[0]) / 3, (v[3] + 2*v[1]) / 3, v[2], v[3]},
 	})
 }
 
-// arc appends an elliptic arc as four curves. v has the radii, the tilt, "large", "clockwise" and
-// the end.
-func (p Path) arc(v []float64) Path {
-	x, y := p.pen()
+// appendArc appends an elliptic arc as four curves. v holds the radii, the tilt, the "large" and
+// "clockwise" flags, and the end point.
+func (p Path) appendArc(v []float64) Path {
+	x, y := p.currentPoint()
 	rx := math.Abs(v[0])
 	ry := math.Abs(v[1])
 	tilt := v[2] * math.Pi / 180
-	dx, dy := turn(-tilt).Apply((x-v[5])/2, (y-v[6])/2)
+	dx, dy := rotation(-tilt).Apply((x-v[5])/2, (y-v[6])/2)
 	if rx < 1e-9 || ry < 1e-9 || math.Hypot(dx, dy) < 1e-9 {
 		return append(p, Segment{Line, v[5:]})
 	}
 
-	grow := max(1, math.Hypot(dx/rx, dy/ry))
-	rx = rx * grow
-	ry = ry * grow
+	radiusScale := max(1, math.Hypot(dx/rx, dy/ry))
+	rx = rx * radiusScale
+	ry = ry * radiusScale
 	dx, dy = dx/rx, dy/ry // half the chord, on the unit circle
 	k := math.Sqrt(max(0, 1/(dx*dx+dy*dy)-1))
 	if (v[3] != 0) == (v[4] != 0) {
@@ -97,45 +97,46 @@ func (p Path) arc(v []float64) Path {
 
 	cx := k * dy
 	cy := -k * dx
-	from := math.Atan2(dy-cy, dx-cx)
-	sweep := math.Mod(math.Atan2(-dy-cy, -dx-cx)-from+4*math.Pi, 2*math.Pi)
+	startAngle := math.Atan2(dy-cy, dx-cx)
+	sweep := math.Mod(math.Atan2(-dy-cy, -dx-cx)-startAngle+4*math.Pi, 2*math.Pi)
 	if v[4] == 0 {
 		sweep -= 2 * math.Pi
 	}
 
-	back := shift(cx, cy).Then(scale(rx, ry)).Then(turn(tilt)).Then(shift((x+v[5])/2, (y+v[6])/2))
+	fromUnitCircle := translation(cx, cy).Then(scaling(rx, ry)).Then(rotation(tilt)).Then(translation((x+v[5])/2, (y+v[6])/2))
 	t := 4. / 3 * math.Tan(sweep/16)
 	sin, cos := math.Sincos(sweep / 4)
 	quarter := Path{{Curve, []float64{1, t, cos + t*sin, sin - t*cos, cos, sin}}}
 	for i := range 4 {
-		p = append(p, quarter.Moved(turn(from+float64(i)*sweep/4).Then(back))...)
+		p = append(p, quarter.Transform(rotation(startAngle+float64(i)*sweep/4).Then(fromUnitCircle))...)
 	}
 
 	return p
 }
 
-// operands gives the count of numbers after each operator of AbbreviatedData (GB/T 33190, 9.3).
-// There C closes, and B is the curve.
-var operands = map[string]int{"S": 2, "M": 2, "L": 2, "Q": 4, "B": 6, "A": 7, "C": 0}
+// operandCounts gives the number of operands of each operator of AbbreviatedData (GB/T 33190, 9.3).
+// In that syntax, C closes the path and B is the cubic curve.
+var operandCounts = map[string]int{"S": 2, "M": 2, "L": 2, "Q": 4, "B": 6, "A": 7, "C": 0}
 
-// steps yields the operators of AbbreviatedData with their numbers. At a fault it yields "" and ends.
-func steps(data string) iter.Seq2[string, []float64] {
+// pathCommands yields the operators of AbbreviatedData with their operands. On malformed input, it
+// yields "" and stops.
+func pathCommands(data string) iter.Seq2[string, []float64] {
 	return func(yield func(string, []float64) bool) {
 		op := ""
-		v := []float64(nil)
+		operands := []float64(nil)
 		for word := range strings.FieldsSeq(data) {
-			if count, known := operands[word]; op == "" && known {
+			if count, isOperator := operandCounts[word]; op == "" && isOperator {
 				op = word
-				v = make([]float64, 0, count)
-			} else if x := number(word, math.NaN()); op != "" && !math.IsNaN(x) {
-				v = append(v, x)
+				operands = make([]float64, 0, count)
+			} else if x := parseNumber(word, math.NaN()); op != "" && !math.IsNaN(x) {
+				operands = append(operands, x)
 			} else {
 				yield("", nil)
 				return
 			}
 
-			if len(v) == operands[op] {
-				if !yield(op, v) {
+			if len(operands) == operandCounts[op] {
+				if !yield(op, operands) {
 					return
 				}
 
@@ -149,33 +150,33 @@ func steps(data string) iter.Seq2[string, []float64] {
 	}
 }
 
-// path reads the outline of a path object. It returns nil once the page is too large.
-func (d *drawing) path(n *node) (p Path) {
-	for op, v := range steps(n.one("AbbreviatedData").value()) {
-		before := len(p)
-		if op != "M" && op != "S" && op != "" && (before == 0 || p[before-1].Op == Close) {
-			x, y := p.pen()
+// readPath reads the outline of a path object. It returns nil once the page is too large.
+func (r *pageRenderer) readPath(n *node) (p Path) {
+	for op, operands := range pathCommands(n.find("AbbreviatedData").trimmedText()) {
+		prevLen := len(p)
+		if op != "M" && op != "S" && op != "" && (prevLen == 0 || p[prevLen-1].Op == Close) {
+			x, y := p.currentPoint()
 			p = append(p, Segment{Move, []float64{x, y}})
 		}
 
 		switch op {
 		case "S", "M":
-			p = append(p, Segment{Move, v})
+			p = append(p, Segment{Move, operands})
 		case "L":
-			p = append(p, Segment{Line, v})
+			p = append(p, Segment{Line, operands})
 		case "B":
-			p = append(p, Segment{Curve, v})
+			p = append(p, Segment{Curve, operands})
 		case "Q":
-			p = p.quadratic(v)
+			p = p.appendQuadratic(operands)
 		case "A":
-			p = p.arc(v)
+			p = p.appendArc(operands)
 		case "C":
 			p = append(p, Segment{Op: Close})
 		default:
-			d.omit(brokenPath)
+			r.recordOmission(omissionBrokenPath)
 		}
 
-		if !d.addSegments(len(p) - before) {
+		if !r.chargeSegments(len(p) - prevLen) {
 			return nil
 		}
 	}

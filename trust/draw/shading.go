@@ -6,31 +6,31 @@ import (
 )
 
 const (
-	maxBands = 32  // plain colours that stand for one gradient
-	maxCells = 400 // of a pattern in one shape
+	maxBands        = 32  // solid colours that approximate one gradient
+	maxPatternCells = 400 // in one shape
 )
 
-// A stop is a colour of a gradient at a position from 0 to 1.
-type stop struct {
+// A colorStop is a colour of a gradient at a position from 0 to 1.
+type colorStop struct {
 	position float64
 	color    Color
 }
 
-type stops []stop
+type colorStops []colorStop
 
-// stops returns the colours of a gradient, or nil if it has none.
-func (d *drawing) stops(gradient *node) (all stops) {
-	segments := gradient.all("Segment")
+// readColorStops returns the colours of a gradient, or nil if it has none.
+func (r *pageRenderer) readColorStops(gradient *node) (stops colorStops) {
+	segments := gradient.findAll("Segment")
 	for i, s := range segments {
-		even := float64(i) / float64(max(1, len(segments)-1))
-		all = append(all, stop{unit(number(s.attr("Position"), even)), d.color(s.one("Color"), Color{})})
+		defaultPosition := float64(i) / float64(max(1, len(segments)-1))
+		stops = append(stops, colorStop{clampUnit(parseNumber(s.attr("Position"), defaultPosition)), r.readColor(s.find("Color"), Color{})})
 	}
 
-	return all
+	return stops
 }
 
-func (s stops) at(t float64) Color {
-	i := slices.IndexFunc(s, func(s stop) bool { return s.position > t })
+func (s colorStops) colorAt(t float64) Color {
+	i := slices.IndexFunc(s, func(s colorStop) bool { return s.position > t })
 	switch i {
 	case -1:
 		return s[len(s)-1].color
@@ -41,61 +41,62 @@ func (s stops) at(t float64) Color {
 	a := s[i-1].color
 	b := s[i].color
 	k := (t - s[i-1].position) / (s[i].position - s[i-1].position)
-	return Color{mix(a.R, b.R, k), mix(a.G, b.G, k), mix(a.B, b.B, k), mix(a.A, b.A, k)}
+	return Color{lerp(a.R, b.R, k), lerp(a.G, b.G, k), lerp(a.B, b.B, k), lerp(a.A, b.A, k)}
 }
 
-func mix(a, b, k float64) float64 { return a + (b-a)*k }
+func lerp(a, b, k float64) float64 { return a + (b-a)*k }
 
-// shading returns elements that paint the area e with the gradient or pattern of a CT_Color (GB/T
-// 33190, 8.3). The caller clips them. It returns nil for a plain colour and for what it cannot draw.
-func (d *drawing) shading(c *node, e extent, at place) []Element {
-	if d.elements > maxElements/2 || d.segments > maxSegments/2 { // the rest is for the content
+// drawShading returns elements that paint bounds with the gradient or pattern of a CT_Color (GB/T
+// 33190, 8.3). The caller clips them. It returns nil for a solid colour and for anything that it
+// cannot draw.
+func (r *pageRenderer) drawShading(colorNode *node, bounds extent, state drawState) []Element {
+	if r.elementCount > maxElements/2 || r.segmentCount > maxSegments/2 { // reserve the rest for the page's content
 		return nil
 	}
 
-	at.alpha *= c.opacity()
-	if pattern := c.one("Pattern"); pattern != nil {
-		return d.pattern(pattern, e, at)
+	state.alpha *= colorNode.opacity()
+	if pattern := colorNode.find("Pattern"); pattern != nil {
+		return r.drawPattern(pattern, bounds, state)
 	}
 
-	g := c.one("*")
-	colors := d.stops(g)
+	gradient := colorNode.find("*")
+	colors := r.readColorStops(gradient)
 	if colors == nil {
 		return nil
 	}
 
-	from := readBox(g.attr("StartPoint"))
-	to := readBox(g.attr("EndPoint"))
-	var band func(t0, t1 float64) Path
-	switch g.name {
+	start := readBox(gradient.attr("StartPoint"))
+	end := readBox(gradient.attr("EndPoint"))
+	var bandPath func(t0, t1 float64) Path
+	switch gradient.name {
 	case "AxialShd":
-		band = axial(from, to, e)
+		bandPath = axialBands(start, end, bounds)
 	case "RadialShd":
-		from[2] = number(g.attr("StartRadius"), 0)
-		to[2] = number(g.attr("EndRadius"), 0)
-		band = radial(from, to, e)
+		start[2] = parseNumber(gradient.attr("StartRadius"), 0)
+		end[2] = parseNumber(gradient.attr("EndRadius"), 0)
+		bandPath = radialBands(start, end, bounds)
 	}
 
-	if band == nil {
+	if bandPath == nil {
 		return nil
 	}
 
-	if mapping := g.attr("MapType"); (mapping != "" && mapping != "Direct") || number(g.attr("Eccentricity"), 0) != 0 {
-		d.omit(plainColor)
+	if mapping := gradient.attr("MapType"); (mapping != "" && mapping != "Direct") || parseNumber(gradient.attr("Eccentricity"), 0) != 0 {
+		r.recordOmission(omissionColor)
 	}
 
 	// A band is about half a millimetre wide.
-	count := int(min(maxBands, max(4, 2*reach(box{e.left, e.top}, e)*stretch(at.matrix))))
-	return d.bands(band, colors, count, int(number(g.attr("Extend"), 0)), at)
+	bandCount := int(min(maxBands, max(4, 2*maxDistance(box{bounds.left, bounds.top}, bounds)*scaleFactor(state.matrix))))
+	return r.drawBands(bandPath, colors, bandCount, int(parseNumber(gradient.attr("Extend"), 0)), state)
 }
 
-// bands paints a gradient as plain colours. Bit 0 of extend continues it before its start, and bit
-// 1 beyond its end.
-func (d *drawing) bands(
-	band func(t0, t1 float64) Path,
-	colors stops,
+// drawBands paints a gradient as bands of solid colour. Bit 0 of extend continues it before its
+// start, and bit 1 beyond its end.
+func (r *pageRenderer) drawBands(
+	bandPath func(t0, t1 float64) Path,
+	colors colorStops,
 	count, extend int,
-	at place,
+	state drawState,
 ) (elements []Element) {
 	var edges []float64
 	for i := 0; i <= count; i++ {
@@ -110,46 +111,47 @@ func (d *drawing) bands(
 		edges = append(edges, math.Inf(1))
 	}
 
-	for i := 0; i+1 < len(edges) && d.addElement(); i++ {
-		color := colors.at((edges[i] + edges[i+1]) / 2)
+	for i := 0; i+1 < len(edges) && r.chargeElement(); i++ {
+		color := colors.colorAt((edges[i] + edges[i+1]) / 2)
 		end := edges[i+1]
-		if color.A *= at.alpha; color.A == 1 { // the next band covers the overlap; without it, viewers show seams
+		if color.A *= state.alpha; color.A == 1 { // the next band covers the overlap; without it, viewers show seams
 			end = edges[min(i+2, len(edges)-1)]
 		}
 
-		if p := band(edges[i], end); d.addSegments(len(p)) {
-			elements = append(elements, &Shape{Matrix: at.matrix, Path: p, Paint: Paint{Fill: color, EvenOdd: true}})
+		if p := bandPath(edges[i], end); r.chargeSegments(len(p)) {
+			elements = append(elements, &Shape{Matrix: state.matrix, Path: p, Paint: Paint{Fill: color, EvenOdd: true}})
 		}
 	}
 
 	return elements
 }
 
-// reach returns a distance from a point beyond which nothing of e lies.
-func reach(from box, e extent) float64 {
-	return math.Hypot(max(from[0]-e.left, e.right-from[0]), max(from[1]-e.top, e.bottom-from[1]))
+// maxDistance returns an upper bound on the distance from origin to any point of e.
+func maxDistance(origin box, e extent) float64 {
+	return math.Hypot(max(origin[0]-e.left, e.right-origin[0]), max(origin[1]-e.top, e.bottom-origin[1]))
 }
 
-// axial returns the strip between two positions on the axis, or nil if there is no axis.
-func axial(from, to box, e extent) func(t0, t1 float64) Path {
-	dx, dy := to[0]-from[0], to[1]-from[1]
+// axialBands returns a function that gives the strip between two positions on the axis, or nil if
+// there is no axis.
+func axialBands(start, end box, bounds extent) func(t0, t1 float64) Path {
+	dx, dy := end[0]-start[0], end[1]-start[1]
 	length := math.Hypot(dx, dy)
 	if length < 1e-6 {
 		return nil
 	}
 
-	far := reach(from, e)/length + 1
+	limit := maxDistance(start, bounds)/length + 1
 	return func(t0, t1 float64) Path {
-		t0 = max(t0, -far)
-		t1 = min(t1, far)
-		return box{t0, -far, t1 - t0, 2 * far}.path().Moved(Matrix{dx, dy, -dy, dx, from[0], from[1]})
+		t0 = max(t0, -limit)
+		t1 = min(t1, limit)
+		return box{t0, -limit, t1 - t0, 2 * limit}.path().Transform(Matrix{dx, dy, -dy, dx, start[0], start[1]})
 	}
 }
 
-// radial returns the ring between two positions, or nil unless the end's circle contains the
-// start's. from and to have x, y and radius.
-func radial(from, to box, e extent) func(t0, t1 float64) Path {
-	if from[2] < 0 || to[2] <= from[2] || math.Hypot(to[0]-from[0], to[1]-from[1]) > to[2]-from[2] {
+// radialBands returns a function that gives the ring between two positions, or nil unless the end
+// circle contains the start circle. start and end each hold x, y and a radius.
+func radialBands(start, end box, bounds extent) func(t0, t1 float64) Path {
+	if start[2] < 0 || end[2] <= start[2] || math.Hypot(end[0]-start[0], end[1]-start[1]) > end[2]-start[2] {
 		return nil
 	}
 
@@ -158,19 +160,19 @@ func radial(from, to box, e extent) func(t0, t1 float64) Path {
 			return nil
 		}
 
-		k := unit(t)
-		x := mix(from[0], to[0], k)
-		y := mix(from[1], to[1], k)
-		r := mix(from[2], to[2], k)
+		k := clampUnit(t)
+		x := lerp(start[0], end[0], k)
+		y := lerp(start[1], end[1], k)
+		r := lerp(start[2], end[2], k)
 		if t > 1 {
-			r += reach(to, e)
+			r += maxDistance(end, bounds)
 		}
 
 		return append(
 			Path{{
 				Move,
 				[]float64{x - r, y},
-			}}.arc([]float64{r, r, 0, 0, 1, x + r, y}).arc([]float64{r, r, 0, 0, 1, x - r, y}),
+			}}.appendArc([]float64{r, r, 0, 0, 1, x + r, y}).appendArc([]float64{r, r, 0, 0, 1, x - r, y}),
 			Segment{Op: Close},
 		)
 	}
@@ -178,42 +180,42 @@ func radial(from, to box, e extent) func(t0, t1 float64) Path {
 	return func(t0, t1 float64) Path { return append(circle(t0), circle(t1)...) }
 }
 
-// pattern repeats a cell over e. It returns nil if that takes too many cells.
-func (d *drawing) pattern(p *node, e extent, at place) (elements []Element) {
-	cell := box{0, 0, number(p.attr("Width"), 0), number(p.attr("Height"), 0)}
-	dx := max(cell[2], number(p.attr("XStep"), 0))
-	dy := max(cell[3], number(p.attr("YStep"), 0))
-	area := box{e.left, e.top, e.right - e.left, e.bottom - e.top}.path().Moved(at.matrix)
-	if p.attr("RelativeTo") == "Page" {
-		at.matrix = identity
+// drawPattern repeats a cell over bounds. It returns nil if that takes too many cells.
+func (r *pageRenderer) drawPattern(pattern *node, bounds extent, state drawState) (elements []Element) {
+	cell := box{0, 0, parseNumber(pattern.attr("Width"), 0), parseNumber(pattern.attr("Height"), 0)}
+	stepX := max(cell[2], parseNumber(pattern.attr("XStep"), 0))
+	stepY := max(cell[3], parseNumber(pattern.attr("YStep"), 0))
+	area := box{bounds.left, bounds.top, bounds.right - bounds.left, bounds.bottom - bounds.top}.path().Transform(state.matrix)
+	if pattern.attr("RelativeTo") == "Page" {
+		state.matrix = identity
 	}
 
-	at = at.within(readMatrix(p.attr("CTM"), identity))
-	back, ok := at.matrix.inverse()
-	if cell.empty() || !ok {
+	state = state.withTransform(readMatrix(pattern.attr("CTM"), identity))
+	pageToPattern, ok := state.matrix.inverse()
+	if cell.isEmpty() || !ok {
 		return nil
 	}
 
-	e = area.extent(back)
-	left := math.Floor(e.left / dx)
-	top := math.Floor(e.top / dy)
-	columns := math.Ceil(e.right/dx) - left
-	rows := math.Ceil(e.bottom/dy) - top
-	if !(columns >= 1 && rows >= 1 && columns*rows <= maxCells) {
+	bounds = area.extent(pageToPattern)
+	firstColumn := math.Floor(bounds.left / stepX)
+	firstRow := math.Floor(bounds.top / stepY)
+	columns := math.Ceil(bounds.right/stepX) - firstColumn
+	rows := math.Ceil(bounds.bottom/stepY) - firstRow
+	if !(columns >= 1 && rows >= 1 && columns*rows <= maxPatternCells) {
 		return nil
 	}
 
-	if reflect := p.attr("ReflectMethod"); reflect != "" && reflect != "Normal" {
-		d.omit(plainColor)
+	if reflect := pattern.attr("ReflectMethod"); reflect != "" && reflect != "Normal" {
+		r.recordOmission(omissionColor)
 	}
 
-	at.params = nil
-	at.repeated = true
-	for i := 0; i < int(columns*rows) && d.addElement(); i++ {
-		here := at.within(shift((left+float64(i%int(columns)))*dx, (top+float64(i/int(columns)))*dy))
+	state.params = nil
+	state.inPattern = true
+	for i := 0; i < int(columns*rows) && r.chargeElement(); i++ {
+		cellState := state.withTransform(translation((firstColumn+float64(i%int(columns)))*stepX, (firstRow+float64(i/int(columns)))*stepY))
 		elements = append(elements, &Group{
-			Clip:     cell.path().Moved(here.matrix),
-			Elements: d.block(d.use(p).one("CellContent"), here),
+			Clip:     cell.path().Transform(cellState.matrix),
+			Elements: r.drawBlock(r.chargeNode(pattern).find("CellContent"), cellState),
 		})
 	}
 

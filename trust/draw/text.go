@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 )
 
-// familyWords lists words in the names of fonts.
-var familyWords = [...][]string{
+// familyKeywords lists the words that identify each family in a font's name.
+var familyKeywords = [...][]string{
 	FangSong: {"仿宋", "fangsong"},
 	Kai:      {"楷", "kai"},
 	Hei:      {"黑", "hei", "圆"},
@@ -21,15 +21,16 @@ var familyWords = [...][]string{
 	Arial:    {"arial", "helvetica", "calibri", "tahoma"},
 }
 
-func familyOf(font *node) Family {
+func familyOf(font *node) FontFamily {
 	name := strings.ToLower(font.attr("FontName") + " " + font.attr("FamilyName"))
-	return Family(max(0, slices.IndexFunc(familyWords[:], func(words []string) bool {
+	return FontFamily(max(0, slices.IndexFunc(familyKeywords[:], func(words []string) bool {
 		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(name, w) })
 	})))
 }
 
-// width returns the ems of a character. The Latin letters of Chinese fonts are half an em wide.
-func (f Family) width(char rune) float64 {
+// charWidth returns the width of a character in ems. The Latin letters of Chinese fonts are half an
+// em wide.
+func (f FontFamily) charWidth(char rune) float64 {
 	switch {
 	case char > unicode.MaxASCII:
 		return 1
@@ -40,160 +41,160 @@ func (f Family) width(char rune) float64 {
 	return 0.5
 }
 
-// shapeless reports whether no font can be trusted to show a character. unicode.IsGraphic would
-// also exclude new characters of names.
-func shapeless(char rune) bool {
+// needsPlaceholder reports whether no font can be trusted to show a character. unicode.IsGraphic
+// would also exclude newly encoded characters that occur in names.
+func needsPlaceholder(char rune) bool {
 	return !unicode.IsSpace(char) &&
 		(unicode.In(char, unicode.Co, unicode.Cc, unicode.Noncharacter_Code_Point) || char == unicode.ReplacementChar)
 }
 
-// A cell is one position of a text.
-type cell struct {
-	chars []rune
-	glyph int // its number in the file, or −1
+// A textCell is one position of a text.
+type textCell struct {
+	chars       []rune
+	glyphNumber int // as given in the file, or −1
 }
 
 // A typesetter turns one text object into a Text (GB/T 33190, 11).
 type typesetter struct {
-	*drawing
-	run        *Text
-	font       *font         // nil unless it is embedded and readable
-	look       Matrix        // of each glyph, before it is put in its place
-	forward    Matrix        // turns a width in ems into the step to the next glyph
-	transforms map[int]*node // the CGTransform elements, by the position of their first character
+	*pageRenderer
+	run           *Text
+	font          *font         // nil unless it is embedded and readable
+	glyphMatrix   Matrix        // applied to each glyph before it is positioned
+	advanceMatrix Matrix        // turns a width in ems into the step to the next glyph
+	transforms    map[int]*node // the CGTransform elements, by the position of their first character
 }
 
-func (d *drawing) text(n *node, at place) []Element {
-	entry := d.resource("Font", n.attr("Font"))
-	style := d.style(n, at)
-	size := number(n.attr("Size"), 0)
+func (r *pageRenderer) drawText(n *node, state drawState) []Element {
+	fontNode := r.resource("Font", n.attr("Font"))
+	style := r.resolveStyle(n, state)
+	size := parseNumber(n.attr("Size"), 0)
 	run := &Text{
-		Matrix: at.matrix,
-		Paint:  style.line(),
-		Family: familyOf(entry),
-		Bold:   number(n.attr("Weight"), 400) > 500 || entry.flag("Bold", false),
-		Italic: n.flag("Italic", false),
+		Matrix: state.matrix,
+		Paint:  style.basePaint(),
+		Family: familyOf(fontNode),
+		Bold:   parseNumber(n.attr("Weight"), 400) > 500 || fontNode.boolAttr("Bold", false),
+		Italic: n.boolAttr("Italic", false),
 	}
-	if n.flag("Fill", true) {
-		run.Paint.Fill = d.plain(style.child("FillColor"), black, at)
-	}
-
-	if n.flag("Stroke", false) {
-		run.Paint.Stroke = d.plain(style.child("StrokeColor"), black, at)
+	if n.boolAttr("Fill", true) {
+		run.Paint.Fill = r.solidColor(style.child("FillColor"), black, state)
 	}
 
-	direction := func(name string) Matrix { return turn(number(n.attr(name), 0) * math.Pi / 180) }
-	em := scale(size*number(n.attr("HScale"), 1), size)
+	if n.boolAttr("Stroke", false) {
+		run.Paint.Stroke = r.solidColor(style.child("StrokeColor"), black, state)
+	}
+
+	direction := func(name string) Matrix { return rotation(parseNumber(n.attr(name), 0) * math.Pi / 180) }
+	emMatrix := scaling(size*parseNumber(n.attr("HScale"), 1), size)
 	t := &typesetter{
-		d,
+		r,
 		run,
-		d.embedded(entry),
-		em.Then(direction("CharDirection")),
-		em.Then(direction("ReadDirection")),
+		r.loadEmbeddedFont(fontNode),
+		emMatrix.Then(direction("CharDirection")),
+		emMatrix.Then(direction("ReadDirection")),
 		map[int]*node{},
 	}
-	t.set(t.codes(n))
+	t.layOutGlyphs(t.readTextCodes(n))
 	if len(run.Glyphs) == 0 {
 		return nil
 	}
 
-	if size <= 0 || em[0] == 0 {
-		d.omit(misplaced)
+	if size <= 0 || emMatrix[0] == 0 {
+		r.recordOmission(omissionMisplaced)
 		return nil
 	}
 
-	if !d.paper.contains(run.extent()) && !at.repeated {
-		d.omit(misplaced)
+	if !r.pageBounds.contains(run.extent()) && !state.inPattern {
+		r.recordOmission(omissionMisplaced)
 	}
 
 	return []Element{run}
 }
 
-// embedded returns the font file of a font resource, or nil.
-func (d *drawing) embedded(entry *node) *font {
-	ref := entry.one("FontFile")
-	if ref.value() == "" {
+// loadEmbeddedFont returns the font file of a font resource, or nil.
+func (r *pageRenderer) loadEmbeddedFont(fontNode *node) *font {
+	ref := fontNode.find("FontFile")
+	if ref.trimmedText() == "" {
 		return nil
 	}
 
-	file, data := d.resourceFile(ref)
-	if _, seen := d.fonts[file]; !seen {
-		d.fonts[file] = readFont(data, d.budget)
+	file, data := r.resourceFile(ref)
+	if _, seen := r.fonts[file]; !seen {
+		r.fonts[file] = readFont(data, r.budget)
 	}
 
-	if d.fonts[file] == nil {
-		d.omit(substitute)
+	if r.fonts[file] == nil {
+		r.recordOmission(omissionFont)
 	}
 
-	return d.fonts[file]
+	return r.fonts[file]
 }
 
-// A code is a TextCode element with its characters.
-type code struct {
+// A textCode is a TextCode element with its characters.
+type textCode struct {
 	*node
 	chars []rune
 }
 
-// codes returns the TextCode elements of an object and fills t.transforms. Some writers count
-// CodePosition through the object, and others from the TextCode that follows. A position that lies
-// before that TextCode shows the second kind.
-func (t *typesetter) codes(n *node) (all []code) {
-	var pending []*node
-	position := func(transform *node) int { return int(number(transform.attr("CodePosition"), 0)) }
+// readTextCodes returns the TextCode elements of an object and fills t.transforms. Some writers
+// count CodePosition from the start of the object, and others from the TextCode that follows. A
+// position that lies before that TextCode indicates the second convention.
+func (t *typesetter) readTextCodes(n *node) (codes []textCode) {
+	var pendingTransforms []*node
+	position := func(transform *node) int { return int(parseNumber(transform.attr("CodePosition"), 0)) }
 	flush := func(offset int) {
-		for _, transform := range pending {
+		for _, transform := range pendingTransforms {
 			t.transforms[offset+position(transform)] = transform
 		}
 
-		pending = nil
+		pendingTransforms = nil
 	}
 
-	count := 0
-	for _, k := range n.kids {
-		if k.name == "CGTransform" {
-			pending = append(pending, k)
+	charCount := 0
+	for _, child := range n.children {
+		if child.name == "CGTransform" {
+			pendingTransforms = append(pendingTransforms, child)
 		}
 
-		if k.name != "TextCode" || t.budget.Charge(len(k.text), 20*budget.Byte) != nil {
+		if child.name != "TextCode" || t.budget.Charge(len(child.text), 20*budget.Byte) != nil {
 			continue
 		}
 
-		if len(pending) > 0 && position(pending[0]) < count {
-			flush(count)
+		if len(pendingTransforms) > 0 && position(pendingTransforms[0]) < charCount {
+			flush(charCount)
 		}
 
 		flush(0)
-		chars := []rune(ofd.DecodeText(k.text))
-		all = append(all, code{k, chars})
-		count = count + len(chars)
+		chars := []rune(ofd.DecodeText(child.text))
+		codes = append(codes, textCode{child, chars})
+		charCount = charCount + len(chars)
 	}
 
 	flush(0)
-	return all
+	return codes
 }
 
-// set places the glyphs. A TextCode without X or Y has that of the previous one.
-func (t *typesetter) set(codes []code) {
+// layOutGlyphs places the glyphs. A TextCode without X or Y inherits it from the previous TextCode.
+func (t *typesetter) layOutGlyphs(codes []textCode) {
 	var startX, startY float64
 	position := 0
 	for _, code := range codes {
-		cells := t.cells(code.chars, position)
+		cells := t.splitIntoCells(code.chars, position)
 		position += len(code.chars)
-		startX = number(code.attr("X"), startX)
-		startY = number(code.attr("Y"), startY)
-		dx := numbers(code.attr("DeltaX"), len(cells))
-		dy := numbers(code.attr("DeltaY"), len(cells))
+		startX = parseNumber(code.attr("X"), startX)
+		startY = parseNumber(code.attr("Y"), startY)
+		dx := parseNumbers(code.attr("DeltaX"), len(cells))
+		dy := parseNumbers(code.attr("DeltaY"), len(cells))
 		x, y := startX, startY
 		for i, c := range cells {
-			if !t.addElement() {
+			if !t.chargeElement() {
 				return
 			}
 
-			width := t.put(c, t.look.Then(shift(x, y)), len(dx) > 0)
-			stepX, stepY := t.forward.Apply(width, 0)
+			width := t.addCell(c, t.glyphMatrix.Then(translation(x, y)), len(dx) > 0)
+			stepX, stepY := t.advanceMatrix.Apply(width, 0)
 			if len(dx)+len(dy) > 0 {
-				stepX = delta(dx, i, true)
-				stepY = delta(dy, i, len(dx) == 0)
+				stepX = deltaAt(dx, i, true)
+				stepY = deltaAt(dy, i, len(dx) == 0)
 			}
 
 			x, y = x+stepX, y+stepY
@@ -201,35 +202,35 @@ func (t *typesetter) set(codes []code) {
 	}
 }
 
-// delta returns step i of a list. If the list along the line is too short, it repeats its last
-// step, so that no glyph hides another.
-func delta(steps []float64, i int, along bool) float64 {
-	if len(steps) == 0 || (i >= len(steps) && !along) {
+// deltaAt returns steps[i]. If the list is too short and runs along the line of text, its last step
+// is repeated, so that no glyph hides another.
+func deltaAt(steps []float64, i int, isAlongLine bool) float64 {
+	if len(steps) == 0 || (i >= len(steps) && !isAlongLine) {
 		return 0
 	}
 
 	return steps[min(i, len(steps)-1)]
 }
 
-// cells pairs characters with the glyph numbers that the file gives them. position counts the
-// object's characters before these.
-func (t *typesetter) cells(chars []rune, position int) (cells []cell) {
+// splitIntoCells pairs characters with the glyph numbers that the file gives them. position is the
+// number of the object's characters that precede chars.
+func (t *typesetter) splitIntoCells(chars []rune, position int) (cells []textCell) {
 	for len(chars) > 0 && len(cells) <= maxElements {
 		transform := t.transforms[position]
-		count := min(len(chars), max(1, int(number(transform.attr("CodeCount"), 1))))
-		glyphs := numbers(transform.one("Glyphs").value(), min(maxElements, 4*count))
-		if t.font == nil || len(glyphs) == 0 { // the numbers of a font that is not embedded mean nothing here
+		count := min(len(chars), max(1, int(parseNumber(transform.attr("CodeCount"), 1))))
+		glyphs := parseNumbers(transform.find("Glyphs").trimmedText(), min(maxElements, 4*count))
+		if t.font == nil || len(glyphs) == 0 { // glyph numbers are meaningless unless the font is embedded
 			glyphs = []float64{-1}
 			count = 1
 		}
 
 		for i, glyph := range glyphs {
-			own := chars[min(i, count):min(i+1, count)]
+			cellChars := chars[min(i, count):min(i+1, count)]
 			if i == len(glyphs)-1 {
-				own = chars[min(i, count):count]
+				cellChars = chars[min(i, count):count]
 			}
 
-			cells = append(cells, cell{own, int(glyph)})
+			cells = append(cells, textCell{cellChars, int(glyph)})
 		}
 
 		chars = chars[count:]
@@ -239,41 +240,42 @@ func (t *typesetter) cells(chars []rune, position int) (cells []cell) {
 	return cells
 }
 
-// put adds a cell to the run and returns its width in ems. Where the embedded font has nothing to show,
-// the viewer's font shows the characters. spaced says that the file gives the steps between glyphs.
-func (t *typesetter) put(c cell, at Matrix, spaced bool) (width float64) {
-	lead := ' '
-	if len(c.chars) > 0 {
-		lead = c.chars[0]
+// addCell adds a cell to the run and returns its width in ems. Where the embedded font has nothing
+// to show, the viewer's font shows the characters. hasDeltas says that the file gives the steps
+// between glyphs.
+func (t *typesetter) addCell(cell textCell, matrix Matrix, hasDeltas bool) (width float64) {
+	firstChar := ' '
+	if len(cell.chars) > 0 {
+		firstChar = cell.chars[0]
 	}
 
-	index := t.font.index(c.glyph, lead)
+	index := t.font.lookupGlyph(cell.glyphNumber, firstChar)
 	if outline := t.font.outline(index); outline != nil {
 		if t.run.Italic {
-			at = Matrix{1, 0, -0.2, 1, 0, 0}.Then(at)
+			matrix = Matrix{1, 0, -0.2, 1, 0, 0}.Then(matrix)
 		}
 
-		width = cmp.Or(t.font.advance(index), t.run.Family.width(lead))
-		t.run.Glyphs = append(t.run.Glyphs, Glyph{Chars: string(c.chars), Matrix: at, Outline: outline, Width: width})
-		t.addSegments(len(outline))
+		width = cmp.Or(t.font.advance(index), t.run.Family.charWidth(firstChar))
+		t.run.Glyphs = append(t.run.Glyphs, Glyph{Chars: string(cell.chars), Matrix: matrix, Outline: outline, Width: width})
+		t.chargeSegments(len(outline))
 		return width
 	}
 
-	for i, char := range c.chars {
-		if i > 0 && !t.addElement() {
+	for i, char := range cell.chars {
+		if i > 0 && !t.chargeElement() {
 			break
 		}
 
-		if shapeless(char) {
-			t.omit(privateChar)
-			t.addSegments(standInSegments)
-		} else if c.glyph >= 0 && !unicode.IsSpace(char) {
-			t.omit(substitute)
+		if needsPlaceholder(char) {
+			t.recordOmission(omissionPrivateChar)
+			t.chargeSegments(maxPlaceholderSegments)
+		} else if cell.glyphNumber >= 0 && !unicode.IsSpace(char) {
+			t.recordOmission(omissionFont)
 		}
 
-		g := Glyph{Chars: string(char), Matrix: shift(width, 0).Then(at), Width: t.run.Family.width(char)}
+		g := Glyph{Chars: string(char), Matrix: translation(width, 0).Then(matrix), Width: t.run.Family.charWidth(char)}
 		width += g.Width
-		if spaced && t.run.Family > Courier { // the steps are those of a proportional font
+		if hasDeltas && t.run.Family > Courier { // the steps are those of a proportional font
 			g.Width = 1
 		}
 

@@ -174,7 +174,7 @@ func TestEmbeddedFonts(t *testing.T) {
 }
 
 func TestFamilies(t *testing.T) {
-	for name, want := range map[string]draw.Family{
+	for name, want := range map[string]draw.FontFamily{
 		"方正小标宋":       draw.Song,
 		"仿宋_GB2312":   draw.FangSong,
 		"KaiTi":       draw.Kai,

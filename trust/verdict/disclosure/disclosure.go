@@ -145,13 +145,13 @@ func open(v *verdict.Verdict, file *verdict.Document) (count int, pageAt func(in
 		return 0, nil, err
 	}
 
-	return document.Pages(), func(number int) (ShownPage, error) {
-		page, err := document.Page(number)
+	return document.PageCount(), func(number int) (ShownPage, error) {
+		page, err := document.RenderPage(number)
 		if err != nil {
 			return ShownPage{}, err
 		}
 
-		return ShownPage{Number: number, SVG: string(page.SVG()), Omitted: page.Omitted}, nil
+		return ShownPage{Number: number, SVG: string(page.SVG()), Omitted: page.Omissions}, nil
 	}, nil
 }
 

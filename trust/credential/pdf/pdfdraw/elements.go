@@ -82,7 +82,7 @@ func (p *Page) setPaint(paint draw.Paint) {
 	}
 
 	p.writeOp("RG", stroke.R, stroke.G, stroke.B)
-	p.writeOp("w", paint.Width)
+	p.writeOp("w", paint.StrokeWidth)
 	p.writeOp("j", float64(paint.Join))
 	p.writeOp("J", float64(paint.Cap))
 	p.writeOp("M", max(1, paint.MiterLimit))
@@ -123,7 +123,7 @@ func (p *Page) drawShape(path draw.Path, paint draw.Paint) {
 func (p *Page) drawText(t *draw.Text) {
 	var outlines draw.Path
 	for _, g := range t.Glyphs {
-		outlines = append(outlines, g.Outline.Moved(g.Matrix)...)
+		outlines = append(outlines, g.Outline.Transform(g.Matrix)...)
 	}
 
 	if paint := t.Paint; len(outlines) > 0 {
@@ -135,7 +135,7 @@ func (p *Page) drawText(t *draw.Text) {
 	// Imitate bold only for opaque text, because a translucent stroke would show as an edge.
 	if t.Bold && mode == modeFill && t.Paint.Fill.A == 1 && len(t.Glyphs) > 0 {
 		emMatrix := t.Glyphs[0].Matrix
-		p.setPaint(draw.Paint{Fill: t.Paint.Fill, Stroke: t.Paint.Fill, Width: 0.03 * math.Hypot(emMatrix[2], emMatrix[3]), Join: 1})
+		p.setPaint(draw.Paint{Fill: t.Paint.Fill, Stroke: t.Paint.Fill, StrokeWidth: 0.03 * math.Hypot(emMatrix[2], emMatrix[3]), Join: 1})
 		mode = modeFillAndStroke
 	}
 

@@ -71,13 +71,13 @@ func TestSpecimenVerifiesAndKeepsMarkupAsText(t *testing.T) {
 }
 
 func TestSpecimenIsDrawnInFull(t *testing.T) {
-	d, err := draw.OpenOwn(ofdtest.NewAuthority(t, "").Specimen(t, driving...).Zip(t), nil)
+	d, err := draw.OpenTrusted(ofdtest.NewAuthority(t, "").Specimen(t, driving...).Zip(t), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	page, err := d.Page(1)
-	if err != nil || page.Width != specimen.Width || page.Height != specimen.Height || len(page.Omitted) > 0 {
+	page, err := d.RenderPage(1)
+	if err != nil || page.Width != specimen.Width || page.Height != specimen.Height || len(page.Omissions) > 0 {
 		t.Fatalf("Page(1) = %+v, %v, want A5 with nothing omitted", page, err)
 	}
 

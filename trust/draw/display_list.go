@@ -7,23 +7,23 @@ import "strings"
 type Page struct {
 	Width, Height float64
 	Elements      []Element  // later ones cover earlier ones; the paper is white
-	Omitted       []Omission // without repeats, sorted by code
+	Omissions     []Omission // without duplicates, sorted by code
 }
 
-// An Element is a *Group, a *Shape, a *Text or a *Picture. Each has its own way to the page: a
-// Group does not move its elements.
+// An Element is a *Group, a *Shape, a *Text or a *Picture. Each has its own mapping to the page: a
+// Group does not transform its elements.
 type Element interface {
-	// extent returns a box on the page that contains the element. Strokes may reach beyond it. Of a
-	// glyph it has the middle.
+	// extent returns a box on the page that contains the element. Strokes may reach beyond it. For
+	// a glyph, the box includes only the centre.
 	extent() extent
 }
 
 // A Group clips or blends other elements.
 type Group struct {
 	Clip     Path // in the page's coordinates; nil for none
-	EvenOdd  bool // the rule of Clip; otherwise non-zero
+	EvenOdd  bool // Clip uses the even-odd rule instead of the non-zero rule
 	Multiply bool // the elements darken what is below them, as ink does
-	Seal     bool // the elements are the picture of an electronic seal
+	IsSeal   bool // the elements are the picture of an electronic seal
 	Elements []Element
 }
 
@@ -41,18 +41,18 @@ type Text struct {
 	Paint  Paint
 
 	// These describe the font to use for glyphs without an outline.
-	Family       Family
+	Family       FontFamily
 	Bold, Italic bool
 }
 
 // A Glyph is one position of a Text.
 type Glyph struct {
-	// Chars are the characters that the glyph stands for. Without an Outline it is exactly one,
-	// which may be a space, private or a control. With one it may be several (a ligature) or none
-	// (a further part of the previous character).
+	// Chars are the characters that the glyph stands for. A glyph without an Outline has exactly
+	// one, which may be a space, a private-use character or a control character. A glyph with an
+	// Outline may have several (a ligature) or none (an additional part of the previous character).
 	Chars string
-	// Matrix leads from the glyph's coordinates to the run's. In the former an em is 1, the origin
-	// is on the baseline, and y points down.
+	// Matrix maps the glyph's coordinates to the run's. In the glyph's coordinates, an em is 1, the
+	// origin is on the baseline, and y points down.
 	Matrix Matrix
 	// Outline is the shape from the file's embedded font, filled by the non-zero rule. If it is
 	// nil, the viewer needs a font of its own. Glyphs share outlines.
@@ -62,15 +62,15 @@ type Glyph struct {
 	Width float64
 }
 
-// A Family is a kind of typeface.
-type Family int
+// A FontFamily is a kind of typeface.
+type FontFamily int
 
 // The families.
 const (
-	Song     Family = iota // 宋体, and every unknown font
-	FangSong               // 仿宋
-	Kai                    // 楷体
-	Hei                    // 黑体
+	Song     FontFamily = iota // 宋体, and every unknown font
+	FangSong                   // 仿宋
+	Kai                        // 楷体
+	Hei                        // 黑体
 	Courier
 	Times
 	Arial
@@ -96,14 +96,14 @@ type Color struct{ R, G, B, A float64 }
 // Paint says how to fill and stroke. Its lengths are in the coordinates of the element.
 type Paint struct {
 	Fill, Stroke Color
-	EvenOdd      bool // the rule of Fill; otherwise non-zero
+	EvenOdd      bool // Fill uses the even-odd rule instead of the non-zero rule
 
-	Width      float64
-	Join       int // as in PDF: 0 miter, 1 round, 2 bevel
-	Cap        int // as in PDF: 0 butt, 1 round, 2 square
-	MiterLimit float64
-	Dashes     []float64 // none is negative, and one at least is positive; nil for a solid line
-	DashOffset float64
+	StrokeWidth float64
+	Join        int // as in PDF: 0 miter, 1 round, 2 bevel
+	Cap         int // as in PDF: 0 butt, 1 round, 2 square
+	MiterLimit  float64
+	Dashes      []float64 // none is negative, and at least one is positive; nil for a solid line
+	DashOffset  float64
 }
 
 func (g *Group) extent() extent {
@@ -119,10 +119,10 @@ func (s *Shape) extent() extent { return s.Path.extent(s.Matrix) }
 func (p *Picture) extent() extent { return box{0, 0, 1, 1}.path().extent(p.Matrix) }
 
 func (t *Text) extent() extent {
-	e := nowhere
+	e := emptyExtent
 	for _, g := range t.Glyphs {
 		if g.Outline != nil || strings.TrimSpace(g.Chars) != "" {
-			e = e.with(g.Matrix.Then(t.Matrix).Apply(g.Width/2, -0.35))
+			e = e.withPoint(g.Matrix.Then(t.Matrix).Apply(g.Width/2, -0.35))
 		}
 	}
 
@@ -130,10 +130,10 @@ func (t *Text) extent() extent {
 }
 
 func extentOf(elements []Element) extent {
-	e := nowhere
-	for _, m := range elements {
-		if own := m.extent(); own != nowhere {
-			e = e.with(own.left, own.top).with(own.right, own.bottom)
+	e := emptyExtent
+	for _, element := range elements {
+		if bounds := element.extent(); bounds != emptyExtent {
+			e = e.withPoint(bounds.left, bounds.top).withPoint(bounds.right, bounds.bottom)
 		}
 	}
 

@@ -2,8 +2,8 @@ package draw
 
 import "fmt"
 
-// standInSegments is the most segments that standIn returns.
-const standInSegments = 5 + 6*8
+// maxPlaceholderSegments is the maximum number of segments that placeholderGlyph returns.
+const maxPlaceholderSegments = 5 + 6*8
 
 // digitStrokes gives each hexadecimal digit as one line through the points of a grid. The points
 // are numbered by rows, two to a row.
@@ -13,18 +13,18 @@ var digitStrokes = map[rune]string{
 	'E': "1023245", 'F': "102324",
 }
 
-// frame is the em square of a Chinese character, a little smaller.
-var frame = box{0.04, -0.84, 0.92, 0.92}
+// glyphFrame is slightly smaller than the em square of a Chinese character.
+var glyphFrame = box{0.04, -0.84, 0.92, 0.92}
 
-// standIn returns the lines of a box with a character's code in it, in a glyph's coordinates. It
-// needs no font.
-func standIn(char rune) Path {
+// placeholderGlyph returns the lines of a box with a character's code in it, in a glyph's
+// coordinates. It needs no font.
+func placeholderGlyph(char rune) Path {
 	digits := fmt.Sprintf("%04X", char)
 	if len(digits) == 5 {
 		digits = "0" + digits
 	}
 
-	p := frame.path()
+	p := glyphFrame.path()
 	columns := len(digits) / 2
 	pitch := 0.78 / float64(columns)
 	for i, digit := range digits {
