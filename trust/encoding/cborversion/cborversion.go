@@ -1,5 +1,5 @@
 // Package cborversion checks the version of a CBOR document (RFC 8949) before the document is
-// decoded, so that one of a later version is recognized whatever else it contains. In all of
+// decoded, so that a document of a later version is recognized whatever else it contains. In all of
 // Hutong's formats, the version is the first element of an array, or the value of key 1, with which
 // a map begins. The package checks nothing else.
 package cborversion
@@ -16,39 +16,40 @@ const (
 	majorMap   = 5
 )
 
-// Check compares the version of data with the only one that the caller reads. what names the data
-// in errors. Refusals: UnsupportedVersion; Malformed, also if data does not begin with a version.
-func Check(what string, data []byte, supported uint64) error {
+// Check compares the version of data with supportedVersion, the only version that the caller reads.
+// docName names the data in errors. The refusals are UnsupportedVersion and Malformed, which
+// includes data that does not begin with a version.
+func Check(docName string, data []byte, supportedVersion uint64) error {
 	var version uint64
-	if rest := atVersion(data); len(rest) > 0 && rest[0]>>5 == 0 { // an unsigned integer
+	if rest := skipToVersion(data); len(rest) > 0 && rest[0]>>5 == 0 { // an unsigned integer
 		if _, err := cbor.UnmarshalFirst(rest, &version); err == nil {
-			return trust.CheckVersion(what, version, supported)
+			return trust.CheckVersion(docName, version, supportedVersion)
 		}
 	}
 
-	return trust.BadField(what, "does not begin with a format version")
+	return trust.BadField(docName, "does not begin with a format version")
 }
 
-// atVersion returns data from the place of the version on, or nil.
-func atVersion(data []byte) []byte {
+// skipToVersion returns the part of data that starts at the version, or nil.
+func skipToVersion(data []byte) []byte {
 	if len(data) == 0 {
 		return nil
 	}
 
 	major := data[0] >> 5
 	info := data[0] & 31
-	size := 1
+	headSize := 1
 	if info >= 24 {
-		size += 1 << (info - 24) // the count follows in 1, 2, 4 or 8 bytes
+		headSize += 1 << (info - 24) // the count follows in 1, 2, 4 or 8 bytes
 	}
 
 	switch {
-	case info == 0 || info > 27 || size >= len(data):
+	case info == 0 || info > 27 || headSize >= len(data):
 		return nil
 	case major == majorArray:
-		return data[size:]
-	case major == majorMap && data[size] == 1:
-		return data[size+1:]
+		return data[headSize:]
+	case major == majorMap && data[headSize] == 1:
+		return data[headSize+1:]
 	}
 
 	return nil
