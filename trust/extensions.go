@@ -33,7 +33,7 @@ func (e Extensions) Check() error {
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(e)) { // sorted so that all replicas report the same error
-		if !characters.Only(name, characters.Lower+characters.Digits+".-", MaxExtensionNameBytes) {
+		if !characters.ConsistsOf(name, characters.Lower+characters.Digits+".-", MaxExtensionNameBytes) {
 			return BadField("extensions", "name %.70q, want 1 to %d of a-z, 0-9, '.' and '-'",
 				name, MaxExtensionNameBytes)
 		}

@@ -32,7 +32,7 @@ func (m *QueryResponse) check() error {
 		return checkItems("answer", [][]byte{m.Answer}, query.MaxAnswerBytes)
 	}
 
-	if len(m.Answer) > 0 || !characters.Only(string(m.Refusal), characters.Lower+"-", maxCode) {
+	if len(m.Answer) > 0 || !characters.ConsistsOf(string(m.Refusal), characters.Lower+"-", maxCode) {
 		return trust.Refuse(trust.Malformed, "want either an answer or the code of a refusal")
 	}
 

@@ -119,13 +119,13 @@ func (s *Store) checkChoice(p *problems, key string) {
 	const alphabet = characters.Digits + characters.Upper
 	within(p, key+".maxCalls", s.MaxCalls, 0, 4096, "1 to 4096")
 	for _, t := range s.Types {
-		if len(t) != 21 || !characters.Only(t, alphabet, 21) {
+		if len(t) != 21 || !characters.ConsistsOf(t, alphabet, 21) {
 			p.add(key+".types", "%.40q, want a type code of 21 characters", t)
 		}
 	}
 
 	for _, a := range s.Authorities {
-		if !characters.Only(a, alphabet, 32) {
+		if !characters.ConsistsOf(a, alphabet, 32) {
 			p.add(key+".authorities", "%.40q, want the issuer's code as its identifiers have it", a)
 		}
 	}

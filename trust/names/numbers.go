@@ -103,7 +103,7 @@ func Impossible(h query.Holder) bool {
 	}
 
 	number := NumberKey(h.Number)
-	if !characters.Only(strings.TrimSuffix(number, "X"), characters.Digits, len(number)) || isCitizen(number) {
+	if !characters.ConsistsOf(strings.TrimSuffix(number, "X"), characters.Digits, len(number)) || isCitizen(number) {
 		return false
 	}
 

@@ -35,7 +35,7 @@ func NewID() string {
 // Check validates the form of q. The home province decides which members an operation needs. The
 // error is a Malformed refusal that names the member and omits its value.
 func (q *Query) Check() error {
-	isHexID := len(q.ID) == idDigits && characters.Only(q.ID, characters.Digits+"abcdef", idDigits)
+	isHexID := len(q.ID) == idDigits && characters.ConsistsOf(q.ID, characters.Digits+"abcdef", idDigits)
 	if err := require(isHexID, "id", "32 lowercase hex digits"); err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (h Holder) Check() error { return checkText("holder", MaxText, h.Name, h.Nu
 // Check validates the form of a, like Query.Check.
 func (a *Answer) Check() error {
 	code := func(s string) bool {
-		return s == "" || characters.Only(s, characters.Digits+characters.Lower+"-", maxCode)
+		return s == "" || characters.ConsistsOf(s, characters.Digits+characters.Lower+"-", maxCode)
 	}
 
 	outcomes := []Outcome{Answered, NotFound, NotAllowed, NotProvided, Malformed, Limited, TryLater}

@@ -107,24 +107,24 @@ func (a *Answer) Shown() ([]Shown, error) {
 const typeLength = 21
 
 func (l *Shown) check() error {
-	isType := len(l.Type) == typeLength && characters.Only(l.Type, characters.Digits+characters.Upper, typeLength)
+	isType := len(l.Type) == typeLength && characters.ConsistsOf(l.Type, characters.Digits+characters.Upper, typeLength)
 	if err := require(isType, "type", "a type code"); err != nil {
 		return err
 	}
 
 	_, notUSCC := identifier.ParseUSCC(l.Authority)
 	_, placed := identifier.HomeProvince(l.Authority)
-	isOtherCode := placed && characters.Only(l.Authority, characters.Digits+characters.Upper, MaxText)
+	isOtherCode := placed && characters.ConsistsOf(l.Authority, characters.Digits+characters.Upper, MaxText)
 	if err := require(notUSCC == nil || isOtherCode, "authority", "a code"); err != nil {
 		return err
 	}
 
-	isStatus := characters.Only(l.Status, characters.Lower+"-", maxCode)
+	isStatus := characters.ConsistsOf(l.Status, characters.Lower+"-", maxCode)
 	if err := require(isStatus, "status", "at most 64 of [a-z-]"); err != nil {
 		return err
 	}
 
-	isReason := l.Reason == "" || characters.Only(l.Reason, characters.Lower+"-", maxCode)
+	isReason := l.Reason == "" || characters.ConsistsOf(l.Reason, characters.Lower+"-", maxCode)
 	if err := require(isReason, "reason", "at most 64 of [a-z-]"); err != nil {
 		return err
 	}

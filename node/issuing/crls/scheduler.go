@@ -315,7 +315,7 @@ func faultText(err error) string { return printable(fmt.Sprintf("%.200s", err)) 
 
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {
-		if characters.Printable(r) {
+		if characters.IsPrintable(r) {
 			return r
 		}
 

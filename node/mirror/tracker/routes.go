@@ -107,7 +107,7 @@ func (h handler) report(c *route.Call) error {
 	}
 
 	if in.FormatVersion < 1 ||
-		!characters.Only(in.Release, characters.Lower+characters.Upper+characters.Digits+".+-~", maxRelease) {
+		!characters.ConsistsOf(in.Release, characters.Lower+characters.Upper+characters.Digits+".+-~", maxRelease) {
 		return trust.Refuse(trust.Malformed, "want the mirror's release and format version")
 	}
 

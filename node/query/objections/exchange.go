@@ -52,7 +52,7 @@ func readProgress(body []byte) (p progress, ok bool) {
 // another's objection.
 func (s *Service) newRecord(from trust.Province, filer string, f filing) (*record, error) {
 	if filer != Holders &&
-		(filer == "" || !characters.Only(filer, characters.Digits+characters.Upper, statuslog.MaxAuthorityBytes)) {
+		(filer == "" || !characters.ConsistsOf(filer, characters.Digits+characters.Upper, statuslog.MaxAuthorityBytes)) {
 		return nil, trust.BadField("authority", "want the code of an authority")
 	}
 

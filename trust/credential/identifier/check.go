@@ -29,5 +29,5 @@ func CheckCharacter(body string) (byte, bool) {
 
 const base36 = characters.Digits + characters.Upper
 
-func isDigits(s string) bool { return characters.Only(s, characters.Digits, len(s)) }
-func isBase36(s string) bool { return characters.Only(s, base36, len(s)) }
+func isDigits(s string) bool { return characters.ConsistsOf(s, characters.Digits, len(s)) }
+func isBase36(s string) bool { return characters.ConsistsOf(s, base36, len(s)) }

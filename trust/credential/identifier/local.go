@@ -53,9 +53,9 @@ func ParseName(text string) (Name, error) {
 	parts := strings.Split(rest, ":")
 	if len(parts) != 3 ||
 		len(parts[0]) != typeLength ||
-		!characters.Only(parts[0], alphabet, typeLength) ||
-		(parts[1] != "" && !characters.Only(parts[1], alphabet, maxIssuerLength)) ||
-		!characters.Only(parts[2], alphabet+"-_/", maxSerialLength) {
+		!characters.ConsistsOf(parts[0], alphabet, typeLength) ||
+		(parts[1] != "" && !characters.ConsistsOf(parts[1], alphabet, maxIssuerLength)) ||
+		!characters.ConsistsOf(parts[2], alphabet+"-_/", maxSerialLength) {
 		return Name{}, errInvalidLocalName
 	}
 

@@ -21,7 +21,7 @@ type USCC string
 // codes have been issued.
 func ParseUSCC(s string) (USCC, error) {
 	const kind = "unified social credit code"
-	if len(s) != usccLength || !isDigits(s[2:8]) || !characters.Only(s, usccAlphabet, usccLength) {
+	if len(s) != usccLength || !isDigits(s[2:8]) || !characters.ConsistsOf(s, usccAlphabet, usccLength) {
 		return "", &RefusedError{MalformedCode, kind}
 	}
 

@@ -127,7 +127,7 @@ func attributeText(oid stdasn1.ObjectIdentifier, tag asn1.Tag, value []byte) str
 		switch {
 		case i == maxValueRunes:
 			return name + "=" + b.String() + "…"
-		case !characters.Printable(r):
+		case !characters.IsPrintable(r):
 			r = utf8.RuneError
 		case strings.ContainsRune(`,+"\<>;=`, r):
 			b.WriteByte('\\')

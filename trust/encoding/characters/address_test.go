@@ -27,7 +27,7 @@ func TestValidHTTPS(t *testing.T) {
 		"https://[::2:3:4:5:6:7:8]",
 		"https://" + long + "." + long + "." + long + "." + long[:61],
 	} {
-		if !characters.ValidHTTPS(s) {
+		if !characters.IsHTTPSURL(s) {
 			t.Errorf("ValidHTTPS(%q) = false, want true", s)
 		}
 	}
@@ -90,7 +90,7 @@ func TestValidHTTPS(t *testing.T) {
 		"https://trust.example/[a]",
 		"https://trust.example\n",
 	} {
-		if characters.ValidHTTPS(s) {
+		if characters.IsHTTPSURL(s) {
 			t.Errorf("ValidHTTPS(%q) = true, want false", s)
 		}
 	}

@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// forbidden lists the inclusive ranges that display text must not contain, in ascending order:
-// invisible, formatting and private-use characters, and noncharacters. Unassigned code points are
-// allowed, because Unicode adds rare name characters nearly every year.
-var forbidden = [][2]rune{
+// forbiddenRanges lists the inclusive ranges that display text must not contain, in ascending
+// order: invisible, formatting and private-use characters, and noncharacters. Unassigned code
+// points are allowed, because Unicode adds rare name characters nearly every year.
+var forbiddenRanges = [][2]rune{
 	{0x0000, 0x001f}, {0x007f, 0x00a0}, // control characters, no-break space
 	{0x00ad, 0x00ad}, {0x034f, 0x034f}, // soft hyphen, grapheme joiner
 	// format characters
@@ -26,17 +26,17 @@ var forbidden = [][2]rune{
 	{0xe01f0, 0x10ffff}, // the same, and private use; the Han variation selectors before this range are allowed
 }
 
-// Printable reports whether display text may contain r.
-func Printable(r rune) bool {
-	i, exact := slices.BinarySearchFunc(forbidden, r, func(in [2]rune, r rune) int { return int(in[0]) - int(r) })
-	return r >= 0 && r <= 0x10ffff && !exact && (i == 0 || r > forbidden[i-1][1])
+// IsPrintable reports whether display text may contain r.
+func IsPrintable(r rune) bool {
+	i, exact := slices.BinarySearchFunc(forbiddenRanges, r, func(span [2]rune, r rune) int { return int(span[0]) - int(r) })
+	return r >= 0 && r <= 0x10ffff && !exact && (i == 0 || r > forbiddenRanges[i-1][1])
 }
 
-// Unprintable returns the first character of s that Printable rejects, if any. It reports invalid
-// UTF-8 as U+FFFD.
-func Unprintable(s string) (r rune, found bool) {
+// FindUnprintable returns the first character of s that IsPrintable rejects, if any. It reports
+// invalid UTF-8 as U+FFFD.
+func FindUnprintable(s string) (r rune, found bool) {
 	for _, r := range s {
-		if !Printable(r) {
+		if !IsPrintable(r) {
 			return r, true
 		}
 	}
@@ -44,10 +44,11 @@ func Unprintable(s string) (r rune, found bool) {
 	return 0, false
 }
 
-// Spaced reports whether s begins or ends with one of the two spaces that Printable allows.
-func Spaced(s string) bool { return strings.Trim(s, " \u3000") != s }
+// HasSurroundingSpace reports whether s begins or ends with one of the two spaces that IsPrintable
+// allows.
+func HasSurroundingSpace(s string) bool { return strings.Trim(s, " \u3000") != s }
 
-// Character sets for Only.
+// Character sets for ConsistsOf.
 const (
 	Digits       = "0123456789"
 	Upper        = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -55,7 +56,7 @@ const (
 	Alphanumeric = Digits + Upper + Lower
 )
 
-// Only reports whether s consists of 1 to maxLen characters of the ASCII set.
-func Only(s, set string, maxLen int) bool {
+// ConsistsOf reports whether s consists of 1 to maxLen characters from set, which must be ASCII.
+func ConsistsOf(s, set string, maxLen int) bool {
 	return s != "" && len(s) <= maxLen && strings.TrimLeft(s, set) == ""
 }

@@ -27,7 +27,7 @@ func TestPrintable(t *testing.T) {
 		"not assigned in the first plane": "\u0378\U0001fbff",
 	}
 	for name, s := range allowed {
-		if r, found := characters.Unprintable(s); found {
+		if r, found := characters.FindUnprintable(s); found {
 			t.Errorf("%s: Unprintable(%q) = %U, want none", name, s, r)
 		}
 	}
@@ -59,18 +59,18 @@ func TestPrintable(t *testing.T) {
 		"last":                    utf8.MaxRune,
 	}
 	for name, r := range forbidden {
-		if characters.Printable(r) {
+		if characters.IsPrintable(r) {
 			t.Errorf("%s: Printable(%U) = true, want false", name, r)
 		}
 	}
 
 	for _, r := range []rune{-1, utf8.MaxRune + 1, 0xd800} {
-		if characters.Printable(r) {
+		if characters.IsPrintable(r) {
 			t.Errorf("Printable(%#x) = true, want false: it is no character", r)
 		}
 	}
 
-	if r, found := characters.Unprintable("a\xffb"); !found || r != utf8.RuneError {
+	if r, found := characters.FindUnprintable("a\xffb"); !found || r != utf8.RuneError {
 		t.Errorf("Unprintable(bad UTF-8) = %U, %v, want U+FFFD", r, found)
 	}
 }
@@ -81,7 +81,7 @@ func TestPrintableCount(t *testing.T) {
 	n := 0
 	sum := uint64(0)
 	for r := rune(0); r <= utf8.MaxRune; r++ {
-		if characters.Printable(r) {
+		if characters.IsPrintable(r) {
 			n++
 			sum += uint64(r)
 		}

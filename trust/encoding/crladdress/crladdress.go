@@ -39,7 +39,7 @@ func Parse(s string) (Address, error) {
 		return Address{}, fmt.Errorf("an address of %d bytes, want at most %d", len(s), MaxBytes)
 	}
 
-	if _, found := characters.Unprintable(s); found || !utf8.ValidString(s) {
+	if _, found := characters.FindUnprintable(s); found || !utf8.ValidString(s) {
 		return Address{}, errors.New("the address has unprintable characters")
 	}
 
@@ -51,7 +51,7 @@ func Parse(s string) (Address, error) {
 	end := strings.IndexAny(rest+"/", "/?")
 	host := lower(rest[:end])
 	rest = strings.TrimPrefix(rest[end:], "/")
-	if !characters.ValidHTTPS("https://" + host) {
+	if !characters.IsHTTPSURL("https://" + host) {
 		return Address{}, errors.New("want a host name or an IP address, with an optional port and without a user")
 	}
 
@@ -62,7 +62,7 @@ func Parse(s string) (Address, error) {
 
 	path, _, _ := strings.Cut(rest, "?")
 	dn, ok := charset.Decode(unescape(path, '%'))
-	_, unprintable := characters.Unprintable(dn)
+	_, unprintable := characters.FindUnprintable(dn)
 	rdns := split(dn)
 	isDN := ok && !unprintable && rdns != nil
 	if scheme != "ldap" {
@@ -138,7 +138,7 @@ func split(dn string) (rdns []string) {
 			i += quotedLength(dn[i+1:])
 		case i == len(dn) || dn[i] == ',':
 			kind, value, ok := strings.Cut(dn[start:i], "=")
-			if kind = strings.Trim(kind, " "); !ok || !characters.Only(kind, characters.Alphanumeric+".-", MaxBytes) {
+			if kind = strings.Trim(kind, " "); !ok || !characters.ConsistsOf(kind, characters.Alphanumeric+".-", MaxBytes) {
 				return nil
 			}
 

@@ -17,7 +17,7 @@ func pathOf(path []step) string {
 		switch {
 		case s.index >= 0:
 			fmt.Fprintf(&b, "[%d]", s.index)
-		case characters.Only(string(s.name), characters.Alphanumeric+"_", 60):
+		case characters.ConsistsOf(string(s.name), characters.Alphanumeric+"_", 60):
 			if b.Len() > 0 {
 				b.WriteByte('.')
 			}

@@ -130,7 +130,7 @@ func checkSupplyPoints(points []string) error {
 			return trust.BadField(at, "%d bytes, want at most %d", len(point), MaxURLBytes)
 		}
 
-		if !characters.ValidHTTPS(point) {
+		if !characters.IsHTTPSURL(point) {
 			return trust.BadField(at, "%.100q, want an https address without user and fragment", point)
 		}
 
@@ -166,14 +166,14 @@ func checkStatusKeys(at string, keys []StatusKey, place map[trust.KeyID]string) 
 }
 
 func validID(s string) bool {
-	return characters.Only(s, characters.Digits+characters.Lower+".-", MaxIDBytes)
+	return characters.ConsistsOf(s, characters.Digits+characters.Lower+".-", MaxIDBytes)
 }
 
 func validFormat(s string) bool {
-	return characters.Only(s, characters.Alphanumeric+".-+", MaxFormatBytes)
+	return characters.ConsistsOf(s, characters.Alphanumeric+".-+", MaxFormatBytes)
 }
 
 // validSubject accepts an organization code as found in certificates, or an SM3 in hexadecimal.
 func validSubject(s string) bool {
-	return characters.Only(s, characters.Alphanumeric+"-", maxSubjectBytes)
+	return characters.ConsistsOf(s, characters.Alphanumeric+"-", maxSubjectBytes)
 }

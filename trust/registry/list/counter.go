@@ -55,8 +55,8 @@ func (c CounterFields) Check() error {
 	}
 
 	return checkSet(at, folded, MaxCounterFields, func(name string) bool {
-		_, unprintable := characters.Unprintable(name)
-		return name != "" && len(name) <= maxFieldName && !characters.Spaced(name) && !unprintable
+		_, unprintable := characters.FindUnprintable(name)
+		return name != "" && len(name) <= maxFieldName && !characters.HasSurroundingSpace(name) && !unprintable
 	})
 }
 

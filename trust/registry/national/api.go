@@ -71,7 +71,7 @@ func (a *API) Check(at string) error {
 func validAPIAddress(s string) bool {
 	scheme, host, _ := strings.Cut(s, "://")
 	return (scheme == "http" || scheme == "https") && len(s) <= MaxAddressBytes &&
-		!strings.ContainsAny(host, "/?") && characters.ValidHTTPS("https://"+host)
+		!strings.ContainsAny(host, "/?") && characters.IsHTTPSURL("https://"+host)
 }
 
 // lines describes a, which may be nil, for Diff.

@@ -207,7 +207,7 @@ func (c Catalogue) indexNames() map[string]int {
 func nameKey(name string) string {
 	return strings.TrimPrefix(strings.Map(func(r rune) rune {
 		switch {
-		case r == ' ' || r == '\u3000' || !characters.Printable(r):
+		case r == ' ' || r == '\u3000' || !characters.IsPrintable(r):
 			return -1
 		case r >= 'A' && r <= 'Z':
 			return r + 'a' - 'A'

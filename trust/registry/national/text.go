@@ -42,11 +42,11 @@ func checkText(at, s string, maxRunes int) error {
 		return trust.BadField(at, "is not UTF-8")
 	}
 
-	if r, found := characters.Unprintable(s); found {
+	if r, found := characters.FindUnprintable(s); found {
 		return trust.BadField(at, "contains the unprintable character %U", r)
 	}
 
-	if characters.Spaced(s) {
+	if characters.HasSurroundingSpace(s) {
 		return trust.BadField(at, "begins or ends with space")
 	}
 
@@ -70,7 +70,7 @@ func CheckPeers(at string, peers []Peer) error {
 	seen := make(map[string]bool, len(peers))
 	for i, peer := range peers {
 		here := fmt.Sprintf("%s[%d]", at, i)
-		if !characters.Only(peer.ID, characters.Alphanumeric, MaxPeerIDBytes) {
+		if !characters.ConsistsOf(peer.ID, characters.Alphanumeric, MaxPeerIDBytes) {
 			return trust.BadField(here+".id", "%.40q, want 1 to %d letters and digits", peer.ID, MaxPeerIDBytes)
 		}
 

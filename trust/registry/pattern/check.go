@@ -69,7 +69,7 @@ func (o Outside) Check(at string) error {
 
 // Check validates p. Refusals are those of CheckPatterns.
 func (p Pattern) Check(at string) error {
-	if !characters.Only(p.ID, characters.Digits+characters.Lower+".-", MaxID) {
+	if !characters.ConsistsOf(p.ID, characters.Digits+characters.Lower+".-", MaxID) {
 		return trust.BadField(at+".id", "%.40q, want 1 to %d of a-z, 0-9, . and -", p.ID, MaxID)
 	}
 
@@ -106,7 +106,7 @@ func (p Pattern) Check(at string) error {
 }
 
 func checkName(at, s string) error {
-	if s == "" || len(s) > MaxName || !Text.spells(s) || characters.Spaced(s) {
+	if s == "" || len(s) > MaxName || !Text.spells(s) || characters.HasSurroundingSpace(s) {
 		return trust.BadField(at, "want 1 to %d bytes of printable text without space at either end", MaxName)
 	}
 
@@ -131,8 +131,8 @@ func checkStart(at, start string) error {
 	case strings.Contains(lower, "ht1:"), strings.ContainsAny(start[:1], `{["`):
 		return trust.BadField(at, "is that of a signed credential or of JSON, which are never read as such a code")
 	case !isAddress && (strings.HasPrefix("https://", lower) || strings.HasPrefix("http://", lower)),
-		isAddress && !(closed && characters.Only(scheme, characters.Lower, MaxStart) &&
-			characters.Only(host, characters.Digits+characters.Lower+".-:", MaxStart)):
+		isAddress && !(closed && characters.ConsistsOf(scheme, characters.Lower, MaxStart) &&
+			characters.ConsistsOf(host, characters.Digits+characters.Lower+".-:", MaxStart)):
 		return trust.BadField(
 			at,
 			"want an address in lower case up to the / after its host at least, such as https://s.sh.gov.cn/",

@@ -69,7 +69,7 @@ func (a Alphabet) spells(s string) bool {
 	case ASCII:
 		return !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' })
 	case Text:
-		_, found := characters.Unprintable(s)
+		_, found := characters.FindUnprintable(s)
 		return !found
 	}
 
