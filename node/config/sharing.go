@@ -86,7 +86,7 @@ func (s *Sharing) check(p *problems) {
 }
 
 func checkCharset(p *problems, key, label string) {
-	if _, known := charset.Named(label); !known {
+	if _, known := charset.Lookup(label); !known {
 		p.add(key, "%.20q, want utf-8, gb18030 or gbk", label)
 	}
 }

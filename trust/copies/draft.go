@@ -64,11 +64,11 @@ func (d *draft) parseFile(path string) *etree.Element {
 	data, _ := d.original.File(path)
 	doc := etree.NewDocument()
 	doc.ReadSettings.CharsetReader = func(label string, r io.Reader) (io.Reader, error) {
-		if _, ok := charset.Named(label); !ok {
+		if _, ok := charset.Lookup(label); !ok {
 			return r, nil // the decoder rejects invalid UTF-8
 		}
 
-		return charset.Reader(label, r)
+		return charset.NewReader(label, r)
 	}
 
 	if doc.ReadFromBytes(data) != nil {

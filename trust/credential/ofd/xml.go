@@ -78,7 +78,7 @@ func scanXMLWithTextLimit(data []byte, b *budget.Budget, description string, tex
 	}
 
 	decoder := xml.NewDecoder(bytes.NewReader(bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))))
-	decoder.CharsetReader = charset.Reader
+	decoder.CharsetReader = charset.NewReader
 	var openElements []element
 	var elementPath []byte // the path of the innermost open element
 	elementCount := 0

@@ -1,9 +1,9 @@
 // Package charset decodes text that Chinese systems write in GB 18030, GBK, GB 2312 or UTF-16
 // instead of UTF-8. Guess determines the encoding of a file that declares none.
 //
-// A successful result is valid UTF-8 with exactly the characters of the input. Invalid bytes fail
-// and nothing is replaced, because a replacement character in a name or an identifier would
-// silently make it another one.
+// A successful result is valid UTF-8 with exactly the characters of the input. Invalid bytes make
+// decoding fail and are never replaced, because a replacement character would silently turn a name
+// or an identifier into a different one.
 package charset
 
 import (
@@ -23,16 +23,16 @@ type Encoding uint8
 // The encodings.
 const (
 	UTF8 Encoding = iota
-	// the edition of 2022
+	// GB18030 is the 2022 edition of GB 18030.
 	GB18030
-	// GB 18030 and the byte 80, which Windows writes for €; programs that declare GBK or GB 2312
-	// often write more
+	// GBK is GB 18030 plus the byte 0x80, which Windows writes for €. Programs that declare GBK or
+	// GB 2312 often write characters outside those sets.
 	GBK
 )
 
-// Named returns the encoding with a label such as GBK, in any letter case. ok is false if there is
+// Lookup returns the encoding with a label such as GBK, in any letter case. ok is false if there is
 // none.
-func Named(label string) (e Encoding, ok bool) {
+func Lookup(label string) (e Encoding, ok bool) {
 	switch strings.ToLower(label) {
 	case "utf-8", "utf8", "us-ascii", "ascii":
 		return UTF8, true
@@ -58,8 +58,8 @@ func (e Encoding) Decode(b []byte) (text string, ok bool) {
 	return string(b), true
 }
 
-// Decode reads a value that must be UTF-8, and in which some programs write GB 18030. ok is false
-// if b is neither.
+// Decode reads a value that is supposed to be UTF-8, but that some programs write in GB 18030. ok
+// is false if b is neither.
 func Decode(b []byte) (text string, ok bool) {
 	if text, ok = UTF8.Decode(b); ok {
 		return text, true
@@ -108,17 +108,17 @@ func DecodeASN1(tag asn1.Tag, value []byte) (text string, ok bool) {
 	return Guess(value).Decode(value)
 }
 
-var errXML = errors.New("the encoding is unknown, wrong, or declared twice")
+var errXMLEncoding = errors.New("the encoding is unknown, wrong, or declared twice")
 
-// decoded is the rest of an XML file, in UTF-8.
-type decoded struct{ *strings.Reader }
+// A decodedReader reads the rest of an XML file, already converted to UTF-8.
+type decodedReader struct{ *strings.Reader }
 
-// Reader is a CharsetReader for encoding/xml. It reads all of input at once, so the caller must
+// NewReader is a CharsetReader for encoding/xml. It reads all of input at once, so the caller must
 // bound its size.
-func Reader(label string, input io.Reader) (io.Reader, error) {
-	e, known := Named(label)
-	if _, twice := input.(decoded); twice || !known {
-		return nil, errXML
+func NewReader(label string, input io.Reader) (io.Reader, error) {
+	e, isKnown := Lookup(label)
+	if _, alreadyDecoded := input.(decodedReader); alreadyDecoded || !isKnown {
+		return nil, errXMLEncoding
 	}
 
 	b, err := io.ReadAll(input)
@@ -128,8 +128,8 @@ func Reader(label string, input io.Reader) (io.Reader, error) {
 
 	text, ok := e.Decode(b)
 	if !ok {
-		return nil, errXML
+		return nil, errXMLEncoding
 	}
 
-	return decoded{strings.NewReader(text)}, nil
+	return decodedReader{strings.NewReader(text)}, nil
 }

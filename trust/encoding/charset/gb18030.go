@@ -10,17 +10,17 @@ import (
 
 // The codes of GB 18030 are numbered in order: first those of two bytes, then those of four.
 const (
-	twoByteCodes = 126 * 190
-	basicCodes   = twoByteCodes + 39420  // all codes of the basic plane
-	firstBeyond  = twoByteCodes + 189000 // the number of 90 30 81 30, which is U+10000
+	twoByteCodeCount       = 126 * 190
+	basicPlaneCodeCount    = twoByteCodeCount + 39420
+	firstSupplementaryCode = twoByteCodeCount + 189000 // the number of 90 30 81 30, which is U+10000
 )
 
 // corrections lists the runs of codes, outside the user-defined areas, that x/text loses or maps as
 // older editions did. The source is GB 18030-2022, as OpenJDK implements it.
 var corrections = []struct {
-	code  string
-	first uint16
-	count int
+	firstCode string
+	firstRune uint16
+	count     int
 }{
 	{"\xa2\xab", 0xe766, 6},
 	{"\xa2\xe4", 0xe76d, 1},
@@ -73,14 +73,14 @@ var corrections = []struct {
 	{"\x84\x31\x82\x39", 0xe790, 7},
 }
 
-// userDefined lists the areas that map to U+E000 and onwards: first and last lead byte, first and
-// last trail byte.
-var userDefined = [][4]int{{0xaa, 0xaf, 0xa1, 0xfe}, {0xf8, 0xfe, 0xa1, 0xfe}, {0xa1, 0xa7, 0x40, 0xa0}}
+// userDefinedAreas lists the areas that map to U+E000 and onwards: first and last lead byte, first
+// and last trail byte.
+var userDefinedAreas = [][4]int{{0xaa, 0xaf, 0xa1, 0xfe}, {0xf8, 0xfe, 0xa1, 0xfe}, {0xa1, 0xa7, 0x40, 0xa0}}
 
-// basicPlane returns the character of each code, by its number.
-var basicPlane = sync.OnceValue(func() []uint16 {
+// basicPlaneTable returns the character of each code, by its number.
+var basicPlaneTable = sync.OnceValue(func() []uint16 {
 	var codes []byte
-	for n := range twoByteCodes {
+	for n := range twoByteCodeCount {
 		trail := 0x40 + n%190
 		if trail >= 0x7f {
 			trail++
@@ -89,76 +89,76 @@ var basicPlane = sync.OnceValue(func() []uint16 {
 		codes = append(codes, byte(0x81+n/190), byte(trail), '\n')
 	}
 
-	for n := range basicCodes - twoByteCodes {
+	for n := range basicPlaneCodeCount - twoByteCodeCount {
 		codes = append(codes, byte(0x81+n/12600), byte('0'+n/1260%10), byte(0x81+n/10%126), byte('0'+n%10), '\n')
 	}
 
 	text, _ := simplifiedchinese.GB18030.NewDecoder().Bytes(codes) // it never fails, but writes U+FFFD
-	table := make([]uint16, 0, basicCodes)
+	table := make([]uint16, 0, basicPlaneCodeCount)
 	for line := range bytes.Lines(text) {
 		r, _ := utf8.DecodeRune(line)
 		table = append(table, uint16(r))
 	}
 
-	correct(table)
+	applyCorrections(table)
 	return table
 })
 
-func correct(table []uint16) {
-	private := uint16(0xe000)
-	for _, area := range userDefined {
+func applyCorrections(table []uint16) {
+	nextPrivateUse := uint16(0xe000)
+	for _, area := range userDefinedAreas {
 		for lead := area[0]; lead <= area[1]; lead++ {
 			for trail := area[2]; trail <= area[3]; trail++ {
-				if n, size := number([]byte{byte(lead), byte(trail)}); size > 0 {
-					table[n] = private
-					private++
+				if n, size := codeNumber([]byte{byte(lead), byte(trail)}); size > 0 {
+					table[n] = nextPrivateUse
+					nextPrivateUse++
 				}
 			}
 		}
 	}
 
 	for _, run := range corrections {
-		n, _ := number([]byte(run.code))
+		n, _ := codeNumber([]byte(run.firstCode))
 		for i := range run.count {
-			table[n+i] = run.first + uint16(i)
+			table[n+i] = run.firstRune + uint16(i)
 		}
 	}
 }
 
-// number returns the number and the length of the code at the start of b. size is 0 if there is no
-// code of two or four bytes.
-func number(b []byte) (n, size int) {
-	lead := func(i int) bool { return i < len(b) && 0x81 <= b[i] && b[i] <= 0xfe }
-	digit := func(i int) bool { return i < len(b) && '0' <= b[i] && b[i] <= '9' }
+// codeNumber returns the number and the length of the code at the start of b. size is 0 if there is
+// no code of two or four bytes.
+func codeNumber(b []byte) (n, size int) {
+	isLead := func(i int) bool { return i < len(b) && 0x81 <= b[i] && b[i] <= 0xfe }
+	isDigit := func(i int) bool { return i < len(b) && '0' <= b[i] && b[i] <= '9' }
 	switch {
-	case !lead(0) || len(b) < 2:
+	case !isLead(0) || len(b) < 2:
 	case 0x40 <= b[1] && b[1] <= 0x7e:
 		return int(b[0]-0x81)*190 + int(b[1]-0x40), 2
 	case 0x80 <= b[1] && b[1] <= 0xfe:
 		return int(b[0]-0x81)*190 + int(b[1]-0x41), 2
-	case digit(1) && lead(2) && digit(3):
-		return twoByteCodes + int(b[0]-0x81)*12600 + int(b[1]-'0')*1260 + int(b[2]-0x81)*10 + int(b[3]-'0'), 4
+	case isDigit(1) && isLead(2) && isDigit(3):
+		return twoByteCodeCount + int(b[0]-0x81)*12600 + int(b[1]-'0')*1260 + int(b[2]-0x81)*10 + int(b[3]-'0'), 4
 	}
 
 	return 0, 0
 }
 
-func decodeGB(b []byte, euro bool) (text string, ok bool) {
+func decodeGB(b []byte, allowEuro bool) (text string, ok bool) {
 	out := make([]byte, 0, len(b))
 	for len(b) > 0 {
-		n, size := number(b)
+		n, size := codeNumber(b)
 		var r rune
 		switch {
 		case b[0] < utf8.RuneSelf:
 			r = rune(b[0])
 			size = 1
-		case b[0] == 0x80 && euro:
+		case b[0] == 0x80 && allowEuro:
 			r = '€'
 			size = 1
-		case size > 0 && n < basicCodes:
-			r = rune(basicPlane()[n])
-		case firstBeyond <= n && n-firstBeyond <= utf8.MaxRune-0x10000:
-			r = rune(0x10000 + n - firstBeyond)
+		case size > 0 && n < basicPlaneCodeCount:
+			r = rune(basicPlaneTable()[n])
+		case firstSupplementaryCode <= n && n-firstSupplementaryCode <= utf8.MaxRune-0x10000:
+			r = rune(0x10000 + n - firstSupplementaryCode)
 		default:
 			return "", false
 		}

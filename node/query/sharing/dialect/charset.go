@@ -28,7 +28,7 @@ func CharsetOf(h http.Header) string {
 // ISO-8859-1, the text must be UTF-8 and must not look like GBK. After a failure the result serves
 // only to find the sender's token.
 func (r *Reader) Decode(b []byte) string {
-	encoding, declared := charset.Named(r.Charset)
+	encoding, declared := charset.Lookup(r.Charset)
 	text, ok := encoding.Decode(b)
 	if !ok || (!declared && charset.Guess(b) != charset.UTF8) {
 		r.Note("wrong-charset", true)
