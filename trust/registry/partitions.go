@@ -128,7 +128,7 @@ func findForeign(all []*CRLPartition) {
 	for _, p := range all {
 		for _, address := range p.Addresses {
 			point := crladdress.PointOf(address)
-			otherEntry := point.IsEntry() && slices.ContainsFunc(p.points, crladdress.Point.IsEntry)
+			otherEntry := point.IsDirectoryEntry() && slices.ContainsFunc(p.points, crladdress.Point.IsDirectoryEntry)
 			if !slices.Contains(p.points, point) && (otherEntry || taken[partitionID{p.CA, point}]) {
 				p.Foreign = append(p.Foreign, address)
 			}

@@ -99,7 +99,7 @@ func readDistributionPoints(value cryptobyte.String, issuer []byte) (names point
 func resolveLDAPEntry(uri string, dirNames []string) string {
 	for _, dn := range dirNames {
 		if a, err := crladdress.Parse(uri); err == nil {
-			if entry, ok := a.Below(dn); ok {
+			if entry, ok := a.DescendantAddress(dn); ok {
 				return entry
 			}
 		}

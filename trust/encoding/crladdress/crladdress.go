@@ -2,8 +2,8 @@
 // them in their CRL distribution points: LDAP URLs (RFC 4516) and HTTP URLs.
 //
 // Real certificates violate both syntaxes, and rejecting their addresses would leave their
-// revocations unknown. So it accepts any letter case, unescaped blanks and Chinese, and HTTP URLs
-// in LDAP's syntax (docs/formats/crl.md). It fetches nothing.
+// revocations unknown. The package therefore accepts any letter case, unescaped spaces and Chinese,
+// and HTTP URLs in LDAP's syntax (docs/formats/crl.md). It fetches nothing.
 package crladdress
 
 import (
@@ -25,7 +25,7 @@ const MaxBytes = 512
 // speak either protocol.
 type Address struct {
 	Host string // HOST:PORT in lower case, with the scheme's default port if the address has none
-	URL  string // for an HTTP request, escaped as RFC 3986 demands
+	URL  string // for an HTTP request, escaped as RFC 3986 requires
 	LDAP bool
 	DN   string // the LDAP entry (RFC 4514), in UTF-8; empty for the root of the directory
 }
@@ -33,7 +33,7 @@ type Address struct {
 var defaultPorts = map[string]string{"ldap": "389", "http": "80", "https": "443"}
 
 // Parse reads an ldap, http or https address. It ignores the attributes, scope and filter of an
-// LDAP URL, because the entry decides.
+// LDAP URL, because the entry alone identifies the CRL.
 func Parse(s string) (Address, error) {
 	if len(s) > MaxBytes {
 		return Address{}, fmt.Errorf("an address of %d bytes, want at most %d", len(s), MaxBytes)
@@ -44,49 +44,50 @@ func Parse(s string) (Address, error) {
 	}
 
 	scheme, rest, _ := strings.Cut(strings.Trim(s, " "), "://")
-	if scheme = lower(scheme); defaultPorts[scheme] == "" {
+	if scheme = toLowerASCII(scheme); defaultPorts[scheme] == "" {
 		return Address{}, errors.New("want an address that starts with ldap://, http:// or https://")
 	}
 
 	end := strings.IndexAny(rest+"/", "/?")
-	host := lower(rest[:end])
+	host := toLowerASCII(rest[:end])
 	rest = strings.TrimPrefix(rest[end:], "/")
 	if !characters.IsHTTPSURL("https://" + host) {
 		return Address{}, errors.New("want a host name or an IP address, with an optional port and without a user")
 	}
 
-	a := Address{Host: host}
+	addr := Address{Host: host}
 	if strings.LastIndexByte(host, ':') <= strings.LastIndexByte(host, ']') {
-		a.Host += ":" + defaultPorts[scheme]
+		addr.Host += ":" + defaultPorts[scheme]
 	}
 
 	path, _, _ := strings.Cut(rest, "?")
 	dn, ok := charset.Decode(unescape(path, '%'))
 	_, unprintable := characters.FindUnprintable(dn)
-	rdns := split(dn)
+	rdns := splitDN(dn)
 	isDN := ok && !unprintable && rdns != nil
 	if scheme != "ldap" {
-		a.URL = scheme + "://" + host + "/" + escape(rest)
+		addr.URL = scheme + "://" + host + "/" + escape(rest)
 		isDN = isDN && scheme == "http" && len(rdns) > 1
 	} else if !isDN && path != "" {
 		return Address{}, errors.New("want the name of an LDAP entry after the host, such as cn=crl1,o=CA,c=CN")
 	}
 
-	if a.LDAP = isDN || scheme == "ldap"; a.LDAP {
-		a.DN = dn
+	if addr.LDAP = isDN || scheme == "ldap"; addr.LDAP {
+		addr.DN = dn
 	}
 
-	return a, nil
+	return addr, nil
 }
 
 // A Point identifies a distribution point, however an address or a certificate spells it.
 // docs/formats/crl.md specifies it.
 type Point string
 
-// IsEntry reports whether p is an entry of a directory, and not a file on a server.
-func (p Point) IsEntry() bool { return !strings.Contains(string(p), "//") }
+// IsDirectoryEntry reports whether p is an entry of a directory, and not a file on a server.
+func (p Point) IsDirectoryEntry() bool { return !strings.Contains(string(p), "//") }
 
-// Point returns the distribution point that a names. That of an LDAP entry is the same on every server.
+// Point returns the distribution point that a names. The point of an LDAP entry is the same on
+// every server.
 func (a Address) Point() Point {
 	if a.DN != "" {
 		return PointOfDN(a.DN)
@@ -97,7 +98,7 @@ func (a Address) Point() Point {
 	return Point("//" + a.Host + "/" + string(unescape(rest, '%')))
 }
 
-// PointOf returns the distribution point of a URI. One that Parse refuses is its own point.
+// PointOf returns the distribution point of a URI. A URI that Parse refuses is its own point.
 func PointOf(uri string) Point {
 	a, err := Parse(uri)
 	if err != nil {
@@ -110,16 +111,16 @@ func PointOf(uri string) Point {
 // PointOfDN returns the distribution point with a distinguished name. CAs write the parts of a name
 // in either order, so it sorts them.
 func PointOfDN(dn string) Point {
-	rdns := split(dn)
+	rdns := splitDN(dn)
 	slices.Sort(rdns)
 	return Point(strings.Join(rdns, "\x00"))
 }
 
-// Below returns the address of the entry dn on a's server. It reports false unless a is an LDAP
-// address of an entry above dn.
-func (a Address) Below(dn string) (string, bool) {
-	base := split(a.DN)
-	entry := split(dn)
+// DescendantAddress returns the address of the entry dn on a's server. It reports false unless a is
+// an LDAP address of an entry above dn.
+func (a Address) DescendantAddress(dn string) (string, bool) {
+	base := splitDN(a.DN)
+	entry := splitDN(dn)
 	if a.URL != "" || len(entry) <= len(base) || !slices.Equal(base, entry[len(entry)-len(base):]) {
 		return "", false
 	}
@@ -127,9 +128,9 @@ func (a Address) Below(dn string) (string, bool) {
 	return "ldap://" + a.Host + "/" + strings.NewReplacer("%", "%25", "?", "%3F").Replace(dn), true
 }
 
-// split returns the parts of a distinguished name as type=value: unescaped, in lower case, with
-// single blanks between words. It returns nil if dn is not such a name.
-func split(dn string) (rdns []string) {
+// splitDN returns the parts of a distinguished name as type=value: unescaped, in lower case, with
+// single spaces between words. It returns nil if dn is not such a name.
+func splitDN(dn string) (rdns []string) {
 	for start, i := 0, 0; i <= len(dn); i++ {
 		switch {
 		case i+1 < len(dn) && dn[i] == '\\':
@@ -137,8 +138,8 @@ func split(dn string) (rdns []string) {
 		case i < len(dn) && dn[i] == '=':
 			i += quotedLength(dn[i+1:])
 		case i == len(dn) || dn[i] == ',':
-			kind, value, ok := strings.Cut(dn[start:i], "=")
-			if kind = strings.Trim(kind, " "); !ok || !characters.ConsistsOf(kind, characters.Alphanumeric+".-", MaxBytes) {
+			attrType, value, ok := strings.Cut(dn[start:i], "=")
+			if attrType = strings.Trim(attrType, " "); !ok || !characters.ConsistsOf(attrType, characters.Alphanumeric+".-", MaxBytes) {
 				return nil
 			}
 
@@ -147,7 +148,7 @@ func split(dn string) (rdns []string) {
 			}
 
 			words := strings.FieldsFunc(string(unescape(value, '\\')), func(r rune) bool { return r == ' ' })
-			rdns = append(rdns, lower(kind+"="+strings.Join(words, " ")))
+			rdns = append(rdns, toLowerASCII(attrType+"="+strings.Join(words, " ")))
 			start = i + 1
 		}
 	}
@@ -155,8 +156,8 @@ func split(dn string) (rdns []string) {
 	return rdns
 }
 
-// quotedLength returns the length of s up to and including the closing mark if s starts with a
-// value in quotation marks, and else 0. Such a value may contain commas (RFC 2253, 4).
+// quotedLength returns the length of s up to and including the closing quote if s starts with a
+// quoted value, and 0 otherwise. Such a value may contain commas (RFC 2253, 4).
 func quotedLength(s string) int {
 	rest, ok := strings.CutPrefix(strings.TrimLeft(s, " "), `"`)
 	for i := len(s) - len(rest); ok && i < len(s); i++ {
@@ -171,17 +172,17 @@ func quotedLength(s string) int {
 	return 0
 }
 
-// unescape replaces mark and two hexadecimal digits by that byte. Otherwise a backslash quotes the
-// next byte, and a percent sign stays.
-func unescape(s string, mark byte) []byte {
+// unescape decodes each escapeChar that is followed by two hexadecimal digits. Without the digits,
+// a backslash quotes the next byte, and a percent sign is kept.
+func unescape(s string, escapeChar byte) []byte {
 	var out []byte
 	for i := 0; i < len(s); i++ {
 		c := s[i]
-		if c == mark && i+1 < len(s) {
-			if n, ok := hexByte(s[i+1:]); ok {
+		if c == escapeChar && i+1 < len(s) {
+			if n, ok := parseHexByte(s[i+1:]); ok {
 				c = n
 				i = i + 2
-			} else if mark == '\\' {
+			} else if escapeChar == '\\' {
 				c = s[i+1]
 				i = i + 1
 			}
@@ -193,7 +194,7 @@ func unescape(s string, mark byte) []byte {
 	return out
 }
 
-func hexByte(s string) (byte, bool) {
+func parseHexByte(s string) (byte, bool) {
 	n, err := strconv.ParseUint(s[:min(2, len(s))], 16, 8)
 	return byte(n), err == nil && len(s) >= 2
 }
@@ -202,7 +203,7 @@ func hexByte(s string) (byte, bool) {
 func escape(s string) string {
 	var b strings.Builder
 	for i := range len(s) {
-		_, escaped := hexByte(s[i+1:])
+		_, escaped := parseHexByte(s[i+1:])
 		if (s[i] == '%' && escaped) || strings.IndexByte(characters.Alphanumeric+"/?:@!$&'()*+,;=-._~", s[i]) >= 0 {
 			b.WriteByte(s[i])
 		} else {
@@ -213,8 +214,8 @@ func escape(s string) string {
 	return b.String()
 }
 
-// lower changes only ASCII letters, so all builds agree.
-func lower(s string) string {
+// toLowerASCII changes only ASCII letters, so all builds agree.
+func toLowerASCII(s string) string {
 	b := []byte(s)
 	for i, c := range b {
 		if 'A' <= c && c <= 'Z' {

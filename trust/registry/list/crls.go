@@ -57,7 +57,7 @@ func (a *Anchor) crlPoints(c *certs.Certificate) []crladdress.Point {
 		base, err := crladdress.Parse(named)
 		for _, address := range a.CRLs {
 			entry, _ := crladdress.Parse(address)
-			if _, below := base.Below(entry.DN); err == nil && below {
+			if _, below := base.DescendantAddress(entry.DN); err == nil && below {
 				return []crladdress.Point{entry.Point()}
 			}
 		}

@@ -103,7 +103,7 @@ func (in *CheckedCRL) ServedAt(address string, log Log) error {
 			continue
 		}
 
-		if _, below := base.Below(entry.DN); below && !slices.Contains(points, base.Point()) {
+		if _, below := base.DescendantAddress(entry.DN); below && !slices.Contains(points, base.Point()) {
 			points = append(points, base.Point())
 		}
 	}
