@@ -36,14 +36,14 @@ const serversWords = "SECRET"
 // ldapEntry returns a SearchResultEntry with one attribute.
 func ldapEntry(dn, attribute string, values ...[]byte) []byte {
 	const searchResultEntry asn1.Tag = 0x64
-	attributes := der.Sequence(der.Sequence(der.Octets([]byte(attribute)), der.Set(values...)))
-	return der.Element(searchResultEntry, der.Octets([]byte(dn)), attributes)
+	attributes := der.Sequence(der.Sequence(der.OctetString([]byte(attribute)), der.Set(values...)))
+	return der.Element(searchResultEntry, der.OctetString([]byte(dn)), attributes)
 }
 
 // ldapResponse returns the messages that answer the n-th request of a connection.
 func ldapResponse(n, result int, entries ...[]byte) (messages []byte) {
 	const searchResultDone asn1.Tag = 0x65
-	done := der.Element(searchResultDone, der.Enum(result), der.Octets(nil), der.Octets([]byte(serversWords)))
+	done := der.Element(searchResultDone, der.Enum(result), der.OctetString(nil), der.OctetString([]byte(serversWords)))
 	for _, operation := range append(entries, done) {
 		messages = append(messages, der.Sequence(der.Int(n), operation)...)
 	}

@@ -194,17 +194,17 @@ func TestFetchImportsOnlyThePartitionsCRL(t *testing.T) {
 	sign := f.world.CA.CRL
 	at := func(dn string) string { return "ldap://ca.example/" + dn }
 	complete := func(dn string, c certs.CRLTemplate) []byte {
-		return ldapEntry(dn, completeAttribute, der.Octets(sign(c)))
+		return ldapEntry(dn, completeAttribute, der.OctetString(sign(c)))
 	}
 	delta := func(dn string, c certs.CRLTemplate) []byte {
-		return ldapEntry(dn, deltaAttribute, der.Octets(sign(asDelta(c))))
+		return ldapEntry(dn, deltaAttribute, der.OctetString(sign(asDelta(c))))
 	}
-	ofCAs := func(dn string) []byte { return ldapEntry(dn, authorityAttribute, der.Octets(sign(wrong()))) }
+	ofCAs := func(dn string) []byte { return ldapEntry(dn, authorityAttribute, der.OctetString(sign(wrong()))) }
 	ldap := func(response []byte) string { return "ldap://" + serveResponses(t, response) + "/" }
 
 	forged := sign(wrong())
 	forged[len(forged)-1] ^= 1
-	otherCA := ldapEntry("cn=1,o=two-cas", completeAttribute, der.Octets(f.world.CA.Subordinate("other").CRL(wrong())))
+	otherCA := ldapEntry("cn=1,o=two-cas", completeAttribute, der.OctetString(f.world.CA.Subordinate("other").CRL(wrong())))
 	nested := der.Sequence(der.Sequence(der.Sequence(der.Sequence(der.Sequence(der.Sequence(der.Int(1)))))))
 	otherPort := newWebServer(t).file("/crl", sign(wrong()))
 
@@ -287,7 +287,7 @@ func TestFetchImportsOnlyThePartitionsCRL(t *testing.T) {
 		{name: "an OID", address: ldap(der.Sequence(der.OID(2, 5))) + "cn=oid", fault: "not LDAP"},
 		{
 			name:    "many values",
-			address: serveEntries(t, "cn=values", ldapEntry("", deltaAttribute, bytes.Repeat(der.Octets(nil), 5000))),
+			address: serveEntries(t, "cn=values", ldapEntry("", deltaAttribute, bytes.Repeat(der.OctetString(nil), 5000))),
 			fault:   "too many parts",
 		},
 		{
@@ -304,7 +304,7 @@ func TestFetchImportsOnlyThePartitionsCRL(t *testing.T) {
 	}
 
 	// For a CA, the CRL of CAs is preferred.
-	forCAs := ldapEntry("cn=ca", authorityAttribute, der.Octets(sign(right())))
+	forCAs := ldapEntry("cn=ca", authorityAttribute, der.OctetString(sign(right())))
 	f.enrol("subordinate", certs.Template{IsCA: true}, serveEntries(t, "cn=ca", complete("cn=ca", wrong()), forCAs))
 
 	f.start("127.0.0.1:7101")

@@ -100,7 +100,7 @@ func (p party) certify(subject party, extensions ...[]byte) []byte {
 		subject.spki,
 		der.If(len(extensions) > 0, der.Tagged(3, der.Sequence(extensions...))),
 	)
-	return der.Sequence(tbs, p.algorithm, der.Bits(p.sign(tbs)))
+	return der.Sequence(tbs, p.algorithm, der.BitString(p.sign(tbs)))
 }
 
 // root returns a self-signed certificate of a CA.
@@ -108,12 +108,12 @@ func (p party) root() []byte { return p.certify(p, isCA()) }
 
 // extension returns the extension 2.5.29.n.
 func extension(n int, critical bool, value []byte) []byte {
-	return der.Sequence(der.OID(2, 5, 29, n), der.If(critical, der.True()), der.Octets(value))
+	return der.Sequence(der.OID(2, 5, 29, n), der.If(critical, der.True()), der.OctetString(value))
 }
 
 // unknownExtension returns an extension from the arc for examples.
 func unknownExtension(critical bool) []byte {
-	return der.Sequence(der.OID(2, 999, 1), der.If(critical, der.True()), der.Octets(asn1.NullBytes))
+	return der.Sequence(der.OID(2, 999, 1), der.If(critical, der.True()), der.OctetString(asn1.NullBytes))
 }
 
 // isCA returns the basicConstraints of a CA, with at most one pathLenConstraint.
@@ -298,7 +298,7 @@ func paths() []definition {
 			"The authority key identifier differs from the root's subject key identifier.",
 			func() [][]byte {
 				return [][]byte{
-					root.certify(root, isCA(), extension(14, false, der.Octets([]byte{1}))),
+					root.certify(root, isCA(), extension(14, false, der.OctetString([]byte{1}))),
 					root.certify(signer, extension(35, false, der.Sequence([]byte{0x80, 1, 2}))),
 				}
 			},

@@ -51,7 +51,7 @@ func keysAndSignatures() []definition {
 	offCurve[len(spki)-1] ^= 1
 	compressed := der.Sequence(
 		spki[2:prefix-3],
-		der.Bits(slices.Concat([]byte{2 + spki[len(spki)-1]&1}, spki[prefix+1:prefix+33])),
+		der.BitString(slices.Concat([]byte{2 + spki[len(spki)-1]&1}, spki[prefix+1:prefix+33])),
 	)
 
 	// GB/T 32918.5

@@ -55,8 +55,8 @@ func gigabyte(head, part []byte) func(io.Writer) {
 func once(message []byte) func(io.Writer) { return func(w io.Writer) { _, _ = w.Write(message) } }
 
 func entryMessage(values ...[]byte) []byte {
-	attribute := der.Sequence(der.Octets([]byte("certificateRevocationList;binary")), der.Element(0x31, values...))
-	return der.Sequence(der.Int(1), der.Element(0x64, der.Octets([]byte("cn=crl1,c=cn")), der.Sequence(attribute)))
+	attribute := der.Sequence(der.OctetString([]byte("certificateRevocationList;binary")), der.Element(0x31, values...))
+	return der.Sequence(der.Int(1), der.Element(0x64, der.OctetString([]byte("cn=crl1,c=cn")), der.Sequence(attribute)))
 }
 
 func fetchFrom(t *testing.T, g restrictedDialer, timeout time.Duration, address string) error {
@@ -70,7 +70,7 @@ func fetchFrom(t *testing.T, g restrictedDialer, timeout time.Duration, address 
 }
 
 func TestHostileServers(t *testing.T) {
-	nested := der.Octets(make([]byte, 1<<20))
+	nested := der.OctetString(make([]byte, 1<<20))
 	for range 50 {
 		nested = der.Sequence(nested)
 	}
@@ -92,7 +92,7 @@ func TestHostileServers(t *testing.T) {
 
 	defer web.Close()
 
-	large := entryMessage(der.Octets(make([]byte, 2<<20)))
+	large := entryMessage(der.OctetString(make([]byte, 2<<20)))
 	for _, c := range []struct {
 		name, address, want string
 		mib                 uint64 // allocated in total, including garbage
@@ -134,7 +134,7 @@ func TestHostileServers(t *testing.T) {
 				t,
 				once(der.Sequence(
 					der.Int(1),
-					der.Element(0x65, der.Element(0x0a, []byte{50}), der.Octets(nil), der.Octets([]byte("SECRET"))),
+					der.Element(0x65, der.Element(0x0a, []byte{50}), der.OctetString(nil), der.OctetString([]byte("SECRET"))),
 				)),
 			),
 			"result 50",
@@ -224,7 +224,7 @@ func TestSchedule(t *testing.T) {
 
 // FuzzBounded checks that only messages within the limits reach the decoder, and unchanged.
 func FuzzBounded(f *testing.F) {
-	f.Add(entryMessage(der.Octets([]byte("crl"))))
+	f.Add(entryMessage(der.OctetString([]byte("crl"))))
 	f.Add([]byte{0x30, 0x84, 0, 0, 0, 3, 2, 1, 1})
 	f.Fuzz(func(t *testing.T, sent []byte) {
 		c := newBoundedConn(t.Context(), readerConn{Reader: bytes.NewReader(sent)}, make(chan struct{}, 1))

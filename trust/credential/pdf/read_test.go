@@ -158,7 +158,7 @@ func TestReadRejects(t *testing.T) {
 			"the signature of the PDF",
 		},
 		"a bare RSA value": {
-			pdftest.ReplaceSignature(good, func([]byte) []byte { return der.Octets(make([]byte, 128)) }),
+			pdftest.ReplaceSignature(good, func([]byte) []byte { return der.OctetString(make([]byte, 128)) }),
 			"not accepted: a bare RSA",
 		},
 		"encrypted": {

@@ -57,7 +57,7 @@ func MakeCRL(t CRLTemplate, issuer *Certificate, key *sm2sig.PrivateKey) ([]byte
 		return nil, fmt.Errorf("making a CRL: %w", err)
 	}
 
-	return der.Sequence(tbs, algorithm, der.Bits(signature)), nil
+	return der.Sequence(tbs, algorithm, der.BitString(signature)), nil
 }
 
 func (e *RevokedEntry) encode() []byte {
@@ -74,7 +74,7 @@ func (e *RevokedEntry) encode() []byte {
 }
 
 func encodeExtension(id []byte, critical bool, value []byte) []byte {
-	return der.Sequence(id, der.If(critical, der.True()), der.Octets(value))
+	return der.Sequence(id, der.If(critical, der.True()), der.OctetString(value))
 }
 
 // extensionOID returns the OID of a standard X.509 extension.

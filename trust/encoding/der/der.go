@@ -63,14 +63,14 @@ func If(present bool, element []byte) []byte {
 // True returns the BOOLEAN TRUE.
 func True() []byte { return Element(asn1.BOOLEAN, []byte{0xff}) }
 
-// Octets returns an OCTET STRING.
-func Octets(value []byte) []byte { return Element(asn1.OCTET_STRING, value) }
+// OctetString returns an OCTET STRING.
+func OctetString(value []byte) []byte { return Element(asn1.OCTET_STRING, value) }
 
-// Bits returns a BIT STRING with no unused bits.
-func Bits(value []byte) []byte { return Element(asn1.BIT_STRING, []byte{0}, value) }
+// BitString returns a BIT STRING with no unused bits.
+func BitString(value []byte) []byte { return Element(asn1.BIT_STRING, []byte{0}, value) }
 
-// IA5 returns an IA5String.
-func IA5(text string) []byte { return Element(asn1.IA5String, []byte(text)) }
+// IA5String returns an IA5String.
+func IA5String(text string) []byte { return Element(asn1.IA5String, []byte(text)) }
 
 // Int returns an INTEGER.
 func Int(n int) []byte { return BigInt(big.NewInt(int64(n))) }

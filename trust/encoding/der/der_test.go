@@ -18,7 +18,7 @@ func TestMatchesStandardLibrary(t *testing.T) {
 	}
 
 	for _, n := range []int{0, 1, 127, 128, 255, 256, 65535, 65536, 1 << 24} {
-		check(der.Octets(make([]byte, n)), make([]byte, n), "")
+		check(der.OctetString(make([]byte, n)), make([]byte, n), "")
 		check(der.Int(n), n, "")
 		check(der.Int(-n), -n, "")
 		check(der.Enum(n), asn1.Enumerated(n), "")
@@ -30,7 +30,7 @@ func TestMatchesStandardLibrary(t *testing.T) {
 	check(der.Sequence(der.If(true, der.Int(1)), der.If(false, der.Int(2))), []int{1}, "")
 	check(der.Set(der.Int(1), der.Int(2)), []int{1, 2}, "set")
 	check(der.Tagged(3, der.True()), true, "explicit,tag:3")
-	check(der.Bits([]byte{0x80}), asn1.BitString{Bytes: []byte{0x80}, BitLength: 8}, "")
-	check(der.IA5("ES"), "ES", "ia5")
+	check(der.BitString([]byte{0x80}), asn1.BitString{Bytes: []byte{0x80}, BitLength: 8}, "")
+	check(der.IA5String("ES"), "ES", "ia5")
 	check(der.OID(1, 2, 156, 10197), asn1.ObjectIdentifier{1, 2, 156, 10197}, "")
 }

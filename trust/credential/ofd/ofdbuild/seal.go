@@ -50,14 +50,14 @@ func (s SealInfo) DER() []byte {
 
 	signers := make([][]byte, len(s.Signers))
 	for i, certificate := range s.Signers {
-		signers[i] = der.Octets(certificate)
+		signers[i] = der.OctetString(certificate)
 		if s.ListDigests {
 			sum := sm3.Sum(certificate)
-			signers[i] = der.Sequence(der.Element(asn1.PrintableString, []byte("SM3")), der.Octets(sum[:]))
+			signers[i] = der.Sequence(der.Element(asn1.PrintableString, []byte("SM3")), der.OctetString(sum[:]))
 		}
 	}
 
-	header := der.Sequence(der.IA5("ES"), der.Int(s.Version), der.IA5("HUTONG"))
+	header := der.Sequence(der.IA5String("ES"), der.Int(s.Version), der.IA5String("HUTONG"))
 	property := der.Sequence(
 		der.Int(organization),
 		der.Element(asn1.UTF8String, []byte(s.Name)),
@@ -72,10 +72,10 @@ func (s SealInfo) DER() []byte {
 		image = Picture{"PNG", []byte("picture")}
 	}
 
-	picture := der.Sequence(der.IA5(image.Type), der.Octets(image.Data), der.Int(millimetres), der.Int(millimetres))
+	picture := der.Sequence(der.IA5String(image.Type), der.OctetString(image.Data), der.Int(millimetres), der.Int(millimetres))
 	return der.Sequence(
 		header,
-		der.IA5(cmp.Or(s.ID, "seal-1")),
+		der.IA5String(cmp.Or(s.ID, "seal-1")),
 		property,
 		picture,
 		der.If(len(s.Extensions) > 0, der.Sequence(s.Extensions...)),
@@ -90,13 +90,13 @@ func Sign(content []byte, key *sm2sig.PrivateKey, certificate []byte) ([]byte, e
 		return nil, err
 	}
 
-	return der.Sequence(content, der.Octets(certificate), der.OID(SM2WithSM3...), der.Bits(signature)), nil
+	return der.Sequence(content, der.OctetString(certificate), der.OID(SM2WithSM3...), der.BitString(signature)), nil
 }
 
 // ToSign returns the signed part of a v4 signature over data, which property names. Pass it to Sign.
 func ToSign(seal []byte, signedAt trust.Time, data []byte, property string) []byte {
 	sum := sm3.Sum(data)
-	return der.Sequence(der.Int(4), seal, der.GeneralizedTime(signedAt), der.Bits(sum[:]), der.IA5(property))
+	return der.Sequence(der.Int(4), seal, der.GeneralizedTime(signedAt), der.BitString(sum[:]), der.IA5String(property))
 }
 
 // Seal returns the package with a v4 signature that uses seal and covers every file but the

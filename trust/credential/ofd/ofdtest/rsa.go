@@ -48,7 +48,7 @@ func (v Value) rsaMessage(t T, content []byte) []byte {
 		der.Sequence(cert.RawIssuer, cert.SerialDER),
 		algorithm,
 		der.Sequence(der.OID(1, 2, 840, 113549, 1, 1, 1)),
-		der.Octets(signature),
+		der.OctetString(signature),
 	)
 	signedData := der.Sequence(
 		der.Int(1),

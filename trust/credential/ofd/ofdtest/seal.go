@@ -33,7 +33,7 @@ type Seal struct {
 func (s Seal) Make(t T) []byte {
 	t.Helper()
 	if s.Info == nil {
-		extension := der.Sequence(der.OID(1, 2, 3), der.If(s.Critical, der.True()), der.Octets([]byte{1}))
+		extension := der.Sequence(der.OID(1, 2, 3), der.If(s.Critical, der.True()), der.OctetString([]byte{1}))
 		s.Info = ofdbuild.SealInfo{
 			Version:     s.Version,
 			ID:          s.ID,
@@ -48,7 +48,7 @@ func (s Seal) Make(t T) []byte {
 		}.DER()
 	}
 
-	maker := der.Octets(s.Maker.Certificate.Raw)
+	maker := der.OctetString(s.Maker.Certificate.Raw)
 	algorithm := der.OID(ofdbuild.SM2WithSM3...)
 	message := s.Info
 	if s.Version == 1 {

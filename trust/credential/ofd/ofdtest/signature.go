@@ -68,13 +68,13 @@ func (v Value) Make(t T, data []byte) []byte {
 	}
 
 	version := map[string]int{FormV1: 1, FormV4: 4, FormV5: 5}[v.Form]
-	signer := slices.Concat(der.Octets(v.Signer.Certificate.Raw), der.OID(v.Algorithm...))
+	signer := slices.Concat(der.OctetString(v.Signer.Certificate.Raw), der.OID(v.Algorithm...))
 	toSign := der.Sequence(
 		der.Int(version),
 		v.Seal,
 		v.timeInfo(),
 		v.BitEncoding.encode(v.DataHash),
-		der.IA5(v.Property),
+		der.IA5String(v.Property),
 		der.If(v.Form == FormV1, signer),
 	)
 	signature := sign(t, v.Signer, toSign, v.RawSignature, v.EndInZeroByte)
@@ -108,7 +108,7 @@ func (v Value) sm2Message(t T, content []byte) []byte {
 		attributes = [][]byte{
 			encodeAttribute(contentType, oidData),
 			encodeAttribute(signingTime, der.UTCTime(v.Time)),
-			encodeAttribute(messageDigest, der.Octets(sm3Sum(content))),
+			encodeAttribute(messageDigest, der.OctetString(sm3Sum(content))),
 		}
 		if v.UnsortedAttributes {
 			slices.Reverse(attributes)
@@ -128,7 +128,7 @@ func (v Value) sm2Message(t T, content []byte) []byte {
 	}
 
 	signedData := der.Sequence(der.Int(1), der.Set(algorithm),
-		der.Sequence(unsignedType, der.If(v.AttachContent || v.AttachDigest, der.Tagged(0, der.Octets(content)))),
+		der.Sequence(unsignedType, der.If(v.AttachContent || v.AttachDigest, der.Tagged(0, der.OctetString(content)))),
 		der.If(!v.NoCertificate, der.Tagged(0, v.Signer.Certificate.Raw)),
 		signerInfos(
 			v.Signer,
@@ -149,7 +149,7 @@ func signerInfos(signer Identity, digestAlgorithm []byte, attributes [][]byte, a
 		digestAlgorithm,
 		der.If(attributes != nil, der.Tagged(0, attributes...)),
 		der.Sequence(algorithm),
-		der.Octets(signature),
+		der.OctetString(signature),
 	))
 }
 

@@ -33,7 +33,7 @@ func (s Stamp) Make(t T, value []byte) []byte {
 		[]byte(s.Time.Std().Format("20060102150405")),
 		der.If(!s.OmitZone, []byte("Z")),
 	)
-	imprint := der.Sequence(algorithmSM3, der.Octets(sm3Sum(value)))
+	imprint := der.Sequence(algorithmSM3, der.OctetString(sm3Sum(value)))
 	info := der.Sequence(der.Int(1), der.OID(1, 2, 3, 4), imprint, der.Int(7), genTime, s.TrailingFields)
 
 	oidTSTInfo := der.OID(1, 2, 840, 113549, 1, 9, 16, 1, 4)
@@ -47,9 +47,9 @@ func (s Stamp) Make(t T, value []byte) []byte {
 		sum[0]++
 	}
 
-	attributes := [][]byte{encodeAttribute(contentType, kind), encodeAttribute(messageDigest, der.Octets(sum))}
+	attributes := [][]byte{encodeAttribute(contentType, kind), encodeAttribute(messageDigest, der.OctetString(sum))}
 	signedData := der.Sequence(der.Int(3), der.Set(algorithmSM3),
-		der.Sequence(oidTSTInfo, der.Tagged(0, der.Octets(info))),
+		der.Sequence(oidTSTInfo, der.Tagged(0, der.OctetString(info))),
 		der.Tagged(0, s.Signer.Certificate.Raw),
 		signerInfos(
 			s.Signer,
