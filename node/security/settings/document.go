@@ -52,7 +52,7 @@ type Signed struct {
 // Sign returns the envelope of d. It sets the version, and refuses what Read refuses.
 func Sign(d Document, key *sm2sig.PrivateKey) ([]byte, error) {
 	d.Version = Version
-	payload, err := dsse.Payload(format, d, readPayload)
+	payload, err := dsse.MarshalPayload(format, d, readPayload)
 	if err != nil {
 		return nil, err
 	}

@@ -21,9 +21,10 @@ func Read[T any](f Format, raw []byte, readPayload func([]byte) (*T, error)) (*T
 	return content, envelope, nil
 }
 
-// Payload returns the deterministic JSON of content. It reads the JSON back with readPayload, so
-// nobody signs what readers refuse. The errors are Malformed and those of readPayload, unchanged.
-func Payload[T any](f Format, content any, readPayload func([]byte) (*T, error)) ([]byte, error) {
+// MarshalPayload returns the deterministic JSON of content. It reads the JSON back with
+// readPayload, so nobody signs what readers refuse. The errors are Malformed and those of
+// readPayload, unchanged.
+func MarshalPayload[T any](f Format, content any, readPayload func([]byte) (*T, error)) ([]byte, error) {
 	payload, err := strictjson.Marshal(content)
 	if err != nil {
 		return nil, trust.BadField(f.Name, "%v", err)

@@ -51,10 +51,10 @@ func New(payloadType string, payload []byte) *Envelope {
 	return &Envelope{PayloadType: payloadType, Payload: bytes.Clone(payload)}
 }
 
-// Parse reads an envelope of at most max bytes. No signature is verified.
-func Parse(data []byte, max int) (*Envelope, error) {
-	if len(data) > max {
-		return nil, fmt.Errorf("reading an envelope: %d bytes, want at most %d", len(data), max)
+// Parse reads an envelope of at most maxBytes bytes. No signature is verified.
+func Parse(data []byte, maxBytes int) (*Envelope, error) {
+	if len(data) > maxBytes {
+		return nil, fmt.Errorf("reading an envelope: %d bytes, want at most %d", len(data), maxBytes)
 	}
 
 	e := new(Envelope)
@@ -62,7 +62,7 @@ func Parse(data []byte, max int) (*Envelope, error) {
 		return nil, fmt.Errorf("reading an envelope: %w", err)
 	}
 
-	if err := e.check(); err != nil {
+	if err := e.validate(); err != nil {
 		return nil, fmt.Errorf("reading an envelope: %w", err)
 	}
 
@@ -71,14 +71,14 @@ func Parse(data []byte, max int) (*Envelope, error) {
 
 // Marshal returns the JSON form. It rejects the same envelopes as Parse.
 func (e *Envelope) Marshal() ([]byte, error) {
-	if err := e.check(); err != nil {
+	if err := e.validate(); err != nil {
 		return nil, fmt.Errorf("writing an envelope: %w", err)
 	}
 
 	return strictjson.Marshal(e)
 }
 
-func (e *Envelope) check() error {
+func (e *Envelope) validate() error {
 	switch {
 	case e.PayloadType == "" || len(e.PayloadType) > maxPayloadType:
 		return fmt.Errorf("payloadType: %d bytes, want 1 to %d", len(e.PayloadType), maxPayloadType)
@@ -91,7 +91,7 @@ func (e *Envelope) check() error {
 	return nil
 }
 
-// Digest returns the SM3 of the payload. Other documents refer to this one by it.
+// Digest returns the SM3 of the payload. Other documents use the digest to refer to this document.
 func (e *Envelope) Digest() trust.Digest { return sm3.Sum(e.Payload) }
 
 // PAE returns the DSSE v1 pre-authentication encoding, which is what is signed:
@@ -108,13 +108,13 @@ func (e *Envelope) Sign(k *sm2sig.PrivateKey) error {
 	}
 
 	id := k.Public().ID().String()
-	kept := slices.DeleteFunc(slices.Clone(e.Signatures), func(s Signature) bool { return s.KeyID == id })
-	if len(kept) >= MaxSignatures {
+	otherSigs := slices.DeleteFunc(slices.Clone(e.Signatures), func(s Signature) bool { return s.KeyID == id })
+	if len(otherSigs) >= MaxSignatures {
 		return fmt.Errorf("signing an envelope: it has %d signatures of other keys, want fewer than %d",
-			len(kept), MaxSignatures)
+			len(otherSigs), MaxSignatures)
 	}
 
-	e.Signatures = append(kept, Signature{KeyID: id, Sig: sig})
+	e.Signatures = append(otherSigs, Signature{KeyID: id, Sig: sig})
 	return nil
 }
 

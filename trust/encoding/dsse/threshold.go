@@ -13,7 +13,7 @@ var ErrPayloadType = errors.New("payload type does not match")
 
 // A ThresholdError is returned when too few of the listed keys signed.
 type ThresholdError struct {
-	// Got is how many distinct listed keys signed, Want the threshold.
+	// Got is the number of distinct listed keys that signed, and Want is the threshold.
 	Got, Want int
 	// Signers are the keys that signed, in the order of the caller's list.
 	Signers []trust.KeyID
@@ -46,33 +46,33 @@ func (e *Envelope) Verify(
 			len(e.Signatures), MaxSignatures)
 	}
 
-	listed := make(map[string]*sm2sig.PublicKey, len(keys))
+	keysByID := make(map[string]*sm2sig.PublicKey, len(keys))
 	for i, key := range keys {
 		if key == nil || key.ID().IsZero() {
 			return nil, fmt.Errorf("verifying an envelope: listed key %d is not set", i)
 		}
 
-		listed[key.ID().String()] = key
+		keysByID[key.ID().String()] = key
 	}
 
-	if threshold < 1 || threshold > len(listed) {
+	if threshold < 1 || threshold > len(keysByID) {
 		return nil, fmt.Errorf("verifying an envelope: threshold %d with %d distinct keys, want 1 to %d",
-			threshold, len(listed), len(listed))
+			threshold, len(keysByID), len(keysByID))
 	}
 
-	signed := make(map[trust.KeyID]bool, len(listed))
+	hasSigned := make(map[trust.KeyID]bool, len(keysByID))
 	pae := PAE(e.PayloadType, e.Payload)
 	for _, s := range e.Signatures {
-		key, ok := listed[s.KeyID]
-		if ok && !signed[key.ID()] && key.Verify(pae, s.Sig) {
-			signed[key.ID()] = true
+		key, ok := keysByID[s.KeyID]
+		if ok && !hasSigned[key.ID()] && key.Verify(pae, s.Sig) {
+			hasSigned[key.ID()] = true
 		}
 	}
 
 	for _, key := range keys {
-		if signed[key.ID()] {
+		if hasSigned[key.ID()] {
 			signers = append(signers, key.ID())
-			delete(signed, key.ID()) // report a duplicate key once
+			delete(hasSigned, key.ID()) // report a duplicate key once
 		}
 	}
 

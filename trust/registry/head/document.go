@@ -64,7 +64,7 @@ func ReadPayload(payload []byte) (*Head, error) {
 
 // Payload returns the JSON to be signed, which is deterministic. It rejects the same heads as Read,
 // with the same codes.
-func (h *Head) Payload() ([]byte, error) { return dsse.Payload(format, h, ReadPayload) }
+func (h *Head) Payload() ([]byte, error) { return dsse.MarshalPayload(format, h, ReadPayload) }
 
 // Sign returns the head in an envelope signed by key.
 func (h *Head) Sign(key *sm2sig.PrivateKey) ([]byte, error) {

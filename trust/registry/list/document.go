@@ -49,7 +49,7 @@ func readPayload(payload []byte) (*List, error) {
 
 // Payload returns the deterministic JSON to be signed. It rejects the same lists as Read, with the
 // same codes.
-func (l *List) Payload() ([]byte, error) { return dsse.Payload(format, l, readPayload) }
+func (l *List) Payload() ([]byte, error) { return dsse.MarshalPayload(format, l, readPayload) }
 
 // Sign returns the list in an envelope signed by each key. It does not check the threshold.
 func (l *List) Sign(keys ...*sm2sig.PrivateKey) ([]byte, error) {

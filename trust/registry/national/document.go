@@ -98,7 +98,7 @@ func checked(err error, d *Document) error {
 // Payload returns the deterministic JSON to be signed. It rejects the same lists as Read, with the
 // same codes.
 func (l *List) Payload() ([]byte, error) {
-	return dsse.Payload(format, l, func(payload []byte) (*Document, error) {
+	return dsse.MarshalPayload(format, l, func(payload []byte) (*Document, error) {
 		d, err := readPayload(payload)
 		if err != nil {
 			return nil, err

@@ -92,7 +92,7 @@ func (s *Heartbeat) Check() error {
 
 // Sign returns s in an envelope, signed by a status key of the authority.
 func (s *Heartbeat) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
-	payload, err := dsse.Payload(heartbeatFormat, s, readHeartbeatPayload)
+	payload, err := dsse.MarshalPayload(heartbeatFormat, s, readHeartbeatPayload)
 	if err != nil {
 		return nil, fmt.Errorf("signing an issuer heartbeat: %w", err)
 	}
