@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-var errNoObject = errors.New("reading JSON: not an object")
+var errNotObject = errors.New("reading JSON: not an object")
 
 // ReadFlat parses an object like ReadValue and appends its fields to dst. It is ten times faster
 // for objects that contain only unescaped strings, integers and booleans. Other input falls back to
 // ReadValue, so the results are identical. Any value but an object is an error.
 func ReadFlat(data []byte, dst []Member) ([]Member, error) {
 	text := string(data) // shared by all names and strings
-	if members, ok := readPlain(text, dst); ok {
+	if members, ok := readPlainObject(text, dst); ok {
 		return members, nil
 	}
 
@@ -22,18 +22,18 @@ func ReadFlat(data []byte, dst []Member) ([]Member, error) {
 	}
 
 	if v.Kind != Object {
-		return dst, errNoObject
+		return dst, errNotObject
 	}
 
 	return append(dst, v.Members...), nil
 }
 
-// maxPlain limits the fields on the fast path, whose duplicate check is quadratic.
-const maxPlain = 32
+// maxFastPathFields limits the fields on the fast path, whose duplicate check is quadratic.
+const maxFastPathFields = 32
 
-// readPlain is the fast path. It allows at most one space after a colon or a comma and reports
-// false for any other input.
-func readPlain(text string, dst []Member) (members []Member, ok bool) {
+// readPlainObject is the fast path. It allows at most one space after a colon or a comma and
+// reports false for any other input.
+func readPlainObject(text string, dst []Member) (members []Member, ok bool) {
 	rest, ok := strings.CutPrefix(text, "{")
 	if !ok || rest == "}" {
 		return dst, false
@@ -42,11 +42,11 @@ func readPlain(text string, dst []Member) (members []Member, ok bool) {
 	members = dst
 	for {
 		var m Member
-		if m.Name, rest, ok = plainText(rest); !ok {
+		if m.Name, rest, ok = readPlainString(rest); !ok {
 			return dst, false
 		}
 
-		if len(members)-len(dst) == maxPlain {
+		if len(members)-len(dst) == maxFastPathFields {
 			return dst, false
 		}
 
@@ -60,7 +60,7 @@ func readPlain(text string, dst []Member) (members []Member, ok bool) {
 			return dst, false
 		}
 
-		if m.Value, rest, ok = plainValue(strings.TrimPrefix(rest, " ")); !ok || rest == "" {
+		if m.Value, rest, ok = readPlainValue(strings.TrimPrefix(rest, " ")); !ok || rest == "" {
 			return dst, false
 		}
 
@@ -77,11 +77,11 @@ func readPlain(text string, dst []Member) (members []Member, ok bool) {
 	}
 }
 
-func plainValue(s string) (v Value, rest string, ok bool) {
+func readPlainValue(s string) (v Value, rest string, ok bool) {
 	switch {
 	case strings.HasPrefix(s, `"`):
 		v.Kind = String
-		v.Text, rest, ok = plainText(s)
+		v.Text, rest, ok = readPlainString(s)
 		return v, rest, ok
 	case strings.HasPrefix(s, "true"):
 		return Value{Kind: Boolean, Text: s[:4]}, s[4:], true
@@ -101,8 +101,8 @@ func plainValue(s string) (v Value, rest string, ok bool) {
 	return Value{Kind: Number, Text: s[:n]}, s[n:], true
 }
 
-// plainText reads a string of visible ASCII characters and spaces without escapes.
-func plainText(s string) (text, rest string, ok bool) {
+// readPlainString reads a string of visible ASCII characters and spaces without escapes.
+func readPlainString(s string) (text, rest string, ok bool) {
 	if s == "" || s[0] != '"' {
 		return "", s, false
 	}

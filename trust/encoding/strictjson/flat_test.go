@@ -69,10 +69,10 @@ func FuzzReadFlat(f *testing.F) {
 
 func TestItems(t *testing.T) {
 	text := `{"other":[1], "\u0061ll": [ {"all":["]"]} ,"x",[] ],"last":{}}`
-	spans, err := Items([]byte(text), "all")
+	spans, err := ItemSpans([]byte(text), "all")
 	var got []string
 	for _, s := range spans {
-		got = append(got, text[s.From:s.To])
+		got = append(got, text[s.Start:s.End])
 	}
 
 	if want := []string{`{"all":["]"]}`, `"x"`, `[]`}; err != nil || !reflect.DeepEqual(got, want) {

@@ -7,28 +7,28 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/characters"
 )
 
-// maxPath limits the length of a path in an error, because names are untrusted.
-const maxPath = 200
+// maxPathLen limits the length of a path in an error, because names are untrusted.
+const maxPathLen = 200
 
-// pathOf formats a path like provinces[3].code. Unusual names are quoted in brackets.
-func pathOf(path []step) string {
+// formatPath formats a path like provinces[3].code. Unusual names are quoted in brackets.
+func formatPath(path []pathStep) string {
 	var b strings.Builder
-	for _, s := range path {
+	for _, step := range path {
 		switch {
-		case s.index >= 0:
-			fmt.Fprintf(&b, "[%d]", s.index)
-		case characters.ConsistsOf(string(s.name), characters.Alphanumeric+"_", 60):
+		case step.index >= 0:
+			fmt.Fprintf(&b, "[%d]", step.index)
+		case characters.ConsistsOf(string(step.name), characters.Alphanumeric+"_", 60):
 			if b.Len() > 0 {
 				b.WriteByte('.')
 			}
 
-			b.Write(s.name)
+			b.Write(step.name)
 		default:
-			fmt.Fprintf(&b, "[%.60q]", s.name)
+			fmt.Fprintf(&b, "[%.60q]", step.name)
 		}
 
-		if b.Len() > maxPath {
-			return b.String()[:maxPath] + "…"
+		if b.Len() > maxPathLen {
+			return b.String()[:maxPathLen] + "…"
 		}
 	}
 

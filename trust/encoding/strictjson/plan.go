@@ -55,85 +55,87 @@ func (s shape) String() string {
 	return shapeKinds[s].String()
 }
 
-// A plan describes how to encode and decode one Go type. It is built once and is then read-only.
-type plan struct {
-	shape   shape
-	members []member       // of an object, in the order of the fields
-	named   map[string]int // index of each member
-	key     *plan          // of a map: shapeString or shapeText
-	element *plan          // of a map, list, array or pointer
-	hasZero bool           // the type has an IsZero method
+// A typePlan describes how to encode and decode one Go type. It is built once and is then
+// read-only.
+type typePlan struct {
+	shape             shape
+	members           []structField // of an object, in the order of the fields
+	memberIndexByName map[string]int
+	key               *typePlan // of a map: shapeString or shapeText
+	element           *typePlan // of a map, list, array or pointer
+	hasIsZeroMethod   bool
 }
 
-// A member is a field of a struct or of an untagged embedded struct.
-type member struct {
-	name  string
-	index []int // for reflect.Value.FieldByIndex
-	plan  *plan
-	zero  bool // left out when it is zero
-	empty bool // left out when its JSON is null, "", {} or []
+// A structField is a field of a struct or of an untagged embedded struct.
+type structField struct {
+	name      string
+	index     []int // for reflect.Value.FieldByIndex
+	plan      *typePlan
+	omitZero  bool // left out when it is zero
+	omitEmpty bool // left out when its JSON is null, "", {} or []
 }
 
 type (
-	rawReader interface{ UnmarshalJSON([]byte) error }
-	rawWriter interface{ MarshalJSON() ([]byte, error) }
-	zeroer    interface{ IsZero() bool }
+	jsonUnmarshaler interface{ UnmarshalJSON([]byte) error }
+	jsonMarshaler   interface{ MarshalJSON() ([]byte, error) }
+	zeroer          interface{ IsZero() bool }
 )
 
 var (
-	textReaderType = reflect.TypeFor[encoding.TextUnmarshaler]()
-	textWriterType = reflect.TypeFor[encoding.TextMarshaler]()
-	rawReaderType  = reflect.TypeFor[rawReader]()
-	rawWriterType  = reflect.TypeFor[rawWriter]()
-	zeroerType     = reflect.TypeFor[zeroer]()
+	textUnmarshalerType = reflect.TypeFor[encoding.TextUnmarshaler]()
+	textMarshalerType   = reflect.TypeFor[encoding.TextMarshaler]()
+	jsonUnmarshalerType = reflect.TypeFor[jsonUnmarshaler]()
+	jsonMarshalerType   = reflect.TypeFor[jsonMarshaler]()
+	zeroerType          = reflect.TypeFor[zeroer]()
 )
 
-var plans = struct {
+var planCache = struct {
 	sync.RWMutex
-	of map[reflect.Type]*plan
-}{of: map[reflect.Type]*plan{}}
+	byType map[reflect.Type]*typePlan
+}{byType: map[reflect.Type]*typePlan{}}
 
-func planOf(t reflect.Type) *plan {
-	plans.RLock()
-	p := plans.of[t]
-	plans.RUnlock()
+func planOf(t reflect.Type) *typePlan {
+	planCache.RLock()
+	p := planCache.byType[t]
+	planCache.RUnlock()
 	if p != nil {
 		return p
 	}
 
-	plans.Lock()
-	defer plans.Unlock()
+	planCache.Lock()
+	defer planCache.Unlock()
 
-	return makePlan(t)
+	return makePlanLocked(t)
 }
 
-// makePlan requires the write lock, which hides incomplete plans. Types may be recursive.
-func makePlan(t reflect.Type) *plan {
-	if p := plans.of[t]; p != nil {
+// makePlanLocked returns the plan of t, and builds it if necessary. The caller must hold the write
+// lock, which hides incomplete plans. Types may be recursive.
+func makePlanLocked(t reflect.Type) *typePlan {
+	if p := planCache.byType[t]; p != nil {
 		return p
 	}
 
-	p := &plan{hasZero: t.Implements(zeroerType)}
-	plans.of[t] = p
+	p := &typePlan{hasIsZeroMethod: t.Implements(zeroerType)}
+	planCache.byType[t] = p
 	pointer := reflect.PointerTo(t)
 	switch {
 	case t.Kind() == reflect.Pointer:
 		p.shape = shapePointer
-		p.element = makePlan(t.Elem())
+		p.element = makePlanLocked(t.Elem())
 	case t.Kind() == reflect.Interface:
 		p.shape = shapeAny
-	case pointer.Implements(rawReaderType), pointer.Implements(rawWriterType):
+	case pointer.Implements(jsonUnmarshalerType), pointer.Implements(jsonMarshalerType):
 		p.shape = shapeRaw
-	case pointer.Implements(textReaderType), pointer.Implements(textWriterType):
+	case pointer.Implements(textUnmarshalerType), pointer.Implements(textMarshalerType):
 		p.shape = shapeText
 	default:
-		p.fill(t)
+		p.initFromKind(t)
 	}
 
 	return p
 }
 
-func (p *plan) fill(t reflect.Type) {
+func (p *typePlan) initFromKind(t reflect.Type) {
 	switch t.Kind() {
 	case reflect.String:
 		p.shape = shapeString
@@ -147,10 +149,10 @@ func (p *plan) fill(t reflect.Type) {
 		p.shape = shapeFloat
 	case reflect.Map:
 		p.shape = shapeMap
-		p.key = makePlan(t.Key())
-		p.element = makePlan(t.Elem())
+		p.key = makePlanLocked(t.Key())
+		p.element = makePlanLocked(t.Elem())
 	case reflect.Slice, reflect.Array:
-		p.element = makePlan(t.Elem())
+		p.element = makePlanLocked(t.Elem())
 		switch {
 		case t.Elem().Kind() == reflect.Uint8:
 			p.shape = shapeBytes
@@ -161,13 +163,14 @@ func (p *plan) fill(t reflect.Type) {
 		}
 	case reflect.Struct:
 		p.shape = shapeObject
-		p.named = map[string]int{}
+		p.memberIndexByName = map[string]int{}
 		p.addFields(t, nil)
 	}
 }
 
-// addFields adds the fields of t, which is at the index path at. It flattens untagged embedded structs.
-func (p *plan) addFields(t reflect.Type, at []int) {
+// addFields adds the fields of t, which is at the index path parentIndex. It flattens untagged
+// embedded structs.
+func (p *typePlan) addFields(t reflect.Type, parentIndex []int) {
 	for field := range t.Fields() {
 		tag := field.Tag.Get("json")
 		name, options, _ := strings.Cut(tag, ",")
@@ -175,7 +178,7 @@ func (p *plan) addFields(t reflect.Type, at []int) {
 			continue
 		}
 
-		index := append(at[:len(at):len(at)], field.Index...)
+		index := append(parentIndex[:len(parentIndex):len(parentIndex)], field.Index...)
 		if field.Anonymous && name == "" && field.Type.Kind() == reflect.Struct {
 			p.addFields(field.Type, index)
 			continue
@@ -189,13 +192,13 @@ func (p *plan) addFields(t reflect.Type, at []int) {
 			name = field.Name
 		}
 
-		m := member{name: name, index: index, plan: makePlan(field.Type)}
+		m := structField{name: name, index: index, plan: makePlanLocked(field.Type)}
 		for option := range strings.SplitSeq(options, ",") {
-			m.zero = m.zero || option == "omitzero"
-			m.empty = m.empty || option == "omitempty"
+			m.omitZero = m.omitZero || option == "omitzero"
+			m.omitEmpty = m.omitEmpty || option == "omitempty"
 		}
 
-		p.named[name] = len(p.members)
+		p.memberIndexByName[name] = len(p.members)
 		p.members = append(p.members, m)
 	}
 }

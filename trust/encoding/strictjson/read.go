@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// read decodes the next value into v according to p.
-func (s *scanner) read(p *plan, v reflect.Value) error {
+// decodeValue decodes the next value into v according to p.
+func (s *scanner) decodeValue(p *typePlan, v reflect.Value) error {
 	for p.shape == shapePointer {
 		if v.IsNil() {
 			v.Set(reflect.New(v.Type().Elem()))
@@ -22,7 +22,7 @@ func (s *scanner) read(p *plan, v reflect.Value) error {
 		v = v.Elem()
 	}
 
-	kind, err := s.kind()
+	kind, err := s.peekKind()
 	if err != nil {
 		return err
 	}
@@ -43,8 +43,8 @@ func (s *scanner) read(p *plan, v reflect.Value) error {
 	case shapeString, shapeText, shapeBytes:
 		return s.readString(p.shape, v)
 	case shapeBoolean:
-		word, err := s.word()
-		v.SetBool(word == "true")
+		literal, err := s.scanLiteral()
+		v.SetBool(literal == "true")
 		return err
 	case shapeObject:
 		return s.readObject(p, v)
@@ -57,31 +57,31 @@ func (s *scanner) read(p *plan, v reflect.Value) error {
 	return s.readNumber(p.shape, v)
 }
 
-func (s *scanner) readString(p shape, v reflect.Value) error {
-	content, err := s.chars()
+func (s *scanner) readString(targetShape shape, v reflect.Value) error {
+	content, err := s.scanString()
 	if err != nil {
 		return err
 	}
 
-	switch p {
+	switch targetShape {
 	case shapeString:
 		v.SetString(string(content))
 	case shapeText:
-		reader, ok := v.Addr().Interface().(encoding.TextUnmarshaler)
+		unmarshaler, ok := v.Addr().Interface().(encoding.TextUnmarshaler)
 		if !ok {
 			return s.errorf("%s can only be written", v.Type())
 		}
 
-		if t, isTime := reader.(*trust.Time); isTime && s.request {
+		if t, isTime := unmarshaler.(*trust.Time); isTime && s.isRequest {
 			return s.readRequestTime(content, t)
 		}
 
-		if err := reader.UnmarshalText(content); err != nil {
+		if err := unmarshaler.UnmarshalText(content); err != nil {
 			return s.errorf("%w", err)
 		}
 
-		if s.core {
-			return s.checkCoreForm(reader)
+		if s.isCoreFormat {
+			return s.checkCoreForm(unmarshaler)
 		}
 	case shapeBytes:
 		return s.readBytes(content, v)
@@ -143,10 +143,10 @@ func (s *scanner) readBytes(content []byte, v reflect.Value) error {
 	return nil
 }
 
-// integer consumes a number from 0 to 2^53 − 1 in plain digits. The error omits the number, which
-// may be personal data.
-func (s *scanner) integer() (uint64, error) {
-	text, err := s.number()
+// scanInteger consumes a number from 0 to 2^53 − 1 in plain digits. The error omits the number,
+// which may be personal data.
+func (s *scanner) scanInteger() (uint64, error) {
+	text, err := s.scanNumber()
 	if err != nil {
 		return 0, err
 	}
@@ -159,18 +159,18 @@ func (s *scanner) integer() (uint64, error) {
 	return n, nil
 }
 
-func (s *scanner) readNumber(p shape, v reflect.Value) error {
-	n, err := s.integer()
+func (s *scanner) readNumber(targetShape shape, v reflect.Value) error {
+	n, err := s.scanInteger()
 	if err != nil {
 		return err
 	}
 
 	switch {
-	case p == shapeFloat:
+	case targetShape == shapeFloat:
 		v.SetFloat(float64(n))
-	case p == shapeInt && !v.OverflowInt(int64(n)):
+	case targetShape == shapeInt && !v.OverflowInt(int64(n)):
 		v.SetInt(int64(n))
-	case p == shapeUint && !v.OverflowUint(n):
+	case targetShape == shapeUint && !v.OverflowUint(n):
 		v.SetUint(n)
 	default:
 		return s.errorf("is too large")
@@ -181,20 +181,21 @@ func (s *scanner) readNumber(p shape, v reflect.Value) error {
 
 var errUnknownField = errors.New("unknown field")
 
-// An UnknownFieldError is in the chain of the error for a member that the target has no field for.
+// An UnknownFieldError reports a member for which the target has no field. It is wrapped in the
+// returned error.
 type UnknownFieldError struct {
 	error
 	Name string // of the member, without its path
 }
 
-func (s *scanner) readObject(p *plan, v reflect.Value) error {
+func (s *scanner) readObject(p *typePlan, v reflect.Value) error {
 	seen := make([]bool, len(p.members))
-	err := s.eachMember(func(name []byte) error {
-		i, known := p.named[string(name)]
+	err := s.forEachMember(func(name []byte) error {
+		i, isKnown := p.memberIndexByName[string(name)]
 		switch {
-		case !known && s.response:
-			return s.skip()
-		case !known:
+		case !isKnown && s.isResponse:
+			return s.skipValue()
+		case !isKnown:
 			return s.errorf("%w", &UnknownFieldError{errUnknownField, string(name)})
 		case seen[i]:
 			return s.errorf("duplicate field")
@@ -203,8 +204,8 @@ func (s *scanner) readObject(p *plan, v reflect.Value) error {
 		seen[i] = true
 		m := &p.members[i]
 		field := v.FieldByIndex(m.index)
-		err := s.read(m.plan, field)
-		if err == nil && s.core && (m.zero || m.empty) && isEmpty(field) {
+		err := s.decodeValue(m.plan, field)
+		if err == nil && s.isCoreFormat && (m.omitZero || m.omitEmpty) && isEmpty(field) {
 			return s.errorf("is empty; omit the field instead")
 		}
 
@@ -215,8 +216,8 @@ func (s *scanner) readObject(p *plan, v reflect.Value) error {
 	}
 
 	for i := range p.members {
-		if m := &p.members[i]; !m.zero && !m.empty && !seen[i] {
-			s.path = append(s.path, step{[]byte(m.name), -1})
+		if m := &p.members[i]; !m.omitZero && !m.omitEmpty && !seen[i] {
+			s.path = append(s.path, pathStep{[]byte(m.name), -1})
 			return s.errorf("missing")
 		}
 	}
@@ -224,9 +225,9 @@ func (s *scanner) readObject(p *plan, v reflect.Value) error {
 	return nil
 }
 
-func (s *scanner) readMap(p *plan, v reflect.Value) error {
+func (s *scanner) readMap(p *typePlan, v reflect.Value) error {
 	v.Set(reflect.MakeMap(v.Type()))
-	return s.eachMember(func(name []byte) error {
+	return s.forEachMember(func(name []byte) error {
 		key := reflect.New(v.Type().Key()).Elem()
 		if p.key.shape == shapeText {
 			if err := key.Addr().Interface().(encoding.TextUnmarshaler).UnmarshalText(name); err != nil {
@@ -241,7 +242,7 @@ func (s *scanner) readMap(p *plan, v reflect.Value) error {
 		}
 
 		element := reflect.New(v.Type().Elem()).Elem()
-		if err := s.read(p.element, element); err != nil {
+		if err := s.decodeValue(p.element, element); err != nil {
 			return err
 		}
 
@@ -250,9 +251,9 @@ func (s *scanner) readMap(p *plan, v reflect.Value) error {
 	})
 }
 
-func (s *scanner) readList(p *plan, v reflect.Value) error {
+func (s *scanner) readList(p *typePlan, v reflect.Value) error {
 	n := 0
-	err := s.eachItem(func(i int) error {
+	err := s.forEachItem(func(i int) error {
 		n = i + 1
 		if p.shape == shapeArray && n > v.Len() {
 			return s.errorf("is one too many, want %d", v.Len())
@@ -266,7 +267,7 @@ func (s *scanner) readList(p *plan, v reflect.Value) error {
 			v.SetLen(n)
 		}
 
-		return s.read(p.element, v.Index(i))
+		return s.decodeValue(p.element, v.Index(i))
 	})
 
 	switch {
@@ -283,58 +284,59 @@ func (s *scanner) readList(p *plan, v reflect.Value) error {
 
 // readRaw checks the type-independent rules and passes the raw value to its UnmarshalJSON.
 func (s *scanner) readRaw(v reflect.Value) error {
-	start := s.at
-	if err := s.skip(); err != nil {
+	start := s.pos
+	if err := s.skipValue(); err != nil {
 		return err
 	}
 
-	reader, ok := v.Addr().Interface().(rawReader)
+	unmarshaler, ok := v.Addr().Interface().(jsonUnmarshaler)
 	if !ok {
 		return s.errorf("%s can only be written", v.Type())
 	}
 
-	if err := reader.UnmarshalJSON(s.text[start:s.at]); err != nil {
+	if err := unmarshaler.UnmarshalJSON(s.text[start:s.pos]); err != nil {
 		return s.errorf("%w", err)
 	}
 
 	return nil
 }
 
-// skip consumes any value. It rejects duplicate names and, except in a response, null and non-integers.
-func (s *scanner) skip() error {
-	kind, err := s.kind()
+// skipValue consumes any value. It rejects duplicate names and, except in a response, null and
+// non-integers.
+func (s *scanner) skipValue() error {
+	kind, err := s.peekKind()
 	if err != nil {
 		return err
 	}
 
 	switch kind {
 	case Null:
-		if !s.response {
+		if !s.isResponse {
 			return s.errorf("is null")
 		}
 
-		_, err = s.word()
+		_, err = s.scanLiteral()
 	case Number:
-		if s.response {
-			_, err = s.number()
+		if s.isResponse {
+			_, err = s.scanNumber()
 		} else {
-			_, err = s.integer()
+			_, err = s.scanInteger()
 		}
 	case Boolean:
-		_, err = s.word()
+		_, err = s.scanLiteral()
 	case String:
-		_, err = s.chars()
+		_, err = s.scanString()
 	case Array:
-		err = s.eachItem(func(int) error { return s.skip() })
+		err = s.forEachItem(func(int) error { return s.skipValue() })
 	case Object:
 		seen := map[string]bool{}
-		err = s.eachMember(func(name []byte) error {
+		err = s.forEachMember(func(name []byte) error {
 			if seen[string(name)] {
 				return s.errorf("duplicate field")
 			}
 
 			seen[string(name)] = true
-			return s.skip()
+			return s.skipValue()
 		})
 	}
 

@@ -7,7 +7,7 @@
 // must be integers in [0, 2^53−1] in plain digits. An error has the path of the first problem, such as
 // provinces[3].code. The caller limits the size and checks ranges and references.
 //
-// The package has its own parser because all builds must parse alike for replicas to agree.
+// The package has its own parser because all builds must parse identically for replicas to agree.
 // encoding/json, and libraries that delegate to it, change with the toolchain. docs/spec.md
 // specifies the rules.
 package strictjson
@@ -34,15 +34,16 @@ func Unmarshal(data []byte, v any) error { return unmarshal(scanner{text: data},
 // UnmarshalRequest is Unmarshal for the body of an API request: a trust.Time may have any form that
 // trust.ParseRFC3339 reads. Never use it for a signed format.
 func UnmarshalRequest(data []byte, v any) error {
-	return unmarshal(scanner{text: data, request: true}, v)
+	return unmarshal(scanner{text: data, isRequest: true}, v)
 }
 
-// UnmarshalResponse is Unmarshal for the response of a node, which may be of a later release: at every
-// depth it ignores the members that v has no field for, whatever their value. A name in another letter
-// case is such a member. Known members follow the rules of Unmarshal, except that a type with
-// UnmarshalJSON also gets fractions and nested nulls. Never use it for a request or for signed data.
+// UnmarshalResponse is Unmarshal for the response of a node, which may run a later release: at
+// every depth it ignores the members that v has no field for, whatever their value. A name in
+// another letter case is such a member. Known members follow the rules of Unmarshal, except that a
+// type with UnmarshalJSON also gets fractions and nested nulls. Never use it for a request or for
+// signed data.
 func UnmarshalResponse(data []byte, v any) error {
-	return unmarshal(scanner{text: data, response: true}, v)
+	return unmarshal(scanner{text: data, isResponse: true}, v)
 }
 
 func unmarshal(s scanner, v any) error {
@@ -52,9 +53,9 @@ func unmarshal(s scanner, v any) error {
 	}
 
 	value := reflect.New(target.Type().Elem()).Elem()
-	err := s.read(planOf(value.Type()), value)
+	err := s.decodeValue(planOf(value.Type()), value)
 	if err == nil {
-		err = s.end()
+		err = s.expectEnd()
 	}
 
 	if err != nil {
@@ -65,27 +66,27 @@ func unmarshal(s scanner, v any) error {
 	return nil
 }
 
-// A Span is the bytes [From, To) of a text.
-type Span struct{ From, To int }
+// A Span is the byte range [Start, End) of a text.
+type Span struct{ Start, End int }
 
-// Items returns where the items of an array are, which is a member of the object in data. Each can
-// then be unmarshaled alone. data must have passed Unmarshal.
-func Items(data []byte, member string) (spans []Span, _ error) {
+// ItemSpans returns the positions of the items of an array, which is the named member of the object
+// in data. Each item can then be unmarshaled individually. data must have passed Unmarshal.
+func ItemSpans(data []byte, member string) (spans []Span, _ error) {
 	s := scanner{text: data}
-	if s.next() != '{' {
-		return nil, s.syntax("want an object")
+	if s.peek() != '{' {
+		return nil, s.syntaxErrorf("want an object")
 	}
 
-	err := s.eachMember(func(name []byte) error {
-		if string(name) != member || s.next() != '[' {
-			return s.skip()
+	err := s.forEachMember(func(name []byte) error {
+		if string(name) != member || s.peek() != '[' {
+			return s.skipValue()
 		}
 
-		return s.eachItem(func(int) error {
-			s.next()
-			from := s.at
-			err := s.skip()
-			spans = append(spans, Span{from, s.at})
+		return s.forEachItem(func(int) error {
+			s.peek()
+			start := s.pos
+			err := s.skipValue()
+			spans = append(spans, Span{start, s.pos})
 			return err
 		})
 	})

@@ -56,7 +56,7 @@ func ReadValue(data []byte) (Value, error) {
 	s := scanner{text: data}
 	v, err := s.readValue()
 	if err == nil {
-		err = s.end()
+		err = s.expectEnd()
 	}
 
 	if err != nil {
@@ -67,23 +67,23 @@ func ReadValue(data []byte) (Value, error) {
 }
 
 func (s *scanner) readValue() (v Value, err error) {
-	if v.Kind, err = s.kind(); err != nil {
+	if v.Kind, err = s.peekKind(); err != nil {
 		return Value{}, err
 	}
 
 	switch v.Kind {
 	case Null:
-		_, err = s.word()
+		_, err = s.scanLiteral()
 	case Boolean:
-		v.Text, err = s.word()
+		v.Text, err = s.scanLiteral()
 	case Number:
-		v.Text, err = s.number()
+		v.Text, err = s.scanNumber()
 	case String:
 		var content []byte
-		content, err = s.chars()
+		content, err = s.scanString()
 		v.Text = string(content)
 	case Array:
-		err = s.eachItem(func(int) error {
+		err = s.forEachItem(func(int) error {
 			item, err := s.readValue()
 			v.Items = append(v.Items, item)
 			return err
@@ -95,15 +95,15 @@ func (s *scanner) readValue() (v Value, err error) {
 	return v, err
 }
 
-// fewMembers is the number of fields up to which duplicates are found by linear search.
-const fewMembers = 16
+// maxLinearSearchMembers is the number of fields up to which duplicates are found by linear search.
+const maxLinearSearchMembers = 16
 
 func (s *scanner) readMembers(v *Value) error {
-	var seen map[string]bool // once there are many
-	return s.eachMember(func(name []byte) error {
+	var seen map[string]bool // allocated only once there are many members
+	return s.forEachMember(func(name []byte) error {
 		m := Member{Name: string(name)}
-		if len(v.Members) == fewMembers {
-			seen = make(map[string]bool, 4*fewMembers)
+		if len(v.Members) == maxLinearSearchMembers {
+			seen = make(map[string]bool, 4*maxLinearSearchMembers)
 			for i := range v.Members {
 				seen[v.Members[i].Name] = true
 			}

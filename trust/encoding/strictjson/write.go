@@ -14,10 +14,10 @@ import (
 	"unicode/utf8"
 )
 
-var errUTF8 = errors.New("a text is not UTF-8")
+var errInvalidUTF8 = errors.New("a text is not UTF-8")
 
 // appendValue appends v, whose plan is p.
-func appendValue(dst []byte, p *plan, v reflect.Value) ([]byte, error) {
+func appendValue(dst []byte, p *typePlan, v reflect.Value) ([]byte, error) {
 	switch p.shape {
 	case shapePointer, shapeAny:
 		if v.IsNil() {
@@ -30,14 +30,14 @@ func appendValue(dst []byte, p *plan, v reflect.Value) ([]byte, error) {
 
 		return appendValue(dst, p.element, v.Elem())
 	case shapeString:
-		return quote(dst, v.String())
+		return appendValidString(dst, v.String())
 	case shapeText:
-		text, err := addressed(v).(encoding.TextMarshaler).MarshalText()
+		text, err := pointerTo(v).(encoding.TextMarshaler).MarshalText()
 		if err != nil {
 			return dst, err
 		}
 
-		return quote(dst, string(text))
+		return appendValidString(dst, string(text))
 	case shapeRaw:
 		return appendRaw(dst, v)
 	case shapeBytes:
@@ -62,12 +62,13 @@ func appendValue(dst []byte, p *plan, v reflect.Value) ([]byte, error) {
 	return dst, fmt.Errorf("%s has no JSON encoding", v.Type())
 }
 
-// addressed returns v as an interface with the methods of its pointer.
-func addressed(v reflect.Value) any {
+// pointerTo returns a pointer to v, or to a copy of v, so that methods with a pointer receiver can
+// be called.
+func pointerTo(v reflect.Value) any {
 	if !v.CanAddr() {
-		place := reflect.New(v.Type())
-		place.Elem().Set(v)
-		return place.Interface()
+		ptr := reflect.New(v.Type())
+		ptr.Elem().Set(v)
+		return ptr.Interface()
 	}
 
 	return v.Addr().Interface()
@@ -85,12 +86,12 @@ func bytesOf(v reflect.Value) []byte {
 
 // appendRaw appends the output of MarshalJSON without white space.
 func appendRaw(dst []byte, v reflect.Value) ([]byte, error) {
-	writer, ok := addressed(v).(rawWriter)
+	marshaler, ok := pointerTo(v).(jsonMarshaler)
 	if !ok {
 		return dst, fmt.Errorf("%s can only be read", v.Type())
 	}
 
-	text, err := writer.MarshalJSON()
+	text, err := marshaler.MarshalJSON()
 	if err != nil {
 		return dst, err
 	}
@@ -111,53 +112,53 @@ func appendFloat(dst []byte, f float64) ([]byte, error) {
 	}
 
 	format := byte('f')
-	if size := math.Abs(f); size != 0 && (size < 1e-6 || size >= 1e21) {
+	if magnitude := math.Abs(f); magnitude != 0 && (magnitude < 1e-6 || magnitude >= 1e21) {
 		format = 'e'
 	}
 
 	return strconv.AppendFloat(dst, f, format, -1, 64), nil
 }
 
-func appendObject(dst []byte, p *plan, v reflect.Value) (_ []byte, err error) {
+func appendObject(dst []byte, p *typePlan, v reflect.Value) (_ []byte, err error) {
 	dst = append(dst, '{')
-	begin := len(dst)
+	objectStart := len(dst)
 	for i := range p.members {
 		m := &p.members[i]
 		field := v.FieldByIndex(m.index)
-		if m.zero && isZero(m.plan, field) {
+		if m.omitZero && isZero(m.plan, field) {
 			continue
 		}
 
-		before := len(dst)
-		if before > begin {
+		memberStart := len(dst)
+		if memberStart > objectStart {
 			dst = append(dst, ',')
 		}
 
 		dst = append(dst, '"')
 		dst = append(dst, m.name...)
 		dst = append(dst, '"', ':')
-		start := len(dst)
+		valueStart := len(dst)
 		if dst, err = appendValue(dst, m.plan, field); err != nil {
 			return dst, fmt.Errorf("%s: %w", m.name, err)
 		}
 
-		if m.empty && emptyText(dst[start:]) {
-			dst = dst[:before]
+		if m.omitEmpty && isEmptyJSON(dst[valueStart:]) {
+			dst = dst[:memberStart]
 		}
 	}
 
 	return append(dst, '}'), nil
 }
 
-func isZero(p *plan, v reflect.Value) bool {
-	if p.hasZero && (v.Kind() != reflect.Pointer || !v.IsNil()) {
+func isZero(p *typePlan, v reflect.Value) bool {
+	if p.hasIsZeroMethod && (v.Kind() != reflect.Pointer || !v.IsNil()) {
 		return v.Interface().(zeroer).IsZero()
 	}
 
 	return v.IsZero()
 }
 
-func emptyText(b []byte) bool {
+func isEmptyJSON(b []byte) bool {
 	switch string(b) {
 	case "null", `""`, "{}", "[]":
 		return true
@@ -167,18 +168,18 @@ func emptyText(b []byte) bool {
 }
 
 // appendMap writes the entries sorted by name.
-func appendMap(dst []byte, p *plan, v reflect.Value) (_ []byte, err error) {
+func appendMap(dst []byte, p *typePlan, v reflect.Value) (_ []byte, err error) {
 	type entry struct {
 		name  string
 		value reflect.Value
 	}
 	entries := make([]entry, 0, v.Len())
-	for each := v.MapRange(); each.Next(); {
-		key := each.Key()
-		value := each.Value()
+	for iter := v.MapRange(); iter.Next(); {
+		key := iter.Key()
+		value := iter.Value()
 		name := key.String()
 		if p.key.shape == shapeText {
-			text, err := addressed(key).(encoding.TextMarshaler).MarshalText()
+			text, err := pointerTo(key).(encoding.TextMarshaler).MarshalText()
 			if err != nil {
 				return dst, err
 			}
@@ -196,7 +197,7 @@ func appendMap(dst []byte, p *plan, v reflect.Value) (_ []byte, err error) {
 			dst = append(dst, ',')
 		}
 
-		if dst, err = quote(dst, e.name); err != nil {
+		if dst, err = appendValidString(dst, e.name); err != nil {
 			return dst, err
 		}
 
@@ -208,7 +209,7 @@ func appendMap(dst []byte, p *plan, v reflect.Value) (_ []byte, err error) {
 	return append(dst, '}'), nil
 }
 
-func appendList(dst []byte, p *plan, v reflect.Value) (_ []byte, err error) {
+func appendList(dst []byte, p *typePlan, v reflect.Value) (_ []byte, err error) {
 	dst = append(dst, '[')
 	for i := range v.Len() {
 		if i > 0 {
@@ -223,16 +224,16 @@ func appendList(dst []byte, p *plan, v reflect.Value) (_ []byte, err error) {
 	return append(dst, ']'), nil
 }
 
-// quote appends s as a string of JSON.
-func quote(dst []byte, s string) ([]byte, error) {
+// appendValidString appends s as a JSON string. It fails if s is not valid UTF-8.
+func appendValidString(dst []byte, s string) ([]byte, error) {
 	if !utf8.ValidString(s) {
-		return dst, errUTF8
+		return dst, errInvalidUTF8
 	}
 
 	return appendString(dst, s), nil
 }
 
-// appendString appends s, escaping no more than JSON demands.
+// appendString appends s, escaping no more than JSON requires.
 func appendString(dst []byte, s string) []byte {
 	dst = append(dst, '"')
 	start := 0
@@ -244,8 +245,8 @@ func appendString(dst []byte, s string) []byte {
 
 		dst = append(dst, s[start:i]...)
 		start = i + 1
-		if j := strings.IndexByte(escaped, c); j >= 0 {
-			dst = append(dst, '\\', escapes[j])
+		if j := strings.IndexByte(escapedChars, c); j >= 0 {
+			dst = append(dst, '\\', escapeLetters[j])
 		} else {
 			dst = fmt.Appendf(dst, `\u%04x`, c)
 		}

@@ -54,7 +54,7 @@ func (e *Evaluated) findings(entry *national.Province) Findings {
 		panic(fmt.Sprintf("list: indexing a list: %v", err)) // Read has parsed it
 	}
 
-	spans, err := strictjson.Items(e.envelope.Payload, "anchors")
+	spans, err := strictjson.ItemSpans(e.envelope.Payload, "anchors")
 	if err != nil {
 		panic(fmt.Sprintf("list: indexing a list: %v", err)) // Read has parsed it
 	}

@@ -37,7 +37,7 @@ const (
 var order = binary.BigEndian
 
 func (r row) appendTo(b []byte) []byte {
-	b = order.AppendUint32(order.AppendUint32(b, uint32(r.From)), uint32(r.To))
+	b = order.AppendUint32(order.AppendUint32(b, uint32(r.Start)), uint32(r.End))
 	return order.AppendUint64(
 		order.AppendUint64(order.AppendUint16(b, uint16(r.flags)), uint64(r.since)),
 		uint64(r.notAfter),
@@ -47,7 +47,7 @@ func (r row) appendTo(b []byte) []byte {
 func (x *index) row(at uint32) row {
 	b := x.rows[at*rowSize:][:rowSize]
 	return row{
-		Span:     strictjson.Span{From: int(order.Uint32(b)), To: int(order.Uint32(b[4:]))},
+		Span:     strictjson.Span{Start: int(order.Uint32(b)), End: int(order.Uint32(b[4:]))},
 		flags:    Flags(order.Uint16(b[8:])),
 		since:    trust.Time(order.Uint64(b[10:])),
 		notAfter: trust.Time(order.Uint64(b[18:])),
@@ -103,7 +103,7 @@ func readIndex(b []byte, n int) (x index, _ error) {
 	}
 
 	for at := range uint32(n) {
-		if r := x.row(at); r.From < 0 || r.From > r.To || r.To > MaxBytes {
+		if r := x.row(at); r.Start < 0 || r.Start > r.End || r.End > MaxBytes {
 			return x, fmt.Errorf("row %d of the index is out of range", at)
 		}
 	}

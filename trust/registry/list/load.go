@@ -117,9 +117,9 @@ func (h *Indexed) entry(t *table, at uint32) (*Anchor, error) {
 	}
 
 	r := t.row(at)
-	text := make([]byte, r.To-r.From)
+	text := make([]byte, r.End-r.Start)
 	a := new(Anchor)
-	if n, err := payload.ReadAt(text, int64(r.From)); n < len(text) {
+	if n, err := payload.ReadAt(text, int64(r.Start)); n < len(text) {
 		return nil, fmt.Errorf("reading anchor %d: %w", at, err)
 	}
 
@@ -210,7 +210,7 @@ func (h *Indexed) item(at uint32) *item {
 	x := h.parse(at)
 	if x.entry != nil && slot.CompareAndSwap(nil, x) {
 		r := h.opened.row(at)
-		h.source.Cache.add(cached{weak.Make(h), at, parsedSize(r.To - r.From)})
+		h.source.Cache.add(cached{weak.Make(h), at, parsedSize(r.End - r.Start)})
 		h.loaded()
 	}
 
