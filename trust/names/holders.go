@@ -7,60 +7,60 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// Holders returns the holders that a licence's fields state. The fields of a shared title are
-// lists, and the numbers tell how many holders there are, because an organisation's name may have a
-// comma. Names that cannot be paired with the numbers are left out.
-func Holders(stated query.Holder) (all []query.Holder) {
-	holders := split(stated.Name)
-	numbers := split(stated.Number)
-	types := split(stated.NumberType)
+// Holders returns the holders that a licence's fields state. For a shared title, each field is a
+// list. The list of numbers determines how many holders there are, because an organisation's name
+// may contain a comma. Names that cannot be paired with the numbers are left out.
+func Holders(fields query.Holder) (holders []query.Holder) {
+	holderNames := splitList(fields.Name)
+	numbers := splitList(fields.Number)
+	types := splitList(fields.NumberType)
 	if len(numbers) < 2 {
-		return []query.Holder{stated}
+		return []query.Holder{fields}
 	}
 
 	for i, number := range numbers {
 		h := query.Holder{Number: strings.TrimSpace(number)}
-		if len(holders) == len(numbers) {
-			h.Name = strings.TrimSpace(holders[i])
+		if len(holderNames) == len(numbers) {
+			h.Name = strings.TrimSpace(holderNames[i])
 		}
 
 		if len(types) > 0 {
 			h.NumberType = strings.TrimSpace(types[min(i, len(types)-1)])
 		}
 
-		all = append(all, h)
+		holders = append(holders, h)
 	}
 
-	return all
+	return holders
 }
 
-func split(list string) []string {
+func splitList(list string) []string {
 	return strings.FieldsFunc(list, func(r rune) bool { return strings.ContainsRune(",，、;；", r) })
 }
 
-// HeldBy compares the members of stated that are not blank with each of a licence's holders, and
-// returns the best match: Same, CannotTell or Different. One of several co-owners is enough, but
-// name and number must be those of one person.
+// MatchHolder compares the non-blank fields of statedHolder with each of a licence's holders, and
+// returns the best match: Same, CannotTell or Different. Matching one of several co-owners is
+// enough, but the name and the number must belong to the same person.
 //
 // Numbers of different types are different numbers. Stores and clerks often omit the type, so a
-// missing type agrees.
-func HeldBy(stated query.Holder, holders []query.Holder) query.Match {
-	stated.NumberType = strings.TrimSpace(stated.NumberType)
+// missing type matches any type.
+func MatchHolder(statedHolder query.Holder, holders []query.Holder) query.Match {
+	statedHolder.NumberType = strings.TrimSpace(statedHolder.NumberType)
 	best := query.Different
-	for _, own := range holders {
-		own.NumberType = strings.TrimSpace(own.NumberType)
-		if (stated.NumberType != "" && own.NumberType != "" && stated.NumberType != own.NumberType) ||
-			otherPapers(stated, own) {
+	for _, holder := range holders {
+		holder.NumberType = strings.TrimSpace(holder.NumberType)
+		if (statedHolder.NumberType != "" && holder.NumberType != "" && statedHolder.NumberType != holder.NumberType) ||
+			areDifferentDocuments(statedHolder, holder) {
 			continue
 		}
 
 		match := query.Same
-		if Tidy(stated.Number) != "" {
-			match = CompareNumbers(stated.Number, own.Number)
+		if Clean(statedHolder.Number) != "" {
+			match = CompareNumbers(statedHolder.Number, holder.Number)
 		}
 
-		if Tidy(stated.Name) != "" {
-			match = match.And(compareName(stated.Name, own))
+		if Clean(statedHolder.Name) != "" {
+			match = match.And(compareName(statedHolder.Name, holder))
 		}
 
 		if match == query.Same {
@@ -73,23 +73,24 @@ func HeldBy(stated query.Holder, holders []query.Holder) query.Match {
 	return best
 }
 
-// compareName also looks into a stored name that is a list. Beside one number, an item may be a part of
-// an organisation's name or a co-owner with another number, so the result is at best CannotTell.
-func compareName(stated string, own query.Holder) query.Match {
-	whole := Compare(stated, own.Name)
-	items := split(own.Name)
-	some := func(m query.Match) bool {
-		return slices.ContainsFunc(items, func(item string) bool { return Compare(stated, item) == m })
+// compareName compares statedName with the holder's stored name and, if that name is a list, with
+// each of its items. If the holder has a number, an item may be part of an organisation's name or a
+// co-owner with a different number, so matching an item gives at best CannotTell.
+func compareName(statedName string, holder query.Holder) query.Match {
+	fullMatch := Compare(statedName, holder.Name)
+	items := splitList(holder.Name)
+	anyItemIs := func(m query.Match) bool {
+		return slices.ContainsFunc(items, func(item string) bool { return Compare(statedName, item) == m })
 	}
 
 	switch {
-	case whole == query.Same || len(items) < 2:
-		return whole
-	case own.Number == "" && some(query.Same):
+	case fullMatch == query.Same || len(items) < 2:
+		return fullMatch
+	case holder.Number == "" && anyItemIs(query.Same):
 		return query.Same
-	case some(query.Same) || some(query.CannotTell):
+	case anyItemIs(query.Same) || anyItemIs(query.CannotTell):
 		return query.CannotTell
 	}
 
-	return whole
+	return fullMatch
 }

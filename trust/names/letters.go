@@ -9,12 +9,12 @@ import (
 	"unicode/utf8"
 )
 
-// A letter is one character in its one spelling, followed by its accents.
+// A letter is one character in its canonical form, followed by its accents.
 type letter string
 
 const (
-	lost letter = "?"
-	dot  letter = "·"
+	lostLetter letter = "?"
+	dotLetter  letter = "·"
 )
 
 const (
@@ -22,39 +22,39 @@ const (
 	dots               = ".\u00b7\u0387\u1427\u16eb\u2022\u2024\u2027\u2219\u22c5\u25aa\u25cf\u2981\u2e31\u2e33\u30fb\ua78f\ufe52\uff65"
 )
 
-// ranges is a list of inclusive ranges.
-type ranges [][2]rune
+// runeRanges is a list of inclusive ranges of code points.
+type runeRanges [][2]rune
 
-func (s ranges) has(r rune) bool {
-	return slices.ContainsFunc(s, func(in [2]rune) bool { return in[0] <= r && r <= in[1] })
+func (rr runeRanges) contains(r rune) bool {
+	return slices.ContainsFunc(rr, func(bounds [2]rune) bool { return bounds[0] <= r && r <= bounds[1] })
 }
 
-// spaces is White_Space of Unicode 14.0. selectors and formatting together are its
-// Default_Ignorable_Code_Point.
+// spaces is the White_Space property of Unicode 14.0. variationSelectors and formatChars together
+// make up the Default_Ignorable_Code_Point property.
 var (
-	spaces = ranges{
+	spaces = runeRanges{
 		{0x09, 0x0d}, {0x20, 0x20}, {0x85, 0x85}, {0xa0, 0xa0}, {0x1680, 0x1680}, {0x2000, 0x200a},
 		{0x2028, 0x2029}, {0x202f, 0x202f}, {0x205f, 0x205f}, {0x3000, 0x3000},
 	}
-	selectors  = ranges{{0x180b, 0x180f}, {0xfe00, 0xfe0f}, {0xe0100, 0xe01ef}}
-	formatting = ranges{
+	variationSelectors = runeRanges{{0x180b, 0x180f}, {0xfe00, 0xfe0f}, {0xe0100, 0xe01ef}}
+	formatChars        = runeRanges{
 		{0xad, 0xad}, {0x34f, 0x34f}, {0x61c, 0x61c}, {0x115f, 0x1160}, {0x17b4, 0x17b5}, {0x200b, 0x200f},
 		{0x202a, 0x202e}, {0x2060, 0x206f}, {0x3164, 0x3164}, {0xfeff, 0xfeff}, {0xffa0, 0xffa0},
 		{0xfff0, 0xfff8}, {0x1bca0, 0x1bca3}, {0x1d173, 0x1d17a}, {0xe0000, 0xe00ff}, {0xe01f0, 0xe0fff},
 	}
-	private = ranges{{0xe000, 0xf8ff}, {0xf0000, 0x10ffff}}
-	accents = ranges{{0x300, 0x36f}}
+	privateUse = runeRanges{{0xe000, 0xf8ff}, {0xf0000, 0x10ffff}}
+	accents    = runeRanges{{0x300, 0x36f}}
 )
 
 var (
 	//go:embed equivalents.txt
 	equivalentsFile string
 	//go:embed common.txt
-	commonFile string
+	commonChars string
 )
 
 var equivalents = sync.OnceValue(func() map[rune][]rune {
-	all := map[rune][]rune{}
+	table := map[rune][]rune{}
 	for line := range strings.Lines(equivalentsFile) {
 		line, _, _ = strings.Cut(line, "#")
 		for entry := range strings.FieldsSeq(line) {
@@ -64,16 +64,16 @@ var equivalents = sync.OnceValue(func() map[rune][]rune {
 				codes = append(codes, rune(n))
 			}
 
-			all[codes[0]] = codes[1:]
+			table[codes[0]] = codes[1:]
 		}
 	}
 
-	return all
+	return table
 })
 
-// plain returns the ASCII form of a full-width character, and the capital of an ASCII letter. It
-// returns -1 for what nobody sees.
-func plain(r rune) rune {
+// foldRune maps a full-width character to its ASCII form, and an ASCII letter to upper case. It
+// returns -1 for spaces and invisible characters.
+func foldRune(r rune) rune {
 	if 0xff01 <= r && r <= 0xff5e {
 		r -= 0xff01 - '!'
 	}
@@ -81,19 +81,20 @@ func plain(r rune) rune {
 	switch {
 	case 'a' <= r && r <= 'z':
 		return r - 'a' + 'A'
-	case spaces.has(r) || selectors.has(r) || formatting.has(r):
+	case spaces.contains(r) || variationSelectors.contains(r) || formatChars.contains(r):
 		return -1
 	}
 
 	return r
 }
 
-// letters splits a name. A byte that is not UTF-8 counts as a lost character.
-func letters(name string) (all []letter) {
+// splitLetters splits a name into letters. A byte that is not valid UTF-8 counts as a lost
+// character.
+func splitLetters(name string) (letters []letter) {
 	var runes []rune
-	for _, r := range strings.Map(plain, name) {
-		if other, ok := equivalents()[r]; ok {
-			runes = append(runes, other...)
+	for _, r := range strings.Map(foldRune, name) {
+		if replacement, ok := equivalents()[r]; ok {
+			runes = append(runes, replacement...)
 		} else {
 			runes = append(runes, r)
 		}
@@ -103,27 +104,27 @@ func letters(name string) (all []letter) {
 		n := 1
 		switch {
 		case strings.ContainsRune(lostCharacterSigns, runes[0]):
-			all = append(all, lost)
+			letters = append(letters, lostLetter)
 		case strings.ContainsRune(dots, runes[0]):
-			all = append(all, dot)
+			letters = append(letters, dotLetter)
 		default:
-			for n < len(runes) && accents.has(runes[n]) {
+			for n < len(runes) && accents.contains(runes[n]) {
 				n++
 			}
 
-			slices.SortStableFunc(runes[1:n], func(a, b rune) int { return place(a) - place(b) })
-			all = append(all, letter(runes[:n]))
+			slices.SortStableFunc(runes[1:n], func(a, b rune) int { return combiningClass(a) - combiningClass(b) })
+			letters = append(letters, letter(runes[:n]))
 		}
 
 		runes = runes[n:]
 	}
 
-	return all
+	return letters
 }
 
-// place returns Unicode's combining class for the accents in the table. Accents at different places
-// may be typed in any order.
-func place(accent rune) int {
+// combiningClass returns the Unicode combining class of the accents in the table. Accents of
+// different classes attach at different places and may be typed in any order.
+func combiningClass(accent rune) int {
 	switch accent {
 	case 0x327, 0x328:
 		return 202
@@ -136,20 +137,21 @@ func place(accent rune) int {
 	return 230
 }
 
-func (l letter) base() rune {
+func (l letter) baseRune() rune {
 	r, _ := utf8.DecodeRuneInString(string(l))
 	return r
 }
 
-func (l letter) ascii() bool { return len(l) == 1 && l != lost }
+func (l letter) isASCII() bool { return len(l) == 1 && l != lostLetter }
 
-// unknown reports whether l does not say which character is meant.
-func (l letter) unknown() bool { return l == lost || private.has(l.base()) }
+// isUnknown reports whether l is a lost or private-use character, and so does not identify the
+// intended character.
+func (l letter) isUnknown() bool { return l == lostLetter || privateUse.contains(l.baseRune()) }
 
-// wide reports whether l may be outside the basic plane.
-func (l letter) wide() bool { return l.base() > 0xffff || l.unknown() }
+// mayBeOutsideBMP reports whether l may be outside the Basic Multilingual Plane.
+func (l letter) mayBeOutsideBMP() bool { return l.baseRune() > 0xffff || l.isUnknown() }
 
-// rare reports whether a Chinese system can lose l.
-func (l letter) rare() bool {
-	return !l.ascii() && (l.base() < '一' || !strings.ContainsRune(commonFile, l.base()))
+// isRare reports whether l is uncommon enough that a Chinese system may lose it.
+func (l letter) isRare() bool {
+	return !l.isASCII() && (l.baseRune() < '一' || !strings.ContainsRune(commonChars, l.baseRune()))
 }

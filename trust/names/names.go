@@ -3,7 +3,7 @@
 //
 // Comparing bytes would reject many genuine holders. Chinese systems store the same rare character
 // under different code points, lose it, or mask part of a number. So two code points for one
-// character compare as equal, and a damaged value can give the result "cannot tell". Two different
+// character compare as equal, and a corrupt value can give the result "cannot tell". Two different
 // characters are never equal, not even a simplified and a traditional one, because they may name
 // different people.
 //
@@ -24,38 +24,40 @@ import (
 // Compare compares the name that a requester states with a stored one. It returns Same, Different
 // or CannotTell.
 //
-// The result is CannotTell if a name has nothing but marks and dots, or the stored one is masked.
-// It is also CannotTell if the names agree except at lost or private characters. The order of the
-// arguments matters: a stated mark stands only for a rare character, so that it is no wildcard.
-func Compare(stated, stored string) query.Match {
-	a := letters(stated)
-	b := letters(stored)
+// The result is CannotTell if either name consists only of dots and lost-character marks, or if the
+// stored name is masked. It is also CannotTell if the names agree except at lost or private-use
+// characters. The order of the arguments matters: a mark in the stated name stands only for a rare
+// character, so that it cannot be used as a wildcard.
+func Compare(statedName, storedName string) query.Match {
+	a := splitLetters(statedName)
+	b := splitLetters(storedName)
 	switch {
-	case blank(a) || blank(b) || Masked(stored):
+	case isPlaceholder(a) || isPlaceholder(b) || IsMasked(storedName):
 		return query.CannotTell
-	case slices.Equal(a, b) && !slices.Contains(a, lost):
+	case slices.Equal(a, b) && !slices.Contains(a, lostLetter):
 		return query.Same
-	case max(len(a), len(b)) <= query.MaxText && mayAgree(a, b):
+	case max(len(a), len(b)) <= query.MaxText && mayBeSame(a, b):
 		return query.CannotTell
 	}
 
 	return query.Different
 }
 
-// blank reports whether a name has no character but marks and dots. Stores write them where they
-// have no name.
-func blank(name []letter) bool {
-	return !slices.ContainsFunc(name, func(l letter) bool { return l != lost && l != dot })
+// isPlaceholder reports whether a name consists only of dots and lost-character marks. Stores write
+// such values when they have no name.
+func isPlaceholder(name []letter) bool {
+	return !slices.ContainsFunc(name, func(l letter) bool { return l != lostLetter && l != dotLetter })
 }
 
-// Key returns one text for all names that are the same, for indexes and counters. It is empty if
-// name has nothing visible. Equal keys do not prove that names are the same: each run of lost and
-// private characters becomes one mark, so that a guesser cannot vary them.
+// Key returns a string that is equal for all spellings of a name, for use in indexes and counters.
+// It is empty if name has no visible characters. Equal keys do not prove that two names are the
+// same: each run of lost and private-use characters becomes a single mark, so that someone guessing
+// names cannot vary them.
 func Key(name string) string {
 	var key strings.Builder
-	for _, l := range slices.CompactFunc(letters(name), func(a, b letter) bool { return a.unknown() && b.unknown() }) {
-		if l.unknown() {
-			l = lost
+	for _, l := range slices.CompactFunc(splitLetters(name), func(a, b letter) bool { return a.isUnknown() && b.isUnknown() }) {
+		if l.isUnknown() {
+			l = lostLetter
 		}
 
 		key.WriteString(string(l))
@@ -64,73 +66,76 @@ func Key(name string) string {
 	return key.String()
 }
 
-// Masked reports whether a store has hidden a part of a value behind asterisks.
-func Masked(value string) bool { return strings.ContainsAny(value, "*＊") }
+// IsMasked reports whether a store has hidden a part of a value behind asterisks.
+func IsMasked(value string) bool { return strings.ContainsAny(value, "*＊") }
 
-// Doubtful reports whether a stated name has a lost or private character, or nothing visible but dots.
-func Doubtful(name string) bool {
-	all := letters(name)
-	return (name != "" && blank(all)) || slices.ContainsFunc(all, letter.unknown)
+// IsAmbiguous reports whether a stated name has a lost or private-use character, or nothing visible
+// but dots.
+func IsAmbiguous(name string) bool {
+	letters := splitLetters(name)
+	return (name != "" && isPlaceholder(letters)) || slices.ContainsFunc(letters, letter.isUnknown)
 }
 
-// Finds reports whether a search by the stated name returns a licence with this match. A store's
-// defect does not hide a licence, and the requester gains nothing by stating one.
-func Finds(stated string, match query.Match) bool {
-	return match == query.Same || (match == query.CannotTell && !Doubtful(stated))
+// IsSearchHit reports whether a search by statedName returns a licence whose name compared as
+// match. A defect in the stored name does not hide a licence, and a requester gains nothing by
+// stating a defective name.
+func IsSearchHit(statedName string, match query.Match) bool {
+	return match == query.Same || (match == query.CannotTell && !IsAmbiguous(statedName))
 }
 
-// Tidy removes invisible characters, and spaces at both ends. It keeps variation selectors and all
-// codes, for stores that compare bytes. Only a text of spaces becomes empty, because an empty name
-// demands nothing.
-func Tidy(text string) string {
-	text = strings.TrimFunc(text, spaces.has)
+// Clean removes invisible characters and leading and trailing spaces. It keeps variation selectors
+// and does not replace any code points, because some stores compare bytes. The result is empty only
+// if text has nothing but spaces, because an empty name imposes no requirement.
+func Clean(text string) string {
+	text = strings.TrimFunc(text, spaces.contains)
 	if !utf8.ValidString(text) {
-		return text // for the caller's check to refuse
+		return text // the caller's validation refuses it
 	}
 
 	return cmp.Or(strings.TrimFunc(strings.Map(func(r rune) rune {
-		if formatting.has(r) {
+		if formatChars.contains(r) {
 			return -1
 		}
 
 		return r
-	}, text), spaces.has), text)
+	}, text), spaces.contains), text)
 }
 
-// mayAgree reports whether the names can be one name. It takes len(stated) × len(stored) steps.
-func mayAgree(stated, stored []letter) bool {
-	// agree[i][j] says that stated[:i] and stored[:j] can be one text.
-	agree := make([][]bool, len(stated)+1)
-	for i := range agree {
-		agree[i] = make([]bool, len(stored)+1)
+// mayBeSame reports whether the two names could be the same name. It takes len(statedName) ×
+// len(storedName) steps.
+func mayBeSame(statedName, storedName []letter) bool {
+	// prefixesMatch[i][j] is true if statedName[:i] and storedName[:j] could be the same text.
+	prefixesMatch := make([][]bool, len(statedName)+1)
+	for i := range prefixesMatch {
+		prefixesMatch[i] = make([]bool, len(storedName)+1)
 	}
 
-	agree[0][0] = true
-	for i, a := range stated {
-		for j, b := range stored {
-			if !agree[i][j] {
+	prefixesMatch[0][0] = true
+	for i, a := range statedName {
+		for j, b := range storedName {
+			if !prefixesMatch[i][j] {
 				continue
 			}
 
-			if a == b || (a.unknown() && b.rare()) || (b.unknown() && !a.ascii()) {
-				agree[i+1][j+1] = true
+			if a == b || (a.isUnknown() && b.isRare()) || (b.isUnknown() && !a.isASCII()) {
+				prefixesMatch[i+1][j+1] = true
 			}
 
-			for _, marks := range []int{2, 4} { // one for each UTF-16 unit, or for each byte
-				if b.wide() && startsLost(stated[i:], marks) {
-					agree[i+marks][j+1] = true
+			for _, markCount := range []int{2, 4} { // one mark per UTF-16 code unit, or one per byte
+				if b.mayBeOutsideBMP() && hasLostPrefix(statedName[i:], markCount) {
+					prefixesMatch[i+markCount][j+1] = true
 				}
 
-				if a.wide() && startsLost(stored[j:], marks) {
-					agree[i+1][j+marks] = true
+				if a.mayBeOutsideBMP() && hasLostPrefix(storedName[j:], markCount) {
+					prefixesMatch[i+1][j+markCount] = true
 				}
 			}
 		}
 	}
 
-	return agree[len(stated)][len(stored)]
+	return prefixesMatch[len(statedName)][len(storedName)]
 }
 
-func startsLost(name []letter, marks int) bool {
-	return len(name) >= marks && !slices.ContainsFunc(name[:marks], func(l letter) bool { return l != lost })
+func hasLostPrefix(name []letter, markCount int) bool {
+	return len(name) >= markCount && !slices.ContainsFunc(name[:markCount], func(l letter) bool { return l != lostLetter })
 }

@@ -95,11 +95,11 @@ func TestCompare(t *testing.T) {
 }
 
 func TestTidy(t *testing.T) {
-	if got, want := names.Tidy("\u202d Ann\u200b \ue863\U000e0100\u3000\u202c"), "Ann \ue863\U000e0100"; got != want {
+	if got, want := names.Clean("\u202d Ann\u200b \ue863\U000e0100\u3000\u202c"), "Ann \ue863\U000e0100"; got != want {
 		t.Errorf("Tidy = %+q, want %+q", got, want)
 	}
 
-	if names.Tidy(" \u200b") == "" {
+	if names.Clean(" \u200b") == "" {
 		t.Error("Tidy turns an invisible name into none")
 	}
 }
@@ -173,7 +173,7 @@ func TestImpossible(t *testing.T) {
 		},
 	} {
 		for _, h := range holders {
-			if got := names.Impossible(h); got != want {
+			if got := names.HasInvalidNumber(h); got != want {
 				t.Errorf("Impossible(%v) = %v, want %v", h, got, want)
 			}
 		}
@@ -190,7 +190,7 @@ func FuzzCompare(f *testing.F) {
 		}
 
 		equal := key == names.Key(b)
-		sure := key != "" && !names.Doubtful(a) && !names.Masked(a)
+		sure := key != "" && !names.IsAmbiguous(a) && !names.IsMasked(a)
 		if got := names.Compare(a, b); (got == query.Same && !equal) || (got != query.Same && equal && sure) {
 			t.Errorf("Compare(%+q, %+q) = %s", a, b, got)
 		}

@@ -8,24 +8,24 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// CitizenType is the number type of a citizen's identity number (GB/T 36903).
-const CitizenType = "111"
+// CitizenNumberType is the number type of a citizen's identity number (GB/T 36903).
+const CitizenNumberType = "111"
 
 // Lengths of numbers, in characters.
 const (
-	citizenLength = 18 // GB 11643-1999; also residence permits, and permanent residents' cards since 2023
-	oldLength     = 15 // GB 11643-1989: without the century and the check character
-	taiwanLength  = 8  // the travel permit of Taiwan's residents
+	citizenLength      = 18 // GB 11643-1999; also residence permits, and permanent residents' cards since 2023
+	oldCitizenLength   = 15 // GB 11643-1989: without the century and the check character
+	taiwanPermitLength = 8  // the travel permit of Taiwan's residents
 )
 
-// NumberKey returns one text for all spellings of a holder's number: in ASCII capitals, without
-// spaces, and with 18 characters for an old identity number.
+// NumberKey returns a string that is equal for all spellings of a holder's number. It is in
+// upper-case ASCII without spaces, and an old identity number is expanded to 18 characters.
 func NumberKey(number string) string {
-	number = strings.Map(plain, number)
-	if len(number) == oldLength {
-		for _, check := range "0123456789X" {
-			if long := number[:6] + "19" + number[6:] + string(check); isCitizen(long) {
-				return long
+	number = strings.Map(foldRune, number)
+	if len(number) == oldCitizenLength {
+		for _, checkChar := range "0123456789X" {
+			if longForm := number[:6] + "19" + number[6:] + string(checkChar); isCitizenNumber(longForm) {
+				return longForm
 			}
 		}
 	}
@@ -33,77 +33,81 @@ func NumberKey(number string) string {
 	return number
 }
 
-// Partial reports whether a part of a number is masked or lost. Such a number fits many people.
-func Partial(number string) bool {
-	return Masked(number) || strings.ContainsAny(strings.Map(plain, number), lostCharacterSigns)
+// IsPartialNumber reports whether a part of a number is masked or lost. Such a number matches many
+// people.
+func IsPartialNumber(number string) bool {
+	return IsMasked(number) || strings.ContainsAny(strings.Map(foldRune, number), lostCharacterSigns)
 }
 
 // CompareNumbers is like Compare. A number has no rare characters, so only an empty or partial
 // stored number gives CannotTell.
-func CompareNumbers(stated, stored string) query.Match {
-	switch key := NumberKey(stored); {
-	case key == "" || Partial(stored):
+func CompareNumbers(statedNumber, storedNumber string) query.Match {
+	switch key := NumberKey(storedNumber); {
+	case key == "" || IsPartialNumber(storedNumber):
 		return query.CannotTell
-	case key == NumberKey(stated):
+	case key == NumberKey(statedNumber):
 		return query.Same
 	}
 
 	return query.Different
 }
 
-// otherPapers reports whether two numbers with one key are those of different papers: one is taken
-// for an old identity number, but a type says otherwise. Shops, for example, have registration
-// numbers of 15 digits.
-func otherPapers(a, b query.Holder) bool {
+// areDifferentDocuments reports whether two numbers with the same key belong to different
+// documents. This happens when NumberKey treats one of them as an old identity number, but a number
+// type says otherwise. Shops, for example, have 15-digit registration numbers.
+func areDifferentDocuments(a, b query.Holder) bool {
 	return !(mayBeCitizen(a) && mayBeCitizen(b)) && NumberKey(a.Number) == NumberKey(b.Number) &&
-		strings.Map(plain, a.Number) != strings.Map(plain, b.Number)
+		strings.Map(foldRune, a.Number) != strings.Map(foldRune, b.Number)
 }
 
-func mayBeCitizen(h query.Holder) bool { return h.NumberType == "" || h.NumberType == CitizenType }
+func mayBeCitizen(h query.Holder) bool {
+	return h.NumberType == "" || h.NumberType == CitizenNumberType
+}
 
-// Spellings returns up to three forms in which a store that compares bytes may keep the holder, the
-// likeliest first. An identity number of the other length gets the citizen's type. A partial number
-// has no form, because it would find other people.
-func Spellings(h query.Holder) (all []query.Holder) {
-	if Partial(h.Number) {
+// Spellings returns up to three forms in which a store that compares bytes may keep the holder,
+// most likely first. An identity number that was converted to the other length gets
+// CitizenNumberType. A partial number yields no forms, because it would match other people.
+func Spellings(holder query.Holder) (spellings []query.Holder) {
+	if IsPartialNumber(holder.Number) {
 		return nil
 	}
 
-	stated := strings.Map(plain, h.Number)
-	numbers := []string{stated}
-	if long := NumberKey(h.Number); mayBeCitizen(h) && isCitizen(long) {
-		numbers = []string{long}
-		if long[6:8] == "19" {
-			numbers = append(numbers, long[:6]+long[8:17])
+	statedNumber := strings.Map(foldRune, holder.Number)
+	numbers := []string{statedNumber}
+	if longForm := NumberKey(holder.Number); mayBeCitizen(holder) && isCitizenNumber(longForm) {
+		numbers = []string{longForm}
+		if longForm[6:8] == "19" {
+			numbers = append(numbers, longForm[:6]+longForm[8:17])
 		}
 	}
 
 	for _, number := range numbers {
-		form := query.Holder{Name: h.Name, Number: number, NumberType: h.NumberType}
-		if number != stated {
-			form.NumberType = CitizenType
+		form := query.Holder{Name: holder.Name, Number: number, NumberType: holder.NumberType}
+		if number != statedNumber {
+			form.NumberType = CitizenNumberType
 		}
 
-		all = append(all, form)
+		spellings = append(spellings, form)
 	}
 
-	if stated != h.Number {
-		all = append(all, h)
+	if statedNumber != holder.Number {
+		spellings = append(spellings, holder)
 	}
 
-	return all
+	return spellings
 }
 
-// Impossible reports whether h states a partial number, or an identity number with a wrong length,
-// date of birth or check character. The numbers of other papers pass, such as passports and credit
-// codes, even under the citizen's type: many clients know no other.
-func Impossible(h query.Holder) bool {
-	if Partial(h.Number) {
+// HasInvalidNumber reports whether holder has a partial number, or an identity number with an
+// invalid length, date of birth or check character. The numbers of other documents, such as
+// passports and credit codes, are accepted even under CitizenNumberType, because many clients know
+// no other type.
+func HasInvalidNumber(holder query.Holder) bool {
+	if IsPartialNumber(holder.Number) {
 		return true
 	}
 
-	number := NumberKey(h.Number)
-	if !characters.ConsistsOf(strings.TrimSuffix(number, "X"), characters.Digits, len(number)) || isCitizen(number) {
+	number := NumberKey(holder.Number)
+	if !characters.ConsistsOf(strings.TrimSuffix(number, "X"), characters.Digits, len(number)) || isCitizenNumber(number) {
 		return false
 	}
 
@@ -111,12 +115,13 @@ func Impossible(h query.Holder) bool {
 		return false
 	}
 
-	return (h.NumberType == CitizenType && len(number) != taiwanLength) ||
-		(h.NumberType == "" && len(number) == citizenLength)
+	return (holder.NumberType == CitizenNumberType && len(number) != taiwanPermitLength) ||
+		(holder.NumberType == "" && len(number) == citizenLength)
 }
 
-// isCitizen ignores the region, because foreigners' cards start with 9.
-func isCitizen(number string) bool {
+// isCitizenNumber reports whether number has a valid check character and date of birth. It ignores
+// the region, because the numbers of foreigners' cards start with 9.
+func isCitizenNumber(number string) bool {
 	c := identifier.CheckCitizen(number)
 	return c.ChecksumOK && c.DateOK
 }

@@ -13,8 +13,8 @@ import (
 // Holder returns the holder that r demands. What r does not state is empty.
 func (r Request) Holder() query.Holder {
 	return query.Holder{
-		Name:       names.Stated(r.HolderName),
-		Number:     names.Stated(r.HolderNumber),
+		Name:       names.CleanOptional(r.HolderName),
+		Number:     names.CleanOptional(r.HolderNumber),
 		NumberType: r.NumberType,
 	}
 }
@@ -22,11 +22,11 @@ func (r Request) Holder() query.Holder {
 // CheckHolder returns a Malformed refusal if r states a blank name or number. Judge never finds
 // such a request valid.
 func (r Request) CheckHolder() error {
-	if err := names.CheckStated("holderName", r.HolderName); err != nil {
+	if err := names.CheckNotBlank("holderName", r.HolderName); err != nil {
 		return err
 	}
 
-	return names.CheckStated("holderNumber", r.HolderNumber)
+	return names.CheckNotBlank("holderNumber", r.HolderNumber)
 }
 
 // judgeDemands compares what the request demands with what the issuer signed, and concludes v
@@ -56,7 +56,7 @@ func (v *Verdict) judgeDemands(c *credential.Credential, r Request) {
 
 	held := query.CannotTell
 	if holders != nil && holder.Check() == nil { // its length bounds the work
-		held = names.HeldBy(holder, holders)
+		held = names.MatchHolder(holder, holders)
 	}
 
 	if r.CheckHolder() != nil {
@@ -73,7 +73,7 @@ func (v *Verdict) judgeDemands(c *credential.Credential, r Request) {
 
 func (v *Verdict) reportDemand(parameter, stated string, match query.Match) {
 	switch {
-	case names.Tidy(stated) == "" || match == query.Same:
+	case names.Clean(stated) == "" || match == query.Same:
 	case match == query.Different:
 		v.report(RequirementNotMet, parameter)
 	default:

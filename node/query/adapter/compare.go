@@ -11,7 +11,7 @@ import (
 )
 
 // HeldBy is names.HeldBy for the licence's holders.
-func (l *Licence) HeldBy(h query.Holder) query.Match { return names.HeldBy(h, l.Holders) }
+func (l *Licence) HeldBy(h query.Holder) query.Match { return names.MatchHolder(h, l.Holders) }
 
 // AllFields returns Fields, completed with the members that GB/T 36903 has a name for. Several
 // holders are joined by commas.

@@ -122,7 +122,7 @@ func (in *inquiry) findInAdapter(
 ) (all []query.Found, _ error) {
 	found, err := in.askAdapter(ctx, s, adapter.FindRequest{Type: credentialType, Holder: holder})
 	for _, l := range found {
-		if !names.Finds(holder.Name, l.HeldBy(holder)) || in.has(l.Names()[0]) {
+		if !names.IsSearchHit(holder.Name, l.HeldBy(holder)) || in.has(l.Names()[0]) {
 			continue
 		}
 

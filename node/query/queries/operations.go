@@ -176,11 +176,11 @@ func (in *inquiry) identity(ctx context.Context) (query.Answer, error) {
 		}
 
 		holders := holdersIn(a.Fields)
-		if names.HeldBy(query.Holder{Number: in.q.Holder.Number}, holders) == query.Different {
+		if names.MatchHolder(query.Holder{Number: in.q.Holder.Number}, holders) == query.Different {
 			return "", "", errStoreAnswer
 		}
 
-		return names.HeldBy(in.q.Holder, holders), "", nil
+		return names.MatchHolder(in.q.Holder, holders), "", nil
 	})
 }
 
@@ -233,9 +233,9 @@ func (in *inquiry) bestMatch(
 // first, because some offices have issued numbers with a wrong check character.
 func explainMiss(q *query.Query, a query.Answer, err error) (query.Answer, error) {
 	switch missed := errors.Is(err, errNotFound) || a.Match == query.NoRecord; {
-	case (missed || a.Match == query.Different) && names.Impossible(q.Holder):
+	case (missed || a.Match == query.Different) && names.HasInvalidNumber(q.Holder):
 		return query.Answer{}, errNumber
-	case missed && q.Operation == query.Search && names.Doubtful(q.Holder.Name):
+	case missed && q.Operation == query.Search && names.IsAmbiguous(q.Holder.Name):
 		return query.Answer{}, errNameUnclear
 	}
 

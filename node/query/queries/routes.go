@@ -165,15 +165,15 @@ func (h *handler) ask(c *route.Call) (err error) {
 
 // statedHolder refuses a blank name or number. prefix precedes the member's name in the error.
 func statedHolder(prefix string, h api.Holder) (query.Holder, error) {
-	if err := names.CheckStated(prefix+"name", h.Name); err != nil {
+	if err := names.CheckNotBlank(prefix+"name", h.Name); err != nil {
 		return query.Holder{}, err
 	}
 
-	if err := names.CheckStated(prefix+"number", h.Number); err != nil {
+	if err := names.CheckNotBlank(prefix+"number", h.Number); err != nil {
 		return query.Holder{}, err
 	}
 
-	return query.Holder{Name: names.Stated(h.Name), Number: names.Stated(h.Number), NumberType: h.NumberType}, nil
+	return query.Holder{Name: names.CleanOptional(h.Name), Number: names.CleanOptional(h.Number), NumberType: h.NumberType}, nil
 }
 
 // checkMembers refuses a member that the operation would ignore. The requester would take the
@@ -212,7 +212,7 @@ func (h *handler) checkIdentity(c *route.Call) error {
 		return err
 	}
 
-	stated := api.Holder{Name: &in.Name, Number: &in.Number, NumberType: cmp.Or(in.NumberType, names.CitizenType)}
+	stated := api.Holder{Name: &in.Name, Number: &in.Number, NumberType: cmp.Or(in.NumberType, names.CitizenNumberType)}
 	holder, err := statedHolder("", stated)
 	if err != nil {
 		return err

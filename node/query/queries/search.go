@@ -71,7 +71,7 @@ func (in *inquiry) named(ctx context.Context, found []query.Found) (kept []query
 				a.Match = held
 			}
 
-			if held == "" || names.Finds(in.q.Holder.Name, held) {
+			if held == "" || names.IsSearchHit(in.q.Holder.Name, held) {
 				kept = append(kept, found[i])
 				concerns = append(concerns, c)
 				if held != query.Same {
@@ -106,7 +106,7 @@ func (in *inquiry) heldBy(ctx context.Context, c loggedCredential, mayCall bool)
 	switch name := a.Fields[fieldName]; {
 	case err != nil && (!refused || r.outcome == query.TryLater):
 		return "", err
-	case err != nil && r != errUnclear, name == "", names.Masked(name):
+	case err != nil && r != errUnclear, name == "", names.IsMasked(name):
 		return "", nil
 	case c.record != nil:
 		return c.record.HeldBy(in.q.Holder), nil
@@ -117,7 +117,7 @@ func (in *inquiry) heldBy(ctx context.Context, c loggedCredential, mayCall bool)
 		return names.CompareNumbers(in.q.Holder.Number, h.Number) == query.Different
 	})
 
-	return names.HeldBy(query.Holder{Name: in.q.Holder.Name}, holders), nil
+	return names.MatchHolder(query.Holder{Name: in.q.Holder.Name}, holders), nil
 }
 
 // holdersIn returns the holders in the fields of a store that has searched by the number and its type.

@@ -207,8 +207,8 @@ func belongsElsewhere(v *registry.View, id string, province trust.Province) bool
 // removes the members that the operation ignores. It fails if a field has two values. Repeating it
 // changes nothing.
 func Normalize(q *query.Query) error {
-	q.Holder.Name = names.Tidy(q.Holder.Name)
-	q.Holder.Number = names.Tidy(q.Holder.Number)
+	q.Holder.Name = names.Clean(q.Holder.Name)
+	q.Holder.Number = names.Clean(q.Holder.Number)
 	q.Identifier = identifier.Canonical(q.Identifier)
 	switch q.Operation {
 	case query.Copy:
@@ -232,7 +232,7 @@ func mergeFields(q *query.Query) (err error) {
 			case fieldIdentifier:
 				value = identifier.Canonical(value)
 			case fieldName, fieldNumber:
-				value = names.Tidy(value)
+				value = names.Clean(value)
 			}
 
 			if fields[name] != "" && fields[name] != value {

@@ -173,7 +173,7 @@ func respell(claimed, stored map[string]string) query.Match {
 	match := query.Same
 	changed := false
 	for _, field := range []string{dialect.HolderName, dialect.HolderNumber} {
-		if own := stored[field]; claimed[field] != "" && own != "" && own != claimed[field] && !names.Masked(own) {
+		if own := stored[field]; claimed[field] != "" && own != "" && own != claimed[field] && !names.IsMasked(own) {
 			match = match.And(dialect.Compare(field, claimed[field], own))
 			changed = true
 			claimed[field] = own

@@ -42,7 +42,7 @@ func numberType(h query.Holder) string {
 		return cmp.Or(h.NumberType, "001")
 	}
 
-	return cmp.Or(h.NumberType, names.CitizenType)
+	return cmp.Or(h.NumberType, names.CitizenNumberType)
 }
 
 // found reads a list of licences, and omits those that state another name.
@@ -60,7 +60,7 @@ func (s *Store) found(r *dialect.Reader, data any, h query.Holder) (a query.Answ
 
 		stored := f[dialect.HolderName]
 		if stored == "" ||
-			names.Finds(h.Name, names.HeldBy(query.Holder{Name: h.Name}, []query.Holder{{Name: stored}})) {
+			names.IsSearchHit(h.Name, names.MatchHolder(query.Holder{Name: h.Name}, []query.Holder{{Name: stored}})) {
 			a.Found = append(a.Found, query.Found{Identifier: f[dialect.Identifier], Name: f[dialect.Title]})
 		}
 	}

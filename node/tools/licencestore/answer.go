@@ -57,7 +57,7 @@ func (s answerer) answer(q *query.Query) (a query.Answer, err error) {
 	switch first := found[0]; q.Operation {
 	case query.Search:
 		for _, l := range found {
-			if names.Finds(q.Holder.Name, l.compare(q)) {
+			if names.IsSearchHit(q.Holder.Name, l.compare(q)) {
 				a.Found = append(a.Found, l.Summary())
 			}
 		}
@@ -97,7 +97,7 @@ func (s *Store) find(q *query.Query) (found []*Licence, err error) {
 		return []*Licence{l}, err
 	}
 
-	if names.Partial(number) { // it is the key of everybody whose number is masked alike
+	if names.IsPartialNumber(number) { // it is the key of everybody whose number is masked alike
 		return nil, nil
 	}
 

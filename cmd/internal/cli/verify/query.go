@@ -146,7 +146,7 @@ func QueryCommand() *cobra.Command {
 // such as that of an unset shell variable.
 func setStated(target **string) func(string) error {
 	return func(value string) error {
-		if names.Blank(value) {
+		if names.IsBlank(value) {
 			return errors.New("is blank, so the holder cannot be compared")
 		}
 
@@ -160,8 +160,8 @@ func answer(ctx context.Context, n *client.Client, token string, q api.Query, fi
 	if q.Operation == query.Identity {
 		return n.CheckIdentity(ctx, token, api.IdentityCheck{
 			Province: q.Province,
-			Name:     names.Stated(q.Holder.Name),
-			Number:   names.Stated(q.Holder.Number),
+			Name:     names.CleanOptional(q.Holder.Name),
+			Number:   names.CleanOptional(q.Holder.Number),
 			Purpose:  q.Purpose,
 			Matter:   q.Matter,
 			Case:     q.Case,

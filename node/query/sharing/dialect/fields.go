@@ -110,7 +110,7 @@ func CheckHolder[V any](members map[string]V) error {
 			continue
 		}
 
-		if err := names.CheckStated(name, &text); err != nil {
+		if err := names.CheckNotBlank(name, &text); err != nil {
 			return err
 		}
 	}
@@ -137,7 +137,7 @@ func Match(h query.Holder, stated map[string]string, holders []query.Holder, sto
 		holders = append(slices.Clip(holders), lists)
 	}
 
-	match := names.HeldBy(h, holders)
+	match := names.MatchHolder(h, holders)
 	for name, value := range stated {
 		value = strings.TrimSpace(value)
 		if value != "" && name != HolderName && name != HolderNumber && name != HolderType {
@@ -157,7 +157,7 @@ func Compare(field, stated, stored string) query.Match {
 		return names.CompareNumbers(stated, stored)
 	case strings.HasSuffix(field, "Name") || strings.HasSuffix(field, "姓名"):
 		return names.Compare(stated, stored)
-	case stored == "" || (field != Identifier && names.Masked(stored)):
+	case stored == "" || (field != Identifier && names.IsMasked(stored)):
 		return query.CannotTell
 	case stated == stored || (strings.HasSuffix(field, "Date") && sameDay(stated, stored)):
 		return query.Same
