@@ -137,7 +137,7 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 	w.wantRefusal("one event too many for a head that lacks the repetition", err, trust.TooLarge)
 
 	got, _ := truncatedOf(r)
-	documents := delta.MarshalTruncated(got)
+	documents := delta.MarshalTruncatedEvents(got)
 	if len(got) != state.MaxReportedEvents || len(documents) != delta.MaxTruncatedDocuments {
 		t.Fatalf(
 			"TruncatedEvents() has %d events in %d documents; want all but the repeated one, which fill a manifest",
@@ -145,7 +145,7 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 		)
 	}
 
-	got, err = delta.ReadTruncated(documents[0])
+	got, err = delta.ReadTruncatedEvents(documents[0])
 	w.check(err)
 
 	last := got[len(got)-1]

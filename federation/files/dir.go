@@ -80,7 +80,7 @@ func (d *Directory) Fetch(ctx context.Context, name string) ([]byte, error) {
 			return nil, err
 		}
 
-		return (&delta.Pointer{Series: base.Series, Base: base.Number, Written: base.Written}).Marshal(), nil
+		return (&delta.Pointer{Series: base.Series, BaseNumber: base.Number, WrittenAt: base.WrittenAt}).Marshal(), nil
 	}
 
 	raw, err := d.read(name, name)
@@ -112,7 +112,7 @@ func (d *Directory) read(file, name string) ([]byte, error) {
 		return nil, err
 	}
 
-	raw, err := readRegular(filepath.Join(d.path, file), n.Limit())
+	raw, err := readRegular(filepath.Join(d.path, file), n.MaxBytes())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, ErrMissing
 	} else if err != nil {
@@ -120,7 +120,7 @@ func (d *Directory) read(file, name string) ([]byte, error) {
 	}
 
 	// A file of another format version is intact. Its parser names both versions and the remedy.
-	if err := delta.Check(name, raw); err != nil && !trust.IsUnsupportedVersion(err) {
+	if err := delta.CheckFile(name, raw); err != nil && !trust.IsUnsupportedVersion(err) {
 		return nil, fmt.Errorf("%w: it is incomplete or damaged", ErrMissing)
 	}
 
@@ -328,5 +328,5 @@ func later(a, b *delta.Manifest) bool {
 		return a.Number > b.Number
 	}
 
-	return a.Written >= b.Written
+	return a.WrittenAt >= b.WrittenAt
 }

@@ -132,7 +132,7 @@ func (s *httpSource) get(ctx context.Context, n delta.Name) (raw []byte, status 
 		return nil, response.StatusCode, nil
 	}
 
-	for len(raw) <= n.Limit() {
+	for len(raw) <= n.MaxBytes() {
 		chunk, err := io.ReadAll(io.LimitReader(response.Body, stallBytes))
 		raw = append(raw, chunk...)
 		if err != nil || len(chunk) < stallBytes {
@@ -142,7 +142,7 @@ func (s *httpSource) get(ctx context.Context, n delta.Name) (raw []byte, status 
 		stall.Reset(stallTimeout)
 	}
 
-	return nil, 0, fmt.Errorf("%w: more than %d bytes", errDamaged, n.Limit())
+	return nil, 0, fmt.Errorf("%w: more than %d bytes", errDamaged, n.MaxBytes())
 }
 
 // ServeHTTP serves the file that the last element of the path names, to anybody.

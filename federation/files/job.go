@@ -178,7 +178,7 @@ func precedes(h, held *head.Document) bool {
 
 func (j *job) acceptHead(ctx context.Context, held *registry.Province) (err error) {
 	if held.List == nil || held.List.Digest != j.head.TrustList.Digest || held.ListKeysRevoked {
-		if j.update.List, err = fetchDocument(ctx, j, j.List); err != nil {
+		if j.update.List, err = fetchDocument(ctx, j, j.TrustList); err != nil {
 			return err
 		}
 	}
@@ -188,11 +188,11 @@ func (j *job) acceptHead(ctx context.Context, held *registry.Province) (err erro
 
 // fetchProof returns the step's proof of equivocation, or nil if there is none or the registry has one.
 func (j *job) fetchProof(ctx context.Context, held *registry.Province) (*evidence.Proof, error) {
-	if len(j.Proof) == 0 || held.Equivocation != nil || held.Local {
+	if len(j.EquivocationProof) == 0 || held.Equivocation != nil || held.Local {
 		return nil, nil
 	}
 
-	raw, err := fetchDocument(ctx, j, j.Proof[0])
+	raw, err := fetchDocument(ctx, j, j.EquivocationProof[0])
 	if err != nil {
 		return nil, err
 	}

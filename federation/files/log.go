@@ -18,10 +18,10 @@ const stageBytes = 4 << 20
 // acceptLog accepts the head with the leaves that the registry lacks.
 func (j *job) acceptLog(ctx context.Context) error {
 	held := j.held()
-	if have := held.Log.Size; len(j.Leaves) > 0 && j.From <= have && have < j.head.Log.Size {
+	if have := held.Log.Size; len(j.Leaves) > 0 && j.FirstNewLeaf <= have && have < j.head.Log.Size {
 		update := j.update
 		update.From = have
-		update.Leaves = j.Leaves[have-j.From:]
+		update.Leaves = j.Leaves[have-j.FirstNewLeaf:]
 		if err := j.cfg.Registry.AcceptUpdate(ctx, update); refusalCode(err) != trust.RootMismatch {
 			return err
 		}
@@ -84,7 +84,7 @@ func (j *job) download(ctx context.Context, remote *remoteLog, run *registry.Upd
 
 		run.Leaves = append(run.Leaves, leaves...)
 		from = from + uint64(len(leaves))
-		size = size + leaves.Bytes()
+		size = size + leaves.TotalBytes()
 		j.mu.Lock()
 		j.progress = &Progress{Province: j.code, Have: from, Of: to}
 		j.mu.Unlock()

@@ -41,12 +41,14 @@ type step struct {
 
 func newStep(p delta.Province) *step {
 	s := &step{Province: p}
-	s.head, s.edge, s.err = p.Open()
+	s.head, s.edge, s.err = p.ParseHead()
 	return s
 }
 
 // inline reports whether the step has all its new leaves.
-func (s *step) inline() bool { return s.err == nil && s.From+uint64(len(s.Leaves)) == s.head.Log.Size }
+func (s *step) inline() bool {
+	return s.err == nil && s.FirstNewLeaf+uint64(len(s.Leaves)) == s.head.Log.Size
+}
 
 // An offer is what one source has for one province and the registry may lack. Follower.mu guards it.
 type offer struct {
@@ -66,10 +68,10 @@ type offer struct {
 func (o *offer) add(s *step) {
 	if n := len(o.steps); n > 0 && s.inline() {
 		last := o.steps[n-1]
-		if last.inline() && last.head.Log.Size == s.From &&
-			last.head.Epoch == s.head.Epoch && last.Leaves.Bytes()+s.Leaves.Bytes() <= maxStepBytes {
+		if last.inline() && last.head.Log.Size == s.FirstNewLeaf &&
+			last.head.Epoch == s.head.Epoch && last.Leaves.TotalBytes()+s.Leaves.TotalBytes() <= maxStepBytes {
 			joined := *s
-			joined.From = last.From
+			joined.FirstNewLeaf = last.FirstNewLeaf
 			joined.Leaves = slices.Concat(last.Leaves, s.Leaves)
 			s = &joined
 			o.steps = o.steps[:n-1]
@@ -79,11 +81,11 @@ func (o *offer) add(s *step) {
 	o.steps = append(o.steps, s)
 	size := 0
 	for _, s := range o.steps {
-		size += s.Leaves.Bytes()
+		size += s.Leaves.TotalBytes()
 	}
 
 	for len(o.steps) > maxSteps || (len(o.steps) > 2 && size > maxStepBytes) {
-		size -= o.steps[1].Leaves.Bytes()
+		size -= o.steps[1].Leaves.TotalBytes()
 		o.steps = slices.Delete(o.steps, 1, 2)
 	}
 

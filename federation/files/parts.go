@@ -42,24 +42,24 @@ func makePart(s Store, kept []*edition, n delta.Name) ([]byte, error) {
 // document returns what is stored in the place of a document that s names, or nil.
 func (s *state) document(store Store, digest trust.Digest) ([]byte, error) {
 	if i := slices.Index(s.national.Lists, digest); i >= 0 {
-		raw, _, err := storedNational(store, s.national.First+uint64(i))
+		raw, _, err := storedNational(store, s.national.FirstSequence+uint64(i))
 		return raw, err
 	}
 
-	if i := slices.Index(s.national.Rivals, digest); i >= 0 {
+	if i := slices.Index(s.national.ConflictingLists, digest); i >= 0 {
 		return store.Rival(s.national.rivals[i].Rival)
 	}
 
 	for _, e := range s.provinces {
-		if e.List == digest {
+		if e.TrustList == digest {
 			return store.ListRaw(e.Code, e.head.TrustList.Digest)
 		}
 
-		if i := slices.Index(e.Truncated, digest); i >= 0 {
+		if i := slices.Index(e.TruncatedDocuments, digest); i >= 0 {
 			return e.truncated[i], nil
 		}
 
-		if slices.Contains(e.Proof, digest) {
+		if slices.Contains(e.EquivocationProof, digest) {
 			return e.proof, nil
 		}
 	}
@@ -95,7 +95,7 @@ func makeSubtree(s Store, n delta.Name) ([]byte, error) {
 	if uint64(len(fitting)) == 1<<node.Level {
 		file.Leaves = fitting
 	} else {
-		level := (node.Level - 1) / delta.Stride * delta.Stride
+		level := (node.Level - 1) / delta.MaxStride * delta.MaxStride
 		if level == 0 {
 			level = uint(bits.Len(uint(len(fitting))) - 1)
 		}

@@ -243,7 +243,7 @@ func (p *Publisher) publish(before, now *state) {
 }
 
 func (p *Publisher) manifest(e *edition) *delta.Manifest {
-	return &delta.Manifest{Version: delta.FormatVersion, Series: p.series, Number: e.number, Written: e.written}
+	return &delta.Manifest{Version: delta.FormatVersion, Series: p.series, Number: e.number, WrittenAt: e.written}
 }
 
 func (p *Publisher) setFailure(err error) {
@@ -336,8 +336,8 @@ func (p *Publisher) Fetch(ctx context.Context, name string) ([]byte, error) {
 	}
 
 	m := p.manifest(e)
-	m.Base = true
-	m.National = &e.national.National
+	m.IsBase = true
+	m.National = &e.national.NationalChain
 	for _, entry := range e.provinces {
 		m.Provinces = append(m.Provinces, entry.Province)
 	}
@@ -354,8 +354,8 @@ func (p *Publisher) pointer(ctx context.Context) ([]byte, error) {
 
 	kept, _, _ := p.editions()
 	return (&delta.Pointer{
-		Series:  p.series,
-		Base:    kept[len(kept)-1].number,
-		Written: trust.TimeOf(p.cfg.Clock()),
+		Series:     p.series,
+		BaseNumber: kept[len(kept)-1].number,
+		WrittenAt:  trust.TimeOf(p.cfg.Clock()),
 	}).Marshal(), nil
 }

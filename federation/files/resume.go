@@ -13,7 +13,7 @@ import (
 // large one when it first copies it. Followers verify every file, so damage can only delay them.
 
 // maxRootsBytes exceeds the size of any subtree's file that has roots, which take 34 bytes each.
-const maxRootsBytes = 64 << delta.Stride
+const maxRootsBytes = 64 << delta.MaxStride
 
 // checksLater reports whether Run takes a part in the directory for a file of leaves without
 // reading it.

@@ -76,7 +76,7 @@ func fetch[T any](ctx context.Context, s Source, name string, read func([]byte) 
 }
 
 func fetchManifest(ctx context.Context, s Source, name string) (*delta.Manifest, error) {
-	return fetch(ctx, s, name, func(raw []byte) (*delta.Manifest, error) { return delta.ReadNamed(name, raw) })
+	return fetch(ctx, s, name, func(raw []byte) (*delta.Manifest, error) { return delta.ReadNamedManifest(name, raw) })
 }
 
 func fetchDocument(ctx context.Context, s Source, digest trust.Digest) ([]byte, error) {

@@ -26,7 +26,7 @@ type state struct {
 
 // A chain describes the national lists.
 type chain struct {
-	delta.National
+	delta.NationalChain
 	rivals []registry.Fork // for each of National.Rivals
 	forks  int             // of the view
 }
@@ -101,29 +101,29 @@ func (s *state) entry(code trust.Province) *entry {
 
 // describeChain reads only the national lists that before lacks. before may be nil.
 func describeChain(s Store, v *registry.View, before *chain) (*chain, error) {
-	c := &chain{forks: len(v.Forks), rivals: v.Forks[max(0, len(v.Forks)-delta.MaxRivals):]}
+	c := &chain{forks: len(v.Forks), rivals: v.Forks[max(0, len(v.Forks)-delta.MaxConflictingLists):]}
 	if before != nil {
-		if before.forks == c.forks && before.Payloads[len(before.Payloads)-1] == v.National.Digest {
+		if before.forks == c.forks && before.PayloadDigests[len(before.PayloadDigests)-1] == v.National.Digest {
 			return before, nil
 		}
 
-		c.First = before.First
+		c.FirstSequence = before.FirstSequence
 		c.Lists = slices.Clone(before.Lists)
-		c.Payloads = slices.Clone(before.Payloads)
+		c.PayloadDigests = slices.Clone(before.PayloadDigests)
 	}
 
-	for c.First+uint64(len(c.Lists)) <= v.National.Sequence {
-		raw, doc, err := storedNational(s, c.First+uint64(len(c.Lists)))
+	for c.FirstSequence+uint64(len(c.Lists)) <= v.National.Sequence {
+		raw, doc, err := storedNational(s, c.FirstSequence+uint64(len(c.Lists)))
 		if err != nil {
 			return nil, err
 		}
 
 		c.Lists = append(c.Lists, sm3.Sum(raw))
-		c.Payloads = append(c.Payloads, doc.Digest)
-		old := max(0, len(c.Lists)-delta.MaxNational)
+		c.PayloadDigests = append(c.PayloadDigests, doc.Digest)
+		old := max(0, len(c.Lists)-delta.MaxNationalLists)
 		c.Lists = c.Lists[old:]
-		c.Payloads = c.Payloads[old:]
-		c.First = doc.Sequence + 1 - uint64(len(c.Lists))
+		c.PayloadDigests = c.PayloadDigests[old:]
+		c.FirstSequence = doc.Sequence + 1 - uint64(len(c.Lists))
 	}
 
 	for _, fork := range c.rivals {
@@ -132,7 +132,7 @@ func describeChain(s Store, v *registry.View, before *chain) (*chain, error) {
 			return nil, err
 		}
 
-		c.Rivals = append(c.Rivals, sm3.Sum(raw))
+		c.ConflictingLists = append(c.ConflictingLists, sm3.Sum(raw))
 	}
 
 	return c, nil
@@ -200,7 +200,7 @@ func (e *entry) describeList(s Store, p *registry.Province) error {
 		return errStale
 	}
 
-	e.List = sm3.Sum(raw)
+	e.TrustList = sm3.Sum(raw)
 	return err
 }
 
@@ -215,7 +215,7 @@ func (e *entry) describeLog(s Store, p *registry.Province) error {
 		e.Edge = append(e.Edge, root)
 	}
 
-	if _, _, err := e.Open(); err != nil {
+	if _, _, err := e.ParseHead(); err != nil {
 		return errStale
 	}
 
@@ -223,14 +223,14 @@ func (e *entry) describeLog(s Store, p *registry.Province) error {
 }
 
 func (e *entry) describeProof(_ Store, p *registry.Province) (err error) {
-	e.Proof = nil
+	e.EquivocationProof = nil
 	e.proof = nil
 	if p.Equivocation != nil {
 		e.proof, err = (&evidence.File{
 			Version: evidence.FormatVersion,
 			Proofs:  []evidence.Proof{p.Equivocation.Proof()},
 		}).Marshal()
-		e.Proof = delta.Digests{sm3.Sum(e.proof)}
+		e.EquivocationProof = delta.Digests{sm3.Sum(e.proof)}
 	}
 
 	return err
@@ -249,11 +249,11 @@ func (e *entry) describeTruncated(s Store, p *registry.Province) error {
 		return err
 	}
 
-	e.Truncated = nil
-	e.truncated = delta.MarshalTruncated(events)
+	e.TruncatedDocuments = nil
+	e.truncated = delta.MarshalTruncatedEvents(events)
 	e.truncatedFrom = version
 	for _, document := range e.truncated {
-		e.Truncated = append(e.Truncated, sm3.Sum(document))
+		e.TruncatedDocuments = append(e.TruncatedDocuments, sm3.Sum(document))
 	}
 
 	return nil
@@ -290,9 +290,9 @@ func (s *state) since(before *state) (n news) {
 }
 
 // changes returns the content of the delta from before to s.
-func (s *state) changes(store Store, before *state) (lists *delta.National, provinces []delta.Province) {
+func (s *state) changes(store Store, before *state) (lists *delta.NationalChain, provinces []delta.Province) {
 	if s.national != before.national {
-		lists = &s.national.National
+		lists = &s.national.NationalChain
 	}
 
 	room := delta.MaxInlineBytes
@@ -305,13 +305,13 @@ func (s *state) changes(store Store, before *state) (lists *delta.National, prov
 		}
 
 		if old != nil && old.head.Epoch == e.head.Epoch {
-			p.From = min(old.head.Log.Size, log.Size)
+			p.FirstNewLeaf = min(old.head.Log.Size, log.Size)
 		}
 
-		if count := log.Size - p.From; count > 0 && count <= delta.MaxElements {
+		if count := log.Size - p.FirstNewLeaf; count > 0 && count <= delta.MaxElements {
 			// After an error the followers fetch subtrees.
-			leaves, _ := store.Leaves(e.Code, p.From, log.Size, room)
-			if size := delta.Leaves(leaves).Bytes(); uint64(len(leaves)) == count && size <= room {
+			leaves, _ := store.Leaves(e.Code, p.FirstNewLeaf, log.Size, room)
+			if size := delta.Leaves(leaves).TotalBytes(); uint64(len(leaves)) == count && size <= room {
 				p.Leaves = leaves
 				room = room - size
 			}

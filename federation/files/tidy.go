@@ -68,11 +68,11 @@ func needsOf(ctx context.Context, src Source, base *delta.Manifest, known map[st
 	}
 
 	n.parts[base.Name()] = nil
-	documents := slices.Concat(base.National.Lists, base.National.Rivals)
+	documents := slices.Concat(base.National.Lists, base.National.ConflictingLists)
 	for i := range base.Provinces {
 		p := &base.Provinces[i]
 		documents = append(documents, p.Documents()...)
-		if _, edge, err := p.Open(); err == nil {
+		if _, edge, err := p.ParseHead(); err == nil {
 			n.addSubtrees(ctx, src, delta.Name{Kind: delta.KindSubtree, Province: p.Code}, edge, known)
 		}
 	}

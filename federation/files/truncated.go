@@ -61,13 +61,13 @@ func totalBytes(documents ...[][]byte) (n int64) {
 func (j *job) importTruncated(ctx context.Context, held *registry.Province) error {
 	importer, ok := j.cfg.Registry.(TruncationImporter)
 	last := j.reports[j.from]
-	report := truncationReport{heard: true, digests: j.Truncated}
+	report := truncationReport{heard: true, digests: j.TruncatedDocuments}
 	unchanged := last.heard && slices.Equal(last.digests, report.digests)
 	behind := held.Head != nil && held.Head.Epoch == j.head.Epoch && held.Head.Log.Size < j.head.Log.Size
 	switch {
 	case !ok || (unchanged && (behind || last.earlier == nil)):
 		return nil
-	case len(j.Truncated) > 0 && held.Entry.Epoch == 1 && !held.Entry.InCompromisedEpoch():
+	case len(j.TruncatedDocuments) > 0 && held.Entry.Epoch == 1 && !held.Entry.InCompromisedEpoch():
 		return trust.Refuse(trust.Malformed, "truncated events in the first epoch")
 	}
 
@@ -78,7 +78,7 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 			return err
 		}
 
-		inherited := truncationReport{documents: delta.MarshalTruncated(stored), size: sizeOf(stored)}
+		inherited := truncationReport{documents: delta.MarshalTruncatedEvents(stored), size: sizeOf(stored)}
 		j.reports = map[*upstream]truncationReport{}
 		for _, u := range j.upstreams {
 			j.reports[u] = inherited
@@ -102,7 +102,7 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 		report.earlier = last.documents
 	}
 
-	for _, digest := range j.Truncated[len(report.documents):] {
+	for _, digest := range j.TruncatedDocuments[len(report.documents):] {
 		document, err := fetchDocument(ctx, j, digest)
 		if err != nil {
 			return err
@@ -174,7 +174,7 @@ func readReports(reports ...truncationReport) ([]statuslog.Entry, error) {
 	}
 	seen := map[value]bool{}
 	for _, document := range documents {
-		events, err := delta.ReadTruncated(document)
+		events, err := delta.ReadTruncatedEvents(document)
 		if err != nil {
 			return nil, err
 		}

@@ -90,9 +90,9 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 
 				j := &job{province: p, from: f.upstreams[o.from], step: &step{head: &head.Document{}}}
 				j.head.Log.Size = o.leaves
-				for _, document := range delta.MarshalTruncated(events) {
+				for _, document := range delta.MarshalTruncatedEvents(events) {
 					digest := trust.Digest(sm3.Sum(document))
-					j.Truncated = append(j.Truncated, digest)
+					j.TruncatedDocuments = append(j.TruncatedDocuments, digest)
 					j.from.source.(reportFiles)[delta.DocumentName(digest)] = delta.MarshalDocument(document)
 				}
 

@@ -36,8 +36,8 @@ type upstream struct {
 	// Owned by the goroutine that reads the source.
 	last     *delta.Manifest // nil before the first base
 	lastAt   time.Time
-	pointer  delta.Pointer   // whose base was read last
-	national *delta.National // nil once it is accepted
+	pointer  delta.Pointer        // whose base was read last
+	national *delta.NationalChain // nil once it is accepted
 
 	// Guarded by Follower.mu.
 	offers         map[trust.Province]*offer
@@ -56,7 +56,7 @@ func (u *upstream) follow(ctx context.Context, offered func()) {
 		offered()
 		wait = max(minRetry-time.Since(began), 0)
 		switch { // no pause if the source has already waited
-		case advanced && !u.last.Base:
+		case advanced && !u.last.IsBase:
 			wait = deltaPause
 		case err != nil:
 			wait = u.reading.delay // only this goroutine writes it
@@ -144,7 +144,7 @@ func (u *upstream) next(ctx context.Context) (*delta.Manifest, error) {
 		return nil, damage
 	}
 
-	m, err := fetchManifest(ctx, u.source, delta.BaseName(pointer.Series, pointer.Base))
+	m, err := fetchManifest(ctx, u.source, delta.BaseName(pointer.Series, pointer.BaseNumber))
 	if err == nil {
 		u.pointer = *pointer
 	}
@@ -157,17 +157,17 @@ func (u *upstream) wants(p *delta.Pointer) bool {
 	switch {
 	case u.last == nil:
 		return true
-	case p.Series == u.pointer.Series && p.Base == u.pointer.Base:
+	case p.Series == u.pointer.Series && p.BaseNumber == u.pointer.BaseNumber:
 		return false
 	case time.Since(u.lastAt) > quietTime:
 		return true
 	case p.Series != u.last.Series:
-		return p.Written >= u.last.Written
-	case p.Base > u.last.Number:
+		return p.WrittenAt >= u.last.WrittenAt
+	case p.BaseNumber > u.last.Number:
 		return true
 	}
 
-	return p.Base > u.pointer.Base && u.failing() // a later base may name parts that have arrived
+	return p.BaseNumber > u.pointer.BaseNumber && u.failing() // a later base may name parts that have arrived
 }
 
 func (u *upstream) failing() bool {
@@ -178,7 +178,7 @@ func (u *upstream) failing() bool {
 
 // offer passes the entries of m to their provinces. The caller holds mu.
 func (u *upstream) offer(m *delta.Manifest) error {
-	if m.Base { // it replaces all earlier offers
+	if m.IsBase { // it replaces all earlier offers
 		for _, o := range u.offers {
 			o.steps = nil
 			o.bases = o.bases + 1
@@ -268,7 +268,7 @@ func (u *upstream) tryNational(ctx context.Context) {
 }
 
 // acceptNational accepts the lists that the registry lacks, and the proofs of forks.
-func (u *upstream) acceptNational(ctx context.Context, n *delta.National) error {
+func (u *upstream) acceptNational(ctx context.Context, n *delta.NationalChain) error {
 	from, err := u.firstLacking(n)
 	if err != nil {
 		return err
@@ -276,11 +276,11 @@ func (u *upstream) acceptNational(ctx context.Context, n *delta.National) error 
 
 	for i := from; i < len(n.Lists); i++ {
 		if err := u.acceptList(ctx, n.Lists[i]); err != nil {
-			return fmt.Errorf("accepting national list %d: %w", n.First+uint64(i), err)
+			return fmt.Errorf("accepting national list %d: %w", n.FirstSequence+uint64(i), err)
 		}
 	}
 
-	for _, rival := range n.Rivals { // only now: a registry that is behind would accept a rival as its next list
+	for _, rival := range n.ConflictingLists { // only now: a registry that is behind would accept a rival as its next list
 		if err := u.acceptList(ctx, rival); err != nil && refusalCode(err) != trust.Equivocation {
 			return fmt.Errorf("accepting the proof of a fork of the national list: %w", err)
 		}
@@ -300,10 +300,10 @@ func (u *upstream) acceptList(ctx context.Context, digest trust.Digest) error {
 
 // firstLacking returns the index of the first list of n that the registry lacks. If the chains have
 // forked, that list proves it.
-func (u *upstream) firstLacking(n *delta.National) (int, error) {
+func (u *upstream) firstLacking(n *delta.NationalChain) (int, error) {
 	held := u.cfg.Registry.View().National
 	if held == nil {
-		if i := slices.Index(n.Payloads, u.cfg.Pin); i >= 0 {
+		if i := slices.Index(n.PayloadDigests, u.cfg.Pin); i >= 0 {
 			return i, nil
 		}
 
@@ -311,22 +311,22 @@ func (u *upstream) firstLacking(n *delta.National) (int, error) {
 			trust.NotPinned,
 			"none of the upstream's national lists %d to %d has digest %s: it belongs to another federation, "+
 				"or it started after that list",
-			n.First,
-			n.First+uint64(len(n.Lists))-1,
+			n.FirstSequence,
+			n.FirstSequence+uint64(len(n.Lists))-1,
 			u.cfg.Pin,
 		)
 	}
 
-	i := int(min(uint64(len(n.Lists)), max(held.Sequence+1, n.First)-n.First))
+	i := int(min(uint64(len(n.Lists)), max(held.Sequence+1, n.FirstSequence)-n.FirstSequence))
 	for ; i > 0; i-- {
-		sequence := n.First + uint64(i-1)
+		sequence := n.FirstSequence + uint64(i-1)
 		_, own, err := storedNational(u.cfg.Registry, sequence)
 		if err != nil {
 			return 0, err
 		}
 
 		// the own chain starts later, or they agree up to here
-		if own.Sequence != sequence || own.Digest == n.Payloads[i-1] {
+		if own.Sequence != sequence || own.Digest == n.PayloadDigests[i-1] {
 			break
 		}
 	}

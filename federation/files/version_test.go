@@ -24,7 +24,7 @@ func TestUpstreamOfAnotherFormatVersion(t *testing.T) {
 		1: "format version 1 of 1.0.0-rc.1, but this program reads only version 2",
 		3: "format version 3, but this program reads only version 2; install a newer release",
 	} {
-		base := delta.Manifest{Version: version, Number: 1, Base: true}
+		base := delta.Manifest{Version: version, Number: 1, IsBase: true}
 		dir := t.TempDir()
 		if err := os.WriteFile(filepath.Join(dir, base.Name()), base.Marshal(), 0o600); err != nil {
 			t.Fatal(err)

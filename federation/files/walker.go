@@ -32,13 +32,13 @@ func (w *Walker) EachPart(
 	m *delta.Manifest,
 	visit func(name string, fetch func() ([]byte, error)) error,
 ) error {
-	if m.Base || w.children == nil {
+	if m.IsBase || w.children == nil {
 		w.children, w.earlier = map[string][]statuslog.Node{}, w.children
 	}
 
 	var documents delta.Digests
 	if m.National != nil {
-		documents = slices.Concat(m.National.Lists, m.National.Rivals)
+		documents = slices.Concat(m.National.Lists, m.National.ConflictingLists)
 	}
 
 	for i := range m.Provinces {
@@ -54,13 +54,13 @@ func (w *Walker) EachPart(
 
 	for i := range m.Provinces {
 		p := &m.Provinces[i]
-		_, edge, err := p.Open()
+		_, edge, err := p.ParseHead()
 		if err != nil {
 			return err
 		}
 
 		nameOf := func(n statuslog.Node) string { return delta.SubtreeName(p.Code, n) }
-		if err := (&walk{w, src, nameOf, p.From + uint64(len(p.Leaves)), visit}).each(ctx, edge); err != nil {
+		if err := (&walk{w, src, nameOf, p.FirstNewLeaf + uint64(len(p.Leaves)), visit}).each(ctx, edge); err != nil {
 			return err
 		}
 	}

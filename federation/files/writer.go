@@ -148,7 +148,7 @@ func (w *Writer) writeBase(ctx context.Context, now time.Time) error {
 		return err
 	}
 
-	base := delta.Name{Kind: delta.KindBase, Series: p.Series, Number: p.Base}
+	base := delta.Name{Kind: delta.KindBase, Series: p.Series, Number: p.BaseNumber}
 	if base != w.base {
 		if err := os.MkdirAll(w.cfg.Dir, 0o755); err != nil {
 			return err

@@ -241,11 +241,11 @@ func TestForgedBaseDoesNotLast(t *testing.T) {
 			)
 			forged := trusttest.Must(
 				delta.ReadManifest(
-					trusttest.Must(b.publisher.Fetch(t.Context(), delta.BaseName(pointer.Series, pointer.Base))),
+					trusttest.Must(b.publisher.Fetch(t.Context(), delta.BaseName(pointer.Series, pointer.BaseNumber))),
 				),
 			)
 			forged.Number = 1 << 50
-			forged.Written = forged.Written + 1<<30
+			forged.WrittenAt = forged.WrittenAt + 1<<30
 			if !sameSeries {
 				forged.Series = delta.Series{1}
 			}

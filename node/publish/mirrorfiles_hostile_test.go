@@ -54,7 +54,7 @@ func TestAChangedDeltaIsMadeUpFor(t *testing.T) {
 			}
 		}),
 		"no leaves, but it says all": forging(func(p *delta.Province) {
-			p.From = p.From + uint64(len(p.Leaves))
+			p.FirstNewLeaf = p.FirstNewLeaf + uint64(len(p.Leaves))
 			p.Leaves = nil
 		}),
 	} {
@@ -87,7 +87,7 @@ func TestABadUpstreamOnlyMakesStale(t *testing.T) {
 			string(trust.RootMismatch),
 		},
 		"invented truncated events": {
-			forging(func(p *delta.Province) { p.Truncated = delta.Digests{p.List} }),
+			forging(func(p *delta.Province) { p.TruncatedDocuments = delta.Digests{p.TrustList} }),
 			"first epoch",
 		},
 		"dead": {
@@ -147,7 +147,7 @@ func TestAStallingUpstreamDoesNotStarveAnother(t *testing.T) {
 			name: delta.DocumentName(never),
 			Source: new(tap).set(w.origin.publisher, forging(func(p *delta.Province) {
 				if slices.Contains(codes, p.Code) {
-					p.Proof = delta.Digests{never}
+					p.EquivocationProof = delta.Digests{never}
 				}
 			})),
 		}
@@ -291,9 +291,9 @@ func TestAForgedBaseDoesNotHoldTheFollower(t *testing.T) {
 		m := w.site()
 		dir.put(w, true)
 		pointer := must(delta.ReadPointer(must(dir.Fetch(t.Context(), delta.PointerName))))
-		base := must(delta.ReadManifest(must(dir.Fetch(t.Context(), delta.BaseName(pointer.Series, pointer.Base)))))
+		base := must(delta.ReadManifest(must(dir.Fetch(t.Context(), delta.BaseName(pointer.Series, pointer.BaseNumber)))))
 		base.Number = 1 << 50
-		pointer.Base = 1 << 50
+		pointer.BaseNumber = 1 << 50
 		dir.files.Store(base.Name(), base.Marshal())
 		dir.files.Store(delta.PointerName, pointer.Marshal())
 		m.follow(dir)

@@ -107,15 +107,15 @@ func TestOnlyImmutableFilesMayBeCached(t *testing.T) {
 	}
 
 	p := must(delta.ReadPointer(get(closed, delta.PointerName, http.StatusOK, "private, no-store")))
-	get(closed, delta.BaseName(p.Series, p.Base), http.StatusOK, "private, max-age=31536000, immutable")
-	get(open, delta.BaseName(p.Series, p.Base), http.StatusNotFound, "no-store")
+	get(closed, delta.BaseName(p.Series, p.BaseNumber), http.StatusOK, "private, max-age=31536000, immutable")
+	get(open, delta.BaseName(p.Series, p.BaseNumber), http.StatusNotFound, "no-store")
 	p = must(delta.ReadPointer(get(open, delta.PointerName, http.StatusOK, "no-store")))
-	get(open, delta.BaseName(p.Series, p.Base), http.StatusOK, "max-age=31536000, immutable")
-	get(open, delta.DeltaName(p.Series, p.Base+1000), http.StatusNotFound, "no-store")
+	get(open, delta.BaseName(p.Series, p.BaseNumber), http.StatusOK, "max-age=31536000, immutable")
+	get(open, delta.DeltaName(p.Series, p.BaseNumber+1000), http.StatusNotFound, "no-store")
 
 	// A shutdown ends the wait. The province may sign a head meanwhile.
 	open.Shared.Stop()
-	for n, status := p.Base+1, http.StatusOK; status != http.StatusNoContent; n++ {
+	for n, status := p.BaseNumber+1, http.StatusOK; status != http.StatusNoContent; n++ {
 		out := open.Send(apitest.Request{Path: files.Path + delta.DeltaName(p.Series, n)})
 		status = out.Code
 		if status != http.StatusOK &&

@@ -320,9 +320,9 @@ func (s *memoryDir) put(w *world, base bool) {
 	from := w.origin.publisher
 	pointer := must(from.Fetch(ctx, delta.PointerName))
 	p := must(delta.ReadPointer(pointer))
-	name := delta.DeltaName(p.Series, p.Base)
+	name := delta.DeltaName(p.Series, p.BaseNumber)
 	if base {
-		name = delta.BaseName(p.Series, p.Base)
+		name = delta.BaseName(p.Series, p.BaseNumber)
 		defer s.files.Store(delta.PointerName, pointer)
 	}
 
@@ -334,7 +334,7 @@ func (s *memoryDir) put(w *world, base bool) {
 		func(name string, fetch func() ([]byte, error)) error {
 			part, err := fetch()
 			s.files.Store(name, part)
-			return cmp.Or(err, delta.Check(name, part))
+			return cmp.Or(err, delta.CheckFile(name, part))
 		},
 	))
 

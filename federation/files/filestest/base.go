@@ -35,7 +35,7 @@ type Base struct {
 // NewBase returns a base with one province. Its number is the sequence of the head.
 func NewBase(p Province) *Base {
 	b := &Base{parts: map[string][]byte{}}
-	entry := delta.Province{Code: p.Head.Province, Head: p.Head.Compact(), List: b.addDocument(p.List)}
+	entry := delta.Province{Code: p.Head.Province, Head: p.Head.Compact(), TrustList: b.addDocument(p.List)}
 	for _, n := range delta.EdgeOf(uint64(len(p.Leaves))) {
 		entry.Edge = append(entry.Edge, b.addSubtree(p, n))
 	}
@@ -43,13 +43,13 @@ func NewBase(p Province) *Base {
 	b.Manifest = delta.Manifest{
 		Version:   delta.FormatVersion,
 		Number:    p.Head.Sequence,
-		Base:      true,
-		Written:   p.Head.Issued,
+		IsBase:    true,
+		WrittenAt: p.Head.Issued,
 		Provinces: []delta.Province{entry},
-		National: &delta.National{
-			First:    p.National.Sequence,
-			Lists:    delta.Digests{b.addDocument(p.National.Raw)},
-			Payloads: delta.Digests{p.National.Digest},
+		National: &delta.NationalChain{
+			FirstSequence:  p.National.Sequence,
+			Lists:          delta.Digests{b.addDocument(p.National.Raw)},
+			PayloadDigests: delta.Digests{p.National.Digest},
 		},
 	}
 	return b
@@ -64,7 +64,7 @@ func (b *Base) addDocument(raw []byte) trust.Digest {
 func (b *Base) addSubtree(p Province, n statuslog.Node) trust.Digest {
 	var file delta.Subtree
 	run := delta.Leaves(p.Leaves[n.Start() : n.Start()+1<<n.Level])
-	if n.Level == 0 || (n.Level <= runLevel && run.Bytes() <= runBytes) {
+	if n.Level == 0 || (n.Level <= runLevel && run.TotalBytes() <= runBytes) {
 		file.Leaves = run
 	} else {
 		for half := range uint64(2) {

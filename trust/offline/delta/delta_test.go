@@ -35,9 +35,9 @@ func manifest() *delta.Manifest {
 		Version:   delta.FormatVersion,
 		Series:    series,
 		Number:    7,
-		Written:   1,
-		National:  &delta.National{First: 1, Lists: delta.Digests{{1}}, Payloads: delta.Digests{{2}}},
-		Provinces: []delta.Province{{Code: "310000", Head: []byte("head"), From: 2, Leaves: one}, {Code: "820000"}},
+		WrittenAt: 1,
+		National:  &delta.NationalChain{FirstSequence: 1, Lists: delta.Digests{{1}}, PayloadDigests: delta.Digests{{2}}},
+		Provinces: []delta.Province{{Code: "310000", Head: []byte("head"), FirstNewLeaf: 2, Leaves: one}, {Code: "820000"}},
 	}
 }
 
@@ -47,7 +47,7 @@ func samples() map[string][]byte {
 	node := statuslog.Node{Level: 2, Hash: root}
 	inner := &delta.Subtree{Leaves: four}
 	return map[string][]byte{
-		delta.PointerName: (&delta.Pointer{Series: series, Base: 7}).Marshal(),
+		delta.PointerName: (&delta.Pointer{Series: series, BaseNumber: 7}).Marshal(),
 		manifest().Name(): manifest().Marshal(),
 		delta.DocumentName(sm3.Sum([]byte("text"))): delta.MarshalDocument([]byte("text")),
 		delta.SubtreeName("310000", node):           inner.Marshal(),
@@ -59,7 +59,7 @@ func samples() map[string][]byte {
 
 func TestEveryDamageIsNoticed(t *testing.T) {
 	for name, raw := range samples() {
-		if err := delta.Check(name, raw); err != nil {
+		if err := delta.CheckFile(name, raw); err != nil {
 			t.Fatalf("Check(%s) = %v", name, err)
 		}
 
@@ -67,23 +67,23 @@ func TestEveryDamageIsNoticed(t *testing.T) {
 			changed := slices.Clone(raw)
 			changed[i] ^= 1
 			framing := strings.HasSuffix(name, ".doc") && i < 10 // gzip's header has fields without meaning
-			if delta.Check(name, raw[:i]) == nil || (!framing && delta.Check(name, changed) == nil) {
+			if delta.CheckFile(name, raw[:i]) == nil || (!framing && delta.CheckFile(name, changed) == nil) {
 				t.Errorf("Check(%s) accepts damage at byte %d", name, i)
 			}
 		}
 
 		for other := range samples() {
-			if !strings.HasSuffix(other, ".log") && other != name && delta.Check(other, raw) == nil {
+			if !strings.HasSuffix(other, ".log") && other != name && delta.CheckFile(other, raw) == nil {
 				t.Errorf("Check(%s) accepts the content of %s", other, name)
 			}
 		}
 
-		if delta.Check(name, append(raw, 0)) == nil {
+		if delta.CheckFile(name, append(raw, 0)) == nil {
 			t.Errorf("Check(%s) accepts a further byte", name)
 		}
 	}
 
-	if delta.Check(delta.DeltaName(series, 8), manifest().Marshal()) == nil {
+	if delta.CheckFile(delta.DeltaName(series, 8), manifest().Marshal()) == nil {
 		t.Error("Check accepts delta 7 as delta 8")
 	}
 }
@@ -92,21 +92,21 @@ func TestRejectedManifests(t *testing.T) {
 	for name, change := range map[string]func(*delta.Manifest){
 		"another version":         func(m *delta.Manifest) { m.Version++ },
 		"a number without a next": func(m *delta.Manifest) { m.Number = statuslog.MaxNumber },
-		"a base with leaves":      func(m *delta.Manifest) { m.Base = true },
+		"a base with leaves":      func(m *delta.Manifest) { m.IsBase = true },
 		"a base without lists": func(m *delta.Manifest) {
-			m.Base = true
+			m.IsBase = true
 			m.National = nil
 			m.Provinces = nil
 		},
-		"a list without payload": func(m *delta.Manifest) { m.National.Payloads = nil },
-		"no lists":               func(m *delta.Manifest) { m.National = &delta.National{First: 1} },
+		"a list without payload": func(m *delta.Manifest) { m.National.PayloadDigests = nil },
+		"no lists":               func(m *delta.Manifest) { m.National = &delta.NationalChain{FirstSequence: 1} },
 		"a province twice":       func(m *delta.Manifest) { m.Provinces[1].Code = "310000" },
 		"a path as province":     func(m *delta.Manifest) { m.Provinces[0].Code = "../x" },
 		"a tiny leaf":            func(m *delta.Manifest) { m.Provinces[0].Leaves[0] = nil },
 		"too many leaves": func(m *delta.Manifest) {
 			m.Provinces[0].Leaves[0] = make([]byte, delta.MaxInlineBytes+1)
 		},
-		"two proofs":  func(m *delta.Manifest) { m.Provinces[0].Proof = make(delta.Digests, 2) },
+		"two proofs":  func(m *delta.Manifest) { m.Provinces[0].EquivocationProof = make(delta.Digests, 2) },
 		"a huge head": func(m *delta.Manifest) { m.Provinces[0].Head = make([]byte, 1<<20) },
 	} {
 		m := manifest()
@@ -174,7 +174,7 @@ func TestAnEntryMustFitItsHead(t *testing.T) {
 		Head: p.NextHead(w.Now(), nil).Compact(),
 		Edge: delta.Digests{left, statuslog.LeafHash(three[2])},
 	}
-	if _, edge, err := good.Open(); err != nil || edge[1] != (statuslog.Node{Index: 2, Hash: good.Edge[1]}) {
+	if _, edge, err := good.ParseHead(); err != nil || edge[1] != (statuslog.Node{Index: 2, Hash: good.Edge[1]}) {
 		t.Fatalf("Open() = %v, %v; want leaf 2 as the second subtree", edge, err)
 	}
 
@@ -182,12 +182,12 @@ func TestAnEntryMustFitItsHead(t *testing.T) {
 		"another province":      func(p *delta.Province) { p.Code = "330000" },
 		"a short edge":          func(p *delta.Province) { p.Edge = p.Edge[:1] },
 		"another edge":          func(p *delta.Province) { p.Edge = delta.Digests{p.Edge[1], p.Edge[0]} },
-		"leaves beyond the log": func(p *delta.Province) { p.From = 4 },
+		"leaves beyond the log": func(p *delta.Province) { p.FirstNewLeaf = 4 },
 		"too few leaves":        func(p *delta.Province) { p.Leaves = three[:2] },
 	} {
 		bad := good
 		change(&bad)
-		if _, _, err := bad.Open(); err == nil {
+		if _, _, err := bad.ParseHead(); err == nil {
 			t.Errorf("Open accepts %s", name)
 		}
 	}
@@ -208,8 +208,8 @@ var truncated = []statuslog.Entry{{
 }}
 
 func TestTruncatedEventsRoundTrip(t *testing.T) {
-	documents := delta.MarshalTruncated(slices.Repeat(truncated, delta.MaxElements+1))
-	if got, err := delta.ReadTruncated(documents[1]); err != nil || !reflect.DeepEqual(got, truncated) {
+	documents := delta.MarshalTruncatedEvents(slices.Repeat(truncated, delta.MaxElements+1))
+	if got, err := delta.ReadTruncatedEvents(documents[1]); err != nil || !reflect.DeepEqual(got, truncated) {
 		t.Errorf("ReadTruncated() = %v, %v; want %v", got, err, truncated)
 	}
 }
@@ -226,12 +226,12 @@ func TestFormatPage(t *testing.T) {
 	for _, example := range examples {
 		name := string(example[1])
 		raw := trusttest.Must(hex.DecodeString(regexp.MustCompile(`#.*|\s`).ReplaceAllString(string(example[2]), "")))
-		if err := delta.Check(name, raw); err != nil {
+		if err := delta.CheckFile(name, raw); err != nil {
 			t.Errorf("Check(%s) = %v", name, err)
 		}
 
 		if m, err := delta.ReadManifest(raw); err == nil {
-			if h, _, err := m.Provinces[0].Open(); err != nil || h.Log.Size != 2 {
+			if h, _, err := m.Provinces[0].ParseHead(); err != nil || h.Log.Size != 2 {
 				t.Errorf("Open() = %v, %v; want a head that pins two leaves", h, err)
 			}
 		}
@@ -243,12 +243,12 @@ func FuzzFile(f *testing.F) {
 		f.Add(name, raw)
 	}
 
-	f.Add("", delta.MarshalTruncated(truncated)[0])
+	f.Add("", delta.MarshalTruncatedEvents(truncated)[0])
 	f.Add("", manifest().Marshal()[:len(manifest().Marshal())-trust.HashSize])
 	f.Fuzz(func(t *testing.T, name string, raw []byte) {
-		_ = delta.Check(name, raw)
-		events, err := delta.ReadTruncated(raw)
-		if err == nil && len(events) > 0 && !bytes.Equal(delta.MarshalTruncated(events)[0], raw) {
+		_ = delta.CheckFile(name, raw)
+		events, err := delta.ReadTruncatedEvents(raw)
+		if err == nil && len(events) > 0 && !bytes.Equal(delta.MarshalTruncatedEvents(events)[0], raw) {
 			t.Error("truncated events have two encodings")
 		}
 
@@ -260,7 +260,7 @@ func FuzzFile(f *testing.F) {
 
 		if m, err := delta.ReadManifest(raw); err == nil {
 			for i := range m.Provinces {
-				_, _, _ = m.Provinces[i].Open()
+				_, _, _ = m.Provinces[i].ParseHead()
 			}
 
 			if !bytes.Equal(m.Marshal(), raw) {

@@ -17,10 +17,10 @@ import (
 const MaxElements = 1 << 12
 
 var (
-	encoding = must(
+	encMode = must(
 		cbor.EncOptions{IndefLength: cbor.IndefLengthForbidden, NilContainers: cbor.NilContainerAsEmpty}.EncMode(),
 	)
-	decoding = must(cbor.DecOptions{
+	decMode = must(cbor.DecOptions{
 		IndefLength:      cbor.IndefLengthForbidden,
 		TagsMd:           cbor.TagsForbidden,
 		MaxNestedLevels:  4,
@@ -38,28 +38,28 @@ func must[T any](v T, err error) T {
 
 // decode accepts only the deterministic encoding of v.
 func decode(raw []byte, v any) error {
-	if err := decoding.Unmarshal(raw, v); err != nil {
+	if err := decMode.Unmarshal(raw, v); err != nil {
 		return trust.Refuse(trust.Malformed, "%.200s", err)
 	}
 
-	if !bytes.Equal(must(encoding.Marshal(v)), raw) {
+	if !bytes.Equal(must(encMode.Marshal(v)), raw) {
 		return trust.Refuse(trust.Malformed, "not in deterministic encoding")
 	}
 
 	return nil
 }
 
-// encodeSummed returns the encoding of v, followed by its SM3.
-func encodeSummed(v any) []byte {
-	raw := must(encoding.Marshal(v))
+// encodeWithChecksum returns the encoding of v, followed by its SM3 digest.
+func encodeWithChecksum(v any) []byte {
+	raw := must(encMode.Marshal(v))
 	sum := sm3.Sum(raw)
 	return append(raw, sum[:]...)
 }
 
-// decodeSummed reads what encodeSummed wrote. v begins with the format version.
-func decodeSummed(what string, raw []byte, limit int, v any) error {
-	if len(raw) > limit {
-		return trust.Refuse(trust.TooLarge, "%d bytes, want at most %d", len(raw), limit)
+// decodeWithChecksum reads what encodeWithChecksum wrote. v begins with the format version.
+func decodeWithChecksum(fileKind string, raw []byte, maxBytes int, v any) error {
+	if len(raw) > maxBytes {
+		return trust.Refuse(trust.TooLarge, "%d bytes, want at most %d", len(raw), maxBytes)
 	}
 
 	end := len(raw) - trust.HashSize
@@ -67,7 +67,7 @@ func decodeSummed(what string, raw []byte, limit int, v any) error {
 		return trust.Refuse(trust.DigestMismatch, "wrong checksum: the file is truncated or damaged")
 	}
 
-	if err := cborversion.Check(what, raw[:end], FormatVersion); err != nil {
+	if err := cborversion.Check(fileKind, raw[:end], FormatVersion); err != nil {
 		return err
 	}
 
@@ -90,7 +90,7 @@ func (d Digests) MarshalBinary() ([]byte, error) {
 // UnmarshalCBOR splits a byte string into digests.
 func (d *Digests) UnmarshalCBOR(item []byte) error {
 	var raw cbor.ByteString
-	if err := decoding.Unmarshal(item, &raw); err != nil {
+	if err := decMode.Unmarshal(item, &raw); err != nil {
 		return err
 	}
 
@@ -112,9 +112,9 @@ type Leaves [][]byte
 // the file.
 const minLeafBytes = 64
 
-// UnmarshalCBOR reads an array of byte strings, each of a size that a leaf can have.
+// UnmarshalCBOR reads an array of byte strings and checks that each has a valid size for a leaf.
 func (l *Leaves) UnmarshalCBOR(item []byte) error {
-	if err := decoding.Unmarshal(item, (*[][]byte)(l)); err != nil {
+	if err := decMode.Unmarshal(item, (*[][]byte)(l)); err != nil {
 		return err
 	}
 
@@ -127,8 +127,8 @@ func (l *Leaves) UnmarshalCBOR(item []byte) error {
 	return nil
 }
 
-// Bytes returns the total size of the leaves.
-func (l Leaves) Bytes() (n int) {
+// TotalBytes returns the total size of the leaves.
+func (l Leaves) TotalBytes() (n int) {
 	for _, leaf := range l {
 		n += len(leaf)
 	}

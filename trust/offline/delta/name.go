@@ -2,9 +2,9 @@
 // clusters, follows the signed data. As plain files they can be served by any web server or carried
 // across an air gap.
 //
-// A base describes all data at one time, and a delta the changes since the one before. Both name
-// their parts, such as lists and runs of log leaves, which are immutable files. A pointer, the only
-// file that changes, names the newest base.
+// A base describes all data at one time, and a delta describes the changes since the previous base
+// or delta. Both name their parts, such as lists and runs of log leaves, which are immutable files.
+// A pointer, the only file that changes, names the newest base.
 //
 // The files have no signature of their own. This package only tells whether a file is intact. The
 // reader must still verify every document in it as if it came from an untrusted peer.
@@ -43,7 +43,7 @@ const (
 // PointerName is the name of the pointer.
 const PointerName = "latest"
 
-// A Name is a parsed file name. It has only the fields of its kind.
+// A Name is a parsed file name. Only the fields that apply to its kind are set.
 type Name struct {
 	Kind Kind
 
@@ -62,12 +62,12 @@ func BaseName(s Series, n uint64) string { return fmt.Sprintf("%s-%d.base", s, n
 // DeltaName returns the name of delta n.
 func DeltaName(s Series, n uint64) string { return fmt.Sprintf("%s-%d.delta", s, n) }
 
-// DocumentName returns the name of the document with this SM3.
+// DocumentName returns the name of the document with the given SM3 digest.
 func DocumentName(d trust.Digest) string { return d.String() + ".doc" }
 
 // SubtreeName returns the name of a subtree of a province's status log.
-func SubtreeName(p trust.Province, n statuslog.Node) string {
-	return fmt.Sprintf("%s-%d-%d-%s.log", p, n.Level, n.Index, n.Hash)
+func SubtreeName(province trust.Province, node statuslog.Node) string {
+	return fmt.Sprintf("%s-%d-%d-%s.log", province, node.Level, node.Index, node.Hash)
 }
 
 // String returns the file name.
@@ -86,8 +86,8 @@ func (n Name) String() string {
 	}
 }
 
-// Limit returns the maximum size of the file in bytes.
-func (n Name) Limit() int {
+// MaxBytes returns the maximum size of the file in bytes.
+func (n Name) MaxBytes() int {
 	switch n.Kind {
 	case KindBase, KindDelta:
 		return MaxManifestBytes
@@ -100,50 +100,50 @@ func (n Name) Limit() int {
 	}
 }
 
-// ParseName parses a file name. Each file has one spelling, which has no slash and is safe as a
-// path. Refusal: Malformed.
+// ParseName parses a file name. Each file has exactly one valid name, which contains no slash and
+// is safe as a path. Refusal: Malformed.
 func ParseName(name string) (Name, error) {
 	stem, extension, _ := strings.Cut(name, ".")
 	fields := strings.SplitN(stem, "-", 5)
-	number := func(i int) uint64 {
+	parseNumber := func(i int) uint64 {
 		v, _ := strconv.ParseUint(fields[i], 10, 53)
 		return v
 	}
 
-	n := Name{Kind: KindPointer}
-	switch { // a field that does not parse gives another spelling
+	parsedName := Name{Kind: KindPointer}
+	switch { // if a field does not parse, the round-trip check below fails
 	case len(fields) == 2 && (extension == "base" || extension == "delta"):
-		n.Kind = KindDelta
-		n.Number = number(1)
+		parsedName.Kind = KindDelta
+		parsedName.Number = parseNumber(1)
 		if extension == "base" {
-			n.Kind = KindBase
+			parsedName.Kind = KindBase
 		}
 
 		series, _ := hex.DecodeString(fields[0])
-		copy(n.Series[:], series)
+		copy(parsedName.Series[:], series)
 	case len(fields) == 1 && extension == "doc":
-		n.Kind = KindDocument
-		n.Digest, _ = trust.ParseDigest(stem)
+		parsedName.Kind = KindDocument
+		parsedName.Digest, _ = trust.ParseDigest(stem)
 	case len(fields) == 4 && extension == "log":
-		level := min(number(1), statuslog.MaxLevel)
-		n.Node = statuslog.Node{Level: uint(level), Index: min(number(2), statuslog.MaxNumber>>level)}
-		n.Node.Hash, _ = trust.ParseDigest(fields[3])
-		if code, err := trust.ParseProvince(fields[0]); err == nil {
-			n.Kind = KindSubtree
-			n.Province = code
+		level := min(parseNumber(1), statuslog.MaxLevel)
+		parsedName.Node = statuslog.Node{Level: uint(level), Index: min(parseNumber(2), statuslog.MaxNumber>>level)}
+		parsedName.Node.Hash, _ = trust.ParseDigest(fields[3])
+		if province, err := trust.ParseProvince(fields[0]); err == nil {
+			parsedName.Kind = KindSubtree
+			parsedName.Province = province
 		}
 	}
 
-	if n.String() != name {
+	if parsedName.String() != name {
 		return Name{}, trust.Refuse(trust.Malformed, "%.40q is not the name of a file", name)
 	}
 
-	return n, nil
+	return parsedName, nil
 }
 
-// Check returns nil if raw is an intact file of this name. Refusals: TooLarge, Malformed,
+// CheckFile returns nil if raw is an intact file of this name. Refusals: TooLarge, Malformed,
 // DigestMismatch.
-func Check(name string, raw []byte) error {
+func CheckFile(name string, raw []byte) error {
 	n, err := ParseName(name)
 	if err != nil {
 		return err
@@ -151,7 +151,7 @@ func Check(name string, raw []byte) error {
 
 	switch n.Kind {
 	case KindBase, KindDelta:
-		_, err = ReadNamed(name, raw)
+		_, err = ReadNamedManifest(name, raw)
 	case KindDocument:
 		_, err = ReadDocument(n.Digest, raw)
 	case KindSubtree:

@@ -16,12 +16,12 @@ import (
 // Limits of parts.
 const (
 	MaxDocumentBytes = list.MaxBytes // after decompression
-	MaxRunBytes      = 2 << 20       // of the leaves in a subtree's file
-	MaxRunLevel      = 12            // of a subtree whose file has leaves
-	Stride           = 4             // the most levels between a subtree and its children
+	MaxRunBytes      = 2 << 20       // total size of the leaves in a subtree file
+	MaxRunLevel      = 12            // highest level of a subtree whose file holds leaves
+	MaxStride        = 4             // maximum number of levels between a subtree and its children
 )
 
-// MarshalDocument returns the file of a document.
+// MarshalDocument compresses a document into the contents of its file.
 func MarshalDocument(document []byte) []byte {
 	var out bytes.Buffer
 	w := gzip.NewWriter(&out)
@@ -52,42 +52,42 @@ func ReadDocument(digest trust.Digest, raw []byte) (document []byte, err error) 
 // A Subtree is the file of a perfect subtree of a status log. Exactly one field is set.
 type Subtree struct {
 	_      struct{} `cbor:",toarray"`
-	Leaves Leaves   // all of them
-	Roots  Digests  // of all its subtrees of one lower level
+	Leaves Leaves   // all leaves of the subtree
+	Roots  Digests  // the roots of all its subtrees at a single lower level
 }
 
-// Marshal returns the file.
-func (s *Subtree) Marshal() []byte { return must(encoding.Marshal(s)) }
+// Marshal returns the contents of the subtree file.
+func (s *Subtree) Marshal() []byte { return must(encMode.Marshal(s)) }
 
-// ReadSubtree parses the file of n and checks it against n's root. Refusals: TooLarge, Malformed,
-// DigestMismatch.
-func ReadSubtree(n statuslog.Node, raw []byte) (*Subtree, error) {
-	if limit := (Name{Kind: KindSubtree}).Limit(); len(raw) > limit {
+// ReadSubtree parses the file of node and checks it against node's root. Refusals: TooLarge,
+// Malformed, DigestMismatch.
+func ReadSubtree(node statuslog.Node, raw []byte) (*Subtree, error) {
+	if limit := (Name{Kind: KindSubtree}).MaxBytes(); len(raw) > limit {
 		return nil, trust.Refuse(trust.TooLarge, "%d bytes, want at most %d", len(raw), limit)
 	}
 
-	s := new(Subtree)
-	if err := decode(raw, s); err != nil {
+	subtree := new(Subtree)
+	if err := decode(raw, subtree); err != nil {
 		return nil, err
 	}
 
-	switch roots := uint64(len(s.Roots)); {
-	case roots == 0 && uint64(len(s.Leaves)) == 1<<n.Level:
-	case len(s.Leaves) > 0 || roots < 2 || roots > 1<<min(Stride, n.Level) || bits.OnesCount64(roots) != 1:
+	switch rootCount := uint64(len(subtree.Roots)); {
+	case rootCount == 0 && uint64(len(subtree.Leaves)) == 1<<node.Level:
+	case len(subtree.Leaves) > 0 || rootCount < 2 || rootCount > 1<<min(MaxStride, node.Level) || bits.OnesCount64(rootCount) != 1:
 		return nil, trust.Refuse(trust.Malformed, "a subtree of level %d with %d leaves and %d roots",
-			n.Level, len(s.Leaves), roots)
+			node.Level, len(subtree.Leaves), rootCount)
 	}
 
-	if s.Root(n, n.Level, n.Index) != n.Hash {
+	if subtree.Root(node, node.Level, node.Index) != node.Hash {
 		return nil, trust.Refuse(trust.DigestMismatch, "the file has another subtree")
 	}
 
-	return s, nil
+	return subtree, nil
 }
 
 // Children returns the subtrees that the file of n names. It returns none if the file has leaves.
 func (s *Subtree) Children(n statuslog.Node) (children []statuslog.Node) {
-	level := s.Lowest(n)
+	level := s.LowestLevel(n)
 	for i, hash := range s.Roots {
 		children = append(children, statuslog.Node{Level: level, Index: n.Start()>>level + uint64(i), Hash: hash})
 	}
@@ -95,8 +95,8 @@ func (s *Subtree) Children(n statuslog.Node) (children []statuslog.Node) {
 	return children
 }
 
-// Lowest returns the lowest level whose roots follow from the file of n.
-func (s *Subtree) Lowest(n statuslog.Node) uint {
+// LowestLevel returns the lowest level whose roots can be computed from the file of n.
+func (s *Subtree) LowestLevel(n statuslog.Node) uint {
 	if len(s.Roots) == 0 {
 		return 0
 	}
@@ -104,9 +104,10 @@ func (s *Subtree) Lowest(n statuslog.Node) uint {
 	return n.Level - uint(bits.TrailingZeros(uint(len(s.Roots))))
 }
 
-// Root returns the root of a subtree within n, whose level must be at least Lowest.
+// Root returns the root of the subtree within n at the given level and index. The level must be at
+// least LowestLevel.
 func (s *Subtree) Root(n statuslog.Node, level uint, index uint64) trust.Digest {
-	switch lowest := s.Lowest(n); {
+	switch lowest := s.LowestLevel(n); {
 	case level > lowest:
 		return statuslog.NodeHash(s.Root(n, level-1, 2*index), s.Root(n, level-1, 2*index+1))
 	case len(s.Roots) > 0:
@@ -118,71 +119,73 @@ func (s *Subtree) Root(n statuslog.Node, level uint, index uint64) trust.Digest 
 
 // truncatedEvent is an element of a document of truncated events.
 type truncatedEvent struct {
-	_                   struct{} `cbor:",toarray"`
-	Authority           string
-	Number              uint64
-	Kind                statuslog.Kind
-	Subject             trust.Subject
-	Status              statuslog.Status
-	Effective, Recorded trust.Time
-	Position            uint64
-	Index               uint32
-	Expires             trust.Time
-	Licence             *trust.Subject
+	_                       struct{} `cbor:",toarray"`
+	Authority               string
+	Number                  uint64
+	Kind                    statuslog.Kind
+	Subject                 trust.Subject
+	Status                  statuslog.Status
+	EffectiveAt, RecordedAt trust.Time
+	Position                uint64
+	Index                   uint32
+	ExpiresAt               trust.Time
+	Licence                 *trust.Subject
 }
 
-// MarshalTruncated returns the documents that list the events which new epochs removed from a log.
-func MarshalTruncated(events []statuslog.Entry) (documents [][]byte) {
-	for run := range slices.Chunk(events, MaxElements) {
-		all := make([]truncatedEvent, len(run))
-		for i, e := range run {
-			all[i] = truncatedEvent{
-				Authority: e.Authority,
-				Number:    e.Number,
-				Kind:      e.Kind,
-				Subject:   e.Subject,
-				Status:    e.Status,
-				Effective: e.Effective,
-				Recorded:  e.Recorded,
-				Position:  e.Ref.Position,
-				Index:     e.Ref.Index,
-				Expires:   e.Expires,
-				Licence:   e.Licence,
+// MarshalTruncatedEvents returns the documents that list the events which new epochs removed from a
+// log.
+func MarshalTruncatedEvents(events []statuslog.Entry) (documents [][]byte) {
+	for chunk := range slices.Chunk(events, MaxElements) {
+		records := make([]truncatedEvent, len(chunk))
+		for i, event := range chunk {
+			records[i] = truncatedEvent{
+				Authority:   event.Authority,
+				Number:      event.Number,
+				Kind:        event.Kind,
+				Subject:     event.Subject,
+				Status:      event.Status,
+				EffectiveAt: event.Effective,
+				RecordedAt:  event.Recorded,
+				Position:    event.Ref.Position,
+				Index:       event.Ref.Index,
+				ExpiresAt:   event.Expires,
+				Licence:     event.Licence,
 			}
 		}
 
-		documents = append(documents, must(encoding.Marshal(all)))
+		documents = append(documents, must(encMode.Marshal(records)))
 	}
 
 	return documents
 }
 
-// ReadTruncated returns the void entries in one such document. Nothing proves them. Refusal: Malformed.
-func ReadTruncated(document []byte) (events []statuslog.Entry, err error) {
-	var all []truncatedEvent
-	if err := decode(document, &all); err != nil {
+// ReadTruncatedEvents returns the void entries in a document written by MarshalTruncatedEvents. The
+// entries come without any proof. Refusal: Malformed.
+func ReadTruncatedEvents(document []byte) (events []statuslog.Entry, err error) {
+	var records []truncatedEvent
+	if err := decode(document, &records); err != nil {
 		return nil, err
 	}
 
-	for _, c := range all {
-		if len(c.Authority) > statuslog.MaxAuthorityBytes {
+	for _, record := range records {
+		if len(record.Authority) > statuslog.MaxAuthorityBytes {
 			return nil, trust.Refuse(trust.Malformed, "a truncated event whose authority has %d bytes",
-				len(c.Authority))
+				len(record.Authority))
 		}
 
 		events = append(events, statuslog.Entry{
-			Ref:       statuslog.EventRef{Position: c.Position, Index: c.Index},
-			Authority: c.Authority,
-			Recorded:  c.Recorded,
-			Number:    c.Number,
+			Ref:       statuslog.EventRef{Position: record.Position, Index: record.Index},
+			Authority: record.Authority,
+			Recorded:  record.RecordedAt,
+			Number:    record.Number,
 			Void:      true,
 			Event: statuslog.Event{
-				Kind:      c.Kind,
-				Subject:   c.Subject,
-				Status:    c.Status,
-				Effective: c.Effective,
-				Expires:   c.Expires,
-				Licence:   c.Licence,
+				Kind:      record.Kind,
+				Subject:   record.Subject,
+				Status:    record.Status,
+				Effective: record.EffectiveAt,
+				Expires:   record.ExpiresAt,
+				Licence:   record.Licence,
 			},
 		})
 	}

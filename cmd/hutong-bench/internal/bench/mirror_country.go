@@ -151,11 +151,11 @@ func (c *country) signHead(i int) error {
 
 	c.base.Provinces[i].Head = c.others[i].NextHead(now(), nil).Compact()
 	c.base.Number = c.base.Number + 1
-	c.base.Written = now()
+	c.base.WrittenAt = now()
 	change := c.base
 	entry := c.base.Provinces[i]
-	entry.From = c.others[i].Tree.Size()
-	change.Base = false
+	entry.FirstNewLeaf = c.others[i].Tree.Size()
+	change.IsBase = false
 	change.National = nil
 	change.Provinces = []delta.Province{entry}
 	write := func(m *delta.Manifest) error {

@@ -154,8 +154,8 @@ func follow(ctx context.Context, upstream string, deltas *atomic.Int64) error {
 	}
 
 	for err == nil || (errors.Is(err, files.ErrMissing) && at != nil) {
-		if _, err = source.Fetch(ctx, delta.DeltaName(at.Series, at.Base+1)); err == nil {
-			at.Base++
+		if _, err = source.Fetch(ctx, delta.DeltaName(at.Series, at.BaseNumber+1)); err == nil {
+			at.BaseNumber++
 			deltas.Add(1)
 		}
 	}
