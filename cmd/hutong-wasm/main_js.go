@@ -30,14 +30,14 @@ func main() {
 }
 
 // An engine holds the pack in use. A new pack is staged until the page has stored it.
-type engine struct{ current, staged *pack.Verified }
+type engine struct{ current, staged *pack.Pack }
 
 var errNoPack = trust.Refuse(trust.NotReady, "no offline pack")
 
 // receive stores the parts in {bytes}, a node's answer. It returns the signed manifest, the parts
 // that it pins, and how many arrived.
 func receive(arg js.Value) (any, error) {
-	manifest, pinned, arrived, err := pack.Receive(bytesOf(arg))
+	manifest, pinned, arrived, err := pack.ReadResponse(bytesOf(arg))
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func (e *engine) stage(arg js.Value) (any, error) {
 	}
 
 	e.staged = v
-	return v.Uses(), nil
+	return v.NamesInUse(), nil
 }
 
 // reopen puts the stored manifest in {bytes} to use.
@@ -139,5 +139,5 @@ func bytesOf(arg js.Value) []byte { return goBytes(arg.Get("bytes")) }
 // clockOf reads times in seconds since 1970.
 func clockOf(arg js.Value) pack.Clock {
 	at := func(name string) trust.Time { return trust.Time(arg.Get("clock").Get(name).Int()) }
-	return pack.Clock{Now: at("now"), Received: at("received"), Latest: at("latest")}
+	return pack.Clock{Now: at("now"), ReceivedAt: at("received"), HighWaterMark: at("latest")}
 }

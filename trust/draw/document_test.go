@@ -30,7 +30,7 @@ const (
 // A province lists two issuers and a maker of seals.
 type province struct {
 	*testing.T
-	pack                  *pack.Verified
+	pack                  *pack.Pack
 	issuer, second, maker ofdtest.Identity
 	stranger              *ofdtest.Authority
 }
@@ -82,7 +82,7 @@ func (x *province) judge(f ofdtest.Files) (*credential.Credential, *verdict.Verd
 	file := f.Zip(x)
 	return must(ofd.Read(file, nil)), must(x.pack.Judge(
 		verdict.Request{Credential: string(file)},
-		pack.Clock{Now: now, Received: now},
+		pack.Clock{Now: now, ReceivedAt: now},
 	))
 }
 

@@ -306,8 +306,8 @@ func (w *world) wantPack(id string, later time.Duration, code verdict.Finding) {
 	now := trust.TimeOf(time.Now())
 	for after, want := range map[time.Duration]bool{0: false, later: true} {
 		v := trusttest.Must(p.Judge(verdict.Request{Credential: w.licences[id], AcceptStale: true}, pack.Clock{
-			Now:      now.Add(after),
-			Received: now,
+			Now:        now.Add(after),
+			ReceivedAt: now,
 		}))
 		if v.Has(code) != want {
 			w.Errorf("offline after %s: %+v, want %s: %v", after, v, code, want)

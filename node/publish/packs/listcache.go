@@ -54,7 +54,7 @@ func (m *Maker) compressList(code trust.Province, digest trust.Digest) ([]byte, 
 		return nil, err
 	}
 
-	content, err := pack.ListPart(raw)
+	content, err := pack.MarshalListPart(raw)
 	if err != nil {
 		return nil, err
 	}

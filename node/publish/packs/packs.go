@@ -106,19 +106,19 @@ func (m *Maker) Make(ctx context.Context, in *api.PackRequest) ([]byte, error) {
 		return nil, err
 	}
 
-	return pack.Answer(signed, m.partCollector.parts)
+	return pack.MarshalResponse(signed, m.partCollector.parts)
 }
 
 // manifest offers each of its parts to m.parcel.
 func (m *Maker) manifest(r *state.ReadTx, in *api.PackRequest) (*pack.Manifest, error) {
-	out := &pack.Manifest{Version: pack.FormatVersion, Signer: m.cfg.Own, Contested: r.View.Contested}
+	out := &pack.Manifest{Version: pack.FormatVersion, Signer: m.cfg.Own, IsContested: r.View.Contested}
 	chain, err := m.chain(in.NationalList, r.View.National.Sequence)
 	if err != nil {
 		return nil, err
 	}
 
 	for _, raw := range chain {
-		out.National = append(out.National, m.partCollector.offer(partOf(raw)))
+		out.NationalLists = append(out.NationalLists, m.partCollector.offer(partOf(raw)))
 	}
 
 	var busy error
@@ -151,7 +151,7 @@ func (m *Maker) manifest(r *state.ReadTx, in *api.PackRequest) (*pack.Manifest, 
 		return nil, fmt.Errorf("packing the thefts that other provinces state: %w", err)
 	}
 
-	out.Issued = m.now(r.View) // after the scans, because the phone compares its clock with it
+	out.IssuedAt = m.now(r.View) // after the scans, because the phone compares its clock with it
 	return out, nil
 }
 
@@ -262,12 +262,12 @@ func (m *Maker) province(r *state.ReadTx, code trust.Province, authorities []str
 	}
 
 	out := &pack.Province{
-		Code:         code,
-		Head:         s.head,
-		List:         m.partCollector.offer(trustList),
-		Equivocating: p.Equivocation != nil,
-		Authorities:  authorities,
-		Subjects:     uint64(status.subjects),
+		Code:           code,
+		Head:           s.head,
+		TrustList:      m.partCollector.offer(trustList),
+		HasEquivocated: p.Equivocation != nil,
+		Authorities:    authorities,
+		SubjectCount:   uint64(status.subjects),
 	}
 	for _, layer := range status.parts {
 		out.Layers = append(out.Layers, m.partCollector.offer(layer))

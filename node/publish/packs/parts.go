@@ -38,7 +38,7 @@ func newPartCollector(have []trust.Digest) *partCollector {
 
 // offer returns the Ref of x, and adds x if the client lacks it and there is room.
 func (p *partCollector) offer(x part) pack.Ref {
-	if !p.has[x.ref.Digest] && p.size < pack.AnswerBytes && p.err == nil {
+	if !p.has[x.ref.Digest] && p.size < pack.TargetResponseBytes && p.err == nil {
 		var content []byte
 		content, p.err = x.content()
 		p.parts = append(p.parts, content)
@@ -78,7 +78,7 @@ func layersOf(sets [][]pack.Set, crls []pack.CRL, authorities []string) (out sta
 
 		out.parts = append(out.parts, part{pack.RefOf(content), l.Marshal})
 		for i := range l.Sets {
-			out.subjects += l.Sets[i].Growth()
+			out.subjects += l.Sets[i].NetGrowth()
 		}
 	}
 

@@ -13,7 +13,7 @@ import (
 func TestAnswersAreBounded(t *testing.T) {
 	var all []part
 	for i := range byte(5) {
-		all = append(all, partOf(bytes.Repeat([]byte{i}, pack.AnswerBytes/2)))
+		all = append(all, partOf(bytes.Repeat([]byte{i}, pack.TargetResponseBytes/2)))
 	}
 
 	var have []trust.Digest

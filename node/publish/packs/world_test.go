@@ -239,7 +239,7 @@ func TestARevokedCodeIsValidUnderNoFormat(t *testing.T) {
 			w.publish()
 
 			p := trusttest.Must(packtest.Open(trusttest.Must(w.maker.Make(t.Context(), request))))
-			clock := pack.Clock{Now: present(), Received: present()}
+			clock := pack.Clock{Now: present(), ReceivedAt: present()}
 			v := trusttest.Must(p.Judge(verdict.Request{Credential: code}, clock))
 			subjects := p.Summary(clock).Provinces[0].Subjects
 			if v.Result == verdict.Valid || !v.Has(test.finding) || subjects != test.subjects {

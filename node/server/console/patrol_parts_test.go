@@ -35,7 +35,7 @@ func (l *patrolLink) modify(r *http.Response) error {
 
 	defer r.Body.Close()
 
-	signed, pinned, arrived, err := pack.Receive(trusttest.Must(io.ReadAll(r.Body)))
+	signed, pinned, arrived, err := pack.ReadResponse(trusttest.Must(io.ReadAll(r.Body)))
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func (l *patrolLink) modify(r *http.Response) error {
 		}
 	}
 
-	r.Body = io.NopCloser(bytes.NewReader(trusttest.Must(pack.Answer(signed, parts))))
+	r.Body = io.NopCloser(bytes.NewReader(trusttest.Must(pack.MarshalResponse(signed, parts))))
 	r.Header.Del("Content-Length")
 	return nil
 }

@@ -213,19 +213,19 @@ func askPack(v *visit) {
 	}
 
 	var content pack.Manifest
-	manifest, _, _, err := pack.Receive(r.body)
+	manifest, _, _, err := pack.ReadResponse(r.body)
 	check(err)
-	check(cbor.Unmarshal(must(dsse.Parse(manifest, pack.MaxManifest)).Payload, &content))
+	check(cbor.Unmarshal(must(dsse.Parse(manifest, pack.MaxManifestBytes)).Payload, &content))
 	content.Signer = ""
-	content.Issued = 0
+	content.IssuedAt = 0
 	v.judgeBy(f, must(cbor.Marshal(content)), func() (func(string) *verdict.Verdict, error) {
 		verified, err := packtest.Open(r.body)
 		received := now()
 		return func(credential string) *verdict.Verdict {
 			return must(verified.Judge(verdict.Request{Credential: credential}, pack.Clock{
-				Now:      now(),
-				Received: received,
-				Latest:   now(),
+				Now:           now(),
+				ReceivedAt:    received,
+				HighWaterMark: now(),
 			}))
 		}, err
 	})

@@ -108,7 +108,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 			))
 			packed := trusttest.Must(packtest.Of(response.Body).Judge(
 				verdict.Request{Credential: text},
-				pack.Clock{Now: now, Received: now},
+				pack.Clock{Now: now, ReceivedAt: now},
 			))
 			wants(t, "pack", packed, verdict.Indeterminate, verdict.StatusMayHaveChanged)
 			alarm(true)

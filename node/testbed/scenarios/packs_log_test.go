@@ -59,7 +59,7 @@ func TestPacksFollowTheLog(t *testing.T) {
 		// expect waits for a pack with the given number of subjects, and checks the status step of
 		// a credential.
 		request := `{"provinces":[{"province":"310000"}]}`
-		expect := func(what string, subjects uint64, text string, want verdict.Finding) (p *pack.Verified) {
+		expect := func(what string, subjects uint64, text string, want verdict.Finding) (p *pack.Pack) {
 			t.Helper()
 			check(nodetest.Until(ctx, what, func() (_ bool, err error) {
 				_, raw := download(n, request)
@@ -72,7 +72,7 @@ func TestPacksFollowTheLog(t *testing.T) {
 			}))
 
 			now := trust.TimeOf(time.Now())
-			v := trusttest.Must(p.Judge(verdict.Request{Credential: text}, pack.Clock{Now: now, Received: now}))
+			v := trusttest.Must(p.Judge(verdict.Request{Credential: text}, pack.Clock{Now: now, ReceivedAt: now}))
 			if v.Checks[verdict.StepStatus-1].Code != want.Reason().Code ||
 				(v.Result == verdict.Valid) != (want == "") {
 				t.Errorf("%s: Judge() = %s %v, want %q", what, v.Result, v.Reasons, want)
@@ -162,7 +162,7 @@ func checkUpdates(t *testing.T, n *nodetest.Node) {
 		}
 
 		var err error
-		_, _, arrived, err = pack.Receive(raw)
+		_, _, arrived, err = pack.ReadResponse(raw)
 		return raw, err
 	}
 

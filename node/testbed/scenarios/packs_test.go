@@ -32,8 +32,8 @@ func judgeOffline(t *testing.T, n *nodetest.Node, credential string, later time.
 	p := packtest.Of(response.Body)
 	now := trust.TimeOf(time.Now())
 	return trusttest.Must(p.Judge(verdict.Request{Credential: credential, AcceptStale: true}, pack.Clock{
-		Now:      now.Add(later),
-		Received: now,
+		Now:        now.Add(later),
+		ReceivedAt: now,
 	}))
 }
 

@@ -9,7 +9,7 @@ var ReadListPart = readListPart
 
 // ReadLayers returns a function that looks a credential up in these parts.
 func ReadLayers(parts ...[]byte) (func(authority string, s trust.Subject) bool, error) {
-	layers := make([]layer, len(parts))
+	layers := make([]parsedLayer, len(parts))
 	for i, part := range parts {
 		var err error
 		if layers[i], err = readLayer(part); err != nil {

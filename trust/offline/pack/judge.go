@@ -11,106 +11,107 @@ import (
 
 // A Clock holds three readings of a device's clock, which may be wrong.
 type Clock struct {
-	Now      trust.Time
-	Received trust.Time // when the pack arrived
-	Latest   trust.Time // the highest reading since then
+	Now           trust.Time
+	ReceivedAt    trust.Time // when the pack arrived
+	HighWaterMark trust.Time // the highest reading since then
 }
 
-// A Doubt is a reason to distrust a device's clock.
-type Doubt string
+// A ClockDoubt is a reason to distrust a device's clock.
+type ClockDoubt string
 
-// The doubts.
+// The reasons to distrust a clock.
 const (
-	// it differed from the signer's when the pack arrived
-	ClockWrong Doubt = "wrong"
-	// it has shown a later time before
-	ClockSetBack Doubt = "set-back"
-	// it is past the pack's grace period: the pack is too old, or the clock jumped ahead
-	ClockBeyond Doubt = "beyond"
+	// ClockWrong means that the clock differed from the signer's when the pack arrived.
+	ClockWrong ClockDoubt = "wrong"
+	// ClockSetBack means that the clock has previously shown a later time.
+	ClockSetBack ClockDoubt = "set-back"
+	// ClockBeyond means that the clock is past the pack's grace period: either the pack is too old,
+	// or the clock jumped ahead.
+	ClockBeyond ClockDoubt = "beyond"
 )
 
-// doubt returns "" if the clock is plausible.
-func (v *Verified) doubt(c Clock) Doubt {
-	policy := v.national.Policy
-	issued := v.manifest.Issued
+// clockDoubt returns the reason to distrust the clock, or "" if the clock is plausible.
+func (p *Pack) clockDoubt(clock Clock) ClockDoubt {
+	policy := p.nationalList.Policy
+	issuedAt := p.manifest.IssuedAt
 	skew := trust.Time(policy.Skew)
 	lifetime := policy.Clocks.MaxHeadAge + policy.Clocks.Grace
-	for code := range v.held {
-		clocks := v.View().Provinces[code].Entry.ClocksOf(policy)
+	for province := range p.provinces {
+		clocks := p.View().Provinces[province].Entry.ClocksOf(policy)
 		lifetime = max(lifetime, clocks.MaxHeadAge+clocks.Grace)
 	}
 
 	switch {
-	case c.Received > issued+skew || c.Received < issued-skew:
+	case clock.ReceivedAt > issuedAt+skew || clock.ReceivedAt < issuedAt-skew:
 		return ClockWrong
-	case c.Now+skew < max(c.Latest, issued):
+	case clock.Now+skew < max(clock.HighWaterMark, issuedAt):
 		return ClockSetBack
-	case c.Now > issued+trust.Time(lifetime):
+	case clock.Now > issuedAt+trust.Time(lifetime):
 		return ClockBeyond
 	}
 
 	return ""
 }
 
-// Judge returns the verdict on r.Credential, with a node's code and budget. With a clock in doubt,
-// nothing is valid or expired. r.AcceptStale covers only data that has aged on the device, not data
-// that was already stale or disputed at the node.
+// Judge returns the verdict on request.Credential, using the same code and work budget as a node.
+// If the clock is in doubt, no credential is judged valid or expired. request.AcceptStale covers
+// only data that has aged on the device, not data that was already stale or disputed at the node.
 //
-// If the judgement needs a part that is missing or bad, there is no verdict, and the error may wrap
-// a *PartError. Other credentials may still be judged, and the next call that needs the part reads
-// it again.
-func (v *Verified) Judge(r verdict.Request, c Clock) (*verdict.Verdict, error) {
-	v.judging.Lock()
-	defer v.judging.Unlock()
+// If the judgement needs a part that is missing or invalid, there is no verdict, and the error may
+// wrap a *PartError. Other credentials may still be judged, and the next call that needs the part
+// reads it again.
+func (p *Pack) Judge(request verdict.Request, clock Clock) (*verdict.Verdict, error) {
+	p.judgeMu.Lock()
+	defer p.judgeMu.Unlock()
 
-	v.failure = nil
-	out := v.judge(r, c)
-	for code := range v.held {
-		if v.failure == nil {
-			v.failure = v.View().Provinces[code].List.Damage()
+	p.partErr = nil
+	result := p.judgeLocked(request, clock)
+	for province := range p.provinces {
+		if p.partErr == nil {
+			p.partErr = p.View().Provinces[province].List.Damage()
 		}
 	}
 
-	if v.failure != nil {
-		v.view.Store(v.newView()) // the old one would pass over a bad list from now on
-		return nil, v.failure
+	if p.partErr != nil {
+		p.view.Store(p.newView()) // the old view would skip the unreadable list from now on
+		return nil, p.partErr
 	}
 
-	return out, nil
+	return result, nil
 }
 
-func (v *Verified) judge(r verdict.Request, c Clock) *verdict.Verdict {
-	in := verdict.Input{
-		Request:      r,
-		Now:          c.Now,
-		ClockInDoubt: v.doubt(c) != "",
+func (p *Pack) judgeLocked(request verdict.Request, clock Clock) *verdict.Verdict {
+	input := verdict.Input{
+		Request:      request,
+		Now:          clock.Now,
+		ClockInDoubt: p.clockDoubt(clock) != "",
 		Offline:      true,
 		Budget:       budget.New(verdict.MaxWork, nil),
 	}
-	if in.ClockInDoubt && in.ValidAt.IsZero() {
-		in.ValidAt = v.manifest.Issued
+	if input.ClockInDoubt && input.ValidAt.IsZero() {
+		input.ValidAt = p.manifest.IssuedAt
 	}
 
-	parsed, err := formats.ReadAs(r.Credential, r.As, in.Budget)
+	credential, err := formats.ReadAs(request.Credential, request.As, input.Budget)
 	if err != nil {
-		return verdict.Unreadable(v.View(), err, in)
+		return verdict.Unreadable(p.View(), err, input)
 	}
 
-	out := verdict.Judge(v.View(), statuses{v}, parsed, in)
-	if out.Has(verdict.StaleAccepted) && out.Issuer != nil && !v.packedFresh(out.Issuer.Province) {
-		r.AcceptStale = false
-		return v.judge(r, c)
+	result := verdict.Judge(p.View(), statusReader{p}, credential, input)
+	if result.Has(verdict.StaleAccepted) && result.Issuer != nil && !p.wasFreshWhenPacked(result.Issuer.Province) {
+		request.AcceptStale = false
+		return p.judgeLocked(request, clock)
 	}
 
-	if in.ClockInDoubt {
-		out.Evidence.Head = nil // its age is unknown
+	if input.ClockInDoubt {
+		result.Evidence.Head = nil // its age is unknown
 	}
 
-	return out
+	return result
 }
 
-func (v *Verified) packedFresh(code trust.Province) bool {
-	return v.View().Age(code, v.manifest.Issued).Freshness == registry.Fresh
+func (p *Pack) wasFreshWhenPacked(province trust.Province) bool {
+	return p.View().Age(province, p.manifest.IssuedAt).Freshness == registry.Fresh
 }
 
 // A Summary describes a pack to its user.
@@ -118,7 +119,7 @@ type Summary struct {
 	Issued        trust.Time        `json:"issued"`
 	NationalList  uint64            `json:"nationalList"` // sequence
 	FalseHitOneIn int               `json:"falseHitOneIn"`
-	Doubt         Doubt             `json:"doubt,omitzero"`
+	Doubt         ClockDoubt        `json:"doubt,omitzero"`
 	Provinces     []ProvinceSummary `json:"provinces"`
 }
 
@@ -127,43 +128,43 @@ type ProvinceSummary struct {
 	Province trust.Province `json:"province"`
 	NameZH   string         `json:"nameZh"`
 	NameEN   string         `json:"nameEn"`
-	// of the head
+	// Issued is when the province's head was issued.
 	Issued trust.Time `json:"issued"`
-	// fresh, stale, or expired if the data cannot make a credential valid
+	// Freshness is fresh, stale or expired. Expired data cannot make a credential valid.
 	Freshness string `json:"freshness"`
-	// number chosen; 0 means all
+	// Authorities is the number of selected authorities; 0 means all of them.
 	Authorities int `json:"authorities"`
-	// in all sets
+	// Subjects is the total number of subjects in all sets.
 	Subjects uint64 `json:"subjects"`
 }
 
 // Summary describes the pack at the given time. With a clock in doubt, all data counts as expired.
-func (v *Verified) Summary(c Clock) Summary {
-	s := Summary{
-		Issued:        v.manifest.Issued,
-		NationalList:  v.national.Sequence,
+func (p *Pack) Summary(clock Clock) Summary {
+	summary := Summary{
+		Issued:        p.manifest.IssuedAt,
+		NationalList:  p.nationalList.Sequence,
 		FalseHitOneIn: golomb.FalseHitOneIn,
-		Doubt:         v.doubt(c),
+		Doubt:         p.clockDoubt(clock),
 		Provinces:     []ProvinceSummary{},
 	}
-	for _, held := range v.manifest.Provinces {
-		code := held.Code
-		p := v.View().Provinces[held.Code]
+	for _, entry := range p.manifest.Provinces {
+		province := entry.Code
+		state := p.View().Provinces[entry.Code]
 		freshness := registry.Expired
-		if s.Doubt == "" && v.packedFresh(code) {
-			freshness = v.View().Age(code, c.Now).Freshness
+		if summary.Doubt == "" && p.wasFreshWhenPacked(province) {
+			freshness = p.View().Age(province, clock.Now).Freshness
 		}
 
-		s.Provinces = append(s.Provinces, ProvinceSummary{
-			Province:    code,
-			NameZH:      p.Entry.NameZH,
-			NameEN:      p.Entry.NameEN,
-			Issued:      p.Head.Issued,
+		summary.Provinces = append(summary.Provinces, ProvinceSummary{
+			Province:    province,
+			NameZH:      state.Entry.NameZH,
+			NameEN:      state.Entry.NameEN,
+			Issued:      state.Head.Issued,
 			Freshness:   freshness.String(),
-			Authorities: len(held.Authorities),
-			Subjects:    held.Subjects,
+			Authorities: len(entry.Authorities),
+			Subjects:    entry.SubjectCount,
 		})
 	}
 
-	return s
+	return summary
 }

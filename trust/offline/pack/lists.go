@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A binaryList is the envelope of a trust list without its base64, which hides repetitions from a
-// compressor.
+// A binaryList is the envelope of a trust list with the base64 encoding removed, because base64
+// hides repetitions from a compressor.
 type binaryList struct {
 	_          struct{} `cbor:",toarray"`
 	Payload    []byte
@@ -29,49 +29,49 @@ type binarySignature struct {
 	Sig   []byte
 }
 
-// ListPart returns the part for the envelope of a trust list, which has about a fifth of its size.
+// MarshalListPart compresses the envelope of a trust list into a part of about a fifth of the size.
 // It takes about 20 ms per MB.
-func ListPart(raw []byte) ([]byte, error) {
-	e, err := dsse.Parse(raw, list.MaxBytes)
+func MarshalListPart(raw []byte) ([]byte, error) {
+	envelope, err := dsse.Parse(raw, list.MaxBytes)
 	if err != nil {
 		return nil, err
 	}
 
-	l := binaryList{Payload: e.Payload}
-	for _, s := range e.Signatures {
+	l := binaryList{Payload: envelope.Payload}
+	for _, s := range envelope.Signatures {
 		l.Signatures = append(l.Signatures, binarySignature{KeyID: s.KeyID, Sig: s.Sig})
 	}
 
-	plain, err := encode(l)
+	rawCBOR, err := encode(l)
 	if err != nil {
 		return nil, err
 	}
 
 	var part bytes.Buffer
 	w, _ := flate.NewWriter(&part, flate.DefaultCompression) // the level is valid
-	_, err = w.Write(plain)
+	_, err = w.Write(rawCBOR)
 	err = errors.Join(err, w.Close())
 	return part.Bytes(), err
 }
 
-// readListPart reverses ListPart.
+// readListPart reverses MarshalListPart.
 func readListPart(part []byte) ([]byte, error) {
-	plain, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(part)), list.MaxBytes))
+	rawCBOR, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(part)), list.MaxBytes))
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "offline pack: %v", err)
 	}
 
 	var l binaryList
-	if err := decode(plain, &l); err != nil {
+	if err := decode(rawCBOR, &l); err != nil {
 		return nil, err
 	}
 
-	e := dsse.Envelope{PayloadType: list.PayloadType, Payload: l.Payload}
+	envelope := dsse.Envelope{PayloadType: list.PayloadType, Payload: l.Payload}
 	for _, s := range l.Signatures {
-		e.Signatures = append(e.Signatures, dsse.Signature{KeyID: s.KeyID, Sig: s.Sig})
+		envelope.Signatures = append(envelope.Signatures, dsse.Signature{KeyID: s.KeyID, Sig: s.Sig})
 	}
 
-	raw, err := e.Marshal()
+	raw, err := envelope.Marshal()
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "offline pack: %v", err)
 	}
@@ -79,75 +79,77 @@ func readListPart(part []byte) ([]byte, error) {
 	return raw, nil
 }
 
-// An index is what a device found when it verified a trust list. With it, the device opens a pack
-// and searches all provinces without reading their lists. It never comes from a node, which could
-// otherwise add an issuer. It is stored as CBOR and a CRC-32.
-type index struct {
+// A listIndex records what a device found when it verified a trust list. It lets the device open a
+// pack and search all provinces without reading their lists. An index never comes from a node,
+// which could otherwise add an issuer. It is stored as CBOR followed by a CRC-32.
+type listIndex struct {
 	_        struct{} `cbor:",toarray"`
 	Name     trust.Digest
 	Summary  list.Summary
 	Findings list.Findings
 }
 
-// indexName covers all that an index depends on. A node cannot plant an index: the only part with
-// this digest is the input of this hash.
-func indexName(part Ref, entry *national.Province, n *national.Document) trust.Digest {
-	grounds := list.InputDigest(entry, n.Roots)
+// indexName returns the name under which an index is stored: a digest of everything that the index
+// depends on. A node cannot plant an index, because the only part with this digest is the input of
+// this hash.
+func indexName(part Ref, entry *national.Province, nationalList *national.Document) trust.Digest {
+	inputDigest := list.InputDigest(entry, nationalList.Roots)
 	return sm3.Sum(
 		[]byte("index"),
 		[]byte{list.FindingsVersion},
 		part.Digest[:],
-		grounds[:],
+		inputDigest[:],
 		binary.BigEndian.AppendUint64(nil, entry.Epoch),
 	)
 }
 
-// indexOf returns the index of a list part. If the store has none, or a damaged one, it verifies
-// the list and stores a new one.
-func (v *Verified) indexOf(part Ref, entry *national.Province) (*index, error) {
-	name := indexName(part, entry, v.national)
-	stored, err := v.store.Get(name)
-	if x := readIndex(stored); err == nil && x != nil && x.Name == name {
-		return x, nil
+// loadOrBuildIndex returns the index of a list part. If the stored index is missing or corrupt, it
+// verifies the list and stores a new index.
+func (p *Pack) loadOrBuildIndex(part Ref, entry *national.Province) (*listIndex, error) {
+	name := indexName(part, entry, p.nationalList)
+	rawIndex, err := p.store.Get(name)
+	if index := readIndex(rawIndex); err == nil && index != nil && index.Name == name {
+		return index, nil
 	}
 
-	raw, err := load(v.store, part, readListPart)
+	raw, err := loadPart(p.store, part, readListPart)
 	if err != nil {
 		return nil, err
 	}
 
-	d, err := list.Read(raw)
+	trustList, err := list.Read(raw)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := d.CheckSigned(entry); err != nil {
+	if err := trustList.CheckSigned(entry); err != nil {
 		return nil, err
 	}
 
-	x := &index{Name: name, Summary: *d.Summary(), Findings: list.FindLazily(d, entry, v.national.Roots)}
-	if stored, err = encode(x); err != nil {
+	index := &listIndex{Name: name, Summary: *trustList.Summary(), Findings: list.FindLazily(trustList, entry, p.nationalList.Roots)}
+	if rawIndex, err = encode(index); err != nil {
 		return nil, err
 	}
 
-	return x, v.store.Put(name, binary.BigEndian.AppendUint32(stored, crc32.ChecksumIEEE(stored)))
+	return index, p.store.Put(name, binary.BigEndian.AppendUint32(rawIndex, crc32.ChecksumIEEE(rawIndex)))
 }
 
-// readIndex returns nil for anything but an intact index.
-func readIndex(stored []byte) *index {
-	x := new(index)
-	end := len(stored) - crc32.Size
+// readIndex parses a stored index. It returns nil unless the index is intact.
+func readIndex(raw []byte) *listIndex {
+	index := new(listIndex)
+	end := len(raw) - crc32.Size
 	if end < 0 ||
-		binary.BigEndian.Uint32(stored[end:]) != crc32.ChecksumIEEE(stored[:end]) ||
-		decode(stored[:end], x) != nil {
+		binary.BigEndian.Uint32(raw[end:]) != crc32.ChecksumIEEE(raw[:end]) ||
+		decode(raw[:end], index) != nil {
 		return nil
 	}
 
-	return x
+	return index
 }
 
-// hold returns the trust list of p. It reads the part when an anchor is needed.
-func (v *Verified) hold(p *province) *list.Indexed {
-	source := list.Source{Read: func() ([]byte, error) { return load(v.store, p.List, readListPart) }}
-	return list.NewIndexed(source, &p.index.Summary, &p.index.Findings, v.national.Roots)
+// lazyTrustList returns the trust list of state. The list's part is not read until an anchor is
+// needed.
+func (p *Pack) lazyTrustList(state *provinceState) *list.Indexed {
+	source := list.Source{Read: func() ([]byte, error) { return loadPart(p.store, state.TrustList, readListPart) }}
+	return list.NewIndexed(source, &state.index.Summary, &state.index.Findings, p.nationalList.Roots)
 }

@@ -5,7 +5,7 @@
 // credentials, certificates and seals whose status needs attention. A set can have false positives,
 // so a hit means that the user must ask online. A pack is a small signed manifest and the parts
 // that it pins by digest: those sets, and the signed lists of some provinces. A reader fetches only
-// the parts that it lacks, and reads a part when a credential first needs it.
+// the parts that it does not have, and reads a part when a credential first needs it.
 //
 // The lists carry their own signatures. The sets cannot be checked against a head, so the reader
 // trusts the cluster that signed the manifest, as it trusts that cluster's verdicts when it is
@@ -26,7 +26,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
 )
 
-// MediaType is the media type of a node's answer. It is also the payload type of a manifest's envelope.
+// MediaType is the media type of a node's response. It is also the payload type of a manifest's
+// envelope.
 const MediaType = "application/vnd.hutong.offline-pack+cbor"
 
 // FormatVersion is the only version that this package reads and writes.
@@ -34,89 +35,89 @@ const FormatVersion = 1
 
 // Size limits in bytes.
 const (
-	MaxManifest = 8 << 20  // in its envelope
-	MaxPart     = 32 << 20 // enough for 12 million revocations of one province
+	MaxManifestBytes = 8 << 20  // including the envelope
+	MaxPartBytes     = 32 << 20 // enough for 12 million revocations of one province
 )
 
 // A Manifest is the signed content of a pack.
 type Manifest struct {
-	_         struct{} `cbor:",toarray"`
-	Version   int
-	Signer    trust.Province // one of its head keys signs
-	Issued    trust.Time
-	National  []Ref      // envelopes of consecutive national lists; the last is in force
-	Contested bool       // the signer holds a fork that contests the last national list
-	Provinces []Province // in ascending order of Code
+	_             struct{} `cbor:",toarray"`
+	Version       int
+	Signer        trust.Province // signs with one of its head keys
+	IssuedAt      trust.Time
+	NationalLists []Ref      // envelopes of consecutive national lists; the last is in force
+	IsContested   bool       // the signer holds a fork that contests the last national list
+	Provinces     []Province // in ascending order of Code
 }
 
 // A Province names the data of one province. Its sets cover at least the log that Head pins.
 type Province struct {
-	_            struct{} `cbor:",toarray"`
-	Code         trust.Province
-	Head         []byte   // the envelope
-	List         Ref      // see ListPart
-	Equivocating bool     // the signer has proof that the province contradicted itself
-	Authorities  []string // those whose credentials the sets cover; empty means all
-	Subjects     uint64   // in all sets; only for display
-	Layers       []Ref    // each a Layer, oldest first
+	_              struct{} `cbor:",toarray"`
+	Code           trust.Province
+	Head           []byte   // the envelope
+	TrustList      Ref      // see MarshalListPart
+	HasEquivocated bool     // the signer has proof that the province contradicted itself
+	Authorities    []string // those whose credentials the sets cover; empty means all
+	SubjectCount   uint64   // in all sets; only for display
+	Layers         []Ref    // each a Layer, oldest first
 }
 
 // Parts returns the parts that m pins, each once.
 func (m *Manifest) Parts() []Ref {
-	all := slices.Clone(m.National)
+	refs := slices.Clone(m.NationalLists)
 	for _, p := range m.Provinces {
-		all = append(append(all, p.List), p.Layers...)
+		refs = append(append(refs, p.TrustList), p.Layers...)
 	}
 
 	seen := map[trust.Digest]bool{}
-	return slices.DeleteFunc(all, func(r Ref) bool {
-		again := seen[r.Digest]
+	return slices.DeleteFunc(refs, func(r Ref) bool {
+		isDuplicate := seen[r.Digest]
 		seen[r.Digest] = true
-		return again
+		return isDuplicate
 	})
 }
 
-var format = dsse.Format{Name: "offline pack", PayloadType: MediaType, MaxBytes: MaxManifest}
+var manifestFormat = dsse.Format{Name: "offline pack", PayloadType: MediaType, MaxBytes: MaxManifestBytes}
 
 // Sign returns the manifest in an envelope. It refuses an envelope or a part above its limit as
 // TooLarge.
 func (m *Manifest) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
-	const framing = 512 // bytes, at most, of the envelope without its payload
+	const maxEnvelopeOverhead = 512 // in bytes
 	payload, err := encode(m)
 	if err != nil {
 		return nil, err
 	}
 
-	if base64.StdEncoding.EncodedLen(len(payload)) > MaxManifest-framing ||
-		slices.ContainsFunc(m.Parts(), func(r Ref) bool { return r.Size > MaxPart }) {
+	if base64.StdEncoding.EncodedLen(len(payload)) > MaxManifestBytes-maxEnvelopeOverhead ||
+		slices.ContainsFunc(m.Parts(), func(r Ref) bool { return r.Size > MaxPartBytes }) {
 		return nil, trust.Refuse(
 			trust.TooLarge,
 			"offline pack: its manifest or a part is too large; choose fewer provinces or authorities",
 		)
 	}
 
-	return format.Sign(payload, key)
+	return manifestFormat.Sign(payload, key)
 }
 
 // readManifest parses a signed manifest. It verifies nothing.
-func readManifest(signed []byte) (e *dsse.Envelope, m Manifest, err error) {
-	if e, err = format.Parse(signed); err != nil {
-		return e, m, err
+func readManifest(signedManifest []byte) (envelope *dsse.Envelope, manifest Manifest, err error) {
+	if envelope, err = manifestFormat.Parse(signedManifest); err != nil {
+		return envelope, manifest, err
 	}
 
-	if err := cborversion.Check("offline pack", e.Payload, FormatVersion); err != nil {
-		return e, m, err
+	if err := cborversion.Check("offline pack", envelope.Payload, FormatVersion); err != nil {
+		return envelope, manifest, err
 	}
 
-	if err := decode(e.Payload, &m); err != nil {
-		return e, m, err
+	if err := decode(envelope.Payload, &manifest); err != nil {
+		return envelope, manifest, err
 	}
 
-	if len(m.National) == 0 {
-		return e, m, trust.Refuse(trust.Malformed, "offline pack: it names no national list")
+	if len(manifest.NationalLists) == 0 {
+		return envelope, manifest, trust.Refuse(trust.Malformed, "offline pack: it names no national list")
 	}
 
-	return e, m, nil
+	return envelope, manifest, nil
 }
 
 func checkSize(raw []byte, limit int) error {
@@ -142,7 +143,7 @@ func decode(raw []byte, v any) error {
 		return trust.Refuse(trust.Malformed, "offline pack: %v", err)
 	}
 
-	if again, err := encode(v); err != nil || !bytes.Equal(again, raw) {
+	if canonical, err := encode(v); err != nil || !bytes.Equal(canonical, raw) {
 		return trust.Refuse(trust.Malformed, "offline pack: the encoding is not canonical")
 	}
 

@@ -63,22 +63,22 @@ func (f *fixture) addLayer(l pack.Layer) {
 }
 
 func (f *fixture) setList(d *list.Document) {
-	f.part.List = f.parts.Add(trusttest.Must(pack.ListPart(d.Raw)))
+	f.part.TrustList = f.parts.Add(trusttest.Must(pack.MarshalListPart(d.Raw)))
 }
 
 func (f *fixture) addNational(raws ...[]byte) {
 	for _, raw := range raws {
-		f.National = append(f.National, f.parts.Add(raw))
+		f.NationalLists = append(f.NationalLists, f.parts.Add(raw))
 	}
 }
 
 func (f *fixture) signed() []byte { return trusttest.Must(f.Sign(f.province.HeadKey())) }
 
-func (f *fixture) verify() (*pack.Verified, error) {
+func (f *fixture) verify() (*pack.Pack, error) {
 	return pack.Verify(f.signed(), packtest.Store(f.parts))
 }
 
-func (f *fixture) verified() *pack.Verified { return trusttest.Must(f.verify()) }
+func (f *fixture) verified() *pack.Pack { return trusttest.Must(f.verify()) }
 
 // answer returns the manifest with all its parts.
 func (f *fixture) answer() []byte {
@@ -87,12 +87,12 @@ func (f *fixture) answer() []byte {
 		parts = append(parts, f.parts[ref.Digest])
 	}
 
-	return trusttest.Must(pack.Answer(f.signed(), parts))
+	return trusttest.Must(pack.MarshalResponse(f.signed(), parts))
 }
 
-var rightClock = pack.Clock{Now: now, Received: now}
+var rightClock = pack.Clock{Now: now, ReceivedAt: now}
 
-func judge(v *pack.Verified, credential string, c pack.Clock) *verdict.Verdict {
+func judge(v *pack.Pack, credential string, c pack.Clock) *verdict.Verdict {
 	return trusttest.Must(v.Judge(verdict.Request{Credential: credential, AcceptStale: true}, c))
 }
 
@@ -109,9 +109,9 @@ func TestUndecided(t *testing.T) {
 		verdict.StatusMayHaveChanged:  func(f *fixture) { f.good = f.revoked },
 		verdict.NotKnownOffline:       func(f *fixture) { f.part.Authorities = []string{"another"} },
 		verdict.TrustListUnavailable:  func(f *fixture) { f.Provinces = nil },
-		verdict.ProvinceEquivocating:  func(f *fixture) { f.part.Equivocating = true },
-		verdict.NationalListContested: func(f *fixture) { f.Contested = true },
-		verdict.StaleHead:             func(f *fixture) { f.Issued += hour },
+		verdict.ProvinceEquivocating:  func(f *fixture) { f.part.HasEquivocated = true },
+		verdict.NationalListContested: func(f *fixture) { f.IsContested = true },
+		verdict.StaleHead:             func(f *fixture) { f.IssuedAt += hour },
 		verdict.CRLPastGrace: func(f *fixture) {
 			subject := statuslog.CRLSubject(f.world.Root.Certificate, nil)
 			f.addLayer(pack.Layer{
@@ -121,7 +121,7 @@ func TestUndecided(t *testing.T) {
 	} {
 		f := newFixture()
 		change(f)
-		v := judge(f.verified(), f.good, pack.Clock{Now: f.Issued, Received: f.Issued})
+		v := judge(f.verified(), f.good, pack.Clock{Now: f.IssuedAt, ReceivedAt: f.IssuedAt})
 		if v.Result != verdict.Indeterminate || !v.Has(want) {
 			t.Errorf("Judge() = %s %v, want indeterminate %s", v.Result, v.Reasons, want)
 		}
@@ -149,19 +149,19 @@ func TestClocks(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		clock     pack.Clock
-		doubt     pack.Doubt
+		doubt     pack.ClockDoubt
 		freshness string
 	}{
-		{"right", pack.Clock{Now: now, Received: now}, "", "fresh"},
-		{"a shift later", pack.Clock{Now: now + 8*hour, Received: now}, "", "stale"},
-		{"a year ahead", pack.Clock{Now: now + year, Received: now + year}, pack.ClockWrong, "expired"},
-		{"a year behind", pack.Clock{Now: now - year, Received: now - year}, pack.ClockWrong, "expired"},
-		{"a year behind, a year later", pack.Clock{Now: now, Received: now - year}, pack.ClockWrong, "expired"},
-		{"jumps a year ahead", pack.Clock{Now: now + year, Received: now}, pack.ClockBeyond, "expired"},
-		{"jumps a year back", pack.Clock{Now: now - year, Received: now}, pack.ClockSetBack, "expired"},
+		{"right", pack.Clock{Now: now, ReceivedAt: now}, "", "fresh"},
+		{"a shift later", pack.Clock{Now: now + 8*hour, ReceivedAt: now}, "", "stale"},
+		{"a year ahead", pack.Clock{Now: now + year, ReceivedAt: now + year}, pack.ClockWrong, "expired"},
+		{"a year behind", pack.Clock{Now: now - year, ReceivedAt: now - year}, pack.ClockWrong, "expired"},
+		{"a year behind, a year later", pack.Clock{Now: now, ReceivedAt: now - year}, pack.ClockWrong, "expired"},
+		{"jumps a year ahead", pack.Clock{Now: now + year, ReceivedAt: now}, pack.ClockBeyond, "expired"},
+		{"jumps a year back", pack.Clock{Now: now - year, ReceivedAt: now}, pack.ClockSetBack, "expired"},
 		{
 			"set back to the download",
-			pack.Clock{Now: now, Received: now, Latest: now + hour},
+			pack.Clock{Now: now, ReceivedAt: now, HighWaterMark: now + hour},
 			pack.ClockSetBack,
 			"expired",
 		},
@@ -202,17 +202,17 @@ func TestDamageIsRefused(t *testing.T) {
 func TestSignedDefectsAreRefused(t *testing.T) {
 	other := newFixture()
 	for name, change := range map[string]func(*fixture){
-		"no chain": func(f *fixture) { f.National = nil },
+		"no chain": func(f *fixture) { f.NationalLists = nil },
 		"broken chain": func(f *fixture) {
-			f.National = other.National
+			f.NationalLists = other.NationalLists
 			f.addNational(f.world.NextNational(nil).Raw)
 		},
 		"foreign key":    func(f *fixture) { f.province = other.province },
 		"foreign data":   func(f *fixture) { f.Provinces = other.Provinces },
 		"unpinned list":  func(f *fixture) { f.setList(f.province.NextList(nil)) },
-		"future head":    func(f *fixture) { f.Issued -= hour },
+		"future head":    func(f *fixture) { f.IssuedAt -= hour },
 		"province twice": func(f *fixture) { f.Provinces = append(f.Provinces, *f.part) },
-		"no list":        func(f *fixture) { f.part.List = f.part.Layers[0] },
+		"no list":        func(f *fixture) { f.part.TrustList = f.part.Layers[0] },
 		"list signed by the head key": func(f *fixture) {
 			f.setList(trusttest.Must(list.Read(trusttest.Must(f.province.Lists[0].List.Sign(f.province.HeadKey())))))
 		},
@@ -229,14 +229,14 @@ func TestSignedDefectsAreRefused(t *testing.T) {
 func TestCheckFollows(t *testing.T) {
 	f := newFixture()
 	first := f.verified()
-	f.Issued++
+	f.IssuedAt++
 	later := f.verified()
 	f.part.Head = f.province.NextHead(now+1, nil).Raw
 	newHead := f.verified()
 	f.addNational(f.world.NextNational(nil).Raw)
 	newList := f.verified()
 	for i, c := range []struct {
-		prev, next *pack.Verified
+		prev, next *pack.Pack
 		want       trust.RefusalCode
 	}{
 		{first, first, ""}, {first, newList, ""}, {later, first, trust.Rollback}, {newHead, later, trust.Rollback},
@@ -287,7 +287,7 @@ func FuzzVerify(f *testing.F) {
 	f.Add(newFixture().answer())
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		if v, err := packtest.Open(raw); err == nil {
-			v.Summary(pack.Clock{Now: now, Received: now})
+			v.Summary(pack.Clock{Now: now, ReceivedAt: now})
 		} else if codeOf(err) == "" {
 			t.Errorf("Verify() = %v, want a refusal", err)
 		}
@@ -358,7 +358,7 @@ func TestLaterVersionIsNamed(t *testing.T) {
 func TestListPartKeepsExtensions(t *testing.T) {
 	f := newFixture()
 	f.setList(f.province.NextList(func(l *list.List) { l.Extensions = trust.Extensions{"x": {1}} }))
-	f.part.Head = f.province.NextHead(f.Issued, func(h *head.Head) { h.Extensions = trust.Extensions{"x": {2}} }).Raw
+	f.part.Head = f.province.NextHead(f.IssuedAt, func(h *head.Head) { h.Extensions = trust.Extensions{"x": {2}} }).Raw
 	if _, err := f.verify(); err != nil { // a lost byte would break a signature
 		t.Errorf("Verify() = %v, want nil", err)
 	}

@@ -17,16 +17,17 @@ type Ref struct {
 // RefOf returns the Ref of a part.
 func RefOf(part []byte) Ref { return Ref{Digest: sm3.Sum(part), Size: uint64(len(part))} }
 
-func namesOf(refs []Ref) (names []trust.Digest) {
+func digestsOf(refs []Ref) (digests []trust.Digest) {
 	for _, ref := range refs {
-		names = append(names, ref.Digest)
+		digests = append(digests, ref.Digest)
 	}
 
-	return names
+	return digests
 }
 
-// A Store is a device's own storage. It has each part under its digest, and the indexes that the
-// device has made of trust lists. It may lose or damage them, but nobody else may write to it.
+// A Store is a device's local storage. It holds each part under its digest, along with the indexes
+// that the device has built of trust lists. It may lose or corrupt entries, but nobody else may
+// write to it.
 type Store interface {
 	// Get returns nil if nothing has this name. It must be safe for concurrent use.
 	Get(name trust.Digest) ([]byte, error)
@@ -34,9 +35,9 @@ type Store interface {
 	Put(name trust.Digest, content []byte) error
 }
 
-// A PartError is returned when the Store cannot read a part, lacks it, or has other bytes under its
-// digest. The caller may delete that entry. An intact part never causes it: a forged manifest could
-// otherwise have the parts of the pack in use deleted.
+// A PartError is returned when the Store cannot read a part, does not have it, or holds different
+// bytes under its digest. The caller may delete that entry. An intact part never causes a
+// PartError, because a forged manifest could otherwise get the parts of the current pack deleted.
 type PartError struct {
 	Digest trust.Digest
 	Err    error // a refusal, or the Store's error
@@ -48,9 +49,9 @@ func (e *PartError) Error() string { return fmt.Sprintf("part %s: %v", e.Digest.
 // Unwrap returns the cause.
 func (e *PartError) Unwrap() error { return e.Err }
 
-// load reads a part, checks it against ref, and parses it. Errors: a *PartError, DigestMismatch (a
-// wrong size), and those of parse.
-func load[T any](store Store, ref Ref, parse func([]byte) (T, error)) (content T, _ error) {
+// loadPart reads a part, checks it against ref, and parses it. Errors: a *PartError, DigestMismatch
+// (a wrong size), and those of parse.
+func loadPart[T any](store Store, ref Ref, parse func([]byte) (T, error)) (content T, _ error) {
 	raw, err := store.Get(ref.Digest)
 	switch {
 	case err != nil:
@@ -58,7 +59,7 @@ func load[T any](store Store, ref Ref, parse func([]byte) (T, error)) (content T
 		err = trust.Refuse(trust.Incomplete, "offline pack: a part is missing")
 	case RefOf(raw).Digest != ref.Digest:
 		err = trust.Refuse(trust.DigestMismatch, "offline pack: a part is not the one that the manifest pins")
-	case len(raw) > MaxPart || uint64(len(raw)) != ref.Size:
+	case len(raw) > MaxPartBytes || uint64(len(raw)) != ref.Size:
 		return content, trust.Refuse(
 			trust.DigestMismatch,
 			"offline pack: a part has %d bytes, but the manifest pins %d",
@@ -71,60 +72,61 @@ func load[T any](store Store, ref Ref, parse func([]byte) (T, error)) (content T
 	return content, &PartError{Digest: ref.Digest, Err: err}
 }
 
-// AnswerBytes is the size of parts after which an answer gets no further part. A broken connection
-// loses no more than one answer.
-const AnswerBytes = 4 << 20
+// TargetResponseBytes is the total size of parts after which no more parts are added to a response.
+// A broken connection loses at most one response.
+const TargetResponseBytes = 4 << 20
 
-// maxAnswer leaves room for a full manifest, and for a last part of any size.
-const maxAnswer = MaxManifest + 2*AnswerBytes + MaxPart
+// maxResponseBytes leaves room for a full manifest, and for a last part of any size.
+const maxResponseBytes = MaxManifestBytes + 2*TargetResponseBytes + MaxPartBytes
 
-// An answer is what a node sends.
-type answer struct {
+// A response is the message that a node sends to a device.
+type response struct {
 	_        struct{} `cbor:",toarray"`
 	Manifest []byte   // signed
 	Parts    [][]byte
 }
 
-// Answer returns a node's answer: a signed manifest, and some of its parts.
-func Answer(signed []byte, parts [][]byte) ([]byte, error) {
-	return encode(answer{Manifest: signed, Parts: parts})
+// MarshalResponse encodes a node's response: a signed manifest and some of its parts.
+func MarshalResponse(signedManifest []byte, parts [][]byte) ([]byte, error) {
+	return encode(response{Manifest: signedManifest, Parts: parts})
 }
 
-// Receive splits an answer. It returns the signed manifest, all parts that the manifest pins, and
-// those that came with it. It verifies no signature: the caller asks again until it has all parts,
-// and then calls Verify on the last manifest.
+// ReadResponse parses a node's response. It returns the signed manifest, references to all parts
+// that the manifest pins, and the parts included in the response. It does not verify signatures:
+// the caller repeats the request until it has all parts, and then calls Verify on the last
+// manifest.
 //
-// Refusals: TooLarge, Malformed (also for a truncated answer), DigestMismatch (the manifest does
+// Refusals: TooLarge, Malformed (also for a truncated response), DigestMismatch (the manifest does
 // not pin a part).
-func Receive(raw []byte) (signed []byte, pinned []Ref, arrived Parts, _ error) {
-	var a answer
-	if err := checkSize(raw, maxAnswer); err != nil {
+func ReadResponse(raw []byte) (signedManifest []byte, refs []Ref, parts Parts, _ error) {
+	var resp response
+	if err := checkSize(raw, maxResponseBytes); err != nil {
 		return nil, nil, nil, err
 	}
 
-	if err := decode(raw, &a); err != nil {
+	if err := decode(raw, &resp); err != nil {
 		return nil, nil, nil, err
 	}
 
-	_, m, err := readManifest(a.Manifest)
+	_, manifest, err := readManifest(resp.Manifest)
 	if err != nil {
 		return nil, nil, nil, err
 	}
 
-	pinned = m.Parts()
-	all := Parts{}
-	for _, part := range a.Parts {
-		all.Add(part)
+	refs = manifest.Parts()
+	receivedParts := Parts{}
+	for _, part := range resp.Parts {
+		receivedParts.Add(part)
 	}
 
-	if arrived = all.only(namesOf(pinned)); len(arrived) != len(a.Parts) {
+	if parts = receivedParts.subset(digestsOf(refs)); len(parts) != len(resp.Parts) {
 		return nil, nil, nil, trust.Refuse(
 			trust.DigestMismatch,
 			"offline pack: a part is not the one that the manifest pins",
 		)
 	}
 
-	return a.Manifest, pinned, arrived, nil
+	return resp.Manifest, refs, parts, nil
 }
 
 // Parts holds parts by their digests.
@@ -137,14 +139,14 @@ func (p Parts) Add(part []byte) Ref {
 	return ref
 }
 
-// only returns what p has under these names.
-func (p Parts) only(names []trust.Digest) Parts {
-	kept := Parts{}
+// subset returns the parts of p that have the given names.
+func (p Parts) subset(names []trust.Digest) Parts {
+	parts := Parts{}
 	for _, name := range names {
 		if part, ok := p[name]; ok {
-			kept[name] = part
+			parts[name] = part
 		}
 	}
 
-	return kept
+	return parts
 }

@@ -35,7 +35,7 @@ func (f *fixture) withSecondProvince() string {
 	good, _ := p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"licence"}}).Issue()
 	f.world.NextNational(nil)
 	m := packtest.Manifest(f.world, f.parts, p)
-	f.National = m.National
+	f.NationalLists = m.NationalLists
 	f.Provinces = append(f.Provinces, m.Provinces...)
 	f.part = &f.Provinces[0]
 	return good
@@ -51,9 +51,9 @@ func TestOnlyNeededPartsAreRead(t *testing.T) {
 	expect := func(after string, want ...bool) {
 		t.Helper()
 		got := []bool{
-			store.read[f.part.List.Digest],
+			store.read[f.part.TrustList.Digest],
 			store.read[f.part.Layers[0].Digest],
-			store.read[f.Provinces[1].List.Digest],
+			store.read[f.Provinces[1].TrustList.Digest],
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("after %s, it has read the first list, its sets and the second list: %v, want %v",
@@ -71,7 +71,7 @@ func TestOnlyNeededPartsAreRead(t *testing.T) {
 func TestBadPartsGiveNoVerdict(t *testing.T) {
 	f := newFixture()
 	elsewhere := f.withSecondProvince()
-	for _, ref := range []pack.Ref{f.part.List, f.part.Layers[0]} {
+	for _, ref := range []pack.Ref{f.part.TrustList, f.part.Layers[0]} {
 		good := f.parts[ref.Digest]
 		for want, bad := range map[trust.RefusalCode][]byte{
 			trust.Incomplete:     nil,
@@ -106,8 +106,8 @@ func TestBadPartsGiveNoVerdict(t *testing.T) {
 func TestManifestCannotBlameAnIntactPart(t *testing.T) {
 	f := newFixture()
 	f.verified()
-	for _, ref := range []pack.Ref{{Digest: f.National[0].Digest, Size: 1}, f.part.List} {
-		f.National = []pack.Ref{ref}
+	for _, ref := range []pack.Ref{{Digest: f.NationalLists[0].Digest, Size: 1}, f.part.TrustList} {
+		f.NationalLists = []pack.Ref{ref}
 		_, err := pack.Verify(f.signed(), packtest.Store(f.parts))
 		if _, blamed := errors.AsType[*pack.PartError](err); err == nil || blamed {
 			t.Errorf("Verify() = %v, want a refusal that names no part", err)
@@ -118,7 +118,7 @@ func TestManifestCannotBlameAnIntactPart(t *testing.T) {
 func TestBadIndexIsMadeAgain(t *testing.T) {
 	f := newFixture()
 	f.withSecondProvince()
-	uses := f.verified().Uses()
+	uses := f.verified().NamesInUse()
 	name := uses[len(uses)-2]
 	other := uses[len(uses)-1]
 	good := f.parts[name]
@@ -148,7 +148,7 @@ func TestIndexFollowsTheNationalList(t *testing.T) {
 
 func TestListPartKeepsTheEnvelope(t *testing.T) {
 	want := newFixture().province.Lists[0]
-	got := trusttest.Must(list.Read(trusttest.Must(pack.ReadListPart(trusttest.Must(pack.ListPart(want.Raw))))))
+	got := trusttest.Must(list.Read(trusttest.Must(pack.ReadListPart(trusttest.Must(pack.MarshalListPart(want.Raw))))))
 	if !bytes.Equal(got.Raw, want.Raw) {
 		t.Errorf("the envelope is %s, want %s", got.Raw, want.Raw)
 	}
@@ -161,11 +161,11 @@ func TestDownload(t *testing.T) {
 		requests++
 		for _, ref := range f.Parts() {
 			if !slices.Contains(have, ref.Digest) {
-				return pack.Answer(f.signed(), [][]byte{f.parts[ref.Digest]})
+				return pack.MarshalResponse(f.signed(), [][]byte{f.parts[ref.Digest]})
 			}
 		}
 
-		return pack.Answer(f.signed(), nil)
+		return pack.MarshalResponse(f.signed(), nil)
 	}
 
 	_, first, err := packtest.Download(nil, oneAtATime)
@@ -186,7 +186,7 @@ func TestDownload(t *testing.T) {
 		trust.Incomplete:     nil,
 		trust.DigestMismatch: {[]byte("not pinned")},
 	} {
-		if _, err := packtest.Open(trusttest.Must(pack.Answer(f.signed(), parts))); codeOf(err) != want {
+		if _, err := packtest.Open(trusttest.Must(pack.MarshalResponse(f.signed(), parts))); codeOf(err) != want {
 			t.Errorf("Download() = %v, want %s", err, want)
 		}
 	}

@@ -16,15 +16,15 @@ import (
 // SetKinds are the kinds of subjects that a pack has sets of.
 var SetKinds = []statuslog.Kind{statuslog.KindCredential, statuslog.KindCertificate, statuslog.KindSeal}
 
-// A Layer is a part that stands in for a stretch of a status log. What it says about a subject
-// overrides all earlier layers.
+// A Layer is a part that summarises a range of a status log. What it says about a subject overrides
+// all earlier layers.
 type Layer struct {
 	_    struct{} `cbor:",toarray"`
 	Sets []Set    // empty sets are omitted
 	CRLs []CRL
 }
 
-// Marshal returns the part.
+// Marshal encodes the layer as a part.
 func (l Layer) Marshal() ([]byte, error) { return encode(l) }
 
 // A Set is one layer of the subjects of one kind to which an authority gave a status other than valid.
@@ -32,19 +32,22 @@ type Set struct {
 	_         struct{} `cbor:",toarray"`
 	Authority string
 	Kind      statuslog.Kind // one of SetKinds
-	// Count and Code hold members as package golomb defines. Only the first layer uses them, so
-	// false hits do not add up.
+	// Count and Code hold the members in the encoding of package golomb. Only the first layer uses
+	// them, so that false hits do not accumulate.
 	Count uint32
 	Code  []byte
-	// Added and Removed hold the subjects that joined and left, each as its first 8 bytes, in
-	// ascending order.
-	Added, Removed []byte
+	// AddedPrefixes and RemovedPrefixes hold the subjects that joined and left the set, each as its
+	// first 8 bytes, in ascending order.
+	AddedPrefixes, RemovedPrefixes []byte
 }
 
 const prefixSize = 8
 
-// Growth returns by how many subjects s changes its set.
-func (s *Set) Growth() int { return int(s.Count) + (len(s.Added)-len(s.Removed))/prefixSize }
+// NetGrowth returns the number of subjects that s adds to its set, minus the number that it
+// removes.
+func (s *Set) NetGrowth() int {
+	return int(s.Count) + (len(s.AddedPrefixes)-len(s.RemovedPrefixes))/prefixSize
+}
 
 // A CRL holds the dates of the newest CRL of a series.
 type CRL struct {
@@ -60,46 +63,46 @@ type setKey struct {
 
 // A History records when subjects joined and left the sets of one province, in 16 bytes for each
 // change. The zero value is empty.
-type History struct{ changes map[setKey][]change }
+type History struct{ changes map[setKey][]membershipChange }
 
-type change struct {
-	prefix uint64
-	at     uint32 // seconds since 1970
-	step   int32  // 1 or -1
+type membershipChange struct {
+	prefix    uint64
+	changedAt uint32 // seconds since 1970
+	delta     int32  // 1 if the subject joined, -1 if it left
 }
 
 // Record notes that a subject joined a set, or left it. For each subject, the calls must alternate
-// and start with a join. The last call decides whether it is a member. The times only place the
-// changes in layers.
-func (h *History) Record(authority string, kind statuslog.Kind, s trust.Subject, joined bool, at trust.Time) {
+// and start with a join. The last call decides whether the subject is a member. The times are used
+// only to assign the changes to layers.
+func (h *History) Record(authority string, kind statuslog.Kind, subject trust.Subject, isJoin bool, changedAt trust.Time) {
 	if h.changes == nil {
-		h.changes = map[setKey][]change{}
+		h.changes = map[setKey][]membershipChange{}
 	}
 
 	key := setKey{authority, kind}
-	c := change{prefix: golomb.Prefix(s), at: uint32(at), step: -1}
-	if joined {
-		c.step = 1
+	c := membershipChange{prefix: golomb.Prefix(subject), changedAt: uint32(changedAt), delta: -1}
+	if isJoin {
+		c.delta = 1
 	}
 
 	h.changes[key] = append(h.changes[key], c)
 }
 
 // Layers returns the sets of each layer, oldest first. They depend only on the changes, so all
-// nodes make the same. Later changes alter only the last and smallest layers: the first one stays
-// until there are a sixteenth to an eighth more.
+// nodes produce the same layers. Later changes alter only the last and smallest layers: the first
+// layer stays the same until the number of changes has grown by a sixteenth to an eighth.
 func (h *History) Layers() [][]Set {
-	ends := h.ends()
-	layers := make([][]Set, len(ends))
-	byName := func(a, b setKey) int {
+	endTimes := h.layerEndTimes()
+	layers := make([][]Set, len(endTimes))
+	compareKeys := func(a, b setKey) int {
 		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.authority, b.authority))
 	}
 
-	for _, key := range slices.SortedFunc(maps.Keys(h.changes), byName) {
-		for i, set := range split(h.changes[key], ends) {
+	for _, key := range slices.SortedFunc(maps.Keys(h.changes), compareKeys) {
+		for i, set := range splitIntoLayers(h.changes[key], endTimes) {
 			set.Authority = key.authority
 			set.Kind = key.kind
-			if len(set.Code)+len(set.Added)+len(set.Removed) > 0 {
+			if len(set.Code)+len(set.AddedPrefixes)+len(set.RemovedPrefixes) > 0 {
 				layers[i] = append(layers[i], set)
 			}
 		}
@@ -115,59 +118,59 @@ const (
 	minStepBits = 6
 )
 
-// ends returns the time of the last change of each layer. Layer i ends with change number n, where
-// n is the number of all changes with only its first 4(i+1) binary digits kept. The last layer has
-// all the rest.
-func (h *History) ends() (ends []uint32) {
+// layerEndTimes returns the time of the last change of each layer. Layer i ends with change number
+// n, where n is the total number of changes with only its first 4(i+1) binary digits kept. The last
+// layer has all the rest.
+func (h *History) layerEndTimes() (endTimes []uint32) {
 	var times []uint32
 	for _, changes := range h.changes {
 		for _, c := range changes {
-			times = append(times, c.at)
+			times = append(times, c.changedAt)
 		}
 	}
 
 	slices.Sort(times)
 	for shift := bits.Len(uint(len(times))) - layerBits; shift >= minStepBits; shift -= layerBits {
-		ends = append(ends, times[len(times)>>shift<<shift-1])
+		endTimes = append(endTimes, times[len(times)>>shift<<shift-1])
 	}
 
-	return append(ends, math.MaxUint32)
+	return append(endTimes, math.MaxUint32)
 }
 
-// split returns one set's share of each layer. It counts joins and leaves, so two subjects with one
-// prefix cannot remove each other.
-func split(changes []change, ends []uint32) []Set {
-	slices.SortFunc(changes, func(a, b change) int {
+// splitIntoLayers distributes the changes of one set over the layers. It counts how often a prefix
+// joined and left, so that two subjects with the same prefix cannot remove each other.
+func splitIntoLayers(changes []membershipChange, endTimes []uint32) []Set {
+	slices.SortFunc(changes, func(a, b membershipChange) int {
 		if a.prefix != b.prefix {
 			return cmp.Compare(a.prefix, b.prefix)
 		}
 
-		return cmp.Compare(a.at, b.at)
+		return cmp.Compare(a.changedAt, b.changedAt)
 	})
 
-	sets := make([]Set, len(ends))
-	var first golomb.Builder
+	sets := make([]Set, len(endTimes))
+	var firstLayer golomb.Builder
 	for len(changes) > 0 {
 		prefix := changes[0].prefix
-		members := int32(0)
-		for i, end := range ends {
-			was := members > 0
-			for ; len(changes) > 0 && changes[0].prefix == prefix && changes[0].at <= end; changes = changes[1:] {
-				members += changes[0].step
+		memberCount := int32(0)
+		for i, endTime := range endTimes {
+			wasMember := memberCount > 0
+			for ; len(changes) > 0 && changes[0].prefix == prefix && changes[0].changedAt <= endTime; changes = changes[1:] {
+				memberCount += changes[0].delta
 			}
 
-			switch is := members > 0; {
-			case is == was:
+			switch isMember := memberCount > 0; {
+			case isMember == wasMember:
 			case i == 0:
-				first.Add(prefix)
-			case is:
-				sets[i].Added = binary.BigEndian.AppendUint64(sets[i].Added, prefix)
+				firstLayer.Add(prefix)
+			case isMember:
+				sets[i].AddedPrefixes = binary.BigEndian.AppendUint64(sets[i].AddedPrefixes, prefix)
 			default:
-				sets[i].Removed = binary.BigEndian.AppendUint64(sets[i].Removed, prefix)
+				sets[i].RemovedPrefixes = binary.BigEndian.AppendUint64(sets[i].RemovedPrefixes, prefix)
 			}
 		}
 	}
 
-	sets[0].Count, sets[0].Code = first.Encode()
+	sets[0].Count, sets[0].Code = firstLayer.Encode()
 	return sets
 }

@@ -65,7 +65,7 @@ func TestLayersHoldTheLastState(t *testing.T) {
 
 	for _, sets := range h.Layers() {
 		for _, s := range sets {
-			members -= s.Growth()
+			members -= s.NetGrowth()
 		}
 	}
 
@@ -132,8 +132,8 @@ func TestBadLayersAreRefused(t *testing.T) {
 		"set twice":          {{Kind: kind}, {Kind: kind}},
 		"wrong kind":         {{Kind: statuslog.KindFile}},
 		"code cut short":     {{Kind: kind, Count: 1}},
-		"changes cut short":  {{Kind: kind, Removed: make([]byte, 7)}},
-		"changes descending": {{Kind: kind, Added: []byte("2222222211111111")}},
+		"changes cut short":  {{Kind: kind, RemovedPrefixes: make([]byte, 7)}},
+		"changes descending": {{Kind: kind, AddedPrefixes: []byte("2222222211111111")}},
 	} {
 		f := newFixture()
 		f.addLayer(pack.Layer{Sets: sets})

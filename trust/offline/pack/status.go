@@ -10,48 +10,48 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A layer is a Layer that has been read.
-type layer struct {
-	sets map[setKey]*set
+// A parsedLayer is a Layer that has been read.
+type parsedLayer struct {
+	sets map[setKey]*parsedSet
 	crls []CRL
 }
 
-type set struct {
-	coded          golomb.Set
-	added, removed []uint64 // ascending
+type parsedSet struct {
+	members                        golomb.Set
+	addedPrefixes, removedPrefixes []uint64 // ascending
 }
 
-func readLayer(raw []byte) (layer, error) {
-	var l Layer
-	if err := decode(raw, &l); err != nil {
-		return layer{}, err
+func readLayer(raw []byte) (parsedLayer, error) {
+	var layer Layer
+	if err := decode(raw, &layer); err != nil {
+		return parsedLayer{}, err
 	}
 
-	sets := make(map[setKey]*set, len(l.Sets))
-	for _, s := range l.Sets {
-		key := setKey{s.Authority, s.Kind}
-		if sets[key] != nil || !slices.Contains(SetKinds, s.Kind) {
-			return layer{}, trust.Refuse(trust.Malformed, "offline pack: a set appears twice or has the wrong kind")
+	sets := make(map[setKey]*parsedSet, len(layer.Sets))
+	for _, set := range layer.Sets {
+		key := setKey{set.Authority, set.Kind}
+		if sets[key] != nil || !slices.Contains(SetKinds, set.Kind) {
+			return parsedLayer{}, trust.Refuse(trust.Malformed, "offline pack: a set appears twice or has the wrong kind")
 		}
 
-		coded, err := golomb.Decode(s.Count, s.Code)
+		members, err := golomb.Decode(set.Count, set.Code)
 		if err != nil {
-			return layer{}, err
+			return parsedLayer{}, err
 		}
 
-		added, goodAdded := readPrefixes(s.Added)
-		removed, goodRemoved := readPrefixes(s.Removed)
-		if !goodAdded || !goodRemoved {
-			return layer{}, trust.Refuse(
+		added, addedOK := readPrefixes(set.AddedPrefixes)
+		removed, removedOK := readPrefixes(set.RemovedPrefixes)
+		if !addedOK || !removedOK {
+			return parsedLayer{}, trust.Refuse(
 				trust.Malformed,
 				"offline pack: the changes of a set are cut short or out of order",
 			)
 		}
 
-		sets[key] = &set{coded, added, removed}
+		sets[key] = &parsedSet{members, added, removed}
 	}
 
-	return layer{sets, l.CRLs}, nil
+	return parsedLayer{sets, layer.CRLs}, nil
 }
 
 func readPrefixes(raw []byte) (prefixes []uint64, ok bool) {
@@ -62,20 +62,20 @@ func readPrefixes(raw []byte) (prefixes []uint64, ok bool) {
 	return prefixes, len(raw) == 0 && slices.IsSorted(prefixes)
 }
 
-// mayContain reports whether a subject is in a set, or is a false hit. The newest layer that knows
-// the subject decides.
-func mayContain(layers []layer, key setKey, subject trust.Subject) bool {
+// mayContain reports whether a subject is in a set, or is a false hit. The newest layer that
+// mentions the subject decides.
+func mayContain(layers []parsedLayer, key setKey, subject trust.Subject) bool {
 	for _, l := range slices.Backward(layers) {
 		s := l.sets[key]
 		if s == nil {
 			continue
 		}
 
-		if _, added := slices.BinarySearch(s.added, golomb.Prefix(subject)); added || s.coded.MayContain(subject) {
+		if _, added := slices.BinarySearch(s.addedPrefixes, golomb.Prefix(subject)); added || s.members.MayContain(subject) {
 			return true
 		}
 
-		if _, removed := slices.BinarySearch(s.removed, golomb.Prefix(subject)); removed {
+		if _, removed := slices.BinarySearch(s.removedPrefixes, golomb.Prefix(subject)); removed {
 			return false
 		}
 	}
@@ -83,46 +83,47 @@ func mayContain(layers []layer, key setKey, subject trust.Subject) bool {
 	return false
 }
 
-// statuses implements registry.StatusReader with the sets of a pack. Only a judgement may use it.
-type statuses struct{ *Verified }
+// statusReader implements registry.StatusReader with the sets of a pack. It may be used only during
+// a call to Judge.
+type statusReader struct{ *Pack }
 
 // Events returns events only for CRLs. It reports a hit in a set as verdict.ErrMaybeRevoked.
-func (s statuses) Events(
-	code trust.Province,
+func (s statusReader) Events(
+	province trust.Province,
 	authority string,
 	kind statuslog.Kind,
 	subject trust.Subject,
 ) ([]statuslog.Entry, error) {
-	p := s.held[code]
-	if p == nil ||
+	state := s.provinces[province]
+	if state == nil ||
 		authority == "" ||
 		kind.OfFile() ||
-		(kind == statuslog.KindCredential && len(p.Authorities) > 0 && !slices.Contains(p.Authorities, authority)) {
+		(kind == statuslog.KindCredential && len(state.Authorities) > 0 && !slices.Contains(state.Authorities, authority)) {
 		return nil, verdict.ErrNotKnownOffline
 	}
 
-	for len(p.layers) < len(p.Layers) {
-		l, err := load(s.store, p.Layers[len(p.layers)], readLayer)
+	for len(state.layers) < len(state.Layers) {
+		l, err := loadPart(s.store, state.Layers[len(state.layers)], readLayer)
 		if err != nil {
-			s.failure = err
+			s.partErr = err
 			return nil, err
 		}
 
-		p.layers = append(p.layers, l)
+		state.layers = append(state.layers, l)
 	}
 
 	if kind == statuslog.KindCRL {
-		return crlEvent(p.layers, authority, subject), nil
+		return latestCRLEvent(state.layers, authority, subject), nil
 	}
 
-	if mayContain(p.layers, setKey{authority, kind}, subject) {
+	if mayContain(state.layers, setKey{authority, kind}, subject) {
 		return nil, verdict.ErrMaybeRevoked
 	}
 
 	return nil, nil
 }
 
-func crlEvent(layers []layer, authority string, subject trust.Subject) []statuslog.Entry {
+func latestCRLEvent(layers []parsedLayer, authority string, subject trust.Subject) []statuslog.Entry {
 	for _, l := range slices.Backward(layers) {
 		for _, crl := range l.crls {
 			if crl.Subject == subject {

@@ -12,29 +12,29 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A Verified is a pack whose signatures are good under its own national lists. It reads a trust
-// list or a layer when a credential first needs it, and checks it against the manifest then. It is
-// safe for concurrent use.
-type Verified struct {
-	manifest Manifest
-	store    Store
-	national *national.Document
-	chain    []trust.Digest // of the national lists
-	held     map[trust.Province]*province
+// A Pack is an offline pack whose signatures have been verified against its own national lists. It
+// reads a trust list or a layer when a credential first needs it, and checks that part against the
+// manifest at that point. It is safe for concurrent use.
+type Pack struct {
+	manifest        Manifest
+	store           Store
+	nationalList    *national.Document
+	nationalDigests []trust.Digest
+	provinces       map[trust.Province]*provinceState
 
 	view atomic.Pointer[registry.View]
 
-	judging sync.Mutex
-	failure error // of a layer that the running judgement needed
+	judgeMu sync.Mutex
+	partErr error // from reading a part that the current judgement needed
 }
 
-// A province is the verified head of a province, with what has been read of its parts.
-type province struct {
+// A provinceState holds the verified head of a province and those of its parts that have been read.
+type provinceState struct {
 	*Province
 	head  *head.Document
-	index *index
+	index *listIndex
 
-	layers []layer // under Verified.judging; nil until a judgement needs them
+	layers []parsedLayer // guarded by Pack.judgeMu; nil until a judgement needs them
 }
 
 // Verify checks a signed manifest that has just arrived, with its lists and heads. For each trust
@@ -45,174 +45,179 @@ type province struct {
 //
 // Refusals: TooLarge, Malformed, BadSignature, DigestMismatch, and those of lists and heads. The
 // error may be a *PartError.
-func Verify(signed []byte, store Store) (*Verified, error) { return open(signed, store, national.Read) }
+func Verify(signedManifest []byte, store Store) (*Pack, error) {
+	return open(signedManifest, store, national.Read)
+}
 
 // Reopen is Verify for a manifest that this device has verified before. It skips the key proofs of
 // the national lists, which are most of the remaining work.
-func Reopen(signed []byte, store Store) (*Verified, error) {
-	return open(signed, store, national.ReadTrusted)
+func Reopen(signedManifest []byte, store Store) (*Pack, error) {
+	return open(signedManifest, store, national.ReadTrusted)
 }
 
-func open(signed []byte, store Store, readNational func([]byte) (*national.Document, error)) (*Verified, error) {
-	e, m, err := readManifest(signed)
+func open(signedManifest []byte, store Store, readNational func([]byte) (*national.Document, error)) (*Pack, error) {
+	envelope, manifest, err := readManifest(signedManifest)
 	if err != nil {
 		return nil, err
 	}
 
-	v := &Verified{manifest: m, store: store, held: map[trust.Province]*province{}}
-	for _, ref := range m.National {
-		if err := v.addNational(ref, readNational); err != nil {
+	pack := &Pack{manifest: manifest, store: store, provinces: map[trust.Province]*provinceState{}}
+	for _, ref := range manifest.NationalLists {
+		if err := pack.addNationalList(ref, readNational); err != nil {
 			return nil, err
 		}
 	}
 
-	signer, listed := v.national.Province(m.Signer)
-	if !listed || national.CheckThreshold(e, MediaType, signer.HeadKeys, 1, string(m.Signer)) != nil {
-		return nil, trust.Refuse(trust.BadSignature, "offline pack: no head key of %.20q signed it", m.Signer)
+	signer, isListed := pack.nationalList.Province(manifest.Signer)
+	if !isListed || national.CheckThreshold(envelope, MediaType, signer.HeadKeys, 1, string(manifest.Signer)) != nil {
+		return nil, trust.Refuse(trust.BadSignature, "offline pack: no head key of %.20q signed it", manifest.Signer)
 	}
 
 	if signer.InCompromisedEpoch() {
-		return nil, trust.Refuse(trust.BadSignature, "offline pack: the head keys of %s are compromised", m.Signer)
+		return nil, trust.Refuse(trust.BadSignature, "offline pack: the head keys of %s are compromised", manifest.Signer)
 	}
 
-	for i, p := range m.Provinces {
-		entry, listed := v.national.Province(p.Code)
-		if !listed || (i > 0 && p.Code <= m.Provinces[i-1].Code) {
+	for i, p := range manifest.Provinces {
+		entry, isListed := pack.nationalList.Province(p.Code)
+		if !isListed || (i > 0 && p.Code <= manifest.Provinces[i-1].Code) {
 			return nil, trust.Refuse(trust.Malformed, "offline pack: province %.20q is unknown or out of order", p.Code)
 		}
 
-		if err := v.addProvince(&m.Provinces[i], entry); err != nil {
+		if err := pack.addProvince(&manifest.Provinces[i], entry); err != nil {
 			return nil, fmt.Errorf("checking %s: %w", p.Code, err)
 		}
 	}
 
-	v.view.Store(v.newView())
-	return v, nil
+	pack.view.Store(pack.newView())
+	return pack, nil
 }
 
-func (v *Verified) addNational(ref Ref, readNational func([]byte) (*national.Document, error)) error {
-	d, err := load(v.store, ref, readNational)
+func (p *Pack) addNationalList(ref Ref, readNational func([]byte) (*national.Document, error)) error {
+	nationalList, err := loadPart(p.store, ref, readNational)
 	if err != nil {
 		return err
 	}
 
-	if v.national == nil {
-		err = d.CheckPinned(d.Digest)
+	if p.nationalList == nil {
+		err = nationalList.CheckPinned(nationalList.Digest)
 	} else {
-		err = d.CheckFollows(v.national)
+		err = nationalList.CheckFollows(p.nationalList)
 	}
 
-	v.national = d
-	v.chain = append(v.chain, d.Digest)
+	p.nationalList = nationalList
+	p.nationalDigests = append(p.nationalDigests, nationalList.Digest)
 	return err
 }
 
-func (v *Verified) addProvince(p *Province, entry *national.Province) error {
-	h, err := head.Read(p.Head)
+func (p *Pack) addProvince(province *Province, entry *national.Province) error {
+	headDoc, err := head.Read(province.Head)
 	if err != nil {
 		return err
 	}
 
-	if err := CheckHead(h, entry, v.national.Policy, v.manifest.Issued); err != nil {
+	if err := CheckHead(headDoc, entry, p.nationalList.Policy, p.manifest.IssuedAt); err != nil {
 		return err
 	}
 
-	x, err := v.indexOf(p.List, entry)
+	index, err := p.loadOrBuildIndex(province.TrustList, entry)
 	if err != nil {
 		return err
 	}
 
-	if x.Summary.Digest != h.TrustList.Digest {
+	if index.Summary.Digest != headDoc.TrustList.Digest {
 		return trust.Refuse(trust.DigestMismatch, "trust list %s, but the head pins %s",
-			x.Summary.Digest.Short(), h.TrustList.Digest.Short())
+			index.Summary.Digest.Short(), headDoc.TrustList.Digest.Short())
 	}
 
-	v.held[p.Code] = &province{Province: p, head: h, index: x}
+	p.provinces[province.Code] = &provinceState{Province: province, head: headDoc, index: index}
 	return nil
 }
 
 // newView returns a view that has read no trust list yet. Provinces outside the pack are members
 // without data.
-func (v *Verified) newView() *registry.View {
-	n := v.national
-	issued := v.manifest.Issued
+func (p *Pack) newView() *registry.View {
+	nationalList := p.nationalList
+	issuedAt := p.manifest.IssuedAt
 	provinces := map[trust.Province]*registry.Province{}
-	for i := range n.Provinces {
-		into := &registry.Province{Code: n.Provinces[i].Code, Entry: &n.Provinces[i]}
-		provinces[into.Code] = into
-		p := v.held[into.Code]
-		if p == nil {
+	for i := range nationalList.Provinces {
+		province := &registry.Province{Code: nationalList.Provinces[i].Code, Entry: &nationalList.Provinces[i]}
+		provinces[province.Code] = province
+		state := p.provinces[province.Code]
+		if state == nil {
 			continue
 		}
 
-		into.Head = p.head
-		into.List = v.hold(p)
-		log := p.head.Log
-		into.Log = registry.LogInfo{Size: log.Size, Root: log.Root, HistoryFrom: issued} // sets have no history
-		if p.Equivocating {
-			into.Equivocation = &registry.Evidence{Why: "stated by the signer of the offline pack"}
+		province.Head = state.head
+		province.List = p.lazyTrustList(state)
+		log := state.head.Log
+		province.Log = registry.LogInfo{Size: log.Size, Root: log.Root, HistoryFrom: issuedAt} // sets have no history
+		if state.HasEquivocated {
+			province.Equivocation = &registry.Evidence{Why: "stated by the signer of the offline pack"}
 		}
 	}
 
 	return registry.New(registry.View{
-		National:  n,
-		Contested: v.manifest.Contested,
+		National:  nationalList,
+		Contested: p.manifest.IsContested,
 		Provinces: provinces,
-		Newest:    issued,
+		Newest:    issuedAt,
 	})
 }
 
-// CheckHead checks that a pack of the given time may carry h. A head that a node accepted earlier
-// fails if its key or epoch has ended.
-func CheckHead(h *head.Document, entry *national.Province, policy national.Policy, issued trust.Time) error {
+// CheckHead checks that a pack issued at issuedAt may carry h. A head that a node accepted earlier
+// fails the check if its key or epoch is no longer in force.
+func CheckHead(h *head.Document, entry *national.Province, policy national.Policy, issuedAt trust.Time) error {
 	if err := h.CheckSigned(entry); err != nil {
 		return err
 	}
 
-	return h.CheckFollows(nil, entry, issued, policy)
+	return h.CheckFollows(nil, entry, issuedAt, policy)
 }
 
 // View returns the verified lists and heads.
-func (v *Verified) View() *registry.View { return v.view.Load() }
+func (p *Pack) View() *registry.View { return p.view.Load() }
 
-// Uses returns the names of the pack's parts and indexes. Its store may drop all others.
-func (v *Verified) Uses() []trust.Digest {
-	names := namesOf(v.manifest.Parts())
-	for _, p := range v.manifest.Provinces {
-		names = append(names, v.held[p.Code].index.Name)
+// NamesInUse returns the names of the pack's parts and indexes. The store may delete all other
+// entries.
+func (p *Pack) NamesInUse() []trust.Digest {
+	names := digestsOf(p.manifest.Parts())
+	for _, province := range p.manifest.Provinces {
+		names = append(names, p.provinces[province.Code].index.Name)
 	}
 
 	return names
 }
 
-// Continues reports whether n is in the pack's chain of national lists.
-func (v *Verified) Continues(n *national.Document) bool { return slices.Contains(v.chain, n.Digest) }
+// HasNationalList reports whether n is in the pack's chain of national lists.
+func (p *Pack) HasNationalList(n *national.Document) bool {
+	return slices.Contains(p.nationalDigests, n.Digest)
+}
 
-// CheckFollows checks that v may replace prev. Refusals: NotPinned (another federation or signer,
-// or an older national list) and Rollback.
-func (v *Verified) CheckFollows(prev *Verified) error {
-	now := &v.manifest
-	before := &prev.manifest
-	if now.Signer != before.Signer || !v.Continues(prev.national) {
+// CheckFollows checks that p may replace prev. Refusals: NotPinned (a different federation or
+// signer, or an older national list) and Rollback.
+func (p *Pack) CheckFollows(prev *Pack) error {
+	manifest := &p.manifest
+	prevManifest := &prev.manifest
+	if manifest.Signer != prevManifest.Signer || !p.HasNationalList(prev.nationalList) {
 		return trust.Refuse(trust.NotPinned, "offline pack: want one from %s that continues national list %d",
-			before.Signer, prev.national.Sequence)
+			prevManifest.Signer, prev.nationalList.Sequence)
 	}
 
-	if now.Issued < before.Issued {
-		return trust.Refuse(trust.Rollback, "offline pack of %s after one of %s", now.Issued, before.Issued)
+	if manifest.IssuedAt < prevManifest.IssuedAt {
+		return trust.Refuse(trust.Rollback, "offline pack of %s after one of %s", manifest.IssuedAt, prevManifest.IssuedAt)
 	}
 
-	for code, p := range v.held {
-		// Verify accepts only the pinned head
-		if entry, _ := v.national.Province(code); prev.held[code] == nil || entry.InCompromisedEpoch() {
+	for province, state := range p.provinces {
+		// In a compromised epoch, Verify accepts only the pinned head.
+		if entry, _ := p.nationalList.Province(province); prev.provinces[province] == nil || entry.InCompromisedEpoch() {
 			continue
 		}
 
-		h := p.head
-		old := prev.held[code].head
-		if h.Epoch == old.Epoch && h.Sequence < old.Sequence {
+		newHead := state.head
+		prevHead := prev.provinces[province].head
+		if newHead.Epoch == prevHead.Epoch && newHead.Sequence < prevHead.Sequence {
 			return trust.Refuse(trust.Rollback, "offline pack: head %d of %s after head %d",
-				h.Sequence, code, old.Sequence)
+				newHead.Sequence, province, prevHead.Sequence)
 		}
 	}
 

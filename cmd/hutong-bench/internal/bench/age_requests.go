@@ -158,7 +158,7 @@ func (r *ageRun) awaitPack(ctx context.Context, revoked string) error {
 		r.parts = parts
 		at := now()
 		for code, want := range map[string]verdict.Result{revoked: verdict.Indeterminate, good: verdict.Valid} {
-			v, err := verified.Judge(verdict.Request{Credential: code}, pack.Clock{Now: at, Received: at, Latest: at})
+			v, err := verified.Judge(verdict.Request{Credential: code}, pack.Clock{Now: at, ReceivedAt: at, HighWaterMark: at})
 			if err != nil {
 				return err
 			}

@@ -26,7 +26,7 @@ func (s Store) Put(name trust.Digest, content []byte) error {
 //
 // Errors: those of ask, pack.Receive and pack.Verify, and the refusal Incomplete if the node
 // withholds parts.
-func Download(had pack.Parts, ask func(have []trust.Digest) ([]byte, error)) (*pack.Verified, pack.Parts, error) {
+func Download(had pack.Parts, ask func(have []trust.Digest) ([]byte, error)) (*pack.Pack, pack.Parts, error) {
 	parts := pack.Parts{}
 	maps.Copy(parts, had)
 	for {
@@ -35,7 +35,7 @@ func Download(had pack.Parts, ask func(have []trust.Digest) ([]byte, error)) (*p
 			return nil, nil, err
 		}
 
-		signed, pinned, arrived, err := pack.Receive(raw)
+		signed, pinned, arrived, err := pack.ReadResponse(raw)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -51,7 +51,7 @@ func Download(had pack.Parts, ask func(have []trust.Digest) ([]byte, error)) (*p
 			return nil, nil, err
 		}
 
-		used := v.Uses()
+		used := v.NamesInUse()
 		maps.DeleteFunc(parts, func(name trust.Digest, _ []byte) bool { return !slices.Contains(used, name) })
 		return v, parts, nil
 	}
