@@ -22,10 +22,10 @@ const FalseHitOneIn = 784931
 // remainderBits is the Rice parameter that gives the shortest code for FalseHitOneIn.
 const remainderBits = 19
 
-// A Builder collects subjects, in 8 bytes each. The zero value is empty.
+// A Builder collects subjects, using 8 bytes for each. The zero value is empty.
 type Builder struct{ prefixes []uint64 }
 
-// Prefix returns the first 8 bytes of a subject. A set depends on nothing else.
+// Prefix returns the first 8 bytes of a subject. A set ignores the rest of the subject.
 func Prefix(s trust.Subject) uint64 { return binary.BigEndian.Uint64(s[:]) }
 
 // Add adds the subject with this Prefix.
@@ -35,11 +35,11 @@ func (b *Builder) Add(prefix uint64) { b.prefixes = append(b.prefixes, prefix) }
 func (b *Builder) Encode() (count uint32, code []byte) {
 	slices.Sort(b.prefixes)
 	var w bitString
-	var last uint64
+	var prevValue uint64
 	for _, prefix := range b.prefixes {
-		value := scale(prefix, len(b.prefixes))
-		gap := value - last
-		last = value
+		value := scaleToRange(prefix, len(b.prefixes))
+		gap := value - prevValue
+		prevValue = value
 		for range gap >> remainderBits {
 			w.write(1, 1)
 		}
@@ -51,21 +51,21 @@ func (b *Builder) Encode() (count uint32, code []byte) {
 	return uint32(len(b.prefixes)), w.data
 }
 
-// scale maps prefix to [0, count·FalseHitOneIn) and preserves order.
-func scale(prefix uint64, count int) uint64 {
+// scaleToRange maps prefix to [0, count·FalseHitOneIn) and preserves order.
+func scaleToRange(prefix uint64, count int) uint64 {
 	value, _ := bits.Mul64(prefix, uint64(count)*FalseHitOneIn)
 	return value
 }
 
-// A Set is a decoded set, in 8 bytes per subject. The zero value is empty. It is safe for
+// A Set is a decoded set, which takes 8 bytes per subject. The zero value is empty. It is safe for
 // concurrent use.
 type Set struct{ values []uint64 }
 
 // Decode parses the result of Encode. It refuses truncated code, trailing bits and values out of
 // range as Malformed.
 func Decode(count uint32, code []byte) (Set, error) {
-	size := 8 * uint64(len(code))
-	if uint64(count)*(remainderBits+1) > size {
+	totalBits := 8 * uint64(len(code))
+	if uint64(count)*(remainderBits+1) > totalBits {
 		return Set{}, trust.Refuse(trust.Malformed, "set: %d bytes cannot hold %d subjects", len(code), count)
 	}
 
@@ -78,7 +78,7 @@ func Decode(count uint32, code []byte) (Set, error) {
 		}
 
 		value += r.read(remainderBits)
-		if r.at > size || value >= uint64(count)*FalseHitOneIn {
+		if r.bitOffset > totalBits || value >= uint64(count)*FalseHitOneIn {
 			return Set{}, trust.Refuse(trust.Malformed, "set: subject %d of %d is truncated or out of range",
 				i+1, count)
 		}
@@ -86,7 +86,7 @@ func Decode(count uint32, code []byte) (Set, error) {
 		values[i] = value
 	}
 
-	if rest := size - r.at; rest >= 8 || r.read(int(rest)) != 0 {
+	if paddingBits := totalBits - r.bitOffset; paddingBits >= 8 || r.read(int(paddingBits)) != 0 {
 		return Set{}, trust.Refuse(trust.Malformed, "set: data after the last subject")
 	}
 
@@ -95,28 +95,28 @@ func Decode(count uint32, code []byte) (Set, error) {
 
 // MayContain reports whether s was added or is a false hit.
 func (set Set) MayContain(s trust.Subject) bool {
-	_, found := slices.BinarySearch(set.values, scale(Prefix(s), len(set.values)))
+	_, found := slices.BinarySearch(set.values, scaleToRange(Prefix(s), len(set.values)))
 	return found
 }
 
 // A bitString reads or writes bits, the most significant first.
 type bitString struct {
-	data []byte
-	at   uint64 // in bits
+	data      []byte
+	bitOffset uint64
 }
 
 // write appends the low n bits of v.
 func (b *bitString) write(v uint64, n int) {
 	for n > 0 {
-		free := 8 - int(b.at%8)
-		if free == 8 {
+		freeBits := 8 - int(b.bitOffset%8)
+		if freeBits == 8 {
 			b.data = append(b.data, 0)
 		}
 
-		taken := min(n, free)
-		n -= taken
-		b.data[b.at/8] |= byte(v>>n&(1<<taken-1)) << (free - taken)
-		b.at += uint64(taken)
+		chunkBits := min(n, freeBits)
+		n -= chunkBits
+		b.data[b.bitOffset/8] |= byte(v>>n&(1<<chunkBits-1)) << (freeBits - chunkBits)
+		b.bitOffset += uint64(chunkBits)
 	}
 }
 
@@ -124,11 +124,11 @@ func (b *bitString) write(v uint64, n int) {
 func (b *bitString) read(n int) (v uint64) {
 	for range n {
 		v <<= 1
-		if i := b.at / 8; i < uint64(len(b.data)) {
-			v |= uint64(b.data[i] >> (7 - b.at%8) & 1)
+		if i := b.bitOffset / 8; i < uint64(len(b.data)) {
+			v |= uint64(b.data[i] >> (7 - b.bitOffset%8) & 1)
 		}
 
-		b.at++
+		b.bitOffset++
 	}
 
 	return v
