@@ -52,7 +52,7 @@ func newProvince(t *testing.T) *province {
 	x.maker = listed("maker", list.RoleSealMaker)
 	w.NextNational(nil)
 	parts := pack.Parts{}
-	manifest := packtest.Manifest(w, parts, p)
+	manifest := packtest.NewManifest(w, parts, p)
 	x.pack = must(pack.Verify(must(manifest.Sign(p.HeadKey())), packtest.Store(parts)))
 	return x
 }

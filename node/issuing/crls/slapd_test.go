@@ -302,7 +302,7 @@ func (w *world) wantPack(id string, later time.Duration, code verdict.Finding) {
 		"application/json",
 		strings.NewReader(request),
 	))
-	p := packtest.Of(response.Body)
+	p := packtest.MustOpenBody(response.Body)
 	now := trust.TimeOf(time.Now())
 	for after, want := range map[time.Duration]bool{0: false, later: true} {
 		v := trusttest.Must(p.Judge(verdict.Request{Credential: w.licences[id], AcceptStale: true}, pack.Clock{

@@ -106,7 +106,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 				"application/json",
 				strings.NewReader(`{"provinces":[{"province":"`+string(home)+`"}]}`),
 			))
-			packed := trusttest.Must(packtest.Of(response.Body).Judge(
+			packed := trusttest.Must(packtest.MustOpenBody(response.Body).Judge(
 				verdict.Request{Credential: text},
 				pack.Clock{Now: now, ReceivedAt: now},
 			))

@@ -29,7 +29,7 @@ func judgeOffline(t *testing.T, n *nodetest.Node, credential string, later time.
 		"application/json",
 		strings.NewReader(request),
 	))
-	p := packtest.Of(response.Body)
+	p := packtest.MustOpenBody(response.Body)
 	now := trust.TimeOf(time.Now())
 	return trusttest.Must(p.Judge(verdict.Request{Credential: credential, AcceptStale: true}, pack.Clock{
 		Now:        now.Add(later),

@@ -47,7 +47,7 @@ func newFixture() *fixture {
 		police:   p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"licence"}}),
 	}
 	w.NextNational(nil)
-	f.Manifest = packtest.Manifest(w, f.parts, p)
+	f.Manifest = packtest.NewManifest(w, f.parts, p)
 	f.part = &f.Provinces[0]
 	var handle trusttest.Handle
 	f.good, _ = f.police.Issue()

@@ -34,7 +34,7 @@ func (f *fixture) withSecondProvince() string {
 	p := f.world.Admit("330000")
 	good, _ := p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"licence"}}).Issue()
 	f.world.NextNational(nil)
-	m := packtest.Manifest(f.world, f.parts, p)
+	m := packtest.NewManifest(f.world, f.parts, p)
 	f.NationalLists = m.NationalLists
 	f.Provinces = append(f.Provinces, m.Provinces...)
 	f.part = &f.Provinces[0]

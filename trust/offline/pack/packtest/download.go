@@ -20,39 +20,40 @@ func (s Store) Put(name trust.Digest, content []byte) error {
 	return nil
 }
 
-// Download asks a node until it has all parts of a pack, as the offline page does, and verifies the
-// pack. had may be nil, and is not changed. ask returns the answer to a request that names the parts at
-// hand. The returned parts are those of the new pack, for the next call; they must not be changed.
+// Download sends requests to a node until it has all parts of a pack, as the offline page does, and
+// then verifies the pack. cachedParts may be nil and is not modified. fetch returns the response to
+// a request that lists the parts already present. The returned parts are those of the new pack, for
+// use in the next call; they must not be modified.
 //
-// Errors: those of ask, pack.Receive and pack.Verify, and the refusal Incomplete if the node
+// Errors: those of fetch, pack.ReadResponse and pack.Verify, and the refusal Incomplete if the node
 // withholds parts.
-func Download(had pack.Parts, ask func(have []trust.Digest) ([]byte, error)) (*pack.Pack, pack.Parts, error) {
+func Download(cachedParts pack.Parts, fetch func(cachedDigests []trust.Digest) ([]byte, error)) (*pack.Pack, pack.Parts, error) {
 	parts := pack.Parts{}
-	maps.Copy(parts, had)
+	maps.Copy(parts, cachedParts)
 	for {
-		raw, err := ask(slices.Collect(maps.Keys(parts)))
+		raw, err := fetch(slices.Collect(maps.Keys(parts)))
 		if err != nil {
 			return nil, nil, err
 		}
 
-		signed, pinned, arrived, err := pack.ReadResponse(raw)
+		signedManifest, refs, receivedParts, err := pack.ReadResponse(raw)
 		if err != nil {
 			return nil, nil, err
 		}
 
-		before := len(parts)
-		maps.Copy(parts, arrived)
-		if len(parts) > before && slices.ContainsFunc(pinned, func(r pack.Ref) bool { return parts[r.Digest] == nil }) {
+		prevCount := len(parts)
+		maps.Copy(parts, receivedParts)
+		if len(parts) > prevCount && slices.ContainsFunc(refs, func(r pack.Ref) bool { return parts[r.Digest] == nil }) {
 			continue
 		}
 
-		v, err := pack.Verify(signed, Store(parts))
+		verifiedPack, err := pack.Verify(signedManifest, Store(parts))
 		if err != nil {
 			return nil, nil, err
 		}
 
-		used := v.NamesInUse()
-		maps.DeleteFunc(parts, func(name trust.Digest, _ []byte) bool { return !slices.Contains(used, name) })
-		return v, parts, nil
+		namesInUse := verifiedPack.NamesInUse()
+		maps.DeleteFunc(parts, func(name trust.Digest, _ []byte) bool { return !slices.Contains(namesInUse, name) })
+		return verifiedPack, parts, nil
 	}
 }

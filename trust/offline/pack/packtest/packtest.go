@@ -10,30 +10,31 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// Manifest returns a manifest with the next trust list and head of each province, and puts its
+// NewManifest returns a manifest with the next trust list and head of each province, and puts its
 // parts into parts. The first province is its signer.
-func Manifest(w *trusttest.World, parts pack.Parts, provinces ...*trusttest.Province) pack.Manifest {
-	m := pack.Manifest{Version: pack.FormatVersion, Signer: provinces[0].Code, IssuedAt: w.Now()}
-	for _, raw := range w.Raws() {
+func NewManifest(world *trusttest.World, parts pack.Parts, provinces ...*trusttest.Province) pack.Manifest {
+	m := pack.Manifest{Version: pack.FormatVersion, Signer: provinces[0].Code, IssuedAt: world.Now()}
+	for _, raw := range world.Raws() {
 		m.NationalLists = append(m.NationalLists, parts.Add(raw))
 	}
 
 	for _, p := range provinces {
 		list := parts.Add(trusttest.Must(pack.MarshalListPart(p.NextList(nil).Raw)))
-		m.Provinces = append(m.Provinces, pack.Province{Code: p.Code, TrustList: list, Head: p.NextHead(w.Now(), nil).Raw})
+		m.Provinces = append(m.Provinces, pack.Province{Code: p.Code, TrustList: list, Head: p.NextHead(world.Now(), nil).Raw})
 	}
 
 	return m
 }
 
-// Open verifies an answer that has all parts of its pack. It returns the errors of Download.
-func Open(answer []byte) (*pack.Pack, error) {
-	v, _, err := Download(nil, func([]trust.Digest) ([]byte, error) { return answer, nil })
+// Open verifies a response that contains all parts of its pack. It returns the errors of Download.
+func Open(response []byte) (*pack.Pack, error) {
+	v, _, err := Download(nil, func([]trust.Digest) ([]byte, error) { return response, nil })
 	return v, err
 }
 
-// Of is Open for the body of a node's response, which it closes.
-func Of(body io.ReadCloser) *pack.Pack {
+// MustOpenBody is like Open, but reads and closes the body of a node's response, and panics on
+// error.
+func MustOpenBody(body io.ReadCloser) *pack.Pack {
 	defer body.Close()
 	return trusttest.Must(Open(trusttest.Must(io.ReadAll(body))))
 }
