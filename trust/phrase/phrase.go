@@ -4,7 +4,7 @@
 // know whether the reader wants Chinese or English. Such a function returns a Text, an English
 // format with its arguments, instead of a string. Package node/base/i18n translates the format and
 // then fills in the arguments, so a path or a name is never translated by accident. Anywhere else,
-// such as in JSON, a Text is its English.
+// such as in JSON, a Text is rendered in English.
 package phrase
 
 import (
@@ -12,15 +12,15 @@ import (
 	"strings"
 )
 
-// A Text is an English format of package fmt with its arguments. An argument is data, unless it is
-// a Text, a Message or an error. The zero Text is empty.
+// A Text is an English fmt format string with its arguments. Arguments are not translated, except
+// for those that are a Text, a Message or an error. The zero Text is empty.
 type Text struct {
 	Format string
 	Args   []any
 }
 
-// A Message is an error or a warning that was formatted elsewhere, usually by a node. Its format
-// has to be recognized again.
+// A Message is an error or a warning that was formatted elsewhere, usually by a node. To translate
+// it, its format string must be recognised from the formatted text.
 type Message string
 
 // New returns a Text. It keeps args, so the caller must not change what they point to.
@@ -32,25 +32,26 @@ func New(format string, args ...any) Text {
 	return Text{format, args}
 }
 
-// Word returns a Text without arguments, for a word or sentence of the program that is in a
-// variable, such as a status.
+// Word returns a Text without arguments. Use it for one of the program's own words or sentences
+// that is held in a variable, such as a status.
 func Word[S ~string](s S) Text { return Text{Format: strings.ReplaceAll(string(s), "%", "%%")} }
 
 // Join returns the parts with commas between them.
-func Join(parts ...Text) (all Text) {
+func Join(parts ...Text) (result Text) {
 	for i, part := range parts {
 		if i > 0 {
-			part = New("%s, %s", all, part)
+			part = New("%s, %s", result, part)
 		}
 
-		all = part
+		result = part
 	}
 
-	return all
+	return result
 }
 
-// Note returns t with a remark that somebody wrote, in parentheses. An empty remark adds nothing.
-func (t Text) Note(remark string) Text {
+// WithNote returns t followed by a user-written remark in parentheses. If remark is empty, it
+// returns t unchanged.
+func (t Text) WithNote(remark string) Text {
 	if remark == "" {
 		return t
 	}
@@ -58,29 +59,29 @@ func (t Text) Note(remark string) Text {
 	return New("%s (%s)", t, remark)
 }
 
-// SetChanges returns a line "+ name element" for each element that only new has, and then "− name
+// DiffSets returns a line "+ name element" for each element that only new has, and then "− name
 // element" for each that only old has.
-func SetChanges[E string | Text](name string, old, new []E) (lines []Text) {
-	only := func(sign string, these, others []E) {
-		has := map[string]bool{}
-		for _, e := range others {
-			has[fmt.Sprint(e)] = true
+func DiffSets[E string | Text](name string, old, new []E) (lines []Text) {
+	appendDifference := func(sign string, elements, otherElements []E) {
+		inOther := map[string]bool{}
+		for _, e := range otherElements {
+			inOther[fmt.Sprint(e)] = true
 		}
 
-		for _, e := range these {
-			if !has[fmt.Sprint(e)] {
+		for _, e := range elements {
+			if !inOther[fmt.Sprint(e)] {
 				lines = append(lines, New("%s %s %s", sign, Word(name), e))
 			}
 		}
 	}
 
-	only("+", new, old)
-	only("−", old, new)
+	appendDifference("+", new, old)
+	appendDifference("−", old, new)
 	return lines
 }
 
-// String returns the English.
+// String returns the text in English.
 func (t Text) String() string { return fmt.Sprintf(t.Format, t.Args...) }
 
-// MarshalText returns the English.
+// MarshalText returns the text in English.
 func (t Text) MarshalText() ([]byte, error) { return []byte(t.String()), nil }

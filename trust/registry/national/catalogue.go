@@ -248,7 +248,7 @@ func (c *changes) catalogue(old, new Catalogue) {
 }
 
 func (t CredentialType) describe() phrase.Text {
-	parts := []phrase.Text{phrase.New("%s", t.NameZH).Note(t.NameEN), phrase.New("defined by %s", t.DefinedBy)}
+	parts := []phrase.Text{phrase.New("%s", t.NameZH).WithNote(t.NameEN), phrase.New("defined by %s", t.DefinedBy)}
 	if t.Kind != "" {
 		parts = append(parts, phrase.New("counts as %s", t.Kind))
 	}

@@ -118,6 +118,6 @@ func (c *changes) revoked(old, new []RootCRL) {
 
 	oldCRLs, oldEntries := lines(old)
 	newCRLs, newEntries := lines(new)
-	c.add(phrase.SetChanges("CRL of the root", oldCRLs, newCRLs)...)
-	c.add(phrase.SetChanges("revoked certificate", oldEntries, newEntries)...)
+	c.add(phrase.DiffSets("CRL of the root", oldCRLs, newCRLs)...)
+	c.add(phrase.DiffSets("revoked certificate", oldEntries, newEntries)...)
 }

@@ -36,9 +36,9 @@ func Diff(old, new *List) []phrase.Text {
 	)
 	c.value("policy skew (s)", old.Policy.Skew, new.Policy.Skew)
 	c.value("policy format version", old.Policy.FormatVersion, new.Policy.FormatVersion)
-	c.add(phrase.SetChanges("code of a ministry", pattern.Lines(old.OutsideCodes), pattern.Lines(new.OutsideCodes))...)
+	c.add(phrase.DiffSets("code of a ministry", pattern.Lines(old.OutsideCodes), pattern.Lines(new.OutsideCodes))...)
 	c.catalogue(old.Catalogue, new.Catalogue)
-	c.add(phrase.SetChanges("extension", old.Extensions.Lines(), new.Extensions.Lines())...)
+	c.add(phrase.DiffSets("extension", old.Extensions.Lines(), new.Extensions.Lines())...)
 	c.provinces(old.Provinces, new.Provinces)
 	return c.lines
 }
@@ -101,7 +101,7 @@ func (c *changes) keys(name string, old, new []Key) {
 		return ids
 	}
 
-	c.add(phrase.SetChanges(name, ids(old), ids(new))...)
+	c.add(phrase.DiffSets(name, ids(old), ids(new))...)
 }
 
 // clocks compares each clock under its name.
@@ -145,23 +145,23 @@ func (c *changes) provinces(old, new []Province) {
 func (c *changes) entry(old, new *Province) {
 	c.value("name", strings.TrimSpace(old.NameZH+" "+old.NameEN), strings.TrimSpace(new.NameZH+" "+new.NameEN))
 	c.value("status", statusLine(old), statusLine(new))
-	c.add(phrase.SetChanges("ended status", endedLines(old), endedLines(new))...)
+	c.add(phrase.DiffSets("ended status", endedLines(old), endedLines(new))...)
 	c.value("last head", headLine(old.LastHead), headLine(new.LastHead))
 	c.value("last that counts after a compromise", compromiseLine(old.Compromised), compromiseLine(new.Compromised))
 	c.keys("list key", old.ListKeys, new.ListKeys)
 	c.value("list threshold", ofKeys(old.ListThreshold, old.ListKeys), ofKeys(new.ListThreshold, new.ListKeys))
 	c.keys("head key", old.HeadKeys, new.HeadKeys)
-	c.add(phrase.SetChanges("retired head key", retiredLines(old), retiredLines(new))...)
+	c.add(phrase.DiffSets("retired head key", retiredLines(old), retiredLines(new))...)
 	c.keys("CA key for its nodes", []Key{{Key: old.CAKey}}, []Key{{Key: new.CAKey}})
 	c.value("CA certificate", fingerprint(old.CACertificate), fingerprint(new.CACertificate))
 	c.value("epoch", old.Epoch, new.Epoch)
 	c.value("log state", logLine(old.LogState), logLine(new.LogState))
 	c.peers(old.Peers, new.Peers)
-	c.add(phrase.SetChanges("HTTP API", old.API.lines(), new.API.lines())...)
+	c.add(phrase.DiffSets("HTTP API", old.API.lines(), new.API.lines())...)
 	c.value("algorithms", strings.Join(old.Algorithms, " "), strings.Join(new.Algorithms, " "))
-	c.add(phrase.SetChanges("type", old.Types, new.Types)...)
-	c.add(phrase.SetChanges("authority from elsewhere", old.Authorities, new.Authorities)...)
-	c.add(phrase.SetChanges("grant of", pattern.Lines(old.CodeStarts), pattern.Lines(new.CodeStarts))...)
+	c.add(phrase.DiffSets("type", old.Types, new.Types)...)
+	c.add(phrase.DiffSets("authority from elsewhere", old.Authorities, new.Authorities)...)
+	c.add(phrase.DiffSets("grant of", pattern.Lines(old.CodeStarts), pattern.Lines(new.CodeStarts))...)
 	c.clocks([...]string{"own head interval (s)", "own max head age (s)", "own grace (s)"}, old.Clocks, new.Clocks)
 }
 
@@ -174,7 +174,7 @@ func (c *changes) peers(old, new []Peer) {
 		return lines
 	}
 
-	c.add(phrase.SetChanges("peer", lines(old), lines(new))...)
+	c.add(phrase.DiffSets("peer", lines(old), lines(new))...)
 }
 
 func fingerprint(der []byte) string {
@@ -190,7 +190,7 @@ func statusLine(p *Province) phrase.Text {
 		return phrase.Text{}
 	}
 
-	return phrase.New("%s since %s", phrase.Word(p.Status), p.Since).Note(p.Reason)
+	return phrase.New("%s since %s", phrase.Word(p.Status), p.Since).WithNote(p.Reason)
 }
 
 // endedLines returns a line for each past status. These permanently determine the verdicts on
@@ -203,7 +203,7 @@ func endedLines(p *Province) (lines []phrase.Text) {
 			phrase.New(
 				"%s from %s to %s",
 				phrase.Word(ended.Status), ended.Since, periods[i+1].Since,
-			).Note(ended.Reason),
+			).WithNote(ended.Reason),
 		)
 	}
 
@@ -259,5 +259,5 @@ func (c *changes) roots(old, new [][]byte) {
 		return lines
 	}
 
-	c.add(phrase.SetChanges("root", lines(old), lines(new))...)
+	c.add(phrase.DiffSets("root", lines(old), lines(new))...)
 }

@@ -63,7 +63,7 @@ func (d *Difference) add(a *list.Anchor, listed anchorIndex) {
 		}
 	}
 
-	d.note(riskVouching, a.ID, phrase.SetChanges("subject", nil, a.Subjects)...)
+	d.note(riskVouching, a.ID, phrase.DiffSets("subject", nil, a.Subjects)...)
 	d.noteForeignCRLs(a.ID, c, a.CRLs)
 	if a.HasRole(list.RoleTimeStamp) {
 		d.note(riskTimeStamp, a.ID, phrase.New("is new"))
@@ -79,7 +79,7 @@ func (d *Difference) add(a *list.Anchor, listed anchorIndex) {
 // compareSiblings notes what a new anchor changes for an authority that has others. Statuses belong
 // to the authority, so the keys of any of its anchors count for the credentials of all.
 func (d *Difference) compareSiblings(a *list.Anchor, siblings []*list.Anchor) {
-	d.note(riskStatusSigner, a.ID, phrase.SetChanges("status key", nil, keyIDs(a.StatusKeys))...)
+	d.note(riskStatusSigner, a.ID, phrase.DiffSets("status key", nil, keyIDs(a.StatusKeys))...)
 	operated := func(a *list.Anchor) bool { return a.StatusSigner == list.SignerOperator }
 	if operated(a) && !slices.ContainsFunc(siblings, operated) {
 		d.note(riskStatusSigner, a.ID, signerChange(list.SignerSelf, list.SignerOperator))
@@ -129,9 +129,9 @@ func (a addition) wasEverStopped() bool {
 
 func (a addition) keysAndAddresses() []phrase.Text {
 	return slices.Concat(
-		phrase.SetChanges("subject", nil, a.Subjects),
-		phrase.SetChanges("status key", nil, keyIDs(a.StatusKeys)),
-		phrase.SetChanges("CRL address", nil, a.CRLs),
+		phrase.DiffSets("subject", nil, a.Subjects),
+		phrase.DiffSets("status key", nil, keyIDs(a.StatusKeys)),
+		phrase.DiffSets("CRL address", nil, a.CRLs),
 	)
 }
 

@@ -44,13 +44,13 @@ func (d *Difference) compareAnchor(old, new *list.Anchor) {
 		d.note(riskStatusSigner, id, signerChange(old.StatusSigner, new.StatusSigner))
 	}
 
-	d.note(riskStatusSigner, id, phrase.SetChanges("status key", keyIDs(old.StatusKeys), keyIDs(new.StatusKeys))...)
+	d.note(riskStatusSigner, id, phrase.DiffSets("status key", keyIDs(old.StatusKeys), keyIDs(new.StatusKeys))...)
 	d.compareCoverage(id, old.StatusCoverage, new.StatusCoverage)
-	d.note(riskCRL, id, phrase.SetChanges("CRL address", without(old.CRLs, new.CRLs), nil)...)
+	d.note(riskCRL, id, phrase.DiffSets("CRL address", without(old.CRLs, new.CRLs), nil)...)
 	if added := without(new.CRLs, old.CRLs); len(added) > 0 {
 		c, _ := certs.Parse(new.Certificate) // nodes reject an anchor without one
 		foreign := d.noteForeignCRLs(id, c, added)
-		d.noteTechnical(routine, id, phrase.SetChanges("CRL address", nil, without(added, foreign))...)
+		d.noteTechnical(routine, id, phrase.DiffSets("CRL address", nil, without(added, foreign))...)
 	}
 }
 
@@ -68,8 +68,8 @@ func signerName(kind list.SignerKind) phrase.Text {
 
 // compareSet notes the members that a grant gains, with their risk, and those that it loses.
 func (d *Difference) compareSet(id, name string, gain risk, old, new []string) {
-	d.note(gain, id, phrase.SetChanges(name, nil, without(new, old))...)
-	for _, line := range phrase.SetChanges(name, without(old, new), nil) {
+	d.note(gain, id, phrase.DiffSets(name, nil, without(new, old))...)
+	for _, line := range phrase.DiffSets(name, without(old, new), nil) {
 		d.note(
 			riskHolders,
 			id,
@@ -97,7 +97,7 @@ func periodsOf(a *list.Anchor) []list.Period {
 }
 
 func periodText(p list.Period) phrase.Text {
-	return phrase.New("%s since %s", phrase.Word(p.Status), p.Since).Note(p.Reason)
+	return phrase.New("%s since %s", phrase.Word(p.Status), p.Since).WithNote(p.Reason)
 }
 
 // compareStanding notes every period of status, because one list may add several, and the record of

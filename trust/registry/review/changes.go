@@ -152,9 +152,9 @@ func Compare(old, new *list.List) *Difference {
 		return ids
 	}
 
-	d.noteTechnical(routine, "", phrase.SetChanges("supply point", old.SupplyPoints, new.SupplyPoints)...)
-	d.noteTechnical(routine, "", phrase.SetChanges("peer", peers(old), peers(new))...)
-	d.noteTechnical(routine, "", phrase.SetChanges("extension", old.Extensions.Lines(), new.Extensions.Lines())...)
+	d.noteTechnical(routine, "", phrase.DiffSets("supply point", old.SupplyPoints, new.SupplyPoints)...)
+	d.noteTechnical(routine, "", phrase.DiffSets("peer", peers(old), peers(new))...)
+	d.noteTechnical(routine, "", phrase.DiffSets("extension", old.Extensions.Lines(), new.Extensions.Lines())...)
 	slices.SortStableFunc(d.changes, func(a, b change) int { return cmp.Compare(a.risk, b.risk) })
 	return d
 }
@@ -191,9 +191,9 @@ func (d *Difference) compareKeys(old, new *list.List) {
 	d.noteTechnical(
 		operator,
 		"",
-		phrase.SetChanges("operator status key", keyIDs(old.OperatorStatusKeys), keyIDs(new.OperatorStatusKeys))...,
+		phrase.DiffSets("operator status key", keyIDs(old.OperatorStatusKeys), keyIDs(new.OperatorStatusKeys))...,
 	)
-	d.noteTechnical(other, "", phrase.SetChanges("encryption key", encryptionKeyIDs(old), encryptionKeyIDs(new))...)
+	d.noteTechnical(other, "", phrase.DiffSets("encryption key", encryptionKeyIDs(old), encryptionKeyIDs(new))...)
 	short := func(l *list.List) (digests []string) {
 		for _, d := range l.SubjectKeys() {
 			digests = append(digests, d.Short())
@@ -202,7 +202,7 @@ func (d *Difference) compareKeys(old, new *list.List) {
 		return digests
 	}
 
-	lines := phrase.SetChanges("subject key", short(old), short(new))
+	lines := phrase.DiffSets("subject key", short(old), short(new))
 	if len(lines) == 0 && !slices.Equal(old.SubjectKeys(), new.SubjectKeys()) {
 		lines = append(lines, phrase.New("subject keys, newest first: %s", strings.Join(short(new), " ")))
 	} else if slices.Contains(new.EarlierSubjectKeys, old.SubjectKeyDigest) {

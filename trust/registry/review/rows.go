@@ -118,12 +118,12 @@ func (a addition) items(rowName string, isKnown bool) (items []Item) {
 
 	headline := phrase.New("newly listed as %s", phrase.Join(roles...))
 	if a.Name != rowName { // verdicts show this name, so the row must not hide it
-		headline = headline.Note(a.Name)
+		headline = headline.WithNote(a.Name)
 	}
 
 	shown := []phrase.Text{headline}
 	if isKnown { // the row's types do not tell which of them this anchor has
-		shown = append(shown, phrase.SetChanges("type", nil, a.CredentialTypes)...)
+		shown = append(shown, phrase.DiffSets("type", nil, a.CredentialTypes)...)
 	}
 
 	details := slices.Concat(a.grants(), a.keysAndAddresses(), a.certificateLines())

@@ -40,7 +40,7 @@ func (d *Difference) compareCodes(old, new []pattern.Pattern) {
 				r = riskLiveCode
 			}
 
-			d.note(r, "", phrase.SetChanges("code pattern", nil, []phrase.Text{p.Describe()})...)
+			d.note(r, "", phrase.DiffSets("code pattern", nil, []phrase.Text{p.Describe()})...)
 		}
 	}
 
@@ -50,7 +50,7 @@ func (d *Difference) compareCodes(old, new []pattern.Pattern) {
 				r = riskLiveCode
 			}
 
-			d.note(r, "", phrase.SetChanges("code pattern", []phrase.Text{p.Describe()}, nil)...)
+			d.note(r, "", phrase.DiffSets("code pattern", []phrase.Text{p.Describe()}, nil)...)
 		}
 	}
 }

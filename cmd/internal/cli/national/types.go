@@ -240,7 +240,7 @@ func typeList(ws *workspace) action {
 }
 
 func typeName(w i18n.Printer, zh, en string, sensitive bool) phrase.Text {
-	name := phrase.New("%s", zh).Note(w.Pick("", en))
+	name := phrase.New("%s", zh).WithNote(w.Pick("", en))
 	if sensitive {
 		return phrase.Join(name, phrase.New("sensitive"))
 	}

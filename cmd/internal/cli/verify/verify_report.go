@@ -275,5 +275,5 @@ func evidence(v *verdict.Verdict) phrase.Text {
 // typeName returns the name of a credential type, or else its code. An English reader gets both
 // names, because the credential shows the Chinese one.
 func typeName(w i18n.Printer, code, zh, en string) string {
-	return phrase.New("%s", i18n.Printable(cmp.Or(zh, code))).Note(w.Pick("", en)).String()
+	return phrase.New("%s", i18n.Printable(cmp.Or(zh, code))).WithNote(w.Pick("", en)).String()
 }
