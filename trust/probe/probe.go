@@ -1,9 +1,11 @@
-// Package probe lets a test count how often a signed document is parsed and verified. A document passes
-// several layers of a node, and a layer that repeats a check costs time without failing any other test.
-// An observer cannot influence any result. Without one, Note costs a single atomic load.
+// Package probe lets a test count how often a signed document is parsed and verified. A document
+// passes several layers of a node, and a layer that repeats a check costs time without failing any
+// other test. An observer cannot influence any result. Without an observer, Record costs a single
+// atomic load.
 //
 // Its only observer is TestChecksOfOneRevocation in package node. Coverage counters cannot replace
-// the probe, because that test counts for one document while the node also checks other heads.
+// the probe, because that test counts the steps for a single document while the node also checks
+// other heads.
 package probe
 
 import "sync/atomic"
@@ -13,9 +15,9 @@ type Step uint8
 
 // The steps that are reported.
 const (
-	Parse      Step = iota // the document is decoded
-	Signature              // its signature is verified
-	Succession             // a head is compared with its predecessor
+	StepParse      Step = iota // the document is decoded
+	StepSignature              // its signature is verified
+	StepSuccession             // a head is compared with its predecessor
 )
 
 var observer atomic.Pointer[func(Step, []byte)]
@@ -27,8 +29,8 @@ func Observe(f func(step Step, document []byte)) (stop func()) {
 	return func() { observer.Store(nil) }
 }
 
-// Note reports a step. document is a signed status batch or the payload of a head.
-func Note(step Step, document []byte) {
+// Record reports a step. document is a signed status batch or the payload of a head.
+func Record(step Step, document []byte) {
 	if f := observer.Load(); f != nil {
 		(*f)(step, document)
 	}

@@ -121,16 +121,16 @@ func countRevocation(
 	first := uint64(math.MaxUint64)
 	for document, n := range steps {
 		if sm3.Sum([]byte(document)) == receipt.Digest {
-			w.batchParses = n[probe.Parse]
-			w.batchSignatures = n[probe.Signature]
+			w.batchParses = n[probe.StepParse]
+			w.batchSignatures = n[probe.StepSignature]
 		}
 
 		h, err := head.ReadPayload([]byte(document))
 		if err == nil && h.Province == province && h.Log.Size > receipt.Position && h.Sequence < first {
 			first = h.Sequence
-			w.headParses = n[probe.Parse]
-			w.headSignatures = n[probe.Signature]
-			w.successions = n[probe.Succession]
+			w.headParses = n[probe.StepParse]
+			w.headSignatures = n[probe.StepSignature]
+			w.successions = n[probe.StepSuccession]
 		}
 	}
 

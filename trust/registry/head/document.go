@@ -49,7 +49,7 @@ func ReadPayload(payload []byte) (*Head, error) {
 		return nil, trust.Refuse(trust.TooLarge, "head: %d bytes, want at most %d", len(payload), MaxBytes)
 	}
 
-	probe.Note(probe.Parse, payload)
+	probe.Record(probe.StepParse, payload)
 	h := new(Head)
 	if err := strictjson.UnmarshalCore(format.Name, payload, FormatVersion, h); err != nil {
 		return nil, err

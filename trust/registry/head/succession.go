@@ -41,7 +41,7 @@ func (d *Document) CheckFollows(
 	now trust.Time,
 	policy national.Policy,
 ) error {
-	probe.Note(probe.Succession, d.envelope.Payload)
+	probe.Record(probe.StepSuccession, d.envelope.Payload)
 	switch {
 	case d.Province != entry.Code:
 		return trust.Refuse(trust.ForeignProvince, "head of %s, want of %s", d.Province, entry.Code)

@@ -49,7 +49,7 @@ func (d *Document) Verify(entry *national.Province, earlier *Verified) (*Verifie
 		return earlier, nil
 	}
 
-	probe.Note(probe.Signature, d.envelope.Payload)
+	probe.Record(probe.StepSignature, d.envelope.Payload)
 	signers, err := d.envelope.Verify(PayloadType, national.PublicKeys(entry.HeadKeys), 1)
 	if errors.As(err, new(*dsse.ThresholdError)) {
 		return nil, d.whyUnsigned(entry)

@@ -93,7 +93,7 @@ func ReadBatch(signed []byte) (*SignedBatch, error) {
 			len(signed), MaxBatchBytes)
 	}
 
-	probe.Note(probe.Parse, signed)
+	probe.Record(probe.StepParse, signed)
 	s := scanSigned(signed)
 	if s == nil {
 		if _, err := decodeSigned(signed); err != nil { // only the general reader names the fault
@@ -154,7 +154,7 @@ func decodeSigned(signed []byte) (*SignedBatch, error) {
 // Verify reports whether the batch names key and is signed with it. A Counter decides whether that
 // key may sign for the authority. Verify is safe for concurrent use.
 func (s *SignedBatch) Verify(key *sm2sig.PublicKey) bool {
-	probe.Note(probe.Signature, s.Raw)
+	probe.Record(probe.StepSignature, s.Raw)
 	return key != nil &&
 		s.KeyID == key.ID() &&
 		key.VerifyRawParts(signedPrefix(s.protected, s.payload), s.payload, s.signature)
