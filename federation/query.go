@@ -24,9 +24,9 @@ func (n *Node) ServeQueries(answer func(context.Context, *query.Message) (*query
 				return nil, err
 			}
 
-			if !n.net.Admitted().IsPeerOf(from.ID, request.From) {
+			if !n.net.Admitted().IsPeerOf(from.ID, request.Sender) {
 				return nil, trust.Refuse(trust.ForeignProvince, "query from %s, which does not list the peer",
-					request.From)
+					request.Sender)
 			}
 
 			reply, err := answer(ctx, request)
@@ -47,13 +47,13 @@ func (n *Node) ServeQueries(answer func(context.Context, *query.Message) (*query
 // selects the first node to try. A query can spend a holder's code, so the next node is tried only
 // if no stream could be opened.
 func (n *Node) SendQuery(ctx context.Context, request *query.Message, turn uint32) (*query.Message, error) {
-	if entry, _ := lookup(n.cfg.Registry, request.To); entry == nil {
-		return nil, trust.Refuse(trust.UnknownProvince, "the national list has no province %s", request.To)
+	if entry, _ := lookup(n.cfg.Registry, request.Recipient); entry == nil {
+		return nil, trust.Refuse(trust.UnknownProvince, "the national list has no province %s", request.Recipient)
 	}
 
 	var response wire.QueryResponse
-	err := fmt.Errorf("%s has no admitted peer", request.To)
-	for _, id := range n.net.InTurn(request.To, turn) {
+	err := fmt.Errorf("%s has no admitted peer", request.Recipient)
+	for _, id := range n.net.InTurn(request.Recipient, turn) {
 		err = n.net.Request(ctx, id, wire.QueryProtocol, &wire.QueryRequest{Query: request.Raw}, &response)
 		if !errors.Is(err, transport.ErrNoStream) || ctx.Err() != nil {
 			break
@@ -61,11 +61,11 @@ func (n *Node) SendQuery(ctx context.Context, request *query.Message, turn uint3
 	}
 
 	if err != nil {
-		return nil, fmt.Errorf("asking %s: %w", request.To, err)
+		return nil, fmt.Errorf("asking %s: %w", request.Recipient, err)
 	}
 
 	if response.Refusal != "" {
-		return nil, trust.Refuse(response.Refusal, "a node of %s refused the query", request.To)
+		return nil, trust.Refuse(response.Refusal, "a node of %s refused the query", request.Recipient)
 	}
 
 	return query.ReadMessage(response.Answer)

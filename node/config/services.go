@@ -89,9 +89,9 @@ type Right struct {
 func (s *Services) check(p *problems) {
 	s.checkCodes(p)
 	for _, code := range slices.Sorted(maps.Keys(s.Offices)) {
-		if _, err := identifier.ParseUSCC(code); err != nil || !query.IsName(s.Offices[code]) {
+		if _, err := identifier.ParseUSCC(code); err != nil || !query.IsValidAuthorityName(s.Offices[code]) {
 			p.add("services.offices", "%.40q, want a 统一社会信用代码 with a name of 1 to %d characters",
-				code, query.MaxName)
+				code, query.MaxAuthorityNameChars)
 		}
 	}
 

@@ -49,7 +49,7 @@ var forBothStores = map[string]func(*testing.T, suite){
 		u.Matter = "住宿登记"
 		u.Case = strings.Repeat("x", wire.MaxUseText)
 		u.Reasons = []string{"query", "1", "copy", "answered", "law"}
-		u.Purpose = strings.Repeat("𠮷", query.MaxPurpose)
+		u.Purpose = strings.Repeat("𠮷", query.MaxPurposeChars)
 		trusttest.Must(s.StoreQuery([]wire.Use{u}))
 		if got := s.settled().find(u.Subject).Uses; !reflect.DeepEqual(got, []wire.Use{u}) {
 			t.Errorf("Find = %+v, want %+v", got, u)

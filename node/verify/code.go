@@ -49,7 +49,7 @@ func (h *Handler) askHome(
 		return nil, errStrayScan
 	}
 
-	q := query.CodeRequest{Code: []byte(code), Pattern: p.ID, Disclose: in.Disclose}.Query(query.Query{
+	q := query.CodeRequest{Code: []byte(code), Pattern: p.ID, Disclose: in.Disclose}.ToQuery(query.Query{
 		Home:      scan.Home.Province,
 		Authority: identifier.USCC(authority),
 		Purpose:   strings.TrimSpace(in.Purpose),

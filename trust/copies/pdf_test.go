@@ -77,14 +77,14 @@ func TestPDFReportsItsGaps(t *testing.T) {
 
 func TestLongestCauseFits(t *testing.T) {
 	var text []rune
-	for i := range query.MaxPurpose {
+	for i := range query.MaxPurposeChars {
 		text = append(text, 0x4e00+rune(i*7919%20000))
 	}
 
 	q := &query.Query{
 		From:          "310000",
 		Authority:     authority,
-		AuthorityName: string(text[:query.MaxName]),
+		AuthorityName: string(text[:query.MaxAuthorityNameChars]),
 		Purpose:       string(text),
 		ID:            query.NewID(),
 	}

@@ -36,7 +36,7 @@ func Compare(statedName, storedName string) query.Match {
 		return query.CannotTell
 	case slices.Equal(a, b) && !slices.Contains(a, lostLetter):
 		return query.Same
-	case max(len(a), len(b)) <= query.MaxText && mayBeSame(a, b):
+	case max(len(a), len(b)) <= query.MaxTextChars && mayBeSame(a, b):
 		return query.CannotTell
 	}
 

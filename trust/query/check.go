@@ -15,14 +15,14 @@ import (
 
 // Limits of queries and answers.
 const (
-	MaxPurpose = 200      // characters, as for useCause in CertShare
-	MaxName    = 64       // characters of AuthorityName
-	MaxText    = 256      // characters of a name, number, code or identifier
-	MaxFields  = 256      // entries of Wanted and of a query's Fields
-	MaxBody    = 16 << 10 // bytes of a query's Body
-	MaxFile    = 8 << 20  // bytes
-	maxCode    = 64       // bytes of Reason and Status
-	idDigits   = 32
+	MaxPurposeChars       = 200 // as for useCause in CertShare
+	MaxAuthorityNameChars = 64
+	MaxTextChars          = 256      // of a name, number, code or identifier
+	MaxFields             = 256      // entries of Wanted and of a query's Fields
+	MaxBodyBytes          = 16 << 10 // of a query's Body
+	MaxFileBytes          = 8 << 20
+	maxCodeBytes          = 64 // of Reason and Status
+	idDigits              = 32
 )
 
 // NewID returns a random query ID.
@@ -36,67 +36,67 @@ func NewID() string {
 // error is a Malformed refusal that names the member and omits its value.
 func (q *Query) Check() error {
 	isHexID := len(q.ID) == idDigits && characters.ConsistsOf(q.ID, characters.Digits+"abcdef", idDigits)
-	if err := require(isHexID, "id", "32 lowercase hex digits"); err != nil {
+	if err := checkField(isHexID, "id", "32 lowercase hex digits"); err != nil {
 		return err
 	}
 
-	if err := require(q.Time > 0 && q.Until >= 0, "time, until", "a time after 1970"); err != nil {
+	if err := checkField(q.Time > 0 && q.Until >= 0, "time, until", "a time after 1970"); err != nil {
 		return err
 	}
 
-	if err := require(q.From.Valid() && q.Home.Valid(), "from, home", "a province code"); err != nil {
+	if err := checkField(q.From.Valid() && q.Home.Valid(), "from, home", "a province code"); err != nil {
 		return err
 	}
 
 	operations := []Operation{Search, Info, Compare, Copy, Status, Identity, Consent, Objection, Code}
-	if err := require(slices.Contains(operations, q.Operation), "operation", "a known one"); err != nil {
+	if err := checkField(slices.Contains(operations, q.Operation), "operation", "a known one"); err != nil {
 		return err
 	}
 
-	if err := q.checkUse(); err != nil {
+	if err := q.checkRequester(); err != nil {
 		return err
 	}
 
-	return q.checkWanted()
+	return q.checkRequestedData()
 }
 
-// checkUse checks the members that say who asks, and why.
-func (q *Query) checkUse() error {
-	if err := checkText("authority", MaxText, string(q.Authority)); err != nil {
+// checkRequester checks the members that say who asks, and why.
+func (q *Query) checkRequester() error {
+	if err := checkText("authority", MaxTextChars, string(q.Authority)); err != nil {
 		return err
 	}
 
-	isPlainName := q.AuthorityName == "" || IsName(q.AuthorityName)
-	if err := require(isPlainName, "authorityName", "a plain name of at most 64 characters"); err != nil {
+	isPlainName := q.AuthorityName == "" || IsValidAuthorityName(q.AuthorityName)
+	if err := checkField(isPlainName, "authorityName", "a plain name of at most 64 characters"); err != nil {
 		return err
 	}
 
-	if err := checkText("purpose", MaxPurpose, q.Purpose); err != nil {
+	if err := checkText("purpose", MaxPurposeChars, q.Purpose); err != nil {
 		return err
 	}
 
-	if err := checkText("clerk", MaxText, q.Clerk); err != nil {
+	if err := checkText("clerk", MaxTextChars, q.Clerk); err != nil {
 		return err
 	}
 
-	if err := checkText("matter", MaxText, q.Matter.Code, q.Matter.Name); err != nil {
+	if err := checkText("matter", MaxTextChars, q.Matter.Code, q.Matter.Name); err != nil {
 		return err
 	}
 
-	return checkText("case", MaxText, q.Case)
+	return checkText("case", MaxTextChars, q.Case)
 }
 
-// checkWanted checks the members that say what is asked for.
-func (q *Query) checkWanted() error {
-	if err := checkText("holderCode", 4*MaxText, q.HolderCode); err != nil {
+// checkRequestedData checks the members that say what is asked for.
+func (q *Query) checkRequestedData() error {
+	if err := checkText("holderCode", 4*MaxTextChars, q.HolderCode); err != nil {
 		return err
 	}
 
-	if err := checkText("identifier", MaxText, q.Identifier); err != nil {
+	if err := checkText("identifier", MaxTextChars, q.Identifier); err != nil {
 		return err
 	}
 
-	if err := checkText("type", MaxText, q.Type); err != nil {
+	if err := checkText("type", MaxTextChars, q.Type); err != nil {
 		return err
 	}
 
@@ -105,15 +105,15 @@ func (q *Query) checkWanted() error {
 	}
 
 	fieldsFit := len(q.Wanted) <= MaxFields && len(q.Fields) <= MaxFields
-	if err := require(fieldsFit, "wanted, fields", "at most 256 entries"); err != nil {
+	if err := checkField(fieldsFit, "wanted, fields", "at most 256 entries"); err != nil {
 		return err
 	}
 
-	if err := checkText("wanted", MaxText, q.Wanted...); err != nil {
+	if err := checkText("wanted", MaxTextChars, q.Wanted...); err != nil {
 		return err
 	}
 
-	if err := checkText("fields", MaxText, slices.Collect(maps.Keys(q.Fields))...); err != nil {
+	if err := checkText("fields", MaxTextChars, slices.Collect(maps.Keys(q.Fields))...); err != nil {
 		return err
 	}
 
@@ -121,35 +121,38 @@ func (q *Query) checkWanted() error {
 		return err
 	}
 
-	return require(len(q.Body) <= MaxBody, "body", "at most 16 KiB")
+	return checkField(len(q.Body) <= MaxBodyBytes, "body", "at most 16 KiB")
 }
 
-// IsName reports whether text can be a query's AuthorityName. In a copy's cause 用于： ends the
-// receiver, so a name with it could show another office's codes in place of its own.
-func IsName(text string) bool {
-	return text != "" && checkText("", MaxName, text) == nil && !strings.Contains(text, "用于：")
+// IsValidAuthorityName reports whether text can be a query's AuthorityName. In a copy's cause, 用于：
+// marks the end of the recipient, so a name that contains it could show another office's codes in
+// place of its own.
+func IsValidAuthorityName(text string) bool {
+	return text != "" && checkText("", MaxAuthorityNameChars, text) == nil && !strings.Contains(text, "用于：")
 }
 
 // Check validates the form of h, like Query.Check.
-func (h Holder) Check() error { return checkText("holder", MaxText, h.Name, h.Number, h.NumberType) }
+func (h Holder) Check() error {
+	return checkText("holder", MaxTextChars, h.Name, h.Number, h.NumberType)
+}
 
 // Check validates the form of a, like Query.Check.
 func (a *Answer) Check() error {
-	code := func(s string) bool {
-		return s == "" || characters.ConsistsOf(s, characters.Digits+characters.Lower+"-", maxCode)
+	isCode := func(s string) bool {
+		return s == "" || characters.ConsistsOf(s, characters.Digits+characters.Lower+"-", maxCodeBytes)
 	}
 
 	outcomes := []Outcome{Answered, NotFound, NotAllowed, NotProvided, Malformed, Limited, TryLater}
-	if err := require(slices.Contains(outcomes, a.Outcome), "outcome", "a known one"); err != nil {
+	if err := checkField(slices.Contains(outcomes, a.Outcome), "outcome", "a known one"); err != nil {
 		return err
 	}
 
 	matches := []Match{"", Same, Different, NoRecord, CannotTell}
-	if err := require(slices.Contains(matches, a.Match), "match", "a known one"); err != nil {
+	if err := checkField(slices.Contains(matches, a.Match), "match", "a known one"); err != nil {
 		return err
 	}
 
-	if err := require(code(a.Reason) && code(a.Status), "reason, status", "at most 64 of [a-z0-9-]"); err != nil {
+	if err := checkField(isCode(a.Reason) && isCode(a.Status), "reason, status", "at most 64 of [a-z0-9-]"); err != nil {
 		return err
 	}
 
@@ -157,35 +160,35 @@ func (a *Answer) Check() error {
 		return err
 	}
 
-	if err := require(len(a.File) <= MaxFile, "file", "at most 8 MiB"); err != nil {
+	if err := checkField(len(a.File) <= MaxFileBytes, "file", "at most 8 MiB"); err != nil {
 		return err
 	}
 
-	return require(
+	return checkField(
 		a.Outcome == Answered || len(a.File)+len(a.Fields)+len(a.Found) == 0,
 		"file, fields, found",
 		"none unless the outcome is answered",
 	)
 }
 
-func require(ok bool, member, want string) error {
+func checkField(ok bool, field, expectation string) error {
 	if ok {
 		return nil
 	}
 
-	return trust.BadField(member, "want %s", want)
+	return trust.BadField(field, "want %s", expectation)
 }
 
 func checkFormat(format string) error {
-	return require(format == "" || format == "ofd" || format == "pdf", "format", "ofd or pdf")
+	return checkField(format == "" || format == "ofd" || format == "pdf", "format", "ofd or pdf")
 }
 
 // checkText accepts private-use characters, because population registers use them for rare names.
-func checkText(member string, limit int, texts ...string) error {
-	control := func(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
+func checkText(field string, maxChars int, texts ...string) error {
+	isControl := func(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
 	for _, s := range texts {
-		if !utf8.ValidString(s) || utf8.RuneCountInString(s) > limit || strings.ContainsFunc(s, control) {
-			return trust.BadField(member, "want at most %d characters of UTF-8 without control characters", limit)
+		if !utf8.ValidString(s) || utf8.RuneCountInString(s) > maxChars || strings.ContainsFunc(s, isControl) {
+			return trust.BadField(field, "want at most %d characters of UTF-8 without control characters", maxChars)
 		}
 	}
 

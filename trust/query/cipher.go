@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	// keyUses is the number of messages that share an SM4 key. Sharing saves an SM2 encryption and
-	// decryption per message.
-	keyUses = 1024
-	// maxUnwrapped bounds the cache of received SM4 keys.
-	maxUnwrapped = 4096
-	// maxCommas bounds the values in a message before it is parsed. The space that is meant for a
-	// file could hold a million fields.
+	// maxKeyUses is the number of messages that share an SM4 key. Sharing saves an SM2 encryption
+	// and decryption per message.
+	maxKeyUses = 1024
+	// maxReceivedKeys bounds the cache of received SM4 keys.
+	maxReceivedKeys = 4096
+	// maxCommas limits the number of JSON values in a message before it is parsed. The space meant
+	// for a file could otherwise hold a million fields.
 	maxCommas = 1 << 16
 )
 
@@ -30,117 +30,117 @@ const (
 // that it has verified, and checks time and replay. Errors contain no personal data. It is safe for
 // concurrent use.
 type Cipher struct {
-	own        trust.Province
-	signer     *sm2sig.PrivateKey
-	decrypters []*sm2sig.PrivateKey
+	localProvince  trust.Province
+	signingKey     *sm2sig.PrivateKey
+	decryptionKeys []*sm2sig.PrivateKey
 
-	mu        sync.Mutex
-	sending   map[trust.Province]*sendingKey
-	unwrapped map[wrappedKey]*sm4.Cipher
+	mu           sync.Mutex
+	sendingKeys  map[trust.Province]*sendingKey
+	receivedKeys map[wrappedKey]*sm4.Cipher
 }
 
 type sendingKey struct {
-	recipient trust.KeyID
-	wrapped   wrappedKey
-	cipher    *sm4.Cipher
-	uses      int // guarded by Cipher.mu
+	recipientKeyID trust.KeyID
+	encryptedKey   wrappedKey
+	cipher         *sm4.Cipher
+	useCount       int // guarded by Cipher.mu
 }
 
 // NewCipher returns a Cipher that signs with an operator key and decrypts with any of the
 // encryption keys.
-func NewCipher(own trust.Province, operator *sm2sig.PrivateKey, encryption ...*sm2sig.PrivateKey) *Cipher {
+func NewCipher(localProvince trust.Province, operatorKey *sm2sig.PrivateKey, encryptionKeys ...*sm2sig.PrivateKey) *Cipher {
 	return &Cipher{
-		own:        own,
-		signer:     operator,
-		decrypters: encryption,
-		sending:    map[trust.Province]*sendingKey{},
-		unwrapped:  map[wrappedKey]*sm4.Cipher{},
+		localProvince:  localProvince,
+		signingKey:     operatorKey,
+		decryptionKeys: encryptionKeys,
+		sendingKeys:    map[trust.Province]*sendingKey{},
+		receivedKeys:   map[wrappedKey]*sm4.Cipher{},
 	}
 }
 
-// Listed reports whether s has the encryption key and an open operator key of its province's trust
-// list.
-func (s *Cipher) Listed(own *list.List) bool {
-	return s.signer != nil && openKey(own, s.signer.Public().ID()) != nil &&
-		own.EncryptionKey != nil && s.decrypter(own.EncryptionKey.ID()) != nil
+// HasListedKeys reports whether c holds both the encryption key and an open operator key from its
+// province's trust list.
+func (c *Cipher) HasListedKeys(localList *list.List) bool {
+	return c.signingKey != nil && findOperatorKey(localList, c.signingKey.Public().ID()) != nil &&
+		localList.EncryptionKey != nil && c.findDecryptionKey(localList.EncryptionKey.ID()) != nil
 }
 
 // EncryptQuery encrypts q for its home province. Refusals: Malformed, TooLarge, ForeignProvince,
 // UnknownKey.
-func (s *Cipher) EncryptQuery(q *Query, home *list.List) (*Message, error) {
-	if err := q.checkBetween(s.own, home.Province); err != nil {
+func (c *Cipher) EncryptQuery(q *Query, homeList *list.List) (*Message, error) {
+	if err := q.checkForProvinces(c.localProvince, homeList.Province); err != nil {
 		return nil, err
 	}
 
-	return s.encrypt(q, trust.Digest{}, home)
+	return c.encryptAndSign(q, trust.Digest{}, homeList)
 }
 
 // OpenQuery verifies, decrypts and validates a query. Refusals: Malformed, DigestMismatch, and
 // those of Message.checkSigned.
-func (s *Cipher) OpenQuery(m *Message, requester *list.List) (q Query, err error) {
-	if err := s.open(m, trust.Digest{}, requester, &q); err != nil {
+func (c *Cipher) OpenQuery(m *Message, requesterList *list.List) (q Query, err error) {
+	if err := c.verifyAndDecrypt(m, trust.Digest{}, requesterList, &q); err != nil {
 		return q, err
 	}
 
-	return q, q.checkBetween(m.From, m.To)
+	return q, q.checkForProvinces(m.Sender, m.Recipient)
 }
 
 // EncryptAnswer encrypts the answer to a query for the requesting province. Refusals: Malformed,
 // TooLarge, UnknownKey.
-func (s *Cipher) EncryptAnswer(a *Answer, request *Message, requester *list.List) (*Message, error) {
+func (c *Cipher) EncryptAnswer(a *Answer, request *Message, requesterList *list.List) (*Message, error) {
 	if err := a.Check(); err != nil {
 		return nil, err
 	}
 
-	return s.encrypt(a, request.digest(), requester)
+	return c.encryptAndSign(a, request.digest(), requesterList)
 }
 
-// OpenAnswer is like OpenQuery. It refuses the answer to another query with DigestMismatch.
-func (s *Cipher) OpenAnswer(m, request *Message, home *list.List) (a Answer, err error) {
-	if err := s.open(m, request.digest(), home, &a); err != nil {
+// OpenAnswer is like OpenQuery. It refuses the answer to a different query with DigestMismatch.
+func (c *Cipher) OpenAnswer(m, request *Message, homeList *list.List) (a Answer, err error) {
+	if err := c.verifyAndDecrypt(m, request.digest(), homeList, &a); err != nil {
 		return a, err
 	}
 
 	return a, a.Check()
 }
 
-func (q *Query) checkBetween(from, home trust.Province) error {
-	if q.From != from || q.Home != home {
-		return trust.Refuse(trust.ForeignProvince, "want a query from %s to %s", from, home)
+func (q *Query) checkForProvinces(requester, home trust.Province) error {
+	if q.From != requester || q.Home != home {
+		return trust.Refuse(trust.ForeignProvince, "want a query from %s to %s", requester, home)
 	}
 
 	return q.Check()
 }
 
-func (s *Cipher) encrypt(content any, answers trust.Digest, to *list.List) (*Message, error) {
-	if s.signer == nil || to.EncryptionKey == nil {
+func (c *Cipher) encryptAndSign(content any, queryDigest trust.Digest, recipientList *list.List) (*Message, error) {
+	if c.signingKey == nil || recipientList.EncryptionKey == nil {
 		return nil, trust.Refuse(trust.UnknownKey, "want an operator key of %s and an encryption key of %s",
-			s.own, to.Province)
+			c.localProvince, recipientList.Province)
 	}
 
-	plain, err := strictjson.Marshal(content)
+	plaintext, err := strictjson.Marshal(content)
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "the content has no JSON form") // err may quote the content
 	}
 
-	plain = append(plain, bytes.Repeat([]byte{' '}, paddingBlock-len(plain)%paddingBlock)...)
-	key, err := s.keyFor(to)
+	plaintext = append(plaintext, bytes.Repeat([]byte{' '}, paddingBlock-len(plaintext)%paddingBlock)...)
+	key, err := c.nextSendingKey(recipientList)
 	if err != nil {
 		return nil, err
 	}
 
-	h := header{Answers: answers, Signer: s.signer.Public().ID(), Recipient: key.recipient, Key: key.wrapped}
+	h := header{QueryDigest: queryDigest, SignerKeyID: c.signingKey.Public().ID(), RecipientKeyID: key.recipientKeyID, EncryptedKey: key.encryptedKey}
 	copy(h.Magic[:], magic)
-	copy(h.From[:], s.own)
-	copy(h.To[:], to.Province)
-	raw, err := binary.Append(make([]byte, 0, headerSize+len(plain)+sm4.Overhead+signatureSize), binary.BigEndian, &h)
+	copy(h.From[:], c.localProvince)
+	copy(h.To[:], recipientList.Province)
+	raw, err := binary.Append(make([]byte, 0, headerSize+len(plaintext)+sm4.Overhead+signatureSize), binary.BigEndian, &h)
 	if err != nil {
 		return nil, err
 	}
 
 	// The header is the context, so another province cannot sign an intercepted ciphertext as its own.
-	raw = append(raw, key.cipher.Encrypt(plain, raw)...)
-	signature, err := s.signer.SignRaw(raw)
+	raw = append(raw, key.cipher.Encrypt(plaintext, raw)...)
+	signature, err := c.signingKey.SignRaw(raw)
 	if err != nil {
 		return nil, err
 	}
@@ -148,80 +148,80 @@ func (s *Cipher) encrypt(content any, answers trust.Digest, to *list.List) (*Mes
 	return ReadMessage(append(raw, signature...))
 }
 
-func (s *Cipher) open(m *Message, answers trust.Digest, sender *list.List, content any) error {
-	if m.To != s.own {
-		return trust.Refuse(trust.ForeignProvince, "message to %s, want to %s", m.To, s.own)
+func (c *Cipher) verifyAndDecrypt(msg *Message, queryDigest trust.Digest, senderList *list.List, content any) error {
+	if msg.Recipient != c.localProvince {
+		return trust.Refuse(trust.ForeignProvince, "message to %s, want to %s", msg.Recipient, c.localProvince)
 	}
 
-	if m.header.Answers != answers {
+	if msg.header.QueryDigest != queryDigest {
 		return trust.Refuse(trust.DigestMismatch, "the message belongs to another exchange")
 	}
 
-	if err := m.checkSigned(sender); err != nil {
+	if err := msg.checkSigned(senderList); err != nil {
 		return err
 	}
 
-	cipher, err := s.unwrap(&m.header)
+	cipher, err := c.unwrapKey(&msg.header)
 	if err != nil {
 		return err
 	}
 
-	plain, err := cipher.Decrypt(m.signed()[headerSize:], m.Raw[:headerSize])
+	plaintext, err := cipher.Decrypt(msg.signedBytes()[headerSize:], msg.Raw[:headerSize])
 	if err != nil {
-		s.mu.Lock()
-		delete(s.unwrapped, m.header.Key) // a device may have decrypted it wrongly
-		s.mu.Unlock()
+		c.mu.Lock()
+		delete(c.receivedKeys, msg.header.EncryptedKey) // a device may have decrypted the key incorrectly
+		c.mu.Unlock()
 		return trust.Refuse(trust.Malformed, "%v", err)
 	}
 
-	if bytes.Count(plain, []byte(",")) > maxCommas {
+	if bytes.Count(plaintext, []byte(",")) > maxCommas {
 		return trust.Refuse(trust.Malformed, "the content has more than %d commas", maxCommas)
 	}
 
-	if strictjson.Unmarshal(plain, content) != nil {
+	if strictjson.Unmarshal(plaintext, content) != nil {
 		return trust.Refuse(trust.Malformed, "the content is not the expected JSON") // the error may quote the content
 	}
 
 	return nil
 }
 
-// keyFor returns the SM4 key for one more message to a province.
-func (s *Cipher) keyFor(to *list.List) (*sendingKey, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+// nextSendingKey returns the SM4 key for the next message to a province.
+func (c *Cipher) nextSendingKey(recipientList *list.List) (*sendingKey, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 
-	k := s.sending[to.Province]
-	if k == nil || k.uses == keyUses || k.recipient != to.EncryptionKey.ID() {
+	key := c.sendingKeys[recipientList.Province]
+	if key == nil || key.useCount == maxKeyUses || key.recipientKeyID != recipientList.EncryptionKey.ID() {
 		var secret [sm4.KeySize]byte
 		_, _ = rand.Read(secret[:]) // never fails
-		wrapped, err := to.EncryptionKey.Encrypt(secret[:], sm2sig.C1C3C2)
+		encryptedKey, err := recipientList.EncryptionKey.Encrypt(secret[:], sm2sig.C1C3C2)
 		if err != nil {
 			return nil, err
 		}
 
-		k = &sendingKey{recipient: to.EncryptionKey.ID(), wrapped: wrappedKey(wrapped), cipher: sm4.New(secret)}
-		s.sending[to.Province] = k
+		key = &sendingKey{recipientKeyID: recipientList.EncryptionKey.ID(), encryptedKey: wrappedKey(encryptedKey), cipher: sm4.New(secret)}
+		c.sendingKeys[recipientList.Province] = key
 	}
 
-	k.uses++
-	return k, nil
+	key.useCount++
+	return key, nil
 }
 
-func (s *Cipher) unwrap(h *header) (*sm4.Cipher, error) {
-	private := s.decrypter(h.Recipient)
-	if private == nil {
+func (c *Cipher) unwrapKey(h *header) (*sm4.Cipher, error) {
+	privateKey := c.findDecryptionKey(h.RecipientKeyID)
+	if privateKey == nil {
 		return nil, trust.Refuse(trust.UnknownKey, "encryption key %s of %s is not configured",
-			h.Recipient.Short(), s.own)
+			h.RecipientKeyID.Short(), c.localProvince)
 	}
 
-	s.mu.Lock()
-	cipher := s.unwrapped[h.Key]
-	s.mu.Unlock()
+	c.mu.Lock()
+	cipher := c.receivedKeys[h.EncryptedKey]
+	c.mu.Unlock()
 	if cipher != nil {
 		return cipher, nil
 	}
 
-	secret, err := private.Decrypt(h.Key[:], sm2sig.C1C3C2)
+	secret, err := privateKey.Decrypt(h.EncryptedKey[:], sm2sig.C1C3C2)
 	if errors.Is(err, sm2sig.ErrDecryption) {
 		return nil, trust.Refuse(trust.Malformed, "%v", err)
 	}
@@ -231,20 +231,20 @@ func (s *Cipher) unwrap(h *header) (*sm4.Cipher, error) {
 	}
 
 	cipher = sm4.New([sm4.KeySize]byte(secret))
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
 
-	if len(s.unwrapped) >= maxUnwrapped {
-		clear(s.unwrapped)
+	if len(c.receivedKeys) >= maxReceivedKeys {
+		clear(c.receivedKeys)
 	}
 
-	s.unwrapped[h.Key] = cipher
+	c.receivedKeys[h.EncryptedKey] = cipher
 	return cipher, nil
 }
 
-func (s *Cipher) decrypter(id trust.KeyID) *sm2sig.PrivateKey {
-	if i := slices.IndexFunc(s.decrypters, func(k *sm2sig.PrivateKey) bool { return k.Public().ID() == id }); i >= 0 {
-		return s.decrypters[i]
+func (c *Cipher) findDecryptionKey(id trust.KeyID) *sm2sig.PrivateKey {
+	if i := slices.IndexFunc(c.decryptionKeys, func(k *sm2sig.PrivateKey) bool { return k.Public().ID() == id }); i >= 0 {
+		return c.decryptionKeys[i]
 	}
 
 	return nil

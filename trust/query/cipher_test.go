@@ -68,7 +68,7 @@ func TestRoundTrip(t *testing.T) {
 		{Outcome: Answered, Match: Same},
 		{Outcome: Answered, Match: Different},
 		{Outcome: NotFound},
-		{Outcome: Answered, File: make([]byte, MaxFile)},
+		{Outcome: Answered, File: make([]byte, MaxFileBytes)},
 	} {
 		reply := trusttest.Must(home.EncryptAnswer(&a, m, requester.list))
 		if got, err := requester.OpenAnswer(reply, m, home.list); err != nil || !reflect.DeepEqual(got, a) {
@@ -98,13 +98,13 @@ func TestForgeries(t *testing.T) {
 	}
 
 	h := m.header
-	h.From = [6]byte([]byte(third.own))
-	h.Signer = third.signer.Public().ID()
-	stolen := append(trusttest.Must(binary.Append(nil, binary.BigEndian, h)), m.signed()[headerSize:]...)
-	stolen = append(stolen, trusttest.Must(third.signer.SignRaw(stolen))...)
+	h.From = [6]byte([]byte(third.localProvince))
+	h.SignerKeyID = third.signingKey.Public().ID()
+	stolen := append(trusttest.Must(binary.Append(nil, binary.BigEndian, h)), m.signedBytes()[headerSize:]...)
+	stolen = append(stolen, trusttest.Must(third.signingKey.SignRaw(stolen))...)
 	closed := &list.List{
-		Province:           requester.own,
-		OperatorStatusKeys: []list.StatusKey{{Key: requester.signer.Public(), Until: new(uint64(9))}},
+		Province:           requester.localProvince,
+		OperatorStatusKeys: []list.StatusKey{{Key: requester.signingKey.Public(), Until: new(uint64(9))}},
 	}
 	for name, c := range map[string]struct {
 		err  error
@@ -115,13 +115,13 @@ func TestForgeries(t *testing.T) {
 		"signed anew by a third party": {open(home, trusttest.Must(ReadMessage(stolen)), third.list), trust.Malformed},
 		"signed with a closed key":     {open(home, m, closed), trust.UnknownKey},
 		"another requester inside": {
-			open(home, trusttest.Must(third.encrypt(sample(), trust.Digest{}, home.list)), third.list),
+			open(home, trusttest.Must(third.encryptAndSign(sample(), trust.Digest{}, home.list)), third.list),
 			trust.ForeignProvince,
 		},
 		"unknown member": {
 			open(
 				home,
-				trusttest.Must(requester.encrypt(map[string]int{"示例": 1}, trust.Digest{}, home.list)),
+				trusttest.Must(requester.encryptAndSign(map[string]int{"示例": 1}, trust.Digest{}, home.list)),
 				requester.list,
 			),
 			trust.Malformed,
@@ -151,13 +151,13 @@ func TestRotation(t *testing.T) {
 	next.EncryptionKey = key.Public()
 	after := trusttest.Must(requester.EncryptQuery(sample(), &next))
 	for _, m := range []*Message{before, after} {
-		_, err := NewCipher(home.own, home.signer, home.decrypters[0], key).OpenQuery(m, requester.list)
+		_, err := NewCipher(home.localProvince, home.signingKey, home.decryptionKeys[0], key).OpenQuery(m, requester.list)
 		if err != nil {
 			t.Errorf("with both keys: %v", err)
 		}
 	}
 
-	if _, err := home.OpenQuery(after, requester.list); err == nil || after.header.Key == before.header.Key {
+	if _, err := home.OpenQuery(after, requester.list); err == nil || after.header.EncryptedKey == before.header.EncryptedKey {
 		t.Error("the old key opens a message that was encrypted under the new list")
 	}
 }
@@ -168,7 +168,7 @@ func TestCheckRefuses(t *testing.T) {
 		"time":      func(q *Query) { q.Time = 0 },
 		"home":      func(q *Query) { q.Home = "" },
 		"operation": func(q *Query) { q.Operation = "original" },
-		"purpose":   func(q *Query) { q.Purpose = strings.Repeat("事", MaxPurpose+1) },
+		"purpose":   func(q *Query) { q.Purpose = strings.Repeat("事", MaxPurposeChars+1) },
 		"holder":    func(q *Query) { q.Holder.Name = "a\u202eb" },
 		"clerk":     func(q *Query) { q.Clerk = "a\nb" },
 		"format":    func(q *Query) { q.Format = "png" },
@@ -231,14 +231,14 @@ type garbler struct {
 }
 
 func (g *garbler) Decrypt(ciphertext []byte) ([]byte, error) {
-	plain := trusttest.Must(home.decrypters[0].Decrypt(ciphertext, sm2sig.C1C3C2))
+	plain := trusttest.Must(home.decryptionKeys[0].Decrypt(ciphertext, sm2sig.C1C3C2))
 	plain[0] = plain[0] ^ g.flip
 	g.flip = 0
 	return plain, nil
 }
 
 func TestWronglyDecryptedKeyIsForgotten(t *testing.T) {
-	s := NewCipher("820000", home.signer, sm2sig.NewRemote(home.list.EncryptionKey, &garbler{flip: 1}))
+	s := NewCipher("820000", home.signingKey, sm2sig.NewRemote(home.list.EncryptionKey, &garbler{flip: 1}))
 	for i, want := range []bool{false, true} {
 		if _, err := s.OpenQuery(encrypted(sample()), requester.list); (err == nil) != want {
 			t.Errorf("query %d: OpenQuery = %v, want success %v", i, err, want)

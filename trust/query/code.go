@@ -10,10 +10,11 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// MaxShown bounds the licences in the answer to a Code query.
-const MaxShown = 32
+// MaxShownLicences is the maximum number of licences in the answer to a Code query.
+const MaxShownLicences = 32
 
-// The holder's photo is a field of a Shown: a JPEG or PNG in base64. An answer has at most one.
+// The holder's photo is carried in Shown.Fields as a base64-encoded JPEG or PNG. An answer contains
+// at most one photo.
 const (
 	PhotoField     = "holderPhoto"
 	MaxPhotoBytes  = 32 << 10 // of the file
@@ -24,57 +25,59 @@ const (
 // logged, stored or sent twice.
 type CodeRequest struct {
 	Code     []byte `json:"code"`              // as scanned
-	Pattern  string `json:"pattern"`           // its ID in the home's trust list
+	Pattern  string `json:"pattern"`           // the pattern's ID in the home province's trust list
 	Disclose bool   `json:"disclose,omitzero"` // also asks for the fields that the requester's right to Info allows
 }
 
-// Query returns q as the Code query with r as its body.
-func (r CodeRequest) Query(q Query) Query {
+// ToQuery returns a copy of q with the operation Code and r as its body.
+func (r CodeRequest) ToQuery(q Query) Query {
 	q.Operation = Code
-	q.Body, _ = strictjson.Marshal(r) // fails only for a Pattern that is not UTF-8; the home refuses an empty body
+	q.Body, _ = strictjson.Marshal(r) // fails only for a Pattern that is not UTF-8; the home province refuses an empty body
 	return q
 }
 
-// The reasons with which a home refuses a code that it knows. The outcome is NotAllowed.
+// The reasons for which a home province refuses a code that it knows. The outcome is NotAllowed.
 const (
 	ReasonCodeEnded = "code-ended"
 	ReasonCodeSpent = "code-spent"
 )
 
-// A CodeAnswer is the Body of the answer to a Code query. It has licences unless the answer's Match
-// is other than Same.
+// A CodeAnswer is the Body of the answer to a Code query. It contains licences only if the answer's
+// Match is empty or Same.
 type CodeAnswer struct {
 	Licences []Shown `json:"licences,omitempty"`
 }
 
-// A Shown is what a home releases about one licence that a code stands for. It is personal data.
+// A Shown is what a home province discloses about one licence that a code stands for. It is
+// personal data.
 type Shown struct {
 	Type     string `json:"type"` // GB/T 36902
 	TypeName string `json:"typeName,omitempty"`
-	// the requester's node sets it from the national catalogue
+	// set by the requester's node from the national catalogue
 	TypeNameEN string `json:"typeNameEn,omitempty"`
 	// 统一社会信用代码 of the issuer, or the region code in its place
 	Authority     string `json:"authority"`
 	AuthorityName string `json:"authorityName,omitempty"`
-	// as in Answer
+	// takes the same values as the status in Answer
 	Status string `json:"status"`
 	// why Status is unknown: the name of a verdict.Finding, as a hint
 	Reason string `json:"reason,omitempty"`
 	// the masked name, such as 张**
 	Holder string `json:"holder,omitempty"`
-	// by the long names of GB/T 36903; holderPhoto is a JPEG or PNG of at most 32 KiB in base64
+	// keyed by the long names of GB/T 36903; holderPhoto is a JPEG or PNG of at most 32 KiB in
+	// base64
 	Fields map[string]string `json:"fields,omitempty"`
 	// the holder's photo was too large or unreadable, and is left out
 	PhotoOmitted bool `json:"photoOmitted,omitzero"`
-	// only with HolderCode
+	// present only together with HolderCode
 	Identifier string `json:"identifier,omitempty"`
-	// for one Info or Copy query with the same purpose
+	// authorises one Info or Copy query with the same purpose
 	HolderCode string `json:"holderCode,omitempty"`
 }
 
-// Shown returns the licences in the answer to a Code query, or none if the outcome is not Answered.
-// The error is a Malformed refusal without personal data.
-func (a *Answer) Shown() ([]Shown, error) {
+// ShownLicences returns the licences in the answer to a Code query, or none if the outcome is not
+// Answered. The error is a Malformed refusal without personal data.
+func (a *Answer) ShownLicences() ([]Shown, error) {
 	if a.Outcome != Answered {
 		return nil, nil
 	}
@@ -85,8 +88,8 @@ func (a *Answer) Shown() ([]Shown, error) {
 	}
 
 	n := len(body.Licences)
-	err := require(
-		n <= MaxShown && (n > 0) == (a.Match == "" || a.Match == Same),
+	err := checkField(
+		n <= MaxShownLicences && (n > 0) == (a.Match == "" || a.Match == Same),
 		"licences",
 		"1 to 32, or none without a match",
 	)
@@ -95,7 +98,7 @@ func (a *Answer) Shown() ([]Shown, error) {
 	}
 
 	for _, l := range body.Licences {
-		if err := l.check(); err != nil {
+		if err := l.validate(); err != nil {
 			return nil, err
 		}
 	}
@@ -103,40 +106,40 @@ func (a *Answer) Shown() ([]Shown, error) {
 	return body.Licences, nil
 }
 
-// typeLength is the length of a type code (GB/T 36902).
-const typeLength = 21
+// typeCodeLength is the length of a type code (GB/T 36902).
+const typeCodeLength = 21
 
-func (l *Shown) check() error {
-	isType := len(l.Type) == typeLength && characters.ConsistsOf(l.Type, characters.Digits+characters.Upper, typeLength)
-	if err := require(isType, "type", "a type code"); err != nil {
+func (s *Shown) validate() error {
+	isType := len(s.Type) == typeCodeLength && characters.ConsistsOf(s.Type, characters.Digits+characters.Upper, typeCodeLength)
+	if err := checkField(isType, "type", "a type code"); err != nil {
 		return err
 	}
 
-	_, notUSCC := identifier.ParseUSCC(l.Authority)
-	_, placed := identifier.HomeProvince(l.Authority)
-	isOtherCode := placed && characters.ConsistsOf(l.Authority, characters.Digits+characters.Upper, MaxText)
-	if err := require(notUSCC == nil || isOtherCode, "authority", "a code"); err != nil {
+	_, usccErr := identifier.ParseUSCC(s.Authority)
+	_, hasHome := identifier.HomeProvince(s.Authority)
+	isOtherCode := hasHome && characters.ConsistsOf(s.Authority, characters.Digits+characters.Upper, MaxTextChars)
+	if err := checkField(usccErr == nil || isOtherCode, "authority", "a code"); err != nil {
 		return err
 	}
 
-	isStatus := characters.ConsistsOf(l.Status, characters.Lower+"-", maxCode)
-	if err := require(isStatus, "status", "at most 64 of [a-z-]"); err != nil {
+	isStatus := characters.ConsistsOf(s.Status, characters.Lower+"-", maxCodeBytes)
+	if err := checkField(isStatus, "status", "at most 64 of [a-z-]"); err != nil {
 		return err
 	}
 
-	isReason := l.Reason == "" || characters.ConsistsOf(l.Reason, characters.Lower+"-", maxCode)
-	if err := require(isReason, "reason", "at most 64 of [a-z-]"); err != nil {
+	isReason := s.Reason == "" || characters.ConsistsOf(s.Reason, characters.Lower+"-", maxCodeBytes)
+	if err := checkField(isReason, "reason", "at most 64 of [a-z-]"); err != nil {
 		return err
 	}
 
-	err := checkText("licences", MaxText, l.TypeName, l.AuthorityName, l.Holder, l.Identifier, l.HolderCode)
+	err := checkText("licences", MaxTextChars, s.TypeName, s.AuthorityName, s.Holder, s.Identifier, s.HolderCode)
 	if err != nil {
 		return err
 	}
 
-	if err := require(len(l.Fields) <= MaxFields, "fields", "at most 256 entries"); err != nil {
+	if err := checkField(len(s.Fields) <= MaxFields, "fields", "at most 256 entries"); err != nil {
 		return err
 	}
 
-	return checkText("fields", MaxText, slices.Collect(maps.Keys(l.Fields))...)
+	return checkText("fields", MaxTextChars, slices.Collect(maps.Keys(s.Fields))...)
 }

@@ -2,8 +2,8 @@ package query
 
 import "github.com/hutong-project/hutong/trust"
 
-// A ConsentRequest is the Body of a Consent query. With ID it polls. Without ID it requests the
-// holder's confirmation for the query's Identifier.
+// A ConsentRequest is the Body of a Consent query. If ID is set, it polls the state of an earlier
+// request. Otherwise it requests the holder's confirmation for the query's Identifier.
 type ConsentRequest struct {
 	ID        string    `json:"id,omitempty"`
 	Operation Operation `json:"operation,omitempty"` // Info or Copy; empty means either
@@ -21,7 +21,7 @@ const (
 type ConsentState struct {
 	ID      string         `json:"id"`
 	State   string         `json:"state"`
-	Expires trust.Time     `json:"expires"`           // of the request and its codes
+	Expires trust.Time     `json:"expires"`           // when the request and its codes expire
 	Purpose string         `json:"purpose,omitempty"` // the codes are valid only with this text
 	Grants  []ConsentGrant `json:"grants,omitempty"`
 }

@@ -13,11 +13,11 @@ import (
 // Size limits of encrypted messages, in bytes.
 const (
 	MaxQueryBytes  = 64 << 10
-	MaxAnswerBytes = 12 << 20 // MaxFile in base64, and the other members
+	MaxAnswerBytes = 12 << 20 // MaxFileBytes in base64, and the other members
 )
 
 const (
-	magic         = "hutong/query/1" // separates these signatures from all others of an operator key
+	magic         = "hutong/query/1" // distinguishes these signatures from all others made with an operator key
 	signatureSize = 64
 	// paddingBlock hides the length of names, and whether an answer is "same" or "different".
 	paddingBlock = 1024
@@ -28,20 +28,20 @@ type wrappedKey [sm4.KeySize + sm2sig.CiphertextOverhead]byte
 
 // A header is the unencrypted start of a message, in wire order.
 type header struct {
-	Magic     [len(magic)]byte
-	From, To  [6]byte
-	Answers   trust.Digest // of the query; zero in a query
-	Signer    trust.KeyID
-	Recipient trust.KeyID
-	Key       wrappedKey
+	Magic          [len(magic)]byte
+	From, To       [6]byte
+	QueryDigest    trust.Digest // zero in a query
+	SignerKeyID    trust.KeyID
+	RecipientKeyID trust.KeyID
+	EncryptedKey   wrappedKey
 }
 
 var headerSize = binary.Size(header{})
 
 // A Message is a signed and encrypted query or answer. It must not be modified.
 type Message struct {
-	From, To trust.Province
-	Raw      []byte // header ‖ ciphertext ‖ signature
+	Sender, Recipient trust.Province
+	Raw               []byte // header ‖ ciphertext ‖ signature
 
 	header header
 }
@@ -49,18 +49,18 @@ type Message struct {
 // ReadMessage parses the header of a message and retains raw. It verifies nothing. Refusals:
 // TooLarge, Malformed.
 func ReadMessage(raw []byte) (*Message, error) {
-	m := &Message{Raw: raw}
-	padded := len(raw) - headerSize - sm4.Overhead - signatureSize
-	if padded <= 0 || padded%paddingBlock != 0 {
+	msg := &Message{Raw: raw}
+	paddedSize := len(raw) - headerSize - sm4.Overhead - signatureSize
+	if paddedSize <= 0 || paddedSize%paddingBlock != 0 {
 		return nil, trust.Refuse(trust.Malformed, "an encrypted message cannot have %d bytes", len(raw))
 	}
 
-	if _, err := binary.Decode(raw, binary.BigEndian, &m.header); err != nil || string(m.header.Magic[:]) != magic {
+	if _, err := binary.Decode(raw, binary.BigEndian, &msg.header); err != nil || string(msg.header.Magic[:]) != magic {
 		return nil, trust.Refuse(trust.Malformed, "the encrypted message does not start with %s", magic)
 	}
 
 	limit := MaxAnswerBytes
-	if m.header.Answers.IsZero() {
+	if msg.header.QueryDigest.IsZero() {
 		limit = MaxQueryBytes
 	}
 
@@ -68,36 +68,37 @@ func ReadMessage(raw []byte) (*Message, error) {
 		return nil, trust.Refuse(trust.TooLarge, "encrypted message of %d bytes, want at most %d", len(raw), limit)
 	}
 
-	m.From = trust.Province(m.header.From[:])
-	m.To = trust.Province(m.header.To[:])
-	if !m.From.Valid() || !m.To.Valid() {
-		return nil, trust.Refuse(trust.Malformed, "encrypted message from %q to %q, want province codes", m.From, m.To)
+	msg.Sender = trust.Province(msg.header.From[:])
+	msg.Recipient = trust.Province(msg.header.To[:])
+	if !msg.Sender.Valid() || !msg.Recipient.Valid() {
+		return nil, trust.Refuse(trust.Malformed, "encrypted message from %q to %q, want province codes", msg.Sender, msg.Recipient)
 	}
 
-	return m, nil
+	return msg, nil
 }
 
 // checkSigned verifies that an open operator key in the sender's trust list signed m. Refusals:
 // ForeignProvince, UnknownKey, BadSignature.
-func (m *Message) checkSigned(sender *list.List) error {
-	if m.From != sender.Province {
-		return trust.Refuse(trust.ForeignProvince, "message from %s, want from %s", m.From, sender.Province)
+func (m *Message) checkSigned(senderList *list.List) error {
+	if m.Sender != senderList.Province {
+		return trust.Refuse(trust.ForeignProvince, "message from %s, want from %s", m.Sender, senderList.Province)
 	}
 
-	key := openKey(sender, m.header.Signer)
+	key := findOperatorKey(senderList, m.header.SignerKeyID)
 	if key == nil {
-		return trust.Refuse(trust.UnknownKey, "%s is not an open operator key of %s", m.header.Signer.Short(), m.From)
+		return trust.Refuse(trust.UnknownKey, "%s is not an open operator key of %s", m.header.SignerKeyID.Short(), m.Sender)
 	}
 
-	if !key.VerifyRaw(m.signed(), m.Raw[len(m.signed()):]) {
-		return trust.Refuse(trust.BadSignature, "message from %s", m.From)
+	if !key.VerifyRaw(m.signedBytes(), m.Raw[len(m.signedBytes()):]) {
+		return trust.Refuse(trust.BadSignature, "message from %s", m.Sender)
 	}
 
 	return nil
 }
 
-// openKey skips closed keys, because a province closes a key when it is stolen.
-func openKey(l *list.List, id trust.KeyID) *sm2sig.PublicKey {
+// findOperatorKey returns the open operator key with the given ID, or nil. It skips closed keys,
+// because a province closes a key when it is stolen.
+func findOperatorKey(l *list.List, id trust.KeyID) *sm2sig.PublicKey {
 	for _, k := range l.OperatorStatusKeys {
 		if k.Until == nil && k.Key.ID() == id {
 			return k.Key
@@ -107,6 +108,6 @@ func openKey(l *list.List, id trust.KeyID) *sm2sig.PublicKey {
 	return nil
 }
 
-func (m *Message) signed() []byte { return m.Raw[:len(m.Raw)-signatureSize] }
+func (m *Message) signedBytes() []byte { return m.Raw[:len(m.Raw)-signatureSize] }
 
-func (m *Message) digest() trust.Digest { return sm3.Sum(m.signed()) }
+func (m *Message) digest() trust.Digest { return sm3.Sum(m.signedBytes()) }

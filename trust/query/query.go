@@ -46,7 +46,7 @@ type Query struct {
 	Purpose       string            `json:"purpose,omitempty"`
 	Clerk         string            `json:"clerk,omitempty"` // the requester's reference to its clerk
 	Matter        Matter            `json:"matter,omitzero"`
-	Case          string            `json:"case,omitempty"`       // the requester's number of the case (办件编号)
+	Case          string            `json:"case,omitempty"`       // the requester's case number (办件编号)
 	HolderCode    string            `json:"holderCode,omitempty"` // the holder's single-use authorisation
 	Identifier    string            `json:"identifier,omitempty"` // GB/T 36904, or a local identifier.Name
 	Type          string            `json:"type,omitempty"`       // GB/T 36902
@@ -58,7 +58,7 @@ type Query struct {
 	Body          json.RawMessage   `json:"body,omitzero"`    // Consent, Objection and Code
 }
 
-// A Matter is the administrative service (政务服务事项) for which an office asks.
+// A Matter is the administrative service (政务服务事项) for which an office sends a query.
 type Matter struct {
 	Code string `json:"code,omitempty"` // 事项编码
 	Name string `json:"name,omitempty"`
@@ -79,7 +79,8 @@ const (
 	Answered   Outcome = "answered"
 	NotFound   Outcome = "not-found" // the home store said so; never the result of a failure
 	NotAllowed Outcome = "not-allowed"
-	// the home province does not offer the operation, or its store's answer was unusable
+	// NotProvided means that the home province does not offer the operation, or that its store's
+	// response was unusable.
 	NotProvided Outcome = "not-provided"
 	Malformed   Outcome = "malformed"
 	Limited     Outcome = "limited" // a quota is used up
@@ -123,7 +124,8 @@ type Answer struct {
 // Found is one result of Search.
 type Found struct {
 	Identifier string `json:"identifier"`
-	// if the licence has a local number; also in Identifier if it has no other
+	// set if the licence has a local number; also used as Identifier if the licence has no other
+	// identifier
 	LocalName string `json:"localName,omitempty"`
 	// the credential's title
 	Name string `json:"name"`

@@ -2,15 +2,15 @@ package query
 
 // The values of Answer.Status.
 const (
-	Active      = "active"
-	NotYetValid = "not-yet-valid"
-	Suspended   = "suspended"
-	Expired     = "expired"
-	Revoked     = "revoked" // or ended in any other way before its date
-	Unknown     = "unknown"
+	StatusActive      = "active"
+	StatusNotYetValid = "not-yet-valid"
+	StatusSuspended   = "suspended"
+	StatusExpired     = "expired"
+	StatusRevoked     = "revoked" // or terminated in any other way before its expiry date
+	StatusUnknown     = "unknown"
 )
 
-// NotInForce reports whether a status says that the licence is not in force.
-func NotInForce(status string) bool {
-	return status == NotYetValid || status == Suspended || status == Expired || status == Revoked
+// IsNotInForce reports whether a status says that the licence is not in force.
+func IsNotInForce(status string) bool {
+	return status == StatusNotYetValid || status == StatusSuspended || status == StatusExpired || status == StatusRevoked
 }

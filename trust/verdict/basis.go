@@ -34,10 +34,10 @@ type HomeAnswer struct {
 
 // barredBy maps the statuses of an answer that are not in force to their findings.
 var barredBy = map[string]Finding{
-	query.Revoked:     CredentialRevoked,
-	query.Suspended:   CredentialSuspended,
-	query.Expired:     Expired,
-	query.NotYetValid: NotYetValid,
+	query.StatusRevoked:     CredentialRevoked,
+	query.StatusSuspended:   CredentialSuspended,
+	query.StatusExpired:     Expired,
+	query.StatusNotYetValid: NotYetValid,
 }
 
 // OfHome returns the verdict on a province's own code. q is the query about it, and a the answer,
@@ -61,7 +61,7 @@ func OfHome(view *registry.View, in Input, code HomeAnswer, q *query.Query, a *q
 	}
 
 	v.pass(StepStructure)
-	licences, err := a.Shown()
+	licences, err := a.ShownLicences()
 	if view != nil {
 		nameShown(view.National, licences)
 	}
@@ -91,7 +91,7 @@ func OfHome(view *registry.View, in Input, code HomeAnswer, q *query.Query, a *q
 		code.Licences = licences
 		v.judgeShown()
 
-		lacksPhoto := func(l query.Shown) bool { return l.PhotoOmitted && l.Status == query.Active }
+		lacksPhoto := func(l query.Shown) bool { return l.PhotoOmitted && l.Status == query.StatusActive }
 		if slices.ContainsFunc(licences, lacksPhoto) {
 			v.report(PhotoOmitted, "")
 		}
@@ -118,7 +118,7 @@ func (v *Verdict) judgeShown() {
 	active := 0
 	barred := 0
 	for _, l := range all {
-		if l.Status == query.Active {
+		if l.Status == query.StatusActive {
 			active++
 		} else if barredBy[l.Status] != "" {
 			barred++

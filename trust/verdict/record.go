@@ -30,11 +30,11 @@ type RecordStatus struct {
 
 // statusOfFinding translates the findings that fail into the statuses of query.Answer.
 var statusOfFinding = map[Finding]string{
-	NotYetValid:         query.NotYetValid,
-	CredentialNotActive: query.NotYetValid,
-	CredentialSuspended: query.Suspended,
-	Expired:             query.Expired,
-	CredentialLapsed:    query.Expired,
+	NotYetValid:         query.StatusNotYetValid,
+	CredentialNotActive: query.StatusNotYetValid,
+	CredentialSuspended: query.StatusSuspended,
+	Expired:             query.StatusExpired,
+	CredentialLapsed:    query.StatusExpired,
 }
 
 // InForce reports whether a licence of province p is in force now, by the rule of a verdict's steps
@@ -114,21 +114,21 @@ func authorityIssues(p *registry.Province, authority, credentialType string) boo
 func gravestStatus(v *Verdict, standing registry.Standing) RecordStatus {
 	var found RecordStatus
 	if standing != registry.StandingFresh {
-		found.Status = query.Unknown
+		found.Status = query.StatusUnknown
 	} else if v.Evidence.Log.Position != nil { // the log states a status; an adverse one has a finding
-		found.Status = query.Active
+		found.Status = query.StatusActive
 	}
 
 	gravity := []string{
-		"", query.Active, query.Unknown, query.NotYetValid, query.Suspended, query.Expired, query.Revoked,
+		"", query.StatusActive, query.StatusUnknown, query.StatusNotYetValid, query.StatusSuspended, query.StatusExpired, query.StatusRevoked,
 	}
 	for _, reason := range v.Reasons {
 		var status string
 		switch reason.Outcome {
 		case Unknown:
-			status = query.Unknown
+			status = query.StatusUnknown
 		case Failed:
-			status = cmp.Or(statusOfFinding[reason.Finding], query.Revoked)
+			status = cmp.Or(statusOfFinding[reason.Finding], query.StatusRevoked)
 		}
 
 		if slices.Index(gravity, status) > slices.Index(gravity, found.Status) {
@@ -143,16 +143,16 @@ func gravestStatus(v *Verdict, standing registry.Standing) RecordStatus {
 // if neither contradicts that.
 func (s RecordStatus) With(stored string) string {
 	switch {
-	case query.NotInForce(s.Status):
+	case query.IsNotInForce(s.Status):
 		return s.Status
-	case s.Status == query.Active && (stored == query.Suspended || stored == query.Revoked):
+	case s.Status == query.StatusActive && (stored == query.StatusSuspended || stored == query.StatusRevoked):
 		// one of the two is outdated
-		return query.Unknown
-	case query.NotInForce(stored):
+		return query.StatusUnknown
+	case query.IsNotInForce(stored):
 		return stored
-	case stored == query.Active && s.Status != query.Unknown:
-		return query.Active
+	case stored == query.StatusActive && s.Status != query.StatusUnknown:
+		return query.StatusActive
 	}
 
-	return query.Unknown
+	return query.StatusUnknown
 }

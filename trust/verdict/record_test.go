@@ -16,7 +16,7 @@ func TestOnlyTheSoleIssuerLiftsASuspension(t *testing.T) {
 	id := must(identifier.NewLicence(residence, unlisted, "20260001", 1)).Text()
 	record := verdict.Record{Name: must(identifier.ParseName(id))}
 	subject := one.Subject(id)
-	for lifter, want := range map[string]string{police: query.Active, cityHall: query.Unknown} {
+	for lifter, want := range map[string]string{police: query.StatusActive, cityHall: query.StatusUnknown} {
 		t.Run("lifted by "+lifter, func(t *testing.T) {
 			w := newWorld(t)
 			w.anchor(shanghai, "second").CredentialTypes = []string{health}
@@ -33,7 +33,7 @@ func TestOnlyTheSoleIssuerLiftsASuspension(t *testing.T) {
 				Effective: issued + 1,
 			})
 			view := w.view()
-			got := must(verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q)).With(query.Active)
+			got := must(verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q)).With(query.StatusActive)
 			if got != want {
 				t.Errorf("after a valid event of %s, the status is %q, want %q", lifter, got, want)
 			}
@@ -50,7 +50,7 @@ func TestRecordAboveSuspendedVersion(t *testing.T) {
 	view := w.view()
 	record := verdict.Record{Name: must(identifier.ParseName(secondVersion))}
 	got := must(verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q))
-	if got.With(query.Active) != query.Unknown || got.Reason != verdict.VersionNotStated {
+	if got.With(query.StatusActive) != query.StatusUnknown || got.Reason != verdict.VersionNotStated {
 		t.Errorf("InForce(version 2) = %+v, want unknown because of version 1", got)
 	}
 }
@@ -63,8 +63,8 @@ func TestRecordOfUnlistedIssuerAboveRevokedVersion(t *testing.T) {
 	second := must(identifier.NewLicence(residence, unlisted, "20260001", 2)).Text()
 	record := verdict.Record{Name: must(identifier.ParseName(second))}
 	for later, want := range map[statuslog.Status]string{
-		statuslog.StatusRevoked:    query.Unknown,
-		statuslog.StatusSuperseded: query.Active,
+		statuslog.StatusRevoked:    query.StatusUnknown,
+		statuslog.StatusSuperseded: query.StatusActive,
 	} {
 		t.Run(later.String(), func(t *testing.T) {
 			w := newWorld(t)
@@ -78,7 +78,7 @@ func TestRecordOfUnlistedIssuerAboveRevokedVersion(t *testing.T) {
 			w.say(shanghai, police, 2, statuslog.Event{Subject: first, Status: later, Effective: issued + 1})
 
 			view := w.view()
-			got := must(verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q)).With(query.Active)
+			got := must(verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q)).With(query.StatusActive)
 			if got != want {
 				t.Errorf("version 2 after version 1 was valid and then %s = %q, want %q", later, got, want)
 			}
@@ -103,15 +103,15 @@ func TestStatusOfARecord(t *testing.T) {
 		want         string
 	}{
 		{"no event", police, false, steps(), ""},
-		{"stale data", police, false, stale, query.Unknown},
-		{"suspended", police, false, logged(police, statuslog.StatusSuspended), query.Suspended},
-		{"lapsed", police, false, logged(police, statuslog.StatusLapsed), query.Expired},
-		{"cancelled, stale", police, false, steps(stale, logged(police, statuslog.StatusCancelled)), query.Revoked},
-		{"revoked by one of two issuers", unlisted, false, logged(unlisted, statuslog.StatusRevoked), query.Unknown},
-		{"an issuer of the type is overdue", unlisted, false, policeOverdue, query.Unknown},
+		{"stale data", police, false, stale, query.StatusUnknown},
+		{"suspended", police, false, logged(police, statuslog.StatusSuspended), query.StatusSuspended},
+		{"lapsed", police, false, logged(police, statuslog.StatusLapsed), query.StatusExpired},
+		{"cancelled, stale", police, false, steps(stale, logged(police, statuslog.StatusCancelled)), query.StatusRevoked},
+		{"revoked by one of two issuers", unlisted, false, logged(unlisted, statuslog.StatusRevoked), query.StatusUnknown},
+		{"an issuer of the type is overdue", unlisted, false, policeOverdue, query.StatusUnknown},
 		{"an issuer of another type is overdue", unlisted, false, steps(policeOverdue, nobodyIssues), ""},
-		{"unlinked", police, true, steps(), query.Unknown},
-		{"unlinked, others issue the type", unlisted, true, steps(), query.Unknown},
+		{"unlinked", police, true, steps(), query.StatusUnknown},
+		{"unlinked, others issue the type", unlisted, true, steps(), query.StatusUnknown},
 		{"unlinked, nobody issues the type", unlisted, true, nobodyIssues, ""},
 	} {
 		t.Run(r.name, func(t *testing.T) {

@@ -65,7 +65,7 @@ func (l *Licence) Check() error {
 		return broken("identifier, localNumber, authority", "a number and its issuer")
 	case stated != "" && (l.Identifier == "" || identifier.Canonical(stated) != names[0]):
 		return broken("fields.certificateIdentifier", "the same as identifier")
-	case l.Status != query.Active && l.Status != query.Unknown && !query.NotInForce(l.Status):
+	case l.Status != query.StatusActive && l.Status != query.StatusUnknown && !query.IsNotInForce(l.Status):
 		return broken("status", "active, not-yet-valid, suspended, expired, revoked or unknown")
 	case len(l.Holders) == 0 ||
 		len(l.Holders) > MaxHolders ||

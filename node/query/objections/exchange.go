@@ -32,7 +32,7 @@ type progress struct {
 
 // readProgress accepts only a history that the states allow.
 func readProgress(body []byte) (p progress, ok bool) {
-	if len(body) > query.MaxBody || strictjson.Unmarshal(body, &p) != nil || len(p.Steps) == 0 {
+	if len(body) > query.MaxBodyBytes || strictjson.Unmarshal(body, &p) != nil || len(p.Steps) == 0 {
 		return p, false
 	}
 

@@ -101,7 +101,7 @@ func (h *handler) file(c *route.Call) error {
 		return err
 	}
 
-	if err := c.ReadJSON(h.TokenBodies, query.MaxBody, &claim); err != nil {
+	if err := c.ReadJSON(h.TokenBodies, query.MaxBodyBytes, &claim); err != nil {
 		return err
 	}
 
@@ -159,7 +159,7 @@ func (h *handler) decide(c *route.Call) error {
 		return route.Malformed("id", err)
 	}
 
-	if err := c.ReadJSON(h.TokenBodies, query.MaxBody, &d); err != nil {
+	if err := c.ReadJSON(h.TokenBodies, query.MaxBodyBytes, &d); err != nil {
 		return err
 	}
 

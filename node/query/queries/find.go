@@ -90,7 +90,7 @@ func (in *inquiry) findInDialect(
 	holder query.Holder,
 ) (all []query.Found, _ error) {
 	a, err := in.askDialect(ctx, s, query.Query{Operation: query.Search, Type: credentialType, Holder: holder})
-	if len(a.Found) == 0 && query.NotInForce(a.Status) {
+	if len(a.Found) == 0 && query.IsNotInForce(a.Status) {
 		return nil, errNotInForce
 	}
 

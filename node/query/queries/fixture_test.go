@@ -260,10 +260,10 @@ func (f *fixture) ReadNotes(read func(store.Reader) error) error {
 }
 
 const (
-	active      = query.Active
-	notYetValid = query.NotYetValid
-	suspended   = query.Suspended
-	expired     = query.Expired
-	revoked     = query.Revoked
-	unknown     = query.Unknown
+	active      = query.StatusActive
+	notYetValid = query.StatusNotYetValid
+	suspended   = query.StatusSuspended
+	expired     = query.StatusExpired
+	revoked     = query.StatusRevoked
+	unknown     = query.StatusUnknown
 )

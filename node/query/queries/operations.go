@@ -66,11 +66,11 @@ func (in *inquiry) fields(ctx context.Context, c loggedCredential) (query.Answer
 	}
 
 	status := c.With(a.Status)
-	if err == nil && status == query.Unknown && (c.Status == query.Unknown || query.NotInForce(a.Status)) {
+	if err == nil && status == query.StatusUnknown && (c.Status == query.StatusUnknown || query.IsNotInForce(a.Status)) {
 		err = errUnclear // existing clients see no status, and take fields for a credential in force
 	}
 
-	if err == nil && len(a.Fields) == 0 && !query.NotInForce(status) {
+	if err == nil && len(a.Fields) == 0 && !query.IsNotInForce(status) {
 		err = errStoreAnswer
 	}
 
@@ -104,7 +104,7 @@ func (in *inquiry) copy(ctx context.Context) (a query.Answer, err error) {
 		return a, errUntil
 	case c.barred():
 		return a, errNotInForce
-	case c.Status == query.Unknown:
+	case c.Status == query.StatusUnknown:
 		return a, errUnclear
 	}
 
@@ -169,9 +169,9 @@ func (in *inquiry) identity(ctx context.Context) (query.Answer, error) {
 			return query.CannotTell, "", nil
 		case err != nil:
 			return "", "", err
-		case c.record != nil && !query.NotInForce(a.Status):
+		case c.record != nil && !query.IsNotInForce(a.Status):
 			return c.record.HeldBy(in.q.Holder), "", nil
-		case query.NotInForce(a.Status):
+		case query.IsNotInForce(a.Status):
 			return query.CannotTell, "", nil
 		}
 
@@ -221,7 +221,7 @@ func (in *inquiry) bestMatch(
 			best.Status = status
 		}
 
-		if match == query.Same && !query.NotInForce(status) {
+		if match == query.Same && !query.IsNotInForce(status) {
 			break
 		}
 	}

@@ -73,7 +73,7 @@ func TestBothEndsCheckThePhoto(t *testing.T) {
 		ends := map[string]Answerer{"home": d.home, "requester": NewSender(requester, nil, careless)}
 		for end, answerer := range ends {
 			a := answerer.Ask(t.Context(), d.about(liveCode))
-			shown, err := a.Shown()
+			shown, err := a.ShownLicences()
 			if err != nil || len(shown) != 1 || shown[0].Status != active {
 				t.Fatalf("%s at the %s: Ask = %s, %v, want one licence in force", what, end, summary(a), err)
 			}

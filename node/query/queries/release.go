@@ -30,7 +30,7 @@ func (s *codeQuery) released(c loggedCredential) query.Shown {
 		AuthorityName: all[fieldIssuerName],
 		Status:        c.With(c.record.Status),
 	}
-	if l.Status == query.Unknown {
+	if l.Status == query.StatusUnknown {
 		l.Reason = string(c.Reason)
 	}
 
@@ -51,7 +51,7 @@ func (s *codeQuery) released(c loggedCredential) query.Shown {
 		l.Holder = maskedNames(c.record.Holders)
 	}
 
-	if l.Status != query.Active {
+	if l.Status != query.StatusActive {
 		return l
 	}
 

@@ -53,7 +53,7 @@ func (s *Sender) sendCode(ctx context.Context, q query.Query) (query.Answer, err
 	}
 
 	a := s.remote.Ask(ctx, q)
-	shown, err := a.Shown()
+	shown, err := a.ShownLicences()
 	if err != nil ||
 		slices.ContainsFunc(shown, func(l query.Shown) bool { return !speaksFor(v, q.Home, l.Type, l.Authority) }) {
 		s.cfg.Logger.Warn("refused the answer about a code", "home", q.Home)
@@ -167,7 +167,7 @@ func (s *codeQuery) resolve(ctx context.Context) (a query.Answer, err error) {
 	var body query.CodeAnswer
 	a.Outcome = query.Answered
 	s.concerns = open
-	if a.Match, open = s.matching(open); len(open) > query.MaxShown {
+	if a.Match, open = s.matching(open); len(open) > query.MaxShownLicences {
 		return a, errManyShown
 	} else if len(open) > 0 {
 		s.concerns = open
@@ -182,7 +182,7 @@ func (s *codeQuery) resolve(ctx context.Context) (a query.Answer, err error) {
 		return a, errStoreAnswer // err may quote the content
 	}
 
-	if _, err := a.Shown(); err != nil {
+	if _, err := a.ShownLicences(); err != nil {
 		return a, errStoreAnswer
 	}
 

@@ -137,7 +137,7 @@ func (d *codeFixture) Events(
 func (d *codeFixture) about(code string) query.Query {
 	id := strings.TrimPrefix(strings.Split(code, ".")[0], "https://")
 	q := query.Query{ID: query.NewID(), Time: d.now, From: shanghai, Home: guangdong, Authority: hall, Purpose: purpose}
-	return query.CodeRequest{Code: []byte(code), Pattern: id}.Query(q)
+	return query.CodeRequest{Code: []byte(code), Pattern: id}.ToQuery(q)
 }
 
 // wantShown checks the reason, match or outcome of the answer, and the status and masked name of
@@ -146,7 +146,7 @@ func (d *codeFixture) wantShown(what string, q query.Query, want string) []query
 	d.Helper()
 	a := d.home.Ask(d.Context(), q)
 	got := summary(a)
-	shown, err := a.Shown()
+	shown, err := a.ShownLicences()
 	for _, l := range shown {
 		got += " " + l.Status + ":" + l.Holder
 	}
@@ -207,7 +207,7 @@ func TestWhatTheResolverSays(t *testing.T) {
 func TestOnlyItsOwnCodeReachesAHome(t *testing.T) {
 	d := newCodeFixture(t)
 	noPurpose := d.about(liveCode)
-	asPrinted := query.CodeRequest{Code: []byte(liveCode), Pattern: "paper"}.Query(d.about(liveCode))
+	asPrinted := query.CodeRequest{Code: []byte(liveCode), Pattern: "paper"}.ToQuery(d.about(liveCode))
 	noPurpose.Purpose = ""
 	d.wantShown("a look-alike", d.about("https://app.example.net/Secret01"), "not-its-code")
 	d.wantShown("another pattern", asPrinted, "not-its-code")
@@ -478,7 +478,7 @@ func TestTenThousandGuessedCodes(t *testing.T) {
 	q.Authority = identifier.USCC(trusttest.AuthorityCode(shanghai, 8))
 	d.wantShown("another office", q, "same active:示**")
 
-	q = query.CodeRequest{Code: []byte(printedCode), Pattern: "paper"}.Query(q)
+	q = query.CodeRequest{Code: []byte(printedCode), Pattern: "paper"}.ToQuery(q)
 	for q.Holder.Name = "示例乙"; d.calls < defaultPerRequester+2+defaultPerPerson && !t.Failed(); {
 		d.wantShown("a guess at the holder of a paper", q, "different")
 	}

@@ -62,7 +62,7 @@ func (s *Sender) nameOf(code string) string {
 
 	if p := s.cfg.Registry.View().Provinces[s.cfg.Own]; p.Counts() && p.HasAuthority(code) {
 		for a := range p.List.Select(list.ByAuthority(code)).Anchors() {
-			if a.Authority == code && !a.HasRole(list.RoleCA) && query.IsName(a.Name) {
+			if a.Authority == code && !a.HasRole(list.RoleCA) && query.IsValidAuthorityName(a.Name) {
 				return a.Name
 			}
 		}

@@ -22,7 +22,7 @@ type loggedCredential struct {
 	lacking error            // why the adapter has not
 }
 
-func (c loggedCredential) barred() bool { return query.NotInForce(c.Status) }
+func (c loggedCredential) barred() bool { return query.IsNotInForce(c.Status) }
 
 // concern looks up a credential in the status log and adds it to the concerns.
 func (in *inquiry) concern(ctx context.Context, id string) error {

@@ -249,7 +249,7 @@ func (in *inquiry) askStore(ctx context.Context, c loggedCredential, q query.Que
 	case query.Compare:
 		a.Match = l.Compare(q.Holder, q.Fields)
 	case query.Copy:
-		if query.NotInForce(l.Status) {
+		if query.IsNotInForce(l.Status) {
 			return query.Answer{}, errNotInForce
 		} else if l.Identifier == "" { // no requester could check the copy
 			return query.Answer{}, errNoSuchCall
@@ -321,8 +321,8 @@ func (in *inquiry) shown(ctx context.Context, resolver *limitedStore, l *adapter
 			return loggedCredential{}, err
 		}
 
-		if l.Status == query.Active || query.NotInForce(a.Status) {
-			l.Status = cmp.Or(a.Status, query.Unknown) // some stores deny that a revoked licence exists
+		if l.Status == query.StatusActive || query.IsNotInForce(a.Status) {
+			l.Status = cmp.Or(a.Status, query.StatusUnknown) // some stores deny that a revoked licence exists
 		}
 	default:
 		name, _ := identifier.ParseName(l.Names()[0]) // checked
@@ -337,7 +337,7 @@ func (in *inquiry) shown(ctx context.Context, resolver *limitedStore, l *adapter
 			return loggedCredential{}, errStoreAnswer
 		}
 
-		if l.Status != query.Active && !query.NotInForce(kept.Status) {
+		if l.Status != query.StatusActive && !query.IsNotInForce(kept.Status) {
 			kept.Status = l.Status
 		}
 

@@ -162,7 +162,7 @@ func TestFieldsOfADialectBearOnEveryAnswer(t *testing.T) {
 	f.restart()
 	for field, status := range map[[2]string]string{
 		{"certificateExpiringDate", "2999-01-31"}: active,
-		{"certificateExpiringDate", "2020-01-31"}: query.Expired,
+		{"certificateExpiringDate", "2020-01-31"}: query.StatusExpired,
 	} {
 		f.store = func(q query.Query) query.Answer {
 			a := f.honest(q)

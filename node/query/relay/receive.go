@@ -27,23 +27,23 @@ func (c *Relay) Receive(ctx context.Context, request *query.Message) (*query.Mes
 		result = ReasonUnreachable
 	}
 
-	c.count(view, "received", request.From, result, err)
+	c.count(view, "received", request.Sender, result, err)
 	return reply, err
 }
 
 func (c *Relay) answer(ctx context.Context, view *registry.View, request *query.Message) (*query.Message, error) {
-	if request.To != c.cfg.Own {
-		return nil, trust.Refuse(trust.ForeignProvince, "query for %s at a node of %s", request.To, c.cfg.Own)
+	if request.Recipient != c.cfg.Own {
+		return nil, trust.Refuse(trust.ForeignProvince, "query for %s at a node of %s", request.Recipient, c.cfg.Own)
 	}
 
-	requester, own, err := c.lists(view, request.From, request.To)
+	requester, own, err := c.lists(view, request.Sender, request.Recipient)
 	switch { // Home has effects, so the keys for the answer are checked first
 	case err != nil:
 		return nil, err
-	case !c.cfg.Cipher.Listed(own):
+	case !c.cfg.Cipher.HasListedKeys(own):
 		return nil, errUnlisted
 	case requester.EncryptionKey == nil:
-		return nil, trust.Refuse(trust.Incomplete, "the trust list of %s has no encryption key", request.From)
+		return nil, trust.Refuse(trust.Incomplete, "the trust list of %s has no encryption key", request.Sender)
 	}
 
 	q, err := c.cfg.Cipher.OpenQuery(request, requester)

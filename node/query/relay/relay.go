@@ -121,7 +121,7 @@ func (c *Relay) Ask(ctx context.Context, q query.Query) query.Answer {
 	switch {
 	case err != nil:
 		return fail(query.TryLater, ReasonNoList, err)
-	case !c.cfg.Cipher.Listed(own):
+	case !c.cfg.Cipher.HasListedKeys(own):
 		return fail(query.NotProvided, ReasonNoOwnKey, errUnlisted)
 	case home.EncryptionKey == nil:
 		return fail(query.NotProvided, ReasonNoHomeKey, nil)

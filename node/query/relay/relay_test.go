@@ -66,13 +66,13 @@ func newWorld() *world {
 }
 
 func (w *world) SendQuery(ctx context.Context, m *query.Message, turn uint32) (*query.Message, error) {
-	if m.To == zj {
+	if m.Recipient == zj {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
 
 	w.turns = append(w.turns, turn)
-	return w.relays[m.To].Receive(ctx, m)
+	return w.relays[m.Recipient].Receive(ctx, m)
 }
 
 func (w *world) Ask(context.Context, query.Query) query.Answer {

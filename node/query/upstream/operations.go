@@ -111,12 +111,12 @@ func (s *Store) compare(ctx context.Context, q *query.Query) (a query.Answer) {
 	maps.Copy(claimed, q.Fields)
 	claimed[dialect.Identifier] = q.Identifier
 	if s.dialect == dialect.National {
-		if a = s.verify(ctx, q, claimed); a.Status == query.Active {
+		if a = s.verify(ctx, q, claimed); a.Status == query.StatusActive {
 			stored := s.queryInfo(ctx, q.Identifier)
 			a.Fields = stored.Fields
 			a.Status = cmp.Or(stored.Status, a.Status)
 			if stored.Outcome == query.TryLater {
-				a.Status = query.Unknown // the match stands: a failure would reveal it without counting the guess
+				a.Status = query.StatusUnknown // the match stands: a failure would reveal it without counting the guess
 			}
 		}
 	} else if a = s.info(ctx, q); a.Fields != nil {

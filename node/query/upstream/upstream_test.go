@@ -106,7 +106,7 @@ func TestRoundTrip(t *testing.T) {
 					t.Errorf("%s %s: %q, want %q", name, op, got, want[op])
 				}
 
-				if a.Status == query.Active && a.Fields == nil {
+				if a.Status == query.StatusActive && a.Fields == nil {
 					t.Errorf("%s %s: active without the fields that may contradict it", name, op)
 				}
 			}

@@ -63,9 +63,9 @@ type liveCode struct {
 // NewCode makes a live code. It returns a trust.Refusal for licences that the store lacks or that
 // have no holder in common.
 func (s *Store) NewCode(r CodeRequest) (Code, error) {
-	if len(r.Identifiers) == 0 || len(r.Identifiers) > maxShown || len(r.Start) > query.MaxText {
+	if len(r.Identifiers) == 0 || len(r.Identifiers) > maxShown || len(r.Start) > query.MaxTextChars {
 		return Code{}, trust.Refuse(trust.Malformed, "want 1 to %d identifiers, and a start of at most %d bytes",
-			maxShown, query.MaxText)
+			maxShown, query.MaxTextChars)
 	}
 
 	shown, err := s.show(r.Identifiers)
@@ -163,7 +163,7 @@ func (s answerer) Resolve(_ context.Context, r adapter.ResolveRequest) (adapter.
 
 func (s answerer) serveCode(w http.ResponseWriter, r *http.Request) {
 	var request CodeRequest
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, query.MaxBody))
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, query.MaxBodyBytes))
 	if err != nil || strictjson.Unmarshal(body, &request) != nil {
 		http.Error(w, "请求格式有误 want {start, identifiers}", http.StatusBadRequest)
 		return

@@ -130,12 +130,12 @@ func (r *record) holders() (all []query.Holder, _ error) {
 func (r *record) status() string {
 	switch r.Status {
 	case "ISSUED":
-		return query.Active
+		return query.StatusActive
 	case "ABOLISHED":
-		return query.Revoked
+		return query.StatusRevoked
 	case "DRAFT", "REGISTERED":
-		return query.NotYetValid
+		return query.StatusNotYetValid
 	}
 
-	return query.Unknown
+	return query.StatusUnknown
 }

@@ -141,13 +141,13 @@ func TestReceiptOfAHomeAnswer(t *testing.T) {
 		Query:    "q1",
 		Province: "310000",
 		Licences: []query.Shown{
-			{Type: "a", Status: query.Active},
-			{Type: "b", Status: query.Revoked},
-			{Type: "c", Status: query.Active},
+			{Type: "a", Status: query.StatusActive},
+			{Type: "b", Status: query.StatusRevoked},
+			{Type: "c", Status: query.StatusActive},
 		},
 	}})
 
-	want := &receipt.Home{Query: "q1", Types: map[string][]string{query.Active: {"a", "c"}, query.Revoked: {"b"}}}
+	want := &receipt.Home{Query: "q1", Types: map[string][]string{query.StatusActive: {"a", "c"}, query.StatusRevoked: {"b"}}}
 	if got.IssuedIn != "310000" || !reflect.DeepEqual(got.Home, want) {
 		t.Errorf("New = %+v from %s, want %+v from 310000", got.Home, got.IssuedIn, want)
 	}

@@ -232,10 +232,10 @@ func emitAnswer(c *cobra.Command, a api.Answer) error {
 		a.Outcome == query.NotProvided ||
 		a.Outcome == query.Malformed:
 		return cli.ResultError(cli.ExitCouldNotRun)
-	case a.Outcome == query.NotAllowed || a.Match == query.Different || query.NotInForce(a.Status):
+	case a.Outcome == query.NotAllowed || a.Match == query.Different || query.IsNotInForce(a.Status):
 		return cli.ResultError(cli.ExitRefused)
 	case a.Outcome != query.Answered ||
-		(a.Status != "" && a.Status != query.Active) ||
+		(a.Status != "" && a.Status != query.StatusActive) ||
 		(a.Match != "" && a.Match != query.Same):
 		return cli.ResultError(cli.ExitIndeterminate)
 	}
