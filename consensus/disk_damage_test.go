@@ -57,7 +57,7 @@ func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	<-m.ran
 	m.ran <- nil
 	synctest.Wait()
-	left := &stoppedNode{digest: m.digest(t), applied: m.View().Applied}
+	left := &stoppedNode{digest: m.digest(t), applied: m.View().AppliedIndex}
 	if !crashed {
 		c.stop(m)
 	}
@@ -216,7 +216,7 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 	defer r.Close()
 
 	deadline := time.Now().Add(time.Minute)
-	for m.View().Applied < left.applied && exit.Load() == 0 && time.Now().Before(deadline) {
+	for m.View().AppliedIndex < left.applied && exit.Load() == 0 && time.Now().Before(deadline) {
 		time.Sleep(20 * time.Millisecond)
 	}
 
@@ -241,7 +241,7 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 		t.Errorf("with %s %s reading gave %v, and the process did not end", path, what, err)
 	case digest.String() != left.digest:
 		t.Errorf("with %s %s the state is %s at %d, want %s at %d or a refusal",
-			path, what, digest, m.View().Applied, left.digest, left.applied)
+			path, what, digest, m.View().AppliedIndex, left.digest, left.applied)
 	}
 
 	return "unaffected"

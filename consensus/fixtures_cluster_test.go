@@ -268,7 +268,7 @@ func (c *cluster) settle() {
 		seen := map[uint64]bool{}
 		for _, m := range c.nodes {
 			if m.Registry != nil && !m.disconnected {
-				seen[m.View().Applied] = true
+				seen[m.View().AppliedIndex] = true
 			}
 		}
 
@@ -320,7 +320,7 @@ func (c *cluster) watch(m *node) {
 			changed := r.Changed()
 			d := r.ReadTx()
 			for _, p := range d.View.Provinces {
-				if p.Local && p.Head != nil {
+				if p.IsLocal && p.Head != nil {
 					c.mu.Lock()
 					c.heads[p.Head.Digest.String()] = p.Head
 					c.mu.Unlock()

@@ -130,14 +130,14 @@ func TestJoinPromoteRemove(t *testing.T) {
 		}
 
 		synctest.Wait() // for the head that follows the batch
-		before := next.View().Applied
+		before := next.View().AppliedIndex
 		wantCode(
 			t,
 			"Join(with a token that nobody made)",
 			next.Cluster().Join(t.Context(), trust.Digest{99}, NewMember{ID: "n8", Address: "n8:1"}),
 			trust.BadToken,
 		)
-		if after := next.View().Applied; after != before {
+		if after := next.View().AppliedIndex; after != before {
 			t.Errorf("that wrote entries %d to %d", before+1, after)
 		}
 

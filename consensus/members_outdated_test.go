@@ -24,8 +24,8 @@ func TestOutdatedNodeWaits(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		c.eventually("the list on the old node", func() bool { return old.View().UnreadFormat() == next })
-		at := old.View().Applied
+		c.eventually("the list on the old node", func() bool { return old.View().UnsupportedFormatVersion() == next })
+		at := old.View().AppliedIndex
 		err := old.PublishList(t.Context(), c.world.Provinces[own].NextList(nil).Raw)
 		if codeOf(err) != trust.NotReady {
 			t.Errorf("PublishList() on an outdated node = %v, want %s", err, trust.NotReady)
@@ -38,15 +38,15 @@ func TestOutdatedNodeWaits(t *testing.T) {
 		}
 
 		time.Sleep(time.Minute)
-		if got := old.View().Applied; got != at {
+		if got := old.View().AppliedIndex; got != at {
 			t.Errorf("the outdated node stands at entry %d, want %d: it does not know the rules for more", got, at)
 		}
 
 		age := old.View().NationalAge(consensustest.Start)
-		if newer.View().UnreadFormat() != 0 || old.core.Supervisor().Failure() != nil {
+		if newer.View().UnsupportedFormatVersion() != 0 || old.core.Supervisor().Failure() != nil {
 			t.Errorf(
 				"unread format %d on a newer node, the old one says %v and stopped for %v; want 0 and a node that runs",
-				newer.View().UnreadFormat(), age, old.core.Supervisor().Failure(),
+				newer.View().UnsupportedFormatVersion(), age, old.core.Supervisor().Failure(),
 			)
 		}
 

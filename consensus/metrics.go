@@ -131,7 +131,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	collectBacklog(emit, c.of.backlog.Status())
 	view := w.core.Source().View()
 	emit("national_forks", float64(len(view.Forks)))
-	emit("national_contested", bit(view.Contested))
+	emit("national_contested", bit(view.IsContested))
 	for _, p := range view.Provinces {
 		collectProvince(emit, view.National, p, w.cfg.Clock())
 		collectHeartbeats(emit, view, p)
@@ -158,7 +158,7 @@ func collectStatus(emit emitFunc, v *registry.View, p *registry.Province) {
 		emit("national_list_lag", float64(v.National.Sequence-min(held, v.National.Sequence)), string(p.Code))
 	}
 
-	if p.Code == v.Own && e.Status != national.Admitted {
+	if p.Code == v.LocalProvince && e.Status != national.Admitted {
 		emit("suspended_timestamp_seconds", float64(e.Since), string(e.Status), e.Reason)
 	}
 }
@@ -168,10 +168,10 @@ func collectHeartbeats(emit emitFunc, v *registry.View, p *registry.Province) {
 		return
 	}
 
-	emit("authorities_heartbeat_overdue", float64(len(v.Overdue(p))), string(p.Code))
-	if p.Code == v.Own {
+	emit("authorities_heartbeat_overdue", float64(len(v.OverdueHeartbeats(p))), string(p.Code))
+	if p.Code == v.LocalProvince {
 		for _, interval := range p.List.HeartbeatIntervals {
-			emit("authority_heartbeat_overdue", bit(v.Heartbeat(p, interval.Authority).Overdue), interval.Authority)
+			emit("authority_heartbeat_overdue", bit(v.HeartbeatState(p, interval.Authority).Overdue), interval.Authority)
 		}
 	}
 }
@@ -190,7 +190,7 @@ func (w *watcher) collectRaft(emit emitFunc) {
 	emit("raft_term", float64(node.Raft().CurrentTerm()))
 	emit("raft_last_index", float64(node.Raft().LastIndex()))
 	emit("raft_commit_index", float64(node.Raft().CommitIndex()))
-	emit("raft_applied_index", float64(w.core.Source().View().Applied))
+	emit("raft_applied_index", float64(w.core.Source().View().AppliedIndex))
 	last := node.Raft().LastContact()
 	if node.Leads() {
 		emit("raft_last_contact_seconds", 0)
@@ -257,7 +257,7 @@ func collectProvince(emit emitFunc, n *national.Document, p *registry.Province, 
 	if p.List != nil {
 		emit("list_number", float64(p.List.Number), code)
 		emit("anchors", float64(p.List.Counting), code)
-		if p.Local { // only its own operator can mend a list
+		if p.IsLocal { // only its own operator can mend a list
 			emit("anchors_refused", float64(len(p.List.NeedCorrection(n, trust.TimeOf(now)))), code)
 		}
 	}
@@ -265,6 +265,6 @@ func collectProvince(emit emitFunc, n *national.Document, p *registry.Province, 
 	emit("log_size", float64(p.Log.Size), code)
 	emit("log_ignored_leaves", float64(len(p.IgnoredLeaves)), code)
 	emit("equivocation", bit(p.Equivocation != nil), code)
-	emit("log_diverged", bit(p.Diverged), code)
-	emit("list_shrunk", bit(p.Shrunk != ""), code)
+	emit("log_diverged", bit(p.HasDiverged), code)
+	emit("list_shrunk", bit(p.DroppedEntries != ""), code)
 }

@@ -28,12 +28,12 @@ func TestCaughtUp(t *testing.T) {
 		c.disconnect(m)
 		time.Sleep(time.Minute)
 		if m.CaughtUp() {
-			t.Errorf("CaughtUp() = true without a leader, with %d applied", m.View().Applied)
+			t.Errorf("CaughtUp() = true without a leader, with %d applied", m.View().AppliedIndex)
 		}
 
 		c.join(m)
 		c.eventually("it to have caught up", m.CaughtUp)
-		if got := m.View().Applied; got < receipt.Index {
+		if got := m.View().AppliedIndex; got < receipt.Index {
 			t.Errorf("CaughtUp() = true with %d applied, want at least %d", got, receipt.Index)
 		}
 	})

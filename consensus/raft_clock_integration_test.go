@@ -105,7 +105,7 @@ func TestLeaderWithAWrongClock(t *testing.T) {
 
 				time.Sleep(time.Minute)
 				for _, m := range c.nodes {
-					newest := m.View().Newest
+					newest := m.View().LatestCommandTime
 					if newest > trust.TimeOf(time.Now()) || newest < trust.TimeOf(time.Now().Add(-time.Minute)) {
 						t.Errorf("%s holds %s as the latest time, now is %s",
 							m.cfg.NodeID, newest, trust.TimeOf(time.Now()))

@@ -72,7 +72,7 @@ func TestFutureTimeIsReset(t *testing.T) {
 		clock.jump(-8 * time.Hour)
 		time.Sleep(2 * time.Minute)
 		for _, m := range c.nodes {
-			if newest := m.View().Newest; newest > trust.TimeOf(time.Now()) {
+			if newest := m.View().LatestCommandTime; newest > trust.TimeOf(time.Now()) {
 				t.Errorf("%s holds %s as the latest time, now is %s", m.cfg.NodeID, newest, trust.TimeOf(time.Now()))
 			}
 		}
@@ -100,7 +100,7 @@ func TestTwoWrongClocksInTurn(t *testing.T) {
 		all[other.cfg.NodeID].jump(-8 * time.Hour)
 		all[m.cfg.NodeID].jump(8 * time.Hour)
 		c.push(2, "while the leader is wrong")
-		if newest := c.leader().View().Newest; newest > now() {
+		if newest := c.leader().View().LatestCommandTime; newest > now() {
 			t.Errorf("the latest time is %s, now is %s", newest, now())
 		}
 	})
@@ -122,9 +122,9 @@ func TestTimeOfAClockThatWasMoved(t *testing.T) {
 			}
 		}
 
-		if after := m.View(); after.Applied != before.Applied || after.Newest != before.Newest {
+		if after := m.View(); after.AppliedIndex != before.AppliedIndex || after.LatestCommandTime != before.LatestCommandTime {
 			t.Errorf("then entry %d says %s, want still entry %d with %s",
-				after.Applied, after.Newest, before.Applied, before.Newest)
+				after.AppliedIndex, after.LatestCommandTime, before.AppliedIndex, before.LatestCommandTime)
 		}
 	})
 }
@@ -202,19 +202,19 @@ func TestClusterBehindKeepsItsNewestTime(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		before := c.leader().View().Newest
+		before := c.leader().View().LatestCommandTime
 		clock.jump(-8 * time.Hour)
 		c.stop(c.leader()) // a new leader looks at the time at once
 		time.Sleep(10 * time.Second)
 		behind.Store(int64(8 * time.Hour))
 		time.Sleep(time.Minute)
-		if newest := c.leader().View().Newest; newest < before {
+		if newest := c.leader().View().LatestCommandTime; newest < before {
 			t.Errorf("the newest time is %s, want still %s", newest, before)
 		}
 
 		behind.Store(0) // the other provinces confirm the clock after all
 		time.Sleep(time.Minute)
-		if newest := c.leader().View().Newest; newest >= before {
+		if newest := c.leader().View().LatestCommandTime; newest >= before {
 			t.Errorf("the newest time is %s, want a reset", newest)
 		}
 	})

@@ -197,7 +197,7 @@ func TestMembersChangeInPartitions(t *testing.T) {
 
 		c.eventually("n5 to be a member for all", func() bool {
 			_, ok := old.member(t, "n5")
-			return ok && n5.View().Applied > 0
+			return ok && n5.View().AppliedIndex > 0
 		})
 
 		l.healed()

@@ -197,7 +197,7 @@ func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 			}
 		}
 
-		behind := leader.View().Applied
+		behind := leader.View().AppliedIndex
 		term := leader.core.Raft().CurrentTerm()
 		start := time.Now()
 		c.start(away)

@@ -208,7 +208,7 @@ func TestNoMajority(t *testing.T) {
 				before := s.lastShown()
 				s.part()
 				split := func() bool {
-					return !slices.ContainsFunc(s.nodes, func(n *node) bool { return n.View().Split == "" })
+					return !slices.ContainsFunc(s.nodes, func(n *node) bool { return n.View().SplitReason == "" })
 				}
 
 				s.eventually("every node to know of the split", split)
@@ -216,7 +216,7 @@ func TestNoMajority(t *testing.T) {
 					t.Errorf("%v stopped, want that nobody does without a majority", ids)
 				}
 
-				if text := s.nodes[0].View().Split; !strings.Contains(text, "a command PublishList") {
+				if text := s.nodes[0].View().SplitReason; !strings.Contains(text, "a command PublishList") {
 					t.Errorf("the split is told as %q, want the entry and the command", text)
 				}
 
@@ -248,7 +248,7 @@ func TestResync(t *testing.T) {
 				s.part()
 				s.eventually("the minority to stop", func() bool { return len(s.stopped()) == 1 })
 				n := s.nodes[0]
-				stood := n.core.Source().View().Applied
+				stood := n.core.Source().View().AppliedIndex
 				s.stop(n)
 				for _, other := range s.nodes[1:] {
 					if !forgotten {

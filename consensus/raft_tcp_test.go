@@ -115,7 +115,7 @@ func TestThreeNodesOverTCP(t *testing.T) {
 	newest := nodes[leaderOf(t, ctx, nodes)].ReadTx()
 	defer newest.Close()
 
-	if err := r.WaitApplied(ctx, newest.View.Applied); err != nil {
+	if err := r.WaitApplied(ctx, newest.View.AppliedIndex); err != nil {
 		t.Fatal(err)
 	}
 
@@ -224,7 +224,7 @@ func TestThreeNodesOverTLS(t *testing.T) {
 	}
 
 	d := nodes[leader].ReadTx()
-	applied := d.View.Applied
+	applied := d.View.AppliedIndex
 	d.Close()
 	for id, r := range nodes {
 		if err := r.WaitApplied(ctx, applied); err != nil {

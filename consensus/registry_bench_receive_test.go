@@ -119,18 +119,18 @@ func BenchmarkReceive(b *testing.B) {
 			const run = 100 // leaves, as many as the federation delivers at a time
 			for from := 0; from < len(p.Leaves); from += run {
 				piece := registry.Update{
-					Province: foreign,
-					Head:     u.Head,
-					List:     u.List,
-					From:     uint64(from),
-					Leaves:   p.Leaves[from:min(from+run, len(p.Leaves))],
+					Province:       foreign,
+					Head:           u.Head,
+					List:           u.List,
+					FirstLeafIndex: uint64(from),
+					Leaves:         p.Leaves[from:min(from+run, len(p.Leaves))],
 				}
 				if err := r.StageLeaves(ctx, piece); err != nil {
 					b.Fatal(err)
 				}
 			}
 
-			u.From = uint64(len(p.Leaves))
+			u.FirstLeafIndex = uint64(len(p.Leaves))
 			u.Leaves = nil
 			if err := r.AcceptUpdate(ctx, u); err != nil {
 				b.Fatal(err)

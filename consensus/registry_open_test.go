@@ -247,7 +247,7 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
 		m := c.leader()
-		before := m.View().Applied
+		before := m.View().AppliedIndex
 		command := consensustest.Must(state.Encode(&state.PrepareHead{Now: now()}))
 		command[1]++ // the version
 		_, err := m.core.Apply(t.Context(), command)
@@ -260,7 +260,7 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 		}
 
 		m.ran <- nil
-		if got := m.View().Applied; got > before+4 {
+		if got := m.View().AppliedIndex; got > before+4 {
 			t.Errorf("applied after the node stopped = %d, want what it was (%d)", got, before)
 		}
 

@@ -44,7 +44,7 @@ func (d *driver) acceptNational(t *rapid.T) {
 
 		c.Raws = [][]byte{d.world.Rival(func(l *national.List) { l.NextUpdate++ }).Raw}
 		d.propose(c, refused)
-		if !d.view().Contested {
+		if !d.view().IsContested {
 			t.Fatalf("a rival of national list %d was not noticed", d.view().National.Sequence)
 		}
 
@@ -140,7 +140,7 @@ func (d *driver) publishList(t *rapid.T) {
 		want = refused
 	default:
 		l = d.nextList(t, p, q.Log.Size)
-		if entry, _ := d.view().National.Province(p.Code); l.Epoch != entry.Epoch || d.view().Recovering != nil {
+		if entry, _ := d.view().National.Province(p.Code); l.Epoch != entry.Epoch || d.view().Recovery != nil {
 			want = refused
 		}
 	}
@@ -206,7 +206,7 @@ func (d *driver) appendBatches(t *rapid.T) {
 	p := d.world.Provinces[own]
 	c := &state.AppendBatches{Now: d.tick(t, 0)}
 	q := d.view().Provinces[own]
-	ready := q != nil && q.List != nil && d.view().Recovering == nil && !d.diverged()
+	ready := q != nil && q.List != nil && d.view().Recovery == nil && !d.diverged()
 	f := d.folds[own]
 	if f.last == nil {
 		f, _ = fold(d.known, nil, nil)
@@ -215,7 +215,7 @@ func (d *driver) appendBatches(t *rapid.T) {
 	size := uint64(len(d.now_.leaves[own]))
 	next := uint64(0)
 	if q != nil {
-		next = q.Log.End
+		next = q.Log.NextPosition
 	}
 
 	var positions []uint64
@@ -290,7 +290,7 @@ func (d *driver) diverged() bool {
 
 func (d *driver) prepareHead(t *rapid.T) {
 	want := refused
-	if v := d.view(); v.National != nil && v.Recovering == nil {
+	if v := d.view(); v.National != nil && v.Recovery == nil {
 		q := v.Provinces[own]
 		entry, _ := v.National.Province(own)
 		if q.List != nil && q.List.Epoch == entry.Epoch && d.pending(own) == nil && !d.diverged() {
@@ -333,7 +333,7 @@ func (d *driver) signHead(t *rapid.T) {
 
 	raw := consensustest.Must(head.SignPayload(payload, p.HeadKey()))
 	want := applied
-	if d.view().Recovering != nil {
+	if d.view().Recovery != nil {
 		want = refused
 	}
 

@@ -142,12 +142,12 @@ func (d *driver) acceptUpdate(t *rapid.T) {
 	}
 
 	c.Unverified = d.unverified(&l.List, c.From, c.Leaves)
-	if staged := d.stagedUnder(); staged != l.Digest && q.Staged.Size > 0 {
+	if staged := d.stagedUnder(); staged != l.Digest && q.StagedLog.Size > 0 {
 		// Leaves staged under another list would need a recheck, so they are dropped.
 		d.propose(&state.StageLeaves{Now: d.tick(t, 0), Province: foreign}, applied)
-	} else if q.Staged.Size > 0 {
+	} else if q.StagedLog.Size > 0 {
 		c.StagedList = staged
-		c.Basis.Size = max(q.Log.Size, min(q.Staged.Size, h.Log.Size))
+		c.Basis.Size = max(q.Log.Size, min(q.StagedLog.Size, h.Log.Size))
 	}
 
 	d.propose(c, want)
@@ -187,7 +187,7 @@ func (d *driver) stageLeaves(t *rapid.T) {
 	q := d.view().Provinces[foreign]
 	l := p.Lists[len(p.Lists)-1]
 	c := &state.StageLeaves{Now: d.tick(t, 0), Province: foreign, List: l.Digest, From: q.Log.Size}
-	if staged := q.Staged.Size; rapid.Bool().Draw(t, "go on") && staged > c.From {
+	if staged := q.StagedLog.Size; rapid.Bool().Draw(t, "go on") && staged > c.From {
 		c.From = staged
 	}
 
@@ -197,7 +197,7 @@ func (d *driver) stageLeaves(t *rapid.T) {
 			return
 		}
 
-		c.From = max(p.Tree.Size(), q.Log.Size, q.Staged.Size) + 1
+		c.From = max(p.Tree.Size(), q.Log.Size, q.StagedLog.Size) + 1
 		c.Leaves = p.Leaves[:1]
 		want = refused
 	} else if c.From < p.Tree.Size() {
@@ -211,8 +211,8 @@ func (d *driver) stageLeaves(t *rapid.T) {
 		t.Fatalf("staging changed the log of %s from %v to %v", foreign, before.Log, after.Log)
 	} else if end := c.From + uint64(len(c.Leaves)); reply.Outcome == state.Applied &&
 		len(c.Leaves) > 0 &&
-		after.Staged.Size < end {
-		t.Fatalf("leaves up to %d were staged, and %d are", end, after.Staged.Size)
+		after.StagedLog.Size < end {
+		t.Fatalf("leaves up to %d were staged, and %d are", end, after.StagedLog.Size)
 	}
 }
 
@@ -251,7 +251,7 @@ func (d *driver) unsettle(t *rapid.T) {
 	p := d.world.Provinces[own]
 	q := v.Provinces[own]
 	entry, _ := v.National.Province(own)
-	if v.Recovering != nil ||
+	if v.Recovery != nil ||
 		q.List == nil ||
 		q.List.Epoch != entry.Epoch ||
 		d.diverged() ||
@@ -291,7 +291,7 @@ func (d *driver) unsettle(t *rapid.T) {
 	f := consensustest.Must(fold(d.known, &q.List.Evaluated().List, leaves))
 	leaves = append(
 		leaves,
-		statuslog.Leaf{Position: q.Log.End, Recorded: at, Signed: d.someBatch(t, p, f.last)}.Marshal(),
+		statuslog.Leaf{Position: q.Log.NextPosition, Recorded: at, Signed: d.someBatch(t, p, f.last)}.Marshal(),
 	)
 	h.Issued = at
 	h.Log = national.LogState{Size: uint64(len(leaves)), Root: rootOf(leaves)}
@@ -300,7 +300,7 @@ func (d *driver) unsettle(t *rapid.T) {
 	d.lostLeaves = leaves
 	d.lostList = q.List.Raw()
 	d.propose(&state.StartRecovery{Now: d.tick(t, 0), Basis: d.basis(own), Head: lost.Raw}, applied)
-	if d.view().Recovering == nil {
+	if d.view().Recovery == nil {
 		t.Fatalf("head %d of the own province was shown, which the cluster lacks, and it is settled", lost.Sequence)
 	}
 
@@ -311,7 +311,7 @@ func (d *driver) unsettle(t *rapid.T) {
 // first.
 func (d *driver) takeBack(t *rapid.T) {
 	v := d.view()
-	if v.Recovering == nil || d.lost == nil {
+	if v.Recovery == nil || d.lost == nil {
 		return
 	}
 
@@ -347,7 +347,7 @@ func (d *driver) settleCluster(t *rapid.T) {
 
 	c := &state.FinishRecovery{Now: d.tick(t, 0), Basis: d.basis(own)}
 	want := applied
-	if u := v.Recovering; u != nil {
+	if u := v.Recovery; u != nil {
 		q := v.Provinces[own]
 		entry, _ := v.National.Province(own)
 		if d.lost != nil {
@@ -358,13 +358,13 @@ func (d *driver) settleCluster(t *rapid.T) {
 			}
 		}
 
-		if u.Stuck {
+		if u.NeedsNewEpoch {
 			want = refused
 		}
 	}
 
 	d.propose(c, want)
-	if want == applied && d.view().Recovering != nil {
+	if want == applied && d.view().Recovery != nil {
 		t.Fatal("the cluster was settled and is not")
 	}
 }

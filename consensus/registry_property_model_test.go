@@ -29,7 +29,7 @@ func beliefOf(t *rapid.T, r *bareReplica) belief {
 	defer d.Close()
 
 	b := belief{d.View, map[trust.Province][][]byte{}}
-	for _, code := range d.View.Codes() {
+	for _, code := range d.View.ProvinceCodes() {
 		p := d.View.Provinces[code]
 		leaves, err := r.Leaves(code, 0, p.Log.Size, 1<<30)
 		if err != nil || uint64(len(leaves)) != p.Log.Size {
@@ -46,8 +46,8 @@ func beliefOf(t *rapid.T, r *bareReplica) belief {
 func checkStep(t *rapid.T, before, after belief) {
 	a := before.view
 	b := after.view
-	if b.Newest < a.Newest || b.Applied <= a.Applied {
-		t.Fatalf("newest %s, applied %d after %s, %d: want both to rise", b.Newest, b.Applied, a.Newest, a.Applied)
+	if b.LatestCommandTime < a.LatestCommandTime || b.AppliedIndex <= a.AppliedIndex {
+		t.Fatalf("newest %s, applied %d after %s, %d: want both to rise", b.LatestCommandTime, b.AppliedIndex, a.LatestCommandTime, a.AppliedIndex)
 	}
 
 	if a.National != nil && (b.National == nil || b.National.Sequence < a.National.Sequence ||
@@ -55,7 +55,7 @@ func checkStep(t *rapid.T, before, after belief) {
 		t.Fatalf("the national list went from %d to another one that is not above it", a.National.Sequence)
 	}
 
-	for _, code := range a.Codes() {
+	for _, code := range a.ProvinceCodes() {
 		p := a.Provinces[code]
 		q := b.Provinces[code]
 		if q == nil {
@@ -73,7 +73,7 @@ func checkStep(t *rapid.T, before, after belief) {
 		}
 
 		kept := p.Log.Size
-		if p.Local && b.Recovering != nil { // unpublished leaves may leave the log
+		if p.IsLocal && b.Recovery != nil { // unpublished leaves may leave the log
 			kept = 0
 			if p.Head != nil && p.Head.Epoch == p.Entry.Epoch {
 				kept = p.Head.Log.Size
@@ -213,9 +213,9 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 	end := uint64(0)
 	for i, raw := range leaves {
 		leaf, err := statuslog.ReadLeaf(raw)
-		if err != nil || leaf.Position < end || leaf.Position >= p.Log.End {
+		if err != nil || leaf.Position < end || leaf.Position >= p.Log.NextPosition {
 			t.Fatalf("leaf %d of %s says position %d, want %d to below %d; %v",
-				i, p.Code, leaf.Position, end, p.Log.End, err)
+				i, p.Code, leaf.Position, end, p.Log.NextPosition, err)
 		}
 
 		end = leaf.Position + 1
@@ -260,7 +260,7 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 
 	for i, counts := range f.counts {
 		position := consensustest.Must(statuslog.ReadLeaf(leaves[i])).Position
-		if not := p.IgnoredLeaves.Has(position); not == counts {
+		if not := p.IgnoredLeaves.Contains(position); not == counts {
 			t.Fatalf("leaf %d of %s counts: %v, want %v", i, p.Code, !not, counts)
 		}
 	}

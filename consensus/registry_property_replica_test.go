@@ -120,7 +120,7 @@ func (r *bareReplica) restore(archive []byte) {
 	}
 }
 
-func (r *bareReplica) applied() uint64 { return r.core.Source().View().Applied }
+func (r *bareReplica) applied() uint64 { return r.core.Source().View().AppliedIndex }
 
 func (r *bareReplica) stateDigest() trust.Digest {
 	v, err := r.core.Store().View()
@@ -160,15 +160,15 @@ func differ(a, b *registry.View) string {
 	switch {
 	case (a.National == nil) != (b.National == nil) || (a.National != nil && a.National.Digest != b.National.Digest):
 		return "national list"
-	case a.Contested != b.Contested || a.Newest != b.Newest || a.Applied != b.Applied:
+	case a.IsContested != b.IsContested || a.LatestCommandTime != b.LatestCommandTime || a.AppliedIndex != b.AppliedIndex:
 		return "contested, newest or applied"
-	case !reflect.DeepEqual(a.Recovering, b.Recovering):
+	case !reflect.DeepEqual(a.Recovery, b.Recovery):
 		return "unsettled"
-	case !reflect.DeepEqual(a.Codes(), b.Codes()):
+	case !reflect.DeepEqual(a.ProvinceCodes(), b.ProvinceCodes()):
 		return "provinces"
 	}
 
-	for _, code := range a.Codes() {
+	for _, code := range a.ProvinceCodes() {
 		p := a.Provinces[code]
 		q := b.Provinces[code]
 		switch {

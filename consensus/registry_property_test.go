@@ -144,7 +144,7 @@ func (d *driver) propose(body any, want prediction) state.Reply {
 
 	l := &raft.Log{Index: d.index, Term: 1 + d.index/50, Type: raft.LogCommand, Data: data}
 	d.log = append(d.log, l)
-	settled := d.view().Recovering == nil
+	settled := d.view().Recovery == nil
 	reply, ok := d.a.apply([]*raft.Log{l})[d.index]
 	if !ok || reply.Index != d.index {
 		d.t.Fatalf("entry %d, a %T, got the reply %+v", d.index, body, reply)
@@ -164,7 +164,7 @@ func (d *driver) propose(body any, want prediction) state.Reply {
 	d.look()
 
 	// uses of the join tokens may be lost, so the start of a recovery ends them all
-	if settled && d.view().Recovering != nil {
+	if settled && d.view().Recovery != nil {
 		clear(d.tokens)
 	}
 
@@ -233,11 +233,11 @@ func (d *driver) newList(tx *ReadTx, raw []byte) (verified []uint64, n *state.Ne
 func (d *driver) look() {
 	after := beliefOf(d.t, d.a)
 	checkStep(d.t, d.now_, after)
-	if after.view.Newest != d.newest {
-		d.t.Fatalf("newest time %s, want %s", after.view.Newest, d.newest)
+	if after.view.LatestCommandTime != d.newest {
+		d.t.Fatalf("newest time %s, want %s", after.view.LatestCommandTime, d.newest)
 	}
 
-	for _, code := range after.view.Codes() {
+	for _, code := range after.view.ProvinceCodes() {
 		before := d.view().Provinces[code]
 		if p := after.view.Provinces[code]; p != before {
 			d.folds[code] = checkLog(d.t, d.known, d.a, p, after.leaves[code])

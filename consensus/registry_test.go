@@ -78,7 +78,7 @@ func TestWritesThroughAFollower(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if got := f.View().Applied; got < receipt.Index {
+		if got := f.View().AppliedIndex; got < receipt.Index {
 			t.Errorf("applied on the follower = %d, want at least %d, its own write", got, receipt.Index)
 		}
 

@@ -136,7 +136,7 @@ func onVerifier[Q any](method func(*accept.Verifier, context.Context, Q) (state.
 		case err != nil:
 			return state.Refusal(err)
 		case reply.Index == 0: // no entry was written, or several were
-			reply.Index = r.View().Applied
+			reply.Index = r.View().AppliedIndex
 		}
 
 		return reply, nil
@@ -169,7 +169,7 @@ type commitIndex struct {
 // that does.
 func readCommitIndex(ctx context.Context, r *Registry, _ commitIndex) (reply state.Reply, err error) {
 	if reply.Index, err = r.core.CommitIndex(ctx); err == nil {
-		reply.Index, err = r.core.Log().LastApplicable(reply.Index, r.View().Applied)
+		reply.Index, err = r.core.Log().LastApplicable(reply.Index, r.View().AppliedIndex)
 	}
 
 	return reply, err

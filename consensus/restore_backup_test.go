@@ -51,9 +51,9 @@ func TestBackupHoldsTheState(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			if view.Applied != label.Index || label.Province != consensustest.Own || label.Node != m.id {
+			if view.AppliedIndex != label.Index || label.Province != consensustest.Own || label.Node != m.id {
 				t.Errorf("InspectBackup() = %+v with a state at entry %d, want both at one entry, of %s by %s",
-					label, view.Applied, consensustest.Own, m.id)
+					label, view.AppliedIndex, consensustest.Own, m.id)
 			}
 		}
 

@@ -35,7 +35,7 @@ func TestRecoveryPastAnInventedNationalList(t *testing.T) {
 		}
 
 		recovering := *v
-		recovering.Recovering = new(registry.Recovering)
+		recovering.Recovery = new(registry.Recovery)
 		found := c.leader().leader.Recoverer.Evaluate(&recovering, heard)
 		if !strings.HasPrefix(found.Problem, "waiting for 330000") {
 			t.Errorf("Evaluate() = %+v, want to wait until the list arrives or an operator gives the province up",
@@ -60,7 +60,7 @@ func TestRecoveryWaitsForHeadsOfAReplacedKey(t *testing.T) {
 		heard := []HeadReport{{Province: foreign, Heads: [][]byte{consensustest.Must(lost.Sign(trusttest.NewKey()))}}}
 		recovering := *c.leader().View()
 		for _, without := range [][]trust.Province{nil, {foreign}} {
-			recovering.Recovering = &registry.Recovering{Without: without}
+			recovering.Recovery = &registry.Recovery{SkippedProvinces: without}
 			found := c.leader().leader.Recoverer.Evaluate(&recovering, heard)
 			if got, want := strings.Contains(found.Problem, "no longer listed"), without == nil; got != want {
 				t.Errorf("Evaluate() without %v = %+v, want to wait for the key: %v", without, found, want)
@@ -99,7 +99,7 @@ func TestRecoveryNamesLeavesThatAnEpochTruncated(t *testing.T) {
 				Province: foreign,
 				Heads:    [][]byte{consensustest.Must(old.Sign(trusttest.NewKey()))},
 			}}
-			v.Recovering = &registry.Recovering{Without: row.without}
+			v.Recovery = &registry.Recovery{SkippedProvinces: row.without}
 			found := c.leader().leader.Recoverer.Evaluate(&v, heard)
 			if strings.Contains(found.Problem, "has truncated published leaves") != row.want {
 				t.Errorf("Evaluate() of a head with %d leaves, without %v = %+v, want to wait: %v",
@@ -163,7 +163,7 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 			giveUp  trust.Province
 		}{{"waiting for 350000, 370000:", down}, {"waiting for 370000:", late}} {
 			c.eventually(step.awaited, func() bool {
-				u := c.leader().View().Recovering
+				u := c.leader().View().Recovery
 				return u != nil && strings.HasPrefix(u.Problem, step.awaited)
 			})
 
@@ -185,7 +185,7 @@ func TestRecoveryDoesNotCountALaggingPeer(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
 		v := *c.published().View()
-		v.Recovering = &registry.Recovering{}
+		v.Recovery = &registry.Recovery{}
 		s := leader.NewRecoverer(Config{Clock: time.Now}, nil, nil)
 		heard := []HeadReport{{Province: foreign, Lagging: true}}
 		if got := s.Evaluate(&v, heard).Problem; !strings.HasPrefix(got, "waiting for "+string(foreign)) {

@@ -57,23 +57,23 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 				}
 
 				d.eventually("that it says what helps", func() bool {
-					u := m.View().Recovering
+					u := m.View().Recovery
 					return u != nil && strings.Contains(u.Problem, "new epoch")
 				})
 
 				time.Sleep(time.Minute)
 				for _, n := range d.nodes {
-					if v := n.View(); v.Recovering == nil || v.Provinces[own].Head.Log != stands {
+					if v := n.View(); v.Recovery == nil || v.Provinces[own].Head.Log != stands {
 						t.Fatalf(
 							"after a minute %s is unsettled: %+v, with head %+v; want it to wait and to sign nothing",
-							n.id, v.Recovering, v.Provinces[own].Head.Head,
+							n.id, v.Recovery, v.Provinces[own].Head.Head,
 						)
 					}
 				}
 
 				d.newEpoch(own, stands)
 				d.eventually("that it names the loss", func() bool {
-					u := m.View().Recovering
+					u := m.View().Recovery
 					return u != nil && strings.Contains(u.Problem, "has truncated published leaves")
 				})
 
@@ -146,9 +146,9 @@ func TestRestoredFromBeforeAnEpoch(t *testing.T) {
 
 			d.awaitRecovery()
 			d.published()
-			if v := m.View().Provinces[own]; v.Diverged || v.Log.Size != 7 || len(v.IgnoredLeaves) > 0 {
+			if v := m.View().Provinces[own]; v.HasDiverged || v.Log.Size != 7 || len(v.IgnoredLeaves) > 0 {
 				t.Errorf("restored from %s: log %+v, diverged %v, not counting %v; want 7 leaves",
-					name, v.Log, v.Diverged, v.IgnoredLeaves)
+					name, v.Log, v.HasDiverged, v.IgnoredLeaves)
 			}
 
 			if r := d.push(8, "afterwards"); r.Leaf != 7 {

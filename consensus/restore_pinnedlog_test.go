@@ -51,9 +51,9 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 				m := d.leader()
 				stage := func(from uint64, leaves ...[]byte) error {
 					return d.follower().StageLeaves(t.Context(), registry.Update{
-						Province: own,
-						From:     from,
-						Leaves:   leaves,
+						Province:       own,
+						FirstLeafIndex: from,
+						Leaves:         leaves,
 					})
 				}
 
@@ -89,14 +89,14 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 
 				time.Sleep(time.Minute)
 				v := m.View()
-				if v.Recovering == nil ||
-					!strings.Contains(v.Recovering.Problem, "3 leaves that the national list pins") ||
-					v.Provinces[own].Diverged ||
+				if v.Recovery == nil ||
+					!strings.Contains(v.Recovery.Problem, "3 leaves that the national list pins") ||
+					v.Provinces[own].HasDiverged ||
 					v.Provinces[own].Log.Size != 1 ||
-					v.CheckLog(own, now()) == nil {
+					v.CheckLogComplete(own, now()) == nil {
 					t.Fatalf(
 						"after other leaves: recovering %+v with the log %+v, want it to wait for the pinned ones and to give no status",
-						v.Recovering,
+						v.Recovery,
 						v.Provinces[own].Log,
 					)
 				}
@@ -150,7 +150,7 @@ func TestEpochKeepsUnpublishedLeaves(t *testing.T) {
 		d.eventually("a leaf saved as unpublished", func() bool { return logOf(d.leader(), own).Size == 0 })
 		d.newEpoch(own, whole)
 		p := d.leader().View().Provinces[own]
-		if logOf(d.leader(), own) != whole || whole.Size != 1 || p.MissingLog != nil || p.Diverged {
+		if logOf(d.leader(), own) != whole || whole.Size != 1 || p.MissingLog != nil || p.HasDiverged {
 			t.Errorf("state in the new epoch = %+v, want the pinned log %+v", p, whole)
 		}
 	})

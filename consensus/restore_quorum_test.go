@@ -74,11 +74,11 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 
 	w.start("n3")
 	v := w.view("n3")
-	if v.Recovering == nil || !strings.Contains(v.Recovering.Why, "n1, n2") || !v.Recovering.NoOtherProvince {
-		t.Errorf("Recovering = %+v, want it to name n1, n2", v.Recovering)
+	if v.Recovery == nil || !strings.Contains(v.Recovery.Reason, "n1, n2") || !v.Recovery.NoOtherProvince {
+		t.Errorf("Recovering = %+v, want it to name n1, n2", v.Recovery)
 	}
 
-	w.until("n3 is settled", func() bool { return w.view("n3").Recovering == nil })
+	w.until("n3 is settled", func() bool { return w.view("n3").Recovery == nil })
 	if got := w.logSize("n3"); got != 3 {
 		t.Errorf("log size after the recovery = %d, want 3", got)
 	}
@@ -222,7 +222,7 @@ func TestInterruptedRecovery(t *testing.T) {
 	}
 
 	w.start("n3")
-	w.until("n3 is settled", func() bool { return w.view("n3").Recovering == nil })
+	w.until("n3 is settled", func() bool { return w.view("n3").Recovery == nil })
 	if got := w.logSize("n3"); got != 3 {
 		t.Errorf("log size after the second recovery = %d, want 3", got)
 	}

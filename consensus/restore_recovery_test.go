@@ -149,8 +149,8 @@ func (o *others) bring(r *Registry, u registry.Update) {
 	}
 
 	o.mu.Lock()
-	u.From = min(held.Log.Size, o.own.Head.Log.Size)
-	u.Leaves = o.leaves[u.From:o.own.Head.Log.Size]
+	u.FirstLeafIndex = min(held.Log.Size, o.own.Head.Log.Size)
+	u.Leaves = o.leaves[u.FirstLeafIndex:o.own.Head.Log.Size]
 	o.mu.Unlock()
 	_ = r.AcceptUpdate(context.Background(), u) // a rejected update is delivered again
 }
@@ -160,7 +160,7 @@ func (c *cluster) awaitRecovery() {
 	c.t.Helper()
 	c.eventually("a settled cluster", func() bool {
 		for _, m := range c.nodes {
-			if v := m.View(); v.Recovering != nil || v.Applied == 0 {
+			if v := m.View(); v.Recovery != nil || v.AppliedIndex == 0 {
 				return false
 			}
 		}
@@ -344,13 +344,13 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 		got := v.Provinces[consensustest.Own]
 		if got.Head.Sequence != was ||
 			got.Log.Size != 1 ||
-			v.Recovering == nil ||
-			!strings.Contains(v.Recovering.Problem, "waiting for "+string(foreign)) {
+			v.Recovery == nil ||
+			!strings.Contains(v.Recovery.Problem, "waiting for "+string(foreign)) {
 			t.Errorf(
 				"while unsettled the head is %d, the log %d, the problem %+v; want head %d, 1 leaf, and that nobody answered",
 				got.Head.Sequence,
 				got.Log.Size,
-				v.Recovering,
+				v.Recovery,
 				was,
 			)
 		}
@@ -387,9 +387,9 @@ func TestPeerShowsALostHead(t *testing.T) {
 		d.awaitRecovery()
 		m := d.leader()
 		err := m.AcceptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: flipped(lost.Raw)})
-		if err == nil || m.View().Recovering != nil {
+		if err == nil || m.View().Recovery != nil {
 			t.Errorf("AcceptUpdate(a forged own head) = %v, unsettled %+v; want a refusal and nothing else",
-				err, m.View().Recovering)
+				err, m.View().Recovery)
 		}
 
 		err = m.AcceptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: lost.Raw})
@@ -399,7 +399,7 @@ func TestPeerShowsALostHead(t *testing.T) {
 
 		d.settle()
 		for _, n := range d.nodes {
-			if u := n.View().Recovering; u == nil || !strings.Contains(u.Why, fmt.Sprint("head ", lost.Sequence)) {
+			if u := n.View().Recovery; u == nil || !strings.Contains(u.Reason, fmt.Sprint("head ", lost.Sequence)) {
 				t.Errorf("unsettled on %s = %+v, want because of head %d", n.id, u, lost.Sequence)
 			}
 		}
@@ -414,7 +414,7 @@ func TestPeerShowsALostHead(t *testing.T) {
 
 		e.nodes[0].cfg.Federation = nil
 		_ = e.leader().AcceptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: lost.Raw})
-		if e.leader().View().Recovering == nil {
+		if e.leader().View().Recovery == nil {
 			t.Fatal("a head that contradicts the own one leaves the cluster settled, want it unsettled")
 		}
 	})
@@ -453,16 +453,16 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 		world.serve(d)
 		m := d.leader()
 		d.eventually("that it is stuck", func() bool {
-			u := m.View().Recovering
-			return u != nil && u.Stuck
+			u := m.View().Recovery
+			return u != nil && u.NeedsNewEpoch
 		})
 
-		if u := m.View().Recovering; !strings.Contains(u.Problem, "new epoch") {
+		if u := m.View().Recovery; !strings.Contains(u.Problem, "new epoch") {
 			t.Errorf("problem = %q, want it to say that a new epoch helps", u.Problem)
 		}
 
 		time.Sleep(time.Minute)
-		if m.View().Recovering == nil {
+		if m.View().Recovery == nil {
 			t.Fatal("after a minute the conflict is settled, want it to stay")
 		}
 

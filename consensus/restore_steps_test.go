@@ -145,11 +145,11 @@ func stateLeft(t *testing.T, what string, c *cluster, m *node, disk *vfs.MemFS) 
 	}
 
 	switch size := v.Provinces[own].Log.Size; {
-	case size == 2 && v.Recovering == nil:
+	case size == 2 && v.Recovery == nil:
 		return "old"
-	case size == 1 && v.Recovering != nil:
+	case size == 1 && v.Recovery != nil:
 		return "restored"
 	}
 
-	return fmt.Sprintf("half of each: %d batches, unsettled: %v", v.Provinces[own].Log.Size, v.Recovering)
+	return fmt.Sprintf("half of each: %d batches, unsettled: %v", v.Provinces[own].Log.Size, v.Recovery)
 }

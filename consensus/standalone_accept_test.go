@@ -42,7 +42,7 @@ func TestALyingUpstreamChangesNothing(t *testing.T) {
 
 	w.check(r.StageLeaves(ctx, next))
 	wantStatus(t, r, "b", 0)
-	w.check(r.AcceptUpdate(ctx, registry.Update{Province: code, Head: next.Head, From: 2}))
+	w.check(r.AcceptUpdate(ctx, registry.Update{Province: code, Head: next.Head, FirstLeafIndex: 2}))
 	wantStatus(t, r, "b", statuslog.StatusRevoked)
 	if got := r.View().Age(code, start); got.Freshness != registry.Fresh {
 		t.Errorf("Age() = %+v, want fresh", got)
@@ -102,9 +102,9 @@ func TestContradictionsAreKept(t *testing.T) {
 				trust.Equivocation,
 			)
 			w.check(r.Close())
-			if v := w.open().View(); v.Provinces[code].Equivocation == nil || !v.Contested {
+			if v := w.open().View(); v.Provinces[code].Equivocation == nil || !v.IsContested {
 				t.Errorf("after a restart: equivocation %v, contested %t; want both",
-					v.Provinces[code].Equivocation, v.Contested)
+					v.Provinces[code].Equivocation, v.IsContested)
 			}
 		})
 	}
@@ -115,7 +115,7 @@ func TestNothingIsAcceptedUnderAnUnknownFormat(t *testing.T) {
 	w.NextNational(func(l *national.List) { l.Policy.FormatVersion = national.NewestFormat + 1 })
 	r := w.open()
 	w.wantRefusal("a head", r.AcceptUpdate(t.Context(), w.revoke("a")), trust.NotReady)
-	w.wantRefusal("the log", r.View().CheckLog(code, start), trust.NotReady)
+	w.wantRefusal("the log", r.View().CheckLogComplete(code, start), trust.NotReady)
 }
 
 func TestAWrongClockLeavesNoTrace(t *testing.T) {
@@ -123,7 +123,7 @@ func TestAWrongClockLeavesNoTrace(t *testing.T) {
 	w.ahead.Store(day)
 	r := w.open()
 	w.check(r.AcceptUpdate(t.Context(), w.revoke("a")))
-	if got := r.View().Newest; got != start {
+	if got := r.View().LatestCommandTime; got != start {
 		t.Errorf("with a clock that is a day ahead, Newest = %s, want %s", got, start)
 	}
 
@@ -132,7 +132,7 @@ func TestAWrongClockLeavesNoTrace(t *testing.T) {
 	w.wantRefusal("a head, with a clock that is a day behind", r.AcceptUpdate(t.Context(), next), trust.FromFuture)
 	w.check(r.Close())
 	r = w.open()
-	if got := r.View().Newest; got != start {
+	if got := r.View().LatestCommandTime; got != start {
 		t.Errorf("with a clock that is a day behind, Newest = %s, want %s, which shows the error", got, start)
 	}
 
@@ -147,7 +147,7 @@ func TestOneProvinceCannotAdvanceTheTime(t *testing.T) {
 	r := w.open()
 	h := w.p.NextHead(start+trust.Time(w.National().Policy.Skew), nil)
 	w.check(r.AcceptUpdate(t.Context(), registry.Update{Province: code, Head: h.Raw, List: w.p.Lists[0].Raw}))
-	if got := r.View().Newest; got != start {
+	if got := r.View().LatestCommandTime; got != start {
 		t.Errorf("Newest = %s, want %s", got, start)
 	}
 }

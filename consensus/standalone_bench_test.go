@@ -35,7 +35,7 @@ func BenchmarkAccept(b *testing.B) {
 			w.p.Append(start, w.p.Batch(w.p.Tree.Size()+1, events...))
 		}
 
-		u := registry.Update{Province: code, Head: w.p.NextHead(start, nil).Raw, From: from, Leaves: w.p.Leaves}
+		u := registry.Update{Province: code, Head: w.p.NextHead(start, nil).Raw, FirstLeafIndex: from, Leaves: w.p.Leaves}
 		b.StartTimer()
 		w.check(r.AcceptUpdate(b.Context(), u))
 

@@ -83,9 +83,9 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 				t.Errorf("TruncatedEvents() = %+v, want %+v", got, honest)
 			}
 
-			applied := r.View().Applied
+			applied := r.View().AppliedIndex
 			w.check(r.ImportTruncated(ctx, code, honest))
-			if r.View().Applied != applied {
+			if r.View().AppliedIndex != applied {
 				t.Error("an unchanged report is written again")
 			}
 		})

@@ -70,7 +70,7 @@ func thiefsAnchor(l *list.List) {
 func checkPinned(t *testing.T, m *node, last *head.Document) {
 	t.Helper()
 	p := m.View().Provinces[last.Province]
-	if !p.Counts() ||
+	if !p.HasUsableList() ||
 		p.Head.Digest != last.Digest ||
 		p.List.Digest != last.TrustList.Digest ||
 		logOf(m, p.Code) != last.Log ||
@@ -158,14 +158,14 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 				h.Epoch = 2
 				h.TrustList.Digest = first.Digest
 				accept(registry.Update{
-					Province: foreign,
-					Head:     consensustest.Must(h.Sign(consensustest.Key("new head"))),
-					List:     first.Raw,
-					From:     1,
+					Province:       foreign,
+					Head:           consensustest.Must(h.Sign(consensustest.Key("new head"))),
+					List:           first.Raw,
+					FirstLeafIndex: 1,
 				}, true)
-				if held := c.leader().View().Provinces[foreign]; !held.Counts() || held.Shrunk != "" {
+				if held := c.leader().View().Provinces[foreign]; !held.HasUsableList() || held.DroppedEntries != "" {
 					t.Errorf("the list of epoch 2 counts: %v, shrunk: %q, want true and nothing",
-						held.Counts(), held.Shrunk)
+						held.HasUsableList(), held.DroppedEntries)
 				}
 
 				checkStatus(t, c.leader(), foreign, "a", statuslog.StatusSuspended)
@@ -281,9 +281,9 @@ func TestPinnedHeadStartsNoRecovery(t *testing.T) {
 		world.serve(c)
 		m := c.leader()
 		time.Sleep(5 * time.Second)
-		if v := m.View(); v.Recovering != nil || logOf(m, own) != world.own.Head.Log {
+		if v := m.View(); v.Recovery != nil || logOf(m, own) != world.own.Head.Log {
 			t.Errorf("after a restart: recovering %+v with the log %+v, want no recovery and the pinned log",
-				v.Recovering, logOf(m, own))
+				v.Recovery, logOf(m, own))
 		}
 	})
 }
@@ -339,7 +339,7 @@ func TestRecoveryBesideAPinnedHead(t *testing.T) {
 		nextHead()
 		c.mustAccept(c.compromised(pin))
 		v := *c.leader().View()
-		v.Recovering = &registry.Recovering{}
+		v.Recovery = &registry.Recovery{}
 		found := leader.NewRecoverer(
 			Config{Clock: time.Now},
 			c.leader().core.Source(),

@@ -98,9 +98,9 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 		c.newEpoch(own, at[0])
 		c.settle()
 		for _, member := range c.nodes {
-			if log := member.View().Provinces[own].Log; log.Size != 5 || log.End != 5 {
+			if log := member.View().Provinces[own].Log; log.Size != 5 || log.NextPosition != 5 {
 				t.Errorf("log of %s after a third epoch = %d leaves up to position %d, want 5 up to 5",
-					member.id, log.Size, log.End)
+					member.id, log.Size, log.NextPosition)
 			}
 		}
 
@@ -149,13 +149,13 @@ func TestNewEpochWithAnotherLogStops(t *testing.T) {
 			t.Errorf("log = %+v, want it kept as %+v", got, before)
 		}
 
-		if !m.View().Provinces[own].Diverged {
+		if !m.View().Provinces[own].HasDiverged {
 			t.Error("Diverged of the own province = false, want true: operators have to see it")
 		}
 
 		// Another epoch that names the actual log resolves it.
 		c.newEpoch(own, before)
-		if m.View().Provinces[own].Diverged {
+		if m.View().Provinces[own].HasDiverged {
 			t.Error("Diverged after an epoch that names the own log = true, want false")
 		}
 

@@ -34,9 +34,9 @@ func (c *cluster) checkForks(when string, proofs int, contested bool) {
 	defer d.Close()
 
 	file := consensustest.Must(d.Evidence())
-	if len(file.Proofs) != proofs || d.View.Contested != contested {
+	if len(file.Proofs) != proofs || d.View.IsContested != contested {
 		c.t.Errorf("%s: %d proofs, contested %v, want %d and %v",
-			when, len(file.Proofs), d.View.Contested, proofs, contested)
+			when, len(file.Proofs), d.View.IsContested, proofs, contested)
 	}
 
 	for _, proof := range file.Proofs {

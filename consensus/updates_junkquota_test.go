@@ -105,8 +105,8 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 					t.Errorf("StageLeaves() = %q, want %q", got, test.want)
 				}
 
-				if v := m.View().Provinces[foreign]; v.Log.Size != many || v.Staged.Size != 0 {
-					t.Errorf("held %d leaves, staged up to %d; want %d and none", v.Log.Size, v.Staged.Size, many)
+				if v := m.View().Provinces[foreign]; v.Log.Size != many || v.StagedLog.Size != 0 {
+					t.Errorf("held %d leaves, staged up to %d; want %d and none", v.Log.Size, v.StagedLog.Size, many)
 				}
 
 				few := stretch(u, p, many, many+10)

@@ -38,7 +38,7 @@ func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 
 		checkEvents(t, m, foreign, event, 0)
 		got := m.View().Provinces[foreign].IgnoredLeaves
-		want := (registry.Uncounted{{Why: string(statuslog.NoKey)}})
+		want := (registry.IgnoredLeaves{{Reason: string(statuslog.NoKey)}})
 		if !slices.Equal(got, want) {
 			t.Errorf("IgnoredLeaves = %v, want %v", got, want)
 		}

@@ -328,7 +328,7 @@ func summary(v *registry.View) string {
 		return "nothing"
 	}
 
-	text := fmt.Sprintf("national %d %s contested %v", v.National.Sequence, v.National.Digest.Short(), v.Contested)
+	text := fmt.Sprintf("national %d %s contested %v", v.National.Sequence, v.National.Digest.Short(), v.IsContested)
 	p := v.Provinces[foreign]
 	if p.Head != nil {
 		text += fmt.Sprintf(" head %d.%d %s", p.Head.Epoch, p.Head.Sequence, p.Head.Digest.Short())
@@ -338,7 +338,7 @@ func summary(v *registry.View) string {
 		text += fmt.Sprintf(" list %d.%d %s", p.List.Epoch, p.List.Number, p.List.Digest.Short())
 	}
 
-	text += fmt.Sprintf(" log %d %s to %d shrunk %q", p.Log.Size, p.Log.Root.Short(), p.Log.End, p.Shrunk)
+	text += fmt.Sprintf(" log %d %s to %d shrunk %q", p.Log.Size, p.Log.Root.Short(), p.Log.NextPosition, p.DroppedEntries)
 	if e := p.Equivocation; e != nil {
 		text += fmt.Sprintf(" proof %s %s", e.A.Digest.Short(), e.B.Digest.Short())
 	}
@@ -375,7 +375,7 @@ func (m *model) check(from, to *modelState, d delivery, err error) {
 		}
 
 		same := is.Entry.Epoch == was.Entry.Epoch
-		if same && (is.Log.Size < was.Log.Size || is.Log.End < was.Log.End) {
+		if same && (is.Log.Size < was.Log.Size || is.Log.NextPosition < was.Log.NextPosition) {
 			fail("the log shrank within an epoch")
 		}
 

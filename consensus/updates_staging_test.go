@@ -23,12 +23,12 @@ func grow(p *consensustest.Province, n int) {
 
 // stretch is an update's leaves [from, to).
 func stretch(u registry.Update, p *consensustest.Province, from, to int) registry.Update {
-	u.From = uint64(from)
+	u.FirstLeafIndex = uint64(from)
 	u.Leaves = p.Leaves[from:to]
 	return u
 }
 
-func staged(m *node) registry.LogInfo { return m.View().Provinces[foreign].Staged }
+func staged(m *node) registry.LogInfo { return m.View().Provinces[foreign].StagedLog }
 
 // treeOf returns the tree of a log's first n leaves.
 func treeOf(p *consensustest.Province, n int) *statuslog.Tree {
@@ -120,9 +120,9 @@ func TestStagedLeavesStay(t *testing.T) {
 			checkEvents(t, next, foreign, consensustest.Revoked(handle), 1)
 		}
 
-		if v := next.View().Provinces[foreign]; v.Log.Size != 26 || v.Staged.Size != 0 || len(v.IgnoredLeaves) != 0 {
+		if v := next.View().Provinces[foreign]; v.Log.Size != 26 || v.StagedLog.Size != 0 || len(v.IgnoredLeaves) != 0 {
 			t.Errorf("log of %d leaves, %d staged, %d not counting; want 26, 0, 0",
-				v.Log.Size, v.Staged.Size, len(v.IgnoredLeaves))
+				v.Log.Size, v.StagedLog.Size, len(v.IgnoredLeaves))
 		}
 
 		c.checkEqual()
@@ -195,7 +195,7 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 
 				first := u
 				first.Head = lower.Raw
-				first.From = 21
+				first.FirstLeafIndex = 21
 				first.Leaves = nil
 				if err := m.AcceptUpdate(t.Context(), first); err != nil {
 					t.Fatal(err)
@@ -209,9 +209,9 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 				checkEvents(t, m, foreign, consensustest.Revoked("21"), 1)
 				checkEvents(t, m, foreign, consensustest.Revoked("22"), 0)
 				if recorded < 0 {
-					if v.Staged.Size != 0 {
+					if v.StagedLog.Size != 0 {
 						t.Errorf("staged = %d leaves, want none: they are older than the head that lacks them",
-							v.Staged.Size)
+							v.StagedLog.Size)
 					}
 
 					if got := codeOf(m.AcceptUpdate(t.Context(), stretch(u, p, 21, 31))); got != trust.Rollback {
@@ -222,8 +222,8 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 					return
 				}
 
-				if v.Staged.Size != 30 || v.Staged.Root != treeOf(p, 30).Root() {
-					t.Errorf("staged = %d leaves, want 30 with their root", v.Staged.Size)
+				if v.StagedLog.Size != 30 || v.StagedLog.Root != treeOf(p, 30).Root() {
+					t.Errorf("staged = %d leaves, want 30 with their root", v.StagedLog.Size)
 				}
 
 				if err := m.AcceptUpdate(t.Context(), stretch(u, p, 30, 31)); err != nil {

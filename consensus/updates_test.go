@@ -36,7 +36,7 @@ func now() trust.Time { return trust.TimeOf(time.Now()) }
 // update returns the update that the federation would deliver for p's last head.
 func update(p *consensustest.Province, l *list.Document, from uint64) registry.Update {
 	h := p.Heads[len(p.Heads)-1]
-	u := registry.Update{Province: p.Code, Head: h.Raw, From: from, Leaves: p.Leaves[from:h.Log.Size]}
+	u := registry.Update{Province: p.Code, Head: h.Raw, FirstLeafIndex: from, Leaves: p.Leaves[from:h.Log.Size]}
 	if l != nil {
 		u.List = l.Raw
 	}
@@ -245,7 +245,7 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 			"gap before the leaves",
 			trust.Incomplete,
 			func(_ *cluster, _ *consensustest.Province, u registry.Update) registry.Update {
-				u.From = 2
+				u.FirstLeafIndex = 2
 				return u
 			},
 		},

@@ -124,7 +124,7 @@ func (r *vectorReader) offer(in *vector.Input) error {
 	case in.Head != nil:
 		u := registry.Update{Province: in.Province, Head: in.Document(), List: in.TrustList, Leaves: in.Leaves}
 		if p := r.View().Provinces[in.Province]; p != nil {
-			u.From = p.Log.Size
+			u.FirstLeafIndex = p.Log.Size
 		}
 
 		return r.AcceptUpdate(ctx, u)
@@ -199,7 +199,7 @@ func (r *vectorReader) status(tx *state.ReadTx, q *vector.Status, validAt trust.
 }
 
 func (r *vectorReader) anchor(p *registry.Province, id string) vectorAnswer {
-	if p.Counts() {
+	if p.HasUsableList() {
 		e := p.List.Evaluated()
 		if slices.ContainsFunc(e.Anchors, func(a *list.Anchored) bool { return a.ID == id }) {
 			return vectorAnswer{Result: vector.Counts}

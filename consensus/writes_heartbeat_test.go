@@ -35,7 +35,7 @@ func TestHeadsFollowOverdueHeartbeats(t *testing.T) {
 				Province:   own,
 				Authority:  consensustest.Police,
 				Source:     "main",
-				Generation: o.View().Provinces[own].OwnHeartbeats[0].Generation,
+				Generation: o.View().Provinces[own].LocalHeartbeats[0].Generation,
 				Time:       trust.TimeOf(time.Now()),
 			}
 			o.want(

@@ -28,7 +28,7 @@ func TestDroppedListKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		is := func(m *node, want registry.Freshness, part registry.Part) {
+		is := func(m *node, want registry.Freshness, part registry.EvidencePart) {
 			t.Helper()
 			if err := m.Linearize(t.Context()); err != nil { // a restarted node vouches for nothing before that
 				t.Fatal(err)
@@ -39,7 +39,7 @@ func TestDroppedListKeys(t *testing.T) {
 				t.Errorf("the province is %s by its %s, want %s by %s", got.Freshness, got.Part, want, part)
 			}
 
-			if got := v.Provinces[foreign].Counts(); got != (want == registry.Fresh) {
+			if got := v.Provinces[foreign].HasUsableList(); got != (want == registry.Fresh) {
 				t.Errorf("Counts() = %v while it is %s", got, want)
 			}
 		}

@@ -27,7 +27,7 @@ func TestListThatEmptiesItselfIsShown(t *testing.T) {
 			}
 
 			c.checkEqual()
-			return c.leader().View().Provinces[foreign].Shrunk
+			return c.leader().View().Provinces[foreign].DroppedEntries
 		}
 
 		if got := accept(nil); got != "" {

@@ -264,7 +264,7 @@ func (c *catchUp) stage(ctx context.Context, exhausted <-chan struct{}) (registr
 			return c.update, errOtherLog
 		case run.end() == c.log.Size && run.bytes <= lastBytes:
 			last := c.update
-			last.From = run.from
+			last.FirstLeafIndex = run.from
 			last.Leaves = run.leaves
 			return last, nil
 		case run.bytes >= wire.LeavesBytes || run.end() == c.log.Size:
@@ -312,7 +312,7 @@ const (
 
 func (c *catchUp) stageRun(ctx context.Context, run leafRun) error {
 	piece := c.update
-	piece.From = run.from
+	piece.FirstLeafIndex = run.from
 	piece.Leaves = run.leaves
 	pauses := delay.Backoff(stageRetry, stageRetryMax)
 	for attempt := 0; ; attempt++ {

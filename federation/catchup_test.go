@@ -232,7 +232,7 @@ func TestCatchUpResumes(t *testing.T) {
 			t.Fatalf("result of a fetch from a source that stops = %v, %v, want retry", c.outcome, c.err)
 		}
 
-		staged := late.reg.View().Provinces[sh].Staged
+		staged := late.reg.View().Provinces[sh].StagedLog
 		if staged.Size < 8000 || staged.Size >= first {
 			t.Fatalf("staged after the first attempt = %d, want most of the %d that could be had", staged.Size, limit)
 		}
@@ -303,7 +303,7 @@ func TestStagedLeavesOfAnotherLogAreDroppedBehindAHead(t *testing.T) {
 		later(time.Second)
 		w.holds(zj, sh)
 		head := w.at[sh].reg.View().Provinces[sh].Head
-		other := registry.Update{Province: sh, Head: head.Raw, From: 10, Leaves: manyLeaves(100, 50)}
+		other := registry.Update{Province: sh, Head: head.Raw, FirstLeafIndex: 10, Leaves: manyLeaves(100, 50)}
 		if err := w.at[zj].reg.StageLeaves(t.Context(), other); err != nil {
 			t.Fatal(err)
 		}

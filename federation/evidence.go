@@ -41,7 +41,7 @@ func (f *fetcher) fetchProofs(ctx context.Context, source peer.ID, docs []*head.
 // first, because none is accepted after the proof.
 func (f *fetcher) wantsProof(doc *head.Document) bool {
 	entry, held := lookup(f.registry, doc.Province)
-	return entry != nil && held != nil && !held.Local && held.Equivocation == nil && held.Head != nil &&
+	return entry != nil && held != nil && !held.IsLocal && held.Equivocation == nil && held.Head != nil &&
 		held.Head.Epoch == doc.Epoch && entry.Epoch == doc.Epoch
 }
 

@@ -60,7 +60,7 @@ func (x *exchanger) summary(view *registry.View) wire.Summary {
 }
 
 func summarize(view *registry.View) wire.Summary {
-	s := wire.Summary{Reads: uint64(cmp.Or(view.Reads, national.NewestFormat)), Recovering: view.Recovering != nil}
+	s := wire.Summary{Reads: uint64(cmp.Or(view.MaxFormatVersion, national.NewestFormat)), Recovering: view.Recovery != nil}
 	if view.National != nil {
 		s.NationalSequence = view.National.Sequence
 		s.NationalDigest = view.National.Digest
@@ -70,7 +70,7 @@ func summarize(view *registry.View) wire.Summary {
 		s.Rivals = append(s.Rivals, fork.Rival)
 	}
 
-	for _, code := range view.Codes() {
+	for _, code := range view.ProvinceCodes() {
 		doc := view.Provinces[code].Head
 		if doc == nil || len(s.Provinces) == wire.MaxProvinces {
 			continue
@@ -109,7 +109,7 @@ func headsBeyond(view *registry.View, theirs *wire.Summary) [][]byte {
 		}
 	}
 
-	for _, code := range view.Codes() {
+	for _, code := range view.ProvinceCodes() {
 		held := view.Provinces[code]
 		if held.Head == nil {
 			continue

@@ -80,7 +80,7 @@ func newFakeRegistry(own trust.Province, pinned []byte) *fakeRegistry {
 func (r *fakeRegistry) empty(pinned *national.Document) {
 	r.pin = pinned.Digest
 	r.chain = make([][]byte, pinned.Sequence-1)
-	r.view = registry.New(registry.View{Own: r.own})
+	r.view = registry.NewView(registry.View{LocalProvince: r.own})
 }
 
 // setView replaces the view; the caller holds mu, or nobody else has the registry yet.
@@ -99,7 +99,7 @@ func (r *fakeRegistry) setView(
 		}
 
 		p.Entry = entry
-		p.Local = entry.Code == r.own
+		p.IsLocal = entry.Code == r.own
 		p.ListKeysRevoked = p.List != nil && p.List.Evaluated().CheckKeys(entry) != nil
 		next[entry.Code] = p
 		if r.trees[entry.Code] == nil {
@@ -107,12 +107,12 @@ func (r *fakeRegistry) setView(
 		}
 	}
 
-	r.view = registry.New(registry.View{
-		Own:       r.own,
-		National:  doc,
-		Forks:     r.forks,
-		Contested: contested,
-		Provinces: next,
+	r.view = registry.NewView(registry.View{
+		LocalProvince: r.own,
+		National:      doc,
+		Forks:         r.forks,
+		IsContested:   contested,
+		Provinces:     next,
 	})
 	close(r.changed)
 	r.changed = make(chan struct{})
@@ -124,7 +124,7 @@ func (r *fakeRegistry) change(p trust.Province, edit func(*registry.Province)) {
 	clone := *provinces[p]
 	edit(&clone)
 	provinces[p] = &clone
-	r.setView(r.view.National, provinces, r.view.Contested)
+	r.setView(r.view.National, provinces, r.view.IsContested)
 }
 
 func (r *fakeRegistry) View() *registry.View {
@@ -284,7 +284,7 @@ func (r *fakeRegistry) AcceptUpdate(ctx context.Context, u registry.Update) erro
 	if held.Head != nil {
 		if why, yes := head.Contradicts(held.Head, doc); yes {
 			r.change(u.Province, func(p *registry.Province) {
-				p.Equivocation = &registry.Evidence{A: held.Head, B: doc, Why: why}
+				p.Equivocation = &registry.Evidence{A: held.Head, B: doc, Reason: why}
 			})
 
 			return trust.Refuse(trust.Equivocation, "%s", why)
@@ -313,7 +313,7 @@ func (r *fakeRegistry) AcceptUpdate(ctx context.Context, u registry.Update) erro
 		return trust.Refuse(trust.DigestMismatch, "trust list")
 	}
 
-	run, err := r.run(u.Province, u.From, u.Leaves)
+	run, err := r.run(u.Province, u.FirstLeafIndex, u.Leaves)
 	if err != nil {
 		return err
 	}
@@ -337,7 +337,7 @@ func (r *fakeRegistry) AcceptUpdate(ctx context.Context, u registry.Update) erro
 		p.Head = doc
 		p.List = evaluated
 		p.Log = registry.LogInfo{Size: tree.Size(), Root: tree.Root()}
-		p.Staged = registry.LogInfo{}
+		p.StagedLog = registry.LogInfo{}
 	})
 
 	return nil
@@ -348,7 +348,7 @@ func (r *fakeRegistry) AcceptProof(_ context.Context, proof evidence.Proof) erro
 	defer r.mu.Unlock()
 
 	held := r.view.Provinces[proof.Province]
-	if held == nil || held.Local || held.Head == nil {
+	if held == nil || held.IsLocal || held.Head == nil {
 		return trust.Refuse(trust.Incomplete, "no head of %s", proof.Province)
 	}
 
@@ -360,10 +360,10 @@ func (r *fakeRegistry) AcceptProof(_ context.Context, proof evidence.Proof) erro
 	r.proved++
 	r.change(proof.Province, func(p *registry.Province) {
 		p.Equivocation = &registry.Evidence{
-			A:    must(head.Read(proof.A)),
-			B:    must(head.Read(proof.B)),
-			Fork: proof.Fork,
-			Why:  why,
+			A:      must(head.Read(proof.A)),
+			B:      must(head.Read(proof.B)),
+			Fork:   proof.Fork,
+			Reason: why,
 		}
 	})
 
@@ -416,7 +416,7 @@ func (r *fakeRegistry) StageLeaves(ctx context.Context, u registry.Update) error
 	if len(u.Leaves) == 0 {
 		delete(r.staged, u.Province)
 	} else {
-		run, err := r.run(u.Province, u.From, u.Leaves)
+		run, err := r.run(u.Province, u.FirstLeafIndex, u.Leaves)
 		if err != nil {
 			return err
 		}
@@ -436,10 +436,10 @@ func (r *fakeRegistry) StageLeaves(ctx context.Context, u registry.Update) error
 	}
 
 	r.change(u.Province, func(p *registry.Province) {
-		p.Staged = registry.LogInfo{}
+		p.StagedLog = registry.LogInfo{}
 		if staged := r.staged[u.Province]; len(staged) > 0 {
 			tree := r.stagedTr[u.Province]
-			p.Staged = registry.LogInfo{Size: tree.Size(), Root: tree.Root()}
+			p.StagedLog = registry.LogInfo{Size: tree.Size(), Root: tree.Root()}
 		}
 	})
 

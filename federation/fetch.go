@@ -59,7 +59,7 @@ const copyTimeout = 10 * time.Second
 // recorded as faulty, and the next is tried. Calls for one province must not overlap.
 func (f *fetcher) fetch(ctx context.Context, c *candidate) result {
 	if c.evidence {
-		return resultOf(f.accept(ctx, registry.Update{Province: c.doc.Province, Head: c.doc.Raw, Verified: c.verified}))
+		return resultOf(f.accept(ctx, registry.Update{Province: c.doc.Province, Head: c.doc.Raw, VerifiedHead: c.verified}))
 	}
 
 	entry, held := lookup(f.registry, c.doc.Province)
@@ -67,7 +67,7 @@ func (f *fetcher) fetch(ctx context.Context, c *candidate) result {
 		return resultOf(trust.Refuse(trust.UnknownProvince, "%s left the national list", c.doc.Province))
 	}
 
-	update := registry.Update{Province: entry.Code, Head: c.doc.Raw, Verified: c.verified}
+	update := registry.Update{Province: entry.Code, Head: c.doc.Raw, VerifiedHead: c.verified}
 	var err error
 	if update.List, err = f.missingList(ctx, c, entry, held); err != nil {
 		return resultOf(err)
@@ -246,7 +246,7 @@ func (e *fetchError) Error() string {
 // the attached leaves first.
 func (f *fetcher) fetchLeaves(ctx context.Context, c *candidate, update registry.Update, from uint64) error {
 	size := c.doc.Log.Size
-	update.From = from
+	update.FirstLeafIndex = from
 	if from == size {
 		return f.accept(ctx, update)
 	}
@@ -289,8 +289,8 @@ func beginning(held *registry.Province, from uint64) registry.LogInfo {
 	switch {
 	case held == nil || held.Log.Size != from:
 		return registry.LogInfo{Size: from}
-	case held.Staged.Size > from:
-		return held.Staged
+	case held.StagedLog.Size > from:
+		return held.StagedLog
 	}
 
 	return held.Log
@@ -306,7 +306,7 @@ func (f *fetcher) catchUp(
 ) error {
 	log := c.doc.Log
 	if held.Size >= log.Size { // everything is staged
-		update.From = log.Size
+		update.FirstLeafIndex = log.Size
 		return f.accept(ctx, update)
 	}
 

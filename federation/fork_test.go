@@ -191,7 +191,7 @@ func TestFalseProofsAreRefused(t *testing.T) {
 
 			w.at[zj].node.exchanger.fetcher.fetchProofs(t.Context(), w.at[gd].id, docs)
 			if e := w.at[zj].reg.View().Provinces[sh].Equivocation; e != nil {
-				t.Fatalf("%s: Equivocation = %v, want none", name, e.Why)
+				t.Fatalf("%s: Equivocation = %v, want none", name, e.Reason)
 			}
 		}
 

@@ -32,8 +32,8 @@ func TestQueryHeads(t *testing.T) {
 		})
 
 		view := *w.at[sh].reg.view
-		view.Recovering = &registry.Recovering{Why: "a test"}
-		w.at[sh].reg.view = registry.New(view)
+		view.Recovery = &registry.Recovery{Reason: "a test"}
+		w.at[sh].reg.view = registry.NewView(view)
 		w.at[sh].reg.mu.Unlock()
 
 		w.at[gd].reg.setLeading(false)

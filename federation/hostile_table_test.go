@@ -87,14 +87,14 @@ func resigned(raw []byte, edit func(*dsse.Envelope)) []byte {
 // fingerprint returns a digest of a view, excluding proofs of equivocation and the data of 310000 and 330000.
 func fingerprint(view *registry.View) trust.Digest {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d %s %v\n", view.National.Sequence, view.National.Digest, view.Contested)
-	for _, code := range view.Codes() {
+	fmt.Fprintf(&b, "%d %s %v\n", view.National.Sequence, view.National.Digest, view.IsContested)
+	for _, code := range view.ProvinceCodes() {
 		p := view.Provinces[code]
 		if code == sh || code == zj {
 			continue
 		}
 
-		fmt.Fprintf(&b, "%s %v %d %s", code, p.Local, p.Log.Size, p.Log.Root)
+		fmt.Fprintf(&b, "%s %v %d %s", code, p.IsLocal, p.Log.Size, p.Log.Root)
 		if p.Head != nil {
 			fmt.Fprintf(&b, " %d %s", p.Head.Sequence, p.Head.Digest)
 		}

@@ -17,7 +17,7 @@ const pinnedRetry = 3 * time.Second
 // the cluster has and no earlier call is still at work.
 func (f *fetcher) recoverPinned() {
 	view := f.registry.View()
-	own := view.Provinces[view.Own]
+	own := view.Provinces[view.LocalProvince]
 	if own == nil || own.MissingLog == nil || !f.pinning.CompareAndSwap(false, true) {
 		return
 	}
@@ -50,7 +50,7 @@ func (f *fetcher) fetchPinned(ctx context.Context, own *registry.Province) error
 	}
 
 	switch {
-	case errors.Is(err, errOtherLog) && own.Staged.Size > 0:
+	case errors.Is(err, errOtherLog) && own.StagedLog.Size > 0:
 		return f.registry.StageLeaves(ctx, job.update)
 	case err != nil || len(last.Leaves) == 0:
 		return err

@@ -75,7 +75,7 @@ func (p *pusher) target(code trust.Province) *target {
 
 // pushNew queues the own head for every target that has not been offered it.
 func (p *pusher) pushNew(view *registry.View) {
-	own := view.Provinces[view.Own]
+	own := view.Provinces[view.LocalProvince]
 	if own == nil || own.Head == nil {
 		return
 	}

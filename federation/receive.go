@@ -234,11 +234,11 @@ func (r *receiver) check(c *candidate) (isNew bool, err error) {
 
 	if entry.InCompromisedEpoch() { // its other heads prove neither a contradiction nor a loss
 		err := c.follow(nil, entry, trust.TimeOf(r.clock()), r.registry.View().National.Policy)
-		return held == nil || !held.Local, err
+		return held == nil || !held.IsLocal, err
 	}
 
 	r.report.saw(c.doc)
-	if held != nil && held.Local {
+	if held != nil && held.IsLocal {
 		return r.checkLocal(c, prev)
 	}
 
@@ -274,7 +274,7 @@ func (r *receiver) checkLocal(c *candidate, prev *head.Document) (isNew bool, er
 		}
 	}
 
-	if view := r.registry.View(); view.Recovering != nil {
+	if view := r.registry.View(); view.Recovery != nil {
 		if entry, _ := lookup(r.registry, c.doc.Province); entry != nil { // recovery accepts it like a foreign head
 			return true, c.follow(prev, entry, trust.TimeOf(r.clock()), view.National.List.Policy)
 		}

@@ -176,7 +176,7 @@ func TestRivalNationalListIsShown(t *testing.T) {
 		w.startAll()
 		later(2 * time.Minute)
 		for _, at := range w.order {
-			if !w.at[at].reg.View().Contested {
+			if !w.at[at].reg.View().IsContested {
 				t.Errorf("national list at %s is not contested", at)
 			}
 

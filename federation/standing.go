@@ -44,7 +44,7 @@ func (n *Node) Standing() (refusing, ahead []trust.Province) {
 // met records what the summary of another province says about the own head.
 func (p *pusher) met(code trust.Province, view *registry.View, theirs *wire.Summary) {
 	var line wire.ProvinceSummary
-	at := slices.IndexFunc(theirs.Provinces, func(s wire.ProvinceSummary) bool { return s.Province == view.Own })
+	at := slices.IndexFunc(theirs.Provinces, func(s wire.ProvinceSummary) bool { return s.Province == view.LocalProvince })
 	if at >= 0 {
 		line = theirs.Provinces[at]
 	}
@@ -56,7 +56,7 @@ func (p *pusher) met(code trust.Province, view *registry.View, theirs *wire.Summ
 	t.unreachable = false
 	p.mu.Unlock()
 
-	own := view.Provinces[view.Own]
+	own := view.Provinces[view.LocalProvince]
 	if at < 0 || own == nil || own.Head == nil {
 		return
 	}

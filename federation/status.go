@@ -79,7 +79,7 @@ func (n *Node) status(code trust.Province, held *registry.Province) (s ProvinceS
 
 	held = cmp.Or(held, new(registry.Province))
 	s.Province = code
-	s.Local = held.Local
+	s.Local = held.IsLocal
 	s.Age = -1
 	if held.Head != nil {
 		s.Epoch = held.Head.Epoch

@@ -270,7 +270,7 @@ func TestListExpiresAtNight(t *testing.T) {
 		later(time.Second)
 		w.at[sh].reg.setList(func(l *list.List) { l.NextUpdate = l.Issued.Add(time.Hour) })
 		position := uint64(0)
-		is := func(want registry.Freshness, part registry.Part) {
+		is := func(want registry.Freshness, part registry.EvidencePart) {
 			t.Helper()
 			for _, at := range []trust.Province{zj, gd} {
 				w.holds(at, sh)

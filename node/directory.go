@@ -50,9 +50,9 @@ func (d *directoryFollower) run(ctx context.Context) error {
 			return err
 		}
 
-		wasRecovering := reg.View().Recovering != nil
+		wasRecovering := reg.View().Recovery != nil
 		err = feature.Together(ctx, follower.Run, func(ctx context.Context) error {
-			return reg.Wait(ctx, func(v *registry.View) bool { return (v.Recovering != nil) != wasRecovering })
+			return reg.Wait(ctx, func(v *registry.View) bool { return (v.Recovery != nil) != wasRecovering })
 		})
 		if err != nil {
 			<-ctx.Done() // the node or its registry is stopping, and the registry reports why

@@ -220,7 +220,7 @@ func recoverCopy(ctx context.Context, from string, cfg replica.Config, how Recov
 // mark removes the lost members from the state and marks it as recovering.
 func (how RecoverOptions) mark(cfg replica.Config, core *replica.Replica, alone raft.Configuration) error {
 	b := core.Store().NewBatch()
-	replica.SetMembers(b, core.Source().View().Applied, raft.EncodeConfiguration(alone))
+	replica.SetMembers(b, core.Source().View().AppliedIndex, raft.EncodeConfiguration(alone))
 	err := core.Supervisor().Failure()
 	if err == nil {
 		err = state.MarkAlone(b, cfg.NodeID, how.Lost)
@@ -288,7 +288,7 @@ func trialRun(ctx context.Context, cfg replica.Config, offline raft.Transport) e
 		}
 
 		err := core.Barrier(ctx)
-		if err == nil && core.Source().View().Recovering == nil {
+		if err == nil && core.Source().View().Recovery == nil {
 			err = errors.New("the state is not marked as recovering")
 		}
 

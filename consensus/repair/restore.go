@@ -418,7 +418,7 @@ func rollback(current, next *registry.View) string {
 		return fmt.Sprintf("it would lower the national list below %d", current.National.Sequence)
 	}
 
-	for _, code := range current.Codes() {
+	for _, code := range current.ProvinceCodes() {
 		c := current.Provinces[code]
 		n := cmp.Or(next.Provinces[code], &registry.Province{})
 		switch {
@@ -430,7 +430,7 @@ func rollback(current, next *registry.View) string {
 				code, c.Head.Sequence, c.Head.Epoch)
 		case c.List != nil && (n.List == nil || (n.List.Epoch == c.List.Epoch && n.List.Number < c.List.Number)):
 			return fmt.Sprintf("it would lower the trust list of %s below version %d", code, c.List.Number)
-		case c.Local && n.Log.Size < c.Log.Size:
+		case c.IsLocal && n.Log.Size < c.Log.Size:
 			return fmt.Sprintf("it would drop leaves of the log of %s from %d on", code, n.Log.Size)
 		}
 	}

@@ -66,11 +66,11 @@ func (r *Registry) Run(ctx context.Context) error {
 
 	var auditing sync.WaitGroup
 	auditing.Go(func() { r.audit(ctx) })
-	for recorded := r.View().Applied; ctx.Err() == nil; {
+	for recorded := r.View().AppliedIndex; ctx.Err() == nil; {
 		select {
 		case <-ctx.Done():
 		case <-time.After(checksumEvery):
-			if applied := r.View().Applied; applied != recorded {
+			if applied := r.View().AppliedIndex; applied != recorded {
 				r.recordChecksums()
 				recorded = applied
 			}

@@ -217,8 +217,8 @@ func (r *Registry) publish() error {
 	}
 
 	view := r.machine.View()
-	view.Reads = r.cfg.Reads
-	view.Newest = min(view.Newest, newestHead(view))
+	view.MaxFormatVersion = r.cfg.Reads
+	view.LatestCommandTime = min(view.LatestCommandTime, newestHead(view))
 	if err := r.readings.Publish(view, v); err != nil {
 		r.cfg.Logger.Error("an old view of the state was not closed", "error", err)
 	}
@@ -229,7 +229,7 @@ func (r *Registry) publish() error {
 // show hides the state once the registry has stopped.
 func (r *Registry) show(v *registry.View) (own, published *registry.View) {
 	if r.running.Err() != nil {
-		v = registry.New(registry.View{})
+		v = registry.NewView(registry.View{})
 	}
 
 	return v, v

@@ -191,7 +191,9 @@ func (p *province) entriesBefore(b *store.Batch, authority string, e statuslog.E
 	}
 
 	ignoredLeaves := p.log.leafCount.ignoredLeaves
-	hidden := func(position uint64) bool { return ignoredLeaves.Has(position) && !ignoredLeaves.Why(position).Voids() }
+	hidden := func(position uint64) bool {
+		return ignoredLeaves.Contains(position) && !ignoredLeaves.Reason(position).Voids()
+	}
 	examined := 0
 	lower, upper := store.AuthorityEvents(p.code, uint8(e.Kind), e.Subject, authority)
 	err = b.Scan(lower, upper, func(key, _ []byte) error {
@@ -200,7 +202,7 @@ func (p *province) entriesBefore(b *store.Batch, authority string, e statuslog.E
 			return err
 		}
 
-		logged.Void = ignoredLeaves.Has(logged.Ref.Position)
+		logged.Void = ignoredLeaves.Contains(logged.Ref.Position)
 		matches := found && logged.Subject == e.Subject && logged.Authority == authority
 		if matches && (!logged.Void || logged.CanBeVoid()) {
 			entries = append(entries, logged)
@@ -260,7 +262,7 @@ func (p *province) historyOf(b *store.Batch, authority string, events []statuslo
 	for _, e := range events {
 		lower, upper := store.AuthorityEvents(p.code, uint8(e.Kind), e.Subject, authority)
 		err := b.ScanBack(lower, upper, func(key, _ []byte) error {
-			last, ok, err := readEvent(b, p.code, key, p.log.leafCount.ignoredLeaves.Has)
+			last, ok, err := readEvent(b, p.code, key, p.log.leafCount.ignoredLeaves.Contains)
 			if !ok || last.Subject != e.Subject || last.Authority != authority {
 				return err
 			}

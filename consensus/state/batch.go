@@ -126,7 +126,7 @@ func (p *province) checkCRLs(b *store.Batch, s *statuslog.SignedBatch) error {
 
 		before, known := last[next.Subject]
 		if !known {
-			logged, err := lastCRL(b, p.code, next.Subject, p.log.leafCount.ignoredLeaves.Has)
+			logged, err := lastCRL(b, p.code, next.Subject, p.log.leafCount.ignoredLeaves.Contains)
 			if err != nil {
 				return err
 			}

@@ -244,7 +244,7 @@ func (s *resumption) sameReasons(c *Counted) (bool, error) {
 		func(index uint64, k *leafMetadata) error {
 			k.Verified = k.Verified || s.verified[index]
 			why, err := t.next(k)
-			if err == nil && why != uncounted.Why(k.Position) {
+			if err == nil && why != uncounted.Reason(k.Position) {
 				return errEnough
 			}
 
@@ -261,9 +261,9 @@ func (s *resumption) sameReasons(c *Counted) (bool, error) {
 // unsettled returns the positions of the uncounted leaves that must be read to judge them under
 // another list. Before the first difference, a leaf that failed on its key's span or on its number
 // fails again, so the leaves of an earlier theft are not read.
-func unsettled(uncounted registry.Uncounted, difference uint64) (positions []uint64) {
+func unsettled(uncounted registry.IgnoredLeaves, difference uint64) (positions []uint64) {
 	for _, leaf := range uncounted {
-		why := statuslog.Why(leaf.Why)
+		why := statuslog.Why(leaf.Reason)
 		failsAgain := why == statuslog.OutsideSpan || why == statuslog.NumberNotAbove
 		if !failsAgain || leaf.Position >= difference {
 			positions = append(positions, leaf.Position)

@@ -178,8 +178,8 @@ func (m *Machine) summary(c canon) canon {
 	if u := m.recovery.status; u == nil {
 		c = c.flag(false)
 	} else {
-		c = c.flag(true).time(u.Since).flag(u.NoOtherProvince).flag(u.Stuck)
-		for _, code := range u.Without {
+		c = c.flag(true).time(u.StartedAt).flag(u.NoOtherProvince).flag(u.NeedsNewEpoch)
+		for _, code := range u.SkippedProvinces {
 			c = c.text(string(code))
 		}
 	}

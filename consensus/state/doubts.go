@@ -34,7 +34,7 @@ func CountDoubts(v *store.View, p *registry.Province, stop func() error) (n int,
 	}
 
 	for _, u := range p.IgnoredLeaves {
-		if !statuslog.Why(u.Why).Voids() {
+		if !statuslog.Why(u.Reason).Voids() {
 			continue
 		}
 

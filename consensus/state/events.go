@@ -35,7 +35,7 @@ func Events(
 
 	if kind == statuslog.KindCRL {
 		return lastCRL(v, p.Code, subject, func(position uint64) bool {
-			return hidden(p, position) || p.IgnoredLeaves.Has(position)
+			return hidden(p, position) || p.IgnoredLeaves.Contains(position)
 		})
 	}
 
@@ -184,14 +184,14 @@ func visibleEvent(r store.Reader, p *registry.Province, key []byte) (e statuslog
 		return e, false, err
 	}
 
-	e.Void = p.IgnoredLeaves.Has(e.Ref.Position) // rule L10 of docs/spec.md
+	e.Void = p.IgnoredLeaves.Contains(e.Ref.Position) // rule L10 of docs/spec.md
 	return e, !e.Void || e.CanBeVoid(), nil
 }
 
 // hidden reports whether the leaf at a position is staged or has never counted.
 func hidden(p *registry.Province, position uint64) bool {
-	why := p.IgnoredLeaves.Why(position)
-	return position >= p.Log.End || (why != statuslog.Counts && !why.Voids())
+	why := p.IgnoredLeaves.Reason(position)
+	return position >= p.Log.NextPosition || (why != statuslog.Counts && !why.Voids())
 }
 
 // eventKeys calls f with the index and key of each event of a leaf. The keys are nearly sorted,

@@ -58,7 +58,7 @@ func (e *proof) read() (*registry.Evidence, error) {
 	}
 
 	why, err := evidence.Contradiction(a, b, e.Fork.value())
-	return &registry.Evidence{A: a, B: b, Fork: e.Fork.value(), Why: why}, err
+	return &registry.Evidence{A: a, B: b, Fork: e.Fork.value(), Reason: why}, err
 }
 
 func contradicts(a, b *head.Document) (why string, yes bool) {

@@ -26,10 +26,10 @@ type RecordHeartbeat struct {
 // heartbeats has the issuer heartbeats of the own province's authorities. The digest of decisions
 // covers them through the heads.
 type heartbeats struct {
-	facts     *Facts                   // of the trust list that times belongs to; nil: none
-	uncounted Digest                   // leafCount.sum under that list
-	times     []registry.OwnHeartbeats // one for each heartbeat interval. Views share it, so it is never modified
-	lost      bool                     // the current entry may have removed batches from the log
+	facts     *Facts                     // of the trust list that times belongs to; nil: none
+	uncounted Digest                     // leafCount.sum under that list
+	times     []registry.LocalHeartbeats // one for each heartbeat interval. Views share it, so it is never modified
+	lost      bool                       // the current entry may have removed batches from the log
 }
 
 // heartbeatRecord is the stored form of registry.OwnHeartbeats.
@@ -48,14 +48,14 @@ type sourceRecord struct {
 	First, Latest trust.Time
 }
 
-func (r *heartbeatRecord) heartbeats() registry.OwnHeartbeats {
-	own := registry.OwnHeartbeats{
+func (r *heartbeatRecord) heartbeats() registry.LocalHeartbeats {
+	own := registry.LocalHeartbeats{
 		HeartbeatTimes: head.HeartbeatTimes{First: r.First, Latest: r.Latest},
 		Generation:     r.Generation,
 	}
 	for _, s := range r.Sources {
 		times := head.HeartbeatTimes{First: s.First, Latest: s.Latest}
-		own.Sources = append(own.Sources, registry.Source{Name: s.Name, Instance: s.Instance, HeartbeatTimes: times})
+		own.Sources = append(own.Sources, registry.HeartbeatSource{Name: s.Name, Instance: s.Instance, HeartbeatTimes: times})
 	}
 
 	return own
@@ -63,7 +63,7 @@ func (r *heartbeatRecord) heartbeats() registry.OwnHeartbeats {
 
 func heartbeatKey(authority string) []byte { return store.MetaKey("heartbeat/" + authority) }
 
-func putHeartbeats(b *store.Batch, authority string, own registry.OwnHeartbeats) {
+func putHeartbeats(b *store.Batch, authority string, own registry.LocalHeartbeats) {
 	record := heartbeatRecord{First: own.First, Latest: own.Latest, Generation: own.Generation}
 	for _, s := range own.Sources {
 		stored := sourceRecord{Name: s.Name, Instance: s.Instance, First: s.First, Latest: s.Latest}
@@ -74,7 +74,7 @@ func putHeartbeats(b *store.Batch, authority string, own registry.OwnHeartbeats)
 }
 
 // setSources replaces an authority's sources, and derives its times from theirs.
-func setSources(own *registry.OwnHeartbeats, sources []registry.Source) {
+func setSources(own *registry.LocalHeartbeats, sources []registry.HeartbeatSource) {
 	own.Sources = sources
 	own.Latest = 0
 	for i, s := range sources {
@@ -88,7 +88,7 @@ func setSources(own *registry.OwnHeartbeats, sources []registry.Source) {
 
 // forgetTimes applies forget to the times of an authority and of each source. The sources stay, so
 // the authority is overdue until each that has lost its time reports again.
-func forgetTimes(own *registry.OwnHeartbeats, forget func(*head.HeartbeatTimes)) {
+func forgetTimes(own *registry.LocalHeartbeats, forget func(*head.HeartbeatTimes)) {
 	sources := slices.Clone(own.Sources)
 	for i := range sources {
 		forget(&sources[i].HeartbeatTimes)
@@ -160,9 +160,9 @@ func (m *Machine) recordHeartbeat(b *store.Batch, c *RecordHeartbeat) error {
 }
 
 // applyTo returns the authority's sources after the heartbeat. It may modify its argument.
-func (c *RecordHeartbeat) applyTo(r store.Reader, sources []registry.Source) ([]registry.Source, error) {
+func (c *RecordHeartbeat) applyTo(r store.Reader, sources []registry.HeartbeatSource) ([]registry.HeartbeatSource, error) {
 	hb := &c.Heartbeat
-	i, known := slices.BinarySearchFunc(sources, hb.Source, func(s registry.Source, name string) int {
+	i, known := slices.BinarySearchFunc(sources, hb.Source, func(s registry.HeartbeatSource, name string) int {
 		return strings.Compare(s.Name, name)
 	})
 
@@ -182,7 +182,7 @@ func (c *RecordHeartbeat) applyTo(r store.Reader, sources []registry.Source) ([]
 		return nil, trust.Refuse(trust.TooLarge,
 			"an authority may have at most %d sources; retire one with `hutong issuer retire`", statuslog.MaxSources)
 	case !known:
-		sources = slices.Insert(sources, i, registry.Source{Name: hb.Source})
+		sources = slices.Insert(sources, i, registry.HeartbeatSource{Name: hb.Source})
 	}
 
 	// A replacement keeps the times, so it has the rest of the interval for its first load.
@@ -199,7 +199,7 @@ func (c *RecordHeartbeat) applyTo(r store.Reader, sources []registry.Source) ([]
 }
 
 // advance moves the times of a source as far as the heartbeat shows the log to be complete.
-func (c *RecordHeartbeat) advance(r store.Reader, s *registry.Source) error {
+func (c *RecordHeartbeat) advance(r store.Reader, s *registry.HeartbeatSource) error {
 	latest := min(c.Heartbeat.Time, c.Now)
 	proposals, err := Proposals(r, c.Heartbeat.Authority)
 	if err != nil {
@@ -299,7 +299,7 @@ func (p *province) followHeartbeats(b *store.Batch, now trust.Time) error {
 		}
 	}
 
-	before := map[string]registry.OwnHeartbeats{}
+	before := map[string]registry.LocalHeartbeats{}
 	for i, interval := range old.intervals() {
 		before[interval.Authority] = old.times[i]
 	}

@@ -37,7 +37,7 @@ func (r *replicas) setInterval(interval uint32) {
 func (r *replicas) own() *registry.Province { return r.all[0].View().Provinces[consensustest.Own] }
 
 func (r *replicas) heartbeat(authority string) registry.HeartbeatState {
-	return r.all[0].View().Heartbeat(r.own(), authority)
+	return r.all[0].View().HeartbeatState(r.own(), authority)
 }
 
 // heartbeatCommand returns a good issuer heartbeat.
@@ -50,11 +50,11 @@ func (r *replicas) heartbeatCommand(authority string, at trust.Time) *RecordHear
 			Authority: authority,
 			Source:    "main",
 			Time:      at,
-			Batch:     r.own().LastBatches[authority],
+			Batch:     r.own().LastBatchNumbers[authority],
 		},
 	}
 	if i, hasInterval := r.own().List.HeartbeatIndex(authority); hasInterval {
-		c.Heartbeat.Generation = r.own().OwnHeartbeats[i].Generation
+		c.Heartbeat.Generation = r.own().LocalHeartbeats[i].Generation
 	}
 
 	if authority == police {
@@ -68,8 +68,8 @@ func (r *replicas) heartbeatCommand(authority string, at trust.Time) *RecordHear
 func (r *replicas) checkReload() {
 	r.t.Helper()
 	r.checkEqual("after issuer heartbeats")
-	got := r.all[1].View().Provinces[consensustest.Own].OwnHeartbeats
-	want := r.own().OwnHeartbeats
+	got := r.all[1].View().Provinces[consensustest.Own].LocalHeartbeats
+	want := r.own().LocalHeartbeats
 	if !reflect.DeepEqual(got, want) {
 		r.t.Errorf("signs after a restart = %+v, want %+v", got, want)
 	}
@@ -95,7 +95,7 @@ func TestRefusedHeartbeats(t *testing.T) {
 			r := withIntervals(t)
 			sign := r.heartbeatCommand(police, later)
 			c.change(sign)
-			if reply := r.try(sign); reply.Code != c.want || len(r.all[0].View().Overdue(r.own())) != 2 {
+			if reply := r.try(sign); reply.Code != c.want || len(r.all[0].View().OverdueHeartbeats(r.own())) != 2 {
 				t.Errorf("reply %+v, want %s and no effect", reply, c.want)
 			}
 		})
@@ -114,8 +114,8 @@ func TestHeartbeatsReachTheHead(t *testing.T) {
 	for _, at := range []trust.Time{later + 70, later + 71} {
 		r.issueHead(at)
 		abroad := *r.own()
-		abroad.OwnHeartbeats = nil
-		got := r.all[0].View().Heartbeat(&abroad, police)
+		abroad.LocalHeartbeats = nil
+		got := r.all[0].View().HeartbeatState(&abroad, police)
 		if got != r.heartbeat(police) ||
 			got.First != later+10 ||
 			got.Latest != later+10 ||

@@ -78,7 +78,7 @@ func PriorResultOf(r store.Reader, p *registry.Province, authority, key string) 
 func priorResult(
 	r store.Reader,
 	db logStore,
-	ignoredLeaves registry.Uncounted,
+	ignoredLeaves registry.IgnoredLeaves,
 	authority, key string,
 ) (*PriorResult, error) {
 	var u use
@@ -88,7 +88,7 @@ func priorResult(
 	}
 
 	receipt, held, err := db.receipt(r, u.Batch)
-	if err != nil || !held || ignoredLeaves.Has(receipt.Position) {
+	if err != nil || !held || ignoredLeaves.Contains(receipt.Position) {
 		return nil, err
 	}
 

@@ -16,11 +16,11 @@ import (
 
 // A leafCount tracks which leaves of a log count under one trust list.
 type leafCount struct {
-	facts         *Facts             // of the trust list; nil: there is none, and the leaf count stays empty
-	counter       *statuslog.Counter // created on first use, because many logs are empty and lists are long
-	last          map[string]uint64  // initial state of counter
-	ignoredLeaves registry.Uncounted // append-only: views share its prefixes
-	sum           Digest             // of ignoredLeaves
+	facts         *Facts                 // of the trust list; nil: there is none, and the leaf count stays empty
+	counter       *statuslog.Counter     // created on first use, because many logs are empty and lists are long
+	last          map[string]uint64      // initial state of counter
+	ignoredLeaves registry.IgnoredLeaves // append-only: views share its prefixes
+	sum           Digest                 // of ignoredLeaves
 }
 
 // counting returns the counter. facts must be set.
@@ -72,7 +72,7 @@ func (t *leafCount) add(k *leafMetadata) error {
 	}
 
 	if why != statuslog.Counts {
-		t.ignoredLeaves = append(t.ignoredLeaves, registry.UncountedLeaf{Position: k.Position, Why: string(why)})
+		t.ignoredLeaves = append(t.ignoredLeaves, registry.IgnoredLeaf{Position: k.Position, Reason: string(why)})
 		t.sum = canon(nil).digest(t.sum).number(k.Position).text(string(why)).sum()
 	}
 
@@ -216,10 +216,10 @@ func (t *leafCount) export(size uint64, root trust.Digest) *Counted {
 
 	last := uint64(0)
 	for _, leaf := range t.ignoredLeaves {
-		at := slices.Index(c.Whys, leaf.Why)
+		at := slices.Index(c.Whys, leaf.Reason)
 		if at < 0 {
 			at = len(c.Whys)
-			c.Whys = append(c.Whys, leaf.Why)
+			c.Whys = append(c.Whys, leaf.Reason)
 		}
 
 		c.Not = binary.AppendUvarint(c.Not, (leaf.Position-last)<<4|uint64(at))
@@ -234,12 +234,12 @@ func (t *leafCount) export(size uint64, root trust.Digest) *Counted {
 }
 
 // uncounted returns the leaves that do not count.
-func (c *Counted) uncounted() (registry.Uncounted, error) {
+func (c *Counted) uncounted() (registry.IgnoredLeaves, error) {
 	if c.Count == 0 {
 		return nil, nil
 	}
 
-	all := make(registry.Uncounted, 0, min(c.Count, maxUncounted))
+	all := make(registry.IgnoredLeaves, 0, min(c.Count, maxUncounted))
 	last := uint64(0)
 	for rest := c.Not; len(rest) > 0; {
 		n, size := binary.Uvarint(rest)
@@ -248,7 +248,7 @@ func (c *Counted) uncounted() (registry.Uncounted, error) {
 		}
 
 		last += n >> 4
-		all = append(all, registry.UncountedLeaf{Position: last, Why: c.Whys[n&15]})
+		all = append(all, registry.IgnoredLeaf{Position: last, Reason: c.Whys[n&15]})
 		rest = rest[size:]
 	}
 

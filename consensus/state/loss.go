@@ -27,8 +27,8 @@ type AcknowledgeLoss struct {
 
 // beginLoss notes how far the own province's data reaches when a recovery begins. own may be nil.
 // Decisions on the stored proposals and uses of the stored join tokens may be lost, so all of them end.
-func beginLoss(b *store.Batch, u *registry.Recovering, own *registry.Province) error {
-	u.From = extentOf(own)
+func beginLoss(b *store.Batch, u *registry.Recovery, own *registry.Province) error {
+	u.InitialExtent = extentOf(own)
 	b.DeleteRange(store.AllTokens())
 	open := map[string]*Proposal{}
 	lower, upper := store.AllProposals()
@@ -62,8 +62,8 @@ func extentOf(p *registry.Province) (e registry.Extent) {
 		e.ListDigest = h.TrustList.Digest
 	}
 
-	for _, authority := range slices.Sorted(maps.Keys(p.LastBatches)) {
-		e.Batches = append(e.Batches, registry.LastBatch{Authority: authority, Number: p.LastBatches[authority]})
+	for _, authority := range slices.Sorted(maps.Keys(p.LastBatchNumbers)) {
+		e.Batches = append(e.Batches, registry.LastBatch{Authority: authority, Number: p.LastBatchNumbers[authority]})
 	}
 
 	return e
@@ -83,12 +83,12 @@ func (m *Machine) ownView() *registry.Province {
 func (m *Machine) reportLoss(b *store.Batch, mirrors []string) {
 	u := m.recovery.status
 	l := registry.Loss{
-		Why:      u.Why,
-		Since:    u.Since,
+		Why:      u.Reason,
+		Since:    u.StartedAt,
 		Finished: m.newest,
-		From:     u.From,
+		From:     u.InitialExtent,
 		To:       extentOf(m.ownView()),
-		Without:  u.Without,
+		Without:  u.SkippedProvinces,
 		Mirrors:  mirrors,
 	}
 	l.UnpublishedSince = cmp.Or(l.To.Issued, l.Since)

@@ -106,7 +106,7 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 	want(&AcknowledgeLoss{Now: start + 21, Finished: start + 20, By: "li"}, "")
 	want(&AcknowledgeLoss{Now: start + 22, Finished: start + 20, By: "wang"}, "")
 	p.load(1)
-	if l := p.nodes[1].View().Loss; l.Since != start-100 || l.Finished != start+20 || l.By != "li" {
+	if l := p.nodes[1].View().LossReport; l.Since != start-100 || l.Finished != start+20 || l.By != "li" {
 		t.Errorf("Loss = %+v, want both periods, acknowledged by li", l)
 	}
 }

@@ -228,14 +228,14 @@ func (p *province) setEntry(n *national.Document) {
 func (m *Machine) startEpoch(b *store.Batch, p *province, entry *national.Province) error {
 	p.epoch = entry.Epoch
 	p.heartbeats.lost = true
-	if u := m.recovery.status; u != nil && p.local && u.Stuck {
+	if u := m.recovery.status; u != nil && p.local && u.NeedsNewEpoch {
 		// The recovery has waited for this epoch, and continues without Stuck and Problem.
-		m.recovery.set(b, registry.Recovering{
-			Since:           u.Since,
-			Why:             u.Why,
-			NoOtherProvince: u.NoOtherProvince,
-			Without:         u.Without,
-			From:            u.From,
+		m.recovery.set(b, registry.Recovery{
+			StartedAt:        u.StartedAt,
+			Reason:           u.Reason,
+			NoOtherProvince:  u.NoOtherProvince,
+			SkippedProvinces: u.SkippedProvinces,
+			InitialExtent:    u.InitialExtent,
 		})
 	}
 

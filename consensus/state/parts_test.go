@@ -37,7 +37,7 @@ func (r *replicas) revoke(subjects ...trust.Subject) *statuslog.SignedBatch {
 	}
 
 	signed := r.world.Provinces[consensustest.Own].Batch(
-		r.all[0].View().Provinces[consensustest.Own].Log.End+1,
+		r.all[0].View().Provinces[consensustest.Own].Log.NextPosition+1,
 		events...,
 	)
 	r.apply(&AppendBatches{Now: later, Batches: [][]byte{signed}})
@@ -72,7 +72,7 @@ func TestLeavesInParts(t *testing.T) {
 
 		s := r.revoke(all[len(all)-size:]...)
 		v, p := r.read()
-		leaf := statuslog.Leaf{Position: p.Log.End - 1, Recorded: later, Signed: s.Raw}
+		leaf := statuslog.Leaf{Position: p.Log.NextPosition - 1, Recorded: later, Signed: s.Raw}
 		if got, err := Leaf(v, p.Code, leaf.Position); err != nil || !bytes.Equal(got, leaf.Marshal()) {
 			t.Errorf("Leaf(%d events) = %d bytes, %v, want it unchanged", size, len(got), err)
 		}
@@ -112,7 +112,7 @@ func TestPartsKeepExtensions(t *testing.T) {
 			b := statuslog.Batch{
 				Province:   own.Code,
 				Authority:  consensustest.Police,
-				Number:     r.all[0].View().Provinces[own.Code].Log.End + 1,
+				Number:     r.all[0].View().Provinces[own.Code].Log.NextPosition + 1,
 				Time:       r.world.Now(),
 				Extensions: trust.Extensions{"x": bytes.Repeat([]byte{7}, trust.MaxExtensionBytes)},
 			}
@@ -123,7 +123,7 @@ func TestPartsKeepExtensions(t *testing.T) {
 			signed := consensustest.Must(b.Sign(own.Authorities[0].StatusKey))
 			r.apply(&AppendBatches{Now: later, Batches: [][]byte{signed}})
 			v, p := r.read()
-			leaf := statuslog.Leaf{Position: p.Log.End - 1, Recorded: later, Signed: signed}
+			leaf := statuslog.Leaf{Position: p.Log.NextPosition - 1, Recorded: later, Signed: signed}
 			if got, err := Leaf(v, p.Code, leaf.Position); err != nil || !bytes.Equal(got, leaf.Marshal()) {
 				t.Errorf("Leaf(%d events) = %d bytes, %v, want it unchanged", size, len(got), err)
 			}
@@ -184,7 +184,7 @@ func TestLongHistoryIsNotRead(t *testing.T) {
 
 	r.revoke(slices.Repeat([]trust.Subject{numbered(1)}, 3*partEvents)...)
 	b := r.all[0].store.NewBatch()
-	b.Delete(store.PartKey(consensustest.Own, p.Log.End, 1))
+	b.Delete(store.PartKey(consensustest.Own, p.Log.NextPosition, 1))
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}

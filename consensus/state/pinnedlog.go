@@ -72,7 +72,7 @@ func (m *Machine) recoverMissingLog(b *store.Batch, now trust.Time) error {
 	p.log.skipUnknown(m.newest)
 	why := fmt.Sprintf("the national list pins %d leaves of %s, and this cluster has lost some of them",
 		p.missingLog().Size, p.code)
-	return m.recovery.begin(b, registry.Recovering{Since: now, Why: why}, m.ownView())
+	return m.recovery.begin(b, registry.Recovery{StartedAt: now, Reason: why}, m.ownView())
 }
 
 // reachPinned moves the staged leaves up to want into the log, if they have its root.

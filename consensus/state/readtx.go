@@ -96,7 +96,7 @@ func (tx *ReadTx) Close() error {
 
 // Log opens a province's status log; see registry.View.Log. Reading it fails once ctx is done.
 func (tx *ReadTx) Log(ctx context.Context, p trust.Province, now trust.Time) (registry.Log, error) {
-	return tx.View.Log(tx, p, now, budget.New(maxWork, ctx.Done()))
+	return tx.View.OpenLog(tx, p, now, budget.New(maxWork, ctx.Done()))
 }
 
 // maxWork lets a request read a full history for each event of a batch, several times.
@@ -214,7 +214,7 @@ func (tx *ReadTx) Evidence() (*evidence.File, error) {
 		f.Proofs = append(f.Proofs, proof)
 	}
 
-	for _, code := range tx.View.Codes() {
+	for _, code := range tx.View.ProvinceCodes() {
 		proofs, err := proofsOf(v, code)
 		if err != nil {
 			return nil, err

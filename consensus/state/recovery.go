@@ -51,15 +51,15 @@ type recoveryRecord struct {
 func MarkRecovering(b *store.Batch, v *registry.View, since trust.Time, why string, noPeers bool) error {
 	return new(recovery).begin(
 		b,
-		registry.Recovering{Since: since, Why: why, NoOtherProvince: noPeers},
-		v.Provinces[v.Own],
+		registry.Recovery{StartedAt: since, Reason: why, NoOtherProvince: noPeers},
+		v.Provinces[v.LocalProvince],
 	)
 }
 
 // recovery tracks whether the cluster is recovering.
 type recovery struct {
-	status *registry.Recovering // nil: not recovering. Views share it, so it is never modified
-	loss   *registry.Loss       // likewise
+	status *registry.Recovery // nil: not recovering. Views share it, so it is never modified
+	loss   *registry.Loss     // likewise
 }
 
 func (r *recovery) load(v *store.View) error {
@@ -70,14 +70,14 @@ func (r *recovery) load(v *store.View) error {
 	}
 
 	if found {
-		r.status = &registry.Recovering{
-			Since:           u.Since,
-			Why:             u.Why,
-			NoOtherProvince: u.NoOtherProvince,
-			Without:         u.Without,
-			Problem:         u.Problem,
-			Stuck:           u.Stuck,
-			From:            u.From,
+		r.status = &registry.Recovery{
+			StartedAt:        u.Since,
+			Reason:           u.Why,
+			NoOtherProvince:  u.NoOtherProvince,
+			SkippedProvinces: u.Without,
+			Problem:          u.Problem,
+			NeedsNewEpoch:    u.Stuck,
+			InitialExtent:    u.From,
 		}
 	}
 
@@ -94,7 +94,7 @@ func (r *recovery) load(v *store.View) error {
 	return nil
 }
 
-func (r *recovery) begin(b *store.Batch, u registry.Recovering, own *registry.Province) error {
+func (r *recovery) begin(b *store.Batch, u registry.Recovery, own *registry.Province) error {
 	if err := beginLoss(b, &u, own); err != nil {
 		return err
 	}
@@ -105,16 +105,16 @@ func (r *recovery) begin(b *store.Batch, u registry.Recovering, own *registry.Pr
 
 func (r *recovery) active() bool { return r.status != nil }
 
-func (r *recovery) set(b *store.Batch, u registry.Recovering) {
+func (r *recovery) set(b *store.Batch, u registry.Recovery) {
 	r.status = &u
 	b.Set(recoveryKey, encode(recoveryRecord{
-		Since:           u.Since,
-		Why:             u.Why,
+		Since:           u.StartedAt,
+		Why:             u.Reason,
 		NoOtherProvince: u.NoOtherProvince,
-		Without:         u.Without,
+		Without:         u.SkippedProvinces,
 		Problem:         u.Problem,
-		Stuck:           u.Stuck,
-		From:            u.From,
+		Stuck:           u.NeedsNewEpoch,
+		From:            u.InitialExtent,
 	}))
 }
 
@@ -124,7 +124,7 @@ func (r *recovery) check() error {
 		return nil
 	}
 
-	return trust.Refuse(trust.NotReady, "the cluster is recovering: %s", r.status.Why)
+	return trust.Refuse(trust.NotReady, "the cluster is recovering: %s", r.status.Reason)
 }
 
 // acceptableProvince returns the province for which a received head or leaves may be stored.
@@ -184,9 +184,9 @@ func (m *Machine) startRecovery(b *store.Batch, c *StartRecovery) error {
 		return nil
 	}
 
-	if u := *m.recovery.status; !u.Stuck && (u.Problem != c.Problem || c.Stuck) {
+	if u := *m.recovery.status; !u.NeedsNewEpoch && (u.Problem != c.Problem || c.Stuck) {
 		u.Problem = c.Problem
-		u.Stuck = c.Stuck
+		u.NeedsNewEpoch = c.Stuck
 		m.recovery.set(b, u)
 	}
 
@@ -225,9 +225,9 @@ func (m *Machine) checkLost(b *store.Batch, c *StartRecovery) error {
 		}
 	}
 
-	return m.recovery.begin(b, registry.Recovering{
-		Since: c.Now,
-		Why:   fmt.Sprintf("a peer has head %d of %s, which this cluster signed and has lost", h.Sequence, h.Province),
+	return m.recovery.begin(b, registry.Recovery{
+		StartedAt: c.Now,
+		Reason:    fmt.Sprintf("a peer has head %d of %s, which this cluster signed and has lost", h.Sequence, h.Province),
 	}, m.ownView())
 }
 
@@ -247,8 +247,8 @@ func giveUp(m *Machine, b *store.Batch, c *GiveUp) error {
 		return trust.Refuse(Conflict, "the cluster is not recovering")
 	}
 
-	if u := *m.recovery.status; !slices.Contains(u.Without, c.Province) {
-		u.Without = append(slices.Clip(u.Without), c.Province)
+	if u := *m.recovery.status; !slices.Contains(u.SkippedProvinces, c.Province) {
+		u.SkippedProvinces = append(slices.Clip(u.SkippedProvinces), c.Province)
 		m.recovery.set(b, u)
 	}
 
@@ -271,7 +271,7 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 		return err
 	}
 
-	if m.recovery.status.Stuck {
+	if m.recovery.status.NeedsNewEpoch {
 		return trust.Refuse(trust.NotReady, "%s", m.recovery.status.Problem)
 	}
 

@@ -149,7 +149,7 @@ func (tx *ReadTx) TruncatedEvents(p trust.Province, logSize uint64) (events []st
 	}
 
 	held := tx.View.Provinces[p]
-	long := held != nil && held.Truncated > MaxReportedEvents/2 // the other half is for the union of several reports
+	long := held != nil && held.TruncatedEventCount > MaxReportedEvents/2 // the other half is for the union of several reports
 
 	var end uint64
 	if long {
@@ -185,7 +185,7 @@ func (tx *ReadTx) TruncatedEvents(p trust.Province, logSize uint64) (events []st
 		events = append(events, e)
 		if len(events) > MaxReportedEvents {
 			return trust.Refuse(trust.TooLarge, "%d truncated events, want at most %d",
-				held.Truncated, MaxReportedEvents)
+				held.TruncatedEventCount, MaxReportedEvents)
 		}
 
 		return nil
@@ -201,7 +201,7 @@ func (tx *ReadTx) TruncatedEvents(p trust.Province, logSize uint64) (events []st
 // others. It exceeds size once a new epoch or a restore has left a gap.
 func positionAfter(r store.Reader, p *registry.Province, size uint64) (uint64, error) {
 	if size >= p.Log.Size {
-		return p.Log.End, nil
+		return p.Log.NextPosition, nil
 	}
 
 	var next leafMetadata
@@ -224,10 +224,10 @@ func (v TruncatedVersion) Reported() []byte { return []byte(v.reported) }
 // zero if there never were any.
 func (tx *ReadTx) TruncatedVersion(p trust.Province) (TruncatedVersion, error) {
 	held := tx.View.Provinces[p]
-	if held == nil || held.Truncated == 0 {
+	if held == nil || held.TruncatedEventCount == 0 {
 		return TruncatedVersion{}, nil
 	}
 
 	reported, err := tx.Store().Load(reportedKey(p))
-	return TruncatedVersion{held.Truncated, tx.View.National.Sequence, string(reported)}, err
+	return TruncatedVersion{held.TruncatedEventCount, tx.View.National.Sequence, string(reported)}, err
 }

@@ -46,7 +46,7 @@ func (s *Source) ReadTx() *ReadTx {
 	defer s.mu.Unlock()
 
 	if s.newest == nil {
-		return &ReadTx{View: registry.New(registry.View{Own: s.own})}
+		return &ReadTx{View: registry.NewView(registry.View{LocalProvince: s.own})}
 	}
 
 	s.newest.users.Add(1)
@@ -70,7 +70,7 @@ func (s *Source) derive() {
 	v := s.newest.applied
 	if !s.CaughtUp() {
 		v = new(*v)
-		v.CatchingUp = true
+		v.IsCatchingUp = true
 	}
 
 	s.newest.view, s.newest.published = s.show(v)
@@ -87,7 +87,7 @@ func (s *Source) Changed() <-chan struct{} {
 // WaitApplied waits until this node has applied the entry at index, for read-your-writes. It
 // returns ErrBusy if ctx ends first.
 func (s *Source) WaitApplied(ctx context.Context, index uint64) error {
-	err := s.Wait(ctx, func(v *registry.View) bool { return v.Applied >= index })
+	err := s.Wait(ctx, func(v *registry.View) bool { return v.AppliedIndex >= index })
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("%w: this node has not applied entry %d yet", ErrBusy, index)
 	}

@@ -139,7 +139,7 @@ func keepTruncated(b *store.Batch, l *statusLog, from uint64) (err error) {
 		}
 
 		// after a compromise, no later lift counts
-		counts := l.leafCount.facts != nil && !l.leafCount.ignoredLeaves.Has(leaf.Position)
+		counts := l.leafCount.facts != nil && !l.leafCount.ignoredLeaves.Contains(leaf.Position)
 		for _, e := range signed.Entries(leaf.Position, leaf.Recorded) {
 			h := history{e.Authority, e.Kind, e.Subject, counts}
 			length := lengths[h]
@@ -219,7 +219,7 @@ func withTruncated(
 	subject trust.Subject,
 	logged []statuslog.Entry,
 ) ([]statuslog.Entry, error) {
-	if p.Truncated == 0 {
+	if p.TruncatedEventCount == 0 {
 		return logged, nil
 	}
 
@@ -260,7 +260,7 @@ func truncatedSubjects(
 // the first skip, until f returns an error. Their order is fixed within an epoch. Many may be
 // settled; InDoubt tells.
 func EachTruncated(r store.Reader, p *registry.Province, skip uint64, f func(e *statuslog.Entry) error) error {
-	if skip >= p.Truncated {
+	if skip >= p.TruncatedEventCount {
 		return nil
 	}
 

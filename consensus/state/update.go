@@ -42,7 +42,7 @@ func (m *Machine) acceptUpdate(b *store.Batch, c *AcceptUpdate) error {
 
 	if err := h.CheckFollows(p.head, p.entry, c.Now, m.national.list.Policy); err != nil {
 		if why, yes := contradicts(p.head, h); yes && !p.local { // rule E1 of docs/spec.md
-			p.setEvidence(b, &registry.Evidence{A: p.head, B: h, Why: why})
+			p.setEvidence(b, &registry.Evidence{A: p.head, B: h, Reason: why})
 		}
 
 		return err
@@ -50,7 +50,7 @@ func (m *Machine) acceptUpdate(b *store.Batch, c *AcceptUpdate) error {
 
 	if p.evidence != nil {
 		return trust.Refuse(trust.Equivocation, "%s contradicted itself in epoch %d; a new epoch is needed: %s",
-			p.code, p.epoch, p.evidence.Why)
+			p.code, p.epoch, p.evidence.Reason)
 	}
 
 	if p.head != nil && p.head.Digest == h.Digest {

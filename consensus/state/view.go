@@ -10,15 +10,15 @@ import (
 // View returns the current state. Unchanged provinces are shared with the previous view.
 func (m *Machine) View() *registry.View {
 	v := registry.View{
-		Own:        m.own,
-		National:   m.national.list,
-		Newest:     m.newest,
-		Applied:    m.applied,
-		Recovering: m.recovery.status,
-		Loss:       m.recovery.loss,
-		Forks:      m.national.forks,
-		Contested:  m.national.contested(),
-		Provinces:  map[trust.Province]*registry.Province{},
+		LocalProvince:     m.own,
+		National:          m.national.list,
+		LatestCommandTime: m.newest,
+		AppliedIndex:      m.applied,
+		Recovery:          m.recovery.status,
+		LossReport:        m.recovery.loss,
+		Forks:             m.national.forks,
+		IsContested:       m.national.contested(),
+		Provinces:         map[trust.Province]*registry.Province{},
 	}
 	if m.view != nil {
 		v.Provinces = maps.Clone(m.view.Provinces)
@@ -38,7 +38,7 @@ func (m *Machine) View() *registry.View {
 		p.viewStale = false
 	}
 
-	m.view = registry.New(v)
+	m.view = registry.NewView(v)
 	return m.view
 }
 
@@ -60,27 +60,27 @@ func (p *province) view(before *registry.Province) *registry.Province {
 		q.ListKeysRevoked = p.list.ListKeysRevoked
 	}
 
-	q.Local = p.local
-	q.OwnHeartbeats = p.heartbeats.times
-	q.LastBatches = nil
+	q.IsLocal = p.local
+	q.LocalHeartbeats = p.heartbeats.times
+	q.LastBatchNumbers = nil
 	if p.local {
-		q.LastBatches = p.log.leafCount.lastNumbers()
+		q.LastBatchNumbers = p.log.leafCount.lastNumbers()
 	}
 
-	q.Log = registry.LogInfo{Size: state.Size, Root: state.Root, End: p.log.nextPosition()}
-	q.Staged = registry.LogInfo{}
+	q.Log = registry.LogInfo{Size: state.Size, Root: state.Root, NextPosition: p.log.nextPosition()}
+	q.StagedLog = registry.LogInfo{}
 	if p.log.staged != nil {
-		q.Staged = registry.LogInfo{Size: p.log.staged.Size(), Root: p.log.staged.Root()}
+		q.StagedLog = registry.LogInfo{Size: p.log.staged.Size(), Root: p.log.staged.Root()}
 	}
 
 	q.Equivocation = p.evidence
 	q.IgnoredLeaves = p.log.leafCount.ignoredLeaves
-	q.Truncated = p.log.truncated
+	q.TruncatedEventCount = p.log.truncated
 	q.MissingLog = p.missingLog()
-	q.Diverged = p.log.diverged && q.MissingLog == nil
-	q.Shrunk = p.shrunk
-	q.KeyDropped = p.keyDropped
-	q.HeadEntry = p.headEntry
+	q.HasDiverged = p.log.diverged && q.MissingLog == nil
+	q.DroppedEntries = p.shrunk
+	q.SubjectKeyDropped = p.keyDropped
+	q.HeadRaftIndex = p.headEntry
 	q.BelowMinHead = p.minHead != nil && p.minHead.Epoch == p.epoch && !reaches(p.head, p.minHead)
 	return &q
 }

@@ -106,7 +106,7 @@ func TestSubjectsWithOnlyTruncatedEvents(t *testing.T) {
 	for _, n := range []byte{1, 3, 4, 5} {
 		e := statuslog.Entry{Ref: statuslog.EventRef{Position: 9}, Authority: police, Event: revoked(n)}
 		b.Set(truncatedRow(p.Code, &e, false))
-		p.Truncated++
+		p.TruncatedEventCount++
 	}
 
 	for from, want := range map[byte][]byte{0: {1, 2, 3, 4, 5}, 3: {3, 4, 5}, 5: {5}, 6: nil} {

@@ -125,12 +125,12 @@ func (j *job) accept(ctx context.Context) error {
 		return j.stagePinned(ctx, held)
 	}
 
-	if (held.Local && view.Recovering == nil) || h.Epoch < entry.Epoch {
+	if (held.IsLocal && view.Recovery == nil) || h.Epoch < entry.Epoch {
 		return nil
 	}
 
 	if !isHeld {
-		if j.update.Verified, err = h.Verify(entry, nil); err != nil {
+		if j.update.VerifiedHead, err = h.Verify(entry, nil); err != nil {
 			return err
 		}
 	}
@@ -188,7 +188,7 @@ func (j *job) acceptHead(ctx context.Context, held *registry.Province) (err erro
 
 // fetchProof returns the step's proof of equivocation, or nil if there is none or the registry has one.
 func (j *job) fetchProof(ctx context.Context, held *registry.Province) (*evidence.Proof, error) {
-	if len(j.EquivocationProof) == 0 || held.Equivocation != nil || held.Local {
+	if len(j.EquivocationProof) == 0 || held.Equivocation != nil || held.IsLocal {
 		return nil, nil
 	}
 

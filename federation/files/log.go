@@ -20,7 +20,7 @@ func (j *job) acceptLog(ctx context.Context) error {
 	held := j.held()
 	if have := held.Log.Size; len(j.Leaves) > 0 && j.FirstNewLeaf <= have && have < j.head.Log.Size {
 		update := j.update
-		update.From = have
+		update.FirstLeafIndex = have
 		update.Leaves = j.Leaves[have-j.FirstNewLeaf:]
 		if err := j.cfg.Registry.AcceptUpdate(ctx, update); refusalCode(err) != trust.RootMismatch {
 			return err
@@ -30,8 +30,8 @@ func (j *job) acceptLog(ctx context.Context) error {
 	}
 
 	remote := j.remote()
-	if held.Staged.Size > held.Log.Size {
-		if err := j.extend(ctx, remote, held.Staged); refusalCode(err) != trust.RootMismatch {
+	if held.StagedLog.Size > held.Log.Size {
+		if err := j.extend(ctx, remote, held.StagedLog); refusalCode(err) != trust.RootMismatch {
 			return err
 		}
 
@@ -41,7 +41,7 @@ func (j *job) acceptLog(ctx context.Context) error {
 	}
 
 	err := j.extend(ctx, remote, held.Log)
-	if refusalCode(err) == trust.RootMismatch && held.Head != nil && !held.Local && held.Head.Epoch == j.head.Epoch {
+	if refusalCode(err) == trust.RootMismatch && held.Head != nil && !held.IsLocal && held.Head.Epoch == j.head.Epoch {
 		return errors.Join(j.proveFork(ctx, remote, held), err)
 	}
 
@@ -53,8 +53,8 @@ func (j *job) acceptLog(ctx context.Context) error {
 func (j *job) extend(ctx context.Context, remote *remoteLog, have registry.LogInfo) error {
 	run := j.update
 	size := j.head.Log.Size
-	if run.From = min(have.Size, size); 0 < run.From && run.From < size {
-		before, err := remote.nodes(ctx).Tree(0, run.From)
+	if run.FirstLeafIndex = min(have.Size, size); 0 < run.FirstLeafIndex && run.FirstLeafIndex < size {
+		before, err := remote.nodes(ctx).Tree(0, run.FirstLeafIndex)
 		if err != nil {
 			return err
 		}
@@ -75,7 +75,7 @@ func (j *job) extend(ctx context.Context, remote *remoteLog, have registry.LogIn
 // download appends the leaves of the head's log from run.From on to run, and stages run whenever it
 // is large.
 func (j *job) download(ctx context.Context, remote *remoteLog, run *registry.Update) error {
-	from, to := run.From, j.head.Log.Size
+	from, to := run.FirstLeafIndex, j.head.Log.Size
 	for size := 0; from < to; {
 		leaves, err := remote.leavesFrom(ctx, from)
 		if err != nil {
@@ -107,7 +107,7 @@ func (j *job) stage(ctx context.Context, run *registry.Update) error {
 	}
 
 	err := j.cfg.Registry.StageLeaves(ctx, *run)
-	run.From = run.From + uint64(len(run.Leaves))
+	run.FirstLeafIndex = run.FirstLeafIndex + uint64(len(run.Leaves))
 	run.Leaves = nil
 	return err
 }
@@ -133,7 +133,7 @@ func (j *job) stagePinned(ctx context.Context, held *registry.Province) error {
 			return err
 		}
 
-		run := registry.Update{Province: j.code, From: from, Leaves: leaves[:min(uint64(len(leaves)), want.Size-from)]}
+		run := registry.Update{Province: j.code, FirstLeafIndex: from, Leaves: leaves[:min(uint64(len(leaves)), want.Size-from)]}
 		if err := j.cfg.Registry.StageLeaves(ctx, run); err != nil {
 			return err
 		}

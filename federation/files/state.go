@@ -62,11 +62,11 @@ func describe(s Store, before *state, now trust.Time) (*state, error) {
 	}
 
 	next := &state{national: lists, described: map[trust.Province]*registry.Province{}}
-	for _, code := range v.Codes() {
+	for _, code := range v.ProvinceCodes() {
 		p := v.Provinces[code]
 		e := before.entry(code)
 		last := before.described[code]
-		if p != last && pinned(p) && v.CheckLog(code, now) == nil {
+		if p != last && pinned(p) && v.CheckLogComplete(code, now) == nil {
 			switch changed, err := describeProvince(s, p, last, e); {
 			case err == nil:
 				e = changed

@@ -135,7 +135,7 @@ func (u *upstream) rank(view *registry.View) int {
 // stale reports whether the registry has a much newer head than the source. The caller holds mu.
 func (u *upstream) stale(view *registry.View) bool {
 	for code, o := range u.offers {
-		if p := view.Provinces[code]; p != nil && !p.Local && p.Head != nil && p.Head.Issued > o.issued+staleAfter {
+		if p := view.Provinces[code]; p != nil && !p.IsLocal && p.Head != nil && p.Head.Issued > o.issued+staleAfter {
 			return true
 		}
 	}

@@ -46,17 +46,17 @@ func newScene() *scene {
 
 	s.NextNational(nil)
 	n := s.NextNational(nil)
-	s.view = registry.View{Own: own, National: n, Provinces: map[trust.Province]*registry.Province{}}
+	s.view = registry.View{LocalProvince: own, National: n, Provinces: map[trust.Province]*registry.Province{}}
 	for code, p := range s.Provinces {
 		entry, _ := n.Province(code)
 		d := p.NextList(nil)
 		source := list.Source{Read: func() ([]byte, error) { return d.Raw, nil }, Cache: list.NewCache(1)}
 		s.view.Provinces[code] = &registry.Province{
-			Code:  code,
-			Entry: entry,
-			Local: code == own,
-			Head:  p.NextHead(start, nil),
-			List:  list.NewIndexed(source, d.Summary(), new(list.FindLazily(d, entry, n.Roots)), n.Roots),
+			Code:    code,
+			Entry:   entry,
+			IsLocal: code == own,
+			Head:    p.NextHead(start, nil),
+			List:    list.NewIndexed(source, d.Summary(), new(list.FindLazily(d, entry, n.Roots)), n.Roots),
 		}
 	}
 
@@ -94,7 +94,7 @@ func TestWhatIsDue(t *testing.T) {
 		"behind":  {func(s *scene) { s.head(second).NationalList.Sequence-- }, api.LevelWarning, "older-list 320000"},
 		"frozen":  {func(s *scene) { s.later(301, second) }, api.LevelUrgent, "stale 320000"},
 		"rival":   {func(s *scene) { s.head(third).NationalList.Digest[0]++ }, api.LevelUrgent, "rival-list 330000"},
-		"fork":    {func(s *scene) { s.view.Contested = true }, api.LevelUrgent, "fork"},
+		"fork":    {func(s *scene) { s.view.IsContested = true }, api.LevelUrgent, "fork"},
 		"no data": {func(s *scene) { delete(s.view.Provinces, third) }, api.LevelWarning, "no-data 330000"},
 		"suspended, and so without new heads": {func(s *scene) {
 			s.view.Provinces[third].Entry.Status = national.Suspended
@@ -114,7 +114,7 @@ func TestWhatIsDue(t *testing.T) {
 			s.later(301, second)
 		}, api.LevelUnknown, "node"},
 		"old build": {func(s *scene) {
-			s.view.Reads = 2
+			s.view.MaxFormatVersion = 2
 			s.view.National.Policy.FormatVersion = 2
 			s.formats = map[trust.Province]uint64{second: 1}
 		}, api.LevelUrgent, "unfit-build 320000"},
@@ -140,7 +140,7 @@ func TestWhatIsDue(t *testing.T) {
 	} {
 		s := newScene()
 		c.change(s)
-		state := s.config.Country(registry.New(s.view), s.now)
+		state := s.config.Country(registry.NewView(s.view), s.now)
 		due := []string(nil)
 		for _, d := range state.Due {
 			for _, code := range d.Members {

@@ -98,7 +98,7 @@ func (p *publication) AwaitPublished(ctx context.Context, receipt consensus.Rece
 
 func (p *publication) askPublished(ctx context.Context, receipt consensus.Receipt) (bool, error) {
 	tx := p.host.Registry.ReadTx()
-	held := tx.View.Provinces[tx.View.Own]
+	held := tx.View.Provinces[tx.View.LocalProvince]
 	tx.Close()
 	if held == nil || held.Log.Size <= receipt.Leaf {
 		return false, consensus.ErrBusy // this node has not applied the leaf yet

@@ -139,7 +139,7 @@ func (f *fetching) status(serial []byte) statuslog.Status {
 	tx := f.world.Registry.ReadTx()
 	defer tx.Close()
 
-	log := trusttest.Must(tx.View.Log(tx, sample.Code, f.now, nil))
+	log := trusttest.Must(tx.View.OpenLog(tx, sample.Code, f.now, nil))
 	subject := statuslog.CertificateSubject(f.world.Issuers[0].Certificate.Issuer(), serial)
 	entries := trusttest.Must(log.Events(statuslog.CRLAuthority, statuslog.KindCertificate, subject))
 	if len(entries) == 0 {

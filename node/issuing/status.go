@@ -141,7 +141,7 @@ func (h *Handler) lookUpIdentifierOrFile(c *route.Call, in api.StatusRequest, un
 			return err
 		}
 
-		handle, ok := province.Handle(h.Keys.Held, in.Identifier)
+		handle, ok := province.CodeHandle(h.Keys.Held, in.Identifier)
 		if ok && statuslog.HandleSubject(handle[:]) == out.Subject {
 			out.Handle = hex.EncodeToString(handle[:])
 		}
@@ -192,7 +192,7 @@ func (h *Handler) credentialStatus(
 		Province: log.Province.Code,
 		Standing: log.Standing,
 		NotFresh: !h.Fresh(),
-		Overdue:  log.Overdue(),
+		Overdue:  log.OverdueAuthorities(),
 		Log:      route.LogState(log.Province),
 	}
 	if out.Statuses, out.Affirmations, err = statusesAndAffirmations(log, only, kind, subjects); err != nil {

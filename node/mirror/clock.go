@@ -95,8 +95,8 @@ func (w *clockWatch) find(now time.Time, v *registry.View, status files.Status) 
 	}
 
 	wall := now.Round(0)
-	signed := max(v.Newest, w.outvoted(trust.TimeOf(now), v, maxHeadAge))
-	if signed.Std().Sub(wall) > skew || signed > v.Newest {
+	signed := max(v.LatestCommandTime, w.outvoted(trust.TimeOf(now), v, maxHeadAge))
+	if signed.Std().Sub(wall) > skew || signed > v.LatestCommandTime {
 		return fmt.Sprintf(
 			"this mirror's clock is behind: it shows %s, and provinces have signed heads at %s",
 			trust.TimeOf(now), signed,
@@ -107,7 +107,7 @@ func (w *clockWatch) find(now time.Time, v *registry.View, status files.Status) 
 		// now.Sub uses the monotonic clock, so a step of this machine's clock since the contact
 		// shows as a difference.
 		switch theirs := u.Clock.Add(now.Sub(u.ClockAt)); {
-		case u.Clock.IsZero() || v.Newest.Std().Sub(theirs) > skew: // unknown, or the heads refute it
+		case u.Clock.IsZero() || v.LatestCommandTime.Std().Sub(theirs) > skew: // unknown, or the heads refute it
 		case theirs.Sub(wall).Abs() <= skew: // one that agrees is enough, or any upstream could stop the mirror
 			return "", ""
 		default:
@@ -122,11 +122,11 @@ func (w *clockWatch) find(now time.Time, v *registry.View, status files.Status) 
 		return contradiction, ""
 	}
 
-	if time.Since(w.arrived) < maxHeadAge && wall.Sub(v.Newest.Std()) > max(lateBy, maxHeadAge) {
+	if time.Since(w.arrived) < maxHeadAge && wall.Sub(v.LatestCommandTime.Std()) > max(lateBy, maxHeadAge) {
 		return "", fmt.Sprintf(
 			"this mirror's clock shows %s, and the head that has just arrived is from %s: the clock is ahead, or the files are late",
 			trust.TimeOf(now),
-			v.Newest,
+			v.LatestCommandTime,
 		)
 	}
 
@@ -141,11 +141,11 @@ func (w *clockWatch) find(now time.Time, v *registry.View, status files.Status) 
 // others, even after the mirror has lost its upstream. The caller holds mu.
 func (w *clockWatch) outvoted(now trust.Time, v *registry.View, maxHeadAge time.Duration) (latest trust.Time) {
 	votes := 0
-	for _, code := range v.Codes() {
+	for _, code := range v.ProvinceCodes() {
 		if w.ahead[code] > now {
 			votes = votes + 1
 			latest = max(latest, w.ahead[code])
-		} else if h := v.Provinces[code].Head; h != nil && min(now, v.Newest) <= h.Issued.Add(maxHeadAge) {
+		} else if h := v.Provinces[code].Head; h != nil && min(now, v.LatestCommandTime) <= h.Issued.Add(maxHeadAge) {
 			votes--
 		}
 	}
@@ -160,12 +160,12 @@ func (w *clockWatch) outvoted(now trust.Time, v *registry.View, maxHeadAge time.
 // observe runs a write of an update and notes what it says about the clock. The registry verifies a
 // head's signature before its time.
 func (w *clockWatch) observe(u registry.Update, write func() error) error {
-	before := w.view().Newest
+	before := w.view().LatestCommandTime
 	err := write()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	if w.view().Newest > before {
+	if w.view().LatestCommandTime > before {
 		w.arrived = time.Now()
 	}
 

@@ -22,17 +22,17 @@ func TestClockEvidence(t *testing.T) {
 	}
 
 	held := registry.View{
-		National:  world.NextNational(nil),
-		Newest:    world.Now(),
-		Provinces: map[trust.Province]*registry.Province{},
+		National:          world.NextNational(nil),
+		LatestCommandTime: world.Now(),
+		Provinces:         map[trust.Province]*registry.Province{},
 	}
 	for code, p := range world.Provinces {
 		p.NextList(nil)
-		held.Provinces[code] = &registry.Province{Code: code, Head: p.NextHead(held.Newest, nil)}
+		held.Provinces[code] = &registry.Province{Code: code, Head: p.NextHead(held.LatestCommandTime, nil)}
 	}
 
-	view := registry.New(held)
-	signed := view.Newest.Std()
+	view := registry.NewView(held)
+	signed := view.LatestCommandTime.Std()
 	for name, c := range map[string]struct {
 		own      time.Duration   // the mirror's clock, after the held heads
 		upstream []time.Duration // the same of each upstream
@@ -73,7 +73,7 @@ func TestClockEvidence(t *testing.T) {
 		})
 
 		for _, code := range codes[:c.future] {
-			w.ahead[code] = view.Newest.Add(day)
+			w.ahead[code] = view.LatestCommandTime.Add(day)
 		}
 
 		if c.arrived {

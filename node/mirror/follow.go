@@ -160,7 +160,7 @@ func (m *Mirror) watchCatchUp(ctx context.Context) error {
 			busy = time.Now()
 		}
 
-		if !m.registry.View().Newest.IsZero() && (!status.Synced.IsZero() || time.Since(busy) > lastProvincesWithin) {
+		if !m.registry.View().LatestCommandTime.IsZero() && (!status.Synced.IsZero() || time.Since(busy) > lastProvincesWithin) {
 			if err := m.markCaughtUp(); err != nil {
 				log.Warn("marking the folder as complete: after a restart the mirror needs an upstream to become ready",
 					"error", err)

@@ -15,7 +15,7 @@ import (
 // State reports where the data comes from and how old it is.
 func (m *Mirror) State() api.MirrorState {
 	status := m.follower.Status()
-	state := api.MirrorState{Upstream: status.Source, AsOf: m.registry.View().Newest, CatchingUp: !m.caughtUp.Load()}
+	state := api.MirrorState{Upstream: status.Source, AsOf: m.registry.View().LatestCommandTime, CatchingUp: !m.caughtUp.Load()}
 	state.Home = len(m.cfg.Mirror.Home) > 0
 	state.NoSubjectKeys = m.home != nil && m.home.NoSubjectKeys() // a single fetch opens no link
 	if state.CatchingUp || disconnected(status) {

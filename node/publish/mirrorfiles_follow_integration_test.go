@@ -34,9 +34,9 @@ func TestADownloadResumesFromAnotherSource(t *testing.T) {
 			return raw, nil
 		})
 
-		if err := f.Once(t.Context()); err == nil || !m.has(w.b)() || m.View().Provinces[w.a.Code].Staged.Size != 8 {
+		if err := f.Once(t.Context()); err == nil || !m.has(w.b)() || m.View().Provinces[w.a.Code].StagedLog.Size != 8 {
 			t.Fatalf("Once() = %v with %+v staged; want an error, 8 leaves, and the other province",
-				err, m.View().Provinces[w.a.Code].Staged)
+				err, m.View().Provinces[w.a.Code].StagedLog)
 		}
 
 		s := f.Status()

@@ -118,11 +118,11 @@ func (b *border) revoke(n int) {
 	}
 
 	b.check(b.outer.AcceptUpdate(b.t.Context(), registry.Update{
-		Province: p.Code,
-		Head:     p.NextHead(now, nil).Raw,
-		List:     p.Lists[len(p.Lists)-1].Raw,
-		From:     uint64(from),
-		Leaves:   slices.Clone(p.Leaves[from:]),
+		Province:       p.Code,
+		Head:           p.NextHead(now, nil).Raw,
+		List:           p.Lists[len(p.Lists)-1].Raw,
+		FirstLeafIndex: uint64(from),
+		Leaves:         slices.Clone(p.Leaves[from:]),
 	}))
 }
 

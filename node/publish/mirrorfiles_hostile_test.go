@@ -216,7 +216,7 @@ func TestAnotherFederationIsRefused(t *testing.T) {
 		}
 
 		w.check(m.once(w.origin.publisher))
-		if err := m.once(other.origin.publisher); err == nil || !m.has(w.a, w.b)() || m.View().Contested {
+		if err := m.once(other.origin.publisher); err == nil || !m.has(w.a, w.b)() || m.View().IsContested {
 			t.Errorf("Once() = %v with data, want an error and no change", err)
 		}
 	})
@@ -278,9 +278,9 @@ func TestAForkOfTheNationalListIsProvedAndPassedOn(t *testing.T) {
 		}
 
 		w.check(behind.once(m.publisher))
-		if v := behind.View(); !v.Contested || v.National.Digest != w.National().Digest {
+		if v := behind.View(); !v.IsContested || v.National.Digest != w.National().Digest {
 			t.Errorf("contested %t with list %s, want true with %s",
-				v.Contested, v.National.Digest, w.National().Digest)
+				v.IsContested, v.National.Digest, w.National().Digest)
 		}
 	})
 }

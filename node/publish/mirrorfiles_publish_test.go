@@ -143,7 +143,7 @@ func TestAMirrorFollowsANodeOverHTTPS(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if p := m.View().Provinces[sample.Code]; p.Head == nil || !p.Counts() || f.Status().Upstreams[0].Clock.IsZero() {
+	if p := m.View().Provinces[sample.Code]; p.Head == nil || !p.HasUsableList() || f.Status().Upstreams[0].Clock.IsZero() {
 		t.Errorf("head %v, Status() = %+v; want the node's head, list and clock", p.Head, f.Status())
 	}
 }

@@ -56,7 +56,7 @@ func (s *Server) OpenAudit(r Audited) error {
 		ClockInDoubt:  r.ClockInDoubt,
 		Logger:        s.Log.With("part", "auditlog"),
 		Secret: func(kind, value string) bool {
-			codes := r.View().Patterns()
+			codes := r.View().CodePatterns()
 			return codes.HoldsLive(value) || (kind == "purpose" && codes.IsLiveNumber(value))
 		},
 		Free: func() uint64 {

@@ -40,10 +40,10 @@ func viewWithCodes(w *apitest.World, patterns ...pattern.Pattern) *registry.View
 	own := *held.Provinces[sample.Code]
 	own.Entry = entry
 	own.List = list.Open(trusttest.Must(list.Read(raw)), entry, doc.Roots)
-	return registry.New(registry.View{
-		Own:       sample.Code,
-		National:  doc,
-		Provinces: map[trust.Province]*registry.Province{sample.Code: &own},
+	return registry.NewView(registry.View{
+		LocalProvince: sample.Code,
+		National:      doc,
+		Provinces:     map[trust.Province]*registry.Province{sample.Code: &own},
 	})
 }
 

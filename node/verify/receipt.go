@@ -130,7 +130,7 @@ func (h *Handler) examine(r *http.Request, input string) (none receipt.Finding, 
 		return none, errNoNational
 	}
 
-	if err := view.CheckNational(h.Now()); err != nil {
+	if err := view.CheckNationalListFresh(h.Now()); err != nil {
 		return none, err
 	}
 

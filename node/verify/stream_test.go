@@ -42,7 +42,7 @@ func streaming(t *testing.T, g func(t testing.TB) *access.AddressFilter, f func(
 	tokens.Set(access.Source{}, []access.Principal{trusttest.Must(w.Tokens.Principal(w.OwnToken))})
 	synctest.Test(t, func(t *testing.T) {
 		front := w.FrontWith(t, func(c *apitest.Config) {
-			c.Reader = apitest.FixedView{View: registry.New(registry.View{})}
+			c.Reader = apitest.FixedView{View: registry.NewView(registry.View{})}
 			c.AddressFilter = g(t)
 			c.Consistency = never{}
 			c.Tokens = tokens

@@ -73,7 +73,7 @@ func TestFilesWaitAlone(t *testing.T) {
 	w := apitest.Open(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := w.FrontWith(t, func(c *apitest.Config) {
-			c.Reader = apitest.FixedView{View: registry.New(registry.View{})}
+			c.Reader = apitest.FixedView{View: registry.NewView(registry.View{})}
 			c.Consistency = never{}
 		})
 

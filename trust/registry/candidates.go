@@ -11,53 +11,54 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A Search describes the anchors that may have issued a credential: those that may have signed it
-// directly, and the CAs with subjects that one of its certificates names as its issuer. The signed
-// province and anchor fields of the credential narrow it.
-type Search struct {
-	Credential *credential.Credential
-	Issuers    []certs.Name // of the carried certificates
+// An AnchorSearch describes the anchors that may have issued a credential: those that may have
+// signed it directly, and the CAs that one of its certificates names as its issuer. The
+// credential's signed province and anchor fields narrow the search.
+type AnchorSearch struct {
+	Credential  *credential.Credential
+	IssuerNames []certs.Name // of the certificates that the credential carries
 
 	Leaf        *certs.Certificate // if not nil, only the CAs that may cover it are searched
 	Authorities []string           // if not empty, only their anchors are searched
 }
 
-// Among returns s for the anchors of these authorities, or of all if there are none.
-func (s Search) Among(authorities ...string) Search {
+// WithAuthorities returns a copy of s that is restricted to the anchors of the given authorities,
+// or is unrestricted if none are given.
+func (s AnchorSearch) WithAuthorities(authorities ...string) AnchorSearch {
 	s.Authorities = authorities
 	return s
 }
 
-// Searched returns the provinces whose anchors may have issued c: the one that it names, or else
-// all in ascending order. It skips those whose list does not count.
-func (v *View) Searched(c *credential.Credential) (found []*Province) {
-	codes := v.codes
+// CandidateProvinces returns the provinces whose anchors may have issued c: the province that c
+// names, or else all provinces in ascending order. It skips provinces without a usable trust list.
+func (v *View) CandidateProvinces(c *credential.Credential) (provinces []*Province) {
+	codes := v.provinceCodes
 	if c.Province != "" {
 		codes = []trust.Province{c.Province}
 	}
 
 	for _, code := range codes {
-		if p := v.Provinces[code]; p.Counts() {
-			found = append(found, p)
+		if p := v.Provinces[code]; p.HasUsableList() {
+			provinces = append(provinces, p)
 		}
 	}
 
-	return found
+	return provinces
 }
 
-// Candidates yields the anchors of p that s describes, first those that may have signed directly.
-// The caller must still verify the signature.
-func (p *Province) Candidates(s Search) iter.Seq[*list.Anchored] {
-	c := s.Credential
+// Candidates yields the anchors of p that search describes, first those that may have signed
+// directly. The caller must still verify the signature.
+func (p *Province) Candidates(search AnchorSearch) iter.Seq[*list.Anchored] {
+	cred := search.Credential
 	return func(yield func(*list.Anchored) bool) {
-		for a := range p.direct(s).Anchors() {
-			if names(c, a) && Signs(a, c) && !yield(a) {
+		for a := range p.selectDirectSigners(search).Anchors() {
+			if allowsAnchor(cred, a) && MayHaveSigned(a, cred) && !yield(a) {
 				return
 			}
 		}
 
-		for a := range p.coveringCAs(s).Anchors() {
-			isIssuer := names(c, a) && !Signs(a, c) && slices.Contains(s.Issuers, a.Certificate.Subject())
+		for a := range p.selectCoveringCAs(search).Anchors() {
+			isIssuer := allowsAnchor(cred, a) && !MayHaveSigned(a, cred) && slices.Contains(search.IssuerNames, a.Certificate.Subject())
 			if isIssuer && !yield(a) {
 				return
 			}
@@ -67,36 +68,37 @@ func (p *Province) Candidates(s Search) iter.Seq[*list.Anchored] {
 
 // MayShareSigner reports whether the credential names its key but no anchor, and several anchors of
 // p may have that key or be its CA. It takes logarithmic time.
-func (p *Province) MayShareSigner(s Search) bool {
+func (p *Province) MayShareSigner(s AnchorSearch) bool {
 	c := s.Credential
 	if c.Anchor != "" || len(c.KID) < list.HintSize {
 		return false
 	}
 
-	anchors := p.List.Frequency(list.ByKey(c.KID))
+	anchorCount := p.List.Frequency(list.ByKey(c.KID))
 	if p.List.HasFlagged(list.CoveringCA) {
-		for _, name := range s.Issuers {
-			anchors += p.List.Frequency(list.ByName(name))
+		for _, name := range s.IssuerNames {
+			anchorCount += p.List.Frequency(list.ByName(name))
 		}
 	}
 
-	return anchors > 1
+	return anchorCount > 1
 }
 
-// CountCandidates returns how many anchors Candidates would parse, from the index, so that no
-// credential and no province can make a verifier parse a whole list. That includes anchors whose
-// hint only has the same term. In a surveyed list, a number above limit may be too high.
-func (p *Province) CountCandidates(s Search, limit int) int {
-	return p.coveringCAs(s).Or(p.direct(s)).Count(limit)
+// CountCandidates returns how many anchors Candidates would parse. It uses only the index, so that
+// no credential or province can make a verifier parse a whole list. The count includes anchors
+// whose hint merely has the same index term. In a surveyed list, a count above limit may be an
+// overestimate.
+func (p *Province) CountCandidates(s AnchorSearch, limit int) int {
+	return p.selectCoveringCAs(s).Or(p.selectDirectSigners(s)).Count(limit)
 }
 
-// names reports whether c names a, or no anchor.
-func names(c *credential.Credential, a *list.Anchored) bool {
-	return c.Anchor == "" || c.Anchor == a.ID
+// allowsAnchor reports whether c names either this anchor or no anchor at all.
+func allowsAnchor(c *credential.Credential, anchor *list.Anchored) bool {
+	return c.Anchor == "" || c.Anchor == anchor.ID
 }
 
-// hinted selects the anchors that may fit c's anchor field or, without one, its key hint.
-func (p *Province) hinted(c *credential.Credential) list.Selection {
+// selectByHint selects the anchors that may match c's anchor field or, without one, its key hint.
+func (p *Province) selectByHint(c *credential.Credential) list.Selection {
 	switch {
 	case c.Anchor != "":
 		return p.List.Select(list.ByID(c.Anchor))
@@ -109,86 +111,86 @@ func (p *Province) hinted(c *credential.Credential) list.Selection {
 	return p.List.Select()
 }
 
-// direct selects the anchors of s that may have signed with their own key.
-func (p *Province) direct(s Search) list.Selection {
+// selectDirectSigners selects the anchors of s that may have signed with their own key.
+func (p *Province) selectDirectSigners(s AnchorSearch) list.Selection {
 	c := s.Credential
 	if len(s.Authorities) == 0 {
-		return p.hinted(c).Flagged(list.Direct)
+		return p.selectByHint(c).Flagged(list.Direct)
 	}
 
-	found := p.ofAuthorities(s.Authorities).Flagged(list.Direct)
+	selection := p.selectByAuthorities(s.Authorities).Flagged(list.Direct)
 	if len(c.KID) >= list.HintSize {
-		return found.With(list.ByKey(c.KID))
+		return selection.With(list.ByKey(c.KID))
 	}
 
-	return found
+	return selection
 }
 
-func (p *Province) ofAuthorities(codes []string) list.Selection {
-	terms := make([]list.Term, len(codes))
-	for i, code := range codes {
-		terms[i] = list.ByAuthority(code)
+func (p *Province) selectByAuthorities(authorities []string) list.Selection {
+	terms := make([]list.Term, len(authorities))
+	for i, authority := range authorities {
+		terms[i] = list.ByAuthority(authority)
 	}
 
 	return p.List.Select(terms...)
 }
 
-// coveringCAs selects the CAs of s.
-func (p *Province) coveringCAs(s Search) list.Selection {
-	if len(s.Issuers) == 0 || !p.List.HasFlagged(list.CoveringCA) {
+// selectCoveringCAs selects the CA anchors that match the search.
+func (p *Province) selectCoveringCAs(search AnchorSearch) list.Selection {
+	if len(search.IssuerNames) == 0 || !p.List.HasFlagged(list.CoveringCA) {
 		return p.List.Select()
 	}
 
-	terms := make([]list.Term, len(s.Issuers))
-	for i, name := range s.Issuers {
+	terms := make([]list.Term, len(search.IssuerNames))
+	for i, name := range search.IssuerNames {
 		terms[i] = list.ByName(name)
 	}
 
 	// Thousands of authorities may list one CA, so start from the smaller set.
 	var cas list.Selection
 	switch {
-	case len(s.Authorities) > 0:
-		cas = p.ofAuthorities(s.Authorities).With(terms...)
-	case s.Credential.Anchor != "":
-		cas = p.List.Select(list.ByID(s.Credential.Anchor)).With(terms...)
+	case len(search.Authorities) > 0:
+		cas = p.selectByAuthorities(search.Authorities).With(terms...)
+	case search.Credential.Anchor != "":
+		cas = p.List.Select(list.ByID(search.Credential.Anchor)).With(terms...)
 	default:
 		cas = p.List.Select(terms...)
 	}
 
 	cas = cas.Flagged(list.CoveringCA)
-	if s.Leaf != nil {
-		return cas.With(list.Covering(s.Leaf)...)
+	if search.Leaf != nil {
+		return cas.With(list.Covering(search.Leaf)...)
 	}
 
 	return cas
 }
 
-// A certificateRole is a certificate, by its digest, in one role.
+// A certificateRole is a cache key that consists of a certificate's digest and a role.
 type certificateRole struct {
 	certificate trust.Digest
 	role        list.Role
 }
 
-// Covering selects the anchors with a role that may cover c. Thousands of anchors may have a
-// platform's certificate or its code, so the result is cached if c itself is listed.
-func (p *Province) Covering(c *certs.Certificate, role list.Role) list.Selection {
-	if p.index == nil {
+// CoveringAnchors selects the anchors with the given role that may cover cert. Thousands of anchors
+// may have a platform's certificate or its code, so the result is cached if cert itself is listed.
+func (p *Province) CoveringAnchors(cert *certs.Certificate, role list.Role) list.Selection {
+	if p.cache == nil {
 		return p.List.Select()
 	}
 
-	key := certificateRole{c.Digest(), role}
-	if known, ok := p.index.covering.Load(key); ok {
-		return known.(list.Selection)
+	key := certificateRole{cert.Digest(), role}
+	if cachedSelection, ok := p.cache.coveringAnchors.Load(key); ok {
+		return cachedSelection.(list.Selection)
 	}
 
-	itself := list.ByCertificate(c.Digest())
-	cas := p.List.Select(list.Covering(c)...).Flagged(list.CoveringCA)
-	found := p.List.Select(itself).Or(cas).Flagged(role.Flag())
-	if p.List.Frequency(itself) > 0 {
-		p.index.covering.Store(key, found)
+	certTerm := list.ByCertificate(cert.Digest())
+	cas := p.List.Select(list.Covering(cert)...).Flagged(list.CoveringCA)
+	selection := p.List.Select(certTerm).Or(cas).Flagged(role.Flag())
+	if p.List.Frequency(certTerm) > 0 {
+		p.cache.coveringAnchors.Store(key, selection)
 	}
 
-	return found
+	return selection
 }
 
 // Anchor returns the anchor with this id, or nil if there is none or it was rejected.
@@ -196,53 +198,53 @@ func (p *Province) Anchor(id string) *list.Anchored {
 	return list.First(p.List.Select(list.ByID(id)).Anchors(), func(a *list.Anchored) bool { return a.ID == id })
 }
 
-// Signs reports whether a may have signed c directly: a covers its own certificate, which matches
-// c's key hint.
-func Signs(a *list.Anchored, c *credential.Credential) bool {
-	return HintFits(c, a.Certificate) && a.Covers(a.Certificate)
+// MayHaveSigned reports whether anchor may have signed c directly: the anchor covers its own
+// certificate, and that certificate matches c's key hint.
+func MayHaveSigned(anchor *list.Anchored, c *credential.Credential) bool {
+	return MatchesKeyHint(c, anchor.Certificate) && anchor.Covers(anchor.Certificate)
 }
 
-// HintFits reports whether signer matches all bytes of c's key hint. A credential without a hint
-// matches any signer.
-func HintFits(c *credential.Credential, signer *certs.Certificate) bool {
+// MatchesKeyHint reports whether signer matches all bytes of c's key hint. A credential without a
+// hint matches any signer.
+func MatchesKeyHint(c *credential.Credential, signer *certs.Certificate) bool {
 	key := signer.KeyID()
 	return len(c.KID) == 0 || (len(c.KID) >= list.HintSize && bytes.HasPrefix(key[:], c.KID))
 }
 
 // HasAuthority reports whether an anchor of p's trust list has this authority. An anchor with the
 // role ca does not count.
-func (p *Province) HasAuthority(code string) bool {
-	return list.First(p.List.Select(list.ByAuthority(code)).Anchors(), func(a *list.Anchored) bool {
-		return a.Authority == code && !a.HasRole(list.RoleCA)
+func (p *Province) HasAuthority(authority string) bool {
+	return list.First(p.List.Select(list.ByAuthority(authority)).Anchors(), func(a *list.Anchored) bool {
+		return a.Authority == authority && !a.HasRole(list.RoleCA)
 	}) != nil
 }
 
-// Refused returns the first rejected anchor of p's list that c refers to. If c names no anchor, the
-// anchor's certificate must match c's key hint and satisfy signed.
-func (p *Province) Refused(c *credential.Credential, signed func(*certs.Certificate) bool) (list.RefusedAnchor, bool) {
-	if c.Anchor == "" && len(c.KID) == 0 {
+// FindRefusedAnchor returns the first rejected anchor of p's list that cred refers to. If cred
+// names no anchor, the anchor's certificate must match cred's key hint and satisfy isSigner.
+func (p *Province) FindRefusedAnchor(cred *credential.Credential, isSigner func(*certs.Certificate) bool) (list.RefusedAnchor, bool) {
+	if cred.Anchor == "" && len(cred.KID) == 0 {
 		return list.RefusedAnchor{}, false
 	}
 
-	tried := map[trust.KeyID]bool{} // a list may repeat a key any number of times
-	for r := range p.hinted(c).Refused() {
-		if c.Anchor != "" {
-			if r.ID == c.Anchor {
-				return *r, true
+	triedKeys := map[trust.KeyID]bool{} // a list may repeat a key any number of times
+	for anchor := range p.selectByHint(cred).Refused() {
+		if cred.Anchor != "" {
+			if anchor.ID == cred.Anchor {
+				return *anchor, true
 			}
 
 			continue
 		}
 
-		if r.Certificate == nil || tried[r.Certificate.KeyID()] || !HintFits(c, r.Certificate) {
+		if anchor.Certificate == nil || triedKeys[anchor.Certificate.KeyID()] || !MatchesKeyHint(cred, anchor.Certificate) {
 			continue
 		}
 
-		if signed(r.Certificate) {
-			return *r, true
+		if isSigner(anchor.Certificate) {
+			return *anchor, true
 		}
 
-		tried[r.Certificate.KeyID()] = true
+		triedKeys[anchor.Certificate.KeyID()] = true
 	}
 
 	return list.RefusedAnchor{}, false

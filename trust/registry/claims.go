@@ -9,13 +9,13 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// Homes returns the provinces whose lists are authoritative for an authority. The home is the
-// province in the authority's code if the national list has it. Otherwise, as for central bodies,
-// it is every province that is granted the authority. v must have a national list.
-func (v *View) Homes(authority string) (homes []trust.Province) {
-	if code, placed := identifier.HomeProvince(authority); placed {
-		if _, listed := v.National.Province(code); listed {
-			return []trust.Province{code}
+// HomeProvinces returns the provinces whose lists are authoritative for an authority. The home is
+// the province in the authority's code if the national list has it. Otherwise, as for central
+// bodies, it is every province that is granted the authority. v must have a national list.
+func (v *View) HomeProvinces(authority string) (homes []trust.Province) {
+	if province, hasHome := identifier.HomeProvince(authority); hasHome {
+		if _, isListed := v.National.Province(province); isListed {
+			return []trust.Province{province}
 		}
 	}
 
@@ -28,31 +28,32 @@ func (v *View) Homes(authority string) (homes []trust.Province) {
 	return homes
 }
 
-// Known yields the anchors of issuers and copy makers, of any status, that go by a text: their
-// authority, their name, one of their subjects, or the code or the hexadecimal SubjectDigest of
-// their certificate. The province chose these texts, so a match alone proves nothing.
-func (p *Province) Known(text string) iter.Seq[*list.Anchored] {
-	found := p.List.Select(
+// AnchorsKnownAs yields the issuer and copy-maker anchors, of any status, that text identifies.
+// text may be an anchor's authority, its name, one of its subjects, or the organisation code or
+// hexadecimal SubjectDigest of its certificate. The province chose these values, so a match alone
+// proves nothing.
+func (p *Province) AnchorsKnownAs(text string) iter.Seq[*list.Anchored] {
+	selection := p.List.Select(
 		list.ByAuthority(text),
 		list.ByText(text),
 	).Flagged(list.RoleIssuer.Flag() | list.RoleCopyMaker.Flag())
 	return func(yield func(*list.Anchored) bool) {
-		for a := range found.Anchors() {
-			if goesBy(a, text) && !yield(a) {
+		for a := range selection.Anchors() {
+			if isKnownAs(a, text) && !yield(a) {
 				return
 			}
 		}
 	}
 }
 
-func goesBy(a *list.Anchored, text string) bool {
+func isKnownAs(a *list.Anchored, text string) bool {
 	c := a.Certificate
 	return text != "" && (a.Authority == text || a.Name == text || slices.Contains(a.Subjects, text) ||
 		(a.Covers(c) && (c.OrganizationCode() == text || c.SubjectDigest().String() == text)))
 }
 
-// Complete reports whether p states that its list has all its issuers of a credential type, and may
-// grant that type. p must count.
-func (p *Province) Complete(credentialType string) bool {
+// ListsAllIssuersOf reports whether p may grant a credential type and states that its trust list
+// includes all its issuers of that type. p must have a usable trust list.
+func (p *Province) ListsAllIssuersOf(credentialType string) bool {
 	return slices.Contains(p.List.WithoutAnchors().CompleteTypes, credentialType) && p.Entry.MayGrant(credentialType)
 }

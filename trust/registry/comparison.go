@@ -2,8 +2,9 @@ package registry
 
 import "github.com/hutong-project/hutong/trust"
 
-// A ListComparison compares the national list that a province's newest head names with the one in force
-// here. It changes no verdict: a province can be fresh and still lack the list that suspends a thief.
+// A ListComparison compares the national list that a province's newest head names with the one in
+// force here. It does not affect verdicts: a province can be fresh and still be missing the list
+// that suspends a compromised province.
 type ListComparison string
 
 // The results of the comparison.
@@ -11,7 +12,7 @@ const (
 	ListSame    ListComparison = "same"
 	ListOlder   ListComparison = "older"
 	ListNewer   ListComparison = "newer"
-	ListRival   ListComparison = "rival"   // the same number with other content
+	ListRival   ListComparison = "rival"   // the same number with different content
 	ListUnknown ListComparison = "unknown" // there is no head
 )
 
@@ -22,19 +23,21 @@ func (v *View) CompareNationalList(p *Province) (uint64, ListComparison) {
 		return 0, ListUnknown
 	}
 
-	switch named := p.Head.NationalList; {
-	case named.Sequence < v.National.Sequence:
-		return named.Sequence, ListOlder
-	case named.Sequence > v.National.Sequence:
-		return named.Sequence, ListNewer
-	case named.Digest != v.National.Digest:
-		return named.Sequence, ListRival
+	switch ref := p.Head.NationalList; {
+	case ref.Sequence < v.National.Sequence:
+		return ref.Sequence, ListOlder
+	case ref.Sequence > v.National.Sequence:
+		return ref.Sequence, ListNewer
+	case ref.Digest != v.National.Digest:
+		return ref.Sequence, ListRival
 	}
 
 	return v.National.Sequence, ListSame
 }
 
-// OwnAge returns the age of p's trust list and head at now. Unlike Age, it ignores the national
-// list's age and the state of this cluster, for which p is not to blame. v must have a national
-// list, and p an entry in it.
-func (v *View) OwnAge(p *Province, now trust.Time) Age { return p.ownAge(v.National.Policy, now) }
+// ProvinceDataAge returns the age of p's trust list and head at now. Unlike Age, it ignores the
+// national list's age and the state of this cluster, for which p is not to blame. v must have a
+// national list, and p an entry in it.
+func (v *View) ProvinceDataAge(p *Province, now trust.Time) Age {
+	return p.dataAge(v.National.Policy, now)
+}

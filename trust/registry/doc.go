@@ -1,6 +1,7 @@
-// Package registry defines View, an immutable snapshot of what a cluster knows about the federation:
-// the national list and, for each province, its trust list, its latest head and the size of its status
-// log. It also has the searches in that data, and the rules for how fresh the data is.
+// Package registry defines View, an immutable snapshot of what a cluster knows about the
+// federation: the national list and, for each province, its trust list, its latest head and the
+// size of its status log. It also provides searches over that data and the rules that determine how
+// fresh the data is.
 //
 // A verdict must not mix two states, and must not wait for writers. Package consensus therefore
 // builds a new View after each applied Raft command, and each verdict uses a single one. Nodes that
@@ -8,5 +9,6 @@
 // Everything reachable from a View is safe for concurrent reads.
 //
 // The package stores nothing and verifies no document: packages national, list and head have done
-// that. Status events are too many for memory and are read through a StatusReader.
+// that. There are too many status events to keep in memory, so they are read through a
+// StatusReader.
 package registry

@@ -13,10 +13,10 @@ type Freshness uint8
 
 // The degrees of freshness.
 const (
-	Fresh       Freshness = iota // within the province's clocks
-	Stale                        // older but within grace; a verifier may accept it
-	Expired                      // past grace
-	Unavailable                  // no list that counts, no head, or an incomplete log
+	Fresh       Freshness = iota // within the province's time limits
+	Stale                        // older, but within the grace period; a verifier may accept it
+	Expired                      // past the grace period
+	Unavailable                  // no usable list, no head, or an incomplete log
 )
 
 // String returns the degree's name.
@@ -33,29 +33,29 @@ func (f Freshness) String() string {
 	return "unavailable"
 }
 
-// A Part is the part of the evidence that determines its age.
-type Part uint8
+// An EvidencePart is the part of the evidence that determines its age.
+type EvidencePart uint8
 
 // The parts of the evidence.
 const (
-	PartNone         Part = iota // nothing is old
-	PartNationalList             // the national list, by its nextUpdate
-	PartNationalFork             // two national lists with one number
-	PartNationalHead             // this province's head, or many heads, name a newer national list
-	PartListKeys                 // the keys that signed the trust list, which are no longer listed
-	PartTrustList                // the trust list, by its nextUpdate
-	PartHead                     // the head, by its age
-	PartEquivocation             // the province contradicted itself
-	PartFormat                   // the rules in force, which this node does not know
-	PartSplit                    // the cluster's state, on which its nodes disagree
-	PartCatchingUp               // the cluster's state, which this node has not reached since its start
-	PartRecovering               // data that the cluster may have lost
-	PartDiverged                 // the log, which is not the one that the national list names
-	PartEpoch                    // the head, which belongs to an earlier epoch
+	PartNone         EvidencePart = iota // nothing is old
+	PartNationalList                     // the national list, by its nextUpdate
+	PartNationalFork                     // two national lists with the same number
+	PartNationalHead                     // this province's head, or many heads, name a newer national list
+	PartListKeys                         // the keys that signed the trust list, which are no longer listed
+	PartTrustList                        // the trust list, by its nextUpdate
+	PartHead                             // the head, by its age
+	PartEquivocation                     // the province contradicted itself
+	PartFormat                           // the rules in force, which this node does not know
+	PartSplit                            // the cluster's state, on which its nodes disagree
+	PartCatchingUp                       // the cluster's state, which this node has not reached since its start
+	PartRecovering                       // data that the cluster may have lost
+	PartDiverged                         // the log, which is not the one that the national list names
+	PartEpoch                            // the head, which belongs to an earlier epoch
 )
 
 // String returns the part's name.
-func (p Part) String() string {
+func (p EvidencePart) String() string {
 	switch p {
 	case PartNationalList:
 		return "national list"
@@ -90,12 +90,12 @@ func (p Part) String() string {
 
 // An Age says how old evidence is and which part is the oldest.
 type Age struct {
-	Freshness Freshness
-	Part      Part       // the worst part; of equally bad ones the first in the order of the constants
-	Since     trust.Time // when that part stopped being fresh; zero if not applicable
+	Freshness  Freshness
+	Part       EvidencePart // the least fresh part; ties go to the first in the order of the constants
+	StaleSince trust.Time   // when that part stopped being fresh; zero if not applicable
 }
 
-func (a *Age) worsen(b Age) {
+func (a *Age) takeWorse(b Age) {
 	if b.Freshness > a.Freshness {
 		*a = b
 	}
@@ -107,57 +107,57 @@ func (v *View) NationalAge(now trust.Time) Age {
 		return Age{Freshness: Unavailable, Part: PartNationalList}
 	}
 
-	if v.UnreadFormat() > 0 {
+	if v.UnsupportedFormatVersion() > 0 {
 		return Age{Freshness: Unavailable, Part: PartFormat}
 	}
 
 	l := &v.National.List
-	age := aged(PartNationalList, l.NextUpdate, l.Policy.Clocks.Grace, now)
-	if v.Contested {
-		age.worsen(Age{Freshness: Stale, Part: PartNationalFork})
+	age := computeAge(PartNationalList, l.NextUpdate, l.Policy.Clocks.Grace, now)
+	if v.IsContested {
+		age.takeWorse(Age{Freshness: Stale, Part: PartNationalFork})
 	}
 
-	if v.nationalAhead {
-		age.worsen(Age{Freshness: Stale, Part: PartNationalHead})
+	if v.newerNationalExists {
+		age.takeWorse(Age{Freshness: Stale, Part: PartNationalHead})
 	}
 
 	return age
 }
 
 // Age returns the worst age of the national list and the province's trust list and head at now.
-//   - A head is stale after maxHeadAge and a list after its nextUpdate. Both expire after a further
-//     grace period.
+//   - A head is stale after maxHeadAge and a list after its nextUpdate. Both expire after an
+//     additional grace period.
 //   - A head that names an unknown newer national list makes only its own province stale (but see
-//     NewerList).
+//     NewerNationalSequence).
 //   - The final data of a withdrawn province does not age, because no head after its lastHead is
 //     accepted.
 //   - An equivocating province is at best stale and ages by its last undisputed head.
 //   - A trust list whose keys were revoked is unavailable, and so is a head whose log is missing.
-//   - Data that this node may have incompletely is unavailable: see CheckLog.
+//   - Data that may be incomplete on this node is unavailable: see CheckLogComplete.
 //   - A head of an earlier epoch is unavailable. The new epoch may have truncated leaves that the
 //     province has yet to publish again.
-func (v *View) Age(code trust.Province, now trust.Time) Age {
+func (v *View) Age(province trust.Province, now trust.Time) Age {
 	age := v.NationalAge(now)
-	p := v.Provinces[code]
-	if p == nil || p.Entry == nil || v.National == nil {
-		age.worsen(Age{Freshness: Unavailable, Part: PartTrustList})
+	state := v.Provinces[province]
+	if state == nil || state.Entry == nil || v.National == nil {
+		age.takeWorse(Age{Freshness: Unavailable, Part: PartTrustList})
 		return age
 	}
 
-	if part := v.gap(p); part != PartNone {
+	if part := v.missingDataCause(state); part != PartNone {
 		return Age{Freshness: Unavailable, Part: part}
 	}
 
-	age.worsen(p.ownAge(v.National.List.Policy, now))
-	if p.Head != nil && p.namesNewerList(p.Head, v.National) {
-		age.worsen(Age{Freshness: Stale, Part: PartNationalHead})
+	age.takeWorse(state.dataAge(v.National.List.Policy, now))
+	if state.Head != nil && state.namesNewerList(state.Head, v.National) {
+		age.takeWorse(Age{Freshness: Stale, Part: PartNationalHead})
 	}
 
 	return age
 }
 
-// ownAge is the worst of the province's trust list and head.
-func (p *Province) ownAge(policy national.Policy, now trust.Time) Age {
+// dataAge returns the age of the province's trust list or head, whichever is worse.
+func (p *Province) dataAge(policy national.Policy, now trust.Time) Age {
 	if p.List == nil {
 		return Age{Freshness: Unavailable, Part: PartTrustList}
 	}
@@ -166,7 +166,7 @@ func (p *Province) ownAge(policy national.Policy, now trust.Time) Age {
 		return Age{Freshness: Unavailable, Part: PartHead}
 	}
 
-	if !p.Counts() {
+	if !p.HasUsableList() {
 		return Age{Freshness: Unavailable, Part: PartListKeys}
 	}
 
@@ -174,74 +174,74 @@ func (p *Province) ownAge(policy national.Policy, now trust.Time) Age {
 		return Age{Freshness: Unavailable, Part: PartEpoch}
 	}
 
-	if p.lacksLeaves() {
+	if p.isMissingLeaves() {
 		return Age{Freshness: Unavailable, Part: PartHead}
 	}
 
-	if p.atLastHead() || (p.Equivocation == nil && p.passedLastHead()) {
+	if p.isAtLastHead() || (p.Equivocation == nil && p.isPastLastHead()) {
 		return Age{}
 	}
 
 	clocks := p.Entry.ClocksOf(policy)
-	age := aged(PartTrustList, p.List.NextUpdate, clocks.Grace, now)
-	age.worsen(aged(PartHead, p.Head.Head.Issued.Add(seconds(clocks.MaxHeadAge)), clocks.Grace, now))
+	age := computeAge(PartTrustList, p.List.NextUpdate, clocks.Grace, now)
+	age.takeWorse(computeAge(PartHead, p.Head.Head.Issued.Add(seconds(clocks.MaxHeadAge)), clocks.Grace, now))
 	if p.Equivocation != nil {
-		age.worsen(Age{Freshness: Stale, Part: PartEquivocation})
+		age.takeWorse(Age{Freshness: Stale, Part: PartEquivocation})
 	}
 
 	return age
 }
 
-// lacksLeaves reports whether the stored log is shorter than the one that the head pins, so that a
-// missing event proves nothing.
-func (p *Province) lacksLeaves() bool { return p.Log.Size < p.Head.Log.Size }
+// isMissingLeaves reports whether the stored log is shorter than the one that the head pins, so
+// that a missing event proves nothing.
+func (p *Province) isMissingLeaves() bool { return p.Log.Size < p.Head.Log.Size }
 
-// Counts reports whether p's trust list is usable: a head pins it, its signers are still listed,
-// and it is undamaged.
-func (p *Province) Counts() bool {
+// HasUsableList reports whether p's trust list is usable: a head pins it, its signers are still
+// listed, and it is not corrupt.
+func (p *Province) HasUsableList() bool {
 	return p != nil && p.Entry != nil && p.List != nil && p.Head != nil && !p.ListKeysRevoked && p.List.Damage() == nil
 }
 
-// atLastHead reports whether p is withdrawn and its head is the last one that counts.
-func (p *Province) atLastHead() bool {
-	last := p.Entry.LastHead
+// isAtLastHead reports whether p is withdrawn and its head is the last one that counts.
+func (p *Province) isAtLastHead() bool {
+	lastHead := p.Entry.LastHead
 	if p.Entry.InCompromisedEpoch() {
-		last = &p.Entry.Compromised.Head
+		lastHead = &p.Entry.Compromised.Head
 	}
 
-	return p.Entry.Status == national.Withdrawn && last != nil && last.Digest == p.Head.Digest
+	return p.Entry.Status == national.Withdrawn && lastHead != nil && lastHead.Digest == p.Head.Digest
 }
 
-// passedLastHead reports whether p is withdrawn and its head is later than its lastHead. This
+// isPastLastHead reports whether p is withdrawn and its head is later than its lastHead. This
 // happens in its own cluster and in clusters that accepted a later head before the withdrawal. They
-// never receive lastHead, but a later head pins everything that it pinned.
-func (p *Province) passedLastHead() bool {
-	last := p.Entry.LastHead
+// never receive lastHead, but a later head pins everything that lastHead pinned.
+func (p *Province) isPastLastHead() bool {
+	lastHead := p.Entry.LastHead
 	return p.Entry.Status == national.Withdrawn &&
-		last != nil &&
-		p.Head.Epoch == last.Epoch &&
-		p.Head.Sequence > last.Sequence
+		lastHead != nil &&
+		p.Head.Epoch == lastHead.Epoch &&
+		p.Head.Sequence > lastHead.Sequence
 }
 
-// aged returns the age of data that is fresh up to and including until.
-func aged(part Part, until trust.Time, grace int, now trust.Time) Age {
+// computeAge returns the age of data that is fresh up to and including freshUntil.
+func computeAge(part EvidencePart, freshUntil trust.Time, graceSeconds int, now trust.Time) Age {
 	switch {
-	case now <= until:
+	case now <= freshUntil:
 		return Age{}
-	case now <= until.Add(seconds(grace)):
-		return Age{Freshness: Stale, Part: part, Since: until}
+	case now <= freshUntil.Add(seconds(graceSeconds)):
+		return Age{Freshness: Stale, Part: part, StaleSince: freshUntil}
 	}
 
-	return Age{Freshness: Expired, Part: part, Since: until}
+	return Age{Freshness: Expired, Part: part, StaleSince: freshUntil}
 }
 
 func seconds(n int) time.Duration { return time.Duration(n) * time.Second }
 
-// UnreadFormat returns the format version in force if this node does not implement it, and 0
-// otherwise. The node must then give no verdicts, because outdated rules could accept a forgery or
-// reject a genuine credential.
-func (v *View) UnreadFormat() int {
-	if v == nil || v.National == nil || v.National.Policy.FormatVersion <= cmp.Or(v.Reads, national.NewestFormat) {
+// UnsupportedFormatVersion returns the format version in force if this node does not implement it,
+// and 0 otherwise. The node must then give no verdicts, because outdated rules could accept a
+// forgery or reject a genuine credential.
+func (v *View) UnsupportedFormatVersion() int {
+	if v == nil || v.National == nil || v.National.Policy.FormatVersion <= cmp.Or(v.MaxFormatVersion, national.NewestFormat) {
 		return 0
 	}
 

@@ -10,76 +10,81 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// An index keeps what verdicts derive from one trust list. Each part is filled on first use.
-type index struct {
-	of     *list.Indexed
-	checks certs.SignatureCache // signatures verified under this list
-	series sync.Map             // *CRLPartition without anchors, by partitionID
-	keys   sync.Map             // ListedKey, by the KeyID of a certificate
+// A listCache caches what verdicts derive from one trust list. Each part is filled on first use.
+type listCache struct {
+	trustList      *list.Indexed
+	signatures     certs.SignatureCache // signatures verified under this list
+	partitionsByID sync.Map             // *CRLPartition without anchors, by partitionID
+	listedKeys     sync.Map             // ListedKey, by the KeyID of a certificate
 
-	covering    sync.Map // list.Selection, by certificateRole
-	partitionOf sync.Map // *CRLPartition or a nil one, by the issuerSerial of a listed certificate
+	coveringAnchors    sync.Map // list.Selection, by certificateRole
+	partitionsBySerial sync.Map // *CRLPartition (possibly nil), by the issuerSerial of a listed certificate
 
-	cas        func() map[certs.Name]sameNameCAs
-	partitions func() partitions
-	points     func() map[partitionID]partitionID
+	casByName         func() map[certs.Name]sameNameCAs
+	partitions        func() partitionSet
+	partitionsByPoint func() map[partitionID]partitionID
 }
 
-func newIndex(l *list.Indexed) *index {
-	x := &index{of: l}
-	x.cas = sync.OnceValue(x.findCAs)
-	x.partitions = sync.OnceValue(x.findPartitions)
-	x.points = sync.OnceValue(x.findPoints)
-	return x
+func newListCache(trustList *list.Indexed) *listCache {
+	cache := &listCache{trustList: trustList}
+	cache.casByName = sync.OnceValue(cache.groupCAsByName)
+	cache.partitions = sync.OnceValue(cache.buildPartitions)
+	cache.partitionsByPoint = sync.OnceValue(cache.buildPointTable)
+	return cache
 }
 
-// sameNameCAs has the keys of the CAs with one name.
+// sameNameCAs holds the keys of the CAs that share a name.
 type sameNameCAs struct {
-	certificates []*certs.Certificate // one of each key
-	crls         []trust.Subject      // the status subjects of their CRLs
+	certificates []*certs.Certificate // one per key
+	crlSubjects  []trust.Subject      // the status subjects of their CRLSubjects
 }
 
-// maxKeys limits the keys per CA whose CRLs are indexed. Real CAs have one, or two after a key change.
-const maxKeys = 32
+// maxKeysPerCA limits the keys per CA whose CRLSubjects are indexed. Real CAs have one, or two
+// after a key change.
+const maxKeysPerCA = 32
 
-// findCAs includes the CAs of refused anchors, because a CRL outlives the entry under which it was
-// imported.
-func (x *index) findCAs() map[certs.Name]sameNameCAs {
-	all := map[certs.Name]sameNameCAs{}
-	for _, ca := range x.of.CAs() {
-		known := all[ca.Subject()]
+// groupCAsByName groups the list's CAs by name. It includes the CAs of refused anchors, because a
+// CRL outlives the entry under which it was imported.
+func (l *listCache) groupCAsByName() map[certs.Name]sameNameCAs {
+	byName := map[certs.Name]sameNameCAs{}
+	for _, ca := range l.trustList.CAs() {
+		group := byName[ca.Subject()]
 		subject := statuslog.CRLSubject(ca, nil)
-		if len(known.crls) < maxKeys && !slices.Contains(known.crls, subject) {
-			all[ca.Subject()] = sameNameCAs{append(known.certificates, ca), append(known.crls, subject)}
+		if len(group.crlSubjects) < maxKeysPerCA && !slices.Contains(group.crlSubjects, subject) {
+			byName[ca.Subject()] = sameNameCAs{append(group.certificates, ca), append(group.crlSubjects, subject)}
 		}
 	}
 
-	return all
+	return byName
 }
 
-// named returns the CAs with a name. x may be nil.
-func (x *index) named(name certs.Name) sameNameCAs {
-	if x == nil || !x.of.MayHaveCA(name) {
+// lookupCAs returns the CAs with the given name. l may be nil.
+func (l *listCache) lookupCAs(name certs.Name) sameNameCAs {
+	if l == nil || !l.trustList.MayHaveCA(name) {
 		return sameNameCAs{}
 	}
 
-	return x.cas()[name]
+	return l.casByName()[name]
 }
 
-// CAs returns a certificate for each key of the CAs with this name in p's list. They need not
-// chain. The caller must not change them.
-func (p *Province) CAs(name certs.Name) []*certs.Certificate { return p.index.named(name).certificates }
+// CAs returns a certificate for each key of the CAs with this name in p's list. The certificates do
+// not necessarily chain to a root. The caller must not change them.
+func (p *Province) CAs(name certs.Name) []*certs.Certificate {
+	return p.cache.lookupCAs(name).certificates
+}
 
-// CRLs returns the status subjects of the CRLs of the CA with this name, one for each of its keys.
-// The caller must not change them.
-func (p *Province) CRLs(ca certs.Name) []trust.Subject { return p.index.named(ca).crls }
+// CRLSubjects returns the status subjects of the CRLSubjects of the CA with this name, one for each
+// of its keys. The caller must not change them.
+func (p *Province) CRLSubjects(ca certs.Name) []trust.Subject {
+	return p.cache.lookupCAs(ca).crlSubjects
+}
 
-// Checks returns the signature cache of p's trust list, or nil without a list. A new or
+// SignatureCache returns the signature cache of p's trust list, or nil without a list. A new or
 // re-evaluated list starts with an empty cache.
-func (p *Province) Checks() *certs.SignatureCache {
-	if p.index == nil {
+func (p *Province) SignatureCache() *certs.SignatureCache {
+	if p.cache == nil {
 		return nil
 	}
 
-	return &p.index.checks
+	return &p.cache.signatures
 }

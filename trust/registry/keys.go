@@ -10,9 +10,9 @@ import (
 // A ListedKey is what one trust list says about a public key, under any certificate, role or
 // authority. It is read-only.
 type ListedKey struct {
-	Certificates []ListedCertificate  // of the anchors that count
-	Rejected     []*certs.Certificate // of the anchors that nodes reject, without duplicates
-	Stolen       []*list.Anchor       // the entries with CompromisedSince, also those that nodes reject
+	Certificates         []ListedCertificate  // of the anchors that count
+	RejectedCertificates []*certs.Certificate // of the anchors that nodes reject, without duplicates
+	CompromisedAnchors   []*list.Anchor       // the entries with CompromisedSince, including those that nodes reject
 }
 
 // A ListedCertificate is a certificate with the authorities that list it.
@@ -21,69 +21,69 @@ type ListedCertificate struct {
 	Authorities []string // ascending
 }
 
-// ListedKey returns what p's list says about the key of c. A platform's or a CA's key may have
+// ListedKey returns what p's list says about the key of cert. A platform's or a CA's key may have
 // thousands of entries, so the result is cached for a key that has several.
-func (p *Province) ListedKey(c *certs.Certificate) (key ListedKey) {
-	if p.index == nil {
+func (p *Province) ListedKey(cert *certs.Certificate) (key ListedKey) {
+	if p.cache == nil {
 		return key
 	}
 
-	id := c.CanonicalKeyID()
-	encoded := c.KeyID()
-	if known, ok := p.index.keys.Load(encoded); ok {
-		return known.(ListedKey)
+	signingKeyID := cert.CanonicalKeyID()
+	encodedKeyID := cert.KeyID()
+	if cachedKey, ok := p.cache.listedKeys.Load(encodedKeyID); ok {
+		return cachedKey.(ListedKey)
 	}
 
-	found := p.List.Select(list.ByKey(id[:]))
-	entries := 0
-	if encoded != id {
-		found = found.Or(p.List.Select(list.ByKey(encoded[:])))
+	selection := p.List.Select(list.ByKey(signingKeyID[:]))
+	entryCount := 0
+	if encodedKeyID != signingKeyID {
+		selection = selection.Or(p.List.Select(list.ByKey(encodedKeyID[:])))
 	}
 
-	add := func(a *list.Anchor, of *certs.Certificate) bool {
-		if of == nil || of.CanonicalKeyID() != id {
+	addIfSameKey := func(a *list.Anchor, anchorCert *certs.Certificate) bool {
+		if anchorCert == nil || anchorCert.CanonicalKeyID() != signingKeyID {
 			return false
 		}
 
-		entries++
+		entryCount++
 		if !a.CompromisedSince.IsZero() {
-			key.Stolen = append(key.Stolen, a)
+			key.CompromisedAnchors = append(key.CompromisedAnchors, a)
 		}
 
 		return true
 	}
 
-	for r := range found.Refused() {
+	for r := range selection.Refused() {
 		isDuplicate := func(c *certs.Certificate) bool { return c.Digest() == r.Certificate.Digest() }
-		if add(r.Entry, r.Certificate) && !slices.ContainsFunc(key.Rejected, isDuplicate) {
-			key.Rejected = append(key.Rejected, r.Certificate)
+		if addIfSameKey(r.Entry, r.Certificate) && !slices.ContainsFunc(key.RejectedCertificates, isDuplicate) {
+			key.RejectedCertificates = append(key.RejectedCertificates, r.Certificate)
 		}
 	}
 
-	for a := range found.Anchors() {
-		if add(&a.Anchor, a.Certificate) {
-			key.list(a)
+	for a := range selection.Anchors() {
+		if addIfSameKey(&a.Anchor, a.Certificate) {
+			key.addAnchor(a)
 		}
 	}
 
-	if entries > 1 && p.List.Damage() == nil {
-		p.index.keys.Store(encoded, key)
+	if entryCount > 1 && p.List.Damage() == nil {
+		p.cache.listedKeys.Store(encodedKeyID, key)
 	}
 
 	return key
 }
 
-func (k *ListedKey) list(a *list.Anchored) {
+func (k *ListedKey) addAnchor(anchor *list.Anchored) {
 	i := slices.IndexFunc(k.Certificates, func(c ListedCertificate) bool {
-		return c.Digest() == a.Certificate.Digest()
+		return c.Digest() == anchor.Certificate.Digest()
 	})
 	if i < 0 {
 		i = len(k.Certificates)
-		k.Certificates = append(k.Certificates, ListedCertificate{Certificate: a.Certificate})
+		k.Certificates = append(k.Certificates, ListedCertificate{Certificate: anchor.Certificate})
 	}
 
 	c := &k.Certificates[i]
-	if at, has := slices.BinarySearch(c.Authorities, a.Authority); !has {
-		c.Authorities = slices.Insert(c.Authorities, at, a.Authority)
+	if pos, found := slices.BinarySearch(c.Authorities, anchor.Authority); !found {
+		c.Authorities = slices.Insert(c.Authorities, pos, anchor.Authority)
 	}
 }

@@ -74,7 +74,7 @@ func TestVoidLinksLeaveAFileInDoubt(t *testing.T) {
 	} {
 		log := must(view(
 			func(*registry.View, *registry.Province) {},
-		).Log(takenBack{entries: test.entries}, here, now, nil))
+		).OpenLog(takenBack{entries: test.entries}, here, now, nil))
 		if got := must(log.State(must(log.Events("", statuslog.KindAffirmation, file)), now)).Status; got != test.want {
 			t.Errorf("%s: the file is %s, want %s", name, got, test.want)
 		}
@@ -125,7 +125,7 @@ func TestTheGravestNameDecides(t *testing.T) {
 			return statuslog.Entry{Event: e}
 		}
 
-		log := must(view(func(*registry.View, *registry.Province) {}).Log(takenBack{entries: []statuslog.Entry{
+		log := must(view(func(*registry.View, *registry.Province) {}).OpenLog(takenBack{entries: []statuslog.Entry{
 			event(statuslog.KindAffirmation, file, test.file, &licence),
 			event(statuslog.KindCredential, licence, test.licence, nil),
 		}}, here, now, nil))

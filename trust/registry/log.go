@@ -10,7 +10,8 @@ import (
 )
 
 // A Log is a province's complete status log, open for one request. It is the only way to read a
-// status: see View.Log. It is safe for concurrent use, and usable as long as its StatusReader.
+// status: see View.OpenLog. It is safe for concurrent use, and usable for as long as its
+// StatusReader is.
 type Log struct {
 	Province *Province
 	Standing Standing
@@ -23,41 +24,41 @@ type Log struct {
 	budget *budget.Budget
 }
 
-// Log opens a province's status log in store, which must belong to v. Each read is charged to b,
-// which may be nil. Refusals are those of CheckLog.
-func (v *View) Log(store StatusReader, code trust.Province, now trust.Time, b *budget.Budget) (Log, error) {
-	if err := v.CheckLog(code, now); err != nil {
+// OpenLog opens a province's status log in store, which must belong to v. Each read is charged to
+// workBudget, which may be nil. Refusals are those of CheckLogComplete.
+func (v *View) OpenLog(store StatusReader, province trust.Province, now trust.Time, workBudget *budget.Budget) (Log, error) {
+	if err := v.CheckLogComplete(province, now); err != nil {
 		return Log{}, err
 	}
 
 	return Log{
-		Province: v.Provinces[code],
-		Standing: v.Standing(code, now),
-		Now:      max(now, v.Newest),
+		Province: v.Provinces[province],
+		Standing: v.Standing(province, now),
+		Now:      max(now, v.LatestCommandTime),
 		view:     v,
 		store:    store,
-		budget:   b,
+		budget:   workBudget,
 	}, nil
 }
 
-// CheckLog returns nil if this node has a province's log completely, up to the head that it shows.
-// A complete log may still be old: see Log.Standing and Log.Heartbeat. Refusals: UnknownProvince,
-// and NotReady with the reason.
-func (v *View) CheckLog(code trust.Province, now trust.Time) error {
-	_, p, err := v.Member(code)
+// CheckLogComplete returns nil if this node has a province's complete log, up to the head that it
+// shows. A complete log may still be old: see Log.Standing and Log.HeartbeatState. Refusals:
+// UnknownProvince, and NotReady with the reason.
+func (v *View) CheckLogComplete(province trust.Province, now trust.Time) error {
+	_, p, err := v.Member(province)
 	if err != nil {
 		return err
 	}
 
-	part := v.gap(p)
-	if part == PartNone && (!p.Local || p.List == nil) { // a cluster needs no head to know its own log
-		if age := p.ownAge(v.National.Policy, now); age.Freshness == Unavailable {
+	part := v.missingDataCause(p)
+	if part == PartNone && (!p.IsLocal || p.List == nil) { // a cluster needs no head to know its own log
+		if age := p.dataAge(v.National.Policy, now); age.Freshness == Unavailable {
 			part = age.Part
 		}
 	}
 
 	if part != PartNone {
-		return trust.Refuse(trust.NotReady, "this node has no complete status log of %s: %s", code, part)
+		return trust.Refuse(trust.NotReady, "this node has no complete status log of %s: %s", province, part)
 	}
 
 	return nil
@@ -66,16 +67,17 @@ func (v *View) CheckLog(code trust.Province, now trust.Time) error {
 // CheckState returns nil if the node may sign or export what v shows. Refusal: NotReady, with the
 // reason.
 func (v *View) CheckState() error {
-	if part := v.gap(nil); part != PartNone {
+	if part := v.missingDataCause(nil); part != PartNone {
 		return trust.Refuse(trust.NotReady, "this node cannot vouch for its registry: %s", part)
 	}
 
 	return nil
 }
 
-// CheckNational returns nil if v's national list may judge a receipt at now. A newer list may have
-// dropped the key as stolen, or suspended the province. Refusal: NotReady, with the reason.
-func (v *View) CheckNational(now trust.Time) error {
+// CheckNationalListFresh returns nil if v's national list may be used to judge a receipt at now. A
+// newer list may have dropped the key as stolen, or suspended the province. Refusal: NotReady, with
+// the reason.
+func (v *View) CheckNationalListFresh(now trust.Time) error {
 	if err := v.CheckState(); err != nil {
 		return err
 	}
@@ -87,46 +89,46 @@ func (v *View) CheckNational(now trust.Time) error {
 	return nil
 }
 
-// gap returns why this node may lack data of p that it once had or knows to exist, or PartNone. A
-// nil p stands for all provinces.
-func (v *View) gap(p *Province) Part {
+// missingDataCause returns the reason why this node may be missing data of a province that it once
+// had or knows to exist, or PartNone. A nil province stands for all provinces.
+func (v *View) missingDataCause(province *Province) EvidencePart {
 	switch {
-	case v.UnreadFormat() > 0:
+	case v.UnsupportedFormatVersion() > 0:
 		return PartFormat
-	case v.Split != "":
+	case v.SplitReason != "":
 		return PartSplit
-	case v.CatchingUp:
+	case v.IsCatchingUp:
 		return PartCatchingUp
-	case v.Recovering != nil && !v.fetchedAgain(p):
+	case v.Recovery != nil && !v.isRefetched(province):
 		return PartRecovering
-	case p == nil:
+	case province == nil:
 		return PartNone
-	case p.BelowMinHead:
+	case province.BelowMinHead:
 		return PartRecovering
-	case p.Diverged:
+	case province.HasDiverged:
 		return PartDiverged
 	}
 
 	return PartNone
 }
 
-// fetchedAgain reports whether another province signed its head after the recovery began. That head
-// pins all that was lost here.
-func (v *View) fetchedAgain(p *Province) bool {
+// isRefetched reports whether p is a remote province whose head was signed after the recovery
+// began. Such a head pins everything that was lost here.
+func (v *View) isRefetched(p *Province) bool {
 	return p != nil &&
-		!p.Local &&
+		!p.IsLocal &&
 		p.Head != nil &&
-		p.Head.Issued > v.Recovering.Since+trust.Time(v.National.Policy.Skew)
+		p.Head.Issued > v.Recovery.StartedAt+trust.Time(v.National.Policy.Skew)
 }
 
 // Events returns the events about the subjects of one credential or certificate, in log order. An
-// empty authority selects all authorities. After an error the status is unknown; it may wrap
-// budget.ErrSpent. The caller must not modify the result.
+// empty authority selects all authorities. After an error the status is unknown; the error may wrap
+// budget.ErrExhausted. The caller must not modify the result.
 func (l *Log) Events(
 	authority string,
 	kind statuslog.Kind,
 	subjects ...trust.Subject,
-) (all []statuslog.Entry, _ error) {
+) (events []statuslog.Entry, _ error) {
 	for _, subject := range subjects {
 		if err := l.budget.Charge(1, budget.Lookup); err != nil {
 			return nil, err
@@ -140,45 +142,45 @@ func (l *Log) Events(
 		switch {
 		case err != nil:
 			return nil, err
-		case len(all) == 0:
-			all = entries
+		case len(events) == 0:
+			events = entries
 		case len(entries) > 0:
-			all = slices.Concat(all, entries)
-			statuslog.SortEntries(all)
+			events = slices.Concat(events, entries)
+			statuslog.SortEntries(events)
 		}
 	}
 
-	return all, nil
+	return events, nil
 }
 
-// State returns what one authority's entries about one subject say at a time. Beyond
-// statuslog.Fold, its ends are judged (statuslog.State.At), and an affirmation that names a licence
-// has that licence's state unless that is valid or milder than its own. A void link leaves
-// an otherwise valid affirmation in doubt.
-func (l *Log) State(entries []statuslog.Entry, at trust.Time) (statuslog.State, error) {
-	state := statuslog.Fold(entries, at)
+// State returns the state that one authority's entries give one subject at the time asOf. It folds
+// the entries with statuslog.Fold and applies their expiry times with statuslog.State.ApplyExpiry.
+// An affirmation that names a licence takes on the licence's state, unless that state is valid or
+// less severe than its own. A void link leaves an otherwise valid affirmation in doubt.
+func (l *Log) State(entries []statuslog.Entry, asOf trust.Time) (statuslog.State, error) {
+	state := statuslog.Fold(entries, asOf)
 	if state.Status != statuslog.StatusValid || state.Entry.Kind != statuslog.KindAffirmation {
-		return state.At(at), nil
+		return state.At(asOf), nil
 	}
 
 	// A link says what the file has always been, so the latest one applies to earlier times too.
-	last := statuslog.Fold(entries, math.MaxInt64)
-	state.Licence = last.Licence
-	state.VoidLink = last.VoidLink
+	latestState := statuslog.Fold(entries, math.MaxInt64)
+	state.Licence = latestState.Licence
+	state.VoidLink = latestState.VoidLink
 	if state.Licence != nil {
-		ofLicence, err := l.Events(state.Entry.Authority, statuslog.KindCredential, *state.Licence)
+		licenceEvents, err := l.Events(state.Entry.Authority, statuslog.KindCredential, *state.Licence)
 		if err != nil {
 			return statuslog.State{}, err
 		}
 
-		linked := statuslog.Fold(ofLicence, at).At(at)
-		linked.Licence = state.Licence
-		if gravity(linked) >= max(gravity(state.At(at)), undecided) {
-			return linked, nil
+		licenceState := statuslog.Fold(licenceEvents, asOf).At(asOf)
+		licenceState.Licence = state.Licence
+		if severity(licenceState) >= max(severity(state.At(asOf)), severityUndecided) {
+			return licenceState, nil
 		}
 	}
 
-	if state = state.At(at); state.Status == statuslog.StatusValid && state.VoidLink != nil {
+	if state = state.At(asOf); state.Status == statuslog.StatusValid && state.VoidLink != nil {
 		state.Status = statuslog.StatusInDoubt
 		state.Since = state.VoidLink.Recorded
 		state.Entry = state.VoidLink
@@ -187,32 +189,32 @@ func (l *Log) State(entries []statuslog.Entry, at trust.Time) (statuslog.State, 
 	return state, nil
 }
 
-// The results of gravity, from the mildest.
+// The results of severity, from least to most severe.
 const (
-	inForce = iota
-	undecided
-	suspended // in old data it may have been lifted
-	notInForce
+	severityInForce = iota
+	severityUndecided
+	severitySuspended // if the data is old, the suspension may have been lifted
+	severityNotInForce
 )
 
-// gravity orders the states of an affirmation and its licence, so that a transfer of the licence
-// does not hide the end of the file.
-func gravity(s statuslog.State) int {
+// severity orders the states of an affirmation and its licence, so that a transfer of the licence
+// does not hide that the file is no longer in force.
+func severity(s statuslog.State) int {
 	switch s.Status {
 	case 0, statuslog.StatusValid:
-		return inForce
+		return severityInForce
 	case statuslog.StatusTransferred, statuslog.StatusOther, statuslog.StatusInDoubt:
-		return undecided
+		return severityUndecided
 	case statuslog.StatusSuspended:
-		return suspended
+		return severitySuspended
 	}
 
-	return notInForce
+	return severityNotInForce
 }
 
-// DisputedSince returns the start of the dispute about a credential that is open at time at. It
-// returns zero if there is none.
-func (l *Log) DisputedSince(subjects []trust.Subject, at trust.Time) (trust.Time, error) {
+// DisputedSince returns the start time of the dispute about a credential that is open at the time
+// asOf, or zero if no dispute is open.
+func (l *Log) DisputedSince(subjects []trust.Subject, asOf trust.Time) (trust.Time, error) {
 	entries, err := l.Events(statuslog.DisputeAuthority, statuslog.KindDispute, subjects...)
-	return statuslog.DisputedSince(entries, at), err
+	return statuslog.DisputedSince(entries, asOf), err
 }

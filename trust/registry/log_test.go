@@ -19,8 +19,8 @@ func TestOnlyACompleteLogOpens(t *testing.T) {
 	)
 	recovering := func(since trust.Time, local bool) func(*V, *P) {
 		return func(v *V, p *P) {
-			v.Recovering = &registry.Recovering{Since: since}
-			p.Local = local
+			v.Recovery = &registry.Recovery{StartedAt: since}
+			p.IsLocal = local
 		}
 	}
 
@@ -33,19 +33,19 @@ func TestOnlyACompleteLogOpens(t *testing.T) {
 		"stale":     {func(_ *V, p *P) { p.Head = headOf(here, now-3600) }, "", false},
 		"suspended": {func(_ *V, p *P) { p.Entry.Status = national.Suspended }, "", false},
 		"own, before its first head": {func(_ *V, p *P) {
-			p.Local = true
+			p.IsLocal = true
 			p.Head = nil
 		}, "", false},
 		"foreign, without a head": {func(_ *V, p *P) { p.Head = nil }, "head", false},
 		"without a list": {func(_ *V, p *P) {
-			p.Local = true
+			p.IsLocal = true
 			p.List = nil
 		}, "trust list", false},
-		"restarted": {func(v *V, _ *P) { v.CatchingUp = true }, "caught up", false},
-		"split":     {func(v *V, _ *P) { v.Split = "two states" }, "disagree", false},
+		"restarted": {func(v *V, _ *P) { v.IsCatchingUp = true }, "caught up", false},
+		"split":     {func(v *V, _ *P) { v.SplitReason = "two states" }, "disagree", false},
 		"diverged": {func(_ *V, p *P) {
-			p.Local = true
-			p.Diverged = true
+			p.IsLocal = true
+			p.HasDiverged = true
 		}, "differs", false},
 		"own, recovering":                {recovering(now-3600, true), "recovering", false},
 		"foreign, from the backup":       {recovering(now, false), "recovering", false},
@@ -53,7 +53,7 @@ func TestOnlyACompleteLogOpens(t *testing.T) {
 		"below the head that a peer has": {func(_ *V, p *P) { p.BelowMinHead = true }, "recovering", false},
 	} {
 		v := view(c.change)
-		log, err := v.Log(nil, here, now, nil)
+		log, err := v.OpenLog(nil, here, now, nil)
 		if (err == nil) != (c.refusal == "") ||
 			(err != nil && !strings.Contains(err.Error(), c.refusal)) ||
 			(log.Standing == registry.StandingFresh) != c.current {
@@ -80,7 +80,7 @@ func TestReadsAreChargedAndEndWithTheRequest(t *testing.T) {
 	v := view(func(*registry.View, *registry.Province) {})
 	ended := make(chan struct{})
 	read := func(length int, b *budget.Budget) error {
-		log := must(v.Log(histories{length: length}, here, now, b))
+		log := must(v.OpenLog(histories{length: length}, here, now, b))
 		_, err := log.Events("a", statuslog.KindCredential, trust.Subject{1})
 		return err
 	}

@@ -8,31 +8,32 @@ type Loss struct {
 	_        struct{}   `cbor:",toarray"`
 	Why      string     `json:"why"`
 	Finished trust.Time `json:"finished"`
-	// Since is the time of the backup. What is never published, such as objections, is lost from
-	// then until Finished. After a recovery without a backup it is the start of the recovery, and
-	// the loss may be older.
+	// Since is the time of the backup. Data that is never published, such as objections, is lost
+	// from then until Finished. After a recovery without a backup, Since is the start of the
+	// recovery, and the loss may reach further back.
 	Since trust.Time `json:"since"`
-	// UnpublishedSince is the time of the last head that the cluster has again. Later status
+	// UnpublishedSince is the time of the last head that the cluster has recovered. Later status
 	// changes and trust lists may be lost.
 	UnpublishedSince trust.Time       `json:"unpublishedSince"`
 	From             Extent           `json:"from"`             // when the recovery began
 	To               Extent           `json:"to"`               // when it ended
-	Without          []trust.Province `json:"without,omitzero"` // were given up, and may have more
-	Mirrors          []string         `json:"mirrors,omitzero"` // did not report, or did not deliver what they reported
+	Without          []trust.Province `json:"without,omitzero"` // provinces that the operator gave up waiting for; they may have more data
+	Mirrors          []string         `json:"mirrors,omitzero"` // mirrors that did not report, or did not deliver what they reported
 	Acknowledged     trust.Time       `json:"acknowledged,omitzero"`
 	By               string           `json:"by,omitzero"` // the operator who acknowledged it
 }
 
-// An Extent is how far the data of the own province reaches. Without a head, only Batches may be set.
+// An Extent describes how far the local province's data reaches. Without a head, only Batches may
+// be set.
 type Extent struct {
 	_          struct{}     `cbor:",toarray"`
 	Epoch      uint64       `json:"epoch"`
 	Head       uint64       `json:"head"`
-	Issued     trust.Time   `json:"issued,omitzero"` // of that head, which pins the next three
+	Issued     trust.Time   `json:"issued,omitzero"` // when the head was issued; the head pins leaves, trustList and listDigest
 	Leaves     uint64       `json:"leaves"`
 	TrustList  uint64       `json:"trustList"`
 	ListDigest trust.Digest `json:"listDigest,omitzero"`
-	Batches    []LastBatch  `json:"batches,omitzero"` // in ascending order of the authorities
+	Batches    []LastBatch  `json:"batches,omitzero"` // in ascending order of authority
 }
 
 // A LastBatch is the number of an authority's last batch in the log.

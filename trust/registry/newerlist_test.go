@@ -68,13 +68,13 @@ func TestNewerList(t *testing.T) {
 			r.change(r.provinces)
 		}
 
-		v := registry.New(registry.View{Own: code(0), National: doc(), Provinces: r.provinces})
+		v := registry.NewView(registry.View{LocalProvince: code(0), National: doc(), Provinces: r.provinces})
 		var heads []*head.Document
 		for _, p := range r.provinces {
 			heads = append(heads, p.Head)
 		}
 
-		if got := v.NewerList(heads); got != r.want {
+		if got := v.NewerNationalSequence(heads); got != r.want {
 			t.Errorf("%s: NewerList = %d, want %d", r.name, got, r.want)
 		}
 

@@ -12,36 +12,36 @@ import (
 
 // A CRLPartition is a CRL whose addresses a trust list names (docs/formats/crl.md). Nobody can tell
 // whether such a CRL is complete, so it applies only to the certificates that name it. The
-// certificates identify it, and the addresses only say where to look. It is read-only.
+// certificates identify the partition, and the addresses only say where to look. It is read-only.
 type CRLPartition struct {
-	CA        certs.Name
-	Point     crladdress.Point // all its points, joined
-	Anchors   []*list.Anchored // at least one
-	Addresses []string         // all that its anchors name, each once
-	Foreign   []string         // those of Addresses that look like another CRL partition's
-	Series    []trust.Subject  // status subjects of its CRLs, one for each listed key of the CA
+	CA               certs.Name
+	Point            crladdress.Point // all its points, joined
+	Anchors          []*list.Anchored // at least one
+	Addresses        []string         // the addresses that its anchors name, without duplicates
+	ForeignAddresses []string         // those of Addresses that appear to belong to a different CRL partition
+	CRLSubjects      []trust.Subject  // status subjects of its CRLSubjects, one for each listed key of the CA
 
 	points []crladdress.Point
 }
 
 // Covers reports whether the issuingDistributionPoint of a CRL allows it to be the CRL of every
-// anchor of p (RFC 5280, 6.3.3). A delta CRL may also name a point of a certificate's freshestCRL.
-func (p *CRLPartition) Covers(crl *certs.CRL) bool {
-	points := slices.Clip(p.points)
+// anchor of c (RFC 5280, 6.3.3). A delta CRL may also name a point of a certificate's freshestCRL.
+func (c *CRLPartition) Covers(crl *certs.CRL) bool {
+	points := slices.Clip(c.points)
 	if crl.IsDelta {
-		for _, address := range p.Certificate().CRLAddresses() {
+		for _, address := range c.Certificate().CRLAddresses() {
 			points = append(points, crladdress.PointOf(address))
 		}
 	}
 
-	return crl.Issuer() == p.CA &&
-		!slices.ContainsFunc(p.Anchors, func(a *list.Anchored) bool { return !crl.Scope.Covers(a.Certificate, points) })
+	return crl.Issuer() == c.CA &&
+		!slices.ContainsFunc(c.Anchors, func(a *list.Anchored) bool { return !crl.Scope.Covers(a.Certificate, points) })
 }
 
-// Certificate returns a certificate that stands for all anchors of p. They name the same points,
+// Certificate returns a certificate that represents all anchors of c. They name the same points,
 // but only some may name a delta CRL.
-func (p *CRLPartition) Certificate() *certs.Certificate {
-	return p.Anchors[max(0, slices.IndexFunc(p.Anchors, func(a *list.Anchored) bool {
+func (c *CRLPartition) Certificate() *certs.Certificate {
+	return c.Anchors[max(0, slices.IndexFunc(c.Anchors, func(a *list.Anchored) bool {
 		return a.Certificate.HasFreshestCRL()
 	}))].Certificate
 }
@@ -52,117 +52,117 @@ type partitionID struct {
 	point crladdress.Point
 }
 
-// idOf returns the CRL partition of an anchor with addresses.
-func idOf(a *list.Anchored) partitionID {
+// partitionIDOf returns the ID of the CRL partition of an anchor that has CRL addresses.
+func partitionIDOf(a *list.Anchored) partitionID {
 	return partitionID{a.Certificate.Issuer(), list.JoinPoints(a.CRLPoints())}
 }
 
-// partition returns a CRL partition without anchors and addresses.
-func (x *index) partition(id partitionID) *CRLPartition {
-	if p, known := x.series.Load(id); known {
+// partitionByID returns the CRL partition with the given ID, without its anchors and addresses.
+func (l *listCache) partitionByID(id partitionID) *CRLPartition {
+	if p, ok := l.partitionsByID.Load(id); ok {
 		return p.(*CRLPartition)
 	}
 
 	p := &CRLPartition{CA: id.ca, Point: id.point}
-	for _, key := range x.named(id.ca).certificates {
-		p.Series = append(p.Series, statuslog.CRLPartitionSubject(key, id.point))
+	for _, caCert := range l.lookupCAs(id.ca).certificates {
+		p.CRLSubjects = append(p.CRLSubjects, statuslog.CRLPartitionSubject(caCert, id.point))
 	}
 
-	x.series.Store(id, p)
+	l.partitionsByID.Store(id, p)
 	return p
 }
 
-// partitions are all CRL partitions of one trust list.
-type partitions struct {
-	all   []*CRLPartition
-	whole *list.Evaluated // stays in memory with them, because every fetched CRL is checked against all anchors
+// A partitionSet holds all CRL partitions of one trust list.
+type partitionSet struct {
+	partitions    []*CRLPartition
+	evaluatedList *list.Evaluated // kept in memory because every fetched CRL is checked against all anchors
 }
 
-func (x *index) findPartitions() (found partitions) {
-	if !x.of.HasFlagged(list.WithCRLs) {
-		return found
+func (l *listCache) buildPartitions() (set partitionSet) {
+	if !l.trustList.HasFlagged(list.WithCRLs) {
+		return set
 	}
 
-	found.whole = x.of.Evaluated()
+	set.evaluatedList = l.trustList.Evaluated()
 	byID := map[partitionID]*CRLPartition{}
-	named := map[*CRLPartition]map[string]bool{}
-	for _, a := range found.whole.Anchors {
-		if len(a.CRLs) == 0 {
+	seenAddresses := map[*CRLPartition]map[string]bool{}
+	for _, anchor := range set.evaluatedList.Anchors {
+		if len(anchor.CRLs) == 0 {
 			continue
 		}
 
-		id := idOf(a)
-		p := byID[id]
-		if p == nil {
-			p = &CRLPartition{CA: id.ca, Point: id.point, Series: x.partition(id).Series, points: a.CRLPoints()}
-			found.all = append(found.all, p)
-			byID[id] = p
-			named[p] = map[string]bool{}
+		id := partitionIDOf(anchor)
+		partition := byID[id]
+		if partition == nil {
+			partition = &CRLPartition{CA: id.ca, Point: id.point, CRLSubjects: l.partitionByID(id).CRLSubjects, points: anchor.CRLPoints()}
+			set.partitions = append(set.partitions, partition)
+			byID[id] = partition
+			seenAddresses[partition] = map[string]bool{}
 		}
 
-		p.Anchors = append(p.Anchors, a)
-		for _, address := range a.CRLs {
-			if !named[p][address] {
-				named[p][address] = true
-				p.Addresses = append(p.Addresses, address)
+		partition.Anchors = append(partition.Anchors, anchor)
+		for _, address := range anchor.CRLs {
+			if !seenAddresses[partition][address] {
+				seenAddresses[partition][address] = true
+				partition.Addresses = append(partition.Addresses, address)
 			}
 		}
 	}
 
-	findForeign(found.all)
-	return found
+	markForeignAddresses(set.partitions)
+	return set
 }
 
-// findForeign fills Foreign.
-func findForeign(all []*CRLPartition) {
-	taken := map[partitionID]bool{} // the Point of each partition, and its points that have an address
-	for _, p := range all {
-		taken[partitionID{p.CA, p.Point}] = true
+// markForeignAddresses fills in the ForeignAddresses of each partition.
+func markForeignAddresses(partitions []*CRLPartition) {
+	claimedPoints := map[partitionID]bool{} // the Point of each partition, and its points that have an address
+	for _, p := range partitions {
+		claimedPoints[partitionID{p.CA, p.Point}] = true
 		for _, address := range p.Addresses {
 			if point := crladdress.PointOf(address); slices.Contains(p.points, point) {
-				taken[partitionID{p.CA, point}] = true
+				claimedPoints[partitionID{p.CA, point}] = true
 			}
 		}
 	}
 
-	for _, p := range all {
+	for _, p := range partitions {
 		for _, address := range p.Addresses {
 			point := crladdress.PointOf(address)
-			otherEntry := point.IsDirectoryEntry() && slices.ContainsFunc(p.points, crladdress.Point.IsDirectoryEntry)
-			if !slices.Contains(p.points, point) && (otherEntry || taken[partitionID{p.CA, point}]) {
-				p.Foreign = append(p.Foreign, address)
+			bothAreEntries := point.IsDirectoryEntry() && slices.ContainsFunc(p.points, crladdress.Point.IsDirectoryEntry)
+			if !slices.Contains(p.points, point) && (bothAreEntries || claimedPoints[partitionID{p.CA, point}]) {
+				p.ForeignAddresses = append(p.ForeignAddresses, address)
 			}
 		}
 	}
 }
 
 // CRLPartitions returns the CRL partitions that p's trust list names, in anchor order. If there are
-// any, the whole list stays in memory, so only the province that fetches them should ask. The
-// caller must not change them.
+// any, the whole list stays in memory, so only the province that fetches them should call this
+// method. The caller must not change them.
 func (p *Province) CRLPartitions() []*CRLPartition {
-	if p.index == nil {
+	if p.cache == nil {
 		return nil
 	}
 
-	return p.index.partitions().all
+	return p.cache.partitions().partitions
 }
 
-// CRLPartitionOf returns the CRL partition that covers c, with only CA, Point and Series, or nil.
-// For an anchor's certificate, the anchor decides. Any other certificate is covered if it names the
-// same points as a CRL partition, or one of them that has an address.
-func (p *Province) CRLPartitionOf(c *certs.Certificate) *CRLPartition {
-	if p.index == nil || !p.List.HasFlagged(list.WithCRLs) {
+// CRLPartitionOf returns the CRL partition that covers cert, with only CA, Point and CRLSubjects,
+// or nil. For an anchor's certificate, the anchor decides. Any other certificate is covered if it
+// names the same points as a CRL partition, or one of them that has an address.
+func (p *Province) CRLPartitionOf(cert *certs.Certificate) *CRLPartition {
+	if p.cache == nil || !p.List.HasFlagged(list.WithCRLs) {
 		return nil
 	}
 
-	if partition, listed := p.index.listedPartition(c); listed {
+	if partition, isListed := p.cache.partitionOfListedCert(cert); isListed {
 		return partition
 	}
 
-	points := c.CRLPoints()
+	points := cert.CRLPoints()
 	for _, point := range slices.Insert(points, 0, list.JoinPoints(points)) {
-		if id, found := p.index.atPoint(partitionID{c.Issuer(), point}); found {
-			return p.index.partition(id)
+		if id, found := p.cache.findPartitionAtPoint(partitionID{cert.Issuer(), point}); found {
+			return p.cache.partitionByID(id)
 		}
 	}
 
@@ -175,108 +175,110 @@ type issuerSerial struct {
 	serial string
 }
 
-// listedPartition reports whether an anchor has c, and returns the CRL partition of the first that
-// names CRLs, or nil. A platform's certificate has thousands of anchors, so the result is cached
-// for one that has several.
-func (x *index) listedPartition(c *certs.Certificate) (partition *CRLPartition, listed bool) {
+// partitionOfListedCert reports whether any anchor has the certificate c, and returns the CRL
+// partition of the first such anchor that names CRLSubjects, or nil. A platform's certificate can
+// have thousands of anchors, so the result is cached for a certificate that has several.
+func (l *listCache) partitionOfListedCert(c *certs.Certificate) (partition *CRLPartition, isListed bool) {
 	key := issuerSerial{c.Issuer(), string(c.SerialDER)}
-	if known, ok := x.partitionOf.Load(key); ok {
-		return known.(*CRLPartition), true
+	if cachedPartition, ok := l.partitionsBySerial.Load(key); ok {
+		return cachedPartition.(*CRLPartition), true
 	}
 
 	term := list.BySerial(c)
-	for a := range x.of.Select(term).Anchors() {
+	for a := range l.trustList.Select(term).Anchors() {
 		if !a.Certificate.SameSerial(c) {
 			continue
 		}
 
-		listed = true
+		isListed = true
 		if len(a.CRLs) > 0 {
-			partition = x.partition(idOf(a))
+			partition = l.partitionByID(partitionIDOf(a))
 			break
 		}
 	}
 
-	if listed && x.of.Frequency(term) > 1 && x.of.Damage() == nil {
-		x.partitionOf.Store(key, partition)
+	if isListed && l.trustList.Frequency(term) > 1 && l.trustList.Damage() == nil {
+		l.partitionsBySerial.Store(key, partition)
 	}
 
-	return partition, listed
+	return partition, isListed
 }
 
-// atPoint returns the CRL partition with exactly this point or else the first that has it among its
-// points, with an address. All anchors may name one address, and a stranger chooses the point. So
-// it parses one anchor, and leaves the rest to a table that is made once.
-func (x *index) atPoint(at partitionID) (id partitionID, found bool) {
-	exact := x.of.Select(list.ByCRLPartition(at.ca, at.point))
-	first := list.First(exact.Anchors(), func(*list.Anchored) bool { return true })
-	if first != nil && len(first.CRLs) > 0 && idOf(first) == at {
-		return at, true
+// findPartitionAtPoint returns the CRL partition whose Point is exactly target, or else the first
+// partition that has target among its points and has an address for it. All anchors may name the
+// same address, and an untrusted party chooses the point. The method therefore parses only one
+// anchor and otherwise uses a table that is built once.
+func (l *listCache) findPartitionAtPoint(target partitionID) (id partitionID, found bool) {
+	exactMatches := l.trustList.Select(list.ByCRLPartition(target.ca, target.point))
+	firstAnchor := list.First(exactMatches.Anchors(), func(*list.Anchored) bool { return true })
+	if firstAnchor != nil && len(firstAnchor.CRLs) > 0 && partitionIDOf(firstAnchor) == target {
+		return target, true
 	}
 
-	if first != nil || x.of.Select(list.ByCRLAddress(at.ca, at.point)).Count(0) > 0 {
-		id, found = x.points()[at]
+	if firstAnchor != nil || l.trustList.Select(list.ByCRLAddress(target.ca, target.point)).Count(0) > 0 {
+		id, found = l.partitionsByPoint()[target]
 	}
 
 	return id, found
 }
 
-// findPoints returns the results of atPoint for all points.
-func (x *index) findPoints() map[partitionID]partitionID {
+// buildPointTable returns the results of findPartitionAtPoint for all points.
+func (l *listCache) buildPointTable() map[partitionID]partitionID {
 	var ids []partitionID
 	points := map[partitionID][]crladdress.Point{}
-	addressed := map[[2]partitionID]bool{}
-	for a := range x.of.Flagged(list.WithCRLs).Anchors() {
-		id := idOf(a)
+	hasAddress := map[[2]partitionID]bool{}
+	for a := range l.trustList.Flagged(list.WithCRLs).Anchors() {
+		id := partitionIDOf(a)
 		if points[id] == nil {
 			ids = append(ids, id)
 			points[id] = a.CRLPoints()
 		}
 
 		for _, address := range a.CRLs {
-			addressed[[2]partitionID{id, {id.ca, crladdress.PointOf(address)}}] = true
+			hasAddress[[2]partitionID{id, {id.ca, crladdress.PointOf(address)}}] = true
 		}
 	}
 
-	found := map[partitionID]partitionID{}
+	table := map[partitionID]partitionID{}
 	for _, id := range ids {
-		found[id] = id
+		table[id] = id
 		for _, point := range points[id] {
-			at := partitionID{id.ca, point}
-			if _, taken := found[at]; !taken && addressed[[2]partitionID{id, at}] {
-				found[at] = id
+			pointID := partitionID{id.ca, point}
+			if _, exists := table[pointID]; !exists && hasAddress[[2]partitionID{id, pointID}] {
+				table[pointID] = id
 			}
 		}
 	}
 
-	return found
+	return table
 }
 
-// CRLOf returns the event of the CRL by whose age a certificate of a CA is judged, or nil. That is
-// the CRL of its partition p, which may be nil. Until one has arrived, it is the CA's complete CRL.
-func (l *Log) CRLOf(p *CRLPartition, ca certs.Name) (own *statuslog.Entry, err error) {
+// CRLOf returns the event of the CRL whose age is used to judge a certificate issued by ca, or nil.
+// That is the CRL of the certificate's partition p. If p is nil or its CRL has not arrived yet, it
+// is the CA's complete CRL.
+func (l *Log) CRLOf(p *CRLPartition, ca certs.Name) (event *statuslog.Entry, err error) {
 	if p != nil {
-		if own, err = l.NewestCRL(p.Series); err != nil || own != nil {
-			return own, err
+		if event, err = l.NewestCRL(p.CRLSubjects); err != nil || event != nil {
+			return event, err
 		}
 	}
 
-	return l.NewestCRL(l.Province.CRLs(ca))
+	return l.NewestCRL(l.Province.CRLSubjects(ca))
 }
 
 // NewestCRL returns the newest crl event of several series, or nil. A CA has a series for each key,
-// and any counts, because many CAs sign all CRLs with the new key after a rotation.
-func (l *Log) NewestCRL(series []trust.Subject) (newest *statuslog.Entry, err error) {
+// and any of them counts, because many CAs sign all CRLSubjects with the new key after a rotation.
+func (l *Log) NewestCRL(series []trust.Subject) (newestEvent *statuslog.Entry, err error) {
 	for _, s := range series {
 		entries, err := l.Events(statuslog.CRLAuthority, statuslog.KindCRL, s)
 		if err != nil {
 			return nil, err
 		}
 
-		if n := len(entries); n > 0 && (newest == nil || entries[n-1].Effective >= newest.Effective) {
-			newest = &entries[n-1]
+		if n := len(entries); n > 0 && (newestEvent == nil || entries[n-1].Effective >= newestEvent.Effective) {
+			newestEvent = &entries[n-1]
 		}
 	}
 
-	return newest, nil
+	return newestEvent, nil
 }

@@ -5,10 +5,10 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// Patterns returns what the lists in force say about the members' own codes. v may be nil. A member
-// serves its codes only while it is admitted, has not contradicted itself, and has a trust list of
-// its present epoch that counts.
-func (v *View) Patterns() pattern.Set {
+// CodePatterns returns what the lists in force say about the members' own codes. v may be nil. A
+// member serves its codes only while it is admitted, has not contradicted itself, and has a usable
+// trust list of its current epoch.
+func (v *View) CodePatterns() pattern.Set {
 	if v == nil || v.National == nil {
 		return pattern.Set{}
 	}
@@ -20,13 +20,13 @@ func (v *View) Patterns() pattern.Set {
 			continue
 		}
 
-		m := pattern.Member{Province: entry.Code, Grants: entry.CodeStarts}
-		if p := v.Provinces[entry.Code]; p.Counts() && p.List.Epoch == entry.Epoch && p.Equivocation == nil {
-			m.Patterns = p.List.WithoutAnchors().Codes
-			m.Serves = entry.Status == national.Admitted && v.Split == ""
+		member := pattern.Member{Province: entry.Code, Grants: entry.CodeStarts}
+		if p := v.Provinces[entry.Code]; p.HasUsableList() && p.List.Epoch == entry.Epoch && p.Equivocation == nil {
+			member.Patterns = p.List.WithoutAnchors().Codes
+			member.Serves = entry.Status == national.Admitted && v.SplitReason == ""
 		}
 
-		set.Members = append(set.Members, m)
+		set.Members = append(set.Members, member)
 	}
 
 	return set

@@ -88,9 +88,9 @@ func certificate(key *sm2sig.PrivateKey, name string) []byte {
 
 func view(change func(v *registry.View, p *registry.Province)) *registry.View {
 	p := &registry.Province{Code: here, Entry: entry(here), List: evaluated(here), Head: headOf(here, now)}
-	v := registry.View{Own: here, National: doc(), Provinces: map[trust.Province]*registry.Province{here: p}}
+	v := registry.View{LocalProvince: here, National: doc(), Provinces: map[trust.Province]*registry.Province{here: p}}
 	change(&v, p)
-	return registry.New(v)
+	return registry.NewView(v)
 }
 
 func TestAge(t *testing.T) {
@@ -98,7 +98,7 @@ func TestAge(t *testing.T) {
 		name   string
 		change func(v *registry.View, p *registry.Province)
 		want   registry.Freshness
-		part   registry.Part
+		part   registry.EvidencePart
 	}{
 		{"fresh", func(*registry.View, *registry.Province) {}, registry.Fresh, registry.PartNone},
 		{
@@ -130,7 +130,7 @@ func TestAge(t *testing.T) {
 			registry.PartNone,
 		},
 		{"own head too", func(_ *registry.View, p *registry.Province) {
-			p.Local = true
+			p.IsLocal = true
 			p.Head.Issued = now - 301
 		}, registry.Stale, registry.PartHead},
 		{
@@ -175,12 +175,12 @@ func TestAge(t *testing.T) {
 		},
 		{
 			"contested",
-			func(v *registry.View, _ *registry.Province) { v.Contested = true },
+			func(v *registry.View, _ *registry.Province) { v.IsContested = true },
 			registry.Stale,
 			registry.PartNationalFork,
 		},
 		{"contested and past grace", func(v *registry.View, _ *registry.Province) {
-			v.Contested = true
+			v.IsContested = true
 			v.National.NextUpdate = now - 1 - day
 		}, registry.Expired, registry.PartNationalList},
 		{
@@ -287,8 +287,8 @@ func TestAge(t *testing.T) {
 	}
 
 	stale := view(func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 400 })
-	if got := stale.Age(here, now); got.Since != now-100 {
-		t.Errorf("Age.Since = %s, want %s", got.Since, now-100)
+	if got := stale.Age(here, now); got.StaleSince != now-100 {
+		t.Errorf("Age.Since = %s, want %s", got.StaleSince, now-100)
 	}
 }
 
@@ -329,7 +329,7 @@ func TestCandidates(t *testing.T) {
 		Head:  headOf(they, now),
 	}
 	headless := &registry.Province{Code: "440000", Entry: entry("440000"), List: evaluated("440000", anchorOf("a", a))}
-	v := registry.New(registry.View{
+	v := registry.NewView(registry.View{
 		National: doc(),
 		Provinces: map[trust.Province]*registry.Province{
 			here:     shanghai,
@@ -407,11 +407,11 @@ func TestCandidates(t *testing.T) {
 
 // candidates searches as a verdict does. A carried certificate names every CA as its issuer.
 func candidates(v *registry.View, c *credential.Credential) (found []*list.Anchored) {
-	for _, p := range v.Searched(c) {
-		s := registry.Search{Credential: c}
+	for _, p := range v.CandidateProvinces(c) {
+		s := registry.AnchorSearch{Credential: c}
 		for _, ca := range p.List.CAs() {
 			if len(c.Chain) > 0 {
-				s.Issuers = append(s.Issuers, ca.Subject())
+				s.IssuerNames = append(s.IssuerNames, ca.Subject())
 			}
 		}
 
@@ -441,13 +441,13 @@ func TestChainedCA(t *testing.T) {
 			[]*certs.Certificate{root},
 		).Indexed(),
 	}
-	v := registry.New(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: p}})
+	v := registry.NewView(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: p}})
 	if got := candidates(v, &credential.Credential{Province: here}); got != nil {
 		t.Errorf("Candidates of a credential without a chain = %v, want none", ids(got))
 	}
 
 	got := candidates(v, &credential.Credential{Province: here, Chain: [][]byte{{1}}})
-	if len(got) != 1 || registry.Signs(got[0], &credential.Credential{}) {
+	if len(got) != 1 || registry.MayHaveSigned(got[0], &credential.Credential{}) {
 		t.Errorf("Candidates of a credential with a chain = %v, want the CA, which does not sign itself", ids(got))
 	}
 }
@@ -477,7 +477,7 @@ func TestRefused(t *testing.T) {
 		"neither id nor hint":          {p, credential.Credential{}, true, false},
 		"no list":                      {&registry.Province{}, credential.Credential{Anchor: "x"}, true, false},
 	} {
-		r, ok := test.p.Refused(&test.c, func(*certs.Certificate) bool { return test.signed })
+		r, ok := test.p.FindRefusedAnchor(&test.c, func(*certs.Certificate) bool { return test.signed })
 		if ok != test.want || (ok && (r.ID != "greedy" || r.Code != trust.OverClaim)) {
 			t.Errorf("Refused(%s) = %v, %v, want found: %v", name, r, ok, test.want)
 		}
@@ -494,10 +494,10 @@ func TestNextView(t *testing.T) {
 		List:  evaluated(here, anchorOf("a", certificate(key, "a"))),
 		Head:  headOf(here, now),
 	}
-	first := registry.New(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: p}})
+	first := registry.NewView(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: p}})
 	next := *p
 	next.Head = headOf(here, now+1)
-	second := registry.New(registry.View{
+	second := registry.NewView(registry.View{
 		National:  doc(),
 		Provinces: map[trust.Province]*registry.Province{here: &next},
 	})
@@ -510,7 +510,7 @@ func TestNextView(t *testing.T) {
 
 	third := next
 	third.List = evaluated(here, anchorOf("z", certificate(key, "z")))
-	v := registry.New(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: &third}})
+	v := registry.NewView(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: &third}})
 	if got := ids(candidates(v, c)); !slices.Equal(got, []string{"310000/z"}) {
 		t.Errorf("Candidates after a new list = %v, want 310000/z", got)
 	}
@@ -521,14 +521,14 @@ func TestNextView(t *testing.T) {
 }
 
 func TestCodes(t *testing.T) {
-	v := registry.New(registry.View{
+	v := registry.NewView(registry.View{
 		Provinces: map[trust.Province]*registry.Province{
 			they:     {Code: they},
 			here:     {Code: here},
 			"820000": {Code: "820000"},
 		},
 	})
-	if got, want := v.Codes(), []trust.Province{here, they, "820000"}; !slices.Equal(got, want) {
+	if got, want := v.ProvinceCodes(), []trust.Province{here, they, "820000"}; !slices.Equal(got, want) {
 		t.Errorf("Codes = %v, want %v", got, want)
 	}
 }
@@ -560,7 +560,7 @@ func TestReadHead(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	u.Verified, err = doc.Verify(&national.Province{Code: they, HeadKeys: []national.Key{{Key: key.Public()}}}, nil)
+	u.VerifiedHead, err = doc.Verify(&national.Province{Code: they, HeadKeys: []national.Key{{Key: key.Public()}}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

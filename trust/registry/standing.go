@@ -5,7 +5,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Standing summarizes the state of a province in one word of a closed set.
+// A Standing summarises the state of a province as one of a fixed set of words.
 type Standing string
 
 // The standings, most important first. The first one that applies is reported. Missing status
@@ -16,14 +16,14 @@ const (
 	StandingEquivocating Standing = "equivocating" // it contradicted itself in this epoch
 	StandingDiverged     Standing = "diverged"     // the local log differs from the one that the national list names
 	StandingUnavailable  Standing = "unavailable"  // there is no list, or no head
-	StandingExpired      Standing = "expired"      // past grace
+	StandingExpired      Standing = "expired"      // past the grace period
 	StandingStale        Standing = "stale"
 	StandingFresh        Standing = "fresh"
 )
 
 // Standing returns the standing of a province at now.
-func (v *View) Standing(code trust.Province, now trust.Time) Standing {
-	p := v.Provinces[code]
+func (v *View) Standing(province trust.Province, now trust.Time) Standing {
+	p := v.Provinces[province]
 	switch {
 	case p == nil || p.Entry == nil:
 		return StandingUnavailable
@@ -33,9 +33,9 @@ func (v *View) Standing(code trust.Province, now trust.Time) Standing {
 		return StandingSuspended
 	case p.Equivocation != nil:
 		return StandingEquivocating
-	case p.Diverged:
+	case p.HasDiverged:
 		return StandingDiverged
 	}
 
-	return Standing(v.Age(code, now).Freshness.String()) // the remaining standings are named after the freshness
+	return Standing(v.Age(province, now).Freshness.String()) // the remaining standings are named after the freshness
 }

@@ -9,11 +9,11 @@ import (
 
 // Appending to the newest slice does not change earlier views that share its array.
 func TestUncountedGrowsBehindViews(t *testing.T) {
-	newest := make(registry.Uncounted, 0, 8)
-	var views []registry.Uncounted
+	newest := make(registry.IgnoredLeaves, 0, 8)
+	var views []registry.IgnoredLeaves
 	for position := range uint64(20) {
 		views = append(views, newest)
-		newest = append(newest, registry.UncountedLeaf{Position: 3 * position, Why: "no-key"})
+		newest = append(newest, registry.IgnoredLeaf{Position: 3 * position, Reason: "no-key"})
 	}
 
 	for i, view := range views {
@@ -21,7 +21,7 @@ func TestUncountedGrowsBehindViews(t *testing.T) {
 			t.Errorf("view %d = %v, want the first %d", i, view, i)
 		}
 
-		if last := uint64(3 * i); view.Has(last) || view.Has(last+1) || (i > 0 && !view.Has(last-3)) {
+		if last := uint64(3 * i); view.Contains(last) || view.Contains(last+1) || (i > 0 && !view.Contains(last-3)) {
 			t.Errorf("view %d does not end before position %d", i, last)
 		}
 	}

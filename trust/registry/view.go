@@ -14,166 +14,176 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A View is the state of a cluster after one applied command. It is created by New and is read-only.
+// A View is the state of a cluster after one applied command. It is created by NewView and is
+// read-only.
 type View struct {
-	Own      trust.Province     // the cluster's own province
-	National *national.Document // in force; nil: none has been accepted
-	Forks    []Fork             // all proven forks of the national list, in order of arrival
-	// Contested is true while the keys that signed the rival of a fork meet the threshold of the
-	// list in force. That list is then stale.
-	Contested bool
-	// those of the national list; a code without data may be missing
+	LocalProvince trust.Province
+	National      *national.Document // the list in force, or nil if none has been accepted
+	Forks         []Fork             // all proven forks of the national list, in order of arrival
+	// IsContested is true while the keys that signed a fork's conflicting list meet the threshold
+	// of the list in force. The list in force is then stale.
+	IsContested bool
+	// Provinces holds the provinces in the national list. A province without data may be absent.
 	Provinces map[trust.Province]*Province
-	// the latest time that any applied command carried
-	Newest trust.Time
-	// index of the last applied command
-	Applied uint64
-	// the newest format version that this node implements; 0: national.NewestFormat
-	Reads int
+	// LatestCommandTime is the latest time that any applied command carried.
+	LatestCommandTime trust.Time
+	// AppliedIndex is the index of the last applied command.
+	AppliedIndex uint64
+	// MaxFormatVersion is the newest format version that this node implements. Zero means
+	// national.NewestFormat.
+	MaxFormatVersion int
 
-	// Recovering is set while the cluster may lack data that it published. It then accepts no
-	// events and signs nothing.
-	Recovering *Recovering
-	Loss       *Loss // the report of the latest recovery that has finished, or nil
+	// Recovery is set while the cluster may be missing data that it published. The cluster then
+	// accepts no events and signs nothing.
+	Recovery   *Recovery
+	LossReport *Loss // the report of the latest recovery that has finished, or nil
 
-	// CatchingUp is set from a node's start until it has reached the cluster's commit index. The
+	// IsCatchingUp is set from a node's start until it has reached the cluster's commit index. The
 	// View may be older than one that the node has shown before.
-	CatchingUp bool
+	IsCatchingUp bool
 
-	// Split describes the disagreement if no majority of this cluster's nodes has the same state.
-	// The View must then not be used for verdicts.
-	Split string
+	// SplitReason describes the disagreement if no majority of this cluster's nodes has the same
+	// state. The View must then not be used for verdicts.
+	SplitReason string
 
-	codes         []trust.Province // of Provinces, ascending
-	nationalAhead bool             // enough clusters name a newer national list: see NewerList
+	provinceCodes       []trust.Province // the keys of Provinces, in ascending order
+	newerNationalExists bool             // enough clusters name a newer national list: see NewerNationalSequence
 }
 
-// A Fork names a fully signed national list, the rival, that contradicts one of the cluster's
-// chain. Its proof is kept for ever and may arrive years late, so whether it still matters cannot
-// depend on when it arrived. It matters while the keys that signed the rival could also sign the
-// next list (see Contests), and so ends when those keys are replaced.
+// A Fork identifies a fully signed national list that conflicts with a list in the cluster's chain.
+// Its proof is kept for ever and may arrive years late, so whether the fork still matters cannot
+// depend on when the proof arrived. A fork matters while the keys that signed the conflicting list
+// could also sign the next list (see Contests), and stops mattering when those keys are replaced.
 type Fork struct {
 	Sequence uint64        // of the cluster's list
-	Rival    trust.Digest  // of the other list
-	Signers  []trust.KeyID // the keys that signed the rival, of those in force when it arrived
+	Rival    trust.Digest  // of the conflicting list
+	Signers  []trust.KeyID // the keys that signed the conflicting list and were in force when it arrived
 }
 
-// Contests reports whether the signers of the rival could also sign the successor of n.
+// Contests reports whether the signers of the conflicting list could also sign the successor of n.
 func (f Fork) Contests(n *national.Document) bool {
-	listed := 0
+	signerCount := 0
 	for _, k := range n.Keys {
 		if slices.Contains(f.Signers, k.Key.ID()) {
-			listed++
+			signerCount++
 		}
 	}
 
-	return listed >= n.Threshold
+	return signerCount >= n.Threshold
 }
 
-// A Province is the stored state of one province. It is read-only once it is part of a View. To change
-// it, put a modified copy into the next View. Copies share the search index while List is unchanged.
+// A Province is the stored state of one province. It is read-only once it is part of a View. To
+// change it, put a modified copy into the next View. Copies share the list cache while List is
+// unchanged.
 type Province struct {
 	Code  trust.Province
 	Entry *national.Province // its entry in the View's national list
-	List  *list.Indexed      // the accepted trust list; nil: never had one
+	List  *list.Indexed      // the accepted trust list, or nil if there has never been one
 	// ListKeysRevoked is true if too few signers of List are still listed. A new cluster would
 	// reject the list, so it does not count here either.
 	ListKeysRevoked bool
-	// Head is the last accepted head, or the last signed one if Local, or nil. While Equivocation
+	// Head is the last accepted head, or the last signed one if IsLocal, or nil. While Equivocation
 	// is set, it is the last undisputed head.
 	Head *head.Document
-	// HeadEntry is the index of the Raft entry at which Head's payload was created. It is set only
-	// if Local.
-	HeadEntry uint64
-	Local     bool // it is the View's own province, whose heads this cluster signs
-	Log       LogInfo
-	// Staged is the log including leaves that arrived before their head and do not count yet. Its
-	// Size is 0 if there are none.
-	Staged LogInfo
-	// Equivocation proves that the province contradicted itself in this epoch; nil: nothing known.
+	// HeadRaftIndex is the index of the Raft entry at which Head's payload was created. It is set
+	// only if IsLocal.
+	HeadRaftIndex uint64
+	IsLocal       bool // true for the local province, whose heads this cluster signs
+	Log           LogInfo
+	// StagedLog is the log including leaves that arrived before their head and do not count yet.
+	// Its Size is 0 if there are none.
+	StagedLog LogInfo
+	// Equivocation proves that the province contradicted itself in this epoch. It is nil if no
+	// equivocation is known.
 	Equivocation *Evidence
 	// IgnoredLeaves lists the leaves that do not count. They remain in the log and are reported.
-	IgnoredLeaves Uncounted
-	// Truncated is the number of adverse events that this cluster has kept from leaves that new
-	// epochs removed. It never falls.
-	Truncated uint64
-	// MissingLog is the state of the own log that the national list pins, while the log is shorter;
-	// otherwise nil. The cluster is then recovering, and fetches the rest.
+	IgnoredLeaves IgnoredLeaves
+	// TruncatedEventCount is the number of adverse events that this cluster has kept from leaves
+	// that new epochs removed. It never decreases.
+	TruncatedEventCount uint64
+	// MissingLog is the state that the national list pins for the local log. It is set only while
+	// the local log is shorter than that state. The cluster is then recovering and fetches the
+	// remaining leaves.
 	MissingLog *national.LogState
-	// Diverged is true if the local log differs from the state that the national list names for
+	// HasDiverged is true if the local log differs from the state that the national list names for
 	// this epoch. The cluster accepts no batches and signs no heads until a new epoch names a state
 	// that it has.
-	Diverged bool
+	HasDiverged bool
 	// BelowMinHead is true after a recovery until Head has reached the highest head that the peers
 	// presented.
 	BelowMinHead bool
-	// Shrunk describes entries of an earlier trust list that List omits, such as a removed anchor.
-	// An honest cluster publishes no such list.
-	Shrunk string
-	// KeyDropped is true if those entries include a subject key. The events under it cannot be
-	// found, so it counts as missing.
-	KeyDropped bool
-	// OwnHeartbeats has one element for each of List.HeartbeatIntervals. It is set only for the
-	// cluster's own province; read it through View.Heartbeat.
-	OwnHeartbeats []OwnHeartbeats
-	// LastBatches has the number of each authority's last counting batch. It is set only if Local.
-	LastBatches map[string]uint64
+	// DroppedEntries describes entries of an earlier trust list that List omits, such as a removed
+	// anchor. An honest cluster publishes no such list.
+	DroppedEntries string
+	// SubjectKeyDropped is true if the dropped entries include a subject key. The events under that
+	// key cannot be found, so the key counts as missing.
+	SubjectKeyDropped bool
+	// LocalHeartbeats has one element for each of List.HeartbeatIntervals. It is set only for the
+	// cluster's own province; read it through View.HeartbeatState.
+	LocalHeartbeats []LocalHeartbeats
+	// LastBatchNumbers has the number of each authority's last batch that counts. It is set only if
+	// IsLocal.
+	LastBatchNumbers map[string]uint64
 
-	index *index
+	cache *listCache
 }
 
 // LogInfo is the extent of a province's status log as the accepted head pins it.
 type LogInfo struct {
 	Size uint64
 	Root trust.Digest
-	// End is the lowest position of the next leaf. It exceeds Size if a new epoch removed leaves.
-	End uint64
+	// NextPosition is the lowest position that the next leaf may have. It exceeds Size if a new
+	// epoch removed leaves.
+	NextPosition uint64
 	// HistoryFrom is the earliest time that the status data covers. Only an offline pack sets it;
 	// zero means the whole past.
 	HistoryFrom trust.Time
 }
 
-// Uncounted lists the leaves that do not count, by ascending position. It can be long, so Views
+// IgnoredLeaves lists the leaves that do not count, by ascending position. It can be long, so Views
 // share its array. Appending to the newest slice does not affect earlier Views.
-type Uncounted []UncountedLeaf
+type IgnoredLeaves []IgnoredLeaf
 
-// An UncountedLeaf is the position of a leaf that does not count, and why.
-type UncountedLeaf struct {
+// An IgnoredLeaf is the position of a leaf that does not count, and why.
+type IgnoredLeaf struct {
 	Position uint64
-	Why      string
+	Reason   string
 }
 
-// Has reports whether the leaf at a position is among them.
-func (u Uncounted) Has(position uint64) bool { return u.Why(position) != statuslog.Counts }
+// Contains reports whether the leaf at the given position is ignored.
+func (il IgnoredLeaves) Contains(position uint64) bool {
+	return il.Reason(position) != statuslog.Counts
+}
 
-// Why returns the reason why the leaf at a position does not count, or statuslog.Counts.
-func (u Uncounted) Why(position uint64) statuslog.Why {
-	i, found := slices.BinarySearchFunc(u, position, func(l UncountedLeaf, at uint64) int {
-		return cmp.Compare(l.Position, at)
+// Reason returns the reason why the leaf at a position does not count, or statuslog.NotIgnored.
+func (il IgnoredLeaves) Reason(position uint64) statuslog.Why {
+	i, found := slices.BinarySearchFunc(il, position, func(l IgnoredLeaf, target uint64) int {
+		return cmp.Compare(l.Position, target)
 	})
 	if !found {
 		return statuslog.Counts
 	}
 
-	return statuslog.Why(u[i].Why)
+	return statuslog.Why(il[i].Reason)
 }
 
-// Recovering describes why a cluster may lack data that it published, and any obstacle to its recovery.
-type Recovering struct {
-	Since           trust.Time
-	Why             string
-	NoOtherProvince bool             // an operator stated that no other province has its data
-	Without         []trust.Province // an operator gave up waiting for these provinces
-	Problem         string           // the obstacle, if one is known
-	Stuck           bool             // only a new epoch helps
-	From            Extent           // when it began
+// A Recovery describes why a cluster may be missing data that it published, and any obstacle to
+// recovering that data.
+type Recovery struct {
+	StartedAt        trust.Time
+	Reason           string
+	NoOtherProvince  bool             // an operator stated that no other province has its data
+	SkippedProvinces []trust.Province // an operator gave up waiting for these provinces
+	Problem          string           // the obstacle, if one is known
+	NeedsNewEpoch    bool             // nothing else can complete the recovery
+	InitialExtent    Extent           // when the recovery began
 }
 
 // Evidence is two heads of one epoch, both signed by the province, that cannot both be true.
 type Evidence struct {
-	A, B *head.Document
-	Fork *statuslog.Fork // differing leaves of the pinned logs; nil if the heads alone conflict
-	Why  string          // from evidence.Contradiction
+	A, B   *head.Document
+	Fork   *statuslog.Fork // differing leaves of the pinned logs; nil if the heads alone conflict
+	Reason string          // from evidence.DescribeContradiction
 }
 
 // Proof returns the evidence in its exchange format.
@@ -191,17 +201,19 @@ func (e *Evidence) Proof() evidence.Proof {
 type Update struct {
 	Province trust.Province
 	Head     []byte // the envelope; nil only to stage leaves of Province.MissingLog
-	// Verified is the result of this node's checks of Head, or nil. It is never sent to another node.
-	Verified *head.Verified
-	List     []byte // the envelope; nil means the stored list
-	From     uint64 // log index of Leaves[0]
-	Leaves   [][]byte
+	// VerifiedHead is the result of this node's checks of Head, or nil. It is never sent to another
+	// node.
+	VerifiedHead   *head.Verified
+	List           []byte // the envelope; nil means the stored list
+	FirstLeafIndex uint64 // log index of Leaves[0]
+	Leaves         [][]byte
 }
 
-// ReadHead returns the parsed head, reusing Verified if it matches. Refusals are those of head.Read.
+// ReadHead returns the parsed head, reusing VerifiedHead if it matches. Refusals are those of
+// head.Read.
 func (u *Update) ReadHead() (*head.Document, error) {
-	if u.Verified != nil && bytes.Equal(u.Verified.Document().Raw, u.Head) {
-		return u.Verified.Document(), nil
+	if u.VerifiedHead != nil && bytes.Equal(u.VerifiedHead.Document().Raw, u.Head) {
+		return u.VerifiedHead.Document(), nil
 	}
 
 	return head.Read(u.Head)
@@ -216,20 +228,20 @@ func (u *Update) ReadList() (*list.Document, error) {
 	return list.Read(u.List)
 }
 
-// New returns a copy of v and adds a lazy search index to each Province that needs one. Other
-// goroutines must not read v's new Provinces until New returns. Provinces of earlier Views are not
-// modified.
-func New(v View) *View {
-	v.codes = slices.Sorted(maps.Keys(v.Provinces))
-	heads := make([]*head.Document, 0, len(v.codes))
-	for _, code := range v.codes {
+// NewView returns a copy of v and adds a lazily filled list cache to each Province that needs one.
+// Other goroutines must not read v's new Provinces until NewView returns. Provinces of earlier
+// Views are not modified.
+func NewView(v View) *View {
+	v.provinceCodes = slices.Sorted(maps.Keys(v.Provinces))
+	heads := make([]*head.Document, 0, len(v.provinceCodes))
+	for _, code := range v.provinceCodes {
 		p := v.Provinces[code]
-		if p.List != nil && (p.index == nil || p.index.of != p.List) {
-			p.index = newIndex(p.List)
+		if p.List != nil && (p.cache == nil || p.cache.trustList != p.List) {
+			p.cache = newListCache(p.List)
 		}
 
-		if p.List == nil && p.index != nil {
-			p.index = nil
+		if p.List == nil && p.cache != nil {
+			p.cache = nil
 		}
 
 		if p.Head != nil {
@@ -237,33 +249,34 @@ func New(v View) *View {
 		}
 	}
 
-	v.nationalAhead = v.NewerList(heads) > 0
+	v.newerNationalExists = v.NewerNationalSequence(heads) > 0
 	return &v
 }
 
-// Codes returns the codes of v.Provinces in ascending order. The caller must not change it.
-func (v *View) Codes() []trust.Province { return v.codes }
+// ProvinceCodes returns the codes of v.Provinces in ascending order. The caller must not modify the
+// slice.
+func (v *View) ProvinceCodes() []trust.Province { return v.provinceCodes }
 
 // Member returns a province's national entry and stored state. Refusals: NotReady (no national
 // list), UnknownProvince.
-func (v *View) Member(code trust.Province) (*national.Province, *Province, error) {
+func (v *View) Member(province trust.Province) (*national.Province, *Province, error) {
 	if v.National == nil {
 		return nil, nil, trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
 
-	p := v.Provinces[code]
+	p := v.Provinces[province]
 	if p == nil || p.Entry == nil {
-		return nil, nil, trust.Refuse(trust.UnknownProvince, "%s is not in national list %d", code, v.National.Sequence)
+		return nil, nil, trust.Refuse(trust.UnknownProvince, "%s is not in national list %d", province, v.National.Sequence)
 	}
 
 	return p.Entry, p, nil
 }
 
-// OtherProvinces counts the other admitted provinces. Suspended provinces cannot be queried.
-func (v *View) OtherProvinces() int {
+// OtherProvinceCount counts the other admitted provinces. Suspended provinces cannot be queried.
+func (v *View) OtherProvinceCount() int {
 	n := 0
 	for _, p := range v.Provinces {
-		if p.Entry != nil && !p.Local && p.Entry.Status == national.Admitted {
+		if p.Entry != nil && !p.IsLocal && p.Entry.Status == national.Admitted {
 			n++
 		}
 	}
@@ -273,16 +286,16 @@ func (v *View) OtherProvinces() int {
 
 // SubjectKeys provides the subject keys that a node has.
 type SubjectKeys interface {
-	// SubjectKey returns the key with this SM3, or nil. It is safe for concurrent use.
+	// SubjectKey returns the key with the given SM3 digest, or nil. It is safe for concurrent use.
 	SubjectKey(digest trust.Digest) *statuslog.SubjectKey
 }
 
-// A StatusReader stores the status logs of one View. Both must come from the same state. It does
-// not know whether a log is complete, so only a Log calls its methods.
+// A StatusReader stores the status logs of one View. The reader and the View must come from the
+// same state. The reader does not know whether a log is complete, so only a Log calls its methods.
 type StatusReader interface {
 	// Events returns the counting and void events about a subject in log order, up to the size that
 	// the View's head pins. An empty authority selects all authorities. A history that is too long
-	// is replaced by a statuslog.Overflow. After an error the status is unknown. It is safe for
-	// concurrent use. Of kind crl, it returns only the last event.
-	Events(p trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error)
+	// is replaced by a statuslog.OverflowEntries. After an error the status is unknown. It is safe
+	// for concurrent use. For the kind crl, it returns only the last event.
+	Events(province trust.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error)
 }

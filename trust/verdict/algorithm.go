@@ -27,8 +27,8 @@ func (j *judgement) unchecked() *Verdict {
 
 	o := &unlistedCredential{judgement: j, claim: j.readClaim(), v: v}
 	o.judgeRevocations()
-	for _, p := range j.view.Searched(j.cred) {
-		search := registry.Search{Credential: j.cred}
+	for _, p := range j.view.CandidateProvinces(j.cred) {
+		search := registry.AnchorSearch{Credential: j.cred}
 		if p.MayShareSigner(search) {
 			search.Authorities = j.chooseAuthorities(p, search)
 		}

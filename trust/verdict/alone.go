@@ -26,7 +26,7 @@ func JudgeAlone(c *credential.Credential, readErr error, in Input) *Verdict {
 
 	empty := &national.Document{List: national.List{Policy: national.DefaultPolicy()}}
 	in.alone = true
-	v := Judge(registry.New(registry.View{National: empty}), nil, c, in)
+	v := Judge(registry.NewView(registry.View{National: empty}), nil, c, in)
 
 	// The issuer may well be enrolled, so the message must not deny it. The code stays the same.
 	for i, r := range v.Reasons {

@@ -15,7 +15,7 @@ import (
 //
 // a must be from a trust list of view. It uses in.Now and in.Budget.
 func CouldIssue(view *registry.View, status registry.StatusReader, a *list.Anchored, at trust.Time, in Input) bool {
-	log, err := view.Log(status, a.Province, in.Now, in.Budget)
+	log, err := view.OpenLog(status, a.Province, in.Now, in.Budget)
 	if err != nil {
 		return false
 	}

@@ -85,7 +85,7 @@ func (j *judgement) findHomes(c *claim) {
 			c.owners = c.homes
 		}
 
-		if a := p.Anchor(j.cred.Anchor); a != nil && p.Counts() {
+		if a := p.Anchor(j.cred.Anchor); a != nil && p.HasUsableList() {
 			c.anchors = append(c.anchors, a)
 			c.named = append(c.named, a)
 		}
@@ -101,8 +101,8 @@ func (j *judgement) findHomes(c *claim) {
 				c.homes = append(c.homes, home)
 			}
 
-			if p := listedProvince(j.view, home); p.Counts() {
-				c.anchors = slices.AppendSeq(c.anchors, p.Known(code))
+			if p := listedProvince(j.view, home); p.HasUsableList() {
+				c.anchors = slices.AppendSeq(c.anchors, p.AnchorsKnownAs(code))
 			}
 		}
 
@@ -120,7 +120,7 @@ func (j *judgement) homesOf(authority string) []trust.Province {
 		return []trust.Province{j.cred.Province}
 	}
 
-	return j.view.Homes(authority)
+	return j.view.HomeProvinces(authority)
 }
 
 // findRoot looks for a path from the carried certificates to a national root, also through the CAs
@@ -135,8 +135,8 @@ func (j *judgement) findRoot(c *claim, carried []*certs.Certificate) {
 		}
 
 		seen[name] = true
-		for _, code := range j.view.Codes() {
-			if p := j.view.Provinces[code]; p.Counts() {
+		for _, code := range j.view.ProvinceCodes() {
+			if p := j.view.Provinces[code]; p.HasUsableList() {
 				between = append(between, p.CAs(name)...)
 			}
 		}

@@ -286,7 +286,7 @@ var keyRows = func() []row {
 		}, verdict.Indeterminate, disagree},
 		{"a PDF after its stolen anchor was dropped", steps(shownPDF(0, asIssued), func(w *world) {
 			drop(w, "police")
-			w.adjust = func(v *registry.View) { v.Provinces[shanghai].Shrunk = "anchor police" }
+			w.adjust = func(v *registry.View) { v.Provinces[shanghai].DroppedEntries = "anchor police" }
 		}), verdict.Indeterminate, inDoubt},
 
 		{

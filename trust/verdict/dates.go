@@ -56,7 +56,7 @@ func (j *judgement) judgeFreshness(v *Verdict, code trust.Province) {
 	}
 }
 
-func staleFinding(part registry.Part) Finding {
+func staleFinding(part registry.EvidencePart) Finding {
 	switch part {
 	case registry.PartNationalList:
 		return StaleNationalList
@@ -74,9 +74,9 @@ func staleFinding(part registry.Part) Finding {
 }
 
 func ageText(age registry.Age) string {
-	if age.Since.IsZero() {
+	if age.StaleSince.IsZero() {
 		return age.Part.String()
 	}
 
-	return fmt.Sprintf("%s, since %s", age.Part, age.Since)
+	return fmt.Sprintf("%s, since %s", age.Part, age.StaleSince)
 }

@@ -40,7 +40,7 @@ func (s *signerSearch) preferHome(found []signer, dropped map[trust.Province]boo
 				return nil, TooManyCandidates, "in the province of the authority " + quote(match.anchor.Authority)
 			}
 
-			if !listedProvince(s.view, code).Counts() {
+			if !listedProvince(s.view, code).HasUsableList() {
 				return nil, TrustListUnavailable, fmt.Sprintf("province %s, the home of the authority %s",
 					code, quote(match.anchor.Authority))
 			}
@@ -60,12 +60,12 @@ func (s *signerSearch) hasOneHome(match *signer) bool {
 // else of the anchor's authority. The result is empty if the home is unknown.
 func (s *signerSearch) homesOf(match *signer) []trust.Province {
 	if _, placed := identifier.HomeProvince(s.cred.Authority); placed {
-		return s.view.Homes(s.cred.Authority)
+		return s.view.HomeProvinces(s.cred.Authority)
 	}
 
 	for _, authority := range [...]string{match.owner(), match.anchor.Authority} {
 		if _, placed := identifier.HomeProvince(authority); placed {
-			return s.view.Homes(authority)
+			return s.view.HomeProvinces(authority)
 		}
 	}
 

@@ -58,7 +58,7 @@ func (j *judgement) inForce(v *Verdict, p *registry.Province, l *licence) {
 		return
 	}
 
-	j.judgeHeartbeat(v, &log, log.Heartbeat(l.authority))
+	j.judgeHeartbeat(v, &log, log.HeartbeatState(l.authority))
 	stated, err := j.judgeNames(v, &log, l, &names)
 	if err != nil {
 		v.report(statusErrorFinding(err), "")
@@ -163,7 +163,7 @@ func (j *judgement) judgeHeartbeat(v *Verdict, log *registry.Log, heartbeat regi
 			HeartbeatOverdue,
 			fmt.Sprintf("last issuer heartbeat %s, heartbeat interval %d s", heartbeat.Latest, heartbeat.Interval),
 		)
-	case !log.Covers(heartbeat, j.validAt):
+	case !log.HeartbeatsCover(heartbeat, j.validAt):
 		v.report(StatusNotCovered, fmt.Sprintf("covered since %s, requested time %s", heartbeat.First, j.validAt))
 	}
 }
@@ -324,7 +324,7 @@ func (j *judgement) judgeState(v *Verdict, log *registry.Log, l *licence, state 
 		v.once(StatusInDoubt, fmt.Sprintf("%s since %s", voidStatus, state.Since))
 		return
 	case code == CredentialSuspended:
-		mayBeLifted := j.pastGrace(log.Province) || j.overduePastGrace(log.Province, log.Heartbeat(l.authority))
+		mayBeLifted := j.pastGrace(log.Province) || j.overduePastGrace(log.Province, log.HeartbeatState(l.authority))
 		if mayBeLifted {
 			code = CredentialSuspendedPastGrace
 		}
@@ -372,7 +372,7 @@ func (j *judgement) log(code trust.Province) (registry.Log, error) {
 		return registry.Log{}, errNoStatusLogs
 	}
 
-	return j.view.Log(j.status, code, j.in.Now, j.in.Budget)
+	return j.view.OpenLog(j.status, code, j.in.Now, j.in.Budget)
 }
 
 var errNoStatusLogs = errors.New("no status logs are configured")

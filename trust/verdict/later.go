@@ -123,7 +123,7 @@ func (j *judgement) listing(c *credential.Credential, also []signer) []signer {
 
 	search := forSigner.search(c)
 	search.attested = true
-	search.choose = func(p *registry.Province, among registry.Search) []string {
+	search.choose = func(p *registry.Province, among registry.AnchorSearch) []string {
 		chosen := forSigner.chooseAuthorities(p, among)
 		if len(chosen) == 0 {
 			return nil // all are tried

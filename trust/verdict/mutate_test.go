@@ -140,7 +140,7 @@ func TestCaches(t *testing.T) {
 				copied := *view
 				copied.National = next.National
 				copied.Provinces = all
-				view = registry.New(copied)
+				view = registry.NewView(copied)
 			}
 
 			if v := verdict.Judge(view, &w.log, w.c, w.q); v.Result == verdict.Valid || !v.Has(row.want) {

@@ -42,7 +42,7 @@ func (j *judgement) partyStatus(issuer *signer, k credential.KeyUse) (best crede
 	for a := range covering(issuer.province, c, role) {
 		s := &signer{anchor: a, province: issuer.province, path: a.Path}
 		if a.Certificate.Digest() != c.Digest() { // a is a CA, which must have issued c
-			pool := s.province.Checks().NewPool([]*certs.Certificate{a.Certificate}, nil)
+			pool := s.province.SignatureCache().NewPool([]*certs.Certificate{a.Certificate}, nil)
 			if _, err := pool.FindPath(c, certs.PathOptions{}, j.in.Budget); err != nil {
 				continue
 			}
@@ -127,7 +127,7 @@ func (j *judgement) statusUnder(
 // covering yields the anchors with a role that cover c. It does not check that a CA has issued c.
 func covering(p *registry.Province, c *certs.Certificate, role list.Role) iter.Seq[*list.Anchored] {
 	return func(yield func(*list.Anchored) bool) {
-		for a := range p.Covering(c, role).Anchors() {
+		for a := range p.CoveringAnchors(c, role).Anchors() {
 			if a.Covers(c) && !yield(a) {
 				return
 			}

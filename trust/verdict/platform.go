@@ -21,11 +21,11 @@ const maxUninvolved = 4
 // Those are the authority that the credential states, or else those that have affirmed it. In the
 // second case, and for any bare file, every authority that has stated a status for it is chosen
 // too, so the choice hides no revocation.
-func (j *judgement) chooseAuthorities(p *registry.Province, search registry.Search) []string {
+func (j *judgement) chooseAuthorities(p *registry.Province, search registry.AnchorSearch) []string {
 	// Any authority can log any subject, but only one that lists the signer has a say.
 	listingSigner := func(authorities ...string) []string {
 		return slices.DeleteFunc(authorities, func(authority string) bool {
-			return p.CountCandidates(search.Among(authority), 0) == 0
+			return p.CountCandidates(search.WithAuthorities(authority), 0) == 0
 		})
 	}
 
@@ -93,7 +93,7 @@ func (j *judgement) authorsOf(p *registry.Province, names ...name) ([]string, er
 // states another authority, or is a bare file that none has affirmed. Any anchor in good standing
 // then shows what is known about the key. It returns two authorities if it can, so that the verdict
 // does not present one as the issuer, and nil if all must be tried.
-func (j *judgement) representatives(p *registry.Province, search registry.Search) (chosen []string) {
+func (j *judgement) representatives(p *registry.Province, search registry.AnchorSearch) (chosen []string) {
 	if p.CountCandidates(search, maxUninvolved) <= maxUninvolved {
 		return nil
 	}

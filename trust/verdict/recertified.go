@@ -96,7 +96,7 @@ func (j *judgement) judgeCAKey(v *Verdict, use *keyUse, key registry.ListedKey, 
 		judgeOther(listed.Certificate)
 	}
 
-	for _, c := range key.Rejected {
+	for _, c := range key.RejectedCertificates {
 		judgeOther(c)
 	}
 }

@@ -37,7 +37,7 @@ type Scan struct {
 func ScanOf(view *registry.View, err error, r Request) (Scan, bool) {
 	code, found := recognize(view, err)
 	home, ok := found.Home(trust.Province(r.Province), r.Pattern)
-	if !ok || !home.Served || view.UnreadFormat() > 0 {
+	if !ok || !home.Served || view.UnsupportedFormatVersion() > 0 {
 		return Scan{}, false
 	}
 
@@ -48,12 +48,12 @@ func ScanOf(view *registry.View, err error, r Request) (Scan, bool) {
 // same image, and never chooses between two.
 func recognize(view *registry.View, err error) (claimed credential.ForeignCodeError, found pattern.Recognition) {
 	if code, ok := errors.AsType[credential.ForeignCodeError](err); ok {
-		return code, view.Patterns().Recognize(code.Text())
+		return code, view.CodePatterns().Recognize(code.Text())
 	}
 
 	codes, _ := errors.AsType[credential.MultipleForeignCodesError](err)
 	for _, code := range codes {
-		r := view.Patterns().Recognize(code.Text())
+		r := view.CodePatterns().Recognize(code.Text())
 		isClaimed := len(r.Candidates) > 0
 		isSecond := isClaimed && len(found.Candidates) > 0
 		switch {

@@ -47,7 +47,7 @@ func InForce(
 	r Record,
 	in Input,
 ) (RecordStatus, error) {
-	log, err := view.Log(status, p.Code, in.Now, in.Budget)
+	log, err := view.OpenLog(status, p.Code, in.Now, in.Budget)
 	if err != nil {
 		return RecordStatus{}, err
 	}
@@ -59,7 +59,7 @@ func InForce(
 	j.inForce(v, p, l)
 
 	if l.unlisted { // any issuer of the type may be the one
-		for _, heartbeat := range view.Overdue(p) {
+		for _, heartbeat := range view.OverdueHeartbeats(p) {
 			if authorityIssues(p, heartbeat.Authority, l.credentialType) {
 				j.judgeHeartbeat(v, &log, heartbeat)
 			}

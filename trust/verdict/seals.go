@@ -54,7 +54,7 @@ func (j *judgement) sealTrust(s *signer) credential.SealTrust {
 	return credential.SealTrust{
 		Now:            j.in.Now,
 		Skew:           j.skew,
-		SignatureCache: s.province.Checks(),
+		SignatureCache: s.province.SignatureCache(),
 		AllowRSA:       s.province.Entry.MayUse(certs.RS256),
 		KeyStatus:      func(k credential.KeyUse) (credential.KeyStatus, string) { return j.partyStatus(s, k) },
 		FindTimestamper: func(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {

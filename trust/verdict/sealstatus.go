@@ -36,7 +36,7 @@ func (j *judgement) judgeSealStatuses(v *Verdict, s *signer, byIssuer signing) {
 		seal := &j.cred.Seals[i]
 		for _, authority := range j.sealAuthorities(s, seal) {
 			// the log may lack its report of a loss
-			if authority != s.anchor.Authority && byIssuer.log.Heartbeat(authority).Overdue {
+			if authority != s.anchor.Authority && byIssuer.log.HeartbeatState(authority).Overdue {
 				v.report(
 					SealStatusOther,
 					fmt.Sprintf("seal %d: the heartbeat of the authority %s is overdue", i+1, authority),

@@ -46,8 +46,8 @@ func likelySigner(v *registry.View, c *credential.Credential) *certs.Certificate
 		return nil
 	}
 
-	for _, p := range v.Searched(c) {
-		search := registry.Search{Credential: c}
+	for _, p := range v.CandidateProvinces(c) {
+		search := registry.AnchorSearch{Credential: c}
 		if p.MayShareSigner(search) || p.CountCandidates(search, maxCandidates) > maxCandidates {
 			continue // Judge does not try all of them either
 		}

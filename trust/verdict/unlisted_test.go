@@ -334,7 +334,7 @@ var unlistedRows = []row{
 	}, verdict.Invalid, codes{verdict.CredentialRevoked}},
 	{"the home has dropped entries", func(w *world) {
 		w.paper(unenrolled, certified("局", unenrolled))
-		w.adjust = func(v *registry.View) { v.Provinces[shanghai].Shrunk = "anchor x was removed" }
+		w.adjust = func(v *registry.View) { v.Provinces[shanghai].DroppedEntries = "anchor x was removed" }
 	}, verdict.Indeterminate, inDoubt},
 	{"the home has discarded a thief's entries", func(w *world) {
 		w.codeOfNewKey(shanghai, unenrolled)

@@ -99,7 +99,7 @@ func structureFinding(err error) (code Finding, detail string) {
 // outdated returns the verdict of a node that does not support the format version in force, or nil
 // if it does.
 func outdated(view *registry.View, in Input) *Verdict {
-	version := view.UnreadFormat()
+	version := view.UnsupportedFormatVersion()
 	if version == 0 {
 		return nil
 	}

@@ -319,7 +319,7 @@ func (w *world) age(seconds trust.Time) { w.heads[shanghai].Issued = w.q.Now - s
 func (w *world) view() *registry.View {
 	w.t.Helper()
 	if w.noNational {
-		return registry.New(registry.View{Own: zhejiang, Newest: w.newest})
+		return registry.NewView(registry.View{LocalProvince: zhejiang, LatestCommandTime: w.newest})
 	}
 
 	raw, err := w.national.Sign(keys().national[3])
@@ -333,16 +333,16 @@ func (w *world) view() *registry.View {
 	}
 
 	v := registry.View{
-		Own:       zhejiang,
-		National:  doc,
-		Contested: w.contested,
-		Split:     w.split,
-		Newest:    w.newest,
-		Provinces: map[trust.Province]*registry.Province{},
+		LocalProvince:     zhejiang,
+		National:          doc,
+		IsContested:       w.contested,
+		SplitReason:       w.split,
+		LatestCommandTime: w.newest,
+		Provinces:         map[trust.Province]*registry.Province{},
 	}
 	for i := range doc.Provinces {
 		entry := &doc.Provinces[i]
-		p := &registry.Province{Code: entry.Code, Entry: entry, Local: entry.Code == zhejiang}
+		p := &registry.Province{Code: entry.Code, Entry: entry, IsLocal: entry.Code == zhejiang}
 		if l := w.lists[entry.Code]; l != nil {
 			raw, err := l.Sign(keys().listKey[i])
 			if err != nil {
@@ -360,7 +360,7 @@ func (w *world) view() *registry.View {
 		}
 
 		if w.equivocating[entry.Code] {
-			p.Equivocation = &registry.Evidence{A: p.Head, B: p.Head, Why: "test"}
+			p.Equivocation = &registry.Evidence{A: p.Head, B: p.Head, Reason: "test"}
 		}
 
 		v.Provinces[entry.Code] = p
@@ -370,7 +370,7 @@ func (w *world) view() *registry.View {
 		w.adjust(&v)
 	}
 
-	return registry.New(v)
+	return registry.NewView(v)
 }
 
 func (w *world) judge() *verdict.Verdict {

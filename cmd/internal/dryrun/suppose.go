@@ -60,7 +60,7 @@ func suppose(n *national.Document, d *list.Document, now trust.Time) *suppositio
 		}
 	}
 
-	s.view = registry.New(registry.View{National: &fresh, Provinces: provinces})
+	s.view = registry.NewView(registry.View{National: &fresh, Provinces: provinces})
 	return s
 }
 

@@ -97,7 +97,7 @@ func (a *Verifier) NewList(
 		return nil, fmt.Errorf("counting the log of %s under trust list %d: %w", p.Code, doc.Number, err)
 	}
 
-	if n.Counted == nil && p.Log.Size > 0 && !p.Local { // counting them in apply would block all writes
+	if n.Counted == nil && p.Log.Size > 0 && !p.IsLocal { // counting them in apply would block all writes
 		return nil, trust.Refuse(
 			trust.TooCostly,
 			"too many leaves of the log of %s would not count under its trust list %d",
@@ -136,7 +136,7 @@ func compare(tx *state.ReadTx, p *registry.Province, doc *list.Document, n *stat
 	}
 
 	kept := held
-	if p.Shrunk != "" {
+	if p.DroppedEntries != "" {
 		raw, err := state.LastComplete(tx.Store(), p.Code)
 		if err != nil {
 			return err
@@ -162,7 +162,7 @@ func (a *Verifier) newFindings(
 	tx *state.ReadTx,
 	n *national.Document,
 ) (all []state.NewFindings, err error) {
-	for _, code := range tx.View.Codes() {
+	for _, code := range tx.View.ProvinceCodes() {
 		held := tx.View.Provinces[code].List
 		var doc *list.Document
 		entry, listed := n.Province(code)

@@ -29,7 +29,7 @@ func (a *Verifier) AcceptProof(ctx context.Context, proof evidence.Proof) (state
 
 func checkProof(n *national.Document, entry *national.Province, p *registry.Province, proof *evidence.Proof) error {
 	switch {
-	case p.Local:
+	case p.IsLocal:
 		return trust.Refuse(trust.ForeignProvince, "the heads of %s are signed here and not accepted from outside",
 			entry.Code)
 	case p.Head == nil:

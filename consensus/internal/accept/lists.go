@@ -118,7 +118,7 @@ func provesFork(tx *state.ReadTx, doc *national.Document) (bool, error) {
 	}
 
 	known := slices.ContainsFunc(tx.View.Forks, func(f registry.Fork) bool { return f.Sequence == fork.Sequence })
-	if known && (tx.View.Contested || !fork.Contests(tx.View.National)) {
+	if known && (tx.View.IsContested || !fork.Contests(tx.View.National)) {
 		return false, state.ForkRefusal(fork)
 	}
 
@@ -143,7 +143,7 @@ func (a *Verifier) PublishList(ctx context.Context, q List) (state.Reply, error)
 			return nil, err
 		}
 
-		if !p.Local {
+		if !p.IsLocal {
 			return nil, trust.Refuse(
 				trust.ForeignProvince,
 				"the lists of %s come from its own cluster, this is the one of %s",

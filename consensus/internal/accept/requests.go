@@ -66,20 +66,20 @@ func UpdateOf(u registry.Update) Update {
 		Province: u.Province,
 		Head:     u.Head,
 		List:     u.List,
-		From:     u.From,
+		From:     u.FirstLeafIndex,
 		Leaves:   u.Leaves,
-		verified: u.Verified,
+		verified: u.VerifiedHead,
 	}
 }
 
 func (u Update) value() registry.Update {
 	return registry.Update{
-		Province: u.Province,
-		Head:     u.Head,
-		Verified: u.verified,
-		List:     u.List,
-		From:     u.From,
-		Leaves:   u.Leaves,
+		Province:       u.Province,
+		Head:           u.Head,
+		VerifiedHead:   u.verified,
+		List:           u.List,
+		FirstLeafIndex: u.From,
+		Leaves:         u.Leaves,
 	}
 }
 

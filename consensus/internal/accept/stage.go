@@ -31,14 +31,14 @@ func (a *Verifier) stageLeaves(ctx context.Context, u *parsedUpdate) error {
 		return a.dropStaged(ctx, u)
 	}
 
-	return a.stageRuns(ctx, u, u.From, split(u.Leaves, stageBytes))
+	return a.stageRuns(ctx, u, u.FirstLeafIndex, split(u.Leaves, stageBytes))
 }
 
 // dropStaged drops a province's staged leaves in several commands, so that other writes can interleave.
 func (a *Verifier) dropStaged(ctx context.Context, u *parsedUpdate) error {
 	for {
 		reply, err := a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) {
-			return a.verifyStage(tx, u, u.From, nil)
+			return a.verifyStage(tx, u, u.FirstLeafIndex, nil)
 		})
 		if err == nil {
 			err = a.cfg.Source.WaitApplied(ctx, reply.Index)
@@ -50,7 +50,7 @@ func (a *Verifier) dropStaged(ctx context.Context, u *parsedUpdate) error {
 
 		tx := a.cfg.Source.ReadTx()
 		tx.Close()
-		if p := tx.View.Provinces[u.Province]; p == nil || p.Staged.Size == 0 {
+		if p := tx.View.Provinces[u.Province]; p == nil || p.StagedLog.Size == 0 {
 			return nil
 		}
 	}

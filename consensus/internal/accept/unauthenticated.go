@@ -67,7 +67,7 @@ func (b *unauthenticatedQuota) charge(code trust.Province, bytes int64, now trus
 // head of the same epoch: earlier epochs may have had other keys, and a joining cluster must accept
 // the log as the others have it.
 func (a *Verifier) checkQuota(tx *state.ReadTx, p *registry.Province, h *head.Document, leaves []checkedLeaf) error {
-	if p.Local || p.Head == nil || p.Head.Epoch != h.Epoch || len(leaves) == 0 {
+	if p.IsLocal || p.Head == nil || p.Head.Epoch != h.Epoch || len(leaves) == 0 {
 		return nil
 	}
 

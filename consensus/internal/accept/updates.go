@@ -87,7 +87,7 @@ func (a *Verifier) stillRefused(h *head.Document) error {
 		return nil
 	}
 
-	return trust.Refuse(trust.Equivocation, "%s: %s", h.Province, p.Equivocation.Why)
+	return trust.Refuse(trust.Equivocation, "%s: %s", h.Province, p.Equivocation.Reason)
 }
 
 // VerifyUpdate returns the command that accepts u or records a contradiction, or nil if u is
@@ -188,7 +188,7 @@ func (a *Verifier) verifyHead(
 		return nil, nil, err
 	}
 
-	if p.Local && tx.View.Recovering == nil {
+	if p.IsLocal && tx.View.Recovery == nil {
 		return nil, nil, trust.Refuse(
 			trust.ForeignProvince,
 			"the heads of %s are signed here and not accepted from outside",
@@ -196,17 +196,17 @@ func (a *Verifier) verifyHead(
 		)
 	}
 
-	if u.Verified, err = h.Verify(entry, u.Verified); err != nil {
+	if u.VerifiedHead, err = h.Verify(entry, u.VerifiedHead); err != nil {
 		return nil, nil, err
 	}
 
 	now := a.cfg.Now()
-	u.Verified, err = u.Verified.Follow(p.Head, entry, now, tx.View.National.Policy)
+	u.VerifiedHead, err = u.VerifiedHead.Follow(p.Head, entry, now, tx.View.National.Policy)
 	if err == nil {
 		return p, nil, nil
 	}
 
-	if p.Head != nil && p.Equivocation == nil && !p.Local && h.Epoch == entry.Epoch {
+	if p.Head != nil && p.Equivocation == nil && !p.IsLocal && h.Epoch == entry.Epoch {
 		if _, yes := head.Contradicts(p.Head, h); yes {
 			return p, &state.RecordEquivocation{
 				Now:      now,
@@ -281,14 +281,14 @@ func tailOf(tx *state.ReadTx, u registry.Update, h *head.Document) (*tail, error
 		}
 	}
 
-	if u.From > base.Size() {
+	if u.FirstLeafIndex > base.Size() {
 		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d",
-			u.Province, u.From, base.Size())
+			u.Province, u.FirstLeafIndex, base.Size())
 	}
 
 	t := &tail{stage: stage, from: base.Size(), leaves: after(u, base)}
 	_, err = base.Extend(t.leaves, h.Log.Size, h.Log.Root)
-	if err != nil && stage.Staged != nil && u.From <= stage.Tree.Size() {
+	if err != nil && stage.Staged != nil && u.FirstLeafIndex <= stage.Tree.Size() {
 		t.from = stage.Tree.Size()
 		t.leaves = after(u, stage.Tree)
 		t.other = true
@@ -314,14 +314,14 @@ func (t *tail) nowVerifiable(tx *state.ReadTx, pinned *pinnedList, bad *state.Ba
 
 // after returns the leaves of u that t does not contain.
 func after(u registry.Update, t *statuslog.Tree) [][]byte {
-	return u.Leaves[min(uint64(len(u.Leaves)), t.Size()-u.From):]
+	return u.Leaves[min(uint64(len(u.Leaves)), t.Size()-u.FirstLeafIndex):]
 }
 
 // stageExcess reduces u to the size of one command. It drops staged leaves of a different log and
 // stages all but the last run of leaves.
 func (a *Verifier) stageExcess(ctx context.Context, u *parsedUpdate) error {
 	tx := a.cfg.Source.ReadTx()
-	if p := tx.View.Provinces[u.Province]; p != nil && p.Staged.Size == 0 && len(split(u.Leaves, stageBytes)) <= 1 {
+	if p := tx.View.Provinces[u.Province]; p != nil && p.StagedLog.Size == 0 && len(split(u.Leaves, stageBytes)) <= 1 {
 		tx.Close()
 		return nil
 	}
@@ -344,7 +344,7 @@ func (a *Verifier) stageExcess(ctx context.Context, u *parsedUpdate) error {
 	}
 
 	u.Leaves = runs[len(runs)-1]
-	u.From = t.from + uint64(len(t.leaves)-len(u.Leaves))
+	u.FirstLeafIndex = t.from + uint64(len(t.leaves)-len(u.Leaves))
 	return a.stageRuns(ctx, u, t.from, runs[:len(runs)-1])
 }
 

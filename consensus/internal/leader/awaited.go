@@ -28,15 +28,15 @@ func (s *Recoverer) awaited(
 ) string {
 	since := ""
 	then := (*national.Document)(nil)
-	if own := v.Provinces[v.Own]; own != nil && own.Head != nil {
+	if own := v.Provinces[v.LocalProvince]; own != nil && own.Head != nil {
 		since = own.Head.Issued.String()
 		then = s.nationalList(v, own.Head.NationalList.Sequence)
 	}
 
 	var missing []string
-	for _, code := range v.Codes() {
+	for _, code := range v.ProvinceCodes() {
 		p := v.Provinces[code]
-		if p.Local || p.Entry == nil || !admittedSince(p.Entry, then) || slices.Contains(v.Recovering.Without, code) {
+		if p.IsLocal || p.Entry == nil || !admittedSince(p.Entry, then) || slices.Contains(v.Recovery.SkippedProvinces, code) {
 			continue
 		}
 
@@ -62,8 +62,8 @@ func (s *Recoverer) awaited(
 			strings.Join(missing, ", "),
 			since,
 		)
-	case v.OtherProvinces() == 0 &&
-		!slices.ContainsFunc(v.Recovering.Without, func(code trust.Province) bool { return code != v.Own }):
+	case v.OtherProvinceCount() == 0 &&
+		!slices.ContainsFunc(v.Recovery.SkippedProvinces, func(code trust.Province) bool { return code != v.LocalProvince }):
 		return "the national list names no other admitted province; restore with --no-other-province to state that there is none"
 	}
 
@@ -85,16 +85,16 @@ type progress struct {
 // awaitedMirrors returns the mirrors that may have more than the cluster, and a description if the
 // recovery must still wait for them.
 func (s *Recoverer) awaitedMirrors(v *registry.View) (names []string, waiting string) {
-	own := v.Provinces[v.Own]
+	own := v.Provinces[v.LocalProvince]
 	if s.cfg.Mirrors == nil || own == nil {
 		return nil, ""
 	}
 
 	now := progress{
-		since:    v.Recovering.Since,
+		since:    v.Recovery.StartedAt,
 		national: v.National.Sequence,
 		leaves:   own.Log.Size,
-		staged:   own.Staged.Size,
+		staged:   own.StagedLog.Size,
 	}
 	if own.Head != nil {
 		now.head = own.Head.Digest

@@ -11,15 +11,15 @@ import (
 // VerifyBatch checks province, times, content and signature, in this order. Apply checks what
 // depends on the position: key span and number.
 func VerifyBatch(v *registry.View, s *statuslog.SignedBatch, now trust.Time) (none statuslog.VerifiedBatch, err error) {
-	own := v.Provinces[v.Own]
+	own := v.Provinces[v.LocalProvince]
 	switch {
-	case s.Province != v.Own:
+	case s.Province != v.LocalProvince:
 		return none, trust.Refuse(trust.ForeignProvince, "status batch of %s, this is the registry of %s",
-			s.Province, v.Own)
+			s.Province, v.LocalProvince)
 	case v.National == nil:
 		return none, trust.Refuse(trust.NotReady, "no national list has been accepted")
 	case own == nil || own.List == nil:
-		return none, trust.Refuse(trust.NotReady, "%s has not published a trust list", v.Own)
+		return none, trust.Refuse(trust.NotReady, "%s has not published a trust list", v.LocalProvince)
 	}
 
 	if err := s.CheckTime(now, time.Duration(v.National.Policy.Skew)*time.Second); err != nil {

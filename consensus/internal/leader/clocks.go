@@ -175,9 +175,9 @@ func (c *Clocks) vote(v *registry.View) (q clockComparison, winner string) {
 // still arrive.
 func (c *Clocks) awaitsPeers(v *registry.View) bool {
 	if c.cfg.PeerClock == nil ||
-		v.Newest == 0 ||
-		v.OtherProvinces() < enoughPeers ||
-		c.cfg.Now() < v.Newest+trust.Time(maxIdle/time.Second) {
+		v.LatestCommandTime == 0 ||
+		v.OtherProvinceCount() < enoughPeers ||
+		c.cfg.Now() < v.LatestCommandTime+trust.Time(maxIdle/time.Second) {
 		return false
 	}
 
@@ -238,7 +238,7 @@ func (c *Clocks) resign(ctx context.Context, to string, ahead time.Duration) {
 // clocks are behind sees the same, and a reset would let it accept expired credentials. So the
 // other provinces first get peerWait to contradict this clock. Only the leader's loop may call it.
 func (c *Clocks) stateInFuture(ctx context.Context, v *registry.View) (future, mayReset bool) {
-	if v.Newest <= c.cfg.Now()+2*trust.Time(limitOf(v)/time.Second) {
+	if v.LatestCommandTime <= c.cfg.Now()+2*trust.Time(limitOf(v)/time.Second) {
 		c.futureSince = time.Time{}
 		return false, false
 	}
@@ -247,7 +247,7 @@ func (c *Clocks) stateInFuture(ctx context.Context, v *registry.View) (future, m
 		c.futureSince = time.Now()
 	}
 
-	if c.cfg.PeerClock != nil && v.OtherProvinces() >= enoughPeers && time.Since(c.futureSince) < peerWait {
+	if c.cfg.PeerClock != nil && v.OtherProvinceCount() >= enoughPeers && time.Since(c.futureSince) < peerWait {
 		return true, false
 	}
 

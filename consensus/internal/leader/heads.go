@@ -167,12 +167,12 @@ func (s *signer) due(tx *state.ReadTx, p *registry.Province) (*sm2sig.PrivateKey
 func untilOverdueChanges(p *registry.Province, now time.Time) time.Duration {
 	wait := time.Duration(math.MaxInt64)
 	published := p.HeadHeartbeats()
-	if len(published) != len(p.OwnHeartbeats) {
+	if len(published) != len(p.LocalHeartbeats) {
 		return wait
 	}
 
 	at := max(trust.TimeOf(now), p.Head.Issued)
-	for i, s := range p.OwnHeartbeats {
+	for i, s := range p.LocalHeartbeats {
 		interval := p.List.HeartbeatIntervals[i].Interval
 		late := s.OverdueAt(interval, at)
 		if late != published[i].OverdueAt(interval, p.Head.Issued) ||
@@ -240,7 +240,7 @@ func (s *signer) signHead(ctx context.Context, key *sm2sig.PrivateKey) error {
 
 	tx := s.core.Source().ReadTx()
 	payload, err := s.pending(tx)
-	made := tx.View.Applied
+	made := tx.View.AppliedIndex
 	tx.Close()
 	if err != nil {
 		return err

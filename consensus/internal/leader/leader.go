@@ -151,7 +151,7 @@ func (l *loop) step(ctx context.Context, signer *signer) time.Duration {
 	tx := l.core.Source().ReadTx()
 	defer tx.Close()
 
-	if tx.View.Recovering != nil {
+	if tx.View.Recovery != nil {
 		signer.wait()
 		return l.Recoverer.step(ctx, tx)
 	}
@@ -178,7 +178,7 @@ func (l *loop) step(ctx context.Context, signer *signer) time.Duration {
 		now := l.cfg.Now()
 		_, err := l.Proposer.Commit(ctx, &state.ResetTime{Now: now})
 		l.cfg.Logger.Warn("the registry's time was in the future and has been reset",
-			"was", tx.View.Newest, "is", now, "error", err)
+			"was", tx.View.LatestCommandTime, "is", now, "error", err)
 	}
 
 	return signer.signIfDue(ctx, tx)

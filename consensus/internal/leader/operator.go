@@ -236,8 +236,8 @@ func (o *Operator) finishRepeated(authority string, p *part) bool {
 	case prior.Content != p.Content:
 		finish(p.writes, keyReused, nil)
 	default:
-		prior.Receipt.Index = tx.View.Applied
-		finish(p.writes, state.Reply{Index: tx.View.Applied, Receipts: []state.Receipt{prior.Receipt}}, nil)
+		prior.Receipt.Index = tx.View.AppliedIndex
+		finish(p.writes, state.Reply{Index: tx.View.AppliedIndex, Receipts: []state.Receipt{prior.Receipt}}, nil)
 	}
 
 	return true

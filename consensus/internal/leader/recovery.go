@@ -76,7 +76,7 @@ func (s *Recoverer) NoticeLost(ctx context.Context, h *head.Document) error {
 	tx := s.source.ReadTx()
 	defer tx.Close()
 
-	if tx.View.Recovering != nil || tx.View.National == nil || !s.lost(tx.View, h) {
+	if tx.View.Recovery != nil || tx.View.National == nil || !s.lost(tx.View, h) {
 		return nil
 	}
 
@@ -98,7 +98,7 @@ func (s *Recoverer) NoticeLost(ctx context.Context, h *head.Document) error {
 // absence proves no loss.
 func (s *Recoverer) lost(v *registry.View, h *head.Document) bool {
 	entry, p, err := v.Member(h.Province)
-	if err != nil || !p.Local || h.Epoch != entry.Epoch || entry.InCompromisedEpoch() || h.CheckSigned(entry) != nil {
+	if err != nil || !p.IsLocal || h.Epoch != entry.Epoch || entry.InCompromisedEpoch() || h.CheckSigned(entry) != nil {
 		return false
 	}
 
@@ -122,7 +122,7 @@ func (s *Recoverer) lost(v *registry.View, h *head.Document) bool {
 // FinishRecovery. Otherwise it commits what it waits for whenever that changes, so that an operator
 // can read it at any node.
 func (s *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
-	u := *tx.View.Recovering
+	u := *tx.View.Recovery
 	if tx.View.National == nil {
 		return roundInterval // an operator has to publish it
 	}
@@ -142,7 +142,7 @@ func (s *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
 
 	var err error
 	switch {
-	case u.Stuck:
+	case u.NeedsNewEpoch:
 	case found.Problem == "" && !hasUnpublishedLeaves(tx.View):
 		finish := &state.FinishRecovery{
 			Now:          s.cfg.Now(),
@@ -152,7 +152,7 @@ func (s *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
 		}
 		if _, err = s.proposer.Commit(ctx, finish); err == nil {
 			s.cfg.Logger.Info("this cluster has recovered",
-				"responses", len(responses), "highest_heads", len(found.HighestHeads), "without", u.Without)
+				"responses", len(responses), "highest_heads", len(found.HighestHeads), "without", u.SkippedProvinces)
 		}
 	case found.Problem != u.Problem || found.Stuck || hasUnpublishedLeaves(tx.View):
 		_, err = s.proposer.Commit(ctx, &state.StartRecovery{
@@ -161,7 +161,7 @@ func (s *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
 			Problem: found.Problem,
 			Stuck:   found.Stuck,
 		})
-		s.cfg.Logger.Warn("this cluster is recovering", "why", u.Why, "waits_for", found.Problem, "stuck", found.Stuck)
+		s.cfg.Logger.Warn("this cluster is recovering", "why", u.Reason, "waits_for", found.Problem, "stuck", found.Stuck)
 	}
 
 	if err != nil {
@@ -174,7 +174,7 @@ func (s *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
 // hasUnpublishedLeaves reports whether leaves after the last own head, or after the start of the
 // epoch, must still be saved as unpublished.
 func hasUnpublishedLeaves(v *registry.View) bool {
-	p := v.Provinces[v.Own]
+	p := v.Provinces[v.LocalProvince]
 	switch {
 	case p == nil || p.Entry == nil || p.Entry.InCompromisedEpoch():
 		return false
@@ -228,7 +228,7 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (
 				return f
 			}
 
-			if underDroppedKey(v, h) && !slices.Contains(v.Recovering.Without, t.Province) {
+			if underDroppedKey(v, h) && !slices.Contains(v.Recovery.SkippedProvinces, t.Province) {
 				dropped = fmt.Sprintf(
 					"%s has head %d of %s under a key that is no longer listed; unless the coordinator lists that key until the recovery ends, only a new epoch from the log of that province helps",
 					t.Province,
@@ -237,18 +237,18 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (
 				)
 			}
 
-			if pinsTruncatedLeaves(v, h) && !slices.Contains(v.Recovering.Without, v.Own) {
+			if pinsTruncatedLeaves(v, h) && !slices.Contains(v.Recovery.SkippedProvinces, v.LocalProvince) {
 				truncated = fmt.Sprintf(
 					"a new epoch has truncated published leaves that this cluster has lost. Their revocations are unknown here; `hutong issuer show --doubts` "+
 						"at a node of %s lists them. `hutong cluster give-up %s` accepts that they are valid here until the authorities send them again",
 					t.Province,
-					v.Own,
+					v.LocalProvince,
 				)
 			}
 
 			err = s.follows(v, h)
 			refusal, _ := trust.AsRefusal(err)
-			if refusal != nil && refusal.Code == trust.FromFuture && h.Province == v.Own {
+			if refusal != nil && refusal.Code == trust.FromFuture && h.Province == v.LocalProvince {
 				f.Problem = "an own head cannot be recovered until this node's clock is right: " + refusal.Detail
 				return f
 			}
@@ -259,14 +259,14 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (
 		}
 	}
 
-	for _, code := range v.Codes() {
+	for _, code := range v.ProvinceCodes() {
 		h := highest[code]
 		if h == nil {
 			continue
 		}
 
 		f.HighestHeads = append(f.HighestHeads, h.Raw)
-		if code == v.Own {
+		if code == v.LocalProvince {
 			f.Problem = fmt.Sprintf(
 				"head %d of %s and its %d leaves are being fetched; if neither a peer nor a file exported by another site has them, only a new epoch of the national list helps",
 				h.Sequence,
@@ -276,11 +276,11 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (
 		}
 	}
 
-	if f.Problem == "" && !v.Recovering.NoOtherProvince {
+	if f.Problem == "" && !v.Recovery.NoOtherProvince {
 		f.Problem = cmp.Or(dropped, s.awaited(v, responded, highest), truncated)
 	}
 
-	if own := v.Provinces[v.Own]; f.Problem == "" && own != nil && own.MissingLog != nil {
+	if own := v.Provinces[v.LocalProvince]; f.Problem == "" && own != nil && own.MissingLog != nil {
 		f.Problem = fmt.Sprintf(
 			"the %d leaves that the national list pins are being fetched; if they do not continue the %d of this cluster, "+
 				"replace the mirrors' tokens and restore again; only if nobody has them must the coordinator start an epoch from a shorter log",
@@ -296,7 +296,7 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (
 // further head in that epoch, so none needs to be recovered, and a thief may have signed any.
 func pinnedHere(v *registry.View, code trust.Province) bool {
 	entry, p, err := v.Member(code)
-	return err == nil && p.Local && entry.InCompromisedEpoch()
+	return err == nil && p.IsLocal && entry.InCompromisedEpoch()
 }
 
 // underDroppedKey reports whether h claims to be a lost own head, and no listed key signed it. The
@@ -304,7 +304,7 @@ func pinnedHere(v *registry.View, code trust.Province) bool {
 // cluster cannot verify the claim, so giving up its sender overrides it.
 func underDroppedKey(v *registry.View, h *head.Document) bool {
 	entry, p, err := v.Member(h.Province)
-	if err != nil || !p.Local || h.Epoch != entry.Epoch {
+	if err != nil || !p.IsLocal || h.Epoch != entry.Epoch {
 		return false
 	}
 
@@ -316,7 +316,7 @@ func underDroppedKey(v *registry.View, h *head.Document) bool {
 // them. Its key may have been replaced, so the claim is not verified.
 func pinsTruncatedLeaves(v *registry.View, h *head.Document) bool {
 	entry, p, err := v.Member(h.Province)
-	if err != nil || h.Province != v.Own || h.Epoch >= entry.Epoch || entry.LogState == nil {
+	if err != nil || h.Province != v.LocalProvince || h.Epoch >= entry.Epoch || entry.LogState == nil {
 		return false
 	}
 
@@ -341,7 +341,7 @@ func LaterNational(v *registry.View, responses []replica.HeadReport) uint64 {
 				continue
 			}
 
-			if p.Local {
+			if p.IsLocal {
 				return h.NationalList.Sequence
 			}
 
@@ -349,7 +349,7 @@ func LaterNational(v *registry.View, responses []replica.HeadReport) uint64 {
 		}
 	}
 
-	return v.NewerList(signed)
+	return v.NewerNationalSequence(signed)
 }
 
 // follows returns nil if h is validly signed, belongs to the epoch and follows the stored head.
@@ -375,7 +375,7 @@ var errHeld = errors.New("the head is already stored")
 // conflicting reports whether an own head contradicts the stored one or other.
 func (s *Recoverer) conflicting(v *registry.View, h, other *head.Document) (string, bool) {
 	entry, p, err := v.Member(h.Province)
-	if err != nil || !p.Local || h.Epoch != entry.Epoch || h.CheckSigned(entry) != nil {
+	if err != nil || !p.IsLocal || h.Epoch != entry.Epoch || h.CheckSigned(entry) != nil {
 		return "", false
 	}
 

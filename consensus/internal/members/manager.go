@@ -235,7 +235,7 @@ func (m *Manager) promote(ctx context.Context, id string, force bool) error {
 	}
 
 	if !force {
-		here := m.core.Source().View().Applied
+		here := m.core.Source().View().AppliedIndex
 		there, reachable := m.monitor.reports(ctx, []string{id})[id]
 		if !reachable {
 			return trust.Refuse(trust.Behind, "%s does not respond: is it running?", id)

@@ -85,7 +85,7 @@ func NewMonitor(cfg replica.Config, core *replica.Replica, p *Peers) *Monitor {
 
 func (m *Monitor) ownReport() report {
 	node := m.core.Raft()
-	r := report{Applied: m.core.Source().View().Applied, LastIndex: node.LastIndex(), Contact: never}
+	r := report{Applied: m.core.Source().View().AppliedIndex, LastIndex: node.LastIndex(), Contact: never}
 	stats := node.Stats()
 
 	// after a snapshot is installed, the log has no newer entry

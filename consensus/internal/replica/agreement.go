@@ -101,15 +101,15 @@ func (a *Agreement) show(applied *registry.View) (own, published *registry.View)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	if own = applied; own.Split != a.split {
+	if own = applied; own.SplitReason != a.split {
 		own = new(*applied)
-		own.Split = a.split
+		own.SplitReason = a.split
 	}
 
 	published = own
-	switch p := own.Provinces[own.Own]; {
+	switch p := own.Provinces[own.LocalProvince]; {
 	case p == nil || p.Head == nil || a.head == p.Head:
-	case p.HeadEntry <= a.confirmed() && a.split == "":
+	case p.HeadRaftIndex <= a.confirmed() && a.split == "":
 		a.head = p.Head
 	default:
 		published = new(*own)

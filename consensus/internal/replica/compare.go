@@ -53,7 +53,7 @@ func (a *Agreement) DecidedAt(index uint64) (state.Decided, error) {
 		return state.Decided{}, err
 	}
 
-	own, _, err := state.DecidedAt(v, min(index, tx.View.Applied))
+	own, _, err := state.DecidedAt(v, min(index, tx.View.AppliedIndex))
 	return own, err
 }
 

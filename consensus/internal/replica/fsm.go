@@ -84,7 +84,7 @@ func (f *FSM) publish() {
 	}
 
 	f.view = f.machine.View()
-	f.view.Reads = f.core.cfg.Reads
+	f.view.MaxFormatVersion = f.core.cfg.Reads
 	if err := f.core.publisher.Publish(f.view, v); err != nil {
 		f.core.cfg.Logger.Error("an old view of the state was not closed", "error", err)
 	}

@@ -225,7 +225,7 @@ func (r *Replica) Close(disconnect func()) (err error) {
 // this program reads. Such a node applies that list, which all versions read alike, and nothing
 // after it. It keeps the log and votes, and applies the rest after an upgrade.
 func Outdated(v *registry.View) error {
-	if version := v.UnreadFormat(); version != 0 {
+	if version := v.UnsupportedFormatVersion(); version != 0 {
 		return trust.Refuse(
 			trust.NotReady,
 			"national list %d requires format version %d, which this node does not read: install the version of hutong that the other provinces run",

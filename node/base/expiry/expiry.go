@@ -86,7 +86,7 @@ func Of(v *registry.View, now trust.Time) []Deadline {
 		Until:  n.NextUpdate,
 		Remedy: "the coordinator signs the next one (`hutong national sign`)",
 	}}
-	p := v.Provinces[v.Own]
+	p := v.Provinces[v.LocalProvince]
 	if p == nil || p.Entry == nil || p.Entry.Status != national.Admitted {
 		return all
 	}

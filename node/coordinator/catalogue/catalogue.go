@@ -111,7 +111,7 @@ func (h *handler) types(c *route.Call) error {
 
 	editions := map[trust.Province]listVersion{}
 	for code, p := range v.Provinces {
-		if p.Counts() && p.Entry.Status != national.Withdrawn {
+		if p.HasUsableList() && p.Entry.Status != national.Withdrawn {
 			editions[code] = editionOf(p.List)
 		}
 	}
@@ -182,7 +182,7 @@ func survey(v *registry.View, issued map[trust.Province][]string) api.Credential
 		})
 		unknown := 0
 		for _, code := range types {
-			if _, listed := v.Types().Find(code); !listed {
+			if _, listed := v.Catalogue().Find(code); !listed {
 				unknown++
 				if unknown > maxUncatalogued {
 					out.MoreUncatalogued++
@@ -199,7 +199,7 @@ func survey(v *registry.View, issued map[trust.Province][]string) api.Credential
 		t.IssuedIn = issuers[t.Code]
 		delete(issuers, t.Code)
 		for _, m := range out.Members {
-			if t.Sensitive && !v.Closed(m.Code, t.Code) {
+			if t.Sensitive && !v.IsTypeClosed(m.Code, t.Code) {
 				t.OpenedIn = append(t.OpenedIn, m.Code)
 			}
 		}

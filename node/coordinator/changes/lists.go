@@ -105,7 +105,7 @@ func (x *examination) nextList(ctx context.Context) error {
 
 	e.Title = oneLine(title(e, old))
 	e.Warnings = len(found)
-	e.Rows, e.Omitted = describe(review.Rows(old, next), x.view.Types())
+	e.Rows, e.Omitted = describe(review.Rows(old, next), x.view.Catalogue())
 	x.raiseAll(found, e)
 	x.add(e)
 	x.Epoch = e.Epoch

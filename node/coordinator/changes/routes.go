@@ -111,7 +111,7 @@ func (w *Watcher) report(v *registry.View, only trust.Province) api.CountryChang
 	switch {
 	case due > 0:
 		out.Summary = oneLine(phrase.New("Warnings in the last seven days: %d.", due))
-	case len(out.Behind) > 0 || v.CatchingUp:
+	case len(out.Behind) > 0 || v.IsCatchingUp:
 		out.Summary = oneLine(phrase.New("No warning so far, but this node has not examined everything yet."))
 	default:
 		out.Summary = oneLine(phrase.New("No warning in the last seven days."))
@@ -157,7 +157,7 @@ func settled(w api.ChangeWarning, e *national.Province) bool {
 }
 
 func members(v *registry.View, only trust.Province) (all []*registry.Province) {
-	for _, code := range v.Codes() {
+	for _, code := range v.ProvinceCodes() {
 		if p := v.Provinces[code]; p.Entry != nil && (only == "" || only == code) {
 			all = append(all, p)
 		}

@@ -148,7 +148,7 @@ func (w *Watcher) run(ctx context.Context) error {
 		case <-ticker.C:
 		}
 
-		for _, code := range w.source.View().Codes() {
+		for _, code := range w.source.View().ProvinceCodes() {
 			if w.progress[code] == nil {
 				w.progress[code] = new(progress)
 			}
@@ -168,7 +168,7 @@ func (w *Watcher) step(ctx context.Context, code trust.Province, p *progress) bo
 	member := tx.View.Provinces[code]
 	old := w.record(code)
 	start := time.Now()
-	if ctx.Err() != nil || tx.View.CatchingUp || member == nil || member.Entry == nil || start.Before(p.due) {
+	if ctx.Err() != nil || tx.View.IsCatchingUp || member == nil || member.Entry == nil || start.Before(p.due) {
 		return false
 	}
 

@@ -23,7 +23,7 @@ type authority struct {
 func authoritiesOf(v *registry.View, p *registry.Province, now trust.Time) []authority {
 	const warning = trust.Time(list.ExpiryWarning / time.Second)
 	overdue := map[list.Term]bool{}
-	for _, heartbeat := range v.Overdue(p) {
+	for _, heartbeat := range v.OverdueHeartbeats(p) {
 		overdue[list.ByAuthority(heartbeat.Authority)] = true
 	}
 
@@ -106,7 +106,7 @@ func (l *labels) fill(d *api.MemberDetail, v *registry.View, from int) {
 
 	for i, named := range l.read(p, page) {
 		a := &page[i]
-		heartbeat := v.Heartbeat(p, named.code)
+		heartbeat := v.HeartbeatState(p, named.code)
 		d.Authorities = append(d.Authorities, api.MemberAuthority{
 			Authority: named.code,
 			Name:      named.name,

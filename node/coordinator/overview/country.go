@@ -21,7 +21,7 @@ func rank(l api.Level) int { return slices.Index(levels, l) }
 // Country returns the state of the country under v at now, without the node's name. It takes time
 // proportional to the number of anchors, and parses none.
 func (c Config) Country(v *registry.View, now trust.Time) api.Country {
-	out := api.Country{Now: now, Province: v.Own, Due: []api.Due{}, Members: []api.Member{}}
+	out := api.Country{Now: now, Province: v.LocalProvince, Due: []api.Due{}, Members: []api.Member{}}
 	members := c.members(v, now)
 	if v.National != nil {
 		out.National = listOf(v)
@@ -94,7 +94,7 @@ func listOf(v *registry.View) *api.CountryList {
 		Issued:        n.Issued,
 		NextUpdate:    n.NextUpdate,
 		FormatVersion: n.Policy.FormatVersion,
-		Contested:     v.Contested,
+		Contested:     v.IsContested,
 		Roots:         []api.RootEnd{},
 	}
 	for _, f := range v.Forks {
@@ -139,7 +139,7 @@ func (c Config) doubt(v *registry.View, now trust.Time) (d api.Due, unreliable b
 		reason = err.Error()
 	}
 
-	own := v.Provinces[v.Own]
+	own := v.Provinces[v.LocalProvince]
 	switch {
 	case reason != "":
 		d.Title = i18n.Sentence("This node's own data is unreliable")
@@ -157,9 +157,9 @@ func (c Config) doubt(v *registry.View, now trust.Time) (d api.Due, unreliable b
 		d.Since = own.Entry.Since
 		d.Title = i18n.Sentence("This node's member receives no data of the others")
 		d.Text = exclusion(own.Entry).Text
-	case v.NewerList(headsOf(v)) > 0:
+	case v.NewerNationalSequence(headsOf(v)) > 0:
 		d.Title = i18n.Sentence("This node lacks the newest national list")
-		d.Text = i18n.Sentence("Many members hold national list %d.", v.NewerList(headsOf(v)))
+		d.Text = i18n.Sentence("Many members hold national list %d.", v.NewerNationalSequence(headsOf(v)))
 	case disconnected(v, now):
 		d.Kind = "disconnected"
 		d.Command = "hutong status federation --node URL"
@@ -189,7 +189,7 @@ func disconnected(v *registry.View, now trust.Time) bool {
 	others := 0
 	stale := false
 	for _, p := range v.Provinces {
-		if p.Local || p.Entry == nil || p.Entry.Status != national.Admitted || p.Head == nil {
+		if p.IsLocal || p.Entry == nil || p.Entry.Status != national.Admitted || p.Head == nil {
 			continue
 		}
 

@@ -72,7 +72,7 @@ func membersDue(members []*member) (all []api.Due) {
 }
 
 func forkDue(v *registry.View) []api.Due {
-	if !v.Contested {
+	if !v.IsContested {
 		return nil
 	}
 

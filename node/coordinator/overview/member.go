@@ -33,7 +33,7 @@ func examine(v *registry.View, p *registry.Province, format uint64, now trust.Ti
 	m := &member{Member: api.Member{
 		Province:      p.Code,
 		Name:          api.Sentence{ZH: p.Entry.NameZH, EN: p.Entry.NameEN},
-		Local:         p.Local,
+		Local:         p.IsLocal,
 		Standing:      v.Standing(p.Code, now),
 		FormatVersion: format,
 	}}
@@ -85,7 +85,7 @@ func (m *member) examineData(v *registry.View, p *registry.Province, now trust.T
 		return
 	}
 
-	if v.OwnAge(p, now).Freshness == registry.Unavailable {
+	if v.ProvinceDataAge(p, now).Freshness == registry.Unavailable {
 		m.find(noData, 0, 0)
 	} else {
 		if int(m.AgeSeconds) > p.Entry.ClocksOf(v.National.Policy).MaxHeadAge {
@@ -116,7 +116,7 @@ func (m *member) examineBuild(v *registry.View) {
 	case reads == 0:
 	case reads < v.National.Policy.FormatVersion:
 		m.find(unfitBuild, 0, 0)
-	case reads < cmp.Or(v.Reads, national.NewestFormat):
+	case reads < cmp.Or(v.MaxFormatVersion, national.NewestFormat):
 		m.find(oldBuild, 0, 0)
 	}
 }
@@ -186,7 +186,7 @@ func evidenceOf(p *registry.Province, holds registry.ListComparison) (all []api.
 	if e := p.Equivocation; e != nil {
 		add(
 			equivocation.kind,
-			i18n.Sentence("It signed two heads that contradict each other: %s", phrase.Message(e.Why)),
+			i18n.Sentence("It signed two heads that contradict each other: %s", phrase.Message(e.Reason)),
 		)
 	}
 
@@ -198,15 +198,15 @@ func evidenceOf(p *registry.Province, holds registry.ListComparison) (all []api.
 		)
 	}
 
-	if p.Diverged {
+	if p.HasDiverged {
 		add(
 			diverged.kind,
 			i18n.Sentence("Its status log at this node differs from the one that the national list names."),
 		)
 	}
 
-	if p.Shrunk != "" {
-		add(shrunk.kind, i18n.Sentence("Its trust list dropped earlier content: %s", phrase.Message(p.Shrunk)))
+	if p.DroppedEntries != "" {
+		add(shrunk.kind, i18n.Sentence("Its trust list dropped earlier content: %s", phrase.Message(p.DroppedEntries)))
 	}
 
 	if p.List != nil && p.List.Refused > 0 { // nothing is due, because no list can remove an anchor

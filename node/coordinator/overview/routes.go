@@ -79,7 +79,7 @@ func (h *handler) current(v *registry.View) (*api.Country, []byte, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	if now := h.Now(); h.state == nil || h.state.Now != now || h.applied != v.Applied {
+	if now := h.Now(); h.state == nil || h.state.Now != now || h.applied != v.AppliedIndex {
 		state := h.cfg.Country(v, now)
 		state.Node = h.Node
 		body, err := strictjson.Marshal(state)
@@ -89,7 +89,7 @@ func (h *handler) current(v *registry.View) (*api.Country, []byte, error) {
 
 		h.state = &state
 		h.body = body
-		h.applied = v.Applied
+		h.applied = v.AppliedIndex
 	}
 
 	return h.state, h.body, nil

@@ -44,7 +44,7 @@ type Log struct {
 // Open opens the log of r, which must include every acknowledged write. Refusals are those of
 // registry.View.Log. The caller keeps holds for its next import.
 func Open(r *consensus.ReadTx, holds *Holds, now trust.Time) (*Log, error) {
-	log, err := r.View.Log(r, r.View.Own, now, nil) // the size of the CRL bounds the work
+	log, err := r.View.OpenLog(r, r.View.LocalProvince, now, nil) // the size of the CRL bounds the work
 	if err != nil {
 		return nil, err
 	}

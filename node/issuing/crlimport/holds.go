@@ -75,7 +75,7 @@ func (h *Holds) extendedBy(l *Log) (bool, error) {
 	}
 
 	sameVoidEvents := was.Entry.Epoch == is.Entry.Epoch &&
-		was.Truncated == is.Truncated &&
+		was.TruncatedEventCount == is.TruncatedEventCount &&
 		slices.Equal(was.IgnoredLeaves, is.IgnoredLeaves)
 	if !sameVoidEvents {
 		return false, nil

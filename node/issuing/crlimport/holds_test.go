@@ -54,8 +54,8 @@ func TestHoldsReadOnlyNewLeaves(t *testing.T) {
 	check("after further leaves", 3)
 
 	for name, change := range map[string]func(*registry.Province){
-		"a closed key":  func(was *registry.Province) { was.IgnoredLeaves = registry.Uncounted{{Position: 1}} },
-		"a truncation":  func(was *registry.Province) { was.Truncated++ },
+		"a closed key":  func(was *registry.Province) { was.IgnoredLeaves = registry.IgnoredLeaves{{Position: 1}} },
+		"a truncation":  func(was *registry.Province) { was.TruncatedEventCount++ },
 		"a shorter log": func(was *registry.Province) { was.Log.Size++ },
 		"another root":  func(was *registry.Province) { was.Log.Root[0]++ },
 		"another leaf":  func(was *registry.Province) { was.Log.Size-- },

@@ -73,7 +73,7 @@ func (s *scheduler) importFor(ctx context.Context, u use, all []found) (got impo
 	deltas := slices.DeleteFunc(slices.Clone(all), func(f found) bool { return !f.crl.IsDelta })
 	foreign := false // a delta CRL often has an entry of its own
 	if len(complete) > 0 {
-		foreign = slices.Contains(u.partition.Foreign, u.address)
+		foreign = slices.Contains(u.partition.ForeignAddresses, u.address)
 		got.complete, err = s.importKind(ctx, u, complete, foreign)
 		chosen, _ := choose(u.partition, complete) // importKind has returned the error
 

@@ -55,7 +55,7 @@ func (s *scheduler) serveResults(_ context.Context, fetchNow bool) (leaderResult
 	}
 
 	s.mu.Unlock()
-	return leaderResults{Applied: s.host.Registry.View().Applied, Results: results}, nil
+	return leaderResults{Applied: s.host.Registry.View().AppliedIndex, Results: results}, nil
 }
 
 // partitions describes the own province's CRL partitions, the worst first. results is nil if the
@@ -66,13 +66,13 @@ func (s *scheduler) partitions(results map[target]result) ([]api.CRLPartition, e
 
 	all := []api.CRLPartition{}
 	view := tx.View
-	own := view.Provinces[view.Own]
+	own := view.Provinces[view.LocalProvince]
 	if own == nil || len(own.CRLPartitions()) == 0 {
 		return all, nil
 	}
 
 	now := s.now()
-	log, err := view.Log(tx, view.Own, now, nil)
+	log, err := view.OpenLog(tx, view.LocalProvince, now, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +144,7 @@ func describeDelta(
 	log *registry.Log,
 	complete *statuslog.Entry,
 ) (misses bool, _ error) {
-	delta, err := log.DeltaOf(complete)
+	delta, err := log.LatestDeltaCRL(complete)
 	if err != nil {
 		return false, err
 	}
@@ -153,7 +153,7 @@ func describeDelta(
 		state.DeltaNextUpdate = delta.Expires
 	}
 
-	return log.MissesDelta(p.Certificate(), complete, log.Now)
+	return log.IsMissingDeltaCRL(p.Certificate(), complete, log.Now)
 }
 
 // health follows the rule of verdicts: a certificate needs a first CRL, but no further one after it

@@ -137,7 +137,7 @@ func (s *scheduler) wakeUp() {
 func (s *scheduler) plan() {
 	var held *list.Indexed
 	view := s.host.Registry.View()
-	own := view.Provinces[view.Own]
+	own := view.Provinces[view.LocalProvince]
 	if own != nil && s.leading() {
 		held = own.List
 	}

@@ -152,7 +152,7 @@ func (l *Link) report(ctx context.Context) (grant api.MirrorGrant, err error) {
 	v := l.cfg.Registry.View()
 	r := api.MirrorReport{
 		Release:       release.Version,
-		FormatVersion: uint64(cmp.Or(v.Reads, national.NewestFormat)),
+		FormatVersion: uint64(cmp.Or(v.MaxFormatVersion, national.NewestFormat)),
 		Heads:         tracker.Heads(v),
 		Settings:      l.cfg.Settings.Current().Stamp,
 	}

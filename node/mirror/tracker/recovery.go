@@ -29,16 +29,16 @@ type Registry interface {
 
 // recovered returns how far the recovery in v has come, or nil if there is none.
 func recovered(v *registry.View) *api.Recovered {
-	if v.Recovering == nil {
+	if v.Recovery == nil {
 		return nil
 	}
 
-	r := &api.Recovered{Province: v.Own}
+	r := &api.Recovered{Province: v.LocalProvince}
 	if v.National != nil {
 		r.NationalList = v.National.Sequence
 	}
 
-	entry, own, err := v.Member(v.Own)
+	entry, own, err := v.Member(v.LocalProvince)
 	if err != nil {
 		return r
 	}
@@ -65,8 +65,8 @@ func recovered(v *registry.View) *api.Recovered {
 
 // storedLog returns the log of p with its staged leaves.
 func storedLog(p *registry.Province) registry.LogInfo {
-	if p.Staged.Size > 0 {
-		return p.Staged
+	if p.StagedLog.Size > 0 {
+		return p.StagedLog
 	}
 
 	return p.Log
@@ -82,7 +82,7 @@ func (t *Tracker) Awaited(v *registry.View) (names []string) {
 
 	for _, p := range admitted {
 		r := t.last[p.Name]
-		if r.Recovery != v.Recovering.Since ||
+		if r.Recovery != v.Recovery.StartedAt ||
 			r.NationalList > has.NationalList ||
 			has.Lacks(r.Own) ||
 			r.Own.Leaves > has.Leaves {
@@ -118,7 +118,7 @@ func (h handler) copy(c *route.Call) error {
 // the stored ones, so a mirror cannot obstruct the fetch from another source.
 func takeCopy(ctx context.Context, r Registry, in *api.MirrorCopy) error {
 	v := r.View()
-	if v.Recovering == nil {
+	if v.Recovery == nil {
 		return trust.Refuse(state.Conflict, "the cluster is not recovering")
 	}
 
@@ -126,12 +126,12 @@ func takeCopy(ctx context.Context, r Registry, in *api.MirrorCopy) error {
 		return r.AcceptNational(ctx, [][]byte{in.NationalList})
 	}
 
-	_, own, err := v.Member(v.Own)
+	_, own, err := v.Member(v.LocalProvince)
 	if err != nil {
 		return err
 	}
 
-	u := registry.Update{Province: v.Own, Head: in.Head, List: in.TrustList}
+	u := registry.Update{Province: v.LocalProvince, Head: in.Head, List: in.TrustList}
 	log := own.MissingLog
 	if len(in.Head) > 0 || log == nil {
 		h, err := head.Read(in.Head)
@@ -140,7 +140,7 @@ func takeCopy(ctx context.Context, r Registry, in *api.MirrorCopy) error {
 		}
 
 		log = &h.Log
-		u.From = h.Log.Size
+		u.FirstLeafIndex = h.Log.Size
 		if len(in.Leaves) == 0 {
 			return r.AcceptUpdate(ctx, u)
 		}
@@ -162,10 +162,10 @@ func takeCopy(ctx context.Context, r Registry, in *api.MirrorCopy) error {
 		return nil
 	case stored.Root != before.Root():
 		return trust.Refuse(trust.RootMismatch, "the mirror's log of %s does not start with the %d stored leaves",
-			v.Own, stored.Size)
+			v.LocalProvince, stored.Size)
 	}
 
-	u.From = s.Start()
+	u.FirstLeafIndex = s.Start()
 	u.Leaves = s.Leaves
 	if len(in.Head) > 0 && s.End() == log.Size {
 		return r.AcceptUpdate(ctx, u)

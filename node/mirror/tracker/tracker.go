@@ -107,10 +107,10 @@ func (t *Tracker) Note(name string, r *api.MirrorReport) {
 	m.FormatVersion = r.FormatVersion
 	m.Settings = r.Settings
 	m.LagSeconds, m.Lacking = lag(Heads(v), r.Heads, m.LastContact)
-	if v.Recovering != nil {
-		m.Recovery = v.Recovering.Since
+	if v.Recovery != nil {
+		m.Recovery = v.Recovery.StartedAt
 		m.NationalList = r.NationalList
-		if i := slices.IndexFunc(r.Heads, func(h api.MirrorHead) bool { return h.Province == v.Own }); i >= 0 {
+		if i := slices.IndexFunc(r.Heads, func(h api.MirrorHead) bool { return h.Province == v.LocalProvince }); i >= 0 {
 			m.Own = r.Heads[i]
 		}
 	}
@@ -124,7 +124,7 @@ func (t *Tracker) Note(name string, r *api.MirrorReport) {
 // Heads names the heads of the admitted provinces in a view.
 func Heads(v *registry.View) []api.MirrorHead {
 	heads := []api.MirrorHead{}
-	for _, code := range v.Codes() {
+	for _, code := range v.ProvinceCodes() {
 		if p := v.Provinces[code]; p.Head != nil && p.Entry != nil && p.Entry.Status == national.Admitted {
 			heads = append(heads, HeadOf(p.Head))
 		}

@@ -57,7 +57,7 @@ func (l *Log) activityOf(tx *state.ReadTx, x *authorityIndex, authority string, 
 		}
 
 		bytesRead += len(leaf.Signed)
-		isVoid := l.province.IgnoredLeaves.Why(leaf.Position) != statuslog.Counts
+		isVoid := l.province.IgnoredLeaves.Reason(leaf.Position) != statuslog.Counts
 		for _, event := range batch.Entries(leaf.Position, leaf.Recorded) {
 			if statement.IsPin(&event) {
 				continue // it only prepares a link, and changes no status

@@ -48,7 +48,7 @@ func (l *Log) Page(after string, limit int) (*api.Page, error) {
 	}
 
 	w := walk{log: l, histories: map[row][]statuslog.Entry{}, changes: []api.Change{}, limit: limit}
-	truncated := l.province.Truncated
+	truncated := l.province.TruncatedEventCount
 	if at.check == 0 {
 		if truncated, err = w.readTruncated(at.position); err != nil {
 			return nil, fmt.Errorf("reading the truncated events of %s: %w", l.province.Code, err)
@@ -86,7 +86,7 @@ func (l *Log) Page(after string, limit int) (*api.Page, error) {
 		Reset:    reset,
 		Changes:  w.changes,
 		Next:     next.String(),
-		More:     index < l.province.Log.Size || truncated < l.province.Truncated,
+		More:     index < l.province.Log.Size || truncated < l.province.TruncatedEventCount,
 	}, nil
 }
 
@@ -160,7 +160,7 @@ func (w *walk) readTruncated(skip uint64) (passed uint64, err error) {
 // not fit, or wholeLeaf.
 func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 	w.work += 1 + len(leaf.Signed)/64 // an event has about 64 bytes
-	why := w.log.province.IgnoredLeaves.Why(leaf.Position)
+	why := w.log.province.IgnoredLeaves.Reason(leaf.Position)
 	void := why.Voids()
 	wanted := void || (why == statuslog.Counts && !w.log.onlyDoubts)
 	if skip == wholeLeaf || !wanted {

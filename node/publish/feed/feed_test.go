@@ -43,8 +43,8 @@ func (m *memory) find(position uint64) (uint64, *statuslog.Leaf, error) {
 func (m *memory) events(of row) (entries []statuslog.Entry, _ error) {
 	for _, l := range m.all {
 		for _, e := range trusttest.Must(statuslog.ReadBatch(l.Signed)).Entries(l.Position, l.Recorded) {
-			e.Void = m.IgnoredLeaves.Why(l.Position).Voids() && e.CanBeVoid()
-			if of == (row{e.Authority, e.Kind, e.Subject}) && (e.Void || !m.IgnoredLeaves.Has(l.Position)) {
+			e.Void = m.IgnoredLeaves.Reason(l.Position).Voids() && e.CanBeVoid()
+			if of == (row{e.Authority, e.Kind, e.Subject}) && (e.Void || !m.IgnoredLeaves.Contains(l.Position)) {
 				entries = append(entries, e)
 			}
 		}
@@ -60,7 +60,7 @@ func (m *memory) events(of row) (entries []statuslog.Entry, _ error) {
 }
 
 func (m *memory) eachTruncated(skip uint64, f func(*statuslog.Entry) error) error {
-	for _, e := range m.truncated[min(skip, m.Truncated):] {
+	for _, e := range m.truncated[min(skip, m.TruncatedEventCount):] {
 		if err := f(&e); err != nil {
 			return err
 		}
@@ -70,8 +70,8 @@ func (m *memory) eachTruncated(skip uint64, f func(*statuslog.Entry) error) erro
 }
 
 // forged marks a position as one that has never counted.
-func forged(position uint64) registry.Uncounted {
-	return registry.Uncounted{{Position: position, Why: string(statuslog.NotVerified)}}
+func forged(position uint64) registry.IgnoredLeaves {
+	return registry.IgnoredLeaves{{Position: position, Reason: string(statuslog.NotVerified)}}
 }
 
 func (m *memory) add(status statuslog.Status, subjects ...byte) {
@@ -163,7 +163,7 @@ func TestVoidEndIsInTheRow(t *testing.T) {
 		Void:      true,
 		Event:     end,
 	}}
-	m.Truncated = 1
+	m.TruncatedEventCount = 1
 	m.add(statuslog.StatusValid, 1)
 	c := m.page("", 10).Changes
 	if len(c) != 2 ||
@@ -194,7 +194,7 @@ func TestVoidLinkIsInTheRow(t *testing.T) {
 		Void:      true,
 		Event:     link,
 	}}
-	m.Truncated = 1
+	m.TruncatedEventCount = 1
 	c := slices.DeleteFunc(m.page("", 10).Changes, func(c api.Change) bool { return !c.Void })
 	if len(c) != 1 || !c[0].LinkInDoubt || c[0].InDoubtAfter != 0 {
 		t.Errorf("the void rows = %+v, want one with a link in doubt, and without an end", c)
@@ -220,7 +220,7 @@ func TestDoubtsReachTheTable(t *testing.T) {
 	m.add(valid, 1)
 	m.add(statuslog.StatusRevoked, 2, 3)
 	m.add(valid, 3, 4)
-	m.IgnoredLeaves = registry.Uncounted{{Position: 1, Why: string(statuslog.OutsideSpan)}}
+	m.IgnoredLeaves = registry.IgnoredLeaves{{Position: 1, Reason: string(statuslog.OutsideSpan)}}
 	for _, subject := range []byte{1, 4, 5, 6} {
 		event := statuslog.Event{
 			Kind:      statuslog.KindCredential,
@@ -235,7 +235,7 @@ func TestDoubtsReachTheTable(t *testing.T) {
 			Void:      true,
 			Event:     event,
 		})
-		m.Truncated = m.Truncated + 1
+		m.TruncatedEventCount = m.TruncatedEventCount + 1
 	}
 
 	for limit := 1; limit < 9; limit++ {
@@ -309,7 +309,7 @@ func TestCursorAfterTheLogChanged(t *testing.T) {
 		{"an upstream reports other truncated events", func(m *memory) { m.reported = 7 }, api.ResetRewritten, 5},
 		{"the pin of a compromised epoch removes an unread leaf", func(m *memory) {
 			m.truncated = trusttest.Must(m.events(row{"A", statuslog.KindCredential, trust.Subject{5}}))
-			m.Truncated = 1
+			m.TruncatedEventCount = 1
 			m.all = m.all[:4]
 			m.truncated[0].Void = true
 		}, api.ResetRewritten, 5},
@@ -345,7 +345,7 @@ func TestOnlyDoubtsSkipsTheLeavesThatCount(t *testing.T) {
 	m.add(statuslog.StatusValid, 41) // settles the leaf at position 40
 	m.Log.Size = uint64(len(m.all))
 	for _, position := range []uint64{20, 21, 40, 70} {
-		void := registry.UncountedLeaf{Position: position, Why: string(statuslog.OutsideSpan)}
+		void := registry.IgnoredLeaf{Position: position, Reason: string(statuslog.OutsideSpan)}
 		m.IgnoredLeaves = append(m.IgnoredLeaves, void)
 	}
 

@@ -28,7 +28,7 @@ type Log struct {
 // truncations identifies the truncated events, or is 0 if there are none. They precede all leaves,
 // so a reader must start again when they change. That happens within an epoch too: by an upstream's
 // report, and when the national list pins a compromised epoch.
-func (l *Log) truncations() uint64 { return l.reported + l.province.Truncated }
+func (l *Log) truncations() uint64 { return l.reported + l.province.TruncatedEventCount }
 
 type leaves interface {
 	leaf(index uint64) (*statuslog.Leaf, error)
@@ -49,7 +49,7 @@ func Of(ctx context.Context, r *state.ReadTx, code trust.Province, now trust.Tim
 	l := &Log{
 		province:    log.Province,
 		standing:    log.Standing,
-		overdue:     log.Overdue(),
+		overdue:     log.OverdueAuthorities(),
 		subjectKeys: len(log.Province.List.SubjectKeys()),
 		leaves:      stored{r, log.Province, &log},
 	}

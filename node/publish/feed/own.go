@@ -108,7 +108,7 @@ func (l *Log) batchesOf(r *state.ReadTx, x *authorityIndex, authority string, at
 			return err
 		}
 
-		if why := p.IgnoredLeaves.Why(leaf.Position); why == statuslog.Counts || why.Voids() {
+		if why := p.IgnoredLeaves.Reason(leaf.Position); why == statuslog.Counts || why.Voids() {
 			page.Batches = append(page.Batches, api.OwnBatch{
 				Position: leaf.Position,
 				Recorded: leaf.Recorded,

@@ -49,7 +49,7 @@ func (m *Maker) continueScan(ctx context.Context) {
 	defer r.Close()
 
 	published := r.Published().Provinces[code]
-	if published == nil || !published.Counts() {
+	if published == nil || !published.HasUsableList() {
 		return // the next request for the province resumes the scan
 	}
 

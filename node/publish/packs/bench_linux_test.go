@@ -90,7 +90,7 @@ func (c *country) grow(n int) {
 	}
 
 	for _, p := range c.provinces {
-		update := registry.Update{Province: p.Code, From: p.Tree.Size(), List: p.Lists[0].Raw}
+		update := registry.Update{Province: p.Code, FirstLeafIndex: p.Tree.Size(), List: p.Lists[0].Raw}
 		for batch := range slices.Chunk(events, 4000) {
 			p.Append(now, p.Authorities[0].NextBatch(batch...))
 		}

@@ -111,7 +111,7 @@ func (m *Maker) Make(ctx context.Context, in *api.PackRequest) ([]byte, error) {
 
 // manifest offers each of its parts to m.parcel.
 func (m *Maker) manifest(r *state.ReadTx, in *api.PackRequest) (*pack.Manifest, error) {
-	out := &pack.Manifest{Version: pack.FormatVersion, Signer: m.cfg.Own, IsContested: r.View.Contested}
+	out := &pack.Manifest{Version: pack.FormatVersion, Signer: m.cfg.Own, IsContested: r.View.IsContested}
 	chain, err := m.chain(in.NationalList, r.View.National.Sequence)
 	if err != nil {
 		return nil, err
@@ -164,7 +164,9 @@ func (m *Maker) pause(started time.Time) {
 	time.AfterFunc(min(3*time.Since(started), maxPause), func() { <-m.turn })
 }
 
-func (m *Maker) now(v *registry.View) trust.Time { return max(trust.TimeOf(m.cfg.Clock()), v.Newest) }
+func (m *Maker) now(v *registry.View) trust.Time {
+	return max(trust.TimeOf(m.cfg.Clock()), v.LatestCommandTime)
+}
 
 // signingKey fails if the node has doubts about v that a pack cannot express.
 func (m *Maker) signingKey(v *registry.View) (*sm2sig.PrivateKey, error) {
@@ -224,13 +226,13 @@ func (m *Maker) province(r *state.ReadTx, code trust.Province, authorities []str
 
 	now := m.now(r.View)
 	p := r.Published().Provinces[code]
-	if !p.Counts() ||
+	if !p.HasUsableList() ||
 		r.View.Age(code, now).Freshness == registry.Unavailable ||
 		pack.CheckHead(p.Head, entry, r.View.National.Policy, now) != nil {
 		return nil, nil
 	}
 
-	if p.KeyDropped { // a device would not know that revocations may be under that key
+	if p.SubjectKeyDropped { // a device would not know that revocations may be under that key
 		return nil, nil
 	}
 

@@ -46,7 +46,7 @@ type issuer struct {
 type scan struct {
 	// The state that the last step saw.
 	log              registry.LogInfo
-	ignoredLeaves    registry.Uncounted
+	ignoredLeaves    registry.IgnoredLeaves
 	list             trust.Digest // the published trust list
 	issuers          map[string]*issuer
 	truncatedVersion state.TruncatedVersion
@@ -119,7 +119,7 @@ func (s *step) followLog() error {
 		*s.scan = *newScan()
 	}
 
-	if position := firstDifference(s.ignoredLeaves, s.applied.IgnoredLeaves); position < s.log.End {
+	if position := firstDifference(s.ignoredLeaves, s.applied.IgnoredLeaves); position < s.log.NextPosition {
 		index, _, err := state.LeafAt(s.tx.Store(), s.applied, position)
 		if err != nil {
 			return err
@@ -134,14 +134,14 @@ func (s *step) followLog() error {
 }
 
 // firstDifference returns the lowest position on which a and b differ, or math.MaxUint64.
-func firstDifference(a, b registry.Uncounted) uint64 {
+func firstDifference(a, b registry.IgnoredLeaves) uint64 {
 	same := 0
 	for same < min(len(a), len(b)) && a[same] == b[same] {
 		same++
 	}
 
 	position := uint64(math.MaxUint64)
-	for _, rest := range []registry.Uncounted{a[same:], b[same:]} {
+	for _, rest := range []registry.IgnoredLeaves{a[same:], b[same:]} {
 		if len(rest) > 0 {
 			position = min(position, rest[0].Position)
 		}

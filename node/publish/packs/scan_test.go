@@ -94,12 +94,12 @@ func TestAProvinceThatDroppedASubjectKeyIsOmitted(t *testing.T) {
 		view := *r.View
 		own := *r.View.Provinces[sample.Code]
 		view.Provinces = maps.Clone(view.Provinces)
-		own.KeyDropped = dropped
+		own.SubjectKeyDropped = dropped
 		view.Provinces[sample.Code] = &own
 		m := New(Config{Source: p.Registry, Clock: time.Now, Dir: t.TempDir()})
 		m.partCollector = newPartCollector(nil)
 		packed := trusttest.Must(m.province(
-			state.ReadTxOf(registry.New(view), r.Store().(*store.View)),
+			state.ReadTxOf(registry.NewView(view), r.Store().(*store.View)),
 			sample.Code,
 			nil,
 		))

@@ -23,7 +23,7 @@ func (m *Maker) addThefts(v *registry.View, packed []pack.Province) error {
 	var history pack.History
 	seen := map[trust.KeyID]bool{}
 	for code, p := range v.Provinces {
-		if !p.Counts() || slices.ContainsFunc(packed, func(in pack.Province) bool { return in.Code == code }) {
+		if !p.HasUsableList() || slices.ContainsFunc(packed, func(in pack.Province) bool { return in.Code == code }) {
 			continue
 		}
 

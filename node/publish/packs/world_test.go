@@ -94,11 +94,11 @@ func (w *world) publish() {
 	time.Sleep(time.Second)
 	from := w.View().Provinces[w.p.Code].Log.Size
 	update := registry.Update{
-		Province: w.p.Code,
-		Head:     w.p.NextHead(present(), nil).Raw,
-		List:     w.p.Lists[len(w.p.Lists)-1].Raw,
-		From:     from,
-		Leaves:   slices.Clone(w.p.Leaves[from:]),
+		Province:       w.p.Code,
+		Head:           w.p.NextHead(present(), nil).Raw,
+		List:           w.p.Lists[len(w.p.Lists)-1].Raw,
+		FirstLeafIndex: from,
+		Leaves:         slices.Clone(w.p.Leaves[from:]),
 	}
 	w.write(func() error { return w.AcceptUpdate(w.t.Context(), update) })
 }

@@ -111,7 +111,7 @@ func (s *Service) Ask(ctx context.Context, q query.Query) query.Answer {
 // limits on guesses apply and the holder sees a record of use. Without a usable store or the right
 // to that status, the issuing authority has to check.
 func (s *Service) admit(ctx context.Context, r *record) query.Answer {
-	if own := s.cfg.Registry.View().Provinces[s.cfg.Own]; !own.Counts() {
+	if own := s.cfg.Registry.View().Provinces[s.cfg.Own]; !own.HasUsableList() {
 		return query.Answer{Outcome: query.TryLater}
 	} else if !own.HasAuthority(r.Issuer) {
 		return query.Answer{Outcome: query.NotProvided, Reason: "wrong-home"}

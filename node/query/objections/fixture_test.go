@@ -72,9 +72,9 @@ func newWorld(t testing.TB) *world {
 	code := p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{cardType}}).Code
 	n := nation.NextNational(nil)
 	l := p.NextList(func(l *list.List) { l.SubjectKeyDigest = w.key.Digest() })
-	w.view = registry.New(registry.View{
-		Own:      guangdong,
-		National: n,
+	w.view = registry.NewView(registry.View{
+		LocalProvince: guangdong,
+		National:      n,
 		Provinces: map[trust.Province]*registry.Province{
 			guangdong: {
 				Code:  guangdong,

@@ -328,7 +328,7 @@ func TestFlagsWaitForAnOfficerAfterARestore(t *testing.T) {
 	})
 	w.want(err, "")
 	w.now += 10
-	w.view.Loss = &registry.Loss{Finished: w.now}
+	w.view.LossReport = &registry.Loss{Finished: w.now}
 	w.wantLog("disputed;settled;")
 
 	w.want(w.decide(o, api.Decision{State: api.ObjectionChecking}), "")

@@ -38,7 +38,7 @@ func (s *Service) subjects(id string) ([]trust.Subject, error) {
 // flags came back. So an objection from before the last recovery changes no flag until an officer
 // takes a step on it.
 func (s *Service) flag(ctx context.Context, records []*record) error {
-	loss := s.cfg.Registry.View().Loss
+	loss := s.cfg.Registry.View().LossReport
 	sure := slices.DeleteFunc(slices.Clone(records), func(r *record) bool {
 		return loss != nil && r.Changed < loss.Finished
 	})
@@ -191,7 +191,7 @@ func (s *Service) history(issuer, id string) (subjects []trust.Subject, entries 
 func (s *Service) read(f func(*registry.Log) error) (err error) {
 	s.cfg.Registry.Read(func(v *registry.View, store registry.StatusReader) {
 		var log registry.Log
-		if log, err = v.Log(store, s.cfg.Own, s.cfg.Now(), nil); err == nil {
+		if log, err = v.OpenLog(store, s.cfg.Own, s.cfg.Now(), nil); err == nil {
 			err = f(&log)
 		}
 	})

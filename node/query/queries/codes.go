@@ -133,7 +133,7 @@ func (h *Home) openCode(q *query.Query, operations ...query.Operation) (code ope
 	}
 
 	spent, err := h.cfg.note(code.key)
-	if spent != nil || code.key.MayBeLost(h.cfg.Registry.View().Loss) {
+	if spent != nil || code.key.MayBeLost(h.cfg.Registry.View().LossReport) {
 		return code, errCodeUsed
 	}
 

@@ -72,9 +72,9 @@ func newFixture(t testing.TB) *fixture {
 		l.Anchors[0].Roles = []list.Role{list.RoleIssuer, list.RoleSealMaker}
 	})
 
-	f.view = registry.New(registry.View{
-		Own:      guangdong,
-		National: n,
+	f.view = registry.NewView(registry.View{
+		LocalProvince: guangdong,
+		National:      n,
 		Provinces: map[trust.Province]*registry.Province{
 			guangdong: {
 				Code:  guangdong,

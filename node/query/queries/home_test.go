@@ -46,7 +46,7 @@ func TestHolderCode(t *testing.T) {
 		"no record": {func(f *fixture, _ *query.Query) { f.recordsErr = wire.ErrBusy }, "unavailable"},
 		"from before a restore": {func(f *fixture, _ *query.Query) {
 			// the Raft state does not know, and a query that spends no code never asks it
-			f.view.Loss = &registry.Loss{Finished: f.now}
+			f.view.LossReport = &registry.Loss{Finished: f.now}
 		}, "code-used"},
 		"twice, respelt": {func(f *fixture, q *query.Query) {
 			f.want(*q, "answered active")
@@ -419,9 +419,9 @@ func TestOverduePossibleIssuer(t *testing.T) {
 func TestOverdueRefusedAuthority(t *testing.T) {
 	f := newFixture(t)
 	p := f.view.Provinces[guangdong]
-	f.view = registry.New(registry.View{
-		Own:      guangdong,
-		National: f.view.National,
+	f.view = registry.NewView(registry.View{
+		LocalProvince: guangdong,
+		National:      f.view.National,
 		Provinces: map[trust.Province]*registry.Province{
 			guangdong: {
 				Code:  guangdong,
@@ -446,9 +446,9 @@ func TestIncompleteOrOldLogVouchesForNothing(t *testing.T) {
 		change       func(*fixture)
 		status, info query.Outcome
 	}{
-		"restarted": {func(f *fixture) { f.view.CatchingUp = true }, query.TryLater, query.TryLater},
+		"restarted": {func(f *fixture) { f.view.IsCatchingUp = true }, query.TryLater, query.TryLater},
 		"recovering": {
-			func(f *fixture) { f.view.Recovering = &registry.Recovering{Since: f.now} },
+			func(f *fixture) { f.view.Recovery = &registry.Recovery{StartedAt: f.now} },
 			query.TryLater,
 			query.TryLater,
 		},

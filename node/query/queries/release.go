@@ -82,7 +82,7 @@ func (s *codeQuery) released(c loggedCredential) query.Shown {
 
 // listedName returns the name of a licence's issuer in the trust list, or "".
 func listedName(p *registry.Province, c loggedCredential) string {
-	if p.Counts() && p.HasAuthority(c.Issuer) {
+	if p.HasUsableList() && p.HasAuthority(c.Issuer) {
 		for a := range p.List.Select(list.ByAuthority(c.Issuer)).Anchors() {
 			if a.Authority == c.Issuer && a.IssuesType(c.Type) {
 				return a.Name

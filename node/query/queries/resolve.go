@@ -23,7 +23,7 @@ func codeOf(v *registry.View, q *query.Query) (r query.CodeRequest, _ pattern.Pa
 		return r, pattern.Pattern{}, errForm
 	}
 
-	home, ok := v.Patterns().Recognize(string(r.Code)).Home(q.Home, r.Pattern)
+	home, ok := v.CodePatterns().Recognize(string(r.Code)).Home(q.Home, r.Pattern)
 	if !ok || !home.Served || home.Province != q.Home || home.Pattern.ID != r.Pattern {
 		return r, pattern.Pattern{}, errNotItsCode
 	}
@@ -36,7 +36,7 @@ func codeOf(v *registry.View, q *query.Query) (r query.CodeRequest, _ pattern.Pa
 // needs an entry or a grant.
 func speaksFor(v *registry.View, home trust.Province, credentialType, authority string) bool {
 	p := v.Provinces[home]
-	if !p.Counts() || !p.Entry.MayGrant(credentialType) || !p.Entry.MayName(authority) {
+	if !p.HasUsableList() || !p.Entry.MayGrant(credentialType) || !p.Entry.MayName(authority) {
 		return false
 	}
 

@@ -54,7 +54,7 @@ func (in *inquiry) opens(setting []string, credentialType string) bool {
 }
 
 func (in *inquiry) closed(credentialType string) bool {
-	return in.cfg.Registry.View().Closed(in.cfg.Own, credentialType)
+	return in.cfg.Registry.View().IsTypeClosed(in.cfg.Own, credentialType)
 }
 
 // allowedByLaw looks for a right to one of the operations, and notes it as the legal basis. A right to

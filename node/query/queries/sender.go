@@ -60,7 +60,7 @@ func (s *Sender) nameOf(code string) string {
 		return name
 	}
 
-	if p := s.cfg.Registry.View().Provinces[s.cfg.Own]; p.Counts() && p.HasAuthority(code) {
+	if p := s.cfg.Registry.View().Provinces[s.cfg.Own]; p.HasUsableList() && p.HasAuthority(code) {
 		for a := range p.List.Select(list.ByAuthority(code)).Anchors() {
 			if a.Authority == code && !a.HasRole(list.RoleCA) && query.IsValidAuthorityName(a.Name) {
 				return a.Name
@@ -129,7 +129,7 @@ func holdsStrayCode(v *registry.View, q query.Query) bool {
 	}
 
 	all, err := strictjson.Marshal(q) // checkQuery refuses what cannot be encoded
-	codes := v.Patterns()
+	codes := v.CodePatterns()
 	return (err == nil && codes.HoldsLive(string(all))) || codes.IsLiveNumber(q.Purpose)
 }
 
@@ -150,7 +150,7 @@ func (s *Sender) Destination(id string) (trust.Province, error) {
 	}
 
 	region, _ := identifier.HomeProvince(licence.Issuer)
-	if v.Provinces[region].Counts() && (len(licence.Issuer) != creditCodeLength || region == s.cfg.Own) {
+	if v.Provinces[region].HasUsableList() && (len(licence.Issuer) != creditCodeLength || region == s.cfg.Own) {
 		return region, nil
 	}
 
@@ -169,11 +169,11 @@ func HomeOf(v *registry.View, id string) (trust.Province, error) {
 		return "", errIdentifier
 	}
 
-	lists := func(p *registry.Province) bool { return p.Counts() && p.HasAuthority(licence.Issuer) }
+	lists := func(p *registry.Province) bool { return p.HasUsableList() && p.HasAuthority(licence.Issuer) }
 	region, _ := identifier.HomeProvince(licence.Issuer)
 	if p := v.Provinces[region]; lists(p) {
 		return region, nil
-	} else if v.National == nil || (p != nil && p.Entry != nil && !p.Counts()) {
+	} else if v.National == nil || (p != nil && p.Entry != nil && !p.HasUsableList()) {
 		return "", errUnavailable
 	}
 

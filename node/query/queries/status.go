@@ -57,7 +57,7 @@ func (in *inquiry) lookUp(ctx context.Context, r verdict.Record, names ...string
 	cfg := in.cfg
 	cfg.Registry.Read(func(v *registry.View, store registry.StatusReader) {
 		p := v.Provinces[cfg.Own]
-		if v.CheckLog(cfg.Own, cfg.Now()) != nil || !p.Counts() {
+		if v.CheckLogComplete(cfg.Own, cfg.Now()) != nil || !p.HasUsableList() {
 			err = errUnavailable
 			return
 		}

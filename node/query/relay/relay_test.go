@@ -61,7 +61,7 @@ func newWorld() *world {
 		})
 	}
 
-	w.view = registry.New(view)
+	w.view = registry.NewView(view)
 	return w
 }
 

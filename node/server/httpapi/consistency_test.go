@@ -156,7 +156,7 @@ type recovering struct{ *consensus.Registry }
 func (r recovering) ReadTx() *consensus.ReadTx {
 	tx := r.Registry.ReadTx()
 	v := *tx.View
-	v.Recovering = &registry.Recovering{Since: v.Newest}
+	v.Recovery = &registry.Recovery{StartedAt: v.LatestCommandTime}
 	tx.View = &v
 	return tx
 }

@@ -53,7 +53,7 @@ func TestReadyAsksTheNode(t *testing.T) {
 		},
 	} {
 		f := apitest.Open(t).FrontWith(t, func(cfg *apitest.Config) {
-			cfg.Reader = apitest.FixedView{View: registry.New(healthyView(now)), LeaderID: "a"}
+			cfg.Reader = apitest.FixedView{View: registry.NewView(healthyView(now)), LeaderID: "a"}
 			cfg.Clock = func() time.Time { return now.Std() }
 			cfg.Operate.Health = test.health
 		})
@@ -81,7 +81,7 @@ func TestWarnings(t *testing.T) {
 			v := healthyView(now)
 			issued(test.head, "310000")(&v)
 			f := w.FrontWith(t, func(cfg *apitest.Config) {
-				cfg.Reader = apitest.FixedView{View: registry.New(v), LeaderID: "a"}
+				cfg.Reader = apitest.FixedView{View: registry.NewView(v), LeaderID: "a"}
 				cfg.Clock = now.Std
 			})
 

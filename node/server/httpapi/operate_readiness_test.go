@@ -31,14 +31,14 @@ func TestReady(t *testing.T) {
 		{"all is well", func(*registry.View) {}, "a", ""},
 		{"no leader", func(*registry.View) {}, "", "leader"},
 		{"not caught up since its start", func(*registry.View) {}, "a", "caught-up"},
-		{"nothing accepted", func(v *registry.View) { *v = registry.View{Own: v.Own} }, "a", "national-list"},
+		{"nothing accepted", func(v *registry.View) { *v = registry.View{LocalProvince: v.LocalProvince} }, "a", "national-list"},
 		{"national list at its nextUpdate", nextUpdate(now), "a", ""},
 		{"national list stale", nextUpdate(now - 1), "a", ""},
 		{"national list at the end of grace", nextUpdate(now - grace), "a", ""},
 		{"national list past grace", nextUpdate(now - grace - 1), "a", "national-list"},
-		{"national list contested", func(v *registry.View) { v.Contested = true }, "a", ""},
-		{"clock behind by the skew", func(v *registry.View) { v.Newest = now + trust.Time(policy.Skew) }, "a", ""},
-		{"clock behind by more", func(v *registry.View) { v.Newest = now + trust.Time(policy.Skew) + 1 }, "a", "clock"},
+		{"national list contested", func(v *registry.View) { v.IsContested = true }, "a", ""},
+		{"clock behind by the skew", func(v *registry.View) { v.LatestCommandTime = now + trust.Time(policy.Skew) }, "a", ""},
+		{"clock behind by more", func(v *registry.View) { v.LatestCommandTime = now + trust.Time(policy.Skew) + 1 }, "a", "clock"},
 		{"one other stale", issued(now-maxAge-1, "330000"), "a", ""},
 		{"both others at maxHeadAge", issued(now-maxAge, "330000", "440000"), "a", ""},
 		{"both others past it", issued(now-maxAge-1, "330000", "440000"), "a", "federation"},
@@ -71,7 +71,7 @@ func TestReady(t *testing.T) {
 			c.change(&v)
 			f := apitest.Open(t).FrontWith(t, func(cfg *apitest.Config) {
 				cfg.Reader = apitest.FixedView{
-					View:     registry.New(v),
+					View:     registry.NewView(v),
 					LeaderID: c.leader,
 					Behind:   c.failed == "caught-up",
 				}
@@ -126,12 +126,12 @@ func TestSuspendedNodeSaysSo(t *testing.T) {
 	const now = trust.Time(1_800_000_000)
 	v := healthyView(now)
 	issued(now-3600, "330000", "440000")(&v)
-	own := v.Provinces[v.Own].Entry
+	own := v.Provinces[v.LocalProvince].Entry
 	own.Status = national.Suspended
 	own.Since = now - 3600
 	own.Reason = "trust list"
 	f := apitest.Open(t).FrontWith(t, func(cfg *apitest.Config) {
-		cfg.Reader = apitest.FixedView{View: registry.New(v), LeaderID: "a"}
+		cfg.Reader = apitest.FixedView{View: registry.NewView(v), LeaderID: "a"}
 		cfg.Clock = func() time.Time { return now.Std() }
 	})
 
@@ -155,7 +155,7 @@ func TestSuspendedNodeSaysSo(t *testing.T) {
 func healthyView(now trust.Time) registry.View {
 	n := &national.Document{}
 	n.List = national.List{Sequence: 1, NextUpdate: now + 86400, Policy: national.DefaultPolicy()}
-	v := registry.View{Own: "310000", National: n, Newest: now, Provinces: map[trust.Province]*registry.Province{}}
+	v := registry.View{LocalProvince: "310000", National: n, LatestCommandTime: now, Provinces: map[trust.Province]*registry.Province{}}
 	for _, code := range []trust.Province{"310000", "330000", "440000"} {
 		h := &head.Document{}
 		h.Head = head.Head{Province: code, Sequence: 1, Issued: now, NationalList: head.NationalRef{Sequence: 1}}
@@ -163,11 +163,11 @@ func healthyView(now trust.Time) registry.View {
 			Document: &list.Document{List: list.List{Province: code, Number: 1, NextUpdate: now + 86400}},
 		}).Indexed()
 		v.Provinces[code] = &registry.Province{
-			Code:  code,
-			Entry: &national.Province{Code: code, Status: national.Admitted},
-			Head:  h,
-			List:  l,
-			Local: code == v.Own,
+			Code:    code,
+			Entry:   &national.Province{Code: code, Status: national.Admitted},
+			Head:    h,
+			List:    l,
+			IsLocal: code == v.LocalProvince,
 		}
 	}
 

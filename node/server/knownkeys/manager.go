@@ -176,7 +176,7 @@ func (m *Manager) follow(v *registry.View) {
 
 	m.lists = lists
 	var keys []*sm2sig.PublicKey
-	for _, code := range v.Codes() {
+	for _, code := range v.ProvinceCodes() {
 		if p := v.Provinces[code]; p != nil && p.Entry != nil {
 			keys = append(keys, national.PublicKeys(p.Entry.HeadKeys)...)
 		}

@@ -78,7 +78,7 @@ func (w *doubtWatch) count(ctx context.Context) error {
 	}
 
 	var texts []string
-	for _, code := range tx.View.Codes() {
+	for _, code := range tx.View.ProvinceCodes() {
 		p := tx.View.Provinces[code]
 		last := w.counts[code]
 		if p.List == nil {
@@ -87,7 +87,7 @@ func (w *doubtWatch) count(ctx context.Context) error {
 
 		next := doubtCount{
 			last.subjects,
-			doubtCause{p.List.Digest, p.Entry.Epoch, p.Truncated, len(p.IgnoredLeaves)},
+			doubtCause{p.List.Digest, p.Entry.Epoch, p.TruncatedEventCount, len(p.IgnoredLeaves)},
 			p.Log.Root,
 		}
 		if next.cause != last.cause || (last.subjects > 0 && next.log != last.log) {

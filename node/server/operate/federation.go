@@ -33,16 +33,16 @@ func (h *Handler) federation(c *route.Call) error {
 	sync := h.syncStates()
 	state := api.FederationState{
 		Province:  h.Province,
-		Reads:     cmp.Or(v.Reads, national.NewestFormat),
+		Reads:     cmp.Or(v.MaxFormatVersion, national.NewestFormat),
 		National:  nationalState(v, now),
-		Contested: v.Contested,
+		Contested: v.IsContested,
 		Provinces: []api.FederationProvince{},
 	}
 	for _, fork := range v.Forks {
 		state.Forks = append(state.Forks, fork.Sequence)
 	}
 
-	for _, code := range v.Codes() {
+	for _, code := range v.ProvinceCodes() {
 		p := v.Provinces[code]
 		if p.Entry == nil {
 			continue
@@ -71,7 +71,7 @@ func (h *Handler) federationProvince(
 	f := api.FederationProvince{
 		Province:      p.Code,
 		NameZH:        known.NameZH,
-		Local:         p.Local,
+		Local:         p.IsLocal,
 		Status:        known.Status,
 		Standing:      v.Standing(p.Code, now),
 		Oldest:        known.Oldest,
@@ -82,8 +82,8 @@ func (h *Handler) federationProvince(
 		HeadLag:       sync.HeadLag,
 		LogLag:        sync.LogLag,
 		Equivocation:  known.Evidence,
-		Diverged:      p.Diverged,
-		Shrunk:        p.Shrunk,
+		Diverged:      p.HasDiverged,
+		Shrunk:        p.DroppedEntries,
 		NationalList:  known.NationalList,
 		Holds:         known.Holds,
 		FormatVersion: h.formatVersion(v, p, sync.Peers),
@@ -121,8 +121,8 @@ func (h *Handler) FormatVersions(v *registry.View) map[trust.Province]uint64 {
 // covers the mirrors of its province.
 func (h *Handler) formatVersion(v *registry.View, p *registry.Province, peers []api.PeerState) uint64 {
 	lowest := uint64(0)
-	if p.Local {
-		lowest = uint64(cmp.Or(v.Reads, national.NewestFormat))
+	if p.IsLocal {
+		lowest = uint64(cmp.Or(v.MaxFormatVersion, national.NewestFormat))
 		if h.cfg.Mirrors != nil {
 			for _, m := range h.cfg.Mirrors() {
 				lowest = min(lowest, cmp.Or(m.FormatVersion, lowest))

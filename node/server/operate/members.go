@@ -99,12 +99,12 @@ func (h *Handler) giveUp(c *route.Call) error {
 
 func (h *Handler) loss(c *route.Call) error {
 	switch v := h.Source.View(); {
-	case v.Recovering != nil:
+	case v.Recovery != nil:
 		return trust.Refuse(trust.NotReady, "the cluster is recovering: %s", recoveryReason(v))
-	case v.Loss == nil:
+	case v.LossReport == nil:
 		return route.NotFound("This cluster has never been restored or recovered")
 	default:
-		return c.WriteJSON(v.Loss)
+		return c.WriteJSON(v.LossReport)
 	}
 }
 

@@ -67,7 +67,7 @@ func (h *Handler) readyz(c *route.Call) error {
 
 // suspendedOwn returns the own province if it is suspended or withdrawn, and otherwise nil.
 func suspendedOwn(v *registry.View) *registry.Province {
-	if own := v.Provinces[v.Own]; own != nil && own.Entry != nil && own.Entry.Status != national.Admitted {
+	if own := v.Provinces[v.LocalProvince]; own != nil && own.Entry != nil && own.Entry.Status != national.Admitted {
 		return own
 	}
 
@@ -163,7 +163,7 @@ func (h *Handler) nodeChecks(v *registry.View) []check {
 
 	clock := check{name: "clock", failure: h.clockDoubt(v)}
 	all := []check{
-		leader, caughtUp, {name: "recovery", failure: recoveryReason(v)}, clock, {name: "agreement", failure: v.Split},
+		leader, caughtUp, {name: "recovery", failure: recoveryReason(v)}, clock, {name: "agreement", failure: v.SplitReason},
 		nationalCheck(v, now), othersCheck(v, now),
 	}
 	if h.cfg.Health != nil {
@@ -199,7 +199,7 @@ func (h *Handler) clockDoubt(v *registry.View) string {
 	}
 
 	if clockBehind(v, h.Now()) {
-		return fmt.Sprintf("this node's clock is behind the newest committed time %s", v.Newest)
+		return fmt.Sprintf("this node's clock is behind the newest committed time %s", v.LatestCommandTime)
 	}
 
 	if h.cfg.Health == nil {
@@ -219,7 +219,7 @@ const DoubleSignWarning = "the key server refuses a number that it has passed, s
 // lacksHeadKey reports whether a node lacks the last head key of its province's entry, which is the
 // newest. A mirror has no head keys.
 func (h *Handler) lacksHeadKey(v *registry.View) bool {
-	p := v.Provinces[v.Own]
+	p := v.Provinces[v.LocalProvince]
 	if len(h.HeadKeys) == 0 || p == nil || p.Entry == nil {
 		return false
 	}
@@ -255,7 +255,7 @@ func (h *Handler) warnings(v *registry.View) (all []string) {
 // of this one. hutong_standing_problems counts them.
 func (h *Handler) standingWarnings(v *registry.View) []string {
 	all := h.historyWarnings(v)
-	if h.cfg.RecoveryWarning != nil && v.Recovering != nil {
+	if h.cfg.RecoveryWarning != nil && v.Recovery != nil {
 		if warning := h.cfg.RecoveryWarning(v); warning != "" {
 			all = append(all, warning)
 		}
@@ -276,7 +276,7 @@ func (h *Handler) standingWarnings(v *registry.View) []string {
 		return all
 	}
 
-	p := v.Provinces[v.Own]
+	p := v.Provinces[v.LocalProvince]
 	if p != nil && p.Head != nil && p.Head.Issued > h.Now()+trust.Time(v.National.Policy.Skew) {
 		all = append(
 			all,
@@ -284,7 +284,7 @@ func (h *Handler) standingWarnings(v *registry.View) []string {
 				"the head of %[1]s is dated %[2]s because the cluster's clocks were ahead. Until then other provinces "+
 					"reject its heads and miss its revocations. Ask the coordinator to run `hutong national new-epoch %[1]s` "+
 					"with a node of another province, then publish a new trust list (docs/operate/nodes.md)",
-				v.Own,
+				v.LocalProvince,
 				p.Head.Issued,
 			),
 		)
@@ -296,24 +296,24 @@ func (h *Handler) standingWarnings(v *registry.View) []string {
 // recoveryReason returns why the cluster is recovering and what it waits for, or "" if it is not
 // recovering.
 func recoveryReason(v *registry.View) string {
-	switch u := v.Recovering; {
+	switch u := v.Recovery; {
 	case u == nil:
 		return ""
 	case u.Problem == "":
-		return u.Why
+		return u.Reason
 	default:
-		return u.Why + "; " + u.Problem
+		return u.Reason + "; " + u.Problem
 	}
 }
 
 func nationalCheck(v *registry.View, now trust.Time) check {
 	c := check{name: "national-list"}
 	switch age := v.NationalAge(now); {
-	case v.UnreadFormat() > 0:
+	case v.UnsupportedFormatVersion() > 0:
 		c.failure = fmt.Sprintf(
 			"list %d asks for format version %d, which this node does not read: install the version of hutong that the other provinces run",
 			v.National.Sequence,
-			v.UnreadFormat(),
+			v.UnsupportedFormatVersion(),
 		)
 	case age.Freshness == registry.Unavailable:
 		c.failure = "none accepted yet"
@@ -338,9 +338,9 @@ func othersCheck(v *registry.View, now trust.Time) check {
 	}
 
 	others := 0
-	for _, code := range v.Codes() {
+	for _, code := range v.ProvinceCodes() {
 		p := v.Provinces[code]
-		if p.Local || p.Entry == nil || p.Entry.Status != national.Admitted {
+		if p.IsLocal || p.Entry == nil || p.Entry.Status != national.Admitted {
 			continue
 		}
 
@@ -368,7 +368,7 @@ func clockBehind(v *registry.View, now trust.Time) bool {
 		skew = trust.Time(v.National.List.Policy.Skew)
 	}
 
-	return now+skew < v.Newest
+	return now+skew < v.LatestCommandTime
 }
 
 const defaultSkew = 60 // seconds; applies until a national list is accepted

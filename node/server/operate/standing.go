@@ -41,17 +41,17 @@ type peerClaims struct {
 
 // historyWarnings returns those of the warnings above that apply now.
 func (h *Handler) historyWarnings(v *registry.View) (all []string) {
-	own := v.Provinces[v.Own]
+	own := v.Provinces[v.LocalProvince]
 	if h.cfg.Mirror != nil || own == nil || own.Entry == nil || own.Entry.Status != national.Admitted {
 		return nil
 	}
 
 	switch {
-	case own.Diverged:
+	case own.HasDiverged:
 		return []string{DivergedWarning}
-	case v.Recovering != nil && v.Recovering.Stuck:
+	case v.Recovery != nil && v.Recovery.NeedsNewEpoch:
 		return []string{ContradictionWarning}
-	case v.Recovering != nil:
+	case v.Recovery != nil:
 		return nil // peers are expected to be ahead, and the node is not ready
 	}
 

@@ -113,7 +113,7 @@ func (s Source) OwnLogAt(ctx context.Context, level string, index uint64, now tr
 		return nil, err
 	}
 
-	log, err := tx.Log(ctx, tx.View.Own, now)
+	log, err := tx.Log(ctx, tx.View.LocalProvince, now)
 	if err != nil {
 		_ = tx.Close()
 		return nil, err
@@ -134,7 +134,7 @@ func LogState(p *registry.Province) api.LogState {
 	return api.LogState{
 		Size:          p.Log.Size,
 		Root:          p.Log.Root,
-		Next:          p.Log.End,
+		Next:          p.Log.NextPosition,
 		IgnoredLeaves: len(p.IgnoredLeaves),
 	}
 }

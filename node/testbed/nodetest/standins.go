@@ -40,7 +40,7 @@ type standIns struct {
 // addStandIns admits the members, each with one peer.
 func (f *Federation) addStandIns(plan Plan) error {
 	s := &standIns{
-		view:  registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{}}),
+		view:  registry.NewView(registry.View{Provinces: map[trust.Province]*registry.Province{}}),
 		lists: map[trust.Digest][]byte{},
 	}
 	f.standIns = s
@@ -119,14 +119,14 @@ func (s *standIns) offerNational(w *trusttest.World) {
 	defer s.mu.Unlock()
 
 	s.chain = w.Raws()
-	s.view = registry.New(registry.View{National: w.National(), Provinces: s.view.Provinces})
+	s.view = registry.NewView(registry.View{National: w.National(), Provinces: s.view.Provinces})
 }
 
 // setHead needs mu.
 func (s *standIns) setHead(doc *head.Document) {
 	provinces := maps.Clone(s.view.Provinces)
 	provinces[doc.Province] = &registry.Province{Code: doc.Province, Head: doc}
-	s.view = registry.New(registry.View{National: s.view.National, Provinces: provinces})
+	s.view = registry.NewView(registry.View{National: s.view.National, Provinces: provinces})
 }
 
 // The remaining methods implement federation.Registry.

@@ -304,7 +304,7 @@ func (r *Report) overdue(all []api.OverdueAuthority) {
 // stale attributes old data to the people who renew its oldest part.
 func (r *Report) stale(p *api.ProvinceState) {
 	a := signHeads
-	switch is := func(part registry.Part) bool { return p.Oldest == part.String() }; {
+	switch is := func(part registry.EvidencePart) bool { return p.Oldest == part.String() }; {
 	case is(registry.PartNationalList):
 		return // it affects all provinces, and its deadline is reported once
 	case is(registry.PartNationalHead):

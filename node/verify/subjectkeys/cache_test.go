@@ -70,10 +70,10 @@ func (b *beliefs) name(keys ...*statuslog.SubjectKey) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	b.view = registry.New(registry.View{
-		Own:       here,
-		National:  &national.Document{},
-		Provinces: map[trust.Province]*registry.Province{there: p, here: {Code: here}},
+	b.view = registry.NewView(registry.View{
+		LocalProvince: here,
+		National:      &national.Document{},
+		Provinces:     map[trust.Province]*registry.Province{there: p, here: {Code: here}},
 	})
 	if b.changed != nil {
 		close(b.changed)
@@ -265,10 +265,10 @@ func TestStallingProvince(t *testing.T) {
 		b.name(one, key(2), key(3), key(4), key(5))
 		stalled := &registry.Province{Code: slow, List: b.view.Provinces[there].List}
 		b.name(one)
-		both := registry.New(registry.View{
+		both := registry.NewView(registry.View{
 			Provinces: map[trust.Province]*registry.Province{slow: stalled, there: b.view.Provinces[there]},
 		})
-		b.view = registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{slow: stalled}})
+		b.view = registry.NewView(registry.View{Provinces: map[trust.Province]*registry.Province{slow: stalled}})
 		s := &source{gives: map[trust.Digest]*statuslog.SubjectKey{one.Digest(): one}}
 		k, stop := running(t, Config{
 			Dir:       t.TempDir(),

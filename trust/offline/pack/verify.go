@@ -152,15 +152,15 @@ func (p *Pack) newView() *registry.View {
 		log := state.head.Log
 		province.Log = registry.LogInfo{Size: log.Size, Root: log.Root, HistoryFrom: issuedAt} // sets have no history
 		if state.HasEquivocated {
-			province.Equivocation = &registry.Evidence{Why: "stated by the signer of the offline pack"}
+			province.Equivocation = &registry.Evidence{Reason: "stated by the signer of the offline pack"}
 		}
 	}
 
-	return registry.New(registry.View{
-		National:  nationalList,
-		Contested: p.manifest.IsContested,
-		Provinces: provinces,
-		Newest:    issuedAt,
+	return registry.NewView(registry.View{
+		National:          nationalList,
+		IsContested:       p.manifest.IsContested,
+		Provinces:         provinces,
+		LatestCommandTime: issuedAt,
 	})
 }
 

@@ -61,7 +61,7 @@ func newCrowd(t *testing.T, fill func(i int, a *list.Anchor)) *crowd {
 	}
 
 	c.Province = &registry.Province{List: list.NewIndexed(source, d.Summary(), new(list.Find(d, e, roots)), roots)}
-	registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{"": c.Province}})
+	registry.NewView(registry.View{Provinces: map[trust.Province]*registry.Province{"": c.Province}})
 	if c.List.Counting != 10 {
 		t.Fatalf("refused: %v", c.List.Refusals())
 	}
@@ -75,7 +75,7 @@ func newCrowd(t *testing.T, fill func(i int, a *list.Anchor)) *crowd {
 // credentials too costly.
 func TestCountCoversWhatASearchParses(t *testing.T) {
 	victim := selfSigned(0, 15, false).KeyID()
-	search := registry.Search{Credential: &credential.Credential{KID: victim[:]}}
+	search := registry.AnchorSearch{Credential: &credential.Credential{KID: victim[:]}}
 	behindCollision := newCrowd(t, func(i int, a *list.Anchor) {
 		a.Certificate = selfSigned(i, 16-min(i, 1), false).Raw
 	})

@@ -41,13 +41,13 @@ func TestSearchesLoadOnlyWhatTheyFind(t *testing.T) {
 		return s.doc.Raw, nil
 	}}, s.doc.Summary(), &f, s.roots)}
 
-	registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{"": p}})
+	registry.NewView(registry.View{Provinces: map[trust.Province]*registry.Province{"": p}})
 	unknown := &credential.Credential{KID: []byte("12345678")}
-	_ = slices.Collect(p.Candidates(registry.Search{Credential: unknown, Issuers: []certs.Name{"nobody"}}))
-	p.Refused(unknown, nil)
+	_ = slices.Collect(p.Candidates(registry.AnchorSearch{Credential: unknown, IssuerNames: []certs.Name{"nobody"}}))
+	p.FindRefusedAnchor(unknown, nil)
 	p.CAs("nobody")
 	p.HasAuthority("nobody")
-	n := p.CountCandidates(registry.Search{Credential: &credential.Credential{}}, 1)
+	n := p.CountCandidates(registry.AnchorSearch{Credential: &credential.Credential{}}, 1)
 	if n < 2 || p.List.WithoutAnchors().SupplyPoints == nil || reads > 0 {
 		t.Errorf("%d candidates, and the list was read %d times; want several, and never", n, reads)
 	}

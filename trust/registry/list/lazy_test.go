@@ -38,7 +38,7 @@ func TestLazyListsAnswerLikeEvaluatedOnes(t *testing.T) {
 		var group sync.WaitGroup
 		for name, h := range helds {
 			p := &registry.Province{List: h}
-			registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{"": p}})
+			registry.NewView(registry.View{Provinces: map[trust.Province]*registry.Province{"": p}})
 			c := comparison{t, fmt.Sprintf("seed %d, %s", seed, name), s, e, p}
 			group.Go(c.lists)
 			group.Go(c.texts)
@@ -127,7 +127,7 @@ func (c comparison) lists() {
 	}
 
 	for i, want := range c.e.Refused {
-		got, _ := c.p.Refused(&credential.Credential{Anchor: want.ID}, nil)
+		got, _ := c.p.FindRefusedAnchor(&credential.Credential{Anchor: want.ID}, nil)
 		c.same("Refused", []any{got.ID, got.Code, h.Refusals()[i].ID, c.p.Anchor(want.ID)}, []any{
 			want.ID,
 			want.Code,
@@ -165,7 +165,7 @@ func (c comparison) texts() {
 	}) {
 		c.same(
 			"Known "+text,
-			idsWhere(slices.Collect(c.p.Known(text)), nil),
+			idsWhere(slices.Collect(c.p.AnchorsKnownAs(text)), nil),
 			idsWhere(c.e.Anchors, func(a *list.Anchored) bool {
 				texts := append([]string{a.Authority, a.Name}, a.Subjects...)
 				if a.Covers(a.Certificate) {
@@ -218,7 +218,7 @@ func (c comparison) certificates() {
 		got := c.p.CRLPartitionOf(x)
 		want := c.partitionOf(partitions, x)
 		if (got == nil) != (want == nil) ||
-			(got != nil && (got.Point != want.Point || !slices.Equal(got.Series, want.Series))) {
+			(got != nil && (got.Point != want.Point || !slices.Equal(got.CRLSubjects, want.CRLSubjects))) {
 			c.t.Errorf("%s: CRLPartitionOf(%s) = %v, want %v", c.name, x.SerialText, got, want)
 		}
 
@@ -232,14 +232,14 @@ func (c comparison) certificates() {
 
 func (c comparison) candidates(carried *certs.Certificate, cred *credential.Credential) {
 	signs := func(a *list.Anchored) bool {
-		return a.Covers(a.Certificate) && registry.HintFits(cred, a.Certificate)
+		return a.Covers(a.Certificate) && registry.MatchesKeyHint(cred, a.Certificate)
 	}
 
 	want := append(idsWhere(c.e.Anchors, signs), idsWhere(c.e.Anchors, func(a *list.Anchored) bool {
 		return a.Certificate.IsCA && len(a.Subjects) > 0 && a.Certificate.Subject() == carried.Issuer() && !signs(a)
 	})...)
 
-	search := registry.Search{Credential: cred, Issuers: []certs.Name{carried.Issuer()}}
+	search := registry.AnchorSearch{Credential: cred, IssuerNames: []certs.Name{carried.Issuer()}}
 	c.same("Candidates", idsWhere(slices.Collect(c.p.Candidates(search)), nil), want)
 	if len(cred.KID) == list.HintSize+1 { // it fits no key, but the index knows only its start
 		c.same("CountCandidates is not too low", c.p.CountCandidates(search, 128) >= len(want), true)

@@ -187,7 +187,7 @@ func (in *CheckedCRL) inherits(hold *statuslog.Entry) bool {
 
 	madeHold := func(series trust.Subject) bool { return strings.HasPrefix(hold.Reason, tagOf(series)) }
 	for _, fetched := range in.listed {
-		if slices.ContainsFunc(fetched.Series, madeHold) {
+		if slices.ContainsFunc(fetched.CRLSubjects, madeHold) {
 			return false
 		}
 	}

@@ -38,7 +38,7 @@ func (w *world) listing(ofPolice, ofOther []string) *registry.Province {
 
 	entry := &national.Province{Code: "310000", Algorithms: []string{"SM2"}}
 	p := &registry.Province{List: list.Evaluate(&list.Document{List: l}, entry, []*certs.Certificate{w.ca}).Indexed()}
-	registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{entry.Code: p}})
+	registry.NewView(registry.View{Provinces: map[trust.Province]*registry.Province{entry.Code: p}})
 	return p
 }
 
@@ -103,9 +103,9 @@ func TestCertificatesIdentifyPartitions(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			got := w.listing([]string{c.address}, []string{second}).CRLPartitions()
 			if len(got) != 2 ||
-				got[0].Series[0] != want[0].Series[0] ||
-				got[1].Series[0] != want[1].Series[0] ||
-				(got[0].Foreign != nil) != c.foreign {
+				got[0].CRLSubjects[0] != want[0].CRLSubjects[0] ||
+				got[1].CRLSubjects[0] != want[1].CRLSubjects[0] ||
+				(got[0].ForeignAddresses != nil) != c.foreign {
 				t.Errorf("with the address %s: partitions = %+v, want the same series as before, and foreign: %v",
 					c.address, got, c.foreign)
 			}
@@ -117,7 +117,7 @@ func TestDeliveredCRLJoinsItsPartition(t *testing.T) {
 	w := newWorld(t)
 	p := w.listing([]string{first}, nil)
 	plan := w.apply(revocation.CheckDelivered(w.named(first, nil), &national.Document{}, p, other, w.log, now, skew))
-	if got, want := plan.Events[0].Subject, p.CRLPartitions()[0].Series[0]; got != want {
+	if got, want := plan.Events[0].Subject, p.CRLPartitions()[0].CRLSubjects[0]; got != want {
 		t.Errorf("series = %s, want that of the partition, %s", got, want)
 	}
 

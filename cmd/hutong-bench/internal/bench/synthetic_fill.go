@@ -113,7 +113,7 @@ func (g *syntheticLog) generate(ctx context.Context) error {
 	}
 
 	add(g.sign(0, events), b.Set)
-	g.province.Log = registry.LogInfo{Size: tree.Size(), End: tree.Size(), Root: tree.Root()}
+	g.province.Log = registry.LogInfo{Size: tree.Size(), NextPosition: tree.Size(), Root: tree.Root()}
 	return b.Commit()
 }
 

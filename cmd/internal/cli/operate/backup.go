@@ -171,9 +171,9 @@ func inspectBackup(path string, keys *atrest.Keys, report func(done, total uint6
 
 func inspected(v *registry.View) []inspectedProvince {
 	all := []inspectedProvince{}
-	for _, code := range v.Codes() {
+	for _, code := range v.ProvinceCodes() {
 		p := v.Provinces[code]
-		line := inspectedProvince{Province: code, Local: p.Local, Log: p.Log.Size}
+		line := inspectedProvince{Province: code, Local: p.IsLocal, Log: p.Log.Size}
 		if p.Head != nil {
 			line.Epoch = p.Head.Epoch
 			line.Sequence = p.Head.Sequence

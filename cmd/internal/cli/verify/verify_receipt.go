@@ -86,7 +86,7 @@ func (flags *verifyFlags) checkReceipt(c *cobra.Command, data string) (*receipt.
 	}
 
 	view := held.View()
-	if err := errors.Join(view.CheckNational(cli.Now()), held.Close()); err != nil {
+	if err := errors.Join(view.CheckNationalListFresh(cli.Now()), held.Close()); err != nil {
 		return nil, nil, err
 	}
 
