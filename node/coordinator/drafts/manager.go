@@ -184,7 +184,7 @@ func (m *Manager) add(s *state, e *dsse.Envelope, digest trust.Digest) (listed b
 		}
 
 		listed = true
-		if known != nil && slices.Contains(known.Signed, key.ID()) {
+		if known != nil && slices.Contains(known.SignedBy, key.ID()) {
 			continue
 		}
 
@@ -242,7 +242,7 @@ func (s *state) find(digest trust.Digest) *draft.Draft {
 // publish puts complete drafts in force.
 func (m *Manager) publish(ctx context.Context) error {
 	for _, d := range m.state().drafts {
-		if d.Missing() > 0 || d.Previous != m.cfg.InForce().Digest {
+		if d.SignaturesNeeded() > 0 || d.Previous != m.cfg.InForce().Digest {
 			continue
 		}
 

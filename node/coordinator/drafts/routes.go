@@ -111,12 +111,12 @@ func describe(d *draft.Draft) api.NationalDraft {
 		Digest:    d.Digest,
 		Previous:  d.Previous,
 		Issued:    d.Issued,
-		Emergency: d.Emergency(),
+		Emergency: d.IsEmergency(),
 		Changes:   sentences(d.Changes()),
-		Warnings:  sentences(national.DangerousChanges(d.Before, d.Document)),
-		Signed:    d.Signed,
-		Unsigned:  append([]trust.KeyID{}, d.Unsigned...),
-		Missing:   d.Missing(),
+		Warnings:  sentences(national.DangerousChanges(d.Predecessor, d.Document)),
+		Signed:    d.SignedBy,
+		Unsigned:  append([]trust.KeyID{}, d.NotSignedBy...),
+		Missing:   d.SignaturesNeeded(),
 	}
 }
 

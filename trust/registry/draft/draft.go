@@ -1,4 +1,5 @@
-// Package draft has the rules for collecting signatures on a national list that is not in force yet.
+// Package draft implements the rules for collecting signatures on a national list that is not in
+// force yet.
 //
 // A national list needs a threshold of signers, who sign at different times and places. Two drafts
 // with the same number are rivals: if both reached the threshold, the chain of lists would fork.
@@ -24,36 +25,36 @@ import (
 // Format is the envelope of a draft, which is that of a national list.
 var Format = dsse.Format{Name: "national list", PayloadType: national.PayloadType, MaxBytes: national.MaxBytes}
 
-// A Draft is a national list that would follow Before if it had enough signatures. It must not be
-// modified.
+// A Draft is a national list that would follow Predecessor if it had enough signatures. It must not
+// be modified.
 type Draft struct {
-	*national.Document                    // its envelope has only valid signatures, one for each key in Signed
-	Before             *national.Document // the list in force, or another draft
-	Signed, Unsigned   []trust.KeyID      // the keys of both lists, those of Before first
+	*national.Document                       // its envelope has only valid signatures, one for each key in SignedBy
+	Predecessor           *national.Document // the list in force, or another draft
+	SignedBy, NotSignedBy []trust.KeyID      // together, the keys of both lists, starting with those of Predecessor
 }
 
-// Collect returns the drafts that follow inForce, and then those that follow one of these. Of one
-// number, emergencies come first, and then later drafts. It merges envelopes with the same payload.
-// It omits whatever is malformed, breaks the rules of succession, or has no signature by a key of
-// its predecessor.
+// Collect returns the drafts that follow inForce, and then the drafts that follow one of those.
+// Among drafts with the same number, emergency drafts come first, and later drafts come before
+// earlier ones. Collect merges envelopes with the same payload. It omits any envelope that is
+// malformed, breaks the rules of succession, or is not signed by any key of its predecessor.
 func Collect(inForce *national.Document, envelopes [][]byte) []*Draft {
-	copies := map[trust.Digest][]*dsse.Envelope{}
+	copiesByDigest := map[trust.Digest][]*dsse.Envelope{}
 	for _, raw := range envelopes {
 		if e, err := Format.Parse(raw); err == nil {
-			copies[e.Digest()] = append(copies[e.Digest()], e)
+			copiesByDigest[e.Digest()] = append(copiesByDigest[e.Digest()], e)
 		}
 	}
 
-	following := map[trust.Digest][]*national.Document{}
-	for _, same := range copies {
-		if d, err := read(same[0]); err == nil {
-			following[d.Previous] = append(following[d.Previous], d)
+	listsByPredecessor := map[trust.Digest][]*national.Document{}
+	for _, copies := range copiesByDigest {
+		if d, err := readList(copies[0]); err == nil {
+			listsByPredecessor[d.Previous] = append(listsByPredecessor[d.Previous], d)
 		}
 	}
 
-	after := func(before *national.Document) (drafts []*Draft) {
-		for _, d := range following[before.Digest] {
-			if merged := merge(before, d, copies[d.Digest]); merged != nil {
+	draftsAfter := func(predecessor *national.Document) (drafts []*Draft) {
+		for _, d := range listsByPredecessor[predecessor.Digest] {
+			if merged := mergeSignatures(predecessor, d, copiesByDigest[d.Digest]); merged != nil {
 				drafts = append(drafts, merged)
 			}
 		}
@@ -61,13 +62,13 @@ func Collect(inForce *national.Document, envelopes [][]byte) []*Draft {
 		return drafts
 	}
 
-	drafts := after(inForce)
+	drafts := draftsAfter(inForce)
 	for _, d := range slices.Clone(drafts) {
-		drafts = append(drafts, after(d.Document)...)
+		drafts = append(drafts, draftsAfter(d.Document)...)
 	}
 
 	rank := func(d *Draft) int {
-		if d.Emergency() {
+		if d.IsEmergency() {
 			return 0
 		}
 
@@ -85,7 +86,7 @@ func Collect(inForce *national.Document, envelopes [][]byte) []*Draft {
 	return drafts
 }
 
-func read(e *dsse.Envelope) (*national.Document, error) {
+func readList(e *dsse.Envelope) (*national.Document, error) {
 	raw, err := e.Marshal()
 	if err != nil {
 		return nil, err
@@ -94,56 +95,57 @@ func read(e *dsse.Envelope) (*national.Document, error) {
 	return national.ReadTrusted(raw)
 }
 
-// merge returns d with the valid signatures of its copies, or nil if it is no draft after before.
-func merge(before, d *national.Document, copies []*dsse.Envelope) *Draft {
-	if d.CheckContinues(before) != nil {
+// mergeSignatures returns d as a draft with the valid signatures from all its copies, or nil if d
+// is not a valid draft to follow predecessor.
+func mergeSignatures(predecessor, d *national.Document, copies []*dsse.Envelope) *Draft {
+	if d.CheckContinues(predecessor) != nil {
 		return nil
 	}
 
-	merged := &Draft{Before: before}
-	e := dsse.New(national.PayloadType, copies[0].Payload)
-	message := dsse.PAE(e.PayloadType, e.Payload)
-	for _, k := range slices.Concat(before.Keys, d.Keys) {
+	draft := &Draft{Predecessor: predecessor}
+	envelope := dsse.New(national.PayloadType, copies[0].Payload)
+	message := dsse.PAE(envelope.PayloadType, envelope.Payload)
+	for _, k := range slices.Concat(predecessor.Keys, d.Keys) {
 		id := k.Key.ID()
-		if slices.Contains(merged.Signed, id) || slices.Contains(merged.Unsigned, id) {
+		if slices.Contains(draft.SignedBy, id) || slices.Contains(draft.NotSignedBy, id) {
 			continue
 		}
 
-		at := slices.IndexFunc(copies, func(c *dsse.Envelope) bool {
+		copyIndex := slices.IndexFunc(copies, func(c *dsse.Envelope) bool {
 			s, found := SignatureOf(c, id)
 			return found && k.Key.Verify(message, s.Sig)
 		})
-		if at < 0 {
-			merged.Unsigned = append(merged.Unsigned, id)
+		if copyIndex < 0 {
+			draft.NotSignedBy = append(draft.NotSignedBy, id)
 			continue
 		}
 
-		s, _ := SignatureOf(copies[at], id)
-		merged.Signed = append(merged.Signed, id)
-		e.Signatures = append(e.Signatures, s)
+		s, _ := SignatureOf(copies[copyIndex], id)
+		draft.SignedBy = append(draft.SignedBy, id)
+		envelope.Signatures = append(envelope.Signatures, s)
 	}
 
 	var err error
-	if merged.Document, err = read(e); err != nil || among(before.Keys, merged.Signed) == 0 {
+	if draft.Document, err = readList(envelope); err != nil || countKeysIn(predecessor.Keys, draft.SignedBy) == 0 {
 		return nil
 	}
 
-	return merged
+	return draft
 }
 
-// SignatureOf returns the first signature that names a key. It is not verified. Ignoring the others
-// bounds the work.
+// SignatureOf returns the first signature in e that names the given key, without verifying it.
+// Ignoring any later signatures bounds the work.
 func SignatureOf(e *dsse.Envelope, id trust.KeyID) (s dsse.Signature, found bool) {
-	at := slices.IndexFunc(e.Signatures, func(s dsse.Signature) bool { return s.KeyID == id.String() })
-	if at < 0 {
+	i := slices.IndexFunc(e.Signatures, func(s dsse.Signature) bool { return s.KeyID == id.String() })
+	if i < 0 {
 		return s, false
 	}
 
-	return e.Signatures[at], true
+	return e.Signatures[i], true
 }
 
-// among counts the keys that have one of the ids.
-func among(keys []national.Key, ids []trust.KeyID) (n int) {
+// countKeysIn counts the keys that have one of the ids.
+func countKeysIn(keys []national.Key, ids []trust.KeyID) (n int) {
 	for _, k := range keys {
 		if slices.Contains(ids, k.Key.ID()) {
 			n++
@@ -153,64 +155,67 @@ func among(keys []national.Key, ids []trust.KeyID) (n int) {
 	return n
 }
 
-// Missing returns the least number of further signatures that complete d.
-func (d *Draft) Missing() int {
-	old := max(d.Before.Threshold-among(d.Before.Keys, d.Signed), 0)
-	own := max(d.Threshold-among(d.Keys, d.Signed), 0)
-	inBoth := among(d.Before.Keys, d.Unsigned) + among(d.Keys, d.Unsigned) - len(d.Unsigned)
-	return old + own - min(old, own, inBoth)
+// SignaturesNeeded returns the minimum number of additional signatures needed to complete d.
+func (d *Draft) SignaturesNeeded() int {
+	oldKeysNeeded := max(d.Predecessor.Threshold-countKeysIn(d.Predecessor.Keys, d.SignedBy), 0)
+	newKeysNeeded := max(d.Threshold-countKeysIn(d.Keys, d.SignedBy), 0)
+	sharedKeyCount := countKeysIn(d.Predecessor.Keys, d.NotSignedBy) + countKeysIn(d.Keys, d.NotSignedBy) - len(d.NotSignedBy)
+	return oldKeysNeeded + newKeysNeeded - min(oldKeysNeeded, newKeysNeeded, sharedKeyCount)
 }
 
-// undated returns d with the number and dates of its predecessor.
-func (d *Draft) undated() *national.List {
+// withPredecessorDates returns d with the number and dates of its predecessor.
+func (d *Draft) withPredecessorDates() *national.List {
 	l := d.List
-	l.Sequence = d.Before.Sequence
-	l.Previous = d.Before.Previous
-	l.Issued = d.Before.Issued
-	l.NextUpdate = d.Before.NextUpdate
+	l.Sequence = d.Predecessor.Sequence
+	l.Previous = d.Predecessor.Previous
+	l.Issued = d.Predecessor.Issued
+	l.NextUpdate = d.Predecessor.NextUpdate
 	return &l
 }
 
 // Changes describes what d changes besides its number and dates.
-func (d *Draft) Changes() []phrase.Text { return national.Diff(&d.Before.List, d.undated()) }
+func (d *Draft) Changes() []phrase.Text {
+	return national.Diff(&d.Predecessor.List, d.withPredecessorDates())
+}
 
-// Emergency reports whether Stops returns any member.
-func (d *Draft) Emergency() bool { return d.Stops() != nil }
+// IsEmergency reports whether d only suspends provinces or marks them as compromised. See
+// EmergencyProvinces.
+func (d *Draft) IsEmergency() bool { return d.EmergencyProvinces() != nil }
 
-// Stops returns the members that d suspends or marks as compromised, if it changes nothing else but
-// its dates.
-func (d *Draft) Stops() (members []trust.Province) {
-	rest := d.undated()
-	rest.Provinces = slices.Clone(rest.Provinces)
-	for i := range rest.Provinces {
-		p := &rest.Provinces[i]
-		was, listed := d.Before.Province(p.Code)
-		if !listed {
+// EmergencyProvinces returns the provinces that d suspends or marks as compromised. It returns nil
+// if d changes anything else apart from its dates.
+func (d *Draft) EmergencyProvinces() (provinces []trust.Province) {
+	revertedList := d.withPredecessorDates()
+	revertedList.Provinces = slices.Clone(revertedList.Provinces)
+	for i := range revertedList.Provinces {
+		entry := &revertedList.Provinces[i]
+		prevEntry, isListed := d.Predecessor.Province(entry.Code)
+		if !isListed {
 			return nil
 		}
 
-		changed := !reflect.DeepEqual(p.Compromised, was.Compromised)
-		p.Compromised = was.Compromised
-		if changed && p.RetiredHeadKeys == nil { // a compromise drops them
-			p.RetiredHeadKeys = was.RetiredHeadKeys
+		changed := !reflect.DeepEqual(entry.Compromised, prevEntry.Compromised)
+		entry.Compromised = prevEntry.Compromised
+		if changed && entry.RetiredHeadKeys == nil { // a compromise drops them
+			entry.RetiredHeadKeys = prevEntry.RetiredHeadKeys
 		}
 
-		if was.Status == national.Admitted && p.Status == national.Suspended && len(p.History) == len(was.History)+1 {
-			p.Status = was.Status
-			p.Since = was.Since
-			p.Reason = was.Reason
-			p.History = was.History
+		if prevEntry.Status == national.Admitted && entry.Status == national.Suspended && len(entry.History) == len(prevEntry.History)+1 {
+			entry.Status = prevEntry.Status
+			entry.Since = prevEntry.Since
+			entry.Reason = prevEntry.Reason
+			entry.History = prevEntry.History
 			changed = true
 		}
 
 		if changed {
-			members = append(members, p.Code)
+			provinces = append(provinces, entry.Code)
 		}
 	}
 
-	if len(national.Diff(&d.Before.List, rest)) > 0 {
+	if len(national.Diff(&d.Predecessor.List, revertedList)) > 0 {
 		return nil
 	}
 
-	return members
+	return provinces
 }

@@ -15,20 +15,20 @@ func Compare(a, b *national.Document) int {
 	return cmp.Or(cmp.Compare(a.Issued, b.Issued), bytes.Compare(a.Digest[:], b.Digest[:]))
 }
 
-// Majority reports whether any two groups of keys that reach the threshold of l share a key. Only
-// then does a signer who signs one list for each number prevent a fork.
-func Majority(l *national.List) bool { return 2*l.Threshold > len(l.Keys) }
+// QuorumsOverlap reports whether any two groups of keys that reach the threshold of l share a key.
+// Only then can signers prevent a fork by signing only one list per number.
+func QuorumsOverlap(l *national.List) bool { return 2*l.Threshold > len(l.Keys) }
 
-// CannotComplete reports whether d, which follows before, can never be completed: so many keys are
-// lost or have signed later rivals that the others miss the threshold. That holds only if no signer
-// goes back to an earlier list.
-func CannotComplete(d, before *national.Document, drafts []*Draft, lost []trust.KeyID) bool {
-	gone := slices.Clone(lost)
+// CannotComplete reports whether d, which follows predecessor, can never be completed, because so
+// many keys are lost or have signed later rivals that the remaining keys cannot reach the
+// threshold. This holds only if no signer goes back to an earlier list.
+func CannotComplete(d, predecessor *national.Document, drafts []*Draft, lostKeys []trust.KeyID) bool {
+	unavailableKeys := slices.Clone(lostKeys)
 	for _, rival := range drafts {
 		if rival.Previous == d.Previous && Compare(rival.Document, d) > 0 {
-			gone = append(gone, rival.Signed...)
+			unavailableKeys = append(unavailableKeys, rival.SignedBy...)
 		}
 	}
 
-	return len(before.Keys)-among(before.Keys, gone) < before.Threshold
+	return len(predecessor.Keys)-countKeysIn(predecessor.Keys, unavailableKeys) < predecessor.Threshold
 }

@@ -75,11 +75,11 @@ func (m Emergency) After(before *national.Document, now trust.Time, days int) (*
 
 // Is reports whether d makes this change and no other. Its time and reason may differ.
 func (m Emergency) Is(d *draft.Draft) bool {
-	if !slices.Equal(d.Stops(), []trust.Province{m.Province}) {
+	if !slices.Equal(d.EmergencyProvinces(), []trust.Province{m.Province}) {
 		return false
 	}
 
-	was, _ := d.Before.Province(m.Province)
+	was, _ := d.Predecessor.Province(m.Province)
 	is, _ := d.Province(m.Province)
 	want := m.applyTo(*was, is.Since)
 	return is.Status == want.Status && reflect.DeepEqual(is.Compromised, want.Compromised) &&

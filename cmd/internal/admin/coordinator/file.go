@@ -61,10 +61,10 @@ func (c *Coordinator) toSign(now trust.Time, days int) (*national.Document, erro
 // freezing the list prevents two with one number.
 func (c *Coordinator) majority() bool {
 	if last := c.Last(); last != nil {
-		return draft.Majority(&last.List)
+		return draft.QuorumsOverlap(&last.List)
 	}
 
-	return draft.Majority(&national.List{Keys: c.Draft.Keys, Threshold: c.Draft.Threshold})
+	return draft.QuorumsOverlap(&national.List{Keys: c.Draft.Keys, Threshold: c.Draft.Threshold})
 }
 
 // Offer brings NewestFile up to date, and returns its list or nil. That is the list that is being

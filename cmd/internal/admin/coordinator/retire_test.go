@@ -106,7 +106,7 @@ func TestRetiredHeadKeys(t *testing.T) {
 		LastHead: trusttest.Must(head.Read(trusttest.Must(h.Sign(key)))),
 	}
 	d := trusttest.Must(m.After(last, at, signing.DefaultDays))
-	if got := d.Provinces[0].RetiredHeadKeys; got != nil || !m.Is(&draft.Draft{Document: d, Before: last}) {
+	if got := d.Provinces[0].RetiredHeadKeys; got != nil || !m.Is(&draft.Draft{Document: d, Predecessor: last}) {
 		t.Errorf("the emergency retires %v or is not recognized, want no key", got)
 	}
 

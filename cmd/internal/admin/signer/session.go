@@ -207,7 +207,7 @@ func (s *Session) first(match func(*draft.Draft) bool) *draft.Draft {
 
 // HasSigned reports whether the key has signed d.
 func (s *Session) HasSigned(d *draft.Draft) bool {
-	return slices.Contains(d.Signed, s.key.Public().ID())
+	return slices.Contains(d.SignedBy, s.key.Public().ID())
 }
 
 // Choose returns the waiting list whose digest starts with prefix. It prefers an emergency, and
@@ -224,7 +224,7 @@ func (s *Session) Choose(prefix string) (*national.Document, error) {
 		}
 	}
 
-	prefer((*draft.Draft).Emergency) // even if the key must not sign it, so that its owner hears of it
+	prefer((*draft.Draft).IsEmergency) // even if the key must not sign it, so that its owner hears of it
 	prefer(func(d *draft.Draft) bool {
 		_, err := s.Plan(d.Document)
 		return err == nil
@@ -260,7 +260,7 @@ func (s *Session) Base() *national.Document {
 func (s *Session) Rivals(d *national.Document) (rivals []*draft.Draft) {
 	rival := func(r *national.Document) bool { return r.Previous == d.Previous && r.Digest != d.Digest }
 	for _, r := range s.Waiting {
-		if rival(r.Document) || rival(r.Before) {
+		if rival(r.Document) || rival(r.Predecessor) {
 			rivals = append(rivals, r)
 		}
 	}
@@ -324,7 +324,7 @@ func (s *Session) checkMaySign(before, d *national.Document) error {
 	}
 
 	switch {
-	case !draft.Majority(&before.List):
+	case !draft.QuorumsOverlap(&before.List):
 		return trust.Refuse(
 			trust.Contradiction,
 			"%d of %d keys are no majority, so two groups could sign two lists; sign with files",

@@ -113,7 +113,7 @@ func (c *country) want(code trust.RefusalCode, err error) {
 // complete returns the second lists that anybody could complete from the sent signatures.
 func (c *country) complete() []*draft.Draft {
 	return slices.DeleteFunc(draft.Collect(c.first, c.sent), func(d *draft.Draft) bool {
-		return d.Missing() > 0 || d.Sequence != 2
+		return d.SignaturesNeeded() > 0 || d.Sequence != 2
 	})
 }
 

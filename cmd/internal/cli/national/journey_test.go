@@ -111,7 +111,7 @@ func (n *fakeNode) serveDrafts(w http.ResponseWriter, r *http.Request, posted []
 			Signed:   []trust.KeyID{},
 			Unsigned: []trust.KeyID{},
 		})
-		if d.Missing() == 0 {
+		if d.SignaturesNeeded() == 0 {
 			n.lists = append(n.lists, d.Document)
 		}
 	}

@@ -24,13 +24,13 @@ func (r *relay) describe(waiting []*draft.Draft) {
 }
 
 func brief(d *draft.Draft) phrase.Text {
-	if stopped := d.Stops(); stopped != nil {
+	if stopped := d.EmergencyProvinces(); stopped != nil {
 		return phrase.New("national list %d, digest %s: an emergency about %s, signed by %s",
-			d.Sequence, d.Digest.Short(), joinCodes(stopped), joinKeys(d.Signed))
+			d.Sequence, d.Digest.Short(), joinCodes(stopped), joinKeys(d.SignedBy))
 	}
 
 	return phrase.New("national list %d, digest %s: a routine list, signed by %s",
-		d.Sequence, d.Digest.Short(), joinKeys(d.Signed))
+		d.Sequence, d.Digest.Short(), joinKeys(d.SignedBy))
 }
 
 func joinKeys(ids []trust.KeyID) string {

@@ -133,7 +133,7 @@ type ownDraft struct {
 func (r *relay) start(s *signer.Session, d *national.Document, own *ownDraft) error {
 	others := s.Rivals(d)
 	if !r.rival &&
-		((len(others) > 0 && s.Find(d.Digest) == nil) || slices.ContainsFunc(others, (*draft.Draft).Emergency)) {
+		((len(others) > 0 && s.Find(d.Digest) == nil) || slices.ContainsFunc(others, (*draft.Draft).IsEmergency)) {
 		r.describe(others)
 		return trust.Refuse(
 			trust.Contradiction,
@@ -252,7 +252,7 @@ func (r *relay) sign(s *signer.Session, d *national.Document, own *ownDraft) err
 				)
 			}
 
-			if err := held.CheckFollows(d.Before); err != nil {
+			if err := held.CheckFollows(d.Predecessor); err != nil {
 				return fmt.Errorf("the node calls national list %d in force, but: %w; use another node",
 					d.Sequence, err)
 			}
@@ -266,7 +266,7 @@ func (r *relay) sign(s *signer.Session, d *national.Document, own *ownDraft) err
 			Number:  d.Sequence,
 			Digest:  d.Digest,
 			Changes: previews[i].Changes,
-			Missing: d.Missing(),
+			Missing: d.SignaturesNeeded(),
 			InForce: inForce,
 		})
 	}

@@ -136,12 +136,12 @@ func (o *showOutput) fromNode(n source, number uint64) (err error) {
 	}
 
 	for _, d := range draft.Collect(o.document, envelopes) {
-		preview, err := coordinator.PreviewCopy(d.Document, d.Before)
+		preview, err := coordinator.PreviewCopy(d.Document, d.Predecessor)
 		if err != nil {
 			return err
 		}
 
-		o.Drafts = append(o.Drafts, shownDraft{d.Sequence, d.Digest, d.Missing(), preview.Changes, d.Signed, preview})
+		o.Drafts = append(o.Drafts, shownDraft{d.Sequence, d.Digest, d.SignaturesNeeded(), preview.Changes, d.SignedBy, preview})
 	}
 
 	return nil

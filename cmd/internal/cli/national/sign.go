@@ -92,7 +92,7 @@ func (r *relay) throughNode(number uint64) bool {
 		return number > 1
 	}
 
-	return r.probe() && r.inForce != nil && r.inForce.Sequence+1 >= number && draft.Majority(&r.inForce.List)
+	return r.probe() && r.inForce != nil && r.inForce.Sequence+1 >= number && draft.QuorumsOverlap(&r.inForce.List)
 }
 
 // signFile signs a copy of the list outside the coordinator's directory.
