@@ -85,7 +85,7 @@ func TestContradictionsAreKept(t *testing.T) {
 			)
 		},
 		"a proof": func(w *world, r *standalone.Registry, a, b []byte) {
-			w.check(r.AcceptProof(w.t.Context(), evidence.Proof{Kind: evidence.Heads, Province: code, A: a, B: b}))
+			w.check(r.AcceptProof(w.t.Context(), evidence.Proof{Kind: evidence.KindHeads, Province: code, A: a, B: b}))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

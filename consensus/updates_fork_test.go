@@ -35,7 +35,7 @@ func TestForkIsKeptAndExported(t *testing.T) {
 		p.Append(now(), p.Batch(2, consensustest.Revoked("c")))
 		second := p.NextHead(now(), nil)
 		proof := evidence.Proof{
-			Kind:     evidence.Leaves,
+			Kind:     evidence.KindLeaves,
 			Province: foreign,
 			A:        first.Raw,
 			B:        second.Raw,
@@ -83,7 +83,7 @@ func TestForkIsKeptAndExported(t *testing.T) {
 		}
 
 		f, err := d.Evidence()
-		if err != nil || len(f.Proofs) != 1 || f.Proofs[0].Kind != evidence.Leaves {
+		if err != nil || len(f.Proofs) != 1 || f.Proofs[0].Kind != evidence.KindLeaves {
 			t.Fatalf("Evidence() = %+v, %v, want the proof of the old epoch", f, err)
 		}
 
@@ -92,7 +92,7 @@ func TestForkIsKeptAndExported(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if why, err := read.Proofs[0].Check(list1); err != nil || why == "" {
+		if why, err := read.Proofs[0].Verify(list1); err != nil || why == "" {
 			t.Errorf("Check(the exported proof) = %q, %v, want it to hold under the national list alone", why, err)
 		}
 	})
@@ -113,7 +113,7 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 		second := consensustest.Must(double.Sign(p.HeadKey()))
 		time.Sleep(time.Second)
 		third := p.NextHead(now(), nil)
-		proof := evidence.Proof{Kind: evidence.Heads, Province: foreign, A: first.Raw, B: second}
+		proof := evidence.Proof{Kind: evidence.KindHeads, Province: foreign, A: first.Raw, B: second}
 
 		m := c.follower()
 		if got := codeOf(m.AcceptProof(t.Context(), proof)); got != trust.Incomplete {
@@ -141,25 +141,25 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 			want  trust.RefusalCode
 		}{
 			"a stranger's head": {
-				evidence.Proof{Kind: evidence.Heads, Province: foreign, A: first.Raw, B: stranger},
+				evidence.Proof{Kind: evidence.KindHeads, Province: foreign, A: first.Raw, B: stranger},
 				trust.UnknownKey,
 			},
 			"no contradiction": {
-				evidence.Proof{Kind: evidence.Heads, Province: foreign, A: first.Raw, B: third.Raw},
+				evidence.Proof{Kind: evidence.KindHeads, Province: foreign, A: first.Raw, B: third.Raw},
 				trust.Malformed,
 			},
 			"another epoch": {evidence.Proof{
-				Kind:     evidence.Heads,
+				Kind:     evidence.KindHeads,
 				Province: foreign,
 				A:        otherEpoch(func(*head.Head) {}),
 				B:        otherEpoch(func(h *head.Head) { h.Issued++ }),
 			}, trust.WrongEpoch},
 			"the own province": {
-				evidence.Proof{Kind: evidence.Heads, Province: own, A: first.Raw, B: second},
+				evidence.Proof{Kind: evidence.KindHeads, Province: own, A: first.Raw, B: second},
 				trust.ForeignProvince,
 			},
 			"national lists": {
-				evidence.Proof{Kind: evidence.NationalLists, A: first.Raw, B: second},
+				evidence.Proof{Kind: evidence.KindNationalLists, A: first.Raw, B: second},
 				trust.UnknownProvince,
 			},
 		} {

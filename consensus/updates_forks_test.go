@@ -40,7 +40,7 @@ func (c *cluster) checkForks(when string, proofs int, contested bool) {
 	}
 
 	for _, proof := range file.Proofs {
-		if _, err := proof.Check(c.world.Chain[0]); err != nil {
+		if _, err := proof.Verify(c.world.Chain[0]); err != nil {
 			c.t.Errorf("%s: Check() = %v", when, err)
 		}
 	}

@@ -136,8 +136,8 @@ func (r *vectorReader) offer(in *vector.Input) error {
 	}
 
 	for _, proof := range file.Proofs {
-		if proof.Kind == evidence.NationalLists { // a registry learns of such a fork from the list itself
-			_, err = proof.Check(r.inForce())
+		if proof.Kind == evidence.KindNationalLists { // a registry learns of such a fork from the list itself
+			_, err = proof.Verify(r.inForce())
 		} else {
 			err = r.AcceptProof(ctx, proof)
 		}

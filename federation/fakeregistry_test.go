@@ -352,7 +352,7 @@ func (r *fakeRegistry) AcceptProof(_ context.Context, proof evidence.Proof) erro
 		return trust.Refuse(trust.Incomplete, "no head of %s", proof.Province)
 	}
 
-	why, err := proof.Check(r.view.National)
+	why, err := proof.Verify(r.view.National)
 	if err != nil || held.Equivocation != nil {
 		return err
 	}

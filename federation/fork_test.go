@@ -160,7 +160,7 @@ func TestFalseProofsAreRefused(t *testing.T) {
 		two := w.at[sh].reg.View().Provinces[sh].Head
 		w.holds(zj, sh)
 		docs := []*head.Document{one, two}
-		good := evidence.Proof{Kind: evidence.Heads, Province: sh, A: one.Raw, B: two.Raw}
+		good := evidence.Proof{Kind: evidence.KindHeads, Province: sh, A: one.Raw, B: two.Raw}
 		file := func(proofs ...evidence.Proof) []byte {
 			return must((&evidence.File{Version: 1, Proofs: proofs}).Marshal())
 		}
@@ -170,17 +170,17 @@ func TestFalseProofsAreRefused(t *testing.T) {
 			"no file":          {1},
 			"no proof":         file(),
 			"two proofs":       file(good, good),
-			"another province": file(evidence.Proof{Kind: evidence.Heads, Province: gd, A: one.Raw, B: two.Raw}),
+			"another province": file(evidence.Proof{Kind: evidence.KindHeads, Province: gd, A: one.Raw, B: two.Raw}),
 			"heads that agree": file(good),
-			"one head twice":   file(evidence.Proof{Kind: evidence.Heads, Province: sh, A: one.Raw, B: one.Raw}),
+			"one head twice":   file(evidence.Proof{Kind: evidence.KindHeads, Province: sh, A: one.Raw, B: one.Raw}),
 			"a stranger's heads": file(evidence.Proof{
-				Kind:     evidence.Heads,
+				Kind:     evidence.KindHeads,
 				Province: sh,
 				A:        one.Raw,
 				B:        must(two.Sign(key("x"))),
 			}),
 			"national lists": file(evidence.Proof{
-				Kind: evidence.NationalLists,
+				Kind: evidence.KindNationalLists,
 				A:    w.Chain[0].Raw,
 				B:    w.Chain[0].Raw,
 			}),

@@ -57,7 +57,7 @@ func (e *proof) read() (*registry.Evidence, error) {
 		return nil, err
 	}
 
-	why, err := evidence.Contradiction(a, b, e.Fork.value())
+	why, err := evidence.DescribeContradiction(a, b, e.Fork.value())
 	return &registry.Evidence{A: a, B: b, Fork: e.Fork.value(), Reason: why}, err
 }
 

@@ -63,7 +63,7 @@ func (n *nationalChain) contested() bool {
 
 // forkProof returns the two lists of a fork.
 func forkProof(r store.Reader, f registry.Fork) (proof evidence.Proof, err error) {
-	proof.Kind = evidence.NationalLists
+	proof.Kind = evidence.KindNationalLists
 	if proof.A, err = r.Load(store.NationalKey(f.Sequence)); err == nil {
 		proof.B, err = r.Load(store.RivalKey(f.Rival))
 	}

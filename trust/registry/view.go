@@ -188,9 +188,9 @@ type Evidence struct {
 
 // Proof returns the evidence in its exchange format.
 func (e *Evidence) Proof() evidence.Proof {
-	kind := evidence.Heads
+	kind := evidence.KindHeads
 	if e.Fork != nil {
-		kind = evidence.Leaves
+		kind = evidence.KindLeaves
 	}
 
 	return evidence.Proof{Kind: kind, Province: e.A.Province, A: e.A.Raw, B: e.B.Raw, Fork: e.Fork}

@@ -91,7 +91,7 @@ func (w *world) evidence(expect trust.RefusalCode, proofs []evidence.Proof, edit
 // later.
 func (w *world) twoHeads(edits ...edit) evidence.Proof {
 	return evidence.Proof{
-		Kind:     evidence.Heads,
+		Kind:     evidence.KindHeads,
 		Province: shanghai,
 		A:        w.signHead().raw,
 		B:        w.signHead(set("issued", start+1), all(edits...)).raw,
@@ -102,7 +102,7 @@ func (w *world) twoHeads(edits ...edit) evidence.Proof {
 // heads do not contradict each other.
 func (w *world) twoLogs() evidence.Proof {
 	hashOf := func(index int) trust.Digest { return sm3.Sum([]byte{0}, w.Leaves[index]) }
-	p := evidence.Proof{Kind: evidence.Leaves, Province: shanghai, Fork: &statuslog.Fork{Index: 1}}
+	p := evidence.Proof{Kind: evidence.KindLeaves, Province: shanghai, Fork: &statuslog.Fork{Index: 1}}
 	w.logAt(start, statuslog.StatusValid)
 	w.logAt(start, statuslog.StatusRevoked)
 	p.A = w.signHead().raw
@@ -180,7 +180,7 @@ func proofs() []definition {
 		return expecting(code, name, description, func(w *world) {
 			w.begin()
 			w.evidence(code, []evidence.Proof{{
-				Kind: evidence.NationalLists,
+				Kind: evidence.KindNationalLists,
 				A:    w.signNational().raw,
 				B:    w.signNational(edits...).raw,
 			}})

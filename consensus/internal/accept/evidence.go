@@ -36,7 +36,7 @@ func checkProof(n *national.Document, entry *national.Province, p *registry.Prov
 		return trust.Refuse(trust.Incomplete, "no head of %s is stored", entry.Code)
 	}
 
-	if _, err := proof.Check(n); err != nil {
+	if _, err := proof.Verify(n); err != nil {
 		return err
 	}
 

@@ -1,13 +1,13 @@
 // Package evidence implements proofs of equivocation. A province equivocates if it signs two heads
 // that cannot both be true, for example to hide a revocation from one peer: what Certificate
 // Transparency calls a split view. The coordinator equivocates if it signs two different national
-// lists with one number.
+// lists with the same number.
 //
 // A proof is the pair of signed documents, with Merkle inclusion proofs if two logs differ in a
 // leaf. Checking it needs only a national list with the signer's keys, so nobody has to trust the
 // node that found it.
 //
-// If Check accepts a proof, listed keys signed a contradiction. The proof does not show which
+// If Verify accepts a proof, listed keys signed a contradiction. The proof does not show which
 // document is right or whether a key was stolen. docs/spec.md specifies the format.
 package evidence
 
@@ -21,7 +21,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// FormatVersion is the one version of the file that this package reads and writes.
+// FormatVersion is the only version of the file that this package reads and writes.
 const FormatVersion = 1
 
 // Limits of a file.
@@ -35,9 +35,9 @@ type Kind string
 
 // The kinds of proof.
 const (
-	Heads         Kind = "heads"         // two heads of one epoch: see head.Contradicts
-	Leaves        Kind = "leaves"        // two heads of one epoch whose logs hold different leaves at one index
-	NationalLists Kind = "nationalLists" // two national lists of different chains: see national.Document.Contradicts
+	KindHeads         Kind = "heads"         // two heads of one epoch: see head.Contradicts
+	KindLeaves        Kind = "leaves"        // two heads of one epoch whose logs hold different leaves at one index
+	KindNationalLists Kind = "nationalLists" // two national lists of different chains: see national.Document.Contradicts
 )
 
 // A File holds proofs.
@@ -52,7 +52,7 @@ type Proof struct {
 	Province trust.Province  `json:"province,omitzero"` // of the heads
 	A        []byte          `json:"a"`                 // envelope, base64
 	B        []byte          `json:"b"`
-	Fork     *statuslog.Fork `json:"fork,omitzero"` // with Leaves
+	Fork     *statuslog.Fork `json:"fork,omitzero"` // only for KindLeaves
 }
 
 // Read parses a file and checks its form. It does not verify the proofs. Refusals: TooLarge,
@@ -72,7 +72,7 @@ func Read(raw []byte) (*File, error) {
 	}
 
 	for i, p := range f.Proofs {
-		if err := p.check(); err != nil {
+		if err := p.checkForm(); err != nil {
 			return nil, fmt.Errorf("reading proof %d: %w", i+1, err)
 		}
 	}
@@ -83,19 +83,19 @@ func Read(raw []byte) (*File, error) {
 // Marshal returns the file as JSON.
 func (f *File) Marshal() ([]byte, error) { return strictjson.Marshal(f) }
 
-func (p *Proof) check() error {
+func (p *Proof) checkForm() error {
 	switch p.Kind {
-	case Heads, Leaves, NationalLists:
+	case KindHeads, KindLeaves, KindNationalLists:
 	default:
-		return trust.Refuse(trust.Malformed, "kind %.20q, want %s, %s or %s", p.Kind, Heads, Leaves, NationalLists)
+		return trust.Refuse(trust.Malformed, "kind %.20q, want %s, %s or %s", p.Kind, KindHeads, KindLeaves, KindNationalLists)
 	}
 
-	if (p.Kind == NationalLists) != (p.Province == "") {
+	if (p.Kind == KindNationalLists) != (p.Province == "") {
 		return trust.Refuse(trust.Malformed, "a proof of kind %s with province %q", p.Kind, p.Province)
 	}
 
-	if (p.Kind == Leaves) != (p.Fork != nil) {
-		return trust.Refuse(trust.Malformed, "a fork is required for kind %s and forbidden otherwise", Leaves)
+	if (p.Kind == KindLeaves) != (p.Fork != nil) {
+		return trust.Refuse(trust.Malformed, "a fork is required for kind %s and forbidden otherwise", KindLeaves)
 	}
 
 	if f := p.Fork; f != nil && (len(f.A.Path) > statuslog.MaxPath || len(f.B.Path) > statuslog.MaxPath) {
@@ -106,25 +106,26 @@ func (p *Proof) check() error {
 	return nil
 }
 
-// Check verifies the proof under the national list n and describes the contradiction in English.
-// For heads, n must list the signing keys. Two national lists must each meet the threshold of n and
-// their own. A reader passes its list in force (rule E3); once the coordinator's keys have changed,
-// an auditor needs an earlier one. The caller must authenticate n by its digest.
+// Verify verifies the proof under the national list nationalList and describes the contradiction in
+// English. For heads, nationalList must list the signing keys. Two national lists must each meet
+// the threshold of nationalList and their own. A reader passes its list in force (rule E3); once
+// the coordinator's keys have changed, an auditor needs an earlier list. The caller must
+// authenticate nationalList by its digest.
 //
 // Refusals: those of parsing and of statuslog.Fork.Check; UnknownProvince, UnknownKey,
 // BadSignature, ThresholdMissed; Malformed (no contradiction).
-func (p *Proof) Check(n *national.Document) (why string, err error) {
-	if err := p.check(); err != nil {
+func (p *Proof) Verify(nationalList *national.Document) (description string, err error) {
+	if err := p.checkForm(); err != nil {
 		return "", err
 	}
 
-	if p.Kind == NationalLists {
-		return p.checkLists(n)
+	if p.Kind == KindNationalLists {
+		return p.verifyNationalLists(nationalList)
 	}
 
-	entry, ok := n.Province(p.Province)
+	entry, ok := nationalList.Province(p.Province)
 	if !ok {
-		return "", trust.Refuse(trust.UnknownProvince, "%s is not in national list %d", p.Province, n.Sequence)
+		return "", trust.Refuse(trust.UnknownProvince, "%s is not in national list %d", p.Province, nationalList.Sequence)
 	}
 
 	var heads [2]*head.Document
@@ -138,15 +139,16 @@ func (p *Proof) Check(n *national.Document) (why string, err error) {
 		}
 	}
 
-	return Contradiction(heads[0], heads[1], p.Fork)
+	return DescribeContradiction(heads[0], heads[1], p.Fork)
 }
 
-// Contradiction describes how two heads contradict each other, directly or through fork if it is
-// not nil. It verifies no signatures. It returns a Malformed refusal if there is no contradiction.
-func Contradiction(a, b *head.Document, fork *statuslog.Fork) (why string, err error) {
+// DescribeContradiction describes how two heads contradict each other, directly or through fork if
+// it is not nil. It verifies no signatures. It returns a Malformed refusal if there is no
+// contradiction.
+func DescribeContradiction(a, b *head.Document, fork *statuslog.Fork) (description string, err error) {
 	if fork == nil {
-		if why, yes := head.Contradicts(a, b); yes {
-			return why, nil
+		if description, ok := head.Contradicts(a, b); ok {
+			return description, nil
 		}
 
 		return "", trust.Refuse(trust.Malformed, "heads %d of epoch %d and %d of epoch %d do not contradict each other",
@@ -171,7 +173,7 @@ func Contradiction(a, b *head.Document, fork *statuslog.Fork) (why string, err e
 	), nil
 }
 
-func (p *Proof) checkLists(n *national.Document) (why string, err error) {
+func (p *Proof) verifyNationalLists(nationalList *national.Document) (description string, err error) {
 	var lists [2]*national.Document
 	for i, raw := range [][]byte{p.A, p.B} {
 		if lists[i], err = national.Read(raw); err != nil {
@@ -187,7 +189,7 @@ func (p *Proof) checkLists(n *national.Document) (why string, err error) {
 	}
 
 	for _, d := range lists {
-		if err := d.CheckSignedAfter(n); err != nil {
+		if err := d.CheckSignedAfter(nationalList); err != nil {
 			return "", err
 		}
 	}
@@ -196,10 +198,10 @@ func (p *Proof) checkLists(n *national.Document) (why string, err error) {
 		a, b = b, a
 	}
 
-	other := b.Digest
+	conflictingDigest := b.Digest
 	if b.Sequence > a.Sequence {
-		other = b.Previous
+		conflictingDigest = b.Previous
 	}
 
-	return fmt.Sprintf("two national lists %d: %s and %s", a.Sequence, a.Digest, other), nil
+	return fmt.Sprintf("two national lists %d: %s and %s", a.Sequence, a.Digest, conflictingDigest), nil
 }

@@ -128,11 +128,11 @@ func TestProofs(t *testing.T) {
 	forked := append(leaves(2, 'a'), leaves(5, 'b')[2:]...)
 	first := w.head(1, a, nil, w.headKey)
 	proof := func(b []byte) evidence.Proof {
-		return evidence.Proof{Kind: evidence.Heads, Province: "310000", A: first, B: b}
+		return evidence.Proof{Kind: evidence.KindHeads, Province: "310000", A: first, B: b}
 	}
 
 	fork := evidence.Proof{
-		Kind:     evidence.Leaves,
+		Kind:     evidence.KindLeaves,
 		Province: "310000",
 		A:        first,
 		B:        w.head(2, forked, nil, w.headKey),
@@ -167,12 +167,12 @@ func TestProofs(t *testing.T) {
 		{"two leaves at one index", fork, ""},
 		{
 			"two national lists, one of them known",
-			evidence.Proof{Kind: evidence.NationalLists, A: w.doc.Raw, B: other.Raw},
+			evidence.Proof{Kind: evidence.KindNationalLists, A: w.doc.Raw, B: other.Raw},
 			"",
 		},
 		{
 			"two national lists after the known one",
-			evidence.Proof{Kind: evidence.NationalLists, A: w.sign(&second).Raw, B: w.sign(&secondRival).Raw},
+			evidence.Proof{Kind: evidence.KindNationalLists, A: w.sign(&second).Raw, B: w.sign(&secondRival).Raw},
 			"",
 		},
 
@@ -184,13 +184,13 @@ func TestProofs(t *testing.T) {
 		{"no head", proof([]byte("{}")), trust.Malformed},
 		{
 			"longer log without a fork",
-			evidence.Proof{Kind: evidence.Heads, Province: "310000", A: first, B: fork.B},
+			evidence.Proof{Kind: evidence.KindHeads, Province: "310000", A: first, B: fork.B},
 			trust.Malformed,
 		},
 		{
 			"fork of another head",
 			evidence.Proof{
-				Kind:     evidence.Leaves,
+				Kind:     evidence.KindLeaves,
 				Province: "310000",
 				A:        first,
 				B:        w.head(2, leaves(5, 'a'), nil, w.headKey),
@@ -200,32 +200,32 @@ func TestProofs(t *testing.T) {
 		},
 		{
 			"unknown province",
-			evidence.Proof{Kind: evidence.Heads, Province: "330000", A: first, B: first},
+			evidence.Proof{Kind: evidence.KindHeads, Province: "330000", A: first, B: first},
 			trust.UnknownProvince,
 		},
 		{
 			"fork without leaves",
-			evidence.Proof{Kind: evidence.Leaves, Province: "310000", A: first, B: fork.B},
+			evidence.Proof{Kind: evidence.KindLeaves, Province: "310000", A: first, B: fork.B},
 			trust.Malformed,
 		},
 		{"unknown kind", evidence.Proof{Kind: "x", A: first, B: first}, trust.Malformed},
 		{
 			"one national list twice",
-			evidence.Proof{Kind: evidence.NationalLists, A: w.doc.Raw, B: w.doc.Raw},
+			evidence.Proof{Kind: evidence.KindNationalLists, A: w.doc.Raw, B: w.doc.Raw},
 			trust.Malformed,
 		},
 		{
 			"national lists that follow each other",
-			evidence.Proof{Kind: evidence.NationalLists, A: w.doc.Raw, B: w.sign(&second).Raw},
+			evidence.Proof{Kind: evidence.KindNationalLists, A: w.doc.Raw, B: w.sign(&second).Raw},
 			trust.Malformed,
 		},
 		{
 			"a national list by a stranger",
-			evidence.Proof{Kind: evidence.NationalLists, A: w.doc.Raw, B: must(rival.Sign(stranger))},
+			evidence.Proof{Kind: evidence.KindNationalLists, A: w.doc.Raw, B: must(rival.Sign(stranger))},
 			trust.ThresholdMissed,
 		},
 	} {
-		why, err := test.proof.Check(w.doc)
+		why, err := test.proof.Verify(w.doc)
 		if codeOf(err) != test.want || (why == "") != (err != nil) {
 			t.Errorf("%s: Check() = %q, %v, want %q", test.name, why, err, test.want)
 		}
@@ -241,7 +241,7 @@ func TestProofs(t *testing.T) {
 			continue
 		}
 
-		if _, err := f.Proofs[0].Check(w.doc); err != nil {
+		if _, err := f.Proofs[0].Verify(w.doc); err != nil {
 			t.Errorf("%s: Check() after Read = %v, want no error", test.name, err)
 		}
 	}
@@ -254,7 +254,7 @@ func FuzzRead(f *testing.F) {
 		must(
 			(&evidence.File{
 				Version: 1,
-				Proofs:  []evidence.Proof{{Kind: evidence.Heads, Province: "310000", A: []byte{1}, B: []byte{2}}},
+				Proofs:  []evidence.Proof{{Kind: evidence.KindHeads, Province: "310000", A: []byte{1}, B: []byte{2}}},
 			}).Marshal(),
 		),
 	)
@@ -265,7 +265,7 @@ func FuzzRead(f *testing.F) {
 		}
 
 		for _, p := range file.Proofs {
-			if _, err := p.Check(w.doc); err == nil {
+			if _, err := p.Verify(w.doc); err == nil {
 				t.Errorf("Check(%q) = no error, want a refusal: nobody signed it", raw)
 			}
 		}

@@ -111,7 +111,7 @@ func EvidenceCommand() *cobra.Command {
 		var failed error
 		for _, p := range f.Proofs {
 			v := verifiedProof{Kind: p.Kind, Province: p.Province}
-			why, err := p.Check(n)
+			why, err := p.Verify(n)
 			if r, refused := trust.AsRefusal(err); refused {
 				v.Code = r.Code
 				v.Detail = r.Detail
