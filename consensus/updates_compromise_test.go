@@ -34,7 +34,7 @@ func setStatus(e *national.Province, status national.Status) {
 func (c *cluster) compromised(last *head.Document) *national.Document {
 	return c.nextEntry(last.Province, func(e *national.Province) {
 		setStatus(e, national.Suspended)
-		e.Compromised = new(last.Compromise())
+		e.Compromised = new(last.CompromiseEntry())
 	})
 }
 
@@ -245,7 +245,7 @@ func TestWithdrawnProvinceGivesNoReceipt(t *testing.T) {
 		c.begin()
 		p := c.world.Provinces[own]
 		m := c.leader()
-		last := c.published().View().Provinces[own].Head.Compromise().Head
+		last := c.published().View().Provinces[own].Head.CompromiseEntry().Head
 		c.mustAccept(c.nextEntry(own, func(e *national.Province) { setStatus(e, national.Suspended) }))
 		c.push(1, "counts after a readmission")
 		c.mustAccept(c.nextEntry(own, func(e *national.Province) {

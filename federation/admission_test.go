@@ -141,17 +141,17 @@ func TestHeadsBeyond(t *testing.T) {
 		}
 	}
 
-	if first, second := first.Compact(), second.Compact(); len(first) > 300 || len(second) > 300 {
+	if first, second := first.MarshalCompact(), second.MarshalCompact(); len(first) > 300 || len(second) > 300 {
 		t.Errorf("Compact() = %d and %d bytes, want at most 300", len(first), len(second))
 	}
 
-	check("nothing held", wire.Summary{}, second.Compact())
-	check("an older head", line(first), second.Compact())
+	check("nothing held", wire.Summary{}, second.MarshalCompact())
+	check("an older head", line(first), second.MarshalCompact())
 	check("the same head", line(second))
-	check("another head under the number", fork, second.Compact())
+	check("another head under the number", fork, second.MarshalCompact())
 	check("a newer epoch", newer)
 	reg.change(sh, func(p *registry.Province) { p.Equivocation = &registry.Evidence{A: second, B: first} })
-	check("the same head, without the proof", line(second), second.Compact(), first.Compact())
+	check("the same head, without the proof", line(second), second.MarshalCompact(), first.MarshalCompact())
 }
 
 // If the relay of a validly signed head withholds the national list, other peers are asked.

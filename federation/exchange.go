@@ -103,7 +103,7 @@ func headsBeyond(view *registry.View, theirs *wire.Summary) [][]byte {
 			return
 		}
 
-		if compact := doc.Compact(); size+len(compact) <= wire.ExchangeBytes {
+		if compact := doc.MarshalCompact(); size+len(compact) <= wire.ExchangeBytes {
 			heads = append(heads, compact)
 			size = size + len(compact)
 		}

@@ -47,7 +47,7 @@ func (c *candidate) follow(
 	now trust.Time,
 	policy national.Policy,
 ) (err error) {
-	c.verified, err = c.verified.Follow(prev, entry, now, policy)
+	c.verified, err = c.verified.VerifyFollows(prev, entry, now, policy)
 	return err
 }
 

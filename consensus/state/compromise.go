@@ -129,7 +129,7 @@ func rollBack(b *store.Batch, p *province, c *national.Compromise) error {
 	p.minHead = nil
 	p.heartbeats.lost = true
 	b.Delete(store.MinHeadKey(p.code))
-	if p.head != nil && p.head.Compromise() != *c {
+	if p.head != nil && p.head.CompromiseEntry() != *c {
 		p.head = nil
 		b.Delete(store.HeadKey(p.code))
 	}
@@ -234,7 +234,7 @@ func restorePinned(b *store.Batch, p *province) error {
 			return fault(err)
 		}
 
-		if d.Compromise() == *p.entry.Compromised {
+		if d.CompromiseEntry() == *p.entry.Compromised {
 			p.head = d
 			b.Set(store.HeadKey(p.code), raw)
 		}

@@ -50,11 +50,11 @@ type sourceRecord struct {
 
 func (r *heartbeatRecord) heartbeats() registry.LocalHeartbeats {
 	own := registry.LocalHeartbeats{
-		HeartbeatTimes: head.HeartbeatTimes{First: r.First, Latest: r.Latest},
+		HeartbeatTimes: head.HeartbeatTimes{FirstAt: r.First, LatestAt: r.Latest},
 		Generation:     r.Generation,
 	}
 	for _, s := range r.Sources {
-		times := head.HeartbeatTimes{First: s.First, Latest: s.Latest}
+		times := head.HeartbeatTimes{FirstAt: s.First, LatestAt: s.Latest}
 		own.Sources = append(own.Sources, registry.HeartbeatSource{Name: s.Name, Instance: s.Instance, HeartbeatTimes: times})
 	}
 
@@ -64,9 +64,9 @@ func (r *heartbeatRecord) heartbeats() registry.LocalHeartbeats {
 func heartbeatKey(authority string) []byte { return store.MetaKey("heartbeat/" + authority) }
 
 func putHeartbeats(b *store.Batch, authority string, own registry.LocalHeartbeats) {
-	record := heartbeatRecord{First: own.First, Latest: own.Latest, Generation: own.Generation}
+	record := heartbeatRecord{First: own.FirstAt, Latest: own.LatestAt, Generation: own.Generation}
 	for _, s := range own.Sources {
-		stored := sourceRecord{Name: s.Name, Instance: s.Instance, First: s.First, Latest: s.Latest}
+		stored := sourceRecord{Name: s.Name, Instance: s.Instance, First: s.FirstAt, Latest: s.LatestAt}
 		record.Sources = append(record.Sources, stored)
 	}
 
@@ -76,12 +76,12 @@ func putHeartbeats(b *store.Batch, authority string, own registry.LocalHeartbeat
 // setSources replaces an authority's sources, and derives its times from theirs.
 func setSources(own *registry.LocalHeartbeats, sources []registry.HeartbeatSource) {
 	own.Sources = sources
-	own.Latest = 0
+	own.LatestAt = 0
 	for i, s := range sources {
 		// Readers cannot tell which source has a licence, so only what holds for all sources counts.
-		own.First = max(own.First, s.First)
-		if i == 0 || s.Latest < own.Latest {
-			own.Latest = s.Latest
+		own.FirstAt = max(own.FirstAt, s.FirstAt)
+		if i == 0 || s.LatestAt < own.LatestAt {
+			own.LatestAt = s.LatestAt
 		}
 	}
 }
@@ -170,7 +170,7 @@ func (c *RecordHeartbeat) applyTo(r store.Reader, sources []registry.HeartbeatSo
 	switch {
 	case retires && !known: // a repeated request
 		return sources, nil
-	case retires && hb.Time < sources[i].Latest: // an old request must not retire a source that has returned
+	case retires && hb.Time < sources[i].LatestAt: // an old request must not retire a source that has returned
 		return nil, trust.Refuse(
 			Conflict,
 			"the source %s has sent a later heartbeat; stop its connector first",
@@ -211,7 +211,7 @@ func (c *RecordHeartbeat) advance(r store.Reader, s *registry.HeartbeatSource) e
 	// heartbeat overdue.
 	for _, held := range proposals {
 		if held.Proposer.Machine && held.open(c.Now) {
-			if s.First.IsZero() {
+			if s.FirstAt.IsZero() {
 				return nil // the first load is not complete
 			}
 
@@ -219,9 +219,9 @@ func (c *RecordHeartbeat) advance(r store.Reader, s *registry.HeartbeatSource) e
 		}
 	}
 
-	s.Latest = max(s.Latest, latest)
-	if s.First.IsZero() {
-		s.First = c.Now
+	s.LatestAt = max(s.LatestAt, latest)
+	if s.FirstAt.IsZero() {
+		s.FirstAt = c.Now
 	}
 
 	return nil
@@ -321,7 +321,7 @@ func (p *province) followHeartbeats(b *store.Batch, now trust.Time) error {
 
 		mayLackChanges := !hadInterval || old.lost || voided[interval.Authority]
 		if mayLackChanges {
-			forgetTimes(&s, func(t *head.HeartbeatTimes) { t.Latest = 0 })
+			forgetTimes(&s, func(t *head.HeartbeatTimes) { t.LatestAt = 0 })
 
 			// a restored cluster has forgotten its last generations, but time has passed them
 			s.Generation = max(uint64(now), s.Generation+1)
@@ -342,11 +342,11 @@ func (p *province) forgetHeartbeatsAfter(b *store.Batch, now trust.Time) {
 	for i, interval := range p.heartbeats.intervals() {
 		s := &p.heartbeats.times[i]
 		forgetTimes(s, func(t *head.HeartbeatTimes) {
-			if t.Latest > now {
-				t.Latest = 0
+			if t.LatestAt > now {
+				t.LatestAt = 0
 			}
 
-			if t.First > now {
+			if t.FirstAt > now {
 				*t = head.HeartbeatTimes{}
 			}
 		})

@@ -117,8 +117,8 @@ func TestHeartbeatsReachTheHead(t *testing.T) {
 		abroad.LocalHeartbeats = nil
 		got := r.all[0].View().HeartbeatState(&abroad, police)
 		if got != r.heartbeat(police) ||
-			got.First != later+10 ||
-			got.Latest != later+10 ||
+			got.FirstAt != later+10 ||
+			got.LatestAt != later+10 ||
 			got.Overdue != (at == later+71) {
 			t.Errorf("by the head of %s: %+v, and at home %+v; want the leader's time of the first heartbeat",
 				at, got, r.heartbeat(police))
@@ -155,7 +155,7 @@ func TestHeartbeatsTakeNoRoom(t *testing.T) {
 		r.apply(r.heartbeatCommand(police, later+1+i))
 	}
 
-	if after := size(); after != before || r.own().Log != log || r.heartbeat(police).Latest != later+500 {
+	if after := size(); after != before || r.own().Log != log || r.heartbeat(police).LatestAt != later+500 {
 		t.Errorf("after 500 heartbeats: %d bytes of state, log %+v, %+v; want %d bytes, %+v and the last heartbeat",
 			after, r.own().Log, r.heartbeat(police), before, log)
 	}
@@ -267,8 +267,8 @@ func TestOnlyAProgramsProposalHoldsSignsBack(t *testing.T) {
 	signAt := func(at, want trust.Time) {
 		t.Helper()
 		r.apply(r.heartbeatCommand(labour, at))
-		if r.heartbeat(labour).Latest != want {
-			t.Errorf("after a heartbeat of %s, the latest is %s, want %s", at, r.heartbeat(labour).Latest, want)
+		if r.heartbeat(labour).LatestAt != want {
+			t.Errorf("after a heartbeat of %s, the latest is %s, want %s", at, r.heartbeat(labour).LatestAt, want)
 		}
 	}
 
@@ -289,7 +289,7 @@ func TestResetTimeForgetsFutureSigns(t *testing.T) {
 	r.apply(r.heartbeatCommand(labour, later+dayLong))
 	r.apply(&ResetTime{Now: later + 1})
 	r.checkReload()
-	if got := r.heartbeat(labour); !got.Overdue || got.First != later {
+	if got := r.heartbeat(labour); !got.Overdue || got.FirstAt != later {
 		t.Errorf("after the reset: %+v, want overdue, with the first heartbeat kept", got)
 	}
 }
@@ -320,7 +320,7 @@ func TestOldestSourceCounts(t *testing.T) {
 		{"food", statuslog.RetireSource, later + 3, 0},
 	} {
 		r.apply(r.sourceCommand(step.source, step.action, later+trust.Time(i)))
-		if got := r.heartbeat(labour); got.First != step.first || got.Latest != step.latest {
+		if got := r.heartbeat(labour); got.FirstAt != step.first || got.LatestAt != step.latest {
 			t.Errorf("after step %d: %+v, want %+v", i, got, step)
 		}
 	}
@@ -366,7 +366,7 @@ func TestReplacedSenderIsRefused(t *testing.T) {
 		c := r.sourceCommand("food", step.action, later+trust.Time(i))
 		c.Heartbeat.Instance = step.instance
 		reply := r.try(c)
-		if got := r.heartbeat(labour).Latest; reply.Code != step.code || got != step.latest {
+		if got := r.heartbeat(labour).LatestAt; reply.Code != step.code || got != step.latest {
 			t.Errorf("step %d = %+v with the latest time %s, want %+v", i, reply, got, step)
 		}
 	}

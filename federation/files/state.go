@@ -168,7 +168,7 @@ func describeProvince(s Store, p, last *registry.Province, before *entry) (*entr
 	fresh := last == nil || before == nil
 	e.Code = p.Code
 	e.head = p.Head
-	e.Head = p.Head.Compact()
+	e.Head = p.Head.MarshalCompact()
 	for _, step := range []struct {
 		needed bool
 		do     func(Store, *registry.Province) error

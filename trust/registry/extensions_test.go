@@ -53,7 +53,7 @@ func TestExtensions(t *testing.T) {
 				return nil, err
 			}
 
-			return trusttest.Must(head.ReadCompact(trusttest.Must(head.Read(raw)).Compact())).Extensions, nil
+			return trusttest.Must(head.ReadCompact(trusttest.Must(head.Read(raw)).MarshalCompact())).Extensions, nil
 		},
 		"status batch": func(e trust.Extensions) (trust.Extensions, error) {
 			b := statuslog.Batch{

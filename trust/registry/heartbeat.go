@@ -63,8 +63,8 @@ func (v *View) SourceStates(province *Province, authority string) (states []Sour
 	for _, source := range province.LocalHeartbeats[i].Sources {
 		states = append(states, SourceState{
 			Name:     source.Name,
-			AsOf:     source.Latest,
-			Overdue:  source.OverdueAt(interval, v.LatestCommandTime),
+			AsOf:     source.LatestAt,
+			Overdue:  source.IsOverdueAt(interval, v.LatestCommandTime),
 			Instance: source.Instance,
 		})
 	}
@@ -114,7 +114,7 @@ func (v *View) heartbeatStateAt(p *Province, i int) HeartbeatState {
 		asOf = p.Head.Issued
 	}
 
-	state.Overdue = state.OverdueAt(state.Interval, asOf)
+	state.Overdue = state.IsOverdueAt(state.Interval, asOf)
 	return state
 }
 
@@ -141,7 +141,7 @@ func (l *Log) HeartbeatState(authority string) HeartbeatState {
 // the time before its first load was complete. A time that is not in the past counts as covered,
 // because this node's clock may lag.
 func (l *Log) HeartbeatsCover(heartbeat HeartbeatState, asOf trust.Time) bool {
-	return asOf >= min(heartbeat.First, l.Now)
+	return asOf >= min(heartbeat.FirstAt, l.Now)
 }
 
 // OverdueAuthorities returns the codes of the overdue authorities in ascending order. For their

@@ -24,7 +24,7 @@ func (w *world) setInterval(times ...head.HeartbeatTimes) {
 // heartbeatAgo gives the police a latest heartbeat that was so many seconds old when the head was
 // issued.
 func (w *world) heartbeatAgo(seconds trust.Time) {
-	w.setInterval(head.HeartbeatTimes{First: now - 10*day, Latest: w.heads[shanghai].Issued - seconds})
+	w.setInterval(head.HeartbeatTimes{FirstAt: now - 10*day, LatestAt: w.heads[shanghai].Issued - seconds})
 }
 
 var (
@@ -48,7 +48,7 @@ var heartbeatRows = []row{
 	{"no heartbeat yet", func(w *world) { w.setInterval(head.HeartbeatTimes{}) }, verdict.Indeterminate, notLoaded},
 	{"the head lacks heartbeats", func(w *world) { w.setInterval() }, verdict.Indeterminate, notLoaded},
 	{"the head has too many heartbeats", func(w *world) {
-		s := head.HeartbeatTimes{First: 1, Latest: now}
+		s := head.HeartbeatTimes{FirstAt: 1, LatestAt: now}
 		w.setInterval(s, s)
 	}, verdict.Indeterminate, notLoaded},
 
@@ -105,7 +105,7 @@ var heartbeatRows = []row{
 	}, verdict.Indeterminate, codes{verdict.StatusNotCovered}},
 	{"the first heartbeat is ahead of this clock", func(w *world) {
 		w.age(-5)
-		w.setInterval(head.HeartbeatTimes{First: now + 5, Latest: now})
+		w.setInterval(head.HeartbeatTimes{FirstAt: now + 5, LatestAt: now})
 	}, verdict.Valid, nil},
 }
 

@@ -149,22 +149,22 @@ func (j *judgement) judgeHeartbeat(v *Verdict, log *registry.Log, heartbeat regi
 		return
 	}
 
-	data := &AuthorityData{IntervalSeconds: heartbeat.Interval, AsOf: heartbeat.Latest}
-	if !heartbeat.Latest.IsZero() && !j.clockInDoubt {
-		data.AgeSeconds = new(int64(max(0, j.in.Now-heartbeat.Latest)))
+	data := &AuthorityData{IntervalSeconds: heartbeat.Interval, AsOf: heartbeat.LatestAt}
+	if !heartbeat.LatestAt.IsZero() && !j.clockInDoubt {
+		data.AgeSeconds = new(int64(max(0, j.in.Now-heartbeat.LatestAt)))
 	}
 
 	v.Evidence.Authority = data
 	switch {
-	case heartbeat.Latest.IsZero():
+	case heartbeat.LatestAt.IsZero():
 		v.report(AuthorityNotLoaded, "")
 	case heartbeat.Overdue:
 		v.report(
 			HeartbeatOverdue,
-			fmt.Sprintf("last issuer heartbeat %s, heartbeat interval %d s", heartbeat.Latest, heartbeat.Interval),
+			fmt.Sprintf("last issuer heartbeat %s, heartbeat interval %d s", heartbeat.LatestAt, heartbeat.Interval),
 		)
 	case !log.HeartbeatsCover(heartbeat, j.validAt):
-		v.report(StatusNotCovered, fmt.Sprintf("covered since %s, requested time %s", heartbeat.First, j.validAt))
+		v.report(StatusNotCovered, fmt.Sprintf("covered since %s, requested time %s", heartbeat.FirstAt, j.validAt))
 	}
 }
 
@@ -363,7 +363,7 @@ func (j *judgement) pastGrace(p *registry.Province) bool {
 // lifted a suspension since.
 func (j *judgement) overduePastGrace(p *registry.Province, heartbeat registry.HeartbeatState) bool {
 	grace := trust.Time(p.Entry.ClocksOf(j.view.National.Policy).Grace)
-	return heartbeat.Overdue && !heartbeat.Latest.IsZero() && heartbeat.OverdueAt(heartbeat.Interval, j.in.Now-grace)
+	return heartbeat.Overdue && !heartbeat.LatestAt.IsZero() && heartbeat.IsOverdueAt(heartbeat.Interval, j.in.Now-grace)
 }
 
 // log opens the status log of a province for this request.

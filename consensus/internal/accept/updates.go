@@ -201,7 +201,7 @@ func (a *Verifier) verifyHead(
 	}
 
 	now := a.cfg.Now()
-	u.VerifiedHead, err = u.VerifiedHead.Follow(p.Head, entry, now, tx.View.National.Policy)
+	u.VerifiedHead, err = u.VerifiedHead.VerifyFollows(p.Head, entry, now, tx.View.National.Policy)
 	if err == nil {
 		return p, nil, nil
 	}

@@ -174,14 +174,14 @@ func untilOverdueChanges(p *registry.Province, now time.Time) time.Duration {
 	at := max(trust.TimeOf(now), p.Head.Issued)
 	for i, s := range p.LocalHeartbeats {
 		interval := p.List.HeartbeatIntervals[i].Interval
-		late := s.OverdueAt(interval, at)
-		if late != published[i].OverdueAt(interval, p.Head.Issued) ||
-			s.Latest.IsZero() != published[i].Latest.IsZero() {
+		late := s.IsOverdueAt(interval, at)
+		if late != published[i].IsOverdueAt(interval, p.Head.Issued) ||
+			s.LatestAt.IsZero() != published[i].LatestAt.IsZero() {
 			return 0
 		}
 
 		if !late {
-			wait = min(wait, (s.Latest + trust.Time(interval) + 1).Std().Sub(now))
+			wait = min(wait, (s.LatestAt + trust.Time(interval) + 1).Std().Sub(now))
 		}
 	}
 

@@ -35,7 +35,7 @@ type Base struct {
 // NewBase returns a base with one province. Its number is the sequence of the head.
 func NewBase(p Province) *Base {
 	b := &Base{parts: map[string][]byte{}}
-	entry := delta.Province{Code: p.Head.Province, Head: p.Head.Compact(), TrustList: b.addDocument(p.List)}
+	entry := delta.Province{Code: p.Head.Province, Head: p.Head.MarshalCompact(), TrustList: b.addDocument(p.List)}
 	for _, n := range delta.EdgeOf(uint64(len(p.Leaves))) {
 		entry.Edge = append(entry.Edge, b.addSubtree(p, n))
 	}

@@ -116,7 +116,7 @@ func (l *labels) fill(d *api.MemberDetail, v *registry.View, from int) {
 			Ending:    a.ending,
 			Interval:  heartbeat.Interval,
 			Overdue:   a.overdue,
-			AsOf:      heartbeat.Latest,
+			AsOf:      heartbeat.LatestAt,
 		})
 	}
 

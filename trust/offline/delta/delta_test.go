@@ -171,7 +171,7 @@ func TestAnEntryMustFitItsHead(t *testing.T) {
 
 	good := delta.Province{
 		Code: p.Code,
-		Head: p.NextHead(w.Now(), nil).Compact(),
+		Head: p.NextHead(w.Now(), nil).MarshalCompact(),
 		Edge: delta.Digests{left, statuslog.LeafHash(three[2])},
 	}
 	if _, edge, err := good.ParseHead(); err != nil || edge[1] != (statuslog.Node{Index: 2, Hash: good.Edge[1]}) {

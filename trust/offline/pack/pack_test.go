@@ -264,7 +264,7 @@ func TestCompromisedProvince(t *testing.T) {
 		e.History = []national.Period{{Status: e.Status, Since: e.Since}}
 		e.Status = national.Suspended
 		e.Since = now
-		e.Compromised = new(stolen.Heads[0].Compromise())
+		e.Compromised = new(stolen.Heads[0].CompromiseEntry())
 	}).Raw)
 
 	if _, err := f.verify(); codeOf(err) != trust.WrongSuccession {

@@ -11,19 +11,19 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// compact is the form in which peers exchange a head. The receiver rebuilds the JSON of payload and
-// envelope from it.
-type compact struct {
+// compactHead is the form in which peers exchange a head. The receiver rebuilds the JSON of the
+// payload and the envelope from it.
+type compactHead struct {
 	_                struct{} `cbor:",toarray"`
 	Version          int
 	Province         trust.Province
 	Epoch            uint64
 	Sequence         uint64
-	Issued           int64 // seconds since 1970
+	IssuedAt         int64 // seconds since 1970
 	ListNumber       uint64
 	ListDigest       trust.Digest
-	Size             uint64
-	Root             trust.Digest
+	LogSize          uint64
+	LogRoot          trust.Digest
 	NationalSequence uint64
 	NationalDigest   trust.Digest
 	Heartbeats       []byte
@@ -36,7 +36,7 @@ type compactSignature struct {
 	Sig   []byte
 }
 
-// The options are constant, so an error would fail every test.
+// The errors are ignored because the options are constant: an error would make every test fail.
 var (
 	compactEncoding, _ = cbor.EncOptions{
 		Sort:          cbor.SortCoreDeterministic,
@@ -55,20 +55,20 @@ var (
 	}.DecMode()
 )
 
-// Compact returns d in the compact form, about a quarter of the envelope's size. ReadCompact
+// MarshalCompact returns d in the compact form, about a quarter of the envelope's size. ReadCompact
 // restores Raw from it byte for byte. If the head has extensions, or the envelope is formatted
-// differently from this package's output, Compact returns Raw.
-func (d *Document) Compact() []byte {
-	c := compact{
+// differently from this package's output, MarshalCompact returns Raw.
+func (d *Document) MarshalCompact() []byte {
+	compact := compactHead{
 		Version:          d.Version,
 		Province:         d.Province,
 		Epoch:            d.Epoch,
 		Sequence:         d.Sequence,
-		Issued:           int64(d.Issued),
+		IssuedAt:         int64(d.Issued),
 		ListNumber:       d.TrustList.Number,
 		ListDigest:       d.TrustList.Digest,
-		Size:             d.Log.Size,
-		Root:             d.Log.Root,
+		LogSize:          d.Log.Size,
+		LogRoot:          d.Log.Root,
 		NationalSequence: d.NationalList.Sequence,
 		NationalDigest:   d.NationalList.Digest,
 		Heartbeats:       d.Heartbeats,
@@ -79,45 +79,45 @@ func (d *Document) Compact() []byte {
 			return d.Raw
 		}
 
-		c.Signatures = append(c.Signatures, compactSignature{KeyID: id, Sig: s.Sig})
+		compact.Signatures = append(compact.Signatures, compactSignature{KeyID: id, Sig: s.Sig})
 	}
 
-	raw, err := c.envelope()
+	raw, err := compact.marshalEnvelope()
 	if err != nil || !bytes.Equal(raw, d.Raw) {
 		return d.Raw
 	}
 
-	carried, err := compactEncoding.Marshal(&c)
+	data, err := compactEncoding.Marshal(&compact)
 	if err != nil {
 		return d.Raw
 	}
 
-	return carried
+	return data
 }
 
 // ReadCompact is like Read but also accepts the compact form. A compact form that is not
 // deterministically encoded is Malformed.
-func ReadCompact(carried []byte) (*Document, error) {
-	const array13 = 0x80 | 13 // an envelope begins with a brace
-	if len(carried) == 0 || carried[0] != array13 {
-		return Read(carried)
+func ReadCompact(data []byte) (*Document, error) {
+	const compactPrefix = 0x80 | 13 // starts a CBOR array of 13 items; an envelope starts with a brace
+	if len(data) == 0 || data[0] != compactPrefix {
+		return Read(data)
 	}
 
-	if len(carried) > MaxBytes {
-		return nil, trust.Refuse(trust.TooLarge, "compact head: %d bytes, want at most %d", len(carried), MaxBytes)
+	if len(data) > MaxBytes {
+		return nil, trust.Refuse(trust.TooLarge, "compact head: %d bytes, want at most %d", len(data), MaxBytes)
 	}
 
-	var c compact
-	if err := compactDecoding.Unmarshal(carried, &c); err != nil {
+	var c compactHead
+	if err := compactDecoding.Unmarshal(data, &c); err != nil {
 		return nil, trust.Refuse(trust.Malformed, "compact head: %.200v", err)
 	}
 
-	again, err := compactEncoding.Marshal(&c)
-	if err != nil || !bytes.Equal(again, carried) {
+	canonical, err := compactEncoding.Marshal(&c)
+	if err != nil || !bytes.Equal(canonical, data) {
 		return nil, trust.Refuse(trust.Malformed, "compact head is not in deterministic encoding")
 	}
 
-	raw, err := c.envelope()
+	raw, err := c.marshalEnvelope()
 	if err != nil {
 		return nil, err
 	}
@@ -125,16 +125,16 @@ func ReadCompact(carried []byte) (*Document, error) {
 	return Read(raw)
 }
 
-// envelope returns the head's envelope as Sign would have written it.
-func (c *compact) envelope() ([]byte, error) {
+// marshalEnvelope returns the head's envelope as Sign would have written it.
+func (c *compactHead) marshalEnvelope() ([]byte, error) {
 	h := Head{
 		Version:      c.Version,
 		Province:     c.Province,
 		Epoch:        c.Epoch,
 		Sequence:     c.Sequence,
-		Issued:       trust.Time(c.Issued),
+		Issued:       trust.Time(c.IssuedAt),
 		TrustList:    ListRef{Number: c.ListNumber, Digest: c.ListDigest},
-		Log:          national.LogState{Size: c.Size, Root: c.Root},
+		Log:          national.LogState{Size: c.LogSize, Root: c.LogRoot},
 		NationalList: NationalRef{Sequence: c.NationalSequence, Digest: c.NationalDigest},
 	}
 	if len(c.Heartbeats) > 0 {

@@ -24,7 +24,7 @@ func TestCompactRoundTrip(t *testing.T) {
 		"no signature":   must(dsse.New(head.PayloadType, must(first().Payload())).Marshal()),
 	} {
 		d := must(head.Read(raw))
-		carried := d.Compact()
+		carried := d.MarshalCompact()
 		if 2*len(carried) > len(raw) {
 			t.Errorf("%s: Compact() = %d bytes of an envelope of %d, want less than half", name, len(carried), len(raw))
 		}
@@ -48,7 +48,7 @@ func extended() *head.Head {
 
 func TestExtensionsHaveNoCompactForm(t *testing.T) {
 	raw := must(extended().Sign(keys()[0]))
-	if got := must(head.Read(raw)).Compact(); !bytes.Equal(got, raw) {
+	if got := must(head.Read(raw)).MarshalCompact(); !bytes.Equal(got, raw) {
 		t.Errorf("Compact() = %q, want the envelope", got)
 	}
 }
@@ -69,18 +69,18 @@ func TestCompactKeepsForeignFormatting(t *testing.T) {
 		"a keyid of words":      must(hinted.Marshal()),
 	} {
 		d := must(head.Read(raw))
-		if got := d.Compact(); !bytes.Equal(got, raw) {
+		if got := d.MarshalCompact(); !bytes.Equal(got, raw) {
 			t.Errorf("%s: Compact() = %.40q, want the envelope", name, got)
 		}
 
-		if again := must(head.ReadCompact(d.Compact())); !bytes.Equal(again.Raw, raw) {
+		if again := must(head.ReadCompact(d.MarshalCompact())); !bytes.Equal(again.Raw, raw) {
 			t.Errorf("%s: ReadCompact() = %s, want %s", name, again.Raw, raw)
 		}
 	}
 }
 
 func TestReadCompactIsStrict(t *testing.T) {
-	carried := must(head.Read(must(first().Sign(keys()[0])))).Compact()
+	carried := must(head.Read(must(first().Sign(keys()[0])))).MarshalCompact()
 	swap := func(old, new string) []byte {
 		if bytes.Count(carried, []byte(old)) != 1 {
 			t.Fatalf("the compact form has %q %d times, want once", old, bytes.Count(carried, []byte(old)))
@@ -113,7 +113,7 @@ func TestReadCompactIsStrict(t *testing.T) {
 
 // Flipping any bit of the compact form gets the head rejected.
 func TestFlippedBitsOfCompact(t *testing.T) {
-	carried := must(head.Read(must(first().Sign(keys()[0])))).Compact()
+	carried := must(head.Read(must(first().Sign(keys()[0])))).MarshalCompact()
 	for i := range 8 * len(carried) {
 		bad := bytes.Clone(carried)
 		bad[i/8] ^= 1 << (i % 8)
@@ -130,7 +130,7 @@ func TestFlippedBitsOfCompact(t *testing.T) {
 
 func FuzzReadCompact(f *testing.F) {
 	f.Add(must(extended().Sign(keys()[0])))
-	f.Add(must(head.Read(must(first().Sign(keys()[0])))).Compact())
+	f.Add(must(head.Read(must(first().Sign(keys()[0])))).MarshalCompact())
 	f.Add(must(first().Sign(keys()[0])))
 	f.Fuzz(func(t *testing.T, carried []byte) {
 		d, err := head.ReadCompact(carried)
@@ -142,11 +142,11 @@ func FuzzReadCompact(f *testing.F) {
 			return
 		}
 
-		if got := d.Compact(); carried[0] != '{' && !bytes.Equal(got, carried) {
+		if got := d.MarshalCompact(); carried[0] != '{' && !bytes.Equal(got, carried) {
 			t.Errorf("Compact() of what ReadCompact read = %x, want %x", got, carried)
 		}
 
-		if again := must(head.ReadCompact(d.Compact())); !bytes.Equal(again.Raw, d.Raw) {
+		if again := must(head.ReadCompact(d.MarshalCompact())); !bytes.Equal(again.Raw, d.Raw) {
 			t.Errorf("ReadCompact(Compact()) = %s, want %s", again.Raw, d.Raw)
 		}
 	})

@@ -7,7 +7,7 @@
 // snapshot of TUF 1.0. Heads are numbered within an epoch. Only the national list can start a new
 // epoch, for example after a key was stolen.
 //
-// Read validates a single head, Verified defines the order of the further checks, and Contradicts
+// Read validates a single head, Verified defines the order of the remaining checks, and Contradicts
 // detects every equivocation that two heads alone can prove. The package does not fetch or compare
 // the pinned data, and it reads no clock. docs/spec.md specifies the format.
 package head

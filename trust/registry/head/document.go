@@ -12,14 +12,14 @@ import (
 	"github.com/hutong-project/hutong/trust/probe"
 )
 
-var format = dsse.Format{Name: "head", PayloadType: PayloadType, MaxBytes: MaxBytes}
+var envelopeFormat = dsse.Format{Name: "head", PayloadType: PayloadType, MaxBytes: MaxBytes}
 
 // A Document is a parsed head: well-formed but not verified. It must not be modified and is safe
 // for concurrent use.
 type Document struct {
 	Head
-	Digest         trust.Digest     // SM3 of the payload as carried
-	Raw            []byte           // the envelope as carried
+	Digest         trust.Digest     // SM3 digest of the payload as received
+	Raw            []byte           // the envelope as received
 	HeartbeatTimes []HeartbeatTimes // Heartbeats, decoded
 
 	envelope dsse.Envelope
@@ -28,12 +28,12 @@ type Document struct {
 // Read parses and validates an enveloped head. It copies raw and does not verify signatures.
 // Refusals: TooLarge, UnsupportedVersion, Malformed, Contradiction.
 func Read(raw []byte) (*Document, error) {
-	h, envelope, err := dsse.Read(format, raw, ReadPayload)
+	h, envelope, err := dsse.Read(envelopeFormat, raw, ReadPayload)
 	if err != nil {
 		return nil, err
 	}
 
-	times, _ := h.readHeartbeats() // ReadPayload has checked them
+	times, _ := h.decodeHeartbeats() // ReadPayload has checked them
 	return &Document{
 		Head:           *h,
 		HeartbeatTimes: times,
@@ -43,7 +43,8 @@ func Read(raw []byte) (*Document, error) {
 	}, nil
 }
 
-// ReadPayload is Read for a bare payload. A cluster agrees on the payload before it times it.
+// ReadPayload is like Read, but for a payload without an envelope. A cluster agrees on the payload
+// before signing it.
 func ReadPayload(payload []byte) (*Head, error) {
 	if len(payload) > MaxBytes {
 		return nil, trust.Refuse(trust.TooLarge, "head: %d bytes, want at most %d", len(payload), MaxBytes)
@@ -51,11 +52,11 @@ func ReadPayload(payload []byte) (*Head, error) {
 
 	probe.Record(probe.StepParse, payload)
 	h := new(Head)
-	if err := strictjson.UnmarshalCore(format.Name, payload, FormatVersion, h); err != nil {
+	if err := strictjson.UnmarshalCore(envelopeFormat.Name, payload, FormatVersion, h); err != nil {
 		return nil, err
 	}
 
-	if err := h.check(); err != nil {
+	if err := h.validate(); err != nil {
 		return nil, fmt.Errorf("checking head %d of %s: %w", h.Sequence, h.Province, err)
 	}
 
@@ -64,7 +65,7 @@ func ReadPayload(payload []byte) (*Head, error) {
 
 // Payload returns the JSON to be signed, which is deterministic. It rejects the same heads as Read,
 // with the same codes.
-func (h *Head) Payload() ([]byte, error) { return dsse.MarshalPayload(format, h, ReadPayload) }
+func (h *Head) Payload() ([]byte, error) { return dsse.MarshalPayload(envelopeFormat, h, ReadPayload) }
 
 // Sign returns the head in an envelope signed by key.
 func (h *Head) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
@@ -78,10 +79,10 @@ func (h *Head) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 
 // SignPayload returns an agreed payload, unchanged and unparsed, in an envelope signed by key.
 func SignPayload(payload []byte, key *sm2sig.PrivateKey) ([]byte, error) {
-	return format.Sign(payload, key)
+	return envelopeFormat.Sign(payload, key)
 }
 
-func (h *Head) check() error {
+func (h *Head) validate() error {
 	switch {
 	case !h.Province.Valid():
 		return trust.BadField("province", "%.20q has no known form", h.Province)
@@ -95,7 +96,7 @@ func (h *Head) check() error {
 		return trust.BadField("nationalList", "sequence 0 names no list")
 	}
 
-	if _, err := h.readHeartbeats(); err != nil {
+	if _, err := h.decodeHeartbeats(); err != nil {
 		return err
 	}
 

@@ -25,7 +25,7 @@ func TestFormatPage(t *testing.T) {
 		t.Errorf("Digest = %s, which the page does not say", d.Digest)
 	}
 
-	if got := d.Compact(); !bytes.Equal(got, carried) {
+	if got := d.MarshalCompact(); !bytes.Equal(got, carried) {
 		t.Errorf("Compact() = %x, want the page's %x", got, carried)
 	}
 }

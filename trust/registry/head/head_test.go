@@ -284,15 +284,15 @@ func TestVerifyAgain(t *testing.T) {
 	}
 
 	policy := national.DefaultPolicy()
-	v = must(v.Follow(nil, e, start, policy))
-	_, err := v.Follow(changed(func(h *head.Head) { h.Sequence++ }), e, start, policy)
+	v = must(v.VerifyFollows(nil, e, start, policy))
+	_, err := v.VerifyFollows(changed(func(h *head.Head) { h.Sequence++ }), e, start, policy)
 	if codeOf(err) != trust.Rollback {
 		t.Errorf("Follow() of a later head = %v, want %q", err, trust.Rollback)
 	}
 
 	next := entry()
 	next.Epoch++
-	if _, err := v.Follow(nil, next, start, policy); codeOf(err) != trust.WrongEpoch {
+	if _, err := v.VerifyFollows(nil, next, start, policy); codeOf(err) != trust.WrongEpoch {
 		t.Errorf("Follow() in the next epoch = %v, want %q", err, trust.WrongEpoch)
 	}
 }

@@ -10,37 +10,39 @@ import (
 
 // HeartbeatTimes is what a cluster keeps of one authority's heartbeats.
 type HeartbeatTimes struct {
-	First  trust.Time // when the cluster accepted the first
-	Latest trust.Time // up to when the log has all changes of the authority; zero: no heartbeat counts
+	FirstAt  trust.Time // when the cluster accepted the first heartbeat
+	LatestAt trust.Time // the log has all of the authority's changes up to this time; zero if no heartbeat counts
 }
 
-// OverdueAt reports whether, at time at, there is no heartbeat or the latest is more than interval
-// seconds old.
-func (s HeartbeatTimes) OverdueAt(interval uint32, at trust.Time) bool {
-	return s.Latest.IsZero() || at-s.Latest > trust.Time(interval)
+// IsOverdueAt reports whether, at the time asOf, there is no heartbeat or the latest heartbeat is
+// more than intervalSeconds old.
+func (t HeartbeatTimes) IsOverdueAt(intervalSeconds uint32, asOf trust.Time) bool {
+	return t.LatestAt.IsZero() || asOf-t.LatestAt > trust.Time(intervalSeconds)
 }
 
-// EncodeHeartbeats returns Head.Heartbeats for a head of the given time. all has one element for
-// each heartbeat interval of the head's trust list. A time after issued becomes issued.
-func EncodeHeartbeats(issued trust.Time, all []HeartbeatTimes) (b []byte) {
-	for _, s := range all {
-		if s.Latest.IsZero() {
+// EncodeHeartbeats returns the value of Head.Heartbeats for a head issued at issuedAt. heartbeats
+// has one element for each heartbeat interval in the head's trust list. Later times are clamped to
+// issuedAt.
+func EncodeHeartbeats(issuedAt trust.Time, heartbeats []HeartbeatTimes) (b []byte) {
+	for _, times := range heartbeats {
+		if times.LatestAt.IsZero() {
 			b = append(b, 0)
 			continue
 		}
 
-		b = binary.AppendUvarint(b, uint64(max(0, issued-s.Latest))+1)
-		b = binary.AppendUvarint(b, uint64(max(0, issued-s.First)))
+		b = binary.AppendUvarint(b, uint64(max(0, issuedAt-times.LatestAt))+1)
+		b = binary.AppendUvarint(b, uint64(max(0, issuedAt-times.FirstAt)))
 	}
 
 	return b
 }
 
-// readHeartbeats reverses EncodeHeartbeats. It accepts no other encoding, and only times after 1970.
-func (h *Head) readHeartbeats() (all []HeartbeatTimes, err error) {
+// decodeHeartbeats reverses EncodeHeartbeats. It accepts no other encoding, and only times after
+// 1970.
+func (h *Head) decodeHeartbeats() (heartbeats []HeartbeatTimes, err error) {
 	rest := h.Heartbeats
 	ok := true
-	next := func() trust.Time {
+	readSeconds := func() trust.Time {
 		n, size := binary.Uvarint(rest)
 		if ok = ok && size > 0 && n <= uint64(h.Issued); !ok {
 			return 0
@@ -50,17 +52,17 @@ func (h *Head) readHeartbeats() (all []HeartbeatTimes, err error) {
 		return trust.Time(n)
 	}
 
-	for ok && len(rest) > 0 && len(all) < list.MaxHeartbeatIntervals {
-		var s HeartbeatTimes
-		if age := next(); age > 0 {
-			s = HeartbeatTimes{Latest: h.Issued - age + 1, First: h.Issued - next()}
-			ok = ok && s.First > 0
+	for ok && len(rest) > 0 && len(heartbeats) < list.MaxHeartbeatIntervals {
+		var times HeartbeatTimes
+		if age := readSeconds(); age > 0 {
+			times = HeartbeatTimes{LatestAt: h.Issued - age + 1, FirstAt: h.Issued - readSeconds()}
+			ok = ok && times.FirstAt > 0
 		}
 
-		all = append(all, s)
+		heartbeats = append(heartbeats, times)
 	}
 
-	if !ok || !bytes.Equal(EncodeHeartbeats(h.Issued, all), h.Heartbeats) {
+	if !ok || !bytes.Equal(EncodeHeartbeats(h.Issued, heartbeats), h.Heartbeats) {
 		return nil, trust.BadField(
 			"heartbeats",
 			"want the times of at most %d authorities, after 1970 and in the shortest encoding",
@@ -68,5 +70,5 @@ func (h *Head) readHeartbeats() (all []HeartbeatTimes, err error) {
 		)
 	}
 
-	return all, nil
+	return heartbeats, nil
 }

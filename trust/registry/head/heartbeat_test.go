@@ -13,9 +13,9 @@ import (
 func TestHeartbeatsRoundTrip(t *testing.T) {
 	h := first()
 	few := []head.HeartbeatTimes{
-		{First: h.Issued - 86400, Latest: h.Issued - 20},
+		{FirstAt: h.Issued - 86400, LatestAt: h.Issued - 20},
 		{},
-		{First: h.Issued, Latest: h.Issued},
+		{FirstAt: h.Issued, LatestAt: h.Issued},
 	}
 	got := head.EncodeHeartbeats(h.Issued, few)
 	want := []byte{0x15, 0x80, 0xa3, 0x05, 0, 1, 0}
@@ -25,11 +25,11 @@ func TestHeartbeatsRoundTrip(t *testing.T) {
 
 	for _, times := range [][]head.HeartbeatTimes{
 		few,
-		slices.Repeat([]head.HeartbeatTimes{{First: 1, Latest: 1}}, list.MaxHeartbeatIntervals),
+		slices.Repeat([]head.HeartbeatTimes{{FirstAt: 1, LatestAt: 1}}, list.MaxHeartbeatIntervals),
 	} {
 		h.Heartbeats = head.EncodeHeartbeats(h.Issued, times)
 		d := must(head.Read(must(h.Sign(keys()[0]))))
-		carried := d.Compact()
+		carried := d.MarshalCompact()
 		again := must(head.ReadCompact(carried))
 		if !slices.Equal(again.HeartbeatTimes, times) || len(carried) > 300+len(h.Heartbeats) {
 			t.Errorf("%d times in a compact head of %d bytes come back as %d",
@@ -67,7 +67,7 @@ func FuzzHeartbeats(f *testing.F) {
 		}
 
 		for _, s := range must(head.Read(raw)).HeartbeatTimes {
-			if s != (head.HeartbeatTimes{}) && (min(s.First, s.Latest) <= 0 || max(s.First, s.Latest) > h.Issued) {
+			if s != (head.HeartbeatTimes{}) && (min(s.FirstAt, s.LatestAt) <= 0 || max(s.FirstAt, s.LatestAt) > h.Issued) {
 				t.Errorf("a head of %s has the heartbeats %+v", h.Issued, s)
 			}
 		}

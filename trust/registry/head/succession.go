@@ -8,14 +8,14 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// RisePerSecond is the number of heads that a province may sign per second.
-const RisePerSecond = 10
+// MaxHeadsPerSecond is the number of heads that a province may sign per second.
+const MaxHeadsPerSecond = 10
 
 // CheckFollows checks that d may be accepted as the province's newest head at time now. prev is the
 // head that was accepted last, or nil. The caller must have verified the signature. d may equal prev.
 //
-// A signature does not show that a head is current: any peer can replay an old one, and a thief of
-// the head key can sign any. The checks are those of a TUF client:
+// A signature does not show that a head is current: any peer can replay an old one, and an attacker
+// who has the head key can sign any head. The checks are those of a TUF client:
 //
 //   - d must be in the epoch that the national list names, and not dated in the future, or it would
 //     stay fresh for too long.
@@ -25,11 +25,11 @@ const RisePerSecond = 10
 //     That holds even if prev has expired.
 //   - The first head of an epoch has no predecessor, so its log is compared with the state at which
 //     the national list starts the epoch.
-//   - The sequence may rise only in step with time (see checkRise). For the first head of an epoch,
-//     that time counts from when the province joined the federation.
+//   - The sequence may rise only in step with time (see checkSequenceRate). For the first head of
+//     an epoch, that time counts from when the province joined the federation.
 //
-// It does not check that a larger log extends the one of prev. That needs the new leaves, from
-// which the caller recomputes the root.
+// CheckFollows does not check that a larger log extends the log of prev. That requires the new
+// leaves, from which the caller recomputes the root.
 //
 // Refusals: ForeignProvince, WrongEpoch, FromFuture, Rollback (a number or time below prev's, or a
 // log below the epoch's start), Equivocation (see Contradicts), FastForward, RootMismatch (wrong
@@ -65,26 +65,26 @@ func (d *Document) CheckFollows(
 	}
 
 	if prev != nil && prev.Epoch == d.Epoch {
-		return d.checkAbove(prev)
+		return d.checkFollowsInEpoch(prev)
 	}
 
 	if err := d.checkLogState(entry.LogState); err != nil {
 		return err
 	}
 
-	return d.checkRise(0, entry.Joined())
+	return d.checkSequenceRate(0, entry.Joined())
 }
 
-// checkAbove compares d with a head of the same epoch. It looks for a contradiction first: an older
-// head that agrees with prev is only late, but one that contradicts prev proves equivocation, and
-// must not be dismissed as a rollback.
-func (d *Document) checkAbove(prev *Document) error {
+// checkFollowsInEpoch compares d with a head of the same epoch. It looks for a contradiction first:
+// an older head that agrees with prev is only late, but one that contradicts prev proves
+// equivocation, and must not be dismissed as a rollback.
+func (d *Document) checkFollowsInEpoch(prev *Document) error {
 	if d.Digest == prev.Digest {
 		return nil
 	}
 
-	if why, yes := Contradicts(prev, d); yes {
-		return trust.Refuse(trust.Equivocation, "%s: %s", d.Province, why)
+	if reason, ok := Contradicts(prev, d); ok {
+		return trust.Refuse(trust.Equivocation, "%s: %s", d.Province, reason)
 	}
 
 	switch {
@@ -98,18 +98,19 @@ func (d *Document) checkAbove(prev *Document) error {
 			d.Sequence, d.Province, d.NationalList.Sequence, prev.NationalList.Sequence)
 	}
 
-	return d.checkRise(prev.Sequence, prev.Issued)
+	return d.checkSequenceRate(prev.Sequence, prev.Issued)
 }
 
-// checkRise prevents TUF's fast-forward attack. A thief of the head key could sign the largest
-// sequence number, after which every honest head would be a rollback. The sequence may therefore
-// rise above previous by only RisePerSecond for each second after since. Signed times have no
-// fractions and two honest heads may share a second, so a started second counts as a whole one.
-func (d *Document) checkRise(previous uint64, since trust.Time) error {
-	seconds := uint64(max(0, d.Issued-since)) + 1
-	if rise := d.Sequence - previous; rise > RisePerSecond*seconds {
+// checkSequenceRate prevents TUF's fast-forward attack. An attacker who has the head key could sign
+// the largest sequence number, after which every honest head would be a rollback. The sequence may
+// therefore exceed prevSequence by at most MaxHeadsPerSecond for each second after startTime.
+// Signed times have no fractions and two honest heads may share a second, so a partial second
+// counts as a whole one.
+func (d *Document) checkSequenceRate(prevSequence uint64, startTime trust.Time) error {
+	seconds := uint64(max(0, d.Issued-startTime)) + 1
+	if increase := d.Sequence - prevSequence; increase > MaxHeadsPerSecond*seconds {
 		return trust.Refuse(trust.FastForward, "head %d of %s is %d above %d, want at most %d in %d s",
-			d.Sequence, d.Province, rise, previous, RisePerSecond*seconds, seconds)
+			d.Sequence, d.Province, increase, prevSequence, MaxHeadsPerSecond*seconds, seconds)
 	}
 
 	return nil
@@ -131,8 +132,8 @@ func (d *Document) checkLogState(start *national.LogState) error {
 	return nil
 }
 
-// Compromise returns the entry of the national list that makes d the last head that counts.
-func (d *Document) Compromise() national.Compromise {
+// CompromiseEntry returns the entry of the national list that makes d the last head that counts.
+func (d *Document) CompromiseEntry() national.Compromise {
 	return national.Compromise{
 		Head:      national.HeadRef{Epoch: d.Epoch, Sequence: d.Sequence, Digest: d.Digest},
 		TrustList: d.TrustList.Digest,
@@ -142,24 +143,24 @@ func (d *Document) Compromise() national.Compromise {
 
 // checkLastHead applies the limit that the national list sets on a province's heads. A withdrawn
 // province still has its keys, and could go on signing, so its heads end with the one that the list
-// names. After a theft of its keys, only the pinned head is accepted. Even a lower number could be
-// the thief's.
+// names. After a theft of its keys, only the pinned head is accepted. Even a head with a lower
+// number could come from the attacker.
 func (d *Document) checkLastHead(entry *national.Province) error {
-	last := entry.LastHead
-	switch c := entry.Compromised; {
-	case entry.InCompromisedEpoch() && d.Compromise() != *c:
+	lastHead := entry.LastHead
+	switch compromise := entry.Compromised; {
+	case entry.InCompromisedEpoch() && d.CompromiseEntry() != *compromise:
 		return trust.Refuse(trust.WrongSuccession, "head %d of %s, which is compromised: only head %d (%s) counts",
-			d.Sequence, d.Province, c.Head.Sequence, c.Head.Digest.Short())
+			d.Sequence, d.Province, compromise.Head.Sequence, compromise.Head.Digest.Short())
 	case entry.InCompromisedEpoch():
 		return nil
-	case last == nil || d.Sequence < last.Sequence:
+	case lastHead == nil || d.Sequence < lastHead.Sequence:
 		return nil
-	case d.Sequence > last.Sequence:
+	case d.Sequence > lastHead.Sequence:
 		return trust.Refuse(trust.WrongSuccession, "head %d of %s, which is withdrawn: its last is %d",
-			d.Sequence, d.Province, last.Sequence)
-	case d.Digest != last.Digest:
+			d.Sequence, d.Province, lastHead.Sequence)
+	case d.Digest != lastHead.Digest:
 		return trust.Refuse(trust.DigestMismatch, "last head %d of %s has digest %s, want %s",
-			d.Sequence, d.Province, d.Digest, last.Digest)
+			d.Sequence, d.Province, d.Digest, lastHead.Digest)
 	}
 
 	return nil
@@ -173,7 +174,7 @@ func (d *Document) checkLastHead(entry *national.Province) error {
 //
 // Two logs of different sizes may also have forked, but the heads alone do not show that; see
 // package evidence. The order of a and b does not matter. The caller verifies the signatures.
-func Contradicts(a, b *Document) (why string, yes bool) {
+func Contradicts(a, b *Document) (reason string, ok bool) {
 	if a.Province != b.Province || a.Epoch != b.Epoch || a.Digest == b.Digest {
 		return "", false
 	}

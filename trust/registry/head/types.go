@@ -11,8 +11,8 @@ const PayloadType = "application/vnd.hutong.head+json"
 // FormatVersion is the only payload version that this package reads and writes.
 const FormatVersion = 1
 
-// MaxBytes bounds an enveloped head as carried. The issuer heartbeats of list.MaxHeartbeatIntervals
-// authorities need up to 36 KiB.
+// MaxBytes is the maximum size of a head in its envelope. The issuer heartbeats of
+// list.MaxHeartbeatIntervals authorities need up to 36 KiB.
 const MaxBytes = 48 << 10
 
 // A Head pins a province's trust list and status log and proves that the province is alive.

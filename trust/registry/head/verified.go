@@ -13,19 +13,19 @@ import (
 
 // A Verified is a head whose signature this process has verified. It is immutable.
 //
-// The checks of a head run in this order: Read, Document.Verify, Verified.Follow. A head passes
-// several layers between the network and the Raft log, and the national list or the previous head
-// may change on the way, so each layer must check it against the state that it sees. A Verified
-// remembers the inputs of the checks that have passed, and a later layer repeats a check only if
-// those have changed.
+// The checks of a head run in this order: Read, Document.Verify, Verified.VerifyFollows. A head
+// passes several layers between the network and the Raft log, and the national list or the previous
+// head may change on the way, so each layer must check it against the state that it sees. A
+// Verified remembers the inputs of the checks that have passed, and a later layer repeats a check
+// only if those have changed.
 //
-// Only Document.Verify creates one, and it has no serialized form, so no other node can claim that
-// a check was done.
+// Only Document.Verify creates a Verified, and it has no serialized form, so no other node can
+// claim that a check was done.
 type Verified struct {
 	doc    *Document
 	signer trust.KeyID
 
-	// The inputs with which Follow succeeded. entry is nil before that.
+	// The inputs with which VerifyFollows succeeded. entry is nil before that.
 	prev  *Document
 	entry *national.Province
 }
@@ -34,25 +34,25 @@ type Verified struct {
 func (v *Verified) Document() *Document { return v.doc }
 
 // Verify checks that one of the head keys in entry signed d. It ignores the epoch, so it also works
-// for heads kept as evidence. earlier is a previous result or nil. If it belongs to d and its key
-// is still listed, the signature is not verified again.
+// for heads kept as evidence. prevResult is the result of an earlier call, or nil. If it belongs to
+// d and its key is still listed, the signature is not verified again.
 //
 // Refusals: ForeignProvince, UnknownKey (no signature names a listed key), BadSignature.
-func (d *Document) Verify(entry *national.Province, earlier *Verified) (*Verified, error) {
+func (d *Document) Verify(entry *national.Province, prevResult *Verified) (*Verified, error) {
 	if d.Province != entry.Code {
 		return nil, trust.Refuse(trust.ForeignProvince, "head of %s, want of %s", d.Province, entry.Code)
 	}
 
-	if earlier != nil &&
-		earlier.doc == d &&
-		slices.ContainsFunc(entry.HeadKeys, func(k national.Key) bool { return k.Key.ID() == earlier.signer }) {
-		return earlier, nil
+	if prevResult != nil &&
+		prevResult.doc == d &&
+		slices.ContainsFunc(entry.HeadKeys, func(k national.Key) bool { return k.Key.ID() == prevResult.signer }) {
+		return prevResult, nil
 	}
 
 	probe.Record(probe.StepSignature, d.envelope.Payload)
 	signers, err := d.envelope.Verify(PayloadType, national.PublicKeys(entry.HeadKeys), 1)
 	if errors.As(err, new(*dsse.ThresholdError)) {
-		return nil, d.whyUnsigned(entry)
+		return nil, d.signatureRefusal(entry)
 	}
 
 	if err != nil {
@@ -68,9 +68,10 @@ func (d *Document) CheckSigned(entry *national.Province) error {
 	return err
 }
 
-// Follow runs Document.CheckFollows, unless v has already passed it with the same prev and entry.
-// policy must come from the same national list as entry. On failure Follow returns v with the refusal.
-func (v *Verified) Follow(
+// VerifyFollows runs Document.CheckFollows, unless v has already passed it with the same prev and
+// entry. policy must come from the same national list as entry. On failure VerifyFollows returns v
+// with the refusal.
+func (v *Verified) VerifyFollows(
 	prev *Document,
 	entry *national.Province,
 	now trust.Time,
@@ -87,7 +88,7 @@ func (v *Verified) Follow(
 	return &Verified{doc: v.doc, signer: v.signer, prev: prev, entry: entry}, nil
 }
 
-func (d *Document) whyUnsigned(entry *national.Province) error {
+func (d *Document) signatureRefusal(entry *national.Province) error {
 	for _, s := range d.envelope.Signatures {
 		for _, k := range entry.HeadKeys {
 			if s.KeyID == k.Key.ID().String() {

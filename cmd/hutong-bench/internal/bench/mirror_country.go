@@ -149,7 +149,7 @@ func (c *country) signHead(i int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	c.base.Provinces[i].Head = c.others[i].NextHead(now(), nil).Compact()
+	c.base.Provinces[i].Head = c.others[i].NextHead(now(), nil).MarshalCompact()
 	c.base.Number = c.base.Number + 1
 	c.base.WrittenAt = now()
 	change := c.base

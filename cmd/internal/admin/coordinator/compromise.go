@@ -45,7 +45,7 @@ func (m Emergency) applyTo(e national.Province, now trust.Time) national.Provinc
 
 	if m.LastHead != nil {
 		// the thief may have the old key files too
-		e.Compromised = new(m.LastHead.Compromise())
+		e.Compromised = new(m.LastHead.CompromiseEntry())
 		e.RetiredHeadKeys = nil
 	}
 
