@@ -256,9 +256,9 @@ func collectProvince(emit emitFunc, n *national.Document, p *registry.Province, 
 
 	if p.List != nil {
 		emit("list_number", float64(p.List.Number), code)
-		emit("anchors", float64(p.List.Counting), code)
+		emit("anchors", float64(p.List.AcceptedCount), code)
 		if p.IsLocal { // only its own operator can mend a list
-			emit("anchors_refused", float64(len(p.List.NeedCorrection(n, trust.TimeOf(now)))), code)
+			emit("anchors_refused", float64(len(p.List.AnchorsToCorrect(n, trust.TimeOf(now)))), code)
 		}
 	}
 

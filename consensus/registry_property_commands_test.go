@@ -248,7 +248,7 @@ func (d *driver) appendBatches(t *rapid.T) {
 		}
 
 		switch {
-		case s.Province != own || listed(&q.List.Evaluated().List, s, next) == nil:
+		case s.Province != own || listed(&q.List.LoadAll().List, s, next) == nil:
 			want = refused
 		case s.Number != f.last[s.Authority]+1:
 			want = wrongNumber

@@ -288,7 +288,7 @@ func (d *driver) unsettle(t *rapid.T) {
 	h.Sequence += rapid.Uint64Range(1, 3).Draw(t, "ahead")
 	leaves := append([][]byte(nil), d.now_.leaves[own][:published.Size]...)
 	at := max(d.tick(t, 2), h.Issued)
-	f := consensustest.Must(fold(d.known, &q.List.Evaluated().List, leaves))
+	f := consensustest.Must(fold(d.known, &q.List.LoadAll().List, leaves))
 	leaves = append(
 		leaves,
 		statuslog.Leaf{Position: q.Log.NextPosition, Recorded: at, Signed: d.someBatch(t, p, f.last)}.Marshal(),
@@ -298,7 +298,7 @@ func (d *driver) unsettle(t *rapid.T) {
 	lost := consensustest.Must(head.Read(consensustest.Must(h.Sign(p.HeadKey()))))
 	d.lost = lost
 	d.lostLeaves = leaves
-	d.lostList = q.List.Raw()
+	d.lostList = q.List.ReadRaw()
 	d.propose(&state.StartRecovery{Now: d.tick(t, 0), Basis: d.basis(own), Head: lost.Raw}, applied)
 	if d.view().Recovery == nil {
 		t.Fatalf("head %d of the own province was shown, which the cluster lacks, and it is settled", lost.Sequence)

@@ -246,7 +246,7 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 
 	var l *list.List
 	if p.List != nil {
-		l = &p.List.Evaluated().List
+		l = &p.List.LoadAll().List
 	}
 
 	f, err := fold(known, l, leaves)

@@ -89,7 +89,7 @@ func (o *others) hold(t *testing.T, m *node) {
 
 	p := m.View().Provinces[consensustest.Own]
 	o.own = p
-	o.list = p.List.Raw()
+	o.list = p.List.ReadRaw()
 	var err error
 	if o.leaves, err = m.Leaves(consensustest.Own, 0, p.Head.Log.Size, 1<<30); err != nil {
 		t.Fatal(err)

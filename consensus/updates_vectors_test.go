@@ -200,14 +200,14 @@ func (r *vectorReader) status(tx *state.ReadTx, q *vector.Status, validAt trust.
 
 func (r *vectorReader) anchor(p *registry.Province, id string) vectorAnswer {
 	if p.HasUsableList() {
-		e := p.List.Evaluated()
-		if slices.ContainsFunc(e.Anchors, func(a *list.Anchored) bool { return a.ID == id }) {
+		e := p.List.LoadAll()
+		if slices.ContainsFunc(e.Anchors, func(a *list.AcceptedAnchor) bool { return a.ID == id }) {
 			return vectorAnswer{Result: vector.Counts}
 		}
 
-		if i := slices.IndexFunc(e.Refused, func(a list.RefusedAnchor) bool { return a.Entry.ID == id }); i >= 0 {
-			r.t.Log(e.Refused[i].Detail)
-			return vectorAnswer{Result: vector.Rejected, Reason: string(e.Refused[i].Code)}
+		if i := slices.IndexFunc(e.RefusedAnchors, func(a list.RefusedAnchor) bool { return a.Entry.ID == id }); i >= 0 {
+			r.t.Log(e.RefusedAnchors[i].Detail)
+			return vectorAnswer{Result: vector.Rejected, Reason: string(e.RefusedAnchors[i].Code)}
 		}
 	}
 

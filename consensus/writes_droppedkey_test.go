@@ -34,7 +34,7 @@ func TestDroppedSubjectKeyIsMissing(t *testing.T) {
 			}
 
 			held := c.leader().View().Provinces[foreign]
-			if _, missing := held.Subjects(nil, "x"); missing > len(held.List.SubjectKeys()) != step.dropped {
+			if _, missing := held.Subjects(nil, "x"); missing > len(held.List.SubjectKeyDigests()) != step.dropped {
 				t.Errorf("list %d: %d keys are missing, want the dropped one among them: %t",
 					l.Number, missing, step.dropped)
 			}

@@ -28,8 +28,8 @@ func TestLeaderEvaluatesLists(t *testing.T) {
 		for _, m := range c.nodes {
 			c.eventually("the list", func() bool { return m.View().Provinces[own].List.Digest == next.Digest })
 			held := m.View().Provinces[own].List
-			refused := held.Evaluated().Refused
-			if held.Refused != 1 || len(refused) != 1 || refused[0].Code != trust.OverClaim {
+			refused := held.LoadAll().RefusedAnchors
+			if held.RefusedCount != 1 || len(refused) != 1 || refused[0].Code != trust.OverClaim {
 				t.Errorf("%s refuses %v, want the anchor that claims too much", m.id, refused)
 			}
 		}
@@ -80,12 +80,12 @@ func TestNationalListBringsFindings(t *testing.T) {
 
 		for _, m := range c.nodes {
 			held := m.View().Provinces[own].List
-			if held.Counting != 0 ||
-				held.Refused != before.Counting ||
-				len(held.Evaluated().Anchors) != 0 ||
-				held.Damage() != nil {
+			if held.AcceptedCount != 0 ||
+				held.RefusedCount != before.AcceptedCount ||
+				len(held.LoadAll().Anchors) != 0 ||
+				held.CorruptionErr() != nil {
 				t.Errorf("on %s %d anchors count, want none: the province may not grant their types any more",
-					m.id, held.Counting)
+					m.id, held.AcceptedCount)
 			}
 		}
 	})

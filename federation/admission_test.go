@@ -47,7 +47,7 @@ func TestAdmission(t *testing.T) {
 			{ID: ids[zj].String(), Addrs: []string{"/ip4/10.3.3.3/tcp/1"}},
 		},
 	}).Sign(key(string(zj) + " list")))))
-	reg.change(zj, func(p *registry.Province) { p.List = (&list.Evaluated{Document: doc}).Indexed() })
+	reg.change(zj, func(p *registry.Province) { p.List = (&list.Evaluated{Document: doc}).ToIndexed() })
 	a := admission.Derive(reg.View(), sh, ids[sh])
 	for _, test := range []struct {
 		what string

@@ -61,7 +61,7 @@ func (r *fakeRegistry) acceptAll(p *registry.Province, from *fakeRegistry) {
 	r.leaves[p.Code] = from.leaves[p.Code]
 	r.nodes = from.nodes // shared, together with its lock
 	r.nodesMu = from.nodesMu
-	r.lists[p.List.Digest] = p.List.Raw()
+	r.lists[p.List.Digest] = p.List.ReadRaw()
 	r.change(p.Code, func(q *registry.Province) {
 		q.Head = p.Head
 		q.List = p.List
@@ -274,7 +274,7 @@ func TestStagedLeavesOfAnotherLogAreDropped(t *testing.T) {
 		later(time.Second)
 		head := a.truth.View().Provinces[sh].Head
 		list := a.truth.View().Provinces[sh].List
-		other := registry.Update{Province: sh, Head: head.Raw, List: list.Raw(), Leaves: manyLeaves(100, 50)}
+		other := registry.Update{Province: sh, Head: head.Raw, List: list.ReadRaw(), Leaves: manyLeaves(100, 50)}
 		if err := a.late.reg.StageLeaves(t.Context(), other); err != nil {
 			t.Fatal(err)
 		}

@@ -100,7 +100,7 @@ func (r *fakeRegistry) setView(
 
 		p.Entry = entry
 		p.IsLocal = entry.Code == r.own
-		p.ListKeysRevoked = p.List != nil && p.List.Evaluated().CheckKeys(entry) != nil
+		p.ListKeysRevoked = p.List != nil && p.List.LoadAll().CheckKeys(entry) != nil
 		next[entry.Code] = p
 		if r.trees[entry.Code] == nil {
 			r.trees[entry.Code] = statuslog.NewTree()
@@ -306,7 +306,7 @@ func (r *fakeRegistry) AcceptUpdate(ctx context.Context, u registry.Update) erro
 			return err
 		}
 
-		evaluated = list.Evaluate(read, held.Entry, r.view.National.Roots).Indexed()
+		evaluated = list.Evaluate(read, held.Entry, r.view.National.Roots).ToIndexed()
 	}
 
 	if evaluated == nil || evaluated.Digest != doc.TrustList.Digest {
@@ -331,7 +331,7 @@ func (r *fakeRegistry) AcceptUpdate(ctx context.Context, u registry.Update) erro
 	r.trees[u.Province] = tree
 	r.leaves[u.Province] = append(r.leaves[u.Province], run...)
 	delete(r.staged, u.Province)
-	r.lists[evaluated.Digest] = evaluated.Raw()
+	r.lists[evaluated.Digest] = evaluated.ReadRaw()
 	r.accepted = append(r.accepted, doc.Sequence)
 	r.change(u.Province, func(p *registry.Province) {
 		p.Head = doc
@@ -518,7 +518,7 @@ func (r *fakeRegistry) setList(edit func(*list.List)) {
 	held := r.view.Provinces[r.own]
 	l := list.List{Version: 1, Province: r.own, Epoch: held.Entry.Epoch, Number: 1}
 	if held.List != nil {
-		l = held.List.Evaluated().List
+		l = held.List.LoadAll().List
 		l.Number = l.Number + 1
 		l.Previous = held.List.Digest
 	}
@@ -528,7 +528,7 @@ func (r *fakeRegistry) setList(edit func(*list.List)) {
 	edit(&l)
 	doc := must(list.Read(must(l.Sign(key(string(r.own) + " list")))))
 	r.lists[doc.Digest] = doc.Raw
-	evaluated := list.Evaluate(doc, held.Entry, r.view.National.Roots).Indexed()
+	evaluated := list.Evaluate(doc, held.Entry, r.view.National.Roots).ToIndexed()
 	r.change(r.own, func(p *registry.Province) { p.List = evaluated })
 }
 

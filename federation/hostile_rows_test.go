@@ -116,7 +116,7 @@ func signatureRows() []hostileRow {
 		row("a trust list of another province under a new head [arbitrary content]", func(x *hostile) {
 			theirs := x.w.at[zj].reg.View().Provinces[zj].List
 			x.push(wire.Push{
-				List: theirs.Raw(),
+				List: theirs.ReadRaw(),
 				Head: x.forged(func(h *head.Head) {
 					h.TrustList = head.ListRef{Number: x.held.TrustList.Number + 1, Digest: theirs.Digest}
 				}),
@@ -125,7 +125,7 @@ func signatureRows() []hostileRow {
 		row("another trust list than the head pins [snapshot_hash_mismatch]", func(x *hostile) {
 			held := x.c.reg.View().Provinces[gd].List
 			x.push(wire.Push{
-				List: held.Raw(),
+				List: held.ReadRaw(),
 				Head: x.forged(func(h *head.Head) {
 					h.TrustList = head.ListRef{Number: x.held.TrustList.Number + 1, Digest: trust.Digest{5}}
 				}),
@@ -141,7 +141,7 @@ func (x *hostile) next2() *head.Head {
 
 // forgedList sends a head that pins a trust list which sign made, together with it.
 func (x *hostile) forgedList(sign func(*list.List) []byte) {
-	l := x.c.reg.View().Provinces[gd].List.Evaluated().List
+	l := x.c.reg.View().Provinces[gd].List.LoadAll().List
 	l.Number = l.Number + 1
 	l.Previous = x.c.reg.View().Provinces[gd].List.Digest
 	raw := sign(&l)
@@ -186,7 +186,7 @@ func shapeRows() []hostileRow {
 			})
 		})(refusedWith(trust.Malformed)),
 		row("a trust list in place of a head [incorrect_metadata_type]", func(x *hostile) {
-			x.pushHead(x.c.reg.View().Provinces[gd].List.Raw())
+			x.pushHead(x.c.reg.View().Provinces[gd].List.ReadRaw())
 		})(refusedWith(trust.Malformed)),
 		row("no head at all [timestamp_404]", func(x *hostile) {
 			x.pushHead([]byte("{}"))

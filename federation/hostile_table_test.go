@@ -139,7 +139,7 @@ func runHostileRow(t *testing.T, row hostileRow) {
 		first := registry.Update{
 			Province: gd,
 			Head:     x.held.Raw,
-			List:     x.c.reg.View().Provinces[gd].List.Raw(),
+			List:     x.c.reg.View().Provinces[gd].List.ReadRaw(),
 			Leaves:   must(x.c.reg.Leaves(gd, 0, 2, 1<<20)),
 		}
 		for _, code := range []trust.Province{sh, zj} {

@@ -195,7 +195,7 @@ func TestSuspendedProvinceIsDisconnected(t *testing.T) {
 // asked.
 func TestLyingSource(t *testing.T) {
 	other := func(r *fakeRegistry) []byte {
-		l := r.View().Provinces[sh].List.Evaluated().List
+		l := r.View().Provinces[sh].List.LoadAll().List
 		l.Number = l.Number + 1
 		l.Previous = trust.Digest{1}
 		return must(l.Sign(key(string(sh) + " list")))
@@ -246,7 +246,7 @@ func TestLyingSource(t *testing.T) {
 			})
 		},
 		"list without signatures": func(liar *cluster, truth *fakeRegistry) {
-			l := truth.View().Provinces[sh].List.Evaluated().List
+			l := truth.View().Provinces[sh].List.LoadAll().List
 			bare := must(l.Sign())
 			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message {
 				return &wire.ListResponse{List: bare}

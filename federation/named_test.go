@@ -23,7 +23,7 @@ func (w *world) names(at, c trust.Province, ids ...peer.ID) {
 	}
 
 	doc := must(list.Read(must(l.Sign(key(string(c) + " list")))))
-	w.at[at].reg.change(c, func(p *registry.Province) { p.List = (&list.Evaluated{Document: doc}).Indexed() })
+	w.at[at].reg.change(c, func(p *registry.Province) { p.List = (&list.Evaluated{Document: doc}).ToIndexed() })
 }
 
 func idOf(name string) peer.ID { return must(peer.IDFromPublicKey(identityOf(name).GetPublic())) }
@@ -69,8 +69,8 @@ func TestListWithRevokedKeysAdmitsNobody(t *testing.T) {
 
 	for _, code := range w.order {
 		w.at[sh].reg.change(code, func(p *registry.Province) {
-			raw := must(p.List.Evaluated().List.Sign(key("a key that is listed no longer")))
-			p.List = (&list.Evaluated{Document: must(list.Read(raw))}).Indexed()
+			raw := must(p.List.LoadAll().List.Sign(key("a key that is listed no longer")))
+			p.List = (&list.Evaluated{Document: must(list.Read(raw))}).ToIndexed()
 		})
 	}
 

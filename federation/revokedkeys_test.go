@@ -49,7 +49,7 @@ func TestCompleteCopyIsFetched(t *testing.T) {
 			if exists {
 				held := home.View().Provinces[sh].List
 				home.mu.Lock()
-				home.lists[held.Digest] = must(held.Evaluated().List.Sign(key(old), key(next)))
+				home.lists[held.Digest] = must(held.LoadAll().List.Sign(key(old), key(next)))
 				home.mu.Unlock()
 			}
 

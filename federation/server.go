@@ -76,7 +76,7 @@ func (s *server) evidence(_ context.Context, from transport.Caller, q *wire.Evid
 // encrypted and the peer is admitted.
 func (s *server) subjectKey(_ context.Context, _ transport.Caller, q *wire.SubjectKeyRequest) (wire.Message, error) {
 	p := s.registry.View().Provinces[q.Province]
-	if s.keys != nil && p != nil && p.List != nil && slices.Contains(p.List.SubjectKeys(), q.Digest) {
+	if s.keys != nil && p != nil && p.List != nil && slices.Contains(p.List.SubjectKeyDigests(), q.Digest) {
 		if key := s.keys.SubjectKey(q.Digest); key != nil {
 			return &wire.SubjectKeyResponse{Key: key.Bytes()}, nil
 		}

@@ -316,7 +316,7 @@ func TestEquivocationIsPassedOn(t *testing.T) {
 		h.NationalList.Digest = trust.Digest{1}
 		two := issueHead(h, sh)
 		for at, raw := range map[trust.Province][]byte{zj: one.Head.Raw, gd: two} {
-			update := registry.Update{Province: sh, Head: raw, List: one.List.Raw(), Leaves: [][]byte{leaf(0, 10)}}
+			update := registry.Update{Province: sh, Head: raw, List: one.List.ReadRaw(), Leaves: [][]byte{leaf(0, 10)}}
 			if err := w.at[at].reg.AcceptUpdate(t.Context(), update); err != nil {
 				t.Fatal(err)
 			}

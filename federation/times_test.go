@@ -28,7 +28,7 @@ func (w *world) know(at, of trust.Province) {
 	update := registry.Update{
 		Province: of,
 		Head:     held.Head.Raw,
-		List:     held.List.Raw(),
+		List:     held.List.ReadRaw(),
 		Leaves:   must(truth.Leaves(of, 0, held.Log.Size, 64<<20)),
 	}
 	if err := w.at[at].reg.AcceptUpdate(w.t.Context(), update); err != nil {

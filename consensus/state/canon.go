@@ -66,7 +66,7 @@ func (c canon) anchors(l *storedList) canon {
 
 	f := &l.Findings
 	c = c.flag(true).number(f.Version).digest(f.InputDigest).flag(f.ListKeysRevoked)
-	return c.number(f.Counting).number(f.Refused).digest(sha256.Sum256(f.Outcomes))
+	return c.number(f.AcceptedCount).number(f.RefusedCount).digest(sha256.Sum256(f.Outcomes))
 }
 
 // sumOfBatch returns the digest of a parsed batch that follows the digest before. It hashes in

@@ -21,7 +21,7 @@ type Facts struct {
 
 // NewFacts evaluates d under a national list. It costs about one signature check per anchor.
 func NewFacts(d *list.Document, entry *national.Province, roots []*certs.Certificate) *Facts {
-	return FactsOf(d, list.Find(d, entry, roots))
+	return FactsOf(d, list.ComputeFindings(d, entry, roots))
 }
 
 // FactsOf returns the facts about a list whose findings are known.
@@ -49,7 +49,7 @@ type storedList struct {
 }
 
 func newStoredList(compressed []byte, f *Facts, roots []*certs.Certificate) *storedList {
-	source := list.Source{Read: func() ([]byte, error) { return DecompressList(compressed) }, Keep: newBlocks}
+	source := list.Source{Read: func() ([]byte, error) { return DecompressList(compressed) }, StorePayload: newBlocks}
 	return &storedList{list.NewIndexed(source, &f.Summary, &f.Findings, roots), f, compressed}
 }
 
@@ -95,7 +95,7 @@ func CheckFacts(stored, again *Facts) error {
 		return fmt.Errorf("it was evaluated under another national list")
 	}
 
-	return stored.Findings.Check(&again.Findings)
+	return stored.Findings.CheckEqual(&again.Findings)
 }
 
 // LastComplete returns the envelope of a province's last list that omitted nothing. It applies only

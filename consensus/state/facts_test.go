@@ -62,16 +62,16 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 		New:   &NewList{Facts: *facts},
 	}
 	held := apply(publish, Applied).Provinces[own].List
-	if held.Digest != doc.Digest || held.Counting != facts.Findings.Counting || held.Counting == 0 {
+	if held.Digest != doc.Digest || held.AcceptedCount != facts.Findings.AcceptedCount || held.AcceptedCount == 0 {
 		t.Errorf("in force is list %s with %d anchors, want %s with %d",
-			held.Digest.Short(), held.Counting, doc.Digest.Short(), facts.Findings.Counting)
+			held.Digest.Short(), held.AcceptedCount, doc.Digest.Short(), facts.Findings.AcceptedCount)
 	}
 
 	m = load()
 	held = m.View().Provinces[own].List
-	if held.Digest != doc.Digest || held.Counting != facts.Findings.Counting {
+	if held.Digest != doc.Digest || held.AcceptedCount != facts.Findings.AcceptedCount {
 		t.Errorf("after a restart list %s with %d anchors is in force, want %s with %d",
-			held.Digest.Short(), held.Counting, doc.Digest.Short(), facts.Findings.Counting)
+			held.Digest.Short(), held.AcceptedCount, doc.Digest.Short(), facts.Findings.AcceptedCount)
 	}
 
 	next := w.NextNational(func(l *national.List) { l.Operator = "another name" })
@@ -100,9 +100,9 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	change.Findings[0].List = doc.Digest
 	v := apply(change, Applied)
 	got := v.Provinces[own].List
-	if got.InputDigest != again.Findings.InputDigest || got.Counting != again.Findings.Counting || got.Refused == 0 {
+	if got.InputDigest != again.Findings.InputDigest || got.AcceptedCount != again.Findings.AcceptedCount || got.RefusedCount == 0 {
 		t.Errorf("%d anchors count and %d do not, want %d and %d, as the leader found out anew",
-			got.Counting, got.Refused, again.Findings.Counting, again.Findings.Refused)
+			got.AcceptedCount, got.RefusedCount, again.Findings.AcceptedCount, again.Findings.RefusedCount)
 	}
 
 	change.Before = first.Digest

@@ -386,8 +386,8 @@ func keysByAuthority(f *Facts) (map[string][]byte, error) {
 
 	keys := map[string][]byte{}
 	for _, a := range s.Authorities {
-		if a.Operated {
-			a.Keys = append(a.Keys, s.Operator...)
+		if a.OperatorMaySign {
+			a.Keys = append(a.Keys, s.OperatorKeys...)
 		}
 
 		keys[a.Code] = encode(a.Keys)

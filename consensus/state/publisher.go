@@ -50,7 +50,7 @@ func limitGarbage(v *registry.View) {
 	var anchors uint64
 	for _, p := range v.Provinces {
 		if p.List != nil {
-			anchors += p.List.Counting + p.List.Refused
+			anchors += p.List.AcceptedCount + p.List.RefusedCount
 		}
 	}
 

@@ -29,9 +29,9 @@ func FirstDifference(old, next *list.Signers) uint64 {
 		keys[a.Code] = a.Keys
 	}
 
-	first := firstKeyDifference(old.Operator, next.Operator)
+	first := firstKeyDifference(old.OperatorKeys, next.OperatorKeys)
 	for _, a := range old.Authorities {
-		if a.Operated && !counter.Operated(a.Code) {
+		if a.OperatorMaySign && !counter.Operated(a.Code) {
 			return 0
 		}
 

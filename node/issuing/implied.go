@@ -124,7 +124,7 @@ func (s states) expand(ch *change) (err error) {
 
 	listed := s.log.Province.List
 	if listed != nil && slices.ContainsFunc(all, statement.Statement.IsAdverseByIdentifier) {
-		anchors := listed.Part(s.authority).Anchors
+		anchors := listed.ForAuthority(s.authority).Anchors
 		ch.warnings = append(ch.warnings, statement.IdentifierWarnings(anchors, s.authority)...)
 	}
 

@@ -20,7 +20,7 @@ func (h *Handler) addOutlook(tx *consensus.ReadTx, out *api.AuthorityProfile) {
 	}
 
 	listed := v.Provinces[h.Province].List
-	anchors := map[list.Status][]*list.Anchored{}
+	anchors := map[list.Status][]*list.AcceptedAnchor{}
 	for a := range listed.Select(list.ByAuthority(out.Authority)).Anchors() {
 		if a.Authority == out.Authority {
 			anchors[a.Status] = append(anchors[a.Status], a)
@@ -46,7 +46,7 @@ func (h *Handler) addOutlook(tx *consensus.ReadTx, out *api.AuthorityProfile) {
 // certificatesPass reports whether the earliest licences under each anchor pass, and new ones under
 // at least one. A certificate that its CA has superseded spares the earlier licences, so it is no
 // obstacle once its successor is listed.
-func certificatesPass(tx *consensus.ReadTx, granted []*list.Anchored, now trust.Time) bool {
+func certificatesPass(tx *consensus.ReadTx, granted []*list.AcceptedAnchor, now trust.Time) bool {
 	in := verdict.Input{Now: now}
 	canIssue := false
 	for _, a := range granted {

@@ -97,7 +97,7 @@ func TestCertificateRevoked(t *testing.T) {
 	}
 
 	var subject trust.Subject
-	for _, a := range before.View.Provinces[sample.Code].List.Evaluated().Anchors {
+	for _, a := range before.View.Provinces[sample.Code].List.LoadAll().Anchors {
 		if a.ID == is.ID {
 			subject = statuslog.CertificateSubject(a.Certificate.Issuer(), a.Certificate.SerialDER)
 		}

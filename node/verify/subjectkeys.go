@@ -68,7 +68,7 @@ func (k *SubjectKeys) Listed(_ context.Context, digest trust.Digest) ([]byte, er
 
 	view := k.host.Published.View()
 	for _, p := range view.Provinces {
-		if p.List != nil && slices.Contains(p.List.SubjectKeys(), digest) {
+		if p.List != nil && slices.Contains(p.List.SubjectKeyDigests(), digest) {
 			return key.Bytes(), nil
 		}
 	}

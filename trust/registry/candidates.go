@@ -48,9 +48,9 @@ func (v *View) CandidateProvinces(c *credential.Credential) (provinces []*Provin
 
 // Candidates yields the anchors of p that search describes, first those that may have signed
 // directly. The caller must still verify the signature.
-func (p *Province) Candidates(search AnchorSearch) iter.Seq[*list.Anchored] {
+func (p *Province) Candidates(search AnchorSearch) iter.Seq[*list.AcceptedAnchor] {
 	cred := search.Credential
-	return func(yield func(*list.Anchored) bool) {
+	return func(yield func(*list.AcceptedAnchor) bool) {
 		for a := range p.selectDirectSigners(search).Anchors() {
 			if allowsAnchor(cred, a) && MayHaveSigned(a, cred) && !yield(a) {
 				return
@@ -74,10 +74,10 @@ func (p *Province) MayShareSigner(s AnchorSearch) bool {
 		return false
 	}
 
-	anchorCount := p.List.Frequency(list.ByKey(c.KID))
-	if p.List.HasFlagged(list.CoveringCA) {
+	anchorCount := p.List.TermFrequency(list.ByKey(c.KID))
+	if p.List.HasAnyFlag(list.FlagCoveringCA) {
 		for _, name := range s.IssuerNames {
-			anchorCount += p.List.Frequency(list.ByName(name))
+			anchorCount += p.List.TermFrequency(list.ByName(name))
 		}
 	}
 
@@ -89,11 +89,11 @@ func (p *Province) MayShareSigner(s AnchorSearch) bool {
 // whose hint merely has the same index term. In a surveyed list, a count above limit may be an
 // overestimate.
 func (p *Province) CountCandidates(s AnchorSearch, limit int) int {
-	return p.selectCoveringCAs(s).Or(p.selectDirectSigners(s)).Count(limit)
+	return p.selectCoveringCAs(s).Union(p.selectDirectSigners(s)).Count(limit)
 }
 
 // allowsAnchor reports whether c names either this anchor or no anchor at all.
-func allowsAnchor(c *credential.Credential, anchor *list.Anchored) bool {
+func allowsAnchor(c *credential.Credential, anchor *list.AcceptedAnchor) bool {
 	return c.Anchor == "" || c.Anchor == anchor.ID
 }
 
@@ -103,7 +103,7 @@ func (p *Province) selectByHint(c *credential.Credential) list.Selection {
 	case c.Anchor != "":
 		return p.List.Select(list.ByID(c.Anchor))
 	case len(c.KID) == 0:
-		return p.List.Flagged(list.Direct)
+		return p.List.SelectByFlags(list.FlagDirectSigner)
 	case len(c.KID) >= list.HintSize:
 		return p.List.Select(list.ByKey(c.KID))
 	}
@@ -115,12 +115,12 @@ func (p *Province) selectByHint(c *credential.Credential) list.Selection {
 func (p *Province) selectDirectSigners(s AnchorSearch) list.Selection {
 	c := s.Credential
 	if len(s.Authorities) == 0 {
-		return p.selectByHint(c).Flagged(list.Direct)
+		return p.selectByHint(c).WithFlags(list.FlagDirectSigner)
 	}
 
-	selection := p.selectByAuthorities(s.Authorities).Flagged(list.Direct)
+	selection := p.selectByAuthorities(s.Authorities).WithFlags(list.FlagDirectSigner)
 	if len(c.KID) >= list.HintSize {
-		return selection.With(list.ByKey(c.KID))
+		return selection.WithTerms(list.ByKey(c.KID))
 	}
 
 	return selection
@@ -137,7 +137,7 @@ func (p *Province) selectByAuthorities(authorities []string) list.Selection {
 
 // selectCoveringCAs selects the CA anchors that match the search.
 func (p *Province) selectCoveringCAs(search AnchorSearch) list.Selection {
-	if len(search.IssuerNames) == 0 || !p.List.HasFlagged(list.CoveringCA) {
+	if len(search.IssuerNames) == 0 || !p.List.HasAnyFlag(list.FlagCoveringCA) {
 		return p.List.Select()
 	}
 
@@ -150,16 +150,16 @@ func (p *Province) selectCoveringCAs(search AnchorSearch) list.Selection {
 	var cas list.Selection
 	switch {
 	case len(search.Authorities) > 0:
-		cas = p.selectByAuthorities(search.Authorities).With(terms...)
+		cas = p.selectByAuthorities(search.Authorities).WithTerms(terms...)
 	case search.Credential.Anchor != "":
-		cas = p.List.Select(list.ByID(search.Credential.Anchor)).With(terms...)
+		cas = p.List.Select(list.ByID(search.Credential.Anchor)).WithTerms(terms...)
 	default:
 		cas = p.List.Select(terms...)
 	}
 
-	cas = cas.Flagged(list.CoveringCA)
+	cas = cas.WithFlags(list.FlagCoveringCA)
 	if search.Leaf != nil {
-		return cas.With(list.Covering(search.Leaf)...)
+		return cas.WithTerms(list.CoveringTerms(search.Leaf)...)
 	}
 
 	return cas
@@ -184,9 +184,9 @@ func (p *Province) CoveringAnchors(cert *certs.Certificate, role list.Role) list
 	}
 
 	certTerm := list.ByCertificate(cert.Digest())
-	cas := p.List.Select(list.Covering(cert)...).Flagged(list.CoveringCA)
-	selection := p.List.Select(certTerm).Or(cas).Flagged(role.Flag())
-	if p.List.Frequency(certTerm) > 0 {
+	cas := p.List.Select(list.CoveringTerms(cert)...).WithFlags(list.FlagCoveringCA)
+	selection := p.List.Select(certTerm).Union(cas).WithFlags(role.Flag())
+	if p.List.TermFrequency(certTerm) > 0 {
 		p.cache.coveringAnchors.Store(key, selection)
 	}
 
@@ -194,13 +194,13 @@ func (p *Province) CoveringAnchors(cert *certs.Certificate, role list.Role) list
 }
 
 // Anchor returns the anchor with this id, or nil if there is none or it was rejected.
-func (p *Province) Anchor(id string) *list.Anchored {
-	return list.First(p.List.Select(list.ByID(id)).Anchors(), func(a *list.Anchored) bool { return a.ID == id })
+func (p *Province) Anchor(id string) *list.AcceptedAnchor {
+	return list.FindFirst(p.List.Select(list.ByID(id)).Anchors(), func(a *list.AcceptedAnchor) bool { return a.ID == id })
 }
 
 // MayHaveSigned reports whether anchor may have signed c directly: the anchor covers its own
 // certificate, and that certificate matches c's key hint.
-func MayHaveSigned(anchor *list.Anchored, c *credential.Credential) bool {
+func MayHaveSigned(anchor *list.AcceptedAnchor, c *credential.Credential) bool {
 	return MatchesKeyHint(c, anchor.Certificate) && anchor.Covers(anchor.Certificate)
 }
 
@@ -214,7 +214,7 @@ func MatchesKeyHint(c *credential.Credential, signer *certs.Certificate) bool {
 // HasAuthority reports whether an anchor of p's trust list has this authority. An anchor with the
 // role ca does not count.
 func (p *Province) HasAuthority(authority string) bool {
-	return list.First(p.List.Select(list.ByAuthority(authority)).Anchors(), func(a *list.Anchored) bool {
+	return list.FindFirst(p.List.Select(list.ByAuthority(authority)).Anchors(), func(a *list.AcceptedAnchor) bool {
 		return a.Authority == authority && !a.HasRole(list.RoleCA)
 	}) != nil
 }
@@ -227,7 +227,7 @@ func (p *Province) FindRefusedAnchor(cred *credential.Credential, isSigner func(
 	}
 
 	triedKeys := map[trust.KeyID]bool{} // a list may repeat a key any number of times
-	for anchor := range p.selectByHint(cred).Refused() {
+	for anchor := range p.selectByHint(cred).RefusedAnchors() {
 		if cred.Anchor != "" {
 			if anchor.ID == cred.Anchor {
 				return *anchor, true

@@ -32,12 +32,12 @@ func (v *View) HomeProvinces(authority string) (homes []trust.Province) {
 // text may be an anchor's authority, its name, one of its subjects, or the organisation code or
 // hexadecimal SubjectDigest of its certificate. The province chose these values, so a match alone
 // proves nothing.
-func (p *Province) AnchorsKnownAs(text string) iter.Seq[*list.Anchored] {
+func (p *Province) AnchorsKnownAs(text string) iter.Seq[*list.AcceptedAnchor] {
 	selection := p.List.Select(
 		list.ByAuthority(text),
 		list.ByText(text),
-	).Flagged(list.RoleIssuer.Flag() | list.RoleCopyMaker.Flag())
-	return func(yield func(*list.Anchored) bool) {
+	).WithFlags(list.RoleIssuer.Flag() | list.RoleCopyMaker.Flag())
+	return func(yield func(*list.AcceptedAnchor) bool) {
 		for a := range selection.Anchors() {
 			if isKnownAs(a, text) && !yield(a) {
 				return
@@ -46,7 +46,7 @@ func (p *Province) AnchorsKnownAs(text string) iter.Seq[*list.Anchored] {
 	}
 }
 
-func isKnownAs(a *list.Anchored, text string) bool {
+func isKnownAs(a *list.AcceptedAnchor, text string) bool {
 	c := a.Certificate
 	return text != "" && (a.Authority == text || a.Name == text || slices.Contains(a.Subjects, text) ||
 		(a.Covers(c) && (c.OrganizationCode() == text || c.SubjectDigest().String() == text)))

@@ -43,7 +43,7 @@ func TestExtensions(t *testing.T) {
 				return nil, err
 			}
 
-			return list.Open(trusttest.Must(list.Read(raw)), entry, n.Roots).WithoutAnchors().Extensions, nil
+			return list.NewLazyIndexed(trusttest.Must(list.Read(raw)), entry, n.Roots).WithoutAnchors().Extensions, nil
 		},
 		"head between peers": func(e trust.Extensions) (trust.Extensions, error) {
 			next := h.Head

@@ -199,7 +199,7 @@ func (p *Province) isMissingLeaves() bool { return p.Log.Size < p.Head.Log.Size 
 // HasUsableList reports whether p's trust list is usable: a head pins it, its signers are still
 // listed, and it is not corrupt.
 func (p *Province) HasUsableList() bool {
-	return p != nil && p.Entry != nil && p.List != nil && p.Head != nil && !p.ListKeysRevoked && p.List.Damage() == nil
+	return p != nil && p.Entry != nil && p.List != nil && p.Head != nil && !p.ListKeysRevoked && p.List.CorruptionErr() == nil
 }
 
 // isAtLastHead reports whether p is withdrawn and its head is the last one that counts.

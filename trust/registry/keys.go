@@ -37,7 +37,7 @@ func (p *Province) ListedKey(cert *certs.Certificate) (key ListedKey) {
 	selection := p.List.Select(list.ByKey(signingKeyID[:]))
 	entryCount := 0
 	if encodedKeyID != signingKeyID {
-		selection = selection.Or(p.List.Select(list.ByKey(encodedKeyID[:])))
+		selection = selection.Union(p.List.Select(list.ByKey(encodedKeyID[:])))
 	}
 
 	addIfSameKey := func(a *list.Anchor, anchorCert *certs.Certificate) bool {
@@ -53,7 +53,7 @@ func (p *Province) ListedKey(cert *certs.Certificate) (key ListedKey) {
 		return true
 	}
 
-	for r := range selection.Refused() {
+	for r := range selection.RefusedAnchors() {
 		isDuplicate := func(c *certs.Certificate) bool { return c.Digest() == r.Certificate.Digest() }
 		if addIfSameKey(r.Entry, r.Certificate) && !slices.ContainsFunc(key.RejectedCertificates, isDuplicate) {
 			key.RejectedCertificates = append(key.RejectedCertificates, r.Certificate)
@@ -66,14 +66,14 @@ func (p *Province) ListedKey(cert *certs.Certificate) (key ListedKey) {
 		}
 	}
 
-	if entryCount > 1 && p.List.Damage() == nil {
+	if entryCount > 1 && p.List.CorruptionErr() == nil {
 		p.cache.listedKeys.Store(encodedKeyID, key)
 	}
 
 	return key
 }
 
-func (k *ListedKey) addAnchor(anchor *list.Anchored) {
+func (k *ListedKey) addAnchor(anchor *list.AcceptedAnchor) {
 	i := slices.IndexFunc(k.Certificates, func(c ListedCertificate) bool {
 		return c.Digest() == anchor.Certificate.Digest()
 	})

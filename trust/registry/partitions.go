@@ -15,11 +15,11 @@ import (
 // certificates identify the partition, and the addresses only say where to look. It is read-only.
 type CRLPartition struct {
 	CA               certs.Name
-	Point            crladdress.Point // all its points, joined
-	Anchors          []*list.Anchored // at least one
-	Addresses        []string         // the addresses that its anchors name, without duplicates
-	ForeignAddresses []string         // those of Addresses that appear to belong to a different CRL partition
-	CRLSubjects      []trust.Subject  // status subjects of its CRLSubjects, one for each listed key of the CA
+	Point            crladdress.Point       // all its points, joined
+	Anchors          []*list.AcceptedAnchor // at least one
+	Addresses        []string               // the addresses that its anchors name, without duplicates
+	ForeignAddresses []string               // those of Addresses that appear to belong to a different CRL partition
+	CRLSubjects      []trust.Subject        // status subjects of its CRLSubjects, one for each listed key of the CA
 
 	points []crladdress.Point
 }
@@ -35,13 +35,13 @@ func (c *CRLPartition) Covers(crl *certs.CRL) bool {
 	}
 
 	return crl.Issuer() == c.CA &&
-		!slices.ContainsFunc(c.Anchors, func(a *list.Anchored) bool { return !crl.Scope.Covers(a.Certificate, points) })
+		!slices.ContainsFunc(c.Anchors, func(a *list.AcceptedAnchor) bool { return !crl.Scope.Covers(a.Certificate, points) })
 }
 
 // Certificate returns a certificate that represents all anchors of c. They name the same points,
 // but only some may name a delta CRL.
 func (c *CRLPartition) Certificate() *certs.Certificate {
-	return c.Anchors[max(0, slices.IndexFunc(c.Anchors, func(a *list.Anchored) bool {
+	return c.Anchors[max(0, slices.IndexFunc(c.Anchors, func(a *list.AcceptedAnchor) bool {
 		return a.Certificate.HasFreshestCRL()
 	}))].Certificate
 }
@@ -53,7 +53,7 @@ type partitionID struct {
 }
 
 // partitionIDOf returns the ID of the CRL partition of an anchor that has CRL addresses.
-func partitionIDOf(a *list.Anchored) partitionID {
+func partitionIDOf(a *list.AcceptedAnchor) partitionID {
 	return partitionID{a.Certificate.Issuer(), list.JoinPoints(a.CRLPoints())}
 }
 
@@ -79,11 +79,11 @@ type partitionSet struct {
 }
 
 func (l *listCache) buildPartitions() (set partitionSet) {
-	if !l.trustList.HasFlagged(list.WithCRLs) {
+	if !l.trustList.HasAnyFlag(list.FlagHasCRLs) {
 		return set
 	}
 
-	set.evaluatedList = l.trustList.Evaluated()
+	set.evaluatedList = l.trustList.LoadAll()
 	byID := map[partitionID]*CRLPartition{}
 	seenAddresses := map[*CRLPartition]map[string]bool{}
 	for _, anchor := range set.evaluatedList.Anchors {
@@ -151,7 +151,7 @@ func (p *Province) CRLPartitions() []*CRLPartition {
 // or nil. For an anchor's certificate, the anchor decides. Any other certificate is covered if it
 // names the same points as a CRL partition, or one of them that has an address.
 func (p *Province) CRLPartitionOf(cert *certs.Certificate) *CRLPartition {
-	if p.cache == nil || !p.List.HasFlagged(list.WithCRLs) {
+	if p.cache == nil || !p.List.HasAnyFlag(list.FlagHasCRLs) {
 		return nil
 	}
 
@@ -197,7 +197,7 @@ func (l *listCache) partitionOfListedCert(c *certs.Certificate) (partition *CRLP
 		}
 	}
 
-	if isListed && l.trustList.Frequency(term) > 1 && l.trustList.Damage() == nil {
+	if isListed && l.trustList.TermFrequency(term) > 1 && l.trustList.CorruptionErr() == nil {
 		l.partitionsBySerial.Store(key, partition)
 	}
 
@@ -210,7 +210,7 @@ func (l *listCache) partitionOfListedCert(c *certs.Certificate) (partition *CRLP
 // anchor and otherwise uses a table that is built once.
 func (l *listCache) findPartitionAtPoint(target partitionID) (id partitionID, found bool) {
 	exactMatches := l.trustList.Select(list.ByCRLPartition(target.ca, target.point))
-	firstAnchor := list.First(exactMatches.Anchors(), func(*list.Anchored) bool { return true })
+	firstAnchor := list.FindFirst(exactMatches.Anchors(), func(*list.AcceptedAnchor) bool { return true })
 	if firstAnchor != nil && len(firstAnchor.CRLs) > 0 && partitionIDOf(firstAnchor) == target {
 		return target, true
 	}
@@ -227,7 +227,7 @@ func (l *listCache) buildPointTable() map[partitionID]partitionID {
 	var ids []partitionID
 	points := map[partitionID][]crladdress.Point{}
 	hasAddress := map[[2]partitionID]bool{}
-	for a := range l.trustList.Flagged(list.WithCRLs).Anchors() {
+	for a := range l.trustList.SelectByFlags(list.FlagHasCRLs).Anchors() {
 		id := partitionIDOf(a)
 		if points[id] == nil {
 			ids = append(ids, id)

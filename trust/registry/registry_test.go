@@ -63,7 +63,7 @@ func evaluated(code trust.Province, anchors ...list.Anchor) *list.Indexed {
 		roots = append(roots, must(certs.Parse(a.Certificate)))
 	}
 
-	return list.Evaluate(&list.Document{List: l}, entry(code), roots).Indexed()
+	return list.Evaluate(&list.Document{List: l}, entry(code), roots).ToIndexed()
 }
 
 func anchorOf(id string, der []byte) list.Anchor {
@@ -292,7 +292,7 @@ func TestAge(t *testing.T) {
 	}
 }
 
-func ids(anchors []*list.Anchored) (found []string) {
+func ids(anchors []*list.AcceptedAnchor) (found []string) {
 	for _, a := range anchors {
 		found = append(found, string(a.Province)+"/"+a.ID)
 	}
@@ -406,7 +406,7 @@ func TestCandidates(t *testing.T) {
 }
 
 // candidates searches as a verdict does. A carried certificate names every CA as its issuer.
-func candidates(v *registry.View, c *credential.Credential) (found []*list.Anchored) {
+func candidates(v *registry.View, c *credential.Credential) (found []*list.AcceptedAnchor) {
 	for _, p := range v.CandidateProvinces(c) {
 		s := registry.AnchorSearch{Credential: c}
 		for _, ca := range p.List.CAs() {
@@ -439,7 +439,7 @@ func TestChainedCA(t *testing.T) {
 			&list.Document{List: list.List{Province: here, Anchors: []list.Anchor{a}}},
 			chained,
 			[]*certs.Certificate{root},
-		).Indexed(),
+		).ToIndexed(),
 	}
 	v := registry.NewView(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: p}})
 	if got := candidates(v, &credential.Credential{Province: here}); got != nil {
@@ -456,7 +456,7 @@ func TestRefused(t *testing.T) {
 	greedy := anchorOf("greedy", certificate(must(sm2sig.Generate(rand.Reader)), "g"))
 	greedy.CredentialTypes = []string{"other"}
 	p := &registry.Province{Code: here, List: evaluated(here, greedy)}
-	hint := p.List.Evaluated().Refused[0].Certificate.KeyID()
+	hint := p.List.LoadAll().RefusedAnchors[0].Certificate.KeyID()
 	hinted := credential.Credential{KID: hint[:8]}
 	otherHint := hinted
 	otherHint.KID = []byte("12345678")

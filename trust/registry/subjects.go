@@ -14,7 +14,7 @@ import (
 // missing, the licence's first event belongs under the first subject. p must have a trust list.
 // keys may be nil.
 func (p *Province) Subjects(keys SubjectKeys, id string) (subjects []trust.Subject, missingKeyCount int) {
-	digests := p.List.SubjectKeys()
+	digests := p.List.SubjectKeyDigests()
 	if len(digests) > 1 && p.grantsCodes(id) {
 		slices.Reverse(digests) // a code keeps its handle across a rotation, so the oldest key stays in use
 	}
@@ -25,7 +25,7 @@ func (p *Province) Subjects(keys SubjectKeys, id string) (subjects []trust.Subje
 // FileSubjects is like Subjects, but for the SM3 digest of a signed range of a sealed file. The
 // current key comes first.
 func (p *Province) FileSubjects(keys SubjectKeys, rangeDigest trust.Digest) (subjects []trust.Subject, missingKeyCount int) {
-	return p.deriveSubjects(keys, p.List.SubjectKeys(), func(k *statuslog.SubjectKey) trust.Subject {
+	return p.deriveSubjects(keys, p.List.SubjectKeyDigests(), func(k *statuslog.SubjectKey) trust.Subject {
 		return k.File(rangeDigest)
 	})
 }
@@ -59,7 +59,7 @@ func (p *Province) NamesOtherAuthority(id, authority string) bool {
 // handle corresponds to the first of the licence's Subjects. ok is false if no anchor may issue the
 // licence's type as a code, or if the subject key is missing from keys.
 func (p *Province) CodeHandle(keys SubjectKeys, id string) (handle [statuslog.HandleSize]byte, ok bool) {
-	if digests := p.List.SubjectKeys(); len(digests) > 0 && p.grantsCodes(id) {
+	if digests := p.List.SubjectKeyDigests(); len(digests) > 0 && p.grantsCodes(id) {
 		if key := lookupSubjectKey(keys, digests[len(digests)-1]); key != nil {
 			return key.Handle(id), true
 		}
@@ -71,7 +71,7 @@ func (p *Province) CodeHandle(keys SubjectKeys, id string) (handle [statuslog.Ha
 func (p *Province) grantsCodes(id string) bool {
 	licence, _, err := identifier.ParseLicence(identifier.Canonical(id))
 	issuesCodes := func(a *list.Anchor) bool { return a.IssuesCodes(licence.Type) }
-	return err == nil && list.First(p.List.Select(list.ByCodes(licence.Type)).Entries(), issuesCodes) != nil
+	return err == nil && list.FindFirst(p.List.Select(list.ByCodeType(licence.Type)).Entries(), issuesCodes) != nil
 }
 
 // GrantsCodes reports whether an anchor may issue a credential type in a format with a handle.

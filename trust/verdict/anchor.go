@@ -14,7 +14,7 @@ import (
 // and the validity of certificates, nor those below a. It is false if the log cannot be read.
 //
 // a must be from a trust list of view. It uses in.Now and in.Budget.
-func CouldIssue(view *registry.View, status registry.StatusReader, a *list.Anchored, at trust.Time, in Input) bool {
+func CouldIssue(view *registry.View, status registry.StatusReader, a *list.AcceptedAnchor, at trust.Time, in Input) bool {
 	log, err := view.OpenLog(status, a.Province, in.Now, in.Budget)
 	if err != nil {
 		return false

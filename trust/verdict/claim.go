@@ -49,9 +49,9 @@ type claim struct {
 	// those of homes that are authoritative for codes[0], the authority in whose name it was issued
 	owners []trust.Province
 	// the named anchor, and those that have one of codes in its home
-	anchors []*list.Anchored
+	anchors []*list.AcceptedAnchor
 	// those of anchors in whose name it was issued: the named one, and those of codes[0]
-	named []*list.Anchored
+	named []*list.AcceptedAnchor
 }
 
 func (j *judgement) readClaim() claim {
@@ -184,7 +184,7 @@ func creditCode(c *certs.Certificate) string {
 }
 
 // belongsTo reports whether the carried certificate has the owner of a's, or one that a covers.
-func (c *claim) belongsTo(a *list.Anchored) bool {
+func (c *claim) belongsTo(a *list.AcceptedAnchor) bool {
 	if a.Covers(c.leaf) || c.code == a.Authority {
 		return true
 	}

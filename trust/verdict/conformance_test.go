@@ -72,7 +72,7 @@ func TestConformanceLapses(t *testing.T) {
 				a.Roles = map[string][]list.Role{
 					"ma": {list.RoleSealMaker},
 					"si": {list.RoleIssuer},
-					"st": {list.RoleTimeStamp},
+					"st": {list.RoleTimestamp},
 				}[name[:2]]
 				w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
 			}
@@ -81,7 +81,7 @@ func TestConformanceLapses(t *testing.T) {
 				t.Errorf("verdict = %s %v, want %v", v.Result, v.Reasons, want)
 			}
 
-			for _, a := range w.view().Provinces[shanghai].List.Evaluated().Anchors {
+			for _, a := range w.view().Provinces[shanghai].List.LoadAll().Anchors {
 				if err := a.CheckRoles(); err != nil {
 					t.Errorf("an import would refuse %s: %v", a.ID, err)
 				}

@@ -111,7 +111,7 @@ func TestOneRuleForEveryKey(t *testing.T) {
 		},
 		"stolen under another certificate, role and authority": {func(w *world, _ *list.Anchor, p party) {
 			a := w.listAlso(recertified(p.key(), ""))
-			a.Roles = []list.Role{list.RoleTimeStamp}
+			a.Roles = []list.Role{list.RoleTimestamp}
 			a.CredentialTypes = []string{}
 			stolen(a)
 		}, verdict.Invalid},
@@ -122,7 +122,7 @@ func TestOneRuleForEveryKey(t *testing.T) {
 		}, verdict.Invalid},
 		"another certificate of the key is revoked": {func(w *world, _ *list.Anchor, p party) {
 			a := w.listAlso(recertified(p.key(), ""))
-			a.Roles = []list.Role{list.RoleTimeStamp}
+			a.Roles = []list.Role{list.RoleTimestamp}
 			a.CredentialTypes = []string{}
 			revoke(w, statuslog.CRLAuthority, a.Certificate)
 		}, verdict.Indeterminate},

@@ -121,7 +121,7 @@ func TestListThatIsFoundDamagedDuringTheSteps(t *testing.T) {
 	w := newWorld(t)
 	view := w.view()
 	p := view.Provinces[shanghai]
-	raw := p.List.Raw()
+	raw := p.List.ReadRaw()
 	var damage error
 	source := list.Source{Read: func() ([]byte, error) { return raw, damage }}
 	p.List = list.NewIndexed(source, &p.List.Summary, &p.List.Findings, view.National.Roots)
@@ -132,7 +132,7 @@ func TestListThatIsFoundDamagedDuringTheSteps(t *testing.T) {
 	// The log is first read after the signer has been found.
 	log := interceptedLog{&w.log, func(string) error {
 		damage = errors.New("reading the disk")
-		p.List.Raw()
+		p.List.ReadRaw()
 		return nil
 	}}
 

@@ -347,7 +347,7 @@ func (j *judgement) judgeCoverage(v *Verdict, p *registry.Province, l *licence, 
 		v.report(StatusNotPublished, "")
 	case coverage.Kind != list.CoverageLog || j.validAt < coverage.Since:
 		v.report(StatusNotCovered, fmt.Sprintf("covered since %s, requested time %s", coverage.Since, j.validAt))
-	case l.identifier != "" && len(p.List.SubjectKeys()) == 0 && n.missingKeys == 0:
+	case l.identifier != "" && len(p.List.SubjectKeyDigests()) == 0 && n.missingKeys == 0:
 		v.report(SubjectKeyMissing, fmt.Sprintf("the trust list of %s names none", p.Code))
 	case l.identifier == "" && len(n.own) == 0:
 		v.report(StatusSubjectMissing, "")

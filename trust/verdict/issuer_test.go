@@ -407,7 +407,7 @@ var severalIssuersRows = []row{
 		w.c.Anchor = ""
 	}, verdict.Valid, nil},
 	{"one list, the second entry has another role", func(w *world) {
-		double(w, "twice", police).Roles = []list.Role{list.RoleTimeStamp}
+		double(w, "twice", police).Roles = []list.Role{list.RoleTimestamp}
 		w.c.Anchor = ""
 	}, verdict.Valid, nil},
 	{"one list, the second entry has another format", func(w *world) {

@@ -273,7 +273,7 @@ func defects() []defect {
 			name: "no role as an issuer",
 			make: func(w *world, f *column, t at) {
 				f.make(w, t)
-				w.police().Roles = []list.Role{list.RoleTimeStamp}
+				w.police().Roles = []list.Role{list.RoleTimestamp}
 			},
 		},
 		{

@@ -17,7 +17,7 @@ const originalFormat = "OFD"
 
 // fitsRole reports whether a's role lets it sign the credential. A copy maker's copy must expire,
 // and must lead to the status and the issuer of its original.
-func (j *judgement) fitsRole(a *list.Anchored) bool {
+func (j *judgement) fitsRole(a *list.AcceptedAnchor) bool {
 	c := j.cred
 	if !a.HasRole(list.RoleCopyMaker) {
 		return a.HasRole(list.RoleIssuer)

@@ -71,13 +71,13 @@ func (j *judgement) timeStamper(issuer *signer, at trust.Time, named func(*certs
 	use := j.signingIn(issuer.province)
 	use.at = at
 	use.undated = false
-	for a := range issuer.province.List.Flagged(list.RoleTimeStamp.Flag()).Anchors() {
+	for a := range issuer.province.List.SelectByFlags(list.RoleTimestamp.Flag()).Anchors() {
 		if !use.logOpen || a.Certificate.IsCA || !named(a.Certificate) {
 			continue
 		}
 
 		s := &signer{anchor: a, province: issuer.province, path: a.Path}
-		if status, _ := j.statusUnder(s, issuer, list.RoleTimeStamp, use, at); status == credential.KeyGood {
+		if status, _ := j.statusUnder(s, issuer, list.RoleTimestamp, use, at); status == credential.KeyGood {
 			return a.Certificate
 		}
 	}
@@ -125,8 +125,8 @@ func (j *judgement) statusUnder(
 }
 
 // covering yields the anchors with a role that cover c. It does not check that a CA has issued c.
-func covering(p *registry.Province, c *certs.Certificate, role list.Role) iter.Seq[*list.Anchored] {
-	return func(yield func(*list.Anchored) bool) {
+func covering(p *registry.Province, c *certs.Certificate, role list.Role) iter.Seq[*list.AcceptedAnchor] {
+	return func(yield func(*list.AcceptedAnchor) bool) {
 		for a := range p.CoveringAnchors(c, role).Anchors() {
 			if a.Covers(c) && !yield(a) {
 				return

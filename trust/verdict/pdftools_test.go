@@ -50,7 +50,7 @@ func (dir workshop) world(t *testing.T, algorithm, affirmed string) *world {
 	w.province(shanghai).Algorithms = []string{"SM2", "RS256"}
 	w.police().Certificate = dir.read(algorithm + "-signer.der")
 	stamper := anchor("stamper", cityHall, dir.read(algorithm+"-stamper.der"))
-	stamper.Roles = []list.Role{list.RoleTimeStamp}
+	stamper.Roles = []list.Role{list.RoleTimestamp}
 	stamper.CredentialTypes = []string{}
 	stamper.Formats = w.police().Formats
 	w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, stamper)

@@ -135,7 +135,7 @@ func BenchmarkPlatform(b *testing.B) {
 		w := newPlatform(b, n)
 		w.adjust = func(v *registry.View) { // as on a node, with the usual cache
 			p := v.Provinces[shanghai]
-			p.List = list.Open(must(list.Read(p.List.Raw())), p.Entry, v.National.Roots)
+			p.List = list.NewLazyIndexed(must(list.Read(p.List.ReadRaw())), p.Entry, v.National.Roots)
 		}
 
 		view := w.view()

@@ -17,7 +17,7 @@ import (
 
 // couldSignUnder is couldSign for a key that anchor covers. It sets use.entry, and replaces the
 // anchor's part of use.path by the best path for this use.
-func (j *judgement) couldSignUnder(v *Verdict, anchor *list.Anchored, use *keyUse) {
+func (j *judgement) couldSignUnder(v *Verdict, anchor *list.AcceptedAnchor, use *keyUse) {
 	use.entry = &anchor.Anchor
 	best := anchor.BestPath(use.isCA(use.carried), func(ca *certs.Certificate) list.Rank { return j.rankCA(use, ca) })
 	if !slices.Equal(best, use.path[use.carried:]) {

@@ -97,8 +97,8 @@ func licenceOfRecord(p *registry.Province, r Record) *licence {
 
 	// An unknown identifier can hide a status only if some authority can log one.
 	if r.Unlinked {
-		issues := func(a *list.Anchored) bool { return a.IssuesType(l.credentialType) }
-		l.unlinked = !l.unlisted || list.First(p.List.Select(list.ByType(l.credentialType)).Anchors(), issues) != nil
+		issues := func(a *list.AcceptedAnchor) bool { return a.IssuesType(l.credentialType) }
+		l.unlinked = !l.unlisted || list.FindFirst(p.List.Select(list.ByType(l.credentialType)).Anchors(), issues) != nil
 	}
 
 	return l
@@ -106,8 +106,8 @@ func licenceOfRecord(p *registry.Province, r Record) *licence {
 
 // authorityIssues reports whether p lists an authority as an issuer of the type.
 func authorityIssues(p *registry.Province, authority, credentialType string) bool {
-	issues := func(a *list.Anchored) bool { return a.Authority == authority && a.IssuesType(credentialType) }
-	return list.First(p.List.Select(list.ByAuthority(authority)).Anchors(), issues) != nil
+	issues := func(a *list.AcceptedAnchor) bool { return a.Authority == authority && a.IssuesType(credentialType) }
+	return list.FindFirst(p.List.Select(list.ByAuthority(authority)).Anchors(), issues) != nil
 }
 
 // gravestStatus translates the findings of inForce and the province's standing into one status.

@@ -177,7 +177,7 @@ func stampedAt(at trust.Time, change func(*ofdtest.Stamp)) func(*world) {
 		})
 
 		stamper := anchor("stamper", cityHall, k.stamper)
-		stamper.Roles = []list.Role{list.RoleTimeStamp}
+		stamper.Roles = []list.Role{list.RoleTimestamp}
 		stamper.CredentialTypes = []string{}
 		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, stamper)
 	}
@@ -310,7 +310,7 @@ var sealRows = []row{
 	{"no maker of seals is listed", func(w *world) {
 		w.sealed(plain)
 		m := w.anchor(shanghai, "second")
-		m.Roles = []list.Role{list.RoleTimeStamp}
+		m.Roles = []list.Role{list.RoleTimestamp}
 	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
 	{
 		"seal ended before",

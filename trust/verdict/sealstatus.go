@@ -83,13 +83,13 @@ func (j *judgement) sealAuthorities(s *signer, seal *credential.Seal) []string {
 // ownerOf returns the only authority that was granted c in a role at a time or, among several, the
 // one that c names. Otherwise it returns "".
 func ownerOf(p *registry.Province, c *certs.Certificate, role list.Role, at trust.Time) (owner string) {
-	granted := func(a *list.Anchored) bool {
+	granted := func(a *list.AcceptedAnchor) bool {
 		then, _, _ := a.StatusAt(at)
 		return then == list.Granted
 	}
 
 	named := c.OrganizationCode()
-	for a := range p.List.Select(list.ByAuthority(named)).Flagged(role.Flag()).Anchors() {
+	for a := range p.List.Select(list.ByAuthority(named)).WithFlags(role.Flag()).Anchors() {
 		if a.Authority == named && a.Covers(c) && granted(a) {
 			return named
 		}

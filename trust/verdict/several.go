@@ -77,7 +77,7 @@ func (s signer) sameAuthority(other signer) bool {
 }
 
 // grants reports whether a has the role, the type and the format that the credential needs.
-func (j *judgement) grants(a *list.Anchored) bool {
+func (j *judgement) grants(a *list.AcceptedAnchor) bool {
 	return j.fitsRole(a) && j.typeGranted(a) && a.AllowsFormat(j.neededFormat())
 }
 

@@ -83,7 +83,7 @@ func TestFirstListFitsAScreen(t *testing.T) {
 	add(
 		"stamper",
 		900,
-		list.RoleTimeStamp,
+		list.RoleTimestamp,
 		cas[0].Certify(certs.Template{CommonName: "时间戳", ExtendedKeyUsage: []string{certs.Timestamping}}, key),
 	)
 

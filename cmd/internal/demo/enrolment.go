@@ -63,7 +63,7 @@ func planEnrolment(home trust.Province, files []*userFile) (*enrolment, error) {
 	return e, nil
 }
 
-func isTimestamper(signer enrol.Signer) bool { return signer.Role == list.RoleTimeStamp }
+func isTimestamper(signer enrol.Signer) bool { return signer.Role == list.RoleTimestamp }
 
 func (e *enrolment) addFile(f *userFile) (err error) {
 	required := slices.DeleteFunc(slices.Clone(f.signers.All), isTimestamper)

@@ -233,7 +233,7 @@ func TestSealedLicence(t *testing.T) {
 	issuer.Formats = []string{ofd.Format}
 	helpers := []list.Anchor{
 		w.anchor("maker", list.RoleSealMaker, maker.Certificate),
-		w.anchor("stamper", list.RoleTimeStamp, stamper.Certificate),
+		w.anchor("stamper", list.RoleTimestamp, stamper.Certificate),
 		w.anchor("other-maker", list.RoleSealMaker, issue("other").Certificate),
 	}
 	unchanged := []string{"still-passes passes [] police 1 police/1.txt", "still-passes passes [] trade 1 trade/1.txt"}

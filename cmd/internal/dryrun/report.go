@@ -135,12 +135,12 @@ func report(cfg Config, inForce, draft *supposition, samples []sample) *Report {
 			was[a.ID] = encoded(a)
 		}
 
-		for _, a := range inForce.list.Refused {
+		for _, a := range inForce.list.RefusedAnchors {
 			rejected[a.ID] = true
 		}
 	}
 
-	for _, a := range draft.list.Refused {
+	for _, a := range draft.list.RefusedAnchors {
 		r.Rejected = append(r.Rejected, Rejected{a, rejected[a.ID]})
 		used[a.ID] = true
 	}

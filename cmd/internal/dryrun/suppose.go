@@ -55,7 +55,7 @@ func suppose(n *national.Document, d *list.Document, now trust.Time) *suppositio
 		provinces[entry.Code] = &registry.Province{
 			Code:  entry.Code,
 			Entry: entry,
-			List:  evaluated.Indexed(),
+			List:  evaluated.ToIndexed(),
 			Head:  &head.Document{Head: head.Head{Province: entry.Code, Epoch: entry.Epoch, Issued: now}},
 		}
 	}
@@ -151,7 +151,7 @@ func (s *supposition) judge(ctx context.Context, file, content string) (f findin
 
 // lacksData reports whether a reason says only that the dry run lacks what a node has.
 func (s *supposition) lacksData(f verdict.Finding) bool {
-	return f == verdict.FileStatusNotStated || (f == verdict.SubjectKeyMissing && len(s.list.SubjectKeys()) > 0)
+	return f == verdict.FileStatusNotStated || (f == verdict.SubjectKeyMissing && len(s.list.SubjectKeyDigests()) > 0)
 }
 
 // foreign reports whether a credential claims to be of another member of the federation.

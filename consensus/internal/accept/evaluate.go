@@ -46,7 +46,7 @@ func (e *evaluator) find(
 		return f, nil
 	}
 
-	f := list.Find(d, entry, n.Roots)
+	f := list.ComputeFindings(d, entry, n.Roots)
 	if len(e.order) == maxEvaluated {
 		delete(e.known, e.order[0])
 		e.order = e.order[1:]
@@ -122,16 +122,16 @@ func WhileCounting(ctx context.Context, attempt func() (state.Reply, error)) err
 // compare records in n what doc omits from the list in force, and from the last list that omitted
 // nothing.
 func compare(tx *state.ReadTx, p *registry.Province, doc *list.Document, n *state.NewList) error {
-	held, err := list.Read(p.List.Raw())
+	held, err := list.Read(p.List.ReadRaw())
 	if err != nil {
-		if damage := p.List.Damage(); damage != nil {
+		if damage := p.List.CorruptionErr(); damage != nil {
 			err = damage
 		}
 
 		return fmt.Errorf("reading the trust list of %s: %v", p.Code, err)
 	}
 
-	if refusal, shrunk := trust.AsRefusal(doc.CheckKeeps(held)); shrunk {
+	if refusal, shrunk := trust.AsRefusal(doc.CheckKeepsHistory(held)); shrunk {
 		n.Forgets = refusal.Detail
 	}
 
@@ -147,7 +147,7 @@ func compare(tx *state.ReadTx, p *registry.Province, doc *list.Document, n *stat
 		}
 	}
 
-	if refusal, shrunk := trust.AsRefusal(doc.CheckKeeps(kept)); shrunk {
+	if refusal, shrunk := trust.AsRefusal(doc.CheckKeepsHistory(kept)); shrunk {
 		n.Shrunk = fmt.Sprintf("trust list %d against %d: %s", doc.Number, kept.Number, refusal.Detail)
 		n.LastComplete = kept.Digest
 		n.KeyDropped = doc.CheckKeepsSubjectKeys(&kept.List) != nil
@@ -173,8 +173,8 @@ func (a *Verifier) newFindings(
 				return nil, err
 			}
 		case held != nil && held.InputDigest != list.InputDigest(entry, n.Roots):
-			if doc, err = list.Read(held.Raw()); err != nil {
-				if damage := held.Damage(); damage != nil {
+			if doc, err = list.Read(held.ReadRaw()); err != nil {
+				if damage := held.CorruptionErr(); damage != nil {
 					err = damage
 				}
 

@@ -27,7 +27,7 @@ func (a *Verifier) RecordSignedHeartbeat(ctx context.Context, q SignedHeartbeat)
 			return nil, trust.Refuse(trust.NotReady, "%s has not published a trust list", a.cfg.Own)
 		}
 
-		key, err := s.VerifyUnder(own.List.Part(s.Authority))
+		key, err := s.VerifyUnder(own.List.ForAuthority(s.Authority))
 		return &state.RecordHeartbeat{Now: a.cfg.Now(), Heartbeat: s.Heartbeat, Key: key}, err
 	})
 }

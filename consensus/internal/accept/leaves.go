@@ -38,7 +38,7 @@ func (a *Verifier) verifyLeaves(
 
 	checked, err := checkLeaves(l.signers(), leaves)
 	if err == nil && l.held != nil {
-		err = l.held.Damage() // an unreadable key must not make a revocation count for nothing
+		err = l.held.CorruptionErr() // an unreadable key must not make a revocation count for nothing
 	}
 
 	if err != nil {
@@ -84,7 +84,7 @@ func (l *pinnedList) signers() signersOf {
 	return func(authority string) *statuslog.Counter {
 		counter, found := known.Load(authority)
 		if !found {
-			counter = statuslog.NewCounter(l.held.Part(authority))
+			counter = statuslog.NewCounter(l.held.ForAuthority(authority))
 			known.Store(authority, counter)
 		}
 
@@ -98,7 +98,7 @@ func (l *pinnedList) allSigners() (*statuslog.Counter, error) {
 		return statuslog.NewCounter(&l.brought.List), nil
 	}
 
-	return statuslog.NewCounter(&l.held.Evaluated().List), l.held.Damage()
+	return statuslog.NewCounter(&l.held.LoadAll().List), l.held.CorruptionErr()
 }
 
 // shareLeaves is the number of leaves that justifies another goroutine.

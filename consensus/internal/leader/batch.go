@@ -30,5 +30,5 @@ func VerifyBatch(v *registry.View, s *statuslog.SignedBatch, now trust.Time) (no
 		return none, err
 	}
 
-	return s.VerifyUnder(own.List.Part(s.Authority))
+	return s.VerifyUnder(own.List.ForAuthority(s.Authority))
 }

@@ -107,7 +107,7 @@ func (a *Auditor) heads(ctx context.Context, v *store.View, code trust.Province,
 func statusKeys(v *store.View, code trust.Province) (map[trust.KeyID]*sm2sig.PublicKey, error) {
 	keys := map[trust.KeyID]*sm2sig.PublicKey{}
 	err := eachList(v, code, func(l *list.Document) error {
-		for _, key := range l.StatusSigners() {
+		for _, key := range l.AllStatusKeys() {
 			keys[key.ID()] = key
 		}
 

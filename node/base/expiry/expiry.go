@@ -127,16 +127,16 @@ const reportExpiredFor = 30 * 24 * 60 * 60
 // firstAnchor returns the deadline of the authority whose newest certificate expires first, or nil.
 func firstAnchor(l *list.Indexed, now trust.Time) *Deadline {
 	signers := list.RoleIssuer.Flag() | list.RoleCopyMaker.Flag()
-	a := list.First(l.Flagged(signers).Ending(now-reportExpiredFor, math.MaxInt64), func(a *list.Anchored) bool {
-		succeeds := func(next *list.Anchored) bool { // a copy maker does not succeed an issuer
+	a := list.FindFirst(l.SelectByFlags(signers).ExpiringBetween(now-reportExpiredFor, math.MaxInt64), func(a *list.AcceptedAnchor) bool {
+		succeeds := func(next *list.AcceptedAnchor) bool { // a copy maker does not succeed an issuer
 			return onDuty(next) &&
 				next.Authority == a.Authority &&
 				next.HasRole(list.RoleCopyMaker) == a.HasRole(list.RoleCopyMaker)
 		}
 
 		return onDuty(a) &&
-			list.First(
-				l.Select(list.ByAuthority(a.Authority)).Flagged(signers).Ending(a.End()+1, math.MaxInt64),
+			list.FindFirst(
+				l.Select(list.ByAuthority(a.Authority)).WithFlags(signers).ExpiringBetween(a.ExpiresAt()+1, math.MaxInt64),
 				succeeds,
 			) == nil
 	})
@@ -147,12 +147,12 @@ func firstAnchor(l *list.Indexed, now trust.Time) *Deadline {
 	return ofAnchor(a)
 }
 
-func onDuty(a *list.Anchored) bool { return a.Status == list.Granted && a.MayIssueSomething() }
+func onDuty(a *list.AcceptedAnchor) bool { return a.Status == list.Granted && a.MayIssueAny() }
 
 // OfAuthority returns the deadline of the certificate under which an authority can issue longest,
 // or nil if it has none.
 func OfAuthority(l *list.Indexed, authority string) (last *Deadline) {
-	for a := range l.Select(list.ByAuthority(authority)).Flagged(list.RoleIssuer.Flag()).Ending(0, math.MaxInt64) {
+	for a := range l.Select(list.ByAuthority(authority)).WithFlags(list.RoleIssuer.Flag()).ExpiringBetween(0, math.MaxInt64) {
 		if a.Authority == authority && onDuty(a) {
 			last = ofAnchor(a)
 		}
@@ -161,7 +161,7 @@ func OfAuthority(l *list.Indexed, authority string) (last *Deadline) {
 	return last
 }
 
-func ofAnchor(a *list.Anchored) *Deadline {
+func ofAnchor(a *list.AcceptedAnchor) *Deadline {
 	first := slices.MinFunc(a.Path, func(a, b *certs.Certificate) int { return cmp.Compare(a.NotAfter, b.NotAfter) })
 	return &Deadline{
 		Kind:     Anchor,

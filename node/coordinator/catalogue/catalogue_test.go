@@ -80,7 +80,7 @@ func TestSurvey(t *testing.T) {
 	v := registry.View{National: n, Provinces: map[trust.Province]*registry.Province{}}
 	editions := map[trust.Province]listVersion{}
 	hold := func(p *trusttest.Province, change func(*list.List)) {
-		held := list.Evaluate(p.NextList(change), &p.Entry, n.Roots).Indexed()
+		held := list.Evaluate(p.NextList(change), &p.Entry, n.Roots).ToIndexed()
 		v.Provinces[p.Entry.Code] = &registry.Province{
 			Code:  p.Entry.Code,
 			Entry: &p.Entry,
@@ -148,7 +148,7 @@ func BenchmarkIssuedTypes(b *testing.B) {
 		})
 	}
 
-	held := list.Evaluate(p.NextList(nil), &p.Entry, w.NextNational(nil).Roots).Indexed()
+	held := list.Evaluate(p.NextList(nil), &p.Entry, w.NextNational(nil).Roots).ToIndexed()
 	for b.Loop() {
 		if types, err := issuedTypes(held); len(types) != 500 {
 			b.Fatal(len(types), err)

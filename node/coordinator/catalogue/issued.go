@@ -41,7 +41,7 @@ func issuedTypes(h *list.Indexed) ([]string, error) {
 			CredentialTypes []string    `json:"credentialTypes"`
 		} `json:"anchors"`
 	}
-	if err := json.Unmarshal(h.Raw(), &envelope); err != nil {
+	if err := json.Unmarshal(h.ReadRaw(), &envelope); err != nil {
 		return nil, err
 	}
 

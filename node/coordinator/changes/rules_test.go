@@ -81,7 +81,7 @@ func TestForeignNames(t *testing.T) {
 
 	old := trusttest.BareAnchor("a", certificate("上海市公安局", own))
 	old.Authority = own
-	stamper := []list.Role{list.RoleTimeStamp}
+	stamper := []list.Role{list.RoleTimestamp}
 	for name, c := range map[string]struct {
 		change  func(*list.Anchor)
 		granted []string

@@ -123,12 +123,12 @@ func TestNothingIsClosedBeforeFirstDifference(t *testing.T) {
 	}
 
 	signers := func() *list.Signers {
-		a := list.AuthoritySigners{Code: "A", Operated: random.IntN(2) == 0, Keys: spans()}
+		a := list.AuthoritySigners{Code: "A", OperatorMaySign: random.IntN(2) == 0, Keys: spans()}
 		if random.IntN(8) == 0 {
 			a.Code = "B"
 		}
 
-		return &list.Signers{Province: shanghai, Operator: spans(), Authorities: []list.AuthoritySigners{a}}
+		return &list.Signers{Province: shanghai, OperatorKeys: spans(), Authorities: []list.AuthoritySigners{a}}
 	}
 
 	for range 3000 {

@@ -21,7 +21,7 @@ type authority struct {
 // authoritiesOf returns p's authorities. It omits those whose last certificate expired more than
 // list.ExpiryWarning ago.
 func authoritiesOf(v *registry.View, p *registry.Province, now trust.Time) []authority {
-	const warning = trust.Time(list.ExpiryWarning / time.Second)
+	const warning = trust.Time(list.ExpiryWarningPeriod / time.Second)
 	overdue := map[list.Term]bool{}
 	for _, heartbeat := range v.OverdueHeartbeats(p) {
 		overdue[list.ByAuthority(heartbeat.Authority)] = true
@@ -30,8 +30,8 @@ func authoritiesOf(v *registry.View, p *registry.Province, now trust.Time) []aut
 	issuers := p.List.Issuers()
 	all := make([]authority, 0, len(issuers))
 	for _, is := range issuers {
-		if is.Until >= now-warning {
-			all = append(all, authority{is, overdue[is.Term], is.Until < now+warning})
+		if is.ExpiresAt >= now-warning {
+			all = append(all, authority{is, overdue[is.Term], is.ExpiresAt < now+warning})
 		}
 	}
 
@@ -43,9 +43,9 @@ func count(all []authority) (n api.AuthorityCounts) {
 		n.Total = n.Total + 1
 		n.Overdue = n.Overdue + one(a.overdue)
 		n.Ending = n.Ending + one(a.ending)
-		n.None = n.None + one(a.Uncovered)
-		n.Log = n.Log + one(!a.Uncovered)
-		n.FirstEnd = earlier(n.FirstEnd, a.Until)
+		n.None = n.None + one(a.HasUncoveredAnchor)
+		n.Log = n.Log + one(!a.HasUncoveredAnchor)
+		n.FirstEnd = earlier(n.FirstEnd, a.ExpiresAt)
 	}
 
 	return n
@@ -60,7 +60,7 @@ func one(b bool) int {
 }
 
 func (a *authority) coverage() string {
-	if a.Uncovered {
+	if a.HasUncoveredAnchor {
 		return "none"
 	}
 
@@ -94,8 +94,8 @@ func (l *labels) fill(d *api.MemberDetail, v *registry.View, from int) {
 
 	all := authoritiesOf(v, p, d.Now)
 	slices.SortFunc(all, func(a, b authority) int {
-		return cmp.Or(one(b.overdue)-one(a.overdue), one(b.ending)-one(a.ending), one(b.Uncovered)-one(a.Uncovered),
-			cmp.Compare(a.Until, b.Until), cmp.Compare(a.Term, b.Term))
+		return cmp.Or(one(b.overdue)-one(a.overdue), one(b.ending)-one(a.ending), one(b.HasUncoveredAnchor)-one(a.HasUncoveredAnchor),
+			cmp.Compare(a.ExpiresAt, b.ExpiresAt), cmp.Compare(a.Term, b.Term))
 	})
 
 	page := all[min(from, len(all)):]
@@ -110,9 +110,9 @@ func (l *labels) fill(d *api.MemberDetail, v *registry.View, from int) {
 		d.Authorities = append(d.Authorities, api.MemberAuthority{
 			Authority: named.code,
 			Name:      named.name,
-			Anchors:   a.Anchors,
+			Anchors:   a.AnchorCount,
 			Coverage:  a.coverage(),
-			Until:     a.Until,
+			Until:     a.ExpiresAt,
 			Ending:    a.ending,
 			Interval:  heartbeat.Interval,
 			Overdue:   a.overdue,
@@ -143,7 +143,7 @@ func (l *labels) read(p *registry.Province, page []authority) (all []label) {
 
 	for _, a := range page {
 		if _, found := known.byTerm[a.Term]; !found {
-			anchor := p.List.Longest(a.Issuer)
+			anchor := p.List.LastExpiringAnchor(a.Issuer)
 			if anchor == nil {
 				break
 			}

@@ -46,7 +46,7 @@ func examine(v *registry.View, p *registry.Province, format uint64, now trust.Ti
 	if l := p.List; l != nil {
 		m.TrustList = l.Number
 		m.TrustListUntil = l.NextUpdate
-		m.Anchors = int(l.Counting)
+		m.Anchors = int(l.AcceptedCount)
 		m.Authorities = count(authoritiesOf(v, p, now))
 	}
 
@@ -209,8 +209,8 @@ func evidenceOf(p *registry.Province, holds registry.ListComparison) (all []api.
 		add(shrunk.kind, i18n.Sentence("Its trust list dropped earlier content: %s", phrase.Message(p.DroppedEntries)))
 	}
 
-	if p.List != nil && p.List.Refused > 0 { // nothing is due, because no list can remove an anchor
-		add("refused-anchors", i18n.Sentence("In its trust list, %d anchors are rejected.", p.List.Refused))
+	if p.List != nil && p.List.RefusedCount > 0 { // nothing is due, because no list can remove an anchor
+		add("refused-anchors", i18n.Sentence("In its trust list, %d anchors are rejected.", p.List.RefusedCount))
 	}
 
 	return all

@@ -29,7 +29,7 @@ var (
 // choose returns the CRLs of a partition among those that an address has. A CA with two keys may
 // have two. If none fits, it returns one whose import tells why.
 func choose(p *registry.CRLPartition, all []found) ([]found, error) {
-	hasEndEntity := slices.ContainsFunc(p.Anchors, func(a *list.Anchored) bool { return !a.Certificate.IsCA })
+	hasEndEntity := slices.ContainsFunc(p.Anchors, func(a *list.AcceptedAnchor) bool { return !a.Certificate.IsCA })
 	if hasEndEntity {
 		all = slices.DeleteFunc(slices.Clone(all), func(f found) bool { return f.ofCAs })
 		if len(all) == 0 {

@@ -50,7 +50,7 @@ func Of(ctx context.Context, r *state.ReadTx, code trust.Province, now trust.Tim
 		province:    log.Province,
 		standing:    log.Standing,
 		overdue:     log.OverdueAuthorities(),
-		subjectKeys: len(log.Province.List.SubjectKeys()),
+		subjectKeys: len(log.Province.List.SubjectKeyDigests()),
 		leaves:      stored{r, log.Province, &log},
 	}
 	version, err := r.TruncatedVersion(code)

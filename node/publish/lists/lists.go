@@ -68,8 +68,8 @@ func (h *Handler) trustList(c *route.Call) error {
 	}
 
 	raw, done, err := h.sending.open(code, p.List.Digest, func() ([]byte, error) {
-		raw := p.List.Raw()
-		return raw, p.List.Damage()
+		raw := p.List.ReadRaw()
+		return raw, p.List.CorruptionErr()
 	})
 
 	defer done()

@@ -282,7 +282,7 @@ func (m *Maker) province(r *state.ReadTx, code trust.Province, authorities []str
 // that a client made up.
 func listed(p *registry.Province, chosen []string) []string {
 	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(chosen))), func(authority string) bool {
-		return list.First(p.List.Select(list.ByAuthority(authority)).Entries(), func(a *list.Anchor) bool {
+		return list.FindFirst(p.List.Select(list.ByAuthority(authority)).Entries(), func(a *list.Anchor) bool {
 			return a.Authority == authority
 		}) == nil
 	})

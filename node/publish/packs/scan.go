@@ -184,11 +184,11 @@ func (s *step) followList() error {
 // anchor without that format. The anchor's status is ignored, because its earlier codes may be valid.
 func (s *step) issuesCodes(authority string) (bool, error) {
 	_ = s.budget.Charge(1, budget.Signature)
-	anchor := list.First(s.published.Select(list.ByAuthority(authority)).Entries(), func(a *list.Anchor) bool {
+	anchor := list.FindFirst(s.published.Select(list.ByAuthority(authority)).Entries(), func(a *list.Anchor) bool {
 		return a.Authority == authority && a.AllowsFormat(qrcode.FormatHT1)
 	})
 
-	return anchor != nil, s.published.Damage()
+	return anchor != nil, s.published.CorruptionErr()
 }
 
 // followTruncated queues the subjects that have or had truncated events, which no leaf may name.

@@ -62,18 +62,18 @@ func (m *Maker) stolenIn(p *registry.Province) ([]trust.KeyID, error) {
 	}
 
 	var keys []trust.KeyID
-	marked := p.List.Flagged(list.Stolen)
+	marked := p.List.SelectByFlags(list.FlagCompromised)
 	for a := range marked.Anchors() {
 		keys = append(keys, a.Certificate.CanonicalKeyID())
 	}
 
-	for r := range marked.Refused() {
+	for r := range marked.RefusedAnchors() {
 		if r.Certificate != nil {
 			keys = append(keys, r.Certificate.CanonicalKeyID())
 		}
 	}
 
-	if err := p.List.Damage(); err != nil {
+	if err := p.List.CorruptionErr(); err != nil {
 		return nil, err
 	}
 

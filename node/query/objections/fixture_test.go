@@ -79,7 +79,7 @@ func newWorld(t testing.TB) *world {
 			guangdong: {
 				Code:  guangdong,
 				Entry: &p.Entry,
-				List:  list.Evaluate(l, &p.Entry, n.Roots).Indexed(),
+				List:  list.Evaluate(l, &p.Entry, n.Roots).ToIndexed(),
 				Head:  p.NextHead(w.now, nil),
 			},
 		},

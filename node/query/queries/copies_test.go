@@ -118,7 +118,7 @@ func TestTheNodeNamesTheReceiver(t *testing.T) {
 	)
 	cfg := f.cfg
 	cfg.Settings().Offices = map[string]string{hall: "示例区政务服务中心"}
-	listed := cfg.Registry.View().Provinces[cfg.Own].List.Evaluated().Anchors[0]
+	listed := cfg.Registry.View().Provinces[cfg.Own].List.LoadAll().Anchors[0]
 	for code, want := range map[string]string{hall: "示例区政务服务中心", listed.Authority: listed.Name, unknown: ""} {
 		got := "not asked"
 		f.store = func(q query.Query) query.Answer {

@@ -79,7 +79,7 @@ func newFixture(t testing.TB) *fixture {
 			guangdong: {
 				Code:  guangdong,
 				Entry: &p.Entry,
-				List:  list.Evaluate(l, &p.Entry, n.Roots).Indexed(),
+				List:  list.Evaluate(l, &p.Entry, n.Roots).ToIndexed(),
 				Head:  p.NextHead(f.now, nil),
 			},
 		},

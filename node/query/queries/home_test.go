@@ -426,7 +426,7 @@ func TestOverdueRefusedAuthority(t *testing.T) {
 			guangdong: {
 				Code:  guangdong,
 				Entry: p.Entry,
-				List:  list.Evaluate(p.List.Evaluated().Document, p.Entry, nil).Indexed(),
+				List:  list.Evaluate(p.List.LoadAll().Document, p.Entry, nil).ToIndexed(),
 				Head:  p.Head,
 			},
 		},

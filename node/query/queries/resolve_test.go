@@ -61,7 +61,7 @@ func newCodeFixture(t *testing.T) *codeFixture {
 			Kind:      pattern.Printed,
 		},
 	}
-	d.view.Provinces[guangdong].List.Evaluated().Codes = codes
+	d.view.Provinces[guangdong].List.LoadAll().Codes = codes
 	entry := &d.view.National.Provinces[0]
 	entry.CodeStarts = []pattern.Grant{
 		{Start: codes[0].Start, Kind: pattern.Live},
@@ -166,7 +166,7 @@ func TestACodeReleasesTheStatusAndAMaskedName(t *testing.T) {
 		`{"licences":[{"type":%q,"typeName":"示例证","authority":%q,"authorityName":%q,"status":"active","holder":"示**"}]}`,
 		cardType,
 		d.police.Code,
-		d.view.Provinces[guangdong].List.Evaluated().Anchors[0].Name,
+		d.view.Provinces[guangdong].List.LoadAll().Anchors[0].Name,
 	)
 	if string(a.Body) != want || d.calls != 1 || len(d.commands) != 0 {
 		t.Errorf("Ask = %s %s after %d calls and %d bytes to the Raft state, want %s after one call",

@@ -46,7 +46,7 @@ func newWorld() *world {
 		view.Provinces[code] = &registry.Province{
 			Code:  code,
 			Entry: &p.Entry,
-			List:  list.Evaluate(l, &p.Entry, nil).Indexed(),
+			List:  list.Evaluate(l, &p.Entry, nil).ToIndexed(),
 			Head:  h,
 			Log:   registry.LogInfo{Root: h.Log.Root},
 		}
@@ -116,7 +116,7 @@ func TestOutcomes(t *testing.T) {
 		},
 		"expired lists": {func() { time.Sleep(1000 * 24 * time.Hour) }, query.TryLater, ReasonNoList, 0},
 		"home lists no key": {
-			func() { w.view.Provinces[gd].List.Evaluated().EncryptionKey = nil },
+			func() { w.view.Provinces[gd].List.LoadAll().EncryptionKey = nil },
 			query.NotProvided,
 			ReasonNoHomeKey,
 			0,

@@ -532,7 +532,7 @@ func TestAllow(t *testing.T) {
 func currentList(w *apitest.World) *list.Document {
 	tx := w.Registry.ReadTx()
 	defer tx.Close()
-	return tx.View.Provinces[sample.Code].List.Evaluated().Document
+	return tx.View.Provinces[sample.Code].List.LoadAll().Document
 }
 
 func currentNational(w *apitest.World) uint64 {

@@ -161,7 +161,7 @@ func healthyView(now trust.Time) registry.View {
 		h.Head = head.Head{Province: code, Sequence: 1, Issued: now, NationalList: head.NationalRef{Sequence: 1}}
 		l := (&list.Evaluated{
 			Document: &list.Document{List: list.List{Province: code, Number: 1, NextUpdate: now + 86400}},
-		}).Indexed()
+		}).ToIndexed()
 		v.Provinces[code] = &registry.Province{
 			Code:    code,
 			Entry:   &national.Province{Code: code, Status: national.Admitted},

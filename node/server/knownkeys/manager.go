@@ -182,8 +182,8 @@ func (m *Manager) follow(v *registry.View) {
 		}
 
 		if l := lists[code]; l != nil {
-			l.Watch(m.loaded)
-			keys = append(keys, l.Keys()...)
+			l.WatchKeys(m.loaded)
+			keys = append(keys, l.LoadedKeys()...)
 		}
 	}
 

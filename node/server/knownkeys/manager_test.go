@@ -108,7 +108,7 @@ func held(code trust.Province, keys ...*sm2sig.PrivateKey) *list.Indexed {
 	}
 
 	entry := &national.Province{Code: code, Status: national.Admitted, Since: 1, Algorithms: []string{"SM2"}}
-	return list.Open(must(list.Read(must(l.Sign(keys[0])))), entry, roots)
+	return list.NewLazyIndexed(must(list.Read(must(l.Sign(keys[0])))), entry, roots)
 }
 
 // use verifies n signatures under the key of an anchor.

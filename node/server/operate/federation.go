@@ -89,7 +89,7 @@ func (h *Handler) federationProvince(
 		FormatVersion: h.formatVersion(v, p, sync.Peers),
 		Refused:       known.Refused,
 		Ending:        endingAnchors(p, now),
-		NotCovered:    p.List.Flagged(list.Uncovered).Count(0),
+		NotCovered:    p.List.SelectByFlags(list.FlagNoStatusCoverage).Count(0),
 		Refusals:      sync.Refusals,
 		LastError:     sync.LastError,
 		LastErrorAt:   sync.LastErrorAt,
@@ -145,8 +145,8 @@ func endingAnchors(p *registry.Province, now trust.Time) []api.EndingAnchor {
 		return ending
 	}
 
-	for _, a := range p.List.Expiring(now.Add(list.ExpiryWarning)) {
-		ending = append(ending, api.EndingAnchor{ID: a.ID, NotAfter: a.End()})
+	for _, a := range p.List.ExpiringBefore(now.Add(list.ExpiryWarningPeriod)) {
+		ending = append(ending, api.EndingAnchor{ID: a.ID, NotAfter: a.ExpiresAt()})
 	}
 
 	return ending

@@ -18,12 +18,12 @@ type Keyring struct{ Held registry.SubjectKeys }
 // Of returns the subject keys that a province's trust list names, the current one first.
 func (k Keyring) Of(v *registry.View, code trust.Province) ([]*statuslog.SubjectKey, error) {
 	p := v.Provinces[code]
-	if p == nil || p.List == nil || len(p.List.SubjectKeys()) == 0 {
+	if p == nil || p.List == nil || len(p.List.SubjectKeyDigests()) == 0 {
 		return nil, ErrNoSubjectKey
 	}
 
 	var keys []*statuslog.SubjectKey
-	for _, digest := range p.List.SubjectKeys() {
+	for _, digest := range p.List.SubjectKeyDigests() {
 		var key *statuslog.SubjectKey
 		if k.Held != nil {
 			key = k.Held.SubjectKey(digest)

@@ -199,7 +199,7 @@ func wanted(view *registry.View) map[trust.Digest][]trust.Province {
 			continue
 		}
 
-		for _, digest := range p.List.SubjectKeys() {
+		for _, digest := range p.List.SubjectKeyDigests() {
 			named[digest] = append(named[digest], code)
 		}
 	}

@@ -66,7 +66,7 @@ func (b *beliefs) name(keys ...*statuslog.SubjectKey) {
 		}
 	}
 
-	p := &registry.Province{Code: there, List: (&list.Evaluated{Document: &list.Document{List: l}}).Indexed()}
+	p := &registry.Province{Code: there, List: (&list.Evaluated{Document: &list.Document{List: l}}).ToIndexed()}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 

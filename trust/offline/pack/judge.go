@@ -68,7 +68,7 @@ func (p *Pack) Judge(request verdict.Request, clock Clock) (*verdict.Verdict, er
 	result := p.judgeLocked(request, clock)
 	for province := range p.provinces {
 		if p.partErr == nil {
-			p.partErr = p.View().Provinces[province].List.Damage()
+			p.partErr = p.View().Provinces[province].List.CorruptionErr()
 		}
 	}
 

@@ -7,43 +7,43 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// at names the anchor in a refusal.
-func (a *Anchor) at() string {
-	if !validID(a.ID) {
+// fieldPath returns the path that identifies the anchor in a refusal.
+func (a *Anchor) fieldPath() string {
+	if !isValidID(a.ID) {
 		return "anchors"
 	}
 
 	return "anchor " + a.ID
 }
 
-// check validates an anchor, except for its certificate and status keys.
-func (a *Anchor) check() error {
-	if !validID(a.ID) {
+// validate validates an anchor, except for its certificate and status keys.
+func (a *Anchor) validate() error {
+	if !isValidID(a.ID) {
 		return trust.BadField("anchors", "id %.70q, want 1 to %d of a-z, 0-9, dot and hyphen", a.ID, MaxIDBytes)
 	}
 
-	at := a.at()
-	if err := national.CheckText(at+".name", a.Name); err != nil {
+	path := a.fieldPath()
+	if err := national.CheckText(path+".name", a.Name); err != nil {
 		return err
 	}
 
-	if err := national.CheckText(at+".authority", a.Authority); err != nil {
+	if err := national.CheckText(path+".authority", a.Authority); err != nil {
 		return err
 	}
 
-	if err := checkRoles(at+".roles", a.Roles); err != nil {
+	if err := checkRoles(path+".roles", a.Roles); err != nil {
 		return err
 	}
 
-	if err := checkSet(at+".subjects", a.Subjects, MaxSubjects, validSubject); err != nil {
+	if err := checkSet(path+".subjects", a.Subjects, MaxSubjects, isValidSubject); err != nil {
 		return err
 	}
 
-	if err := checkSet(at+".credentialTypes", a.CredentialTypes, MaxCredentialTypes, national.ValidType); err != nil {
+	if err := checkSet(path+".credentialTypes", a.CredentialTypes, MaxCredentialTypes, national.ValidType); err != nil {
 		return err
 	}
 
-	if err := checkSet(at+".formats", a.Formats, MaxFormats, validFormat); err != nil {
+	if err := checkSet(path+".formats", a.Formats, MaxFormats, isValidFormat); err != nil {
 		return err
 	}
 
@@ -51,41 +51,41 @@ func (a *Anchor) check() error {
 		return err
 	}
 
-	if err := a.checkSigner(); err != nil {
+	if err := a.checkStatusSigner(); err != nil {
 		return err
 	}
 
 	return a.checkCA()
 }
 
-func checkRoles(at string, roles []Role) error {
+func checkRoles(path string, roles []Role) error {
 	if len(roles) == 0 {
-		return trust.BadField(at, "is empty")
+		return trust.BadField(path, "is empty")
 	}
 
-	if len(roles) == 1 && (roles[0] == RoleCopyMaker || roles[0] == RoleCA) { // they combine with no other role
+	if len(roles) == 1 && (roles[0] == RoleCopyMaker || roles[0] == RoleCA) { // these roles cannot be combined with any other
 		return nil
 	}
 
-	return checkSet(at, roles, 3, func(r Role) bool {
-		return r == RoleIssuer || r == RoleSealMaker || r == RoleTimeStamp
+	return checkSet(path, roles, 3, func(r Role) bool {
+		return r == RoleIssuer || r == RoleSealMaker || r == RoleTimestamp
 	})
 }
 
-// checkSet requires at most max members, all valid and distinct.
-func checkSet[T ~string](at string, members []T, max int, valid func(T) bool) error {
-	if len(members) > max {
-		return trust.BadField(at, "%d entries, want at most %d", len(members), max)
+// checkSet checks that there are at most maxCount members, and that all are valid and distinct.
+func checkSet[T ~string](path string, members []T, maxCount int, isValid func(T) bool) error {
+	if len(members) > maxCount {
+		return trust.BadField(path, "%d entries, want at most %d", len(members), maxCount)
 	}
 
 	seen := make(map[T]bool, len(members))
 	for _, m := range members {
-		if !valid(m) {
-			return trust.BadField(at, "%.70q is not allowed", m)
+		if !isValid(m) {
+			return trust.BadField(path, "%.70q is not allowed", m)
 		}
 
 		if seen[m] {
-			return trust.BadField(at, "%q appears twice", m)
+			return trust.BadField(path, "%q appears twice", m)
 		}
 
 		seen[m] = true
@@ -96,60 +96,60 @@ func checkSet[T ~string](at string, members []T, max int, valid func(T) bool) er
 
 func (a *Anchor) checkStatus() error {
 	if len(a.History) > MaxHistory {
-		return trust.BadField(a.at()+".history", "%d periods, want at most %d", len(a.History), MaxHistory)
+		return trust.BadField(a.fieldPath()+".history", "%d periods, want at most %d", len(a.History), MaxHistory)
 	}
 
-	var last trust.Time
-	for _, p := range a.periods() {
+	var prevStartTime trust.Time
+	for _, period := range a.statusPeriods() {
 		switch {
-		case p.Status != Granted && p.Status != Suspended && p.Status != Withdrawn:
-			return trust.BadField(a.at(), "status %.20q, want %s, %s or %s", p.Status, Granted, Suspended, Withdrawn)
-		case p.Since <= last:
-			return trust.InconsistentField(a.at(), "%s since %s, want later than %s", p.Status, p.Since, last)
+		case period.Status != Granted && period.Status != Suspended && period.Status != Withdrawn:
+			return trust.BadField(a.fieldPath(), "status %.20q, want %s, %s or %s", period.Status, Granted, Suspended, Withdrawn)
+		case period.Since <= prevStartTime:
+			return trust.InconsistentField(a.fieldPath(), "%s since %s, want later than %s", period.Status, period.Since, prevStartTime)
 		}
 
-		if err := national.CheckReason(a.at()+".reason", p.Reason); err != nil {
+		if err := national.CheckReason(a.fieldPath()+".reason", period.Reason); err != nil {
 			return err
 		}
 
-		last = p.Since
+		prevStartTime = period.Since
 	}
 
-	compromised := !a.CompromisedSince.IsZero()
+	isCompromised := !a.CompromisedSince.IsZero()
 	switch {
-	case compromised && a.LastTrustedIndex == nil:
-		return trust.InconsistentField(a.at(), "compromisedSince without lastTrustedIndex")
-	case !compromised && a.LastTrustedIndex != nil:
-		return trust.InconsistentField(a.at(), "lastTrustedIndex without compromisedSince")
+	case isCompromised && a.LastTrustedIndex == nil:
+		return trust.InconsistentField(a.fieldPath(), "compromisedSince without lastTrustedIndex")
+	case !isCompromised && a.LastTrustedIndex != nil:
+		return trust.InconsistentField(a.fieldPath(), "lastTrustedIndex without compromisedSince")
 	}
 
 	return nil
 }
 
-func (a *Anchor) checkSigner() error {
+func (a *Anchor) checkStatusSigner() error {
 	if a.StatusSigner != SignerSelf && a.StatusSigner != SignerOperator {
-		return trust.BadField(a.at()+".statusSigner", "%.20q, want %s or %s",
+		return trust.BadField(a.fieldPath()+".statusSigner", "%.20q, want %s or %s",
 			a.StatusSigner, SignerSelf, SignerOperator)
 	}
 
-	switch c := a.StatusCoverage; {
-	case c.Kind != CoverageLog && c.Kind != CoverageNone:
-		return trust.BadField(a.at()+".statusCoverage.kind", "%.20q, want %s or %s", c.Kind, CoverageLog, CoverageNone)
-	case c.Kind == CoverageLog && c.Since.IsZero():
-		return trust.InconsistentField(a.at()+".statusCoverage", "log without a since")
-	case c.Kind == CoverageNone && !c.Since.IsZero():
-		return trust.InconsistentField(a.at()+".statusCoverage", "none with a since")
-	case c.Kind == CoverageNone && c.Interval != 0:
-		return trust.InconsistentField(a.at()+".statusCoverage", "none with an interval")
-	case c.Interval != 0 && (c.Interval < MinInterval || c.Interval > MaxInterval):
-		return trust.BadField(a.at()+".statusCoverage.interval", "%d s, want %d to %d",
-			c.Interval, MinInterval, MaxInterval)
+	switch coverage := a.StatusCoverage; {
+	case coverage.Kind != CoverageLog && coverage.Kind != CoverageNone:
+		return trust.BadField(a.fieldPath()+".statusCoverage.kind", "%.20q, want %s or %s", coverage.Kind, CoverageLog, CoverageNone)
+	case coverage.Kind == CoverageLog && coverage.Since.IsZero():
+		return trust.InconsistentField(a.fieldPath()+".statusCoverage", "log without a since")
+	case coverage.Kind == CoverageNone && !coverage.Since.IsZero():
+		return trust.InconsistentField(a.fieldPath()+".statusCoverage", "none with a since")
+	case coverage.Kind == CoverageNone && coverage.Interval != 0:
+		return trust.InconsistentField(a.fieldPath()+".statusCoverage", "none with an interval")
+	case coverage.Interval != 0 && (coverage.Interval < MinHeartbeatSeconds || coverage.Interval > MaxHeartbeatSeconds):
+		return trust.BadField(a.fieldPath()+".statusCoverage.interval", "%d s, want %d to %d",
+			coverage.Interval, MinHeartbeatSeconds, MaxHeartbeatSeconds)
 	}
 
 	if a.HasRole(RoleCopyMaker) &&
 		(len(a.StatusKeys) > 0 || a.StatusSigner != SignerSelf || a.StatusCoverage.Kind != CoverageNone) {
 		return trust.InconsistentField(
-			a.at(),
+			a.fieldPath(),
 			"a copyMaker states no status: want no status keys, the signer self and the coverage none",
 		)
 	}
@@ -157,13 +157,13 @@ func (a *Anchor) checkSigner() error {
 	return nil
 }
 
-// periods returns all statuses, oldest first, including the current one.
-func (a *Anchor) periods() []Period {
+// statusPeriods returns all statuses, oldest first, including the current one.
+func (a *Anchor) statusPeriods() []Period {
 	return append(slices.Clone(a.History), Period{Status: a.Status, Since: a.Since, Reason: a.Reason})
 }
 
 // StatusAt returns the status at t with its start and reason. It returns "" before the first status.
-func (a *Anchor) StatusAt(t trust.Time) (status Status, since trust.Time, reason string) {
+func (a *Anchor) StatusAt(t trust.Time) (status Status, startedAt trust.Time, reason string) {
 	if t >= a.Since {
 		return a.Status, a.Since, a.Reason
 	}
@@ -177,7 +177,7 @@ func (a *Anchor) StatusAt(t trust.Time) (status Status, since trust.Time, reason
 	return "", 0, ""
 }
 
-// HasRole reports whether the anchor's certificate is for r.
+// HasRole reports whether the anchor has the role r.
 func (a *Anchor) HasRole(r Role) bool { return slices.Contains(a.Roles, r) }
 
 // IssuesType reports whether the anchor may issue credentials of this type: it has the role and
@@ -186,9 +186,9 @@ func (a *Anchor) IssuesType(credentialType string) bool {
 	return a.HasRole(RoleIssuer) && slices.Contains(a.CredentialTypes, credentialType)
 }
 
-// MayIssueSomething reports whether the anchor has a type, or a format of sealed files, which need
-// none. Otherwise it can only be a further signer of others' documents.
-func (a *Anchor) MayIssueSomething() bool {
+// MayIssueAny reports whether the anchor has a credential type or allows a sealed-file format,
+// which needs no type. Otherwise it can only be an additional signer of other issuers' documents.
+func (a *Anchor) MayIssueAny() bool {
 	return len(a.CredentialTypes) > 0 || a.AllowsFormat("PDF") || a.AllowsFormat("OFD")
 }
 

@@ -13,17 +13,17 @@ import (
 
 // checkCA rejects any grant to an anchor with RoleCA.
 func (a *Anchor) checkCA() error {
-	grants := len(a.Subjects) + len(a.CredentialTypes) + len(a.Formats) + len(a.StatusKeys)
+	grantCount := len(a.Subjects) + len(a.CredentialTypes) + len(a.Formats) + len(a.StatusKeys)
 	switch {
 	case !a.HasRole(RoleCA):
-	case grants > 0 || a.StatusSigner != SignerSelf || a.StatusCoverage.Kind != CoverageNone:
+	case grantCount > 0 || a.StatusSigner != SignerSelf || a.StatusCoverage.Kind != CoverageNone:
 		return trust.InconsistentField(
-			a.at(),
+			a.fieldPath(),
 			"the role ca only links paths: want no subjects, types, formats or status keys, the signer self and the coverage none",
 		)
 	case !a.CompromisedSince.IsZero():
 		return trust.InconsistentField(
-			a.at(),
+			a.fieldPath(),
 			"the role ca has no compromisedSince, which would stop nothing: mark the anchors below it, or import the CRL that revokes it",
 		)
 	}
@@ -31,51 +31,52 @@ func (a *Anchor) checkCA() error {
 	return nil
 }
 
-// whyNotChained explains the error of a search for a path from c. It names the certificate that is
-// missing, if one is.
-func whyNotChained(pool *certs.Pool, c *certs.Certificate, err error) string {
-	top := pool.TopCertificate(c)
+// explainPathError explains why no certificate path from c was found. If a certificate is missing,
+// the explanation names it.
+func explainPathError(pool *certs.Pool, c *certs.Certificate, err error) string {
+	topCert := pool.TopCertificate(c)
 	switch {
-	case !errors.Is(err, certs.ErrNoPath) || top == nil:
+	case !errors.Is(err, certs.ErrNoPath) || topCert == nil:
 		return err.Error()
-	case top.Issuer() == top.Subject() && !top.IsCA:
+	case topCert.Issuer() == topCert.Subject() && !topCert.IsCA:
 		return fmt.Sprintf(
 			"%q has signed its own certificate; the coordinator admits it with `hutong national root add --single`",
-			top.SubjectText,
+			topCert.SubjectText,
 		)
-	case top.Issuer() == top.Subject():
+	case topCert.Issuer() == topCert.Subject():
 		return fmt.Sprintf("%q is not a national root; the coordinator adds one with `hutong national root add`",
-			top.SubjectText)
+			topCert.SubjectText)
 	}
 
 	return fmt.Sprintf(
 		"the issuer %q is missing; put its certificate into the same file, or have the coordinator add it with `hutong national root add`",
-		top.IssuerText,
+		topCert.IssuerText,
 	)
 }
 
-// Revoked returns the anchors that count but have a certificate in their path that n revokes or holds,
-// with the code NotChained. They can sign nothing new. Evaluate keeps them, because a revocation may
-// spare earlier signatures. Whoever adds anchors to a list should treat them like e.Refused.
-func (e *Evaluated) Revoked(n *national.Document, now trust.Time) (revoked []RefusedAnchor) {
+// RevokedAnchors returns, with the code NotChained, the accepted anchors whose path has a
+// certificate that nationalList revokes or puts on hold. They cannot sign anything new. Evaluate
+// still accepts them, because a revocation may leave earlier signatures valid. Code that adds
+// anchors to a list should treat them like e.RefusedAnchors.
+func (e *Evaluated) RevokedAnchors(nationalList *national.Document, now trust.Time) (anchors []RefusedAnchor) {
 	for _, a := range e.Anchors {
-		if r := a.revoked(n, now); r != nil {
-			revoked = append(revoked, *r)
+		if r := a.revocationRefusal(nationalList, now); r != nil {
+			anchors = append(anchors, *r)
 		}
 	}
 
-	return revoked
+	return anchors
 }
 
-func (a *Anchored) revoked(n *national.Document, now trust.Time) *RefusedAnchor {
-	path := a.PathAt(n, min(now, a.Certificate.NotAfter), true)
-	refusal, ok := trust.AsRefusal(a.CheckNotRevoked(n, path, math.MaxInt64))
+func (a *AcceptedAnchor) revocationRefusal(nationalList *national.Document, now trust.Time) *RefusedAnchor {
+	path := a.PathAt(nationalList, min(now, a.Certificate.NotAfter), true)
+	refusal, ok := trust.AsRefusal(a.CheckNotRevoked(nationalList, path, math.MaxInt64))
 	if !ok {
 		return nil
 	}
 
 	hasOtherRevocation := slices.ContainsFunc(path, func(c *certs.Certificate) bool {
-		r, revoked := n.Revocation(c)
+		r, revoked := nationalList.Revocation(c)
 		return revoked && (!c.IsCA || !r.MayBeReplacement())
 	})
 
@@ -85,6 +86,6 @@ func (a *Anchored) revoked(n *national.Document, now trust.Time) *RefusedAnchor 
 		Detail:      refusal.Detail,
 		Certificate: a.Certificate,
 		Entry:       &a.Anchor,
-		CAReplaced:  !hasOtherRevocation && len(a.findCompromised(n, path)) == 0,
+		CAReplaced:  !hasOtherRevocation && len(a.findCompromised(nationalList, path)) == 0,
 	}
 }

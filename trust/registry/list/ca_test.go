@@ -49,8 +49,8 @@ func TestRoleCAGrantsNothing(t *testing.T) {
 	}
 
 	e := list.Evaluate(signed(t, l), entry(), []*certs.Certificate{root()})
-	if len(e.Anchors) != 3 || len(e.Refused) != 1 || e.Refused[0].Code != trust.Contradiction {
-		t.Errorf("Evaluate() refuses %+v, want only the end entity with the role ca", e.Refused)
+	if len(e.Anchors) != 3 || len(e.RefusedAnchors) != 1 || e.RefusedAnchors[0].Code != trust.Contradiction {
+		t.Errorf("Evaluate() refuses %+v, want only the end entity with the role ca", e.RefusedAnchors)
 	}
 
 	if a := e.Anchors[0]; a.Covers(a.Certificate) {
@@ -66,7 +66,7 @@ func TestNotChainedNamesTheMissingIssuer(t *testing.T) {
 		`the issuer "CN=provincial CA,C=CN" is missing`,
 		`"CN=another root,C=CN" is not a national root`,
 	}
-	refused := list.Evaluate(signed(t, l), entry(), []*certs.Certificate{root()}).Refused
+	refused := list.Evaluate(signed(t, l), entry(), []*certs.Certificate{root()}).RefusedAnchors
 	for i := range want {
 		if i >= len(refused) || refused[i].Code != trust.NotChained || !strings.HasPrefix(refused[i].Detail, want[i]) {
 			t.Fatalf("Evaluate() refuses %+v, want %q", refused, want)
@@ -81,14 +81,14 @@ func TestToMendOmitsWithdrawnAnchorsAndIsCached(t *testing.T) {
 	a.History = append(a.History, list.Period{Status: a.Status, Since: a.Since, Reason: a.Reason})
 	a.Status = list.Withdrawn
 	a.Since = start
-	held := list.Evaluate(signed(t, l), entry(), []*certs.Certificate{root()}).Indexed()
+	held := list.Evaluate(signed(t, l), entry(), []*certs.Certificate{root()}).ToIndexed()
 	n := &national.Document{}
-	got := held.NeedCorrection(n, start)
+	got := held.AnchorsToCorrect(n, start)
 	if len(got) != 1 || got[0].ID != l.Anchors[1].ID {
 		t.Fatalf("NeedCorrection() = %+v, want only anchor %s", got, l.Anchors[1].ID)
 	}
 
-	if again := held.NeedCorrection(n, start); &again[0] != &got[0] {
+	if again := held.AnchorsToCorrect(n, start); &again[0] != &got[0] {
 		t.Error("NeedCorrection() examined the list again")
 	}
 }

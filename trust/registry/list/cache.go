@@ -5,58 +5,58 @@ import (
 	"weak"
 )
 
-// A Cache limits the memory of the parsed anchors of any number of lists. It drops the oldest
-// anchor that was not used again, so a walk over many anchors does not push out the busy ones. It
-// is safe for concurrent use, and a hit takes no lock.
+// A Cache limits the memory of the parsed anchors of any number of lists. It evicts the oldest
+// anchor that has not been reused, so a scan over many anchors does not evict the frequently used
+// ones. It is safe for concurrent use, and a hit takes no lock.
 type Cache struct {
-	limit int
+	maxBytes int
 
-	mu    sync.Mutex
-	used  int
-	queue []cached // oldest first
+	mu        sync.Mutex
+	usedBytes int
+	queue     []cacheEntry // oldest first
 }
 
-// A cached names a parsed anchor. It does not keep a replaced list in memory.
-type cached struct {
-	list weak.Pointer[Indexed]
-	at   uint32
-	size int
+// A cacheEntry refers to a parsed anchor. It does not keep a replaced list in memory.
+type cacheEntry struct {
+	list     weak.Pointer[Indexed]
+	position uint32
+	size     int
 }
 
-// CacheBytes is the size of the cache that lists share by default: about 6,000 anchors with usual
-// certificates.
-const CacheBytes = 32 << 20
+// DefaultCacheBytes is the size of the cache that lists share by default: about 6,000 anchors with
+// typical certificates.
+const DefaultCacheBytes = 32 << 20
 
-// shared is one for the process, because its purpose is to limit the memory of the process.
-var shared = NewCache(CacheBytes)
+// defaultCache is global, because its purpose is to limit the memory use of the whole process.
+var defaultCache = NewCache(DefaultCacheBytes)
 
-// NewCache returns a cache of about this many bytes. It keeps at least one anchor.
-func NewCache(bytes int) *Cache { return &Cache{limit: bytes} }
+// NewCache returns a cache that holds about maxBytes. It keeps at least one anchor.
+func NewCache(maxBytes int) *Cache { return &Cache{maxBytes: maxBytes} }
 
-// parsedSize estimates the memory of an anchor from the length of its JSON.
-func parsedSize(text int) int { return 1024 + 4*text }
+// estimateParsedSize estimates the memory of an anchor from the length of its JSON.
+func estimateParsedSize(jsonBytes int) int { return 1024 + 4*jsonBytes }
 
-// add notes that an anchor was put into its slot, and empties other slots to make room.
-func (c *Cache) add(anchor cached) {
+// add records that an anchor was put into its slot, and empties other slots to make room.
+func (c *Cache) add(entry cacheEntry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	c.used += anchor.size
-	for spare := len(c.queue); c.used > c.limit && len(c.queue) > 0; spare-- {
-		oldest := c.queue[0]
+	c.usedBytes += entry.size
+	for secondChances := len(c.queue); c.usedBytes > c.maxBytes && len(c.queue) > 0; secondChances-- {
+		oldestEntry := c.queue[0]
 		c.queue = c.queue[1:]
-		if h := oldest.list.Value(); h != nil {
-			slot := &h.opened.slots[oldest.at]
-			if spare > 0 && slot.Load().used.Swap(false) {
-				c.queue = append(c.queue, oldest)
+		if trustList := oldestEntry.list.Value(); trustList != nil {
+			slot := &trustList.decodedTable.slots[oldestEntry.position]
+			if secondChances > 0 && slot.Load().wasUsed.Swap(false) {
+				c.queue = append(c.queue, oldestEntry)
 				continue
 			}
 
 			slot.Store(nil)
 		}
 
-		c.used -= oldest.size
+		c.usedBytes -= oldestEntry.size
 	}
 
-	c.queue = append(c.queue, anchor)
+	c.queue = append(c.queue, entry)
 }

@@ -26,8 +26,8 @@ const (
 	maxSubjectBytes    = 64
 )
 
-func (l *List) check() error {
-	if err := l.checkHead(); err != nil {
+func (l *List) validate() error {
+	if err := l.checkHeader(); err != nil {
 		return err
 	}
 
@@ -47,7 +47,7 @@ func (l *List) check() error {
 		return err
 	}
 
-	if err := checkCounter(l.Counter); err != nil {
+	if err := checkCounterFields(l.Counter); err != nil {
 		return err
 	}
 
@@ -67,39 +67,39 @@ func (l *List) check() error {
 		return trust.BadField("anchors", "%d, want at most %d", len(l.Anchors), MaxAnchors)
 	}
 
-	keys := make(map[trust.KeyID]string)
-	crls := map[string]bool{}
-	if err := checkStatusKeys("operatorStatusKeys", l.OperatorStatusKeys, keys); err != nil {
+	keyPaths := make(map[trust.KeyID]string)
+	crlAddresses := map[string]bool{}
+	if err := checkStatusKeys("operatorStatusKeys", l.OperatorStatusKeys, keyPaths); err != nil {
 		return err
 	}
 
 	for i := range l.Anchors {
-		a := &l.Anchors[i]
-		if i > 0 && l.Anchors[i-1].ID >= a.ID {
-			return trust.BadField(a.at(), "follows %.64q, want unique ascending ids", l.Anchors[i-1].ID)
+		anchor := &l.Anchors[i]
+		if i > 0 && l.Anchors[i-1].ID >= anchor.ID {
+			return trust.BadField(anchor.fieldPath(), "follows %.64q, want unique ascending ids", l.Anchors[i-1].ID)
 		}
 
-		if err := a.check(); err != nil {
+		if err := anchor.validate(); err != nil {
 			return err
 		}
 
-		if err := checkStatusKeys(a.at()+".statusKeys", a.StatusKeys, keys); err != nil {
+		if err := checkStatusKeys(anchor.fieldPath()+".statusKeys", anchor.StatusKeys, keyPaths); err != nil {
 			return err
 		}
 
-		if err := a.checkCRLs(crls); err != nil {
+		if err := anchor.checkCRLs(crlAddresses); err != nil {
 			return err
 		}
 	}
 
-	if k := l.EncryptionKey; k != nil && keys[k.ID()] != "" {
-		return trust.InconsistentField("encryptionKey", "also appears in %s", keys[k.ID()])
+	if k := l.EncryptionKey; k != nil && keyPaths[k.ID()] != "" {
+		return trust.InconsistentField("encryptionKey", "also appears in %s", keyPaths[k.ID()])
 	}
 
 	return l.checkHeartbeatIntervals()
 }
 
-func (l *List) checkHead() error {
+func (l *List) checkHeader() error {
 	switch {
 	case !l.Province.Valid():
 		return trust.BadField("province", "%.20q has no known form", l.Province)
@@ -118,24 +118,24 @@ func (l *List) checkHead() error {
 	return nil
 }
 
-// checkSupplyPoints checks the syntax of the addresses. It resolves nothing.
+// checkSupplyPoints checks the syntax of the addresses. It does not resolve them.
 func checkSupplyPoints(points []string) error {
 	if len(points) > MaxSupplyPoints {
 		return trust.BadField("supplyPoints", "%d, want at most %d", len(points), MaxSupplyPoints)
 	}
 
 	for i, point := range points {
-		at := fmt.Sprintf("supplyPoints[%d]", i)
+		path := fmt.Sprintf("supplyPoints[%d]", i)
 		if len(point) > MaxURLBytes {
-			return trust.BadField(at, "%d bytes, want at most %d", len(point), MaxURLBytes)
+			return trust.BadField(path, "%d bytes, want at most %d", len(point), MaxURLBytes)
 		}
 
 		if !characters.IsHTTPSURL(point) {
-			return trust.BadField(at, "%.100q, want an https address without user and fragment", point)
+			return trust.BadField(path, "%.100q, want an https address without user and fragment", point)
 		}
 
 		if slices.Contains(points[:i], point) {
-			return trust.BadField(at, "%.100q appears twice", point)
+			return trust.BadField(path, "%.100q appears twice", point)
 		}
 	}
 
@@ -144,36 +144,37 @@ func checkSupplyPoints(points []string) error {
 
 // checkStatusKeys checks spans and rejects duplicates: a key listed twice could sign for two
 // authorities.
-func checkStatusKeys(at string, keys []StatusKey, place map[trust.KeyID]string) error {
+func checkStatusKeys(path string, keys []StatusKey, keyPaths map[trust.KeyID]string) error {
 	if len(keys) > MaxStatusKeys {
-		return trust.BadField(at, "%d keys, want at most %d", len(keys), MaxStatusKeys)
+		return trust.BadField(path, "%d keys, want at most %d", len(keys), MaxStatusKeys)
 	}
 
 	for i, k := range keys {
 		if k.Until != nil && k.From >= *k.Until {
-			return trust.InconsistentField(fmt.Sprintf("%s[%d]", at, i), "from %d is not below until %d", k.From, *k.Until)
+			return trust.InconsistentField(fmt.Sprintf("%s[%d]", path, i), "from %d is not below until %d", k.From, *k.Until)
 		}
 
-		if other, ok := place[k.Key.ID()]; ok {
-			return trust.InconsistentField(fmt.Sprintf("%s[%d]", at, i), "key %s also appears in %s",
-				k.Key.ID().Short(), other)
+		if otherPath, ok := keyPaths[k.Key.ID()]; ok {
+			return trust.InconsistentField(fmt.Sprintf("%s[%d]", path, i), "key %s also appears in %s",
+				k.Key.ID().Short(), otherPath)
 		}
 
-		place[k.Key.ID()] = at
+		keyPaths[k.Key.ID()] = path
 	}
 
 	return nil
 }
 
-func validID(s string) bool {
+func isValidID(s string) bool {
 	return characters.ConsistsOf(s, characters.Digits+characters.Lower+".-", MaxIDBytes)
 }
 
-func validFormat(s string) bool {
+func isValidFormat(s string) bool {
 	return characters.ConsistsOf(s, characters.Alphanumeric+".-+", MaxFormatBytes)
 }
 
-// validSubject accepts an organization code as found in certificates, or an SM3 in hexadecimal.
-func validSubject(s string) bool {
+// isValidSubject accepts an organization code as found in certificates, or an SM3 digest in
+// hexadecimal.
+func isValidSubject(s string) bool {
 	return characters.ConsistsOf(s, characters.Alphanumeric+"-", maxSubjectBytes)
 }

@@ -300,7 +300,7 @@ func FuzzRead(f *testing.F) {
 			}
 
 			e := list.Evaluate(d, entry(), nil)
-			if got := len(e.Anchors) + len(e.Refused); got != len(d.List.Anchors) {
+			if got := len(e.Anchors) + len(e.RefusedAnchors); got != len(d.List.Anchors) {
 				t.Errorf("Evaluate() = %d anchors counted or refused, want all %d", got, len(d.List.Anchors))
 			}
 		}

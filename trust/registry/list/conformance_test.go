@@ -60,13 +60,13 @@ func TestConformanceGenuineAnchors(t *testing.T) {
 		got := list.Evaluate(signed(t, l, 0, 1), e, []*certs.Certificate{must(certs.Parse(read(c.ChainsTo)))})
 		if len(got.Anchors) != 1 ||
 			got.Anchors[0].ID != "genuine" ||
-			len(got.Refused) != 1 ||
-			got.Refused[0].Code != trust.NotChained {
+			len(got.RefusedAnchors) != 1 ||
+			got.RefusedAnchors[0].Code != trust.NotChained {
 			t.Errorf(
 				"%s: Evaluate() = %d counting and %v refused, want the genuine one counting and the foreign one not-chained",
 				c.File,
 				len(got.Anchors),
-				got.Refused,
+				got.RefusedAnchors,
 			)
 			continue
 		}

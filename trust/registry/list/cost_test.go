@@ -55,14 +55,14 @@ func newCrowd(t *testing.T, fill func(i int, a *list.Anchor)) *crowd {
 	c := new(crowd)
 	source := reading(d.Raw)
 	source.Cache = list.NewCache(1)
-	source.Keep = func(payload []byte) io.ReaderAt {
+	source.StorePayload = func(payload []byte) io.ReaderAt {
 		c.payload = bytes.NewReader(payload)
 		return c
 	}
 
-	c.Province = &registry.Province{List: list.NewIndexed(source, d.Summary(), new(list.Find(d, e, roots)), roots)}
+	c.Province = &registry.Province{List: list.NewIndexed(source, d.Summary(), new(list.ComputeFindings(d, e, roots)), roots)}
 	registry.NewView(registry.View{Provinces: map[trust.Province]*registry.Province{"": c.Province}})
-	if c.List.Counting != 10 {
+	if c.List.AcceptedCount != 10 {
 		t.Fatalf("refused: %v", c.List.Refusals())
 	}
 

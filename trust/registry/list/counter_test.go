@@ -10,7 +10,7 @@ func TestCounterFieldsAreChecked(t *testing.T) {
 		return CounterFields{credentialType, fields}
 	}
 
-	if err := checkCounter([]CounterFields{of("a", "准驾车型", "address.city"), of("b", "准驾车型")}); err != nil {
+	if err := checkCounterFields([]CounterFields{of("a", "准驾车型", "address.city"), of("b", "准驾车型")}); err != nil {
 		t.Errorf("good fields: %v", err)
 	}
 
@@ -18,7 +18,7 @@ func TestCounterFieldsAreChecked(t *testing.T) {
 		"no type":        {of("", "x")},
 		"no field":       {of("a")},
 		"an empty name":  {of("a", "")},
-		"a long name":    {of("a", strings.Repeat("x", maxFieldName+1))},
+		"a long name":    {of("a", strings.Repeat("x", maxFieldNameBytes+1))},
 		"a line break":   {of("a", "x\ny")},
 		"a name twice":   {of("a", "zjcx", "ZJCX")},
 		"the identifier": {of("a", "zzbs")},
@@ -26,7 +26,7 @@ func TestCounterFieldsAreChecked(t *testing.T) {
 		"a type twice":   {of("a", "x"), of("a", "y")},
 		"out of order":   {of("b", "x"), of("a", "y")},
 	} {
-		if checkCounter(bad) == nil {
+		if checkCounterFields(bad) == nil {
 			t.Errorf("%s: accepted", name)
 		}
 	}

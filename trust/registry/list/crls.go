@@ -13,39 +13,40 @@ import (
 // Limits of the addresses of CRLs.
 const (
 	MaxCRLs         = 8     // of one anchor
-	MaxCRLAddresses = 4_096 // distinct ones of all anchors: the province's leader fetches each
+	MaxCRLAddresses = 4_096 // distinct addresses across all anchors; the province's leader fetches each one
 )
 
-// checkCRLs checks the addresses of the anchor's CRL, and adds them to those of the earlier anchors.
-func (a *Anchor) checkCRLs(all map[string]bool) error {
+// checkCRLs checks the anchor's CRL addresses and adds them to seenAddresses, which holds those of
+// the earlier anchors.
+func (a *Anchor) checkCRLs(seenAddresses map[string]bool) error {
 	if len(a.CRLs) > MaxCRLs {
-		return trust.BadField(a.at()+".crls", "%d entries, want at most %d", len(a.CRLs), MaxCRLs)
+		return trust.BadField(a.fieldPath()+".crls", "%d entries, want at most %d", len(a.CRLs), MaxCRLs)
 	}
 
 	for i, address := range a.CRLs {
-		at := fmt.Sprintf("%s.crls[%d]", a.at(), i)
+		path := fmt.Sprintf("%s.crls[%d]", a.fieldPath(), i)
 		if _, err := crladdress.Parse(address); err != nil {
-			return trust.BadField(at, "%v", err)
+			return trust.BadField(path, "%v", err)
 		}
 
 		if slices.Contains(a.CRLs[:i], address) {
-			return trust.BadField(at, "%.100q appears twice", address)
+			return trust.BadField(path, "%.100q appears twice", address)
 		}
 
-		all[address] = true
-		if len(all) > MaxCRLAddresses {
-			return trust.BadField(at, "%d including those of earlier anchors, want at most %d",
-				len(all), MaxCRLAddresses)
+		seenAddresses[address] = true
+		if len(seenAddresses) > MaxCRLAddresses {
+			return trust.BadField(path, "%d including those of earlier anchors, want at most %d",
+				len(seenAddresses), MaxCRLAddresses)
 		}
 	}
 
 	return nil
 }
 
-// CRLPoints returns the distribution points of an anchor with addresses: those that its certificate
-// names. An address decides only what the certificate leaves open, by naming no point or only a
-// base above the address.
-func (a *Anchored) CRLPoints() []crladdress.Point { return a.crlPoints(a.Certificate) }
+// CRLPoints returns the distribution points of an anchor that has CRL addresses. These are normally
+// the points that its certificate names. An address determines the point only if the certificate
+// names no point, or names only a base above that address.
+func (a *AcceptedAnchor) CRLPoints() []crladdress.Point { return a.crlPoints(a.Certificate) }
 
 func (a *Anchor) crlPoints(c *certs.Certificate) []crladdress.Point {
 	points := c.CRLPoints()
@@ -53,11 +54,11 @@ func (a *Anchor) crlPoints(c *certs.Certificate) []crladdress.Point {
 		return []crladdress.Point{crladdress.PointOf(a.CRLs[0])}
 	}
 
-	for _, named := range slices.Concat(c.CRLAlternatives()...) {
-		base, err := crladdress.Parse(named)
+	for _, certAddress := range slices.Concat(c.CRLAlternatives()...) {
+		base, err := crladdress.Parse(certAddress)
 		for _, address := range a.CRLs {
 			entry, _ := crladdress.Parse(address)
-			if _, below := base.DescendantAddress(entry.DN); err == nil && below {
+			if _, isBelow := base.DescendantAddress(entry.DN); err == nil && isBelow {
 				return []crladdress.Point{entry.Point()}
 			}
 		}
@@ -66,7 +67,7 @@ func (a *Anchor) crlPoints(c *certs.Certificate) []crladdress.Point {
 	return points
 }
 
-// JoinPoints returns one name for a set of points.
+// JoinPoints returns a single canonical name for a set of points.
 func JoinPoints(points []crladdress.Point) crladdress.Point {
 	var names []string
 	for _, p := range slices.Compact(slices.Sorted(slices.Values(points))) {

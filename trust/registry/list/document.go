@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-var format = dsse.Format{Name: "trust list", PayloadType: PayloadType, MaxBytes: MaxBytes}
+var envelopeFormat = dsse.Format{Name: "trust list", PayloadType: PayloadType, MaxBytes: MaxBytes}
 
 // A Document is a parsed list: well-formed but not verified. It must not be modified and is safe
 // for concurrent use.
@@ -26,7 +26,7 @@ type Document struct {
 // not parse certificates: a malformed one invalidates only its anchor (see Evaluate). Refusals:
 // TooLarge, UnsupportedVersion, Malformed, Contradiction.
 func Read(raw []byte) (*Document, error) {
-	l, envelope, err := dsse.Read(format, raw, readPayload)
+	l, envelope, err := dsse.Read(envelopeFormat, raw, readPayload)
 	if err != nil {
 		return nil, err
 	}
@@ -36,11 +36,11 @@ func Read(raw []byte) (*Document, error) {
 
 func readPayload(payload []byte) (*List, error) {
 	l := new(List)
-	if err := strictjson.UnmarshalCore(format.Name, payload, FormatVersion, l); err != nil {
+	if err := strictjson.UnmarshalCore(envelopeFormat.Name, payload, FormatVersion, l); err != nil {
 		return nil, err
 	}
 
-	if err := l.check(); err != nil {
+	if err := l.validate(); err != nil {
 		return nil, fmt.Errorf("checking trust list %d of %s: %w", l.Number, l.Province, err)
 	}
 
@@ -49,7 +49,7 @@ func readPayload(payload []byte) (*List, error) {
 
 // Payload returns the deterministic JSON to be signed. It rejects the same lists as Read, with the
 // same codes.
-func (l *List) Payload() ([]byte, error) { return dsse.MarshalPayload(format, l, readPayload) }
+func (l *List) Payload() ([]byte, error) { return dsse.MarshalPayload(envelopeFormat, l, readPayload) }
 
 // Sign returns the list in an envelope signed by each key. It does not check the threshold.
 func (l *List) Sign(keys ...*sm2sig.PrivateKey) ([]byte, error) {
@@ -58,5 +58,5 @@ func (l *List) Sign(keys ...*sm2sig.PrivateKey) ([]byte, error) {
 		return nil, err
 	}
 
-	return format.Sign(payload, keys...)
+	return envelopeFormat.Sign(payload, keys...)
 }

@@ -116,7 +116,7 @@ func TestEvaluate(t *testing.T) {
 		got := list.Evaluate(d, e, roots)
 		sameAs(t, test.name, d, e, roots, got)
 		refused := map[string]trust.RefusalCode{}
-		for _, r := range got.Refused {
+		for _, r := range got.RefusedAnchors {
 			refused[r.ID] = r.Code
 			if r.Detail == "" {
 				t.Errorf("%s: Refused %s has no detail, want why", test.name, r.ID)
@@ -130,7 +130,7 @@ func TestEvaluate(t *testing.T) {
 		if !slices.Equal(ids(got), test.counts) ||
 			(fmt.Sprint(refused) != fmt.Sprint(test.refused) && len(refused)+len(test.refused) > 0) {
 			t.Errorf("%s: Evaluate() = %v counting and %v refused, want %v and %v",
-				test.name, ids(got), got.Refused, test.counts, test.refused)
+				test.name, ids(got), got.RefusedAnchors, test.counts, test.refused)
 		}
 
 		for _, a := range got.Anchors {
@@ -182,12 +182,12 @@ func TestPathLength(t *testing.T) {
 
 	// A CA anchor issues certificates, so it counts as an intermediate.
 	if want := []string{"a-narrow", "c-under", "e-ca"}; !slices.Equal(counts, want) {
-		t.Errorf("Evaluate() = %v counting and %v refused, want %v counting", counts, got.Refused, want)
+		t.Errorf("Evaluate() = %v counting and %v refused, want %v counting", counts, got.RefusedAnchors, want)
 	}
 
-	i := slices.IndexFunc(got.Refused, func(r list.RefusedAnchor) bool { return r.ID == "d-too-deep" })
-	if i < 0 || got.Refused[i].Code != trust.NotChained {
-		t.Errorf("Evaluate() refused %v, want d-too-deep among them as %s", got.Refused, trust.NotChained)
+	i := slices.IndexFunc(got.RefusedAnchors, func(r list.RefusedAnchor) bool { return r.ID == "d-too-deep" })
+	if i < 0 || got.RefusedAnchors[i].Code != trust.NotChained {
+		t.Errorf("Evaluate() refused %v, want d-too-deep among them as %s", got.RefusedAnchors, trust.NotChained)
 	}
 }
 
@@ -218,7 +218,7 @@ func TestSpeaksFor(t *testing.T) {
 	own := must(certs.Parse(x.leaf))
 	for _, test := range []struct {
 		name string
-		a    *list.Anchored
+		a    *list.AcceptedAnchor
 		leaf *certs.Certificate
 		want bool
 	}{
@@ -356,8 +356,8 @@ func BenchmarkEvaluate(b *testing.B) {
 	d := signed(b, l, 0, 1)
 	roots := []*certs.Certificate{root()}
 	for b.Loop() {
-		if e := list.Evaluate(d, entry(), roots); len(e.Refused) > 0 {
-			b.Fatalf("Evaluate() refused %v, want none", e.Refused[0])
+		if e := list.Evaluate(d, entry(), roots); len(e.RefusedAnchors) > 0 {
+			b.Fatalf("Evaluate() refused %v, want none", e.RefusedAnchors[0])
 		}
 	}
 

@@ -22,11 +22,11 @@ func TestExpiring(t *testing.T) {
 		}
 	}
 
-	if got := e.Indexed().Expiring(first); len(got) != 0 {
+	if got := e.ToIndexed().ExpiringBefore(first); len(got) != 0 {
 		t.Errorf("Expiring(the last second) = %d anchors, want none: it is still in force", len(got))
 	}
 
-	got := e.Indexed().Expiring(first + 1)
+	got := e.ToIndexed().ExpiringBefore(first + 1)
 	if len(got) == 0 {
 		t.Fatal("Expiring(a second later) = no anchor, want the first that ends")
 	}
@@ -39,7 +39,7 @@ func TestExpiring(t *testing.T) {
 	}
 
 	e = list.Evaluate(signed(t, l, 0, 1), entry(), []*certs.Certificate{root()})
-	if got := e.Indexed().Expiring(first + 1); len(got) != 0 {
+	if got := e.ToIndexed().ExpiringBefore(first + 1); len(got) != 0 {
 		t.Errorf("Expiring(of withdrawn anchors) = %d, want none", len(got))
 	}
 }

@@ -10,20 +10,20 @@ import (
 )
 
 // For tests that count the work.
-const EvaluateWork = evaluateWork
+const EvaluateWork = maxEvaluationWork
 
 func EvaluateWithin(d *Document, entry *national.Province, roots []*certs.Certificate, work *budget.Budget) *Evaluated {
 	return evaluate(d, entry, roots, work, false)
 }
 
 func SurveyWithin(d *Document, entry *national.Province, roots []*certs.Certificate, work *budget.Budget) Findings {
-	return evaluate(d, entry, roots, work, true).findings(entry)
+	return evaluate(d, entry, roots, work, true).buildFindings(entry)
 }
 
 // Unverified counts the signatures that h's findings leave open.
 func (h *Indexed) Unverified() (n int) {
-	for _, outcome := range h.table().Of {
-		if outcome == unverified {
+	for _, outcome := range h.loadTable().ByAnchor {
+		if outcome == outcomeUnverified {
 			n++
 		}
 	}
@@ -33,8 +33,8 @@ func (h *Indexed) Unverified() (n int) {
 
 // Cached counts the parsed anchors of h.
 func (h *Indexed) Cached() (n int) {
-	for at := range h.table().slots {
-		if h.opened.slots[at].Load() != nil {
+	for at := range h.loadTable().slots {
+		if h.decodedTable.slots[at].Load() != nil {
 			n++
 		}
 	}
@@ -44,8 +44,8 @@ func (h *Indexed) Cached() (n int) {
 
 // Collide gives the anchor at a position another term, as a collision of the hash would.
 func (h *Indexed) Collide(at int, t Term) {
-	x := &h.table().index
+	x := &h.loadTable().index
 	t |= Term(at)
-	i := sort.Search(len(x.terms)/termSize, func(i int) bool { return x.term(i) >= t })
-	x.terms = slices.Insert(slices.Clone(x.terms), i*termSize, order.AppendUint64(nil, uint64(t))...)
+	i := sort.Search(len(x.terms)/termSize, func(i int) bool { return x.termAt(i) >= t })
+	x.terms = slices.Insert(slices.Clone(x.terms), i*termSize, byteOrder.AppendUint64(nil, uint64(t))...)
 }

@@ -25,8 +25,8 @@ type Findings struct {
 	Version         uint64       // FindingsVersion
 	InputDigest     trust.Digest // see the function InputDigest
 	ListKeysRevoked bool         // too few of the keys that signed the list are listed
-	Counting        uint64       // how many anchors count
-	Refused         uint64       // and how many do not
+	AcceptedCount   uint64       // number of anchors that count
+	RefusedCount    uint64       // number of anchors that do not count
 	Outcomes        []byte       // CBOR of outcomes, followed by the index; decoded on first use
 }
 
@@ -41,15 +41,15 @@ var (
 	}.DecMode()
 )
 
-// Find evaluates a list and returns its findings. See Evaluate for the cost.
-func Find(d *Document, entry *national.Province, roots []*certs.Certificate) Findings {
-	return Evaluate(d, entry, roots).findings(entry)
+// ComputeFindings evaluates a list and returns its findings. See Evaluate for the cost.
+func ComputeFindings(d *Document, entry *national.Province, roots []*certs.Certificate) Findings {
+	return Evaluate(d, entry, roots).buildFindings(entry)
 }
 
-func (e *Evaluated) findings(entry *national.Province) Findings {
-	rest := e.List
-	rest.Anchors = nil
-	text, err := strictjson.Marshal(&rest)
+func (e *Evaluated) buildFindings(entry *national.Province) Findings {
+	header := e.List
+	header.Anchors = nil
+	headerJSON, err := strictjson.Marshal(&header)
 	if err != nil {
 		panic(fmt.Sprintf("list: indexing a list: %v", err)) // Read has parsed it
 	}
@@ -59,43 +59,43 @@ func (e *Evaluated) findings(entry *national.Province) Findings {
 		panic(fmt.Sprintf("list: indexing a list: %v", err)) // Read has parsed it
 	}
 
-	o, parsed := e.outcomes()
+	o, certificates := e.buildOutcomes()
 	return Findings{
 		Version:         FindingsVersion,
 		InputDigest:     InputDigest(entry, e.roots),
 		ListKeysRevoked: e.CheckKeys(entry) != nil,
-		Counting:        uint64(len(e.Anchors)),
-		Refused:         uint64(len(e.Refused)),
-		Outcomes:        bytes.Clone(appendIndex(o.encode(), &e.List, parsed, spans, text)), // without spare capacity
+		AcceptedCount:   uint64(len(e.Anchors)),
+		RefusedCount:    uint64(len(e.RefusedAnchors)),
+		Outcomes:        bytes.Clone(appendIndex(o.encode(), &e.List, certificates, spans, headerJSON)), // without spare capacity
 	}
 }
 
-// index returns the end of Outcomes that holds the index.
-func (f *Findings) index() []byte {
-	index, _ := decoder.UnmarshalFirst(f.Outcomes, new(cbor.RawMessage)) // nil after an error, which first use reports
+// rawIndex returns the tail of Outcomes that holds the index.
+func (f *Findings) rawIndex() []byte {
+	index, _ := decoder.UnmarshalFirst(f.Outcomes, new(cbor.RawMessage)) // nil after an error, which is reported on first use
 	return index
 }
 
 // WithoutIndex returns f without its largest part, which does not depend on the national list.
 func (f Findings) WithoutIndex() Findings {
-	f.Outcomes = f.Outcomes[:len(f.Outcomes)-len(f.index())]
+	f.Outcomes = f.Outcomes[:len(f.Outcomes)-len(f.rawIndex())]
 	return f
 }
 
-// WithIndexOf reverses WithoutIndex with earlier findings about the same list. It returns f if that
-// has an index.
-func (f Findings) WithIndexOf(earlier *Findings) Findings {
-	if len(f.index()) == 0 {
-		f.Outcomes = slices.Concat(f.Outcomes, earlier.index())
+// WithIndexOf reverses WithoutIndex by taking the index from prev, the earlier findings about the
+// same list. If f already has an index, it is returned unchanged.
+func (f Findings) WithIndexOf(prev *Findings) Findings {
+	if len(f.rawIndex()) == 0 {
+		f.Outcomes = slices.Concat(f.Outcomes, prev.rawIndex())
 	}
 
 	return f
 }
 
 // InputDigest returns a digest of the parts of a national list on which a province's findings
-// depend. They stay valid while it is unchanged.
+// depend. The findings stay valid as long as the digest is unchanged.
 func InputDigest(entry *national.Province, roots []*certs.Certificate) trust.Digest {
-	grounds := struct {
+	inputs := struct {
 		Code        trust.Province
 		Keys        []trust.KeyID
 		Threshold   int
@@ -105,46 +105,46 @@ func InputDigest(entry *national.Province, roots []*certs.Certificate) trust.Dig
 		Roots       []trust.Digest
 	}{entry.Code, nil, entry.ListThreshold, entry.Algorithms, entry.Types, entry.Authorities, nil}
 	for _, k := range entry.ListKeys {
-		grounds.Keys = append(grounds.Keys, k.Key.ID())
+		inputs.Keys = append(inputs.Keys, k.Key.ID())
 	}
 
 	for _, root := range roots {
-		grounds.Roots = append(grounds.Roots, root.Digest())
+		inputs.Roots = append(inputs.Roots, root.Digest())
 	}
 
-	text, err := strictjson.Marshal(grounds)
+	inputsJSON, err := strictjson.Marshal(inputs)
 	if err != nil {
 		panic(fmt.Sprintf("list: encoding the grounds of a trust list: %v", err)) // no field can fail
 	}
 
-	return sm3.Sum(text)
+	return sm3.Sum(inputsJSON)
 }
 
-// Check returns nil if f and others agree on every anchor. It ignores the detail texts.
-func (f *Findings) Check(others *Findings) error {
-	ours, err := f.open()
+// CheckEqual returns nil if f and want agree on every anchor. It ignores the detail texts.
+func (f *Findings) CheckEqual(want *Findings) error {
+	gotTable, err := f.decodeTable()
 	if err != nil {
 		return err
 	}
 
-	theirs, err := others.open()
+	wantTable, err := want.decodeTable()
 	if err != nil {
 		return err
 	}
 
-	for _, t := range []*table{ours, theirs} {
-		for i := range t.Refused {
-			t.Refused[i].Detail = ""
+	for _, t := range []*findingsTable{gotTable, wantTable} {
+		for i := range t.Refusals {
+			t.Refusals[i].Detail = ""
 		}
 	}
 
 	switch {
-	case f.ListKeysRevoked != others.ListKeysRevoked:
-		return fmt.Errorf("listKeysRevoked is %v, want %v", f.ListKeysRevoked, others.ListKeysRevoked)
-	case !bytes.Equal(ours.encode(), theirs.encode()):
+	case f.ListKeysRevoked != want.ListKeysRevoked:
+		return fmt.Errorf("listKeysRevoked is %v, want %v", f.ListKeysRevoked, want.ListKeysRevoked)
+	case !bytes.Equal(gotTable.encode(), wantTable.encode()):
 		return fmt.Errorf("the outcomes differ: %d anchors count and %d do not, want %d and %d",
-			f.Counting, f.Refused, others.Counting, others.Refused)
-	case !bytes.Equal(f.index(), others.index()):
+			f.AcceptedCount, f.RefusedCount, want.AcceptedCount, want.RefusedCount)
+	case !bytes.Equal(f.rawIndex(), want.rawIndex()):
 		return errors.New("the index does not match the list")
 	}
 

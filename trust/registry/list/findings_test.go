@@ -28,20 +28,20 @@ func sameAs(
 	want *list.Evaluated,
 ) {
 	t.Helper()
-	f := list.Find(d, e, roots)
-	if again := list.Find(d, e, roots); !reflect.DeepEqual(f, again) {
+	f := list.ComputeFindings(d, e, roots)
+	if again := list.ComputeFindings(d, e, roots); !reflect.DeepEqual(f, again) {
 		t.Errorf("%s: Find() twice gives different findings", name)
 	}
 
 	held := list.NewIndexed(reading(d.Raw), d.Summary(), &f, roots)
-	got := held.Evaluated()
-	if err := held.Damage(); err != nil {
+	got := held.LoadAll()
+	if err := held.CorruptionErr(); err != nil {
 		t.Fatalf("%s: the list cannot be read from its findings: %v", name, err)
 	}
 
-	if int(f.Counting) != len(want.Anchors) || int(f.Refused) != len(want.Refused) {
+	if int(f.AcceptedCount) != len(want.Anchors) || int(f.RefusedCount) != len(want.RefusedAnchors) {
 		t.Errorf("%s: findings count %d and refuse %d, want %d and %d",
-			name, f.Counting, f.Refused, len(want.Anchors), len(want.Refused))
+			name, f.AcceptedCount, f.RefusedCount, len(want.Anchors), len(want.RefusedAnchors))
 	}
 
 	if !reflect.DeepEqual(shown(got), shown(want)) {
@@ -60,7 +60,7 @@ func shown(e *list.Evaluated) (lines []string) {
 		lines = append(lines, line)
 	}
 
-	for _, r := range e.Refused {
+	for _, r := range e.RefusedAnchors {
 		lines = append(lines, fmt.Sprint(r.ID, r.Code, r.Detail, r.Certificate != nil))
 	}
 
@@ -104,7 +104,7 @@ func TestGrounds(t *testing.T) {
 // A stored list that cannot be loaded has no anchors and reports the damage.
 func TestHeldListThatIsDamaged(t *testing.T) {
 	d := signed(t, list1(), 0, 1)
-	f := list.Find(d, entry(), []*certs.Certificate{root()})
+	f := list.ComputeFindings(d, entry(), []*certs.Certificate{root()})
 	other := f
 	other.Outcomes = f.Outcomes[:len(f.Outcomes)-1]
 	for name, held := range map[string]*list.Indexed{
@@ -112,12 +112,12 @@ func TestHeldListThatIsDamaged(t *testing.T) {
 		"no roots":     list.NewIndexed(reading(d.Raw), d.Summary(), &f, nil),
 		"cut findings": list.NewIndexed(reading(d.Raw), d.Summary(), &other, []*certs.Certificate{root()}),
 	} {
-		if err := held.Damage(); err != nil {
+		if err := held.CorruptionErr(); err != nil {
 			t.Errorf("%s: Damage() = %v before anybody asked for anchors", name, err)
 		}
 
-		if e := held.Evaluated(); len(e.Anchors) > 0 || held.Damage() == nil {
-			t.Errorf("%s: %d anchors, Damage() = %v; want none, and why", name, len(e.Anchors), held.Damage())
+		if e := held.LoadAll(); len(e.Anchors) > 0 || held.CorruptionErr() == nil {
+			t.Errorf("%s: %d anchors, Damage() = %v; want none, and why", name, len(e.Anchors), held.CorruptionErr())
 		}
 	}
 }
@@ -173,7 +173,7 @@ func TestHostileListCostsItsBudget(t *testing.T) {
 		little := budget.New(spent/4, nil)
 		e := list.EvaluateWithin(d, entry(), roots, little)
 		costly := 0
-		for _, r := range e.Refused {
+		for _, r := range e.RefusedAnchors {
 			if r.Code == trust.TooCostly {
 				costly++
 			}

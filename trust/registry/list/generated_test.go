@@ -115,7 +115,7 @@ func (s *sample) anchor(id string, c *certs.Certificate) list.Anchor {
 	a.Authority = oneOf(s, append(sampleCodes, sampleCodes[:3]...)...)
 	a.Roles = oneOf(s, a.Roles, a.Roles, []list.Role{list.RoleSealMaker}, []list.Role{
 		list.RoleIssuer,
-		list.RoleTimeStamp,
+		list.RoleTimestamp,
 	})
 	a.CredentialTypes = []string{oneOf(s, sampleTypes...)}
 	a.Formats = someOf(s, "HT1", "OFD")

@@ -9,8 +9,8 @@ import (
 
 // Limits of heartbeat intervals, which are in seconds.
 const (
-	MinInterval           = 3
-	MaxInterval           = 31 * 24 * 3600
+	MinHeartbeatSeconds   = 3
+	MaxHeartbeatSeconds   = 31 * 24 * 3600
 	MaxHeartbeatIntervals = 2048 // authorities of one list; each takes a few bytes in every head
 )
 
@@ -23,20 +23,21 @@ type HeartbeatInterval struct {
 }
 
 // HeartbeatIntervals returns one heartbeat interval for each authority that has one, in ascending
-// order of the authorities. Of several anchors the shortest interval counts, whatever their status,
-// so the heartbeat interval does not depend on the certificate that signed a credential.
-func (l *List) HeartbeatIntervals() (all []HeartbeatInterval) {
+// order of the authorities. If an authority has several anchors, the shortest interval applies,
+// whatever their status, so the heartbeat interval does not depend on the certificate that signed a
+// credential.
+func (l *List) HeartbeatIntervals() (intervals []HeartbeatInterval) {
 	for i := range l.Anchors {
 		if a := &l.Anchors[i]; a.StatusCoverage.Interval > 0 {
-			all = append(all, HeartbeatInterval{Authority: a.Authority, Interval: a.StatusCoverage.Interval})
+			intervals = append(intervals, HeartbeatInterval{Authority: a.Authority, Interval: a.StatusCoverage.Interval})
 		}
 	}
 
-	slices.SortStableFunc(all, func(a, b HeartbeatInterval) int {
+	slices.SortStableFunc(intervals, func(a, b HeartbeatInterval) int {
 		return cmp.Or(cmp.Compare(a.Authority, b.Authority), cmp.Compare(a.Interval, b.Interval))
 	})
 
-	return slices.CompactFunc(all, func(a, b HeartbeatInterval) bool { return a.Authority == b.Authority })
+	return slices.CompactFunc(intervals, func(a, b HeartbeatInterval) bool { return a.Authority == b.Authority })
 }
 
 // HeartbeatIndex returns the index of an authority's heartbeat interval in s.HeartbeatIntervals.

@@ -25,7 +25,7 @@ func TestSurveyKeepsTheBudget(t *testing.T) {
 		work := signatures * budget.Signature
 		h := s.hold(list.SurveyWithin(s.doc, s.entry, s.roots, budget.New(work, nil)), nil)
 		want := list.EvaluateWithin(s.doc, s.entry, s.roots, budget.New(work, nil))
-		if got := shown(h.Evaluated()); !slices.Equal(got, shown(want)) {
+		if got := shown(h.LoadAll()); !slices.Equal(got, shown(want)) {
 			t.Errorf("with %d signatures: the survey gives %v, want %v", signatures, got, shown(want))
 		}
 	}
@@ -35,7 +35,7 @@ func TestSurveyKeepsTheBudget(t *testing.T) {
 func TestSearchesLoadOnlyWhatTheyFind(t *testing.T) {
 	s := newSample(t, 1)
 	reads := 0
-	f := list.Find(s.doc, s.entry, s.roots)
+	f := list.ComputeFindings(s.doc, s.entry, s.roots)
 	p := &registry.Province{List: list.NewIndexed(list.Source{Read: func() ([]byte, error) {
 		reads++
 		return s.doc.Raw, nil
@@ -64,10 +64,10 @@ func TestSearchesLoadOnlyWhatTheyFind(t *testing.T) {
 // A list whose payload becomes unreadable yields no anchor any more, not even from the cache.
 func TestDamageAfterFirstUse(t *testing.T) {
 	s := newSample(t, 1)
-	f := list.Find(s.doc, s.entry, s.roots)
+	f := list.ComputeFindings(s.doc, s.entry, s.roots)
 	source := reading(s.doc.Raw)
 	var kept []byte
-	source.Keep = func(payload []byte) io.ReaderAt {
+	source.StorePayload = func(payload []byte) io.ReaderAt {
 		kept = payload
 		return bytes.NewReader(payload)
 	}
@@ -79,15 +79,15 @@ func TestDamageAfterFirstUse(t *testing.T) {
 	}
 
 	clear(kept)
-	if p.Anchor(all[1].ID) != nil || p.List.Damage() == nil || p.Anchor(all[0].ID) != nil {
-		t.Errorf("the damaged list still has anchors; Damage() = %v", p.List.Damage())
+	if p.Anchor(all[1].ID) != nil || p.List.CorruptionErr() == nil || p.Anchor(all[0].ID) != nil {
+		t.Errorf("the damaged list still has anchors; Damage() = %v", p.List.CorruptionErr())
 	}
 }
 
 // A walk over many anchors leaves a busy one in the cache.
 func TestCacheKeepsBusyAnchors(t *testing.T) {
 	s := newSample(t, 1)
-	p := &registry.Province{List: s.hold(list.Find(s.doc, s.entry, s.roots), list.NewCache(30_000))}
+	p := &registry.Province{List: s.hold(list.ComputeFindings(s.doc, s.entry, s.roots), list.NewCache(30_000))}
 	all := list.Evaluate(s.doc, s.entry, s.roots).Anchors
 	busy := p.Anchor(all[0].ID)
 	for _, a := range all {
@@ -102,19 +102,19 @@ func TestCacheKeepsBusyAnchors(t *testing.T) {
 // Findings without the index, as a new national list brings them, are complete with the earlier index.
 func TestFindingsWithoutIndex(t *testing.T) {
 	s := newSample(t, 1)
-	earlier := list.Find(s.doc, s.entry, s.roots)
-	want := list.Find(s.doc, s.entry, s.roots[1:])
+	earlier := list.ComputeFindings(s.doc, s.entry, s.roots)
+	want := list.ComputeFindings(s.doc, s.entry, s.roots[1:])
 	short := want.WithoutIndex()
 	got := short.WithIndexOf(&earlier)
 	if !reflect.DeepEqual(got, want) ||
 		!reflect.DeepEqual(want.WithIndexOf(&earlier), want) ||
-		short.Check(&want) == nil {
+		short.CheckEqual(&want) == nil {
 		t.Error("WithIndexOf does not reverse WithoutIndex")
 	}
 
 	want.Outcomes = slices.Clone(want.Outcomes)
 	want.Outcomes[len(short.Outcomes)+9]++
-	if again := list.Find(s.doc, s.entry, s.roots[1:]); want.Check(&again) == nil {
+	if again := list.ComputeFindings(s.doc, s.entry, s.roots[1:]); want.CheckEqual(&again) == nil {
 		t.Error("Check accepts a changed index")
 	}
 }
@@ -123,22 +123,22 @@ func TestFindingsWithoutIndex(t *testing.T) {
 func FuzzFindings(f *testing.F) {
 	d := signed(f, list1(), 0, 1)
 	roots := []*certs.Certificate{root()}
-	good := list.FindLazily(d, entry(), roots)
+	good := list.ComputeFindingsLazily(d, entry(), roots)
 	f.Add(good.Outcomes)
 	f.Fuzz(func(_ *testing.T, outcomes []byte) {
 		found := good
 		found.Outcomes = outcomes
 		h := list.NewIndexed(reading(d.Raw), d.Summary(), &found, roots)
-		for a := range h.Flagged(math.MaxUint16).Or(
+		for a := range h.SelectByFlags(math.MaxUint16).Union(
 			h.Select(list.ByID("leaf")),
-		).Or(h.Below(root().SameSerial)).Ending(0, math.MaxInt64) {
+		).Union(h.SelectUnderCA(root().SameSerial)).ExpiringBetween(0, math.MaxInt64) {
 			a.PathAt(&national.Document{}, start+2000*day, true)
 		}
 
-		h.Evaluated()
+		h.LoadAll()
 		h.Refusals()
-		h.Part("")
-		h.Keys()
+		h.ForAuthority("")
+		h.LoadedKeys()
 	})
 }
 

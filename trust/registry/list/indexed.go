@@ -20,23 +20,23 @@ type Indexed struct {
 	Summary
 	Findings
 
-	source  Source
-	roots   []*certs.Certificate
-	damage  atomic.Pointer[error]
-	watcher atomic.Pointer[chan<- struct{}]
+	source        Source
+	roots         []*certs.Certificate
+	corruptionErr atomic.Pointer[error]
+	keyWatcher    atomic.Pointer[chan<- struct{}]
 
 	// Each part is loaded on first use.
-	opening, chaining, resting sync.Once
-	opened                     *table
-	cas                        atomic.Pointer[authorities]
-	rest                       atomic.Pointer[List]
-	text                       func() (io.ReaderAt, error) // the payload
+	tableOnce, casOnce, headerOnce sync.Once
+	decodedTable                   *findingsTable
+	cas                            atomic.Pointer[caSet]
+	header                         atomic.Pointer[List]
+	payloadReader                  func() (io.ReaderAt, error)
 
-	mu    sync.Mutex // held while the whole list is loaded
-	whole weak.Pointer[Evaluated]
-	fixed *Evaluated // set by Evaluated.Indexed
+	mu         sync.Mutex // held while the whole list is loaded
+	fullList   weak.Pointer[Evaluated]
+	pinnedList *Evaluated // set by Evaluated.ToIndexed
 
-	reports
+	reportCache
 }
 
 // A Source says where an Indexed finds its list.
@@ -44,67 +44,68 @@ type Source struct {
 	// Read returns the envelope. It is called when the first anchor is needed, and by Raw and
 	// Evaluated.
 	Read func() ([]byte, error)
-	// Keep stores the payload, from which anchors are parsed. If it is nil, the payload stays in
-	// memory as it is.
-	Keep func(payload []byte) io.ReaderAt
-	// Cache keeps the parsed anchors. If it is nil, they go to a cache of CacheBytes for the whole
-	// process.
+	// StorePayload stores the payload, from which anchors are parsed. If it is nil, the payload
+	// stays in memory as it is.
+	StorePayload func(payload []byte) io.ReaderAt
+	// Cache keeps the parsed anchors. If it is nil, they go to a process-wide cache of
+	// DefaultCacheBytes.
 	Cache *Cache
 }
 
-// NewIndexed returns an Indexed for a list that was evaluated earlier. It reads nothing. s and f
-// must come from a trusted source. roots are the national roots that the findings are based on.
-func NewIndexed(from Source, s *Summary, f *Findings, roots []*certs.Certificate) *Indexed {
-	if from.Cache == nil {
-		from.Cache = shared
+// NewIndexed returns an Indexed for a list that was evaluated earlier. It reads nothing. summary
+// and findings must come from a trusted source. roots are the national roots that the findings are
+// based on.
+func NewIndexed(source Source, summary *Summary, findings *Findings, roots []*certs.Certificate) *Indexed {
+	if source.Cache == nil {
+		source.Cache = defaultCache
 	}
 
-	h := &Indexed{Summary: *s, Findings: *f, source: from, roots: roots}
-	h.text = sync.OnceValues(h.payload)
-	return h
+	indexedList := &Indexed{Summary: *summary, Findings: *findings, source: source, roots: roots}
+	indexedList.payloadReader = sync.OnceValues(indexedList.loadPayload)
+	return indexedList
 }
 
-// Indexed returns e as an Indexed whose anchors all stay in memory.
-func (e *Evaluated) Indexed() *Indexed {
-	o, parsed := e.outcomes()
-	f := Findings{Version: FindingsVersion, Counting: uint64(len(e.Anchors)), Refused: uint64(len(e.Refused))}
-	f.Outcomes = appendIndex(o.encode(), &e.List, parsed, make([]strictjson.Span, len(parsed)), nil)
-	h := NewIndexed(Source{Read: func() ([]byte, error) { return e.Raw, nil }}, e.Summary(), &f, e.roots)
-	h.fixed = e
-	h.resting.Do(func() { h.rest.Store(&e.List) })
-	if t := h.table(); t != nil {
-		for at, x := range e.items() {
-			t.slots[at].Store(x)
+// ToIndexed returns e as an Indexed whose anchors all stay in memory.
+func (e *Evaluated) ToIndexed() *Indexed {
+	o, certificates := e.buildOutcomes()
+	findings := Findings{Version: FindingsVersion, AcceptedCount: uint64(len(e.Anchors)), RefusedCount: uint64(len(e.RefusedAnchors))}
+	findings.Outcomes = appendIndex(o.encode(), &e.List, certificates, make([]strictjson.Span, len(certificates)), nil)
+	indexedList := NewIndexed(Source{Read: func() ([]byte, error) { return e.Raw, nil }}, e.Summary(), &findings, e.roots)
+	indexedList.pinnedList = e
+	indexedList.headerOnce.Do(func() { indexedList.header.Store(&e.List) })
+	if t := indexedList.loadTable(); t != nil {
+		for pos, item := range e.parsedAnchors() {
+			t.slots[pos].Store(item)
 		}
 
-		h.chaining.Do(func() {
-			cas, err := t.authorities(e.roots, func(at uint32) (*certs.Certificate, error) { return parsed[at], nil })
-			h.note(err)
-			h.cas.Store(cas)
+		indexedList.casOnce.Do(func() {
+			cas, err := t.resolveCAs(e.roots, func(pos uint32) (*certs.Certificate, error) { return certificates[pos], nil })
+			indexedList.recordLoadErr(err)
+			indexedList.cas.Store(cas)
 		})
 	}
 
-	return h
+	return indexedList
 }
 
 // WithoutAnchors returns the list, possibly without its anchors. The caller must not modify it.
 func (h *Indexed) WithoutAnchors() *List {
-	h.resting.Do(func() {
+	h.headerOnce.Do(func() {
 		l := &List{Province: h.Province, Epoch: h.Epoch, Number: h.Number}
-		if t := h.table(); t != nil {
-			h.note(strictjson.Unmarshal(t.rest, l))
+		if t := h.loadTable(); t != nil {
+			h.recordLoadErr(strictjson.Unmarshal(t.headerJSON, l))
 		}
 
-		h.rest.Store(l)
-		h.loaded()
+		h.header.Store(l)
+		h.notifyKeyWatcher()
 	})
 
-	return h.rest.Load()
+	return h.header.Load()
 }
 
-// Part returns the list with the anchors of one authority, whether they count or not. That suffices
-// to verify its status batches.
-func (h *Indexed) Part(authority string) *List {
+// ForAuthority returns the list with the anchors of one authority, whether they count or not. That
+// suffices to verify its status batches.
+func (h *Indexed) ForAuthority(authority string) *List {
 	l := *h.WithoutAnchors()
 	l.Anchors = nil
 	for a := range h.Select(ByAuthority(authority)).Entries() {
@@ -118,78 +119,78 @@ func (h *Indexed) Part(authority string) *List {
 
 // CAs returns the distinct CA certificates in the paths of the anchors that count, in order of
 // appearance, and then those of the other anchors. The caller must not modify them.
-func (h *Indexed) CAs() []*certs.Certificate { return h.authorities().all }
+func (h *Indexed) CAs() []*certs.Certificate { return h.loadCAs().certificates }
 
 // MayHaveCA returns false if none of CAs has this name. It loads nothing. h may be nil.
 func (h *Indexed) MayHaveCA(name certs.Name) bool {
-	t := h.table()
+	t := h.loadTable()
 	if t == nil {
 		return false
 	}
 
-	_, found := slices.BinarySearch(t.Names, ByName(name))
+	_, found := slices.BinarySearch(t.CANames, ByName(name))
 	return found
 }
 
-// Evaluated returns the whole list, which takes about 70 µs and 7 KB for each anchor. It is kept
-// only while a caller refers to it, so nothing that runs for each request or in a loop may call
-// this. If loading fails, the result has no anchors (see Damage).
-func (h *Indexed) Evaluated() *Evaluated {
-	if h.fixed != nil {
-		return h.fixed
+// LoadAll returns the whole list, which takes about 70 µs and 7 KB for each anchor. The result is
+// cached only while a caller refers to it, so nothing that runs for each request or in a loop may
+// call this. If loading fails, the result has no anchors (see CorruptionErr).
+func (h *Indexed) LoadAll() *Evaluated {
+	if h.pinnedList != nil {
+		return h.pinnedList
 	}
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	e := h.whole.Value()
-	if e == nil {
-		e = h.restoreAll()
-		h.whole = weak.Make(e)
+	fullList := h.fullList.Value()
+	if fullList == nil {
+		fullList = h.restoreAll()
+		h.fullList = weak.Make(fullList)
 	}
 
-	if h.Damage() != nil {
+	if h.CorruptionErr() != nil {
 		return &Evaluated{
 			Document: &Document{List: List{Province: h.Province, Epoch: h.Epoch, Number: h.Number}, Digest: h.Digest},
 		}
 	}
 
-	return e
+	return fullList
 }
 
 func (h *Indexed) restoreAll() *Evaluated {
-	t := h.table()
+	t := h.loadTable()
 	if t == nil {
 		return nil
 	}
 
-	d, err := Read(h.Raw())
-	if err == nil && (d.Digest != h.Digest || len(d.List.Anchors) != len(t.Of)) {
+	doc, err := Read(h.ReadRaw())
+	if err == nil && (doc.Digest != h.Digest || len(doc.List.Anchors) != len(t.ByAnchor)) {
 		err = fmt.Errorf("it has digest %s and %d anchors, want %s and %d",
-			d.Digest.Short(), len(d.List.Anchors), h.Digest.Short(), len(t.Of))
+			doc.Digest.Short(), len(doc.List.Anchors), h.Digest.Short(), len(t.ByAnchor))
 	}
 
-	h.note(err)
+	h.recordLoadErr(err)
 	if err != nil {
 		return nil
 	}
 
-	e := &Evaluated{Document: d, roots: h.roots}
-	for at := range d.List.Anchors {
-		if x := h.restore(uint32(at), &d.List.Anchors[at]); x.anchored != nil {
-			e.Anchors = append(e.Anchors, x.anchored)
-		} else if x.refused != nil {
-			e.Refused = append(e.Refused, *x.refused)
+	e := &Evaluated{Document: doc, roots: h.roots}
+	for pos := range doc.List.Anchors {
+		if item := h.restoreAnchor(uint32(pos), &doc.List.Anchors[pos]); item.acceptedAnchor != nil {
+			e.Anchors = append(e.Anchors, item.acceptedAnchor)
+		} else if item.refusedAnchor != nil {
+			e.RefusedAnchors = append(e.RefusedAnchors, *item.refusedAnchor)
 		}
 	}
 
 	return e
 }
 
-// Raw reads the envelope as transmitted, and does not keep it. It returns nil if that fails.
-func (h *Indexed) Raw() []byte {
+// ReadRaw reads the envelope as transmitted, and does not keep it. It returns nil if that fails.
+func (h *Indexed) ReadRaw() []byte {
 	raw, err := h.source.Read()
-	h.note(err)
+	h.recordLoadErr(err)
 	if err != nil {
 		return nil
 	}
@@ -197,50 +198,51 @@ func (h *Indexed) Raw() []byte {
 	return raw
 }
 
-// note records the first error of loading. err may be nil.
-func (h *Indexed) note(err error) {
+// recordLoadErr records err if it is the first error from loading the list. It does nothing if err
+// is nil.
+func (h *Indexed) recordLoadErr(err error) {
 	if err != nil {
-		h.damage.CompareAndSwap(
+		h.corruptionErr.CompareAndSwap(
 			nil,
 			new(fmt.Errorf("loading the stored trust list %d of %s: %w", h.Number, h.Province, err)),
 		)
 	}
 }
 
-// Damage returns the first error from loading a part of the list, or nil. The list was parsed
-// before acceptance, so an error means corrupt memory or disk. A damaged list does not count, and
-// yields no further anchor.
-func (h *Indexed) Damage() error {
-	if err := h.damage.Load(); err != nil {
+// CorruptionErr returns the first error from loading a part of the list, or nil. The list was
+// parsed before acceptance, so an error means corrupt memory or disk. A corrupt list does not count
+// and yields no more anchors.
+func (h *Indexed) CorruptionErr() error {
+	if err := h.corruptionErr.Load(); err != nil {
 		return *err
 	}
 
 	return nil
 }
 
-// Keys returns the SM2 keys of the certificates and status signers that are in memory. Some may be
-// nil or repeated.
-func (h *Indexed) Keys() (keys []*sm2sig.PublicKey) {
-	if l := h.rest.Load(); l != nil {
-		keys = (&List{OperatorStatusKeys: l.OperatorStatusKeys}).StatusSigners()
+// LoadedKeys returns the SM2 keys of the certificates and status signers that are in memory. Some
+// may be nil or repeated.
+func (h *Indexed) LoadedKeys() (keys []*sm2sig.PublicKey) {
+	if l := h.header.Load(); l != nil {
+		keys = (&List{OperatorStatusKeys: l.OperatorStatusKeys}).AllStatusKeys()
 	}
 
 	cas := h.cas.Load()
-	if cas == nil { // no anchor is loaded before them
+	if cas == nil { // the CAs are loaded before any anchor
 		return keys
 	}
 
-	for _, c := range cas.all {
+	for _, c := range cas.certificates {
 		keys = append(keys, c.SM2Key())
 	}
 
-	for at := range h.opened.slots {
-		if x := h.opened.slots[at].Load(); x != nil {
-			if x.anchored != nil {
-				keys = append(keys, x.anchored.Certificate.SM2Key())
+	for pos := range h.decodedTable.slots {
+		if item := h.decodedTable.slots[pos].Load(); item != nil {
+			if item.acceptedAnchor != nil {
+				keys = append(keys, item.acceptedAnchor.Certificate.SM2Key())
 			}
 
-			for _, k := range x.entry.StatusKeys {
+			for _, k := range item.entry.StatusKeys {
 				keys = append(keys, k.Key)
 			}
 		}
@@ -249,14 +251,14 @@ func (h *Indexed) Keys() (keys []*sm2sig.PublicKey) {
 	return keys
 }
 
-// Watch makes h send to more, without blocking, whenever Keys may have grown. It replaces an
-// earlier channel.
-func (h *Indexed) Watch(more chan<- struct{}) { h.watcher.Store(&more) }
+// WatchKeys arranges for a non-blocking send on ch whenever LoadedKeys may have grown. It replaces
+// any channel registered earlier.
+func (h *Indexed) WatchKeys(ch chan<- struct{}) { h.keyWatcher.Store(&ch) }
 
-func (h *Indexed) loaded() {
-	if more := h.watcher.Load(); more != nil {
+func (h *Indexed) notifyKeyWatcher() {
+	if ch := h.keyWatcher.Load(); ch != nil {
 		select {
-		case *more <- struct{}{}:
+		case *ch <- struct{}{}:
 		default: // already notified
 		}
 	}

@@ -5,61 +5,62 @@ import "github.com/hutong-project/hutong/trust"
 // An Issuer is what the index knows of an authority's granted anchors that count and have the role
 // issuer. Anchors that are listed only for old credentials are left out.
 type Issuer struct {
-	Term    Term       // ByAuthority of its code
-	Until   trust.Time // the latest End of the anchors
-	Anchors int
-	// Uncovered is true if the status log does not cover one of the anchors.
-	Uncovered bool
+	Term        Term       // ByAuthority of its code
+	ExpiresAt   trust.Time // the latest expiry among the anchors
+	AnchorCount int
+	// HasUncoveredAnchor is true if the status log does not cover one of the anchors.
+	HasUncoveredAnchor bool
 
-	longest uint32 // position of the anchor that lasts until Until
+	lastExpiringPos uint32 // position of the anchor that expires at ExpiresAt
 }
 
 // Issuers returns the authorities that may issue, in ascending order of Term. It reads only the
 // index, in time proportional to the number of anchors. Two authorities with the same Term, a hash
-// of 43 bits, are taken for one. Anchors that FindLazily has left open are omitted. h may be nil.
+// of 43 bits, are treated as one. Anchors whose verification ComputeFindingsLazily has deferred are
+// omitted. h may be nil.
 func (h *Indexed) Issuers() []Issuer {
-	t := h.table()
+	t := h.loadTable()
 	if t == nil {
 		return nil
 	}
 
 	const kindShift = 64 - kindBits
-	all := make([]Issuer, 0, len(t.Of))
+	issuers := make([]Issuer, 0, len(t.ByAnchor))
 	kind := ByAuthority("") >> kindShift
-	for i := 0; i < len(t.terms)/termSize && t.term(i)>>kindShift <= kind; i++ {
-		term := t.term(i) &^ positionMask
-		at := uint32(t.term(i) & positionMask)
-		m := t.flags[at]
-		if term>>kindShift != kind || t.Of[at] < 0 || m&issuing == 0 || m&Watched == 0 {
+	for i := 0; i < len(t.terms)/termSize && t.termAt(i)>>kindShift <= kind; i++ {
+		term := t.termAt(i) &^ positionMask
+		pos := uint32(t.termAt(i) & positionMask)
+		flags := t.flags[pos]
+		if term>>kindShift != kind || t.ByAnchor[pos] < 0 || flags&flagRoleIssuer == 0 || flags&FlagExpiryMonitored == 0 {
 			continue
 		}
 
-		if len(all) == 0 || all[len(all)-1].Term != term {
-			all = append(all, Issuer{Term: term})
+		if len(issuers) == 0 || issuers[len(issuers)-1].Term != term {
+			issuers = append(issuers, Issuer{Term: term})
 		}
 
-		is := &all[len(all)-1]
-		if end := min(t.row(at).notAfter, t.Chains[t.Of[at]].End); is.Anchors == 0 || end > is.Until {
-			is.Until = end
-			is.longest = at
+		issuer := &issuers[len(issuers)-1]
+		if expiresAt := min(t.rowAt(pos).notAfter, t.Chains[t.ByAnchor[pos]].ExpiresAt); issuer.AnchorCount == 0 || expiresAt > issuer.ExpiresAt {
+			issuer.ExpiresAt = expiresAt
+			issuer.lastExpiringPos = pos
 		}
 
-		is.Anchors++
-		is.Uncovered = is.Uncovered || m&Uncovered != 0
+		issuer.AnchorCount++
+		issuer.HasUncoveredAnchor = issuer.HasUncoveredAnchor || flags&FlagNoStatusCoverage != 0
 	}
 
-	return all
+	return issuers
 }
 
-// Longest returns the anchor that lasts longest of one of h's Issuers, or nil if the list is
-// damaged. It parses no certificate and leaves the cache as it is.
-func (h *Indexed) Longest(is Issuer) *Anchor {
-	t := h.table()
+// LastExpiringAnchor returns the anchor of issuer that expires last, or nil if the list is corrupt.
+// issuer must come from Issuers. The method parses no certificate and does not change the cache.
+func (h *Indexed) LastExpiringAnchor(issuer Issuer) *Anchor {
+	t := h.loadTable()
 	if t == nil {
 		return nil
 	}
 
-	a, err := h.entry(t, is.longest)
-	h.note(err)
+	a, err := h.readEntry(t, issuer.lastExpiringPos)
+	h.recordLoadErr(err)
 	return a
 }

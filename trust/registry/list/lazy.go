@@ -10,83 +10,86 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// FindLazily is Find for a verifier without a cluster. It verifies the CAs and one end entity under
-// each of their keys. An Indexed verifies the others on first use, with the results of Evaluate.
-// Counting includes them.
-func FindLazily(d *Document, entry *national.Province, roots []*certs.Certificate) Findings {
-	return evaluate(d, entry, roots, budget.New(evaluateWork, nil), true).findings(entry)
+// ComputeFindingsLazily is like ComputeFindings, but for a verifier without a cluster. It verifies
+// only the CAs and one end entity under each of their keys. An Indexed verifies the other anchors
+// on first use, with the same results as Evaluate. AcceptedCount includes those unverified anchors.
+func ComputeFindingsLazily(d *Document, entry *national.Province, roots []*certs.Certificate) Findings {
+	return evaluate(d, entry, roots, budget.New(maxEvaluationWork, nil), true).buildFindings(entry)
 }
 
-// Open returns d as an Indexed whose anchors are verified on first use (see FindLazily). It keeps
-// d.Raw and nothing else of d.
-func Open(d *Document, entry *national.Province, roots []*certs.Certificate) *Indexed {
-	f := FindLazily(d, entry, roots)
+// NewLazyIndexed returns d as an Indexed whose anchors are verified on first use (see
+// ComputeFindingsLazily). It keeps d.Raw and nothing else of d.
+func NewLazyIndexed(d *Document, entry *national.Province, roots []*certs.Certificate) *Indexed {
+	f := ComputeFindingsLazily(d, entry, roots)
 	raw := d.Raw
 	return NewIndexed(Source{Read: func() ([]byte, error) { return raw, nil }}, d.Summary(), &f, roots)
 }
 
-// deferrals decides which signatures can wait. That of an end entity can if its result affects no
-// other anchor: every key that may have signed it has signed an earlier end entity that counts, so
-// its path adds no CA to the list. The zero value lets nothing wait.
-type deferrals struct {
-	lacking map[certs.Name]map[trust.KeyID]bool // by the name of a CA: its keys without such an end entity
-	roots   []*certs.Certificate
+// A deferralTracker decides which signature checks can be deferred. The check of an end entity can
+// be deferred if its result affects no other anchor. This is the case if every key that may have
+// signed it has already signed an accepted end entity, so that its path adds no CA to the list. The
+// zero value defers nothing.
+type deferralTracker struct {
+	unusedKeysByCA map[certs.Name]map[trust.KeyID]bool // the keys that have not yet signed an accepted end entity
+	roots          []*certs.Certificate
 }
 
-// newWitnesses lets nothing wait if work might not suffice for all signatures, because each would
-// then affect the later anchors.
-func newWitnesses(parsed, roots, between []*certs.Certificate, work *budget.Budget) deferrals {
-	w := deferrals{map[certs.Name]map[trust.KeyID]bool{}, roots}
-	cas := slices.Concat(roots, between)
+// newDeferralTracker returns a tracker for one list. The tracker defers nothing if the work budget
+// might not suffice for all signatures, because each check would then affect the later anchors.
+func newDeferralTracker(certificates, roots, intermediates []*certs.Certificate, work *budget.Budget) deferralTracker {
+	tracker := deferralTracker{map[certs.Name]map[trust.KeyID]bool{}, roots}
+	cas := slices.Concat(roots, intermediates)
 	for _, ca := range cas {
-		if w.lacking[ca.Subject()] == nil {
-			w.lacking[ca.Subject()] = map[trust.KeyID]bool{}
+		if tracker.unusedKeysByCA[ca.Subject()] == nil {
+			tracker.unusedKeysByCA[ca.Subject()] = map[trust.KeyID]bool{}
 		}
 
-		w.lacking[ca.Subject()][ca.CanonicalKeyID()] = true
+		tracker.unusedKeysByCA[ca.Subject()][ca.CanonicalKeyID()] = true
 	}
 
-	var worst budget.Work
-	for _, c := range parsed {
+	var worstCaseWork budget.Work
+	for _, c := range certificates {
 		if c != nil {
-			worst += budget.Work(len(w.lacking[c.Issuer()])) * (budget.Element + budget.Signature)
+			worstCaseWork += budget.Work(len(tracker.unusedKeysByCA[c.Issuer()])) * (budget.Element + budget.Signature)
 		}
 	}
 
-	if worst >= work.Remaining() {
-		return deferrals{}
+	if worstCaseWork >= work.Remaining() {
+		return deferralTracker{}
 	}
 
 	for _, ca := range cas {
-		// one signature can fit two such keys, and then their order decides
-		if ca.SM2Key() == nil && len(w.lacking[ca.Subject()]) > 1 {
-			delete(w.lacking, ca.Subject())
+		// One signature can verify under two such keys, in which case their order decides.
+		if ca.SM2Key() == nil && len(tracker.unusedKeysByCA[ca.Subject()]) > 1 {
+			delete(tracker.unusedKeysByCA, ca.Subject())
 		}
 	}
 
-	return w
+	return tracker
 }
 
-// add notes the path of an anchor that counts.
-func (w deferrals) add(path []*certs.Certificate) {
+// recordPath records the path of an anchor that counts.
+func (t deferralTracker) recordPath(path []*certs.Certificate) {
 	if !path[0].IsCA && len(path) > 1 {
-		delete(w.lacking[path[1].Subject()], path[1].CanonicalKeyID())
+		delete(t.unusedKeysByCA[path[1].Subject()], path[1].CanonicalKeyID())
 	}
 }
 
-// canWait reports whether only the signature on c decides about it, and about nothing else.
-func (w deferrals) canWait(c *certs.Certificate) bool {
-	lacking, named := w.lacking[c.Issuer()]
-	return named &&
-		len(lacking) == 0 &&
+// canDefer reports whether the acceptance of c depends only on its signature, and nothing else
+// depends on that signature.
+func (t deferralTracker) canDefer(c *certs.Certificate) bool {
+	unusedKeys, isKnownCA := t.unusedKeysByCA[c.Issuer()]
+	return isKnownCA &&
+		len(unusedKeys) == 0 &&
 		!c.IsCA &&
 		certs.CheckPath([]*certs.Certificate{c}, certs.PathOptions{}) == nil &&
-		!slices.ContainsFunc(w.roots, func(root *certs.Certificate) bool { return root.Digest() == c.Digest() })
+		!slices.ContainsFunc(t.roots, func(root *certs.Certificate) bool { return root.Digest() == c.Digest() })
 }
 
-// chainOf verifies the signature that FindLazily left open. It returns the CAs above c.
-func (t *table) chainOf(c *certs.Certificate, cas *authorities) ([]*certs.Certificate, error) {
-	for _, n := range t.Issuing {
+// verifyDeferred verifies the signature that ComputeFindingsLazily deferred. It returns the CAs
+// above c.
+func (t *findingsTable) verifyDeferred(c *certs.Certificate, cas *caSet) ([]*certs.Certificate, error) {
+	for _, n := range t.IssuingChains {
 		if chain := cas.chains[n]; chain[0].Subject() == c.Issuer() && c.VerifiesUnder(chain[0]) {
 			return chain, nil
 		}

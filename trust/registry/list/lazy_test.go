@@ -28,8 +28,8 @@ func TestLazyListsAnswerLikeEvaluatedOnes(t *testing.T) {
 	for seed := range uint64(18) {
 		s := newSample(t, seed)
 		e := list.Evaluate(s.doc, s.entry, s.roots)
-		found := list.Find(s.doc, s.entry, s.roots)
-		surveyed := list.FindLazily(s.doc, s.entry, s.roots)
+		found := list.ComputeFindings(s.doc, s.entry, s.roots)
+		surveyed := list.ComputeFindingsLazily(s.doc, s.entry, s.roots)
 		helds := map[string]*list.Indexed{"stored": s.hold(found, nil), "surveyed": s.hold(surveyed, nil)}
 		if seed < 2 {
 			helds["stored, room for one"] = s.hold(found, tiny)
@@ -51,7 +51,7 @@ func TestLazyListsAnswerLikeEvaluatedOnes(t *testing.T) {
 		}
 
 		unverified = unverified + helds["surveyed"].Unverified()
-		forged = forged + int(found.Refused-surveyed.Refused)
+		forged = forged + int(found.RefusedCount-surveyed.RefusedCount)
 	}
 
 	if unverified < 20 || forged == 0 {
@@ -73,7 +73,7 @@ func (c comparison) same(what string, got, want any) {
 	}
 }
 
-func idsWhere(all []*list.Anchored, wanted func(*list.Anchored) bool) (ids []string) {
+func idsWhere(all []*list.AcceptedAnchor, wanted func(*list.AcceptedAnchor) bool) (ids []string) {
 	for _, a := range all {
 		if wanted == nil || wanted(a) {
 			ids = append(ids, a.ID)
@@ -84,12 +84,12 @@ func idsWhere(all []*list.Anchored, wanted func(*list.Anchored) bool) (ids []str
 }
 
 // finds checks that a selection has all anchors for which wanted holds.
-func (c comparison) finds(what string, s list.Selection, wanted func(*list.Anchored) bool) {
+func (c comparison) finds(what string, s list.Selection, wanted func(*list.AcceptedAnchor) bool) {
 	c.same(what, idsWhere(slices.Collect(s.Anchors()), wanted), idsWhere(c.e.Anchors, wanted))
 }
 
 // exactly checks that a selection has no others.
-func (c comparison) exactly(what string, s list.Selection, wanted func(*list.Anchored) bool) {
+func (c comparison) exactly(what string, s list.Selection, wanted func(*list.AcceptedAnchor) bool) {
 	c.same(what, idsWhere(slices.Collect(s.Anchors()), nil), idsWhere(c.e.Anchors, wanted))
 	c.same("the number of "+what, s.Count(math.MaxInt), len(idsWhere(c.e.Anchors, wanted)))
 }
@@ -107,11 +107,11 @@ func digests(all []*certs.Certificate) (short []string) {
 func (c comparison) lists() {
 	h := c.p.List
 	n := &national.Document{}
-	c.same("the whole list", shown(h.Evaluated()), shown(c.e))
+	c.same("the whole list", shown(h.LoadAll()), shown(c.e))
 	var cas []*certs.Certificate
 	for _, want := range c.e.Anchors {
 		got := c.p.Anchor(want.ID)
-		if got == nil || !reflect.DeepEqual(got.Anchor, want.Anchor) || got.SingleSigner() != want.SingleSigner() {
+		if got == nil || !reflect.DeepEqual(got.Anchor, want.Anchor) || got.IsSingleSigner() != want.IsSingleSigner() {
 			c.t.Errorf("%s: Anchor(%s) = %v, want %v", c.name, want.ID, got, want)
 			return
 		}
@@ -126,7 +126,7 @@ func (c comparison) lists() {
 		})...)
 	}
 
-	for i, want := range c.e.Refused {
+	for i, want := range c.e.RefusedAnchors {
 		got, _ := c.p.FindRefusedAnchor(&credential.Credential{Anchor: want.ID}, nil)
 		c.same("Refused", []any{got.ID, got.Code, h.Refusals()[i].ID, c.p.Anchor(want.ID)}, []any{
 			want.ID,
@@ -140,19 +140,19 @@ func (c comparison) lists() {
 	}
 
 	c.same("CAs", digests(h.CAs()), digests(cas))
-	c.exactly("Direct", h.Flagged(list.Direct), func(a *list.Anchored) bool { return a.Covers(a.Certificate) })
-	c.exactly("seal makers", h.Flagged(list.RoleSealMaker.Flag()).ListedBy(start-10*day), func(a *list.Anchored) bool {
+	c.exactly("Direct", h.SelectByFlags(list.FlagDirectSigner), func(a *list.AcceptedAnchor) bool { return a.Covers(a.Certificate) })
+	c.exactly("seal makers", h.SelectByFlags(list.RoleSealMaker.Flag()).ListedAsOf(start-10*day), func(a *list.AcceptedAnchor) bool {
 		status, _, _ := a.StatusAt(start - 10*day)
 		return a.HasRole(list.RoleSealMaker) && status != ""
 	})
 
-	ending := func(a *list.Anchored) bool {
-		return a.HasRole(list.RoleIssuer) && a.End() >= start && a.End() < start+30*day
+	ending := func(a *list.AcceptedAnchor) bool {
+		return a.HasRole(list.RoleIssuer) && a.ExpiresAt() >= start && a.ExpiresAt() < start+30*day
 	}
 
-	got := idsWhere(slices.Collect(h.Flagged(list.RoleIssuer.Flag()).Ending(start, start+30*day)), nil)
+	got := idsWhere(slices.Collect(h.SelectByFlags(list.RoleIssuer.Flag()).ExpiringBetween(start, start+30*day)), nil)
 	c.same("Ending", slices.Sorted(slices.Values(got)), idsWhere(c.e.Anchors, ending))
-	c.same("Damage", h.Damage(), nil)
+	c.same("Damage", h.CorruptionErr(), nil)
 }
 
 func (c comparison) texts() {
@@ -166,7 +166,7 @@ func (c comparison) texts() {
 		c.same(
 			"Known "+text,
 			idsWhere(slices.Collect(c.p.AnchorsKnownAs(text)), nil),
-			idsWhere(c.e.Anchors, func(a *list.Anchored) bool {
+			idsWhere(c.e.Anchors, func(a *list.AcceptedAnchor) bool {
 				texts := append([]string{a.Authority, a.Name}, a.Subjects...)
 				if a.Covers(a.Certificate) {
 					texts = append(texts, a.Certificate.OrganizationCode(), a.Certificate.SubjectDigest().String())
@@ -179,7 +179,7 @@ func (c comparison) texts() {
 		c.same(
 			"HasAuthority "+text,
 			c.p.HasAuthority(text),
-			slices.ContainsFunc(c.e.Anchors, func(a *list.Anchored) bool {
+			slices.ContainsFunc(c.e.Anchors, func(a *list.AcceptedAnchor) bool {
 				return a.Authority == text && !a.HasRole(list.RoleCA)
 			}),
 		)
@@ -188,12 +188,12 @@ func (c comparison) texts() {
 			return a.Authority != text
 		})
 
-		c.same("Part "+text, h.Part(text).Anchors, own)
+		c.same("Part "+text, h.ForAuthority(text).Anchors, own)
 	}
 
 	for _, name := range sampleTypes {
-		c.finds("ByType", h.Select(list.ByType(name)), func(a *list.Anchored) bool { return a.IssuesType(name) })
-		first := list.First(h.Select(list.ByCodes(name)).Entries(), func(a *list.Anchor) bool {
+		c.finds("ByType", h.Select(list.ByType(name)), func(a *list.AcceptedAnchor) bool { return a.IssuesType(name) })
+		first := list.FindFirst(h.Select(list.ByCodeType(name)).Entries(), func(a *list.Anchor) bool {
 			return a.IssuesCodes(name)
 		})
 
@@ -205,8 +205,8 @@ func (c comparison) certificates() {
 	h := c.p.List
 	partitions := c.p.CRLPartitions()
 	for _, x := range c.sample.certificates {
-		c.finds("Covering", h.Select(list.Covering(x)...), func(a *list.Anchored) bool { return a.Covers(x) })
-		c.finds("BySerial or Below", h.Select(list.BySerial(x)).Or(h.Below(x.SameSerial)), func(a *list.Anchored) bool {
+		c.finds("Covering", h.Select(list.CoveringTerms(x)...), func(a *list.AcceptedAnchor) bool { return a.Covers(x) })
+		c.finds("BySerial or Below", h.Select(list.BySerial(x)).Union(h.SelectUnderCA(x.SameSerial)), func(a *list.AcceptedAnchor) bool {
 			return slices.ContainsFunc(a.Path, x.SameSerial)
 		})
 
@@ -231,11 +231,11 @@ func (c comparison) certificates() {
 }
 
 func (c comparison) candidates(carried *certs.Certificate, cred *credential.Credential) {
-	signs := func(a *list.Anchored) bool {
+	signs := func(a *list.AcceptedAnchor) bool {
 		return a.Covers(a.Certificate) && registry.MatchesKeyHint(cred, a.Certificate)
 	}
 
-	want := append(idsWhere(c.e.Anchors, signs), idsWhere(c.e.Anchors, func(a *list.Anchored) bool {
+	want := append(idsWhere(c.e.Anchors, signs), idsWhere(c.e.Anchors, func(a *list.AcceptedAnchor) bool {
 		return a.Certificate.IsCA && len(a.Subjects) > 0 && a.Certificate.Subject() == carried.Issuer() && !signs(a)
 	})...)
 
@@ -253,12 +253,12 @@ func (c comparison) candidates(carried *certs.Certificate, cred *credential.Cred
 // partitionOf is the rule of CRLPartitionOf as a walk over all anchors and partitions.
 func (c comparison) partitionOf(all []*registry.CRLPartition, x *certs.Certificate) *registry.CRLPartition {
 	first := func(wanted func(*registry.CRLPartition) bool) *registry.CRLPartition {
-		return list.First(slices.Values(all), func(p *registry.CRLPartition) bool {
+		return list.FindFirst(slices.Values(all), func(p *registry.CRLPartition) bool {
 			return p.CA == x.Issuer() && wanted(p)
 		})
 	}
 
-	listed := idsWhere(c.e.Anchors, func(a *list.Anchored) bool { return a.Certificate.SameSerial(x) })
+	listed := idsWhere(c.e.Anchors, func(a *list.AcceptedAnchor) bool { return a.Certificate.SameSerial(x) })
 	if len(listed) > 0 {
 		for _, id := range listed {
 			p := first(func(p *registry.CRLPartition) bool { return slices.Contains(idsWhere(p.Anchors, nil), id) })

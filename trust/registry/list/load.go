@@ -14,86 +14,87 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// A table is the decoded findings of a list, with a slot for each anchor.
-type table struct {
+// A findingsTable holds the decoded findings of a list, with a slot for each anchor.
+type findingsTable struct {
 	outcomes
 	index
-	flags    []Flags
-	anyFlags Flags
-	slots    []atomic.Pointer[item] // nil: not in the cache
+	flags     []Flags
+	flagUnion Flags
+	slots     []atomic.Pointer[parsedAnchor] // nil: not in the cache
 }
 
-// An item is a parsed anchor. In a damaged list it is empty.
-type item struct {
-	entry    *Anchor
-	anchored *Anchored      // set if it counts
-	refused  *RefusedAnchor // set if it does not
-	used     atomic.Bool    // since the cache last looked at it
+// A parsedAnchor is an anchor together with its outcome. It is empty if the list is corrupt.
+type parsedAnchor struct {
+	entry          *Anchor
+	acceptedAnchor *AcceptedAnchor // set if it counts
+	refusedAnchor  *RefusedAnchor  // set if it does not
+	wasUsed        atomic.Bool     // since the cache last looked at it
 }
 
-// authorities are the CAs of a list. They are few, and stay in memory once an anchor has been used.
-type authorities struct {
-	chains [][]*certs.Certificate // see outcomes.Chains
-	all    []*certs.Certificate   // see Indexed.CAs
-	pool   *certs.Pool
+// A caSet holds the CAs of a list. They are few, and stay in memory once an anchor has been used.
+type caSet struct {
+	chains       [][]*certs.Certificate // see outcomes.Chains
+	certificates []*certs.Certificate   // see Indexed.CAs
+	pool         *certs.Pool
 }
 
-// table returns the decoded findings. It returns nil if h is nil or damaged.
-func (h *Indexed) table() *table {
+// loadTable returns the decoded findings. It returns nil if h is nil or corrupt.
+func (h *Indexed) loadTable() *findingsTable {
 	if h == nil {
 		return nil
 	}
 
-	h.opening.Do(func() {
+	h.tableOnce.Do(func() {
 		var err error
-		h.opened, err = h.open()
-		h.note(err)
+		h.decodedTable, err = h.decodeTable()
+		h.recordLoadErr(err)
 	})
 
-	if h.damage.Load() != nil {
+	if h.corruptionErr.Load() != nil {
 		return nil
 	}
 
-	return h.opened
+	return h.decodedTable
 }
 
-func (f *Findings) open() (*table, error) {
+func (f *Findings) decodeTable() (*findingsTable, error) {
 	if err := trust.CheckVersion("findings", f.Version, FindingsVersion); err != nil {
 		return nil, errors.New(err.Error()) // stored data, so not a refusal of anybody's input
 	}
 
-	t := new(table)
-	tail, err := decoder.UnmarshalFirst(f.Outcomes, &t.outcomes)
+	t := new(findingsTable)
+	rawIndex, err := decoder.UnmarshalFirst(f.Outcomes, &t.outcomes)
 	if err == nil {
-		t.index, err = readIndex(tail, len(t.Of))
+		t.index, err = readIndex(rawIndex, len(t.ByAnchor))
 	}
 
 	if err == nil {
-		err = t.check()
+		err = t.validate()
 	}
 
 	if err != nil {
 		return nil, fmt.Errorf("reading the findings: %w", err)
 	}
 
-	t.flags = make([]Flags, len(t.Of))
-	t.slots = make([]atomic.Pointer[item], len(t.Of))
-	for at := range t.flags {
-		t.flags[at] = t.row(uint32(at)).flags
-		t.anyFlags |= t.flags[at]
+	t.flags = make([]Flags, len(t.ByAnchor))
+	t.slots = make([]atomic.Pointer[parsedAnchor], len(t.ByAnchor))
+	for pos := range t.flags {
+		t.flags[pos] = t.rowAt(uint32(pos)).flags
+		t.flagUnion |= t.flags[pos]
 	}
 
 	return t, nil
 }
 
-// payload reads the envelope and checks that it has the list of the findings.
-func (h *Indexed) payload() (io.ReaderAt, error) {
+// loadPayload reads the envelope, checks that it holds the list that the findings describe, and
+// returns its payload.
+func (h *Indexed) loadPayload() (io.ReaderAt, error) {
 	raw, err := h.source.Read()
 	if err != nil {
 		return nil, err
 	}
 
-	envelope, err := format.Parse(raw)
+	envelope, err := envelopeFormat.Parse(raw)
 	if err != nil {
 		return nil, err
 	}
@@ -102,40 +103,40 @@ func (h *Indexed) payload() (io.ReaderAt, error) {
 		return nil, fmt.Errorf("it has digest %s, want %s", digest.Short(), h.Digest.Short())
 	}
 
-	if h.source.Keep != nil {
-		return h.source.Keep(envelope.Payload), nil
+	if h.source.StorePayload != nil {
+		return h.source.StorePayload(envelope.Payload), nil
 	}
 
 	return bytes.NewReader(envelope.Payload), nil
 }
 
-// entry parses the JSON of one anchor.
-func (h *Indexed) entry(t *table, at uint32) (*Anchor, error) {
-	payload, err := h.text()
+// readEntry parses the JSON of one anchor.
+func (h *Indexed) readEntry(t *findingsTable, pos uint32) (*Anchor, error) {
+	payload, err := h.payloadReader()
 	if err != nil {
 		return nil, err
 	}
 
-	r := t.row(at)
-	text := make([]byte, r.End-r.Start)
+	r := t.rowAt(pos)
+	anchorJSON := make([]byte, r.End-r.Start)
 	a := new(Anchor)
-	if n, err := payload.ReadAt(text, int64(r.Start)); n < len(text) {
-		return nil, fmt.Errorf("reading anchor %d: %w", at, err)
+	if n, err := payload.ReadAt(anchorJSON, int64(r.Start)); n < len(anchorJSON) {
+		return nil, fmt.Errorf("reading anchor %d: %w", pos, err)
 	}
 
-	if err := strictjson.Unmarshal(text, a); err != nil {
-		return nil, fmt.Errorf("reading anchor %d: %w", at, err)
+	if err := strictjson.Unmarshal(anchorJSON, a); err != nil {
+		return nil, fmt.Errorf("reading anchor %d: %w", pos, err)
 	}
 
 	return a, nil
 }
 
-// authorities returns the CAs. A damaged list has none.
-func (h *Indexed) authorities() *authorities {
-	if t := h.table(); t != nil {
-		h.chaining.Do(func() {
-			cas, err := t.authorities(h.roots, func(at uint32) (*certs.Certificate, error) {
-				a, err := h.entry(t, at)
+// loadCAs returns the CAs. A corrupt list has none.
+func (h *Indexed) loadCAs() *caSet {
+	if t := h.loadTable(); t != nil {
+		h.casOnce.Do(func() {
+			cas, err := t.resolveCAs(h.roots, func(pos uint32) (*certs.Certificate, error) {
+				a, err := h.readEntry(t, pos)
 				if err != nil {
 					return nil, err
 				}
@@ -143,43 +144,44 @@ func (h *Indexed) authorities() *authorities {
 				return certs.Parse(a.Certificate)
 			})
 
-			h.note(err)
+			h.recordLoadErr(err)
 			h.cas.Store(cas)
 		})
 	}
 
-	if h.table() == nil {
-		return new(authorities)
+	if h.loadTable() == nil {
+		return new(caSet)
 	}
 
 	return h.cas.Load()
 }
 
-// authorities resolves the numbers of certificates. parse returns the certificate of an anchor.
-func (o *outcomes) authorities(
+// resolveCAs resolves certificate numbers to certificates. parse returns the certificate of an
+// anchor.
+func (o *outcomes) resolveCAs(
 	roots []*certs.Certificate,
-	parse func(at uint32) (*certs.Certificate, error),
-) (_ *authorities, err error) {
-	cas := new(authorities)
-	known := map[uint32]*certs.Certificate{}
-	resolve := func(numbers []uint32) (found []*certs.Certificate) {
+	parse func(pos uint32) (*certs.Certificate, error),
+) (_ *caSet, err error) {
+	cas := new(caSet)
+	certsByNumber := map[uint32]*certs.Certificate{}
+	resolve := func(numbers []uint32) (certificates []*certs.Certificate) {
 		for _, n := range numbers {
-			switch root := int64(n) - int64(len(o.Of)); {
-			case known[n] != nil || err != nil:
-			case root >= int64(len(roots)):
+			switch rootIndex := int64(n) - int64(len(o.ByAnchor)); {
+			case certsByNumber[n] != nil || err != nil:
+			case rootIndex >= int64(len(roots)):
 				err = fmt.Errorf("a path refers to certificate %d, which does not exist", n)
-			case root >= 0:
-				known[n] = roots[root]
-				cas.all = append(cas.all, roots[root])
+			case rootIndex >= 0:
+				certsByNumber[n] = roots[rootIndex]
+				cas.certificates = append(cas.certificates, roots[rootIndex])
 			default:
-				known[n], err = parse(n)
-				cas.all = append(cas.all, known[n])
+				certsByNumber[n], err = parse(n)
+				cas.certificates = append(cas.certificates, certsByNumber[n])
 			}
 
-			found = append(found, known[n])
+			certificates = append(certificates, certsByNumber[n])
 		}
 
-		return found
+		return certificates
 	}
 
 	for _, c := range o.Chains {
@@ -191,79 +193,79 @@ func (o *outcomes) authorities(
 		return nil, err
 	}
 
-	cas.pool = poolOf(roots, cas.chains)
+	cas.pool = newPathPool(roots, cas.chains)
 	return cas, nil
 }
 
-// item returns the anchor at a position, from the cache if possible. h.table must have returned a
-// table before.
-func (h *Indexed) item(at uint32) *item {
-	slot := &h.opened.slots[at]
-	if x := slot.Load(); x != nil {
-		if !x.used.Load() {
-			x.used.Store(true)
+// anchorAt returns the anchor at pos, from the cache if possible. An earlier call to loadTable must
+// have returned a table.
+func (h *Indexed) anchorAt(pos uint32) *parsedAnchor {
+	slot := &h.decodedTable.slots[pos]
+	if item := slot.Load(); item != nil {
+		if !item.wasUsed.Load() {
+			item.wasUsed.Store(true)
 		}
 
-		return x
+		return item
 	}
 
-	x := h.parse(at)
-	if x.entry != nil && slot.CompareAndSwap(nil, x) {
-		r := h.opened.row(at)
-		h.source.Cache.add(cached{weak.Make(h), at, parsedSize(r.End - r.Start)})
-		h.loaded()
+	item := h.parseAnchor(pos)
+	if item.entry != nil && slot.CompareAndSwap(nil, item) {
+		r := h.decodedTable.rowAt(pos)
+		h.source.Cache.add(cacheEntry{weak.Make(h), pos, estimateParsedSize(r.End - r.Start)})
+		h.notifyKeyWatcher()
 	}
 
-	return x
+	return item
 }
 
-// parse loads an anchor without the cache.
-func (h *Indexed) parse(at uint32) *item {
-	a, err := h.entry(h.opened, at)
-	h.note(err)
+// parseAnchor loads an anchor without the cache.
+func (h *Indexed) parseAnchor(pos uint32) *parsedAnchor {
+	a, err := h.readEntry(h.decodedTable, pos)
+	h.recordLoadErr(err)
 	if err != nil {
-		return new(item)
+		return new(parsedAnchor)
 	}
 
-	return h.restore(at, a)
+	return h.restoreAnchor(pos, a)
 }
 
-// restore rebuilds the result of Evaluate for one anchor.
-func (h *Indexed) restore(at uint32, a *Anchor) *item {
-	t := h.opened
-	cas := h.authorities()
-	c, unparsable := certs.Parse(a.Certificate)
-	refuse := func(code trust.RefusalCode, detail string) *item {
-		return &item{entry: a, refused: &RefusedAnchor{ID: a.ID, Code: code, Detail: detail, Certificate: c, Entry: a}}
+// restoreAnchor rebuilds the result of Evaluate for one anchor.
+func (h *Indexed) restoreAnchor(pos uint32, entry *Anchor) *parsedAnchor {
+	t := h.decodedTable
+	cas := h.loadCAs()
+	cert, parseErr := certs.Parse(entry.Certificate)
+	refuse := func(code trust.RefusalCode, detail string) *parsedAnchor {
+		return &parsedAnchor{entry: entry, refusedAnchor: &RefusedAnchor{ID: entry.ID, Code: code, Detail: detail, Certificate: cert, Entry: entry}}
 	}
 
 	var chain []*certs.Certificate
-	switch n := t.Of[at]; {
-	case cas.pool == nil: // damaged
-		return new(item)
-	case n == refused:
-		why := t.refusal(at)
-		return refuse(why.Code, why.Detail)
-	case unparsable != nil:
-		h.note(unparsable)
-		return new(item)
-	case n == unverified:
+	switch outcome := t.ByAnchor[pos]; {
+	case cas.pool == nil: // the list is corrupt
+		return new(parsedAnchor)
+	case outcome == outcomeRefused:
+		refusal := t.refusalAt(pos)
+		return refuse(refusal.Code, refusal.Detail)
+	case parseErr != nil:
+		h.recordLoadErr(parseErr)
+		return new(parsedAnchor)
+	case outcome == outcomeUnverified:
 		var err error
-		if chain, err = t.chainOf(c, cas); err != nil {
+		if chain, err = t.verifyDeferred(cert, cas); err != nil {
 			return refuse(trust.NotChained, err.Error())
 		}
 	default:
-		chain = cas.chains[n]
+		chain = cas.chains[outcome]
 	}
 
-	if !c.IsCA {
-		chain = slices.Concat([]*certs.Certificate{c}, chain)
-	} else if len(chain) == 0 || chain[0].Digest() != c.Digest() {
-		h.note(errors.New("the findings do not fit anchor " + a.ID))
-		return new(item)
+	if !cert.IsCA {
+		chain = slices.Concat([]*certs.Certificate{cert}, chain)
+	} else if len(chain) == 0 || chain[0].Digest() != cert.Digest() {
+		h.recordLoadErr(errors.New("the findings do not fit anchor " + entry.ID))
+		return new(parsedAnchor)
 	}
 
-	x := anchored(a, h.Province, chain)
-	x.pool = cas.pool
-	return &item{entry: &x.Anchor, anchored: x}
+	anchor := newAcceptedAnchor(entry, h.Province, chain)
+	anchor.pool = cas.pool
+	return &parsedAnchor{entry: &anchor.Anchor, acceptedAnchor: anchor}
 }

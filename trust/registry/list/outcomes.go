@@ -15,26 +15,26 @@ import (
 // outcomes are the part of Findings that depends on the national list. They number certificates as
 // the list's anchors followed by the national roots.
 type outcomes struct {
-	_          struct{}         `cbor:",toarray"`
-	Of         []int32          // for each anchor: an index into Chains, refused or unverified
-	Refused    []refusedOutcome // in the order of the list
-	Chains     []chain          // distinct, in order of appearance
-	Issuing    []int32          // the Chains above end entities
-	RefusedCAs []uint32         // the distinct CA certificates of refused anchors
-	Names      []Term           // ByName of the certificates in Chains and RefusedCAs, ascending
+	_             struct{}         `cbor:",toarray"`
+	ByAnchor      []int32          // an index into Chains, outcomeRefused or outcomeUnverified
+	Refusals      []refusedOutcome // in the order of the list
+	Chains        []caChain        // distinct, in order of appearance
+	IssuingChains []int32          // indexes of the Chains above end entities
+	RefusedCAs    []uint32         // the distinct CA certificates of refused anchors
+	CANames       []Term           // ByName of the certificates in Chains and RefusedCAs, ascending
 }
 
 // The outcomes of anchors without a chain.
 const (
-	refused    = -1
-	unverified = -2 // see FindLazily
+	outcomeRefused    = -1
+	outcomeUnverified = -2 // see ComputeFindingsLazily
 )
 
-// A chain is the CAs of a path: all of it, except for an end entity at its start.
-type chain struct {
+// A caChain holds the CAs of a path: the whole path, except for an end entity at its start.
+type caChain struct {
 	_            struct{} `cbor:",toarray"`
 	Certificates []uint32
-	End          trust.Time // the earliest NotAfter
+	ExpiresAt    trust.Time // the earliest NotAfter
 }
 
 type refusedOutcome struct {
@@ -47,12 +47,12 @@ type refusedOutcome struct {
 // Limits of refusal details. Findings are replicated with their list, which an attacker may fill
 // with invalid anchors.
 const (
-	maxDetail  = 200       // bytes per anchor
-	maxDetails = 256 << 10 // bytes in total; further anchors get no detail
+	maxDetailBytes      = 200       // per anchor
+	maxTotalDetailBytes = 256 << 10 // anchors beyond this limit get no detail
 )
 
-// chain returns the CAs of a's path.
-func (a *Anchored) chain() []*certs.Certificate {
+// pathCAs returns the CAs of a's path.
+func (a *AcceptedAnchor) pathCAs() []*certs.Certificate {
 	if a.Certificate.IsCA {
 		return a.Path
 	}
@@ -60,120 +60,121 @@ func (a *Anchored) chain() []*certs.Certificate {
 	return a.Path[1:]
 }
 
-// items returns the anchors in list order.
-func (e *Evaluated) items() []*item {
-	all := make([]*item, len(e.List.Anchors))
-	counting := e.Anchors
-	others := e.Refused
-	for at := range all {
-		all[at] = &item{entry: &e.List.Anchors[at]}
-		if len(others) > 0 && others[0].Entry == all[at].entry {
-			all[at].refused = &others[0]
-			others = others[1:]
-		} else if len(counting) > 0 {
-			all[at].anchored = counting[0]
-			counting = counting[1:]
+// parsedAnchors returns the anchors in list order.
+func (e *Evaluated) parsedAnchors() []*parsedAnchor {
+	items := make([]*parsedAnchor, len(e.List.Anchors))
+	acceptedAnchors := e.Anchors
+	refusedAnchors := e.RefusedAnchors
+	for pos := range items {
+		items[pos] = &parsedAnchor{entry: &e.List.Anchors[pos]}
+		if len(refusedAnchors) > 0 && refusedAnchors[0].Entry == items[pos].entry {
+			items[pos].refusedAnchor = &refusedAnchors[0]
+			refusedAnchors = refusedAnchors[1:]
+		} else if len(acceptedAnchors) > 0 {
+			items[pos].acceptedAnchor = acceptedAnchors[0]
+			acceptedAnchors = acceptedAnchors[1:]
 		}
 	}
 
-	return all
+	return items
 }
 
-// outcomes returns the outcomes of e, and the certificate of each anchor or nil.
-func (e *Evaluated) outcomes() (*outcomes, []*certs.Certificate) {
-	items := e.items()
-	parsed := make([]*certs.Certificate, len(items))
-	for at, x := range items {
-		if x.anchored != nil {
-			parsed[at] = x.anchored.Certificate
-		} else if x.refused != nil {
-			parsed[at] = x.refused.Certificate
+// buildOutcomes returns the outcomes of e and the certificate of each anchor, which is nil if it
+// cannot be parsed.
+func (e *Evaluated) buildOutcomes() (*outcomes, []*certs.Certificate) {
+	items := e.parsedAnchors()
+	certificates := make([]*certs.Certificate, len(items))
+	for pos, item := range items {
+		if item.acceptedAnchor != nil {
+			certificates[pos] = item.acceptedAnchor.Certificate
+		} else if item.refusedAnchor != nil {
+			certificates[pos] = item.refusedAnchor.Certificate
 		}
 	}
 
-	r := recorder{numbers: map[trust.Digest]uint32{}, chains: map[string]int32{}, left: maxDetails}
-	for n, c := range slices.Concat(parsed, e.roots) {
+	recorder := outcomeRecorder{certNumbers: map[trust.Digest]uint32{}, chainIndexes: map[string]int32{}, detailBytesLeft: maxTotalDetailBytes}
+	for n, c := range slices.Concat(certificates, e.roots) {
 		if c != nil {
-			r.numbers[c.Digest()] = uint32(n)
+			recorder.certNumbers[c.Digest()] = uint32(n)
 		}
 	}
 
-	for _, x := range items {
-		if x.anchored != nil {
-			r.count(x.anchored)
+	for _, item := range items {
+		if item.acceptedAnchor != nil {
+			recorder.recordAccepted(item.acceptedAnchor)
 		} else {
-			r.refuse(cmp.Or(x.refused, new(RefusedAnchor)))
+			recorder.recordRefused(cmp.Or(item.refusedAnchor, new(RefusedAnchor)))
 		}
 	}
 
-	r.Issuing = distinct(r.Issuing)
-	r.RefusedCAs = distinct(r.RefusedCAs)
-	r.Names = distinct(r.Names)
-	slices.Sort(r.Names)
-	return &r.outcomes, parsed
+	recorder.IssuingChains = deduplicate(recorder.IssuingChains)
+	recorder.RefusedCAs = deduplicate(recorder.RefusedCAs)
+	recorder.CANames = deduplicate(recorder.CANames)
+	slices.Sort(recorder.CANames)
+	return &recorder.outcomes, certificates
 }
 
-// distinct keeps the first of equal values.
-func distinct[T comparable](all []T) []T {
+// deduplicate removes repeated values, keeping the first occurrence of each.
+func deduplicate[T comparable](values []T) []T {
 	seen := map[T]bool{}
-	return slices.DeleteFunc(all, func(x T) bool {
-		was := seen[x]
+	return slices.DeleteFunc(values, func(x T) bool {
+		isDuplicate := seen[x]
 		seen[x] = true
-		return was
+		return isDuplicate
 	})
 }
 
-// A recorder writes down the outcomes of a list's anchors, one after the other.
-type recorder struct {
+// An outcomeRecorder records the outcomes of a list's anchors in order.
+type outcomeRecorder struct {
 	outcomes
-	numbers map[trust.Digest]uint32 // of certificates
-	chains  map[string]int32        // indexes into Chains, by their certificates
-	left    int                     // of maxDetails
+	certNumbers     map[trust.Digest]uint32
+	chainIndexes    map[string]int32 // indexes into Chains, by their certificates
+	detailBytesLeft int
 }
 
-func (r *recorder) count(a *Anchored) {
-	if a.unverified {
-		r.Of = append(r.Of, unverified)
+func (r *outcomeRecorder) recordAccepted(anchor *AcceptedAnchor) {
+	if anchor.isUnverified {
+		r.ByAnchor = append(r.ByAnchor, outcomeUnverified)
 		return
 	}
 
-	c := chain{End: math.MaxInt64}
+	chain := caChain{ExpiresAt: math.MaxInt64}
 	key := []byte(nil)
-	for _, ca := range a.chain() {
-		c.Certificates = append(c.Certificates, r.numbers[ca.Digest()])
-		c.End = min(c.End, ca.NotAfter)
-		key = order.AppendUint32(key, r.numbers[ca.Digest()])
+	for _, ca := range anchor.pathCAs() {
+		chain.Certificates = append(chain.Certificates, r.certNumbers[ca.Digest()])
+		chain.ExpiresAt = min(chain.ExpiresAt, ca.NotAfter)
+		key = byteOrder.AppendUint32(key, r.certNumbers[ca.Digest()])
 	}
 
-	n, known := r.chains[string(key)]
-	if !known {
-		n = int32(len(r.Chains))
-		r.chains[string(key)] = n
-		r.Chains = append(r.Chains, c)
-		for _, ca := range a.chain() {
-			r.Names = append(r.Names, ByName(ca.Subject()))
+	chainIndex, ok := r.chainIndexes[string(key)]
+	if !ok {
+		chainIndex = int32(len(r.Chains))
+		r.chainIndexes[string(key)] = chainIndex
+		r.Chains = append(r.Chains, chain)
+		for _, ca := range anchor.pathCAs() {
+			r.CANames = append(r.CANames, ByName(ca.Subject()))
 		}
 	}
 
-	r.Of = append(r.Of, n)
-	if !a.Certificate.IsCA && len(a.Path) > 1 {
-		r.Issuing = append(r.Issuing, n)
+	r.ByAnchor = append(r.ByAnchor, chainIndex)
+	if !anchor.Certificate.IsCA && len(anchor.Path) > 1 {
+		r.IssuingChains = append(r.IssuingChains, chainIndex)
 	}
 }
 
-func (r *recorder) refuse(a *RefusedAnchor) {
-	detail := strings.ToValidUTF8(a.Detail[:min(len(a.Detail), maxDetail)], "")
-	if len(detail) > r.left {
+func (r *outcomeRecorder) recordRefused(a *RefusedAnchor) {
+	detail := strings.ToValidUTF8(a.Detail[:min(len(a.Detail), maxDetailBytes)], "")
+	if len(detail) > r.detailBytesLeft {
 		detail = ""
-		r.left = 0
+		r.detailBytesLeft = 0
 	}
 
-	r.left -= len(detail)
-	r.Refused = append(r.Refused, refusedOutcome{Anchor: uint32(len(r.Of)), Code: a.Code, Detail: detail})
-	r.Of = append(r.Of, refused)
+	r.detailBytesLeft -= len(detail)
+	r.Refusals = append(r.Refusals, refusedOutcome{Anchor: uint32(len(r.ByAnchor)), Code: a.Code, Detail: detail})
+	r.ByAnchor = append(r.ByAnchor, outcomeRefused)
 	if c := a.Certificate; c != nil && c.IsCA {
-		r.RefusedCAs = append(r.RefusedCAs, r.numbers[c.Digest()])
-		r.Names = append(r.Names, ByName(c.Subject()))
+		r.RefusedCAs = append(r.RefusedCAs, r.certNumbers[c.Digest()])
+		r.CANames = append(r.CANames, ByName(c.Subject()))
 	}
 }
 
@@ -186,34 +187,34 @@ func (o *outcomes) encode() []byte {
 	return encoded
 }
 
-// check verifies the references within o.
-func (o *outcomes) check() error {
-	reasons := o.Refused
-	for at, n := range o.Of {
-		if n < unverified ||
-			int(n) >= len(o.Chains) ||
-			(n == refused && (len(reasons) == 0 || reasons[0].Anchor != uint32(at))) {
-			return fmt.Errorf("anchor %d has no outcome", at)
+// validate verifies the references within o.
+func (o *outcomes) validate() error {
+	refusals := o.Refusals
+	for pos, outcome := range o.ByAnchor {
+		if outcome < outcomeUnverified ||
+			int(outcome) >= len(o.Chains) ||
+			(outcome == outcomeRefused && (len(refusals) == 0 || refusals[0].Anchor != uint32(pos))) {
+			return fmt.Errorf("anchor %d has no outcome", pos)
 		}
 
-		if n == refused {
-			reasons = reasons[1:]
+		if outcome == outcomeRefused {
+			refusals = refusals[1:]
 		}
 	}
 
-	noChain := func(n int32) bool { return n < 0 || int(n) >= len(o.Chains) || len(o.Chains[n].Certificates) == 0 }
-	if len(reasons) > 0 || slices.ContainsFunc(o.Issuing, noChain) {
+	isInvalidChain := func(n int32) bool { return n < 0 || int(n) >= len(o.Chains) || len(o.Chains[n].Certificates) == 0 }
+	if len(refusals) > 0 || slices.ContainsFunc(o.IssuingChains, isInvalidChain) {
 		return errors.New("the outcomes do not fit together")
 	}
 
 	return nil
 }
 
-// refusal returns the reason of a refused anchor.
-func (o *outcomes) refusal(at uint32) refusedOutcome {
-	i, _ := slices.BinarySearchFunc(o.Refused, at, func(r refusedOutcome, at uint32) int {
-		return cmp.Compare(r.Anchor, at)
+// refusalAt returns the reason why the anchor at pos was refused.
+func (o *outcomes) refusalAt(pos uint32) refusedOutcome {
+	i, _ := slices.BinarySearchFunc(o.Refusals, pos, func(r refusedOutcome, pos uint32) int {
+		return cmp.Compare(r.Anchor, pos)
 	})
 
-	return o.Refused[i]
+	return o.Refusals[i]
 }

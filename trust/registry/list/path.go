@@ -11,36 +11,36 @@ import (
 func (e *Evaluated) buildPool() {
 	chains := make([][]*certs.Certificate, len(e.Anchors))
 	for i, a := range e.Anchors {
-		chains[i] = a.chain()
+		chains[i] = a.pathCAs()
 	}
 
-	pool := poolOf(e.roots, chains)
+	pool := newPathPool(e.roots, chains)
 	for _, a := range e.Anchors {
 		a.pool = pool
 	}
 }
 
-// poolOf lets anchors find alternative paths through each other's CAs. It trusts their existing
-// chains and verifies nothing, so evaluated and restored lists behave alike.
-func poolOf(roots []*certs.Certificate, chains [][]*certs.Certificate) *certs.Pool {
+// newPathPool returns a pool that lets anchors find alternative paths through each other's CAs. It
+// trusts their existing chains and verifies nothing, so evaluated and restored lists behave alike.
+func newPathPool(roots []*certs.Certificate, chains [][]*certs.Certificate) *certs.Pool {
 	var cas []*certs.Certificate
 	var links []certs.Link
 	seen := make(map[trust.Digest]bool)
-	renewals := make(map[trust.KeyID]int)
+	renewalCounts := make(map[trust.KeyID]int)
 	for _, chain := range chains {
-		for i, c := range chain {
-			if seen[c.Digest()] {
+		for i, ca := range chain {
+			if seen[ca.Digest()] {
 				break // its issuers were seen too
 			}
 
-			seen[c.Digest()] = true
+			seen[ca.Digest()] = true
 			if i+1 < len(chain) {
-				links = append(links, certs.Link{Certificate: c.Digest(), Issuer: chain[i+1].CanonicalKeyID()})
+				links = append(links, certs.Link{Certificate: ca.Digest(), Issuer: chain[i+1].CanonicalKeyID()})
 			}
 
-			if renewals[c.CanonicalKeyID()] < maxRenewals {
-				renewals[c.CanonicalKeyID()]++
-				cas = append(cas, c)
+			if renewalCounts[ca.CanonicalKeyID()] < maxRenewals {
+				renewalCounts[ca.CanonicalKeyID()]++
+				cas = append(cas, ca)
 			}
 		}
 	}
@@ -71,7 +71,7 @@ const (
 //
 // The path may avoid a certificate whose key was reported compromised. The caller must therefore
 // also check the other certificates of each key, as CheckNotRevoked does.
-func (a *Anchored) BestPath(asIssuer bool, rank func(ca *certs.Certificate) Rank) []*certs.Certificate {
+func (a *AcceptedAnchor) BestPath(asIssuer bool, rank func(ca *certs.Certificate) Rank) []*certs.Certificate {
 	hasAlternative := func(c *certs.Certificate) bool { return c.IsCA && len(a.pool.Renewals(c)) > 1 }
 	if a.pool == nil || !slices.ContainsFunc(a.Path, hasAlternative) {
 		return a.Path
@@ -87,13 +87,13 @@ func (a *Anchored) BestPath(asIssuer bool, rank func(ca *certs.Certificate) Rank
 		ranks[a.Certificate.Digest()] = RankInForce // every path starts with it
 	}
 
-	for limit := range RankExpired {
+	for maxRank := range RankExpired {
 		options.Exclude = func(c *certs.Certificate) bool {
 			if _, ok := ranks[c.Digest()]; !ok {
 				ranks[c.Digest()] = rank(c)
 			}
 
-			return ranks[c.Digest()] > limit
+			return ranks[c.Digest()] > maxRank
 		}
 
 		if !slices.ContainsFunc(a.Path, options.Exclude) {
@@ -108,20 +108,20 @@ func (a *Anchored) BestPath(asIssuer bool, rank func(ca *certs.Certificate) Rank
 	return a.Path
 }
 
-// PathAt returns the BestPath for a signature made at t, as far as the certificates' dates and the
-// revocations in n decide it.
-func (a *Anchored) PathAt(n *national.Document, t trust.Time, asIssuer bool) []*certs.Certificate {
+// PathAt returns the BestPath for a signature made at signedAt, as far as the certificates' dates
+// and the revocations in nationalList decide it.
+func (a *AcceptedAnchor) PathAt(nationalList *national.Document, signedAt trust.Time, asIssuer bool) []*certs.Certificate {
 	return a.BestPath(asIssuer, func(ca *certs.Certificate) Rank {
-		switch r, revoked := n.Revocation(ca); {
-		case t > ca.NotAfter:
+		switch r, isRevoked := nationalList.Revocation(ca); {
+		case signedAt > ca.NotAfter:
 			return RankExpired
-		case revoked && t < r.Since && !r.Reason.MayBeCompromise():
+		case isRevoked && signedAt < r.Since && !r.Reason.MayBeCompromise():
 			return RankRevokedLater
-		case revoked && r.MayBeReplacement():
+		case isRevoked && r.MayBeReplacement():
 			return RankUndecided
-		case revoked:
+		case isRevoked:
 			return RankRevoked
-		case t < ca.NotBefore:
+		case signedAt < ca.NotBefore:
 			return RankCertifiedLater
 		}
 
@@ -129,50 +129,51 @@ func (a *Anchored) PathAt(n *national.Document, t trust.Time, asIssuer bool) []*
 	})
 }
 
-// CheckNotRevoked is n.CheckNotRevoked for one of the anchor's paths. It also returns a refusal if
-// n reports the key of a CA in the path as compromised under one of its Renewals.
-func (a *Anchored) CheckNotRevoked(n *national.Document, path []*certs.Certificate, at trust.Time) error {
-	return n.CheckNotRevoked(append(a.findCompromised(n, path), path...), at)
+// CheckNotRevoked is nationalList.CheckNotRevoked for one of the anchor's paths. It also returns a
+// refusal if nationalList reports the key of a CA in the path as compromised under one of its
+// Renewals.
+func (a *AcceptedAnchor) CheckNotRevoked(nationalList *national.Document, path []*certs.Certificate, signedAt trust.Time) error {
+	return nationalList.CheckNotRevoked(append(a.findCompromised(nationalList, path), path...), signedAt)
 }
 
 // findCompromised returns the certificates of path, and their Renewals, whose key n reports as
 // compromised.
-func (a *Anchored) findCompromised(n *national.Document, path []*certs.Certificate) []*certs.Certificate {
-	var compromised []*certs.Certificate
-	for _, inPath := range path {
-		for _, c := range a.Renewals(inPath) {
+func (a *AcceptedAnchor) findCompromised(n *national.Document, path []*certs.Certificate) []*certs.Certificate {
+	var compromisedCerts []*certs.Certificate
+	for _, pathCert := range path {
+		for _, c := range a.Renewals(pathCert) {
 			if r, revoked := n.Revocation(c); revoked && r.ReportsCompromise() {
-				compromised = append(compromised, c)
+				compromisedCerts = append(compromisedCerts, c)
 			}
 		}
 	}
 
-	return compromised
+	return compromisedCerts
 }
 
 // Renewals returns ca, a CA of the anchor's path, followed by the listed certificates and national
 // roots with the same name and key.
-func (a *Anchored) Renewals(ca *certs.Certificate) []*certs.Certificate {
-	all := []*certs.Certificate{ca}
+func (a *AcceptedAnchor) Renewals(ca *certs.Certificate) []*certs.Certificate {
+	renewals := []*certs.Certificate{ca}
 	if a.pool == nil {
-		return all
+		return renewals
 	}
 
 	for _, c := range a.pool.Renewals(ca) {
 		if c.Digest() != ca.Digest() {
-			all = append(all, c)
+			renewals = append(renewals, c)
 		}
 	}
 
-	return all
+	return renewals
 }
 
-// End returns the earliest NotAfter in the anchor's path.
-func (a *Anchored) End() trust.Time {
-	end := a.Certificate.NotAfter
+// ExpiresAt returns the earliest NotAfter in the anchor's path.
+func (a *AcceptedAnchor) ExpiresAt() trust.Time {
+	expiresAt := a.Certificate.NotAfter
 	for _, c := range a.Path {
-		end = min(end, c.NotAfter)
+		expiresAt = min(expiresAt, c.NotAfter)
 	}
 
-	return end
+	return expiresAt
 }

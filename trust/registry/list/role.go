@@ -12,12 +12,12 @@ import (
 var sm2Formats = []string{"HT1", "OFD"}
 
 // GrantedSince returns the start of the anchor's first status.
-func (a *Anchor) GrantedSince() trust.Time { return a.periods()[0].Since }
+func (a *Anchor) GrantedSince() trust.Time { return a.statusPeriods()[0].Since }
 
 // CheckRoles returns an error if, in one of the anchor's roles, no signature under its certificate
 // can ever pass a verdict. Nodes do not reject such an anchor, so a province checks this before it
 // lists one.
-func (a *Anchored) CheckRoles() error {
+func (a *AcceptedAnchor) CheckRoles() error {
 	for _, role := range a.Roles {
 		if err := a.checkRole(role); err != nil {
 			return fmt.Errorf("the certificate can never pass as %s: %w", role, err)
@@ -27,46 +27,46 @@ func (a *Anchored) CheckRoles() error {
 	return nil
 }
 
-func (a *Anchored) checkRole(role Role) error {
-	c := a.Certificate
+func (a *AcceptedAnchor) checkRole(role Role) error {
+	cert := a.Certificate
 	use := certs.SignDocuments
 	switch {
 	case role == RoleCA:
 		return nil
-	case role == RoleTimeStamp && c.IsCA:
+	case role == RoleTimestamp && cert.IsCA:
 		return errors.New("it is a CA's")
-	case role == RoleTimeStamp:
+	case role == RoleTimestamp:
 		use = certs.SignTimestamps
-	case c.IsCA && len(a.Subjects) > 0: // it does not sign itself
+	case cert.IsCA && len(a.Subjects) > 0: // the CA does not sign credentials itself
 		return certs.CheckPath(a.Path, certs.PathOptions{Use: use})
-	case !a.Covers(c):
+	case !a.Covers(cert):
 		return errors.New("it is a CA's, and the anchor names no subject")
 	}
 
-	if first := a.GrantedSince(); first > c.NotAfter && role != RoleSealMaker {
-		return fmt.Errorf("it ended %s, before its grant starts %s", c.NotAfter, first)
+	if grantedAt := a.GrantedSince(); grantedAt > cert.NotAfter && role != RoleSealMaker {
+		return fmt.Errorf("it ended %s, before its grant starts %s", cert.NotAfter, grantedAt)
 	}
 
-	needsSM2 := role != RoleIssuer && (role != RoleTimeStamp || !c.CanVerify(certs.RS256))
+	needsSM2 := role != RoleIssuer && (role != RoleTimestamp || !cert.CanVerify(certs.RS256))
 	for _, format := range sm2Formats {
 		needsSM2 = needsSM2 || a.AllowsFormat(format)
 	}
 
-	if needsSM2 && c.SM2Key() == nil {
+	if needsSM2 && cert.SM2Key() == nil {
 		return errors.New("seals and the formats HT1 and OFD need an SM2 key, and time stamps one of SM2 or RSA")
 	}
 
 	if role == RoleSealMaker {
-		return c.CheckCanSignAsListed() // a verdict only notes an odd usage or an expiry
+		return cert.CheckCanSignAsListed() // a verdict only notes an unusual key usage or an expiry
 	}
 
-	err := c.CheckCanSign(use)
+	err := cert.CheckCanSign(use)
 	if err == nil {
 		err = certs.CheckPath(a.Path, certs.PathOptions{Use: use})
 	}
 
 	if role == RoleIssuer &&
-		a.SingleSigner() &&
+		a.IsSingleSigner() &&
 		(errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)) {
 		return nil // a verdict only notes this
 	}

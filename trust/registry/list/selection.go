@@ -9,49 +9,49 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// A Selection is a set of anchors of one list. Making and narrowing it reads only the index. Its
-// iterators load one anchor at a time, in list order. A Selection may have anchors that were not
-// asked for, so callers check each one that they get.
+// A Selection is a set of anchors of one list. Creating and narrowing a Selection reads only the
+// index. Its iterators load one anchor at a time, in list order. A Selection may contain false
+// positives, so callers must check each anchor that it yields.
 type Selection struct {
-	of *Indexed
-	at []uint32 // ascending positions
+	trustList *Indexed
+	positions []uint32 // ascending
 }
 
 // Select returns the anchors that have any of the terms. h may be nil.
 func (h *Indexed) Select(terms ...Term) Selection {
-	s := Selection{of: h}
-	if t := h.table(); t != nil {
+	s := Selection{trustList: h}
+	if t := h.loadTable(); t != nil {
 		for _, term := range terms {
-			s.at = t.appendFound(s.at, term)
+			s.positions = t.appendMatches(s.positions, term)
 		}
 	}
 
 	if len(terms) > 1 {
-		slices.Sort(s.at)
-		s.at = slices.Compact(s.at)
+		slices.Sort(s.positions)
+		s.positions = slices.Compact(s.positions)
 	}
 
 	return s
 }
 
-// Frequency returns how many anchors have a term, whether they count or not, in logarithmic time.
-// h may be nil.
-func (h *Indexed) Frequency(term Term) int {
-	t := h.table()
+// TermFrequency returns how many anchors have a term, whether they count or not, in logarithmic
+// time. h may be nil.
+func (h *Indexed) TermFrequency(term Term) int {
+	t := h.loadTable()
 	if t == nil {
 		return 0
 	}
 
-	return t.first(term+positionMask+1) - t.first(term)
+	return t.lowerBound(term+positionMask+1) - t.lowerBound(term)
 }
 
-// Flagged returns the anchors that have any of the flags. h may be nil.
-func (h *Indexed) Flagged(m Flags) Selection {
-	s := Selection{of: h}
-	if h.HasFlagged(m) {
-		for at, flags := range h.table().flags {
-			if flags&m != 0 {
-				s.at = append(s.at, uint32(at))
+// SelectByFlags returns the anchors that have any of the flags. h may be nil.
+func (h *Indexed) SelectByFlags(mask Flags) Selection {
+	s := Selection{trustList: h}
+	if h.HasAnyFlag(mask) {
+		for pos, flags := range h.loadTable().flags {
+			if flags&mask != 0 {
+				s.positions = append(s.positions, uint32(pos))
 			}
 		}
 	}
@@ -59,130 +59,131 @@ func (h *Indexed) Flagged(m Flags) Selection {
 	return s
 }
 
-// HasFlagged reports in constant time whether Flagged would find an anchor.
-func (h *Indexed) HasFlagged(m Flags) bool {
-	t := h.table()
-	return t != nil && t.anyFlags&m != 0
+// HasAnyFlag reports in constant time whether SelectByFlags would find an anchor.
+func (h *Indexed) HasAnyFlag(mask Flags) bool {
+	t := h.loadTable()
+	return t != nil && t.flagUnion&mask != 0
 }
 
-// Below returns the anchors that may have a CA in their path for which is holds. It loads the
+// SelectUnderCA returns the anchors whose path may contain a CA that satisfies match. It loads the
 // list's CAs.
-func (h *Indexed) Below(is func(*certs.Certificate) bool) Selection {
-	s := Selection{of: h}
-	t := h.table()
-	cas := h.authorities()
-	if t == nil || !slices.ContainsFunc(cas.all, is) {
+func (h *Indexed) SelectUnderCA(match func(*certs.Certificate) bool) Selection {
+	s := Selection{trustList: h}
+	t := h.loadTable()
+	cas := h.loadCAs()
+	if t == nil || !slices.ContainsFunc(cas.certificates, match) {
 		return s
 	}
 
-	for at, n := range t.Of {
-		if n == unverified || (n >= 0 && slices.ContainsFunc(cas.chains[n], is)) {
-			s.at = append(s.at, uint32(at))
+	for pos, outcome := range t.ByAnchor {
+		if outcome == outcomeUnverified || (outcome >= 0 && slices.ContainsFunc(cas.chains[outcome], match)) {
+			s.positions = append(s.positions, uint32(pos))
 		}
 	}
 
 	return s
 }
 
-func (s Selection) keep(wanted func(t *table, at uint32) bool) Selection {
-	kept := Selection{of: s.of}
-	t := s.of.table()
-	for _, at := range s.at {
-		if t != nil && wanted(t, at) {
-			kept.at = append(kept.at, at)
+func (s Selection) filter(keep func(t *findingsTable, pos uint32) bool) Selection {
+	result := Selection{trustList: s.trustList}
+	t := s.trustList.loadTable()
+	for _, pos := range s.positions {
+		if t != nil && keep(t, pos) {
+			result.positions = append(result.positions, pos)
 		}
 	}
 
-	return kept
+	return result
 }
 
-// Flagged keeps the anchors that have any of the flags.
-func (s Selection) Flagged(m Flags) Selection {
-	return s.keep(func(t *table, at uint32) bool { return t.flags[at]&m != 0 })
+// WithFlags keeps the anchors that have any of the flags.
+func (s Selection) WithFlags(mask Flags) Selection {
+	return s.filter(func(t *findingsTable, pos uint32) bool { return t.flags[pos]&mask != 0 })
 }
 
-// ListedBy keeps the anchors that had a status at a time.
-func (s Selection) ListedBy(when trust.Time) Selection {
-	return s.keep(func(t *table, at uint32) bool { return t.row(at).since <= when })
+// ListedAsOf keeps the anchors that already had a status at the time asOf.
+func (s Selection) ListedAsOf(asOf trust.Time) Selection {
+	return s.filter(func(t *findingsTable, pos uint32) bool { return t.rowAt(pos).listedAt <= asOf })
 }
 
-// With keeps the anchors that have any of the terms. Its cost does not grow with the number of
+// WithTerms keeps the anchors that have any of the terms. Its cost does not grow with the number of
 // other anchors that have them.
-func (s Selection) With(terms ...Term) Selection {
-	return s.keep(func(t *table, at uint32) bool {
-		return slices.ContainsFunc(terms, func(term Term) bool { return t.has(at, term) })
+func (s Selection) WithTerms(terms ...Term) Selection {
+	return s.filter(func(t *findingsTable, pos uint32) bool {
+		return slices.ContainsFunc(terms, func(term Term) bool { return t.hasTerm(pos, term) })
 	})
 }
 
-// Or adds the anchors of other, a selection of the same list.
-func (s Selection) Or(other Selection) Selection {
-	all := slices.Concat(s.at, other.at)
-	slices.Sort(all)
-	return Selection{s.of, slices.Compact(all)}
+// Union adds the anchors of other, a selection of the same list.
+func (s Selection) Union(other Selection) Selection {
+	positions := slices.Concat(s.positions, other.positions)
+	slices.Sort(positions)
+	return Selection{s.trustList, slices.Compact(positions)}
 }
 
-// Count returns how many of the anchors count. It loads only those whose signature FindLazily has
-// left open, and only until it has found more than enough. It takes the remaining ones to count.
-func (s Selection) Count(enough int) int {
-	t := s.of.table()
-	sure := 0
-	open := 0
-	for _, at := range s.at {
+// Count returns the number of accepted anchors in s. It loads only the anchors whose signature
+// check ComputeFindingsLazily has deferred, and only until the count exceeds limit. It assumes that
+// the remaining unverified anchors are accepted.
+func (s Selection) Count(limit int) int {
+	t := s.trustList.loadTable()
+	acceptedCount := 0
+	unverifiedCount := 0
+	for _, pos := range s.positions {
 		switch {
-		case t == nil || t.Of[at] == refused:
-		case t.Of[at] != unverified:
-			sure++
-		case sure > enough:
-			open++
-		case s.of.item(at).anchored != nil:
-			sure++
+		case t == nil || t.ByAnchor[pos] == outcomeRefused:
+		case t.ByAnchor[pos] != outcomeUnverified:
+			acceptedCount++
+		case acceptedCount > limit:
+			unverifiedCount++
+		case s.trustList.anchorAt(pos).acceptedAnchor != nil:
+			acceptedCount++
 		}
 	}
 
-	return sure + open
+	return acceptedCount + unverifiedCount
 }
 
 // Anchors yields the anchors that count. The caller must not modify them.
-func (s Selection) Anchors() iter.Seq[*Anchored] {
-	return pick(s, func(n int32) bool { return n != refused }, func(x *item) *Anchored { return x.anchored })
+func (s Selection) Anchors() iter.Seq[*AcceptedAnchor] {
+	return iterateAnchors(s, func(n int32) bool { return n != outcomeRefused }, func(x *parsedAnchor) *AcceptedAnchor { return x.acceptedAnchor })
 }
 
-// Refused yields the anchors that do not count. The caller must not modify them.
-func (s Selection) Refused() iter.Seq[*RefusedAnchor] {
-	return pick(s, func(n int32) bool { return n < 0 }, func(x *item) *RefusedAnchor { return x.refused })
+// RefusedAnchors yields the anchors that do not count. The caller must not modify them.
+func (s Selection) RefusedAnchors() iter.Seq[*RefusedAnchor] {
+	return iterateAnchors(s, func(n int32) bool { return n < 0 }, func(x *parsedAnchor) *RefusedAnchor { return x.refusedAnchor })
 }
 
 // Entries yields the anchors as they are listed, whether they count or not. The caller must not
 // modify them.
 func (s Selection) Entries() iter.Seq[*Anchor] {
-	return pick(s, func(int32) bool { return true }, func(x *item) *Anchor { return x.entry })
+	return iterateAnchors(s, func(int32) bool { return true }, func(x *parsedAnchor) *Anchor { return x.entry })
 }
 
-// pick loads the anchors whose outcome may fit, and yields their parts that are not nil. It ends if
-// the list is damaged.
-func pick[T any](s Selection, mayFit func(outcome int32) bool, part func(*item) *T) iter.Seq[*T] {
+// iterateAnchors loads each anchor whose outcome satisfies mayMatch, and yields the result of
+// extract unless it is nil. It stops if the list is corrupt.
+func iterateAnchors[T any](s Selection, mayMatch func(outcome int32) bool, extract func(*parsedAnchor) *T) iter.Seq[*T] {
 	return func(yield func(*T) bool) {
-		for _, at := range s.at {
-			t := s.of.table()
+		for _, pos := range s.positions {
+			t := s.trustList.loadTable()
 			if t == nil {
 				return
 			}
 
-			if !mayFit(t.Of[at]) {
+			if !mayMatch(t.ByAnchor[pos]) {
 				continue
 			}
 
-			if found := part(s.of.item(at)); found != nil && !yield(found) {
+			if value := extract(s.trustList.anchorAt(pos)); value != nil && !yield(value) {
 				return
 			}
 		}
 	}
 }
 
-// First returns the first value for which wanted holds, or nil. It loads no later one.
-func First[T any](all iter.Seq[*T], wanted func(*T) bool) *T {
-	for x := range all {
-		if wanted(x) {
+// FindFirst returns the first value that satisfies match, or nil. It does not load any later value.
+func FindFirst[T any](values iter.Seq[*T], match func(*T) bool) *T {
+	for x := range values {
+		if match(x) {
 			return x
 		}
 	}
@@ -190,27 +191,27 @@ func First[T any](all iter.Seq[*T], wanted func(*T) bool) *T {
 	return nil
 }
 
-// Ending yields the anchors that count and whose End is in [from, before), the earliest first.
-func (s Selection) Ending(from, before trust.Time) iter.Seq[*Anchored] {
-	ends := map[uint32]trust.Time{}
-	sorted := s.keep(func(t *table, at uint32) bool {
-		switch n := t.Of[at]; {
-		case n >= 0:
-			ends[at] = min(t.row(at).notAfter, t.Chains[n].End)
-		case n == refused:
+// ExpiringBetween yields the accepted anchors that expire in [startTime, endTime), earliest first.
+func (s Selection) ExpiringBetween(startTime, endTime trust.Time) iter.Seq[*AcceptedAnchor] {
+	expiryByPos := map[uint32]trust.Time{}
+	selection := s.filter(func(t *findingsTable, pos uint32) bool {
+		switch outcome := t.ByAnchor[pos]; {
+		case outcome >= 0:
+			expiryByPos[pos] = min(t.rowAt(pos).notAfter, t.Chains[outcome].ExpiresAt)
+		case outcome == outcomeRefused:
 			return false
 		default:
-			a := s.of.item(at).anchored
+			a := s.trustList.anchorAt(pos).acceptedAnchor
 			if a == nil {
 				return false
 			}
 
-			ends[at] = a.End()
+			expiryByPos[pos] = a.ExpiresAt()
 		}
 
-		return from <= ends[at] && ends[at] < before
+		return startTime <= expiryByPos[pos] && expiryByPos[pos] < endTime
 	})
 
-	slices.SortStableFunc(sorted.at, func(a, b uint32) int { return cmp.Compare(ends[a], ends[b]) })
-	return sorted.Anchors()
+	slices.SortStableFunc(selection.positions, func(a, b uint32) int { return cmp.Compare(expiryByPos[a], expiryByPos[b]) })
+	return selection.Anchors()
 }

@@ -10,18 +10,18 @@ import (
 // Signers lists the ids of the keys that may sign status batches. That suffices to count leaves,
 // but not to verify signatures.
 type Signers struct {
-	_           struct{} `cbor:",toarray"`
-	Province    trust.Province
-	Authorities []AuthoritySigners // in order of first appearance in the list
-	Operator    []KeySpan
+	_            struct{} `cbor:",toarray"`
+	Province     trust.Province
+	Authorities  []AuthoritySigners // in order of first appearance in the list
+	OperatorKeys []KeySpan
 }
 
 // AuthoritySigners lists the signers of one authority.
 type AuthoritySigners struct {
-	_        struct{} `cbor:",toarray"`
-	Code     string
-	Operated bool // the operator may sign for it
-	Keys     []KeySpan
+	_               struct{} `cbor:",toarray"`
+	Code            string
+	OperatorMaySign bool
+	Keys            []KeySpan
 }
 
 // A KeySpan is a StatusKey with an id instead of the key.
@@ -34,43 +34,44 @@ type KeySpan struct {
 
 // Signers returns the signers of status batches under l.
 func (l *List) Signers() *Signers {
-	s := &Signers{Province: l.Province, Operator: spans(nil, l.OperatorStatusKeys)}
-	at := make(map[string]int, len(l.Anchors))
+	signers := &Signers{Province: l.Province, OperatorKeys: appendKeySpans(nil, l.OperatorStatusKeys)}
+	indexByAuthority := make(map[string]int, len(l.Anchors))
 	for i := range l.Anchors {
-		a := &l.Anchors[i]
-		if a.HasRole(RoleCA) { // its authority only says who listed it
+		anchor := &l.Anchors[i]
+		if anchor.HasRole(RoleCA) { // its authority only says who listed it
 			continue
 		}
 
-		n, known := at[a.Authority]
-		if !known {
-			n = len(s.Authorities)
-			at[a.Authority] = n
-			s.Authorities = append(s.Authorities, AuthoritySigners{Code: a.Authority})
+		n, ok := indexByAuthority[anchor.Authority]
+		if !ok {
+			n = len(signers.Authorities)
+			indexByAuthority[anchor.Authority] = n
+			signers.Authorities = append(signers.Authorities, AuthoritySigners{Code: anchor.Authority})
 		}
 
-		s.Authorities[n].Operated = s.Authorities[n].Operated || a.StatusSigner == SignerOperator
-		s.Authorities[n].Keys = spans(s.Authorities[n].Keys, a.StatusKeys)
+		signers.Authorities[n].OperatorMaySign = signers.Authorities[n].OperatorMaySign || anchor.StatusSigner == SignerOperator
+		signers.Authorities[n].Keys = appendKeySpans(signers.Authorities[n].Keys, anchor.StatusKeys)
 	}
 
-	return s
+	return signers
 }
 
-func spans(to []KeySpan, keys []StatusKey) []KeySpan {
+func appendKeySpans(spans []KeySpan, keys []StatusKey) []KeySpan {
 	for _, k := range keys {
 		if k.Key != nil {
-			to = append(to, KeySpan{ID: k.Key.ID(), From: k.From, Until: k.Until})
+			spans = append(spans, KeySpan{ID: k.Key.ID(), From: k.From, Until: k.Until})
 		}
 	}
 
-	return to
+	return spans
 }
 
 // ErrOutsideSpan accompanies an UnknownKey refusal when the key is listed for other log positions only.
 var ErrOutsideSpan = errors.New("log position outside the key's span")
 
-// StatusSigners returns all status keys regardless of their spans. The result may contain duplicates.
-func (l *List) StatusSigners() (keys []*sm2sig.PublicKey) {
+// AllStatusKeys returns all status keys regardless of their spans. The result may contain
+// duplicates.
+func (l *List) AllStatusKeys() (keys []*sm2sig.PublicKey) {
 	for i := range l.Anchors {
 		for _, k := range l.Anchors[i].StatusKeys {
 			keys = append(keys, k.Key)

@@ -21,7 +21,7 @@ func TestSubjectKeys(t *testing.T) {
 		},
 	} {
 		earlier := slices.Clone(test.list.EarlierSubjectKeys)
-		got := test.list.SubjectKeys()
+		got := test.list.SubjectKeyDigests()
 		if !slices.Equal(got, test.want) || !slices.Equal(earlier, test.list.EarlierSubjectKeys) {
 			t.Errorf("SubjectKeys() = %v, want %v and the list as it was", got, test.want)
 		}
@@ -53,7 +53,7 @@ func TestSubjectKeysAreKept(t *testing.T) {
 		prev := signed(t, first, 0, 1)
 		next.Number = 2
 		next.Previous = prev.Digest
-		if err := signed(t, next, 0, 1).CheckKeeps(prev); codeOf(err) != test.want {
+		if err := signed(t, next, 0, 1).CheckKeepsHistory(prev); codeOf(err) != test.want {
 			t.Errorf("%s: CheckKeeps() = %v, want %q", test.name, err, test.want)
 		}
 	}

@@ -38,8 +38,8 @@ func (d *Document) CheckKeys(entry *national.Province) error {
 // equals prev. It verifies no signature.
 //
 // An older list is still validly signed, and replaying it would restore an anchor that has since
-// been withdrawn. So within an epoch neither the version nor the time may fall, even if prev has
-// expired. Unlike national lists, versions may be skipped: the keys that sign a trust list come
+// been withdrawn. So within an epoch neither the version nor the time may decrease, even if prev
+// has expired. Unlike national lists, versions may be skipped: the keys that sign a trust list come
 // from the national list, so a node that was offline needs only the newest. The link to the
 // predecessor can therefore be checked only between consecutive versions. A higher epoch follows
 // any lower one and resets all numbers.
@@ -58,8 +58,8 @@ func (d *Document) CheckFollows(prev *Document) error {
 // past its nextUpdate is stale but accepted.
 func (d *Document) CheckTime(now trust.Time, skew int) error { return d.Summary().CheckTime(now, skew) }
 
-// CheckKeeps protects a province from dropping history by mistake when it publishes d after prev.
-// The refusal is WrongSuccession.
+// CheckKeepsHistory protects a province from dropping history by mistake when it publishes d after
+// prev. The refusal is WrongSuccession.
 //
 // Old credentials and old log leaves are judged under the newest list. Removing an anchor would leave
 // its credentials without an issuer, and removing a key would make the revocations under it stop
@@ -67,8 +67,8 @@ func (d *Document) CheckTime(now trust.Time, skew int) error { return d.Summary(
 // subject keys must remain. Batches that the operator signed for an authority must still count.
 //
 // Other provinces do not enforce this rule when they receive a list.
-func (d *Document) CheckKeeps(prev *Document) error {
-	if err := keepsKeys("operatorStatusKeys", prev.OperatorStatusKeys, d.OperatorStatusKeys); err != nil {
+func (d *Document) CheckKeepsHistory(prev *Document) error {
+	if err := checkKeepsKeys("operatorStatusKeys", prev.OperatorStatusKeys, d.OperatorStatusKeys); err != nil {
 		return err
 	}
 
@@ -76,30 +76,30 @@ func (d *Document) CheckKeeps(prev *Document) error {
 		return err
 	}
 
-	anchors := make(map[string]*Anchor, len(d.Anchors))
-	operated := make(map[string]bool)
+	anchorsByID := make(map[string]*Anchor, len(d.Anchors))
+	operatorSignsFor := make(map[string]bool)
 	for i := range d.Anchors {
 		a := &d.Anchors[i]
-		anchors[a.ID] = a
-		operated[a.Authority] = operated[a.Authority] || a.StatusSigner == SignerOperator
+		anchorsByID[a.ID] = a
+		operatorSignsFor[a.Authority] = operatorSignsFor[a.Authority] || a.StatusSigner == SignerOperator
 	}
 
 	for i := range prev.Anchors {
 		old := &prev.Anchors[i]
-		a, ok := anchors[old.ID]
+		a, ok := anchorsByID[old.ID]
 		if !ok {
-			return trust.Refuse(trust.WrongSuccession, "%s was removed; withdraw the anchor instead", old.at())
+			return trust.Refuse(trust.WrongSuccession, "%s was removed; withdraw the anchor instead", old.fieldPath())
 		}
 
-		if err := a.keeps(old); err != nil {
+		if err := a.validateUpdate(old); err != nil {
 			return err
 		}
 
-		if old.StatusSigner == SignerOperator && !operated[old.Authority] {
+		if old.StatusSigner == SignerOperator && !operatorSignsFor[old.Authority] {
 			return trust.Refuse(
 				trust.WrongSuccession,
 				"%s: its authority has no anchor with statusSigner operator left; the operator's batches for it would stop counting",
-				old.at(),
+				old.fieldPath(),
 			)
 		}
 	}
@@ -107,32 +107,32 @@ func (d *Document) CheckKeeps(prev *Document) error {
 	return nil
 }
 
-// keeps allows corrections to the start and reason of the current status. Past statuses must not
-// change.
-func (a *Anchor) keeps(old *Anchor) error {
-	was := old.periods()
-	now := a.periods()
-	last := len(was) - 1
+// validateUpdate checks that the anchor may replace old. It allows corrections to the start and
+// reason of the current status. Past statuses must not change.
+func (a *Anchor) validateUpdate(old *Anchor) error {
+	oldPeriods := old.statusPeriods()
+	newPeriods := a.statusPeriods()
+	lastIndex := len(oldPeriods) - 1
 	switch {
 	case !bytes.Equal(a.Certificate, old.Certificate):
-		return trust.Refuse(trust.WrongSuccession, "%s: another certificate; a renewed one is a new anchor", a.at())
+		return trust.Refuse(trust.WrongSuccession, "%s: another certificate; a renewed one is a new anchor", a.fieldPath())
 	case a.Authority != old.Authority:
-		return trust.Refuse(trust.WrongSuccession, "%s: another authority", a.at())
-	case len(now) < len(was) || !slices.Equal(now[:last], was[:last]) || now[last].Status != was[last].Status:
+		return trust.Refuse(trust.WrongSuccession, "%s: another authority", a.fieldPath())
+	case len(newPeriods) < len(oldPeriods) || !slices.Equal(newPeriods[:lastIndex], oldPeriods[:lastIndex]) || newPeriods[lastIndex].Status != oldPeriods[lastIndex].Status:
 		return trust.Refuse(trust.WrongSuccession, "%s: history does not continue %s since %s",
-			a.at(), old.Status, old.Since)
+			a.fieldPath(), old.Status, old.Since)
 	case !old.CompromisedSince.IsZero() && a.CompromisedSince.IsZero():
-		return trust.Refuse(trust.WrongSuccession, "%s: compromisedSince was removed", a.at())
+		return trust.Refuse(trust.WrongSuccession, "%s: compromisedSince was removed", a.fieldPath())
 	}
 
-	return keepsKeys(a.at()+".statusKeys", old.StatusKeys, a.StatusKeys)
+	return checkKeepsKeys(a.fieldPath()+".statusKeys", old.StatusKeys, a.StatusKeys)
 }
 
-func keepsKeys(at string, old, now []StatusKey) error {
-	for _, k := range old {
-		if !slices.ContainsFunc(now, func(n StatusKey) bool { return n.Key.Equal(k.Key) }) {
+func checkKeepsKeys(path string, oldKeys, newKeys []StatusKey) error {
+	for _, k := range oldKeys {
+		if !slices.ContainsFunc(newKeys, func(n StatusKey) bool { return n.Key.Equal(k.Key) }) {
 			return trust.Refuse(trust.WrongSuccession, "%s: key %s was removed; set its until instead",
-				at, k.Key.ID().Short())
+				path, k.Key.ID().Short())
 		}
 	}
 

@@ -171,7 +171,7 @@ func TestCheckKeeps(t *testing.T) {
 	} {
 		n := next(prev)
 		test.change(n)
-		if err := signed(t, n, 0, 1).CheckKeeps(prev); codeOf(err) != test.want {
+		if err := signed(t, n, 0, 1).CheckKeepsHistory(prev); codeOf(err) != test.want {
 			t.Errorf("%s: CheckKeeps() = %v, want %q", test.name, err, test.want)
 		}
 	}

@@ -43,22 +43,22 @@ func (d *Document) Summary() *Summary {
 	}
 }
 
-// SubjectKeys is List.SubjectKeys.
-func (s *Summary) SubjectKeys() []trust.Digest {
-	return subjectKeys(s.SubjectKeyDigest, s.EarlierSubjectKeys)
+// SubjectKeyDigests is equivalent to List.SubjectKeyDigests.
+func (s *Summary) SubjectKeyDigests() []trust.Digest {
+	return subjectKeysNewestFirst(s.SubjectKeyDigest, s.EarlierSubjectKeys)
 }
 
-func subjectKeys(present trust.Digest, earlier []trust.Digest) []trust.Digest {
-	if present.IsZero() {
+func subjectKeysNewestFirst(currentKey trust.Digest, earlierKeys []trust.Digest) []trust.Digest {
+	if currentKey.IsZero() {
 		return nil
 	}
 
-	keys := append([]trust.Digest{present}, earlier...)
+	keys := append([]trust.Digest{currentKey}, earlierKeys...)
 	slices.Reverse(keys[1:])
 	return keys
 }
 
-// CheckFollows is Document.CheckFollows.
+// CheckFollows is equivalent to Document.CheckFollows.
 func (s *Summary) CheckFollows(prev *Summary) error {
 	switch {
 	case prev == nil:
@@ -87,7 +87,7 @@ func (s *Summary) CheckFollows(prev *Summary) error {
 	return nil
 }
 
-// CheckTime is Document.CheckTime.
+// CheckTime is equivalent to Document.CheckTime.
 func (s *Summary) CheckTime(now trust.Time, skew int) error {
 	if s.Issued > now+trust.Time(skew) {
 		return trust.Refuse(trust.FromFuture, "trust list %d of %s issued %s, more than %d s after %s",

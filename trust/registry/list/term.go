@@ -9,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/crladdress"
 )
 
-// A Term is a short hash of something by which anchors are searched. Different texts may have the
-// same Term, so a search may find too much, and never too little.
+// A Term is a short hash of a value by which anchors are searched. Different values may have the
+// same Term, so a search may have false positives, but never false negatives.
 type Term uint64
 
 // The index stores a term and the position of an anchor in one number: the kind, the hash, and the
@@ -24,8 +24,8 @@ const (
 // HintSize is the indexed length of a key hint in bytes: the shortest hint of any format.
 const HintSize = 8
 
-// termOf hashes with FNV-1a. Nothing rests on its strength.
-func termOf[T ~string | ~[]byte](kind uint64, parts ...T) Term {
+// newTerm hashes parts with FNV-1a. Nothing depends on the strength of the hash.
+func newTerm[T ~string | ~[]byte](kind uint64, parts ...T) Term {
 	h := uint64(14695981039346656037)
 	for _, part := range parts {
 		for i := range len(part) {
@@ -38,46 +38,46 @@ func termOf[T ~string | ~[]byte](kind uint64, parts ...T) Term {
 }
 
 // ByID finds the anchor with this id.
-func ByID(id string) Term { return termOf(0, id) }
+func ByID(id string) Term { return newTerm(0, id) }
 
 // ByAuthority finds the anchors of an authority.
-func ByAuthority(code string) Term { return termOf(1, code) }
+func ByAuthority(code string) Term { return newTerm(1, code) }
 
-// ByKey finds the anchors whose certificate has a KeyID that starts like hint, which has at least
-// HintSize bytes.
-func ByKey(hint []byte) Term { return termOf(2, hint[:HintSize]) }
+// ByKey finds the anchors whose certificate has a KeyID that starts with the same HintSize bytes as
+// hint, which must have at least HintSize bytes.
+func ByKey(hint []byte) Term { return newTerm(2, hint[:HintSize]) }
 
 // ByCertificate finds the anchors whose certificate has this Digest.
-func ByCertificate(digest trust.Digest) Term { return termOf(3, digest[:]) }
+func ByCertificate(digest trust.Digest) Term { return newTerm(3, digest[:]) }
 
 // ByName finds the anchors whose certificate has this subject.
-func ByName(subject certs.Name) Term { return termOf(4, subject) }
+func ByName(subject certs.Name) Term { return newTerm(4, subject) }
 
 // BySerial finds the anchors whose certificate has the issuer and serial number of c.
-func BySerial(c *certs.Certificate) Term { return termOf(5, string(c.Issuer()), string(c.SerialDER)) }
+func BySerial(c *certs.Certificate) Term { return newTerm(5, string(c.Issuer()), string(c.SerialDER)) }
 
-// ByText finds the anchors with this name, with it among their subjects, or with it as the code or
-// the hexadecimal SubjectDigest of their certificate.
-func ByText(text string) Term { return termOf(6, text) }
+// ByText finds the anchors that have text as their name, as one of their subjects, or as the
+// organisation code or hexadecimal SubjectDigest of their certificate.
+func ByText(text string) Term { return newTerm(6, text) }
 
 // ByType finds the anchors that name a credential type.
-func ByType(credentialType string) Term { return termOf(7, credentialType) }
+func ByType(credentialType string) Term { return newTerm(7, credentialType) }
 
-// ByCodes finds the first anchor that IssuesCodes of a credential type.
-func ByCodes(credentialType string) Term { return termOf(8, credentialType) }
+// ByCodeType finds the first anchor that may issue a credential type as a code (see IssuesCodes).
+func ByCodeType(credentialType string) Term { return newTerm(8, credentialType) }
 
 // ByCRLPartition finds the anchors under a CA whose CRLPoints, joined, are point.
 func ByCRLPartition(ca certs.Name, point crladdress.Point) Term {
-	return termOf(9, string(ca), string(point))
+	return newTerm(9, string(ca), string(point))
 }
 
 // ByCRLAddress finds the anchors under a CA that name a CRL address with this point.
 func ByCRLAddress(ca certs.Name, point crladdress.Point) Term {
-	return termOf(10, string(ca), string(point))
+	return newTerm(10, string(ca), string(point))
 }
 
-// Covering finds the anchors for which Covers(c) may hold.
-func Covering(c *certs.Certificate) []Term {
+// CoveringTerms returns the terms that find the anchors for which Covers(c) may hold.
+func CoveringTerms(c *certs.Certificate) []Term {
 	return []Term{ByCertificate(c.Digest()), ByText(c.OrganizationCode()), ByText(c.SubjectDigest().String())}
 }
 
@@ -86,36 +86,37 @@ func (a *Anchor) IssuesCodes(credentialType string) bool {
 	return a.IssuesType(credentialType) && a.AllowsFormat("HT1")
 }
 
-// terms returns the terms of an anchor. c is its certificate, or nil if that cannot be parsed.
-// coded has the types for which an earlier anchor has the term ByCodes.
-func (a *Anchor) terms(c *certs.Certificate, coded map[string]bool) []Term {
+// indexTerms returns the terms under which an anchor is indexed. cert is its certificate, or nil if
+// that cannot be parsed. seenCodeTypes holds the types for which an earlier anchor already has the
+// term ByCodeType.
+func (a *Anchor) indexTerms(cert *certs.Certificate, seenCodeTypes map[string]bool) []Term {
 	terms := []Term{ByID(a.ID), ByAuthority(a.Authority), ByCertificate(sm3.Sum(a.Certificate))}
 	for _, t := range a.CredentialTypes {
 		terms = append(terms, ByType(t))
-		if !coded[t] && a.HasRole(RoleIssuer) && a.AllowsFormat("HT1") {
-			coded[t] = true
-			terms = append(terms, ByCodes(t))
+		if !seenCodeTypes[t] && a.HasRole(RoleIssuer) && a.AllowsFormat("HT1") {
+			seenCodeTypes[t] = true
+			terms = append(terms, ByCodeType(t))
 		}
 	}
 
-	if c == nil {
+	if cert == nil {
 		return terms
 	}
 
-	key := c.KeyID()
-	terms = append(terms, ByKey(key[:]), ByName(c.Subject()), BySerial(c))
-	for _, text := range slices.Concat(a.Subjects, []string{a.Name, c.OrganizationCode(), c.SubjectDigest().String()}) {
+	key := cert.KeyID()
+	terms = append(terms, ByKey(key[:]), ByName(cert.Subject()), BySerial(cert))
+	for _, text := range slices.Concat(a.Subjects, []string{a.Name, cert.OrganizationCode(), cert.SubjectDigest().String()}) {
 		if text != "" {
 			terms = append(terms, ByText(text))
 		}
 	}
 
 	if len(a.CRLs) > 0 {
-		terms = append(terms, ByCRLPartition(c.Issuer(), JoinPoints(a.crlPoints(c))))
+		terms = append(terms, ByCRLPartition(cert.Issuer(), JoinPoints(a.crlPoints(cert))))
 	}
 
 	for _, address := range a.CRLs {
-		terms = append(terms, ByCRLAddress(c.Issuer(), crladdress.PointOf(address)))
+		terms = append(terms, ByCRLAddress(cert.Issuer(), crladdress.PointOf(address)))
 	}
 
 	return terms
@@ -126,52 +127,52 @@ type Flags uint16
 
 // The flags.
 const (
-	Direct      Flags = 1 << iota // it covers its own certificate
-	CoveringCA                    // it is a CA with subjects
-	WithCRLs                      // it names addresses of CRLs
-	Uncovered                     // it is granted, and the status log does not cover it
-	Watched                       // Expiring may name it
-	linkingOnly                   // RoleCA
-	issuing
-	copyMaking
-	sealMaking
-	timeStamping
-	Stolen // it has CompromisedSince
+	FlagDirectSigner     Flags = 1 << iota // it covers its own certificate
+	FlagCoveringCA                         // it is a CA with subjects
+	FlagHasCRLs                            // it names addresses of CRLs
+	FlagNoStatusCoverage                   // it is granted, and the status log does not cover it
+	FlagExpiryMonitored                    // ExpiringBefore may report it
+	flagRoleCA
+	flagRoleIssuer
+	flagRoleCopyMaker
+	flagRoleSealMaker
+	flagRoleTimestamp
+	FlagCompromised // it has CompromisedSince
 )
 
 var roleFlags = map[Role]Flags{
-	RoleCA:        linkingOnly,
-	RoleIssuer:    issuing,
-	RoleCopyMaker: copyMaking,
-	RoleSealMaker: sealMaking,
-	RoleTimeStamp: timeStamping,
+	RoleCA:        flagRoleCA,
+	RoleIssuer:    flagRoleIssuer,
+	RoleCopyMaker: flagRoleCopyMaker,
+	RoleSealMaker: flagRoleSealMaker,
+	RoleTimestamp: flagRoleTimestamp,
 }
 
 // Flag returns the flag of the anchors with this role.
 func (r Role) Flag() Flags { return roleFlags[r] }
 
-// flags returns the flags of an anchor in l. c may be nil.
-func (a *Anchor) flags(c *certs.Certificate, l *List) (m Flags) {
+// indexFlags returns the flags of an anchor in trustList. cert may be nil.
+func (a *Anchor) indexFlags(cert *certs.Certificate, trustList *List) (flags Flags) {
 	for _, r := range a.Roles {
-		m |= r.Flag()
+		flags |= r.Flag()
 	}
 
-	if c == nil {
-		return m
+	if cert == nil {
+		return flags
 	}
 
-	set := func(flag Flags, has bool) {
-		if has {
-			m |= flag
+	setIf := func(flag Flags, condition bool) {
+		if condition {
+			flags |= flag
 		}
 	}
 
-	x := anchored(a, l.Province, []*certs.Certificate{c})
-	set(Direct, x.Covers(c))
-	set(CoveringCA, x.CoversEndEntities())
-	set(WithCRLs, len(a.CRLs) > 0)
-	set(Uncovered, a.Status == Granted && a.StatusCoverage.Kind == CoverageNone)
-	set(Stolen, !a.CompromisedSince.IsZero())
-	set(Watched, x.watched(l.Issued))
-	return m
+	anchor := newAcceptedAnchor(a, trustList.Province, []*certs.Certificate{cert})
+	setIf(FlagDirectSigner, anchor.Covers(cert))
+	setIf(FlagCoveringCA, anchor.CoversEndEntities())
+	setIf(FlagHasCRLs, len(a.CRLs) > 0)
+	setIf(FlagNoStatusCoverage, a.Status == Granted && a.StatusCoverage.Kind == CoverageNone)
+	setIf(FlagCompromised, !a.CompromisedSince.IsZero())
+	setIf(FlagExpiryMonitored, anchor.isExpiryMonitored(trustList.Issued))
+	return flags
 }

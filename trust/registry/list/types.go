@@ -10,7 +10,7 @@ import (
 // PayloadType is the envelope's payload type of a trust list.
 const PayloadType = "application/vnd.hutong.trust-list+json"
 
-// FormatVersion is the one payload version that this package reads and writes.
+// FormatVersion is the only payload version that this package reads and writes.
 const FormatVersion = 1
 
 // MaxBytes is the size limit of an enveloped trust list.
@@ -21,37 +21,38 @@ type List struct {
 	Version    int            `json:"formatVersion"` // FormatVersion
 	Province   trust.Province `json:"province"`
 	Epoch      uint64         `json:"epoch"`   // of the province's national entry
-	Number     uint64         `json:"version"` // from 1 in each epoch, +1 or more each time
+	Number     uint64         `json:"version"` // starts at 1 in each epoch and increases by at least 1
 	Issued     trust.Time     `json:"issued"`
 	NextUpdate trust.Time     `json:"nextUpdate"`
-	// digest of the list before; absent in the first of an epoch
+	// Previous is the digest of the preceding list. It is absent in the first list of an epoch.
 	Previous trust.Digest `json:"previous,omitzero"`
 	// in ascending order of ID
 	Anchors            []Anchor     `json:"anchors"`
 	OperatorStatusKeys []StatusKey  `json:"operatorStatusKeys"`
 	SubjectKeyDigest   trust.Digest `json:"subjectKeyDigest,omitzero"` // SM3 of the province's subject key
-	// EarlierSubjectKeys are the SM3 of the previous subject keys, oldest first. Subjects derived
-	// from them remain in use.
+	// EarlierSubjectKeys are the SM3 digests of the previous subject keys, oldest first. Subjects
+	// derived from them remain in use.
 	EarlierSubjectKeys []trust.Digest  `json:"earlierSubjectKeys,omitempty"`
 	SupplyPoints       []string        `json:"supplyPoints"` // HTTPS addresses, for verifiers
 	Peers              []national.Peer `json:"peers"`        // day-to-day peers
-	// EncryptionKey receives queries and answers (docs/formats/query.md). Without it, the province
-	// neither asks nor answers.
+	// EncryptionKey is the key to which queries and answers are encrypted (docs/formats/query.md).
+	// Without it, the province can neither send nor answer queries.
 	EncryptionKey *sm2sig.PublicKey `json:"encryptionKey,omitzero"`
 	// ApprovalAbove is the number of reversible changes a day that the cluster signs for one
-	// authority without a second officer. All other changes need one. Zero means that none does.
+	// authority without a second officer. All other changes need a second officer. Zero means that
+	// no change does.
 	ApprovalAbove uint32 `json:"approvalAbove,omitzero"`
 	// CompleteTypes are the credential types of which the province has listed all issuers among its
-	// own authorities. A credential of such a type from an unlisted one is invalid.
+	// own authorities. A credential of such a type from an unlisted issuer is invalid.
 	CompleteTypes []string `json:"completeTypes,omitempty"`
-	// OpenedTypes are the sensitive types to which the province applies its general settings all
-	// the same (see registry.View.Closed).
+	// OpenedTypes are the sensitive types to which the province nevertheless applies its general
+	// settings (see registry.View.IsTypeClosed).
 	OpenedTypes []string `json:"openedTypes,omitempty"`
-	// Counter has the fields that a counter sees at once, in ascending order of type. A type
-	// without an entry has none.
+	// Counter lists the fields that a service counter sees without asking, in ascending order of
+	// type. A type without an entry has none.
 	Counter []CounterFields `json:"counter,omitempty"`
-	// Codes are the shapes of the province's own codes, in ascending order of id. One whose start
-	// is not granted does not count.
+	// Codes are the shapes of the province's own codes, in ascending order of id. A pattern whose
+	// start is not granted does not count.
 	Codes []pattern.Pattern `json:"codes,omitempty"`
 
 	Extensions trust.Extensions `json:"extensions,omitzero"`
@@ -66,7 +67,7 @@ const (
 	RoleIssuer    Role = "issuer"
 	RoleCopyMaker Role = "copyMaker" // seals annotated copies of its authority's credentials, and nothing else
 	RoleSealMaker Role = "sealMaker"
-	RoleTimeStamp Role = "timeStamp"
+	RoleTimestamp Role = "timeStamp"
 )
 
 // Status is the status of an anchor.
@@ -91,9 +92,9 @@ const (
 // Coverage says whether an authority's changes of status reach the province's status log.
 type Coverage struct {
 	Kind  CoverageKind `json:"kind"`
-	Since trust.Time   `json:"since,omitzero"` // with CoverageLog: complete from then on
-	// Interval is the authority's heartbeat interval, in seconds: its latest heartbeat is never
-	// older. Zero requires none.
+	Since trust.Time   `json:"since,omitzero"` // with CoverageLog, the time from which the log is complete
+	// Interval is the authority's heartbeat interval, in seconds: its latest heartbeat must never
+	// be older than this. Zero means that no heartbeats are required.
 	Interval uint32 `json:"interval,omitzero"`
 }
 
@@ -111,7 +112,7 @@ const (
 type StatusKey struct {
 	Key   *sm2sig.PublicKey `json:"key"`
 	From  uint64            `json:"from"`
-	Until *uint64           `json:"until,omitzero"` // nil: open
+	Until *uint64           `json:"until,omitzero"` // nil if the span is open-ended
 }
 
 // A Period is an earlier status of an anchor.
@@ -138,7 +139,7 @@ type Anchor struct {
 	Since            trust.Time `json:"since"`
 	Reason           string     `json:"reason,omitzero"`
 	CompromisedSince trust.Time `json:"compromisedSince,omitzero"`
-	// log position; present exactly with CompromisedSince
+	// LastTrustedIndex is a log position. It is present if and only if CompromisedSince is set.
 	LastTrustedIndex *uint64     `json:"lastTrustedIndex,omitzero"`
 	StatusKeys       []StatusKey `json:"statusKeys"`
 	StatusSigner     SignerKind  `json:"statusSigner"`

@@ -65,7 +65,7 @@ func (d *Difference) add(a *list.Anchor, listed anchorIndex) {
 
 	d.note(riskVouching, a.ID, phrase.DiffSets("subject", nil, a.Subjects)...)
 	d.noteForeignCRLs(a.ID, c, a.CRLs)
-	if a.HasRole(list.RoleTimeStamp) {
+	if a.HasRole(list.RoleTimestamp) {
 		d.note(riskTimeStamp, a.ID, phrase.New("is new"))
 	}
 
@@ -85,7 +85,7 @@ func (d *Difference) compareSiblings(a *list.Anchor, siblings []*list.Anchor) {
 		d.note(riskStatusSigner, a.ID, signerChange(list.SignerSelf, list.SignerOperator))
 	}
 
-	if !a.MayIssueSomething() {
+	if !a.MayIssueAny() {
 		return
 	}
 

@@ -195,7 +195,7 @@ func (d *Difference) compareKeys(old, new *list.List) {
 	)
 	d.noteTechnical(other, "", phrase.DiffSets("encryption key", encryptionKeyIDs(old), encryptionKeyIDs(new))...)
 	short := func(l *list.List) (digests []string) {
-		for _, d := range l.SubjectKeys() {
+		for _, d := range l.SubjectKeyDigests() {
 			digests = append(digests, d.Short())
 		}
 
@@ -203,7 +203,7 @@ func (d *Difference) compareKeys(old, new *list.List) {
 	}
 
 	lines := phrase.DiffSets("subject key", short(old), short(new))
-	if len(lines) == 0 && !slices.Equal(old.SubjectKeys(), new.SubjectKeys()) {
+	if len(lines) == 0 && !slices.Equal(old.SubjectKeyDigests(), new.SubjectKeyDigests()) {
 		lines = append(lines, phrase.New("subject keys, newest first: %s", strings.Join(short(new), " ")))
 	} else if slices.Contains(new.EarlierSubjectKeys, old.SubjectKeyDigest) {
 		lines = append(lines, phrase.New("subject key %s becomes an earlier key", old.SubjectKeyDigest.Short()))

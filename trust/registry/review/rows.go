@@ -105,7 +105,7 @@ var roleNames = map[list.Role]phrase.Text{
 	list.RoleIssuer:    phrase.New("an issuer of credentials"),
 	list.RoleCopyMaker: phrase.New("a maker of copies"),
 	list.RoleSealMaker: phrase.New("a maker of seals"),
-	list.RoleTimeStamp: phrase.New("a time stamper"),
+	list.RoleTimestamp: phrase.New("a time stamper"),
 }
 
 // items describes a new anchor for the row with a name. isKnown says whether the earlier list had

@@ -65,10 +65,10 @@ func (c *chainCase) answer() error {
 	}
 
 	// Any certificate that chains to the same roots may sign CRLs under its name.
-	anchors := []*list.Anchored{{Anchor: list.Anchor{Authority: police}, Path: path}}
+	anchors := []*list.AcceptedAnchor{{Anchor: list.Anchor{Authority: police}, Path: path}}
 	for _, ca := range others {
 		if above, err := pool.FindPath(ca, certs.PathOptions{InForceAt: c.at, FirstIsCertificateIssuer: true}, nil); err == nil {
-			anchors = append(anchors, &list.Anchored{Anchor: list.Anchor{Authority: police}, Path: above})
+			anchors = append(anchors, &list.AcceptedAnchor{Anchor: list.Anchor{Authority: police}, Path: above})
 		}
 	}
 
@@ -99,7 +99,7 @@ func (c *chainCase) answer() error {
 	return nil
 }
 
-func takeIn(crl *certs.CRL, anchors []*list.Anchored, log *memory, at trust.Time) error {
+func takeIn(crl *certs.CRL, anchors []*list.AcceptedAnchor, log *memory, at trust.Time) error {
 	in, err := revocation.Check(crl, &national.Document{}, anchors, police, log, at, time.Minute)
 	if err != nil {
 		return err

@@ -27,8 +27,8 @@ func CheckDelivered(
 	now trust.Time,
 	skew time.Duration,
 ) (*CheckedCRL, error) {
-	in := &CheckedCRL{CRL: crl, anchors: p.List.Evaluated().Anchors, listed: p.CRLPartitions()}
-	isOfAuthority := func(a *list.Anchored) bool { return a.Authority == authority }
+	in := &CheckedCRL{CRL: crl, anchors: p.List.LoadAll().Anchors, listed: p.CRLPartitions()}
+	isOfAuthority := func(a *list.AcceptedAnchor) bool { return a.Authority == authority }
 	for _, part := range in.listed {
 		if part.CA != crl.Issuer() {
 			continue
@@ -76,7 +76,7 @@ func CheckFetched(
 		)
 	}
 
-	in := &CheckedCRL{CRL: crl, anchors: p.List.Evaluated().Anchors, listed: p.CRLPartitions(), partition: part}
+	in := &CheckedCRL{CRL: crl, anchors: p.List.LoadAll().Anchors, listed: p.CRLPartitions(), partition: part}
 	if _, err := in.check(n, statuslog.CRLAuthority, log, now, skew); err != nil {
 		return nil, err
 	}
@@ -169,12 +169,12 @@ func (in *CheckedCRL) covers(s trust.Subject) bool {
 	if in.partition != nil {
 		return slices.ContainsFunc(
 			in.partition.Anchors,
-			func(a *list.Anchored) bool { return hasSubject(a.Certificate) },
+			func(a *list.AcceptedAnchor) bool { return hasSubject(a.Certificate) },
 		)
 	}
 
 	return in.CRL.RawPartition == nil &&
-		slices.ContainsFunc(in.anchors, func(a *list.Anchored) bool { return slices.ContainsFunc(a.Path, hasSubject) })
+		slices.ContainsFunc(in.anchors, func(a *list.AcceptedAnchor) bool { return slices.ContainsFunc(a.Path, hasSubject) })
 }
 
 // inherits reports whether the CRL's partition takes over an earlier hold on one of its anchors

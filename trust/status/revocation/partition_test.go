@@ -37,7 +37,7 @@ func (w *world) listing(ofPolice, ofOther []string) *registry.Province {
 	}
 
 	entry := &national.Province{Code: "310000", Algorithms: []string{"SM2"}}
-	p := &registry.Province{List: list.Evaluate(&list.Document{List: l}, entry, []*certs.Certificate{w.ca}).Indexed()}
+	p := &registry.Province{List: list.Evaluate(&list.Document{List: l}, entry, []*certs.Certificate{w.ca}).ToIndexed()}
 	registry.NewView(registry.View{Provinces: map[trust.Province]*registry.Province{entry.Code: p}})
 	return p
 }

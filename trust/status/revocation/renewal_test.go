@@ -59,7 +59,7 @@ func TestTwoKeys(t *testing.T) {
 	w := newWorld(t)
 	second := *w
 	second.ca, second.key = newCA(t, "CRL CA")
-	w.anchors = append(w.anchors, &list.Anchored{
+	w.anchors = append(w.anchors, &list.AcceptedAnchor{
 		Anchor: list.Anchor{Authority: police},
 		Path:   []*certs.Certificate{second.ca},
 	})
@@ -102,17 +102,17 @@ func TestRenewedCA(t *testing.T) {
 
 	ended := renewed(now-100*hour, now-50*hour)
 	current := renewed(now-60*hour, now+100*hour)
-	anchor := func(ca *certs.Certificate) *list.Anchored {
-		return &list.Anchored{Anchor: list.Anchor{Authority: police}, Path: []*certs.Certificate{ca}}
+	anchor := func(ca *certs.Certificate) *list.AcceptedAnchor {
+		return &list.AcceptedAnchor{Anchor: list.Anchor{Authority: police}, Path: []*certs.Certificate{ca}}
 	}
 
 	crl := w.make(w.template(now - hour))
 	for name, c := range map[string]struct {
-		anchors []*list.Anchored
+		anchors []*list.AcceptedAnchor
 		good    bool
 	}{
-		"ended only":          {[]*list.Anchored{anchor(ended)}, false},
-		"ended, then renewed": {[]*list.Anchored{anchor(ended), anchor(current)}, true},
+		"ended only":          {[]*list.AcceptedAnchor{anchor(ended)}, false},
+		"ended, then renewed": {[]*list.AcceptedAnchor{anchor(ended), anchor(current)}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := revocation.Check(crl, &national.Document{}, c.anchors, police, w.log, now, skew)

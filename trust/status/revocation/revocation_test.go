@@ -80,7 +80,7 @@ type world struct {
 	t       *testing.T
 	ca      *certs.Certificate
 	key     *sm2sig.PrivateKey
-	anchors []*list.Anchored
+	anchors []*list.AcceptedAnchor
 	log     *memory
 	number  int64
 }
@@ -114,7 +114,7 @@ func newCA(t *testing.T, name string) (*certs.Certificate, *sm2sig.PrivateKey) {
 func newWorld(t *testing.T) *world {
 	w := &world{t: t, log: newMemory(), number: 1}
 	w.ca, w.key = newCA(t, "CRL CA")
-	w.anchors = []*list.Anchored{
+	w.anchors = []*list.AcceptedAnchor{
 		{Anchor: list.Anchor{Authority: other}, Path: []*certs.Certificate{}},
 		{Anchor: list.Anchor{Authority: police}, Path: []*certs.Certificate{w.ca}},
 	}

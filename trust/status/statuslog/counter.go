@@ -81,13 +81,13 @@ func CounterOf(s *list.Signers, last map[string]uint64) *Counter {
 	c.operated[CRLAuthority] = true
 	maps.Copy(c.last, last)
 	for _, a := range s.Authorities {
-		c.operated[a.Code] = a.Operated
+		c.operated[a.Code] = a.OperatorMaySign
 		for _, k := range a.Keys {
 			c.addSpan(a.Code, nil, k)
 		}
 	}
 
-	for _, k := range s.Operator {
+	for _, k := range s.OperatorKeys {
 		c.addSpan("", nil, k)
 	}
 

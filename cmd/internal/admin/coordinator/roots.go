@@ -142,7 +142,7 @@ func (c *Coordinator) RemoveRoot(root *certs.Certificate, now trust.Time) error 
 // Orphans returns the anchors of a province's trust list that count under n, and would not without
 // root. They include withdrawn anchors, whose earlier credentials need the path too. n must have
 // the province.
-func Orphans(d *list.Document, n *national.Document, root *certs.Certificate) []*list.Anchored {
+func Orphans(d *list.Document, n *national.Document, root *certs.Certificate) []*list.AcceptedAnchor {
 	entry, _ := n.Province(d.Province)
 	others := slices.DeleteFunc(slices.Clone(n.Roots), func(c *certs.Certificate) bool {
 		return c.Digest() == root.Digest()
@@ -153,7 +153,7 @@ func Orphans(d *list.Document, n *national.Document, root *certs.Certificate) []
 		stays[a.ID] = true
 	}
 
-	return slices.DeleteFunc(list.Evaluate(d, entry, n.Roots).Anchors, func(a *list.Anchored) bool {
+	return slices.DeleteFunc(list.Evaluate(d, entry, n.Roots).Anchors, func(a *list.AcceptedAnchor) bool {
 		return stays[a.ID]
 	})
 }

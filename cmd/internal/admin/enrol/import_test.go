@@ -56,7 +56,7 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 		},
 		"a stamper with another usage": {
 			pkitest.Profile{Extensions: []string{"extendedKeyUsage=emailProtection"}},
-			list.RoleTimeStamp,
+			list.RoleTimestamp,
 			"extended key usage",
 		},
 	} {

@@ -16,7 +16,7 @@ import (
 )
 
 // idPrefixes start the ids of anchors other than issuers, whose ids start with their code.
-var idPrefixes = map[list.Role]string{list.RoleSealMaker: "maker", list.RoleTimeStamp: "stamp"}
+var idPrefixes = map[list.Role]string{list.RoleSealMaker: "maker", list.RoleTimestamp: "stamp"}
 
 // A proposal is the working state of Rows.
 type proposal struct {
@@ -177,7 +177,7 @@ func (x *proposal) sighted(key sightingKey, seen *sighting) *Row {
 		r.remark("companies and persons sign files too; check that this signer is an issuing authority")
 	}
 
-	if key.role == list.RoleTimeStamp && !r.Listed {
+	if key.role == list.RoleTimestamp && !r.Listed {
 		r.remark("anybody can add a time stamp to a file; check that the province trusts this service")
 	}
 

@@ -254,7 +254,7 @@ func (s *Survey) add(x *sample) {
 				maker.vouchers[issuerKey] = true
 			}
 		case credential.RoleTimestamper:
-			s.sight(x, p.Certificate, list.RoleTimeStamp, "")
+			s.sight(x, p.Certificate, list.RoleTimestamp, "")
 		case credential.RoleCosigner:
 			// Names do not tell an authority's second key from a holder's, so a person decides.
 			s.sight(x, p.Certificate, list.RoleIssuer, "")

@@ -97,7 +97,7 @@ func (l *TrustList) checkUnneeded(ca *list.Anchor, now trust.Time) error {
 	var ids []string
 	for _, a := range with.Anchors {
 		if a.Status == list.Granted &&
-			slices.ContainsFunc(without.Refused, func(r list.RefusedAnchor) bool { return r.ID == a.ID }) {
+			slices.ContainsFunc(without.RefusedAnchors, func(r list.RefusedAnchor) bool { return r.ID == a.ID }) {
 			ids = append(ids, a.ID)
 		}
 	}

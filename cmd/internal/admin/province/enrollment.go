@@ -285,7 +285,7 @@ func (e *Enrollment) issueCertificate(
 		NotBefore:        from.Add(-backdating),
 		NotAfter:         now.Add(certificateYears * year),
 	}
-	if slices.Contains(roles, list.RoleTimeStamp) {
+	if slices.Contains(roles, list.RoleTimestamp) {
 		t.ExtendedKeyUsage = []string{certs.Timestamping}
 		if len(roles) > 1 {
 			t.ExtendedKeyUsage = append(t.ExtendedKeyUsage, certs.DocumentSigning)

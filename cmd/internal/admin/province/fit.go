@@ -14,7 +14,7 @@ import (
 
 // checkFit checks what nodes do not: that the certificate of a is its authority's, and can pass in
 // its roles.
-func (l *TrustList) checkFit(r *Imported, a *list.Anchored) {
+func (l *TrustList) checkFit(r *Imported, a *list.AcceptedAnchor) {
 	if err := a.CheckRoles(); err != nil {
 		r.object(trust.Refuse(trust.Contradiction, "%v", err))
 	}
@@ -41,7 +41,7 @@ func (l *TrustList) checkFit(r *Imported, a *list.Anchored) {
 		warn("%s is not the code of a state organ; check that this body may issue licences", a.Authority)
 	}
 
-	if issues && !a.MayIssueSomething() {
+	if issues && !a.MayIssueAny() {
 		warn("it has no type, so it counts only as a further signer of others' credentials")
 	}
 }

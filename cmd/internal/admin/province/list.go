@@ -301,5 +301,5 @@ func (l *TrustList) next(now trust.Time, days int) (*list.Document, error) {
 		return nil, err
 	}
 
-	return d, d.CheckKeeps(l.Last())
+	return d, d.CheckKeepsHistory(l.Last())
 }

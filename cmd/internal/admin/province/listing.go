@@ -58,7 +58,7 @@ func (l *TrustList) Anchors(now trust.Time) ([]ListedAnchor, error) {
 	d := evaluated.Document
 	problems := map[string]string{}
 	expiring := map[string]bool{}
-	for _, r := range slices.Concat(evaluated.Refused, evaluated.Revoked(l.enrollment.National, now)) {
+	for _, r := range slices.Concat(evaluated.RefusedAnchors, evaluated.RevokedAnchors(l.enrollment.National, now)) {
 		problems[r.ID] = trust.Refuse(r.Code, "%s", r.Detail).Error()
 	}
 
@@ -68,7 +68,7 @@ func (l *TrustList) Anchors(now trust.Time) ([]ListedAnchor, error) {
 		}
 	}
 
-	for _, a := range evaluated.Indexed().Expiring(now.Add(list.ExpiryWarning)) {
+	for _, a := range evaluated.ToIndexed().ExpiringBefore(now.Add(list.ExpiryWarningPeriod)) {
 		expiring[a.ID] = true
 	}
 

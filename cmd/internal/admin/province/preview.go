@@ -49,7 +49,7 @@ func Review(before, d *list.Document, n *national.Document, now trust.Time) *sig
 	}
 
 	evaluated := list.Evaluate(d, entry, n.Roots)
-	for _, r := range evaluated.Refused {
+	for _, r := range evaluated.RefusedAnchors {
 		warn("every node will reject anchor %s: %s: %s", r.ID, r.Code, phrase.Message(r.Detail))
 	}
 
@@ -66,7 +66,7 @@ func Review(before, d *list.Document, n *national.Document, now trust.Time) *sig
 		}
 	}
 
-	for _, r := range evaluated.Revoked(n, now) {
+	for _, r := range evaluated.RevokedAnchors(n, now) {
 		switch a := draft.find(r.ID); {
 		case a == nil || a.Status != list.Granted:
 		case r.CAReplaced:
@@ -84,8 +84,8 @@ func Review(before, d *list.Document, n *national.Document, now trust.Time) *sig
 		}
 	}
 
-	expiring := evaluated.Indexed().Expiring(max(now.Add(list.ExpiryWarning), d.NextUpdate))
-	slices.SortStableFunc(expiring, func(a, b *list.Anchored) int {
+	expiring := evaluated.ToIndexed().ExpiringBefore(max(now.Add(list.ExpiryWarningPeriod), d.NextUpdate))
+	slices.SortStableFunc(expiring, func(a, b *list.AcceptedAnchor) int {
 		return cmp.Compare(a.Certificate.NotAfter, b.Certificate.NotAfter)
 	})
 

@@ -177,8 +177,8 @@ func TestAnAnchorThatCounts(t *testing.T) {
 	}
 
 	e := list.Evaluate(d, w.province.Entry(), w.province.National.Roots)
-	if len(e.Refused) != 0 || len(e.Anchors) != 2 {
-		t.Fatalf("Evaluate() = %d anchors, refused %+v, want the CA and the issuer", len(e.Anchors), e.Refused)
+	if len(e.RefusedAnchors) != 0 || len(e.Anchors) != 2 {
+		t.Fatalf("Evaluate() = %d anchors, refused %+v, want the CA and the issuer", len(e.Anchors), e.RefusedAnchors)
 	}
 
 	issuer := e.Anchors[1]
@@ -328,12 +328,12 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 	}
 
 	second := w.sign(1, now)
-	if err := errors.Join(second.CheckFollows(first), second.CheckKeeps(first)); err != nil || second.Number != 2 {
+	if err := errors.Join(second.CheckFollows(first), second.CheckKeepsHistory(first)); err != nil || second.Number != 2 {
 		t.Errorf("list %d after list 1 = %v, want a list 2 that follows and keeps", second.Number, err)
 	}
 
 	e := list.Evaluate(second, w.province.Entry(), w.province.National.Roots)
-	a := e.Anchors[slices.IndexFunc(e.Anchors, func(a *list.Anchored) bool { return a.ID == "police" })]
+	a := e.Anchors[slices.IndexFunc(e.Anchors, func(a *list.AcceptedAnchor) bool { return a.ID == "police" })]
 	for at, want := range map[trust.Time]list.Status{
 		now - 1001: "",
 		now - 1000: list.Granted,

@@ -104,7 +104,7 @@ func (s *State) hasSubjectKey(digest trust.Digest) bool {
 
 // CheckSubjectKeys returns an UnknownKey refusal if d names a subject key that the directory lacks.
 func (s *State) CheckSubjectKeys(d *list.Document) error {
-	for _, digest := range d.SubjectKeys() {
+	for _, digest := range d.SubjectKeyDigests() {
 		if !s.hasSubjectKey(digest) {
 			return bundle.MissingSubjectKey(digest)
 		}

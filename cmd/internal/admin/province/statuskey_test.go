@@ -70,7 +70,7 @@ func TestOperatorKeyIsReplaced(t *testing.T) {
 	}
 
 	after := w.sign(1, now+1)
-	if err := after.CheckKeeps(before); err != nil {
+	if err := after.CheckKeepsHistory(before); err != nil {
 		t.Errorf("CheckKeeps = %v, want no error", err)
 	}
 

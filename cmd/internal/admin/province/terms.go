@@ -100,7 +100,7 @@ func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list
 
 	next, err := l.build(draft, now, signing.DefaultDays)
 	if err == nil && l.Last() != nil {
-		err = next.CheckKeeps(l.Last())
+		err = next.CheckKeepsHistory(l.Last())
 	}
 
 	if err != nil {

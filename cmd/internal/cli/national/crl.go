@@ -49,7 +49,7 @@ func rootCRL(ws *workspace) action {
 				return err
 			}
 
-			out.impact = impactAt(c.Context(), f, ws.node, func(d *list.Document) []*list.Anchored {
+			out.impact = impactAt(c.Context(), f, ws.node, func(d *list.Document) []*list.AcceptedAnchor {
 				return underRevoked(d, n, now)
 			})
 		}
@@ -86,11 +86,11 @@ func parseCRL(file []byte) (*certs.CRL, error) {
 
 // underRevoked returns the anchors of d with a certificate in their path that n revokes. n must
 // have the province.
-func underRevoked(d *list.Document, n *national.Document, now trust.Time) []*list.Anchored {
+func underRevoked(d *list.Document, n *national.Document, now trust.Time) []*list.AcceptedAnchor {
 	entry, _ := n.Province(d.Province)
 	e := list.Evaluate(d, entry, n.Roots)
-	revoked := e.Revoked(n, now)
-	return slices.DeleteFunc(e.Anchors, func(a *list.Anchored) bool {
+	revoked := e.RevokedAnchors(n, now)
+	return slices.DeleteFunc(e.Anchors, func(a *list.AcceptedAnchor) bool {
 		return !slices.ContainsFunc(revoked, func(r list.RefusedAnchor) bool { return r.ID == a.ID })
 	})
 }

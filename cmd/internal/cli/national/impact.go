@@ -35,7 +35,7 @@ func impactAt(
 	ctx context.Context,
 	f *coordinator.Coordinator,
 	node string,
-	affected func(*list.Document) []*list.Anchored,
+	affected func(*list.Document) []*list.AcceptedAnchor,
 ) (m impact) {
 	if f.Last() == nil {
 		return m

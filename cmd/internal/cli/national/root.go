@@ -199,7 +199,7 @@ func rootRemove(ws *workspace) action {
 
 		out := rootRemoveOutput{Root: describeRoots([]*certs.Certificate{root}, &f.Draft)[0]}
 		if f.PublishedRoot(root) {
-			out.impact = impactAt(c.Context(), f, ws.node, func(d *list.Document) []*list.Anchored {
+			out.impact = impactAt(c.Context(), f, ws.node, func(d *list.Document) []*list.AcceptedAnchor {
 				return coordinator.Orphans(d, n, root)
 			})
 

@@ -238,7 +238,7 @@ func roleFlag(c *cobra.Command, roles *[]list.Role) {
 				list.RoleCA,
 				list.RoleCopyMaker,
 				list.RoleSealMaker,
-				list.RoleTimeStamp,
+				list.RoleTimestamp,
 			)(text)
 			*roles = append(*roles, role)
 			return err
@@ -254,8 +254,8 @@ func intervalFlag(c *cobra.Command, seconds **uint32) {
 		seconds,
 		func(text string) (*uint32, error) {
 			const (
-				shortest = list.MinInterval * time.Second
-				longest  = list.MaxInterval * time.Second
+				shortest = list.MinHeartbeatSeconds * time.Second
+				longest  = list.MaxHeartbeatSeconds * time.Second
 			)
 			d, err := time.ParseDuration(text)
 			inRange := d == 0 || (shortest <= d && d <= longest)

@@ -15,7 +15,7 @@ func neededAtOnce(d *list.Document) (keys []trust.Digest) {
 		return nil
 	}
 
-	keys = append(keys, d.SubjectKeys()...)
+	keys = append(keys, d.SubjectKeyDigests()...)
 	if d.EncryptionKey != nil {
 		keys = append(keys, trust.Digest(d.EncryptionKey.ID()))
 	}

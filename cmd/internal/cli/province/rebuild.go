@@ -183,7 +183,7 @@ func checkNotOld(d, inForce *list.Document) error {
 		return errOldFile(err)
 	}
 
-	if err := d.CheckKeeps(inForce); err != nil {
+	if err := d.CheckKeepsHistory(inForce); err != nil {
 		return errOldFile(err)
 	}
 

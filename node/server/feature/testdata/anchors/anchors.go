@@ -45,5 +45,5 @@ func (h handler) count(c *route.Call) error {
 		return errNoList
 	}
 
-	return c.WriteJSON(AnchorCount{Province: code, Anchors: int(p.List.Counting)})
+	return c.WriteJSON(AnchorCount{Province: code, Anchors: int(p.List.AcceptedCount)})
 }
