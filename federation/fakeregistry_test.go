@@ -230,7 +230,7 @@ func (r *fakeRegistry) AcceptNational(_ context.Context, chain [][]byte) error {
 		}
 
 		if doc.Contradicts(held) {
-			if err := doc.CheckSignedAfter(must(national.Read(r.chain[max(doc.Sequence, 2)-2]))); err != nil {
+			if err := doc.CheckSignedAsSuccessor(must(national.Read(r.chain[max(doc.Sequence, 2)-2]))); err != nil {
 				return err
 			}
 

@@ -143,7 +143,7 @@ func (m *Machine) acceptNational(b *store.Batch, c *AcceptNational) error {
 func checkNational(last, d *national.Document, c *AcceptNational) error {
 	switch {
 	case last != nil:
-		if err := d.CheckContinues(last); err != nil {
+		if err := d.CheckFollowsTrusted(last); err != nil {
 			return err
 		}
 	case d.Digest != c.Pin:

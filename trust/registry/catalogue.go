@@ -13,7 +13,7 @@ func (v *View) Catalogue() national.Catalogue {
 		return nil
 	}
 
-	return v.National.Types()
+	return v.National.TypeCatalogue()
 }
 
 // IsTypeClosed reports whether the catalogue marks a credential type as sensitive and the home

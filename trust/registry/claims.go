@@ -20,7 +20,7 @@ func (v *View) HomeProvinces(authority string) (homes []trust.Province) {
 	}
 
 	for i := range v.National.Provinces {
-		if p := &v.National.Provinces[i]; authority != "" && p.Granted(authority) {
+		if p := &v.National.Provinces[i]; authority != "" && p.HasAuthorityGrant(authority) {
 			homes = append(homes, p.Code)
 		}
 	}
@@ -55,5 +55,5 @@ func isKnownAs(a *list.AcceptedAnchor, text string) bool {
 // ListsAllIssuersOf reports whether p may grant a credential type and states that its trust list
 // includes all its issuers of that type. p must have a usable trust list.
 func (p *Province) ListsAllIssuersOf(credentialType string) bool {
-	return slices.Contains(p.List.WithoutAnchors().CompleteTypes, credentialType) && p.Entry.MayGrant(credentialType)
+	return slices.Contains(p.List.WithoutAnchors().CompleteTypes, credentialType) && p.Entry.MayGrantType(credentialType)
 }

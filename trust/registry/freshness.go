@@ -182,7 +182,7 @@ func (p *Province) dataAge(policy national.Policy, now trust.Time) Age {
 		return Age{}
 	}
 
-	clocks := p.Entry.ClocksOf(policy)
+	clocks := p.Entry.EffectiveClocks(policy)
 	age := computeAge(PartTrustList, p.List.NextUpdate, clocks.Grace, now)
 	age.takeWorse(computeAge(PartHead, p.Head.Head.Issued.Add(seconds(clocks.MaxHeadAge)), clocks.Grace, now))
 	if p.Equivocation != nil {

@@ -52,7 +52,7 @@ func (j *judgement) rsaUngranted(provinces ...trust.Province) bool {
 		certs.Algorithm(j.cred.Algorithm).Family() == certs.RS256 &&
 		!slices.ContainsFunc(provinces, func(code trust.Province) bool {
 			entry, ok := j.view.National.Province(code)
-			return ok && entry.MayUse(certs.RS256)
+			return ok && entry.MayUseAlgorithm(certs.RS256)
 		})
 }
 

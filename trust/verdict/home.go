@@ -78,7 +78,7 @@ func (s *signerSearch) homesOf(match *signer) []trust.Province {
 func (s *signer) owner() string {
 	code := creditCode(s.path[0])
 	// GB 32100: 9 is the register of companies
-	if strings.HasPrefix(code, "9") && s.province.Entry.Granted(s.anchor.Authority) {
+	if strings.HasPrefix(code, "9") && s.province.Entry.HasAuthorityGrant(s.anchor.Authority) {
 		return s.anchor.Authority
 	}
 

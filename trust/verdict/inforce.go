@@ -362,7 +362,7 @@ func (j *judgement) pastGrace(p *registry.Province) bool {
 // overduePastGrace reports whether the authority has sent no heartbeat for so long that it may have
 // lifted a suspension since.
 func (j *judgement) overduePastGrace(p *registry.Province, heartbeat registry.HeartbeatState) bool {
-	grace := trust.Time(p.Entry.ClocksOf(j.view.National.Policy).Grace)
+	grace := trust.Time(p.Entry.EffectiveClocks(j.view.National.Policy).Grace)
 	return heartbeat.Overdue && !heartbeat.LatestAt.IsZero() && heartbeat.IsOverdueAt(heartbeat.Interval, j.in.Now-grace)
 }
 

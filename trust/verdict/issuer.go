@@ -127,7 +127,7 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 	}
 
 	// The anchor's own key was checked when its list was evaluated, but a carried certificate was not.
-	if !s.province.Entry.MayUse(certs.Algorithm(j.cred.Algorithm)) {
+	if !s.province.Entry.MayUseAlgorithm(certs.Algorithm(j.cred.Algorithm)) {
 		v.reportIn(StepGrant, AlgorithmNotAccepted, "algorithm "+quote(j.cred.Algorithm))
 	}
 

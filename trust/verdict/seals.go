@@ -55,7 +55,7 @@ func (j *judgement) sealTrust(s *signer) credential.SealTrust {
 		Now:            j.in.Now,
 		Skew:           j.skew,
 		SignatureCache: s.province.SignatureCache(),
-		AllowRSA:       s.province.Entry.MayUse(certs.RS256),
+		AllowRSA:       s.province.Entry.MayUseAlgorithm(certs.RS256),
 		KeyStatus:      func(k credential.KeyUse) (credential.KeyStatus, string) { return j.partyStatus(s, k) },
 		FindTimestamper: func(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
 			return j.timeStamper(s, at, named)

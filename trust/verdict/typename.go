@@ -72,7 +72,7 @@ func (v *Verdict) nameByCatalogue(types national.Catalogue) {
 func nameShown(n *national.Document, licences []query.Shown) {
 	for i := range licences {
 		l := &licences[i]
-		t, found := n.Types().Find(l.Type)
+		t, found := n.TypeCatalogue().Find(l.Type)
 		if _, poses := n.NameCollision(l.Type, l.TypeName); found || poses {
 			l.TypeName = t.NameZH // empty if an unknown type poses as another
 		}
@@ -83,8 +83,8 @@ func nameShown(n *national.Document, licences []query.Shown) {
 
 // typeLabel names a type that a credential claims, for a reason's detail.
 func typeLabel(n *national.Document, code string) string {
-	if _, found := n.Types().Find(code); found {
-		return n.Types().Label(code)
+	if _, found := n.TypeCatalogue().Find(code); found {
+		return n.TypeCatalogue().Label(code)
 	}
 
 	return quote(code)

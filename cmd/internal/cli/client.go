@@ -77,7 +77,7 @@ func NationalListOf(ctx context.Context, n *client.Client) (*national.List, erro
 // TypeCode returns the code of the credential type that text names: see national.Catalogue.Resolve.
 // It asks n for the catalogue only if text is a name. An empty text stays empty.
 func TypeCode(ctx context.Context, n *client.Client, text string) (string, error) {
-	if text == "" || national.ValidType(text) {
+	if text == "" || national.IsValidType(text) {
 		return text, nil
 	}
 

@@ -113,7 +113,7 @@ func provesFork(tx *state.ReadTx, doc *national.Document) (bool, error) {
 		return false, fmt.Errorf("reading national list %d: %w", doc.Sequence-1, err)
 	}
 
-	if err := doc.CheckSignedAfter(before); err != nil {
+	if err := doc.CheckSignedAsSuccessor(before); err != nil {
 		return false, err
 	}
 

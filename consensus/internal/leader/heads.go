@@ -157,7 +157,7 @@ func (s *signer) due(tx *state.ReadTx, p *registry.Province) (*sm2sig.PrivateKey
 		return key, soonest
 	}
 
-	interval := time.Duration(p.Entry.ClocksOf(tx.View.National.Policy).HeadInterval) * time.Second
+	interval := time.Duration(p.Entry.EffectiveClocks(tx.View.National.Policy).HeadInterval) * time.Second
 	age := s.cfg.Clock().Sub(p.Head.Issued.Std())
 	return key, max(soonest, min(interval-age, untilOverdueChanges(p, s.cfg.Clock())))
 }

@@ -92,7 +92,7 @@ func Of(v *registry.View, now trust.Time) []Deadline {
 	}
 
 	if h := p.Head; h != nil {
-		maxAge := trust.Time(p.Entry.ClocksOf(n.Policy).MaxHeadAge)
+		maxAge := trust.Time(p.Entry.EffectiveClocks(n.Policy).MaxHeadAge)
 		all = append(all, Deadline{
 			Kind:     Head,
 			Province: p.Code,

@@ -28,7 +28,7 @@ import (
 const maxUncatalogued = 256
 
 // kindsInEnglish translates national.Nationwide.
-var kindsInEnglish = [len(national.Nationwide)]string{
+var kindsInEnglish = [len(national.NationwideKinds)]string{
 	"Birth certificate",
 	"Household register",
 	"Identity card",
@@ -209,7 +209,7 @@ func survey(v *registry.View, issued map[trust.Province][]string) api.Credential
 		out.Uncatalogued = append(out.Uncatalogued, api.CredentialType{Code: code, IssuedIn: issuers[code]})
 	}
 
-	for i, name := range national.Nationwide {
+	for i, name := range national.NationwideKinds {
 		out.Nationwide = append(out.Nationwide, kindOf(api.Sentence{ZH: name, EN: kindsInEnglish[i]}, out.Types))
 	}
 

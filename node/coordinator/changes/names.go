@@ -61,7 +61,7 @@ func issues(a *list.Anchor) bool { return a.HasRole(list.RoleIssuer) || a.HasRol
 // name or code. It returns "" if there is none.
 func foreignOwner(member *national.Province, a *list.Anchor) (trust.Province, phrase.Text) {
 	allowed := member.Code
-	if member.Granted(a.Authority) { // the coordinator lets it list this outside authority
+	if member.HasAuthorityGrant(a.Authority) { // the coordinator lets it list this outside authority
 		allowed, _ = identifier.HomeProvince(a.Authority)
 	}
 
@@ -90,7 +90,7 @@ func foreignOwner(member *national.Province, a *list.Anchor) (trust.Province, ph
 	}
 
 	for _, code := range codes {
-		if owner, _ := identifier.HomeProvince(code); owner != "" && owner != member.Code && !member.Granted(code) {
+		if owner, _ := identifier.HomeProvince(code); owner != "" && owner != member.Code && !member.HasAuthorityGrant(code) {
 			return owner, phrase.New("the code %s", code)
 		}
 	}

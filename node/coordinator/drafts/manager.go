@@ -134,7 +134,7 @@ func (s *state) check(e *dsse.Envelope, key *sm2sig.PublicKey) (*national.Docume
 		return nil, trust.Refuse(trust.Rollback, "national list %d is already in force", d.Sequence)
 	}
 
-	return d, d.CheckContinues(s.inForce)
+	return d, d.CheckFollowsTrusted(s.inForce)
 }
 
 // Post durably stores the signatures of an untrusted envelope, and publishes the lists that they

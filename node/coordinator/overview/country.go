@@ -193,7 +193,7 @@ func disconnected(v *registry.View, now trust.Time) bool {
 			continue
 		}
 
-		clocks := p.Entry.ClocksOf(v.National.Policy)
+		clocks := p.Entry.EffectiveClocks(v.National.Policy)
 		age := int(now - p.Head.Issued)
 		if age <= (clocks.MaxHeadAge+clocks.HeadInterval)/2 {
 			return false

@@ -88,7 +88,7 @@ func (m *member) examineData(v *registry.View, p *registry.Province, now trust.T
 	if v.ProvinceDataAge(p, now).Freshness == registry.Unavailable {
 		m.find(noData, 0, 0)
 	} else {
-		if int(m.AgeSeconds) > p.Entry.ClocksOf(v.National.Policy).MaxHeadAge {
+		if int(m.AgeSeconds) > p.Entry.EffectiveClocks(v.National.Policy).MaxHeadAge {
 			m.find(stale, m.Issued, 0)
 		}
 

@@ -77,7 +77,7 @@ func (s *scheduler) partitions(results map[target]result) ([]api.CRLPartition, e
 		return nil, err
 	}
 
-	grace := time.Duration(own.Entry.ClocksOf(view.National.Policy).Grace) * time.Second
+	grace := time.Duration(own.Entry.EffectiveClocks(view.National.Policy).Grace) * time.Second
 	for _, p := range own.CRLPartitions() {
 		newest, err := log.CRLOf(p, p.CA)
 		if err != nil {

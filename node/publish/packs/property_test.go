@@ -133,7 +133,7 @@ func (w randomWorld) compare() {
 	defer r.Close()
 
 	p := r.View.Provinces[w.p.Code]
-	clocks := p.Entry.ClocksOf(r.View.National.Policy)
+	clocks := p.Entry.EffectiveClocks(r.View.National.Policy)
 	want := sets{lifetime: trust.Time(clocks.MaxHeadAge + clocks.Grace).Add(maxReuse)}
 	var history pack.History
 	for _, kind := range append(slices.Clone(pack.SetKinds), statuslog.KindCRL) {

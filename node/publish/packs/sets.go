@@ -51,7 +51,7 @@ func (m *Maker) setsOf(r *state.ReadTx, published *registry.Province, now trust.
 
 	applied := r.View.Provinces[published.Code]
 	lists := [3]trust.Digest{r.View.National.Digest, applied.List.Digest, published.List.Digest}
-	clocks := applied.Entry.ClocksOf(r.View.National.Policy)
+	clocks := applied.Entry.EffectiveClocks(r.View.National.Policy)
 	lifetime := trust.Time(clocks.MaxHeadAge+clocks.Grace) + trust.Time(maxReuse/time.Second)
 
 	last := s.sets

@@ -36,12 +36,12 @@ func codeOf(v *registry.View, q *query.Query) (r query.CodeRequest, _ pattern.Pa
 // needs an entry or a grant.
 func speaksFor(v *registry.View, home trust.Province, credentialType, authority string) bool {
 	p := v.Provinces[home]
-	if !p.HasUsableList() || !p.Entry.MayGrant(credentialType) || !p.Entry.MayName(authority) {
+	if !p.HasUsableList() || !p.Entry.MayGrantType(credentialType) || !p.Entry.MayListAuthority(authority) {
 		return false
 	}
 
 	_, placed := identifier.HomeProvince(authority)
-	return placed || p.Entry.Granted(authority) || p.HasAuthority(authority)
+	return placed || p.Entry.HasAuthorityGrant(authority) || p.HasAuthority(authority)
 }
 
 // sendCode sends a Code query to another province, once, and refuses an answer that goes beyond

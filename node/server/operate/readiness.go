@@ -358,7 +358,7 @@ func othersCheck(v *registry.View, now trust.Time) check {
 }
 
 func maxHeadAge(v *registry.View, p *registry.Province) time.Duration {
-	return time.Duration(p.Entry.ClocksOf(v.National.List.Policy).MaxHeadAge) * time.Second
+	return time.Duration(p.Entry.EffectiveClocks(v.National.List.Policy).MaxHeadAge) * time.Second
 }
 
 // clockBehind reports whether now trails the newest committed time by more than the allowed skew.

@@ -78,7 +78,7 @@ func (w *world) grant() bool {
 	p := w.someProvince()
 	types := []string{"*"}
 	status := "granted"
-	refused := slices.IndexFunc(p.authorities, func(a *authority) bool { return !w.entry(p).MayGrant(a.ownType) })
+	refused := slices.IndexFunc(p.authorities, func(a *authority) bool { return !w.entry(p).MayGrantType(a.ownType) })
 	if refused < 0 {
 		refused = max(w.number("authority", 4)-1, 0)
 		types = []string{licenceType}

@@ -281,7 +281,7 @@ func (w *world) expect(l *licence) {
 			}
 
 			// its events no longer bind the store
-			refused := h.endpoint.source == homeState && !w.entry(l.home()).MayGrant(l.authority().ownType)
+			refused := h.endpoint.source == homeState && !w.entry(l.home()).MayGrantType(l.authority().ownType)
 			if (h.endpoint.neverInvalid && want&model.Invalid != 0) || refused || h.excused {
 				want |= model.Unknown
 			}

@@ -46,7 +46,7 @@ func (w *world) rootCRL() bool {
 		entries = slices.Delete(entries, i, i+1)
 	case entries[i].Reason == certs.CessationOfOperation, entries[i].Reason == certs.Unspecified:
 		next.Reason = certs.KeyCompromise
-		entries[i] = entries[i].Worse(next)
+		entries[i] = entries[i].Merge(next)
 	default:
 		return false
 	}

@@ -37,7 +37,7 @@ func (p *Pack) clockDoubt(clock Clock) ClockDoubt {
 	skew := trust.Time(policy.Skew)
 	lifetime := policy.Clocks.MaxHeadAge + policy.Clocks.Grace
 	for province := range p.provinces {
-		clocks := p.View().Provinces[province].Entry.ClocksOf(policy)
+		clocks := p.View().Provinces[province].Entry.EffectiveClocks(policy)
 		lifetime = max(lifetime, clocks.MaxHeadAge+clocks.Grace)
 	}
 

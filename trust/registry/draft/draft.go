@@ -98,7 +98,7 @@ func readList(e *dsse.Envelope) (*national.Document, error) {
 // mergeSignatures returns d as a draft with the valid signatures from all its copies, or nil if d
 // is not a valid draft to follow predecessor.
 func mergeSignatures(predecessor, d *national.Document, copies []*dsse.Envelope) *Draft {
-	if d.CheckContinues(predecessor) != nil {
+	if d.CheckFollowsTrusted(predecessor) != nil {
 		return nil
 	}
 

@@ -189,7 +189,7 @@ func (p *Proof) verifyNationalLists(nationalList *national.Document) (descriptio
 	}
 
 	for _, d := range lists {
-		if err := d.CheckSignedAfter(nationalList); err != nil {
+		if err := d.CheckSignedAsSuccessor(nationalList); err != nil {
 			return "", err
 		}
 	}

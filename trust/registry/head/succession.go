@@ -72,7 +72,7 @@ func (d *Document) CheckFollows(
 		return err
 	}
 
-	return d.checkSequenceRate(0, entry.Joined())
+	return d.checkSequenceRate(0, entry.JoinedAt())
 }
 
 // checkFollowsInEpoch compares d with a head of the same epoch. It looks for a contradiction first:

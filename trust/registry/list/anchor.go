@@ -39,7 +39,7 @@ func (a *Anchor) validate() error {
 		return err
 	}
 
-	if err := checkSet(path+".credentialTypes", a.CredentialTypes, MaxCredentialTypes, national.ValidType); err != nil {
+	if err := checkSet(path+".credentialTypes", a.CredentialTypes, MaxCredentialTypes, national.IsValidType); err != nil {
 		return err
 	}
 

@@ -55,11 +55,11 @@ func (l *List) validate() error {
 		return err
 	}
 
-	if err := checkSet("completeTypes", l.CompleteTypes, MaxCredentialTypes, national.ValidType); err != nil {
+	if err := checkSet("completeTypes", l.CompleteTypes, MaxCredentialTypes, national.IsValidType); err != nil {
 		return err
 	}
 
-	if err := checkSet("openedTypes", l.OpenedTypes, MaxCredentialTypes, national.ValidType); err != nil {
+	if err := checkSet("openedTypes", l.OpenedTypes, MaxCredentialTypes, national.IsValidType); err != nil {
 		return err
 	}
 

@@ -41,7 +41,7 @@ func (l *List) CounterFieldsOf(credentialType string) []string {
 // cannot be among them: it would make all verdicts on a credential linkable to its status log.
 func (c CounterFields) Check() error {
 	path := fmt.Sprintf("counter[%.40q]", c.Type)
-	if !national.ValidType(c.Type) || len(c.Fields) == 0 {
+	if !national.IsValidType(c.Type) || len(c.Fields) == 0 {
 		return trust.BadField(path, "want a credential type and at least one field")
 	}
 

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	maxAPICAs      = 16
-	maxCertificate = 4096 // bytes of DER
+	maxAPICAs           = 16
+	maxCertificateBytes = 4096 // in DER
 )
 
 // An API says where the coordinator and the signers reach a province's nodes. Nodes do not use it.
@@ -21,7 +21,8 @@ type API struct {
 	CAs  [][]byte `json:"cas,omitzero"` // DER; trusted for these addresses alone
 }
 
-// NewAPI returns the API with some addresses and the certificates in a PEM text, which may be empty.
+// NewAPI returns an API with the given addresses and the CA certificates in caPEM, which may be
+// empty.
 func NewAPI(urls []string, caPEM string) *API {
 	a := &API{URLs: urls}
 	for block, rest := pem.Decode([]byte(caPEM)); block != nil; block, rest = pem.Decode(rest) {
@@ -43,39 +44,41 @@ func (a *API) PEM() string {
 	return text.String()
 }
 
-// Check validates a, which may be nil. at names it in the refusal, which is Malformed.
-func (a *API) Check(at string) error {
+// Check validates the API, which may be nil. The refusal is Malformed, and its detail starts with
+// path.
+func (a *API) Check(path string) error {
 	if a == nil {
 		return nil
 	}
 
 	if len(a.URLs) == 0 || len(a.URLs) > MaxPeers {
-		return trust.BadField(at+".urls", "%d addresses, want 1 to %d", len(a.URLs), MaxPeers)
+		return trust.BadField(path+".urls", "%d addresses, want 1 to %d", len(a.URLs), MaxPeers)
 	}
 
 	for _, address := range a.URLs {
-		if !validAPIAddress(address) {
-			return trust.BadField(at+".urls", "%.60q, want an address such as https://10.31.0.1:8100", address)
+		if !isValidAPIAddress(address) {
+			return trust.BadField(path+".urls", "%.60q, want an address such as https://10.31.0.1:8100", address)
 		}
 	}
 
 	if (a.CAs != nil && len(a.CAs) == 0) || len(a.CAs) > maxAPICAs ||
-		slices.ContainsFunc(a.CAs, func(der []byte) bool { return len(der) == 0 || len(der) > maxCertificate }) {
-		return trust.BadField(at+".cas", "want 1 to %d certificates of at most %d bytes", maxAPICAs, maxCertificate)
+		slices.ContainsFunc(a.CAs, func(der []byte) bool { return len(der) == 0 || len(der) > maxCertificateBytes }) {
+		return trust.BadField(path+".cas", "want 1 to %d certificates of at most %d bytes", maxAPICAs, maxCertificateBytes)
 	}
 
 	return nil
 }
 
-// validAPIAddress accepts http://HOST and https://HOST with an optional :PORT, and nothing after it.
-func validAPIAddress(s string) bool {
+// isValidAPIAddress accepts http://HOST and https://HOST with an optional :PORT, and nothing after
+// it.
+func isValidAPIAddress(s string) bool {
 	scheme, host, _ := strings.Cut(s, "://")
 	return (scheme == "http" || scheme == "https") && len(s) <= MaxAddressBytes &&
 		!strings.ContainsAny(host, "/?") && characters.IsHTTPSURL("https://"+host)
 }
 
-// lines describes a, which may be nil, for Diff.
-func (a *API) lines() []string {
+// diffLines describes a, which may be nil, for Diff.
+func (a *API) diffLines() []string {
 	if a == nil {
 		return nil
 	}

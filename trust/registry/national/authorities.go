@@ -9,35 +9,35 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/characters"
 )
 
-// shortestAuthorities is the minimum prefix length of an authority pattern: the kind of body and
-// the region of a credit code.
-const shortestAuthorities = 8
+// minAuthorityPrefixLength is the minimum prefix length of an authority pattern: the kind of body
+// and the region of a credit code.
+const minAuthorityPrefixLength = 8
 
 // checkAuthorities rejects patterns that span several regions.
 func (p *Province) checkAuthorities() error {
-	at := p.at() + ".authorities"
+	path := p.fieldPath() + ".authorities"
 	if len(p.Authorities) > MaxAuthorities {
-		return trust.BadField(at, "%d patterns, want at most %d", len(p.Authorities), MaxAuthorities)
+		return trust.BadField(path, "%d patterns, want at most %d", len(p.Authorities), MaxAuthorities)
 	}
 
 	seen := make(map[string]bool, len(p.Authorities))
 	for _, pattern := range p.Authorities {
-		prefix, several := strings.CutSuffix(pattern, "*")
-		example := prefix
-		if several && len(prefix) >= shortestAuthorities && len(prefix) < creditCodeLength {
-			example += strings.Repeat("0", creditCodeLength-len(prefix))
+		prefix, hasWildcard := strings.CutSuffix(pattern, "*")
+		sampleCode := prefix
+		if hasWildcard && len(prefix) >= minAuthorityPrefixLength && len(prefix) < creditCodeLength {
+			sampleCode += strings.Repeat("0", creditCodeLength-len(prefix))
 		}
 
-		_, placed := identifier.HomeProvince(example)
+		_, hasHome := identifier.HomeProvince(sampleCode)
 		switch {
-		case !placed || strings.Trim(prefix, characters.Digits+characters.Upper) != "":
+		case !hasHome || strings.Trim(prefix, characters.Digits+characters.Upper) != "":
 			return trust.BadField(
-				at,
+				path,
 				"%.40q, want the code of an authority, or its first %d characters or more with * at the end",
-				pattern, shortestAuthorities,
+				pattern, minAuthorityPrefixLength,
 			)
 		case seen[pattern]:
-			return trust.BadField(at, "%q appears twice", pattern)
+			return trust.BadField(path, "%q appears twice", pattern)
 		}
 
 		seen[pattern] = true
@@ -49,16 +49,16 @@ func (p *Province) checkAuthorities() error {
 // creditCodeLength is the length of a unified social credit code (GB 32100).
 const creditCodeLength = 18
 
-// MayName reports whether the province may list an issuer with this authority code. It may if the
-// code belongs to the province, belongs to no GB/T 2260 province, or matches Authorities.
-func (p *Province) MayName(authority string) bool {
-	home, placed := identifier.HomeProvince(authority)
-	return !placed || home == p.Code || p.Granted(authority)
+// MayListAuthority reports whether the province may list an issuer with this authority code. It may
+// if the code belongs to the province, belongs to no GB/T 2260 province, or matches Authorities.
+func (p *Province) MayListAuthority(authority string) bool {
+	home, hasHome := identifier.HomeProvince(authority)
+	return !hasHome || home == p.Code || p.HasAuthorityGrant(authority)
 }
 
-// Granted reports whether the code matches Authorities. The province is then the authority's home,
-// unless the code names another one.
-func (p *Province) Granted(authority string) bool {
+// HasAuthorityGrant reports whether the code matches Authorities. The province is then the
+// authority's home, unless the code names a different province.
+func (p *Province) HasAuthorityGrant(authority string) bool {
 	return matchesAny(p.Authorities, authority)
 }
 
@@ -66,7 +66,7 @@ func (p *Province) Granted(authority string) bool {
 // by *.
 func matchesAny(patterns []string, s string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool {
-		prefix, wildcard := strings.CutSuffix(pattern, "*")
-		return s == pattern || (wildcard && strings.HasPrefix(s, prefix))
+		prefix, hasWildcard := strings.CutSuffix(pattern, "*")
+		return s == pattern || (hasWildcard && strings.HasPrefix(s, prefix))
 	})
 }

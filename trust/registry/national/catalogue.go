@@ -12,34 +12,36 @@ import (
 
 // Limits of the catalogue. The country has about 1,000 types.
 const (
-	// entries
-	MaxCatalogue = 2048
-	// of all its texts, so that it never takes the room that an emergency needs in the list
+	// MaxCatalogueEntries limits the number of credential types.
+	MaxCatalogueEntries = 2048
+	// MaxCatalogueBytes limits the total size of the catalogue's texts, so that the list always has
+	// room for an emergency change.
 	MaxCatalogueBytes = 384 << 10
-	// of a Chinese name, which must fit into the QR code of a receipt
+	// MaxTypeNameRunes limits the length of a Chinese name, which must fit into the QR code of a
+	// receipt.
 	MaxTypeNameRunes = 64
 )
 
-// Nationwide lists the ten kinds of credential that 国办发〔2022〕3号 wants recognized everywhere.
-// Several types can be of one kind.
-var Nationwide = [...]string{
+// NationwideKinds lists the ten kinds of credential that 国办发〔2022〕3号 requires to be recognised
+// nationwide. Several types can be of the same kind.
+var NationwideKinds = [...]string{
 	"出生医学证明", "户口簿", "身份证", "社会保障卡", "学历学位证", "职业资格证", "驾驶证", "结（离）婚证",
 	"不动产权证书", "不动产登记证明",
 }
 
 // A CredentialType is an entry of the catalogue.
 type CredentialType struct {
-	Code      string `json:"code"`                // see ValidType; under GB/T 36902 it has 21 characters
+	Code      string `json:"code"`                // see IsValidType; under GB/T 36902 it has 21 characters
 	NameZH    string `json:"nameZh"`              // 证照类型名称
 	NameEN    string `json:"nameEn,omitzero"`     // absent: English readers get NameZH
 	DefinedBy string `json:"definedBy"`           // 证照定义机构, by name
-	Sensitive bool   `json:"sensitive,omitzero"`  // see registry.View.Closed
-	Kind      string `json:"nationwide,omitzero"` // one of Nationwide
+	Sensitive bool   `json:"sensitive,omitzero"`  // see registry.View.IsTypeClosed
+	Kind      string `json:"nationwide,omitzero"` // one of NationwideKinds
 }
 
-// NationwideKind returns the element of Nationwide that t is marked with or named as, or "".
+// NationwideKind returns the element of NationwideKinds that t is marked with or named as, or "".
 func (t CredentialType) NationwideKind() string {
-	if t.Kind == "" && slices.Contains(Nationwide[:], t.NameZH) {
+	if t.Kind == "" && slices.Contains(NationwideKinds[:], t.NameZH) {
 		return t.NameZH
 	}
 
@@ -49,27 +51,27 @@ func (t CredentialType) NationwideKind() string {
 // Check returns a Malformed refusal unless t may be in a catalogue. Its names are display text
 // without < and >.
 func (t CredentialType) Check() error {
-	at := fmt.Sprintf("catalogue[%.40q]", t.Code)
+	path := fmt.Sprintf("catalogue[%.40q]", t.Code)
 	switch {
-	case !ValidType(t.Code) || strings.ContainsAny(t.Code, "<>"):
-		return trust.BadField(at+".code", "is not a credential type")
+	case !IsValidType(t.Code) || strings.ContainsAny(t.Code, "<>"):
+		return trust.BadField(path+".code", "is not a credential type")
 	case t.NameZH == "":
-		return trust.BadField(at+".nameZh", "is empty")
+		return trust.BadField(path+".nameZh", "is empty")
 	case strings.ContainsAny(t.NameZH+t.NameEN+t.DefinedBy, "<>"):
-		return trust.BadField(at, "a name contains < or >")
-	case t.Kind != "" && !slices.Contains(Nationwide[:], t.Kind):
-		return trust.BadField(at+".nationwide", "%.20q, want one of %s", t.Kind, strings.Join(Nationwide[:], " "))
+		return trust.BadField(path, "a name contains < or >")
+	case t.Kind != "" && !slices.Contains(NationwideKinds[:], t.Kind):
+		return trust.BadField(path+".nationwide", "%.20q, want one of %s", t.Kind, strings.Join(NationwideKinds[:], " "))
 	}
 
-	if err := checkText(at+".nameZh", t.NameZH, MaxTypeNameRunes); err != nil {
+	if err := checkText(path+".nameZh", t.NameZH, MaxTypeNameRunes); err != nil {
 		return err
 	}
 
-	if err := checkText(at+".nameEn", t.NameEN, MaxTextRunes); err != nil {
+	if err := checkText(path+".nameEn", t.NameEN, MaxTextRunes); err != nil {
 		return err
 	}
 
-	return CheckText(at+".definedBy", t.DefinedBy)
+	return CheckText(path+".definedBy", t.DefinedBy)
 }
 
 // A Catalogue names credential types, in ascending order of code. It grants nothing, and no result
@@ -78,25 +80,25 @@ type Catalogue []CredentialType
 
 // Find returns the entry of a code, or the zero entry. It allocates nothing.
 func (c Catalogue) Find(code string) (CredentialType, bool) {
-	at, found := slices.BinarySearchFunc(c, code, func(t CredentialType, code string) int {
+	i, found := slices.BinarySearchFunc(c, code, func(t CredentialType, code string) int {
 		return strings.Compare(t.Code, code)
 	})
 	if !found {
 		return CredentialType{}, false
 	}
 
-	return c[at], true
+	return c[i], true
 }
 
-// Resolve returns the code that a person means by text. A text that can be a code is one, even if
-// the catalogue lacks it. Any other must be the Chinese or English name of exactly one entry;
-// spaces, case and a leading 中华人民共和国 do not matter. The error names the candidates.
+// Resolve converts user input to a type code. If text has the form of a code, it is returned as is,
+// even if it is not in the catalogue. Otherwise it must be the Chinese or English name of exactly
+// one entry, ignoring spaces, case and a leading 中华人民共和国. The error lists the candidates.
 func (c Catalogue) Resolve(text string) (string, error) {
-	if ValidType(text) {
+	if IsValidType(text) {
 		return text, nil
 	}
 
-	var same, similar []string
+	var exactMatches, partialMatches []string
 	code := ""
 	key := nameKey(text)
 	for _, t := range c {
@@ -106,22 +108,22 @@ func (c Catalogue) Resolve(text string) (string, error) {
 		case key == "":
 		case zh == key || en == key:
 			code = t.Code
-			same = append(same, c.Label(t.Code))
+			exactMatches = append(exactMatches, c.Label(t.Code))
 		case strings.Contains(zh, key) || strings.Contains(en, key):
-			similar = append(similar, c.Label(t.Code))
+			partialMatches = append(partialMatches, c.Label(t.Code))
 		}
 	}
 
-	const shown = 5
+	const maxSuggestions = 5
 	switch {
-	case len(same) == 1:
+	case len(exactMatches) == 1:
 		return code, nil
-	case len(same) > 1:
+	case len(exactMatches) > 1:
 		return "", fmt.Errorf("several credential types are named %.80q; give the code of one: %s",
-			text, strings.Join(same[:min(len(same), shown)], ", "))
-	case len(similar) > 0:
+			text, strings.Join(exactMatches[:min(len(exactMatches), maxSuggestions)], ", "))
+	case len(partialMatches) > 0:
 		return "", fmt.Errorf("no credential type is named %.80q; did you mean %s?",
-			text, strings.Join(similar[:min(len(similar), shown)], ", "))
+			text, strings.Join(partialMatches[:min(len(partialMatches), maxSuggestions)], ", "))
 	}
 
 	return "", fmt.Errorf(
@@ -130,8 +132,8 @@ func (c Catalogue) Resolve(text string) (string, error) {
 	)
 }
 
-// Label returns the Chinese name and the code, such as "机动车驾驶证 (code)", for a person who may
-// have to type the code. It returns only the code if the catalogue lacks it.
+// Label returns the Chinese name and the code, such as "机动车驾驶证 (code)", for a person who may have
+// to type the code. It returns only the code if the type is not in the catalogue.
 func (c Catalogue) Label(code string) string {
 	if t, found := c.Find(code); found {
 		return t.NameZH + " (" + code + ")"
@@ -140,12 +142,12 @@ func (c Catalogue) Label(code string) string {
 	return code
 }
 
-func (c Catalogue) check() error {
-	if len(c) > MaxCatalogue {
-		return trust.BadField("catalogue", "%d entries, want at most %d", len(c), MaxCatalogue)
+func (c Catalogue) validate() error {
+	if len(c) > MaxCatalogueEntries {
+		return trust.BadField("catalogue", "%d entries, want at most %d", len(c), MaxCatalogueEntries)
 	}
 
-	size := 0
+	textBytes := 0
 	for i, t := range c {
 		if err := t.Check(); err != nil {
 			return err
@@ -155,18 +157,18 @@ func (c Catalogue) check() error {
 			return trust.BadField("catalogue", "%s follows %s, want unique ascending codes", t.Code, c[i-1].Code)
 		}
 
-		size += len(t.Code) + len(t.NameZH) + len(t.NameEN) + len(t.DefinedBy)
+		textBytes += len(t.Code) + len(t.NameZH) + len(t.NameEN) + len(t.DefinedBy)
 	}
 
-	if size > MaxCatalogueBytes {
-		return trust.BadField("catalogue", "%d bytes of text, want at most %d", size, MaxCatalogueBytes)
+	if textBytes > MaxCatalogueBytes {
+		return trust.BadField("catalogue", "%d bytes of text, want at most %d", textBytes, MaxCatalogueBytes)
 	}
 
 	return nil
 }
 
-// Types returns the catalogue. d may be nil.
-func (d *Document) Types() Catalogue {
+// TypeCatalogue returns the catalogue. d may be nil.
+func (d *Document) TypeCatalogue() Catalogue {
 	if d == nil {
 		return nil
 	}
@@ -174,30 +176,30 @@ func (d *Document) Types() Catalogue {
 	return d.Catalogue
 }
 
-// NameCollision returns the catalogue's type with this name if the type code has another name or
-// none. A licence that calls itself so would pass for that type. Spaces, the case of ASCII letters
-// and a leading 中华人民共和国 do not matter. d may be nil.
-func (d *Document) NameCollision(code, name string) (other CredentialType, poses bool) {
-	own, _ := d.Types().Find(code)
-	if len(d.Types()) == 0 || name == "" || name == own.NameZH {
-		return other, false
+// NameCollision reports whether name belongs to a catalogue type other than code, and returns that
+// type. A licence that uses the name could be mistaken for that type. Spaces, the case of ASCII
+// letters and a leading 中华人民共和国 are ignored. d may be nil.
+func (d *Document) NameCollision(code, name string) (otherType CredentialType, collides bool) {
+	declaredType, _ := d.TypeCatalogue().Find(code)
+	if len(d.TypeCatalogue()) == 0 || name == "" || name == declaredType.NameZH {
+		return otherType, false
 	}
 
 	key := nameKey(name)
-	at, named := d.typeNames[key]
-	if !named || key == nameKey(own.NameZH) || key == nameKey(own.NameEN) {
-		return other, false
+	i, ok := d.typeIndexByName[key]
+	if !ok || key == nameKey(declaredType.NameZH) || key == nameKey(declaredType.NameEN) {
+		return otherType, false
 	}
 
-	return d.Catalogue[at], true
+	return d.Catalogue[i], true
 }
 
-// indexNames returns the position of an entry for the key of each name.
+// indexNames maps the nameKey of each name to the position of an entry with that name.
 func (c Catalogue) indexNames() map[string]int {
 	positions := make(map[string]int, 2*len(c))
-	for at, t := range c {
-		positions[nameKey(t.NameZH)] = at
-		positions[nameKey(t.NameEN)] = at
+	for i, t := range c {
+		positions[nameKey(t.NameZH)] = i
+		positions[nameKey(t.NameEN)] = i
 	}
 
 	delete(positions, "")
@@ -217,32 +219,32 @@ func nameKey(name string) string {
 	}, name), "中华人民共和国")
 }
 
-// maxNewTypes is the number of new types that a preview lists one by one.
-const maxNewTypes = 20
+// maxListedTypes is the number of new types that a preview lists one by one.
+const maxListedTypes = 20
 
-// catalogue reports every changed and removed type, because each alters what clerks read. Of many
-// new ones it lists only the first.
-func (c *changes) catalogue(old, new Catalogue) {
-	added := 0
+// diffCatalogue reports every changed and removed type, because each alters what clerks read. It
+// lists only the first maxListedTypes new types.
+func (b *diffBuilder) diffCatalogue(old, new Catalogue) {
+	addedCount := 0
 	for _, t := range new {
-		switch was, listed := old.Find(t.Code); {
-		case !listed:
-			added++
-			if added <= maxNewTypes {
-				c.add(phrase.New("+ credential type %s %s", t.Code, t.describe()))
+		switch oldType, isListed := old.Find(t.Code); {
+		case !isListed:
+			addedCount++
+			if addedCount <= maxListedTypes {
+				b.add(phrase.New("+ credential type %s %s", t.Code, t.describe()))
 			}
-		case was != t:
-			c.add(phrase.New("credential type %s: %s → %s", t.Code, was.describe(), t.describe()))
+		case oldType != t:
+			b.add(phrase.New("credential type %s: %s → %s", t.Code, oldType.describe(), t.describe()))
 		}
 	}
 
-	if added > maxNewTypes {
-		c.add(phrase.New("+ %d more credential types; the catalogue then has %d", added-maxNewTypes, len(new)))
+	if addedCount > maxListedTypes {
+		b.add(phrase.New("+ %d more credential types; the catalogue then has %d", addedCount-maxListedTypes, len(new)))
 	}
 
-	for _, was := range old {
-		if _, kept := new.Find(was.Code); !kept {
-			c.add(phrase.New("− credential type %s %s", was.Code, was.describe()))
+	for _, oldType := range old {
+		if _, ok := new.Find(oldType.Code); !ok {
+			b.add(phrase.New("− credential type %s %s", oldType.Code, oldType.describe()))
 		}
 	}
 }
@@ -261,59 +263,59 @@ func (t CredentialType) describe() phrase.Text {
 }
 
 // catalogueDangers describes the changes that clerks in all provinces notice: a type closes,
-// reopens, or gets another name or none.
+// reopens, is renamed or loses its name.
 func catalogueDangers(old, new Catalogue) (lines []phrase.Text) {
-	var closed, unmarked, renamed, removed []string
+	var nowSensitive, noLongerSensitive, renamedTypes, removedTypes []string
 	for _, t := range new {
-		if was, _ := old.Find(t.Code); t.Sensitive && !was.Sensitive {
-			closed = append(closed, t.NameZH)
+		if oldType, _ := old.Find(t.Code); t.Sensitive && !oldType.Sensitive {
+			nowSensitive = append(nowSensitive, t.NameZH)
 		}
 	}
 
-	for _, was := range old {
-		t, kept := new.Find(was.Code)
-		if was.Sensitive && !t.Sensitive {
-			unmarked = append(unmarked, was.NameZH)
+	for _, oldType := range old {
+		newType, isKept := new.Find(oldType.Code)
+		if oldType.Sensitive && !newType.Sensitive {
+			noLongerSensitive = append(noLongerSensitive, oldType.NameZH)
 		}
 
-		if !kept {
-			removed = append(removed, was.NameZH)
-		} else if t.NameZH != was.NameZH {
-			renamed = append(renamed, was.NameZH+" → "+t.NameZH)
+		if !isKept {
+			removedTypes = append(removedTypes, oldType.NameZH)
+		} else if newType.NameZH != oldType.NameZH {
+			renamedTypes = append(renamedTypes, oldType.NameZH+" → "+newType.NameZH)
 		}
 	}
 
-	if len(closed) > 0 {
+	if len(nowSensitive) > 0 {
 		lines = append(
 			lines,
 			phrase.New(
 				"DANGEROUS: these types become sensitive. Offices without the holder's consent or a right that names the type get no answer, unless its province opens it: %s",
-				some(closed),
+				summariseNames(nowSensitive),
 			),
 		)
 	}
 
-	if len(unmarked) > 0 {
+	if len(noLongerSensitive) > 0 {
 		lines = append(
 			lines,
 			phrase.New("DANGEROUS: these types stop being sensitive, so each province's own settings apply again: %s",
-				some(unmarked)),
+				summariseNames(noLongerSensitive)),
 		)
 	}
 
-	if len(renamed) > 0 {
+	if len(renamedTypes) > 0 {
 		lines = append(
 			lines,
-			phrase.New("DANGEROUS: every verdict will call these types by another name: %s", some(renamed)),
+			phrase.New("DANGEROUS: every verdict will call these types by another name: %s", summariseNames(renamedTypes)),
 		)
 	}
 
-	if len(removed) > 0 {
+	if len(removedTypes) > 0 {
 		lines = append(
 			lines,
 			phrase.New(
 				"DANGEROUS: these types leave the catalogue. Their credentials stay valid, but verdicts may show only a code: %s",
-				some(removed),
+				summariseNames(removedTypes),
 			),
 		)
 	}
@@ -321,11 +323,11 @@ func catalogueDangers(old, new Catalogue) (lines []phrase.Text) {
 	return lines
 }
 
-// some joins the first names, and counts the others.
-func some(names []string) phrase.Text {
-	if len(names) <= maxNewTypes {
+// summariseNames joins the first maxListedTypes names and states how many more there are.
+func summariseNames(names []string) phrase.Text {
+	if len(names) <= maxListedTypes {
 		return phrase.New("%s", strings.Join(names, "、"))
 	}
 
-	return phrase.New("%s and %d more", strings.Join(names[:maxNewTypes], "、"), len(names)-maxNewTypes)
+	return phrase.New("%s and %d more", strings.Join(names[:maxListedTypes], "、"), len(names)-maxListedTypes)
 }

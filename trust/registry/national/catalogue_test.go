@@ -29,7 +29,7 @@ func catalogue(n int) (all national.Catalogue) {
 
 func TestCatalogueIsChecked(t *testing.T) {
 	for name, spoil := range map[string]func(*national.Catalogue){
-		"too many":     func(c *national.Catalogue) { *c = catalogue(national.MaxCatalogue + 1) },
+		"too many":     func(c *national.Catalogue) { *c = catalogue(national.MaxCatalogueEntries + 1) },
 		"out of order": func(c *national.Catalogue) { slices.Reverse(*c) },
 		"a code twice": func(c *national.Catalogue) { (*c)[1].Code = (*c)[0].Code },
 		"a pattern":    func(c *national.Catalogue) { (*c)[1].Code = "2*" },
@@ -62,14 +62,14 @@ func TestCatalogueIsChecked(t *testing.T) {
 func TestCatalogueLeavesRoom(t *testing.T) {
 	l := list1()
 	bare := len(signed(t, l, 0, 1).Raw)
-	for _, n := range []int{1000, national.MaxCatalogue} {
+	for _, n := range []int{1000, national.MaxCatalogueEntries} {
 		l.Catalogue = catalogue(n)
 		d := signed(t, l, 0, 1)
 		t.Logf("%d types add %d bytes", n, len(d.Raw)-bare)
 		last := l.Catalogue[n-1]
-		if d.Types().Label(last.Code) != last.NameZH+" ("+last.Code+")" || len(d.Raw) > national.MaxBytes/3 {
+		if d.TypeCatalogue().Label(last.Code) != last.NameZH+" ("+last.Code+")" || len(d.Raw) > national.MaxBytes/3 {
 			t.Errorf("%d types: the last is %q in %d bytes, want its name in a third of the limit",
-				n, d.Types().Label(last.Code), len(d.Raw))
+				n, d.TypeCatalogue().Label(last.Code), len(d.Raw))
 		}
 	}
 }

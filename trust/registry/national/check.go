@@ -41,13 +41,13 @@ func DefaultPolicy() Policy {
 	}
 }
 
-// check validates the list, except for the key proofs, and returns its parsed roots.
-func (l *List) check() ([]*certs.Certificate, error) {
-	if err := l.checkHead(); err != nil {
+// validate validates the list, except for the key proofs, and returns its parsed roots.
+func (l *List) validate() ([]*certs.Certificate, error) {
+	if err := l.checkHeader(); err != nil {
 		return nil, err
 	}
 
-	if err := l.Policy.check(); err != nil {
+	if err := l.Policy.validate(); err != nil {
 		return nil, err
 	}
 
@@ -58,19 +58,19 @@ func (l *List) check() ([]*certs.Certificate, error) {
 	for i := range l.Provinces {
 		p := &l.Provinces[i]
 		if i > 0 && l.Provinces[i-1].Code >= p.Code {
-			return nil, trust.BadField(p.at(), "follows %s, want unique ascending codes", l.Provinces[i-1].Code)
+			return nil, trust.BadField(p.fieldPath(), "follows %s, want unique ascending codes", l.Provinces[i-1].Code)
 		}
 
-		if err := p.check(l); err != nil {
+		if err := p.validate(l); err != nil {
 			return nil, err
 		}
 	}
 
-	if err := l.checkPeersOnce(); err != nil {
+	if err := l.checkPeersUnique(); err != nil {
 		return nil, err
 	}
 
-	if err := l.checkRevoked(); err != nil {
+	if err := l.checkRootCRLs(); err != nil {
 		return nil, err
 	}
 
@@ -78,7 +78,7 @@ func (l *List) check() ([]*certs.Certificate, error) {
 		return nil, err
 	}
 
-	if err := l.Catalogue.check(); err != nil {
+	if err := l.Catalogue.validate(); err != nil {
 		return nil, err
 	}
 
@@ -94,7 +94,7 @@ func (l *List) check() ([]*certs.Certificate, error) {
 	return roots, l.checkKeys()
 }
 
-func (l *List) checkHead() error {
+func (l *List) checkHeader() error {
 	switch {
 	case l.Sequence < 1 || l.Sequence > strictjson.MaxInteger:
 		return trust.BadField("sequence", "%d, want 1 to %d", l.Sequence, uint64(strictjson.MaxInteger))
@@ -109,44 +109,44 @@ func (l *List) checkHead() error {
 	return CheckText("operator", l.Operator)
 }
 
-func (p Policy) check() error {
-	if p.FormatVersion < 1 || p.FormatVersion > maxFormat {
-		return trust.BadField("policy.formatVersion", "%d, want 1 to %d", p.FormatVersion, maxFormat)
+func (p Policy) validate() error {
+	if p.FormatVersion < 1 || p.FormatVersion > maxFormatVersion {
+		return trust.BadField("policy.formatVersion", "%d, want 1 to %d", p.FormatVersion, maxFormatVersion)
 	}
 
 	if p.Skew < 1 || p.Skew > maxSkew {
 		return trust.BadField("policy.skew", "%d s, want 1 to %d", p.Skew, maxSkew)
 	}
 
-	return p.Clocks.check("policy.clocks")
+	return p.Clocks.validate("policy.clocks")
 }
 
-func (c Clocks) check(at string) error {
+func (c Clocks) validate(path string) error {
 	switch {
 	case c.HeadInterval < 1 || c.HeadInterval > maxHeadInterval:
-		return trust.BadField(at+".headInterval", "%d s, want 1 to %d", c.HeadInterval, maxHeadInterval)
+		return trust.BadField(path+".headInterval", "%d s, want 1 to %d", c.HeadInterval, maxHeadInterval)
 	case c.MaxHeadAge < 1 || c.MaxHeadAge > maxMaxHeadAge:
-		return trust.BadField(at+".maxHeadAge", "%d s, want 1 to %d", c.MaxHeadAge, maxMaxHeadAge)
+		return trust.BadField(path+".maxHeadAge", "%d s, want 1 to %d", c.MaxHeadAge, maxMaxHeadAge)
 	case c.MaxHeadAge <= c.HeadInterval:
-		return trust.InconsistentField(at, "maxHeadAge %d s is not above headInterval %d s", c.MaxHeadAge, c.HeadInterval)
+		return trust.InconsistentField(path, "maxHeadAge %d s is not above headInterval %d s", c.MaxHeadAge, c.HeadInterval)
 	case c.Grace < 0 || c.Grace > maxGrace:
-		return trust.BadField(at+".grace", "%d s, want 0 to %d", c.Grace, maxGrace)
+		return trust.BadField(path+".grace", "%d s, want 0 to %d", c.Grace, maxGrace)
 	}
 
 	return nil
 }
 
-// checkPeersOnce rejects a peer listed in two provinces, which could act for both.
-func (l *List) checkPeersOnce() error {
-	owner := make(map[string]trust.Province)
+// checkPeersUnique rejects a peer listed in two provinces, which could act for both.
+func (l *List) checkPeersUnique() error {
+	provinceByPeer := make(map[string]trust.Province)
 	for i := range l.Provinces {
 		p := &l.Provinces[i]
 		for _, peer := range p.Peers {
-			if other, ok := owner[peer.ID]; ok {
-				return trust.InconsistentField(p.at()+".peers", "peer %s also appears in %s", peer.ID, other)
+			if otherProvince, ok := provinceByPeer[peer.ID]; ok {
+				return trust.InconsistentField(p.fieldPath()+".peers", "peer %s also appears in %s", peer.ID, otherProvince)
 			}
 
-			owner[peer.ID] = p.Code
+			provinceByPeer[peer.ID] = p.Code
 		}
 	}
 
@@ -160,16 +160,16 @@ func (l *List) parseRoots() ([]*certs.Certificate, error) {
 
 	roots := make([]*certs.Certificate, len(l.Roots))
 	for i, der := range l.Roots {
-		at := fmt.Sprintf("roots[%d]", i)
+		path := fmt.Sprintf("roots[%d]", i)
 		for j := range i {
 			if bytes.Equal(der, l.Roots[j]) {
-				return nil, trust.BadField(at, "the same certificate as roots[%d]", j)
+				return nil, trust.BadField(path, "the same certificate as roots[%d]", j)
 			}
 		}
 
 		root, err := certs.Parse(der)
 		if err != nil {
-			return nil, trust.BadField(at, "%v", err)
+			return nil, trust.BadField(path, "%v", err)
 		}
 
 		roots[i] = root
@@ -180,28 +180,28 @@ func (l *List) parseRoots() ([]*certs.Certificate, error) {
 
 // checkKeys checks the thresholds and that each key appears only once in the list.
 func (l *List) checkKeys() error {
-	place := make(map[trust.KeyID]string)
-	once := func(at string, i int, key *sm2sig.PublicKey) error {
-		here := fmt.Sprintf("%s[%d]", at, i)
-		if other, ok := place[key.ID()]; ok {
-			return trust.InconsistentField(here, "key %s also appears in %s", key.ID().Short(), other)
+	keyPaths := make(map[trust.KeyID]string)
+	checkUnique := func(path string, i int, key *sm2sig.PublicKey) error {
+		keyPath := fmt.Sprintf("%s[%d]", path, i)
+		if otherPath, ok := keyPaths[key.ID()]; ok {
+			return trust.InconsistentField(keyPath, "key %s also appears in %s", key.ID().Short(), otherPath)
 		}
 
-		place[key.ID()] = here
+		keyPaths[key.ID()] = keyPath
 		return nil
 	}
 
-	err := l.eachGroup(func(at string, keys []Key, threshold int, _ Role, _ trust.Province) error {
+	err := l.forEachKeyGroup(func(path string, keys []Key, threshold int, _ Role, _ trust.Province) error {
 		if len(keys) < 1 || len(keys) > MaxKeys {
-			return trust.BadField(at, "%d keys, want 1 to %d", len(keys), MaxKeys)
+			return trust.BadField(path, "%d keys, want 1 to %d", len(keys), MaxKeys)
 		}
 
 		if threshold < 1 || threshold > len(keys) {
-			return trust.InconsistentField(at, "threshold %d with %d keys, want 1 to %d", threshold, len(keys), len(keys))
+			return trust.InconsistentField(path, "threshold %d with %d keys, want 1 to %d", threshold, len(keys), len(keys))
 		}
 
 		for i, k := range keys {
-			if err := once(at, i, k.Key); err != nil {
+			if err := checkUnique(path, i, k.Key); err != nil {
 				return err
 			}
 		}
@@ -213,14 +213,14 @@ func (l *List) checkKeys() error {
 	}
 
 	for i := range l.Provinces {
-		retired := l.Provinces[i].RetiredHeadKeys
-		at := l.Provinces[i].at() + ".retiredHeadKeys"
-		if len(retired) > MaxRetiredKeys {
-			return trust.BadField(at, "%d keys, want 1 to %d", len(retired), MaxRetiredKeys)
+		retiredKeys := l.Provinces[i].RetiredHeadKeys
+		path := l.Provinces[i].fieldPath() + ".retiredHeadKeys"
+		if len(retiredKeys) > MaxRetiredKeys {
+			return trust.BadField(path, "%d keys, want 1 to %d", len(retiredKeys), MaxRetiredKeys)
 		}
 
-		for j, k := range retired {
-			if err := once(at, j, k.Key); err != nil {
+		for j, k := range retiredKeys {
+			if err := checkUnique(path, j, k.Key); err != nil {
 				return err
 			}
 		}
@@ -231,11 +231,11 @@ func (l *List) checkKeys() error {
 
 // checkProofs verifies each key's proof for its role and province.
 func (l *List) checkProofs() error {
-	return l.eachGroup(func(at string, keys []Key, _ int, role Role, code trust.Province) error {
+	return l.forEachKeyGroup(func(path string, keys []Key, _ int, role Role, province trust.Province) error {
 		for i, k := range keys {
-			if !k.Proves(role, code) {
+			if !k.HasValidProof(role, province) {
 				return trust.Refuse(trust.BadSignature, "%s[%d]: key %s is not proved for role %s of %q",
-					at, i, k.Key.ID().Short(), role, code)
+					path, i, k.Key.ID().Short(), role, province)
 			}
 		}
 
@@ -243,19 +243,19 @@ func (l *List) checkProofs() error {
 	})
 }
 
-// eachGroup calls group with the keys of each role, until one returns an error.
-func (l *List) eachGroup(group func(at string, keys []Key, threshold int, role Role, code trust.Province) error) error {
-	if err := group("keys", l.Keys, l.Threshold, RoleNational, ""); err != nil {
+// forEachKeyGroup calls visit with the keys of each role, and stops at the first error.
+func (l *List) forEachKeyGroup(visit func(path string, keys []Key, threshold int, role Role, province trust.Province) error) error {
+	if err := visit("keys", l.Keys, l.Threshold, RoleNational, ""); err != nil {
 		return err
 	}
 
 	for i := range l.Provinces {
 		p := &l.Provinces[i]
-		if err := group(p.at()+".listKeys", p.ListKeys, p.ListThreshold, RoleList, p.Code); err != nil {
+		if err := visit(p.fieldPath()+".listKeys", p.ListKeys, p.ListThreshold, RoleList, p.Code); err != nil {
 			return err
 		}
 
-		if err := group(p.at()+".headKeys", p.HeadKeys, 1, RoleHead, p.Code); err != nil {
+		if err := visit(p.fieldPath()+".headKeys", p.HeadKeys, 1, RoleHead, p.Code); err != nil {
 			return err
 		}
 	}
@@ -266,16 +266,17 @@ func (l *List) eachGroup(group func(at string, keys []Key, threshold int, role R
 // emptyRoot is the root of an empty log: the SM3 of the empty string.
 var emptyRoot = sm3.Sum()
 
-// Check rejects a state whose root and size contradict each other. The refusal's detail starts with at.
-func (s LogState) Check(at string) error {
+// Check rejects a state whose root and size contradict each other. The refusal's detail starts with
+// path.
+func (s LogState) Check(path string) error {
 	switch {
 	case s.Root.IsZero():
-		return trust.BadField(at+".root", "is zero")
+		return trust.BadField(path+".root", "is zero")
 	case s.Size == 0 && s.Root != emptyRoot:
-		return trust.InconsistentField(at, "root %s with size 0, want %s, the SM3 of the empty string",
+		return trust.InconsistentField(path, "root %s with size 0, want %s, the SM3 of the empty string",
 			s.Root.Short(), emptyRoot.Short())
 	case s.Size > 0 && s.Root == emptyRoot:
-		return trust.InconsistentField(at, "the root of an empty log with size %d", s.Size)
+		return trust.InconsistentField(path, "the root of an empty log with size %d", s.Size)
 	}
 
 	return nil

@@ -8,84 +8,84 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// Overlapping returns the other members that have a start which overlaps this one (see
-// pattern.Overlap). pattern.Ministries stands for OutsideCodes too.
-func (l *List) Overlapping(member trust.Province, start string) (rivals []trust.Province) {
+// OverlappingMembers returns the other members that have a code start which overlaps start (see
+// pattern.Overlap). Entries of OutsideCodes are reported as pattern.Ministries.
+func (l *List) OverlappingMembers(member trust.Province, start string) (members []trust.Province) {
 	if slices.ContainsFunc(l.OutsideCodes, func(o pattern.Outside) bool {
 		return pattern.Overlap(o.Pattern.Start, start)
 	}) {
-		rivals = append(rivals, pattern.Ministries)
+		members = append(members, pattern.Ministries)
 	}
 
 	for i := range l.Provinces {
 		p := &l.Provinces[i]
 		if slices.ContainsFunc(p.CodeStarts, func(g pattern.Grant) bool { return pattern.Overlap(g.Start, start) }) {
-			rivals = append(rivals, p.Code)
+			members = append(members, p.Code)
 		}
 	}
 
-	return slices.DeleteFunc(slices.Compact(rivals), func(code trust.Province) bool { return code == member })
+	return slices.DeleteFunc(slices.Compact(members), func(province trust.Province) bool { return province == member })
 }
 
 // codeDangers describes the changes that send live codes somewhere else: a new grant that can
-// attract them, and the end of a claim that kept them from another member.
+// attract them, and the removal of a claim that kept them from another member.
 func codeDangers(old, new *Document) (lines []phrase.Text) {
-	passes := func(member trust.Province, start string) {
-		for _, rival := range new.Overlapping(member, start) {
+	reportDroppedClaim := func(member trust.Province, start string) {
+		for _, otherMember := range new.OverlappingMembers(member, start) {
 			lines = append(
 				lines,
 				phrase.New("DANGEROUS: %s no longer claims %s, so %s may be sent them",
-					member, pattern.DescribeStart(start), rival),
+					member, pattern.DescribeStart(start), otherMember),
 			)
 		}
 	}
 
 	for i := range new.Provinces {
-		p := &new.Provinces[i]
-		var had []pattern.Grant
-		if was, ok := old.Province(p.Code); ok {
-			had = was.CodeStarts
+		entry := &new.Provinces[i]
+		var oldGrants []pattern.Grant
+		if oldEntry, ok := old.Province(entry.Code); ok {
+			oldGrants = oldEntry.CodeStarts
 		}
 
-		for _, g := range p.CodeStarts {
-			if slices.Contains(had, g) {
+		for _, grant := range entry.CodeStarts {
+			if slices.Contains(oldGrants, grant) {
 				continue
 			}
 
-			if g.Kind == pattern.Live || g.Start == "" {
+			if grant.Kind == pattern.Live || grant.Start == "" {
 				lines = append(
 					lines,
 					phrase.New(
 						"DANGEROUS: %s will be sent %s from every counter. Whoever has a live code can pass for its holder",
-						p.Code,
-						pattern.DescribeStart(g.Start),
+						entry.Code,
+						pattern.DescribeStart(grant.Start),
 					),
 				)
 			}
 
-			for _, rival := range new.Overlapping(p.Code, g.Start) {
+			for _, otherMember := range new.OverlappingMembers(entry.Code, grant.Start) {
 				lines = append(
 					lines,
 					phrase.New(
 						"DANGEROUS: %s competes with %s for %s. The longer start wins; between equal ones the clerk chooses",
-						p.Code,
-						rival,
-						pattern.DescribeStart(g.Start),
+						entry.Code,
+						otherMember,
+						pattern.DescribeStart(grant.Start),
 					),
 				)
 			}
 		}
 
-		for _, g := range had {
-			if !slices.ContainsFunc(p.CodeStarts, func(is pattern.Grant) bool { return is.Start == g.Start }) {
-				passes(p.Code, g.Start)
+		for _, oldGrant := range oldGrants {
+			if !slices.ContainsFunc(entry.CodeStarts, func(newGrant pattern.Grant) bool { return newGrant.Start == oldGrant.Start }) {
+				reportDroppedClaim(entry.Code, oldGrant.Start)
 			}
 		}
 	}
 
 	for _, o := range old.OutsideCodes {
 		if !slices.Contains(new.OutsideCodes, o) {
-			passes(pattern.Ministries, o.Pattern.Start)
+			reportDroppedClaim(pattern.Ministries, o.Pattern.Start)
 		}
 	}
 

@@ -8,10 +8,11 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// DangerousChanges describes the changes from old, which may be nil, to new that decide whose
-// certificates count in all provinces: roots, and revocations that appear, change or vanish; those
-// that decide who is sent live codes; and those that close or rename a credential type. Diff has
-// them too, among all others. The roots come last, next to the signer's prompt.
+// DangerousChanges describes the changes from old to new that need special attention: changes to
+// roots and revocations, which decide whose certificates count in all provinces; changes to who
+// receives live codes; and changes that close or rename a credential type. old may be nil. Diff
+// reports these changes too, among all the others. The roots come last, next to the signer's
+// prompt.
 func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 	if old == nil {
 		old = &Document{}
@@ -19,38 +20,38 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 
 	lines = append(catalogueDangers(old.Catalogue, new.Catalogue), codeDangers(old, new)...)
 	for _, crl := range old.RevokedCertificates {
-		for _, was := range crl.Entries {
-			if is, listed := new.revoked[certs.CanonicalName(crl.Issuer)][was.Serial]; !listed || is.Worse(was) != is {
+		for _, oldEntry := range crl.Entries {
+			if newEntry, ok := new.revocations[certs.CanonicalName(crl.Issuer)][oldEntry.Serial]; !ok || newEntry.Merge(oldEntry) != newEntry {
 				lines = append(
 					lines,
 					phrase.New("DANGEROUS: this revocation ends or becomes milder: %s",
-						revocationLine(crl.Issuer, was)),
+						revocationLine(crl.Issuer, oldEntry)),
 				)
 			}
 		}
 	}
 
 	for _, crl := range new.RevokedCertificates {
-		harsher := 0
-		for _, is := range crl.Entries {
-			if was, listed := old.revoked[certs.CanonicalName(crl.Issuer)][is.Serial]; !listed || was.Worse(is) != was {
-				harsher++
+		stricterCount := 0
+		for _, newEntry := range crl.Entries {
+			if oldEntry, ok := old.revocations[certs.CanonicalName(crl.Issuer)][newEntry.Serial]; !ok || oldEntry.Merge(newEntry) != oldEntry {
+				stricterCount++
 			}
 		}
 
-		if harsher > 0 {
+		if stricterCount > 0 {
 			lines = append(
 				lines,
 				phrase.New(
 					"DANGEROUS: new or stricter revocations by the root %s: %d. Credentials below these certificates can become invalid in every province",
 					certs.NameText(crl.Issuer),
-					harsher,
+					stricterCount,
 				),
 			)
 		}
 	}
 
-	for _, root := range without(new.Roots, old.Roots) {
+	for _, root := range subtractCerts(new.Roots, old.Roots) {
 		if !root.IsCA {
 			lines = append(
 				lines,
@@ -77,7 +78,7 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 		)
 	}
 
-	for _, root := range without(old.Roots, new.Roots) {
+	for _, root := range subtractCerts(old.Roots, new.Roots) {
 		lines = append(
 			lines,
 			phrase.New(
@@ -90,9 +91,9 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 	return lines
 }
 
-func without(these, others []*certs.Certificate) []*certs.Certificate {
-	return slices.DeleteFunc(slices.Clone(these), func(c *certs.Certificate) bool {
-		return slices.ContainsFunc(others, func(other *certs.Certificate) bool { return bytes.Equal(c.Raw, other.Raw) })
+func subtractCerts(certificates, toRemove []*certs.Certificate) []*certs.Certificate {
+	return slices.DeleteFunc(slices.Clone(certificates), func(c *certs.Certificate) bool {
+		return slices.ContainsFunc(toRemove, func(other *certs.Certificate) bool { return bytes.Equal(c.Raw, other.Raw) })
 	})
 }
 
@@ -100,10 +101,10 @@ func revocationLine(issuer []byte, r Revocation) phrase.Text {
 	return phrase.New("serial %s of %s since %s: %s", r.Serial, certs.NameText(issuer), r.Since, r.Reason)
 }
 
-// revoked reports the entries and the CRLs that differ.
-func (c *changes) revoked(old, new []RootCRL) {
-	lines := func(all []RootCRL) (crls, entries []phrase.Text) {
-		for _, crl := range all {
+// diffRevocations reports the entries and the CRLs that differ.
+func (b *diffBuilder) diffRevocations(old, new []RootCRL) {
+	describe := func(rootCRLs []RootCRL) (crls, entries []phrase.Text) {
+		for _, crl := range rootCRLs {
 			crls = append(
 				crls,
 				phrase.New("%s, series %s, of %s", certs.NameText(crl.Issuer), crl.Series.Short(), crl.ThisUpdate),
@@ -116,8 +117,8 @@ func (c *changes) revoked(old, new []RootCRL) {
 		return crls, entries
 	}
 
-	oldCRLs, oldEntries := lines(old)
-	newCRLs, newEntries := lines(new)
-	c.add(phrase.DiffSets("CRL of the root", oldCRLs, newCRLs)...)
-	c.add(phrase.DiffSets("revoked certificate", oldEntries, newEntries)...)
+	oldCRLs, oldEntries := describe(old)
+	newCRLs, newEntries := describe(new)
+	b.add(phrase.DiffSets("CRL of the root", oldCRLs, newCRLs)...)
+	b.add(phrase.DiffSets("revoked certificate", oldEntries, newEntries)...)
 }

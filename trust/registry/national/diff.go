@@ -20,61 +20,61 @@ func Diff(old, new *List) []phrase.Text {
 		old = &List{Provinces: []Province{}}
 	}
 
-	c := changes{}
-	c.value("sequence", old.Sequence, new.Sequence)
-	c.value("issued", old.Issued, new.Issued)
-	c.value("next update", old.NextUpdate, new.NextUpdate)
-	c.value("coordinator", old.Operator, new.Operator)
-	c.keys("coordinator key", old.Keys, new.Keys)
-	c.value("threshold", ofKeys(old.Threshold, old.Keys), ofKeys(new.Threshold, new.Keys))
-	c.roots(old.Roots, new.Roots)
-	c.revoked(old.RevokedCertificates, new.RevokedCertificates)
-	c.clocks(
+	diff := diffBuilder{}
+	diff.diffValue("sequence", old.Sequence, new.Sequence)
+	diff.diffValue("issued", old.Issued, new.Issued)
+	diff.diffValue("next update", old.NextUpdate, new.NextUpdate)
+	diff.diffValue("coordinator", old.Operator, new.Operator)
+	diff.diffKeys("coordinator key", old.Keys, new.Keys)
+	diff.diffValue("threshold", thresholdText(old.Threshold, old.Keys), thresholdText(new.Threshold, new.Keys))
+	diff.diffRoots(old.Roots, new.Roots)
+	diff.diffRevocations(old.RevokedCertificates, new.RevokedCertificates)
+	diff.diffClocks(
 		[...]string{"policy head interval (s)", "policy max head age (s)", "policy grace (s)"},
 		&old.Policy.Clocks,
 		&new.Policy.Clocks,
 	)
-	c.value("policy skew (s)", old.Policy.Skew, new.Policy.Skew)
-	c.value("policy format version", old.Policy.FormatVersion, new.Policy.FormatVersion)
-	c.add(phrase.DiffSets("code of a ministry", pattern.Lines(old.OutsideCodes), pattern.Lines(new.OutsideCodes))...)
-	c.catalogue(old.Catalogue, new.Catalogue)
-	c.add(phrase.DiffSets("extension", old.Extensions.Lines(), new.Extensions.Lines())...)
-	c.provinces(old.Provinces, new.Provinces)
-	return c.lines
+	diff.diffValue("policy skew (s)", old.Policy.Skew, new.Policy.Skew)
+	diff.diffValue("policy format version", old.Policy.FormatVersion, new.Policy.FormatVersion)
+	diff.add(phrase.DiffSets("code of a ministry", pattern.Lines(old.OutsideCodes), pattern.Lines(new.OutsideCodes))...)
+	diff.diffCatalogue(old.Catalogue, new.Catalogue)
+	diff.add(phrase.DiffSets("extension", old.Extensions.Lines(), new.Extensions.Lines())...)
+	diff.diffProvinces(old.Provinces, new.Provinces)
+	return diff.lines
 }
 
-type changes struct {
-	province trust.Province // that the next lines are about, if any
+type diffBuilder struct {
+	province trust.Province // the province that the next lines refer to, if any
 	lines    []phrase.Text
 }
 
-func (c *changes) add(lines ...phrase.Text) {
+func (b *diffBuilder) add(lines ...phrase.Text) {
 	for _, line := range lines {
-		if c.province != "" {
-			line = phrase.New("%s %s", c.province, line)
+		if b.province != "" {
+			line = phrase.New("%s %s", b.province, line)
 		}
 
-		c.lines = append(c.lines, line)
+		b.lines = append(b.lines, line)
 	}
 }
 
-// value reports a change if old and new print differently.
-func (c *changes) value(name string, old, new any) {
-	was := show(old)
-	is := show(new)
+// diffValue reports a change if old and new print differently.
+func (b *diffBuilder) diffValue(name string, old, new any) {
+	oldText := formatValue(old)
+	newText := formatValue(new)
 	switch {
-	case was == is:
-	case was == "":
-		c.add(phrase.New("%s: %v", phrase.Word(name), new))
-	case is == "":
-		c.add(phrase.New("%s: %v → none", phrase.Word(name), old))
+	case oldText == newText:
+	case oldText == "":
+		b.add(phrase.New("%s: %v", phrase.Word(name), new))
+	case newText == "":
+		b.add(phrase.New("%s: %v → none", phrase.Word(name), old))
 	default:
-		c.add(phrase.New("%s: %v → %v", phrase.Word(name), old, new))
+		b.add(phrase.New("%s: %v → %v", phrase.Word(name), old, new))
 	}
 }
 
-// show formats a value. It returns "" for a zero value.
-func show(v any) string {
+// formatValue formats a value. It returns "" for a zero value.
+func formatValue(v any) string {
 	if reflect.ValueOf(v).IsZero() {
 		return ""
 	}
@@ -82,7 +82,7 @@ func show(v any) string {
 	return fmt.Sprint(v)
 }
 
-func ofKeys(threshold int, keys []Key) phrase.Text {
+func thresholdText(threshold int, keys []Key) phrase.Text {
 	if len(keys) == 0 {
 		return phrase.Text{}
 	}
@@ -90,7 +90,7 @@ func ofKeys(threshold int, keys []Key) phrase.Text {
 	return phrase.New("%d of %d", threshold, len(keys))
 }
 
-func (c *changes) keys(name string, old, new []Key) {
+func (b *diffBuilder) diffKeys(name string, old, new []Key) {
 	ids := func(keys []Key) (ids []string) {
 		for _, k := range keys {
 			if k.Key != nil {
@@ -101,71 +101,71 @@ func (c *changes) keys(name string, old, new []Key) {
 		return ids
 	}
 
-	c.add(phrase.DiffSets(name, ids(old), ids(new))...)
+	b.add(phrase.DiffSets(name, ids(old), ids(new))...)
 }
 
-// clocks compares each clock under its name.
-func (c *changes) clocks(names [3]string, old, new *Clocks) {
+// diffClocks compares the three durations and labels each with the corresponding element of names.
+func (b *diffBuilder) diffClocks(names [3]string, old, new *Clocks) {
 	old = cmp.Or(old, &Clocks{})
 	new = cmp.Or(new, &Clocks{})
-	c.value(names[0], old.HeadInterval, new.HeadInterval)
-	c.value(names[1], old.MaxHeadAge, new.MaxHeadAge)
-	c.value(names[2], old.Grace, new.Grace)
+	b.diffValue(names[0], old.HeadInterval, new.HeadInterval)
+	b.diffValue(names[1], old.MaxHeadAge, new.MaxHeadAge)
+	b.diffValue(names[2], old.Grace, new.Grace)
 }
 
-func (c *changes) provinces(old, new []Province) {
-	byCode := make(map[trust.Province]*Province, len(old))
+func (b *diffBuilder) diffProvinces(old, new []Province) {
+	oldByCode := make(map[trust.Province]*Province, len(old))
 	for i := range old {
-		byCode[old[i].Code] = &old[i]
+		oldByCode[old[i].Code] = &old[i]
 	}
 
 	for i := range new {
 		p := &new[i]
-		c.province = p.Code
-		was, ok := byCode[p.Code]
+		b.province = p.Code
+		oldEntry, ok := oldByCode[p.Code]
 		if !ok {
-			was = &Province{}
-			c.add(phrase.New("joins"))
+			oldEntry = &Province{}
+			b.add(phrase.New("joins"))
 		}
 
-		delete(byCode, p.Code)
-		c.entry(was, p)
+		delete(oldByCode, p.Code)
+		b.diffProvince(oldEntry, p)
 	}
 
 	for i := range old {
-		if _, gone := byCode[old[i].Code]; gone {
-			c.province = old[i].Code
-			c.add(phrase.New("is removed, which no node will accept"))
+		if _, isRemoved := oldByCode[old[i].Code]; isRemoved {
+			b.province = old[i].Code
+			b.add(phrase.New("is removed, which no node will accept"))
 		}
 	}
 
-	c.province = ""
+	b.province = ""
 }
 
-func (c *changes) entry(old, new *Province) {
-	c.value("name", strings.TrimSpace(old.NameZH+" "+old.NameEN), strings.TrimSpace(new.NameZH+" "+new.NameEN))
-	c.value("status", statusLine(old), statusLine(new))
-	c.add(phrase.DiffSets("ended status", endedLines(old), endedLines(new))...)
-	c.value("last head", headLine(old.LastHead), headLine(new.LastHead))
-	c.value("last that counts after a compromise", compromiseLine(old.Compromised), compromiseLine(new.Compromised))
-	c.keys("list key", old.ListKeys, new.ListKeys)
-	c.value("list threshold", ofKeys(old.ListThreshold, old.ListKeys), ofKeys(new.ListThreshold, new.ListKeys))
-	c.keys("head key", old.HeadKeys, new.HeadKeys)
-	c.add(phrase.DiffSets("retired head key", retiredLines(old), retiredLines(new))...)
-	c.keys("CA key for its nodes", []Key{{Key: old.CAKey}}, []Key{{Key: new.CAKey}})
-	c.value("CA certificate", fingerprint(old.CACertificate), fingerprint(new.CACertificate))
-	c.value("epoch", old.Epoch, new.Epoch)
-	c.value("log state", logLine(old.LogState), logLine(new.LogState))
-	c.peers(old.Peers, new.Peers)
-	c.add(phrase.DiffSets("HTTP API", old.API.lines(), new.API.lines())...)
-	c.value("algorithms", strings.Join(old.Algorithms, " "), strings.Join(new.Algorithms, " "))
-	c.add(phrase.DiffSets("type", old.Types, new.Types)...)
-	c.add(phrase.DiffSets("authority from elsewhere", old.Authorities, new.Authorities)...)
-	c.add(phrase.DiffSets("grant of", pattern.Lines(old.CodeStarts), pattern.Lines(new.CodeStarts))...)
-	c.clocks([...]string{"own head interval (s)", "own max head age (s)", "own grace (s)"}, old.Clocks, new.Clocks)
+func (b *diffBuilder) diffProvince(old, new *Province) {
+	b.diffValue("name", strings.TrimSpace(old.NameZH+" "+old.NameEN), strings.TrimSpace(new.NameZH+" "+new.NameEN))
+	b.diffValue("status", statusLine(old), statusLine(new))
+	b.add(phrase.DiffSets("ended status", pastStatusLines(old), pastStatusLines(new))...)
+	b.diffValue("last head", headLine(old.LastHead), headLine(new.LastHead))
+	b.diffValue("last that counts after a compromise", compromiseLine(old.Compromised), compromiseLine(new.Compromised))
+	b.diffKeys("list key", old.ListKeys, new.ListKeys)
+	b.diffValue("list threshold", thresholdText(old.ListThreshold, old.ListKeys), thresholdText(new.ListThreshold, new.ListKeys))
+	b.diffKeys("head key", old.HeadKeys, new.HeadKeys)
+	b.add(phrase.DiffSets("retired head key", retiredKeyLines(old), retiredKeyLines(new))...)
+	b.diffKeys("CA key for its nodes", []Key{{Key: old.CAKey}}, []Key{{Key: new.CAKey}})
+	b.diffValue("CA certificate", fingerprint(old.CACertificate), fingerprint(new.CACertificate))
+	b.diffValue("epoch", old.Epoch, new.Epoch)
+	b.diffValue("log state", logLine(old.LogState), logLine(new.LogState))
+	b.diffPeers(old.Peers, new.Peers)
+	b.add(phrase.DiffSets("HTTP API", old.API.diffLines(), new.API.diffLines())...)
+	b.diffValue("algorithms", strings.Join(old.Algorithms, " "), strings.Join(new.Algorithms, " "))
+	b.add(phrase.DiffSets("type", old.Types, new.Types)...)
+	b.add(phrase.DiffSets("authority from elsewhere", old.Authorities, new.Authorities)...)
+	b.add(phrase.DiffSets("grant of", pattern.Lines(old.CodeStarts), pattern.Lines(new.CodeStarts))...)
+	b.diffClocks([...]string{"own head interval (s)", "own max head age (s)", "own grace (s)"}, old.Clocks, new.Clocks)
 }
 
-func (c *changes) peers(old, new []Peer) {
+func (b *diffBuilder) diffPeers(old, new []Peer) {
 	lines := func(peers []Peer) (lines []string) {
 		for _, p := range peers {
 			lines = append(lines, strings.TrimSpace(p.ID+" "+strings.Join(p.Addrs, " ")))
@@ -174,7 +174,7 @@ func (c *changes) peers(old, new []Peer) {
 		return lines
 	}
 
-	c.add(phrase.DiffSets("peer", lines(old), lines(new))...)
+	b.add(phrase.DiffSets("peer", lines(old), lines(new))...)
 }
 
 func fingerprint(der []byte) string {
@@ -193,24 +193,24 @@ func statusLine(p *Province) phrase.Text {
 	return phrase.New("%s since %s", phrase.Word(p.Status), p.Since).WithNote(p.Reason)
 }
 
-// endedLines returns a line for each past status. These permanently determine the verdicts on
+// pastStatusLines returns a line for each past status. These permanently determine the verdicts on
 // credentials issued at that time.
-func endedLines(p *Province) (lines []phrase.Text) {
-	periods := p.periods()
-	for i, ended := range p.History {
+func pastStatusLines(p *Province) (lines []phrase.Text) {
+	periods := p.statusPeriods()
+	for i, period := range p.History {
 		lines = append(
 			lines,
 			phrase.New(
 				"%s from %s to %s",
-				phrase.Word(ended.Status), ended.Since, periods[i+1].Since,
-			).WithNote(ended.Reason),
+				phrase.Word(period.Status), period.Since, periods[i+1].Since,
+			).WithNote(period.Reason),
 		)
 	}
 
 	return lines
 }
 
-func retiredLines(p *Province) (lines []phrase.Text) {
+func retiredKeyLines(p *Province) (lines []phrase.Text) {
 	for _, k := range p.RetiredHeadKeys {
 		if k.Key != nil {
 			lines = append(lines, phrase.New("%s, for receipts until %s", k.Key.ID(), k.Until))
@@ -245,7 +245,7 @@ func logLine(s *LogState) phrase.Text {
 	return phrase.New("size %d, root %s", s.Size, s.Root)
 }
 
-func (c *changes) roots(old, new [][]byte) {
+func (b *diffBuilder) diffRoots(old, new [][]byte) {
 	lines := func(roots [][]byte) (lines []phrase.Text) {
 		for _, der := range roots {
 			var name any = phrase.New("(no certificate)")
@@ -259,5 +259,5 @@ func (c *changes) roots(old, new [][]byte) {
 		return lines
 	}
 
-	c.add(phrase.DiffSets("root", lines(old), lines(new))...)
+	b.add(phrase.DiffSets("root", lines(old), lines(new))...)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-var format = dsse.Format{Name: "national list", PayloadType: PayloadType, MaxBytes: MaxBytes}
+var envelopeFormat = dsse.Format{Name: "national list", PayloadType: PayloadType, MaxBytes: MaxBytes}
 
 // A Document is a parsed list: well-formed but not verified. It must not be modified and is safe
 // for concurrent use.
@@ -23,10 +23,10 @@ type Document struct {
 	Raw    []byte               // the envelope as transmitted
 	Roots  []*certs.Certificate // List.Roots, parsed, in the same order
 
-	envelope  *dsse.Envelope
-	provinces map[trust.Province]*Province
-	revoked   revocations
-	typeNames map[string]int // see Catalogue.indexNames
+	envelope        *dsse.Envelope
+	provinces       map[trust.Province]*Province
+	revocations     revocationIndex
+	typeIndexByName map[string]int // see Catalogue.indexNames
 }
 
 // Read parses and validates an enveloped list, including its key proofs. It copies raw. It does not
@@ -49,7 +49,7 @@ func Read(raw []byte) (*Document, error) {
 // which take about a second. The refusal is BadSignature.
 func (d *Document) CheckProofs() error {
 	if err := d.checkProofs(); err != nil {
-		return checked(err, d)
+		return wrapCheckErr(err, d)
 	}
 
 	return nil
@@ -58,7 +58,7 @@ func (d *Document) CheckProofs() error {
 // ReadTrusted is Read without verifying the key proofs. Unless a trusted party has verified them,
 // call CheckProofs after checking the signatures.
 func ReadTrusted(raw []byte) (*Document, error) {
-	d, envelope, err := dsse.Read(format, raw, readPayload)
+	d, envelope, err := dsse.Read(envelopeFormat, raw, readPayload)
 	if err != nil {
 		return nil, err
 	}
@@ -70,35 +70,35 @@ func ReadTrusted(raw []byte) (*Document, error) {
 }
 
 func readPayload(payload []byte) (*Document, error) {
-	d := new(Document)
-	if err := strictjson.UnmarshalCore(format.Name, payload, FormatVersion, &d.List); err != nil {
+	doc := new(Document)
+	if err := strictjson.UnmarshalCore(envelopeFormat.Name, payload, FormatVersion, &doc.List); err != nil {
 		return nil, err
 	}
 
-	roots, err := d.List.check()
+	roots, err := doc.List.validate()
 	if err != nil {
-		return nil, checked(err, d)
+		return nil, wrapCheckErr(err, doc)
 	}
 
-	d.Roots = roots
-	d.revoked = indexRevocations(d.RevokedCertificates)
-	d.typeNames = d.Catalogue.indexNames()
-	d.provinces = make(map[trust.Province]*Province, len(d.Provinces))
-	for i := range d.Provinces {
-		d.provinces[d.Provinces[i].Code] = &d.Provinces[i]
+	doc.Roots = roots
+	doc.revocations = indexRevocations(doc.RevokedCertificates)
+	doc.typeIndexByName = doc.Catalogue.indexNames()
+	doc.provinces = make(map[trust.Province]*Province, len(doc.Provinces))
+	for i := range doc.Provinces {
+		doc.provinces[doc.Provinces[i].Code] = &doc.Provinces[i]
 	}
 
-	return d, nil
+	return doc, nil
 }
 
-func checked(err error, d *Document) error {
+func wrapCheckErr(err error, d *Document) error {
 	return fmt.Errorf("checking national list %d: %w", d.Sequence, err)
 }
 
 // Payload returns the deterministic JSON to be signed. It rejects the same lists as Read, with the
 // same codes.
 func (l *List) Payload() ([]byte, error) {
-	return dsse.MarshalPayload(format, l, func(payload []byte) (*Document, error) {
+	return dsse.MarshalPayload(envelopeFormat, l, func(payload []byte) (*Document, error) {
 		d, err := readPayload(payload)
 		if err != nil {
 			return nil, err
@@ -116,10 +116,10 @@ func (l *List) Sign(keys ...*sm2sig.PrivateKey) ([]byte, error) {
 		return nil, err
 	}
 
-	return format.Sign(payload, keys...)
+	return envelopeFormat.Sign(payload, keys...)
 }
 
-// Province returns the entry of code. It takes constant time.
+// Province returns the entry of the given province, in constant time.
 func (d *Document) Province(code trust.Province) (*Province, bool) {
 	p, ok := d.provinces[code]
 	return p, ok
@@ -129,7 +129,7 @@ func (d *Document) Province(code trust.Province) (*Province, bool) {
 const TrialRootName = "试用根证书"
 
 // HasTrialRoot reports whether the list has a root that the coordinator made for itself. 电子签名法
-// demands a licensed CA, so such a root serves only for trials.
+// requires a licensed CA, so such a root serves only for trials.
 func (d *Document) HasTrialRoot() bool {
 	return slices.ContainsFunc(d.Roots, func(c *certs.Certificate) bool {
 		return strings.Contains(c.CommonName(), TrialRootName)

@@ -17,53 +17,53 @@ func KeyProofMessage(role Role, code trust.Province) []byte {
 	return []byte(keyProofPrefix + "\x00" + string(role) + "\x00" + string(code))
 }
 
-// NewKey returns the public half of private with its proof. RoleNational takes no code, the other
-// roles need one.
-func NewKey(private *sm2sig.PrivateKey, role Role, code trust.Province) (Key, error) {
+// NewKey returns the public half of privateKey with its proof. province must be empty for
+// RoleNational and is required for the other roles.
+func NewKey(privateKey *sm2sig.PrivateKey, role Role, province trust.Province) (Key, error) {
 	switch role {
 	case RoleNational:
-		if code != "" {
-			return Key{}, fmt.Errorf("proving a key: role %s belongs to no province, got %q", role, code)
+		if province != "" {
+			return Key{}, fmt.Errorf("proving a key: role %s belongs to no province, got %q", role, province)
 		}
 	case RoleList, RoleHead:
-		if !code.Valid() {
-			return Key{}, fmt.Errorf("proving a key: role %s needs a province code, got %.20q", role, code)
+		if !province.Valid() {
+			return Key{}, fmt.Errorf("proving a key: role %s needs a province code, got %.20q", role, province)
 		}
 	default:
 		return Key{}, fmt.Errorf("proving a key: unknown role %.20q", role)
 	}
 
-	proof, err := private.Sign(KeyProofMessage(role, code))
+	proof, err := privateKey.Sign(KeyProofMessage(role, province))
 	if err != nil {
 		return Key{}, fmt.Errorf("proving a key for role %s: %w", role, err)
 	}
 
-	return Key{Key: private.Public(), Proof: proof}, nil
+	return Key{Key: privateKey.Public(), Proof: proof}, nil
 }
 
-// Proves reports whether the key's proof is valid for this role and province.
-func (k Key) Proves(role Role, code trust.Province) bool {
-	return k.Key.Verify(KeyProofMessage(role, code), k.Proof)
+// HasValidProof reports whether the key's proof is valid for this role and province.
+func (k Key) HasValidProof(role Role, province trust.Province) bool {
+	return k.Key.Verify(KeyProofMessage(role, province), k.Proof)
 }
 
 // PublicKeys returns the keys without their proofs, in the same order.
 func PublicKeys(keys []Key) []*sm2sig.PublicKey {
-	public := make([]*sm2sig.PublicKey, len(keys))
+	publicKeys := make([]*sm2sig.PublicKey, len(keys))
 	for i, k := range keys {
-		public[i] = k.Key
+		publicKeys[i] = k.Key
 	}
 
-	return public
+	return publicKeys
 }
 
 // CheckThreshold returns a ThresholdMissed refusal if fewer than threshold distinct keys signed e.
-// whose describes the keys in the refusal. Any other error means that keys and threshold are
+// keysLabel describes the keys in the refusal. Any other error means that keys and threshold are
 // inconsistent.
-func CheckThreshold(e *dsse.Envelope, payloadType string, keys []Key, threshold int, whose string) error {
+func CheckThreshold(e *dsse.Envelope, payloadType string, keys []Key, threshold int, keysLabel string) error {
 	_, err := e.Verify(payloadType, PublicKeys(keys), threshold)
-	var missed *dsse.ThresholdError
-	if errors.As(err, &missed) {
-		return trust.Refuse(trust.ThresholdMissed, "%d valid signatures of %s, want %d", missed.Got, whose, missed.Want)
+	var thresholdErr *dsse.ThresholdError
+	if errors.As(err, &thresholdErr) {
+		return trust.Refuse(trust.ThresholdMissed, "%d valid signatures of %s, want %d", thresholdErr.Got, keysLabel, thresholdErr.Want)
 	}
 
 	return err

@@ -9,24 +9,24 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// at names the entry in a refusal.
-func (p *Province) at() string { return "province " + string(p.Code) }
+// fieldPath returns the path that identifies the entry in a refusal.
+func (p *Province) fieldPath() string { return "province " + string(p.Code) }
 
-// check validates an entry, except for its keys, which depend on the whole list.
-func (p *Province) check(l *List) error {
+// validate validates an entry, except for its keys, which depend on the whole list.
+func (p *Province) validate(nationalList *List) error {
 	if !p.Code.Valid() {
 		return trust.BadField("provinces", "code %.20q has no known form", p.Code)
 	}
 
-	if err := CheckText(p.at()+".nameZh", p.NameZH); err != nil {
+	if err := CheckText(p.fieldPath()+".nameZh", p.NameZH); err != nil {
 		return err
 	}
 
-	if err := CheckText(p.at()+".nameEn", p.NameEN); err != nil {
+	if err := CheckText(p.fieldPath()+".nameEn", p.NameEN); err != nil {
 		return err
 	}
 
-	if err := p.checkStatus(l.Issued); err != nil {
+	if err := p.checkStatus(nationalList.Issued); err != nil {
 		return err
 	}
 
@@ -42,74 +42,74 @@ func (p *Province) check(l *List) error {
 		return err
 	}
 
-	if err := p.API.Check(p.at() + ".api"); err != nil {
+	if err := p.API.Check(p.fieldPath() + ".api"); err != nil {
 		return err
 	}
 
-	if err := CheckPeers(p.at()+".peers", p.Peers); err != nil {
+	if err := CheckPeers(p.fieldPath()+".peers", p.Peers); err != nil {
 		return err
 	}
 
-	if err := pattern.CheckGrants(p.at()+".codeStarts", p.CodeStarts); err != nil {
+	if err := pattern.CheckGrants(p.fieldPath()+".codeStarts", p.CodeStarts); err != nil {
 		return err
 	}
 
 	if p.Clocks != nil {
-		if err := p.Clocks.check(p.at() + ".clocks"); err != nil {
+		if err := p.Clocks.validate(p.fieldPath() + ".clocks"); err != nil {
 			return err
 		}
 	}
 
-	return p.checkGrants(l)
+	return p.checkGrants(nationalList)
 }
 
 func (p *Province) checkCA() error {
 	switch n := len(p.CACertificate); {
 	case p.CACertificate == nil:
-	case n > maxCertificate:
-		return trust.BadField(p.at()+".caCertificate", "%d bytes, want 1 to %d", n, maxCertificate)
+	case n > maxCertificateBytes:
+		return trust.BadField(p.fieldPath()+".caCertificate", "%d bytes, want 1 to %d", n, maxCertificateBytes)
 	case p.CAKey != nil:
-		return trust.InconsistentField(p.at(), "has both caKey and caCertificate")
+		return trust.InconsistentField(p.fieldPath(), "has both caKey and caCertificate")
 	}
 
 	return nil
 }
 
-func (p *Province) checkStatus(issued trust.Time) error {
+func (p *Province) checkStatus(issuedAt trust.Time) error {
 	if len(p.History) > MaxHistory {
-		return trust.BadField(p.at()+".history", "%d periods, want at most %d", len(p.History), MaxHistory)
+		return trust.BadField(p.fieldPath()+".history", "%d periods, want at most %d", len(p.History), MaxHistory)
 	}
 
-	var last trust.Time
-	periods := p.periods()
+	var prevStartTime trust.Time
+	periods := p.statusPeriods()
 	for i, period := range periods {
 		switch {
 		case period.Status != Admitted && period.Status != Suspended && period.Status != Withdrawn:
-			return trust.BadField(p.at(), "status %.20q, want %s, %s or %s",
+			return trust.BadField(p.fieldPath(), "status %.20q, want %s, %s or %s",
 				period.Status, Admitted, Suspended, Withdrawn)
 		case period.Status == Withdrawn && i < len(periods)-1:
-			return trust.InconsistentField(p.at()+".history", "contains a withdrawal, but a withdrawal is permanent")
-		case period.Since <= last:
-			return trust.InconsistentField(p.at(), "%s since %s, want later than %s", period.Status, period.Since, last)
+			return trust.InconsistentField(p.fieldPath()+".history", "contains a withdrawal, but a withdrawal is permanent")
+		case period.Since <= prevStartTime:
+			return trust.InconsistentField(p.fieldPath(), "%s since %s, want later than %s", period.Status, period.Since, prevStartTime)
 		}
 
-		if err := CheckReason(p.at()+".reason", period.Reason); err != nil {
+		if err := CheckReason(p.fieldPath()+".reason", period.Reason); err != nil {
 			return err
 		}
 
-		last = period.Since
+		prevStartTime = period.Since
 	}
 
-	switch withdrawn := p.Status == Withdrawn; {
-	case withdrawn && p.LastHead == nil:
-		return trust.InconsistentField(p.at(), "is withdrawn and lacks lastHead")
-	case !withdrawn && p.LastHead != nil:
-		return trust.InconsistentField(p.at(), "has lastHead and is %s", p.Status)
-	case withdrawn && p.Since > issued:
+	switch isWithdrawn := p.Status == Withdrawn; {
+	case isWithdrawn && p.LastHead == nil:
+		return trust.InconsistentField(p.fieldPath(), "is withdrawn and lacks lastHead")
+	case !isWithdrawn && p.LastHead != nil:
+		return trust.InconsistentField(p.fieldPath(), "has lastHead and is %s", p.Status)
+	case isWithdrawn && p.Since > issuedAt:
 		return trust.InconsistentField(
-			p.at(),
+			p.fieldPath(),
 			"withdrawn since %s, after the list was issued (%s): its last head cannot be known",
-			p.Since, issued,
+			p.Since, issuedAt,
 		)
 	}
 
@@ -118,47 +118,47 @@ func (p *Province) checkStatus(issued trust.Time) error {
 
 func (p *Province) checkEpoch() error {
 	if p.Epoch < 1 {
-		return trust.BadField(p.at()+".epoch", "0, want at least 1")
+		return trust.BadField(p.fieldPath()+".epoch", "0, want at least 1")
 	}
 
 	if h := p.LastHead; h != nil {
 		if h.Epoch != p.Epoch {
-			return trust.InconsistentField(p.at()+".lastHead", "epoch %d, want the entry's %d", h.Epoch, p.Epoch)
+			return trust.InconsistentField(p.fieldPath()+".lastHead", "epoch %d, want the entry's %d", h.Epoch, p.Epoch)
 		}
 
 		if h.Sequence < 1 {
-			return trust.BadField(p.at()+".lastHead", "sequence 0 names no head")
+			return trust.BadField(p.fieldPath()+".lastHead", "sequence 0 names no head")
 		}
 	}
 
 	if p.LogState == nil {
 		if p.Epoch > 1 {
-			return trust.InconsistentField(p.at(), "epoch %d lacks logState, the state of the log at its start", p.Epoch)
+			return trust.InconsistentField(p.fieldPath(), "epoch %d lacks logState, the state of the log at its start", p.Epoch)
 		}
 
 		return nil
 	}
 
-	return p.LogState.Check(p.at() + ".logState")
+	return p.LogState.Check(p.fieldPath() + ".logState")
 }
 
 // checkGrants validates the entry's permissions.
 func (p *Province) checkGrants(l *List) error {
 	if len(l.Roots) == 0 {
-		return trust.InconsistentField(p.at(), "is in a list without roots, to which its anchors must chain")
+		return trust.InconsistentField(p.fieldPath(), "is in a list without roots, to which its anchors must chain")
 	}
 
 	if len(p.Algorithms) == 0 {
-		return trust.BadField(p.at()+".algorithms", "is empty")
+		return trust.BadField(p.fieldPath()+".algorithms", "is empty")
 	}
 
 	for i, a := range p.Algorithms {
 		if a != string(certs.SM2) && a != string(certs.RS256) {
-			return trust.BadField(p.at()+".algorithms", "%.20q, want SM2 or RS256", a)
+			return trust.BadField(p.fieldPath()+".algorithms", "%.20q, want SM2 or RS256", a)
 		}
 
 		if slices.Contains(p.Algorithms[:i], a) {
-			return trust.BadField(p.at()+".algorithms", "%s appears twice", a)
+			return trust.BadField(p.fieldPath()+".algorithms", "%s appears twice", a)
 		}
 	}
 
@@ -170,21 +170,21 @@ func (p *Province) checkGrants(l *List) error {
 }
 
 func (p *Province) checkTypes() error {
-	at := p.at() + ".types"
+	path := p.fieldPath() + ".types"
 	if len(p.Types) > MaxTypes {
-		return trust.BadField(at, "%d patterns, want at most %d", len(p.Types), MaxTypes)
+		return trust.BadField(path, "%d patterns, want at most %d", len(p.Types), MaxTypes)
 	}
 
 	seen := make(map[string]bool, len(p.Types))
 	for _, pattern := range p.Types {
 		prefix, _ := strings.CutSuffix(pattern, "*")
 		switch {
-		case prefix != "" && !ValidType(prefix):
-			return trust.BadField(at, "%.40q, want a type, or a prefix followed by *", pattern)
+		case prefix != "" && !IsValidType(prefix):
+			return trust.BadField(path, "%.40q, want a type, or a prefix followed by *", pattern)
 		case pattern == "":
-			return trust.BadField(at, "an empty pattern")
+			return trust.BadField(path, "an empty pattern")
 		case seen[pattern]:
-			return trust.BadField(at, "%q appears twice", pattern)
+			return trust.BadField(path, "%q appears twice", pattern)
 		}
 
 		seen[pattern] = true
@@ -193,14 +193,15 @@ func (p *Province) checkTypes() error {
 	return nil
 }
 
-// MayGrant reports whether a pattern of the entry matches the credential type. The empty type never
-// matches.
-func (p *Province) MayGrant(credentialType string) bool {
+// MayGrantType reports whether a pattern of the entry matches the credential type. The empty type
+// never matches.
+func (p *Province) MayGrantType(credentialType string) bool {
 	return credentialType != "" && matchesAny(p.Types, credentialType)
 }
 
-// ClocksOf returns the province's own clocks if it has any, and otherwise those of the policy.
-func (p *Province) ClocksOf(policy Policy) Clocks {
+// EffectiveClocks returns the province's own clocks if it has any, and otherwise those of the
+// policy.
+func (p *Province) EffectiveClocks(policy Policy) Clocks {
 	if p.Clocks != nil {
 		return *p.Clocks
 	}
@@ -208,13 +209,13 @@ func (p *Province) ClocksOf(policy Policy) Clocks {
 	return policy.Clocks
 }
 
-// periods returns all statuses, oldest first, including the current one.
-func (p *Province) periods() []Period {
+// statusPeriods returns all statuses, oldest first, including the current one.
+func (p *Province) statusPeriods() []Period {
 	return append(slices.Clone(p.History), Period{Status: p.Status, Since: p.Since, Reason: p.Reason})
 }
 
-// Joined returns the start of the province's first status.
-func (p *Province) Joined() trust.Time {
+// JoinedAt returns the start of the province's first status.
+func (p *Province) JoinedAt() trust.Time {
 	if len(p.History) > 0 {
 		return p.History[0].Since
 	}
@@ -223,7 +224,7 @@ func (p *Province) Joined() trust.Time {
 }
 
 // StatusAt returns the status at t with its start and reason. It returns "" before the first status.
-func (p *Province) StatusAt(t trust.Time) (status Status, since trust.Time, reason string) {
+func (p *Province) StatusAt(t trust.Time) (status Status, startedAt trust.Time, reason string) {
 	if t >= p.Since {
 		return p.Status, p.Since, p.Reason
 	}
@@ -237,7 +238,7 @@ func (p *Province) StatusAt(t trust.Time) (status Status, since trust.Time, reas
 	return "", 0, ""
 }
 
-// MayUse reports whether the entry grants a signature algorithm.
-func (p *Province) MayUse(a certs.Algorithm) bool {
+// MayUseAlgorithm reports whether the entry grants a signature algorithm.
+func (p *Province) MayUseAlgorithm(a certs.Algorithm) bool {
 	return slices.Contains(p.Algorithms, string(a.Family()))
 }

@@ -30,7 +30,7 @@ func TestMayGrant(t *testing.T) {
 		{[]string{"a", "b*"}, "*", false},
 	} {
 		e := national.Province{Types: test.types}
-		if got := e.MayGrant(test.asked); got != test.want {
+		if got := e.MayGrantType(test.asked); got != test.want {
 			t.Errorf("MayGrant(%q) with %q = %v, want %v", test.asked, test.types, got, test.want)
 		}
 	}
@@ -63,20 +63,20 @@ func TestStatusAt(t *testing.T) {
 		}
 	}
 
-	if got := e.Joined(); got != 100 {
+	if got := e.JoinedAt(); got != 100 {
 		t.Errorf("Joined() = %d, want 100", got)
 	}
 }
 
 func TestClocks(t *testing.T) {
 	l := list1()
-	if got := p(l, "330000").ClocksOf(l.Policy); got != l.Policy.Clocks {
+	if got := p(l, "330000").EffectiveClocks(l.Policy); got != l.Policy.Clocks {
 		t.Errorf("ClocksOf() without own clocks = %v, want the policy's", got)
 	}
 
 	own := national.Clocks{HeadInterval: 1, MaxHeadAge: 2}
 	p(l, "330000").Clocks = &own
-	if got := p(l, "330000").ClocksOf(l.Policy); got != own {
+	if got := p(l, "330000").EffectiveClocks(l.Policy); got != own {
 		t.Errorf("ClocksOf() = %v, want the own %v", got, own)
 	}
 }

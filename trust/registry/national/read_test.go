@@ -173,7 +173,7 @@ func TestKeyProofMessage(t *testing.T) {
 		{"admin", "310000", false},
 	} {
 		k, err := national.NewKey(key(0), test.role, test.code)
-		if (err == nil) != test.ok || (err == nil && !k.Proves(test.role, test.code)) {
+		if (err == nil) != test.ok || (err == nil && !k.HasValidProof(test.role, test.code)) {
 			t.Errorf("NewKey(%s, %q) = %v, want a proved key: %v", test.role, test.code, err, test.ok)
 		}
 	}

@@ -26,7 +26,7 @@ type RootCRL struct {
 	Entries    []Revocation `json:"entries"`    // in ascending order of Serial, as text
 }
 
-// A Revocation ends a certificate that a root has issued, or puts it on hold.
+// A Revocation revokes a certificate that a root has issued, or puts it on hold.
 type Revocation struct {
 	Serial string       `json:"serial"` // see SerialOf
 	Since  trust.Time   `json:"since"`
@@ -36,9 +36,9 @@ type Revocation struct {
 // SerialOf returns the content octets of a serialDER of package certs, in lower-case hexadecimal.
 func SerialOf(serialDER []byte) string { return hex.EncodeToString(serialDER[2:]) }
 
-// Worse combines two statements about one certificate. A final one replaces a hold. Otherwise the
-// earlier time and the more severe reason apply.
-func (r Revocation) Worse(other Revocation) Revocation {
+// Merge combines two revocations of the same certificate. A final revocation replaces a hold.
+// Otherwise the earlier time and the more severe reason apply.
+func (r Revocation) Merge(other Revocation) Revocation {
 	if other.Reason.Severity() > r.Reason.Severity() {
 		r, other = other, r
 	}
@@ -50,11 +50,11 @@ func (r Revocation) Worse(other Revocation) Revocation {
 	return r
 }
 
-// revocations indexes entries by the canonical name of the issuer, then by serial.
-type revocations map[certs.Name]map[string]Revocation
+// revocationIndex indexes entries by the canonical name of the issuer, then by serial.
+type revocationIndex map[certs.Name]map[string]Revocation
 
-func indexRevocations(crls []RootCRL) revocations {
-	index := revocations{}
+func indexRevocations(crls []RootCRL) revocationIndex {
+	index := revocationIndex{}
 	for _, crl := range crls {
 		name := certs.CanonicalName(crl.Issuer)
 		if index[name] == nil {
@@ -62,8 +62,8 @@ func indexRevocations(crls []RootCRL) revocations {
 		}
 
 		for _, r := range crl.Entries {
-			if other, twice := index[name][r.Serial]; twice {
-				r = r.Worse(other)
+			if prev, exists := index[name][r.Serial]; exists {
+				r = r.Merge(prev)
 			}
 
 			index[name][r.Serial] = r
@@ -75,12 +75,12 @@ func indexRevocations(crls []RootCRL) revocations {
 
 // Revocation returns what the list says about c. Like a CRL, it finds c by the name of its issuer
 // and its serial number.
-func (d *Document) Revocation(c *certs.Certificate) (r Revocation, listed bool) {
-	if ofIssuer := d.revoked[c.Issuer()]; len(ofIssuer) > 0 {
-		r, listed = ofIssuer[SerialOf(c.SerialDER)]
+func (d *Document) Revocation(c *certs.Certificate) (r Revocation, isRevoked bool) {
+	if bySerial := d.revocations[c.Issuer()]; len(bySerial) > 0 {
+		r, isRevoked = bySerial[SerialOf(c.SerialDER)]
 	}
 
-	return r, listed
+	return r, isRevoked
 }
 
 // MayBeReplacement reports whether the reason is one that a root gives when it certifies a CA's key
@@ -94,12 +94,12 @@ func (r Revocation) ReportsCompromise() bool {
 	return r.Reason.MayBeCompromise() && !r.MayBeReplacement()
 }
 
-// CheckNotRevoked returns a NotChained refusal if a certificate of path was revoked or on hold at a
-// time that its key's holder states. A thief can state any time, so a revocation that may be a
-// theft applies to all.
-func (d *Document) CheckNotRevoked(path []*certs.Certificate, at trust.Time) error {
+// CheckNotRevoked returns a NotChained refusal if a certificate in path was revoked or on hold at
+// signedAt, a time stated by the key's holder. An attacker can state any time, so a revocation that
+// may indicate a stolen key applies to all times.
+func (d *Document) CheckNotRevoked(path []*certs.Certificate, signedAt trust.Time) error {
 	for _, c := range path {
-		if r, listed := d.Revocation(c); listed && (r.Since <= at || r.Reason.MayBeCompromise()) {
+		if r, isRevoked := d.Revocation(c); isRevoked && (r.Since <= signedAt || r.Reason.MayBeCompromise()) {
 			return trust.Refuse(trust.NotChained, "the national list revokes %q since %s: %s",
 				c.SubjectText, r.Since, r.Reason)
 		}
@@ -108,28 +108,28 @@ func (d *Document) CheckNotRevoked(path []*certs.Certificate, at trust.Time) err
 	return nil
 }
 
-func (l *List) checkRevoked() error {
+func (l *List) checkRootCRLs() error {
 	if len(l.RevokedCertificates) > MaxRootCRLs {
 		return trust.BadField("revokedCertificates", "%d entries, want at most %d",
 			len(l.RevokedCertificates), MaxRootCRLs)
 	}
 
-	total := 0
-	seen := map[trust.Digest]bool{}
+	entryCount := 0
+	seenSeries := map[trust.Digest]bool{}
 	for i, crl := range l.RevokedCertificates {
-		at := fmt.Sprintf("revokedCertificates[%d]", i)
-		total += len(crl.Entries)
+		path := fmt.Sprintf("revokedCertificates[%d]", i)
+		entryCount += len(crl.Entries)
 		switch {
-		case total > MaxRevocations:
+		case entryCount > MaxRevocations:
 			return trust.BadField("revokedCertificates", "more than %d certificates", MaxRevocations)
 		case len(crl.Issuer) == 0 || len(crl.Issuer) > maxIssuerBytes:
-			return trust.BadField(at+".issuer", "%d bytes, want 1 to %d", len(crl.Issuer), maxIssuerBytes)
-		case seen[crl.Series]:
-			return trust.BadField(at+".series", "%q appears twice", crl.Series)
+			return trust.BadField(path+".issuer", "%d bytes, want 1 to %d", len(crl.Issuer), maxIssuerBytes)
+		case seenSeries[crl.Series]:
+			return trust.BadField(path+".series", "%q appears twice", crl.Series)
 		}
 
-		seen[crl.Series] = true
-		if err := crl.checkEntries(at + ".entries"); err != nil {
+		seenSeries[crl.Series] = true
+		if err := crl.checkEntries(path + ".entries"); err != nil {
 			return err
 		}
 	}
@@ -137,30 +137,30 @@ func (l *List) checkRevoked() error {
 	return nil
 }
 
-func (crl *RootCRL) checkEntries(at string) error {
+func (crl *RootCRL) checkEntries(path string) error {
 	for i, r := range crl.Entries {
 		switch {
-		case !validSerial(r.Serial):
+		case !isValidSerial(r.Serial):
 			return trust.BadField(
-				at,
+				path,
 				"serial %.70q, want the shortest form of an INTEGER of at most %d bytes, in lower-case hexadecimal",
 				r.Serial, maxSerialBytes,
 			)
 		case i > 0 && crl.Entries[i-1].Serial >= r.Serial:
-			return trust.BadField(at, "serial %s follows %s, want unique ascending serials",
+			return trust.BadField(path, "serial %s follows %s, want unique ascending serials",
 				r.Serial, crl.Entries[i-1].Serial)
 		case r.Since > crl.ThisUpdate:
-			return trust.InconsistentField(at, "serial %s since %s, want not after thisUpdate", r.Serial, r.Since)
+			return trust.InconsistentField(path, "serial %s since %s, want not after thisUpdate", r.Serial, r.Since)
 		case r.Reason == certs.RemoveFromCRL:
-			return trust.BadField(at, "%.70q is not allowed", r.Reason)
+			return trust.BadField(path, "%.70q is not allowed", r.Reason)
 		}
 	}
 
 	return nil
 }
 
-// validSerial accepts only what SerialOf returns. Another spelling would match no certificate.
-func validSerial(text string) bool {
+// isValidSerial accepts only what SerialOf returns. Any other spelling would match no certificate.
+func isValidSerial(text string) bool {
 	b, err := hex.DecodeString(text)
 	if err != nil || len(b) == 0 || len(b) > maxSerialBytes || hex.EncodeToString(b) != text {
 		return false

@@ -31,22 +31,22 @@ func (d *Document) CheckPinned(pin trust.Digest) error {
 //
 // Refusals: Rollback (prev itself, or a lower number, time, epoch or format version), Incomplete (a
 // gap), WrongSuccession, ThresholdMissed, Equivocation (a different, fully signed list with prev's
-// number). To detect a fork at any number, use Contradicts and CheckSignedAfter.
+// number). To detect a fork at any number, use Contradicts and CheckSignedAsSuccessor.
 func (d *Document) CheckFollows(prev *Document) error {
-	if err := d.checkNumber(prev); err != nil {
+	if err := d.checkSequence(prev); err != nil {
 		return err
 	}
 
-	if err := d.CheckSignedAfter(prev); err != nil {
+	if err := d.CheckSignedAsSuccessor(prev); err != nil {
 		return err
 	}
 
 	return d.checkContent(prev)
 }
 
-// CheckSignedAfter verifies that a threshold of prev's keys and a threshold of d's own keys signed
-// d. The refusal is ThresholdMissed.
-func (d *Document) CheckSignedAfter(prev *Document) error {
+// CheckSignedAsSuccessor verifies that a threshold of prev's keys and a threshold of d's own keys
+// signed d. The refusal is ThresholdMissed.
+func (d *Document) CheckSignedAsSuccessor(prev *Document) error {
 	err := CheckThreshold(d.envelope, PayloadType, prev.Keys, prev.Threshold, "the previous list's keys")
 	if err != nil {
 		return err
@@ -55,24 +55,25 @@ func (d *Document) CheckSignedAfter(prev *Document) error {
 	return CheckThreshold(d.envelope, PayloadType, d.Keys, d.Threshold, "the list's own keys")
 }
 
-// Contradicts reports whether d and held belong to different chains: d has held's number and
-// another digest, or the next number and another predecessor. It verifies no signatures.
-func (d *Document) Contradicts(held *Document) bool {
-	return (d.Sequence == held.Sequence && d.Digest != held.Digest) ||
-		(d.Sequence == held.Sequence+1 && d.Previous != held.Digest)
+// Contradicts reports whether d and other belong to different chains: either d has the same number
+// and a different digest, or it has the next number and a different predecessor. It does not verify
+// signatures.
+func (d *Document) Contradicts(other *Document) bool {
+	return (d.Sequence == other.Sequence && d.Digest != other.Digest) ||
+		(d.Sequence == other.Sequence+1 && d.Previous != other.Digest)
 }
 
-// CheckContinues is CheckFollows without the signature checks. Use it only if a trusted party has
-// already made them.
-func (d *Document) CheckContinues(prev *Document) error {
-	if err := d.checkNumber(prev); err != nil {
+// CheckFollowsTrusted is CheckFollows without the signature checks. Use it only if a trusted party
+// has already made them.
+func (d *Document) CheckFollowsTrusted(prev *Document) error {
+	if err := d.checkSequence(prev); err != nil {
 		return err
 	}
 
 	return d.checkContent(prev)
 }
 
-func (d *Document) checkNumber(prev *Document) error {
+func (d *Document) checkSequence(prev *Document) error {
 	switch {
 	case d.Digest == prev.Digest:
 		return trust.Refuse(trust.Rollback, "national list %d is already in force", d.Sequence)
@@ -97,7 +98,7 @@ func (d *Document) checkContent(prev *Document) error {
 		return trust.Refuse(trust.Rollback, "national list %d issued %s, before list %d (%s)",
 			d.Sequence, d.Issued, prev.Sequence, prev.Issued)
 	case d.Policy.FormatVersion < prev.Policy.FormatVersion:
-		// data written under the newer rules may break the older ones
+		// Data written under the newer rules may violate the older rules.
 		return trust.Refuse(trust.Rollback, "policy.formatVersion %d of national list %d, below %d",
 			d.Policy.FormatVersion, d.Sequence, prev.Policy.FormatVersion)
 	}
@@ -123,27 +124,27 @@ func (d *Document) checkContent(prev *Document) error {
 
 // checkFollows verifies that an entry preserves its history.
 func (p *Province) checkFollows(old *Province) error {
-	was := old.periods()
-	now := p.periods()
+	oldPeriods := old.statusPeriods()
+	newPeriods := p.statusPeriods()
 	switch {
 	case old.Status == Withdrawn && p.Status != Withdrawn:
 		return trust.Refuse(trust.WrongSuccession, "%s was withdrawn and is %s; a withdrawal is permanent",
-			p.at(), p.Status)
-	case len(now) < len(was) || !slices.Equal(now[:len(was)], was):
+			p.fieldPath(), p.Status)
+	case len(newPeriods) < len(oldPeriods) || !slices.Equal(newPeriods[:len(oldPeriods)], oldPeriods):
 		return trust.Refuse(trust.WrongSuccession, "%s: history does not continue %s since %s",
-			p.at(), old.Status, old.Since)
+			p.fieldPath(), old.Status, old.Since)
 	case p.Epoch < old.Epoch:
-		return trust.Refuse(trust.Rollback, "%s: epoch %d, below %d", p.at(), p.Epoch, old.Epoch)
-	case p.Epoch == old.Epoch && !equal(p.LogState, old.LogState):
-		return trust.Refuse(trust.WrongSuccession, "%s: logState changed within epoch %d", p.at(), p.Epoch)
-	case old.LastHead != nil && !equal(p.LastHead, old.LastHead):
-		return trust.Refuse(trust.WrongSuccession, "%s: lastHead changed after the withdrawal", p.at())
+		return trust.Refuse(trust.Rollback, "%s: epoch %d, below %d", p.fieldPath(), p.Epoch, old.Epoch)
+	case p.Epoch == old.Epoch && !equalOptional(p.LogState, old.LogState):
+		return trust.Refuse(trust.WrongSuccession, "%s: logState changed within epoch %d", p.fieldPath(), p.Epoch)
+	case old.LastHead != nil && !equalOptional(p.LastHead, old.LastHead):
+		return trust.Refuse(trust.WrongSuccession, "%s: lastHead changed after the withdrawal", p.fieldPath())
 	}
 
 	return p.checkCompromiseFollows(old)
 }
 
-func equal[T comparable](a, b *T) bool {
+func equalOptional[T comparable](a, b *T) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
@@ -162,8 +163,8 @@ func (d *Document) CheckTime(now trust.Time, skew int) error {
 	return nil
 }
 
-// Signers returns the list's own keys that have signed it, in the order of Keys, even if they miss
-// the threshold.
+// Signers returns the list's own keys that have signed it, in the order of Keys, even if they do
+// not reach the threshold.
 func (d *Document) Signers() ([]trust.KeyID, error) {
 	return d.SignersAmong(d.Keys, d.Threshold)
 }
@@ -172,9 +173,9 @@ func (d *Document) Signers() ([]trust.KeyID, error) {
 // keys and threshold are inconsistent.
 func (d *Document) SignersAmong(keys []Key, threshold int) ([]trust.KeyID, error) {
 	signers, err := d.envelope.Verify(PayloadType, PublicKeys(keys), threshold)
-	var missed *dsse.ThresholdError
-	if errors.As(err, &missed) {
-		return missed.Signers, nil
+	var thresholdErr *dsse.ThresholdError
+	if errors.As(err, &thresholdErr) {
+		return thresholdErr.Signers, nil
 	}
 
 	return signers, err

@@ -9,7 +9,7 @@ import (
 // PayloadType is the envelope's payload type of a national list.
 const PayloadType = "application/vnd.hutong.national-list+json"
 
-// FormatVersion is the one payload version that this package reads and writes.
+// FormatVersion is the only payload version that this package reads and writes.
 const FormatVersion = 1
 
 // MaxBytes is the size limit of an enveloped national list.
@@ -19,11 +19,11 @@ const MaxBytes = 2 << 20
 // CheckFollows).
 type List struct {
 	Version  int        `json:"formatVersion"` // FormatVersion
-	Sequence uint64     `json:"sequence"`      // from 1, +1 each time
+	Sequence uint64     `json:"sequence"`      // starts at 1 and increases by exactly 1
 	Issued   trust.Time `json:"issued"`
-	// after it the list counts as stale
+	// the time after which the list is stale
 	NextUpdate trust.Time `json:"nextUpdate"`
-	// digest of the payload of Sequence − 1; absent in number 1
+	// digest of the preceding list's payload; absent in list 1
 	Previous trust.Digest `json:"previous,omitzero"`
 	// display name of the publisher
 	Operator string `json:"operator"`
@@ -99,7 +99,7 @@ type Province struct {
 	History []Period `json:"history"`
 	// present exactly when withdrawn
 	LastHead *HeadRef `json:"lastHead,omitzero"`
-	// the latest theft of its keys; it stays in later epochs
+	// the latest compromise of its keys; retained in later epochs
 	Compromised *Compromise `json:"compromised,omitzero"`
 	// role RoleList
 	ListKeys      []Key `json:"listKeys"`
@@ -110,7 +110,7 @@ type Province struct {
 	RetiredHeadKeys []RetiredKey `json:"retiredHeadKeys,omitzero"`
 	// only increases; a new epoch resets all numbers of the province
 	Epoch uint64 `json:"epoch"`
-	// at the start of the epoch
+	// the state of the log at the start of the epoch
 	LogState *LogState `json:"logState,omitzero"`
 	// entry peers
 	Peers []Peer `json:"peers"`
@@ -120,10 +120,10 @@ type Province struct {
 	Types []string `json:"types"`
 	// outside issuers that it may list: exact codes, or prefixes ending in *
 	Authorities []string `json:"authorities,omitzero"`
-	// instead of the policy's
+	// overrides the clocks in the policy
 	Clocks *Clocks `json:"clocks,omitzero"`
-	// CAKey certifies the TLCP pairs of its nodes, and nothing else, if the coordinator has no root
-	// under which to certify that key.
+	// CAKey certifies the TLCP key pairs of the province's nodes, and nothing else. It is used if
+	// the coordinator has no root under which to certify that key.
 	CAKey *sm2sig.PublicKey `json:"caKey,omitzero"`
 	// CACertificate is the DER of its CA's certificate under the coordinator's own root. Only the
 	// province's key directory uses it.
@@ -155,15 +155,15 @@ type Peer struct {
 
 // Clocks are the durations, in whole seconds, that determine the freshness of a province's data.
 type Clocks struct {
-	HeadInterval int `json:"headInterval"` // a head is signed at least this often: 30
-	MaxHeadAge   int `json:"maxHeadAge"`   // a head older than this is stale: 300
-	Grace        int `json:"grace"`        // how long a verifier may choose to accept stale data: 86400
+	HeadInterval int `json:"headInterval"` // a head is signed at least this often; default 30
+	MaxHeadAge   int `json:"maxHeadAge"`   // a head older than this is stale; default 300
+	Grace        int `json:"grace"`        // how long a verifier may choose to accept stale data; default 86400
 }
 
 // A Policy applies to all provinces.
 type Policy struct {
 	Clocks        Clocks `json:"clocks"`
-	Skew          int    `json:"skew"`          // how far ahead signed times may be, seconds: 60
+	Skew          int    `json:"skew"`          // how many seconds in the future a signed time may be; default 60
 	FormatVersion int    `json:"formatVersion"` // version of the rules for all signed formats; see NewestFormat
 }
 
@@ -172,5 +172,5 @@ type Policy struct {
 // national list activates for all provinces at once (docs/spec.md).
 const NewestFormat = 1
 
-// maxFormat bounds policy.formatVersion to catch typing errors.
-const maxFormat = 1000
+// maxFormatVersion bounds policy.formatVersion to catch typing errors.
+const maxFormatVersion = 1000

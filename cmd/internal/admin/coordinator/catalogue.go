@@ -79,7 +79,7 @@ const maxFaults = 10
 // optional cell keeps the value that the type has in known, so that a ministry's plain table never
 // removes the mark "sensitive". The error names the first faulty rows.
 func ReadTypes(file []byte, known national.Catalogue) (entries []national.CredentialType, _ error) {
-	rows, err := sheet.Read(file, typeColumns, 2*national.MaxCatalogue)
+	rows, err := sheet.Read(file, typeColumns, 2*national.MaxCatalogueEntries)
 	if err != nil {
 		return nil, err
 	}

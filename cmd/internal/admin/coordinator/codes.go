@@ -24,7 +24,7 @@ func (c *Coordinator) GrantStart(code trust.Province, g pattern.Grant, shared bo
 	}
 
 	drafted := national.List{Provinces: c.Draft.Provinces, OutsideCodes: c.Draft.OutsideCodes}
-	if rivals := drafted.Overlapping(code, g.Start); len(rivals) > 0 && g.Start != "" && !shared {
+	if rivals := drafted.OverlappingMembers(code, g.Start); len(rivals) > 0 && g.Start != "" && !shared {
 		return trust.Refuse(
 			trust.OverClaim,
 			"the start overlaps one of %s, whose codes %s could be sent; if both really use it, add --shared",

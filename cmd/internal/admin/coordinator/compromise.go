@@ -70,7 +70,7 @@ func (m Emergency) After(before *national.Document, now trust.Time, days int) (*
 		return nil, err
 	}
 
-	return d, d.CheckContinues(before)
+	return d, d.CheckFollowsTrusted(before)
 }
 
 // Is reports whether d makes this change and no other. Its time and reason may differ.
@@ -124,7 +124,7 @@ func (c *Coordinator) saveSuccessor(d Draft, now trust.Time) error {
 		return err
 	}
 
-	if err := next.CheckContinues(c.Last()); err != nil {
+	if err := next.CheckFollowsTrusted(c.Last()); err != nil {
 		return err
 	}
 

@@ -157,7 +157,7 @@ func TestFirstList(t *testing.T) {
 
 	zhejiang, _ := d.Province("330000")
 	shanghai, ok := d.Province("310000")
-	if !ok || shanghai.MayGrant("other") || !shanghai.MayGrant("11100000000013338W011") || !zhejiang.MayGrant("other") {
+	if !ok || shanghai.MayGrantType("other") || !shanghai.MayGrantType("11100000000013338W011") || !zhejiang.MayGrantType("other") {
 		t.Errorf("types of 310000 %q and 330000 %q, want those that were admitted", shanghai.Types, zhejiang.Types)
 	}
 }

@@ -116,7 +116,7 @@ func merge(held *national.RootCRL, crl *certs.CRL) *CRLImport {
 			done.Kept++
 		default:
 			done.New--
-			if listed[old.Serial] = old.Worse(stated); listed[old.Serial] != old {
+			if listed[old.Serial] = old.Merge(stated); listed[old.Serial] != old {
 				done.Changed++
 			} else if stated != old {
 				done.Kept++

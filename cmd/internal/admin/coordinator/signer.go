@@ -59,7 +59,7 @@ func ReadSigner(raw []byte) (national.Key, error) {
 		return national.Key{}, trust.Refuse(trust.Malformed, "request: %v", err)
 	}
 
-	if !key.Proves(national.RoleNational, "") {
+	if !key.HasValidProof(national.RoleNational, "") {
 		return national.Key{}, trust.Refuse(
 			trust.BadSignature,
 			"the signer's proof does not match the key; ask for the file again",

@@ -241,7 +241,7 @@ func (s *Survey) add(x *sample) {
 
 	issuerKey, issuer := s.sight(x, x.chain[0], list.RoleIssuer, claimed)
 	issuer.signedFirst = true
-	if national.ValidType(x.Type) && len(issuer.types) < list.MaxCredentialTypes {
+	if national.IsValidType(x.Type) && len(issuer.types) < list.MaxCredentialTypes {
 		issuer.types[x.Type] = true
 	}
 

@@ -158,7 +158,7 @@ func (e *Enrollment) checkTypes(types []string, force bool) error {
 	}
 
 	for _, t := range types {
-		if entry := e.Entry(); !entry.MayGrant(t) {
+		if entry := e.Entry(); !entry.MayGrantType(t) {
 			return trust.Refuse(
 				trust.OverClaim,
 				"national list %d grants %s the types %q, not %q: every node would reject the anchor; the coordinator widens the grant with `hutong national admit --type`",

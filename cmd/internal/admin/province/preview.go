@@ -37,7 +37,7 @@ func Review(before, d *list.Document, n *national.Document, now trust.Time) *sig
 		NextUpdate: d.NextUpdate,
 	}
 	changes := review.Compare(old, &d.List)
-	types := n.Types()
+	types := n.TypeCatalogue()
 	preview.Changes = review.NameTypes(types, changes.Lines())
 	preview.Summary = changes.Summarize()
 	for i := range preview.Summary {

@@ -476,7 +476,7 @@ func TestRequestNeedsEveryProof(t *testing.T) {
 		t.Fatalf("ReadRequest(own) = %+v, %v", r, err)
 	}
 
-	if !r.ListKeys[0].Proves(national.RoleList, shanghai) || r.ListKeys[0].Proves(national.RoleHead, shanghai) {
+	if !r.ListKeys[0].HasValidProof(national.RoleList, shanghai) || r.ListKeys[0].HasValidProof(national.RoleHead, shanghai) {
 		t.Error("a list key's proof is for another role")
 	}
 }

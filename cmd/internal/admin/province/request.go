@@ -61,7 +61,7 @@ func (r *Request) check() error {
 		national.RoleHead: r.HeadKeys,
 	} {
 		for _, k := range keys {
-			if !k.Proves(role, r.Code) {
+			if !k.HasValidProof(role, r.Code) {
 				return trust.Refuse(trust.BadSignature, "request: key %s has no valid proof for role %s of %s",
 					k.Key.ID().Short(), role, r.Code)
 			}

@@ -291,7 +291,7 @@ func (s *Session) Plan(d *national.Document) (plan []Step, err error) {
 		return nil, err
 	}
 
-	if err := errors.Join(d.CheckContinues(before), d.CheckTime(s.now, before.Policy.Skew)); err != nil {
+	if err := errors.Join(d.CheckFollowsTrusted(before), d.CheckTime(s.now, before.Policy.Skew)); err != nil {
 		return nil, err
 	}
 

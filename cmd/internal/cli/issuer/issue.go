@@ -189,7 +189,7 @@ func issuerIssue() *cobra.Command {
 
 // typeCode returns the code of the type that text names. A code needs no node.
 func typeCode(ctx context.Context, addresses, text string) (string, error) {
-	if national.ValidType(text) {
+	if national.IsValidType(text) {
 		return text, nil
 	}
 

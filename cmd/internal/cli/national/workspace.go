@@ -256,7 +256,7 @@ func (w *workspace) chooseNode(members []national.Province) error {
 		}
 
 		profiles = append(profiles, &profile.Profile{Name: string(m.Code), Nodes: m.API.URLs, CA: m.API.PEM()})
-		if m.Status == national.Admitted && m.Code != w.avoid && (oldest == nil || m.Joined() < oldest.Joined()) {
+		if m.Status == national.Admitted && m.Code != w.avoid && (oldest == nil || m.JoinedAt() < oldest.JoinedAt()) {
 			oldest = &members[i]
 		}
 	}

@@ -60,7 +60,7 @@ func emitAnchor(c *cobra.Command, p *province.Province, x *list.Anchor) error {
 		}
 
 		for _, t := range out.Types {
-			w.Printf("  may issue %s\n", p.National.Types().Label(t))
+			w.Printf("  may issue %s\n", p.National.TypeCatalogue().Label(t))
 		}
 
 		if every := x.StatusCoverage.Interval; every > 0 && x.Status == list.Granted {

@@ -41,7 +41,7 @@ func resolveTypes(p *province.Province, types []string) (err error) {
 			return province.ErrNoNational
 		}
 
-		if types[i], err = p.National.Types().Resolve(types[i]); err != nil {
+		if types[i], err = p.National.TypeCatalogue().Resolve(types[i]); err != nil {
 			return fmt.Errorf(
 				"%w (`hutong province join` without a file fetches the newest national list, which may have more types)",
 				err,

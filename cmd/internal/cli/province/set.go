@@ -216,11 +216,11 @@ func (s *setter) complete() error {
 
 func completeRule(p *province.Province, code string, on bool) phrase.Text {
 	if !on {
-		return phrase.New("%s: an unlisted issuer is indeterminate again", p.National.Types().Label(code))
+		return phrase.New("%s: an unlisted issuer is indeterminate again", p.National.TypeCatalogue().Label(code))
 	}
 
 	return phrase.New("%s: an unlisted issuer among this province's authorities is invalid",
-		p.National.Types().Label(code))
+		p.National.TypeCatalogue().Label(code))
 }
 
 func (s *setter) counter() error {
@@ -237,11 +237,11 @@ func (s *setter) counter() error {
 
 func counterRule(p *province.Province, chosen list.CounterFields) phrase.Text {
 	if len(chosen.Fields) == 0 {
-		return phrase.New("%s: a verdict carries no field unless it is asked to", p.National.Types().Label(chosen.Type))
+		return phrase.New("%s: a verdict carries no field unless it is asked to", p.National.TypeCatalogue().Label(chosen.Type))
 	}
 
 	return phrase.New("%s: a verdict carries %s, unless it is invalid",
-		p.National.Types().Label(chosen.Type), strings.Join(chosen.Fields, ", "))
+		p.National.TypeCatalogue().Label(chosen.Type), strings.Join(chosen.Fields, ", "))
 }
 
 func (s *setter) open() error {
@@ -257,10 +257,10 @@ func (s *setter) open() error {
 
 func openRule(p *province.Province, code string, on bool) phrase.Text {
 	if !on {
-		return phrase.New("%s: closed while the catalogue marks it as sensitive", p.National.Types().Label(code))
+		return phrase.New("%s: closed while the catalogue marks it as sensitive", p.National.TypeCatalogue().Label(code))
 	}
 
-	return phrase.New("%s: this province's own settings apply, even if it is sensitive", p.National.Types().Label(code))
+	return phrase.New("%s: this province's own settings apply, even if it is sensitive", p.National.TypeCatalogue().Label(code))
 }
 
 func (s *setter) code() error {

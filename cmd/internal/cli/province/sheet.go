@@ -72,7 +72,7 @@ func (i *anchorImport) sheet(c *cobra.Command, p *province.Province, file []byte
 		}
 	}
 
-	printPlan(cli.PreviewWriter(c), p.National.Types(), plan, &out)
+	printPlan(cli.PreviewWriter(c), p.National.TypeCatalogue(), plan, &out)
 	if out.Unchanged == len(rows) && len(out.Tokens) == 0 {
 		return cli.Emitf(c, out, "nothing changes\n")
 	}
