@@ -57,7 +57,7 @@ func (s *Server) OpenAudit(r Audited) error {
 		Logger:        s.Log.With("part", "auditlog"),
 		Secret: func(kind, value string) bool {
 			codes := r.View().CodePatterns()
-			return codes.HoldsLive(value) || (kind == "purpose" && codes.IsLiveNumber(value))
+			return codes.ContainsLiveCode(value) || (kind == "purpose" && codes.IsLiveNumber(value))
 		},
 		Free: func() uint64 {
 			if usage, err := store.Disk.GetDiskUsage(a.Dir); err == nil {

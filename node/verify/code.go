@@ -45,7 +45,7 @@ func (h *Handler) askHome(
 	switch {
 	case !in.ValidAt.IsZero():
 		return nil, errOnlyNow
-	case view.CodePatterns().HoldsLive(logged) || (p.Kind == pattern.Live && strings.Contains(logged, code)):
+	case view.CodePatterns().ContainsLiveCode(logged) || (p.Kind == pattern.Live && strings.Contains(logged, code)):
 		return nil, errStrayScan
 	}
 

@@ -13,7 +13,7 @@ func (v *View) CodePatterns() pattern.Set {
 		return pattern.Set{}
 	}
 
-	set := pattern.Set{Outside: v.National.OutsideCodes}
+	set := pattern.Set{OutsideCodes: v.National.OutsideCodes}
 	for i := range v.National.Provinces {
 		entry := &v.National.Provinces[i]
 		if len(entry.CodeStarts) == 0 {
@@ -23,7 +23,7 @@ func (v *View) CodePatterns() pattern.Set {
 		member := pattern.Member{Province: entry.Code, Grants: entry.CodeStarts}
 		if p := v.Provinces[entry.Code]; p.HasUsableList() && p.List.Epoch == entry.Epoch && p.Equivocation == nil {
 			member.Patterns = p.List.WithoutAnchors().Codes
-			member.Serves = entry.Status == national.Admitted && v.SplitReason == ""
+			member.IsServing = entry.Status == national.Admitted && v.SplitReason == ""
 		}
 
 		set.Members = append(set.Members, member)

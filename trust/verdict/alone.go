@@ -47,7 +47,7 @@ func JudgeAlone(c *credential.Credential, readErr error, in Input) *Verdict {
 func unreadableAlone(err error, in Input) *Verdict {
 	v := Unreadable(nil, err, in)
 	code, isForeign := errors.AsType[credential.ForeignCodeError](err)
-	if !isForeign || len(code.Text()) < pattern.MinCode || strings.Contains(code.Text(), "\n") {
+	if !isForeign || len(code.Text()) < pattern.MinCodeBytes || strings.Contains(code.Text(), "\n") {
 		return v
 	}
 

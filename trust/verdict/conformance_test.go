@@ -410,7 +410,7 @@ func TestConformanceCodes(t *testing.T) {
 		for _, p := range patterns {
 			homeOf[p.ID] = home
 			if home == pattern.Ministries {
-				w.national.OutsideCodes = append(w.national.OutsideCodes, pattern.Outside{Pattern: p, App: "官方应用"})
+				w.national.OutsideCodes = append(w.national.OutsideCodes, pattern.OutsideCode{Pattern: p, App: "官方应用"})
 			} else {
 				w.serve(home, p)
 			}

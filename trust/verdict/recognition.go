@@ -37,7 +37,7 @@ type Scan struct {
 func ScanOf(view *registry.View, err error, r Request) (Scan, bool) {
 	code, found := recognize(view, err)
 	home, ok := found.Home(trust.Province(r.Province), r.Pattern)
-	if !ok || !home.Served || view.UnsupportedFormatVersion() > 0 {
+	if !ok || !home.MaySend || view.UnsupportedFormatVersion() > 0 {
 		return Scan{}, false
 	}
 
@@ -57,7 +57,7 @@ func recognize(view *registry.View, err error) (claimed credential.ForeignCodeEr
 		isClaimed := len(r.Candidates) > 0
 		isSecond := isClaimed && len(found.Candidates) > 0
 		switch {
-		case r.Several || isSecond:
+		case r.IsConcatenated || isSecond:
 			return credential.ForeignCodeError{}, pattern.Recognition{}
 		case isClaimed:
 			claimed = code
@@ -72,14 +72,14 @@ func recognize(view *registry.View, err error) (claimed credential.ForeignCodeEr
 // is not about one.
 func recognized(view *registry.View, err error, in Input) *Verdict {
 	_, found := recognize(view, err)
-	if len(found.Candidates) == 0 && !found.Several {
+	if len(found.Candidates) == 0 && !found.IsConcatenated {
 		return nil
 	}
 
 	v := newVerdict(in)
 	v.Basis = ""
 	v.Evidence.NationalList = view.National.Sequence
-	if found.Several {
+	if found.IsConcatenated {
 		v.report(
 			SeveralCredentials,
 			"two scans have run together, or the keyboard has changed one; clear the field and scan once",
@@ -96,7 +96,7 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 		p := listedProvince(view, home.Province)
 		outsidePack := in.Offline && p != nil && p.List == nil
 		if outsidePack && code == CodeNotServed {
-			code = whyUnsent(pattern.Candidate{Pattern: home.Pattern, Served: true})
+			code = whyUnsent(pattern.Candidate{Pattern: home.Pattern, MaySend: true})
 		}
 
 		v.pass(StepStructure)
@@ -111,7 +111,7 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 			Pattern:    c.Pattern.ID,
 			Name:       c.Pattern.Name,
 			Kind:       c.Pattern.Kind,
-			Served:     c.Served,
+			Served:     c.MaySend,
 			App:        c.App,
 		}
 		if entry, listed := view.National.Province(c.Province); listed && c.App == "" {
@@ -131,7 +131,7 @@ func whyUnsent(home pattern.Candidate) Finding {
 	switch {
 	case home.App != "":
 		return CodeNeedsApp
-	case !home.Served:
+	case !home.MaySend:
 		return CodeNotServed
 	case home.Pattern.Kind == pattern.Printed:
 		return CodePrinted

@@ -65,7 +65,7 @@ func (w *world) serve(code trust.Province, p pattern.Pattern) {
 func scanWorld(t testing.TB) *world {
 	w := newWorld(t)
 	w.serve(shanghai, shape("app", appStart, len(appCode), len(appCode), pattern.Hex, pattern.Live))
-	w.serve(zhejiang, shape("any", "", pattern.MinCode, pattern.MaxBare, pattern.Text, pattern.Live))
+	w.serve(zhejiang, shape("any", "", pattern.MinCodeBytes, pattern.MaxBareCodeBytes, pattern.Text, pattern.Live))
 	return w
 }
 
@@ -180,13 +180,13 @@ var scanRows = map[string]struct {
 	},
 	"two numbers in a row": {number + "111111222222", shareNumbers, verdict.CodeAmbiguous, "", 2},
 	"a ministry's shape too": {number, func(w *world) {
-		w.national.OutsideCodes = []pattern.Outside{{
+		w.national.OutsideCodes = []pattern.OutsideCode{{
 			Pattern: shape("m", "", 12, 12, pattern.Digits, pattern.Live),
 			App:     "官方应用",
 		}}
 	}, verdict.CodeAmbiguous, "", 2},
 	"a ministry's": {"https://m.example/" + secret, func(w *world) {
-		w.national.OutsideCodes = []pattern.Outside{{
+		w.national.OutsideCodes = []pattern.OutsideCode{{
 			Pattern: shape("m", "https://m.example/", 20, 90, pattern.Hex, pattern.Live),
 			App:     "官方应用",
 		}}
@@ -262,7 +262,7 @@ var scanRows = map[string]struct {
 		0,
 	},
 	"a JWT": {
-		"eyJhbGciOiJub25lIn0." + strings.Repeat("e30", pattern.MaxBare) + "." + secret + "~",
+		"eyJhbGciOiJub25lIn0." + strings.Repeat("e30", pattern.MaxBareCodeBytes) + "." + secret + "~",
 		nil,
 		verdict.NotAQRPayload,
 		"",
@@ -294,7 +294,7 @@ func TestRecognition(t *testing.T) {
 			}
 
 			if r.sentTo != "" &&
-				(!sent.Home.Pattern.Fits(sent.Code.Text()) ||
+				(!sent.Home.Pattern.Matches(sent.Code.Text()) ||
 					(sent.Home.Pattern.Kind == pattern.Printed) != (r.code == verdict.CodePrinted)) {
 				t.Errorf("sent as %+v, which does not fit %s", sent.Home.Pattern, r.code)
 			}

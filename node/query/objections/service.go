@@ -93,7 +93,7 @@ func (s *Service) Collector() prometheus.Collector { return s.counts }
 // key and claim return the same objection. Refusals: Malformed, UnknownAuthority, KeyReused,
 // NotReady, state.QuotaUsed.
 func (s *Service) File(ctx context.Context, who Caller, key string, claim api.Complaint) (none api.Objection, _ error) {
-	if s.cfg.Registry.View().CodePatterns().HoldsLive(claim.Identifier + "\n" + claim.Item + "\n" + claim.Ground) {
+	if s.cfg.Registry.View().CodePatterns().ContainsLiveCode(claim.Identifier + "\n" + claim.Item + "\n" + claim.Ground) {
 		return none, trust.Refuse(trust.Malformed, "the objection contains a live code; remove it")
 	}
 

@@ -24,7 +24,7 @@ func codeOf(v *registry.View, q *query.Query) (r query.CodeRequest, _ pattern.Pa
 	}
 
 	home, ok := v.CodePatterns().Recognize(string(r.Code)).Home(q.Home, r.Pattern)
-	if !ok || !home.Served || home.Province != q.Home || home.Pattern.ID != r.Pattern {
+	if !ok || !home.MaySend || home.Province != q.Home || home.Pattern.ID != r.Pattern {
 		return r, pattern.Pattern{}, errNotItsCode
 	}
 

@@ -130,7 +130,7 @@ func holdsStrayCode(v *registry.View, q query.Query) bool {
 
 	all, err := strictjson.Marshal(q) // checkQuery refuses what cannot be encoded
 	codes := v.CodePatterns()
-	return (err == nil && codes.HoldsLive(string(all))) || codes.IsLiveNumber(q.Purpose)
+	return (err == nil && codes.ContainsLiveCode(string(all))) || codes.IsLiveNumber(q.Purpose)
 }
 
 // Destination is like HomeOf, but also places two kinds of unlisted issuer, because existing

@@ -88,7 +88,7 @@ func TestStrayCodes(t *testing.T) {
 			ID:        "any",
 			Name:      "号码",
 			MinLength: 12,
-			MaxLength: pattern.MaxBare,
+			MaxLength: pattern.MaxBareCodeBytes,
 			Alphabet:  pattern.Text,
 			Kind:      pattern.Live,
 		})

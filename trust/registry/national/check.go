@@ -74,7 +74,7 @@ func (l *List) validate() ([]*certs.Certificate, error) {
 		return nil, err
 	}
 
-	if err := pattern.CheckOutside("outsideCodes", l.OutsideCodes); err != nil {
+	if err := pattern.CheckOutsideCodes("outsideCodes", l.OutsideCodes); err != nil {
 		return nil, err
 	}
 

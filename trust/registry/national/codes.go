@@ -11,7 +11,7 @@ import (
 // OverlappingMembers returns the other members that have a code start which overlaps start (see
 // pattern.Overlap). Entries of OutsideCodes are reported as pattern.Ministries.
 func (l *List) OverlappingMembers(member trust.Province, start string) (members []trust.Province) {
-	if slices.ContainsFunc(l.OutsideCodes, func(o pattern.Outside) bool {
+	if slices.ContainsFunc(l.OutsideCodes, func(o pattern.OutsideCode) bool {
 		return pattern.Overlap(o.Pattern.Start, start)
 	}) {
 		members = append(members, pattern.Ministries)

@@ -36,7 +36,7 @@ func Diff(old, new *List) []phrase.Text {
 	)
 	diff.diffValue("policy skew (s)", old.Policy.Skew, new.Policy.Skew)
 	diff.diffValue("policy format version", old.Policy.FormatVersion, new.Policy.FormatVersion)
-	diff.add(phrase.DiffSets("code of a ministry", pattern.Lines(old.OutsideCodes), pattern.Lines(new.OutsideCodes))...)
+	diff.add(phrase.DiffSets("code of a ministry", pattern.DescribeAll(old.OutsideCodes), pattern.DescribeAll(new.OutsideCodes))...)
 	diff.diffCatalogue(old.Catalogue, new.Catalogue)
 	diff.add(phrase.DiffSets("extension", old.Extensions.Lines(), new.Extensions.Lines())...)
 	diff.diffProvinces(old.Provinces, new.Provinces)
@@ -161,7 +161,7 @@ func (b *diffBuilder) diffProvince(old, new *Province) {
 	b.diffValue("algorithms", strings.Join(old.Algorithms, " "), strings.Join(new.Algorithms, " "))
 	b.add(phrase.DiffSets("type", old.Types, new.Types)...)
 	b.add(phrase.DiffSets("authority from elsewhere", old.Authorities, new.Authorities)...)
-	b.add(phrase.DiffSets("grant of", pattern.Lines(old.CodeStarts), pattern.Lines(new.CodeStarts))...)
+	b.add(phrase.DiffSets("grant of", pattern.DescribeAll(old.CodeStarts), pattern.DescribeAll(new.CodeStarts))...)
 	b.diffClocks([...]string{"own head interval (s)", "own max head age (s)", "own grace (s)"}, old.Clocks, new.Clocks)
 }
 

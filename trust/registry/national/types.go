@@ -40,7 +40,7 @@ type List struct {
 	RevokedCertificates []RootCRL `json:"revokedCertificates,omitempty"` // what the roots have revoked
 
 	// codes of ministries that have not joined, in ascending order of id
-	OutsideCodes []pattern.Outside `json:"outsideCodes,omitempty"`
+	OutsideCodes []pattern.OutsideCode `json:"outsideCodes,omitempty"`
 
 	Catalogue Catalogue `json:"catalogue,omitempty"` // the names of credential types
 

@@ -10,39 +10,40 @@ import (
 )
 
 // CheckPatterns validates the patterns of a trust list. Refusals: Malformed, Contradiction; the
-// detail starts with at.
-func CheckPatterns(at string, patterns []Pattern) error {
-	return checkAll(at, patterns, func(p Pattern) string { return p.ID }, Pattern.Check)
+// detail starts with path.
+func CheckPatterns(path string, patterns []Pattern) error {
+	return checkSortedList(path, patterns, func(p Pattern) string { return p.ID }, Pattern.Check)
 }
 
 // CheckGrants is CheckPatterns for the grants of one member.
-func CheckGrants(at string, grants []Grant) error {
-	return checkAll(at, grants, func(g Grant) string { return g.Start }, Grant.Check)
+func CheckGrants(path string, grants []Grant) error {
+	return checkSortedList(path, grants, func(g Grant) string { return g.Start }, Grant.Check)
 }
 
-// CheckOutside is CheckPatterns for the national list's own patterns.
-func CheckOutside(at string, all []Outside) error {
-	return checkAll(at, all, func(o Outside) string { return o.Pattern.ID }, Outside.Check)
+// CheckOutsideCodes is CheckPatterns for the national list's own patterns.
+func CheckOutsideCodes(path string, codes []OutsideCode) error {
+	return checkSortedList(path, codes, func(o OutsideCode) string { return o.Pattern.ID }, OutsideCode.Check)
 }
 
-// checkAll validates a field that is absent or has elements in ascending order of their keys.
-func checkAll[T any](at string, all []T, key func(T) string, check func(T, string) error) error {
-	if all != nil && len(all) == 0 {
-		return trust.BadField(at, "is empty; omit the field instead")
+// checkSortedList validates a field that is absent or has elements in ascending order of their
+// keys.
+func checkSortedList[T any](path string, items []T, key func(T) string, check func(T, string) error) error {
+	if items != nil && len(items) == 0 {
+		return trust.BadField(path, "is empty; omit the field instead")
 	}
 
-	if len(all) > MaxPatterns {
-		return trust.BadField(at, "%d, want at most %d", len(all), MaxPatterns)
+	if len(items) > MaxPatterns {
+		return trust.BadField(path, "%d, want at most %d", len(items), MaxPatterns)
 	}
 
-	for i, one := range all {
-		here := fmt.Sprintf("%s[%d]", at, i)
-		if err := check(one, here); err != nil {
+	for i, item := range items {
+		itemPath := fmt.Sprintf("%s[%d]", path, i)
+		if err := check(item, itemPath); err != nil {
 			return err
 		}
 
-		if i > 0 && key(all[i-1]) >= key(one) {
-			return trust.BadField(here, "%q follows %q, want each once, in ascending order", key(one), key(all[i-1]))
+		if i > 0 && key(items[i-1]) >= key(item) {
+			return trust.BadField(itemPath, "%q follows %q, want each once, in ascending order", key(item), key(items[i-1]))
 		}
 	}
 
@@ -50,91 +51,92 @@ func checkAll[T any](at string, all []T, key func(T) string, check func(T, strin
 }
 
 // Check validates g. Refusals are those of CheckPatterns.
-func (g Grant) Check(at string) error {
+func (g Grant) Check(path string) error {
 	if g.Kind != Live && g.Kind != Printed {
-		return trust.BadField(at+".kind", "%.20q, want %s or %s", g.Kind, Live, Printed)
+		return trust.BadField(path+".kind", "%.20q, want %s or %s", g.Kind, Live, Printed)
 	}
 
-	return checkStart(at+".start", g.Start)
+	return checkStart(path+".start", g.Start)
 }
 
 // Check validates o. Refusals are those of CheckPatterns.
-func (o Outside) Check(at string) error {
-	if err := o.Pattern.Check(at + ".pattern"); err != nil {
+func (o OutsideCode) Check(path string) error {
+	if err := o.Pattern.Check(path + ".pattern"); err != nil {
 		return err
 	}
 
-	return checkName(at+".app", o.App)
+	return checkName(path+".app", o.App)
 }
 
 // Check validates p. Refusals are those of CheckPatterns.
-func (p Pattern) Check(at string) error {
-	if !characters.ConsistsOf(p.ID, characters.Digits+characters.Lower+".-", MaxID) {
-		return trust.BadField(at+".id", "%.40q, want 1 to %d of a-z, 0-9, . and -", p.ID, MaxID)
+func (p Pattern) Check(path string) error {
+	if !characters.ConsistsOf(p.ID, characters.Digits+characters.Lower+".-", MaxIDBytes) {
+		return trust.BadField(path+".id", "%.40q, want 1 to %d of a-z, 0-9, . and -", p.ID, MaxIDBytes)
 	}
 
-	if err := checkName(at+".name", p.Name); err != nil {
+	if err := checkName(path+".name", p.Name); err != nil {
 		return err
 	}
 
-	if err := (Grant{p.Start, p.Kind}).Check(at); err != nil {
+	if err := (Grant{p.Start, p.Kind}).Check(path); err != nil {
 		return err
 	}
 
-	shortest := max(MinCode, len(p.Start)+len(p.End)+1)
-	longest := MaxCode
+	minLength := max(MinCodeBytes, len(p.Start)+len(p.End)+1)
+	maxLength := MaxCodeBytes
 	if p.Start == "" {
-		longest = MaxBare
+		maxLength = MaxBareCodeBytes
 	}
 
 	switch {
 	case !slices.Contains(Alphabets, p.Alphabet):
-		return trust.BadField(at+".alphabet", "%.20q, want one of %v", p.Alphabet, Alphabets)
-	case p.Alphabet == Bytes && !distinctive(p.Start):
-		return trust.InconsistentField(at+".alphabet", "%s needs a start that is not only digits", Bytes)
-	case len(p.End) > MaxEnd || !ASCII.spells(p.End):
-		return trust.BadField(at+".end", "want at most %d visible ASCII characters", MaxEnd)
-	case p.MinLength < shortest || p.MaxLength < p.MinLength || p.MaxLength > longest:
+		return trust.BadField(path+".alphabet", "%.20q, want one of %v", p.Alphabet, Alphabets)
+	case p.Alphabet == Bytes && !isDistinctive(p.Start):
+		return trust.InconsistentField(path+".alphabet", "%s needs a start that is not only digits", Bytes)
+	case len(p.End) > MaxEndBytes || !ASCII.containsAll(p.End):
+		return trust.BadField(path+".end", "want at most %d visible ASCII characters", MaxEndBytes)
+	case p.MinLength < minLength || p.MaxLength < p.MinLength || p.MaxLength > maxLength:
 		return trust.InconsistentField(
-			at,
+			path,
 			"lengths %d to %d, want a range within %d to %d bytes, which count start and end too",
-			p.MinLength, p.MaxLength, shortest, longest,
+			p.MinLength, p.MaxLength, minLength, maxLength,
 		)
 	}
 
 	return nil
 }
 
-func checkName(at, s string) error {
-	if s == "" || len(s) > MaxName || !Text.spells(s) || characters.HasSurroundingSpace(s) {
-		return trust.BadField(at, "want 1 to %d bytes of printable text without space at either end", MaxName)
+func checkName(path, s string) error {
+	if s == "" || len(s) > MaxNameBytes || !Text.containsAll(s) || characters.HasSurroundingSpace(s) {
+		return trust.BadField(path, "want 1 to %d bytes of printable text without space at either end", MaxNameBytes)
 	}
 
 	return nil
 }
 
-// minStart is the shortest distinctive start. Shorter ones would occur in ordinary text.
-const minStart = 4
+// minStartBytes is the minimum length of a distinctive start. Shorter ones would occur in ordinary
+// text.
+const minStartBytes = 4
 
 // checkStart validates a start. An address must include the / after its host, or it would also
-// match a longer host of somebody else. The refusal does not repeat the start, in case a whole code
-// was given for it.
-func checkStart(at, start string) error {
+// match a longer host name that belongs to somebody else. The refusal does not repeat the start, in
+// case a whole code was given for it.
+func checkStart(path, start string) error {
 	scheme, rest, isAddress := strings.Cut(start, "://")
-	host, _, closed := strings.Cut(rest, "/")
-	switch lower := fold(start); {
-	case len(start) > MaxStart || !ASCII.spells(start):
-		return trust.BadField(at, "want at most %d visible ASCII characters", MaxStart)
-	case !distinctive(start):
-	case len(start) < minStart:
-		return trust.BadField(at, "want only digits, or at least %d characters", minStart)
+	host, _, hasSlash := strings.Cut(rest, "/")
+	switch lower := foldKeyboardInput(start); {
+	case len(start) > MaxStartBytes || !ASCII.containsAll(start):
+		return trust.BadField(path, "want at most %d visible ASCII characters", MaxStartBytes)
+	case !isDistinctive(start):
+	case len(start) < minStartBytes:
+		return trust.BadField(path, "want only digits, or at least %d characters", minStartBytes)
 	case strings.Contains(lower, "ht1:"), strings.ContainsAny(start[:1], `{["`):
-		return trust.BadField(at, "is that of a signed credential or of JSON, which are never read as such a code")
+		return trust.BadField(path, "is that of a signed credential or of JSON, which are never read as such a code")
 	case !isAddress && (strings.HasPrefix("https://", lower) || strings.HasPrefix("http://", lower)),
-		isAddress && !(closed && characters.ConsistsOf(scheme, characters.Lower, MaxStart) &&
-			characters.ConsistsOf(host, characters.Digits+characters.Lower+".-:", MaxStart)):
+		isAddress && !(hasSlash && characters.ConsistsOf(scheme, characters.Lower, MaxStartBytes) &&
+			characters.ConsistsOf(host, characters.Digits+characters.Lower+".-:", MaxStartBytes)):
 		return trust.BadField(
-			at,
+			path,
 			"want an address in lower case up to the / after its host at least, such as https://s.sh.gov.cn/",
 		)
 	}
@@ -142,6 +144,6 @@ func checkStart(at, start string) error {
 	return nil
 }
 
-// distinctive reports whether a text with this start can only be a code with it. Digits can begin
-// any bare number.
-func distinctive(start string) bool { return !Digits.spells(start) }
+// isDistinctive reports whether start alone identifies a text as a code. A start that consists only
+// of digits does not, because any bare number can begin with those digits.
+func isDistinctive(start string) bool { return !Digits.containsAll(start) }

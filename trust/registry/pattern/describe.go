@@ -6,17 +6,18 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// Overlap reports whether two starts compete for the same codes: they are equal, or one continues
-// the other. A distinctive start does not compete with the empty one, which never gets its codes.
+// Overlap reports whether two starts compete for the same codes: they are equal, or one is a prefix
+// of the other. A distinctive start does not compete with the empty one, which never gets its
+// codes.
 func Overlap(a, b string) bool {
 	if len(a) > len(b) {
 		a, b = b, a
 	}
 
-	return strings.HasPrefix(b, a) && (a != "" || !distinctive(b))
+	return strings.HasPrefix(b, a) && (a != "" || !isDistinctive(b))
 }
 
-// DescribeStart names the codes with a start.
+// DescribeStart returns a phrase for the codes that begin with start.
 func DescribeStart(start string) phrase.Text {
 	if start == "" {
 		return phrase.New("codes without a start")
@@ -25,7 +26,7 @@ func DescribeStart(start string) phrase.Text {
 	return phrase.New("codes that start with %s", start)
 }
 
-// Describe returns all of g, for a signer.
+// Describe returns a full description of g for a signer to review.
 func (g Grant) Describe() phrase.Text {
 	if g.Kind == Live {
 		return phrase.New("%s, live", DescribeStart(g.Start))
@@ -34,7 +35,7 @@ func (g Grant) Describe() phrase.Text {
 	return phrase.New("%s, printed", DescribeStart(g.Start))
 }
 
-// Describe returns all of p, for a signer.
+// Describe returns a full description of p for a signer to review.
 func (p Pattern) Describe() phrase.Text {
 	text := phrase.New("%s (%s): %s, %d to %d bytes, alphabet %s",
 		p.ID, p.Name, Grant{p.Start, p.Kind}.Describe(), p.MinLength, p.MaxLength, p.Alphabet)
@@ -45,15 +46,15 @@ func (p Pattern) Describe() phrase.Text {
 	return text
 }
 
-// Describe returns all of o, for a signer.
-func (o Outside) Describe() phrase.Text {
+// Describe returns a full description of o for a signer to review.
+func (o OutsideCode) Describe() phrase.Text {
 	return phrase.New("%s; to be checked with %s", o.Pattern.Describe(), o.App)
 }
 
-// Lines describes each of all.
-func Lines[T interface{ Describe() phrase.Text }](all []T) (lines []phrase.Text) {
-	for _, one := range all {
-		lines = append(lines, one.Describe())
+// DescribeAll returns the description of each item.
+func DescribeAll[T interface{ Describe() phrase.Text }](items []T) (lines []phrase.Text) {
+	for _, item := range items {
+		lines = append(lines, item.Describe())
 	}
 
 	return lines

@@ -19,14 +19,14 @@ import (
 
 // Limits. Lengths are in bytes.
 const (
-	MaxCode     = 4096 // the largest code known, CTID's
-	MinCode     = 6
-	MaxBare     = 256 // a code without a start
-	MaxStart    = 128
-	MaxEnd      = 16
-	MaxID       = 32
-	MaxName     = 128
-	MaxPatterns = 32 // of one list, and grants of one member
+	MaxCodeBytes     = 4096 // the largest code known, CTID's
+	MinCodeBytes     = 6
+	MaxBareCodeBytes = 256 // a code without a start
+	MaxStartBytes    = 128
+	MaxEndBytes      = 16
+	MaxIDBytes       = 32
+	MaxNameBytes     = 128
+	MaxPatterns      = 32 // patterns per list, and grants per member
 )
 
 // A Kind says what showing a code proves.
@@ -55,8 +55,9 @@ const (
 // Alphabets lists all alphabets.
 var Alphabets = []Alphabet{Digits, Hex, Alphanumeric, Base64, ASCII, Text, Bytes}
 
-// spells reports whether s is written in a. It is false for an unknown alphabet.
-func (a Alphabet) spells(s string) bool {
+// containsAll reports whether every character of s is in the alphabet. It returns false for an
+// unknown alphabet.
+func (a Alphabet) containsAll(s string) bool {
 	switch a {
 	case Digits:
 		return strings.TrimLeft(s, characters.Digits) == ""
@@ -88,19 +89,20 @@ type Pattern struct {
 	Kind      Kind     `json:"kind"`
 }
 
-// Fits reports whether code has the shape. Only Set.Recognize says whose code it is.
-func (p *Pattern) Fits(code string) bool {
+// Matches reports whether code has the shape that p describes. Only Set.Recognize says whose code
+// it is.
+func (p *Pattern) Matches(code string) bool {
 	if len(code) < p.MinLength || len(code) > p.MaxLength {
 		return false
 	}
 
-	rest, starts := strings.CutPrefix(code, p.Start)
-	rest, ends := strings.CutSuffix(rest, p.End)
-	return starts && ends && p.Alphabet.spells(rest)
+	rest, hasStart := strings.CutPrefix(code, p.Start)
+	rest, hasEnd := strings.CutSuffix(rest, p.End)
+	return hasStart && hasEnd && p.Alphabet.containsAll(rest)
 }
 
-// A Grant, in the national list, lets a member list patterns with exactly this start. A longer one
-// would outbid a member that shares it.
+// A Grant, in the national list, lets a member list patterns with exactly this start. A longer
+// start is not allowed, because it would take precedence over another member with the same grant.
 type Grant struct {
 	Start string `json:"start"` // empty: codes without a start, such as bare numbers
 	Kind  Kind   `json:"kind"`  // Live allows both kinds
@@ -125,9 +127,9 @@ func (p *Pattern) CheckGranted(grants []Grant) error {
 // Ministries is the member that the codes of ministries belong to.
 const Ministries trust.Province = "100000"
 
-// An Outside pattern, in the national list, describes the codes of a ministry that has not joined.
-// They are sent nowhere.
-type Outside struct {
+// An OutsideCode is a pattern in the national list that describes the codes of a ministry that has
+// not joined. Such codes are never sent anywhere.
+type OutsideCode struct {
 	Pattern Pattern `json:"pattern"`
 	App     string  `json:"app"` // the official app or site that checks them
 }

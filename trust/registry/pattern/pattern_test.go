@@ -33,10 +33,10 @@ func TestCheck(t *testing.T) {
 		},
 		"nothing secret": func(p *pattern.Pattern) { p.MinLength = len(p.Start) },
 		"no length":      func(p *pattern.Pattern) { p.MaxLength = p.MinLength - 1 },
-		"too long":       func(p *pattern.Pattern) { p.MaxLength = pattern.MaxCode + 1 },
+		"too long":       func(p *pattern.Pattern) { p.MaxLength = pattern.MaxCodeBytes + 1 },
 		"bare and long": func(p *pattern.Pattern) {
 			p.Start = ""
-			p.MaxLength = pattern.MaxBare + 1
+			p.MaxLength = pattern.MaxBareCodeBytes + 1
 		},
 		"a blank end": func(p *pattern.Pattern) { p.End = " " },
 	} {
@@ -66,20 +66,20 @@ func TestCheck(t *testing.T) {
 // rivals has an honest member, and one that claims all that a list can.
 var rivals = pattern.Set{Members: []pattern.Member{
 	{
-		Province: "310000",
-		Serves:   true,
-		Grants:   []pattern.Grant{{Start: app.Start, Kind: pattern.Live}},
-		Patterns: []pattern.Pattern{app},
+		Province:  "310000",
+		IsServing: true,
+		Grants:    []pattern.Grant{{Start: app.Start, Kind: pattern.Live}},
+		Patterns:  []pattern.Pattern{app},
 	},
 	{
-		Province: "330000",
-		Serves:   true,
-		Grants:   []pattern.Grant{{Kind: pattern.Live}},
+		Province:  "330000",
+		IsServing: true,
+		Grants:    []pattern.Grant{{Kind: pattern.Live}},
 		Patterns: []pattern.Pattern{
 			{
 				ID:        "any",
-				MinLength: pattern.MinCode,
-				MaxLength: pattern.MaxBare,
+				MinLength: pattern.MinCodeBytes,
+				MaxLength: pattern.MaxBareCodeBytes,
 				Alphabet:  pattern.Text,
 				Kind:      pattern.Live,
 			},
@@ -104,7 +104,7 @@ func TestHoldsLive(t *testing.T) {
 		"202612270001":                  false,
 		"https://b.example/123456":      false,
 	} {
-		if got := rivals.HoldsLive(text); got != want {
+		if got := rivals.ContainsLiveCode(text); got != want {
 			t.Errorf("HoldsLive(%q) = %v, want %v", text, got, want)
 		}
 	}
@@ -120,12 +120,12 @@ func FuzzRecognize(f *testing.F) {
 		for _, text := range []string{before + app.Start + "123456" + after, before + after} {
 			found := rivals.Recognize(text)
 			home, ok := found.Home("330000", "")
-			if ok && home.Served && (strings.Contains(text, app.Start) || home.Pattern.ID != "any") {
+			if ok && home.MaySend && (strings.Contains(text, app.Start) || home.Pattern.ID != "any") {
 				t.Errorf("%q goes to %+v", text, home)
 			}
 
 			home, ok = found.Home("", "")
-			if ok && home.Served && (!home.Pattern.Fits(text) || strings.Count(text, app.Start) > 1) {
+			if ok && home.MaySend && (!home.Pattern.Matches(text) || strings.Count(text, app.Start) > 1) {
 				t.Errorf("%q goes to %+v, but is not one such code", text, home)
 			}
 		}

@@ -9,43 +9,45 @@ import (
 
 // A Member is what the signed lists say about the codes of one member.
 type Member struct {
-	Province trust.Province
-	Grants   []Grant
-	Patterns []Pattern // of its trust list; those that Grants do not allow are ignored
-	Serves   bool      // it is in good standing and may be sent its codes
+	Province  trust.Province
+	Grants    []Grant
+	Patterns  []Pattern // of its trust list; those that Grants do not allow are ignored
+	IsServing bool      // it is in good standing and may be sent its codes
 }
 
 // A Set is all that is known about codes. The zero Set recognizes nothing.
 type Set struct {
-	Members []Member // in ascending order
-	Outside []Outside
+	Members      []Member // in ascending order
+	OutsideCodes []OutsideCode
 }
 
-// A Candidate is a member whose code a text may be.
+// A Candidate is a member that may have issued a scanned code.
 type Candidate struct {
 	Province trust.Province
-	// Pattern is the one that fits. If none of the member's does, it has only the Start and Kind of
-	// the grant. Its Kind is Printed if the code also fits a printed pattern.
+	// Pattern is the pattern that matches. If none of the member's patterns matches, it holds only
+	// the Start and Kind of the grant. Its Kind is Printed if the code also matches a printed
+	// pattern.
 	Pattern Pattern
-	Served  bool   // the code may be sent to the member; if false, it must not be
-	App     string // of an Outside pattern
+	MaySend bool   // the code may be sent to the member; if false, it must not be
+	App     string // set for an OutsideCode
 }
 
-// A Recognition says whose code a text may be. It has no candidates if the text is no known code,
-// or Several.
+// A Recognition lists the members that may have issued a scanned text. It has no candidates if the
+// text is not a known code, or if IsConcatenated is set.
 type Recognition struct {
-	Candidates []Candidate // in ascending order of members
-	Several    bool        // the text is two scans run together, or a code after other text
+	Candidates     []Candidate // in ascending order of members
+	IsConcatenated bool        // the text is two scans run together, or a code after other text
 }
 
-// Home returns the code's one home: the only candidate that is left after the clerk's choice of a
-// province and a pattern, which may be empty. The code may be sent only if ok and home.Served.
+// Home returns the code's home: the only candidate that remains after filtering by the province and
+// patternID that the clerk chose, either of which may be empty. The code may be sent only if ok and
+// home.MaySend are both true.
 //
 // A code without a distinctive start is a member's only if the clerk names that member. A payment
 // code or a citizen's number that is scanned by mistake can have the same shape.
-func (r Recognition) Home(province trust.Province, id string) (home Candidate, ok bool) {
+func (r Recognition) Home(province trust.Province, patternID string) (home Candidate, ok bool) {
 	for _, c := range r.Candidates {
-		if (province == "" || c.Province == province) && (id == "" || c.Pattern.ID == id) {
+		if (province == "" || c.Province == province) && (patternID == "" || c.Pattern.ID == patternID) {
 			if ok {
 				return Candidate{}, false
 			}
@@ -55,7 +57,7 @@ func (r Recognition) Home(province trust.Province, id string) (home Candidate, o
 		}
 	}
 
-	if province == "" && home.App == "" && !distinctive(home.Pattern.Start) {
+	if province == "" && home.App == "" && !isDistinctive(home.Pattern.Start) {
 		return Candidate{}, false
 	}
 
@@ -65,45 +67,45 @@ func (r Recognition) Home(province trust.Province, id string) (home Candidate, o
 // Recognize returns the candidates for a code, which must not be a credential of a signed format.
 //
 // The longest start wins. Grants decide that, not patterns, so a member's codes never pass to
-// another because its list is missing, is incomplete or has stopped counting.
+// another member because its list is missing, is incomplete or has stopped counting.
 func (s Set) Recognize(code string) Recognition {
-	if len(code) > 2*MaxCode {
+	if len(code) > 2*MaxCodeBytes {
 		return Recognition{}
 	}
 
-	all := s.claims()
-	start, claimed := longestStart(all, code)
-	if runTogether(all, code, start) {
-		return Recognition{Several: true}
+	claims := s.claims()
+	start, isClaimed := longestStart(claims, code)
+	if isConcatenated(claims, code, start) {
+		return Recognition{IsConcatenated: true}
 	}
 
-	if !claimed {
+	if !isClaimed {
 		return Recognition{}
 	}
 
 	var r Recognition
-	for _, c := range all {
-		if c.Pattern.Start == start && c.fits(code) {
-			r.add(c.Candidate)
+	for _, c := range claims {
+		if c.Pattern.Start == start && c.matches(code) {
+			r.addCandidate(c.Candidate)
 		}
 	}
 
-	fitted := len(r.Candidates) > 0
-	for _, c := range all {
-		if c.Pattern.Start == start && !c.shaped && (!fitted || c.silent) {
-			r.add(c.Candidate)
+	hasMatch := len(r.Candidates) > 0
+	for _, c := range claims {
+		if c.Pattern.Start == start && !c.isPattern && (!hasMatch || c.allowsAnyShape) {
+			r.addCandidate(c.Candidate)
 		}
 	}
 
-	if !distinctive(start) {
-		r.addOwnersOfHalves(all, code)
+	if !isDistinctive(start) {
+		r.addOwnersOfHalves(claims, code)
 	}
 
-	r.preferPrinted(all, code)
-	found := r.Candidates
+	r.preferPrinted(claims, code)
+	candidates := r.Candidates
 	r.Candidates = nil
-	for _, c := range found { // a printed pattern may have replaced several
-		r.add(c)
+	for _, c := range candidates { // one printed pattern may have replaced several patterns, leaving duplicates
+		r.addCandidate(c)
 	}
 
 	slices.SortStableFunc(r.Candidates, func(a, b Candidate) int {
@@ -113,41 +115,41 @@ func (s Set) Recognize(code string) Recognition {
 	return r
 }
 
-// A claim is a granted pattern, an Outside pattern or a grant.
+// A claim is a granted pattern, an OutsideCode or a grant.
 type claim struct {
 	Candidate
-	shaped bool // it is a pattern
-	silent bool // it is a grant whose member lists no pattern for it, or no list that counts, so any shape may be its
+	isPattern      bool
+	allowsAnyShape bool // allowsAnyShape is set for a grant whose member has no pattern for it or no usable list, so that a code of any shape may belong to the member.
 }
 
-func (c *claim) fits(code string) bool { return c.shaped && c.Pattern.Fits(code) }
+func (c *claim) matches(code string) bool { return c.isPattern && c.Pattern.Matches(code) }
 
-// claims returns the members' claims before those of Outside, so that a ministry that joins
+// claims returns the members' claims before those of OutsideCodes, so that a ministry that joins
 // replaces the pattern with the same id.
 func (s Set) claims() []claim {
-	var all []claim
-	for _, m := range s.Members {
-		for _, g := range m.Grants {
-			before := len(all)
-			for _, p := range m.Patterns {
-				if p.Start == g.Start && p.CheckGranted(m.Grants) == nil {
-					all = append(all, claim{
-						Candidate: Candidate{Province: m.Province, Pattern: p, Served: m.Serves},
-						shaped:    true,
+	var claims []claim
+	for _, member := range s.Members {
+		for _, grant := range member.Grants {
+			prevCount := len(claims)
+			for _, p := range member.Patterns {
+				if p.Start == grant.Start && p.CheckGranted(member.Grants) == nil {
+					claims = append(claims, claim{
+						Candidate: Candidate{Province: member.Province, Pattern: p, MaySend: member.IsServing},
+						isPattern: true,
 					})
 				}
 			}
 
-			all = append(all, claim{
-				Candidate: Candidate{Province: m.Province, Pattern: Pattern{Start: g.Start, Kind: g.Kind}},
-				silent:    len(all) == before,
+			claims = append(claims, claim{
+				Candidate:      Candidate{Province: member.Province, Pattern: Pattern{Start: grant.Start, Kind: grant.Kind}},
+				allowsAnyShape: len(claims) == prevCount,
 			})
 		}
 	}
 
-	for _, o := range s.Outside {
-		all = append(all,
-			claim{Candidate: Candidate{Province: Ministries, Pattern: o.Pattern, App: o.App}, shaped: true},
+	for _, o := range s.OutsideCodes {
+		claims = append(claims,
+			claim{Candidate: Candidate{Province: Ministries, Pattern: o.Pattern, App: o.App}, isPattern: true},
 			claim{
 				Candidate: Candidate{
 					Province: Ministries,
@@ -157,138 +159,139 @@ func (s Set) claims() []claim {
 			})
 	}
 
-	return all
+	return claims
 }
 
-// longestStart returns the start that decides. A distinctive start claims every text that begins
-// with it; any other needs a pattern that fits. An address is claimed only by an address, so that a
-// look-alike host is nobody's.
-func longestStart(all []claim, code string) (start string, claimed bool) {
-	address := hasAddress(code)
-	for _, c := range all {
+// longestStart returns the longest start that claims code. A distinctive start claims every text
+// that begins with it; any other start needs a matching pattern. An address can be claimed only by
+// an address, so that a look-alike host belongs to no member.
+func longestStart(claims []claim, code string) (start string, isClaimed bool) {
+	isAddress := hasAddress(code)
+	for _, c := range claims {
 		s := c.Pattern.Start
-		if (!claimed || len(s) > len(start)) &&
+		if (!isClaimed || len(s) > len(start)) &&
 			strings.HasPrefix(code, s) &&
-			(distinctive(s) || (!address && c.fits(code))) {
+			(isDistinctive(s) || (!isAddress && c.matches(code))) {
 			start = s
-			claimed = true
+			isClaimed = true
 		}
 	}
 
-	return start, claimed
+	return start, isClaimed
 }
 
-// runTogether reports whether an address or the start of a live code occurs where it does not
-// belong, or whether code is one code twice.
-func runTogether(all []claim, code, start string) bool {
-	rest := fold(code)
+// isConcatenated reports whether an address or the start of a live code occurs where it does not
+// belong, or whether code is the same code repeated.
+func isConcatenated(claims []claim, code, start string) bool {
+	rest := foldKeyboardInput(code)
 	half := code[:len(code)/2]
 	switch {
-	case distinctive(start):
+	case isDistinctive(start):
 		if rest = rest[len(start):]; strings.Contains(rest, "http://") || strings.Contains(rest, "https://") {
 			return true
 		}
 	case strings.HasPrefix(rest, "http") && hasAddress(code):
-		// an unknown address, or a known one that the keyboard has changed
+		// This is an unknown address, or a known one that the keyboard has altered.
 		return false
 	}
 
-	return slices.ContainsFunc(all, func(c claim) bool {
+	return slices.ContainsFunc(claims, func(c claim) bool {
 		s := c.Pattern.Start
 		return c.Pattern.Kind == Live &&
-			((distinctive(s) && strings.Contains(rest, fold(s))) || (c.fits(half) && code[len(half):] == half))
+			((isDistinctive(s) && strings.Contains(rest, foldKeyboardInput(s))) || (c.matches(half) && code[len(half):] == half))
 	})
 }
 
-// add adds c unless it is a candidate already. A grant adds only a member that is none yet.
-func (r *Recognition) add(c Candidate) {
-	if !slices.ContainsFunc(r.Candidates, func(have Candidate) bool {
-		return have.Province == c.Province && (c.Pattern.ID == "" || c.Pattern.ID == have.Pattern.ID)
+// addCandidate adds c unless it is already a candidate. A bare grant is added only if its member is
+// not yet among the candidates.
+func (r *Recognition) addCandidate(c Candidate) {
+	if !slices.ContainsFunc(r.Candidates, func(existing Candidate) bool {
+		return existing.Province == c.Province && (c.Pattern.ID == "" || c.Pattern.ID == existing.Pattern.ID)
 	}) {
 		r.Candidates = append(r.Candidates, c)
 	}
 }
 
-// addOwnersOfHalves adds the members whose live codes would give this bare code if they were
-// scanned in a row. Nothing tells the two readings apart, so the clerk has to.
-func (r *Recognition) addOwnersOfHalves(all []claim, code string) {
-	owners := func(part string) (found []Candidate) {
-		for _, c := range all {
-			if c.Pattern.Kind == Live && c.fits(part) {
-				found = append(found, Candidate{
+// addOwnersOfHalves adds the members whose live codes would produce this bare code if two of them
+// were scanned in a row. Nothing tells the two readings apart, so the clerk has to.
+func (r *Recognition) addOwnersOfHalves(claims []claim, code string) {
+	ownersOf := func(part string) (owners []Candidate) {
+		for _, c := range claims {
+			if c.Pattern.Kind == Live && c.matches(part) {
+				owners = append(owners, Candidate{
 					Province: c.Province,
 					Pattern:  Pattern{Start: c.Pattern.Start, Kind: Live},
 				})
 			}
 		}
 
-		return found
+		return owners
 	}
 
-	for n := MinCode; n <= min(MaxBare, len(code)-MinCode); n++ {
-		if first := owners(code[:n]); len(first) > 0 {
-			if second := owners(code[n:]); len(second) > 0 {
-				for _, c := range append(first, second...) {
-					r.add(c)
+	for n := MinCodeBytes; n <= min(MaxBareCodeBytes, len(code)-MinCodeBytes); n++ {
+		if firstOwners := ownersOf(code[:n]); len(firstOwners) > 0 {
+			if secondOwners := ownersOf(code[n:]); len(secondOwners) > 0 {
+				for _, c := range append(firstOwners, secondOwners...) {
+					r.addCandidate(c)
 				}
 			}
 		}
 	}
 }
 
-// preferPrinted lets a printed pattern win over a live one, however short its start, because a
-// paper must not pass for an app. It never changes the home. Another member's pattern needs a
-// distinctive start for that: bare shapes coincide by chance.
-func (r *Recognition) preferPrinted(all []claim, code string) {
-	for _, c := range all {
-		if c.Pattern.Kind != Printed || !c.fits(code) || (c.Pattern.Start == "" && hasAddress(code)) {
+// preferPrinted lets a printed pattern win over a live one, however short its start, because a code
+// on paper must not be mistaken for one shown in an app. It never changes the home. Another
+// member's pattern needs a distinctive start for that: bare shapes coincide by chance.
+func (r *Recognition) preferPrinted(claims []claim, code string) {
+	for _, c := range claims {
+		if c.Pattern.Kind != Printed || !c.matches(code) || (c.Pattern.Start == "" && hasAddress(code)) {
 			continue
 		}
 
 		for i := range r.Candidates {
-			switch have := &r.Candidates[i]; {
-			case have.Pattern.Kind == Printed:
-			case have.Province == c.Province && have.Served && c.Served:
-				have.Pattern = c.Pattern
-			case have.Province == c.Province || distinctive(c.Pattern.Start):
-				have.Pattern.Kind = Printed
+			switch candidate := &r.Candidates[i]; {
+			case candidate.Pattern.Kind == Printed:
+			case candidate.Province == c.Province && candidate.MaySend && c.MaySend:
+				candidate.Pattern = c.Pattern
+			case candidate.Province == c.Province || isDistinctive(c.Pattern.Start):
+				candidate.Pattern.Kind = Printed
 			}
 		}
 	}
 }
 
-// HoldsLive reports whether the start of a live code occurs in text, also if a keyboard has changed
-// its case or width. Use it on fields that are stored or sent on. A code without a distinctive
-// start cannot be told from a case number, so it is not found.
-func (s Set) HoldsLive(text string) bool {
-	text = fold(text)
-	holds := func(start string, kind Kind) bool {
-		return kind == Live && distinctive(start) && strings.Contains(text, fold(start))
+// ContainsLiveCode reports whether the start of a live code occurs in text, even if a keyboard has
+// changed its case or width. Use it on fields that are stored or forwarded. A code without a
+// distinctive start cannot be told from a case number, so it is not found.
+func (s Set) ContainsLiveCode(text string) bool {
+	text = foldKeyboardInput(text)
+	containsStart := func(start string, kind Kind) bool {
+		return kind == Live && isDistinctive(start) && strings.Contains(text, foldKeyboardInput(start))
 	}
 
 	for _, m := range s.Members {
-		if slices.ContainsFunc(m.Grants, func(g Grant) bool { return holds(g.Start, g.Kind) }) {
+		if slices.ContainsFunc(m.Grants, func(g Grant) bool { return containsStart(g.Start, g.Kind) }) {
 			return true
 		}
 	}
 
-	return slices.ContainsFunc(s.Outside, func(o Outside) bool { return holds(o.Pattern.Start, o.Pattern.Kind) })
+	return slices.ContainsFunc(s.OutsideCodes, func(o OutsideCode) bool { return containsStart(o.Pattern.Start, o.Pattern.Kind) })
 }
 
-// IsLiveNumber reports whether all of text is a number that fits a live pattern. Use it only on
+// IsLiveNumber reports whether all of text is a number that matches a live pattern. Use it only on
 // fields that are never a mere number.
 func (s Set) IsLiveNumber(text string) bool {
 	text = strings.TrimSpace(text)
 	return text != "" &&
-		Digits.spells(text) &&
-		slices.ContainsFunc(s.claims(), func(c claim) bool { return c.Pattern.Kind == Live && c.fits(text) })
+		Digits.containsAll(text) &&
+		slices.ContainsFunc(s.claims(), func(c claim) bool { return c.Pattern.Kind == Live && c.matches(text) })
 }
 
-func hasAddress(text string) bool { return strings.Contains(fold(text), "://") }
+func hasAddress(text string) bool { return strings.Contains(foldKeyboardInput(text), "://") }
 
-// fold undoes what Caps Lock and Chinese input methods do to the keys that a scanner types. It
-// serves only to refuse a text.
-func fold(text string) string {
+// foldKeyboardInput undoes what Caps Lock and Chinese input methods do to the keys that a scanner
+// types. Its result is used only to refuse a text.
+func foldKeyboardInput(text string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
 		case r >= '！' && r <= '～':

@@ -69,7 +69,7 @@ func withoutStart(all []pattern.Grant, start string) (rest []pattern.Grant) {
 
 // AddOutsideCode names a code of a ministry that has not joined, in the draft. It replaces one with
 // the same id.
-func (c *Coordinator) AddOutsideCode(o pattern.Outside, now trust.Time) error {
+func (c *Coordinator) AddOutsideCode(o pattern.OutsideCode, now trust.Time) error {
 	if err := c.CheckEditable(); err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (c *Coordinator) AddOutsideCode(o pattern.Outside, now trust.Time) error {
 
 	draft := c.Draft
 	draft.OutsideCodes = append(withoutCode(draft.OutsideCodes, o.Pattern.ID), o)
-	slices.SortFunc(draft.OutsideCodes, func(a, b pattern.Outside) int {
+	slices.SortFunc(draft.OutsideCodes, func(a, b pattern.OutsideCode) int {
 		return cmp.Compare(a.Pattern.ID, b.Pattern.ID)
 	})
 
@@ -101,7 +101,7 @@ func (c *Coordinator) RemoveOutsideCode(id string, now trust.Time) error {
 	return c.saveDraft(draft, now)
 }
 
-func withoutCode(all []pattern.Outside, id string) (rest []pattern.Outside) {
+func withoutCode(all []pattern.OutsideCode, id string) (rest []pattern.OutsideCode) {
 	for _, o := range all {
 		if o.Pattern.ID != id {
 			rest = append(rest, o)

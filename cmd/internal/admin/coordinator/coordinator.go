@@ -67,9 +67,9 @@ type Draft struct {
 	Provinces []national.Province `json:"provinces"` // in ascending order of Code
 	Policy    national.Policy     `json:"policy"`
 
-	RevokedCertificates []national.RootCRL `json:"revokedCertificates,omitzero"`
-	OutsideCodes        []pattern.Outside  `json:"outsideCodes,omitzero"`
-	Catalogue           national.Catalogue `json:"catalogue,omitzero"`
+	RevokedCertificates []national.RootCRL    `json:"revokedCertificates,omitzero"`
+	OutsideCodes        []pattern.OutsideCode `json:"outsideCodes,omitzero"`
+	Catalogue           national.Catalogue    `json:"catalogue,omitzero"`
 	// no command sets them; they are kept from the list before
 	Extensions trust.Extensions `json:"extensions,omitzero"`
 	// Behind lists the provinces that could not read Policy.FormatVersion when it was raised. The

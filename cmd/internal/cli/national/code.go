@@ -136,7 +136,7 @@ func (o codeFlags) add(f *coordinator.Coordinator, args []string) error {
 		return err
 	}
 
-	out := pattern.Outside{Pattern: p, App: *o.app}
+	out := pattern.OutsideCode{Pattern: p, App: *o.app}
 	if err := f.AddOutsideCode(out, cli.Now()); err != nil {
 		return err
 	}
@@ -159,13 +159,13 @@ func (o codeFlags) remove(f *coordinator.Coordinator, args []string) error {
 }
 
 type codesOutput struct {
-	Grants  []grantOutput     `json:"grants"`
-	Outside []pattern.Outside `json:"outsideCodes"`
+	Grants  []grantOutput         `json:"grants"`
+	Outside []pattern.OutsideCode `json:"outsideCodes"`
 }
 
 func (o codeFlags) list(f *coordinator.Coordinator) error {
 	c := o.c
-	out := codesOutput{Grants: []grantOutput{}, Outside: append([]pattern.Outside{}, f.Draft.OutsideCodes...)}
+	out := codesOutput{Grants: []grantOutput{}, Outside: append([]pattern.OutsideCode{}, f.Draft.OutsideCodes...)}
 	var t cli.Table
 	for _, p := range f.Draft.Provinces {
 		for _, g := range p.CodeStarts {
