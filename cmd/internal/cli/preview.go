@@ -26,7 +26,7 @@ func PrintPreview(w i18n.Printer, p *signing.Preview) {
 	dangerous := 0
 	shortened := false
 	for _, s := range p.Summary {
-		if s.Dangerous > 0 {
+		if s.DangerousCount > 0 {
 			Hanging(w, 0, "! %s", s.Heading)
 		} else {
 			w.Printf("%s\n", s.Heading)
@@ -36,7 +36,7 @@ func PrintPreview(w i18n.Printer, p *signing.Preview) {
 			Hanging(w, 2, "%s", line)
 		}
 
-		dangerous = dangerous + s.Dangerous
+		dangerous = dangerous + s.DangerousCount
 		shortened = shortened || s.Shortened
 	}
 

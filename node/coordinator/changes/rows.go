@@ -45,7 +45,7 @@ func byImportance(rows []review.Row) (all []candidate) {
 
 			if item.Detail {
 				c.class = 2
-			} else if !item.Dangerous() {
+			} else if !item.IsDangerous() {
 				c.class = 1
 			}
 
@@ -68,7 +68,7 @@ func describe(rows []review.Row, types national.Catalogue) ([]api.ChangeRow, api
 	size := 0
 	for _, c := range byImportance(rows) {
 		if size >= maxEntryBytes {
-			countOmitted(&omitted, c.Dangerous(), c.Detail)
+			countOmitted(&omitted, c.IsDangerous(), c.Detail)
 			continue
 		}
 
@@ -130,7 +130,7 @@ func translate(item *review.Item, types national.Catalogue) api.ListChange {
 	change := api.ListChange{Anchor: bounded(item.Anchor)}
 	change.Text.ZH = bounded(strings.TrimSpace(i18n.ZH.Sprintf("%s", zh)))
 	change.Text.EN = bounded(strings.TrimSpace(i18n.EN.Sprintf("%s", en)))
-	if item.Dangerous() {
+	if item.IsDangerous() {
 		change.Danger = new(oneLine(item.Danger))
 	}
 

@@ -11,106 +11,107 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// An addition is a new anchor.
-type addition struct {
+// An addedAnchor is an anchor that only the new list has.
+type addedAnchor struct {
 	*list.Anchor
 	certificate *certs.Certificate // nil if it is unreadable
-	dangerous   bool               // a change with a risk names it
+	isDangerous bool               // a risky change refers to this anchor
 }
 
-// An anchorIndex finds the anchors of the earlier list that a new one resembles.
+// An anchorIndex finds the anchors of the earlier list that a new anchor resembles.
 type anchorIndex struct {
-	byID        map[string]*list.Anchor
-	byAuthority map[string][]*list.Anchor
-	stopped     map[trust.KeyID]string // the ID of a suspended, withdrawn or compromised anchor, by its key
+	byID             map[string]*list.Anchor
+	byAuthority      map[string][]*list.Anchor
+	inactiveIDsByKey map[trust.KeyID]string // suspended, withdrawn or compromised anchors
 }
 
 func indexAnchors(anchors []list.Anchor) anchorIndex {
-	x := anchorIndex{map[string]*list.Anchor{}, map[string][]*list.Anchor{}, map[trust.KeyID]string{}}
+	index := anchorIndex{map[string]*list.Anchor{}, map[string][]*list.Anchor{}, map[trust.KeyID]string{}}
 	for i := range anchors {
 		a := &anchors[i]
-		x.byID[a.ID] = a
-		x.byAuthority[a.Authority] = append(x.byAuthority[a.Authority], a)
+		index.byID[a.ID] = a
+		index.byAuthority[a.Authority] = append(index.byAuthority[a.Authority], a)
 		if a.Status == list.Granted && a.CompromisedSince.IsZero() {
 			continue
 		}
 
 		if c, err := certs.Parse(a.Certificate); err == nil {
-			x.stopped[c.CanonicalKeyID()] = a.ID
+			index.inactiveIDsByKey[c.CanonicalKeyID()] = a.ID
 		}
 	}
 
-	return x
+	return index
 }
 
-// add notes a new anchor and its risks. A grant that starts in the past is none by itself: it
-// covers existing licences.
-func (d *Difference) add(a *list.Anchor, listed anchorIndex) {
-	before := len(d.changes)
-	c, _ := certs.Parse(a.Certificate) // the review warns that nodes reject an anchor without one
-	if c != nil {
+// addAnchor records a new anchor and its risks. A grant that starts in the past is not a risk in
+// itself, because it covers existing licences.
+func (d *Difference) addAnchor(anchor *list.Anchor, oldIndex anchorIndex) {
+	prevCount := len(d.changes)
+	cert, _ := certs.Parse(anchor.Certificate) // the review warns that nodes reject an anchor with an unreadable certificate
+	if cert != nil {
 		// a CA is listed for the authority that relies on it
-		if owner := OwnerOf(c); !c.IsCA && owner.Code != "" && !owner.Is(a.Authority) {
-			d.note(
-				riskOtherAuthority,
-				a.ID,
-				phrase.New("is listed as %s, but its certificate names %s", a.Authority, owner.Code),
+		if owner := OwnerOf(cert); !cert.IsCA && owner.Code != "" && !owner.MatchesAuthority(anchor.Authority) {
+			d.recordChange(
+				riskAuthorityMismatch,
+				anchor.ID,
+				phrase.New("is listed as %s, but its certificate names %s", anchor.Authority, owner.Code),
 			)
 		}
 
-		if id := listed.stopped[c.CanonicalKeyID()]; id != "" {
-			d.note(riskRegrant, a.ID, phrase.New("has the key of anchor %s", id))
+		if id := oldIndex.inactiveIDsByKey[cert.CanonicalKeyID()]; id != "" {
+			d.recordChange(riskRegrant, anchor.ID, phrase.New("has the key of anchor %s", id))
 		}
 	}
 
-	d.note(riskVouching, a.ID, phrase.DiffSets("subject", nil, a.Subjects)...)
-	d.noteForeignCRLs(a.ID, c, a.CRLs)
-	if a.HasRole(list.RoleTimestamp) {
-		d.note(riskTimeStamp, a.ID, phrase.New("is new"))
+	d.recordChange(riskCASubjects, anchor.ID, phrase.DiffSets("subject", nil, anchor.Subjects)...)
+	d.recordForeignCRLs(anchor.ID, cert, anchor.CRLs)
+	if anchor.HasRole(list.RoleTimestamp) {
+		d.recordChange(riskTimestamp, anchor.ID, phrase.New("is new"))
 	}
 
-	if siblings := listed.byAuthority[a.Authority]; len(siblings) > 0 {
-		d.compareSiblings(a, siblings)
+	if siblings := oldIndex.byAuthority[anchor.Authority]; len(siblings) > 0 {
+		d.compareSiblings(anchor, siblings)
 	}
 
-	d.added = append(d.added, addition{a, c, len(d.changes) > before})
+	d.addedAnchors = append(d.addedAnchors, addedAnchor{anchor, cert, len(d.changes) > prevCount})
 }
 
-// compareSiblings notes what a new anchor changes for an authority that has others. Statuses belong
-// to the authority, so the keys of any of its anchors count for the credentials of all.
-func (d *Difference) compareSiblings(a *list.Anchor, siblings []*list.Anchor) {
-	d.note(riskStatusSigner, a.ID, phrase.DiffSets("status key", nil, keyIDs(a.StatusKeys))...)
-	operated := func(a *list.Anchor) bool { return a.StatusSigner == list.SignerOperator }
-	if operated(a) && !slices.ContainsFunc(siblings, operated) {
-		d.note(riskStatusSigner, a.ID, signerChange(list.SignerSelf, list.SignerOperator))
+// compareSiblings records what a new anchor changes for an authority that already has anchors.
+// Statuses belong to the authority, so the status keys of any of its anchors count for the
+// credentials of all of them.
+func (d *Difference) compareSiblings(anchor *list.Anchor, siblings []*list.Anchor) {
+	d.recordChange(riskStatusSigner, anchor.ID, phrase.DiffSets("status key", nil, describeStatusKeys(anchor.StatusKeys))...)
+	isOperatorSigned := func(a *list.Anchor) bool { return a.StatusSigner == list.SignerOperator }
+	if isOperatorSigned(anchor) && !slices.ContainsFunc(siblings, isOperatorSigned) {
+		d.recordChange(riskStatusSigner, anchor.ID, signerChange(list.SignerSelf, list.SignerOperator))
 	}
 
-	if !a.MayIssueAny() {
+	if !anchor.MayIssueAny() {
 		return
 	}
 
-	d.note(riskFurtherCertificate, a.ID, phrase.New("is new"))
-	weaker := func(old *list.Anchor) bool {
-		was := old.StatusCoverage
-		is := a.StatusCoverage
-		return (was.Kind == list.CoverageLog && is.Kind != was.Kind) || weakerInterval(was, is)
+	d.recordChange(riskAdditionalCertificate, anchor.ID, phrase.New("is new"))
+	isWeakerThan := func(old *list.Anchor) bool {
+		oldCoverage := old.StatusCoverage
+		newCoverage := anchor.StatusCoverage
+		return (oldCoverage.Kind == list.CoverageLog && newCoverage.Kind != oldCoverage.Kind) || isWeakerInterval(oldCoverage, newCoverage)
 	}
 
-	if i := slices.IndexFunc(siblings, weaker); i >= 0 && a.HasRole(list.RoleIssuer) {
-		d.compareCoverage(a.ID, siblings[i].StatusCoverage, a.StatusCoverage)
+	if i := slices.IndexFunc(siblings, isWeakerThan); i >= 0 && anchor.HasRole(list.RoleIssuer) {
+		d.compareCoverage(anchor.ID, siblings[i].StatusCoverage, anchor.StatusCoverage)
 	}
 }
 
-// describe returns everything about the anchor.
-func (a addition) describe() []phrase.Text {
-	terms := phrase.Join(slices.Concat(a.grants(), a.standing(), a.keysAndAddresses())...)
-	head := phrase.New("+ anchor %s: %s (%s), %s", a.ID, a.Name, a.Authority, terms)
+// describe returns a full description of the anchor.
+func (a addedAnchor) describe() []phrase.Text {
+	terms := phrase.Join(slices.Concat(a.grantLines(), a.statusLines(), a.keyAndAddressLines())...)
+	headline := phrase.New("+ anchor %s: %s (%s), %s", a.ID, a.Name, a.Authority, terms)
 
-	return append([]phrase.Text{head}, a.certificateLines()...)
+	return append([]phrase.Text{headline}, a.certificateLines()...)
 }
 
-// standing describes the periods of status, and a compromise.
-func (a addition) standing() (lines []phrase.Text) {
+// statusLines describes the anchor's status periods and any compromise.
+func (a addedAnchor) statusLines() (lines []phrase.Text) {
 	for _, p := range periodsOf(a.Anchor) {
 		lines = append(lines, periodText(p))
 	}
@@ -122,32 +123,32 @@ func (a addition) standing() (lines []phrase.Text) {
 	return lines
 }
 
-// wasEverStopped reports whether the anchor is or was suspended, withdrawn or compromised.
-func (a addition) wasEverStopped() bool {
+// wasEverInactive reports whether the anchor is or was suspended, withdrawn or compromised.
+func (a addedAnchor) wasEverInactive() bool {
 	return len(a.History) > 0 || a.Status != list.Granted || a.LastTrustedIndex != nil
 }
 
-func (a addition) keysAndAddresses() []phrase.Text {
+func (a addedAnchor) keyAndAddressLines() []phrase.Text {
 	return slices.Concat(
 		phrase.DiffSets("subject", nil, a.Subjects),
-		phrase.DiffSets("status key", nil, keyIDs(a.StatusKeys)),
+		phrase.DiffSets("status key", nil, describeStatusKeys(a.StatusKeys)),
 		phrase.DiffSets("CRL address", nil, a.CRLs),
 	)
 }
 
-func (a addition) certificateLines() (lines []phrase.Text) {
+func (a addedAnchor) certificateLines() (lines []phrase.Text) {
 	if c := a.certificate; c != nil {
 		lines = append(
 			lines,
-			phrase.New("  certificate of %s, from %s to %s", c.SubjectText, day(c.NotBefore), day(c.NotAfter)),
+			phrase.New("  certificate of %s, from %s to %s", c.SubjectText, formatDate(c.NotBefore), formatDate(c.NotAfter)),
 		)
 	}
 
 	return append(lines, phrase.New("  SM3 %s", sm3.Sum(a.Certificate)))
 }
 
-// grants describes the roles, and what the anchor may issue and say about statuses.
-func (a addition) grants() []phrase.Text {
+// grantLines describes the roles, and what the anchor may issue and say about statuses.
+func (a addedAnchor) grantLines() []phrase.Text {
 	parts := []phrase.Text{phrase.New("with role %s", rolesText(a.Anchor))}
 	types := strings.Join(a.CredentialTypes, " ")
 	if a.HasRole(list.RoleCopyMaker) {
@@ -156,7 +157,7 @@ func (a addition) grants() []phrase.Text {
 		parts = append(parts, phrase.New("types %s, formats %s", types, strings.Join(a.Formats, " ")))
 	}
 
-	if a.statesStatuses() {
+	if a.reportsStatuses() {
 		parts = append(
 			parts,
 			phrase.New("statuses signed by %s, coverage %s", a.StatusSigner, coverageText(a.StatusCoverage)),
@@ -170,12 +171,12 @@ func (a addition) grants() []phrase.Text {
 	return parts
 }
 
-// statesStatuses reports whether the anchor's signer and coverage have any effect.
-func (a addition) statesStatuses() bool {
+// reportsStatuses reports whether the anchor's signer and coverage have any effect.
+func (a addedAnchor) reportsStatuses() bool {
 	return (a.HasRole(list.RoleIssuer) && len(a.CredentialTypes) > 0) ||
 		a.StatusSigner != list.SignerSelf ||
 		a.StatusCoverage.Kind != list.CoverageNone
 }
 
-// day returns the date of t in Beijing.
-func day(t trust.Time) string { return t.Std().In(trust.ChinaZone).Format("2006-01-02") }
+// formatDate returns the date of t in Beijing.
+func formatDate(t trust.Time) string { return t.Std().In(trust.ChinaZone).Format("2006-01-02") }

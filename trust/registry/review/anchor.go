@@ -21,36 +21,36 @@ func AnchorChanges(old, new *list.Anchor) []phrase.Text {
 func (d *Difference) compareAnchor(old, new *list.Anchor) {
 	id := new.ID
 	if !bytes.Equal(old.Certificate, new.Certificate) {
-		d.note(riskIdentity, id, phrase.New("certificate: %s → %s", sm3.Sum(old.Certificate), sm3.Sum(new.Certificate)))
+		d.recordChange(riskIdentity, id, phrase.New("certificate: %s → %s", sm3.Sum(old.Certificate), sm3.Sum(new.Certificate)))
 	}
 
 	if old.Authority != new.Authority {
-		d.note(riskIdentity, id, phrase.New("authority: %s → %s", old.Authority, new.Authority))
+		d.recordChange(riskIdentity, id, phrase.New("authority: %s → %s", old.Authority, new.Authority))
 	}
 
 	if !slices.Equal(old.Roles, new.Roles) {
-		d.note(riskIdentity, id, phrase.New("roles: %s → %s", rolesText(old), rolesText(new)))
+		d.recordChange(riskIdentity, id, phrase.New("roles: %s → %s", rolesText(old), rolesText(new)))
 	}
 
 	if old.Name != new.Name {
-		d.note(routine, id, phrase.New("name: %s → %s", old.Name, new.Name))
+		d.recordChange(riskNone, id, phrase.New("name: %s → %s", old.Name, new.Name))
 	}
 
-	d.compareStanding(old, new)
-	d.compareSet(id, "type", routine, old.CredentialTypes, new.CredentialTypes)
-	d.compareSet(id, "format", routine, old.Formats, new.Formats)
-	d.compareSet(id, "subject", riskVouching, old.Subjects, new.Subjects)
+	d.compareStatuses(old, new)
+	d.compareSet(id, "type", riskNone, old.CredentialTypes, new.CredentialTypes)
+	d.compareSet(id, "format", riskNone, old.Formats, new.Formats)
+	d.compareSet(id, "subject", riskCASubjects, old.Subjects, new.Subjects)
 	if old.StatusSigner != new.StatusSigner {
-		d.note(riskStatusSigner, id, signerChange(old.StatusSigner, new.StatusSigner))
+		d.recordChange(riskStatusSigner, id, signerChange(old.StatusSigner, new.StatusSigner))
 	}
 
-	d.note(riskStatusSigner, id, phrase.DiffSets("status key", keyIDs(old.StatusKeys), keyIDs(new.StatusKeys))...)
+	d.recordChange(riskStatusSigner, id, phrase.DiffSets("status key", describeStatusKeys(old.StatusKeys), describeStatusKeys(new.StatusKeys))...)
 	d.compareCoverage(id, old.StatusCoverage, new.StatusCoverage)
-	d.note(riskCRL, id, phrase.DiffSets("CRL address", without(old.CRLs, new.CRLs), nil)...)
-	if added := without(new.CRLs, old.CRLs); len(added) > 0 {
-		c, _ := certs.Parse(new.Certificate) // nodes reject an anchor without one
-		foreign := d.noteForeignCRLs(id, c, added)
-		d.noteTechnical(routine, id, phrase.DiffSets("CRL address", nil, without(added, foreign))...)
+	d.recordChange(riskCRL, id, phrase.DiffSets("CRL address", subtract(old.CRLs, new.CRLs), nil)...)
+	if added := subtract(new.CRLs, old.CRLs); len(added) > 0 {
+		c, _ := certs.Parse(new.Certificate) // nodes reject an anchor with an unreadable certificate
+		foreignAddresses := d.recordForeignCRLs(id, c, added)
+		d.recordTechnicalChange(riskNone, id, phrase.DiffSets("CRL address", nil, subtract(added, foreignAddresses))...)
 	}
 }
 
@@ -66,12 +66,13 @@ func signerName(kind list.SignerKind) phrase.Text {
 	return phrase.New("the authority")
 }
 
-// compareSet notes the members that a grant gains, with their risk, and those that it loses.
-func (d *Difference) compareSet(id, name string, gain risk, old, new []string) {
-	d.note(gain, id, phrase.DiffSets(name, nil, without(new, old))...)
-	for _, line := range phrase.DiffSets(name, without(old, new), nil) {
-		d.note(
-			riskHolders,
+// compareSet records the members that a grant gains, with the risk gainRisk, and those that it
+// loses.
+func (d *Difference) compareSet(id, name string, gainRisk risk, old, new []string) {
+	d.recordChange(gainRisk, id, phrase.DiffSets(name, nil, subtract(new, old))...)
+	for _, line := range phrase.DiffSets(name, subtract(old, new), nil) {
+		d.recordChange(
+			riskInvalidation,
 			id,
 			phrase.New(
 				"%s: such credentials that it has already issued become invalid everywhere; to stop only new credentials, suspend or withdraw the anchor instead",
@@ -81,14 +82,14 @@ func (d *Difference) compareSet(id, name string, gain risk, old, new []string) {
 	}
 }
 
-// without returns the members of all that are not in others.
-func without(all, others []string) []string {
-	drop := make(map[string]bool, len(others))
-	for _, s := range others {
+// subtract returns the values that are not in toRemove.
+func subtract(values, toRemove []string) []string {
+	drop := make(map[string]bool, len(toRemove))
+	for _, s := range toRemove {
 		drop[s] = true
 	}
 
-	return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return drop[s] })
+	return slices.DeleteFunc(slices.Clone(values), func(s string) bool { return drop[s] })
 }
 
 // periodsOf returns all statuses of an anchor, oldest first.
@@ -100,36 +101,36 @@ func periodText(p list.Period) phrase.Text {
 	return phrase.New("%s since %s", phrase.Word(p.Status), p.Since).WithNote(p.Reason)
 }
 
-// compareStanding notes every period of status, because one list may add several, and the record of
-// a compromise.
-func (d *Difference) compareStanding(old, new *list.Anchor) {
+// compareStatuses records the changes to every status period, because one list may add several, and
+// to the record of a compromise.
+func (d *Difference) compareStatuses(old, new *list.Anchor) {
 	id := new.ID
-	was := periodsOf(old)
-	is := periodsOf(new)
-	for i := range max(len(was), len(is)) {
+	oldPeriods := periodsOf(old)
+	newPeriods := periodsOf(new)
+	for i := range max(len(oldPeriods), len(newPeriods)) {
 		switch {
-		case i >= len(is):
-			d.note(riskDates, id, phrase.New("loses the period %s", periodText(was[i])))
-		case i >= len(was):
-			r := riskHolders
-			if is[i].Status == list.Granted {
+		case i >= len(newPeriods):
+			d.recordChange(riskDates, id, phrase.New("loses the period %s", periodText(oldPeriods[i])))
+		case i >= len(oldPeriods):
+			r := riskInvalidation
+			if newPeriods[i].Status == list.Granted {
 				r = riskRegrant
 			}
 
-			d.note(r, id, phrase.New("status: %s → %s", phrase.Word(is[i-1].Status), periodText(is[i])))
-		case was[i].Status != is[i].Status || was[i].Since != is[i].Since:
-			d.note(riskDates, id, phrase.New("status: %s → %s", periodText(was[i]), periodText(is[i])))
-		case was[i].Reason != is[i].Reason:
-			d.note(routine, id, phrase.New("reason: %s → %s", was[i].Reason, is[i].Reason))
+			d.recordChange(r, id, phrase.New("status: %s → %s", phrase.Word(newPeriods[i-1].Status), periodText(newPeriods[i])))
+		case oldPeriods[i].Status != newPeriods[i].Status || oldPeriods[i].Since != newPeriods[i].Since:
+			d.recordChange(riskDates, id, phrase.New("status: %s → %s", periodText(oldPeriods[i]), periodText(newPeriods[i])))
+		case oldPeriods[i].Reason != newPeriods[i].Reason:
+			d.recordChange(riskNone, id, phrase.New("reason: %s → %s", oldPeriods[i].Reason, newPeriods[i].Reason))
 		}
 	}
 
-	if was, is := compromiseText(old), compromiseText(new); was.String() != is.String() {
+	if oldText, newText := compromiseText(old), compromiseText(new); oldText.String() != newText.String() {
 		if old.LastTrustedIndex != nil {
-			is = phrase.New("%s; it was: %s", is, was)
+			newText = phrase.New("%s; it was: %s", newText, oldText)
 		}
 
-		d.note(riskCompromise, id, is)
+		d.recordChange(riskCompromise, id, newText)
 	}
 }
 
@@ -143,25 +144,26 @@ func compromiseText(a *list.Anchor) phrase.Text {
 
 func (d *Difference) compareCoverage(id string, old, new list.Coverage) {
 	if old.Kind != new.Kind || old.Since != new.Since {
-		d.note(riskCoverage, id, phrase.New("status coverage: %s → %s", coverageMeaning(old), coverageMeaning(new)))
+		d.recordChange(riskCoverage, id, phrase.New("status coverage: %s → %s", explainCoverage(old), explainCoverage(new)))
 	}
 
 	if old.Interval != new.Interval {
-		if weakerInterval(old, new) {
-			d.note(riskCoverage, id, phrase.New("%s; it was: %s", intervalChange(new.Interval), intervalText(old)))
+		if isWeakerInterval(old, new) {
+			d.recordChange(riskCoverage, id, phrase.New("%s; it was: %s", describeIntervalChange(new.Interval), intervalText(old)))
 		} else {
-			d.note(routine, id, intervalChange(new.Interval))
+			d.recordChange(riskNone, id, describeIntervalChange(new.Interval))
 		}
 	}
 }
 
-// weakerInterval reports whether an authority may send no heartbeat for longer under new.
-func weakerInterval(old, new list.Coverage) bool {
+// isWeakerInterval reports whether an authority may go longer without a heartbeat under new than
+// under old.
+func isWeakerInterval(old, new list.Coverage) bool {
 	return old.Interval != 0 && (new.Interval == 0 || new.Interval > old.Interval)
 }
 
-// coverageMeaning is coverageText for a reader who does not know the values of a trust list.
-func coverageMeaning(c list.Coverage) phrase.Text {
+// explainCoverage is coverageText for a reader who does not know the values of a trust list.
+func explainCoverage(c list.Coverage) phrase.Text {
 	if c.Kind == list.CoverageLog {
 		return phrase.New("revocations reported since %s", c.Since)
 	}
@@ -185,18 +187,18 @@ func intervalText(c list.Coverage) phrase.Text {
 	return phrase.New("an issuer heartbeat every %d s", c.Interval)
 }
 
-// noteForeignCRLs notes and returns the addresses that c does not name. c may be nil.
-func (d *Difference) noteForeignCRLs(id string, c *certs.Certificate, addresses []string) (foreign []string) {
-	foreign = addresses
+// recordForeignCRLs records and returns the addresses that c does not name. c may be nil.
+func (d *Difference) recordForeignCRLs(id string, c *certs.Certificate, addresses []string) (foreignAddresses []string) {
+	foreignAddresses = addresses
 	if c != nil {
-		foreign = without(addresses, c.CRLAddresses())
+		foreignAddresses = subtract(addresses, c.CRLAddresses())
 	}
 
-	for _, address := range foreign {
-		d.note(riskCRL, id, phrase.New("+ CRL address %s, which its certificate does not name", address))
+	for _, address := range foreignAddresses {
+		d.recordChange(riskCRL, id, phrase.New("+ CRL address %s, which its certificate does not name", address))
 	}
 
-	return foreign
+	return foreignAddresses
 }
 
 func rolesText(a *list.Anchor) string {

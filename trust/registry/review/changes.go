@@ -10,86 +10,86 @@ import (
 )
 
 // A risk is a kind of change that can let a forgery pass, hide a revocation, or turn holders away.
-// The worst is first.
+// The constants are ordered from most to least severe.
 type risk int
 
 const (
 	riskIdentity risk = iota
-	riskOtherAuthority
-	riskVouching
+	riskAuthorityMismatch
+	riskCASubjects
 	riskRegrant
 	riskCompromise
 	riskDates
 	riskStatusSigner
 	riskCoverage
 	riskCRL
-	riskOfficer
-	riskFurtherCertificate
-	riskTimeStamp
+	riskFewerApprovals
+	riskAdditionalCertificate
+	riskTimestamp
 	riskLiveCode
 	riskEpoch
 	riskKeys
-	riskComplete
-	riskCounter
-	riskOpened
-	riskHolders
-	routine // no risk
+	riskCompleteTypes
+	riskCounterFields
+	riskOpenedTypes
+	riskInvalidation
+	riskNone // a routine change
 )
 
 // riskHeadings tell the signer why a change is dangerous.
-var riskHeadings = [routine]phrase.Text{
-	riskIdentity:           phrase.New("An anchor is removed or becomes another one"),
-	riskOtherAuthority:     phrase.New("A certificate names another authority than its anchor"),
-	riskVouching:           phrase.New("A CA can make certificates that sign for these subjects"),
-	riskRegrant:            phrase.New("A suspended, withdrawn or compromised key is granted again"),
-	riskCompromise:         phrase.New("The record of a stolen key changes"),
-	riskDates:              phrase.New("A date moves, which changes verdicts on past credentials"),
-	riskStatusSigner:       phrase.New("Other keys can revoke and reinstate credentials"),
-	riskCoverage:           phrase.New("Status coverage changes, so a revocation may go unnoticed"),
-	riskCRL:                phrase.New("CRLs no longer come from where the certificate says"),
-	riskOfficer:            phrase.New("Fewer status changes need a second officer"),
-	riskFurtherCertificate: phrase.New("A further certificate signs for a listed authority"),
-	riskTimeStamp:          phrase.New("A time stamper can prove any time for every authority"),
-	riskLiveCode:           phrase.New("Showing such a code can make a credential valid, so it must never be printed"),
-	riskEpoch:              phrase.New("A new epoch can bring other list keys and drop logged statuses"),
-	riskKeys:               phrase.New("A key of the province changes"),
-	riskComplete:           phrase.New("Genuine credentials of issuers that this list lacks become invalid"),
-	riskCounter:            phrase.New("Everybody who checks such a credential sees these fields without asking"),
-	riskOpened:             phrase.New("Open types, rights to all types and counter fields apply to a sensitive type"),
-	riskHolders:            phrase.New("Credentials stop being valid"),
+var riskHeadings = [riskNone]phrase.Text{
+	riskIdentity:              phrase.New("An anchor is removed or becomes another one"),
+	riskAuthorityMismatch:     phrase.New("A certificate names another authority than its anchor"),
+	riskCASubjects:            phrase.New("A CA can make certificates that sign for these subjects"),
+	riskRegrant:               phrase.New("A suspended, withdrawn or compromised key is granted again"),
+	riskCompromise:            phrase.New("The record of a stolen key changes"),
+	riskDates:                 phrase.New("A date moves, which changes verdicts on past credentials"),
+	riskStatusSigner:          phrase.New("Other keys can revoke and reinstate credentials"),
+	riskCoverage:              phrase.New("Status coverage changes, so a revocation may go unnoticed"),
+	riskCRL:                   phrase.New("CRLs no longer come from where the certificate says"),
+	riskFewerApprovals:        phrase.New("Fewer status changes need a second officer"),
+	riskAdditionalCertificate: phrase.New("A further certificate signs for a listed authority"),
+	riskTimestamp:             phrase.New("A time stamper can prove any time for every authority"),
+	riskLiveCode:              phrase.New("Showing such a code can make a credential valid, so it must never be printed"),
+	riskEpoch:                 phrase.New("A new epoch can bring other list keys and drop logged statuses"),
+	riskKeys:                  phrase.New("A key of the province changes"),
+	riskCompleteTypes:         phrase.New("Genuine credentials of issuers that this list lacks become invalid"),
+	riskCounterFields:         phrase.New("Everybody who checks such a credential sees these fields without asking"),
+	riskOpenedTypes:           phrase.New("Open types, rights to all types and counter fields apply to a sensitive type"),
+	riskInvalidation:          phrase.New("Credentials stop being valid"),
 }
 
 // A change is one difference between two trust lists.
 type change struct {
-	risk      risk
-	anchor    string // ID; empty for a change of the list itself
-	what      phrase.Text
-	technical bool // it is about a key, a digest or an address
+	risk        risk
+	anchorID    string // empty for a change to the list itself
+	description phrase.Text
+	isTechnical bool // it is about a key, a digest or an address
 }
 
 func (c change) text() phrase.Text {
-	if c.anchor == "" {
-		return c.what
+	if c.anchorID == "" {
+		return c.description
 	}
 
-	return phrase.New("anchor %s %s", c.anchor, c.what)
+	return phrase.New("anchor %s %s", c.anchorID, c.description)
 }
 
-// A Difference is everything that one trust list changes in another, except its number and dates.
+// A Difference holds all changes between two trust lists, except for their numbers and dates.
 type Difference struct {
-	changes []change // by risk
-	added   []addition
+	changes      []change // sorted by risk
+	addedAnchors []addedAnchor
 }
 
-func (d *Difference) note(r risk, anchor string, lines ...phrase.Text) {
+func (d *Difference) recordChange(r risk, anchorID string, lines ...phrase.Text) {
 	for _, line := range lines {
-		d.changes = append(d.changes, change{risk: r, anchor: anchor, what: line})
+		d.changes = append(d.changes, change{risk: r, anchorID: anchorID, description: line})
 	}
 }
 
-func (d *Difference) noteTechnical(r risk, anchor string, lines ...phrase.Text) {
+func (d *Difference) recordTechnicalChange(r risk, anchorID string, lines ...phrase.Text) {
 	for _, line := range lines {
-		d.changes = append(d.changes, change{risk: r, anchor: anchor, what: line, technical: true})
+		d.changes = append(d.changes, change{risk: r, anchorID: anchorID, description: line, isTechnical: true})
 	}
 }
 
@@ -99,52 +99,53 @@ func (d *Difference) Lines() (lines []phrase.Text) {
 		lines = append(lines, c.text())
 	}
 
-	for _, a := range d.added {
+	for _, a := range d.addedAnchors {
 		lines = append(lines, a.describe()...)
 	}
 
 	return lines
 }
 
-// Compare takes an empty old list for the time before the first one.
+// Compare returns the changes from old to new. For a province's first list, pass an empty list as
+// old.
 func Compare(old, new *list.List) *Difference {
-	d := &Difference{}
-	listed := indexAnchors(old.Anchors)
-	kept := map[string]bool{}
+	diff := &Difference{}
+	oldIndex := indexAnchors(old.Anchors)
+	inNewList := map[string]bool{}
 	for i := range new.Anchors {
 		a := &new.Anchors[i]
-		kept[a.ID] = true
-		if listed.byID[a.ID] != nil {
-			d.compareAnchor(listed.byID[a.ID], a)
+		inNewList[a.ID] = true
+		if oldIndex.byID[a.ID] != nil {
+			diff.compareAnchor(oldIndex.byID[a.ID], a)
 		} else {
-			d.add(a, listed)
+			diff.addAnchor(a, oldIndex)
 		}
 	}
 
 	for _, a := range old.Anchors {
-		if !kept[a.ID] {
-			d.note(riskIdentity, a.ID, phrase.New("is removed, which no node will accept"))
+		if !inNewList[a.ID] {
+			diff.recordChange(riskIdentity, a.ID, phrase.New("is removed, which no node will accept"))
 		}
 	}
 
 	if old.Number != 0 && old.Epoch != new.Epoch {
-		d.note(riskEpoch, "", phrase.New("epoch %d follows epoch %d", new.Epoch, old.Epoch))
+		diff.recordChange(riskEpoch, "", phrase.New("epoch %d follows epoch %d", new.Epoch, old.Epoch))
 	}
 
-	d.compareKeys(old, new)
-	d.compareComplete(old, new)
-	d.compareCounter(old, new)
-	d.compareOpened(old, new)
-	d.compareCodes(old.Codes, new.Codes)
-	was := old.ApprovalAbove
-	is := new.ApprovalAbove
-	if was != 0 && (is == 0 || is > was) {
-		d.note(riskOfficer, "", phrase.New("%s; the limit was %d", ApprovalRule(is), was))
-	} else if is != was {
-		d.note(routine, "", ApprovalRule(is))
+	diff.compareKeys(old, new)
+	diff.compareCompleteTypes(old, new)
+	diff.compareCounterFields(old, new)
+	diff.compareOpenedTypes(old, new)
+	diff.compareCodePatterns(old.Codes, new.Codes)
+	oldLimit := old.ApprovalAbove
+	newLimit := new.ApprovalAbove
+	if oldLimit != 0 && (newLimit == 0 || newLimit > oldLimit) {
+		diff.recordChange(riskFewerApprovals, "", phrase.New("%s; the limit was %d", ApprovalRule(newLimit), oldLimit))
+	} else if newLimit != oldLimit {
+		diff.recordChange(riskNone, "", ApprovalRule(newLimit))
 	}
 
-	peers := func(l *list.List) (ids []string) {
+	peerLines := func(l *list.List) (ids []string) {
 		for _, p := range l.Peers {
 			ids = append(ids, p.ID+" "+strings.Join(p.Addrs, " "))
 		}
@@ -152,49 +153,50 @@ func Compare(old, new *list.List) *Difference {
 		return ids
 	}
 
-	d.noteTechnical(routine, "", phrase.DiffSets("supply point", old.SupplyPoints, new.SupplyPoints)...)
-	d.noteTechnical(routine, "", phrase.DiffSets("peer", peers(old), peers(new))...)
-	d.noteTechnical(routine, "", phrase.DiffSets("extension", old.Extensions.Lines(), new.Extensions.Lines())...)
-	slices.SortStableFunc(d.changes, func(a, b change) int { return cmp.Compare(a.risk, b.risk) })
-	return d
+	diff.recordTechnicalChange(riskNone, "", phrase.DiffSets("supply point", old.SupplyPoints, new.SupplyPoints)...)
+	diff.recordTechnicalChange(riskNone, "", phrase.DiffSets("peer", peerLines(old), peerLines(new))...)
+	diff.recordTechnicalChange(riskNone, "", phrase.DiffSets("extension", old.Extensions.Lines(), new.Extensions.Lines())...)
+	slices.SortStableFunc(diff.changes, func(a, b change) int { return cmp.Compare(a.risk, b.risk) })
+	return diff
 }
 
-// compareComplete notes the types of which the province begins or ceases to state that it has
-// listed all issuers.
-func (d *Difference) compareComplete(old, new *list.List) {
+// compareCompleteTypes records the types for which the province begins or ceases to state that it
+// has listed all issuers.
+func (d *Difference) compareCompleteTypes(old, new *list.List) {
 	for _, t := range new.CompleteTypes {
 		if !slices.Contains(old.CompleteTypes, t) {
-			d.note(
-				riskComplete,
+			d.recordChange(
+				riskCompleteTypes,
 				"",
-				phrase.New("all issuers of the type %s are listed; authorities: %d", t, IssuersOf(new.Anchors, t)),
+				phrase.New("all issuers of the type %s are listed; authorities: %d", t, CountIssuers(new.Anchors, t)),
 			)
 		}
 	}
 
 	for _, t := range old.CompleteTypes {
 		if !slices.Contains(new.CompleteTypes, t) {
-			d.note(routine, "", phrase.New("the type %s may have issuers that are not listed", t))
+			d.recordChange(riskNone, "", phrase.New("the type %s may have issuers that are not listed", t))
 		}
 	}
 }
 
-// compareKeys notes the keys of the province. Those of the first list replace none.
+// compareKeys records changes to the province's keys. The keys in the first list replace nothing,
+// so they carry no risk.
 func (d *Difference) compareKeys(old, new *list.List) {
-	operator := riskStatusSigner
-	other := riskKeys
+	operatorKeyRisk := riskStatusSigner
+	otherKeyRisk := riskKeys
 	if old.Number == 0 {
-		operator = routine
-		other = routine
+		operatorKeyRisk = riskNone
+		otherKeyRisk = riskNone
 	}
 
-	d.noteTechnical(
-		operator,
+	d.recordTechnicalChange(
+		operatorKeyRisk,
 		"",
-		phrase.DiffSets("operator status key", keyIDs(old.OperatorStatusKeys), keyIDs(new.OperatorStatusKeys))...,
+		phrase.DiffSets("operator status key", describeStatusKeys(old.OperatorStatusKeys), describeStatusKeys(new.OperatorStatusKeys))...,
 	)
-	d.noteTechnical(other, "", phrase.DiffSets("encryption key", encryptionKeyIDs(old), encryptionKeyIDs(new))...)
-	short := func(l *list.List) (digests []string) {
+	d.recordTechnicalChange(otherKeyRisk, "", phrase.DiffSets("encryption key", encryptionKeyIDs(old), encryptionKeyIDs(new))...)
+	shortDigests := func(l *list.List) (digests []string) {
 		for _, d := range l.SubjectKeyDigests() {
 			digests = append(digests, d.Short())
 		}
@@ -202,34 +204,34 @@ func (d *Difference) compareKeys(old, new *list.List) {
 		return digests
 	}
 
-	lines := phrase.DiffSets("subject key", short(old), short(new))
+	lines := phrase.DiffSets("subject key", shortDigests(old), shortDigests(new))
 	if len(lines) == 0 && !slices.Equal(old.SubjectKeyDigests(), new.SubjectKeyDigests()) {
-		lines = append(lines, phrase.New("subject keys, newest first: %s", strings.Join(short(new), " ")))
+		lines = append(lines, phrase.New("subject keys, newest first: %s", strings.Join(shortDigests(new), " ")))
 	} else if slices.Contains(new.EarlierSubjectKeys, old.SubjectKeyDigest) {
 		lines = append(lines, phrase.New("subject key %s becomes an earlier key", old.SubjectKeyDigest.Short()))
 	}
 
-	d.noteTechnical(other, "", lines...)
+	d.recordTechnicalChange(otherKeyRisk, "", lines...)
 }
 
 // ApprovalRule describes a value of list.List.ApprovalAbove.
-func ApprovalRule(above uint32) phrase.Text {
-	if above == 0 {
+func ApprovalRule(dailyLimit uint32) phrase.Text {
+	if dailyLimit == 0 {
 		return phrase.New("no status change needs a second officer")
 	}
 
-	return phrase.New("final changes, certificates and more than %d changes a day need a second officer", above)
+	return phrase.New("final changes, certificates and more than %d changes a day need a second officer", dailyLimit)
 }
 
-// keyIDs describes keys with their spans, so that closing a span appears as a change.
-func keyIDs(keys []list.StatusKey) []phrase.Text {
-	ids := make([]phrase.Text, len(keys))
+// describeStatusKeys describes keys with their spans, so that closing a span appears as a change.
+func describeStatusKeys(keys []list.StatusKey) []phrase.Text {
+	lines := make([]phrase.Text, len(keys))
 	for i, k := range keys {
-		ids[i] = phrase.New("%s from %d", k.Key.ID().Short(), k.From)
+		lines[i] = phrase.New("%s from %d", k.Key.ID().Short(), k.From)
 		if k.Until != nil {
-			ids[i] = phrase.New("%s from %d until %d", k.Key.ID().Short(), k.From, *k.Until)
+			lines[i] = phrase.New("%s from %d until %d", k.Key.ID().Short(), k.From, *k.Until)
 		}
 	}
 
-	return ids
+	return lines
 }

@@ -11,25 +11,25 @@ import (
 // An Owner is the organization that a certificate names.
 type Owner struct {
 	Code string // a 统一社会信用代码, an older 组织机构代码 of 9 characters, or ""
-	// Certified reports that Code is in an extension for it. Otherwise it is part of the subject
-	// name, which the applicant may have chosen.
-	Certified bool
+	// IsCertified is true if Code comes from a dedicated certificate extension. Otherwise it comes
+	// from the subject name, which the applicant may have chosen.
+	IsCertified bool
 }
 
 // OwnerOf returns the organization that c names. An extension takes precedence over the subject name.
 func OwnerOf(c *certs.Certificate) Owner {
-	inExtensions, inName := c.CandidateOwnerCodes()
-	if i := slices.IndexFunc(inExtensions, IsCreditCode); i >= 0 {
-		return Owner{inExtensions[i], true}
+	extensionCodes, nameCodes := c.CandidateOwnerCodes()
+	if i := slices.IndexFunc(extensionCodes, IsCreditCode); i >= 0 {
+		return Owner{extensionCodes[i], true}
 	}
 
-	for _, code := range inExtensions {
+	for _, code := range extensionCodes {
 		if code = strings.ReplaceAll(code, "-", ""); isOrganizationCode(code) {
 			return Owner{code, true}
 		}
 	}
 
-	for _, code := range inName {
+	for _, code := range nameCodes {
 		// one citizen number in 31 passes as a credit code
 		if IsCreditCode(code) && !identifier.CheckCitizen(code).OK() {
 			return Owner{Code: code}
@@ -39,7 +39,7 @@ func OwnerOf(c *certs.Certificate) Owner {
 	return Owner{}
 }
 
-// IsCreditCode reports whether code is a 统一社会信用代码. Some CAs write zeros for none.
+// IsCreditCode reports whether code is a 统一社会信用代码. Some CAs write zeros when there is no code.
 func IsCreditCode(code string) bool {
 	_, err := identifier.ParseUSCC(code)
 	return err == nil && strings.Trim(code, "0") != ""
@@ -50,11 +50,11 @@ func isOrganizationCode(code string) bool {
 		return false
 	}
 
-	whole, err := identifier.MakeUSCC("11", "000000", code[:8])
-	return err == nil && whole.OrganizationCode() == code
+	creditCode, err := identifier.MakeUSCC("11", "000000", code[:8])
+	return err == nil && creditCode.OrganizationCode() == code
 }
 
-// Is reports whether the owner is the authority with this code.
-func (o Owner) Is(authority string) bool {
+// MatchesAuthority reports whether the owner is the authority with this code.
+func (o Owner) MatchesAuthority(authority string) bool {
 	return IsCreditCode(authority) && (o.Code == authority || o.Code == identifier.USCC(authority).OrganizationCode())
 }

@@ -11,7 +11,7 @@ import (
 type Row struct {
 	Authority string   // its code; empty for the whole province
 	Name      string   // as in the earlier list, if that has the authority
-	Types     []string // the codes that its anchors have, ascending
+	Types     []string // the credential type codes of its anchors, ascending
 	Items     []Item   // the most dangerous first
 }
 
@@ -23,36 +23,36 @@ type Item struct {
 	Detail bool        // a digest, key, address or term that a reader may skip; never dangerous
 }
 
-// Dangerous reports whether Summarize counts the change as dangerous.
-func (i Item) Dangerous() bool { return i.Danger.Format != "" }
+// IsDangerous reports whether Summarize counts the change as dangerous.
+func (i Item) IsDangerous() bool { return i.Danger.Format != "" }
 
-// Rows returns all that Compare finds, by authority. The rows are in the order of their worst
-// changes, except that a danger to the whole province comes first.
+// Rows returns the changes that Compare finds, grouped by authority. The rows are in the order of
+// their worst changes, except that a danger to the whole province comes first.
 func Rows(old, new *list.List) []Row {
-	was := indexAnchors(old.Anchors)
-	is := indexAnchors(new.Anchors)
-	d := Compare(old, new)
+	oldIndex := indexAnchors(old.Anchors)
+	newIndex := indexAnchors(new.Anchors)
+	diff := Compare(old, new)
 
 	var items []Item
-	for _, c := range d.changes {
-		items = append(items, c.item())
+	for _, c := range diff.changes {
+		items = append(items, c.toItem())
 	}
 
-	heads := map[string]Row{}
-	for _, listed := range []anchorIndex{was, is} { // a removed authority keeps its types
-		for authority, anchors := range listed.byAuthority {
-			heads[authority] = emptyRow(was.byAuthority[authority], anchors)
+	rowsByAuthority := map[string]Row{}
+	for _, index := range []anchorIndex{oldIndex, newIndex} { // a removed authority keeps its types
+		for authority, anchors := range index.byAuthority {
+			rowsByAuthority[authority] = emptyRow(oldIndex.byAuthority[authority], anchors)
 		}
 	}
 
-	for _, a := range d.added {
-		isKnown := len(was.byAuthority[a.Authority]) > 0
-		items = append(items, a.items(heads[a.Authority].Name, isKnown)...)
+	for _, a := range diff.addedAnchors {
+		isKnown := len(oldIndex.byAuthority[a.Authority]) > 0
+		items = append(items, a.toItems(rowsByAuthority[a.Authority].Name, isKnown)...)
 	}
 
 	authorityOf := func(i Item) string {
-		for _, listed := range []anchorIndex{is, was} {
-			if a := listed.byID[i.Anchor]; a != nil {
+		for _, index := range []anchorIndex{newIndex, oldIndex} {
+			if a := index.byID[i.Anchor]; a != nil {
 				return a.Authority
 			}
 		}
@@ -61,10 +61,10 @@ func Rows(old, new *list.List) []Row {
 	}
 
 	var rows []Row
-	for _, same := range groupBy(items, authorityOf) {
-		row := heads[authorityOf(same[0])]
-		row.Items = same
-		if row.Authority == "" && same[0].Dangerous() {
+	for _, group := range groupBy(items, authorityOf) {
+		row := rowsByAuthority[authorityOf(group[0])]
+		row.Items = group
+		if row.Authority == "" && group[0].IsDangerous() {
 			rows = slices.Insert(rows, 0, row)
 		} else {
 			rows = append(rows, row)
@@ -75,12 +75,12 @@ func Rows(old, new *list.List) []Row {
 }
 
 // emptyRow returns the row of the authority with these anchors, without items.
-func emptyRow(earlier, anchors []*list.Anchor) Row {
+func emptyRow(oldAnchors, anchors []*list.Anchor) Row {
 	// A new anchor must not rename the authority that it joins. An issuer's name is preferred,
-	// because a CA may have that of a supplier.
-	all := slices.Concat(earlier, anchors)
-	issuer := slices.IndexFunc(all, func(a *list.Anchor) bool { return a.HasRole(list.RoleIssuer) })
-	named := all[max(issuer, 0)]
+	// because a CA may have a supplier's name.
+	candidates := slices.Concat(oldAnchors, anchors)
+	issuerIndex := slices.IndexFunc(candidates, func(a *list.Anchor) bool { return a.HasRole(list.RoleIssuer) })
+	namingAnchor := candidates[max(issuerIndex, 0)]
 
 	var types []string
 	for _, a := range anchors {
@@ -89,15 +89,15 @@ func emptyRow(earlier, anchors []*list.Anchor) Row {
 
 	slices.Sort(types)
 
-	return Row{Authority: named.Authority, Name: named.Name, Types: slices.Compact(types)}
+	return Row{Authority: namingAnchor.Authority, Name: namingAnchor.Name, Types: slices.Compact(types)}
 }
 
-func (c change) item() Item {
-	if c.risk != routine {
-		return Item{Anchor: c.anchor, Text: c.what, Danger: riskHeadings[c.risk]}
+func (c change) toItem() Item {
+	if c.risk != riskNone {
+		return Item{Anchor: c.anchorID, Text: c.description, Danger: riskHeadings[c.risk]}
 	}
 
-	return Item{Anchor: c.anchor, Text: c.what, Detail: c.technical}
+	return Item{Anchor: c.anchorID, Text: c.description, Detail: c.isTechnical}
 }
 
 var roleNames = map[list.Role]phrase.Text{
@@ -108,9 +108,9 @@ var roleNames = map[list.Role]phrase.Text{
 	list.RoleTimestamp: phrase.New("a time stamper"),
 }
 
-// items describes a new anchor for the row with a name. isKnown says whether the earlier list had
-// its authority.
-func (a addition) items(rowName string, isKnown bool) (items []Item) {
+// toItems describes a new anchor for the row named rowName. isKnown says whether the earlier list
+// had its authority.
+func (a addedAnchor) toItems(rowName string, isKnown bool) (items []Item) {
 	var roles []phrase.Text
 	for _, role := range a.Roles {
 		roles = append(roles, roleNames[role])
@@ -121,19 +121,19 @@ func (a addition) items(rowName string, isKnown bool) (items []Item) {
 		headline = headline.WithNote(a.Name)
 	}
 
-	shown := []phrase.Text{headline}
+	mainLines := []phrase.Text{headline}
 	if isKnown { // the row's types do not tell which of them this anchor has
-		shown = append(shown, phrase.DiffSets("type", nil, a.CredentialTypes)...)
+		mainLines = append(mainLines, phrase.DiffSets("type", nil, a.CredentialTypes)...)
 	}
 
-	details := slices.Concat(a.grants(), a.keysAndAddresses(), a.certificateLines())
-	if a.wasEverStopped() {
-		shown = append(shown, a.standing()...)
+	details := slices.Concat(a.grantLines(), a.keyAndAddressLines(), a.certificateLines())
+	if a.wasEverInactive() {
+		mainLines = append(mainLines, a.statusLines()...)
 	} else {
-		details = append(details, a.standing()...)
+		details = append(details, a.statusLines()...)
 	}
 
-	for _, text := range shown {
+	for _, text := range mainLines {
 		items = append(items, Item{Anchor: a.ID, Text: text})
 	}
 

@@ -10,135 +10,137 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// Up to these numbers, routine changes are shown one by one. With more they are counted, so that
-// they stay within a screen.
+// Routine changes are shown individually up to these limits. Above a limit they are only counted,
+// so that the summary fits on one screen.
 const (
-	fewAnchors = 4 // new anchors; each takes five lines
-	fewValues  = 2 // CAs or kinds of terms, in a group of new anchors
-	fewChanges = 6
+	maxShownAnchors = 4 // new anchors; each takes five lines
+	maxShownValues  = 2 // CAs or kinds of terms, in a group of new anchors
+	maxShownChanges = 6
 )
 
 // A Section is a group of changes.
 type Section struct {
-	Heading   phrase.Text
-	Lines     []phrase.Text
-	Dangerous int  // number of changes, if they are dangerous
-	Shortened bool // some changes are only counted; never with Dangerous
+	Heading        phrase.Text
+	Lines          []phrase.Text
+	DangerousCount int  // zero in a section of routine changes
+	Shortened      bool // some changes are only counted; never true of dangerous changes
 }
 
-// Summarize returns what a signer must read. Every dangerous change is in it with the name of its
-// anchor, however many there are.
+// Summarize returns the sections that a signer must read. They include every dangerous change with
+// the name of its anchor, however many there are.
 func (d *Difference) Summarize() (sections []Section) {
-	var other []change
-	for _, same := range groupBy(d.changes, func(c change) risk { return c.risk }) {
-		if r := same[0].risk; r == routine {
-			other = same
+	var routineChanges []change
+	for _, group := range groupBy(d.changes, func(c change) risk { return c.risk }) {
+		if r := group[0].risk; r == riskNone {
+			routineChanges = group
 		} else {
 			sections = append(sections, Section{
-				Heading:   riskHeadings[r],
-				Dangerous: len(same),
-				Lines:     merged(same, len(same)),
+				Heading:        riskHeadings[r],
+				DangerousCount: len(group),
+				Lines:          mergeChanges(group, len(group)),
 			})
 		}
 	}
 
-	var named []phrase.Text
-	var plain []addition
-	for _, a := range d.added {
-		if a.dangerous {
-			named = append(named, a.describe()...)
+	var dangerousAnchorLines []phrase.Text
+	var routineAdditions []addedAnchor
+	for _, a := range d.addedAnchors {
+		if a.isDangerous {
+			dangerousAnchorLines = append(dangerousAnchorLines, a.describe()...)
 		} else {
-			plain = append(plain, a)
+			routineAdditions = append(routineAdditions, a)
 		}
 	}
 
-	if len(named) > 0 {
-		sections = append(sections, Section{Heading: phrase.New("The new anchors among these"), Lines: named})
+	if len(dangerousAnchorLines) > 0 {
+		sections = append(sections, Section{Heading: phrase.New("The new anchors among these"), Lines: dangerousAnchorLines})
 	}
 
-	if len(plain) > 0 {
-		sections = append(sections, summarizeAdded(plain))
+	if len(routineAdditions) > 0 {
+		sections = append(sections, summarizeAdded(routineAdditions))
 	}
 
-	if len(other) > 0 {
-		most := fewChanges
-		if len(plain) > 2 { // they have taken most of the screen
-			most = 0
+	if len(routineChanges) > 0 {
+		maxLines := maxShownChanges
+		if len(routineAdditions) > 2 { // the new anchors fill most of the screen
+			maxLines = 0
 		}
 
-		sections = append(sections, summarizeRoutine(other, most))
+		sections = append(sections, summarizeRoutine(routineChanges, maxLines))
 	}
 
 	return sections
 }
 
-// groupBy returns the groups in the order of their first members.
-func groupBy[T any, K comparable](all []T, key func(T) K) (groups [][]T) {
-	at := map[K]int{}
-	for _, x := range all {
+// groupBy groups items by key, and returns the groups in the order of their first members.
+func groupBy[T any, K comparable](items []T, key func(T) K) (groups [][]T) {
+	indexByKey := map[K]int{}
+	for _, x := range items {
 		k := key(x)
-		if _, ok := at[k]; !ok {
-			at[k] = len(groups)
+		if _, ok := indexByKey[k]; !ok {
+			indexByKey[k] = len(groups)
 			groups = append(groups, nil)
 		}
 
-		groups[at[k]] = append(groups[at[k]], x)
+		groups[indexByKey[k]] = append(groups[indexByKey[k]], x)
 	}
 
 	return groups
 }
 
-// merged returns one line for the anchors that have the same change, and names up to most of them.
-func merged(changes []change, most int) (lines []phrase.Text) {
-	for _, same := range groupBy(changes, func(c change) string { return c.what.String() }) {
-		if len(same) == 1 {
-			lines = append(lines, same[0].text())
+// mergeChanges returns one line for each set of anchors that have the same change. A line names at
+// most maxNames anchors.
+func mergeChanges(changes []change, maxNames int) (lines []phrase.Text) {
+	for _, group := range groupBy(changes, func(c change) string { return c.description.String() }) {
+		if len(group) == 1 {
+			lines = append(lines, group[0].text())
 			continue
 		}
 
-		ids := make([]string, len(same))
-		for i, c := range same {
-			ids[i] = c.anchor
+		ids := make([]string, len(group))
+		for i, c := range group {
+			ids[i] = c.anchorID
 		}
 
-		lines = append(lines, phrase.New("%d anchors (%s): %s", len(ids), someOf(ids, most), same[0].what))
+		lines = append(lines, phrase.New("%d anchors (%s): %s", len(ids), joinTruncated(ids, maxNames), group[0].description))
 	}
 
 	return lines
 }
 
-// someOf joins up to most names.
-func someOf(names []string, most int) string {
-	if len(names) > most {
-		return strings.Join(names[:most], " ") + " …"
+// joinTruncated joins at most limit names, and adds an ellipsis if there are more.
+func joinTruncated(names []string, limit int) string {
+	if len(names) > limit {
+		return strings.Join(names[:limit], " ") + " …"
 	}
 
 	return strings.Join(names, " ")
 }
 
-// summarizeRoutine shows up to most changes. Of more, it shows one of each kind.
-func summarizeRoutine(changes []change, most int) Section {
-	s := Section{Heading: phrase.New("Other changes"), Lines: merged(changes, fewAnchors)}
-	if len(s.Lines) > most {
-		s.Lines = nil
-		for _, kind := range groupBy(changes, kindOf) {
-			line := kind[0].text()
-			if len(kind) > 1 {
-				line = phrase.New("%d changes such as: %s", len(kind), line)
+// summarizeRoutine shows all changes if they fit in maxLines lines, and otherwise one example of
+// each kind.
+func summarizeRoutine(changes []change, maxLines int) Section {
+	section := Section{Heading: phrase.New("Other changes"), Lines: mergeChanges(changes, maxShownAnchors)}
+	if len(section.Lines) > maxLines {
+		section.Lines = nil
+		for _, group := range groupBy(changes, kindOf) {
+			line := group[0].text()
+			if len(group) > 1 {
+				line = phrase.New("%d changes such as: %s", len(group), line)
 			}
 
-			s.Lines = append(s.Lines, line)
+			section.Lines = append(section.Lines, line)
 		}
 	}
 
-	s.Shortened = len(s.Lines) < len(changes)
-	return s
+	section.Shortened = len(section.Lines) < len(changes)
+	return section
 }
 
-// kindOf returns the words of a change without its data.
+// kindOf returns the fixed wording of a change, without its data.
 func kindOf(c change) string {
-	kind := c.what.Format
-	for _, arg := range c.what.Args {
+	kind := c.description.Format
+	for _, arg := range c.description.Args {
 		if word, ok := arg.(phrase.Text); ok {
 			kind += word.Format
 		}
@@ -148,28 +150,28 @@ func kindOf(c change) string {
 }
 
 // summarizeAdded groups new anchors by their roles.
-func summarizeAdded(added []addition) Section {
-	s := Section{Heading: phrase.New("New anchors: %d", len(added)), Shortened: len(added) > fewAnchors}
-	if !s.Shortened {
-		for _, a := range added {
-			s.Lines = append(s.Lines, a.describe()...)
+func summarizeAdded(additions []addedAnchor) Section {
+	section := Section{Heading: phrase.New("New anchors: %d", len(additions)), Shortened: len(additions) > maxShownAnchors}
+	if !section.Shortened {
+		for _, a := range additions {
+			section.Lines = append(section.Lines, a.describe()...)
 		}
 
-		return s
+		return section
 	}
 
-	for _, group := range groupBy(added, func(a addition) string { return rolesText(a.Anchor) }) {
-		s.Lines = append(s.Lines, describeGroup(group)...)
+	for _, group := range groupBy(additions, func(a addedAnchor) string { return rolesText(a.Anchor) }) {
+		section.Lines = append(section.Lines, describeGroup(group)...)
 	}
 
-	return s
+	return section
 }
 
 // describeGroup describes new anchors with the same roles: their number, their dates, and how many
 // have each CA and each kind of terms.
-func describeGroup(group []addition) []phrase.Text {
+func describeGroup(group []addedAnchor) []phrase.Text {
 	var ids []string
-	var starts, ends []trust.Time
+	var starts, expiries []trust.Time
 	var traits []phrase.Text
 	authorities := map[string]bool{}
 	types := map[string]bool{}
@@ -182,32 +184,32 @@ func describeGroup(group []addition) []phrase.Text {
 		}
 
 		if a.certificate != nil {
-			ends = append(ends, a.certificate.NotAfter)
+			expiries = append(expiries, a.certificate.NotAfter)
 		}
 
 		traits = append(traits, a.traits()...)
 	}
 
-	head := phrase.New("+ %d with role %s: %s", len(group), rolesText(group[0].Anchor), someOf(ids, 3))
+	heading := phrase.New("+ %d with role %s: %s", len(group), rolesText(group[0].Anchor), joinTruncated(ids, 3))
 	if c := group[0].certificate; len(group) == 1 && c != nil {
-		head = phrase.New("%s, %s, SM3 %s", head, c.SubjectText, c.Digest().Short())
+		heading = phrase.New("%s, %s, SM3 %s", heading, c.SubjectText, c.Digest().Short())
 	} else if len(types) > 0 {
-		head = phrase.New("%s (%d authorities, %d types)", head, len(authorities), len(types))
+		heading = phrase.New("%s (%d authorities, %d types)", heading, len(authorities), len(types))
 	}
 
-	lines := []phrase.Text{head, phrase.New("  grants start %s; certificates end %s", span(starts), span(ends))}
+	lines := []phrase.Text{heading, phrase.New("  grants start %s; certificates end %s", formatDateRange(starts), formatDateRange(expiries))}
 	if len(types) == 0 {
 		return lines
 	}
 
-	for _, kind := range groupBy(traits, func(t phrase.Text) string { return t.Format }) {
-		values := groupBy(kind, phrase.Text.String)
+	for _, traitsOfKind := range groupBy(traits, func(t phrase.Text) string { return t.Format }) {
+		values := groupBy(traitsOfKind, phrase.Text.String)
 		slices.SortStableFunc(values, func(a, b []phrase.Text) int { return cmp.Compare(len(b), len(a)) })
-		for _, same := range values[:min(len(values), fewValues)] {
-			lines = append(lines, phrase.New("  %d: %s", len(same), same[0]))
+		for _, equalTraits := range values[:min(len(values), maxShownValues)] {
+			lines = append(lines, phrase.New("  %d: %s", len(equalTraits), equalTraits[0]))
 		}
 
-		if rest := values[min(len(values), fewValues):]; len(rest) > 0 {
+		if rest := values[min(len(values), maxShownValues):]; len(rest) > 0 {
 			lines = append(lines, phrase.New("  %d: other values", len(slices.Concat(rest...))))
 		}
 	}
@@ -215,8 +217,8 @@ func describeGroup(group []addition) []phrase.Text {
 	return lines
 }
 
-// traits returns the terms of a new anchor that others may share.
-func (a addition) traits() (traits []phrase.Text) {
+// traits returns the terms of a new anchor that other anchors may share.
+func (a addedAnchor) traits() (traits []phrase.Text) {
 	if c := a.certificate; c != nil {
 		traits = append(traits, phrase.New("certified by %s", c.IssuerText))
 		if len(a.CRLs) == 0 && len(c.CRLAddresses()) > 0 {
@@ -224,7 +226,7 @@ func (a addition) traits() (traits []phrase.Text) {
 		}
 	}
 
-	if a.HasRole(list.RoleIssuer) && a.statesStatuses() {
+	if a.HasRole(list.RoleIssuer) && a.reportsStatuses() {
 		traits = append(
 			traits,
 			phrase.New("signer %s, coverage %s, %s",
@@ -232,18 +234,18 @@ func (a addition) traits() (traits []phrase.Text) {
 		)
 	}
 
-	if a.wasEverStopped() {
+	if a.wasEverInactive() {
 		traits = append(traits, phrase.New("suspended, withdrawn or compromised at some time"))
 	}
 
 	return traits
 }
 
-// span returns the first and the last of some days.
-func span(times []trust.Time) string {
+// formatDateRange formats the dates of the earliest and the latest of times.
+func formatDateRange(times []trust.Time) string {
 	if len(times) == 0 {
 		return "–"
 	}
 
-	return strings.Join(slices.Compact([]string{day(slices.Min(times)), day(slices.Max(times))}), " … ")
+	return strings.Join(slices.Compact([]string{formatDate(slices.Min(times)), formatDate(slices.Max(times))}), " … ")
 }

@@ -147,7 +147,7 @@ func TestNoFieldChangesUnseen(t *testing.T) {
 			len(paths), Compare(fullList(), fullList()).Lines())
 	}
 
-	for _, path := range without(paths, header) {
+	for _, path := range subtract(paths, header) {
 		changed := fullList()
 		leaves(t, reflect.ValueOf(changed).Elem(), "", func(p string, change func()) {
 			if p == path {
@@ -213,15 +213,15 @@ func TestDangerousChanges(t *testing.T) {
 	}{
 		"a CA with subjects": {
 			add(2, summaryCA().Certificate, func(a *list.Anchor) { a.Subjects = []string{"victim"} }),
-			riskVouching,
+			riskCASubjects,
 			"anchor b + subject victim",
 		},
 		"a further subject": {
 			edit(func(a *list.Anchor) { a.Subjects = []string{"s", "victim"} }),
-			riskVouching,
+			riskCASubjects,
 			"victim",
 		},
-		"another authority":  {add(3, foreign, asItIs), riskOtherAuthority, "CN=某局"},
+		"another authority":  {add(3, foreign, asItIs), riskAuthorityMismatch, "CN=某局"},
 		"an earlier grant":   {edit(func(a *list.Anchor) { a.History[0].Since-- }), riskDates, "00:16:39"},
 		"a later suspension": {edit(func(a *list.Anchor) { a.Since++ }), riskDates, "00:33:21"},
 		"a later compromise": {edit(func(a *list.Anchor) { a.CompromisedSince++ }), riskCompromise, "it was"},
@@ -254,7 +254,7 @@ func TestDangerousChanges(t *testing.T) {
 			riskStatusSigner,
 			"+ status key",
 		},
-		"a sibling": {add(1, own, asItIs), riskFurtherCertificate, own.Digest().String()},
+		"a sibling": {add(1, own, asItIs), riskAdditionalCertificate, own.Digest().String()},
 		"a sibling drops its heartbeats": {
 			add(1, own, func(a *list.Anchor) { a.StatusCoverage.Interval = 0 }),
 			riskCoverage,
@@ -280,35 +280,35 @@ func TestDangerousChanges(t *testing.T) {
 			riskCRL,
 			"http://x.example",
 		},
-		"no second officer": {func(l *list.List) { l.ApprovalAbove = 0 }, riskOfficer, "was 50"},
+		"no second officer": {func(l *list.List) { l.ApprovalAbove = 0 }, riskFewerApprovals, "was 50"},
 		"a counter field": {
 			func(l *list.List) { l.Counter[0].Fields = []string{"f", "姓名"} },
-			riskCounter,
+			riskCounterFields,
 			"type t at once: f, 姓名",
 		},
 		"a type is opened": {
 			func(l *list.List) { l.OpenedTypes = []string{"t"} },
-			riskOpened,
+			riskOpenedTypes,
 			"the type t is opened",
 		},
 		"all issuers listed": {
 			func(l *list.List) { l.CompleteTypes = []string{"t"} },
-			riskComplete,
+			riskCompleteTypes,
 			"all issuers of the type t",
 		},
 		"a new epoch":      {func(l *list.List) { l.Epoch++ }, riskEpoch, "epoch 1 follows"},
 		"a province's key": {func(l *list.List) { l.EncryptionKey = summaryKeys()[4] }, riskKeys, "encryption key"},
 		"a removal":        {func(l *list.List) { l.Anchors = l.Anchors[1:] }, riskIdentity, "anchor a is removed"},
-		"a higher limit":   {func(l *list.List) { l.ApprovalAbove = 51 }, riskOfficer, "was 50"},
-		"a lower limit":    {func(l *list.List) { l.ApprovalAbove = 49 }, routine, "49"},
+		"a higher limit":   {func(l *list.List) { l.ApprovalAbove = 51 }, riskFewerApprovals, "was 50"},
+		"a lower limit":    {func(l *list.List) { l.ApprovalAbove = 49 }, riskNone, "49"},
 		"a shorter interval": {
 			edit(func(a *list.Anchor) { a.StatusCoverage.Interval = 60 }),
-			routine,
+			riskNone,
 			"every 1m",
 		},
 		"a new authority": {
 			add(2, foreign, func(a *list.Anchor) { a.CRLs = []string{ownCRL} }),
-			routine,
+			riskNone,
 			"201",
 		},
 	} {
@@ -318,15 +318,15 @@ func TestDangerousChanges(t *testing.T) {
 		d := Compare(fullList(), next)
 		first := d.Summarize()[0]
 		text := summaryText(d)
-		if (c.want == routine && first.Dangerous > 0) ||
-			(c.want != routine && first.Heading.Format != riskHeadings[c.want].Format) ||
+		if (c.want == riskNone && first.DangerousCount > 0) ||
+			(c.want != riskNone && first.Heading.Format != riskHeadings[c.want].Format) ||
 			!strings.Contains(text, c.says) {
 			t.Errorf("%s: the summary is\n%swant risk %d first, and %q", name, text, c.want, c.says)
 		}
 
 		top := Rows(fullList(), next)[0].Items[0]
 		hasSameDanger := top.Danger.Format == first.Heading.Format
-		if top.Detail || hasSameDanger != (c.want != routine) {
+		if top.Detail || hasSameDanger != (c.want != riskNone) {
 			t.Errorf("%s: the rows begin with %+v, want risk %d", name, top, c.want)
 		}
 	}
@@ -339,7 +339,7 @@ func TestDangerousChanges(t *testing.T) {
 
 	s := Compare(old, next).Summarize()
 	if len(s) != 1 ||
-		s[0].Dangerous != 200 ||
+		s[0].DangerousCount != 200 ||
 		len(s[0].Lines) != 1 ||
 		strings.Count(s[0].Lines[0].String(), "n1") != 111 {
 		t.Errorf("200 dropped intervals give %v, want one line that names every anchor", s)
@@ -361,7 +361,7 @@ func TestOneRowForEachAuthority(t *testing.T) {
 		t.Fatalf("Rows = %v, want the province and one authority", rows)
 	}
 
-	if items := rows[0].Items; len(items) != 2 || !items[0].Dangerous() || !items[1].Detail {
+	if items := rows[0].Items; len(items) != 2 || !items[0].IsDangerous() || !items[1].Detail {
 		t.Errorf("the first row has %v, want the epoch as a danger and the peer as a detail", items)
 	}
 

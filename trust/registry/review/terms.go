@@ -10,53 +10,53 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// compareCounter notes the types whose counter fields change. Only a new field is a risk.
-func (d *Difference) compareCounter(old, new *list.List) {
+// compareCounterFields notes the types whose counter fields change. Only a new field is a risk.
+func (d *Difference) compareCounterFields(old, new *list.List) {
 	for _, c := range new.Counter {
-		was := old.CounterFieldsOf(c.Type)
+		oldFields := old.CounterFieldsOf(c.Type)
 		line := phrase.New("a counter sees these fields of the type %s at once: %s",
 			c.Type, strings.Join(c.Fields, ", "))
-		if slices.ContainsFunc(c.Fields, func(name string) bool { return !slices.Contains(was, name) }) {
-			d.note(riskCounter, "", line)
-		} else if !slices.Equal(was, c.Fields) {
-			d.note(routine, "", line)
+		if slices.ContainsFunc(c.Fields, func(name string) bool { return !slices.Contains(oldFields, name) }) {
+			d.recordChange(riskCounterFields, "", line)
+		} else if !slices.Equal(oldFields, c.Fields) {
+			d.recordChange(riskNone, "", line)
 		}
 	}
 
 	for _, c := range old.Counter {
 		if new.CounterFieldsOf(c.Type) == nil {
-			d.note(routine, "", phrase.New("a counter sees no field of the type %s at once", c.Type))
+			d.recordChange(riskNone, "", phrase.New("a counter sees no field of the type %s at once", c.Type))
 		}
 	}
 }
 
-// compareCodes notes the patterns. A new live one can make a code valid, and so can the end of a
-// printed one that overlapped a live one.
-func (d *Difference) compareCodes(old, new []pattern.Pattern) {
-	live := slices.ContainsFunc(new, func(p pattern.Pattern) bool { return p.Kind == pattern.Live })
+// compareCodePatterns records changes to the code patterns. Adding a live pattern can make a code
+// valid, and so can removing a printed pattern that overlapped a live pattern.
+func (d *Difference) compareCodePatterns(old, new []pattern.Pattern) {
+	hasLivePattern := slices.ContainsFunc(new, func(p pattern.Pattern) bool { return p.Kind == pattern.Live })
 	for _, p := range new {
-		if r := routine; !slices.Contains(old, p) {
+		if r := riskNone; !slices.Contains(old, p) {
 			if p.Kind == pattern.Live {
 				r = riskLiveCode
 			}
 
-			d.note(r, "", phrase.DiffSets("code pattern", nil, []phrase.Text{p.Describe()})...)
+			d.recordChange(r, "", phrase.DiffSets("code pattern", nil, []phrase.Text{p.Describe()})...)
 		}
 	}
 
 	for _, p := range old {
-		if r := routine; !slices.Contains(new, p) {
-			if p.Kind == pattern.Printed && live {
+		if r := riskNone; !slices.Contains(new, p) {
+			if p.Kind == pattern.Printed && hasLivePattern {
 				r = riskLiveCode
 			}
 
-			d.note(r, "", phrase.DiffSets("code pattern", []phrase.Text{p.Describe()}, nil)...)
+			d.recordChange(r, "", phrase.DiffSets("code pattern", []phrase.Text{p.Describe()}, nil)...)
 		}
 	}
 }
 
-// IssuersOf counts the authorities with an anchor for a credential type.
-func IssuersOf(anchors []list.Anchor, credentialType string) int {
+// CountIssuers counts the authorities with an anchor for a credential type.
+func CountIssuers(anchors []list.Anchor, credentialType string) int {
 	authorities := map[string]bool{}
 	for i := range anchors {
 		if anchors[i].IssuesType(credentialType) {
@@ -75,8 +75,8 @@ func encryptionKeyIDs(l *list.List) []string {
 	return []string{l.EncryptionKey.ID().Short()}
 }
 
-// intervalChange describes an anchor's new interval and its effect.
-func intervalChange(interval uint32) phrase.Text {
+// describeIntervalChange describes an anchor's new interval and its effect.
+func describeIntervalChange(interval uint32) phrase.Text {
 	if interval == 0 {
 		return phrase.New(
 			"no longer has a heartbeat interval: its credentials can be valid although its authority has stopped reporting",

@@ -9,33 +9,34 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// compareOpened notes the sensitive types that the province opens or closes.
-func (d *Difference) compareOpened(old, new *list.List) {
-	for _, t := range without(new.OpenedTypes, old.OpenedTypes) {
-		d.note(riskOpened, "", phrase.New("the type %s is opened, even if it is sensitive", t))
+// compareOpenedTypes notes the sensitive types that the province opens or closes.
+func (d *Difference) compareOpenedTypes(old, new *list.List) {
+	for _, t := range subtract(new.OpenedTypes, old.OpenedTypes) {
+		d.recordChange(riskOpenedTypes, "", phrase.New("the type %s is opened, even if it is sensitive", t))
 	}
 
-	for _, t := range without(old.OpenedTypes, new.OpenedTypes) {
-		d.note(routine, "", phrase.New("the type %s is closed while it is sensitive", t))
+	for _, t := range subtract(old.OpenedTypes, new.OpenedTypes) {
+		d.recordChange(riskNone, "", phrase.New("the type %s is closed while it is sensitive", t))
 	}
 }
 
-// typeCodeLength is that of GB/T 36902. A shorter type, such as "seal", is a name already, and may
-// equal an anchor's id.
+// typeCodeLength is the length of a type code in GB/T 36902. A shorter type, such as "seal", is
+// already a name, and may equal an anchor's ID.
 const typeCodeLength = 21
 
-// NameTypes returns lines in which each type code that the catalogue has follows its name.
-func NameTypes(types national.Catalogue, lines []phrase.Text) []phrase.Text {
+// LabelTypes returns a copy of lines in which each type code in the catalogue is preceded by the
+// name of the type.
+func LabelTypes(catalogue national.Catalogue, lines []phrase.Text) []phrase.Text {
 	lines = slices.Clone(lines)
 	for i := range lines {
-		lines[i] = ReplaceTypes(lines[i], types.Label)
+		lines[i] = ReplaceTypes(lines[i], catalogue.Label)
 	}
 
 	return lines
 }
 
-// ReplaceTypes returns line with label(word) for each word of its data that may be a type code.
-// label must return a word that it does not know unchanged.
+// ReplaceTypes returns a copy of line in which each word of the arguments that may be a type code
+// is replaced by label(word). label must return unknown words unchanged.
 func ReplaceTypes(line phrase.Text, label func(code string) string) phrase.Text {
 	line.Args = slices.Clone(line.Args)
 	for i, arg := range line.Args {

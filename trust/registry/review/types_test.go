@@ -12,7 +12,7 @@ func TestNameTypes(t *testing.T) {
 	types := national.Catalogue{{Code: code, NameZH: "示例证"}, {Code: "test", NameZH: "检测证明"}}
 	lines := []phrase.Text{phrase.New("anchor %s %s", "test", phrase.New("types %s", code+" other"))}
 	before := lines[0].String()
-	got := NameTypes(types, lines)[0].String()
+	got := LabelTypes(types, lines)[0].String()
 	want := "anchor test types 示例证 (" + code + ") other"
 	if got != want || lines[0].String() != before {
 		t.Errorf("NameTypes = %q, and its argument became %q, want %q and no change", got, lines[0], want)

@@ -26,7 +26,7 @@ func (l *TrustList) SetCounterFields(c list.CounterFields, now trust.Time) error
 		return fmt.Errorf("the draft has no counter fields for the type %.40q", c.Type)
 	case len(c.Fields) == 0:
 		return l.saveDraft(draft, now)
-	case review.IssuersOf(draft.Anchors, c.Type) == 0:
+	case review.CountIssuers(draft.Anchors, c.Type) == 0:
 		return fmt.Errorf("no anchor of the draft issues the type %.40q", c.Type)
 	}
 

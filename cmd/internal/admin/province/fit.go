@@ -28,13 +28,13 @@ func (l *TrustList) checkFit(r *Imported, a *list.AcceptedAnchor) {
 	switch owner := review.OwnerOf(a.Certificate); {
 	case !review.IsCreditCode(a.Authority) && (issues || a.Authority != l.enrollment.Request.Authority):
 		r.object(trust.Refuse(trust.Malformed, "authority %.40q is not a 统一社会信用代码", a.Authority))
-	case owner.Code != "" && !owner.Is(a.Authority):
+	case owner.Code != "" && !owner.MatchesAuthority(a.Authority):
 		r.object(trust.Refuse(trust.Contradiction, "the certificate names the authority %s, not %s",
 			owner.Code, a.Authority))
 	case !issues:
 	case owner.Code == "":
 		warn("the certificate names no authority code; check that %s is the authority's own", a.Certificate.SubjectText)
-	case !owner.Certified:
+	case !owner.IsCertified:
 		warn("the code is only in the certificate's name; check that %s is the authority's own",
 			a.Certificate.SubjectText)
 	case !strings.HasPrefix(a.Authority, "11"): // GB 32100: registered by the 机构编制 department, as a 机关

@@ -146,7 +146,7 @@ func (l *TrustList) SetComplete(types []string, complete bool, now trust.Time) e
 		switch {
 		case !complete && !slices.Contains(draft.CompleteTypes, t):
 			return fmt.Errorf("the draft does not state that the type %.40q is complete", t)
-		case complete && review.IssuersOf(draft.Anchors, t) == 0:
+		case complete && review.CountIssuers(draft.Anchors, t) == 0:
 			return fmt.Errorf("no anchor of the draft issues the type %.40q", t)
 		case complete:
 			stated = append(stated, t)

@@ -38,10 +38,10 @@ func Review(before, d *list.Document, n *national.Document, now trust.Time) *sig
 	}
 	changes := review.Compare(old, &d.List)
 	types := n.TypeCatalogue()
-	preview.Changes = review.NameTypes(types, changes.Lines())
+	preview.Changes = review.LabelTypes(types, changes.Lines())
 	preview.Summary = changes.Summarize()
 	for i := range preview.Summary {
-		preview.Summary[i].Lines = review.NameTypes(types, preview.Summary[i].Lines)
+		preview.Summary[i].Lines = review.LabelTypes(types, preview.Summary[i].Lines)
 	}
 
 	warn := func(format string, args ...any) {

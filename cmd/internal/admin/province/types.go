@@ -20,7 +20,7 @@ func (l *TrustList) SetOpened(credentialType string, opened bool, now trust.Time
 	switch {
 	case !opened && len(draft.OpenedTypes) == len(l.Draft.OpenedTypes):
 		return fmt.Errorf("the draft does not open the type %.40q", credentialType)
-	case opened && review.IssuersOf(draft.Anchors, credentialType) == 0:
+	case opened && review.CountIssuers(draft.Anchors, credentialType) == 0:
 		return fmt.Errorf("no anchor of the draft issues the type %.40q", credentialType)
 	case opened:
 		draft.OpenedTypes = append(draft.OpenedTypes, credentialType)

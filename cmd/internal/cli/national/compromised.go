@@ -199,7 +199,7 @@ func showHistory(c *cobra.Command, types national.Catalogue, node string, heads 
 				return err
 			}
 
-			row.Changes = review.NameTypes(types, review.Compare(&previous.List, &d.List).Lines())
+			row.Changes = review.LabelTypes(types, review.Compare(&previous.List, &d.List).Lines())
 			previous = d
 		}
 
