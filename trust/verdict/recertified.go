@@ -73,7 +73,7 @@ func rankReason(r Reason) list.Rank {
 // Roots list a CA's old certificate in either way when they certify its key again.
 func mayBeReplaced(entries []statuslog.Entry, state statuslog.State) bool {
 	return state.Status == statuslog.StatusSuperseded ||
-		(state.Status == statuslog.StatusRevoked && revocation.WithoutReason(entries))
+		(state.Status == statuslog.StatusRevoked && revocation.IsRevokedWithoutReason(entries))
 }
 
 // judgeCAKey applies a compromise of the key of CA i that was reported under a certificate outside

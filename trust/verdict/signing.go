@@ -102,7 +102,7 @@ func (j *judgement) judgeSigning(
 			v.report(proven, detail+"; a time stamp proves that the signature is older")
 		case j.registered(use, func(e statuslog.Entry) bool { return e.Recorded < state.Since }):
 			v.report(proven, detail+"; the log has an earlier issuance of this content")
-		case revocation.WithoutReason(entries) && j.registered(use, func(statuslog.Entry) bool { return true }):
+		case revocation.IsRevokedWithoutReason(entries) && j.registered(use, func(statuslog.Entry) bool { return true }):
 			// CAs list replaced certificates so, and the authority learns of it only afterwards.
 			v.report(proven, detail+"; the CA gives no reason, and the authority has affirmed this content")
 		default:

@@ -72,7 +72,7 @@ func (l *Log) Fetched(crl *certs.CRL, part *registry.CRLPartition, address strin
 		return nil, err
 	}
 
-	return in, in.ServedAt(address, l)
+	return in, in.RecordServingAddress(address, l)
 }
 
 // Import appends at most limit events that the log lacks, and returns them as a plan. Repeat it

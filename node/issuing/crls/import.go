@@ -130,7 +130,7 @@ func (s *scheduler) importOne(ctx context.Context, u use, crl *certs.CRL) (err e
 				return err
 			}
 
-			if in.Done() {
+			if in.IsFullyImported() {
 				complete = true
 				return nil
 			}

@@ -79,7 +79,7 @@ func TestDeltasOnlyAdd(t *testing.T) {
 				in := trusttest.Must(revocation.CheckFetched(
 					w.make(template), &national.Document{}, p, p.CRLPartitions()[0], w.log, now, skew,
 				))
-				if !in.Done() {
+				if !in.IsFullyImported() {
 					w.apply(in, nil)
 				}
 

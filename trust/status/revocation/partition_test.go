@@ -139,7 +139,7 @@ func TestHoldsOfPartitions(t *testing.T) {
 		crl := w.make(w.template(now-hour+trust.Time(w.number), entries...))
 		return w.apply(revocation.CheckFetched(
 			crl, &national.Document{}, p, p.CRLPartitions()[part], w.log, now, skew,
-		)).Lifted
+		)).LiftedCount
 	}
 
 	p := w.listing([]string{first}, []string{second})
@@ -206,7 +206,7 @@ func TestOnlyALaterCRLLiftsADoubt(t *testing.T) {
 
 	for after, want := range []int{0, 1} {
 		crl := w.make(w.template(void.Recorded + trust.Time(after)))
-		if got := w.apply(w.check(crl)).Lifted; got != want {
+		if got := w.apply(w.check(crl)).LiftedCount; got != want {
 			t.Errorf("a CRL of %d s after the void event lifts %d doubts, want %d", after, got, want)
 		}
 	}
@@ -228,7 +228,7 @@ func TestAnAddressIsRecordedOnceForCompleteCRLs(t *testing.T) {
 		template.BaseNumber = c.base
 		in := trusttest.Must(w.fetch(p, w.make(template)))
 
-		err := in.ServedAt(first, w.log)
+		err := in.RecordServingAddress(first, w.log)
 		if got := len(w.apply(in, err).Events); got != c.events {
 			t.Errorf("%s gives %d events, want %d", c.name, got, c.events)
 		}

@@ -12,83 +12,83 @@ import (
 // A Plan lists the events that are still needed to import a CRL.
 type Plan struct {
 	Events []statuslog.Event
-	// Complete is true if Events finish the import. The last one is then the crl event, unless the
-	// log already has it.
+	// Complete is true if Events finish the import. The last event is then the crl event, unless
+	// the log already has it.
 	Complete bool
 
-	New     int // certificates newly revoked or put on hold
-	Changed int // certificates with an earlier date, a hold that became final, or a compromise
-	Lifted  int // holds and doubts that were lifted
-	Kept    int // certificates that keep a worse status from the log
+	NewCount     int // certificates newly revoked or put on hold
+	ChangedCount int // certificates with an earlier date, a hold that became final, or a compromise
+	LiftedCount  int // holds and doubts that were lifted
+	KeptCount    int // certificates that keep a worse status from the log
 }
 
-// errFull stops the search when a plan reaches its limit.
-var errFull = errors.New("the plan is full")
+// errPlanFull stops the search when a plan reaches its limit.
+var errPlanFull = errors.New("the plan is full")
 
 // Plan compares the CRL with the log and returns up to limit (at least 1) missing events. Apply
 // them in order and repeat until the plan is complete. The crl event is last; it completes the
 // import and excludes older CRLs. Errors come from log.
 //
-// A delta CRL only adds. Its removeFromCRL waits for the next complete CRL, which lifts the hold by
-// omitting it.
+// A delta CRL only adds entries. A removeFromCRL entry in a delta has to wait for the next complete
+// CRL, which lifts the hold by omitting it.
 func (in *CheckedCRL) Plan(log Log, limit int) (*Plan, error) {
-	p := &Plan{}
-	listed := make(map[trust.Subject]bool) // certificates on hold or in doubt that the CRL still lists
-	for e := range in.CRL.Entries() {
+	plan := &Plan{}
+	stillListed := make(map[trust.Subject]bool) // certificates on hold or in doubt that the CRL still lists
+	for crlEntry := range in.CRL.Entries() {
 		// A newer complete CRL has decided whether such a hold still applies.
-		isOutdatedHold := e.Reason == certs.CertificateHold && in.outdated
-		if in.CRL.IsDelta && (e.Reason == certs.RemoveFromCRL || isOutdatedHold) {
+		isOutdatedHold := crlEntry.Reason == certs.CertificateHold && in.isOutdatedDelta
+		if in.CRL.IsDelta && (crlEntry.Reason == certs.RemoveFromCRL || isOutdatedHold) {
 			continue
 		}
 
-		subject := statuslog.CertificateSubject(in.CRL.Issuer(), e.SerialDER)
+		subject := statuslog.CertificateSubject(in.CRL.Issuer(), crlEntry.SerialDER)
 		entries, err := log.Events(statuslog.CRLAuthority, statuslog.KindCertificate, subject)
 		if err != nil {
 			return nil, err
 		}
 
-		if in.liftable(subject, entries) {
-			listed[subject] = true
+		if in.canLift(subject, entries) {
+			stillListed[subject] = true
 		}
 
-		event, change := in.compare(in.eventFor(subject, &e), entries)
-		needsEvent := change != known && change != kept
-		if needsEvent && len(p.Events) >= limit {
-			return p, nil
+		event, change := in.compareWithLog(in.eventFor(subject, &crlEntry), entries)
+		needsEvent := change != changeNone && change != changeKeptWorse
+		if needsEvent && len(plan.Events) >= limit {
+			return plan, nil
 		}
 
-		p.add(event, change)
+		plan.add(event, change)
 	}
 
 	if !in.CRL.IsDelta {
-		err := in.liftOmitted(p, log, listed, limit)
+		err := in.liftOmitted(plan, log, stillListed, limit)
 		switch {
-		case errors.Is(err, errFull):
-			return p, nil
+		case errors.Is(err, errPlanFull):
+			return plan, nil
 		case err != nil:
 			return nil, err
 		}
 	}
 
-	room := min(limit-len(p.Events), len(in.closing))
-	p.Events = append(p.Events, in.closing[:room]...)
-	p.Complete = room == len(in.closing)
-	return p, nil
+	closingCount := min(limit-len(plan.Events), len(in.closingEvents))
+	plan.Events = append(plan.Events, in.closingEvents[:closingCount]...)
+	plan.Complete = closingCount == len(in.closingEvents)
+	return plan, nil
 }
 
-// liftOmitted adds the events that lift the holds and doubts that are not listed. It returns
-// errFull if they exceed limit.
-func (in *CheckedCRL) liftOmitted(p *Plan, log Log, listed map[trust.Subject]bool, limit int) error {
+// liftOmitted adds the events that lift the holds and doubts that the CRL no longer lists. It
+// returns errPlanFull if the events exceed limit.
+func (in *CheckedCRL) liftOmitted(p *Plan, log Log, stillListed map[trust.Subject]bool, limit int) error {
 	return log.Certificates(func(s trust.Subject, entries []statuslog.Entry) error {
-		if listed[s] || !in.liftable(s, entries) {
+		if stillListed[s] || !in.canLift(s, entries) {
 			return nil
 		}
 
 		if len(p.Events) >= limit {
-			return errFull
+			return errPlanFull
 		}
 
-		p.add(in.lift(s), lifted)
+		p.add(in.liftEvent(s), changeLifted)
 		return nil
 	})
 }
@@ -96,46 +96,47 @@ func (in *CheckedCRL) liftOmitted(p *Plan, log Log, listed map[trust.Subject]boo
 // eventFor converts a CRL entry to an event.
 func (in *CheckedCRL) eventFor(subject trust.Subject, e *certs.RevokedEntry) statuslog.Event {
 	if e.Reason == certs.RemoveFromCRL {
-		return in.lift(subject)
+		return in.liftEvent(subject)
 	}
 
 	return statuslog.Event{
 		Kind:             statuslog.KindCertificate,
 		Subject:          subject,
 		Status:           StatusOf(e.Reason),
-		Effective:        in.since(e),
+		Effective:        in.effectiveTime(e),
 		SourceStatusCode: e.Reason.String(),
-		Reason:           in.reason(),
+		Reason:           in.reasonText(),
 	}
 }
 
-// since returns the earliest of the revocation date, the invalidity date and the CRL's thisUpdate.
-func (in *CheckedCRL) since(e *certs.RevokedEntry) trust.Time {
-	since := min(e.RevokedAt, in.CRL.ThisUpdate)
+// effectiveTime returns the earliest of the revocation date, the invalidity date and the CRL's
+// thisUpdate.
+func (in *CheckedCRL) effectiveTime(e *certs.RevokedEntry) trust.Time {
+	effectiveAt := min(e.RevokedAt, in.CRL.ThisUpdate)
 	if !e.InvalidityDate.IsZero() {
-		since = min(since, e.InvalidityDate)
+		effectiveAt = min(effectiveAt, e.InvalidityDate)
 	}
 
-	if since.IsZero() { // zero means "absent" in an event
-		since = -1
+	if effectiveAt.IsZero() { // zero means "absent" in an event
+		effectiveAt = -1
 	}
 
-	return since
+	return effectiveAt
 }
 
-func (in *CheckedCRL) lift(subject trust.Subject) statuslog.Event {
+func (in *CheckedCRL) liftEvent(subject trust.Subject) statuslog.Event {
 	return statuslog.Event{
 		Kind:             statuslog.KindCertificate,
 		Subject:          subject,
 		Status:           statuslog.StatusValid,
 		Effective:        in.CRL.ThisUpdate,
 		SourceStatusCode: certs.RemoveFromCRL.String(),
-		Reason:           in.tag,
+		Reason:           in.seriesTag,
 	}
 }
 
 // StatusOf maps a CRL reason to a status. A reason that does not rule out key compromise, or a
-// missing one, maps to 吊销 (revoked).
+// missing reason, maps to 吊销 (revoked).
 func StatusOf(r certs.Reason) statuslog.Status {
 	switch r {
 	case certs.CertificateHold:
@@ -153,18 +154,19 @@ func StatusOf(r certs.Reason) statuslog.Status {
 	return statuslog.StatusRevoked
 }
 
-// MayBeCompromised reports whether the state of the entries about a CA certificate concerns its
-// key, and therefore all certificates of that key: it is revoked with a reason, or in doubt.
+// MayBeCompromised reports whether a CA certificate is revoked with a reason or is in doubt, given
+// its entries and their state. Such a state concerns the CA's key, and therefore all certificates
+// for that key.
 func MayBeCompromised(entries []statuslog.Entry, state statuslog.State) bool {
 	return state.Status == statuslog.StatusInDoubt ||
-		(state.Status == statuslog.StatusRevoked && !WithoutReason(entries))
+		(state.Status == statuslog.StatusRevoked && !IsRevokedWithoutReason(entries))
 }
 
-// WithoutReason reports whether the entries about a certificate revoke it, and only through CRL
-// entries that have no reason or the reason unspecified (RFC 5280, section 5.3.1). Any other
-// revocation, also a void one, may state a theft.
-func WithoutReason(entries []statuslog.Entry) bool {
-	revoked := false
+// IsRevokedWithoutReason reports whether the entries about a certificate revoke it, and only
+// through CRL entries that have no reason or the reason unspecified (RFC 5280, section 5.3.1). Any
+// other revocation, even a void one, may indicate key compromise.
+func IsRevokedWithoutReason(entries []statuslog.Entry) bool {
+	isRevoked := false
 	for i := range entries {
 		e := &entries[i]
 		if e.Status != statuslog.StatusRevoked {
@@ -175,115 +177,116 @@ func WithoutReason(entries []statuslog.Entry) bool {
 			return false
 		}
 
-		revoked = true
+		isRevoked = true
 	}
 
-	return revoked
+	return isRevoked
 }
 
 // A change is the effect of a CRL entry on the log.
 type change uint8
 
 const (
-	known change = iota // already in the log
-	kept                // the log has a worse status
-	added
-	changed
-	lifted
+	changeNone      change = iota // already in the log
+	changeKeptWorse               // the log has a worse status
+	changeAdded
+	changeUpdated
+	changeLifted
 )
 
-func (p *Plan) add(e statuslog.Event, c change) {
+func (p *Plan) add(event statuslog.Event, c change) {
 	switch c {
-	case known:
+	case changeNone:
 		return
-	case kept:
-		p.Kept++
+	case changeKeptWorse:
+		p.KeptCount++
 		return
-	case added:
-		p.New++
-	case changed:
-		p.Changed++
-	case lifted:
-		p.Lifted++
+	case changeAdded:
+		p.NewCount++
+	case changeUpdated:
+		p.ChangedCount++
+	case changeLifted:
+		p.LiftedCount++
 	}
 
-	p.Events = append(p.Events, e)
+	p.Events = append(p.Events, event)
 }
 
-// compare returns the event to append and its effect. A final status never improves: the earlier
-// date wins, and 吊销 overrides all others.
-func (in *CheckedCRL) compare(event statuslog.Event, entries []statuslog.Entry) (statuslog.Event, change) {
-	logged := statuslog.Fold(entries, in.at)
+// compareWithLog returns the event to append and its effect. A final status never improves: the
+// earlier date wins, and 吊销 overrides all others.
+func (in *CheckedCRL) compareWithLog(event statuslog.Event, entries []statuslog.Entry) (statuslog.Event, change) {
+	loggedState := statuslog.Fold(entries, in.evaluationTime)
 	switch {
 	case event.Status == statuslog.StatusValid:
-		if in.onHold(entries) {
-			return event, lifted
+		if in.isOnHold(entries) {
+			return event, changeLifted
 		}
 
-		return event, known
+		return event, changeNone
 	case event.Status == statuslog.StatusSuspended:
 		switch {
-		case logged.Final:
-			return event, kept
-		case logged.Status == statuslog.StatusSuspended:
-			return event, known
+		case loggedState.Final:
+			return event, changeKeptWorse
+		case loggedState.Status == statuslog.StatusSuspended:
+			return event, changeNone
 		}
 
-		return event, added
-	case !logged.Final:
-		if logged.Status == statuslog.StatusSuspended {
-			return event, changed
+		return event, changeAdded
+	case !loggedState.Final:
+		if loggedState.Status == statuslog.StatusSuspended {
+			return event, changeUpdated
 		}
 
-		return event, added
+		return event, changeAdded
 	}
 
 	// Both the CRL and the log have a final status.
 	crlRevokes := event.Status == statuslog.StatusRevoked
-	logRevokes := logged.Status == statuslog.StatusRevoked
-	statesTheft := crlRevokes && event.SourceStatusCode != certs.Unspecified.String()
+	logRevokes := loggedState.Status == statuslog.StatusRevoked
+	indicatesCompromise := crlRevokes && event.SourceStatusCode != certs.Unspecified.String()
 	isVoid := func(e statuslog.Entry) bool { return e.Void }
 	switch {
 	case logRevokes && !crlRevokes:
-		return event, kept
+		return event, changeKeptWorse
 	case crlRevokes && !logRevokes:
-		// Fold uses the earliest final event, so the milder one must be corrected.
-		event.Effective = min(event.Effective, logged.Since)
-		ref := logged.Entry.Ref
+		// Fold uses the earliest final event, so the less severe event must be corrected.
+		event.Effective = min(event.Effective, loggedState.Since)
+		ref := loggedState.Entry.Ref
 		event.Corrects = &ref
-		return event, changed
-	case statesTheft && WithoutReason(slices.DeleteFunc(slices.Clone(entries), isVoid)):
+		return event, changeUpdated
+	case indicatesCompromise && IsRevokedWithoutReason(slices.DeleteFunc(slices.Clone(entries), isVoid)):
 		// The status stays, but readers must learn that late affirmations no longer count.
-		event.Effective = min(event.Effective, logged.Since)
-		return event, changed
-	case event.Effective > logged.Since:
-		return event, kept
-	case event.Effective == logged.Since:
-		return event, known
+		event.Effective = min(event.Effective, loggedState.Since)
+		return event, changeUpdated
+	case event.Effective > loggedState.Since:
+		return event, changeKeptWorse
+	case event.Effective == loggedState.Since:
+		return event, changeNone
 	}
 
-	return event, changed
+	return event, changeUpdated
 }
 
-// onHold reports whether a CRL of this series put the certificate on hold, or the series inherits
+// isOnHold reports whether a CRL of this series put the certificate on hold, or the series inherits
 // the hold.
-func (in *CheckedCRL) onHold(entries []statuslog.Entry) bool {
-	logged := statuslog.Fold(entries, in.at)
-	return logged.Status == statuslog.StatusSuspended && (in.supersedes(logged.Entry) || in.inherits(logged.Entry))
+func (in *CheckedCRL) isOnHold(entries []statuslog.Entry) bool {
+	loggedState := statuslog.Fold(entries, in.evaluationTime)
+	return loggedState.Status == statuslog.StatusSuspended && (in.supersedes(loggedState.Entry) || in.inheritsHold(loggedState.Entry))
 }
 
-// liftable reports whether the CRL makes the certificate valid by omitting it: it is on hold, or in
-// doubt and covered by this CRL. A thief of the operator's key chooses the tag, so a CRL also
-// settles doubts about the listed certificates that it covers, under any tag.
-func (in *CheckedCRL) liftable(s trust.Subject, entries []statuslog.Entry) bool {
-	logged := statuslog.Fold(entries, in.at)
-	if logged.Status != statuslog.StatusInDoubt {
-		return in.onHold(entries)
+// canLift reports whether the CRL would make the certificate valid by omitting it. That is so if
+// the certificate is on hold, or is in doubt and covered by this CRL. An attacker with the
+// operator's key can choose the tag, so a CRL also settles doubts about the listed certificates
+// that it covers, under any tag.
+func (in *CheckedCRL) canLift(subject trust.Subject, entries []statuslog.Entry) bool {
+	loggedState := statuslog.Fold(entries, in.evaluationTime)
+	if loggedState.Status != statuslog.StatusInDoubt {
+		return in.isOnHold(entries)
 	}
 
-	if max(logged.Since, logged.Entry.Recorded) >= in.CRL.ThisUpdate {
+	if max(loggedState.Since, loggedState.Entry.Recorded) >= in.CRL.ThisUpdate {
 		return false // the CRL is too old to know of the void event
 	}
 
-	return in.supersedes(logged.Entry) || in.covers(s)
+	return in.supersedes(loggedState.Entry) || in.covers(subject)
 }

@@ -175,10 +175,10 @@ func (w *world) take(c *certs.CRL, page int) (total revocation.Plan) {
 		}
 
 		w.log.append(p.Events...)
-		total.New = total.New + p.New
-		total.Changed = total.Changed + p.Changed
-		total.Lifted = total.Lifted + p.Lifted
-		total.Kept = p.Kept
+		total.NewCount = total.NewCount + p.NewCount
+		total.ChangedCount = total.ChangedCount + p.ChangedCount
+		total.LiftedCount = total.LiftedCount + p.LiftedCount
+		total.KeptCount = p.KeptCount
 		total.Events = append(total.Events, p.Events...)
 		if p.Complete {
 			return total
@@ -214,7 +214,7 @@ func TestImport(t *testing.T) {
 		late,
 	))
 	p := w.take(first, 100)
-	if len(p.Events) != 6 || p.New != 5 || p.Changed+p.Lifted+p.Kept != 0 {
+	if len(p.Events) != 6 || p.NewCount != 5 || p.ChangedCount+p.LiftedCount+p.KeptCount != 0 {
 		t.Errorf("first: %d events, %+v, want 5 new and the crl event", len(p.Events), p)
 	}
 
@@ -252,7 +252,7 @@ func TestImport(t *testing.T) {
 		entry(4, certs.Superseded, now-60*hour),
 	))
 	p = w.take(second, 100)
-	if len(p.Events) != 4 || p.New != 0 || p.Changed != 2 || p.Lifted != 1 || p.Kept != 1 {
+	if len(p.Events) != 4 || p.NewCount != 0 || p.ChangedCount != 2 || p.LiftedCount != 1 || p.KeptCount != 1 {
 		t.Errorf("second: %d events, %+v, want 2 changed, 1 lifted, 1 kept and the crl event", len(p.Events), p)
 	}
 
@@ -556,7 +556,7 @@ func TestTheftFollowsNoReason(t *testing.T) {
 		w.want(1, statuslog.StatusRevoked, now-hour)
 
 		entries := w.log.entries[subject]
-		if got := revocation.WithoutReason(entries); len(entries) != step.events || got != (step.events == 1) {
+		if got := revocation.IsRevokedWithoutReason(entries); len(entries) != step.events || got != (step.events == 1) {
 			t.Errorf("CRL %d: WithoutReason() = %v with %d events, want %d events", i, got, len(entries), step.events)
 		}
 	}
