@@ -83,12 +83,12 @@ func TestRead(t *testing.T) {
 				sign(ofdtest.Document("ZZBS", "1"), own.Signer).Zip(t),
 				nil,
 				false,
-				signedranges.ErrIdentified,
+				signedranges.ErrHasIdentifier,
 			},
 			{"extended", slices.Concat(once.Data, []byte("%\n")), []trust.Digest{first}, false, nil},
 			{"altered", pdftest.Alter(once.Data), nil, false, signedranges.ErrAltered},
-			{"with SHA-1", withSHA1.Data, nil, false, signedranges.ErrUnchecked},
-			{"another's", others.Data, nil, false, signedranges.ErrOthers},
+			{"with SHA-1", withSHA1.Data, nil, false, signedranges.ErrAlgorithmNotAccepted},
+			{"another's", others.Data, nil, false, signedranges.ErrNotSealedByAuthority},
 			{"rewritten", pdftest.Rewrite(once.Data), nil, false, credential.ErrRewritten},
 			{"unsigned", pdftest.Document().Data, nil, false, credential.ErrUnsigned},
 		} {
@@ -125,13 +125,13 @@ func TestReadIssued(t *testing.T) {
 	}{
 		"as issued":              {sign(own), nil},
 		"another identifier":     {sign(own).WithFile("OFD.xml", renamed), signedranges.ErrAltered},
-		"another signer":         {sign(ofdtest.NewRootCA(t, "other")), signedranges.ErrOthers},
-		"another issuer":         {namesOther, signedranges.ErrNamesOther},
+		"another signer":         {sign(ofdtest.NewRootCA(t, "other")), signedranges.ErrNotSealedByAuthority},
+		"another issuer":         {namesOther, signedranges.ErrIssuerMismatch},
 		"changed, signed again":  {reissued.Sign(t, byOwn), nil},
 		"changed, countersigned": {reissued.Sign(t, byOther), signedranges.ErrAltered},
-		"with SHA-1":             {ofdtest.Document("ZZBS", "1").Sign(t, withSHA1), signedranges.ErrUnchecked},
+		"with SHA-1":             {ofdtest.Document("ZZBS", "1").Sign(t, withSHA1), signedranges.ErrAlgorithmNotAccepted},
 		"bare":                   {bare, nil},
-		"bare and extended":      {bare.WithFile("Doc_0/more.xml", nil), signedranges.ErrChanged},
+		"bare and extended":      {bare.WithFile("Doc_0/more.xml", nil), signedranges.ErrChangedAfterSealing},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, _, err := r.ReadIssued(string(c.files.Zip(t))); !errors.Is(err, c.want) {

@@ -140,7 +140,7 @@ func (ch *change) read(t *target) error {
 
 	// A file that was changed after sealing cannot be affirmed, but its signed ranges can be revoked.
 	_, file, err := reader.ReadIssued(which.text)
-	if err != nil && !errors.Is(err, signedranges.ErrChanged) {
+	if err != nil && !errors.Is(err, signedranges.ErrChangedAfterSealing) {
 		return err
 	}
 
