@@ -30,7 +30,7 @@ func TestDrafts(t *testing.T) {
 	f := k.holding(k.one)
 	d := drafting{authority: k.Operated.Code}
 
-	issuance := statement.Issuance(d.licence("I", 2))
+	issuance := statement.NewIssuance(d.licence("I", 2))
 	request := k.said("", "")
 	request.Body = string(trusttest.Must(strictjson.Marshal(api.Events{
 		Authority: d.authority,
@@ -63,7 +63,7 @@ func (d drafting) subject(t *testing.T, c *credential.Credential) trust.Subject 
 		return trust.Subject{9}
 	}
 
-	subject, _, err := d.states.Named(c.Identifier)
+	subject, _, err := d.states.Lookup(c.Identifier)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,11 +104,11 @@ func describeDraft(events []api.Event, err error) string {
 }
 
 func rangeWith(status statuslog.Status) statement.Range {
-	return statement.Range{Own: statuslog.State{Status: status, Final: status.Final(), Entry: new(statuslog.Entry)}}
+	return statement.Range{FileState: statuslog.State{Status: status, Final: status.Final(), Entry: new(statuslog.Entry)}}
 }
 
 func (d drafting) testAffirmation(t *testing.T) {
-	affirmed := statement.Range{Affirmed: new(statement.Terms)}
+	affirmed := statement.Range{AffirmedTerms: new(statement.Terms)}
 	end := trusttest.Must(statement.ParseExpiry("2090-01-01", trust.ChinaZone))
 	for name, c := range map[string]struct {
 		ranges []statement.Range
@@ -125,7 +125,7 @@ func (d drafting) testAffirmation(t *testing.T) {
 			"valid affirmation of range 2, valid affirmation of range 1",
 		},
 	} {
-		terms := statement.Affirmation{Expires: c.end}
+		terms := statement.Affirmation{ExpiresAt: c.end}
 		events, _, err := issuing.DraftAffirmation(d.states, issuing.PresentFile(c.ranges), terms)
 		got := describeDraft(events, err)
 		if got != c.want {
@@ -163,7 +163,7 @@ func (d drafting) testFile(t *testing.T) {
 		"every range": {[]statement.Range{{}, {}}, "suspended file of range 1, suspended file of range 2"},
 		"one has it":  {[]statement.Range{rangeWith(statuslog.StatusSuspended), {}}, "suspended file of range 2"},
 		"final":       {[]statement.Range{rangeWith(statuslog.StatusRevoked)}, "refused"},
-		"replaced":    {[]statement.Range{{Affirmed: &statement.Terms{Licence: &replaced}}}, "refused"},
+		"replaced":    {[]statement.Range{{AffirmedTerms: &statement.Terms{Licence: &replaced}}}, "refused"},
 	} {
 		got := describeDraft(issuing.DraftForFile(d.states, issuing.PresentFile(c.ranges), suspension))
 		if got != c.want {

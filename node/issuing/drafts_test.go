@@ -31,7 +31,7 @@ func TestReadDraftQuery(t *testing.T) {
 		if err == nil {
 			got.affirms = e.Kind == statuslog.KindAffirmation
 			got.corrects = e.Corrects != nil
-			got.ends = !terms.Expires.IsZero()
+			got.ends = !terms.ExpiresAt.IsZero()
 		}
 
 		if got != want {
@@ -43,7 +43,7 @@ func TestReadDraftQuery(t *testing.T) {
 func TestDecidingEventOfAFile(t *testing.T) {
 	with := func(status statuslog.Status) statement.Range {
 		entry := &statuslog.Entry{Event: statuslog.Event{Status: status}}
-		return statement.Range{Own: statuslog.State{Status: status, Final: status.Final(), Entry: entry}}
+		return statement.Range{FileState: statuslog.State{Status: status, Final: status.Final(), Entry: entry}}
 	}
 
 	valid := with(statuslog.StatusValid)
@@ -55,8 +55,8 @@ func TestDecidingEventOfAFile(t *testing.T) {
 		want   *statuslog.Entry
 	}{
 		"nothing adverse": {[]statement.Range{{}, valid}, affirmation},
-		"suspended":       {[]statement.Range{suspended, valid}, suspended.Own.Entry},
-		"final":           {[]statement.Range{suspended, revoked, suspended}, revoked.Own.Entry},
+		"suspended":       {[]statement.Range{suspended, valid}, suspended.FileState.Entry},
+		"final":           {[]statement.Range{suspended, revoked, suspended}, revoked.FileState.Entry},
 	} {
 		f := fileLog{ranges: c.ranges, affirmation: affirmation}
 		if got := f.deciding(); got != c.want {

@@ -51,7 +51,7 @@ func (h *Handler) statesOf(log *route.OwnLog, authority string) states {
 }
 
 // Named implements statement.Log.
-func (s states) Named(name string) (trust.Subject, statuslog.State, error) {
+func (s states) Lookup(name string) (trust.Subject, statuslog.State, error) {
 	subject, err := s.names.Identifier(name)
 	if err != nil {
 		return subject, statuslog.State{}, err
@@ -89,7 +89,7 @@ func (s states) expand(ch *change) (err error) {
 	var ranges []statement.Range
 	for i := range all {
 		in := &ch.in.Events[i]
-		all[i] = statement.Statement{Event: ch.stated[i], Name: in.Identifier}
+		all[i] = statement.Statement{Event: ch.stated[i], Identifier: in.Identifier}
 		if err := s.checkCorrection(all[i]); err != nil {
 			return faultAt(i, err)
 		}
@@ -112,7 +112,7 @@ func (s states) expand(ch *change) (err error) {
 	ch.copyWarnings = statement.CopyWarnings(ranges, all[0].Status)
 
 	if len(all) == 1 {
-		if err := statement.CheckCurrent(all[0], s); err != nil {
+		if err := statement.CheckCurrentVersion(all[0], s); err != nil {
 			return err
 		}
 	}
@@ -133,7 +133,7 @@ func (s states) expand(ch *change) (err error) {
 
 // checkCorrection applies statement.CheckCorrection to a statement that names an identifier.
 func (s states) checkCorrection(stated statement.Statement) error {
-	if stated.Name == "" || stated.Kind != statuslog.KindCredential || stated.Corrects == nil {
+	if stated.Identifier == "" || stated.Kind != statuslog.KindCredential || stated.Corrects == nil {
 		return nil
 	}
 
@@ -153,7 +153,7 @@ func (s states) resolveFile(in *api.Event, stated *statement.Statement) (r state
 		return r, err
 	}
 
-	if r.Own, err = s.fold(statuslog.KindFile, subjects...); err != nil {
+	if r.FileState, err = s.fold(statuslog.KindFile, subjects...); err != nil {
 		return r, err
 	}
 
@@ -162,14 +162,14 @@ func (s states) resolveFile(in *api.Event, stated *statement.Statement) (r state
 		return r, err
 	}
 
-	stated.Own = r.Own
-	r.Affirmed = statement.TermsOf(affirmations)
-	if r.Affirmed != nil {
-		stated.Linked = r.Affirmed.Licence
+	stated.FileState = r.FileState
+	r.AffirmedTerms = statement.TermsOf(affirmations)
+	if r.AffirmedTerms != nil {
+		stated.LinkedLicence = r.AffirmedTerms.Licence
 	}
 
 	if stated.Kind == statuslog.KindFile && !in.NeverAffirmed {
-		return r, statement.CheckKnown([]statement.Range{r})
+		return r, statement.CheckRangesKnown([]statement.Range{r})
 	}
 
 	return r, nil

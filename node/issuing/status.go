@@ -212,7 +212,7 @@ func (h *Handler) lowerDoubts(
 	stated []api.AuthorityStatus,
 ) (doubts []api.AuthorityStatus, _ error) {
 	var authorities []string
-	for _, lower := range statement.LookBack(id) {
+	for _, lower := range statement.RecentLowerVersions(id) {
 		entries, err := h.eventsAbout(log, only, lower)
 		if err != nil {
 			return nil, err
@@ -246,7 +246,7 @@ func (h *Handler) lowerDoubts(
 
 // lowerDoubt is statement.LowerDoubt for one authority's events in log.
 func (h *Handler) lowerDoubt(log *registry.Log, authority, id string) (statement.VersionState, error) {
-	return statement.LowerDoubt(id, func(lower string) (statuslog.State, error) {
+	return statement.FindDoubtSource(id, func(lower string) (statuslog.State, error) {
 		entries, err := h.eventsAbout(log, authority, lower)
 		return statuslog.Fold(entries, log.Now).At(log.Now), err
 	})

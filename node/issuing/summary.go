@@ -21,9 +21,9 @@ func (p *presented) licenceSummary() *api.FileSummary {
 	}
 
 	if summary.Affirmable {
-		issuance := statement.Issuance(p.credential)
+		issuance := statement.NewIssuance(p.credential)
 		summary.Issuance = issuance.Subject
-		summary.Start = issuance.Start
+		summary.Start = issuance.StartsAt
 	}
 
 	return summary
@@ -95,7 +95,7 @@ func (h *Handler) examineRanges(log *route.OwnLog, authority string, summary *ap
 
 	// The last digest names the file itself. If it was miscopied, a change would affect nothing.
 	if !summary.Examined {
-		if err := statement.CheckKnown(stated.ranges[len(stated.ranges)-1:]); err != nil {
+		if err := statement.CheckRangesKnown(stated.ranges[len(stated.ranges)-1:]); err != nil {
 			p.refusal = err
 			return nil
 		}

@@ -212,7 +212,7 @@ func (j *judgement) judgeNames(v *Verdict, log *registry.Log, l *licence, n *lic
 // judgeLowerVersions judges a licence without events by the lower versions of its identifier,
 // because a replacement must not end a penalty (rule V11).
 func (j *judgement) judgeLowerVersions(v *Verdict, log *registry.Log, l *licence) error {
-	lower, err := statement.LowerDoubt(l.identifier, func(id string) (statuslog.State, error) {
+	lower, err := statement.FindDoubtSource(l.identifier, func(id string) (statuslog.State, error) {
 		subjects, _ := log.Province.Subjects(j.in.SubjectKeys, id) // inForce reports missing keys
 		return j.stateOf(log, l, name{kind: statuslog.KindCredential, subjects: subjects})
 	})

@@ -64,7 +64,7 @@ var nameRows = func() []row {
 	revoked := statedUnder("L0001", statuslog.StatusRevoked, 0)
 
 	pinned := func(w *world) {
-		w.say(shanghai, police, 0, *statement.Pin(one.Subject(licenceID), statuslog.State{}))
+		w.say(shanghai, police, 0, *statement.PinEvent(one.Subject(licenceID), statuslog.State{}))
 	}
 
 	offline := func(w *world) {

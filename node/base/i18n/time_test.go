@@ -19,7 +19,7 @@ func TestChineseHasBeijingTime(t *testing.T) {
 
 	revoked := statuslog.State{Status: statuslog.StatusRevoked, Since: at, Entry: &statuslog.Entry{}}
 	final := statement.RefuseFinal(revoked)
-	ranges := []statement.Range{{Own: statuslog.State{Status: statuslog.StatusSuspended, Since: at}}}
+	ranges := []statement.Range{{FileState: statuslog.State{Status: statuslog.StatusSuspended, Since: at}}}
 	suspended := statement.CheckAffirmable(ranges)
 	_, malformed := trust.ParseTime("x")
 

@@ -119,7 +119,7 @@ func (s *Service) correct(ctx context.Context, r *record, d api.Decision) error 
 		return nil
 	case link == nil &&
 		now.Status == statuslog.StatusSuperseded &&
-		slices.Contains(statement.Lower(d.Successor), identifier.Canonical(id)):
+		slices.Contains(statement.LowerVersions(d.Successor), identifier.Canonical(id)):
 		return nil // stating the successor has superseded it
 	case now.Final:
 		return trust.Refuse(state.Conflict, "the credential is already %s, without this successor", now.Status)
@@ -132,7 +132,7 @@ func (s *Service) correct(ctx context.Context, r *record, d api.Decision) error 
 	}
 
 	events, _, err := statement.Expand([]statement.Statement{{
-		Name: id,
+		Identifier: id,
 		Event: statuslog.Event{
 			Kind:      statuslog.KindCredential,
 			Subject:   old[0],
@@ -154,7 +154,7 @@ type namedStates struct {
 }
 
 // Named implements statement.Log.
-func (n namedStates) Named(name string) (trust.Subject, statuslog.State, error) {
+func (n namedStates) Lookup(name string) (trust.Subject, statuslog.State, error) {
 	subjects, entries, err := n.history(n.issuer, name)
 	if err != nil {
 		return trust.Subject{}, statuslog.State{}, err

@@ -56,7 +56,7 @@ func (l *log) State(s trust.Subject) (statuslog.State, error) {
 	return l.fold(statuslog.KindCredential, s), nil
 }
 
-func (l *log) Named(name string) (trust.Subject, statuslog.State, error) {
+func (l *log) Lookup(name string) (trust.Subject, statuslog.State, error) {
 	for short, long := range names {
 		if long == name {
 			return subjectOf(short), l.fold(statuslog.KindCredential, subjectOf(short)), nil
@@ -76,12 +76,12 @@ func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 		Status:    statuslog.StatusValid,
 		Effective: now,
 	}
-	s.Name = names[name]
-	s.Own = l.fold(statuslog.KindFile, subjectOf("F"))
-	s.Linked = l.fold(statuslog.KindAffirmation, subjectOf("F")).Licence
+	s.Identifier = names[name]
+	s.FileState = l.fold(statuslog.KindFile, subjectOf("F"))
+	s.LinkedLicence = l.fold(statuslog.KindAffirmation, subjectOf("F")).Licence
 	if name == "F" {
 		s.Kind = statuslog.KindFile
-		s.Name = ""
+		s.Identifier = ""
 	}
 
 	if status, ok := strings.CutPrefix(verb, "correct:"); ok {
@@ -99,14 +99,14 @@ func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 		s.Kind = statuslog.KindIssuance
 	case "archive":
 		s.Kind = statuslog.KindIssuance
-		s.Archived = true
+		s.IssuedEarlier = true
 	case "correct":
 		s.Corrects = &l.fold(s.Kind, s.Subject).Entry.Ref
 	case "issue-future":
 		s.Kind = statuslog.KindIssuance
-		s.Start = now + 1
+		s.StartsAt = now + 1
 	case "future":
-		s.Start = now + 1
+		s.StartsAt = now + 1
 	default:
 		s.Status, _ = statuslog.ParseStatus(verb)
 	}
@@ -160,13 +160,13 @@ func TestExpand(t *testing.T) {
 	for _, c := range []struct{ story, want, told string }{
 		{"3=revoked", "1=superseded 2=superseded 3=revoked", ""},
 		{"1=revoked 3=valid", "1=revoked 2=superseded 3=valid", ""},
-		{"1=suspended 2=issue", "1=superseded 2=valid", statement.SuspensionEnds},
-		{"1=revoked 2=issue", "1=revoked 2=valid", statement.RevocationEnds},
-		{"1=revoked 2=issue-future", "1=revoked 2=valid", statement.RevocationEnds},
-		{"1=rescinded 2=affirm", "1=rescinded 2=valid", statement.RevocationEnds},
+		{"1=suspended 2=issue", "1=superseded 2=valid", statement.WarnSuspensionNotInherited},
+		{"1=revoked 2=issue", "1=revoked 2=valid", statement.WarnRevocationNotInherited},
+		{"1=revoked 2=issue-future", "1=revoked 2=valid", statement.WarnRevocationNotInherited},
+		{"1=rescinded 2=affirm", "1=rescinded 2=valid", statement.WarnRevocationNotInherited},
 		{"2=archive", "1=superseded 2=valid", ""},
-		{"1=revoked 2=archive", "1=revoked", statement.DoubtStays},
-		{"1=suspended 3=archive", "1=suspended", statement.DoubtStays},
+		{"1=revoked 2=archive", "1=revoked", statement.WarnDoubtRemains},
+		{"1=suspended 3=archive", "1=suspended", statement.WarnDoubtRemains},
 		{"2=valid 2=rescinded 1=correct 2=archive 2=affirm", "1=valid 2=rescinded", ""},
 		{"1=suspended 2=issue-future", "1=suspended", ""},
 		{"1=revoked 2=suspended 1=correct", "1=superseded 2=suspended", ""},
@@ -185,7 +185,7 @@ func TestExpand(t *testing.T) {
 		{"1=valid,2=valid,3=valid", "1=superseded 2=superseded 3=valid", ""},
 		{"2=valid,1=revoked", "1=revoked 2=valid", ""},
 		{"1=revoked 1=correct,2=valid", "1=superseded 2=valid", ""},
-		{"X=revoked", "", statement.LowerStay},
+		{"X=revoked", "", statement.WarnLowerVersionsRemain},
 
 		{"1=suspended 1=affirm", "1=suspended", ""},
 		{"1=affirm F=revoked", "1=revoked", ""},
@@ -198,9 +198,9 @@ func TestExpand(t *testing.T) {
 		{"1=affirm 1=suspended F=cancelled F=correct:superseded", "1=suspended", ""},
 		{"1=affirm 1=revoked F=revoked F=correct:superseded", "1=revoked", ""},
 		{"1=affirm F=superseded F=correct:revoked", "1=revoked", ""},
-		{"1=affirm F=suspended 1=valid", "1=valid", statement.FileStays},
-		{"1=affirm 1=suspended F=suspended F=valid", "1=suspended", statement.LinkedStays},
-		{"1=affirm 1=revoked F=revoked F=correct", "1=revoked", statement.LinkedStays},
+		{"1=affirm F=suspended 1=valid", "1=valid", statement.WarnFileKeepsStatus},
+		{"1=affirm 1=suspended F=suspended F=valid", "1=suspended", statement.WarnLicenceKeepsStatus},
+		{"1=affirm 1=revoked F=revoked F=correct", "1=revoked", statement.WarnLicenceKeepsStatus},
 		{"1=suspended 1=affirm F=revoked", "1=revoked", ""},
 		{"1=affirm 2=valid F=revoked", "1=superseded 2=valid", ""},
 		{"1=affirm F=superseded F=revoked", "1=valid", ""},
@@ -218,7 +218,7 @@ func TestPinLiftsNothing(t *testing.T) {
 	suspension := statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusSuspended, Effective: start}
 	got := statuslog.Fold([]statuslog.Entry{
 		{Event: suspension},
-		{Event: *statement.Pin(trust.Subject{}, statuslog.State{})},
+		{Event: *statement.PinEvent(trust.Subject{}, statuslog.State{})},
 	}, start).Status
 	if got != suspension.Status {
 		t.Errorf("the status after a pin = %s, want suspended", got)
@@ -226,14 +226,14 @@ func TestPinLiftsNothing(t *testing.T) {
 }
 
 func TestTooManyVersions(t *testing.T) {
-	all := slices.Repeat([]statement.Statement{{Name: version(999)}}, 5)
-	if _, _, err := statement.Expand(all, nil, start); !errors.Is(err, statement.ErrTooMany) {
+	all := slices.Repeat([]statement.Statement{{Identifier: version(999)}}, 5)
+	if _, _, err := statement.Expand(all, nil, start); !errors.Is(err, statement.ErrTooManyEvents) {
 		t.Errorf("Expand(five times version 999) = %v, want ErrTooMany before any lookup", err)
 	}
 }
 
 func TestImpliedEventsMustFitIntoTheBatch(t *testing.T) {
-	for stated, want := range map[int]error{statuslog.MaxEvents - 1: nil, statuslog.MaxEvents: statement.ErrTooMany} {
+	for stated, want := range map[int]error{statuslog.MaxEvents - 1: nil, statuslog.MaxEvents: statement.ErrTooManyEvents} {
 		t.Run(fmt.Sprintf("%d statements", stated), func(t *testing.T) {
 			l := new(log)
 			all := make([]statement.Statement, stated)
@@ -262,10 +262,10 @@ func TestCheckCurrent(t *testing.T) {
 			l.entries = []statuslog.Entry{{Event: l.read(c.history, start).Event}}
 			s := l.read(c.request, start)
 			if s.Kind == statuslog.KindFile {
-				s.Linked = new(subjectOf("1"))
+				s.LinkedLicence = new(subjectOf("1"))
 			}
 
-			if err := statement.CheckCurrent(s, l); (err == nil) != c.accepted {
+			if err := statement.CheckCurrentVersion(s, l); (err == nil) != c.accepted {
 				t.Errorf("CheckCurrent(%s after %s) = %v, want accepted: %t", c.request, c.history, err, c.accepted)
 			}
 		})

@@ -48,18 +48,18 @@ func ParseRanges(text string) ([]trust.Digest, error) {
 }
 
 // HasHistory reports whether the authority has affirmed the range or stated a status for it.
-func (r Range) HasHistory() bool { return r.Own.Entry != nil || r.Affirmed != nil }
+func (r Range) HasHistory() bool { return r.FileState.Entry != nil || r.AffirmedTerms != nil }
 
-// ErrUnknownRange is returned by CheckKnown.
+// ErrUnknownRange is returned by CheckRangesKnown.
 var ErrUnknownRange = trust.Refuse(
 	trust.Contradiction,
 	"this authority has stated nothing about that digest. It must be the SM3 of a signed range, not of the whole file. Use the file itself, or if the digest is right, set neverAffirmed (--never-affirmed)",
 )
 
-// CheckKnown returns ErrUnknownRange unless at least one of a file's ranges has a history. It is
-// for a writer that has only digests and has not read the file: a status under a wrong digest would
-// get a receipt and leave the file valid.
-func CheckKnown(ranges []Range) error {
+// CheckRangesKnown returns ErrUnknownRange unless at least one of a file's ranges has a history. It
+// is for a writer that has only digests and has not read the file: a status under a wrong digest
+// would get a receipt and leave the file valid.
+func CheckRangesKnown(ranges []Range) error {
 	if !slices.ContainsFunc(ranges, Range.HasHistory) {
 		return ErrUnknownRange
 	}
@@ -72,24 +72,24 @@ func CheckKnown(ranges []Range) error {
 // status is meant for one copy only.
 func CopyWarnings(ranges []Range, status statuslog.Status) []string {
 	switch {
-	case len(ranges) == 0 || !adverse(status) || status == statuslog.StatusSuperseded:
+	case len(ranges) == 0 || !isAdverse(status) || status == statuslog.StatusSuperseded:
 		return nil
-	case !slices.ContainsFunc(ranges, func(r Range) bool { return r.Affirmed != nil }):
-		return []string{NeverAffirmed}
-	case !slices.ContainsFunc(ranges, func(r Range) bool { return r.licence() != nil }):
-		return []string{OnlyThisFile}
+	case !slices.ContainsFunc(ranges, func(r Range) bool { return r.AffirmedTerms != nil }):
+		return []string{WarnNeverAffirmed}
+	case !slices.ContainsFunc(ranges, func(r Range) bool { return r.linkedLicence() != nil }):
+		return []string{WarnOnlyThisFile}
 	}
 
 	return nil
 }
 
-// OnlyLinkedFiles is the warning of IdentifierWarnings.
-const OnlyLinkedFiles = "a change by identifier affects a PDF or other file without an identifier only if the two are linked; verify the file, and if it is still valid, change the status of the file itself"
+// WarnOnlyLinkedFiles is the warning of IdentifierWarnings.
+const WarnOnlyLinkedFiles = "a change by identifier affects a PDF or other file without an identifier only if the two are linked; verify the file, and if it is still valid, change the status of the file itself"
 
 // IsAdverseByIdentifier reports whether s gives an adverse status to a licence that it names by its
 // identifier.
 func (s Statement) IsAdverseByIdentifier() bool {
-	return s.Kind == statuslog.KindCredential && s.Name != "" && adverse(s.Status)
+	return s.Kind == statuslog.KindCredential && s.Identifier != "" && isAdverse(s.Status)
 }
 
 // IdentifierWarnings returns a warning, in English, for an adverse status by identifier if one of
@@ -100,7 +100,7 @@ func IdentifierWarnings(anchors []list.Anchor, authority string) []string {
 		anchor := &anchors[i]
 		sealsOnlyBareFiles := len(anchor.CredentialTypes) == 0 || slices.Equal(anchor.Formats, []string{"PDF"})
 		if anchor.Authority == authority && anchor.HasRole(list.RoleIssuer) && sealsOnlyBareFiles {
-			return []string{OnlyLinkedFiles}
+			return []string{WarnOnlyLinkedFiles}
 		}
 	}
 

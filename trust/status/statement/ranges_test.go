@@ -51,14 +51,14 @@ func TestCopyWarnings(t *testing.T) {
 		status statuslog.Status
 		want   []string
 	}{
-		"never affirmed": {nil, statuslog.StatusRevoked, []string{statement.NeverAffirmed}},
-		"not linked":     {&statement.Terms{}, statuslog.StatusSuspended, []string{statement.OnlyThisFile}},
+		"never affirmed": {nil, statuslog.StatusRevoked, []string{statement.WarnNeverAffirmed}},
+		"not linked":     {&statement.Terms{}, statuslog.StatusSuspended, []string{statement.WarnOnlyThisFile}},
 		"linked":         {linked, statuslog.StatusRevoked, nil},
 		"superseded":     {&statement.Terms{}, statuslog.StatusSuperseded, nil},
 		"reinstated":     {&statement.Terms{}, statuslog.StatusValid, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := statement.CopyWarnings([]statement.Range{{}, {Affirmed: c.terms}}, c.status)
+			got := statement.CopyWarnings([]statement.Range{{}, {AffirmedTerms: c.terms}}, c.status)
 			if !slices.Equal(got, c.want) {
 				t.Errorf("CopyWarnings() = %q, want %q", got, c.want)
 			}

@@ -12,12 +12,13 @@ import (
 // V11 of docs/spec.md.
 const MaxLookBack = 8
 
-// Lower returns the identifiers of the versions below that of name, the highest first.
-func Lower(name string) []string { return lowerVersions(name, Version(name)) }
+// LowerVersions returns the identifiers of the versions below name's version, highest first.
+func LowerVersions(name string) []string { return lowerVersions(name, Version(name)) }
 
-// LookBack is Lower for at most MaxLookBack versions.
-func LookBack(name string) []string {
-	// Every verdict on a licence without events comes here, and most are about first versions.
+// RecentLowerVersions is like LowerVersions, but returns at most MaxLookBack versions.
+func RecentLowerVersions(name string) []string {
+	// Every verdict on a licence without events calls this function, and most are about first
+	// versions.
 	if name == "" || strings.HasSuffix(name[:len(name)-1], ".001.") {
 		return nil
 	}
@@ -25,34 +26,34 @@ func LookBack(name string) []string {
 	return lowerVersions(name, MaxLookBack)
 }
 
-func lowerVersions(name string, limit int) (lower []string) {
+func lowerVersions(name string, limit int) (identifiers []string) {
 	licence, _, _ := identifier.ParseLicence(identifier.Canonical(name)) // version 0 after an error
-	for version := licence.Version - 1; version > 0 && len(lower) < limit; version-- {
+	for version := licence.Version - 1; version > 0 && len(identifiers) < limit; version-- {
 		if l, err := identifier.NewLicence(licence.Type, licence.Issuer, licence.Serial, version); err == nil {
-			lower = append(lower, l.Text())
+			identifiers = append(identifiers, l.Text())
 		}
 	}
 
-	return lower
+	return identifiers
 }
 
-// Supersedes returns the identifiers, the highest first, that a status for name supersedes. start
-// is when that version takes effect, or zero. A version that is not active or has not started
-// leaves the lower ones in force. Any other status against it is one against the whole licence.
-func Supersedes(name string, status statuslog.Status, start, now trust.Time) []string {
+// SupersededVersions returns the identifiers that a status for name supersedes, highest first.
+// start is when that version takes effect, or zero. A version that is not active or has not started
+// leaves the lower versions in force. Any other adverse status applies to the whole licence.
+func SupersededVersions(name string, status statuslog.Status, start, now trust.Time) []string {
 	if status == statuslog.StatusNotActive || (status == statuslog.StatusValid && start > now) {
 		return nil
 	}
 
-	return Lower(name)
+	return LowerVersions(name)
 }
 
-// A Lookup returns one authority's state under an identifier.
-type Lookup func(name string) (statuslog.State, error)
+// A LookupFunc returns the state of an identifier according to one authority.
+type LookupFunc func(name string) (statuslog.State, error)
 
-func lookupIn(log Log) Lookup {
+func lookupIn(log Log) LookupFunc {
 	return func(name string) (statuslog.State, error) {
-		_, state, err := log.Named(name)
+		_, state, err := log.Lookup(name)
 		return state, err
 	}
 }
@@ -69,12 +70,12 @@ func CastsDoubt(s statuslog.Status) bool {
 	return s == statuslog.StatusSuspended || s == statuslog.StatusRevoked || s == statuslog.StatusRescinded
 }
 
-// LowerDoubt returns the version that leaves name, which has no state itself, in doubt: the nearest
-// of LookBack with a state, if its deciding event CastsDoubt. That event may be void. The errors
-// are those of lookUp.
-func LowerDoubt(name string, lookUp Lookup) (VersionState, error) {
-	for _, lower := range LookBack(name) {
-		state, err := lookUp(lower)
+// FindDoubtSource returns the lower version that puts name in doubt, where name has no state of its
+// own. That is the nearest of RecentLowerVersions that has a state, provided that CastsDoubt is
+// true of its deciding event. The event may be void. All errors come from lookup.
+func FindDoubtSource(name string, lookup LookupFunc) (VersionState, error) {
+	for _, lowerName := range RecentLowerVersions(name) {
+		state, err := lookup(lowerName)
 		if err != nil {
 			return VersionState{}, err
 		}
@@ -87,33 +88,34 @@ func LowerDoubt(name string, lookUp Lookup) (VersionState, error) {
 			break
 		}
 
-		return VersionState{Version(lower), state}, nil
+		return VersionState{Version(lowerName), state}, nil
 	}
 
 	return VersionState{}, nil
 }
 
-// HasReplaced reports whether a version in state s has taken the place of the lower ones.
-func HasReplaced(s statuslog.State) bool {
+// ReplacesLowerVersions reports whether a version in state s has taken the place of the lower
+// versions.
+func ReplacesLowerVersions(s statuslog.State) bool {
 	return s.Entry != nil && s.Status != statuslog.StatusNotActive
 }
 
-// replacement returns the highest version that has replaced name. A writer gives every lower
+// findReplacement returns the highest version that has replaced name. A writer gives every lower
 // version an event, so the search ends at the first gap.
-func replacement(name string, lookUp Lookup) (highest VersionState, _ error) {
+func findReplacement(name string, lookup LookupFunc) (highest VersionState, _ error) {
 	licence, _, _ := identifier.ParseLicence(identifier.Canonical(name))
 	for version := licence.Version + 1; ; version++ {
 		next, err := identifier.NewLicence(licence.Type, licence.Issuer, licence.Serial, version)
 		if err != nil {
-			break // name is no 证照标识, or the standard has no such version
+			break // name is not a 证照标识, or the standard has no such version
 		}
 
-		state, err := lookUp(next.Text())
+		state, err := lookup(next.Text())
 		if err != nil {
 			return VersionState{}, err
 		}
 
-		if !HasReplaced(state) {
+		if !ReplacesLowerVersions(state) {
 			break
 		}
 
@@ -123,18 +125,19 @@ func replacement(name string, lookUp Lookup) (highest VersionState, _ error) {
 	return highest, nil
 }
 
-// CheckCurrent refuses a status against a version that a higher one has replaced, or against its
-// file: the officer means the licence, which would stay in force. It is for a statement about one
-// licence. A table or a batch may well report the past of an old version.
+// CheckCurrentVersion refuses an adverse status for a version that a higher version has replaced,
+// or for that version's file. The officer means the licence, which would stay in force. Use it only
+// for a statement about one licence, because a table or a batch may legitimately report the history
+// of an old version.
 //
-// Refusals: Contradiction; those of log.
-func CheckCurrent(s Statement, log Log) error {
-	if !adverse(s.Status) || s.Status == statuslog.StatusSuperseded || s.Corrects != nil {
+// Refusals: Contradiction; any refusal from log.
+func CheckCurrentVersion(stmt Statement, log Log) error {
+	if !isAdverse(stmt.Status) || stmt.Status == statuslog.StatusSuperseded || stmt.Corrects != nil {
 		return nil
 	}
 
-	if s.Linked != nil {
-		licence, err := log.State(*s.Linked)
+	if stmt.LinkedLicence != nil {
+		licence, err := log.State(*stmt.LinkedLicence)
 		if err != nil {
 			return err
 		}
@@ -149,7 +152,7 @@ func CheckCurrent(s Statement, log Log) error {
 		)
 	}
 
-	current, err := replacement(s.Name, lookupIn(log))
+	current, err := findReplacement(stmt.Identifier, lookupIn(log))
 	if err != nil {
 		return err
 	}
@@ -165,25 +168,26 @@ func CheckCurrent(s Statement, log Log) error {
 	)
 }
 
-// StaysSuperseded reports whether e, an event about name, is a correction that must state
-// superseded, because it would put a replaced version back in force. The errors are those of lookUp.
-func StaysSuperseded(e statuslog.Event, name string, lookUp Lookup) (bool, error) {
+// StaysSuperseded reports whether e, an event about name, is a correction that must get the status
+// superseded, because it would otherwise put a replaced version back in force. All errors come from
+// lookup.
+func StaysSuperseded(e statuslog.Event, name string, lookup LookupFunc) (bool, error) {
 	if e.Kind != statuslog.KindCredential || e.Corrects == nil || e.Status.Final() {
 		return false, nil
 	}
 
-	current, err := replacement(name, lookUp)
+	current, err := findReplacement(name, lookup)
 	if err != nil || current.Version == 0 {
 		return false, err
 	}
 
-	own, err := lookUp(name)
+	state, err := lookup(name)
 	if err != nil {
 		return false, err
 	}
 
-	// A version that was issued by mistake is undone by ending it, and then correcting the event
-	// that superseded this one.
-	undoesReplacement := current.Final && own.Status == statuslog.StatusSuperseded && own.Entry.Ref == *e.Corrects
+	// A version that was issued by mistake is undone by giving it a final status, and then
+	// correcting the event that superseded this version.
+	undoesReplacement := current.Final && state.Status == statuslog.StatusSuperseded && state.Entry.Ref == *e.Corrects
 	return !undoesReplacement, nil
 }

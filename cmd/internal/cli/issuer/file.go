@@ -76,7 +76,7 @@ func (s *sender) loadRanges(c *cobra.Command, targets []*target) error {
 			s.rangeDigests[r.Subject] = digest
 			t.ranges = append(
 				t.ranges,
-				statement.Range{Subject: r.Subject, Own: stateOf(r.Statuses), Affirmed: r.Terms},
+				statement.Range{Subject: r.Subject, FileState: stateOf(r.Statuses), AffirmedTerms: r.Terms},
 			)
 		}
 
@@ -175,7 +175,7 @@ func addFileFlags(c *cobra.Command, adverse bool) *fileFlags {
 // state of each digest, if the flag was given.
 func (f *fileFlags) checkKnown(ranges []statement.Range, notices i18n.Printer) error {
 	if len(f.digests) > 0 && !f.unknown {
-		if err := statement.CheckKnown(ranges); err != nil {
+		if err := statement.CheckRangesKnown(ranges); err != nil {
 			return err
 		}
 	}

@@ -155,8 +155,8 @@ func issuerIssue() *cobra.Command {
 			return err
 		}
 
-		issuance.Name = id // the code need not show it
-		issuance.Archived = false
+		issuance.Identifier = id // the code need not show it
+		issuance.IssuedEarlier = false
 		if statement.Version(id) > 1 && !supersede {
 			s.notices.Printf("WARNING: without a node, the lower versions of the licence are not superseded\n")
 		} else if err := s.supersede(c.Context(), issuance); err != nil {

@@ -63,7 +63,7 @@ type nodeStates struct {
 }
 
 // Named implements statement.Log.
-func (n nodeStates) Named(name string) (trust.Subject, statuslog.State, error) {
+func (n nodeStates) Lookup(name string) (trust.Subject, statuslog.State, error) {
 	found, err := n.lookUp(n.ctx, api.StatusRequest{Identifier: name, Consistency: "linearizable"})
 	if err != nil || len(found.Statuses) == 0 {
 		return found.Subject, statuslog.State{}, err
@@ -130,11 +130,11 @@ func stateOf(own []api.AuthorityStatus) statuslog.State {
 
 // supersede sends what the issuance of a credential implies, if anything.
 func (s *sender) supersede(ctx context.Context, issued statement.Statement) error {
-	if statement.Version(issued.Name) <= 1 {
+	if statement.Version(issued.Identifier) <= 1 {
 		return nil
 	}
 
-	if issued.Start > cli.Now() {
+	if issued.StartsAt > cli.Now() {
 		s.notices.Printf(
 			"WARNING: this version starts later, so the lower ones stay in force; once it has started, run `hutong issuer reinstate` with its identifier\n",
 		)

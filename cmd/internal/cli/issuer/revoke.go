@@ -99,7 +99,7 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 // warnOfUnlinkedFiles prints statement.IdentifierWarnings. The change has already been sent, so an
 // unreadable trust list does not fail the command, and the warning is then printed to be safe.
 func (s *sender) warnOfUnlinkedFiles(ctx context.Context) {
-	warnings := []string{statement.OnlyLinkedFiles}
+	warnings := []string{statement.WarnOnlyLinkedFiles}
 	if trustList, err := s.trustList(ctx); err == nil {
 		warnings = statement.IdentifierWarnings(trustList.Anchors, s.authority.Authority)
 	}
@@ -168,20 +168,20 @@ func (ch *change) apply(group []*target) error {
 
 // plan sets the events of t.
 func (ch *change) plan(ctx context.Context, t *target) (err error) {
-	statements := []statement.Statement{{Event: ch.event, Name: t.licence.identifier, Start: t.licence.start}}
+	statements := []statement.Statement{{Event: ch.event, Identifier: t.licence.identifier, StartsAt: t.licence.start}}
 	if t.digests != nil {
 		if err := ch.flags.checkKnown(t.ranges, ch.notices); err != nil {
 			return err
 		}
 
-		if statements, err = statement.AboutFile(t.ranges, ch.event); err != nil {
+		if statements, err = statement.ForFile(t.ranges, ch.event); err != nil {
 			return err
 		}
 	}
 
 	for _, stated := range statements {
 		ch.hasAdverseIdentifier = ch.hasAdverseIdentifier || stated.IsAdverseByIdentifier()
-		if err := statement.CheckCurrent(stated, nodeStates{ctx, ch.sender}); err != nil {
+		if err := statement.CheckCurrentVersion(stated, nodeStates{ctx, ch.sender}); err != nil {
 			return err
 		}
 	}

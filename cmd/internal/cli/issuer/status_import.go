@@ -178,7 +178,7 @@ func (im *statusImport) send(ctx context.Context, changes []*statusimport.Row) (
 		report(uint64(i), uint64(len(changes)))
 		t := &target{events: []statuslog.Event{row.Event}}
 		if row.Preview.Implied > 0 {
-			stated := []statement.Statement{{Event: row.Event, Name: row.Identifier}}
+			stated := []statement.Statement{{Event: row.Event, Identifier: row.Identifier}}
 			if t.events, _, err = statement.Expand(stated, nodeStates{ctx, im.sender}, cli.Now()); err != nil {
 				return err
 			}
