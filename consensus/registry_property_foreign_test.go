@@ -44,7 +44,7 @@ func (d *driver) unverified(l *list.List, from uint64, leaves [][]byte) []uint64
 	var not []uint64
 	for i, raw := range leaves {
 		leaf := consensustest.Must(statuslog.ReadLeaf(raw))
-		s := consensustest.Must(statuslog.ReadBatch(leaf.Signed))
+		s := consensustest.Must(statuslog.ReadBatch(leaf.RawBatch))
 		if key := listed(l, s, leaf.Position); key == nil || !d.known.good(s, key) {
 			not = append(not, from+uint64(i))
 		}
@@ -291,7 +291,7 @@ func (d *driver) unsettle(t *rapid.T) {
 	f := consensustest.Must(fold(d.known, &q.List.LoadAll().List, leaves))
 	leaves = append(
 		leaves,
-		statuslog.Leaf{Position: q.Log.NextPosition, Recorded: at, Signed: d.someBatch(t, p, f.last)}.Marshal(),
+		statuslog.Leaf{Position: q.Log.NextPosition, Recorded: at, RawBatch: d.someBatch(t, p, f.last)}.Marshal(),
 	)
 	h.Issued = at
 	h.Log = national.LogState{Size: uint64(len(leaves)), Root: rootOf(leaves)}

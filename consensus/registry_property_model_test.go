@@ -175,7 +175,7 @@ func fold(known signatures, l *list.List, leaves [][]byte) (f folded, err error)
 			return f, err
 		}
 
-		s, err := statuslog.ReadBatch(leaf.Signed)
+		s, err := statuslog.ReadBatch(leaf.RawBatch)
 		if err != nil {
 			return f, err
 		}

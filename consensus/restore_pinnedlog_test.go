@@ -82,7 +82,7 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 				}
 
 				other := consensustest.Must(statuslog.ReadLeaf(leaves[2]))
-				other.Signed = p.Batch(3, consensustest.Revoked("not pinned"))
+				other.RawBatch = p.Batch(3, consensustest.Revoked("not pinned"))
 				if err := stage(1, leaves[1], other.Marshal()); err != nil {
 					t.Fatal(err)
 				}

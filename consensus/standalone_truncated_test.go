@@ -65,7 +65,7 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 			_, before := truncatedOf(r)
 			harmless := invented("innocent") // another upstream names the same position
 			harmless.Status = statuslog.StatusValid
-			harmless.Expires = statuslog.NoEnd - 1
+			harmless.Expires = statuslog.NoExpiry - 1
 			w.check(r.ImportTruncated(ctx, code, []statuslog.Entry{invented("again"), invented("innocent"), harmless}))
 			wantStatus(t, r, "again", statuslog.StatusRevoked)
 			wantStatus(t, r, "innocent", statuslog.StatusInDoubt)

@@ -55,14 +55,14 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 			return signed
 		}, trust.UnauthenticatedLeaves},
 		{"batches that the log has, again and again", func(p *consensustest.Province, i int) []byte {
-			return consensustest.Must(statuslog.ReadLeaf(p.Leaves[i%many])).Signed
+			return consensustest.Must(statuslog.ReadLeaf(p.Leaves[i%many])).RawBatch
 		}, trust.UnauthenticatedLeaves},
 		{"one new batch, again and again", func(p *consensustest.Province, i int) []byte {
 			if i == 0 {
 				return batch(p, "", many)
 			}
 
-			return consensustest.Must(statuslog.ReadLeaf(p.Leaves[many])).Signed
+			return consensustest.Must(statuslog.ReadLeaf(p.Leaves[many])).RawBatch
 		}, trust.UnauthenticatedLeaves},
 		{
 			"batches of a key whose time has ended",

@@ -112,7 +112,7 @@ func TestLargeLogIsStaged(t *testing.T) {
 		wrong := statuslog.Leaf{
 			Position: 0,
 			Recorded: now(),
-			Signed:   p.Batch(1, consensustest.Revoked("wrong")),
+			RawBatch: p.Batch(1, consensustest.Revoked("wrong")),
 		}.Marshal()
 		piece := u
 		piece.Leaves = [][]byte{wrong}

@@ -171,7 +171,7 @@ func newModel(t *testing.T) *model {
 	again := p.Batch(2, consensustest.Revoked("b"))
 	p.Leaves = append(
 		p.Leaves[:1:1],
-		statuslog.Leaf{Position: 1, Recorded: consensustest.Start + 20, Signed: again}.Marshal(),
+		statuslog.Leaf{Position: 1, Recorded: consensustest.Start + 20, RawBatch: again}.Marshal(),
 	)
 	p.Tree = statuslog.NewTree()
 	for _, leaf := range p.Leaves {

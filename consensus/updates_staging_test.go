@@ -256,7 +256,7 @@ func TestStagedLeavesOfAnotherLogAreDeleted(t *testing.T) {
 				statuslog.Leaf{
 					Position: uint64(i),
 					Recorded: now(),
-					Signed:   p.Batch(uint64(i+1), consensustest.Revoked(fmt.Sprint("other ", i))),
+					RawBatch: p.Batch(uint64(i+1), consensustest.Revoked(fmt.Sprint("other ", i))),
 				}.Marshal(),
 			)
 		}

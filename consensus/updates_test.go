@@ -236,7 +236,7 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 			"leaf changed",
 			trust.RootMismatch,
 			func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
-				leaf := statuslog.Leaf{Position: 1, Recorded: now(), Signed: p.Batch(2, consensustest.Revoked("other"))}
+				leaf := statuslog.Leaf{Position: 1, Recorded: now(), RawBatch: p.Batch(2, consensustest.Revoked("other"))}
 				u.Leaves = [][]byte{leaf.Marshal()}
 				return u
 			},
@@ -314,7 +314,7 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 
 // withLeaf gives the update's one leaf another time, and the head that pins it.
 func withLeaf(p *consensustest.Province, u registry.Update, recorded trust.Time) registry.Update {
-	leaf := statuslog.Leaf{Position: 1, Recorded: recorded, Signed: p.Batch(2, consensustest.Revoked("b"))}.Marshal()
+	leaf := statuslog.Leaf{Position: 1, Recorded: recorded, RawBatch: p.Batch(2, consensustest.Revoked("b"))}.Marshal()
 	tree := statuslog.NewTree()
 	tree.Append(p.Leaves[0])
 	tree.Append(leaf)

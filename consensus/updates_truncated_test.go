@@ -135,7 +135,7 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 				defer d.Close()
 
 				s := statuslog.Fold(consensustest.Must(d.Events(foreign, "", linked.Kind, linked.Subject)), now())
-				if s.VoidLink == nil || *s.VoidLink.Licence != *linked.Licence || s.VoidEnd != nil {
+				if s.VoidLinkEntry == nil || *s.VoidLinkEntry.Licence != *linked.Licence || s.VoidExpiryEntry != nil {
 					t.Errorf("after a renewal the state is %+v, want the void link without its end", s)
 				}
 			})

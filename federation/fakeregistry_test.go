@@ -488,7 +488,7 @@ func (r *fakeRegistry) Subtree(
 
 	from := index << level
 	leaves := wire.Fit(held[from:from+1<<level], maxBytes)
-	l := statuslog.Largest(from, from+uint64(len(leaves)), level)
+	l := statuslog.LargestSubtreeLevel(from, from+uint64(len(leaves)), level)
 	r.nodesMu.Lock()
 	defer r.nodesMu.Unlock()
 

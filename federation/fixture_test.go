@@ -300,7 +300,7 @@ func (c *cluster) counted(name string, labels ...string) int {
 func leaf(position uint64, size int) []byte {
 	signed := make([]byte, size)
 	binary.BigEndian.PutUint64(signed, position)
-	return statuslog.Leaf{Position: position, Recorded: trust.TimeOf(time.Now()), Signed: signed}.Marshal()
+	return statuslog.Leaf{Position: position, Recorded: trust.TimeOf(time.Now()), RawBatch: signed}.Marshal()
 }
 
 func manyLeaves(n, size int) [][]byte {

@@ -101,7 +101,7 @@ func (p *plan) begin(now time.Time, slotted bool) *task {
 	first := &p.open[0]
 	t := &task{
 		from:    first.from,
-		level:   statuslog.Largest(first.from, first.to, p.level),
+		level:   statuslog.LargestSubtreeLevel(first.from, first.to, p.level),
 		since:   now,
 		sources: 1,
 		slotted: slotted,

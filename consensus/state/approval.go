@@ -25,7 +25,7 @@ const ApprovalRequired trust.RefusalCode = "approval-required"
 // order. It matters only if e is an affirmation or an entry is void.
 func NeedsApproval(e statuslog.Event, history []statuslog.Entry) bool {
 	switch {
-	case e.Status.Final() || e.Corrects != nil:
+	case e.Status.IsFinal() || e.Corrects != nil:
 		return true
 	case slices.ContainsFunc(history, isVoidFinal):
 		return true // a plain valid would settle the doubt
@@ -38,17 +38,17 @@ func NeedsApproval(e statuslog.Event, history []statuslog.Entry) bool {
 	return e.Kind != statuslog.KindFile
 }
 
-func isVoidFinal(e statuslog.Entry) bool { return e.Void && e.Status.Final() }
+func isVoidFinal(e statuslog.Entry) bool { return e.Void && e.Status.IsFinal() }
 
 // changesAffirmation reports whether e gives an affirmed file another end or another licence.
 // Either could make an expired or revoked file valid.
 func changesAffirmation(e statuslog.Event, history []statuslog.Entry) bool {
 	before := statuslog.Fold(history, math.MaxInt64)
-	if before.Entry == nil || before.Doubt() != nil {
+	if before.Entry == nil || before.DoubtEntry() != nil {
 		return true // e may replace a void end or link
 	}
 
-	sameEnd := cmp.Or(e.Expires, statuslog.NoEnd) == cmp.Or(before.Expires, statuslog.NoEnd)
+	sameEnd := cmp.Or(e.Expires, statuslog.NoExpiry) == cmp.Or(before.Expires, statuslog.NoExpiry)
 	sameLicence := e.Licence == nil || (before.Licence != nil && *e.Licence == *before.Licence)
 	return !sameEnd || !sameLicence
 }
@@ -192,7 +192,7 @@ func (p *province) entriesBefore(b *store.Batch, authority string, e statuslog.E
 
 	ignoredLeaves := p.log.leafCount.ignoredLeaves
 	hidden := func(position uint64) bool {
-		return ignoredLeaves.Contains(position) && !ignoredLeaves.Reason(position).Voids()
+		return ignoredLeaves.Contains(position) && !ignoredLeaves.Reason(position).VoidsEntries()
 	}
 	examined := 0
 	lower, upper := store.AuthorityEvents(p.code, uint8(e.Kind), e.Subject, authority)

@@ -107,7 +107,7 @@ func (p *province) checkBatch(s *statuslog.SignedBatch, now trust.Time, skew tim
 		return err
 	}
 
-	if want := counter.Expected(s.Authority); s.Number != want {
+	if want := counter.NextNumber(s.Authority); s.Number != want {
 		return &NumberError{Authority: s.Authority, Got: s.Number, Expected: want}
 	}
 

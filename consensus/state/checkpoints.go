@@ -263,7 +263,7 @@ func (s *resumption) sameReasons(c *Counted) (bool, error) {
 // fails again, so the leaves of an earlier theft are not read.
 func unsettled(uncounted registry.IgnoredLeaves, difference uint64) (positions []uint64) {
 	for _, leaf := range uncounted {
-		why := statuslog.Why(leaf.Reason)
+		why := statuslog.IgnoreReason(leaf.Reason)
 		failsAgain := why == statuslog.OutsideSpan || why == statuslog.NumberNotAbove
 		if !failsAgain || leaf.Position >= difference {
 			positions = append(positions, leaf.Position)

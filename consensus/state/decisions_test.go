@@ -229,7 +229,7 @@ func TestStagedLeavesOfAnotherLogAreDropped(t *testing.T) {
 	own := r.world.Provinces[consensustest.Own]
 	leaf := func(position uint64, handle string) []byte {
 		signed := own.Batch(position+1, consensustest.Revoked(handle))
-		l := statuslog.Leaf{Position: position, Recorded: later, Signed: signed}
+		l := statuslog.Leaf{Position: position, Recorded: later, RawBatch: signed}
 		return l.Marshal()
 	}
 	staged := [][]byte{leaf(0, "a"), leaf(1, "b")}
@@ -269,7 +269,7 @@ func TestHeadWithinTheStagedLeaves(t *testing.T) {
 	var staged [][]byte
 	for position := range uint64(2) {
 		signed := own.Batch(position+1, consensustest.Revoked("a"))
-		l := statuslog.Leaf{Position: position, Recorded: later, Signed: signed}
+		l := statuslog.Leaf{Position: position, Recorded: later, RawBatch: signed}
 		staged = append(staged, l.Marshal())
 	}
 

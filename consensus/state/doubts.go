@@ -17,7 +17,7 @@ func InDoubt(v *store.View, p *registry.Province, void *statuslog.Entry) (bool, 
 		return false, err
 	}
 
-	cause := statuslog.Fold(entries, math.MaxInt64).Doubt()
+	cause := statuslog.Fold(entries, math.MaxInt64).DoubtEntry()
 	return cause != nil && cause.Ref == void.Ref && cause.Recorded == void.Recorded, nil
 }
 
@@ -34,7 +34,7 @@ func CountDoubts(v *store.View, p *registry.Province, stop func() error) (n int,
 	}
 
 	for _, u := range p.IgnoredLeaves {
-		if !statuslog.Why(u.Reason).Voids() {
+		if !statuslog.IgnoreReason(u.Reason).VoidsEntries() {
 			continue
 		}
 

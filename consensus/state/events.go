@@ -171,7 +171,7 @@ func (h *histories) overflow() error {
 
 	h.entries = h.entries[:h.start]
 	if first.Authority != "" {
-		h.entries = append(h.entries, statuslog.Overflow(first.Authority, h.kind, h.subject, first.Ref, last)...)
+		h.entries = append(h.entries, statuslog.OverflowEntries(first.Authority, h.kind, h.subject, first.Ref, last)...)
 	}
 
 	return nil
@@ -191,7 +191,7 @@ func visibleEvent(r store.Reader, p *registry.Province, key []byte) (e statuslog
 // hidden reports whether the leaf at a position is staged or has never counted.
 func hidden(p *registry.Province, position uint64) bool {
 	why := p.IgnoredLeaves.Reason(position)
-	return position >= p.Log.NextPosition || (why != statuslog.Counts && !why.Voids())
+	return position >= p.Log.NextPosition || (why != statuslog.NotIgnored && !why.VoidsEntries())
 }
 
 // eventKeys calls f with the index and key of each event of a leaf. The keys are nearly sorted,

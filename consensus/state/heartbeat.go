@@ -248,7 +248,7 @@ func (p *province) checkHeartbeat(c *RecordHeartbeat) (int, error) {
 			Authority: hb.Authority,
 			KeyID:     c.Key,
 		})
-	} else if !counter.Operated(hb.Authority) {
+	} else if !counter.CanOperatorSign(hb.Authority) {
 		err = trust.Refuse(
 			trust.UnknownKey,
 			"the operator does not sign for the authority %.40q, so its status key must sign an issuer heartbeat",
@@ -261,7 +261,7 @@ func (p *province) checkHeartbeat(c *RecordHeartbeat) (int, error) {
 	}
 
 	i, hasInterval := p.list.HeartbeatIndex(hb.Authority)
-	last := counter.Expected(hb.Authority) - 1
+	last := counter.NextNumber(hb.Authority) - 1
 	switch {
 	case !hasInterval:
 		return 0, trust.Refuse(Conflict, "the trust list has no interval for the authority %.40q", hb.Authority)

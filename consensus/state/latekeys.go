@@ -98,7 +98,7 @@ const maxBadLeaves = 1 << 19
 
 // verify reports whether a leaf that is marked as unverified verifies under the keys of c.
 func (b *BadLeaves) verify(v store.Reader, code trust.Province, k *leafMetadata, c *statuslog.Counter) (bool, error) {
-	key := c.Signer(k.meta())
+	key := c.SignerKey(k.meta())
 	if k.Verified || key == nil {
 		return false, nil
 	}

@@ -31,7 +31,7 @@ func (t *leafCount) counting() (*statuslog.Counter, error) {
 			return nil, err
 		}
 
-		t.counter = statuslog.CounterOf(s, t.last)
+		t.counter = statuslog.ResumeCounter(s, t.last)
 	}
 
 	return t.counter, nil
@@ -39,7 +39,7 @@ func (t *leafCount) counting() (*statuslog.Counter, error) {
 
 // next passes a leaf to the counter, and returns why it does not count (rules L3 and L4 of
 // docs/spec.md). facts must be set.
-func (t *leafCount) next(k *leafMetadata) (why statuslog.Why, err error) {
+func (t *leafCount) next(k *leafMetadata) (why statuslog.IgnoreReason, err error) {
 	counter, err := t.counting()
 	if err != nil {
 		return why, err
@@ -53,7 +53,7 @@ func (t *leafCount) next(k *leafMetadata) (why statuslog.Why, err error) {
 	// An unverified leaf uses up no batch number. A reason that concerns its key comes first,
 	// because it makes the events void and a wrong signature does not (L10).
 	_, why = counter.Key(k.meta())
-	if why == statuslog.Counts {
+	if why == statuslog.NotIgnored {
 		why = statuslog.NotVerified
 	}
 
@@ -71,7 +71,7 @@ func (t *leafCount) add(k *leafMetadata) error {
 		return err
 	}
 
-	if why != statuslog.Counts {
+	if why != statuslog.NotIgnored {
 		t.ignoredLeaves = append(t.ignoredLeaves, registry.IgnoredLeaf{Position: k.Position, Reason: string(why)})
 		t.sum = canon(nil).digest(t.sum).number(k.Position).text(string(why)).sum()
 	}
@@ -196,7 +196,7 @@ func Count(v store.Reader, p *registry.Province, f *Facts, verified []uint64) (*
 func (t *leafCount) lastNumbers() map[string]uint64 {
 	numbers := t.last
 	if t.counter != nil {
-		numbers = t.counter.Last()
+		numbers = t.counter.LastNumbers()
 	}
 
 	if len(numbers) == 0 {

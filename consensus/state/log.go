@@ -92,11 +92,11 @@ func (l *statusLog) append(
 	notBefore trust.Time,
 	verified bool,
 ) (Receipt, error) {
-	leaf := statuslog.Leaf{Position: position, Recorded: max(notBefore, l.end.Recorded), Signed: s.Raw}
+	leaf := statuslog.Leaf{Position: position, Recorded: max(notBefore, l.end.Recorded), RawBatch: s.Raw}
 	index := l.tree.Size()
 	raw := leaf.Marshal()
 	l.putLeaf(b, &newLeaf{leaf, index, raw, s}, verified)
-	l.tree.AppendNoting(raw, l.db().putNodes(b))
+	l.tree.AppendWithVisitor(raw, l.db().putNodes(b))
 	l.end = endAfter(leaf)
 	k := metadataOf(s, leaf.Position, verified)
 	err := l.leafCount.add(&k)

@@ -64,7 +64,7 @@ func readLeaf(raw []byte) (statuslog.Leaf, *statuslog.SignedBatch, error) {
 		return leaf, nil, err
 	}
 
-	s, err := statuslog.ReadBatch(leaf.Signed)
+	s, err := statuslog.ReadBatch(leaf.RawBatch)
 	return leaf, s, err
 }
 
@@ -86,7 +86,7 @@ func (s logStore) batch(r store.Reader, index uint64) (statuslog.Leaf, *statuslo
 		return leaf, nil, err
 	}
 
-	signed, err := statuslog.ReadBatch(leaf.Signed)
+	signed, err := statuslog.ReadBatch(leaf.RawBatch)
 	return leaf, signed, fault(err)
 }
 

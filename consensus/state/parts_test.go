@@ -72,7 +72,7 @@ func TestLeavesInParts(t *testing.T) {
 
 		s := r.revoke(all[len(all)-size:]...)
 		v, p := r.read()
-		leaf := statuslog.Leaf{Position: p.Log.NextPosition - 1, Recorded: later, Signed: s.Raw}
+		leaf := statuslog.Leaf{Position: p.Log.NextPosition - 1, Recorded: later, RawBatch: s.Raw}
 		if got, err := Leaf(v, p.Code, leaf.Position); err != nil || !bytes.Equal(got, leaf.Marshal()) {
 			t.Errorf("Leaf(%d events) = %d bytes, %v, want it unchanged", size, len(got), err)
 		}
@@ -123,7 +123,7 @@ func TestPartsKeepExtensions(t *testing.T) {
 			signed := consensustest.Must(b.Sign(own.Authorities[0].StatusKey))
 			r.apply(&AppendBatches{Now: later, Batches: [][]byte{signed}})
 			v, p := r.read()
-			leaf := statuslog.Leaf{Position: p.Log.NextPosition - 1, Recorded: later, Signed: signed}
+			leaf := statuslog.Leaf{Position: p.Log.NextPosition - 1, Recorded: later, RawBatch: signed}
 			if got, err := Leaf(v, p.Code, leaf.Position); err != nil || !bytes.Equal(got, leaf.Marshal()) {
 				t.Errorf("Leaf(%d events) = %d bytes, %v, want it unchanged", size, len(got), err)
 			}
@@ -239,7 +239,7 @@ func FuzzReadPart(f *testing.F) {
 		consensustest.Revoked("a"),
 		consensustest.Revoked("b"),
 	)
-	leaf := statuslog.Leaf{Recorded: later, Signed: signed}
+	leaf := statuslog.Leaf{Recorded: later, RawBatch: signed}
 	StoreLeaf("", leaf, leaf.Marshal(), consensustest.Must(statuslog.ReadBatch(signed)), func(_, value []byte) {
 		f.Add(value, uint32(1))
 	})

@@ -23,7 +23,7 @@ func FirstDifference(old, next *list.Signers) uint64 {
 		return 0
 	}
 
-	counter := statuslog.CounterOf(next, nil)
+	counter := statuslog.ResumeCounter(next, nil)
 	keys := make(map[string][]list.KeySpan, len(next.Authorities))
 	for _, a := range next.Authorities {
 		keys[a.Code] = a.Keys
@@ -31,7 +31,7 @@ func FirstDifference(old, next *list.Signers) uint64 {
 
 	first := firstKeyDifference(old.OperatorKeys, next.OperatorKeys)
 	for _, a := range old.Authorities {
-		if a.OperatorMaySign && !counter.Operated(a.Code) {
+		if a.OperatorMaySign && !counter.CanOperatorSign(a.Code) {
 			return 0
 		}
 

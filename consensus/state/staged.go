@@ -66,7 +66,7 @@ func (l *statusLog) stage(b *store.Batch, c *StageLeaves, notBefore, until trust
 	l.putLeaves(b, leaves, c.Unverified)
 	longer := base.Clone()
 	for _, raw := range raws {
-		longer.AppendNoting(raw, l.db().putNodes(b))
+		longer.AppendWithVisitor(raw, l.db().putNodes(b))
 	}
 
 	switch {

@@ -31,7 +31,7 @@ func (s logStore) dropNodes(b *store.Batch, from, to uint64) {
 }
 
 // nodes returns a reader for the roots of perfect subtrees.
-func (s logStore) nodes(r store.Reader) statuslog.Nodes {
+func (s logStore) nodes(r store.Reader) statuslog.NodeLookup {
 	return func(level uint, index uint64) (trust.Digest, error) {
 		if level < minStoredLevel {
 			tree := statuslog.NewTree()
@@ -86,7 +86,7 @@ func readSubtree(
 		return nil, err
 	}
 
-	l := statuslog.Largest(from, from+uint64(len(leaves)), level)
+	l := statuslog.LargestSubtreeLevel(from, from+uint64(len(leaves)), level)
 	s := &statuslog.Subtree{Level: l, Index: from >> l, Leaves: leaves[:1<<l]}
 	if s.Path, err = statuslog.SubtreePath(s.Level, s.Index, size, logStore{p}.nodes(v)); err != nil {
 		return nil, fmt.Errorf("reading the path of leaves %d to %d of %s: %w", s.Start(), s.End(), p, err)

@@ -143,7 +143,7 @@ func keepTruncated(b *store.Batch, l *statusLog, from uint64) (err error) {
 		for _, e := range signed.Entries(leaf.Position, leaf.Recorded) {
 			h := history{e.Authority, e.Kind, e.Subject, counts}
 			length := lengths[h]
-			standsForRest := length == statuslog.MaxHistory && e.Adverse()
+			standsForRest := length == statuslog.MaxHistory && e.IsAdverse()
 			if length >= statuslog.MaxHistory && !standsForRest {
 				continue
 			}
@@ -198,7 +198,7 @@ func markSettled(b *store.Batch, code trust.Province, e *statuslog.Entry) error 
 		switch {
 		case e.Corrects != nil && *e.Corrects == void.Ref:
 			b.Set(truncatedRow(code, &void, true))
-		case e.Status == statuslog.StatusValid && !void.Status.Final() && e.Settles(&void):
+		case e.Status == statuslog.StatusValid && !void.Status.IsFinal() && e.Settles(&void):
 			// e settles the status and the end. A link stays void.
 			void.Expires = 0
 			settled := void.Licence == nil

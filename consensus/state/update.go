@@ -205,7 +205,7 @@ func (l *statusLog) pinnedLeaves(
 
 	// Rule H8 of docs/spec.md. If the root differs, the staged leaves may be the wrong ones.
 	var nodes []statuslog.Node
-	tree, err := base.ExtendNoting(raws, h.Log.Size, h.Log.Root, func(n statuslog.Node) { nodes = append(nodes, n) })
+	tree, err := base.ExtendWithVisitor(raws, h.Log.Size, h.Log.Root, func(n statuslog.Node) { nodes = append(nodes, n) })
 	if err != nil {
 		if _, e := l.dropStaged(b); e != nil {
 			return nil, e

@@ -239,7 +239,7 @@ func (r *remoteLog) leavesFrom(ctx context.Context, index uint64) (delta.Leaves,
 }
 
 // nodes returns the roots of the log's perfect subtrees.
-func (r *remoteLog) nodes(ctx context.Context) statuslog.Nodes {
+func (r *remoteLog) nodes(ctx context.Context) statuslog.NodeLookup {
 	return func(level uint, index uint64) (trust.Digest, error) {
 		s, err := r.descend(ctx, index<<level, int(level))
 		if err != nil || s.file == nil {

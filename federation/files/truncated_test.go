@@ -83,7 +83,7 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 							Kind:      statuslog.KindCredential,
 							Subject:   trust.Subject{1, byte(n), byte(i)},
 							Status:    statuslog.StatusRevoked,
-							Effective: statuslog.FirstEffective,
+							Effective: statuslog.MinEffectiveTime,
 						},
 					}
 				}

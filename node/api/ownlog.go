@@ -75,7 +75,7 @@ func EventOf(e *statuslog.Event) Event {
 	}
 
 	if e.Kind == statuslog.KindAffirmation && e.Expires.IsZero() {
-		out.Expires = statuslog.NoEnd // see statement.LoggedExpiry
+		out.Expires = statuslog.NoExpiry // see statement.LoggedExpiry
 	}
 
 	if e.Corrects != nil {

@@ -83,7 +83,7 @@ func (h *Handler) overruled(
 ) (indexes []int, err error) {
 	reversible := func(e statuslog.Event) bool {
 		return (e.Kind == statuslog.KindCredential || e.Kind == statuslog.KindFile || e.Kind == statuslog.KindSeal) &&
-			!e.Status.Final()
+			!e.Status.IsFinal()
 	}
 	if !slices.ContainsFunc(events, reversible) {
 		return nil, nil

@@ -16,7 +16,7 @@ import (
 
 // permanentAffirmation affirms a signed range, and links it to a licence unless identifier is empty.
 func permanentAffirmation(file trust.Digest, identifier string) api.Event {
-	return api.Event{Kind: "affirmation", File: file, Identifier: identifier, Status: "valid", Expires: statuslog.NoEnd}
+	return api.Event{Kind: "affirmation", File: file, Identifier: identifier, Status: "valid", Expires: statuslog.NoExpiry}
 }
 
 // TestStatusOfAFile states and looks up a status by a signed range, across a rotation of the
@@ -53,7 +53,7 @@ func TestStatusOfAFile(t *testing.T) {
 	if len(own.Statuses) != 1 ||
 		own.Statuses[0].Status != statuslog.StatusSuspended ||
 		len(own.Affirmations) != 1 ||
-		own.Subject != k.one.File(file) {
+		own.Subject != k.one.FileSubject(file) {
 		t.Errorf("the authority's lookup = %+v, want a suspension under the earlier key, and an affirmation", own)
 	}
 
@@ -84,7 +84,7 @@ func TestStatusOfAFile(t *testing.T) {
 
 	for _, e := range []api.Event{
 		{File: file, Kind: "credential", Status: "revoked"},
-		{File: file, Kind: "affirmation", Status: "revoked", Expires: statuslog.NoEnd},
+		{File: file, Kind: "affirmation", Status: "revoked", Expires: statuslog.NoExpiry},
 		{File: file, Kind: "affirmation", Status: "valid"},
 		{File: trust.Digest{8}, Status: "revoked"},
 		{File: file, Identifier: apitest.Licence, Status: "revoked"},

@@ -218,11 +218,11 @@ func TestImpliedEvents(t *testing.T) {
 		}
 
 		file := trust.Digest{9} // affirmed under the earlier key
-		spellings := []api.Event{{File: file}, {Subject: new(k.one.File(file))}, {Subject: new(k.two.File(file))}}
+		spellings := []api.Event{{File: file}, {Subject: new(k.one.FileSubject(file))}, {Subject: new(k.two.FileSubject(file))}}
 		for _, e := range spellings {
 			e.Kind = "affirmation"
 			e.Status = "valid"
-			e.Expires = statuslog.NoEnd
+			e.Expires = statuslog.NoExpiry
 			e.Licence = &trust.Subject{1}
 			response := f.Send(post(apitest.BatchesPath, "", of(e))).Result()
 			apitest.WantProblem(t, response, http.StatusForbidden, "approval-required")

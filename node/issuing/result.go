@@ -14,7 +14,7 @@ import (
 //
 // A failure is only logged: the event is durable, and the client must learn that.
 func (h *Handler) resultOf(c *route.Call, index uint64, e statuslog.Event, named api.Event) *api.AuthorityStatus {
-	if e.Kind != statuslog.KindCredential && !e.Kind.OfFile() {
+	if e.Kind != statuslog.KindCredential && !e.Kind.HasFileSubject() {
 		return nil
 	}
 

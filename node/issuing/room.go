@@ -26,7 +26,7 @@ func (h *Handler) checkRoom(
 	batch trust.Digest,
 	key string,
 ) error {
-	if !slices.ContainsFunc(events, func(e statuslog.Event) bool { return !e.Status.Final() }) {
+	if !slices.ContainsFunc(events, func(e statuslog.Event) bool { return !e.Status.IsFinal() }) {
 		return nil
 	}
 
@@ -101,7 +101,7 @@ func checkHistories(log *registry.Log, authority string, events []statuslog.Even
 }
 
 // needsRoom reports whether e is refused once its subject has statuslog.MaxHistory events.
-func needsRoom(e statuslog.Event) bool { return !e.Status.Final() && e.Corrects == nil }
+func needsRoom(e statuslog.Event) bool { return !e.Status.IsFinal() && e.Corrects == nil }
 
 // checkCorrections rejects the events of which statuslog.Event.DropsEnd is true.
 func checkCorrections(log *registry.Log, authority string, events []statuslog.Event) error {
@@ -115,7 +115,7 @@ func checkCorrections(log *registry.Log, authority string, events []statuslog.Ev
 			return err
 		}
 
-		if e.DropsEnd(entries) {
+		if e.DropsExpiry(entries) {
 			return trust.Refuse(
 				trust.Malformed,
 				"event %d corrects an event that states an end, so it must state the right one in expires",

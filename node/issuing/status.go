@@ -248,7 +248,7 @@ func (h *Handler) lowerDoubts(
 func (h *Handler) lowerDoubt(log *registry.Log, authority, id string) (statement.VersionState, error) {
 	return statement.FindDoubtSource(id, func(lower string) (statuslog.State, error) {
 		entries, err := h.eventsAbout(log, authority, lower)
-		return statuslog.Fold(entries, log.Now).At(log.Now), err
+		return statuslog.Fold(entries, log.Now).ApplyExpiry(log.Now), err
 	})
 }
 
@@ -266,7 +266,7 @@ func statusesAndAffirmations(
 	kind statuslog.Kind,
 	subjects []trust.Subject,
 ) (statuses, affirmations []api.AuthorityStatus, err error) {
-	if !kind.OfFile() {
+	if !kind.HasFileSubject() {
 		statuses, err = statusesOf(log, only, kind, subjects)
 		return statuses, nil, err
 	}

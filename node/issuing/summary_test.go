@@ -32,7 +32,7 @@ func TestRequestsWithoutTheFile(t *testing.T) {
 	unknown := []trust.Digest{{2}}
 	apitest.Read(t, front.Send(post(k.OperatedToken, apitest.BatchesPath, api.Events{
 		Authority: k.Operated.Code,
-		Events:    []api.Event{{Kind: "affirmation", File: affirmed[0], Status: "valid", Expires: statuslog.NoEnd}},
+		Events:    []api.Event{{Kind: "affirmation", File: affirmed[0], Status: "valid", Expires: statuslog.NoExpiry}},
 	})), new(api.Receipt))
 
 	const (

@@ -113,7 +113,7 @@ func pass(d time.Duration) {
 
 // log appends a batch of the police.
 func (p *province) log(events ...statuslog.Event) {
-	leaf := statuslog.Leaf{Position: p.position, Recorded: p.w.now(), Signed: p.Batch(p.position+1, events...)}
+	leaf := statuslog.Leaf{Position: p.position, Recorded: p.w.now(), RawBatch: p.Batch(p.position+1, events...)}
 	raw := leaf.Marshal()
 	p.position = p.position + 1
 	p.Leaves = append(p.Leaves, raw)

@@ -39,7 +39,7 @@ func (l *Log) IsMissingDeltaCRL(cert *certs.Certificate, completeCRL *statuslog.
 		return false, err
 	}
 
-	deltaNamedEvent := latestEvent(statuslog.DeltaNamedSubject(completeCRL.Subject))
+	deltaNamedEvent := latestEvent(statuslog.NamesDeltaSubject(completeCRL.Subject))
 	if cert.HasFreshestCRL() ||
 		(deltaNamedEvent != nil && deltaNamedEvent.Effective >= completeCRL.Effective) ||
 		(delta != nil && delta.Expires >= completeCRL.Effective) {

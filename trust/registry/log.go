@@ -160,30 +160,30 @@ func (l *Log) Events(
 func (l *Log) State(entries []statuslog.Entry, asOf trust.Time) (statuslog.State, error) {
 	state := statuslog.Fold(entries, asOf)
 	if state.Status != statuslog.StatusValid || state.Entry.Kind != statuslog.KindAffirmation {
-		return state.At(asOf), nil
+		return state.ApplyExpiry(asOf), nil
 	}
 
 	// A link says what the file has always been, so the latest one applies to earlier times too.
 	latestState := statuslog.Fold(entries, math.MaxInt64)
 	state.Licence = latestState.Licence
-	state.VoidLink = latestState.VoidLink
+	state.VoidLinkEntry = latestState.VoidLinkEntry
 	if state.Licence != nil {
 		licenceEvents, err := l.Events(state.Entry.Authority, statuslog.KindCredential, *state.Licence)
 		if err != nil {
 			return statuslog.State{}, err
 		}
 
-		licenceState := statuslog.Fold(licenceEvents, asOf).At(asOf)
+		licenceState := statuslog.Fold(licenceEvents, asOf).ApplyExpiry(asOf)
 		licenceState.Licence = state.Licence
-		if severity(licenceState) >= max(severity(state.At(asOf)), severityUndecided) {
+		if severity(licenceState) >= max(severity(state.ApplyExpiry(asOf)), severityUndecided) {
 			return licenceState, nil
 		}
 	}
 
-	if state = state.At(asOf); state.Status == statuslog.StatusValid && state.VoidLink != nil {
+	if state = state.ApplyExpiry(asOf); state.Status == statuslog.StatusValid && state.VoidLinkEntry != nil {
 		state.Status = statuslog.StatusInDoubt
-		state.Since = state.VoidLink.Recorded
-		state.Entry = state.VoidLink
+		state.Since = state.VoidLinkEntry.Recorded
+		state.Entry = state.VoidLinkEntry
 	}
 
 	return state, nil

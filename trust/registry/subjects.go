@@ -26,7 +26,7 @@ func (p *Province) Subjects(keys SubjectKeys, id string) (subjects []trust.Subje
 // current key comes first.
 func (p *Province) FileSubjects(keys SubjectKeys, rangeDigest trust.Digest) (subjects []trust.Subject, missingKeyCount int) {
 	return p.deriveSubjects(keys, p.List.SubjectKeyDigests(), func(k *statuslog.SubjectKey) trust.Subject {
-		return k.File(rangeDigest)
+		return k.FileSubject(rangeDigest)
 	})
 }
 

@@ -152,19 +152,19 @@ type IgnoredLeaf struct {
 
 // Contains reports whether the leaf at the given position is ignored.
 func (il IgnoredLeaves) Contains(position uint64) bool {
-	return il.Reason(position) != statuslog.Counts
+	return il.Reason(position) != statuslog.NotIgnored
 }
 
 // Reason returns the reason why the leaf at a position does not count, or statuslog.NotIgnored.
-func (il IgnoredLeaves) Reason(position uint64) statuslog.Why {
+func (il IgnoredLeaves) Reason(position uint64) statuslog.IgnoreReason {
 	i, found := slices.BinarySearchFunc(il, position, func(l IgnoredLeaf, target uint64) int {
 		return cmp.Compare(l.Position, target)
 	})
 	if !found {
-		return statuslog.Counts
+		return statuslog.NotIgnored
 	}
 
-	return statuslog.Why(il[i].Reason)
+	return statuslog.IgnoreReason(il[i].Reason)
 }
 
 // A Recovery describes why a cluster may be missing data that it published, and any obstacle to

@@ -98,7 +98,7 @@ func (p *Province) RecordList(envelope []byte) *list.Document {
 
 // Append adds a signed batch to the status log, as the province's cluster would.
 func (p *Province) Append(recorded trust.Time, signed []byte) {
-	leaf := statuslog.Leaf{Position: p.Tree.Size(), Recorded: recorded, Signed: signed}.Marshal()
+	leaf := statuslog.Leaf{Position: p.Tree.Size(), Recorded: recorded, RawBatch: signed}.Marshal()
 	p.Leaves = append(p.Leaves, leaf)
 	p.Tree.Append(leaf)
 }

@@ -185,7 +185,7 @@ func TestConformanceSealStatus(t *testing.T) {
 				continue
 			}
 
-			subject := must(statuslog.NamedSeal(s.Seal.EsID, s.Seal.Name))
+			subject := must(statuslog.ParseSealSubject(s.Seal.EsID, s.Seal.Name))
 			for _, row := range []struct {
 				name  string
 				event change

@@ -63,7 +63,7 @@ func fileEvent(by string, signedRange trust.Digest, e statuslog.Event) func(*wor
 		event := e
 		event.Effective = issued + trust.Time(position)
 		if event.Subject.IsZero() {
-			event.Subject = key.File(signedRange)
+			event.Subject = key.FileSubject(signedRange)
 		}
 
 		w.say(p, by, uint64(position), event)
@@ -138,7 +138,7 @@ var fileStatusRows = func() []row {
 		{"revoked under the earlier key", asFile(affirmed, fileEvent(police, lastRange, statuslog.Event{
 			Kind:    statuslog.KindFile,
 			Status:  statuslog.StatusRevoked,
-			Subject: oldFileKey.File(lastRange),
+			Subject: oldFileKey.FileSubject(lastRange),
 		})), verdict.Invalid, codes{verdict.CredentialRevoked}},
 		{
 			"an affirmation lifts nothing",
@@ -246,7 +246,7 @@ var fileStatusRows = func() []row {
 		}), verdict.Indeterminate, codes{verdict.NotKnownOffline}},
 		{
 			"a range cannot be read",
-			asFile(affirmed, func(w *world) { w.breakLog(shanghai, statuslog.KindFile, fileKey.File(firstRange)) }),
+			asFile(affirmed, func(w *world) { w.breakLog(shanghai, statuslog.KindFile, fileKey.FileSubject(firstRange)) }),
 			verdict.Indeterminate,
 			codes{verdict.StatusUnavailable},
 		},
@@ -262,7 +262,7 @@ var fileStatusRows = func() []row {
 func TestLinkThatWasTakenBack(t *testing.T) {
 	w := newWorld(t)
 	asFile(affirms(police, lastRange))(w)
-	subject := fileKey.File(lastRange)
+	subject := fileKey.FileSubject(lastRange)
 	w.say(shanghai, police, 8, statuslog.Event{
 		Kind:      statuslog.KindAffirmation,
 		Subject:   subject,

@@ -311,7 +311,7 @@ func (j *judgement) judgeState(v *Verdict, log *registry.Log, l *licence, state 
 	case state.Status == statuslog.StatusValid || state.Status == statuslog.StatusExpired:
 		j.judgeExpiry(v, state.Expires)
 		return
-	case state.Status == statuslog.StatusInDoubt && l.file != nil && state.Entry == state.VoidLink:
+	case state.Status == statuslog.StatusInDoubt && l.file != nil && state.Entry == state.VoidLinkEntry:
 		// The doubt is about which licence the file belongs to.
 		v.once(StatusInDoubt, fmt.Sprintf("linked to a licence on %s", state.Entry.Recorded))
 		return

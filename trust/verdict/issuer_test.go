@@ -882,7 +882,7 @@ var compromiseRows = []row{
 	{"registered too often, after the theft", func(w *world) {
 		compromise(w, issued+1)
 		at := subjectOf{shanghai, statuslog.KindIssuance, w.issuance(now).Subject}
-		w.log.entries[at] = statuslog.Overflow(police, at.k, at.s, statuslog.EventRef{}, nil)
+		w.log.entries[at] = statuslog.OverflowEntries(police, at.k, at.s, statuslog.EventRef{}, nil)
 	}, verdict.Indeterminate, codes{verdict.KeyCompromisedUnproven}},
 	{"other content under the handle of a registered credential", func(w *world) {
 		compromise(w, issued+1)

@@ -165,7 +165,7 @@ func TestLaterSignatures(t *testing.T) {
 			twice := pdftest.Seal(t, once, later).Data
 			w.say(shanghai, police, 1, statuslog.Event{ // too late to prove the file older than a theft
 				Kind:      statuslog.KindAffirmation,
-				Subject:   fileKey.File(rangeOf(twice)),
+				Subject:   fileKey.FileSubject(rangeOf(twice)),
 				Status:    statuslog.StatusValid,
 				Effective: now,
 			})

@@ -133,7 +133,7 @@ func (j *judgement) sealing(s *signer, seal *credential.Seal, use signing) signi
 // suspension; only a correction does. A time stamp is only an upper bound, so both the stated and
 // the stamped time count.
 func (j *judgement) sealState(entries []statuslog.Entry, now, stated, stamped trust.Time) statuslog.State {
-	uncorrected := statuslog.Uncorrected(entries, now)
+	uncorrected := statuslog.UncorrectedEntries(entries, now)
 	state := j.signingState(uncorrected, now)
 	tooLongToFold := statuslog.HistoryLength(entries) > statuslog.MaxHistory // rule L12
 	endedBeforeUse := state.Final && state.Since <= stamped

@@ -81,7 +81,7 @@ func overflowing(s statuslog.Status) change {
 			Authority: police,
 			Event:     statuslog.Event{Kind: statuslog.KindSeal, Subject: ownSeal, Status: s, Effective: moment},
 		}
-		w.log.entries[subjectOf{shanghai, statuslog.KindSeal, ownSeal}] = statuslog.Overflow(
+		w.log.entries[subjectOf{shanghai, statuslog.KindSeal, ownSeal}] = statuslog.OverflowEntries(
 			police,
 			statuslog.KindSeal,
 			ownSeal,

@@ -118,7 +118,7 @@ func (j *judgement) judgeSigning(
 		v.report(StatusInDoubt, detail)
 	case suspended && use.logOpen && j.pastGrace(use.province):
 		v.report(c.suspendedPastGrace, detail)
-	case !suspended && !state.Status.Final():
+	case !suspended && !state.Status.IsFinal():
 		v.report(c.other, detail)
 	case !beganAfterSigning && suspended:
 		v.report(c.suspendedBefore, detail)

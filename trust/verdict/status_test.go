@@ -233,7 +233,7 @@ func certificateIs(der []byte, authority string, s statuslog.Status, t trust.Tim
 func (w *world) void() {
 	for _, entries := range w.log.entries {
 		for i := range entries {
-			entries[i].Void = entries[i].Adverse()
+			entries[i].Void = entries[i].IsAdverse()
 		}
 	}
 }

@@ -50,7 +50,7 @@ func (s *story) applied(ctx context.Context) error {
 		a := from.sealer
 		events := []api.Event{{Kind: kind, File: sm3.Sum(signedRange), Status: status}}
 		if kind == "affirmation" {
-			events[0].Expires = statuslog.NoEnd
+			events[0].Expires = statuslog.NoExpiry
 		}
 
 		return s.spread(ctx, step, p, expected, func() error {

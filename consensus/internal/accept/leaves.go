@@ -138,12 +138,12 @@ func checkLeaf(of signersOf, raw []byte) (none checkedLeaf, _ error) {
 		return none, err
 	}
 
-	s, err := statuslog.ReadBatch(leaf.Signed)
+	s, err := statuslog.ReadBatch(leaf.RawBatch)
 	if err != nil {
 		return none, err
 	}
 
-	key := of(s.Authority).Signer(s.Meta(leaf.Position))
+	key := of(s.Authority).SignerKey(s.Meta(leaf.Position))
 	return checkedLeaf{
 		position: leaf.Position,
 		batch:    s.Digest,

@@ -35,7 +35,7 @@ func Unsigned(authority string, events []statuslog.Event) Write {
 	for i := range events {
 		e := &events[i]
 		w.bytes += eventBytes + len(e.Reason) + len(e.SourceStatusCode)
-		w.revokes = w.revokes || e.Status.Final() || e.Status == statuslog.StatusSuspended
+		w.revokes = w.revokes || e.Status.IsFinal() || e.Status == statuslog.StatusSuspended
 	}
 
 	return w

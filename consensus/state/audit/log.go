@@ -133,7 +133,7 @@ func (a *Auditor) leaf(
 // epoch may have replaced leaves during the pass, so grow rereads them before it reports a fault.
 func (a *Auditor) grow(v *store.View, code trust.Province, raw []byte) error {
 	var completed []statuslog.Node
-	a.at.tree.AppendNoting(raw, func(n statuslog.Node) { completed = append(completed, n) })
+	a.at.tree.AppendWithVisitor(raw, func(n statuslog.Node) { completed = append(completed, n) })
 	for _, n := range completed {
 		if state.CheckStoredNode(v, code, n) == nil {
 			continue

@@ -25,7 +25,7 @@ func TestChineseHasBeijingTime(t *testing.T) {
 
 	for name, c := range map[string]struct{ got, want string }{
 		"argument":     {ZH.Sprintf("%s", at), beijing},
-		"no end":       {ZH.Time(statuslog.NoEnd), "9999-12-31T23:59:59Z"},
+		"no end":       {ZH.Time(statuslog.NoExpiry), "9999-12-31T23:59:59Z"},
 		"final":        {ZH.Explain(final), "“吊销”（自 " + beijing + " 起）"},
 		"file":         {ZH.Explain(suspended), "“暂扣”，始于 " + beijing},
 		"anchor":       {ZH.Message("changing anchor valid: it is already suspended, since " + utc), "valid：其状态已是“已暂停”"},

@@ -124,13 +124,13 @@ func (x *examination) nextLeaves() error {
 }
 
 func adverseEvents(leaf statuslog.Leaf) (n uint64) {
-	batch, err := statuslog.ReadBatch(leaf.Signed)
+	batch, err := statuslog.ReadBatch(leaf.RawBatch)
 	if err != nil {
 		return 0 // it revokes nothing
 	}
 
 	for i := range batch.Events {
-		if batch.Events[i].Adverse() {
+		if batch.Events[i].IsAdverse() {
 			n++
 		}
 	}

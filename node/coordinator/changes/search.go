@@ -43,8 +43,8 @@ type keyChange struct {
 
 func newKeyChange(old, next *list.Signers) keyChange {
 	return keyChange{
-		was:  statuslog.CounterOf(old, nil),
-		is:   statuslog.CounterOf(next, nil),
+		was:  statuslog.ResumeCounter(old, nil),
+		is:   statuslog.ResumeCounter(next, nil),
 		from: state.FirstDifference(old, next),
 	}
 }
@@ -54,5 +54,5 @@ func (c keyChange) closes(m statuslog.LeafMeta) bool {
 	_, before := c.was.Key(m)
 	_, after := c.is.Key(m)
 
-	return before == statuslog.Counts && after != statuslog.Counts
+	return before == statuslog.NotIgnored && after != statuslog.NotIgnored
 }

@@ -55,7 +55,7 @@ func oldLog() (*examination, *countingStore, trust.KeyID) {
 	db := &countingStore{values: map[string][]byte{}}
 	put := func(key, value []byte) { db.values[string(key)] = slices.Clone(value) }
 	for index := range uint64(oldLeaves) {
-		leaf := statuslog.Leaf{Position: 2 * index, Recorded: trust.Time(index+1) * day, Signed: signed.Raw}
+		leaf := statuslog.Leaf{Position: 2 * index, Recorded: trust.Time(index+1) * day, RawBatch: signed.Raw}
 		state.StoreLeaf(shanghai, leaf, leaf.Marshal(), signed, put)
 		put(store.LeafMetadataKey(shanghai, index), state.StoredLeafMetadata(signed, leaf.Position, true))
 	}

@@ -113,7 +113,7 @@ func (h *Holds) addLeaves(l *Log, from uint64) error {
 			return err
 		}
 
-		batch, err := statuslog.ReadBatch(leaf.Signed)
+		batch, err := statuslog.ReadBatch(leaf.RawBatch)
 		if err != nil {
 			return err
 		}

@@ -82,7 +82,7 @@ func nextCopy(s Store, has *api.Recovered) (_ *api.MirrorCopy, err error) {
 		return nil, nil
 	}
 
-	level := statuslog.Largest(has.Leaves, size, copyLevel)
+	level := statuslog.LargestSubtreeLevel(has.Leaves, size, copyLevel)
 	subtree, err := s.Subtree(p.Code, size, level, has.Leaves>>level, copyBytes)
 	if err != nil || subtree == nil {
 		return nil, err

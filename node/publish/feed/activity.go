@@ -51,13 +51,13 @@ func (l *Log) activityOf(tx *state.ReadTx, x *authorityIndex, authority string, 
 			return err
 		}
 
-		batch, err := statuslog.ReadBatch(leaf.Signed)
+		batch, err := statuslog.ReadBatch(leaf.RawBatch)
 		if err != nil {
 			return err
 		}
 
-		bytesRead += len(leaf.Signed)
-		isVoid := l.province.IgnoredLeaves.Reason(leaf.Position) != statuslog.Counts
+		bytesRead += len(leaf.RawBatch)
+		isVoid := l.province.IgnoredLeaves.Reason(leaf.Position) != statuslog.NotIgnored
 		for _, event := range batch.Entries(leaf.Position, leaf.Recorded) {
 			if statement.IsPin(&event) {
 				continue // it only prepares a link, and changes no status

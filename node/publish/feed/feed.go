@@ -142,7 +142,7 @@ func (w *walk) readTruncated(skip uint64) (passed uint64, err error) {
 		passed = passed + 1
 		w.work = w.work + 1
 		after, err := w.stateAfter(e, statuslog.EventRef{Position: math.MaxUint64})
-		if doubt := after.Doubt(); doubt != nil && doubt.Repeats(e) {
+		if doubt := after.DoubtEntry(); doubt != nil && doubt.Repeats(e) {
 			e.Ref = statuslog.EventRef{}
 			w.add(e, after)
 		}
@@ -159,15 +159,15 @@ func (w *walk) readTruncated(skip uint64) (passed uint64, err error) {
 // read adds a leaf's events after the first skip. It returns the index of the first event that did
 // not fit, or wholeLeaf.
 func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
-	w.work += 1 + len(leaf.Signed)/64 // an event has about 64 bytes
+	w.work += 1 + len(leaf.RawBatch)/64 // an event has about 64 bytes
 	why := w.log.province.IgnoredLeaves.Reason(leaf.Position)
-	void := why.Voids()
-	wanted := void || (why == statuslog.Counts && !w.log.onlyDoubts)
+	void := why.VoidsEntries()
+	wanted := void || (why == statuslog.NotIgnored && !w.log.onlyDoubts)
 	if skip == wholeLeaf || !wanted {
 		return wholeLeaf, nil
 	}
 
-	batch, err := statuslog.ReadBatch(leaf.Signed)
+	batch, err := statuslog.ReadBatch(leaf.RawBatch)
 	if err != nil {
 		return 0, err
 	}
@@ -192,7 +192,7 @@ func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 		}
 
 		e.Void = void
-		if !void || (after.Doubt() != nil && after.Doubt().Adverse() == e.Adverse()) {
+		if !void || (after.DoubtEntry() != nil && after.DoubtEntry().IsAdverse() == e.IsAdverse()) {
 			w.add(&e, after)
 		}
 	}
@@ -202,8 +202,8 @@ func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 
 func (w *walk) add(e *statuslog.Entry, after statuslog.State) {
 	var voidEnd trust.Time
-	if after.VoidEnd != nil {
-		voidEnd = after.VoidEnd.Expires
+	if after.VoidExpiryEntry != nil {
+		voidEnd = after.VoidExpiryEntry.Expires
 	}
 
 	w.changes = append(w.changes, api.Change{
@@ -225,7 +225,7 @@ func (w *walk) add(e *statuslog.Entry, after statuslog.State) {
 		Successor:        (*api.Replacement)(after.Successor),
 		Licence:          after.Licence,
 		InDoubtAfter:     voidEnd,
-		LinkInDoubt:      after.VoidLink != nil,
+		LinkInDoubt:      after.VoidLinkEntry != nil,
 	})
 }
 

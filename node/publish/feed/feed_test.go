@@ -42,8 +42,8 @@ func (m *memory) find(position uint64) (uint64, *statuslog.Leaf, error) {
 
 func (m *memory) events(of row) (entries []statuslog.Entry, _ error) {
 	for _, l := range m.all {
-		for _, e := range trusttest.Must(statuslog.ReadBatch(l.Signed)).Entries(l.Position, l.Recorded) {
-			e.Void = m.IgnoredLeaves.Reason(l.Position).Voids() && e.CanBeVoid()
+		for _, e := range trusttest.Must(statuslog.ReadBatch(l.RawBatch)).Entries(l.Position, l.Recorded) {
+			e.Void = m.IgnoredLeaves.Reason(l.Position).VoidsEntries() && e.CanBeVoid()
 			if of == (row{e.Authority, e.Kind, e.Subject}) && (e.Void || !m.IgnoredLeaves.Contains(l.Position)) {
 				entries = append(entries, e)
 			}
@@ -89,7 +89,7 @@ func (m *memory) add(status statuslog.Status, subjects ...byte) {
 	m.all = append(m.all, statuslog.Leaf{
 		Position: n,
 		Recorded: trust.Time(1000 + n),
-		Signed:   trusttest.Must(b.Sign(key)),
+		RawBatch: trusttest.Must(b.Sign(key)),
 	})
 }
 
@@ -184,7 +184,7 @@ func TestVoidLinkIsInTheRow(t *testing.T) {
 		Effective: 500,
 	}
 	affirmed := statuslog.Batch{Province: m.Code, Authority: "A", Number: 1, Time: 800, Events: []statuslog.Event{link}}
-	m.all = []statuslog.Leaf{{Recorded: 800, Signed: trusttest.Must(affirmed.Sign(key))}}
+	m.all = []statuslog.Leaf{{Recorded: 800, RawBatch: trusttest.Must(affirmed.Sign(key))}}
 
 	link.Licence = &trust.Subject{2}
 	m.truncated = []statuslog.Entry{{
@@ -267,7 +267,7 @@ func TestDisputesHaveTheirOwnRow(t *testing.T) {
 			Time:      1000,
 			Events:    []statuslog.Event{e},
 		}
-		m.all = append(m.all, statuslog.Leaf{Position: n, Recorded: 1000, Signed: trusttest.Must(b.Sign(key))})
+		m.all = append(m.all, statuslog.Leaf{Position: n, Recorded: 1000, RawBatch: trusttest.Must(b.Sign(key))})
 	}
 
 	c := m.page("", MaxPage).Changes
@@ -289,7 +289,7 @@ func TestIssuancesAreNoChanges(t *testing.T) {
 	}
 	b := statuslog.Batch{Province: m.Code, Authority: "A", Number: 2, Time: 1000, Events: []statuslog.Event{e}}
 	want := len(m.page("", MaxPage).Changes)
-	m.all = append(m.all, statuslog.Leaf{Position: 1, Recorded: 1000, Signed: trusttest.Must(b.Sign(key))})
+	m.all = append(m.all, statuslog.Leaf{Position: 1, Recorded: 1000, RawBatch: trusttest.Must(b.Sign(key))})
 	if got := len(m.page("", MaxPage).Changes); got != want {
 		t.Errorf("%d changes after an issuance, want %d", got, want)
 	}

@@ -108,16 +108,16 @@ func (l *Log) batchesOf(r *state.ReadTx, x *authorityIndex, authority string, at
 			return err
 		}
 
-		if why := p.IgnoredLeaves.Reason(leaf.Position); why == statuslog.Counts || why.Voids() {
+		if why := p.IgnoredLeaves.Reason(leaf.Position); why == statuslog.NotIgnored || why.VoidsEntries() {
 			page.Batches = append(page.Batches, api.OwnBatch{
 				Position: leaf.Position,
 				Recorded: leaf.Recorded,
-				Void:     why.Voids(),
-				Signed:   leaf.Signed,
+				Void:     why.VoidsEntries(),
+				Signed:   leaf.RawBatch,
 			})
 		}
 
-		size += len(leaf.Signed)
+		size += len(leaf.RawBatch)
 		return nil
 	})
 	if err != nil {

@@ -27,7 +27,7 @@ func TestALostSealStaysLostInTheFeed(t *testing.T) {
 			},
 		},
 	}
-	m.all = []statuslog.Leaf{{Recorded: 1000, Signed: trusttest.Must(b.Sign(key))}}
+	m.all = []statuslog.Leaf{{Recorded: 1000, RawBatch: trusttest.Must(b.Sign(key))}}
 	if c := m.page("", 10).Changes; len(c) != 2 || c[1].Kind != "seal" || c[1].Status != statuslog.StatusRevoked {
 		t.Errorf("changes = %+v, want two about a seal that stays revoked", c)
 	}

@@ -110,7 +110,7 @@ func (t *changeTable) merge() {
 func changesOf(id subjectID, entries []statuslog.Entry, now trust.Time) (changes []change) {
 	was := false
 	for i := range entries {
-		is := entries[i].Adverse()
+		is := entries[i].IsAdverse()
 		if i == len(entries)-1 {
 			is = statuslog.HistoryLength(entries) > statuslog.MaxHistory || // a node would not read it
 				!staysValid(entries, now) || (entries[i].Kind == statuslog.KindSeal && everOutOfUse(entries, now))
@@ -125,8 +125,8 @@ func changesOf(id subjectID, entries []statuslog.Entry, now trust.Time) (changes
 
 	last := statuslog.Fold(entries, math.MaxInt64)
 	end := last.Expires
-	if last.VoidEnd != nil {
-		end = last.VoidEnd.Expires
+	if last.VoidExpiryEntry != nil {
+		end = last.VoidExpiryEntry.Expires
 	}
 
 	if was || end.IsZero() {
@@ -154,7 +154,7 @@ func staysValid(entries []statuslog.Entry, now trust.Time) bool {
 // everOutOfUse reports whether a seal has had an adverse status that was no mistake. Sealings of
 // that time fail after a reinstatement too.
 func everOutOfUse(entries []statuslog.Entry, now trust.Time) bool {
-	return slices.ContainsFunc(statuslog.Uncorrected(entries, now), func(e statuslog.Entry) bool {
-		return !e.Void && e.Adverse()
+	return slices.ContainsFunc(statuslog.UncorrectedEntries(entries, now), func(e statuslog.Entry) bool {
+		return !e.Void && e.IsAdverse()
 	})
 }

@@ -56,7 +56,7 @@ func TestAVoidEndJoinsTheSetBeforeItPasses(t *testing.T) {
 			Expires:   1000,
 		},
 	}}
-	s := sets{lifetime: 100, until: statuslog.NoEnd}
+	s := sets{lifetime: 100, until: statuslog.NoExpiry}
 	s.record(new(pack.History), setKey{}, changesOf(subjectID{}, entries, 500), 500)
 	if s.until != 900 {
 		t.Errorf("the subject joins the set at %d, want 900", s.until)

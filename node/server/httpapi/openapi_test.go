@@ -43,7 +43,7 @@ func leaves() map[reflect.Type]*jsonschema.Schema {
 
 	var statuses []any
 	for s := range statuslog.Status(255) {
-		if s.Known() || s == statuslog.StatusInDoubt || s == statuslog.StatusExpired {
+		if s.IsKnown() || s == statuslog.StatusInDoubt || s == statuslog.StatusExpired {
 			statuses = append(statuses, s.String())
 		}
 	}

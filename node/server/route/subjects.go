@@ -157,14 +157,14 @@ func EventSubject(in *api.Event, kind statuslog.Kind, names Names) (s trust.Subj
 	file := in.File != (trust.Digest{})
 	other := in.Seal != nil || in.Handle != "" || in.Identifier != ""
 	switch {
-	case file && kind.OfFile() && in.Subject == nil && !other:
+	case file && kind.HasFileSubject() && in.Subject == nil && !other:
 		return names.File(kind, in.File)
-	case file, kind.OfFile() && (in.Subject == nil || other):
+	case file, kind.HasFileSubject() && (in.Subject == nil || other):
 		return s, errors.New(
 			"file: only an event of kind file or affirmation has one, and it has exactly one of file and subject",
 		)
 	case in.Seal != nil && kind == statuslog.KindSeal && in.Subject == nil && in.Handle == "" && in.Identifier == "":
-		return statuslog.NamedSeal(in.Seal.ID, in.Seal.Name)
+		return statuslog.ParseSealSubject(in.Seal.ID, in.Seal.Name)
 	case in.Seal != nil, kind == statuslog.KindSeal && in.Subject == nil:
 		return s, errors.New("seal: only an event of kind seal has one, and it has exactly one of seal and subject")
 	case in.Subject != nil && in.Handle == "" && in.Identifier == "":

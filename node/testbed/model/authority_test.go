@@ -119,7 +119,7 @@ func (w *world) draftEvent(keep func(*licence) bool) *draft {
 			now() + 20,
 			now() + hour,
 			now() + year,
-			statuslog.NoEnd,
+			statuslog.NoExpiry,
 		}))
 	}
 
@@ -192,7 +192,7 @@ func (d *draft) json(reason string) object {
 	}
 
 	if d.fact.Kind == model.Affirmation {
-		e["expires"] = statuslog.NoEnd
+		e["expires"] = statuslog.NoExpiry
 	} else if d.name["file"] != nil {
 		e["neverAffirmed"] = true // the digest is right, but the log may not have an affirmation
 	}
@@ -227,7 +227,7 @@ func (d *draft) event(reason string) statuslog.Event {
 		e.Subject = statuslog.SealSubject(sealID, d.name["seal"].(object)["name"].(string))
 	case d.name["file"] != nil:
 		e.Kind = statuslog.KindFile
-		e.Subject = d.by.home.subjectKeys[0].File(d.name["file"].(trust.Digest))
+		e.Subject = d.by.home.subjectKeys[0].FileSubject(d.name["file"].(trust.Digest))
 		if d.fact.Kind == model.Affirmation {
 			e.Kind = statuslog.KindAffirmation
 		}

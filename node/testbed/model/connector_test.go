@@ -380,7 +380,7 @@ func (t tap) stateEvent(e *api.Event) (about *licence, _ *model.Fact, wrong erro
 	named := where(t.licences, func(l *licence) bool {
 		return !l.truth.Forged && slices.Contains(l.subjects(l.home().subjectKeys), *e.Subject)
 	})
-	if (len(named) == 0 && !isKey) || *e.Effective == statuslog.FirstEffective {
+	if (len(named) == 0 && !isKey) || *e.Effective == statuslog.MinEffectiveTime {
 		return nil, nil, nil
 	}
 
@@ -491,7 +491,7 @@ func askOwnBatches(v *visit) {
 
 	subjects := v.licence.subjects(v.licence.home().subjectKeys)
 	status := ""
-	states := []statuslog.State{fold(false, subjects...), fold(true, subjects...).At(now())}
+	states := []statuslog.State{fold(false, subjects...), fold(true, subjects...).ApplyExpiry(now())}
 	if linked := fold(true, subjects...).Licence; linked != nil {
 		states = append(states, fold(false, *linked))
 	}

@@ -202,7 +202,7 @@ func (l *licence) subjects(keys []*statuslog.SubjectKey) []trust.Subject {
 		if l.identifier != "" {
 			all = append(all, key.Subject(l.identifier))
 		} else if l.truth.File {
-			all = append(all, key.File(l.signed))
+			all = append(all, key.FileSubject(l.signed))
 		}
 	}
 

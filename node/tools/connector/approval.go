@@ -20,14 +20,14 @@ import (
 // reinstatement.
 func (o *outbox) leavesWronglyValid(it *item, now trust.Time) bool {
 	e := &it.event
-	current := new(o.view.historyOf(e.Kind, e.Subject)).state().At(now)
+	current := new(o.view.historyOf(e.Kind, e.Subject)).state().ApplyExpiry(now)
 	isFirstAffirmation := e.Kind == statuslog.KindAffirmation && current.Entry == nil
 	if it.hasInterimStatus || isFirstAffirmation || current.Status != statuslog.StatusValid {
 		return false
 	}
 
 	heartbeatOverdueAt := now + trust.Time(o.authority.Interval)
-	expiresSooner := ended(e.Expires, heartbeatOverdueAt) && e.Expires < cmp.Or(current.Expires, statuslog.NoEnd)
+	expiresSooner := ended(e.Expires, heartbeatOverdueAt) && e.Expires < cmp.Or(current.Expires, statuslog.NoExpiry)
 	addsLink := e.Licence != nil // until then, the licence's status does not reach the file
 	return e.Status != statuslog.StatusValid || expiresSooner || addsLink
 }
@@ -46,7 +46,7 @@ func (o *outbox) sendInterimStatuses(ctx context.Context, items []item) error {
 	var coveredItems []*item
 	for i := range items {
 		it := &items[i]
-		if !it.event.Status.Final() || !o.leavesWronglyValid(it, now) {
+		if !it.event.Status.IsFinal() || !o.leavesWronglyValid(it, now) {
 			continue
 		}
 

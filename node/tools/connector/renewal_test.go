@@ -93,8 +93,8 @@ func TestANewRevisionKeepsTheTermsOfItsFile(t *testing.T) {
 			v := n.store.view()
 			defer v.close()
 
-			h := v.historyOf(statuslog.KindAffirmation, n.authority.keys[0].File(trust.Digest{2}))
-			got := h.state().At(trust.TimeOf(time.Now()) + 2)
+			h := v.historyOf(statuslog.KindAffirmation, n.authority.keys[0].FileSubject(trust.Digest{2}))
+			got := h.state().ApplyExpiry(trust.TimeOf(time.Now()) + 2)
 			expired := got.Status == statuslog.StatusExpired
 			id := trusttest.Must(identifier.NewLicence(licenceType, own, fmt.Sprint('a'), 1)).Text()
 			linked := got.Licence != nil && *got.Licence == n.authority.keys[0].Subject(id)

@@ -41,7 +41,7 @@ func ReadDoubts(
 				doubts[key] = change
 			case change.Status != statuslog.StatusInDoubt:
 				delete(doubts, key)
-			case change.Void && !doubts[key].Event.Final():
+			case change.Void && !doubts[key].Event.IsFinal():
 				doubts[key] = change
 			}
 		}

@@ -181,7 +181,7 @@ func (p *Province) validate(isBase bool) error {
 	case isBase && (p.FirstNewLeaf > 0 || len(p.Leaves) > 0):
 		return trust.Refuse(trust.Malformed, "a base with new leaves of %s", p.Code)
 	case len(p.Head) > head.MaxBytes ||
-		len(p.Edge) > statuslog.MaxPath ||
+		len(p.Edge) > statuslog.MaxPathLength ||
 		len(p.EquivocationProof) > 1 ||
 		len(p.TruncatedDocuments) > MaxTruncatedDocuments:
 		return trust.Refuse(trust.TooLarge, "a field of %s exceeds its limit", p.Code)

@@ -97,7 +97,7 @@ func (s statusReader) Events(
 	state := s.provinces[province]
 	if state == nil ||
 		authority == "" ||
-		kind.OfFile() ||
+		kind.HasFileSubject() ||
 		(kind == statuslog.KindCredential && len(state.Authorities) > 0 && !slices.Contains(state.Authorities, authority)) {
 		return nil, verdict.ErrNotKnownOffline
 	}

@@ -98,9 +98,9 @@ func (p *Proof) checkForm() error {
 		return trust.Refuse(trust.Malformed, "a fork is required for kind %s and forbidden otherwise", KindLeaves)
 	}
 
-	if f := p.Fork; f != nil && (len(f.A.Path) > statuslog.MaxPath || len(f.B.Path) > statuslog.MaxPath) {
+	if f := p.Fork; f != nil && (len(f.A.Path) > statuslog.MaxPathLength || len(f.B.Path) > statuslog.MaxPathLength) {
 		return trust.Refuse(trust.TooLarge, "a path of %d hashes, want at most %d",
-			max(len(f.A.Path), len(f.B.Path)), statuslog.MaxPath)
+			max(len(f.A.Path), len(f.B.Path)), statuslog.MaxPathLength)
 	}
 
 	return nil

@@ -307,7 +307,7 @@ func TestCRLSettlesDoubts(t *testing.T) {
 	}
 
 	for _, entries := range w.log.entries {
-		entries[0].Void = entries[0].Adverse()
+		entries[0].Void = entries[0].IsAdverse()
 	}
 
 	w.take(w.make(w.template(now-hour, entry(1, certs.KeyCompromise, now-3*hour))), 10)

@@ -172,7 +172,7 @@ func CheckCurrentVersion(stmt Statement, log Log) error {
 // superseded, because it would otherwise put a replaced version back in force. All errors come from
 // lookup.
 func StaysSuperseded(e statuslog.Event, name string, lookup LookupFunc) (bool, error) {
-	if e.Kind != statuslog.KindCredential || e.Corrects == nil || e.Status.Final() {
+	if e.Kind != statuslog.KindCredential || e.Corrects == nil || e.Status.IsFinal() {
 		return false, nil
 	}
 

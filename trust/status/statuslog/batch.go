@@ -24,8 +24,8 @@ type sign1 struct {
 	Signature   []byte
 }
 
-// protectedMap contains the protected headers. All three are required.
-type protectedMap struct {
+// protectedHeaders contains the protected headers. All three are required.
+type protectedHeaders struct {
 	Algorithm int64  `cbor:"1,keyasint"`
 	KeyID     []byte `cbor:"4,keyasint"`
 	Type      string `cbor:"16,keyasint"`
@@ -53,23 +53,23 @@ func (b *Batch) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 	}
 
 	id := key.Public().ID()
-	protected := encode(&protectedMap{Algorithm: Algorithm, KeyID: id[:], Type: PayloadType})
+	protected := encode(&protectedHeaders{Algorithm: Algorithm, KeyID: id[:], Type: PayloadType})
 	payload := encodeBatch(b)
 	signature, err := key.SignRaw(append(signedPrefix(protected, payload), payload...))
 	if err != nil {
 		return nil, fmt.Errorf("signing a status batch: %w", err)
 	}
 
-	signed := encode(&sign1{Protected: protected, Payload: payload, Signature: signature})
-	if len(signed) > MaxBatchBytes {
+	raw := encode(&sign1{Protected: protected, Payload: payload, Signature: signature})
+	if len(raw) > MaxBatchBytes {
 		return nil, fmt.Errorf("signing a status batch: %w", trust.Refuse(
 			trust.TooLarge,
 			"%d bytes, want at most %d: put fewer events or shorter reasons into one batch",
-			len(signed), MaxBatchBytes,
+			len(raw), MaxBatchBytes,
 		))
 	}
 
-	return signed, nil
+	return raw, nil
 }
 
 // A SignedBatch is a parsed batch: well-formed but not verified. KeyID is the key that it claims to
@@ -78,76 +78,77 @@ type SignedBatch struct {
 	Batch
 	KeyID  trust.KeyID
 	Digest trust.Digest // SM3 of Raw
-	Raw    []byte       // the COSE_Sign1 as carried
+	Raw    []byte       // the encoded COSE_Sign1
 
 	protected, payload, signature []byte   // parts of Raw
-	offsets                       []uint32 // see EventSpan
+	eventOffsets                  []uint32 // see EventSpan
 }
 
 // ReadBatch parses and validates a signed batch. It does not verify the signature. Every error is a
-// refusal. Raw and Verify refer to signed, which must not change while they are used; the other
-// fields are independent of it.
-func ReadBatch(signed []byte) (*SignedBatch, error) {
-	if len(signed) > MaxBatchBytes {
+// refusal. Raw and Verify refer to raw, which must not change while they are used; the other fields
+// are independent of it.
+func ReadBatch(raw []byte) (*SignedBatch, error) {
+	if len(raw) > MaxBatchBytes {
 		return nil, trust.Refuse(trust.TooLarge, "status batch of %d bytes, want at most %d",
-			len(signed), MaxBatchBytes)
+			len(raw), MaxBatchBytes)
 	}
 
-	probe.Record(probe.StepParse, signed)
-	s := scanSigned(signed)
-	if s == nil {
-		if _, err := decodeSigned(signed); err != nil { // only the general reader names the fault
+	probe.Record(probe.StepParse, raw)
+	batch := scanSigned(raw)
+	if batch == nil {
+		if _, err := decodeSigned(raw); err != nil { // only the general reader can say what is wrong
 			return nil, err
 		}
 
 		return nil, trust.Refuse(trust.Malformed, "a status batch is not in the deterministic encoding")
 	}
 
-	if err := s.Check(); err != nil {
+	if err := batch.Check(); err != nil {
 		return nil, err
 	}
 
-	s.Digest = sm3.Sum(signed)
-	return s, nil
+	batch.Digest = sm3.Sum(raw)
+	return batch, nil
 }
 
-// decodeSigned is the general reader. It is slower than scanSigned, but names the fault.
-func decodeSigned(signed []byte) (*SignedBatch, error) {
-	var s sign1
-	if err := decode(signed, &s, "a status batch"); err != nil {
+// decodeSigned is the general reader. It is slower than scanSigned, but reports what is wrong with
+// the input.
+func decodeSigned(raw []byte) (*SignedBatch, error) {
+	var message sign1
+	if err := decode(raw, &message, "a status batch"); err != nil {
 		return nil, err
 	}
 
-	var p protectedMap
-	if err := decode(s.Protected, &p, "the protected headers of a status batch"); err != nil {
+	var headers protectedHeaders
+	if err := decode(message.Protected, &headers, "the protected headers of a status batch"); err != nil {
 		return nil, err
 	}
 
 	switch {
-	case p.Algorithm != Algorithm:
-		return nil, trust.Refuse(trust.Malformed, "algorithm %d of a status batch, want %d", p.Algorithm, Algorithm)
-	case p.Type != PayloadType:
-		return nil, trust.Refuse(trust.Malformed, "type %.60q of a status batch, want %q", p.Type, PayloadType)
-	case len(p.KeyID) != trust.HashSize:
+	case headers.Algorithm != Algorithm:
+		return nil, trust.Refuse(trust.Malformed, "algorithm %d of a status batch, want %d", headers.Algorithm, Algorithm)
+	case headers.Type != PayloadType:
+		return nil, trust.Refuse(trust.Malformed, "type %.60q of a status batch, want %q", headers.Type, PayloadType)
+	case len(headers.KeyID) != trust.HashSize:
 		return nil, trust.Refuse(trust.Malformed, "key id of a status batch has %d bytes, want %d",
-			len(p.KeyID), trust.HashSize)
-	case len(s.Signature) != sm2sig.RawSize:
+			len(headers.KeyID), trust.HashSize)
+	case len(message.Signature) != sm2sig.RawSize:
 		return nil, trust.Refuse(trust.Malformed, "signature of a status batch has %d bytes, want %d",
-			len(s.Signature), sm2sig.RawSize)
+			len(message.Signature), sm2sig.RawSize)
 	}
 
-	batch, err := decodeBatch(s.Payload)
+	batch, err := decodeBatch(message.Payload)
 	if err != nil {
 		return nil, err
 	}
 
 	return &SignedBatch{
 		Batch:     batch,
-		KeyID:     trust.KeyID(p.KeyID),
-		Raw:       signed,
-		protected: s.Protected,
-		payload:   s.Payload,
-		signature: s.Signature,
+		KeyID:     trust.KeyID(headers.KeyID),
+		Raw:       raw,
+		protected: message.Protected,
+		payload:   message.Payload,
+		signature: message.Signature,
 	}, nil
 }
 
@@ -161,13 +162,13 @@ func (s *SignedBatch) Verify(key *sm2sig.PublicKey) bool {
 }
 
 // Entries returns the batch's events as log entries, for a leaf at position.
-func (s *SignedBatch) Entries(position uint64, recorded trust.Time) []Entry {
+func (s *SignedBatch) Entries(position uint64, recordedAt trust.Time) []Entry {
 	entries := make([]Entry, len(s.Events))
 	for i, e := range s.Events {
 		entries[i] = Entry{
 			Ref:       EventRef{Position: position, Index: uint32(i)},
 			Authority: s.Authority,
-			Recorded:  recorded,
+			Recorded:  recordedAt,
 			Number:    s.Number,
 			Operator:  s.Operator,
 			Event:     e,
@@ -184,28 +185,28 @@ type VerifiedBatch struct{ raw []byte }
 // Raw returns the signed bytes.
 func (v VerifiedBatch) Raw() []byte { return v.raw }
 
-// VerifyUnder verifies the signature with the key that l lists for the batch's signer. It ignores
-// the key's span, because the batch has no position yet. Refusals: UnknownAuthority, UnknownKey,
-// BadSignature.
-func (s *SignedBatch) VerifyUnder(l *list.List) (VerifiedBatch, error) {
+// VerifyUnder verifies the signature with the key that trustList lists for the batch's signer. It
+// ignores the key's span, because the batch has no position yet. Refusals: UnknownAuthority,
+// UnknownKey, BadSignature.
+func (s *SignedBatch) VerifyUnder(trustList *list.List) (VerifiedBatch, error) {
 	var keys []list.StatusKey
 	isKnownAuthority := s.Authority == DisputeAuthority || s.Authority == CRLAuthority
-	for i := range l.Anchors {
-		if a := &l.Anchors[i]; a.Authority == s.Authority {
+	for i := range trustList.Anchors {
+		if a := &trustList.Anchors[i]; a.Authority == s.Authority {
 			keys = append(keys, a.StatusKeys...)
 			isKnownAuthority = true
 		}
 	}
 
 	if s.Operator {
-		keys = l.OperatorStatusKeys
+		keys = trustList.OperatorStatusKeys
 	}
 
 	i := slices.IndexFunc(keys, func(k list.StatusKey) bool { return k.Key.ID() == s.KeyID })
 	switch {
 	case i < 0 && !isKnownAuthority:
 		return VerifiedBatch{}, trust.Refuse(trust.UnknownAuthority, "no anchor of %s has the authority %.40q",
-			l.Province, s.Authority)
+			trustList.Province, s.Authority)
 	case i < 0:
 		return VerifiedBatch{}, trust.Refuse(trust.UnknownKey, "key %s is not a status key of the authority %.40q",
 			s.KeyID.Short(), s.Authority)

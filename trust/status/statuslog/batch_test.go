@@ -432,7 +432,7 @@ func checkRefusal(t *testing.T, what string, err error, code trust.RefusalCode, 
 func signAnyway(t testing.TB, payload []byte, key *sm2sig.PrivateKey) []byte {
 	t.Helper()
 	id := key.Public().ID()
-	return signUnder(t, encode(&protectedMap{Algorithm: Algorithm, KeyID: id[:], Type: PayloadType}), payload, key)
+	return signUnder(t, encode(&protectedHeaders{Algorithm: Algorithm, KeyID: id[:], Type: PayloadType}), payload, key)
 }
 
 func signUnder(t testing.TB, protected, payload []byte, key *sm2sig.PrivateKey) []byte {
@@ -542,9 +542,9 @@ func TestOneEncodingOnly(t *testing.T) {
 
 	protected := map[string]any{
 		"no headers":             map[int]any{},
-		"another algorithm":      protectedMap{-7, id[:], PayloadType},
-		"another typ":            protectedMap{Algorithm, id[:], "application/vnd.hutong.head+json"},
-		"short kid":              protectedMap{Algorithm, id[:8], PayloadType},
+		"another algorithm":      protectedHeaders{-7, id[:], PayloadType},
+		"another typ":            protectedHeaders{Algorithm, id[:], "application/vnd.hutong.head+json"},
+		"short kid":              protectedHeaders{Algorithm, id[:8], PayloadType},
 		"no kid":                 map[int]any{1: Algorithm, 16: PayloadType},
 		"one more header":        map[int]any{1: Algorithm, 4: id[:], 16: PayloadType, 3: 0},
 		"a critical header":      map[int]any{1: Algorithm, 2: []int{1}, 4: id[:], 16: PayloadType},
@@ -565,7 +565,7 @@ func TestOneEncodingOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	prot := encode(&protectedMap{Algorithm: Algorithm, KeyID: id[:], Type: PayloadType})
+	prot := encode(&protectedHeaders{Algorithm: Algorithm, KeyID: id[:], Type: PayloadType})
 	outer := map[string][]byte{
 		"no tag": encode([]any{prot, struct{}{}, payload, good.signature}),
 		"another tag": encode(cbor.Tag{

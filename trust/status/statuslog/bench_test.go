@@ -39,7 +39,7 @@ func BenchmarkReadBatch(b *testing.B) {
 }
 
 func BenchmarkTreeAppend(b *testing.B) {
-	leaf := Leaf{Position: 1, Recorded: monday, Signed: make([]byte, 300)}.Marshal()
+	leaf := Leaf{Position: 1, Recorded: monday, RawBatch: make([]byte, 300)}.Marshal()
 	tree := NewTree()
 	b.ReportAllocs()
 	for b.Loop() {
@@ -48,7 +48,7 @@ func BenchmarkTreeAppend(b *testing.B) {
 }
 
 func BenchmarkLeafHashOfFullBatch(b *testing.B) {
-	leaf := Leaf{Position: 1, Recorded: monday, Signed: signed(b, batchOf(MaxEvents), newKey(b))}.Marshal()
+	leaf := Leaf{Position: 1, Recorded: monday, RawBatch: signed(b, batchOf(MaxEvents), newKey(b))}.Marshal()
 	b.SetBytes(int64(len(leaf)))
 	for b.Loop() {
 		LeafHash(leaf)

@@ -9,20 +9,20 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// Why is the reason why a leaf does not count.
-type Why string
+// An IgnoreReason is the reason why a leaf does not count.
+type IgnoreReason string
 
-// The reasons. A leaf that counts has none.
+// The reasons for ignoring a leaf. A leaf that counts has the empty reason.
 const (
-	Counts           Why = ""
-	WrongProvince    Why = "wrong-province"       // batch and list name different provinces
-	UnknownAuthority Why = "unknown-authority"    // no anchor of the list has the batch's authority
-	NoKey            Why = "no-key"               // the authority has no status key with this id
-	NotOperated      Why = "operator-not-allowed" // no anchor of the authority lets the operator sign
-	NoOperatorKey    Why = "no-operator-key"      // no operator status key has this id
-	OutsideSpan      Why = "outside-span"         // the key is listed, but none of its spans contains the position
-	NotVerified      Why = "not-verified"         // the signature is wrong; the caller of Next finds this
-	NumberNotAbove   Why = "number-not-above"     // at or below the number of the last leaf that counted
+	NotIgnored         IgnoreReason = ""
+	WrongProvince      IgnoreReason = "wrong-province"       // batch and list name different provinces
+	UnknownAuthority   IgnoreReason = "unknown-authority"    // no anchor of the list has the batch's authority
+	NoKey              IgnoreReason = "no-key"               // the authority has no status key with this id
+	OperatorNotAllowed IgnoreReason = "operator-not-allowed" // no anchor of the authority lets the operator sign
+	NoOperatorKey      IgnoreReason = "no-operator-key"      // no operator status key has this id
+	OutsideSpan        IgnoreReason = "outside-span"         // the key is listed, but none of its spans contains the position
+	NotVerified        IgnoreReason = "not-verified"         // the signature is invalid; the caller of Next detects this
+	NumberNotAbove     IgnoreReason = "number-not-above"     // at or below the number of the last leaf that counted
 )
 
 // LeafMeta is the input of a Counter: a leaf's position and the header of its batch.
@@ -50,16 +50,16 @@ func (s *SignedBatch) Meta(position uint64) LeafMeta {
 // A Counter decides which leaves of a log count under one trust list (rules L3 and L4). It depends
 // on nothing else and is not safe for concurrent use.
 type Counter struct {
-	province trust.Province
-	keys     map[signer]listedKey
-	operated map[string]bool // by authority: whether the operator may sign for it
-	last     map[string]uint64
+	province        trust.Province
+	keys            map[signerID]listedKey
+	operatorAllowed map[string]bool // by authority: whether the operator may sign for it
+	lastNumbers     map[string]uint64
 }
 
-// signer identifies a key of an authority, or of the operator if authority is empty.
-type signer struct {
+// signerID identifies a key of an authority, or of the operator if authority is empty.
+type signerID struct {
 	authority string
-	key       trust.KeyID
+	keyID     trust.KeyID
 }
 
 type listedKey struct {
@@ -67,27 +67,27 @@ type listedKey struct {
 	spans []list.KeySpan
 }
 
-// CounterOf returns a counter that knows only key ids, so Key and Signer return nil keys. It
-// resumes from last, the result of Last under the same list. Under a different list, pass nil and
-// count from the first leaf.
-func CounterOf(s *list.Signers, last map[string]uint64) *Counter {
+// ResumeCounter returns a counter that knows only key IDs, so Key and SignerKey return nil keys. It
+// resumes from lastNumbers, the result of LastNumbers under the same trust list. Under a different
+// list, pass nil and count from the first leaf.
+func ResumeCounter(signers *list.Signers, lastNumbers map[string]uint64) *Counter {
 	c := &Counter{
-		province: s.Province,
-		keys:     map[signer]listedKey{},
-		operated: map[string]bool{},
-		last:     map[string]uint64{},
+		province:        signers.Province,
+		keys:            map[signerID]listedKey{},
+		operatorAllowed: map[string]bool{},
+		lastNumbers:     map[string]uint64{},
 	}
-	c.operated[DisputeAuthority] = true
-	c.operated[CRLAuthority] = true
-	maps.Copy(c.last, last)
-	for _, a := range s.Authorities {
-		c.operated[a.Code] = a.OperatorMaySign
+	c.operatorAllowed[DisputeAuthority] = true
+	c.operatorAllowed[CRLAuthority] = true
+	maps.Copy(c.lastNumbers, lastNumbers)
+	for _, a := range signers.Authorities {
+		c.operatorAllowed[a.Code] = a.OperatorMaySign
 		for _, k := range a.Keys {
 			c.addSpan(a.Code, nil, k)
 		}
 	}
 
-	for _, k := range s.OperatorKeys {
+	for _, k := range signers.OperatorKeys {
 		c.addSpan("", nil, k)
 	}
 
@@ -96,23 +96,23 @@ func CounterOf(s *list.Signers, last map[string]uint64) *Counter {
 
 // NewCounter returns a counter positioned before the first leaf. Later changes to l do not affect it.
 func NewCounter(l *list.List) *Counter {
-	c := CounterOf(&list.Signers{Province: l.Province}, nil)
+	c := ResumeCounter(&list.Signers{Province: l.Province}, nil)
 	for i := range l.Anchors {
 		a := &l.Anchors[i]
-		c.operated[a.Authority] = c.operated[a.Authority] || a.StatusSigner == list.SignerOperator
+		c.operatorAllowed[a.Authority] = c.operatorAllowed[a.Authority] || a.StatusSigner == list.SignerOperator
 		for _, k := range a.StatusKeys {
-			c.add(a.Authority, k)
+			c.addKey(a.Authority, k)
 		}
 	}
 
 	for _, k := range l.OperatorStatusKeys {
-		c.add("", k)
+		c.addKey("", k)
 	}
 
 	return c
 }
 
-func (c *Counter) add(authority string, k list.StatusKey) {
+func (c *Counter) addKey(authority string, k list.StatusKey) {
 	if k.Key == nil {
 		return
 	}
@@ -120,27 +120,27 @@ func (c *Counter) add(authority string, k list.StatusKey) {
 	c.addSpan(authority, k.Key, list.KeySpan{ID: k.Key.ID(), From: k.From, Until: k.Until})
 }
 
-func (c *Counter) addSpan(authority string, key *sm2sig.PublicKey, k list.KeySpan) {
-	if k.Until != nil {
-		k.Until = new(*k.Until)
+func (c *Counter) addSpan(authority string, key *sm2sig.PublicKey, span list.KeySpan) {
+	if span.Until != nil {
+		span.Until = new(*span.Until)
 	}
 
-	who := signer{authority, k.ID}
-	held := c.keys[who]
-	c.keys[who] = listedKey{key: key, spans: append(held.spans, k)}
+	signer := signerID{authority, span.ID}
+	existingKey := c.keys[signer]
+	c.keys[signer] = listedKey{key: key, spans: append(existingKey.spans, span)}
 }
 
 // Key returns the key that must have signed the leaf, or the reason why there is none. It ignores
 // numbers and does not change c.
-func (c *Counter) Key(m LeafMeta) (*sm2sig.PublicKey, Why) {
-	listed, why := c.listed(m)
-	if why != Counts {
-		return nil, why
+func (c *Counter) Key(m LeafMeta) (*sm2sig.PublicKey, IgnoreReason) {
+	signerKey, reason := c.lookupKey(m)
+	if reason != NotIgnored {
+		return nil, reason
 	}
 
-	for _, s := range listed.spans {
+	for _, s := range signerKey.spans {
 		if s.From <= m.Position && (s.Until == nil || m.Position < *s.Until) {
-			return listed.key, Counts
+			return signerKey.key, NotIgnored
 		}
 	}
 
@@ -149,85 +149,85 @@ func (c *Counter) Key(m LeafMeta) (*sm2sig.PublicKey, Why) {
 
 // CheckSigner is like Key but returns a refusal: ForeignProvince, UnknownAuthority or UnknownKey.
 // The error also wraps list.ErrOutsideSpan if the key is listed for other positions.
-func (c *Counter) CheckSigner(m LeafMeta) error {
-	switch _, why := c.Key(m); why {
-	case Counts:
+func (c *Counter) CheckSigner(leaf LeafMeta) error {
+	switch _, reason := c.Key(leaf); reason {
+	case NotIgnored:
 		return nil
 	case UnknownAuthority:
-		return trust.Refuse(trust.UnknownAuthority, "no anchor of %s has the authority %.40q", c.province, m.Authority)
-	case NotOperated:
+		return trust.Refuse(trust.UnknownAuthority, "no anchor of %s has the authority %.40q", c.province, leaf.Authority)
+	case OperatorNotAllowed:
 		return trust.Refuse(trust.UnknownKey, "no anchor of the authority %.40q lets the operator of %s sign",
-			m.Authority, c.province)
+			leaf.Authority, c.province)
 	case OutsideSpan:
 		return fmt.Errorf("%w: %w",
-			list.ErrOutsideSpan, trust.Refuse(trust.UnknownKey, "key %s at position %d", m.KeyID.Short(), m.Position))
+			list.ErrOutsideSpan, trust.Refuse(trust.UnknownKey, "key %s at position %d", leaf.KeyID.Short(), leaf.Position))
 	case WrongProvince:
-		return trust.Refuse(trust.ForeignProvince, "status batch of %s, want of %s", m.Province, c.province)
+		return trust.Refuse(trust.ForeignProvince, "status batch of %s, want of %s", leaf.Province, c.province)
 	}
 
 	return trust.Refuse(trust.UnknownKey, "key %s is not a status key of the authority %.40q",
-		m.KeyID.Short(), m.Authority)
+		leaf.KeyID.Short(), leaf.Authority)
 }
 
-// Signer returns the key that the list gives the leaf's signer at any position, or nil. Keys are
-// never removed from lists, so nil means that no honest cluster has accepted the leaf.
-func (c *Counter) Signer(m LeafMeta) *sm2sig.PublicKey {
-	listed, _ := c.listed(m)
-	return listed.key
+// SignerKey returns the key that the trust list has for the leaf's signer at any position, or nil.
+// Keys are never removed from lists, so nil means that no honest cluster has accepted the leaf.
+func (c *Counter) SignerKey(m LeafMeta) *sm2sig.PublicKey {
+	signerKey, _ := c.lookupKey(m)
+	return signerKey.key
 }
 
-// listed returns the key of the leaf's signer with its spans, or the reason why there is none.
-func (c *Counter) listed(m LeafMeta) (listedKey, Why) {
-	if m.Province != c.province {
+// lookupKey returns the key of the leaf's signer with its spans, or the reason why there is none.
+func (c *Counter) lookupKey(leaf LeafMeta) (listedKey, IgnoreReason) {
+	if leaf.Province != c.province {
 		return listedKey{}, WrongProvince
 	}
 
-	operated, known := c.operated[m.Authority]
-	if !known {
+	operatorAllowed, isKnownAuthority := c.operatorAllowed[leaf.Authority]
+	if !isKnownAuthority {
 		return listedKey{}, UnknownAuthority
 	}
 
-	who := signer{m.Authority, m.KeyID}
-	whyMissing := NoKey
-	if m.Operator {
-		if !operated {
-			return listedKey{}, NotOperated
+	signer := signerID{leaf.Authority, leaf.KeyID}
+	missingKeyReason := NoKey
+	if leaf.Operator {
+		if !operatorAllowed {
+			return listedKey{}, OperatorNotAllowed
 		}
 
-		who = signer{"", m.KeyID}
-		whyMissing = NoOperatorKey
+		signer = signerID{"", leaf.KeyID}
+		missingKeyReason = NoOperatorKey
 	}
 
-	listed, ok := c.keys[who]
+	signerKey, ok := c.keys[signer]
 	if !ok {
-		return listedKey{}, whyMissing
+		return listedKey{}, missingKeyReason
 	}
 
-	return listed, Counts
+	return signerKey, NotIgnored
 }
 
 // Next reports whether the next leaf counts, and if not, why. Pass each leaf once, in log order,
 // and only if its signature has been verified under the key that Key returns.
-func (c *Counter) Next(m LeafMeta) (counts bool, why Why) {
-	if _, why := c.Key(m); why != Counts {
-		return false, why
+func (c *Counter) Next(m LeafMeta) (counts bool, reason IgnoreReason) {
+	if _, reason := c.Key(m); reason != NotIgnored {
+		return false, reason
 	}
 
-	last := c.last[m.Authority]
-	if m.Number <= last {
+	lastNumber := c.lastNumbers[m.Authority]
+	if m.Number <= lastNumber {
 		return false, NumberNotAbove
 	}
 
-	c.last[m.Authority] = m.Number
-	return true, Counts
+	c.lastNumbers[m.Authority] = m.Number
+	return true, NotIgnored
 }
 
-// Last returns the number of each authority's last counting leaf. Together with the list, this is
-// the whole state of a counter.
-func (c *Counter) Last() map[string]uint64 { return maps.Clone(c.last) }
+// LastNumbers returns the number of each authority's last counting leaf. Together with the list,
+// this is the whole state of a counter.
+func (c *Counter) LastNumbers() map[string]uint64 { return maps.Clone(c.lastNumbers) }
 
-// Expected returns the number that the authority's next batch should have.
-func (c *Counter) Expected(authority string) uint64 { return c.last[authority] + 1 }
+// NextNumber returns the number that the authority's next batch should have.
+func (c *Counter) NextNumber(authority string) uint64 { return c.lastNumbers[authority] + 1 }
 
-// Operated reports whether the operator may sign for an authority.
-func (c *Counter) Operated(authority string) bool { return c.operated[authority] }
+// CanOperatorSign reports whether the operator may sign for an authority.
+func (c *Counter) CanOperatorSign(authority string) bool { return c.operatorAllowed[authority] }

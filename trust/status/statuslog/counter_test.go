@@ -61,43 +61,43 @@ func TestCounterKeysAndSpans(t *testing.T) {
 		author   string
 		key      *sm2sig.PublicKey
 		operator bool
-		want     Why
+		want     IgnoreReason
 	}{
-		{"own key", 0, "310000", "A", own, false, Counts},
-		{"last position of the span", 99, "310000", "A", own, false, Counts},
+		{"own key", 0, "310000", "A", own, false, NotIgnored},
+		{"last position of the span", 99, "310000", "A", own, false, NotIgnored},
 		{"first position after the span", 100, "310000", "A", own, false, OutsideSpan},
 		{"before the span of the renewed key", 89, "310000", "A", renewed, false, OutsideSpan},
-		{"first span of the renewed key", 94, "310000", "A", renewed, false, Counts},
+		{"first span of the renewed key", 94, "310000", "A", renewed, false, NotIgnored},
 		{"between its spans", 95, "310000", "A", renewed, false, OutsideSpan},
-		{"its open span", 1 << 40, "310000", "A", renewed, false, Counts},
+		{"its open span", 1 << 40, "310000", "A", renewed, false, NotIgnored},
 		{"another province", 0, "330000", "A", own, false, WrongProvince},
 		{"an unknown authority", 0, "310000", "D", own, false, UnknownAuthority},
 		{"no authority", 20, "310000", "", operator, false, UnknownAuthority},
 		{"another authority's key", 60, "310000", "A", late, false, NoKey},
 		{"an unknown key", 0, "310000", "A", newKey(t).Public(), false, NoKey},
-		{"the operator for B", 10, "310000", "B", operator, true, Counts},
+		{"the operator for B", 10, "310000", "B", operator, true, NotIgnored},
 		{"the operator too early", 9, "310000", "B", operator, true, OutsideSpan},
-		{"the operator for A", 10, "310000", "A", operator, true, NotOperated},
+		{"the operator for A", 10, "310000", "A", operator, true, OperatorNotAllowed},
 		{"the operator without the mark", 10, "310000", "B", operator, false, NoKey},
 		{"the mark with the authority's own key", 50, "310000", "C", late, true, NoOperatorKey},
-		{"the operator for C, which has a key too", 60, "310000", "C", operator, true, Counts},
-		{"C itself", 60, "310000", "C", late, false, Counts},
+		{"the operator for C, which has a key too", 60, "310000", "C", operator, true, NotIgnored},
+		{"C itself", 60, "310000", "C", late, false, NotIgnored},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			m := LeafMeta{tt.position, tt.province, tt.author, 1, tt.key.ID(), tt.operator}
 			c := NewCounter(l)
 			key, why := c.Key(m)
-			if why != tt.want || (key != nil) != (why == Counts) || (key != nil && !key.Equal(tt.key)) {
+			if why != tt.want || (key != nil) != (why == NotIgnored) || (key != nil && !key.Equal(tt.key)) {
 				t.Errorf("Key = %v, %q, want %q", key, why, tt.want)
 			}
 
 			counts, why := c.Next(m)
-			if counts != (tt.want == Counts) || why != tt.want {
+			if counts != (tt.want == NotIgnored) || why != tt.want {
 				t.Errorf("Next = %v, %q, want %q", counts, why, tt.want)
 			}
 
-			if last := c.Last(); (len(last) == 1) != counts {
+			if last := c.LastNumbers(); (len(last) == 1) != counts {
 				t.Errorf("Last() = %v after a leaf that counts: %v", last, counts)
 			}
 		})
@@ -125,29 +125,29 @@ func TestCounterNumbers(t *testing.T) {
 		leaf(18, "A", 10, own),
 		leaf(19, "B", 4, operator),
 	}
-	want := []Why{Counts, NoKey, Counts, NumberNotAbove, NumberNotAbove, Counts, Counts, NumberNotAbove, Counts, Counts}
+	want := []IgnoreReason{NotIgnored, NoKey, NotIgnored, NumberNotAbove, NumberNotAbove, NotIgnored, NotIgnored, NumberNotAbove, NotIgnored, NotIgnored}
 	wantLast := map[string]uint64{"A": 10, "B": 4}
 
 	// Counting may stop and resume anywhere without a difference.
 	for stop := range len(leaves) + 1 {
 		t.Run(fmt.Sprintf("resumed at leaf %d", stop), func(t *testing.T) {
 			c := NewCounter(l)
-			var got []Why
+			var got []IgnoreReason
 			for i, m := range leaves {
 				if i == stop {
-					c = CounterOf(l.Signers(), c.Last())
+					c = ResumeCounter(l.Signers(), c.LastNumbers())
 				}
 
 				_, why := c.Next(m)
 				got = append(got, why)
 			}
 
-			if !slices.Equal(got, want) || !maps.Equal(c.Last(), wantLast) {
-				t.Errorf("resumed at %d: %v, last %v, want %v, %v", stop, got, c.Last(), want, wantLast)
+			if !slices.Equal(got, want) || !maps.Equal(c.LastNumbers(), wantLast) {
+				t.Errorf("resumed at %d: %v, last %v, want %v, %v", stop, got, c.LastNumbers(), want, wantLast)
 			}
 
-			if c.Expected("A") != 11 || c.Expected("C") != 1 {
-				t.Errorf("Expected(A), Expected(C) = %d, %d, want 11, 1", c.Expected("A"), c.Expected("C"))
+			if c.NextNumber("A") != 11 || c.NextNumber("C") != 1 {
+				t.Errorf("Expected(A), Expected(C) = %d, %d, want 11, 1", c.NextNumber("A"), c.NextNumber("C"))
 			}
 		})
 	}
@@ -170,7 +170,7 @@ func TestClosingASpanUndoesAThief(t *testing.T) {
 	}
 	count := func() string {
 		c := NewCounter(l)
-		var s []Why
+		var s []IgnoreReason
 		for _, m := range leaves {
 			_, why := c.Next(m)
 			s = append(s, why)
@@ -196,10 +196,10 @@ func TestCounterKeepsNothingThatChanges(t *testing.T) {
 		Anchors:  []list.Anchor{{Authority: "A", StatusKeys: []list.StatusKey{{Key: key, Until: until(10)}}}},
 	}
 	last := map[string]uint64{"A": 3}
-	c := CounterOf(l.Signers(), last)
+	c := ResumeCounter(l.Signers(), last)
 	last["A"] = 0
 	*l.Anchors[0].StatusKeys[0].Until = 0
-	c.Last()["A"] = 0
+	c.LastNumbers()["A"] = 0
 	if counts, why := c.Next(LeafMeta{5, "310000", "A", 3, key.ID(), false}); counts || why != NumberNotAbove {
 		t.Errorf("Next(3 after 3) = %v, %q, want %q", counts, why, NumberNotAbove)
 	}

@@ -31,26 +31,26 @@ func (b *Batch) checkCRLAuthority(i int) error {
 	return nil
 }
 
-// CheckCRLFollows checks that a crl event may follow the previous one for the same CA. A CRL
-// follows itself. Refusals: Rollback (a lower number, no number after a numbered CRL, or an earlier
+// CheckCRLFollows checks that a crl event may follow the previous one for the same CA. A CRL may
+// follow itself. Refusals: Rollback (a lower number, no number after a numbered CRL, or an earlier
 // this-update) and Equivocation (a different CRL with the same number or, without numbers, the same
 // time). The number 0 may repeat, because the national roots give it to all their CRLs.
-func CheckCRLFollows(before, next *Event) error {
-	order := CompareCRLNumbers(before.SourceStatusCode, next.SourceStatusCode)
+func CheckCRLFollows(prev, next *Event) error {
+	order := CompareCRLNumbers(prev.SourceStatusCode, next.SourceStatusCode)
 	isNumbered := strings.Trim(next.SourceStatusCode, "0") != ""
-	sameTime := before.Effective == next.Effective
+	sameTime := prev.Effective == next.Effective
 	samePlaceInSeries := order == 0 && (isNumbered || sameTime)
-	sameCRL := before.Reason == next.Reason && sameTime && before.Expires == next.Expires
+	sameCRL := prev.Reason == next.Reason && sameTime && prev.Expires == next.Expires
 
 	switch {
 	case order > 0:
 		return trust.Refuse(trust.Rollback, "CRL number %q after number %q was imported",
-			next.SourceStatusCode, before.SourceStatusCode)
-	case next.Effective < before.Effective:
-		return trust.Refuse(trust.Rollback, "CRL of %s after one of %s was imported", next.Effective, before.Effective)
+			next.SourceStatusCode, prev.SourceStatusCode)
+	case next.Effective < prev.Effective:
+		return trust.Refuse(trust.Rollback, "CRL of %s after one of %s was imported", next.Effective, prev.Effective)
 	case samePlaceInSeries && !sameCRL:
 		return trust.Refuse(trust.Equivocation, "another CRL with number %q of %s was imported before",
-			before.SourceStatusCode, before.Effective)
+			prev.SourceStatusCode, prev.Effective)
 	}
 
 	return nil
@@ -63,6 +63,6 @@ func CompareCRLNumbers(a, b string) int {
 	return cmp.Or(
 		cmp.Compare(len(x), len(y)),
 		cmp.Compare(x, y),
-		cmp.Compare(min(len(a), 1), min(len(b), 1)), // no number is below the number 0
+		cmp.Compare(min(len(a), 1), min(len(b), 1)), // a missing number sorts below 0
 	)
 }

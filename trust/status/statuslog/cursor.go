@@ -26,7 +26,7 @@ const (
 // sticky and makes all results meaningless.
 type cursor struct {
 	input  []byte
-	at     int
+	pos    int
 	failed bool
 }
 
@@ -37,15 +37,15 @@ func (c *cursor) require(ok bool) {
 }
 
 // done reports whether the cursor has read all of its input without a failure.
-func (c *cursor) done() bool { return !c.failed && c.at == len(c.input) }
+func (c *cursor) done() bool { return !c.failed && c.pos == len(c.input) }
 
 // accept consumes the next byte if it is b.
 func (c *cursor) accept(b byte) bool {
-	if c.at == len(c.input) || c.input[c.at] != b {
+	if c.pos == len(c.input) || c.input[c.pos] != b {
 		return false
 	}
 
-	c.at++
+	c.pos++
 	return true
 }
 
@@ -55,80 +55,80 @@ func (c *cursor) expect(b byte) *cursor {
 	return c
 }
 
-// argument reads the head of a data item. The argument must have its shortest form and be at most
-// limit.
-func (c *cursor) argument(major byte, limit uint64) uint64 {
-	var n, least uint64
+// readArgument reads the head of a data item. The argument must have its shortest form and be at
+// most limit.
+func (c *cursor) readArgument(major byte, limit uint64) uint64 {
+	var n, minValue uint64
 	size := 0
-	if b := c.input[c.at:]; len(b) > 0 {
+	if b := c.input[c.pos:]; len(b) > 0 {
 		switch info := b[0] ^ major; {
 		case info < 24:
 			n = uint64(info)
 			size = 1
 		case info == 24 && len(b) >= 2:
 			n = uint64(b[1])
-			least = 24
+			minValue = 24
 			size = 2
 		case info == 25 && len(b) >= 3:
 			n = uint64(binary.BigEndian.Uint16(b[1:]))
-			least = 1 << 8
+			minValue = 1 << 8
 			size = 3
 		case info == 26 && len(b) >= 5:
 			n = uint64(binary.BigEndian.Uint32(b[1:]))
-			least = 1 << 16
+			minValue = 1 << 16
 			size = 5
 		case info == 27 && len(b) >= 9:
 			n = binary.BigEndian.Uint64(b[1:])
-			least = 1 << 32
+			minValue = 1 << 32
 			size = 9
 		}
 	}
 
-	if size == 0 || n < least || n > limit {
+	if size == 0 || n < minValue || n > limit {
 		c.failed = true
 		return 0
 	}
 
-	c.at += size
+	c.pos += size
 	return n
 }
 
-func (c *cursor) number() uint64 { return c.argument(majorUnsigned, math.MaxUint64) }
+func (c *cursor) readUint() uint64 { return c.readArgument(majorUnsigned, math.MaxUint64) }
 
-func (c *cursor) integer() int64 {
-	if c.at < len(c.input) && c.input[c.at] >= majorNegative {
-		return -1 - int64(c.argument(majorNegative, math.MaxInt64))
+func (c *cursor) readInt() int64 {
+	if c.pos < len(c.input) && c.input[c.pos] >= majorNegative {
+		return -1 - int64(c.readArgument(majorNegative, math.MaxInt64))
 	}
 
-	return int64(c.argument(majorUnsigned, math.MaxInt64))
+	return int64(c.readArgument(majorUnsigned, math.MaxInt64))
 }
 
-// content returns the content of a byte string or text string, as a part of the input.
-func (c *cursor) content(major byte) []byte {
-	n := int(c.argument(major, uint64(len(c.input))))
-	if n > len(c.input)-c.at {
+// readBytes returns the content of a byte string or text string, as a subslice of the input.
+func (c *cursor) readBytes(major byte) []byte {
+	n := int(c.readArgument(major, uint64(len(c.input))))
+	if n > len(c.input)-c.pos {
 		c.failed = true
 		return nil
 	}
 
-	c.at += n
-	return c.input[c.at-n : c.at : c.at]
+	c.pos += n
+	return c.input[c.pos-n : c.pos : c.pos]
 }
 
-// text reads a text that is not empty. It allocates only if the text differs from likely.
-func (c *cursor) text(likely string) string {
-	b := c.content(majorText)
+// readText reads a non-empty text string. It allocates only if the text differs from hint.
+func (c *cursor) readText(hint string) string {
+	b := c.readBytes(majorText)
 	c.require(len(b) > 0)
-	if string(b) == likely {
-		return likely
+	if string(b) == hint {
+		return hint
 	}
 
 	c.require(utf8.Valid(b))
 	return string(b)
 }
 
-func (c *cursor) hash() (h [trust.HashSize]byte) {
-	b := c.content(majorBytes)
+func (c *cursor) readHash() (h [trust.HashSize]byte) {
+	b := c.readBytes(majorBytes)
 	if len(b) != len(h) {
 		c.failed = true
 		return h

@@ -20,23 +20,24 @@ func DisputeEvent(credential trust.Subject, disputed bool) Event {
 	return Event{Kind: KindDispute, Subject: credential, Status: StatusSettled}
 }
 
-// DisputedSince returns the start of the dispute that is open at time at, or zero. The entries are the
-// counting events of kind dispute about one credential, in log order. Repeated events have no effect.
-func DisputedSince(entries []Entry, at trust.Time) (since trust.Time) {
+// DisputedSince returns the start of the dispute that is open at asOf, or zero. The entries are the
+// counting events of kind dispute about one credential, in log order. Repeated events have no
+// effect.
+func DisputedSince(entries []Entry, asOf trust.Time) (openedAt trust.Time) {
 	for i := range entries {
 		switch e := &entries[i]; {
-		case e.Effective > at:
+		case e.Effective > asOf:
 		case e.Status == StatusDisputed:
-			since = cmp.Or(since, e.Effective)
+			openedAt = cmp.Or(openedAt, e.Effective)
 		case e.Status == StatusSettled:
-			since = 0
+			openedAt = 0
 		}
 	}
 
-	return since
+	return openedAt
 }
 
-func (s Status) ofDispute() bool { return s == StatusDisputed || s == StatusSettled }
+func (s Status) isDisputeStatus() bool { return s == StatusDisputed || s == StatusSettled }
 
 // checkDispute keeps disputes and status changes apart (rule B3). It validates the event with
 // index i.
@@ -45,7 +46,7 @@ func (b *Batch) checkDispute(i int) error {
 	isDispute := e.Kind == KindDispute
 	inDisputeBatch := b.Authority == DisputeAuthority
 	switch {
-	case e.Status.ofDispute() != isDispute:
+	case e.Status.isDisputeStatus() != isDispute:
 		return trust.Refuse(trust.Malformed, "status %d of event %d does not apply to kind %s", e.Status, i, e.Kind)
 	case inDisputeBatch != isDispute, inDisputeBatch && !b.Operator:
 		return trust.Refuse(

@@ -7,45 +7,47 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// NoEnd, 9999-12-31T23:59:59Z, is the Expires of a valid event that renews a licence as 长期. An
-// event without Expires keeps the earlier end.
-const NoEnd = maxTime
+// NoExpiry, 9999-12-31T23:59:59Z, is the Expires of a valid event that renews a licence as 长期. An
+// event without Expires keeps the previous expiry date.
+const NoExpiry = maxTime
 
 // A State is the status of one subject at one time, according to one authority.
 type State struct {
-	// zero: no event is effective yet
+	// Status is zero if no event has taken effect yet.
 	Status Status
-	// effective time of the deciding event
+	// Since is the effective time of the deciding event.
 	Since trust.Time
-	// only a correction reverses it
+	// Final is true if only a correction can reverse the status.
 	Final bool
-	// it has more than one final event, so one correction does not reverse it
-	Several bool
-	// of the deciding final event, or else of the latest affirmation or valid event that has one;
-	// zero: 长期 or unknown
+	// HasMultipleFinal is true if the subject has more than one final event, so that one correction
+	// does not reverse the status.
+	HasMultipleFinal bool
+	// Expires is the expiry date of the deciding final event, or else of the latest affirmation or
+	// valid event that has one. Zero means 长期 (permanent) or unknown.
 	Expires trust.Time
-	// the deciding event, in the slice passed to Fold; nil if Status is zero
+	// Entry points to the deciding event in the slice passed to Fold. It is nil if Status is zero.
 	Entry *Entry
 
-	// LastEnd is the valid event whose end counts unless the status is final, or nil. It may state
-	// that there is no end.
-	LastEnd *Entry
-	// VoidEnd is the unsettled void entry with the earliest end, if that precedes Expires and the
-	// subject is valid or has no status. At applies it.
-	VoidEnd *Entry
+	// ExpiryEntry is the valid event whose expiry date applies unless the status is final, or nil.
+	// The event may state that the subject never expires.
+	ExpiryEntry *Entry
+	// VoidExpiryEntry is the unsettled void entry with the earliest expiry date, if that date
+	// precedes Expires and the subject is valid or has no status. ApplyExpiry takes it into
+	// account.
+	VoidExpiryEntry *Entry
 	// Successor is named by the last 转出 or re-issue, and is cleared when the subject becomes
 	// valid again.
 	Successor *Link
-	// Licence is taken from the last affirmation that names one. A later one without a licence
-	// does not undo the link.
+	// Licence is taken from the last affirmation that names one. A later affirmation without a
+	// licence does not undo the link.
 	Licence *trust.Subject
-	// VoidLink is the first void entry that names another licence, and that no later link has
-	// replaced. It leaves the file in doubt, but does not change Status.
-	VoidLink *Entry
+	// VoidLinkEntry is the first void entry that names a different licence, and that no later link
+	// has replaced. It leaves the file in doubt, but does not change Status.
+	VoidLinkEntry *Entry
 }
 
-// Fold returns the state at time at. The entries must be in log order, must count (see Counter) or
-// be void, and must share authority, kind and subject.
+// Fold returns the subject's state at asOf. The entries must be in log order, must count (see
+// Counter) or be void, and must share authority, kind and subject.
 //
 // An event applies from its effective time; its recorded time is ignored. A final event prevails
 // unless a later event corrects it. Otherwise a later event replaces an earlier one. A backdated
@@ -53,28 +55,28 @@ type State struct {
 // newer 暂扣, but a backdated 暂扣 applies. docs/spec.md has the full rule.
 //
 // A subject that would be valid or without a status is StatusInDoubt if it has an adverse void
-// entry that the valid event does not settle. Fold does not judge whether an end has passed;
-// State.At does.
-func Fold(entries []Entry, at trust.Time) State {
+// entry that the valid event does not settle. Fold does not judge whether an expiry date has
+// passed; State.ApplyExpiry does.
+func Fold(entries []Entry, asOf trust.Time) State {
 	var (
-		final        *Entry // the earliest final event (rule L7)
-		standing     *Entry // the event that decides if none is final (rule L8)
-		theft        *Entry // the last revocation of a certificate or a seal (rule L7)
-		lastEnd      *Entry // the event that gives the end (rule L9)
-		lastLink     *Entry // the last affirmation that names a licence
-		successor    *Link
-		severalFinal bool
+		finalEntry       *Entry // the earliest final event (rule L7)
+		currentEntry     *Entry // the event that decides if none is final (rule L8)
+		lastRevocation   *Entry // of a certificate or a seal (rule L7)
+		expiryEntry      *Entry // the event that sets the expiry date (rule L9)
+		lastLink         *Entry // the last affirmation that names a licence
+		successor        *Link
+		hasMultipleFinal bool
 	)
 
-	reversed := corrected(entries, at)
+	isReversed := correctedIndexes(entries, asOf)
 	for i := range entries {
 		e := &entries[i]
-		if e.Effective > at || e.Void || reversed[i] {
+		if e.Effective > asOf || e.Void || isReversed[i] {
 			continue // rules L5, L10 and L6
 		}
 
-		if e.statesEnd() && (lastEnd == nil || e.Effective >= lastEnd.Effective) {
-			lastEnd = e
+		if e.statesExpiry() && (expiryEntry == nil || e.Effective >= expiryEntry.Effective) {
+			expiryEntry = e
 		}
 
 		if e.Licence != nil {
@@ -82,22 +84,22 @@ func Fold(entries []Entry, at trust.Time) State {
 		}
 
 		switch {
-		case e.Status.Final():
-			severalFinal = final != nil
-			if final == nil || e.Effective < final.Effective {
-				final = e
+		case e.Status.IsFinal():
+			hasMultipleFinal = finalEntry != nil
+			if finalEntry == nil || e.Effective < finalEntry.Effective {
+				finalEntry = e
 			}
 
-			// only this status stops backdated signatures
+			// Only this status rules out backdated signatures.
 			if (e.Kind == KindCertificate || e.Kind == KindSeal) && e.Status == StatusRevoked {
-				theft = e
+				lastRevocation = e
 			}
-		case standing != nil && standing.overflows():
-			// e is under another subject key, and the unread events may have a final one
+		case currentEntry != nil && currentEntry.isOverflowMarker():
+			// e is under a different subject key, and the unread events may include a final event.
 			continue
-		case standing == nil || e.overflows() || e.replaces(standing):
-			standing = e
-			if e.Status == StatusValid && final == nil {
+		case currentEntry == nil || e.isOverflowMarker() || e.replaces(currentEntry):
+			currentEntry = e
+			if e.Status == StatusValid && finalEntry == nil {
 				successor = nil
 			}
 		default:
@@ -110,46 +112,47 @@ func Fold(entries []Entry, at trust.Time) State {
 	}
 
 	state := State{
-		Several:   severalFinal,
-		LastEnd:   lastEnd,
-		Successor: successor,
-		VoidLink:  voidLink(entries, lastLink, standing),
+		HasMultipleFinal: hasMultipleFinal,
+		ExpiryEntry:      expiryEntry,
+		Successor:        successor,
+		VoidLinkEntry:    findVoidLink(entries, lastLink, currentEntry),
 	}
 	if lastLink != nil {
 		state.Licence = lastLink.Licence
 	}
 
-	if lastEnd != nil && lastEnd.Expires != NoEnd {
-		state.Expires = lastEnd.Expires
+	if expiryEntry != nil && expiryEntry.Expires != NoExpiry {
+		state.Expires = expiryEntry.Expires
 	}
 
-	deciding := standing
-	if final != nil {
-		deciding = final
+	decidingEntry := currentEntry
+	if finalEntry != nil {
+		decidingEntry = finalEntry
 		state.Final = true
-		state.Expires = final.Expires
+		state.Expires = finalEntry.Expires
 	}
 
-	if deciding != nil {
-		state.Status = deciding.Status
-		state.Since = deciding.Effective
-		state.Entry = deciding
+	if decidingEntry != nil {
+		state.Status = decidingEntry.Status
+		state.Since = decidingEntry.Effective
+		state.Entry = decidingEntry
 	}
 
-	// A key can be stolen after its orderly end. Since remains the time of that end (rule L7).
-	if theft != nil && final.Status != StatusRevoked {
+	// A key can be compromised after its orderly retirement. Since remains the time of the
+	// retirement (rule L7).
+	if lastRevocation != nil && finalEntry.Status != StatusRevoked {
 		state.Status = StatusRevoked
-		state.Entry = theft
+		state.Entry = lastRevocation
 	}
 
 	// Void events matter only where the subject could otherwise pass (rule L10).
 	if state.Status == 0 || state.Status == StatusValid {
-		if void := unsettled(entries, deciding, at); void != nil {
+		if void := findUnsettled(entries, decidingEntry, asOf); void != nil {
 			state.Status = StatusInDoubt
 			state.Since = void.Effective
 			state.Entry = void
 		} else {
-			state.VoidEnd = voidEnd(entries, lastEnd, state.Expires, at)
+			state.VoidExpiryEntry = findVoidExpiry(entries, expiryEntry, state.Expires, asOf)
 		}
 	}
 
@@ -158,43 +161,43 @@ func Fold(entries []Entry, at trust.Time) State {
 
 // replaces reports whether e decides in place of an event that was logged before it. Neither is
 // final. A backdated event does so only if it ends a valid status (rule L8).
-func (e *Entry) replaces(earlier *Entry) bool {
-	return e.Effective >= earlier.Effective || (earlier.Status == StatusValid && e.Status != StatusValid)
+func (e *Entry) replaces(prev *Entry) bool {
+	return e.Effective >= prev.Effective || (prev.Status == StatusValid && e.Status != StatusValid)
 }
 
-// At returns s with its ends judged at time at. A valid subject is StatusExpired after Expires, and
-// otherwise StatusInDoubt after a void end.
-func (s State) At(at trust.Time) State {
+// ApplyExpiry returns s with its expiry dates evaluated at asOf. A valid subject becomes
+// StatusExpired after Expires, and otherwise StatusInDoubt after a void expiry date.
+func (s State) ApplyExpiry(asOf trust.Time) State {
 	switch {
-	case s.Status == StatusValid && !s.Expires.IsZero() && at > s.Expires:
+	case s.Status == StatusValid && !s.Expires.IsZero() && asOf > s.Expires:
 		s.Status = StatusExpired
 		s.Since = s.Expires + 1
-	case s.VoidEnd != nil && at > s.VoidEnd.Expires:
+	case s.VoidExpiryEntry != nil && asOf > s.VoidExpiryEntry.Expires:
 		s.Status = StatusInDoubt
-		s.Since = s.VoidEnd.Expires + 1
-		s.Entry = s.VoidEnd
+		s.Since = s.VoidExpiryEntry.Expires + 1
+		s.Entry = s.VoidExpiryEntry
 	}
 
 	return s
 }
 
-// Doubt returns the void entry that leaves the subject in doubt, now or after its end.
-// It returns nil if there is none.
-func (s State) Doubt() *Entry {
+// DoubtEntry returns the void entry that leaves the subject in doubt, now or after the entry's
+// expiry date. It returns nil if there is none.
+func (s State) DoubtEntry() *Entry {
 	switch s.Status {
 	case StatusInDoubt:
 		return s.Entry
 	case 0, StatusValid:
-		return cmp.Or(s.VoidEnd, s.VoidLink)
+		return cmp.Or(s.VoidExpiryEntry, s.VoidLinkEntry)
 	}
 
 	return nil
 }
 
-// voidLink returns State.VoidLink. lastLink has the link that counts, and standing the status.
-// Either may be nil.
-func voidLink(entries []Entry, lastLink, standing *Entry) *Entry {
-	if standing == nil {
+// findVoidLink computes State.VoidLinkEntry. lastLink has the link that counts, and currentEntry
+// has the status. Either may be nil.
+func findVoidLink(entries []Entry, lastLink, currentEntry *Entry) *Entry {
+	if currentEntry == nil {
 		return nil // a file that is not affirmed is not valid anyway
 	}
 
@@ -204,7 +207,7 @@ func voidLink(entries []Entry, lastLink, standing *Entry) *Entry {
 			continue
 		}
 
-		isSettled := lastLink != nil && (lastLink.hasLinkOf(e) || lastLink.follows(e))
+		isSettled := lastLink != nil && (lastLink.matchesLink(e) || lastLink.isRecordedAfter(e))
 		if !isSettled {
 			return e
 		}
@@ -213,40 +216,40 @@ func voidLink(entries []Entry, lastLink, standing *Entry) *Entry {
 	return nil
 }
 
-// voidEnd returns State.VoidEnd. lastEnd is the entry that states the end that counts, or nil. end
-// is that end, or zero.
-func voidEnd(entries []Entry, lastEnd *Entry, end, at trust.Time) (first *Entry) {
+// findVoidExpiry computes State.VoidExpiryEntry. expiryEntry is the entry that states the
+// applicable expiry date, or nil. expiresAt is that date, or zero.
+func findVoidExpiry(entries []Entry, expiryEntry *Entry, expiresAt, asOf trust.Time) (earliestEntry *Entry) {
 	for i := range entries {
 		e := &entries[i]
-		if !e.Void || !e.Limits() || e.Effective > at {
+		if !e.Void || !e.LimitsValidity() || e.Effective > asOf {
 			continue
 		}
 
-		if lastEnd == nil && e.Kind == KindAffirmation {
+		if expiryEntry == nil && e.Kind == KindAffirmation {
 			continue // a file that is not affirmed is not valid anyway
 		}
 
-		isSettled := lastEnd != nil && lastEnd.Settles(e)
-		endsSooner := end.IsZero() || e.Expires < end
-		if !isSettled && endsSooner {
-			first = e
-			end = e.Expires
+		isSettled := expiryEntry != nil && expiryEntry.Settles(e)
+		expiresSooner := expiresAt.IsZero() || e.Expires < expiresAt
+		if !isSettled && expiresSooner {
+			earliestEntry = e
+			expiresAt = e.Expires
 		}
 	}
 
-	return first
+	return earliestEntry
 }
 
-// unsettled returns the first adverse void entry that is effective at time at and that valid, which
-// may be nil, does not settle.
-func unsettled(entries []Entry, valid *Entry, at trust.Time) *Entry {
+// findUnsettled returns the first adverse void entry that is effective at asOf and that validEntry
+// does not settle. validEntry may be nil.
+func findUnsettled(entries []Entry, validEntry *Entry, asOf trust.Time) *Entry {
 	for i := range entries {
 		e := &entries[i]
-		if !e.Void || e.Status == StatusValid || e.Effective > at {
+		if !e.Void || e.Status == StatusValid || e.Effective > asOf {
 			continue
 		}
 
-		if valid == nil || !valid.Settles(e) {
+		if validEntry == nil || !validEntry.Settles(e) {
 			return e
 		}
 	}
@@ -254,36 +257,36 @@ func unsettled(entries []Entry, valid *Entry, at trust.Time) *Entry {
 	return nil
 }
 
-// Uncorrected returns the entries that no correction has reversed by time at. Folded at an earlier
-// time, they give the status as it should have been. The result may be entries itself.
-func Uncorrected(entries []Entry, at trust.Time) []Entry {
-	reversed := corrected(entries, at)
-	if reversed == nil {
+// UncorrectedEntries returns the entries that no correction has reversed by asOf. Folded at an
+// earlier time, they give the status as it should have been. The result may be entries itself.
+func UncorrectedEntries(entries []Entry, asOf trust.Time) []Entry {
+	isReversed := correctedIndexes(entries, asOf)
+	if isReversed == nil {
 		return entries
 	}
 
-	var kept []Entry
+	var result []Entry
 	for i := range entries {
-		if !reversed[i] {
-			kept = append(kept, entries[i])
+		if !isReversed[i] {
+			result = append(result, entries[i])
 		}
 	}
 
-	return kept
+	return result
 }
 
-// corrected marks the entries that are reversed by a correction effective at time at. A correction
-// reverses only an earlier entry with the same authority, kind and subject. Correcting a correction
-// does not restore the original entry (rule L6).
-func corrected(entries []Entry, at trust.Time) map[int]bool {
-	var marked map[int]bool
+// correctedIndexes returns the indexes of the entries that are reversed by a correction effective
+// at asOf. A correction reverses only an earlier entry with the same authority, kind and subject.
+// Correcting a correction does not restore the original entry (rule L6).
+func correctedIndexes(entries []Entry, asOf trust.Time) map[int]bool {
+	var indexes map[int]bool
 	for i := range entries {
-		c := &entries[i]
-		if c.Corrects == nil || c.Void || c.Effective > at {
+		correction := &entries[i]
+		if correction.Corrects == nil || correction.Void || correction.Effective > asOf {
 			continue
 		}
 
-		j, _ := slices.BinarySearchFunc(entries[:i], *c.Corrects, func(e Entry, ref EventRef) int {
+		j, _ := slices.BinarySearchFunc(entries[:i], *correction.Corrects, func(e Entry, ref EventRef) int {
 			return e.Ref.Compare(ref)
 		})
 
@@ -291,18 +294,18 @@ func corrected(entries []Entry, at trust.Time) map[int]bool {
 			j++
 		}
 
-		if j == i || entries[j].Ref != *c.Corrects {
+		if j == i || entries[j].Ref != *correction.Corrects {
 			continue
 		}
 
-		if e := &entries[j]; e.Authority == c.Authority && e.Kind == c.Kind && e.Subject == c.Subject {
-			if marked == nil {
-				marked = map[int]bool{}
+		if e := &entries[j]; e.Authority == correction.Authority && e.Kind == correction.Kind && e.Subject == correction.Subject {
+			if indexes == nil {
+				indexes = map[int]bool{}
 			}
 
-			marked[j] = true
+			indexes[j] = true
 		}
 	}
 
-	return marked
+	return indexes
 }

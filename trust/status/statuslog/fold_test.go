@@ -166,7 +166,7 @@ func TestFold(t *testing.T) {
 			entries := story(tt.events...)
 			for _, want := range tt.want {
 				got := Fold(entries, want.day*day)
-				if got.Status != want.status || got.Since != want.since*day || got.Final != want.status.Final() {
+				if got.Status != want.status || got.Since != want.since*day || got.Final != want.status.IsFinal() {
 					t.Errorf("Fold(day %d) = %v since day %d, final %v, want %v since day %d",
 						want.day, got.Status, got.Since/day, got.Final, want.status, want.since)
 				}
@@ -322,13 +322,13 @@ func TestFoldNeverReadsADoubtAsValid(t *testing.T) {
 				lifted = lifted || later.Effective >= e.Effective
 			}
 
-			final = final || (e.Status.Final() && !taken)
+			final = final || (e.Status.IsFinal() && !taken)
 			if e.Status != StatusValid && !taken && !lifted && got.Status == StatusValid {
 				t.Fatalf("Fold(%+v, day %d) = valid, though event %d (%v) stands", events, at/day, i, e.Status)
 			}
 		}
 
-		if got.Final != final || got.Status.Final() != final {
+		if got.Final != final || got.Status.IsFinal() != final {
 			t.Fatalf("Fold(%+v, day %d) = %v, final %v, want final %v", events, at/day, got.Status, got.Final, final)
 		}
 
@@ -365,7 +365,7 @@ func TestRevokedCertificatePrevails(t *testing.T) {
 
 func TestRenewalWithoutAnEnd(t *testing.T) {
 	var entries []Entry
-	for i, step := range []struct{ expires, want trust.Time }{{50, 50}, {0, 50}, {NoEnd, 0}, {60, 60}} {
+	for i, step := range []struct{ expires, want trust.Time }{{50, 50}, {0, 50}, {NoExpiry, 0}, {60, 60}} {
 		entries = append(entries, Entry{
 			Event: Event{
 				Kind:      KindCredential,
@@ -381,7 +381,7 @@ func TestRenewalWithoutAnEnd(t *testing.T) {
 }
 
 // A reader folds the histories under all subject keys of a licence together. The unread events of
-// an Overflow may have a revocation.
+// an OverflowEntries may have a revocation.
 func TestOnlyAFinalEventReplacesAnOverflow(t *testing.T) {
 	for status, want := range map[Status]Status{
 		StatusValid:     StatusOther,
@@ -392,7 +392,7 @@ func TestOnlyAFinalEventReplacesAnOverflow(t *testing.T) {
 			t.Run(fmt.Sprintf("%s/overflow at position %d", status, position), func(t *testing.T) {
 				entries := append(
 					story(ev(status, 5)),
-					Overflow("A", KindCredential, subjectOf(2), EventRef{Position: position}, nil)...,
+					OverflowEntries("A", KindCredential, subjectOf(2), EventRef{Position: position}, nil)...,
 				)
 				SortEntries(entries)
 				if got := Fold(entries, 9*day).Status; got != want {
@@ -410,7 +410,7 @@ func TestUncorrected(t *testing.T) {
 
 	for at, first := range map[trust.Time]Entry{19: mistake, 20: correction} {
 		t.Run(fmt.Sprintf("at time %d", at), func(t *testing.T) {
-			if got := Uncorrected([]Entry{mistake, correction}, at); got[0] != first {
+			if got := UncorrectedEntries([]Entry{mistake, correction}, at); got[0] != first {
 				t.Errorf("Uncorrected(at %d) begins with %v, want %v", at, got[0].Ref, first.Ref)
 			}
 		})

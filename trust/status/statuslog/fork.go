@@ -11,8 +11,8 @@ type Inclusion struct {
 	Path []trust.Digest `json:"path"`
 }
 
-// MaxPath is the longest path of a log of at most MaxNumber leaves.
-const MaxPath = 53
+// MaxPathLength is the length of the longest inclusion path in a log of at most MaxNumber leaves.
+const MaxPathLength = 53
 
 // A LogSide is one of two logs that are compared.
 type LogSide struct {
@@ -21,22 +21,22 @@ type LogSide struct {
 	Leaf func(index uint64) (Inclusion, error)
 }
 
-// at returns the verified leaf at index and the root of the leaves before it.
-func (s *LogSide) at(index uint64) (leaf Inclusion, before trust.Digest, err error) {
+// verifiedLeaf returns the verified leaf at index and the root of the leaves before it.
+func (s *LogSide) verifiedLeaf(index uint64) (leaf Inclusion, prefixRoot trust.Digest, err error) {
 	if leaf, err = s.Leaf(index); err != nil {
-		return leaf, before, err
+		return leaf, prefixRoot, err
 	}
 
 	tree, err := leaf.verify(index, s.Log)
 	if err != nil {
-		return leaf, before, err
+		return leaf, prefixRoot, err
 	}
 
 	return leaf, tree.Root(), nil
 }
 
 // verify checks that log contains the leaf at index, and returns the tree of the leaves before it.
-func (i *Inclusion) verify(index uint64, log national.LogState) (before *Tree, err error) {
+func (i *Inclusion) verify(index uint64, log national.LogState) (prefixTree *Tree, err error) {
 	return (&Subtree{Index: index, Leaves: [][]byte{i.Leaf}, Path: i.Path}).Verify(log.Size, log.Root)
 }
 
@@ -52,26 +52,26 @@ type Fork struct {
 // bit of the shorter log's size. FindFork returns the errors of the sides and the refusals of
 // Subtree.Verify.
 func FindFork(a, b LogSide) (*Fork, error) {
-	// the leaves before from are equal
-	from := uint64(0)
-	to := min(a.Log.Size, b.Log.Size)
-	for from < to {
-		index := from + (to-from)/2
-		leafA, rootBeforeA, err := a.at(index)
+	// The leaves before low are equal in both logs.
+	low := uint64(0)
+	high := min(a.Log.Size, b.Log.Size)
+	for low < high {
+		index := low + (high-low)/2
+		leafA, rootBeforeA, err := a.verifiedLeaf(index)
 		if err != nil {
 			return nil, err
 		}
 
-		leafB, rootBeforeB, err := b.at(index)
+		leafB, rootBeforeB, err := b.verifiedLeaf(index)
 		switch {
 		case err != nil:
 			return nil, err
 		case rootBeforeA != rootBeforeB:
-			to = index
+			high = index
 		case string(leafA.Leaf) != string(leafB.Leaf):
 			return &Fork{Index: index, A: leafA, B: leafB}, nil
 		default:
-			from = index + 1
+			low = index + 1
 		}
 	}
 

@@ -17,7 +17,7 @@ func leavesOf(n int, mark string) (leaves [][]byte) {
 	for i := range n {
 		leaves = append(
 			leaves,
-			statuslog.Leaf{Position: uint64(i), Recorded: 1000, Signed: []byte(mark + fmt.Sprint(i))}.Marshal(),
+			statuslog.Leaf{Position: uint64(i), Recorded: 1000, RawBatch: []byte(mark + fmt.Sprint(i))}.Marshal(),
 		)
 	}
 

@@ -42,7 +42,7 @@ func FuzzReadBatch(f *testing.F) {
 			t.Fatalf("ReadBatch(%x) took what its own rules refuse: %v", raw, err)
 		}
 
-		protected := encode(&protectedMap{Algorithm: Algorithm, KeyID: b.KeyID[:], Type: PayloadType})
+		protected := encode(&protectedHeaders{Algorithm: Algorithm, KeyID: b.KeyID[:], Type: PayloadType})
 		again := encode(&sign1{Protected: protected, Payload: encodeBatch(&b.Batch), Signature: b.signature})
 		if !bytes.Equal(again, raw) {
 			t.Fatalf("ReadBatch(%x) writes back %x", raw, again)
@@ -76,7 +76,7 @@ func FuzzReadLeaf(f *testing.F) {
 	f.Add([]byte{0x9f, 0x00, 0x01, 0x41, 0x00, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		l, err := ReadLeaf(b)
-		var general leafTriple
+		var general wireLeaf
 		if err != nil &&
 			decode(b, &general, "a leaf") == nil &&
 			general.Position <= MaxNumber &&
@@ -127,7 +127,7 @@ func FuzzUnmarshalTree(f *testing.F) {
 }
 
 func FuzzParseStatus(f *testing.F) {
-	for _, w := range statusWords {
+	for _, w := range statusSpellings {
 		f.Add(w.english)
 		f.Add(w.chinese)
 		f.Add(w.certState)
@@ -135,11 +135,11 @@ func FuzzParseStatus(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, s string) {
 		v, err := ParseStatus(s)
-		if (err == nil) != v.Known() {
+		if (err == nil) != v.IsKnown() {
 			t.Fatalf("ParseStatus(%q) = %v, %v", s, v, err)
 		}
 
-		if back, err := ParseStatus(v.String()); v.Known() && (err != nil || back != v) {
+		if back, err := ParseStatus(v.String()); v.IsKnown() && (err != nil || back != v) {
 			t.Fatalf("ParseStatus(%q) = %v, which reads back as %v", s, v, back)
 		}
 	})

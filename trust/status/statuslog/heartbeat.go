@@ -14,7 +14,7 @@ import (
 // HeartbeatType is the envelope's payload type of an issuer heartbeat.
 const HeartbeatType = "application/vnd.hutong.issuer-heartbeat+json"
 
-// HeartbeatVersion is the one payload version of an issuer heartbeat that this package reads and
+// HeartbeatVersion is the only payload version of an issuer heartbeat that this package reads and
 // writes.
 const HeartbeatVersion = 1
 
@@ -25,12 +25,13 @@ var heartbeatFormat = dsse.Format{Name: "issuer heartbeat", PayloadType: Heartbe
 
 // A source is one of the tables in which an authority keeps statuses. Each has its own heartbeats.
 const (
-	DefaultSource = "main" // the name of a source that was given no other
-	MaxSources    = 16     // of one authority
-	maxSourceName = 16     // in bytes; the connector puts the name into the source status code of its events
+	DefaultSource      = "main" // the name of a source unless another is specified
+	MaxSources         = 16     // per authority
+	maxSourceNameBytes = 16     // the connector puts the name into the source status code of its events
 )
 
-// A SourceAction makes a Heartbeat change the set of sources. It then promises nothing about the log.
+// A SourceAction makes a Heartbeat change the set of sources. Such a heartbeat promises nothing
+// about the log.
 type SourceAction string
 
 // The actions.
@@ -42,8 +43,8 @@ const (
 // CheckSourceName validates the name of a source. Refusal: Malformed.
 func CheckSourceName(name string) error {
 	const alphabet = "abcdefghijklmnopqrstuvwxyz0123456789-"
-	if name == "" || len(name) > maxSourceName || strings.Trim(name, alphabet) != "" {
-		return trust.BadField("source", "want a name of 1 to %d characters from a-z, 0-9 and -", maxSourceName)
+	if name == "" || len(name) > maxSourceNameBytes || strings.Trim(name, alphabet) != "" {
+		return trust.BadField("source", "want a name of 1 to %d characters from a-z, 0-9 and -", maxSourceNameBytes)
 	}
 
 	return nil
@@ -55,44 +56,44 @@ type Heartbeat struct {
 	Version   int            `json:"formatVersion"` // 1
 	Province  trust.Province `json:"province"`
 	Authority string         `json:"authority"`
-	Source    string         `json:"source"` // its name, such as main: 1 to 16 of a-z, 0-9 and -
-	// Generation is the one that the authority's profile showed before the authority last compared
-	// its whole source with the log.
+	Source    string         `json:"source"` // the source's name, such as main: 1 to 16 characters from a-z, 0-9 and -
+	// Generation is the generation that the authority's profile showed before the authority last
+	// compared its whole source with the log.
 	Generation uint64     `json:"generation"`
 	Time       trust.Time `json:"time"`  // when the read of the source began
-	Batch      uint64     `json:"batch"` // the highest batch number for which the sender has a receipt; 0: none
+	Batch      uint64     `json:"batch"` // the highest batch number for which the sender has a receipt, or 0 if there is none
 
 	Action SourceAction `json:"action,omitzero"` // announce or retire; absent in an ordinary heartbeat
-	// Instance is a fencing token: a sender that replaces another names a higher one, and the cluster
-	// then refuses the heartbeats of the former. Absent: 0.
+	// Instance is a fencing token. A sender that replaces another sender uses a higher value, and
+	// the cluster then refuses the old sender's heartbeats. The default is 0.
 	Instance uint64 `json:"instance,omitzero"`
 }
 
-// Check validates s. Refusals: UnsupportedVersion, Malformed.
-func (s *Heartbeat) Check() error {
-	if err := trust.CheckVersion(heartbeatFormat.Name, s.Version, HeartbeatVersion); err != nil {
+// Check validates h. Refusals: UnsupportedVersion, Malformed.
+func (h *Heartbeat) Check() error {
+	if err := trust.CheckVersion(heartbeatFormat.Name, h.Version, HeartbeatVersion); err != nil {
 		return err
 	}
 
 	switch {
-	case !s.Province.Valid():
-		return trust.BadField("province", "%.20q is not a province code", string(s.Province))
-	case s.Time <= 0 || s.Time > maxTime:
+	case !h.Province.Valid():
+		return trust.BadField("province", "%.20q is not a province code", string(h.Province))
+	case h.Time <= 0 || h.Time > maxTime:
 		return trust.BadField("time", "want a time in the years 1970 to 9999")
-	case s.Action != "" && s.Action != AnnounceSource && s.Action != RetireSource:
+	case h.Action != "" && h.Action != AnnounceSource && h.Action != RetireSource:
 		return trust.BadField("action", "want announce, retire or no action")
 	}
 
-	if err := CheckSourceName(s.Source); err != nil {
+	if err := CheckSourceName(h.Source); err != nil {
 		return err
 	}
 
-	return checkAuthority(s.Authority)
+	return checkAuthority(h.Authority)
 }
 
-// Sign returns s in an envelope, signed by a status key of the authority.
-func (s *Heartbeat) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
-	payload, err := dsse.MarshalPayload(heartbeatFormat, s, readHeartbeatPayload)
+// Sign returns h in an envelope, signed by a status key of the authority.
+func (h *Heartbeat) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
+	payload, err := dsse.MarshalPayload(heartbeatFormat, h, readHeartbeatPayload)
 	if err != nil {
 		return nil, fmt.Errorf("signing an issuer heartbeat: %w", err)
 	}

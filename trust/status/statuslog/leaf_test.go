@@ -10,7 +10,7 @@ import (
 )
 
 func TestLeafBytes(t *testing.T) {
-	l := Leaf{Position: 24, Recorded: 1000, Signed: []byte{0xd2}}
+	l := Leaf{Position: 24, Recorded: 1000, RawBatch: []byte{0xd2}}
 	if got, want := hex.EncodeToString(l.Marshal()), "8318181903e841d2"; got != want {
 		t.Errorf("Marshal = %s, want %s", got, want)
 	}
@@ -33,7 +33,7 @@ func TestLeafRoundTrip(t *testing.T) {
 			}
 
 			b[len(b)-1] ^= 1
-			if got.Signed[len(got.Signed)-1] != b[len(b)-1] {
+			if got.RawBatch[len(got.RawBatch)-1] != b[len(b)-1] {
 				t.Error("ReadLeaf copies the batch")
 			}
 		})

@@ -7,29 +7,30 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// MaxHistory bounds one authority's events about one subject, so that the authority cannot choose
-// the price of a verdict. Beyond it a cluster accepts only final events and corrections, and a
-// reader uses Overflow. See rule L12 of docs/spec.md.
+// MaxHistory bounds one authority's events about one subject, so that the authority cannot make a
+// verdict arbitrarily expensive. Beyond this limit, a cluster accepts only final events and
+// corrections, and a reader uses OverflowEntries. See rule L12 of docs/spec.md.
 const MaxHistory = 64
 
-// Overflow returns what a reader folds in place of a history with more than MaxHistory events. The
-// status is StatusOther, unless the last event is final: no correction can follow that one. Of a
-// dispute only the last event counts. last may be nil if it is unknown.
-func Overflow(authority string, kind Kind, subject trust.Subject, first EventRef, last *Entry) []Entry {
+// OverflowEntries returns the entries that a reader folds in place of a history with more than
+// MaxHistory events. The status is StatusOther, unless the last event is final, because no
+// correction follows that event. For a dispute, only the last event counts. lastEntry may be nil if
+// it is unknown.
+func OverflowEntries(authority string, kind Kind, subject trust.Subject, firstRef EventRef, lastEntry *Entry) []Entry {
 	entries := []Entry{{
-		Ref:       first,
+		Ref:       firstRef,
 		Authority: authority,
-		Recorded:  FirstEffective,
+		Recorded:  MinEffectiveTime,
 		Event: Event{
 			Kind:             kind,
 			Subject:          subject,
 			Status:           StatusOther,
-			Effective:        FirstEffective,
+			Effective:        MinEffectiveTime,
 			SourceStatusCode: overflowCode,
 		},
 	}}
-	if last != nil && (last.Status.Final() || kind == KindDispute) {
-		entries = append(entries, *last)
+	if lastEntry != nil && (lastEntry.Status.IsFinal() || kind == KindDispute) {
+		entries = append(entries, *lastEntry)
 	}
 
 	return entries
@@ -37,21 +38,21 @@ func Overflow(authority string, kind Kind, subject trust.Subject, first EventRef
 
 const overflowCode = "too-many-events"
 
-// overflows reports whether e is the first entry of an Overflow.
-func (e *Entry) overflows() bool {
-	return e.Recorded == FirstEffective && e.SourceStatusCode == overflowCode
+// isOverflowMarker reports whether e is the first entry that OverflowEntries returns.
+func (e *Entry) isOverflowMarker() bool {
+	return e.Recorded == MinEffectiveTime && e.SourceStatusCode == overflowCode
 }
 
 // HistoryLength returns the number of events that one authority's entries stand for. It is above
-// MaxHistory for an Overflow.
+// MaxHistory for the result of OverflowEntries.
 func HistoryLength(entries []Entry) int {
 	n := 0
 	for i := range entries {
-		if entries[i].overflows() { // truncated events may precede it
+		if entries[i].isOverflowMarker() { // truncated events may precede it
 			return MaxHistory + 1
 		}
 
-		if !entries[i].Void { // or a thief could use up the room that the authority needs to settle them
+		if !entries[i].Void { // otherwise an attacker could use up the room needed to settle void entries
 			n++
 		}
 	}

@@ -13,47 +13,47 @@ import (
 // docs/spec.md has the CDDL of these maps. Required keys are always encoded, so decode detects a
 // missing one.
 
-type batchMap struct {
-	Version   uint64     `cbor:"1,keyasint"`
-	Province  string     `cbor:"2,keyasint"`
-	Authority string     `cbor:"3,keyasint"`
-	Number    uint64     `cbor:"4,keyasint"`
-	Time      int64      `cbor:"5,keyasint"`
-	Operator  bool       `cbor:"6,keyasint"`
-	Events    []eventMap `cbor:"7,keyasint"`
+type wireBatch struct {
+	Version   uint64      `cbor:"1,keyasint"`
+	Province  string      `cbor:"2,keyasint"`
+	Authority string      `cbor:"3,keyasint"`
+	Number    uint64      `cbor:"4,keyasint"`
+	Time      int64       `cbor:"5,keyasint"`
+	Operator  bool        `cbor:"6,keyasint"`
+	Events    []wireEvent `cbor:"7,keyasint"`
 
 	Extensions trust.Extensions `cbor:"8,keyasint,omitempty"`
 }
 
-type eventMap struct {
-	Kind             uint8     `cbor:"1,keyasint"`
-	Subject          []byte    `cbor:"2,keyasint"`
-	Status           uint8     `cbor:"3,keyasint"`
-	Effective        int64     `cbor:"4,keyasint"`
-	Expires          int64     `cbor:"5,keyasint,omitempty"`
-	Reason           string    `cbor:"6,keyasint,omitempty"`
-	SourceStatusCode string    `cbor:"7,keyasint,omitempty"`
-	Successor        *linkPair `cbor:"9,keyasint,omitempty"`
-	Corrects         *refPair  `cbor:"10,keyasint,omitempty"`
-	Licence          []byte    `cbor:"11,keyasint,omitempty"`
+type wireEvent struct {
+	Kind             uint8         `cbor:"1,keyasint"`
+	Subject          []byte        `cbor:"2,keyasint"`
+	Status           uint8         `cbor:"3,keyasint"`
+	Effective        int64         `cbor:"4,keyasint"`
+	Expires          int64         `cbor:"5,keyasint,omitempty"`
+	Reason           string        `cbor:"6,keyasint,omitempty"`
+	SourceStatusCode string        `cbor:"7,keyasint,omitempty"`
+	Successor        *wireLink     `cbor:"9,keyasint,omitempty"`
+	Corrects         *wireEventRef `cbor:"10,keyasint,omitempty"`
+	Licence          []byte        `cbor:"11,keyasint,omitempty"`
 }
 
-type linkPair struct {
+type wireLink struct {
 	_        struct{} `cbor:",toarray"`
 	Province string
 	Subject  []byte
 }
 
-type refPair struct {
+type wireEventRef struct {
 	_        struct{} `cbor:",toarray"`
 	Position uint64
 	Index    uint32
 }
 
-// The reader's bounds keep memory proportional to the input. The options are constant, so an error
+// The decoder's limits keep memory proportional to the input. The options are constant, so an error
 // would fail every test.
 var (
-	reader, _ = cbor.DecOptions{
+	decMode, _ = cbor.DecOptions{
 		DupMapKey:         cbor.DupMapKeyEnforcedAPF,
 		IndefLength:       cbor.IndefLengthForbidden,
 		MaxNestedLevels:   6,
@@ -62,7 +62,7 @@ var (
 		ExtraReturnErrors: cbor.ExtraDecErrorUnknownField,
 		UTF8:              cbor.UTF8RejectInvalid,
 	}.DecModeWithTags(signTags)
-	writer, _ = cbor.CoreDetEncOptions().EncModeWithTags(signTags)
+	encMode, _ = cbor.CoreDetEncOptions().EncModeWithTags(signTags)
 
 	signTags = func() cbor.TagSet {
 		tags := cbor.NewTagSet()
@@ -77,7 +77,7 @@ var (
 
 // encode cannot fail, because v consists only of integers, strings and bytes.
 func encode(v any) []byte {
-	b, err := writer.Marshal(v)
+	b, err := encMode.Marshal(v)
 	if err != nil {
 		panic(err)
 	}
@@ -86,33 +86,33 @@ func encode(v any) []byte {
 }
 
 // decode parses b into v. It rejects b unless b is the deterministic encoding of the result.
-func decode(b []byte, v any, what string) error {
-	if err := reader.Unmarshal(b, v); err != nil {
-		return trust.Refuse(trust.Malformed, "reading %s: %.200s", what, err)
+func decode(b []byte, v any, description string) error {
+	if err := decMode.Unmarshal(b, v); err != nil {
+		return trust.Refuse(trust.Malformed, "reading %s: %.200s", description, err)
 	}
 
 	if !bytes.Equal(encode(v), b) {
 		return trust.Refuse(trust.Malformed, "%s is not in the deterministic encoding, or a required field is missing",
-			what)
+			description)
 	}
 
 	return nil
 }
 
 func encodeBatch(b *Batch) []byte {
-	m := batchMap{
+	wire := wireBatch{
 		Version:    FormatVersion,
 		Province:   string(b.Province),
 		Authority:  b.Authority,
 		Number:     b.Number,
 		Time:       int64(b.Time),
 		Operator:   b.Operator,
-		Events:     make([]eventMap, len(b.Events)),
+		Events:     make([]wireEvent, len(b.Events)),
 		Extensions: b.Extensions,
 	}
 	for i := range b.Events {
 		e := &b.Events[i]
-		m.Events[i] = eventMap{
+		wire.Events[i] = wireEvent{
 			Kind:             uint8(e.Kind),
 			Subject:          e.Subject[:],
 			Status:           uint8(e.Status),
@@ -120,18 +120,18 @@ func encodeBatch(b *Batch) []byte {
 			Expires:          int64(e.Expires),
 			Reason:           e.Reason,
 			SourceStatusCode: e.SourceStatusCode,
-			Successor:        pairOf(e.Successor),
+			Successor:        newWireLink(e.Successor),
 		}
 		if e.Licence != nil {
-			m.Events[i].Licence = e.Licence[:]
+			wire.Events[i].Licence = e.Licence[:]
 		}
 
 		if e.Corrects != nil {
-			m.Events[i].Corrects = &refPair{Position: e.Corrects.Position, Index: e.Corrects.Index}
+			wire.Events[i].Corrects = &wireEventRef{Position: e.Corrects.Position, Index: e.Corrects.Index}
 		}
 	}
 
-	return encode(&m)
+	return encode(&wire)
 }
 
 // decodeBatch parses and validates a payload.
@@ -140,22 +140,22 @@ func decodeBatch(payload []byte) (Batch, error) {
 		return Batch{}, err
 	}
 
-	var m batchMap
-	if err := decode(payload, &m, "the payload of a status batch"); err != nil {
+	var wire wireBatch
+	if err := decode(payload, &wire, "the payload of a status batch"); err != nil {
 		return Batch{}, err
 	}
 
 	b := Batch{
-		Province:   trust.Province(m.Province),
-		Authority:  m.Authority,
-		Number:     m.Number,
-		Time:       trust.Time(m.Time),
-		Operator:   m.Operator,
-		Events:     make([]Event, len(m.Events)),
-		Extensions: m.Extensions,
+		Province:   trust.Province(wire.Province),
+		Authority:  wire.Authority,
+		Number:     wire.Number,
+		Time:       trust.Time(wire.Time),
+		Operator:   wire.Operator,
+		Events:     make([]Event, len(wire.Events)),
+		Extensions: wire.Extensions,
 	}
-	for i := range m.Events {
-		if err := m.Events[i].into(&b.Events[i], i); err != nil {
+	for i := range wire.Events {
+		if err := wire.Events[i].decodeInto(&b.Events[i], i); err != nil {
 			return Batch{}, err
 		}
 	}
@@ -163,54 +163,54 @@ func decodeBatch(payload []byte) (Batch, error) {
 	return b, b.Check()
 }
 
-func (m *eventMap) into(e *Event, i int) error {
-	if len(m.Subject) != trust.HashSize {
+func (w *wireEvent) decodeInto(e *Event, i int) error {
+	if len(w.Subject) != trust.HashSize {
 		return trust.Refuse(trust.Malformed, "subject of event %d has %d bytes, want %d",
-			i, len(m.Subject), trust.HashSize)
+			i, len(w.Subject), trust.HashSize)
 	}
 
 	*e = Event{
-		Kind:             Kind(m.Kind),
-		Subject:          trust.Subject(m.Subject),
-		Status:           Status(m.Status),
-		Effective:        trust.Time(m.Effective),
-		Expires:          trust.Time(m.Expires),
-		Reason:           m.Reason,
-		SourceStatusCode: m.SourceStatusCode,
+		Kind:             Kind(w.Kind),
+		Subject:          trust.Subject(w.Subject),
+		Status:           Status(w.Status),
+		Effective:        trust.Time(w.Effective),
+		Expires:          trust.Time(w.Expires),
+		Reason:           w.Reason,
+		SourceStatusCode: w.SourceStatusCode,
 	}
-	if m.Corrects != nil {
-		e.Corrects = &EventRef{Position: m.Corrects.Position, Index: m.Corrects.Index}
+	if w.Corrects != nil {
+		e.Corrects = &EventRef{Position: w.Corrects.Position, Index: w.Corrects.Index}
 	}
 
-	if len(m.Licence) == trust.HashSize {
-		e.Licence = new(trust.Subject(m.Licence))
-	} else if m.Licence != nil {
+	if len(w.Licence) == trust.HashSize {
+		e.Licence = new(trust.Subject(w.Licence))
+	} else if w.Licence != nil {
 		return trust.Refuse(trust.Malformed, "licence of event %d has %d bytes, want %d",
-			i, len(m.Licence), trust.HashSize)
+			i, len(w.Licence), trust.HashSize)
 	}
 
 	var err error
-	e.Successor, err = m.Successor.link(i)
+	e.Successor, err = w.Successor.toLink(i)
 	return err
 }
 
-func pairOf(l *Link) *linkPair {
+func newWireLink(l *Link) *wireLink {
 	if l == nil {
 		return nil
 	}
 
-	return &linkPair{Province: string(l.Province), Subject: l.Subject[:]}
+	return &wireLink{Province: string(l.Province), Subject: l.Subject[:]}
 }
 
-func (p *linkPair) link(i int) (*Link, error) {
-	if p == nil {
+func (l *wireLink) toLink(i int) (*Link, error) {
+	if l == nil {
 		return nil, nil
 	}
 
-	if len(p.Subject) != trust.HashSize {
+	if len(l.Subject) != trust.HashSize {
 		return nil, trust.Refuse(trust.Malformed, "link of event %d has a subject of %d bytes, want %d",
-			i, len(p.Subject), trust.HashSize)
+			i, len(l.Subject), trust.HashSize)
 	}
 
-	return &Link{Province: trust.Province(p.Province), Subject: trust.Subject(p.Subject)}, nil
+	return &Link{Province: trust.Province(l.Province), Subject: trust.Subject(l.Subject)}, nil
 }

@@ -8,8 +8,9 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// This file reads a batch in one pass. The general reader in payload.go explains the input that it
-// declines. FuzzReadersAgree checks that both accept the same batches with the same result.
+// This file reads a batch in one pass. The general reader in payload.go supplies the error for
+// input that this reader rejects. FuzzReadersAgree checks that both accept the same batches with
+// the same result.
 
 const (
 	// minEventBytes is the size of an event with only the required fields and one-byte numbers.
@@ -20,131 +21,135 @@ const (
 
 // scanSigned checks the form, encoding and sizes of a signed batch, but not the rules of
 // Batch.Check. It returns nil on failure.
-func scanSigned(signed []byte) *SignedBatch {
-	s := &SignedBatch{Raw: signed}
-	c := cursor{input: signed}
-	s.protected = c.expect(majorTag | sign1Tag).expect(majorArray | 4).content(majorBytes)
-	s.payload = c.expect(majorMap).content(majorBytes)
-	payload := cursor{input: signed[:c.at], at: c.at - len(s.payload)}
-	s.signature = c.content(majorBytes)
+func scanSigned(raw []byte) *SignedBatch {
+	batch := &SignedBatch{Raw: raw}
+	c := cursor{input: raw}
+	batch.protected = c.expect(majorTag | sign1Tag).expect(majorArray | 4).readBytes(majorBytes)
+	batch.payload = c.expect(majorMap).readBytes(majorBytes)
+	payload := cursor{input: raw[:c.pos], pos: c.pos - len(batch.payload)}
+	batch.signature = c.readBytes(majorBytes)
 
-	headers := cursor{input: s.protected}
-	headers.require(headers.expect(majorMap|3).expect(1).integer() == Algorithm)
-	s.KeyID = headers.expect(4).hash()
-	headers.require(string(headers.expect(16).content(majorText)) == PayloadType)
-	if !c.done() || !headers.done() || len(s.signature) != sm2sig.RawSize {
+	headers := cursor{input: batch.protected}
+	headers.require(headers.expect(majorMap|3).expect(1).readInt() == Algorithm)
+	batch.KeyID = headers.expect(4).readHash()
+	headers.require(string(headers.expect(16).readBytes(majorText)) == PayloadType)
+	if !c.done() || !headers.done() || len(batch.signature) != sm2sig.RawSize {
 		return nil
 	}
 
-	s.offsets = payload.batch(&s.Batch)
+	batch.eventOffsets = payload.readBatch(&batch.Batch)
 	if !payload.done() {
 		return nil
 	}
 
-	return s
+	return batch
 }
 
-// batch reads a payload. It returns the offset of each event, followed by the end of the last.
-func (c *cursor) batch(b *Batch) (offsets []uint32) {
+// readBatch reads a payload. It returns the offset of each event, followed by the end of the last
+// event.
+func (c *cursor) readBatch(b *Batch) (offsets []uint32) {
 	hasExtensions := c.accept(majorMap | 8)
 	if !hasExtensions {
 		c.expect(majorMap | 7)
 	}
 
-	c.require(c.expect(1).number() == FormatVersion)
-	b.Province = trust.Province(c.expect(2).text(""))
-	b.Authority = c.expect(3).text("")
-	b.Number = c.expect(4).number()
-	b.Time = trust.Time(c.expect(5).integer())
+	c.require(c.expect(1).readUint() == FormatVersion)
+	b.Province = trust.Province(c.expect(2).readText(""))
+	b.Authority = c.expect(3).readText("")
+	b.Number = c.expect(4).readUint()
+	b.Time = trust.Time(c.expect(5).readInt())
 	b.Operator = c.expect(6).accept(cborTrue)
 	if !b.Operator {
 		c.expect(cborFalse)
 	}
 
 	// The size of the input bounds the allocation, whatever length the array claims.
-	n := c.expect(7).argument(majorArray, uint64(min(MaxEvents, len(c.input)/minEventBytes)))
+	n := c.expect(7).readArgument(majorArray, uint64(min(MaxEvents, len(c.input)/minEventBytes)))
 	b.Events = make([]Event, n)
 	offsets = make([]uint32, n+1)
 	for i := 0; i < len(b.Events) && !c.failed; i++ {
-		offsets[i] = uint32(c.at)
-		c.event(&b.Events[i], &b.Events[max(0, i-1)])
+		offsets[i] = uint32(c.pos)
+		c.readEvent(&b.Events[i], &b.Events[max(0, i-1)])
 	}
 
-	offsets[n] = uint32(c.at)
+	offsets[n] = uint32(c.pos)
 	if hasExtensions {
-		b.Extensions = c.expect(8).extensions()
+		b.Extensions = c.expect(8).readExtensions()
 	}
 
 	return offsets
 }
 
-// extensions reads a map that is not empty. The deterministic encoding orders the names by their
-// encoded bytes, so shorter ones come first.
-func (c *cursor) extensions() trust.Extensions {
-	n := c.argument(majorMap, trust.MaxExtensions)
+// readExtensions reads a map that is not empty. The deterministic encoding orders the names by
+// their encoded bytes, so shorter ones come first.
+func (c *cursor) readExtensions() trust.Extensions {
+	n := c.readArgument(majorMap, trust.MaxExtensions)
 	c.require(n > 0)
-	e := make(trust.Extensions, n)
-	var previous []byte
+	extensions := make(trust.Extensions, n)
+	var previousKey []byte
 	for range n {
-		from := c.at
-		name := c.text("")
-		c.require(bytes.Compare(previous, c.input[from:c.at]) < 0)
-		previous = c.input[from:c.at]
-		e[name] = bytes.Clone(c.content(majorBytes))
+		start := c.pos
+		name := c.readText("")
+		c.require(bytes.Compare(previousKey, c.input[start:c.pos]) < 0)
+		previousKey = c.input[start:c.pos]
+		extensions[name] = bytes.Clone(c.readBytes(majorBytes))
 	}
 
-	return e
+	return extensions
 }
 
-// event reads into the zero event e. Texts that equal those of previous share their memory.
-func (c *cursor) event(e, previous *Event) {
-	fields := c.argument(majorMap, 10)
-	c.require(fields >= 4)
-	e.Kind = Kind(c.expect(1).argument(majorUnsigned, math.MaxUint8))
-	e.Subject = c.expect(2).hash()
-	e.Status = Status(c.expect(3).argument(majorUnsigned, math.MaxUint8))
-	e.Effective = trust.Time(c.expect(4).integer())
+// readEvent reads an event into e, which must be zero. Strings that equal those in previous share
+// their memory.
+func (c *cursor) readEvent(e, previous *Event) {
+	fieldCount := c.readArgument(majorMap, 10)
+	c.require(fieldCount >= 4)
+	e.Kind = Kind(c.expect(1).readArgument(majorUnsigned, math.MaxUint8))
+	e.Subject = c.expect(2).readHash()
+	e.Status = Status(c.expect(3).readArgument(majorUnsigned, math.MaxUint8))
+	e.Effective = trust.Time(c.expect(4).readInt())
 
 	// The optional fields follow, with ascending keys.
-	for lastKey := uint64(4); fields > 4; fields-- {
-		key := c.argument(majorUnsigned, 11)
+	for lastKey := uint64(4); fieldCount > 4; fieldCount-- {
+		key := c.readArgument(majorUnsigned, 11)
 		c.require(key > lastKey)
 		lastKey = key
 		switch key {
 		case 5:
-			e.Expires = trust.Time(c.integer())
+			e.Expires = trust.Time(c.readInt())
 			c.require(e.Expires != 0)
 		case 6:
-			e.Reason = c.text(previous.Reason)
+			e.Reason = c.readText(previous.Reason)
 		case 7:
-			e.SourceStatusCode = c.text(previous.SourceStatusCode)
+			e.SourceStatusCode = c.readText(previous.SourceStatusCode)
 		case 9:
-			e.Successor = c.link()
+			e.Successor = c.readLink()
 		case 10:
 			c.expect(majorArray | 2)
-			e.Corrects = &EventRef{Position: c.number(), Index: uint32(c.argument(majorUnsigned, math.MaxUint32))}
+			e.Corrects = &EventRef{Position: c.readUint(), Index: uint32(c.readArgument(majorUnsigned, math.MaxUint32))}
 		case 11:
-			e.Licence = new(trust.Subject(c.hash()))
+			e.Licence = new(trust.Subject(c.readHash()))
 		default:
 			c.require(false) // no field has the key 8
 		}
 	}
 }
 
-func (c *cursor) link() *Link {
+func (c *cursor) readLink() *Link {
 	c.expect(majorArray | 2)
-	return &Link{Province: trust.Province(c.text("")), Subject: c.hash()}
+	return &Link{Province: trust.Province(c.readText("")), Subject: c.readHash()}
 }
 
-// EventSpan locates the event with index i: Raw[from:to] is its encoding.
-func (s *SignedBatch) EventSpan(i int) (from, to int) { return int(s.offsets[i]), int(s.offsets[i+1]) }
+// EventSpan locates the event with index i: Raw[start:end] is its encoding.
+func (s *SignedBatch) EventSpan(i int) (start, end int) {
+	return int(s.eventOffsets[i]), int(s.eventOffsets[i+1])
+}
 
 // ReadEvent parses the event at the start of b and returns its size in bytes. It checks only the
 // encoding, so b must be part of a batch that ReadBatch has accepted. The event does not refer to
 // b. The error is Malformed.
 func ReadEvent(b []byte) (e Event, size int, err error) {
 	c := cursor{input: b}
-	c.event(&e, &e)
+	c.readEvent(&e, &e)
 	if c.failed {
 		return Event{}, 0, trust.Refuse(
 			trust.Malformed,
@@ -152,5 +157,5 @@ func ReadEvent(b []byte) (e Event, size int, err error) {
 		)
 	}
 
-	return e, c.at, nil
+	return e, c.pos, nil
 }

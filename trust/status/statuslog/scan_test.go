@@ -20,7 +20,7 @@ func toBeSigned(protected, payload []byte) []byte {
 
 // enveloped returns payload with valid headers and a signature of zeros.
 func enveloped(payload []byte) []byte {
-	protected := encode(&protectedMap{Algorithm: Algorithm, KeyID: make([]byte, trust.HashSize), Type: PayloadType})
+	protected := encode(&protectedHeaders{Algorithm: Algorithm, KeyID: make([]byte, trust.HashSize), Type: PayloadType})
 	return encode(&sign1{Protected: protected, Payload: payload, Signature: make([]byte, 64)})
 }
 
@@ -80,7 +80,7 @@ func readersAgree(t *testing.T, raw []byte) bool {
 	}
 
 	want.Digest = sm3.Sum(raw)
-	want.offsets = got.offsets
+	want.eventOffsets = got.eventOffsets
 	if !reflect.DeepEqual(got, want) {
 		t.Fatalf("ReadBatch(%x) = %+v, the general reader says %+v", raw, got, want)
 	}

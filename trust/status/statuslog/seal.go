@@ -15,8 +15,8 @@ const sealPrefix = "hutong/seal/v1\x00"
 func IsSealCode(id string) bool { return len(id) == 14 && strings.Trim(id, "0123456789") == "" }
 
 // SealSubject returns the subject of the seal with this esID and name. The name counts only if the
-// esID is no seal code. Its white space and the width of its parentheses never count, because
-// people retype it. The seal's maker signs both values, so a thief cannot change them.
+// esID is not a seal code. White space in the name and the width of its parentheses are ignored,
+// because people retype it. The seal's maker signs both values, so an attacker cannot change them.
 func SealSubject(id, name string) trust.Subject {
 	id = strings.TrimSpace(id)
 	if IsSealCode(id) {
@@ -40,9 +40,9 @@ func SealSubject(id, name string) trust.Subject {
 	return trust.Subject(sm3.Sum([]byte(sealPrefix), digest[:], []byte(name)))
 }
 
-// NamedSeal is SealSubject for what a person has typed. It refuses values that cannot name one seal
-// (Malformed).
-func NamedSeal(id, name string) (trust.Subject, error) {
+// ParseSealSubject is like SealSubject, for values that a person has typed. It refuses values that
+// cannot identify a single seal (Malformed).
+func ParseSealSubject(id, name string) (trust.Subject, error) {
 	id = strings.TrimSpace(id)
 	switch {
 	case id == "":
@@ -57,8 +57,9 @@ func NamedSeal(id, name string) (trust.Subject, error) {
 	return SealSubject(id, name), nil
 }
 
-// ParseSealStatus is ParseStatus with the words that are used of seals. A lost seal is revoked:
-// only that status distrusts the signing times that its user states.
+// ParseSealStatus is like ParseStatus, but also accepts the terms used for seals. A lost seal is
+// revoked, because only that status makes verifiers distrust the signing times that the seal's user
+// states.
 func ParseSealStatus(s string) (Status, error) {
 	switch s {
 	case "lost", "挂失":

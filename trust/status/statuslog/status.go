@@ -14,25 +14,25 @@ type Kind uint8
 const (
 	KindCredential  Kind = 1
 	KindCertificate Kind = 2
-	// an electronic seal (电子印章); see SealSubject
+	// KindSeal is an electronic seal (电子印章); see SealSubject.
 	KindSeal Kind = 3
-	// an imported CRL of a CA; see CRLAuthority
+	// KindCRL is a CRL that was imported from a CA; see CRLAuthority.
 	KindCRL Kind = 4
-	// an objection (异议) to a credential; it never affects the status
+	// KindDispute is an objection (异议) to a credential. It never affects the status.
 	KindDispute Kind = 5
-	// the signed content of a credential; it proves the age of that content and never affects the
-	// status
+	// KindIssuance is the signed content of a credential. It proves the age of that content and
+	// never affects the status.
 	KindIssuance Kind = 6
 
-	// KindFile is the status of a signed range of a sealed file; see FileSubject. Its status valid
-	// only lifts another.
+	// KindFile is the status of a signed range of a sealed file; see FileSubject. For this kind,
+	// the status valid only lifts an earlier status.
 	KindFile Kind = 7
 	// KindAffirmation says that such a range is a credential in force unless KindFile says
-	// otherwise. It lifts nothing.
+	// otherwise. It never lifts a status.
 	KindAffirmation Kind = 8
 )
 
-var kindWords = map[Kind]string{
+var kindNames = map[Kind]string{
 	KindCredential:  "credential",
 	KindCertificate: "certificate",
 	KindSeal:        "seal",
@@ -43,15 +43,15 @@ var kindWords = map[Kind]string{
 	KindAffirmation: "affirmation",
 }
 
-// Known reports whether k is one of the kinds.
-func (k Kind) Known() bool { return k >= KindCredential && k <= KindAffirmation }
+// IsKnown reports whether k is one of the kinds.
+func (k Kind) IsKnown() bool { return k >= KindCredential && k <= KindAffirmation }
 
-// OfFile reports whether the subject of such an event is a FileSubject.
-func (k Kind) OfFile() bool { return k == KindFile || k == KindAffirmation }
+// HasFileSubject reports whether the subject of such an event is a FileSubject.
+func (k Kind) HasFileSubject() bool { return k == KindFile || k == KindAffirmation }
 
 // String returns the kind's name in JSON.
 func (k Kind) String() string {
-	if w := kindWords[k]; w != "" {
+	if w := kindNames[k]; w != "" {
 		return w
 	}
 
@@ -73,7 +73,7 @@ func ParseKind(s string) (k Kind, err error) {
 
 // MarshalText returns the kind's name. It fails for an unknown kind.
 func (k Kind) MarshalText() ([]byte, error) {
-	if !k.Known() {
+	if !k.IsKnown() {
 		return nil, fmt.Errorf("writing a kind of event: %s is unknown", k)
 	}
 
@@ -82,9 +82,9 @@ func (k Kind) MarshalText() ([]byte, error) {
 
 // UnmarshalText parses the name of any kind that a log may contain.
 func (k *Kind) UnmarshalText(text []byte) error {
-	for known, w := range kindWords {
-		if w == string(text) {
-			*k = known
+	for kind, name := range kindNames {
+		if name == string(text) {
+			*k = kind
 			return nil
 		}
 	}
@@ -111,24 +111,24 @@ const (
 	StatusSettled     Status = 11 // only with KindDispute
 	StatusOther       Status = 99 // 其他
 
-	// StatusInDoubt is a result of Fold or State.At and never occurs in an event: the authority has
-	// not settled a void entry.
+	// StatusInDoubt is a result of Fold or State.ApplyExpiry and never occurs in an event: the
+	// authority has not settled a void entry.
 	StatusInDoubt Status = 100
-	// StatusExpired never occurs in an event either: a reader finds it if the end that a valid
-	// event states has passed.
+	// StatusExpired never occurs in an event either. A reader derives it when the expiry date of a
+	// valid event has passed.
 	StatusExpired Status = 101
-	// StatusUnknown stands for a name in a node's response that this release lacks. It must never
-	// be treated as valid.
+	// StatusUnknown stands for a name in a node's response that this release does not recognise. It
+	// must never be treated as valid.
 	StatusUnknown Status = 102
 )
 
-// statusWords lists each status with its English and Chinese name, its certState code if any, and
-// other spellings that sources use.
-var statusWords = []struct {
+// statusSpellings lists each status with its English and Chinese name, its certState code if any,
+// and other spellings that sources use.
+var statusSpellings = []struct {
 	status           Status
 	english, chinese string
 	certState        string
-	also             []string
+	aliases          []string
 }{
 	{StatusValid, "valid", "有效", "01", nil},
 	{StatusSuspended, "suspended", "暂扣", "02", nil},
@@ -148,29 +148,29 @@ var statusWords = []struct {
 	{StatusUnknown, "unknown", "未知", "", nil},
 }
 
-// parsed maps every accepted spelling to its status. printed maps a status to its English and
-// Chinese name.
-var parsed, printed = func() (map[string]Status, map[Status][2]string) {
-	in := map[string]Status{}
-	out := map[Status][2]string{}
-	for _, w := range statusWords {
-		for _, form := range append([]string{w.english, w.chinese, w.certState}, w.also...) {
-			if form != "" {
-				in[form] = w.status
+// statusBySpelling maps every accepted spelling to its status. namesByStatus maps a status to its
+// English and Chinese names.
+var statusBySpelling, namesByStatus = func() (map[string]Status, map[Status][2]string) {
+	statuses := map[string]Status{}
+	names := map[Status][2]string{}
+	for _, w := range statusSpellings {
+		for _, spelling := range append([]string{w.english, w.chinese, w.certState}, w.aliases...) {
+			if spelling != "" {
+				statuses[spelling] = w.status
 			}
 		}
 
-		out[w.status] = [2]string{w.english, w.chinese}
+		names[w.status] = [2]string{w.english, w.chinese}
 	}
 
-	return in, out
+	return statuses, names
 }()
 
 // ParseStatus parses an exact English name ("revoked"), Chinese name ("吊销") or two-digit
 // certState code ("07"). It rejects the statuses that an authority cannot set: those of a dispute,
 // and those that a reader derives.
 func ParseStatus(s string) (Status, error) {
-	if v, ok := parsed[s]; ok && v.Known() && !v.ofDispute() {
+	if v, ok := statusBySpelling[s]; ok && v.IsKnown() && !v.isDisputeStatus() {
 		return v, nil
 	}
 
@@ -181,14 +181,16 @@ func ParseStatus(s string) (Status, error) {
 	)
 }
 
-// Known reports whether an event may have the status s.
-func (s Status) Known() bool { return (s >= StatusValid && s <= StatusSettled) || s == StatusOther }
+// IsKnown reports whether an event may have the status s.
+func (s Status) IsKnown() bool { return (s >= StatusValid && s <= StatusSettled) || s == StatusOther }
 
-func (s Status) derived() bool { return s == StatusInDoubt || s == StatusExpired || s == StatusUnknown }
+func (s Status) isDerived() bool {
+	return s == StatusInDoubt || s == StatusExpired || s == StatusUnknown
+}
 
 // String returns the English name, as in JSON, or "none" for the zero Status.
 func (s Status) String() string {
-	if w, ok := printed[s]; ok {
+	if w, ok := namesByStatus[s]; ok {
 		return w[0]
 	}
 
@@ -201,7 +203,7 @@ func (s Status) String() string {
 
 // Chinese returns the Chinese name, or "无" for the zero Status.
 func (s Status) Chinese() string {
-	if w, ok := printed[s]; ok {
+	if w, ok := namesByStatus[s]; ok {
 		return w[1]
 	}
 
@@ -212,8 +214,9 @@ func (s Status) Chinese() string {
 	return fmt.Sprintf("状态 %d", uint8(s))
 }
 
-// Final reports whether only a correction reverses s. 转出 is not final: a transfer may be called off.
-func (s Status) Final() bool {
+// IsFinal reports whether only a correction reverses s. 转出 is not final: a transfer may be called
+// off.
+func (s Status) IsFinal() bool {
 	switch s {
 	case StatusRescinded, StatusCancelled, StatusLapsed, StatusRevoked, StatusSuperseded:
 		return true
@@ -224,7 +227,7 @@ func (s Status) Final() bool {
 
 // MarshalText returns the English name. It fails for an unknown status.
 func (s Status) MarshalText() ([]byte, error) {
-	if !s.Known() && !s.derived() {
+	if !s.IsKnown() && !s.isDerived() {
 		return nil, fmt.Errorf("writing a status: %s is unknown", s)
 	}
 
@@ -235,6 +238,6 @@ func (s Status) MarshalText() ([]byte, error) {
 // the statuses of a dispute, and those that a reader derives. Any other text is StatusUnknown, so
 // it never fails. Use ParseStatus for all other input.
 func (s *Status) UnmarshalText(text []byte) error {
-	*s = cmp.Or(parsed[string(text)], StatusUnknown)
+	*s = cmp.Or(statusBySpelling[string(text)], StatusUnknown)
 	return nil
 }

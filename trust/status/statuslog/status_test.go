@@ -71,12 +71,12 @@ func TestStatusWords(t *testing.T) {
 	known := 0
 	for i := range 256 {
 		s := Status(i)
-		if s.Final() != final[s] {
-			t.Errorf("%v.Final() = %v, want %v", s, s.Final(), final[s])
+		if s.IsFinal() != final[s] {
+			t.Errorf("%v.Final() = %v, want %v", s, s.IsFinal(), final[s])
 		}
 
 		text, err := s.MarshalText()
-		if !s.Known() {
+		if !s.IsKnown() {
 			if err == nil && s != StatusInDoubt && s != StatusExpired && s != StatusUnknown {
 				t.Errorf("Status(%d).MarshalText() = %q, want an error", i, text)
 			}
@@ -91,7 +91,7 @@ func TestStatusWords(t *testing.T) {
 				t.Errorf("UnmarshalText(%q) = %v, %v, want %v", form, got, err, s)
 			}
 
-			if _, err := ParseStatus(form); (err != nil) != s.ofDispute() {
+			if _, err := ParseStatus(form); (err != nil) != s.isDisputeStatus() {
 				t.Errorf("ParseStatus(%q) = %v, want an error only for a dispute", form, err)
 			}
 		}
@@ -109,16 +109,16 @@ func TestStatusWords(t *testing.T) {
 
 func TestKindWords(t *testing.T) {
 	for k := Kind(0); k < 10; k++ {
-		if k.Known() != (k >= 1 && k <= 8) {
-			t.Errorf("Kind(%d).Known() = %v", k, k.Known())
+		if k.IsKnown() != (k >= 1 && k <= 8) {
+			t.Errorf("Kind(%d).Known() = %v", k, k.IsKnown())
 		}
 
 		text, err := k.MarshalText()
-		if (err == nil) != k.Known() {
+		if (err == nil) != k.IsKnown() {
 			t.Errorf("Kind(%d).MarshalText() = %q, %v", k, text, err)
 		}
 
-		if !k.Known() {
+		if !k.IsKnown() {
 			continue
 		}
 

@@ -35,7 +35,7 @@ func IdentifierHandle(key []byte, id string) [HandleSize]byte {
 }
 
 // IdentifierSubject returns the subject of the licence with an identifier. It is the subject of its
-// handle, so a sealed file and a code of one licence have one status.
+// handle, so a sealed file and a code of one licence share the same status.
 func IdentifierSubject(key []byte, id string) trust.Subject {
 	handle := IdentifierHandle(key, id)
 	return HandleSubject(handle[:])
@@ -68,24 +68,28 @@ func CRLPartitionSubject(ca *certs.Certificate, point crladdress.Point) trust.Su
 }
 
 // DeltaSubject returns the subject of the delta CRLs that belong to a series of complete CRLs.
-func DeltaSubject(series trust.Subject) trust.Subject { return besideSeries(series, "delta", "") }
+func DeltaSubject(series trust.Subject) trust.Subject {
+	return deriveSeriesSubject(series, "delta", "")
+}
 
-// DeltaNamedSubject returns the subject of those complete CRLs of a series that name a delta CRL.
-func DeltaNamedSubject(series trust.Subject) trust.Subject { return besideSeries(series, "named", "") }
+// NamesDeltaSubject returns the subject of those complete CRLs of a series that name a delta CRL.
+func NamesDeltaSubject(series trust.Subject) trust.Subject {
+	return deriveSeriesSubject(series, "named", "")
+}
 
 // ServedSubject returns the subject of the first complete CRL of a series that was fetched from a
 // distribution point.
 func ServedSubject(series trust.Subject, point crladdress.Point) trust.Subject {
-	return besideSeries(series, "point", point)
+	return deriveSeriesSubject(series, "point", point)
 }
 
-func besideSeries(series trust.Subject, word string, point crladdress.Point) trust.Subject {
-	return trust.Subject(sm3.Sum([]byte("hutong/crl-series/v1\x00"), series[:], []byte(word), []byte(point)))
+func deriveSeriesSubject(series trust.Subject, label string, point crladdress.Point) trust.Subject {
+	return trust.Subject(sm3.Sum([]byte("hutong/crl-series/v1\x00"), series[:], []byte(label), []byte(point)))
 }
 
 // IssuanceSubject returns the subject of a credential's signed bytes and their raw signature. The
 // signature makes it impossible to guess the subject from the holder's data.
 func IssuanceSubject(message, signature []byte) trust.Subject {
-	content := sm3.Sum(message)
-	return trust.Subject(sm3.Sum([]byte(issuancePrefix), content[:], signature))
+	messageDigest := sm3.Sum(message)
+	return trust.Subject(sm3.Sum([]byte(issuancePrefix), messageDigest[:], signature))
 }

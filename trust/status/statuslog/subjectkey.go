@@ -12,9 +12,9 @@ import (
 // SubjectKeySize is the length in bytes of a province's subject key.
 const SubjectKeySize = 32
 
-// A SubjectKey is the secret with which a province derives subjects from identifiers. It allows
-// guessing identifiers, so only admitted nodes and the province's authorities receive it. The trust
-// list publishes its Digest. It is immutable and prints as a prefix of that digest.
+// A SubjectKey is the secret with which a province derives subjects from identifiers. Whoever has
+// it can guess identifiers, so only admitted nodes and the province's authorities receive it. The
+// trust list publishes its Digest. It is immutable and prints as a prefix of that digest.
 type SubjectKey struct{ secret [SubjectKeySize]byte }
 
 // NewSubjectKey generates a key from random.
@@ -55,8 +55,8 @@ func (k *SubjectKey) Subject(identifier string) trust.Subject {
 	return IdentifierSubject(k.secret[:], identifier)
 }
 
-// File returns the subject of a signed range; see FileSubject.
-func (k *SubjectKey) File(signedRange trust.Digest) trust.Subject {
+// FileSubject returns the subject of a signed range; see the function FileSubject.
+func (k *SubjectKey) FileSubject(signedRange trust.Digest) trust.Subject {
 	return FileSubject(k.secret[:], signedRange)
 }
 
@@ -68,8 +68,8 @@ func (k *SubjectKey) Handle(identifier string) [HandleSize]byte {
 // String returns the first digits of the digest.
 func (k *SubjectKey) String() string { return "subject key " + k.Digest().Short() }
 
-// GoString is String, so that %#v does not reveal the secret.
+// GoString returns the same as String, so that %#v does not reveal the secret.
 func (k *SubjectKey) GoString() string { return k.String() }
 
-// LogValue is String, so that logs do not reveal the secret.
+// LogValue returns the same as String, so that logs do not reveal the secret.
 func (k *SubjectKey) LogValue() slog.Value { return slog.StringValue(k.String()) }

@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Node is the root of the perfect subtree with the 2^Level leaves from Index·2^Level on. It never
-// changes.
+// A Node is the root of the perfect subtree with the 2^Level leaves starting at Index·2^Level. It
+// never changes.
 type Node struct {
 	Level uint
 	Index uint64
@@ -42,8 +42,8 @@ func (s *Subtree) End() uint64 { return (s.Index + 1) << s.Level }
 // Verify checks that the log with the given size and root contains the leaves. It returns the tree
 // of the Start() earlier leaves, as derived from the path. Refusals: Malformed (outside the log, or
 // a wrong number of leaves or hashes) and RootMismatch.
-func (s *Subtree) Verify(size uint64, root trust.Digest) (before *Tree, err error) {
-	if !contains(size, s.Level, s.Index) {
+func (s *Subtree) Verify(size uint64, root trust.Digest) (prefixTree *Tree, err error) {
+	if !containsSubtree(size, s.Level, s.Index) {
 		return nil, trust.Refuse(trust.Malformed, "subtree %d of level %d in a log of %d leaves",
 			s.Index, s.Level, size)
 	}
@@ -53,7 +53,7 @@ func (s *Subtree) Verify(size uint64, root trust.Digest) (before *Tree, err erro
 			s.Level, len(s.Leaves), want)
 	}
 
-	steps := climb(s.Level, s.Index, size)
+	steps := pathSteps(s.Level, s.Index, size)
 	if len(s.Path) != len(steps) {
 		return nil, trust.Refuse(
 			trust.Malformed,
@@ -63,15 +63,15 @@ func (s *Subtree) Verify(size uint64, root trust.Digest) (before *Tree, err erro
 	}
 
 	hash := perfectRoot(s.Leaves)
-	var left [][]byte // of the tree before, right to left
+	var leftSiblings [][]byte // the edge of prefixTree, from right to left
 	for i, step := range steps {
-		if step.right {
+		if step.isRight {
 			hash = NodeHash(hash, s.Path[i])
 			continue
 		}
 
 		hash = NodeHash(s.Path[i], hash)
-		left = append(left, s.Path[i][:])
+		leftSiblings = append(leftSiblings, s.Path[i][:])
 	}
 
 	if hash != root {
@@ -79,29 +79,29 @@ func (s *Subtree) Verify(size uint64, root trust.Digest) (before *Tree, err erro
 			s.Start(), s.End(), size, hash.Short(), root.Short())
 	}
 
-	slices.Reverse(left)
-	edge, err := ranges.NewRange(0, s.Start(), left)
+	slices.Reverse(leftSiblings)
+	edge, err := rangeFactory.NewRange(0, s.Start(), leftSiblings)
 	if err != nil {
-		// one for each bit of Index
+		// Unreachable: there is one left sibling for each set bit of Index.
 		panic(fmt.Sprintf("statuslog: the %d left siblings of subtree %d of level %d: %v",
-			len(left), s.Index, s.Level, err))
+			len(leftSiblings), s.Index, s.Level, err))
 	}
 
 	return &Tree{edge: edge}, nil
 }
 
-// Nodes returns the root of a complete perfect subtree.
-type Nodes func(level uint, index uint64) (trust.Digest, error)
+// A NodeLookup returns the root of a complete perfect subtree.
+type NodeLookup func(level uint, index uint64) (trust.Digest, error)
 
 // SubtreePath returns the inclusion path of a subtree in the tree of the first size leaves. It
-// fails if nodes fails or the subtree is outside.
-func SubtreePath(level uint, index, size uint64, nodes Nodes) ([]trust.Digest, error) {
-	if !contains(size, level, index) {
+// fails if nodes fails or the subtree is outside the tree.
+func SubtreePath(level uint, index, size uint64, nodes NodeLookup) ([]trust.Digest, error) {
+	if !containsSubtree(size, level, index) {
 		return nil, fmt.Errorf("making the path of subtree %d of level %d: the log has %d leaves", index, level, size)
 	}
 
 	var path []trust.Digest
-	for _, step := range climb(level, index, size) {
+	for _, step := range pathSteps(level, index, size) {
 		sibling, err := nodes.Tree(step.start, step.end)
 		if err != nil {
 			return nil, err
@@ -113,36 +113,36 @@ func SubtreePath(level uint, index, size uint64, nodes Nodes) ([]trust.Digest, e
 	return path, nil
 }
 
-// Largest returns the level, capped at most, of the largest subtree that starts at from and ends at
-// or before to. It requires from < to.
-func Largest(from, to uint64, most uint) uint {
-	level := min(uint(bits.Len64(to-from)-1), most)
-	if from > 0 {
-		level = min(level, uint(bits.TrailingZeros64(from)))
+// LargestSubtreeLevel returns the level of the largest subtree that begins at start and ends at or
+// before end, capped at maxLevel. It requires start < end.
+func LargestSubtreeLevel(start, end uint64, maxLevel uint) uint {
+	level := min(uint(bits.Len64(end-start)-1), maxLevel)
+	if start > 0 {
+		level = min(level, uint(bits.TrailingZeros64(start)))
 	}
 
 	return level
 }
 
-// contains reports whether a log of size leaves contains the whole subtree.
-func contains(size uint64, level uint, index uint64) bool {
+// containsSubtree reports whether a log of size leaves contains the whole subtree.
+func containsSubtree(size uint64, level uint, index uint64) bool {
 	return size <= MaxNumber && level <= MaxLevel && index < size>>level
 }
 
-// A step is a sibling on the path to the root. It covers the leaves at [start, end).
-type step struct {
+// A pathStep is a sibling on the path to the root. It covers the leaves at [start, end).
+type pathStep struct {
 	start, end uint64
-	right      bool
+	isRight    bool
 }
 
-// climb returns the siblings on the path from a subtree to the root of a tree of size leaves. A
+// pathSteps returns the siblings on the path from a subtree to the root of a tree of size leaves. A
 // node without a sibling is its own parent.
-func climb(level uint, index, size uint64) []step {
-	var steps []step
+func pathSteps(level uint, index, size uint64) []pathStep {
+	var steps []pathStep
 	for ; (size-1)>>level > 0; level, index = level+1, index/2 {
 		start := (index ^ 1) << level
 		if start < size {
-			steps = append(steps, step{start, min(start+1<<level, size), index%2 == 0})
+			steps = append(steps, pathStep{start, min(start+1<<level, size), index%2 == 0})
 		}
 	}
 
@@ -150,8 +150,8 @@ func climb(level uint, index, size uint64) []step {
 }
 
 // Tree returns the tree of the leaves at [start, end). start must be aligned to a power of two that
-// is at least their number.
-func (nodes Nodes) Tree(start, end uint64) (*Tree, error) {
+// is at least the number of leaves.
+func (nodes NodeLookup) Tree(start, end uint64) (*Tree, error) {
 	var hashes [][]byte
 	for _, id := range compact.RangeNodes(start, end, nil) {
 		hash, err := nodes(id.Level, id.Index)
@@ -162,7 +162,7 @@ func (nodes Nodes) Tree(start, end uint64) (*Tree, error) {
 		hashes = append(hashes, hash[:])
 	}
 
-	edge, err := ranges.NewRange(0, end-start, hashes)
+	edge, err := rangeFactory.NewRange(0, end-start, hashes)
 	if err != nil {
 		return nil, fmt.Errorf("building the tree of leaves %d to %d: %w", start, end, err)
 	}

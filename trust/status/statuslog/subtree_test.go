@@ -37,13 +37,13 @@ func notedNodes(leaves [][]byte) map[[2]uint64]trust.Digest {
 	noted := map[[2]uint64]trust.Digest{}
 	tree := NewTree()
 	for _, l := range leaves {
-		tree.AppendNoting(l, func(n Node) { noted[[2]uint64{uint64(n.Level), n.Index}] = n.Hash })
+		tree.AppendWithVisitor(l, func(n Node) { noted[[2]uint64{uint64(n.Level), n.Index}] = n.Hash })
 	}
 
 	return noted
 }
 
-func nodesOf(noted map[[2]uint64]trust.Digest) Nodes {
+func nodesOf(noted map[[2]uint64]trust.Digest) NodeLookup {
 	return func(level uint, index uint64) (trust.Digest, error) {
 		d, ok := noted[[2]uint64{uint64(level), index}]
 		if !ok {
@@ -92,7 +92,7 @@ func TestSubtreesOfSmallLogs(t *testing.T) {
 	}
 }
 
-func subtreeOf(t *testing.T, leaves [][]byte, nodes Nodes, level uint, index, size uint64) *Subtree {
+func subtreeOf(t *testing.T, leaves [][]byte, nodes NodeLookup, level uint, index, size uint64) *Subtree {
 	t.Helper()
 	path, err := SubtreePath(level, index, size, nodes)
 	if err != nil {
@@ -219,7 +219,7 @@ func TestLargestCutsARange(t *testing.T) {
 		t.Run(fmt.Sprintf("%d to %d up to level %d", tt.from, tt.to, tt.most), func(t *testing.T) {
 			var got []uint
 			for at := tt.from; at < tt.to; at += 1 << got[len(got)-1] {
-				got = append(got, Largest(at, tt.to, tt.most))
+				got = append(got, LargestSubtreeLevel(at, tt.to, tt.most))
 			}
 
 			if !slices.Equal(got, tt.want) {

@@ -28,7 +28,7 @@ func NodeHash(left, right trust.Digest) trust.Digest { return sm3.Sum(nodePrefix
 // EmptyRoot returns the root of an empty log: the SM3 of the empty string.
 func EmptyRoot() trust.Digest { return sm3.Sum() }
 
-var ranges = &compact.RangeFactory{Hash: func(left, right []byte) []byte {
+var rangeFactory = &compact.RangeFactory{Hash: func(left, right []byte) []byte {
 	d := sm3.Sum(nodePrefix, left, right)
 	return d[:]
 }}
@@ -41,27 +41,27 @@ type Tree struct {
 }
 
 // NewTree returns the tree of an empty log.
-func NewTree() *Tree { return &Tree{edge: ranges.NewEmptyRange(0)} }
+func NewTree() *Tree { return &Tree{edge: rangeFactory.NewEmptyRange(0)} }
 
 // Size returns the number of leaves appended.
 func (t *Tree) Size() uint64 { return t.edge.End() }
 
 // Append adds an encoded leaf.
-func (t *Tree) Append(leaf []byte) { t.AppendNoting(leaf, nil) }
+func (t *Tree) Append(leaf []byte) { t.AppendWithVisitor(leaf, nil) }
 
-// AppendNoting is like Append and calls note, if not nil, for every perfect subtree that the leaf
-// completes, starting with the leaf itself.
-func (t *Tree) AppendNoting(leaf []byte, note func(Node)) {
+// AppendWithVisitor is like Append and calls onNode, if not nil, for every perfect subtree that the
+// leaf completes, starting with the leaf itself.
+func (t *Tree) AppendWithVisitor(leaf []byte, onNode func(Node)) {
 	var visit compact.VisitFn
 	h := LeafHash(leaf)
-	if note != nil {
+	if onNode != nil {
 		visit = func(id compact.NodeID, hash []byte) {
-			note(Node{Level: id.Level, Index: id.Index, Hash: trust.Digest(hash)})
+			onNode(Node{Level: id.Level, Index: id.Index, Hash: trust.Digest(hash)})
 		}
 	}
 
 	if err := t.edge.Append(h[:], visit); err != nil {
-		// UnmarshalTree rejects edges that could cause this
+		// UnmarshalTree rejects any edge that could cause this error.
 		panic(fmt.Sprintf("statuslog: appending leaf %d: %v", t.Size(), err))
 	}
 }
@@ -83,7 +83,7 @@ func (t *Tree) Root() trust.Digest {
 
 // Clone returns an independent copy.
 func (t *Tree) Clone() *Tree {
-	edge, err := ranges.NewRange(0, t.Size(), append([][]byte(nil), t.edge.Hashes()...))
+	edge, err := rangeFactory.NewRange(0, t.Size(), append([][]byte(nil), t.edge.Hashes()...))
 	if err != nil {
 		panic(fmt.Sprintf("statuslog: copying a tree of %d leaves: %v", t.Size(), err))
 	}
@@ -94,31 +94,32 @@ func (t *Tree) Clone() *Tree {
 // Extend returns a copy of t with leaves appended. It returns RootMismatch unless the result has
 // the given size and root.
 func (t *Tree) Extend(leaves [][]byte, size uint64, root trust.Digest) (*Tree, error) {
-	return t.ExtendNoting(leaves, size, root, nil)
+	return t.ExtendWithVisitor(leaves, size, root, nil)
 }
 
-// ExtendNoting is like Extend and calls note like AppendNoting, even if the root turns out to be wrong.
-func (t *Tree) ExtendNoting(leaves [][]byte, size uint64, root trust.Digest, note func(Node)) (*Tree, error) {
-	if have := t.Size() + uint64(len(leaves)); have != size {
+// ExtendWithVisitor is like Extend and calls onNode like AppendWithVisitor, even if the root turns
+// out to be wrong.
+func (t *Tree) ExtendWithVisitor(leaves [][]byte, size uint64, root trust.Digest, onNode func(Node)) (*Tree, error) {
+	if newSize := t.Size() + uint64(len(leaves)); newSize != size {
 		return nil, trust.Refuse(trust.RootMismatch, "%d leaves stored and %d received make a log of %d, want %d",
-			t.Size(), len(leaves), have, size)
+			t.Size(), len(leaves), newSize, size)
 	}
 
-	longer := t.Clone()
+	extendedTree := t.Clone()
 	for _, leaf := range leaves {
-		longer.AppendNoting(leaf, note)
+		extendedTree.AppendWithVisitor(leaf, onNode)
 	}
 
-	if got := longer.Root(); got != root {
+	if newRoot := extendedTree.Root(); newRoot != root {
 		return nil, trust.Refuse(trust.RootMismatch, "root of %d leaves is %s, want %s",
-			size, got.Short(), root.Short())
+			size, newRoot.Short(), root.Short())
 	}
 
-	return longer, nil
+	return extendedTree, nil
 }
 
-// treeForm is the first byte of a stored tree.
-const treeForm = 1
+// treeFormatVersion is the first byte of a stored tree.
+const treeFormatVersion = 1
 
 // MarshalBinary returns the canonical stored form: the byte 1, the size in 8 big-endian bytes, and
 // the 32-byte roots of the perfect subtrees from left to right, one per set bit of the size. The
@@ -126,7 +127,7 @@ const treeForm = 1
 func (t *Tree) MarshalBinary() ([]byte, error) {
 	hashes := t.edge.Hashes()
 	out := make([]byte, 0, 9+len(hashes)*trust.HashSize)
-	out = append(out, treeForm)
+	out = append(out, treeFormatVersion)
 	out = binary.BigEndian.AppendUint64(out, t.Size())
 	for _, h := range hashes {
 		out = append(out, h...)
@@ -135,11 +136,11 @@ func (t *Tree) MarshalBinary() ([]byte, error) {
 	return out, nil
 }
 
-// UnmarshalTree parses the stored form. It rejects a wrong length, an unknown form and a size above
-// MaxNumber.
+// UnmarshalTree parses the stored form. It rejects a wrong length, an unknown format version and a
+// size above MaxNumber.
 func UnmarshalTree(b []byte) (*Tree, error) {
-	if len(b) < 9 || b[0] != treeForm {
-		return nil, trust.Refuse(trust.Malformed, "stored tree of %d bytes, want form %d and a size", len(b), treeForm)
+	if len(b) < 9 || b[0] != treeFormatVersion {
+		return nil, trust.Refuse(trust.Malformed, "stored tree of %d bytes, want form %d and a size", len(b), treeFormatVersion)
 	}
 
 	size := binary.BigEndian.Uint64(b[1:9])
@@ -147,13 +148,13 @@ func UnmarshalTree(b []byte) (*Tree, error) {
 		return nil, trust.Refuse(trust.Malformed, "stored tree of %d leaves, want at most %d", size, uint64(MaxNumber))
 	}
 
-	rest := b[9:]
-	if want := bits.OnesCount64(size) * trust.HashSize; len(rest) != want {
+	hashes := b[9:]
+	if want := bits.OnesCount64(size) * trust.HashSize; len(hashes) != want {
 		return nil, trust.Refuse(trust.Malformed, "stored tree of %d leaves has %d bytes of hashes, want %d",
-			size, len(rest), want)
+			size, len(hashes), want)
 	}
 
-	edge, err := ranges.NewRange(0, size, slices.Collect(slices.Chunk(bytes.Clone(rest), trust.HashSize)))
+	edge, err := rangeFactory.NewRange(0, size, slices.Collect(slices.Chunk(bytes.Clone(hashes), trust.HashSize)))
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "stored tree of %d leaves: %v", size, err)
 	}

@@ -32,7 +32,7 @@ func merkleTreeHash(leaves [][]byte) trust.Digest {
 func leavesUpTo(n int) [][]byte {
 	leaves := make([][]byte, n)
 	for i := range leaves {
-		leaves[i] = Leaf{Position: uint64(i), Recorded: monday, Signed: fmt.Appendf(nil, "batch %d", i)}.Marshal()
+		leaves[i] = Leaf{Position: uint64(i), Recorded: monday, RawBatch: fmt.Appendf(nil, "batch %d", i)}.Marshal()
 	}
 
 	return leaves

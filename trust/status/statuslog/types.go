@@ -5,14 +5,14 @@ import "github.com/hutong-project/hutong/trust"
 // Limits of a status batch.
 const (
 	MaxEvents                = 4096      // events in a batch
-	MaxBatchBytes            = 1 << 20   // a signed batch as carried
+	MaxBatchBytes            = 1 << 20   // an encoded, signed batch
 	MaxReasonBytes           = 256       // an event's reason
 	MaxSourceStatusCodeBytes = 64        // an event's source status code
 	MaxAuthorityBytes        = 512       // a batch's authority: a trust list allows 128 characters
 	MaxNumber                = 1<<53 - 1 // any number or position, so that JSON readers keep it exact
 )
 
-// FormatVersion is the one payload version of a batch that this package reads and writes.
+// FormatVersion is the only payload version of a batch that this package reads and writes.
 const FormatVersion = 1
 
 // PayloadType is both the protected typ and the external_aad of a signed batch.
@@ -43,19 +43,19 @@ type Event struct {
 	Kind    Kind
 	Subject trust.Subject
 	Status  Status
-	Reason  string // for people; no personal data; at most MaxReasonBytes
+	Reason  string // human-readable text of at most MaxReasonBytes, without personal data
 
 	// SourceStatusCode is the source system's own status code, verbatim. It must not contain
 	// personal data or exceed MaxSourceStatusCodeBytes. The tag is its key in stored proposals.
 	SourceStatusCode string `cbor:"SourceCode"`
 
 	Effective trust.Time // may be in the past, and at most skew in the future
-	Expires   trust.Time // of the credential; zero: 长期 or not known. Of a CRL: its next update
-	Successor *Link      // of a 转出 or a re-issue
+	Expires   trust.Time // Expires is the credential's expiry date, or zero for 长期 (permanent) or unknown. For a CRL, it is the time of the next update.
+	Successor *Link      // set for a 转出 (transfer) or a re-issue
 	Corrects  *EventRef  // the event that this one reverses, usually a final one
 
-	// Licence is the licence that an affirmed file shows, or nil. The file has that licence's status
-	// too. Only an affirmation has one.
+	// Licence is the licence that an affirmed file shows, or nil. The file has that licence's
+	// status too. Only an affirmation sets this field.
 	Licence *trust.Subject
 }
 
@@ -77,19 +77,20 @@ type Batch struct {
 type Leaf struct {
 	Position uint64
 	Recorded trust.Time
-	Signed   []byte // the COSE_Sign1 of a Batch, as carried
+	RawBatch []byte // the encoded COSE_Sign1 of a Batch
 }
 
 // An Entry is an event together with its location in a log.
 type Entry struct {
 	Ref       EventRef
 	Authority string
-	Recorded  trust.Time // of the leaf
-	Number    uint64     // of the batch
+	Recorded  trust.Time // when the leaf was recorded
+	Number    uint64     // the batch's number
 	Operator  bool       // the batch was signed by the province's operator
-	// Void marks an adverse event or an end that does not count, but may once have counted: a trust
-	// list or a new epoch took it back. It cannot make its subject invalid, because a thief may
-	// have written it. Fold and State.At turn it into StatusInDoubt.
+	// Void marks an adverse event or an expiry date that does not count but may once have counted,
+	// because a trust list or a new epoch retracted it. A void entry cannot make its subject
+	// invalid, because an attacker may have written it. Fold and State.ApplyExpiry turn it into
+	// StatusInDoubt.
 	Void bool
 	Event
 }

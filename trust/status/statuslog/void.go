@@ -2,8 +2,9 @@ package statuslog
 
 import "slices"
 
-// Adverse reports whether e states a status against a credential, a file, a certificate or a seal.
-func (e *Event) Adverse() bool {
+// IsAdverse reports whether e states a status against a credential, a file, a certificate or a
+// seal.
+func (e *Event) IsAdverse() bool {
 	switch e.Kind {
 	case KindCredential, KindFile, KindCertificate, KindSeal:
 		return e.Status != StatusValid
@@ -12,50 +13,53 @@ func (e *Event) Adverse() bool {
 	return false
 }
 
-// CanBeVoid reports whether e is kept as a void entry when it stops counting: it is adverse, limits
-// or has a link.
-func (e *Event) CanBeVoid() bool { return e.Adverse() || e.Limits() || e.Licence != nil }
+// CanBeVoid reports whether e is kept as a void entry when it stops counting. That is so if it is
+// adverse, limits a licence's validity or has a link.
+func (e *Event) CanBeVoid() bool { return e.IsAdverse() || e.LimitsValidity() || e.Licence != nil }
 
-// Limits reports whether e is a valid event that ends a licence at some time.
-func (e *Event) Limits() bool {
+// LimitsValidity reports whether e is a valid event that gives a licence an expiry date.
+func (e *Event) LimitsValidity() bool {
 	isAboutLicence := e.Kind == KindCredential || e.Kind == KindAffirmation
-	hasEnd := !e.Expires.IsZero() && e.Expires != NoEnd
-	return e.Status == StatusValid && isAboutLicence && hasEnd
+	hasExpiry := !e.Expires.IsZero() && e.Expires != NoExpiry
+	return e.Status == StatusValid && isAboutLicence && hasExpiry
 }
 
-// statesEnd reports whether e says when its subject ends, or that it does not.
-func (e *Event) statesEnd() bool {
+// statesExpiry reports whether e states when its subject expires, or that it never expires.
+func (e *Event) statesExpiry() bool {
 	return e.Status == StatusValid && (!e.Expires.IsZero() || e.Kind == KindAffirmation)
 }
 
-// Voids reports whether a leaf with this reason has void entries: see CanBeVoid. A cluster logs
-// only leaves that count, so a later trust list has taken the leaf back. The exceptions are leaves
-// that no list can have let count.
-func (w Why) Voids() bool { return w != Counts && w != WrongProvince && w != NotVerified }
+// VoidsEntries reports whether a leaf that is ignored for this reason has void entries (see
+// CanBeVoid). A cluster logs only leaves that count, so a later trust list must have retracted the
+// leaf. The exceptions are leaves that could not have counted under any trust list.
+func (r IgnoreReason) VoidsEntries() bool {
+	return r != NotIgnored && r != WrongProvince && r != NotVerified
+}
 
-// Settles reports whether the counting entry e is the authority's later word on the subject of the
-// void entry. It compares recorded times before positions, because a new epoch may use the position
-// of a leaf that it truncated. A void end is settled only by another end. An earlier event settles
-// nothing, whatever its effective time, because the void one may have corrected it.
+// Settles reports whether the counting entry e is a later statement by the authority about the void
+// entry's subject. It compares recorded times before positions, because a new epoch may reuse the
+// position of a truncated leaf. A void expiry date is settled only by another expiry date. An
+// earlier event settles nothing, whatever its effective time, because the void event may have
+// corrected it.
 func (e *Entry) Settles(void *Entry) bool {
-	isVoidEnd := void.Status == StatusValid
-	if isVoidEnd && !e.statesEnd() {
+	isVoidExpiry := void.Status == StatusValid
+	if isVoidExpiry && !e.statesExpiry() {
 		return false
 	}
 
-	return e.follows(void) && e.Effective >= void.Effective
+	return e.isRecordedAfter(void) && e.Effective >= void.Effective
 }
 
-func (e *Entry) follows(void *Entry) bool {
-	return e.Recorded > void.Recorded || (e.Recorded == void.Recorded && void.Ref.Before(e.Ref))
+func (e *Entry) isRecordedAfter(other *Entry) bool {
+	return e.Recorded > other.Recorded || (e.Recorded == other.Recorded && other.Ref.Before(e.Ref))
 }
 
-// hasLinkOf reports whether e names the licence that other names, if other names one.
-func (e *Entry) hasLinkOf(other *Entry) bool {
+// matchesLink reports whether e names the licence that other names, if other names one.
+func (e *Entry) matchesLink(other *Entry) bool {
 	return other.Licence == nil || (e.Licence != nil && *e.Licence == *other.Licence)
 }
 
-// Repeats reports whether e is the event of other again, at any position.
+// Repeats reports whether e records the same event as other, at any position.
 func (e *Entry) Repeats(other *Entry) bool {
 	return e.Authority == other.Authority &&
 		e.Number == other.Number &&
@@ -64,28 +68,28 @@ func (e *Entry) Repeats(other *Entry) bool {
 		e.Status == other.Status &&
 		e.Effective == other.Effective &&
 		(e.Status != StatusValid || e.Expires == other.Expires) &&
-		e.hasLinkOf(other)
+		e.matchesLink(other)
 }
 
-// Restates reports whether e follows the valid entry other, and has its end and its link. Then
-// other leaves no doubt that e would not.
+// Restates reports whether e follows the valid entry other and has the same expiry date and link.
+// If so, other raises no doubt that e would not also raise.
 func (e *Entry) Restates(other *Entry) bool {
 	if e.Status != StatusValid || other.Status != StatusValid {
 		return false
 	}
 
-	keepsEnd := !other.Limits() || (e.Expires == other.Expires && e.Settles(other))
-	return e.follows(other) && e.hasLinkOf(other) && keepsEnd
+	keepsExpiry := !other.LimitsValidity() || (e.Expires == other.Expires && e.Settles(other))
+	return e.isRecordedAfter(other) && e.matchesLink(other) && keepsExpiry
 }
 
-// DropsEnd reports whether e is a valid correction that reverses a licence's end in history, and
-// states none. Writers refuse it: it cannot be void, so the mistaken end would return without a
-// doubt if e stopped counting.
-func (e *Event) DropsEnd(history []Entry) bool {
+// DropsExpiry reports whether e is a valid correction that reverses a licence's expiry date in
+// history without stating a new date. Writers refuse such an event because it cannot be void: if it
+// stopped counting, the mistaken expiry date would apply again without being in doubt.
+func (e *Event) DropsExpiry(history []Entry) bool {
 	isValidCorrection := e.Corrects != nil && e.Kind == KindCredential && e.Status == StatusValid
 	if !isValidCorrection || !e.Expires.IsZero() {
 		return false
 	}
 
-	return slices.ContainsFunc(history, func(l Entry) bool { return !l.Void && l.Ref == *e.Corrects && l.statesEnd() })
+	return slices.ContainsFunc(history, func(entry Entry) bool { return !entry.Void && entry.Ref == *e.Corrects && entry.statesExpiry() })
 }

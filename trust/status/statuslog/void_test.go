@@ -52,7 +52,7 @@ func TestVoidEntriesLeaveADoubt(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := Fold(test.entries, 100); got.Status != test.want || got.Final != test.want.Final() {
+			if got := Fold(test.entries, 100); got.Status != test.want || got.Final != test.want.IsFinal() {
 				t.Errorf("Fold() = %s, final %v; want %s", got.Status, got.Final, test.want)
 			}
 		})
@@ -72,7 +72,7 @@ func TestNoEventStatesADoubt(t *testing.T) {
 		t.Errorf("StatusInDoubt is written as %q, %v, and read as %s", text, err, back)
 	}
 
-	if _, err := ParseStatus(string(text)); err == nil || StatusInDoubt.Known() {
+	if _, err := ParseStatus(string(text)); err == nil || StatusInDoubt.IsKnown() {
 		t.Errorf("ParseStatus(%q) = %v, want a refusal and a status that no batch may have", text, err)
 	}
 }
@@ -109,11 +109,11 @@ func TestVoidTermsMatterOnlyToAnAffirmedFile(t *testing.T) {
 	void.Expires = 50
 	void.Licence = &trust.Subject{1}
 
-	if s := Fold([]Entry{affirmed, void}, 100); s.VoidEnd == nil || s.VoidLink == nil {
+	if s := Fold([]Entry{affirmed, void}, 100); s.VoidExpiryEntry == nil || s.VoidLinkEntry == nil {
 		t.Errorf("Fold(affirmed, void) = %+v, want a void end and a void link", s)
 	}
 
-	if s := Fold([]Entry{void}, 100); s.Doubt() != nil {
+	if s := Fold([]Entry{void}, 100); s.DoubtEntry() != nil {
 		t.Errorf("Fold(void) = %+v, want no doubt", s)
 	}
 }

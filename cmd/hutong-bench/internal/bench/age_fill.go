@@ -166,7 +166,7 @@ func (f *logFiller) event(i int, at trust.Time) statuslog.Event {
 		Expires:          at + (365+rand.N[trust.Time](days))*trusttest.Day,
 	}
 	if i%f.spacing() == 1 {
-		e.Subject = f.subjects.File(sampleFile(i))
+		e.Subject = f.subjects.FileSubject(sampleFile(i))
 	}
 
 	return e

@@ -60,7 +60,7 @@ func (l *load) push(ctx context.Context, n *localnet.Node, a *trusttest.Authorit
 		}
 
 		l.writer.events.Add(loadBatch)
-		l.encoded.Add(int64(len(statuslog.Leaf{Position: r.Position, Recorded: r.Recorded, Signed: signed}.Marshal())))
+		l.encoded.Add(int64(len(statuslog.Leaf{Position: r.Position, Recorded: r.Recorded, RawBatch: signed}.Marshal())))
 		select {
 		case <-tick:
 		case <-ctx.Done():

@@ -58,7 +58,7 @@ func (a *attacker) appendBatches(n int) {
 		b := by.DraftBatch(by.Number, revocation(by.Number))
 		b.Time = a.clock
 		b.Events[0].Effective = a.clock
-		leaf := statuslog.Leaf{Position: by.Number - 1, Recorded: a.clock, Signed: must(b.Sign(by.StatusKey))}.Marshal()
+		leaf := statuslog.Leaf{Position: by.Number - 1, Recorded: a.clock, RawBatch: must(b.Sign(by.StatusKey))}.Marshal()
 		a.Leaves = append(a.Leaves, leaf)
 		a.Tree.Append(leaf)
 	}

@@ -79,7 +79,7 @@ func (g *syntheticLog) generate(ctx context.Context) error {
 	tree := statuslog.NewTree()
 	b := g.store.NewBulkBatch()
 	add := func(s *statuslog.SignedBatch, put func(key, value []byte)) {
-		leaf := statuslog.Leaf{Position: tree.Size(), Recorded: s.Time, Signed: s.Raw}
+		leaf := statuslog.Leaf{Position: tree.Size(), Recorded: s.Time, RawBatch: s.Raw}
 		raw := leaf.Marshal()
 		s.Number = leaf.Position + 1
 		state.StoreLeaf(sample.Code, leaf, raw, s, put)

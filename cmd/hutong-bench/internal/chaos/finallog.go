@@ -110,7 +110,7 @@ func parseFinalLog(leaves [][]byte, h *history) (e finalLog, err error) {
 			return e, err
 		}
 
-		signed, err := statuslog.ReadBatch(leaf.Signed)
+		signed, err := statuslog.ReadBatch(leaf.RawBatch)
 		if err != nil {
 			return e, err
 		}

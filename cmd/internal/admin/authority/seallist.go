@@ -119,7 +119,7 @@ func (r sealRow) event() (none statuslog.Event, err error) {
 		return none, errors.New("a spreadsheet has rounded sealCode; export the column as text")
 	}
 
-	if e.Subject, err = statuslog.NamedSeal(string(r.Code), string(r.Name)); err != nil {
+	if e.Subject, err = statuslog.ParseSealSubject(string(r.Code), string(r.Name)); err != nil {
 		return none, err
 	}
 

@@ -125,7 +125,7 @@ func stateOf(own []api.AuthorityStatus) statuslog.State {
 		Ref:   statuslog.EventRef(st.Position),
 		Event: statuslog.Event{Status: st.Status, SourceStatusCode: st.SourceStatusCode},
 	}
-	return statuslog.State{Status: st.Status, Since: st.Since, Final: st.Status.Final(), Entry: deciding}
+	return statuslog.State{Status: st.Status, Since: st.Since, Final: st.Status.IsFinal(), Entry: deciding}
 }
 
 // supersede sends what the issuance of a credential implies, if anything.

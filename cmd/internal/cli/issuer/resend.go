@@ -117,7 +117,7 @@ func (l eventLog) Send(key string, in api.Events) (api.Receipt, error) {
 	in.Events = slices.Clone(in.Events)
 	for i, e := range in.Events {
 		if e.Kind == statuslog.KindAffirmation.String() && e.Expires.IsZero() {
-			in.Events[i].Expires = statuslog.NoEnd
+			in.Events[i].Expires = statuslog.NoExpiry
 		}
 	}
 

@@ -172,7 +172,7 @@ func (out *pushedOutput) printResult(w i18n.Printer, e statuslog.Event) {
 // mistake and sees a date that was taken from the file.
 func printExpiry(w i18n.Printer, expiresAt trust.Time) {
 	switch {
-	case expiresAt.IsZero() || expiresAt == statuslog.NoEnd:
+	case expiresAt.IsZero() || expiresAt == statuslog.NoExpiry:
 		w.Printf("expiry date: none (permanent)\n")
 	case expiresAt <= cli.Now()+maxClockWait:
 		// A date that is changed to the past is logged as the next second, so the file may still
@@ -199,7 +199,7 @@ func printWhyNot(w i18n.Printer, e statuslog.Event, state *api.AuthorityStatus) 
 		w.Printf("the expiry date that the authority has stated has passed\n")
 	case state.Status == statuslog.StatusSuperseded:
 		w.Printf("a newer credential has replaced this one, and keeps its own status\n")
-	case state.Status.Final():
+	case state.Status.IsFinal():
 		w.Printf("that status is final, and only a correction reverses it\n")
 	case state.Licence != nil:
 		w.Printf("the file has the status of its licence\n")

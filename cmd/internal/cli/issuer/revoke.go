@@ -214,7 +214,7 @@ func (s *sender) prepare(ctx context.Context, which *credentialFlags, e *statusl
 		e.Subject, err = s.Subject(ctx, which.identifier)
 	}
 
-	if err != nil || e.Status.Final() || e.Corrects != nil {
+	if err != nil || e.Status.IsFinal() || e.Corrects != nil {
 		return err
 	}
 
@@ -224,7 +224,7 @@ func (s *sender) prepare(ctx context.Context, which *credentialFlags, e *statusl
 	}
 
 	for _, st := range current.Statuses {
-		if st.Authority == s.authority.Authority && st.Status.Final() {
+		if st.Authority == s.authority.Authority && st.Status.IsFinal() {
 			return statement.RefuseFinal(stateOf([]api.AuthorityStatus{st}))
 		}
 	}

@@ -90,7 +90,7 @@ suspend (停用) lasts until reinstate. end (注销) takes a seal out of use in 
 		switch p := previews[0]; {
 		case p.Fault != "":
 			return trust.Refuse(trust.Malformed, "%s", p.Fault)
-		case p.Status.Final() && !e.Status.Final():
+		case p.Status.IsFinal() && !e.Status.IsFinal():
 			return fmt.Errorf(
 				"the seal is %s, which is final; nothing was sent. If that was a mistake: hutong issuer seal reinstate --corrects",
 				p.Status,
@@ -149,7 +149,7 @@ func (f *sealFlags) resolve(c *cobra.Command) (seal credential.Seal, err error) 
 	}
 
 	if f.file == "" {
-		seal.Subject, err = statuslog.NamedSeal(f.id, f.name)
+		seal.Subject, err = statuslog.ParseSealSubject(f.id, f.name)
 		return seal, cli.Usage(err, trust.Malformed)
 	}
 

@@ -177,7 +177,7 @@ func printDoubts(c *cobra.Command, n *client.Client, token string, a *authority.
 			row[3] = max(d.Effective, cli.Now()).String()
 		case end.IsZero():
 		case disown: // the end that counts is stated again, unless it has passed
-			if end = cmp.Or(d.Expires, statuslog.NoEnd); end <= cli.Now() {
+			if end = cmp.Or(d.Expires, statuslog.NoExpiry); end <= cli.Now() {
 				continue
 			}
 

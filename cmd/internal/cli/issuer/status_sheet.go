@@ -126,7 +126,7 @@ func (r *statusRow) parseDates(record sheet.Row) (err error) {
 	if text := record.Text("effective"); text != "" {
 		effectiveAt, ok := enrol.ParseTime(text)
 		r.Event.Effective = trust.TimeOf(effectiveAt)
-		if !ok || r.Event.Effective < statuslog.FirstEffective {
+		if !ok || r.Event.Effective < statuslog.MinEffectiveTime {
 			return errors.New("invalid effective time; write it like 2026-11-22 16:00, or leave it empty for now")
 		}
 	}

@@ -21,7 +21,7 @@ func Side(t testing.TB, leaves [][]byte) statuslog.LogSide {
 	nodes := map[place]trust.Digest{}
 	tree := statuslog.NewTree()
 	for _, leaf := range leaves {
-		tree.AppendNoting(leaf, func(n statuslog.Node) { nodes[place{n.Level, n.Index}] = n.Hash })
+		tree.AppendWithVisitor(leaf, func(n statuslog.Node) { nodes[place{n.Level, n.Index}] = n.Hash })
 	}
 
 	return statuslog.LogSide{

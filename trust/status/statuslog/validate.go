@@ -40,7 +40,7 @@ func (b *Batch) Check() error {
 	}
 
 	for i := range b.Events {
-		if err := b.Events[i].check(b.Province, i); err != nil {
+		if err := b.Events[i].validate(b.Province, i); err != nil {
 			return err
 		}
 
@@ -63,43 +63,43 @@ func (b *Batch) Check() error {
 // checkContradictions rejects two events with the same subject and effective time, because the
 // intended status would be ambiguous (rule B4).
 func (b *Batch) checkContradictions() error {
-	if distinctSubjects(b.Events) {
+	if hasDistinctSubjects(b.Events) {
 		return nil
 	}
 
-	type moment struct {
-		kind      Kind
-		subject   trust.Subject
-		effective trust.Time
+	type eventKey struct {
+		kind        Kind
+		subject     trust.Subject
+		effectiveAt trust.Time
 	}
-	seen := make(map[moment]int, len(b.Events))
+	indexByKey := make(map[eventKey]int, len(b.Events))
 	for i := range b.Events {
 		e := &b.Events[i]
-		m := moment{e.Kind, e.Subject, e.Effective}
-		if first, twice := seen[m]; twice {
+		key := eventKey{e.Kind, e.Subject, e.Effective}
+		if firstIndex, isDuplicate := indexByKey[key]; isDuplicate {
 			return trust.Refuse(trust.Contradiction, "events %d and %d have the same subject and effective time",
-				first, i)
+				firstIndex, i)
 		}
 
-		seen[m] = i
+		indexByKey[key] = i
 	}
 
 	return nil
 }
 
-// distinctSubjects reports true only if all subjects differ. Subjects are digests and index the
+// hasDistinctSubjects reports true only if all subjects differ. Subjects are digests and index the
 // table directly. The number of probes is bounded, so subjects that were chosen to collide merely
 // make it report false.
-func distinctSubjects(events []Event) bool {
+func hasDistinctSubjects(events []Event) bool {
 	table := make([]uint16, 2<<bits.Len(uint(len(events)))) // index of an event plus 1
 	mask := uint32(len(table) - 1)
-	probes := 4 * len(events)
+	remainingProbes := 4 * len(events)
 	for i := range events {
 		subject := &events[i].Subject
 		slot := binary.LittleEndian.Uint32(subject[:]) & mask
 		for ; table[slot] != 0; slot = (slot + 1) & mask {
-			probes--
-			if probes < 0 || events[table[slot]-1].Subject == *subject {
+			remainingProbes--
+			if remainingProbes < 0 || events[table[slot]-1].Subject == *subject {
 				return false
 			}
 		}
@@ -110,12 +110,12 @@ func distinctSubjects(events []Event) bool {
 	return true
 }
 
-// check validates the event with index i (rules B1 and B2).
-func (e *Event) check(home trust.Province, i int) error {
+// validate validates the event with index i (rules B1 and B2).
+func (e *Event) validate(homeProvince trust.Province, i int) error {
 	switch {
-	case !e.Kind.Known():
+	case !e.Kind.IsKnown():
 		return trust.Refuse(trust.Malformed, "kind %d of event %d is unknown", e.Kind, i)
-	case !e.Status.Known():
+	case !e.Status.IsKnown():
 		return trust.Refuse(trust.Malformed, "status %d of event %d is unknown", e.Status, i)
 	case e.Subject.IsZero():
 		return trust.Refuse(trust.Malformed, "subject of event %d is all zeros", i)
@@ -128,13 +128,13 @@ func (e *Event) check(home trust.Province, i int) error {
 	case e.Expires < minTime || e.Expires > maxTime:
 		return trust.Refuse(trust.Malformed, "expires %d of event %d is outside the years 1 to 9999",
 			int64(e.Expires), i)
-	case e.Reason != "" && !plainText(e.Reason, MaxReasonBytes):
+	case e.Reason != "" && !isPlainText(e.Reason, MaxReasonBytes):
 		return trust.Refuse(
 			trust.Malformed,
 			"reason of event %d, want UTF-8 without control or direction characters, at most %d bytes",
 			i, MaxReasonBytes,
 		)
-	case e.SourceStatusCode != "" && !plainText(e.SourceStatusCode, MaxSourceStatusCodeBytes):
+	case e.SourceStatusCode != "" && !isPlainText(e.SourceStatusCode, MaxSourceStatusCodeBytes):
 		return trust.Refuse(
 			trust.Malformed,
 			"source status code of event %d, want UTF-8 without control or direction characters, at most %d bytes",
@@ -165,11 +165,11 @@ func (e *Event) check(home trust.Province, i int) error {
 		)
 	}
 
-	return e.checkLinks(home, i)
+	return e.checkLinks(homeProvince, i)
 }
 
-// checkLinks validates successor and correction.
-func (e *Event) checkLinks(home trust.Province, i int) error {
+// checkLinks validates the event's successor and correction.
+func (e *Event) checkLinks(homeProvince trust.Province, i int) error {
 	if e.Successor != nil && e.Status != StatusTransferred && e.Status != StatusSuperseded {
 		return trust.Refuse(trust.Malformed, "event %d has a successor and status %s, want transferred or superseded",
 			i, e.Status)
@@ -182,7 +182,7 @@ func (e *Event) checkLinks(home trust.Province, i int) error {
 				i, string(link.Province))
 		case link.Subject.IsZero():
 			return trust.Refuse(trust.Malformed, "link of event %d: the subject is all zeros", i)
-		case link.Province == home && link.Subject == e.Subject:
+		case link.Province == homeProvince && link.Subject == e.Subject:
 			return trust.Refuse(trust.Malformed, "link of event %d leads back to its own subject", i)
 		}
 	}
@@ -236,12 +236,12 @@ func (b *Batch) CheckTime(now trust.Time, skew time.Duration) error {
 	return nil
 }
 
-// CheckNew applies Event.CheckNew to all events of a new batch. Logged batches must stay readable,
-// because heads have pinned them.
+// CheckNew applies Event.CheckNew to all events of a new batch. Logged batches are exempt: they
+// must stay readable, because heads have pinned them.
 func (b *Batch) CheckNew() error {
 	for i := range b.Events {
-		if why := b.Events[i].whyRejected(); why != "" {
-			return trust.Refuse(trust.Malformed, "event %d: %s", i, why)
+		if reason := b.Events[i].rejectionReason(); reason != "" {
+			return trust.Refuse(trust.Malformed, "event %d: %s", i, reason)
 		}
 	}
 
@@ -249,27 +249,27 @@ func (b *Batch) CheckNew() error {
 }
 
 // CheckNew rejects the placeholders that databases use for "no date" (0001-01-01, 1900-01-01,
-// 1970-01-01 in any zone). As expires, a placeholder would end the credential before the event. As
-// effective, it would let an older reinstatement lift a suspension.
+// 1970-01-01 in any zone). As an expiry date, a placeholder would make the credential expire before
+// the event. As an effective time, it would let an older reinstatement lift a suspension.
 func (e *Event) CheckNew() error {
-	if why := e.whyRejected(); why != "" {
-		return trust.Refuse(trust.Malformed, "%s", why)
+	if reason := e.rejectionReason(); reason != "" {
+		return trust.Refuse(trust.Malformed, "%s", reason)
 	}
 
 	return nil
 }
 
-// FirstEffective, 1970-01-02T00:00:00Z, is the earliest effective time of a new event about a
+// MinEffectiveTime, 1970-01-02T00:00:00Z, is the earliest effective time of a new event about a
 // credential.
-const FirstEffective trust.Time = 86400
+const MinEffectiveTime trust.Time = 86400
 
-func (e *Event) whyRejected() string {
+func (e *Event) rejectionReason() string {
 	// Certificates are left out, because CAs may use any revocation date.
-	datedByAuthority := e.Kind == KindCredential || e.Kind == KindSeal || e.Kind.OfFile()
+	datedByAuthority := e.Kind == KindCredential || e.Kind == KindSeal || e.Kind.HasFileSubject()
 	switch {
 	case !e.Expires.IsZero() && e.Expires <= e.Effective:
 		return "expires is not after effective; leave it out where there is no such date"
-	case datedByAuthority && e.Effective < FirstEffective:
+	case datedByAuthority && e.Effective < MinEffectiveTime:
 		return "effective is before 1970-01-02; leave it out where there is no such date"
 	}
 
@@ -291,7 +291,7 @@ func (b *Batch) CheckPosition(position uint64) error {
 // checkAuthority validates the code of an authority. It is lenient: the trust list decides which
 // authorities exist.
 func checkAuthority(s string) error {
-	if s == "" || !plainText(s, MaxAuthorityBytes) {
+	if s == "" || !isPlainText(s, MaxAuthorityBytes) {
 		return trust.Refuse(
 			trust.Malformed,
 			"authority of %d bytes, want 1 to %d bytes of UTF-8 without control or direction characters",
@@ -302,10 +302,10 @@ func checkAuthority(s string) error {
 	return nil
 }
 
-// plainText reports whether s is UTF-8 of at most limit bytes without control characters, line
+// isPlainText reports whether s is UTF-8 of at most limit bytes without control characters, line
 // separators and direction marks, which could spoof the display. The ranges are fixed because
 // Unicode tables change between releases, and all nodes must agree.
-func plainText(s string, limit int) bool {
+func isPlainText(s string, limit int) bool {
 	if len(s) > limit || !utf8.ValidString(s) {
 		return false
 	}
