@@ -72,7 +72,7 @@ func TestForkIsKeptAndExported(t *testing.T) {
 		}
 
 		list1 := c.world.National()
-		state := national.LogState{Size: 1, Root: statuslogtest.Side(t, mine).Log.Root}
+		state := national.LogState{Size: 1, Root: statuslogtest.NewSide(t, mine).Log.Root}
 		c.newEpoch(foreign, state)
 		c.settle()
 		d := m.ReadTx()

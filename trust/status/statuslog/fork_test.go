@@ -40,8 +40,8 @@ func TestFindFork(t *testing.T) {
 			a := log(test.a, "x")
 			b := log(test.b, "y")
 			asked := 0
-			left := statuslogtest.Side(t, a)
-			right := statuslogtest.Side(t, b)
+			left := statuslogtest.NewSide(t, a)
+			right := statuslogtest.NewSide(t, b)
 			leaf := right.Leaf
 			right.Leaf = func(index uint64) (statuslog.Inclusion, error) {
 				asked++
@@ -67,12 +67,12 @@ func TestFindFork(t *testing.T) {
 
 // FindFork fails if a side returns an error or a leaf that does not match its root.
 func TestFindForkOfALiar(t *testing.T) {
-	honest := statuslogtest.Side(t, leavesOf(9, "a"))
+	honest := statuslogtest.NewSide(t, leavesOf(9, "a"))
 	for name, test := range map[string]struct {
 		leaf func(index uint64) (statuslog.Inclusion, error)
 		want trust.RefusalCode
 	}{
-		"leaves of another log": {statuslogtest.Side(t, leavesOf(9, "b")).Leaf, trust.RootMismatch},
+		"leaves of another log": {statuslogtest.NewSide(t, leavesOf(9, "b")).Leaf, trust.RootMismatch},
 		"no path": {
 			func(uint64) (statuslog.Inclusion, error) { return statuslog.Inclusion{Leaf: []byte{1}}, nil },
 			trust.Malformed,
@@ -94,8 +94,8 @@ func TestFindForkOfALiar(t *testing.T) {
 func TestFork(t *testing.T) {
 	a := leavesOf(9, "a")
 	b := append(leavesOf(5, "a"), leavesOf(12, "b")[5:]...)
-	sa := statuslogtest.Side(t, a).Log
-	sb := statuslogtest.Side(t, b).Log
+	sa := statuslogtest.NewSide(t, a).Log
+	sb := statuslogtest.NewSide(t, b).Log
 	if fork := statuslogtest.Fork(t, a, b); fork.Check(sa, sb) != nil {
 		t.Fatalf("Check() = %v, want no error", fork.Check(sa, sb))
 	}

@@ -11,17 +11,17 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Side returns the log that has exactly these leaves, to be compared with another one.
-func Side(t testing.TB, leaves [][]byte) statuslog.LogSide {
+// NewSide returns the log that has exactly these leaves, to be compared with another log.
+func NewSide(t testing.TB, leaves [][]byte) statuslog.LogSide {
 	t.Helper()
-	type place struct {
+	type nodeID struct {
 		level uint
 		index uint64
 	}
-	nodes := map[place]trust.Digest{}
+	nodes := map[nodeID]trust.Digest{}
 	tree := statuslog.NewTree()
 	for _, leaf := range leaves {
-		tree.AppendWithVisitor(leaf, func(n statuslog.Node) { nodes[place{n.Level, n.Index}] = n.Hash })
+		tree.AppendWithVisitor(leaf, func(n statuslog.Node) { nodes[nodeID{n.Level, n.Index}] = n.Hash })
 	}
 
 	return statuslog.LogSide{
@@ -32,7 +32,7 @@ func Side(t testing.TB, leaves [][]byte) statuslog.LogSide {
 				index,
 				tree.Size(),
 				func(level uint, index uint64) (trust.Digest, error) {
-					d, ok := nodes[place{level, index}]
+					d, ok := nodes[nodeID{level, index}]
 					if !ok {
 						return d, fmt.Errorf("no node %d of level %d in a log of %d leaves", index, level, tree.Size())
 					}
@@ -52,7 +52,7 @@ func Side(t testing.TB, leaves [][]byte) statuslog.LogSide {
 // Fork returns the first place where two logs differ.
 func Fork(t testing.TB, a, b [][]byte) *statuslog.Fork {
 	t.Helper()
-	fork, err := statuslog.FindFork(Side(t, a), Side(t, b))
+	fork, err := statuslog.FindFork(NewSide(t, a), NewSide(t, b))
 	if err != nil || fork == nil {
 		t.Fatalf("FindFork() = %v, %v, want a fork", fork, err)
 	}
