@@ -32,7 +32,7 @@ func audited(t *testing.T, n int) *cluster {
 	for number := range uint64(ownBatches) {
 		_, err := m.AppendBatch(
 			t.Context(),
-			p.Batch(
+			p.SignBatch(
 				number+1,
 				consensustest.Revoked(fmt.Sprint(number)),
 				consensustest.Revoked(fmt.Sprint("b", number)),
@@ -49,7 +49,7 @@ func audited(t *testing.T, n int) *cluster {
 
 	f := c.world.Provinces[consensustest.Foreign]
 	l := f.NextList(nil)
-	f.Append(now(), f.Batch(1, consensustest.Revoked("f")))
+	f.Append(now(), f.SignBatch(1, consensustest.Revoked("f")))
 	f.NextHead(now(), nil)
 	if err := m.AcceptUpdate(t.Context(), update(f, l, 0)); err != nil {
 		t.Fatal(err)
@@ -250,7 +250,7 @@ func TestAuditResumesAfterARestart(t *testing.T) {
 		p := c.world.Provinces[own]
 		const batches = 400
 		for number := range uint64(batches) {
-			_, err := m.AppendBatch(t.Context(), p.Batch(number+1, consensustest.Revoked(fmt.Sprint(number))))
+			_, err := m.AppendBatch(t.Context(), p.SignBatch(number+1, consensustest.Revoked(fmt.Sprint(number))))
 			if err != nil {
 				t.Fatal(err)
 			}

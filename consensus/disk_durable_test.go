@@ -132,11 +132,11 @@ func (l *diskRun) work(ctx context.Context, r *Registry, batches uint64) {
 	p := l.world.Provinces[own]
 	list := p.NextList(nil).Raw
 	steps := []func(context.Context) error{
-		func(ctx context.Context) error { return r.AcceptNational(ctx, l.world.Raws()) },
+		func(ctx context.Context) error { return r.AcceptNational(ctx, l.world.RawNationalLists()) },
 		func(ctx context.Context) error { return r.PublishList(ctx, list) },
 	}
 	for number := uint64(1); number <= batches; number++ {
-		signed := p.Batch(number, consensustest.Revoked(fmt.Sprint(number)))
+		signed := p.SignBatch(number, consensustest.Revoked(fmt.Sprint(number)))
 		steps = append(steps, func(ctx context.Context) error {
 			_, err := r.AppendBatch(ctx, signed)
 			if err == nil {
@@ -258,7 +258,7 @@ func (rem *remains) checkOpened(t *testing.T, what string, l *diskRun, r *Regist
 		return // nothing was promised
 	}
 
-	signed := l.world.Provinces[own].Batch(size+1, consensustest.Revoked("later"))
+	signed := l.world.Provinces[own].SignBatch(size+1, consensustest.Revoked("later"))
 	receipt, err := r.AppendBatch(t.Context(), signed)
 	if err != nil || receipt.Position != size {
 		t.Fatalf("%s: AppendBatch() = %+v, %v, want position %d", what, receipt, err, size)

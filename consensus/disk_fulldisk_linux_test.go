@@ -133,7 +133,7 @@ func fillDisk(dir string) {
 	ctx := context.Background()
 
 	// the parent ends this in time
-	for err = r.AcceptNational(ctx, w.Raws()); errors.Is(err, ErrNoLeader); err = r.AcceptNational(ctx, w.Raws()) {
+	for err = r.AcceptNational(ctx, w.RawNationalLists()); errors.Is(err, ErrNoLeader); err = r.AcceptNational(ctx, w.RawNationalLists()) {
 	}
 
 	if err != nil {
@@ -150,7 +150,7 @@ func fillDisk(dir string) {
 			events[i] = consensustest.Revoked(fmt.Sprint(number, i))
 		}
 
-		if _, err := r.AppendBatch(ctx, w.Provinces[own].Batch(number, events...)); err != nil {
+		if _, err := r.AppendBatch(ctx, w.Provinces[own].SignBatch(number, events...)); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			time.Sleep(30 * time.Second) // the node ends the process
 			die(errors.New("the process lives on"))

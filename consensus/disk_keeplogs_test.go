@@ -107,9 +107,9 @@ func edgeLog(t *testing.T, name string, change func(*list.List)) consensustest.K
 	}
 
 	now := consensustest.Start
-	nationalList := w.Chain[0]
+	nationalList := w.NationalLists[0]
 	return keptLog(t, name,
-		&state.AcceptNational{Now: now, Pin: nationalList.Digest, Raws: w.Raws()},
+		&state.AcceptNational{Now: now, Pin: nationalList.Digest, Raws: w.RawNationalLists()},
 		&state.PublishList{
 			Now:   now,
 			Basis: state.Basis{National: nationalList.Digest},

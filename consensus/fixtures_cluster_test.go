@@ -86,7 +86,7 @@ func (c *cluster) config(m *node) Config {
 		Members:     m.members,
 		Bootstrap:   true,
 		Own:         consensustest.Own,
-		Pin:         c.world.Chain[0].Digest,
+		Pin:         c.world.NationalLists[0].Digest,
 		HeadKeys:    []*sm2sig.PrivateKey{own.HeadKey()},
 		OperatorKey: own.OperatorKey(),
 		Permit:      func(string, string) error { return nil },
@@ -358,7 +358,7 @@ func (c *cluster) checkHeads() int {
 func (c *cluster) begin() {
 	c.t.Helper()
 	m := c.leader()
-	if err := m.AcceptNational(c.t.Context(), c.world.Raws()); err != nil {
+	if err := m.AcceptNational(c.t.Context(), c.world.RawNationalLists()); err != nil {
 		c.t.Fatal(err)
 	}
 

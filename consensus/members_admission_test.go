@@ -144,7 +144,7 @@ func (w *tcpCluster) until(what string, done func() bool) {
 func (w *tcpCluster) begin() {
 	w.t.Helper()
 	w.until("the national list is accepted", func() bool {
-		return w.leader().AcceptNational(w.ctx, w.world.Raws()) == nil
+		return w.leader().AcceptNational(w.ctx, w.world.RawNationalLists()) == nil
 	})
 
 	list := w.world.Provinces[own].NextList(nil).Raw
@@ -154,7 +154,7 @@ func (w *tcpCluster) begin() {
 // append appends a batch.
 func (w *tcpCluster) append(number uint64, event statuslog.Event) {
 	w.t.Helper()
-	batch := w.world.Provinces[own].Batch(number, event)
+	batch := w.world.Provinces[own].SignBatch(number, event)
 	err := insist(w.ctx, func() error {
 		_, err := w.leader().AppendBatch(w.ctx, batch)
 		return err

@@ -48,7 +48,7 @@ func TestNobodyKnowsTheTime(t *testing.T) {
 		}
 
 		time.Sleep(2 * leader.ReadingLifetime)
-		batch := c.world.Provinces[own].Batch(2, consensustest.Revoked("x"))
+		batch := c.world.Provinces[own].SignBatch(2, consensustest.Revoked("x"))
 		_, err := led.AppendBatch(t.Context(), batch)
 		if codeOf(err) != trust.NotReady || !strings.Contains(err.Error(), "clocks of this cluster differ") {
 			t.Errorf("AppendBatch with three clocks of three times = %v, want a refusal that says so", err)
@@ -198,7 +198,7 @@ func TestClusterBehindKeepsItsNewestTime(t *testing.T) {
 		c.begin()
 		c.world.Admit("510000")
 		c.world.NextNational(nil)
-		if err := c.leader().AcceptNational(t.Context(), c.world.Raws()); err != nil {
+		if err := c.leader().AcceptNational(t.Context(), c.world.RawNationalLists()); err != nil {
 			t.Fatal(err)
 		}
 

@@ -73,7 +73,7 @@ func TestThreeNodesOverTCP(t *testing.T) {
 	}
 
 	leader := leaderOf(t, ctx, nodes)
-	if err := insist(ctx, func() error { return nodes[leader].AcceptNational(ctx, w.Raws()) }); err != nil {
+	if err := insist(ctx, func() error { return nodes[leader].AcceptNational(ctx, w.RawNationalLists()) }); err != nil {
 		t.Fatal(err)
 	}
 
@@ -92,7 +92,7 @@ func TestThreeNodesOverTCP(t *testing.T) {
 		}
 
 		for id, r := range nodes { // any node
-			batch := w.Provinces[own].Batch(number+1, consensustest.Revoked(string('a'+rune(number))))
+			batch := w.Provinces[own].SignBatch(number+1, consensustest.Revoked(string('a'+rune(number))))
 			err := insist(ctx, func() error {
 				_, err := r.AppendBatch(ctx, batch)
 				return err
@@ -219,7 +219,7 @@ func TestThreeNodesOverTLS(t *testing.T) {
 	}
 
 	leader := leaderOf(t, ctx, nodes)
-	if err := insist(ctx, func() error { return nodes[leader].AcceptNational(ctx, w.Raws()) }); err != nil {
+	if err := insist(ctx, func() error { return nodes[leader].AcceptNational(ctx, w.RawNationalLists()) }); err != nil {
 		t.Fatal(err)
 	}
 

@@ -28,7 +28,7 @@ func BenchmarkReceive(b *testing.B) {
 		r := oneOnDisk(b, w)
 		ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
 		b.Cleanup(cancel)
-		if err := r.AcceptNational(ctx, w.Raws()); err != nil {
+		if err := r.AcceptNational(ctx, w.RawNationalLists()); err != nil {
 			b.Fatal(err)
 		}
 
@@ -42,7 +42,7 @@ func BenchmarkReceive(b *testing.B) {
 				e = append(e, consensustest.Revoked(fmt.Sprintf("%d %d", number, i)))
 			}
 
-			all = append(all, p.Batch(number+1, e...))
+			all = append(all, p.SignBatch(number+1, e...))
 		}
 
 		return all

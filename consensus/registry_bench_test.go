@@ -26,7 +26,7 @@ func BenchmarkAppend(b *testing.B) {
 			defer cancel()
 
 			m := nodes[leaderOf(b, ctx, nodes)]
-			if err := m.AcceptNational(ctx, w.Raws()); err != nil {
+			if err := m.AcceptNational(ctx, w.RawNationalLists()); err != nil {
 				b.Fatal(err)
 			}
 
@@ -43,7 +43,7 @@ func BenchmarkAppend(b *testing.B) {
 					events[i] = consensustest.Revoked(fmt.Sprintf("%d %d", number, i))
 				}
 
-				signed := w.Provinces[own].Batch(number, events...)
+				signed := w.Provinces[own].SignBatch(number, events...)
 				b.StartTimer()
 				if _, err := m.AppendBatch(ctx, signed); err != nil {
 					b.Fatal(err)
@@ -66,7 +66,7 @@ func BenchmarkAbsentSubject(b *testing.B) {
 	nodes := started.nodes
 	ctx := b.Context()
 	m := nodes[leaderOf(b, ctx, nodes)]
-	if err := m.AcceptNational(ctx, w.Raws()); err != nil {
+	if err := m.AcceptNational(ctx, w.RawNationalLists()); err != nil {
 		b.Fatal(err)
 	}
 
@@ -80,7 +80,7 @@ func BenchmarkAbsentSubject(b *testing.B) {
 			events[i] = consensustest.Revoked(fmt.Sprintf("%d %d", number, i))
 		}
 
-		if _, err := m.AppendBatch(ctx, w.Provinces[own].Batch(number+1, events...)); err != nil {
+		if _, err := m.AppendBatch(ctx, w.Provinces[own].SignBatch(number+1, events...)); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -111,7 +111,7 @@ func BenchmarkPublish(b *testing.B) {
 	}
 
 	m := nodes[leaderOf(b, b.Context(), nodes)]
-	if err := m.AcceptNational(b.Context(), w.Raws()); err != nil {
+	if err := m.AcceptNational(b.Context(), w.RawNationalLists()); err != nil {
 		b.Fatal(err)
 	}
 
@@ -124,7 +124,7 @@ func BenchmarkPublish(b *testing.B) {
 	for b.Loop() {
 		number++
 		time.Sleep(2 * leader.MaxSpacing) // idle: else the distance between heads is measured
-		batch := w.Provinces[own].Batch(number, consensustest.Revoked(fmt.Sprint(number)))
+		batch := w.Provinces[own].SignBatch(number, consensustest.Revoked(fmt.Sprint(number)))
 		began := time.Now()
 		if _, err := m.AppendBatch(b.Context(), batch); err != nil {
 			b.Fatal(err)

@@ -55,7 +55,7 @@ func singles(b *testing.B, write func(ctx context.Context, m *Registry, writer, 
 	defer cancel()
 
 	m := nodes[leaderOf(b, ctx, nodes)]
-	if err := m.AcceptNational(ctx, w.Raws()); err != nil {
+	if err := m.AcceptNational(ctx, w.RawNationalLists()); err != nil {
 		b.Fatal(err)
 	}
 

@@ -24,7 +24,7 @@ func TestMetrics(t *testing.T) {
 	defer r.Close()
 
 	waitLeader(t, t.Context(), r)
-	if err := r.AcceptNational(t.Context(), w.Raws()); err != nil {
+	if err := r.AcceptNational(t.Context(), w.RawNationalLists()); err != nil {
 		t.Fatal(err)
 	}
 
@@ -32,7 +32,7 @@ func TestMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, err := r.AppendBatch(t.Context(), w.Provinces[own].Batch(1, consensustest.Revoked("a"))); err != nil {
+	if _, err := r.AppendBatch(t.Context(), w.Provinces[own].SignBatch(1, consensustest.Revoked("a"))); err != nil {
 		t.Fatal(err)
 	}
 

@@ -50,7 +50,7 @@ func alone(w *consensustest.World, dir string) (Config, error) {
 		Bootstrap:        true,
 		Storage:          storageKeys(),
 		Own:              own,
-		Pin:              w.Chain[0].Digest,
+		Pin:              w.NationalLists[0].Digest,
 		Logger:           slog.New(slog.DiscardHandler),
 		Clock:            func() time.Time { return consensustest.Start.Std().Add(time.Since(begin)) },
 		HeartbeatTimeout: 60 * time.Millisecond,
@@ -64,7 +64,7 @@ func TestRealDiskAndPort(t *testing.T) {
 	w := consensustest.New()
 	dir := filepath.Join(t.TempDir(), "node")
 	cfg := onDisk(t, w, dir)
-	signed := w.Provinces[own].Batch(1, consensustest.Revoked("a"))
+	signed := w.Provinces[own].SignBatch(1, consensustest.Revoked("a"))
 	var first Receipt
 	for round := range 3 {
 		r, err := Open(cfg)
@@ -75,7 +75,7 @@ func TestRealDiskAndPort(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		waitLeader(t, ctx, r)
 		if round == 0 {
-			if err := r.AcceptNational(ctx, w.Raws()); err != nil {
+			if err := r.AcceptNational(ctx, w.RawNationalLists()); err != nil {
 				t.Fatal(err)
 			}
 
@@ -264,7 +264,7 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 			t.Errorf("applied after the node stopped = %d, want what it was (%d)", got, before)
 		}
 
-		_, err = m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, consensustest.Revoked("a")))
+		_, err = m.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revoked("a")))
 		if !errors.Is(err, ErrStopped) {
 			t.Errorf("AppendBatch() on a stopped node = %v, want ErrStopped", err)
 		}
@@ -282,7 +282,7 @@ func TestStateBehindTheLogIsRefused(t *testing.T) {
 		behind := m.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 		p := c.world.Provinces[own]
 		for number := range uint64(10) {
-			_, err := m.AppendBatch(t.Context(), p.Batch(number+1, consensustest.Revoked(fmt.Sprint(number))))
+			_, err := m.AppendBatch(t.Context(), p.SignBatch(number+1, consensustest.Revoked(fmt.Sprint(number))))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -20,7 +20,7 @@ import (
 
 // acceptNational proposes the next list, a known one, a rival, or one whose predecessor is missing.
 func (d *driver) acceptNational(t *rapid.T) {
-	c := &state.AcceptNational{Now: d.tick(t, 0), Pin: d.world.Chain[0].Digest, Raws: d.world.Raws()}
+	c := &state.AcceptNational{Now: d.tick(t, 0), Pin: d.world.NationalLists[0].Digest, Raws: d.world.RawNationalLists()}
 	if d.view().National == nil {
 		if rapid.IntRange(0, 3).Draw(t, "pin") == 0 {
 			c.Pin = trust.Digest{1}
@@ -38,11 +38,11 @@ func (d *driver) acceptNational(t *rapid.T) {
 	case "epoch":
 		d.nextEpoch(t)
 	case "rival":
-		if len(d.world.Chain) < 2 || d.view().National.Digest != d.world.National().Digest {
+		if len(d.world.NationalLists) < 2 || d.view().National.Digest != d.world.National().Digest {
 			return
 		}
 
-		c.Raws = [][]byte{d.world.Rival(func(l *national.List) { l.NextUpdate++ }).Raw}
+		c.Raws = [][]byte{d.world.ConflictingNational(func(l *national.List) { l.NextUpdate++ }).Raw}
 		d.propose(c, refused)
 		if !d.view().IsContested {
 			t.Fatalf("a rival of national list %d was not noticed", d.view().National.Sequence)
@@ -52,16 +52,16 @@ func (d *driver) acceptNational(t *rapid.T) {
 	case "gap":
 		d.world.NextNational(func(*national.List) {})
 		d.world.NextNational(func(*national.List) {})
-		c.Raws = d.world.Raws()[len(d.world.Chain)-1:]
+		c.Raws = d.world.RawNationalLists()[len(d.world.NationalLists)-1:]
 		d.propose(c, refused)
 		return
 	case "again":
 	}
 
-	c.Raws = d.world.Raws()
+	c.Raws = d.world.RawNationalLists()
 	d.propose(c, applied)
 	if v := d.view(); v.National.Digest != d.world.National().Digest {
-		t.Fatalf("national list %d in force, want %d", v.National.Sequence, len(d.world.Chain))
+		t.Fatalf("national list %d in force, want %d", v.National.Sequence, len(d.world.NationalLists))
 	}
 }
 
@@ -72,7 +72,7 @@ func (d *driver) nextEpoch(t *rapid.T) {
 	if code == foreign {
 		leaves = d.world.Provinces[foreign].Leaves
 		if rapid.Bool().Draw(t, "another log") {
-			leaves = d.world.Provinces[foreign].Restart().Leaves
+			leaves = d.world.Provinces[foreign].ResetLog().Leaves
 		}
 	} else {
 		leaves = leaves[:rapid.IntRange(0, len(leaves)).Draw(t, "size")]

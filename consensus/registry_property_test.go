@@ -221,9 +221,9 @@ func (d *driver) newList(tx *ReadTx, raw []byte) (verified []uint64, n *state.Ne
 		return nil, nil, err
 	}
 
-	_, verified, err = d.verifier(d.world.Chain[0].Digest).BasisOf(tx, p, doc)
+	_, verified, err = d.verifier(d.world.NationalLists[0].Digest).BasisOf(tx, p, doc)
 	if err == nil {
-		n, err = d.verifier(d.world.Chain[0].Digest).NewList(context.Background(), tx, p, doc, verified)
+		n, err = d.verifier(d.world.NationalLists[0].Digest).NewList(context.Background(), tx, p, doc, verified)
 	}
 
 	return verified, n, err
@@ -392,7 +392,7 @@ func (d *driver) actions() map[string]func(*rapid.T) {
 
 // start prepares a state in which most commands have an effect.
 func (d *driver) start(t *rapid.T) {
-	d.propose(&state.AcceptNational{Now: d.tick(t, 0), Pin: d.world.Chain[0].Digest, Raws: d.world.Raws()}, applied)
+	d.propose(&state.AcceptNational{Now: d.tick(t, 0), Pin: d.world.NationalLists[0].Digest, Raws: d.world.RawNationalLists()}, applied)
 	d.propose(&state.PublishList{
 		Now:   d.tick(t, 0),
 		Basis: d.basis(own),

@@ -26,7 +26,7 @@ func TestSingleNode(t *testing.T) {
 		c.begin()
 		m := c.leader()
 		event := consensustest.Revoked("a")
-		receipt, err := m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, event))
+		receipt, err := m.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, event))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -72,7 +72,7 @@ func TestWritesThroughAFollower(t *testing.T) {
 		c.begin()
 		f := c.follower()
 		event := consensustest.Revoked("a")
-		signed := c.world.Provinces[own].Batch(1, event)
+		signed := c.world.Provinces[own].SignBatch(1, event)
 		receipt, err := f.AppendBatch(t.Context(), signed)
 		if err != nil {
 			t.Fatal(err)
@@ -116,7 +116,7 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 			for range 3 {
 				number++
 				event := consensustest.Revoked(fmt.Sprint("s", number))
-				_, err := c.follower().AppendBatch(t.Context(), c.world.Provinces[own].Batch(number, event))
+				_, err := c.follower().AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(number, event))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -128,7 +128,7 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 
 			c.disconnect(old)
 			ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-			_, err := old.AppendBatch(ctx, c.world.Provinces[own].Batch(number+1, consensustest.Revoked("x")))
+			_, err := old.AppendBatch(ctx, c.world.Provinces[own].SignBatch(number+1, consensustest.Revoked("x")))
 			cancel()
 			if !errors.Is(err, ErrUnknownOutcome) && !errors.Is(err, ErrNoLeader) {
 				t.Errorf("AppendBatch() on a cut-off leader = %v, want ErrUnknownOutcome or ErrNoLeader", err)
@@ -138,7 +138,7 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 			number++
 			_, err = next.AppendBatch(
 				t.Context(),
-				c.world.Provinces[own].Batch(number, consensustest.Revoked(fmt.Sprint("s", number))),
+				c.world.Provinces[own].SignBatch(number, consensustest.Revoked(fmt.Sprint("s", number))),
 			)
 			if err != nil {
 				t.Fatal(err)
@@ -176,7 +176,7 @@ func TestNoLeader(t *testing.T) {
 
 		time.Sleep(10 * time.Second)
 		start := time.Now()
-		_, err := f.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, consensustest.Revoked("a")))
+		_, err := f.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revoked("a")))
 		if !errors.Is(err, ErrNoLeader) {
 			t.Errorf("AppendBatch() = %v, want ErrNoLeader", err)
 		}
@@ -223,7 +223,7 @@ func TestRestart(t *testing.T) {
 
 			_, err := c.leader().AppendBatch(
 				t.Context(),
-				c.world.Provinces[own].Batch(number+1, consensustest.Revoked(fmt.Sprint(number))),
+				c.world.Provinces[own].SignBatch(number+1, consensustest.Revoked(fmt.Sprint(number))),
 			)
 			if err != nil {
 				t.Fatalf("batch %d: %v", number+1, err)
@@ -257,7 +257,7 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 		for number := range uint64(40) {
 			_, err := c.leader().AppendBatch(
 				t.Context(),
-				c.world.Provinces[own].Batch(number+1, consensustest.Revoked(fmt.Sprint(number))),
+				c.world.Provinces[own].SignBatch(number+1, consensustest.Revoked(fmt.Sprint(number))),
 			)
 			if err != nil {
 				t.Fatal(err)

@@ -34,7 +34,7 @@ func TestBackupHoldsTheState(t *testing.T) {
 		writing := make(chan error, 1)
 		go func() {
 			for n := range uint64(20) {
-				_, err := m.AppendBatch(t.Context(), own.Batch(n+1, consensustest.Revoked(string(rune('a'+n)))))
+				_, err := m.AppendBatch(t.Context(), own.SignBatch(n+1, consensustest.Revoked(string(rune('a'+n)))))
 				if err != nil {
 					writing <- err
 					return

@@ -185,7 +185,7 @@ func (c *cluster) push(number uint64, handle string) Receipt {
 	c.t.Helper()
 	receipt, err := c.leader().AppendBatch(
 		c.t.Context(),
-		c.world.Provinces[consensustest.Own].Batch(number, consensustest.Revoked(handle)),
+		c.world.Provinces[consensustest.Own].SignBatch(number, consensustest.Revoked(handle)),
 	)
 	if err != nil {
 		c.t.Fatal(err)
@@ -288,7 +288,7 @@ func TestNothingLost(t *testing.T) {
 		world := &others{}
 		world.hold(t, c.published())
 		c.push(2, "second")
-		signed := c.world.Provinces[consensustest.Own].Batch(3, consensustest.Revoked("in no head yet"))
+		signed := c.world.Provinces[consensustest.Own].SignBatch(3, consensustest.Revoked("in no head yet"))
 		receipt := consensustest.Must(c.leader().AppendBatch(t.Context(), signed))
 		saved := backupOf(t, c.nodes[0])
 		_, view, err := backup.Inspect(bytes.NewReader(saved), vfs.NewMem(), "inspected", nil)
@@ -328,7 +328,7 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 		d.leader()
 		time.Sleep(2 * time.Minute)
 		own := c.world.Provinces[consensustest.Own]
-		_, batch := d.follower().AppendBatch(t.Context(), own.Batch(2, consensustest.Revoked("refused")))
+		_, batch := d.follower().AppendBatch(t.Context(), own.SignBatch(2, consensustest.Revoked("refused")))
 		_, events := d.leader().AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{
 			consensustest.Revoked("refused"),
 		})

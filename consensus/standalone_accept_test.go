@@ -71,7 +71,7 @@ func TestAnotherFederationIsRefused(t *testing.T) {
 	r := must(standalone.Open(w.cfg))
 	defer r.Close()
 
-	w.wantRefusal("its national list", r.AcceptNational(t.Context(), w.Raws()), trust.NotPinned)
+	w.wantRefusal("its national list", r.AcceptNational(t.Context(), w.RawNationalLists()), trust.NotPinned)
 	w.wantRefusal("its head", r.AcceptUpdate(t.Context(), w.revoke()), trust.NotReady)
 }
 
@@ -94,8 +94,8 @@ func TestContradictionsAreKept(t *testing.T) {
 			r := w.open()
 			first := w.revoke("a")
 			w.check(r.AcceptUpdate(t.Context(), first))
-			present(w, r, first.Head, w.p.Restart().NextHead(start, func(h *head.Head) { h.Sequence = 1 }).Raw)
-			rival := w.Rival(func(l *national.List) { l.NextUpdate++ })
+			present(w, r, first.Head, w.p.ResetLog().NextHead(start, func(h *head.Head) { h.Sequence = 1 }).Raw)
+			rival := w.ConflictingNational(func(l *national.List) { l.NextUpdate++ })
 			w.wantRefusal(
 				"a rival national list",
 				r.AcceptNational(t.Context(), [][]byte{rival.Raw}),

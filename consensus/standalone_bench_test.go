@@ -32,7 +32,7 @@ func BenchmarkAccept(b *testing.B) {
 				events[i] = consensustest.Revoked(fmt.Sprint(n))
 			}
 
-			w.p.Append(start, w.p.Batch(w.p.Tree.Size()+1, events...))
+			w.p.Append(start, w.p.SignBatch(w.p.Tree.Size()+1, events...))
 		}
 
 		u := registry.Update{Province: code, Head: w.p.NextHead(start, nil).Raw, FirstLeafIndex: from, Leaves: w.p.Leaves}

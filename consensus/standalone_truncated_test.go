@@ -33,7 +33,7 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 	ctx := t.Context()
 	witness := w.open()
 	w.check(witness.AcceptUpdate(ctx, w.revoke("again", "lost")))
-	w.p.Restart()
+	w.p.ResetLog()
 	w.nextEntry(func(e *national.Province) {
 		e.Epoch = 2
 		e.LogState = &national.LogState{Root: w.p.Tree.Root()}
@@ -46,7 +46,7 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 	})
 
 	next := w.revoke("again")
-	w.check(witness.AcceptNational(ctx, w.Raws()))
+	w.check(witness.AcceptNational(ctx, w.RawNationalLists()))
 	w.check(witness.AcceptUpdate(ctx, next))
 	honest, _ := truncatedOf(witness)
 
@@ -97,7 +97,7 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 	ctx := t.Context()
 	r := w.open()
 	w.check(r.AcceptUpdate(ctx, w.revoke("lost", "lost too")))
-	w.p.Restart()
+	w.p.ResetLog()
 	w.nextEntry(func(e *national.Province) {
 		e.Epoch = 2
 		e.LogState = &national.LogState{Root: w.p.Tree.Root()}
@@ -109,7 +109,7 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 		l.Previous = trust.Digest{}
 	})
 
-	w.check(r.AcceptNational(ctx, w.Raws()))
+	w.check(r.AcceptNational(ctx, w.RawNationalLists()))
 	w.check(r.AcceptUpdate(ctx, w.revoke()))
 	ends := make([]statuslog.Entry, state.MaxReportedEvents-1)
 	for i := range ends {

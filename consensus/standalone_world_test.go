@@ -40,7 +40,7 @@ func newWorld(t testing.TB) *world {
 	w.p.NextList(nil)
 	w.cfg = standalone.Config{
 		Dir:   "/mirror",
-		Pin:   w.Chain[0].Digest,
+		Pin:   w.NationalLists[0].Digest,
 		FS:    w.disk,
 		Clock: func() time.Time { return (start + trust.Time(w.ahead.Load())).Std() },
 		Exit:  func(code int) { t.Errorf("the mirror exits with %d", code) },
@@ -54,7 +54,7 @@ func (w *world) open() *standalone.Registry {
 	r, err := standalone.Open(w.cfg)
 	w.check(err)
 	w.t.Cleanup(func() { r.Close() })
-	w.check(r.AcceptNational(w.t.Context(), w.Raws()))
+	w.check(r.AcceptNational(w.t.Context(), w.RawNationalLists()))
 	return r
 }
 
@@ -75,7 +75,7 @@ func (w *world) wantRefusal(what string, err error, want trust.RefusalCode) {
 // revoke logs one batch for each handle and returns the update with the next head and the whole log.
 func (w *world) revoke(handles ...string) registry.Update {
 	for _, handle := range handles {
-		w.p.Append(start, w.p.Batch(uint64(len(w.p.Leaves)+1), consensustest.Revoked(handle)))
+		w.p.Append(start, w.p.SignBatch(uint64(len(w.p.Leaves)+1), consensustest.Revoked(handle)))
 	}
 
 	return registry.Update{

@@ -116,11 +116,11 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 				}
 
 				pinned := p.NextList(nil)
-				p.Append(now(), p.Batch(1, suspended("a")))
+				p.Append(now(), p.SignBatch(1, suspended("a")))
 				last := p.NextHead(now(), nil)
 				honest := update(p, pinned, 0)
 				accept(honest, seen.honest)
-				p.Append(now(), p.Batch(2, lifted("a"), suspended("later"), lifted("later")))
+				p.Append(now(), p.SignBatch(2, lifted("a"), suspended("later"), lifted("later")))
 				forged := p.NextList(thiefsAnchor)
 				p.NextHead(now(), nil)
 				thief := update(p, forged, 0)
@@ -188,12 +188,12 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 				c.begin()
 				p := c.world.Provinces[own]
 				m := c.leader()
-				consensustest.Must(m.AppendBatch(t.Context(), p.Batch(1, suspended("a"))))
+				consensustest.Must(m.AppendBatch(t.Context(), p.SignBatch(1, suspended("a"))))
 				last := c.published().View().Provinces[own].Head
 				clock.jump(time.Hour) // of the heads within an hour, a cluster remembers the last
 				consensustest.Must(m.AppendBatch(
 					t.Context(),
-					p.Batch(2, lifted("a"), suspended("later"), lifted("later")),
+					p.SignBatch(2, lifted("a"), suspended("later"), lifted("later")),
 				))
 				consensustest.Must(m.Publish(t.Context(), p.NextList(thiefsAnchor).Raw))
 				c.published()
@@ -201,7 +201,7 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 				marked := c.compromised(last)
 				if !atOnce {
 					c.mustAccept(marked)
-					_, err := m.AppendBatch(t.Context(), p.Batch(2, lifted("a")))
+					_, err := m.AppendBatch(t.Context(), p.SignBatch(2, lifted("a")))
 					wantCode(t, "a batch in the compromised epoch", err, trust.NotReady)
 					wantCode(t, "the thief's list again", m.PublishList(t.Context(), p.Lists[1].Raw), trust.NotReady)
 					time.Sleep(time.Minute)
@@ -253,7 +253,7 @@ func TestWithdrawnProvinceGivesNoReceipt(t *testing.T) {
 			e.LastHead = &last
 		}))
 
-		_, err := m.AppendBatch(t.Context(), p.Batch(2, consensustest.Revoked("b")))
+		_, err := m.AppendBatch(t.Context(), p.SignBatch(2, consensustest.Revoked("b")))
 		wantCode(t, "AppendBatch()", err, trust.WrongSuccession)
 		wantCode(t, "PublishList()", m.PublishList(t.Context(), p.NextList(nil).Raw), trust.WrongSuccession)
 	})
@@ -294,7 +294,7 @@ func TestPinKeepsUnpublishedLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
-		batch := c.world.Provinces[own].Batch(1, consensustest.Revoked("x"))
+		batch := c.world.Provinces[own].SignBatch(1, consensustest.Revoked("x"))
 		saved := unpublishedBackup(c, batch)
 		e := c.restored(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) {
 			cfg.HeadKeys = nil

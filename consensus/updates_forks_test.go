@@ -40,7 +40,7 @@ func (c *cluster) checkForks(when string, proofs int, contested bool) {
 	}
 
 	for _, proof := range file.Proofs {
-		if _, err := proof.Verify(c.world.Chain[0]); err != nil {
+		if _, err := proof.Verify(c.world.NationalLists[0]); err != nil {
 			c.t.Errorf("%s: Check() = %v", when, err)
 		}
 	}
@@ -52,39 +52,39 @@ func TestNationalForkIsKeptAtAnySequence(t *testing.T) {
 		c.begin()
 		w := c.world
 		branch := func(of *national.Document, name string) *national.Document {
-			return w.Successor(of, func(l *national.List) { l.Operator = name })
+			return w.SignSuccessor(of, func(l *national.List) { l.Operator = name })
 		}
 
 		for range 3 {
 			c.mustAccept(w.NextNational(nil))
 		}
 
-		two := branch(w.Chain[0], "other")
+		two := branch(w.NationalLists[0], "other")
 		half := consensustest.Must(national.Read(consensustest.Must(two.List.Sign(w.NationalKeys[0]))))
 		wantCode(t, "a rival with one signature of two", c.accept(half), trust.ThresholdMissed)
 		c.checkForks("after a partly signed list", 0, false)
 
 		wantCode(t, "a rival of an earlier list", c.accept(two), trust.Equivocation)
-		wantCode(t, "a further rival of that list", c.accept(branch(w.Chain[0], "third")), trust.Equivocation)
+		wantCode(t, "a further rival of that list", c.accept(branch(w.NationalLists[0], "third")), trust.Equivocation)
 		c.checkForks("after two rivals of list 2", 1, true)
 		wantCode(
 			t,
 			"the next number of another branch",
-			c.accept(branch(branch(w.Chain[2], "other"), "longer")),
+			c.accept(branch(branch(w.NationalLists[2], "other"), "longer")),
 			trust.Equivocation,
 		)
 		c.mustAccept(w.NextNational(nil))
 		c.checkForks("after a later list under the same keys", 2, true)
 
 		// The coordinator drops one of the two keys that signed the rivals.
-		l := w.Successor(w.National(), func(l *national.List) { l.Keys = l.Keys[1:] }).List
+		l := w.SignSuccessor(w.National(), func(l *national.List) { l.Keys = l.Keys[1:] }).List
 		c.mustAccept(consensustest.Must(national.Read(consensustest.Must(l.Sign(w.NationalKeys...)))))
 		c.stop(c.nodes[0])
 		c.start(c.nodes[0])
 		c.checkForks("after the rotation and a restart", 2, false)
-		wantCode(t, "a rival under retired keys", c.accept(branch(w.Chain[1], "retired")), trust.Equivocation)
+		wantCode(t, "a rival under retired keys", c.accept(branch(w.NationalLists[1], "retired")), trust.Equivocation)
 		c.checkForks("after a rival under retired keys", 3, false)
-		again := consensustest.Must(branch(w.Chain[0], "again").List.Sign(w.NationalKeys[1:]...))
+		again := consensustest.Must(branch(w.NationalLists[0], "again").List.Sign(w.NationalKeys[1:]...))
 		wantCode(
 			t,
 			"a rival under the remaining keys",
@@ -101,7 +101,7 @@ func TestSignaturesAreCheckedBeforeKeyProofs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
-		l := c.world.Successor(c.world.National(), nil).List
+		l := c.world.SignSuccessor(c.world.National(), nil).List
 		l.Keys[2].Proof = l.Keys[1].Proof
 		payload := consensustest.Must(strictjson.Marshal(&l))
 		format := dsse.Format{PayloadType: national.PayloadType, MaxBytes: national.MaxBytes}

@@ -101,7 +101,7 @@ func TestLargeLogIsStaged(t *testing.T) {
 				events = append(events, e)
 			}
 
-			p.Append(now(), p.Batch(number+1, events...))
+			p.Append(now(), p.SignBatch(number+1, events...))
 		}
 
 		p.NextHead(now(), nil)
@@ -112,7 +112,7 @@ func TestLargeLogIsStaged(t *testing.T) {
 		wrong := statuslog.Leaf{
 			Position: 0,
 			Recorded: now(),
-			RawBatch: p.Batch(1, consensustest.Revoked("wrong")),
+			RawBatch: p.SignBatch(1, consensustest.Revoked("wrong")),
 		}.Marshal()
 		piece := u
 		piece.Leaves = [][]byte{wrong}

@@ -60,7 +60,7 @@ func newModel(t *testing.T) *model {
 	m := &model{t: t, lists: map[trust.Digest]bool{}, roots: map[trust.Digest]bool{statuslog.EmptyRoot(): true}}
 	m.verifier = accept.New(accept.Config{
 		Own:    own,
-		Pin:    w.Chain[0].Digest,
+		Pin:    w.NationalLists[0].Digest,
 		Now:    func() trust.Time { return clock },
 		Source: replica.New(Config{Own: own}).Source(),
 	})
@@ -82,12 +82,12 @@ func newModel(t *testing.T) *model {
 	}
 
 	one := publish(nil)
-	p.Append(consensustest.Start+1, p.Batch(1, consensustest.Revoked("a")))
+	p.Append(consensustest.Start+1, p.SignBatch(1, consensustest.Revoked("a")))
 	m.roots[p.Tree.Root()] = true
 	first := p.NextHead(consensustest.Start+10, nil)
 	stands := first.Log
 	two := publish(func(l *list.List) { l.Issued++ })
-	p.Append(consensustest.Start+20, p.Batch(2, consensustest.Revoked("b")))
+	p.Append(consensustest.Start+20, p.SignBatch(2, consensustest.Revoked("b")))
 	m.roots[p.Tree.Root()] = true
 	second := p.NextHead(consensustest.Start+20, nil)
 	update("head 1", first.Raw, one, 1, true)
@@ -147,7 +147,7 @@ func newModel(t *testing.T) *model {
 	}
 
 	w.NextNational(func(l *national.List) { l.Operator = "two" })
-	rival := w.Rival(func(l *national.List) { l.Operator = "rival" })
+	rival := w.ConflictingNational(func(l *national.List) { l.Operator = "rival" })
 	w.NextNational(func(l *national.List) {
 		for i := range l.Provinces {
 			if l.Provinces[i].Code == foreign {
@@ -157,18 +157,18 @@ func newModel(t *testing.T) *model {
 		}
 	})
 
-	unsigned := w.Chain[1].List
+	unsigned := w.NationalLists[1].List
 	unsigned.Operator = "unsigned"
 	poor := consensustest.Must(national.Read(consensustest.Must(unsigned.Sign(consensustest.Key("national 0")))))
-	lists("national 1", true, w.Chain[0])
-	lists("national 2", true, w.Chain[1])
-	lists("national 3", true, w.Chain[2])
-	lists("the whole chain", true, w.Chain...)
+	lists("national 1", true, w.NationalLists[0])
+	lists("national 2", true, w.NationalLists[1])
+	lists("national 3", true, w.NationalLists[2])
+	lists("the whole chain", true, w.NationalLists...)
 	lists("a rival of national 2", false, rival)
 	lists("national 2 under one key", false, poor)
 
 	// Epoch 2 continues after the first leaf. The second leaf is appended again.
-	again := p.Batch(2, consensustest.Revoked("b"))
+	again := p.SignBatch(2, consensustest.Revoked("b"))
 	p.Leaves = append(
 		p.Leaves[:1:1],
 		statuslog.Leaf{Position: 1, Recorded: consensustest.Start + 20, RawBatch: again}.Marshal(),

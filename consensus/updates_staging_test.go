@@ -17,7 +17,7 @@ import (
 func grow(p *consensustest.Province, n int) {
 	for range n {
 		number := uint64(len(p.Leaves) + 1)
-		p.Append(now(), p.Batch(number, consensustest.Revoked(fmt.Sprint(number))))
+		p.Append(now(), p.SignBatch(number, consensustest.Revoked(fmt.Sprint(number))))
 	}
 }
 
@@ -183,7 +183,7 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 				issued := now()
 				time.Sleep(time.Minute)
 				for i := range 10 {
-					p.Append(issued+recorded, p.Batch(uint64(22+i), consensustest.Revoked(fmt.Sprint(22+i))))
+					p.Append(issued+recorded, p.SignBatch(uint64(22+i), consensustest.Revoked(fmt.Sprint(22+i))))
 				}
 
 				p.NextHead(now(), nil)
@@ -256,7 +256,7 @@ func TestStagedLeavesOfAnotherLogAreDeleted(t *testing.T) {
 				statuslog.Leaf{
 					Position: uint64(i),
 					Recorded: now(),
-					RawBatch: p.Batch(uint64(i+1), consensustest.Revoked(fmt.Sprint("other ", i))),
+					RawBatch: p.SignBatch(uint64(i+1), consensustest.Revoked(fmt.Sprint("other ", i))),
 				}.Marshal(),
 			)
 		}
@@ -323,7 +323,7 @@ func TestSubtreesServed(t *testing.T) {
 		for i := range 21 {
 			_, err := m.AppendBatch(
 				t.Context(),
-				c.world.Provinces[own].Batch(uint64(i+1), consensustest.Revoked(fmt.Sprint(i))),
+				c.world.Provinces[own].SignBatch(uint64(i+1), consensustest.Revoked(fmt.Sprint(i))),
 			)
 			if err != nil {
 				t.Fatal(err)

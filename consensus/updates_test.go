@@ -51,7 +51,7 @@ func TestAcceptUpdate(t *testing.T) {
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
 		event := consensustest.Revoked("a")
-		p.Append(now(), p.Batch(1, event))
+		p.Append(now(), p.SignBatch(1, event))
 		p.NextHead(now(), nil)
 		f := c.follower()
 		for range 2 { // the repetition has no effect
@@ -62,7 +62,7 @@ func TestAcceptUpdate(t *testing.T) {
 
 		checkEvents(t, f, foreign, event, 1)
 		time.Sleep(time.Second)
-		p.Append(now(), p.Batch(2, consensustest.Revoked("b")))
+		p.Append(now(), p.SignBatch(2, consensustest.Revoked("b")))
 		p.NextHead(now(), nil)
 		if err := f.AcceptUpdate(t.Context(), update(p, nil, 1)); err != nil {
 			t.Fatal(err)
@@ -236,7 +236,7 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 			"leaf changed",
 			trust.RootMismatch,
 			func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
-				leaf := statuslog.Leaf{Position: 1, Recorded: now(), RawBatch: p.Batch(2, consensustest.Revoked("other"))}
+				leaf := statuslog.Leaf{Position: 1, Recorded: now(), RawBatch: p.SignBatch(2, consensustest.Revoked("other"))}
 				u.Leaves = [][]byte{leaf.Marshal()}
 				return u
 			},
@@ -270,7 +270,7 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 		c.begin()
 		p := c.world.Provinces[foreign]
 		first := p.NextList(nil)
-		p.Append(now(), p.Batch(1, consensustest.Revoked("a")))
+		p.Append(now(), p.SignBatch(1, consensustest.Revoked("a")))
 		p.NextHead(now(), nil)
 		m := c.leader()
 		if err := m.AcceptUpdate(t.Context(), update(p, first, 0)); err != nil {
@@ -279,7 +279,7 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 
 		time.Sleep(time.Minute)
 		second := p.NextList(nil)
-		p.Append(now(), p.Batch(2, consensustest.Revoked("b")))
+		p.Append(now(), p.SignBatch(2, consensustest.Revoked("b")))
 		p.NextHead(now(), nil)
 		good := update(p, second, 1)
 		for _, tc := range cases {
@@ -314,7 +314,7 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 
 // withLeaf gives the update's one leaf another time, and the head that pins it.
 func withLeaf(p *consensustest.Province, u registry.Update, recorded trust.Time) registry.Update {
-	leaf := statuslog.Leaf{Position: 1, Recorded: recorded, RawBatch: p.Batch(2, consensustest.Revoked("b"))}.Marshal()
+	leaf := statuslog.Leaf{Position: 1, Recorded: recorded, RawBatch: p.SignBatch(2, consensustest.Revoked("b"))}.Marshal()
 	tree := statuslog.NewTree()
 	tree.Append(p.Leaves[0])
 	tree.Append(leaf)
@@ -371,7 +371,7 @@ func TestEquivocationIsKept(t *testing.T) {
 			}
 		})
 
-		if err := m.AcceptNational(t.Context(), c.world.Raws()); err != nil {
+		if err := m.AcceptNational(t.Context(), c.world.RawNationalLists()); err != nil {
 			t.Fatal(err)
 		}
 
@@ -399,7 +399,7 @@ func TestWritesAreRefused(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		m := c.follower()
 		p := c.world.Provinces[own]
-		good := p.Batch(1, consensustest.Revoked("a"))
+		good := p.SignBatch(1, consensustest.Revoked("a"))
 		if _, err := m.AppendBatch(t.Context(), good); codeOf(err) != trust.NotReady {
 			t.Errorf("AppendBatch() before a national list = %v, want %s", err, trust.NotReady)
 		}
@@ -447,7 +447,7 @@ func TestWritesAreRefused(t *testing.T) {
 				trust.UnknownAuthority,
 			},
 			"another province": {
-				c.world.Provinces[foreign].Batch(1, consensustest.Revoked("a")),
+				c.world.Provinces[foreign].SignBatch(1, consensustest.Revoked("a")),
 				trust.ForeignProvince,
 			},
 			"from the future": {

@@ -80,13 +80,13 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 
 				affirmed := lifted("linked")
 				affirmed.Kind = statuslog.KindAffirmation
-				kept := p.Batch(1, consensustest.Revoked("kept"), affirmed)
-				again := p.Batch(2, consensustest.Revoked("again"))
+				kept := p.SignBatch(1, consensustest.Revoked("kept"), affirmed)
+				again := p.SignBatch(2, consensustest.Revoked("again"))
 				p.Append(ago, kept)
 				p.Append(ago, again)
 				p.Append(
 					ago,
-					p.Batch(
+					p.SignBatch(
 						3,
 						suspended("lifted"),
 						suspended("disowned"),
@@ -101,10 +101,10 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 				linked.Effective = renewed.Effective - 2
 				linked.Expires = renewed.Effective - 1
 				linked.Licence = &trust.Subject{1}
-				p.Append(ago, p.Batch(4, lifted("lifted"), overruled, linked, renewed))
+				p.Append(ago, p.SignBatch(4, lifted("lifted"), overruled, linked, renewed))
 				accept(p.NextList(nil))
 
-				p.Restart()
+				p.ResetLog()
 				if forked {
 					ago++
 				}
@@ -117,8 +117,8 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 
 				time.Sleep(time.Second)
 				p.Append(ago+1, again)
-				p.Append(ago+1, p.Batch(3, lifted("disowned")))
-				p.Append(ago+1, p.Batch(4, consensustest.Revoked("last")))
+				p.Append(ago+1, p.SignBatch(3, lifted("disowned")))
+				p.Append(ago+1, p.SignBatch(4, consensustest.Revoked("last")))
 				accept(p.NextList(func(l *list.List) {
 					l.Epoch = 2
 					l.Number = 1

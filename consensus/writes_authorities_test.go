@@ -27,7 +27,7 @@ func TestEventsOfOneAuthority(t *testing.T) {
 
 		push := func(number uint64) {
 			t.Helper()
-			if _, err := m.AppendBatch(t.Context(), p.Batch(number, about...)); err != nil {
+			if _, err := m.AppendBatch(t.Context(), p.SignBatch(number, about...)); err != nil {
 				t.Fatal(err)
 			}
 		}

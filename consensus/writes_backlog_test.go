@@ -40,7 +40,7 @@ func TestBacklogLimitsWriters(t *testing.T) {
 			}
 		}
 
-		signed := c.world.Provinces[own].Batch(1, events...)
+		signed := c.world.Provinces[own].SignBatch(1, events...)
 		operated(50, nil)
 		operated(50, ErrBusy)
 		if _, err := m.AppendBatch(t.Context(), signed); !errors.Is(err, ErrBusy) {
@@ -71,7 +71,7 @@ func TestConfirmationReachesTheLimiter(t *testing.T) {
 
 		c.begin()
 		m := c.leader()
-		_, err := m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, consensustest.Revoked("one")))
+		_, err := m.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revoked("one")))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -148,7 +148,7 @@ func TestWaitingWritersLeaveRoomOnFollower(t *testing.T) {
 
 		receipt := make(chan Receipt)
 		go func() {
-			r, _ := m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, events...))
+			r, _ := m.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, events...))
 			receipt <- r
 		}()
 

@@ -22,7 +22,7 @@ func TestDroppedListKeys(t *testing.T) {
 		c.begin()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
-		p.Append(now(), p.Batch(1, consensustest.Revoked("a")))
+		p.Append(now(), p.SignBatch(1, consensustest.Revoked("a")))
 		p.NextHead(now(), nil)
 		if err := c.leader().AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 			t.Fatal(err)
@@ -57,7 +57,7 @@ func TestDroppedListKeys(t *testing.T) {
 			}
 		})
 
-		if err := c.leader().AcceptNational(t.Context(), c.world.Raws()); err != nil {
+		if err := c.leader().AcceptNational(t.Context(), c.world.RawNationalLists()); err != nil {
 			t.Fatal(err)
 		}
 
@@ -71,7 +71,7 @@ func TestDroppedListKeys(t *testing.T) {
 
 		// Its heads are still accepted, so nothing is missing when it returns.
 		time.Sleep(time.Second)
-		p.Append(now(), p.Batch(2, consensustest.Revoked("b")))
+		p.Append(now(), p.SignBatch(2, consensustest.Revoked("b")))
 		p.NextHead(now(), nil)
 		if err := c.leader().AcceptUpdate(t.Context(), update(p, nil, 1)); err != nil {
 			t.Fatal(err)
@@ -138,7 +138,7 @@ func TestCompleteCopyFixesAList(t *testing.T) {
 		m := c.leader()
 		accept := func() {
 			t.Helper()
-			if err := m.AcceptNational(t.Context(), c.world.Raws()); err != nil {
+			if err := m.AcceptNational(t.Context(), c.world.RawNationalLists()); err != nil {
 				t.Fatal(err)
 			}
 		}

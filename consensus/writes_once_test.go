@@ -326,7 +326,7 @@ func TestOnceSurvives(t *testing.T) {
 		for n := range uint64(30) {
 			_, err := c.leader().AppendBatch(
 				t.Context(),
-				c.world.Provinces[own].Batch(n+1, consensustest.Revoked(fmt.Sprint(n))),
+				c.world.Provinces[own].SignBatch(n+1, consensustest.Revoked(fmt.Sprint(n))),
 			)
 			if err != nil {
 				t.Fatal(err)

@@ -11,7 +11,7 @@ func TestConfigIsChecked(t *testing.T) {
 			Identity: identityOf("x"),
 			Listen:   "127.0.0.1:0",
 			Own:      sh,
-			Registry: newFakeRegistry(sh, newWorld(t, sh).Chain[0].Raw),
+			Registry: newFakeRegistry(sh, newWorld(t, sh).NationalLists[0].Raw),
 		}
 	}
 

@@ -99,7 +99,7 @@ func newWorld(t *testing.T, provinces ...trust.Province) *world {
 
 	w.publishNational(func(*national.List) {})
 	for _, code := range provinces {
-		w.at[code].reg = newFakeRegistry(code, w.Chain[0].Raw)
+		w.at[code].reg = newFakeRegistry(code, w.NationalLists[0].Raw)
 		w.at[code].reg.setList(func(*list.List) {})
 	}
 

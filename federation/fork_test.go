@@ -181,8 +181,8 @@ func TestFalseProofsAreRefused(t *testing.T) {
 			}),
 			"national lists": file(evidence.Proof{
 				Kind: evidence.KindNationalLists,
-				A:    w.Chain[0].Raw,
-				B:    w.Chain[0].Raw,
+				A:    w.NationalLists[0].Raw,
+				B:    w.NationalLists[0].Raw,
 			}),
 		} {
 			answerWith(w.at[gd], wire.EvidenceProtocol, func(*wire.EvidenceRequest) wire.Message {

@@ -18,7 +18,7 @@ func forked(w *world) (honest, other [][]byte) {
 	}
 
 	thief := trusttest.NewKey()
-	l := w.Successor(w.Chain[1], nil).List
+	l := w.SignSuccessor(w.NationalLists[1], nil).List
 	l.Keys = []national.Key{must(national.NewKey(thief, national.RoleNational, ""))}
 	l.Threshold = 1
 	other = [][]byte{honest[0], must(l.Sign(thief, w.NationalKeys[0], w.NationalKeys[1]))}

@@ -262,7 +262,7 @@ func nationalRows() []hostileRow {
 			silent: true,
 			does: func(x *hostile) {
 				for range 10 {
-					lure(x, x.w.Chain[0].Raw)
+					lure(x, x.w.NationalLists[0].Raw)
 				}
 			},
 		},

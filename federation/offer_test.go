@@ -43,7 +43,7 @@ func TestFirstListSpreads(t *testing.T) {
 				w.accept(sh, unchanged)
 				w.accept(sh, unchanged)
 				w.at[sh].reg.signHead(leaf(0, 10))
-				w.at[zj].reg.empty(w.Chain[pinned-1])
+				w.at[zj].reg.empty(w.NationalLists[pinned-1])
 				w.at[sh].exchange = 24 * time.Hour
 				w.at[zj].exchange = 24 * time.Hour
 				w.at[sh].start()
@@ -62,11 +62,11 @@ func TestFirstListSpreads(t *testing.T) {
 func TestStrangerOffersOnlyThePinnedList(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
-		first := w.Chain[0].Raw
+		first := w.NationalLists[0].Raw
 		second := w.publishNational(unchanged)
 		to := w.at[zj]
 		mallory := w.unlisted("mallory")
-		to.reg.empty(w.Chain[0])
+		to.reg.empty(w.NationalLists[0])
 		to.start()
 		w.linkAll()
 		offer := func(lists ...[]byte) []byte {
@@ -162,7 +162,7 @@ func TestSuspendedPeerCannotUseAnOffer(t *testing.T) {
 			}
 
 			_ = wire.Read(s, s.Scope(), new(wire.Offer))
-			for wire.Write(s, &wire.Offer{Sequence: 1, Digest: w.Chain[0].Digest}) == nil &&
+			for wire.Write(s, &wire.Offer{Sequence: 1, Digest: w.NationalLists[0].Digest}) == nil &&
 				wire.Read(s, s.Scope(), new(wire.NationalResponse)) == nil {
 				copies++
 			}

@@ -163,7 +163,7 @@ func TestRivalNationalListIsShown(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
 		second := w.publishNational(func(*national.List) {})
-		w.Chain = w.Chain[:1]
+		w.NationalLists = w.NationalLists[:1]
 		rival := w.publishNational(func(l *national.List) { l.Operator = "another" })
 		err := errors.Join(
 			w.at[sh].reg.AcceptNational(t.Context(), [][]byte{second}),
@@ -394,7 +394,7 @@ func TestAwaitPublished(t *testing.T) {
 			l.Provinces[0].LogState = &national.LogState{Root: statuslog.NewTree().Root()}
 		})
 
-		if err := w.at[sh].reg.AcceptNational(t.Context(), w.Raws()[1:]); err != nil {
+		if err := w.at[sh].reg.AcceptNational(t.Context(), w.RawNationalLists()[1:]); err != nil {
 			t.Fatal(err)
 		}
 

@@ -53,7 +53,7 @@ func New() *World {
 		p.Entry.Since = Start - 100*day
 		p.Entry.Types = []string{"11*"}
 		p.ListLifetime = 30 * day
-		for i, g := range []trusttest.Grant{
+		for i, g := range []trusttest.AuthorityConfig{
 			{ID: "police", Code: Police, Types: types},
 			{ID: "labour", Code: Labour, Types: types, Operated: true},
 		} {

@@ -57,7 +57,7 @@ func newCountedLog(t *testing.T) *countedLog {
 	l := &countedLog{province: r.all[0].provinces[p.Code], t: t, b: r.all[0].store.NewBatch(), world: r.world}
 	t.Cleanup(l.b.Drop)
 
-	l.batch = *consensustest.Must(statuslog.ReadBatch(p.Batch(2, consensustest.Revoked("any"))))
+	l.batch = *consensustest.Must(statuslog.ReadBatch(p.SignBatch(2, consensustest.Revoked("any"))))
 	l.doc = p.Lists[0]
 	l.reading = &readCounter{Reader: l.b}
 	return l

@@ -43,7 +43,7 @@ func TestApplyChecksCommands(t *testing.T) {
 	foreignHead := foreign.NextHead(later, nil).Raw
 	events := []statuslog.Event{consensustest.Revoked("a")}
 	divided := func(parts ...Part) any {
-		return &AppendEvents{Now: later, Signed: own.Batch(2, events...), Parts: parts}
+		return &AppendEvents{Now: later, Signed: own.SignBatch(2, events...), Parts: parts}
 	}
 	proposal := func(officer, key string) any {
 		return &OpenProposal{Now: later, Officer: Officer{Name: officer}, Key: key, Events: events}
@@ -158,7 +158,7 @@ func TestChangedAffirmationNeedsApproval(t *testing.T) {
 	r := newReplicas(t, 1, 0)
 	r.publish(func(l *list.List) { l.ApprovalAbove = 100 }, later)
 	affirm := func(number uint64, end trust.Time, licence *trust.Subject) any {
-		signed := r.world.Provinces[consensustest.Own].Batch(number, statuslog.Event{
+		signed := r.world.Provinces[consensustest.Own].SignBatch(number, statuslog.Event{
 			Kind:      statuslog.KindAffirmation,
 			Subject:   numbered(1),
 			Status:    statuslog.StatusValid,
@@ -228,7 +228,7 @@ func TestStagedLeavesOfAnotherLogAreDropped(t *testing.T) {
 	r := newReplicas(t, 1, 0)
 	own := r.world.Provinces[consensustest.Own]
 	leaf := func(position uint64, handle string) []byte {
-		signed := own.Batch(position+1, consensustest.Revoked(handle))
+		signed := own.SignBatch(position+1, consensustest.Revoked(handle))
 		l := statuslog.Leaf{Position: position, Recorded: later, RawBatch: signed}
 		return l.Marshal()
 	}
@@ -268,7 +268,7 @@ func TestHeadWithinTheStagedLeaves(t *testing.T) {
 	own := r.world.Provinces[consensustest.Own]
 	var staged [][]byte
 	for position := range uint64(2) {
-		signed := own.Batch(position+1, consensustest.Revoked("a"))
+		signed := own.SignBatch(position+1, consensustest.Revoked("a"))
 		l := statuslog.Leaf{Position: position, Recorded: later, RawBatch: signed}
 		staged = append(staged, l.Marshal())
 	}

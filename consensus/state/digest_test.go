@@ -160,8 +160,8 @@ func (p *pair) apply(body any) (same bool) {
 func TestDigestTellsDecisionsApart(t *testing.T) {
 	w := consensustest.New()
 	p := newPair(t)
-	basis := Basis{National: w.Chain[0].Digest}
-	if !p.apply(&AcceptNational{Now: consensustest.Start, Pin: basis.National, Raws: w.Raws()}) {
+	basis := Basis{National: w.NationalLists[0].Digest}
+	if !p.apply(&AcceptNational{Now: consensustest.Start, Pin: basis.National, Raws: w.RawNationalLists()}) {
 		t.Fatal("two nodes decided alike and have different digests")
 	}
 
@@ -238,10 +238,10 @@ func TestMinimumHeadSurvivesRestart(t *testing.T) {
 		p.load(i)
 	}
 
-	basis := Basis{National: w.Chain[0].Digest}
+	basis := Basis{National: w.NationalLists[0].Digest}
 	foreign := w.Provinces[consensustest.Foreign]
 	foreign.NextList(nil)
-	p.apply(&AcceptNational{Now: consensustest.Start, Pin: basis.National, Raws: w.Raws()})
+	p.apply(&AcceptNational{Now: consensustest.Start, Pin: basis.National, Raws: w.RawNationalLists()})
 	p.apply(&FinishRecovery{
 		Now:          consensustest.Start,
 		Basis:        basis,

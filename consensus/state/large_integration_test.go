@@ -32,7 +32,7 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 			r := newReplicas(t, 2, 0)
 			p := r.world.Provinces[consensustest.Foreign]
 			doc := p.NextList(nil)
-			first := p.Batch(1, consensustest.Revoked("first"))
+			first := p.SignBatch(1, consensustest.Revoked("first"))
 			p.Append(consensustest.Start, first)
 			for number := range uint64(large) {
 				var events []statuslog.Event
@@ -40,7 +40,7 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 					events = append(events, consensustest.Revoked(fmt.Sprint(number, " ", i)))
 				}
 
-				p.Append(consensustest.Start, p.Batch(number+2, events...))
+				p.Append(consensustest.Start, p.SignBatch(number+2, events...))
 			}
 
 			most := 0 // bytes written for the largest leaf
@@ -58,10 +58,10 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 			var command any = &StageLeaves{Now: later, Province: p.Code, List: doc.Digest}
 			if c.accepts {
 				if c.issued == 0 {
-					first = p.Batch(1, consensustest.Revoked("other"))
+					first = p.SignBatch(1, consensustest.Revoked("other"))
 				}
 
-				p.Restart().Append(consensustest.Start, first)
+				p.ResetLog().Append(consensustest.Start, first)
 				entry, _ := r.world.National().Province(p.Code)
 				update := &AcceptUpdate{
 					Now:        later,
@@ -114,7 +114,7 @@ func TestRestartCountsFewLeaves(t *testing.T) {
 		var batches [][]byte
 		for range MaxBatches {
 			held++
-			batches = append(batches, p.Batch(held, consensustest.Revoked(fmt.Sprint(held))))
+			batches = append(batches, p.SignBatch(held, consensustest.Revoked(fmt.Sprint(held))))
 		}
 
 		r.apply(&AppendBatches{Now: later, Batches: batches})

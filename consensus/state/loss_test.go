@@ -41,7 +41,7 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 	const start = consensustest.Start
 	w := consensustest.New()
 	p := newPair(t)
-	basis := Basis{National: w.Chain[0].Digest}
+	basis := Basis{National: w.NationalLists[0].Digest}
 	proposal := &OpenProposal{Now: start, Authority: "A", Officer: Officer{Name: "li"}, Events: []statuslog.Event{{}}}
 	recoverAt := func(since, now trust.Time) {
 		for i, s := range p.stores {
@@ -71,7 +71,7 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 		}
 	}
 
-	p.apply(&AcceptNational{Now: start, Pin: basis.National, Raws: w.Raws()})
+	p.apply(&AcceptNational{Now: start, Pin: basis.National, Raws: w.RawNationalLists()})
 	recoverAt(start-100, start+10)
 
 	want(&DecideProposal{

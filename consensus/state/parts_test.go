@@ -36,7 +36,7 @@ func (r *replicas) revoke(subjects ...trust.Subject) *statuslog.SignedBatch {
 		events[i].Effective -= trust.Time(i) // a batch may repeat a subject only with another time
 	}
 
-	signed := r.world.Provinces[consensustest.Own].Batch(
+	signed := r.world.Provinces[consensustest.Own].SignBatch(
 		r.all[0].View().Provinces[consensustest.Own].Log.NextPosition+1,
 		events...,
 	)
@@ -234,7 +234,7 @@ func TestMissingPartIsAnError(t *testing.T) {
 }
 
 func FuzzReadPart(f *testing.F) {
-	signed := consensustest.New().Provinces[consensustest.Own].Batch(
+	signed := consensustest.New().Provinces[consensustest.Own].SignBatch(
 		1,
 		consensustest.Revoked("a"),
 		consensustest.Revoked("b"),

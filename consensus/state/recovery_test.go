@@ -31,8 +31,8 @@ func TestRecoveryAppendsOnlyWhatTheLostHeadLacks(t *testing.T) {
 	const now = later + 10
 	r := newReplicas(t, 1, 0)
 	own := r.world.Provinces[consensustest.Own]
-	published := own.Batch(2, consensustest.Revoked("published"))
-	unpublished := own.Batch(3, consensustest.Revoked("unpublished"))
+	published := own.SignBatch(2, consensustest.Revoked("published"))
+	unpublished := own.SignBatch(3, consensustest.Revoked("unpublished"))
 	r.apply(&AppendBatches{Now: later + 1, Batches: [][]byte{published, unpublished}})
 
 	v, _ := r.read()
@@ -73,7 +73,7 @@ func TestRecoveryAppendsOnlyWhatTheLostHeadLacks(t *testing.T) {
 func TestRestoredClusterFirstMovesItsUnpublishedLeaves(t *testing.T) {
 	r := newReplicas(t, 1, 0)
 	own := r.world.Provinces[consensustest.Own]
-	r.apply(&AppendBatches{Now: later, Batches: [][]byte{own.Batch(2, consensustest.Revoked("unpublished"))}})
+	r.apply(&AppendBatches{Now: later, Batches: [][]byte{own.SignBatch(2, consensustest.Revoked("unpublished"))}})
 	r.restore()
 
 	stage := &StageLeaves{Now: later, Province: own.Code, From: 2}

@@ -67,24 +67,24 @@ func newReplicas(t *testing.T, n, batches int) *replicas {
 	}
 
 	p := r.world.Provinces[consensustest.Own]
-	r.apply(&AcceptNational{Now: consensustest.Start, Pin: r.basis().National, Raws: r.world.Raws()})
+	r.apply(&AcceptNational{Now: consensustest.Start, Pin: r.basis().National, Raws: r.world.RawNationalLists()})
 	r.publish(nil, consensustest.Start)
 	for i := range batches {
 		e := consensustest.Revoked(fmt.Sprint("lifted ", i/2))
 		e.Status = []statuslog.Status{statuslog.StatusSuspended, statuslog.StatusValid}[i%2]
 		e.Effective = e.Effective + trust.Time(i%2)
-		r.apply(&AppendBatches{Now: consensustest.Start, Batches: [][]byte{p.Batch(uint64(i+1), e)}})
+		r.apply(&AppendBatches{Now: consensustest.Start, Batches: [][]byte{p.SignBatch(uint64(i+1), e)}})
 	}
 
 	r.apply(&AppendBatches{
 		Now:     consensustest.Start,
-		Batches: [][]byte{p.Batch(uint64(batches+1), consensustest.Revoked("stays"))},
+		Batches: [][]byte{p.SignBatch(uint64(batches+1), consensustest.Revoked("stays"))},
 	})
 	r.issueHead(later)
 	return r
 }
 
-func (r *replicas) basis() Basis { return Basis{National: r.world.Chain[0].Digest} }
+func (r *replicas) basis() Basis { return Basis{National: r.world.NationalLists[0].Digest} }
 
 func (r *replicas) publish(change func(*list.List), now trust.Time) {
 	r.t.Helper()

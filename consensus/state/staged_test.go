@@ -13,7 +13,7 @@ func TestBadSignaturesAreVerifiedOnce(t *testing.T) {
 	p := r.world.Provinces[consensustest.Foreign]
 	doc := p.NextList(nil)
 	for number := range uint64(3) {
-		signed := p.Batch(number+1, consensustest.Revoked("a"))
+		signed := p.SignBatch(number+1, consensustest.Revoked("a"))
 		signed[len(signed)-1] ^= 1
 		p.Append(consensustest.Start, signed)
 	}
@@ -50,7 +50,7 @@ func TestLeavesStagedUnderAnotherListAreStale(t *testing.T) {
 	r := newReplicas(t, 1, 0)
 	p := r.world.Provinces[consensustest.Foreign]
 	doc := p.NextList(nil)
-	p.Append(consensustest.Start, p.Batch(1, consensustest.Revoked("a")))
+	p.Append(consensustest.Start, p.SignBatch(1, consensustest.Revoked("a")))
 	r.apply(&StageLeaves{Now: later, Province: p.Code, List: doc.Digest, Leaves: p.Leaves})
 
 	entry, _ := r.world.National().Province(p.Code)

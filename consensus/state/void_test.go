@@ -17,7 +17,7 @@ func TestEventsOfAClosedKey(t *testing.T) {
 	own := r.world.Provinces[consensustest.Own]
 	request := func(number uint64, key string, events ...statuslog.Event) any {
 		part := Part{Key: key, Count: uint32(len(events))}
-		return &AppendEvents{Now: later, Signed: own.Batch(number, events...), Parts: []Part{part}}
+		return &AppendEvents{Now: later, Signed: own.SignBatch(number, events...), Parts: []Part{part}}
 	}
 	event := func(kind statuslog.Kind, n uint64, status statuslog.Status, end trust.Time) statuslog.Event {
 		return statuslog.Event{
@@ -94,7 +94,7 @@ func TestSubjectsWithOnlyTruncatedEvents(t *testing.T) {
 			Effective: consensustest.Start,
 		}
 	}
-	batch := r.world.Provinces[consensustest.Own].Batch(2, revoked(2), revoked(4))
+	batch := r.world.Provinces[consensustest.Own].SignBatch(2, revoked(2), revoked(4))
 	r.apply(&AppendBatches{Now: later, Batches: [][]byte{batch}})
 	r.issueHead(later + 1)
 
@@ -133,7 +133,7 @@ func TestOneEventStandsForTheRestOfATruncatedHistory(t *testing.T) {
 	}
 
 	from := l.log.tree.Size()
-	l.batch = *consensustest.Must(statuslog.ReadBatch(l.world.Provinces[l.code].Batch(2, events...)))
+	l.batch = *consensustest.Must(statuslog.ReadBatch(l.world.Provinces[l.code].SignBatch(2, events...)))
 	l.grow(1)
 	l.must(keepTruncated(l.b, &l.log, from))
 	if got, want := l.log.truncated, uint64(statuslog.MaxHistory+1); got != want {

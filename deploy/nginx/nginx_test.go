@@ -54,7 +54,7 @@ func startNodes(t *testing.T, nodes int, rate config.Rate) *nodetest.Federation 
 		Clusters: []nodetest.ClusterPlan{{
 			Province:    "310000",
 			Nodes:       nodes,
-			Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
+			Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}},
 			Configure: func(c *config.Config) {
 				c.API.TrustedProxies = []string{"127.0.0.1/32"}
 				c.API.Allow = []string{"127.0.0.0/30"}

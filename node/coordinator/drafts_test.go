@@ -87,8 +87,8 @@ func (n *node) stored() int { return len(trusttest.Must(os.ReadDir(n.dir))) }
 
 func TestLastSignaturePublishes(t *testing.T) {
 	n := newNode(t)
-	second := n.Successor(n.inForce, nil)
-	third := n.Successor(second, nil)
+	second := n.SignSuccessor(n.inForce, nil)
+	third := n.SignSuccessor(second, nil)
 	n.mustPost(second, n.NationalKeys[0], 1, 1)
 	n.mustPost(second, n.NationalKeys[0], 1, 1)
 	n.mustPost(third, n.NationalKeys[0], 1, 1, 1)
@@ -110,8 +110,8 @@ func TestPublishedDuringPost(t *testing.T) {
 	for step, reached := 0, true; reached; step++ {
 		for last := range 2 {
 			n := newNode(t)
-			second := n.Successor(n.inForce, nil)
-			lists := []*national.Document{second, n.Successor(second, nil)}
+			second := n.SignSuccessor(n.inForce, nil)
+			lists := []*national.Document{second, n.SignSuccessor(second, nil)}
 			n.mustPost(second, n.NationalKeys[0], 1, 1)
 			left := step
 			n.asked = func() {
@@ -134,7 +134,7 @@ func TestNewKeysSignToo(t *testing.T) {
 	n := newNode(t)
 	a := trusttest.Must(sm2sig.Generate(nil))
 	b := trusttest.Must(sm2sig.Generate(nil))
-	d := n.Successor(n.inForce, func(l *national.List) {
+	d := n.SignSuccessor(n.inForce, func(l *national.List) {
 		l.Keys[0] = trusttest.Must(national.NewKey(a, national.RoleNational, ""))
 		l.Keys[1] = trusttest.Must(national.NewKey(b, national.RoleNational, ""))
 	})
@@ -152,7 +152,7 @@ func TestNewKeysSignToo(t *testing.T) {
 func TestStrangerStoresNothing(t *testing.T) {
 	n := newNode(t)
 	stranger := trusttest.Must(sm2sig.Generate(nil))
-	d := n.Successor(n.inForce, nil)
+	d := n.SignSuccessor(n.inForce, nil)
 	forged := trusttest.Must(draft.Format.Parse(trusttest.Must(d.Sign(stranger))))
 	forged.Signatures[0].KeyID = n.NationalKeys[0].Public().ID().String()
 	for name, c := range map[string]struct {
@@ -164,8 +164,8 @@ func TestStrangerStoresNothing(t *testing.T) {
 		"unsigned": {trusttest.Must(d.Sign()), trust.UnknownKey},
 		"own key":  {trusttest.Must(d.Sign(stranger)), trust.UnknownKey},
 		"forged":   {trusttest.Must(forged.Marshal()), trust.BadSignature},
-		"far":      {n.Successor(n.Successor(d, nil), nil).Raw, trust.Incomplete},
-		"rival":    {n.Successor(nil, func(l *national.List) { l.Operator = "other" }).Raw, trust.Rollback},
+		"far":      {n.SignSuccessor(n.SignSuccessor(d, nil), nil).Raw, trust.Incomplete},
+		"rival":    {n.SignSuccessor(nil, func(l *national.List) { l.Operator = "other" }).Raw, trust.Rollback},
 	} {
 		err := n.Post(t.Context(), c.raw)
 		if r, _ := trust.AsRefusal(err); r == nil || r.Code != c.want || n.stored() > 0 {
@@ -176,11 +176,11 @@ func TestStrangerStoresNothing(t *testing.T) {
 
 func TestSignerFillsOnlyTheirOwnSlot(t *testing.T) {
 	n := newNode(t)
-	honest := n.Successor(n.inForce, nil)
+	honest := n.SignSuccessor(n.inForce, nil)
 	n.mustPost(honest, n.NationalKeys[0], 1, 1)
 	for i := range 10 {
 		n.mustPost(
-			n.Successor(n.inForce, func(l *national.List) { l.Issued += trust.Time(i + 1) }),
+			n.SignSuccessor(n.inForce, func(l *national.List) { l.Issued += trust.Time(i + 1) }),
 			n.NationalKeys[1],
 			1,
 			1,
@@ -198,8 +198,8 @@ func TestSignerFillsOnlyTheirOwnSlot(t *testing.T) {
 func TestSlotKeepsTheLatestList(t *testing.T) {
 	n := newNode(t)
 	key := n.NationalKeys[0]
-	earlier := n.Successor(n.inForce, nil)
-	later := n.Successor(n.inForce, func(l *national.List) { l.Issued++ })
+	earlier := n.SignSuccessor(n.inForce, nil)
+	later := n.SignSuccessor(n.inForce, func(l *national.List) { l.Issued++ })
 	want := func(when string, d *national.Document) {
 		t.Helper()
 		if got := n.Waiting().Drafts[0].Digest; got != d.Digest {
@@ -225,15 +225,15 @@ func TestSlotKeepsTheLatestList(t *testing.T) {
 func TestObsoleteSlotsAreDeleted(t *testing.T) {
 	n := newNode(t)
 	first := n.inForce
-	second := n.Successor(first, nil)
-	third := n.Successor(second, nil)
+	second := n.SignSuccessor(first, nil)
+	third := n.SignSuccessor(second, nil)
 	for _, d := range []*national.Document{second, third} {
 		n.mustPost(d, n.NationalKeys[0], d.Sequence-1, 1)
 		n.mustPost(d, n.NationalKeys[1], d.Sequence)
 	}
 
 	added := trusttest.Must(sm2sig.Generate(nil))
-	fourth := n.Successor(third, func(l *national.List) {
+	fourth := n.SignSuccessor(third, func(l *national.List) {
 		l.Keys[2] = trusttest.Must(national.NewKey(added, national.RoleNational, ""))
 	})
 
@@ -252,7 +252,7 @@ func TestObsoleteSlotsAreDeleted(t *testing.T) {
 		t.Errorf("after the replay %+v wait, want list 4 with 2 signatures", got)
 	}
 
-	n.mustPost(n.Successor(third, func(l *national.List) { l.Issued++ }), n.NationalKeys[0], 3, 1)
+	n.mustPost(n.SignSuccessor(third, func(l *national.List) { l.Issued++ }), n.NationalKeys[0], 3, 1)
 	if n.stored() != 1 {
 		t.Errorf("%d signatures are stored once no draft adds the new key, want 1", n.stored())
 	}

@@ -41,7 +41,7 @@ func newScene() *scene {
 	for _, code := range []trust.Province{own, second, third} {
 		p := s.Admit(code)
 		p.ListLifetime = 90 * trusttest.Day
-		p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"licence"}})
+		p.AddAuthority(trusttest.AuthorityConfig{ID: "police", Types: []string{"licence"}})
 	}
 
 	s.NextNational(nil)

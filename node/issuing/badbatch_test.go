@@ -28,7 +28,7 @@ func TestBadBatches(t *testing.T) {
 		Path:   apitest.BatchesPath,
 		Kind:   api.BatchType,
 		Token:  w.OwnToken,
-		Body:   string(w.Own.Batch(1<<40, apitest.Revoked(one)...)),
+		Body:   string(w.Own.SignBatch(1<<40, apitest.Revoked(one)...)),
 	}).Result(), http.StatusConflict, "wrong-number").Expected
 	now := trust.TimeOf(time.Now())
 	signed := func(change func(*statuslog.Batch)) apitest.Request {
@@ -248,11 +248,11 @@ func TestRedundantEvents(t *testing.T) {
 					Kind:   api.BatchType,
 					Token:  w.OwnToken,
 				}
-				probe.Body = string(is.Batch(1<<40, e))
+				probe.Body = string(is.SignBatch(1<<40, e))
 				number := apitest.WantProblem(t, f.Send(probe).Result(), http.StatusConflict, "wrong-number").Expected
 				in.Kind = api.BatchType
 				in.Token = w.OwnToken
-				in.Body = string(is.Batch(number, e))
+				in.Body = string(is.SignBatch(number, e))
 			}
 
 			var r api.Receipt

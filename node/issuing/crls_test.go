@@ -34,7 +34,7 @@ func crlRequest(t *testing.T, w *apitest.World, path, token string, template cer
 		Path:   path,
 		Kind:   api.CRLType,
 		Token:  token,
-		Body:   string(w.CA.CRL(template)),
+		Body:   string(w.CA.SignCRL(template)),
 	}
 }
 

@@ -191,7 +191,7 @@ func TestFetchImportsOnlyThePartitionsCRL(t *testing.T) {
 	}
 	right := func() certs.CRLTemplate { return next(true) }
 	wrong := func() certs.CRLTemplate { return next(false) }
-	sign := f.world.CA.CRL
+	sign := f.world.CA.SignCRL
 	at := func(dn string) string { return "ldap://ca.example/" + dn }
 	complete := func(dn string, c certs.CRLTemplate) []byte {
 		return ldapEntry(dn, completeAttribute, der.OctetString(sign(c)))
@@ -204,7 +204,7 @@ func TestFetchImportsOnlyThePartitionsCRL(t *testing.T) {
 
 	forged := sign(wrong())
 	forged[len(forged)-1] ^= 1
-	otherCA := ldapEntry("cn=1,o=two-cas", completeAttribute, der.OctetString(f.world.CA.Subordinate("other").CRL(wrong())))
+	otherCA := ldapEntry("cn=1,o=two-cas", completeAttribute, der.OctetString(f.world.CA.NewSubordinate("other").SignCRL(wrong())))
 	nested := der.Sequence(der.Sequence(der.Sequence(der.Sequence(der.Sequence(der.Sequence(der.Int(1)))))))
 	otherPort := newWebServer(t).file("/crl", sign(wrong()))
 
@@ -327,7 +327,7 @@ func TestFetchImportsOnlyThePartitionsCRL(t *testing.T) {
 
 func TestFetchFromLoopbackNeedsAllowInARealCluster(t *testing.T) {
 	f := newFetching(t)
-	f.enrol("a", certs.Template{}, f.web.file("/crl", f.world.CA.CRL(f.revoking(1))))
+	f.enrol("a", certs.Template{}, f.web.file("/crl", f.world.CA.SignCRL(f.revoking(1))))
 
 	f.start("10.31.0.1:7101")
 	checkPartition(t, "by default", f.settled()["a"], api.CRLNotLoaded, "crls.allow")
@@ -342,7 +342,7 @@ func TestFetchedHoldEndsOnlyWithANewerCRL(t *testing.T) {
 	c := f.enrol("a", certs.Template{CRLAddresses: []string{address}}, address)
 	hold := certs.RevokedEntry{SerialDER: c.SerialDER, RevokedAt: f.now - 500, Reason: certs.CertificateHold}
 	sign := func(number int64, entries ...certs.RevokedEntry) []byte {
-		return f.world.CA.CRL(named(crl(number, f.now-100+trust.Time(number), entries...), address))
+		return f.world.CA.SignCRL(named(crl(number, f.now-100+trust.Time(number), entries...), address))
 	}
 
 	f.start("127.0.0.1:7101")
@@ -371,7 +371,7 @@ func TestFetchedHoldEndsOnlyWithANewerCRL(t *testing.T) {
 func TestHealthOfFetchedCRLs(t *testing.T) {
 	const hour = 3600
 	f := newFetching(t)
-	sign := f.world.CA.CRL
+	sign := f.world.CA.SignCRL
 	serve := func(path string, n int) string { return f.web.file(path, sign(f.revoking(n))) }
 
 	// A CRL lasts a day, and so does the grace period.

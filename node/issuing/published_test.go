@@ -33,12 +33,12 @@ func TestWaitPublished(t *testing.T) {
 
 	_, handle := apitest.Issue(t, w.Own)
 	var number *consensus.NumberError // tests share the authority
-	_, err := w.Registry.AppendBatch(t.Context(), w.Own.Batch(1<<40, apitest.Revoked(handle)...))
+	_, err := w.Registry.AppendBatch(t.Context(), w.Own.SignBatch(1<<40, apitest.Revoked(handle)...))
 	if !errors.As(err, &number) {
 		t.Fatalf("AppendBatch(far ahead) = %v, want the number expected", err)
 	}
 
-	signed := w.Own.Batch(number.Expected, apitest.Revoked(handle)...)
+	signed := w.Own.SignBatch(number.Expected, apitest.Revoked(handle)...)
 	push := apitest.Request{
 		Method: http.MethodPost,
 		Path:   "/v1/status-batches?wait=published",

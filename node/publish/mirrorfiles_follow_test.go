@@ -175,7 +175,7 @@ func TestTheLogGrowsWhileAway(t *testing.T) {
 		present := w.site()
 		interrupted := w.site()
 		w.check(month.once(w.origin.publisher))
-		w.check(interrupted.AcceptNational(t.Context(), w.Raws()))
+		w.check(interrupted.AcceptNational(t.Context(), w.RawNationalLists()))
 		w.check(interrupted.StageLeaves(t.Context(), w.a.sign()))
 		for _, handle := range []string{"x", "y", "z"} {
 			lifted := consensustest.Revoked(handle)
@@ -218,7 +218,7 @@ func TestANewEpochWhileAway(t *testing.T) {
 		w.check(away.once(w.origin.publisher))
 		w.revoke(w.a, "again", "lost")
 		w.skipped.Add(29 * day)
-		w.a.Restart()
+		w.a.ResetLog()
 		w.a.position = 0
 		w.nextEntry(w.a, func(e *national.Province) {
 			e.Epoch = 2

@@ -42,7 +42,7 @@ func newBorder(t *testing.T) *border {
 	b.province.NextList(nil)
 	b.outer = b.open()
 	b.inner = b.open()
-	b.check(b.outer.AcceptNational(t.Context(), b.world.Raws()))
+	b.check(b.outer.AcceptNational(t.Context(), b.world.RawNationalLists()))
 	b.revoke(21)
 	b.publisher = files.NewPublisher(files.PublisherConfig{Registry: mirrorfiles.Store(b.outer.Source), Clock: b.now})
 	b.start(b.publisher.Run)
@@ -61,7 +61,7 @@ func (b *border) check(err error) {
 func (b *border) open() *standalone.Registry {
 	r := trusttest.Must(standalone.Open(standalone.Config{
 		Dir:   b.t.TempDir(),
-		Pin:   b.world.Chain[0].Digest,
+		Pin:   b.world.NationalLists[0].Digest,
 		Clock: b.now,
 		Cache: 8 << 20,
 	}))
@@ -96,7 +96,7 @@ func (b *border) follower(dir *files.Directory) *files.Follower {
 	return trusttest.Must(files.NewFollower(files.FollowerConfig{
 		Sources:  []files.Source{dir},
 		Registry: b.inner,
-		Pin:      b.world.Chain[0].Digest,
+		Pin:      b.world.NationalLists[0].Digest,
 		Clock:    b.now,
 	}))
 }
@@ -114,7 +114,7 @@ func (b *border) revoke(n int) {
 	now := trust.TimeOf(b.now())
 	from := len(b.province.Leaves)
 	for i := from; i < from+n; i++ {
-		p.Append(now, p.Batch(uint64(i+1), consensustest.Revoked(fmt.Sprint(i))))
+		p.Append(now, p.SignBatch(uint64(i+1), consensustest.Revoked(fmt.Sprint(i))))
 	}
 
 	b.check(b.outer.AcceptUpdate(b.t.Context(), registry.Update{

@@ -135,7 +135,7 @@ func TestAStallingUpstreamDoesNotStarveAnother(t *testing.T) {
 		}
 
 		w.NextNational(nil)
-		w.check(w.origin.AcceptNational(t.Context(), w.Raws()))
+		w.check(w.origin.AcceptNational(t.Context(), w.RawNationalLists()))
 		for _, code := range codes {
 			p := &province{w: w, Province: w.Provinces[code]}
 			p.NextList(nil)
@@ -202,11 +202,11 @@ func TestAnotherFederationIsRefused(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		other := &world{World: trusttest.NewWorld(trusttest.Config{Time: consensustest.Start}), t: t}
 		other.a = &province{w: other, Province: other.Admit(w.a.Code)}
-		other.a.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"1"}})
+		other.a.AddAuthority(trusttest.AuthorityConfig{ID: "police", Types: []string{"1"}})
 		other.NextNational(nil)
 		other.a.NextList(nil)
 		other.origin = other.site()
-		w.check(other.origin.AcceptNational(t.Context(), other.Raws()))
+		w.check(other.origin.AcceptNational(t.Context(), other.RawNationalLists()))
 		other.revoke(other.a)
 
 		m := w.site()
@@ -270,8 +270,8 @@ func TestAForkOfTheNationalListIsProvedAndPassedOn(t *testing.T) {
 		m := w.site()
 		behind := w.site()
 		w.nextEntry(w.a, func(*national.Province) {})
-		rival := w.Rival(func(l *national.List) { l.NextUpdate++ })
-		w.check(twin.AcceptNational(t.Context(), [][]byte{w.Chain[0].Raw, rival.Raw, w.Successor(rival, nil).Raw}))
+		rival := w.ConflictingNational(func(l *national.List) { l.NextUpdate++ })
+		w.check(twin.AcceptNational(t.Context(), [][]byte{w.NationalLists[0].Raw, rival.Raw, w.SignSuccessor(rival, nil).Raw}))
 		w.check(m.once(w.origin.publisher))
 		if err := m.once(twin.publisher); err == nil {
 			t.Error("Once() = nil for another chain")

@@ -56,7 +56,7 @@ func inWorld(t *testing.T, test func(*testing.T, *world)) {
 		w.a = &province{w: w, Province: w.Provinces[consensustest.Own]}
 		w.b = &province{w: w, Province: w.Provinces[consensustest.Foreign]}
 		w.origin = w.site()
-		w.check(w.origin.AcceptNational(t.Context(), w.Raws()))
+		w.check(w.origin.AcceptNational(t.Context(), w.RawNationalLists()))
 		for _, p := range []*province{w.a, w.b} {
 			p.NextList(nil)
 			w.revoke(p, "first")
@@ -113,7 +113,7 @@ func pass(d time.Duration) {
 
 // log appends a batch of the police.
 func (p *province) log(events ...statuslog.Event) {
-	leaf := statuslog.Leaf{Position: p.position, Recorded: p.w.now(), RawBatch: p.Batch(p.position+1, events...)}
+	leaf := statuslog.Leaf{Position: p.position, Recorded: p.w.now(), RawBatch: p.SignBatch(p.position+1, events...)}
 	raw := leaf.Marshal()
 	p.position = p.position + 1
 	p.Leaves = append(p.Leaves, raw)
@@ -164,7 +164,7 @@ func (w *world) nextEntry(p *province, change func(*national.Province)) {
 		change(&l.Provinces[slices.IndexFunc(l.Provinces, func(e national.Province) bool { return e.Code == p.Code })])
 	})
 
-	w.check(w.origin.AcceptNational(w.t.Context(), w.Raws()))
+	w.check(w.origin.AcceptNational(w.t.Context(), w.RawNationalLists()))
 }
 
 // A site is a registry with its publisher.
@@ -177,7 +177,7 @@ type site struct {
 func (w *world) site() *site {
 	r := must(standalone.Open(standalone.Config{
 		Dir:   "/mirror",
-		Pin:   w.Chain[0].Digest,
+		Pin:   w.NationalLists[0].Digest,
 		FS:    consensustest.MemFS(),
 		Clock: w.clock,
 	}))
@@ -196,7 +196,7 @@ func (s *site) follower(sources ...files.Source) *files.Follower {
 	return must(files.NewFollower(files.FollowerConfig{
 		Sources:  sources,
 		Registry: s.Registry,
-		Pin:      s.w.Chain[0].Digest,
+		Pin:      s.w.NationalLists[0].Digest,
 		Clock:    s.w.clock,
 	}))
 }

@@ -103,7 +103,7 @@ func TestCertificateRevoked(t *testing.T) {
 		}
 	}
 
-	signed := is.Batch(1, statuslog.Event{
+	signed := is.SignBatch(1, statuslog.Event{
 		Kind:      statuslog.KindCertificate,
 		Subject:   subject,
 		Status:    statuslog.StatusRevoked,

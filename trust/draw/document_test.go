@@ -39,7 +39,7 @@ func newProvince(t *testing.T) *province {
 	w := trusttest.NewWorld(trusttest.Config{Time: now})
 	p := w.Admit("310000")
 	listed := func(id string, role list.Role) ofdtest.Identity {
-		a := p.AddAuthority(trusttest.Grant{ID: id, Types: []string{}})
+		a := p.AddAuthority(trusttest.AuthorityConfig{ID: id, Types: []string{}})
 		anchor := &p.NewAnchors[len(p.NewAnchors)-1]
 		anchor.Roles = []list.Role{role}
 		anchor.Formats = []string{ofd.Format}

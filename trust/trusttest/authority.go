@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A Grant describes an issuing authority.
-type Grant struct {
+// An AuthorityConfig describes an issuing authority.
+type AuthorityConfig struct {
 	ID       string   // anchor ID
 	Code     string   // 统一社会信用代码; generated if empty
 	Types    []string // credential types that it may issue
@@ -25,46 +25,46 @@ type Grant struct {
 
 // An Authority signs credentials and status batches.
 type Authority struct {
-	Grant
+	AuthorityConfig
 	Province       trust.Province
-	Key, StatusKey *sm2sig.PrivateKey // sign credentials and batches
-	Certificate    *certs.Certificate // of Key
-	Number         uint64             // of the latest batch
+	Key, StatusKey *sm2sig.PrivateKey // Key signs credentials, and StatusKey signs batches
+	Certificate    *certs.Certificate // certifies Key
+	Number         uint64             // the number of the latest batch
 	Token          string             // access token, set by the code that configures the nodes
 
 	world *World
 }
 
 // AddAuthority creates an authority, certifies it with p.CA, and appends its anchor to NewAnchors.
-func (p *Province) AddAuthority(g Grant) *Authority {
-	if g.Code == "" {
-		g.Code = AuthorityCode(p.Code, len(p.Authorities)+1)
+func (p *Province) AddAuthority(cfg AuthorityConfig) *Authority {
+	if cfg.Code == "" {
+		cfg.Code = AuthorityCode(p.Code, len(p.Authorities)+1)
 	}
 
-	a := &Authority{
-		Grant:     g,
-		Province:  p.Code,
-		Key:       p.key(g.ID + " certificate"),
-		StatusKey: p.key(g.ID),
-		world:     p.world,
+	authority := &Authority{
+		AuthorityConfig: cfg,
+		Province:        p.Code,
+		Key:             p.key(cfg.ID + " certificate"),
+		StatusKey:       p.key(cfg.ID),
+		world:           p.world,
 	}
-	a.Certificate = p.CA.Certify(certs.Template{CommonName: g.ID, OrganizationCode: g.Code}, a.Key.Public())
-	anchor := Anchor(g.ID, g.Code, a.Certificate)
-	anchor.CredentialTypes = g.Types
-	if g.Operated {
+	authority.Certificate = p.CA.Certify(certs.Template{CommonName: cfg.ID, OrganizationCode: cfg.Code}, authority.Key.Public())
+	anchor := Anchor(cfg.ID, cfg.Code, authority.Certificate)
+	anchor.CredentialTypes = cfg.Types
+	if cfg.Operated {
 		anchor.StatusSigner = list.SignerOperator
 	} else {
-		anchor.StatusKeys = []list.StatusKey{{Key: a.StatusKey.Public()}}
+		anchor.StatusKeys = []list.StatusKey{{Key: authority.StatusKey.Public()}}
 	}
 
-	p.Authorities = append(p.Authorities, a)
+	p.Authorities = append(p.Authorities, authority)
 	p.NewAnchors = append(p.NewAnchors, anchor)
-	return a
+	return authority
 }
 
 // AuthorityCode returns the n-th made-up 统一社会信用代码 of a province.
-func AuthorityCode(p trust.Province, n int) string {
-	return string(Must(identifier.MakeUSCC("11", string(p), fmt.Sprintf("%08d", n))))
+func AuthorityCode(province trust.Province, n int) string {
+	return string(Must(identifier.MakeUSCC("11", string(province), fmt.Sprintf("%08d", n))))
 }
 
 // BareAnchor returns an issuer anchor that has been granted since 2000. It has no credential types,
@@ -101,7 +101,7 @@ type Handle = [qrcode.HandleSize]byte
 // hour ago and expires in a year.
 func (a *Authority) Claims() qrcode.Claims {
 	now := a.world.Now()
-	c := qrcode.Claims{
+	claims := qrcode.Claims{
 		Province:  a.Province,
 		Anchor:    a.ID,
 		Type:      a.Types[0],
@@ -114,8 +114,8 @@ func (a *Authority) Claims() qrcode.Claims {
 			{Name: "住址", Value: "上海市黄浦区"},
 		},
 	}
-	Must(rand.Read(c.Handle[:]))
-	return c
+	Must(rand.Read(claims.Handle[:]))
+	return claims
 }
 
 // Encode signs c and returns the text of the HT1 code.
@@ -148,13 +148,13 @@ func (a *Authority) DraftBatch(number uint64, events ...statuslog.Event) *status
 	}
 }
 
-// Batch signs a batch with the given number.
-func (a *Authority) Batch(number uint64, events ...statuslog.Event) []byte {
+// SignBatch signs a batch with the given number.
+func (a *Authority) SignBatch(number uint64, events ...statuslog.Event) []byte {
 	return Must(a.DraftBatch(number, events...).Sign(a.StatusKey))
 }
 
 // NextBatch increments Number and signs a batch with it. The caller must push the batches in order.
 func (a *Authority) NextBatch(events ...statuslog.Event) []byte {
 	a.Number++
-	return a.Batch(a.Number, events...)
+	return a.SignBatch(a.Number, events...)
 }

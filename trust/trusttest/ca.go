@@ -36,11 +36,13 @@ func (ca *CA) Certify(t certs.Template, key *sm2sig.PublicKey) *certs.Certificat
 	return Must(certs.Parse(Must(certs.Issue(rand.Reader, t, key, ca.Certificate, ca.Key))))
 }
 
-// Subordinate returns a new CA below ca.
-func (ca *CA) Subordinate(name string) *CA {
+// NewSubordinate returns a new CA below ca.
+func (ca *CA) NewSubordinate(name string) *CA {
 	key := NewKey()
 	return &CA{ca.Certify(certs.Template{CommonName: name, IsCA: true, PathLen: -1}, key.Public()), key}
 }
 
-// CRL signs a CRL.
-func (ca *CA) CRL(t certs.CRLTemplate) []byte { return Must(certs.MakeCRL(t, ca.Certificate, ca.Key)) }
+// SignCRL signs a CRL.
+func (ca *CA) SignCRL(t certs.CRLTemplate) []byte {
+	return Must(certs.MakeCRL(t, ca.Certificate, ca.Key))
+}

@@ -42,39 +42,39 @@ func (p *Province) HeadKey() *sm2sig.PrivateKey { return p.key("head") }
 // OperatorKey returns the key that signs the batches of operated authorities.
 func (p *Province) OperatorKey() *sm2sig.PrivateKey { return p.key("operator") }
 
-// EncryptionKey returns a key for queries and answers. DraftList does not add it.
+// EncryptionKey returns a key for queries and responses. DraftList does not add it.
 func (p *Province) EncryptionKey() *sm2sig.PrivateKey { return p.key("encryption") }
 
 // StatusKey returns the status key of the first authority.
 func (p *Province) StatusKey() *sm2sig.PrivateKey { return p.Authorities[0].StatusKey }
 
-// Batch signs a batch of the first authority.
-func (p *Province) Batch(number uint64, events ...statuslog.Event) []byte {
-	return p.Authorities[0].Batch(number, events...)
+// SignBatch signs a batch of the first authority.
+func (p *Province) SignBatch(number uint64, events ...statuslog.Event) []byte {
+	return p.Authorities[0].SignBatch(number, events...)
 }
 
 // DraftList returns the next trust list, unsigned: the latest list with NewAnchors and the next number.
 func (p *Province) DraftList() *list.List {
-	l := list.List{
+	draft := list.List{
 		Version:            list.FormatVersion,
 		Province:           p.Code,
 		Epoch:              1,
 		OperatorStatusKeys: []list.StatusKey{{Key: p.OperatorKey().Public()}},
 	}
 	if n := len(p.Lists); n > 0 {
-		l = p.Lists[n-1].List
-		l.Previous = p.Lists[n-1].Digest
+		draft = p.Lists[n-1].List
+		draft.Previous = p.Lists[n-1].Digest
 	}
 
-	l.Number++
-	if now := p.world.Now(); now > l.Issued {
-		l.Issued = now
-		l.NextUpdate = now + p.ListLifetime
+	draft.Number++
+	if now := p.world.Now(); now > draft.Issued {
+		draft.Issued = now
+		draft.NextUpdate = now + p.ListLifetime
 	}
 
-	l.Anchors = slices.Concat(l.Anchors, p.NewAnchors)
-	slices.SortFunc(l.Anchors, func(a, b list.Anchor) int { return cmp.Compare(a.ID, b.ID) })
-	return &l
+	draft.Anchors = slices.Concat(draft.Anchors, p.NewAnchors)
+	slices.SortFunc(draft.Anchors, func(a, b list.Anchor) int { return cmp.Compare(a.ID, b.ID) })
+	return &draft
 }
 
 // NextList signs the draft and appends it to Lists. change, which may be nil, edits the draft
@@ -97,44 +97,44 @@ func (p *Province) RecordList(envelope []byte) *list.Document {
 }
 
 // Append adds a signed batch to the status log, as the province's cluster would.
-func (p *Province) Append(recorded trust.Time, signed []byte) {
-	leaf := statuslog.Leaf{Position: p.Tree.Size(), Recorded: recorded, RawBatch: signed}.Marshal()
+func (p *Province) Append(recordedAt trust.Time, rawBatch []byte) {
+	leaf := statuslog.Leaf{Position: p.Tree.Size(), Recorded: recordedAt, RawBatch: rawBatch}.Marshal()
 	p.Leaves = append(p.Leaves, leaf)
 	p.Tree.Append(leaf)
 }
 
 // NextHead signs the next head over the latest lists and the log, and appends it to Heads. change,
 // which may be nil, edits the head first.
-func (p *Province) NextHead(issued trust.Time, change func(*head.Head)) *head.Document {
-	l := p.Lists[len(p.Lists)-1]
-	n := p.world.National()
-	entry, _ := n.Province(p.Code)
-	h := head.Head{
+func (p *Province) NextHead(issuedAt trust.Time, change func(*head.Head)) *head.Document {
+	trustList := p.Lists[len(p.Lists)-1]
+	nationalList := p.world.National()
+	entry, _ := nationalList.Province(p.Code)
+	draft := head.Head{
 		Version:      head.FormatVersion,
 		Province:     p.Code,
 		Epoch:        entry.Epoch,
 		Sequence:     1,
-		Issued:       issued,
-		TrustList:    head.ListRef{Number: l.Number, Digest: l.Digest},
+		Issued:       issuedAt,
+		TrustList:    head.ListRef{Number: trustList.Number, Digest: trustList.Digest},
 		Log:          national.LogState{Size: p.Tree.Size(), Root: p.Tree.Root()},
-		NationalList: head.NationalRef{Sequence: n.Sequence, Digest: n.Digest},
+		NationalList: head.NationalRef{Sequence: nationalList.Sequence, Digest: nationalList.Digest},
 	}
-	if n := len(p.Heads); n > 0 && p.Heads[n-1].Epoch == h.Epoch {
-		h.Sequence = p.Heads[n-1].Sequence + 1
+	if n := len(p.Heads); n > 0 && p.Heads[n-1].Epoch == draft.Epoch {
+		draft.Sequence = p.Heads[n-1].Sequence + 1
 	}
 
 	if change != nil {
-		change(&h)
+		change(&draft)
 	}
 
-	d := Must(head.Read(Must(h.Sign(p.HeadKey()))))
+	d := Must(head.Read(Must(draft.Sign(p.HeadKey()))))
 	p.Heads = append(p.Heads, d)
 	return d
 }
 
-// Restart empties the status log, as if the cluster had lost its data. It keeps the lists and
+// ResetLog empties the status log, as if the cluster had lost its data. It keeps the lists and
 // heads, and returns p.
-func (p *Province) Restart() *Province {
+func (p *Province) ResetLog() *Province {
 	p.Leaves = nil
 	p.Tree = statuslog.NewTree()
 	return p

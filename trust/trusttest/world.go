@@ -36,24 +36,24 @@ func Must[T any](v T, err error) T {
 	return v
 }
 
-// English returns the English of each text.
+// English returns the English version of each text.
 func English(texts []phrase.Text) []string {
-	all := make([]string, len(texts))
+	result := make([]string, len(texts))
 	for i, t := range texts {
-		all[i] = t.String()
+		result[i] = t.String()
 	}
 
-	return all
+	return result
 }
 
 // A Keyring generates keys on first use. The zero value is empty. It is safe for concurrent use.
 type Keyring struct{ keys sync.Map }
 
 // Key returns the key with the given name.
-func (r *Keyring) Key(name string) *sm2sig.PrivateKey {
-	key, ok := r.keys.Load(name)
+func (k *Keyring) Key(name string) *sm2sig.PrivateKey {
+	key, ok := k.keys.Load(name)
 	if !ok {
-		key, _ = r.keys.LoadOrStore(name, NewKey())
+		key, _ = k.keys.LoadOrStore(name, NewKey())
 	}
 
 	return key.(*sm2sig.PrivateKey)
@@ -72,13 +72,13 @@ type Config struct {
 
 // A World is a national coordinator and the provinces that it has admitted.
 type World struct {
-	Root         *CA
-	NationalKeys []*sm2sig.PrivateKey // three keys; the first two sign
-	Chain        []*national.Document // the national lists signed so far
-	Provinces    map[trust.Province]*Province
+	Root          *CA
+	NationalKeys  []*sm2sig.PrivateKey // three keys; the first two sign
+	NationalLists []*national.Document // the national lists signed so far
+	Provinces     map[trust.Province]*Province
 
-	cfg      Config
-	admitted []*Province // since the last national list
+	cfg              Config
+	pendingProvinces []*Province // admitted since the last national list
 }
 
 const nationalThreshold = 2
@@ -106,66 +106,66 @@ func (w *World) Now() trust.Time { return cmp.Or(w.cfg.Time, trust.TimeOf(time.N
 // Admit adds a province that may grant all credential types. Its Entry becomes part of the next
 // national list.
 func (w *World) Admit(code trust.Province) *Province {
-	p := &Province{Code: code, CA: w.Root, ListLifetime: 7 * Day, Tree: statuslog.NewTree(), world: w}
+	province := &Province{Code: code, CA: w.Root, ListLifetime: 7 * Day, Tree: statuslog.NewTree(), world: w}
 	zh, en, _ := identifier.ProvinceName(code)
-	p.Entry = national.Province{
+	province.Entry = national.Province{
 		Code:          code,
 		NameZH:        cmp.Or(zh, string(code)),
 		NameEN:        cmp.Or(en, string(code)),
 		Status:        national.Admitted,
 		Since:         w.Now() - 365*Day,
-		ListKeys:      []national.Key{Must(national.NewKey(p.ListKey(), national.RoleList, code))},
+		ListKeys:      []national.Key{Must(national.NewKey(province.ListKey(), national.RoleList, code))},
 		ListThreshold: 1,
-		HeadKeys:      []national.Key{Must(national.NewKey(p.HeadKey(), national.RoleHead, code))},
+		HeadKeys:      []national.Key{Must(national.NewKey(province.HeadKey(), national.RoleHead, code))},
 		Epoch:         1,
 		Algorithms:    []string{"SM2"},
 		Types:         []string{"*"},
 	}
-	w.Provinces[code] = p
-	w.admitted = append(w.admitted, p)
-	return p
+	w.Provinces[code] = province
+	w.pendingProvinces = append(w.pendingProvinces, province)
+	return province
 }
 
 // National returns the latest national list.
-func (w *World) National() *national.Document { return w.Chain[len(w.Chain)-1] }
+func (w *World) National() *national.Document { return w.NationalLists[len(w.NationalLists)-1] }
 
-// Raws returns the envelopes of all national lists.
-func (w *World) Raws() (raws [][]byte) {
-	for _, d := range w.Chain {
-		raws = append(raws, d.Raw)
+// RawNationalLists returns the envelopes of all national lists.
+func (w *World) RawNationalLists() (envelopes [][]byte) {
+	for _, d := range w.NationalLists {
+		envelopes = append(envelopes, d.Raw)
 	}
 
-	return raws
+	return envelopes
 }
 
-// NextNational signs the next national list and appends it to Chain. change, which may be nil,
-// edits the list first. It may modify the elements of Provinces and Keys, but must replace other
-// slices, because earlier lists share them.
+// NextNational signs the next national list and appends it to NationalLists. change, which may be
+// nil, edits the list first. It may modify the elements of Provinces and Keys, but must replace
+// other slices, because earlier lists share them.
 func (w *World) NextNational(change func(*national.List)) *national.Document {
 	var prev *national.Document
-	if len(w.Chain) > 0 {
+	if len(w.NationalLists) > 0 {
 		prev = w.National()
 	}
 
-	return w.RecordNational(w.Successor(prev, change))
+	return w.RecordNational(w.SignSuccessor(prev, change))
 }
 
-// RecordNational appends a signed draft to Chain, and returns it.
+// RecordNational appends a signed draft to NationalLists, and returns it.
 func (w *World) RecordNational(d *national.Document) *national.Document {
-	w.Chain = append(w.Chain, d)
-	w.admitted = nil
+	w.NationalLists = append(w.NationalLists, d)
+	w.pendingProvinces = nil
 	return d
 }
 
-// Rival returns another validly signed list with the sequence number of the latest one. Chain must
-// have at least two lists.
-func (w *World) Rival(change func(*national.List)) *national.Document {
-	return w.Successor(w.Chain[len(w.Chain)-2], change)
+// ConflictingNational returns a different, validly signed national list with the same sequence
+// number as the latest list. Chain must have at least two lists.
+func (w *World) ConflictingNational(change func(*national.List)) *national.Document {
+	return w.SignSuccessor(w.NationalLists[len(w.NationalLists)-2], change)
 }
 
-// Successor signs the national list that follows prev, or the first list if prev is nil. Unlike
+// SignSuccessor signs the national list that follows prev, or the first list if prev is nil. Unlike
 // NextNational, it does not record the list.
-func (w *World) Successor(prev *national.Document, change func(*national.List)) *national.Document {
+func (w *World) SignSuccessor(prev *national.Document, change func(*national.List)) *national.Document {
 	l := w.DraftNational(prev)
 	if change != nil {
 		change(l)
@@ -174,9 +174,9 @@ func (w *World) Successor(prev *national.Document, change func(*national.List)) 
 	return Must(national.Read(Must(l.Sign(w.NationalKeys[:nationalThreshold]...))))
 }
 
-// DraftNational returns the list that Successor signs.
+// DraftNational returns the list that SignSuccessor signs.
 func (w *World) DraftNational(prev *national.Document) *national.List {
-	l := national.List{
+	draft := national.List{
 		Version:   national.FormatVersion,
 		Operator:  "coordinator",
 		Threshold: nationalThreshold,
@@ -185,25 +185,25 @@ func (w *World) DraftNational(prev *national.Document) *national.List {
 	}
 	if prev == nil {
 		for _, key := range w.NationalKeys {
-			l.Keys = append(l.Keys, Must(national.NewKey(key, national.RoleNational, "")))
+			draft.Keys = append(draft.Keys, Must(national.NewKey(key, national.RoleNational, "")))
 		}
 	} else {
-		l = prev.List
-		l.Previous = prev.Digest
-		l.Provinces = slices.Clone(l.Provinces)
-		l.Keys = slices.Clone(l.Keys)
+		draft = prev.List
+		draft.Previous = prev.Digest
+		draft.Provinces = slices.Clone(draft.Provinces)
+		draft.Keys = slices.Clone(draft.Keys)
 	}
 
-	l.Sequence++
-	if now := w.Now(); now > l.Issued {
-		l.Issued = now
-		l.NextUpdate = now + 30*Day
+	draft.Sequence++
+	if now := w.Now(); now > draft.Issued {
+		draft.Issued = now
+		draft.NextUpdate = now + 30*Day
 	}
 
-	for _, p := range w.admitted {
-		l.Provinces = append(l.Provinces, p.Entry)
+	for _, p := range w.pendingProvinces {
+		draft.Provinces = append(draft.Provinces, p.Entry)
 	}
 
-	slices.SortFunc(l.Provinces, func(a, b national.Province) int { return cmp.Compare(a.Code, b.Code) })
-	return &l
+	slices.SortFunc(draft.Provinces, func(a, b national.Province) int { return cmp.Compare(a.Code, b.Code) })
+	return &draft
 }

@@ -50,7 +50,7 @@ func samples() (all []sample) {
 	p := w.Admit("310000")
 	now := w.Now()
 	w.NextNational(nil)
-	a := p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"11100000000013338W011"}})
+	a := p.AddAuthority(trusttest.AuthorityConfig{ID: "police", Types: []string{"11100000000013338W011"}})
 	s := &spy{key: p.OperatorKey()}
 	key := sm2sig.NewRemote(s.key.Public(), s)
 	add := func(roles, series string, _ any) { all = append(all, sample{roles, series, s.last}) }

@@ -64,7 +64,7 @@ func TestFirstListFitsAScreen(t *testing.T) {
 		return &p.List.Draft.Anchors[len(p.List.Draft.Anchors)-1]
 	}
 
-	cas := []*trusttest.CA{root.Subordinate("上海市数字证书认证中心"), root.Subordinate("北京数字认证")}
+	cas := []*trusttest.CA{root.NewSubordinate("上海市数字证书认证中心"), root.NewSubordinate("北京数字认证")}
 	for i := range 200 {
 		a := add(
 			fmt.Sprintf("a-%03d", i),

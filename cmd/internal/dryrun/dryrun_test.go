@@ -41,10 +41,10 @@ func newWorld(t *testing.T) *world {
 	w := &world{t: t, World: trusttest.NewWorld(trusttest.Config{Time: ofdtest.Now}), dir: t.TempDir()}
 	w.home = w.Admit("310000")
 	w.other = w.Admit("330000")
-	w.home.CA = w.Root.Subordinate("CA")
+	w.home.CA = w.Root.NewSubordinate("CA")
 	w.home.NewAnchors = append(w.home.NewAnchors, w.anchor("ca", list.RoleCA, w.home.CA.Certificate))
 	for _, id := range []string{"police", "trade"} {
-		code, _ := w.home.AddAuthority(trusttest.Grant{ID: id, Types: []string{licence}}).Issue()
+		code, _ := w.home.AddAuthority(trusttest.AuthorityConfig{ID: id, Types: []string{licence}}).Issue()
 		w.sample(id+"/1.txt", code)
 	}
 
@@ -129,10 +129,10 @@ func TestWorstFirst(t *testing.T) {
 	code, _ := police.Issue()
 	w.sample("police/2.png", string(trusttest.Must(qrcode.RenderPNG(code))))
 	w.sample("forged.txt", trusttest.Must(qrcode.Encode(police.Claims(), trusttest.NewKey(), nil)))
-	code, _ = w.home.AddAuthority(trusttest.Grant{ID: "new", Types: []string{licence}}).Issue()
+	code, _ = w.home.AddAuthority(trusttest.AuthorityConfig{ID: "new", Types: []string{licence}}).Issue()
 	w.sample("new.txt", code)
-	w.home.AddAuthority(trusttest.Grant{ID: "untried", Types: []string{licence}})
-	code, _ = w.other.AddAuthority(trusttest.Grant{ID: "police", Types: []string{licence}}).Issue()
+	w.home.AddAuthority(trusttest.AuthorityConfig{ID: "untried", Types: []string{licence}})
+	code, _ = w.other.AddAuthority(trusttest.AuthorityConfig{ID: "police", Types: []string{licence}}).Issue()
 	w.sample("zhejiang.txt", code)
 	w.sample("notes.md", "# Notes")
 

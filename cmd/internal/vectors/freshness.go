@@ -19,7 +19,7 @@ const (
 // contestNational offers a second national list, and a rival of it.
 func (w *world) contestNational() {
 	w.national(accepted)
-	w.offerNational(trust.Equivocation, w.signAfter(w.Chain[0], set("operator", "rival")))
+	w.offerNational(trust.Equivocation, w.signAfter(w.NationalLists[0], set("operator", "rival")))
 }
 
 // contradictHead offers a head with the number of the accepted one.

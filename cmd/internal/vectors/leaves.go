@@ -49,7 +49,7 @@ func (p *province) logAtPosition(position uint64, recorded trust.Time, e statusl
 
 // secondAuthority adds an authority whose anchor follows the first one's.
 func (p *province) secondAuthority() *trusttest.Authority {
-	return p.AddAuthority(trusttest.Grant{ID: "transport", Types: []string{credentialType}})
+	return p.AddAuthority(trusttest.AuthorityConfig{ID: "transport", Types: []string{credentialType}})
 }
 
 func byOperator(b *statuslog.Batch) { b.Operator = true }
@@ -201,7 +201,7 @@ func leafSigners() []definition {
 	// underSecondAnchor logs e under the status key of a further anchor of the same authority.
 	underSecondAnchor := func(edit func(*list.Anchor)) func(*world) {
 		return validOnce(func(w *world) {
-			a := w.AddAuthority(trusttest.Grant{ID: "police-2", Code: usualAuthority, Types: []string{credentialType}})
+			a := w.AddAuthority(trusttest.AuthorityConfig{ID: "police-2", Code: usualAuthority, Types: []string{credentialType}})
 			edit(&w.NewAnchors[1])
 			w.logBy(a, e)
 		})

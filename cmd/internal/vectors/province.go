@@ -35,7 +35,7 @@ type pendingList struct {
 func (w *world) admit(code trust.Province) *province {
 	p := &province{Province: w.Admit(code), w: w}
 	p.Entry = shared("entry of "+string(code), func() national.Province { return p.Entry })
-	p.authority = p.AddAuthority(trusttest.Grant{ID: anchorID, Types: []string{credentialType}})
+	p.authority = p.AddAuthority(trusttest.AuthorityConfig{ID: anchorID, Types: []string{credentialType}})
 	p.authority.Certificate = shared("certificate of "+string(code), func() *certs.Certificate {
 		return p.authority.Certificate
 	})
@@ -171,7 +171,7 @@ func (p *province) appendLeaf(leaf []byte) {
 // truncate keeps the first size leaves of the status log.
 func (p *province) truncate(size int) {
 	kept := p.Leaves[:size]
-	p.Restart()
+	p.ResetLog()
 	for _, leaf := range kept {
 		p.appendLeaf(leaf)
 	}

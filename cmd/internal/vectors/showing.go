@@ -157,7 +157,7 @@ func (s *showing) belowListedCA(t certs.Template) *trusttest.CA {
 // anchorIsCA makes the usual anchor a CA below parent that covers the usual authority. The code
 // carries a signer's certificate from it.
 func (s *showing) anchorIsCA(parent *trusttest.CA) *trusttest.CA {
-	ca := parent.Subordinate("issuing CA")
+	ca := parent.NewSubordinate("issuing CA")
 	s.anchor().Certificate = ca.Certificate.Raw
 	s.anchor().Subjects = []string{usualAuthority}
 	s.carry(key("signer"), s.certify(ca, "signer"))

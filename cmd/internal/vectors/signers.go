@@ -47,7 +47,7 @@ func issuerSignatures() []definition {
 		ca := s.anchorIsCA(parent)
 		chain := []*certs.Certificate{}
 		for _, name := range []string{"upper CA", "lower CA"}[:n] {
-			ca = ca.Subordinate(name)
+			ca = ca.NewSubordinate(name)
 			chain = slices.Insert(chain, 0, ca.Certificate)
 		}
 
@@ -59,7 +59,7 @@ func issuerSignatures() []definition {
 	throughIssuerWith := func(extensions ...[]byte) func(*showing) {
 		return func(s *showing) {
 			anchor := s.anchorIsCA(s.Root)
-			issuer := anchor.Subordinate("carried issuer")
+			issuer := anchor.NewSubordinate("carried issuer")
 			carried := must(certs.Parse(partyOf(anchor).certify(partyOf(issuer), extensions...)))
 			s.carry(key("signer"), s.certify(issuer, "signer"), carried)
 		}
@@ -112,7 +112,7 @@ func issuerSignatures() []definition {
 			"The carried certificate names the anchor as its issuer, but another key has signed it.",
 			shownUnknown("issuer-in-doubt", func(s *showing) {
 				s.anchorIsCA(s.Root)
-				s.carry(key("signer"), s.certify(s.Root.Subordinate("issuing CA"), "signer"))
+				s.carry(key("signer"), s.certify(s.Root.NewSubordinate("issuing CA"), "signer"))
 			}),
 		),
 		refused(
@@ -120,7 +120,7 @@ func issuerSignatures() []definition {
 			"The anchor's subjects name the carried certificate, whose path to the root does not go through the anchor.",
 			shownUnknown("issuer-not-enrolled", func(s *showing) {
 				s.anchorIsCA(s.Root)
-				other := s.Root.Subordinate("other CA")
+				other := s.Root.NewSubordinate("other CA")
 				s.carry(key("signer"), s.certify(other, "signer"), other.Certificate)
 			}),
 		),
@@ -472,7 +472,7 @@ func stolenKeys() []definition {
 	// A CA above the usual anchor is an issuer too, with a theft before the time of issue.
 	higherCA := func(subject string) func(*showing) {
 		return func(s *showing) {
-			ca := s.Root.Subordinate("higher CA")
+			ca := s.Root.NewSubordinate("higher CA")
 			s.recertify(ca, certs.Template{})
 			a := s.addAnchor("z-ca", unlistedAuthority, ca.Certificate)
 			a.Subjects = []string{subject}
@@ -626,7 +626,7 @@ func issuerGrants() []definition {
 			"V9-other-listed-authority",
 			"The code names another listed authority, whose code is no credit code.",
 			shownInvalid(improper, func(s *showing) {
-				s.code.claimed = s.AddAuthority(trusttest.Grant{ID: "transport", Code: "310101"}).Code
+				s.code.claimed = s.AddAuthority(trusttest.AuthorityConfig{ID: "transport", Code: "310101"}).Code
 			}),
 		),
 		refused(

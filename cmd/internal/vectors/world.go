@@ -84,7 +84,7 @@ func (w *world) begin() {
 // signNational signs the successor of the list in force, or the first list.
 func (w *world) signNational(edits ...edit) document {
 	var prev *national.Document
-	if len(w.Chain) > 0 {
+	if len(w.NationalLists) > 0 {
 		prev = w.National()
 	}
 
@@ -121,7 +121,7 @@ func (w *world) offerNational(expect trust.RefusalCode, d document) {
 		return
 	}
 
-	if read := must(national.Read(d.raw)); len(w.Chain) == 0 || read.Sequence > w.National().Sequence {
+	if read := must(national.Read(d.raw)); len(w.NationalLists) == 0 || read.Sequence > w.National().Sequence {
 		w.RecordNational(read)
 	}
 }

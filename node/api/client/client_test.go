@@ -82,7 +82,7 @@ func TestClient(t *testing.T) {
 		t.Errorf("VerifyBatch = %+v, want a valid line and a malformed one", got)
 	}
 
-	signed := own.Batch(1, trusttest.Event(handle, statuslog.StatusRevoked))
+	signed := own.SignBatch(1, trusttest.Event(handle, statuslog.StatusRevoked))
 	receipt, err := c.PushBatch(ctx, tokens[0], signed)
 	if err != nil || receipt.Number != 1 || receipt.Authority != own.Code {
 		t.Errorf("PushBatch = %+v, %v, want the receipt of batch 1", receipt, err)

@@ -79,14 +79,14 @@ func TestProgramsOfThePage(t *testing.T) {
 		Dir:     t.TempDir(),
 		Clusters: []nodetest.ClusterPlan{{
 			Province:    "310000",
-			Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
+			Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}},
 		}},
 	}))
 	defer f.Close()
 
 	address := f.Nodes()[0].URL()
 	err := errors.Join(f.PublishAll(ctx), nodetest.Until(ctx, "the folder has a head", func() (bool, error) {
-		return f.FillFolder(ctx, address, f.Chain[0].Digest, folder) == nil, nil
+		return f.FillFolder(ctx, address, f.NationalLists[0].Digest, folder) == nil, nil
 	}))
 	if err != nil {
 		t.Fatal(err)

@@ -64,10 +64,10 @@ func TestSurvey(t *testing.T) {
 	shanghai := w.Admit("310000")
 	zhejiang := w.Admit("330000")
 	w.Admit("440000") // has no trust list
-	shanghai.AddAuthority(trusttest.Grant{ID: "a", Types: []string{"card", "marriage", "local"}})
-	zhejiang.AddAuthority(trusttest.Grant{ID: "a", Types: []string{"card", "divorce"}})
-	zhejiang.AddAuthority(trusttest.Grant{ID: "b", Types: []string{"birth"}})
-	zhejiang.AddAuthority(trusttest.Grant{ID: "c", Types: []string{"marriage"}})
+	shanghai.AddAuthority(trusttest.AuthorityConfig{ID: "a", Types: []string{"card", "marriage", "local"}})
+	zhejiang.AddAuthority(trusttest.AuthorityConfig{ID: "a", Types: []string{"card", "divorce"}})
+	zhejiang.AddAuthority(trusttest.AuthorityConfig{ID: "b", Types: []string{"birth"}})
+	zhejiang.AddAuthority(trusttest.AuthorityConfig{ID: "c", Types: []string{"marriage"}})
 	n := w.NextNational(func(l *national.List) {
 		l.Catalogue = national.Catalogue{
 			{Code: "birth", NameZH: "出生医学证明", DefinedBy: "部"},
@@ -142,7 +142,7 @@ func BenchmarkIssuedTypes(b *testing.B) {
 	w := trusttest.NewWorld(trusttest.Config{Time: 1_800_000_000})
 	p := w.Admit("310000")
 	for i := range 62_000 / 34 {
-		p.AddAuthority(trusttest.Grant{
+		p.AddAuthority(trusttest.AuthorityConfig{
 			ID:    fmt.Sprintf("a%04d", i),
 			Types: []string{fmt.Sprintf("11990000000000001G%03d", i%500)},
 		})

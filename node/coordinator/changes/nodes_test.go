@@ -42,7 +42,7 @@ func start(t *testing.T, ctx context.Context) *country {
 	f := nodetest.Started(t, ctx, nodetest.Plan{
 		StandIns: []trust.Province{centre},
 		Clusters: []nodetest.ClusterPlan{
-			{Province: shanghai, Authorities: []trusttest.Grant{{ID: "police", Types: types}}},
+			{Province: shanghai, Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: types}}},
 			{Province: zhejiang},
 		},
 	})
@@ -65,7 +65,7 @@ func (c *country) check(err error) {
 
 // name adds an anchor to p's next list. Its grant starts now.
 func name(p *trusttest.Province, id, name string) *list.Anchor {
-	p.AddAuthority(trusttest.Grant{ID: id, Types: types})
+	p.AddAuthority(trusttest.AuthorityConfig{ID: id, Types: types})
 	a := &p.NewAnchors[len(p.NewAnchors)-1]
 	a.Name = name
 	a.Since = trust.TimeOf(time.Now())

@@ -99,7 +99,7 @@ func (w *world) must(err error) {
 // enrol drafts an anchor with the addresses that its new certificate names.
 func (w *world) enrol(id string, point ...string) *certs.Certificate {
 	p := w.f.Provinces[home]
-	a := p.AddAuthority(trusttest.Grant{ID: id, Types: []string{"licence"}, Operated: true})
+	a := p.AddAuthority(trusttest.AuthorityConfig{ID: id, Types: []string{"licence"}, Operated: true})
 	a.Certificate = w.ca.certify(id, a.Key.Public(), point...)
 	anchor := &p.NewAnchors[len(p.NewAnchors)-1]
 	anchor.Certificate = a.Certificate.Raw
@@ -341,7 +341,7 @@ func TestNewCRLCountsWhileAServerHangs(t *testing.T) {
 	w.enrol("other", w.slapd.URL(taxDN))
 	w.f.Provinces[home].NewAnchors[0].CRLs = []string{w.slapd.URL(rootDN)} // of the role ca
 	rootCRL := func(made trust.Time, entries ...certs.RevokedEntry) []byte {
-		return w.f.Root.CRL(certs.CRLTemplate{ThisUpdate: made, NextUpdate: made + trusttest.Day, Entries: entries})
+		return w.f.Root.SignCRL(certs.CRLTemplate{ThisUpdate: made, NextUpdate: made + trusttest.Day, Entries: entries})
 	}
 
 	w.must(errors.Join(w.slapd.PutCRL(taxDN, w.ca.crl(taxDN, 1, nil)), w.slapd.PutCRL(rootDN, rootCRL(w.f.Now()-10))))

@@ -71,7 +71,7 @@ func startCity(t *testing.T, ctx context.Context) *city {
 			Province:    province,
 			Store:       config.AdapterDialect,
 			Codes:       true,
-			Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
+			Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}},
 			Configure:   func(c *config.Config) { c.Services.OpenTypes = []string{nodetest.LicenceType} },
 		}},
 	})

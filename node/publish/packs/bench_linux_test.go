@@ -50,7 +50,7 @@ func openCountry(b *testing.B) *country {
 		43, 44, 45, 46, 50, 51, 52, 53, 54, 61, 62, 63, 64, 65, 71, 81, 82,
 	} {
 		p := w.Admit(trust.Province(fmt.Sprintf("%d0000", code)))
-		p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"licence"}})
+		p.AddAuthority(trusttest.AuthorityConfig{ID: "police", Types: []string{"licence"}})
 		p.NextList(nil)
 		c.provinces = append(c.provinces, p)
 		c.request.Provinces = append(c.request.Provinces, api.PackChoice{Province: p.Code})
@@ -60,7 +60,7 @@ func openCountry(b *testing.B) *country {
 	pin := w.NextNational(nil).Digest
 	c.registry = trusttest.Must(standalone.Open(standalone.Config{Dir: b.TempDir(), Pin: pin, Clock: clock}))
 	b.Cleanup(func() { c.registry.Close() })
-	if err := c.registry.AcceptNational(b.Context(), w.Raws()); err != nil {
+	if err := c.registry.AcceptNational(b.Context(), w.RawNationalLists()); err != nil {
 		b.Fatal(err)
 	}
 

@@ -44,7 +44,7 @@ func openWorld(t *testing.T) *world {
 	w := &world{t: t, national: trusttest.NewWorld(trusttest.Config{})}
 	w.p = w.national.Admit("310000")
 	for _, id := range []string{"police", "trade"} {
-		w.p.AddAuthority(trusttest.Grant{ID: id, Types: []string{"licence"}})
+		w.p.AddAuthority(trusttest.AuthorityConfig{ID: id, Types: []string{"licence"}})
 	}
 
 	w.p.NextList(nil)
@@ -65,7 +65,7 @@ func openWorld(t *testing.T) *world {
 
 // open replaces the registry with an empty one.
 func (w *world) open() {
-	r := trusttest.Must(standalone.Open(standalone.Config{Dir: w.t.TempDir(), Pin: w.national.Chain[0].Digest}))
+	r := trusttest.Must(standalone.Open(standalone.Config{Dir: w.t.TempDir(), Pin: w.national.NationalLists[0].Digest}))
 	w.t.Cleanup(func() { r.Close() })
 	w.Registry = r
 }
@@ -85,7 +85,7 @@ func (w *world) write(f func() error) {
 
 func (w *world) nextNational(change func(*national.List)) {
 	w.national.NextNational(change)
-	chain := w.national.Raws()
+	chain := w.national.RawNationalLists()
 	w.write(func() error { return w.AcceptNational(w.t.Context(), chain) })
 }
 
@@ -140,7 +140,7 @@ func (w *world) appendCRL(series byte, events ...statuslog.Event) {
 // newEpoch keeps only the first leaves of the log.
 func (w *world) newEpoch(size int) {
 	kept := w.p.Leaves[:size]
-	w.p.Restart().Leaves = kept
+	w.p.ResetLog().Leaves = kept
 	for _, leaf := range kept {
 		w.p.Tree.Append(leaf)
 	}

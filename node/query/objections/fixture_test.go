@@ -69,7 +69,7 @@ func newWorld(t testing.TB) *world {
 	}
 	nation := trusttest.NewWorld(trusttest.Config{Time: w.now})
 	p := nation.Admit(guangdong)
-	code := p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{cardType}}).Code
+	code := p.AddAuthority(trusttest.AuthorityConfig{ID: "police", Types: []string{cardType}}).Code
 	n := nation.NextNational(nil)
 	l := p.NextList(func(l *list.List) { l.SubjectKeyDigest = w.key.Digest() })
 	w.view = registry.NewView(registry.View{

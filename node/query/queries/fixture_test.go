@@ -64,7 +64,7 @@ func newFixture(t testing.TB) *fixture {
 	f := &fixture{TB: t, now: 1_800_000_000, key: trusttest.Must(statuslog.NewSubjectKey(rand.Reader))}
 	w := trusttest.NewWorld(trusttest.Config{Time: f.now})
 	p := w.Admit(guangdong)
-	f.police = p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{cardType}})
+	f.police = p.AddAuthority(trusttest.AuthorityConfig{ID: "police", Types: []string{cardType}})
 	n := w.NextNational(nil)
 	l := p.NextList(func(l *list.List) {
 		l.SubjectKeyDigest = f.key.Digest()

@@ -10,9 +10,9 @@ import (
 
 func TestOnePersonSharesAnIdentity(t *testing.T) {
 	w := trusttest.NewWorld(trusttest.Config{})
-	first := w.Root.Subordinate("li").Certificate
-	renewed := w.Root.Subordinate("li").Certificate
-	other := w.Root.Subordinate("wang").Certificate
+	first := w.Root.NewSubordinate("li").Certificate
+	renewed := w.Root.NewSubordinate("li").Certificate
+	other := w.Root.NewSubordinate("wang").Certificate
 	renamed := *first
 	renamed.RawSubject = other.RawSubject
 	li := Principal{Name: "Li Wei", enrolled: first}

@@ -40,7 +40,7 @@ func newCounter(t testing.TB) *counter {
 	f := browsertest.Start(t, nodetest.Plan{
 		Clusters: []nodetest.ClusterPlan{{
 			Province:    "310000",
-			Authorities: []trusttest.Grant{{ID: "police", Types: types}},
+			Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: types}},
 		}},
 	})
 	c := &counter{Federation: f, node: f.Nodes()[0]}
@@ -55,7 +55,7 @@ func newCounter(t testing.TB) *counter {
 	}
 
 	police := province.Authorities[0]
-	housing := province.AddAuthority(trusttest.Grant{ID: "housing", Types: types})
+	housing := province.AddAuthority(trusttest.AuthorityConfig{ID: "housing", Types: types})
 	draft := province.DraftList()
 	for i := range draft.Anchors {
 		switch a := &draft.Anchors[i]; a.ID {

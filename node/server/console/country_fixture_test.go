@@ -100,7 +100,7 @@ func newCountry(t *testing.T) *country {
 
 // grant adds an authority to the next trust list of p. Its grant starts now.
 func (c *country) grant(p *trusttest.Province, id, name, credentialType string) {
-	p.AddAuthority(trusttest.Grant{ID: id, Types: []string{credentialType}})
+	p.AddAuthority(trusttest.AuthorityConfig{ID: id, Types: []string{credentialType}})
 	a := &p.NewAnchors[len(p.NewAnchors)-1]
 	a.Name = name
 	a.Since = c.Now()

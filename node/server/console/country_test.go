@@ -250,7 +250,7 @@ func (c *country) testHistory(t *testing.T, p *browsertest.Page) {
 }
 
 func (c *country) testFork(t *testing.T, p *browsertest.Page) {
-	rival := c.Rival(func(l *national.List) { l.Operator = "somebody else" })
+	rival := c.ConflictingNational(func(l *national.List) { l.Operator = "somebody else" })
 	if _, err := c.node.Client.PublishNational(t.Context(), rival.Raw); err != nil {
 		t.Log(err)
 	}

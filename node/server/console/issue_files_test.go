@@ -59,7 +59,7 @@ func TestIssueFiles(t *testing.T) {
 func newArchive(t *testing.T) *archive {
 	types := []string{"11100000000013338W011"}
 	code := trusttest.AuthorityCode("310000", 1)
-	grants := []trusttest.Grant{
+	grants := []trusttest.AuthorityConfig{
 		{ID: "police", Code: code, Types: types, Operated: true},
 		{ID: "neighbour", Types: types, Operated: true},
 		{ID: "platform", Code: code, Types: types, Operated: true},

@@ -51,7 +51,7 @@ func TestIssue(t *testing.T) {
 		{
 			Province: "310000",
 			Nodes:    3,
-			Authorities: []trusttest.Grant{
+			Authorities: []trusttest.AuthorityConfig{
 				{ID: "police", Types: types, Operated: true}, {ID: "signer", Types: types},
 			},
 		},

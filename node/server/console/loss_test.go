@@ -19,7 +19,7 @@ func TestOfficersAreToldOfARestore(t *testing.T) {
 	f := browsertest.Start(t, nodetest.Plan{
 		Clusters: []nodetest.ClusterPlan{{
 			Province:    "310000",
-			Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}, Operated: true}},
+			Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}, Operated: true}},
 		}},
 	})
 	n := f.Nodes()[0]

@@ -115,7 +115,7 @@ func TestOperateStates(t *testing.T) {
 	p, _ := operateOpen(t, nodetest.ClusterPlan{Province: "440000", Nodes: 1},
 		nodetest.ClusterPlan{
 			Province:    "520000",
-			Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
+			Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}},
 		})
 	edit := func(path, script string) {
 		p.Eval(fmt.Sprintf(`void (edits[".." + %q] = (b) => { %s })`, path, script), nil)

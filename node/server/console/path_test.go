@@ -42,7 +42,7 @@ func TestUnderAPath(t *testing.T) {
 	}
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
 		Province:    "310000",
-		Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
+		Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}},
 		Configure: func(c *config.Config) {
 			c.API.OIDC = oidc
 			c.API.TrustedProxies = []string{"127.0.0.1/32"}

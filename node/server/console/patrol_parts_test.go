@@ -84,7 +84,7 @@ func (p patrolPhone) storedParts() (names []string) {
 }
 
 func TestPatrolFetchesWhatItLacks(t *testing.T) {
-	grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}
+	grants := []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}}
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 		{Province: "310000", Authorities: grants}, {Province: "440000", Authorities: grants},
 	}})

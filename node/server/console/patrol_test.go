@@ -100,9 +100,9 @@ func TestPatrolWithTheNodeStopped(t *testing.T) {
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 		{
 			Province:    "310000",
-			Authorities: []trusttest.Grant{{ID: "police", Types: licence}, {ID: "trade", Types: licence}},
+			Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: licence}, {ID: "trade", Types: licence}},
 		},
-		{Province: "440000", Authorities: []trusttest.Grant{{ID: "police", Types: licence}}},
+		{Province: "440000", Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: licence}}},
 	}})
 	home := f.Clusters[0].Nodes[0]
 	n := f.Clusters[1].Nodes[0]
@@ -219,7 +219,7 @@ func patrolProxy(t *testing.T, n *nodetest.Node, cut *atomic.Int64) string {
 }
 
 func TestPatrolBadInput(t *testing.T) {
-	grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}
+	grants := []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}}
 	f := browsertest.Start(t, nodetest.Plan{
 		Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}},
 	})

@@ -22,7 +22,7 @@ import (
 // TestPatrolUpgrade uses a proxy that renames the version, because a second real version would need
 // a second binary.
 func TestPatrolUpgrade(t *testing.T) {
-	grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}
+	grants := []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}}
 	f := browsertest.Start(t, nodetest.Plan{
 		Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}},
 	})

@@ -33,7 +33,7 @@ func postTo(n *nodetest.Node, path, kind, body string) []byte {
 // revoked.
 func TestReceiptsOnTheCheckPage(t *testing.T) {
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-		{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}},
+		{Province: "310000", Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}}},
 		{Province: "330000"},
 	}})
 	signer := f.Clusters[0].Nodes[0]

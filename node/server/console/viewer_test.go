@@ -43,7 +43,7 @@ type gallery struct {
 
 func newGallery(t testing.TB) *gallery {
 	const driving = "11100000000013338W011"
-	grants := []trusttest.Grant{{ID: "police", Types: []string{driving}}, {ID: "seals", Types: []string{}}}
+	grants := []trusttest.AuthorityConfig{{ID: "police", Types: []string{driving}}, {ID: "seals", Types: []string{}}}
 	f := browsertest.Start(t, nodetest.Plan{
 		Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}},
 	})

@@ -76,7 +76,7 @@ func TestBadInput(t *testing.T) {
 	f := w.Front(t)
 	good, handle := apitest.Issue(t, w.Own)
 	quoted := fmt.Sprintf("%q", good)
-	foreign := w.Operated.Batch(1, apitest.Revoked(handle)...) // signed with an unlisted key
+	foreign := w.Operated.SignBatch(1, apitest.Revoked(handle)...) // signed with an unlisted key
 	event := `{"handle":"` + strings.Repeat("ab", 16) + `","status":"revoked"}`
 	events := func(event string) string {
 		return fmt.Sprintf(`{"authority":%q,"events":[%s]}`, w.Operated.Code, event)

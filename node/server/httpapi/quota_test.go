@@ -36,7 +36,7 @@ func TestOverload(t *testing.T) {
 	})
 
 	_, handle := apitest.Issue(t, w.Own)
-	signed := string(w.Own.Batch(1, apitest.Revoked(handle)...))
+	signed := string(w.Own.SignBatch(1, apitest.Revoked(handle)...))
 	events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.Operated.Code, handle)
 	national := string(w.NextNational())
 	list := string(w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil))

@@ -159,7 +159,7 @@ func TestBatches(t *testing.T) {
 	f := w.Front(t)
 	good, handle := apitest.Issue(t, w.Own)
 	push := func(number uint64) apitest.Request {
-		raw := w.Own.Batch(number, apitest.Revoked(handle)...)
+		raw := w.Own.SignBatch(number, apitest.Revoked(handle)...)
 		return apitest.Request{
 			Method: http.MethodPost,
 			Path:   apitest.BatchesPath,

@@ -514,7 +514,7 @@ func (w *world) crl() bool {
 		route:     "POST /v1/crls",
 		token:     p.authorities[0].Token,
 		mediaType: api.CRLType,
-		body:      p.CA.CRL(published),
+		body:      p.CA.SignCRL(published),
 	}, nil)
 	for _, f := range w.truth.Facts() {
 		if r.ok() &&

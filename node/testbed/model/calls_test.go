@@ -168,9 +168,9 @@ func (w *world) sendNational(n *member) {
 		return
 	}
 
-	missing := w.Chain
+	missing := w.NationalLists
 	if s.National != nil {
-		missing = w.Chain[s.National.Sequence:]
+		missing = w.NationalLists[s.National.Sequence:]
 	}
 
 	for _, d := range missing {

@@ -50,7 +50,7 @@ func (w *world) addMirrors(dir string) {
 
 	upstreams := nodes
 	for i, name := range []string{"city-mirror", "county-mirror"} {
-		m := localnet.NewMirror(dir, name, fmt.Sprint("127.0.0.1:", 8201+i), w.Chain[0].Digest, upstreams...)
+		m := localnet.NewMirror(dir, name, fmt.Sprint("127.0.0.1:", 8201+i), w.NationalLists[0].Digest, upstreams...)
 		admitMirror(&m.Config, dir, home, nodes)
 		m.Settings = home.signer.Settings
 		check(home.signer.PublishSettings())
@@ -264,7 +264,7 @@ func (w *world) lostDoubt(visits []*visit) *visit {
 func askFolder(v *visit) {
 	f := v.choose(v.licence.forms)
 	r, err := folder.Open(v.node.cfg.DataDir, folder.Config{
-		Pin:         v.Chain[0].Digest,
+		Pin:         v.NationalLists[0].Digest,
 		SubjectKeys: keyring(v.licence.home().subjectKeys),
 	})
 	if err != nil {

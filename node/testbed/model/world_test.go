@@ -149,7 +149,7 @@ func (w *world) found(dir string) {
 		plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{
 			Province: code,
 			Codes:    true,
-			Authorities: []trusttest.Grant{
+			Authorities: []trusttest.AuthorityConfig{
 				{ID: "operated-" + string(code), Operated: true},
 				{ID: "signing-" + string(code)},
 				{ID: "uncovered-" + string(code), Operated: true},
@@ -198,7 +198,7 @@ func (w *world) addProvince(c *localnet.Cluster, requesterToken string) {
 		})
 	}
 
-	p.sealMaker = p.AddAuthority(trusttest.Grant{ID: "seal-maker", Types: []string{}})
+	p.sealMaker = p.AddAuthority(trusttest.AuthorityConfig{ID: "seal-maker", Types: []string{}})
 	ca := p.NewAnchors[0]
 	maker := p.NewAnchors[len(p.NewAnchors)-1]
 	ca.Authority = p.authorities[0].Code

@@ -57,7 +57,7 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	}
 
 	if plan.Roots == nil {
-		p.CA = f.Root.Subordinate("测试省级认证中心 " + string(p.Code))
+		p.CA = f.Root.NewSubordinate("测试省级认证中心 " + string(p.Code))
 		p.NewAnchors = append(p.NewAnchors, trusttest.BareAnchor("ca", p.CA.Certificate.Raw))
 	}
 

@@ -69,7 +69,7 @@ type ClusterPlan struct {
 	// credential type patterns that it may grant; nil means all
 	Types []string
 	// requires Plan.Roots to be nil
-	Authorities []trusttest.Grant
+	Authorities []trusttest.AuthorityConfig
 	// dialect of its licence store: gbt36906, certshare, or empty for none
 	Store string
 	// grant it the starts of Patterns, which Publish lists and its Store resolves

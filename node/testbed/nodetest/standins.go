@@ -118,7 +118,7 @@ func (s *standIns) offerNational(w *trusttest.World) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	s.chain = w.Raws()
+	s.chain = w.RawNationalLists()
 	s.view = registry.NewView(registry.View{National: w.National(), Provinces: s.view.Provinces})
 }
 

@@ -46,7 +46,7 @@ type Store struct {
 // newStore grants a store's authorities.
 func newStore(p *trusttest.Province) *Store {
 	grant := func(id string, role list.Role, types ...string) *trusttest.Authority {
-		a := p.AddAuthority(trusttest.Grant{ID: id, Types: append([]string{}, types...), Operated: true})
+		a := p.AddAuthority(trusttest.AuthorityConfig{ID: id, Types: append([]string{}, types...), Operated: true})
 		anchor := &p.NewAnchors[len(p.NewAnchors)-1]
 		anchor.Roles = []list.Role{role}
 		anchor.Formats = []string{ofd.Format}

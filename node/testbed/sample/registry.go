@@ -25,7 +25,7 @@ func RegistryConfig(dir string, w *trusttest.World) consensus.Config {
 		Bootstrap:        true,
 		Members:          []consensus.Member{{ID: "sample", Address: address}},
 		Own:              Code,
-		Pin:              w.Chain[0].Digest,
+		Pin:              w.NationalLists[0].Digest,
 		HeadKeys:         []*sm2sig.PrivateKey{own.HeadKey()},
 		OperatorKey:      own.OperatorKey(),
 		Logger:           slog.New(slog.DiscardHandler),
@@ -45,7 +45,7 @@ func StartRegistry(
 	}
 
 	stop = Background(r.Run, r.Close)
-	if err := retryNoLeader(ctx, func() error { return r.AcceptNational(ctx, w.Raws()) }); err != nil {
+	if err := retryNoLeader(ctx, func() error { return r.AcceptNational(ctx, w.RawNationalLists()) }); err != nil {
 		return nil, nil, errors.Join(err, stop())
 	}
 

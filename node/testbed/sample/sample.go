@@ -80,10 +80,10 @@ func Open(ctx context.Context, cfg Config) (*Province, error) {
 func newWorld(cfg Config) *trusttest.World {
 	w := trusttest.NewWorld(trusttest.Config{Policy: cfg.Policy})
 	own := w.Admit(Code)
-	own.CA = w.Root.Subordinate("sample provincial CA")
+	own.CA = w.Root.NewSubordinate("sample provincial CA")
 	digits := max(2, len(strconv.Itoa(cfg.Issuers))) // so that the IDs sort numerically
 	for i := 1; i <= cfg.Issuers; i++ {
-		own.AddAuthority(trusttest.Grant{
+		own.AddAuthority(trusttest.AuthorityConfig{
 			ID:       fmt.Sprintf("issuer-%0*d", digits, i),
 			Types:    []string{CredentialType},
 			Operated: i == cfg.Issuers,
@@ -105,7 +105,7 @@ func (p *Province) Close() error { return p.close() }
 
 // NextNational returns the envelope of a national list that follows the one in force.
 func (p *Province) NextNational() []byte {
-	return p.world.Successor(p.Registry.View().National, nil).Raw
+	return p.world.SignSuccessor(p.Registry.View().National, nil).Raw
 }
 
 // TrustList returns the envelope of a trust list with the initial anchors. previous is zero for
@@ -174,7 +174,7 @@ func (p *Province) SetStatus(
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	receipt, err := p.Registry.AppendBatch(ctx, a.Batch(a.Number+1, events...))
+	receipt, err := p.Registry.AppendBatch(ctx, a.SignBatch(a.Number+1, events...))
 	if err == nil {
 		a.Number++
 	}

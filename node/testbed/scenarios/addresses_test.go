@@ -25,7 +25,7 @@ func TestWriteFailsOverToADiscoveredNode(t *testing.T) {
 			}
 		}
 
-		grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}, Operated: true}}
+		grants := []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}, Operated: true}}
 		f := nodetest.Ready(t, ctx, nodetest.Plan{
 			Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Authorities: grants}},
 		})

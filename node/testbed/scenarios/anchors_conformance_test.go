@@ -95,7 +95,7 @@ func readGenuine(t *testing.T) *genuine {
 func findForeign(t *testing.T, dir string, seen map[trust.Digest]bool, root *certs.Certificate) []*certs.Certificate {
 	t.Helper()
 	stranger := trusttest.NewWorld(trusttest.Config{}).Root
-	below := stranger.Subordinate("另一根下的认证中心")
+	below := stranger.NewSubordinate("另一根下的认证中心")
 	foreign := []*certs.Certificate{below.Certificate}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if ext := filepath.Ext(path); err != nil || d.IsDir() || (ext != ".pem" && ext != ".crt") {

@@ -46,7 +46,7 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 			{
 				Province:    home,
-				Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}}},
+				Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{licence}}},
 				Configure: func(c *config.Config) {
 					c.Federation.Directory = stick
 				},

@@ -33,7 +33,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		inbox := t.TempDir()
 		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-			{Province: home, Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}}}},
+			{Province: home, Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{licence}}}},
 			{
 				Province: elsewhere,
 				Configure: func(c *config.Config) {
@@ -59,7 +59,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 		text, handle := police.Issue()
 		state := func(number uint64, s statuslog.Status, result verdict.Result) {
 			t.Helper()
-			_, err := here.Client.PushBatch(ctx, police.Token, police.Batch(number, trusttest.Event(handle, s)))
+			_, err := here.Client.PushBatch(ctx, police.Token, police.SignBatch(number, trusttest.Event(handle, s)))
 			check(err)
 			becomes(t, ctx, there, text, result, "")
 		}

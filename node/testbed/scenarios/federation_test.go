@@ -68,7 +68,7 @@ func pairPlan(plan nodetest.ClusterPlan) nodetest.Plan {
 			TLCP:      plan.TLCP,
 			Configure: plan.Configure,
 			Types:     []string{licence, health},
-			Authorities: []trusttest.Grant{
+			Authorities: []trusttest.AuthorityConfig{
 				{ID: "hospital", Types: []string{health}, Operated: true}, {ID: "police", Types: []string{licence}},
 			},
 		},
@@ -76,7 +76,7 @@ func pairPlan(plan nodetest.ClusterPlan) nodetest.Plan {
 			Province:    elsewhere,
 			TLCP:        plan.TLCP,
 			Types:       []string{licence, passport},
-			Authorities: []trusttest.Grant{{ID: "bureau", Types: []string{licence}}},
+			Authorities: []trusttest.AuthorityConfig{{ID: "bureau", Types: []string{licence}}},
 		},
 	}}
 }

@@ -37,7 +37,7 @@ func startTwoIssuers(t *testing.T, ctx context.Context) twoIssuers {
 		Clusters: []nodetest.ClusterPlan{{
 			Province: home,
 			Store:    "gbt36906",
-			Authorities: []trusttest.Grant{
+			Authorities: []trusttest.AuthorityConfig{
 				{ID: "a", Types: types, Operated: true},
 				{ID: "b", Types: types, Operated: true},
 			},
@@ -82,12 +82,12 @@ func TestADoubtIsNotClearedCheaply(t *testing.T) {
 		p := w.f.Provinces[home]
 		now := trust.TimeOf(time.Now())
 		stolen, _ := w.a.Issue()
-		older := p.CA.CRL(certs.CRLTemplate{
+		older := p.CA.SignCRL(certs.CRLTemplate{
 			Number:     big.NewInt(1),
 			ThisUpdate: now - 600,
 			NextUpdate: now + trusttest.Day,
 		})
-		newer := p.CA.CRL(certs.CRLTemplate{
+		newer := p.CA.SignCRL(certs.CRLTemplate{
 			Number:     big.NewInt(2),
 			ThisUpdate: now - 60,
 			NextUpdate: now + trusttest.Day,

@@ -92,7 +92,7 @@ func startLoss(ctx context.Context, t *testing.T, watching context.Context) *los
 			Province:    home,
 			Nodes:       3,
 			Types:       []string{licence},
-			Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}}},
+			Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{licence}}},
 		},
 		{Province: elsewhere}, {Province: "440000"},
 	}})

@@ -98,7 +98,7 @@ func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 		f := nodetest.Ready(t, ctx, nodetest.Plan{
 			Policy: national.DefaultPolicy(),
 			Clusters: []nodetest.ClusterPlan{ // a head only every 30 s
-				{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}},
+				{Province: "310000", Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}}},
 			},
 		})
 		w := &world{f, t, ctx, f.Nodes()[0], f.Provinces["310000"].Authorities[0]}

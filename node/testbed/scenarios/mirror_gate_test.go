@@ -31,7 +31,7 @@ func TestRevocationPassesADirectory(t *testing.T) {
 
 		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
 			Province:    "310000",
-			Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
+			Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}},
 		}}})
 		home := f.Nodes()[0]
 		police := f.Provinces["310000"].Authorities[0]
@@ -63,7 +63,7 @@ func TestRevocationPassesADirectory(t *testing.T) {
 				}))
 			}
 
-			held, err := folder.Open(inner.DataDir(), folder.Config{Pin: f.Chain[0].Digest})
+			held, err := folder.Open(inner.DataDir(), folder.Config{Pin: f.NationalLists[0].Digest})
 			check(err)
 			defer held.Close()
 

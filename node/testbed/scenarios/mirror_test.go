@@ -37,7 +37,7 @@ type world struct {
 
 func newWorld(t *testing.T, ctx context.Context) *world {
 	f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-		{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}},
+		{Province: "310000", Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}}},
 	}})
 	return &world{f, t, ctx, f.Nodes()[0], f.Provinces["310000"].Authorities[0]}
 }

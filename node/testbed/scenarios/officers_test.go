@@ -118,7 +118,7 @@ func TestOfficers(t *testing.T) {
 			{
 				Province: home,
 				Nodes:    3,
-				Authorities: []trusttest.Grant{
+				Authorities: []trusttest.AuthorityConfig{
 					{ID: "police", Types: []string{licence}, Operated: true},
 					{ID: "hospital", Types: []string{health}, Operated: true},
 				},

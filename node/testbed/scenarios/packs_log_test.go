@@ -42,7 +42,7 @@ func TestPacksFollowTheLog(t *testing.T) {
 			}
 		}
 
-		grants := []trusttest.Grant{
+		grants := []trusttest.AuthorityConfig{
 			{ID: "police", Types: []string{"licence"}},
 			{ID: "trade", Types: []string{"permit"}},
 		}

@@ -42,7 +42,7 @@ func judgeOffline(t *testing.T, n *nodetest.Node, credential string, later time.
 func TestTheftInAnotherProvinceReachesThePack(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		grants := []trusttest.Grant{
+		grants := []trusttest.AuthorityConfig{
 			{ID: "police", Types: []string{"licence"}},
 			{ID: "harbour", Types: []string{"licence"}},
 		}
@@ -87,7 +87,7 @@ func TestImportedCRLReachesThePack(t *testing.T) {
 			}
 		}
 
-		grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}, Operated: true}}
+		grants := []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}, Operated: true}}
 		f := nodetest.Ready(t, ctx, nodetest.Plan{
 			Clusters: []nodetest.ClusterPlan{{Province: home, Authorities: grants}},
 		})
@@ -106,7 +106,7 @@ func TestImportedCRLReachesThePack(t *testing.T) {
 				NextUpdate: f.Now().Add(time.Hour),
 				Entries:    entries,
 			}
-			trusttest.Must(n.Client.ImportCRL(ctx, police.Token, f.Provinces[home].CA.CRL(crl)))
+			trusttest.Must(n.Client.ImportCRL(ctx, police.Token, f.Provinces[home].CA.SignCRL(crl)))
 			check(nodetest.Until(ctx, fmt.Sprint("the pack follows CRL ", i+1), func() (bool, error) {
 				v := judgeOffline(t, n, text, 0)
 				return v.Has(verdict.StatusMayHaveChanged) == (entries != nil) &&

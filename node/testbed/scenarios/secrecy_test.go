@@ -198,7 +198,7 @@ func TestStrayCodes(t *testing.T) {
 			post("/CertShare/queryCertInfoByQRcode", object{"data": object{"qrcode": text, "useCause": "办事"}}, "")
 		}
 
-		signed, _ := f.Provinces[home].AddAuthority(trusttest.Grant{ID: "police", Types: []string{"licence"}}).Issue()
+		signed, _ := f.Provinces[home].AddAuthority(trusttest.AuthorityConfig{ID: "police", Types: []string{"licence"}}).Issue()
 		post(
 			"/CertShare/queryCertInfoByQRcode",
 			object{"data": object{"qrcode": signed, "useCause": "办事"}},

@@ -20,7 +20,7 @@ import (
 // lasts, repeat none of its advice, and keep their verdicts.
 func TestRefusedHeadIsAProblemAtEveryNode(t *testing.T) {
 	t.Parallel()
-	grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}
+	grants := []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}}
 	plan := nodetest.Plan{
 		Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Authorities: grants}},
 		StandIns: []trust.Province{"440000"},

@@ -13,10 +13,10 @@ import (
 // A credential issued in one province is valid in the other, and so is one of a stand-in.
 func TestTwoProvinces(t *testing.T) {
 	t.Parallel()
-	police := trusttest.Grant{ID: "police", Types: []string{"licence"}}
+	police := trusttest.AuthorityConfig{ID: "police", Types: []string{"licence"}}
 	plan := nodetest.Plan{
 		Clusters: []nodetest.ClusterPlan{
-			{Province: "310000", Authorities: []trusttest.Grant{police}},
+			{Province: "310000", Authorities: []trusttest.AuthorityConfig{police}},
 			{Province: "330000"},
 		},
 		StandIns: []trust.Province{"440000"},

@@ -63,7 +63,7 @@ func TestEncryptingACluster(t *testing.T) {
 			{
 				Province:    home,
 				Nodes:       3,
-				Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}, Operated: true}},
+				Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{licence}, Operated: true}},
 			},
 		}})
 		nodes := f.Nodes()

@@ -52,7 +52,7 @@ func newWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
 		Configure:  func(cfg *config.Config) { cfg.API.Rate = rate },
 	}
 	for i := range 32 {
-		plan.Authorities = append(plan.Authorities, trusttest.Grant{
+		plan.Authorities = append(plan.Authorities, trusttest.AuthorityConfig{
 			ID:       fmt.Sprint("office-", i),
 			Types:    []string{licenceType},
 			Operated: true,

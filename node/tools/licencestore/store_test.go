@@ -32,7 +32,7 @@ const (
 
 var (
 	protector = keyfile.Under("test")
-	issuer    = trusttest.NewWorld(trusttest.Config{}).Admit("440000").AddAuthority(trusttest.Grant{ID: "police"})
+	issuer    = trusttest.NewWorld(trusttest.Config{}).Admit("440000").AddAuthority(trusttest.AuthorityConfig{ID: "police"})
 	discard   = slog.New(slog.DiscardHandler)
 )
 

@@ -160,7 +160,7 @@ func TestADocumentCannotInflateWithoutBound(t *testing.T) {
 func TestAnEntryMustFitItsHead(t *testing.T) {
 	w := trusttest.NewWorld(trusttest.Config{})
 	p := w.Admit("310000")
-	p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"1"}})
+	p.AddAuthority(trusttest.AuthorityConfig{ID: "police", Types: []string{"1"}})
 	w.NextNational(nil)
 	p.NextList(nil)
 	three, _ := leaves(3)

@@ -44,7 +44,7 @@ func newFixture() *fixture {
 		parts:    pack.Parts{},
 		world:    w,
 		province: p,
-		police:   p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"licence"}}),
+		police:   p.AddAuthority(trusttest.AuthorityConfig{ID: "police", Types: []string{"licence"}}),
 	}
 	w.NextNational(nil)
 	f.Manifest = packtest.NewManifest(w, f.parts, p)

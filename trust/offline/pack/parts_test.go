@@ -32,7 +32,7 @@ func (s watchedStore) Get(name trust.Digest) ([]byte, error) {
 // withSecondProvince adds a province, and returns a good credential of it.
 func (f *fixture) withSecondProvince() string {
 	p := f.world.Admit("330000")
-	good, _ := p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"licence"}}).Issue()
+	good, _ := p.AddAuthority(trusttest.AuthorityConfig{ID: "police", Types: []string{"licence"}}).Issue()
 	f.world.NextNational(nil)
 	m := packtest.NewManifest(f.world, f.parts, p)
 	f.NationalLists = m.NationalLists

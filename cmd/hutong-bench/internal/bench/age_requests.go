@@ -98,7 +98,7 @@ func (r *ageRun) revoke(ctx context.Context, a *trusttest.Authority) (revokedCod
 	}
 
 	code, handle := a.Issue()
-	batch := a.Batch(profile.LastBatch+1, trusttest.Event(handle, statuslog.StatusRevoked))
+	batch := a.SignBatch(profile.LastBatch+1, trusttest.Event(handle, statuslog.StatusRevoked))
 	receipt, err := r.node.Client.PushBatch(ctx, a.Token, batch)
 	if err != nil {
 		return revokedCode{}, err

@@ -78,9 +78,9 @@ func withFederation(ctx context.Context, plan nodetest.Plan, use func(*nodetest.
 }
 
 // grants describes n authorities that sign their own batches.
-func grants(prefix string, n int) (all []trusttest.Grant) {
+func grants(prefix string, n int) (all []trusttest.AuthorityConfig) {
 	for i := range n {
-		all = append(all, trusttest.Grant{ID: fmt.Sprint(prefix, i+1), Types: []string{titleType}})
+		all = append(all, trusttest.AuthorityConfig{ID: fmt.Sprint(prefix, i+1), Types: []string{titleType}})
 	}
 
 	return all

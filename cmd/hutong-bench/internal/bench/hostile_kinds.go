@@ -148,7 +148,7 @@ func longCRL(h *hostileRun) attack {
 		t.Entries = append(t.Entries, certs.RevokedEntry{SerialDER: serial, RevokedAt: now() - 1})
 	}
 
-	der := h.Provinces[sample.Code].CA.CRL(t)
+	der := h.Provinces[sample.Code].CA.SignCRL(t)
 	return attack{len(der), func(ctx context.Context) (string, error) {
 		out, err := h.leader.ImportCRL(ctx, h.operated.Token, der)
 		return fmt.Sprintf("accepted, %d new", out.New), err

@@ -28,7 +28,7 @@ func costlyPage(thousands int) func() ofdtest.Files {
 func showing(document func() ofdtest.Files) func(*hostileRun) attack {
 	return func(h *hostileRun) attack {
 		p := h.Provinces[sample.Code]
-		a := p.AddAuthority(trusttest.Grant{
+		a := p.AddAuthority(trusttest.AuthorityConfig{
 			ID:       fmt.Sprint("drawn-", len(p.Lists)),
 			Types:    []string{titleType},
 			Operated: true,

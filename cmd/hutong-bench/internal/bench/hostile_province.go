@@ -31,7 +31,7 @@ type attacker struct {
 // newAttacker admits the province and signs the next national list.
 func newAttacker(w *trusttest.World, anchors int) *attacker {
 	a := &attacker{Province: w.Admit(hostileProvince), clock: now() - 10*trusttest.Day}
-	a.CA = w.Root.Subordinate("attacker")
+	a.CA = w.Root.NewSubordinate("attacker")
 	for i, g := range grants("anchor-", anchors) {
 		a.AddAuthority(g)
 		a.NewAnchors[i].StatusCoverage = list.Coverage{Kind: list.CoverageNone}

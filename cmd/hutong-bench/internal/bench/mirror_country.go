@@ -70,7 +70,7 @@ func newCountry(dir string, o MirrorOptions) (*country, error) {
 	c.addList(c.own, o.Anchors)
 	for _, code := range provincesExcept(sample.Code)[:o.Lists-1] {
 		p := f.Admit(code)
-		p.CA = f.Root.Subordinate("省级认证中心 " + string(code))
+		p.CA = f.Root.NewSubordinate("省级认证中心 " + string(code))
 		p.NewAnchors = append(p.NewAnchors, trusttest.BareAnchor("ca", p.CA.Certificate.Raw))
 		c.addList(p, o.Anchors)
 		c.others = append(c.others, p)
@@ -88,7 +88,7 @@ func newCountry(dir string, o MirrorOptions) (*country, error) {
 // issuers and the list's envelope.
 func (c *country) addList(p *trusttest.Province, anchors int) {
 	for i := len(p.Authorities); i < anchors; i++ {
-		p.AddAuthority(trusttest.Grant{ID: fmt.Sprintf("%s-%05d", p.Code, i), Types: []string{titleType}})
+		p.AddAuthority(trusttest.AuthorityConfig{ID: fmt.Sprintf("%s-%05d", p.Code, i), Types: []string{titleType}})
 	}
 
 	issue := func(a *trusttest.Authority) *document {

@@ -33,7 +33,7 @@ func (c *country) idleNode(ctx context.Context, interval time.Duration) (float64
 		"the node to take the national lists",
 		localnet.Timeout,
 		func(ctx context.Context) error {
-			for _, raw := range c.Raws() {
+			for _, raw := range c.RawNationalLists() {
 				if _, err := c.node.Client.PublishNational(ctx, raw); err != nil {
 					return err
 				}

@@ -86,7 +86,7 @@ func TestSignedPushesAreReadableBatches(t *testing.T) {
 // A receipt for a different batch is an error.
 func TestReceiptsAreChecked(t *testing.T) {
 	p := &push{
-		by:     &trusttest.Authority{Province: sample.Code, Grant: trusttest.Grant{Code: "A"}},
+		by:     &trusttest.Authority{Province: sample.Code, AuthorityConfig: trusttest.AuthorityConfig{Code: "A"}},
 		number: 7,
 		digest: trust.Digest{1},
 	}
@@ -136,7 +136,7 @@ func TestSamplePositions(t *testing.T) {
 		p.position = uint64(100 + i)
 		w.record(p)
 		w.record(&push{
-			by:       &trusttest.Authority{Grant: trusttest.Grant{Operated: true}},
+			by:       &trusttest.Authority{AuthorityConfig: trusttest.AuthorityConfig{Operated: true}},
 			events:   1,
 			position: uint64(200 + i/2),
 		})

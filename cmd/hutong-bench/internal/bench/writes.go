@@ -90,7 +90,7 @@ func (w *writer) plan(senders []*trusttest.Authority, total, size int) (all []*p
 		p.by.Number++
 		p.number = p.by.Number
 		signing.Go(func() error {
-			p.signed = p.by.Batch(p.number, revocations(p.first, n)...)
+			p.signed = p.by.SignBatch(p.number, revocations(p.first, n)...)
 			p.digest = sm3.Sum(p.signed)
 			return nil
 		})

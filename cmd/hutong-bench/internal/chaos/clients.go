@@ -90,7 +90,7 @@ func (c *caller) writeSigned(ctx context.Context) {
 	}
 
 	b := signedBatch{handle: newHandle(), number: max(c.guess, 1)}
-	b.signed = c.cluster.signer.Batch(b.number, revocation(b.handle))
+	b.signed = c.cluster.signer.SignBatch(b.number, revocation(b.handle))
 	c.handles.add(b.handle)
 	for range attempts {
 		switch w := c.push(ctx, b); {

@@ -64,7 +64,7 @@ func (c *cluster) start(ctx context.Context) (err error) {
 		Province:    code,
 		Nodes:       nodes,
 		TLS:         true,
-		Authorities: []trusttest.Grant{{ID: "issuer-1", Types: types}, {ID: "issuer-2", Types: types, Operated: true}},
+		Authorities: []trusttest.AuthorityConfig{{ID: "issuer-1", Types: types}, {ID: "issuer-2", Types: types, Operated: true}},
 		Configure: func(cfg *config.Config) {
 			cfg.Cluster.RaftHeartbeat = config.Duration(raftHeartbeat)
 			cfg.Federation.Exchange = config.Duration(10 * time.Second)

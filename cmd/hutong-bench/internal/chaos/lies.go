@@ -143,7 +143,7 @@ func (l *liar) falseHandshakes(n *node, honest hello) (attempts []attempt) {
 
 // falseRequests sends requests that neither a leader nor a follower may accept.
 func (l *liar) falseRequests(n *node, honest hello) (attempts []attempt) {
-	forged := l.signer.Batch(1, revocation(newHandle()))
+	forged := l.signer.SignBatch(1, revocation(newHandle()))
 	forged[len(forged)-1]++ // in the signature
 	for _, q := range []struct {
 		what   string

@@ -57,7 +57,7 @@ func TestRecords(t *testing.T) {
 			plan := nodetest.ClusterPlan{
 				Province:    code,
 				Nodes:       nodes,
-				Authorities: []trusttest.Grant{{ID: "issuer-1", Types: []string{"11100000000013127D001"}}},
+				Authorities: []trusttest.AuthorityConfig{{ID: "issuer-1", Types: []string{"11100000000013127D001"}}},
 			}
 			address := ""
 			if store == "postgres" {

@@ -57,7 +57,7 @@ func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 		Clusters: []nodetest.ClusterPlan{{
 			Province:    "310000",
 			Nodes:       3,
-			Authorities: []trusttest.Grant{{ID: "issuer", Types: []string{"11100000000013127D001"}}},
+			Authorities: []trusttest.AuthorityConfig{{ID: "issuer", Types: []string{"11100000000013127D001"}}},
 			Configure: func(c *config.Config) {
 				c.Keys.Audit = key
 				c.Audit.Readers = []string{string(trusttest.Must(trusttest.NewKey().Public().MarshalText()))}

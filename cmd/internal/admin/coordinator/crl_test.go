@@ -20,7 +20,7 @@ const hour = 3600
 func newRoot() *trusttest.CA { return trusttest.NewWorld(trusttest.Config{Time: now}).Root }
 
 func crlOf(root *trusttest.CA, made trust.Time, entries ...certs.RevokedEntry) *certs.CRL {
-	return trusttest.Must(certs.ParseCRL(root.CRL(certs.CRLTemplate{
+	return trusttest.Must(certs.ParseCRL(root.SignCRL(certs.CRLTemplate{
 		Number:     new(big.Int),
 		ThisUpdate: made,
 		NextUpdate: made + 1,
@@ -50,7 +50,7 @@ func TestImportCRL(t *testing.T) {
 	}
 	last := []national.Revocation{held("01", certs.CACompromise, 30), held("03", certs.Superseded, 10)}
 	delta := func(made trust.Time, entries ...certs.RevokedEntry) *certs.CRL {
-		return trusttest.Must(certs.ParseCRL(root.CRL(certs.CRLTemplate{
+		return trusttest.Must(certs.ParseCRL(root.SignCRL(certs.CRLTemplate{
 			BaseNumber: new(big.Int),
 			ThisUpdate: made,
 			NextUpdate: made + 1,
@@ -87,7 +87,7 @@ func TestImportCRL(t *testing.T) {
 		{"older", crlOf(root, now-10*hour), trust.Rollback, coordinator.CRLImport{}, first},
 		{"as old, and empty", crlOf(root, now-9*hour), "", coordinator.CRLImport{Kept: 3}, first},
 		{"of a namesake", crlOf(newRoot(), now), trust.BadSignature, coordinator.CRLImport{}, first},
-		{"of a CA below", crlOf(root.Subordinate("CA"), now), trust.UnknownKey, coordinator.CRLImport{}, first},
+		{"of a CA below", crlOf(root.NewSubordinate("CA"), now), trust.UnknownKey, coordinator.CRLImport{}, first},
 		{"from the future", crlOf(root, now+hour), trust.FromFuture, coordinator.CRLImport{}, first},
 		{
 			"a delta",

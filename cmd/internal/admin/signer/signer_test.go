@@ -73,7 +73,7 @@ func newCountry(t *testing.T) *country {
 // list returns a successor of before, issued at now + second. It has two valid signatures, which
 // the signer must not rely on.
 func (c *country) list(before *national.Document, second int) *national.Document {
-	return c.Successor(before, func(l *national.List) {
+	return c.SignSuccessor(before, func(l *national.List) {
 		l.Issued = now + trust.Time(second)
 		l.Operator = fmt.Sprint("list ", second)
 	})
@@ -225,9 +225,9 @@ func TestPlanRefuses(t *testing.T) {
 	c := newCountry(t)
 	c.want(trust.FromFuture, c.sign(wang, c.silent(), c.list(c.first, 3600)))
 	c.want(trust.Incomplete, c.sign(wang, c.silent(), c.list(c.list(c.first, 1), 2)))
-	half := c.Successor(c.first, func(l *national.List) { l.Threshold = 1 })
+	half := c.SignSuccessor(c.first, func(l *national.List) { l.Threshold = 1 })
 	c.want(trust.Contradiction, c.sign(wang, node{chain: []*national.Document{c.first, half}}, c.list(half, 1)))
-	two := c.Successor(c.first, func(l *national.List) { l.Keys = l.Keys[:2] })
+	two := c.SignSuccessor(c.first, func(l *national.List) { l.Keys = l.Keys[:2] })
 	c.want(trust.UnknownKey, c.sign(zhao, node{chain: []*national.Document{c.first, two}}, c.list(two, 1)))
 }
 
@@ -284,7 +284,7 @@ func TestChoose(t *testing.T) {
 		t.Errorf("Choose() = %v, want ErrNothingWaits", err)
 	}
 
-	emergency := c.Successor(c.first, func(l *national.List) {
+	emergency := c.SignSuccessor(c.first, func(l *national.List) {
 		p := &l.Provinces[0]
 		p.History = []national.Period{{Status: p.Status, Since: p.Since}}
 		p.Status = national.Suspended

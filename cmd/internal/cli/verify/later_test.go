@@ -20,7 +20,7 @@ import (
 )
 
 func TestLaterNode(t *testing.T) {
-	grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}
+	grants := []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}}
 	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{
 		Sockets:  true,
 		Dir:      t.TempDir(),

@@ -17,7 +17,7 @@ import (
 )
 
 func TestSeveralAddresses(t *testing.T) {
-	grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}
+	grants := []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}}
 	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{
 		Sockets:  true,
 		Dir:      t.TempDir(),

@@ -76,14 +76,14 @@ func TestVerifyReceipt(t *testing.T) {
 	err := errors.Join(
 		f.PublishAll(t.Context()),
 		nodetest.Until(t.Context(), "the folder has a head", func() (bool, error) {
-			return f.FillFolder(t.Context(), url, f.Chain[0].Digest, dir) == nil, nil
+			return f.FillFolder(t.Context(), url, f.NationalLists[0].Digest, dir) == nil, nil
 		}),
 	)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	listed := f.Chain[0].Provinces[0].HeadKeys
+	listed := f.NationalLists[0].Provinces[0].HeadKeys
 	f.NextNational(func(l *national.List) {
 		l.Provinces[0].HeadKeys = []national.Key{
 			trusttest.Must(national.NewKey(trusttest.NewKey(), national.RoleHead, "310000")),
@@ -98,7 +98,7 @@ func TestVerifyReceipt(t *testing.T) {
 	check(altered, cli.ExitIndeterminate, "unknown-key")
 	ask(http.StatusServiceUnavailable)
 
-	source = []string{"--registry", dir, "--national", f.Chain[0].Digest.String()}
+	source = []string{"--registry", dir, "--national", f.NationalLists[0].Digest.String()}
 	check(genuine, cli.ExitDone, "RECEIPT CONFIRMED")
 	check(altered, cli.ExitRefused, "bad-signature")
 
@@ -111,8 +111,8 @@ func TestVerifyReceipt(t *testing.T) {
 	err = errors.Join(
 		f.PublishNational(t.Context()),
 		nodetest.Until(t.Context(), "the folder has the outdated list", func() (bool, error) {
-			return cli.Now() > f.Chain[2].NextUpdate &&
-				f.FillFolder(t.Context(), url, f.Chain[0].Digest, dir) == nil, nil
+			return cli.Now() > f.NationalLists[2].NextUpdate &&
+				f.FillFolder(t.Context(), url, f.NationalLists[0].Digest, dir) == nil, nil
 		}),
 	)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 // parts into parts. The first province is its signer.
 func NewManifest(world *trusttest.World, parts pack.Parts, provinces ...*trusttest.Province) pack.Manifest {
 	m := pack.Manifest{Version: pack.FormatVersion, Signer: provinces[0].Code, IssuedAt: world.Now()}
-	for _, raw := range world.Raws() {
+	for _, raw := range world.RawNationalLists() {
 		m.NationalLists = append(m.NationalLists, parts.Add(raw))
 	}
 
