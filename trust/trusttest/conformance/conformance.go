@@ -11,7 +11,7 @@ import (
 
 // Dir returns the directory of the conformance data: $HUTONG_CONFORMANCE, or ../shared/conformance
 // relative to the module root. It skips the test if the default directory does not exist. A test
-// fails if the data is there and lacks a file.
+// fails if the data exists but a file is missing.
 func Dir(t testing.TB) string {
 	t.Helper()
 	if dir := os.Getenv("HUTONG_CONFORMANCE"); dir != "" {
