@@ -63,7 +63,7 @@ func TestCodesPassFiles(t *testing.T) {
 // client disconnects.
 func TestCostlyFile(t *testing.T) {
 	f := apitest.Open(t).Front(t)
-	file := string(costly.Passes(4096, 3072, 256))
+	file := string(costly.ProgressiveJPEG(4096, 3072, 256))
 	var v verdict.Verdict
 	apitest.Read(t, f.Send(apitest.Request{
 		Method: http.MethodPost,

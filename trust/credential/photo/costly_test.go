@@ -74,7 +74,7 @@ func BenchmarkPrices(b *testing.B) {
 		"noise":        asJPEG(b, texture(4096, 3072, 1), 90),
 		"fine texture": asJPEG(b, texture(1700, 1700, 2), 90),
 		"texture":      asJPEG(b, texture(4096, 3072, 8), 90),
-		"stripes":      costly.Stripes(b, 4096, 3072),
+		"stripes":      costly.StripedPNG(b, 4096, 3072),
 		"corners":      asPNG(b, corners(160, 120)),
 		"sheet":        asPNG(b, sheet(b, 12, 9)),
 	} {

@@ -29,7 +29,7 @@ func TestPixelLimits(t *testing.T) {
 		limit              int
 	}{
 		{"sequential", sequentialJPEG(t, 6144, 4096), sequentialJPEG(t, 6144, 4097), MaxCameraPixels},
-		{"progressive", costly.Passes(4096, 3072, 1), costly.Passes(4096, 3073, 1), MaxPixels},
+		{"progressive", costly.ProgressiveJPEG(4096, 3072, 1), costly.ProgressiveJPEG(4096, 3073, 1), MaxPixels},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			// With an empty budget, any attempt to decode fails with ErrExhausted.

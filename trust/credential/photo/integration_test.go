@@ -30,10 +30,10 @@ func TestCostlyImages(t *testing.T) {
 		want error
 		most budget.Work // 0 if the budget must be exhausted
 	}{
-		{"a JPEG of 256 passes", costly.Passes(4096, 3072, 256), budget.ErrExhausted, 0},
-		{"a JPEG of one pass", costly.Passes(4096, 3072, 1), credential.ErrNoCode, budget.Second},
-		{"stripes", costly.Stripes(t, 4096, 3072), credential.ErrNoCode, budget.Second},
-		{"16 bits a channel", costly.Deep(t, 4096, 3072), credential.ErrNoCode, budget.Second},
+		{"a JPEG of 256 passes", costly.ProgressiveJPEG(4096, 3072, 256), budget.ErrExhausted, 0},
+		{"a JPEG of one pass", costly.ProgressiveJPEG(4096, 3072, 1), credential.ErrNoCode, budget.Second},
+		{"stripes", costly.StripedPNG(t, 4096, 3072), credential.ErrNoCode, budget.Second},
+		{"16 bits a channel", costly.DeepColourPNG(t, 4096, 3072), credential.ErrNoCode, budget.Second},
 		{"corners everywhere", asPNG(t, corners(160, 120)), credential.ErrNoCode, budget.Second},
 	} {
 		have := ten

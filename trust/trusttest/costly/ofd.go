@@ -7,8 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 )
 
-// signaturesEach is the number of signatures in each list that OFD builds.
-const signaturesEach = 4
+// signaturesPerList is the number of signatures in each list that OFD builds.
+const signaturesPerList = 4
 
 // OFD returns a package of a few kilobytes with the given number of signature lists (at most 16).
 // All lists name the same four Signature.xml files. A reader that parses a file every time it is
@@ -17,7 +17,7 @@ func OFD(t ofdtest.T, lists, elements int) []byte {
 	t.Helper()
 	files := ofdtest.Document()
 	var bodies, entries strings.Builder
-	for i := range signaturesEach {
+	for i := range signaturesPerList {
 		name := fmt.Sprintf("Doc_0/Signs/%d.xml", i)
 		fmt.Fprintf(&entries, `<Signature ID="%d" BaseLoc="/%s"/>`, i, name)
 		files = files.WithFile(

@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 )
 
-// Page returns an unsigned document of a few kilobytes, once zipped. Its page draws so many
-// thousand paths of eleven segments, and an image that zeros pad to imageBytes.
+// Page returns an unsigned document that is a few kilobytes when zipped. Its page draws thousands ×
+// 1,000 paths of eleven segments each, and an image padded with imageBytes zeros.
 func Page(t ofdtest.T, thousands, imageBytes int) ofdtest.Files {
 	t.Helper()
 	var dot bytes.Buffer

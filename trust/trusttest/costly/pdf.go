@@ -6,14 +6,14 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
 )
 
-// PDF returns a file of some kilobytes whose page tree has the given number of nodes, all in one
-// object stream. It has the given number of revisions, each with a signature on no page. A reader
-// that looks for them walks the tree once for each revision.
+// PDF returns a file of a few kilobytes whose page tree has the given number of nodes, all in one
+// object stream. It has the given number of revisions, each with a signature that is not on any
+// page. A reader that looks for the signatures walks the tree once for each revision.
 func PDF(revisions, nodes int) []byte {
 	f := pdfbuild.New(pdfbuild.Page{Layout: pdfbuild.LayoutStreams})
 	f = f.Update(pdfbuild.Objects{pdfbuild.PagesObject: "<</Kids[" + strings.Repeat("<</A 0>>", nodes) + "]>>"})
 	for range revisions {
-		// cannot fail
+		// Seal cannot fail here.
 		f, _ = f.Seal(pdfbuild.Signature{
 			AnnotationOnly: true,
 			ReservedBytes:  1,
