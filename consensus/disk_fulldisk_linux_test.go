@@ -37,7 +37,7 @@ func TestFullDiskOfARealProcess(t *testing.T) {
 
 	mount := t.TempDir()
 	if err := syscall.Mount("tmpfs", mount, "tmpfs", 0, "size=80m"); err != nil {
-		tier.Lacks(t, "root, to mount a small disk: "+err.Error())
+		tier.SkipOrFail(t, "root, to mount a small disk: "+err.Error())
 	}
 
 	t.Cleanup(func() {

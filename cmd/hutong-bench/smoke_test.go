@@ -12,6 +12,6 @@ import (
 
 // TestSmoke runs testdata/smoke: whole benchmarks at their smallest size. No figure fails it.
 func TestSmoke(t *testing.T) {
-	tier.Need(t, "pg_config")
+	tier.RequireTool(t, "pg_config")
 	testscript.Run(t, testscript.Params{Dir: "testdata/smoke", RequireExplicitExec: true, RequireUniqueNames: true})
 }

@@ -53,8 +53,8 @@ type rig struct {
 }
 
 func start(t *testing.T, short bool) rig {
-	tier.Need(t, "gcc")
-	tier.Need(t, "/usr/include/openssl/evp.h")
+	tier.RequireTool(t, "gcc")
+	tier.RequireTool(t, "/usr/include/openssl/evp.h")
 	device := t.TempDir()
 	dir := t.TempDir()
 	t.Setenv("SDF_DOUBLE", device)

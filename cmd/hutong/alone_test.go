@@ -65,7 +65,7 @@ func strangersFiles(ts *testscript.TestScript, _ bool, _ []string) {
 // BenchmarkWithoutNode runs `hutong verify` on a PDF of 1.3 MB and `hutong version` in turns, and
 // reports the median CPU time of each process.
 func BenchmarkWithoutNode(b *testing.B) {
-	program := tier.Program(b)
+	program := tier.HutongBinary(b)
 	b.Setenv(cli.NodeVariable, "")
 	milliseconds := func(b *testing.B, want int, args ...string) float64 {
 		c := exec.Command(program, args...)

@@ -23,10 +23,10 @@ const assessmentPage = "../../docs/operate/assessment.md"
 // which has commands or their output, and "before-start" by the ExecStartPre.
 func TestAssessmentRecipe(t *testing.T) {
 	t.Parallel()
-	tier.Need(t, "openssl")
-	tier.Need(t, "tshark")
-	if err := exec.Command(tier.Need(t, "tcpdump"), "-i", "lo", "-d", "tcp").Run(); err != nil {
-		tier.Lacks(t, "the right to capture: "+err.Error())
+	tier.RequireTool(t, "openssl")
+	tier.RequireTool(t, "tshark")
+	if err := exec.Command(tier.RequireTool(t, "tcpdump"), "-i", "lo", "-d", "tcp").Run(); err != nil {
+		tier.SkipOrFail(t, "the right to capture: "+err.Error())
 	}
 
 	script := string(trusttest.Must(os.ReadFile("testdata/assess.txtar")))

@@ -16,7 +16,7 @@ import (
 // Commands for a stopped node refuse to run as root if another user owns the data directory.
 func TestStoppedNodeWantsItsUser(t *testing.T) {
 	if os.Geteuid() != 0 {
-		tier.Lacks(t, "root, to change the owner of files")
+		tier.SkipOrFail(t, "root, to change the owner of files")
 	}
 
 	text, err := os.ReadFile("../../configs/node.yaml")

@@ -36,7 +36,7 @@ import (
 // the page on installing to the same lines.
 func TestJourneys(t *testing.T) {
 	t.Parallel()
-	tier.Need(t, "openssl")
+	tier.RequireTool(t, "openssl")
 	t.Run("default", func(t *testing.T) {
 		t.Parallel()
 		j := newJourney(t, map[bool]int{false: 200, true: 4}[testing.Short()])

@@ -112,7 +112,7 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		"proxy": proxyCommand,
 		// need TOOL: see tier.Need.
 		"need": func(ts *testscript.TestScript, _ bool, args []string) {
-			tier.Need(ts.Value(testKey{}).(testing.TB), args[0])
+			tier.RequireTool(ts.Value(testKey{}).(testing.TB), args[0])
 		},
 		// code N PROGRAM ARG…: runs it and wants exit code N.
 		"code": func(ts *testscript.TestScript, _ bool, args []string) {

@@ -19,7 +19,7 @@ func TestConformanceRoots(t *testing.T) {
 	t.Parallel()
 	pki := filepath.Join(conformance.Dir(t), "..", "cases", "real", "pki")
 	if _, err := os.Stat(pki); err != nil {
-		tier.Lacks(t, "the real roots: "+err.Error())
+		tier.SkipOrFail(t, "the real roots: "+err.Error())
 	}
 
 	testscript.Run(t, testscript.Params{

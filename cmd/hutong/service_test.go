@@ -15,7 +15,7 @@ import (
 // Without a container engine, the test script reports that it was skipped and succeeds, and help
 // still works.
 func TestDeployScripts(t *testing.T) {
-	tier.Need(t, "bash")
+	tier.RequireTool(t, "bash")
 	dir := t.TempDir()
 
 	// This docker always fails, as it does without an engine.

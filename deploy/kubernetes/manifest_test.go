@@ -73,7 +73,7 @@ type secret struct {
 }
 
 func TestKubernetes(t *testing.T) {
-	binary = tier.Program(t)
+	binary = tier.HutongBinary(t)
 	deploy := trusttest.Must(filepath.Abs(".."))
 	t.Chdir(t.TempDir())
 	t.Setenv("HUTONG_PASSPHRASE", "a passphrase for tests")

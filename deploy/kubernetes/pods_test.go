@@ -51,7 +51,7 @@ type probe struct{ Exec struct{ Command []string } }
 // names from the manifest. It then replaces two pods, which swap their IP addresses.
 func testPods(t *testing.T, set workload, secrets []secret, dockerfile string) {
 	if os.Geteuid() != 0 || exec.Command("docker", "version").Run() != nil {
-		tier.Lacks(t, "root and a Docker engine")
+		tier.SkipOrFail(t, "root and a Docker engine")
 	}
 
 	spec := set.Spec.Template.Spec

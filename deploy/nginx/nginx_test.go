@@ -268,7 +268,7 @@ func TestBehindNginx(t *testing.T) {
 
 	t.Run("batch of the command line", func(t *testing.T) {
 		cmd := exec.Command(
-			tier.Program(t), "verify", "--batch", "-", "--node", below.URL, "--cacert", below.Certificate,
+			tier.HutongBinary(t), "verify", "--batch", "-", "--node", below.URL, "--cacert", below.Certificate,
 		)
 		cmd.Stdin = strings.NewReader(batch)
 		cmd.Env = append(os.Environ(), "HUTONG_LANG=en")

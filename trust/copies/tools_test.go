@@ -27,7 +27,7 @@ type workDir string
 func (dir workDir) run(t *testing.T, line string) string {
 	t.Helper()
 	words := strings.Fields(line)
-	command := exec.Command(tier.Need(t, words[0]), words[1:]...)
+	command := exec.Command(tier.RequireTool(t, words[0]), words[1:]...)
 	command.Dir = string(dir)
 	command.Env = append(os.Environ(), "FONTCONFIG_FILE="+filepath.Join(string(dir), "fonts.conf"))
 	out, err := command.CombinedOutput()

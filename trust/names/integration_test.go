@@ -34,7 +34,7 @@ for first, last in (0xc0, 0x2af), (0x386, 0x3ce), (0x400, 0x52f), (0x1e00, 0x1ef
 const perlPairs = `no warnings; for (11..0xe0fff) { print "A", chr, "\tA\n" if chr =~ /[\p{Default_Ignorable_Code_Point}\p{White_Space}]/ }`
 
 func output(t *testing.T, command ...string) string {
-	tier.Need(t, command[0])
+	tier.RequireTool(t, command[0])
 	out, err := exec.Command(command[0], command[1:]...).Output()
 	if err != nil || len(out) < 1000 {
 		t.Fatalf("%s wrote %d bytes: %v", command[0], len(out), err)

@@ -25,7 +25,7 @@ type workshop string
 
 func (dir workshop) run(t *testing.T, words ...string) {
 	t.Helper()
-	command := exec.Command(tier.Need(t, words[0]), words[1:]...)
+	command := exec.Command(tier.RequireTool(t, words[0]), words[1:]...)
 	command.Dir = string(dir)
 	if out, err := command.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", words, err, out)
@@ -80,10 +80,10 @@ document.save(scriptArgs[1], "incremental");`
 func TestPDFTools(t *testing.T) {
 	var jars []string
 	for name := range strings.FieldsSeq("itext5 pdfbox2 fontbox2 commons-logging bcprov bcpkix bcutil") {
-		jars = append(jars, tier.Need(t, "/usr/share/java/"+name+".jar"))
+		jars = append(jars, tier.RequireTool(t, "/usr/share/java/"+name+".jar"))
 	}
 
-	tier.Need(t, "javac")
+	tier.RequireTool(t, "javac")
 	dir := workshop(t.TempDir())
 	dir.run(
 		t, "java", "-cp", strings.Join(jars, ":"), must(filepath.Abs("testdata/SignPDF.java")),

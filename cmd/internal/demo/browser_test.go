@@ -29,7 +29,7 @@ func serving(t *testing.T) (c Console) {
 	browsertest.Require(t)
 	lines, out := io.Pipe()
 	ctx, stop := context.WithCancel(t.Context())
-	o := Options{Binary: tier.Program(t), Form: JSON, Serve: true, Out: i18n.EN.To(out)}
+	o := Options{Binary: tier.HutongBinary(t), Form: JSON, Serve: true, Out: i18n.EN.To(out)}
 	done := make(chan error, 1)
 	go func() {
 		done <- Run(ctx, o)

@@ -40,7 +40,7 @@ func isolated(t *testing.T) bool {
 
 	cmd := exec.Command("unshare", "--map-root-user", "--net", "sh", "-c", `ip link set lo up && exec "$@"`, "sh",
 		os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$", "-capture.keep="+*keepCaptures)
-	cmd.Env = append(os.Environ(), variable+"=1", "HUTONG_BINARY="+tier.Program(t))
+	cmd.Env = append(os.Environ(), variable+"=1", "HUTONG_BINARY="+tier.HutongBinary(t))
 	cmd.Stdout = os.Stdout
 	cmd.Stderr = os.Stderr
 	if err := cmd.Run(); err != nil {

@@ -40,8 +40,8 @@ var (
 
 // TestNothingInClear checks docs/demo.md. It needs Linux, tshark, unshare and ip.
 func TestNothingInClear(t *testing.T) {
-	tier.Need(t, "tshark")
-	tier.Need(t, "ip")
+	tier.RequireTool(t, "tshark")
+	tier.RequireTool(t, "ip")
 	if !isolated(t) {
 		return
 	}
@@ -105,7 +105,7 @@ type recording struct {
 
 func record(t *testing.T, gm bool) *recording {
 	var out bytes.Buffer
-	o := Options{Binary: tier.Program(t), GM: gm, Out: i18n.EN.To(&out)}
+	o := Options{Binary: tier.HutongBinary(t), GM: gm, Out: i18n.EN.To(&out)}
 
 	// too long for a socket
 	r := &recording{story: newStory(o), dir: must(os.MkdirTemp(t.TempDir(), strings.Repeat("x", 100)))}

@@ -135,7 +135,7 @@ func startFilesDemo(t *testing.T, files []sampleFile, flags ...string) *runningD
 
 	var stderr bytes.Buffer
 	args := append([]string{"demo", ".", "--serve"}, flags...)
-	cmd := exec.CommandContext(context.WithoutCancel(t.Context()), tier.Program(t), args...)
+	cmd := exec.CommandContext(context.WithoutCancel(t.Context()), tier.HutongBinary(t), args...)
 	cmd.Dir = d.folder
 	cmd.Env = append(os.Environ(), "TMPDIR="+d.tempDir)
 	cmd.Stderr = &stderr
@@ -295,7 +295,7 @@ func revokeOpenFile(p *browsertest.Page, language i18n.Language, format string) 
 
 // checkPrintedReceipt prints the open page, and reads the printout with Poppler.
 func checkPrintedReceipt(t *testing.T, p *browsertest.Page, want string) {
-	tier.Need(t, "pdftotext")
+	tier.RequireTool(t, "pdftotext")
 	cmd := exec.CommandContext(t.Context(), "pdftotext", "-", "-")
 	cmd.Stdin = bytes.NewReader(browsertest.RunChromedp(p, chromedp.PrintToPDF(chromedp.PDFPreferCSSPageSize())))
 	printout := norm.NFKC.String(string(must(cmd.Output()))) // fonts map some characters to radicals

@@ -18,7 +18,7 @@ import (
 func TestCanaryOnAFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=256k"); err != nil {
-		tier.Lacks(t, "root, to mount a small disk: "+err.Error())
+		tier.SkipOrFail(t, "root, to mount a small disk: "+err.Error())
 	}
 
 	t.Cleanup(func() {

@@ -29,7 +29,7 @@ type opensslCA struct {
 }
 
 func newOpenSSLCA(t *testing.T, above *trusttest.CA) *opensslCA {
-	tier.Need(t, "openssl")
+	tier.RequireTool(t, "openssl")
 	ca := &opensslCA{t: t, dir: t.TempDir(), start: time.Now().Add(-time.Hour)}
 	ca.run("genpkey", "-algorithm", "SM2", "-out", "key.pem")
 	public := trusttest.Must(sm2sig.ParsePublicKey(ca.run("pkey", "-in", "key.pem", "-pubout", "-outform", "DER")))

@@ -21,7 +21,7 @@ import (
 // Wireshark gets only the premaster secret. It derives the keys and verifies the records with its
 // own code.
 func TestWiresharkDecrypts(t *testing.T) {
-	tier.Need(t, "tshark")
+	tier.RequireTool(t, "tshark")
 	for _, suite := range bothSuites {
 		var mu sync.Mutex
 		var dump bytes.Buffer

@@ -33,7 +33,7 @@ console.log(renderSummary(events, 20).join(" "));
 `
 
 func TestSummaryShowsALineWhateverItsRow(t *testing.T) {
-	tier.Need(t, "node")
+	tier.RequireTool(t, "node")
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS("static")); err != nil {
 		t.Fatal(err)

@@ -47,11 +47,11 @@ func Require(t testing.TB) {
 	t.Helper()
 	switch Browser(*chosen) {
 	case Chromium:
-		tier.Need(t, "chromium")
+		tier.RequireTool(t, "chromium")
 	case Chromium87:
-		tier.Need(t, "/usr/lib/python3/dist-packages/PyQt5/QtWebEngineWidgets.abi3.so")
+		tier.RequireTool(t, "/usr/lib/python3/dist-packages/PyQt5/QtWebEngineWidgets.abi3.so")
 	case Firefox:
-		tier.Need(t, "firefox-esr")
+		tier.RequireTool(t, "firefox-esr")
 	}
 
 	if _, err := verifier(); err != nil {

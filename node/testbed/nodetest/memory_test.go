@@ -11,7 +11,7 @@ import (
 )
 
 func TestWhoLearnsWhatInMemory(t *testing.T) {
-	program := tier.Program(t)
+	program := tier.HutongBinary(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 

@@ -26,7 +26,7 @@ import (
 func mountDisk(t *testing.T, flags uintptr) string {
 	dir := trusttest.Must(filepath.EvalSymlinks(t.TempDir()))
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", flags, "size=16g,mode=0755"); err != nil {
-		tier.Lacks(t, "the right to mount a file system: "+err.Error())
+		tier.SkipOrFail(t, "the right to mount a file system: "+err.Error())
 	}
 
 	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })

@@ -25,7 +25,7 @@ func ForTest[S interface{ Close() error }](t testing.TB, start func(context.Cont
 	t.Helper()
 	s, err := start(t.Context())
 	if errors.Is(err, ErrNotInstalled) {
-		tier.Lacks(t, err.Error())
+		tier.SkipOrFail(t, err.Error())
 	}
 
 	if err != nil {

@@ -23,7 +23,7 @@ import (
 var exampleRate = config.Rate{PerSecond: 200, Burst: 400}
 
 func TestDatabases(t *testing.T) {
-	program := tier.Program(t)
+	program := tier.HutongBinary(t)
 	for name, start := range map[string]func(context.Context) (*servers.Database, error){
 		"PostgreSQL": servers.StartPostgreSQL,
 		"MariaDB":    servers.StartMariaDB,

@@ -106,7 +106,7 @@ func TestSeveralCodes(t *testing.T) {
 // Read gives no wrong text and reads at least 97 % of the photos. In no kind does it read fewer
 // than zxing-cpp.
 func TestSimulatedPhotos(t *testing.T) {
-	zxing := tier.Need(t, "ZXingReader")
+	zxing := tier.RequireTool(t, "ZXingReader")
 	widths := []int{smallWidth, smallWidth, smallWidth, smallWidth, smallWidth, largeWidth}
 	path := filepath.Join(t.TempDir(), "photo.jpg")
 	read := 0

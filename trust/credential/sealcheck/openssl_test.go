@@ -29,7 +29,7 @@ type workshop struct {
 }
 
 func newWorkshop(t *testing.T) workshop {
-	tier.Need(t, "openssl")
+	tier.RequireTool(t, "openssl")
 	w := workshop{t, t.TempDir()}
 	w.write("document", document)
 	return w

@@ -47,7 +47,7 @@ onlyuser = TRUE
 
 // We parse and verify CRLAddresses that OpenSSL creates with each algorithm.
 func TestOpenSSLMakesCRLs(t *testing.T) {
-	openssl := tier.Need(t, "openssl")
+	openssl := tier.RequireTool(t, "openssl")
 	want := []certs.RevokedEntry{ // OpenSSL sorts them
 		{SerialDER: []byte{2, 1, 5}, RevokedAt: date("2026-05-01")},
 		{SerialDER: []byte{2, 1, 8}, RevokedAt: date("2026-05-04"), Reason: certs.Superseded},
@@ -85,7 +85,7 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 				cmd.Dir = dir
 				if out, err := cmd.CombinedOutput(); err != nil {
 					if args[0] == "genpkey" && strings.Contains(string(out), "not found") {
-						tier.Lacks(t, "an openssl with these keys: "+string(out))
+						tier.SkipOrFail(t, "an openssl with these keys: "+string(out))
 					}
 
 					t.Fatalf("openssl %s: %v\n%s", strings.Join(args, " "), err, out)
@@ -187,7 +187,7 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 }
 
 func TestOpenSSLAcceptsOurCRL(t *testing.T) {
-	openssl := tier.Need(t, "openssl")
+	openssl := tier.RequireTool(t, "openssl")
 	ca := testCA(t)
 	der, err := certs.MakeCRL(certs.CRLTemplate{
 		ThisUpdate: date("2026-06-01"),

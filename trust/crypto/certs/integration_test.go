@@ -81,7 +81,7 @@ func TestMadeCRL(t *testing.T) {
 
 // OpenSSL is an independent implementation.
 func TestOpenSSLAcceptsTheChain(t *testing.T) {
-	openssl := tier.Need(t, "openssl")
+	openssl := tier.RequireTool(t, "openssl")
 	root := newRoot(t, caTemplate("Test Root", -1))
 	sub := root.issue(t, caTemplate("Test CA", 0))
 	leaf := sub.issue(t, leafTemplate("Leaf"))

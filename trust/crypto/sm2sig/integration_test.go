@@ -18,7 +18,7 @@ import (
 // TestOpenSSL has OpenSSL read our key file, verify our signature, and make a key and a signature
 // for us.
 func TestOpenSSL(t *testing.T) {
-	tier.Need(t, "openssl")
+	tier.RequireTool(t, "openssl")
 	dir := t.TempDir()
 	file := func(name string) string { return filepath.Join(dir, name) }
 	run := func(args ...string) ([]byte, error) {
@@ -28,7 +28,7 @@ func TestOpenSSL(t *testing.T) {
 	}
 
 	if out, err := run("genpkey", "-algorithm", "SM2", "-out", file("theirs.pem")); err != nil {
-		tier.Lacks(t, "an openssl with SM2: "+string(out))
+		tier.SkipOrFail(t, "an openssl with SM2: "+string(out))
 	}
 
 	must := func(args ...string) {
@@ -106,8 +106,8 @@ func TestOpenSSL(t *testing.T) {
 
 func TestBouncyCastle(t *testing.T) {
 	const jars = "/usr/share/java/bcprov.jar:/usr/share/java/bcpkix.jar:/usr/share/java/bcutil.jar"
-	tier.Need(t, "javac")
-	tier.Need(t, "/usr/share/java/bcpkix.jar")
+	tier.RequireTool(t, "javac")
+	tier.RequireTool(t, "/usr/share/java/bcpkix.jar")
 	k := generate(t)
 	dir := t.TempDir()
 	for name, content := range map[string][]byte{

@@ -35,7 +35,7 @@ func TestAllCodesAgainstOtherDecoders(t *testing.T) {
 		{"python3", "-c", "import sys; sys.stdout.buffer.write(sys.stdin.buffer.read().decode('gb18030').encode())"},
 	} {
 		t.Run(command[0], func(t *testing.T) {
-			tier.Need(t, command[0])
+			tier.RequireTool(t, command[0])
 			run := exec.Command(command[0], command[1:]...)
 			run.Stdin = bytes.NewReader(bytes.Join(codes, []byte("\n")))
 			out, err := run.Output()

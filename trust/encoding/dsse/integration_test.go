@@ -16,9 +16,9 @@ import (
 
 // TestFormatPageCommand runs the page's OpenSSL command on the page's example.
 func TestFormatPageCommand(t *testing.T) {
-	tier.Need(t, "openssl")
+	tier.RequireTool(t, "openssl")
 	if exec.Command("openssl", "genpkey", "-algorithm", "SM2").Run() != nil {
-		tier.Lacks(t, "an openssl with SM2")
+		tier.SkipOrFail(t, "an openssl with SM2")
 	}
 
 	example := pageExample(t)

@@ -2,6 +2,6 @@
 
 package tier
 
-// Long is true with the build tag long. A test that otherwise takes a sample of its cases then
-// takes all.
+// Long is true with the build tag long. A test that normally samples its cases then runs all of
+// them.
 const Long = false

@@ -1,5 +1,6 @@
 // Package tier supports the slower tiers of tests, which build tags select. It finds the external
-// programs that such a test needs, provides a built hutong, and has the switch Long for extended runs.
+// programs that such a test needs, provides a hutong binary, and defines the constant Long for
+// extended runs.
 package tier
 
 import (
@@ -36,9 +37,9 @@ var debianPackages = map[string]string{
 	"itext5.jar":                 "libitext5-java",
 }
 
-// Need returns the path of a tool: a program on the PATH, or a file if name is absolute. If the
-// tool is missing, it calls Lacks with the name of the Debian package that provides it.
-func Need(t testing.TB, name string) string {
+// RequireTool returns the path of a tool: a program on the PATH, or a file if name is absolute. If
+// the tool is missing, it calls SkipOrFail with the name of the Debian package that provides it.
+func RequireTool(t testing.TB, name string) string {
 	t.Helper()
 	path, err := exec.LookPath(name)
 	if filepath.IsAbs(name) {
@@ -47,26 +48,27 @@ func Need(t testing.TB, name string) string {
 	}
 
 	if err != nil {
-		Lacks(t, name+": install the package "+cmp.Or(debianPackages[filepath.Base(name)], filepath.Base(name)))
+		SkipOrFail(t, name+": install the package "+cmp.Or(debianPackages[filepath.Base(name)], filepath.Base(name)))
 	}
 
 	return path
 }
 
-// Lacks ends a test that cannot run on this machine. what completes "needs ...". The test is
-// skipped, unless the variable CI is set. Then it fails, because a skip would pass unnoticed.
-func Lacks(t testing.TB, what string) {
+// SkipOrFail ends a test that cannot run on this machine. requirement completes the message "needs
+// ...". The test is skipped unless the environment variable CI is set, in which case it fails,
+// because a skip would go unnoticed.
+func SkipOrFail(t testing.TB, requirement string) {
 	t.Helper()
 	if os.Getenv("CI") != "" {
-		t.Fatal("needs " + what)
+		t.Fatal("needs " + requirement)
 	}
 
-	t.Skip("needs " + what)
+	t.Skip("needs " + requirement)
 }
 
-// Program returns the path of a static hutong. It builds one for t, unless HUTONG_BINARY names one.
-// The working directory must be inside the module.
-func Program(t testing.TB) string {
+// HutongBinary returns the path of a static hutong binary. It builds the binary for t, unless
+// HUTONG_BINARY specifies a path. The working directory must be inside the module.
+func HutongBinary(t testing.TB) string {
 	t.Helper()
 	if path := os.Getenv("HUTONG_BINARY"); path != "" {
 		return path

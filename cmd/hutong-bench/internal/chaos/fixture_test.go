@@ -87,7 +87,7 @@ func runSeeds(t *testing.T, shortRuns int) (total int, allKinds bool) {
 		t.Fatal(err)
 	}
 
-	o := Options{Binary: tier.Program(t), Seed: *seed, For: shortRun, Faults: shortFaults, Dense: true}
+	o := Options{Binary: tier.HutongBinary(t), Seed: *seed, For: shortRun, Faults: shortFaults, Dense: true}
 	if *long > 0 {
 		o.For = longRun
 		o.Faults = longFaults

@@ -78,7 +78,7 @@ func TestRecords(t *testing.T) {
 
 			f, err := nodetest.New(nodetest.Plan{
 				Dir:      t.TempDir(),
-				Binary:   tier.Program(t),
+				Binary:   tier.HutongBinary(t),
 				Clusters: []nodetest.ClusterPlan{plan},
 			})
 			r := &recordsTrial{Federation: f, t: t, database: database}

@@ -35,7 +35,7 @@ func newBed(t *testing.T, hosts int) *bed {
 	t.Helper()
 	lab, err := New(hosts)
 	if errors.Is(err, ErrUnavailable) {
-		tier.Lacks(t, "root on Linux: "+err.Error())
+		tier.SkipOrFail(t, "root on Linux: "+err.Error())
 	}
 
 	if err != nil {
@@ -48,7 +48,7 @@ func newBed(t *testing.T, hosts int) *bed {
 		}
 	})
 
-	return &bed{t: t, lab: lab, dir: t.TempDir(), binary: tier.Program(t)}
+	return &bed{t: t, lab: lab, dir: t.TempDir(), binary: tier.HutongBinary(t)}
 }
 
 // try runs a command on a host and returns its standard output.

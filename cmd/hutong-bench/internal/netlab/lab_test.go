@@ -16,7 +16,7 @@ import (
 func TestLab(t *testing.T) {
 	m, err := New(2)
 	if errors.Is(err, ErrUnavailable) {
-		tier.Lacks(t, "root on Linux: "+err.Error())
+		tier.SkipOrFail(t, "root on Linux: "+err.Error())
 	}
 
 	if err != nil {

@@ -122,7 +122,7 @@ func TestStateGrowsWithTheEvents(t *testing.T) {
 
 func TestUsageSeesALeak(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		tier.Lacks(t, "the /proc of Linux")
+		tier.SkipOrFail(t, "the /proc of Linux")
 	}
 
 	table, err := os.Create(filepath.Join(t.TempDir(), "000001.sst"))

@@ -66,7 +66,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T) *world {
-	tier.Need(t, "openssl")
+	tier.RequireTool(t, "openssl")
 	w := &world{
 		t:       t,
 		samples: t.TempDir(),

@@ -12,7 +12,7 @@ import (
 // The file has one HTTP request, one TLS 1.3 connection and one request that gets a TLCP alert, all
 // on loopback.
 func TestRead(t *testing.T) {
-	tier.Need(t, "tshark")
+	tier.RequireTool(t, "tshark")
 	const want = "[{{9741 other  } 1 0 0 []} {{9742 tls 0x0303 0x1302} 1 0 0 []} {{9743 refused  } 1 0 0 []}]"
 	if s, err := Read(t.Context(), "testdata/others.pcap", nil); err != nil || fmt.Sprint(s.Groups) != want {
 		t.Errorf("Read = %v, %v, want %s", s, err, want)

@@ -19,7 +19,7 @@ const outsider = 54321
 func asRoot(t *testing.T) {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		tier.Lacks(t, "root, to give files away")
+		tier.SkipOrFail(t, "root, to give files away")
 	}
 }
 

@@ -45,7 +45,7 @@ func pageOf(u *fonts.Subset, text []rune) []byte {
 
 func run(t *testing.T, program string, args ...string) []byte {
 	t.Helper()
-	tier.Need(t, program)
+	tier.RequireTool(t, program)
 	out, err := exec.Command(program, args...).Output()
 	if err != nil {
 		t.Fatalf("%s: %v", program, err)
@@ -102,7 +102,7 @@ func compare(got image.Image, want *image.Alpha, cell int) (ink, wrong int) {
 // TestViewers compares what Poppler and MuPDF draw with what package opentype draws from the font
 // file itself.
 func TestViewers(t *testing.T) {
-	noto, err := os.ReadFile(tier.Need(t, "/usr/share/fonts/opentype/noto/NotoSerifCJK-Regular.ttc"))
+	noto, err := os.ReadFile(tier.RequireTool(t, "/usr/share/fonts/opentype/noto/NotoSerifCJK-Regular.ttc"))
 	if err != nil {
 		t.Fatal(err)
 	}
