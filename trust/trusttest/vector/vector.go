@@ -21,45 +21,45 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// FormatVersion is the one version of a vector file that this package reads and writes.
+// FormatVersion is the only version of a vector file that this package reads and writes.
 const FormatVersion = 1
 
 // Accepted is the expectation of an input that is not refused. Every other expectation is a
 // trust.RefusalCode.
 const Accepted = "accepted"
 
-// Results that are not words of another package.
+// Results that no other package defines.
 const (
-	None        = "none"        // status: no event is effective
-	Unavailable = "unavailable" // status, anchor: the reader lacks the data
-	Counts      = "counts"      // anchor
-	Rejected    = "rejected"    // anchor; the reason is the refusal code
+	None        = "none"        // for a status query: no event is effective
+	Unavailable = "unavailable" // for a status or anchor query: the reader does not have the data
+	Counts      = "counts"      // for an anchor query
+	Rejected    = "rejected"    // for an anchor query; the reason is the refusal code
 )
 
 // A Vector tests one rule of docs/spec.md.
 type Vector struct {
 	Version     int          `json:"formatVersion"` // FormatVersion
 	Rule        string       `json:"rule"`
-	Passes      bool         `json:"passes"` // false: the rule refuses an input, or makes the result not valid
+	Passes      bool         `json:"passes"` // false if the rule refuses an input or prevents a valid result
 	Description string       `json:"description"`
-	Pin         trust.Digest `json:"pin"`    // of the first national list
+	Pin         trust.Digest `json:"pin"`    // the digest of the first national list
 	Inputs      []Input      `json:"inputs"` // offered to a new reader, in order
 	SubjectKeys [][]byte     `json:"subjectKeys,omitzero"`
-	Clock       trust.Time   `json:"clock"` // at the query, and at each input without its own
+	Clock       trust.Time   `json:"clock"` // the time of the query, and of each input that has no clock
 	Query       Query        `json:"query"`
 
 	Result string     `json:"result"`
 	Reason string     `json:"reason"`
-	Since  trust.Time `json:"since,omitzero"` // of a status, if the subject has a state
+	Since  trust.Time `json:"since,omitzero"` // when the status took effect, if the subject has a state
 }
 
 // An Input has exactly one of NationalList, Head and Evidence.
 type Input struct {
 	NationalList []byte         `json:"nationalList,omitzero"`
-	Province     trust.Province `json:"province,omitzero"` // for which Head is offered
+	Province     trust.Province `json:"province,omitzero"` // the province for which Head is offered
 	Head         []byte         `json:"head,omitzero"`
-	TrustList    []byte         `json:"trustList,omitzero"` // with Head; nil: the stored one
-	Leaves       [][]byte       `json:"leaves,omitzero"`    // with Head; they follow the stored ones
+	TrustList    []byte         `json:"trustList,omitzero"` // only with Head; nil means the stored list
+	Leaves       [][]byte       `json:"leaves,omitzero"`    // only with Head; appended to the stored leaves
 	Evidence     []byte         `json:"evidence,omitzero"`
 	PadTo        int            `json:"padTo,omitzero"` // bytes; see Document
 	Clock        trust.Time     `json:"clock,omitzero"`
@@ -102,8 +102,8 @@ type Anchor struct {
 }
 
 var (
-	ruleForm   = regexp.MustCompile(`^[A-Z][1-9][0-9]*$`)
-	handleForm = regexp.MustCompile(`^([0-9a-f]{32})?$`)
+	rulePattern   = regexp.MustCompile(`^[A-Z][1-9][0-9]*$`)
+	handlePattern = regexp.MustCompile(`^([0-9a-f]{32})?$`)
 )
 
 // Read parses a vector file strictly. It does not look into the signed documents.
@@ -113,18 +113,18 @@ func Read(data []byte) (*Vector, error) {
 		return nil, err
 	}
 
-	if err := v.check(); err != nil {
+	if err := v.validate(); err != nil {
 		return nil, err
 	}
 
 	return v, nil
 }
 
-func (v *Vector) check() error {
+func (v *Vector) validate() error {
 	switch {
 	case v.Version != FormatVersion:
 		return fmt.Errorf("formatVersion %d, want %d", v.Version, FormatVersion)
-	case !ruleForm.MatchString(v.Rule):
+	case !rulePattern.MatchString(v.Rule):
 		return fmt.Errorf("rule %q, want a letter and a number", v.Rule)
 	case v.Description == "" || v.Result == "":
 		return errors.New("the description or the result is empty")
@@ -133,15 +133,15 @@ func (v *Vector) check() error {
 	}
 
 	for i := range v.Inputs {
-		if err := v.Inputs[i].check(); err != nil {
+		if err := v.Inputs[i].validate(); err != nil {
 			return fmt.Errorf("inputs[%d]: %w", i, err)
 		}
 	}
 
-	return v.Query.check()
+	return v.Query.validate()
 }
 
-func (in *Input) check() error {
+func (in *Input) validate() error {
 	switch isHead := in.Head != nil; {
 	case !exactlyOne(in.NationalList != nil, isHead, in.Evidence != nil):
 		return errors.New("want exactly one of nationalList, head and evidence")
@@ -154,33 +154,33 @@ func (in *Input) check() error {
 	return nil
 }
 
-func (q *Query) check() error {
-	s := q.Status
+func (q *Query) validate() error {
+	status := q.Status
 	isCredential := q.Credential != nil
 	switch {
-	case !exactlyOne(s != nil, q.Anchor != nil, q.Receipt != nil, isCredential):
+	case !exactlyOne(status != nil, q.Anchor != nil, q.Receipt != nil, isCredential):
 		return errors.New("query: want exactly one of status, anchor, receipt and credential")
 	case isCredential && !slices.Contains([]string{"HT1", "OFD", "PDF"}, q.Format):
 		return fmt.Errorf("query: format %q, want HT1, OFD or PDF", q.Format)
-	case !isCredential && (q.Format != "" || q.AcceptStale || (s == nil && !q.ValidAt.IsZero())):
+	case !isCredential && (q.Format != "" || q.AcceptStale || (status == nil && !q.ValidAt.IsZero())):
 		return errors.New("query: format, acceptStale or validAt does not belong to this kind of query")
-	case s != nil && !exactlyOne(!s.Subject.IsZero(), s.Handle != "", s.Identifier != ""):
+	case status != nil && !exactlyOne(!status.Subject.IsZero(), status.Handle != "", status.Identifier != ""):
 		return errors.New("query.status: want exactly one of subject, handle and identifier")
-	case s != nil && !handleForm.MatchString(s.Handle):
-		return fmt.Errorf("query.status: handle %q, want 32 hexadecimal digits", s.Handle)
+	case status != nil && !handlePattern.MatchString(status.Handle):
+		return fmt.Errorf("query.status: handle %q, want 32 hexadecimal digits", status.Handle)
 	}
 
 	return nil
 }
 
 func exactlyOne(present ...bool) bool {
-	first := slices.Index(present, true)
-	return first >= 0 && !slices.Contains(present[first+1:], true)
+	firstIndex := slices.Index(present, true)
+	return firstIndex >= 0 && !slices.Contains(present[firstIndex+1:], true)
 }
 
 // Marshal returns the file. It rejects the same vectors as Read.
 func (v *Vector) Marshal() ([]byte, error) {
-	if err := v.check(); err != nil {
+	if err := v.validate(); err != nil {
 		return nil, err
 	}
 
@@ -204,12 +204,12 @@ func (v *Vector) Path(name string) string {
 	return path.Join(dir, v.Rule+"-"+name+".json")
 }
 
-// ReadAll returns the vectors in dir by their Path. It fails if there is none, or if any file but
-// README.md is no vector in its right place.
+// ReadAll returns the vectors in dir, keyed by their Path. It fails if there are no vectors, or if
+// any file other than README.md is not a vector or is at the wrong path.
 func ReadAll(dir fs.FS) (map[string]*Vector, error) {
-	all := map[string]*Vector{}
-	err := fs.WalkDir(dir, ".", func(file string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || file == "README.md" {
+	vectorsByPath := map[string]*Vector{}
+	err := fs.WalkDir(dir, ".", func(file string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() || file == "README.md" {
 			return err
 		}
 
@@ -223,17 +223,17 @@ func ReadAll(dir fs.FS) (map[string]*Vector, error) {
 			return fmt.Errorf("reading %s: %w", file, err)
 		}
 
-		_, name, _ := strings.Cut(strings.TrimSuffix(d.Name(), ".json"), "-")
+		_, name, _ := strings.Cut(strings.TrimSuffix(entry.Name(), ".json"), "-")
 		if want := v.Path(name); file != want {
 			return fmt.Errorf("%s belongs at %s", file, want)
 		}
 
-		all[file] = v
+		vectorsByPath[file] = v
 		return nil
 	})
-	if err == nil && len(all) == 0 {
+	if err == nil && len(vectorsByPath) == 0 {
 		err = errors.New("found no vector")
 	}
 
-	return all, err
+	return vectorsByPath, err
 }
