@@ -229,7 +229,7 @@ func (r *vectorReader) verdict(tx *state.ReadTx, q vector.Query) vectorAnswer {
 	}
 	var v *verdict.Verdict
 	if c, err := formats.Read(string(q.Credential), in.Budget); err != nil {
-		v = verdict.Unreadable(tx.View, err, in)
+		v = verdict.JudgeReadError(tx.View, err, in)
 	} else {
 		if c.Format != q.Format {
 			r.t.Errorf("the credential has the format %s, want %s", c.Format, q.Format)

@@ -57,7 +57,7 @@ func TestMirrorsShareTheCache(t *testing.T) {
 		for _, m := range all {
 			check(nodetest.Until(ctx, m.Name+" knows the revocation", func() (bool, error) {
 				v, err := m.Client.Verify(ctx, verdict.Request{Credential: code})
-				return err == nil && v.Has(verdict.CredentialRevoked), err
+				return err == nil && v.HasFinding(verdict.CredentialRevoked), err
 			}))
 		}
 	}

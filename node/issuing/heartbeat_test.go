@@ -97,7 +97,7 @@ func TestHeartbeats(t *testing.T) {
 	var state api.NodeState
 	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/node"}), &state)
 	want := []api.OverdueAuthority{{Authority: w.Own.Code, Name: state.Provinces[0].Overdue[0].Name, Interval: 3600}}
-	if v := judge(); !v.Has(verdict.AuthorityNotLoaded) || !reflect.DeepEqual(state.Provinces[0].Overdue, want) {
+	if v := judge(); !v.HasFinding(verdict.AuthorityNotLoaded) || !reflect.DeepEqual(state.Provinces[0].Overdue, want) {
 		t.Errorf("before the first heartbeat: %v, and the node names %+v", v.Reasons, state.Provinces[0].Overdue)
 	}
 

@@ -70,7 +70,7 @@ func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 		t.Fatalf("a revocation = %d %+v, want 200", status, p)
 	}
 
-	if v := apitest.Judged(f, text); !v.Has(verdict.CredentialRevoked) {
+	if v := apitest.Judged(f, text); !v.HasFinding(verdict.CredentialRevoked) {
 		t.Errorf("the verdict = %s %v, want revoked", v.Result, v.Reasons)
 	}
 }

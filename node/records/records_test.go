@@ -170,7 +170,7 @@ func TestOddRecord(t *testing.T) {
 
 // TestCodesFit: every reason that a verdict can have fits into a record.
 func TestCodesFit(t *testing.T) {
-	for _, reason := range verdict.Table() {
+	for _, reason := range verdict.AllReasons() {
 		code := reason.Code
 		u := told(zj, one, 1, 1)
 		u.Reasons = []string{string(code)}

@@ -42,7 +42,7 @@ func (m *Manager) Judged(v *verdict.Verdict, requester string) {
 		u.Requester = ""
 	}
 
-	if v.Disclosed() {
+	if v.HasDisclosure() {
 		u.Reasons = []string{disclosureTag}
 	}
 

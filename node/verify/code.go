@@ -30,7 +30,7 @@ func (h *Handler) askHome(
 	audit *route.AuditEntry,
 	authority string,
 	in verdict.Request,
-	scan *verdict.Scan,
+	scan *verdict.ScannedCode,
 ) (*verdict.Verdict, error) {
 	start := time.Now()
 	view := h.Source.View()
@@ -71,7 +71,7 @@ func (h *Handler) askHome(
 
 	answer := audit.Asked(&q, func() query.Answer { return h.sender.Ask(ctx, q) })
 	about := verdict.HomeAnswer{Pattern: p.ID, Name: p.Name, Printed: p.Kind != pattern.Live}
-	v := verdict.OfHome(view, verdict.Input{Request: in, Now: h.Now()}, about, &q, &answer)
+	v := verdict.JudgeHomeAnswer(view, verdict.Input{Request: in, Now: h.Now()}, about, &q, &answer)
 	h.Usage.Judged(v.Result, "code", time.Since(start))
 	return v, nil
 }

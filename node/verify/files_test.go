@@ -71,7 +71,7 @@ func TestCostlyFile(t *testing.T) {
 		Kind:   "image/jpeg",
 		Body:   file,
 	}), &v)
-	if v.Result != verdict.Indeterminate || !v.Has(verdict.TooCostly) {
+	if v.Result != verdict.Indeterminate || !v.HasFinding(verdict.TooCostly) {
 		t.Errorf("a costly picture is %s %v, want %s", v.Result, v.Reasons, verdict.TooCostly)
 	}
 
@@ -79,7 +79,7 @@ func TestCostlyFile(t *testing.T) {
 	hangUp()
 	r := httptest.NewRequestWithContext(ctx, http.MethodPost, apitest.VerifyPath, strings.NewReader(""))
 	got, err := f.Verifying.JudgeFor(r, nil, "", verdict.Request{Credential: string(costly.OFD(t, 1, 100))}, nil)
-	if err == nil && !got.Has(verdict.TooCostly) {
+	if err == nil && !got.HasFinding(verdict.TooCostly) {
 		t.Errorf("a file of somebody who has gone is %s %v", got.Result, got.Reasons)
 	}
 }

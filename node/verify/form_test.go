@@ -73,7 +73,7 @@ func TestVerifyImage(t *testing.T) {
 			Kind:   c.kind,
 			Body:   c.body,
 		}), &v)
-		if v.Result != c.result || (c.want != "" && !v.Has(c.want)) {
+		if v.Result != c.result || (c.want != "" && !v.HasFinding(c.want)) {
 			t.Errorf("%s: %s %v, want %s %s", c.name, v.Result, v.Reasons, c.result, c.want)
 		}
 	}
@@ -165,7 +165,7 @@ func TestVerifyForm(t *testing.T) {
 			Kind:   kind,
 			Body:   body,
 		}), &v)
-		if v.Result != c.want || (c.has != "" && !v.Has(c.has)) {
+		if v.Result != c.want || (c.has != "" && !v.HasFinding(c.has)) {
 			t.Errorf("%s: %s %v, want %s %s", c.name, v.Result, v.Reasons, c.want, c.has)
 		}
 	}

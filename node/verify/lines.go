@@ -69,14 +69,14 @@ func (h *lineHandler) Handle(ctx context.Context, lines []ndjson.Line, out []byt
 
 	parsed := make([]parsedLine, len(lines))
 	credentials := make([]*credential.Credential, len(lines))
-	signatures := make([]verdict.Signature, len(lines))
+	signatures := make([]verdict.SignatureResult, len(lines))
 	for i := range lines {
 		l := &parsed[i]
 		l.err = route.ErrInternal // remains if parse panics
 		h.guard(func() { credentials[i], l.err = l.parse(&lines[i], h.defaults) })
 	}
 
-	h.guard(func() { verdict.VerifyTogether(verifier.View, credentials, signatures) })
+	h.guard(func() { verdict.VerifySignatures(verifier.View, credentials, signatures) })
 	for i := range parsed {
 		// the client is gone; after a shutdown it still gets these lines
 		if errors.Is(context.Cause(ctx), context.Canceled) {

@@ -42,7 +42,7 @@ func TestVerifyOFD(t *testing.T) {
 			Kind:   formats.OFDType,
 			Body:   c.body,
 		}), &v)
-		if v.Result == verdict.Valid || !v.Has(c.want) {
+		if v.Result == verdict.Valid || !v.HasFinding(c.want) {
 			t.Errorf("%s: %s %v, want %s", c.name, v.Result, v.Reasons, c.want)
 		}
 	}

@@ -34,8 +34,8 @@ func TestPage(t *testing.T) {
 		response := f.Send(post("/pages/1", body))
 		apitest.Read(t, response, &shown)
 		v := shown.Verdict
-		if v.Disclosed() != want || (want && v.Credential.Fields == nil) || shown.Pages != nil || shown.PageCount != 0 {
-			t.Errorf("%.4q: disclosed = %v with %d pages, want %v and none", body, v.Disclosed(), shown.PageCount, want)
+		if v.HasDisclosure() != want || (want && v.Credential.Fields == nil) || shown.Pages != nil || shown.PageCount != 0 {
+			t.Errorf("%.4q: disclosed = %v with %d pages, want %v and none", body, v.HasDisclosure(), shown.PageCount, want)
 		}
 
 		if got := response.Header().Get("Cache-Control"); got != "no-store" {

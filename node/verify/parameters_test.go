@@ -82,7 +82,7 @@ func TestVerifyText(t *testing.T) {
 			Kind:   c.kind,
 			Body:   c.body,
 		}), &v)
-		if v.Result != c.result || !v.Has(c.want) {
+		if v.Result != c.result || !v.HasFinding(c.want) {
 			t.Errorf("%s: %s %v, want %s for %s", c.name, v.Result, v.Reasons, c.result, c.want)
 		}
 	}
@@ -103,7 +103,7 @@ func TestDemandsOnEveryRoute(t *testing.T) {
 			Body:   good,
 		}).Body.Bytes()
 		err := json.Unmarshal(body, &got)
-		if err != nil || got.Verdict.Result != verdict.Indeterminate || !got.Verdict.Has(verdict.RequirementNotMet) {
+		if err != nil || got.Verdict.Result != verdict.Indeterminate || !got.Verdict.HasFinding(verdict.RequirementNotMet) {
 			t.Errorf("%s = %s, %v, want indeterminate for requirement-not-met", path, body, err)
 		}
 	}
@@ -125,7 +125,7 @@ func TestDemandsOnEveryRoute(t *testing.T) {
 		HolderName: new("李四"),
 		Type:       "other",
 	})
-	if err != nil || !v.Has(verdict.RequirementNotMet) {
+	if err != nil || !v.HasFinding(verdict.RequirementNotMet) {
 		t.Errorf("Verify of a photo = %v, %v, want requirement-not-met", v, err)
 	}
 }

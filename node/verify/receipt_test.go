@@ -66,7 +66,7 @@ func TestAReceiptIsNoCredential(t *testing.T) {
 	} {
 		var v verdict.Verdict
 		post("/v1/verify", kind, body, &v)
-		if v.Result != verdict.NotRead || !v.Has(verdict.IsAReceipt) {
+		if v.Result != verdict.NotRead || !v.HasFinding(verdict.IsAReceipt) {
 			t.Errorf("the verdict on a receipt as %s = %s %v, want not-read, is-a-receipt", kind, v.Result, v.Reasons)
 		}
 

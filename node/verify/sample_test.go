@@ -41,7 +41,7 @@ func TestProvince(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if got := judge(t, p, text); got.Result != verdict.Invalid || !got.Has(verdict.CredentialRevoked) {
+		if got := judge(t, p, text); got.Result != verdict.Invalid || !got.HasFinding(verdict.CredentialRevoked) {
 			t.Errorf("a revoked credential of %s is %s %v, want invalid", is.ID, got.Result, got.Reasons)
 		}
 	}
@@ -114,7 +114,7 @@ func TestCertificateRevoked(t *testing.T) {
 	}
 
 	for range 2 {
-		if got := judge(t, p, text); got.Result != verdict.Invalid || !got.Has(verdict.CertificateRevoked) {
+		if got := judge(t, p, text); got.Result != verdict.Invalid || !got.HasFinding(verdict.CertificateRevoked) {
 			t.Errorf("with its issuer's certificate revoked it is %s %v, want invalid", got.Result, got.Reasons)
 		}
 	}

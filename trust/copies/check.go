@@ -57,11 +57,11 @@ func Check(view *registry.View, statusReader registry.StatusReader, q *query.Que
 		}
 	}
 
-	if result.Has(verdict.LaterSignature) { // the later signature's files are unsigned, and could contain the original
+	if result.HasFinding(verdict.LaterSignature) { // the later signature's files are unsigned, and could contain the original
 		return fmt.Errorf("%w: %s", ErrUnverifiable, verdict.LaterSignature)
 	}
 
-	if result.Issuer.Province != q.Home && !result.Has(verdict.SeveralIssuers) {
+	if result.Issuer.Province != q.Home && !result.HasFinding(verdict.SeveralIssuers) {
 		return ErrLicenceMismatch
 	}
 

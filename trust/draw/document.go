@@ -96,7 +96,7 @@ func sealsPassed(v *verdict.Verdict) (issuerSealsOK, otherSealsOK bool) {
 		hasPassed(v, verdict.StepStanding) &&
 		!slices.ContainsFunc(v.Reasons, func(r verdict.Reason) bool {
 			return r.Outcome != verdict.Passed &&
-				(strings.HasPrefix(string(r.Finding), "seal-") || r.Finding == verdict.TimeStampInvalid)
+				(strings.HasPrefix(string(r.Finding), "seal-") || r.Finding == verdict.TimestampInvalid)
 		})
 
 	return issuerSealsOK, issuerSealsOK && hasPassed(v, verdict.StepFormat)

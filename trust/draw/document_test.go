@@ -262,7 +262,7 @@ func TestReasonsAboutSeals(t *testing.T) {
 		verdict.SealSuspended:        0,
 		verdict.SealNotInForce:       0,
 		verdict.SealMakerRevoked:     0,
-		verdict.TimeStampInvalid:     0,
+		verdict.TimestampInvalid:     0,
 		verdict.StatusMayHaveChanged: 1,
 	} {
 		v.Reasons = []verdict.Reason{code.Reason()}

@@ -9,26 +9,27 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// CouldIssue reports whether a signature that the key of a made at a time, and whose age nothing
-// proves, passes the checks of grant, theft, revocation and CRLs now. It examines neither the usage
-// and the validity of certificates, nor those below a. It is false if the log cannot be read.
+// CouldIssue reports whether a signature that the anchor's key made at signedAt, with no proof of
+// its age, now passes the checks for grant, key compromise, revocation and CRLs. It does not
+// examine the usage or validity periods of certificates, or any certificate below the anchor. It
+// returns false if the log cannot be read.
 //
-// a must be from a trust list of view. It uses in.Now and in.Budget.
-func CouldIssue(view *registry.View, status registry.StatusReader, a *list.AcceptedAnchor, at trust.Time, in Input) bool {
-	log, err := view.OpenLog(status, a.Province, in.Now, in.Budget)
+// anchor must come from a trust list of view. Of input, only Now and Budget are used.
+func CouldIssue(view *registry.View, statusReader registry.StatusReader, anchor *list.AcceptedAnchor, signedAt trust.Time, input Input) bool {
+	log, err := view.OpenLog(statusReader, anchor.Province, input.Now, input.Budget)
 	if err != nil {
 		return false
 	}
 
-	j := &judgement{view: view, status: status, cred: new(credential.Credential), in: in, validAt: log.Now}
-	v := newVerdict(in)
-	j.couldSignUnder(v, a, &keyUse{
-		signing:     signing{province: log.Province, log: log, logOpen: true, at: at},
-		role:        list.RoleIssuer,
-		path:        a.Path,
-		startsAtCA:  a.Certificate.IsCA,
-		authorities: []string{a.Authority},
-		granted:     at,
+	j := &judgement{view: view, statusReader: statusReader, cred: new(credential.Credential), input: input, validAt: log.Now}
+	v := newVerdict(input)
+	j.judgeKeyUseUnder(v, anchor, &keyUse{
+		signingContext:  signingContext{province: log.Province, log: log, isLogOpen: true, signedAt: signedAt},
+		role:            list.RoleIssuer,
+		path:            anchor.Path,
+		startsAtCA:      anchor.Certificate.IsCA,
+		authorities:     []string{anchor.Authority},
+		grantRequiredAt: signedAt,
 	})
 
 	return !slices.ContainsFunc(v.Reasons, func(r Reason) bool {

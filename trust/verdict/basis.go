@@ -14,85 +14,86 @@ type Basis string
 
 // The bases.
 const (
-	BySignature Basis = "signature" // the verifier has checked the credential itself
-	ByHome      Basis = "home"      // the home province has answered about its own code, or failed to
+	BasisSignature Basis = "signature" // the verifier has checked the credential itself
+	BasisHome      Basis = "home"      // the home province was asked about its own code
 )
 
 // A HomeAnswer is what the home province said about one of its codes. It never contains the code.
 type HomeAnswer struct {
-	Query      string         `json:"query"` // its ID, as in the holder's record of use
+	Query      string         `json:"query"` // the query's ID, as in the holder's usage record
 	Province   trust.Province `json:"province"`
 	ProvinceZH string         `json:"provinceZh"`
 	ProvinceEN string         `json:"provinceEn"`
 	Pattern    string         `json:"pattern"`
-	Name       string         `json:"name"`              // of the pattern, such as 随申码
+	Name       string         `json:"name"`              // the name of the pattern, such as 随申码
 	Printed    bool           `json:"printed,omitzero"`  // anybody can copy or compute the code
 	Compared   []string       `json:"compared,omitzero"` // what the request stated: name, number, type
-	Match      query.Match    `json:"match,omitzero"`    // of these with the licences: same, different or cannot-tell
-	Licences   []query.Shown  `json:"licences,omitzero"` // what the home releases; personal data
+	Match      query.Match    `json:"match,omitzero"`    // how the stated values compare with the licences: same, different or cannot-tell
+	Licences   []query.Shown  `json:"licences,omitzero"` // the licences that the home province releases; personal data
 }
 
-// barredBy maps the statuses of an answer that are not in force to their findings.
-var barredBy = map[string]Finding{
+// findingsByHomeStatus maps the statuses in a home province's response that mean "not in force" to
+// their findings.
+var findingsByHomeStatus = map[string]Finding{
 	query.StatusRevoked:     CredentialRevoked,
 	query.StatusSuspended:   CredentialSuspended,
 	query.StatusExpired:     Expired,
 	query.StatusNotYetValid: NotYetValid,
 }
 
-// OfHome returns the verdict on a province's own code. q is the query about it, and a the answer,
-// which the caller has authenticated. The result is Valid only for a live code whose licences are
-// all in force and match what q states. It is Invalid only for an expired code, or if none of the
-// licences is in force.
-func OfHome(view *registry.View, in Input, code HomeAnswer, q *query.Query, a *query.Answer) *Verdict {
-	v := newVerdict(in)
-	v.Basis = ByHome
-	v.Home = &code
-	code.Query = a.ID
-	code.Province = q.Home
-	code.Compared = statedMembers(q)
+// JudgeHomeAnswer returns the verdict on a province's own code. q is the query about the code, and
+// answer is the response, which the caller has authenticated. The result is Valid only for a live
+// code whose licences are all in force and match what q states. It is Invalid only for an expired
+// code, or if none of the licences is in force.
+func JudgeHomeAnswer(view *registry.View, input Input, home HomeAnswer, q *query.Query, answer *query.Answer) *Verdict {
+	v := newVerdict(input)
+	v.Basis = BasisHome
+	v.Home = &home
+	home.Query = answer.ID
+	home.Province = q.Home
+	home.Compared = statedFieldNames(q)
 	if p := listedProvince(view, q.Home); p != nil {
-		code.ProvinceZH = p.Entry.NameZH
-		code.ProvinceEN = p.Entry.NameEN
+		home.ProvinceZH = p.Entry.NameZH
+		home.ProvinceEN = p.Entry.NameEN
 		v.Evidence.NationalList = view.National.Sequence
 		if p.List != nil {
 			v.Evidence.TrustList = &ListVersion{Epoch: p.List.Epoch, Version: p.List.Number}
 		}
 	}
 
-	v.pass(StepStructure)
-	licences, err := a.ShownLicences()
+	v.markPassed(StepStructure)
+	licences, err := answer.ShownLicences()
 	if view != nil {
-		nameShown(view.National, licences)
+		setLicenceTypeNames(view.National, licences)
 	}
 
-	switch detail := strings.TrimSpace(string(a.Outcome) + " " + a.Reason); {
-	case a.Outcome == query.NotFound && code.Printed:
+	switch detail := strings.TrimSpace(string(answer.Outcome) + " " + answer.Reason); {
+	case answer.Outcome == query.NotFound && home.Printed:
 		v.report(RegisterShowsNothing, "")
-	case a.Outcome == query.NotFound:
+	case answer.Outcome == query.NotFound:
 		v.report(CodeUnknown, "")
-	case a.Outcome == query.NotAllowed && a.Reason == query.ReasonCodeEnded:
+	case answer.Outcome == query.NotAllowed && answer.Reason == query.ReasonCodeEnded:
 		v.report(CodeEnded, "")
-	case a.Outcome == query.NotAllowed && a.Reason == query.ReasonCodeSpent:
+	case answer.Outcome == query.NotAllowed && answer.Reason == query.ReasonCodeSpent:
 		v.report(CodeUsed, "")
-	case a.Outcome == query.NotAllowed:
+	case answer.Outcome == query.NotAllowed:
 		v.report(CodeNotAllowed, detail)
-	case a.Outcome == query.Limited && a.Reason == "too-many-guesses":
+	case answer.Outcome == query.Limited && answer.Reason == "too-many-guesses":
 		v.report(CodeRateLimited, "")
-	case a.Outcome == query.Malformed && a.Reason == "purpose-needed":
+	case answer.Outcome == query.Malformed && answer.Reason == "purpose-needed":
 		v.report(CodeNeedsPurpose, "")
-	case a.Outcome != query.Answered || err != nil:
+	case answer.Outcome != query.Answered || err != nil:
 		v.report(HomeUnavailable, detail)
-	case len(licences) == 0 || (code.Compared != nil && a.Match != query.Same):
-		code.Match = a.Match
+	case len(licences) == 0 || (home.Compared != nil && answer.Match != query.Same):
+		home.Match = answer.Match
 		v.report(CodeOfAnother, "")
 	default:
-		code.Match = a.Match
-		code.Licences = licences
-		v.judgeShown()
+		home.Match = answer.Match
+		home.Licences = licences
+		v.judgeHomeLicences()
 
-		lacksPhoto := func(l query.Shown) bool { return l.PhotoOmitted && l.Status == query.StatusActive }
-		if slices.ContainsFunc(licences, lacksPhoto) {
+		isPhotoOmitted := func(l query.Shown) bool { return l.PhotoOmitted && l.Status == query.StatusActive }
+		if slices.ContainsFunc(licences, isPhotoOmitted) {
 			v.report(PhotoOmitted, "")
 		}
 	}
@@ -100,8 +101,8 @@ func OfHome(view *registry.View, in Input, code HomeAnswer, q *query.Query, a *q
 	return v.conclude()
 }
 
-// statedMembers names the members by which q describes a licence.
-func statedMembers(q *query.Query) (names []string) {
+// statedFieldNames returns the names of the fields with which q describes a licence.
+func statedFieldNames(q *query.Query) (names []string) {
 	for _, m := range [][2]string{{"name", q.Holder.Name}, {"number", q.Holder.Number}, {"type", q.Type}} {
 		if strings.TrimSpace(m[1]) != "" {
 			names = append(names, m[0])
@@ -111,56 +112,57 @@ func statedMembers(q *query.Query) (names []string) {
 	return names
 }
 
-// judgeShown judges the statuses of the licences in the home province's answer. They pass only if
-// all are active, because the clerk may be interested in any of them.
-func (v *Verdict) judgeShown() {
-	all := v.Home.Licences
-	active := 0
-	barred := 0
-	for _, l := range all {
+// judgeHomeLicences judges the statuses of the licences in the home province's answer. They pass
+// only if all are active, because the clerk may be interested in any of them.
+func (v *Verdict) judgeHomeLicences() {
+	licences := v.Home.Licences
+	activeCount := 0
+	notInForceCount := 0
+	for _, l := range licences {
 		if l.Status == query.StatusActive {
-			active++
-		} else if barredBy[l.Status] != "" {
-			barred++
+			activeCount++
+		} else if findingsByHomeStatus[l.Status] != "" {
+			notInForceCount++
 		}
 	}
 
-	v.pass(StepStanding)
-	v.pass(StepGrant)
+	v.markPassed(StepStanding)
+	v.markPassed(StepGrant)
 	switch {
-	case barred == len(all):
-		for _, l := range all {
-			v.once(barredBy[l.Status], "")
+	case notInForceCount == len(licences):
+		for _, l := range licences {
+			v.reportOnce(findingsByHomeStatus[l.Status], "")
 		}
 
 		return
-	case active == 0 && barred == 0:
-		// The home may say why a status is unknown. Any other finding could change the result.
-		for _, l := range all {
-			r := reasons[Finding(l.Reason)]
+	case activeCount == 0 && notInForceCount == 0:
+		// The home province may say why a status is unknown. Any other finding could change the
+		// result.
+		for _, l := range licences {
+			r := reasonsByFinding[Finding(l.Reason)]
 			explainsDoubt := r.Outcome == Unknown && (r.Step == StepDates || r.Step == StepStatus)
 			if explainsDoubt {
-				v.once(r.Finding, "")
+				v.reportOnce(r.Finding, "")
 			} else {
-				v.once(CredentialStatusOther, "")
+				v.reportOnce(CredentialStatusOther, "")
 			}
 		}
-	case active < len(all):
+	case activeCount < len(licences):
 		v.report(StatusesDiffer, "")
 	default:
-		v.pass(StepDates)
-		v.pass(StepStatus)
-		v.pass(StepFreshness)
+		v.markPassed(StepDates)
+		v.markPassed(StepStatus)
+		v.markPassed(StepFreshness)
 	}
 
 	if v.Home.Printed {
 		v.report(RegisterHasRecord, "")
-	} else if active == len(all) {
+	} else if activeCount == len(licences) {
 		v.report(HomeConfirmed, "")
 	}
 }
 
 // maySkip reports whether a verdict can be valid without a step.
 func (v *Verdict) maySkip(step Step) bool {
-	return step == StepFormat || (v.Basis == ByHome && slices.Contains([]Step{StepSignature, StepChain}, step))
+	return step == StepFormat || (v.Basis == BasisHome && slices.Contains([]Step{StepSignature, StepChain}, step))
 }

@@ -41,7 +41,7 @@ func TestSpentAnywhere(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			whole := judgeWithin(c.shown, c.text, verdict.MaxWork)
-			if whole.Result != c.want || whole.Has(verdict.TooCostly) {
+			if whole.Result != c.want || whole.HasFinding(verdict.TooCostly) {
 				t.Fatalf("verdict = %s %v, want %s", whole.Result, findingsOf(whole), c.want)
 			}
 
@@ -53,11 +53,11 @@ func TestSpentAnywhere(t *testing.T) {
 
 			for work := budget.Work(0); ; work += step {
 				v := judgeWithin(c.shown, c.text, work)
-				if v.Has(verdict.NoQRCode) { // the reader of photos skips what it cannot pay for, until it has a code
+				if v.HasFinding(verdict.NoQRCode) { // the reader of photos skips what it cannot pay for, until it has a code
 					continue
 				}
 
-				if !v.Has(verdict.TooCostly) {
+				if !v.HasFinding(verdict.TooCostly) {
 					if v.Result != whole.Result || !slices.Equal(findingsOf(v), findingsOf(whole)) {
 						t.Errorf("after %d of work %s %v, want %s %v",
 							work, v.Result, findingsOf(v), whole.Result, findingsOf(whole))
@@ -85,7 +85,7 @@ func judgeWithin(s *shown, text string, work budget.Work) *verdict.Verdict {
 	q.Budget = budget.New(work, nil)
 	c, err := formats.Read(text, q.Budget)
 	if err != nil {
-		return verdict.Unreadable(nil, err, q)
+		return verdict.JudgeReadError(nil, err, q)
 	}
 
 	return verdict.Judge(s.view, s.log, c, q)

@@ -69,7 +69,7 @@ func TestTheCatalogueNamesTheType(t *testing.T) {
 			titled(w, r.face)
 			v := w.judge()
 			got := v.Credential.TypeName + "/" + v.Credential.TypeNameEN
-			if got != r.want || v.Has(verdict.TypeNameMismatch) != r.noted || v.Result != verdict.Valid {
+			if got != r.want || v.HasFinding(verdict.TypeNameMismatch) != r.noted || v.Result != verdict.Valid {
 				t.Errorf("%d entries, face %q: %s, named %q with %v, want valid and %q",
 					len(r.entries), r.face, v.Result, got, findingsOf(v), r.want)
 			}
@@ -85,7 +85,7 @@ func TestDetailsNameTheType(t *testing.T) {
 	w := newWorld(t)
 	catalogued(w, residenceEntry)
 	w.police().CredentialTypes = []string{health}
-	if v := w.judge(); !v.Has(verdict.TypeNotGranted) || !strings.Contains(v.Reasons[0].Detail, "居住证") {
+	if v := w.judge(); !v.HasFinding(verdict.TypeNotGranted) || !strings.Contains(v.Reasons[0].Detail, "居住证") {
 		t.Errorf("reasons = %v, want type-not-granted with the type's name", v.Reasons)
 	}
 }
@@ -119,7 +119,7 @@ func TestTheCatalogueNamesWhatAHomeShows(t *testing.T) {
 		Licences: []query.Shown{shown(listed, "护照"), shown(local, "居民身份证"), shown(local, "借书证")},
 	}
 	view := w.view()
-	v := verdict.OfHome(
+	v := verdict.JudgeHomeAnswer(
 		view,
 		verdict.Input{Now: now},
 		verdict.HomeAnswer{},

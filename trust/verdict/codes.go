@@ -8,10 +8,10 @@ import "github.com/hutong-project/hutong/trust/credential"
 // differently on it. Report it with Verdict.report, add a test row that produces it, and regenerate
 // the reference pages with go test ./trust/verdict -update.
 
-// The codes of input that could not be read. Nothing was judged, so the holder is not suspected of
+// The codes for input that could not be read. Nothing was judged, so the holder is not suspected of
 // forgery.
 var (
-	scanIncomplete = define(
+	scanIncomplete = defineCode(
 		"scan-incomplete",
 		Unread,
 		"证照码不完整或已损坏",
@@ -21,15 +21,15 @@ var (
 			"Scan the code again, or send all of it again; do not copy it by hand. If it still cannot be read, ask for a fresh code or for the sealed file.",
 		},
 	)
-	BadBase45      = scanIncomplete.finding("bad-base45", StepStructure, "Base45 编码错误", "The text is not base45.")
-	BadCompression = scanIncomplete.finding(
+	BadBase45      = scanIncomplete.addFinding("bad-base45", StepStructure, "Base45 编码错误", "The text is not base45.")
+	BadCompression = scanIncomplete.addFinding(
 		"bad-compression",
 		StepStructure,
 		"压缩数据错误",
 		"The compressed data is damaged.",
 	)
 
-	unreadableInput = define(
+	unreadableInput = defineCode(
 		"unreadable",
 		Unread,
 		"内容不符合格式、形式不被接受，或已加密",
@@ -39,38 +39,38 @@ var (
 			"Reading the same input again will not help. Ask for a fresh code, or for the whole file as it was issued, not repacked or encrypted. If that cannot be read either, ask the issuing authority.",
 		},
 	)
-	BadCOSE = unreadableInput.finding(
+	BadCOSE = unreadableInput.addFinding(
 		"bad-cose",
 		StepStructure,
 		"签名结构不符合格式",
 		"The signed structure breaks the rules of the format.",
 	)
-	BadClaims = unreadableInput.finding(
+	BadClaims = unreadableInput.addFinding(
 		"bad-claims",
 		StepStructure,
 		"证照声明不符合格式",
 		"The signed claims break the rules of the format.",
 	)
-	Malformed = unreadableInput.finding(
+	Malformed = unreadableInput.addFinding(
 		"malformed",
 		StepStructure,
 		"内容不符合格式",
 		"The content breaks the rules of its format.",
 	)
-	FormNotAccepted = unreadableInput.finding(
+	FormNotAccepted = unreadableInput.addFinding(
 		"form-not-accepted",
 		StepStructure,
 		"文件采用了不被接受的形式；这不等于损坏或伪造",
 		"The file has a form that is not accepted. This does not mean that it is damaged or forged.",
 	)
-	FileEncrypted = unreadableInput.finding(
+	FileEncrypted = unreadableInput.addFinding(
 		"file-encrypted",
 		StepStructure,
 		"文件已加密，读不到其中的签名",
 		"The file is encrypted, and no signature can be read in it.",
 	)
 
-	notACredential = define(
+	notACredential = defineCode(
 		"not-a-credential",
 		Unread,
 		"不是证照码，也不是带签章的证照文件",
@@ -80,48 +80,48 @@ var (
 			"Ask for the credential's own code, or for the original file with its electronic seal; a file without one proves nothing. Unpack an archive or an e-mail first.",
 		},
 	)
-	NotACredential = notACredential.finding(
+	NotACredential = notACredential.addFinding(
 		"not-a-credential",
 		StepStructure,
 		"不是可核验的证照文件、证照码或其图片",
 		"This is not an OFD or PDF file, the text of a code, or an image of a code.",
 	)
-	OnlyANumber = notACredential.finding(
+	OnlyANumber = notACredential.addFinding(
 		"only-a-number",
 		StepStructure,
 		"仅凭号码无法核验；请提供证照的二维码，或带电子签章的 OFD、PDF 文件",
 		"A number alone cannot be verified. Give the credential's QR code, or its sealed OFD or PDF file.",
 	)
-	NotAQRPayload = notACredential.finding(
+	NotAQRPayload = notACredential.addFinding(
 		"not-a-qr-payload",
 		StepStructure,
 		"不是亮证码内容",
 		"This is not the text of a credential code.",
 	)
-	WrongPrefix = notACredential.finding(
+	WrongPrefix = notACredential.addFinding(
 		"wrong-prefix",
 		StepStructure,
 		"编码前缀不受支持",
 		"The prefix names a format that is not supported.",
 	)
-	Unsigned = notACredential.finding(
+	Unsigned = notACredential.addFinding(
 		"unsigned",
 		StepStructure,
 		"文件没有签名或电子签章",
 		"The file has no signature and no electronic seal.",
 	)
 
-	IsAReceipt = define("is-a-receipt", Unread, "这是回执，不是证照", "This is a receipt, not a credential.", Advice{
+	IsAReceipt = defineCode("is-a-receipt", Unread, "这是回执，不是证照", "This is a receipt, not a credential.", Advice{
 		"回执不能代替证照，请持证人出示证照本身。要查回执的真伪，请联网在核验页单独提交它。",
 		"A receipt does not replace the credential, so ask for that. To learn whether the receipt is genuine, give it alone to the online check page.",
-	}).only(StepStructure)
+	}).addDefaultFinding(StepStructure)
 
-	NoQRCode = define("no-qr-code", Unread, "图片中没有能识读的二维码", "No QR code can be read in the image.", Advice{
+	NoQRCode = defineCode("no-qr-code", Unread, "图片中没有能识读的二维码", "No QR code can be read in the image.", Advice{
 		"请重拍：二维码完整、清晰、光线均匀，并占画面三分之一以上。",
 		"Take the photo again: the whole code, sharp, evenly lit, and filling a third of the image.",
-	}).only(StepStructure)
+	}).addDefaultFinding(StepStructure)
 
-	UnsupportedImage = define(
+	UnsupportedImage = defineCode(
 		"unsupported-image",
 		Unread,
 		"不支持这种图片格式",
@@ -130,9 +130,9 @@ var (
 			"请直接扫描二维码，或发送截图，或改存为 JPEG、PNG 后再试（苹果手机：设置 › 相机 › 格式 › 兼容性最佳）。",
 			"Scan the code itself, send a screenshot, or save the image as JPEG or PNG (iPhone: Settings › Camera › Formats › Most Compatible).",
 		},
-	).only(StepStructure)
+	).addDefaultFinding(StepStructure)
 
-	severalCredentials = define(
+	severalCredentials = defineCode(
 		"several-credentials",
 		Unread,
 		"内容中有多份证照或多个二维码",
@@ -142,20 +142,20 @@ var (
 			"Show one credential, or one code, at a time.",
 		},
 	)
-	SeveralCredentials = severalCredentials.finding(
+	SeveralCredentials = severalCredentials.addFinding(
 		"several-credentials",
 		StepStructure,
 		"内容中有多份证照",
 		"The input contains more than one credential.",
 	)
-	SeveralCodes = severalCredentials.finding(
+	SeveralCodes = severalCredentials.addFinding(
 		"several-codes",
 		StepStructure,
 		"图片中有多个二维码",
 		"The image shows more than one QR code.",
 	)
 
-	TooLarge = define(
+	TooLarge = defineCode(
 		"too-large",
 		Unread,
 		"内容超过长度上限",
@@ -164,12 +164,12 @@ var (
 			"请出示证照码，或换用较小的文件或照片。",
 			"Ask for the credential's code, or use a smaller file or image.",
 		},
-	).only(StepStructure)
+	).addDefaultFinding(StepStructure)
 )
 
 // The codes that make a credential invalid.
 var (
-	signatureInvalid = define(
+	signatureInvalid = defineCode(
 		"signature-invalid",
 		Failed,
 		"签名、印章或时间戳验证失败，或内容已被改动",
@@ -179,44 +179,44 @@ var (
 			"Do not accept it. Ask once more for the original code or file; if the answer is the same, follow your office's rules for suspected forgeries.",
 		},
 	)
-	SignatureInvalid = signatureInvalid.finding(
+	SignatureInvalid = signatureInvalid.addFinding(
 		"signature-invalid",
 		StepSignature,
 		"签名验证失败，内容可能被篡改",
 		"The signature does not verify; the content may have been altered.",
 	)
-	ContentAltered = signatureInvalid.finding(
+	ContentAltered = signatureInvalid.addFinding(
 		Finding(credential.ContentAltered),
 		StepFormat,
 		"文件内容与签章时不一致",
 		"A signed part of the file was altered or removed.",
 	)
-	SealInvalid = signatureInvalid.finding(
+	SealInvalid = signatureInvalid.addFinding(
 		Finding(credential.SealInvalid),
 		StepFormat,
 		"电子印章无效",
 		"The maker's signature on the seal does not verify.",
 	)
-	SealFileDiffers = signatureInvalid.finding(
+	SealFileDiffers = signatureInvalid.addFinding(
 		Finding(credential.SealFileDiffers),
 		StepFormat,
 		"印章文件与签章中的印章不一致",
 		"The seal file differs from the seal in the signature.",
 	)
-	TimeStampInvalid = signatureInvalid.finding(
+	TimestampInvalid = signatureInvalid.addFinding(
 		Finding(credential.TimestampInvalid),
 		StepFormat,
 		"时间戳无效",
 		"The time stamp covers other data, or its signature does not verify.",
 	)
-	OtherSignatureBad = signatureInvalid.finding(
+	OtherSignatureBad = signatureInvalid.addFinding(
 		Finding(credential.OtherSignatureBad),
 		StepFormat,
 		"文件中另一签名无效",
 		"Another signature of the file is invalid.",
 	)
 
-	IssuerImpersonated = define(
+	IssuerImpersonated = defineCode(
 		"issuer-impersonated",
 		Failed,
 		"自称由已登记的机关签发，所用密钥却不是该机关的",
@@ -225,9 +225,9 @@ var (
 			"不予接受。请通过官方渠道向证照所称的机关核实；该机关否认签发时，按本单位关于涉嫌伪造的规定处理。",
 			"Do not accept it. Ask the authority that it names, through its official channels; if that denies it, follow your office's rules for suspected forgeries.",
 		},
-	).only(StepSignature)
+	).addDefaultFinding(StepSignature)
 
-	improperlyIssued = define(
+	improperlyIssued = defineCode(
 		"improperly-issued",
 		Failed,
 		"签发不合规：签发者、算法或期限不符，或证书、印章当时不可用",
@@ -237,50 +237,50 @@ var (
 			"Do not accept it. If the holder objects, refer them to the issuing authority: only it can correct its entry or reissue the credential.",
 		},
 	)
-	AlgorithmMismatch = improperlyIssued.finding(
+	AlgorithmMismatch = improperlyIssued.addFinding(
 		"algorithm-mismatch",
 		StepSignature,
 		"签名算法与签发机构的密钥不符",
 		"The signature's algorithm is not that of the issuer's key.",
 	)
-	IssuerRuledOut = improperlyIssued.finding(
+	IssuerRuledOut = improperlyIssued.addFinding(
 		"issuer-ruled-out",
 		StepSignature,
 		"该省份已声明登记了此类证照的全部签发机构，其中没有该签发者",
 		"The province states that it has listed all issuers of this type, and this signer is not among them.",
 	)
-	CertificateNotInForce = improperlyIssued.finding(
+	CertificateNotInForce = improperlyIssued.addFinding(
 		"certificate-not-in-force",
 		StepChain,
 		"签发时证书不在有效期内",
 		"A certificate was not in force at the time of issue.",
 	)
-	AuthorityMismatch = improperlyIssued.finding(
+	AuthorityMismatch = improperlyIssued.addFinding(
 		"authority-mismatch",
 		StepGrant,
 		"证照载明的颁发机构不是该签发机构",
 		"The credential names an authority other than the issuer.",
 	)
-	PresentationUnbounded = improperlyIssued.finding(
+	PresentationUnbounded = improperlyIssued.addFinding(
 		"presentation-unbounded",
 		StepFormat,
 		"展示码没有期限或期限过长",
 		"The presentation code has no expiry or lives too long.",
 	)
-	SealNotInForce = improperlyIssued.finding(
+	SealNotInForce = improperlyIssued.addFinding(
 		Finding(credential.SealNotInForce),
 		StepFormat,
 		"签章时间不在印章有效期内",
 		"The signing time is outside the seal's validity period.",
 	)
-	SealOfOthers = improperlyIssued.finding(
+	SealOfOthers = improperlyIssued.addFinding(
 		Finding(credential.SealOfOthers),
 		StepFormat,
 		"签章人证书不在印章的签章人列表中",
 		"The seal does not list the signer's certificate.",
 	)
 
-	signerRevoked = define(
+	signerRevoked = defineCode(
 		"signer-revoked",
 		Failed,
 		"签发所用的授权、密钥、证书或印章已撤销、泄露、吊销或停用",
@@ -290,78 +290,78 @@ var (
 			"Do not accept it. This is about the signer, and the holder may know nothing of it. The authority that is now responsible can reissue it.",
 		},
 	)
-	AnchorWithdrawn = signerRevoked.finding(
+	AnchorWithdrawn = signerRevoked.addFinding(
 		"anchor-withdrawn",
 		StepStanding,
 		"签发时该机构的授权已撤销",
 		"The issuer had been withdrawn by the time of issue.",
 	)
-	KeyCompromised = signerRevoked.finding(
+	KeyCompromised = signerRevoked.addFinding(
 		"key-compromised",
 		StepStanding,
 		"签发时间在密钥泄露之后",
 		"The credential was issued at or after the compromise of the key.",
 	)
-	ProvinceWithdrawn = signerRevoked.finding(
+	ProvinceWithdrawn = signerRevoked.addFinding(
 		"province-withdrawn",
 		StepStanding,
 		"签发时该省份或地区已退出",
 		"The province had been withdrawn by the time of issue.",
 	)
-	CertificateRevoked = signerRevoked.finding(
+	CertificateRevoked = signerRevoked.addFinding(
 		"certificate-revoked",
 		StepStatus,
 		"签发所用证书已被吊销",
 		"A certificate in the signer's chain has been revoked.",
 	)
-	CertificateSuspended = signerRevoked.finding(
+	CertificateSuspended = signerRevoked.addFinding(
 		"certificate-suspended",
 		StepStatus,
 		"签发所用证书已被冻结",
 		"A certificate in the signer's chain is suspended.",
 	)
-	SealLost = signerRevoked.finding(
+	SealLost = signerRevoked.addFinding(
 		"seal-lost",
 		StepStatus,
 		"签章时该印章已挂失或被吊销",
 		"The seal had been reported lost or revoked by the time of sealing.",
 	)
-	SealEnded = signerRevoked.finding(
+	SealEnded = signerRevoked.addFinding(
 		"seal-ended",
 		StepStatus,
 		"签章时该印章已注销或撤销",
 		"The seal had been taken out of use by the time of sealing.",
 	)
-	SealSuspended = signerRevoked.finding(
+	SealSuspended = signerRevoked.addFinding(
 		"seal-suspended",
 		StepStatus,
 		"签章时该印章处于停用",
 		"The seal was suspended at the time of sealing.",
 	)
-	SealMakerRevoked = signerRevoked.finding(
+	SealMakerRevoked = signerRevoked.addFinding(
 		Finding(credential.SealMakerRevoked),
 		StepFormat,
 		"制章者的证书或其 CA 已被吊销，或其密钥已泄露、授权已撤销",
 		"The seal's maker could not sign: its certificate or CA was revoked, its key stolen, or its entry withdrawn.",
 	)
-	OtherSignatureRevoked = signerRevoked.finding(
+	OtherSignatureRevoked = signerRevoked.addFinding(
 		Finding(credential.OtherSignatureRevoked),
 		StepFormat,
 		"文件中另一签名所用的证书已被吊销，或密钥已泄露、授权已撤销",
 		"Another signature of the file relies on a revoked certificate, a stolen key or a withdrawn entry.",
 	)
 
-	Expired = define("expired", Failed, "证照已过有效期", "The credential has expired.", Advice{
+	Expired = defineCode("expired", Failed, "证照已过有效期", "The credential has expired.", Advice{
 		"不予接受。请持证人出示有效的证照，或向签发机关办理延续。",
 		"Do not accept it. Ask for one that is in force; the authority that issued it can renew it.",
-	}).only(StepDates)
+	}).addDefaultFinding(StepDates)
 
-	NotYetValid = define("not-yet-valid", Failed, "证照尚未生效", "The credential is not yet valid.", Advice{
+	NotYetValid = defineCode("not-yet-valid", Failed, "证照尚未生效", "The credential is not yet valid.", Advice{
 		"生效之后才能接受。日期有误时，请持证人联系签发机关。",
 		"It can be accepted from its first day on. If the date is wrong, the authority that issued it can correct it.",
-	}).only(StepDates)
+	}).addDefaultFinding(StepDates)
 
-	presentationExpired = define(
+	presentationExpired = defineCode(
 		"presentation-expired",
 		Failed,
 		"证照码或加注件已过时；证照本身可能仍然有效",
@@ -371,59 +371,59 @@ var (
 			"Ask the holder to refresh the code in their own app, or for a new copy made for this purpose.",
 		},
 	)
-	CodeEnded = presentationExpired.finding(
+	CodeEnded = presentationExpired.addFinding(
 		"code-ended",
 		StepDates,
 		"证照码已过时，请刷新后再出示；证照本身是否有效，此码不能说明",
 		"This presentation code has expired; the credential itself may still be valid. Ask for a fresh code.",
 	)
-	CopyEnded = presentationExpired.finding(
+	CopyEnded = presentationExpired.addFinding(
 		"copy-ended",
 		StepDates,
 		"这份加注件已过有效期；证照本身没有到期",
 		"This single-purpose copy has expired; the credential itself has not.",
 	)
 
-	CredentialRevoked = define(
+	CredentialRevoked = defineCode(
 		"credential-revoked",
 		Failed,
 		"证照已被吊销",
 		"The credential has been revoked.",
-		ended,
-	).only(StepStatus)
+		adviceDoNotAccept,
+	).addDefaultFinding(StepStatus)
 
-	CredentialSuspended = define("credential-suspended", Failed, "证照已被暂扣", "The credential is suspended.", Advice{
+	CredentialSuspended = defineCode("credential-suspended", Failed, "证照已被暂扣", "The credential is suspended.", Advice{
 		"目前不予接受。请持证人联系签发机关；恢复之后可以再次核验。",
 		"Do not accept it now. The holder can ask the authority that issued it; once the suspension is lifted, check again.",
-	}).only(StepStatus)
+	}).addDefaultFinding(StepStatus)
 
-	credentialTerminated = define(
+	credentialTerminated = defineCode(
 		"credential-terminated",
 		Failed,
 		"证照已注销、被撤销或已失效",
 		"The credential has been cancelled or rescinded, or has lapsed.",
-		ended,
+		adviceDoNotAccept,
 	)
-	CredentialCancelled = credentialTerminated.finding(
+	CredentialCancelled = credentialTerminated.addFinding(
 		"credential-cancelled",
 		StepStatus,
 		"证照已注销",
 		"The credential has been cancelled.",
 	)
-	CredentialRescinded = credentialTerminated.finding(
+	CredentialRescinded = credentialTerminated.addFinding(
 		"credential-rescinded",
 		StepStatus,
 		"证照已被撤销",
 		"The credential has been rescinded.",
 	)
-	CredentialLapsed = credentialTerminated.finding(
+	CredentialLapsed = credentialTerminated.addFinding(
 		"credential-lapsed",
 		StepStatus,
 		"证照已失效",
 		"The credential has lapsed.",
 	)
 
-	credentialSuperseded = define(
+	credentialSuperseded = defineCode(
 		"credential-superseded",
 		Failed,
 		"证照已变更、延续或转出，由新证照取代",
@@ -433,14 +433,14 @@ var (
 			"Ask for the newer credential that replaced it.",
 		},
 	)
-	CredentialSuperseded = credentialSuperseded.finding(
+	CredentialSuperseded = credentialSuperseded.addFinding(
 		"credential-superseded",
 		StepStatus,
 		"证照已变更或延续，由新证照取代",
 		"The credential has been replaced by a newer one.",
 	)
 
-	CredentialNotActive = define(
+	CredentialNotActive = defineCode(
 		"credential-not-active",
 		Failed,
 		"证照未激活",
@@ -449,13 +449,13 @@ var (
 			"请持证人先激活证照，再重新出示。",
 			"Ask the holder to activate the credential and to show it again.",
 		},
-	).only(StepStatus)
+	).addDefaultFinding(StepStatus)
 )
 
 // The codes that leave a credential indeterminate. They justify neither accepting nor rejecting it.
 var (
-	// A third of real PDFs are not as they were issued, so nobody is suspected.
-	ChangedAfterSealing = define(
+	// A third of real PDFs have been changed since they were issued, so nobody is suspected.
+	ChangedAfterSealing = defineCode(
 		"changed-after-sealing",
 		Unknown,
 		"文件在签章之后有改动，签章不涵盖改动的部分",
@@ -464,9 +464,9 @@ var (
 			"不要采信文件现在显示的内容。请出示者提供下载时的原文件，或只核验并阅读签章时的版本。阅读软件保存文件也会造成这种改动。",
 			"Do not rely on what the file shows now. Ask for the file as it was downloaded, or check and read only its sealed version. Saving it in a viewer can cause this.",
 		},
-	).only(StepStructure)
+	).addDefaultFinding(StepStructure)
 
-	FileRewritten = define(
+	FileRewritten = defineCode(
 		"file-rewritten",
 		Unknown,
 		"文件经软件另存，签章已无法核验",
@@ -475,9 +475,9 @@ var (
 			"请出示者提供签发时的原文件：重新下载，不要另存、压缩、合并或打印成 PDF。这种情况很常见，不说明内容有假。",
 			"Ask for the file as it was issued: downloaded again, and not saved anew, compressed, merged or printed to PDF. This is common, and does not show that the content is false.",
 		},
-	).only(StepStructure)
+	).addDefaultFinding(StepStructure)
 
-	verificationAborted = define(
+	verificationAborted = defineCode(
 		"verification-aborted",
 		Unknown,
 		"读取或核验未能完成",
@@ -487,20 +487,20 @@ var (
 			"Try once more, or ask for the credential's code or another copy of the file. If that does not help, tell the operator of this node.",
 		},
 	)
-	TooCostly = verificationAborted.finding(
+	TooCostly = verificationAborted.addFinding(
 		"too-costly",
 		StepStructure,
 		"核验所需计算量过大或时间过长，未能完成",
 		"Verification exceeded the work or time limit of one request; nothing was decided.",
 	)
-	ReadingFailed = verificationAborted.finding(
+	ReadingFailed = verificationAborted.addFinding(
 		"reading-failed",
 		StepStructure,
 		"读取未能完成",
 		"Reading could not be completed.",
 	)
 
-	issuerNotEnrolled = define(
+	issuerNotEnrolled = defineCode(
 		"issuer-not-enrolled",
 		Unknown,
 		"签发者尚未登记，无人为其身份担保；这不等于伪造",
@@ -510,15 +510,15 @@ var (
 			"Neither accept nor refuse it on this result alone. Check it as you did before: on the issuing authority's official site or public number, not through contact details on the credential.",
 		},
 	)
-	IssuerNotEnrolled = issuerNotEnrolled.only(StepSignature)
-	NoListAsked       = issuerNotEnrolled.finding(
+	IssuerNotEnrolled = issuerNotEnrolled.addDefaultFinding(StepSignature)
+	NoListAsked       = issuerNotEnrolled.addFinding(
 		"no-list-asked",
 		StepSignature,
 		"没有查询信任清单，签名者的名称未经任何人确认，也不知道是否已被吊销；这不等于伪造",
 		"No trust list was asked, so nobody has confirmed the signer's name, and a revocation would not be known. This does not mean that the credential is forged.",
 	)
 
-	IssuerInDoubt = define(
+	IssuerInDoubt = defineCode(
 		"issuer-in-doubt",
 		Unknown,
 		"签发者未登记，且其自述的身份有疑点",
@@ -527,79 +527,79 @@ var (
 			"签发机关确认之前不要接受。请通过其官方网站或公开电话核实，不要使用证照上给出的联系方式。持证人未必有过错。",
 			"Do not accept it until the issuing authority confirms it. Use its official site or public number, not contact details on the credential. The holder may not be at fault.",
 		},
-	).only(StepSignature)
+	).addDefaultFinding(StepSignature)
 
-	AlgorithmNotAccepted = define(
+	AlgorithmNotAccepted = defineCode(
 		"algorithm-not-accepted",
 		Unknown,
 		"不接受该签名算法或密钥长度；这不等于伪造",
 		"The signature's algorithm or key length is not accepted. This does not mean that the credential is forged.",
-		issuersLapse,
-	).only(StepSignature)
+		adviceEnrolmentProblem,
+	).addDefaultFinding(StepSignature)
 
-	enrolmentIncomplete = define(
+	enrolmentIncomplete = defineCode(
 		"enrolment-incomplete",
 		Unknown,
 		"签发机构或制章者的登记、证书不涵盖这份证照",
 		"The entry or certificates of the issuer, or of its seal's maker, do not cover this credential.",
-		issuersLapse,
+		adviceEnrolmentProblem,
 	)
-	AnchorRefused = enrolmentIncomplete.finding(
+	AnchorRefused = enrolmentIncomplete.addFinding(
 		"anchor-refused",
 		StepSignature,
 		"签发机构的登记未被接受",
 		"The issuer's entry in the trust list was rejected.",
 	)
-	ChainUnreadable = enrolmentIncomplete.finding(
+	ChainUnreadable = enrolmentIncomplete.addFinding(
 		"chain-unreadable",
 		StepSignature,
 		"随附证书无法解析",
 		"A certificate that the credential carries cannot be read.",
 	)
-	CertificateMayNotSign = enrolmentIncomplete.finding(
+	CertificateMayNotSign = enrolmentIncomplete.addFinding(
 		"certificate-may-not-sign",
 		StepChain,
 		"证书不得用于签发证照",
 		"The certificate does not allow its key to sign credentials.",
 	)
-	AnchorNotYetGranted = enrolmentIncomplete.finding(
+	AnchorNotYetGranted = enrolmentIncomplete.addFinding(
 		"anchor-not-yet-granted",
 		StepStanding,
 		"签发时该机构尚未获得授权",
 		"The issuer was not yet authorized at the time of issue.",
 	)
-	RoleNotGranted = enrolmentIncomplete.finding(
+	RoleNotGranted = enrolmentIncomplete.addFinding(
 		"role-not-granted",
 		StepGrant,
 		"该登记项不得签发证照",
 		"The entry has no role as an issuer.",
 	)
-	TypeNotGranted = enrolmentIncomplete.finding(
+	TypeNotGranted = enrolmentIncomplete.addFinding(
 		"type-not-granted",
 		StepGrant,
 		"该机构未登记签发此类证照",
 		"The issuer is not listed for this type of credential.",
 	)
-	FormatNotGranted = enrolmentIncomplete.finding(
+	FormatNotGranted = enrolmentIncomplete.addFinding(
 		"format-not-granted",
 		StepGrant,
 		"该机构未登记以此格式签发证照",
 		"The issuer is not listed for this format.",
 	)
-	SealMakerLapse = enrolmentIncomplete.finding(
+	SealMakerLapse = enrolmentIncomplete.addFinding(
 		Finding(credential.SealMakerLapse),
 		StepFormat,
 		"制章时制章者的证书不在有效期内，或用途不符",
 		"The certificate of the seal's maker was not in force, or is meant for another use.",
 	)
-	SealUndecided = enrolmentIncomplete.finding(
+	SealUndecided = enrolmentIncomplete.addFinding(
 		Finding(credential.SealUndecided),
 		StepFormat,
 		"印章制作者未登记或无法判定",
 		"The maker of the seal is not listed, or could not be judged.",
 	)
 
-	signerUnconfirmed = define(
+	signerUnconfirmed = defineCode(
 		"signer-unconfirmed",
 		Unknown,
 		"无法确认签发者，或其授权、密钥、证书、印章在签发时是否可用",
@@ -609,194 +609,194 @@ var (
 			"This is about the signer and is no evidence against the holder. Ask the issuing authority before you proceed.",
 		},
 	)
-	TooManyCandidates = signerUnconfirmed.finding(
+	TooManyCandidates = signerUnconfirmed.addFinding(
 		"too-many-candidates",
 		StepSignature,
 		"可能的签发机构过多",
 		"Too many issuers match to try them all.",
 	)
-	IssuersDisagree = signerUnconfirmed.finding(
+	IssuersDisagree = signerUnconfirmed.addFinding(
 		"issuers-disagree",
 		StepSignature,
 		"多个登记项符合该签名而结论不一",
 		"Several entries match the signature and lead to different results.",
 	)
-	CAReplaced = signerUnconfirmed.finding(
+	CAReplaced = signerUnconfirmed.addFinding(
 		"ca-replaced",
 		StepStatus,
 		"CA 证书已被取代或未注明原因而吊销，发证省份尚未登记其新证书",
 		"A CA's certificate was superseded or revoked without a reason, and the province has not listed a new one.",
 	)
-	AnchorSuspended = signerUnconfirmed.finding(
+	AnchorSuspended = signerUnconfirmed.addFinding(
 		"anchor-suspended",
 		StepStanding,
 		"签发时该机构的授权处于暂停",
 		"The issuer was suspended at the time of issue.",
 	)
-	ProvinceSuspended = signerUnconfirmed.finding(
+	ProvinceSuspended = signerUnconfirmed.addFinding(
 		"province-suspended",
 		StepStanding,
 		"签发时该省份或地区处于暂停",
 		"The province was suspended at the time of issue.",
 	)
-	KeyCompromisedUnproven = signerUnconfirmed.finding(
+	KeyCompromisedUnproven = signerUnconfirmed.addFinding(
 		"key-compromised-unproven",
 		StepStanding,
 		"密钥已泄露，无法证明证照签发在先",
 		"The key was compromised and nothing proves that the credential is older.",
 	)
-	KeyInDoubt = signerUnconfirmed.finding(
+	KeyInDoubt = signerUnconfirmed.addFinding(
 		"key-in-doubt",
 		StepStatus,
 		"同一密钥的另一证书被吊销或冻结，或登记了该密钥的另一机构或另一省如此声明；密钥可能已泄露",
 		"Another certificate of the signing key is revoked or suspended, or another authority or province that lists the key says so. The key may be stolen.",
 	)
-	CertificateRevokedUnproven = signerUnconfirmed.finding(
+	CertificateRevokedUnproven = signerUnconfirmed.addFinding(
 		"certificate-revoked-unproven",
 		StepStatus,
 		"签发所用证书其后被吊销，无法证明证照签发在先",
 		"A certificate in the signer's chain was revoked later, and nothing proves that the credential is older.",
 	)
-	CertificateSuspendedLater = signerUnconfirmed.finding(
+	CertificateSuspendedLater = signerUnconfirmed.addFinding(
 		"certificate-suspended-later",
 		StepStatus,
 		"签发所用证书在签发之后被冻结",
 		"A certificate in the signer's chain was suspended after the time of issue.",
 	)
-	CertificateStatusOther = signerUnconfirmed.finding(
+	CertificateStatusOther = signerUnconfirmed.addFinding(
 		"certificate-status-other",
 		StepStatus,
 		"签发所用证书的状态无法判断",
 		"The status of a certificate in the signer's chain cannot be judged.",
 	)
-	SealLostUnproven = signerUnconfirmed.finding(
+	SealLostUnproven = signerUnconfirmed.addFinding(
 		"seal-lost-unproven",
 		StepStatus,
 		"该印章其后挂失或被吊销，无法证明签章在先",
 		"The seal was reported lost or revoked later, and nothing proves that the sealing was earlier.",
 	)
-	SealSuspendedUnproven = signerUnconfirmed.finding(
+	SealSuspendedUnproven = signerUnconfirmed.addFinding(
 		"seal-suspended-unproven",
 		StepStatus,
 		"该印章其后停用，无法证明签章在先",
 		"The seal was suspended later, and nothing proves that the sealing was earlier.",
 	)
-	SealStatusOther = signerUnconfirmed.finding(
+	SealStatusOther = signerUnconfirmed.addFinding(
 		"seal-status-other",
 		StepStatus,
 		"该印章的状态无法判断",
 		"The status of the seal cannot be judged.",
 	)
 
-	contentUnconfirmed = define(
+	contentUnconfirmed = defineCode(
 		"content-unconfirmed",
 		Unknown,
 		"部分内容未经签章，或无法核对",
 		"Part of the content is not signed, or cannot be checked.",
-		askIssuer,
+		adviceAskIssuer,
 	)
-	ContentAppended = contentUnconfirmed.finding(
+	ContentAppended = contentUnconfirmed.addFinding(
 		Finding(credential.ContentAppended),
 		StepFormat,
 		"签章之后追加了内容",
 		"Something that the signature covers was changed by a later signature.",
 	)
-	ContentNotCovered = contentUnconfirmed.finding(
+	ContentNotCovered = contentUnconfirmed.addFinding(
 		Finding(credential.ContentNotCovered),
 		StepFormat,
 		"签章未覆盖全部内容",
 		"A relevant part of the file is not covered by any signature.",
 	)
-	ContentUndecided = contentUnconfirmed.finding(
+	ContentUndecided = contentUnconfirmed.addFinding(
 		Finding(credential.ContentUndecided),
 		StepFormat,
 		"文件内容无法核对",
 		"The file cannot be checked against its signature.",
 	)
-	OtherSignatureOpen = contentUnconfirmed.finding(
+	OtherSignatureOpen = contentUnconfirmed.addFinding(
 		Finding(credential.OtherSignatureOpen),
 		StepFormat,
 		"文件中另一签名无法判定",
 		"Another signature of the file could not be judged.",
 	)
-	DateUnreadable = contentUnconfirmed.finding(
+	DateUnreadable = contentUnconfirmed.addFinding(
 		"date-unreadable",
 		StepDates,
 		"证照载明的有效期无法识别",
 		"The period of validity that the credential states cannot be read.",
 	)
 
-	TimeZoneUnclear = define(
+	TimeZoneUnclear = defineCode(
 		"time-zone-unclear",
 		Unknown,
 		"签章时间晚于查询时间，或在证书、印章有效期之外，相差不超过八小时；时区可能标错",
 		"The signing time is up to eight hours ahead, or outside the period of a certificate or seal. A time zone may be mislabelled.",
-		askAgainLater,
-	).only(StepDates)
+		adviceRetryLater,
+	).addDefaultFinding(StepDates)
 
-	statusUnknown = define(
+	statusUnknown = defineCode(
 		"status-unknown",
 		Unknown,
 		"无法确定证照的状态",
 		"The credential's status cannot be determined.",
-		askIssuer,
+		adviceAskIssuer,
 	)
-	CredentialStatusOther = statusUnknown.finding(
+	CredentialStatusOther = statusUnknown.addFinding(
 		"credential-status-other",
 		StepStatus,
 		"证照状态为其他，无法判断",
 		"The credential's status is one that cannot be judged.",
 	)
-	StatusInDoubt = statusUnknown.finding(
+	StatusInDoubt = statusUnknown.addFinding(
 		"status-in-doubt",
 		StepStatus,
 		"曾有对该证照或其证书不利的状态记录，现已不被采信，颁发机构尚未重新确认",
 		"An event against the credential or its certificate no longer counts, and the issuer has not stated the status again.",
 	)
-	VersionNotStated = statusUnknown.finding(
+	VersionNotStated = statusUnknown.addFinding(
 		"version-not-stated",
 		StepStatus,
 		"该证照的较低版本已被暂扣、吊销或撤销，颁发机构尚未声明本版本的状态",
 		"A lower version of the credential is suspended, revoked or rescinded, and the issuer has stated nothing about this one.",
 	)
-	StatusNotCovered = statusUnknown.finding(
+	StatusNotCovered = statusUnknown.addFinding(
 		"status-not-covered",
 		StepStatus,
 		"状态日志不涵盖所查询的时间",
 		"The status log does not cover the requested time.",
 	)
-	StatusSubjectMissing = statusUnknown.finding(
+	StatusSubjectMissing = statusUnknown.addFinding(
 		"status-subject-missing",
 		StepStatus,
 		"证照没有可查询状态的标识",
 		"The credential has no handle or identifier for looking up its status.",
 	)
-	HandleMismatch = statusUnknown.finding(
+	HandleMismatch = statusUnknown.addFinding(
 		"handle-mismatch",
 		StepStatus,
 		"证照的状态编号与其证照标识不符",
 		"The credential's status handle does not belong to the identifier that it states.",
 	)
-	HistoryNotHeld = statusUnknown.finding(
+	HistoryNotHeld = statusUnknown.addFinding(
 		"history-not-held",
 		StepStatus,
 		"离线包不含其生成之前的状态记录",
 		"An offline pack has no statuses for a time before it was made.",
 	)
-	ProvinceSuspendedLater = statusUnknown.finding(
+	ProvinceSuspendedLater = statusUnknown.addFinding(
 		"province-suspended-later",
 		StepStatus,
 		"该省份或地区现已暂停：签名无误，证照状态不明",
 		"The province is suspended now. The signature is good, and the status is unknown.",
 	)
-	ProvinceWithdrawnLater = statusUnknown.finding(
+	ProvinceWithdrawnLater = statusUnknown.addFinding(
 		"province-withdrawn-later",
 		StepStatus,
 		"该省份或地区已退出：签名无误，证照状态不明",
 		"The province has been withdrawn. The signature is good, and the status is unknown.",
 	)
 
-	statusNotReported = define(
+	statusNotReported = defineCode(
 		"status-not-reported",
 		Unknown,
 		"签发机关心跳超时，或状态数据报送不全",
@@ -806,26 +806,26 @@ var (
 			"This is about the authority's data, not about the credential: do not turn the holder away for it. Ask the authority that issued it, or try again later.",
 		},
 	)
-	HeartbeatOverdue = statusNotReported.finding(
+	HeartbeatOverdue = statusNotReported.addFinding(
 		"heartbeat-overdue",
 		StepStatus,
 		"签发机关心跳超时，证照现状不明",
 		"The issuing authority's heartbeat is overdue; the current status is unknown.",
 	)
-	AuthorityNotLoaded = statusNotReported.finding(
+	AuthorityNotLoaded = statusNotReported.addFinding(
 		"authority-not-loaded",
 		StepStatus,
 		"签发机关的证照状态尚未全部载入",
 		"The issuing authority has not finished loading the statuses of its credentials.",
 	)
-	IdentifierNotLinked = statusNotReported.finding(
+	IdentifierNotLinked = statusNotReported.addFinding(
 		"identifier-not-linked",
 		StepStatus,
 		"证照库只给出本省证照号码，无法查询按证照标识声明的状态",
 		"The licence store gave only a local number, so a status under the licence's identifier could not be looked up.",
 	)
 
-	FileStatusNotStated = define(
+	FileStatusNotStated = defineCode(
 		"file-status-not-stated",
 		Unknown,
 		"文件真实且未被改动，状态不明",
@@ -834,9 +834,9 @@ var (
 			"盖章机构没有声明这份文件是否仍然有效。请阅读文件内容；如需确认现状，请向该机构核实。",
 			"The authority that sealed it has not stated whether it is in force. Read what it says, and ask that authority if its status matters.",
 		},
-	).only(StepStatus)
+	).addDefaultFinding(StepStatus)
 
-	TransferPending = define(
+	TransferPending = defineCode(
 		"transfer-pending",
 		Unknown,
 		"证照正在办理转出，签发机关尚未声明结果",
@@ -845,45 +845,45 @@ var (
 			"请稍后再试，或向转出地和转入地的机关核实。",
 			"Try again later, or ask the authorities on both sides of the transfer.",
 		},
-	).only(StepStatus)
+	).addDefaultFinding(StepStatus)
 
-	crlUnavailable = define(
+	crlUnavailable = defineCode(
 		"crl-unavailable",
 		Unknown,
 		"证书机构的吊销列表尚未取得，或已超过宽限期",
 		"The CA's revocation list is missing or past its grace period.",
-		askAgainLater,
+		adviceRetryLater,
 	)
-	CRLNotLoaded = crlUnavailable.finding(
+	CRLNotLoaded = crlUnavailable.addFinding(
 		"crl-not-loaded",
 		StepStatus,
 		"发证省份尚未取得证书机构的吊销列表，与持证人无关",
 		"The issuing province has not yet obtained the CA's revocation list. This is not the holder's fault.",
 	)
-	CRLPastGrace = crlUnavailable.finding(
+	CRLPastGrace = crlUnavailable.addFinding(
 		"crl-past-grace",
 		StepStatus,
 		"证书机构的吊销列表已超过宽限期，证书现状不明",
 		"The CA's last revocation list is past its grace period; the certificate's status is unknown.",
 	)
 
-	StatusMayHaveChanged = define(
+	StatusMayHaveChanged = defineCode(
 		"status-may-have-changed",
 		Unknown,
 		"证照状态可能有变，需要联网核验",
 		"The credential's status may have changed; ask online.",
-		checkOnline,
-	).only(StepStatus)
+		adviceCheckOnline,
+	).addDefaultFinding(StepStatus)
 
-	NotKnownOffline = define(
+	NotKnownOffline = defineCode(
 		"not-known-offline",
 		Unknown,
 		"离线时无法得知该证照的状态",
 		"The credential's status is not known offline.",
-		checkOnline,
-	).only(StepStatus)
+		adviceCheckOnline,
+	).addDefaultFinding(StepStatus)
 
-	ValidAtInFuture = define(
+	ValidAtInFuture = defineCode(
 		"valid-at-in-future",
 		Unknown,
 		"所查询的时间尚未到来",
@@ -892,10 +892,10 @@ var (
 			"请查询现在或过去的时间。",
 			"Request the current time or a time in the past.",
 		},
-	).only(StepStatus)
+	).addDefaultFinding(StepStatus)
 
 	// For a signed credential, the detail names the parameter.
-	requirementNotMet = define(
+	requirementNotMet = defineCode(
 		"requirement-not-met",
 		Unknown,
 		"持证人、证照类型或发证省与所要求的不符",
@@ -905,20 +905,20 @@ var (
 			"Check the name, number, type and province that were entered, and ask for the holder's own credential of that type. This does not show that the credential is false.",
 		},
 	)
-	RequirementNotMet = requirementNotMet.finding(
+	RequirementNotMet = requirementNotMet.addFinding(
 		"requirement-not-met",
 		StepStatus,
 		"证照的持证人、类型或发证省与所要求的不符",
 		"The credential has another holder, type or province than the request demands.",
 	)
-	CodeOfAnother = requirementNotMet.finding(
+	CodeOfAnother = requirementNotMet.addFinding(
 		"code-of-another",
 		StepStatus,
 		"此码不能证实所问的持证人或证照",
 		"The code does not confirm the holder or credential that was asked about.",
 	)
 
-	RequirementNotChecked = define(
+	RequirementNotChecked = defineCode(
 		"requirement-not-checked",
 		Unknown,
 		"无法用签名的内容核对所要求的持证人或类型",
@@ -927,77 +927,77 @@ var (
 			"请去掉这项要求再核验一次，然后阅读证照内容，自行核对。请勿因此拒绝持证人。",
 			"Check it again without that demand, then read the credential and compare it yourself. Do not turn the holder away for it.",
 		},
-	).only(StepStatus)
+	).addDefaultFinding(StepStatus)
 
-	// From here to clock-in-doubt, the verifier's data is at fault. Clients decide by these codes
-	// whether to try another address.
-	staleData = define(
+	// From here to clock-in-doubt, the verifier's data is at fault. Clients use these codes to
+	// decide whether to try another address.
+	staleData = defineCode(
 		"stale-data",
 		Unknown,
 		"该省份的数据或信任清单不够新",
 		"The province's head or trust list is not current.",
-		askAgainLater,
+		adviceRetryLater,
 	)
-	StaleHead = staleData.finding(
+	StaleHead = staleData.addFinding(
 		"stale-head",
 		StepFreshness,
 		"该省份的数据不够新",
 		"The province's latest head is too old.",
 	)
-	StaleTrustList = staleData.finding(
+	StaleTrustList = staleData.addFinding(
 		"stale-trust-list",
 		StepFreshness,
 		"该省份的信任清单已过更新期限",
 		"The province's trust list is past its next update.",
 	)
-	IssuerUnknownInOldList = staleData.finding(
+	IssuerUnknownInOldList = staleData.addFinding(
 		"issuer-unknown-in-old-list",
 		StepSignature,
 		"信任清单不是最新，未见该签发机构",
 		"No entry matches the issuer, but the trust list is not current.",
 	)
 
-	dataPastGrace = define(
+	dataPastGrace = defineCode(
 		"data-past-grace",
 		Unknown,
 		"数据已超过宽限期，现状不明",
 		"The data is too old to be used, even with acceptStale.",
-		askAgainLater,
+		adviceRetryLater,
 	)
-	PastGrace = dataPastGrace.finding(
+	PastGrace = dataPastGrace.addFinding(
 		"past-grace",
 		StepFreshness,
 		"数据已超过宽限期",
 		"The data is past its grace period.",
 	)
-	CredentialSuspendedPastGrace = dataPastGrace.finding(
+	CredentialSuspendedPastGrace = dataPastGrace.addFinding(
 		"credential-suspended-past-grace",
 		StepStatus,
 		"证照曾被暂扣，数据过旧，现状不明",
 		"The credential was suspended; the data is too old to tell whether it still is.",
 	)
-	CertificateSuspendedPastGrace = dataPastGrace.finding(
+	CertificateSuspendedPastGrace = dataPastGrace.addFinding(
 		"certificate-suspended-past-grace",
 		StepStatus,
 		"签发所用证书曾被冻结，数据过旧，现状不明",
 		"A certificate in the signer's chain was suspended; the data is too old to tell whether it still is.",
 	)
-	SealSuspendedPastGrace = dataPastGrace.finding(
+	SealSuspendedPastGrace = dataPastGrace.addFinding(
 		"seal-suspended-past-grace",
 		StepStatus,
 		"该印章曾被停用，数据过旧，现状不明",
 		"The seal was suspended; the data is too old to tell whether it still is.",
 	)
 
-	TrustListUnavailable = define(
+	TrustListUnavailable = defineCode(
 		"trust-list-unavailable",
 		Unknown,
 		"没有该省份有效的信任清单",
 		"No trust list of the province is in force.",
-		askAgainLater,
-	).only(StepSignature)
+		adviceRetryLater,
+	).addDefaultFinding(StepSignature)
 
-	equivocation = define(
+	equivocation = defineCode(
 		"equivocation",
 		Unknown,
 		"该省份的数据或国家清单出现互相矛盾的版本",
@@ -1007,91 +1007,91 @@ var (
 			"Do not turn the holder away for this. Ask the issuing authority before you proceed, and tell the operator of this node.",
 		},
 	)
-	ProvinceEquivocating = equivocation.finding(
+	ProvinceEquivocating = equivocation.addFinding(
 		"province-equivocating",
 		StepFreshness,
 		"该省份发布了互相矛盾的数据",
 		"The province has published contradicting heads.",
 	)
-	NationalListContested = equivocation.finding(
+	NationalListContested = equivocation.addFinding(
 		"national-list-contested",
 		StepFreshness,
 		"出现同一编号的两份国家清单",
 		"Two national lists with one number have been seen.",
 	)
 
-	verifierNotReady = define(
+	verifierNotReady = defineCode(
 		"verifier-not-ready",
 		Unknown,
 		"本节点缺少所需的数据或密钥，或需要运维处理",
 		"This node lacks data or keys, or needs its operator.",
-		askOperator,
+		adviceAskOperator,
 	)
-	NotConfigured = verifierNotReady.finding(
+	NotConfigured = verifierNotReady.addFinding(
 		"not-configured",
 		StepSignature,
 		"本节点尚无国家清单",
 		"This node has no national list.",
 	)
-	ClusterDisagrees = verifierNotReady.finding(
+	ClusterDisagrees = verifierNotReady.addFinding(
 		"cluster-disagrees",
 		StepSignature,
 		"本省各节点的数据不一致，待运维人员处理",
 		"The nodes of this cluster disagree; an operator has to choose.",
 	)
-	StatusNotConfigured = verifierNotReady.finding(
+	StatusNotConfigured = verifierNotReady.addFinding(
 		"status-not-configured",
 		StepStatus,
 		"本节点没有状态日志",
 		"This node has no status log to look in.",
 	)
-	StatusUnavailable = verifierNotReady.finding(
+	StatusUnavailable = verifierNotReady.addFinding(
 		"status-unavailable",
 		StepStatus,
 		"状态日志无法读取",
 		"The status log could not be read.",
 	)
-	SubjectKeyMissing = verifierNotReady.finding(
+	SubjectKeyMissing = verifierNotReady.addFinding(
 		"subject-key-missing",
 		StepStatus,
 		"证照状态不明：本处没有查询所需的主体密钥",
 		"The status is unknown: it is found with the province's subject key, which is not available here.",
 	)
-	StaleNationalList = verifierNotReady.finding(
+	StaleNationalList = verifierNotReady.addFinding(
 		"stale-national-list",
 		StepFreshness,
 		"国家清单已过更新期限",
 		"The national list is past its next update.",
 	)
-	NationalListBehind = verifierNotReady.finding(
+	NationalListBehind = verifierNotReady.addFinding(
 		"national-list-behind",
 		StepFreshness,
 		"已知有更新的国家清单，尚未取得",
 		"A newer national list exists but has not been received.",
 	)
-	EvidenceUnavailable = verifierNotReady.finding(
+	EvidenceUnavailable = verifierNotReady.addFinding(
 		"evidence-unavailable",
 		StepFreshness,
 		"没有可用的数据",
 		"There is no data to judge by.",
 	)
-	FormatNotRead = verifierNotReady.finding(
+	FormatNotRead = verifierNotReady.addFinding(
 		"format-not-read",
 		StepFreshness,
 		"本节点程序版本过旧，不识别现行格式版本",
 		"This node's program is too old for the format version in force.",
 	)
 
-	ClockInDoubt = define(
+	ClockInDoubt = defineCode(
 		"clock-in-doubt",
 		Unknown,
 		"本节点时钟不可信",
 		"This node's clock is in doubt.",
-		askOperator,
-	).only(StepDates)
+		adviceAskOperator,
+	).addDefaultFinding(StepDates)
 
-	// The rest are about a province's own code.
-	codeNeedsHome = define(
+	// The remaining codes concern a province's own code.
+	codeNeedsHome = defineCode(
 		"code-needs-home",
 		Unknown,
 		"此码须登录并填写用途后，联网向发码方核验",
@@ -1101,26 +1101,26 @@ var (
 			"Scan this code by itself on the online check page, in your office's name and for a stated purpose. Do not open, photograph or forward it: whoever has it can pass for the holder.",
 		},
 	)
-	CodeNeedsHome = codeNeedsHome.finding(
+	CodeNeedsHome = codeNeedsHome.addFinding(
 		"code-needs-home",
 		StepStatus,
 		"这是省份或部委自己的码，须联网向发码方核验",
 		"This is a province's or ministry's own code. It must be checked online with its home.",
 	)
-	CodeMayNeedHome = codeNeedsHome.finding(
+	CodeMayNeedHome = codeNeedsHome.addFinding(
 		"code-may-need-home",
 		StepStatus,
 		"如果这是某个省份自己的码，只有该省能够核验，须通过节点查询",
 		"If this is a province's own code, only that province can check it, and that needs a node.",
 	)
-	CodeNeedsPurpose = codeNeedsHome.finding(
+	CodeNeedsPurpose = codeNeedsHome.addFinding(
 		"code-needs-purpose",
 		StepStatus,
 		"未填写用途（办理事项），此码没有送往发证省",
 		"No purpose was stated, so the code was not sent to its home province.",
 	)
 
-	CodeAmbiguous = define(
+	CodeAmbiguous = defineCode(
 		"code-ambiguous",
 		Unknown,
 		"无法确定这是哪里的码，没有送往任何省份",
@@ -1129,9 +1129,9 @@ var (
 			"请询问持证人用的是哪里的应用，在列出的候选中选定后再核验。请勿逐个尝试。",
 			"Ask the holder whose app shows the code, and choose that candidate. Do not try one after another.",
 		},
-	).only(StepStructure)
+	).addDefaultFinding(StepStructure)
 
-	CodeNeedsApp = define(
+	CodeNeedsApp = defineCode(
 		"code-needs-app",
 		Unknown,
 		"发码的部委尚未接入，此码须用其官方应用核验",
@@ -1140,9 +1140,9 @@ var (
 			"请用这里列出的官方应用或网站核验，请勿因此拒绝持证人。",
 			"Check it with the official app or site that is named here. Do not turn the holder away for it.",
 		},
-	).only(StepStatus)
+	).addDefaultFinding(StepStatus)
 
-	CodeNotServed = define(
+	CodeNotServed = defineCode(
 		"code-not-served",
 		Unknown,
 		"发码方目前不受理这种码的核验",
@@ -1151,9 +1151,9 @@ var (
 			"请重新扫描一次。结果相同时，请持证人出示带电子签章的证照文件，或向签发机关核实。请勿因此拒绝持证人，也不要打开码中的网址。",
 			"Scan it once more. If the answer is the same, ask for the sealed file, or ask the issuing authority. Do not turn the holder away for it, and do not open the address in the code.",
 		},
-	).only(StepStatus)
+	).addDefaultFinding(StepStatus)
 
-	CodeNotAllowed = define(
+	CodeNotAllowed = defineCode(
 		"code-not-allowed",
 		Unknown,
 		"发证省未向本单位开放此码所示的证照",
@@ -1162,9 +1162,9 @@ var (
 			"问题不在证照，请勿因此拒绝持证人。请改用其他办法核实；本单位可向发证省申请权限。",
 			"This is not about the credential: do not turn the holder away for it. Check by other means; your office can ask the home province for the right.",
 		},
-	).only(StepStatus)
+	).addDefaultFinding(StepStatus)
 
-	CodeRateLimited = define(
+	CodeRateLimited = defineCode(
 		"code-rate-limited",
 		Unknown,
 		"本单位查不到的码过多，发证省暂停答复",
@@ -1173,9 +1173,9 @@ var (
 			"请在下一个整点后再试，并告知本节点的运维人员。其间用其他办法核实。",
 			"Try again after the full hour, and tell the operator of this node. Check by other means until then.",
 		},
-	).only(StepStatus)
+	).addDefaultFinding(StepStatus)
 
-	codeNeedsRefresh = define(
+	codeNeedsRefresh = defineCode(
 		"code-needs-refresh",
 		Unknown,
 		"此码已经用过，或发证省查不到",
@@ -1185,15 +1185,15 @@ var (
 			"Ask the holder to refresh the code in their own app, and scan it again. If that fails too, ask the issuing authority.",
 		},
 	)
-	CodeUnknown = codeNeedsRefresh.finding(
+	CodeUnknown = codeNeedsRefresh.addFinding(
 		"code-unknown",
 		StepStatus,
 		"发证省查不到此码",
 		"The home province does not know this code.",
 	)
-	CodeUsed = codeNeedsRefresh.finding("code-used", StepStatus, "此码已经用过", "This code has been used already.")
+	CodeUsed = codeNeedsRefresh.addFinding("code-used", StepStatus, "此码已经用过", "This code has been used already.")
 
-	HomeUnavailable = define(
+	HomeUnavailable = defineCode(
 		"home-unavailable",
 		Unknown,
 		"发证省没有给出可用的答复",
@@ -1202,9 +1202,9 @@ var (
 			"请持证人刷新后再扫一次，刚才的码可能已被用掉。仍不行时，请向签发机关核实。",
 			"Ask the holder for a fresh code, because this one may be spent. If that fails too, ask the authority that issued the credential.",
 		},
-	).only(StepStatus)
+	).addDefaultFinding(StepStatus)
 
-	StatusesDiffer = define(
+	StatusesDiffer = defineCode(
 		"statuses-differ",
 		Unknown,
 		"此码所示的几份证照状态不一",
@@ -1213,9 +1213,9 @@ var (
 			"请看下面每份证照的状态，只采信有效的。",
 			"Read the status of each credential below, and rely only on those in force.",
 		},
-	).only(StepStatus)
+	).addDefaultFinding(StepStatus)
 
-	CodePrinted = define(
+	CodePrinted = defineCode(
 		"code-printed",
 		Unknown,
 		"这是印刷的码，没有签名，不能证明纸件真实",
@@ -1224,9 +1224,9 @@ var (
 			"请在联网的核验页上，以本单位的身份单独扫描此码，将登记簿与纸件逐项核对；或请持证人出示电子证照。请勿打开码中的网址。",
 			"Scan it by itself on the online check page, in your office's name, to compare the paper with the register, or ask for the electronic credential. Do not open the address in the code.",
 		},
-	).only(StepSignature)
+	).addDefaultFinding(StepSignature)
 
-	RegisterHasRecord = define(
+	RegisterHasRecord = defineCode(
 		"register-has-record",
 		Unknown,
 		"登记簿中有这条记录；印刷的码人人可以复制，不能证明纸件真实",
@@ -1235,9 +1235,9 @@ var (
 			"请逐项核对纸件与这里列出的内容，并查验纸件本身。",
 			"Compare the paper with each field shown here, and inspect the paper itself.",
 		},
-	).only(StepSignature)
+	).addDefaultFinding(StepSignature)
 
-	RegisterShowsNothing = define(
+	RegisterShowsNothing = defineCode(
 		"register-shows-nothing",
 		Unknown,
 		"登记簿中没有这条记录，或未向本单位开放此类证照",
@@ -1246,12 +1246,12 @@ var (
 			"请向签发机关核实这份纸件。仅凭这一结果不能认定纸件是伪造的。",
 			"Ask the issuing authority about this paper. This result alone does not show that it is forged.",
 		},
-	).only(StepStatus)
+	).addDefaultFinding(StepStatus)
 )
 
 // The codes of steps that passed with a note.
 var (
-	PartJudged = define(
+	PartJudged = defineCode(
 		"part-judged",
 		Passed,
 		"仅核验了其中的证照码或证照文件，未核验其余内容",
@@ -1260,9 +1260,9 @@ var (
 			"请以核验结果中的内容为准，不要采信图片、邮件或压缩包中的其他内容。",
 			"Rely on what this result shows, not on anything else in the image, e-mail or archive.",
 		},
-	).only(StepStructure)
+	).addDefaultFinding(StepStructure)
 
-	LaterSignature = define(
+	LaterSignature = defineCode(
 		"later-signature",
 		Passed,
 		"文件中有其后另加的签章或签名，不能认定为签发机构所加，未予采信",
@@ -1271,9 +1271,9 @@ var (
 			"只采信签发机构签署的内容。另加的签章可能遮盖内容，请以本系统显示的内容为准。",
 			"Rely only on what the issuer signed. A later seal can hide content, so read the file as this system shows it.",
 		},
-	).only(StepStructure)
+	).addDefaultFinding(StepStructure)
 
-	TypeNameMismatch = define(
+	TypeNameMismatch = defineCode(
 		"type-name-mismatch",
 		Passed,
 		"证照上的名称属于全国目录中的另一类证照",
@@ -1282,9 +1282,9 @@ var (
 			"请以核验结果中的证照类型为准，不要按证照上的名称采信。",
 			"Rely on the type that this result shows, not on the name on the credential.",
 		},
-	).only(StepGrant)
+	).addDefaultFinding(StepGrant)
 
-	ExpiryNotStated = define(
+	ExpiryNotStated = defineCode(
 		"expiry-not-stated",
 		Passed,
 		"系统未掌握此文件的有效期截止日期",
@@ -1293,9 +1293,9 @@ var (
 			"请核对文件上写明的日期。",
 			"Check the dates on the page.",
 		},
-	).only(StepDates)
+	).addDefaultFinding(StepDates)
 
-	AnnotatedCopy = define(
+	AnnotatedCopy = defineCode(
 		"annotated-copy",
 		Passed,
 		"这是加注件，仅限所注明的接收方和用途",
@@ -1304,9 +1304,9 @@ var (
 			"请核对加注的接收方和用途是否与本次办理相符。",
 			"Check that the marked receiver and purpose match this matter.",
 		},
-	).only(StepDates)
+	).addDefaultFinding(StepDates)
 
-	PrintedCopy = define(
+	PrintedCopy = defineCode(
 		"printed-copy",
 		Passed,
 		"仅核验了加注件上的核验码，未核验纸面内容",
@@ -1315,9 +1315,9 @@ var (
 			"请核对码中的持证人、证照编号和接收方与纸面一致。其余内容须核验加注件的 PDF 文件。",
 			"Compare the holder, the number and the receiver in the code with the paper. For anything else, check the copy's PDF file.",
 		},
-	).only(StepDates)
+	).addDefaultFinding(StepDates)
 
-	StatusNotPublished = define(
+	StatusNotPublished = defineCode(
 		"status-not-published",
 		Passed,
 		"该机构不提供证照状态",
@@ -1326,9 +1326,9 @@ var (
 			"重要事项请向签发机关核实证照现状。",
 			"For important matters, ask the issuing authority whether it is still valid.",
 		},
-	).only(StepStatus)
+	).addDefaultFinding(StepStatus)
 
-	CRLNotChecked = define(
+	CRLNotChecked = defineCode(
 		"crl-not-checked",
 		Passed,
 		"签发所用证书载有吊销列表地址，发证省份未获取该列表",
@@ -1337,9 +1337,9 @@ var (
 			"重要事项请向签发机关核实其证书未被吊销。",
 			"For important matters, ask the issuing authority whether its certificate has been revoked.",
 		},
-	).only(StepStatus)
+	).addDefaultFinding(StepStatus)
 
-	StaleAccepted = define(
+	StaleAccepted = defineCode(
 		"stale-accepted",
 		Passed,
 		"数据不够新，按查询要求予以接受",
@@ -1348,146 +1348,146 @@ var (
 			"重要事项请在数据更新后再次核验。",
 			"For important matters, check again when the data is fresh.",
 		},
-	).only(StepFreshness)
+	).addDefaultFinding(StepFreshness)
 
-	HomeConfirmed = define(
+	HomeConfirmed = defineCode(
 		"home-confirmed",
 		Passed,
 		"结论依据发证省的在线答复，而不是签名",
 		"The result rests on the home province's answer, not on a signature.",
-		nothing,
-	).only(StepStatus)
+		adviceNoAction,
+	).addDefaultFinding(StepStatus)
 
-	signerEndedLater = define(
+	signerEndedLater = defineCode(
 		"signer-ended-later",
 		Passed,
 		"签发所用的授权、密钥、证书或印章其后失效或停用，签发在先",
 		"The signer's grant, key, certificate or seal ended or was suspended only after the signing.",
-		nothing,
+		adviceNoAction,
 	)
-	AnchorSuspendedLater = signerEndedLater.finding(
+	AnchorSuspendedLater = signerEndedLater.addFinding(
 		"anchor-suspended-later",
 		StepStanding,
 		"该机构的授权在签发之后被暂停",
 		"The issuer was suspended after the time of issue.",
 	)
-	AnchorWithdrawnLater = signerEndedLater.finding(
+	AnchorWithdrawnLater = signerEndedLater.addFinding(
 		"anchor-withdrawn-later",
 		StepStanding,
 		"该机构的授权在签发之后被撤销",
 		"The issuer was withdrawn after the time of issue.",
 	)
-	KeyCompromisedLater = signerEndedLater.finding(
+	KeyCompromisedLater = signerEndedLater.addFinding(
 		"key-compromised-later",
 		StepStanding,
 		"密钥其后泄露，状态日志证明证照签发在先",
 		"The key was compromised later; the status log proves that the credential is older.",
 	)
-	KeyCompromisedStamped = signerEndedLater.finding(
+	KeyCompromisedStamped = signerEndedLater.addFinding(
 		"key-compromised-stamped",
 		StepStanding,
 		"密钥其后泄露，时间戳证明签章在先",
 		"The key was compromised later; a time stamp proves that the signature is older.",
 	)
-	CertificateRevokedLater = signerEndedLater.finding(
+	CertificateRevokedLater = signerEndedLater.addFinding(
 		"certificate-revoked-later",
 		StepStatus,
 		"签发所用证书在签发之后被吊销或注销",
 		"A certificate in the signer's chain was revoked or cancelled after the time of issue.",
 	)
-	SealEndedLater = signerEndedLater.finding(
+	SealEndedLater = signerEndedLater.addFinding(
 		Finding(credential.SealEndedLater),
 		StepFormat,
 		"印章在签章之后到期",
 		"The seal expired after the signing.",
 	)
-	SealLostLater = signerEndedLater.finding(
+	SealLostLater = signerEndedLater.addFinding(
 		"seal-lost-later",
 		StepStatus,
 		"该印章其后挂失或被吊销，已证明签章在先",
 		"The seal was reported lost or revoked later; the sealing is proven to be earlier.",
 	)
-	SealSuspendedLater = signerEndedLater.finding(
+	SealSuspendedLater = signerEndedLater.addFinding(
 		"seal-suspended-later",
 		StepStatus,
 		"该印章其后停用，已证明签章在先",
 		"The seal was suspended later; the sealing is proven to be earlier.",
 	)
-	SealRetiredLater = signerEndedLater.finding(
+	SealRetiredLater = signerEndedLater.addFinding(
 		"seal-retired-later",
 		StepStatus,
 		"该印章在签章之后注销或撤销",
 		"The seal was taken out of use after the sealing.",
 	)
 
-	plainNote = define(
+	plainNote = defineCode(
 		"note",
 		Passed,
 		"关于签发时间、时间戳、证书或登记项的附注，不影响结论",
 		"A remark on the time of issue, a time stamp, a certificate or an entry.",
-		nothing,
+		adviceNoAction,
 	)
-	SeveralIssuers = plainNote.finding(
+	SeveralIssuers = plainNote.addFinding(
 		"several-issuers",
 		StepSignature,
 		"多个登记项符合该签名，结论一致",
 		"Several entries match the signature and lead to the same result.",
 	)
-	CertificateUsageUnusual = plainNote.finding(
+	CertificateUsageUnusual = plainNote.addFinding(
 		"certificate-usage-unusual",
 		StepChain,
 		"证书用途不含签名，而信任清单指定其用于签发",
 		"The certificate's key usage does not name signing; the trust list names it for that.",
 	)
-	CACertifiedLater = plainNote.finding(
+	CACertifiedLater = plainNote.addFinding(
 		"ca-certified-later",
 		StepChain,
 		"CA 证书的有效期在签发之后才开始",
 		"A CA's certificate starts after the time of issue.",
 	)
-	SingleSignerCRL = plainNote.finding(
+	SingleSignerCRL = plainNote.addFinding(
 		"single-signer-crl",
 		StepStatus,
 		"签发者的证书是单独准入的，不查验其 CA 的吊销列表",
 		"The signer's certificate was admitted individually, so its CA's revocation list is not checked.",
 	)
-	IssueTimeAbsent = plainNote.finding(
+	IssueTimeAbsent = plainNote.addFinding(
 		"issue-time-absent",
 		StepChain,
 		"证照未载明签发时间，按查询时间判断",
 		"The credential states no time of issue; the requested time was used.",
 	)
-	AuthorityNonStandard = plainNote.finding(
+	AuthorityNonStandard = plainNote.addFinding(
 		"authority-nonstandard",
 		StepGrant,
 		"证照载明的颁发机构代码不规范",
 		"The authority code that the credential names is not a standard one.",
 	)
-	SealMakerUnusual = plainNote.finding(
+	SealMakerUnusual = plainNote.addFinding(
 		Finding(credential.SealMakerUnusual),
 		StepFormat,
 		"制章者的证书已过期或用途不符，而信任清单指定其用于制章",
 		"The certificate of the seal's maker had expired or is meant for another use; the trust list names it as a maker's.",
 	)
-	TimeStamped = plainNote.finding(
+	Timestamped = plainNote.addFinding(
 		Finding(credential.Timestamped),
 		StepFormat,
 		"签章带有可信时间戳，以其时间为准",
 		"A time stamp proves when the signature existed; that moment counts as the time of issue.",
 	)
-	TimeStampIgnored = plainNote.finding(
+	TimestampIgnored = plainNote.addFinding(
 		Finding(credential.TimestampIgnored),
 		StepFormat,
 		"时间戳不可采信，以签章人自述时间为准",
 		"The time stamp is unreadable or untrusted; the time stated by the signer applies.",
 	)
-	PhotoOmitted = plainNote.finding(
+	PhotoOmitted = plainNote.addFinding(
 		"photo-omitted",
 		StepStatus,
 		"持证人照片过大或无法读取，已略去",
 		"The holder's photo is too large or unreadable, and was left out.",
 	)
-	CRLStale = plainNote.finding(
+	CRLStale = plainNote.addFinding(
 		"crl-stale",
 		StepStatus,
 		"证书机构的吊销列表已过更新时间，仍在宽限期内",
@@ -1497,31 +1497,31 @@ var (
 
 // Advice that several codes share.
 var (
-	ended = Advice{
+	adviceDoNotAccept = Advice{
 		"不予接受。持证人有异议时，请其联系签发机关。",
 		"Do not accept it. If the holder objects, refer them to the issuing authority.",
 	}
-	issuersLapse = Advice{
+	adviceEnrolmentProblem = Advice{
 		"问题在签发机关的登记或证书，不说明持证人有过错。请向签发机关核实后再办理。",
 		"This is about the authority's entry or certificates and is no evidence against the holder. Ask the authority that issued the credential before you proceed.",
 	}
-	askIssuer = Advice{
+	adviceAskIssuer = Advice{
 		"请向签发机关核实后再办理。",
 		"Ask the authority that issued the credential before you proceed.",
 	}
-	askAgainLater = Advice{
+	adviceRetryLater = Advice{
 		"请稍后再试。急需办理时，请向签发机关核实。",
 		"Try again later. If it is urgent, ask the authority that issued the credential.",
 	}
-	checkOnline = Advice{
+	adviceCheckOnline = Advice{
 		"请联网核验，或请能联网的同事代查。不要仅凭这个结果认定证照无效。",
 		"Check it online, or ask a colleague who has a network. This result alone does not make it invalid.",
 	}
-	askOperator = Advice{
+	adviceAskOperator = Advice{
 		"问题在本节点，不在证照，请勿因此拒绝持证人。请联系本节点的运维人员，其间用其他办法核实。",
 		"This is about the node, not about the credential: do not turn the holder away for it. Tell the operator of this node, and check by other means until then.",
 	}
-	nothing = Advice{
+	adviceNoAction = Advice{
 		"无需处理。",
 		"Nothing needs to be done.",
 	}

@@ -6,8 +6,8 @@ import "testing"
 func TestConcludeFailsClosed(t *testing.T) {
 	all := func() *Verdict {
 		v := newVerdict(Input{})
-		for step := StepStructure; int(step) <= steps; step++ {
-			v.pass(step)
+		for step := StepStructure; int(step) <= stepCount; step++ {
+			v.markPassed(step)
 		}
 
 		return v
@@ -17,7 +17,7 @@ func TestConcludeFailsClosed(t *testing.T) {
 		t.Fatalf("all steps passed: %s, want valid", got)
 	}
 
-	for step := StepStructure; int(step) <= steps; step++ {
+	for step := StepStructure; int(step) <= stepCount; step++ {
 		v := all()
 		v.Checks[step-1].Outcome = Skipped
 		want := Indeterminate
@@ -43,7 +43,7 @@ func TestConcludeFailsClosed(t *testing.T) {
 
 // TestInvalidIsJudged checks that unreadable input is never reported as invalid.
 func TestInvalidIsJudged(t *testing.T) {
-	for code, m := range reasons {
+	for code, m := range reasonsByFinding {
 		if (m.Step == StepStructure && m.Outcome == Failed) || (m.Step != StepStructure && m.Outcome == Unread) {
 			t.Errorf("%s ends step %s %s", code, m.Step, m.Outcome)
 		}

@@ -42,7 +42,7 @@ func TestConformanceLapses(t *testing.T) {
 		"ofd-maker-expired/licence.ofd":           {verdict.Valid, verdict.SealMakerUnusual},
 		"ofd-maker-usage/server.ofd":              {verdict.Valid, verdict.SealMakerUnusual},
 		"ofd-maker-usage/code-and-stamping.ofd":   {verdict.Valid, verdict.SealMakerUnusual},
-		"time-stamper-without-usage/no-usage.ofd": {verdict.Valid, verdict.TimeStamped},
+		"time-stamper-without-usage/no-usage.ofd": {verdict.Valid, verdict.Timestamped},
 	} {
 		t.Run(file, func(t *testing.T) {
 			c := must(formats.Read(string(read(file)), nil))
@@ -77,7 +77,7 @@ func TestConformanceLapses(t *testing.T) {
 				w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
 			}
 
-			if v := w.judge(); v.Result != want.result || !v.Has(want.code) {
+			if v := w.judge(); v.Result != want.result || !v.HasFinding(want.code) {
 				t.Errorf("verdict = %s %v, want %v", v.Result, v.Reasons, want)
 			}
 
@@ -109,7 +109,7 @@ func TestConformanceUnlisted(t *testing.T) {
 				v := w.judge()
 				t.Log(filepath.Base(file), v.Result, findingsOf(v))
 				want := filepath.Base(file) == "tampered-invoice.ofd"
-				if (v.Result == verdict.Invalid) != want || (!want && !v.Has(verdict.IssuerNotEnrolled)) {
+				if (v.Result == verdict.Invalid) != want || (!want && !v.HasFinding(verdict.IssuerNotEnrolled)) {
 					t.Errorf("verdict = %s %v", v.Result, v.Reasons)
 				} else if !v.Claimed.Signed {
 					t.Errorf("claimed %+v, want a signature that verifies", v.Claimed)
@@ -208,7 +208,7 @@ func TestConformanceSealStatus(t *testing.T) {
 				t.Run(fmt.Sprintf("%s/signature %d/%s", f.File, i, row.name), func(t *testing.T) {
 					w := newSampleWorld(t)
 					row.event(w)
-					added := slices.Compact(slices.DeleteFunc(findingsOf(w.judge()), before.Has))
+					added := slices.Compact(slices.DeleteFunc(findingsOf(w.judge()), before.HasFinding))
 					if (row.want == "" && len(added) > 0) || (row.want != "" && !slices.Equal(added, codes{row.want})) {
 						t.Errorf("%s: the event adds %v, want %q", f.File, added, row.want)
 					}
@@ -261,7 +261,7 @@ func TestConformanceProvincialCAs(t *testing.T) {
 					c := claims()
 					c.Anchor = "genuine"
 					w.c = w.issue(c, keys().leafKey, chain...)
-					if v := w.judge(); v.Result == verdict.Valid || !v.Has(verdict.IssuerInDoubt) {
+					if v := w.judge(); v.Result == verdict.Valid || !v.HasFinding(verdict.IssuerInDoubt) {
 						t.Errorf("%s with %d subjects, %d carried: %s %v, want the issuer in doubt",
 							ca.SubjectText, len(subjects), len(chain), v.Result, findingsOf(v))
 					}

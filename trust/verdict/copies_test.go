@@ -62,7 +62,7 @@ func allCopies(original []byte, now trust.Time, s copies.Sealer) map[string][]by
 func (c *copying) verify(file []byte) *verdict.Verdict {
 	read, err := formats.Read(string(file), nil)
 	if err != nil {
-		return verdict.Unreadable(c.view(), err, c.q)
+		return verdict.JudgeReadError(c.view(), err, c.q)
 	}
 
 	return verdict.Judge(c.view(), &c.log, read, c.q)
@@ -126,7 +126,7 @@ func TestCopyIsJudgedAndChecked(t *testing.T) {
 			t.Run(name+"/"+format, func(t *testing.T) {
 				c := newCopying(t, format)
 				row.change(c)
-				if v := c.verify(c.copy); v.Result != row.result || !v.Has(row.code) {
+				if v := c.verify(c.copy); v.Result != row.result || !v.HasFinding(row.code) {
 					t.Errorf("verdict = %s %v, want %s %s", v.Result, v.Reasons, row.result, row.code)
 				}
 
@@ -373,8 +373,8 @@ func TestCopyMakerSealsOnlyCopies(t *testing.T) {
 
 			v := verdict.Judge(w.view(), &w.log, w.c, w.q)
 			if v.Result != row.result ||
-				!v.Has(row.code) ||
-				(v.Result == verdict.Valid && v.Has(verdict.StatusNotPublished)) {
+				!v.HasFinding(row.code) ||
+				(v.Result == verdict.Valid && v.HasFinding(verdict.StatusNotPublished)) {
 				t.Errorf("verdict = %s %v, want %s %s", v.Result, v.Reasons, row.result, row.code)
 			}
 		})

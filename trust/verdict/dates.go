@@ -7,18 +7,19 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// judgeDates completes step 7 with the dates that belong to what is shown, and not to the licence: the
-// time of issue, and the end of a presentation code or of an annotated copy. It must follow inForce.
+// judgeDates completes step 7 with the dates of the presented document, as opposed to those of the
+// licence: the time of issue, and the expiry of a presentation code or an annotated copy. It must
+// run after judgeLicence.
 func (j *judgement) judgeDates(v *Verdict) {
 	if j.clockInDoubt {
-		v.reportIn(StepDates, ClockInDoubt, "")
+		v.reportInStep(StepDates, ClockInDoubt, "")
 		return
 	}
 
-	v.pass(StepDates)
+	v.markPassed(StepDates)
 	j.judgeIssueTime(v)
 	switch c := j.cred; {
-	case v.Has(Expired): // the findings below would imply that the licence itself has not expired
+	case v.HasFinding(Expired): // the findings below would imply that the licence itself has not expired
 	case c.IsPresentation && !c.ExpiresAt.IsZero() && j.validAt > c.ExpiresAt:
 		v.report(CodeEnded, fmt.Sprintf("until %s, requested time %s", c.ExpiresAt, j.validAt))
 	case !c.CopyExpiresAt.IsZero() && j.validAt > c.CopyExpiresAt:
@@ -31,19 +32,20 @@ func (j *judgement) judgeDates(v *Verdict) {
 	}
 }
 
-// judgeFreshness is step 9: the worst of national list, trust list and head (rule V15).
-func (j *judgement) judgeFreshness(v *Verdict, code trust.Province) {
+// judgeFreshness is step 9. The least fresh of the national list, the trust list and the head
+// decides (rule V15).
+func (j *judgement) judgeFreshness(v *Verdict, province trust.Province) {
 	if j.clockInDoubt {
-		v.reportIn(StepFreshness, ClockInDoubt, "")
+		v.reportInStep(StepFreshness, ClockInDoubt, "")
 		return
 	}
 
-	age := j.view.Age(code, j.in.Now)
+	age := j.view.Age(province, j.input.Now)
 	switch age.Freshness {
 	case registry.Fresh:
-		v.pass(StepFreshness)
+		v.markPassed(StepFreshness)
 	case registry.Stale:
-		if j.in.AcceptStale {
+		if j.input.AcceptStale {
 			v.report(StaleAccepted, ageText(age))
 			return
 		}

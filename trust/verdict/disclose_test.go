@@ -75,7 +75,7 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 			shown := disclosure.Show(v, 1, 0)
 			got := []bool{
 				bytes.Contains(must(strictjson.Marshal(shown)), []byte(name)),
-				v.Disclosed(),
+				v.HasDisclosure(),
 				len(shown.Pages) > 0,
 				disclosure.RecordOf(v) != nil,
 			}
@@ -83,8 +83,8 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 				t.Errorf("%s (%v): name, mark, pages and record = %v, want all %v", r.name, v.Reasons, got, r.want)
 			}
 
-			v.Withhold()
-			if v.Disclosed() ||
+			v.WithholdDisclosure()
+			if v.HasDisclosure() ||
 				bytes.Contains(must(strictjson.Marshal(disclosure.Show(v, 1, 0))), []byte(name)) ||
 				v.Document() != nil {
 				t.Error("Withhold leaves a disclosure")
@@ -111,8 +111,8 @@ func TestWhatAThiefMayHaveSignedIsNotShown(t *testing.T) {
 			change(w)
 			v := w.judge()
 			want := code == verdict.KeyCompromisedLater
-			got := []bool{v.Credential.Intact, v.Disclosed(), v.Credential.Fields != nil, v.Credential.CounterFields != nil}
-			if !v.Has(code) || slices.Contains(got, !want) {
+			got := []bool{v.Credential.Intact, v.HasDisclosure(), v.Credential.Fields != nil, v.Credential.CounterFields != nil}
+			if !v.HasFinding(code) || slices.Contains(got, !want) {
 				t.Errorf("%s (%v): intact, mark, face and counter = %v, want all %v", code, v.Result, got, want)
 			}
 		})
@@ -276,7 +276,7 @@ func TestCounterFields(t *testing.T) {
 			)
 			r.change(w)
 			v := w.judge()
-			if got := fmt.Sprint(v.Credential.CounterFields); got != r.want || v.Credential.Fields != nil || v.Disclosed() {
+			if got := fmt.Sprint(v.Credential.CounterFields); got != r.want || v.Credential.Fields != nil || v.HasDisclosure() {
 				t.Errorf("counter = %s, face = %v, want %s and no disclosure", got, v.Credential.Fields, r.want)
 			}
 
@@ -304,7 +304,7 @@ func TestDisclosureOfTheCauseAlone(t *testing.T) {
 		t.Errorf("credential = %+v with the cause %q, want the cause alone", c, c.Copy.Cause)
 	}
 
-	v.Withhold()
+	v.WithholdDisclosure()
 	if c.Copy.Cause != "" {
 		t.Errorf("cause after Withhold = %q, want none", c.Copy.Cause)
 	}

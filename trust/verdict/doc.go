@@ -12,7 +12,7 @@
 //  2. signature: it verifies under an anchor, which is an entry of a province's trust list.
 //  3. chain: the certificates were valid and allowed signing.
 //  4. standing: the anchor and its province were not suspended or withdrawn, and the key was not
-//     stolen.
+//     compromised.
 //  5. grant: the anchor may issue this credential type in this format.
 //  6. format: the rules of the format, such as those for electronic seals.
 //  7. dates: the credential is within its period of validity.
@@ -25,15 +25,16 @@
 // old the evidence. Otherwise, if any step is unknown, it is indeterminate. Only a credential that
 // passes every step is valid.
 //
-// Two rules span several steps, and each is written once: couldSign decides whether a key could
-// sign at the time of signing, and inForce whether a licence is in force at the requested time.
+// Two rules span several steps, and each is implemented in one place: judgeKeyUse decides whether a
+// key could sign at the time of signing, and judgeLicence whether a licence is in force at the
+// requested time.
 //
 // Three times are involved. The time of issue decides steps 3 to 5, so a later expiry of a
-// certificate or withdrawal of a grant has no effect. It is the first that exists of: a time stamp
-// by a timeStamp anchor, the stated time of issue, the start of validity, and the requested time
-// (with a note). The requested time, Request.ValidAt, decides steps 7 and 8. Input.Now alone
-// decides the age of the evidence. Validity periods are inclusive: a time equal to exp passes, and
-// one second later fails. iat and nbf may be ahead by the policy's clock skew.
+// certificate or withdrawal of a grant has no effect. It is the first of these that exists: a
+// timestamp from a timeStamp anchor, the stated time of issue, the start of validity, and the
+// requested time (with a note). The requested time, Request.ValidAt, decides steps 7 and 8.
+// Input.Now alone decides the age of the evidence. Validity periods are inclusive: a time equal to
+// exp passes, and one second later fails. iat and nbf may be ahead by the policy's clock skew.
 //
 // The package reads no clock and does I/O only through the given registry.StatusReader. It never
 // panics on a credential. A verdict contains personal data only as disclose.go allows: on request,

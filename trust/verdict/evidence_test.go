@@ -44,7 +44,7 @@ var evidence = []proof{
 
 func TestInvalidNeedsEvidence(t *testing.T) {
 	failing := map[string]bool{}
-	for _, r := range verdict.Table() {
+	for _, r := range verdict.AllReasons() {
 		at := slices.IndexFunc(evidence, func(e proof) bool {
 			return slices.Contains(strings.Fields(e.codes), string(r.Finding))
 		})

@@ -109,7 +109,7 @@ func TestPlatformWithoutALookUpAcrossAuthorities(t *testing.T) {
 			c.change(w)
 
 			v := verdict.Judge(view, log, w.c, w.q)
-			lacks := func(f verdict.Finding) bool { return !v.Has(f) }
+			lacks := func(f verdict.Finding) bool { return !v.HasFinding(f) }
 			if v.Result != c.result || slices.ContainsFunc(c.codes, lacks) {
 				t.Errorf("Judge() = %s %v, want %s %v", v.Result, findingsOf(v), c.result, c.codes)
 			}
@@ -137,7 +137,7 @@ func TestListThatIsFoundDamagedDuringTheSteps(t *testing.T) {
 	}}
 
 	v := verdict.Judge(view, log, w.c, w.q)
-	if v.Result != verdict.Indeterminate || !v.Has(verdict.TrustListUnavailable) {
+	if v.Result != verdict.Indeterminate || !v.HasFinding(verdict.TrustListUnavailable) {
 		t.Errorf("Judge() = %s %v, want indeterminate with %s", v.Result, findingsOf(v), verdict.TrustListUnavailable)
 	}
 }
@@ -146,7 +146,7 @@ func TestUnlistedSignerWithAnUnreadableLog(t *testing.T) {
 	w := newWorld(t)
 	w.codeOfNewKey(shanghai, police)
 	w.breakLog(shanghai, statuslog.KindCredential, credentialSubject())
-	if v := w.judge(); v.Result != verdict.Indeterminate || !v.Has(verdict.StatusUnavailable) {
+	if v := w.judge(); v.Result != verdict.Indeterminate || !v.HasFinding(verdict.StatusUnavailable) {
 		t.Errorf("Judge() = %s %v, want indeterminate with %s", v.Result, findingsOf(v), verdict.StatusUnavailable)
 	}
 }
@@ -155,7 +155,7 @@ func TestRecordWithoutACompleteLog(t *testing.T) {
 	w := newWorld(t)
 	w.adjust = func(v *registry.View) { v.Provinces[shanghai].Head = nil }
 	view := w.view()
-	got, err := verdict.InForce(view, &w.log, view.Provinces[shanghai], verdict.Record{}, w.q)
+	got, err := verdict.JudgeRecord(view, &w.log, view.Provinces[shanghai], verdict.StoreRecord{}, w.q)
 	if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.NotReady {
 		t.Errorf("InForce() = %+v, %v, want the refusal %s", got, err, trust.NotReady)
 	}

@@ -273,7 +273,7 @@ func TestLinkThatWasTakenBack(t *testing.T) {
 	entries := w.log.entries[subjectOf{shanghai, statuslog.KindAffirmation, subject}]
 	entries[len(entries)-1].Void = true
 
-	if v := w.judge(); v.Result != verdict.Indeterminate || !v.Has(verdict.StatusInDoubt) {
+	if v := w.judge(); v.Result != verdict.Indeterminate || !v.HasFinding(verdict.StatusInDoubt) {
 		t.Errorf("Judge = %s %v, want a status in doubt", v.Result, findingsOf(v))
 	}
 }

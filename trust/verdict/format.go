@@ -7,18 +7,18 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// MaxPresentation is the maximum lifetime of a presentation code in any format.
-const MaxPresentation = 24 * time.Hour
+// MaxPresentationLifetime is the maximum lifetime of a presentation code in any format.
+const MaxPresentationLifetime = 24 * time.Hour
 
 // judgeFormat is step 6. It checks the lifetime of a presentation code and the seals of a document.
 func (j *judgement) judgeFormat(v *Verdict, s *signer) {
 	if j.cred.IsPresentation {
-		v.pass(StepFormat)
+		v.markPassed(StepFormat)
 
 		// Compare seconds, because a time.Duration could overflow.
 		lifetime := j.cred.ExpiresAt - j.cred.IssuedAt
-		if j.cred.ExpiresAt.IsZero() || j.cred.IssuedAt.IsZero() || lifetime > trust.Time(MaxPresentation/time.Second) {
-			v.report(PresentationUnbounded, fmt.Sprintf("at most %v from issue to expiry", MaxPresentation))
+		if j.cred.ExpiresAt.IsZero() || j.cred.IssuedAt.IsZero() || lifetime > trust.Time(MaxPresentationLifetime/time.Second) {
+			v.report(PresentationUnbounded, fmt.Sprintf("at most %v from issue to expiry", MaxPresentationLifetime))
 		}
 	}
 

@@ -10,44 +10,45 @@ import (
 )
 
 // preferHome selects among the signers of a credential that names no province. Any province can
-// list another's public certificate, so the authority's home province takes precedence. If the home
-// list could not be searched, the result is undecided: no province may change how another's
-// authority is judged. dropped lists the provinces skipped for having too many candidates.
-func (s *signerSearch) preferHome(found []signer, dropped map[trust.Province]bool) ([]signer, Finding, string) {
+// list another province's public certificate, so the authority's home province takes precedence. If
+// the home province's trust list could not be searched, the result is undecided, because no
+// province may change how another province's authority is judged. skippedProvinces lists the
+// provinces that had too many candidates.
+func (s *signerSearch) preferHome(signers []signer, skippedProvinces map[trust.Province]bool) ([]signer, Finding, string) {
 	if s.cred.Province != "" {
-		return found, "", ""
+		return signers, "", ""
 	}
 
-	var home []signer
-	for _, match := range found {
+	var homeSigners []signer
+	for _, match := range signers {
 		if slices.Contains(s.homesOf(&match), match.anchor.Province) {
-			home = append(home, match)
+			homeSigners = append(homeSigners, match)
 		}
 	}
 
-	if len(home) > 0 {
-		return home, "", ""
+	if len(homeSigners) > 0 {
+		return homeSigners, "", ""
 	}
 
-	for _, match := range found {
+	for _, match := range signers {
 		homes := s.homesOf(&match)
-		if len(homes) == 0 && len(dropped) > 0 { // any dropped province may be its home
-			return nil, TooManyCandidates, "in the province of the authority " + quote(match.anchor.Authority)
+		if len(homes) == 0 && len(skippedProvinces) > 0 { // any skipped province may be the authority's home
+			return nil, TooManyCandidates, "in the province of the authority " + quoteUntrusted(match.anchor.Authority)
 		}
 
-		for _, code := range homes {
-			if dropped[code] {
-				return nil, TooManyCandidates, "in the province of the authority " + quote(match.anchor.Authority)
+		for _, province := range homes {
+			if skippedProvinces[province] {
+				return nil, TooManyCandidates, "in the province of the authority " + quoteUntrusted(match.anchor.Authority)
 			}
 
-			if !listedProvince(s.view, code).HasUsableList() {
+			if !listedProvince(s.view, province).HasUsableList() {
 				return nil, TrustListUnavailable, fmt.Sprintf("province %s, the home of the authority %s",
-					code, quote(match.anchor.Authority))
+					province, quoteUntrusted(match.anchor.Authority))
 			}
 		}
 	}
 
-	return found, "", ""
+	return signers, "", ""
 }
 
 // hasOneHome reports whether the province of match is the only one whose anchors can decide the
@@ -59,12 +60,12 @@ func (s *signerSearch) hasOneHome(match *signer) bool {
 // homesOf returns the homes of the credential's authority, or else of the certificate's owner, or
 // else of the anchor's authority. The result is empty if the home is unknown.
 func (s *signerSearch) homesOf(match *signer) []trust.Province {
-	if _, placed := identifier.HomeProvince(s.cred.Authority); placed {
+	if _, hasHome := identifier.HomeProvince(s.cred.Authority); hasHome {
 		return s.view.HomeProvinces(s.cred.Authority)
 	}
 
-	for _, authority := range [...]string{match.owner(), match.anchor.Authority} {
-		if _, placed := identifier.HomeProvince(authority); placed {
+	for _, authority := range [...]string{match.ownerCode(), match.anchor.Authority} {
+		if _, hasHome := identifier.HomeProvince(authority); hasHome {
 			return s.view.HomeProvinces(authority)
 		}
 	}
@@ -72,12 +73,12 @@ func (s *signerSearch) homesOf(match *signer) []trust.Province {
 	return nil
 }
 
-// owner returns the credit code in the signing certificate, or "". A central body may sign under a
-// company's code, as the patent office does, so the authority that the national list grants to the
-// province replaces such a code.
-func (s *signer) owner() string {
+// ownerCode returns the credit code in the signing certificate, or "". A central body may sign
+// under a company's code, as the patent office does, so the authority that the national list grants
+// to the province replaces such a code.
+func (s *signer) ownerCode() string {
 	code := creditCode(s.path[0])
-	// GB 32100: 9 is the register of companies
+	// In GB 32100, the prefix 9 denotes the register of companies.
 	if strings.HasPrefix(code, "9") && s.province.Entry.HasAuthorityGrant(s.anchor.Authority) {
 		return s.anchor.Authority
 	}

@@ -210,7 +210,7 @@ func TestCodeThatStatesAnIdentifier(t *testing.T) {
 				})
 			}
 
-			if v := w.judge(); v.Result != test.result || (test.reason != "" && !v.Has(test.reason)) {
+			if v := w.judge(); v.Result != test.result || (test.reason != "" && !v.HasFinding(test.reason)) {
 				t.Errorf("verdict = %s %v, want %s %s", v.Result, v.Reasons, test.result, test.reason)
 			}
 		})

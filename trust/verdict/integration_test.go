@@ -18,7 +18,7 @@ import (
 )
 
 func passesOrIsGenuine(v *verdict.Verdict) bool {
-	return v.Result == verdict.Valid || v.Has(verdict.FileStatusNotStated)
+	return v.Result == verdict.Valid || v.HasFinding(verdict.FileStatusNotStated)
 }
 
 // TestNeverValidPDF changes every byte of an affirmed file and of a revoked one.
@@ -47,7 +47,7 @@ func TestNeverValidPDF(t *testing.T) {
 			ended := revoked.shown()
 			a := inForce.verdictOn(f.Data)
 			b := ended.verdictOn(f.Data)
-			if a.Result != verdict.Valid || !b.Has(verdict.CredentialRevoked) {
+			if a.Result != verdict.Valid || !b.HasFinding(verdict.CredentialRevoked) {
 				t.Fatalf("the file itself is %v if affirmed, and %v if revoked", findingsOf(a), findingsOf(b))
 			}
 
@@ -61,7 +61,7 @@ func TestNeverValidPDF(t *testing.T) {
 					t.Errorf("byte %d of %d is changed, and the file passes", at, len(file))
 				}
 
-				if !signed && v.Issuer != nil && !v.Has(verdict.CredentialRevoked) {
+				if !signed && v.Issuer != nil && !v.HasFinding(verdict.CredentialRevoked) {
 					t.Errorf("unsigned byte %d hides the revocation: %v", at, findingsOf(v))
 				}
 
@@ -109,6 +109,6 @@ func TestCostlyPDFs(t *testing.T) {
 	copy(huge, "%PDF-1.7\n")
 	_, err := pdf.Read(huge, budget.New(0, nil))
 	w := newWorld(t)
-	wantUndecided(t, "100 MB", verdict.Unreadable(w.view(), err, w.q), verdict.TooLarge)
+	wantUndecided(t, "100 MB", verdict.JudgeReadError(w.view(), err, w.q), verdict.TooLarge)
 	wantUndecided(t, "many values in every revision", w.judgePDF(costly.PDF(8, 200_000)), verdict.TooCostly)
 }

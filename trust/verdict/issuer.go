@@ -16,138 +16,140 @@ import (
 // judgeSigner runs steps 3 to 5 for the issuer's signature, and the part of step 8 about its
 // certificates and seals.
 //
-// If a time stamp proves a later time than the stated one, both need a grant. A stamp is only an upper
-// bound, and must not validate a credential that was issued before the grant or during a suspension.
+// If a timestamp proves a later time than the stated time, the anchor must be granted at both
+// times. A timestamp is only an upper bound, and must not validate a credential that was issued
+// before the grant or during a suspension.
 func (j *judgement) judgeSigner(v *Verdict, s *signer) {
 	// A file without a signing time may have been sealed just now. A request about the past must not
 	// move its signature to a time before the key expired or was revoked.
-	if j.issueAssumed && j.cred.SealedDocument != nil && j.validAt < j.in.Now {
-		present := *j
-		present.validAt = j.in.Now
-		present.issued = j.in.Now
-		present.judgeSignerAtIssue(v, s)
+	if j.isIssueTimeAssumed && j.cred.SealedDocument != nil && j.validAt < j.input.Now {
+		presentJudgement := *j
+		presentJudgement.validAt = j.input.Now
+		presentJudgement.issuedAt = j.input.Now
+		presentJudgement.judgeSignerAtIssue(v, s)
 
-		past := newVerdict(j.in)
-		j.judgeSignerAtIssue(past, s)
-		v.addFindings(past.Reasons, "at the requested time: %s")
+		pastVerdict := newVerdict(j.input)
+		j.judgeSignerAtIssue(pastVerdict, s)
+		v.addFindings(pastVerdict.Reasons, "at the requested time: %s")
 		return
 	}
 
 	j.judgeSignerAtIssue(v, s)
 }
 
-// judgeSignerAtIssue is judgeSigner for a signature that was made at j.issued.
+// judgeSignerAtIssue is like judgeSigner, for a signature that was made at j.issuedAt.
 func (j *judgement) judgeSignerAtIssue(v *Verdict, s *signer) {
-	v.pass(StepChain)
-	v.pass(StepStanding)
-	if j.issueAssumed {
+	v.markPassed(StepChain)
+	v.markPassed(StepStanding)
+	if j.isIssueTimeAssumed {
 		v.report(IssueTimeAbsent, "")
 	}
 
 	use := keyUse{
-		signing:     j.issuersSigning(s),
-		role:        list.RoleIssuer,
-		path:        s.path,
-		carried:     s.carried,
-		authorities: []string{s.anchor.Authority},
-		granted:     j.issued,
+		signingContext:  j.issuerContext(s),
+		role:            list.RoleIssuer,
+		path:            s.path,
+		carriedCount:    s.carriedCount,
+		authorities:     []string{s.anchor.Authority},
+		grantRequiredAt: j.issuedAt,
 	}
-	if j.proved && j.cred.IssuedAt < j.issued {
-		use.stated = j.cred.IssuedAt
+	if j.isTimestamped && j.cred.IssuedAt < j.issuedAt {
+		use.statedIssueTime = j.cred.IssuedAt
 	}
 
-	j.couldSignUnder(v, s.anchor, &use)
-	j.judgeProvinceStanding(v, s.province.Entry, j.issued)
-	if then, _, _ := s.province.Entry.StatusAt(use.stated); then == national.Suspended || then == national.Withdrawn {
-		j.judgeProvinceStanding(v, s.province.Entry, use.stated)
+	j.judgeKeyUseUnder(v, s.anchor, &use)
+	j.judgeProvinceStanding(v, s.province.Entry, j.issuedAt)
+	if status, _, _ := s.province.Entry.StatusAt(use.statedIssueTime); status == national.Suspended || status == national.Withdrawn {
+		j.judgeProvinceStanding(v, s.province.Entry, use.statedIssueTime)
 	}
 
 	j.judgeGrant(v, s)
-	j.judgeSealStatuses(v, s, use.signing)
+	j.judgeSealStatuses(v, s, use.signingContext)
 }
 
 // judgeProvinceStanding applies the suspension or withdrawal of a province to all its anchors. For
 // a credential issued before the province joined, only the anchor matters, because grants may
 // predate membership (rule V7).
 //
-// No stated time of issue makes a credential valid while its province is not admitted. A thief of
-// its keys can state any time, and its revocations no longer reach other provinces.
-func (j *judgement) judgeProvinceStanding(v *Verdict, p *national.Province, at trust.Time) {
-	then, since, _ := p.StatusAt(at)
-	switch then {
+// No stated time of issue makes a credential valid while its province is not admitted. An attacker
+// with the province's keys can state any time, and the province's revocations no longer reach other
+// provinces.
+func (j *judgement) judgeProvinceStanding(v *Verdict, province *national.Province, issuedAt trust.Time) {
+	statusAtIssue, changedAt, _ := province.StatusAt(issuedAt)
+	switch statusAtIssue {
 	case national.Suspended:
-		v.report(ProvinceSuspended, sinceText(since, at))
+		v.report(ProvinceSuspended, describeStatusChange(changedAt, issuedAt))
 	case national.Withdrawn:
-		v.report(ProvinceWithdrawn, sinceText(since, at))
+		v.report(ProvinceWithdrawn, describeStatusChange(changedAt, issuedAt))
 	default:
-		now, since, _ := p.StatusAt(j.in.Now)
-		if p.Status != national.Admitted { // nodes disconnect the province at once, even if this clock is behind
-			now = p.Status
-			since = p.Since
+		currentStatus, changedAt, _ := province.StatusAt(j.input.Now)
+		if province.Status != national.Admitted { // nodes disconnect the province at once, even if this clock is behind
+			currentStatus = province.Status
+			changedAt = province.Since
 		}
 
-		switch now {
+		switch currentStatus {
 		case national.Withdrawn:
-			v.report(ProvinceWithdrawnLater, sinceText(since, at))
+			v.report(ProvinceWithdrawnLater, describeStatusChange(changedAt, issuedAt))
 		case national.Suspended:
-			v.report(ProvinceSuspendedLater, sinceText(since, at))
+			v.report(ProvinceSuspendedLater, describeStatusChange(changedAt, issuedAt))
 		}
 	}
 }
 
-func sinceText(since, issued trust.Time) string {
-	return fmt.Sprintf("since %s, issue %s", since, issued)
+func describeStatusChange(changedAt, issuedAt trust.Time) string {
+	return fmt.Sprintf("since %s, issue %s", changedAt, issuedAt)
 }
 
 // judgeGrant is step 5: role, credential type, format, algorithm, and the authority that the
 // credential names (rule V9).
 func (j *judgement) judgeGrant(v *Verdict, s *signer) {
-	a := s.anchor
-	v.pass(StepGrant)
+	anchor := s.anchor
+	v.markPassed(StepGrant)
 	switch {
-	case !j.fitsRole(a):
+	case !j.hasRequiredRole(anchor):
 		v.report(RoleNotGranted, "")
-	case !j.typeGranted(a):
+	case !j.isTypeGranted(anchor):
 		v.report(TypeNotGranted, "type "+typeLabel(j.view.National, j.cred.Type))
 	}
 
 	// The enrolment may just be incomplete, unless the authority's home has listed all issuers.
-	lacksGrant := v.Has(RoleNotGranted) || v.Has(TypeNotGranted)
-	if lacksGrant && j.rulesOut(s.province) && slices.Contains(j.homesOf(a.Authority), a.Province) {
-		v.reportIn(
+	isGrantMissing := v.HasFinding(RoleNotGranted) || v.HasFinding(TypeNotGranted)
+	if isGrantMissing && j.hasListedAllIssuers(s.province) && slices.Contains(j.homesOf(anchor.Authority), anchor.Province) {
+		v.reportInStep(
 			StepGrant,
 			IssuerRuledOut,
 			fmt.Sprintf("%s has listed all its issuers of the type %s",
-				a.Province, typeLabel(j.view.National, j.cred.Type)),
+				anchor.Province, typeLabel(j.view.National, j.cred.Type)),
 		)
 	}
 
-	if !a.AllowsFormat(j.neededFormat()) {
-		v.report(FormatNotGranted, "format "+quote(j.neededFormat()))
+	if !anchor.AllowsFormat(j.requiredFormat()) {
+		v.report(FormatNotGranted, "format "+quoteUntrusted(j.requiredFormat()))
 	}
 
 	// The anchor's own key was checked when its list was evaluated, but a carried certificate was not.
 	if !s.province.Entry.MayUseAlgorithm(certs.Algorithm(j.cred.Algorithm)) {
-		v.reportIn(StepGrant, AlgorithmNotAccepted, "algorithm "+quote(j.cred.Algorithm))
+		v.reportInStep(StepGrant, AlgorithmNotAccepted, "algorithm "+quoteUntrusted(j.cred.Algorithm))
 	}
 
-	if j.cred.Authority != "" && j.cred.Authority != a.Authority {
-		code := AuthorityNonStandard
+	if j.cred.Authority != "" && j.cred.Authority != anchor.Authority {
+		finding := AuthorityNonStandard
 		if j.namesOtherAuthority(*s) {
-			code = AuthorityMismatch
+			finding = AuthorityMismatch
 		}
 
-		v.report(code, fmt.Sprintf("credential %s, issuer %s", quote(j.cred.Authority), a.Authority))
+		v.report(finding, fmt.Sprintf("credential %s, issuer %s", quoteUntrusted(j.cred.Authority), anchor.Authority))
 		return
 	}
 
 	hasBothNames := j.cred.Handle != nil && j.cred.Identifier != ""
-	if hasBothNames && s.province.NamesOtherAuthority(j.cred.Identifier, a.Authority) {
-		v.report(AuthorityMismatch, "its identifier names another authority") // whose revocations would miss it
+	if hasBothNames && s.province.NamesOtherAuthority(j.cred.Identifier, anchor.Authority) {
+		v.report(AuthorityMismatch, "its identifier names another authority") // that authority's revocations would miss the credential
 	}
 }
 
-// namesOtherAuthority reports whether the credential states another authority than the anchor's.
+// namesOtherAuthority reports whether the credential states an authority other than the anchor's.
 func (j *judgement) namesOtherAuthority(s signer) bool {
 	return j.cred.Authority != s.anchor.Authority && j.statesAuthority(s.province)
 }
@@ -163,32 +165,32 @@ func (j *judgement) statesAuthority(p *registry.Province) bool {
 	return err == nil || p.HasAuthority(j.cred.Authority)
 }
 
-const onlyForOthers = "its signer is listed only for other authorities"
+const listedForOthersDetail = "its signer is listed only for other authorities"
 
-// listedForOthers reports whether s says nothing about the credential, because it belongs to
-// another authority. A platform's certificate signs for many authorities, and the list may lack
-// one. Only a credential that names the anchor contradicts itself.
-func (j *judgement) listedForOthers(s signer) bool {
+// isListedForOthers reports whether s belongs to a different authority, and so says nothing about
+// the credential. A platform's certificate signs for many authorities, and some may be missing from
+// the trust list. Only a credential that names the anchor contradicts itself.
+func (j *judgement) isListedForOthers(s signer) bool {
 	return j.cred.Anchor == "" && j.namesOtherAuthority(s)
 }
 
 // judgeIssueTime is the part of step 7 that requires the signature to exist at the requested time.
 func (j *judgement) judgeIssueTime(v *Verdict) {
-	ahead := j.cred.IssuedAt - (j.validAt + j.skew)
-	if ahead <= 0 {
+	secondsAhead := j.cred.IssuedAt - (j.validAt + j.skew)
+	if secondsAhead <= 0 {
 		return
 	}
 
-	code := NotYetValid
-	if j.hasZonedTimes() && ahead <= credential.TimeZoneSkew {
-		code = TimeZoneUnclear
+	finding := NotYetValid
+	if j.hasZonedTimes() && secondsAhead <= credential.TimeZoneSkew {
+		finding = TimeZoneUnclear
 	}
 
-	v.once(code, fmt.Sprintf("from %s, requested time %s", j.cred.IssuedAt, j.validAt))
+	v.reportOnce(finding, fmt.Sprintf("from %s, requested time %s", j.cred.IssuedAt, j.validAt))
 }
 
 // hasZonedTimes reports whether the times of signing come from a sealed document, whose software
 // may mislabel the time zone. A code has Unix times.
 func (j *judgement) hasZonedTimes() bool {
-	return !j.issueAssumed && (j.cred.SealedDocument != nil || j.ofOriginal)
+	return !j.isIssueTimeAssumed && (j.cred.SealedDocument != nil || j.isJudgingOriginal)
 }

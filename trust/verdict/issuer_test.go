@@ -821,7 +821,7 @@ var standingRows = []row{
 		stampedAt(issued+60, plainStamp)(w)
 		preferGoodStanding(w.province(shanghai), national.Suspended, issued-day)
 		preferGoodStanding(w.province(shanghai), national.Admitted, issued+1)
-	}, verdict.Indeterminate, codes{verdict.ProvinceSuspended, verdict.TimeStamped, verdict.StatusNotPublished}},
+	}, verdict.Indeterminate, codes{verdict.ProvinceSuspended, verdict.Timestamped, verdict.StatusNotPublished}},
 }
 
 // compromise marks the police key as compromised since t, with the log trusted up to and including

@@ -67,7 +67,7 @@ var lapseRows = []row{
 	{"listed time stamper without the usage", func(w *world) {
 		stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.Signer.Certificate = holderOf(keys().harbour) })(w)
 		w.anchor(shanghai, "stamper").Certificate = keys().harbour
-	}, verdict.Valid, codes{verdict.TimeStamped, verdict.StatusNotPublished}},
+	}, verdict.Valid, codes{verdict.Timestamped, verdict.StatusNotPublished}},
 	{"seal dated before its maker's certificate", func(w *world) {
 		madeBy(true, func(t *certs.Template) { t.NotBefore = issued - day })(w)
 	}, verdict.Valid, codes{verdict.StatusNotPublished}},

@@ -28,7 +28,7 @@ func (w *world) shown() *shown { return &shown{w.view(), &w.log, w.q} }
 func (s *shown) result(text string) verdict.Result {
 	c, err := formats.Read(text, nil)
 	if err != nil {
-		return verdict.Unreadable(nil, err, s.q).Result
+		return verdict.JudgeReadError(nil, err, s.q).Result
 	}
 
 	return verdict.Judge(s.view, s.log, c, s.q).Result
@@ -143,7 +143,7 @@ func TestCaches(t *testing.T) {
 				view = registry.NewView(copied)
 			}
 
-			if v := verdict.Judge(view, &w.log, w.c, w.q); v.Result == verdict.Valid || !v.Has(row.want) {
+			if v := verdict.Judge(view, &w.log, w.c, w.q); v.Result == verdict.Valid || !v.HasFinding(row.want) {
 				t.Errorf("after: %s %v, want it to say %s", v.Result, findingsOf(v), row.want)
 			}
 		})

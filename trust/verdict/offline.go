@@ -2,15 +2,15 @@ package verdict
 
 import "errors"
 
-// TheftsAuthority names the set of an offline pack that holds the keys whose theft a province
-// outside the pack states. Its kind is that of certificates, and its subjects are their SigningKey.
-// The leading space keeps the name out of trust lists.
-const TheftsAuthority = " thefts"
+// CompromisedKeysAuthority names the set in an offline pack that holds the keys reported as
+// compromised by provinces outside the pack. The set has the kind certificate, and its subjects are
+// the certificates' SigningKey values. The leading space keeps the name out of trust lists.
+const CompromisedKeysAuthority = " thefts"
 
 // Errors of a registry.StatusReader that has compact sets instead of status logs.
 var (
-	// ErrMaybeRevoked is returned when a subject is in a set. Sets have false hits, so this never
-	// makes a credential invalid.
+	// ErrMaybeRevoked is returned when a subject is in a set. Sets have false positives, so this
+	// never makes a credential invalid.
 	ErrMaybeRevoked = errors.New("the subject may have been revoked")
 	// ErrNotKnownOffline is returned when no set covers a subject.
 	ErrNotKnownOffline = errors.New("the status is not known offline")

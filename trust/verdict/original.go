@@ -8,30 +8,30 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// maxCopyLifetime is in seconds: the 90 days of a copy and the rest of the last one. It ends the
-// use of a withdrawn key for backdated copies.
+// maxCopyLifetime is in seconds: the 90 days of a copy plus the rest of the last day. It limits how
+// long a withdrawn key can be used for backdated copies.
 const maxCopyLifetime trust.Time = 91 * 24 * 3600
 
 // originalFormat is the only format of which copies are made.
 const originalFormat = "OFD"
 
-// fitsRole reports whether a's role lets it sign the credential. A copy maker's copy must expire,
-// and must lead to the status and the issuer of its original.
-func (j *judgement) fitsRole(a *list.AcceptedAnchor) bool {
+// hasRequiredRole reports whether the anchor's role lets it sign the credential. A copy maker's
+// copy must expire, and must lead to the status and the issuer of its original.
+func (j *judgement) hasRequiredRole(anchor *list.AcceptedAnchor) bool {
 	c := j.cred
-	if !a.HasRole(list.RoleCopyMaker) {
-		return a.HasRole(list.RoleIssuer)
+	if !anchor.HasRole(list.RoleCopyMaker) {
+		return anchor.HasRole(list.RoleIssuer)
 	}
 
 	leadsToOriginal := c.Original != nil && c.Identifier != ""
-	expiresInTime := !c.CopyExpiresAt.IsZero() && c.CopyExpiresAt <= j.issued+maxCopyLifetime
-	return !j.ofOriginal && leadsToOriginal && expiresInTime
+	expiresInTime := !c.CopyExpiresAt.IsZero() && c.CopyExpiresAt <= j.issuedAt+maxCopyLifetime
+	return !j.isJudgingOriginal && leadsToOriginal && expiresInTime
 }
 
-// neededFormat returns the format that the signer's anchor must have. A copy needs that of its
-// original, whatever its own form: the grant of PDF is for files that state nothing, and that of
-// HT1 says nothing about sealing.
-func (j *judgement) neededFormat() string {
+// requiredFormat returns the format that the signer's anchor must be granted. A copy requires the
+// format of its original, whatever its own format: a PDF grant is for files that state nothing, and
+// an HT1 grant says nothing about sealing.
+func (j *judgement) requiredFormat() string {
 	if j.cred.Original != nil {
 		return originalFormat
 	}
@@ -41,70 +41,70 @@ func (j *judgement) neededFormat() string {
 
 // judgeOriginal judges the signature that a copy replaces: its signer, its seal and the seal's
 // maker. Otherwise a new seal would validate a document that was sealed during a suspension or with
-// a stolen key. It can only worsen v. The copy's maker cannot tell whether the original's time
-// stamp is trusted, so that time must pass too, and proves nothing.
+// a stolen key. It can only worsen v. The copy's maker cannot tell whether the original's timestamp
+// is trusted, so that time must pass too, and proves nothing.
 //
-// If the sealer is a copy maker, the original must be of the same authority, and its anchor decides
-// step 8.
+// If the sealer is a copy maker, the original must come from the same authority, and its anchor
+// decides step 8.
 func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
-	o := j.cred.Original
-	if o == nil {
+	original := j.cred.Original
+	if original == nil {
 		return
 	}
 
 	cred := *j.cred
-	keyID := o.Signer.KeyID()
+	keyID := original.Signer.KeyID()
 	cred.Province = sealer.anchor.Province
-	cred.IssuedAt = o.IssuedAt
-	cred.Seals = o.Seals
-	cred.Signer = o.Signer
-	cred.Chain = [][]byte{o.Signer.Raw}
+	cred.IssuedAt = original.IssuedAt
+	cred.Seals = original.Seals
+	cred.Signer = original.Signer
+	cred.Chain = [][]byte{original.Signer.Raw}
 	cred.KID = keyID[:]
 
-	original := *j
-	original.cred = &cred
-	original.proved = false
-	original.ofOriginal = true
+	originalJudgement := *j
+	originalJudgement.cred = &cred
+	originalJudgement.isTimestamped = false
+	originalJudgement.isJudgingOriginal = true
 
-	search := original.search(&cred)
-	search.attested = true
-	signers, why, detail := search.run()
+	search := originalJudgement.newSignerSearch(&cred)
+	search.isAttested = true
+	signers, finding, detail := search.run()
 
 	// Each filter sets the finding that is reported if it leaves no signer.
 	if len(signers) > 0 {
-		signers = slices.DeleteFunc(signers, original.listedForOthers)
-		why = IssuerNotEnrolled
-		detail = onlyForOthers
+		signers = slices.DeleteFunc(signers, originalJudgement.isListedForOthers)
+		finding = IssuerNotEnrolled
+		detail = listedForOthersDetail
 	}
 
-	copyMaker := sealer.anchor.HasRole(list.RoleCopyMaker)
-	if copyMaker && len(signers) > 0 {
+	isCopyMaker := sealer.anchor.HasRole(list.RoleCopyMaker)
+	if isCopyMaker && len(signers) > 0 {
 		signers = slices.DeleteFunc(signers, func(s signer) bool { return !s.sameAuthority(*sealer) })
-		why = AuthorityMismatch
+		finding = AuthorityMismatch
 		detail = "its issuer is not the copy maker's authority"
 	}
 
 	if len(signers) == 0 {
-		v.once(why, "the original's signature: "+detail)
+		v.reportOnce(finding, "the original's signature: "+detail)
 		return
 	}
 
-	signers = original.preferGranting(signers)
-	for _, at := range slices.Compact([]trust.Time{o.IssuedAt, cmp.Or(o.StampedAt, o.IssuedAt)}) {
-		original.issued = at
-		for _, found := range underEach(signers, original.assessOriginal) {
-			v.addFindings(found.Reasons, "the original's signature: %s")
+	signers = originalJudgement.preferGranted(signers)
+	for _, issuedAt := range slices.Compact([]trust.Time{original.IssuedAt, cmp.Or(original.StampedAt, original.IssuedAt)}) {
+		originalJudgement.issuedAt = issuedAt
+		for _, originalVerdict := range judgeUnderEach(signers, originalJudgement.judgeOriginalSigner) {
+			v.addFindings(originalVerdict.Reasons, "the original's signature: %s")
 		}
 	}
 
-	if copyMaker {
-		j.inForce(v, signers[0].province, licenceOf(j.cred, &signers[0].anchor.Anchor))
+	if isCopyMaker {
+		j.judgeLicence(v, signers[0].province, licenceOf(j.cred, &signers[0].anchor.Anchor))
 	}
 }
 
-func (j *judgement) assessOriginal(s *signer) *Verdict {
-	found := newVerdict(j.in)
-	j.judgeSigner(found, s)
-	j.judgeNamedMakers(found, s)
-	return found
+func (j *judgement) judgeOriginalSigner(s *signer) *Verdict {
+	v := newVerdict(j.input)
+	j.judgeSigner(v, s)
+	j.judgeNamedMakers(v, s)
+	return v
 }

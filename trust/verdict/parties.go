@@ -13,71 +13,74 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// The parties to a sealed document are the makers of its seals, its co-signers and its time stampers.
-// This file finds their anchors in the issuer's province, and translates the findings of couldSign.
+// The parties to a sealed document are the makers of its seals, its co-signers and its timestamping
+// authorities. This file finds their anchors in the issuer's province, and translates the findings
+// of judgeKeyUse.
 
 // partyStatus returns the best status of a maker or a co-signer under the anchors that cover it.
 //
 // The anchor needs its grant at the time of issue, because a seal is often older than the list. The
-// issuer's signature covers the party's, so it proves that this existed at the time of issue.
-func (j *judgement) partyStatus(issuer *signer, k credential.KeyUse) (best credential.KeyStatus, detail string) {
-	c := k.Certificate
+// issuer's signature covers the party's signature, and so proves that the latter existed at the
+// time of issue.
+func (j *judgement) partyStatus(issuer *signer, party credential.KeyUse) (bestStatus credential.KeyStatus, detail string) {
+	cert := party.Certificate
 	role := list.RoleIssuer
-	use := j.issuersSigning(issuer)
-	use.at = k.UsedAt
-	use.undated = false
-	use.existed = min(j.issued, cmp.Or(k.StampedAt, j.issued))
-	if k.Role == credential.RoleSealMaker {
+	use := j.issuerContext(issuer)
+	use.signedAt = party.UsedAt
+	use.isUndated = false
+	use.provenAt = min(j.issuedAt, cmp.Or(party.StampedAt, j.issuedAt))
+	if party.Role == credential.RoleSealMaker {
 		role = list.RoleSealMaker
 
-		// real seals carry the date of an order or of an earlier certificate
-		if k.UsedAt < c.NotBefore && c.NotBefore <= j.issued {
-			use.at = c.NotBefore
+		// Real seals carry the date of an order or of an earlier certificate.
+		if party.UsedAt < cert.NotBefore && cert.NotBefore <= j.issuedAt {
+			use.signedAt = cert.NotBefore
 		}
 	}
 
-	best = credential.KeyUndecided
+	bestStatus = credential.KeyUndecided
 	detail = "no anchor with the role " + string(role) + " covers the certificate"
-	covered := false
-	for a := range covering(issuer.province, c, role) {
-		s := &signer{anchor: a, province: issuer.province, path: a.Path}
-		if a.Certificate.Digest() != c.Digest() { // a is a CA, which must have issued c
-			pool := s.province.SignatureCache().NewPool([]*certs.Certificate{a.Certificate}, nil)
-			if _, err := pool.FindPath(c, certs.PathOptions{}, j.in.Budget); err != nil {
+	isCovered := false
+	for anchor := range coveringAnchors(issuer.province, cert, role) {
+		partySigner := &signer{anchor: anchor, province: issuer.province, path: anchor.Path}
+		if anchor.Certificate.Digest() != cert.Digest() { // the anchor is a CA, which must have issued cert
+			pool := partySigner.province.SignatureCache().NewPool([]*certs.Certificate{anchor.Certificate}, nil)
+			if _, err := pool.FindPath(cert, certs.PathOptions{}, j.input.Budget); err != nil {
 				continue
 			}
 
-			s.path = slices.Concat([]*certs.Certificate{c}, a.Path)
-			s.carried = 1
+			partySigner.path = slices.Concat([]*certs.Certificate{cert}, anchor.Path)
+			partySigner.carriedCount = 1
 		}
 
-		if status, why := j.statusUnder(s, issuer, role, use, j.issued); !covered || status < best {
-			best = status
-			detail = why
-			covered = true
+		if status, statusDetail := j.partyStatusUnder(partySigner, issuer, role, use, j.issuedAt); !isCovered || status < bestStatus {
+			bestStatus = status
+			detail = statusDetail
+			isCovered = true
 		}
 
-		if best <= credential.KeyUnusual {
+		if bestStatus <= credential.KeyUnusual {
 			break
 		}
 	}
 
-	return best, detail
+	return bestStatus, detail
 }
 
-// timeStamper returns the certificate of a timeStamp anchor that a stamp names and that could sign
-// at its time, or nil. Nothing proves the age of a stamp, so none counts after a theft of the key.
-func (j *judgement) timeStamper(issuer *signer, at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
-	use := j.signingIn(issuer.province)
-	use.at = at
-	use.undated = false
+// findTimestamper returns the certificate of a timeStamp anchor that a timestamp names and that
+// could sign at stampedAt, or nil. Nothing proves the age of a timestamp, so no timestamp counts
+// once the key is compromised.
+func (j *judgement) findTimestamper(issuer *signer, stampedAt trust.Time, isNamed func(*certs.Certificate) bool) *certs.Certificate {
+	use := j.newSigningContext(issuer.province)
+	use.signedAt = stampedAt
+	use.isUndated = false
 	for a := range issuer.province.List.SelectByFlags(list.RoleTimestamp.Flag()).Anchors() {
-		if !use.logOpen || a.Certificate.IsCA || !named(a.Certificate) {
+		if !use.isLogOpen || a.Certificate.IsCA || !isNamed(a.Certificate) {
 			continue
 		}
 
 		s := &signer{anchor: a, province: issuer.province, path: a.Path}
-		if status, _ := j.statusUnder(s, issuer, list.RoleTimestamp, use, at); status == credential.KeyGood {
+		if status, _ := j.partyStatusUnder(s, issuer, list.RoleTimestamp, use, stampedAt); status == credential.KeyGood {
 			return a.Certificate
 		}
 	}
@@ -85,24 +88,24 @@ func (j *judgement) timeStamper(issuer *signer, at trust.Time, named func(*certs
 	return nil
 }
 
-// statusUnder returns the worst finding of couldSign about the party s. The events of its own and
-// of the issuer's authority count.
-func (j *judgement) statusUnder(
-	s, issuer *signer,
+// partyStatusUnder returns the status for the worst finding of judgeKeyUse about party. The events
+// of both the party's authority and the issuer's authority count.
+func (j *judgement) partyStatusUnder(
+	party, issuer *signer,
 	role list.Role,
-	use signing,
-	granted trust.Time,
-) (worst credential.KeyStatus, detail string) {
-	found := newVerdict(j.in)
-	j.couldSignUnder(found, s.anchor, &keyUse{
-		signing:     use,
-		role:        role,
-		path:        s.path,
-		carried:     s.carried,
-		authorities: slices.Compact([]string{s.anchor.Authority, issuer.anchor.Authority}),
-		granted:     granted,
+	use signingContext,
+	grantRequiredAt trust.Time,
+) (worstStatus credential.KeyStatus, detail string) {
+	v := newVerdict(j.input)
+	j.judgeKeyUseUnder(v, party.anchor, &keyUse{
+		signingContext:  use,
+		role:            role,
+		path:            party.path,
+		carriedCount:    party.carriedCount,
+		authorities:     slices.Compact([]string{party.anchor.Authority, issuer.anchor.Authority}),
+		grantRequiredAt: grantRequiredAt,
 	})
-	for _, r := range found.Reasons {
+	for _, r := range v.Reasons {
 		status := credential.KeyGood
 		switch {
 		case r.Finding == CertificateUsageUnusual:
@@ -115,17 +118,18 @@ func (j *judgement) statusUnder(
 			status = credential.KeyBarred
 		}
 
-		if status > worst {
-			worst = status
+		if status > worstStatus {
+			worstStatus = status
 			detail = strings.TrimSuffix(string(r.Finding)+": "+r.Detail, ": ")
 		}
 	}
 
-	return worst, detail
+	return worstStatus, detail
 }
 
-// covering yields the anchors with a role that cover c. It does not check that a CA has issued c.
-func covering(p *registry.Province, c *certs.Certificate, role list.Role) iter.Seq[*list.AcceptedAnchor] {
+// coveringAnchors yields the anchors with a role that cover c. It does not check that a CA has
+// issued c.
+func coveringAnchors(p *registry.Province, c *certs.Certificate, role list.Role) iter.Seq[*list.AcceptedAnchor] {
 	return func(yield func(*list.AcceptedAnchor) bool) {
 		for a := range p.CoveringAnchors(c, role).Anchors() {
 			if a.Covers(c) && !yield(a) {

@@ -296,7 +296,7 @@ func pdfMatrix() string {
 func (s *shown) verdictOn(file []byte) *verdict.Verdict {
 	c, err := formats.Read(string(file), nil)
 	if err != nil {
-		return verdict.Unreadable(nil, err, s.q)
+		return verdict.JudgeReadError(nil, err, s.q)
 	}
 
 	return verdict.Judge(s.view, s.log, c, s.q)

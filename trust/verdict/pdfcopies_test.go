@@ -52,7 +52,7 @@ func TestCopyWithLaterBytes(t *testing.T) {
 	w := newWorld(t)
 	w.pdfWorld()
 	attached := pdftest.Document().Update(pdfbuild.Objects{40: "<<>>stream\n" + string(c.copy) + "endstream"})
-	if v := w.shown().verdictOn(pdftest.Seal(t, attached, byPolice()).Data); !v.Has(verdict.FileStatusNotStated) {
+	if v := w.shown().verdictOn(pdftest.Seal(t, attached, byPolice()).Data); !v.HasFinding(verdict.FileStatusNotStated) {
 		t.Errorf("a sealed PDF with the copy attached: verdict = %s %v, want it genuine", v.Result, findingsOf(v))
 	}
 }
@@ -72,7 +72,7 @@ func TestPDFCopyThatWasChanged(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := c.forSubtest(t)
-			if v := c.verify(file); v.Result != verdict.Invalid || !v.Has(verdict.ContentAltered) {
+			if v := c.verify(file); v.Result != verdict.Invalid || !v.HasFinding(verdict.ContentAltered) {
 				t.Errorf("verdict = %s %v, want content-altered", v.Result, v.Reasons)
 			}
 		})
@@ -85,7 +85,7 @@ func TestPDFCopyThatWasChanged(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := c.forSubtest(t)
-			if v := c.verify(append(bytes.Clone(c.copy), update...)); !v.Has(verdict.CredentialRevoked) {
+			if v := c.verify(append(bytes.Clone(c.copy), update...)); !v.HasFinding(verdict.CredentialRevoked) {
 				t.Errorf("revoked, and %q follows: verdict = %s %v, want credential-revoked",
 					update, v.Result, findingsOf(v))
 			}
@@ -136,7 +136,7 @@ func TestForeignPDFGainsNothingByTheFields(t *testing.T) {
 			c := c.forSubtest(t)
 			c.police().Formats = row.formats // every case sets the whole grant
 			v := c.verify(row.file)
-			if !v.Has(row.want) || (v.Result == verdict.Valid) != (row.want == verdict.AnnotatedCopy) {
+			if !v.HasFinding(row.want) || (v.Result == verdict.Valid) != (row.want == verdict.AnnotatedCopy) {
 				t.Errorf("verdict = %s %v, want %s", v.Result, v.Reasons, row.want)
 			}
 		})
@@ -206,8 +206,8 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 			for form, file := range all {
 				v := c.verify(file)
 				if v.Result != row.result ||
-					!v.Has(row.code) ||
-					(v.Result == verdict.Valid && v.Has(verdict.PrintedCopy) != (form == "printout")) {
+					!v.HasFinding(row.code) ||
+					(v.Result == verdict.Valid && v.HasFinding(verdict.PrintedCopy) != (form == "printout")) {
 					t.Errorf("%s: verdict = %s %v, want %s %s", form, v.Result, v.Reasons, row.result, row.code)
 				}
 			}
@@ -222,7 +222,7 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 			c := first.forSubtest(t)
 			claims := must(pdf.Read(all[copies.PDF], nil))
 			forge(claims)
-			if v := c.verify([]byte(must(qrcode.EncodeCopy(claims, maker.Key)))); !v.Has(verdict.RoleNotGranted) {
+			if v := c.verify([]byte(must(qrcode.EncodeCopy(claims, maker.Key)))); !v.HasFinding(verdict.RoleNotGranted) {
 				t.Errorf("a code with %s: verdict = %s %v, want role-not-granted", name, v.Result, v.Reasons)
 			}
 		})
@@ -249,7 +249,7 @@ func TestPrintoutMustAgreeWithItsIdentifier(t *testing.T) {
 	claims := must(pdf.Read(c.copy, nil))
 	claims.Identifier = must(identifier.NewLicence(residence, cityHall, "20260001", 1)).Text()
 	claims.Authority = ""
-	if v := c.verify([]byte(must(qrcode.EncodeCopy(claims, keys().policeKey)))); !v.Has(verdict.IssuerNotEnrolled) {
+	if v := c.verify([]byte(must(qrcode.EncodeCopy(claims, keys().policeKey)))); !v.HasFinding(verdict.IssuerNotEnrolled) {
 		t.Errorf("another authority's identifier alone: verdict = %s %v, want issuer-not-enrolled",
 			v.Result, findingsOf(v))
 	}

@@ -53,7 +53,7 @@ func (w *world) judgePDF(file []byte) *verdict.Verdict {
 	q.Budget = budget.New(verdict.MaxWork, nil)
 	c, err := formats.Read(string(file), q.Budget)
 	if err != nil {
-		return verdict.Unreadable(w.view(), err, q)
+		return verdict.JudgeReadError(w.view(), err, q)
 	}
 
 	return verdict.Judge(w.view(), &w.log, c, q)
@@ -181,7 +181,7 @@ func TestHostilePDFs(t *testing.T) {
 // wantUndecided checks that the verdict has the reason, and calls the file neither valid nor invalid.
 func wantUndecided(t *testing.T, name string, v *verdict.Verdict, want verdict.Finding) {
 	t.Helper()
-	if v.Result == verdict.Valid || v.Result == verdict.Invalid || !v.Has(want) {
+	if v.Result == verdict.Valid || v.Result == verdict.Invalid || !v.HasFinding(want) {
 		t.Errorf("%s: verdict = %s %v, want %s", name, v.Result, v.Reasons, want)
 	}
 }

@@ -96,7 +96,7 @@ func TestPDFTools(t *testing.T) {
 			"plain":   nil,
 			"direct":  nil,
 			"twice":   nil,
-			"stamped": {verdict.TimeStamped},
+			"stamped": {verdict.Timestamped},
 		} {
 			name := algorithm + "-" + shape + ".pdf"
 			t.Run(name, func(t *testing.T) {

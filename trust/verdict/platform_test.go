@@ -55,7 +55,7 @@ func TestPlatform(t *testing.T) {
 	expect := func(t *testing.T, what string, file []byte, result verdict.Result, findings ...verdict.Finding) {
 		t.Helper()
 		v := verdict.Judge(view, &w.log, must(formats.Read(string(file), nil)), w.q)
-		lacks := func(f verdict.Finding) bool { return !v.Has(f) }
+		lacks := func(f verdict.Finding) bool { return !v.HasFinding(f) }
 		if v.Result != result || slices.ContainsFunc(findings, lacks) {
 			t.Errorf("%s: verdict = %s %v, want %s %v", what, v.Result, findingsOf(v), result, findings)
 		} else if result == verdict.Valid && v.Issuer.Authority != issuer {

@@ -15,27 +15,27 @@ import (
 // revoke the earlier certificates. A verdict uses the best of those certificates, but a compromise
 // that is reported under any of them applies to all (rules V5 and V13).
 
-// couldSignUnder is couldSign for a key that anchor covers. It sets use.entry, and replaces the
-// anchor's part of use.path by the best path for this use.
-func (j *judgement) couldSignUnder(v *Verdict, anchor *list.AcceptedAnchor, use *keyUse) {
-	use.entry = &anchor.Anchor
-	best := anchor.BestPath(use.isCA(use.carried), func(ca *certs.Certificate) list.Rank { return j.rankCA(use, ca) })
-	if !slices.Equal(best, use.path[use.carried:]) {
-		use.path = slices.Concat(use.path[:use.carried], best)
+// judgeKeyUseUnder is like judgeKeyUse, for a key that anchor covers. It sets use.anchor, and
+// replaces the anchor's part of use.path with the best path for this use.
+func (j *judgement) judgeKeyUseUnder(v *Verdict, anchor *list.AcceptedAnchor, use *keyUse) {
+	use.anchor = &anchor.Anchor
+	bestPath := anchor.BestPath(use.isCA(use.carriedCount), func(ca *certs.Certificate) list.Rank { return j.rankCA(use, ca) })
+	if !slices.Equal(bestPath, use.path[use.carriedCount:]) {
+		use.path = slices.Concat(use.path[:use.carriedCount], bestPath)
 	}
 
-	j.couldSign(v, use)
+	j.judgeKeyUse(v, use)
 }
 
 // rankCA ranks a CA certificate by the worst finding that it would cause in the path of use.
 func (j *judgement) rankCA(use *keyUse, ca *certs.Certificate) list.Rank {
 	const position = 1 // the rules are the same at every position above the signer
 
-	trial := newVerdict(j.in)
+	trialVerdict := newVerdict(j.input)
 	if !use.isListedMaker() {
-		j.judgeValidity(trial, use, ca, position)
-		if certs.CheckPath([]*certs.Certificate{ca}, certs.PathOptions{Use: use.purpose()}) != nil {
-			trial.report(CertificateMayNotSign, "")
+		j.judgeValidity(trialVerdict, use, ca, position)
+		if certs.CheckPath([]*certs.Certificate{ca}, certs.PathOptions{Use: use.requiredUsage()}) != nil {
+			trialVerdict.report(CertificateMayNotSign, "")
 		}
 	}
 
@@ -43,15 +43,15 @@ func (j *judgement) rankCA(use *keyUse, ca *certs.Certificate) list.Rank {
 		return root.Digest() == ca.Digest()
 	})
 	if !isRoot {
-		j.judgeCertificate(trial, use, ca, position)
+		j.judgeCertificate(trialVerdict, use, ca, position)
 	}
 
-	worst := list.RankInForce
-	for _, reason := range trial.Reasons {
-		worst = max(worst, rankReason(reason))
+	worstRank := list.RankInForce
+	for _, reason := range trialVerdict.Reasons {
+		worstRank = max(worstRank, rankReason(reason))
 	}
 
-	return worst
+	return worstRank
 }
 
 func rankReason(r Reason) list.Rank {
@@ -84,16 +84,16 @@ func (j *judgement) judgeCAKey(v *Verdict, use *keyUse, key registry.ListedKey, 
 			return
 		}
 
-		for entries, state := range j.statements(v, use, c) {
+		for entries, state := range j.certificateStates(v, use, c) {
 			if revocation.MayBeCompromised(entries, state) {
-				what := fmt.Sprintf("the key of certificate %d of the path", i+1)
-				j.judgeSigning(v, &use.signing, &certificateCodes, what, entries, state)
+				label := fmt.Sprintf("the key of certificate %d of the path", i+1)
+				j.judgeSigning(v, &use.signingContext, &certificateFindings, label, entries, state)
 			}
 		}
 	}
 
-	for _, listed := range key.Certificates {
-		judgeOther(listed.Certificate)
+	for _, listedCert := range key.Certificates {
+		judgeOther(listedCert.Certificate)
 	}
 
 	for _, c := range key.RejectedCertificates {

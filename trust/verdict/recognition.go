@@ -12,41 +12,43 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// A Candidate says whose code the input may be. It comes from the signed lists, and has nothing of
-// the code.
+// A Candidate names a possible issuer of a scanned code. It comes from the signed lists, and
+// contains no part of the code.
 type Candidate struct {
 	Province   trust.Province `json:"province"`
 	ProvinceZH string         `json:"provinceZh"`
 	ProvinceEN string         `json:"provinceEn"`
 	Pattern    string         `json:"pattern,omitzero"` // absent if no pattern of the province fits
-	Name       string         `json:"name,omitzero"`    // of the pattern, such as 随申码
+	Name       string         `json:"name,omitzero"`    // the name of the pattern, such as 随申码
 	Kind       pattern.Kind   `json:"kind"`             // live or printed
 	Served     bool           `json:"served"`           // a node can ask the province about the code
 	App        string         `json:"app,omitzero"`     // the official app to use instead
 }
 
-// A Scan is a province's own code with the one member that may be sent it.
-type Scan struct {
+// A ScannedCode is a province's own code, together with the only member of the federation to which
+// it may be sent.
+type ScannedCode struct {
 	Code credential.ForeignCodeError // Text is a bearer secret
 	Home pattern.Candidate
 }
 
-// ScanOf returns the code behind err, an error of formats.ReadAs, if it has one home that serves
-// it. r.Province and r.Pattern choose among several. It is the only way from a client's input to a
-// code that may be sent. If it returns false, Unreadable says why.
-func ScanOf(view *registry.View, err error, r Request) (Scan, bool) {
-	code, found := recognize(view, err)
-	home, ok := found.Home(trust.Province(r.Province), r.Pattern)
+// ExtractScannedCode returns the code contained in err, an error from formats.ReadAs, if the code
+// has a single home that serves it. r.Province and r.Pattern choose among several homes. This is
+// the only way to turn a client's input into a code that may be sent. If it returns false,
+// JudgeReadError gives the reason.
+func ExtractScannedCode(view *registry.View, err error, r Request) (ScannedCode, bool) {
+	code, recognition := recognizeCode(view, err)
+	home, ok := recognition.Home(trust.Province(r.Province), r.Pattern)
 	if !ok || !home.MaySend || view.UnsupportedFormatVersion() > 0 {
-		return Scan{}, false
+		return ScannedCode{}, false
 	}
 
-	return Scan{Code: code, Home: home}, true
+	return ScannedCode{Code: code, Home: home}, true
 }
 
-// recognize returns the one code behind err that somebody claims. It ignores a shop's code in the
-// same image, and never chooses between two.
-func recognize(view *registry.View, err error) (claimed credential.ForeignCodeError, found pattern.Recognition) {
+// recognizeCode returns the only code in err that a province or ministry claims. It ignores a
+// shop's code in the same image, and never chooses between two claimed codes.
+func recognizeCode(view *registry.View, err error) (claimedCode credential.ForeignCodeError, recognition pattern.Recognition) {
 	if code, ok := errors.AsType[credential.ForeignCodeError](err); ok {
 		return code, view.CodePatterns().Recognize(code.Text())
 	}
@@ -55,31 +57,31 @@ func recognize(view *registry.View, err error) (claimed credential.ForeignCodeEr
 	for _, code := range codes {
 		r := view.CodePatterns().Recognize(code.Text())
 		isClaimed := len(r.Candidates) > 0
-		isSecond := isClaimed && len(found.Candidates) > 0
+		isSecond := isClaimed && len(recognition.Candidates) > 0
 		switch {
 		case r.IsConcatenated || isSecond:
 			return credential.ForeignCodeError{}, pattern.Recognition{}
 		case isClaimed:
-			claimed = code
-			found = r
+			claimedCode = code
+			recognition = r
 		}
 	}
 
-	return claimed, found
+	return claimedCode, recognition
 }
 
-// recognized returns the verdict on a province's own code without its home's answer, or nil if err
-// is not about one.
-func recognized(view *registry.View, err error, in Input) *Verdict {
-	_, found := recognize(view, err)
-	if len(found.Candidates) == 0 && !found.IsConcatenated {
+// judgeRecognizedCode returns the verdict on a province's own code when there is no response from
+// its home, or nil if err does not contain such a code.
+func judgeRecognizedCode(view *registry.View, err error, input Input) *Verdict {
+	_, recognition := recognizeCode(view, err)
+	if len(recognition.Candidates) == 0 && !recognition.IsConcatenated {
 		return nil
 	}
 
-	v := newVerdict(in)
+	v := newVerdict(input)
 	v.Basis = ""
 	v.Evidence.NationalList = view.National.Sequence
-	if found.IsConcatenated {
+	if recognition.IsConcatenated {
 		v.report(
 			SeveralCredentials,
 			"two scans have run together, or the keyboard has changed one; clear the field and scan once",
@@ -87,34 +89,34 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 		return v.conclude()
 	}
 
-	code := CodeAmbiguous
-	if home, ok := found.Home(trust.Province(in.Province), in.Pattern); ok {
-		code = whyUnsent(home)
-		found.Candidates = []pattern.Candidate{home}
+	finding := CodeAmbiguous
+	if home, ok := recognition.Home(trust.Province(input.Province), input.Pattern); ok {
+		finding = unsentCodeFinding(home)
+		recognition.Candidates = []pattern.Candidate{home}
 
 		// Without its trust list, a pack cannot tell that the province does not serve the code.
 		p := listedProvince(view, home.Province)
-		outsidePack := in.Offline && p != nil && p.List == nil
-		if outsidePack && code == CodeNotServed {
-			code = whyUnsent(pattern.Candidate{Pattern: home.Pattern, MaySend: true})
+		outsidePack := input.Offline && p != nil && p.List == nil
+		if outsidePack && finding == CodeNotServed {
+			finding = unsentCodeFinding(pattern.Candidate{Pattern: home.Pattern, MaySend: true})
 		}
 
-		v.pass(StepStructure)
+		v.markPassed(StepStructure)
 	}
 
 	var names []string
-	for _, c := range found.Candidates {
+	for _, match := range recognition.Candidates {
 		candidate := Candidate{
-			Province:   c.Province,
+			Province:   match.Province,
 			ProvinceZH: "国家部委",
 			ProvinceEN: "a ministry",
-			Pattern:    c.Pattern.ID,
-			Name:       c.Pattern.Name,
-			Kind:       c.Pattern.Kind,
-			Served:     c.MaySend,
-			App:        c.App,
+			Pattern:    match.Pattern.ID,
+			Name:       match.Pattern.Name,
+			Kind:       match.Pattern.Kind,
+			Served:     match.MaySend,
+			App:        match.App,
 		}
-		if entry, listed := view.National.Province(c.Province); listed && c.App == "" {
+		if entry, isListed := view.National.Province(match.Province); isListed && match.App == "" {
 			candidate.ProvinceZH = entry.NameZH
 			candidate.ProvinceEN = entry.NameEN
 		}
@@ -123,11 +125,11 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 		names = append(names, candidate.String())
 	}
 
-	v.report(code, strings.Join(names, "; "))
+	v.report(finding, strings.Join(names, "; "))
 	return v.conclude()
 }
 
-func whyUnsent(home pattern.Candidate) Finding {
+func unsentCodeFinding(home pattern.Candidate) Finding {
 	switch {
 	case home.App != "":
 		return CodeNeedsApp

@@ -70,7 +70,7 @@ func scanWorld(t testing.TB) *world {
 }
 
 // scan returns the local verdict on an input, and what a node would send.
-func (w *world) scan(input string) (*verdict.Verdict, verdict.Scan) {
+func (w *world) scan(input string) (*verdict.Verdict, verdict.ScannedCode) {
 	w.t.Helper()
 	view := w.view()
 	_, err := formats.ReadAs(input, w.q.As, nil)
@@ -78,8 +78,8 @@ func (w *world) scan(input string) (*verdict.Verdict, verdict.Scan) {
 		w.t.Fatal("the input is a credential")
 	}
 
-	sent, _ := verdict.ScanOf(view, err, w.q.Request)
-	return verdict.Unreadable(view, err, w.q), sent
+	sent, _ := verdict.ExtractScannedCode(view, err, w.q.Request)
+	return verdict.JudgeReadError(view, err, w.q), sent
 }
 
 // photoOf returns a PNG file that shows codes side by side.

@@ -12,24 +12,25 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A Record is what a province knows about one of its own licences, from a query and from its
+// A StoreRecord is what a province knows about one of its own licences, from a query and from its
 // licence store.
-type Record struct {
+type StoreRecord struct {
 	Name   identifier.Name   // its 证照标识, or else its local name with the issuer
-	Fields map[string]string // those that the store has returned, by name; may be nil
+	Fields map[string]string // the fields that the store returned, by name; may be nil
 	// Unlinked reports that Name is a local name, and that the licence may have a 证照标识 which
 	// the store does not report.
 	Unlinked bool
 }
 
-// A RecordStatus is the status of a Record before its store's word is heard.
+// A RecordStatus is the status of a StoreRecord before the licence store's own status is taken into
+// account.
 type RecordStatus struct {
 	Status string  // as in query.Answer; empty if the dates allow it and a current log has no event
 	Reason Finding // the finding that decided Status; may be empty
 }
 
-// statusOfFinding translates the findings that fail into the statuses of query.Answer.
-var statusOfFinding = map[Finding]string{
+// queryStatusByFinding translates the findings that fail into the statuses of query.Answer.
+var queryStatusByFinding = map[Finding]string{
 	NotYetValid:         query.StatusNotYetValid,
 	CredentialNotActive: query.StatusNotYetValid,
 	CredentialSuspended: query.StatusSuspended,
@@ -37,89 +38,90 @@ var statusOfFinding = map[Finding]string{
 	CredentialLapsed:    query.StatusExpired,
 }
 
-// InForce reports whether a licence of province p is in force now, by the rule of a verdict's steps
-// 7 and 8. p must have a trust list that counts. It uses in.Now, in.SubjectKeys and in.Budget. The
-// error says why the log could not be read.
-func InForce(
+// JudgeRecord decides whether a licence of province p is in force now, by the rules of steps 7 and
+// 8 of a verdict. p must have a trust list that counts. Of input, only Now, SubjectKeys and Budget
+// are used. An error means that the log could not be read.
+func JudgeRecord(
 	view *registry.View,
-	status registry.StatusReader,
+	statusReader registry.StatusReader,
 	p *registry.Province,
-	r Record,
-	in Input,
+	record StoreRecord,
+	input Input,
 ) (RecordStatus, error) {
-	log, err := view.OpenLog(status, p.Code, in.Now, in.Budget)
+	log, err := view.OpenLog(statusReader, p.Code, input.Now, input.Budget)
 	if err != nil {
 		return RecordStatus{}, err
 	}
 
-	l := licenceOfRecord(p, r)
-	j := &judgement{view: view, status: status, in: in, validAt: log.Now}
-	v := newVerdict(in)
+	lic := licenceOfRecord(p, record)
+	j := &judgement{view: view, statusReader: statusReader, input: input, validAt: log.Now}
+	v := newVerdict(input)
 	v.Evidence.Log = new(LogVersion)
-	j.inForce(v, p, l)
+	j.judgeLicence(v, p, lic)
 
-	if l.unlisted { // any issuer of the type may be the one
+	if lic.isAuthorityUnlisted { // any issuer of the type may have issued the licence
 		for _, heartbeat := range view.OverdueHeartbeats(p) {
-			if authorityIssues(p, heartbeat.Authority, l.credentialType) {
+			if authorityIssuesType(p, heartbeat.Authority, lic.credentialType) {
 				j.judgeHeartbeat(v, &log, heartbeat)
 			}
 		}
 	}
 
-	if v.Has(StatusUnavailable) {
-		if err := in.Budget.Err(); err != nil {
+	if v.HasFinding(StatusUnavailable) {
+		if err := input.Budget.Err(); err != nil {
 			return RecordStatus{}, err
 		}
 
 		return RecordStatus{}, errors.New("the status log cannot be read")
 	}
 
-	return gravestStatus(v, log.Standing), nil
+	return mostSevereStatus(v, log.Standing), nil
 }
 
 // licenceOfRecord returns the licence that a record of province p describes.
-func licenceOfRecord(p *registry.Province, r Record) *licence {
-	l := &licence{
-		credentialType: r.Name.Type,
-		authority:      r.Name.Issuer,
-		unlisted:       !p.HasAuthority(r.Name.Issuer),
-		identifier:     r.Name.Text(),
-		coverage:       list.Coverage{Kind: list.CoverageLog}, // the store answers for what the log does not cover
+func licenceOfRecord(p *registry.Province, record StoreRecord) *licence {
+	lic := &licence{
+		credentialType:      record.Name.Type,
+		authority:           record.Name.Issuer,
+		isAuthorityUnlisted: !p.HasAuthority(record.Name.Issuer),
+		identifier:          record.Name.Text(),
+		coverage:            list.Coverage{Kind: list.CoverageLog}, // the store is responsible for what the log does not cover
 	}
-	if r.Name.LocalNumber() != "" { // the log has no status under a local name
-		l.identifier = ""
-		l.coverage = list.Coverage{Kind: list.CoverageNone}
+	if record.Name.LocalNumber() != "" { // the log has no status under a local name
+		lic.identifier = ""
+		lic.coverage = list.Coverage{Kind: list.CoverageNone}
 	}
 
-	for name, value := range r.Fields {
-		l.face = append(l.face, credential.Claim{Name: name, Value: value})
+	for name, value := range record.Fields {
+		lic.fields = append(lic.fields, credential.Claim{Name: name, Value: value})
 	}
 
 	// An unknown identifier can hide a status only if some authority can log one.
-	if r.Unlinked {
-		issues := func(a *list.AcceptedAnchor) bool { return a.IssuesType(l.credentialType) }
-		l.unlinked = !l.unlisted || list.FindFirst(p.List.Select(list.ByType(l.credentialType)).Anchors(), issues) != nil
+	if record.Unlinked {
+		issuesType := func(a *list.AcceptedAnchor) bool { return a.IssuesType(lic.credentialType) }
+		lic.mayHaveUnknownID = !lic.isAuthorityUnlisted || list.FindFirst(p.List.Select(list.ByType(lic.credentialType)).Anchors(), issuesType) != nil
 	}
 
-	return l
+	return lic
 }
 
-// authorityIssues reports whether p lists an authority as an issuer of the type.
-func authorityIssues(p *registry.Province, authority, credentialType string) bool {
-	issues := func(a *list.AcceptedAnchor) bool { return a.Authority == authority && a.IssuesType(credentialType) }
-	return list.FindFirst(p.List.Select(list.ByAuthority(authority)).Anchors(), issues) != nil
+// authorityIssuesType reports whether p lists an authority as an issuer of the type.
+func authorityIssuesType(p *registry.Province, authority, credentialType string) bool {
+	issuesType := func(a *list.AcceptedAnchor) bool { return a.Authority == authority && a.IssuesType(credentialType) }
+	return list.FindFirst(p.List.Select(list.ByAuthority(authority)).Anchors(), issuesType) != nil
 }
 
-// gravestStatus translates the findings of inForce and the province's standing into one status.
-func gravestStatus(v *Verdict, standing registry.Standing) RecordStatus {
-	var found RecordStatus
+// mostSevereStatus translates the findings of judgeLicence and the province's standing into one
+// status.
+func mostSevereStatus(v *Verdict, standing registry.Standing) RecordStatus {
+	var result RecordStatus
 	if standing != registry.StandingFresh {
-		found.Status = query.StatusUnknown
+		result.Status = query.StatusUnknown
 	} else if v.Evidence.Log.Position != nil { // the log states a status; an adverse one has a finding
-		found.Status = query.StatusActive
+		result.Status = query.StatusActive
 	}
 
-	gravity := []string{
+	severityOrder := []string{
 		"", query.StatusActive, query.StatusUnknown, query.StatusNotYetValid, query.StatusSuspended, query.StatusExpired, query.StatusRevoked,
 	}
 	for _, reason := range v.Reasons {
@@ -128,29 +130,29 @@ func gravestStatus(v *Verdict, standing registry.Standing) RecordStatus {
 		case Unknown:
 			status = query.StatusUnknown
 		case Failed:
-			status = cmp.Or(statusOfFinding[reason.Finding], query.StatusRevoked)
+			status = cmp.Or(queryStatusByFinding[reason.Finding], query.StatusRevoked)
 		}
 
-		if slices.Index(gravity, status) > slices.Index(gravity, found.Status) {
-			found = RecordStatus{status, reason.Finding}
+		if slices.Index(severityOrder, status) > slices.Index(severityOrder, result.Status) {
+			result = RecordStatus{status, reason.Finding}
 		}
 	}
 
-	return found
+	return result
 }
 
-// With returns the status of the licence, given the one that its store reports. It is active only
-// if neither contradicts that.
-func (s RecordStatus) With(stored string) string {
+// MergeStoreStatus returns the status of the licence, given the status that its store reports. The
+// result is active only if neither source contradicts that.
+func (s RecordStatus) MergeStoreStatus(storeStatus string) string {
 	switch {
 	case query.IsNotInForce(s.Status):
 		return s.Status
-	case s.Status == query.StatusActive && (stored == query.StatusSuspended || stored == query.StatusRevoked):
-		// one of the two is outdated
+	case s.Status == query.StatusActive && (storeStatus == query.StatusSuspended || storeStatus == query.StatusRevoked):
+		// Either the log or the store is out of date.
 		return query.StatusUnknown
-	case query.IsNotInForce(stored):
-		return stored
-	case stored == query.StatusActive && s.Status != query.StatusUnknown:
+	case query.IsNotInForce(storeStatus):
+		return storeStatus
+	case storeStatus == query.StatusActive && s.Status != query.StatusUnknown:
 		return query.StatusActive
 	}
 

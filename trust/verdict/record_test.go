@@ -14,7 +14,7 @@ import (
 func TestOnlyTheSoleIssuerLiftsASuspension(t *testing.T) {
 	unlisted := string(must(identifier.MakeUSCC("11", "310000", "00000009")))
 	id := must(identifier.NewLicence(residence, unlisted, "20260001", 1)).Text()
-	record := verdict.Record{Name: must(identifier.ParseName(id))}
+	record := verdict.StoreRecord{Name: must(identifier.ParseName(id))}
 	subject := one.Subject(id)
 	for lifter, want := range map[string]string{police: query.StatusActive, cityHall: query.StatusUnknown} {
 		t.Run("lifted by "+lifter, func(t *testing.T) {
@@ -33,7 +33,7 @@ func TestOnlyTheSoleIssuerLiftsASuspension(t *testing.T) {
 				Effective: issued + 1,
 			})
 			view := w.view()
-			got := must(verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q)).With(query.StatusActive)
+			got := must(verdict.JudgeRecord(view, &w.log, view.Provinces[shanghai], record, w.q)).MergeStoreStatus(query.StatusActive)
 			if got != want {
 				t.Errorf("after a valid event of %s, the status is %q, want %q", lifter, got, want)
 			}
@@ -48,9 +48,9 @@ func TestRecordAboveSuspendedVersion(t *testing.T) {
 	statedUnder(licenceID, statuslog.StatusSuspended, 0)(w)
 
 	view := w.view()
-	record := verdict.Record{Name: must(identifier.ParseName(secondVersion))}
-	got := must(verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q))
-	if got.With(query.StatusActive) != query.StatusUnknown || got.Reason != verdict.VersionNotStated {
+	record := verdict.StoreRecord{Name: must(identifier.ParseName(secondVersion))}
+	got := must(verdict.JudgeRecord(view, &w.log, view.Provinces[shanghai], record, w.q))
+	if got.MergeStoreStatus(query.StatusActive) != query.StatusUnknown || got.Reason != verdict.VersionNotStated {
 		t.Errorf("InForce(version 2) = %+v, want unknown because of version 1", got)
 	}
 }
@@ -61,7 +61,7 @@ func TestRecordOfUnlistedIssuerAboveRevokedVersion(t *testing.T) {
 	unlisted := string(must(identifier.MakeUSCC("11", "310000", "00000009")))
 	first := one.Subject(must(identifier.NewLicence(residence, unlisted, "20260001", 1)).Text())
 	second := must(identifier.NewLicence(residence, unlisted, "20260001", 2)).Text()
-	record := verdict.Record{Name: must(identifier.ParseName(second))}
+	record := verdict.StoreRecord{Name: must(identifier.ParseName(second))}
 	for later, want := range map[statuslog.Status]string{
 		statuslog.StatusRevoked:    query.StatusUnknown,
 		statuslog.StatusSuperseded: query.StatusActive,
@@ -78,7 +78,7 @@ func TestRecordOfUnlistedIssuerAboveRevokedVersion(t *testing.T) {
 			w.say(shanghai, police, 2, statuslog.Event{Subject: first, Status: later, Effective: issued + 1})
 
 			view := w.view()
-			got := must(verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q)).With(query.StatusActive)
+			got := must(verdict.JudgeRecord(view, &w.log, view.Provinces[shanghai], record, w.q)).MergeStoreStatus(query.StatusActive)
 			if got != want {
 				t.Errorf("version 2 after version 1 was valid and then %s = %q, want %q", later, got, want)
 			}
@@ -121,14 +121,14 @@ func TestStatusOfARecord(t *testing.T) {
 			r.change(w)
 
 			view := w.view()
-			record := verdict.Record{Name: must(identifier.ParseName(identifierOf(r.issuer))), Unlinked: r.unlinked}
-			got, err := verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q)
+			record := verdict.StoreRecord{Name: must(identifier.ParseName(identifierOf(r.issuer))), Unlinked: r.unlinked}
+			got, err := verdict.JudgeRecord(view, &w.log, view.Provinces[shanghai], record, w.q)
 			if err != nil || got.Status != r.want {
 				t.Errorf("InForce = %+v, %v, want %q", got, err, r.want)
 			}
 
 			w.breakLog(shanghai, statuslog.KindCredential, one.Subject(record.Name.Text()))
-			if got, err := verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q); err == nil {
+			if got, err := verdict.JudgeRecord(view, &w.log, view.Provinces[shanghai], record, w.q); err == nil {
 				t.Errorf("unreadable log: InForce = %+v, want an error", got)
 			}
 		})

@@ -11,45 +11,46 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// This file reads the statements about a certificate for couldSign (rule V13).
+// This file reads the statements about a certificate for judgeKeyUse (rule V13).
 
-var certificateCodes = signingCodes{
-	stolenBefore:           CertificateRevoked,
-	stolenLaterProven:      CertificateRevokedLater,
-	stolenLaterUnproven:    CertificateRevokedUnproven,
+var certificateFindings = signingFindings{
+	revokedBefore:          CertificateRevoked,
+	revokedLaterProven:     CertificateRevokedLater,
+	revokedLaterUnproven:   CertificateRevokedUnproven,
 	suspendedBefore:        CertificateSuspended,
 	suspendedLaterProven:   CertificateSuspendedLater,
 	suspendedLaterUnproven: CertificateSuspendedLater,
-	endedBefore:            CertificateRevoked,
-	endedLater:             CertificateRevokedLater,
+	retiredBefore:          CertificateRevoked,
+	retiredLater:           CertificateRevokedLater,
 	suspendedPastGrace:     CertificateSuspendedPastGrace,
-	other:                  CertificateStatusOther,
+	otherStatus:            CertificateStatusOther,
 }
 
-var sameKeyCodes = signingCodes{
-	stolenBefore:           KeyInDoubt,
-	stolenLaterProven:      CertificateRevokedLater,
-	stolenLaterUnproven:    KeyInDoubt,
+var sameKeyFindings = signingFindings{
+	revokedBefore:          KeyInDoubt,
+	revokedLaterProven:     CertificateRevokedLater,
+	revokedLaterUnproven:   KeyInDoubt,
 	suspendedBefore:        KeyInDoubt,
 	suspendedLaterProven:   KeyInDoubt,
 	suspendedLaterUnproven: KeyInDoubt,
-	endedBefore:            KeyInDoubt,
-	endedLater:             CertificateRevokedLater,
+	retiredBefore:          KeyInDoubt,
+	retiredLater:           CertificateRevokedLater,
 	suspendedPastGrace:     KeyInDoubt,
-	other:                  KeyInDoubt,
+	otherStatus:            KeyInDoubt,
 }
 
-// statements yields the states of c, with their events, according to the national list, the
-// authorities of use and the CRLs. Each source is folded alone, so that none can correct or lift
-// another's. As in the log, a possible theft in the national list applies to any requested time.
-func (j *judgement) statements(
+// certificateStates yields the states of cert, with their events, according to the national list,
+// use.authorities and the CRLs. Each source is folded separately, so that no source can correct or
+// lift another's events. As in the log, a possible compromise in the national list applies to any
+// requested time.
+func (j *judgement) certificateStates(
 	v *Verdict,
 	use *keyUse,
-	c *certs.Certificate,
+	cert *certs.Certificate,
 ) iter.Seq2[[]statuslog.Entry, statuslog.State] {
 	return func(yield func([]statuslog.Entry, statuslog.State) bool) {
-		r, listed := j.view.National.Revocation(c)
-		if listed && (r.Since <= j.validAt || r.Reason.MayBeCompromise()) {
+		r, isListed := j.view.National.Revocation(cert)
+		if isListed && (r.Since <= j.validAt || r.Reason.MayBeCompromise()) {
 			// The entry comes from a root's CRL, so it is judged as the event that an import would log.
 			event := statuslog.Event{Status: revocation.StatusOf(r.Reason), SourceStatusCode: r.Reason.String()}
 			entries := []statuslog.Entry{{Authority: statuslog.CRLAuthority, Event: event}}
@@ -58,14 +59,14 @@ func (j *judgement) statements(
 			}
 		}
 
-		subject := statuslog.CertificateSubject(c.Issuer(), c.SerialDER)
+		subject := statuslog.CertificateSubject(cert.Issuer(), cert.SerialDER)
 		for i := range len(use.authorities) + 1 {
 			authority := statuslog.CRLAuthority
 			if i < len(use.authorities) {
 				authority = use.authorities[i]
 			}
 
-			entries, state := j.statement(v, use, subject, authority)
+			entries, state := j.readCertificateState(v, use, subject, authority)
 			if len(entries) > 0 && !yield(entries, state) {
 				return
 			}
@@ -73,21 +74,21 @@ func (j *judgement) statements(
 	}
 }
 
-// statement returns one authority's events about a certificate, and their state. It reports in v if
-// they cannot be read.
-func (j *judgement) statement(
+// readCertificateState returns one authority's events about a certificate, and their state. It adds
+// a finding to v if the events cannot be read.
+func (j *judgement) readCertificateState(
 	v *Verdict,
 	use *keyUse,
 	subject trust.Subject,
 	authority string,
 ) ([]statuslog.Entry, statuslog.State) {
-	if !use.logOpen {
+	if !use.isLogOpen {
 		return nil, statuslog.State{}
 	}
 
 	entries, err := use.log.Events(authority, statuslog.KindCertificate, subject)
 	if err != nil {
-		v.once(statusErrorFinding(err), "")
+		v.reportOnce(statusErrorFinding(err), "")
 	}
 
 	if len(entries) == 0 {
@@ -97,28 +98,28 @@ func (j *judgement) statement(
 	return entries, j.signingState(entries, use.log.Now)
 }
 
-// otherAuthorities returns the authorities beside those of use that list c and may have events
-// about it. They may be thousands, so one look-up leaves out those that have none. An
-// offline pack cannot answer that look-up.
-func otherAuthorities(use *keyUse, c registry.ListedCertificate) (others []string) {
-	noOtherListsIt := len(c.Authorities) == 1 && slices.Contains(use.authorities, c.Authorities[0])
-	if !use.logOpen || noOtherListsIt {
+// otherAuthorities returns the authorities, other than use.authorities, that list cert and may have
+// events about it. There may be thousands, so a single lookup filters out the authorities without
+// events. An offline pack does not support that lookup.
+func otherAuthorities(use *keyUse, cert registry.ListedCertificate) (authorities []string) {
+	hasNoOtherAuthority := len(cert.Authorities) == 1 && slices.Contains(use.authorities, cert.Authorities[0])
+	if !use.isLogOpen || hasNoOtherAuthority {
 		return nil
 	}
 
-	all, err := use.log.Events("", statuslog.KindCertificate, statuslog.CertificateSubject(c.Issuer(), c.SerialDER))
+	entries, err := use.log.Events("", statuslog.KindCertificate, statuslog.CertificateSubject(cert.Issuer(), cert.SerialDER))
 	if err != nil {
-		others = slices.Clone(c.Authorities) // any of them may have events
+		authorities = slices.Clone(cert.Authorities) // any of them may have events
 	}
 
-	for i := range all {
-		if _, lists := slices.BinarySearch(c.Authorities, all[i].Authority); lists {
-			others = append(others, all[i].Authority)
+	for i := range entries {
+		if _, listsCert := slices.BinarySearch(cert.Authorities, entries[i].Authority); listsCert {
+			authorities = append(authorities, entries[i].Authority)
 		}
 	}
 
-	slices.Sort(others)
-	return slices.DeleteFunc(slices.Compact(others), func(authority string) bool {
+	slices.Sort(authorities)
+	return slices.DeleteFunc(slices.Compact(authorities), func(authority string) bool {
 		return slices.Contains(use.authorities, authority)
 	})
 }

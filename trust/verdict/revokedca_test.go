@@ -196,12 +196,12 @@ var revokedCARows = []row{
 
 		stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.Signer.Certificate = c })(w)
 		w.anchor(shanghai, "stamper").Certificate = c.Raw
-		if !w.judge().Has(verdict.TimeStamped) {
+		if !w.judge().HasFinding(verdict.Timestamped) {
 			w.t.Error("the stamp does not count without the revocation")
 		}
 
 		w.rootRevokes(k.ca, certs.CACompromise, now-1)
-	}, verdict.Valid, codes{verdict.TimeStampIgnored, verdict.StatusNotPublished}},
+	}, verdict.Valid, codes{verdict.TimestampIgnored, verdict.StatusNotPublished}},
 
 	{"the role ca links a path, whatever its status", func(w *world) {
 		k := keys()

@@ -72,7 +72,7 @@ func TestJudge(t *testing.T) {
 
 				checkConsistent(t, v)
 
-				alone := verdict.JudgeAlone(w.c, nil, w.q)
+				alone := verdict.JudgeStandalone(w.c, nil, w.q)
 				if alone.Result == verdict.Valid || (alone.Result == verdict.Invalid && v.Result == verdict.Valid) {
 					t.Errorf("JudgeAlone = %s %v, beside %s with lists", alone.Result, findingsOf(alone), v.Result)
 				}
@@ -135,7 +135,7 @@ func checkConsistent(t *testing.T, v *verdict.Verdict) {
 		t.Errorf("result %s from checks %v, want %s", v.Result, v.Checks, want)
 	}
 
-	if (v.Has(verdict.IssuerNotEnrolled) && v.Issuer == nil && v.Claimed == nil) ||
+	if (v.HasFinding(verdict.IssuerNotEnrolled) && v.Issuer == nil && v.Claimed == nil) ||
 		(v.Claimed != nil && v.Issuer != nil) {
 		t.Errorf("issuer %v and claimed %v with the reasons %v", v.Issuer, v.Claimed, findingsOf(v))
 	}
@@ -177,7 +177,7 @@ func TestEveryFindingHasARow(t *testing.T) {
 	}
 
 	seen[verdict.ExpiryNotStated] = true // by the rows of TestTaggedDates; see findingsOf
-	for _, reason := range verdict.Table() {
+	for _, reason := range verdict.AllReasons() {
 		code := reason.Finding
 		if !seen[code] {
 			t.Errorf("no row brings about %s", code)

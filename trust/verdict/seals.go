@@ -8,14 +8,14 @@ import (
 
 // judgeSeals is step 6 for a sealed document.
 func (j *judgement) judgeSeals(v *Verdict, s *signer) {
-	v.pass(StepFormat)
+	v.markPassed(StepFormat)
 	for _, f := range j.cred.SealedDocument.CheckSeals(j.sealTrust(s)) {
 		v.report(Finding(f.Code), f.Detail)
 	}
 }
 
-// judgeNamedMakers judges the makers of seals that a copy only names: that of its original, and
-// that of a printout.
+// judgeNamedMakers judges the makers of seals that a copy only names: the seal of its original, and
+// the seal of a printout.
 func (j *judgement) judgeNamedMakers(v *Verdict, s *signer) {
 	for _, seal := range j.cred.Seals {
 		status, detail := j.partyStatus(s, credential.KeyUse{
@@ -29,36 +29,36 @@ func (j *judgement) judgeNamedMakers(v *Verdict, s *signer) {
 	}
 }
 
-// stamped returns the judgement to use for s. A trusted time stamp replaces the stated time of
+// withTimestamp returns the judgement to use for s. A trusted timestamp replaces the stated time of
 // issue in steps 3 to 6.
-func (j *judgement) stamped(s *signer) *judgement {
+func (j *judgement) withTimestamp(s *signer) *judgement {
 	if j.cred.SealedDocument == nil {
 		return j
 	}
 
-	at := j.cred.SealedDocument.StampedAt(func() credential.SealTrust { return j.sealTrust(s) })
-	if at == 0 {
+	stampedAt := j.cred.SealedDocument.StampedAt(func() credential.SealTrust { return j.sealTrust(s) })
+	if stampedAt == 0 {
 		return j
 	}
 
-	atStamp := *j
-	atStamp.issued = at
-	atStamp.proved = true
-	atStamp.issueAssumed = false
-	return &atStamp
+	clone := *j
+	clone.issuedAt = stampedAt
+	clone.isTimestamped = true
+	clone.isIssueTimeAssumed = false
+	return &clone
 }
 
 // sealTrust lets the checks of a document ask about the other keys in it. The anchors of the
 // issuer's province decide.
 func (j *judgement) sealTrust(s *signer) credential.SealTrust {
 	return credential.SealTrust{
-		Now:            j.in.Now,
+		Now:            j.input.Now,
 		Skew:           j.skew,
 		SignatureCache: s.province.SignatureCache(),
 		AllowRSA:       s.province.Entry.MayUseAlgorithm(certs.RS256),
 		KeyStatus:      func(k credential.KeyUse) (credential.KeyStatus, string) { return j.partyStatus(s, k) },
-		FindTimestamper: func(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
-			return j.timeStamper(s, at, named)
+		FindTimestamper: func(stampedAt trust.Time, isNamed func(*certs.Certificate) bool) *certs.Certificate {
+			return j.findTimestamper(s, stampedAt, isNamed)
 		},
 	}
 }

@@ -432,7 +432,7 @@ var sealRows = []row{
 	{"time stamp by an authority that a CRL has revoked", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		w.say(shanghai, statuslog.CRLAuthority, 0, certificateEvent(keys().stamper))
-	}, verdict.Valid, codes{verdict.TimeStampIgnored, verdict.StatusNotPublished}},
+	}, verdict.Valid, codes{verdict.TimestampIgnored, verdict.StatusNotPublished}},
 	{"maker suspended", func(w *world) {
 		w.sealed(plain)
 		w.aboutMaker(statuslog.StatusSuspended, issued)
@@ -478,58 +478,58 @@ var sealRows = []row{
 		"time stamp",
 		stampedAt(issued+3600, plainStamp),
 		verdict.Valid,
-		codes{verdict.TimeStamped, verdict.StatusNotPublished},
+		codes{verdict.Timestamped, verdict.StatusNotPublished},
 	},
 	{"time stamp by nobody", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		w.anchor(shanghai, "stamper").Roles = []list.Role{list.RoleIssuer}
-	}, verdict.Valid, codes{verdict.TimeStampIgnored, verdict.StatusNotPublished}},
+	}, verdict.Valid, codes{verdict.TimestampIgnored, verdict.StatusNotPublished}},
 	{
 		"time stamp over something else",
 		stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.StampedBytes = []byte("x") }),
 		verdict.Invalid,
-		codes{verdict.TimeStampInvalid, verdict.StatusNotPublished},
+		codes{verdict.TimestampInvalid, verdict.StatusNotPublished},
 	},
 	{"key compromised after the time stamp", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		compromise(w, issued+7200)
-	}, verdict.Valid, codes{verdict.KeyCompromisedStamped, verdict.TimeStamped, verdict.StatusNotPublished}},
+	}, verdict.Valid, codes{verdict.KeyCompromisedStamped, verdict.Timestamped, verdict.StatusNotPublished}},
 	{"time stamp, the signer's certificate revoked later", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		e := certificateEvent(w.police().Certificate)
 		e.Effective = issued + 7200
 		w.say(shanghai, police, 0, e)
-	}, verdict.Valid, codes{verdict.TimeStamped, verdict.CertificateRevokedLater, verdict.StatusNotPublished}},
+	}, verdict.Valid, codes{verdict.Timestamped, verdict.CertificateRevokedLater, verdict.StatusNotPublished}},
 	{"time stamp, the signer's certificate revoked before it", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		e := certificateEvent(w.police().Certificate)
 		e.Effective = issued + 1800
 		w.say(shanghai, police, 0, e)
-	}, verdict.Invalid, codes{verdict.CertificateRevoked, verdict.TimeStamped, verdict.StatusNotPublished}},
+	}, verdict.Invalid, codes{verdict.CertificateRevoked, verdict.Timestamped, verdict.StatusNotPublished}},
 	{"key compromised between the signer's time and the time stamp", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		compromise(w, issued+1800)
-	}, verdict.Invalid, codes{verdict.KeyCompromised, verdict.TimeStamped, verdict.StatusNotPublished}},
+	}, verdict.Invalid, codes{verdict.KeyCompromised, verdict.Timestamped, verdict.StatusNotPublished}},
 	{"stamped after the anchor was withdrawn", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		withdraw(w.police(), issued+1800)
-	}, verdict.Invalid, codes{verdict.AnchorWithdrawn, verdict.TimeStamped, verdict.StatusNotPublished}},
+	}, verdict.Invalid, codes{verdict.AnchorWithdrawn, verdict.Timestamped, verdict.StatusNotPublished}},
 	{"stamped with a key that was revoked later, asked about a day before that", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		e := certificateEvent(keys().stamper)
 		e.Effective = now - 10
 		w.say(shanghai, cityHall, 0, e)
 		w.q.ValidAt = now - 100
-	}, verdict.Valid, codes{verdict.TimeStampIgnored, verdict.StatusNotPublished}},
+	}, verdict.Valid, codes{verdict.TimestampIgnored, verdict.StatusNotPublished}},
 	{"signed before the grant, stamped after it", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		w.police().Since = issued + 1800
-	}, verdict.Indeterminate, codes{verdict.AnchorNotYetGranted, verdict.TimeStamped, verdict.StatusNotPublished}},
+	}, verdict.Indeterminate, codes{verdict.AnchorNotYetGranted, verdict.Timestamped, verdict.StatusNotPublished}},
 	{"signed during a suspension, stamped after it", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		suspend(w.police(), issued-100)
 		reinstate(w.police(), issued+1800)
-	}, verdict.Indeterminate, codes{verdict.AnchorSuspended, verdict.TimeStamped, verdict.StatusNotPublished}},
+	}, verdict.Indeterminate, codes{verdict.AnchorSuspended, verdict.Timestamped, verdict.StatusNotPublished}},
 	{"format not granted", func(w *world) {
 		w.sealed(plain)
 		w.police().Formats = []string{"HT1"}

@@ -12,45 +12,45 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-var sealCodes = signingCodes{
-	stolenBefore:           SealLost,
-	stolenLaterProven:      SealLostLater,
-	stolenLaterUnproven:    SealLostUnproven,
+var sealFindings = signingFindings{
+	revokedBefore:          SealLost,
+	revokedLaterProven:     SealLostLater,
+	revokedLaterUnproven:   SealLostUnproven,
 	suspendedBefore:        SealSuspended,
 	suspendedLaterProven:   SealSuspendedLater,
 	suspendedLaterUnproven: SealSuspendedUnproven,
-	endedBefore:            SealEnded,
-	endedLater:             SealRetiredLater,
+	retiredBefore:          SealEnded,
+	retiredLater:           SealRetiredLater,
 	suspendedPastGrace:     SealSuspendedPastGrace,
-	other:                  SealStatusOther,
+	otherStatus:            SealStatusOther,
 }
 
-// judgeSealStatuses checks the status of each seal of the document.
-// Each authority's events are folded alone, so none can lift another's.
-func (j *judgement) judgeSealStatuses(v *Verdict, s *signer, byIssuer signing) {
-	if !byIssuer.logOpen {
+// judgeSealStatuses checks the status of each seal of the document. Each authority's events are
+// folded separately, so no authority can lift a status that another has set.
+func (j *judgement) judgeSealStatuses(v *Verdict, s *signer, issuerUse signingContext) {
+	if !issuerUse.isLogOpen {
 		return
 	}
 
 	for i := range j.cred.Seals {
 		seal := &j.cred.Seals[i]
 		for _, authority := range j.sealAuthorities(s, seal) {
-			// the log may lack its report of a loss
-			if authority != s.anchor.Authority && byIssuer.log.HeartbeatState(authority).Overdue {
+			// The authority's report of a lost seal may be missing from the log.
+			if authority != s.anchor.Authority && issuerUse.log.HeartbeatState(authority).Overdue {
 				v.report(
 					SealStatusOther,
 					fmt.Sprintf("seal %d: the heartbeat of the authority %s is overdue", i+1, authority),
 				)
 			}
 
-			entries, err := byIssuer.log.Events(authority, statuslog.KindSeal, seal.Subject)
+			entries, err := issuerUse.log.Events(authority, statuslog.KindSeal, seal.Subject)
 			if err != nil {
-				v.once(statusErrorFinding(err), "")
+				v.reportOnce(statusErrorFinding(err), "")
 			} else if len(entries) > 0 {
-				use := j.sealing(s, seal, byIssuer)
-				state := j.sealState(entries, byIssuer.log.Now, seal.SealedAt, use.at)
-				what := fmt.Sprintf("seal %d, according to %s", i+1, authority)
-				j.judgeSigning(v, &use, &sealCodes, what, entries, state)
+				use := j.sealContext(s, seal, issuerUse)
+				state := j.sealState(entries, issuerUse.log.Now, seal.SealedAt, use.signedAt)
+				label := fmt.Sprintf("seal %d, according to %s", i+1, authority)
+				j.judgeSigning(v, &use, &sealFindings, label, entries, state)
 			}
 		}
 	}
@@ -58,45 +58,45 @@ func (j *judgement) judgeSealStatuses(v *Verdict, s *signer, byIssuer signing) {
 
 // sealAuthorities returns the authorities whose events about a seal count: the issuer's, the seal
 // maker's and, for an additional seal, its signer's. A signer chooses the time of issue, so the
-// anchors of today count as well as those of that time.
+// current anchors count as well as those of that time.
 func (j *judgement) sealAuthorities(s *signer, seal *credential.Seal) []string {
 	authorities := []string{s.anchor.Authority}
-	add := func(c *certs.Certificate, role list.Role) {
-		for _, at := range [...]trust.Time{j.issued, j.in.Now} {
-			if owner := ownerOf(s.province, c, role, at); owner != "" && !slices.Contains(authorities, owner) {
+	addOwner := func(c *certs.Certificate, role list.Role) {
+		for _, t := range [...]trust.Time{j.issuedAt, j.input.Now} {
+			if owner := certificateOwner(s.province, c, role, t); owner != "" && !slices.Contains(authorities, owner) {
 				authorities = append(authorities, owner)
 			}
 		}
 	}
 
 	if seal.Maker != nil {
-		add(seal.Maker, list.RoleSealMaker)
+		addOwner(seal.Maker, list.RoleSealMaker)
 	}
 
 	if a := seal.Additional; a != nil && a.Signer != nil {
-		add(a.Signer, list.RoleIssuer)
+		addOwner(a.Signer, list.RoleIssuer)
 	}
 
 	return authorities
 }
 
-// ownerOf returns the only authority that was granted c in a role at a time or, among several, the
-// one that c names. Otherwise it returns "".
-func ownerOf(p *registry.Province, c *certs.Certificate, role list.Role, at trust.Time) (owner string) {
-	granted := func(a *list.AcceptedAnchor) bool {
-		then, _, _ := a.StatusAt(at)
-		return then == list.Granted
+// certificateOwner returns the only authority that was granted cert in the given role at asOf or,
+// if there are several, the authority that cert names. Otherwise it returns "".
+func certificateOwner(p *registry.Province, cert *certs.Certificate, role list.Role, asOf trust.Time) (owner string) {
+	wasGranted := func(a *list.AcceptedAnchor) bool {
+		status, _, _ := a.StatusAt(asOf)
+		return status == list.Granted
 	}
 
-	named := c.OrganizationCode()
-	for a := range p.List.Select(list.ByAuthority(named)).WithFlags(role.Flag()).Anchors() {
-		if a.Authority == named && a.Covers(c) && granted(a) {
-			return named
+	namedAuthority := cert.OrganizationCode()
+	for a := range p.List.Select(list.ByAuthority(namedAuthority)).WithFlags(role.Flag()).Anchors() {
+		if a.Authority == namedAuthority && a.Covers(cert) && wasGranted(a) {
+			return namedAuthority
 		}
 	}
 
-	for a := range covering(p, c, role) {
-		if !granted(a) {
+	for a := range coveringAnchors(p, cert, role) {
+		if !wasGranted(a) {
 			continue
 		}
 
@@ -110,40 +110,40 @@ func ownerOf(p *registry.Province, c *certs.Certificate, role list.Role, at trus
 	return owner
 }
 
-// sealing returns the use of a seal. What proves the age of the issuer's signature also proves that
-// of an additional seal.
-func (j *judgement) sealing(s *signer, seal *credential.Seal, use signing) signing {
-	a := seal.Additional
-	if a == nil {
+// sealContext returns the context in which a seal was used. Any proof of the age of the issuer's
+// signature also proves the age of an additional seal.
+func (j *judgement) sealContext(s *signer, seal *credential.Seal, use signingContext) signingContext {
+	additionalSeal := seal.Additional
+	if additionalSeal == nil {
 		return use
 	}
 
-	use.at = seal.SealedAt
-	use.undated = false
-	if stamped := a.StampedAt(func() credential.SealTrust { return j.sealTrust(s) }); stamped != 0 {
-		use.at = stamped
-		use.existed = stamped
+	use.signedAt = seal.SealedAt
+	use.isUndated = false
+	if stampedAt := additionalSeal.StampedAt(func() credential.SealTrust { return j.sealTrust(s) }); stampedAt != 0 {
+		use.signedAt = stampedAt
+		use.provenAt = stampedAt
 	}
 
 	return use
 }
 
-// sealState returns the state by which to judge a sealing. A seal must have been in force when it
-// was used (电子印章管理办法, article 23), so a reinstatement does not heal a sealing during the
-// suspension; only a correction does. A time stamp is only an upper bound, so both the stated and
-// the stamped time count.
-func (j *judgement) sealState(entries []statuslog.Entry, now, stated, stamped trust.Time) statuslog.State {
-	uncorrected := statuslog.UncorrectedEntries(entries, now)
-	state := j.signingState(uncorrected, now)
+// sealState returns the state by which to judge the use of a seal. A seal must have been in force
+// when it was used (电子印章管理办法, article 23), so a reinstatement does not validate a use during the
+// suspension; only a correction does. A timestamp is only an upper bound, so both the stated time
+// and the timestamp count.
+func (j *judgement) sealState(entries []statuslog.Entry, now, statedAt, stampedAt trust.Time) statuslog.State {
+	uncorrectedEntries := statuslog.UncorrectedEntries(entries, now)
+	state := j.signingState(uncorrectedEntries, now)
 	tooLongToFold := statuslog.HistoryLength(entries) > statuslog.MaxHistory // rule L12
-	endedBeforeUse := state.Final && state.Since <= stamped
+	endedBeforeUse := state.Final && state.Since <= stampedAt
 	if tooLongToFold || endedBeforeUse {
 		return state
 	}
 
-	for _, at := range [...]trust.Time{stamped, stated} {
-		if then := statuslog.Fold(uncorrected, at); then.Final || then.Status == statuslog.StatusSuspended {
-			return then
+	for _, usedAt := range [...]trust.Time{stampedAt, statedAt} {
+		if stateAtUse := statuslog.Fold(uncorrectedEntries, usedAt); stateAtUse.Final || stateAtUse.Status == statuslog.StatusSuspended {
+			return stateAtUse
 		}
 	}
 

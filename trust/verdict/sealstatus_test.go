@@ -190,9 +190,9 @@ var sealStatusRows = []row{
 	),
 	sealRow("lost later, asked about an earlier time", verdict.Indeterminate, codes{verdict.SealLostUnproven},
 		sealedPlainly, sealIs(sealLost, moment), askedAt(moment-1)),
-	sealRow("lost later, stamped before", verdict.Valid, codes{verdict.TimeStamped, verdict.SealLostLater},
+	sealRow("lost later, stamped before", verdict.Valid, codes{verdict.Timestamped, verdict.SealLostLater},
 		stampedAt(moment-1, plainStamp), sealIs(sealLost, moment)),
-	sealRow("lost later, stamped afterwards", verdict.Invalid, codes{verdict.SealLost, verdict.TimeStamped},
+	sealRow("lost later, stamped afterwards", verdict.Invalid, codes{verdict.SealLost, verdict.Timestamped},
 		stampedAt(moment, plainStamp), sealIs(sealLost, moment)),
 	sealRow(
 		"lost later, registered before",
@@ -265,7 +265,7 @@ var sealStatusRows = []row{
 	sealRow(
 		"sealed while suspended, stamped after the reinstatement",
 		verdict.Invalid,
-		codes{verdict.SealSuspended, verdict.TimeStamped},
+		codes{verdict.SealSuspended, verdict.Timestamped},
 		stampedAt(moment+1, plainStamp),
 		sealIs(sealSuspended, issued),
 		sealIs(sealValid, moment),

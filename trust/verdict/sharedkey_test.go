@@ -310,7 +310,7 @@ func TestSharedFirstKeyCoversTooLittle(t *testing.T) {
 
 			anchors := map[string]*list.Anchor{police: w.police(), library: w.anchor(shanghai, "shared")}
 			suspend(anchors[issuer], issued-day)
-			if v := w.present(file); !v.Has(verdict.AnchorSuspended) {
+			if v := w.present(file); !v.HasFinding(verdict.AnchorSuspended) {
 				t.Errorf("by %s during a suspension: verdict = %s %v, want anchor-suspended",
 					issuer, v.Result, findingsOf(v))
 			}

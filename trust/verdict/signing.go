@@ -10,82 +10,87 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Certificates and seals share one rule. Their end spares earlier signatures, but the signer states
-// the signing time. That time is trusted only if the status rules out a theft, or if a time stamp
-// or an earlier issuance in the log confirms it. Rule V13 states this for certificates.
+// Certificates and seals share one rule. Their retirement or revocation does not affect earlier
+// signatures, but the signing time is stated by the signer. That time is trusted only if the status
+// rules out a compromise, or if a timestamp or an earlier issuance in the log confirms it. Rule V13
+// states this for certificates.
 
-// A signing is one use of a certificate or a seal, with the data by which it is judged.
-type signing struct {
-	province *registry.Province
-	log      registry.Log // of province
-	logOpen  bool
+// A signingContext describes one use of a certificate or a seal, with the data by which it is
+// judged.
+type signingContext struct {
+	province  *registry.Province
+	log       registry.Log // the province's status log
+	isLogOpen bool
 
-	// from a time stamp, or else as stated
-	at trust.Time
-	// the signer states no time, so at is assumed
-	undated bool
-	// a trusted time stamp, or the issuer's signature over it, proves that the signature existed
-	// then; 0 if none does
-	existed trust.Time
-	// the authority whose issuance of the credential in the log covers the signature; "" if none does
-	issuer string
+	// signedAt comes from a timestamp, or else is the time that the signer states.
+	signedAt trust.Time
+	// isUndated is true if the signer states no time, so that signedAt is assumed.
+	isUndated bool
+	// provenAt is a time at which the signature is proven to have existed, by a trusted timestamp
+	// or by the issuer's signature over it. It is 0 if there is no proof.
+	provenAt trust.Time
+	// issuingAuthority is the authority whose issuance of the credential in the log covers the
+	// signature, or "" if there is none.
+	issuingAuthority string
 }
 
-func (s *signing) existedBefore(t trust.Time) bool { return s.existed != 0 && s.existed < t }
+func (s *signingContext) existedBefore(t trust.Time) bool { return s.provenAt != 0 && s.provenAt < t }
 
-// signingCodes are the findings about one kind of subject. Before and later say when the status
-// began, relative to the signing.
-type signingCodes struct {
-	stolenBefore, stolenLaterProven, stolenLaterUnproven          Finding
+// signingFindings are the findings about one kind of subject. In the field names, Before and Later
+// say when the status began, relative to the signing.
+type signingFindings struct {
+	revokedBefore, revokedLaterProven, revokedLaterUnproven       Finding
 	suspendedBefore, suspendedLaterProven, suspendedLaterUnproven Finding
-	endedBefore, endedLater                                       Finding
-	suspendedPastGrace, other                                     Finding
+	retiredBefore, retiredLater                                   Finding
+	suspendedPastGrace, otherStatus                               Finding
 }
 
-// signingIn returns a signing at the time of issue, as a province sees it. Nothing proves its age.
-func (j *judgement) signingIn(p *registry.Province) signing {
-	log, err := j.log(p.Code)
-	return signing{
-		province: p,
-		log:      log,
-		logOpen:  err == nil,
-		at:       j.issued,
-		undated:  j.cred.IssuedAt.IsZero() && !j.proved,
+// newSigningContext returns the context of a signature made at the time of issue, as province p
+// sees it. The context has no proof of the signature's age.
+func (j *judgement) newSigningContext(p *registry.Province) signingContext {
+	log, err := j.openLog(p.Code)
+	return signingContext{
+		province:  p,
+		log:       log,
+		isLogOpen: err == nil,
+		signedAt:  j.issuedAt,
+		isUndated: j.cred.IssuedAt.IsZero() && !j.isTimestamped,
 	}
 }
 
-// issuersSigning returns the issuer's own signing.
-func (j *judgement) issuersSigning(s *signer) signing {
-	use := j.signingIn(s.province)
-	use.issuer = s.anchor.Authority
-	if j.proved {
-		use.existed = j.issued
+// issuerContext returns the context of the issuer's own signature.
+func (j *judgement) issuerContext(s *signer) signingContext {
+	use := j.newSigningContext(s.province)
+	use.issuingAuthority = s.anchor.Authority
+	if j.isTimestamped {
+		use.provenAt = j.issuedAt
 	}
 
 	return use
 }
 
-// signingState folds one authority's events about a certificate or a seal at the requested time. A
-// thief can backdate signatures, so a theft and a doubt apply to any requested time.
+// signingState folds one authority's events about a certificate or a seal at the requested time. An
+// attacker can backdate signatures, so a compromise and a doubt apply to any requested time.
 func (j *judgement) signingState(entries []statuslog.Entry, now trust.Time) statuslog.State {
 	state := statuslog.Fold(entries, j.validAt)
-	latest := statuslog.Fold(entries, now)
-	inForce := state.Status == 0 || state.Status == statuslog.StatusValid
-	theftApplies := latest.Status == statuslog.StatusRevoked && (inForce || state.Final)
-	doubtApplies := latest.Status == statuslog.StatusInDoubt && inForce
-	if theftApplies || doubtApplies {
-		return latest
+	currentState := statuslog.Fold(entries, now)
+	isInForce := state.Status == 0 || state.Status == statuslog.StatusValid
+	compromiseApplies := currentState.Status == statuslog.StatusRevoked && (isInForce || state.Final)
+	doubtApplies := currentState.Status == statuslog.StatusInDoubt && isInForce
+	if compromiseApplies || doubtApplies {
+		return currentState
 	}
 
 	return state
 }
 
-// judgeSigning judges a signing by a state of the entries. what names the certificate or seal.
+// judgeSigning judges one use of a certificate or seal, given its entries and their state. label
+// names the certificate or seal in the detail.
 func (j *judgement) judgeSigning(
 	v *Verdict,
-	use *signing,
-	c *signingCodes,
-	what string,
+	use *signingContext,
+	findings *signingFindings,
+	label string,
 	entries []statuslog.Entry,
 	state statuslog.State,
 ) {
@@ -93,95 +98,97 @@ func (j *judgement) judgeSigning(
 		return
 	}
 
-	detail := fmt.Sprintf("%s: %s since %s", what, state.Status, state.Since)
-	byProof := func(proven, unproven Finding) {
+	detail := fmt.Sprintf("%s: %s since %s", label, state.Status, state.Since)
+	reportByProof := func(proven, unproven Finding) {
 		switch {
 		case proven == unproven: // no proof would change the finding
 			v.report(unproven, detail)
 		case use.existedBefore(state.Since):
 			v.report(proven, detail+"; a time stamp proves that the signature is older")
-		case j.registered(use, func(e statuslog.Entry) bool { return e.Recorded < state.Since }):
+		case j.hasLoggedIssuance(use, func(e statuslog.Entry) bool { return e.Recorded < state.Since }):
 			v.report(proven, detail+"; the log has an earlier issuance of this content")
-		case revocation.IsRevokedWithoutReason(entries) && j.registered(use, func(statuslog.Entry) bool { return true }):
-			// CAs list replaced certificates so, and the authority learns of it only afterwards.
+		case revocation.IsRevokedWithoutReason(entries) && j.hasLoggedIssuance(use, func(statuslog.Entry) bool { return true }):
+			// CAs list replaced certificates without a reason, and the authority learns of it only
+			// afterwards.
 			v.report(proven, detail+"; the CA gives no reason, and the authority has affirmed this content")
 		default:
 			v.report(unproven, detail)
 		}
 	}
 
-	beganAfterSigning := !use.undated && !use.at.IsZero() && use.at < state.Since
-	suspended := state.Status == statuslog.StatusSuspended
-	stolen := state.Status == statuslog.StatusRevoked
+	beganAfterSigning := !use.isUndated && !use.signedAt.IsZero() && use.signedAt < state.Since
+	isSuspended := state.Status == statuslog.StatusSuspended
+	isRevoked := state.Status == statuslog.StatusRevoked
 	switch {
 	case state.Status == statuslog.StatusInDoubt:
 		v.report(StatusInDoubt, detail)
-	case suspended && use.logOpen && j.pastGrace(use.province):
-		v.report(c.suspendedPastGrace, detail)
-	case !suspended && !state.Status.IsFinal():
-		v.report(c.other, detail)
-	case !beganAfterSigning && suspended:
-		v.report(c.suspendedBefore, detail)
-	case !beganAfterSigning && stolen:
-		v.report(c.stolenBefore, detail)
+	case isSuspended && use.isLogOpen && j.isPastGrace(use.province):
+		v.report(findings.suspendedPastGrace, detail)
+	case !isSuspended && !state.Status.IsFinal():
+		v.report(findings.otherStatus, detail)
+	case !beganAfterSigning && isSuspended:
+		v.report(findings.suspendedBefore, detail)
+	case !beganAfterSigning && isRevoked:
+		v.report(findings.revokedBefore, detail)
 	case !beganAfterSigning:
-		v.report(c.endedBefore, detail)
-	case statuslog.HistoryLength(entries) > statuslog.MaxHistory: // the unread events may have an earlier theft
-		v.report(c.other, detail)
-	case hidesDoubt(entries, use.at):
+		v.report(findings.retiredBefore, detail)
+	case statuslog.HistoryLength(entries) > statuslog.MaxHistory: // the unread events may include an earlier compromise
+		v.report(findings.otherStatus, detail)
+	case hasHiddenDoubt(entries, use.signedAt):
 		v.report(StatusInDoubt, detail)
-	case suspended:
-		byProof(c.suspendedLaterProven, c.suspendedLaterUnproven)
-	case stolen:
-		byProof(c.stolenLaterProven, c.stolenLaterUnproven)
+	case isSuspended:
+		reportByProof(findings.suspendedLaterProven, findings.suspendedLaterUnproven)
+	case isRevoked:
+		reportByProof(findings.revokedLaterProven, findings.revokedLaterUnproven)
 	default:
-		v.report(c.endedLater, detail)
+		v.report(findings.retiredLater, detail)
 	}
 }
 
-// registered reports whether the issuer's authority has logged the signed content in an entry that
-// satisfies early: an issuance, or the affirmation of a bare file. Events about a handle or an
-// identifier prove nothing, because a thief can sign other content under them. Nor does an
-// unreadable log.
-func (j *judgement) registered(use *signing, early func(statuslog.Entry) bool) bool {
-	if !use.logOpen || use.issuer == "" {
+// hasLoggedIssuance reports whether the issuer's authority has logged the signed content in an
+// entry that satisfies isEarlyEnough. The entry is an issuance, or the affirmation of a bare file.
+// Events about a handle or an identifier prove nothing, because an attacker can sign other content
+// under those names. An unreadable log proves nothing either.
+func (j *judgement) hasLoggedIssuance(use *signingContext, isEarlyEnough func(statuslog.Entry) bool) bool {
+	if !use.isLogOpen || use.issuingAuthority == "" {
 		return false
 	}
 
-	proves := func(n name) bool {
-		entries, err := use.log.Events(use.issuer, n.kind, n.subjects...)
+	hasProof := func(n logName) bool {
+		entries, err := use.log.Events(use.issuingAuthority, n.kind, n.subjects...)
 		return err == nil && slices.ContainsFunc(entries, func(e statuslog.Entry) bool {
-			// The entry of a statuslog.Overflow has made-up dates, and another status.
-			return !e.Void && e.Status == statuslog.StatusValid && early(e)
+			// The marker from statuslog.OverflowEntries has made-up dates, but its status is not
+			// valid.
+			return !e.Void && e.Status == statuslog.StatusValid && isEarlyEnough(e)
 		})
 	}
 
-	if j.cred.IsBareFile() && !j.ofOriginal {
-		subjects, _ := use.province.FileSubjects(j.in.SubjectKeys, j.cred.File.IssuerRangeDigest)
-		if proves(name{kind: statuslog.KindAffirmation, subjects: subjects}) {
+	if j.cred.IsBareFile() && !j.isJudgingOriginal {
+		subjects, _ := use.province.FileSubjects(j.input.SubjectKeys, j.cred.File.IssuerRangeDigest)
+		if hasProof(logName{kind: statuslog.KindAffirmation, subjects: subjects}) {
 			return true
 		}
 	}
 
-	return proves(j.issuanceName())
+	return hasProof(j.issuanceName())
 }
 
 // issuanceName returns the name under which an authority logs that it has issued the signed content.
-func (j *judgement) issuanceName() name {
+func (j *judgement) issuanceName() logName {
 	subject := statuslog.IssuanceSubject(j.cred.Message, j.cred.Signature)
-	if j.ofOriginal {
+	if j.isJudgingOriginal {
 		subject = j.cred.Original.Issuance
 	}
 
-	return name{kind: statuslog.KindIssuance, subjects: []trust.Subject{subject}}
+	return logName{kind: statuslog.KindIssuance, subjects: []trust.Subject{subject}}
 }
 
-// hidesDoubt reports whether a void entry would affect a signing at the given time, and the
-// authority has neither denied nor repeated it. A fold shows no doubt beside an adverse status, but
-// that status may spare the signing.
-func hidesDoubt(entries []statuslog.Entry, at trust.Time) bool {
+// hasHiddenDoubt reports whether a void entry would affect a signature made at signedAt, and the
+// authority has neither denied nor repeated that entry. Fold reports no doubt when there is an
+// adverse status, but that status may not affect the signature.
+func hasHiddenDoubt(entries []statuslog.Entry, signedAt trust.Time) bool {
 	return slices.ContainsFunc(entries, func(void statuslog.Entry) bool {
-		affectsSigning := void.Status == statuslog.StatusRevoked || void.Effective <= at
+		affectsSigning := void.Status == statuslog.StatusRevoked || void.Effective <= signedAt
 		if !void.Void || !affectsSigning {
 			return false
 		}

@@ -91,7 +91,7 @@ func TestTaggedDates(t *testing.T) {
 				t.Errorf("verdict = %s %v, want %s %v", v.Result, got, row.result, row.findings)
 			}
 
-			v.Withhold()
+			v.WithholdDisclosure()
 			if !reflect.DeepEqual(v, undisclosed) {
 				t.Errorf("withheld verdict = %+v, want that without disclosure, %+v", v, undisclosed)
 			}
@@ -107,7 +107,7 @@ func TestTaggedDateWithoutTrustList(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, err := ofd.Read(signed.Zip(t), nil)
-			if v := verdict.JudgeAlone(c, err, verdict.Input{Now: now}); v.Credential.Expires.IsZero() {
+			if v := verdict.JudgeStandalone(c, err, verdict.Input{Now: now}); v.Credential.Expires.IsZero() {
 				t.Errorf("JudgeAlone() = %v without an expiry date, want the tagged date", findingsOf(v))
 			}
 		})
@@ -121,12 +121,12 @@ func TestTagsAreOnlyShown(t *testing.T) {
 
 	w := newOFDWorld(t)
 	v := w.present(file)
-	if c := v.Credential; !v.Has(verdict.FileStatusNotStated) || c.HasIdentifier || c.Type != "" || len(c.Tags) != 3 {
+	if c := v.Credential; !v.HasFinding(verdict.FileStatusNotStated) || c.HasIdentifier || c.Type != "" || len(c.Tags) != 3 {
 		t.Errorf("verdict = %v on %+v, want a bare file with three tags", findingsOf(v), c)
 	}
 
 	w.q.HolderName = new("示例商店")
-	if v := w.present(file); !v.Has(verdict.RequirementNotChecked) {
+	if v := w.present(file); !v.HasFinding(verdict.RequirementNotChecked) {
 		t.Errorf("with a required holder: verdict = %v, want that it was not compared", findingsOf(v))
 	}
 
@@ -152,7 +152,7 @@ func TestCopiesKeepTaggedDates(t *testing.T) {
 	for form, file := range allCopies(original, now, copies.Sealer{Key: k.policeKey, Seal: seal}) {
 		t.Run(form, func(t *testing.T) {
 			c := c.forSubtest(t)
-			if v := c.verify(file); !v.Has(verdict.Expired) {
+			if v := c.verify(file); !v.HasFinding(verdict.Expired) {
 				t.Errorf("verdict = %s %v, want expired", v.Result, findingsOf(v))
 			}
 		})

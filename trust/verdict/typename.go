@@ -11,15 +11,16 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-const maxTypeName = 40 // characters
+const maxTypeNameLength = 40 // characters
 
-// TypeName returns the name of the credential's type from its face, or "". A verdict shows it
-// without disclose, so TypeName skips a title that contains the holder's name or any digit.
-func TypeName(face []credential.Claim) string {
+// TypeName returns the name of the credential's type from its signed fields, or "". A verdict shows
+// the name even if disclosure was not requested, so TypeName skips a title that contains the
+// holder's name or any digit.
+func TypeName(claims []credential.Claim) string {
 	for _, field := range [...]fields.Field{fields.TypeName, fields.Title} {
-		i := slices.IndexFunc(face, func(c credential.Claim) bool { return fields.Lookup(c.Name) == field })
-		if i >= 0 && mayShowTitle(face[i].Value, face) {
-			return face[i].Value
+		i := slices.IndexFunc(claims, func(c credential.Claim) bool { return fields.Lookup(c.Name) == field })
+		if i >= 0 && mayShowTitle(claims[i].Value, claims) {
+			return claims[i].Value
 		}
 	}
 
@@ -27,30 +28,30 @@ func TypeName(face []credential.Claim) string {
 }
 
 // mayShowTitle reports whether a title is short, and has neither a digit nor the holder's name.
-func mayShowTitle(title string, face []credential.Claim) bool {
-	if title == "" || utf8.RuneCountInString(title) > maxTypeName || strings.ContainsAny(title, "0123456789") {
+func mayShowTitle(title string, claims []credential.Claim) bool {
+	if title == "" || utf8.RuneCountInString(title) > maxTypeNameLength || strings.ContainsAny(title, "0123456789") {
 		return false
 	}
 
-	return !slices.ContainsFunc(face, func(c credential.Claim) bool {
+	return !slices.ContainsFunc(claims, func(c credential.Claim) bool {
 		inTitle := c.Value != "" && strings.Contains(title, c.Value)
 		return inTitle && slices.Contains([]fields.Field{fields.HolderName, fields.PersonName}, fields.Lookup(c.Name))
 	})
 }
 
-// nameByFields sets the type's name if a listed issuer has signed the face. An issuer of one type
-// cannot give its credentials the name of another. It must run after steps 3, 5 and 6.
-func (v *Verdict) nameByFields(n *national.Document, face []credential.Claim) {
+// setTypeNameFromFields sets the type's name if a listed issuer has signed the fields. An issuer of
+// one type cannot give its credentials the name of another. It must run after steps 3, 5 and 6.
+func (v *Verdict) setTypeNameFromFields(nationalList *national.Document, claims []credential.Claim) {
 	if v.Outcome(StepChain) != Passed || v.Outcome(StepFormat).worseThan(Passed) {
 		return
 	}
 
 	c := v.Credential
-	name := TypeName(face)
-	if other, poses := n.NameCollision(c.Type, name); poses && v.Outcome(StepGrant) == Passed {
+	name := TypeName(claims)
+	if otherType, collides := nationalList.NameCollision(c.Type, name); collides && v.Outcome(StepGrant) == Passed {
 		v.report(
 			TypeNameMismatch,
-			"it has the name of "+typeLabel(n, other.Code)+", and the type "+typeLabel(n, c.Type),
+			"it has the name of "+typeLabel(nationalList, otherType.Code)+", and the type "+typeLabel(nationalList, c.Type),
 		)
 		return
 	}
@@ -58,8 +59,9 @@ func (v *Verdict) nameByFields(n *national.Document, face []credential.Claim) {
 	c.TypeName = name
 }
 
-// nameByCatalogue sets the names of a type that the catalogue has. They replace the name on the face.
-func (v *Verdict) nameByCatalogue(types national.Catalogue) {
+// setTypeNameFromCatalogue sets the names of a type that the catalogue has. They replace the name
+// from the signed fields.
+func (v *Verdict) setTypeNameFromCatalogue(types national.Catalogue) {
 	if c := v.Credential; c != nil {
 		if t, found := types.Find(c.Type); found {
 			c.TypeName = t.NameZH
@@ -68,12 +70,13 @@ func (v *Verdict) nameByCatalogue(types national.Catalogue) {
 	}
 }
 
-// nameShown applies the rules of nameByFields and nameByCatalogue to what a home has answered.
-func nameShown(n *national.Document, licences []query.Shown) {
+// setLicenceTypeNames applies the rules of setTypeNameFromFields and setTypeNameFromCatalogue to
+// the licences in a home province's response.
+func setLicenceTypeNames(nationalList *national.Document, licences []query.Shown) {
 	for i := range licences {
 		l := &licences[i]
-		t, found := n.TypeCatalogue().Find(l.Type)
-		if _, poses := n.NameCollision(l.Type, l.TypeName); found || poses {
+		t, found := nationalList.TypeCatalogue().Find(l.Type)
+		if _, collides := nationalList.NameCollision(l.Type, l.TypeName); found || collides {
 			l.TypeName = t.NameZH // empty if an unknown type poses as another
 		}
 
@@ -82,10 +85,10 @@ func nameShown(n *national.Document, licences []query.Shown) {
 }
 
 // typeLabel names a type that a credential claims, for a reason's detail.
-func typeLabel(n *national.Document, code string) string {
-	if _, found := n.TypeCatalogue().Find(code); found {
-		return n.TypeCatalogue().Label(code)
+func typeLabel(nationalList *national.Document, code string) string {
+	if _, found := nationalList.TypeCatalogue().Find(code); found {
+		return nationalList.TypeCatalogue().Label(code)
 	}
 
-	return quote(code)
+	return quoteUntrusted(code)
 }

@@ -26,7 +26,7 @@ func TestTypeName(t *testing.T) {
 			v.Credential = new(Credential)
 			v.Checks[StepChain-1].Outcome = row.chain
 			v.Checks[StepFormat-1].Outcome = row.format
-			v.nameByFields(nil, []credential.Claim{{Name: "持证主体", Value: "张某某"}, {Name: row.claim, Value: row.value}})
+			v.setTypeNameFromFields(nil, []credential.Claim{{Name: "持证主体", Value: "张某某"}, {Name: row.claim, Value: row.value}})
 			if got := v.Credential.TypeName; got != row.want {
 				t.Errorf("%v: TypeName = %q, want %q", row, got, row.want)
 			}
@@ -35,8 +35,8 @@ func TestTypeName(t *testing.T) {
 }
 
 func TestEveryCodeHasAdvice(t *testing.T) {
-	for _, r := range Table() {
-		if r.Advice.ZH == "" || r.Advice.EN == "" || (r.Outcome != Passed && r.Advice == nothing) {
+	for _, r := range AllReasons() {
+		if r.Advice.ZH == "" || r.Advice.EN == "" || (r.Outcome != Passed && r.Advice == adviceNoAction) {
 			t.Errorf("%s has the advice %q, want an action in both languages", r.Finding, r.Advice)
 		}
 	}

@@ -11,43 +11,43 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// Unreadable returns the verdict for err, an error of a format's parser or of the budget. No later
-// step runs. A defect of the input yields NotRead, never Invalid; any other error yields
-// Indeterminate. view may be nil. If it requires a newer format version, the verdict reports that
-// instead, because the input may be valid in that version. A province's own code is recognized, and
-// Indeterminate.
-func Unreadable(view *registry.View, err error, in Input) *Verdict {
-	if v := outdated(view, in); v != nil {
+// JudgeReadError returns the verdict for err, an error from a format's parser or from the budget.
+// No later step runs. A defect in the input yields NotRead, never Invalid; any other error yields
+// Indeterminate. view may be nil. If view requires a newer format version, the verdict reports that
+// instead, because the input may be valid in that version. A province's own code is recognised and
+// yields Indeterminate.
+func JudgeReadError(view *registry.View, err error, input Input) *Verdict {
+	if v := judgeFormatSupport(view, input); v != nil {
 		return v
 	}
 
-	if v := recognized(view, err, in); v != nil {
+	if v := judgeRecognizedCode(view, err, input); v != nil {
 		return v
 	}
 
-	v := newVerdict(in)
-	code, detail := structureFinding(err)
-	if reasons[code].Step != StepStructure {
-		v.pass(StepStructure)
+	v := newVerdict(input)
+	finding, detail := structureFinding(err)
+	if reasonsByFinding[finding].Step != StepStructure {
+		v.markPassed(StepStructure)
 	}
 
-	v.report(code, detail)
+	v.report(finding, detail)
 	return v.conclude()
 }
 
-func structureFinding(err error) (code Finding, detail string) {
+func structureFinding(err error) (finding Finding, detail string) {
 	if errors.Is(err, budget.ErrExhausted) { // overrides any finding made before the budget ran out
 		return TooCostly, err.Error()
 	}
 
-	var coded *qrcode.Error
-	if errors.As(err, &coded) {
-		code := Finding(coded.Stage)
-		if reasons[code].Step != StepStructure {
-			code = Malformed
+	var qrErr *qrcode.Error
+	if errors.As(err, &qrErr) {
+		finding := Finding(qrErr.Stage)
+		if reasonsByFinding[finding].Step != StepStructure {
+			finding = Malformed
 		}
 
-		return code, coded.Detail
+		return finding, qrErr.Detail
 	}
 
 	if form, ok := errors.AsType[credential.UnacceptedFormError](err); ok {
@@ -66,17 +66,17 @@ func structureFinding(err error) (code Finding, detail string) {
 		return Malformed, refusal.Detail
 	}
 
-	var foreign credential.NotCredentialError
-	var image credential.UnsupportedImageError
+	var notCredentialErr credential.NotCredentialError
+	var imageErr credential.UnsupportedImageError
 	switch {
 	case errors.As(err, new(credential.ReceiptError)):
 		return IsAReceipt, ""
 	case errors.Is(err, credential.ErrNumber):
 		return OnlyANumber, ""
-	case errors.As(err, &foreign):
-		return NotACredential, string(foreign)
-	case errors.As(err, &image):
-		return UnsupportedImage, string(image)
+	case errors.As(err, &notCredentialErr):
+		return NotACredential, string(notCredentialErr)
+	case errors.As(err, &imageErr):
+		return UnsupportedImage, string(imageErr)
 	case errors.Is(err, credential.ErrMultipleCredentials):
 		return SeveralCredentials, ""
 	case errors.Is(err, credential.ErrNoCode):
@@ -96,15 +96,15 @@ func structureFinding(err error) (code Finding, detail string) {
 	return ReadingFailed, ""
 }
 
-// outdated returns the verdict of a node that does not support the format version in force, or nil
-// if it does.
-func outdated(view *registry.View, in Input) *Verdict {
+// judgeFormatSupport returns the verdict of a node that does not support the format version in
+// force, or nil if it does.
+func judgeFormatSupport(view *registry.View, input Input) *Verdict {
 	version := view.UnsupportedFormatVersion()
 	if version == 0 {
 		return nil
 	}
 
-	v := newVerdict(in)
+	v := newVerdict(input)
 	v.Evidence.NationalList = view.National.Sequence
 	v.report(FormatNotRead, fmt.Sprintf("national list %d asks for format version %d", view.National.Sequence, version))
 	return v.conclude()

@@ -82,7 +82,7 @@ var unreadableRows = []struct {
 
 // Scanning again helps only if a scanner or a keyboard may have lost characters.
 func TestOnlyDamagedScansAreRepeated(t *testing.T) {
-	for _, r := range verdict.Table() {
+	for _, r := range verdict.AllReasons() {
 		again := strings.Contains(r.Advice.EN, "Scan the code again") || strings.Contains(r.Advice.ZH, "重新扫描")
 		if r.Step == verdict.StepStructure &&
 			again != (r.Finding == verdict.BadBase45 || r.Finding == verdict.BadCompression) {
@@ -94,7 +94,7 @@ func TestOnlyDamagedScansAreRepeated(t *testing.T) {
 func TestUnreadable(t *testing.T) {
 	for _, r := range unreadableRows {
 		t.Run(r.name, func(t *testing.T) {
-			v := verdict.Unreadable(nil, r.err, verdict.Input{Now: now})
+			v := verdict.JudgeReadError(nil, r.err, verdict.Input{Now: now})
 			if v.Result != r.want || !slices.Equal(findingsOf(v), codes{r.code}) {
 				t.Errorf("Unreadable(%v) = %s %v, want %s %v", r.err, v.Result, findingsOf(v), r.want, r.code)
 			}
@@ -109,8 +109,8 @@ func TestUnreadable(t *testing.T) {
 		qrcode.StageCOSE, qrcode.StageClaims,
 	} {
 		t.Run(fmt.Sprintf("stage %s", stage), func(t *testing.T) {
-			v := verdict.Unreadable(nil, &qrcode.Error{Stage: stage}, verdict.Input{Now: now})
-			if v.Has(verdict.Malformed) {
+			v := verdict.JudgeReadError(nil, &qrcode.Error{Stage: stage}, verdict.Input{Now: now})
+			if v.HasFinding(verdict.Malformed) {
 				t.Errorf("Unreadable of stage %s = %v, want a code of its own", stage, findingsOf(v))
 			}
 		})

@@ -192,7 +192,7 @@ func TestNeverPanics(t *testing.T) {
 		t.Errorf("Judge of an empty credential = %s, want not valid", v.Result)
 	}
 
-	if v := verdict.Judge(nil, &w.log, w.c, w.q); !v.Has(verdict.NotConfigured) {
+	if v := verdict.Judge(nil, &w.log, w.c, w.q); !v.HasFinding(verdict.NotConfigured) {
 		t.Errorf("Judge without a view = %v, want %s", findingsOf(v), verdict.NotConfigured)
 	}
 }
@@ -250,7 +250,7 @@ func FuzzJudge(f *testing.F) {
 
 // TestCodes checks that every code is well-formed, and that every finding has its own messages.
 func TestCodes(t *testing.T) {
-	all := verdict.Table()
+	all := verdict.AllReasons()
 	zhSeen := map[string]bool{}
 	enSeen := map[string]bool{}
 	for _, reason := range all {

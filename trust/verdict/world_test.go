@@ -384,8 +384,8 @@ func (w *world) judge() *verdict.Verdict {
 	alone := verdict.Judge(view, reader, w.c, w.q)
 
 	// Repeat every case with the signature verified in advance, as in a batch.
-	var found [1]verdict.Signature
-	verdict.VerifyTogether(view, []*credential.Credential{w.c}, found[:])
+	var found [1]verdict.SignatureResult
+	verdict.VerifySignatures(view, []*credential.Credential{w.c}, found[:])
 	q := w.q
 	q.Signature = found[0]
 	if together := verdict.Judge(view, reader, w.c, q); !reflect.DeepEqual(together, alone) {

@@ -348,7 +348,7 @@ func verifyFile(ctx context.Context, counter *client.Client, f *userFile) (*verd
 	}
 
 	if err != nil {
-		return verdict.Unreadable(nil, err, verdict.Input{Now: now()}), nil
+		return verdict.JudgeReadError(nil, err, verdict.Input{Now: now()}), nil
 	}
 
 	v, err := counter.Verify(ctx, verdict.Request{Credential: content, As: f.extension()})
@@ -356,7 +356,7 @@ func verifyFile(ctx context.Context, counter *client.Client, f *userFile) (*verd
 		return nil, err
 	}
 
-	if v.Has(verdict.SubjectKeyMissing) {
+	if v.HasFinding(verdict.SubjectKeyMissing) {
 		return nil, errNoSubjectKey
 	}
 

@@ -104,7 +104,7 @@ func (f *userFile) details(l i18n.Language) []string {
 	v := f.verdict
 	if !f.isValid() {
 		// "The issuer is not enrolled" would leave the user wondering why.
-		followsFromObstacle := v.Claimed != nil || v.Has(verdict.FileStatusNotStated) || v.Has(verdict.SealUndecided)
+		followsFromObstacle := v.Claimed != nil || v.HasFinding(verdict.FileStatusNotStated) || v.HasFinding(verdict.SealUndecided)
 		if v.Result == verdict.Indeterminate && followsFromObstacle && f.obstacle.Format != "" {
 			return []string{l.Sprintf("%s: %s", v.Reasons[0].Code, f.obstacle)}
 		}

@@ -89,7 +89,7 @@ var withoutList = finding{outcome: Indeterminate, reasons: []verdict.Reason{verd
 func unread(err error) finding {
 	return finding{
 		outcome: Unread,
-		reasons: []verdict.Reason{verdict.Unreadable(nil, err, verdict.Input{}).Reasons[0].Finding.Reason()},
+		reasons: []verdict.Reason{verdict.JudgeReadError(nil, err, verdict.Input{}).Reasons[0].Finding.Reason()},
 	}
 }
 
@@ -125,7 +125,7 @@ func (s *supposition) judge(ctx context.Context, file, content string) (f findin
 	for _, r := range v.Reasons {
 		r = r.Finding.Reason()
 		switch {
-		case r.Finding == verdict.LaterSignature && v.Has(verdict.ChangedAfterSealing):
+		case r.Finding == verdict.LaterSignature && v.HasFinding(verdict.ChangedAfterSealing):
 			f.reasons = append(f.reasons, r)
 		case r.Outcome == verdict.Passed || slices.Contains(f.reasons, r):
 		case s.lacksData(r.Finding):

@@ -64,7 +64,7 @@ func (r *Report) IsSigned() bool { return r.Integrity == Intact || r.Integrity =
 // of formats.ReadAs, and roots may be nil. The report is nil unless the input is a sealed file with
 // a readable signature. Inspect is safe for concurrent use.
 func Inspect(parsed *credential.Credential, readErr error, in verdict.Input, roots *Roots) (*verdict.Verdict, *Report) {
-	v := verdict.JudgeAlone(parsed, readErr, in)
+	v := verdict.JudgeStandalone(parsed, readErr, in)
 	if v.Credential == nil || parsed.SealedDocument == nil {
 		return v, nil
 	}
@@ -155,7 +155,7 @@ func laterSigners(first *credential.Credential, in verdict.Input) (names []strin
 	last = first.Extend(func(next *credential.Credential) bool {
 		single := *next
 		single.LaterSigners = nil
-		v := verdict.JudgeAlone(&single, nil, in)
+		v := verdict.JudgeStandalone(&single, nil, in)
 		if !verifies(&single, v) {
 			return false
 		}

@@ -88,7 +88,7 @@ func TestClient(t *testing.T) {
 		t.Errorf("PushBatch = %+v, %v, want the receipt of batch 1", receipt, err)
 	}
 
-	if v, err = c.Verify(ctx, verdict.Request{Credential: good}); err != nil || !v.Has(verdict.CredentialRevoked) {
+	if v, err = c.Verify(ctx, verdict.Request{Credential: good}); err != nil || !v.HasFinding(verdict.CredentialRevoked) {
 		t.Errorf("Verify(revoked) = %+v, %v, want the reason", v, err)
 	}
 

@@ -134,7 +134,7 @@ func (w *world) wantVerdict(id string, result verdict.Result, code verdict.Findi
 		last, err = w.visitor().Client.Verify(w.ctx, verdict.Request{Credential: w.licences[id]})
 		return err == nil &&
 			last.Result == result &&
-			((code == "" && !last.Has(verdict.CRLStale) && !last.Has(verdict.CRLNotChecked)) || last.Has(code)), nil
+			((code == "" && !last.HasFinding(verdict.CRLStale) && !last.HasFinding(verdict.CRLNotChecked)) || last.HasFinding(code)), nil
 	})
 	if err != nil {
 		w.Fatalf("the verdict on %s = %+v, want %s %s", id, last, result, code)
@@ -309,7 +309,7 @@ func (w *world) wantPack(id string, later time.Duration, code verdict.Finding) {
 			Now:        now.Add(after),
 			ReceivedAt: now,
 		}))
-		if v.Has(code) != want {
+		if v.HasFinding(code) != want {
 			w.Errorf("offline after %s: %+v, want %s: %v", after, v, code, want)
 		}
 	}

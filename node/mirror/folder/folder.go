@@ -94,7 +94,7 @@ func (r *Registry) Judge(credential string, q verdict.Input) *verdict.Verdict {
 	q.SubjectKeys = r.keys
 	read, err := formats.ReadAs(credential, q.As, q.Budget)
 	if err != nil {
-		return verdict.Unreadable(r.View(), err, q)
+		return verdict.JudgeReadError(r.View(), err, q)
 	}
 
 	return verdict.Judge(r.View(), r.tx, read, q)

@@ -267,7 +267,7 @@ func (c *city) awaitKeys(t *testing.T, held bool) {
 			return v.Result == verdict.Valid && len(stored) == 1 && strings.HasSuffix(stored[0].Name(), ".pem"), err
 		}
 
-		return v.Result == verdict.Indeterminate && v.Has(verdict.SubjectKeyMissing) && len(stored) == 0, nil
+		return v.Result == verdict.Indeterminate && v.HasFinding(verdict.SubjectKeyMissing) && len(stored) == 0, nil
 	}))
 }
 

@@ -35,7 +35,7 @@ func (m *Maker) addThefts(v *registry.View, packed []pack.Province) error {
 		for _, key := range keys {
 			if !seen[key] {
 				seen[key] = true
-				history.Record(verdict.TheftsAuthority, statuslog.KindCertificate, trust.Subject(key), true, 0)
+				history.Record(verdict.CompromisedKeysAuthority, statuslog.KindCertificate, trust.Subject(key), true, 0)
 			}
 		}
 	}

@@ -242,7 +242,7 @@ func TestARevokedCodeIsValidUnderNoFormat(t *testing.T) {
 			clock := pack.Clock{Now: present(), ReceivedAt: present()}
 			v := trusttest.Must(p.Judge(verdict.Request{Credential: code}, clock))
 			subjects := p.Summary(clock).Provinces[0].Subjects
-			if v.Result == verdict.Valid || !v.Has(test.finding) || subjects != test.subjects {
+			if v.Result == verdict.Valid || !v.HasFinding(test.finding) || subjects != test.subjects {
 				t.Errorf("Judge() = %s %v with %d subjects, want %+v", v.Result, v.Reasons, subjects, test)
 			}
 		}

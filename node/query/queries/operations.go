@@ -32,7 +32,7 @@ func (in *inquiry) status(ctx context.Context) (query.Answer, error) {
 		c, err = in.completed(ctx, c, a.Fields)
 	}
 
-	return query.Answer{Outcome: query.Answered, Status: c.With(a.Status)}, err
+	return query.Answer{Outcome: query.Answered, Status: c.MergeStoreStatus(a.Status)}, err
 }
 
 // completed looks c up again with the fields that a store of a dialect has returned, if any. They
@@ -49,7 +49,7 @@ func (in *inquiry) completed(
 		return c, errStoreAnswer
 	}
 
-	return in.lookUp(ctx, verdict.Record{Fields: fields}, c.Text())
+	return in.lookUp(ctx, verdict.StoreRecord{Fields: fields}, c.Text())
 }
 
 // fields returns all fields of a credential, after checking that they name it.
@@ -65,7 +65,7 @@ func (in *inquiry) fields(ctx context.Context, c loggedCredential) (query.Answer
 		err = nil
 	}
 
-	status := c.With(a.Status)
+	status := c.MergeStoreStatus(a.Status)
 	if err == nil && status == query.StatusUnknown && (c.Status == query.StatusUnknown || query.IsNotInForce(a.Status)) {
 		err = errUnclear // existing clients see no status, and take fields for a credential in force
 	}
@@ -150,7 +150,7 @@ func (in *inquiry) compare(ctx context.Context) (query.Answer, error) {
 			return "", "", errStoreAnswer
 		case a.Match == query.Same:
 			c, err = in.completed(ctx, c, a.Fields)
-			return a.Match, c.With(a.Status), err
+			return a.Match, c.MergeStoreStatus(a.Status), err
 		case c.barred() && a.Match != query.Different && in.q.Identifier != "":
 			// some stores deny that a revoked licence exists
 			return query.CannotTell, c.Status, nil

@@ -28,7 +28,7 @@ func (s *codeQuery) released(c loggedCredential) query.Shown {
 		Type:          c.Type,
 		Authority:     c.Issuer,
 		AuthorityName: all[fieldIssuerName],
-		Status:        c.With(c.record.Status),
+		Status:        c.MergeStoreStatus(c.record.Status),
 	}
 	if l.Status == query.StatusUnknown {
 		l.Reason = string(c.Reason)

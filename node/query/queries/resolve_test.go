@@ -261,7 +261,7 @@ func TestNoRevocationEscapesThroughACode(t *testing.T) {
 func (d *codeFixture) verdictOnCode() *verdict.Verdict {
 	q := d.about(liveCode)
 	a := d.home.Ask(d.Context(), q)
-	return verdict.OfHome(d.view, verdict.Input{Now: d.now}, verdict.HomeAnswer{Pattern: "app"}, &q, &a)
+	return verdict.JudgeHomeAnswer(d.view, verdict.Input{Now: d.now}, verdict.HomeAnswer{Pattern: "app"}, &q, &a)
 }
 
 func TestARecordWithoutItsIdentifier(t *testing.T) {
@@ -274,7 +274,7 @@ func TestARecordWithoutItsIdentifier(t *testing.T) {
 	d.cfg.Stores[0].Settings.AllIdentifiers = false
 	d.revoked = d.id
 	d.restart()
-	if v := d.verdictOnCode(); v.Result != verdict.Indeterminate || !v.Has(verdict.IdentifierNotLinked) {
+	if v := d.verdictOnCode(); v.Result != verdict.Indeterminate || !v.HasFinding(verdict.IdentifierNotLinked) {
 		t.Errorf("revoked under an identifier that the store omits: %s %v, want %s",
 			v.Result, v.Reasons, verdict.IdentifierNotLinked)
 	}

@@ -26,7 +26,7 @@ func (c loggedCredential) barred() bool { return query.IsNotInForce(c.Status) }
 
 // concern looks up a credential in the status log and adds it to the concerns.
 func (in *inquiry) concern(ctx context.Context, id string) error {
-	c, err := in.lookUp(ctx, verdict.Record{}, id)
+	c, err := in.lookUp(ctx, verdict.StoreRecord{}, id)
 	if err == nil {
 		in.concerns = append(in.concerns, c)
 	}
@@ -37,7 +37,7 @@ func (in *inquiry) concern(ctx context.Context, id string) error {
 // lookUpRecord looks up a checked record.
 func (in *inquiry) lookUpRecord(ctx context.Context, l *adapter.Licence) (loggedCredential, error) {
 	s := in.home.storeOf(l.Type, l.Authority)
-	r := verdict.Record{
+	r := verdict.StoreRecord{
 		Fields:   l.Fields,
 		Unlinked: l.Identifier == "" && (s == nil || !s.Settings.AllIdentifiers),
 	}
@@ -48,7 +48,7 @@ func (in *inquiry) lookUpRecord(ctx context.Context, l *adapter.Licence) (logged
 
 // lookUp returns the status of the record with these names, of which the first is its identifier if
 // it has one.
-func (in *inquiry) lookUp(ctx context.Context, r verdict.Record, names ...string) (c loggedCredential, err error) {
+func (in *inquiry) lookUp(ctx context.Context, r verdict.StoreRecord, names ...string) (c loggedCredential, err error) {
 	if r.Name, err = identifier.ParseName(names[0]); err != nil {
 		return c, errIdentifier
 	}
@@ -76,7 +76,7 @@ func (in *inquiry) lookUp(ctx context.Context, r verdict.Record, names ...string
 			c.subjects = append(c.subjects, all[0])
 		}
 
-		c.RecordStatus, err = verdict.InForce(v, store, p, r, verdict.Input{
+		c.RecordStatus, err = verdict.JudgeRecord(v, store, p, r, verdict.Input{
 			Now:         cfg.Now(),
 			SubjectKeys: cfg.SubjectKeys,
 			Budget:      budget.New(budget.Second, ctx.Done()),

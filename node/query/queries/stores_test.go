@@ -150,7 +150,7 @@ func TestOneLicenceHasOneStatus(t *testing.T) {
 
 		in := inquiry{home: f.home, cfg: &f.home.cfg, q: f.query(query.Status)}
 		_, err := in.resolveCode(t.Context(), "app", []byte("code"))
-		if err != nil || in.concerns[0].With(active) != status {
+		if err != nil || in.concerns[0].MergeStoreStatus(active) != status {
 			t.Errorf("a code shows %+v, %v, want the status %s", in.concerns, err, status)
 		}
 	}

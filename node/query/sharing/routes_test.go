@@ -141,7 +141,7 @@ func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
 			}
 
 			want := strings.Contains(readAs, kind)
-			if (v.Result == verdict.Valid) != want || v.Has(verdict.PartJudged) != want {
+			if (v.Result == verdict.Valid) != want || v.HasFinding(verdict.PartJudged) != want {
 				t.Errorf("%.12q as %s = %s %v, want a valid part: %v", file, kind, v.Result, v.Reasons, want)
 			}
 		}

@@ -137,7 +137,7 @@ func claimedRemark(c *verdict.Claimed, advice verdict.Advice) string {
 func fileResult(v *verdict.Verdict) dialect.Codes {
 	switch v.Result {
 	case verdict.Valid:
-		if !v.Has(verdict.PartJudged) { // clients read the code as a statement about the whole file
+		if !v.HasFinding(verdict.PartJudged) { // clients read the code as a statement about the whole file
 			return dialect.FileValid
 		}
 	case verdict.NotRead:

@@ -66,9 +66,9 @@ func TestScriptsParseNoMarkup(t *testing.T) {
 
 // TestNotesAreNoWarnings checks the codes by which the page recognizes a reason that needs no action.
 func TestNotesAreNoWarnings(t *testing.T) {
-	doNothing := verdict.TimeStamped.Reason().Advice
+	doNothing := verdict.Timestamped.Reason().Advice
 	var codes []string
-	for _, r := range verdict.Table() {
+	for _, r := range verdict.AllReasons() {
 		if r.Advice == doNothing {
 			codes = append(codes, strconv.Quote(string(r.Code)))
 		}

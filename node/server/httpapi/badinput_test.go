@@ -58,7 +58,7 @@ func TestUnreadable(t *testing.T) {
 
 			var v verdict.Verdict
 			apitest.Read(t, answer, &v)
-			if v.Result != verdict.NotRead || !v.Has(c.want) || v.Outcome(verdict.StepStructure) != verdict.Unread {
+			if v.Result != verdict.NotRead || !v.HasFinding(c.want) || v.Outcome(verdict.StepStructure) != verdict.Unread {
 				t.Errorf("%s as %s: %s %v, want not-read for %s", c.name, form, v.Result, v.Reasons, c.want)
 			}
 		}

@@ -210,7 +210,7 @@ func TestBatches(t *testing.T) {
 		Kind:   apitest.TextType,
 		Body:   good,
 	}), &v)
-	if v.Result != verdict.Invalid || !v.Has(verdict.CredentialRevoked) {
+	if v.Result != verdict.Invalid || !v.HasFinding(verdict.CredentialRevoked) {
 		t.Errorf("a revoked credential is %s %v, want invalid", v.Result, v.Reasons)
 	}
 

@@ -105,7 +105,7 @@ func (s *uploadServer) line(host byte, kbits int) *http.Client {
 func (s *uploadServer) verify(host byte, kbits, size int) error {
 	c := trusttest.Must(client.New("http://node", client.Config{HTTP: s.line(host, kbits)}))
 	v, err := c.Verify(context.Background(), verdict.Request{Credential: "PK\x03\x04" + strings.Repeat("x", size-4)})
-	if err == nil && (v.Result != verdict.NotRead || v.Has(verdict.TooLarge)) {
+	if err == nil && (v.Result != verdict.NotRead || v.HasFinding(verdict.TooLarge)) {
 		return fmt.Errorf("the verdict is %s %v", v.Result, v.Reasons)
 	}
 

@@ -108,7 +108,7 @@ func (t *AuditEntry) Judged(c *credential.Credential, v *verdict.Verdict) {
 	}
 
 	own.NoteSubjects(subject)
-	if v.Disclosed() {
+	if v.HasDisclosure() {
 		own.Note("disclosed", v.Credential.Digest.String())
 	}
 

@@ -313,7 +313,7 @@ func checkSilent(t *testing.T, ctx context.Context, n *nodetest.Node, code trust
 			t.Fatal(err)
 		}
 
-		if v.Result != verdict.Indeterminate || !v.Has(want) {
+		if v.Result != verdict.Indeterminate || !v.HasFinding(want) {
 			t.Errorf("Verify() of a code under anchor %s of %s = %s, want invalid %s", c.Anchor, code, explain(v), want)
 		}
 	}

@@ -77,7 +77,7 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 			}
 
 			held := trusttest.Must(folder.Open(mirror, folder.Config{}))
-			return held.Judge(code, verdict.Input{}).Has(verdict.CredentialRevoked), held.Close()
+			return held.Judge(code, verdict.Input{}).HasFinding(verdict.CredentialRevoked), held.Close()
 		}))
 
 		whole, _, err := here.ProvinceState(ctx, home)

@@ -176,5 +176,5 @@ func doubtsByFolder(
 	}
 
 	v := held.Judge(credential, verdict.Input{})
-	return v.Result == verdict.Indeterminate && v.Has(verdict.StatusInDoubt), held.Close()
+	return v.Result == verdict.Indeterminate && v.HasFinding(verdict.StatusInDoubt), held.Close()
 }

@@ -111,7 +111,7 @@ func judge(t *testing.T, ctx context.Context, n *nodetest.Node, in verdict.Reque
 // wants checks a verdict's result and reason. An empty code requires that no reason is decisive.
 func wants(t *testing.T, what string, v *verdict.Verdict, result verdict.Result, code verdict.Finding) {
 	t.Helper()
-	if v.Result != result || (code != "" && !v.Has(code)) || (code == "" && len(v.Reasons) > 0) {
+	if v.Result != result || (code != "" && !v.HasFinding(code)) || (code == "" && len(v.Reasons) > 0) {
 		t.Errorf("%s: Verify() = %s, want %s %q", what, explain(v), result, code)
 	}
 }
@@ -130,7 +130,7 @@ func becomes(
 	err := nodetest.Until(ctx, "the change has travelled", func() (bool, error) {
 		v, err := n.Client.Verify(ctx, verdict.Request{Credential: text})
 		last = v
-		return err == nil && v.Result == result && (code == "" || v.Has(code)), err
+		return err == nil && v.Result == result && (code == "" || v.HasFinding(code)), err
 	})
 	if err != nil {
 		t.Fatalf("%v: the last verdict is %s, want %s %q", err, explain(last), result, code)

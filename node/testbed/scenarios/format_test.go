@@ -40,7 +40,7 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 		judged := func(n *nodetest.Node, want verdict.Result, code verdict.Finding) func() (bool, error) {
 			return func() (bool, error) {
 				v, err := n.Client.Verify(ctx, verdict.Request{Credential: token})
-				return err == nil && v.Result == want && (code == "" || v.Has(code)), nil
+				return err == nil && v.Result == want && (code == "" || v.HasFinding(code)), nil
 			}
 		}
 

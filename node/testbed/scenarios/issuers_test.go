@@ -63,7 +63,7 @@ func (w twoIssuers) push(by *trusttest.Authority, key string, e api.Event) (api.
 
 func (w twoIssuers) want(when, text string, reason verdict.Finding) {
 	w.Helper()
-	if v := judge(w.T, w.ctx, w.n, verdict.Request{Credential: text}); !v.Has(reason) {
+	if v := judge(w.T, w.ctx, w.n, verdict.Request{Credential: text}); !v.HasFinding(reason) {
 		w.Errorf("%s: the verdict is %s, want %s", when, explain(v), reason)
 	}
 }

@@ -90,7 +90,7 @@ func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 		}
 
 		for _, code := range lost {
-			if v := w.judge(w.node, code); !v.Has(verdict.CredentialRevoked) {
+			if v := w.judge(w.node, code); !v.HasFinding(verdict.CredentialRevoked) {
 				t.Errorf("the restored node says %s %v, want revoked", v.Result, v.Reasons)
 			}
 		}

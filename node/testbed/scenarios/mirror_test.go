@@ -79,7 +79,7 @@ func (w *world) await(n *nodetest.Node, code string, reason verdict.Finding) {
 	w.t.Helper()
 	w.must(nodetest.Until(w.ctx, n.Name+" says "+string(reason), func() (bool, error) {
 		v, err := n.Client.Verify(w.ctx, verdict.Request{Credential: code})
-		return err == nil && v.Has(reason), nil
+		return err == nil && v.HasFinding(reason), nil
 	}))
 }
 
@@ -203,7 +203,7 @@ func TestCutOff(t *testing.T) {
 		}
 
 		w.must(m.Ready(w.ctx))
-		if v := w.judge(m, valid); v.Result != verdict.Indeterminate || !v.Has(verdict.StaleHead) {
+		if v := w.judge(m, valid); v.Result != verdict.Indeterminate || !v.HasFinding(verdict.StaleHead) {
 			t.Errorf("two hours later the verdict is %s %v, want %s", v.Result, v.Reasons, verdict.StaleHead)
 		}
 

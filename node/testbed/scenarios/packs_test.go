@@ -109,12 +109,12 @@ func TestImportedCRLReachesThePack(t *testing.T) {
 			trusttest.Must(n.Client.ImportCRL(ctx, police.Token, f.Provinces[home].CA.SignCRL(crl)))
 			check(nodetest.Until(ctx, fmt.Sprint("the pack follows CRL ", i+1), func() (bool, error) {
 				v := judgeOffline(t, n, text, 0)
-				return v.Has(verdict.StatusMayHaveChanged) == (entries != nil) &&
+				return v.HasFinding(verdict.StatusMayHaveChanged) == (entries != nil) &&
 					(v.Result == verdict.Valid) == (entries == nil), nil
 			}))
 		}
 
-		if v := judgeOffline(t, n, text, 2*time.Hour); !v.Has(verdict.CRLStale) {
+		if v := judgeOffline(t, n, text, 2*time.Hour); !v.HasFinding(verdict.CRLStale) {
 			t.Errorf("after the CRL's next update: %s %v, want %s", v.Result, v.Reasons, verdict.CRLStale)
 		}
 	})

@@ -94,11 +94,11 @@ func (p *Pack) judgeLocked(request verdict.Request, clock Clock) *verdict.Verdic
 
 	credential, err := formats.ReadAs(request.Credential, request.As, input.Budget)
 	if err != nil {
-		return verdict.Unreadable(p.View(), err, input)
+		return verdict.JudgeReadError(p.View(), err, input)
 	}
 
 	result := verdict.Judge(p.View(), statusReader{p}, credential, input)
-	if result.Has(verdict.StaleAccepted) && result.Issuer != nil && !p.wasFreshWhenPacked(result.Issuer.Province) {
+	if result.HasFinding(verdict.StaleAccepted) && result.Issuer != nil && !p.wasFreshWhenPacked(result.Issuer.Province) {
 		request.AcceptStale = false
 		return p.judgeLocked(request, clock)
 	}

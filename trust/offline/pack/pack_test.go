@@ -122,7 +122,7 @@ func TestUndecided(t *testing.T) {
 		f := newFixture()
 		change(f)
 		v := judge(f.verified(), f.good, pack.Clock{Now: f.IssuedAt, ReceivedAt: f.IssuedAt})
-		if v.Result != verdict.Indeterminate || !v.Has(want) {
+		if v.Result != verdict.Indeterminate || !v.HasFinding(want) {
 			t.Errorf("Judge() = %s %v, want indeterminate %s", v.Result, v.Reasons, want)
 		}
 	}
@@ -176,7 +176,7 @@ func TestClocks(t *testing.T) {
 		}
 
 		v := judge(p, f.good, c.clock)
-		if v.Result != want || v.Has(verdict.StaleAccepted) != (c.freshness == "stale") {
+		if v.Result != want || v.HasFinding(verdict.StaleAccepted) != (c.freshness == "stale") {
 			t.Errorf("%s: Judge() = %s %v, want %s on %s data", c.name, v.Result, v.Reasons, want, c.freshness)
 		}
 	}
@@ -314,7 +314,7 @@ func TestRecognizesCodes(t *testing.T) {
 	for _, name := range []string{app.Name, ""} { // without the province's list, the grant still names the home
 		v := judge(f.verified(), app.Start+"123abc", rightClock)
 		c := v.Candidates
-		if !v.Has(verdict.CodeNeedsHome) || len(c) != 1 || c[0].Province != f.province.Code || c[0].Name != name {
+		if !v.HasFinding(verdict.CodeNeedsHome) || len(c) != 1 || c[0].Province != f.province.Code || c[0].Name != name {
 			t.Errorf("Judge() = %v with %v, want code-needs-home and %q of %s", v.Reasons, c, name, f.province.Code)
 		}
 

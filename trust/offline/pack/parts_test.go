@@ -93,7 +93,7 @@ func TestBadPartsGiveNoVerdict(t *testing.T) {
 			}
 
 			f.parts[ref.Digest] = good
-			if got := judge(v, f.revoked, rightClock); !got.Has(verdict.StatusMayHaveChanged) {
+			if got := judge(v, f.revoked, rightClock); !got.HasFinding(verdict.StatusMayHaveChanged) {
 				t.Errorf("with the part restored: %s %v, want %s",
 					got.Result, got.Reasons, verdict.StatusMayHaveChanged)
 			}

@@ -186,7 +186,7 @@ type Record struct {
 
 // RecordOf returns the record of v, or nil if v disclosed nothing of a listed issuer.
 func RecordOf(v *verdict.Verdict) *Record {
-	if !v.Disclosed() || v.Issuer == nil {
+	if !v.HasDisclosure() || v.Issuer == nil {
 		return nil
 	}
 

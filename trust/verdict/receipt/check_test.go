@@ -112,8 +112,8 @@ func TestCheck(t *testing.T) {
 			}
 
 			_, err := formats.Read(row.input, nil)
-			v := verdict.Unreadable(nil, err, verdict.Input{})
-			if v.Result != verdict.NotRead || !v.Has(verdict.IsAReceipt) {
+			v := verdict.JudgeReadError(nil, err, verdict.Input{})
+			if v.Result != verdict.NotRead || !v.HasFinding(verdict.IsAReceipt) {
 				t.Errorf("%s as a credential = %s %v, want not-read, is-a-receipt", name, v.Result, v.Reasons)
 			}
 		})

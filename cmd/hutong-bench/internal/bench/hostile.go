@@ -197,7 +197,7 @@ func (h *hostileRun) waitsDuring(ctx context.Context, work func() error) (waits 
 			return err
 		}
 
-		return require(!v.Has(verdict.TooCostly), "a small code is rejected as too costly")
+		return require(!v.HasFinding(verdict.TooCostly), "a small code is rejected as too costly")
 	})
 
 	err = work()

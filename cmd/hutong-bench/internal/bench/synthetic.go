@@ -89,7 +89,7 @@ func (g *syntheticLog) verify(d *document) error {
 	defer tx.Close()
 
 	v := verdict.Judge(tx.View, syntheticTx{tx, g}, must(qrcode.Decode(d.text)), verdict.Input{Now: now()})
-	if revoked := g.revoked[d]; v.Has(verdict.CredentialRevoked) != revoked || (v.Result == verdict.Valid) == revoked {
+	if revoked := g.revoked[d]; v.HasFinding(verdict.CredentialRevoked) != revoked || (v.Result == verdict.Valid) == revoked {
 		return fmt.Errorf("%w: %s %v, want revoked = %v", errWrongResult, v.Result, v.Reasons, revoked)
 	}
 

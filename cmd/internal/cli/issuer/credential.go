@@ -141,7 +141,7 @@ func (s *sender) resolveOwn(ctx context.Context, f *credentialFlags) error {
 		return err
 	}
 
-	hasOneIssuer := v.Issuer != nil && !v.Has(verdict.SeveralIssuers)
+	hasOneIssuer := v.Issuer != nil && !v.HasFinding(verdict.SeveralIssuers)
 	if !hasOneIssuer || v.Issuer.Province != s.authority.Province || v.Issuer.Authority != s.authority.Authority {
 		return trust.Refuse(
 			trust.UnknownAuthority,

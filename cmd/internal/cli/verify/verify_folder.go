@@ -117,7 +117,7 @@ func (flags *verifyFlags) offlineJudge(c *cobra.Command) (verdictSource, func(),
 			Now:     cli.Now(),
 			Request: in,
 		})
-		if v.Has(verdict.SubjectKeyMissing) {
+		if v.HasFinding(verdict.SubjectKeyMissing) {
 			keys.explain(c)
 		}
 

@@ -38,7 +38,7 @@ func (f *recordFile) Judged(v *verdict.Verdict, _ string) {
 	defer f.mu.Unlock()
 
 	if err := f.add(record); err != nil {
-		v.Withhold()
+		v.WithholdDisclosure()
 		if f.failed == nil {
 			f.failed = fmt.Errorf("nothing is disclosed without a record; choose another file with --record: %w", err)
 		}

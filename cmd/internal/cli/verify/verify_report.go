@@ -224,7 +224,7 @@ func validity(v *verdict.Verdict) phrase.Text {
 		parts = append(parts, phrase.New("from %s", c.NotBefore))
 	}
 
-	if v.Has(verdict.ExpiryNotStated) {
+	if v.HasFinding(verdict.ExpiryNotStated) {
 		return phrase.Join(parts...)
 	}
 

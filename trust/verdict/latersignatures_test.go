@@ -145,7 +145,7 @@ func TestLaterSignatures(t *testing.T) {
 			asIssued := disclosure.Show(w.present(once.Zip(t)), 1, 0).Pages[0]
 			v := w.present(twice.Zip(t))
 			shown := disclosure.Show(v, 1, 0).Pages[0]
-			if v.Result != verdict.Valid || v.Has(verdict.LaterSignature) == row.counts {
+			if v.Result != verdict.Valid || v.HasFinding(verdict.LaterSignature) == row.counts {
 				t.Errorf("verdict = %s %v, want valid, with a note: %v", v.Result, v.Reasons, !row.counts)
 			}
 
@@ -179,7 +179,7 @@ func TestLaterSignatures(t *testing.T) {
 
 			v := w.present(twice)
 			shown := disclosure.Show(v, 1, 0).Pages[0].PDF
-			if v.Result != want || v.Has(verdict.ChangedAfterSealing) == row.counts || len(shown) != len(sealed) {
+			if v.Result != want || v.HasFinding(verdict.ChangedAfterSealing) == row.counts || len(shown) != len(sealed) {
 				t.Errorf("verdict = %s %v with %d bytes shown, want %s with %d",
 					v.Result, v.Reasons, len(shown), want, len(sealed))
 			}
@@ -202,13 +202,13 @@ func TestRevokedCosignerCannotBeDropped(t *testing.T) {
 		sign(w.furtherKey(library), content),
 	).Sign(t, sign(policeHolder(), notList))
 	stolen(w.anchor(shanghai, "the-further"))
-	if v := w.present(files.Zip(t)); !v.Has(verdict.OtherSignatureRevoked) {
+	if v := w.present(files.Zip(t)); !v.HasFinding(verdict.OtherSignatureRevoked) {
 		t.Errorf("as issued: verdict = %s %v, want other-signature-revoked", v.Result, findingsOf(v))
 	}
 
 	entries := strings.SplitAfter(string(files.Data(ofdbuild.SignatureListFile)), "<ofd:Signature ")
 	v := w.present(files.WithFile(ofdbuild.SignatureListFile, []byte(entries[0]+entries[2])).Zip(t))
-	if !v.Has(verdict.OtherSignatureOpen) {
+	if !v.HasFinding(verdict.OtherSignatureOpen) {
 		t.Errorf("without the first entry: verdict = %s %v, want other-signature-open", v.Result, findingsOf(v))
 	}
 }
@@ -272,7 +272,7 @@ func TestUnlistedFileNamesItsLastSigner(t *testing.T) {
 		t.Errorf("claimed = %+v, want both signers", v.Claimed)
 	}
 
-	if got := findingsOf(v); got[0] != verdict.IssuerNotEnrolled || !v.Has(verdict.ChangedAfterSealing) {
+	if got := findingsOf(v); got[0] != verdict.IssuerNotEnrolled || !v.HasFinding(verdict.ChangedAfterSealing) {
 		t.Errorf("signed with two keys: %v, want the missing enrolment before the change", got)
 	}
 
@@ -282,7 +282,7 @@ func TestUnlistedFileNamesItsLastSigner(t *testing.T) {
 	}
 
 	v = w.present(pdftest.Seal(t, once, byAnybody()).Data)
-	if v.Claimed.LastSigner != "" || v.Has(verdict.ChangedAfterSealing) {
+	if v.Claimed.LastSigner != "" || v.HasFinding(verdict.ChangedAfterSealing) {
 		t.Errorf("signed twice with one key: %v, claimed %+v, want one signer of the whole file",
 			findingsOf(v), v.Claimed)
 	}
@@ -325,7 +325,7 @@ func TestLaterSignerTakesNothingOver(t *testing.T) {
 				row.change(x, ofdtest.SignOptions{Value: sealedValue(w, by.Certificate, by.Key, seal)})
 			})
 
-			if v := w.judge(); v.Result != row.want || v.Issuer.Authority != police || !v.Has(verdict.LaterSignature) {
+			if v := w.judge(); v.Result != row.want || v.Issuer.Authority != police || !v.HasFinding(verdict.LaterSignature) {
 				t.Errorf("verdict = %s %v by %s, want %s by the police",
 					v.Result, v.Reasons, v.Issuer.Anchor, row.want)
 			}

@@ -61,7 +61,7 @@ var allParties = map[string]party{
 		stampedAt(issued, plainStamp)(w)
 		return w.anchor(shanghai, "stamper")
 	},
-		func() *sm2sig.PrivateKey { return keys().harbourKey }, verdict.TimeStampIgnored},
+		func() *sm2sig.PrivateKey { return keys().harbourKey }, verdict.TimestampIgnored},
 	"original's signer": {func(w *world) *list.Anchor {
 		w.sealed(plain)
 		k := keys()
@@ -133,12 +133,12 @@ func TestOneRuleForEveryKey(t *testing.T) {
 				row.change(w, p.make(w), p)
 				v := w.judge()
 				want := row.want
-				if p.bad == verdict.TimeStampIgnored { // anybody can remove a stamp, so a bad one harms nothing
-					if v.Result != verdict.Valid || v.Has(verdict.TimeStamped) != (want == verdict.Valid) {
+				if p.bad == verdict.TimestampIgnored { // anybody can remove a stamp, so a bad one harms nothing
+					if v.Result != verdict.Valid || v.HasFinding(verdict.Timestamped) != (want == verdict.Valid) {
 						t.Errorf("verdict = %s %v, want valid, and the stamp to count: %v",
 							v.Result, findingsOf(v), want == verdict.Valid)
 					}
-				} else if v.Result != want || (want == verdict.Invalid && p.bad != "" && !v.Has(p.bad)) {
+				} else if v.Result != want || (want == verdict.Invalid && p.bad != "" && !v.HasFinding(p.bad)) {
 					t.Errorf("verdict = %s %v, want %s", v.Result, findingsOf(v), want)
 				}
 			})
@@ -473,7 +473,7 @@ func TestCopyOfAPlatformsPaperIsNoForgery(t *testing.T) {
 		OriginalSigners: []*certs.Certificate{holderOf(k.police)},
 	}
 	v := c.verify(must(copies.Make(c.file, copies.Options{Cause: "入学", Now: now}, by)))
-	if v.Result != verdict.Indeterminate || !v.Has(verdict.IssuerNotEnrolled) {
+	if v.Result != verdict.Indeterminate || !v.HasFinding(verdict.IssuerNotEnrolled) {
 		t.Errorf("verdict = %s %v, want issuer-not-enrolled, like its original", v.Result, findingsOf(v))
 	}
 }

@@ -41,8 +41,8 @@ func TestTogether(t *testing.T) {
 	}
 
 	view := w.view()
-	found := make([]verdict.Signature, len(all))
-	verdict.VerifyTogether(view, all, found)
+	found := make([]verdict.SignatureResult, len(all))
+	verdict.VerifySignatures(view, all, found)
 	for _, c := range tests {
 		t.Run(c.name, func(t *testing.T) {
 			q := w.q
@@ -56,7 +56,7 @@ func TestTogether(t *testing.T) {
 		})
 	}
 
-	verdict.VerifyTogether(nil, all, found)
+	verdict.VerifySignatures(nil, all, found)
 	got := verdict.Judge(nil, nil, good, verdict.Input{Now: now, Signature: found[1]})
 	if got.Result != verdict.Indeterminate {
 		t.Errorf("without a registry a credential is %s, want indeterminate", got.Result)

@@ -49,16 +49,16 @@ func aloneRows(t *testing.T) []aloneRow {
 func judgeAlone(input string, r verdict.Request) *verdict.Verdict {
 	work := budget.New(verdict.MaxWork, nil)
 	c, err := formats.Read(input, work)
-	return verdict.JudgeAlone(c, err, verdict.Input{Request: r, Now: now, Budget: work})
+	return verdict.JudgeStandalone(c, err, verdict.Input{Request: r, Now: now, Budget: work})
 }
 
 func TestJudgeAlone(t *testing.T) {
 	for _, r := range aloneRows(t) {
 		t.Run(r.name, func(t *testing.T) {
 			v := judgeAlone(string(r.input), verdict.Request{Disclose: true})
-			if v.Result != r.want || !slices.Equal(findingsOf(v), r.codes) || v.Disclosed() != r.disclosed {
+			if v.Result != r.want || !slices.Equal(findingsOf(v), r.codes) || v.HasDisclosure() != r.disclosed {
 				t.Errorf("JudgeAlone = %s %v, disclosed %v; want %s %v, %v",
-					v.Result, findingsOf(v), v.Disclosed(), r.want, r.codes, r.disclosed)
+					v.Result, findingsOf(v), v.HasDisclosure(), r.want, r.codes, r.disclosed)
 			}
 
 			if formats.IsFile(string(r.input)) {
@@ -73,7 +73,7 @@ func TestRSANeedsNoGrantWithoutLists(t *testing.T) {
 	w := newWorld(t)
 	rsaSigned(2048, true, nil)(w)
 
-	got := findingsOf(verdict.JudgeAlone(w.c, nil, w.q))
+	got := findingsOf(verdict.JudgeStandalone(w.c, nil, w.q))
 	want := codes{verdict.NoListAsked}
 	if !slices.Equal(got, want) {
 		t.Errorf("JudgeAlone finds %v, want %v", got, want)

@@ -1,0 +1,245 @@
+package verdict
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// A Claimed describes the issuer that a credential claims to have, when no trust list covers its
+// signer. It is unauthenticated: the signer chose the texts. They have at most 64 printable
+// characters and may name a person, so they must not be logged.
+type Claimed struct {
+	Signed bool `json:"signed"` // the signature verifies under the carried certificate
+	// ChainsToRoot reports that a CA under a national root issued the certificate. Such CAs also
+	// certify companies and persons.
+	ChainsToRoot bool `json:"chainsToRoot"`
+
+	Name        string `json:"name,omitzero"`        // the common name of the carried certificate; absent if there is no certificate
+	Authority   string `json:"authority,omitzero"`   // the authority code in the credential, or else in its certificate
+	Seal        string `json:"seal,omitzero"`        // the name of the electronic seal
+	CertifiedBy string `json:"certifiedBy,omitzero"` // the issuer that the certificate names
+	LastSigner  string `json:"lastSigner,omitzero"`  // the name in the file's last signature, if that signature uses a different key
+}
+
+// A claimedOrigin describes where a credential claims to come from, when no anchor covers it.
+type claimedOrigin struct {
+	leaf           *certs.Certificate   // the carried certificate; nil if absent or unreadable
+	parseErr       error                // from parsing the carried certificates
+	signatureErr   error                // from verifying the signature under leaf; nil if leaf is nil
+	path           []*certs.Certificate // from leaf to a national root, or leaf alone
+	chainsToRoot   bool                 // path leads to a national root
+	hasBrokenChain bool                 // path names a root or a listed CA, which did not or may not certify the path
+
+	// leafCreditCode is the unified social credit code in leaf, or "".
+	leafCreditCode string
+	// authorityCodes are the authorities named by the credential, its identifier and leaf.
+	authorityCodes []string
+	// namesProvince is true if the credential or one of authorityCodes names a province, which need
+	// not have joined.
+	namesProvince bool
+	// homeProvinces are the province that the credential names and the home provinces of
+	// authorityCodes.
+	homeProvinces []trust.Province
+	// issuerProvinces are the homeProvinces that are authoritative for authorityCodes[0], the
+	// authority in whose name the credential was issued.
+	issuerProvinces []trust.Province
+	// anchors are the anchor that the credential names, and the anchors that have one of
+	// authorityCodes in that code's home province.
+	anchors []*list.AcceptedAnchor
+	// issuerAnchors are the anchors in whose name the credential was issued: the named anchor, and
+	// the anchors of authorityCodes[0].
+	issuerAnchors []*list.AcceptedAnchor
+}
+
+func (j *judgement) readClaimedOrigin() claimedOrigin {
+	chain := parseCarriedChain(j.cred.Chain, j.cred.Signer)
+	origin := claimedOrigin{parseErr: chain.parseErr}
+	if len(chain.certificates) > 0 {
+		origin.leaf = chain.certificates[0]
+		origin.leafCreditCode = creditCode(chain.certificates[0])
+		search := signerSearch{view: j.view, cred: j.cred, budget: j.input.Budget}
+		origin.signatureErr = search.verifyUnder(origin.leaf)
+		j.findRoot(&origin, chain.certificates)
+	}
+
+	licence, _, _ := identifier.ParseLicence(identifier.Canonical(j.cred.Identifier))
+	for _, code := range []string{j.cred.Authority, licence.Issuer, origin.leafCreditCode} {
+		if code != "" && !slices.Contains(origin.authorityCodes, code) {
+			origin.authorityCodes = append(origin.authorityCodes, code)
+		}
+	}
+
+	j.findHomes(&origin)
+	return origin
+}
+
+// findHomes adds to origin the provinces and anchors that the credential and the authority codes
+// point to.
+func (j *judgement) findHomes(origin *claimedOrigin) {
+	origin.namesProvince = j.cred.Province != ""
+	if p := listedProvince(j.view, j.cred.Province); p != nil {
+		origin.homeProvinces = []trust.Province{p.Code}
+		if len(origin.authorityCodes) == 0 {
+			origin.issuerProvinces = origin.homeProvinces
+		}
+
+		if a := p.Anchor(j.cred.Anchor); a != nil && p.HasUsableList() {
+			origin.anchors = append(origin.anchors, a)
+			origin.issuerAnchors = append(origin.issuerAnchors, a)
+		}
+	}
+
+	for i, code := range origin.authorityCodes {
+		homes := j.homesOf(code)
+		_, hasHome := identifier.HomeProvince(code)
+		origin.namesProvince = origin.namesProvince || hasHome
+
+		for _, home := range homes {
+			if !slices.Contains(origin.homeProvinces, home) {
+				origin.homeProvinces = append(origin.homeProvinces, home)
+			}
+
+			if p := listedProvince(j.view, home); p.HasUsableList() {
+				origin.anchors = slices.AppendSeq(origin.anchors, p.AnchorsKnownAs(code))
+			}
+		}
+
+		if i == 0 {
+			origin.issuerProvinces = homes
+			origin.issuerAnchors = slices.Clone(origin.anchors)
+		}
+	}
+}
+
+// homesOf returns the provinces that are authoritative for an authority of the credential. If the
+// authority's code belongs to no province, its home is the province that the credential names.
+func (j *judgement) homesOf(authority string) []trust.Province {
+	if _, hasHome := identifier.HomeProvince(authority); !hasHome && listedProvince(j.view, j.cred.Province) != nil {
+		return []trust.Province{j.cred.Province}
+	}
+
+	return j.view.HomeProvinces(authority)
+}
+
+// findRoot looks for a path from the carried certificates to a national root, including paths
+// through the CAs that any province lists.
+func (j *judgement) findRoot(origin *claimedOrigin, carriedCerts []*certs.Certificate) {
+	poolCerts := slices.Clone(carriedCerts)
+	seenIssuers := map[certs.Name]bool{}
+	for i := 0; i < len(poolCerts) && len(seenIssuers) < maxCandidates; i++ {
+		name := poolCerts[i].Issuer()
+		if seenIssuers[name] {
+			continue
+		}
+
+		seenIssuers[name] = true
+		for _, province := range j.view.ProvinceCodes() {
+			if p := j.view.Provinces[province]; p.HasUsableList() {
+				poolCerts = append(poolCerts, p.CAs(name)...)
+			}
+		}
+	}
+
+	pool := certs.NewPool(j.view.National.Roots, poolCerts[1:])
+	path, _ := pool.FindPath(origin.leaf, certs.PathOptions{}, j.input.Budget)
+	isSingleSigner := len(path) == 1 && !origin.leaf.IsCA // rule C3
+	if len(path) > 1 || isSingleSigner {
+		origin.chainsToRoot = true
+		origin.path = path
+		return
+	}
+
+	origin.path = carriedCerts[:1]
+
+	// Anybody can include a CA in a credential, so only roots and listed CAs count as known. A
+	// signature whose algorithm is not checked proves nothing.
+	knownCAs := slices.Concat(j.view.National.Roots, poolCerts[len(carriedCerts):])
+	namesKnownCA := func(cert *certs.Certificate) bool {
+		return slices.ContainsFunc(knownCAs, func(ca *certs.Certificate) bool { return ca.Subject() == cert.Issuer() })
+	}
+
+	hasUncheckedSignature := func(cert *certs.Certificate) bool {
+		return cert.SignatureError() == certs.ErrAlgorithm && cert.Issuer() != cert.Subject()
+	}
+
+	origin.hasBrokenChain = pool.TopCertificate(origin.leaf) == nil &&
+		slices.ContainsFunc(carriedCerts, namesKnownCA) &&
+		!slices.ContainsFunc(carriedCerts, hasUncheckedSignature)
+}
+
+// creditCode returns the unified social credit code of a certificate's owner, or "".
+func creditCode(c *certs.Certificate) string {
+	for _, code := range slices.Concat(c.CandidateOwnerCodes()) {
+		// Outside its own extension, a code needs both check characters: a citizen number may pass
+		// one check by chance.
+		u, err := identifier.ParseUSCC(code)
+		if err == nil && (code == c.OrganizationCode() || u.OrganizationCodeOK()) {
+			return string(u)
+		}
+	}
+
+	return ""
+}
+
+// belongsTo reports whether the carried certificate has the same owner as the anchor's certificate,
+// or an owner that the anchor covers.
+func (c *claimedOrigin) belongsTo(anchor *list.AcceptedAnchor) bool {
+	if anchor.Covers(c.leaf) || c.leafCreditCode == anchor.Authority {
+		return true
+	}
+
+	if anchor.Certificate.IsCA {
+		return false
+	}
+
+	sameName := anchor.Certificate.Subject() == c.leaf.Subject()
+	return sameName || (c.leafCreditCode != "" && c.leafCreditCode == creditCode(anchor.Certificate))
+}
+
+// authoritiesIn returns the claimed authorities that a province lists.
+func (c *claimedOrigin) authoritiesIn(province trust.Province) (authorities []string) {
+	for _, a := range c.anchors {
+		if a.Province == province && !slices.Contains(authorities, a.Authority) {
+			authorities = append(authorities, a.Authority)
+		}
+	}
+
+	return authorities
+}
+
+func (c *claimedOrigin) toClaimed(cred *credential.Credential) *Claimed {
+	claimed := &Claimed{Authority: sanitizeText(cmp.Or(cred.Authority, c.leafCreditCode)), ChainsToRoot: c.chainsToRoot}
+	if c.leaf != nil {
+		claimed.Name = sanitizeText(c.leaf.DisplayName())
+		claimed.CertifiedBy = sanitizeText(c.leaf.IssuerText)
+		claimed.Signed = c.signatureErr == nil
+	}
+
+	if len(cred.Seals) > 0 && cred.Seals[0].Additional == nil {
+		claimed.Seal = sanitizeText(cred.Seals[0].Name)
+	}
+
+	return claimed
+}
+
+// sanitizeText truncates untrusted text and removes characters that could move a cursor or reverse
+// a line.
+func sanitizeText(s string) string {
+	runes := []rune(strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) {
+			return -1
+		}
+
+		return r
+	}, s))
+
+	return string(runes[:min(len(runes), 64)])
+}

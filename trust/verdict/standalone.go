@@ -1,0 +1,71 @@
+package verdict
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
+)
+
+// JudgeStandalone judges a credential by its content alone, for a user who has the credential but
+// no trust list. cred and readErr are the results of formats.ReadAs.
+//
+// It is equivalent to Judge under a national list without provinces or roots. Every signer is then
+// unlisted, so the result is never Valid, and is Invalid only if the credential contradicts its own
+// signature. RSA causes no finding, because only a real national list can say whether it is
+// granted.
+//
+// Unlike Judge, it discloses on request what an unlisted signer has signed. A counter must not use
+// it, because a page that is shown there would be taken to come from a listed issuer.
+func JudgeStandalone(cred *credential.Credential, readErr error, input Input) *Verdict {
+	if readErr != nil {
+		return judgeStandaloneReadError(readErr, input)
+	}
+
+	emptyList := &national.Document{List: national.List{Policy: national.DefaultPolicy()}}
+	input.isStandalone = true
+	v := Judge(registry.NewView(registry.View{National: emptyList}), nil, cred, input)
+
+	// The issuer may well be enrolled, so the message must not deny it. The code stays the same.
+	for i, r := range v.Reasons {
+		if r.Finding == IssuerNotEnrolled {
+			v.Reasons[i] = NoListAsked.Reason()
+		}
+	}
+
+	if check := &v.Checks[StepSignature-1]; check.Code == issuerNotEnrolled.Code {
+		check.Detail = ""
+	}
+
+	return v
+}
+
+// judgeStandaloneReadError is like JudgeReadError, without the patterns of the trust lists. Only
+// those patterns distinguish a province's own code from other text, so any single line may be such
+// a code.
+func judgeStandaloneReadError(err error, input Input) *Verdict {
+	v := JudgeReadError(nil, err, input)
+	code, isForeign := errors.AsType[credential.ForeignCodeError](err)
+	if !isForeign || len(code.Text()) < pattern.MinCodeBytes || strings.Contains(code.Text(), "\n") {
+		return v
+	}
+
+	// A number was more likely copied from a licence, so it keeps the advice for numbers.
+	if !v.HasFinding(OnlyANumber) {
+		v = newVerdict(input)
+		v.Basis = ""
+	}
+
+	v.report(CodeMayNeedHome, "")
+	return v.conclude()
+}
+
+// MatchesOwnSignature reports whether the signer is unlisted, and its signature verifies over the
+// content under the certificate that the credential carries. That says nothing about who signed.
+// Bytes after the signed revision of a PDF are not considered: see ChangedAfterSealing.
+func (v *Verdict) MatchesOwnSignature() bool {
+	return v.Claimed != nil && v.Claimed.Signed && !v.isContentInDoubt()
+}
