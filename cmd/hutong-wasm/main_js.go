@@ -117,7 +117,7 @@ func (e *engine) show(arg js.Value) (any, error) {
 		return nil, err
 	}
 
-	return map[string]any{"shown": disclosure.Show(v, arg.Get("page").Int(), 0), "record": disclosure.RecordOf(v)}, nil
+	return map[string]any{"shown": disclosure.Show(v, arg.Get("page").Int(), 0), "record": disclosure.NewRecord(v)}, nil
 }
 
 func (e *engine) verdict(arg js.Value, disclose bool) (*verdict.Verdict, error) {

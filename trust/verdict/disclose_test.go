@@ -77,7 +77,7 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 				bytes.Contains(must(strictjson.Marshal(shown)), []byte(name)),
 				v.HasDisclosure(),
 				len(shown.Pages) > 0,
-				disclosure.RecordOf(v) != nil,
+				disclosure.NewRecord(v) != nil,
 			}
 			if slices.Contains(got, !r.want) {
 				t.Errorf("%s (%v): name, mark, pages and record = %v, want all %v", r.name, v.Reasons, got, r.want)
@@ -282,7 +282,7 @@ func TestCounterFields(t *testing.T) {
 
 			w.q.Disclose = true
 			v = w.judge()
-			kept := fmt.Sprint(receipt.New(shanghai, "node", v), disclosure.RecordOf(v), v.Reasons, v.Checks)
+			kept := fmt.Sprint(receipt.New(shanghai, "node", v), disclosure.NewRecord(v), v.Reasons, v.Checks)
 			if strings.Contains(kept, class) {
 				t.Errorf("the receipt, the record or a reason has a field: %s", kept)
 			}

@@ -3,7 +3,7 @@
 //
 // A page shows everything about the holder, so a verdict hands over the file only where the rule in
 // package verdict allows it. This package decides nothing. Nodes, the command line and the offline
-// page all call Show, so they show the same.
+// page all call Show, so they show the same content.
 package disclosure
 
 import (
@@ -23,19 +23,20 @@ import (
 // It has no pages if the verdict disclosed nothing, or if the credential is a code, which has
 // fields and no page.
 type Showing struct {
-	// its credential.fields and credential.tags have the signed fields
+	// the verdict, whose credential.fields and credential.tags hold the signed fields
 	Verdict *verdict.Verdict `json:"verdict"`
-	// of the file; a PDF counts as one page; absent if the file cannot be opened
+	// the number of pages in the file; a PDF counts as one page; absent if the file cannot be
+	// opened
 	PageCount int `json:"pageCount,omitzero"`
-	// consecutive, from the one that was asked for
+	// consecutive pages, starting with the requested page
 	Pages []ShownPage `json:"pages,omitzero"`
-	// a node adds it on request, if it can sign
+	// added on request, if the node can sign
 	Receipt *SignedReceipt `json:"receipt,omitzero"`
 }
 
 // A SignedReceipt is a node's receipt for the verdict of a Showing.
 type SignedReceipt struct {
-	Province trust.Province `json:"province"` // of the node that signed
+	Province trust.Province `json:"province"` // the province of the node that signed
 	Node     string         `json:"node"`
 	Envelope string         `json:"envelope"` // as text to save in a file
 	PNG      []byte         `json:"png"`      // the envelope as a QR code
@@ -44,15 +45,16 @@ type SignedReceipt struct {
 // A ShownPage is one page of an OFD file, or a whole PDF. If it cannot be drawn, it has only Number
 // and Omitted.
 type ShownPage struct {
-	// from 1
+	// the page number, starting at 1
 	Number int `json:"number"`
-	// of an OFD file
+	// the rendered page of an OFD file
 	SVG string `json:"svg,omitzero"`
 	// the revision that the issuer signed
 	PDF []byte `json:"pdf,omitzero"`
-	// the length of that revision; a node sends no PDF to a client whose file begins with it
+	// the length of the signed revision; a node omits the PDF if the client's file begins with that
+	// revision
 	PDFBytes int `json:"pdfBytes,omitzero"`
-	// what the file has and the page lacks
+	// content of the file that is not shown on the page
 	Omitted []draw.Omission `json:"omitted,omitzero"`
 }
 
@@ -68,76 +70,78 @@ func (p ShownPage) Size() int {
 
 // The omissions of a whole page or file.
 var (
-	noSuchPage = draw.Omission{Code: "no-such-page", ZH: "文件没有这一页。", EN: "The file has no such page."}
-	tooCostly  = draw.Omission{
+	omissionNoSuchPage = draw.Omission{Code: "no-such-page", ZH: "文件没有这一页。", EN: "The file has no such page."}
+	omissionTooCostly  = draw.Omission{
 		Code: "too-costly",
 		ZH:   "本页过于复杂，未能显示。",
 		EN:   "The page is too complex to be drawn.",
 	}
-	notDrawn = draw.Omission{
+	omissionNotDrawn = draw.Omission{
 		Code: "not-drawn",
 		ZH:   "本页无法从已签名的内容中画出，未能显示。",
 		EN:   "The page cannot be drawn from what the issuer signed.",
 	}
-	laterBytes = draw.Omission{
+	omissionLaterChanges = draw.Omission{
 		Code: "later-changes",
 		ZH:   "这是签章时的版本。签章之后的改动未予显示。",
 		EN:   "This is the version that was sealed. Later changes are not shown.",
 	}
 )
 
-// Show returns v with the page of this number, from 1, and with as many following pages as keep the
-// Size of all within maxBytes. v must come straight from verdict.Judge. Drawing spends what is left of
-// the verdict's budget, and never changes the verdict: a page that cannot be drawn is an omission.
-func Show(v *verdict.Verdict, number, maxBytes int) *Showing {
-	s := &Showing{Verdict: v}
+// Show returns v with the page firstPage (counted from 1), and with as many following pages as fit
+// within a total Size of maxBytes. v must come directly from verdict.Judge. Drawing spends the
+// verdict's remaining budget and never changes the verdict: a page that cannot be drawn is reported
+// as an omission.
+func Show(v *verdict.Verdict, firstPage, maxBytes int) *Showing {
+	showing := &Showing{Verdict: v}
 	file := v.Document()
 	if file == nil {
-		return s
+		return showing
 	}
 
-	count, pageAt, err := open(v, file)
+	pageCount, renderPage, err := openPages(v, file)
 	if err != nil {
-		s.Pages = []ShownPage{undrawn(number, err)}
-		return s
+		showing.Pages = []ShownPage{placeholderPage(firstPage, err)}
+		return showing
 	}
 
-	s.PageCount = count
-	if number < 1 || number > count {
-		s.Pages = []ShownPage{{Number: number, Omitted: []draw.Omission{noSuchPage}}}
-		return s
+	showing.PageCount = pageCount
+	if firstPage < 1 || firstPage > pageCount {
+		showing.Pages = []ShownPage{{Number: firstPage, Omitted: []draw.Omission{omissionNoSuchPage}}}
+		return showing
 	}
 
 	size := 0
-	for n := number; n <= count && size <= maxBytes; n++ {
-		page, err := pageAt(n)
+	for n := firstPage; n <= pageCount && size <= maxBytes; n++ {
+		page, err := renderPage(n)
 		if err != nil {
-			page = undrawn(n, err)
+			page = placeholderPage(n, err)
 		}
 
 		size += page.Size()
 
-		// If earlier pages have spent the budget, this one may still be drawn by a call of its own.
-		isFollowing := n > number
-		if isFollowing && (size > maxBytes || file.Budget.Err() != nil) {
+		// If earlier pages have spent the budget, a separate call may still be able to draw this
+		// page.
+		isExtraPage := n > firstPage
+		if isExtraPage && (size > maxBytes || file.Budget.Err() != nil) {
 			break
 		}
 
-		s.Pages = append(s.Pages, page)
+		showing.Pages = append(showing.Pages, page)
 	}
 
-	return s
+	return showing
 }
 
-// open returns the number of the file's pages, and a function that makes one of them.
-func open(v *verdict.Verdict, file *verdict.Document) (count int, pageAt func(int) (ShownPage, error), _ error) {
+// openPages returns the number of pages in the file, and a function that renders one page.
+func openPages(v *verdict.Verdict, file *verdict.Document) (pageCount int, renderPage func(int) (ShownPage, error), _ error) {
 	if file.Format == pdf.Format {
-		whole := ShownPage{Number: 1, PDF: file.File.Revision, PDFBytes: len(file.File.Revision)}
+		pdfPage := ShownPage{Number: 1, PDF: file.File.Revision, PDFBytes: len(file.File.Revision)}
 		if file.File.IsPartiallySigned {
-			whole.Omitted = []draw.Omission{laterBytes}
+			pdfPage.Omitted = []draw.Omission{omissionLaterChanges}
 		}
 
-		return 1, func(int) (ShownPage, error) { return whole, nil }, nil
+		return 1, func(int) (ShownPage, error) { return pdfPage, nil }, nil
 	}
 
 	document, err := draw.Open(file.Credential, v, file.Budget)
@@ -155,13 +159,13 @@ func open(v *verdict.Verdict, file *verdict.Document) (count int, pageAt func(in
 	}, nil
 }
 
-// undrawn returns the page that stands for an error from drawing.
-func undrawn(number int, err error) ShownPage {
+// placeholderPage returns the page that stands for an error from drawing.
+func placeholderPage(number int, err error) ShownPage {
 	if errors.Is(err, budget.ErrExhausted) || isTooLarge(err) {
-		return ShownPage{Number: number, Omitted: []draw.Omission{tooCostly}}
+		return ShownPage{Number: number, Omitted: []draw.Omission{omissionTooCostly}}
 	}
 
-	return ShownPage{Number: number, Omitted: []draw.Omission{notDrawn}}
+	return ShownPage{Number: number, Omitted: []draw.Omission{omissionNotDrawn}}
 }
 
 func isTooLarge(err error) bool {
@@ -169,23 +173,24 @@ func isTooLarge(err error) bool {
 	return ok && refusal.Code == trust.TooLarge
 }
 
-// A Record notes one disclosure where no node writes a record of use. It has no field of the
-// credential.
+// A Record describes one disclosure for which no node writes a usage record. It contains none of
+// the credential's fields.
 type Record struct {
 	Time       trust.Time     `json:"time"` // by the verifier's clock
 	Province   trust.Province `json:"province"`
 	Authority  string         `json:"authority"` // the issuer's code
-	Issuer     string         `json:"issuer"`    // its name in the trust list
+	Issuer     string         `json:"issuer"`    // the issuer's name in the trust list
 	Type       string         `json:"type,omitzero"`
 	TypeName   string         `json:"typeName,omitzero"`
 	TypeNameEN string         `json:"typeNameEn,omitzero"`
-	// as in a verdict and a receipt; whoever has the credential can find its records
+	// the credential's digest, as in a verdict and a receipt; anyone who has the credential can
+	// find its records
 	Credential trust.Digest   `json:"credential"`
 	Result     verdict.Result `json:"result"`
 }
 
-// RecordOf returns the record of v, or nil if v disclosed nothing of a listed issuer.
-func RecordOf(v *verdict.Verdict) *Record {
+// NewRecord returns the record of v, or nil if v disclosed nothing from a listed issuer.
+func NewRecord(v *verdict.Verdict) *Record {
 	if !v.HasDisclosure() || v.Issuer == nil {
 		return nil
 	}
