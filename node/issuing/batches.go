@@ -159,7 +159,7 @@ func (h *Handler) receiptOf(log *slog.Logger, r consensus.Receipt) api.Receipt {
 	}
 
 	// a node without a listed key cannot sign heads either, which has its own alarm
-	if err != nil && err != receipt.ErrNoKey {
+	if err != nil && err != receipt.ErrNoHeadKey {
 		log.Warn("the receipt of a batch is unsigned", "position", r.Position, "error", err)
 	}
 

@@ -64,7 +64,7 @@ func (h *Handler) signReceipt(r *http.Request, v *verdict.Verdict) (text string,
 	}
 
 	envelope, err := h.signer.sign(r, &view.National.List, v)
-	if errors.Is(err, receipt.ErrNoKey) {
+	if errors.Is(err, receipt.ErrNoHeadKey) {
 		return "", nil, errNoReceiptKey
 	} else if err != nil {
 		return "", nil, err

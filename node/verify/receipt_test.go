@@ -61,7 +61,7 @@ func TestAReceiptIsNoCredential(t *testing.T) {
 	post("/v1/verify/receipt", "text/plain", "HT1:", &signed)
 	for kind, body := range map[string]string{
 		"application/json": signed.Envelope,
-		"text/plain":       receipt.Code([]byte(signed.Envelope)),
+		"text/plain":       receipt.QRText([]byte(signed.Envelope)),
 		"image/png":        string(signed.PNG),
 	} {
 		var v verdict.Verdict

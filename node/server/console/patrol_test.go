@@ -177,7 +177,7 @@ func TestPatrolWithTheNodeStopped(t *testing.T) {
 	p.Audit("patrol-ask-online")
 	p.scan(forged, "no", "无效")
 	p.Audit("patrol-invalid")
-	p.scan(receipt.Code([]byte("{}")), "unread", "本机不查回执的真伪")
+	p.scan(receipt.QRText([]byte("{}")), "unread", "本机不查回执的真伪")
 	p.Audit("patrol-receipt")
 	p.scan(good[:100], "unread", "没有读到")
 	p.scan(otherAuthority, "open", "离线时无法得知")

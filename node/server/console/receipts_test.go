@@ -91,14 +91,14 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 	see(receipt.Confirmed, "给出的结果是“有效”", "file")
 	p.Upload("#photo", counterFile(t, dir, "paper.png", paper))
 	see(receipt.Confirmed, "不说明证照现在是否有效", "photo")
-	counterScan(p, receipt.Code(genuine), strings.ToLower)
+	counterScan(p, receipt.QRText(genuine), strings.ToLower)
 	see(receipt.Confirmed, "回执属实", "scan")
-	counterPaste(p, receipt.Code(genuine)[:300])
+	counterPaste(p, receipt.QRText(genuine)[:300])
 	see(receipt.NotRead, "请再扫一次", "half")
 
 	envelope := trusttest.Must(dsse.Parse(genuine, len(genuine)))
 	envelope.Payload = bytes.Replace(envelope.Payload, []byte(`"validAt":"2`), []byte(`"validAt":"3`), 1)
-	counterPaste(p, receipt.Code(trusttest.Must(envelope.Marshal())))
+	counterPaste(p, receipt.QRText(trusttest.Must(envelope.Marshal())))
 	see(receipt.Refused, "不属实", "altered")
 
 	next := f.NextNational(func(l *national.List) {
@@ -116,6 +116,6 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 		t.Fatalf("publishing the national list: %s", got)
 	}
 
-	counterPaste(p, receipt.Code(genuine))
+	counterPaste(p, receipt.QRText(genuine))
 	see(receipt.Indeterminate, "不能排除冒用", "retired")
 }

@@ -14,7 +14,7 @@ const BatchPayloadType = "application/vnd.hutong.batch-receipt+json"
 var batchFormat = dsse.Format{Name: "batch receipt", PayloadType: BatchPayloadType, MaxBytes: 8 << 10}
 
 // A Batch is a province's statement that its status log has a batch. With it, the authority can
-// prove that a log which lacks the batch has lost or suppressed it.
+// prove that a log without the batch has lost or suppressed it.
 type Batch struct {
 	Version      int            `json:"formatVersion"` // 1; set when it is signed
 	Province     trust.Province `json:"province"`
@@ -23,17 +23,17 @@ type Batch struct {
 	Digest       trust.Digest   `json:"digest"` // SM3 of the signed batch
 	Position     uint64         `json:"position"`
 	Recorded     trust.Time     `json:"recorded"`
-	NationalList uint64         `json:"nationalList"` // the number of a list that names the signing key
+	NationalList uint64         `json:"nationalList"` // the number of a national list that names the signing key
 
 	Extensions trust.Extensions `json:"extensions,omitzero"`
 }
 
-// Sign returns the envelope, signed with the first of keys that l names as a head key of the
-// province, or ErrNoKey.
-func (b Batch) Sign(l *national.List, keys []*sm2sig.PrivateKey) ([]byte, error) {
+// Sign returns the envelope, signed with the first of keys that nationalList names as a head key of
+// the province, or ErrNoHeadKey.
+func (b Batch) Sign(nationalList *national.List, keys []*sm2sig.PrivateKey) ([]byte, error) {
 	b.Version = FormatVersion
-	b.NationalList = l.Sequence
-	return sign(batchFormat, b, signers(l, b.Province), keys)
+	b.NationalList = nationalList.Sequence
+	return sign(batchFormat, b, signingKeys(nationalList, b.Province), keys)
 }
 
 // A BatchDocument is a parsed batch receipt. Its content is unproven until Verify succeeds.
@@ -62,6 +62,6 @@ func ReadBatch(data []byte) (*BatchDocument, error) {
 }
 
 // Verify is like Document.Verify.
-func (d *BatchDocument) Verify(l *national.List) error {
-	return verify(d.envelope, l, d.Province, d.Recorded)
+func (d *BatchDocument) Verify(nationalList *national.List) error {
+	return verifyEnvelope(d.envelope, nationalList, d.Province, d.Recorded)
 }

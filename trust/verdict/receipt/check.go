@@ -11,7 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// An Outcome says whether a receipt is genuine. It has no word in common with a credential's "valid".
+// An Outcome says whether a receipt is genuine. It avoids the word "valid", which is used for
+// credentials.
 type Outcome string
 
 // The outcomes.
@@ -47,148 +48,149 @@ type PastReason struct {
 }
 
 var (
-	confirmed = Finding{
+	findingConfirmed = Finding{
 		Outcome: Confirmed,
 		ZH:      "回执由该省签发，未被改动",
 		EN:      "The province signed this receipt, and it is unchanged.",
 	}
-	forged = Finding{
+	findingForged = Finding{
 		Outcome: Refused,
 		ZH:      "回执被改动过，或不是该省签发的",
 		EN:      "The receipt was altered, or the province did not sign it.",
 	}
-	unread = Finding{Outcome: NotRead, ZH: "没有读到完整的回执", EN: "No complete receipt was read."}
-	newer  = Finding{
+	findingUnreadable   = Finding{Outcome: NotRead, ZH: "没有读到完整的回执", EN: "No complete receipt was read."}
+	findingNewerVersion = Finding{
 		Outcome: NotRead,
 		ZH:      "回执的格式版本高于本程序能读的版本；请升级，或到已升级的节点查验",
 		EN:      "The receipt has a later format version than this program reads. Upgrade the program, or ask a node that is upgraded.",
 	}
-	unlisted = Finding{
+	findingUnlistedKey = Finding{
 		Outcome: Indeterminate,
 		ZH:      "国家清单中没有回执所用的密钥，无法验证签名，不能排除伪造",
 		EN:      "The national list lacks the receipt's key, so its signature cannot be checked. The receipt may be forged.",
 	}
-	lapsed = Finding{
+	findingKeyNotAccepted = Finding{
 		Outcome: Indeterminate,
 		ZH:      "签名相符，但国家清单不认可该密钥签发此回执，不能排除冒用",
 		EN:      "The signature is good, but the national list does not accept its key for this receipt. The key may have been stolen.",
 	}
 )
 
-func (f Finding) because(err error) Finding {
+func (f Finding) withDetail(err error) Finding {
 	f.Detail = err.Error()
 	return f
 }
 
-// Check reads a receipt of either kind, in any form that Read accepts, and judges it under l, the
-// newest national list. An older list must not be used: a key that has left the list may have been
-// stolen, and a thief can backdate receipts.
+// Check reads a receipt of either kind, in any form that Read accepts, and judges it under
+// nationalList, the newest national list. An older list must not be used: a key that has left the
+// list may have been stolen, and an attacker can backdate receipts.
 //
-//   - Confirmed: l admits the province, and one of its head keys signed, or a retired one and the
-//     receipt's time is at most its Until.
+//   - Confirmed: nationalList admits the province, and one of its head keys signed, or a retired
+//     head key signed and the receipt's time is not after that key's Until.
 //   - Refused: the envelope names a head key or a retired head key of the province, and no such key
 //     has a valid signature.
-//   - Indeterminate: any other well-formed receipt. One under an unlisted key may be genuine: the
-//     key was dropped, or l is out of date.
-//   - NotRead: the input is no receipt, or one of a later version. Detail then names both versions.
-func Check(data []byte, l *national.List, b *budget.Budget) Finding {
-	s, err := readEither(data, b)
+//   - Indeterminate: any other well-formed receipt. A receipt under an unlisted key may be genuine:
+//     the key was dropped, or nationalList is out of date.
+//   - NotRead: the input is not a receipt, or has a later format version, in which case Detail
+//     names both versions.
+func Check(data []byte, nationalList *national.List, work *budget.Budget) Finding {
+	parsed, err := parseAnyReceipt(data, work)
 	if refusal, ok := trust.AsRefusal(err); ok && refusal.Code == trust.UnsupportedVersion {
-		return newer.because(err)
+		return findingNewerVersion.withDetail(err)
 	} else if err != nil {
-		return unread.because(err)
+		return findingUnreadable.withDetail(err)
 	}
 
-	if err = s.verify(l); err == nil {
-		return s.shownIn(confirmed)
+	if err = parsed.verify(nationalList); err == nil {
+		return parsed.attachTo(findingConfirmed)
 	}
 
 	switch refusal, _ := trust.AsRefusal(err); refusal.Code {
 	case trust.BadSignature:
-		return forged.because(err)
+		return findingForged.withDetail(err)
 	case trust.Expired:
-		return s.shownIn(lapsed.because(err))
+		return parsed.attachTo(findingKeyNotAccepted.withDetail(err))
 	default:
-		return unlisted.because(err)
+		return findingUnlistedKey.withDetail(err)
 	}
 }
 
-// verify implements rules R1 to R3 for a receipt of the province code that states the time t.
-// Refusals: UnknownKey (the envelope names no key of the province), BadSignature (none of those
-// signed), Expired (one signed, but does not count for this receipt).
-func verify(e *dsse.Envelope, l *national.List, code trust.Province, t trust.Time) error {
-	p := entry(l, code)
-	keys := national.PublicKeys(p.HeadKeys)
-	until := map[trust.KeyID]trust.Time{}
-	for _, k := range p.RetiredHeadKeys {
+// verifyEnvelope implements rules R1 to R3 for a receipt from province that states the time
+// signedAt. Refusals: UnknownKey (the envelope names no key of the province), BadSignature (none of
+// the named keys signed), Expired (a key signed, but does not count for this receipt).
+func verifyEnvelope(envelope *dsse.Envelope, nationalList *national.List, province trust.Province, signedAt trust.Time) error {
+	entry := provinceEntry(nationalList, province)
+	keys := national.PublicKeys(entry.HeadKeys)
+	retiredAtByKey := map[trust.KeyID]trust.Time{}
+	for _, k := range entry.RetiredHeadKeys {
 		keys = append(keys, k.Key)
-		until[k.Key.ID()] = k.Until
+		retiredAtByKey[k.Key.ID()] = k.Until
 	}
 
 	keys = slices.DeleteFunc(keys, func(k *sm2sig.PublicKey) bool {
-		return !slices.ContainsFunc(e.Signatures, func(s dsse.Signature) bool { return s.KeyID == k.ID().String() })
+		return !slices.ContainsFunc(envelope.Signatures, func(s dsse.Signature) bool { return s.KeyID == k.ID().String() })
 	})
 	if len(keys) == 0 {
 		return trust.Refuse(trust.UnknownKey, "national list %d does not allow the receipt's key to sign for %s",
-			l.Sequence, code)
+			nationalList.Sequence, province)
 	}
 
-	signed, err := e.Verify(e.PayloadType, keys, 1) // the parser has checked the payload type
+	signerIDs, err := envelope.Verify(envelope.PayloadType, keys, 1) // the parser has checked the payload type
 	if err != nil {
 		return trust.Refuse(trust.BadSignature, "the receipt was altered or forged")
 	}
 
-	if p.Status != national.Admitted {
-		return trust.Refuse(trust.Expired, "national list %d does not admit %s", l.Sequence, code)
+	if entry.Status != national.Admitted {
+		return trust.Refuse(trust.Expired, "national list %d does not admit %s", nationalList.Sequence, province)
 	}
 
-	for _, id := range signed {
-		if last, retired := until[id]; !retired || t <= last {
+	for _, id := range signerIDs {
+		if retiredAt, isRetired := retiredAtByKey[id]; !isRetired || signedAt <= retiredAt {
 			return nil
 		}
 	}
 
 	return trust.Refuse(trust.Expired, "the receipt states the time %s, but its key was retired at %s",
-		t, until[signed[0]])
+		signedAt, retiredAtByKey[signerIDs[0]])
 }
 
-// A statement is a receipt of either kind, not yet verified.
-type statement struct {
+// A parsedReceipt is a receipt of either kind, not yet verified.
+type parsedReceipt struct {
 	receipt *Receipt
 	batch   *Batch
 	verify  func(*national.List) error
 }
 
-func readEither(data []byte, b *budget.Budget) (statement, error) {
-	envelope, err := envelopeIn(data, b)
+func parseAnyReceipt(data []byte, work *budget.Budget) (parsedReceipt, error) {
+	envelope, err := extractEnvelope(data, work)
 	if err != nil {
-		return statement{}, err
+		return parsedReceipt{}, err
 	}
 
 	if e, err := dsse.Parse(envelope, len(envelope)); err == nil && e.PayloadType == BatchPayloadType {
 		d, err := ReadBatch(envelope)
 		if err != nil {
-			return statement{}, err
+			return parsedReceipt{}, err
 		}
 
-		return statement{batch: &d.Batch, verify: d.Verify}, nil
+		return parsedReceipt{batch: &d.Batch, verify: d.Verify}, nil
 	}
 
 	d, err := parse(envelope)
 	if err != nil {
-		return statement{}, err
+		return parsedReceipt{}, err
 	}
 
-	return statement{receipt: &d.Receipt, verify: d.Verify}, nil
+	return parsedReceipt{receipt: &d.Receipt, verify: d.Verify}, nil
 }
 
-// shownIn returns f with the content of s.
-func (s statement) shownIn(f Finding) Finding {
-	f.Receipt = (*PastVerdict)(s.receipt)
-	f.Batch = s.batch
-	if s.receipt != nil {
-		for _, code := range s.receipt.Reasons {
-			if zh, en, known := verdict.Message(code); known {
+// attachTo returns f with the receipt's content added.
+func (r parsedReceipt) attachTo(f Finding) Finding {
+	f.Receipt = (*PastVerdict)(r.receipt)
+	f.Batch = r.batch
+	if r.receipt != nil {
+		for _, code := range r.receipt.Reasons {
+			if zh, en, ok := verdict.Message(code); ok {
 				f.Reasons = append(f.Reasons, PastReason{code, zh, en})
 			}
 		}

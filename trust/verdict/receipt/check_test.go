@@ -38,7 +38,7 @@ func TestCheck(t *testing.T) {
 	envelope := trusttest.Must(dsse.Parse(genuine, len(genuine)))
 	envelope.Payload = bytes.Replace(envelope.Payload, []byte("invalid"), []byte("valid"), 1)
 	altered := trusttest.Must(envelope.Marshal())
-	code := receipt.Code(genuine)
+	code := receipt.QRText(genuine)
 	foreign := trusttest.Must(dsse.Format{
 		PayloadType: receipt.PayloadType,
 		MaxBytes:    1 << 20,
@@ -78,7 +78,7 @@ func TestCheck(t *testing.T) {
 			receipt.Confirmed,
 			true,
 		},
-		"altered":                {receipt.Code(altered), f.list, receipt.Refused, false},
+		"altered":                {receipt.QRText(altered), f.list, receipt.Refused, false},
 		"another province's key": {string(foreign), f.list, receipt.Indeterminate, false},
 		"unknown province":       {edited(t, genuine, "310000", "440000"), f.list, receipt.Indeterminate, false},
 		"retired key":            {code, f.rotated(at), receipt.Confirmed, true},

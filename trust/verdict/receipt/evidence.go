@@ -8,7 +8,7 @@ import (
 // PastEvidence names the data behind a receipt's verdict. It has the members that Evidence
 // had when format version 1 was defined.
 type PastEvidence struct {
-	NationalList uint64         `json:"nationalList,omitzero"` // sequence; every signed receipt has it
+	NationalList uint64         `json:"nationalList,omitzero"` // the national list's sequence number; present in every signed receipt
 	TrustList    *PastList      `json:"trustList,omitzero"`
 	Head         *PastHead      `json:"head,omitzero"`
 	Log          *PastLog       `json:"log,omitzero"`
@@ -30,19 +30,19 @@ type PastHead struct {
 // A PastLog names a state of the province's status log.
 type PastLog struct {
 	Size     uint64  `json:"size"`
-	Position *uint64 `json:"position,omitzero"` // of the batch that decided the credential's status
+	Position *uint64 `json:"position,omitzero"` // the position of the batch that decided the credential's status
 }
 
 // A PastAuthority says how recent the issuing authority's heartbeat was.
 type PastAuthority struct {
-	IntervalSeconds uint32     `json:"intervalSeconds"`     // its heartbeat interval
-	AsOf            trust.Time `json:"asOf,omitzero"`       // the log had all its changes up to then
-	AgeSeconds      *int64     `json:"ageSeconds,omitzero"` // of asOf, at evaluatedAt
+	IntervalSeconds uint32     `json:"intervalSeconds"`     // the authority's heartbeat interval
+	AsOf            trust.Time `json:"asOf,omitzero"`       // the time up to which the log had all of the authority's changes
+	AgeSeconds      *int64     `json:"ageSeconds,omitzero"` // the age of asOf at evaluatedAt
 }
 
-// pastEvidence stops compiling when one of the converted types gains a member. Copy the old members
-// one by one then.
-func pastEvidence(e verdict.Evidence) PastEvidence {
+// newPastEvidence converts a verdict's evidence. It stops compiling when one of the converted types
+// gains a field. If that happens, copy the old fields individually.
+func newPastEvidence(e verdict.Evidence) PastEvidence {
 	return PastEvidence{
 		e.NationalList,
 		(*PastList)(e.TrustList),

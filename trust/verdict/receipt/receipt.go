@@ -28,47 +28,49 @@ import (
 // PayloadType is signed with the payload, so a receipt can never pass for a head under the same key.
 const PayloadType = "application/vnd.hutong.receipt+json"
 
-var format = dsse.Format{Name: "receipt", PayloadType: PayloadType, MaxBytes: 4 << 10}
+var receiptFormat = dsse.Format{Name: "receipt", PayloadType: PayloadType, MaxBytes: 4 << 10}
 
-// ErrNoKey is returned by Sign when none of the keys may sign for the province.
-var ErrNoKey = errors.New("the national list names none of the keys as a head key of an admitted province")
+// ErrNoHeadKey is returned by Sign when none of the keys may sign for the province.
+var ErrNoHeadKey = errors.New("the national list names none of the keys as a head key of an admitted province")
 
-// FormatVersion is the one payload version of both kinds of receipt that this package reads and writes.
+// FormatVersion is the only payload version of both kinds of receipt that this package reads and
+// writes.
 const FormatVersion = 1
 
-// A Receipt is the signed payload. Old programs refuse a new member, so it contains no struct of the
-// API, whose responses may gain members. Reasons may have codes that this program does not know.
+// A Receipt is the signed payload. Older programs refuse unknown fields, so a Receipt contains none
+// of the API's structs, which may gain fields. Reasons may have codes that this program does not
+// know.
 type Receipt struct {
 	Version     int            `json:"formatVersion"` // FormatVersion
-	Province    trust.Province `json:"province"`      // of the node that judged
+	Province    trust.Province `json:"province"`      // the province of the node that reached the verdict
 	Node        string         `json:"node"`
 	EvaluatedAt trust.Time     `json:"evaluatedAt"`
-	ValidAt     trust.Time     `json:"validAt"` // the moment that the result is about
+	ValidAt     trust.Time     `json:"validAt"` // the time to which the result applies
 	Result      verdict.Result `json:"result"`
 	Reasons     []verdict.Code `json:"reasons,omitzero"`
 	Credential  trust.Digest   `json:"credential,omitzero"` // absent if nothing was read
-	Type        string         `json:"type,omitzero"`       // its name in the verdict; absent without an issuer
+	Type        string         `json:"type,omitzero"`       // the type's name in the verdict; absent if there is no issuer
 	IssuedIn    trust.Province `json:"issuedIn,omitzero"`
-	// its name in the trust list
+	// the issuer's name in the trust list
 	Issuer string `json:"issuer,omitzero"`
-	// present if the result rests on the answer of the province IssuedIn
+	// present if the result is based on a response from the province IssuedIn
 	Home     *Home        `json:"home,omitzero"`
 	Evidence PastEvidence `json:"evidence"`
 
 	Extensions trust.Extensions `json:"extensions,omitzero"`
 }
 
-// Home identifies the answer about a province's own code. It has neither the code nor a digest of
+// Home identifies the response about a province's own code. It has neither the code nor a digest of
 // it, because short codes can be guessed.
 type Home struct {
-	Query    string              `json:"query"` // the home's record of use ties it to the credentials
+	Query    string              `json:"query"` // the query's ID; the home province's usage record links it to the credentials
 	Pattern  string              `json:"pattern"`
 	Compared []string            `json:"compared,omitzero"`
 	Match    query.Match         `json:"match,omitzero"`
 	Types    map[string][]string `json:"types,omitzero"` // the type codes of the credentials, by their status
 }
 
-func homeOf(a *verdict.HomeAnswer) *Home {
+func newHome(a *verdict.HomeAnswer) *Home {
 	h := &Home{Query: a.Query, Pattern: a.Pattern, Compared: a.Compared, Match: a.Match}
 	for _, l := range a.Licences {
 		if h.Types == nil {
@@ -90,7 +92,7 @@ func New(province trust.Province, node string, v *verdict.Verdict) Receipt {
 		EvaluatedAt: v.EvaluatedAt,
 		ValidAt:     v.ValidAt,
 		Result:      v.Result,
-		Evidence:    pastEvidence(v.Evidence),
+		Evidence:    newPastEvidence(v.Evidence),
 	}
 	for _, reason := range v.Reasons {
 		if !slices.Contains(r.Reasons, reason.Code) {
@@ -113,61 +115,61 @@ func New(province trust.Province, node string, v *verdict.Verdict) Receipt {
 
 	if v.Home != nil {
 		r.IssuedIn = v.Home.Province
-		r.Home = homeOf(v.Home)
+		r.Home = newHome(v.Home)
 	}
 
 	return r
 }
 
-// Sign returns the envelope, signed with the first of keys that l names as a head key of the
-// province. If the verdict needed no national list, the receipt names l.
-func (r Receipt) Sign(l *national.List, keys []*sm2sig.PrivateKey) ([]byte, error) {
+// Sign returns the envelope, signed with the first of keys that nationalList names as a head key of
+// the province. If the verdict needed no national list, the receipt names nationalList.
+func (r Receipt) Sign(nationalList *national.List, keys []*sm2sig.PrivateKey) ([]byte, error) {
 	if r.Evidence.NationalList == 0 {
-		r.Evidence.NationalList = l.Sequence
+		r.Evidence.NationalList = nationalList.Sequence
 	}
 
-	return sign(format, r, signers(l, r.Province), keys)
+	return sign(receiptFormat, r, signingKeys(nationalList, r.Province), keys)
 }
 
 // sign signs content with the first of keys that is allowed.
-func sign(f dsse.Format, content any, allowed []national.Key, keys []*sm2sig.PrivateKey) ([]byte, error) {
+func sign(f dsse.Format, content any, allowedKeys []national.Key, keys []*sm2sig.PrivateKey) ([]byte, error) {
 	payload, err := strictjson.Marshal(content)
 	if err != nil {
 		return nil, err
 	}
 
 	for _, key := range keys {
-		if slices.ContainsFunc(allowed, func(k national.Key) bool { return k.Key.ID() == key.Public().ID() }) {
+		if slices.ContainsFunc(allowedKeys, func(k national.Key) bool { return k.Key.ID() == key.Public().ID() }) {
 			return f.Sign(payload, key)
 		}
 	}
 
-	return nil, ErrNoKey
+	return nil, ErrNoHeadKey
 }
 
-// signers returns the keys that may sign a province's receipts.
-func signers(l *national.List, code trust.Province) []national.Key {
-	if p := entry(l, code); p.Status == national.Admitted {
+// signingKeys returns the keys that may sign a province's receipts.
+func signingKeys(nationalList *national.List, province trust.Province) []national.Key {
+	if p := provinceEntry(nationalList, province); p.Status == national.Admitted {
 		return p.HeadKeys
 	}
 
 	return nil
 }
 
-// entry returns the province's entry, or the zero value.
-func entry(l *national.List, code trust.Province) national.Province {
-	if i := slices.IndexFunc(l.Provinces, func(p national.Province) bool { return p.Code == code }); i >= 0 {
-		return l.Provinces[i]
+// provinceEntry returns the province's entry, or the zero value.
+func provinceEntry(nationalList *national.List, province trust.Province) national.Province {
+	if i := slices.IndexFunc(nationalList.Provinces, func(p national.Province) bool { return p.Code == province }); i >= 0 {
+		return nationalList.Provinces[i]
 	}
 
 	return national.Province{}
 }
 
-// Code returns an envelope as the text of a QR code.
-func Code(envelope []byte) string { return qrcode.Pack(formats.ReceiptPrefix, envelope) }
+// QRText returns an envelope as the text of a QR code.
+func QRText(envelope []byte) string { return qrcode.Pack(formats.ReceiptPrefix, envelope) }
 
-// PNG draws the Code of an envelope.
-func PNG(envelope []byte) ([]byte, error) { return qrcode.RenderPNG(Code(envelope)) }
+// PNG draws an envelope as a QR code.
+func PNG(envelope []byte) ([]byte, error) { return qrcode.RenderPNG(QRText(envelope)) }
 
 // A Document is a parsed receipt. Its content is unproven until Verify succeeds.
 type Document struct {
@@ -176,9 +178,9 @@ type Document struct {
 }
 
 // Read parses an envelope, its Code as a scanner types it, or an image of that code. Reading an
-// image is charged to b. Refusals: TooLarge, UnsupportedVersion, Malformed.
-func Read(data []byte, b *budget.Budget) (*Document, error) {
-	envelope, err := envelopeIn(data, b)
+// image is charged to work. Refusals: TooLarge, UnsupportedVersion, Malformed.
+func Read(data []byte, work *budget.Budget) (*Document, error) {
+	envelope, err := extractEnvelope(data, work)
 	if err != nil {
 		return nil, err
 	}
@@ -186,9 +188,10 @@ func Read(data []byte, b *budget.Budget) (*Document, error) {
 	return parse(envelope)
 }
 
-// envelopeIn uses the reader of credentials, so that both agree on what is a receipt.
-func envelopeIn(data []byte, b *budget.Budget) (envelope []byte, _ error) {
-	_, err := formats.Read(string(data), b)
+// extractEnvelope returns the envelope in data. It uses the credential reader, so that both readers
+// agree on what is a receipt.
+func extractEnvelope(data []byte, work *budget.Budget) (envelope []byte, _ error) {
+	_, err := formats.Read(string(data), work)
 	text, ok := errors.AsType[credential.ReceiptError](err)
 	switch {
 	case errors.Is(err, credential.ErrNoCode), errors.Is(err, credential.ErrMultipleCodes), errors.Is(err, budget.ErrExhausted):
@@ -207,29 +210,30 @@ func envelopeIn(data []byte, b *budget.Budget) (envelope []byte, _ error) {
 }
 
 func parse(data []byte) (*Document, error) {
-	envelope, err := format.Parse(data)
+	envelope, err := receiptFormat.Parse(data)
 	if err != nil {
 		return nil, err
 	}
 
-	d := &Document{envelope: envelope}
-	if err := strictjson.UnmarshalVersion(format.Name, envelope.Payload, FormatVersion, &d.Receipt); err != nil {
+	doc := &Document{envelope: envelope}
+	if err := strictjson.UnmarshalVersion(receiptFormat.Name, envelope.Payload, FormatVersion, &doc.Receipt); err != nil {
 		return nil, err
 	}
 
-	if err := d.Extensions.Check(); err != nil {
+	if err := doc.Extensions.Check(); err != nil {
 		return nil, err
 	}
 
 	results := []verdict.Result{verdict.Valid, verdict.Invalid, verdict.Indeterminate, verdict.NotRead}
-	if !slices.Contains(results, d.Result) {
+	if !slices.Contains(results, doc.Result) {
 		return nil, trust.BadField("result", "unknown value")
 	}
 
-	return d, nil
+	return doc, nil
 }
 
-// Verify returns nil if l confirms the receipt; see Check. Refusals: BadSignature, UnknownKey, Expired.
-func (d *Document) Verify(l *national.List) error {
-	return verify(d.envelope, l, d.Province, d.EvaluatedAt)
+// Verify returns nil if nationalList confirms the receipt; see Check. Refusals: BadSignature,
+// UnknownKey, Expired.
+func (d *Document) Verify(nationalList *national.List) error {
+	return verifyEnvelope(d.envelope, nationalList, d.Province, d.EvaluatedAt)
 }

@@ -116,7 +116,7 @@ func TestRefusals(t *testing.T) {
 func TestSuspendedProvince(t *testing.T) {
 	f := newFixture()
 	f.list.Provinces[0].Status = national.Suspended
-	if _, err := f.receipt.Sign(f.list, []*sm2sig.PrivateKey{f.own.HeadKey()}); !errors.Is(err, receipt.ErrNoKey) {
+	if _, err := f.receipt.Sign(f.list, []*sm2sig.PrivateKey{f.own.HeadKey()}); !errors.Is(err, receipt.ErrNoHeadKey) {
 		t.Errorf("Sign() = %v, want ErrNoKey", err)
 	}
 
