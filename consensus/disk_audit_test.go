@@ -66,7 +66,7 @@ func TestAuditOfASoundState(t *testing.T) {
 		c := audited(t, 3)
 		time.Sleep(5 * time.Minute)
 		for _, m := range c.nodes {
-			if err := m.core.Supervisor().Failure(); err != nil {
+			if err := m.replica.Supervisor().Failure(); err != nil {
 				t.Fatalf("%s stopped: %v", m.id, err)
 			}
 
@@ -102,7 +102,7 @@ func TestAuditAcrossEpochs(t *testing.T) {
 
 		passes := m.watcher.auditor.Passes()
 		time.Sleep(5 * time.Minute)
-		if err := m.core.Supervisor().Failure(); err != nil || m.watcher.auditor.Passes() < passes+3 {
+		if err := m.replica.Supervisor().Failure(); err != nil || m.watcher.auditor.Passes() < passes+3 {
 			t.Errorf("after %d more passes the node stopped for %v, want 3 and no stop",
 				m.watcher.auditor.Passes()-passes, err)
 		}
@@ -173,12 +173,12 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 				c := audited(t, 1)
 				m := c.nodes[0]
 				flip(t, m, test.key(c, m), test.at)
-				c.eventually("the end of the node", func() bool { return m.core.Supervisor().Failure() != nil })
+				c.eventually("the end of the node", func() bool { return m.replica.Supervisor().Failure() != nil })
 				var stop *StopError
 				var fault *audit.Fault
-				err := m.core.Supervisor().Failure()
-				if !errors.As(err, &stop) || stop.Code != ExitState || !errors.As(err, &fault) {
-					t.Fatalf("the node stopped for %v, want a fault of the audit and exit code %d", err, ExitState)
+				err := m.replica.Supervisor().Failure()
+				if !errors.As(err, &stop) || stop.Code != ExitCorruptState || !errors.As(err, &fault) {
+					t.Fatalf("the node stopped for %v, want a fault of the audit and exit code %d", err, ExitCorruptState)
 				}
 
 				if !strings.Contains(fault.Error(), test.want) {
@@ -192,7 +192,7 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 // flip changes one byte of a stored value, counted from its end.
 func flip(t *testing.T, m *node, key []byte, at int) {
 	t.Helper()
-	v, err := m.core.Store().View()
+	v, err := m.replica.Store().View()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -203,7 +203,7 @@ func flip(t *testing.T, m *node, key []byte, at int) {
 		t.Fatalf("the value of %q = %d bytes, %v, want at least %d", key, len(value), err, at)
 	}
 
-	b := m.core.Store().NewBatch()
+	b := m.replica.Store().NewBatch()
 	b.Delete(key)
 	if at > 0 {
 		changed := bytes.Clone(value)
@@ -221,15 +221,15 @@ func TestAuditNoticesAMissingRoot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := audited(t, 1)
 		m := c.nodes[0]
-		b := m.core.Store().NewBatch()
+		b := m.replica.Store().NewBatch()
 		b.Delete(store.NodeKey(own, 3, 0))
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
 
-		c.eventually("the end of the node", func() bool { return m.core.Supervisor().Failure() != nil })
+		c.eventually("the end of the node", func() bool { return m.replica.Supervisor().Failure() != nil })
 		var fault *audit.Fault
-		err := m.core.Supervisor().Failure()
+		err := m.replica.Supervisor().Failure()
 		if !errors.As(err, &fault) || !strings.Contains(fault.Error(), "root 0 of level 3 of the log of 310000") {
 			t.Errorf("the node stopped for %v, want a fault that names the root", err)
 		}
@@ -274,7 +274,7 @@ func TestAuditOfOneLog(t *testing.T) {
 		m := c.nodes[0]
 		flip(t, m, store.PartKey(consensustest.Foreign, 0, 0), 5)
 
-		auditor := audit.New(audit.Config{View: m.core.Store().View, Pin: m.cfg.Pin, Rate: 1000})
+		auditor := audit.New(audit.Config{View: m.replica.Store().View, Pin: m.cfg.Pin, Rate: 1000})
 		if err := auditor.Check(t.Context(), own, nil); err != nil {
 			t.Errorf("Check(the own province) = %v, want nil", err)
 		}

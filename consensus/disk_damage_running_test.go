@@ -67,9 +67,9 @@ func TestDamageUnderARunningNode(t *testing.T) {
 
 		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
 		var stopped *StopError
-		err := m.core.Supervisor().Failure()
-		if a.exit(m.id) != ExitState || !errors.As(err, &stopped) || !strings.Contains(err.Error(), ".sst") {
-			t.Errorf("exit code %d for %v, want %d and the file", a.exit(m.id), err, ExitState)
+		err := m.replica.Supervisor().Failure()
+		if a.exit(m.id) != ExitCorruptState || !errors.As(err, &stopped) || !strings.Contains(err.Error(), ".sst") {
+			t.Errorf("exit code %d for %v, want %d and the file", a.exit(m.id), err, ExitCorruptState)
 		}
 	})
 }

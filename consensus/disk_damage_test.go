@@ -38,7 +38,7 @@ func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	}
 
 	c.published()
-	if err := m.core.Raft().Snapshot().Error(); err != nil {
+	if err := m.replica.Raft().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 
@@ -47,7 +47,7 @@ func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	c.leader()
 	c.push(first+1, "second")
 	c.published()
-	if err := m.core.Raft().Snapshot().Error(); err != nil {
+	if err := m.replica.Raft().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 
@@ -194,8 +194,8 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 	r, err := Open(cfg)
 	if err != nil {
 		var stopped *StopError
-		if !errors.Is(err, ErrWrongDir) && (!errors.As(err, &stopped) || stopped.Code != ExitState) {
-			t.Errorf("Open(%s %s) = %v, want exit code %d, or ErrWrongDir", path, what, err, ExitState)
+		if !errors.Is(err, ErrWrongDir) && (!errors.As(err, &stopped) || stopped.Code != ExitCorruptState) {
+			t.Errorf("Open(%s %s) = %v, want exit code %d, or ErrWrongDir", path, what, err, ExitCorruptState)
 		}
 
 		if !strings.Contains(err.Error(), "data") ||
@@ -220,7 +220,7 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 		time.Sleep(20 * time.Millisecond)
 	}
 
-	v, err := r.core.Store().View()
+	v, err := r.replica.Store().View()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -231,9 +231,9 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 	time.Sleep(10 * time.Second)
 	switch {
 	case exit.Load() != 0:
-		if exit.Load() != ExitState || !strings.Contains(r.core.Supervisor().Failure().Error(), "state") {
+		if exit.Load() != ExitCorruptState || !strings.Contains(r.replica.Supervisor().Failure().Error(), "state") {
 			t.Errorf("with %s %s the process ended with code %d for %v, want %d",
-				path, what, exit.Load(), r.core.Supervisor().Failure(), ExitState)
+				path, what, exit.Load(), r.replica.Supervisor().Failure(), ExitCorruptState)
 		}
 
 		return "stopped" // the block is only read after the start; see TestDamagedBlock in package store

@@ -153,7 +153,7 @@ func (l *diskRun) work(ctx context.Context, r *Registry, batches uint64) {
 			err := step(within)
 			cancel()
 			l.see(r)
-			if r.core.Supervisor().Usable() != nil || tries == 5 {
+			if r.replica.Supervisor().Usable() != nil || tries == 5 {
 				return
 			}
 
@@ -231,7 +231,7 @@ func (rem *remains) checkOpened(t *testing.T, what string, l *diskRun, r *Regist
 	deadline := time.Now().Add(time.Minute)
 	for !r.leader.Proposer.Ready() {
 		if time.Now().After(deadline) {
-			t.Fatalf("%s: no leader within a minute: %v", what, r.core.Supervisor().Failure())
+			t.Fatalf("%s: no leader within a minute: %v", what, r.replica.Supervisor().Failure())
 		}
 
 		time.Sleep(20 * time.Millisecond)

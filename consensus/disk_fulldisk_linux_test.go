@@ -94,7 +94,7 @@ func TestFullDiskOfARealProcess(t *testing.T) {
 	defer r.Close()
 
 	waitLeader(t, ctx, r)
-	if err := r.core.Raft().Barrier(10 * time.Second).Error(); err != nil {
+	if err := r.replica.Raft().Barrier(10 * time.Second).Error(); err != nil {
 		t.Fatal(err)
 	}
 

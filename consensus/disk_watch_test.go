@@ -101,7 +101,7 @@ func TestHungDisk(t *testing.T) {
 				a.hung[m.id] = release
 				a.mu.Unlock()
 				begin := time.Now()
-				c.eventually("doubt", func() bool { return m.Health().Disk != "" })
+				c.eventually("doubt", func() bool { return m.Health().DiskProblem != "" })
 				c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
 				if got := a.exit(m.id); got != ExitDiskHung {
 					t.Errorf("exit code %d, want %d", got, ExitDiskHung)
@@ -119,7 +119,7 @@ func TestHungDisk(t *testing.T) {
 					t.Error("AppendBatch() on the stopped node succeeded")
 				}
 
-				if err := m.core.Supervisor().Failure(); err == nil || !strings.Contains(err.Error(), "dmesg") {
+				if err := m.replica.Supervisor().Failure(); err == nil || !strings.Contains(err.Error(), "dmesg") {
 					t.Errorf("it stopped for %v, want the remedy in it", err)
 				}
 			})
@@ -151,7 +151,7 @@ func TestFullRaftLog(t *testing.T) {
 			t.Fatalf("exit code %d, want %d", got, ExitDiskFull)
 		}
 
-		if err := m.core.Supervisor().Failure(); err == nil || !strings.Contains(err.Error(), "--free-reserve") {
+		if err := m.replica.Supervisor().Failure(); err == nil || !strings.Contains(err.Error(), "--free-reserve") {
 			t.Errorf("it stopped for %v, want the remedy in it", err)
 		}
 

@@ -10,7 +10,7 @@
 //     the Raft log.
 //   - A successful write is durable on a majority and visible on the node that was called. A write
 //     that returns ErrUnknownOutcome may have taken effect; each method says whether it can be
-//     repeated.
+//     retried.
 //   - A ReadTx is a consistent snapshot until it is closed. It may lag behind the cluster unless
 //     Linearize was called first.
 //   - A head is signed only after the cluster has committed its payload, so a deposed leader cannot

@@ -15,18 +15,18 @@ import (
 // AppendBatch appends an authority's signed batch to this province's log. It is idempotent: the
 // same bytes give the same receipt. Refusals: those of statuslog.ReadBatch, Batch.CheckNew and
 // SignedBatch.VerifyUnder, NotReady, ForeignProvince, FromFuture, and *NumberError.
-func (r *Registry) AppendBatch(ctx context.Context, signed []byte) (Receipt, error) {
-	s, err := statuslog.ReadBatch(signed)
+func (r *Registry) AppendBatch(ctx context.Context, raw []byte) (Receipt, error) {
+	batch, err := statuslog.ReadBatch(raw)
 	if err != nil {
 		return Receipt{}, fmt.Errorf("appending a batch: %w", err)
 	}
 
-	return r.AppendSigned(ctx, s)
+	return r.AppendParsedBatch(ctx, batch)
 }
 
-// AppendSigned is AppendBatch for a batch that the caller has already parsed.
-func (r *Registry) AppendSigned(ctx context.Context, s *statuslog.SignedBatch) (Receipt, error) {
-	reply, err := r.submit(ctx, accept.BatchOf(s))
+// AppendParsedBatch is AppendBatch for a batch that the caller has already parsed.
+func (r *Registry) AppendParsedBatch(ctx context.Context, batch *statuslog.SignedBatch) (Receipt, error) {
+	reply, err := r.submit(ctx, accept.BatchOf(batch))
 	if err != nil {
 		return Receipt{}, fmt.Errorf("appending a batch: %w", err)
 	}
@@ -35,24 +35,24 @@ func (r *Registry) AppendSigned(ctx context.Context, s *statuslog.SignedBatch) (
 }
 
 // AppendEvents has the leader sign events with the operator key and append them as the authority's
-// next batch. The authority's trust list entry must have statusSigner operator. An event without an
-// effective time takes effect when it is signed. Repeating the call after ErrUnknownOutcome may log
-// the events twice; use AppendOnce for that.
+// next batch. In the authority's trust list entry, statusSigner must be "operator". An event
+// without an effective time takes effect when it is signed. Retrying the call after
+// ErrUnknownOutcome may log the events twice; use AppendEventsOnce to avoid that.
 func (r *Registry) AppendEvents(ctx context.Context, authority string, events []statuslog.Event) (Receipt, error) {
-	return r.AppendOnce(ctx, authority, "", events)
+	return r.AppendEventsOnce(ctx, authority, "", events)
 }
 
-// AppendOnce is AppendEvents with an idempotency key of 1 to 64 visible ASCII characters, scoped to
-// the authority. For at least a day the same key and events return the same receipt, and other
-// events are rejected as KeyReused. A rejected write does not consume its key. The receipt
-// identifies the caller's events within the batch.
-func (r *Registry) AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (Receipt, error) {
+// AppendEventsOnce is AppendEvents with an idempotency key of 1 to 64 visible ASCII characters,
+// scoped to the authority. For at least a day the same key and events return the same receipt, and
+// different events under the same key are rejected as KeyReused. A rejected write does not consume
+// its key. The receipt identifies the caller's events within the batch.
+func (r *Registry) AppendEventsOnce(ctx context.Context, authority, key string, events []statuslog.Event) (Receipt, error) {
 	switch {
 	case strings.ContainsFunc(key, func(c rune) bool { return c <= ' ' || c > '~' }):
 		return Receipt{}, trust.Refuse(trust.Malformed, "idempotency key: want only visible ASCII characters")
-	case len(key) > MaxKeyBytes:
+	case len(key) > MaxIdempotencyKeyBytes:
 		return Receipt{}, trust.Refuse(trust.Malformed, "idempotency key: %d bytes, want at most %d",
-			len(key), MaxKeyBytes)
+			len(key), MaxIdempotencyKeyBytes)
 	case len(events) == 0:
 		return Receipt{}, trust.Refuse(trust.Malformed, "no events")
 	}
@@ -65,10 +65,11 @@ func (r *Registry) AppendOnce(ctx context.Context, authority, key string, events
 	return reply.Receipt()
 }
 
-// AppendAs is AppendEvents on the condition that number, which is not 0, is the authority's next
-// batch number. Otherwise it returns a *NumberError. So a writer that decided on an older log
-// changes nothing, and a repeated call never logs the events twice.
-func (r *Registry) AppendAs(
+// AppendEventsNumbered is like AppendEvents, but appends only if number, which must not be 0, is
+// the authority's next batch number. Otherwise it returns a *NumberError. As a result, a writer
+// that based its decision on an outdated log changes nothing, and a retried call never logs the
+// events twice.
+func (r *Registry) AppendEventsNumbered(
 	ctx context.Context,
 	authority string,
 	number uint64,
@@ -82,27 +83,27 @@ func (r *Registry) AppendAs(
 	return reply.Receipt()
 }
 
-// OpenProposal stores events until a second officer decides on them. The leader sets q.Now. The
+// OpenProposal stores events until a second officer decides on them. The leader sets req.Now. The
 // call is idempotent. Refusals: Malformed, TooLarge, NotReady, state.Conflict.
-func (r *Registry) OpenProposal(ctx context.Context, q *state.OpenProposal) error {
-	return r.write(ctx, *q)
+func (r *Registry) OpenProposal(ctx context.Context, req *state.OpenProposal) error {
+	return r.write(ctx, *req)
 }
 
-// DecideProposal approves or rejects a proposal. The leader sets q.Now. The call is idempotent.
+// DecideProposal approves or rejects a proposal. The leader sets req.Now. The call is idempotent.
 // Refusals: NotReady, state.Conflict, state.SameOfficer.
-func (r *Registry) DecideProposal(ctx context.Context, q *state.DecideProposal) error {
-	return r.write(ctx, *q)
+func (r *Registry) DecideProposal(ctx context.Context, req *state.DecideProposal) error {
+	return r.write(ctx, *req)
 }
 
 // RecordHeartbeat records the issuer heartbeat of an authority for which the operator signs. The
 // call is idempotent. Refusals: Malformed, NotReady, ForeignProvince, UnknownKey, FromFuture,
 // state.Conflict.
-func (r *Registry) RecordHeartbeat(ctx context.Context, s statuslog.Heartbeat) error {
-	return r.write(ctx, s)
+func (r *Registry) RecordHeartbeat(ctx context.Context, heartbeat statuslog.Heartbeat) error {
+	return r.write(ctx, heartbeat)
 }
 
-// RecordSignedHeartbeat is RecordHeartbeat for a heartbeat that the authority has signed. Further
-// refusals: TooLarge, BadSignature.
+// RecordSignedHeartbeat is RecordHeartbeat for a heartbeat that the authority has signed.
+// Additional refusals: TooLarge, BadSignature.
 func (r *Registry) RecordSignedHeartbeat(ctx context.Context, envelope []byte) error {
 	return r.write(ctx, accept.SignedHeartbeat{Raw: envelope})
 }

@@ -205,7 +205,7 @@ type link struct {
 func (l link) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
 	_, out := l.c.ways.Load(l.from)
 	if r, ok := l.c.ways.Load(to); ok && out {
-		return r.(*Registry).core.Calls().Table().Serve(ctx, l.from, kind, request)
+		return r.(*Registry).replica.Calls().Table().Serve(ctx, l.from, kind, request)
 	}
 
 	return nil, fmt.Errorf("%w: there is no way to %s", transport.ErrNotReached, to)
@@ -279,7 +279,7 @@ func (c *cluster) settle() {
 // digest returns a hash over all keys and values of a node's database.
 func (m *node) digest(t *testing.T) string {
 	t.Helper()
-	v, err := m.core.Store().View()
+	v, err := m.replica.Store().View()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -330,7 +330,7 @@ func (c *cluster) watch(m *node) {
 			d.Close()
 			select {
 			case <-changed:
-			case <-r.core.Supervisor().UntilClosed().Done():
+			case <-r.replica.Supervisor().UntilClosed().Done():
 				return
 			}
 		}

@@ -26,55 +26,56 @@ const pollInterval = 10 * time.Millisecond
 
 // An envelope carries one request to the leader.
 type envelope struct {
-	_      struct{} `cbor:",toarray"`
-	Number uint8    // of its row in requests
-	Body   []byte
-	Access string // the access token that the client presented to the forwarding node
+	_           struct{} `cbor:",toarray"`
+	SpecNumber  uint8    // identifies the request's entry in requestSpecs
+	Body        []byte
+	AccessToken string // the access token that the client presented to the forwarding node
 }
 
-type accessKey struct{}
+type accessTokenKey struct{}
 
-// WithAccess returns a context that carries the client's access token. Forwarded requests present
-// it to the leader.
-func WithAccess(ctx context.Context, token string) context.Context {
-	return context.WithValue(ctx, accessKey{}, token)
+// WithAccessToken returns a context that carries the client's access token. Forwarded requests
+// present it to the leader.
+func WithAccessToken(ctx context.Context, token string) context.Context {
+	return context.WithValue(ctx, accessTokenKey{}, token)
 }
 
-type response struct {
-	_     struct{} `cbor:",toarray"`
-	Fault uint8
-	Text  string
-	Reply []byte
+type forwardResponse struct {
+	_       struct{} `cbor:",toarray"`
+	ErrCode uint8
+	ErrText string
+	Reply   []byte
 }
 
-// Faults encode errors other than refusals. Only after faultUnknown may the request have taken effect.
+// Codes for errors other than refusals. The request may have taken effect despite an error only if
+// the code is errCodeUnknownOutcome.
 const (
-	faultNone     = 0
-	faultNoLeader = 1
-	faultBusy     = 2
-	faultUnknown  = 3
-	faultOther    = 4
-	faultCounting = 5
+	errCodeNone           = 0
+	errCodeNoLeader       = 1
+	errCodeBusy           = 2
+	errCodeUnknownOutcome = 3
+	errCodeOther          = 4
+	errCodeCounting       = 5
 )
 
-// submit has the leader execute q and waits until this node has applied it too, so that the caller
-// reads its own write. It retries for Config.Timeout while there is no leader. After an unknown
-// outcome it retries only idempotent requests. A rejection is an error.
-func (r *Registry) submit(ctx context.Context, q any) (state.Reply, error) {
+// submit has the leader execute req and waits until this node has applied it too, so that the
+// caller reads its own write. It retries for Config.Timeout while there is no leader. After an
+// unknown outcome it retries only idempotent requests. A rejection is returned as an error.
+func (r *Registry) submit(ctx context.Context, req any) (state.Reply, error) {
 	if err := replica.Outdated(r.View()); err != nil {
 		return state.Reply{}, err
 	}
 
-	row, err := rowOf(q)
+	spec, err := specFor(req)
 	if err != nil {
 		return state.Reply{}, err
 	}
 
 	deadline := time.Now().Add(r.cfg.Timeout())
-	var last error
+	var lastErr error
 	for {
-		reply, err := r.submitOnce(ctx, row, q)
-		if err == nil && conclusive(reply, last) {
+		reply, err := r.submitOnce(ctx, spec, req)
+		if err == nil && isConclusive(reply, lastErr) {
 			r.awaitApplied(ctx, reply.Index)
 			return reply, reply.Err()
 		}
@@ -83,31 +84,32 @@ func (r *Registry) submit(ctx context.Context, q any) (state.Reply, error) {
 			return reply, err
 		}
 
-		unknown := errors.Is(err, state.ErrUnknownOutcome)
-		if unknown || last == nil {
-			last = err
+		isOutcomeUnknown := errors.Is(err, state.ErrUnknownOutcome)
+		if isOutcomeUnknown || lastErr == nil {
+			lastErr = err
 		}
 
-		retry := errors.Is(err, state.ErrNoLeader) || (unknown && row.idempotent(q))
-		if !retry || time.Now().After(deadline) || !r.core.Supervisor().Sleep(ctx, pollInterval) {
-			return reply, last
+		canRetry := errors.Is(err, state.ErrNoLeader) || (isOutcomeUnknown && spec.isIdempotent(req))
+		if !canRetry || time.Now().After(deadline) || !r.replica.Supervisor().Sleep(ctx, pollInterval) {
+			return reply, lastErr
 		}
 	}
 }
 
 // write is submit for a caller that needs no reply.
-func (r *Registry) write(ctx context.Context, q any) error {
-	_, err := r.submit(ctx, q)
+func (r *Registry) write(ctx context.Context, req any) error {
+	_, err := r.submit(ctx, req)
 	return err
 }
 
-// conclusive reports whether a reply gives the outcome of a write whose earlier attempt failed with
-// last. A leader that is not ready has not checked whether that attempt took effect.
-func conclusive(reply state.Reply, last error) bool {
-	return reply.Outcome != state.Refused || reply.Code != trust.NotReady || !errors.Is(last, state.ErrUnknownOutcome)
+// isConclusive reports whether a reply gives the outcome of a write whose earlier attempt failed
+// with lastErr. A leader that is not ready has not checked whether that attempt took effect.
+func isConclusive(reply state.Reply, lastErr error) bool {
+	return reply.Outcome != state.Refused || reply.Code != trust.NotReady || !errors.Is(lastErr, state.ErrUnknownOutcome)
 }
 
-// awaitApplied only logs a timeout, because the write is committed.
+// awaitApplied waits until this node has applied the entry at index. A timeout is only logged,
+// because the write is already committed.
 func (r *Registry) awaitApplied(ctx context.Context, index uint64) {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout())
 	defer cancel()
@@ -116,140 +118,141 @@ func (r *Registry) awaitApplied(ctx context.Context, index uint64) {
 	}
 }
 
-func (r *Registry) submitOnce(ctx context.Context, row *request, q any) (state.Reply, error) {
-	if err := r.core.Supervisor().Usable(); err != nil {
+func (r *Registry) submitOnce(ctx context.Context, spec *requestSpec, req any) (state.Reply, error) {
+	if err := r.replica.Supervisor().Usable(); err != nil {
 		return state.Reply{}, err
 	}
 
-	id, _, leads := r.core.Leader()
+	leaderID, _, isLeader := r.replica.Leader()
 	switch {
-	case leads:
-		return row.execute(ctx, r, q)
-	case id == "" || id == r.cfg.NodeID:
+	case isLeader:
+		return spec.execute(ctx, r, req)
+	case leaderID == "" || leaderID == r.cfg.NodeID:
 		return state.Reply{}, state.ErrNoLeader
 	}
 
-	if w, ok := statusWrite(q); ok {
-		leave, err := r.relay.Enter(ctx, w)
+	if w, ok := asStatusWrite(req); ok {
+		release, err := r.forwardLimiter.Enter(ctx, w)
 		if err != nil {
 			return state.Reply{}, err
 		}
-		defer leave()
+		defer release()
 	}
 
-	return send(ctx, r.core.Calls(), id, row, q)
+	return forwardToLeader(ctx, r.replica.Calls(), leaderID, spec, req)
 }
 
-// statusWrite describes a request that may have to wait for admission on the leader.
-func statusWrite(q any) (w backlog.Write, ok bool) {
-	switch q := q.(type) {
+// asStatusWrite returns the backlog's description of req if it is a status write, which may have to
+// wait for admission on the leader.
+func asStatusWrite(req any) (w backlog.Write, ok bool) {
+	switch req := req.(type) {
 	case accept.Batch:
-		return backlog.Signed(q.Parsed()), true
+		return backlog.Signed(req.Parsed()), true
 	case leader.Events:
-		return backlog.Unsigned(q.Authority, q.Events), true
+		return backlog.Unsigned(req.Authority, req.Events), true
 	}
 
 	return w, false
 }
 
 // catchUp retries until this node has applied the leader's commit index. It returns false if ctx is
-// done or the node ends first.
+// done or the node shuts down first.
 func (r *Registry) catchUp(ctx context.Context) bool {
-	row, _ := rowOf(commitIndex{})
+	spec, _ := specFor(commitIndexRequest{})
 	for {
-		attempt, cancel := context.WithTimeout(ctx, r.cfg.Timeout()+time.Second)
-		reply, err := r.submitOnce(attempt, row, commitIndex{})
+		attemptCtx, cancel := context.WithTimeout(ctx, r.cfg.Timeout()+time.Second)
+		reply, err := r.submitOnce(attemptCtx, spec, commitIndexRequest{})
 		if err == nil {
-			err = r.WaitApplied(attempt, reply.Index)
+			err = r.WaitApplied(attemptCtx, reply.Index)
 		}
 
 		cancel()
-		if err == nil || !r.core.Supervisor().Sleep(ctx, pollInterval) {
+		if err == nil || !r.replica.Supervisor().Sleep(ctx, pollInterval) {
 			return err == nil
 		}
 	}
 }
 
-// send forwards q to the leader once, with the access token of ctx.
-func send(ctx context.Context, link transport.Link, to string, row *request, q any) (state.Reply, error) {
-	body, err := transport.Marshal(q)
+// forwardToLeader sends req to the leader once, with the access token from ctx.
+func forwardToLeader(ctx context.Context, link transport.Link, leaderID string, spec *requestSpec, req any) (state.Reply, error) {
+	body, err := transport.Marshal(req)
 	if err != nil {
 		return state.Reply{}, err
 	}
 
-	token, _ := ctx.Value(accessKey{}).(string)
-	a, err := transport.Ask[response](ctx, link, to, callForward, envelope{
-		Number: row.number,
-		Body:   body,
-		Access: token,
+	token, _ := ctx.Value(accessTokenKey{}).(string)
+	resp, err := transport.Ask[forwardResponse](ctx, link, leaderID, callForward, envelope{
+		SpecNumber:  spec.number,
+		Body:        body,
+		AccessToken: token,
 	})
-	switch _, refused := trust.AsRefusal(err); {
-	case refused:
+	switch _, isRefusal := trust.AsRefusal(err); {
+	case isRefusal:
 	case errors.Is(err, transport.ErrNotReached):
 		err = fmt.Errorf("%w: %v", state.ErrNoLeader, err)
 	case err != nil:
 		err = fmt.Errorf("%w: %w", state.ErrUnknownOutcome, err)
-	case a.Fault == faultNone:
-		return state.DecodeReply(a.Reply)
-	case a.Fault == faultNoLeader:
-		err = fmt.Errorf("%w: %s says: %s", state.ErrNoLeader, to, a.Text)
-	case a.Fault == faultBusy:
-		err = fmt.Errorf("%w: %s says: %s", state.ErrBusy, to, a.Text)
-	case a.Fault == faultCounting:
+	case resp.ErrCode == errCodeNone:
+		return state.DecodeReply(resp.Reply)
+	case resp.ErrCode == errCodeNoLeader:
+		err = fmt.Errorf("%w: %s says: %s", state.ErrNoLeader, leaderID, resp.ErrText)
+	case resp.ErrCode == errCodeBusy:
+		err = fmt.Errorf("%w: %s says: %s", state.ErrBusy, leaderID, resp.ErrText)
+	case resp.ErrCode == errCodeCounting:
 		err = state.ErrCounting
-	case a.Fault == faultOther:
-		err = fmt.Errorf("forwarding a write to %s: %s", to, a.Text)
+	case resp.ErrCode == errCodeOther:
+		err = fmt.Errorf("forwarding a write to %s: %s", leaderID, resp.ErrText)
 	default:
-		err = fmt.Errorf("%w: %s says: %s", state.ErrUnknownOutcome, to, a.Text)
+		err = fmt.Errorf("%w: %s says: %s", state.ErrUnknownOutcome, leaderID, resp.ErrText)
 	}
 
 	return state.Reply{}, err
 }
 
-// serve authorizes and executes a forwarded request. One row decides both, and both see the same
-// decoded value.
-func (r *Registry) serve(ctx context.Context, _ string, e envelope) (response, error) {
-	row, err := rowNumbered(e.Number)
+// handleForward authorizes and executes a forwarded request. Both steps use the same requestSpec
+// and see the same decoded value.
+func (r *Registry) handleForward(ctx context.Context, _ string, env envelope) (forwardResponse, error) {
+	spec, err := specByNumber(env.SpecNumber)
 	if err != nil {
-		return response{}, err
+		return forwardResponse{}, err
 	}
 
-	q, err := row.decode(e.Body)
+	req, err := spec.decode(env.Body)
 	if err != nil {
-		return response{}, trust.Refuse(trust.Malformed, "a call %q: %v", callForward, err)
+		return forwardResponse{}, trust.Refuse(trust.Malformed, "a call %q: %v", callForward, err)
 	}
 
-	if err := row.authorize(r, e.Access, q); err != nil {
-		return response{}, err
+	if err := spec.authorize(r, env.AccessToken, req); err != nil {
+		return forwardResponse{}, err
 	}
 
-	if err := r.core.Supervisor().Usable(); err != nil {
-		return respond(state.Reply{}, err)
+	if err := r.replica.Supervisor().Usable(); err != nil {
+		return newForwardResponse(state.Reply{}, err)
 	}
 
 	if err := replica.Outdated(r.View()); err != nil { // another node may lead soon
-		return respond(state.Reply{}, fmt.Errorf("%w that accepts writes: %w", state.ErrNoLeader, err))
+		return newForwardResponse(state.Reply{}, fmt.Errorf("%w that accepts writes: %w", state.ErrNoLeader, err))
 	}
 
-	return respond(row.execute(ctx, r, q))
+	return newForwardResponse(spec.execute(ctx, r, req))
 }
 
-// respond is the inverse of send.
-func respond(reply state.Reply, err error) (response, error) {
-	switch _, refused := trust.AsRefusal(err); {
-	case refused:
-		return response{}, err
+// newForwardResponse encodes the outcome of a request, which forwardToLeader decodes.
+func newForwardResponse(reply state.Reply, err error) (forwardResponse, error) {
+	switch _, isRefusal := trust.AsRefusal(err); {
+	case isRefusal:
+		return forwardResponse{}, err
 	case err == nil:
-		return response{Reply: reply.Encode()}, nil
+		return forwardResponse{Reply: reply.Encode()}, nil
 	case errors.Is(err, state.ErrUnknownOutcome):
-		return response{Fault: faultUnknown, Text: err.Error()}, nil
+		return forwardResponse{ErrCode: errCodeUnknownOutcome, ErrText: err.Error()}, nil
 	case errors.Is(err, state.ErrNoLeader), errors.Is(err, state.ErrClosed), errors.Is(err, state.ErrStopped):
-		return response{Fault: faultNoLeader, Text: err.Error()}, nil
+		return forwardResponse{ErrCode: errCodeNoLeader, ErrText: err.Error()}, nil
 	case errors.Is(err, state.ErrCounting):
-		return response{Fault: faultCounting, Text: err.Error()}, nil
+		return forwardResponse{ErrCode: errCodeCounting, ErrText: err.Error()}, nil
 	case errors.Is(err, state.ErrBusy):
-		return response{Fault: faultBusy, Text: err.Error()}, nil
+		return forwardResponse{ErrCode: errCodeBusy, ErrText: err.Error()}, nil
 	}
 
-	return response{Fault: faultOther, Text: err.Error()}, nil
+	return forwardResponse{ErrCode: errCodeOther, ErrText: err.Error()}, nil
 }

@@ -8,9 +8,9 @@ import (
 )
 
 // AcceptNational appends national lists, given in ascending order, and skips those already stored.
-// A cluster's first list must be the pinned one. Refusals are those of package national; earlier
-// lists may stay accepted. A fully signed list that contradicts the stored chain is rejected as
-// Equivocation, and stored as the proof of a fork. The call is idempotent.
+// A cluster's first list must be the pinned one. Refusals are those of package national; lists that
+// precede a refused one may remain accepted. A fully signed list that contradicts the stored chain
+// is rejected as Equivocation, and stored as the proof of a fork. The call is idempotent.
 func (r *Registry) AcceptNational(ctx context.Context, chain [][]byte) error {
 	_, err := r.PublishNational(ctx, chain)
 	return err
@@ -18,8 +18,8 @@ func (r *Registry) AcceptNational(ctx context.Context, chain [][]byte) error {
 
 // PublishNational is like AcceptNational and also returns a Raft index at which the lists are in force.
 func (r *Registry) PublishNational(ctx context.Context, chain [][]byte) (index uint64, err error) {
-	for _, run := range accept.SplitChain(chain) {
-		reply, err := r.submit(ctx, run)
+	for _, req := range accept.SplitChain(chain) {
+		reply, err := r.submit(ctx, req)
 		if err != nil {
 			return 0, fmt.Errorf("accepting a national list: %w", err)
 		}
@@ -33,12 +33,13 @@ func (r *Registry) PublishNational(ctx context.Context, chain [][]byte) (index u
 // PublishList puts a trust list of this province in force. It is idempotent. Refusals: those of package
 // list, ForeignProvince and NotReady. After ErrCounting, call it again.
 func (r *Registry) PublishList(ctx context.Context, raw []byte) error {
-	_, err := r.Publish(ctx, raw)
+	_, err := r.PublishListWithIndex(ctx, raw)
 	return err
 }
 
-// Publish is like PublishList and also returns a Raft index at which the list is in force.
-func (r *Registry) Publish(ctx context.Context, raw []byte) (index uint64, err error) {
+// PublishListWithIndex is like PublishList and also returns a Raft index at which the list is in
+// force.
+func (r *Registry) PublishListWithIndex(ctx context.Context, raw []byte) (index uint64, err error) {
 	reply, err := r.submit(ctx, accept.List{Raw: raw})
 	if err != nil {
 		return 0, fmt.Errorf("publishing a trust list: %w", err)

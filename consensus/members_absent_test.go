@@ -38,7 +38,7 @@ func TestMemberHearsFromTheLeaderAtOnceAfterAShortAbsence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
-		leader := c.leader().core
+		leader := c.leader().replica
 		absent := c.follower()
 		failed := make(chan raft.Observation, 1)
 		leader.Raft().RegisterObserver(raft.NewObserver(failed, false, func(o *raft.Observation) bool {
@@ -54,7 +54,7 @@ func TestMemberHearsFromTheLeaderAtOnceAfterAShortAbsence(t *testing.T) {
 			time.Sleep(time.Microsecond)
 			leader.Met(absent.id)
 			synctest.Wait()
-			if got := absent.core.Raft().LastContact().Equal(time.Now()); got != want {
+			if got := absent.replica.Raft().LastContact().Equal(time.Now()); got != want {
 				t.Errorf("Met() made the leader contact the member: %v, want %v", got, want)
 			}
 		}
@@ -72,13 +72,13 @@ func TestMeetingAMemberWhileLosingLeadership(t *testing.T) {
 		c.disconnect(leader)
 		time.Sleep(leader.cfg.HeartbeatTimeout / 4) // heartbeats have failed, but the lease still holds
 		start := time.Now()
-		leader.core.Met(member.id)
-		if !leader.core.Leads() || !time.Now().Equal(start) {
+		leader.replica.Met(member.id)
+		if !leader.replica.Leads() || !time.Now().Equal(start) {
 			t.Error("Met() returned only after the node had lost leadership")
 		}
 
 		time.Sleep(2 * leader.cfg.HeartbeatTimeout)
-		if err := leader.core.Supervisor().Failure(); err != nil {
+		if err := leader.replica.Supervisor().Failure(); err != nil {
 			t.Errorf("the node stopped: %v", err)
 		}
 	})
@@ -94,12 +94,12 @@ func TestTransfersToAnAbsentMemberDoNotStopWrites(t *testing.T) {
 		c.push(1, "before")
 		time.Sleep(time.Minute)
 		for range 4 {
-			if err := leader.core.Transfer(t.Context(), absent.id); err == nil {
+			if err := leader.replica.Transfer(t.Context(), absent.id); err == nil {
 				t.Fatal("Transfer() to an absent member succeeded")
 			}
 		}
 
-		c.eventually("the leader to accept writes", func() bool { return leader.core.Barrier(t.Context()) == nil })
+		c.eventually("the leader to accept writes", func() bool { return leader.replica.Barrier(t.Context()) == nil })
 		c.push(2, "after")
 	})
 }

@@ -190,7 +190,7 @@ func (w *tcpCluster) wantApart(id, why string) {
 		default:
 		}
 
-		return strings.Contains(w.nodes[id].Health().Apart, why)
+		return strings.Contains(w.nodes[id].Health().IsolationReason, why)
 	})
 }
 
@@ -277,7 +277,7 @@ func TestWipedNodeAloneDoesNotParticipate(t *testing.T) {
 	w.stop("n2")
 	w.wipe("n2")
 	w.start("n2")
-	w.until("n2 stands for election", func() bool { return w.nodes["n2"].core.Raft().State() == raft.Candidate })
+	w.until("n2 stands for election", func() bool { return w.nodes["n2"].replica.Raft().State() == raft.Candidate })
 	if id, _, _ := w.nodes["n2"].Leader(); id != "" || identity(w.nodes["n2"]).Admitted {
 		t.Errorf("a wiped node that is alone has leader %q, want none", id)
 	}
@@ -430,7 +430,7 @@ func TestNoCallsBeforeRaftRuns(t *testing.T) {
 	two := w.nodes["n2"]
 	w.until("both take part", func() bool { return one.peers.Participates() && two.peers.Participates() })
 	w.stop("n1")
-	starting := consensustest.Must(assemble(one.cfg))
+	starting := consensustest.Must(newRegistry(one.cfg))
 	consensustest.Must(starting.peers.Listen())
 	_, err := two.peers.Connect("n1", time.Minute)
 	starting.Close()
@@ -472,7 +472,7 @@ func TestDirectoryIsConfirmedByItsNode(t *testing.T) {
 		}
 
 		wrong := members.Register{ID: id, Incarnation: state.Incarnation{1}}
-		_, err := forwardOnce(w.ctx, liar.core.Calls(), leader.cfg.NodeID, wrong)
+		_, err := forwardOnce(w.ctx, liar.replica.Calls(), leader.cfg.NodeID, wrong)
 		if codeOf(err) != trust.Contradiction {
 			t.Errorf("the leader was told of another directory of %s: %v, want %s", id, err, trust.Contradiction)
 		}

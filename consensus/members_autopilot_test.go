@@ -84,14 +84,14 @@ func TestHealthyAfterASnapshot(t *testing.T) {
 			c.token(leader, i+1, time.Hour)
 		}
 
-		if err := leader.core.Raft().Snapshot().Error(); err != nil {
+		if err := leader.replica.Raft().Snapshot().Error(); err != nil {
 			t.Fatal(err)
 		}
 
 		c.join(behind)
 		c.eventually("the node to be healthy after its snapshot", func() bool {
 			s, _ := c.leader().member(t, behind.id)
-			return behind.core.Store().Restored() > 0 && s.Health != nil && s.Health.Healthy
+			return behind.replica.Store().Restored() > 0 && s.Health != nil && s.Health.Healthy
 		})
 	})
 }

@@ -339,7 +339,7 @@ func TestDirectorySurvives(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if err := m.core.Raft().Snapshot().Error(); err != nil {
+		if err := m.replica.Raft().Snapshot().Error(); err != nil {
 			t.Fatal(err)
 		}
 

@@ -126,7 +126,7 @@ func TestOneMemberStopsNoNode(t *testing.T) {
 		l.answer.Store(&handshakeResult{Answer: says, Text: "you must go"})
 		for _, id := range []string{"n1", "n2"} {
 			w.until(id+" was told to go", func() bool {
-				return strings.Contains(w.nodes[id].Health().Against, "n3 says: you must go")
+				return strings.Contains(w.nodes[id].Health().Objections, "n3 says: you must go")
 			})
 		}
 
@@ -134,7 +134,7 @@ func TestOneMemberStopsNoNode(t *testing.T) {
 		w.stop("n2")
 		w.wantApart("n1", "n3 says: you must go")
 		w.start("n2")
-		w.until("n1 takes part again", func() bool { return w.nodes["n1"].Health().Apart == "" })
+		w.until("n1 takes part again", func() bool { return w.nodes["n1"].Health().IsolationReason == "" })
 		w.append(2, consensustest.Revoked("b"))
 		for _, id := range []string{"n1", "n2"} {
 			select {

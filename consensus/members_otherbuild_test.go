@@ -75,7 +75,7 @@ func TestNewerBackupIsRejected(t *testing.T) {
 		c := startCluster(t, 1, func(cfg *Config) { cfg.AuditRate = -1 })
 		c.begin()
 		m := c.published()
-		b := m.core.Store().NewBatch()
+		b := m.replica.Store().NewBatch()
 		b.Delete(store.FactsKey(own))
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)

@@ -43,10 +43,10 @@ func TestOutdatedNodeWaits(t *testing.T) {
 		}
 
 		age := old.View().NationalAge(consensustest.Start)
-		if newer.View().UnsupportedFormatVersion() != 0 || old.core.Supervisor().Failure() != nil {
+		if newer.View().UnsupportedFormatVersion() != 0 || old.replica.Supervisor().Failure() != nil {
 			t.Errorf(
 				"unread format %d on a newer node, the old one says %v and stopped for %v; want 0 and a node that runs",
-				newer.View().UnsupportedFormatVersion(), age, old.core.Supervisor().Failure(),
+				newer.View().UnsupportedFormatVersion(), age, old.replica.Supervisor().Failure(),
 			)
 		}
 

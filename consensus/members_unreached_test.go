@@ -50,7 +50,7 @@ func TestUnreachableMembersAreNamed(t *testing.T) {
 		}
 	}
 
-	if missing := r.Missing(t.Context()); len(missing) != 2 || missing[0].ID != "n2" || missing[1].ID != "n3" {
+	if missing := r.UnhealthyMembers(t.Context()); len(missing) != 2 || missing[0].ID != "n2" || missing[1].ID != "n3" {
 		t.Errorf("Missing() = %+v, want n2 and n3", missing)
 	}
 }
@@ -82,7 +82,7 @@ func TestRunningNodeIsNotMissing(t *testing.T) {
 
 	limit := time.After(time.Minute)
 	for {
-		missing := nodes[0].Missing(t.Context())
+		missing := nodes[0].UnhealthyMembers(t.Context())
 		if len(missing) == 1 && missing[0].ID == "n3" {
 			return
 		}

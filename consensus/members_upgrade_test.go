@@ -36,8 +36,8 @@ func wantVersion(t *testing.T, c *cluster, want uint64) {
 
 func wantNewer(t *testing.T, err error) {
 	t.Helper()
-	if stop, ok := errors.AsType[*StopError](err); !ok || stop.Code != ExitNewer {
-		t.Fatalf("got %v, want exit code %d", err, ExitNewer)
+	if stop, ok := errors.AsType[*StopError](err); !ok || stop.Code != ExitUpgradeRequired {
+		t.Fatalf("got %v, want exit code %d", err, ExitUpgradeRequired)
 	}
 }
 
@@ -133,7 +133,7 @@ func TestOldBuildInANewerCluster(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			r := leader.core.Raft()
+			r := leader.replica.Raft()
 			if snapshot {
 				cfg := r.ReloadableConfig()
 				cfg.TrailingLogs = 0
@@ -144,8 +144,8 @@ func TestOldBuildInANewerCluster(t *testing.T) {
 
 			supports = 0
 			c.start(old)
-			c.eventually("the old build to stop", func() bool { return old.core.Supervisor().Failure() != nil })
-			failure := old.core.Supervisor().Failure()
+			c.eventually("the old build to stop", func() bool { return old.replica.Supervisor().Failure() != nil })
+			failure := old.replica.Supervisor().Failure()
 			wantNewer(t, failure)
 			if strings.Contains(failure.Error(), "restored state") != snapshot {
 				t.Errorf("with snapshot %v it stopped for: %v", snapshot, failure)

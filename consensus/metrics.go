@@ -91,8 +91,8 @@ var metrics = []struct{ name, label, help string }{
 }
 
 type collector struct {
-	of    *Registry
-	descs map[string]*prometheus.Desc
+	registry *Registry
+	descs    map[string]*prometheus.Desc
 }
 
 // newCollector returns the metrics of r, which are sampled at each scrape.
@@ -125,58 +125,58 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		out <- prometheus.MustNewConstMetric(c.descs[name], kind, value, labels...)
 	}
 
-	w := c.of.watcher
+	w := c.registry.watcher
 	w.collectRaft(emit)
 	w.collectDisk(emit)
-	collectBacklog(emit, c.of.backlog.Status())
-	view := w.core.Source().View()
+	collectBacklog(emit, c.registry.backlog.Status())
+	view := w.replica.Source().View()
 	emit("national_forks", float64(len(view.Forks)))
-	emit("national_contested", bit(view.IsContested))
+	emit("national_contested", boolToFloat(view.IsContested))
 	for _, p := range view.Provinces {
 		collectProvince(emit, view.National, p, w.cfg.Clock())
 		collectHeartbeats(emit, view, p)
-		collectStatus(emit, view, p)
+		collectAdmissionStatus(emit, view, p)
 	}
 
-	if s := c.of.cluster.AutopilotState(); s != nil {
-		emit("cluster_healthy", bit(s.Healthy))
+	if s := c.registry.cluster.AutopilotState(); s != nil {
+		emit("cluster_healthy", boolToFloat(s.Healthy))
 		emit("cluster_failure_tolerance", float64(s.FailureTolerance))
 		for id, server := range s.Servers {
-			emit("cluster_node_healthy", bit(server.Health.Healthy), string(id))
+			emit("cluster_node_healthy", boolToFloat(server.Health.Healthy), string(id))
 		}
 	}
 }
 
-func collectStatus(emit emitFunc, v *registry.View, p *registry.Province) {
-	e := p.Entry
-	if e == nil {
+func collectAdmissionStatus(emit emitFunc, view *registry.View, province *registry.Province) {
+	entry := province.Entry
+	if entry == nil {
 		return
 	}
 
-	emit("province_admitted", bit(e.Status == national.Admitted), string(p.Code))
-	if held, _ := v.CompareNationalList(p); held > 0 && e.Status == national.Admitted {
-		emit("national_list_lag", float64(v.National.Sequence-min(held, v.National.Sequence)), string(p.Code))
+	emit("province_admitted", boolToFloat(entry.Status == national.Admitted), string(province.Code))
+	if headListSequence, _ := view.CompareNationalList(province); headListSequence > 0 && entry.Status == national.Admitted {
+		emit("national_list_lag", float64(view.National.Sequence-min(headListSequence, view.National.Sequence)), string(province.Code))
 	}
 
-	if p.Code == v.LocalProvince && e.Status != national.Admitted {
-		emit("suspended_timestamp_seconds", float64(e.Since), string(e.Status), e.Reason)
+	if province.Code == view.LocalProvince && entry.Status != national.Admitted {
+		emit("suspended_timestamp_seconds", float64(entry.Since), string(entry.Status), entry.Reason)
 	}
 }
 
-func collectHeartbeats(emit emitFunc, v *registry.View, p *registry.Province) {
-	if p.List == nil {
+func collectHeartbeats(emit emitFunc, view *registry.View, province *registry.Province) {
+	if province.List == nil {
 		return
 	}
 
-	emit("authorities_heartbeat_overdue", float64(len(v.OverdueHeartbeats(p))), string(p.Code))
-	if p.Code == v.LocalProvince {
-		for _, interval := range p.List.HeartbeatIntervals {
-			emit("authority_heartbeat_overdue", bit(v.HeartbeatState(p, interval.Authority).Overdue), interval.Authority)
+	emit("authorities_heartbeat_overdue", float64(len(view.OverdueHeartbeats(province))), string(province.Code))
+	if province.Code == view.LocalProvince {
+		for _, interval := range province.List.HeartbeatIntervals {
+			emit("authority_heartbeat_overdue", boolToFloat(view.HeartbeatState(province, interval.Authority).Overdue), interval.Authority)
 		}
 	}
 }
 
-func bit(b bool) float64 {
+func boolToFloat(b bool) float64 {
 	if b {
 		return 1
 	}
@@ -185,31 +185,31 @@ func bit(b bool) float64 {
 }
 
 func (w *watcher) collectRaft(emit emitFunc) {
-	node := w.core
-	emit("raft_leader", bit(node.Leads()))
-	emit("raft_term", float64(node.Raft().CurrentTerm()))
-	emit("raft_last_index", float64(node.Raft().LastIndex()))
-	emit("raft_commit_index", float64(node.Raft().CommitIndex()))
-	emit("raft_applied_index", float64(w.core.Source().View().AppliedIndex))
-	last := node.Raft().LastContact()
-	if node.Leads() {
+	rep := w.replica
+	emit("raft_leader", boolToFloat(rep.Leads()))
+	emit("raft_term", float64(rep.Raft().CurrentTerm()))
+	emit("raft_last_index", float64(rep.Raft().LastIndex()))
+	emit("raft_commit_index", float64(rep.Raft().CommitIndex()))
+	emit("raft_applied_index", float64(w.replica.Source().View().AppliedIndex))
+	lastContact := rep.Raft().LastContact()
+	if rep.Leads() {
 		emit("raft_last_contact_seconds", 0)
-	} else if !last.IsZero() {
-		emit("raft_last_contact_seconds", time.Since(last).Seconds())
+	} else if !lastContact.IsZero() {
+		emit("raft_last_contact_seconds", time.Since(lastContact).Seconds())
 	}
 
-	installed, synced := w.core.Snapshots().Stats()
-	if synced != nil {
-		emit("raft_snapshot_age_seconds", w.cfg.Clock().Sub(*synced).Seconds())
+	installCount, syncedAt := w.replica.Snapshots().Stats()
+	if syncedAt != nil {
+		emit("raft_snapshot_age_seconds", w.cfg.Clock().Sub(*syncedAt).Seconds())
 	}
 
-	incoming := cmp.Or(w.core.Snapshots().Installing(), &replica.Installing{})
+	incoming := cmp.Or(w.replica.Snapshots().Installing(), &replica.Installing{})
 	emit("snapshot_received_bytes", float64(incoming.Received))
 	emit("snapshot_expected_bytes", float64(incoming.Expected))
-	emit("snapshots_installed_total", float64(installed))
-	emit("writes_in_flight", float64(node.InFlight()))
-	emit("cluster_split", bit(w.core.Agreement().Split() != ""))
-	if file, ok := w.core.Log().LogStore.(*raftlog.Log); ok {
+	emit("snapshots_installed_total", float64(installCount))
+	emit("writes_in_flight", float64(rep.InFlight()))
+	emit("cluster_split", boolToFloat(w.replica.Agreement().Split() != ""))
+	if file, ok := w.replica.Log().LogStore.(*raftlog.Log); ok {
 		emit("raft_log_free_bytes", float64(file.Free()))
 		if info, err := os.Stat(replica.LogFile(w.cfg.Dir)); err == nil {
 			emit("raft_log_file_bytes", float64(info.Size()))
@@ -218,17 +218,17 @@ func (w *watcher) collectRaft(emit emitFunc) {
 }
 
 func (w *watcher) collectDisk(emit emitFunc) {
-	s := w.status()
-	size := w.core.Store().Size()
+	health := w.health()
+	size := w.replica.Store().Size()
 	emit("state_disk_bytes", float64(size.DiskBytes))
 	emit("state_l0_files", float64(size.L0Files))
 	emit("state_compaction_debt_bytes", float64(size.CompactionDebt))
-	emit("state_background_errors_total", float64(s.Problems.BackgroundErrors))
-	emit("state_slow_disk_total", float64(s.Problems.SlowDisk))
-	emit("state_write_stalls_total", float64(s.Problems.Stalls))
-	emit("state_write_stalled", bit(s.Problems.Stalled))
-	emit("disk_canary_seconds", s.Canary.Seconds())
-	emit("disk_reserve_bytes", float64(s.Reserve))
+	emit("state_background_errors_total", float64(health.StoreProblems.BackgroundErrors))
+	emit("state_slow_disk_total", float64(health.StoreProblems.SlowDisk))
+	emit("state_write_stalls_total", float64(health.StoreProblems.Stalls))
+	emit("state_write_stalled", boolToFloat(health.StoreProblems.Stalled))
+	emit("disk_canary_seconds", health.CanaryLatency.Seconds())
+	emit("disk_reserve_bytes", float64(health.ReservedBytes))
 	emit("audit_signatures_total", float64(w.auditor.Signatures()))
 	emit("audit_passes_total", float64(w.auditor.Passes()))
 	if w.cfg.FS == nil {
@@ -247,24 +247,24 @@ func collectBacklog(emit emitFunc, s backlog.Status) {
 	emit("backlog_refused_total", float64(s.Refused))
 }
 
-func collectProvince(emit emitFunc, n *national.Document, p *registry.Province, now time.Time) {
-	code := string(p.Code)
-	if p.Head != nil {
-		emit("head_age_seconds", max(0, now.Sub(p.Head.Issued.Std()).Seconds()), code)
-		emit("head_sequence", float64(p.Head.Sequence), code)
+func collectProvince(emit emitFunc, nationalList *national.Document, province *registry.Province, now time.Time) {
+	code := string(province.Code)
+	if province.Head != nil {
+		emit("head_age_seconds", max(0, now.Sub(province.Head.Issued.Std()).Seconds()), code)
+		emit("head_sequence", float64(province.Head.Sequence), code)
 	}
 
-	if p.List != nil {
-		emit("list_number", float64(p.List.Number), code)
-		emit("anchors", float64(p.List.AcceptedCount), code)
-		if p.IsLocal { // only its own operator can mend a list
-			emit("anchors_refused", float64(len(p.List.AnchorsToCorrect(n, trust.TimeOf(now)))), code)
+	if province.List != nil {
+		emit("list_number", float64(province.List.Number), code)
+		emit("anchors", float64(province.List.AcceptedCount), code)
+		if province.IsLocal { // only the province's own operator can fix its list
+			emit("anchors_refused", float64(len(province.List.AnchorsToCorrect(nationalList, trust.TimeOf(now)))), code)
 		}
 	}
 
-	emit("log_size", float64(p.Log.Size), code)
-	emit("log_ignored_leaves", float64(len(p.IgnoredLeaves)), code)
-	emit("equivocation", bit(p.Equivocation != nil), code)
-	emit("log_diverged", bit(p.HasDiverged), code)
-	emit("list_shrunk", bit(p.DroppedEntries != ""), code)
+	emit("log_size", float64(province.Log.Size), code)
+	emit("log_ignored_leaves", float64(len(province.IgnoredLeaves)), code)
+	emit("equivocation", boolToFloat(province.Equivocation != nil), code)
+	emit("log_diverged", boolToFloat(province.HasDiverged), code)
+	emit("list_shrunk", boolToFloat(province.DroppedEntries != ""), code)
 }

@@ -6,9 +6,9 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 )
 
-// ClaimNote stores a note unless it has expired or has another value. The call is idempotent. It
-// needs no access token, because queries of other provinces cause it. Refusals: Malformed,
-// NotReady, state.Conflict.
+// ClaimNote stores a note, unless the note has expired or already has a different value. The call
+// is idempotent. It needs no access token, because it is triggered by queries from other provinces.
+// Refusals: Malformed, NotReady, state.Conflict.
 func (r *Registry) ClaimNote(ctx context.Context, key state.NoteKey, value []byte) error {
 	return r.write(ctx, state.ClaimNote{Key: key, Value: value})
 }
@@ -20,14 +20,14 @@ func (r *Registry) CountNotes(ctx context.Context, keys []state.NoteKey) error {
 }
 
 // PutObjection stores or deletes an objection. The call is idempotent. It needs no access token,
-// because queries of other provinces cause it. Refusals: Malformed, NotReady, state.Conflict,
-// state.QuotaUsed.
-func (r *Registry) PutObjection(ctx context.Context, put *state.PutObjection) error {
-	return r.write(ctx, *put)
+// because it is triggered by queries from other provinces. Refusals: Malformed, NotReady,
+// state.Conflict, state.QuotaUsed.
+func (r *Registry) PutObjection(ctx context.Context, req *state.PutObjection) error {
+	return r.write(ctx, *req)
 }
 
 // PutSettings stores province settings and removals. The call is idempotent. The caller must have
 // verified them. Refusal: Malformed.
-func (r *Registry) PutSettings(ctx context.Context, put state.PutSettings) error {
-	return r.write(ctx, put)
+func (r *Registry) PutSettings(ctx context.Context, req state.PutSettings) error {
+	return r.write(ctx, req)
 }

@@ -23,7 +23,7 @@ func Open(cfg Config) (*Registry, error) {
 		return nil, err
 	}
 
-	r, err := assemble(cfg)
+	r, err := newRegistry(cfg)
 	if err == nil {
 		if err = start(r); err == nil {
 			return r, nil
@@ -35,41 +35,41 @@ func Open(cfg Config) (*Registry, error) {
 	return nil, fmt.Errorf("opening the registry of %s: %w", cfg.Own, replica.WithRemedy(err))
 }
 
-// assemble opens the files and connects the parts. It starts nothing.
-func assemble(cfg Config) (*Registry, error) {
+// newRegistry opens the files and connects the parts. It starts nothing.
+func newRegistry(cfg Config) (*Registry, error) {
 	dir, err := replica.Claim(cfg)
 	if err != nil {
 		return nil, err
 	}
 
-	core := replica.New(cfg)
-	if err = core.Open(dir); err == nil {
-		err = core.CheckLog()
+	rep := replica.New(cfg)
+	if err = rep.Open(dir); err == nil {
+		err = rep.CheckLog()
 	}
 
 	if err != nil {
-		core.Close(nil)
+		rep.Close(nil)
 		return nil, err
 	}
 
-	r := &Registry{cfg: cfg, core: core, Source: core.Source(), relay: backlog.NewForwardLimiter()}
-	transport.Handle(core.Calls().Table(), callForward, r.serve)
+	r := &Registry{cfg: cfg, replica: rep, Source: rep.Source(), forwardLimiter: backlog.NewForwardLimiter()}
+	transport.Handle(rep.Calls().Table(), callForward, r.handleForward)
 
 	// Parts that work on every node.
-	r.peers = members.OpenPeers(core, members.PeersConfig{
+	r.peers = members.OpenPeers(rep, members.PeersConfig{
 		Config: cfg,
 		Data:   dir,
-		Register: func(ctx context.Context, q members.Register) error {
-			return r.write(ctx, q)
+		Register: func(ctx context.Context, req members.Register) error {
+			return r.write(ctx, req)
 		},
 	})
 
-	r.cluster = &Cluster{Monitor: members.NewMonitor(cfg, core, r.peers), of: r}
+	r.cluster = &Cluster{Monitor: members.NewMonitor(cfg, rep, r.peers), registry: r}
 
 	// Parts that work on the leader.
-	r.backlog = backlog.New(r.progress)
-	r.leader = leader.New(cfg, core, r.backlog)
-	r.manager = members.NewManager(cfg, core, r.leader.Proposer, r.cluster.Monitor)
+	r.backlog = backlog.New(r.peerProgress)
+	r.leader = leader.New(cfg, rep, r.backlog)
+	r.manager = members.NewManager(cfg, rep, r.leader.Proposer, r.cluster.Monitor)
 	r.verifier = accept.New(accept.Config{
 		Pin:        cfg.Pin,
 		Now:        cfg.Now,
@@ -80,11 +80,11 @@ func assemble(cfg Config) (*Registry, error) {
 		NoticeLost: r.leader.Recoverer.NoticeLost,
 	})
 
-	stopServing := repair.ServeState(core, cfg.Logger)
+	stopServing := repair.ServeState(rep, cfg.Logger)
 	r.close = sync.OnceValue(func() error {
-		core.Supervisor().Drain(cfg.Timeout())
-		core.StepDown()
-		return core.Close(func() {
+		rep.Supervisor().Drain(cfg.Timeout())
+		rep.StepDown()
+		return rep.Close(func() {
 			r.peers.Disconnect()
 			stopServing()
 		})
@@ -93,10 +93,10 @@ func assemble(cfg Config) (*Registry, error) {
 	return r, nil
 }
 
-// progress returns the part of the own log that the other provinces have confirmed.
-func (r *Registry) progress() (p backlog.Progress) {
-	if own := r.View().Provinces[r.cfg.Own]; own != nil && r.cfg.PeerProgress != nil {
-		p.Epoch = own.Entry.Epoch
+// peerProgress returns the part of the local log that the other provinces have confirmed.
+func (r *Registry) peerProgress() (p backlog.Progress) {
+	if local := r.View().Provinces[r.cfg.Own]; local != nil && r.cfg.PeerProgress != nil {
+		p.Epoch = local.Entry.Epoch
 		p.Size, p.Provinces = r.cfg.PeerProgress(p.Epoch)
 	}
 
@@ -105,12 +105,12 @@ func (r *Registry) progress() (p backlog.Progress) {
 
 // start opens the port, and starts Raft and the background tasks that every node runs.
 func start(r *Registry) error {
-	traffic, err := r.peers.Listen()
+	raftTransport, err := r.peers.Listen()
 	if err != nil {
 		return err
 	}
 
-	if err := r.core.Start(traffic); err != nil {
+	if err := r.replica.Start(raftTransport); err != nil {
 		return err
 	}
 
@@ -119,10 +119,10 @@ func start(r *Registry) error {
 	}
 
 	r.watcher = startWatcher(r)
-	supervisor := r.core.Supervisor()
-	ctx := r.core.Supervisor().Context()
+	supervisor := r.replica.Supervisor()
+	ctx := r.replica.Supervisor().Context()
 	supervisor.Go(func() error { return r.peers.Run(ctx) })
 	supervisor.Go(func() error { return r.leader.Clocks.Run(ctx) })
-	supervisor.Go(func() error { return r.core.Agreement().Run(ctx) })
+	supervisor.Go(func() error { return r.replica.Agreement().Run(ctx) })
 	return nil
 }

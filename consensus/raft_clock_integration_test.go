@@ -52,7 +52,7 @@ func TestClockInDoubtSignsNothing(t *testing.T) {
 					test.behind, test.known, got, test.signs)
 			}
 
-			if doubt := m.Health().Clock; (doubt == "") != test.signs {
+			if doubt := m.Health().ClockProblem; (doubt == "") != test.signs {
 				t.Errorf("clock off by %s (known %v): Health().Clock = %q", test.behind, test.known, doubt)
 			}
 

@@ -164,9 +164,9 @@ func TestFollowerWithAWrongClock(t *testing.T) {
 			t.Helper()
 			time.Sleep(after)
 			for _, n := range c.nodes {
-				if want := n == wrong; n.ClockInDoubt() != want || (n.Health().Clock != "") != want {
+				if want := n == wrong; n.ClockInDoubt() != want || (n.Health().ClockProblem != "") != want {
 					t.Errorf("%s: %s has ClockInDoubt() = %v (%q), want %v",
-						when, n.id, n.ClockInDoubt(), n.Health().Clock, want)
+						when, n.id, n.ClockInDoubt(), n.Health().ClockProblem, want)
 				}
 			}
 		}

@@ -42,7 +42,7 @@ func TestCrashWhileInstalling(t *testing.T) {
 			c.disconnect(m)
 
 			// or the old state would be the empty one until the log is replayed
-			if err := m.core.Store().Sync(); err != nil {
+			if err := m.replica.Store().Sync(); err != nil {
 				t.Fatal(err)
 			}
 
@@ -58,10 +58,10 @@ func TestCrashWhileInstalling(t *testing.T) {
 				time.Sleep(200 * time.Millisecond)
 			}
 
-			crash.snapshots = m.core.Snapshots()
+			crash.snapshots = m.replica.Snapshots()
 			crash.node.Store(m)
 			c.join(m)
-			c.eventually("the end of the installation", func() bool { return m.core.Store().Restored() > 0 })
+			c.eventually("the end of the installation", func() bool { return m.replica.Store().Restored() > 0 })
 			crash.node.Store(nil)
 			c.disconnect(m)
 			c.stop(m)

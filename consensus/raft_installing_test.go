@@ -17,7 +17,7 @@ func TestInstalling(t *testing.T) {
 		m := c.leader()
 		c.push(1, "first")
 		c.published()
-		meta, stream, err := m.core.Snapshots().Open("state")
+		meta, stream, err := m.replica.Snapshots().Open("state")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -31,7 +31,7 @@ func TestInstalling(t *testing.T) {
 		want := m.digest(t)
 		files := len(must(t, m.fs.List, "data/state"))
 		create := func() raft.SnapshotSink {
-			s, err := m.core.Snapshots().Create(
+			s, err := m.replica.Snapshots().Create(
 				1, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, nil,
 			)
 			if err != nil {
@@ -57,7 +57,7 @@ func TestInstalling(t *testing.T) {
 					t.Errorf("Close() with byte %d spoilt=%v = nil, want an error", at, spoil)
 				}
 
-				if m.Health().Installing != nil {
+				if m.Health().IncomingSnapshot != nil {
 					t.Errorf("after byte %d spoilt=%v a snapshot is still on its way", at, spoil)
 				}
 			}
@@ -75,7 +75,7 @@ func TestInstalling(t *testing.T) {
 		}
 
 		synctest.Wait() // the header is read
-		now := m.Health().Installing
+		now := m.Health().IncomingSnapshot
 		if now == nil ||
 			now.Phase != "receiving" ||
 			now.Received != uint64(len(archive)/2) ||
@@ -93,7 +93,7 @@ func TestInstalling(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if now := m.Health().Installing; now.Phase != "installing" {
+		if now := m.Health().IncomingSnapshot; now.Phase != "installing" {
 			t.Errorf("phase of a whole snapshot = %q, want %q", now.Phase, "installing")
 		}
 

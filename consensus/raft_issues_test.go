@@ -53,7 +53,7 @@ func TestRaft697DivergentTail(t *testing.T) {
 
 		c.join(old)
 		c.checkEqual()
-		if n, _ := old.core.Snapshots().Stats(); n != 1 || next.core.Raft().LastIndex() >= tail {
+		if n, _ := old.replica.Snapshots().Stats(); n != 1 || next.replica.Raft().LastIndex() >= tail {
 			t.Errorf("the deposed leader installed %d snapshots, want 1 within its tail", n)
 		}
 
@@ -66,7 +66,7 @@ func TestRaft697DivergentTail(t *testing.T) {
 		}
 
 		c.checkEqual()
-		if n, _ := old.core.Snapshots().Stats(); n != 1 {
+		if n, _ := old.replica.Snapshots().Stats(); n != 1 {
 			t.Errorf("snapshots after a further entry = %d, want 1", n)
 		}
 
@@ -112,7 +112,7 @@ func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 		c.disconnect(paused)
 		c.push(1, "acknowledged")
 		successor := c.leader()
-		if !paused.core.Leads() {
+		if !paused.replica.Leads() {
 			t.Fatal("the old leader has stepped down by itself: the situation is not the one of the issue")
 		}
 
@@ -123,7 +123,7 @@ func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 				Addr:            []byte(successor.address()),
 			}
 			path.handler(raft.RPC{
-				Command:  &raft.AppendEntriesRequest{RPCHeader: from, Term: successor.core.Raft().CurrentTerm()},
+				Command:  &raft.AppendEntriesRequest{RPCHeader: from, Term: successor.replica.Raft().CurrentTerm()},
 				RespChan: make(chan raft.RPCResponse, 1),
 			})
 		}
@@ -139,7 +139,7 @@ func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 			t.Fatal("Propose() at a deposed leader = nil, want an error")
 		}
 
-		index := paused.core.Raft().LastIndex()
+		index := paused.replica.Raft().LastIndex()
 		var theirs, ours raft.Log
 		if err := errors.Join(paused.logs.GetLog(index, &ours), successor.logs.GetLog(index, &theirs)); err != nil {
 			t.Fatal(err)

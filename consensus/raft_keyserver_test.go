@@ -55,7 +55,7 @@ func TestLeadershipFindsAKeyServer(t *testing.T) {
 
 		c.begin()
 		time.Sleep(5 * time.Minute) // in the bubble
-		if term := c.leader().core.Raft().CurrentTerm(); term > 25 {
+		if term := c.leader().replica.Raft().CurrentTerm(); term > 25 {
 			t.Errorf("term %d after five minutes without any key server, want about three a minute", term)
 		}
 

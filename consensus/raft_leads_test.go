@@ -65,7 +65,7 @@ func TestLeaderTriesAgain(t *testing.T) {
 						return ErrBusy
 					}
 
-					return m.core.Barrier(ctx)
+					return m.replica.Barrier(ctx)
 				}
 
 				m.run()
@@ -91,14 +91,14 @@ func TestLeaderTriesAgain(t *testing.T) {
 	}
 }
 
-// LeadsAfter returns false on a follower, after cancellation and after Close.
+// IsLeaderAfter returns false on a follower, after cancellation and after Close.
 func TestLeadsAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		first := c.leader()
 		for _, m := range c.nodes {
 			begin := time.Now()
-			if got := m.core.LeadsAfter(t.Context(), leader.RetryInterval); got != (m == first) {
+			if got := m.replica.LeadsAfter(t.Context(), leader.RetryInterval); got != (m == first) {
 				t.Errorf("leadsAfter() on %s = %v, want %v", m.id, got, m == first)
 			}
 
@@ -109,13 +109,13 @@ func TestLeadsAfter(t *testing.T) {
 
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if first.core.LeadsAfter(ctx, time.Hour) {
+		if first.replica.LeadsAfter(ctx, time.Hour) {
 			t.Error("leadsAfter(a context that ended) = true")
 		}
 
 		waited := make(chan bool)
 		r := first.Registry
-		go func() { waited <- r.core.LeadsAfter(t.Context(), time.Hour) }()
+		go func() { waited <- r.replica.LeadsAfter(t.Context(), time.Hour) }()
 		synctest.Wait()
 		c.stop(first)
 		if <-waited {

@@ -37,7 +37,7 @@ func TestLinearizeSeesWhatWasAcknowledged(t *testing.T) {
 			}
 
 			if number == 15 { // a new leader knows what the old one acknowledged
-				if err := c.leader().core.Raft().LeadershipTransfer().Error(); err != nil {
+				if err := c.leader().replica.Raft().LeadershipTransfer().Error(); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -137,7 +137,7 @@ func TestLinearizeWaitsForNoEmptyEntry(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		m := c.leader() // of an empty registry: nothing but Raft's own entries
 		for range 3 {
-			if err := m.core.Raft().Barrier(time.Second).Error(); err != nil {
+			if err := m.replica.Raft().Barrier(time.Second).Error(); err != nil {
 				t.Fatal(err)
 			}
 		}

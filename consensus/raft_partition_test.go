@@ -44,7 +44,7 @@ func (l *workload) healed() {
 		}
 
 		checkEventsOf(c.t, m.id, m.Registry, own, acked)
-		got := fmt.Sprint(m.core.Raft().GetConfiguration().Configuration().Servers)
+		got := fmt.Sprint(m.replica.Raft().GetConfiguration().Configuration().Servers)
 		if want == "" {
 			want = got
 		}
@@ -176,9 +176,9 @@ func TestMembersChangeInPartitions(t *testing.T) {
 
 		// It comes back and must not disturb anybody.
 		w.heal()
-		term := c.leading(away).core.Raft().CurrentTerm()
+		term := c.leading(away).replica.Raft().CurrentTerm()
 		time.Sleep(10 * time.Second)
-		if now := c.leading(away).core.Raft().CurrentTerm(); now != term {
+		if now := c.leading(away).replica.Raft().CurrentTerm(); now != term {
 			t.Errorf("the term went from %d to %d when a removed node came back", term, now)
 		}
 
@@ -188,7 +188,7 @@ func TestMembersChangeInPartitions(t *testing.T) {
 		old := c.leader()
 		other := c.follower()
 		w.isolate(old)
-		own := old.core.Raft().DemoteVoter(raft.ServerID(other.id), 0, 0)
+		own := old.replica.Raft().DemoteVoter(raft.ServerID(other.id), 0, 0)
 		n5 := l.joins("n5", 2, old)
 		w.heal()
 		if err := own.Error(); err == nil {

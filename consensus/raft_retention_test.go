@@ -58,7 +58,7 @@ func TestSnapshotUnderLoad(t *testing.T) {
 		c.settle()
 		behind := c.follower()
 		largest := 0
-		earlier, _ := behind.core.Snapshots().Stats()
+		earlier, _ := behind.replica.Snapshots().Stats()
 		c.disconnect(behind)
 		for number := uint64(1); number <= 200; number++ {
 			if number == 30 {
@@ -74,7 +74,7 @@ func TestSnapshotUnderLoad(t *testing.T) {
 			largest = max(largest, c.leader().logBytes())
 		}
 
-		n, _ := behind.core.Snapshots().Stats()
+		n, _ := behind.replica.Snapshots().Stats()
 		if n-earlier != 1 || behind.View().Provinces[own].Log.Size != 200 || largest < 2*limit {
 			t.Errorf("%d snapshots, %d leaves, a log of up to %d bytes, want 1, 200, at least %d",
 				n-earlier, behind.View().Provinces[own].Log.Size, largest, 2*limit)

@@ -198,7 +198,7 @@ func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 		}
 
 		behind := leader.View().AppliedIndex
-		term := leader.core.Raft().CurrentTerm()
+		term := leader.replica.Raft().CurrentTerm()
 		start := time.Now()
 		c.start(away)
 		if err := away.WaitApplied(t.Context(), behind); err != nil {
@@ -212,7 +212,7 @@ func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 				entries*size>>20, took, 2*line)
 		}
 
-		if now := leader.core.Raft().CurrentTerm(); now != term {
+		if now := leader.replica.Raft().CurrentTerm(); now != term {
 			t.Errorf("the term went from %d to %d meanwhile, want one leader", term, now)
 		}
 	})
@@ -225,7 +225,7 @@ func TestLargestCommandOverSlowLinks(t *testing.T) {
 		c.begin()
 		c.settle()
 		leader := c.leader()
-		term := leader.core.Raft().CurrentTerm()
+		term := leader.replica.Raft().CurrentTerm()
 		stop := c.revoking()
 		large := &state.RecordEquivocation{Province: foreign, A: make([]byte, state.MaxCommandBytes-100)}
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -241,7 +241,7 @@ func TestLargestCommandOverSlowLinks(t *testing.T) {
 			t.Errorf("%d revocations meanwhile, one of which took %s, want at least 20 within 3s each", n, longest)
 		}
 
-		if now := leader.core.Raft().CurrentTerm(); now != term {
+		if now := leader.replica.Raft().CurrentTerm(); now != term {
 			t.Errorf("the term went from %d to %d meanwhile, want one leader", term, now)
 		}
 

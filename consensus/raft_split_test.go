@@ -71,7 +71,7 @@ func (s *splitCluster) watchShown(r *Registry) {
 			d.Close()
 			select {
 			case <-changed:
-			case <-r.core.Supervisor().UntilClosed().Done():
+			case <-r.replica.Supervisor().UntilClosed().Done():
 				return
 			}
 		}
@@ -121,7 +121,7 @@ func (s *splitCluster) stopped() (ids []string) {
 		}
 
 		var stop *StopError
-		if err := n.core.Supervisor().Failure(); errors.As(err, &stop) && stop.Code == ExitDiverged {
+		if err := n.replica.Supervisor().Failure(); errors.As(err, &stop) && stop.Code == ExitDiverged {
 			ids = append(ids, n.id)
 			if !strings.Contains(err.Error(), "a command PublishList") {
 				s.t.Errorf("%s stopped: %v, want the entry and the command that it decided otherwise", n.id, err)
@@ -248,14 +248,14 @@ func TestResync(t *testing.T) {
 				s.part()
 				s.eventually("the minority to stop", func() bool { return len(s.stopped()) == 1 })
 				n := s.nodes[0]
-				stood := n.core.Source().View().AppliedIndex
+				stood := n.replica.Source().View().AppliedIndex
 				s.stop(n)
 				for _, other := range s.nodes[1:] {
 					if !forgotten {
 						break
 					}
 
-					b := other.core.Store().NewBulkBatch()
+					b := other.replica.Store().NewBulkBatch()
 					b.DeleteRange(store.DecidedKey(0), store.DecidedKey(stood+1))
 					if err := b.Commit(); err != nil {
 						t.Fatal(err)
@@ -269,7 +269,7 @@ func TestResync(t *testing.T) {
 				s.settle()
 				delete(s.reasons, n.id) // the right version is installed
 				_, n.transport = raft.NewInmemTransport(n.address())
-				s.ways.Store(n.id, &Registry{core: replica.New(Config{})}) // it calls but does not serve
+				s.ways.Store(n.id, &Registry{replica: replica.New(Config{})}) // it calls but does not serve
 				done, err := repair.Resync(t.Context(), s.config(n), "", nil)
 				if err != nil || done.From == "" || done.Entry <= stood {
 					t.Fatalf("Resync() = %+v, %v; want the state of another node, beyond entry %d", done, err, stood)

@@ -25,35 +25,35 @@ type (
 	Member      = replica.Member      // a configured member
 	Autopilot   = replica.Autopilot   // thresholds for health and promotion
 	Federation  = replica.Federation  // the clusters of other provinces
-	HeadReport  = replica.HeadReport  // the heads that one of them has
+	HeadReport  = replica.HeadReport  // the heads that a peer in one of those clusters has
 	NewMember   = members.NewMember   // a node that wants to join
 	Versions    = members.Versions    // the progress of an upgrade
 	NodeVersion = members.NodeVersion // the newest cluster version that a member supports
-	StopError   = replica.StopError   // why a node stopped for good or could not start
+	StopError   = replica.StopError   // why a node stopped permanently or could not start
 	NodeHealth  = members.NodeHealth  // the leader's view of a member
 	ReadTx      = state.ReadTx        // a View with its events
 	Receipt     = state.Receipt       // the position of a status batch in the log
 	NumberError = state.NumberError   // a status batch has an unexpected number
 )
 
-// Limits that the subpackages document.
+// These limits are documented in the subpackages that define them.
 const (
-	MaxKeyBytes      = state.MaxKeyBytes
-	MaxTokenLifetime = members.MaxTokenLifetime
+	MaxIdempotencyKeyBytes = state.MaxKeyBytes
+	MaxTokenLifetime       = members.MaxTokenLifetime
 )
 
 // The codes of a StopError, with which the process exits. docs/operate/runbook.md explains them.
 const (
-	ExitStorage   = replica.ExitStorage
-	ExitDiskFull  = replica.ExitDiskFull
-	ExitDiskHung  = replica.ExitDiskHung
-	ExitState     = replica.ExitState
-	ExitWiped     = replica.ExitWiped
-	ExitRemoved   = replica.ExitRemoved
-	ExitDuplicate = replica.ExitDuplicate
-	ExitDiverged  = replica.ExitDiverged
-	ExitNoFiles   = replica.ExitNoFiles
-	ExitNewer     = replica.ExitNewer
+	ExitStorage         = replica.ExitStorage
+	ExitDiskFull        = replica.ExitDiskFull
+	ExitDiskHung        = replica.ExitDiskHung
+	ExitCorruptState    = replica.ExitState
+	ExitWiped           = replica.ExitWiped
+	ExitRemoved         = replica.ExitRemoved
+	ExitDuplicate       = replica.ExitDuplicate
+	ExitDiverged        = replica.ExitDiverged
+	ExitFileLimit       = replica.ExitNoFiles
+	ExitUpgradeRequired = replica.ExitNewer
 )
 
 // Errors other than refusals. Packages state and datadir say when each is returned.
@@ -71,17 +71,17 @@ var (
 type Registry struct {
 	*state.Source // reads the applied state
 
-	cfg      Config
-	core     *replica.Replica
-	peers    *members.Peers
-	verifier *accept.Verifier
-	backlog  *backlog.Limiter
-	relay    *backlog.ForwardLimiter
-	cluster  *Cluster
-	leader   *leader.Leader
-	manager  *members.Manager
-	watcher  *watcher
-	close    func() error
+	cfg            Config
+	replica        *replica.Replica
+	peers          *members.Peers
+	verifier       *accept.Verifier
+	backlog        *backlog.Limiter
+	forwardLimiter *backlog.ForwardLimiter
+	cluster        *Cluster
+	leader         *leader.Leader
+	manager        *members.Manager
+	watcher        *watcher
+	close          func() error
 }
 
 // Run performs the leader's duties whenever this node is elected. It returns nil when ctx is done
@@ -92,7 +92,7 @@ func (r *Registry) Run(ctx context.Context) error {
 
 	wg.Go(func() {
 		if r.catchUp(ctx) {
-			r.core.CaughtUp()
+			r.replica.CaughtUp()
 		}
 	})
 
@@ -100,17 +100,17 @@ func (r *Registry) Run(ctx context.Context) error {
 }
 
 // Close transfers leadership, disconnects and closes the data directory, within a few election
-// timeouts. Open read transactions stay valid until they are closed. Further calls wait for the
+// timeouts. Open read transactions stay valid until they are closed. Subsequent calls wait for the
 // first and return its result.
 func (r *Registry) Close() error { return r.close() }
 
 // StepDown transfers leadership if this node has it, and waits for at most about two election
 // timeouts. The node may be elected again.
-func (r *Registry) StepDown() { r.core.StepDown() }
+func (r *Registry) StepDown() { r.replica.StepDown() }
 
 // Leader returns the id and Raft address of the leader, and whether it is this node. Both strings
 // are empty if no leader is known.
-func (r *Registry) Leader() (id, address string, self bool) { return r.core.Leader() }
+func (r *Registry) Leader() (id, address string, isSelf bool) { return r.replica.Leader() }
 
 // Linearize waits until this node's read transactions include every write that any node
 // acknowledged before the call. A read transaction opened afterwards is thus linearizable.
@@ -124,7 +124,7 @@ func (r *Registry) Leader() (id, address string, self bool) { return r.core.Lead
 // It returns ErrNoLeader if the leader cannot be asked, and ErrBusy if this node does not catch up
 // in time.
 func (r *Registry) Linearize(ctx context.Context) error {
-	reply, err := r.submit(ctx, commitIndex{})
+	reply, err := r.submit(ctx, commitIndexRequest{})
 	if errors.Is(err, ErrUnknownOutcome) {
 		return fmt.Errorf("%w: asking for the commit index: %v", ErrNoLeader, err)
 	}
@@ -134,7 +134,7 @@ func (r *Registry) Linearize(ctx context.Context) error {
 	}
 
 	if err = r.WaitApplied(ctx, reply.Index); err == nil {
-		r.core.CaughtUp()
+		r.replica.CaughtUp()
 	}
 
 	return err
@@ -142,13 +142,13 @@ func (r *Registry) Linearize(ctx context.Context) error {
 
 // WriteBackup writes a backup of the applied state; see backup.Write.
 func (r *Registry) WriteBackup(w io.Writer, records *backup.Records) (backup.Label, error) {
-	if err := r.core.Supervisor().Usable(); err != nil {
+	if err := r.replica.Supervisor().Usable(); err != nil {
 		return backup.Label{}, err
 	}
 
 	return backup.Write(
 		w,
-		r.core.Store(),
+		r.replica.Store(),
 		backup.Label{Province: r.cfg.Own, Pin: r.cfg.Pin, Node: r.cfg.NodeID, Made: r.cfg.Now()},
 		records,
 		r.cfg.Logger,
@@ -158,19 +158,19 @@ func (r *Registry) WriteBackup(w io.Writer, records *backup.Records) (backup.Lab
 // Cluster returns the interface that lists and changes the members.
 func (r *Registry) Cluster() *Cluster { return r.cluster }
 
-// Missing returns the members that are down or far behind.
-func (r *Registry) Missing(ctx context.Context) []NodeHealth { return r.cluster.Missing(ctx) }
+// UnhealthyMembers returns the members that are down or far behind.
+func (r *Registry) UnhealthyMembers(ctx context.Context) []NodeHealth { return r.cluster.Missing(ctx) }
 
 // Health returns the node's condition without accessing the disk.
-func (r *Registry) Health() Health { return r.watcher.status() }
+func (r *Registry) Health() Health { return r.watcher.health() }
 
 // ClockInDoubt reports whether the voters contradict this node's clock. Verdicts must then not
 // depend on it.
 func (r *Registry) ClockInDoubt() bool { return r.leader.Clocks.Contradiction() != "" }
 
-// PeerConfirmed tells the registry that the result of Config.PeerProgress may have risen. It may
-// wait for a call of that function.
-func (r *Registry) PeerConfirmed() { r.backlog.Confirmed() }
+// NotifyPeerProgress tells the registry that the result of Config.PeerProgress may have increased.
+// It may block while a call to that function is in progress.
+func (r *Registry) NotifyPeerProgress() { r.backlog.Confirmed() }
 
 // Collector returns the registry's Prometheus metrics, which docs/reference/metrics.md lists.
 func (r *Registry) Collector() prometheus.Collector { return newCollector(r) }

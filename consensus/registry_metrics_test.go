@@ -36,7 +36,7 @@ func TestMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if err := r.core.Raft().Snapshot().Error(); err != nil {
+	if err := r.replica.Raft().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 

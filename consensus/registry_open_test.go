@@ -97,7 +97,7 @@ func TestRealDiskAndPort(t *testing.T) {
 		}
 
 		if round == 1 {
-			if err := r.core.Raft().Snapshot().Error(); err != nil {
+			if err := r.replica.Raft().Snapshot().Error(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -250,7 +250,7 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 		before := m.View().AppliedIndex
 		command := consensustest.Must(state.Encode(&state.PrepareHead{Now: now()}))
 		command[1]++ // the version
-		_, err := m.core.Apply(t.Context(), command)
+		_, err := m.replica.Apply(t.Context(), command)
 		if !errors.Is(err, ErrUnknownOutcome) || !errors.Is(err, ErrStopped) {
 			t.Errorf("proposeEntry(newer command) = %v, want ErrUnknownOutcome and ErrStopped", err)
 		}
@@ -288,7 +288,7 @@ func TestStateBehindTheLogIsRefused(t *testing.T) {
 			}
 		}
 
-		if err := m.core.Raft().Snapshot().Error(); err != nil {
+		if err := m.replica.Raft().Snapshot().Error(); err != nil {
 			t.Fatal(err)
 		}
 
@@ -298,8 +298,8 @@ func TestStateBehindTheLogIsRefused(t *testing.T) {
 		_, m.transport = raft.NewInmemTransport(m.address())
 		var stopped *StopError
 		_, err := Open(c.config(m))
-		if !errors.As(err, &stopped) || stopped.Code != ExitState || !strings.Contains(err.Error(), "new id") {
-			t.Errorf("Open(a state from before the log begins) = %v, want exit code %d and the remedy", err, ExitState)
+		if !errors.As(err, &stopped) || stopped.Code != ExitCorruptState || !strings.Contains(err.Error(), "new id") {
+			t.Errorf("Open(a state from before the log begins) = %v, want exit code %d and the remedy", err, ExitCorruptState)
 		}
 
 		m.fs = now

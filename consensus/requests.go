@@ -15,121 +15,122 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// requests lists everything that a node may ask of its leader. A row has:
-//   - the request's type, and its number between the nodes, which must never be reused;
-//   - who may send it (senders.go). The leader checks this for forwarded requests; a node
+// requestSpecs lists every request that a node may send to its leader. Each entry specifies:
+//   - the request's type, and its number on the wire, which must never be reused;
+//   - who may send it (authorize.go). The leader checks this for forwarded requests; a node
 //     authenticates its own callers;
 //   - whether a node sends it again after an unknown outcome;
 //   - what the leader runs.
-var requests = []request{
+var requestSpecs = []requestSpec{
 	// Signed documents. Their handlers verify the signatures.
-	define[accept.National](1, anyMember, idempotent, onVerifier((*accept.Verifier).AcceptNational)),
-	define[accept.List](2, anyMember, idempotent, onVerifier((*accept.Verifier).PublishList)),
-	define[accept.Batch](3, anyMember, idempotent, onVerifier((*accept.Verifier).AppendBatch)),
-	define[accept.Update](5, anyMember, idempotent, onVerifier((*accept.Verifier).AcceptUpdate)),
-	define[accept.Leaves](6, anyMember, idempotent, onVerifier((*accept.Verifier).StageLeaves)),
-	define[evidence.Proof](8, anyMember, idempotent, onVerifier((*accept.Verifier).AcceptProof)),
-	define[accept.SignedHeartbeat](15, anyMember, idempotent, onVerifier((*accept.Verifier).RecordSignedHeartbeat)),
+	newSpec[accept.National](1, allowAnyMember, idempotent, onVerifier((*accept.Verifier).AcceptNational)),
+	newSpec[accept.List](2, allowAnyMember, idempotent, onVerifier((*accept.Verifier).PublishList)),
+	newSpec[accept.Batch](3, allowAnyMember, idempotent, onVerifier((*accept.Verifier).AppendBatch)),
+	newSpec[accept.Update](5, allowAnyMember, idempotent, onVerifier((*accept.Verifier).AcceptUpdate)),
+	newSpec[accept.Leaves](6, allowAnyMember, idempotent, onVerifier((*accept.Verifier).StageLeaves)),
+	newSpec[evidence.Proof](8, allowAnyMember, idempotent, onVerifier((*accept.Verifier).AcceptProof)),
+	newSpec[accept.SignedHeartbeat](15, allowAnyMember, idempotent, onVerifier((*accept.Verifier).RecordSignedHeartbeat)),
 
-	// Unsigned requests in the name of an authority.
-	define[leader.Events](20, authorityOfEvents, idempotentWithKey, signEvents),
-	define[state.OpenProposal](22, proposingOfficer, idempotent, onVerifier((*accept.Verifier).OpenProposal)),
-	define[state.DecideProposal](23, decidingOfficer, idempotent, onVerifier((*accept.Verifier).DecideProposal)),
-	define[statuslog.Heartbeat](25, authorityOfHeartbeat, idempotent, onVerifier((*accept.Verifier).RecordHeartbeat)),
+	// Unsigned requests on behalf of an authority.
+	newSpec[leader.Events](20, authorizeEvents, idempotentWithKey, signEvents),
+	newSpec[state.OpenProposal](22, authorizeProposal, idempotent, onVerifier((*accept.Verifier).OpenProposal)),
+	newSpec[state.DecideProposal](23, authorizeDecision, idempotent, onVerifier((*accept.Verifier).DecideProposal)),
+	newSpec[statuslog.Heartbeat](25, authorizeHeartbeat, idempotent, onVerifier((*accept.Verifier).RecordHeartbeat)),
 
-	// Queries of other provinces cause these, so there is no access token. A repeated CountNotes
-	// counts twice, which is accepted.
-	define[state.ClaimNote](30, anyMember, idempotent, onVerifier((*accept.Verifier).ClaimNote)),
-	define[state.CountNotes](31, anyMember, idempotent, onVerifier((*accept.Verifier).CountNotes)),
-	define[state.PutObjection](32, anyMember, idempotent, onVerifier((*accept.Verifier).PutObjection)),
+	// These are triggered by queries from other provinces, so there is no access token. A retried
+	// CountNotes counts twice, which is tolerated.
+	newSpec[state.ClaimNote](30, allowAnyMember, idempotent, onVerifier((*accept.Verifier).ClaimNote)),
+	newSpec[state.CountNotes](31, allowAnyMember, idempotent, onVerifier((*accept.Verifier).CountNotes)),
+	newSpec[state.PutObjection](32, allowAnyMember, idempotent, onVerifier((*accept.Verifier).PutObjection)),
 
 	// The sending node has verified the document or the operator's token, and every node verifies a
 	// document again before it uses it.
-	define[state.PutSettings](35, anyMember, idempotent, onVerifier((*accept.Verifier).PutSettings)),
+	newSpec[state.PutSettings](35, allowAnyMember, idempotent, onVerifier((*accept.Verifier).PutSettings)),
 
-	// Changes of the cluster. The handler of Join checks its join token.
-	define[members.Join](40, anyMember, notIdempotent, onManager((*members.Manager).Join)),
-	define[members.Promote](41, clusterOperator, notIdempotent, onManager((*members.Manager).Promote)),
-	define[members.Demote](42, clusterOperator, notIdempotent, onManager((*members.Manager).Demote)),
-	define[members.Remove](43, clusterOperator, notIdempotent, onManager((*members.Manager).Remove)),
-	define[members.Transfer](44, clusterOperator, notIdempotent, onManager((*members.Manager).Transfer)),
-	define[members.AddToken](45, clusterOperator, notIdempotent, onManager((*members.Manager).AddToken)),
-	define[members.Move](46, clusterOperator, notIdempotent, onManager((*members.Manager).Move)),
-	define[members.Finalize](47, clusterOperator, notIdempotent, onManager((*members.Manager).Finalize)),
-	define[members.GiveUp](48, clusterOperator, notIdempotent, onManager((*members.Manager).GiveUp)),
-	define[state.AcknowledgeLoss](49, clusterOperator, idempotent, onManager((*members.Manager).AcknowledgeLoss)),
+	// Changes to the cluster. The handler of Join checks its join token.
+	newSpec[members.Join](40, allowAnyMember, notIdempotent, onManager((*members.Manager).Join)),
+	newSpec[members.Promote](41, requireOperator, notIdempotent, onManager((*members.Manager).Promote)),
+	newSpec[members.Demote](42, requireOperator, notIdempotent, onManager((*members.Manager).Demote)),
+	newSpec[members.Remove](43, requireOperator, notIdempotent, onManager((*members.Manager).Remove)),
+	newSpec[members.Transfer](44, requireOperator, notIdempotent, onManager((*members.Manager).Transfer)),
+	newSpec[members.AddToken](45, requireOperator, notIdempotent, onManager((*members.Manager).AddToken)),
+	newSpec[members.Move](46, requireOperator, notIdempotent, onManager((*members.Manager).Move)),
+	newSpec[members.Finalize](47, requireOperator, notIdempotent, onManager((*members.Manager).Finalize)),
+	newSpec[members.GiveUp](48, requireOperator, notIdempotent, onManager((*members.Manager).GiveUp)),
+	newSpec[state.AcknowledgeLoss](49, requireOperator, idempotent, onManager((*members.Manager).AcknowledgeLoss)),
 
-	// What nodes ask for themselves.
-	define[members.Register](60, confirmedByItsNode, idempotent, registerDirectory),
-	define[commitIndex](61, anyMember, idempotent, readCommitIndex),
+	// Requests that nodes send on their own behalf.
+	newSpec[members.Register](60, authorizeRegistration, idempotent, registerDirectory),
+	newSpec[commitIndexRequest](61, allowAnyMember, idempotent, readCommitIndex),
 }
 
-// A request is one row of the table. Its functions take a value of the type body.
-type request struct {
-	number     uint8
-	body       reflect.Type
-	decode     func(raw []byte) (any, error)
-	authorize  sender[any]
-	idempotent func(any) bool
-	execute    handler[any]
+// A requestSpec describes one type of request. Its functions take a value of type bodyType.
+type requestSpec struct {
+	number       uint8
+	bodyType     reflect.Type
+	decode       func(raw []byte) (any, error)
+	authorize    authorizer[any]
+	isIdempotent func(any) bool
+	execute      handler[any]
 }
 
 // A handler executes a request on the leader. It may return a refusal as a reply or as an error.
-type handler[Q any] func(ctx context.Context, r *Registry, q Q) (state.Reply, error)
+type handler[Q any] func(ctx context.Context, r *Registry, req Q) (state.Reply, error)
 
-func define[Q any](number uint8, who sender[Q], idempotent func(Q) bool, execute handler[Q]) request {
-	return request{
-		number: number,
-		body:   reflect.TypeFor[Q](),
+func newSpec[Q any](number uint8, authorize authorizer[Q], isIdempotent func(Q) bool, execute handler[Q]) requestSpec {
+	return requestSpec{
+		number:   number,
+		bodyType: reflect.TypeFor[Q](),
 		decode: func(raw []byte) (any, error) {
-			var q Q
-			err := transport.Unmarshal(raw, &q)
-			return q, err
+			var req Q
+			err := transport.Unmarshal(raw, &req)
+			return req, err
 		},
-		authorize:  func(r *Registry, token string, q any) error { return who(r, token, q.(Q)) },
-		idempotent: func(q any) bool { return idempotent(q.(Q)) },
-		execute: func(ctx context.Context, r *Registry, q any) (state.Reply, error) {
-			return execute(ctx, r, q.(Q))
+		authorize:    func(r *Registry, token string, req any) error { return authorize(r, token, req.(Q)) },
+		isIdempotent: func(req any) bool { return isIdempotent(req.(Q)) },
+		execute: func(ctx context.Context, r *Registry, req any) (state.Reply, error) {
+			return execute(ctx, r, req.(Q))
 		},
 	}
 }
 
-// rowOf returns the row of a request. A type without a row is a mistake in this package.
-func rowOf(q any) (*request, error) {
-	body := reflect.TypeOf(q)
-	for i := range requests {
-		if requests[i].body == body {
-			return &requests[i], nil
+// specFor returns the spec for the type of req. A type without a spec is a bug in this package.
+func specFor(req any) (*requestSpec, error) {
+	bodyType := reflect.TypeOf(req)
+	for i := range requestSpecs {
+		if requestSpecs[i].bodyType == bodyType {
+			return &requestSpecs[i], nil
 		}
 	}
 
-	return nil, fmt.Errorf("%T has no row in the table of requests", q)
+	return nil, fmt.Errorf("%T has no row in the table of requests", req)
 }
 
-// rowNumbered returns the row with a number, or a Malformed refusal.
-func rowNumbered(number uint8) (*request, error) {
-	for i := range requests {
-		if requests[i].number == number {
-			return &requests[i], nil
+// specByNumber returns the spec with the given number, or a Malformed refusal.
+func specByNumber(number uint8) (*requestSpec, error) {
+	for i := range requestSpecs {
+		if requestSpecs[i].number == number {
+			return &requestSpecs[i], nil
 		}
 	}
 
 	return nil, trust.Refuse(trust.Malformed, "there is no request %d", number)
 }
 
-func idempotent[Q any](Q) bool               { return true }
-func notIdempotent[Q any](Q) bool            { return false }
-func idempotentWithKey(q leader.Events) bool { return q.Key != "" }
+func idempotent[Q any](Q) bool                 { return true }
+func notIdempotent[Q any](Q) bool              { return false }
+func idempotentWithKey(req leader.Events) bool { return req.Key != "" }
 
-// onVerifier runs a method of the verifier once the leader's clock is confirmed, because that clock
-// judges signed times. A node sees the result once it has applied the reply's index.
+// onVerifier returns a handler that runs a method of the verifier. The handler first checks the
+// leader's clock, because signed times are judged by that clock. A node sees the result once it has
+// applied the reply's index.
 func onVerifier[Q any](method func(*accept.Verifier, context.Context, Q) (state.Reply, error)) handler[Q] {
-	return func(ctx context.Context, r *Registry, q Q) (state.Reply, error) {
+	return func(ctx context.Context, r *Registry, req Q) (state.Reply, error) {
 		if err := r.leader.Clocks.Check(ctx); err != nil {
 			return state.Refusal(err)
 		}
 
-		reply, err := method(r.verifier, ctx, q)
+		reply, err := method(r.verifier, ctx, req)
 		switch {
 		case reply.Outcome != state.Applied: // the reply already describes err
 			return reply, nil
@@ -143,33 +144,33 @@ func onVerifier[Q any](method func(*accept.Verifier, context.Context, Q) (state.
 	}
 }
 
-// onManager runs a change of the membership.
+// onManager returns a handler that runs a membership change.
 func onManager[Q any](method func(*members.Manager, context.Context, Q) error) handler[Q] {
-	return func(ctx context.Context, r *Registry, q Q) (state.Reply, error) {
-		return state.Refusal(method(r.manager, ctx, q))
+	return func(ctx context.Context, r *Registry, req Q) (state.Reply, error) {
+		return state.Refusal(method(r.manager, ctx, req))
 	}
 }
 
-func signEvents(ctx context.Context, r *Registry, q leader.Events) (state.Reply, error) {
-	return r.leader.Operator.Append(ctx, q)
+func signEvents(ctx context.Context, r *Registry, req leader.Events) (state.Reply, error) {
+	return r.leader.Operator.Append(ctx, req)
 }
 
-func registerDirectory(ctx context.Context, r *Registry, q members.Register) (state.Reply, error) {
-	return state.Reply{}, r.manager.Register(ctx, q)
+func registerDirectory(ctx context.Context, r *Registry, req members.Register) (state.Reply, error) {
+	return state.Reply{}, r.manager.Register(ctx, req)
 }
 
-// commitIndex asks for an index at or above every write that was acknowledged before.
-type commitIndex struct {
+// commitIndexRequest asks for an index at or above every write that has been acknowledged so far.
+type commitIndexRequest struct {
 	_ struct{} `cbor:",toarray"`
 }
 
 // readCommitIndex is the leader's side of Linearize. The commit index may name one of Raft's own
 // entries, such as a new leader's no-op. Those never reach the state machine, so on an idle cluster
 // the caller would wait for it in vain. The reply therefore names the last entry up to that index
-// that does.
-func readCommitIndex(ctx context.Context, r *Registry, _ commitIndex) (reply state.Reply, err error) {
-	if reply.Index, err = r.core.CommitIndex(ctx); err == nil {
-		reply.Index, err = r.core.Log().LastApplicable(reply.Index, r.View().AppliedIndex)
+// that does reach the state machine.
+func readCommitIndex(ctx context.Context, r *Registry, _ commitIndexRequest) (reply state.Reply, err error) {
+	if reply.Index, err = r.replica.CommitIndex(ctx); err == nil {
+		reply.Index, err = r.replica.Log().LastApplicable(reply.Index, r.View().AppliedIndex)
 	}
 
 	return reply, err

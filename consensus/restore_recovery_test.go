@@ -219,7 +219,7 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 
 		mute.awaitRecovery()
 		events := []statuslog.Event{consensustest.Revoked("never published")}
-		before, err := mute.leader().AppendOnce(t.Context(), consensustest.Labour, "key", events)
+		before, err := mute.leader().AppendEventsOnce(t.Context(), consensustest.Labour, "key", events)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -259,7 +259,7 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 				before.Position, entries, err)
 		}
 
-		again, err := m.AppendOnce(t.Context(), consensustest.Labour, "key", events)
+		again, err := m.AppendEventsOnce(t.Context(), consensustest.Labour, "key", events)
 		if err != nil || again.Position != 6 || again.Digest != before.Digest {
 			t.Errorf("AppendOnce(repeated) = %+v, %v, want the receipt of the batch's new position 6", again, err)
 		}

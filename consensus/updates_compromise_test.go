@@ -195,7 +195,7 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 					t.Context(),
 					p.SignBatch(2, lifted("a"), suspended("later"), lifted("later")),
 				))
-				consensustest.Must(m.Publish(t.Context(), p.NextList(thiefsAnchor).Raw))
+				consensustest.Must(m.PublishListWithIndex(t.Context(), p.NextList(thiefsAnchor).Raw))
 				c.published()
 
 				marked := c.compromised(last)
@@ -223,7 +223,7 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 
 				c.mustAccept(c.world.NextNational(nil))
 				c.checkEqual()
-				consensustest.Must(m.Publish(t.Context(), first.Raw))
+				consensustest.Must(m.PublishListWithIndex(t.Context(), first.Raw))
 				checkStatus(t, m, own, "a", statuslog.StatusSuspended)
 				checkStatus(t, m, own, "later", statuslog.StatusInDoubt)
 				if receipt := c.push(2, "b"); receipt.Position != 2 {
@@ -342,7 +342,7 @@ func TestRecoveryBesideAPinnedHead(t *testing.T) {
 		v.Recovery = &registry.Recovery{}
 		found := leader.NewRecoverer(
 			Config{Clock: time.Now},
-			c.leader().core.Source(),
+			c.leader().replica.Source(),
 			nil,
 		).Evaluate(&v, []HeadReport{{Province: foreign, Heads: [][]byte{pin.Raw}}})
 		if found.Problem != "" {

@@ -67,18 +67,18 @@ func (o office) want(what string, err error, code trust.RefusalCode) {
 }
 
 func (o office) append(key string, events []statuslog.Event) error {
-	_, err := o.AppendOnce(o.Context(), consensustest.Labour, key, events)
+	_, err := o.AppendEventsOnce(o.Context(), consensustest.Labour, key, events)
 	return err
 }
 
 func (o office) propose(events []statuslog.Event) trust.Digest {
 	q := &state.OpenProposal{Authority: consensustest.Labour, Officer: officers["li"], Key: "key", Events: events}
-	o.want("proposing", o.OpenProposal(WithAccess(o.Context(), "li"), q), "")
+	o.want("proposing", o.OpenProposal(WithAccessToken(o.Context(), "li"), q), "")
 	return q.ID()
 }
 
 func (o office) approve(id trust.Digest, token, claimed string) error {
-	return o.DecideProposal(WithAccess(o.Context(), token), &state.DecideProposal{
+	return o.DecideProposal(WithAccessToken(o.Context(), token), &state.DecideProposal{
 		Authority: consensustest.Labour,
 		Officer:   officers[claimed],
 		ID:        id,

@@ -89,7 +89,7 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 			},
 			{"an oversized note", state.ClaimNote{Value: make([]byte, 2*state.MaxNoteBytes)}, "", trust.Malformed},
 		} {
-			reply, err := forwardOnce(WithAccess(t.Context(), test.token), liar.core.Calls(), target.id, test.q)
+			reply, err := forwardOnce(WithAccessToken(t.Context(), test.token), liar.replica.Calls(), target.id, test.q)
 			if err == nil {
 				err = reply.Err()
 			}
@@ -99,21 +99,21 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 			}
 		}
 
-		numberOf := func(q any) uint8 { return consensustest.Must(rowOf(q)).number }
+		numberOf := func(q any) uint8 { return consensustest.Must(specFor(q)).number }
 		rawHeartbeat := consensustest.Must(transport.Marshal(heartbeat))
 		command := consensustest.Must(state.Encode(&state.AppendBatches{Now: now(), Batches: [][]byte{forged}}))
 		for name, e := range map[string]envelope{
-			"an issuer heartbeat disguised as a join": {Number: numberOf(members.Join{}), Body: rawHeartbeat},
+			"an issuer heartbeat disguised as a join": {SpecNumber: numberOf(members.Join{}), Body: rawHeartbeat},
 			"an issuer heartbeat disguised as a registration": {
-				Number: numberOf(members.Register{}),
-				Body:   rawHeartbeat,
+				SpecNumber: numberOf(members.Register{}),
+				Body:       rawHeartbeat,
 			},
-			"a ready-made command": {Number: numberOf(accept.Batch{}), Body: command},
-			"an unknown request":   {Number: 99, Body: rawHeartbeat},
+			"a ready-made command": {SpecNumber: numberOf(accept.Batch{}), Body: command},
+			"an unknown request":   {SpecNumber: 99, Body: rawHeartbeat},
 			"nothing at all":       {},
 		} {
 			raw := consensustest.Must(transport.Marshal(e))
-			_, err := target.core.Calls().Table().Serve(t.Context(), liar.id, callForward, raw)
+			_, err := target.replica.Calls().Table().Serve(t.Context(), liar.id, callForward, raw)
 			if codeOf(err) != trust.Malformed {
 				t.Errorf("the leader was handed %s: %v, want %s", name, err, trust.Malformed)
 			}
@@ -124,12 +124,12 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 		}
 
 		// A valid token works through any node.
-		ctx := WithAccess(t.Context(), "token of "+consensustest.Labour)
+		ctx := WithAccessToken(t.Context(), "token of "+consensustest.Labour)
 		if _, err := liar.AppendEvents(ctx, consensustest.Labour, events); err != nil {
 			t.Errorf("AppendEvents() with the authority's token = %v", err)
 		}
 
-		err := liar.Cluster().AddJoinToken(WithAccess(t.Context(), "token of "), trust.Digest{1}, now()+60)
+		err := liar.Cluster().AddJoinToken(WithAccessToken(t.Context(), "token of "), trust.Digest{1}, now()+60)
 		if err != nil {
 			t.Errorf("AddJoinToken() with an operator's token = %v", err)
 		}

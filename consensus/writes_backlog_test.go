@@ -77,7 +77,7 @@ func TestConfirmationReachesTheLimiter(t *testing.T) {
 		}
 
 		confirmed.Store(1)
-		m.PeerConfirmed()
+		m.NotifyPeerProgress()
 		time.Sleep(200 * time.Millisecond)
 		if m.backlog.Delay() == 0 {
 			t.Error("Delay() = 0, want the delay of the confirmed write")

@@ -25,7 +25,7 @@ func TestLongCountOfOwnLog(t *testing.T) {
 		c.begin()
 		p := c.world.Provinces[own]
 		old := p.NextList(nil)
-		consensustest.Must(c.leader().Publish(t.Context(), old.Raw))
+		consensustest.Must(c.leader().PublishListWithIndex(t.Context(), old.Raw))
 
 		number := uint64(0)
 		revoke := func() {
@@ -66,7 +66,7 @@ func TestLongCountOfOwnLog(t *testing.T) {
 			}
 		}
 
-		consensustest.Must(c.follower().Publish(t.Context(), next.Raw))
+		consensustest.Must(c.follower().PublishListWithIndex(t.Context(), next.Raw))
 		c.checkEqual()
 	})
 }

@@ -30,7 +30,7 @@ func TestDisputes(t *testing.T) {
 		l := p.NextList(nil)
 		p.Append(now(), consensustest.Must(b.Sign(p.OperatorKey())))
 		p.NextHead(now(), nil)
-		if _, err := m.AppendOnce(t.Context(), b.Authority, "key", b.Events); err != nil {
+		if _, err := m.AppendEventsOnce(t.Context(), b.Authority, "key", b.Events); err != nil {
 			t.Fatal(err)
 		}
 

@@ -27,7 +27,7 @@ func TestRefusalAfterAnUnknownOutcome(t *testing.T) {
 		{wrongNumber, unknown, true},
 		{state.Reply{Index: 7}, unknown, true},
 	} {
-		if got := conclusive(test.reply, test.last); got != test.want {
+		if got := isConclusive(test.reply, test.last); got != test.want {
 			t.Errorf("conclusive(%+v, after %v) = %v, want %v", test.reply, test.last, got, test.want)
 		}
 	}
@@ -35,16 +35,16 @@ func TestRefusalAfterAnUnknownOutcome(t *testing.T) {
 
 func FuzzForwarded(f *testing.F) {
 	for _, s := range sampleRequests {
-		row := consensustest.Must(rowOf(s.q))
+		row := consensustest.Must(specFor(s.q))
 		f.Add(consensustest.Must(transport.Marshal(envelope{
-			Number: row.number,
-			Body:   consensustest.Must(transport.Marshal(s.q)),
+			SpecNumber: row.number,
+			Body:       consensustest.Must(transport.Marshal(s.q)),
 		})))
 	}
 
 	closed := closedRegistry(Config{})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		reply, err := closed.core.Calls().Table().Serve(context.Background(), "n2", callForward, b)
+		reply, err := closed.replica.Calls().Table().Serve(context.Background(), "n2", callForward, b)
 		if (reply == nil) == (err == nil) {
 			t.Errorf("answer(%x) = %x, %v, want one of the two", b, reply, err)
 		}

@@ -24,7 +24,7 @@ import (
 // once has the operator sign a revocation of name under a key, through a node.
 func (m *node) once(t *testing.T, key, name string) (Receipt, error) {
 	t.Helper()
-	return m.AppendOnce(t.Context(), consensustest.Labour, key, revokedNow(name))
+	return m.AppendEventsOnce(t.Context(), consensustest.Labour, key, revokedNow(name))
 }
 
 // revokedNow is a revocation that takes effect when it is signed.
@@ -81,7 +81,7 @@ func TestAppendOnce(t *testing.T) {
 			t.Errorf("AppendOnce(a key of 65 bytes) = %v, want %s", err, trust.Malformed)
 		}
 
-		if _, err := f.AppendOnce(t.Context(), consensustest.Labour, "empty", nil); codeOf(err) != trust.Malformed {
+		if _, err := f.AppendEventsOnce(t.Context(), consensustest.Labour, "empty", nil); codeOf(err) != trust.Malformed {
 			t.Errorf("AppendOnce(no events) = %v, want %s", err, trust.Malformed)
 		}
 
@@ -105,7 +105,7 @@ func TestAppendOnce(t *testing.T) {
 
 		late := revokedNow("b")
 		late[0].Effective = now() + 3600
-		if _, err := f.AppendOnce(t.Context(), consensustest.Labour, "late", late); codeOf(err) != trust.FromFuture {
+		if _, err := f.AppendEventsOnce(t.Context(), consensustest.Labour, "late", late); codeOf(err) != trust.FromFuture {
 			t.Errorf("AppendOnce(from the future) = %v, want %s", err, trust.FromFuture)
 		}
 
@@ -160,7 +160,7 @@ func TestOnceMerged(t *testing.T) {
 					events = revokedNow("other") // under the key of another's
 				}
 
-				r, err := c.nodes[i%3].AppendOnce(t.Context(), consensustest.Labour, fmt.Sprint("key-", i/2), events)
+				r, err := c.nodes[i%3].AppendEventsOnce(t.Context(), consensustest.Labour, fmt.Sprint("key-", i/2), events)
 				mu.Lock()
 				defer mu.Unlock()
 
@@ -277,7 +277,7 @@ func TestOnceAcrossLeaders(t *testing.T) {
 			}
 
 			group.Go(func() {
-				_, err := old.AppendOnce(ctx, consensustest.Labour, key, revokedNow(name))
+				_, err := old.AppendEventsOnce(ctx, consensustest.Labour, key, revokedNow(name))
 				if round%2 == 0 && err == nil {
 					t.Errorf("AppendOnce() on a leader that is cut off = nil, want an error")
 				}
@@ -337,7 +337,7 @@ func TestOnceSurvives(t *testing.T) {
 
 		c.join(away)
 		c.settle()
-		if away.core.Store().Restored() == 0 {
+		if away.replica.Store().Restored() == 0 {
 			t.Fatalf("the node was not brought up by a snapshot: the test shows nothing")
 		}
 
@@ -390,7 +390,7 @@ func TestOnceSurvives(t *testing.T) {
 // rows counts what a node keeps in a table.
 func (m *node) rows(t *testing.T, table byte) int {
 	t.Helper()
-	v, err := m.core.Store().View()
+	v, err := m.replica.Store().View()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -92,7 +92,7 @@ var sampleRequests = []struct {
 	{state.AcknowledgeLoss{}, []string{operatorToken}, true},
 	{members.GiveUp{}, []string{operatorToken}, false},
 	{members.Register{ID: "n9"}, nil, true}, // no such node confirms it; see TestDirectoryIsConfirmedByItsNode
-	{commitIndex{}, allTokens, true},
+	{commitIndexRequest{}, allTokens, true},
 }
 
 // closedRegistry returns a node that authorizes requests and then answers ErrNoLeader, so that no
@@ -101,21 +101,21 @@ func closedRegistry(cfg Config) *Registry {
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	core := replica.New(cfg)
 	core.Supervisor().Drain(time.Second)
-	r := &Registry{cfg: cfg, core: core, Source: core.Source(), peers: &members.Peers{}}
-	transport.Handle(core.Calls().Table(), callForward, r.serve)
+	r := &Registry{cfg: cfg, replica: core, Source: core.Source(), peers: &members.Peers{}}
+	transport.Handle(core.Calls().Table(), callForward, r.handleForward)
 	return r
 }
 
 // forwardOnce sends q as a member would, but without its checks and retries.
 func forwardOnce(ctx context.Context, link transport.Link, to string, q any) (state.Reply, error) {
-	return send(ctx, link, to, consensustest.Must(rowOf(q)), q)
+	return forwardToLeader(ctx, link, to, consensustest.Must(specFor(q)), q)
 }
 
 // A directLink delivers every call to one node.
 type directLink struct{ to *Registry }
 
 func (l directLink) Call(ctx context.Context, _, kind string, request []byte) ([]byte, error) {
-	return l.to.core.Calls().Table().Serve(ctx, "n2", kind, request)
+	return l.to.replica.Calls().Table().Serve(ctx, "n2", kind, request)
 }
 
 // A request is the struct that an exported method of the verifier, the manager or the operator
@@ -123,16 +123,16 @@ func (l directLink) Call(ctx context.Context, _, kind string, request []byte) ([
 func TestEveryRequestHasARow(t *testing.T) {
 	unseen := map[reflect.Type]bool{}
 	numbers := map[uint8]bool{0: true} // an empty envelope must select no row
-	for _, row := range requests {
-		if numbers[row.number] || unseen[row.body] {
-			t.Errorf("row %d, %s: the number or the type is taken", row.number, row.body)
+	for _, row := range requestSpecs {
+		if numbers[row.number] || unseen[row.bodyType] {
+			t.Errorf("row %d, %s: the number or the type is taken", row.number, row.bodyType)
 		}
 
 		numbers[row.number] = true
-		unseen[row.body] = true
+		unseen[row.bodyType] = true
 	}
 
-	delete(unseen, reflect.TypeFor[commitIndex]()) // its handler is in this package
+	delete(unseen, reflect.TypeFor[commitIndexRequest]()) // its handler is in this package
 	for _, part := range []any{&accept.Verifier{}, &members.Manager{}, &leader.Operator{}} {
 		for m := range reflect.TypeOf(part).Methods() {
 			if m.Type.NumIn() != 3 || m.Type.In(2).Kind() != reflect.Struct {
@@ -162,7 +162,7 @@ func TestEveryRowChecksItsSender(t *testing.T) {
 	withoutTokens := closedRegistry(cfg)
 	permitTestTokens(&cfg)
 	r := closedRegistry(cfg)
-	r.peers = members.OpenPeers(r.core, members.PeersConfig{
+	r.peers = members.OpenPeers(r.replica, members.PeersConfig{
 		Config: r.cfg,
 		Data:   consensustest.Must(replica.Claim(r.cfg)),
 	})
@@ -172,7 +172,7 @@ func TestEveryRowChecksItsSender(t *testing.T) {
 	withoutTokens.peers = r.peers
 
 	accepts := func(r *Registry, token string, q any) bool {
-		_, err := forwardOnce(WithAccess(t.Context(), token), directLink{r}, "n1", q)
+		_, err := forwardOnce(WithAccessToken(t.Context(), token), directLink{r}, "n1", q)
 		_, refused := trust.AsRefusal(err)
 		if !refused && !errors.Is(err, ErrNoLeader) {
 			t.Fatalf("forwarding %T%+[1]v = %v, want a refusal or ErrNoLeader", q, err)
@@ -183,7 +183,7 @@ func TestEveryRowChecksItsSender(t *testing.T) {
 
 	tested := map[uint8]bool{}
 	for _, s := range sampleRequests {
-		row := consensustest.Must(rowOf(s.q))
+		row := consensustest.Must(specFor(s.q))
 		tested[row.number] = true
 		for _, token := range allTokens {
 			if got, want := accepts(r, token, s.q), slices.Contains(s.tokens, token); got != want {
@@ -196,14 +196,14 @@ func TestEveryRowChecksItsSender(t *testing.T) {
 			}
 		}
 
-		if got := row.idempotent(s.q); got != s.idempotent {
+		if got := row.isIdempotent(s.q); got != s.idempotent {
 			t.Errorf("%T%+[1]v: idempotent = %v, want %v", s.q, got, s.idempotent)
 		}
 	}
 
-	for _, row := range requests {
+	for _, row := range requestSpecs {
 		if !tested[row.number] {
-			t.Errorf("sampleRequests has no %s", row.body)
+			t.Errorf("sampleRequests has no %s", row.bodyType)
 		}
 	}
 }

@@ -154,7 +154,7 @@ func (r *fakeRegistry) Linearize(context.Context) error {
 	return nil
 }
 
-func (r *fakeRegistry) PeerConfirmed() {
+func (r *fakeRegistry) NotifyPeerProgress() {
 	r.mu.Lock()
 	confirmed := r.confirmed
 	r.mu.Unlock()

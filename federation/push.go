@@ -308,7 +308,7 @@ func (p *pusher) prepare(doc *head.Document, has estimate) *wire.Push {
 
 // observe updates the estimate for our head from a target's summary.
 func (p *pusher) observe(code trust.Province, ours *head.Document, theirs wire.ProvinceSummary) {
-	defer p.registry.PeerConfirmed() // without the lock
+	defer p.registry.NotifyPeerProgress() // without the lock
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -325,7 +325,7 @@ func (p *pusher) observe(code trust.Province, ours *head.Document, theirs wire.P
 
 // confirm records that the target holds doc or a later head.
 func (p *pusher) confirm(t *target, doc *head.Document) {
-	defer p.registry.PeerConfirmed() // without the lock
+	defer p.registry.NotifyPeerProgress() // without the lock
 
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -71,7 +71,7 @@ type Registry interface {
 	Linearize(ctx context.Context) error
 	// PeerConfirmed is called whenever another province may have confirmed an own head. It may call
 	// Node.Progress.
-	PeerConfirmed()
+	NotifyPeerProgress()
 }
 
 // Records stores this node's records of use. It must be safe for concurrent use.

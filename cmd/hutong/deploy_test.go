@@ -129,12 +129,12 @@ func TestUnit(t *testing.T) {
 		"%d %d %d %d %d %d %d %d",
 		consensus.ExitStorage,
 		consensus.ExitDiskFull,
-		consensus.ExitState,
+		consensus.ExitCorruptState,
 		consensus.ExitWiped,
 		consensus.ExitRemoved,
 		consensus.ExitDuplicate,
 		consensus.ExitDiverged,
-		consensus.ExitNewer,
+		consensus.ExitUpgradeRequired,
 	)
 	if got := unit["Service.RestartPreventExitStatus"]; len(got) != 1 || got[0] != want {
 		t.Errorf("RestartPreventExitStatus = %q, want the exit codes that need somebody to act, %q", got, want)

@@ -99,8 +99,8 @@ func TestRollingUpgrade(t *testing.T) {
 	old := u.command(t.Context(), u.old, "node", "run", "--config", first.ConfigFile)
 	old.Env = append(old.Env, first.Env...)
 	out, err := old.CombinedOutput()
-	if old.ProcessState.ExitCode() != consensus.ExitNewer {
-		t.Errorf("the old release on newer data: %v, want exit code %d\n%s", err, consensus.ExitNewer, out)
+	if old.ProcessState.ExitCode() != consensus.ExitUpgradeRequired {
+		t.Errorf("the old release on newer data: %v, want exit code %d\n%s", err, consensus.ExitUpgradeRequired, out)
 	}
 
 	if !maps.Equal(files, fingerprints(t, first.DataDir())) {

@@ -23,10 +23,10 @@ var errMediaType = route.Unsupported("Unsupported media type")
 
 // StatusLog appends status batches. A receipt means that the batch is durable in the cluster.
 type StatusLog interface {
-	AppendSigned(ctx context.Context, batch *statuslog.SignedBatch) (consensus.Receipt, error)
+	AppendParsedBatch(ctx context.Context, batch *statuslog.SignedBatch) (consensus.Receipt, error)
 	// key is optional
-	AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (consensus.Receipt, error)
-	AppendAs(ctx context.Context, authority string, number uint64, events []statuslog.Event) (consensus.Receipt, error)
+	AppendEventsOnce(ctx context.Context, authority, key string, events []statuslog.Event) (consensus.Receipt, error)
+	AppendEventsNumbered(ctx context.Context, authority string, number uint64, events []statuslog.Event) (consensus.Receipt, error)
 }
 
 // Publication reports when a status batch would survive the loss of the whole cluster.
@@ -207,7 +207,7 @@ func (h *Handler) appendBatch(c *route.Call) (none consensus.Receipt, _ *change,
 			return none, nil, err
 		}
 
-		receipt, err := h.cfg.StatusLog.AppendSigned(ctx, batch)
+		receipt, err := h.cfg.StatusLog.AppendParsedBatch(ctx, batch)
 		return receipt, &change{stated: batch.Events}, err
 	case route.JSONType:
 		in, err := readRequest(c, body)
@@ -225,11 +225,11 @@ func (h *Handler) appendBatch(c *route.Call) (none consensus.Receipt, _ *change,
 		}
 
 		if in.Number != 0 {
-			receipt, err := h.cfg.StatusLog.AppendAs(ctx, c.Principal.Authority, in.Number, ch.events)
+			receipt, err := h.cfg.StatusLog.AppendEventsNumbered(ctx, c.Principal.Authority, in.Number, ch.events)
 			return receipt, ch, err
 		}
 
-		receipt, err := h.cfg.StatusLog.AppendOnce(ctx, c.Principal.Authority, ch.key, ch.events)
+		receipt, err := h.cfg.StatusLog.AppendEventsOnce(ctx, c.Principal.Authority, ch.key, ch.events)
 		return receipt, ch, err
 	}
 

@@ -234,7 +234,7 @@ type busyLog struct {
 	room int
 }
 
-func (l *busyLog) AppendOnce(
+func (l *busyLog) AppendEventsOnce(
 	ctx context.Context,
 	authority, key string,
 	events []statuslog.Event,
@@ -244,5 +244,5 @@ func (l *busyLog) AppendOnce(
 		return consensus.Receipt{}, consensus.ErrBusy
 	}
 
-	return l.StatusLog.AppendOnce(ctx, authority, key, events)
+	return l.StatusLog.AppendEventsOnce(ctx, authority, key, events)
 }

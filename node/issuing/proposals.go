@@ -171,7 +171,7 @@ func (h *Handler) appendApproved(ctx context.Context, c *route.Call, q state.Dec
 		return err
 	}
 
-	receipt, err := h.cfg.StatusLog.AppendOnce(ctx, q.Authority, q.ID.String(), events)
+	receipt, err := h.cfg.StatusLog.AppendEventsOnce(ctx, q.Authority, q.ID.String(), events)
 	if err != nil {
 		return err
 	}

@@ -28,14 +28,14 @@ type shakyLog struct {
 	calls int
 }
 
-func (l *shakyLog) AppendOnce(
+func (l *shakyLog) AppendEventsOnce(
 	ctx context.Context,
 	authority, key string,
 	events []statuslog.Event,
 ) (r consensus.Receipt, err error) {
 	l.calls++
 	if l.calls > 1 {
-		r, err = l.StatusLog.AppendOnce(ctx, authority, key, events)
+		r, err = l.StatusLog.AppendEventsOnce(ctx, authority, key, events)
 	}
 
 	if l.calls <= 2 {

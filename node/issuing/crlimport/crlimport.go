@@ -26,7 +26,7 @@ import (
 
 // An Appender has the cluster sign and append events, once for each key.
 type Appender interface {
-	AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (consensus.Receipt, error)
+	AppendEventsOnce(ctx context.Context, authority, key string, events []statuslog.Event) (consensus.Receipt, error)
 }
 
 // A Log is the own province's log in one ReadTx. It serves one call of Import, because it does not
@@ -103,7 +103,7 @@ func (l *Log) Import(
 func appendEvents(ctx context.Context, to Appender, events []statuslog.Event) (receipts []consensus.Receipt, _ error) {
 	for batch := range slices.Chunk(events, statuslog.MaxEvents) {
 		ctx, cancel := context.WithTimeout(ctx, route.ProposeTimeout)
-		receipt, err := to.AppendOnce(ctx, statuslog.CRLAuthority, keyOf(batch), batch)
+		receipt, err := to.AppendEventsOnce(ctx, statuslog.CRLAuthority, keyOf(batch), batch)
 		cancel()
 		if err != nil {
 			return receipts, err

@@ -17,7 +17,7 @@ import (
 // returned Raft index.
 type Lists interface {
 	PublishNational(ctx context.Context, chain [][]byte) (index uint64, err error)
-	Publish(ctx context.Context, raw []byte) (index uint64, err error)
+	PublishListWithIndex(ctx context.Context, raw []byte) (index uint64, err error)
 }
 
 func (h *Handler) nationalList(c *route.Call) error {
@@ -186,7 +186,7 @@ func (h *Handler) publish(c *route.Call) error {
 		return err
 	}
 
-	index, err := h.lists.Publish(ctx, raw)
+	index, err := h.lists.PublishListWithIndex(ctx, raw)
 	if err != nil {
 		return err
 	}

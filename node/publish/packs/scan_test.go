@@ -30,7 +30,7 @@ func TestAnEndInTheLogJoinsTheSetBeforeItPasses(t *testing.T) {
 		Status:  statuslog.StatusValid,
 		Expires: end,
 	}
-	trusttest.Must(p.Registry.AppendOnce(t.Context(), p.Issuers[0].Code, "", []statuslog.Event{event}))
+	trusttest.Must(p.Registry.AppendEventsOnce(t.Context(), p.Issuers[0].Code, "", []statuslog.Event{event}))
 	r := p.Registry.ReadTx()
 	defer r.Close()
 

@@ -193,7 +193,7 @@ func (p *province) PutObjection(_ context.Context, put *state.PutObjection) erro
 	return reply.Err()
 }
 
-func (p *province) AppendOnce(
+func (p *province) AppendEventsOnce(
 	_ context.Context,
 	authority, _ string,
 	events []statuslog.Event,

@@ -40,7 +40,7 @@ type RaftState interface {
 // issuer's token in ctx.
 type StatusLog interface {
 	Leader() (id, address string, self bool)
-	AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (state.Receipt, error)
+	AppendEventsOnce(ctx context.Context, authority, key string, events []statuslog.Event) (state.Receipt, error)
 }
 
 // Config holds the settings and dependencies of a Service. All are required.

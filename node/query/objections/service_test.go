@@ -323,7 +323,7 @@ func TestFlagsWaitForAnOfficerAfterARestore(t *testing.T) {
 	o := w.file()
 	w.want(w.decide(o, accept), "")
 	w.wantLog("disputed;")
-	_, err := w.home.AppendOnce(t.Context(), statuslog.DisputeAuthority, "", []statuslog.Event{
+	_, err := w.home.AppendEventsOnce(t.Context(), statuslog.DisputeAuthority, "", []statuslog.Event{
 		statuslog.DisputeEvent(w.home.log[0].Subject, false),
 	})
 	w.want(err, "")

@@ -52,7 +52,7 @@ func (s *Service) flag(ctx context.Context, records []*record) error {
 
 	if err == nil && len(events) > 0 {
 		// a repeated flag has no effect
-		_, err = s.cfg.StatusLog.AppendOnce(ctx, statuslog.DisputeAuthority, "", events)
+		_, err = s.cfg.StatusLog.AppendEventsOnce(ctx, statuslog.DisputeAuthority, "", events)
 	}
 
 	for _, r := range records {
@@ -141,7 +141,7 @@ func (s *Service) correct(ctx context.Context, r *record, d api.Decision) error 
 		},
 	}}, namedStates{s, r.Issuer}, s.cfg.Now())
 	if err == nil {
-		_, err = s.cfg.StatusLog.AppendOnce(ctx, r.Issuer, r.id.String(), events)
+		_, err = s.cfg.StatusLog.AppendEventsOnce(ctx, r.Issuer, r.id.String(), events)
 	}
 
 	return err

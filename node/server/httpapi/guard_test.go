@@ -107,17 +107,17 @@ type writes struct{ err error }
 
 func (w writes) PublishNational(context.Context, [][]byte) (uint64, error) { return 0, w.err }
 
-func (w writes) Publish(context.Context, []byte) (uint64, error) { return 0, w.err }
+func (w writes) PublishListWithIndex(context.Context, []byte) (uint64, error) { return 0, w.err }
 
-func (w writes) AppendSigned(context.Context, *statuslog.SignedBatch) (consensus.Receipt, error) {
+func (w writes) AppendParsedBatch(context.Context, *statuslog.SignedBatch) (consensus.Receipt, error) {
 	return consensus.Receipt{}, w.err
 }
 
-func (w writes) AppendOnce(context.Context, string, string, []statuslog.Event) (consensus.Receipt, error) {
+func (w writes) AppendEventsOnce(context.Context, string, string, []statuslog.Event) (consensus.Receipt, error) {
 	return consensus.Receipt{}, w.err
 }
 
-func (w writes) AppendAs(context.Context, string, uint64, []statuslog.Event) (consensus.Receipt, error) {
+func (w writes) AppendEventsNumbered(context.Context, string, uint64, []statuslog.Event) (consensus.Receipt, error) {
 	return consensus.Receipt{}, w.err
 }
 

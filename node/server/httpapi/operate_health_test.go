@@ -20,10 +20,10 @@ type healthy consensus.Health
 func (h healthy) Health() consensus.Health { return consensus.Health(h) }
 
 // ClockInDoubt implements Health.
-func (h healthy) ClockInDoubt() bool { return h.Clock != "" }
+func (h healthy) ClockInDoubt() bool { return h.ClockProblem != "" }
 
 // Missing implements Health.
-func (h healthy) Missing(context.Context) []consensus.NodeHealth {
+func (h healthy) UnhealthyMembers(context.Context) []consensus.NodeHealth {
 	return []consensus.NodeHealth{{ID: "310000-2", Since: time.Unix(1_799_999_000, 0)}, {ID: "310000-3"}}
 }
 
@@ -37,12 +37,12 @@ func TestReadyAsksTheNode(t *testing.T) {
 	}{
 		{healthy{}, http.StatusOK, "[+] disk ok\n"},
 		{
-			healthy{Disk: "a test write has been under way for 3s"},
+			healthy{DiskProblem: "a test write has been under way for 3s"},
 			http.StatusServiceUnavailable,
 			"[-] disk: a test write has been under way for 3s\n",
 		},
 		{
-			healthy{Clock: "this node's clock is 31s behind"},
+			healthy{ClockProblem: "this node's clock is 31s behind"},
 			http.StatusServiceUnavailable,
 			"[-] clock: this node's clock is 31s behind\n",
 		},
@@ -104,7 +104,7 @@ func TestVerdictWithClockInDoubt(t *testing.T) {
 	code, _ := apitest.Issue(t, w.Operated)
 	f := w.FrontWith(t, func(cfg *apitest.Config) {
 		cfg.Clock = func() time.Time { return time.Now().AddDate(30, 0, 0) }
-		cfg.Operate.Health = healthy{Clock: "ahead"}
+		cfg.Operate.Health = healthy{ClockProblem: "ahead"}
 	})
 
 	got := f.Send(apitest.Request{

@@ -201,7 +201,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		r = s.session.byCertificate(authorized)
 		if token := route.BearerToken(r); token != "" {
 			w.Header().Set("Cache-Control", "no-store") // caches do not know that a cookie makes a response private
-			r = r.WithContext(consensus.WithAccess(r.Context(), token))
+			r = r.WithContext(consensus.WithAccessToken(r.Context(), token))
 		}
 
 		s.mux.ServeHTTP(w, r)

@@ -120,8 +120,8 @@ func (h *Handler) writeDetails(ctx context.Context, w io.Writer, v *registry.Vie
 	}
 
 	if h.cfg.Health != nil {
-		if health := h.cfg.Health.Health(); health.Against != "" && health.Apart == "" {
-			fmt.Fprintf(w, "[i] excluded by another node, against a majority: %s\n", health.Against)
+		if health := h.cfg.Health.Health(); health.Objections != "" && health.IsolationReason == "" {
+			fmt.Fprintf(w, "[i] excluded by another node, against a majority: %s\n", health.Objections)
 		}
 	}
 
@@ -168,12 +168,12 @@ func (h *Handler) nodeChecks(v *registry.View) []check {
 	}
 	if h.cfg.Health != nil {
 		health := h.cfg.Health.Health()
-		if i := health.Installing; i != nil && all[1].failure == "" {
+		if i := health.IncomingSnapshot; i != nil && all[1].failure == "" {
 			all[1].failure = fmt.Sprintf("this node is far behind and is installing a snapshot: %s, %d of %d bytes",
 				i.Phase, i.Received, i.Expected)
 		}
 
-		all = append(all, check{name: "disk", failure: health.Disk}, check{name: "membership", failure: health.Apart})
+		all = append(all, check{name: "disk", failure: health.DiskProblem}, check{name: "membership", failure: health.IsolationReason})
 	}
 
 	return all
@@ -206,7 +206,7 @@ func (h *Handler) clockDoubt(v *registry.View) string {
 		return ""
 	}
 
-	return h.cfg.Health.Health().Clock
+	return h.cfg.Health.Health().ClockProblem
 }
 
 // KeyServerWarning is among a node's warnings while its key server fails.

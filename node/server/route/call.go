@@ -166,9 +166,9 @@ func IdempotencyKey(r *http.Request) (string, error) {
 		return "", nil
 	}
 
-	if len(values) > 1 || values[0] == "" || len(values[0]) > consensus.MaxKeyBytes {
+	if len(values) > 1 || values[0] == "" || len(values[0]) > consensus.MaxIdempotencyKeyBytes {
 		return "", trust.Refuse(trust.Malformed, "%s: want one value of 1 to %d visible ASCII characters",
-			api.IdempotencyKey, consensus.MaxKeyBytes)
+			api.IdempotencyKey, consensus.MaxIdempotencyKeyBytes)
 	}
 
 	return values[0], nil

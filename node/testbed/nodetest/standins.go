@@ -169,7 +169,7 @@ func (s *standIns) AcceptUpdate(_ context.Context, u registry.Update) error {
 
 func (*standIns) Changed() <-chan struct{}                           { return nil }
 func (*standIns) Leading() bool                                      { return false }
-func (*standIns) PeerConfirmed()                                     {}
+func (*standIns) NotifyPeerProgress()                                {}
 func (*standIns) Linearize(context.Context) error                    { return nil }
 func (*standIns) Rival(trust.Digest) ([]byte, error)                 { return nil, nil }
 func (*standIns) AcceptNational(context.Context, [][]byte) error     { return errors.ErrUnsupported }

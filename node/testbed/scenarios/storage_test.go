@@ -151,7 +151,7 @@ func TestEncryptingACluster(t *testing.T) {
 		must(os.WriteFile(path, data, 0o600))
 		err := first.Start()
 		stop, ok := errors.AsType[*consensus.StopError](err)
-		if !ok || stop.Code != consensus.ExitState || !strings.Contains(err.Error(), path) {
+		if !ok || stop.Code != consensus.ExitCorruptState || !strings.Contains(err.Error(), path) {
 			t.Errorf("Start() = %v, want exit code 77 for %s", err, path)
 		}
 	})

@@ -176,7 +176,7 @@ func dropInText(out *installOutput, keys config.Keys) string {
 	// is there
 	if out.Mirror {
 		lines = append(lines, "MemoryMax=2G", "RestartPreventExitStatus=",
-			"RestartPreventExitStatus="+fmt.Sprint(consensus.ExitStorage, consensus.ExitState, consensus.ExitNewer))
+			"RestartPreventExitStatus="+fmt.Sprint(consensus.ExitStorage, consensus.ExitCorruptState, consensus.ExitUpgradeRequired))
 	}
 
 	return "# `hutong node install` rewrites this file. Put your own settings into `systemctl edit hutong`.\n" +
