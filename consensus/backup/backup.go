@@ -1,13 +1,14 @@
 // Package backup writes, verifies and unpacks backup files.
 //
-// A backup holds one node's registry as of one Raft entry, a label that says which cluster and
-// entry that is, and optionally the records of use (who verified which credential). It is streamed
-// from a Pebble checkpoint, so the node keeps accepting writes meanwhile. SM3 digests detect
-// damage. If the node has storage keys, the content is encrypted and bound to the label; nothing
-// authenticates a plain backup.
+// A backup holds one node's registry as of one Raft entry, a label that identifies the cluster and
+// the entry, and optionally the usage records (who verified which credential). It is streamed from
+// a Pebble checkpoint, so the node keeps accepting writes meanwhile. SM3 digests detect corruption.
+// If the node has storage keys, the content is encrypted and bound to the label; an unencrypted
+// backup is not authenticated.
 //
-// A backup lacks what the province published after it was made, so a node must not simply start
-// from the unpacked state. Package repair builds the data directory and marks it as recovering.
+// A backup does not contain what the province published after the backup was taken, so a node must
+// not simply start from the unpacked state. Package repair builds the data directory and marks it
+// as recovering.
 //
 // # Layout
 //
@@ -50,11 +51,11 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A backup file is, with numbers big-endian:
+// A backup file has the following layout, with numbers in big-endian order:
 //
 //	magic "HUTONGBACKUP\x00\x00\x00\x02" (16 bytes; the last one is the format's version)
 //	length of the label (4), the label (JSON), SM3 of everything before (32)
-//	if the label says so, records of use; see Records
+//	if the label says so, usage records; see Records
 //	a snapshot archive of consensus/storage/store, which ends with its own SM3
 //
 // If the label names a storage key, the archive is an encrypted stream whose purpose contains the
@@ -64,66 +65,66 @@ const backupMagic = "HUTONGBACKUP\x00\x00\x00\x02"
 // Version is the version of the format that is written and read.
 const Version = 2
 
-const maxLabel = 4 << 10
+const maxLabelBytes = 4 << 10
 
-// ErrInvalid is returned for a file that is not a backup, is damaged, or has an unknown format.
+// ErrInvalid is returned for a file that is not a backup, is corrupt, or has an unknown format.
 var ErrInvalid = errors.New("not a usable backup")
 
 // A Label identifies the state in a backup.
 type Label struct {
 	Province trust.Province `json:"province"`
-	Pin      trust.Digest   `json:"pin"` // of the first national list
+	Pin      trust.Digest   `json:"pin"` // digest of the first national list
 	Cluster  trust.Digest   `json:"cluster"`
-	Node     string         `json:"node"`  // that wrote it
-	Made     trust.Time     `json:"made"`  // by that node's clock
+	Node     string         `json:"node"`  // the node that wrote the backup
+	Made     trust.Time     `json:"made"`  // creation time, by that node's clock
 	Index    uint64         `json:"index"` // the last applied Raft entry
 	Term     uint64         `json:"term"`
 
-	StorageKey string `json:"storageKey,omitzero"` // encrypts the archive; empty: it is plain
+	StorageKey string `json:"storageKey,omitzero"` // the key that encrypts the archive; empty if unencrypted
 
-	Records        bool   `json:"records,omitzero"`        // it has records of use
-	RecordsMissing string `json:"recordsMissing,omitzero"` // see Records.Missing
+	Records        bool   `json:"records,omitzero"`        // whether the backup contains usage records
+	RecordsMissing string `json:"recordsMissing,omitzero"` // see Records.MissingNodes
 }
 
-// Write writes a backup of s, and returns label with Cluster, Index and Term filled in. It uses
+// Write writes a backup of db, and returns label with Cluster, Index and Term filled in. It uses
 // bounded memory and does not block writes. Obsolete files of the state stay on disk until it
-// returns. The backup is encrypted if s is. records may be nil.
-func Write(w io.Writer, s *store.Store, label Label, records *Records, log *slog.Logger) (Label, error) {
-	c, err := s.Checkpoint()
+// returns. The backup is encrypted if db is. records may be nil.
+func Write(w io.Writer, db *store.Store, label Label, records *Records, log *slog.Logger) (Label, error) {
+	checkpoint, err := db.Checkpoint()
 	if err != nil {
 		return Label{}, err
 	}
 
 	defer func() {
-		if err := c.Remove(); err != nil {
+		if err := checkpoint.Remove(); err != nil {
 			log.Warn("the files of a backup were not removed", "error", err)
 		}
 	}()
 
-	h := c.Header()
-	label.Cluster = h.Cluster
-	label.Index = h.Index
-	label.Term = h.Term
-	if s.Keys() != nil {
-		label.StorageKey = s.Keys().CurrentKeyID()
+	header := checkpoint.Header()
+	label.Cluster = header.Cluster
+	label.Index = header.Index
+	label.Term = header.Term
+	if db.Keys() != nil {
+		label.StorageKey = db.Keys().CurrentKeyID()
 	}
 
 	if records != nil {
 		label.Records = true
-		label.RecordsMissing = records.Missing
+		label.RecordsMissing = records.MissingNodes
 	}
 
-	head, err := label.bytes()
+	rawLabel, err := label.encode()
 	if err == nil {
-		_, err = w.Write(head)
+		_, err = w.Write(rawLabel)
 	}
 
 	if err == nil && records != nil {
-		err = records.writeTo(w, s.Keys(), head)
+		err = records.writeTo(w, db.Keys(), rawLabel)
 	}
 
 	if err == nil {
-		err = writeArchive(w, c, s.Keys(), head)
+		err = writeArchive(w, checkpoint, db.Keys(), rawLabel)
 	}
 
 	if err != nil {
@@ -133,28 +134,28 @@ func Write(w io.Writer, s *store.Store, label Label, records *Records, log *slog
 	return label, nil
 }
 
-func writeArchive(w io.Writer, c *store.Checkpoint, keys *atrest.Keys, head []byte) error {
+func writeArchive(w io.Writer, checkpoint *store.Checkpoint, keys *atrest.Keys, rawLabel []byte) error {
 	if keys == nil {
-		_, err := c.WriteTo(w)
+		_, err := checkpoint.WriteTo(w)
 		return err
 	}
 
-	encrypted := keys.NewWriter(w, purpose(head))
-	if _, err := c.WriteTo(encrypted); err != nil {
+	encrypter := keys.NewWriter(w, archivePurpose(rawLabel))
+	if _, err := checkpoint.WriteTo(encrypter); err != nil {
 		return err
 	}
 
-	return encrypted.Close()
+	return encrypter.Close()
 }
 
-func purpose(head []byte) string { return "backup/" + string(head) }
+func archivePurpose(rawLabel []byte) string { return "backup/" + string(rawLabel) }
 
-// Open returns the label and the plain archive of a backup. With keys it authenticates both, and
-// accepts a plain backup only with fromPlain. The error wraps atrest.ErrKey for a missing key, and
-// ErrInvalid otherwise.
-func Open(r io.Reader, keys *atrest.Keys, fromPlain bool) (Label, io.Reader, error) {
-	var head bytes.Buffer
-	label, err := ReadLabel(io.TeeReader(r, &head))
+// Open returns the label and the decrypted archive of a backup. If keys is not nil, Open
+// authenticates both, and accepts an unencrypted backup only if allowPlain is set. The error wraps
+// atrest.ErrMissingKey for a missing key, and ErrInvalid otherwise.
+func Open(r io.Reader, keys *atrest.Keys, allowPlain bool) (Label, io.Reader, error) {
+	var rawLabel bytes.Buffer
+	label, err := ReadLabel(io.TeeReader(r, &rawLabel))
 	if err == nil {
 		err = skipRecords(r, label)
 	}
@@ -162,10 +163,10 @@ func Open(r io.Reader, keys *atrest.Keys, fromPlain bool) (Label, io.Reader, err
 	switch {
 	case err != nil:
 	case label.StorageKey != "":
-		if r, err = keys.NewReader(r, purpose(head.Bytes())); err != nil && !errors.Is(err, atrest.ErrMissingKey) {
+		if r, err = keys.NewReader(r, archivePurpose(rawLabel.Bytes())); err != nil && !errors.Is(err, atrest.ErrMissingKey) {
 			err = fmt.Errorf("%w: %w", ErrInvalid, err)
 		}
-	case keys != nil && !fromPlain:
+	case keys != nil && !allowPlain:
 		err = fmt.Errorf("%w: %w; if it predates the key and you trust its origin, restore it with --from-plain",
 			ErrInvalid, atrest.ErrNotEncrypted)
 	}
@@ -173,7 +174,7 @@ func Open(r io.Reader, keys *atrest.Keys, fromPlain bool) (Label, io.Reader, err
 	return label, r, err
 }
 
-func (l Label) bytes() ([]byte, error) {
+func (l Label) encode() ([]byte, error) {
 	text, err := strictjson.Marshal(l)
 	if err != nil {
 		return nil, err
@@ -185,46 +186,46 @@ func (l Label) bytes() ([]byte, error) {
 	return append(b, sum[:]...), nil
 }
 
-// ReadLabel reads the beginning of a backup.
-func ReadLabel(r io.Reader) (l Label, err error) {
-	head := make([]byte, len(backupMagic)+4)
-	if _, err := io.ReadFull(r, head); err != nil {
-		return l, fmt.Errorf("%w: reading its beginning: %v", ErrInvalid, err)
+// ReadLabel reads the label at the beginning of a backup.
+func ReadLabel(r io.Reader) (label Label, err error) {
+	header := make([]byte, len(backupMagic)+4)
+	if _, err := io.ReadFull(r, header); err != nil {
+		return label, fmt.Errorf("%w: reading its beginning: %v", ErrInvalid, err)
 	}
 
-	const versionAt = len(backupMagic) - 4
-	if string(head[:versionAt]) != backupMagic[:versionAt] {
-		return l, fmt.Errorf("%w: it does not start with the magic bytes", ErrInvalid)
+	const versionOffset = len(backupMagic) - 4
+	if string(header[:versionOffset]) != backupMagic[:versionOffset] {
+		return label, fmt.Errorf("%w: it does not start with the magic bytes", ErrInvalid)
 	}
 
-	version := binary.BigEndian.Uint32(head[versionAt:])
+	version := binary.BigEndian.Uint32(header[versionOffset:])
 	if err := trust.CheckVersion("backup", uint64(version), Version); err != nil {
-		return l, fmt.Errorf("%w: %v", ErrInvalid, err)
+		return label, fmt.Errorf("%w: %v", ErrInvalid, err)
 	}
 
-	n := binary.BigEndian.Uint32(head[len(backupMagic):])
-	if n > maxLabel {
-		return l, fmt.Errorf("%w: a label of %d bytes, want at most %d", ErrInvalid, n, maxLabel)
+	labelSize := binary.BigEndian.Uint32(header[len(backupMagic):])
+	if labelSize > maxLabelBytes {
+		return label, fmt.Errorf("%w: a label of %d bytes, want at most %d", ErrInvalid, labelSize, maxLabelBytes)
 	}
 
-	rest := make([]byte, int(n)+trust.HashSize)
+	rest := make([]byte, int(labelSize)+trust.HashSize)
 	if _, err := io.ReadFull(r, rest); err != nil {
-		return l, fmt.Errorf("%w: reading its label: %v", ErrInvalid, err)
+		return label, fmt.Errorf("%w: reading its label: %v", ErrInvalid, err)
 	}
 
-	if sum := sm3.Sum(head, rest[:n]); string(sum[:]) != string(rest[n:]) {
-		return l, fmt.Errorf("%w: the digest of its label does not match", ErrInvalid)
+	if sum := sm3.Sum(header, rest[:labelSize]); string(sum[:]) != string(rest[labelSize:]) {
+		return label, fmt.Errorf("%w: the digest of its label does not match", ErrInvalid)
 	}
 
-	if err := strictjson.Unmarshal(rest[:n], &l); err != nil {
-		return l, fmt.Errorf("%w: reading its label: %v", ErrInvalid, err)
+	if err := strictjson.Unmarshal(rest[:labelSize], &label); err != nil {
+		return label, fmt.Errorf("%w: reading its label: %v", ErrInvalid, err)
 	}
 
-	return l, nil
+	return label, nil
 }
 
 // Verify reads a whole backup and checks its digests, without unpacking it. It needs no keys, and
-// detects accidents but no forgery.
+// detects accidental corruption but not forgery.
 func Verify(r io.Reader) (Label, error) {
 	label, err := ReadLabel(r)
 	if err == nil {
@@ -243,8 +244,8 @@ func Verify(r io.Reader) (Label, error) {
 		return label, nil
 	}
 
-	h, err := store.Verify(r)
-	if err == nil && (h.Cluster != label.Cluster || h.Index != label.Index || h.Term != label.Term) {
+	header, err := store.Verify(r)
+	if err == nil && (header.Cluster != label.Cluster || header.Index != label.Index || header.Term != label.Term) {
 		err = errors.New("label and archive do not belong together")
 	}
 
@@ -264,13 +265,13 @@ func Inspect(r io.Reader, disk vfs.FS, dir string, keys *atrest.Keys) (Label, *r
 		return label, nil, err
 	}
 
-	s, err := Unpack(r, label, store.Config{FS: disk, Dir: dir, Keys: keys})
+	db, err := Unpack(r, label, store.Config{FS: disk, Dir: dir, Keys: keys})
 	if err != nil {
 		return label, nil, err
 	}
-	defer s.Close()
+	defer db.Close()
 
-	view, err := LoadView(s, label.Province)
+	view, err := LoadView(db, label.Province)
 	if err != nil {
 		return label, nil, fmt.Errorf("%w: %v", ErrInvalid, err)
 	}
@@ -278,12 +279,13 @@ func Inspect(r io.Reader, disk vfs.FS, dir string, keys *atrest.Keys) (Label, *r
 	return label, view, nil
 }
 
-// Unpack opens a store with the FS, Dir and Keys of at, and restores the archive that Open returned.
-func Unpack(r io.Reader, label Label, at store.Config) (*store.Store, error) {
-	s, err := store.Open(store.Config{
-		FS:      at.FS,
-		Dir:     at.Dir,
-		Keys:    at.Keys,
+// Unpack opens a store with the FS, Dir and Keys of cfg, and restores the archive that Open
+// returned.
+func Unpack(r io.Reader, label Label, cfg store.Config) (*store.Store, error) {
+	db, err := store.Open(store.Config{
+		FS:      cfg.FS,
+		Dir:     cfg.Dir,
+		Keys:    cfg.Keys,
 		Cluster: label.Cluster,
 		Logger:  slog.New(slog.DiscardHandler),
 	})
@@ -291,34 +293,34 @@ func Unpack(r io.Reader, label Label, at store.Config) (*store.Store, error) {
 		return nil, err
 	}
 
-	if err = s.Restore(r); err != nil {
+	if err = db.Restore(r); err != nil {
 		err = fmt.Errorf("%w: %v", ErrInvalid, err)
-	} else if index, term, e := s.Applied(); e != nil {
-		err = e
+	} else if index, term, appliedErr := db.Applied(); appliedErr != nil {
+		err = appliedErr
 	} else if index != label.Index || term != label.Term {
 		err = fmt.Errorf("%w: its label says entry %d of term %d, its archive %d of %d",
 			ErrInvalid, label.Index, label.Term, index, term)
 	}
 
 	if err != nil {
-		return nil, errors.Join(err, s.Close())
+		return nil, errors.Join(err, db.Close())
 	}
 
-	return s, nil
+	return db, nil
 }
 
 // LoadView returns the View of the state in a store.
-func LoadView(s *store.Store, own trust.Province) (*registry.View, error) {
-	v, err := s.View()
+func LoadView(db *store.Store, localProvince trust.Province) (*registry.View, error) {
+	v, err := db.View()
 	if err != nil {
 		return nil, err
 	}
 	defer v.Close()
 
-	m, err := state.Load(own, v)
+	machine, err := state.Load(localProvince, v)
 	if err != nil {
 		return nil, err
 	}
 
-	return m.View(), nil
+	return machine.View(), nil
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func FuzzReadLabel(f *testing.F) {
-	label, err := Label{Province: consensustest.Own, Node: "n1", Index: 7}.bytes()
+	label, err := Label{Province: consensustest.Own, Node: "n1", Index: 7}.encode()
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -24,7 +24,7 @@ func FuzzReadLabel(f *testing.F) {
 			return
 		}
 
-		again, err := l.bytes()
+		again, err := l.encode()
 		if err != nil {
 			t.Fatalf("bytes() of what was read = %v, want no error", err)
 		}

@@ -56,10 +56,10 @@ func TestEncryptedBackup(t *testing.T) {
 		"last byte": {changed, atrest.ErrAltered},
 		"no mark":   {file[:len(file)-22], atrest.ErrAltered},
 		"new label": {
-			slices.Concat(trusttest.Must(redated.bytes()), file[len(trusttest.Must(label.bytes())):]),
+			slices.Concat(trusttest.Must(redated.encode()), file[len(trusttest.Must(label.encode())):]),
 			atrest.ErrAltered,
 		},
-		"plain": {slices.Concat(trusttest.Must(plain.bytes()), archive), atrest.ErrNotEncrypted},
+		"plain": {slices.Concat(trusttest.Must(plain.encode()), archive), atrest.ErrNotEncrypted},
 	} {
 		if err := restore(test.file); !errors.Is(err, test.want) {
 			t.Errorf("restore(%s) = %v, want %v", what, err, test.want)
@@ -107,7 +107,7 @@ func TestRecordsInABackup(t *testing.T) {
 
 		var out bytes.Buffer
 		trusttest.Must(Write(&out, s, Label{Province: "310000", Made: 1_800_000_000}, &Records{
-			Missing: "n2",
+			MissingNodes: "n2",
 			Write: func(w io.Writer) error {
 				_, err := w.Write(records)
 				return err

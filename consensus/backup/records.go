@@ -13,27 +13,28 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
-// Records are the records of use in a backup. This package does not interpret them. Their size is
-// not known in advance, so the file has them in chunks: for each its length (4) and its bytes, then
-// 0 (4) and the SM3 of the chunks' bytes (32). If the label names a storage key, these bytes are an
-// encrypted stream whose purpose contains the label.
+// Records are the usage records in a backup. This package does not interpret them. Their size is
+// not known in advance, so they are stored in chunks. Each chunk is its length (4 bytes) followed
+// by its data. After the last chunk come a zero length (4 bytes) and the SM3 of all the data (32
+// bytes). If the label names a storage key, the data is an encrypted stream whose purpose contains
+// the label.
 type Records struct {
-	Missing string // the ids of the nodes whose records are not included, separated by commas
-	Write   func(io.Writer) error
+	MissingNodes string // the ids of the nodes whose records are not included, separated by commas
+	Write        func(io.Writer) error
 }
 
-func recordsPurpose(head []byte) string { return "backup-records/" + string(head) }
+func recordsPurpose(rawLabel []byte) string { return "backup-records/" + string(rawLabel) }
 
-func (r *Records) writeTo(w io.Writer, keys *atrest.Keys, head []byte) (err error) {
-	sum := sm3.New()
-	chunks := bufio.NewWriterSize(io.MultiWriter(sum, chunkWriter{w}), 1<<16)
+func (r *Records) writeTo(w io.Writer, keys *atrest.Keys, rawLabel []byte) (err error) {
+	hasher := sm3.New()
+	chunks := bufio.NewWriterSize(io.MultiWriter(hasher, chunkWriter{w}), 1<<16)
 	if keys == nil {
 		err = r.Write(chunks)
 	} else {
-		encrypted := keys.NewWriter(chunks, recordsPurpose(head))
-		err = r.Write(encrypted)
+		encrypter := keys.NewWriter(chunks, recordsPurpose(rawLabel))
+		err = r.Write(encrypter)
 		if err == nil {
-			err = encrypted.Close()
+			err = encrypter.Close()
 		}
 	}
 
@@ -45,11 +46,11 @@ func (r *Records) writeTo(w io.Writer, keys *atrest.Keys, head []byte) (err erro
 		return err
 	}
 
-	_, err = w.Write(sum.Sum(make([]byte, 4)))
+	_, err = w.Write(hasher.Sum(make([]byte, 4)))
 	return err
 }
 
-// A chunkWriter makes a chunk of each write, which must not be empty.
+// A chunkWriter turns each write into one chunk. Writes must not be empty.
 type chunkWriter struct{ w io.Writer }
 
 func (c chunkWriter) Write(b []byte) (int, error) {
@@ -62,49 +63,49 @@ func (c chunkWriter) Write(b []byte) (int, error) {
 
 // A chunkReader returns io.EOF only after the digest has matched, and reads nothing beyond it.
 type chunkReader struct {
-	r    io.Reader
-	sum  hash.Hash
-	left uint32 // of the present chunk
-	err  error
+	r              io.Reader
+	hasher         hash.Hash
+	remainingBytes uint32 // in the current chunk
+	err            error
 }
 
 func (c *chunkReader) Read(b []byte) (n int, _ error) {
-	if c.err == nil && c.left == 0 {
-		c.err = c.next()
+	if c.err == nil && c.remainingBytes == 0 {
+		c.err = c.nextChunk()
 	}
 
 	if c.err == nil {
-		b = b[:min(uint64(len(b)), uint64(c.left))]
-		if c.err = c.read(b); c.err == nil {
+		b = b[:min(uint64(len(b)), uint64(c.remainingBytes))]
+		if c.err = c.readFull(b); c.err == nil {
 			n = len(b)
-			c.left = c.left - uint32(len(b))
-			c.sum.Write(b)
+			c.remainingBytes = c.remainingBytes - uint32(len(b))
+			c.hasher.Write(b)
 		}
 	}
 
 	return n, c.err
 }
 
-func (c *chunkReader) next() error {
+func (c *chunkReader) nextChunk() error {
 	var length [4]byte
-	err := c.read(length[:])
-	if c.left = binary.BigEndian.Uint32(length[:]); err != nil || c.left > 0 {
+	err := c.readFull(length[:])
+	if c.remainingBytes = binary.BigEndian.Uint32(length[:]); err != nil || c.remainingBytes > 0 {
 		return err
 	}
 
-	want := make([]byte, c.sum.Size())
-	if err := c.read(want); err != nil {
+	wantDigest := make([]byte, c.hasher.Size())
+	if err := c.readFull(wantDigest); err != nil {
 		return err
 	}
 
-	if !bytes.Equal(want, c.sum.Sum(nil)) {
+	if !bytes.Equal(wantDigest, c.hasher.Sum(nil)) {
 		return errors.New("their digest does not match")
 	}
 
 	return io.EOF
 }
 
-func (c *chunkReader) read(b []byte) error {
+func (c *chunkReader) readFull(b []byte) error {
 	_, err := io.ReadFull(c.r, b)
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
@@ -119,27 +120,27 @@ func skipRecords(r io.Reader, l Label) error {
 		return nil
 	}
 
-	if _, err := io.Copy(io.Discard, &chunkReader{r: r, sum: sm3.New()}); err != nil {
+	if _, err := io.Copy(io.Discard, &chunkReader{r: r, hasher: sm3.New()}); err != nil {
 		return fmt.Errorf("%w: reading its records of use: %v", ErrInvalid, err)
 	}
 
 	return nil
 }
 
-// OpenRecords returns the plain records of use of a backup, or nil if it has none. They are
-// complete only when Read returns io.EOF. The caller must have accepted the backup with Open, which
-// refuses a plain one where an encrypted one is required.
+// OpenRecords returns the decrypted usage records of a backup, or nil if it has none. The records
+// are known to be complete only once Read returns io.EOF. The caller must first have checked the
+// backup with Open, which refuses an unencrypted backup where an encrypted one is required.
 func OpenRecords(r io.Reader, keys *atrest.Keys) (io.Reader, error) {
-	var head bytes.Buffer
-	label, err := ReadLabel(io.TeeReader(r, &head))
+	var rawLabel bytes.Buffer
+	label, err := ReadLabel(io.TeeReader(r, &rawLabel))
 	if err != nil || !label.Records {
 		return nil, err
 	}
 
-	chunks := &chunkReader{r: r, sum: sm3.New()}
+	chunks := &chunkReader{r: r, hasher: sm3.New()}
 	if label.StorageKey == "" {
 		return chunks, nil
 	}
 
-	return keys.NewReader(chunks, recordsPurpose(head.Bytes()))
+	return keys.NewReader(chunks, recordsPurpose(rawLabel.Bytes()))
 }

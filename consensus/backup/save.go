@@ -17,38 +17,38 @@ import (
 // success the file is durable; if the last step fails, it may exist anyway. Save never overwrites:
 // the error wraps fs.ErrExist if path exists.
 //
-// progress, if not nil, is told during the verification how many bytes have been read.
+// If progress is not nil, it is called during verification with the number of bytes read so far.
 func Save(
 	disk vfs.FS,
 	path string,
 	write func(io.Writer) (int64, error),
 	progress func(read, total uint64),
-) (label Label, n int64, err error) {
-	fail := func(err error) (Label, int64, error) { return label, n, fmt.Errorf("saving a backup: %w", err) }
+) (label Label, size int64, err error) {
+	fail := func(err error) (Label, int64, error) { return label, size, fmt.Errorf("saving a backup: %w", err) }
 	if _, err := disk.Stat(path); err == nil {
 		return fail(fmt.Errorf("%w: %s; name a new file", fs.ErrExist, path))
 	}
 
-	part := path + "." + rand.Text()
-	f, err := disk.Create(part, vfs.WriteCategoryUnspecified)
+	tempPath := path + "." + rand.Text()
+	f, err := disk.Create(tempPath, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return fail(err)
 	}
 
-	n, err = write(f)
+	size, err = write(f)
 	if err == nil {
 		err = f.Sync()
 	}
 
 	if err = errors.Join(err, f.Close()); err == nil {
-		label, err = verifyFile(disk, part, uint64(n), progress)
+		label, err = verifyFile(disk, tempPath, uint64(size), progress)
 	}
 
 	if err == nil {
-		err = disk.Link(part, path)
+		err = disk.Link(tempPath, path)
 	}
 
-	err = errors.Join(err, disk.Remove(part))
+	err = errors.Join(err, disk.Remove(tempPath))
 	if err == nil {
 		err = store.SyncDir(disk, store.ParentDir(disk, path))
 	}
@@ -57,7 +57,7 @@ func Save(
 		return fail(err)
 	}
 
-	return label, n, nil
+	return label, size, nil
 }
 
 func verifyFile(disk vfs.FS, path string, size uint64, progress func(read, total uint64)) (Label, error) {
@@ -67,22 +67,22 @@ func verifyFile(disk vfs.FS, path string, size uint64, progress func(read, total
 	}
 	defer f.Close()
 
-	return Verify(&progressReader{from: f, total: size, progress: progress})
+	return Verify(&progressReader{src: f, totalBytes: size, progress: progress})
 }
 
 // A progressReader reports how many bytes have been read, unless progress is nil.
 type progressReader struct {
-	from        io.Reader
-	read, total uint64
-	progress    func(read, total uint64)
+	src                   io.Reader
+	bytesRead, totalBytes uint64
+	progress              func(read, total uint64)
 }
 
 func (r *progressReader) Read(b []byte) (int, error) {
-	n, err := r.from.Read(b)
-	r.read += uint64(n)
+	n, err := r.src.Read(b)
+	r.bytesRead += uint64(n)
 
 	if r.progress != nil {
-		r.progress(r.read, r.total)
+		r.progress(r.bytesRead, r.totalBytes)
 	}
 
 	return n, err

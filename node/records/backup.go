@@ -51,7 +51,7 @@ func (m *Manager) Backup(ctx context.Context) *backup.Records {
 	}
 
 	return &backup.Records{
-		Missing: strings.Join(missing, ", "),
+		MissingNodes: strings.Join(missing, ", "),
 		Write: func(w io.Writer) error {
 			for _, id := range ids {
 				if err := m.writeQueries(ctx, id, cbor.NewEncoder(w)); err != nil {

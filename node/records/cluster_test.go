@@ -329,8 +329,8 @@ func TestBackupHasTheQueriesOfAllMembers(t *testing.T) {
 		c.stop("c")
 		var file bytes.Buffer
 		part := c.at("a").Backup(t.Context())
-		if err := part.Write(&file); err != nil || part.Missing != "c" {
-			t.Fatalf("the backup lacks %q, %v, want c", part.Missing, err)
+		if err := part.Write(&file); err != nil || part.MissingNodes != "c" {
+			t.Fatalf("the backup lacks %q, %v, want c", part.MissingNodes, err)
 		}
 
 		cfg := Config{Dir: "records", Own: sh, Logger: discard, FS: vfs.NewMem()}
