@@ -34,8 +34,8 @@ func audited(t *testing.T, n int) *cluster {
 			t.Context(),
 			p.SignBatch(
 				number+1,
-				consensustest.Revoked(fmt.Sprint(number)),
-				consensustest.Revoked(fmt.Sprint("b", number)),
+				consensustest.Revocation(fmt.Sprint(number)),
+				consensustest.Revocation(fmt.Sprint("b", number)),
 			),
 		)
 		if err != nil {
@@ -47,9 +47,9 @@ func audited(t *testing.T, n int) *cluster {
 		t.Fatal(err)
 	}
 
-	f := c.world.Provinces[consensustest.Foreign]
+	f := c.world.Provinces[consensustest.ForeignProvince]
 	l := f.NextList(nil)
-	f.Append(now(), f.SignBatch(1, consensustest.Revoked("f")))
+	f.Append(now(), f.SignBatch(1, consensustest.Revocation("f")))
 	f.NextHead(now(), nil)
 	if err := m.AcceptUpdate(t.Context(), update(f, l, 0)); err != nil {
 		t.Fatal(err)
@@ -111,7 +111,7 @@ func TestAuditAcrossEpochs(t *testing.T) {
 
 // One changed byte in the basis of a verdict stops the node, which names the entry.
 func TestAuditNoticesAChangedByte(t *testing.T) {
-	subject := consensustest.Revoked("1").Subject
+	subject := consensustest.Revocation("1").Subject
 	for name, test := range map[string]struct {
 		key  func(c *cluster, m *node) []byte
 		at   int // byte from the end; it is flipped. 0: the key is deleted
@@ -128,7 +128,7 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 			"leaf 3 of the log of 310000",
 		},
 		"a foreign batch": {
-			func(*cluster, *node) []byte { return store.PartKey(consensustest.Foreign, 0, 0) },
+			func(*cluster, *node) []byte { return store.PartKey(consensustest.ForeignProvince, 0, 0) },
 			5,
 			"leaf 0 of the log of 330000",
 		},
@@ -163,7 +163,7 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 			"the findings of trust list",
 		},
 		"a foreign head": {
-			func(*cluster, *node) []byte { return store.HeadKey(consensustest.Foreign) },
+			func(*cluster, *node) []byte { return store.HeadKey(consensustest.ForeignProvince) },
 			40,
 			"head",
 		},
@@ -250,7 +250,7 @@ func TestAuditResumesAfterARestart(t *testing.T) {
 		p := c.world.Provinces[own]
 		const batches = 400
 		for number := range uint64(batches) {
-			_, err := m.AppendBatch(t.Context(), p.SignBatch(number+1, consensustest.Revoked(fmt.Sprint(number))))
+			_, err := m.AppendBatch(t.Context(), p.SignBatch(number+1, consensustest.Revocation(fmt.Sprint(number))))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -272,14 +272,14 @@ func TestAuditOfOneLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := audited(t, 1)
 		m := c.nodes[0]
-		flip(t, m, store.PartKey(consensustest.Foreign, 0, 0), 5)
+		flip(t, m, store.PartKey(consensustest.ForeignProvince, 0, 0), 5)
 
 		auditor := audit.New(audit.Config{View: m.replica.Store().View, Pin: m.cfg.Pin, Rate: 1000})
 		if err := auditor.Check(t.Context(), own, nil); err != nil {
 			t.Errorf("Check(the own province) = %v, want nil", err)
 		}
 
-		if err := auditor.Check(t.Context(), consensustest.Foreign, nil); err == nil {
+		if err := auditor.Check(t.Context(), consensustest.ForeignProvince, nil); err == nil {
 			t.Error("Check(the damaged province) = nil, want a fault")
 		}
 	})

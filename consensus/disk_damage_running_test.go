@@ -50,7 +50,7 @@ func TestDamageUnderARunningNode(t *testing.T) {
 		d := m.ReadTx()
 		failed := 0
 		for number := range uint64(batches) {
-			e := consensustest.Revoked(fmt.Sprint(number))
+			e := consensustest.Revocation(fmt.Sprint(number))
 			got, err := d.Events(own, "", e.Kind, e.Subject)
 			switch {
 			case err != nil:

@@ -28,7 +28,7 @@ type injector struct {
 // next returns the fault for a step. The caller holds mu.
 func (i *injector) next(kind string) consensustest.Fault {
 	if i.ended {
-		return consensustest.None
+		return consensustest.NoFault
 	}
 
 	if i.watch != nil {
@@ -41,7 +41,7 @@ func (i *injector) next(kind string) consensustest.Fault {
 
 	i.steps[kind]++
 	if kind != i.kind || i.steps[kind] != i.at {
-		return consensustest.None
+		return consensustest.NoFault
 	}
 
 	i.hit = kind
@@ -54,12 +54,12 @@ func (i *injector) do(kind string, step func() error) error {
 	defer i.mu.Unlock()
 
 	fault := i.next(kind)
-	if fault == consensustest.Failed {
+	if fault == consensustest.FailBefore {
 		return fmt.Errorf("%s: %w", kind, consensustest.ErrInjected)
 	}
 
 	err := step()
-	if err == nil && fault == consensustest.FailedButDone {
+	if err == nil && fault == consensustest.FailAfter {
 		err = fmt.Errorf("%s: %w", kind, consensustest.ErrInjected)
 	}
 
@@ -82,7 +82,7 @@ func (i *injector) files(fs vfs.FS) vfs.FS {
 				i.watch()
 			}
 
-			return consensustest.None
+			return consensustest.NoFault
 		}
 
 		return i.next(op.Kind + " " + numbers_.ReplaceAllString(op.Path, "N"))

@@ -72,7 +72,7 @@ func TestRaftLogOfAMemberFails(t *testing.T) {
 		"set LastVoteTerm",
 		"set LastVoteCand",
 	} {
-		for _, fault := range []consensustest.Fault{consensustest.Failed, consensustest.FailedButDone} {
+		for _, fault := range []consensustest.Fault{consensustest.FailBefore, consensustest.FailAfter} {
 			for _, leading := range []bool{true, false} {
 				if leading && strings.HasPrefix(kind, "set ") {
 					continue // a leader does not rewrite its term or vote

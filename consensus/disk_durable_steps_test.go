@@ -70,7 +70,7 @@ func TestEachStepOfANodeFails(t *testing.T) {
 				n = times // or near the end, since runs differ in length
 			}
 
-			for _, fault := range []consensustest.Fault{consensustest.Failed, consensustest.FailedButDone} {
+			for _, fault := range []consensustest.Fault{consensustest.FailBefore, consensustest.FailAfter} {
 				failOneStep(t, kind, n, fault, n < times)
 			}
 		}
@@ -109,7 +109,7 @@ func failOneStep(t *testing.T, kind string, n int, fault consensustest.Fault, mu
 // A reserve that cannot be created does not stop the node, and a partial one is recreated.
 func TestReserveThatCannotBeHeld(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "node")
-	cfg := onDisk(t, consensustest.New(), dir)
+	cfg := onDisk(t, consensustest.NewWorld(), dir)
 	cfg.Reserve = 1 << 20
 	reserve := filepath.Join(dir, disk.ReserveFile)
 	for what, place := range map[string]func() error{

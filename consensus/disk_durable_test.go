@@ -47,7 +47,7 @@ type diskRun struct {
 }
 
 func newDiskRun(i *injector) *diskRun {
-	return &diskRun{world: consensustest.New(), i: i, fs: vfs.NewCrashableMem(), logs: raft.NewInmemStore()}
+	return &diskRun{world: consensustest.NewWorld(), i: i, fs: vfs.NewCrashableMem(), logs: raft.NewInmemStore()}
 }
 
 func (l *diskRun) config() Config {
@@ -136,7 +136,7 @@ func (l *diskRun) work(ctx context.Context, r *Registry, batches uint64) {
 		func(ctx context.Context) error { return r.PublishList(ctx, list) },
 	}
 	for number := uint64(1); number <= batches; number++ {
-		signed := p.SignBatch(number, consensustest.Revoked(fmt.Sprint(number)))
+		signed := p.SignBatch(number, consensustest.Revocation(fmt.Sprint(number)))
 		steps = append(steps, func(ctx context.Context) error {
 			_, err := r.AppendBatch(ctx, signed)
 			if err == nil {
@@ -258,7 +258,7 @@ func (rem *remains) checkOpened(t *testing.T, what string, l *diskRun, r *Regist
 		return // nothing was promised
 	}
 
-	signed := l.world.Provinces[own].SignBatch(size+1, consensustest.Revoked("later"))
+	signed := l.world.Provinces[own].SignBatch(size+1, consensustest.Revocation("later"))
 	receipt, err := r.AppendBatch(t.Context(), signed)
 	if err != nil || receipt.Position != size {
 		t.Fatalf("%s: AppendBatch() = %+v, %v, want position %d", what, receipt, err, size)
@@ -286,7 +286,7 @@ func checkEventsOf(t *testing.T, what string, r *Registry, p trust.Province, bat
 	d := r.ReadTx()
 	defer d.Close()
 	for number := uint64(1); number <= batches; number++ {
-		e := consensustest.Revoked(fmt.Sprint(number))
+		e := consensustest.Revocation(fmt.Sprint(number))
 		if got, err := d.Events(p, "", e.Kind, e.Subject); err != nil || len(got) != 1 {
 			t.Fatalf("%s: Events(of batch %d) = %d, %v, want one", what, number, len(got), err)
 		}

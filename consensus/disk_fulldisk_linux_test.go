@@ -66,7 +66,7 @@ func TestFullDiskOfARealProcess(t *testing.T) {
 	}
 
 	acknowledged := uint64(0)
-	cfg := onDisk(t, consensustest.New(), dir)
+	cfg := onDisk(t, consensustest.NewWorld(), dir)
 	for lines := bufio.NewScanner(&out); lines.Scan(); {
 		if pin, ok := strings.CutPrefix(lines.Text(), "pin "); ok {
 			if cfg.Pin, err = trust.ParseDigest(pin); err != nil {
@@ -115,7 +115,7 @@ func fillDisk(dir string) {
 		os.Exit(1)
 	}
 
-	w := consensustest.New()
+	w := consensustest.NewWorld()
 	cfg, err := alone(w, dir)
 	if err != nil {
 		die(err)
@@ -147,7 +147,7 @@ func fillDisk(dir string) {
 	for number := uint64(1); ; number++ {
 		events := make([]statuslog.Event, statuslog.MaxEvents)
 		for i := range events {
-			events[i] = consensustest.Revoked(fmt.Sprint(number, i))
+			events[i] = consensustest.Revocation(fmt.Sprint(number, i))
 		}
 
 		if _, err := r.AppendBatch(ctx, w.Provinces[own].SignBatch(number, events...)); err != nil {

@@ -48,7 +48,7 @@ func TestKeepLogs(t *testing.T) {
 		t.Skip("run with -keep to make them anew")
 	}
 
-	var all []consensustest.KeptLog
+	var all []consensustest.RecordedLog
 	for name, change := range edges {
 		all = append(all, edgeLog(t, name, change))
 	}
@@ -67,12 +67,12 @@ func TestKeepLogs(t *testing.T) {
 
 		d.start(t)
 		t.Repeat(d.actions())
-		all = append(all, consensustest.KeptLog{Name: "random", Entries: decided(t, d.log)})
+		all = append(all, consensustest.RecordedLog{Name: "random", Entries: decided(t, d.log)})
 	})
 
 	err := os.WriteFile(
 		filepath.FromSlash("state/testdata/logs.gz"),
-		consensustest.Must(consensustest.WriteLogs(all)),
+		consensustest.Must(consensustest.EncodeLogs(all)),
 		0o644,
 	)
 	if err != nil {
@@ -81,13 +81,13 @@ func TestKeepLogs(t *testing.T) {
 }
 
 // decided applies a log to a new replica and notes the digest after each entry.
-func decided(t *rapid.T, log []*raft.Log) (entries []consensustest.KeptEntry) {
+func decided(t *rapid.T, log []*raft.Log) (entries []consensustest.RecordedEntry) {
 	r := openReplica(t, vfs.NewMem())
 	defer r.shut()
 
 	for _, l := range log {
 		r.apply([]*raft.Log{l})
-		e := consensustest.KeptEntry{Index: l.Index, Term: l.Term, Command: l.Type == raft.LogCommand, Data: l.Data}
+		e := consensustest.RecordedEntry{Index: l.Index, Term: l.Term, IsCommand: l.Type == raft.LogCommand, Data: l.Data}
 		digest := consensustest.Must(r.core.Agreement().DecidedAt(l.Index)).Digest
 		copy(e.Digest[:], digest[:])
 		entries = append(entries, e)
@@ -97,8 +97,8 @@ func decided(t *rapid.T, log []*raft.Log) (entries []consensustest.KeptEntry) {
 }
 
 // edgeLog publishes a trust list that was signed without validation.
-func edgeLog(t *testing.T, name string, change func(*list.List)) consensustest.KeptLog {
-	w := consensustest.New()
+func edgeLog(t *testing.T, name string, change func(*list.List)) consensustest.RecordedLog {
+	w := consensustest.NewWorld()
 	l := w.Provinces[own].NextList(nil).List
 	change(&l)
 	envelope := dsse.New(list.PayloadType, consensustest.Must(strictjson.Marshal(l)))
@@ -106,7 +106,7 @@ func edgeLog(t *testing.T, name string, change func(*list.List)) consensustest.K
 		t.Fatal(err)
 	}
 
-	now := consensustest.Start
+	now := consensustest.StartTime
 	nationalList := w.NationalLists[0]
 	return keptLog(t, name,
 		&state.AcceptNational{Now: now, Pin: nationalList.Digest, Raws: w.RawNationalLists()},
@@ -119,7 +119,7 @@ func edgeLog(t *testing.T, name string, change func(*list.List)) consensustest.K
 }
 
 // settingsLog has documents of two signers, an older one, and a repeated removal.
-func settingsLog(t *testing.T) consensustest.KeptLog {
+func settingsLog(t *testing.T) consensustest.RecordedLog {
 	var bodies []any
 	for i, number := range []uint64{2, 1, 1, 3} {
 		d := state.SettingsDocument{
@@ -137,13 +137,13 @@ func settingsLog(t *testing.T) consensustest.KeptLog {
 	return keptLog(t, "province settings", append(bodies, &state.PutSettings{Removals: []state.Removal{{}}})...)
 }
 
-func keptLog(t *testing.T, name string, bodies ...any) consensustest.KeptLog {
+func keptLog(t *testing.T, name string, bodies ...any) consensustest.RecordedLog {
 	var log []*raft.Log
 	for _, body := range bodies {
 		log = append(log, &raft.Log{Index: uint64(len(log) + 1), Term: 1, Data: consensustest.Must(state.Encode(body))})
 	}
 
-	kept := consensustest.KeptLog{Name: name}
+	kept := consensustest.RecordedLog{Name: name}
 	rapid.Check(t, func(t *rapid.T) { kept.Entries = decided(t, log) })
 	return kept
 }

@@ -137,7 +137,7 @@ func TestFullRaftLog(t *testing.T) {
 		a.mu.Lock()
 		a.full[m.id] = true
 		a.mu.Unlock()
-		signed := c.world.Provinces[own].SignBatch(1, consensustest.Revoked("a"))
+		signed := c.world.Provinces[own].SignBatch(1, consensustest.Revocation("a"))
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
 

@@ -46,7 +46,7 @@ type cluster struct {
 
 // startCluster starts n nodes in the bubble of the test, on file systems in memory.
 func startCluster(t *testing.T, n int, edit func(*Config)) *cluster {
-	return startClusterIn(t, consensustest.New(), n, edit)
+	return startClusterIn(t, consensustest.NewWorld(), n, edit)
 }
 
 func startClusterIn(t *testing.T, w *consensustest.World, n int, edit func(*Config)) *cluster {
@@ -79,13 +79,13 @@ func startClusterIn(t *testing.T, w *consensustest.World, n int, edit func(*Conf
 }
 
 func (c *cluster) config(m *node) Config {
-	own := c.world.Provinces[consensustest.Own]
+	own := c.world.Provinces[consensustest.LocalProvince]
 	cfg := Config{
 		Dir:         "data",
 		NodeID:      m.id,
 		Members:     m.members,
 		Bootstrap:   true,
-		Own:         consensustest.Own,
+		Own:         consensustest.LocalProvince,
 		Pin:         c.world.NationalLists[0].Digest,
 		HeadKeys:    []*sm2sig.PrivateKey{own.HeadKey()},
 		OperatorKey: own.OperatorKey(),

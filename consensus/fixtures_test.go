@@ -13,14 +13,14 @@ const dayLong = 24 * 3600
 
 // suspended and lifted are a suspension three days ago, and its end a day later.
 func suspended(handle string) statuslog.Event {
-	e := consensustest.Revoked(handle)
+	e := consensustest.Revocation(handle)
 	e.Status = statuslog.StatusSuspended
 	e.Effective = e.Effective - 3*dayLong
 	return e
 }
 
 func lifted(handle string) statuslog.Event {
-	e := consensustest.Revoked(handle)
+	e := consensustest.Revocation(handle)
 	e.Status = statuslog.StatusValid
 	e.Effective = e.Effective - 2*dayLong
 	return e

@@ -45,7 +45,7 @@ func newTCPCluster(t *testing.T, ids ...string) *tcpCluster {
 	w := &tcpCluster{
 		t:            t,
 		ctx:          ctx,
-		world:        consensustest.New(),
+		world:        consensustest.NewWorld(),
 		configs:      map[string]Config{},
 		runningNodes: runningNodes{nodes: registriesByID{}},
 		ended:        map[string]chan error{},
@@ -263,7 +263,7 @@ func TestWipedFoundingNodeIsRefused(t *testing.T) {
 			w.wantApart("n3", "n1 says")
 			w.start("n2")
 			w.wantStop("n3", ExitWiped)
-			w.append(1, consensustest.Revoked("a"))
+			w.append(1, consensustest.Revocation("a"))
 		})
 	}
 }
@@ -339,7 +339,7 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 	w.wantStop("n4", ExitRemoved)
 	w.start("n4")
 	w.wantStop("n4", ExitRemoved)
-	w.append(1, consensustest.Revoked("a"))
+	w.append(1, consensustest.Revocation("a"))
 }
 
 // A copy of a data directory at another address stops, and the original continues.
@@ -413,7 +413,7 @@ func TestDuplicatesAtOneAddressStop(t *testing.T) {
 
 	w.wantStop("n3", ExitDuplicate)
 	_ = r.Close() // like the end of its process; until then its Raft may still dial the others
-	w.append(1, consensustest.Revoked("a"))
+	w.append(1, consensustest.Revocation("a"))
 	w.start("n3") // a single new process is accepted
 	w.until("n3 has a leader", func() bool {
 		id, _, _ := w.nodes["n3"].Leader()

@@ -124,7 +124,7 @@ func TestJoinPromoteRemove(t *testing.T) {
 			t.Errorf("n4 = %+v, want a vote", s)
 		}
 
-		_, err := next.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revoked("a")))
+		_, err := next.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revocation("a")))
 		if err != nil {
 			t.Errorf("AppendBatch() after the change = %v", err)
 		}
@@ -312,7 +312,7 @@ func TestJoiningNodeMakesNoCluster(t *testing.T) {
 			}
 
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-			if _, err := m.AppendBatch(ctx, c.world.Provinces[own].SignBatch(1, consensustest.Revoked("a"))); err == nil {
+			if _, err := m.AppendBatch(ctx, c.world.Provinces[own].SignBatch(1, consensustest.Revocation("a"))); err == nil {
 				t.Error("a node that never joined took a batch")
 			}
 

@@ -130,12 +130,12 @@ func TestOneMemberStopsNoNode(t *testing.T) {
 			})
 		}
 
-		w.append(1, consensustest.Revoked("a"))
+		w.append(1, consensustest.Revocation("a"))
 		w.stop("n2")
 		w.wantApart("n1", "n3 says: you must go")
 		w.start("n2")
 		w.until("n1 takes part again", func() bool { return w.nodes["n1"].Health().IsolationReason == "" })
-		w.append(2, consensustest.Revoked("b"))
+		w.append(2, consensustest.Revocation("b"))
 		for _, id := range []string{"n1", "n2"} {
 			select {
 			case err := <-w.ended[id]:

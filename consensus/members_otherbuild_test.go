@@ -25,7 +25,7 @@ const newerFormat = "format version 3, but this program reads only version 2; in
 
 // A data directory of a later format is rejected with one line before anything is opened.
 func TestNewerDataDirectoryIsRejected(t *testing.T) {
-	cfg := onDisk(t, consensustest.New(), filepath.Join(t.TempDir(), "node"))
+	cfg := onDisk(t, consensustest.NewWorld(), filepath.Join(t.TempDir(), "node"))
 	consensustest.Must(replica.Claim(cfg))
 	err := os.WriteFile(filepath.Join(cfg.Dir, "identity.json"), []byte(`{"unknown":1,"format":3}`), 0o600)
 	if err != nil {

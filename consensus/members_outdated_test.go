@@ -42,7 +42,7 @@ func TestOutdatedNodeWaits(t *testing.T) {
 			t.Errorf("the outdated node stands at entry %d, want %d: it does not know the rules for more", got, at)
 		}
 
-		age := old.View().NationalAge(consensustest.Start)
+		age := old.View().NationalAge(consensustest.StartTime)
 		if newer.View().UnsupportedFormatVersion() != 0 || old.replica.Supervisor().Failure() != nil {
 			t.Errorf(
 				"unread format %d on a newer node, the old one says %v and stopped for %v; want 0 and a node that runs",

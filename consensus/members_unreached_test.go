@@ -15,7 +15,7 @@ import (
 
 // An isolated node reports each unreachable member with its address and the error.
 func TestUnreachableMembersAreNamed(t *testing.T) {
-	cfg := onDisk(t, consensustest.New(), filepath.Join(t.TempDir(), "node"))
+	cfg := onDisk(t, consensustest.NewWorld(), filepath.Join(t.TempDir(), "node"))
 	cfg.Members = []Member{
 		{ID: "n1", Address: freeports.Address()},
 		{ID: "n2", Address: freeports.Address()},
@@ -64,7 +64,7 @@ func TestRunningNodeIsNotMissing(t *testing.T) {
 	}
 	var nodes []*Registry
 	for _, m := range members[:2] {
-		cfg := onDisk(t, consensustest.New(), filepath.Join(t.TempDir(), "node"))
+		cfg := onDisk(t, consensustest.NewWorld(), filepath.Join(t.TempDir(), "node"))
 		cfg.NodeID = m.ID
 		cfg.Bind = m.Address
 		cfg.Members = members

@@ -70,7 +70,7 @@ func TestUpgradeInterruptedForAWeek(t *testing.T) {
 				return c.leader() == m
 			})
 
-			_, err := m.AppendBatch(ctx, c.world.Provinces[own].SignBatch(day+1, consensustest.Revoked(fmt.Sprint(day))))
+			_, err := m.AppendBatch(ctx, c.world.Provinces[own].SignBatch(day+1, consensustest.Revocation(fmt.Sprint(day))))
 			if err != nil {
 				t.Fatalf("day %d: %v", day, err)
 			}

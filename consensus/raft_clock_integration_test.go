@@ -57,7 +57,7 @@ func TestClockInDoubtSignsNothing(t *testing.T) {
 			}
 
 			_, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{
-				consensustest.Revoked("o" + test.behind.String() + "x"),
+				consensustest.Revocation("o" + test.behind.String() + "x"),
 			})
 			want := trust.RefusalCode("")
 			if (test.signs && err != nil) || (!test.signs && codeOf(err) != trust.NotReady) {
@@ -71,7 +71,7 @@ func TestClockInDoubtSignsNothing(t *testing.T) {
 
 		behind.Store(int64(time.Hour))
 		known.Store(true)
-		_, err := m.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revoked("a")))
+		_, err := m.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revocation("a")))
 		if err != nil {
 			t.Errorf("AppendBatch() of what an authority signed = %v", err)
 		}
@@ -93,7 +93,7 @@ func TestLeaderWithAWrongClock(t *testing.T) {
 				follower := c.follower() // its clock must be right, because a node rejects future times
 				_, err := follower.AppendBatch(
 					t.Context(),
-					c.world.Provinces[own].SignBatch(2, consensustest.Revoked("after the jump")),
+					c.world.Provinces[own].SignBatch(2, consensustest.Revocation("after the jump")),
 				)
 				if err != nil {
 					t.Fatal(err)

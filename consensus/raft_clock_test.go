@@ -48,7 +48,7 @@ func TestNobodyKnowsTheTime(t *testing.T) {
 		}
 
 		time.Sleep(2 * leader.ReadingLifetime)
-		batch := c.world.Provinces[own].SignBatch(2, consensustest.Revoked("x"))
+		batch := c.world.Provinces[own].SignBatch(2, consensustest.Revocation("x"))
 		_, err := led.AppendBatch(t.Context(), batch)
 		if codeOf(err) != trust.NotReady || !strings.Contains(err.Error(), "clocks of this cluster differ") {
 			t.Errorf("AppendBatch with three clocks of three times = %v, want a refusal that says so", err)

@@ -49,7 +49,7 @@ func TestCrashWhileInstalling(t *testing.T) {
 			for number := range uint64(30) {
 				_, err := c.leader().AppendBatch(
 					t.Context(),
-					c.world.Provinces[own].SignBatch(number+1, consensustest.Revoked(fmt.Sprint(number))),
+					c.world.Provinces[own].SignBatch(number+1, consensustest.Revocation(fmt.Sprint(number))),
 				)
 				if err != nil {
 					t.Fatal(err)

@@ -41,7 +41,7 @@ func TestRaft697DivergentTail(t *testing.T) {
 		p := c.world.Provinces[own]
 		next := c.leader()
 		for number := uint64(1); ; number++ {
-			_, err := next.AppendBatch(t.Context(), p.SignBatch(number, consensustest.Revoked(fmt.Sprint(number))))
+			_, err := next.AppendBatch(t.Context(), p.SignBatch(number, consensustest.Revocation(fmt.Sprint(number))))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -133,7 +133,7 @@ func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 
 		write := &state.AppendBatches{
 			Now:     now(),
-			Batches: [][]byte{c.world.Provinces[own].SignBatch(1, consensustest.Revoked("under way"))},
+			Batches: [][]byte{c.world.Provinces[own].SignBatch(1, consensustest.Revocation("under way"))},
 		}
 		if _, err := paused.leader.Proposer.Propose(ctx, write); err == nil {
 			t.Fatal("Propose() at a deposed leader = nil, want an error")
@@ -151,8 +151,8 @@ func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 
 		c.join(paused)
 		c.checkEqual()
-		checkEvents(t, paused, own, consensustest.Revoked("acknowledged"), 1)
-		checkEvents(t, paused, own, consensustest.Revoked("under way"), 0)
+		checkEvents(t, paused, own, consensustest.Revocation("acknowledged"), 1)
+		checkEvents(t, paused, own, consensustest.Revocation("under way"), 0)
 	})
 }
 
@@ -201,7 +201,7 @@ func TestRaft503HungLeader(t *testing.T) {
 		a.mu.Lock()
 		a.hung[m.id] = release
 		a.mu.Unlock()
-		signed := c.world.Provinces[own].SignBatch(1, consensustest.Revoked("a"))
+		signed := c.world.Provinces[own].SignBatch(1, consensustest.Revocation("a"))
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		if receipt, err := m.AppendBatch(ctx, signed); err == nil {
 			t.Errorf("AppendBatch() on a hung disk = %+v, want an error", receipt)

@@ -23,7 +23,7 @@ func TestLinearizeSeesWhatWasAcknowledged(t *testing.T) {
 		for number := uint64(1); number <= 30; number++ {
 			writer := c.nodes[number%3]
 			reader := c.nodes[(number+1)%3]
-			_, err := writer.AppendBatch(t.Context(), p.SignBatch(number, consensustest.Revoked(fmt.Sprint(number))))
+			_, err := writer.AppendBatch(t.Context(), p.SignBatch(number, consensustest.Revocation(fmt.Sprint(number))))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -68,7 +68,7 @@ func TestLinearizeOnADeposedLeader(t *testing.T) {
 			cancel()
 		}
 
-		if _, err := c.leader().AppendBatch(t.Context(), p.SignBatch(1, consensustest.Revoked("a"))); err != nil {
+		if _, err := c.leader().AppendBatch(t.Context(), p.SignBatch(1, consensustest.Revocation("a"))); err != nil {
 			t.Fatal(err)
 		}
 
@@ -157,7 +157,7 @@ func TestWaitApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
-		receipt, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revoked("a")))
+		receipt, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revocation("a")))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -161,7 +161,7 @@ func (l *workload) write() {
 	p := l.w.c.world.Provinces[own]
 	turn := uint64(0)
 	for number := uint64(1); l.ctx.Err() == nil; number++ {
-		signed := p.SignBatch(number, consensustest.Revoked(fmt.Sprint(number)))
+		signed := p.SignBatch(number, consensustest.Revocation(fmt.Sprint(number)))
 		for l.ctx.Err() == nil {
 			turn++
 			r, there := l.w.way("", fmt.Sprint("n", turn%8))

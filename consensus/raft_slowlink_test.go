@@ -154,7 +154,7 @@ func (c *cluster) revoking() (stop func() (int, time.Duration)) {
 		defer close(done)
 		for ctx.Err() == nil {
 			start := time.Now()
-			signed := c.world.Provinces[own].SignBatch(uint64(n+1), consensustest.Revoked(fmt.Sprint("r", n)))
+			signed := c.world.Provinces[own].SignBatch(uint64(n+1), consensustest.Revocation(fmt.Sprint("r", n)))
 			if _, err := c.nodes[0].AppendBatch(context.WithoutCancel(ctx), signed); err != nil {
 				c.t.Errorf("revocation %d over a slow line = %v", n+1, err)
 				return

@@ -108,7 +108,7 @@ func (s *splitCluster) part() {
 }
 
 func (s *splitCluster) append(number uint64) error {
-	signed := s.world.Provinces[own].SignBatch(number, consensustest.Revoked(fmt.Sprint("split ", number)))
+	signed := s.world.Provinces[own].SignBatch(number, consensustest.Revocation(fmt.Sprint("split ", number)))
 	_, err := s.leader().AppendBatch(s.t.Context(), signed)
 	return err
 }

@@ -60,7 +60,7 @@ func insist(ctx context.Context, do func() error) error {
 // On real disks and ports, the cluster survives the loss of its leader, which catches up after a
 // restart.
 func TestThreeNodesOverTCP(t *testing.T) {
-	w := consensustest.New()
+	w := consensustest.NewWorld()
 	configs, started := threeOverTCP(t, w)
 	nodes := started.nodes
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -92,7 +92,7 @@ func TestThreeNodesOverTCP(t *testing.T) {
 		}
 
 		for id, r := range nodes { // any node
-			batch := w.Provinces[own].SignBatch(number+1, consensustest.Revoked(string('a'+rune(number))))
+			batch := w.Provinces[own].SignBatch(number+1, consensustest.Revocation(string('a'+rune(number))))
 			err := insist(ctx, func() error {
 				_, err := r.AppendBatch(ctx, batch)
 				return err
@@ -185,7 +185,7 @@ func leaderOf(t testing.TB, ctx context.Context, nodes registriesByID) string {
 
 // Three nodes with TLS elect a leader, write, and accept the old leader again.
 func TestThreeNodesOverTLS(t *testing.T) {
-	w := consensustest.New()
+	w := consensustest.NewWorld()
 	ca := consensustest.NewCA()
 	started := &runningNodes{nodes: registriesByID{}}
 	nodes := started.nodes

@@ -67,7 +67,7 @@ func TestCloseDoesNotWaitForPeers(t *testing.T) {
 func closeBesideMutePeer(cut, tls bool) func(*testing.T) {
 	return func(t *testing.T) {
 		mute := &muteNetwork{cut: cut, closed: make(chan struct{})}
-		cfg := onDisk(t, consensustest.New(), "data")
+		cfg := onDisk(t, consensustest.NewWorld(), "data")
 		cfg.FS = vfs.NewMem()
 		cfg.Logs = raft.NewInmemStore()
 		cfg.Network = mute

@@ -24,7 +24,7 @@ func BenchmarkReceive(b *testing.B) {
 		events  = 1000
 	)
 	alone := func(b *testing.B) (*consensustest.World, *Registry, context.Context) {
-		w := consensustest.New()
+		w := consensustest.NewWorld()
 		r := oneOnDisk(b, w)
 		ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
 		b.Cleanup(cancel)
@@ -39,7 +39,7 @@ func BenchmarkReceive(b *testing.B) {
 		for number := range uint64(batches) {
 			var e []statuslog.Event
 			for i := range events {
-				e = append(e, consensustest.Revoked(fmt.Sprintf("%d %d", number, i)))
+				e = append(e, consensustest.Revocation(fmt.Sprintf("%d %d", number, i)))
 			}
 
 			all = append(all, p.SignBatch(number+1, e...))
@@ -61,14 +61,14 @@ func BenchmarkReceive(b *testing.B) {
 			for number := range uint64(batches) {
 				var e []statuslog.Event
 				for i := range events {
-					e = append(e, consensustest.Revoked(fmt.Sprintf("%d %d", number, i)))
+					e = append(e, consensustest.Revocation(fmt.Sprintf("%d %d", number, i)))
 				}
 
 				batch := statuslog.Batch{
 					Province:  own,
 					Authority: authorityOf(int(number % 8)),
 					Number:    number/8 + 1,
-					Time:      consensustest.Start,
+					Time:      consensustest.StartTime,
 					Events:    e,
 				}
 				all[number%8] = append(
@@ -110,10 +110,10 @@ func BenchmarkReceive(b *testing.B) {
 			p := w.Provinces[foreign]
 			l := p.NextList(nil)
 			for _, batch := range signed(p) {
-				p.Append(consensustest.Start, batch)
+				p.Append(consensustest.StartTime, batch)
 			}
 
-			p.NextHead(consensustest.Start, nil)
+			p.NextHead(consensustest.StartTime, nil)
 			u := update(p, l, 0)
 			b.StartTimer()
 			const run = 100 // leaves, as many as the federation delivers at a time

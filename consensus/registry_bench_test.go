@@ -19,7 +19,7 @@ import (
 func BenchmarkAppend(b *testing.B) {
 	for _, size := range []int{1, 1000} {
 		b.Run(fmt.Sprintf("events=%d", size), func(b *testing.B) {
-			w := consensustest.New()
+			w := consensustest.NewWorld()
 			_, started := threeOverTCP(b, w)
 			nodes := started.nodes
 			ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
@@ -40,7 +40,7 @@ func BenchmarkAppend(b *testing.B) {
 				b.StopTimer()
 				events := make([]statuslog.Event, size)
 				for i := range events {
-					events[i] = consensustest.Revoked(fmt.Sprintf("%d %d", number, i))
+					events[i] = consensustest.Revocation(fmt.Sprintf("%d %d", number, i))
 				}
 
 				signed := w.Provinces[own].SignBatch(number, events...)
@@ -61,7 +61,7 @@ func BenchmarkAppend(b *testing.B) {
 
 // BenchmarkAbsentSubject looks up a subject without events, as nearly every check of a credential does.
 func BenchmarkAbsentSubject(b *testing.B) {
-	w := consensustest.New()
+	w := consensustest.NewWorld()
 	_, started := threeOverTCP(b, w)
 	nodes := started.nodes
 	ctx := b.Context()
@@ -77,7 +77,7 @@ func BenchmarkAbsentSubject(b *testing.B) {
 	for number := range uint64(100) {
 		events := make([]statuslog.Event, 2000)
 		for i := range events {
-			events[i] = consensustest.Revoked(fmt.Sprintf("%d %d", number, i))
+			events[i] = consensustest.Revocation(fmt.Sprintf("%d %d", number, i))
 		}
 
 		if _, err := m.AppendBatch(ctx, w.Provinces[own].SignBatch(number+1, events...)); err != nil {
@@ -103,7 +103,7 @@ func BenchmarkAbsentSubject(b *testing.B) {
 // BenchmarkPublish revokes a credential on three idle nodes over TCP. It reports the time until the
 // head is signed, and until a majority has confirmed it for publication.
 func BenchmarkPublish(b *testing.B) {
-	w := consensustest.New()
+	w := consensustest.NewWorld()
 	_, started := threeOverTCP(b, w)
 	nodes := started.nodes
 	for _, r := range nodes {
@@ -124,7 +124,7 @@ func BenchmarkPublish(b *testing.B) {
 	for b.Loop() {
 		number++
 		time.Sleep(2 * leader.MaxSpacing) // idle: else the distance between heads is measured
-		batch := w.Provinces[own].SignBatch(number, consensustest.Revoked(fmt.Sprint(number)))
+		batch := w.Provinces[own].SignBatch(number, consensustest.Revocation(fmt.Sprint(number)))
 		began := time.Now()
 		if _, err := m.AppendBatch(b.Context(), batch); err != nil {
 			b.Fatal(err)

@@ -24,8 +24,8 @@ func BenchmarkSingles(b *testing.B) {
 				Province:  own,
 				Authority: authorityOf(w),
 				Number:    uint64(n + 1),
-				Time:      consensustest.Start,
-				Events:    []statuslog.Event{consensustest.Revoked(fmt.Sprint(w, n))},
+				Time:      consensustest.StartTime,
+				Events:    []statuslog.Event{consensustest.Revocation(fmt.Sprint(w, n))},
 			}
 			signed, err := batch.Sign(consensustest.Key(writerKey(w)))
 			if err != nil {
@@ -40,7 +40,7 @@ func BenchmarkSingles(b *testing.B) {
 	b.Run("operator", func(b *testing.B) {
 		singles(b, func(ctx context.Context, m *Registry, w, n int) error {
 			_, err := m.AppendEvents(ctx, consensustest.Labour, []statuslog.Event{
-				consensustest.Revoked(fmt.Sprint(w, n)),
+				consensustest.Revocation(fmt.Sprint(w, n)),
 			})
 			return err
 		})
@@ -48,7 +48,7 @@ func BenchmarkSingles(b *testing.B) {
 }
 
 func singles(b *testing.B, write func(ctx context.Context, m *Registry, writer, n int) error) {
-	w := consensustest.New()
+	w := consensustest.NewWorld()
 	_, started := threeOverTCP(b, w)
 	nodes := started.nodes
 	ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)

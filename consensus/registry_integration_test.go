@@ -34,7 +34,7 @@ func TestCrashReplaysToTheSameState(t *testing.T) {
 				for number := uint64(1); number <= 40; number++ {
 					_, err := c.leader().AppendBatch(
 						t.Context(),
-						c.world.Provinces[own].SignBatch(number, consensustest.Revoked(fmt.Sprint(number))),
+						c.world.Provinces[own].SignBatch(number, consensustest.Revocation(fmt.Sprint(number))),
 					)
 					if err != nil {
 						t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 
 // A node on a real disk exports every metric, and the page lists exactly those.
 func TestMetrics(t *testing.T) {
-	w := consensustest.New()
+	w := consensustest.NewWorld()
 	cfg := onDisk(t, w, t.TempDir()+"/node")
 	cfg.Reserve = 1 << 20
 	r, err := Open(cfg)
@@ -32,7 +32,7 @@ func TestMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, err := r.AppendBatch(t.Context(), w.Provinces[own].SignBatch(1, consensustest.Revoked("a"))); err != nil {
+	if _, err := r.AppendBatch(t.Context(), w.Provinces[own].SignBatch(1, consensustest.Revocation("a"))); err != nil {
 		t.Fatal(err)
 	}
 

@@ -52,7 +52,7 @@ func alone(w *consensustest.World, dir string) (Config, error) {
 		Own:              own,
 		Pin:              w.NationalLists[0].Digest,
 		Logger:           slog.New(slog.DiscardHandler),
-		Clock:            func() time.Time { return consensustest.Start.Std().Add(time.Since(begin)) },
+		Clock:            func() time.Time { return consensustest.StartTime.Std().Add(time.Since(begin)) },
 		HeartbeatTimeout: 60 * time.Millisecond,
 		// A panic shows which test it was; an exit code does not.
 		Exit: func(code int) { panic(fmt.Sprintf("a node exited the test process with code %d", code)) },
@@ -61,10 +61,10 @@ func alone(w *consensustest.World, dir string) (Config, error) {
 
 // A node on a real disk keeps acknowledged writes across a restart, and its files are private.
 func TestRealDiskAndPort(t *testing.T) {
-	w := consensustest.New()
+	w := consensustest.NewWorld()
 	dir := filepath.Join(t.TempDir(), "node")
 	cfg := onDisk(t, w, dir)
-	signed := w.Provinces[own].SignBatch(1, consensustest.Revoked("a"))
+	signed := w.Provinces[own].SignBatch(1, consensustest.Revocation("a"))
 	var first Receipt
 	for round := range 3 {
 		r, err := Open(cfg)
@@ -157,7 +157,7 @@ func waitLeader(t *testing.T, ctx context.Context, r *Registry) {
 }
 
 func TestOpenRefuses(t *testing.T) {
-	w := consensustest.New()
+	w := consensustest.NewWorld()
 	dir := filepath.Join(t.TempDir(), "node")
 	good := onDisk(t, w, dir)
 	r, err := Open(good)
@@ -264,7 +264,7 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 			t.Errorf("applied after the node stopped = %d, want what it was (%d)", got, before)
 		}
 
-		_, err = m.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revoked("a")))
+		_, err = m.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revocation("a")))
 		if !errors.Is(err, ErrStopped) {
 			t.Errorf("AppendBatch() on a stopped node = %v, want ErrStopped", err)
 		}
@@ -282,7 +282,7 @@ func TestStateBehindTheLogIsRefused(t *testing.T) {
 		behind := m.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 		p := c.world.Provinces[own]
 		for number := range uint64(10) {
-			_, err := m.AppendBatch(t.Context(), p.SignBatch(number+1, consensustest.Revoked(fmt.Sprint(number))))
+			_, err := m.AppendBatch(t.Context(), p.SignBatch(number+1, consensustest.Revocation(fmt.Sprint(number))))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -164,7 +164,7 @@ func (d *driver) publishList(t *rapid.T) {
 
 // someBatch signs a valid or invalid batch of an authority or the operator.
 func (d *driver) someBatch(t *rapid.T, p *consensustest.Province, last map[string]uint64) []byte {
-	b := statuslog.Batch{Province: p.Code, Authority: consensustest.Police, Time: consensustest.Start}
+	b := statuslog.Batch{Province: p.Code, Authority: consensustest.Police, Time: consensustest.StartTime}
 	key := p.StatusKey()
 	switch rapid.SampledFrom([]string{
 		"police", "police", "police", "police", "police", "second", "operator", "operator", "operator",
@@ -186,7 +186,7 @@ func (d *driver) someBatch(t *rapid.T, p *consensustest.Province, last map[strin
 	}
 
 	for range rapid.IntRange(1, 3).Draw(t, "events") {
-		e := consensustest.Revoked(fmt.Sprint(rapid.IntRange(0, 9).Draw(t, "subject")))
+		e := consensustest.Revocation(fmt.Sprint(rapid.IntRange(0, 9).Draw(t, "subject")))
 		if rapid.Bool().Draw(t, "suspended") {
 			e.Status = statuslog.StatusSuspended
 		}

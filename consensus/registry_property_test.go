@@ -91,8 +91,8 @@ type driver struct {
 func newDriver(t *rapid.T, seen map[string]int) *driver {
 	d := &driver{
 		t:       t,
-		world:   consensustest.New(),
-		clock:   consensustest.Start,
+		world:   consensustest.NewWorld(),
+		clock:   consensustest.StartTime,
 		seen:    seen,
 		a:       openReplica(t, vfs.NewMem()),
 		b:       openReplica(t, vfs.NewCrashableMem()),

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	own     = consensustest.Own
-	foreign = consensustest.Foreign
+	own     = consensustest.LocalProvince
+	foreign = consensustest.ForeignProvince
 )
 
 // One node: lists are published, a batch is recorded, its event is found and a head pins it all.
@@ -25,7 +25,7 @@ func TestSingleNode(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
 		m := c.leader()
-		event := consensustest.Revoked("a")
+		event := consensustest.Revocation("a")
 		receipt, err := m.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, event))
 		if err != nil {
 			t.Fatal(err)
@@ -71,7 +71,7 @@ func TestWritesThroughAFollower(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
 		f := c.follower()
-		event := consensustest.Revoked("a")
+		event := consensustest.Revocation("a")
 		signed := c.world.Provinces[own].SignBatch(1, event)
 		receipt, err := f.AppendBatch(t.Context(), signed)
 		if err != nil {
@@ -85,7 +85,7 @@ func TestWritesThroughAFollower(t *testing.T) {
 		operated, err := f.AppendEvents(
 			t.Context(),
 			consensustest.Labour,
-			[]statuslog.Event{consensustest.Revoked("b")},
+			[]statuslog.Event{consensustest.Revocation("b")},
 		)
 		if err != nil || operated.Number != 1 || operated.Position != 1 {
 			t.Errorf("AppendEvents() = %+v, %v, want number 1 at position 1", operated, err)
@@ -115,7 +115,7 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 			old := c.leader()
 			for range 3 {
 				number++
-				event := consensustest.Revoked(fmt.Sprint("s", number))
+				event := consensustest.Revocation(fmt.Sprint("s", number))
 				_, err := c.follower().AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(number, event))
 				if err != nil {
 					t.Fatal(err)
@@ -128,7 +128,7 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 
 			c.disconnect(old)
 			ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-			_, err := old.AppendBatch(ctx, c.world.Provinces[own].SignBatch(number+1, consensustest.Revoked("x")))
+			_, err := old.AppendBatch(ctx, c.world.Provinces[own].SignBatch(number+1, consensustest.Revocation("x")))
 			cancel()
 			if !errors.Is(err, ErrUnknownOutcome) && !errors.Is(err, ErrNoLeader) {
 				t.Errorf("AppendBatch() on a cut-off leader = %v, want ErrUnknownOutcome or ErrNoLeader", err)
@@ -138,7 +138,7 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 			number++
 			_, err = next.AppendBatch(
 				t.Context(),
-				c.world.Provinces[own].SignBatch(number, consensustest.Revoked(fmt.Sprint("s", number))),
+				c.world.Provinces[own].SignBatch(number, consensustest.Revocation(fmt.Sprint("s", number))),
 			)
 			if err != nil {
 				t.Fatal(err)
@@ -176,7 +176,7 @@ func TestNoLeader(t *testing.T) {
 
 		time.Sleep(10 * time.Second)
 		start := time.Now()
-		_, err := f.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revoked("a")))
+		_, err := f.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revocation("a")))
 		if !errors.Is(err, ErrNoLeader) {
 			t.Errorf("AppendBatch() = %v, want ErrNoLeader", err)
 		}
@@ -188,7 +188,7 @@ func TestNoLeader(t *testing.T) {
 		d := f.ReadTx()
 		defer d.Close()
 
-		if _, err := d.Events(own, "", statuslog.KindCredential, consensustest.Revoked("a").Subject); err != nil {
+		if _, err := d.Events(own, "", statuslog.KindCredential, consensustest.Revocation("a").Subject); err != nil {
 			t.Errorf("Events() without a leader = %v, want an answer", err)
 		}
 	})
@@ -223,7 +223,7 @@ func TestRestart(t *testing.T) {
 
 			_, err := c.leader().AppendBatch(
 				t.Context(),
-				c.world.Provinces[own].SignBatch(number+1, consensustest.Revoked(fmt.Sprint(number))),
+				c.world.Provinces[own].SignBatch(number+1, consensustest.Revocation(fmt.Sprint(number))),
 			)
 			if err != nil {
 				t.Fatalf("batch %d: %v", number+1, err)
@@ -257,7 +257,7 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 		for number := range uint64(40) {
 			_, err := c.leader().AppendBatch(
 				t.Context(),
-				c.world.Provinces[own].SignBatch(number+1, consensustest.Revoked(fmt.Sprint(number))),
+				c.world.Provinces[own].SignBatch(number+1, consensustest.Revocation(fmt.Sprint(number))),
 			)
 			if err != nil {
 				t.Fatal(err)
@@ -272,7 +272,7 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 			t.Errorf("the node was not brought up by a snapshot: the test shows nothing")
 		}
 
-		n, err := kept.Events(own, "", statuslog.KindCredential, consensustest.Revoked("3").Subject)
+		n, err := kept.Events(own, "", statuslog.KindCredential, consensustest.Revocation("3").Subject)
 		if err != nil || len(n) != 0 {
 			t.Errorf("Events() of a read transaction from before = %v, %v, want none", n, err)
 		}
@@ -281,7 +281,7 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 		d := m.ReadTx()
 		defer d.Close()
 
-		n, err = d.Events(own, "", statuslog.KindCredential, consensustest.Revoked("3").Subject)
+		n, err = d.Events(own, "", statuslog.KindCredential, consensustest.Revocation("3").Subject)
 		if err != nil || len(n) != 1 {
 			t.Errorf("Events() after the restore = %v, %v, want one", n, err)
 		}

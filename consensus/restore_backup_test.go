@@ -30,11 +30,11 @@ func TestBackupHoldsTheState(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
 		m := c.leader()
-		own := c.world.Provinces[consensustest.Own]
+		own := c.world.Provinces[consensustest.LocalProvince]
 		writing := make(chan error, 1)
 		go func() {
 			for n := range uint64(20) {
-				_, err := m.AppendBatch(t.Context(), own.SignBatch(n+1, consensustest.Revoked(string(rune('a'+n)))))
+				_, err := m.AppendBatch(t.Context(), own.SignBatch(n+1, consensustest.Revocation(string(rune('a'+n)))))
 				if err != nil {
 					writing <- err
 					return
@@ -51,9 +51,9 @@ func TestBackupHoldsTheState(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			if view.AppliedIndex != label.Index || label.Province != consensustest.Own || label.Node != m.id {
+			if view.AppliedIndex != label.Index || label.Province != consensustest.LocalProvince || label.Node != m.id {
 				t.Errorf("InspectBackup() = %+v with a state at entry %d, want both at one entry, of %s by %s",
-					label, view.AppliedIndex, consensustest.Own, m.id)
+					label, view.AppliedIndex, consensustest.LocalProvince, m.id)
 			}
 		}
 
@@ -67,8 +67,8 @@ func TestBackupHoldsTheState(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		got := view.Provinces[consensustest.Own].Log
-		want := m.View().Provinces[consensustest.Own].Log
+		got := view.Provinces[consensustest.LocalProvince].Log
+		want := m.View().Provinces[consensustest.LocalProvince].Log
 		if got != want || got.Size != 20 {
 			t.Errorf("log in the backup = %+v, want %+v with 20 leaves", got, want)
 		}

@@ -32,10 +32,10 @@ func TestInterruptedRestore(t *testing.T) {
 			}
 
 			if moves == 2 {
-				return consensustest.Failed // and so does everything that follows
+				return consensustest.FailBefore // and so does everything that follows
 			}
 
-			return consensustest.None
+			return consensustest.NoFault
 		})
 
 		fresh := func() { cfg.Logs = raft.NewInmemStore() }

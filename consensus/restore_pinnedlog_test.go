@@ -82,7 +82,7 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 				}
 
 				other := consensustest.Must(statuslog.ReadLeaf(leaves[2]))
-				other.RawBatch = p.SignBatch(3, consensustest.Revoked("not pinned"))
+				other.RawBatch = p.SignBatch(3, consensustest.Revocation("not pinned"))
 				if err := stage(1, leaves[1], other.Marshal()); err != nil {
 					t.Fatal(err)
 				}
@@ -137,7 +137,7 @@ func TestEpochKeepsUnpublishedLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
-		saved := unpublishedBackup(c, c.world.Provinces[own].SignBatch(1, consensustest.Revoked("x")))
+		saved := unpublishedBackup(c, c.world.Provinces[own].SignBatch(1, consensustest.Revocation("x")))
 		c.stop(c.nodes[0])
 		whole := c.restored(1, saved, repair.RestoreOptions{
 			Force:           true,

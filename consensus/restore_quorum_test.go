@@ -29,7 +29,7 @@ func recovered(t *testing.T) (*tcpCluster, Config) {
 	w.start("n1", "n2", "n3")
 	w.begin()
 	for number := range uint64(3) {
-		w.append(number+1, consensustest.Revoked(string('a'+rune(number))))
+		w.append(number+1, consensustest.Revocation(string('a'+rune(number))))
 	}
 
 	w.until("n3 holds all batches", func() bool { return w.logSize("n3") == 3 })
@@ -83,7 +83,7 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 		t.Errorf("log size after the recovery = %d, want 3", got)
 	}
 
-	w.append(4, consensustest.Revoked("d"))
+	w.append(4, consensustest.Revocation("d"))
 	w.start("n1")
 	w.wantApart("n1", "n1 was removed") // by one of the three that it knows
 	w.stop("n1")
@@ -183,11 +183,11 @@ func TestInterruptedRecovery(t *testing.T) {
 		moved := false
 		cfg.FS = consensustest.NewFaultyFS(store.Disk, func(op consensustest.Op) consensustest.Fault {
 			if moved {
-				return consensustest.Failed // and so does everything that follows
+				return consensustest.FailBefore // and so does everything that follows
 			}
 
 			moved = op.Kind == "rename" && op.Path == cfg.Dir+".before-recover"
-			return consensustest.None
+			return consensustest.NoFault
 		})
 
 		if _, err := repair.Recover(w.ctx, cfg, how); !errors.Is(err, consensustest.ErrInjected) || !moved {

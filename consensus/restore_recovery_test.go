@@ -87,11 +87,11 @@ func (o *others) hold(t *testing.T, m *node) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
-	p := m.View().Provinces[consensustest.Own]
+	p := m.View().Provinces[consensustest.LocalProvince]
 	o.own = p
 	o.list = p.List.ReadRaw()
 	var err error
-	if o.leaves, err = m.Leaves(consensustest.Own, 0, p.Head.Log.Size, 1<<30); err != nil {
+	if o.leaves, err = m.Leaves(consensustest.LocalProvince, 0, p.Head.Log.Size, 1<<30); err != nil {
 		t.Fatal(err)
 	}
 
@@ -107,18 +107,18 @@ func (o *others) QueryHeads(context.Context, bool) []HeadReport {
 		return nil
 	}
 
-	t := HeadReport{Province: consensustest.Foreign}
+	t := HeadReport{Province: consensustest.ForeignProvince}
 	for _, r := range o.to {
 		if _, _, self := r.Leader(); !self {
 			continue
 		}
 
 		d := r.ReadTx()
-		held := d.View.Provinces[consensustest.Own]
+		held := d.View.Provinces[consensustest.LocalProvince]
 		d.Close()
 		for _, raw := range o.heads {
 			h := consensustest.Must(head.Read(raw))
-			if h.Province == consensustest.Own && held != nil && held.Head != nil && !later(h, held.Head) {
+			if h.Province == consensustest.LocalProvince && held != nil && held.Head != nil && !later(h, held.Head) {
 				continue
 			}
 
@@ -126,7 +126,7 @@ func (o *others) QueryHeads(context.Context, bool) []HeadReport {
 		}
 
 		if o.own != nil && !o.without && held != nil && (held.Head == nil || later(o.own.Head, held.Head)) {
-			u := registry.Update{Province: consensustest.Own, Head: o.own.Head.Raw, List: o.list}
+			u := registry.Update{Province: consensustest.LocalProvince, Head: o.own.Head.Raw, List: o.list}
 			go o.bring(r, u)
 		}
 	}
@@ -142,7 +142,7 @@ func later(a, b *head.Document) bool {
 // bring gives a leader the missing part of its log.
 func (o *others) bring(r *Registry, u registry.Update) {
 	d := r.ReadTx()
-	held := d.View.Provinces[consensustest.Own]
+	held := d.View.Provinces[consensustest.LocalProvince]
 	d.Close()
 	if held == nil {
 		return
@@ -174,8 +174,8 @@ func (c *cluster) published() *node {
 	c.t.Helper()
 	m := c.leader()
 	c.eventually("a head over the whole log", func() bool {
-		p := m.View().Provinces[consensustest.Own]
-		return p.Head != nil && p.Head.Epoch == p.Entry.Epoch && p.Head.Log == logOf(m, consensustest.Own)
+		p := m.View().Provinces[consensustest.LocalProvince]
+		return p.Head != nil && p.Head.Epoch == p.Entry.Epoch && p.Head.Log == logOf(m, consensustest.LocalProvince)
 	})
 
 	return m
@@ -185,7 +185,7 @@ func (c *cluster) push(number uint64, handle string) Receipt {
 	c.t.Helper()
 	receipt, err := c.leader().AppendBatch(
 		c.t.Context(),
-		c.world.Provinces[consensustest.Own].SignBatch(number, consensustest.Revoked(handle)),
+		c.world.Provinces[consensustest.LocalProvince].SignBatch(number, consensustest.Revocation(handle)),
 	)
 	if err != nil {
 		c.t.Fatal(err)
@@ -218,7 +218,7 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 		})
 
 		mute.awaitRecovery()
-		events := []statuslog.Event{consensustest.Revoked("never published")}
+		events := []statuslog.Event{consensustest.Revocation("never published")}
 		before, err := mute.leader().AppendEventsOnce(t.Context(), consensustest.Labour, "key", events)
 		if err != nil {
 			t.Fatal(err)
@@ -233,13 +233,13 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 		d.awaitRecovery()
 		d.checkEqual()
 		m := d.published()
-		p := m.View().Provinces[consensustest.Own]
+		p := m.View().Provinces[consensustest.LocalProvince]
 		if p.Log.Size != 7 || len(p.IgnoredLeaves) > 0 {
 			t.Errorf("log after settling has %d leaves, not counting %v; want 7 that all count",
 				p.Log.Size, p.IgnoredLeaves)
 		}
 
-		leaves, err := m.Leaves(consensustest.Own, 0, 6, 1<<30)
+		leaves, err := m.Leaves(consensustest.LocalProvince, 0, 6, 1<<30)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -250,9 +250,9 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 			}
 		}
 
-		s := consensustest.Revoked("never published").Subject
+		s := consensustest.Revocation("never published").Subject
 		tx := m.ReadTx()
-		entries, err := tx.Events(consensustest.Own, "", statuslog.KindCredential, s)
+		entries, err := tx.Events(consensustest.LocalProvince, "", statuslog.KindCredential, s)
 		tx.Close()
 		if err != nil || len(entries) != 1 || entries[0].Ref.Position != 6 || before.Position != 1 {
 			t.Errorf("the event that stood at %d unpublished = %+v, %v; want it once, at position 6",
@@ -273,7 +273,7 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 		d.mu.Unlock()
 		d.checkHeads()
 		d.settle()
-		if got := d.nodes[0].View().Provinces[consensustest.Own].Head.Sequence; got <= lost.Sequence {
+		if got := d.nodes[0].View().Provinces[consensustest.LocalProvince].Head.Sequence; got <= lost.Sequence {
 			t.Errorf("the head goes on at %d, want above %d", got, lost.Sequence)
 		}
 	})
@@ -288,11 +288,11 @@ func TestNothingLost(t *testing.T) {
 		world := &others{}
 		world.hold(t, c.published())
 		c.push(2, "second")
-		signed := c.world.Provinces[consensustest.Own].SignBatch(3, consensustest.Revoked("in no head yet"))
+		signed := c.world.Provinces[consensustest.LocalProvince].SignBatch(3, consensustest.Revocation("in no head yet"))
 		receipt := consensustest.Must(c.leader().AppendBatch(t.Context(), signed))
 		saved := backupOf(t, c.nodes[0])
 		_, view, err := backup.Inspect(bytes.NewReader(saved), vfs.NewMem(), "inspected", nil)
-		if p := view.Provinces[consensustest.Own]; err != nil || p.Head.Log.Size >= p.Log.Size {
+		if p := view.Provinces[consensustest.LocalProvince]; err != nil || p.Head.Log.Size >= p.Log.Size {
 			t.Fatalf("the backup's head pins %d of %d leaves, %v; want leaves beyond it",
 				p.Head.Log.Size, p.Log.Size, err)
 		}
@@ -320,17 +320,17 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 		c.push(1, "first")
 		m := c.published()
 		saved := backupOf(t, m)
-		was := m.View().Provinces[consensustest.Own].Head.Sequence
+		was := m.View().Provinces[consensustest.LocalProvince].Head.Sequence
 		c.stop(c.nodes[0])
 		world := &others{silent: true}
 		d := c.restored(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Federation = world })
 		world.serve(d)
 		d.leader()
 		time.Sleep(2 * time.Minute)
-		own := c.world.Provinces[consensustest.Own]
-		_, batch := d.follower().AppendBatch(t.Context(), own.SignBatch(2, consensustest.Revoked("refused")))
+		own := c.world.Provinces[consensustest.LocalProvince]
+		_, batch := d.follower().AppendBatch(t.Context(), own.SignBatch(2, consensustest.Revocation("refused")))
 		_, events := d.leader().AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{
-			consensustest.Revoked("refused"),
+			consensustest.Revocation("refused"),
 		})
 		list := d.leader().PublishList(t.Context(), own.NextList(nil).Raw)
 		for what, err := range map[string]error{"AppendBatch": batch, "AppendEvents": events, "PublishList": list} {
@@ -341,7 +341,7 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 		}
 
 		v := d.follower().View()
-		got := v.Provinces[consensustest.Own]
+		got := v.Provinces[consensustest.LocalProvince]
 		if got.Head.Sequence != was ||
 			got.Log.Size != 1 ||
 			v.Recovery == nil ||
@@ -386,13 +386,13 @@ func TestPeerShowsALostHead(t *testing.T) {
 
 		d.awaitRecovery()
 		m := d.leader()
-		err := m.AcceptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: flipped(lost.Raw)})
+		err := m.AcceptUpdate(t.Context(), registry.Update{Province: consensustest.LocalProvince, Head: flipped(lost.Raw)})
 		if err == nil || m.View().Recovery != nil {
 			t.Errorf("AcceptUpdate(a forged own head) = %v, unsettled %+v; want a refusal and nothing else",
 				err, m.View().Recovery)
 		}
 
-		err = m.AcceptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: lost.Raw})
+		err = m.AcceptUpdate(t.Context(), registry.Update{Province: consensustest.LocalProvince, Head: lost.Raw})
 		if err == nil {
 			t.Error("AcceptUpdate(a bare own head) = nil, want a refusal")
 		}
@@ -409,11 +409,11 @@ func TestPeerShowsALostHead(t *testing.T) {
 		e.awaitRecovery()
 		e.push(2, "something else")
 		e.eventually("as many heads", func() bool {
-			return e.leader().View().Provinces[consensustest.Own].Head.Sequence >= lost.Sequence
+			return e.leader().View().Provinces[consensustest.LocalProvince].Head.Sequence >= lost.Sequence
 		})
 
 		e.nodes[0].cfg.Federation = nil
-		_ = e.leader().AcceptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: lost.Raw})
+		_ = e.leader().AcceptUpdate(t.Context(), registry.Update{Province: consensustest.LocalProvince, Head: lost.Raw})
 		if e.leader().View().Recovery == nil {
 			t.Fatal("a head that contradicts the own one leaves the cluster settled, want it unsettled")
 		}
@@ -432,7 +432,7 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
 		c.push(1, "first")
-		firstLog := logOf(c.published(), consensustest.Own)
+		firstLog := logOf(c.published(), consensustest.LocalProvince)
 		saved := backupOf(t, c.nodes[0])
 		c.push(2, "second")
 		world := &others{}
@@ -442,7 +442,7 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 		e.awaitRecovery()
 		e.push(2, "something else")
 		e.eventually("a contradiction", func() bool {
-			_, yes := head.Contradicts(e.leader().View().Provinces[consensustest.Own].Head, world.own.Head)
+			_, yes := head.Contradicts(e.leader().View().Provinces[consensustest.LocalProvince].Head, world.own.Head)
 			return yes
 		})
 
@@ -466,9 +466,9 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 			t.Fatal("after a minute the conflict is settled, want it to stay")
 		}
 
-		d.newEpoch(consensustest.Own, firstLog)
+		d.newEpoch(consensustest.LocalProvince, firstLog)
 		d.awaitRecovery()
-		own := c.world.Provinces[consensustest.Own]
+		own := c.world.Provinces[consensustest.LocalProvince]
 		err := m.PublishList(t.Context(), own.NextList(func(l *list.List) {
 			l.Epoch = 2
 			l.Number = 1
@@ -489,7 +489,7 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 		}
 
 		d.eventually("a head of epoch 2", func() bool {
-			h := m.View().Provinces[consensustest.Own].Head
+			h := m.View().Provinces[consensustest.LocalProvince].Head
 			return h.Epoch == 2 && h.Log.Size == 3
 		})
 	})
@@ -504,7 +504,7 @@ func TestRecoverySetsMinimumHeads(t *testing.T) {
 		c.push(1, "first")
 		saved := backupOf(t, c.published())
 		c.stop(c.nodes[0])
-		foreign := c.world.Provinces[consensustest.Foreign]
+		foreign := c.world.Provinces[consensustest.ForeignProvince]
 		l := foreign.NextList(nil)
 		foreign.NextHead(now(), nil)
 		low := update(foreign, l, 0)

@@ -32,13 +32,13 @@ func TestEachStepOfSavingABackupFails(t *testing.T) {
 
 	kept := 0
 	failed := 0
-	for _, fault := range []consensustest.Fault{consensustest.Failed, consensustest.FailedButDone} {
+	for _, fault := range []consensustest.Fault{consensustest.FailBefore, consensustest.FailAfter} {
 		for k := 1; ; k++ {
 			disk := vfs.NewCrashableMem()
 			hit := consensustest.Op{}
 			faulty := consensustest.NewFaultyFS(disk, func(op consensustest.Op) consensustest.Fault {
-				if op.N != k {
-					return consensustest.None
+				if op.Sequence != k {
+					return consensustest.NoFault
 				}
 
 				hit = op
@@ -74,7 +74,7 @@ func TestEachStepOfSavingABackupFails(t *testing.T) {
 				}
 			}
 
-			if hit.N == 0 {
+			if hit.Sequence == 0 {
 				break
 			}
 

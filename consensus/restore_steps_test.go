@@ -36,7 +36,7 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 		c.push(2, "b")
 		c.stop(m)
 		seen := map[string]int{}
-		for _, fault := range []consensustest.Fault{consensustest.Failed, consensustest.FailedButDone} {
+		for _, fault := range []consensustest.Fault{consensustest.FailBefore, consensustest.FailAfter} {
 			for k, hit := 1, "begin"; hit != ""; k++ {
 				hit = ""
 				old := m.fs.CrashClone(vfs.CrashCloneCfg{})
@@ -44,12 +44,12 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 				n := 0
 				cfg.FS = consensustest.NewFaultyFS(old, func(op consensustest.Op) consensustest.Fault {
 					if strings.Contains(op.Path, "/state/") { // the tests of package store fail these
-						return consensustest.None
+						return consensustest.NoFault
 					}
 
 					n++
 					if n != k {
-						return consensustest.None
+						return consensustest.NoFault
 					}
 
 					hit = fmt.Sprint(op, " ", fault)

@@ -83,7 +83,7 @@ func TestRestoreRefuses(t *testing.T) {
 				"another province",
 				saved,
 				repair.RestoreOptions{Force: true},
-				func(c *Config) { c.Own = consensustest.Foreign },
+				func(c *Config) { c.Own = consensustest.ForeignProvince },
 				repair.ErrRestore,
 			},
 			{
@@ -126,7 +126,7 @@ func TestRestoreRefuses(t *testing.T) {
 		}
 
 		c.start(m)
-		if got := m.View().Provinces[consensustest.Own].Log.Size; got != 2 {
+		if got := m.View().Provinces[consensustest.LocalProvince].Log.Size; got != 2 {
 			t.Errorf("after the refusals the log has %d leaves, want 2", got)
 		}
 

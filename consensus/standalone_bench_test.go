@@ -29,7 +29,7 @@ func BenchmarkAccept(b *testing.B) {
 		for w.p.Leaves = nil; len(w.p.Leaves) < 16; {
 			for i := range events {
 				n++
-				events[i] = consensustest.Revoked(fmt.Sprint(n))
+				events[i] = consensustest.Revocation(fmt.Sprint(n))
 			}
 
 			w.p.Append(start, w.p.SignBatch(w.p.Tree.Size()+1, events...))

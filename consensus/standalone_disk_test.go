@@ -49,7 +49,7 @@ func TestPowerLossUnlearnsNothing(t *testing.T) {
 			note()
 		}
 
-		return consensustest.None
+		return consensustest.NoFault
 	})
 
 	r := w.open()
@@ -81,10 +81,10 @@ func TestAFailedSyncExitsBeforeAnybodySeesTheWrite(t *testing.T) {
 	var broken atomic.Bool
 	w.cfg.FS = consensustest.NewFaultyFS(w.disk, func(consensustest.Op) consensustest.Fault {
 		if broken.Load() {
-			return consensustest.Failed
+			return consensustest.FailBefore
 		}
 
-		return consensustest.None
+		return consensustest.NoFault
 	})
 
 	exits := make(chan int, 8)
@@ -111,10 +111,10 @@ type tightFS struct {
 func tight(disk vfs.FS, free *atomic.Uint64) tightFS {
 	return tightFS{consensustest.NewFaultyFS(disk, func(consensustest.Op) consensustest.Fault {
 		if free.Load() == 0 {
-			return consensustest.Failed
+			return consensustest.FailBefore
 		}
 
-		return consensustest.None
+		return consensustest.NoFault
 	}), free}
 }
 
@@ -153,7 +153,7 @@ func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
 	free.Store(2 * leastRoom)
 	w.check(r.AcceptUpdate(t.Context(), next))
 	wantStatus(t, r, "b", statuslog.StatusRevoked)
-	leaves, err := before.Events(code, "", statuslog.KindCredential, consensustest.Revoked("a").Subject)
+	leaves, err := before.Events(code, "", statuslog.KindCredential, consensustest.Revocation("a").Subject)
 	if len(leaves) != 1 || r.Health().Disk != "" {
 		t.Errorf("with room again: an earlier reading has %d events, error %v, health %q; want 1 and no problem",
 			len(leaves), err, r.Health().Disk)
@@ -243,7 +243,7 @@ func TestReadChangesNothing(t *testing.T) {
 	w.check(r.Close())
 	w.cfg.FS = consensustest.NewFaultyFS(w.disk, func(op consensustest.Op) consensustest.Fault {
 		t.Errorf("Read() causes %s", op)
-		return consensustest.Failed
+		return consensustest.FailBefore
 	})
 
 	r = must(standalone.Read(w.cfg.Dir, w.cfg))

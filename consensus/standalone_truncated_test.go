@@ -25,7 +25,7 @@ func truncatedOf(r *standalone.Registry) ([]statuslog.Entry, state.TruncatedVers
 }
 
 func invented(handle string) statuslog.Entry {
-	return statuslog.Entry{Authority: consensustest.Police, Recorded: start, Event: consensustest.Revoked(handle)}
+	return statuslog.Entry{Authority: consensustest.Police, Recorded: start, Event: consensustest.Revocation(handle)}
 }
 
 func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {

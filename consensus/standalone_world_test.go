@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	code  = consensustest.Own
-	start = consensustest.Start
+	code  = consensustest.LocalProvince
+	start = consensustest.StartTime
 	day   = 86400
 )
 
@@ -35,7 +35,7 @@ type world struct {
 }
 
 func newWorld(t testing.TB) *world {
-	w := &world{World: consensustest.New(), t: t, disk: vfs.NewCrashableMem()}
+	w := &world{World: consensustest.NewWorld(), t: t, disk: vfs.NewCrashableMem()}
 	w.p = w.Provinces[code]
 	w.p.NextList(nil)
 	w.cfg = standalone.Config{
@@ -75,7 +75,7 @@ func (w *world) wantRefusal(what string, err error, want trust.RefusalCode) {
 // revoke logs one batch for each handle and returns the update with the next head and the whole log.
 func (w *world) revoke(handles ...string) registry.Update {
 	for _, handle := range handles {
-		w.p.Append(start, w.p.SignBatch(uint64(len(w.p.Leaves)+1), consensustest.Revoked(handle)))
+		w.p.Append(start, w.p.SignBatch(uint64(len(w.p.Leaves)+1), consensustest.Revocation(handle)))
 	}
 
 	return registry.Update{
@@ -103,7 +103,7 @@ func status(t testing.TB, r *standalone.Registry, handle string) statuslog.Statu
 		code,
 		consensustest.Police,
 		statuslog.KindCredential,
-		consensustest.Revoked(handle).Subject,
+		consensustest.Revocation(handle).Subject,
 	)
 	if err != nil {
 		t.Fatal(err)

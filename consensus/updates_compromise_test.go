@@ -86,7 +86,7 @@ func checkStatus(t *testing.T, m *node, p trust.Province, handle string, want st
 	d := m.ReadTx()
 	defer d.Close()
 
-	entries, err := d.Events(p, consensustest.Police, statuslog.KindCredential, consensustest.Revoked(handle).Subject)
+	entries, err := d.Events(p, consensustest.Police, statuslog.KindCredential, consensustest.Revocation(handle).Subject)
 	if got := statuslog.Fold(entries, math.MaxInt64).Status; err != nil || got != want {
 		t.Errorf("status of %q = %s, %v, want %s", handle, got, err, want)
 	}
@@ -253,7 +253,7 @@ func TestWithdrawnProvinceGivesNoReceipt(t *testing.T) {
 			e.LastHead = &last
 		}))
 
-		_, err := m.AppendBatch(t.Context(), p.SignBatch(2, consensustest.Revoked("b")))
+		_, err := m.AppendBatch(t.Context(), p.SignBatch(2, consensustest.Revocation("b")))
 		wantCode(t, "AppendBatch()", err, trust.WrongSuccession)
 		wantCode(t, "PublishList()", m.PublishList(t.Context(), p.NextList(nil).Raw), trust.WrongSuccession)
 	})
@@ -294,7 +294,7 @@ func TestPinKeepsUnpublishedLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
-		batch := c.world.Provinces[own].SignBatch(1, consensustest.Revoked("x"))
+		batch := c.world.Provinces[own].SignBatch(1, consensustest.Revocation("x"))
 		saved := unpublishedBackup(c, batch)
 		e := c.restored(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) {
 			cfg.HeadKeys = nil

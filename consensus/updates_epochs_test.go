@@ -43,7 +43,7 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 		var signed [4][]byte
 		for number := range uint64(4) {
 			at[number] = logOf(m, own)
-			signed[number] = p.SignBatch(number+1, consensustest.Revoked(fmt.Sprint(number)))
+			signed[number] = p.SignBatch(number+1, consensustest.Revocation(fmt.Sprint(number)))
 			if _, err := m.AppendBatch(t.Context(), signed[number]); err != nil {
 				t.Fatal(err)
 			}
@@ -63,8 +63,8 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 			}
 		}
 
-		checkEvents(t, m, own, consensustest.Revoked("1"), 1)
-		checkEvents(t, m, own, consensustest.Revoked("2"), 1)
+		checkEvents(t, m, own, consensustest.Revocation("1"), 1)
+		checkEvents(t, m, own, consensustest.Revocation("2"), 1)
 		old := m.View().Provinces[own].Head
 		err = m.PublishList(t.Context(), p.NextList(func(l *list.List) {
 			l.Epoch = 2
@@ -80,7 +80,7 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 			t.Errorf("AppendBatch(again) = %+v, %v, want position 2 of leaf 2", receipt, err)
 		}
 
-		receipt, err = m.AppendBatch(t.Context(), p.SignBatch(5, consensustest.Revoked("4")))
+		receipt, err = m.AppendBatch(t.Context(), p.SignBatch(5, consensustest.Revocation("4")))
 		if err != nil || receipt.Position != 4 || receipt.Leaf != 4 {
 			t.Errorf("AppendBatch(the next) = %+v, %v, want position 4 of leaf 4", receipt, err)
 		}
@@ -104,7 +104,7 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 			}
 		}
 
-		checkEvents(t, m, own, consensustest.Revoked("4"), 1)
+		checkEvents(t, m, own, consensustest.Revocation("4"), 1)
 
 		// A restarted node reads the same.
 		c.stop(c.nodes[2])
@@ -121,7 +121,7 @@ func TestNewEpochWithAnotherLogStops(t *testing.T) {
 		c.begin()
 		p := c.world.Provinces[own]
 		m := c.leader()
-		if _, err := m.AppendBatch(t.Context(), p.SignBatch(1, consensustest.Revoked("a"))); err != nil {
+		if _, err := m.AppendBatch(t.Context(), p.SignBatch(1, consensustest.Revocation("a"))); err != nil {
 			t.Fatal(err)
 		}
 
@@ -136,7 +136,7 @@ func TestNewEpochWithAnotherLogStops(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if _, err := m.AppendBatch(t.Context(), p.SignBatch(2, consensustest.Revoked("b"))); codeOf(err) != trust.NotReady {
+		if _, err := m.AppendBatch(t.Context(), p.SignBatch(2, consensustest.Revocation("b"))); codeOf(err) != trust.NotReady {
 			t.Errorf("AppendBatch() = %v, want %s", err, trust.NotReady)
 		}
 
@@ -168,7 +168,7 @@ func TestNewEpochWithAnotherLogStops(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if r, err := m.AppendBatch(t.Context(), p.SignBatch(2, consensustest.Revoked("b"))); err != nil || r.Position != 1 {
+		if r, err := m.AppendBatch(t.Context(), p.SignBatch(2, consensustest.Revocation("b"))); err != nil || r.Position != 1 {
 			t.Errorf("AppendBatch() = %+v, %v, want position 1", r, err)
 		}
 
@@ -184,7 +184,7 @@ func TestNewEpochDropsAForeignLog(t *testing.T) {
 		p := c.world.Provinces[foreign]
 		m := c.follower()
 		l := p.NextList(nil)
-		p.Append(now(), p.SignBatch(1, consensustest.Revoked("a")))
+		p.Append(now(), p.SignBatch(1, consensustest.Revocation("a")))
 		p.NextHead(now(), nil)
 		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 			t.Fatal(err)
@@ -192,7 +192,7 @@ func TestNewEpochDropsAForeignLog(t *testing.T) {
 
 		time.Sleep(time.Second)
 		other := p.ResetLog()
-		other.Append(now(), other.SignBatch(1, consensustest.Revoked("b")))
+		other.Append(now(), other.SignBatch(1, consensustest.Revocation("b")))
 		c.newEpoch(foreign, national.LogState{Size: 1, Root: other.Tree.Root()})
 		c.settle()
 		if got := logOf(m, foreign); got.Size != 0 {
@@ -214,8 +214,8 @@ func TestNewEpochDropsAForeignLog(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		checkEvents(t, m, foreign, consensustest.Revoked("a"), 0)
-		checkEvents(t, m, foreign, consensustest.Revoked("b"), 1)
+		checkEvents(t, m, foreign, consensustest.Revocation("a"), 0)
+		checkEvents(t, m, foreign, consensustest.Revocation("b"), 1)
 		c.checkEqual()
 	})
 }

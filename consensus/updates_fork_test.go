@@ -21,7 +21,7 @@ func TestForkIsKeptAndExported(t *testing.T) {
 		c.begin()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
-		p.Append(now(), p.SignBatch(1, consensustest.Revoked("a")))
+		p.Append(now(), p.SignBatch(1, consensustest.Revocation("a")))
 		first := p.NextHead(now(), nil)
 		m := c.follower()
 		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
@@ -31,8 +31,8 @@ func TestForkIsKeptAndExported(t *testing.T) {
 		mine := p.Leaves
 		time.Sleep(time.Second)
 		p.ResetLog()
-		p.Append(now(), p.SignBatch(1, consensustest.Revoked("b")))
-		p.Append(now(), p.SignBatch(2, consensustest.Revoked("c")))
+		p.Append(now(), p.SignBatch(1, consensustest.Revocation("b")))
+		p.Append(now(), p.SignBatch(2, consensustest.Revocation("c")))
 		second := p.NextHead(now(), nil)
 		proof := evidence.Proof{
 			Kind:     evidence.KindLeaves,
@@ -106,7 +106,7 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 		c.begin()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
-		p.Append(now(), p.SignBatch(1, consensustest.Revoked("a")))
+		p.Append(now(), p.SignBatch(1, consensustest.Revocation("a")))
 		first := p.NextHead(now(), nil)
 		double := first.Head
 		double.Issued++

@@ -29,7 +29,7 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 			Authority: consensustest.Police,
 			Number:    uint64(i + 1),
 			Time:      now(),
-			Events:    []statuslog.Event{consensustest.Revoked(fmt.Sprint("more ", i))},
+			Events:    []statuslog.Event{consensustest.Revocation(fmt.Sprint("more ", i))},
 		}
 		signer := p.StatusKey()
 		if key != "" {

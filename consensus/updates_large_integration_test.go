@@ -49,7 +49,7 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 				Authority: consensustest.Police,
 				Number:    number + 1,
 				Time:      now(),
-				Events:    []statuslog.Event{consensustest.Revoked(fmt.Sprint(number))},
+				Events:    []statuslog.Event{consensustest.Revocation(fmt.Sprint(number))},
 			}
 			p.Append(now(), consensustest.Must(batch.Sign(late)))
 		}
@@ -80,7 +80,7 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 		}
 
 		for _, number := range []int{0, state.MaxVerifiedLeaves - 1, state.MaxVerifiedLeaves, leaves - 1} {
-			checkEvents(t, m, foreign, consensustest.Revoked(fmt.Sprint(number)), 1)
+			checkEvents(t, m, foreign, consensustest.Revocation(fmt.Sprint(number)), 1)
 		}
 	})
 }
@@ -96,7 +96,7 @@ func TestLargeLogIsStaged(t *testing.T) {
 		for number := range uint64(20) {
 			var events []statuslog.Event
 			for i := range 2500 {
-				e := consensustest.Revoked(fmt.Sprintf("%d %d", number, i))
+				e := consensustest.Revocation(fmt.Sprintf("%d %d", number, i))
 				e.Reason = "a reason that is long enough to fill the batch with bytes, 中文 included, up to about two hundred bytes each"
 				events = append(events, e)
 			}
@@ -112,7 +112,7 @@ func TestLargeLogIsStaged(t *testing.T) {
 		wrong := statuslog.Leaf{
 			Position: 0,
 			Recorded: now(),
-			RawBatch: p.SignBatch(1, consensustest.Revoked("wrong")),
+			RawBatch: p.SignBatch(1, consensustest.Revocation("wrong")),
 		}.Marshal()
 		piece := u
 		piece.Leaves = [][]byte{wrong}
@@ -120,7 +120,7 @@ func TestLargeLogIsStaged(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		checkEvents(t, m, foreign, consensustest.Revoked("wrong"), 0)
+		checkEvents(t, m, foreign, consensustest.Revocation("wrong"), 0)
 		if err := m.AcceptUpdate(t.Context(), u); err != nil {
 			t.Fatal(err)
 		}
@@ -129,8 +129,8 @@ func TestLargeLogIsStaged(t *testing.T) {
 			t.Errorf("log size = %d, want 20", got)
 		}
 
-		checkEvents(t, m, foreign, consensustest.Revoked("19 2499"), 1)
-		checkEvents(t, m, foreign, consensustest.Revoked("wrong"), 0)
+		checkEvents(t, m, foreign, consensustest.Revocation("19 2499"), 1)
+		checkEvents(t, m, foreign, consensustest.Revocation("wrong"), 0)
 		c.checkEqual()
 	})
 }

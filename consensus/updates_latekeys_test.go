@@ -21,7 +21,7 @@ func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 		p := c.world.Provinces[foreign]
 		late := consensustest.Key("late")
 		l := p.NextList(nil)
-		event := consensustest.Revoked("a")
+		event := consensustest.Revocation("a")
 		batch := statuslog.Batch{
 			Province:  foreign,
 			Authority: consensustest.Police,

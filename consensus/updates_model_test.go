@@ -55,8 +55,8 @@ type modelState struct {
 }
 
 func newModel(t *testing.T) *model {
-	w := consensustest.New()
-	clock := consensustest.Start + 1000
+	w := consensustest.NewWorld()
+	clock := consensustest.StartTime + 1000
 	m := &model{t: t, lists: map[trust.Digest]bool{}, roots: map[trust.Digest]bool{statuslog.EmptyRoot(): true}}
 	m.verifier = accept.New(accept.Config{
 		Own:    own,
@@ -82,14 +82,14 @@ func newModel(t *testing.T) *model {
 	}
 
 	one := publish(nil)
-	p.Append(consensustest.Start+1, p.SignBatch(1, consensustest.Revoked("a")))
+	p.Append(consensustest.StartTime+1, p.SignBatch(1, consensustest.Revocation("a")))
 	m.roots[p.Tree.Root()] = true
-	first := p.NextHead(consensustest.Start+10, nil)
+	first := p.NextHead(consensustest.StartTime+10, nil)
 	stands := first.Log
 	two := publish(func(l *list.List) { l.Issued++ })
-	p.Append(consensustest.Start+20, p.SignBatch(2, consensustest.Revoked("b")))
+	p.Append(consensustest.StartTime+20, p.SignBatch(2, consensustest.Revocation("b")))
 	m.roots[p.Tree.Root()] = true
-	second := p.NextHead(consensustest.Start+20, nil)
+	second := p.NextHead(consensustest.StartTime+20, nil)
 	update("head 1", first.Raw, one, 1, true)
 	update("head 2", second.Raw, two, 2, true)
 
@@ -168,10 +168,10 @@ func newModel(t *testing.T) *model {
 	lists("national 2 under one key", false, poor)
 
 	// Epoch 2 continues after the first leaf. The second leaf is appended again.
-	again := p.SignBatch(2, consensustest.Revoked("b"))
+	again := p.SignBatch(2, consensustest.Revocation("b"))
 	p.Leaves = append(
 		p.Leaves[:1:1],
-		statuslog.Leaf{Position: 1, Recorded: consensustest.Start + 20, RawBatch: again}.Marshal(),
+		statuslog.Leaf{Position: 1, Recorded: consensustest.StartTime + 20, RawBatch: again}.Marshal(),
 	)
 	p.Tree = statuslog.NewTree()
 	for _, leaf := range p.Leaves {
@@ -185,7 +185,7 @@ func newModel(t *testing.T) *model {
 		l.Previous = trust.Digest{}
 	})
 
-	third := p.NextHead(consensustest.Start+40, nil)
+	third := p.NextHead(consensustest.StartTime+40, nil)
 	update("head 1 of epoch 2", third.Raw, three, 2, true)
 	return m
 }

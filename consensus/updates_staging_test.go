@@ -17,7 +17,7 @@ import (
 func grow(p *consensustest.Province, n int) {
 	for range n {
 		number := uint64(len(p.Leaves) + 1)
-		p.Append(now(), p.SignBatch(number, consensustest.Revoked(fmt.Sprint(number))))
+		p.Append(now(), p.SignBatch(number, consensustest.Revocation(fmt.Sprint(number))))
 	}
 }
 
@@ -102,7 +102,7 @@ func TestStagedLeavesStay(t *testing.T) {
 			Authority: consensustest.Police,
 			Number:    21,
 			Time:      now(),
-			Events:    []statuslog.Event{consensustest.Revoked("late")},
+			Events:    []statuslog.Event{consensustest.Revocation("late")},
 		}
 		p.Append(now(), consensustest.Must(late.Sign(consensustest.Key("late"))))
 		grow(p, 5)
@@ -117,7 +117,7 @@ func TestStagedLeavesStay(t *testing.T) {
 		}
 
 		for _, handle := range []string{"1", "10", "14", "20", "late", "26"} {
-			checkEvents(t, next, foreign, consensustest.Revoked(handle), 1)
+			checkEvents(t, next, foreign, consensustest.Revocation(handle), 1)
 		}
 
 		if v := next.View().Provinces[foreign]; v.Log.Size != 26 || v.StagedLog.Size != 0 || len(v.IgnoredLeaves) != 0 {
@@ -142,7 +142,7 @@ func TestStagedLeafCountsUnderTheListInForce(t *testing.T) {
 			Authority: consensustest.Police,
 			Number:    1,
 			Time:      now(),
-			Events:    []statuslog.Event{consensustest.Revoked("a")},
+			Events:    []statuslog.Event{consensustest.Revocation("a")},
 		}
 		p.Append(now(), consensustest.Must(batch.Sign(consensustest.Key("late"))))
 		p.NextHead(now(), nil)
@@ -164,7 +164,7 @@ func TestStagedLeafCountsUnderTheListInForce(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		checkEvents(t, m, foreign, consensustest.Revoked("a"), 1)
+		checkEvents(t, m, foreign, consensustest.Revocation("a"), 1)
 	})
 }
 
@@ -183,7 +183,7 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 				issued := now()
 				time.Sleep(time.Minute)
 				for i := range 10 {
-					p.Append(issued+recorded, p.SignBatch(uint64(22+i), consensustest.Revoked(fmt.Sprint(22+i))))
+					p.Append(issued+recorded, p.SignBatch(uint64(22+i), consensustest.Revocation(fmt.Sprint(22+i))))
 				}
 
 				p.NextHead(now(), nil)
@@ -206,8 +206,8 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 					t.Errorf("log = %d leaves, root %s; want 21, %s", v.Log.Size, v.Log.Root, treeOf(p, 21).Root())
 				}
 
-				checkEvents(t, m, foreign, consensustest.Revoked("21"), 1)
-				checkEvents(t, m, foreign, consensustest.Revoked("22"), 0)
+				checkEvents(t, m, foreign, consensustest.Revocation("21"), 1)
+				checkEvents(t, m, foreign, consensustest.Revocation("22"), 0)
 				if recorded < 0 {
 					if v.StagedLog.Size != 0 {
 						t.Errorf("staged = %d leaves, want none: they are older than the head that lacks them",
@@ -230,7 +230,7 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 					t.Fatal(err)
 				}
 
-				checkEvents(t, m, foreign, consensustest.Revoked("31"), 1)
+				checkEvents(t, m, foreign, consensustest.Revocation("31"), 1)
 				c.checkEqual()
 			})
 		})
@@ -256,7 +256,7 @@ func TestStagedLeavesOfAnotherLogAreDeleted(t *testing.T) {
 				statuslog.Leaf{
 					Position: uint64(i),
 					Recorded: now(),
-					RawBatch: p.SignBatch(uint64(i+1), consensustest.Revoked(fmt.Sprint("other ", i))),
+					RawBatch: p.SignBatch(uint64(i+1), consensustest.Revocation(fmt.Sprint("other ", i))),
 				}.Marshal(),
 			)
 		}
@@ -269,8 +269,8 @@ func TestStagedLeavesOfAnotherLogAreDeleted(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		checkEvents(t, m, foreign, consensustest.Revoked("20"), 1)
-		checkEvents(t, m, foreign, consensustest.Revoked("other 3"), 0)
+		checkEvents(t, m, foreign, consensustest.Revocation("20"), 1)
+		checkEvents(t, m, foreign, consensustest.Revocation("other 3"), 0)
 
 		// Without leaves, all is dropped.
 		time.Sleep(time.Minute)
@@ -323,7 +323,7 @@ func TestSubtreesServed(t *testing.T) {
 		for i := range 21 {
 			_, err := m.AppendBatch(
 				t.Context(),
-				c.world.Provinces[own].SignBatch(uint64(i+1), consensustest.Revoked(fmt.Sprint(i))),
+				c.world.Provinces[own].SignBatch(uint64(i+1), consensustest.Revocation(fmt.Sprint(i))),
 			)
 			if err != nil {
 				t.Fatal(err)

@@ -50,7 +50,7 @@ func TestAcceptUpdate(t *testing.T) {
 		c.begin()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
-		event := consensustest.Revoked("a")
+		event := consensustest.Revocation("a")
 		p.Append(now(), p.SignBatch(1, event))
 		p.NextHead(now(), nil)
 		f := c.follower()
@@ -62,13 +62,13 @@ func TestAcceptUpdate(t *testing.T) {
 
 		checkEvents(t, f, foreign, event, 1)
 		time.Sleep(time.Second)
-		p.Append(now(), p.SignBatch(2, consensustest.Revoked("b")))
+		p.Append(now(), p.SignBatch(2, consensustest.Revocation("b")))
 		p.NextHead(now(), nil)
 		if err := f.AcceptUpdate(t.Context(), update(p, nil, 1)); err != nil {
 			t.Fatal(err)
 		}
 
-		checkEvents(t, f, foreign, consensustest.Revoked("b"), 1)
+		checkEvents(t, f, foreign, consensustest.Revocation("b"), 1)
 		v := f.View().Provinces[foreign]
 		if v.Log.Size != 2 || v.Log.Root != p.Tree.Root() || v.Head.Digest != p.Heads[1].Digest {
 			t.Errorf("accepted log %d %s under head %d, want 2 %s under 2",
@@ -236,7 +236,7 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 			"leaf changed",
 			trust.RootMismatch,
 			func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
-				leaf := statuslog.Leaf{Position: 1, Recorded: now(), RawBatch: p.SignBatch(2, consensustest.Revoked("other"))}
+				leaf := statuslog.Leaf{Position: 1, Recorded: now(), RawBatch: p.SignBatch(2, consensustest.Revocation("other"))}
 				u.Leaves = [][]byte{leaf.Marshal()}
 				return u
 			},
@@ -270,7 +270,7 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 		c.begin()
 		p := c.world.Provinces[foreign]
 		first := p.NextList(nil)
-		p.Append(now(), p.SignBatch(1, consensustest.Revoked("a")))
+		p.Append(now(), p.SignBatch(1, consensustest.Revocation("a")))
 		p.NextHead(now(), nil)
 		m := c.leader()
 		if err := m.AcceptUpdate(t.Context(), update(p, first, 0)); err != nil {
@@ -279,7 +279,7 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 
 		time.Sleep(time.Minute)
 		second := p.NextList(nil)
-		p.Append(now(), p.SignBatch(2, consensustest.Revoked("b")))
+		p.Append(now(), p.SignBatch(2, consensustest.Revocation("b")))
 		p.NextHead(now(), nil)
 		good := update(p, second, 1)
 		for _, tc := range cases {
@@ -294,7 +294,7 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 					tc.name, v.Head.Sequence, v.Log.Size, v.List.Number)
 			}
 
-			checkEvents(t, m, foreign, consensustest.Revoked("other"), 0)
+			checkEvents(t, m, foreign, consensustest.Revocation("other"), 0)
 		}
 
 		if err := m.AcceptUpdate(t.Context(), good); err != nil {
@@ -314,7 +314,7 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 
 // withLeaf gives the update's one leaf another time, and the head that pins it.
 func withLeaf(p *consensustest.Province, u registry.Update, recorded trust.Time) registry.Update {
-	leaf := statuslog.Leaf{Position: 1, Recorded: recorded, RawBatch: p.SignBatch(2, consensustest.Revoked("b"))}.Marshal()
+	leaf := statuslog.Leaf{Position: 1, Recorded: recorded, RawBatch: p.SignBatch(2, consensustest.Revocation("b"))}.Marshal()
 	tree := statuslog.NewTree()
 	tree.Append(p.Leaves[0])
 	tree.Append(leaf)
@@ -399,7 +399,7 @@ func TestWritesAreRefused(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		m := c.follower()
 		p := c.world.Provinces[own]
-		good := p.SignBatch(1, consensustest.Revoked("a"))
+		good := p.SignBatch(1, consensustest.Revocation("a"))
 		if _, err := m.AppendBatch(t.Context(), good); codeOf(err) != trust.NotReady {
 			t.Errorf("AppendBatch() before a national list = %v, want %s", err, trust.NotReady)
 		}
@@ -416,7 +416,7 @@ func TestWritesAreRefused(t *testing.T) {
 				Authority: consensustest.Police,
 				Number:    1,
 				Time:      now(),
-				Events:    []statuslog.Event{consensustest.Revoked("a")},
+				Events:    []statuslog.Event{consensustest.Revocation("a")},
 			}
 			change(&b)
 			return consensustest.Must(b.Sign(by))
@@ -447,7 +447,7 @@ func TestWritesAreRefused(t *testing.T) {
 				trust.UnknownAuthority,
 			},
 			"another province": {
-				c.world.Provinces[foreign].SignBatch(1, consensustest.Revoked("a")),
+				c.world.Provinces[foreign].SignBatch(1, consensustest.Revocation("a")),
 				trust.ForeignProvince,
 			},
 			"from the future": {
@@ -476,7 +476,7 @@ func TestWritesAreRefused(t *testing.T) {
 			t.Errorf("AppendBatch(number 7) = %v, want a NumberError that expects 1", err)
 		}
 
-		_, err = m.AppendEvents(t.Context(), consensustest.Police, []statuslog.Event{consensustest.Revoked("a")})
+		_, err = m.AppendEvents(t.Context(), consensustest.Police, []statuslog.Event{consensustest.Revocation("a")})
 		if codeOf(err) != trust.UnknownKey {
 			t.Errorf("AppendEvents(an authority that signs itself) = %v, want %s", err, trust.UnknownKey)
 		}

@@ -33,7 +33,7 @@ func checkDoubts(t *testing.T, m *node, handles ...string) {
 	for _, handle := range handles {
 		note(
 			"Events",
-			consensustest.Must(d.Events(foreign, "", statuslog.KindCredential, consensustest.Revoked(handle).Subject)),
+			consensustest.Must(d.Events(foreign, "", statuslog.KindCredential, consensustest.Revocation(handle).Subject)),
 		)
 	}
 
@@ -53,7 +53,7 @@ func checkDoubts(t *testing.T, m *node, handles ...string) {
 	}
 
 	for way, subjects := range found {
-		lacks := func(handle string) bool { return !slices.Contains(subjects, consensustest.Revoked(handle).Subject) }
+		lacks := func(handle string) bool { return !slices.Contains(subjects, consensustest.Revocation(handle).Subject) }
 		if len(subjects) != len(handles) || slices.ContainsFunc(handles, lacks) {
 			t.Errorf("%s finds %d credentials in doubt, want %q", way, len(subjects), handles)
 		}
@@ -80,8 +80,8 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 
 				affirmed := lifted("linked")
 				affirmed.Kind = statuslog.KindAffirmation
-				kept := p.SignBatch(1, consensustest.Revoked("kept"), affirmed)
-				again := p.SignBatch(2, consensustest.Revoked("again"))
+				kept := p.SignBatch(1, consensustest.Revocation("kept"), affirmed)
+				again := p.SignBatch(2, consensustest.Revocation("again"))
 				p.Append(ago, kept)
 				p.Append(ago, again)
 				p.Append(
@@ -90,11 +90,11 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 						3,
 						suspended("lifted"),
 						suspended("disowned"),
-						consensustest.Revoked("lost"),
-						consensustest.Revoked("overruled"),
+						consensustest.Revocation("lost"),
+						consensustest.Revocation("overruled"),
 					),
 				)
-				overruled := consensustest.Revoked("overruled")
+				overruled := consensustest.Revocation("overruled")
 				overruled.Status = statuslog.StatusValid
 				renewed := affirmed
 				linked := renewed
@@ -118,7 +118,7 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 				time.Sleep(time.Second)
 				p.Append(ago+1, again)
 				p.Append(ago+1, p.SignBatch(3, lifted("disowned")))
-				p.Append(ago+1, p.SignBatch(4, consensustest.Revoked("last")))
+				p.Append(ago+1, p.SignBatch(4, consensustest.Revocation("last")))
 				accept(p.NextList(func(l *list.List) {
 					l.Epoch = 2
 					l.Number = 1

@@ -18,7 +18,7 @@ func TestEventsOfOneAuthority(t *testing.T) {
 		c.begin()
 		m := c.leader()
 		p := c.world.Provinces[own]
-		event := consensustest.Revoked("a")
+		event := consensustest.Revocation("a")
 		about := make([]statuslog.Event, statuslog.MaxEvents)
 		for i := range about {
 			about[i] = event

@@ -35,7 +35,7 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 		liar := c.follower()
 		target := c.leader()
 		p := c.world.Provinces[own]
-		forged := slices.Clone(p.SignBatch(1, consensustest.Revoked("a")))
+		forged := slices.Clone(p.SignBatch(1, consensustest.Revocation("a")))
 		forged[len(forged)-1] ^= 1
 		foreignHead := c.world.Provinces[foreign]
 		forgedList := foreignHead.NextList(nil).Raw

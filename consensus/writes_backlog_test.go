@@ -29,7 +29,7 @@ func TestBacklogLimitsWriters(t *testing.T) {
 		c.begin()
 		var events []statuslog.Event
 		for i := range 50 {
-			events = append(events, consensustest.Revoked(fmt.Sprint(i)))
+			events = append(events, consensustest.Revocation(fmt.Sprint(i)))
 		}
 
 		m := c.follower()
@@ -71,7 +71,7 @@ func TestConfirmationReachesTheLimiter(t *testing.T) {
 
 		c.begin()
 		m := c.leader()
-		_, err := m.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revoked("one")))
+		_, err := m.AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revocation("one")))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -116,7 +116,7 @@ func TestWaitingWritersLeaveRoomOnFollower(t *testing.T) {
 		c.begin()
 		var events []statuslog.Event
 		for i := range 50 {
-			events = append(events, consensustest.Revoked(fmt.Sprint(i)))
+			events = append(events, consensustest.Revocation(fmt.Sprint(i)))
 		}
 
 		m := c.follower()

@@ -30,7 +30,7 @@ func TestLongCountOfOwnLog(t *testing.T) {
 		number := uint64(0)
 		revoke := func() {
 			number++
-			batch := p.SignBatch(number, consensustest.Revoked(fmt.Sprint(number)))
+			batch := p.SignBatch(number, consensustest.Revocation(fmt.Sprint(number)))
 			consensustest.Must(c.leader().AppendBatch(t.Context(), batch))
 		}
 
@@ -78,7 +78,7 @@ func TestLongCountOfForeignLog(t *testing.T) {
 		c.begin()
 		p := c.world.Provinces[foreign]
 		for number := range uint64(10) {
-			p.Append(now(), p.SignBatch(number+1, consensustest.Revoked(fmt.Sprint(number))))
+			p.Append(now(), p.SignBatch(number+1, consensustest.Revocation(fmt.Sprint(number))))
 		}
 
 		for i := range trust.Time(2) {

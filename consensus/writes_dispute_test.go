@@ -12,7 +12,7 @@ import (
 // Every node shows a dispute that its cluster wrote and one that it accepted, also after a restart.
 func TestDisputes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := consensustest.New()
+		w := consensustest.NewWorld()
 		c := startClusterIn(t, w, 3, nil)
 		c.begin()
 		m := c.follower()

@@ -22,7 +22,7 @@ func TestDroppedListKeys(t *testing.T) {
 		c.begin()
 		p := c.world.Provinces[foreign]
 		l := p.NextList(nil)
-		p.Append(now(), p.SignBatch(1, consensustest.Revoked("a")))
+		p.Append(now(), p.SignBatch(1, consensustest.Revocation("a")))
 		p.NextHead(now(), nil)
 		if err := c.leader().AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 			t.Fatal(err)
@@ -71,7 +71,7 @@ func TestDroppedListKeys(t *testing.T) {
 
 		// Its heads are still accepted, so nothing is missing when it returns.
 		time.Sleep(time.Second)
-		p.Append(now(), p.SignBatch(2, consensustest.Revoked("b")))
+		p.Append(now(), p.SignBatch(2, consensustest.Revocation("b")))
 		p.NextHead(now(), nil)
 		if err := c.leader().AcceptUpdate(t.Context(), update(p, nil, 1)); err != nil {
 			t.Fatal(err)

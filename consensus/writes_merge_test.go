@@ -22,8 +22,8 @@ func singleOf(writer int, number uint64) []byte {
 		Province:  own,
 		Authority: authorityOf(writer),
 		Number:    number,
-		Time:      consensustest.Start,
-		Events:    []statuslog.Event{consensustest.Revoked(fmt.Sprint(writer, " ", number))},
+		Time:      consensustest.StartTime,
+		Events:    []statuslog.Event{consensustest.Revocation(fmt.Sprint(writer, " ", number))},
 	}
 	return consensustest.Must(b.Sign(consensustest.Key(writerKey(writer))))
 }
@@ -113,7 +113,7 @@ func TestOperatorEventsAreMerged(t *testing.T) {
 		var group sync.WaitGroup
 		for i := range writers {
 			group.Go(func() {
-				e := consensustest.Revoked(fmt.Sprint("operated ", i))
+				e := consensustest.Revocation(fmt.Sprint("operated ", i))
 				if i == 40 {
 					e.Effective = now() + 3600 // refused: in the future
 				}
@@ -156,7 +156,7 @@ func TestOperatorEventsAreMerged(t *testing.T) {
 				own,
 				"",
 				statuslog.KindCredential,
-				consensustest.Revoked(fmt.Sprint("operated ", i)).Subject,
+				consensustest.Revocation(fmt.Sprint("operated ", i)).Subject,
 			)
 			if err != nil || len(entries) != want {
 				t.Errorf("events of writer %d = %d, %v, want %d", i, len(entries), err, want)
@@ -164,7 +164,7 @@ func TestOperatorEventsAreMerged(t *testing.T) {
 		}
 
 		_, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{
-			consensustest.Revoked("one more"),
+			consensustest.Revocation("one more"),
 		})
 		if err != nil {
 			t.Errorf("AppendEvents() after them = %v", err)

@@ -29,7 +29,7 @@ func (m *node) once(t *testing.T, key, name string) (Receipt, error) {
 
 // revokedNow is a revocation that takes effect when it is signed.
 func revokedNow(name string) []statuslog.Event {
-	e := consensustest.Revoked(name)
+	e := consensustest.Revocation(name)
 	e.Effective = 0
 	return []statuslog.Event{e}
 }
@@ -57,7 +57,7 @@ func (m *node) told(t *testing.T, name string) []statuslog.Entry {
 	d := m.ReadTx()
 	defer d.Close()
 
-	entries, err := d.Events(own, "", statuslog.KindCredential, consensustest.Revoked(name).Subject)
+	entries, err := d.Events(own, "", statuslog.KindCredential, consensustest.Revocation(name).Subject)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,7 +121,7 @@ func TestAppendOnce(t *testing.T) {
 			Number:    3,
 			Time:      now(),
 			Operator:  true,
-			Events:    []statuslog.Event{consensustest.Revoked("a")},
+			Events:    []statuslog.Event{consensustest.Revocation("a")},
 		}
 		command := &state.AppendEvents{
 			Now:    now(),
@@ -326,7 +326,7 @@ func TestOnceSurvives(t *testing.T) {
 		for n := range uint64(30) {
 			_, err := c.leader().AppendBatch(
 				t.Context(),
-				c.world.Provinces[own].SignBatch(n+1, consensustest.Revoked(fmt.Sprint(n))),
+				c.world.Provinces[own].SignBatch(n+1, consensustest.Revocation(fmt.Sprint(n))),
 			)
 			if err != nil {
 				t.Fatal(err)
@@ -461,7 +461,7 @@ func TestOperatorBatchFromOutside(t *testing.T) {
 			Number:    1,
 			Time:      now(),
 			Operator:  true,
-			Events:    []statuslog.Event{consensustest.Revoked("a")},
+			Events:    []statuslog.Event{consensustest.Revocation("a")},
 		}
 		signed := consensustest.Must(b.Sign(c.world.Provinces[own].OperatorKey()))
 		if r, err := m.AppendBatch(t.Context(), signed); codeOf(err) != trust.UnknownKey {

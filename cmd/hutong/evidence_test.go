@@ -17,10 +17,10 @@ import (
 
 // A third party needs only a national list to verify proofs. An invalid proof is reported.
 func TestEvidenceIsVerifiedOffline(t *testing.T) {
-	w := consensustest.New()
-	p := w.Provinces[consensustest.Foreign]
+	w := consensustest.NewWorld()
+	p := w.Provinces[consensustest.ForeignProvince]
 	p.NextList(nil)
-	first := p.NextHead(consensustest.Start+1, nil)
+	first := p.NextHead(consensustest.StartTime+1, nil)
 	other := first.Head
 	other.Issued++
 	write := func(name string, raw []byte) string {

@@ -11,7 +11,7 @@ import (
 )
 
 func FuzzReadLabel(f *testing.F) {
-	label, err := Label{Province: consensustest.Own, Node: "n1", Index: 7}.encode()
+	label, err := Label{Province: consensustest.LocalProvince, Node: "n1", Index: 7}.encode()
 	if err != nil {
 		f.Fatal(err)
 	}

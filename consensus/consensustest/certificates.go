@@ -43,9 +43,9 @@ type Credentials struct {
 	roots       *x509.CertPool
 }
 
-// Issue returns credentials for the named node. change, which may be nil, edits the certificate
+// Issue returns credentials for the named node. If modify is not nil, it edits the certificate
 // before it is signed.
-func (ca *CA) Issue(name *url.URL, change func(*x509.Certificate)) *Credentials {
+func (ca *CA) Issue(name *url.URL, modify func(*x509.Certificate)) *Credentials {
 	key := Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(2),
@@ -54,8 +54,8 @@ func (ca *CA) Issue(name *url.URL, change func(*x509.Certificate)) *Credentials 
 		URIs:         []*url.URL{name},
 		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
-	if change != nil {
-		change(template)
+	if modify != nil {
+		modify(template)
 	}
 
 	der := Must(x509.CreateCertificate(rand.Reader, template, ca.Certificate, key.Public(), ca.key))
@@ -69,12 +69,12 @@ func (c *Credentials) Current() (*tls.Certificate, *x509.CertPool, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	shown := c.certificate
-	return &shown, c.roots, nil
+	cert := c.certificate
+	return &cert, c.roots, nil
 }
 
-// Present replaces the certificate with that of other. It keeps the trusted CAs.
-func (c *Credentials) Present(other *Credentials) {
+// UseCertificateOf replaces the certificate with that of other. It keeps the trusted CAs.
+func (c *Credentials) UseCertificateOf(other *Credentials) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.certificate = other.certificate

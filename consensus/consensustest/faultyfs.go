@@ -12,11 +12,11 @@ import (
 // A Fault is the outcome of an operation that changes a file system.
 type Fault int
 
-// The faults. A caller cannot tell Failed from FailedButDone.
+// The possible faults. A caller cannot distinguish FailBefore from FailAfter.
 const (
-	None          Fault = iota
-	Failed              // the operation has no effect and returns an error
-	FailedButDone       // the operation takes effect but returns an error
+	NoFault    Fault = iota
+	FailBefore       // the operation has no effect and returns an error
+	FailAfter        // the operation takes effect but returns an error
 )
 
 // String returns the name of the fault.
@@ -26,13 +26,13 @@ func (f Fault) String() string {
 
 // An Op is one operation that changes a file system.
 type Op struct {
-	N    int // sequence number, from 1
-	Kind string
-	Path string
+	Sequence int // starts at 1
+	Kind     string
+	Path     string
 }
 
 // String describes the operation.
-func (o Op) String() string { return fmt.Sprintf("operation %d (%s %s)", o.N, o.Kind, o.Path) }
+func (o Op) String() string { return fmt.Sprintf("operation %d (%s %s)", o.Sequence, o.Kind, o.Path) }
 
 // ErrInjected is wrapped by every error that a FaultyFS injects.
 var ErrInjected = fmt.Errorf("injected fault: %w", syscall.EIO)
@@ -42,37 +42,37 @@ var ErrInjected = fmt.Errorf("injected fault: %w", syscall.EIO)
 type FaultyFS struct {
 	vfs.FS
 
-	mu     sync.Mutex
-	n      int
-	choose func(Op) Fault
+	mu          sync.Mutex
+	opCount     int
+	chooseFault func(Op) Fault
 }
 
-// NewFaultyFS wraps fs. choose may use fs, but must not use the returned FaultyFS.
-func NewFaultyFS(fs vfs.FS, choose func(Op) Fault) *FaultyFS {
-	return &FaultyFS{FS: fs, choose: choose}
+// NewFaultyFS wraps fs. chooseFault may use fs, but must not use the returned FaultyFS.
+func NewFaultyFS(fs vfs.FS, chooseFault func(Op) Fault) *FaultyFS {
+	return &FaultyFS{FS: fs, chooseFault: chooseFault}
 }
 
-func (fs *FaultyFS) do(kind, path string, change func() error) error {
+func (fs *FaultyFS) runOp(kind, path string, apply func() error) error {
 	fs.mu.Lock()
-	fs.n++
-	op := Op{N: fs.n, Kind: kind, Path: path}
-	fault := fs.choose(op)
+	fs.opCount++
+	op := Op{Sequence: fs.opCount, Kind: kind, Path: path}
+	fault := fs.chooseFault(op)
 	fs.mu.Unlock()
-	if fault == Failed {
+	if fault == FailBefore {
 		return fmt.Errorf("%s: %w", op, ErrInjected)
 	}
 
-	err := change()
-	if err == nil && fault == FailedButDone {
+	err := apply()
+	if err == nil && fault == FailAfter {
 		err = fmt.Errorf("%s: %w", op, ErrInjected)
 	}
 
 	return err
 }
 
-func (fs *FaultyFS) file(kind, path string, open func() (vfs.File, error)) (vfs.File, error) {
+func (fs *FaultyFS) openFile(kind, path string, open func() (vfs.File, error)) (vfs.File, error) {
 	var f vfs.File
-	err := fs.do(kind, path, func() (err error) {
+	err := fs.runOp(kind, path, func() (err error) {
 		f, err = open()
 		return err
 	})
@@ -89,17 +89,17 @@ func (fs *FaultyFS) file(kind, path string, open func() (vfs.File, error)) (vfs.
 
 // Create implements vfs.FS.
 func (fs *FaultyFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return fs.file("create", name, func() (vfs.File, error) { return fs.FS.Create(name, c) })
+	return fs.openFile("create", name, func() (vfs.File, error) { return fs.FS.Create(name, c) })
 }
 
 // OpenReadWrite implements vfs.FS.
 func (fs *FaultyFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
-	return fs.file("open", name, func() (vfs.File, error) { return fs.FS.OpenReadWrite(name, c, opts...) })
+	return fs.openFile("open", name, func() (vfs.File, error) { return fs.FS.OpenReadWrite(name, c, opts...) })
 }
 
 // ReuseForWrite implements vfs.FS.
 func (fs *FaultyFS) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return fs.file("reuse", newname, func() (vfs.File, error) { return fs.FS.ReuseForWrite(oldname, newname, c) })
+	return fs.openFile("reuse", newname, func() (vfs.File, error) { return fs.FS.ReuseForWrite(oldname, newname, c) })
 }
 
 // OpenDir implements vfs.FS. Only syncing the directory can fail.
@@ -114,27 +114,27 @@ func (fs *FaultyFS) OpenDir(name string) (vfs.File, error) {
 
 // Link implements vfs.FS.
 func (fs *FaultyFS) Link(oldname, newname string) error {
-	return fs.do("link", newname, func() error { return fs.FS.Link(oldname, newname) })
+	return fs.runOp("link", newname, func() error { return fs.FS.Link(oldname, newname) })
 }
 
 // Rename implements vfs.FS.
 func (fs *FaultyFS) Rename(oldname, newname string) error {
-	return fs.do("rename", newname, func() error { return fs.FS.Rename(oldname, newname) })
+	return fs.runOp("rename", newname, func() error { return fs.FS.Rename(oldname, newname) })
 }
 
 // Remove implements vfs.FS.
 func (fs *FaultyFS) Remove(name string) error {
-	return fs.do("remove", name, func() error { return fs.FS.Remove(name) })
+	return fs.runOp("remove", name, func() error { return fs.FS.Remove(name) })
 }
 
 // RemoveAll implements vfs.FS.
 func (fs *FaultyFS) RemoveAll(name string) error {
-	return fs.do("remove all", name, func() error { return fs.FS.RemoveAll(name) })
+	return fs.runOp("remove all", name, func() error { return fs.FS.RemoveAll(name) })
 }
 
 // MkdirAll implements vfs.FS.
 func (fs *FaultyFS) MkdirAll(dir string, perm os.FileMode) error {
-	return fs.do("mkdir", dir, func() error { return fs.FS.MkdirAll(dir, perm) })
+	return fs.runOp("mkdir", dir, func() error { return fs.FS.MkdirAll(dir, perm) })
 }
 
 // Unwrap implements vfs.FS.
@@ -148,7 +148,7 @@ type faultyFile struct {
 
 // Write implements vfs.File.
 func (f *faultyFile) Write(p []byte) (n int, err error) {
-	err = f.fs.do("write", f.path, func() (err error) {
+	err = f.fs.runOp("write", f.path, func() (err error) {
 		n, err = f.File.Write(p)
 		return err
 	})
@@ -158,7 +158,7 @@ func (f *faultyFile) Write(p []byte) (n int, err error) {
 
 // WriteAt implements vfs.File.
 func (f *faultyFile) WriteAt(p []byte, off int64) (n int, err error) {
-	err = f.fs.do("write", f.path, func() (err error) {
+	err = f.fs.runOp("write", f.path, func() (err error) {
 		n, err = f.File.WriteAt(p, off)
 		return err
 	})
@@ -167,35 +167,37 @@ func (f *faultyFile) WriteAt(p []byte, off int64) (n int, err error) {
 }
 
 // Sync implements vfs.File.
-func (f *faultyFile) Sync() error { return f.fs.do("sync", f.path, f.File.Sync) }
+func (f *faultyFile) Sync() error { return f.fs.runOp("sync", f.path, f.File.Sync) }
 
 // SyncData implements vfs.File.
-func (f *faultyFile) SyncData() error { return f.fs.do("sync", f.path, f.File.SyncData) }
+func (f *faultyFile) SyncData() error { return f.fs.runOp("sync", f.path, f.File.SyncData) }
 
 // SyncTo implements vfs.File.
-func (f *faultyFile) SyncTo(length int64) (full bool, err error) {
-	err = f.fs.do("sync", f.path, func() (err error) {
-		full, err = f.File.SyncTo(length)
+func (f *faultyFile) SyncTo(length int64) (fullSync bool, err error) {
+	err = f.fs.runOp("sync", f.path, func() (err error) {
+		fullSync, err = f.File.SyncTo(length)
 		return err
 	})
 
-	return full, err
+	return fullSync, err
 }
 
-// HeldCompactions is a file system on which Pebble's compactions cannot create tables until Proceed
-// is closed.
-type HeldCompactions struct {
+// CompactionBlockingFS is a file system on which Pebble's compactions cannot create tables until
+// Unblock is closed.
+type CompactionBlockingFS struct {
 	vfs.FS
-	Proceed chan struct{}
+	Unblock chan struct{}
 }
 
-// HoldCompactions wraps fs.
-func HoldCompactions(fs vfs.FS) HeldCompactions { return HeldCompactions{fs, make(chan struct{})} }
+// BlockCompactions wraps fs in a CompactionBlockingFS.
+func BlockCompactions(fs vfs.FS) CompactionBlockingFS {
+	return CompactionBlockingFS{fs, make(chan struct{})}
+}
 
 // Create implements vfs.FS.
-func (fs HeldCompactions) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+func (fs CompactionBlockingFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	if category == "pebble-compaction" {
-		<-fs.Proceed
+		<-fs.Unblock
 	}
 
 	return fs.FS.Create(name, category)

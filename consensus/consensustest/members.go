@@ -10,5 +10,5 @@ func (s *Servers) Add(id, address string) {
 	*s = append(*s, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(address)})
 }
 
-// All fits transport.Members.
+// All returns the members. It can be used as a transport.MembersFunc.
 func (s Servers) All() []raft.Server { return s }

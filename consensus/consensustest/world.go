@@ -14,13 +14,14 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// Start is the time of a World. It is also the start time of a synctest bubble, 2000-01-01T00:00:00Z.
-const Start trust.Time = 946684800
+// StartTime is the time of a World. It is also the start time of a synctest bubble,
+// 2000-01-01T00:00:00Z.
+const StartTime trust.Time = 946684800
 
 // The provinces of a World.
 const (
-	Own     trust.Province = "310000"
-	Foreign trust.Province = "330000"
+	LocalProvince   trust.Province = "310000"
+	ForeignProvince trust.Province = "330000"
 )
 
 // The authorities of each province. Police signs its own batches. The operator signs those of Labour.
@@ -43,36 +44,37 @@ var keys trusttest.Keyring
 // Key returns the key with the given name. All worlds of this package share their keys.
 func Key(name string) *sm2sig.PrivateKey { return keys.Key(name) }
 
-// New returns a world whose first national list admits Own and Foreign. No trust list is signed yet.
-func New() *World {
+// NewWorld returns a world whose first national list admits LocalProvince and ForeignProvince. No
+// trust list is signed yet.
+func NewWorld() *World {
 	const day = trusttest.Day
-	w := trusttest.NewWorld(trusttest.Config{Time: Start, Keys: &keys})
-	for _, code := range []trust.Province{Own, Foreign} {
-		p := w.Admit(code)
+	w := trusttest.NewWorld(trusttest.Config{Time: StartTime, Keys: &keys})
+	for _, code := range []trust.Province{LocalProvince, ForeignProvince} {
+		province := w.Admit(code)
 		types := []string{"11100001"}
-		p.Entry.Since = Start - 100*day
-		p.Entry.Types = []string{"11*"}
-		p.ListLifetime = 30 * day
-		for i, g := range []trusttest.AuthorityConfig{
+		province.Entry.Since = StartTime - 100*day
+		province.Entry.Types = []string{"11*"}
+		province.ListLifetime = 30 * day
+		for i, grant := range []trusttest.AuthorityConfig{
 			{ID: "police", Code: Police, Types: types},
 			{ID: "labour", Code: Labour, Types: types, Operated: true},
 		} {
-			authority := p.AddAuthority(g)
+			authority := province.AddAuthority(grant)
 
 			// Tests rely on these dates and serial numbers.
-			t := certs.Template{
-				CommonName:       g.ID,
-				OrganizationCode: g.Code,
-				NotBefore:        Start - 50*day,
-				NotAfter:         Start + 1000*day,
-				Serial:           []byte(g.ID),
+			template := certs.Template{
+				CommonName:       grant.ID,
+				OrganizationCode: grant.Code,
+				NotBefore:        StartTime - 50*day,
+				NotAfter:         StartTime + 1000*day,
+				Serial:           []byte(grant.ID),
 			}
-			authority.Certificate = p.CA.Certify(t, authority.Key.Public())
-			a := &p.NewAnchors[i]
-			a.Name = g.ID
-			a.Certificate = authority.Certificate.Raw
-			a.Since = Start - 40*day
-			a.StatusCoverage.Since = Start - 40*day
+			authority.Certificate = province.CA.Certify(template, authority.Key.Public())
+			anchor := &province.NewAnchors[i]
+			anchor.Name = grant.ID
+			anchor.Certificate = authority.Certificate.Raw
+			anchor.Since = StartTime - 40*day
+			anchor.StatusCoverage.Since = StartTime - 40*day
 		}
 	}
 
@@ -80,12 +82,13 @@ func New() *World {
 	return w
 }
 
-// Revoked returns an event that revokes the credential with the given handle just before Start.
-func Revoked(handle string) statuslog.Event {
+// Revocation returns an event that revokes the credential with the given handle just before
+// StartTime.
+func Revocation(handle string) statuslog.Event {
 	return statuslog.Event{
 		Kind:      statuslog.KindCredential,
 		Subject:   statuslog.HandleSubject([]byte(fmt.Sprintf("%-16s", handle))),
 		Status:    statuslog.StatusRevoked,
-		Effective: Start - 1,
+		Effective: StartTime - 1,
 	}
 }

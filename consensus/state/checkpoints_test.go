@@ -53,11 +53,11 @@ func newCountedLog(t *testing.T) *countedLog {
 	LeavesPerCall = 200
 
 	r := newReplicas(t, 1, 0)
-	p := r.world.Provinces[consensustest.Own]
+	p := r.world.Provinces[consensustest.LocalProvince]
 	l := &countedLog{province: r.all[0].provinces[p.Code], t: t, b: r.all[0].store.NewBatch(), world: r.world}
 	t.Cleanup(l.b.Drop)
 
-	l.batch = *consensustest.Must(statuslog.ReadBatch(p.SignBatch(2, consensustest.Revoked("any"))))
+	l.batch = *consensustest.Must(statuslog.ReadBatch(p.SignBatch(2, consensustest.Revocation("any"))))
 	l.doc = p.Lists[0]
 	l.reading = &readCounter{Reader: l.b}
 	return l

@@ -37,11 +37,11 @@ func (r *replicas) run(steps []commandStep) {
 // A leader proposes few of these commands, but apply must not rely on that.
 func TestApplyChecksCommands(t *testing.T) {
 	r := newReplicas(t, 1, 0)
-	own := r.world.Provinces[consensustest.Own]
-	foreign := r.world.Provinces[consensustest.Foreign]
+	own := r.world.Provinces[consensustest.LocalProvince]
+	foreign := r.world.Provinces[consensustest.ForeignProvince]
 	foreignList := foreign.NextList(nil)
 	foreignHead := foreign.NextHead(later, nil).Raw
-	events := []statuslog.Event{consensustest.Revoked("a")}
+	events := []statuslog.Event{consensustest.Revocation("a")}
 	divided := func(parts ...Part) any {
 		return &AppendEvents{Now: later, Signed: own.SignBatch(2, events...), Parts: parts}
 	}
@@ -98,7 +98,7 @@ func TestApplyChecksCommands(t *testing.T) {
 
 // Rule N5 of docs/spec.md.
 func TestFirstNationalListMustBePinned(t *testing.T) {
-	d := consensustest.New().National()
+	d := consensustest.NewWorld().National()
 	for _, c := range []struct {
 		name string
 		pin  trust.Digest
@@ -108,7 +108,7 @@ func TestFirstNationalListMustBePinned(t *testing.T) {
 		{"another list is pinned", trust.Digest{1}, trust.NotPinned},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			reply, err := Refusal(checkNational(nil, d, &AcceptNational{Now: consensustest.Start, Pin: c.pin}))
+			reply, err := Refusal(checkNational(nil, d, &AcceptNational{Now: consensustest.StartTime, Pin: c.pin}))
 			if err != nil || reply.Code != c.want {
 				t.Errorf("checkNational(pin %s) = %q, %v, want %q", c.pin.Short(), reply.Code, err, c.want)
 			}
@@ -118,8 +118,8 @@ func TestFirstNationalListMustBePinned(t *testing.T) {
 
 func TestListThatWasComparedWithAnotherIsStale(t *testing.T) {
 	r := newReplicas(t, 1, 0)
-	next := r.world.Provinces[consensustest.Own].NextList(nil)
-	entry, _ := r.world.National().Province(consensustest.Own)
+	next := r.world.Provinces[consensustest.LocalProvince].NextList(nil)
+	entry, _ := r.world.National().Province(consensustest.LocalProvince)
 	facts := &NewList{Facts: *NewFacts(next, entry, r.world.National().Roots), Before: trust.Digest{1}}
 
 	if got := r.try(&PublishList{Now: later, Basis: r.basis(), Raw: next.Raw, New: facts}); got.Outcome != Stale {
@@ -158,11 +158,11 @@ func TestChangedAffirmationNeedsApproval(t *testing.T) {
 	r := newReplicas(t, 1, 0)
 	r.publish(func(l *list.List) { l.ApprovalAbove = 100 }, later)
 	affirm := func(number uint64, end trust.Time, licence *trust.Subject) any {
-		signed := r.world.Provinces[consensustest.Own].SignBatch(number, statuslog.Event{
+		signed := r.world.Provinces[consensustest.LocalProvince].SignBatch(number, statuslog.Event{
 			Kind:      statuslog.KindAffirmation,
 			Subject:   numbered(1),
 			Status:    statuslog.StatusValid,
-			Effective: consensustest.Start,
+			Effective: consensustest.StartTime,
 			Expires:   end,
 			Licence:   licence,
 		})
@@ -226,9 +226,9 @@ func TestLastPieceAppliesTheCommand(t *testing.T) {
 
 func TestStagedLeavesOfAnotherLogAreDropped(t *testing.T) {
 	r := newReplicas(t, 1, 0)
-	own := r.world.Provinces[consensustest.Own]
+	own := r.world.Provinces[consensustest.LocalProvince]
 	leaf := func(position uint64, handle string) []byte {
-		signed := own.SignBatch(position+1, consensustest.Revoked(handle))
+		signed := own.SignBatch(position+1, consensustest.Revocation(handle))
 		l := statuslog.Leaf{Position: position, Recorded: later, RawBatch: signed}
 		return l.Marshal()
 	}
@@ -242,7 +242,7 @@ func TestStagedLeavesOfAnotherLogAreDropped(t *testing.T) {
 			b := r.all[0].store.NewBatch()
 			defer b.Drop()
 
-			log := &newProvince(consensustest.Foreign).log
+			log := &newProvince(consensustest.ForeignProvince).log
 			if err := log.stage(b, &StageLeaves{Leaves: staged}, 0, later); err != nil {
 				t.Fatal(err)
 			}
@@ -265,10 +265,10 @@ func TestStagedLeavesOfAnotherLogAreDropped(t *testing.T) {
 
 func TestHeadWithinTheStagedLeaves(t *testing.T) {
 	r := newReplicas(t, 1, 0)
-	own := r.world.Provinces[consensustest.Own]
+	own := r.world.Provinces[consensustest.LocalProvince]
 	var staged [][]byte
 	for position := range uint64(2) {
-		signed := own.SignBatch(position+1, consensustest.Revoked("a"))
+		signed := own.SignBatch(position+1, consensustest.Revocation("a"))
 		l := statuslog.Leaf{Position: position, Recorded: later, RawBatch: signed}
 		staged = append(staged, l.Marshal())
 	}
@@ -287,7 +287,7 @@ func TestHeadWithinTheStagedLeaves(t *testing.T) {
 			b := r.all[0].store.NewBatch()
 			defer b.Drop()
 
-			log := &newProvince(consensustest.Foreign).log
+			log := &newProvince(consensustest.ForeignProvince).log
 			if err := log.stage(b, &StageLeaves{Leaves: staged}, 0, later); err != nil {
 				t.Fatal(err)
 			}
@@ -305,7 +305,7 @@ func TestHeadWithinTheStagedLeaves(t *testing.T) {
 
 // Rule H7 of docs/spec.md.
 func TestHeadNeedsTheListThatItPins(t *testing.T) {
-	p := newReplicas(t, 1, 0).all[0].provinces[consensustest.Own]
+	p := newReplicas(t, 1, 0).all[0].provinces[consensustest.LocalProvince]
 	for _, c := range []struct {
 		name   string
 		pinned trust.Digest

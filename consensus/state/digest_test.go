@@ -133,7 +133,7 @@ func (p *pair) load(i int) {
 	v := consensustest.Must(p.stores[i].View())
 	defer v.Close()
 
-	p.nodes[i] = consensustest.Must(Load(consensustest.Own, v))
+	p.nodes[i] = consensustest.Must(Load(consensustest.LocalProvince, v))
 }
 
 // apply applies a command on both and reports whether their digests are equal.
@@ -158,10 +158,10 @@ func (p *pair) apply(body any) (same bool) {
 // Digests diverge at the first entry with different outcomes, identify that entry, and stay
 // different after restarts.
 func TestDigestTellsDecisionsApart(t *testing.T) {
-	w := consensustest.New()
+	w := consensustest.NewWorld()
 	p := newPair(t)
 	basis := Basis{National: w.NationalLists[0].Digest}
-	if !p.apply(&AcceptNational{Now: consensustest.Start, Pin: basis.National, Raws: w.RawNationalLists()}) {
+	if !p.apply(&AcceptNational{Now: consensustest.StartTime, Pin: basis.National, Raws: w.RawNationalLists()}) {
 		t.Fatal("two nodes decided alike and have different digests")
 	}
 
@@ -174,9 +174,9 @@ func TestDigestTellsDecisionsApart(t *testing.T) {
 	})
 
 	if p.apply(&PublishList{
-		Now:   consensustest.Start,
+		Now:   consensustest.StartTime,
 		Basis: basis,
-		Raw:   w.Provinces[consensustest.Own].NextList(nil).Raw,
+		Raw:   w.Provinces[consensustest.LocalProvince].NextList(nil).Raw,
 	}) {
 		t.Fatal("one node took a trust list that the other refused, and their digests are equal")
 	}
@@ -184,7 +184,7 @@ func TestDigestTellsDecisionsApart(t *testing.T) {
 	for range 3 {
 		p.load(0)
 		p.load(1)
-		if p.apply(&GiveUp{Province: consensustest.Foreign}) {
+		if p.apply(&GiveUp{Province: consensustest.ForeignProvince}) {
 			t.Error("the digests of two nodes that differ became equal")
 		}
 	}
@@ -223,11 +223,11 @@ func TestDigestCoversTables(t *testing.T) {
 // TestMinimumHeadSurvivesRestart: a minimum head enters the digest with the entry that sets it.
 // Otherwise a restarted node would disagree with the others.
 func TestMinimumHeadSurvivesRestart(t *testing.T) {
-	w := consensustest.New()
+	w := consensustest.NewWorld()
 	p := newPair(t)
 	for i, s := range p.stores {
 		b := s.NewBatch()
-		if err := MarkRecovering(b, &registry.View{}, consensustest.Start, "restored", false); err != nil {
+		if err := MarkRecovering(b, &registry.View{}, consensustest.StartTime, "restored", false); err != nil {
 			t.Fatal(err)
 		}
 
@@ -239,20 +239,20 @@ func TestMinimumHeadSurvivesRestart(t *testing.T) {
 	}
 
 	basis := Basis{National: w.NationalLists[0].Digest}
-	foreign := w.Provinces[consensustest.Foreign]
+	foreign := w.Provinces[consensustest.ForeignProvince]
 	foreign.NextList(nil)
-	p.apply(&AcceptNational{Now: consensustest.Start, Pin: basis.National, Raws: w.RawNationalLists()})
+	p.apply(&AcceptNational{Now: consensustest.StartTime, Pin: basis.National, Raws: w.RawNationalLists()})
 	p.apply(&FinishRecovery{
-		Now:          consensustest.Start,
+		Now:          consensustest.StartTime,
 		Basis:        basis,
-		HighestHeads: [][]byte{foreign.NextHead(consensustest.Start, nil).Raw},
+		HighestHeads: [][]byte{foreign.NextHead(consensustest.StartTime, nil).Raw},
 	})
 	if p.nodes[0].provinces[foreign.Code].minHead == nil {
 		t.Fatal("recovery has set no minimum head")
 	}
 
 	p.load(1)
-	if !p.apply(&ResetTime{Now: consensustest.Start}) {
+	if !p.apply(&ResetTime{Now: consensustest.StartTime}) {
 		t.Error("the restarted node has a different digest")
 	}
 }

@@ -22,8 +22,8 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	}
 	defer s.Close()
 
-	own := consensustest.Own
-	w := consensustest.New()
+	own := consensustest.LocalProvince
+	w := consensustest.NewWorld()
 	index := uint64(0)
 	load := func() *Machine {
 		v := consensustest.Must(s.View())
@@ -51,12 +51,12 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	unsigned := func(d *national.Document) [][]byte { return [][]byte{consensustest.Must(d.List.Sign())} }
 
 	first := w.National()
-	apply(&AcceptNational{Now: consensustest.Start, Pin: first.Digest, Raws: unsigned(first)}, Applied)
+	apply(&AcceptNational{Now: consensustest.StartTime, Pin: first.Digest, Raws: unsigned(first)}, Applied)
 	doc := w.Provinces[own].NextList(nil)
 	entry, _ := first.Province(own)
 	facts := NewFacts(doc, entry, first.Roots)
 	publish := &PublishList{
-		Now:   consensustest.Start,
+		Now:   consensustest.StartTime,
 		Basis: Basis{National: first.Digest},
 		Raw:   []byte("this is no list"),
 		New:   &NewList{Facts: *facts},
@@ -75,7 +75,7 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	}
 
 	next := w.NextNational(func(l *national.List) { l.Operator = "another name" })
-	after := apply(&AcceptNational{Now: consensustest.Start, Raws: unsigned(next), Before: first.Digest}, Applied)
+	after := apply(&AcceptNational{Now: consensustest.StartTime, Raws: unsigned(next), Before: first.Digest}, Applied)
 	if after.Provinces[own].List != held {
 		t.Error("a national list that changes nothing of what was found out about a trust list replaced it")
 	}
@@ -88,7 +88,7 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 		}
 	})
 
-	change := &AcceptNational{Now: consensustest.Start, Raws: unsigned(last), Before: next.Digest}
+	change := &AcceptNational{Now: consensustest.StartTime, Raws: unsigned(last), Before: next.Digest}
 	if v := apply(change, Stale); v.National.Digest != next.Digest {
 		t.Error("a national list that changes what is known of a trust list was accepted without the new findings")
 	}

@@ -34,7 +34,9 @@ func (r *replicas) setInterval(interval uint32) {
 	}, max(later, r.all[0].newest))
 }
 
-func (r *replicas) own() *registry.Province { return r.all[0].View().Provinces[consensustest.Own] }
+func (r *replicas) own() *registry.Province {
+	return r.all[0].View().Provinces[consensustest.LocalProvince]
+}
 
 func (r *replicas) heartbeat(authority string) registry.HeartbeatState {
 	return r.all[0].View().HeartbeatState(r.own(), authority)
@@ -46,7 +48,7 @@ func (r *replicas) heartbeatCommand(authority string, at trust.Time) *RecordHear
 		Now: at,
 		Heartbeat: statuslog.Heartbeat{
 			Version:   1,
-			Province:  consensustest.Own,
+			Province:  consensustest.LocalProvince,
 			Authority: authority,
 			Source:    "main",
 			Time:      at,
@@ -58,7 +60,7 @@ func (r *replicas) heartbeatCommand(authority string, at trust.Time) *RecordHear
 	}
 
 	if authority == police {
-		c.Key = r.world.Provinces[consensustest.Own].Authorities[0].StatusKey.Public().ID()
+		c.Key = r.world.Provinces[consensustest.LocalProvince].Authorities[0].StatusKey.Public().ID()
 	}
 
 	return c
@@ -68,7 +70,7 @@ func (r *replicas) heartbeatCommand(authority string, at trust.Time) *RecordHear
 func (r *replicas) checkReload() {
 	r.t.Helper()
 	r.checkEqual("after issuer heartbeats")
-	got := r.all[1].View().Provinces[consensustest.Own].LocalHeartbeats
+	got := r.all[1].View().Provinces[consensustest.LocalProvince].LocalHeartbeats
 	want := r.own().LocalHeartbeats
 	if !reflect.DeepEqual(got, want) {
 		r.t.Errorf("signs after a restart = %+v, want %+v", got, want)
@@ -84,7 +86,7 @@ func TestRefusedHeartbeats(t *testing.T) {
 		"an unlisted key": {func(c *RecordHeartbeat) { c.Key[0]++ }, trust.UnknownKey},
 		"another's name":  {func(c *RecordHeartbeat) { c.Heartbeat.Authority = labour }, trust.UnknownKey},
 		"another province": {
-			func(c *RecordHeartbeat) { c.Heartbeat.Province = consensustest.Foreign },
+			func(c *RecordHeartbeat) { c.Heartbeat.Province = consensustest.ForeignProvince },
 			trust.ForeignProvince,
 		},
 		"from the future":    {func(c *RecordHeartbeat) { c.Heartbeat.Time += 61 }, trust.FromFuture},
@@ -256,7 +258,7 @@ func TestOnlyAProgramsProposalHoldsSignsBack(t *testing.T) {
 			Now:       at,
 			Authority: labour,
 			Officer:   by,
-			Events:    []statuslog.Event{consensustest.Revoked(by.Name)},
+			Events:    []statuslog.Event{consensustest.Revocation(by.Name)},
 		}
 		r.apply(c)
 		return func() {

@@ -21,7 +21,7 @@ import (
 // A changed decision needs a new cluster version. To record more logs, while this test passes:
 // go test -tags integration ./consensus -run TestKeepLogs -keep
 func TestKeptLogs(t *testing.T) {
-	logs := consensustest.Must(consensustest.ReadLogs(consensustest.Must(os.ReadFile("testdata/logs.gz"))))
+	logs := consensustest.Must(consensustest.DecodeLogs(consensustest.Must(os.ReadFile("testdata/logs.gz"))))
 	entries := 0
 	for i, l := range logs {
 		t.Run(fmt.Sprintf("%s %d", l.Name, i), func(t *testing.T) { applyKept(t, &l) })
@@ -33,7 +33,7 @@ func TestKeptLogs(t *testing.T) {
 	}
 }
 
-func applyKept(t *testing.T, l *consensustest.KeptLog) {
+func applyKept(t *testing.T, l *consensustest.RecordedLog) {
 	s, err := store.Open(store.Config{
 		FS:      vfs.NewMem(),
 		Dir:     "state",
@@ -46,7 +46,7 @@ func applyKept(t *testing.T, l *consensustest.KeptLog) {
 	defer s.Close()
 
 	v := consensustest.Must(s.View())
-	m, err := Load(consensustest.Own, v)
+	m, err := Load(consensustest.LocalProvince, v)
 	v.Close()
 	if err != nil {
 		t.Fatal(err)
@@ -54,7 +54,7 @@ func applyKept(t *testing.T, l *consensustest.KeptLog) {
 
 	for _, e := range l.Entries {
 		b := s.NewBatch()
-		if e.Command {
+		if e.IsCommand {
 			_, err = m.Apply(b, e.Index, e.Term, e.Data)
 		} else {
 			err = m.Skip(b, e.Index, e.Term, e.Data)

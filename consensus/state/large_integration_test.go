@@ -30,17 +30,17 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newReplicas(t, 2, 0)
-			p := r.world.Provinces[consensustest.Foreign]
+			p := r.world.Provinces[consensustest.ForeignProvince]
 			doc := p.NextList(nil)
-			first := p.SignBatch(1, consensustest.Revoked("first"))
-			p.Append(consensustest.Start, first)
+			first := p.SignBatch(1, consensustest.Revocation("first"))
+			p.Append(consensustest.StartTime, first)
 			for number := range uint64(large) {
 				var events []statuslog.Event
 				for i := range statuslog.MaxEvents {
-					events = append(events, consensustest.Revoked(fmt.Sprint(number, " ", i)))
+					events = append(events, consensustest.Revocation(fmt.Sprint(number, " ", i)))
 				}
 
-				p.Append(consensustest.Start, p.SignBatch(number+2, events...))
+				p.Append(consensustest.StartTime, p.SignBatch(number+2, events...))
 			}
 
 			most := 0 // bytes written for the largest leaf
@@ -58,16 +58,16 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 			var command any = &StageLeaves{Now: later, Province: p.Code, List: doc.Digest}
 			if c.accepts {
 				if c.issued == 0 {
-					first = p.SignBatch(1, consensustest.Revoked("other"))
+					first = p.SignBatch(1, consensustest.Revocation("other"))
 				}
 
-				p.ResetLog().Append(consensustest.Start, first)
+				p.ResetLog().Append(consensustest.StartTime, first)
 				entry, _ := r.world.National().Province(p.Code)
 				update := &AcceptUpdate{
 					Now:        later,
 					Basis:      r.basis(),
 					Province:   p.Code,
-					Head:       p.NextHead(consensustest.Start+c.issued, nil).Raw,
+					Head:       p.NextHead(consensustest.StartTime+c.issued, nil).Raw,
 					List:       doc.Raw,
 					Leaves:     p.Leaves,
 					StagedList: doc.Digest,
@@ -106,7 +106,7 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 // A restart reads only the leaves after the leaf count's last checkpoint. It ignores a damaged
 // checkpoint.
 func TestRestartCountsFewLeaves(t *testing.T) {
-	const code = consensustest.Own
+	const code = consensustest.LocalProvince
 	r := newReplicas(t, 2, 2)
 	m := r.all[0]
 	p := r.world.Provinces[code]
@@ -114,7 +114,7 @@ func TestRestartCountsFewLeaves(t *testing.T) {
 		var batches [][]byte
 		for range MaxBatches {
 			held++
-			batches = append(batches, p.SignBatch(held, consensustest.Revoked(fmt.Sprint(held))))
+			batches = append(batches, p.SignBatch(held, consensustest.Revocation(fmt.Sprint(held))))
 		}
 
 		r.apply(&AppendBatches{Now: later, Batches: batches})

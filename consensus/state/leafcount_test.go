@@ -12,7 +12,7 @@ import (
 // A new list closes a key's span in the past. Apply uses the leader's leaf count and counts only
 // the leaves that arrived since. A restarted node, which reads all leaves, gets the same result.
 func TestNewListIsCountedBeforehand(t *testing.T) {
-	const code = consensustest.Own
+	const code = consensustest.LocalProvince
 	r := newReplicas(t, 2, 7) // the root of eight leaves is stored
 	m := r.all[0]
 	p := r.world.Provinces[code]
@@ -43,7 +43,7 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 		t.Errorf("a list that was counted under another log = %+v, want %v", reply, Stale)
 	}
 
-	r.apply(&AppendBatches{Now: later, Batches: [][]byte{p.SignBatch(held.Log.Size+1, consensustest.Revoked("meanwhile"))}})
+	r.apply(&AppendBatches{Now: later, Batches: [][]byte{p.SignBatch(held.Log.Size+1, consensustest.Revocation("meanwhile"))}})
 	metadata := map[string][]byte{}
 	first := store.LeafMetadataKey(code, 0)
 	last := store.LeafMetadataKey(code, held.Log.Size)

@@ -38,8 +38,8 @@ func TestEveryKindOfStateDeclaresItsRestore(t *testing.T) {
 }
 
 func TestRecoveryVoidsAndReports(t *testing.T) {
-	const start = consensustest.Start
-	w := consensustest.New()
+	const start = consensustest.StartTime
+	w := consensustest.NewWorld()
 	p := newPair(t)
 	basis := Basis{National: w.NationalLists[0].Digest}
 	proposal := &OpenProposal{Now: start, Authority: "A", Officer: Officer{Name: "li"}, Events: []statuslog.Event{{}}}

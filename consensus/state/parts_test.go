@@ -30,14 +30,14 @@ func (r *replicas) revoke(subjects ...trust.Subject) *statuslog.SignedBatch {
 	r.t.Helper()
 	events := make([]statuslog.Event, len(subjects))
 	for i, s := range subjects {
-		events[i] = consensustest.Revoked("")
+		events[i] = consensustest.Revocation("")
 		events[i].Subject = s
 		events[i].Reason = strings.Repeat("r", i%(statuslog.MaxReasonBytes+1))
 		events[i].Effective -= trust.Time(i) // a batch may repeat a subject only with another time
 	}
 
-	signed := r.world.Provinces[consensustest.Own].SignBatch(
-		r.all[0].View().Provinces[consensustest.Own].Log.NextPosition+1,
+	signed := r.world.Provinces[consensustest.LocalProvince].SignBatch(
+		r.all[0].View().Provinces[consensustest.LocalProvince].Log.NextPosition+1,
 		events...,
 	)
 	r.apply(&AppendBatches{Now: later, Batches: [][]byte{signed}})
@@ -47,7 +47,7 @@ func (r *replicas) revoke(subjects ...trust.Subject) *statuslog.SignedBatch {
 func (r *replicas) read() (*store.View, *registry.Province) {
 	v := consensustest.Must(r.all[0].store.View())
 	r.t.Cleanup(func() { v.Close() })
-	return v, r.all[0].View().Provinces[consensustest.Own]
+	return v, r.all[0].View().Provinces[consensustest.LocalProvince]
 }
 
 type peekCounter struct {
@@ -98,7 +98,7 @@ func TestLeavesInParts(t *testing.T) {
 		got = append(got, s)
 		return nil
 	})
-	if want := append(all[100:], consensustest.Revoked("stays").Subject); err != nil || !slices.Equal(got, want) {
+	if want := append(all[100:], consensustest.Revocation("stays").Subject); err != nil || !slices.Equal(got, want) {
 		t.Errorf("Subjects() = %d subjects, %v, want %d in order", len(got), err, len(want))
 	}
 }
@@ -108,7 +108,7 @@ func TestPartsKeepExtensions(t *testing.T) {
 	for _, size := range []int{1, partEvents, partEvents + 1} {
 		t.Run(fmt.Sprintf("%d events", size), func(t *testing.T) {
 			r := newReplicas(t, 1, 0)
-			own := r.world.Provinces[consensustest.Own]
+			own := r.world.Provinces[consensustest.LocalProvince]
 			b := statuslog.Batch{
 				Province:   own.Code,
 				Authority:  consensustest.Police,
@@ -117,7 +117,7 @@ func TestPartsKeepExtensions(t *testing.T) {
 				Extensions: trust.Extensions{"x": bytes.Repeat([]byte{7}, trust.MaxExtensionBytes)},
 			}
 			for i := range size {
-				b.Events = append(b.Events, consensustest.Revoked(fmt.Sprint(size, "-", i)))
+				b.Events = append(b.Events, consensustest.Revocation(fmt.Sprint(size, "-", i)))
 			}
 
 			signed := consensustest.Must(b.Sign(own.Authorities[0].StatusKey))
@@ -184,7 +184,7 @@ func TestLongHistoryIsNotRead(t *testing.T) {
 
 	r.revoke(slices.Repeat([]trust.Subject{numbered(1)}, 3*partEvents)...)
 	b := r.all[0].store.NewBatch()
-	b.Delete(store.PartKey(consensustest.Own, p.Log.NextPosition, 1))
+	b.Delete(store.PartKey(consensustest.LocalProvince, p.Log.NextPosition, 1))
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
@@ -219,7 +219,7 @@ func TestMissingPartIsAnError(t *testing.T) {
 			r := newReplicas(t, 1, 0)
 			r.revoke(subjects...)
 			b := r.all[0].store.NewBatch()
-			b.Delete(store.PartKey(consensustest.Own, 1, n))
+			b.Delete(store.PartKey(consensustest.LocalProvince, 1, n))
 			if err := b.Commit(); err != nil {
 				t.Fatal(err)
 			}
@@ -234,10 +234,10 @@ func TestMissingPartIsAnError(t *testing.T) {
 }
 
 func FuzzReadPart(f *testing.F) {
-	signed := consensustest.New().Provinces[consensustest.Own].SignBatch(
+	signed := consensustest.NewWorld().Provinces[consensustest.LocalProvince].SignBatch(
 		1,
-		consensustest.Revoked("a"),
-		consensustest.Revoked("b"),
+		consensustest.Revocation("a"),
+		consensustest.Revocation("b"),
 	)
 	leaf := statuslog.Leaf{Recorded: later, RawBatch: signed}
 	StoreLeaf("", leaf, leaf.Marshal(), consensustest.Must(statuslog.ReadBatch(signed)), func(_, value []byte) {
@@ -260,7 +260,7 @@ func TestMissingLeafMetadataIsAnError(t *testing.T) {
 		t.Run(fmt.Sprintf("leaf %d", index), func(t *testing.T) {
 			r := newReplicas(t, 1, 2)
 			b := r.all[0].store.NewBatch()
-			b.Delete(store.LeafMetadataKey(consensustest.Own, index))
+			b.Delete(store.LeafMetadataKey(consensustest.LocalProvince, index))
 			if err := b.Commit(); err != nil {
 				t.Fatal(err)
 			}

@@ -30,9 +30,9 @@ func issuedLater(h *head.Head) { h.Issued++ }
 func TestRecoveryAppendsOnlyWhatTheLostHeadLacks(t *testing.T) {
 	const now = later + 10
 	r := newReplicas(t, 1, 0)
-	own := r.world.Provinces[consensustest.Own]
-	published := own.SignBatch(2, consensustest.Revoked("published"))
-	unpublished := own.SignBatch(3, consensustest.Revoked("unpublished"))
+	own := r.world.Provinces[consensustest.LocalProvince]
+	published := own.SignBatch(2, consensustest.Revocation("published"))
+	unpublished := own.SignBatch(3, consensustest.Revocation("unpublished"))
 	r.apply(&AppendBatches{Now: later + 1, Batches: [][]byte{published, unpublished}})
 
 	v, _ := r.read()
@@ -72,8 +72,8 @@ func TestRecoveryAppendsOnlyWhatTheLostHeadLacks(t *testing.T) {
 // The lost leaves may differ from those that the backup had not published.
 func TestRestoredClusterFirstMovesItsUnpublishedLeaves(t *testing.T) {
 	r := newReplicas(t, 1, 0)
-	own := r.world.Provinces[consensustest.Own]
-	r.apply(&AppendBatches{Now: later, Batches: [][]byte{own.SignBatch(2, consensustest.Revoked("unpublished"))}})
+	own := r.world.Provinces[consensustest.LocalProvince]
+	r.apply(&AppendBatches{Now: later, Batches: [][]byte{own.SignBatch(2, consensustest.Revocation("unpublished"))}})
 	r.restore()
 
 	stage := &StageLeaves{Now: later, Province: own.Code, From: 2}
@@ -98,7 +98,7 @@ func (r *replicas) restore() {
 func TestRecoverySetsMinimumHeads(t *testing.T) {
 	const now = later + 10
 	r := newReplicas(t, 1, 0)
-	code := consensustest.Foreign
+	code := consensustest.ForeignProvince
 	r.world.Provinces[code].NextList(nil)
 	r.restore()
 
@@ -119,7 +119,7 @@ func TestRecoverySetsMinimumHeads(t *testing.T) {
 // Rule E3 of docs/spec.md.
 func TestProofMustConcernTheProvinceAndItsEpoch(t *testing.T) {
 	r := newReplicas(t, 1, 0)
-	r.world.Provinces[consensustest.Foreign].NextList(nil)
+	r.world.Provinces[consensustest.ForeignProvince].NextList(nil)
 	record := func(signer trust.Province, epochsAhead uint64) any {
 		sign := func(after trust.Time) []byte {
 			return r.signHead(signer, 1, func(h *head.Head) {
@@ -128,18 +128,18 @@ func TestProofMustConcernTheProvinceAndItsEpoch(t *testing.T) {
 			})
 		}
 
-		return &RecordEquivocation{Basis: r.basis(), Province: consensustest.Foreign, A: sign(0), B: sign(1)}
+		return &RecordEquivocation{Basis: r.basis(), Province: consensustest.ForeignProvince, A: sign(0), B: sign(1)}
 	}
 
 	r.run([]commandStep{
-		{"heads of another province", record(consensustest.Own, 0), trust.Malformed},
-		{"heads of another epoch", record(consensustest.Foreign, 1), trust.WrongEpoch},
-		{"its heads", record(consensustest.Foreign, 0), ""},
+		{"heads of another province", record(consensustest.LocalProvince, 0), trust.Malformed},
+		{"heads of another epoch", record(consensustest.ForeignProvince, 1), trust.WrongEpoch},
+		{"its heads", record(consensustest.ForeignProvince, 0), ""},
 	})
 }
 
 func TestMayPrepareHead(t *testing.T) {
-	held := newReplicas(t, 1, 0).all[0].provinces[consensustest.Own]
+	held := newReplicas(t, 1, 0).all[0].provinces[consensustest.LocalProvince]
 	compromise := func(p *province) {
 		p.entry.Compromised = new(national.Compromise)
 		p.entry.Compromised.Head.Epoch = p.entry.Epoch
@@ -169,7 +169,7 @@ func TestMayPrepareHead(t *testing.T) {
 func TestRecoveryWaitsForThePinnedLog(t *testing.T) {
 	r := newReplicas(t, 1, 0)
 	r.restore()
-	p := r.all[0].provinces[consensustest.Own]
+	p := r.all[0].provinces[consensustest.LocalProvince]
 	p.log.diverged = true
 	finish := &FinishRecovery{Now: later, Basis: r.basis()}
 	pin := func(log national.LogState) {

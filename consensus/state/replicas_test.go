@@ -17,7 +17,7 @@ import (
 
 const (
 	dayLong = trust.Time(24 * 3600)
-	later   = consensustest.Start + 2*dayLong
+	later   = consensustest.StartTime + 2*dayLong
 )
 
 // A replica applies the same commands as the others.
@@ -33,7 +33,7 @@ func (r *replica) reload() {
 	v := consensustest.Must(r.store.View())
 	defer v.Close()
 
-	r.Machine = consensustest.Must(Load(consensustest.Own, v))
+	r.Machine = consensustest.Must(Load(consensustest.LocalProvince, v))
 }
 
 func (r *replica) digestOfAll() trust.Digest {
@@ -53,7 +53,7 @@ type replicas struct {
 // newReplicas starts n machines with a published log: batches that suspend and reinstate in turn,
 // and then a revocation.
 func newReplicas(t *testing.T, n, batches int) *replicas {
-	r := &replicas{t: t, world: consensustest.New()}
+	r := &replicas{t: t, world: consensustest.NewWorld()}
 	for range n {
 		s, err := store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
@@ -66,19 +66,19 @@ func newReplicas(t *testing.T, n, batches int) *replicas {
 		r.all = append(r.all, one)
 	}
 
-	p := r.world.Provinces[consensustest.Own]
-	r.apply(&AcceptNational{Now: consensustest.Start, Pin: r.basis().National, Raws: r.world.RawNationalLists()})
-	r.publish(nil, consensustest.Start)
+	p := r.world.Provinces[consensustest.LocalProvince]
+	r.apply(&AcceptNational{Now: consensustest.StartTime, Pin: r.basis().National, Raws: r.world.RawNationalLists()})
+	r.publish(nil, consensustest.StartTime)
 	for i := range batches {
-		e := consensustest.Revoked(fmt.Sprint("lifted ", i/2))
+		e := consensustest.Revocation(fmt.Sprint("lifted ", i/2))
 		e.Status = []statuslog.Status{statuslog.StatusSuspended, statuslog.StatusValid}[i%2]
 		e.Effective = e.Effective + trust.Time(i%2)
-		r.apply(&AppendBatches{Now: consensustest.Start, Batches: [][]byte{p.SignBatch(uint64(i+1), e)}})
+		r.apply(&AppendBatches{Now: consensustest.StartTime, Batches: [][]byte{p.SignBatch(uint64(i+1), e)}})
 	}
 
 	r.apply(&AppendBatches{
-		Now:     consensustest.Start,
-		Batches: [][]byte{p.SignBatch(uint64(batches+1), consensustest.Revoked("stays"))},
+		Now:     consensustest.StartTime,
+		Batches: [][]byte{p.SignBatch(uint64(batches+1), consensustest.Revocation("stays"))},
 	})
 	r.issueHead(later)
 	return r
@@ -88,12 +88,12 @@ func (r *replicas) basis() Basis { return Basis{National: r.world.NationalLists[
 
 func (r *replicas) publish(change func(*list.List), now trust.Time) {
 	r.t.Helper()
-	held := r.all[0].View().Provinces[consensustest.Own]
+	held := r.all[0].View().Provinces[consensustest.LocalProvince]
 	basis := r.basis()
 	national := r.world.National()
 	basis.Size = held.Log.Size
-	doc := r.world.Provinces[consensustest.Own].NextList(change)
-	entry, _ := national.Province(consensustest.Own)
+	doc := r.world.Provinces[consensustest.LocalProvince].NextList(change)
+	entry, _ := national.Province(consensustest.LocalProvince)
 	facts := &NewList{Facts: *NewFacts(doc, entry, national.Roots)}
 	if held.List != nil {
 		facts.Before = held.List.Digest
@@ -105,8 +105,8 @@ func (r *replicas) publish(change func(*list.List), now trust.Time) {
 func (r *replicas) issueHead(now trust.Time) {
 	r.t.Helper()
 	r.apply(&PrepareHead{Now: now})
-	payload := r.all[0].provinces[consensustest.Own].pending
-	raw := consensustest.Must(head.SignPayload(payload, r.world.Provinces[consensustest.Own].HeadKey()))
+	payload := r.all[0].provinces[consensustest.LocalProvince].pending
+	raw := consensustest.Must(head.SignPayload(payload, r.world.Provinces[consensustest.LocalProvince].HeadKey()))
 	r.apply(&SignHead{Basis: r.basis(), Raw: raw})
 }
 

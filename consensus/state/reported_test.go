@@ -12,9 +12,9 @@ import (
 func TestTruncatedEventsOmitRepetitionsAfterAGap(t *testing.T) {
 	r := newReplicas(t, 1, 0)
 	m := r.all[0]
-	log := &m.provinces[consensustest.Own].log
-	signed := r.world.Provinces[log.code].SignBatch(2, consensustest.Revoked("repeated"))
-	truncated := consensustest.Must(statuslog.ReadBatch(signed)).Entries(1, consensustest.Start)[0]
+	log := &m.provinces[consensustest.LocalProvince].log
+	signed := r.world.Provinces[log.code].SignBatch(2, consensustest.Revocation("repeated"))
+	truncated := consensustest.Must(statuslog.ReadBatch(signed)).Entries(1, consensustest.StartTime)[0]
 
 	b := m.store.NewBatch()
 	b.Set(truncatedRow(log.code, &truncated, false))
@@ -24,7 +24,7 @@ func TestTruncatedEventsOmitRepetitionsAfterAGap(t *testing.T) {
 
 	log.truncated = MaxReportedEvents // only a long result omits repetitions
 	log.skipUnknown(later)
-	another := r.world.Provinces[log.code].SignBatch(3, consensustest.Revoked("another"))
+	another := r.world.Provinces[log.code].SignBatch(3, consensustest.Revocation("another"))
 	r.apply(&AppendBatches{Now: later, Batches: [][]byte{signed, another}})
 
 	tx := ReadTxOf(m.View(), consensustest.Must(m.store.View()))

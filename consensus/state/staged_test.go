@@ -10,12 +10,12 @@ import (
 // A province may publish any number of bad leaves and trust lists.
 func TestBadSignaturesAreVerifiedOnce(t *testing.T) {
 	r := newReplicas(t, 1, 0)
-	p := r.world.Provinces[consensustest.Foreign]
+	p := r.world.Provinces[consensustest.ForeignProvince]
 	doc := p.NextList(nil)
 	for number := range uint64(3) {
-		signed := p.SignBatch(number+1, consensustest.Revoked("a"))
+		signed := p.SignBatch(number+1, consensustest.Revocation("a"))
 		signed[len(signed)-1] ^= 1
-		p.Append(consensustest.Start, signed)
+		p.Append(consensustest.StartTime, signed)
 	}
 
 	entry, _ := r.world.National().Province(p.Code)
@@ -48,9 +48,9 @@ func TestBadSignaturesAreVerifiedOnce(t *testing.T) {
 // The signatures of staged leaves were verified under the keys of one trust list.
 func TestLeavesStagedUnderAnotherListAreStale(t *testing.T) {
 	r := newReplicas(t, 1, 0)
-	p := r.world.Provinces[consensustest.Foreign]
+	p := r.world.Provinces[consensustest.ForeignProvince]
 	doc := p.NextList(nil)
-	p.Append(consensustest.Start, p.SignBatch(1, consensustest.Revoked("a")))
+	p.Append(consensustest.StartTime, p.SignBatch(1, consensustest.Revocation("a")))
 	r.apply(&StageLeaves{Now: later, Province: p.Code, List: doc.Digest, Leaves: p.Leaves})
 
 	entry, _ := r.world.National().Province(p.Code)

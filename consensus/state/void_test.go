@@ -14,7 +14,7 @@ import (
 // Rule L10 of docs/spec.md: the events of a stolen key become void when its span is closed.
 func TestEventsOfAClosedKey(t *testing.T) {
 	r := newReplicas(t, 1, 0)
-	own := r.world.Provinces[consensustest.Own]
+	own := r.world.Provinces[consensustest.LocalProvince]
 	request := func(number uint64, key string, events ...statuslog.Event) any {
 		part := Part{Key: key, Count: uint32(len(events))}
 		return &AppendEvents{Now: later, Signed: own.SignBatch(number, events...), Parts: []Part{part}}
@@ -24,7 +24,7 @@ func TestEventsOfAClosedKey(t *testing.T) {
 			Kind:      kind,
 			Subject:   numbered(n),
 			Status:    status,
-			Effective: consensustest.Start,
+			Effective: consensustest.StartTime,
 			Expires:   end,
 		}
 	}
@@ -91,10 +91,10 @@ func TestSubjectsWithOnlyTruncatedEvents(t *testing.T) {
 			Kind:      statuslog.KindFile,
 			Subject:   trust.Subject{n},
 			Status:    statuslog.StatusRevoked,
-			Effective: consensustest.Start,
+			Effective: consensustest.StartTime,
 		}
 	}
-	batch := r.world.Provinces[consensustest.Own].SignBatch(2, revoked(2), revoked(4))
+	batch := r.world.Provinces[consensustest.LocalProvince].SignBatch(2, revoked(2), revoked(4))
 	r.apply(&AppendBatches{Now: later, Batches: [][]byte{batch}})
 	r.issueHead(later + 1)
 
@@ -127,7 +127,7 @@ func TestSubjectsWithOnlyTruncatedEvents(t *testing.T) {
 
 func TestOneEventStandsForTheRestOfATruncatedHistory(t *testing.T) {
 	l := newCountedLog(t)
-	events := slices.Repeat([]statuslog.Event{consensustest.Revoked("long")}, statuslog.MaxHistory+3)
+	events := slices.Repeat([]statuslog.Event{consensustest.Revocation("long")}, statuslog.MaxHistory+3)
 	for i := range events {
 		events[i].Effective -= trust.Time(i)
 	}

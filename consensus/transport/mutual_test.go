@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	own     = consensustest.Own
-	foreign = consensustest.Foreign
+	own     = consensustest.LocalProvince
+	foreign = consensustest.ForeignProvince
 )
 
 // end opens one end of the traffic of a node, and closes it with the test.
@@ -282,7 +282,7 @@ func TestMutualTakesUpNewCertificates(t *testing.T) {
 		{ID: "n1", Address: raft.ServerAddress(n1.Listener.Addr().String())},
 		{ID: "n2", Address: raft.ServerAddress(n2.Listener.Addr().String())},
 	}
-	second.Present(next.Issue(NodeURI(own, "n2"), nil))
+	second.UseCertificateOf(next.Issue(NodeURI(own, "n2"), nil))
 	if err, _ := talk(t, n1, n2); !errors.Is(err, ErrWrongPeer) {
 		t.Errorf("Dial(a node under a new CA) = %v, want ErrWrongPeer", err)
 	}

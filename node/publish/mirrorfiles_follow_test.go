@@ -178,7 +178,7 @@ func TestTheLogGrowsWhileAway(t *testing.T) {
 		w.check(interrupted.AcceptNational(t.Context(), w.RawNationalLists()))
 		w.check(interrupted.StageLeaves(t.Context(), w.a.sign()))
 		for _, handle := range []string{"x", "y", "z"} {
-			lifted := consensustest.Revoked(handle)
+			lifted := consensustest.Revocation(handle)
 			lifted.Status = statuslog.StatusValid
 			w.a.log(lifted)
 		}

@@ -37,8 +37,8 @@ type border struct {
 }
 
 func newBorder(t *testing.T) *border {
-	b := &border{t: t, world: consensustest.New(), began: time.Now(), out: t.TempDir(), in: t.TempDir()}
-	b.province = b.world.Provinces[consensustest.Own]
+	b := &border{t: t, world: consensustest.NewWorld(), began: time.Now(), out: t.TempDir(), in: t.TempDir()}
+	b.province = b.world.Provinces[consensustest.LocalProvince]
 	b.province.NextList(nil)
 	b.outer = b.open()
 	b.inner = b.open()
@@ -49,7 +49,7 @@ func newBorder(t *testing.T) *border {
 	return b
 }
 
-func (b *border) now() time.Time { return consensustest.Start.Std().Add(time.Since(b.began)) }
+func (b *border) now() time.Time { return consensustest.StartTime.Std().Add(time.Since(b.began)) }
 
 func (b *border) check(err error) {
 	b.t.Helper()
@@ -114,7 +114,7 @@ func (b *border) revoke(n int) {
 	now := trust.TimeOf(b.now())
 	from := len(b.province.Leaves)
 	for i := from; i < from+n; i++ {
-		p.Append(now, p.SignBatch(uint64(i+1), consensustest.Revoked(fmt.Sprint(i))))
+		p.Append(now, p.SignBatch(uint64(i+1), consensustest.Revocation(fmt.Sprint(i))))
 	}
 
 	b.check(b.outer.AcceptUpdate(b.t.Context(), registry.Update{

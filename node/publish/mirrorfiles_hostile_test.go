@@ -200,7 +200,7 @@ func TestOldDataChangesNothing(t *testing.T) {
 
 func TestAnotherFederationIsRefused(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		other := &world{World: trusttest.NewWorld(trusttest.Config{Time: consensustest.Start}), t: t}
+		other := &world{World: trusttest.NewWorld(trusttest.Config{Time: consensustest.StartTime}), t: t}
 		other.a = &province{w: other, Province: other.Admit(w.a.Code)}
 		other.a.AddAuthority(trusttest.AuthorityConfig{ID: "police", Types: []string{"1"}})
 		other.NextNational(nil)
@@ -243,7 +243,7 @@ func TestForksAreProvedAndPassedOn(t *testing.T) {
 				p := &province{w: w, Province: &other, position: 1}
 				fork(w, p)
 				for _, handle := range []string{"a", "b", "x", "d", "e"} {
-					p.log(consensustest.Revoked(handle))
+					p.log(consensustest.Revocation(handle))
 				}
 
 				w.check(twin.AcceptUpdate(t.Context(), p.sign()))

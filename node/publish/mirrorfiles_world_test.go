@@ -52,9 +52,9 @@ type province struct {
 
 func inWorld(t *testing.T, test func(*testing.T, *world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{World: consensustest.New(), t: t}
-		w.a = &province{w: w, Province: w.Provinces[consensustest.Own]}
-		w.b = &province{w: w, Province: w.Provinces[consensustest.Foreign]}
+		w := &world{World: consensustest.NewWorld(), t: t}
+		w.a = &province{w: w, Province: w.Provinces[consensustest.LocalProvince]}
+		w.b = &province{w: w, Province: w.Provinces[consensustest.ForeignProvince]}
 		w.origin = w.site()
 		w.check(w.origin.AcceptNational(t.Context(), w.RawNationalLists()))
 		for _, p := range []*province{w.a, w.b} {
@@ -135,7 +135,7 @@ func (p *province) sign() registry.Update {
 func (w *world) revoke(p *province, handles ...string) {
 	w.t.Helper()
 	for _, handle := range handles {
-		p.log(consensustest.Revoked(handle))
+		p.log(consensustest.Revocation(handle))
 	}
 
 	w.check(w.origin.AcceptUpdate(w.t.Context(), p.sign()))
@@ -147,7 +147,7 @@ func (w *world) grow(p *province, batches int) {
 	for range batches {
 		events := make([]statuslog.Event, 1000)
 		for i := range events {
-			events[i] = consensustest.Revoked(fmt.Sprint(p.position, "-", i))
+			events[i] = consensustest.Revocation(fmt.Sprint(p.position, "-", i))
 			events[i].Reason = strings.Repeat("r", statuslog.MaxReasonBytes)
 			events[i].SourceStatusCode = strings.Repeat("s", statuslog.MaxSourceStatusCodeBytes)
 		}
@@ -232,7 +232,7 @@ func (s *site) wantStatus(p *province, handle string, want statuslog.Status) {
 		p.Code,
 		consensustest.Police,
 		statuslog.KindCredential,
-		consensustest.Revoked(handle).Subject,
+		consensustest.Revocation(handle).Subject,
 	))
 	if got := statuslog.Fold(entries, s.w.now()).Status; got != want {
 		s.w.t.Errorf("status(%s, %q) = %v, want %v", p.Code, handle, got, want)

@@ -18,8 +18,8 @@ import (
 // The logged remedy matches the handshake error, over real TLS.
 func TestRemedyFitsTheReason(t *testing.T) {
 	ca := consensustest.NewCA()
-	n1 := transport.NodeURI(consensustest.Own, "n1")
-	n2 := transport.NodeURI(consensustest.Own, "n2")
+	n1 := transport.NodeURI(consensustest.LocalProvince, "n1")
+	n2 := transport.NodeURI(consensustest.LocalProvince, "n2")
 	expired := func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }
 	for _, test := range []struct {
 		name        string
@@ -50,7 +50,7 @@ func talk(t *testing.T, members []raft.Server, own, theirs transport.Credentials
 		port := consensustest.Must(transport.Listen(transport.Config{
 			Bind:        at,
 			Advertise:   at,
-			Own:         consensustest.Own,
+			Own:         consensustest.LocalProvince,
 			Credentials: c,
 			Members:     func() []raft.Server { return known },
 		}))

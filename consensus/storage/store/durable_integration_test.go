@@ -13,7 +13,7 @@ import (
 // durable entries and no partial ones.
 func TestEachStepFails(t *testing.T) {
 	archive := runArchiveBytes(t)
-	for _, fault := range []consensustest.Fault{consensustest.Failed, consensustest.FailedButDone} {
+	for _, fault := range []consensustest.Fault{consensustest.FailBefore, consensustest.FailAfter} {
 		c := &checker{t: t}
 		hits := 0
 		ended := 0
@@ -22,8 +22,8 @@ func TestEachStepFails(t *testing.T) {
 				l.mu.Lock()
 				defer l.mu.Unlock()
 
-				if op.N != k {
-					return consensustest.None
+				if op.Sequence != k {
+					return consensustest.NoFault
 				}
 
 				l.op = op
@@ -31,7 +31,7 @@ func TestEachStepFails(t *testing.T) {
 			})
 
 			clones := l.run()
-			if l.op.N == 0 {
+			if l.op.Sequence == 0 {
 				break // the run has fewer than k operations
 			}
 

@@ -64,7 +64,7 @@ func (l *diskRun) crash(seed int) []*vfs.MemFS {
 func (l *diskRun) fatal(error) {
 	l.mu.Lock()
 	if l.clones == nil {
-		l.clones = l.crash(l.op.N)
+		l.clones = l.crash(l.op.Sequence)
 		close(l.dead)
 	}
 
@@ -149,7 +149,7 @@ func (l *diskRun) run() []*vfs.MemFS {
 	defer l.mu.Unlock()
 
 	if l.clones == nil {
-		l.clones = l.crash(l.op.N)
+		l.clones = l.crash(l.op.Sequence)
 	}
 
 	return l.clones
@@ -263,8 +263,8 @@ func TestCrashAtEachStep(t *testing.T) {
 		defer l.mu.Unlock()
 
 		l.op = op
-		moments = append(moments, moment{op, l.promised, l.crash(op.N)})
-		return consensustest.None
+		moments = append(moments, moment{op, l.promised, l.crash(op.Sequence)})
+		return consensustest.NoFault
 	})
 
 	l.run()

@@ -31,9 +31,9 @@ func overwrite(t *testing.T, db *pebble.DB, n int) {
 
 // overdue returns a closed database that needs a compaction, with the key's last value in the
 // write-ahead log.
-func overdue(t *testing.T) consensustest.HeldCompactions {
+func overdue(t *testing.T) consensustest.CompactionBlockingFS {
 	t.Helper()
-	fs := consensustest.HoldCompactions(vfs.NewMem())
+	fs := consensustest.BlockCompactions(vfs.NewMem())
 	db, err := pebble.Open("db", &pebble.Options{FS: fs, DisableAutomaticCompactions: true})
 	check(t, err)
 	overwrite(t, db, 6)
@@ -68,7 +68,7 @@ func TestWhoWaitsForACompaction(t *testing.T) {
 				t.Errorf("%s waits for the compaction: %v, want %v", c.name, waits, c.waits)
 			}
 
-			close(fs.Proceed)
+			close(fs.Unblock)
 			check(t, <-opened)
 			check(t, db.Close())
 		})
@@ -94,7 +94,7 @@ func TestCompactionsRunAfterOpen(t *testing.T) {
 			closer.Close()
 		}
 
-		close(fs.Proceed)
+		close(fs.Unblock)
 		for _, writes := range []int{0, 6} {
 			overwrite(t, db, writes)
 			synctest.Wait()
@@ -111,7 +111,7 @@ func TestCompactionsStartAfterTheDelay(t *testing.T) {
 		db, err := pebbledb.Open("db", &pebble.Options{FS: fs}, 3*time.Second)
 		check(t, err)
 		defer db.Close()
-		defer close(fs.Proceed)
+		defer close(fs.Unblock)
 
 		for want := range int64(2) {
 			time.Sleep(2 * time.Second)

@@ -48,7 +48,7 @@ func TestCrashWhileOpeningAgain(t *testing.T) {
 			UnsyncedDataPercent: 100,
 			RNG:                 rand.New(rand.NewPCG(1, 1)),
 		}))
-		return consensustest.None
+		return consensustest.NoFault
 	})
 
 	again, err := Open(config(watched))
@@ -88,15 +88,15 @@ func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 		mem := vfs.NewMem()
 		running := int64(0)
 		for index := uint64(1); index <= 6; index++ {
-			fs := consensustest.HoldCompactions(mem)
-			release := time.AfterFunc(time.Second, func() { close(fs.Proceed) }) // when all goroutines are blocked
+			fs := consensustest.BlockCompactions(mem)
+			release := time.AfterFunc(time.Second, func() { close(fs.Unblock) }) // when all goroutines are blocked
 			s := openAt(t, fs)
 			if !release.Stop() {
 				t.Fatalf("start %d waited for a compaction", index)
 			}
 
 			running += dbOf(s.db).Metrics().Compact.NumInProgress
-			close(fs.Proceed)
+			close(fs.Unblock)
 			write(t, s, index, NationalKey(1))
 			if err := s.Close(); err != nil {
 				t.Fatal(err)

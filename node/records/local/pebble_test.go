@@ -25,8 +25,8 @@ func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 				t.Fatal("no compaction ran after a start: the test shows nothing")
 			}
 
-			fs := consensustest.HoldCompactions(vfs.Default)
-			release := time.AfterFunc(time.Second, func() { close(fs.Proceed) }) // when all goroutines are blocked
+			fs := consensustest.BlockCompactions(vfs.Default)
+			release := time.AfterFunc(time.Second, func() { close(fs.Unblock) }) // when all goroutines are blocked
 			s := openDatabase(cryptfs.Database{Disk: fs}, dir, slog.New(slog.DiscardHandler))
 			if err := s.Err(); err != nil {
 				t.Fatal(err)
@@ -37,7 +37,7 @@ func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 			}
 
 			running = s.db.Metrics().Compact.NumInProgress
-			close(fs.Proceed)
+			close(fs.Unblock)
 			if err := errors.Join(s.db.Set([]byte("key"), nil, pebble.Sync), s.db.Close()); err != nil {
 				t.Fatal(err)
 			}

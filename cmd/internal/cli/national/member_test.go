@@ -18,13 +18,13 @@ import (
 
 // All nodes must report the same last head of a suspended province.
 func TestLastHeadIsAgreed(t *testing.T) {
-	w := consensustest.New()
-	p := w.Provinces[consensustest.Foreign]
+	w := consensustest.NewWorld()
+	p := w.Provinces[consensustest.ForeignProvince]
 	p.NextList(nil)
 	at := func(h *head.Document) string {
 		answers := map[string]any{
 			"/v1/node": api.NodeState{
-				Province: consensustest.Own,
+				Province: consensustest.LocalProvince,
 				Provinces: []api.ProvinceState{
 					{Province: p.Code, Status: string(national.Suspended), Refused: []api.RefusedAnchor{}},
 				},
@@ -39,8 +39,8 @@ func TestLastHeadIsAgreed(t *testing.T) {
 		return s.URL
 	}
 
-	earlier := p.NextHead(consensustest.Start, nil)
-	last := p.NextHead(consensustest.Start+1, nil)
+	earlier := p.NextHead(consensustest.StartTime, nil)
+	last := p.NextHead(consensustest.StartTime+1, nil)
 	f := &coordinator.Coordinator{Draft: coordinator.Draft{Provinces: w.National().Provinces}}
 	got, err := lastHead(t.Context(), f, []string{at(last), at(last)}, p.Code)
 	if want := (national.HeadRef{Epoch: 1, Sequence: 2, Digest: last.Digest}); err != nil || *got != want {
