@@ -36,7 +36,7 @@ func TestDirectoryKeepsItsIdentity(t *testing.T) {
 		id.Begun = true
 		id.Met = met
 	}
-	if err := first.Change(begin); err != nil {
+	if err := first.UpdateIdentity(begin); err != nil {
 		t.Fatal(err)
 	}
 
@@ -63,7 +63,7 @@ func TestDirectoryKeepsItsIdentity(t *testing.T) {
 		} {
 			other := want
 			change(&other)
-			if _, err := open(disk, "data", other); !errors.Is(err, datadir.ErrWrong) {
+			if _, err := open(disk, "data", other); !errors.Is(err, datadir.ErrWrongDir) {
 				t.Errorf("%s(another %s) = %v, want ErrWrong", name, what, err)
 			}
 		}
@@ -72,17 +72,17 @@ func TestDirectoryKeepsItsIdentity(t *testing.T) {
 
 // No new directory is created after an interrupted restore or recovery.
 func TestNoNewDirectoryAfterInterruptedRestore(t *testing.T) {
-	for _, made := range []string{datadir.Restoring, datadir.Recovering} {
+	for _, made := range []string{datadir.RestoringSuffix, datadir.RecoveringSuffix} {
 		disk := vfs.NewMem()
 		if err := disk.MkdirAll("data"+made, 0o700); err != nil {
 			t.Fatal(err)
 		}
 
-		if _, err := datadir.Claim(disk, "data", datadir.Identity{Node: "n1"}); !errors.Is(err, datadir.ErrWrong) {
+		if _, err := datadir.Claim(disk, "data", datadir.Identity{Node: "n1"}); !errors.Is(err, datadir.ErrWrongDir) {
 			t.Errorf("Claim(beside data%s) = %v, want ErrWrong", made, err)
 		}
 
-		if _, err := datadir.Load(disk, "data", datadir.Identity{Node: "n1"}); !errors.Is(err, datadir.ErrWrong) {
+		if _, err := datadir.Load(disk, "data", datadir.Identity{Node: "n1"}); !errors.Is(err, datadir.ErrWrongDir) {
 			t.Errorf("Load(beside data%s) = %v, want ErrWrong", made, err)
 		}
 	}

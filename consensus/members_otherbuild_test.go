@@ -52,7 +52,7 @@ func TestForcedRestoreLeavesANewerDataDirectory(t *testing.T) {
 		cfg := c.config(m)
 		cfg.FS = vfs.NewMem()
 		cfg.Logs = raft.NewInmemStore()
-		err := consensustest.Must(replica.Claim(cfg)).Change(func(id *datadir.Identity) { id.Format = 3 })
+		err := consensustest.Must(replica.Claim(cfg)).UpdateIdentity(func(id *datadir.Identity) { id.Format = 3 })
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -64,7 +64,7 @@ var (
 	ErrCounting       = state.ErrCounting
 	ErrClosed         = state.ErrClosed
 	ErrStopped        = state.ErrStopped
-	ErrWrongDir       = datadir.ErrWrong
+	ErrWrongDir       = datadir.ErrWrongDir
 )
 
 // A Registry is one node of the cluster. It is safe for concurrent use.

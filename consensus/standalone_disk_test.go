@@ -173,8 +173,8 @@ func TestWrongFolders(t *testing.T) {
 		change(&cfg)
 		_, openErr := standalone.Open(cfg)
 		_, readErr := standalone.Read(cfg.Dir, cfg)
-		if !errors.Is(openErr, datadir.ErrWrong) || !errors.Is(readErr, datadir.ErrWrong) {
-			t.Errorf("%s: Open() = %v, Read() = %v; want %v", name, openErr, readErr, datadir.ErrWrong)
+		if !errors.Is(openErr, datadir.ErrWrongDir) || !errors.Is(readErr, datadir.ErrWrongDir) {
+			t.Errorf("%s: Open() = %v, Read() = %v; want %v", name, openErr, readErr, datadir.ErrWrongDir)
 		}
 	}
 
@@ -194,8 +194,8 @@ func TestMistypedPinIsCorrected(t *testing.T) {
 	mistyped.Pin[0] ^= 1
 	r := must(standalone.Open(mistyped))
 	w.wantRefusal("the national lists under a mistyped pin", r.AcceptNational(t.Context(), w.RawNationalLists()), trust.NotPinned)
-	if _, err := standalone.Open(w.cfg); !errors.Is(err, datadir.ErrWrong) {
-		t.Errorf("Open() beside the running mirror = %v, want %v", err, datadir.ErrWrong)
+	if _, err := standalone.Open(w.cfg); !errors.Is(err, datadir.ErrWrongDir) {
+		t.Errorf("Open() beside the running mirror = %v, want %v", err, datadir.ErrWrongDir)
 	}
 
 	w.check(r.Close())

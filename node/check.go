@@ -93,7 +93,7 @@ func Check(cfg *config.Config) (keysDecrypted bool, err error) {
 
 // checkDataDir returns an error if the node would refuse the data directory at startup.
 func checkDataDir(cfg *config.Config) error {
-	if err := datadir.CheckPlace(cfg.DataDir); err != nil {
+	if err := datadir.CheckLocation(cfg.DataDir); err != nil {
 		return err
 	}
 

@@ -55,7 +55,7 @@ func Restore(
 		FS:     store.Disk,
 		Keys:   registryCfg.Storage,
 	}
-	oldRecordsDir := filepath.Join(cfg.DataDir+datadir.BeforeRestore, records.Folder)
+	oldRecordsDir := filepath.Join(cfg.DataDir+datadir.BeforeRestoreSuffix, records.Folder)
 	if err := store.MoveDir(store.Disk, oldRecordsDir, recordsCfg.Dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		// The error is only logged: the cluster is restored, and a second restore would delete the
 		// records.
@@ -182,7 +182,7 @@ func Inspect(cfg *config.Config, log *slog.Logger) (repair.Inspection, error) {
 // registryConfigForRebuild is like stoppedRegistryConfig, but for operations that replace the data
 // directory.
 func registryConfigForRebuild(cfg *config.Config, log *slog.Logger) (consensus.Config, error) {
-	if err := datadir.CheckPlace(cfg.DataDir); err != nil {
+	if err := datadir.CheckLocation(cfg.DataDir); err != nil {
 		return consensus.Config{}, err
 	}
 

@@ -94,10 +94,10 @@ func checkStorageKeys(cfg *config.Config, keys *atrest.Keys) error {
 func InspectStorage(cfg *config.Config) (report StorageReport, err error) {
 	stateDB, recordsDB := databasesOf(cfg, nil)
 	for _, dir := range []string{
-		cfg.DataDir + datadir.BeforeRestore,
-		cfg.DataDir + datadir.BeforeRecover,
-		cfg.DataDir + datadir.Restoring,
-		cfg.DataDir + datadir.Recovering,
+		cfg.DataDir + datadir.BeforeRestoreSuffix,
+		cfg.DataDir + datadir.BeforeRecoverSuffix,
+		cfg.DataDir + datadir.RestoringSuffix,
+		cfg.DataDir + datadir.RecoveringSuffix,
 		recordsDB.dir + local.DamagedSuffix,
 	} {
 		if _, err := os.Stat(dir); err == nil {

@@ -6,9 +6,9 @@
 // an incarnation: a random id that the other members remember and by which they recognize a
 // replaced directory (see package members).
 //
-// The package rejects a directory that belongs to another node, has another format, or is missing
-// because a restore or recovery was interrupted between two renames. It reads neither the state nor
-// the Raft log.
+// The package rejects a directory that belongs to another node, has a different format, or is
+// missing because a restore or recovery was interrupted between two renames. It reads neither the
+// state nor the Raft log.
 package datadir
 
 import (
@@ -30,35 +30,35 @@ import (
 )
 
 const (
-	identityFile   = "identity.json"
-	identityFormat = 2 // of the whole directory; a change within a major release raises Identity.Version
-	maxIdentity    = 4 << 10
+	identityFile     = "identity.json"
+	identityFormat   = 2 // format of the whole directory; a change within a major release raises Identity.Version instead
+	maxIdentityBytes = 4 << 10
 )
 
 // Suffixes of the sibling directories that a restore or a recovery creates.
 const (
-	Restoring     = ".restoring"      // the new directory, until it is swapped in
-	BeforeRestore = ".before-restore" // the original
-	Recovering    = ".recovering"     // the working copy, until it is swapped in
-	BeforeRecover = ".before-recover" // the original
+	RestoringSuffix     = ".restoring"      // the new directory, until it is swapped in
+	BeforeRestoreSuffix = ".before-restore" // the original
+	RecoveringSuffix    = ".recovering"     // the working copy, until it is swapped in
+	BeforeRecoverSuffix = ".before-recover" // the original
 )
 
-// ErrWrong is returned for a data directory that is not this node's.
-var ErrWrong = errors.New("the data directory cannot be used")
+// ErrWrongDir is returned for a data directory that is not this node's.
+var ErrWrongDir = errors.New("the data directory cannot be used")
 
-// ErrFormat is the ErrWrong that is returned for a data directory of another format.
-var ErrFormat = fmt.Errorf("%w", ErrWrong)
+// ErrFormat is returned for a data directory in a different format. It wraps ErrWrongDir.
+var ErrFormat = fmt.Errorf("%w", ErrWrongDir)
 
-// An Identity ties a data directory to one node. It is written first, and updated when the node
-// starts Raft, meets the other founders and is admitted.
+// An Identity ties a data directory to one node. It is written before any other file, and is
+// updated when the node starts Raft, meets the other founders and is admitted.
 type Identity struct {
 	Format   int            `json:"format"`
 	Cluster  trust.Digest   `json:"cluster"`
 	Province trust.Province `json:"province,omitzero"` // empty for a mirror, like Node
 	Pin      trust.Digest   `json:"pin"`
 	Node     string         `json:"node"`
-	// Begun is set once Raft has a state here. The directory is then never bootstrapped again, even
-	// if that state is lost: a node that forgot its vote could vote twice.
+	// Begun is set once Raft has stored state in this directory. The directory is then never
+	// bootstrapped again, even if that state is lost: a node that forgot its vote could vote twice.
 	Begun bool `json:"begun"`
 	// Incarnation distinguishes this directory from all others that the node ever has.
 	Incarnation state.Incarnation `json:"incarnation"`
@@ -66,16 +66,17 @@ type Identity struct {
 	// describes admission.
 	Founding bool `json:"founding"`
 	Admitted bool `json:"admitted"`
-	// Origin names the backup and the members of a restore. Founders with different origins do not
-	// admit each other.
+	// Origin identifies the backup and the members of a restore. Founders with different origins do
+	// not admit each other.
 	Origin trust.Digest `json:"origin,omitzero"`
-	// Met lists the directories of the other founders by id. The map is replaced, never modified.
+	// Met holds the incarnations of the other founders' directories, by node id. The map is
+	// replaced, never modified.
 	Met map[string]state.Incarnation `json:"met,omitempty"`
-	// Diverged is why the node stopped after it diverged from the majority. It cannot start before
-	// a resync.
+	// Diverged is the reason why the node stopped, if it diverged from the majority. The node
+	// cannot start again until it has been resynced.
 	Diverged string `json:"parted,omitempty"`
 	// Version is the highest cluster version that the node has seen in force; 0 means 1. In the
-	// argument of Claim and Load it is the highest that the caller supports.
+	// argument of Claim and Load it is the highest version that the caller supports.
 	Version uint64 `json:"clusterVersion,omitzero"`
 }
 
@@ -84,8 +85,8 @@ type Dir struct {
 	disk vfs.FS
 	path string
 
-	changing sync.Mutex
-	identity atomic.Pointer[Identity] // as stored
+	updateMu sync.Mutex
+	identity atomic.Pointer[Identity] // matches what is stored on disk
 }
 
 // Claim opens the directory at path, which must match want. It initializes an empty or missing
@@ -101,9 +102,9 @@ func Claim(disk vfs.FS, path string, want Identity) (*Dir, error) {
 		}
 	}
 
-	d, err := open(disk, path, want)
+	dir, err := open(disk, path, want)
 	if !errors.Is(err, fs.ErrNotExist) {
-		return d, err
+		return dir, err
 	}
 
 	if err := checkUnused(disk, path); err != nil {
@@ -113,15 +114,16 @@ func Claim(disk vfs.FS, path string, want Identity) (*Dir, error) {
 	want.Format = identityFormat
 	want.Version = 0
 	rand.Read(want.Incarnation[:])
-	d = &Dir{disk: disk, path: path}
-	if err := d.write(want); err != nil {
+	dir = &Dir{disk: disk, path: path}
+	if err := dir.writeIdentity(want); err != nil {
 		return nil, err
 	}
 
-	return d, store.SyncDir(disk, store.ParentDir(disk, path)) // the directory itself must survive a crash
+	return dir, store.SyncDir(disk, store.ParentDir(disk, path)) // the directory itself must survive a crash
 }
 
-// checkUnused returns an error unless a directory without an identity can become a node's.
+// checkUnused checks that a directory without an identity can be initialized as a node's data
+// directory.
 func checkUnused(disk vfs.FS, path string) error {
 	names, err := disk.List(path)
 	if err != nil {
@@ -131,7 +133,7 @@ func checkUnused(disk vfs.FS, path string) error {
 	names = slices.DeleteFunc(names, func(n string) bool { return n == identityFile+".new" })
 	if len(names) > 0 {
 		return fmt.Errorf("%w: %s contains %s and %d more, but no %s; name an empty directory, or this node's",
-			ErrWrong, path, names[0], len(names)-1, identityFile)
+			ErrWrongDir, path, names[0], len(names)-1, identityFile)
 	}
 
 	return checkNotInterrupted(path, disk)
@@ -151,92 +153,92 @@ func Load(disk vfs.FS, path string, want Identity) (*Dir, error) {
 }
 
 // ReadIdentity returns the identity of any node's directory. The error wraps ErrFormat if the
-// directory has another format, and state.ErrNewer if it needs a later build.
+// directory has a different format, and state.ErrNeedsNewerRelease if it needs a later build.
 func ReadIdentity(disk vfs.FS, path string) (Identity, error) {
 	return readIdentity(disk, path, state.NewestClusterVersion)
 }
 
-func readIdentity(disk vfs.FS, path string, newest uint64) (have Identity, _ error) {
-	raw, err := store.ReadFile(disk, disk.PathJoin(path, identityFile), maxIdentity)
+func readIdentity(disk vfs.FS, path string, maxVersion uint64) (identity Identity, _ error) {
+	raw, err := store.ReadFile(disk, disk.PathJoin(path, identityFile), maxIdentityBytes)
 	if err != nil {
-		return have, fmt.Errorf("reading the identity of the data directory: %w", err)
+		return identity, fmt.Errorf("reading the identity of the data directory: %w", err)
 	}
 
-	// A later version may have members that the strict parser rejects. That parser also reports a
-	// missing format.
-	later := struct{ Format, ClusterVersion uint64 }{Format: identityFormat}
-	if json.Unmarshal(raw, &later) == nil {
-		if err := trust.CheckVersion(path, later.Format, identityFormat); err != nil {
-			return have, fmt.Errorf("%w: %v", ErrFormat, err)
+	// Check the versions first, because a later version may have fields that the strict parser
+	// rejects. A missing format is reported by the strict parser.
+	versions := struct{ Format, ClusterVersion uint64 }{Format: identityFormat}
+	if json.Unmarshal(raw, &versions) == nil {
+		if err := trust.CheckVersion(path, versions.Format, identityFormat); err != nil {
+			return identity, fmt.Errorf("%w: %v", ErrFormat, err)
 		}
 
-		if err := state.CheckVersion(later.ClusterVersion, newest); err != nil {
-			return have, fmt.Errorf("%s: %w", path, err)
+		if err := state.CheckVersion(versions.ClusterVersion, maxVersion); err != nil {
+			return identity, fmt.Errorf("%s: %w", path, err)
 		}
 	}
 
-	if err := strictjson.Unmarshal(raw, &have); err != nil {
-		return have, fmt.Errorf(
+	if err := strictjson.Unmarshal(raw, &identity); err != nil {
+		return identity, fmt.Errorf(
 			"%w: %s in %s: %v; restore the file, or start this node with an empty directory under a new id",
-			ErrWrong, identityFile, path, err,
+			ErrWrongDir, identityFile, path, err,
 		)
 	}
 
-	return have, nil
+	return identity, nil
 }
 
 func open(disk vfs.FS, path string, want Identity) (*Dir, error) {
-	have, err := readIdentity(disk, path, want.Version)
+	identity, err := readIdentity(disk, path, want.Version)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := have.check(want, path); err != nil {
+	if err := identity.checkMatches(want, path); err != nil {
 		return nil, err
 	}
 
 	d := &Dir{disk: disk, path: path}
-	d.identity.Store(&have)
+	d.identity.Store(&identity)
 	return d, nil
 }
 
 // checkNotInterrupted fails if a restore or a recovery was interrupted. The data is then in a
 // sibling directory.
 func checkNotInterrupted(dir string, disk vfs.FS) error {
-	for _, op := range []struct{ what, made, before string }{
-		{"restore into", Restoring, BeforeRestore},
-		{"recovery of", Recovering, BeforeRecover},
+	for _, op := range []struct{ description, workSuffix, originalSuffix string }{
+		{"restore into", RestoringSuffix, BeforeRestoreSuffix},
+		{"recovery of", RecoveringSuffix, BeforeRecoverSuffix},
 	} {
-		if _, err := disk.Stat(dir + op.made); errors.Is(err, fs.ErrNotExist) {
+		if _, err := disk.Stat(dir + op.workSuffix); errors.Is(err, fs.ErrNotExist) {
 			continue
 		} else if err != nil {
-			return fmt.Errorf("checking for an interrupted %s %s: %w", op.what, dir, err)
+			return fmt.Errorf("checking for an interrupted %s %s: %w", op.description, dir, err)
 		}
 
 		return fmt.Errorf("%w: a %s %s was interrupted; run it again, or move %s back, if it exists, and remove %s",
-			ErrWrong, op.what, dir, dir+op.before, dir+op.made)
+			ErrWrongDir, op.description, dir, dir+op.originalSuffix, dir+op.workSuffix)
 	}
 
 	return nil
 }
 
-func (have Identity) check(want Identity, dir string) error {
+func (id Identity) checkMatches(want Identity, dir string) error {
 	const remedy = "correct the configuration, or name another directory"
 	switch {
-	case have.Province != want.Province:
+	case id.Province != want.Province:
 		return fmt.Errorf("%w: %s belongs to province %s, want %s; %s",
-			ErrWrong, dir, have.Province, want.Province, remedy)
-	case have.Pin != want.Pin:
+			ErrWrongDir, dir, id.Province, want.Province, remedy)
+	case id.Pin != want.Pin:
 		return fmt.Errorf("%w: %s started from national list %s, the configuration pins %s; %s",
-			ErrWrong, dir, have.Pin.Short(), want.Pin.Short(), remedy)
-	case have.Node != want.Node:
-		return fmt.Errorf("%w: %s belongs to node %q, want %q; %s", ErrWrong, dir, have.Node, want.Node, remedy)
-	case have.Cluster != want.Cluster:
+			ErrWrongDir, dir, id.Pin.Short(), want.Pin.Short(), remedy)
+	case id.Node != want.Node:
+		return fmt.Errorf("%w: %s belongs to node %q, want %q; %s", ErrWrongDir, dir, id.Node, want.Node, remedy)
+	case id.Cluster != want.Cluster:
 		return fmt.Errorf(
 			"%w: %s belongs to cluster %s, the configuration to cluster %s (cluster.id or, without one, the ids of its members); %s",
-			ErrWrong,
+			ErrWrongDir,
 			dir,
-			have.Cluster.Short(),
+			id.Cluster.Short(),
 			want.Cluster.Short(),
 			remedy,
 		)
@@ -248,27 +250,27 @@ func (have Identity) check(want Identity, dir string) error {
 // Identity returns the identity without accessing the disk.
 func (d *Dir) Identity() Identity { return *d.identity.Load() }
 
-// Change applies f to the identity and stores it durably.
-func (d *Dir) Change(f func(*Identity)) error {
-	d.changing.Lock()
-	defer d.changing.Unlock()
+// UpdateIdentity applies f to the identity and stores it durably.
+func (d *Dir) UpdateIdentity(f func(*Identity)) error {
+	d.updateMu.Lock()
+	defer d.updateMu.Unlock()
 
 	next := d.Identity()
 	f(&next)
-	return d.write(next)
+	return d.writeIdentity(next)
 }
 
 // RaiseVersion durably records a cluster version, so that older builds reject the directory before
-// they open another file.
+// they open any other file.
 func (d *Dir) RaiseVersion(version uint64) error {
 	if version <= max(1, d.Identity().Version) {
 		return nil
 	}
 
-	return d.Change(func(id *Identity) { id.Version = version })
+	return d.UpdateIdentity(func(id *Identity) { id.Version = version })
 }
 
-func (d *Dir) write(id Identity) error {
+func (d *Dir) writeIdentity(id Identity) error {
 	raw, err := strictjson.Marshal(id)
 	if err != nil {
 		return fmt.Errorf("writing the identity of the data directory: %w", err)
@@ -282,12 +284,12 @@ func (d *Dir) write(id Identity) error {
 	return nil
 }
 
-// Read returns the content of a file that Write wrote, up to limit bytes.
-func (d *Dir) Read(name string, limit int64) ([]byte, error) {
+// ReadFile returns the content of a file that WriteFile wrote, up to limit bytes.
+func (d *Dir) ReadFile(name string, limit int64) ([]byte, error) {
 	return store.ReadChecked(d.disk, d.disk.PathJoin(d.path, name), limit)
 }
 
-// Write replaces a file in the directory and adds a checksum.
-func (d *Dir) Write(name string, content []byte) error {
+// WriteFile replaces a file in the directory and adds a checksum.
+func (d *Dir) WriteFile(name string, content []byte) error {
 	return store.WriteChecked(d.disk, d.path, name, content)
 }

@@ -16,7 +16,7 @@ func checkPrivate(dir string) error {
 	}
 
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {
-		return fmt.Errorf("%w: %s can be read by others (mode %04o); run chmod 0700 %s", ErrWrong, dir, mode, dir)
+		return fmt.Errorf("%w: %s can be read by others (mode %04o); run chmod 0700 %s", ErrWrongDir, dir, mode, dir)
 	}
 
 	return nil

@@ -18,7 +18,7 @@ func checkPrivate(dir string) error {
 	}
 
 	if errors.Is(err, osfile.ErrExposed) {
-		return fmt.Errorf("%w: %s: %w", ErrWrong, dir, err)
+		return fmt.Errorf("%w: %s: %w", ErrWrongDir, dir, err)
 	} else if err != nil {
 		return fmt.Errorf("checking the data directory: %w", err)
 	}

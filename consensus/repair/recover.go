@@ -61,13 +61,13 @@ func Recover(ctx context.Context, cfg replica.Config, how RecoverOptions) (Inspe
 		}
 
 		files := cfg.Disk()
-		before := cfg.Dir + datadir.BeforeRecover
+		before := cfg.Dir + datadir.BeforeRecoverSuffix
 		copied := cfg
 		if _, err := files.Stat(before); err == nil {
 			return fmt.Errorf("%w: %s is left from an earlier recovery; move it away first", ErrRecover, before)
 		}
 
-		copied.Dir += datadir.Recovering
+		copied.Dir += datadir.RecoveringSuffix
 		if err := recoverCopy(ctx, cfg.Dir, copied, how); err != nil {
 			return errors.Join(fmt.Errorf("recovering a copy of %s: %w", cfg.Dir, err), files.RemoveAll(copied.Dir))
 		}
@@ -88,7 +88,7 @@ func undoInterrupted(files vfs.FS, dir string) error {
 		return err
 	}
 
-	for _, suffix := range []string{datadir.Recovering, datadir.BeforeRecover} {
+	for _, suffix := range []string{datadir.RecoveringSuffix, datadir.BeforeRecoverSuffix} {
 		if _, err := files.Stat(dir + suffix); errors.Is(err, fs.ErrNotExist) {
 			return nil
 		} else if err != nil {
@@ -96,7 +96,7 @@ func undoInterrupted(files vfs.FS, dir string) error {
 		}
 	}
 
-	return replaceDir(files, dir+datadir.BeforeRecover, dir)
+	return replaceDir(files, dir+datadir.BeforeRecoverSuffix, dir)
 }
 
 // replaceDir removes to, because a rename does not even replace an empty directory, and moves from

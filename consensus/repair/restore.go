@@ -68,7 +68,7 @@ func Restore(cfg replica.Config, file io.Reader, how RestoreOptions) (label back
 
 	files := cfg.Disk()
 	fresh := cfg
-	fresh.Dir += datadir.Restoring
+	fresh.Dir += datadir.RestoringSuffix
 	unlock, err := lockBeside(files, cfg.Dir)
 	if err != nil {
 		return label, err
@@ -90,7 +90,7 @@ func Restore(cfg replica.Config, file io.Reader, how RestoreOptions) (label back
 	}
 
 	if len(existing) > 0 {
-		if err := replaceDir(files, cfg.Dir, cfg.Dir+datadir.BeforeRestore); err != nil {
+		if err := replaceDir(files, cfg.Dir, cfg.Dir+datadir.BeforeRestoreSuffix); err != nil {
 			return label, fmt.Errorf("restoring a backup: %w", err)
 		}
 	}
@@ -177,7 +177,7 @@ func (how RestoreOptions) build(cfg replica.Config, file io.Reader, label backup
 	}
 
 	// Restored nodes admit each other like the founders of a new cluster.
-	return dir.Change(func(id *datadir.Identity) {
+	return dir.UpdateIdentity(func(id *datadir.Identity) {
 		id.Begun = true
 		id.Founding = true
 		id.Origin = origin
@@ -378,7 +378,7 @@ func (how RestoreOptions) checkExisting(cfg, fresh replica.Config, names []strin
 	}
 
 	if err == nil && !dir.Identity().Origin.IsZero() && !dir.Identity().Admitted {
-		before := cfg.Dir + datadir.BeforeRestore // has the last data that this node really had
+		before := cfg.Dir + datadir.BeforeRestoreSuffix // has the last data that this node really had
 		if _, err := cfg.Disk().Stat(before); err == nil {
 			return fmt.Errorf("%w: %s was restored already, and another restore would delete %s; move that away first",
 				ErrRestore, cfg.Dir, before)

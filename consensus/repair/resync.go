@@ -95,7 +95,7 @@ func Resync(ctx context.Context, cfg replica.Config, from string, progress func(
 			return err
 		}
 
-		return dir.Change(func(id *datadir.Identity) { id.Diverged = "" })
+		return dir.UpdateIdentity(func(id *datadir.Identity) { id.Diverged = "" })
 	})
 
 	return done, err

@@ -80,9 +80,9 @@ func (c Config) checkNoNode() error {
 	case err != nil:
 		return err
 	case have.Node == "":
-		return fmt.Errorf("%w: %s is a part of a mirror's folder; name the folder above it", datadir.ErrWrong, c.Dir)
+		return fmt.Errorf("%w: %s is a part of a mirror's folder; name the folder above it", datadir.ErrWrongDir, c.Dir)
 	}
 
 	return fmt.Errorf("%w: %s belongs to node %q of %s, want the folder of a mirror",
-		datadir.ErrWrong, c.Dir, have.Node, have.Province)
+		datadir.ErrWrongDir, c.Dir, have.Node, have.Province)
 }

@@ -124,7 +124,7 @@ func (r *Registry) open() error {
 	}
 
 	if _, err := datadir.Claim(r.cfg.FS, r.cfg.path(), r.cfg.identity()); err != nil {
-		if errors.Is(err, datadir.ErrWrong) && r.correctPin() {
+		if errors.Is(err, datadir.ErrWrongDir) && r.correctPin() {
 			return nil
 		}
 
@@ -161,7 +161,7 @@ func (r *Registry) correctPin() bool {
 		return false
 	}
 
-	return dir.Change(func(id *datadir.Identity) { id.Pin = r.cfg.Pin }) == nil
+	return dir.UpdateIdentity(func(id *datadir.Identity) { id.Pin = r.cfg.Pin }) == nil
 }
 
 // openWritable opens the database for writes. The caller holds mu.

@@ -9,5 +9,5 @@ func (s *Server) CheckDataDir() error {
 		return nil
 	}
 
-	return datadir.CheckPlace(s.Config.DataDir)
+	return datadir.CheckLocation(s.Config.DataDir)
 }

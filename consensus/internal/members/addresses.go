@@ -48,7 +48,7 @@ type move struct {
 // load reads the stored addresses before Raft starts. If the file is damaged, uncommitted moves are
 // forgotten.
 func (a *addressBook) load(dir *datadir.Dir, log *slog.Logger) {
-	raw, err := dir.Read(addressesFile, maxAddresses)
+	raw, err := dir.ReadFile(addressesFile, maxAddresses)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
@@ -112,7 +112,7 @@ func (k storedAddresses) write(dir *datadir.Dir) error {
 	}
 
 	if err == nil {
-		err = dir.Write(addressesFile, raw)
+		err = dir.WriteFile(addressesFile, raw)
 	}
 
 	if err != nil {

@@ -130,7 +130,7 @@ func (n *Peers) admit(h hello, own datadir.Identity) (status, error) {
 // note durably stores the first directory that a founder presents.
 func (n *Peers) note(id string, i state.Incarnation) error {
 	if _, known := n.cfg.Data.Identity().Met[id]; !known {
-		err := n.cfg.Data.Change(func(own *datadir.Identity) {
+		err := n.cfg.Data.UpdateIdentity(func(own *datadir.Identity) {
 			met := map[string]state.Incarnation{id: i}
 			maps.Copy(met, own.Met) // a concurrent connection may have been first
 			own.Met = met

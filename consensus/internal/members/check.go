@@ -112,7 +112,7 @@ func (n *Peers) checkMembership(ctx context.Context) (unmet []string, err error)
 		n.registerFounders(ctx, own)
 		n.commitMoves(ctx)
 	case !own.Admitted && (registered || (own.Founding && len(unmet) == 0)):
-		if err := n.cfg.Data.Change(func(id *datadir.Identity) { id.Admitted = true }); err != nil {
+		if err := n.cfg.Data.UpdateIdentity(func(id *datadir.Identity) { id.Admitted = true }); err != nil {
 			n.core.Supervisor().DiskFailed(err)
 			return nil, err
 		}

@@ -141,7 +141,7 @@ func (l *Log) check(s *store.Store, begun bool, guarded *guardedLog) error {
 	case err != nil:
 		return fmt.Errorf("reading the Raft log: %w", err)
 	case term == 0 && (begun || applied > 0 || last > 0):
-		return fmt.Errorf("%w: %s has lost its Raft log; %s", datadir.ErrWrong, l.cfg.Dir, remedyDamaged)
+		return fmt.Errorf("%w: %s has lost its Raft log; %s", datadir.ErrWrongDir, l.cfg.Dir, remedyDamaged)
 	case term < appliedTerm:
 		return disk.Damaged(
 			LogFile(l.cfg.Dir),

@@ -64,7 +64,7 @@ func New(cfg Config) *Replica {
 
 // stopDiverged stops the node and marks its data directory, so that it cannot restart before a resync.
 func (r *Replica) stopDiverged(why string) {
-	if err := r.dir.Change(func(id *datadir.Identity) { id.Diverged = why }); err != nil {
+	if err := r.dir.UpdateIdentity(func(id *datadir.Identity) { id.Diverged = why }); err != nil {
 		r.supervisor.DiskFailed(err)
 	}
 
@@ -169,7 +169,7 @@ func (r *Replica) Start(traffic raft.Transport) error {
 
 	term, err := number(log, keyCurrentTerm)
 	if err == nil && term > 0 {
-		err = r.dir.Change(func(id *datadir.Identity) { id.Begun = true })
+		err = r.dir.UpdateIdentity(func(id *datadir.Identity) { id.Begun = true })
 	}
 
 	if err != nil {

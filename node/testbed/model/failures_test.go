@@ -295,7 +295,7 @@ func (w *world) recoverNode() bool {
 		p.backups = nil
 	}
 
-	check(os.RemoveAll(n.cfg.DataDir + datadir.BeforeRecover))
+	check(os.RemoveAll(n.cfg.DataDir + datadir.BeforeRecoverSuffix))
 	if _, err := node.Recover(context.Background(), n.cfg, how, w.log); err != nil {
 		w.failf("recovering %s: %v", n.name, err)
 	}

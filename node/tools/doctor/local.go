@@ -92,7 +92,7 @@ func (r *Report) configuration(o Options) *config.Config {
 				operator,
 				"Install the release that the other nodes run. Do not restart a running node before that.",
 			})
-	} else if errors.Is(err, datadir.ErrWrong) {
+	} else if errors.Is(err, datadir.ErrWrongDir) {
 		r.add(Problem, "data", err.Error(), advice{
 			operator,
 			"Do as the symptom says. Do not restart a running node before that.",

@@ -157,7 +157,7 @@ func (r *ageRun) backUpAndRestore(ctx context.Context) error {
 		return err
 	}
 
-	return errors.Join(r.clearCopies(), os.RemoveAll(r.node.DataDir()+datadir.BeforeRestore))
+	return errors.Join(r.clearCopies(), os.RemoveAll(r.node.DataDir()+datadir.BeforeRestoreSuffix))
 }
 
 // replaceNode fills a new member from a snapshot, checks it, and removes it. The member gets no

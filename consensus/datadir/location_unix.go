@@ -18,7 +18,7 @@ func isMountPoint(dir string) bool {
 		return false
 	}
 
-	// Only Linux's table shows a bind mount within one file system.
+	// A bind mount within one file system can be detected only in Linux's mount table.
 	if table, err := os.ReadFile("/proc/self/mountinfo"); err == nil {
 		escaped := strings.NewReplacer(`\`, `\134`, " ", `\040`, "\t", `\011`, "\n", `\012`).Replace(dir)
 		for line := range strings.Lines(string(table)) {
@@ -30,8 +30,8 @@ func isMountPoint(dir string) bool {
 		return false
 	}
 
-	var own, parent unix.Stat_t
-	return unix.Stat(dir, &own) == nil && unix.Stat(filepath.Dir(dir), &parent) == nil && own.Dev != parent.Dev
+	var dirStat, parentStat unix.Stat_t
+	return unix.Stat(dir, &dirStat) == nil && unix.Stat(filepath.Dir(dir), &parentStat) == nil && dirStat.Dev != parentStat.Dev
 }
 
 func isWritable(dir string) bool { return unix.Access(dir, unix.W_OK|unix.X_OK) == nil }

@@ -10,35 +10,36 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
-// CheckPlace returns ErrWrong unless the directory at path, which may be missing, can be renamed
-// and can get siblings. A restore and a recovery swap it for a sibling, and the audit log lies
-// beside it. Such a place must be refused at the first start, not in an emergency.
-func CheckPlace(path string) error {
+// CheckLocation returns ErrWrongDir unless the directory at path, which need not exist, can be
+// renamed and siblings can be created next to it. A restore or a recovery swaps the directory with
+// a sibling, and the audit log is stored next to it. An unsuitable location must be refused at the
+// first start rather than in an emergency.
+func CheckLocation(path string) error {
 	path = filepath.Clean(path)
 	info, err := os.Lstat(path)
 	switch {
 	case err != nil:
-	case info.Mode()&(fs.ModeSymlink|fs.ModeIrregular) != 0: // the latter is a junction
+	case info.Mode()&(fs.ModeSymlink|fs.ModeIrregular) != 0: // ModeIrregular indicates a junction
 		target, err := filepath.EvalSymlinks(path)
 		if err != nil {
-			return fmt.Errorf("%w: %s is a link to nothing; mount its disk, or remove the link", ErrWrong, path)
+			return fmt.Errorf("%w: %s is a link to nothing; mount its disk, or remove the link", ErrWrongDir, path)
 		}
 
 		if isMountPoint(target) {
-			return CheckPlace(target)
+			return CheckLocation(target)
 		}
 
 		return fmt.Errorf(
 			"%w: %s is a link, which a restore would replace; set `dataDir: %s`, and move all files whose names start with %s beside that",
-			ErrWrong,
+			ErrWrongDir,
 			path,
 			target,
 			path,
 		)
 	case !info.IsDir():
-		return fmt.Errorf("%w: %s is a file; set dataDir to a directory", ErrWrong, path)
+		return fmt.Errorf("%w: %s is a file; set dataDir to a directory", ErrWrongDir, path)
 	case isMountPoint(path):
-		return fmt.Errorf("%w: %s is a mount point, which a restore cannot rename; %s", ErrWrong, path, moveInto(path))
+		return fmt.Errorf("%w: %s is a mount point, which a restore cannot rename; %s", ErrWrongDir, path, relocationAdvice(path))
 	}
 
 	parent := filepath.Dir(path)
@@ -51,23 +52,23 @@ func CheckPlace(path string) error {
 		return nil
 	}
 
-	home := filepath.Dir(path)
-	if home == parent { // such as /srv, which must keep its owner
-		home = path
+	baseDir := filepath.Dir(path)
+	if baseDir == parent { // such as /srv, which must keep its owner
+		baseDir = path
 	}
 
 	return fmt.Errorf("%w: the audit log and a restore need room beside %s, but %s is not writable; %s",
-		ErrWrong, path, parent, moveInto(home))
+		ErrWrongDir, path, parent, relocationAdvice(baseDir))
 }
 
-// moveInto says how to keep the data directory and its siblings in home.
-func moveInto(home string) string {
+// relocationAdvice tells the operator how to keep the data directory and its siblings in baseDir.
+func relocationAdvice(baseDir string) string {
 	return fmt.Sprintf(
 		"run `install -d -m 0700 -o %s %s` as root, set `dataDir: %s` or install the bundle with `--data-dir %s`, and move any data there",
 		userName(),
-		home,
-		filepath.Join(home, "data"),
-		home,
+		baseDir,
+		filepath.Join(baseDir, "data"),
+		baseDir,
 	)
 }
 

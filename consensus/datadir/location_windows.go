@@ -5,11 +5,11 @@ import (
 	"path/filepath"
 )
 
-// isMountPoint finds the root of a drive. CheckPlace takes a volume that is mounted in a folder for
-// a link.
+// isMountPoint reports whether dir is the root of a drive. CheckLocation treats a volume that is
+// mounted in a folder as a link.
 func isMountPoint(dir string) bool { return filepath.Dir(dir) == dir }
 
-// isWritable tries, because the mode says nothing about an access control list.
+// isWritable attempts a write, because the file mode does not reflect the access control list.
 func isWritable(dir string) bool {
 	probe, err := os.MkdirTemp(dir, ".hutong-")
 	if err != nil {
