@@ -26,7 +26,7 @@ func (r *Registry) AppendBatch(ctx context.Context, raw []byte) (Receipt, error)
 
 // AppendParsedBatch is AppendBatch for a batch that the caller has already parsed.
 func (r *Registry) AppendParsedBatch(ctx context.Context, batch *statuslog.SignedBatch) (Receipt, error) {
-	reply, err := r.submit(ctx, accept.BatchOf(batch))
+	reply, err := r.submit(ctx, accept.NewBatchRequest(batch))
 	if err != nil {
 		return Receipt{}, fmt.Errorf("appending a batch: %w", err)
 	}
@@ -105,5 +105,5 @@ func (r *Registry) RecordHeartbeat(ctx context.Context, heartbeat statuslog.Hear
 // RecordSignedHeartbeat is RecordHeartbeat for a heartbeat that the authority has signed.
 // Additional refusals: TooLarge, BadSignature.
 func (r *Registry) RecordSignedHeartbeat(ctx context.Context, envelope []byte) error {
-	return r.write(ctx, accept.SignedHeartbeat{Raw: envelope})
+	return r.write(ctx, accept.HeartbeatRequest{Raw: envelope})
 }

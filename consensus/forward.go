@@ -146,8 +146,8 @@ func (r *Registry) submitOnce(ctx context.Context, spec *requestSpec, req any) (
 // wait for admission on the leader.
 func asStatusWrite(req any) (w backlog.Write, ok bool) {
 	switch req := req.(type) {
-	case accept.Batch:
-		return backlog.Signed(req.Parsed()), true
+	case accept.BatchRequest:
+		return backlog.Signed(req.ParsedBatch()), true
 	case leader.Events:
 		return backlog.Unsigned(req.Authority, req.Events), true
 	}

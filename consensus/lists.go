@@ -40,7 +40,7 @@ func (r *Registry) PublishList(ctx context.Context, raw []byte) error {
 // PublishListWithIndex is like PublishList and also returns a Raft index at which the list is in
 // force.
 func (r *Registry) PublishListWithIndex(ctx context.Context, raw []byte) (index uint64, err error) {
-	reply, err := r.submit(ctx, accept.List{Raw: raw})
+	reply, err := r.submit(ctx, accept.ListRequest{Raw: raw})
 	if err != nil {
 		return 0, fmt.Errorf("publishing a trust list: %w", err)
 	}

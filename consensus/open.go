@@ -71,13 +71,13 @@ func newRegistry(cfg Config) (*Registry, error) {
 	r.leader = leader.New(cfg, rep, r.backlog)
 	r.manager = members.NewManager(cfg, rep, r.leader.Proposer, r.cluster.Monitor)
 	r.verifier = accept.New(accept.Config{
-		Pin:        cfg.Pin,
-		Now:        cfg.Now,
-		Source:     r.Source,
-		Proposer:   r.leader.Proposer,
-		Own:        cfg.Own,
-		Backlog:    r.backlog,
-		NoticeLost: r.leader.Recoverer.NoticeLost,
+		Pin:           cfg.Pin,
+		Now:           cfg.Now,
+		Source:        r.Source,
+		Proposer:      r.leader.Proposer,
+		LocalProvince: cfg.Own,
+		Backlog:       r.backlog,
+		RecoverIfLost: r.leader.Recoverer.NoticeLost,
 	})
 
 	stopServing := repair.ServeState(rep, cfg.Logger)

@@ -223,7 +223,7 @@ func (d *driver) newList(tx *ReadTx, raw []byte) (verified []uint64, n *state.Ne
 
 	_, verified, err = d.verifier(d.world.NationalLists[0].Digest).BasisOf(tx, p, doc)
 	if err == nil {
-		n, err = d.verifier(d.world.NationalLists[0].Digest).NewList(context.Background(), tx, p, doc, verified)
+		n, err = d.verifier(d.world.NationalLists[0].Digest).EvaluateNewList(context.Background(), tx, p, doc, verified)
 	}
 
 	return verified, n, err
@@ -402,9 +402,9 @@ func (d *driver) start(t *rapid.T) {
 
 func (d *driver) verifier(pin trust.Digest) *accept.Verifier {
 	return accept.New(accept.Config{
-		Own:    own,
-		Pin:    pin,
-		Now:    func() trust.Time { return d.clock },
-		Source: d.a.core.Source(),
+		LocalProvince: own,
+		Pin:           pin,
+		Now:           func() trust.Time { return d.clock },
+		Source:        d.a.core.Source(),
 	})
 }

@@ -23,13 +23,13 @@ import (
 //   - what the leader runs.
 var requestSpecs = []requestSpec{
 	// Signed documents. Their handlers verify the signatures.
-	newSpec[accept.National](1, allowAnyMember, idempotent, onVerifier((*accept.Verifier).AcceptNational)),
-	newSpec[accept.List](2, allowAnyMember, idempotent, onVerifier((*accept.Verifier).PublishList)),
-	newSpec[accept.Batch](3, allowAnyMember, idempotent, onVerifier((*accept.Verifier).AppendBatch)),
-	newSpec[accept.Update](5, allowAnyMember, idempotent, onVerifier((*accept.Verifier).AcceptUpdate)),
-	newSpec[accept.Leaves](6, allowAnyMember, idempotent, onVerifier((*accept.Verifier).StageLeaves)),
+	newSpec[accept.NationalRequest](1, allowAnyMember, idempotent, onVerifier((*accept.Verifier).AcceptNational)),
+	newSpec[accept.ListRequest](2, allowAnyMember, idempotent, onVerifier((*accept.Verifier).PublishList)),
+	newSpec[accept.BatchRequest](3, allowAnyMember, idempotent, onVerifier((*accept.Verifier).AppendBatch)),
+	newSpec[accept.UpdateRequest](5, allowAnyMember, idempotent, onVerifier((*accept.Verifier).AcceptUpdate)),
+	newSpec[accept.StageRequest](6, allowAnyMember, idempotent, onVerifier((*accept.Verifier).StageLeaves)),
 	newSpec[evidence.Proof](8, allowAnyMember, idempotent, onVerifier((*accept.Verifier).AcceptProof)),
-	newSpec[accept.SignedHeartbeat](15, allowAnyMember, idempotent, onVerifier((*accept.Verifier).RecordSignedHeartbeat)),
+	newSpec[accept.HeartbeatRequest](15, allowAnyMember, idempotent, onVerifier((*accept.Verifier).RecordSignedHeartbeat)),
 
 	// Unsigned requests on behalf of an authority.
 	newSpec[leader.Events](20, authorizeEvents, idempotentWithKey, signEvents),

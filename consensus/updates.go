@@ -16,7 +16,7 @@ import (
 // both are stored as proof. A head that this cluster signed but does not have starts a recovery,
 // during which such heads are accepted like foreign ones.
 func (r *Registry) AcceptUpdate(ctx context.Context, u registry.Update) error {
-	err := accept.WhileCounting(ctx, func() (state.Reply, error) { return r.submit(ctx, accept.UpdateOf(u)) })
+	err := accept.RetryWhileCounting(ctx, func() (state.Reply, error) { return r.submit(ctx, accept.NewUpdateRequest(u)) })
 	if err != nil {
 		return fmt.Errorf("accepting an update of %s: %w", u.Province, err)
 	}
@@ -36,7 +36,7 @@ func (r *Registry) AcceptUpdate(ctx context.Context, u registry.Update) error {
 // Leaves of the local province's MissingLog need neither head nor list. They join the log as soon
 // as they reach the pinned root.
 func (r *Registry) StageLeaves(ctx context.Context, u registry.Update) error {
-	if _, err := r.submit(ctx, accept.Leaves(accept.UpdateOf(u))); err != nil {
+	if _, err := r.submit(ctx, accept.StageRequest(accept.NewUpdateRequest(u))); err != nil {
 		return fmt.Errorf("staging leaves of %s: %w", u.Province, err)
 	}
 

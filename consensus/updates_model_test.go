@@ -59,10 +59,10 @@ func newModel(t *testing.T) *model {
 	clock := consensustest.StartTime + 1000
 	m := &model{t: t, lists: map[trust.Digest]bool{}, roots: map[trust.Digest]bool{statuslog.EmptyRoot(): true}}
 	m.verifier = accept.New(accept.Config{
-		Own:    own,
-		Pin:    w.NationalLists[0].Digest,
-		Now:    func() trust.Time { return clock },
-		Source: replica.New(Config{Own: own}).Source(),
+		LocalProvince: own,
+		Pin:           w.NationalLists[0].Digest,
+		Now:           func() trust.Time { return clock },
+		Source:        replica.New(Config{Own: own}).Source(),
 	})
 	p := w.Provinces[foreign]
 	update := func(name string, h []byte, l *list.Document, size uint64, honest bool) {

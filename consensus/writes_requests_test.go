@@ -61,13 +61,13 @@ var sampleRequests = []struct {
 	tokens     []string
 	idempotent bool
 }{
-	{accept.National{}, allTokens, true},
-	{accept.List{}, allTokens, true},
-	{accept.Batch{}, allTokens, true},
-	{accept.Update{}, allTokens, true},
-	{accept.Leaves{}, allTokens, true},
+	{accept.NationalRequest{}, allTokens, true},
+	{accept.ListRequest{}, allTokens, true},
+	{accept.BatchRequest{}, allTokens, true},
+	{accept.UpdateRequest{}, allTokens, true},
+	{accept.StageRequest{}, allTokens, true},
 	{evidence.Proof{}, allTokens, true},
-	{accept.SignedHeartbeat{}, allTokens, true},
+	{accept.HeartbeatRequest{}, allTokens, true},
 	{statuslog.Heartbeat{Authority: "police"}, policeTokens, true},
 	{statuslog.Heartbeat{}, nil, true},
 	{leader.Events{Authority: "police"}, policeTokens, false},

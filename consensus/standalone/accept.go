@@ -31,8 +31,8 @@ func (r *Registry) AcceptNational(ctx context.Context, chain [][]byte) error {
 
 // AcceptUpdate atomically accepts a province's head, with the trust list and the leaves that it pins.
 func (r *Registry) AcceptUpdate(ctx context.Context, u registry.Update) error {
-	err := accept.WhileCounting(ctx, func() (state.Reply, error) {
-		return r.verifier.AcceptUpdate(ctx, accept.UpdateOf(u))
+	err := accept.RetryWhileCounting(ctx, func() (state.Reply, error) {
+		return r.verifier.AcceptUpdate(ctx, accept.NewUpdateRequest(u))
 	})
 	if err != nil {
 		return fmt.Errorf("accepting an update of %s: %w", u.Province, err)
@@ -44,7 +44,7 @@ func (r *Registry) AcceptUpdate(ctx context.Context, u registry.Update) error {
 // StageLeaves stores leaves ahead of an update that is too large for one call. A crash may lose the
 // last of them.
 func (r *Registry) StageLeaves(ctx context.Context, u registry.Update) error {
-	if _, err := r.verifier.StageLeaves(ctx, accept.Leaves(accept.UpdateOf(u))); err != nil {
+	if _, err := r.verifier.StageLeaves(ctx, accept.StageRequest(accept.NewUpdateRequest(u))); err != nil {
 		return fmt.Errorf("staging leaves of %s: %w", u.Province, err)
 	}
 
@@ -79,7 +79,7 @@ func (r *Registry) importTruncated(ctx context.Context, code trust.Province, eve
 		return err
 	}
 
-	unlock, err := r.verifier.Lock(ctx, code)
+	unlock, err := r.verifier.LockProvince(ctx, code)
 	if err != nil {
 		return err
 	}

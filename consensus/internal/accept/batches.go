@@ -11,32 +11,32 @@ import (
 )
 
 // AppendBatch waits for room in the backlog, verifies a batch and proposes it.
-func (a *Verifier) AppendBatch(ctx context.Context, q Batch) (_ state.Reply, err error) {
-	s := q.parsed
-	if s == nil { // forwarded by another node
-		if s, err = statuslog.ReadBatch(q.Raw); err != nil {
+func (a *Verifier) AppendBatch(ctx context.Context, req BatchRequest) (_ state.Reply, err error) {
+	batch := req.parsedBatch
+	if batch == nil { // forwarded by another node
+		if batch, err = statuslog.ReadBatch(req.Raw); err != nil {
 			return state.Reply{}, err
 		}
 	}
 
-	if s.Operator {
+	if batch.Operator {
 		return state.Reply{}, trust.Refuse(
 			trust.UnknownKey,
 			"batch %d of %s claims the operator's signature: only the cluster creates such batches",
-			s.Number, s.Authority,
+			batch.Number, batch.Authority,
 		)
 	}
 
 	verify := func(tx *state.ReadTx) (any, error) {
-		verified, err := leader.VerifyBatch(tx.View, s, a.cfg.Now())
+		verifiedBatch, err := leader.VerifyBatch(tx.View, batch, a.cfg.Now())
 		if err != nil {
 			return nil, err
 		}
 
-		return &state.AppendBatches{Now: a.cfg.Now(), Batches: [][]byte{verified.Raw()}}, nil
+		return &state.AppendBatches{Now: a.cfg.Now(), Batches: [][]byte{verifiedBatch.Raw()}}, nil
 	}
 
-	return a.cfg.Backlog.Do(ctx, backlog.Signed(s), func(ctx context.Context) (state.Reply, error) {
+	return a.cfg.Backlog.Do(ctx, backlog.Signed(batch), func(ctx context.Context) (state.Reply, error) {
 		return a.cfg.Proposer.Write(ctx, verify)
 	})
 }

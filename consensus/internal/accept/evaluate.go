@@ -15,102 +15,104 @@ import (
 // evaluator evaluates one trust list at a time, to leave the other cores free. It caches the
 // findings, because several nodes forward the same list and commands are retried.
 type evaluator struct {
-	turn  chan struct{}                 // full while a list is evaluated
-	known map[findingsKey]list.Findings // guarded by turn
-	order []findingsKey                 // keys of known, oldest first
+	sem        chan struct{}                 // full while a list is being evaluated
+	cache      map[findingsKey]list.Findings // guarded by sem
+	cacheOrder []findingsKey                 // keys of cache, oldest first
 }
 
 // A findingsKey identifies a list and the inputs of its evaluation.
-type findingsKey struct{ list, grounds trust.Digest }
+type findingsKey struct{ listDigest, inputDigest trust.Digest }
 
-// maxEvaluated is the size of the cache. It exceeds the number of provinces.
-const maxEvaluated = 64
+// maxCachedFindings is the size of the cache. It exceeds the number of provinces.
+const maxCachedFindings = 64
 
-// find returns the findings about a list under a national list.
-func (e *evaluator) find(
+// evaluate returns the findings for a trust list under a national list.
+func (e *evaluator) evaluate(
 	ctx context.Context,
-	d *list.Document,
+	doc *list.Document,
 	entry *national.Province,
-	n *national.Document,
+	nationalList *national.Document,
 ) (list.Findings, error) {
 	select {
-	case e.turn <- struct{}{}:
-		defer func() { <-e.turn }()
+	case e.sem <- struct{}{}:
+		defer func() { <-e.sem }()
 	case <-ctx.Done():
 		return list.Findings{}, fmt.Errorf("%w: another trust list is being evaluated: %v", state.ErrBusy, ctx.Err())
 	}
 
-	this := findingsKey{d.Digest, list.InputDigest(entry, n.Roots)}
-	if f, known := e.known[this]; known {
-		f.ListKeysRevoked = d.CheckKeys(entry) != nil // copies of one list differ in their signatures
-		return f, nil
+	key := findingsKey{doc.Digest, list.InputDigest(entry, nationalList.Roots)}
+	if findings, ok := e.cache[key]; ok {
+		findings.ListKeysRevoked = doc.CheckKeys(entry) != nil // copies of one list differ in their signatures
+		return findings, nil
 	}
 
-	f := list.ComputeFindings(d, entry, n.Roots)
-	if len(e.order) == maxEvaluated {
-		delete(e.known, e.order[0])
-		e.order = e.order[1:]
+	findings := list.ComputeFindings(doc, entry, nationalList.Roots)
+	if len(e.cacheOrder) == maxCachedFindings {
+		delete(e.cache, e.cacheOrder[0])
+		e.cacheOrder = e.cacheOrder[1:]
 	}
 
-	e.known[this] = f
-	e.order = append(e.order, this)
-	return f, nil
+	e.cache[key] = findings
+	e.cacheOrder = append(e.cacheOrder, key)
+	return findings, nil
 }
 
-// NewList computes everything that apply needs to know about a trust list. verified lists the
-// indexes of stored leaves that verify under the list's new keys. A hostile list can take seconds
-// here, but does not delay other writes. After state.ErrCounting, the same call continues the work.
-func (a *Verifier) NewList(
+// EvaluateNewList computes everything that the state machine needs to know about a trust list.
+// verifiedIndexes holds the indexes of the stored leaves that verify under the list's new keys. A
+// hostile list can take seconds here, but does not delay other writes. After
+// state.ErrCountInProgress, repeating the call resumes the work.
+func (a *Verifier) EvaluateNewList(
 	ctx context.Context,
 	tx *state.ReadTx,
-	p *registry.Province,
+	province *registry.Province,
 	doc *list.Document,
-	verified []uint64,
+	verifiedIndexes []uint64,
 ) (*state.NewList, error) {
-	findings, err := a.evaluator.find(ctx, doc, p.Entry, tx.View.National)
+	findings, err := a.evaluator.evaluate(ctx, doc, province.Entry, tx.View.National)
 	if err != nil {
 		return nil, err
 	}
 
-	n := &state.NewList{Facts: *state.FactsOf(doc, findings)}
-	if p.List != nil {
-		n.Before = p.List.Digest
-		if n.Before == doc.Digest {
-			return n, nil
+	newList := &state.NewList{Facts: *state.FactsOf(doc, findings)}
+	if province.List != nil {
+		newList.Before = province.List.Digest
+		if newList.Before == doc.Digest {
+			return newList, nil
 		}
 
-		if err := compare(tx, p, doc, n); err != nil {
+		if err := recordOmissions(tx, province, doc, newList); err != nil {
 			return nil, err
 		}
 
-		// Apply refuses such a list. Anybody can replay one, and counting under it would discard
-		// the progress of the real successor.
-		follows := n.Facts.Summary.CheckFollows(&p.List.Summary) == nil
-		if !follows {
-			return n, nil
+		// The state machine refuses a list that does not follow the stored one. Anybody can replay
+		// such a list, and counting under it would discard the progress made for the real
+		// successor.
+		isSuccessor := newList.Facts.Summary.CheckFollows(&province.List.Summary) == nil
+		if !isSuccessor {
+			return newList, nil
 		}
 	}
 
-	progress, _ := a.counting.LoadOrStore(p.Code, new(state.CountProgress))
-	n.Counted, err = progress.(*state.CountProgress).Count(tx.Store(), p, &n.Facts, verified)
+	progress, _ := a.countProgress.LoadOrStore(province.Code, new(state.CountProgress))
+	newList.Counted, err = progress.(*state.CountProgress).Count(tx.Store(), province, &newList.Facts, verifiedIndexes)
 	if err != nil {
-		return nil, fmt.Errorf("counting the log of %s under trust list %d: %w", p.Code, doc.Number, err)
+		return nil, fmt.Errorf("counting the log of %s under trust list %d: %w", province.Code, doc.Number, err)
 	}
 
-	if n.Counted == nil && p.Log.Size > 0 && !p.IsLocal { // counting them in apply would block all writes
+	if newList.Counted == nil && province.Log.Size > 0 && !province.IsLocal { // counting the leaves in the state machine would block all writes
 		return nil, trust.Refuse(
 			trust.TooCostly,
 			"too many leaves of the log of %s would not count under its trust list %d",
-			p.Code, doc.Number,
+			province.Code, doc.Number,
 		)
 	}
 
-	return n, nil
+	return newList, nil
 }
 
-// WhileCounting repeats a request that carries a trust list until the log is counted under that list
-// or ctx is done. Each attempt has its own time limits and reads the newest state.
-func WhileCounting(ctx context.Context, attempt func() (state.Reply, error)) error {
+// RetryWhileCounting retries a request that carries a trust list until the log is counted under
+// that list or ctx is done. Each attempt has its own time limits and reads the newest state.
+func RetryWhileCounting(ctx context.Context, attempt func() (state.Reply, error)) error {
 	for {
 		_, err := attempt()
 		if !errors.Is(err, state.ErrCounting) || ctx.Err() != nil {
@@ -119,66 +121,66 @@ func WhileCounting(ctx context.Context, attempt func() (state.Reply, error)) err
 	}
 }
 
-// compare records in n what doc omits from the list in force, and from the last list that omitted
-// nothing.
-func compare(tx *state.ReadTx, p *registry.Province, doc *list.Document, n *state.NewList) error {
-	held, err := list.Read(p.List.ReadRaw())
+// recordOmissions records in newList what doc omits from the list in force, and from the last list
+// that omitted nothing.
+func recordOmissions(tx *state.ReadTx, province *registry.Province, doc *list.Document, newList *state.NewList) error {
+	storedList, err := list.Read(province.List.ReadRaw())
 	if err != nil {
-		if damage := p.List.CorruptionErr(); damage != nil {
-			err = damage
+		if corruptionErr := province.List.CorruptionErr(); corruptionErr != nil {
+			err = corruptionErr
 		}
 
-		return fmt.Errorf("reading the trust list of %s: %v", p.Code, err)
+		return fmt.Errorf("reading the trust list of %s: %v", province.Code, err)
 	}
 
-	if refusal, shrunk := trust.AsRefusal(doc.CheckKeepsHistory(held)); shrunk {
-		n.Forgets = refusal.Detail
+	if refusal, hasShrunk := trust.AsRefusal(doc.CheckKeepsHistory(storedList)); hasShrunk {
+		newList.Forgets = refusal.Detail
 	}
 
-	kept := held
-	if p.DroppedEntries != "" {
-		raw, err := state.LastComplete(tx.Store(), p.Code)
+	lastCompleteList := storedList
+	if province.DroppedEntries != "" {
+		raw, err := state.LastComplete(tx.Store(), province.Code)
 		if err != nil {
 			return err
 		}
 
-		if kept, err = list.Read(raw); err != nil {
-			return fmt.Errorf("reading an earlier trust list of %s: %v", p.Code, err)
+		if lastCompleteList, err = list.Read(raw); err != nil {
+			return fmt.Errorf("reading an earlier trust list of %s: %v", province.Code, err)
 		}
 	}
 
-	if refusal, shrunk := trust.AsRefusal(doc.CheckKeepsHistory(kept)); shrunk {
-		n.Shrunk = fmt.Sprintf("trust list %d against %d: %s", doc.Number, kept.Number, refusal.Detail)
-		n.LastComplete = kept.Digest
-		n.KeyDropped = doc.CheckKeepsSubjectKeys(&kept.List) != nil
+	if refusal, hasShrunk := trust.AsRefusal(doc.CheckKeepsHistory(lastCompleteList)); hasShrunk {
+		newList.Shrunk = fmt.Sprintf("trust list %d against %d: %s", doc.Number, lastCompleteList.Number, refusal.Detail)
+		newList.LastComplete = lastCompleteList.Digest
+		newList.KeyDropped = doc.CheckKeepsSubjectKeys(&lastCompleteList.List) != nil
 	}
 
 	return nil
 }
 
-// newFindings evaluates again the trust lists that the national list n affects or puts back in force.
-func (a *Verifier) newFindings(
+// reevaluateLists re-evaluates the trust lists that nationalList affects or puts back in force.
+func (a *Verifier) reevaluateLists(
 	ctx context.Context,
 	tx *state.ReadTx,
-	n *national.Document,
-) (all []state.NewFindings, err error) {
-	for _, code := range tx.View.ProvinceCodes() {
-		held := tx.View.Provinces[code].List
+	nationalList *national.Document,
+) (results []state.NewFindings, err error) {
+	for _, province := range tx.View.ProvinceCodes() {
+		storedList := tx.View.Provinces[province].List
 		var doc *list.Document
-		entry, listed := n.Province(code)
+		entry, isListed := nationalList.Province(province)
 		switch {
-		case !listed:
+		case !isListed:
 		case entry.InCompromisedEpoch():
 			if doc, err = state.PinnedList(tx.Store(), entry); err != nil {
 				return nil, err
 			}
-		case held != nil && held.InputDigest != list.InputDigest(entry, n.Roots):
-			if doc, err = list.Read(held.ReadRaw()); err != nil {
-				if damage := held.CorruptionErr(); damage != nil {
-					err = damage
+		case storedList != nil && storedList.InputDigest != list.InputDigest(entry, nationalList.Roots):
+			if doc, err = list.Read(storedList.ReadRaw()); err != nil {
+				if corruptionErr := storedList.CorruptionErr(); corruptionErr != nil {
+					err = corruptionErr
 				}
 
-				return nil, fmt.Errorf("reading the trust list of %s: %v", code, err)
+				return nil, fmt.Errorf("reading the trust list of %s: %v", province, err)
 			}
 		}
 
@@ -186,17 +188,17 @@ func (a *Verifier) newFindings(
 			continue
 		}
 
-		f, err := a.evaluator.find(ctx, doc, entry, n)
+		findings, err := a.evaluator.evaluate(ctx, doc, entry, nationalList)
 		if err != nil {
 			return nil, err
 		}
 
-		if held != nil && held.Digest == doc.Digest { // the indexes of all lists would not fit into a command
-			f = f.WithoutIndex()
+		if storedList != nil && storedList.Digest == doc.Digest { // the indexes of all lists would not fit into a command
+			findings = findings.WithoutIndex()
 		}
 
-		all = append(all, state.NewFindings{Province: code, List: doc.Digest, Findings: f})
+		results = append(results, state.NewFindings{Province: province, List: doc.Digest, Findings: findings})
 	}
 
-	return all, nil
+	return results, nil
 }

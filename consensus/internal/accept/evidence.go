@@ -11,15 +11,15 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// AcceptProof verifies a proof of equivocation and proposes it, unless one is stored.
+// AcceptProof verifies a proof of equivocation and proposes it, unless a proof is already stored.
 func (a *Verifier) AcceptProof(ctx context.Context, proof evidence.Proof) (state.Reply, error) {
 	return a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) {
-		entry, p, err := tx.View.Member(proof.Province)
+		entry, province, err := tx.View.Member(proof.Province)
 		if err != nil {
 			return nil, err
 		}
 
-		if err := checkProof(tx.View.National, entry, p, &proof); err != nil || p.Equivocation != nil {
+		if err := checkProof(tx.View.National, entry, province, &proof); err != nil || province.Equivocation != nil {
 			return nil, err
 		}
 
@@ -27,27 +27,27 @@ func (a *Verifier) AcceptProof(ctx context.Context, proof evidence.Proof) (state
 	})
 }
 
-func checkProof(n *national.Document, entry *national.Province, p *registry.Province, proof *evidence.Proof) error {
+func checkProof(nationalList *national.Document, entry *national.Province, province *registry.Province, proof *evidence.Proof) error {
 	switch {
-	case p.IsLocal:
+	case province.IsLocal:
 		return trust.Refuse(trust.ForeignProvince, "the heads of %s are signed here and not accepted from outside",
 			entry.Code)
-	case p.Head == nil:
+	case province.Head == nil:
 		return trust.Refuse(trust.Incomplete, "no head of %s is stored", entry.Code)
 	}
 
-	if _, err := proof.Verify(n); err != nil {
+	if _, err := proof.Verify(nationalList); err != nil {
 		return err
 	}
 
-	first, err := head.Read(proof.A)
+	firstHead, err := head.Read(proof.A)
 	if err != nil {
 		return err
 	}
 
-	if first.Epoch != entry.Epoch {
+	if firstHead.Epoch != entry.Epoch {
 		return trust.Refuse(trust.WrongEpoch, "heads of epoch %d of %s, which is in %d",
-			first.Epoch, entry.Code, entry.Epoch)
+			firstHead.Epoch, entry.Code, entry.Epoch)
 	}
 
 	return nil

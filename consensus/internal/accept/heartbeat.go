@@ -8,35 +8,36 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// SignedHeartbeat asks to record an issuer heartbeat that the authority has signed.
-type SignedHeartbeat struct {
+// HeartbeatRequest asks to record an issuer heartbeat that the authority has signed.
+type HeartbeatRequest struct {
 	_   struct{} `cbor:",toarray"`
 	Raw []byte
 }
 
 // RecordSignedHeartbeat verifies an issuer heartbeat and proposes it.
-func (a *Verifier) RecordSignedHeartbeat(ctx context.Context, q SignedHeartbeat) (state.Reply, error) {
-	s, err := statuslog.ReadHeartbeat(q.Raw)
+func (a *Verifier) RecordSignedHeartbeat(ctx context.Context, req HeartbeatRequest) (state.Reply, error) {
+	heartbeat, err := statuslog.ReadHeartbeat(req.Raw)
 	if err != nil {
 		return state.Reply{}, err
 	}
 
 	return a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) {
-		own := tx.View.Provinces[a.cfg.Own]
-		if own == nil || own.List == nil {
-			return nil, trust.Refuse(trust.NotReady, "%s has not published a trust list", a.cfg.Own)
+		local := tx.View.Provinces[a.cfg.LocalProvince]
+		if local == nil || local.List == nil {
+			return nil, trust.Refuse(trust.NotReady, "%s has not published a trust list", a.cfg.LocalProvince)
 		}
 
-		key, err := s.VerifyUnder(own.List.ForAuthority(s.Authority))
-		return &state.RecordHeartbeat{Now: a.cfg.Now(), Heartbeat: s.Heartbeat, Key: key}, err
+		key, err := heartbeat.VerifyUnder(local.List.ForAuthority(heartbeat.Authority))
+		return &state.RecordHeartbeat{Now: a.cfg.Now(), Heartbeat: heartbeat.Heartbeat, Key: key}, err
 	})
 }
 
-// RecordHeartbeat proposes an issuer heartbeat that came with the authority's access token alone.
-func (a *Verifier) RecordHeartbeat(ctx context.Context, s statuslog.Heartbeat) (state.Reply, error) {
-	if err := s.Check(); err != nil {
+// RecordHeartbeat proposes an issuer heartbeat that is authenticated only by the authority's access
+// token.
+func (a *Verifier) RecordHeartbeat(ctx context.Context, heartbeat statuslog.Heartbeat) (state.Reply, error) {
+	if err := heartbeat.Check(); err != nil {
 		return state.Reply{}, err
 	}
 
-	return a.cfg.Proposer.Commit(ctx, &state.RecordHeartbeat{Now: a.cfg.Now(), Heartbeat: s})
+	return a.cfg.Proposer.Commit(ctx, &state.RecordHeartbeat{Now: a.cfg.Now(), Heartbeat: heartbeat})
 }

@@ -14,78 +14,80 @@ import (
 
 // A checkedLeaf is the result of checking one leaf of a foreign log.
 type checkedLeaf struct {
-	position uint64
-	batch    trust.Digest
-	size     int
-	signed   bool // by a key that is listed for its signer at any position
+	position          uint64
+	batchDigest       trust.Digest
+	size              int
+	hasValidSignature bool // signed by a key that is listed for its signer at any position
 }
 
-// verifyLeaves verifies the signatures of leaves that h pins, and returns the indexes of those that
-// fail under l. These leaves are stored, within the quota, but do not count. A malformed leaf is a
-// refusal. h is nil for leaves that the national list pins, which have no quota. A key's span plays
-// no part here: a leaf outside it does not count either, but its events stay void in a new epoch.
+// verifyLeaves verifies the signatures of the leaves that headDoc pins, and returns the indexes of
+// those that fail under trustList. Such leaves are stored, within the quota, but do not count. A
+// malformed leaf causes a refusal. headDoc is nil for leaves that the national list pins, to which
+// no quota applies. A key's span is not checked here: a leaf outside the span does not count
+// either, but its events stay void in a new epoch.
 func (a *Verifier) verifyLeaves(
 	tx *state.ReadTx,
-	p *registry.Province,
-	h *head.Document,
-	l *pinnedList,
-	from uint64,
+	province *registry.Province,
+	headDoc *head.Document,
+	trustList *pinnedList,
+	firstIndex uint64,
 	leaves [][]byte,
 ) ([]uint64, error) {
 	if len(leaves) == 0 {
 		return nil, nil
 	}
 
-	checked, err := checkLeaves(l.signers(), leaves)
-	if err == nil && l.held != nil {
-		err = l.held.CorruptionErr() // an unreadable key must not make a revocation count for nothing
+	checkedLeaves, err := checkLeaves(trustList.signers(), leaves)
+	if err == nil && trustList.storedList != nil {
+		err = trustList.storedList.CorruptionErr() // an unreadable key must not cause a revocation to be ignored
 	}
 
 	if err != nil {
 		return nil, err
 	}
 
-	if h != nil {
-		if err := a.checkQuota(tx, p, h, checked); err != nil {
+	if headDoc != nil {
+		if err := a.checkQuota(tx, province, headDoc, checkedLeaves); err != nil {
 			return nil, err
 		}
 	}
 
-	var unverified []uint64
-	for i, leaf := range checked {
-		if !leaf.signed {
-			unverified = append(unverified, from+uint64(i))
+	var unverifiedIndexes []uint64
+	for i, leaf := range checkedLeaves {
+		if !leaf.hasValidSignature {
+			unverifiedIndexes = append(unverifiedIndexes, firstIndex+uint64(i))
 		}
 	}
 
-	return unverified, nil
+	return unverifiedIndexes, nil
 }
 
 // A pinnedList is the verified trust list that a head pins: the stored one, or one that came with
 // the head.
 type pinnedList struct {
-	Digest  trust.Digest
-	held    *list.Indexed
-	brought *list.Document
+	Digest       trust.Digest
+	storedList   *list.Indexed
+	receivedList *list.Document
 }
 
-// signersOf returns a counter that knows at least the status keys of an authority and of the
-// operator. It is only queried, and may be called concurrently.
-type signersOf func(authority string) *statuslog.Counter
+// A signerLookup returns a counter that knows at least the status keys of an authority and of the
+// operator. The counter is only queried, and the lookup may be called concurrently.
+type signerLookup func(authority string) *statuslog.Counter
 
-// signers loads the anchors of a stored list only for the authorities that it is asked about.
-func (l *pinnedList) signers() signersOf {
-	if l.brought != nil {
-		all := statuslog.NewCounter(&l.brought.List)
-		return func(string) *statuslog.Counter { return all }
+// signers returns a lookup for the list's keys. For a stored list, the lookup loads only the
+// anchors of the authorities that it is asked about.
+func (l *pinnedList) signers() signerLookup {
+	if l.receivedList != nil {
+		counter := statuslog.NewCounter(&l.receivedList.List)
+		return func(string) *statuslog.Counter { return counter }
 	}
 
-	var known sync.Map
+	var countersByAuthority sync.Map
 	return func(authority string) *statuslog.Counter {
-		counter, found := known.Load(authority)
+		counter, found := countersByAuthority.Load(authority)
 		if !found {
-			counter = statuslog.NewCounter(l.held.ForAuthority(authority))
-			known.Store(authority, counter)
+			counter = statuslog.NewCounter(l.storedList.ForAuthority(authority))
+			countersByAuthority.Store(authority, counter)
 		}
 
 		return counter.(*statuslog.Counter)
@@ -94,60 +96,60 @@ func (l *pinnedList) signers() signersOf {
 
 // allSigners loads the whole list.
 func (l *pinnedList) allSigners() (*statuslog.Counter, error) {
-	if l.brought != nil {
-		return statuslog.NewCounter(&l.brought.List), nil
+	if l.receivedList != nil {
+		return statuslog.NewCounter(&l.receivedList.List), nil
 	}
 
-	return statuslog.NewCounter(&l.held.LoadAll().List), l.held.CorruptionErr()
+	return statuslog.NewCounter(&l.storedList.LoadAll().List), l.storedList.CorruptionErr()
 }
 
-// shareLeaves is the number of leaves that justifies another goroutine.
-const shareLeaves = 8
+// leavesPerWorker is the number of leaves that justifies another goroutine.
+const leavesPerWorker = 8
 
-// checkLeaves reads leaves and verifies their signatures, on all cores if they are many. The error
+// checkLeaves reads leaves and verifies their signatures, on all cores if there are many. The error
 // is that of the first malformed leaf.
-func checkLeaves(signers signersOf, leaves [][]byte) ([]checkedLeaf, error) {
-	checked := make([]checkedLeaf, len(leaves))
-	shares := min(runtime.GOMAXPROCS(0), 1+len(leaves)/shareLeaves)
-	errs := make([]error, shares)
-	check := func(share int) {
-		for i := share * len(leaves) / shares; i < (share+1)*len(leaves)/shares && errs[share] == nil; i++ {
-			checked[i], errs[share] = checkLeaf(signers, leaves[i])
+func checkLeaves(signers signerLookup, leaves [][]byte) ([]checkedLeaf, error) {
+	results := make([]checkedLeaf, len(leaves))
+	workerCount := min(runtime.GOMAXPROCS(0), 1+len(leaves)/leavesPerWorker)
+	errs := make([]error, workerCount)
+	check := func(worker int) {
+		for i := worker * len(leaves) / workerCount; i < (worker+1)*len(leaves)/workerCount && errs[worker] == nil; i++ {
+			results[i], errs[worker] = checkLeaf(signers, leaves[i])
 		}
 	}
 
-	var group sync.WaitGroup
-	for share := 1; share < shares; share++ {
-		group.Go(func() { check(share) })
+	var wg sync.WaitGroup
+	for worker := 1; worker < workerCount; worker++ {
+		wg.Go(func() { check(worker) })
 	}
 
 	check(0)
-	group.Wait()
+	wg.Wait()
 	for _, err := range errs {
 		if err != nil {
-			return checked, err
+			return results, err
 		}
 	}
 
-	return checked, nil
+	return results, nil
 }
 
-func checkLeaf(of signersOf, raw []byte) (none checkedLeaf, _ error) {
+func checkLeaf(signers signerLookup, raw []byte) (zero checkedLeaf, _ error) {
 	leaf, err := statuslog.ReadLeaf(raw)
 	if err != nil {
-		return none, err
+		return zero, err
 	}
 
-	s, err := statuslog.ReadBatch(leaf.RawBatch)
+	batch, err := statuslog.ReadBatch(leaf.RawBatch)
 	if err != nil {
-		return none, err
+		return zero, err
 	}
 
-	key := of(s.Authority).SignerKey(s.Meta(leaf.Position))
+	key := signers(batch.Authority).SignerKey(batch.Meta(leaf.Position))
 	return checkedLeaf{
-		position: leaf.Position,
-		batch:    s.Digest,
-		size:     len(raw),
-		signed:   key != nil && s.Verify(key),
+		position:          leaf.Position,
+		batchDigest:       batch.Digest,
+		size:              len(raw),
+		hasValidSignature: key != nil && batch.Verify(key),
 	}, nil
 }

@@ -14,13 +14,13 @@ import (
 )
 
 // AcceptNational verifies a chain of national lists and proposes the new ones.
-func (a *Verifier) AcceptNational(ctx context.Context, q National) (state.Reply, error) {
-	if len(q.Chain) == 0 {
+func (a *Verifier) AcceptNational(ctx context.Context, req NationalRequest) (state.Reply, error) {
+	if len(req.Chain) == 0 {
 		return state.Reply{}, trust.Refuse(trust.Malformed, "the request is empty")
 	}
 
-	docs := make([]*national.Document, len(q.Chain))
-	for i, raw := range q.Chain {
+	docs := make([]*national.Document, len(req.Chain))
+	for i, raw := range req.Chain {
 		var err error
 		if docs[i], err = national.ReadTrusted(raw); err != nil {
 			return state.Reply{}, err
@@ -31,57 +31,57 @@ func (a *Verifier) AcceptNational(ctx context.Context, q National) (state.Reply,
 }
 
 // VerifyNational returns the command that accepts the new lists of a chain or records a fork, or
-// nil if no list is new. It verifies the key proofs of a list after its signatures, because anybody
-// may send one.
+// nil if no list is new. It verifies the key proofs of a list only after its signatures, because
+// anybody can send a list.
 func (a *Verifier) VerifyNational(ctx context.Context, tx *state.ReadTx, docs []*national.Document) (any, error) {
-	c := &state.AcceptNational{Now: a.cfg.Now(), Pin: a.cfg.Pin}
-	last := tx.View.National
-	if last != nil {
-		c.Before = last.Digest
+	command := &state.AcceptNational{Now: a.cfg.Now(), Pin: a.cfg.Pin}
+	prev := tx.View.National
+	if prev != nil {
+		command.Before = prev.Digest
 	}
 
 	for _, doc := range docs {
-		held, err := tx.Store().Load(store.NationalKey(doc.Sequence))
+		storedRaw, err := tx.Store().Load(store.NationalKey(doc.Sequence))
 		if err != nil {
 			return nil, fmt.Errorf("reading national list %d: %w", doc.Sequence, err)
 		}
 
-		if held != nil && sameNational(held, doc) {
+		if storedRaw != nil && isSameNationalList(storedRaw, doc) {
 			continue
 		}
 
-		if len(c.Raws) == 0 {
-			if forks, err := provesFork(tx, doc); err != nil {
+		if len(command.Raws) == 0 {
+			if isFork, err := provesFork(tx, doc); err != nil {
 				return nil, err
-			} else if forks {
-				c.Raws = [][]byte{doc.Raw}
-				return c, nil
+			} else if isFork {
+				command.Raws = [][]byte{doc.Raw}
+				return command, nil
 			}
 		}
 
-		if err := a.checkNext(last, doc); err != nil {
+		if err := a.checkSuccessor(prev, doc); err != nil {
 			return nil, err
 		}
 
-		last = doc
-		c.Raws = append(c.Raws, doc.Raw)
+		prev = doc
+		command.Raws = append(command.Raws, doc.Raw)
 	}
 
-	if len(c.Raws) == 0 {
+	if len(command.Raws) == 0 {
 		return nil, nil
 	}
 
 	var err error
-	c.Findings, err = a.newFindings(ctx, tx, last)
-	return c, err
+	command.Findings, err = a.reevaluateLists(ctx, tx, prev)
+	return command, err
 }
 
-// checkNext verifies doc as the successor of last, or as the first list if last is nil.
-func (a *Verifier) checkNext(last, doc *national.Document) (err error) {
-	if last == nil {
+// checkSuccessor verifies doc as the successor of prev, or as the first list if prev is nil.
+func (a *Verifier) checkSuccessor(prev, doc *national.Document) (err error) {
+	if prev == nil {
 		err = doc.CheckPinned(a.cfg.Pin)
 	} else {
-		err = doc.CheckFollows(last)
+		err = doc.CheckFollows(prev)
 	}
 
 	if err != nil {
@@ -96,58 +96,58 @@ func (a *Verifier) checkNext(last, doc *national.Document) (err error) {
 }
 
 // provesFork reports whether doc proves a fork that the cluster must store. Retired keys can sign
-// any number of rivals, so a further one of the same sequence is only refused, unless it is the
-// first that contests the list in force.
+// any number of conflicting lists, so an additional fork at the same sequence number is refused
+// without being stored, unless it is the first fork that contests the list in force.
 func provesFork(tx *state.ReadTx, doc *national.Document) (bool, error) {
 	fork, err := state.FindFork(tx.Store(), tx.View.National, doc)
 	if err != nil || fork == nil {
 		return false, err
 	}
 
-	before, err := state.StoredNational(tx.Store(), doc.Sequence-1)
-	if err == nil && before == nil { // the fork is at the cluster's first list
-		before, err = state.StoredNational(tx.Store(), doc.Sequence)
+	predecessor, err := state.StoredNational(tx.Store(), doc.Sequence-1)
+	if err == nil && predecessor == nil { // the fork is at the cluster's first list
+		predecessor, err = state.StoredNational(tx.Store(), doc.Sequence)
 	}
 
 	if err != nil {
 		return false, fmt.Errorf("reading national list %d: %w", doc.Sequence-1, err)
 	}
 
-	if err := doc.CheckSignedAsSuccessor(before); err != nil {
+	if err := doc.CheckSignedAsSuccessor(predecessor); err != nil {
 		return false, err
 	}
 
-	known := slices.ContainsFunc(tx.View.Forks, func(f registry.Fork) bool { return f.Sequence == fork.Sequence })
-	if known && (tx.View.IsContested || !fork.Contests(tx.View.National)) {
+	isKnown := slices.ContainsFunc(tx.View.Forks, func(f registry.Fork) bool { return f.Sequence == fork.Sequence })
+	if isKnown && (tx.View.IsContested || !fork.Contests(tx.View.National)) {
 		return false, state.ForkRefusal(fork)
 	}
 
 	return true, doc.CheckProofs()
 }
 
-func sameNational(raw []byte, doc *national.Document) bool {
-	held, err := national.ReadTrusted(raw)
-	return err == nil && held.Digest == doc.Digest
+func isSameNationalList(raw []byte, doc *national.Document) bool {
+	storedList, err := national.ReadTrusted(raw)
+	return err == nil && storedList.Digest == doc.Digest
 }
 
 // PublishList verifies and evaluates a trust list and proposes it.
-func (a *Verifier) PublishList(ctx context.Context, q List) (state.Reply, error) {
-	doc, err := list.Read(q.Raw)
+func (a *Verifier) PublishList(ctx context.Context, req ListRequest) (state.Reply, error) {
+	doc, err := list.Read(req.Raw)
 	if err != nil {
 		return state.Reply{}, err
 	}
 
 	return a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) {
-		entry, p, err := tx.View.Member(doc.Province)
+		entry, province, err := tx.View.Member(doc.Province)
 		if err != nil {
 			return nil, err
 		}
 
-		if !p.IsLocal {
+		if !province.IsLocal {
 			return nil, trust.Refuse(
 				trust.ForeignProvince,
 				"the lists of %s come from its own cluster, this is the one of %s",
-				doc.Province, a.cfg.Own,
+				doc.Province, a.cfg.LocalProvince,
 			)
 		}
 
@@ -155,47 +155,47 @@ func (a *Verifier) PublishList(ctx context.Context, q List) (state.Reply, error)
 			return nil, err
 		}
 
-		basis, verified, err := a.BasisOf(tx, p, doc)
+		basis, verifiedIndexes, err := a.BasisOf(tx, province, doc)
 		if err != nil {
 			return nil, err
 		}
 
-		c := &state.PublishList{Now: a.cfg.Now(), Basis: basis, Raw: state.CompressList(q.Raw)}
-		if c.New, err = a.NewList(ctx, tx, p, doc, verified); err != nil {
+		command := &state.PublishList{Now: a.cfg.Now(), Basis: basis, Raw: state.CompressList(req.Raw)}
+		if command.New, err = a.EvaluateNewList(ctx, tx, province, doc, verifiedIndexes); err != nil {
 			return nil, err
 		}
 
-		c.Verified, err = a.markExcess(ctx, p, verified)
-		return c, err
+		command.Verified, err = a.markExcessLeaves(ctx, province, verifiedIndexes)
+		return command, err
 	})
 }
 
-// BasisOf returns the basis of a verification, and the indexes of stored leaves that the new list l
-// makes verifiable.
-func (a *Verifier) BasisOf(tx *state.ReadTx, p *registry.Province, l *list.Document) (state.Basis, []uint64, error) {
-	basis := state.Basis{National: tx.View.National.Digest, Size: p.Log.Size}
-	if l == nil || (p.List != nil && p.List.Digest == l.Digest) {
+// BasisOf returns the basis of a verification, and the indexes of stored leaves that newList makes
+// verifiable.
+func (a *Verifier) BasisOf(tx *state.ReadTx, province *registry.Province, newList *list.Document) (state.Basis, []uint64, error) {
+	basis := state.Basis{National: tx.View.National.Digest, Size: province.Log.Size}
+	if newList == nil || (province.List != nil && province.List.Digest == newList.Digest) {
 		return basis, nil, nil
 	}
 
-	positions, err := state.NowVerifiable(tx.Store(), p, &l.List, &a.badLeaves)
-	return basis, positions, err
+	indexes, err := state.NowVerifiable(tx.Store(), province, &newList.List, &a.badLeaves)
+	return basis, indexes, err
 }
 
-// markExcess proposes MarkLeaves commands until the remaining indexes fit into the command with the
-// list. It returns those.
-func (a *Verifier) markExcess(ctx context.Context, p *registry.Province, verified []uint64) ([]uint64, error) {
-	for len(verified) > state.MaxVerifiedLeaves {
+// markExcessLeaves proposes MarkLeaves commands until the remaining indexes fit into the command
+// that carries the list. It returns the remaining indexes.
+func (a *Verifier) markExcessLeaves(ctx context.Context, province *registry.Province, verifiedIndexes []uint64) ([]uint64, error) {
+	for len(verifiedIndexes) > state.MaxVerifiedLeaves {
 		_, err := a.cfg.Proposer.Commit(ctx, &state.MarkLeaves{
-			Province: p.Code,
-			Verified: verified[:state.MaxVerifiedLeaves],
+			Province: province.Code,
+			Verified: verifiedIndexes[:state.MaxVerifiedLeaves],
 		})
 		if err != nil {
-			return nil, fmt.Errorf("marking verified leaves of %s: %w", p.Code, err)
+			return nil, fmt.Errorf("marking verified leaves of %s: %w", province.Code, err)
 		}
 
-		verified = verified[state.MaxVerifiedLeaves:]
+		verifiedIndexes = verifiedIndexes[state.MaxVerifiedLeaves:]
 	}
 
-	return verified, nil
+	return verifiedIndexes, nil
 }

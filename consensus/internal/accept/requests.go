@@ -10,78 +10,83 @@ import (
 // The requests that a Verifier executes. All their exported fields are untrusted. The other fields
 // are not sent to another node.
 
-// National asks to accept national lists.
-type National struct {
+// NationalRequest asks to accept national lists.
+type NationalRequest struct {
 	_     struct{} `cbor:",toarray"`
 	Chain [][]byte // in ascending order
 }
 
-// commandTarget is the size in bytes at which a chain of national lists is split into several commands.
-const commandTarget = 3 << 20
+// targetCommandBytes is the size in bytes at which a chain of national lists is split into several
+// commands.
+const targetCommandBytes = 3 << 20
 
 // SplitChain divides a chain of national lists into requests that each fit one command.
-func SplitChain(chain [][]byte) (all []National) {
-	for _, run := range split(chain, commandTarget) {
-		all = append(all, National{Chain: run})
+func SplitChain(chain [][]byte) (requests []NationalRequest) {
+	for _, chunk := range splitBySize(chain, targetCommandBytes) {
+		requests = append(requests, NationalRequest{Chain: chunk})
 	}
 
-	return all
+	return requests
 }
 
-// List asks to put an own trust list in force.
-type List struct {
+// ListRequest asks to put a trust list of the local province in force.
+type ListRequest struct {
 	_   struct{} `cbor:",toarray"`
 	Raw []byte
 }
 
-// Batch asks to append an authority's signed batch.
-type Batch struct {
+// BatchRequest asks to append an authority's signed batch.
+type BatchRequest struct {
 	_   struct{} `cbor:",toarray"`
 	Raw []byte
 
-	parsed *statuslog.SignedBatch // Raw, if this node has parsed it
+	parsedBatch *statuslog.SignedBatch // the parsed form of Raw, if this node has parsed it
 }
 
-// BatchOf returns the request for a parsed batch.
-func BatchOf(s *statuslog.SignedBatch) Batch { return Batch{Raw: s.Raw, parsed: s} }
-
-// Parsed returns the argument of BatchOf, or nil for a request of another node.
-func (q Batch) Parsed() *statuslog.SignedBatch { return q.parsed }
-
-// Update asks to accept the head of another province. It is the wire form of a registry.Update.
-type Update struct {
-	_        struct{} `cbor:",toarray"`
-	Province trust.Province
-	Head     []byte
-	List     []byte
-	From     uint64
-	Leaves   [][]byte
-
-	verified *head.Verified // the leader verifies a forwarded head itself
+// NewBatchRequest returns the request for a parsed batch.
+func NewBatchRequest(batch *statuslog.SignedBatch) BatchRequest {
+	return BatchRequest{Raw: batch.Raw, parsedBatch: batch}
 }
 
-// UpdateOf returns the request for u.
-func UpdateOf(u registry.Update) Update {
-	return Update{
-		Province: u.Province,
-		Head:     u.Head,
-		List:     u.List,
-		From:     u.FirstLeafIndex,
-		Leaves:   u.Leaves,
-		verified: u.VerifiedHead,
+// ParsedBatch returns the batch that was passed to NewBatchRequest, or nil if another node
+// forwarded the request.
+func (r BatchRequest) ParsedBatch() *statuslog.SignedBatch { return r.parsedBatch }
+
+// UpdateRequest asks to accept the head of another province. It is the wire form of a
+// registry.Update.
+type UpdateRequest struct {
+	_          struct{} `cbor:",toarray"`
+	Province   trust.Province
+	Head       []byte
+	List       []byte
+	FirstIndex uint64
+	Leaves     [][]byte
+
+	verifiedHead *head.Verified // not forwarded: the leader verifies a forwarded head itself
+}
+
+// NewUpdateRequest returns the request for u.
+func NewUpdateRequest(u registry.Update) UpdateRequest {
+	return UpdateRequest{
+		Province:     u.Province,
+		Head:         u.Head,
+		List:         u.List,
+		FirstIndex:   u.FirstLeafIndex,
+		Leaves:       u.Leaves,
+		verifiedHead: u.VerifiedHead,
 	}
 }
 
-func (u Update) value() registry.Update {
+func (u UpdateRequest) toUpdate() registry.Update {
 	return registry.Update{
 		Province:       u.Province,
 		Head:           u.Head,
-		VerifiedHead:   u.verified,
+		VerifiedHead:   u.verifiedHead,
 		List:           u.List,
-		FirstLeafIndex: u.From,
+		FirstLeafIndex: u.FirstIndex,
 		Leaves:         u.Leaves,
 	}
 }
 
-// Leaves asks to stage the leaves of an update without accepting its head.
-type Leaves Update
+// StageRequest asks to stage the leaves of an update without accepting its head.
+type StageRequest UpdateRequest

@@ -11,34 +11,35 @@ import (
 )
 
 // StageLeaves verifies the head, the trust list and the leaves of an update, and proposes the
-// leaves. Leaves of the own log that the national list pins need no head.
-func (a *Verifier) StageLeaves(ctx context.Context, q Leaves) (state.Reply, error) {
-	if len(q.Head) > 0 {
-		return state.Reply{}, a.withUpdate(ctx, Update(q), nil, a.stageLeaves)
+// leaves. No head is needed for leaves of the local log that the national list pins.
+func (a *Verifier) StageLeaves(ctx context.Context, req StageRequest) (state.Reply, error) {
+	if len(req.Head) > 0 {
+		return state.Reply{}, a.withUpdate(ctx, UpdateRequest(req), nil, a.stageLeaves)
 	}
 
-	unlock, err := a.Lock(ctx, q.Province)
+	unlock, err := a.LockProvince(ctx, req.Province)
 	if err != nil {
 		return state.Reply{}, err
 	}
 	defer unlock()
 
-	return state.Reply{}, a.stageLeaves(ctx, &parsedUpdate{Update: Update(q).value()})
+	return state.Reply{}, a.stageLeaves(ctx, &parsedUpdate{Update: UpdateRequest(req).toUpdate()})
 }
 
-func (a *Verifier) stageLeaves(ctx context.Context, u *parsedUpdate) error {
-	if len(u.Leaves) == 0 {
-		return a.dropStaged(ctx, u)
+func (a *Verifier) stageLeaves(ctx context.Context, update *parsedUpdate) error {
+	if len(update.Leaves) == 0 {
+		return a.dropStagedLeaves(ctx, update)
 	}
 
-	return a.stageRuns(ctx, u, u.FirstLeafIndex, split(u.Leaves, stageBytes))
+	return a.stageChunks(ctx, update, update.FirstLeafIndex, splitBySize(update.Leaves, maxStageBytes))
 }
 
-// dropStaged drops a province's staged leaves in several commands, so that other writes can interleave.
-func (a *Verifier) dropStaged(ctx context.Context, u *parsedUpdate) error {
+// dropStagedLeaves drops a province's staged leaves in several commands, so that other writes can
+// interleave.
+func (a *Verifier) dropStagedLeaves(ctx context.Context, update *parsedUpdate) error {
 	for {
 		reply, err := a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) {
-			return a.verifyStage(tx, u, u.FirstLeafIndex, nil)
+			return a.verifyStage(tx, update, update.FirstLeafIndex, nil)
 		})
 		if err == nil {
 			err = a.cfg.Source.WaitApplied(ctx, reply.Index)
@@ -50,121 +51,122 @@ func (a *Verifier) dropStaged(ctx context.Context, u *parsedUpdate) error {
 
 		tx := a.cfg.Source.ReadTx()
 		tx.Close()
-		if p := tx.View.Provinces[u.Province]; p == nil || p.StagedLog.Size == 0 {
+		if p := tx.View.Provinces[update.Province]; p == nil || p.StagedLog.Size == 0 {
 			return nil
 		}
 	}
 }
 
 const (
-	// stageBytes bounds the leaves in one command. It amortizes the cost of a command but hardly
+	// maxStageBytes bounds the leaves in one command. It amortizes the cost of a command but hardly
 	// delays other writes.
-	stageBytes = 768 << 10
-	// documentBytes is added to the size of each document for its fixed cost. A command thus has at
-	// most a thousand small leaves.
-	documentBytes = 512
+	maxStageBytes = 768 << 10
+	// documentOverhead is added to the size of each document for its fixed cost. A command thus has
+	// at most a thousand small leaves.
+	documentOverhead = 512
 )
 
-// stageRuns proposes the runs in order, starting at index from. It verifies the next run while one
-// is applied.
-func (a *Verifier) stageRuns(ctx context.Context, u *parsedUpdate, from uint64, runs [][][]byte) error {
-	type verified struct {
+// stageChunks proposes the chunks of leaves in order, starting at firstIndex. It verifies the next
+// chunk while the previous one is being applied.
+func (a *Verifier) stageChunks(ctx context.Context, update *parsedUpdate, firstIndex uint64, chunks [][][]byte) error {
+	type verifyResult struct {
 		command any
 		err     error
 	}
-	ahead, cancel := context.WithCancel(ctx)
-	ready := make(chan verified, 1)
-	var group sync.WaitGroup
+	verifyCtx, cancel := context.WithCancel(ctx)
+	results := make(chan verifyResult, 1)
+	var wg sync.WaitGroup
 
-	// the goroutine owns u and next
-	retry := *u
-	next := from
-	group.Go(func() {
-		for _, run := range runs {
+	// The goroutine owns update and nextIndex.
+	retryUpdate := *update
+	nextIndex := firstIndex
+	wg.Go(func() {
+		for _, chunk := range chunks {
 			tx := a.cfg.Source.ReadTx()
-			command, err := a.verifyStage(tx, u, next, run)
-			next += uint64(len(run))
+			command, err := a.verifyStage(tx, update, nextIndex, chunk)
+			nextIndex += uint64(len(chunk))
 			tx.Close()
 			select {
-			case ready <- verified{command, err}:
-			case <-ahead.Done():
+			case results <- verifyResult{command, err}:
+			case <-verifyCtx.Done():
 				return
 			}
 		}
 	})
 
-	defer group.Wait()
+	defer wg.Wait()
 	defer cancel()
 
-	for _, run := range runs {
-		first := true
+	for _, chunk := range chunks {
+		isFirstAttempt := true
 		_, err := a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) {
-			if first {
-				first = false
+			if isFirstAttempt {
+				isFirstAttempt = false
 				select {
-				case v := <-ready:
+				case v := <-results:
 					return v.command, v.err
 				case <-ctx.Done():
 					return nil, ctx.Err()
 				}
 			}
 
-			return a.verifyStage(tx, &retry, from, run)
+			return a.verifyStage(tx, &retryUpdate, firstIndex, chunk)
 		})
 		if err != nil {
 			return err
 		}
 
-		from += uint64(len(run))
+		firstIndex += uint64(len(chunk))
 	}
 
 	return nil
 }
 
-func (a *Verifier) verifyStage(tx *state.ReadTx, u *parsedUpdate, from uint64, leaves [][]byte) (any, error) {
-	p, pinned, err := a.verifyPin(tx, u, from+uint64(len(leaves)))
+func (a *Verifier) verifyStage(tx *state.ReadTx, update *parsedUpdate, firstIndex uint64, leaves [][]byte) (any, error) {
+	province, trustList, err := a.verifyPin(tx, update, firstIndex+uint64(len(leaves)))
 	if err != nil {
 		return nil, err
 	}
 
-	unverified, err := a.verifyLeaves(tx, p, u.head, pinned, from, leaves)
+	unverifiedIndexes, err := a.verifyLeaves(tx, province, update.head, trustList, firstIndex, leaves)
 	if err != nil {
 		return nil, err
 	}
 
 	return &state.StageLeaves{
 		Now:        a.cfg.Now(),
-		Province:   u.Province,
-		List:       pinned.Digest,
-		From:       from,
+		Province:   update.Province,
+		List:       trustList.Digest,
+		From:       firstIndex,
 		Leaves:     leaves,
-		Unverified: unverified,
+		Unverified: unverifiedIndexes,
 	}, nil
 }
 
-// verifyPin verifies what pins the first size leaves: the head of u, or else the national list. It
-// returns the trust list under which to verify them. Without a head that is the stored one, if any;
-// the first list of the epoch then verifies the leaves that fail.
-func (a *Verifier) verifyPin(tx *state.ReadTx, u *parsedUpdate, size uint64) (*registry.Province, *pinnedList, error) {
-	if u.head == nil {
-		_, p, err := tx.View.Member(u.Province)
+// verifyPin verifies the document that pins the first size leaves: the head of update or, if there
+// is none, the national list. It returns the trust list under which to verify the leaves. Without a
+// head this is the stored trust list, if any; leaves that fail under it are later verified under
+// the first list of the epoch.
+func (a *Verifier) verifyPin(tx *state.ReadTx, update *parsedUpdate, size uint64) (*registry.Province, *pinnedList, error) {
+	if update.head == nil {
+		_, province, err := tx.View.Member(update.Province)
 		switch {
 		case err != nil:
 			return nil, nil, err
-		case p.MissingLog == nil || size > p.MissingLog.Size:
+		case province.MissingLog == nil || size > province.MissingLog.Size:
 			return nil, nil, trust.Refuse(
 				trust.Malformed,
 				"leaves of %s without a head, and the national list does not pin them as missing",
-				u.Province,
+				update.Province,
 			)
-		case p.List == nil:
-			return p, &pinnedList{brought: new(list.Document)}, nil
+		case province.List == nil:
+			return province, &pinnedList{receivedList: new(list.Document)}, nil
 		}
 
-		return p, &pinnedList{Digest: p.List.Digest, held: p.List}, nil
+		return province, &pinnedList{Digest: province.List.Digest, storedList: province.List}, nil
 	}
 
-	p, contradiction, err := a.verifyHead(tx, u)
+	province, contradiction, err := a.verifyHead(tx, update)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -173,23 +175,24 @@ func (a *Verifier) verifyPin(tx *state.ReadTx, u *parsedUpdate, size uint64) (*r
 		return nil, nil, trust.Refuse(trust.Equivocation, "the head contradicts the accepted one")
 	}
 
-	pinned, err := a.verifyList(tx, p, u.head, u.list)
-	return p, pinned, err
+	trustList, err := a.verifyList(tx, province, update.head, update.list)
+	return province, trustList, err
 }
 
-// split divides documents into runs of at most limit bytes. A larger document gets a run of its own.
-func split(documents [][]byte, limit int) (runs [][][]byte) {
+// splitBySize divides documents into chunks of at most limit bytes. A larger document gets a chunk
+// of its own.
+func splitBySize(documents [][]byte, limit int) (chunks [][][]byte) {
 	for len(documents) > 0 {
 		n := 0
 		size := 0
 		for n < len(documents) && (n == 0 || size+len(documents[n]) <= limit) {
-			size += len(documents[n]) + documentBytes
+			size += len(documents[n]) + documentOverhead
 			n++
 		}
 
-		runs = append(runs, documents[:n])
+		chunks = append(chunks, documents[:n])
 		documents = documents[n:]
 	}
 
-	return runs
+	return chunks
 }

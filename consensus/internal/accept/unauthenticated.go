@@ -24,92 +24,92 @@ var UnauthenticatedBurst int64 = 64 << 20
 const (
 	// unauthenticatedRate is the rate at which the quota refills, in bytes per second.
 	unauthenticatedRate = 1 << 10
-	// replaySamples is the minimum number of leaves per run that are checked for replay.
+	// replaySamples is the minimum number of leaves per chunk that are checked for replay.
 	replaySamples = 16
 )
 
 // unauthenticatedQuota tracks each province's usage, in this node's memory only. The zero value is
 // ready to use.
 type unauthenticatedQuota struct {
-	mu   sync.Mutex
-	used map[trust.Province]unauthenticatedUsage
+	mu              sync.Mutex
+	usageByProvince map[trust.Province]unauthenticatedUsage
 }
 
 type unauthenticatedUsage struct {
-	bytes int64
-	at    trust.Time
+	bytes     int64
+	updatedAt trust.Time
 }
 
 // charge deducts bytes from the quota, or returns UnauthenticatedLeaves.
-func (b *unauthenticatedQuota) charge(code trust.Province, bytes int64, now trust.Time) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (q *unauthenticatedQuota) charge(province trust.Province, bytes int64, now trust.Time) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
 
-	usage := b.used[code]
-	usage.bytes = max(0, usage.bytes-unauthenticatedRate*max(0, int64(now-usage.at)))
+	usage := q.usageByProvince[province]
+	usage.bytes = max(0, usage.bytes-unauthenticatedRate*max(0, int64(now-usage.updatedAt)))
 	if usage.bytes+bytes > UnauthenticatedBurst {
 		return trust.Refuse(
 			trust.UnauthenticatedLeaves,
 			"the log of %s continues with unsigned or replayed batches: its head key may be stolen",
-			code,
+			province,
 		)
 	}
 
-	if b.used == nil {
-		b.used = make(map[trust.Province]unauthenticatedUsage)
+	if q.usageByProvince == nil {
+		q.usageByProvince = make(map[trust.Province]unauthenticatedUsage)
 	}
 
-	b.used[code] = unauthenticatedUsage{bytes + usage.bytes, now}
+	q.usageByProvince[province] = unauthenticatedUsage{bytes + usage.bytes, now}
 	return nil
 }
 
-// checkQuota charges the unauthenticated ones among the leaves that h pins. It applies only after a
-// head of the same epoch: earlier epochs may have had other keys, and a joining cluster must accept
-// the log as the others have it.
-func (a *Verifier) checkQuota(tx *state.ReadTx, p *registry.Province, h *head.Document, leaves []checkedLeaf) error {
-	if p.IsLocal || p.Head == nil || p.Head.Epoch != h.Epoch || len(leaves) == 0 {
+// checkQuota charges the quota for the unauthenticated leaves among those that headDoc pins. It
+// applies only if a head of the same epoch is already stored: earlier epochs may have had different
+// keys, and a joining cluster must accept the log as the other clusters have it.
+func (a *Verifier) checkQuota(tx *state.ReadTx, province *registry.Province, headDoc *head.Document, leaves []checkedLeaf) error {
+	if province.IsLocal || province.Head == nil || province.Head.Epoch != headDoc.Epoch || len(leaves) == 0 {
 		return nil
 	}
 
-	bytes, err := unauthenticatedBytes(tx.Store(), p.Code, leaves)
+	bytes, err := unauthenticatedBytes(tx.Store(), province.Code, leaves)
 	if err != nil {
-		return fmt.Errorf("looking for replayed batches in the log of %s: %w", p.Code, err)
+		return fmt.Errorf("looking for replayed batches in the log of %s: %w", province.Code, err)
 	}
 
 	if bytes == 0 {
 		return nil
 	}
 
-	return a.unauthenticated.charge(p.Code, bytes, a.cfg.Now())
+	return a.quota.charge(province.Code, bytes, a.cfg.Now())
 }
 
 // unauthenticatedBytes returns the size of the unauthenticated leaves. It extrapolates replays from
 // evenly spaced samples.
-func unauthenticatedBytes(v store.Reader, code trust.Province, leaves []checkedLeaf) (bytes int64, err error) {
+func unauthenticatedBytes(db store.Reader, province trust.Province, leaves []checkedLeaf) (bytes int64, err error) {
 	step := max(1, len(leaves)/replaySamples)
-	next := rand.IntN(step)
-	seen := make(map[trust.Digest]bool, len(leaves))
+	nextSample := rand.IntN(step)
+	seenBatches := make(map[trust.Digest]bool, len(leaves))
 	for i, leaf := range leaves {
-		sampled := i == next
-		if sampled {
-			next += step
+		isSample := i == nextSample
+		if isSample {
+			nextSample += step
 		}
 
 		switch {
-		case !leaf.signed || seen[leaf.batch]:
+		case !leaf.hasValidSignature || seenBatches[leaf.batchDigest]:
 			bytes += int64(leaf.size)
-		case sampled:
-			position, held, err := state.PositionOf(v, code, leaf.batch)
+		case isSample:
+			position, isStored, err := state.PositionOf(db, province, leaf.batchDigest)
 			if err != nil {
 				return 0, err
 			}
 
-			if held && position != leaf.position {
+			if isStored && position != leaf.position {
 				bytes += int64(step * leaf.size)
 			}
 		}
 
-		seen[leaf.batch] = true
+		seenBatches[leaf.batchDigest] = true
 	}
 
 	return bytes, nil

@@ -22,7 +22,7 @@ func (a *Verifier) ClaimNote(ctx context.Context, c state.ClaimNote) (state.Repl
 	return a.cfg.Proposer.Commit(ctx, &c)
 }
 
-// CountNotes proposes to raise counters.
+// CountNotes proposes to increment counters.
 func (a *Verifier) CountNotes(ctx context.Context, c state.CountNotes) (state.Reply, error) {
 	if err := checkEncoding(c, 2*state.MaxNoteBytes); err != nil {
 		return state.Reply{}, err

@@ -17,68 +17,70 @@ import (
 // absence the leaves may not fit into one command. All but the last of them are then staged first,
 // by commands that have no effect on verdicts.
 //
-// A head of the own province that the cluster lacks shows that the cluster has lost data, and
-// starts a recovery first.
-func (a *Verifier) AcceptUpdate(ctx context.Context, q Update) (state.Reply, error) {
-	return state.Reply{}, a.withUpdate(ctx, q, a.cfg.NoticeLost, a.acceptUpdate)
+// A head of the local province that the cluster does not have shows that the cluster has lost data,
+// so such a head first starts a recovery.
+func (a *Verifier) AcceptUpdate(ctx context.Context, req UpdateRequest) (state.Reply, error) {
+	return state.Reply{}, a.withUpdate(ctx, req, a.cfg.RecoverIfLost, a.acceptUpdate)
 }
 
-// withUpdate parses an update and calls process. It calls onHead, which may be nil, before it parses
-// the trust list. Updates of one province run one at a time, or their staged leaves would mix.
+// withUpdate parses an update and calls process. It calls onHead, which may be nil, before it
+// parses the trust list. Updates of one province run one at a time, because otherwise their staged
+// leaves would mix.
 func (a *Verifier) withUpdate(
 	ctx context.Context,
-	q Update,
+	req UpdateRequest,
 	onHead func(context.Context, *head.Document) error,
 	process func(context.Context, *parsedUpdate) error,
 ) error {
-	unlock, err := a.Lock(ctx, q.Province)
+	unlock, err := a.LockProvince(ctx, req.Province)
 	if err != nil {
 		return err
 	}
 	defer unlock()
 
-	u := &parsedUpdate{Update: q.value()}
-	if u.head, err = u.ReadHead(); err != nil {
+	update := &parsedUpdate{Update: req.toUpdate()}
+	if update.head, err = update.ReadHead(); err != nil {
 		return err
 	}
 
 	if onHead != nil {
-		if err := onHead(ctx, u.head); err != nil {
+		if err := onHead(ctx, update.head); err != nil {
 			return err
 		}
 	}
 
-	if u.list, err = u.ReadList(); err != nil {
+	if update.list, err = update.ReadList(); err != nil {
 		return err
 	}
 
-	return process(ctx, u)
+	return process(ctx, update)
 }
 
 // A parsedUpdate is an update on its way through the leader's checks. Verified accumulates the
 // results for its head.
 type parsedUpdate struct {
 	registry.Update
-	head *head.Document // nil: the national list pins the leaves
-	list *list.Document // nil: the update has no list
+	head *head.Document // nil if the national list pins the leaves
+	list *list.Document // nil if the update has no list
 }
 
-func (a *Verifier) acceptUpdate(ctx context.Context, u *parsedUpdate) error {
-	if err := a.stageExcess(ctx, u); err != nil {
+func (a *Verifier) acceptUpdate(ctx context.Context, update *parsedUpdate) error {
+	if err := a.stageExcessLeaves(ctx, update); err != nil {
 		return err
 	}
 
-	_, err := a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) { return a.verifyUpdate(ctx, tx, u) })
+	_, err := a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) { return a.verifyUpdate(ctx, tx, update) })
 	if err != nil {
 		return err
 	}
 
-	return a.stillRefused(u.head)
+	return a.checkNoEquivocation(update.head)
 }
 
-// stillRefused returns the refusal for a head whose contradiction has just been recorded. The command
-// that recorded it has succeeded, but the sender must not be told that its head was accepted.
-func (a *Verifier) stillRefused(h *head.Document) error {
+// checkNoEquivocation returns the refusal for a head whose contradiction has just been recorded.
+// The command that recorded it has succeeded, but the sender must not be told that its head was
+// accepted.
+func (a *Verifier) checkNoEquivocation(h *head.Document) error {
 	tx := a.cfg.Source.ReadTx()
 	defer tx.Close()
 
@@ -90,30 +92,30 @@ func (a *Verifier) stillRefused(h *head.Document) error {
 	return trust.Refuse(trust.Equivocation, "%s: %s", h.Province, p.Equivocation.Reason)
 }
 
-// VerifyUpdate returns the command that accepts u or records a contradiction, or nil if u is
-// already accepted. h and l are parsed from u.
+// VerifyUpdate returns the command that accepts update or records a contradiction, or nil if update
+// has already been accepted. headDoc and listDoc are parsed from update.
 func (a *Verifier) VerifyUpdate(
 	ctx context.Context,
 	tx *state.ReadTx,
-	u registry.Update,
-	h *head.Document,
-	l *list.Document,
+	update registry.Update,
+	headDoc *head.Document,
+	listDoc *list.Document,
 ) (any, error) {
-	return a.verifyUpdate(ctx, tx, &parsedUpdate{u, h, l})
+	return a.verifyUpdate(ctx, tx, &parsedUpdate{update, headDoc, listDoc})
 }
 
-// verifyUpdate returns the command for u, or nil if its head is already stored. It checks the
+// verifyUpdate returns the command for update, or nil if its head is already stored. It checks the
 // head's signature, its succession, the trust list, the log's root and the signatures of the
 // leaves, in this order. Each step authenticates the input of the next, so the expensive work on
 // leaves and certificates is done only for data to which the province has committed.
 //
 // A leaf whose signature fails does not by itself reject the head: the province's log contains it,
 // and refusing it would also block every later revocation. It is stored as unverified and does not
-// count. checkQuota bounds how much of that a province may publish.
-func (a *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, u *parsedUpdate) (any, error) {
-	h := u.head
-	l := u.list
-	p, contradiction, err := a.verifyHead(tx, u)
+// count. checkQuota bounds how much unverified data a province may publish.
+func (a *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, update *parsedUpdate) (any, error) {
+	headDoc := update.head
+	listDoc := update.list
+	province, contradiction, err := a.verifyHead(tx, update)
 	if err != nil {
 		return nil, err
 	}
@@ -122,241 +124,243 @@ func (a *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, u *parsed
 		return contradiction, nil
 	}
 
-	if p.Head != nil && p.Head.Digest == h.Digest {
+	if province.Head != nil && province.Head.Digest == headDoc.Digest {
 		return nil, nil
 	}
 
-	pinned, err := a.verifyList(tx, p, h, l)
+	trustList, err := a.verifyList(tx, province, headDoc, listDoc)
 	if err != nil {
 		return nil, err
 	}
 
-	t, err := tailOf(tx, u.Update, h)
+	tail, err := newLogTail(tx, update.Update, headDoc)
 	if err != nil {
 		return nil, err
 	}
 
-	basis, verified, err := a.BasisOf(tx, p, l)
+	basis, verifiedIndexes, err := a.BasisOf(tx, province, listDoc)
 	if err != nil {
 		return nil, err
 	}
 
-	basis.Size = t.from
-	staged, err := t.nowVerifiable(tx, pinned, &a.badLeaves)
+	basis.Size = tail.firstIndex
+	stagedIndexes, err := tail.newlyVerifiable(tx, trustList, &a.badLeaves)
 	if err != nil {
 		return nil, err
 	}
 
-	verified = append(verified, staged...)
-	c := &state.AcceptUpdate{
+	verifiedIndexes = append(verifiedIndexes, stagedIndexes...)
+	command := &state.AcceptUpdate{
 		Now:        a.cfg.Now(),
 		Basis:      basis,
-		Province:   u.Province,
-		Head:       u.Head,
-		From:       t.from,
-		Leaves:     t.leaves,
-		StagedList: t.stage.StagedList,
+		Province:   update.Province,
+		Head:       update.Head,
+		From:       tail.firstIndex,
+		Leaves:     tail.leaves,
+		StagedList: tail.log.StagedList,
 	}
-	if l != nil {
-		c.List = state.CompressList(u.List)
-		if c.New, err = a.NewList(ctx, tx, p, l, verified); err != nil {
+	if listDoc != nil {
+		command.List = state.CompressList(update.List)
+		if command.New, err = a.EvaluateNewList(ctx, tx, province, listDoc, verifiedIndexes); err != nil {
 			return nil, err
 		}
 	}
 
 	// A long count takes several attempts, and only the last one may charge the quota.
-	c.Unverified, err = a.verifyLeaves(tx, p, h, pinned, t.from, t.leaves)
+	command.Unverified, err = a.verifyLeaves(tx, province, headDoc, trustList, tail.firstIndex, tail.leaves)
 	if err != nil {
 		return nil, err
 	}
 
-	c.Verified, err = a.markExcess(ctx, p, verified)
-	return c, err
+	command.Verified, err = a.markExcessLeaves(ctx, province, verifiedIndexes)
+	return command, err
 }
 
 // verifyHead checks the head's signature under the national list in force, and that it succeeds the
 // accepted head. A validly signed head that contradicts the accepted one proves equivocation, and
-// that proof must outlive this leader. So verifyHead then returns no error but the command that
-// stores both heads, and stillRefused refuses the update afterwards.
+// that proof must outlive this leader. In that case verifyHead returns the command that stores both
+// heads instead of an error, and checkNoEquivocation refuses the update afterwards.
 func (a *Verifier) verifyHead(
 	tx *state.ReadTx,
-	u *parsedUpdate,
+	update *parsedUpdate,
 ) (*registry.Province, *state.RecordEquivocation, error) {
-	h := u.head
-	entry, p, err := tx.View.Member(u.Province)
+	headDoc := update.head
+	entry, province, err := tx.View.Member(update.Province)
 	if err != nil {
 		return nil, nil, err
 	}
 
-	if p.IsLocal && tx.View.Recovery == nil {
+	if province.IsLocal && tx.View.Recovery == nil {
 		return nil, nil, trust.Refuse(
 			trust.ForeignProvince,
 			"the heads of %s are signed here and not accepted from outside",
-			u.Province,
+			update.Province,
 		)
 	}
 
-	if u.VerifiedHead, err = h.Verify(entry, u.VerifiedHead); err != nil {
+	if update.VerifiedHead, err = headDoc.Verify(entry, update.VerifiedHead); err != nil {
 		return nil, nil, err
 	}
 
 	now := a.cfg.Now()
-	u.VerifiedHead, err = u.VerifiedHead.VerifyFollows(p.Head, entry, now, tx.View.National.Policy)
+	update.VerifiedHead, err = update.VerifiedHead.VerifyFollows(province.Head, entry, now, tx.View.National.Policy)
 	if err == nil {
-		return p, nil, nil
+		return province, nil, nil
 	}
 
-	if p.Head != nil && p.Equivocation == nil && !p.IsLocal && h.Epoch == entry.Epoch {
-		if _, yes := head.Contradicts(p.Head, h); yes {
-			return p, &state.RecordEquivocation{
+	if province.Head != nil && province.Equivocation == nil && !province.IsLocal && headDoc.Epoch == entry.Epoch {
+		if _, contradicts := head.Contradicts(province.Head, headDoc); contradicts {
+			return province, &state.RecordEquivocation{
 				Now:      now,
 				Basis:    state.BasisOf(tx.View),
-				Province: u.Province,
-				A:        p.Head.Raw,
-				B:        u.Head,
+				Province: update.Province,
+				A:        province.Head.Raw,
+				B:        update.Head,
 			}, nil
 		}
 	}
 
-	return p, nil, err
+	return province, nil, err
 }
 
-// verifyList returns the list that the head pins. It verifies l, or uses the stored list if l is nil.
+// verifyList returns the list that the head pins. It verifies listDoc, or uses the stored list if
+// listDoc is nil.
 func (a *Verifier) verifyList(
 	tx *state.ReadTx,
-	p *registry.Province,
-	h *head.Document,
-	l *list.Document,
+	province *registry.Province,
+	headDoc *head.Document,
+	listDoc *list.Document,
 ) (*pinnedList, error) {
-	if l == nil {
-		if p.List == nil || p.List.Digest != h.TrustList.Digest {
+	if listDoc == nil {
+		if province.List == nil || province.List.Digest != headDoc.TrustList.Digest {
 			return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d (%s), which is not stored",
-				p.Code, h.TrustList.Number, h.TrustList.Digest.Short())
+				province.Code, headDoc.TrustList.Number, headDoc.TrustList.Digest.Short())
 		}
 
-		return &pinnedList{Digest: p.List.Digest, held: p.List}, nil
+		return &pinnedList{Digest: province.List.Digest, storedList: province.List}, nil
 	}
 
-	if l.Digest != h.TrustList.Digest {
+	if listDoc.Digest != headDoc.TrustList.Digest {
 		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s",
-			p.Code, l.Digest.Short(), h.TrustList.Digest.Short())
+			province.Code, listDoc.Digest.Short(), headDoc.TrustList.Digest.Short())
 	}
 
-	if err := l.CheckSigned(p.Entry); err != nil {
+	if err := listDoc.CheckSigned(province.Entry); err != nil {
 		return nil, err
 	}
 
-	if p.List != nil {
-		if err := l.Summary().CheckFollows(&p.List.Summary); err != nil {
+	if province.List != nil {
+		if err := listDoc.Summary().CheckFollows(&province.List.Summary); err != nil {
 			return nil, err
 		}
 	}
 
-	return &pinnedList{Digest: l.Digest, brought: l}, l.CheckTime(a.cfg.Now(), tx.View.National.Policy.Skew)
+	return &pinnedList{Digest: listDoc.Digest, receivedList: listDoc}, listDoc.CheckTime(a.cfg.Now(), tx.View.National.Policy.Skew)
 }
 
-// A tail is the part of an update that is not stored yet.
-type tail struct {
-	stage  state.Log
-	from   uint64 // number of pinned leaves that are stored or staged
-	leaves [][]byte
-	// other is set if the staged leaves belong to a different log and must be dropped first.
-	other bool
+// A logTail is the part of an update that is not stored yet.
+type logTail struct {
+	log        state.Log
+	firstIndex uint64 // number of pinned leaves that are stored or staged
+	leaves     [][]byte
+	// mustDropStaged is set if the staged leaves belong to a different log and must be dropped
+	// first.
+	mustDropStaged bool
 }
 
-// tailOf returns the new leaves of an update and checks that they lead to the pinned root.
-func tailOf(tx *state.ReadTx, u registry.Update, h *head.Document) (*tail, error) {
-	stage, _, err := state.LogOf(tx.Store(), u.Province)
+// newLogTail returns the new leaves of an update and checks that they lead to the pinned root.
+func newLogTail(tx *state.ReadTx, update registry.Update, headDoc *head.Document) (*logTail, error) {
+	log, _, err := state.LogOf(tx.Store(), update.Province)
 	if err != nil {
-		return nil, fmt.Errorf("reading the log of %s: %w", u.Province, err)
+		return nil, fmt.Errorf("reading the log of %s: %w", update.Province, err)
 	}
 
-	base := stage.Tree
-	if stage.Staged != nil {
-		base = stage.Staged
-		if size := h.Log.Size; size < base.Size() && size >= stage.Tree.Size() {
-			if base, err = stage.At(tx.Store(), size); err != nil {
-				return nil, fmt.Errorf("reading the log of %s: %w", u.Province, err)
+	base := log.Tree
+	if log.Staged != nil {
+		base = log.Staged
+		if size := headDoc.Log.Size; size < base.Size() && size >= log.Tree.Size() {
+			if base, err = log.At(tx.Store(), size); err != nil {
+				return nil, fmt.Errorf("reading the log of %s: %w", update.Province, err)
 			}
 		}
 	}
 
-	if u.FirstLeafIndex > base.Size() {
+	if update.FirstLeafIndex > base.Size() {
 		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d",
-			u.Province, u.FirstLeafIndex, base.Size())
+			update.Province, update.FirstLeafIndex, base.Size())
 	}
 
-	t := &tail{stage: stage, from: base.Size(), leaves: after(u, base)}
-	_, err = base.Extend(t.leaves, h.Log.Size, h.Log.Root)
-	if err != nil && stage.Staged != nil && u.FirstLeafIndex <= stage.Tree.Size() {
-		t.from = stage.Tree.Size()
-		t.leaves = after(u, stage.Tree)
-		t.other = true
-		_, err = stage.Tree.Extend(t.leaves, h.Log.Size, h.Log.Root)
+	tail := &logTail{log: log, firstIndex: base.Size(), leaves: leavesAfter(update, base)}
+	_, err = base.Extend(tail.leaves, headDoc.Log.Size, headDoc.Log.Root)
+	if err != nil && log.Staged != nil && update.FirstLeafIndex <= log.Tree.Size() {
+		tail.firstIndex = log.Tree.Size()
+		tail.leaves = leavesAfter(update, log.Tree)
+		tail.mustDropStaged = true
+		_, err = log.Tree.Extend(tail.leaves, headDoc.Log.Size, headDoc.Log.Root)
 	}
 
-	return t, err
+	return tail, err
 }
 
-// nowVerifiable returns the indexes of staged leaves that verify only under the pinned list.
-func (t *tail) nowVerifiable(tx *state.ReadTx, pinned *pinnedList, bad *state.BadLeaves) ([]uint64, error) {
-	if t.stage.Staged == nil || t.other || t.stage.StagedList == pinned.Digest {
+// newlyVerifiable returns the indexes of staged leaves that verify only under the pinned list.
+func (t *logTail) newlyVerifiable(tx *state.ReadTx, trustList *pinnedList, badLeaves *state.BadLeaves) ([]uint64, error) {
+	if t.log.Staged == nil || t.mustDropStaged || t.log.StagedList == trustList.Digest {
 		return nil, nil
 	}
 
-	signers, err := pinned.allSigners()
+	signers, err := trustList.allSigners()
 	if err != nil {
 		return nil, err
 	}
 
-	return t.stage.StagedVerifiable(tx.Store(), signers, t.from, bad)
+	return t.log.StagedVerifiable(tx.Store(), signers, t.firstIndex, badLeaves)
 }
 
-// after returns the leaves of u that t does not contain.
-func after(u registry.Update, t *statuslog.Tree) [][]byte {
-	return u.Leaves[min(uint64(len(u.Leaves)), t.Size()-u.FirstLeafIndex):]
+// leavesAfter returns the leaves of u that tree does not contain.
+func leavesAfter(u registry.Update, tree *statuslog.Tree) [][]byte {
+	return u.Leaves[min(uint64(len(u.Leaves)), tree.Size()-u.FirstLeafIndex):]
 }
 
-// stageExcess reduces u to the size of one command. It drops staged leaves of a different log and
-// stages all but the last run of leaves.
-func (a *Verifier) stageExcess(ctx context.Context, u *parsedUpdate) error {
+// stageExcessLeaves reduces update to the size of one command. It drops staged leaves of a
+// different log and stages all but the last chunk of leaves.
+func (a *Verifier) stageExcessLeaves(ctx context.Context, update *parsedUpdate) error {
 	tx := a.cfg.Source.ReadTx()
-	if p := tx.View.Provinces[u.Province]; p != nil && p.StagedLog.Size == 0 && len(split(u.Leaves, stageBytes)) <= 1 {
+	if p := tx.View.Provinces[update.Province]; p != nil && p.StagedLog.Size == 0 && len(splitBySize(update.Leaves, maxStageBytes)) <= 1 {
 		tx.Close()
 		return nil
 	}
 
-	t, err := tailOf(tx, u.Update, u.head)
+	tail, err := newLogTail(tx, update.Update, update.head)
 	tx.Close()
 	if err != nil {
 		return nil // the following write reports the error, after making sure that this node is not just behind
 	}
 
-	if t.other {
-		if err := a.dropStaged(ctx, u); err != nil {
+	if tail.mustDropStaged {
+		if err := a.dropStagedLeaves(ctx, update); err != nil {
 			return err
 		}
 	}
 
-	runs := split(t.leaves, stageBytes)
-	if len(runs) <= 1 {
+	chunks := splitBySize(tail.leaves, maxStageBytes)
+	if len(chunks) <= 1 {
 		return nil
 	}
 
-	u.Leaves = runs[len(runs)-1]
-	u.FirstLeafIndex = t.from + uint64(len(t.leaves)-len(u.Leaves))
-	return a.stageRuns(ctx, u, t.from, runs[:len(runs)-1])
+	update.Leaves = chunks[len(chunks)-1]
+	update.FirstLeafIndex = tail.firstIndex + uint64(len(tail.leaves)-len(update.Leaves))
+	return a.stageChunks(ctx, update, tail.firstIndex, chunks[:len(chunks)-1])
 }
 
-// Lock blocks the acceptance of a province's updates until unlock is called. It returns
-// state.ErrBusy if ctx ends first.
-func (a *Verifier) Lock(ctx context.Context, code trust.Province) (unlock func(), err error) {
-	stored, _ := a.updating.LoadOrStore(code, make(chan struct{}, 1))
-	slot := stored.(chan struct{})
+// LockProvince blocks the acceptance of a province's updates until unlock is called. It returns
+// state.ErrBusy if ctx is done first.
+func (a *Verifier) LockProvince(ctx context.Context, province trust.Province) (unlock func(), err error) {
+	value, _ := a.updateLocks.LoadOrStore(province, make(chan struct{}, 1))
+	sem := value.(chan struct{})
 	select {
-	case slot <- struct{}{}:
-		return func() { <-slot }, nil
+	case sem <- struct{}{}:
+		return func() { <-sem }, nil
 	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: another update of %s is being accepted: %v", state.ErrBusy, code, ctx.Err())
+		return nil, fmt.Errorf("%w: another update of %s is being accepted: %v", state.ErrBusy, province, ctx.Err())
 	}
 }

@@ -25,46 +25,46 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A Proposer has commands applied to the state. It must be safe for concurrent use.
+// A Proposer submits commands to the state machine. It must be safe for concurrent use.
 type Proposer interface {
-	// Write calls verify with the newest read transaction and has the command that it returns
-	// applied; nil means that there is nothing to do. It calls verify again if the state changed in
-	// between. A refusal is an error.
+	// Write calls verify with the newest read transaction and submits the command that verify
+	// returns; a nil command means that there is nothing to do. Write calls verify again if the
+	// state changed in between. A refusal is returned as an error.
 	Write(ctx context.Context, verify func(*state.ReadTx) (any, error)) (state.Reply, error)
-	// Commit has a command applied. It returns an error unless the command took effect.
+	// Commit submits a command. It returns an error unless the command took effect.
 	Commit(ctx context.Context, command any) (state.Reply, error)
 }
 
 // Config configures a Verifier. The methods that only verify need no Proposer.
 type Config struct {
-	Pin      trust.Digest // of the first national list
+	Pin      trust.Digest // digest of the first national list
 	Now      func() trust.Time
 	Source   *state.Source
 	Proposer Proposer
 
-	// Only a province's own cluster has these.
-	Own trust.Province
-	// admits the batches of authorities
+	// The remaining fields are set only in a province's cluster.
+	LocalProvince trust.Province
+	// Backlog admits the batches of authorities.
 	Backlog *backlog.Limiter
-	// starts a recovery if the head is an own one that the cluster has lost
-	NoticeLost func(context.Context, *head.Document) error
+	// RecoverIfLost starts a recovery if the cluster signed the head and has since lost it.
+	RecoverIfLost func(context.Context, *head.Document) error
 }
 
 // A Verifier verifies input and proposes it. It runs on the leader and is safe for concurrent use.
 type Verifier struct {
 	cfg Config
 
-	updating        sync.Map // by province, a chan struct{} that is full while an update is accepted
-	counting        sync.Map // by province, a *state.CountProgress
-	evaluator       evaluator
-	unauthenticated unauthenticatedQuota
-	badLeaves       state.BadLeaves
+	updateLocks   sync.Map // province → chan struct{}, which is full while an update is being accepted
+	countProgress sync.Map // province → *state.CountProgress
+	evaluator     evaluator
+	quota         unauthenticatedQuota
+	badLeaves     state.BadLeaves
 }
 
 // New returns a verifier.
 func New(cfg Config) *Verifier {
 	return &Verifier{
 		cfg:       cfg,
-		evaluator: evaluator{turn: make(chan struct{}, 1), known: map[findingsKey]list.Findings{}},
+		evaluator: evaluator{sem: make(chan struct{}, 1), cache: map[findingsKey]list.Findings{}},
 	}
 }
