@@ -132,7 +132,7 @@ func (r *Registry) submitOnce(ctx context.Context, spec *requestSpec, req any) (
 	}
 
 	if w, ok := asStatusWrite(req); ok {
-		release, err := r.forwardLimiter.Enter(ctx, w)
+		release, err := r.forwardLimiter.Acquire(ctx, w)
 		if err != nil {
 			return state.Reply{}, err
 		}
@@ -147,9 +147,9 @@ func (r *Registry) submitOnce(ctx context.Context, spec *requestSpec, req any) (
 func asStatusWrite(req any) (w backlog.Write, ok bool) {
 	switch req := req.(type) {
 	case accept.BatchRequest:
-		return backlog.Signed(req.ParsedBatch()), true
+		return backlog.NewSignedWrite(req.ParsedBatch()), true
 	case leader.Events:
-		return backlog.Unsigned(req.Authority, req.Events), true
+		return backlog.NewUnsignedWrite(req.Authority, req.Events), true
 	}
 
 	return w, false

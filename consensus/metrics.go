@@ -242,9 +242,9 @@ func collectBacklog(emit emitFunc, s backlog.Status) {
 	emit("backlog_bytes", float64(s.Bytes))
 	emit("backlog_limit_bytes", float64(s.Limit))
 	emit("backlog_age_seconds", s.Age.Seconds())
-	emit("backlog_drain_seconds", s.Drain.Seconds())
-	emit("backlog_waiting_writes", float64(s.Waiting))
-	emit("backlog_refused_total", float64(s.Refused))
+	emit("backlog_drain_seconds", s.DrainTime.Seconds())
+	emit("backlog_waiting_writes", float64(s.WaitingCount))
+	emit("backlog_refused_total", float64(s.RefusedCount))
 }
 
 func collectProvince(emit emitFunc, nationalList *national.Document, province *registry.Province, now time.Time) {

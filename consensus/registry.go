@@ -170,7 +170,7 @@ func (r *Registry) ClockInDoubt() bool { return r.leader.Clocks.Contradiction() 
 
 // NotifyPeerProgress tells the registry that the result of Config.PeerProgress may have increased.
 // It may block while a call to that function is in progress.
-func (r *Registry) NotifyPeerProgress() { r.backlog.Confirmed() }
+func (r *Registry) NotifyPeerProgress() { r.backlog.NotifyProgress() }
 
 // Collector returns the registry's Prometheus metrics, which docs/reference/metrics.md lists.
 func (r *Registry) Collector() prometheus.Collector { return newCollector(r) }

@@ -79,7 +79,7 @@ func TestConfirmationReachesTheLimiter(t *testing.T) {
 		confirmed.Store(1)
 		m.NotifyPeerProgress()
 		time.Sleep(200 * time.Millisecond)
-		if m.backlog.Delay() == 0 {
+		if m.backlog.ConfirmationDelay() == 0 {
 			t.Error("Delay() = 0, want the delay of the confirmed write")
 		}
 	})

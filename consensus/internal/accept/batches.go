@@ -36,7 +36,7 @@ func (a *Verifier) AppendBatch(ctx context.Context, req BatchRequest) (_ state.R
 		return &state.AppendBatches{Now: a.cfg.Now(), Batches: [][]byte{verifiedBatch.Raw()}}, nil
 	}
 
-	return a.cfg.Backlog.Do(ctx, backlog.Signed(batch), func(ctx context.Context) (state.Reply, error) {
+	return a.cfg.Backlog.Do(ctx, backlog.NewSignedWrite(batch), func(ctx context.Context) (state.Reply, error) {
 		return a.cfg.Proposer.Write(ctx, verify)
 	})
 }

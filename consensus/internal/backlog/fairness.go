@@ -7,52 +7,52 @@ import (
 )
 
 const (
-	// maxAuthorities bounds the remembered turns.
+	// maxAuthorities bounds the number of authorities whose last admission is remembered.
 	maxAuthorities = 4096
-	// maxStarving is how long revocations may exclude all other large writes. These can be numbered
-	// before a revocation.
-	maxStarving = 10 * time.Second
+	// maxStarvation is how long revocations may hold back all other large writes. The limit is
+	// needed because such a write can have a lower batch number than a revocation.
+	maxStarvation = 10 * time.Second
 )
 
-// fairness orders the waiting writes, so that no authority can exclude another. The zero value is
+// fairness orders the waiting writes, so that no authority can starve another. The zero value is
 // ready to use.
 type fairness struct {
-	count    uint64            // admissions
-	last     map[string]uint64 // count at each authority's last admission
-	starving time.Time         // of the first refusal in rank bulkOther since its last admission
+	admissionCount uint64
+	lastAdmission  map[string]uint64 // admissionCount at each authority's last admission
+	starvingSince  time.Time         // first refusal of a rankBulkOther write since one was last admitted
 }
 
-func (o *fairness) admitted(w Write) {
-	if o.last == nil || len(o.last) >= maxAuthorities {
-		o.last = map[string]uint64{}
+func (f *fairness) recordAdmission(w Write) {
+	if f.lastAdmission == nil || len(f.lastAdmission) >= maxAuthorities {
+		f.lastAdmission = map[string]uint64{}
 	}
 
-	o.count++
-	o.last[w.authority] = o.count
-	if w.rank() == bulkOther {
-		o.starving = time.Time{}
-	}
-}
-
-func (o *fairness) refused(w Write) {
-	if w.rank() == bulkOther && o.starving.IsZero() {
-		o.starving = time.Now()
+	f.admissionCount++
+	f.lastAdmission[w.authority] = f.admissionCount
+	if w.rank() == rankBulkOther {
+		f.starvingSince = time.Time{}
 	}
 }
 
-// sort puts revocations first, unless other writes starve. It then prefers the authority that was
-// admitted least recently, the lower rank, and the earlier arrival.
-func (o *fairness) sort(all []*pendingWrite) {
-	revocationsFirst := o.starving.IsZero() || time.Since(o.starving) < maxStarving
-	class := func(t *pendingWrite) int {
-		if revocationsFirst && !t.revokes {
+func (f *fairness) recordRefusal(w Write) {
+	if w.rank() == rankBulkOther && f.starvingSince.IsZero() {
+		f.starvingSince = time.Now()
+	}
+}
+
+// sort puts revocations first, unless other writes are starving. It then prefers the authority that
+// was admitted least recently, the lower rank, and the earlier arrival.
+func (f *fairness) sort(writes []*pendingWrite) {
+	revocationsFirst := f.starvingSince.IsZero() || time.Since(f.starvingSince) < maxStarvation
+	priority := func(w *pendingWrite) int {
+		if revocationsFirst && !w.hasRevocation {
 			return 1
 		}
 
 		return 0
 	}
 
-	slices.SortStableFunc(all, func(t, u *pendingWrite) int {
-		return cmp.Or(class(t)-class(u), cmp.Compare(o.last[t.authority], o.last[u.authority]), t.rank()-u.rank())
+	slices.SortStableFunc(writes, func(a, b *pendingWrite) int {
+		return cmp.Or(priority(a)-priority(b), cmp.Compare(f.lastAdmission[a.authority], f.lastAdmission[b.authority]), a.rank()-b.rank())
 	})
 }

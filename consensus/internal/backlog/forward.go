@@ -7,26 +7,26 @@ import (
 	"time"
 )
 
-// The slots of a ForwardLimiter. Their sum leaves 40 of transport.MaxConnsPerKind to heads, trust
-// lists and reads.
+// The numbers of slots in a ForwardLimiter. Together they leave 40 of the transport.MaxConnsPerKind
+// connections for heads, trust lists and reads.
 const (
-	sharedSlots = 64 // for any write
-	firstSlots  = 16 // for an authority's only write of its rank
-	urgentSlots = 8  // for small revocations
+	sharedSlotCount     = 64 // for any write
+	firstWriteSlotCount = 16 // for an authority's only write of its rank
+	urgentSlotCount     = 8  // for small revocations
 )
 
-// A ForwardLimiter bounds the writes that a follower has forwarded. Each keeps a connection while
-// it waits at the Limiter. Without the bound they would take all connections, and every other
+// A ForwardLimiter bounds the writes that a follower has forwarded. Each write holds a connection
+// while it waits at the Limiter. Without the bound they would take all connections, and every other
 // request would queue behind them. It is safe for concurrent use.
 type ForwardLimiter struct {
-	shared, first, urgent chan struct{}
+	sharedSlots, firstWriteSlots, urgentSlots chan struct{}
 
-	mu     sync.Mutex
-	writes map[source]int // waiting or forwarded
-	signed []*Write       // the signed batches that wait
+	mu             sync.Mutex
+	writeCounts    map[writeSource]int // writes that are waiting or have been forwarded
+	waitingBatches []*Write            // signed batches only
 }
 
-type source struct {
+type writeSource struct {
 	authority string
 	rank      int
 }
@@ -34,56 +34,57 @@ type source struct {
 // NewForwardLimiter returns a ForwardLimiter.
 func NewForwardLimiter() *ForwardLimiter {
 	return &ForwardLimiter{
-		shared: make(chan struct{}, sharedSlots),
-		first:  make(chan struct{}, firstSlots),
-		urgent: make(chan struct{}, urgentSlots),
-		writes: map[source]int{},
+		sharedSlots:     make(chan struct{}, sharedSlotCount),
+		firstWriteSlots: make(chan struct{}, firstWriteSlotCount),
+		urgentSlots:     make(chan struct{}, urgentSlotCount),
+		writeCounts:     map[writeSource]int{},
 	}
 }
 
-// Enter waits until w may be forwarded. The caller must call leave after the response. If no slot
-// is free in time, Enter returns state.ErrBusy.
-func (r *ForwardLimiter) Enter(ctx context.Context, w Write) (leave func(), err error) {
-	from := source{w.authority, w.rank()}
-	isFirst := r.count(from, 1) == 1
-	isNext := r.queue(&w)
-	slots := r.acquire(ctx, isFirst && isNext, from.rank == smallRevocation && isNext)
-	r.dequeue(&w)
+// Acquire waits until w may be forwarded. The caller must call release once it has the response. If
+// no slot becomes free in time, Acquire returns state.ErrBusy.
+func (l *ForwardLimiter) Acquire(ctx context.Context, w Write) (release func(), err error) {
+	source := writeSource{w.authority, w.rank()}
+	isFirst := l.addCount(source, 1) == 1
+	isNext := l.enqueue(&w)
+	slots := l.acquireSlot(ctx, isFirst && isNext, source.rank == rankSmallRevocation && isNext)
+	l.dequeue(&w)
 	if slots == nil {
-		r.count(from, -1)
+		l.addCount(source, -1)
 		return nil, errBacklog
 	}
 
 	return func() {
 		<-slots
-		r.count(from, -1)
+		l.addCount(source, -1)
 	}, nil
 }
 
-// acquire returns the slots of which it has taken one, or nil. It prefers the shared ones.
-func (r *ForwardLimiter) acquire(ctx context.Context, isFirst, isUrgent bool) chan struct{} {
+// acquireSlot takes a slot and returns the pool that it came from, or nil if no slot becomes free.
+// It prefers the shared slots.
+func (l *ForwardLimiter) acquireSlot(ctx context.Context, isFirst, isUrgent bool) chan struct{} {
 	select {
-	case r.shared <- struct{}{}:
-		return r.shared
+	case l.sharedSlots <- struct{}{}:
+		return l.sharedSlots
 	default:
 	}
 
-	var first, urgent chan struct{}
+	var firstWriteSlots, urgentSlots chan struct{}
 	if isFirst {
-		first = r.first
+		firstWriteSlots = l.firstWriteSlots
 	}
 
 	if isUrgent {
-		urgent = r.urgent
+		urgentSlots = l.urgentSlots
 	}
 
 	select {
-	case r.shared <- struct{}{}:
-		return r.shared
-	case first <- struct{}{}:
-		return first
-	case urgent <- struct{}{}:
-		return urgent
+	case l.sharedSlots <- struct{}{}:
+		return l.sharedSlots
+	case firstWriteSlots <- struct{}{}:
+		return firstWriteSlots
+	case urgentSlots <- struct{}{}:
+		return urgentSlots
 	case <-time.After(maxWait):
 	case <-ctx.Done():
 	}
@@ -91,36 +92,37 @@ func (r *ForwardLimiter) acquire(ctx context.Context, isFirst, isUrgent bool) ch
 	return nil
 }
 
-// queue records a write that is about to wait. It reports false if a batch of its authority with a
-// lower number waits. The write must not overtake that batch, or the leader would refuse its number.
-func (r *ForwardLimiter) queue(w *Write) (isNext bool) {
-	if w.number == 0 {
+// enqueue records a write that is about to wait. It returns false if a lower-numbered batch of the
+// same authority is waiting. The write must not overtake that batch, or the leader would refuse its
+// number.
+func (l *ForwardLimiter) enqueue(w *Write) (isNext bool) {
+	if w.batchNumber == 0 {
 		return true
 	}
 
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
 
-	r.signed = append(r.signed, w)
-	return !slices.ContainsFunc(r.signed, func(o *Write) bool {
-		return o.authority == w.authority && o.number < w.number
+	l.waitingBatches = append(l.waitingBatches, w)
+	return !slices.ContainsFunc(l.waitingBatches, func(o *Write) bool {
+		return o.authority == w.authority && o.batchNumber < w.batchNumber
 	})
 }
 
-func (r *ForwardLimiter) dequeue(w *Write) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.signed = slices.DeleteFunc(r.signed, func(o *Write) bool { return o == w })
+func (l *ForwardLimiter) dequeue(w *Write) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.waitingBatches = slices.DeleteFunc(l.waitingBatches, func(o *Write) bool { return o == w })
 }
 
-// count adds n to the writes of a source and returns the sum.
-func (r *ForwardLimiter) count(from source, n int) int {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+// addCount adds delta to the number of writes from source and returns the new total.
+func (l *ForwardLimiter) addCount(source writeSource, delta int) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 
-	if r.writes[from] += n; r.writes[from] == 0 {
-		delete(r.writes, from)
+	if l.writeCounts[source] += delta; l.writeCounts[source] == 0 {
+		delete(l.writeCounts, source)
 	}
 
-	return r.writes[from]
+	return l.writeCounts[source]
 }

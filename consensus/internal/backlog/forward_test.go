@@ -13,23 +13,23 @@ func TestForwardLimiterKeepsAnAuthoritysOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := NewForwardLimiter()
 		var leaves []func()
-		for range sharedSlots {
-			leave, _ := r.Enter(t.Context(), Write{authority: "police"})
+		for range sharedSlotCount {
+			leave, _ := r.Acquire(t.Context(), Write{authority: "police"})
 			leaves = append(leaves, leave)
 		}
 
 		entered := make(chan uint64, 3)
 		for _, w := range []Write{
-			{authority: "police", number: 1},
-			{authority: "police", number: 2, small: true, revokes: true},
-			{authority: "court", number: 9, small: true, revokes: true},
+			{authority: "police", batchNumber: 1},
+			{authority: "police", batchNumber: 2, isSmall: true, hasRevocation: true},
+			{authority: "court", batchNumber: 9, isSmall: true, hasRevocation: true},
 		} {
 			go func() {
-				if _, err := r.Enter(t.Context(), w); err != nil {
+				if _, err := r.Acquire(t.Context(), w); err != nil {
 					t.Errorf("Enter(%+v) = %v", w, err)
 				}
 
-				entered <- w.number
+				entered <- w.batchNumber
 			}()
 
 			synctest.Wait()

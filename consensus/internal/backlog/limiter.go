@@ -5,7 +5,7 @@
 // appended before it. Without a bound, a bulk import could delay it for as long as the import takes
 // to replicate. Writes beyond the bound therefore wait before they enter the log, where they can
 // still be reordered: revocations go first, and authorities alternate. A write that is not admitted
-// within a few seconds fails with state.ErrBusy and can be repeated.
+// within a few seconds fails with state.ErrBusy and can be retried.
 //
 // The Limiter runs on the leader. A ForwardLimiter on each follower keeps waiting writes from
 // occupying all its connections to the leader. Neither stores anything on disk.
@@ -25,58 +25,59 @@ import (
 const (
 	// maxWait is how long a write waits for admission.
 	maxWait = 3 * time.Second
-	// maxWaiting and maxWaitingBytes bound the waiting writes of each rank. An authority's first
-	// one may wait up to twice these bounds.
-	maxWaiting      = 256
-	maxWaitingBytes = 4 << 20
+	// maxWaitingWrites and maxWaitingBytes bound the waiting writes of each rank. The bounds are
+	// doubled for an authority's first waiting write.
+	maxWaitingWrites = 256
+	maxWaitingBytes  = 4 << 20
 	// pollInterval is how soon the limiter reads a new confirmation, and how often it reads the
 	// progress while writes wait.
 	pollInterval = 50 * time.Millisecond
-	// quietInterval is how often it reads the progress otherwise. Disconnections and expiry also shrink
-	// the backlog. A delay that a disconnection ends is therefore measured up to this much too long.
-	quietInterval = time.Second
+	// idlePollInterval is how often the limiter reads the progress at other times, since
+	// disconnections and expiry also shrink the backlog. A delay that ends with a disconnection may
+	// therefore be overestimated by up to this interval.
+	idlePollInterval = time.Second
 )
 
 var errBacklog = fmt.Errorf("%w: earlier status changes have not yet reached the other nodes and provinces",
 	state.ErrBusy)
 
-// A Limiter admits writes to the own status log. It is safe for concurrent use.
+// A Limiter admits writes to the local status log. It is safe for concurrent use.
 type Limiter struct {
-	progress func() Progress
+	readProgress func() Progress
 
-	mu       sync.Mutex
-	window   window
-	fairness fairness
-	queue    []*pendingWrite // writes that had to wait, in order of arrival; an admitted one remains until it is logged
-	refused  uint64
+	mu           sync.Mutex
+	window       window
+	fairness     fairness
+	queue        []*pendingWrite // writes that had to wait, in order of arrival; an admitted one remains until it is logged
+	refusedCount uint64
 
-	polled time.Time
-	stale  bool        // a confirmation came after the last poll
-	timer  *time.Timer // of the next poll; nil before the first
-	due    time.Time   // of the timer; zero if it is not set
+	polledAt           time.Time
+	hasNewConfirmation bool        // a confirmation came after the last poll
+	pollTimer          *time.Timer // nil until the first poll is scheduled
+	nextPollAt         time.Time   // zero if pollTimer is not set
 }
 
 // A pendingWrite is a write on its way through the limiter.
 type pendingWrite struct {
 	Write
-	admitted time.Time     // zero while it waits
-	ready    chan struct{} // closed on admission
+	admittedAt time.Time     // zero while the write is waiting
+	ready      chan struct{} // closed on admission
 }
 
-// follows reports whether the authority numbered t after u.
-func (t *pendingWrite) follows(u *pendingWrite) bool {
-	return u.number > 0 && u.number < t.number && u.authority == t.authority
+// follows reports whether this write has a higher batch number than other, from the same authority.
+func (w *pendingWrite) follows(other *pendingWrite) bool {
+	return other.batchNumber > 0 && other.batchNumber < w.batchNumber && other.authority == w.authority
 }
 
 // New returns a Limiter. progress must not block.
 func New(progress func() Progress) *Limiter {
-	return &Limiter{progress: progress, window: window{small: map[string]int{}, logged: map[place]bool{}}}
+	return &Limiter{readProgress: progress, window: window{smallWriteCounts: map[string]int{}, unconfirmedPositions: map[logPosition]bool{}}}
 }
 
 // Do calls commit once w is admitted, and returns its results. If w is not admitted in time, Do
 // returns state.ErrBusy. commit gets the deadline of ctx but not its cancellation: a writer that
 // hangs up would otherwise log events that are never counted.
-func (g *Limiter) Do(
+func (l *Limiter) Do(
 	ctx context.Context,
 	w Write,
 	commit func(context.Context) (state.Reply, error),
@@ -85,21 +86,21 @@ func (g *Limiter) Do(
 		return reply, fmt.Errorf("%w: %v", state.ErrBusy, err)
 	}
 
-	t := &pendingWrite{Write: w, ready: make(chan struct{})}
-	if g.enter(t) {
+	pending := &pendingWrite{Write: w, ready: make(chan struct{})}
+	if l.admitOrEnqueue(pending) {
 		select {
-		case <-t.ready:
+		case <-pending.ready:
 		case <-time.After(maxWait):
 		case <-ctx.Done():
 		}
 	}
 
-	defer func() { g.leave(t, reply.Receipts) }()
+	defer func() { l.finishWrite(pending, reply.Receipts) }()
 
 	select {
-	case <-t.ready:
+	case <-pending.ready:
 		deadline, _ := ctx.Deadline()
-		ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), cmp.Or(deadline, time.Now().Add(expiry)))
+		ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), cmp.Or(deadline, time.Now().Add(unconfirmedTTL)))
 		defer cancel()
 
 		return commit(ctx)
@@ -108,152 +109,155 @@ func (g *Limiter) Do(
 	}
 }
 
-// enter admits t, queues it, or does neither if the queue is full. It reports whether t was queued.
-func (g *Limiter) enter(t *pendingWrite) (queued bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+// admitOrEnqueue admits pending, queues it, or does neither if the queue is full. It reports
+// whether the write was queued.
+func (l *Limiter) admitOrEnqueue(pending *pendingWrite) (queued bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 
-	g.poll()
-	if g.tryAdmit(t) { // waiting writes do not fit, or they would have been admitted
+	l.poll()
+	if l.tryAdmit(pending) { // waiting writes do not fit, or they would have been admitted
 		return false
 	}
 
-	writes := 0
-	bytes := 0
-	room := 2
-	for _, u := range g.queue {
-		if u.rank() == t.rank() && u.admitted.IsZero() {
-			writes = writes + 1
-			bytes = bytes + u.bytes
-			if u.authority == t.authority {
-				room = 1
+	waitingCount := 0
+	waitingBytes := 0
+	limitFactor := 2
+	for _, other := range l.queue {
+		if other.rank() == pending.rank() && other.admittedAt.IsZero() {
+			waitingCount = waitingCount + 1
+			waitingBytes = waitingBytes + other.bytes
+			if other.authority == pending.authority {
+				limitFactor = 1
 			}
 		}
 	}
 
-	if writes >= room*maxWaiting || bytes >= room*maxWaitingBytes {
+	if waitingCount >= limitFactor*maxWaitingWrites || waitingBytes >= limitFactor*maxWaitingBytes {
 		return false
 	}
 
-	g.queue = append(g.queue, t)
-	g.keepPolling()
+	l.queue = append(l.queue, pending)
+	l.schedulePoll()
 	return true
 }
 
-func (g *Limiter) tryAdmit(t *pendingWrite) bool {
-	if !g.window.fits(t.Write) || (t.number > 0 && slices.ContainsFunc(g.queue, t.follows)) {
+func (l *Limiter) tryAdmit(pending *pendingWrite) bool {
+	if !l.window.canAdmit(pending.Write) || (pending.batchNumber > 0 && slices.ContainsFunc(l.queue, pending.follows)) {
 		return false
 	}
 
-	g.window.count(t.Write, 1)
-	g.window.committing += t.bytes
-	t.admitted = time.Now()
-	g.fairness.admitted(t.Write)
-	close(t.ready)
+	l.window.adjustTotals(pending.Write, 1)
+	l.window.committingBytes += pending.bytes
+	pending.admittedAt = time.Now()
+	l.fairness.recordAdmission(pending.Write)
+	close(pending.ready)
 	return true
 }
 
-// leave records the outcome of t. Only a new leaf remains in the backlog.
-func (g *Limiter) leave(t *pendingWrite, receipts []state.Receipt) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+// finishWrite records the outcome of pending. The write remains in the backlog only if it produced
+// a new leaf.
+func (l *Limiter) finishWrite(pending *pendingWrite, receipts []state.Receipt) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 
-	g.queue = slices.DeleteFunc(g.queue, func(u *pendingWrite) bool { return u == t })
-	n := &g.window
-	if t.admitted.IsZero() {
-		g.refused++
-		g.fairness.refused(t.Write)
+	l.queue = slices.DeleteFunc(l.queue, func(other *pendingWrite) bool { return other == pending })
+	win := &l.window
+	if pending.admittedAt.IsZero() {
+		l.refusedCount++
+		l.fairness.recordRefusal(pending.Write)
 	} else {
-		n.committing -= t.bytes
-		if len(receipts) == 0 || !n.await(flight{t.Write, place{receipts[0].Leaf, receipts[0].First}, t.admitted}) {
-			n.count(t.Write, -1)
+		win.committingBytes -= pending.bytes
+		if len(receipts) == 0 || !win.track(unconfirmedWrite{pending.Write, logPosition{receipts[0].Leaf, receipts[0].First}, pending.admittedAt}) {
+			win.adjustTotals(pending.Write, -1)
 		}
 	}
 
-	g.release()
-	g.keepPolling()
+	l.admitWaiting()
+	l.schedulePoll()
 }
 
-// release admits the waiting writes that fit, in the order of their turns. A write that must follow
-// earlier batches of its authority gives its turn to the first of them.
-func (g *Limiter) release() {
-	blocked := func(t *pendingWrite) bool { return !t.admitted.IsZero() || !g.window.fits(t.Write) }
-	next := slices.DeleteFunc(slices.Clone(g.queue), blocked)
-	g.fairness.sort(next)
-	for _, t := range next {
-		if blocked(t) {
+// admitWaiting admits the waiting writes that fit, in fair order. A write that must follow earlier
+// batches of its authority gives its turn to the first of them.
+func (l *Limiter) admitWaiting() {
+	isIneligible := func(w *pendingWrite) bool { return !w.admittedAt.IsZero() || !l.window.canAdmit(w.Write) }
+	candidates := slices.DeleteFunc(slices.Clone(l.queue), isIneligible)
+	l.fairness.sort(candidates)
+	for _, pending := range candidates {
+		if isIneligible(pending) {
 			continue
 		}
 
-		for _, u := range g.queue {
-			if t.follows(u) {
-				t = u
+		for _, other := range l.queue {
+			if pending.follows(other) {
+				pending = other
 			}
 		}
 
-		if t.admitted.IsZero() {
-			g.tryAdmit(t)
+		if pending.admittedAt.IsZero() {
+			l.tryAdmit(pending)
 		}
 	}
 }
 
-// Confirmed tells the limiter that another province has confirmed a head. The caller must hold no
-// lock that the progress function takes.
-func (g *Limiter) Confirmed() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+// NotifyProgress tells the limiter that another province has confirmed a head. The caller must not
+// hold any lock that the progress function takes.
+func (l *Limiter) NotifyProgress() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 
-	g.stale = true
-	g.keepPolling()
+	l.hasNewConfirmation = true
+	l.schedulePoll()
 }
 
 // poll reads the confirmations unless it has just done so. The caller holds mu.
-func (g *Limiter) poll() {
-	if now := time.Now(); now.Sub(g.polled) >= pollInterval/2 {
-		g.polled = now
-		g.stale = false
-		g.window.advance(g.progress(), now)
-		g.release()
+func (l *Limiter) poll() {
+	if now := time.Now(); now.Sub(l.polledAt) >= pollInterval/2 {
+		l.polledAt = now
+		l.hasNewConfirmation = false
+		l.window.advance(l.readProgress(), now)
+		l.admitWaiting()
 	}
 }
 
-// keepPolling sets the timer for the next poll, as long as a write awaits its confirmation. The
+// schedulePoll sets the timer for the next poll, as long as a write awaits its confirmation. The
 // caller holds mu.
-func (g *Limiter) keepPolling() {
-	wait := quietInterval
-	if g.stale || len(g.queue) > 0 {
+func (l *Limiter) schedulePoll() {
+	wait := idlePollInterval
+	if l.hasNewConfirmation || len(l.queue) > 0 {
 		wait = pollInterval
 	}
 
-	due := time.Now().Add(wait)
-	if len(g.window.flights) == 0 || (!g.due.IsZero() && g.due.Before(due)) {
+	pollAt := time.Now().Add(wait)
+	if len(l.window.unconfirmedWrites) == 0 || (!l.nextPollAt.IsZero() && l.nextPollAt.Before(pollAt)) {
 		return
 	}
 
-	g.due = due
-	if g.timer == nil {
-		g.timer = time.AfterFunc(wait, g.tick)
+	l.nextPollAt = pollAt
+	if l.pollTimer == nil {
+		l.pollTimer = time.AfterFunc(wait, l.onPollTimer)
 	} else {
-		g.timer.Reset(wait)
+		l.pollTimer.Reset(wait)
 	}
 }
 
-func (g *Limiter) tick() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (l *Limiter) onPollTimer() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 
-	g.due = time.Time{}
-	g.poll()
-	g.keepPolling()
+	l.nextPollAt = time.Time{}
+	l.poll()
+	l.schedulePoll()
 }
 
-// Delay returns the longest time from admission to confirmation among the recently confirmed writes.
-func (g *Limiter) Delay() (longest time.Duration) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+// ConfirmationDelay returns the longest time from admission to confirmation among the recently
+// confirmed writes.
+func (l *Limiter) ConfirmationDelay() (longest time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 
-	for _, d := range g.window.deliveries {
-		if time.Since(d.at) < horizon {
+	for _, d := range l.window.deliveries {
+		if time.Since(d.confirmedAt) < targetDelay {
 			longest = max(longest, d.delay)
 		}
 	}
@@ -263,39 +267,39 @@ func (g *Limiter) Delay() (longest time.Duration) {
 
 // Status describes the backlog.
 type Status struct {
-	Bytes, Limit int           // admitted and unconfirmed; the bound on them, or 0 without other provinces
-	Waiting      int           // writes before the log
-	Refused      uint64        // writes since the start
-	Age          time.Duration // of the oldest unconfirmed write
-	// Drain estimates when the admitted and waiting writes will be confirmed. Without a recent
-	// confirmation it is Age.
-	Drain time.Duration
+	Bytes, Limit int           // bytes admitted but unconfirmed, and their limit (0 if there are no other provinces)
+	WaitingCount int           // writes that are waiting for admission
+	RefusedCount uint64        // writes refused since startup
+	Age          time.Duration // age of the oldest unconfirmed write
+	// DrainTime estimates how long it will take until the admitted and waiting writes are
+	// confirmed. If there has been no recent confirmation, it equals Age.
+	DrainTime time.Duration
 }
 
 // Status returns the current backlog.
-func (g *Limiter) Status() Status {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (l *Limiter) Status() Status {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 
-	g.poll()
-	n := &g.window
-	s := Status{Bytes: n.bytes, Refused: g.refused, Age: n.age()}
-	if n.progress.Provinces > 0 {
-		s.Limit = n.limit()
+	l.poll()
+	win := &l.window
+	status := Status{Bytes: win.bytes, RefusedCount: l.refusedCount, Age: win.oldestAge()}
+	if win.progress.ProvinceCount > 0 {
+		status.Limit = win.limit()
 	}
 
-	left := n.bytes
-	for _, t := range g.queue {
-		if t.admitted.IsZero() {
-			s.Waiting = s.Waiting + 1
-			left = left + t.bytes
+	remainingBytes := win.bytes
+	for _, pending := range l.queue {
+		if pending.admittedAt.IsZero() {
+			status.WaitingCount = status.WaitingCount + 1
+			remainingBytes = remainingBytes + pending.bytes
 		}
 	}
 
-	if n.delivered > 0 {
-		s.Drain = time.Duration(float64(horizon) * float64(left) / float64(n.delivered))
+	if win.deliveredBytes > 0 {
+		status.DrainTime = time.Duration(float64(targetDelay) * float64(remainingBytes) / float64(win.deliveredBytes))
 	}
 
-	s.Drain = cmp.Or(s.Drain, s.Age)
-	return s
+	status.DrainTime = cmp.Or(status.DrainTime, status.Age)
+	return status
 }

@@ -27,7 +27,7 @@ type fixture struct {
 
 func run(t *testing.T, test func(*testing.T, *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &fixture{p: Progress{Provinces: 32}}
+		f := &fixture{p: Progress{ProvinceCount: 32}}
 		f.Limiter = New(func() (p Progress) {
 			f.locked(func() {
 				p = f.p
@@ -61,8 +61,8 @@ func (f *fixture) write(w Write) error {
 }
 
 func batch(authority string, number uint64, events int, status statuslog.Status) Write {
-	w := Unsigned(authority, slices.Repeat([]statuslog.Event{{Status: status}}, events))
-	w.number = number
+	w := NewUnsignedWrite(authority, slices.Repeat([]statuslog.Event{{Status: status}}, events))
+	w.batchNumber = number
 	return w
 }
 
@@ -103,9 +103,9 @@ func TestOrder(t *testing.T) {
 func TestFullWindowOpens(t *testing.T) {
 	for name, open := range map[string]func(*fixture){
 		"confirmed":    func(f *fixture) { f.locked(func() { f.p.Size = uint64(len(f.log)) }) },
-		"disconnected": func(f *fixture) { f.locked(func() { f.p.Provinces = 0 }) },
+		"disconnected": func(f *fixture) { f.locked(func() { f.p.ProvinceCount = 0 }) },
 		"new epoch":    func(f *fixture) { f.locked(func() { f.p.Epoch++ }) },
-		"expired":      func(*fixture) { time.Sleep(expiry) },
+		"expired":      func(*fixture) { time.Sleep(unconfirmedTTL) },
 	} {
 		run(t, func(t *testing.T, f *fixture) {
 			first := f.write(bulk)
@@ -128,7 +128,7 @@ func TestFullWindowOpens(t *testing.T) {
 			time.Sleep(2 * pollInterval)
 			s := f.Status()
 			err := f.write(bulk)
-			if s.Bytes != 0 || s.Drain != 0 || s.Refused != 2 || err != nil {
+			if s.Bytes != 0 || s.DrainTime != 0 || s.RefusedCount != 2 || err != nil {
 				t.Errorf("%s: status %+v, write = %v, want no backlog, 2 refused, nil", name, s, err)
 			}
 		})
@@ -150,7 +150,7 @@ func TestOnlyNewLeavesCount(t *testing.T) {
 // The limiter is quiet while it has nothing to learn, and still times a confirmation.
 func TestQuietUntilConfirmed(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
-		const quiet = 2*quietInterval + pollInterval/5 // ends right after a poll
+		const quiet = 2*idlePollInterval + pollInterval/5 // ends right after a poll
 		f.write(bulk)
 		time.Sleep(quiet)
 		f.locked(func() {
@@ -160,9 +160,9 @@ func TestQuietUntilConfirmed(t *testing.T) {
 			}
 		})
 
-		f.Confirmed()
-		time.Sleep(quietInterval / 2)
-		if got := f.Delay(); got != quiet+pollInterval {
+		f.NotifyProgress()
+		time.Sleep(idlePollInterval / 2)
+		if got := f.ConfirmationDelay(); got != quiet+pollInterval {
 			t.Errorf("Delay() = %v, want %v", got, quiet+pollInterval)
 		}
 	})
@@ -183,14 +183,14 @@ func TestPollRate(t *testing.T) {
 
 		f.write(bulk)
 		for range 1000 {
-			f.Confirmed()
+			f.NotifyProgress()
 			time.Sleep(time.Millisecond)
 		}
 
 		expect("in a second of confirmations", 19, 22)
-		time.Sleep(3 * quietInterval)
+		time.Sleep(3 * idlePollInterval)
 		expect("in three seconds without", 2, 5)
-		time.Sleep(expiry)
+		time.Sleep(unconfirmedTTL)
 		expect("until the expiry", 1, 30)
 		time.Sleep(time.Minute)
 		expect("without a backlog", 0, 0)
@@ -201,12 +201,12 @@ func TestConfirmationBeforeTheReceipt(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
 		f.Do(t.Context(), bulk, func(context.Context) (state.Reply, error) {
 			f.locked(func() { f.p.Size = 1 })
-			f.Confirmed()
+			f.NotifyProgress()
 			return state.Reply{Receipts: []state.Receipt{{}}}, nil
 		})
 
-		time.Sleep(2 * quietInterval)
-		if got := f.Delay(); got != pollInterval {
+		time.Sleep(2 * idlePollInterval)
+		if got := f.ConfirmationDelay(); got != pollInterval {
 			t.Errorf("Delay() = %v, want %v", got, pollInterval)
 		}
 	})
@@ -217,7 +217,7 @@ func TestWaitingWriteNoticesDisconnection(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
 		f.write(bulk)
 		start := time.Now()
-		time.AfterFunc(pollInterval/2, func() { f.locked(func() { f.p.Provinces = 0 }) })
+		time.AfterFunc(pollInterval/2, func() { f.locked(func() { f.p.ProvinceCount = 0 }) })
 		if err := f.write(bulk); err != nil || time.Since(start) != pollInterval {
 			t.Errorf("write = %v after %v of fake time, want nil after %v", err, time.Since(start), pollInterval)
 		}
@@ -226,7 +226,7 @@ func TestWaitingWriteNoticesDisconnection(t *testing.T) {
 
 func TestSlowRaft(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
-		f.p.Provinces = 0
+		f.p.ProvinceCount = 0
 		for range 50 {
 			go f.Do(t.Context(), bulk, func(context.Context) (state.Reply, error) {
 				<-t.Context().Done()
@@ -237,7 +237,7 @@ func TestSlowRaft(t *testing.T) {
 		synctest.Wait()
 		s := f.Status()
 		err := f.write(batch("a", 1, 1, revoked))
-		if s.Waiting != 20 || s.Refused != 10 || err != nil {
+		if s.WaitingCount != 20 || s.RefusedCount != 10 || err != nil {
 			t.Errorf("status %+v, revocation = %v, want 20 waiting, 10 refused, nil", s, err)
 		}
 	})
@@ -259,7 +259,7 @@ func TestTwiceTheCapacity(t *testing.T) {
 						size = len(f.log)
 					})
 
-					f.Confirmed()
+					f.NotifyProgress()
 					select {
 					case <-time.After(max(time.Second, time.Duration(size-done)*perWrite)):
 					case <-t.Context().Done():
@@ -277,12 +277,12 @@ func TestTwiceTheCapacity(t *testing.T) {
 				}
 			}
 
-			if s := f.Status(); s.Refused == 0 || s.Drain == 0 {
+			if s := f.Status(); s.RefusedCount == 0 || s.DrainTime == 0 {
 				t.Errorf("batches of %d: status %+v, want refusals and an estimate", events, s)
 			}
 
 			time.Sleep(10 * time.Second)
-			if s := f.Status(); s.Bytes+s.Waiting != 0 || writes-s.Refused < writes/4 {
+			if s := f.Status(); s.Bytes+s.WaitingCount != 0 || writes-s.RefusedCount < writes/4 {
 				t.Errorf("batches of %d: status %+v, want no backlog and half of the capacity used", events, s)
 			}
 		})
@@ -301,7 +301,7 @@ func TestGreedyAuthority(t *testing.T) {
 		{
 			"a revocation among other changes",
 			bulk,
-			Unsigned("a", append(make([]statuslog.Event, 99), statuslog.Event{Status: revoked})),
+			NewUnsignedWrite("a", append(make([]statuslog.Event, 99), statuslog.Event{Status: revoked})),
 			1,
 		},
 		{"another change", bulk, batch("a", 1, 9, valid), 5},
@@ -376,9 +376,9 @@ func TestLimitReturnsAfterLateConfirmation(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
 		before := f.Status()
 		f.write(bulk)
-		time.Sleep(2 * horizon)
+		time.Sleep(2 * targetDelay)
 		f.locked(func() { f.p.Size = 1 })
-		time.Sleep(2 * horizon)
+		time.Sleep(2 * targetDelay)
 		if s := f.Status(); s != before {
 			t.Errorf("status = %+v, want %+v as before", s, before)
 		}

@@ -6,152 +6,155 @@ import (
 )
 
 const (
-	// horizon is the delay that the window aims at. A revocation may wait for the head before its
-	// own and then for its own, so twice the horizon and the spacing of heads must fit into 10 s.
-	horizon = 3 * time.Second
-	// sharedBytes is the backlog that a province is assumed to cope with, from all others together.
-	// A sender's share is its first window.
+	// targetDelay is the confirmation delay that the window aims for. A revocation may have to wait
+	// for the previous head and then for its own, so twice this delay plus the spacing of heads
+	// must fit into 10 s.
+	targetDelay = 3 * time.Second
+	// sharedBytes is the total backlog from all other provinces that a province is assumed to cope
+	// with. A sender's share of it is that sender's initial window.
 	sharedBytes = 256 << 10
-	// expiry is how long an unconfirmed write counts. Other provinces can therefore slow this one
-	// down, but never stop it.
-	expiry = 30 * time.Second
-	// maxCommitting bounds the admitted bytes that wait for Raft, so that writes queue here, where
-	// revocations overtake.
-	maxCommitting = 4 << 20
+	// unconfirmedTTL is how long an unconfirmed write counts towards the backlog. Other provinces
+	// can therefore slow the local province down, but never stop it.
+	unconfirmedTTL = 30 * time.Second
+	// maxCommittingBytes bounds the admitted bytes that wait for Raft, so that writes queue here,
+	// where revocations can overtake them.
+	maxCommittingBytes = 4 << 20
 )
 
-// Progress is the part of the own log that the other provinces have confirmed.
+// Progress is the part of the local log that the other provinces have confirmed.
 type Progress struct {
-	Epoch     uint64
-	Size      uint64 // leaves
-	Provinces int    // that take part; 0: confirmations limit nothing
+	Epoch         uint64
+	Size          uint64 // number of confirmed leaves
+	ProvinceCount int    // participating provinces; if 0, confirmations do not limit writes
 }
 
-// A place identifies a logged write by its first event.
-type place struct {
-	leaf  uint64
-	first uint32
+// A logPosition identifies a logged write by its first event.
+type logPosition struct {
+	leaf       uint64
+	firstEvent uint32
 }
 
-// A flight is a logged write that awaits its confirmation.
-type flight struct {
+// An unconfirmedWrite is a logged write that is awaiting confirmation.
+type unconfirmedWrite struct {
 	Write
-	place
-	admitted time.Time
+	logPosition
+	admittedAt time.Time
 }
 
-// A delivery is the writes that one poll found confirmed.
+// A delivery summarizes the writes that one poll found to be confirmed.
 type delivery struct {
-	at    time.Time
-	bytes int
-	delay time.Duration // of the oldest
+	confirmedAt time.Time
+	bytes       int
+	delay       time.Duration // delay of the oldest write
 }
 
 // A window accounts for writes from their admission to their confirmation.
 type window struct {
-	progress   Progress
-	flights    []flight
-	logged     map[place]bool // of the flights
-	deliveries []delivery     // within the horizon
-	delivered  int            // their bytes
-	late       bool           // the last delivery took longer than the horizon, and the window has not been idle since
+	progress             Progress
+	unconfirmedWrites    []unconfirmedWrite
+	unconfirmedPositions map[logPosition]bool
+	deliveries           []delivery // deliveries within the last targetDelay
+	deliveredBytes       int        // total size of deliveries
+	isLate               bool       // the last delivery took longer than targetDelay, and the window has not been idle since
 
-	bytes      int            // admitted and unconfirmed
-	committing int            // of these, not yet logged
-	urgent     int            // of these, in small revocations
-	small      map[string]int // number of unconfirmed small writes by authority
+	bytes            int            // admitted and unconfirmed
+	committingBytes  int            // the part of bytes that is not yet logged
+	urgentBytes      int            // the part of bytes that is in small revocations
+	smallWriteCounts map[string]int // number of unconfirmed small writes by authority
 }
 
-func (n *window) share() int { return sharedBytes / max(1, n.progress.Provinces) }
+func (w *window) shareBytes() int { return sharedBytes / max(1, w.progress.ProvinceCount) }
 
-// limit returns the backlog at which large writes wait. Late confirmations disprove the assumed share.
-func (n *window) limit() int {
-	if n.late {
-		return max(1, n.delivered)
+// limit returns the backlog size at which large writes must wait. Late confirmations show that the
+// assumed share is too large.
+func (w *window) limit() int {
+	if w.isLate {
+		return max(1, w.deliveredBytes)
 	}
 
-	return max(n.share(), n.delivered)
+	return max(w.shareBytes(), w.deliveredBytes)
 }
 
-// fits reports whether w may be admitted. The last write may exceed a limit, so that no batch is
-// too large to pass.
-func (n *window) fits(w Write) bool {
-	if (w.small && (n.small[w.authority] == 0 || n.bytes < n.share())) ||
-		(w.rank() == smallRevocation && n.urgent < n.share()) {
+// canAdmit reports whether write may be admitted. The last write may exceed a limit, so that no
+// batch is too large to pass.
+func (w *window) canAdmit(write Write) bool {
+	if (write.isSmall && (w.smallWriteCounts[write.authority] == 0 || w.bytes < w.shareBytes())) ||
+		(write.rank() == rankSmallRevocation && w.urgentBytes < w.shareBytes()) {
 		return true
 	}
 
-	return n.committing < maxCommitting && (n.progress.Provinces == 0 || (n.bytes < n.limit() && n.age() < horizon))
+	return w.committingBytes < maxCommittingBytes && (w.progress.ProvinceCount == 0 || (w.bytes < w.limit() && w.oldestAge() < targetDelay))
 }
 
-// count adds w to the sums if sign is 1, and removes it if sign is -1.
-func (n *window) count(w Write, sign int) {
-	n.bytes += sign * w.bytes
-	if w.rank() == smallRevocation {
-		n.urgent += sign * w.bytes
+// adjustTotals adds write to the totals if sign is 1, and subtracts it if sign is -1.
+func (w *window) adjustTotals(write Write, sign int) {
+	w.bytes += sign * write.bytes
+	if write.rank() == rankSmallRevocation {
+		w.urgentBytes += sign * write.bytes
 	}
 
-	if w.small {
-		if n.small[w.authority] += sign; n.small[w.authority] == 0 {
-			delete(n.small, w.authority)
+	if write.isSmall {
+		if w.smallWriteCounts[write.authority] += sign; w.smallWriteCounts[write.authority] == 0 {
+			delete(w.smallWriteCounts, write.authority)
 		}
 	}
 }
 
-// await adds f and reports whether it needs a confirmation. A repetition does not: it costs the
-// receivers nothing, and would widen the window beyond what they can accept.
-func (n *window) await(f flight) bool {
-	if n.progress.Provinces == 0 || f.leaf < n.progress.Size || n.logged[f.place] {
+// track starts tracking write if it needs a confirmation, and reports whether it does. A repeated
+// write does not: it costs the receivers nothing, and would widen the window beyond what they can
+// accept.
+func (w *window) track(write unconfirmedWrite) bool {
+	if w.progress.ProvinceCount == 0 || write.leaf < w.progress.Size || w.unconfirmedPositions[write.logPosition] {
 		return false
 	}
 
-	n.flights = append(n.flights, f)
-	n.logged[f.place] = true
+	w.unconfirmedWrites = append(w.unconfirmedWrites, write)
+	w.unconfirmedPositions[write.logPosition] = true
 	return true
 }
 
-// advance removes the writes that are confirmed or expired. A new epoch renumbers the leaves and
-// removes all.
-func (n *window) advance(p Progress, now time.Time) {
-	reset := p.Provinces == 0 || p.Epoch != n.progress.Epoch
-	n.progress = p
-	d := delivery{at: now}
-	n.flights = slices.DeleteFunc(n.flights, func(f flight) bool {
-		if age := now.Sub(f.admitted); !reset && age < expiry {
-			if f.leaf >= p.Size {
+// advance removes the writes that are confirmed or expired. A new epoch renumbers the leaves and so
+// removes all writes.
+func (w *window) advance(progress Progress, now time.Time) {
+	mustReset := progress.ProvinceCount == 0 || progress.Epoch != w.progress.Epoch
+	w.progress = progress
+	newDelivery := delivery{confirmedAt: now}
+	w.unconfirmedWrites = slices.DeleteFunc(w.unconfirmedWrites, func(write unconfirmedWrite) bool {
+		if age := now.Sub(write.admittedAt); !mustReset && age < unconfirmedTTL {
+			if write.leaf >= progress.Size {
 				return false
 			}
 
 			// A late confirmation proves a lower rate.
-			d.bytes += int(float64(f.bytes) * horizon.Seconds() / max(age, horizon).Seconds())
-			d.delay = max(d.delay, age)
+			newDelivery.bytes += int(float64(write.bytes) * targetDelay.Seconds() / max(age, targetDelay).Seconds())
+			newDelivery.delay = max(newDelivery.delay, age)
 		}
 
-		n.count(f.Write, -1)
-		delete(n.logged, f.place)
+		w.adjustTotals(write.Write, -1)
+		delete(w.unconfirmedPositions, write.logPosition)
 		return true
 	})
 
-	if d.bytes > 0 {
-		n.deliveries = append(n.deliveries, d)
-		n.delivered = n.delivered + d.bytes
-		n.late = d.delay > horizon
+	if newDelivery.bytes > 0 {
+		w.deliveries = append(w.deliveries, newDelivery)
+		w.deliveredBytes = w.deliveredBytes + newDelivery.bytes
+		w.isLate = newDelivery.delay > targetDelay
 	}
 
-	for len(n.deliveries) > 0 && now.Sub(n.deliveries[0].at) >= horizon {
-		n.deliveries, n.delivered = n.deliveries[1:], n.delivered-n.deliveries[0].bytes
+	for len(w.deliveries) > 0 && now.Sub(w.deliveries[0].confirmedAt) >= targetDelay {
+		w.deliveries, w.deliveredBytes = w.deliveries[1:], w.deliveredBytes-w.deliveries[0].bytes
 	}
 
-	if n.bytes == 0 && len(n.deliveries) == 0 {
-		n.late = false
+	if w.bytes == 0 && len(w.deliveries) == 0 {
+		w.isLate = false
 	}
 }
 
-// age returns the time since the first unconfirmed write was admitted.
-func (n *window) age() time.Duration {
-	if len(n.flights) == 0 {
+// oldestAge returns the time since the first unconfirmed write was admitted.
+func (w *window) oldestAge() time.Duration {
+	if len(w.unconfirmedWrites) == 0 {
 		return 0
 	}
 
-	return time.Since(n.flights[0].admitted)
+	return time.Since(w.unconfirmedWrites[0].admittedAt)
 }

@@ -3,9 +3,10 @@ package backlog
 import "github.com/hutong-project/hutong/trust/status/statuslog"
 
 const (
-	// smallEvents is the largest number of events in a small write, such as an officer's decision.
-	smallEvents = 8
-	// eventBytes is the size of an encoded event without texts.
+	// maxSmallWriteEvents is the largest number of events in a small write, such as an officer's
+	// decision.
+	maxSmallWriteEvents = 8
+	// eventBytes is the size of an encoded event without its text fields.
 	eventBytes = 53
 	// signatureBytes is added to each write: a receiver spends about as much on a leaf and its
 	// signature as on ten events.
@@ -14,28 +15,28 @@ const (
 
 // A Write describes a request to append events.
 type Write struct {
-	authority string
-	number    uint64 // of the signed batch; 0 if the operator numbers it later
-	bytes     int
-	small     bool
-	revokes   bool // an event ends or suspends a validity
+	authority     string
+	batchNumber   uint64 // 0 if the operator assigns the number later
+	bytes         int
+	isSmall       bool
+	hasRevocation bool // at least one event ends or suspends validity
 }
 
-// Signed describes a batch that its authority has numbered and signed.
-func Signed(s *statuslog.SignedBatch) Write {
-	w := Unsigned(s.Authority, s.Events)
-	w.number = s.Number
-	w.bytes = signatureBytes + len(s.Raw)
+// NewSignedWrite describes a batch that its authority has numbered and signed.
+func NewSignedWrite(batch *statuslog.SignedBatch) Write {
+	w := NewUnsignedWrite(batch.Authority, batch.Events)
+	w.batchNumber = batch.Number
+	w.bytes = signatureBytes + len(batch.Raw)
 	return w
 }
 
-// Unsigned describes events that the operator will sign.
-func Unsigned(authority string, events []statuslog.Event) Write {
-	w := Write{authority: authority, bytes: signatureBytes, small: len(events) <= smallEvents}
+// NewUnsignedWrite describes events that the operator will sign.
+func NewUnsignedWrite(authority string, events []statuslog.Event) Write {
+	w := Write{authority: authority, bytes: signatureBytes, isSmall: len(events) <= maxSmallWriteEvents}
 	for i := range events {
 		e := &events[i]
 		w.bytes += eventBytes + len(e.Reason) + len(e.SourceStatusCode)
-		w.revokes = w.revokes || e.Status.IsFinal() || e.Status == statuslog.StatusSuspended
+		w.hasRevocation = w.hasRevocation || e.Status.IsFinal() || e.Status == statuslog.StatusSuspended
 	}
 
 	return w
@@ -43,21 +44,21 @@ func Unsigned(authority string, events []statuslog.Event) Write {
 
 // The ranks of writes. See fairness.sort for their order.
 const (
-	smallRevocation = iota
-	bulkRevocation
-	smallOther
-	bulkOther
+	rankSmallRevocation = iota
+	rankBulkRevocation
+	rankSmallOther
+	rankBulkOther
 )
 
 func (w Write) rank() int {
 	switch {
-	case w.revokes && w.small:
-		return smallRevocation
-	case w.revokes:
-		return bulkRevocation
-	case w.small:
-		return smallOther
+	case w.hasRevocation && w.isSmall:
+		return rankSmallRevocation
+	case w.hasRevocation:
+		return rankBulkRevocation
+	case w.isSmall:
+		return rankSmallOther
 	}
 
-	return bulkOther
+	return rankBulkOther
 }

@@ -148,7 +148,7 @@ func (s *signer) due(tx *state.ReadTx, p *registry.Province) (*sm2sig.PrivateKey
 	}
 
 	// Heads are also half as far apart as the other provinces recently needed to confirm a write.
-	soonest := max(s.spacing, min(s.backlog.Delay()/2, overloadSpacing)) - time.Since(s.last)
+	soonest := max(s.spacing, min(s.backlog.ConfirmationDelay()/2, overloadSpacing)) - time.Since(s.last)
 	if behind(tx.View, p) { // before the read, which visits every earlier payload in the memtable
 		return key, soonest
 	}

@@ -98,7 +98,7 @@ func (o *Operator) Append(ctx context.Context, q Events) (state.Reply, error) {
 		l.flush = func(all []*write) { o.flushAs(authority, partsOf(all), q.Number) }
 	}
 
-	return o.backlog.Do(ctx, backlog.Unsigned(authority, events), func(ctx context.Context) (state.Reply, error) {
+	return o.backlog.Do(ctx, backlog.NewUnsignedWrite(authority, events), func(ctx context.Context) (state.Reply, error) {
 		return o.proposer.queue.do(ctx, l, w)
 	})
 }
