@@ -21,7 +21,7 @@ func allowAnyMember[Q any](*Registry, string, Q) error { return nil }
 // requireOperator requires the access token of an operator.
 func requireOperator[Q any](r *Registry, token string, _ Q) error { return r.checkToken(token, "") }
 
-func authorizeEvents(r *Registry, token string, req leader.Events) error {
+func authorizeEvents(r *Registry, token string, req leader.EventsRequest) error {
 	return r.checkAuthorityToken(token, req.Authority)
 }
 

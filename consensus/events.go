@@ -57,7 +57,7 @@ func (r *Registry) AppendEventsOnce(ctx context.Context, authority, key string, 
 		return Receipt{}, trust.Refuse(trust.Malformed, "no events")
 	}
 
-	reply, err := r.submit(ctx, leader.Events{Authority: authority, Key: key, Events: events})
+	reply, err := r.submit(ctx, leader.EventsRequest{Authority: authority, IdempotencyKey: key, Events: events})
 	if err != nil {
 		return Receipt{}, fmt.Errorf("appending %d events of %s: %w", len(events), authority, err)
 	}
@@ -75,7 +75,7 @@ func (r *Registry) AppendEventsNumbered(
 	number uint64,
 	events []statuslog.Event,
 ) (Receipt, error) {
-	reply, err := r.submit(ctx, leader.Events{Authority: authority, Events: events, Number: number})
+	reply, err := r.submit(ctx, leader.EventsRequest{Authority: authority, Events: events, Number: number})
 	if err != nil {
 		return Receipt{}, fmt.Errorf("appending %d events of %s: %w", len(events), authority, err)
 	}

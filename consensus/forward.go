@@ -148,7 +148,7 @@ func asStatusWrite(req any) (w backlog.Write, ok bool) {
 	switch req := req.(type) {
 	case accept.BatchRequest:
 		return backlog.NewSignedWrite(req.ParsedBatch()), true
-	case leader.Events:
+	case leader.EventsRequest:
 		return backlog.NewUnsignedWrite(req.Authority, req.Events), true
 	}
 

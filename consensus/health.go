@@ -117,7 +117,7 @@ func (w *watcher) health() Health {
 		DiskProblem:      w.canary.Doubt(),
 		Objections:       w.peers.Objections(),
 		CanaryLatency:    w.canary.Latency(),
-		ClockProblem:     cmp.Or(w.clocks.Contradiction(), w.clocks.Doubt(w.replica.Source().View())),
+		ClockProblem:     cmp.Or(w.clocks.Contradiction(), w.clocks.PeerSkewProblem(w.replica.Source().View())),
 		ReservedBytes:    w.reservedBytes.Load(),
 		StoreProblems:    w.replica.Store().Problems(),
 		IncomingSnapshot: w.replica.Snapshots().Installing(),

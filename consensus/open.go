@@ -77,7 +77,7 @@ func newRegistry(cfg Config) (*Registry, error) {
 		Proposer:      r.leader.Proposer,
 		LocalProvince: cfg.Own,
 		Backlog:       r.backlog,
-		RecoverIfLost: r.leader.Recoverer.NoticeLost,
+		RecoverIfLost: r.leader.Recoverer.RecoverIfLost,
 	})
 
 	stopServing := repair.ServeState(rep, cfg.Logger)

@@ -47,7 +47,7 @@ func TestNobodyKnowsTheTime(t *testing.T) {
 			}
 		}
 
-		time.Sleep(2 * leader.ReadingLifetime)
+		time.Sleep(2 * leader.ClockReadingLifetime)
 		batch := c.world.Provinces[own].SignBatch(2, consensustest.Revocation("x"))
 		_, err := led.AppendBatch(t.Context(), batch)
 		if codeOf(err) != trust.NotReady || !strings.Contains(err.Error(), "clocks of this cluster differ") {
@@ -95,7 +95,7 @@ func TestTwoWrongClocksInTurn(t *testing.T) {
 		}
 
 		all[other.cfg.NodeID].jump(8 * time.Hour)
-		time.Sleep(leader.ReadingLifetime)
+		time.Sleep(leader.ClockReadingLifetime)
 		c.push(1, "while a follower is wrong")
 		all[other.cfg.NodeID].jump(-8 * time.Hour)
 		all[m.cfg.NodeID].jump(8 * time.Hour)

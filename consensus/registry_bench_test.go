@@ -123,7 +123,7 @@ func BenchmarkPublish(b *testing.B) {
 	number := uint64(0)
 	for b.Loop() {
 		number++
-		time.Sleep(2 * leader.MaxSpacing) // idle: else the distance between heads is measured
+		time.Sleep(2 * leader.MaxHeadSpacing) // idle: else the distance between heads is measured
 		batch := w.Provinces[own].SignBatch(number, consensustest.Revocation(fmt.Sprint(number)))
 		began := time.Now()
 		if _, err := m.AppendBatch(b.Context(), batch); err != nil {

@@ -32,7 +32,7 @@ var requestSpecs = []requestSpec{
 	newSpec[accept.HeartbeatRequest](15, allowAnyMember, idempotent, onVerifier((*accept.Verifier).RecordSignedHeartbeat)),
 
 	// Unsigned requests on behalf of an authority.
-	newSpec[leader.Events](20, authorizeEvents, idempotentWithKey, signEvents),
+	newSpec[leader.EventsRequest](20, authorizeEvents, idempotentWithKey, signEvents),
 	newSpec[state.OpenProposal](22, authorizeProposal, idempotent, onVerifier((*accept.Verifier).OpenProposal)),
 	newSpec[state.DecideProposal](23, authorizeDecision, idempotent, onVerifier((*accept.Verifier).DecideProposal)),
 	newSpec[statuslog.Heartbeat](25, authorizeHeartbeat, idempotent, onVerifier((*accept.Verifier).RecordHeartbeat)),
@@ -117,9 +117,9 @@ func specByNumber(number uint8) (*requestSpec, error) {
 	return nil, trust.Refuse(trust.Malformed, "there is no request %d", number)
 }
 
-func idempotent[Q any](Q) bool                 { return true }
-func notIdempotent[Q any](Q) bool              { return false }
-func idempotentWithKey(req leader.Events) bool { return req.Key != "" }
+func idempotent[Q any](Q) bool                        { return true }
+func notIdempotent[Q any](Q) bool                     { return false }
+func idempotentWithKey(req leader.EventsRequest) bool { return req.IdempotencyKey != "" }
 
 // onVerifier returns a handler that runs a method of the verifier. The handler first checks the
 // leader's clock, because signed times are judged by that clock. A node sees the result once it has
@@ -151,7 +151,7 @@ func onManager[Q any](method func(*members.Manager, context.Context, Q) error) h
 	}
 }
 
-func signEvents(ctx context.Context, r *Registry, req leader.Events) (state.Reply, error) {
+func signEvents(ctx context.Context, r *Registry, req leader.EventsRequest) (state.Reply, error) {
 	return r.leader.Operator.Append(ctx, req)
 }
 

@@ -30,7 +30,7 @@ func TestRecoveryPastAnInventedNationalList(t *testing.T) {
 		h := p.NextHead(now(), func(h *head.Head) { h.NationalList.Sequence = 99 })
 		heard := []HeadReport{{Province: foreign, Heads: [][]byte{h.Raw}}}
 		v := c.leader().View()
-		if got := leader.LaterNational(v, heard); got != 0 {
+		if got := leader.NewerNationalSequence(v, heard); got != 0 {
 			t.Errorf("laterNational = %d on the word of one province, want 0", got)
 		}
 
@@ -43,7 +43,7 @@ func TestRecoveryPastAnInventedNationalList(t *testing.T) {
 		}
 
 		ours := consensustest.Must(head.Read(consensustest.Must(ownHead(c, 98).Sign(c.world.Provinces[own].HeadKey()))))
-		got := leader.LaterNational(v, append(heard, HeadReport{Province: foreign, Heads: [][]byte{ours.Raw}}))
+		got := leader.NewerNationalSequence(v, append(heard, HeadReport{Province: foreign, Heads: [][]byte{ours.Raw}}))
 		if got != 98 {
 			t.Errorf("laterNational = %d where a head of this cluster names 98, want that", got)
 		}

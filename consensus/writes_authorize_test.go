@@ -41,7 +41,7 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 		forgedList := foreignHead.NextList(nil).Raw
 		events := revokedNow("b")
 		heartbeat := statuslog.Heartbeat{Authority: consensustest.Police}
-		signAs := leader.Events{Authority: consensustest.Labour, Events: events}
+		signAs := leader.EventsRequest{Authority: consensustest.Labour, Events: events}
 		removal := members.Remove{ID: target.id, Force: true}
 		for _, test := range []struct {
 			name  string
@@ -83,7 +83,7 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 			{"a request without national lists", accept.NationalRequest{}, "", trust.Malformed},
 			{
 				"a request without events",
-				leader.Events{Authority: consensustest.Labour, Events: nil},
+				leader.EventsRequest{Authority: consensustest.Labour, Events: nil},
 				"token of " + consensustest.Labour,
 				trust.Malformed,
 			},

@@ -8,27 +8,27 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// VerifyBatch checks province, times, content and signature, in this order. Apply checks what
-// depends on the position: key span and number.
-func VerifyBatch(v *registry.View, s *statuslog.SignedBatch, now trust.Time) (none statuslog.VerifiedBatch, err error) {
-	own := v.Provinces[v.LocalProvince]
+// VerifyBatch checks a batch's province, times, content and signature, in this order. The state
+// machine checks what depends on the batch's position: the key span and the batch number.
+func VerifyBatch(view *registry.View, batch *statuslog.SignedBatch, now trust.Time) (zero statuslog.VerifiedBatch, err error) {
+	local := view.Provinces[view.LocalProvince]
 	switch {
-	case s.Province != v.LocalProvince:
-		return none, trust.Refuse(trust.ForeignProvince, "status batch of %s, this is the registry of %s",
-			s.Province, v.LocalProvince)
-	case v.National == nil:
-		return none, trust.Refuse(trust.NotReady, "no national list has been accepted")
-	case own == nil || own.List == nil:
-		return none, trust.Refuse(trust.NotReady, "%s has not published a trust list", v.LocalProvince)
+	case batch.Province != view.LocalProvince:
+		return zero, trust.Refuse(trust.ForeignProvince, "status batch of %s, this is the registry of %s",
+			batch.Province, view.LocalProvince)
+	case view.National == nil:
+		return zero, trust.Refuse(trust.NotReady, "no national list has been accepted")
+	case local == nil || local.List == nil:
+		return zero, trust.Refuse(trust.NotReady, "%s has not published a trust list", view.LocalProvince)
 	}
 
-	if err := s.CheckTime(now, time.Duration(v.National.Policy.Skew)*time.Second); err != nil {
-		return none, err
+	if err := batch.CheckTime(now, time.Duration(view.National.Policy.Skew)*time.Second); err != nil {
+		return zero, err
 	}
 
-	if err := s.CheckNew(); err != nil { // apply omits this check, or replicas of earlier builds would diverge
-		return none, err
+	if err := batch.CheckNew(); err != nil { // the state machine omits this check, because replicas running earlier builds would diverge
+		return zero, err
 	}
 
-	return s.VerifyUnder(own.List.ForAuthority(s.Authority))
+	return batch.VerifyUnder(local.List.ForAuthority(batch.Authority))
 }

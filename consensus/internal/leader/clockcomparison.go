@@ -11,16 +11,16 @@ import (
 )
 
 const (
-	// ReadingLifetime is how long a reading of a member's clock is valid, since the clock may be
-	// set at any time.
-	ReadingLifetime = 10 * time.Second
-	// maxJump is how far this node's wall clock may deviate from its monotonic clock before the
-	// readings are discarded.
-	maxJump = 5 * time.Second
+	// ClockReadingLifetime is how long a reading of a member's clock is valid, since the clock may
+	// be set at any time.
+	ClockReadingLifetime = 10 * time.Second
+	// maxClockJump is how far this node's wall clock may deviate from its monotonic clock before
+	// the readings are discarded.
+	maxClockJump = 5 * time.Second
 )
 
-// samples stores readings of the other members' clocks. The zero value is ready to use.
-type samples struct {
+// clockSamples stores readings of the other members' clocks. The zero value is ready to use.
+type clockSamples struct {
 	mu       sync.Mutex
 	readings map[string]clockReading // by member id
 }
@@ -28,89 +28,89 @@ type samples struct {
 // A clockReading is a member's time at an instant of this node's monotonic clock. A jump of this
 // node's clock invalidates it: the other clock may have had the same error and been corrected too.
 type clockReading struct {
-	theirs time.Time
-	own    time.Time // this node's wall clock
-	at     time.Time
+	remoteTime time.Time
+	localTime  time.Time // this node's wall clock
+	readAt     time.Time
 }
 
-// record stores a member's time that was read between sent and received. The error is at most half
-// of that interval.
-func (k *samples) record(id string, theirs, own, sent, received time.Time) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+// record stores a member's time that was read between sentAt and receivedAt. The error is at most
+// half of that interval.
+func (s *clockSamples) record(id string, remoteTime, localTime, sentAt, receivedAt time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 
-	if k.readings == nil {
-		k.readings = map[string]clockReading{}
+	if s.readings == nil {
+		s.readings = map[string]clockReading{}
 	}
 
-	k.readings[id] = clockReading{theirs: theirs, own: own, at: sent.Add(received.Sub(sent) / 2)}
+	s.readings[id] = clockReading{remoteTime: remoteTime, localTime: localTime, readAt: sentAt.Add(receivedAt.Sub(sentAt) / 2)}
 }
 
 // offsets returns how far the members' clocks are ahead of now, this node's time. It omits invalid
-// readings. The offset of self is 0.
-func (k *samples) offsets(self string, members []string, now time.Time) map[string]time.Duration {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+// readings. The offset of selfID is 0.
+func (s *clockSamples) offsets(selfID string, members []string, now time.Time) map[string]time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 
-	ahead := map[string]time.Duration{}
+	offsets := map[string]time.Duration{}
 	for _, id := range members {
-		if id == self {
-			ahead[id] = 0
+		if id == selfID {
+			offsets[id] = 0
 			continue
 		}
 
-		r, ok := k.readings[id]
-		passed := time.Since(r.at)
-		if moved := now.Round(0).Sub(r.own.Round(0)) - passed; ok && passed < ReadingLifetime && moved.Abs() < maxJump {
-			ahead[id] = r.theirs.Add(passed).Round(0).Sub(now.Round(0))
+		reading, ok := s.readings[id]
+		elapsed := time.Since(reading.readAt)
+		if jump := now.Round(0).Sub(reading.localTime.Round(0)) - elapsed; ok && elapsed < ClockReadingLifetime && jump.Abs() < maxClockJump {
+			offsets[id] = reading.remoteTime.Add(elapsed).Round(0).Sub(now.Round(0))
 		}
 	}
 
-	return ahead
+	return offsets
 }
 
-// A clockComparison has the data that decide whose clock the cluster may use.
+// A clockComparison holds the data needed to decide whose clock the cluster may use.
 type clockComparison struct {
-	self   string
-	ahead  map[string]time.Duration // offsets of the voters that responded; self has 0
-	voters int                      // including those that did not respond
-	limit  time.Duration            // the largest difference between agreeing clocks
+	selfID     string
+	offsets    map[string]time.Duration // how far each responding voter's clock is ahead; 0 for selfID
+	voterCount int                      // including those that did not respond
+	tolerance  time.Duration            // the largest difference between agreeing clocks
 
 	// How far this node's clock is behind the median of the other provinces, if known.
-	behind time.Duration
-	known  bool
+	peerOffset    time.Duration
+	hasPeerOffset bool
 }
 
 // winner returns a voter whose clock agrees with a majority of all voters, or "". Without such a
-// majority, or with a single voter, the other provinces decide. It prefers self, to avoid needless
-// leadership transfers.
-func (q *clockComparison) winner() string {
-	ids := slices.SortedFunc(maps.Keys(q.ahead), func(a, b string) int {
-		return cmp.Or(q.agreeing(b)-q.agreeing(a), cmp.Compare(a, b))
+// majority, or with a single voter, the other provinces decide. It prefers this node, to avoid
+// needless leadership transfers.
+func (c *clockComparison) winner() string {
+	ids := slices.SortedFunc(maps.Keys(c.offsets), func(a, b string) int {
+		return cmp.Or(c.countAgreeing(b)-c.countAgreeing(a), cmp.Compare(a, b))
 	})
 
-	if _, votes := q.ahead[q.self]; votes {
-		ids = slices.Insert(ids, 0, q.self)
+	if _, isVoter := c.offsets[c.selfID]; isVoter {
+		ids = slices.Insert(ids, 0, c.selfID)
 	}
 
-	if q.voters > 1 {
+	if c.voterCount > 1 {
 		for _, id := range ids {
-			if 2*q.agreeing(id) > q.voters {
+			if 2*c.countAgreeing(id) > c.voterCount {
 				return id
 			}
 		}
 	}
 
-	if !q.known {
-		if q.voters == 1 {
-			return q.self // nobody contradicts it
+	if !c.hasPeerOffset {
+		if c.voterCount == 1 {
+			return c.selfID // nobody contradicts it
 		}
 
 		return ""
 	}
 
 	for _, id := range ids {
-		if (q.ahead[id] - q.behind).Abs() <= q.limit {
+		if (c.offsets[id] - c.peerOffset).Abs() <= c.tolerance {
 			return id
 		}
 	}
@@ -118,11 +118,11 @@ func (q *clockComparison) winner() string {
 	return ""
 }
 
-// agreeing counts the voters, id included, whose clocks agree with that of id.
-func (q *clockComparison) agreeing(id string) int {
+// countAgreeing counts the voters, id included, whose clocks agree with that of id.
+func (c *clockComparison) countAgreeing(id string) int {
 	n := 0
-	for _, ahead := range q.ahead {
-		if (ahead - q.ahead[id]).Abs() <= q.limit {
+	for _, offset := range c.offsets {
+		if (offset - c.offsets[id]).Abs() <= c.tolerance {
 			n++
 		}
 	}
@@ -130,13 +130,13 @@ func (q *clockComparison) agreeing(id string) int {
 	return n
 }
 
-// text lists how far each clock is ahead of this node's.
-func (q *clockComparison) text() string {
-	var all []string
-	for id, ahead := range q.ahead {
-		all = append(all, fmt.Sprintf("%s %+.0f s", id, ahead.Seconds()))
+// formatOffsets lists how far each clock is ahead of this node's.
+func (c *clockComparison) formatOffsets() string {
+	var parts []string
+	for id, offset := range c.offsets {
+		parts = append(parts, fmt.Sprintf("%s %+.0f s", id, offset.Seconds()))
 	}
 
-	slices.Sort(all)
-	return strings.Join(all, ", ")
+	slices.Sort(parts)
+	return strings.Join(parts, ", ")
 }

@@ -37,12 +37,12 @@ func TestWhoseClockIsUsed(t *testing.T) {
 		{"a node alone, confirmed", ahead{"a": 0}, 1, 30 * time.Second, true, "a"},
 	} {
 		q := clockComparison{
-			self:   "a",
-			ahead:  c.ahead,
-			voters: c.voters,
-			limit:  30 * time.Second,
-			behind: c.behind,
-			known:  c.known,
+			selfID:        "a",
+			offsets:       c.ahead,
+			voterCount:    c.voters,
+			tolerance:     30 * time.Second,
+			peerOffset:    c.behind,
+			hasPeerOffset: c.known,
 		}
 		if got := q.winner(); got != c.want {
 			t.Errorf("%s: answer() = %q, want %q", c.name, got, c.want)
@@ -53,11 +53,11 @@ func TestWhoseClockIsUsed(t *testing.T) {
 // A reading expires after a while, and when this node's clock jumps.
 func TestOffsets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var k samples
+		var k clockSamples
 		asked := time.Now()
 		time.Sleep(2 * time.Second)
 		k.record("b", asked.Add(time.Second+time.Hour), time.Now(), asked, time.Now()) // an hour ahead of this one
-		time.Sleep(ReadingLifetime / 2)
+		time.Sleep(ClockReadingLifetime / 2)
 		if got := k.offsets("a", []string{"a", "b", "c"}, time.Now()); got["b"] != time.Hour || len(got) != 2 {
 			t.Errorf("offsets = %v, want 0 of a and an hour of b", got)
 		}
@@ -66,9 +66,9 @@ func TestOffsets(t *testing.T) {
 			t.Errorf("offsets after this clock was put forward = %v, want that of a alone", got)
 		}
 
-		time.Sleep(ReadingLifetime)
+		time.Sleep(ClockReadingLifetime)
 		if got := k.offsets("a", []string{"a", "b"}, time.Now()); len(got) != 1 {
-			t.Errorf("offsets after %s more = %v, want that of a alone", ReadingLifetime, got)
+			t.Errorf("offsets after %s more = %v, want that of a alone", ClockReadingLifetime, got)
 		}
 	})
 }
@@ -80,31 +80,31 @@ func TestOnSelf(t *testing.T) {
 		q                       clockComparison
 		confirmed, contradicted bool
 	}{
-		"one liar":           {clockComparison{ahead: offsets{"a": 0, "b": h, "c": 0}}, true, false},
-		"one liar, one down": {clockComparison{ahead: offsets{"a": 0, "b": h}}, false, false},
+		"one liar":           {clockComparison{offsets: offsets{"a": 0, "b": h, "c": 0}}, true, false},
+		"one liar, one down": {clockComparison{offsets: offsets{"a": 0, "b": h}}, false, false},
 		"one voter and the provinces": {
-			clockComparison{ahead: offsets{"a": 0, "b": h}, behind: h, known: true},
+			clockComparison{offsets: offsets{"a": 0, "b": h}, peerOffset: h, hasPeerOffset: true},
 			false,
 			true,
 		},
-		"a majority": {clockComparison{ahead: offsets{"a": 0, "b": -h, "c": -h}}, false, true},
+		"a majority": {clockComparison{offsets: offsets{"a": 0, "b": -h, "c": -h}}, false, true},
 		"within skew": {
-			clockComparison{ahead: offsets{"a": 0, "b": time.Minute, "c": time.Minute}},
+			clockComparison{offsets: offsets{"a": 0, "b": time.Minute, "c": time.Minute}},
 			true,
 			false,
 		},
 		"the provinces break a tie": {
-			clockComparison{ahead: offsets{"a": 0, "b": h, "c": -h}, known: true},
+			clockComparison{offsets: offsets{"a": 0, "b": h, "c": -h}, hasPeerOffset: true},
 			true,
 			false,
 		},
-		"no samples after a jump": {clockComparison{ahead: offsets{"a": 0}, known: true}, false, false},
-		"a non-voter":             {clockComparison{ahead: offsets{"b": h, "c": h}}, false, true},
+		"no samples after a jump": {clockComparison{offsets: offsets{"a": 0}, hasPeerOffset: true}, false, false},
+		"a non-voter":             {clockComparison{offsets: offsets{"b": h, "c": h}}, false, true},
 	} {
-		c.q.self = "a"
-		c.q.voters = 3
-		c.q.limit = 30 * time.Second
-		if confirmed, contradicted := c.q.onSelf(); confirmed != c.confirmed || contradicted != c.contradicted {
+		c.q.selfID = "a"
+		c.q.voterCount = 3
+		c.q.tolerance = 30 * time.Second
+		if confirmed, contradicted := c.q.judgeLocalClock(); confirmed != c.confirmed || contradicted != c.contradicted {
 			t.Errorf("%s: onSelf() = %v, %v, want %v, %v", name, confirmed, contradicted, c.confirmed, c.contradicted)
 		}
 	}

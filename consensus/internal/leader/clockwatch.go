@@ -9,13 +9,13 @@ import (
 // its clock is unconfirmed.
 const watchInterval = 500 * time.Millisecond
 
-// Run compares this node's clock with the voters' until ctx ends: at start, before the samples
+// Run compares this node's clock with the voters' until ctx is done: at startup, before the samples
 // expire, and after the clock has jumped.
 func (c *Clocks) Run(ctx context.Context) error {
-	var polled time.Time
+	var polledAt time.Time
 	for {
-		if !c.judge() || time.Since(polled) >= ReadingLifetime/2 { // a jump invalidates all samples
-			polled = time.Now()
+		if !c.judgeClock() || time.Since(polledAt) >= ClockReadingLifetime/2 { // a jump invalidates all samples
+			polledAt = time.Now()
 			c.poll(ctx)
 		}
 
@@ -30,53 +30,54 @@ func (c *Clocks) Run(ctx context.Context) error {
 // Contradiction returns how the voters contradict this node's clock, or "". It is cheap enough to
 // call for every verdict.
 func (c *Clocks) Contradiction() string {
-	if why := c.contradiction.Load(); why != nil {
-		return *why
+	if reason := c.contradiction.Load(); reason != nil {
+		return *reason
 	}
 
 	return ""
 }
 
-// judge updates the contradiction and reports whether the clock is confirmed. Without enough
-// samples the last result stays, so a network partition neither raises nor clears a doubt.
-func (c *Clocks) judge() (confirmed bool) {
-	c.judging.Lock()
-	defer c.judging.Unlock()
+// judgeClock updates the contradiction and reports whether the clock is confirmed. Without enough
+// samples the last result is kept, so a network partition neither raises nor clears a doubt.
+func (c *Clocks) judgeClock() (isConfirmed bool) {
+	c.judgeMu.Lock()
+	defer c.judgeMu.Unlock()
 
-	q, _ := c.vote(c.core.Source().View())
-	confirmed, contradicted := q.onSelf()
+	comparison, _ := c.compare(c.replica.Source().View())
+	isConfirmed, isContradicted := comparison.judgeLocalClock()
 	switch {
-	case confirmed && c.contradiction.Swap(nil) != nil:
+	case isConfirmed && c.contradiction.Swap(nil) != nil:
 		c.cfg.Logger.Info("this node's clock agrees with the cluster again")
-	case contradicted:
-		why := "this node's clock differs from those of its cluster; correct it. Offsets from this clock: " + q.text()
-		if c.contradiction.Swap(&why) == nil {
-			c.cfg.Logger.Error("verdicts are indeterminate", "why", why)
+	case isContradicted:
+		reason := "this node's clock differs from those of its cluster; correct it. Offsets from this clock: " + comparison.formatOffsets()
+		if c.contradiction.Swap(&reason) == nil {
+			c.cfg.Logger.Error("verdicts are indeterminate", "why", reason)
 		}
 	}
 
-	return confirmed
+	return isConfirmed
 }
 
-// onSelf reports whether the samples confirm or contradict this node's clock; they may do neither.
-// The tolerance is the full skew, as in verdicts. A majority of all voters decides. Without one, a
-// voter and the other provinces together contradict the clock.
-func (q *clockComparison) onSelf() (confirmed, contradicted bool) {
-	skew := 2 * q.limit
-	against := 0
-	for _, ahead := range q.ahead {
-		if ahead.Abs() > skew {
-			against++
+// judgeLocalClock reports whether the samples confirm or contradict this node's clock; they may do
+// neither. The tolerance is the full skew, as in verdicts. A majority of all voters decides.
+// Without a majority, the clock is contradicted if both a voter and the other provinces disagree
+// with it.
+func (c *clockComparison) judgeLocalClock() (isConfirmed, isContradicted bool) {
+	skew := 2 * c.tolerance
+	dissentCount := 0
+	for _, offset := range c.offsets {
+		if offset.Abs() > skew {
+			dissentCount++
 		}
 	}
 
-	if 2*(len(q.ahead)-against) > q.voters {
+	if 2*(len(c.offsets)-dissentCount) > c.voterCount {
 		return true, false
 	}
 
-	if q.winner() == q.self { // by the other provinces, whose offsets may predate a jump: trust them only after a poll
-		return 2*len(q.ahead) > q.voters, false
+	if c.winner() == c.selfID { // decided by the other provinces, whose offsets may predate a jump, so trust them only after a poll
+		return 2*len(c.offsets) > c.voterCount, false
 	}
 
-	return false, 2*against > q.voters || (against > 0 && q.known && q.behind.Abs() > skew)
+	return false, 2*dissentCount > c.voterCount || (dissentCount > 0 && c.hasPeerOffset && c.peerOffset.Abs() > skew)
 }

@@ -20,51 +20,51 @@ import (
 // The spacing between the heads of a province that keeps changing. The first change is published
 // immediately. The spacing doubles as long as every head is followed by another change.
 const (
-	minSpacing = 200 * time.Millisecond
-	// MaxSpacing is the largest spacing while the other provinces keep up. A revocation must reach
-	// a mirror within a second, and only a head carries it there.
-	MaxSpacing = 750 * time.Millisecond
-	// overloadSpacing is the largest spacing while they confirm late. Each head costs every
-	// receiver a signature and a Raft entry.
-	overloadSpacing = 2 * time.Second
+	minHeadSpacing = 200 * time.Millisecond
+	// MaxHeadSpacing is the largest spacing while the other provinces keep up. A revocation must
+	// reach a mirror within a second, and only a head carries it there.
+	MaxHeadSpacing = 750 * time.Millisecond
+	// overloadHeadSpacing is the largest spacing while the other provinces confirm late. Each head
+	// costs every receiver a signature and a Raft entry.
+	overloadHeadSpacing = 2 * time.Second
 
-	idle = time.Minute
+	idleWait = time.Minute
 )
 
-// A signer issues the heads of the own province. The cluster commits the payload, and then the
+// A signer issues the heads of the local province. The cluster commits the payload, and then the
 // leader signs it. It is not safe for concurrent use.
 type signer struct {
 	*Leader
-	attempts sync.WaitGroup
-	finished chan struct{}
+	attempts    sync.WaitGroup
+	attemptDone chan struct{}
 
-	last        time.Time // of the last attempt
-	spacing     time.Duration
-	spacings    backoff.BackOff // without jitter, because only the leader signs
-	obstacle    string          // as last logged
-	failure     string          // as last logged
-	result      chan error      // of the attempt in progress; nil if there is none
-	unavailable time.Time       // since when the key server has failed every attempt; may be zero
+	lastAttemptAt    time.Time
+	spacing          time.Duration
+	spacingBackoff   backoff.BackOff // without jitter, because only the leader signs
+	loggedObstacle   string
+	loggedFailure    string
+	result           chan error // result of the attempt in progress; nil if there is none
+	unavailableSince time.Time  // when the key server began to fail every attempt, or zero
 }
 
 // newSigner returns a signer for one period of leadership.
 func newSigner(l *Leader) *signer {
-	spacings := &backoff.ExponentialBackOff{InitialInterval: minSpacing, MaxInterval: MaxSpacing, Multiplier: 2}
-	return &signer{Leader: l, finished: make(chan struct{}, 1), spacing: minSpacing, spacings: spacings}
+	spacingBackoff := &backoff.ExponentialBackOff{InitialInterval: minHeadSpacing, MaxInterval: MaxHeadSpacing, Multiplier: 2}
+	return &signer{Leader: l, attemptDone: make(chan struct{}, 1), spacing: minHeadSpacing, spacingBackoff: spacingBackoff}
 }
 
-// attemptEnded signals that an attempt has ended.
-func (s *signer) attemptEnded() <-chan struct{} { return s.finished }
+// attemptEnded returns a channel that is signalled when an attempt ends.
+func (s *signer) attemptEnded() <-chan struct{} { return s.attemptDone }
 
-// collect takes the result of an attempt that has ended. The next signIfDue needs a read
-// transaction from after this call. collect returns for how long the key server has been
-// unavailable, or 0.
-func (s *signer) collect() (unavailable time.Duration) {
+// collectResult processes the result of an attempt that has ended. The next call to signIfDue needs
+// a read transaction that was opened after this call. collectResult returns how long the key server
+// has been unavailable, or 0.
+func (s *signer) collectResult() (downtime time.Duration) {
 	select {
 	case err := <-s.result:
-		s.finish(err)
-		if !s.unavailable.IsZero() {
-			return time.Since(s.unavailable)
+		s.finishAttempt(err)
+		if !s.unavailableSince.IsZero() {
+			return time.Since(s.unavailableSince)
 		}
 	default:
 	}
@@ -75,47 +75,48 @@ func (s *signer) collect() (unavailable time.Duration) {
 // wait waits for the attempt in progress.
 func (s *signer) wait() { s.attempts.Wait() }
 
-// finish ends an attempt. It logs a failure unless it repeats the previous one.
-func (s *signer) finish(err error) {
+// finishAttempt ends an attempt. It logs a failure unless it repeats the previous one.
+func (s *signer) finishAttempt(err error) {
 	s.result = nil
 	if !errors.Is(err, sm2sig.ErrUnavailable) {
-		s.unavailable = time.Time{}
-	} else if s.unavailable.IsZero() {
-		s.unavailable = s.last
+		s.unavailableSince = time.Time{}
+	} else if s.unavailableSince.IsZero() {
+		s.unavailableSince = s.lastAttemptAt
 	}
 
 	if err == nil {
-		s.failure = ""
+		s.loggedFailure = ""
 		return
 	}
 
-	if why := err.Error(); why != s.failure {
-		s.failure = why
+	if message := err.Error(); message != s.loggedFailure {
+		s.loggedFailure = message
 		s.cfg.Logger.Warn("a head was not signed", "province", s.cfg.Own, "error", err)
 	}
 }
 
-// signIfDue starts an attempt if a head is due, and returns how long to wait until the next one is, if
-// nothing changes. It does not wait for the attempt, so a slow key does not block the leader's loop.
+// signIfDue starts an attempt if a head is due, and returns how long to wait until the next head is
+// due, provided that nothing changes. It does not wait for the attempt, so a slow key does not
+// block the leader's loop.
 func (s *signer) signIfDue(ctx context.Context, tx *state.ReadTx) time.Duration {
-	p := tx.View.Provinces[s.cfg.Own]
-	if p == nil || s.result != nil {
-		return idle
+	local := tx.View.Provinces[s.cfg.Own]
+	if local == nil || s.result != nil {
+		return idleWait
 	}
 
-	key, in := s.due(tx, p)
-	if key == nil || in > 0 {
-		return min(idle, in)
+	key, dueIn := s.nextHeadDue(tx, local)
+	if key == nil || dueIn > 0 {
+		return min(idleWait, dueIn)
 	}
 
 	wait := s.spacing
-	s.next(time.Now())
+	s.recordAttempt(time.Now())
 	result := make(chan error, 1)
 	s.result = result
 	s.attempts.Go(func() {
 		result <- s.signHead(ctx, key)
 		select {
-		case s.finished <- struct{}{}:
+		case s.attemptDone <- struct{}{}:
 		default:
 		}
 	})
@@ -123,73 +124,75 @@ func (s *signer) signIfDue(ctx context.Context, tx *state.ReadTx) time.Duration 
 	return wait
 }
 
-// next records an attempt and adjusts the spacing.
-func (s *signer) next(now time.Time) {
-	if now.Sub(s.last) >= 2*s.spacing {
-		s.spacings.Reset()
+// recordAttempt records an attempt and adjusts the spacing.
+func (s *signer) recordAttempt(now time.Time) {
+	if now.Sub(s.lastAttemptAt) >= 2*s.spacing {
+		s.spacingBackoff.Reset()
 	}
 
-	s.last = now
-	s.spacing = s.spacings.NextBackOff()
+	s.lastAttemptAt = now
+	s.spacing = s.spacingBackoff.NextBackOff()
 }
 
-// due returns the key for the province's next head and the time until it is due. The key is nil if
-// no head may be signed.
-func (s *signer) due(tx *state.ReadTx, p *registry.Province) (*sm2sig.PrivateKey, time.Duration) {
-	key := s.headKey(p.Entry)
-	why := obstacle(p, key)
-	if why != "" && why != s.obstacle {
-		s.cfg.Logger.Warn("no heads are signed for a province", "province", p.Code, "why", why)
+// nextHeadDue returns the key for the province's next head and the time until it is due. The key is
+// nil if no head may be signed.
+func (s *signer) nextHeadDue(tx *state.ReadTx, province *registry.Province) (*sm2sig.PrivateKey, time.Duration) {
+	key := s.headKey(province.Entry)
+	obstacle := signingObstacle(province, key)
+	if obstacle != "" && obstacle != s.loggedObstacle {
+		s.cfg.Logger.Warn("no heads are signed for a province", "province", province.Code, "why", obstacle)
 	}
 
-	s.obstacle = why
-	if why != "" {
-		return nil, idle
+	s.loggedObstacle = obstacle
+	if obstacle != "" {
+		return nil, idleWait
 	}
 
-	// Heads are also half as far apart as the other provinces recently needed to confirm a write.
-	soonest := max(s.spacing, min(s.backlog.ConfirmationDelay()/2, overloadSpacing)) - time.Since(s.last)
-	if behind(tx.View, p) { // before the read, which visits every earlier payload in the memtable
-		return key, soonest
+	// The spacing is also at least half the time that the other provinces recently took to confirm
+	// a write.
+	minWait := max(s.spacing, min(s.backlog.ConfirmationDelay()/2, overloadHeadSpacing)) - time.Since(s.lastAttemptAt)
+	if isHeadOutdated(tx.View, province) { // checked first, because the read below visits every earlier payload in the memtable
+		return key, minWait
 	}
 
-	if pending, err := s.pending(tx); err != nil || pending != nil {
-		return key, soonest
+	if pending, err := s.pendingPayload(tx); err != nil || pending != nil {
+		return key, minWait
 	}
 
-	interval := time.Duration(p.Entry.EffectiveClocks(tx.View.National.Policy).HeadInterval) * time.Second
-	age := s.cfg.Clock().Sub(p.Head.Issued.Std())
-	return key, max(soonest, min(interval-age, untilOverdueChanges(p, s.cfg.Clock())))
+	interval := time.Duration(province.Entry.EffectiveClocks(tx.View.National.Policy).HeadInterval) * time.Second
+	age := s.cfg.Clock().Sub(province.Head.Issued.Std())
+	return key, max(minWait, min(interval-age, untilOverdueChanges(province, s.cfg.Clock())))
 }
 
-// untilOverdueChanges returns how long p's head stays right about which authorities are overdue, if
-// no issuer heartbeat arrives. Other issuer heartbeats wait for the next regular head.
-func untilOverdueChanges(p *registry.Province, now time.Time) time.Duration {
+// untilOverdueChanges returns how long the province's head remains accurate about which authorities
+// are overdue, assuming that no issuer heartbeat arrives. Heartbeats that do not change this wait
+// for the next regular head.
+func untilOverdueChanges(province *registry.Province, now time.Time) time.Duration {
 	wait := time.Duration(math.MaxInt64)
-	published := p.HeadHeartbeats()
-	if len(published) != len(p.LocalHeartbeats) {
+	publishedHeartbeats := province.HeadHeartbeats()
+	if len(publishedHeartbeats) != len(province.LocalHeartbeats) {
 		return wait
 	}
 
-	at := max(trust.TimeOf(now), p.Head.Issued)
-	for i, s := range p.LocalHeartbeats {
-		interval := p.List.HeartbeatIntervals[i].Interval
-		late := s.IsOverdueAt(interval, at)
-		if late != published[i].IsOverdueAt(interval, p.Head.Issued) ||
-			s.LatestAt.IsZero() != published[i].LatestAt.IsZero() {
+	checkTime := max(trust.TimeOf(now), province.Head.Issued)
+	for i, heartbeat := range province.LocalHeartbeats {
+		interval := province.List.HeartbeatIntervals[i].Interval
+		isOverdue := heartbeat.IsOverdueAt(interval, checkTime)
+		if isOverdue != publishedHeartbeats[i].IsOverdueAt(interval, province.Head.Issued) ||
+			heartbeat.LatestAt.IsZero() != publishedHeartbeats[i].LatestAt.IsZero() {
 			return 0
 		}
 
-		if !late {
-			wait = min(wait, (s.LatestAt + trust.Time(interval) + 1).Std().Sub(now))
+		if !isOverdue {
+			wait = min(wait, (heartbeat.LatestAt + trust.Time(interval) + 1).Std().Sub(now))
 		}
 	}
 
 	return wait
 }
 
-// obstacle returns why no head of p may be signed, or "".
-func obstacle(p *registry.Province, key *sm2sig.PrivateKey) string {
+// signingObstacle returns why no head of p may be signed, or "".
+func signingObstacle(p *registry.Province, key *sm2sig.PrivateKey) string {
 	switch {
 	case p.Entry.Status == national.Withdrawn:
 		return "it is withdrawn"
@@ -204,8 +207,8 @@ func obstacle(p *registry.Province, key *sm2sig.PrivateKey) string {
 	return ""
 }
 
-// behind reports whether the state has changed since the last head.
-func behind(v *registry.View, p *registry.Province) bool {
+// isHeadOutdated reports whether the state has changed since the last head.
+func isHeadOutdated(v *registry.View, p *registry.Province) bool {
 	h := p.Head
 	return h == nil || h.Epoch != p.Entry.Epoch || h.TrustList.Digest != p.List.Digest ||
 		h.Log.Size != p.Log.Size || h.NationalList.Digest != v.National.Digest
@@ -213,9 +216,9 @@ func behind(v *registry.View, p *registry.Province) bool {
 
 // headKey returns the key of this node that the province's national entry lists, or nil.
 func (s *signer) headKey(entry *national.Province) *sm2sig.PrivateKey {
-	for _, listed := range entry.HeadKeys {
+	for _, listedKey := range entry.HeadKeys {
 		for _, key := range s.cfg.HeadKeys {
-			if key.Public().Equal(listed.Key) {
+			if key.Public().Equal(listedKey.Key) {
 				return key
 			}
 		}
@@ -224,13 +227,13 @@ func (s *signer) headKey(entry *national.Province) *sm2sig.PrivateKey {
 	return nil
 }
 
-func (s *signer) pending(tx *state.ReadTx) ([]byte, error) {
-	v, err := tx.Database()
+func (s *signer) pendingPayload(tx *state.ReadTx) ([]byte, error) {
+	db, err := tx.Database()
 	if err != nil {
 		return nil, err
 	}
 
-	return state.Pending(v, s.cfg.Own)
+	return state.Pending(db, s.cfg.Own)
 }
 
 // signHead commits the next payload unless one is pending, signs it and commits the signature.
@@ -238,24 +241,24 @@ func (s *signer) signHead(ctx context.Context, key *sm2sig.PrivateKey) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout())
 	defer cancel()
 
-	tx := s.core.Source().ReadTx()
-	payload, err := s.pending(tx)
-	made := tx.View.AppliedIndex
+	tx := s.replica.Source().ReadTx()
+	payload, err := s.pendingPayload(tx)
+	payloadIndex := tx.View.AppliedIndex
 	tx.Close()
 	if err != nil {
 		return err
 	}
 
 	if payload == nil {
-		if payload, made, err = s.commitPayload(ctx); err != nil || payload == nil {
+		if payload, payloadIndex, err = s.commitPayload(ctx); err != nil || payload == nil {
 			return err
 		}
 	}
 
 	// The entry with the signature tells the followers that the payload is committed, so their
 	// responses add no latency.
-	s.core.Supervisor().Go(func() error {
-		s.core.Agreement().Compare(context.WithoutCancel(ctx), made)
+	s.replica.Supervisor().Go(func() error {
+		s.replica.Agreement().Compare(context.WithoutCancel(ctx), payloadIndex)
 		return nil
 	})
 
@@ -264,45 +267,45 @@ func (s *signer) signHead(ctx context.Context, key *sm2sig.PrivateKey) error {
 		return err
 	}
 
-	return s.proposeSigned(ctx, raw)
+	return s.proposeSignedHead(ctx, raw)
 }
 
 // commitPayload commits the next payload and returns it with the index of its entry.
-func (s *signer) commitPayload(ctx context.Context) (payload []byte, made uint64, err error) {
+func (s *signer) commitPayload(ctx context.Context) (payload []byte, index uint64, err error) {
 	reply, err := s.Proposer.Commit(ctx, &state.PrepareHead{Now: s.cfg.Now()})
 	if err != nil {
 		return nil, 0, err
 	}
 
-	if err := s.core.Source().WaitApplied(ctx, reply.Index); err != nil {
+	if err := s.replica.Source().WaitApplied(ctx, reply.Index); err != nil {
 		return nil, 0, err
 	}
 
-	tx := s.core.Source().ReadTx()
+	tx := s.replica.Source().ReadTx()
 	defer tx.Close()
 
-	payload, err = s.pending(tx)
+	payload, err = s.pendingPayload(tx)
 	return payload, reply.Index, err
 }
 
-// proposeSigned proposes the signed head. It verifies it first, like everything that enters the log.
-func (s *signer) proposeSigned(ctx context.Context, raw []byte) error {
-	h, err := head.Read(raw)
+// proposeSignedHead verifies the signed head, like everything that enters the log, and proposes it.
+func (s *signer) proposeSignedHead(ctx context.Context, raw []byte) error {
+	headDoc, err := head.Read(raw)
 	if err != nil {
 		return err
 	}
 
-	v := s.core.Source().View()
-	entry, _, err := v.Member(s.cfg.Own)
+	view := s.replica.Source().View()
+	entry, _, err := view.Member(s.cfg.Own)
 	if err != nil {
 		return err
 	}
 
-	verified, err := h.Verify(entry, nil)
+	verifiedHead, err := headDoc.Verify(entry, nil)
 	if err != nil {
 		return err
 	}
 
-	_, err = s.Proposer.Commit(ctx, state.NewSignHead(state.BasisOf(v), verified))
+	_, err = s.Proposer.Commit(ctx, state.NewSignHead(state.BasisOf(view), verifiedHead))
 	return err
 }

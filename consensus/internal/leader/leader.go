@@ -14,8 +14,8 @@ import (
 // RetryInterval is how soon a leader tries again when its barrier failed or its clock is in doubt.
 const RetryInterval = time.Second
 
-// A Leader has the parts that work while this node leads. Its fields do not change after New, and
-// are safe for concurrent use.
+// A Leader holds the components that are active while this node is the leader. Its fields do not
+// change after New, and are safe for concurrent use.
 type Leader struct {
 	Clocks    *Clocks
 	Proposer  *Proposer
@@ -26,22 +26,22 @@ type Leader struct {
 	Barrier func(context.Context) error
 
 	cfg     replica.Config
-	core    *replica.Replica
+	replica *replica.Replica
 	backlog *backlog.Limiter
 }
 
 // New connects the parts and registers their calls. It starts nothing.
-func New(cfg replica.Config, core *replica.Replica, limiter *backlog.Limiter) *Leader {
-	clocks := newClocks(cfg, core)
-	p := newProposer(cfg, core, clocks)
+func New(cfg replica.Config, rep *replica.Replica, limiter *backlog.Limiter) *Leader {
+	clocks := newClocks(cfg, rep)
+	proposer := newProposer(cfg, rep, clocks)
 	return &Leader{
 		Clocks:    clocks,
-		Proposer:  p,
-		Operator:  newOperator(cfg, p, limiter),
-		Recoverer: NewRecoverer(cfg, core.Source(), p),
-		Barrier:   core.Barrier,
+		Proposer:  proposer,
+		Operator:  newOperator(cfg, proposer, limiter),
+		Recoverer: NewRecoverer(cfg, rep.Source(), proposer),
+		Barrier:   rep.Barrier,
 		cfg:       cfg,
-		core:      core,
+		replica:   rep,
 		backlog:   limiter,
 	}
 }
@@ -50,16 +50,16 @@ func New(cfg replica.Config, core *replica.Replica, limiter *backlog.Limiter) *L
 type Members interface {
 	// RunAutopilot promotes stable members until ctx is done.
 	RunAutopilot(ctx context.Context)
-	// Electable reports whether a voter could win an election now.
+	// IsElectable reports whether a voter could win an election now.
 	Electable(ctx context.Context, id string) bool
 }
 
 // A loop is the state of one call of Run.
 type loop struct {
 	*Leader
-	members    Members
-	clockDoubt bool      // already logged
-	handedOver time.Time // last attempt
+	members        Members
+	isClockInDoubt bool      // if true, the problem has already been logged
+	lastHandoverAt time.Time // time of the last attempt
 }
 
 // Run performs the leader's duties whenever this node is elected: it waits for the entries of
@@ -72,11 +72,11 @@ func (l *Leader) Run(ctx context.Context, m Members) error {
 func (l *loop) run(ctx context.Context) error {
 	for {
 		select {
-		case leads := <-l.core.Raft().LeaderCh():
-			l.core.Announce()
+		case isLeader := <-l.replica.Raft().LeaderCh():
+			l.replica.Announce()
 
-			// no election signals the end of a transient failure
-			for ; leads; leads = l.core.LeadsAfter(ctx, RetryInterval) {
+			// Retry on a timer, because no election signals the end of a transient failure.
+			for ; isLeader; isLeader = l.replica.LeadsAfter(ctx, RetryInterval) {
 				err := l.lead(ctx)
 				if err == nil {
 					break
@@ -86,13 +86,13 @@ func (l *loop) run(ctx context.Context) error {
 			}
 		case <-ctx.Done():
 			return nil
-		case <-l.core.Supervisor().Context().Done():
-			return l.core.Supervisor().Failure()
+		case <-l.replica.Supervisor().Context().Done():
+			return l.replica.Supervisor().Failure()
 		}
 	}
 }
 
-// lead returns nil when this node loses leadership or ends.
+// lead performs the leader's duties. It returns nil when this node loses leadership or shuts down.
 func (l *loop) lead(ctx context.Context) error {
 	defer l.Proposer.setReady(false)
 
@@ -106,11 +106,11 @@ func (l *loop) lead(ctx context.Context) error {
 	signer := newSigner(l.Leader)
 	defer signer.wait()
 
-	for l.core.Leads() && ctx.Err() == nil && l.core.Supervisor().Usable() == nil {
-		if err := replica.Outdated(l.core.Source().View()); err != nil {
+	for l.replica.Leads() && ctx.Err() == nil && l.replica.Supervisor().Usable() == nil {
+		if err := replica.Outdated(l.replica.Source().View()); err != nil {
 			l.cfg.Logger.Error("this node leads its cluster and accepts no writes", "error", err)
-			for l.core.LeadsAfter(ctx, 10*l.cfg.ElectionTimeout) { // not at once: the others may be outdated too
-				l.core.StepDown()
+			for l.replica.LeadsAfter(ctx, 10*l.cfg.ElectionTimeout) { // wait first, because the other nodes may be outdated too
+				l.replica.StepDown()
 			}
 
 			break
@@ -127,18 +127,18 @@ func (l *loop) lead(ctx context.Context) error {
 		}
 
 		startAutopilot()
-		l.handOver(ctx, signer.collect())
-		changed := l.core.Source().Changed()
+		l.maybeHandOver(ctx, signer.collectResult())
+		changed := l.replica.Source().Changed()
 		wait := l.step(ctx, signer)
 		select {
 		case <-changed:
 		case <-signer.attemptEnded():
 		case <-time.After(wait):
-		case <-l.core.Raft().LeaderCh(): // leadership may have been lost and regained
+		case <-l.replica.Raft().LeaderCh(): // leadership may have been lost and regained
 			l.Proposer.setReady(false)
-			l.core.Announce()
+			l.replica.Announce()
 		case <-ctx.Done():
-		case <-l.core.Supervisor().Context().Done():
+		case <-l.replica.Supervisor().Context().Done():
 		}
 	}
 
@@ -148,7 +148,7 @@ func (l *loop) lead(ctx context.Context) error {
 // step does the work that is due and returns the time until the next step, provided that the state
 // does not change.
 func (l *loop) step(ctx context.Context, signer *signer) time.Duration {
-	tx := l.core.Source().ReadTx()
+	tx := l.replica.Source().ReadTx()
 	defer tx.Close()
 
 	if tx.View.Recovery != nil {
@@ -160,16 +160,16 @@ func (l *loop) step(ctx context.Context, signer *signer) time.Duration {
 		return time.Minute
 	}
 
-	why := l.Clocks.Doubt(tx.View)
-	if why != "" && !l.clockDoubt {
-		l.cfg.Logger.Error("no heads are signed", "why", why)
+	clockProblem := l.Clocks.PeerSkewProblem(tx.View)
+	if clockProblem != "" && !l.isClockInDoubt {
+		l.cfg.Logger.Error("no heads are signed", "why", clockProblem)
 	}
 
-	if l.clockDoubt = why != ""; l.clockDoubt {
+	if l.isClockInDoubt = clockProblem != ""; l.isClockInDoubt {
 		return RetryInterval
 	}
 
-	if future, mayReset := l.Clocks.stateInFuture(ctx, tx.View); future {
+	if isInFuture, mayReset := l.Clocks.isStateInFuture(ctx, tx.View); isInFuture {
 		if !mayReset {
 			return RetryInterval
 		}

@@ -18,8 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// maxNumbers bounds the cache of batch numbers.
-const maxNumbers = 4096
+// maxCachedNumbers bounds the cache of batch numbers.
+const maxCachedNumbers = 4096
 
 // An Operator signs status events with the operator key for authorities that cannot sign. It is
 // safe for concurrent use.
@@ -28,47 +28,47 @@ type Operator struct {
 	proposer *Proposer
 	backlog  *backlog.Limiter
 
-	mu   sync.Mutex
-	last map[string]uint64 // last batch number by authority; a miss costs one refusal, which names the right number
+	mu          sync.Mutex
+	lastNumbers map[string]uint64 // last batch number by authority; a miss costs one refusal, which names the right number
 }
 
-// newOperator returns an Operator that waits for g and proposes its batches through p.
-func newOperator(cfg replica.Config, p *Proposer, g *backlog.Limiter) *Operator {
-	return &Operator{cfg: cfg, proposer: p, backlog: g, last: map[string]uint64{}}
+// newOperator returns an Operator that waits for limiter and proposes its batches through proposer.
+func newOperator(cfg replica.Config, proposer *Proposer, limiter *backlog.Limiter) *Operator {
+	return &Operator{cfg: cfg, proposer: proposer, backlog: limiter, lastNumbers: map[string]uint64{}}
 }
 
 func (o *Operator) nextNumber(authority string) uint64 {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.last[authority] + 1
+	return o.lastNumbers[authority] + 1
 }
 
-func (o *Operator) usedNumber(authority string, number uint64) {
+func (o *Operator) recordNumber(authority string, number uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
-	if len(o.last) >= maxNumbers {
-		clear(o.last)
+	if len(o.lastNumbers) >= maxCachedNumbers {
+		clear(o.lastNumbers)
 	}
 
-	o.last[authority] = number
+	o.lastNumbers[authority] = number
 }
 
-// Events asks the leader to sign events with the operator key.
-type Events struct {
-	_         struct{} `cbor:",toarray"`
-	Authority string
-	Key       string // optional idempotency key
-	Events    []statuslog.Event
-	Number    uint64 // if not 0, the events get a batch of their own with this number, or are refused
+// EventsRequest asks the leader to sign events with the operator key.
+type EventsRequest struct {
+	_              struct{} `cbor:",toarray"`
+	Authority      string
+	IdempotencyKey string // optional
+	Events         []statuslog.Event
+	Number         uint64 // if not 0, the events get a batch of their own with this number, or are refused
 }
 
 // Append signs and appends events under an optional idempotency key. Concurrent calls for one
 // authority share a batch with one number and one signature. Refusals are returned in the reply.
-func (o *Operator) Append(ctx context.Context, q Events) (state.Reply, error) {
-	authority := q.Authority
-	key := q.Key
-	events := q.Events
+func (o *Operator) Append(ctx context.Context, req EventsRequest) (state.Reply, error) {
+	authority := req.Authority
+	key := req.IdempotencyKey
+	events := req.Events
 	if len(events) == 0 {
 		return state.Refusal(trust.Refuse(trust.Malformed, "no events"))
 	}
@@ -77,73 +77,74 @@ func (o *Operator) Append(ctx context.Context, q Events) (state.Reply, error) {
 		return state.Refusal(trust.Refuse(trust.NotReady, "the leader has no operator key"))
 	}
 
-	if doubt := o.proposer.clocks.Doubt(o.proposer.core.Source().View()); doubt != "" {
-		return state.Refusal(trust.Refuse(trust.NotReady, "%s", doubt))
+	if clockProblem := o.proposer.clocks.PeerSkewProblem(o.proposer.replica.Source().View()); clockProblem != "" {
+		return state.Refusal(trust.Refuse(trust.NotReady, "%s", clockProblem))
 	}
 
-	w := &write{events: events, key: key, items: len(events)}
+	w := &queuedWrite{events: events, key: key, itemCount: len(events)}
 	for _, e := range events {
 		w.size += 128 + len(e.Reason) + len(e.SourceStatusCode)
 	}
 
-	l := mergeGroup{
-		name:     "operator " + authority,
-		width:    1,
-		maxItems: statuslog.MaxEvents,
-		maxBytes: maxMergedBytes / 2,
-		flush:    func(all []*write) { o.flush(authority, partsOf(all)) },
+	group := mergeGroup{
+		name:        "operator " + authority,
+		maxInFlight: 1,
+		maxItems:    statuslog.MaxEvents,
+		maxBytes:    maxMergedBytes / 2,
+		flush:       func(writes []*queuedWrite) { o.flush(authority, groupIntoParts(writes)) },
 	}
-	if q.Number != 0 {
-		l.name = fmt.Sprint(l.name, " ", q.Number)
-		l.flush = func(all []*write) { o.flushAs(authority, partsOf(all), q.Number) }
+	if req.Number != 0 {
+		group.name = fmt.Sprint(group.name, " ", req.Number)
+		group.flush = func(writes []*queuedWrite) { o.flushNumbered(authority, groupIntoParts(writes), req.Number) }
 	}
 
 	return o.backlog.Do(ctx, backlog.NewUnsignedWrite(authority, events), func(ctx context.Context) (state.Reply, error) {
-		return o.proposer.queue.do(ctx, l, w)
+		return o.proposer.queue.submit(ctx, group, w)
 	})
 }
 
-// A part is the share of a batch under one idempotency key. All its writes have the same events.
-type part struct {
+// A batchPart is the portion of a batch that falls under one idempotency key. All its writes have
+// the same events.
+type batchPart struct {
 	state.Part
-	writes []*write
+	writes []*queuedWrite
 }
 
-var keyReused = state.Reply{
+var keyReusedReply = state.Reply{
 	Outcome: state.Refused,
 	Code:    trust.KeyReused,
 	Detail:  "the idempotency key was used for other events",
 }
 
-// partsOf returns one part for each write. Writes with the same key share a part, or are rejected
-// if their events differ.
-func partsOf(all []*write) (parts []*part) {
-	byKey := map[string]*part{}
-	for _, w := range all {
-		p := &part{state.Part{Key: w.key, Count: uint32(len(w.events))}, []*write{w}}
+// groupIntoParts returns one part for each write. Writes with the same key share a part, or are
+// rejected if their events differ.
+func groupIntoParts(writes []*queuedWrite) (parts []*batchPart) {
+	byKey := map[string]*batchPart{}
+	for _, w := range writes {
+		part := &batchPart{state.Part{Key: w.key, Count: uint32(len(w.events))}, []*queuedWrite{w}}
 		if w.key != "" {
-			p.Content = contentOf(w.events)
+			part.Content = eventsDigest(w.events)
 		}
 
-		switch same := byKey[w.key]; {
-		case w.key == "" || same == nil:
-			byKey[w.key] = p
-			parts = append(parts, p)
-		case same.Content == p.Content:
-			same.writes = append(same.writes, w)
+		switch existingPart := byKey[w.key]; {
+		case w.key == "" || existingPart == nil:
+			byKey[w.key] = part
+			parts = append(parts, part)
+		case existingPart.Content == part.Content:
+			existingPart.writes = append(existingPart.writes, w)
 		default:
-			finish(p.writes, keyReused, nil)
+			finishWrites(part.writes, keyReusedReply, nil)
 		}
 	}
 
 	return parts
 }
 
-// contentOf returns the digest of the events as requested, before defaults are filled in.
-func contentOf(events []statuslog.Event) trust.Digest {
+// eventsDigest returns the digest of the events as requested, before defaults are filled in.
+func eventsDigest(events []statuslog.Event) trust.Digest {
 	b, err := transport.Marshal(events)
 	if err != nil {
-		panic("leader: encoding events: " + err.Error()) // their types are fixed and plain
+		panic("leader: encoding events: " + err.Error()) // unreachable: events consist of fixed, plain types
 	}
 
 	return sm3.Sum(b)
@@ -151,10 +152,10 @@ func contentOf(events []statuslog.Event) trust.Digest {
 
 // flush appends the parts as one batch. If the batch is rejected, it tries each part alone, so that
 // a bad event affects only its sender.
-func (o *Operator) flush(authority string, parts []*part) {
+func (o *Operator) flush(authority string, parts []*batchPart) {
 	number := o.nextNumber(authority)
 	for range maxAttempts {
-		parts = slices.DeleteFunc(parts, func(p *part) bool { return o.finishRepeated(authority, p) })
+		parts = slices.DeleteFunc(parts, func(p *batchPart) bool { return o.finishIfDuplicate(authority, p) })
 		if len(parts) == 0 {
 			return
 		}
@@ -170,14 +171,14 @@ func (o *Operator) flush(authority string, parts []*part) {
 			continue
 		case reply.Err() != nil && len(parts) > 1:
 			for _, p := range parts {
-				o.flush(authority, []*part{p})
+				o.flush(authority, []*batchPart{p})
 			}
 		case len(reply.Receipts) != len(parts):
 			failParts(parts, reply, nil)
 		default:
-			o.usedNumber(authority, number)
+			o.recordNumber(authority, number)
 			for i, p := range parts {
-				finish(p.writes, receiptOf(reply, i), nil)
+				finishWrites(p.writes, replyForWrite(reply, i), nil)
 			}
 		}
 
@@ -191,85 +192,86 @@ func (o *Operator) flush(authority string, parts []*part) {
 	)
 }
 
-// flushAs tries each part alone as the batch with a number, so at most one succeeds.
-func (o *Operator) flushAs(authority string, parts []*part, number uint64) {
+// flushNumbered tries each part on its own as the batch with the given number, so at most one part
+// succeeds.
+func (o *Operator) flushNumbered(authority string, parts []*batchPart, number uint64) {
 	for _, p := range parts {
-		reply, err := o.appendNumbered(authority, []*part{p}, number)
+		reply, err := o.appendNumbered(authority, []*batchPart{p}, number)
 		if err != nil || len(reply.Receipts) != 1 {
-			failParts([]*part{p}, reply, err)
+			failParts([]*batchPart{p}, reply, err)
 			continue
 		}
 
-		o.usedNumber(authority, number)
-		finish(p.writes, receiptOf(reply, 0), nil)
+		o.recordNumber(authority, number)
+		finishWrites(p.writes, replyForWrite(reply, 0), nil)
 	}
 }
 
-func failParts(parts []*part, reply state.Reply, err error) {
+func failParts(parts []*batchPart, reply state.Reply, err error) {
 	reply.Receipts = nil
 	for _, p := range parts {
-		finish(p.writes, reply, err)
+		finishWrites(p.writes, reply, err)
 	}
 }
 
-// finishRepeated finishes p and returns true if its key was used before. This node may lack the
-// last entries of an earlier leader, so the state machine checks the key again.
-func (o *Operator) finishRepeated(authority string, p *part) bool {
-	if p.Key == "" {
+// finishIfDuplicate finishes part and returns true if its key was used before. This node may be
+// missing the last entries of an earlier leader, so the state machine checks the key again.
+func (o *Operator) finishIfDuplicate(authority string, part *batchPart) bool {
+	if part.Key == "" {
 		return false
 	}
 
-	tx := o.proposer.core.Source().ReadTx()
+	tx := o.proposer.replica.Source().ReadTx()
 	defer tx.Close()
 
 	var prior *state.PriorResult
-	v, err := tx.Database()
-	if own := tx.View.Provinces[o.cfg.Own]; err == nil && own != nil {
-		prior, err = state.PriorResultOf(v, own, authority, p.Key)
+	db, err := tx.Database()
+	if local := tx.View.Provinces[o.cfg.Own]; err == nil && local != nil {
+		prior, err = state.PriorResultOf(db, local, authority, part.Key)
 	}
 
 	switch {
 	case err != nil:
-		finish(p.writes, state.Reply{}, err)
+		finishWrites(part.writes, state.Reply{}, err)
 	case prior == nil:
 		return false
-	case prior.Content != p.Content:
-		finish(p.writes, keyReused, nil)
+	case prior.Content != part.Content:
+		finishWrites(part.writes, keyReusedReply, nil)
 	default:
 		prior.Receipt.Index = tx.View.AppliedIndex
-		finish(p.writes, state.Reply{Index: tx.View.AppliedIndex, Receipts: []state.Receipt{prior.Receipt}}, nil)
+		finishWrites(part.writes, state.Reply{Index: tx.View.AppliedIndex, Receipts: []state.Receipt{prior.Receipt}}, nil)
 	}
 
 	return true
 }
 
 // appendNumbered signs the parts as the authority's batch with the given number and proposes it.
-func (o *Operator) appendNumbered(authority string, parts []*part, number uint64) (_ state.Reply, err error) {
-	c := &state.AppendEvents{Now: o.cfg.Now()}
-	batch := statuslog.Batch{Province: o.cfg.Own, Authority: authority, Number: number, Time: c.Now, Operator: true}
+func (o *Operator) appendNumbered(authority string, parts []*batchPart, number uint64) (_ state.Reply, err error) {
+	command := &state.AppendEvents{Now: o.cfg.Now()}
+	batch := statuslog.Batch{Province: o.cfg.Own, Authority: authority, Number: number, Time: command.Now, Operator: true}
 	for _, p := range parts {
-		c.Parts = append(c.Parts, p.Part)
+		command.Parts = append(command.Parts, p.Part)
 		for _, e := range p.writes[0].events {
-			e.Effective = cmp.Or(e.Effective, c.Now)
+			e.Effective = cmp.Or(e.Effective, command.Now)
 			batch.Events = append(batch.Events, e)
 		}
 	}
 
-	if c.Signed, err = batch.Sign(o.cfg.OperatorKey); errors.Is(err, sm2sig.ErrUnavailable) {
-		// not a refusal, or flush would try each part
+	if command.Signed, err = batch.Sign(o.cfg.OperatorKey); errors.Is(err, sm2sig.ErrUnavailable) {
+		// This must not be a refusal, or flush would retry each part individually.
 		return state.Reply{}, fmt.Errorf("%w: %v", state.ErrBusy, sm2sig.ErrUnavailable)
 	} else if err != nil {
 		return state.Refusal(err)
 	}
 
-	s, err := statuslog.ReadBatch(c.Signed)
+	signedBatch, err := statuslog.ReadBatch(command.Signed)
 	if err != nil {
 		return state.Refusal(err)
 	}
 
-	if _, err := VerifyBatch(o.proposer.core.Source().View(), s, o.cfg.Now()); err != nil {
+	if _, err := VerifyBatch(o.proposer.replica.Source().View(), signedBatch, o.cfg.Now()); err != nil {
 		return state.Refusal(err)
 	}
 
-	return o.proposer.proposeMerged(c)
+	return o.proposer.proposeMerged(command)
 }

@@ -17,8 +17,9 @@ import (
 const (
 	// maxAttempts bounds how often a write is verified again because the state changed concurrently.
 	maxAttempts = 16
-	// maxEntry bounds an entry of the Raft log. Merged or staged documents fill up to 1 MiB of it.
-	maxEntry = 1<<20 + 64<<10
+	// maxEntryBytes bounds an entry of the Raft log. Merged or staged documents fill up to 1 MiB of
+	// it.
+	maxEntryBytes = 1<<20 + 64<<10
 	// flushTimeout is how long a merged entry may take before its callers get state.ErrUnknownOutcome.
 	flushTimeout = 10 * time.Second
 	// batchesInFlight is the number of entries of signed batches in flight: one is written while
@@ -28,24 +29,24 @@ const (
 
 // A Proposer proposes commands. It is safe for concurrent use.
 type Proposer struct {
-	core    *replica.Replica
+	replica *replica.Replica
 	clocks  *Clocks
-	timeout time.Duration // of a merged entry
+	timeout time.Duration // time limit for a merged entry
 
-	ready   atomic.Bool
-	large   *semaphore.Weighted // held while a command is proposed in pieces
-	queue   queue
-	updates updateBatcher
+	ready         atomic.Bool
+	largeWriteSem *semaphore.Weighted // held while a command is proposed in pieces
+	queue         mergeQueue
+	updates       updateBatcher
 }
 
 // newProposer returns the Proposer of a replica.
-func newProposer(cfg replica.Config, core *replica.Replica, c *Clocks) *Proposer {
+func newProposer(cfg replica.Config, rep *replica.Replica, clocks *Clocks) *Proposer {
 	return &Proposer{
-		core:    core,
-		clocks:  c,
-		timeout: max(cfg.Timeout(), flushTimeout),
-		large:   semaphore.NewWeighted(1),
-		queue:   queue{supervisor: core.Supervisor(), limit: cfg.MaxQueued, groups: map[string]*mergeGroup{}},
+		replica:       rep,
+		clocks:        clocks,
+		timeout:       max(cfg.Timeout(), flushTimeout),
+		largeWriteSem: semaphore.NewWeighted(1),
+		queue:         mergeQueue{supervisor: rep.Supervisor(), maxQueued: cfg.MaxQueued, groups: map[string]*mergeGroup{}},
 	}
 }
 
@@ -61,18 +62,18 @@ func (p *Proposer) Ready() bool { return p.ready.Load() }
 func (p *Proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, error)) (state.Reply, error) {
 	caughtUp := p.Ready()
 	for range maxAttempts {
-		if err := p.core.Supervisor().Usable(); err != nil {
+		if err := p.replica.Supervisor().Usable(); err != nil {
 			return state.Reply{}, err
 		}
 
-		tx := p.core.Source().ReadTx()
-		body, err := verify(tx)
+		tx := p.replica.Source().ReadTx()
+		command, err := verify(tx)
 		tx.Close()
 		if err != nil && !caughtUp {
-			if e := p.core.Barrier(ctx); e != nil {
+			if barrierErr := p.replica.Barrier(ctx); barrierErr != nil {
 				return state.Reply{}, fmt.Errorf(
 					"%w (this node, which may be behind, would have rejected the write: %v)",
-					e, err,
+					barrierErr, err,
 				)
 			}
 
@@ -80,11 +81,11 @@ func (p *Proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, e
 			continue
 		}
 
-		if err != nil || body == nil {
+		if err != nil || command == nil {
 			return state.Reply{}, err
 		}
 
-		reply, err := p.proposeGrouped(ctx, body)
+		reply, err := p.proposeGrouped(ctx, command)
 		if err != nil {
 			return reply, err
 		}
@@ -93,7 +94,7 @@ func (p *Proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, e
 			return reply, reply.Err()
 		}
 
-		if err := p.core.Source().WaitApplied(ctx, reply.Index); err != nil {
+		if err := p.replica.Source().WaitApplied(ctx, reply.Index); err != nil {
 			return reply, fmt.Errorf("%w: waiting for entry %d: %v", state.ErrBusy, reply.Index, err)
 		}
 	}
@@ -102,77 +103,77 @@ func (p *Proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, e
 }
 
 // proposeGrouped is Propose, but status batches share an entry and foreign heads share an fsync.
-func (p *Proposer) proposeGrouped(ctx context.Context, body any) (state.Reply, error) {
-	switch c := body.(type) {
+func (p *Proposer) proposeGrouped(ctx context.Context, command any) (state.Reply, error) {
+	switch c := command.(type) {
 	case *state.AppendBatches:
-		l := mergeGroup{
-			name:     "batches",
-			width:    batchesInFlight,
-			maxItems: state.MaxBatches,
-			maxBytes: maxMergedBytes,
-			flush:    p.flushBatches,
+		group := mergeGroup{
+			name:        "batches",
+			maxInFlight: batchesInFlight,
+			maxItems:    state.MaxBatches,
+			maxBytes:    maxMergedBytes,
+			flush:       p.flushBatches,
 		}
-		return p.queue.do(ctx, l, &write{batch: c, items: 1, size: len(c.Batches[0])})
+		return p.queue.submit(ctx, group, &queuedWrite{batch: c, itemCount: 1, size: len(c.Batches[0])})
 	case *state.AcceptUpdate:
 		if err := p.updates.wait(ctx); err != nil {
 			return state.Reply{}, err
 		}
 
-		defer p.updates.accepted(time.Now())
+		defer p.updates.recordDuration(time.Now())
 	}
 
-	return p.Propose(ctx, body)
+	return p.Propose(ctx, command)
 }
 
 // flushBatches proposes the batches as one entry. Applying stops at the first rejected batch. Its
 // caller gets the refusal, and the batches after it are proposed again.
-func (p *Proposer) flushBatches(all []*write) {
-	for len(all) > 0 {
-		var c state.AppendBatches
-		for _, w := range all {
-			c.Now = max(c.Now, w.batch.Now)
-			c.Batches = append(c.Batches, w.batch.Batches[0])
+func (p *Proposer) flushBatches(writes []*queuedWrite) {
+	for len(writes) > 0 {
+		var command state.AppendBatches
+		for _, w := range writes {
+			command.Now = max(command.Now, w.batch.Now)
+			command.Batches = append(command.Batches, w.batch.Batches[0])
 		}
 
-		reply, err := p.proposeMerged(&c)
+		reply, err := p.proposeMerged(&command)
 		if err != nil {
-			finish(all, reply, err)
+			finishWrites(writes, reply, err)
 			return
 		}
 
-		done := min(len(reply.Receipts), len(all))
-		for i := range done {
-			finish(all[i:i+1], receiptOf(reply, i), nil)
+		doneCount := min(len(reply.Receipts), len(writes))
+		for i := range doneCount {
+			finishWrites(writes[i:i+1], replyForWrite(reply, i), nil)
 		}
 
-		if all = all[done:]; len(all) > 0 { // even if the reply gives no reason, so that the loop ends
+		if writes = writes[doneCount:]; len(writes) > 0 { // even if the reply gives no reason, so that the loop ends
 			reply.Receipts = nil
-			finish(all[:1], reply, nil)
-			all = all[1:]
+			finishWrites(writes[:1], reply, nil)
+			writes = writes[1:]
 		}
 	}
 }
 
-// receiptOf returns the reply to the i-th write of a merged entry.
-func receiptOf(reply state.Reply, i int) state.Reply {
+// replyForWrite returns the reply to the i-th write of a merged entry.
+func replyForWrite(reply state.Reply, i int) state.Reply {
 	return state.Reply{Index: reply.Index, Receipts: reply.Receipts[i : i+1]}
 }
 
 // proposeMerged proposes for several callers, so none of their contexts may cancel it.
-func (p *Proposer) proposeMerged(body any) (state.Reply, error) {
-	if err := p.core.Supervisor().Usable(); err != nil {
+func (p *Proposer) proposeMerged(command any) (state.Reply, error) {
+	if err := p.replica.Supervisor().Usable(); err != nil {
 		return state.Reply{}, err
 	}
 
 	ctx, cancel := context.WithTimeout(context.Background(), p.timeout)
 	defer cancel()
 
-	return p.Propose(ctx, body)
+	return p.Propose(ctx, command)
 }
 
 // Commit is Propose, but it returns an error unless the command took effect.
-func (p *Proposer) Commit(ctx context.Context, body any) (state.Reply, error) {
-	reply, err := p.Propose(ctx, body)
+func (p *Proposer) Commit(ctx context.Context, command any) (state.Reply, error) {
+	reply, err := p.Propose(ctx, command)
 	if err != nil {
 		return reply, err
 	}
@@ -186,13 +187,13 @@ func (p *Proposer) Commit(ctx context.Context, body any) (state.Reply, error) {
 
 // Propose appends a command to the Raft log and returns the reply of the state machine. Commands
 // carry the leader's time, so Propose fails unless Clocks accepts its clock.
-func (p *Proposer) Propose(ctx context.Context, body any) (state.Reply, error) {
-	command, err := state.Encode(body)
+func (p *Proposer) Propose(ctx context.Context, command any) (state.Reply, error) {
+	data, err := state.Encode(command)
 	if err != nil {
 		return state.Reply{}, err
 	}
 
-	if split := p.core.Agreement().Split(); split != "" {
+	if split := p.replica.Agreement().Split(); split != "" {
 		return state.Reply{}, trust.Refuse(trust.NotReady, "the nodes of the cluster disagree: %s", split)
 	}
 
@@ -200,25 +201,25 @@ func (p *Proposer) Propose(ctx context.Context, body any) (state.Reply, error) {
 		return state.Reply{}, err
 	}
 
-	if err := p.clocks.checkStamp(body); err != nil {
+	if err := p.clocks.checkTimestamp(command); err != nil {
 		return state.Reply{}, err
 	}
 
-	if len(command) > maxEntry {
-		return p.proposePieces(ctx, command)
+	if len(data) > maxEntryBytes {
+		return p.proposePieces(ctx, data)
 	}
 
-	return p.core.Apply(ctx, command)
+	return p.replica.Apply(ctx, data)
 }
 
 // proposePieces splits a large command, so that it does not delay other writes and Raft heartbeats
 // on a slow link.
 func (p *Proposer) proposePieces(ctx context.Context, command []byte) (reply state.Reply, err error) {
-	if err := p.large.Acquire(ctx, 1); err != nil {
+	if err := p.largeWriteSem.Acquire(ctx, 1); err != nil {
 		return reply, fmt.Errorf("%w: another large write is in progress: %v", state.ErrBusy, err)
 	}
 
-	defer p.large.Release(1)
+	defer p.largeWriteSem.Release(1)
 
 	for _, piece := range state.Pieces(command) {
 		entry, err := state.Encode(piece)
@@ -226,7 +227,7 @@ func (p *Proposer) proposePieces(ctx context.Context, command []byte) (reply sta
 			return state.Reply{}, err
 		}
 
-		reply, err = p.core.Apply(ctx, entry)
+		reply, err = p.replica.Apply(ctx, entry)
 		if piece.Index+1 < piece.Count && errors.Is(err, state.ErrUnknownOutcome) { // only the last piece has an effect
 			err = fmt.Errorf("%w: piece %d of %d of a large write: %v",
 				state.ErrNoLeader, piece.Index+1, piece.Count, err)

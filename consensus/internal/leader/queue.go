@@ -20,52 +20,53 @@ const (
 	maxMergedBytes = 1 << 20
 )
 
-// A queue merges small writes. Writes that arrive while an entry is in flight form the next entry;
-// the first write is not delayed.
-type queue struct {
+// A mergeQueue merges small writes. Writes that arrive while an entry is in flight form the next
+// entry; the first write is not delayed.
+type mergeQueue struct {
 	supervisor *replica.Supervisor
-	limit      int // of queued
+	maxQueued  int
 
-	mu            sync.Mutex
-	groups        map[string]*mergeGroup
-	queued, bytes int
+	mu                       sync.Mutex
+	groups                   map[string]*mergeGroup
+	queuedCount, queuedBytes int
 }
 
 // A mergeGroup holds writes that can share an entry: all signed batches, or the events of one
 // authority.
 type mergeGroup struct {
 	name               string
-	width              int            // entries in flight at most
-	maxItems, maxBytes int            // of one entry
-	flush              func([]*write) // proposes one entry and finishes every write
+	maxInFlight        int                  // maximum number of entries in flight
+	maxItems, maxBytes int                  // limits for one entry
+	flush              func([]*queuedWrite) // proposes one entry and finishes every write
 
-	waiting []*write
-	running int
+	waitingWrites []*queuedWrite
+	flusherCount  int
 }
 
-// A write is one caller's signed batch, or its events with their idempotency key.
-type write struct {
-	batch       *state.AppendBatches
-	events      []statuslog.Event
-	key         string
-	items, size int
+// A queuedWrite is one caller's signed batch, or its events with their idempotency key.
+type queuedWrite struct {
+	batch           *state.AppendBatches
+	events          []statuslog.Event
+	key             string
+	itemCount, size int
 
 	done  chan struct{} // closed when reply and err are set
 	reply state.Reply
 	err   error
 }
 
-func finish(all []*write, reply state.Reply, err error) {
-	for _, w := range all {
+func finishWrites(writes []*queuedWrite, reply state.Reply, err error) {
+	for _, w := range writes {
 		w.reply = reply
 		w.err = err
 		close(w.done)
 	}
 }
 
-// do queues w and waits for its outcome. It fails immediately with state.ErrBusy if the queue is full.
-func (q *queue) do(ctx context.Context, spec mergeGroup, w *write) (state.Reply, error) {
-	l, err := q.add(spec, w)
+// submit queues w and waits for its outcome. It fails immediately with state.ErrBusy if the queue
+// is full.
+func (q *mergeQueue) submit(ctx context.Context, spec mergeGroup, w *queuedWrite) (state.Reply, error) {
+	group, err := q.enqueue(spec, w)
 	if err != nil {
 		return state.Reply{}, err
 	}
@@ -79,82 +80,82 @@ func (q *queue) do(ctx context.Context, spec mergeGroup, w *write) (state.Reply,
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
-	i := slices.Index(l.waiting, w)
+	i := slices.Index(group.waitingWrites, w)
 	if i < 0 { // in flight
 		return state.Reply{}, fmt.Errorf("%w: %v", state.ErrUnknownOutcome, ctx.Err())
 	}
 
-	l.waiting = slices.Delete(l.waiting, i, i+1)
-	q.queued = q.queued - 1
-	q.bytes = q.bytes - w.size
+	group.waitingWrites = slices.Delete(group.waitingWrites, i, i+1)
+	q.queuedCount = q.queuedCount - 1
+	q.queuedBytes = q.queuedBytes - w.size
 	return state.Reply{}, fmt.Errorf("%w: still queued behind other writes: %v", state.ErrBusy, ctx.Err())
 }
 
-// add appends w to the merge group that spec names, and starts a flushing goroutine if the merge
-// group's width allows one.
-func (q *queue) add(spec mergeGroup, w *write) (*mergeGroup, error) {
+// enqueue appends w to the merge group that spec names, and starts a flushing goroutine if the
+// group has fewer than maxInFlight.
+func (q *mergeQueue) enqueue(spec mergeGroup, w *queuedWrite) (*mergeGroup, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
-	if q.queued >= q.limit || q.bytes+w.size > maxQueuedBytes {
-		return nil, fmt.Errorf("%w: %d writes are waiting", state.ErrBusy, q.queued)
+	if q.queuedCount >= q.maxQueued || q.queuedBytes+w.size > maxQueuedBytes {
+		return nil, fmt.Errorf("%w: %d writes are waiting", state.ErrBusy, q.queuedCount)
 	}
 
-	l := cmp.Or(q.groups[spec.name], &spec)
-	if l.running < l.width {
-		leave, err := q.supervisor.Enter()
+	group := cmp.Or(q.groups[spec.name], &spec)
+	if group.flusherCount < group.maxInFlight {
+		done, err := q.supervisor.Enter()
 		if err != nil {
 			return nil, err
 		}
 
-		l.running++
-		q.groups[l.name] = l
+		group.flusherCount++
+		q.groups[group.name] = group
 		go func() {
-			defer leave()
-			for next := q.next(l); next != nil; next = q.next(l) {
-				l.flush(next)
+			defer done()
+			for writes := q.dequeue(group); writes != nil; writes = q.dequeue(group) {
+				group.flush(writes)
 			}
 		}()
 	}
 
 	w.done = make(chan struct{})
-	l.waiting = append(l.waiting, w)
-	q.queued = q.queued + 1
-	q.bytes = q.bytes + w.size
-	return l, nil
+	group.waitingWrites = append(group.waitingWrites, w)
+	q.queuedCount = q.queuedCount + 1
+	q.queuedBytes = q.queuedBytes + w.size
+	return group, nil
 }
 
-// next dequeues the writes of one entry, at least one. If it returns nil, the merge group is empty
-// and the calling goroutine must end.
-func (q *queue) next(l *mergeGroup) []*write {
+// dequeue removes and returns the writes for one entry, which is at least one write. If it returns
+// nil, the merge group is empty and the calling goroutine must exit.
+func (q *mergeQueue) dequeue(group *mergeGroup) []*queuedWrite {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
-	if len(l.waiting) == 0 {
-		l.running--
-		if l.running == 0 {
-			delete(q.groups, l.name)
+	if len(group.waitingWrites) == 0 {
+		group.flusherCount--
+		if group.flusherCount == 0 {
+			delete(q.groups, group.name)
 		}
 
 		return nil
 	}
 
 	n := 0
-	items := 0
+	itemCount := 0
 	size := 0
-	for _, w := range l.waiting {
-		if n > 0 && (items+w.items > l.maxItems || size+w.size > l.maxBytes) {
+	for _, w := range group.waitingWrites {
+		if n > 0 && (itemCount+w.itemCount > group.maxItems || size+w.size > group.maxBytes) {
 			break
 		}
 
 		n = n + 1
-		items = items + w.items
+		itemCount = itemCount + w.itemCount
 		size = size + w.size
 	}
 
-	next := l.waiting[:n:n]
-	l.waiting = l.waiting[n:]
-	q.queued = q.queued - n
-	q.bytes = q.bytes - size
-	return next
+	writes := group.waitingWrites[:n:n]
+	group.waitingWrites = group.waitingWrites[n:]
+	q.queuedCount = q.queuedCount - n
+	q.queuedBytes = q.queuedBytes - size
+	return writes
 }

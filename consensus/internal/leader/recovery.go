@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// checkTimeout is how long a new leader waits for the connected peers.
-	checkTimeout = time.Second
-	// queryTimeout bounds one round of queries, and roundInterval is the pause between two.
+	// peerCheckTimeout is how long a new leader waits for the connected peers.
+	peerCheckTimeout = time.Second
+	// queryTimeout bounds one round of queries, and roundInterval is the pause between two rounds.
 	queryTimeout  = 5 * time.Second
 	roundInterval = time.Second
 )
@@ -36,7 +36,7 @@ type Recoverer struct {
 	proposer *Proposer
 
 	// Owned by step.
-	progress   progress
+	progress   recoveryProgress
 	progressAt time.Time
 }
 
@@ -45,264 +45,267 @@ func NewRecoverer(cfg replica.Config, source *state.Source, p *Proposer) *Recove
 	return &Recoverer{cfg: cfg, source: source, proposer: p}
 }
 
-// checkPeers starts a recovery if a connected peer has a head of this province that the state
-// lacks. Every new leader calls it before it signs, because a cluster can be rolled back without a
-// restore, for example from snapshots of its virtual machines. It is a best effort: it waits only
-// briefly, so that unreachable provinces do not delay a failover.
-func (s *Recoverer) checkPeers(ctx context.Context) {
-	if s.cfg.Federation == nil {
+// checkPeers starts a recovery if a connected peer has a head of this province that is missing from
+// the state. Every new leader calls it before it signs, because a cluster can be rolled back
+// without a restore, for example from snapshots of its virtual machines. It is a best effort: it
+// waits only briefly, so that unreachable provinces do not delay a failover.
+func (r *Recoverer) checkPeers(ctx context.Context) {
+	if r.cfg.Federation == nil {
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peerCheckTimeout)
 	defer cancel()
 
-	for _, t := range s.cfg.Federation.QueryHeads(ctx, true) {
-		for _, raw := range t.Heads {
+	for _, report := range r.cfg.Federation.QueryHeads(ctx, true) {
+		for _, raw := range report.Heads {
 			h, err := head.Read(raw)
 			if err != nil {
 				continue // the federation records the sender
 			}
 
-			if err := s.NoticeLost(context.WithoutCancel(ctx), h); err != nil {
-				s.cfg.Logger.Warn("checking a peer's heads of this province", "peer_of", t.Province, "error", err)
+			if err := r.RecoverIfLost(context.WithoutCancel(ctx), h); err != nil {
+				r.cfg.Logger.Warn("checking a peer's heads of this province", "peer_of", report.Province, "error", err)
 			}
 		}
 	}
 }
 
-// NoticeLost starts a recovery if the cluster signed h and lacks it. It ignores other heads.
-func (s *Recoverer) NoticeLost(ctx context.Context, h *head.Document) error {
-	tx := s.source.ReadTx()
+// RecoverIfLost starts a recovery if the cluster signed headDoc but no longer has it. It ignores
+// all other heads.
+func (r *Recoverer) RecoverIfLost(ctx context.Context, headDoc *head.Document) error {
+	tx := r.source.ReadTx()
 	defer tx.Close()
 
-	if tx.View.Recovery != nil || tx.View.National == nil || !s.lost(tx.View, h) {
+	if tx.View.Recovery != nil || tx.View.National == nil || !r.isLostHead(tx.View, headDoc) {
 		return nil
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout())
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout())
 	defer cancel()
 
-	_, err := s.proposer.Commit(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(tx.View), Head: h.Raw})
+	_, err := r.proposer.Commit(ctx, &state.StartRecovery{Now: r.cfg.Now(), Basis: state.BasisOf(tx.View), Head: headDoc.Raw})
 	if err != nil {
-		return fmt.Errorf("a peer has head %d of %s, which this cluster lacks: %w", h.Sequence, h.Province, err)
+		return fmt.Errorf("a peer has head %d of %s, which this cluster lacks: %w", headDoc.Sequence, headDoc.Province, err)
 	}
 
-	s.cfg.Logger.Error("this cluster is recovering: a peer has a head that it signed and lacks", "province", h.Province,
-		"epoch", h.Epoch, "sequence", h.Sequence)
+	r.cfg.Logger.Error("this cluster is recovering: a peer has a head that it signed and lacks", "province", headDoc.Province,
+		"epoch", headDoc.Epoch, "sequence", headDoc.Sequence)
 	return nil
 }
 
-// lost reports whether h is a validly signed head of the own province that follows or contradicts
-// the stored one. After a theft the coordinator has made the cluster drop its heads, so their
-// absence proves no loss.
-func (s *Recoverer) lost(v *registry.View, h *head.Document) bool {
-	entry, p, err := v.Member(h.Province)
-	if err != nil || !p.IsLocal || h.Epoch != entry.Epoch || entry.InCompromisedEpoch() || h.CheckSigned(entry) != nil {
+// isLostHead reports whether headDoc is a validly signed head of the local province that follows or
+// contradicts the stored head. After a key compromise the coordinator has made the cluster drop its
+// heads, so their absence does not prove a loss.
+func (r *Recoverer) isLostHead(view *registry.View, headDoc *head.Document) bool {
+	entry, province, err := view.Member(headDoc.Province)
+	if err != nil || !province.IsLocal || headDoc.Epoch != entry.Epoch || entry.InCompromisedEpoch() || headDoc.CheckSigned(entry) != nil {
 		return false
 	}
 
-	if p.Head == nil {
+	if province.Head == nil {
 		return true
 	}
 
-	if p.Head.Digest == h.Digest {
+	if province.Head.Digest == headDoc.Digest {
 		return false
 	}
 
-	if _, conflict := head.Contradicts(p.Head, h); conflict {
+	if _, conflict := head.Contradicts(province.Head, headDoc); conflict {
 		return true
 	}
 
-	return h.CheckFollows(p.Head, entry, s.cfg.Now(), v.National.Policy) == nil
+	return headDoc.CheckFollows(province.Head, entry, r.cfg.Now(), view.National.Policy) == nil
 }
 
 // step performs one round of a recovery and returns the time until the next. It asks the other
 // provinces for their heads. If nothing remains to be fetched or awaited, it commits
-// FinishRecovery. Otherwise it commits what it waits for whenever that changes, so that an operator
-// can read it at any node.
-func (s *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
-	u := *tx.View.Recovery
+// FinishRecovery. Otherwise it commits a description of what it is waiting for whenever that
+// changes, so that an operator can read it at any node.
+func (r *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
+	recovery := *tx.View.Recovery
 	if tx.View.National == nil {
-		return roundInterval // an operator has to publish it
+		return roundInterval // an operator has to publish the national list
 	}
 
 	var responses []replica.HeadReport
-	if s.cfg.Federation != nil {
-		asking, cancel := context.WithTimeout(ctx, queryTimeout)
-		responses = s.cfg.Federation.QueryHeads(asking, false)
+	if r.cfg.Federation != nil {
+		queryCtx, cancel := context.WithTimeout(ctx, queryTimeout)
+		responses = r.cfg.Federation.QueryHeads(queryCtx, false)
 		cancel()
 	}
 
-	found := s.Evaluate(tx.View, responses)
-	mirrors, waiting := s.awaitedMirrors(tx.View)
-	found.Problem = cmp.Or(found.Problem, waiting)
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout())
+	findings := r.Evaluate(tx.View, responses)
+	mirrors, waitReason := r.awaitedMirrors(tx.View)
+	findings.Problem = cmp.Or(findings.Problem, waitReason)
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout())
 	defer cancel()
 
 	var err error
 	switch {
-	case u.NeedsNewEpoch:
-	case found.Problem == "" && !hasUnpublishedLeaves(tx.View):
+	case recovery.NeedsNewEpoch:
+	case findings.Problem == "" && !hasUnpublishedLeaves(tx.View):
 		finish := &state.FinishRecovery{
-			Now:          s.cfg.Now(),
+			Now:          r.cfg.Now(),
 			Basis:        state.BasisOf(tx.View),
-			HighestHeads: found.HighestHeads,
+			HighestHeads: findings.HighestHeads,
 			Mirrors:      mirrors,
 		}
-		if _, err = s.proposer.Commit(ctx, finish); err == nil {
-			s.cfg.Logger.Info("this cluster has recovered",
-				"responses", len(responses), "highest_heads", len(found.HighestHeads), "without", u.SkippedProvinces)
+		if _, err = r.proposer.Commit(ctx, finish); err == nil {
+			r.cfg.Logger.Info("this cluster has recovered",
+				"responses", len(responses), "highest_heads", len(findings.HighestHeads), "without", recovery.SkippedProvinces)
 		}
-	case found.Problem != u.Problem || found.Stuck || hasUnpublishedLeaves(tx.View):
-		_, err = s.proposer.Commit(ctx, &state.StartRecovery{
-			Now:     s.cfg.Now(),
+	case findings.Problem != recovery.Problem || findings.Stuck || hasUnpublishedLeaves(tx.View):
+		_, err = r.proposer.Commit(ctx, &state.StartRecovery{
+			Now:     r.cfg.Now(),
 			Basis:   state.BasisOf(tx.View),
-			Problem: found.Problem,
-			Stuck:   found.Stuck,
+			Problem: findings.Problem,
+			Stuck:   findings.Stuck,
 		})
-		s.cfg.Logger.Warn("this cluster is recovering", "why", u.Reason, "waits_for", found.Problem, "stuck", found.Stuck)
+		r.cfg.Logger.Warn("this cluster is recovering", "why", recovery.Reason, "waits_for", findings.Problem, "stuck", findings.Stuck)
 	}
 
 	if err != nil {
-		s.cfg.Logger.Warn("a round of recovery failed", "error", err)
+		r.cfg.Logger.Warn("a round of recovery failed", "error", err)
 	}
 
 	return roundInterval
 }
 
-// hasUnpublishedLeaves reports whether leaves after the last own head, or after the start of the
+// hasUnpublishedLeaves reports whether leaves after the last local head, or after the start of the
 // epoch, must still be saved as unpublished.
 func hasUnpublishedLeaves(v *registry.View) bool {
-	p := v.Provinces[v.LocalProvince]
+	local := v.Provinces[v.LocalProvince]
 	switch {
-	case p == nil || p.Entry == nil || p.Entry.InCompromisedEpoch():
+	case local == nil || local.Entry == nil || local.Entry.InCompromisedEpoch():
 		return false
-	case p.Head != nil && p.Head.Epoch == p.Entry.Epoch:
-		return p.Log.Size > p.Head.Log.Size
+	case local.Head != nil && local.Head.Epoch == local.Entry.Epoch:
+		return local.Log.Size > local.Head.Log.Size
 	}
 
-	s := p.Entry.LogState
-	return s != nil && s.Size < p.Log.Size
+	logState := local.Entry.LogState
+	return logState != nil && logState.Size < local.Log.Size
 }
 
-// Findings summarize the responses of one round.
-type Findings struct {
+// RecoveryFindings summarize the responses of one round.
+type RecoveryFindings struct {
 	HighestHeads [][]byte // the highest head presented for each province
 	Problem      string   // what blocks the recovery, or ""
 	Stuck        bool
 }
 
-// Evaluate decides from one round of responses whether the recovery may finish. It may not while a
-// newer national list, an own head or the pinned log is still to be fetched, or while a province
-// has not responded. If two validly signed own heads contradict each other, the province has
-// already equivocated, and the result is Stuck.
+// Evaluate decides from one round of responses whether the recovery may finish. It may not finish
+// while a newer national list, a local head or the pinned log has yet to be fetched, or while a
+// province has not responded. If two validly signed local heads contradict each other, the province
+// has already equivocated, and the result is Stuck.
 //
 // The responses are untrusted. A head that cannot be verified delays the recovery no more than its
-// sender could by not responding, and an operator ends both delays by giving up.
-func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (f Findings) {
-	if number := LaterNational(v, responses); number > 0 {
-		f.Problem = fmt.Sprintf(
+// sender could by not responding, and an operator can end either delay by giving up on the sender.
+func (r *Recoverer) Evaluate(view *registry.View, responses []replica.HeadReport) (findings RecoveryFindings) {
+	if number := NewerNationalSequence(view, responses); number > 0 {
+		findings.Problem = fmt.Sprintf(
 			"heads name national list %d, this cluster has %d: it is being fetched, as it may have begun a new epoch; if no peer has it, an operator must publish it",
 			number,
-			v.National.Sequence,
+			view.National.Sequence,
 		)
-		return f
+		return findings
 	}
 
-	responded := map[trust.Province]bool{}
-	highest := map[trust.Province]*head.Document{}
-	dropped := ""
-	truncated := ""
-	for _, t := range responses {
-		responded[t.Province] = responded[t.Province] || !t.Lagging
-		for _, raw := range t.Heads {
-			h, err := head.Read(raw)
-			if err != nil || pinnedHere(v, h.Province) {
+	hasResponded := map[trust.Province]bool{}
+	highestHeads := map[trust.Province]*head.Document{}
+	droppedKeyProblem := ""
+	truncationProblem := ""
+	for _, report := range responses {
+		hasResponded[report.Province] = hasResponded[report.Province] || !report.Lagging
+		for _, raw := range report.Heads {
+			headDoc, err := head.Read(raw)
+			if err != nil || isLocalAndCompromised(view, headDoc.Province) {
 				continue
 			}
 
-			if why, conflict := s.conflicting(v, h, highest[h.Province]); conflict {
-				f.Problem = "two own heads conflict, so only a new epoch of the national list helps: " + why
-				f.Stuck = true
-				return f
+			if reason, hasConflict := r.findConflict(view, headDoc, highestHeads[headDoc.Province]); hasConflict {
+				findings.Problem = "two own heads conflict, so only a new epoch of the national list helps: " + reason
+				findings.Stuck = true
+				return findings
 			}
 
-			if underDroppedKey(v, h) && !slices.Contains(v.Recovery.SkippedProvinces, t.Province) {
-				dropped = fmt.Sprintf(
+			if mayUseDroppedKey(view, headDoc) && !slices.Contains(view.Recovery.SkippedProvinces, report.Province) {
+				droppedKeyProblem = fmt.Sprintf(
 					"%s has head %d of %s under a key that is no longer listed; unless the coordinator lists that key until the recovery ends, only a new epoch from the log of that province helps",
-					t.Province,
-					h.Sequence,
-					h.Province,
+					report.Province,
+					headDoc.Sequence,
+					headDoc.Province,
 				)
 			}
 
-			if pinsTruncatedLeaves(v, h) && !slices.Contains(v.Recovery.SkippedProvinces, v.LocalProvince) {
-				truncated = fmt.Sprintf(
+			if pinsTruncatedLeaves(view, headDoc) && !slices.Contains(view.Recovery.SkippedProvinces, view.LocalProvince) {
+				truncationProblem = fmt.Sprintf(
 					"a new epoch has truncated published leaves that this cluster has lost. Their revocations are unknown here; `hutong issuer show --doubts` "+
 						"at a node of %s lists them. `hutong cluster give-up %s` accepts that they are valid here until the authorities send them again",
-					t.Province,
-					v.LocalProvince,
+					report.Province,
+					view.LocalProvince,
 				)
 			}
 
-			err = s.follows(v, h)
+			err = r.checkFollows(view, headDoc)
 			refusal, _ := trust.AsRefusal(err)
-			if refusal != nil && refusal.Code == trust.FromFuture && h.Province == v.LocalProvince {
-				f.Problem = "an own head cannot be recovered until this node's clock is right: " + refusal.Detail
-				return f
+			if refusal != nil && refusal.Code == trust.FromFuture && headDoc.Province == view.LocalProvince {
+				findings.Problem = "an own head cannot be recovered until this node's clock is right: " + refusal.Detail
+				return findings
 			}
 
-			if err == nil && (highest[h.Province] == nil || highest[h.Province].Sequence < h.Sequence) {
-				highest[h.Province] = h
+			if err == nil && (highestHeads[headDoc.Province] == nil || highestHeads[headDoc.Province].Sequence < headDoc.Sequence) {
+				highestHeads[headDoc.Province] = headDoc
 			}
 		}
 	}
 
-	for _, code := range v.ProvinceCodes() {
-		h := highest[code]
-		if h == nil {
+	for _, province := range view.ProvinceCodes() {
+		headDoc := highestHeads[province]
+		if headDoc == nil {
 			continue
 		}
 
-		f.HighestHeads = append(f.HighestHeads, h.Raw)
-		if code == v.LocalProvince {
-			f.Problem = fmt.Sprintf(
+		findings.HighestHeads = append(findings.HighestHeads, headDoc.Raw)
+		if province == view.LocalProvince {
+			findings.Problem = fmt.Sprintf(
 				"head %d of %s and its %d leaves are being fetched; if neither a peer nor a file exported by another site has them, only a new epoch of the national list helps",
-				h.Sequence,
-				code,
-				h.Log.Size,
+				headDoc.Sequence,
+				province,
+				headDoc.Log.Size,
 			)
 		}
 	}
 
-	if f.Problem == "" && !v.Recovery.NoOtherProvince {
-		f.Problem = cmp.Or(dropped, s.awaited(v, responded, highest), truncated)
+	if findings.Problem == "" && !view.Recovery.NoOtherProvince {
+		findings.Problem = cmp.Or(droppedKeyProblem, r.describeAwaitedProvinces(view, hasResponded, highestHeads), truncationProblem)
 	}
 
-	if own := v.Provinces[v.LocalProvince]; f.Problem == "" && own != nil && own.MissingLog != nil {
-		f.Problem = fmt.Sprintf(
+	if local := view.Provinces[view.LocalProvince]; findings.Problem == "" && local != nil && local.MissingLog != nil {
+		findings.Problem = fmt.Sprintf(
 			"the %d leaves that the national list pins are being fetched; if they do not continue the %d of this cluster, "+
 				"replace the mirrors' tokens and restore again; only if nobody has them must the coordinator start an epoch from a shorter log",
-			own.MissingLog.Size,
-			own.Log.Size,
+			local.MissingLog.Size,
+			local.Log.Size,
 		)
 	}
 
-	return f
+	return findings
 }
 
-// pinnedHere reports whether code is the own province and in a compromised epoch. It signs no
-// further head in that epoch, so none needs to be recovered, and a thief may have signed any.
-func pinnedHere(v *registry.View, code trust.Province) bool {
-	entry, p, err := v.Member(code)
+// isLocalAndCompromised reports whether province is the local province and is in a compromised
+// epoch. The province signs no more heads in that epoch, so none needs to be recovered, and any of
+// them may have been signed by an attacker.
+func isLocalAndCompromised(v *registry.View, province trust.Province) bool {
+	entry, p, err := v.Member(province)
 	return err == nil && p.IsLocal && entry.InCompromisedEpoch()
 }
 
-// underDroppedKey reports whether h claims to be a lost own head, and no listed key signed it. The
-// head key may have been replaced since, and finishing would then lose published leaves. The
-// cluster cannot verify the claim, so giving up its sender overrides it.
-func underDroppedKey(v *registry.View, h *head.Document) bool {
+// mayUseDroppedKey reports whether h claims to be a lost local head but is not signed by any listed
+// key. The head key may have been replaced since, and finishing the recovery would then lose
+// published leaves. The cluster cannot verify the claim, so an operator can override it by giving
+// up on its sender.
+func mayUseDroppedKey(v *registry.View, h *head.Document) bool {
 	entry, p, err := v.Member(h.Province)
 	if err != nil || !p.IsLocal || h.Epoch != entry.Epoch {
 		return false
@@ -311,9 +314,9 @@ func underDroppedKey(v *registry.View, h *head.Document) bool {
 	return (p.Head == nil || p.Head.Epoch != h.Epoch || p.Head.Sequence < h.Sequence) && h.CheckSigned(entry) != nil
 }
 
-// pinsTruncatedLeaves reports whether h is an own head of an earlier epoch, with leaves that
-// neither the current epoch nor this cluster has. The peers have removed them, so nobody can supply
-// them. Its key may have been replaced, so the claim is not verified.
+// pinsTruncatedLeaves reports whether h is a local head of an earlier epoch that pins leaves which
+// neither the current epoch nor this cluster has. The peers have removed those leaves, so nobody
+// can supply them. The head's key may have been replaced, so the claim is not verified.
 func pinsTruncatedLeaves(v *registry.View, h *head.Document) bool {
 	entry, p, err := v.Member(h.Province)
 	if err != nil || h.Province != v.LocalProvince || h.Epoch >= entry.Epoch || entry.LogState == nil {
@@ -324,68 +327,70 @@ func pinsTruncatedLeaves(v *registry.View, h *head.Document) bool {
 		(p.Head == nil || (p.Head.Epoch < entry.Epoch && h.Log.Size > p.Head.Log.Size))
 }
 
-// LaterNational returns the number of a newer national list that must exist, or 0. It must exist if
-// a head of this cluster names it, or heads of enough other provinces do. Under an older list the
-// cluster would not recognize its own latest heads.
-func LaterNational(v *registry.View, responses []replica.HeadReport) uint64 {
-	var signed []*head.Document
-	for _, t := range responses {
-		for _, raw := range t.Heads {
-			h, err := head.Read(raw)
-			if err != nil || h.NationalList.Sequence <= v.National.Sequence {
+// NewerNationalSequence returns the number of a newer national list that must exist, or 0. It must
+// exist if a head of this cluster names it, or heads of enough other provinces do. Under an older
+// list the cluster would not recognize its own latest heads.
+func NewerNationalSequence(view *registry.View, responses []replica.HeadReport) uint64 {
+	var signedHeads []*head.Document
+	for _, report := range responses {
+		for _, raw := range report.Heads {
+			headDoc, err := head.Read(raw)
+			if err != nil || headDoc.NationalList.Sequence <= view.National.Sequence {
 				continue
 			}
 
-			entry, p, err := v.Member(h.Province)
-			if err != nil || h.CheckSigned(entry) != nil {
+			entry, province, err := view.Member(headDoc.Province)
+			if err != nil || headDoc.CheckSigned(entry) != nil {
 				continue
 			}
 
-			if p.IsLocal {
-				return h.NationalList.Sequence
+			if province.IsLocal {
+				return headDoc.NationalList.Sequence
 			}
 
-			signed = append(signed, h)
+			signedHeads = append(signedHeads, headDoc)
 		}
 	}
 
-	return v.NewerNationalSequence(signed)
+	return view.NewerNationalSequence(signedHeads)
 }
 
-// follows returns nil if h is validly signed, belongs to the epoch and follows the stored head.
-func (s *Recoverer) follows(v *registry.View, h *head.Document) error {
-	entry, p, err := v.Member(h.Province)
+// checkFollows returns nil if headDoc is validly signed, belongs to the epoch and follows the
+// stored head.
+func (r *Recoverer) checkFollows(view *registry.View, headDoc *head.Document) error {
+	entry, province, err := view.Member(headDoc.Province)
 	if err != nil {
 		return err
 	}
 
-	if err := h.CheckSigned(entry); err != nil {
+	if err := headDoc.CheckSigned(entry); err != nil {
 		return err
 	}
 
-	if p.Head != nil && p.Head.Digest == h.Digest {
-		return errHeld
+	if province.Head != nil && province.Head.Digest == headDoc.Digest {
+		return errHeadAlreadyStored
 	}
 
-	return h.CheckFollows(p.Head, entry, s.cfg.Now(), v.National.Policy)
+	return headDoc.CheckFollows(province.Head, entry, r.cfg.Now(), view.National.Policy)
 }
 
-var errHeld = errors.New("the head is already stored")
+var errHeadAlreadyStored = errors.New("the head is already stored")
 
-// conflicting reports whether an own head contradicts the stored one or other.
-func (s *Recoverer) conflicting(v *registry.View, h, other *head.Document) (string, bool) {
-	entry, p, err := v.Member(h.Province)
-	if err != nil || !p.IsLocal || h.Epoch != entry.Epoch || h.CheckSigned(entry) != nil {
+// findConflict reports whether headDoc is a local head that contradicts the stored head or
+// otherHead, and if so, how.
+func (r *Recoverer) findConflict(view *registry.View, headDoc, otherHead *head.Document) (string, bool) {
+	entry, p, err := view.Member(headDoc.Province)
+	if err != nil || !p.IsLocal || headDoc.Epoch != entry.Epoch || headDoc.CheckSigned(entry) != nil {
 		return "", false
 	}
 
-	for _, known := range []*head.Document{p.Head, other} {
-		if known == nil {
+	for _, knownHead := range []*head.Document{p.Head, otherHead} {
+		if knownHead == nil {
 			continue
 		}
 
-		if why, yes := head.Contradicts(known, h); yes {
-			return why, true
+		if reason, contradicts := head.Contradicts(knownHead, headDoc); contradicts {
+			return reason, true
 		}
 	}
 

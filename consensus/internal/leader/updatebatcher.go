@@ -18,32 +18,33 @@ const updateGap = 100 * time.Millisecond
 const maxUpdateGap = 500 * time.Millisecond
 
 // An updateBatcher releases foreign heads in groups, which Raft writes with one fsync and applies
-// in one batch. The first head after a pause passes immediately. If an acceptance takes longer than
-// updateGap, the next group collects heads for as long. The zero value is ready to use.
+// in one batch. The first head after a pause passes immediately. If accepting a head takes longer
+// than updateGap, the next group collects heads for that same duration. The zero value is ready to
+// use.
 type updateBatcher struct {
-	mu      sync.Mutex
-	release time.Time     // of the latest group, which may still be waiting
-	took    time.Duration // the latest acceptance
+	mu           sync.Mutex
+	releaseAt    time.Time     // release time of the latest group, which may still be waiting
+	lastDuration time.Duration // how long the latest head took to accept
 }
 
-// accepted records the end of an acceptance that began at start.
-func (b *updateBatcher) accepted(start time.Time) {
+// recordDuration records how long it has taken, since start, to accept a head.
+func (b *updateBatcher) recordDuration(start time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.took = time.Since(start)
+	b.lastDuration = time.Since(start)
 }
 
 func (b *updateBatcher) wait(ctx context.Context) error {
 	b.mu.Lock()
 	now := time.Now()
-	gap := min(max(b.took, updateGap), maxUpdateGap)
-	if since := now.Sub(b.release); since >= gap {
-		b.release = now
-	} else if since >= 0 {
-		b.release = b.release.Add(gap)
+	gap := min(max(b.lastDuration, updateGap), maxUpdateGap)
+	if elapsed := now.Sub(b.releaseAt); elapsed >= gap {
+		b.releaseAt = now
+	} else if elapsed >= 0 {
+		b.releaseAt = b.releaseAt.Add(gap)
 	}
 
-	delay := b.release.Sub(now)
+	delay := b.releaseAt.Sub(now)
 	b.mu.Unlock()
 	select {
 	case <-time.After(delay):

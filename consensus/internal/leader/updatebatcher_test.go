@@ -69,12 +69,12 @@ func TestUpdateBatcher(t *testing.T) {
 		arrive(1, t.Context())
 		expect(6*updateGap, 1)
 
-		c.accepted(time.Now().Add(-3 * updateGap)) // slow acceptances make larger groups
+		c.recordDuration(time.Now().Add(-3 * updateGap)) // slow acceptances make larger groups
 		arrive(1, t.Context())
 		time.Sleep(2 * updateGap)
 		arrive(1, t.Context())
 		expect(9*updateGap, 2)
-		c.accepted(time.Now().Add(-time.Hour))
+		c.recordDuration(time.Now().Add(-time.Hour))
 		arrive(1, t.Context())
 		expect(9*updateGap+maxUpdateGap, 1)
 	})
