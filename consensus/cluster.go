@@ -17,47 +17,47 @@ type Cluster struct {
 
 // AddJoinToken lets one node join with the token that has this digest, until the token expires.
 func (c *Cluster) AddJoinToken(ctx context.Context, digest trust.Digest, expiresAt trust.Time) error {
-	return c.registry.write(ctx, members.AddToken{Token: digest, Expires: expiresAt})
+	return c.registry.write(ctx, members.AddTokenRequest{Token: digest, ExpiresAt: expiresAt})
 }
 
 // Join adds a non-voter. It is safe to retry if the response was lost. It rejects an unknown,
 // expired or used token, and an id or address that belongs or belonged to another node.
 func (c *Cluster) Join(ctx context.Context, token trust.Digest, member NewMember) error {
-	return c.registry.write(ctx, members.Join{Token: token, Member: member})
+	return c.registry.write(ctx, members.JoinRequest{Token: token, Member: member})
 }
 
 // Promote makes a node a voter. Without force the node must be reachable and caught up.
 func (c *Cluster) Promote(ctx context.Context, id string, force bool) error {
-	return c.registry.write(ctx, members.Promote{ID: id, Force: force})
+	return c.registry.write(ctx, members.PromoteRequest{ID: id, Force: force})
 }
 
 // Demote makes a node a non-voter. Without force a majority of the remaining voters must be reachable.
 func (c *Cluster) Demote(ctx context.Context, id string, force bool) error {
-	return c.registry.write(ctx, members.Demote{ID: id, Force: force})
+	return c.registry.write(ctx, members.DemoteRequest{ID: id, Force: force})
 }
 
 // Remove removes a node and retires its id. A leader transfers leadership first. Without force a
 // majority of the remaining voters must be reachable. The last voter cannot be removed.
 func (c *Cluster) Remove(ctx context.Context, id string, force bool) error {
-	return c.registry.write(ctx, members.Remove{ID: id, Force: force})
+	return c.registry.write(ctx, members.RemoveRequest{ID: id, Force: force})
 }
 
 // Move changes a node's address. Call it before the node starts at the new address. For a cluster
 // without a leader see docs/operate/nodes.md.
 func (c *Cluster) Move(ctx context.Context, id, address string) error {
-	return c.registry.write(ctx, members.Move{ID: id, Address: address})
+	return c.registry.write(ctx, members.MoveRequest{ID: id, Address: address})
 }
 
 // TransferLeader makes the node id the leader. An empty id selects the most up-to-date voter.
 func (c *Cluster) TransferLeader(ctx context.Context, id string) error {
-	return c.registry.write(ctx, members.Transfer{ID: id})
+	return c.registry.write(ctx, members.TransferRequest{ID: id})
 }
 
 // GiveUp lets the current recovery finish without a response from the given province. Published
 // changes that only that province has are then lost. Refusals: UnknownProvince, ForeignProvince (if
 // it is the local province), state.Conflict (if the cluster is not recovering).
 func (c *Cluster) GiveUp(ctx context.Context, province trust.Province) error {
-	return c.registry.write(ctx, members.GiveUp{Province: province})
+	return c.registry.write(ctx, members.GiveUpRequest{Province: province})
 }
 
 // AcknowledgeLoss records that operator has read the report of the recovery that ended at
@@ -70,5 +70,5 @@ func (c *Cluster) AcknowledgeLoss(ctx context.Context, finishedAt trust.Time, op
 // FinalizeUpgrade raises the cluster version to Versions.Target. Older builds cannot run in the
 // cluster afterwards. It is safe to retry.
 func (c *Cluster) FinalizeUpgrade(ctx context.Context) error {
-	return c.registry.write(ctx, members.Finalize{})
+	return c.registry.write(ctx, members.FinalizeRequest{})
 }

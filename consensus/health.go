@@ -123,13 +123,13 @@ func (w *watcher) health() Health {
 		IncomingSnapshot: w.replica.Snapshots().Installing(),
 	}
 	switch {
-	case w.peers.Participates():
+	case w.peers.IsParticipating():
 	case health.Objections != "":
 		health.IsolationReason = "other nodes exclude this one, and no majority of the cluster accepts it: " + health.Objections
 	default:
 		health.IsolationReason = "this node has not been admitted to its cluster yet"
-		if unreachable := w.peers.Unreached(); len(unreachable) > 0 {
-			health.IsolationReason = "this node has not been admitted to its cluster yet: " + unreachable[0].Text
+		if unreachable := w.peers.UnreachableMembers(); len(unreachable) > 0 {
+			health.IsolationReason = "this node has not been admitted to its cluster yet: " + unreachable[0].Description
 		}
 	}
 

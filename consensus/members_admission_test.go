@@ -428,7 +428,7 @@ func TestNoCallsBeforeRaftRuns(t *testing.T) {
 	w.start("n1", "n2")
 	one := w.nodes["n1"]
 	two := w.nodes["n2"]
-	w.until("both take part", func() bool { return one.peers.Participates() && two.peers.Participates() })
+	w.until("both take part", func() bool { return one.peers.IsParticipating() && two.peers.IsParticipating() })
 	w.stop("n1")
 	starting := consensustest.Must(newRegistry(one.cfg))
 	consensustest.Must(starting.peers.Listen())
@@ -471,14 +471,14 @@ func TestDirectoryIsConfirmedByItsNode(t *testing.T) {
 			continue
 		}
 
-		wrong := members.Register{ID: id, Incarnation: state.Incarnation{1}}
+		wrong := members.RegisterRequest{ID: id, Incarnation: state.Incarnation{1}}
 		_, err := forwardOnce(w.ctx, liar.replica.Calls(), leader.cfg.NodeID, wrong)
 		if codeOf(err) != trust.Contradiction {
 			t.Errorf("the leader was told of another directory of %s: %v, want %s", id, err, trust.Contradiction)
 		}
 
 		err = insist(w.ctx, func() error {
-			return liar.write(w.ctx, members.Register{ID: id, Incarnation: identity(r).Incarnation})
+			return liar.write(w.ctx, members.RegisterRequest{ID: id, Incarnation: identity(r).Incarnation})
 		})
 		if err != nil {
 			t.Errorf("the leader was told of the directory of %s: %v, want no error", id, err)

@@ -37,15 +37,15 @@ func TestUnreachableMembersAreNamed(t *testing.T) {
 		select {
 		case <-tick.C:
 		case <-limit:
-			t.Fatalf("after a minute Unreached() = %+v, want n2 and n3 with address and reason", r.peers.Unreached())
+			t.Fatalf("after a minute Unreached() = %+v, want n2 and n3 with address and reason", r.peers.UnreachableMembers())
 		}
 
-		silent := r.peers.Unreached()
+		silent := r.peers.UnreachableMembers()
 		named = len(silent) == 2
 		for i, m := range cfg.Members[1:] {
 			named = named &&
-				strings.HasPrefix(silent[i].Text, m.ID+" at "+m.Address+": ") &&
-				strings.Contains(silent[i].Text, "refused") &&
+				strings.HasPrefix(silent[i].Description, m.ID+" at "+m.Address+": ") &&
+				strings.Contains(silent[i].Description, "refused") &&
 				silent[i].Remedy == members.RemedyDown
 		}
 	}

@@ -57,9 +57,9 @@ func newRegistry(cfg Config) (*Registry, error) {
 
 	// Parts that work on every node.
 	r.peers = members.OpenPeers(rep, members.PeersConfig{
-		Config: cfg,
-		Data:   dir,
-		Register: func(ctx context.Context, req members.Register) error {
+		Config:  cfg,
+		DataDir: dir,
+		Register: func(ctx context.Context, req members.RegisterRequest) error {
 			return r.write(ctx, req)
 		},
 	})
@@ -114,7 +114,7 @@ func start(r *Registry) error {
 		return err
 	}
 
-	if err := r.peers.FollowConfiguration(); err != nil {
+	if err := r.peers.ApplyConfiguredAddresses(); err != nil {
 		return err
 	}
 

@@ -159,7 +159,9 @@ func (r *Registry) WriteBackup(w io.Writer, records *backup.Records) (backup.Lab
 func (r *Registry) Cluster() *Cluster { return r.cluster }
 
 // UnhealthyMembers returns the members that are down or far behind.
-func (r *Registry) UnhealthyMembers(ctx context.Context) []NodeHealth { return r.cluster.Missing(ctx) }
+func (r *Registry) UnhealthyMembers(ctx context.Context) []NodeHealth {
+	return r.cluster.UnhealthyMembers(ctx)
+}
 
 // Health returns the node's condition without accessing the disk.
 func (r *Registry) Health() Health { return r.watcher.health() }

@@ -48,19 +48,19 @@ var requestSpecs = []requestSpec{
 	newSpec[state.PutSettings](35, allowAnyMember, idempotent, onVerifier((*accept.Verifier).PutSettings)),
 
 	// Changes to the cluster. The handler of Join checks its join token.
-	newSpec[members.Join](40, allowAnyMember, notIdempotent, onManager((*members.Manager).Join)),
-	newSpec[members.Promote](41, requireOperator, notIdempotent, onManager((*members.Manager).Promote)),
-	newSpec[members.Demote](42, requireOperator, notIdempotent, onManager((*members.Manager).Demote)),
-	newSpec[members.Remove](43, requireOperator, notIdempotent, onManager((*members.Manager).Remove)),
-	newSpec[members.Transfer](44, requireOperator, notIdempotent, onManager((*members.Manager).Transfer)),
-	newSpec[members.AddToken](45, requireOperator, notIdempotent, onManager((*members.Manager).AddToken)),
-	newSpec[members.Move](46, requireOperator, notIdempotent, onManager((*members.Manager).Move)),
-	newSpec[members.Finalize](47, requireOperator, notIdempotent, onManager((*members.Manager).Finalize)),
-	newSpec[members.GiveUp](48, requireOperator, notIdempotent, onManager((*members.Manager).GiveUp)),
+	newSpec[members.JoinRequest](40, allowAnyMember, notIdempotent, onManager((*members.Manager).Join)),
+	newSpec[members.PromoteRequest](41, requireOperator, notIdempotent, onManager((*members.Manager).Promote)),
+	newSpec[members.DemoteRequest](42, requireOperator, notIdempotent, onManager((*members.Manager).Demote)),
+	newSpec[members.RemoveRequest](43, requireOperator, notIdempotent, onManager((*members.Manager).Remove)),
+	newSpec[members.TransferRequest](44, requireOperator, notIdempotent, onManager((*members.Manager).Transfer)),
+	newSpec[members.AddTokenRequest](45, requireOperator, notIdempotent, onManager((*members.Manager).AddToken)),
+	newSpec[members.MoveRequest](46, requireOperator, notIdempotent, onManager((*members.Manager).Move)),
+	newSpec[members.FinalizeRequest](47, requireOperator, notIdempotent, onManager((*members.Manager).Finalize)),
+	newSpec[members.GiveUpRequest](48, requireOperator, notIdempotent, onManager((*members.Manager).GiveUp)),
 	newSpec[state.AcknowledgeLoss](49, requireOperator, idempotent, onManager((*members.Manager).AcknowledgeLoss)),
 
 	// Requests that nodes send on their own behalf.
-	newSpec[members.Register](60, authorizeRegistration, idempotent, registerDirectory),
+	newSpec[members.RegisterRequest](60, authorizeRegistration, idempotent, registerDirectory),
 	newSpec[commitIndexRequest](61, allowAnyMember, idempotent, readCommitIndex),
 }
 
@@ -155,7 +155,7 @@ func signEvents(ctx context.Context, r *Registry, req leader.EventsRequest) (sta
 	return r.leader.Operator.Append(ctx, req)
 }
 
-func registerDirectory(ctx context.Context, r *Registry, req members.Register) (state.Reply, error) {
+func registerDirectory(ctx context.Context, r *Registry, req members.RegisterRequest) (state.Reply, error) {
 	return state.Reply{}, r.manager.Register(ctx, req)
 }
 

@@ -42,7 +42,7 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 		events := revokedNow("b")
 		heartbeat := statuslog.Heartbeat{Authority: consensustest.Police}
 		signAs := leader.EventsRequest{Authority: consensustest.Labour, Events: events}
-		removal := members.Remove{ID: target.id, Force: true}
+		removal := members.RemoveRequest{ID: target.id, Force: true}
 		for _, test := range []struct {
 			name  string
 			q     any
@@ -57,7 +57,7 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 				trust.BadToken,
 			},
 			{"an issuer heartbeat without a token", heartbeat, "", trust.BadToken},
-			{"a join token", members.AddToken{Token: trust.Digest{1}, Expires: now() + 60}, "", trust.BadToken},
+			{"a join token", members.AddTokenRequest{Token: trust.Digest{1}, ExpiresAt: now() + 60}, "", trust.BadToken},
 			{"the removal of a node", removal, "", trust.BadToken},
 			{
 				"the removal of a node, with an authority's token",
@@ -67,7 +67,7 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 			},
 			{
 				"a node that joins without a join token",
-				members.Join{Member: NewMember{ID: "n9", Address: "n9:1"}},
+				members.JoinRequest{Member: NewMember{ID: "n9", Address: "n9:1"}},
 				"",
 				trust.BadToken,
 			},
@@ -103,9 +103,9 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 		rawHeartbeat := consensustest.Must(transport.Marshal(heartbeat))
 		command := consensustest.Must(state.Encode(&state.AppendBatches{Now: now(), Batches: [][]byte{forged}}))
 		for name, e := range map[string]envelope{
-			"an issuer heartbeat disguised as a join": {SpecNumber: numberOf(members.Join{}), Body: rawHeartbeat},
+			"an issuer heartbeat disguised as a join": {SpecNumber: numberOf(members.JoinRequest{}), Body: rawHeartbeat},
 			"an issuer heartbeat disguised as a registration": {
-				SpecNumber: numberOf(members.Register{}),
+				SpecNumber: numberOf(members.RegisterRequest{}),
 				Body:       rawHeartbeat,
 			},
 			"a ready-made command": {SpecNumber: numberOf(accept.BatchRequest{}), Body: command},
@@ -146,7 +146,7 @@ func TestRemovedFoundingNodeIsRecorded(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if _, ids := c.leader().Cluster().Others(); len(ids) != 1 || ids[0] == gone.id {
+		if _, ids := c.leader().Cluster().OtherMembers(); len(ids) != 1 || ids[0] == gone.id {
 			t.Errorf("Others() = %v, want the one remaining follower", ids)
 		}
 

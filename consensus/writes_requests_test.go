@@ -81,17 +81,17 @@ var sampleRequests = []struct {
 	{state.CountNotes{}, allTokens, true},
 	{state.PutObjection{}, allTokens, true},
 	{state.PutSettings{}, allTokens, true},
-	{members.Join{}, allTokens, false}, // TestLeaderTrustsNoForwardingNode covers its join token
-	{members.Promote{}, []string{operatorToken}, false},
-	{members.Demote{}, []string{operatorToken}, false},
-	{members.Remove{}, []string{operatorToken}, false},
-	{members.Transfer{}, []string{operatorToken}, false},
-	{members.AddToken{}, []string{operatorToken}, false},
-	{members.Move{}, []string{operatorToken}, false},
-	{members.Finalize{}, []string{operatorToken}, false},
+	{members.JoinRequest{}, allTokens, false}, // TestLeaderTrustsNoForwardingNode covers its join token
+	{members.PromoteRequest{}, []string{operatorToken}, false},
+	{members.DemoteRequest{}, []string{operatorToken}, false},
+	{members.RemoveRequest{}, []string{operatorToken}, false},
+	{members.TransferRequest{}, []string{operatorToken}, false},
+	{members.AddTokenRequest{}, []string{operatorToken}, false},
+	{members.MoveRequest{}, []string{operatorToken}, false},
+	{members.FinalizeRequest{}, []string{operatorToken}, false},
 	{state.AcknowledgeLoss{}, []string{operatorToken}, true},
-	{members.GiveUp{}, []string{operatorToken}, false},
-	{members.Register{ID: "n9"}, nil, true}, // no such node confirms it; see TestDirectoryIsConfirmedByItsNode
+	{members.GiveUpRequest{}, []string{operatorToken}, false},
+	{members.RegisterRequest{ID: "n9"}, nil, true}, // no such node confirms it; see TestDirectoryIsConfirmedByItsNode
 	{commitIndexRequest{}, allTokens, true},
 }
 
@@ -163,8 +163,8 @@ func TestEveryRowChecksItsSender(t *testing.T) {
 	permitTestTokens(&cfg)
 	r := closedRegistry(cfg)
 	r.peers = members.OpenPeers(r.replica, members.PeersConfig{
-		Config: r.cfg,
-		Data:   consensustest.Must(replica.Claim(r.cfg)),
+		Config:  r.cfg,
+		DataDir: consensustest.Must(replica.Claim(r.cfg)),
 	})
 	consensustest.Must(r.peers.Listen()) // without a port no data directory is checked
 	defer r.peers.Disconnect()

@@ -66,7 +66,7 @@ func Resync(ctx context.Context, cfg replica.Config, from string, progress func(
 
 		defer ServeState(core, cfg.Logger)() // a port sends only the kinds of calls that are registered
 
-		network := members.OpenPeers(core, members.PeersConfig{Config: cfg, Data: dir, Offline: servers})
+		network := members.OpenPeers(core, members.PeersConfig{Config: cfg, DataDir: dir, OfflineServers: servers})
 		if _, err := network.Listen(); err != nil {
 			return err
 		}

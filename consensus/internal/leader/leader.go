@@ -51,7 +51,7 @@ type Members interface {
 	// RunAutopilot promotes stable members until ctx is done.
 	RunAutopilot(ctx context.Context)
 	// IsElectable reports whether a voter could win an election now.
-	Electable(ctx context.Context, id string) bool
+	IsElectable(ctx context.Context, id string) bool
 }
 
 // A loop is the state of one call of Run.

@@ -22,16 +22,16 @@ import (
 // its old address is dialed there, because it has not moved yet or the file is out of date.
 
 const (
-	addressesFile = "addresses.json"
-	maxAddresses  = 64 << 10
+	addressesFile     = "addresses.json"
+	maxAddressesBytes = 64 << 10
 )
 
 // addressBook tracks the moves that the cluster has not committed.
 type addressBook struct {
-	mu     sync.Mutex
-	stored storedAddresses               // its maps are replaced, never modified
-	dirty  bool                          // a finished move is still on the disk
-	met    map[string]raft.ServerAddress // by id: where a moving member was last seen
+	mu                sync.Mutex
+	contents          storedAddresses               // its maps are replaced, never modified
+	dirty             bool                          // a finished move is still on the disk
+	lastSeenAddresses map[string]raft.ServerAddress // of the members that are moving, by id
 }
 
 type storedAddresses struct {
@@ -45,17 +45,17 @@ type move struct {
 	To   raft.ServerAddress `json:"to"`
 }
 
-// load reads the stored addresses before Raft starts. If the file is damaged, uncommitted moves are
+// load reads the stored addresses before Raft starts. If the file is corrupt, uncommitted moves are
 // forgotten.
 func (a *addressBook) load(dir *datadir.Dir, log *slog.Logger) {
-	raw, err := dir.ReadFile(addressesFile, maxAddresses)
+	raw, err := dir.ReadFile(addressesFile, maxAddressesBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
 
-	var stored storedAddresses
+	var contents storedAddresses
 	if err == nil {
-		err = strictjson.Unmarshal(raw, &stored)
+		err = strictjson.Unmarshal(raw, &contents)
 	}
 
 	if err != nil {
@@ -64,51 +64,52 @@ func (a *addressBook) load(dir *datadir.Dir, log *slog.Logger) {
 		return
 	}
 
-	a.stored = stored
+	a.contents = contents
 }
 
-// follow compares the configuration with that of the last start and returns the new moves by id.
-func (a *addressBook) follow(dir *datadir.Dir, configured, agreed []raft.Server) (moved map[string]move, err error) {
+// detectMoves compares the configuration with that of the last start and returns the new moves by
+// id.
+func (a *addressBook) detectMoves(dir *datadir.Dir, configServers, raftServers []raft.Server) (newMoves map[string]move, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
 	next := storedAddresses{Configured: map[string]string{}, Moved: map[string]move{}}
-	moved = map[string]move{}
-	for _, s := range configured {
+	newMoves = map[string]move{}
+	for _, s := range configServers {
 		next.Configured[string(s.ID)] = string(s.Address)
 	}
 
-	for _, s := range agreed {
-		id := string(s.ID)
-		now := next.Configured[id]
-		was := a.stored.Configured[id]
-		if m, ok := a.stored.Moved[id]; ok && m.From == s.Address {
+	for _, server := range raftServers {
+		id := string(server.ID)
+		newAddress := next.Configured[id]
+		oldAddress := a.contents.Configured[id]
+		if m, ok := a.contents.Moved[id]; ok && m.From == server.Address {
 			next.Moved[id] = m
 		}
 
-		// Nothing has changed on the first start. Later, a member that the last configuration
-		// lacked counts as changed.
-		if now != "" && now != was && a.stored.Configured != nil {
+		// On the first start nothing counts as changed. On later starts, a member that was missing
+		// from the last configuration counts as changed.
+		if newAddress != "" && newAddress != oldAddress && a.contents.Configured != nil {
 			delete(next.Moved, id)
-			if now != string(s.Address) {
-				next.Moved[id] = move{s.Address, raft.ServerAddress(now)}
-				moved[id] = next.Moved[id]
+			if newAddress != string(server.Address) {
+				next.Moved[id] = move{server.Address, raft.ServerAddress(newAddress)}
+				newMoves[id] = next.Moved[id]
 			}
 		}
 	}
 
-	if maps.Equal(next.Configured, a.stored.Configured) && maps.Equal(next.Moved, a.stored.Moved) {
-		return moved, nil
+	if maps.Equal(next.Configured, a.contents.Configured) && maps.Equal(next.Moved, a.contents.Moved) {
+		return newMoves, nil
 	}
 
-	a.stored = next
-	return moved, next.write(dir)
+	a.contents = next
+	return newMoves, next.write(dir)
 }
 
-func (k storedAddresses) write(dir *datadir.Dir) error {
-	raw, err := strictjson.Marshal(k)
-	if err == nil && len(raw) > maxAddresses {
-		err = fmt.Errorf("%d bytes, want at most %d", len(raw), maxAddresses)
+func (a storedAddresses) write(dir *datadir.Dir) error {
+	raw, err := strictjson.Marshal(a)
+	if err == nil && len(raw) > maxAddressesBytes {
+		err = fmt.Errorf("%d bytes, want at most %d", len(raw), maxAddressesBytes)
 	}
 
 	if err == nil {
@@ -122,15 +123,15 @@ func (k storedAddresses) write(dir *datadir.Dir) error {
 	return nil
 }
 
-// of returns the address to dial for a server of Raft's configuration. A move is finished once the
-// cluster commits any other address than its From, even if a later move returns there.
-func (a *addressBook) of(s raft.Server) raft.ServerAddress {
+// resolve returns the address to dial for a server of Raft's configuration. A move is finished once
+// the cluster commits any address other than its From, even if a later move returns there.
+func (a *addressBook) resolve(server raft.Server) raft.ServerAddress {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	m, ok := a.stored.Moved[string(s.ID)]
-	if ok && m.From == s.Address {
-		if a.met[string(s.ID)] == m.From {
+	m, ok := a.contents.Moved[string(server.ID)]
+	if ok && m.From == server.Address {
+		if a.lastSeenAddresses[string(server.ID)] == m.From {
 			return m.From
 		}
 
@@ -138,67 +139,67 @@ func (a *addressBook) of(s raft.Server) raft.ServerAddress {
 	}
 
 	if ok {
-		a.stored.Moved = maps.Clone(a.stored.Moved)
-		delete(a.stored.Moved, string(s.ID))
+		a.contents.Moved = maps.Clone(a.contents.Moved)
+		delete(a.contents.Moved, string(server.ID))
 		a.dirty = true
 	}
 
-	return s.Address
+	return server.Address
 }
 
-// mayBeAt reports whether at is the server's address, or the origin or destination of its move.
-func (a *addressBook) mayBeAt(s raft.Server, at raft.ServerAddress) bool {
-	if a.of(s) == at {
+// mayBeAt reports whether addr is the server's address, or the origin or destination of its move.
+func (a *addressBook) mayBeAt(server raft.Server, addr raft.ServerAddress) bool {
+	if a.resolve(server) == addr {
 		return true
 	}
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	m, ok := a.stored.Moved[string(s.ID)]
-	return ok && (at == m.From || at == m.To)
+	m, ok := a.contents.Moved[string(server.ID)]
+	return ok && (addr == m.From || addr == m.To)
 }
 
-// meet records the address of an authenticated member.
-func (a *addressBook) meet(id string, at raft.ServerAddress) {
+// recordSeen records the address of an authenticated member.
+func (a *addressBook) recordSeen(id string, addr raft.ServerAddress) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if m, ok := a.stored.Moved[id]; ok && (at == m.From || at == m.To) {
-		if a.met == nil {
-			a.met = map[string]raft.ServerAddress{}
+	if m, ok := a.contents.Moved[id]; ok && (addr == m.From || addr == m.To) {
+		if a.lastSeenAddresses == nil {
+			a.lastSeenAddresses = map[string]raft.ServerAddress{}
 		}
 
-		a.met[id] = at
+		a.lastSeenAddresses[id] = addr
 	}
 }
 
-// wasMetAt reports whether a member that moves was last met at an address.
-func (a *addressBook) wasMetAt(id string, at raft.ServerAddress) bool {
+// wasSeenAt reports whether a member that is moving was last seen at addr.
+func (a *addressBook) wasSeenAt(id string, addr raft.ServerAddress) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.met[id] == at
+	return a.lastSeenAddresses[id] == addr
 }
 
 // flush removes finished moves from the disk.
 func (a *addressBook) flush(dir *datadir.Dir) error {
 	a.mu.Lock()
 	dirty := a.dirty
-	stored := a.stored
+	contents := a.contents
 	a.dirty = false
 	a.mu.Unlock()
 	if !dirty {
 		return nil
 	}
 
-	return stored.write(dir)
+	return contents.write(dir)
 }
 
-// FollowConfiguration applies the addresses that changed in the configuration since the last start.
-// Raft must be running.
-func (n *Peers) FollowConfiguration() error {
-	moved, err := n.addresses.follow(n.cfg.Data, n.cfg.Servers(), n.agreed())
-	for id, m := range moved {
-		n.cfg.Logger.Warn(
+// ApplyConfiguredAddresses applies the addresses that changed in the configuration since the last
+// start. Raft must be running.
+func (p *Peers) ApplyConfiguredAddresses() error {
+	moves, err := p.addresses.detectMoves(p.cfg.DataDir, p.cfg.Servers(), p.raftServers())
+	for id, m := range moves {
+		p.cfg.Logger.Warn(
 			"the configuration gives a member a new address, which applies until the cluster agrees on one",
 			"member", id,
 			"was", string(m.From),
@@ -209,21 +210,22 @@ func (n *Peers) FollowConfiguration() error {
 	return err
 }
 
-// commitMoves commits the new addresses of members that were seen there. It runs on the leader.
-func (n *Peers) commitMoves(ctx context.Context) {
-	for _, s := range n.agreed() {
-		at := n.addresses.of(s)
-		if at == s.Address || (string(s.ID) != n.cfg.NodeID && !n.addresses.wasMetAt(string(s.ID), at)) {
+// commitMoves commits the new address of each member that has been seen at that address. It runs on
+// the leader.
+func (p *Peers) commitMoves(ctx context.Context) {
+	for _, server := range p.raftServers() {
+		addr := p.addresses.resolve(server)
+		if addr == server.Address || (string(server.ID) != p.cfg.NodeID && !p.addresses.wasSeenAt(string(server.ID), addr)) {
 			continue
 		}
 
-		s.Address = at
-		if err := n.core.SetServer(ctx, s); err != nil {
-			n.cfg.Logger.Warn("the cluster has not agreed on a member's new address yet",
-				"member", string(s.ID), "address", string(at), "error", err)
+		server.Address = addr
+		if err := p.replica.SetServer(ctx, server); err != nil {
+			p.cfg.Logger.Warn("the cluster has not agreed on a member's new address yet",
+				"member", string(server.ID), "address", string(addr), "error", err)
 			return
 		}
 
-		n.cfg.Logger.Info("the cluster agreed on a member's new address", "member", string(s.ID), "address", string(at))
+		p.cfg.Logger.Info("the cluster agreed on a member's new address", "member", string(server.ID), "address", string(addr))
 	}
 }

@@ -40,7 +40,7 @@ func TestAddressesOfTheConfiguration(t *testing.T) {
 			var book addressBook
 			book.load(dir, slog.New(slog.DiscardHandler))
 			server := raft.Server{ID: "n1", Address: raft.ServerAddress(s.agreed)}
-			moved, err := book.follow(
+			moved, err := book.detectMoves(
 				dir,
 				[]raft.Server{{ID: "n1", Address: raft.ServerAddress(s.configured)}},
 				[]raft.Server{server},
@@ -49,7 +49,7 @@ func TestAddressesOfTheConfiguration(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			if got := book.of(server); string(got) != s.want {
+			if got := book.resolve(server); string(got) != s.want {
 				t.Errorf("%s: at start %d n1 is looked for at %s, want %s (moved: %v)",
 					name, i+1, got, s.want, maps.Collect(maps.All(moved)))
 			}
@@ -65,15 +65,15 @@ func TestWhereAMemberIsMet(t *testing.T) {
 		to    = "10.0.0.2:7101"
 		other = "10.0.0.3:7101"
 	)
-	book := addressBook{stored: storedAddresses{Moved: map[string]move{"n1": {From: from, To: to}}}}
+	book := addressBook{contents: storedAddresses{Moved: map[string]move{"n1": {From: from, To: to}}}}
 	server := raft.Server{ID: "n1", Address: from}
 	for i, step := range []struct{ met, want raft.ServerAddress }{{"", to}, {from, from}, {other, from}, {to, to}} {
-		book.meet("n1", step.met)
-		if got := book.of(server); got != step.want {
+		book.recordSeen("n1", step.met)
+		if got := book.resolve(server); got != step.want {
 			t.Errorf("step %d: met at %q, n1 is looked for at %s, want %s", i, step.met, got, step.want)
 		}
 
-		if got, want := book.wasMetAt("n1", to), step.met == to; got != want {
+		if got, want := book.wasSeenAt("n1", to), step.met == to; got != want {
 			t.Errorf("step %d: wasMetAt(n1, %s) = %v, want %v", i, to, got, want)
 		}
 	}
@@ -96,11 +96,11 @@ func TestStoppedNodeKnowsWhoMoved(t *testing.T) {
 			Members: []replica.Member{{ID: "n2", Address: string(configured)}},
 			Logger:  slog.New(slog.DiscardHandler),
 		}
-		return OpenPeers(replica.New(cfg), PeersConfig{Config: cfg, Offline: member(from), Data: dir})
+		return OpenPeers(replica.New(cfg), PeersConfig{Config: cfg, OfflineServers: member(from), DataDir: dir})
 	}
 
 	for _, configured := range []raft.ServerAddress{from, to} {
-		if err := open(configured).FollowConfiguration(); err != nil {
+		if err := open(configured).ApplyConfiguredAddresses(); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -18,158 +18,160 @@ import (
 // A node that lost its data has forgotten its vote. Under its old id it could vote twice and elect two
 // leaders in one term. A data directory therefore exchanges no Raft traffic until it is admitted.
 //
-// A founding directory (bootstrapped or restored) is admitted when every other founder has noted
-// it. Each of them then permanently rejects any other directory under that id. Other directories,
-// and founding ones that start late, are admitted when the cluster commits a Register command. The
-// leader registers the founders that it noted, so that later members know them too.
+// A founding directory (one that was bootstrapped or restored) is admitted once every other founder
+// has recorded it. Each founder then permanently rejects any other directory under that id. Other
+// directories, and founding directories that start late, are admitted when the cluster commits a
+// state.Register command. The leader registers the founders that it has recorded, so that later
+// members know them too.
 
-func (n *Peers) hello(p purpose) hello {
-	id := n.cfg.Data.Identity()
-	h := hello{
+func (p *Peers) newHello(purpose connPurpose) hello {
+	identity := p.cfg.DataDir.Identity()
+	msg := hello{
 		Version:     protocolVersion,
-		Purpose:     p,
-		Cluster:     id.Cluster,
-		ID:          id.Node,
-		Address:     n.cfg.Address(id.Node),
-		Incarnation: id.Incarnation,
-		Process:     n.process,
-		Founding:    id.Founding,
-		Admitted:    id.Admitted,
-		Origin:      id.Origin,
+		Purpose:     purpose,
+		Cluster:     identity.Cluster,
+		ID:          identity.Node,
+		Address:     p.cfg.Address(identity.Node),
+		Incarnation: identity.Incarnation,
+		Process:     p.processID,
+		IsFounding:  identity.Founding,
+		IsAdmitted:  identity.Admitted,
+		Origin:      identity.Origin,
 		Nonce:       newNonce(),
 	}
-	if s, err := replica.Find(n.agreed(), h.ID); err == nil && string(s.Address) == h.Address {
-		h.Agreed = n.agreedIndex()
+	if s, err := replica.Find(p.raftServers(), msg.ID); err == nil && string(s.Address) == msg.Address {
+		msg.ConfigIndex = p.raftConfigIndex()
 	}
 
-	return h
+	return msg
 }
 
-// incarnationOf returns the data directory under which this node knows a member, or zero.
-func (n *Peers) incarnationOf(id string) state.Incarnation {
-	return cmp.Or(n.records.Registrations()[id].Incarnation, n.cfg.Data.Identity().Met[id])
+// incarnationOf returns the incarnation of a member's data directory as this node knows it, or zero
+// if it is unknown.
+func (p *Peers) incarnationOf(id string) state.Incarnation {
+	return cmp.Or(p.records.Registrations()[id].Incarnation, p.cfg.DataDir.Identity().Met[id])
 }
 
-// decide returns the result for a hello whose sender has been authenticated. For since, see
-// processes.observe.
-func (n *Peers) decide(h hello, since uint64) result {
-	own := n.cfg.Data.Identity()
-	known := n.incarnationOf(h.ID)
-	at := raft.ServerAddress(h.Address)
-	switch agreed, err := replica.Find(n.agreed(), h.ID); {
-	case h.Version != protocolVersion:
+// evaluateHello returns the result for a hello whose sender has been authenticated. For
+// startSighting, see processTracker.observe.
+func (p *Peers) evaluateHello(remote hello, startSighting uint64) handshakeResult {
+	local := p.cfg.DataDir.Identity()
+	knownIncarnation := p.incarnationOf(remote.ID)
+	addr := raft.ServerAddress(remote.Address)
+	switch server, err := replica.Find(p.raftServers(), remote.ID); {
+	case remote.Version != protocolVersion:
 		return resultf(
 			statusUnknown,
 			"%.64q uses cluster protocol %d, %s uses %d: install the same version of hutong on all nodes",
-			h.ID, h.Version, own.Node, protocolVersion,
+			remote.ID, remote.Version, local.Node, protocolVersion,
 		)
-	case h.Cluster != own.Cluster:
+	case remote.Cluster != local.Cluster:
 		return resultf(statusUnknown, "it belongs to cluster %s, %s to cluster %s",
-			h.Cluster.Short(), own.Node, own.Cluster.Short())
-	case n.records.Removed(h.ID):
-		return resultf(statusRemoved, "%s was removed from the cluster", h.ID)
-	case !slices.Contains(replica.IDs(n.Servers()), h.ID):
-		return resultf(statusUnknown, "%.100q is not a member of the cluster", h.ID)
-	case err == nil && !n.addresses.mayBeAt(agreed, at) && h.Agreed <= n.agreedIndex():
-		return resultf(statusElsewhere, "the cluster knows %s at %s, this process claims to be at %.100q",
-			h.ID, n.addresses.of(agreed), at)
-	case h.Founding && own.Founding && !h.Admitted && known.IsZero() && h.Origin != own.Origin:
+			remote.Cluster.Short(), local.Node, local.Cluster.Short())
+	case p.records.IsRemoved(remote.ID):
+		return resultf(statusRemoved, "%s was removed from the cluster", remote.ID)
+	case !slices.Contains(replica.IDs(p.Servers()), remote.ID):
+		return resultf(statusUnknown, "%.100q is not a member of the cluster", remote.ID)
+	case err == nil && !p.addresses.mayBeAt(server, addr) && remote.ConfigIndex <= p.raftConfigIndex():
+		return resultf(statusWrongAddress, "the cluster knows %s at %s, this process claims to be at %.100q",
+			remote.ID, p.addresses.resolve(server), addr)
+	case remote.IsFounding && local.Founding && !remote.IsAdmitted && knownIncarnation.IsZero() && remote.Origin != local.Origin:
 		return resultf(
 			statusUnknown,
 			"%s and %s were not restored from the same backup with the same options; restore one file on all nodes",
-			h.ID, own.Node,
+			remote.ID, local.Node,
 		)
-	case !known.IsZero() && known != h.Incarnation:
-		return resultf(statusWiped, "%s knows %s with another data directory", own.Node, h.ID)
-	case n.processes.observe(h.ID, h.Process, since):
-		return resultf(statusDuplicate, "two processes run as %s", h.ID)
+	case !knownIncarnation.IsZero() && knownIncarnation != remote.Incarnation:
+		return resultf(statusWiped, "%s knows %s with another data directory", local.Node, remote.ID)
+	case p.processes.observe(remote.ID, remote.Process, startSighting):
+		return resultf(statusDuplicate, "two processes run as %s", remote.ID)
 	}
 
-	n.addresses.meet(h.ID, at)
+	p.addresses.recordSeen(remote.ID, addr)
 	switch {
-	case h.Purpose != forCheck && (!n.Participates() || n.core.Supervisor().Usable() != nil):
-		return resultf(statusLater, "%s does not participate yet", own.Node)
-	case h.Purpose == forCall && n.core.Raft() == nil: // the port opens before Raft starts
-		return resultf(statusLater, "%s is still starting", own.Node)
-	case h.Purpose == forCall && known.IsZero(): // a join token alone does not permit calls
-		return resultf(statusLater, "%s does not know the data directory of %s yet", own.Node, h.ID)
-	case h.Purpose != forCheck || h.Admitted:
-		return result{Status: statusAccepted}
+	case remote.Purpose != purposeCheck && (!p.IsParticipating() || p.replica.Supervisor().Usable() != nil):
+		return resultf(statusRetryLater, "%s does not participate yet", local.Node)
+	case remote.Purpose == purposeCall && p.replica.Raft() == nil: // the port opens before Raft starts
+		return resultf(statusRetryLater, "%s is still starting", local.Node)
+	case remote.Purpose == purposeCall && knownIncarnation.IsZero(): // a join token alone does not permit calls
+		return resultf(statusRetryLater, "%s does not know the data directory of %s yet", local.Node, remote.ID)
+	case remote.Purpose != purposeCheck || remote.IsAdmitted:
+		return handshakeResult{Status: statusAccepted}
 	}
 
-	s, err := n.admit(h, own)
+	status, err := p.admitDirectory(remote, local)
 	if refusal, ok := trust.AsRefusal(err); ok && refusal.Code == trust.MemberExists {
-		return result{Status: statusWiped, Text: refusal.Detail}
+		return handshakeResult{Status: statusWiped, Text: refusal.Detail}
 	} else if err != nil {
-		return resultf(statusLater, "%s cannot decide yet: %v", own.Node, err)
+		return resultf(statusRetryLater, "%s cannot decide yet: %v", local.Node, err)
 	}
 
-	return result{Status: s}
+	return handshakeResult{Status: status}
 }
 
-// admit notes or registers the dialer's directory. It returns a MemberExists refusal if another one
-// is known.
-func (n *Peers) admit(h hello, own datadir.Identity) (status, error) {
-	switch member := slices.Contains(n.founders(), h.ID); {
-	case n.records.Registrations()[h.ID].Incarnation == h.Incarnation:
+// admitDirectory records or registers the dialer's directory. It returns a MemberExists refusal if
+// a different directory is already known.
+func (p *Peers) admitDirectory(remote hello, local datadir.Identity) (handshakeStatus, error) {
+	switch isMember := slices.Contains(p.founders(), remote.ID); {
+	case p.records.Registrations()[remote.ID].Incarnation == remote.Incarnation:
 		return statusRegistered, nil
-	case h.Founding && own.Founding && member:
-		return statusNoted, n.note(h.ID, h.Incarnation)
-	case !own.Admitted || n.core.Raft() == nil:
-		return statusLater, state.ErrNoLeader
-	case !member: // the configuration may name a node that has not joined yet
-		return statusLater, fmt.Errorf("%s has not joined the cluster, as far as %s knows", h.ID, own.Node)
+	case remote.IsFounding && local.Founding && isMember:
+		return statusRecorded, p.recordFounder(remote.ID, remote.Incarnation)
+	case !local.Admitted || p.replica.Raft() == nil:
+		return statusRetryLater, state.ErrNoLeader
+	case !isMember: // the configuration may name a node that has not joined yet
+		return statusRetryLater, fmt.Errorf("%s has not joined the cluster, as far as %s knows", remote.ID, local.Node)
 	}
 
 	ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
 	defer cancel()
 
-	return statusRegistered, n.cfg.Register(ctx, Register{ID: h.ID, Incarnation: h.Incarnation})
+	return statusRegistered, p.cfg.Register(ctx, RegisterRequest{ID: remote.ID, Incarnation: remote.Incarnation})
 }
 
-// note durably stores the first directory that a founder presents.
-func (n *Peers) note(id string, i state.Incarnation) error {
-	if _, known := n.cfg.Data.Identity().Met[id]; !known {
-		err := n.cfg.Data.UpdateIdentity(func(own *datadir.Identity) {
-			met := map[string]state.Incarnation{id: i}
-			maps.Copy(met, own.Met) // a concurrent connection may have been first
-			own.Met = met
+// recordFounder durably stores the first directory that a founder presents.
+func (p *Peers) recordFounder(id string, incarnation state.Incarnation) error {
+	if _, isKnown := p.cfg.DataDir.Identity().Met[id]; !isKnown {
+		err := p.cfg.DataDir.UpdateIdentity(func(identity *datadir.Identity) {
+			incarnations := map[string]state.Incarnation{id: incarnation}
+			maps.Copy(incarnations, identity.Met) // a concurrent connection may have been first
+			identity.Met = incarnations
 		})
 		if err != nil {
 			return err
 		}
 
 		select {
-		case n.wake <- struct{}{}:
+		case p.wake <- struct{}{}:
 		default:
 		}
 	}
 
-	if n.cfg.Data.Identity().Met[id] != i {
-		return trust.Refuse(trust.MemberExists, "%s knows %s with another data directory", n.cfg.NodeID, id)
+	if p.cfg.DataDir.Identity().Met[id] != incarnation {
+		return trust.Refuse(trust.MemberExists, "%s knows %s with another data directory", p.cfg.NodeID, id)
 	}
 
 	return nil
 }
 
-// Confirm asks the member id whether i is its directory. Otherwise another member could lock it out
-// by registering a false one.
-func (n *Peers) Confirm(id string, i state.Incarnation) error {
-	if n.port == nil {
+// ConfirmIncarnation asks the member id whether incarnation identifies its data directory. Without
+// this check, another member could lock it out by registering a false directory.
+func (p *Peers) ConfirmIncarnation(id string, incarnation state.Incarnation) error {
+	if p.port == nil {
 		return nil // without handshakes no directory is checked
 	}
 
-	s, err := replica.Find(n.Servers(), id)
+	s, err := replica.Find(p.Servers(), id)
 	if err != nil {
 		return err
 	}
 
-	_, theirs, _, err := n.dial(s.Address, forCheck, checkTimeout)
+	_, remote, _, err := p.dial(s.Address, purposeCheck, checkTimeout)
 	if err != nil {
 		return fmt.Errorf("asking %s for its data directory: %w", id, err)
 	}
 
-	if theirs.Incarnation != i {
+	if remote.Incarnation != incarnation {
 		return trust.Refuse(trust.Contradiction, "%s reports another data directory", id)
 	}
 

@@ -24,7 +24,7 @@ func TestPromoter(t *testing.T) {
 		}
 	}
 
-	conf := (&delegate{
+	conf := (&autopilotDelegate{
 		cfg: replica.Config{Autopilot: replica.Autopilot{Stabilization: 10 * time.Second}},
 	}).AutopilotConfig()
 	if conf.CleanupDeadServers {
@@ -51,14 +51,14 @@ func TestPromoter(t *testing.T) {
 
 // Autopilot can make no change other than a promotion.
 func TestAutopilotOnlyPromotes(t *testing.T) {
-	var p promoteOnly
+	var p promoteOnlyRaft
 	for name, err := range map[string]error{
 		"AddNonvoter":                p.AddNonvoter("n2", "n2", 0, 0).Error(),
 		"DemoteVoter":                p.DemoteVoter("n2", 0, 0).Error(),
 		"RemoveServer":               p.RemoveServer("n2", 0, 0).Error(),
 		"LeadershipTransferToServer": p.LeadershipTransferToServer("n2", "n2").Error(),
 	} {
-		if !errors.Is(err, errOnlyPromotes) {
+		if !errors.Is(err, errPromoteOnly) {
 			t.Errorf("%s() = %v, want it refused", name, err)
 		}
 	}

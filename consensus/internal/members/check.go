@@ -16,55 +16,56 @@ import (
 )
 
 const (
-	// for one handshake of a membership check
+	// checkTimeout bounds one handshake of a membership check.
 	checkTimeout = 2 * time.Second
-	// between the membership checks of a node that does not participate; doubles up to checkTimeout
+	// minBackoff is the initial pause between the membership checks of a node that is not
+	// participating. The pause doubles up to checkTimeout.
 	minBackoff = 200 * time.Millisecond
 )
 
 // Run gets this node admitted and then checks periodically that the others still accept it, until
 // ctx is done. It returns a StopError if the node is excluded. Raft must be running.
-func (n *Peers) Run(ctx context.Context) error {
-	if n.port == nil {
+func (p *Peers) Run(ctx context.Context) error {
+	if p.port == nil {
 		return nil
 	}
 
-	others := replica.Without(replica.IDs(n.cfg.Servers()), n.cfg.NodeID)
-	if stale := slices.DeleteFunc(others, func(id string) bool { return !n.records.Removed(id) }); len(stale) > 0 {
-		n.cfg.Logger.Warn(
+	otherIDs := replica.Without(replica.IDs(p.cfg.Servers()), p.cfg.NodeID)
+	if removedIDs := slices.DeleteFunc(otherIDs, func(id string) bool { return !p.records.IsRemoved(id) }); len(removedIDs) > 0 {
+		p.cfg.Logger.Warn(
 			"the configuration names nodes that were removed from the cluster; they are ignored",
-			"members", strings.Join(stale, ", "),
+			"members", strings.Join(removedIDs, ", "),
 			"remedy", "`hutong province pack` writes a bundle with the current members; install it",
 		)
 	}
 
-	n.core.Supervisor().Go(func() error { return n.logUnreachable(ctx) })
-	n.core.Supervisor().Go(func() error { return n.stayConnected(ctx) })
-	pauses := backoff.ExponentialBackOff{InitialInterval: minBackoff, MaxInterval: checkTimeout, Multiplier: 2}
-	for logged := ""; ; {
-		unmet, err := n.checkMembership(ctx)
+	p.replica.Supervisor().Go(func() error { return p.logUnreachable(ctx) })
+	p.replica.Supervisor().Go(func() error { return p.stayConnected(ctx) })
+	checkBackoff := backoff.ExponentialBackOff{InitialInterval: minBackoff, MaxInterval: checkTimeout, Multiplier: 2}
+	for loggedFounders := ""; ; {
+		pendingFounders, err := p.checkMembership(ctx)
 		if err != nil {
 			return err
 		}
 
-		if err := n.addresses.flush(n.cfg.Data); err != nil {
-			n.cfg.Logger.Warn("a member's earlier address is still on the disk", "error", err)
+		if err := p.addresses.flush(p.cfg.DataDir); err != nil {
+			p.cfg.Logger.Warn("a member's earlier address is still on the disk", "error", err)
 		}
 
-		if text := strings.Join(unmet, ", "); text != logged && !n.cfg.Data.Identity().Admitted {
-			n.cfg.Logger.Info("this node is waiting to be admitted", "has_not_met", text)
-			logged = text
+		if text := strings.Join(pendingFounders, ", "); text != loggedFounders && !p.cfg.DataDir.Identity().Admitted {
+			p.cfg.Logger.Info("this node is waiting to be admitted", "has_not_met", text)
+			loggedFounders = text
 		}
 
-		pause := n.cfg.MembershipCheck
-		if !n.Participates() {
-			pause = min(pause, pauses.NextBackOff())
+		pause := p.cfg.MembershipCheck
+		if !p.IsParticipating() {
+			pause = min(pause, checkBackoff.NextBackOff())
 		}
 
 		select {
 		case <-time.After(pause):
-		case <-n.wake:
-			pauses.Reset()
+		case <-p.wake:
+			checkBackoff.Reset()
 		case <-ctx.Done():
 			return nil
 		}
@@ -72,76 +73,77 @@ func (n *Peers) Run(ctx context.Context) error {
 }
 
 // checkMembership performs a handshake with every other member and acts on the results. It returns
-// the founders that have not noted this node.
-func (n *Peers) checkMembership(ctx context.Context) (unmet []string, err error) {
-	self := n.cfg.NodeID
-	servers := n.Servers()
-	if n.records.Removed(self) {
-		return nil, excluded(replica.ExitRemoved, "%s was removed from the cluster", self)
+// the founders that have not yet recorded this node.
+func (p *Peers) checkMembership(ctx context.Context) (pendingFounders []string, err error) {
+	selfID := p.cfg.NodeID
+	servers := p.Servers()
+	if p.records.IsRemoved(selfID) {
+		return nil, newExclusionError(replica.ExitRemoved, "%s was removed from the cluster", selfID)
 	}
 
 	results := transport.Poll(
 		ctx,
-		replica.Without(replica.IDs(servers), self),
-		func(_ context.Context, id string) (result, error) {
+		replica.Without(replica.IDs(servers), selfID),
+		func(_ context.Context, id string) (handshakeResult, error) {
 			s, _ := replica.Find(servers, id)
-			_, _, res, err := n.dial(s.Address, forCheck, checkTimeout)
+			_, _, res, err := p.dial(s.Address, purposeCheck, checkTimeout)
 			if err != nil {
-				n.cfg.Logger.Debug("membership check failed", "member", id, "error", err)
+				p.cfg.Logger.Debug("membership check failed", "member", id, "error", err)
 			}
 
 			return res, err
 		},
 	)
 
-	if err := n.checkExclusion(results); err != nil {
+	if err := p.checkExclusion(results); err != nil {
 		return nil, err
 	}
 
-	unmet = slices.DeleteFunc(n.founders(), func(id string) bool {
-		return id == self || results[id].Status == statusNoted
+	pendingFounders = slices.DeleteFunc(p.founders(), func(id string) bool {
+		return id == selfID || results[id].Status == statusRecorded
 	})
 
-	registered := slices.ContainsFunc(servers, func(s raft.Server) bool {
+	isRegistered := slices.ContainsFunc(servers, func(s raft.Server) bool {
 		return results[string(s.ID)].Status == statusRegistered
 	})
 
-	switch own := n.cfg.Data.Identity(); {
-	case n.core.Supervisor().Usable() != nil:
-	case own.Admitted && n.core.Leads():
-		n.registerFounders(ctx, own)
-		n.commitMoves(ctx)
-	case !own.Admitted && (registered || (own.Founding && len(unmet) == 0)):
-		if err := n.cfg.Data.UpdateIdentity(func(id *datadir.Identity) { id.Admitted = true }); err != nil {
-			n.core.Supervisor().DiskFailed(err)
+	switch identity := p.cfg.DataDir.Identity(); {
+	case p.replica.Supervisor().Usable() != nil:
+	case identity.Admitted && p.replica.Leads():
+		p.registerFounders(ctx, identity)
+		p.commitMoves(ctx)
+	case !identity.Admitted && (isRegistered || (identity.Founding && len(pendingFounders) == 0)):
+		if err := p.cfg.DataDir.UpdateIdentity(func(id *datadir.Identity) { id.Admitted = true }); err != nil {
+			p.replica.Supervisor().DiskFailed(err)
 			return nil, err
 		}
 
-		n.cfg.Logger.Info("this node was admitted", "registered", registered)
+		p.cfg.Logger.Info("this node was admitted", "registered", isRegistered)
 	}
 
-	return unmet, nil
+	return pendingFounders, nil
 }
 
-// registerFounders commits the directories that this node, the leader, has noted, and its own.
-func (n *Peers) registerFounders(ctx context.Context, own datadir.Identity) {
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.Timeout())
+// registerFounders commits the leader's own data directory and those that it has recorded for the
+// other founders.
+func (p *Peers) registerFounders(ctx context.Context, identity datadir.Identity) {
+	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timeout())
 	defer cancel()
 
-	registrations := n.records.Registrations()
-	for _, id := range n.founders() {
-		i := own.Met[id]
-		if id == own.Node {
-			i = own.Incarnation
+	registrations := p.records.Registrations()
+	for _, id := range p.founders() {
+		incarnation := identity.Met[id]
+		if id == identity.Node {
+			incarnation = identity.Incarnation
 		}
 
-		if i.IsZero() || !registrations[id].Incarnation.IsZero() || n.records.Removed(id) {
+		if incarnation.IsZero() || !registrations[id].Incarnation.IsZero() || p.records.IsRemoved(id) {
 			continue
 		}
 
-		err := n.cfg.Register(ctx, Register{ID: id, Incarnation: i})
-		if err != nil && n.core.Supervisor().Usable() == nil {
-			n.cfg.Logger.Warn("the data directory of a node was not registered", "member", id, "error", err)
+		err := p.cfg.Register(ctx, RegisterRequest{ID: id, Incarnation: incarnation})
+		if err != nil && p.replica.Supervisor().Usable() == nil {
+			p.cfg.Logger.Warn("the data directory of a node was not registered", "member", id, "error", err)
 		}
 	}
 }

@@ -11,47 +11,47 @@ import (
 // does nothing.
 const callElectable = "electable"
 
-// electable reports whether a voter could win an election now. Only the leader may call it. With
+// isElectable reports whether a voter could win an election now. Only the leader may call it. With
 // TLCP each new connection needs the key servers at both ends, so a cluster that works on its open
-// connections may be unable to elect. Without TLCP it returns true.
-func (n *Peers) electable(ctx context.Context, id string) bool {
-	if n.cfg.TLCP == nil {
+// connections may be unable to elect a leader. Without TLCP the method always returns true.
+func (p *Peers) isElectable(ctx context.Context, id string) bool {
+	if p.cfg.TLCP == nil {
 		return true
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, 3*checkTimeout)
 	defer cancel()
 
-	electable, err := transport.Ask[bool](ctx, n.core.Calls(), id, callElectable, true)
+	electable, err := transport.Ask[bool](ctx, p.replica.Calls(), id, callElectable, true)
 	return err == nil && electable
 }
 
-func (n *Peers) reachesMajority(ctx context.Context) bool {
-	voters := n.core.Voters()
-	servers := n.Servers()
-	reached := transport.Poll(
+func (p *Peers) canReachMajority(ctx context.Context) bool {
+	voters := p.replica.Voters()
+	servers := p.Servers()
+	responses := transport.Poll(
 		ctx,
-		replica.Without(voters, n.cfg.NodeID),
-		func(_ context.Context, id string) (result, error) {
+		replica.Without(voters, p.cfg.NodeID),
+		func(_ context.Context, id string) (handshakeResult, error) {
 			s, _ := replica.Find(servers, id)
-			_, _, res, err := n.dial(s.Address, forCheck, checkTimeout)
+			_, _, res, err := p.dial(s.Address, purposeCheck, checkTimeout)
 			return res, err
 		},
 	)
 
-	return 1+len(reached) > len(voters)/2
+	return 1+len(responses) > len(voters)/2
 }
 
-// stayConnected keeps the connections for electable open, because a leader that has lost its key
+// stayConnected keeps the connections for isElectable open, because a leader that has lost its key
 // server cannot dial. It returns nil when ctx is done.
-func (n *Peers) stayConnected(ctx context.Context) error {
-	for n.cfg.TLCP != nil && n.core.Supervisor().Sleep(ctx, n.cfg.ElectionTimeout) {
-		if n.core.Leads() {
+func (p *Peers) stayConnected(ctx context.Context) error {
+	for p.cfg.TLCP != nil && p.replica.Supervisor().Sleep(ctx, p.cfg.ElectionTimeout) {
+		if p.replica.Leads() {
 			transport.Poll(
 				ctx,
-				replica.Without(n.core.Voters(), n.cfg.NodeID),
+				replica.Without(p.replica.Voters(), p.cfg.NodeID),
 				func(ctx context.Context, id string) (bool, error) {
-					return transport.Ask[bool](ctx, n.core.Calls(), id, callElectable, false)
+					return transport.Ask[bool](ctx, p.replica.Calls(), id, callElectable, false)
 				},
 			)
 		}

@@ -10,17 +10,18 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 )
 
-// A member may exclude this node as removed, duplicated, misplaced or wiped. One member can be
-// wrong or lie, so the node stops only if a majority of the voters gives the same reason. If some
-// exclude it and no majority, counting itself, accepts it, the node stays apart: it runs, but does
-// not vote, lead or receive entries.
+// A member may exclude this node because it was removed, is a duplicate, is at the wrong address or
+// was wiped. A single member can be mistaken or lie, so the node stops only if a majority of the
+// voters gives the same reason. If some members exclude the node and no majority (counting the node
+// itself) accepts it, the node is isolated: it keeps running, but does not vote, lead or receive
+// entries.
 
-// exitCodes lists the statuses that exclude a node.
-var exitCodes = map[status]int{
-	statusRemoved:   replica.ExitRemoved,
-	statusDuplicate: replica.ExitDuplicate,
-	statusElsewhere: replica.ExitDuplicate,
-	statusWiped:     replica.ExitWiped,
+// exitCodes maps each status that excludes a node to its exit code.
+var exitCodes = map[handshakeStatus]int{
+	statusRemoved:      replica.ExitRemoved,
+	statusDuplicate:    replica.ExitDuplicate,
+	statusWrongAddress: replica.ExitDuplicate,
+	statusWiped:        replica.ExitWiped,
 }
 
 var remedies = map[int]string{
@@ -34,75 +35,75 @@ var remedies = map[int]string{
 		"the node and add a new one under a new id",
 }
 
-func excluded(code int, format string, args ...any) error {
-	return &replica.StopError{Code: code, Err: fmt.Errorf(format, args...), Remedy: remedies[code]}
+func newExclusionError(exitCode int, format string, args ...any) error {
+	return &replica.StopError{Code: exitCode, Err: fmt.Errorf(format, args...), Remedy: remedies[exitCode]}
 }
 
-// errApart is returned for the traffic of a node that stays apart.
-var errApart = errors.New("this node does not participate in its cluster")
+// errIsolated is returned for the traffic of a node that is isolated.
+var errIsolated = errors.New("this node does not participate in its cluster")
 
 // countVotes evaluates the results of a membership check. It returns the exit code on which a
-// majority of the voters agrees, or else whether the node stays apart. Members that are unreachable
+// majority of the voters agrees, or else whether the node is isolated. Members that are unreachable
 // or undecided abstain.
-func countVotes(self string, voters []string, results map[string]result) (exitCode int, apart bool) {
-	accepting := 0
-	excluding := map[int]int{}
+func countVotes(selfID string, voters []string, results map[string]handshakeResult) (exitCode int, isIsolated bool) {
+	acceptCount := 0
+	votesByExitCode := map[int]int{}
 	for _, id := range voters {
-		if res, ok := results[id]; id == self || (ok && res.Status.accepts()) {
-			accepting++
+		if res, ok := results[id]; id == selfID || (ok && res.Status.isAccepted()) {
+			acceptCount++
 		} else if code := exitCodes[res.Status]; code != 0 {
-			excluding[code]++
-			if excluding[code] >= replica.Majority(voters) {
+			votesByExitCode[code]++
+			if votesByExitCode[code] >= replica.Majority(voters) {
 				return code, false
 			}
 		}
 	}
 
-	return 0, len(excluding) > 0 && accepting < replica.Majority(voters)
+	return 0, len(votesByExitCode) > 0 && acceptCount < replica.Majority(voters)
 }
 
 type objections struct {
-	text  string
-	apart bool
+	text       string
+	isIsolated bool
 }
 
 // checkExclusion records the objections of a membership check. It returns a StopError if this node
 // must stop.
-func (n *Peers) checkExclusion(results map[string]result) error {
-	var against []string
+func (p *Peers) checkExclusion(results map[string]handshakeResult) error {
+	var reasons []string
 	for _, id := range slices.Sorted(maps.Keys(results)) {
 		if exitCodes[results[id].Status] != 0 {
-			against = append(against, fmt.Sprintf("%s says: %s", id, results[id].Text))
+			reasons = append(reasons, fmt.Sprintf("%s says: %s", id, results[id].Text))
 		}
 	}
 
-	text := strings.Join(against, "; ")
-	voters := replica.Voters(n.agreed())
+	text := strings.Join(reasons, "; ")
+	voters := replica.Voters(p.raftServers())
 	if len(voters) == 0 { // no leader has contacted this node yet
-		voters = replica.IDs(n.cfg.Servers())
+		voters = replica.IDs(p.cfg.Servers())
 	}
 
-	code, apart := countVotes(n.cfg.NodeID, voters, results)
-	if code == replica.ExitWiped && n.cfg.Data.Identity().Admitted {
-		// this directory was admitted, so the others must come from an earlier cluster with the
-		// same identity
-		apart = true
-	} else if code != 0 {
-		return excluded(code, "a majority of the %d voters excludes this node: %s", len(voters), text)
+	exitCode, isIsolated := countVotes(p.cfg.NodeID, voters, results)
+	if exitCode == replica.ExitWiped && p.cfg.DataDir.Identity().Admitted {
+		// This directory was admitted, so the other nodes must come from an earlier cluster with
+		// the same identity.
+		isIsolated = true
+	} else if exitCode != 0 {
+		return newExclusionError(exitCode, "a majority of the %d voters excludes this node: %s", len(voters), text)
 	}
 
-	switch now := (objections{text, apart}); {
-	case *n.objections.Swap(&now) == now:
-	case apart:
-		n.cfg.Logger.Error(
+	switch current := (objections{text, isIsolated}); {
+	case *p.objections.Swap(&current) == current:
+	case isIsolated:
+		p.cfg.Logger.Error(
 			"this node does not participate in its cluster: others exclude it, and no majority accepts it",
 			"objections", text,
 		)
 	case text != "":
-		n.cfg.Logger.Warn("another node excludes this one although a majority accepts it; check that node",
+		p.cfg.Logger.Warn("another node excludes this one although a majority accepts it; check that node",
 			"objections", text)
 	default:
-		n.cfg.Logger.Info("no other node excludes this one any more")
+		p.cfg.Logger.Info("no other node excludes this one any more")
 	}
 
 	return nil
@@ -110,10 +111,10 @@ func (n *Peers) checkExclusion(results map[string]result) error {
 
 // Objections returns the reasons for which members exclude this node, even if a majority accepts
 // it, or "".
-func (n *Peers) Objections() string { return n.objections.Load().text }
+func (p *Peers) Objections() string { return p.objections.Load().text }
 
-// Participates reports whether this node may exchange Raft traffic and calls. Without handshakes it
-// always may.
-func (n *Peers) Participates() bool {
-	return n.port == nil || (n.cfg.Data.Identity().Admitted && !n.objections.Load().apart)
+// IsParticipating reports whether this node may exchange Raft traffic and calls. Without handshakes
+// it always may.
+func (p *Peers) IsParticipating() bool {
+	return p.port == nil || (p.cfg.DataDir.Identity().Admitted && !p.objections.Load().isIsolated)
 }

@@ -24,55 +24,55 @@ import (
 const (
 	// protocolVersion changes whenever nodes of two builds can no longer form a cluster.
 	protocolVersion = 2
-	maxFrame        = 1 << 10
+	maxFrameBytes   = 1 << 10
 )
 
-// purpose is what a connection carries after the handshake.
-type purpose uint8
+// connPurpose is what a connection carries after the handshake.
+type connPurpose uint8
 
 const (
-	forRaft  purpose = 1
-	forCheck purpose = 2 // nothing
-	forCall  purpose = 3 // see transport.CallPort
+	purposeRaft  connPurpose = 1
+	purposeCheck connPurpose = 2 // nothing follows the handshake
+	purposeCall  connPurpose = 3 // see transport.CallPort
 )
 
-// status is the listener's decision.
-type status uint8
+// handshakeStatus is the listener's decision.
+type handshakeStatus uint8
 
 const (
-	statusAccepted   status = 0
-	statusLater      status = 1 // try again
-	statusUnknown    status = 2 // not a member, or another protocol version
-	statusRemoved    status = 3
-	statusWiped      status = 4 // the cluster knows another data directory under this id
-	statusDuplicate  status = 5 // two processes run under this id
-	statusElsewhere  status = 6 // the cluster knows this id at another address
-	statusNoted      status = 7 // accepted; the listener, a founder, has stored this directory
-	statusRegistered status = 8 // accepted; the cluster has committed this directory
+	statusAccepted     handshakeStatus = 0
+	statusRetryLater   handshakeStatus = 1
+	statusUnknown      handshakeStatus = 2 // not a member, or a different protocol version
+	statusRemoved      handshakeStatus = 3
+	statusWiped        handshakeStatus = 4 // the cluster knows a different data directory under this id
+	statusDuplicate    handshakeStatus = 5 // two processes run under this id
+	statusWrongAddress handshakeStatus = 6 // the cluster knows this id at a different address
+	statusRecorded     handshakeStatus = 7 // accepted; the listener, a founder, has stored this directory
+	statusRegistered   handshakeStatus = 8 // accepted; the cluster has committed this directory
 )
 
-func (s status) accepts() bool {
-	return s == statusAccepted || s == statusNoted || s == statusRegistered
+func (s handshakeStatus) isAccepted() bool {
+	return s == statusAccepted || s == statusRecorded || s == statusRegistered
 }
 
-// A process is a random id of one run of the program.
-type process [16]byte
+// A processID is a random id of one run of the program.
+type processID [16]byte
 
 // hello is the dialer's first frame. Version, ID and Nonce keep their positions in all versions;
 // see readHello.
 type hello struct {
 	_           struct{} `cbor:",toarray"`
 	Version     uint64
-	Purpose     purpose
+	Purpose     connPurpose
 	Cluster     trust.Digest
 	ID          string
 	Address     string
 	Incarnation state.Incarnation
-	Process     process
-	Founding    bool
-	Admitted    bool
+	Process     processID
+	IsFounding  bool
+	IsAdmitted  bool
 	Nonce       [16]byte
-	Agreed      uint64       // index of the dialer's latest Raft configuration if that has it at Address, else 0
+	ConfigIndex uint64       // index of the dialer's latest Raft configuration if it lists the dialer at Address, otherwise 0
 	Origin      trust.Digest // see datadir.Identity
 }
 
@@ -80,7 +80,7 @@ type helloReply struct {
 	_           struct{} `cbor:",toarray"`
 	ID          string
 	Incarnation state.Incarnation
-	Process     process
+	Process     processID
 	Echo, Nonce [16]byte
 }
 
@@ -89,14 +89,14 @@ type confirmation struct {
 	Echo [16]byte
 }
 
-type result struct {
+type handshakeResult struct {
 	_      struct{} `cbor:",toarray"`
-	Status status
+	Status handshakeStatus
 	Text   string
 }
 
-func resultf(s status, format string, args ...any) result {
-	return result{Status: s, Text: fmt.Sprintf(format, args...)}
+func resultf(s handshakeStatus, format string, args ...any) handshakeResult {
+	return handshakeResult{Status: s, Text: fmt.Sprintf(format, args...)}
 }
 
 func newNonce() (n [16]byte) {
@@ -115,16 +115,16 @@ func sendFrame(w io.Writer, v any) error {
 
 // readFrame reads exactly one frame, because the following bytes may belong to Raft.
 func readFrame(r io.Reader, v any) error {
-	var n uint16
-	if err := binary.Read(r, binary.BigEndian, &n); err != nil {
+	var size uint16
+	if err := binary.Read(r, binary.BigEndian, &size); err != nil {
 		return err
 	}
 
-	if n > maxFrame {
-		return fmt.Errorf("%w: a handshake frame of %d bytes, want at most %d", transport.ErrWrongPeer, n, maxFrame)
+	if size > maxFrameBytes {
+		return fmt.Errorf("%w: a handshake frame of %d bytes, want at most %d", transport.ErrWrongPeer, size, maxFrameBytes)
 	}
 
-	body := make([]byte, n)
+	body := make([]byte, size)
 	if _, err := io.ReadFull(r, body); err != nil {
 		return err
 	}
@@ -132,180 +132,180 @@ func readFrame(r io.Reader, v any) error {
 	return transport.Unmarshal(body, v)
 }
 
-func roundTrip(conn net.Conn, send, receive any) error {
-	if err := sendFrame(conn, send); err != nil {
+func roundTrip(conn net.Conn, req, resp any) error {
+	if err := sendFrame(conn, req); err != nil {
 		return err
 	}
 
-	return readFrame(conn, receive)
+	return readFrame(conn, resp)
 }
 
-// readHello reads a hello. Of another version it decodes only the fields that are needed to send
-// the dialer a rejection.
-func readHello(r io.Reader) (h hello, err error) {
+// readHello reads a hello. If the hello has a different protocol version, it decodes only the
+// fields that are needed to send the dialer a rejection.
+func readHello(r io.Reader) (msg hello, err error) {
 	var raw cbor.RawMessage
 	if err := readFrame(r, &raw); err != nil {
-		return h, err
+		return msg, err
 	}
 
 	var fields [10]cbor.RawMessage
 	if err := transport.Unmarshal(raw, &fields); err != nil {
-		return h, err
+		return msg, err
 	}
 
-	if err := transport.Unmarshal(fields[0], &h.Version); err != nil {
-		return h, err
+	if err := transport.Unmarshal(fields[0], &msg.Version); err != nil {
+		return msg, err
 	}
 
-	if h.Version == protocolVersion {
-		err = transport.Unmarshal(raw, &h)
+	if msg.Version == protocolVersion {
+		err = transport.Unmarshal(raw, &msg)
 	} else {
-		err = transport.Unmarshal(fields[3], &h.ID)
+		err = transport.Unmarshal(fields[3], &msg.ID)
 		if err == nil {
-			err = transport.Unmarshal(fields[9], &h.Nonce)
+			err = transport.Unmarshal(fields[9], &msg.Nonce)
 		}
 	}
 
-	return h, err
+	return msg, err
 }
 
 // Connect opens a connection for calls to the member id.
-func (n *Peers) Connect(id string, timeout time.Duration) (net.Conn, error) {
-	at, err := transport.Members(n.Servers).ServerAddr(raft.ServerID(id))
+func (p *Peers) Connect(id string, timeout time.Duration) (net.Conn, error) {
+	addr, err := transport.Members(p.Servers).ServerAddr(raft.ServerID(id))
 	if err != nil {
 		return nil, err
 	}
 
-	return n.connect(at, forCall, timeout)
+	return p.connect(addr, purposeCall, timeout)
 }
 
-func (n *Peers) connect(to raft.ServerAddress, p purpose, timeout time.Duration) (net.Conn, error) {
-	if !n.Participates() {
-		return nil, errApart
+func (p *Peers) connect(addr raft.ServerAddress, purpose connPurpose, timeout time.Duration) (net.Conn, error) {
+	if !p.IsParticipating() {
+		return nil, errIsolated
 	}
 
-	conn, _, res, err := n.dial(to, p, timeout)
+	conn, _, res, err := p.dial(addr, purpose, timeout)
 	if err != nil {
 		return nil, err
 	}
 
 	if res.Status != statusAccepted {
 		conn.Close()
-		return nil, fmt.Errorf("connecting to %s: %s", to, res.Text)
+		return nil, fmt.Errorf("connecting to %s: %s", addr, res.Text)
 	}
 
-	return &outbound{conn, n}, nil
+	return &outboundConn{conn, p}, nil
 }
 
-// dial performs the handshake with the member at an address. For forCheck it closes the connection
-// afterwards.
-func (n *Peers) dial(
-	to raft.ServerAddress,
-	p purpose,
+// dial performs the handshake with the member at an address. For purposeCheck it closes the
+// connection afterwards.
+func (p *Peers) dial(
+	addr raft.ServerAddress,
+	purpose connPurpose,
 	timeout time.Duration,
-) (_ net.Conn, theirs helloReply, res result, err error) {
-	want, err := transport.Members(n.Servers).At(to)
+) (_ net.Conn, remote helloReply, res handshakeResult, err error) {
+	wantID, err := transport.Members(p.Servers).At(addr)
 	if err != nil {
-		return nil, theirs, res, err
+		return nil, remote, res, err
 	}
 
-	defer func() { n.unreached.record(to, res, err) }()
+	defer func() { p.handshakeErrors.record(addr, res, err) }()
 
-	conn, err := n.port.Dial(to, timeout)
+	conn, err := p.port.Dial(addr, timeout)
 	if err != nil {
-		return nil, theirs, res, err
+		return nil, remote, res, err
 	}
 
 	defer func() {
-		if err != nil || p == forCheck {
+		if err != nil || purpose == purposeCheck {
 			conn.Close()
 		}
 	}()
 
 	conn.SetDeadline(time.Now().Add(timeout))
-	ours := n.hello(p)
-	since := n.processes.now()
-	err = roundTrip(conn, ours, &theirs)
-	switch known := n.incarnationOf(want); {
+	local := p.newHello(purpose)
+	startSighting := p.processes.latestSighting()
+	err = roundTrip(conn, local, &remote)
+	switch knownIncarnation := p.incarnationOf(wantID); {
 	case err != nil:
-	case theirs.ID != want || theirs.Echo != ours.Nonce:
-		err = fmt.Errorf("%w: %.100q is at %s", transport.ErrWrongPeer, theirs.ID, to)
-	case !known.IsZero() && known != theirs.Incarnation:
+	case remote.ID != wantID || remote.Echo != local.Nonce:
+		err = fmt.Errorf("%w: %.100q is at %s", transport.ErrWrongPeer, remote.ID, addr)
+	case !knownIncarnation.IsZero() && knownIncarnation != remote.Incarnation:
 		err = fmt.Errorf("%w: its data directory is not the one that the cluster knows", transport.ErrWrongPeer)
 	default:
-		err = roundTrip(conn, confirmation{Echo: theirs.Nonce}, &res)
+		err = roundTrip(conn, confirmation{Echo: remote.Nonce}, &res)
 	}
 
 	if err != nil {
-		return nil, theirs, res, fmt.Errorf("handshake with %s: %w", want, err)
+		return nil, remote, res, fmt.Errorf("handshake with %s: %w", wantID, err)
 	}
 
-	n.processes.observe(want, theirs.Process, since)
-	n.addresses.meet(want, to)
-	return conn, theirs, res, conn.SetDeadline(time.Time{})
+	p.processes.observe(wantID, remote.Process, startSighting)
+	p.addresses.recordSeen(wantID, addr)
+	return conn, remote, res, conn.SetDeadline(time.Time{})
 }
 
 // accept performs the listener's side of the handshake. If no traffic follows, it returns io.EOF,
 // which Raft treats as a clean close.
-func (n *Peers) accept(conn net.Conn) (hello, error) {
-	defer n.pending.leave(conn)
+func (p *Peers) accept(conn net.Conn) (hello, error) {
+	defer p.pendingConns.remove(conn)
 
 	conn.SetDeadline(time.Now().Add(transport.StepTimeout))
-	theirs, err := readHello(conn)
+	remote, err := readHello(conn)
 	if err != nil {
-		return theirs, err
+		return remote, err
 	}
 
-	if c, ok := conn.(interface{ PeerID() string }); ok && c.PeerID() != theirs.ID {
-		return theirs, fmt.Errorf("%w: %.100q claims to be %.100q", transport.ErrWrongPeer, c.PeerID(), theirs.ID)
+	if c, ok := conn.(interface{ PeerID() string }); ok && c.PeerID() != remote.ID {
+		return remote, fmt.Errorf("%w: %.100q claims to be %.100q", transport.ErrWrongPeer, c.PeerID(), remote.ID)
 	}
 
-	ours := helloReply{
-		ID:          n.cfg.NodeID,
-		Incarnation: n.cfg.Data.Identity().Incarnation,
-		Process:     n.process,
-		Echo:        theirs.Nonce,
+	local := helloReply{
+		ID:          p.cfg.NodeID,
+		Incarnation: p.cfg.DataDir.Identity().Incarnation,
+		Process:     p.processID,
+		Echo:        remote.Nonce,
 		Nonce:       newNonce(),
 	}
-	since := n.processes.now()
+	startSighting := p.processes.latestSighting()
 	var c confirmation
-	if err := roundTrip(conn, ours, &c); err != nil {
-		return theirs, err
+	if err := roundTrip(conn, local, &c); err != nil {
+		return remote, err
 	}
 
-	if c.Echo != ours.Nonce {
-		return theirs, fmt.Errorf("%w: it does not echo the nonce", transport.ErrWrongPeer)
+	if c.Echo != local.Nonce {
+		return remote, fmt.Errorf("%w: it does not echo the nonce", transport.ErrWrongPeer)
 	}
 
-	res := n.decide(theirs, since)
-	if res.Status.accepts() {
-		n.core.Met(theirs.ID)
-	} else if res.Status != statusLater {
-		n.cfg.Logger.Warn("a node was rejected", "member", theirs.ID, "why", res.Text)
+	res := p.evaluateHello(remote, startSighting)
+	if res.Status.isAccepted() {
+		p.replica.Met(remote.ID)
+	} else if res.Status != statusRetryLater {
+		p.cfg.Logger.Warn("a node was rejected", "member", remote.ID, "why", res.Text)
 	}
 
 	err = sendFrame(conn, res)
 	if err != nil {
-		return theirs, err
+		return remote, err
 	}
 
-	if res.Status != statusAccepted || (theirs.Purpose != forRaft && theirs.Purpose != forCall) {
-		return theirs, io.EOF
+	if res.Status != statusAccepted || (remote.Purpose != purposeRaft && remote.Purpose != purposeCall) {
+		return remote, io.EOF
 	}
 
-	return theirs, conn.SetDeadline(time.Time{})
+	return remote, conn.SetDeadline(time.Time{})
 }
 
 // streamLayer adds the handshake to Raft's connections. They carry data only while this node
 // participates.
 type streamLayer struct {
 	raft.StreamLayer
-	n *Peers
+	peers *Peers
 }
 
 // Dial implements raft.StreamLayer.
-func (s streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	return s.n.connect(to, forRaft, timeout)
+func (s streamLayer) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	return s.peers.connect(addr, purposeRaft, timeout)
 }
 
 // Accept implements raft.StreamLayer. The handshake happens on the first Read, so that it does not
@@ -316,51 +316,51 @@ func (s streamLayer) Accept() (net.Conn, error) {
 		return nil, err
 	}
 
-	s.n.pending.enter(conn)
-	return &inbound{Conn: conn, n: s.n}, nil
+	s.peers.pendingConns.add(conn)
+	return &inboundConn{Conn: conn, peers: s.peers}, nil
 }
 
-type outbound struct {
+type outboundConn struct {
 	net.Conn
-	n *Peers
+	peers *Peers
 }
 
 // Write implements net.Conn.
-func (c *outbound) Write(b []byte) (int, error) {
-	if !c.n.Participates() {
-		return 0, errApart
+func (c *outboundConn) Write(b []byte) (int, error) {
+	if !c.peers.IsParticipating() {
+		return 0, errIsolated
 	}
 
 	return c.Conn.Write(b)
 }
 
-// inbound is a connection from another node. One goroutine uses it and reads before it writes.
-type inbound struct {
+// inboundConn is a connection from another node. One goroutine uses it and reads before it writes.
+type inboundConn struct {
 	net.Conn
-	n       *Peers
-	purpose purpose // 0 before the handshake
+	peers   *Peers
+	purpose connPurpose // 0 before the handshake
 }
 
 // Close closes the connection, unless the CallPort owns it.
-func (c *inbound) Close() error {
-	if c.purpose == forCall {
+func (c *inboundConn) Close() error {
+	if c.purpose == purposeCall {
 		return nil
 	}
 
-	c.n.pending.leave(c.Conn)
+	c.peers.pendingConns.remove(c.Conn)
 	return c.Conn.Close()
 }
 
 // Read performs the handshake first. It returns io.EOF if the connection is not for Raft.
-func (c *inbound) Read(b []byte) (int, error) {
+func (c *inboundConn) Read(b []byte) (int, error) {
 	if c.purpose == 0 {
-		theirs, err := c.n.accept(c.Conn)
+		remote, err := c.peers.accept(c.Conn)
 		if err != nil {
 			return 0, err
 		}
 
-		if c.purpose = theirs.Purpose; c.purpose == forCall {
-			if err := c.n.calls.ServeConn(c.Conn, theirs.ID); err != nil {
+		if c.purpose = remote.Purpose; c.purpose == purposeCall {
+			if err := c.peers.callPort.ServeConn(c.Conn, remote.ID); err != nil {
 				return 0, err
 			}
 
@@ -369,7 +369,7 @@ func (c *inbound) Read(b []byte) (int, error) {
 	}
 
 	n, err := c.Conn.Read(b)
-	if err == nil && !c.n.Participates() { // checked afterwards, because the read may block for a long time
+	if err == nil && !c.peers.IsParticipating() { // checked afterwards, because the read may block for a long time
 		return 0, io.EOF
 	}
 

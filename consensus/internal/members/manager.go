@@ -21,101 +21,102 @@ import (
 // maxServers bounds the members of a cluster, including non-voters.
 const maxServers = 32
 
-// nodeID matches ids that are safe in a file name, a host name and a URI.
-var nodeID = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
+// nodeIDPattern matches ids that are safe in a file name, a host name and a URI.
+var nodeIDPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
 // A Manager executes membership changes on the leader, one at a time. It is safe for concurrent use.
 type Manager struct {
-	cfg      replica.Config
-	core     *replica.Replica
-	records  Records
-	proposer *leader.Proposer
-	monitor  *Monitor
-	changing *semaphore.Weighted
+	cfg       replica.Config
+	replica   *replica.Replica
+	records   Records
+	proposer  *leader.Proposer
+	monitor   *Monitor
+	changeSem *semaphore.Weighted
 }
 
 // NewManager returns the Manager of a replica.
-func NewManager(cfg replica.Config, core *replica.Replica, p *leader.Proposer, m *Monitor) *Manager {
-	return &Manager{cfg, core, NewRecords(core.Source(), cfg.Logger), p, m, semaphore.NewWeighted(1)}
+func NewManager(cfg replica.Config, rep *replica.Replica, proposer *leader.Proposer, monitor *Monitor) *Manager {
+	return &Manager{cfg, rep, NewRecords(rep.Source(), cfg.Logger), proposer, monitor, semaphore.NewWeighted(1)}
 }
 
 // Join checks the join token and adds a non-voter.
-func (m *Manager) Join(ctx context.Context, q Join) error {
-	if err := m.checkJoin(ctx, q); err != nil {
+func (m *Manager) Join(ctx context.Context, req JoinRequest) error {
+	if err := m.checkJoin(ctx, req); err != nil {
 		return err
 	}
 
-	return m.change(ctx, func() error { return m.join(ctx, q.Token, q.Member) })
+	return m.runChange(ctx, func() error { return m.join(ctx, req.Token, req.Member) })
 }
 
 // Promote makes a node a voter.
-func (m *Manager) Promote(ctx context.Context, q Promote) error {
-	return m.change(ctx, func() error { return m.promote(ctx, q.ID, q.Force) })
+func (m *Manager) Promote(ctx context.Context, req PromoteRequest) error {
+	return m.runChange(ctx, func() error { return m.promote(ctx, req.ID, req.Force) })
 }
 
 // Demote makes a node a non-voter.
-func (m *Manager) Demote(ctx context.Context, q Demote) error {
-	return m.change(ctx, func() error { return m.demote(ctx, q.ID, q.Force) })
+func (m *Manager) Demote(ctx context.Context, req DemoteRequest) error {
+	return m.runChange(ctx, func() error { return m.demote(ctx, req.ID, req.Force) })
 }
 
 // Remove removes a node and retires its id.
-func (m *Manager) Remove(ctx context.Context, q Remove) error {
-	return m.change(ctx, func() error { return m.remove(ctx, q.ID, q.Force) })
+func (m *Manager) Remove(ctx context.Context, req RemoveRequest) error {
+	return m.runChange(ctx, func() error { return m.remove(ctx, req.ID, req.Force) })
 }
 
 // Transfer transfers leadership.
-func (m *Manager) Transfer(ctx context.Context, q Transfer) error {
-	return m.change(ctx, func() error { return m.core.Transfer(ctx, q.ID) })
+func (m *Manager) Transfer(ctx context.Context, req TransferRequest) error {
+	return m.runChange(ctx, func() error { return m.replica.Transfer(ctx, req.ID) })
 }
 
 // Move changes a node's address.
-func (m *Manager) Move(ctx context.Context, q Move) error {
-	return m.change(ctx, func() error { return m.move(ctx, q.ID, q.Address) })
+func (m *Manager) Move(ctx context.Context, req MoveRequest) error {
+	return m.runChange(ctx, func() error { return m.move(ctx, req.ID, req.Address) })
 }
 
 // Finalize raises the cluster version to the newest that all members support.
-func (m *Manager) Finalize(ctx context.Context, _ Finalize) error {
-	return m.change(ctx, func() error { return m.finalize(ctx) })
+func (m *Manager) Finalize(ctx context.Context, _ FinalizeRequest) error {
+	return m.runChange(ctx, func() error { return m.finalize(ctx) })
 }
 
 // AcknowledgeLoss records that a person has read the report of a recovery.
-func (m *Manager) AcknowledgeLoss(ctx context.Context, q state.AcknowledgeLoss) error {
-	q.Now = m.cfg.Now()
-	return m.commit(ctx, &q)
+func (m *Manager) AcknowledgeLoss(ctx context.Context, req state.AcknowledgeLoss) error {
+	req.Now = m.cfg.Now()
+	return m.commit(ctx, &req)
 }
 
 // GiveUp lets the current recovery finish without a province.
-func (m *Manager) GiveUp(ctx context.Context, q GiveUp) error {
-	return m.change(ctx, func() error { return m.commit(ctx, &state.GiveUp{Province: q.Province}) })
+func (m *Manager) GiveUp(ctx context.Context, req GiveUpRequest) error {
+	return m.runChange(ctx, func() error { return m.commit(ctx, &state.GiveUp{Province: req.Province}) })
 }
 
 // AddToken stores the digest of a join token.
-func (m *Manager) AddToken(ctx context.Context, q AddToken) error {
-	return m.change(ctx, func() error {
+func (m *Manager) AddToken(ctx context.Context, req AddTokenRequest) error {
+	return m.runChange(ctx, func() error {
 		now := m.cfg.Now()
-		if q.Expires <= now || q.Expires > now.Add(MaxTokenLifetime) {
+		if req.ExpiresAt <= now || req.ExpiresAt > now.Add(MaxTokenLifetime) {
 			return trust.Refuse(trust.Malformed, "the join token expires at %s, want at most %s from now",
-				q.Expires, MaxTokenLifetime)
+				req.ExpiresAt, MaxTokenLifetime)
 		}
 
-		return m.commit(ctx, &state.AddToken{Now: now, Token: q.Token, Expires: q.Expires})
+		return m.commit(ctx, &state.AddToken{Now: now, Token: req.Token, Expires: req.ExpiresAt})
 	})
 }
 
 // Register records the data directory of a member. It does not wait for other changes.
-func (m *Manager) Register(ctx context.Context, q Register) error {
-	return m.commit(ctx, &state.Register{Now: m.cfg.Now(), ID: q.ID, Incarnation: q.Incarnation})
+func (m *Manager) Register(ctx context.Context, req RegisterRequest) error {
+	return m.commit(ctx, &state.Register{Now: m.cfg.Now(), ID: req.ID, Incarnation: req.Incarnation})
 }
 
-// change calls f when no other change is in progress and a majority has confirmed that this node leads.
-func (m *Manager) change(ctx context.Context, f func() error) error {
-	if err := m.changing.Acquire(ctx, 1); err != nil {
+// runChange calls f when no other change is in progress and a majority has confirmed that this node
+// leads.
+func (m *Manager) runChange(ctx context.Context, f func() error) error {
+	if err := m.changeSem.Acquire(ctx, 1); err != nil {
 		return fmt.Errorf("%w: another membership change is in progress: %v", state.ErrBusy, err)
 	}
 
-	defer m.changing.Release(1)
+	defer m.changeSem.Release(1)
 
-	if err := m.core.VerifyLeader(ctx); err != nil {
+	if err := m.replica.VerifyLeader(ctx); err != nil {
 		return err
 	}
 
@@ -129,33 +130,33 @@ func (m *Manager) commit(ctx context.Context, command any) error {
 
 // checkJoin rejects an unknown join token before the request takes the lock or writes anything,
 // because anybody can send one. The state machine decides whether a known token is still valid.
-func (m *Manager) checkJoin(ctx context.Context, q Join) error {
-	if !nodeID.MatchString(q.Member.ID) {
+func (m *Manager) checkJoin(ctx context.Context, req JoinRequest) error {
+	if !nodeIDPattern.MatchString(req.Member.ID) {
 		return trust.Refuse(trust.Malformed, "the id: want up to 64 letters, digits, dots, dashes")
 	}
 
-	if err := m.checkAddress(q.Member.Address); err != nil {
+	if err := m.checkAddress(req.Member.Address); err != nil {
 		return err
 	}
 
-	err := m.core.VerifyLeader(ctx)
+	err := m.replica.VerifyLeader(ctx)
 	if err == nil && !m.proposer.Ready() { // the previous leader may have issued the token
-		err = m.core.Barrier(ctx)
+		err = m.replica.Barrier(ctx)
 	}
 
 	if err != nil {
 		return err
 	}
 
-	tx := m.core.Source().ReadTx()
+	tx := m.replica.Source().ReadTx()
 	defer tx.Close()
 
-	v, err := tx.Database()
+	db, err := tx.Database()
 	if err != nil {
 		return err
 	}
 
-	raw, err := v.Load(store.TokenKey(q.Token))
+	raw, err := db.Load(store.TokenKey(req.Token))
 	if err == nil && raw == nil {
 		err = trust.Refuse(trust.BadToken, "this cluster issued no such join token")
 	}
@@ -165,9 +166,9 @@ func (m *Manager) checkJoin(ctx context.Context, q Join) error {
 
 func (m *Manager) checkAddress(address string) error {
 	host, port, err := net.SplitHostPort(address)
-	n, bad := strconv.ParseUint(port, 10, 16)
+	portNumber, portErr := strconv.ParseUint(port, 10, 16)
 	switch {
-	case err != nil || host == "" || bad != nil || n == 0 || len(address) > 255:
+	case err != nil || host == "" || portErr != nil || portNumber == 0 || len(address) > 255:
 		return trust.Refuse(trust.Malformed, "the Raft address: want host:port with a fixed port")
 	case m.cfg.TLS == nil && m.cfg.TLCP == nil && m.cfg.Transport == nil && !transport.Loopback(address):
 		return trust.Refuse(trust.Malformed, "a cluster without TLS cannot have a node on another machine; %s",
@@ -177,13 +178,13 @@ func (m *Manager) checkAddress(address string) error {
 	return nil
 }
 
-func (m *Manager) join(ctx context.Context, token trust.Digest, n NewMember) error {
-	record := state.Member{ID: n.ID, Address: n.Address}
-	repeated := m.records.Members()[n.ID] == record // the state machine checks that the token is the same
-	s := raft.Server{ID: raft.ServerID(n.ID), Address: raft.ServerAddress(n.Address), Suffrage: raft.Nonvoter}
-	servers := m.core.Servers()
+func (m *Manager) join(ctx context.Context, token trust.Digest, member NewMember) error {
+	record := state.Member{ID: member.ID, Address: member.Address}
+	isRetry := m.records.Members()[member.ID] == record // the state machine checks that the token is the same
+	server := raft.Server{ID: raft.ServerID(member.ID), Address: raft.ServerAddress(member.Address), Suffrage: raft.Nonvoter}
+	servers := m.replica.Servers()
 	for _, other := range servers {
-		if (other.ID == s.ID || other.Address == s.Address) && !repeated {
+		if (other.ID == server.ID || other.Address == server.Address) && !isRetry {
 			return trust.Refuse(
 				trust.MemberExists,
 				"the id or the address belongs to %s at %s; a node that lost its data must join under a new id",
@@ -196,16 +197,16 @@ func (m *Manager) join(ctx context.Context, token trust.Digest, n NewMember) err
 		return trust.Refuse(trust.MemberExists, "the cluster has %d nodes, the limit is %d", len(servers), maxServers)
 	}
 
-	err := m.commit(ctx, &state.Enroll{Now: m.cfg.Now(), Token: token, Member: record, Reader: n.ReadOnly})
+	err := m.commit(ctx, &state.Enroll{Now: m.cfg.Now(), Token: token, Member: record, Reader: member.ReadOnly})
 	if err != nil {
 		return err
 	}
 
-	return m.core.SetServer(ctx, s)
+	return m.replica.SetServer(ctx, server)
 }
 
 func (m *Manager) move(ctx context.Context, id, address string) error {
-	s, err := m.core.Server(id)
+	server, err := m.replica.Server(id)
 	if err != nil {
 		return err
 	}
@@ -214,9 +215,9 @@ func (m *Manager) move(ctx context.Context, id, address string) error {
 		return err
 	}
 
-	s.Address = raft.ServerAddress(address)
-	for _, other := range m.core.Servers() {
-		if other.ID != s.ID && other.Address == s.Address {
+	server.Address = raft.ServerAddress(address)
+	for _, other := range m.replica.Servers() {
+		if other.ID != server.ID && other.Address == server.Address {
 			return trust.Refuse(trust.MemberExists, "%s is the address of %s", address, other.ID)
 		}
 	}
@@ -225,25 +226,25 @@ func (m *Manager) move(ctx context.Context, id, address string) error {
 		return err
 	}
 
-	return m.core.SetServer(ctx, s)
+	return m.replica.SetServer(ctx, server)
 }
 
 func (m *Manager) promote(ctx context.Context, id string, force bool) error {
-	s, err := m.core.Server(id)
-	if err != nil || s.Suffrage == raft.Voter {
+	server, err := m.replica.Server(id)
+	if err != nil || server.Suffrage == raft.Voter {
 		return err
 	}
 
 	if !force {
-		here := m.core.Source().View().AppliedIndex
-		there, reachable := m.monitor.reports(ctx, []string{id})[id]
-		if !reachable {
+		localIndex := m.replica.Source().View().AppliedIndex
+		remote, isReachable := m.monitor.fetchReports(ctx, []string{id})[id]
+		if !isReachable {
 			return trust.Refuse(trust.Behind, "%s does not respond: is it running?", id)
 		}
 
-		if there.Applied+replica.MaxLag < here {
+		if remote.AppliedIndex+replica.MaxLag < localIndex {
 			return trust.Refuse(trust.Behind, "%s has applied %d of %d entries; try again later",
-				id, there.Applied, here)
+				id, remote.AppliedIndex, localIndex)
 		}
 	}
 
@@ -251,17 +252,17 @@ func (m *Manager) promote(ctx context.Context, id string, force bool) error {
 		return err
 	}
 
-	s.Suffrage = raft.Voter
-	return m.core.SetServer(ctx, s)
+	server.Suffrage = raft.Voter
+	return m.replica.SetServer(ctx, server)
 }
 
 // autoPromote promotes a node for autopilot, unless an operator has marked it read-only meanwhile.
 func (m *Manager) autoPromote(ctx context.Context, id string) error {
-	if err := m.changing.Acquire(ctx, 1); err != nil {
+	if err := m.changeSem.Acquire(ctx, 1); err != nil {
 		return err
 	}
 
-	defer m.changing.Release(1)
+	defer m.changeSem.Release(1)
 
 	if m.records.Registrations()[id].Reader {
 		return fmt.Errorf("%s is read-only", id)
@@ -272,8 +273,8 @@ func (m *Manager) autoPromote(ctx context.Context, id string) error {
 }
 
 func (m *Manager) demote(ctx context.Context, id string, force bool) error {
-	s, err := m.core.Server(id)
-	if err != nil || s.Suffrage != raft.Voter {
+	server, err := m.replica.Server(id)
+	if err != nil || server.Suffrage != raft.Voter {
 		return err
 	}
 
@@ -285,7 +286,7 @@ func (m *Manager) demote(ctx context.Context, id string, force bool) error {
 		return err
 	}
 
-	return m.core.Await(ctx, func(r *raft.Raft) raft.Future { return r.DemoteVoter(s.ID, 0, m.cfg.Timeout()) })
+	return m.replica.Await(ctx, func(r *raft.Raft) raft.Future { return r.DemoteVoter(server.ID, 0, m.cfg.Timeout()) })
 }
 
 func (m *Manager) setReadOnly(ctx context.Context, id string, readOnly bool) error {
@@ -297,44 +298,44 @@ func (m *Manager) setReadOnly(ctx context.Context, id string, readOnly bool) err
 }
 
 func (m *Manager) remove(ctx context.Context, id string, force bool) error {
-	configured := m.cfg.Address(id) // a founding member has no record yet
-	s, err := m.core.Server(id)
+	configuredAddress := m.cfg.Address(id) // a founding member has no record yet
+	server, err := m.replica.Server(id)
 	if err != nil {
 		// If a leader failed between the two steps of a removal, the second one is still to be done.
-		if record, recorded := m.records.Members()[id]; record.Removed || (!recorded && configured == "") {
+		if record, hasRecord := m.records.Members()[id]; record.Removed || (!hasRecord && configuredAddress == "") {
 			return err
 		}
 	} else {
-		if s.Suffrage == raft.Voter {
+		if server.Suffrage == raft.Voter {
 			if err := m.releaseVoter(ctx, id, force); err != nil {
 				return err
 			}
 		}
 
-		err := m.core.Await(ctx, func(r *raft.Raft) raft.Future { return r.RemoveServer(s.ID, 0, m.cfg.Timeout()) })
+		err := m.replica.Await(ctx, func(r *raft.Raft) raft.Future { return r.RemoveServer(server.ID, 0, m.cfg.Timeout()) })
 		if err != nil {
 			return err
 		}
 	}
 
-	return m.commit(ctx, &state.Retire{Now: m.cfg.Now(), ID: id, Address: configured})
+	return m.commit(ctx, &state.Retire{Now: m.cfg.Now(), ID: id, Address: configuredAddress})
 }
 
 // releaseVoter returns nil if the cluster can do without the vote of id. If id is this node, it
 // transfers leadership and returns state.ErrNoLeader, so that the request is retried on the next
 // leader.
 func (m *Manager) releaseVoter(ctx context.Context, id string, force bool) error {
-	rest := replica.Without(m.core.Voters(), id)
-	reachable := len(m.monitor.reports(ctx, rest))
-	want := replica.Majority(rest)
+	otherVoters := replica.Without(m.replica.Voters(), id)
+	reachableCount := len(m.monitor.fetchReports(ctx, otherVoters))
+	quorum := replica.Majority(otherVoters)
 	switch {
-	case len(rest) == 0:
+	case len(otherVoters) == 0:
 		return trust.Refuse(trust.NoQuorum, "%s is the last voter", id)
-	case reachable < want && !force:
+	case reachableCount < quorum && !force:
 		return trust.Refuse(trust.NoQuorum, "without %s, %d of %d voters respond, want %d",
-			id, reachable, len(rest), want)
+			id, reachableCount, len(otherVoters), quorum)
 	case id == m.cfg.NodeID:
-		if err := m.core.Transfer(ctx, ""); err != nil {
+		if err := m.replica.Transfer(ctx, ""); err != nil {
 			return err
 		}
 

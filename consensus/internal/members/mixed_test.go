@@ -16,7 +16,7 @@ func TestRemedyWhenTLSMeetsTLCP(t *testing.T) {
 	go io.Copy(io.Discard, theirs)
 	go theirs.Write([]byte{21, 1, 1, 0, 2, 2, 70}) // TLCP's alert protocol_version
 	err := tls.Client(ours, &tls.Config{ServerName: "node"}).Handshake()
-	if got := remedyFor(err, false); got != remedyMixed {
-		t.Errorf("remedyFor(%v) = %q, want %q", err, got, remedyMixed)
+	if got := remedyFor(err, false); got != remedyMixedProtocols {
+		t.Errorf("remedyFor(%v) = %q, want %q", err, got, remedyMixedProtocols)
 	}
 }

@@ -20,196 +20,201 @@ const (
 	callReport = "report" // the progress of the called node
 	callHealth = "health" // the leader's view of the members' health
 
-	never = 365 * 24 * time.Hour // the Contact of a node that has had no leader
+	neverContacted = 365 * 24 * time.Hour // the LastContact of a node that has never had a leader
 )
 
-// A report is a node's own account of its progress.
-type report struct {
+// A progressReport is a node's own account of its progress.
+type progressReport struct {
 	_                   struct{} `cbor:",toarray"`
-	Applied             uint64
+	AppliedIndex        uint64
 	LastIndex, LastTerm uint64        // of its Raft log
-	Contact             time.Duration // since the last contact with the leader; 0 on the leader
+	LastContact         time.Duration // time since the last contact with the leader; 0 on the leader
 }
 
 // NodeHealth is the leader's view of a member's health.
 type NodeHealth struct {
-	_       struct{} `cbor:",toarray"`
-	ID      string
-	Healthy bool
-	Since   time.Time
+	_           struct{} `cbor:",toarray"`
+	ID          string
+	Healthy     bool
+	StableSince time.Time
 }
 
 // Info describes a member as this node sees it.
 type Info struct {
-	ID, Address string
-	Voter       bool
-	Leader      bool
-	Reachable   bool
-	Applied     uint64      // 0 unless Reachable
-	ReadOnly    bool        // autopilot does not promote it
-	Health      *NodeHealth // nil: unknown
+	ID, Address  string
+	Voter        bool
+	Leader       bool
+	Reachable    bool
+	AppliedIndex uint64      // 0 unless Reachable
+	ReadOnly     bool        // autopilot does not promote it
+	Health       *NodeHealth // nil if unknown
 }
 
 // A Monitor collects the progress and health of the members. It is safe for concurrent use.
 type Monitor struct {
-	cfg     replica.Config
-	core    *replica.Replica
-	peers   *Peers
-	records Records
-	state   atomic.Pointer[autopilot.State]
+	cfg            replica.Config
+	replica        *replica.Replica
+	peers          *Peers
+	records        Records
+	autopilotState atomic.Pointer[autopilot.State]
 }
 
 // NewMonitor returns a Monitor and registers its calls.
-func NewMonitor(cfg replica.Config, core *replica.Replica, p *Peers) *Monitor {
-	m := &Monitor{cfg: cfg, core: core, peers: p, records: NewRecords(core.Source(), cfg.Logger)}
+func NewMonitor(cfg replica.Config, rep *replica.Replica, peers *Peers) *Monitor {
+	m := &Monitor{cfg: cfg, replica: rep, peers: peers, records: NewRecords(rep.Source(), cfg.Logger)}
 	transport.Handle(
-		core.Calls().Table(),
+		rep.Calls().Table(),
 		callReport,
-		func(context.Context, string, transport.Nothing) (report, error) {
-			return m.ownReport(), core.Supervisor().Usable()
+		func(context.Context, string, transport.Nothing) (progressReport, error) {
+			return m.localReport(), rep.Supervisor().Usable()
 		},
 	)
 
 	transport.Handle(
-		core.Calls().Table(),
+		rep.Calls().Table(),
 		callHealth,
-		func(context.Context, string, transport.Nothing) ([]NodeHealth, error) { return m.ownHealth(), nil },
+		func(context.Context, string, transport.Nothing) ([]NodeHealth, error) {
+			return m.autopilotHealth(), nil
+		},
 	)
 	transport.Handle(
-		core.Calls().Table(),
+		rep.Calls().Table(),
 		callVersion,
 		func(context.Context, string, transport.Nothing) (uint64, error) { return cfg.NewestVersion(), nil },
 	)
 	return m
 }
 
-func (m *Monitor) ownReport() report {
-	node := m.core.Raft()
-	r := report{Applied: m.core.Source().View().AppliedIndex, LastIndex: node.LastIndex(), Contact: never}
+func (m *Monitor) localReport() progressReport {
+	node := m.replica.Raft()
+	report := progressReport{AppliedIndex: m.replica.Source().View().AppliedIndex, LastIndex: node.LastIndex(), LastContact: neverContacted}
 	stats := node.Stats()
 
-	// after a snapshot is installed, the log has no newer entry
+	// Right after a snapshot is installed, the log has no entry that is newer than the snapshot.
 	for _, name := range [...]string{"last_log_term", "last_snapshot_term"} {
 		term, _ := strconv.ParseUint(stats[name], 10, 64)
-		r.LastTerm = max(r.LastTerm, term)
+		report.LastTerm = max(report.LastTerm, term)
 	}
 
 	if node.State() == raft.Leader {
-		r.Contact = 0
-	} else if last := node.LastContact(); !last.IsZero() {
-		r.Contact = time.Since(last)
+		report.LastContact = 0
+	} else if lastContact := node.LastContact(); !lastContact.IsZero() {
+		report.LastContact = time.Since(lastContact)
 	}
 
-	return r
+	return report
 }
 
-// reports returns the reports of the given members that respond. ids may include this node.
-func (m *Monitor) reports(ctx context.Context, ids []string) map[string]report {
-	return transport.Poll(ctx, ids, func(ctx context.Context, id string) (report, error) {
+// fetchReports returns the reports of the given members that respond. ids may include this node.
+func (m *Monitor) fetchReports(ctx context.Context, ids []string) map[string]progressReport {
+	return transport.Poll(ctx, ids, func(ctx context.Context, id string) (progressReport, error) {
 		if id == m.cfg.NodeID {
-			return m.ownReport(), nil
+			return m.localReport(), nil
 		}
 
-		return transport.Ask[report](ctx, m.core.Calls(), id, callReport, transport.Nothing{})
+		return transport.Ask[progressReport](ctx, m.replica.Calls(), id, callReport, transport.Nothing{})
 	})
 }
 
 // AutopilotState returns autopilot's latest state, or nil unless this node is the leader. The
 // caller must not modify it.
-func (m *Monitor) AutopilotState() *autopilot.State { return m.state.Load() }
+func (m *Monitor) AutopilotState() *autopilot.State { return m.autopilotState.Load() }
 
-func (m *Monitor) ownHealth() (all []NodeHealth) {
-	if s := m.state.Load(); s != nil {
+func (m *Monitor) autopilotHealth() (nodes []NodeHealth) {
+	if s := m.autopilotState.Load(); s != nil {
 		for _, id := range slices.Sorted(maps.Keys(s.Servers)) {
-			all = append(all, NodeHealth{
-				ID:      string(id),
-				Healthy: s.Servers[id].Health.Healthy,
-				Since:   s.Servers[id].Health.StableSince,
+			nodes = append(nodes, NodeHealth{
+				ID:          string(id),
+				Healthy:     s.Servers[id].Health.Healthy,
+				StableSince: s.Servers[id].Health.StableSince,
 			})
 		}
 	}
 
-	return all
+	return nodes
 }
 
-// health returns the leader's view of the members, sorted by id, or nil if it is not available.
-func (m *Monitor) health(ctx context.Context) []NodeHealth {
-	leader, _, self := m.core.Leader()
-	if self || leader == "" {
-		return m.ownHealth()
+// fetchHealth returns the leader's view of the members, sorted by id, or nil if it is not
+// available.
+func (m *Monitor) fetchHealth(ctx context.Context) []NodeHealth {
+	leaderID, _, isLeader := m.replica.Leader()
+	if isLeader || leaderID == "" {
+		return m.autopilotHealth()
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, transport.PollTimeout)
 	defer cancel()
 
-	all, err := transport.Ask[[]NodeHealth](ctx, m.core.Calls(), leader, callHealth, transport.Nothing{})
+	nodes, err := transport.Ask[[]NodeHealth](ctx, m.replica.Calls(), leaderID, callHealth, transport.Nothing{})
 	if err != nil {
 		m.cfg.Logger.Debug("asking the leader for the health of the nodes", "error", err)
 	}
 
-	return all
+	return nodes
 }
 
 // Members polls the members in Raft's latest configuration and returns them sorted by id.
-func (m *Monitor) Members(ctx context.Context) (all []Info) {
-	leader, _, _ := m.core.Leader()
-	servers := m.core.Servers()
-	pending := make(chan []NodeHealth, 1)
-	go func() { pending <- m.health(ctx) }()
-	reports := m.reports(ctx, replica.IDs(servers))
-	health := <-pending
+func (m *Monitor) Members(ctx context.Context) (members []Info) {
+	leader, _, _ := m.replica.Leader()
+	servers := m.replica.Servers()
+	healthCh := make(chan []NodeHealth, 1)
+	go func() { healthCh <- m.fetchHealth(ctx) }()
+	reports := m.fetchReports(ctx, replica.IDs(servers))
+	health := <-healthCh
 	registrations := m.records.Registrations()
-	for _, s := range servers {
-		id := string(s.ID)
-		r, reachable := reports[id]
+	for _, server := range servers {
+		id := string(server.ID)
+		report, reachable := reports[id]
 		info := Info{
-			ID:        id,
-			Address:   string(s.Address),
-			Voter:     s.Suffrage == raft.Voter,
-			Leader:    id == leader,
-			Reachable: reachable,
-			Applied:   r.Applied,
-			ReadOnly:  registrations[id].Reader,
+			ID:           id,
+			Address:      string(server.Address),
+			Voter:        server.Suffrage == raft.Voter,
+			Leader:       id == leader,
+			Reachable:    reachable,
+			AppliedIndex: report.AppliedIndex,
+			ReadOnly:     registrations[id].Reader,
 		}
 		if i := slices.IndexFunc(health, func(h NodeHealth) bool { return h.ID == id }); i >= 0 {
 			info.Health = &health[i]
 		}
 
-		all = append(all, info)
+		members = append(members, info)
 	}
 
-	slices.SortFunc(all, func(a, b Info) int { return strings.Compare(a.ID, b.ID) })
-	return all
+	slices.SortFunc(members, func(a, b Info) int { return strings.Compare(a.ID, b.ID) })
+	return members
 }
 
-// Missing returns the members that the leader considers down or far behind, sorted by id. Without a
-// leader it returns the members that appear not to run, with a zero Since.
-func (m *Monitor) Missing(ctx context.Context) (missing []NodeHealth) {
-	if leader, _, _ := m.core.Leader(); leader != "" {
-		return slices.DeleteFunc(m.health(ctx), func(h NodeHealth) bool { return h.Healthy })
+// UnhealthyMembers returns the members that the leader considers down or far behind, sorted by id.
+// Without a leader it returns the members that appear to be down, with a zero StableSince.
+func (m *Monitor) UnhealthyMembers(ctx context.Context) (nodes []NodeHealth) {
+	if leader, _, _ := m.replica.Leader(); leader != "" {
+		return slices.DeleteFunc(m.fetchHealth(ctx), func(h NodeHealth) bool { return h.Healthy })
 	}
 
-	for _, u := range m.peers.Unreached() {
+	for _, u := range m.peers.UnreachableMembers() {
 		if u.Remedy == RemedyDown {
-			missing = append(missing, NodeHealth{ID: u.ID})
+			nodes = append(nodes, NodeHealth{ID: u.ID})
 		}
 	}
 
-	return missing
+	return nodes
 }
 
-// Has reports whether a node is in Raft's latest configuration.
-func (m *Monitor) Has(id string) bool { return slices.Contains(replica.IDs(m.core.Servers()), id) }
+// HasMember reports whether a node is in Raft's latest configuration.
+func (m *Monitor) HasMember(id string) bool {
+	return slices.Contains(replica.IDs(m.replica.Servers()), id)
+}
 
-// Others returns the link to the other members and their ids. It omits nodes that have joined but
-// never started.
-func (m *Monitor) Others() (link transport.Link, ids []string) {
-	for _, s := range m.core.Servers() {
+// OtherMembers returns the link to the other members and their ids. It omits nodes that have joined
+// but never started.
+func (m *Monitor) OtherMembers() (link transport.Link, ids []string) {
+	for _, s := range m.replica.Servers() {
 		id := string(s.ID)
 		if id != m.cfg.NodeID && (s.Suffrage == raft.Voter || !m.records.Registrations()[id].Incarnation.IsZero()) {
 			ids = append(ids, id)
 		}
 	}
 
-	return m.core.Calls(), ids
+	return m.replica.Calls(), ids
 }

@@ -18,100 +18,103 @@ import (
 // PeersConfig configures a Peers.
 type PeersConfig struct {
 	replica.Config
-	Data    *datadir.Dir
-	Offline []raft.Server // the members, for a node that never starts Raft
+	DataDir        *datadir.Dir
+	OfflineServers []raft.Server // the members, for a node that never starts Raft
 
 	// Register commits the data directory of a member. It must be safe for concurrent use.
-	Register func(context.Context, Register) error
+	Register func(context.Context, RegisterRequest) error
 }
 
 // Peers is this node's end of the cluster network. After Listen it is safe for concurrent use.
 type Peers struct {
-	cfg     PeersConfig
-	core    *replica.Replica
-	records Records
-	process process
-	wake    chan struct{} // signals that a founder was noted and may now note this node
+	cfg       PeersConfig
+	replica   *replica.Replica
+	records   Records
+	processID processID
+	wake      chan struct{} // signals that a founder was recorded and may now record this node
 
-	// Set by Listen, unless the configuration supplies a transport. There are no handshakes then.
-	port    *transport.Port
-	calls   *transport.CallPort
-	traffic transport.Traffic
+	// Set by Listen, unless the configuration supplies a transport, in which case there are no
+	// handshakes.
+	port          *transport.Port
+	callPort      *transport.CallPort
+	raftTransport transport.Traffic
 
-	addresses  addressBook
-	processes  processes
-	pending    pendingConns
-	unreached  unreached
-	objections atomic.Pointer[objections] // from the last membership check
+	addresses       addressBook
+	processes       processTracker
+	pendingConns    pendingConns
+	handshakeErrors handshakeErrors
+	objections      atomic.Pointer[objections] // from the last membership check
 }
 
 // OpenPeers returns the Peers of a replica and loads the stored addresses.
-func OpenPeers(core *replica.Replica, c PeersConfig) *Peers {
-	n := &Peers{
-		cfg:     c,
-		core:    core,
-		records: NewRecords(core.Source(), c.Logger),
-		process: newNonce(),
-		wake:    make(chan struct{}, 1),
+func OpenPeers(rep *replica.Replica, cfg PeersConfig) *Peers {
+	peers := &Peers{
+		cfg:       cfg,
+		replica:   rep,
+		records:   NewRecords(rep.Source(), cfg.Logger),
+		processID: newNonce(),
+		wake:      make(chan struct{}, 1),
 	}
-	n.objections.Store(&objections{})
-	n.addresses.load(c.Data, c.Logger)
+	peers.objections.Store(&objections{})
+	peers.addresses.load(cfg.DataDir, cfg.Logger)
 	transport.Handle(
-		n.core.Calls().Table(),
+		peers.replica.Calls().Table(),
 		callElectable,
-		func(ctx context.Context, _ string, try bool) (bool, error) {
-			return try && n.reachesMajority(ctx), nil
+		func(ctx context.Context, _ string, shouldProbe bool) (bool, error) {
+			return shouldProbe && peers.canReachMajority(ctx), nil
 		},
 	)
 
-	return n
+	return peers
 }
 
 // Listen opens the node's port, connects the replica's calls to it, and returns the transport for Raft.
-func (n *Peers) Listen() (_ raft.Transport, err error) {
-	c := &n.cfg
-	if c.Transport != nil {
-		return c.Transport, nil
+func (p *Peers) Listen() (_ raft.Transport, err error) {
+	cfg := &p.cfg
+	if cfg.Transport != nil {
+		return cfg.Transport, nil
 	}
 
-	n.port, err = transport.Listen(transport.Config{
-		Bind:        c.Bind,
-		Advertise:   c.Advertise,
-		Own:         c.Own,
-		Credentials: c.TLS,
-		Channel:     c.TLCP,
-		Members:     n.Servers,
-		Removed:     n.records.Removed,
-		Network:     c.Network,
+	p.port, err = transport.Listen(transport.Config{
+		Bind:        cfg.Bind,
+		Advertise:   cfg.Advertise,
+		Own:         cfg.Own,
+		Credentials: cfg.TLS,
+		Channel:     cfg.TLCP,
+		Members:     p.Servers,
+		Removed:     p.records.IsRemoved,
+		Network:     cfg.Network,
 	})
 	if err != nil {
 		return nil, err
 	}
 
-	n.core.Calls().Table().Exclude(n.records.Removed)
-	n.calls = transport.OpenCalls(n.core.Calls().Table(), n.Connect, c.Logger)
-	n.core.Calls().SetLink(n.calls)
-	n.traffic = transport.NewTraffic(streamLayer{n.port, n}, transport.Members(n.Servers), c.Logger)
-	return n.traffic, nil
+	p.replica.Calls().Table().Exclude(p.records.IsRemoved)
+	p.callPort = transport.OpenCalls(p.replica.Calls().Table(), p.Connect, cfg.Logger)
+	p.replica.Calls().SetLink(p.callPort)
+	p.raftTransport = transport.NewTraffic(streamLayer{p.port, p}, transport.Members(p.Servers), cfg.Logger)
+	return p.raftTransport, nil
 }
 
 // Disconnect closes the port and all connections, so that no peer delays the shutdown. Pending
 // calls get their responses first.
-func (n *Peers) Disconnect() {
-	if n.port != nil {
-		n.calls.Close(n.cfg.Timeout())
-		_ = n.traffic.Close()
-		n.port.Disconnect()
+func (p *Peers) Disconnect() {
+	if p.port != nil {
+		p.callPort.Close(p.cfg.Timeout())
+		_ = p.raftTransport.Close()
+		p.port.Disconnect()
 	}
 }
 
-// agreed returns the servers of Raft's latest configuration, committed or not.
-func (n *Peers) agreed() []raft.Server { return slices.Concat(n.core.Servers(), n.cfg.Offline) }
+// raftServers returns the servers of Raft's latest configuration, committed or not.
+func (p *Peers) raftServers() []raft.Server {
+	return slices.Concat(p.replica.Servers(), p.cfg.OfflineServers)
+}
 
-// agreedIndex returns the index of that configuration.
-func (n *Peers) agreedIndex() uint64 {
-	if running := n.core.Raft(); running != nil {
-		return running.GetConfiguration().Index()
+// raftConfigIndex returns the index of Raft's latest configuration.
+func (p *Peers) raftConfigIndex() uint64 {
+	if node := p.replica.Raft(); node != nil {
+		return node.GetConfiguration().Index()
 	}
 
 	return 0
@@ -120,30 +123,30 @@ func (n *Peers) agreedIndex() uint64 {
 // Servers returns the members in Raft's latest configuration, and the configured members that were
 // not removed. The latter are all that a node knows before it hears from a leader, and they let it
 // accept members that joined while it was down.
-func (n *Peers) Servers() []raft.Server {
-	known := n.agreed()
-	for i, s := range known {
-		known[i].Address = n.addresses.of(s)
+func (p *Peers) Servers() []raft.Server {
+	servers := p.raftServers()
+	for i, s := range servers {
+		servers[i].Address = p.addresses.resolve(s)
 	}
 
-	for _, s := range n.cfg.Servers() {
-		same := func(k raft.Server) bool { return k.ID == s.ID || k.Address == s.Address }
-		if !slices.ContainsFunc(known, same) && !n.records.Removed(string(s.ID)) {
-			known = append(known, s)
+	for _, s := range p.cfg.Servers() {
+		conflicts := func(k raft.Server) bool { return k.ID == s.ID || k.Address == s.Address }
+		if !slices.ContainsFunc(servers, conflicts) && !p.records.IsRemoved(string(s.ID)) {
+			servers = append(servers, s)
 		}
 	}
 
-	return known
+	return servers
 }
 
 // founders returns the ids of the nodes that must meet before a new or restored cluster starts.
 // Afterwards it returns Raft's members.
-func (n *Peers) founders() []string {
-	if servers := n.agreed(); len(servers) > 0 {
+func (p *Peers) founders() []string {
+	if servers := p.raftServers(); len(servers) > 0 {
 		return replica.IDs(servers)
 	}
 
-	return replica.IDs(n.cfg.Founders())
+	return replica.IDs(p.cfg.Founders())
 }
 
 // Records reads the state's records about members. Its methods return empty results after the
@@ -158,35 +161,35 @@ func NewRecords(source *state.Source, log *slog.Logger) Records { return Records
 
 // Members returns the nodes that joined the running cluster or were removed, by id.
 func (r Records) Members() map[string]state.Member {
-	return byID(r, state.Members, func(m state.Member) string { return m.ID })
+	return loadByID(r, state.Members, func(m state.Member) string { return m.ID })
 }
 
-// Removed reports whether a node was removed.
-func (r Records) Removed(id string) bool { return r.Members()[id].Removed }
+// IsRemoved reports whether a node was removed.
+func (r Records) IsRemoved(id string) bool { return r.Members()[id].Removed }
 
 // Registrations returns the data directories and read-only marks of the members, by id.
 func (r Records) Registrations() map[string]state.Registration {
-	return byID(r, state.Registrations, func(m state.Registration) string { return m.ID })
+	return loadByID(r, state.Registrations, func(m state.Registration) string { return m.ID })
 }
 
-func byID[T any](r Records, load func(store.Reader) ([]T, error), id func(T) string) map[string]T {
+func loadByID[T any](r Records, load func(store.Reader) ([]T, error), idOf func(T) string) map[string]T {
 	tx := r.source.ReadTx()
 	defer tx.Close()
 
-	v, err := tx.Database()
+	db, err := tx.Database()
 	if err != nil {
 		return nil
 	}
 
-	all, err := load(v)
+	records, err := load(db)
 	if err != nil {
 		r.log.Error("the records of the members cannot be read", "error", err)
 	}
 
-	found := map[string]T{}
-	for _, record := range all {
-		found[id(record)] = record
+	recordsByID := map[string]T{}
+	for _, record := range records {
+		recordsByID[idOf(record)] = record
 	}
 
-	return found
+	return recordsByID
 }

@@ -17,56 +17,56 @@ const (
 // one. An address at its own bound evicts only its own connections.
 type pendingConns struct {
 	mu    sync.Mutex
-	conns []waiting // oldest first
+	conns []pendingConn // oldest first
 }
 
-type waiting struct {
-	conn net.Conn
-	from string // IP address
+type pendingConn struct {
+	conn     net.Conn
+	remoteIP string
 }
 
-// enter adds a connection and closes the one that it evicts.
-func (u *pendingConns) enter(conn net.Conn) {
-	from, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
-	if oldest := u.note(waiting{conn, from}); oldest != nil {
-		_ = oldest.Close()
+// add adds a connection and closes the one that it evicts.
+func (c *pendingConns) add(conn net.Conn) {
+	remoteIP, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
+	if evictedConn := c.insert(pendingConn{conn, remoteIP}); evictedConn != nil {
+		_ = evictedConn.Close()
 	}
 }
 
-// note adds w and returns the evicted connection, or nil.
-func (u *pendingConns) note(w waiting) (oldest net.Conn) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
+// insert adds pending and returns the evicted connection, or nil.
+func (c *pendingConns) insert(pending pendingConn) (evictedConn net.Conn) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 
-	first := 0
-	own := 0
-	for i, o := range u.conns {
-		if o.from == w.from {
-			if own == 0 {
-				first = i
+	evictIndex := 0
+	sameIPCount := 0
+	for i, o := range c.conns {
+		if o.remoteIP == pending.remoteIP {
+			if sameIPCount == 0 {
+				evictIndex = i
 			}
 
-			own++
+			sameIPCount++
 		}
 	}
 
 	switch {
-	case own >= maxPendingPerAddress:
-	case len(u.conns) >= maxPending:
-		first = 0
+	case sameIPCount >= maxPendingPerAddress:
+	case len(c.conns) >= maxPending:
+		evictIndex = 0
 	default:
-		u.conns = append(u.conns, w)
+		c.conns = append(c.conns, pending)
 		return nil
 	}
 
-	oldest = u.conns[first].conn
-	u.conns = append(slices.Delete(u.conns, first, first+1), w)
-	return oldest
+	evictedConn = c.conns[evictIndex].conn
+	c.conns = append(slices.Delete(c.conns, evictIndex, evictIndex+1), pending)
+	return evictedConn
 }
 
-// leave removes a connection after its handshake or close.
-func (u *pendingConns) leave(conn net.Conn) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.conns = slices.DeleteFunc(u.conns, func(o waiting) bool { return o.conn == conn })
+// remove forgets a connection once it has completed the handshake or has been closed.
+func (c *pendingConns) remove(conn net.Conn) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.conns = slices.DeleteFunc(c.conns, func(o pendingConn) bool { return o.conn == conn })
 }

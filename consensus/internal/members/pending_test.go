@@ -38,7 +38,7 @@ func TestSilentClientsAreBounded(t *testing.T) {
 		strangers = append(strangers, connect("127.0.0.2"))
 	}
 
-	if open := len(g.n.pending.conns); open != maxPendingPerAddress+1 {
+	if open := len(g.peers.pendingConns.conns); open != maxPendingPerAddress+1 {
 		t.Errorf("connections that wait for a greeting = %d, want %d", open, maxPendingPerAddress+1)
 	}
 
@@ -60,17 +60,17 @@ func TestPendingConnsAreBounded(t *testing.T) {
 	conns := make([]*net.TCPConn, maxPending)
 	for i := range conns {
 		conns[i] = &net.TCPConn{}
-		if out := u.note(waiting{conns[i], string(rune('a' + i%8))}); out != nil {
+		if out := u.insert(pendingConn{conns[i], string(rune('a' + i%8))}); out != nil {
 			t.Fatalf("connection %d of %d took another one's place", i, maxPending)
 		}
 	}
 
-	if out := u.note(waiting{&net.TCPConn{}, "z"}); out != conns[0] {
+	if out := u.insert(pendingConn{&net.TCPConn{}, "z"}); out != conns[0] {
 		t.Errorf("one more took the place of %v, want that of the first", out)
 	}
 
-	u.leave(conns[5])
-	if out := u.note(waiting{&net.TCPConn{}, "z"}); out != nil {
+	u.remove(conns[5])
+	if out := u.insert(pendingConn{&net.TCPConn{}, "z"}); out != nil {
 		t.Errorf("after one had greeted the next took the place of %v, want a free one", out)
 	}
 }

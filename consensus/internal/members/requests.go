@@ -19,67 +19,67 @@ type NewMember struct {
 
 // The requests that a Manager executes. The methods of consensus.Cluster describe their effects.
 
-// Join asks to add a non-voter.
-type Join struct {
+// JoinRequest asks to add a non-voter.
+type JoinRequest struct {
 	_      struct{}     `cbor:",toarray"`
-	Token  trust.Digest // of a join token
+	Token  trust.Digest // digest of a join token
 	Member NewMember
 }
 
-// Promote asks to make a node a voter.
-type Promote struct {
+// PromoteRequest asks to make a node a voter.
+type PromoteRequest struct {
 	_     struct{} `cbor:",toarray"`
 	ID    string
 	Force bool
 }
 
-// Demote asks to make a node a non-voter.
-type Demote struct {
+// DemoteRequest asks to make a node a non-voter.
+type DemoteRequest struct {
 	_     struct{} `cbor:",toarray"`
 	ID    string
 	Force bool
 }
 
-// Remove asks to remove a node.
-type Remove struct {
+// RemoveRequest asks to remove a node.
+type RemoveRequest struct {
 	_     struct{} `cbor:",toarray"`
 	ID    string
 	Force bool
 }
 
-// Transfer asks to make a node the leader.
-type Transfer struct {
+// TransferRequest asks to make a node the leader.
+type TransferRequest struct {
 	_  struct{} `cbor:",toarray"`
-	ID string   // empty: the most up-to-date voter
+	ID string   // if empty, the most up-to-date voter is chosen
 }
 
-// AddToken asks to accept a join token.
-type AddToken struct {
-	_       struct{} `cbor:",toarray"`
-	Token   trust.Digest
-	Expires trust.Time
+// AddTokenRequest asks to accept a join token.
+type AddTokenRequest struct {
+	_         struct{} `cbor:",toarray"`
+	Token     trust.Digest
+	ExpiresAt trust.Time
 }
 
-// Move asks to change a node's address.
-type Move struct {
+// MoveRequest asks to change a node's address.
+type MoveRequest struct {
 	_       struct{} `cbor:",toarray"`
 	ID      string
 	Address string
 }
 
-// Finalize asks to raise the cluster version.
-type Finalize struct {
+// FinalizeRequest asks to raise the cluster version.
+type FinalizeRequest struct {
 	_ struct{} `cbor:",toarray"`
 }
 
-// GiveUp asks to recover without the answer of a province.
-type GiveUp struct {
+// GiveUpRequest asks to recover without a response from a province.
+type GiveUpRequest struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province
 }
 
-// Register asks to record the data directory with which a node wants to participate.
-type Register struct {
+// RegisterRequest asks to record the data directory with which a node wants to participate.
+type RegisterRequest struct {
 	_           struct{} `cbor:",toarray"`
 	ID          string
 	Incarnation state.Incarnation

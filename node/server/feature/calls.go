@@ -48,14 +48,14 @@ type Members struct{ Registry *consensus.Registry }
 
 // Others returns their ids.
 func (m Members) Others() []string {
-	_, ids := m.Registry.Cluster().Others()
+	_, ids := m.Registry.Cluster().OtherMembers()
 	return ids
 }
 
 // Gone reports whether a node is no member any more. It is false until this node has caught up with
 // a leader, and so knows the members.
 func (m Members) Gone(id string) bool {
-	return m.Registry.CaughtUp() && !m.Registry.Cluster().Has(id)
+	return m.Registry.CaughtUp() && !m.Registry.Cluster().HasMember(id)
 }
 
 // Call implements transport.Link. It waits for at most 4 seconds.
@@ -63,7 +63,7 @@ func (m Members) Call(ctx context.Context, to, kind string, request []byte) ([]b
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 
-	link, _ := m.Registry.Cluster().Others()
+	link, _ := m.Registry.Cluster().OtherMembers()
 	return link.Call(ctx, to, kind, request)
 }
 

@@ -24,7 +24,7 @@ func (h healthy) ClockInDoubt() bool { return h.ClockProblem != "" }
 
 // Missing implements Health.
 func (h healthy) UnhealthyMembers(context.Context) []consensus.NodeHealth {
-	return []consensus.NodeHealth{{ID: "310000-2", Since: time.Unix(1_799_999_000, 0)}, {ID: "310000-3"}}
+	return []consensus.NodeHealth{{ID: "310000-2", StableSince: time.Unix(1_799_999_000, 0)}, {ID: "310000-3"}}
 }
 
 // A suspect disk or clock makes the node unready before it stops itself.

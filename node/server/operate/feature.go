@@ -94,13 +94,13 @@ func (m membership) Nodes(ctx context.Context) ([]api.ClusterNode, error) {
 			Voter:     s.Voter,
 			Leader:    s.Leader,
 			Reachable: s.Reachable,
-			Applied:   s.Applied,
+			Applied:   s.AppliedIndex,
 			ReadOnly:  s.ReadOnly,
 			Health:    api.HealthUnknown,
 		}
 		if s.Health != nil {
 			n.Health = api.HealthBad
-			n.HealthSince = trust.TimeOf(s.Health.Since)
+			n.HealthSince = trust.TimeOf(s.Health.StableSince)
 			if s.Health.Healthy {
 				n.Health = api.HealthGood
 			}

@@ -36,7 +36,7 @@ func TestRemedyFitsTheReason(t *testing.T) {
 		}
 		err := talk(t, members, test.own, test.theirs)
 		n := &Peers{cfg: PeersConfig{Config: replica.Config{TLS: test.own}}}
-		if got := remedyFor(err, n.certificateExpired()); got != test.want {
+		if got := remedyFor(err, n.isCertificateExpired()); got != test.want {
 			t.Errorf("%s: remedyFor(%v) = %q, want %q", test.name, err, got, test.want)
 		}
 	}

@@ -1,0 +1,165 @@
+package members
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/consensus/transport"
+)
+
+const (
+	// noLeaderWarningDelay is how long the cluster may be without a leader before unreachable
+	// members are logged, and noLeaderWarningInterval is how often the warning is then repeated.
+	noLeaderWarningDelay    = 5 * time.Second
+	noLeaderWarningInterval = time.Minute
+)
+
+// Remedies for unreachable nodes. RemedyDown is for nodes that appear to be down.
+const (
+	RemedyDown = "start them, and check that no firewall blocks them; if they have new addresses, run `hutong province node move` for each, " +
+		"and install all bundles"
+	remedyExpired = "a certificate of the cluster has expired, or a clock is wrong: issue new ones with `hutong province key rotate certificates` and install " +
+		"each node's bundle; no restart is needed"
+	remedyKeyServer      = "run `hutong doctor` on each node and start the key server that fails; do not restart the nodes"
+	remedyMixedProtocols = "restart the remaining nodes with cluster in tlcp.connections"
+	remedyRefused        = "they are running and reject this node: check whether `hutong status members --node URL` of one of them lists it. A node that was left out of a restore " +
+		"cannot return: add a new one with `hutong province node add`"
+)
+
+// errRefused is recorded for a node that responds but does not recognize this node as a member.
+var errRefused = errors.New("it rejects this node")
+
+// handshakeErrors stores the error of the last handshake with each address.
+type handshakeErrors struct {
+	mu        sync.Mutex
+	byAddress map[raft.ServerAddress]error
+}
+
+func (e *handshakeErrors) record(addr raft.ServerAddress, res handshakeResult, err error) {
+	if err == nil && res.Status == statusUnknown {
+		err = fmt.Errorf("%w: %s", errRefused, res.Text)
+	}
+
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	if err == nil {
+		delete(e.byAddress, addr)
+		return
+	}
+
+	if e.byAddress == nil {
+		e.byAddress = map[raft.ServerAddress]error{}
+	}
+
+	e.byAddress[addr] = err
+}
+
+// An UnreachableMember is a member that could not be reached.
+type UnreachableMember struct {
+	ID, Remedy  string
+	Description string // includes the address and the reason
+}
+
+// UnreachableMembers returns the members whose last handshake failed, sorted by id.
+func (p *Peers) UnreachableMembers() []UnreachableMember {
+	isCertExpired := p.isCertificateExpired()
+	p.handshakeErrors.mu.Lock()
+	defer p.handshakeErrors.mu.Unlock()
+
+	var members []UnreachableMember
+	for _, s := range p.Servers() {
+		if err := p.handshakeErrors.byAddress[s.Address]; err != nil && string(s.ID) != p.cfg.NodeID {
+			members = append(members, UnreachableMember{
+				string(s.ID),
+				remedyFor(err, isCertExpired),
+				fmt.Sprintf("%s at %s: %v", s.ID, s.Address, err),
+			})
+		}
+	}
+
+	slices.SortFunc(members, func(a, b UnreachableMember) int { return strings.Compare(a.ID, b.ID) })
+	return members
+}
+
+// remedyFor returns the remedy for a handshake error. isCertExpired refers to this node's own
+// certificate.
+func remedyFor(err error, isCertExpired bool) string {
+	var certErr x509.CertificateInvalidError
+	var opErr *net.OpError
+
+	// A "remote error" is a TLS alert.
+	isRefused := errors.Is(err, errRefused) ||
+		errors.Is(err, transport.ErrRejected) ||
+		(errors.As(err, &opErr) && opErr.Op == "remote error")
+	const alertProtocolVersion = tls.AlertError(70) // TLCP's response to TLS; crypto/tls returns it in an unexported type
+	switch {
+	case errors.Is(err, transport.ErrNoKeys):
+		return remedyKeyServer
+	case errors.Is(err, transport.ErrOtherProtocol), opErr != nil && opErr.Err.Error() == alertProtocolVersion.Error():
+		return remedyMixedProtocols
+	case errors.As(err, &certErr) && certErr.Reason == x509.Expired, errors.Is(err, transport.ErrExpired),
+		isRefused && isCertExpired:
+		return remedyExpired
+	case isRefused:
+		return remedyRefused
+	}
+
+	return RemedyDown
+}
+
+// isCertificateExpired reports whether this node's certificate has expired.
+func (p *Peers) isCertificateExpired() bool {
+	if p.cfg.TLCP != nil {
+		return time.Now().After(p.cfg.TLCP.Expires())
+	}
+
+	if p.cfg.TLS == nil {
+		return false
+	}
+
+	tlsCert, _, err := p.cfg.TLS.Current()
+	if err != nil {
+		return false // each connection logs this error
+	}
+
+	cert, err := x509.ParseCertificate(tlsCert.Certificate[0])
+	return err == nil && time.Now().After(cert.NotAfter)
+}
+
+// logUnreachable logs the unreachable members while the cluster has no leader. It returns nil when
+// ctx is done.
+func (p *Peers) logUnreachable(ctx context.Context) error {
+	for pause := noLeaderWarningDelay; p.replica.Supervisor().Sleep(ctx, pause); {
+		pause = noLeaderWarningDelay
+		if leader, _, _ := p.replica.Leader(); leader != "" {
+			continue
+		}
+
+		var descriptions, advice []string
+		for _, m := range p.UnreachableMembers() {
+			descriptions = append(descriptions, m.Description)
+			if !slices.Contains(advice, m.Remedy) {
+				advice = append(advice, m.Remedy)
+			}
+		}
+
+		if len(descriptions) > 0 {
+			pause = noLeaderWarningInterval
+			p.cfg.Logger.Warn("the cluster has no leader, and some of its nodes are unreachable",
+				"unreached", strings.Join(descriptions, "; "), "remedy", strings.Join(advice, "; "))
+		}
+	}
+
+	return nil
+}
