@@ -43,11 +43,11 @@ func authorizeRegistration(r *Registry, _ string, req members.RegisterRequest) e
 }
 
 func (r *Registry) checkToken(token, authority string) error {
-	if r.cfg.Permit == nil {
+	if r.cfg.Authorize == nil {
 		return trust.Refuse(trust.BadToken, "%s accepts no forwarded requests that need an access token", r.cfg.NodeID)
 	}
 
-	if err := r.cfg.Permit(token, authority); err != nil {
+	if err := r.cfg.Authorize(token, authority); err != nil {
 		return trust.Refuse(
 			trust.BadToken,
 			"the leader %s does not accept the access token: %v; each node needs the same file of tokens",

@@ -25,7 +25,7 @@ const ownBatches = 19
 // audited starts a cluster that audits itself every minute, with a national list, trust lists of
 // two numbers, a foreign province, a few batches and heads.
 func audited(t *testing.T, n int) *cluster {
-	c := startCluster(t, n, func(cfg *Config) { cfg.AuditEvery = time.Minute })
+	c := startCluster(t, n, func(cfg *Config) { cfg.AuditInterval = time.Minute })
 	c.begin()
 	p := c.world.Provinces[own]
 	m := c.leader()
@@ -241,7 +241,7 @@ func TestAuditResumesAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rate := 10 // signatures a second: a pass takes a while
 		c := startCluster(t, 1, func(cfg *Config) {
-			cfg.AuditEvery = time.Minute
+			cfg.AuditInterval = time.Minute
 			cfg.AuditRate = rate
 		})
 

@@ -142,7 +142,7 @@ func TestDamagedFiles(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := startCluster(t, 1, func(cfg *Config) {
 					cfg.TrailingLogs = 1
-					cfg.AuditEvery = time.Second
+					cfg.AuditInterval = time.Second
 				})
 
 				c.begin()

@@ -90,7 +90,7 @@ func failMember(t *testing.T, kind string, fault consensustest.Fault, leading bo
 	f := &frail{}
 	f.w = startNetwork(t, 3, func(cfg *Config) {
 		if cfg.NodeID == "n1" && f.code.Load() == 0 {
-			cfg.Logs = stepLogs{cfg.Logs, &f.i}
+			cfg.LogStore = stepLogs{cfg.LogStore, &f.i}
 			cfg.Exit = f.exit
 		}
 

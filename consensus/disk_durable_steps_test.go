@@ -110,7 +110,7 @@ func failOneStep(t *testing.T, kind string, n int, fault consensustest.Fault, mu
 func TestReserveThatCannotBeHeld(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "node")
 	cfg := onDisk(t, consensustest.NewWorld(), dir)
-	cfg.Reserve = 1 << 20
+	cfg.ReserveBytes = 1 << 20
 	reserve := filepath.Join(dir, disk.ReserveFile)
 	for what, place := range map[string]func() error{
 		"half made": func() error { return os.WriteFile(reserve, make([]byte, 1000), 0o600) },
@@ -144,7 +144,7 @@ func TestReserveThatCannotBeHeld(t *testing.T) {
 		waitLeader(t, ctx, r)
 		held := func() bool {
 			info, err := os.Stat(reserve)
-			return err == nil && info.Size() == cfg.Reserve && info.Mode().IsRegular()
+			return err == nil && info.Size() == cfg.ReserveBytes && info.Mode().IsRegular()
 		}
 
 		for what == "half made" && !held() && ctx.Err() == nil {

@@ -56,12 +56,12 @@ func (l *diskRun) config() Config {
 	_, transport := raft.NewInmemTransport("n1")
 	cfg := c.config(&node{id: "n1", members: []Member{{ID: "n1", Address: "n1"}}, transport: transport})
 	cfg.FS = l.i.files(l.fs)
-	cfg.Logs = stepLogs{l.logs, l.i}
+	cfg.LogStore = stepLogs{l.logs, l.i}
 	cfg.OperatorKey = p.OperatorKey()
 	cfg.SnapshotThreshold = 8
 	cfg.SnapshotInterval = time.Second
 	cfg.TrailingLogs = 4
-	cfg.AuditEvery = time.Second
+	cfg.AuditInterval = time.Second
 	cfg.Exit = func(code int) {
 		l.i.mu.Lock()
 		defer l.i.mu.Unlock()
@@ -153,7 +153,7 @@ func (l *diskRun) work(ctx context.Context, r *Registry, batches uint64) {
 			err := step(within)
 			cancel()
 			l.see(r)
-			if r.replica.Supervisor().Usable() != nil || tries == 5 {
+			if r.replica.Supervisor().CheckRunning() != nil || tries == 5 {
 				return
 			}
 

@@ -21,5 +21,5 @@ func TestClosedNodeEndsNoProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	r.replica.Supervisor().DiskFailed(errors.New("the folder is gone"))
+	r.replica.Supervisor().ExitOnDiskFailure(errors.New("the folder is gone"))
 }

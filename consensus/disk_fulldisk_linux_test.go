@@ -123,7 +123,7 @@ func fillDisk(dir string) {
 
 	fmt.Println("pin", cfg.Pin)
 	cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil))
-	cfg.Reserve = fullDiskReserve
+	cfg.ReserveBytes = fullDiskReserve
 	cfg.Exit = os.Exit
 	r, err := Open(cfg)
 	if err != nil {

@@ -45,7 +45,7 @@ func (a *ailing) edit(cfg *Config) {
 		return nil
 	}))
 
-	cfg.Logs = fullLogs{cfg.Logs, func() bool {
+	cfg.LogStore = fullLogs{cfg.LogStore, func() bool {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		return a.full[id]

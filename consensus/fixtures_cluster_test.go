@@ -81,22 +81,22 @@ func startClusterIn(t *testing.T, w *consensustest.World, n int, edit func(*Conf
 func (c *cluster) config(m *node) Config {
 	own := c.world.Provinces[consensustest.LocalProvince]
 	cfg := Config{
-		Dir:         "data",
-		NodeID:      m.id,
-		Members:     m.members,
-		Bootstrap:   true,
-		Own:         consensustest.LocalProvince,
-		Pin:         c.world.NationalLists[0].Digest,
-		HeadKeys:    []*sm2sig.PrivateKey{own.HeadKey()},
-		OperatorKey: own.OperatorKey(),
-		Permit:      func(string, string) error { return nil },
-		Logger:      slog.New(slog.DiscardHandler),
-		FS:          m.fs,
-		Transport:   m.transport,
-		Link:        link{c, m.id},
-		Logs:        m.logs,
-		Storage:     storageKeys(),
-		Exit:        func(int) { panic("the node ended the process") },
+		Dir:           "data",
+		NodeID:        m.id,
+		Members:       m.members,
+		Bootstrap:     true,
+		LocalProvince: consensustest.LocalProvince,
+		Pin:           c.world.NationalLists[0].Digest,
+		HeadKeys:      []*sm2sig.PrivateKey{own.HeadKey()},
+		OperatorKey:   own.OperatorKey(),
+		Authorize:     func(string, string) error { return nil },
+		Logger:        slog.New(slog.DiscardHandler),
+		FS:            m.fs,
+		Transport:     m.transport,
+		Link:          link{c, m.id},
+		LogStore:      m.logs,
+		StorageKeys:   storageKeys(),
+		Exit:          func(int) { panic("the node ended the process") },
 	}
 	if c.edit != nil {
 		c.edit(&cfg)
@@ -205,7 +205,7 @@ type link struct {
 func (l link) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
 	_, out := l.c.ways.Load(l.from)
 	if r, ok := l.c.ways.Load(to); ok && out {
-		return r.(*Registry).replica.Calls().Table().Serve(ctx, l.from, kind, request)
+		return r.(*Registry).replica.Endpoint().Table().Serve(ctx, l.from, kind, request)
 	}
 
 	return nil, fmt.Errorf("%w: there is no way to %s", transport.ErrNotReached, to)
@@ -330,7 +330,7 @@ func (c *cluster) watch(m *node) {
 			d.Close()
 			select {
 			case <-changed:
-			case <-r.replica.Supervisor().UntilClosed().Done():
+			case <-r.replica.Supervisor().ContextUntilClosed().Done():
 				return
 			}
 		}

@@ -62,7 +62,7 @@ const (
 // caller reads its own write. It retries for Config.Timeout while there is no leader. After an
 // unknown outcome it retries only idempotent requests. A rejection is returned as an error.
 func (r *Registry) submit(ctx context.Context, req any) (state.Reply, error) {
-	if err := replica.Outdated(r.View()); err != nil {
+	if err := replica.CheckFormatSupported(r.View()); err != nil {
 		return state.Reply{}, err
 	}
 
@@ -119,7 +119,7 @@ func (r *Registry) awaitApplied(ctx context.Context, index uint64) {
 }
 
 func (r *Registry) submitOnce(ctx context.Context, spec *requestSpec, req any) (state.Reply, error) {
-	if err := r.replica.Supervisor().Usable(); err != nil {
+	if err := r.replica.Supervisor().CheckRunning(); err != nil {
 		return state.Reply{}, err
 	}
 
@@ -139,7 +139,7 @@ func (r *Registry) submitOnce(ctx context.Context, spec *requestSpec, req any) (
 		defer release()
 	}
 
-	return forwardToLeader(ctx, r.replica.Calls(), leaderID, spec, req)
+	return forwardToLeader(ctx, r.replica.Endpoint(), leaderID, spec, req)
 }
 
 // asStatusWrite returns the backlog's description of req if it is a status write, which may have to
@@ -226,11 +226,11 @@ func (r *Registry) handleForward(ctx context.Context, _ string, env envelope) (f
 		return forwardResponse{}, err
 	}
 
-	if err := r.replica.Supervisor().Usable(); err != nil {
+	if err := r.replica.Supervisor().CheckRunning(); err != nil {
 		return newForwardResponse(state.Reply{}, err)
 	}
 
-	if err := replica.Outdated(r.View()); err != nil { // another node may lead soon
+	if err := replica.CheckFormatSupported(r.View()); err != nil { // another node may lead soon
 		return newForwardResponse(state.Reply{}, fmt.Errorf("%w that accepts writes: %w", state.ErrNoLeader, err))
 	}
 

@@ -33,7 +33,7 @@ type Health struct {
 	ReservedBytes   int64         // bytes of disk space in reserve
 	StoreProblems   store.Problems
 
-	IncomingSnapshot *replica.Installing // the snapshot that is being received, or nil
+	IncomingSnapshot *replica.SnapshotProgress // the snapshot that is being received, or nil
 }
 
 // A watcher watches a node's disk and audits its stored signatures in the background. It is safe
@@ -54,21 +54,21 @@ func startWatcher(r *Registry) *watcher {
 	cfg := r.cfg
 	rep := r.replica
 	w := &watcher{cfg: cfg, replica: rep, peers: r.peers, clocks: r.leader.Clocks}
-	w.canary = disk.New(disk.Config{FS: cfg.Disk(), Dir: cfg.Dir, Every: cfg.CanaryEvery, Limit: cfg.DiskLimit})
+	w.canary = disk.New(disk.Config{FS: cfg.Disk(), Dir: cfg.Dir, Every: cfg.CanaryInterval, Limit: cfg.DiskTimeout})
 	w.auditor = audit.New(audit.Config{
 		View:   rep.Store().View,
 		Pin:    cfg.Pin,
 		FS:     cfg.Disk(),
 		Dir:    cfg.Dir,
 		Rate:   max(cfg.AuditRate, 1),
-		Share:  cfg.AuditShare,
-		Every:  cfg.AuditEvery,
+		Share:  cfg.AuditCPUShare,
+		Every:  cfg.AuditInterval,
 		Logger: cfg.Logger,
 	})
 	supervisor := rep.Supervisor()
 	supervisor.Go(func() error {
-		if err := w.canary.Run(supervisor.UntilClosed()); err != nil {
-			supervisor.DiskFailed(err)
+		if err := w.canary.Run(supervisor.ContextUntilClosed()); err != nil {
+			supervisor.ExitOnDiskFailure(err)
 		}
 
 		return nil
@@ -80,7 +80,7 @@ func startWatcher(r *Registry) *watcher {
 
 	if cfg.AuditRate >= 0 {
 		supervisor.Go(func() error {
-			if err := w.auditor.Run(supervisor.UntilClosed()); err != nil {
+			if err := w.auditor.Run(supervisor.ContextUntilClosed()); err != nil {
 				return &StopError{
 					Code:   ExitCorruptState,
 					Err:    fmt.Errorf("the state does not verify: %w", err),
@@ -98,13 +98,13 @@ func startWatcher(r *Registry) *watcher {
 // maintainReserve periodically restores the disk reserve. A missing reserve does not stop the node.
 func (w *watcher) maintainReserve() error {
 	for hasWarned := false; ; {
-		size, err := disk.KeepReserve(w.cfg.Dir, w.cfg.Reserve)
+		size, err := disk.KeepReserve(w.cfg.Dir, w.cfg.ReserveBytes)
 		w.reservedBytes.Store(size)
-		if size < w.cfg.Reserve && !hasWarned {
-			w.cfg.Logger.Warn("the disk has no space for the reserve", "want", w.cfg.Reserve, "error", err)
+		if size < w.cfg.ReserveBytes && !hasWarned {
+			w.cfg.Logger.Warn("the disk has no space for the reserve", "want", w.cfg.ReserveBytes, "error", err)
 		}
 
-		hasWarned = size < w.cfg.Reserve
+		hasWarned = size < w.cfg.ReserveBytes
 		if !w.replica.Supervisor().Sleep(context.Background(), reserveInterval) {
 			return nil
 		}
@@ -120,7 +120,7 @@ func (w *watcher) health() Health {
 		ClockProblem:     cmp.Or(w.clocks.Contradiction(), w.clocks.PeerSkewProblem(w.replica.Source().View())),
 		ReservedBytes:    w.reservedBytes.Load(),
 		StoreProblems:    w.replica.Store().Problems(),
-		IncomingSnapshot: w.replica.Snapshots().Installing(),
+		IncomingSnapshot: w.replica.Snapshots().Progress(),
 	}
 	switch {
 	case w.peers.IsParticipating():

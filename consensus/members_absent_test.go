@@ -52,7 +52,7 @@ func TestMemberHearsFromTheLeaderAtOnceAfterAShortAbsence(t *testing.T) {
 		c.join(absent)
 		for _, want := range []bool{true, false} {
 			time.Sleep(time.Microsecond)
-			leader.Met(absent.id)
+			leader.RecordContact(absent.id)
 			synctest.Wait()
 			if got := absent.replica.Raft().LastContact().Equal(time.Now()); got != want {
 				t.Errorf("Met() made the leader contact the member: %v, want %v", got, want)
@@ -72,8 +72,8 @@ func TestMeetingAMemberWhileLosingLeadership(t *testing.T) {
 		c.disconnect(leader)
 		time.Sleep(leader.cfg.HeartbeatTimeout / 4) // heartbeats have failed, but the lease still holds
 		start := time.Now()
-		leader.replica.Met(member.id)
-		if !leader.replica.Leads() || !time.Now().Equal(start) {
+		leader.replica.RecordContact(member.id)
+		if !leader.replica.IsLeader() || !time.Now().Equal(start) {
 			t.Error("Met() returned only after the node had lost leadership")
 		}
 
@@ -94,7 +94,7 @@ func TestTransfersToAnAbsentMemberDoNotStopWrites(t *testing.T) {
 		c.push(1, "before")
 		time.Sleep(time.Minute)
 		for range 4 {
-			if err := leader.replica.Transfer(t.Context(), absent.id); err == nil {
+			if err := leader.replica.TransferLeadership(t.Context(), absent.id); err == nil {
 				t.Fatal("Transfer() to an absent member succeeded")
 			}
 		}

@@ -77,8 +77,8 @@ func (w *tcpCluster) configure(m Member, members []Member) {
 	cfg.Members = members
 	cfg.OperatorKey = w.world.Provinces[own].OperatorKey()
 	cfg.HeartbeatTimeout = 150 * time.Millisecond
-	cfg.MembershipCheck = 50 * time.Millisecond
-	cfg.Founded = trust.Digest{5}
+	cfg.MembershipCheckInterval = 50 * time.Millisecond
+	cfg.ClusterNonce = trust.Digest{5}
 	w.configs[m.ID] = cfg
 }
 
@@ -240,7 +240,7 @@ func TestWipedFoundingNodeIsRefused(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			w := newTCPCluster(t, "n1", "n2", "n3")
 			for id, cfg := range w.configs {
-				cfg.MembershipCheck = test.roll
+				cfg.MembershipCheckInterval = test.roll
 				w.configs[id] = cfg
 			}
 
@@ -472,7 +472,7 @@ func TestDirectoryIsConfirmedByItsNode(t *testing.T) {
 		}
 
 		wrong := members.RegisterRequest{ID: id, Incarnation: state.Incarnation{1}}
-		_, err := forwardOnce(w.ctx, liar.replica.Calls(), leader.cfg.NodeID, wrong)
+		_, err := forwardOnce(w.ctx, liar.replica.Endpoint(), leader.cfg.NodeID, wrong)
 		if codeOf(err) != trust.Contradiction {
 			t.Errorf("the leader was told of another directory of %s: %v, want %s", id, err, trust.Contradiction)
 		}

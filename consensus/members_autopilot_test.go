@@ -152,7 +152,7 @@ func TestAutopilotOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, func(cfg *Config) {
 			founded(cfg)
-			cfg.Autopilot.Off = true
+			cfg.Autopilot.Disabled = true
 		})
 
 		c.begin()

@@ -11,8 +11,8 @@ func TestInterruptedBootstrap(t *testing.T) {
 	for _, n := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {
 			c := startCluster(t, n, func(cfg *Config) {
-				if last, err := cfg.Logs.LastIndex(); cfg.NodeID == "n1" && err == nil && last == 0 {
-					cfg.Logs.SetUint64([]byte("CurrentTerm"), 1)
+				if last, err := cfg.LogStore.LastIndex(); cfg.NodeID == "n1" && err == nil && last == 0 {
+					cfg.LogStore.SetUint64([]byte("CurrentTerm"), 1)
 				}
 			})
 

@@ -53,7 +53,7 @@ func (c *cluster) joining(m *node) {
 }
 
 // founded returns the settings of clusters whose members may change.
-func founded(cfg *Config) { cfg.Founded = trust.Digest{9} }
+func founded(cfg *Config) { cfg.ClusterNonce = trust.Digest{9} }
 
 func wantCode(t *testing.T, what string, err error, code trust.RefusalCode) {
 	t.Helper()

@@ -113,7 +113,7 @@ func TestOneMemberStopsNoNode(t *testing.T) {
 		// n1 and n2 have already noted the third founder.
 		noted := state.Incarnation{9}
 		for _, id := range []string{"n1", "n2"} {
-			err := consensustest.Must(replica.Claim(w.configs[id])).UpdateIdentity(func(own *datadir.Identity) {
+			err := consensustest.Must(replica.ClaimDataDir(w.configs[id])).UpdateIdentity(func(own *datadir.Identity) {
 				own.Met = map[string]state.Incarnation{"n3": noted}
 			})
 			if err != nil {

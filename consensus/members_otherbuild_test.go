@@ -26,7 +26,7 @@ const newerFormat = "format version 3, but this program reads only version 2; in
 // A data directory of a later format is rejected with one line before anything is opened.
 func TestNewerDataDirectoryIsRejected(t *testing.T) {
 	cfg := onDisk(t, consensustest.NewWorld(), filepath.Join(t.TempDir(), "node"))
-	consensustest.Must(replica.Claim(cfg))
+	consensustest.Must(replica.ClaimDataDir(cfg))
 	err := os.WriteFile(filepath.Join(cfg.Dir, "identity.json"), []byte(`{"unknown":1,"format":3}`), 0o600)
 	if err != nil {
 		t.Fatal(err)
@@ -51,8 +51,8 @@ func TestForcedRestoreLeavesANewerDataDirectory(t *testing.T) {
 		m := c.published()
 		cfg := c.config(m)
 		cfg.FS = vfs.NewMem()
-		cfg.Logs = raft.NewInmemStore()
-		err := consensustest.Must(replica.Claim(cfg)).UpdateIdentity(func(id *datadir.Identity) { id.Format = 3 })
+		cfg.LogStore = raft.NewInmemStore()
+		err := consensustest.Must(replica.ClaimDataDir(cfg)).UpdateIdentity(func(id *datadir.Identity) { id.Format = 3 })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -83,7 +83,7 @@ func TestNewerBackupIsRejected(t *testing.T) {
 
 		cfg := c.config(m)
 		cfg.FS = vfs.NewMem()
-		cfg.Logs = raft.NewInmemStore()
+		cfg.LogStore = raft.NewInmemStore()
 		_, err := repair.Restore(cfg, bytes.NewReader(backupOf(t, m)), repair.RestoreOptions{})
 		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), "the version of hutong that wrote it") {
 			t.Errorf("Restore() = %v, want ErrInvalid and a remedy", err)

@@ -16,7 +16,7 @@ func TestOutdatedNodeWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const next = national.NewestFormat + 1
 		reads := map[string]int{"n1": next, "n2": next, "n3": next - 1}
-		c := startCluster(t, 3, func(cfg *Config) { cfg.Reads = reads[cfg.NodeID] })
+		c := startCluster(t, 3, func(cfg *Config) { cfg.MaxFormatVersion = reads[cfg.NodeID] })
 		c.begin()
 		old := c.nodes[2]
 		raise := c.world.NextNational(func(l *national.List) { l.Policy.FormatVersion = next })

@@ -48,7 +48,7 @@ func TestUpgradeInterruptedForAWeek(t *testing.T) {
 		supports := map[string]uint64{}
 		var days atomic.Int64
 		c := startCluster(t, 3, func(cfg *Config) {
-			cfg.Supports = supports[cfg.NodeID]
+			cfg.MaxClusterVersion = supports[cfg.NodeID]
 			cfg.Clock = func() time.Time { return time.Now().AddDate(0, 0, int(days.Load())) }
 		})
 
@@ -97,7 +97,7 @@ func TestUpgradeInterruptedForAWeek(t *testing.T) {
 		}
 
 		old := c.config(down)
-		old.Supports = 0
+		old.MaxClusterVersion = 0
 		old.FS = vfs.NewMem()
 		_, err := repair.Restore(old, bytes.NewReader(backupOf(t, down)), repair.RestoreOptions{})
 		if !errors.Is(err, state.ErrNewer) {
@@ -123,7 +123,7 @@ func TestOldBuildInANewerCluster(t *testing.T) {
 	for _, snapshot := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			supports := uint64(nextVersion)
-			c := startCluster(t, 3, func(cfg *Config) { cfg.Supports = supports })
+			c := startCluster(t, 3, func(cfg *Config) { cfg.MaxClusterVersion = supports })
 			c.begin()
 			c.settle()
 			old := c.follower()

@@ -186,13 +186,13 @@ func boolToFloat(b bool) float64 {
 
 func (w *watcher) collectRaft(emit emitFunc) {
 	rep := w.replica
-	emit("raft_leader", boolToFloat(rep.Leads()))
+	emit("raft_leader", boolToFloat(rep.IsLeader()))
 	emit("raft_term", float64(rep.Raft().CurrentTerm()))
 	emit("raft_last_index", float64(rep.Raft().LastIndex()))
 	emit("raft_commit_index", float64(rep.Raft().CommitIndex()))
 	emit("raft_applied_index", float64(w.replica.Source().View().AppliedIndex))
 	lastContact := rep.Raft().LastContact()
-	if rep.Leads() {
+	if rep.IsLeader() {
 		emit("raft_last_contact_seconds", 0)
 	} else if !lastContact.IsZero() {
 		emit("raft_last_contact_seconds", time.Since(lastContact).Seconds())
@@ -203,12 +203,12 @@ func (w *watcher) collectRaft(emit emitFunc) {
 		emit("raft_snapshot_age_seconds", w.cfg.Clock().Sub(*syncedAt).Seconds())
 	}
 
-	incoming := cmp.Or(w.replica.Snapshots().Installing(), &replica.Installing{})
-	emit("snapshot_received_bytes", float64(incoming.Received))
-	emit("snapshot_expected_bytes", float64(incoming.Expected))
+	incoming := cmp.Or(w.replica.Snapshots().Progress(), &replica.SnapshotProgress{})
+	emit("snapshot_received_bytes", float64(incoming.ReceivedBytes))
+	emit("snapshot_expected_bytes", float64(incoming.ExpectedBytes))
 	emit("snapshots_installed_total", float64(installCount))
 	emit("writes_in_flight", float64(rep.InFlight()))
-	emit("cluster_split", boolToFloat(w.replica.Agreement().Split() != ""))
+	emit("cluster_split", boolToFloat(w.replica.Agreement().SplitReason() != ""))
 	if file, ok := w.replica.Log().LogStore.(*raftlog.Log); ok {
 		emit("raft_log_free_bytes", float64(file.Free()))
 		if info, err := os.Stat(replica.LogFile(w.cfg.Dir)); err == nil {

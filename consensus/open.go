@@ -19,7 +19,7 @@ import (
 // cluster from then on, but the leader's duties require Run. The error wraps ErrWrongDir if the
 // directory belongs to another node.
 func Open(cfg Config) (*Registry, error) {
-	if err := errors.Join(cfg.Fill(), cfg.CheckNetwork()); err != nil {
+	if err := errors.Join(cfg.CheckAndSetDefaults(), cfg.CheckNetwork()); err != nil {
 		return nil, err
 	}
 
@@ -32,12 +32,12 @@ func Open(cfg Config) (*Registry, error) {
 		r.Close()
 	}
 
-	return nil, fmt.Errorf("opening the registry of %s: %w", cfg.Own, replica.WithRemedy(err))
+	return nil, fmt.Errorf("opening the registry of %s: %w", cfg.LocalProvince, replica.WithRemedy(err))
 }
 
 // newRegistry opens the files and connects the parts. It starts nothing.
 func newRegistry(cfg Config) (*Registry, error) {
-	dir, err := replica.Claim(cfg)
+	dir, err := replica.ClaimDataDir(cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func newRegistry(cfg Config) (*Registry, error) {
 	}
 
 	r := &Registry{cfg: cfg, replica: rep, Source: rep.Source(), forwardLimiter: backlog.NewForwardLimiter()}
-	transport.Handle(rep.Calls().Table(), callForward, r.handleForward)
+	transport.Handle(rep.Endpoint().Table(), callForward, r.handleForward)
 
 	// Parts that work on every node.
 	r.peers = members.OpenPeers(rep, members.PeersConfig{
@@ -75,7 +75,7 @@ func newRegistry(cfg Config) (*Registry, error) {
 		Now:           cfg.Now,
 		Source:        r.Source,
 		Proposer:      r.leader.Proposer,
-		LocalProvince: cfg.Own,
+		LocalProvince: cfg.LocalProvince,
 		Backlog:       r.backlog,
 		RecoverIfLost: r.leader.Recoverer.RecoverIfLost,
 	})
@@ -95,7 +95,7 @@ func newRegistry(cfg Config) (*Registry, error) {
 
 // peerProgress returns the part of the local log that the other provinces have confirmed.
 func (r *Registry) peerProgress() (p backlog.Progress) {
-	if local := r.View().Provinces[r.cfg.Own]; local != nil && r.cfg.PeerProgress != nil {
+	if local := r.View().Provinces[r.cfg.LocalProvince]; local != nil && r.cfg.PeerProgress != nil {
 		p.Epoch = local.Entry.Epoch
 		p.Size, p.ProvinceCount = r.cfg.PeerProgress(p.Epoch)
 	}

@@ -21,7 +21,7 @@ func TestClockInDoubtSignsNothing(t *testing.T) {
 		var behind atomic.Int64
 		var known atomic.Bool
 		c := startCluster(t, 3, func(cfg *Config) {
-			cfg.PeerClock = func() (time.Duration, bool) { return time.Duration(behind.Load()), known.Load() }
+			cfg.PeerClockOffset = func() (time.Duration, bool) { return time.Duration(behind.Load()), known.Load() }
 		})
 
 		c.begin()

@@ -33,7 +33,7 @@ func TestNobodyKnowsTheTime(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) {
 			all.set(cfg)
 			clock := all[cfg.NodeID]
-			cfg.PeerClock = func() (time.Duration, bool) { return -time.Duration(clock.ahead.Load()), known.Load() }
+			cfg.PeerClockOffset = func() (time.Duration, bool) { return -time.Duration(clock.ahead.Load()), known.Load() }
 		})
 
 		c.begin()
@@ -192,7 +192,7 @@ func TestClusterBehindKeepsItsNewestTime(t *testing.T) {
 		var behind atomic.Int64
 		c := startCluster(t, 3, func(cfg *Config) {
 			clock.set(cfg)
-			cfg.PeerClock = func() (time.Duration, bool) { return time.Duration(behind.Load()), true }
+			cfg.PeerClockOffset = func() (time.Duration, bool) { return time.Duration(behind.Load()), true }
 		})
 
 		c.begin()

@@ -103,7 +103,7 @@ func (c *crashing) inject(op errorfs.Op) error {
 		return nil
 	}
 
-	if c.snapshots.Installing() == nil { // the other nodes write too, but receive no snapshot
+	if c.snapshots.Progress() == nil { // the other nodes write too, but receive no snapshot
 		return nil
 	}
 

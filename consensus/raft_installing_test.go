@@ -78,9 +78,9 @@ func TestInstalling(t *testing.T) {
 		now := m.Health().IncomingSnapshot
 		if now == nil ||
 			now.Phase != "receiving" ||
-			now.Received != uint64(len(archive)/2) ||
-			now.Expected != uint64(len(archive)) ||
-			now.Entry != meta.Index {
+			now.ReceivedBytes != uint64(len(archive)/2) ||
+			now.ExpectedBytes != uint64(len(archive)) ||
+			now.Index != meta.Index {
 			t.Errorf("Installing() half way = %+v, want %d of %d bytes up to entry %d",
 				now, len(archive)/2, len(archive), meta.Index)
 		}

@@ -20,7 +20,7 @@ import (
 // snapshot's index. A log of few large entries makes that possible.
 func TestRaft697DivergentTail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, func(cfg *Config) { cfg.LogBytes = 8 << 10 })
+		c := startCluster(t, 3, func(cfg *Config) { cfg.MaxLogBytes = 8 << 10 })
 		c.begin()
 		c.settle()
 		old := c.leader()
@@ -112,7 +112,7 @@ func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 		c.disconnect(paused)
 		c.push(1, "acknowledged")
 		successor := c.leader()
-		if !paused.replica.Leads() {
+		if !paused.replica.IsLeader() {
 			t.Fatal("the old leader has stepped down by itself: the situation is not the one of the issue")
 		}
 
@@ -188,7 +188,7 @@ func TestRaft503HungLeader(t *testing.T) {
 		n := 0
 		c := startCluster(t, 3, func(cfg *Config) {
 			a.edit(cfg)
-			cfg.Logs = hungLogs{cfg.Logs, &hang[n%3], release}
+			cfg.LogStore = hungLogs{cfg.LogStore, &hang[n%3], release}
 			n++
 		})
 

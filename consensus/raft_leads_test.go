@@ -98,7 +98,7 @@ func TestLeadsAfter(t *testing.T) {
 		first := c.leader()
 		for _, m := range c.nodes {
 			begin := time.Now()
-			if got := m.replica.LeadsAfter(t.Context(), leader.RetryInterval); got != (m == first) {
+			if got := m.replica.IsLeaderAfter(t.Context(), leader.RetryInterval); got != (m == first) {
 				t.Errorf("leadsAfter() on %s = %v, want %v", m.id, got, m == first)
 			}
 
@@ -109,13 +109,13 @@ func TestLeadsAfter(t *testing.T) {
 
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if first.replica.LeadsAfter(ctx, time.Hour) {
+		if first.replica.IsLeaderAfter(ctx, time.Hour) {
 			t.Error("leadsAfter(a context that ended) = true")
 		}
 
 		waited := make(chan bool)
 		r := first.Registry
-		go func() { waited <- r.replica.LeadsAfter(t.Context(), time.Hour) }()
+		go func() { waited <- r.replica.IsLeaderAfter(t.Context(), time.Hour) }()
 		synctest.Wait()
 		c.stop(first)
 		if <-waited {

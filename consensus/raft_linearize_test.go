@@ -116,7 +116,7 @@ func TestLinearizeCountsNoEarlierResponse(t *testing.T) {
 		}
 
 		gate.Store(new(make(chan struct{})))
-		time.Sleep(old.cfg.Raft().HeartbeatTimeout / 5) // the longest pause between two heartbeats
+		time.Sleep(old.cfg.RaftConfig().HeartbeatTimeout / 5) // the longest pause between two heartbeats
 		synctest.Wait()
 		c.disconnect(old)
 		result := make(chan error, 1)

@@ -64,7 +64,7 @@ func (l line) Call(ctx context.Context, to, kind string, request []byte) ([]byte
 		return nil, fmt.Errorf("%w: there is no way to %s", transport.ErrNotReached, to)
 	}
 
-	answer, err := r.replica.Calls().Table().Serve(ctx, l.from, kind, request)
+	answer, err := r.replica.Endpoint().Table().Serve(ctx, l.from, kind, request)
 	if _, back := l.w.way(to, l.from); !back {
 		return nil, errors.New("no way back from " + to)
 	}
@@ -189,7 +189,7 @@ func (l *workload) read(m *node) {
 	r := m.Registry
 	id := m.id
 	l.ended.Go(func() {
-		for l.ctx.Err() == nil && r.replica.Supervisor().Usable() == nil {
+		for l.ctx.Err() == nil && r.replica.Supervisor().CheckRunning() == nil {
 			low := l.acked.Load()
 			within, done := context.WithTimeout(l.ctx, time.Second)
 			err := r.Linearize(within)

@@ -29,7 +29,7 @@ func (s slowSnapshots) InstallSnapshot(
 }
 
 func (m *node) logBytes() (n int) {
-	for index, last, _ := replica.Bounds(m.logs); index <= last; index++ {
+	for index, last, _ := replica.LogBounds(m.logs); index <= last; index++ {
 		var l raft.Log
 		_ = m.logs.GetLog(index, &l) // a missing entry has no bytes
 		n += len(l.Data)
@@ -44,7 +44,7 @@ func TestSnapshotUnderLoad(t *testing.T) {
 	const limit = 8 << 10
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) {
-			cfg.LogBytes = limit
+			cfg.MaxLogBytes = limit
 			cfg.Transport = slowSnapshots{cfg.Transport.(*raft.InmemTransport)}
 		})
 

@@ -37,7 +37,7 @@ func startSplit(t *testing.T, nodes int, reasons map[string]trust.RefusalCode) *
 	s := &splitCluster{reasons: reasons, shown: map[string]*head.Document{}}
 	s.cluster = startCluster(t, nodes, func(cfg *Config) {
 		reason := reasons[cfg.NodeID]
-		cfg.Judge = func(command any) error {
+		cfg.RejectCommand = func(command any) error {
 			c, publishes := command.(*state.PublishList)
 			if !publishes || reason == "" || consensustest.Must(state.ReadList(c.Raw)).Number < 2 {
 				return nil
@@ -71,7 +71,7 @@ func (s *splitCluster) watchShown(r *Registry) {
 			d.Close()
 			select {
 			case <-changed:
-			case <-r.replica.Supervisor().UntilClosed().Done():
+			case <-r.replica.Supervisor().ContextUntilClosed().Done():
 				return
 			}
 		}

@@ -205,7 +205,7 @@ func TestThreeNodesOverTLS(t *testing.T) {
 		cfg.Members = members
 		cfg.HeartbeatTimeout = 150 * time.Millisecond
 		cfg.TLS = ca.Issue(transport.NodeURI(own, m.ID), nil)
-		cfg.Founded = trust.Digest{5}
+		cfg.ClusterNonce = trust.Digest{5}
 		r, err := Open(cfg)
 		if err != nil {
 			t.Fatal(err)

@@ -69,20 +69,20 @@ func closeBesideMutePeer(cut, tls bool) func(*testing.T) {
 		mute := &muteNetwork{cut: cut, closed: make(chan struct{})}
 		cfg := onDisk(t, consensustest.NewWorld(), "data")
 		cfg.FS = vfs.NewMem()
-		cfg.Logs = raft.NewInmemStore()
+		cfg.LogStore = raft.NewInmemStore()
 		cfg.Network = mute
 		cfg.Bind = mute.Addr().String()
 		cfg.Members = []Member{{ID: cfg.NodeID, Address: cfg.Bind}, {ID: "mute", Address: "127.0.0.1:2"}}
 		if tls {
-			cfg.TLS = consensustest.NewCA().Issue(transport.NodeURI(cfg.Own, cfg.NodeID), nil)
+			cfg.TLS = consensustest.NewCA().Issue(transport.NodeURI(cfg.LocalProvince, cfg.NodeID), nil)
 		}
 
 		// Raft dials only from a node that was admitted.
-		if err := cfg.Fill(); err != nil {
+		if err := cfg.CheckAndSetDefaults(); err != nil {
 			t.Fatal(err)
 		}
 
-		err := consensustest.Must(replica.Claim(cfg)).UpdateIdentity(func(id *datadir.Identity) { id.Admitted = true })
+		err := consensustest.Must(replica.ClaimDataDir(cfg)).UpdateIdentity(func(id *datadir.Identity) { id.Admitted = true })
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -47,13 +47,13 @@ const (
 	ExitStorage         = replica.ExitStorage
 	ExitDiskFull        = replica.ExitDiskFull
 	ExitDiskHung        = replica.ExitDiskHung
-	ExitCorruptState    = replica.ExitState
+	ExitCorruptState    = replica.ExitCorruptState
 	ExitWiped           = replica.ExitWiped
 	ExitRemoved         = replica.ExitRemoved
 	ExitDuplicate       = replica.ExitDuplicate
 	ExitDiverged        = replica.ExitDiverged
-	ExitFileLimit       = replica.ExitNoFiles
-	ExitUpgradeRequired = replica.ExitNewer
+	ExitFileLimit       = replica.ExitFileLimit
+	ExitUpgradeRequired = replica.ExitUpgradeRequired
 )
 
 // Errors other than refusals. Packages state and datadir say when each is returned.
@@ -92,7 +92,7 @@ func (r *Registry) Run(ctx context.Context) error {
 
 	wg.Go(func() {
 		if r.catchUp(ctx) {
-			r.replica.CaughtUp()
+			r.replica.MarkCaughtUp()
 		}
 	})
 
@@ -134,7 +134,7 @@ func (r *Registry) Linearize(ctx context.Context) error {
 	}
 
 	if err = r.WaitApplied(ctx, reply.Index); err == nil {
-		r.replica.CaughtUp()
+		r.replica.MarkCaughtUp()
 	}
 
 	return err
@@ -142,14 +142,14 @@ func (r *Registry) Linearize(ctx context.Context) error {
 
 // WriteBackup writes a backup of the applied state; see backup.Write.
 func (r *Registry) WriteBackup(w io.Writer, records *backup.Records) (backup.Label, error) {
-	if err := r.replica.Supervisor().Usable(); err != nil {
+	if err := r.replica.Supervisor().CheckRunning(); err != nil {
 		return backup.Label{}, err
 	}
 
 	return backup.Write(
 		w,
 		r.replica.Store(),
-		backup.Label{Province: r.cfg.Own, Pin: r.cfg.Pin, Node: r.cfg.NodeID, Made: r.cfg.Now()},
+		backup.Label{Province: r.cfg.LocalProvince, Pin: r.cfg.Pin, Node: r.cfg.NodeID, Made: r.cfg.Now()},
 		records,
 		r.cfg.Logger,
 	)

@@ -16,7 +16,7 @@ import (
 func TestMetrics(t *testing.T) {
 	w := consensustest.NewWorld()
 	cfg := onDisk(t, w, t.TempDir()+"/node")
-	cfg.Reserve = 1 << 20
+	cfg.ReserveBytes = 1 << 20
 	r, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -48,8 +48,8 @@ func alone(w *consensustest.World, dir string) (Config, error) {
 		Bind:             address,
 		Members:          []Member{{ID: "n1", Address: address}},
 		Bootstrap:        true,
-		Storage:          storageKeys(),
-		Own:              own,
+		StorageKeys:      storageKeys(),
+		LocalProvince:    own,
 		Pin:              w.NationalLists[0].Digest,
 		Logger:           slog.New(slog.DiscardHandler),
 		Clock:            func() time.Time { return consensustest.StartTime.Std().Add(time.Since(begin)) },
@@ -181,7 +181,7 @@ func TestOpenRefuses(t *testing.T) {
 	}
 
 	for name, change := range map[string]func(*Config){
-		"another province": func(c *Config) { c.Own = foreign },
+		"another province": func(c *Config) { c.LocalProvince = foreign },
 		"another pin":      func(c *Config) { c.Pin = trust.Digest{1} },
 		"another node": func(c *Config) {
 			c.NodeID = "n2"

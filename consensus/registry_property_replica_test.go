@@ -35,7 +35,7 @@ func openReplica(t *rapid.T, fs *vfs.MemFS) *bareReplica {
 	r := replica.New(Config{
 		Dir:             "data",
 		FS:              fs,
-		Own:             own,
+		LocalProvince:   own,
 		Logger:          slog.New(slog.DiscardHandler),
 		ElectionTimeout: time.Second,
 		Clock:           time.Now,

@@ -38,7 +38,7 @@ func TestInterruptedRestore(t *testing.T) {
 			return consensustest.NoFault
 		})
 
-		fresh := func() { cfg.Logs = raft.NewInmemStore() }
+		fresh := func() { cfg.LogStore = raft.NewInmemStore() }
 		fresh()
 		_, err := repair.Restore(cfg, bytes.NewReader(saved), repair.RestoreOptions{Force: true})
 		if !errors.Is(err, consensustest.ErrInjected) || moves != 2 {
@@ -61,7 +61,7 @@ func TestInterruptedRestore(t *testing.T) {
 		}
 
 		m.fs = cfg.FS.(*vfs.MemFS)
-		m.logs = cfg.Logs.(*raft.InmemStore)
+		m.logs = cfg.LogStore.(*raft.InmemStore)
 		c.start(m)
 		c.leader()
 		if got := m.View().Provinces[own].Log.Size; got != 1 {

@@ -122,7 +122,7 @@ func TestRecoverRefuses(t *testing.T) {
 		{
 			"another cluster",
 			[]string{"n1", "n2"},
-			func(c *Config) { c.Founded = trust.Digest{7} },
+			func(c *Config) { c.ClusterNonce = trust.Digest{7} },
 			ErrWrongDir,
 			"cluster",
 		},

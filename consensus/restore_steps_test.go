@@ -101,7 +101,7 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 }
 
 func restoreBackup(cfg Config, saved []byte) error {
-	cfg.Logs = raft.NewInmemStore()
+	cfg.LogStore = raft.NewInmemStore()
 	_, err := repair.Restore(cfg, bytes.NewReader(saved), repair.RestoreOptions{Force: true})
 	return err
 }
@@ -111,8 +111,8 @@ func stateLeft(t *testing.T, what string, c *cluster, m *node, disk *vfs.MemFS) 
 	t.Helper()
 	cfg := c.config(m)
 	cfg.FS = disk
-	cfg.Logs = raft.NewInmemStore()
-	if err := cfg.Fill(); err != nil {
+	cfg.LogStore = raft.NewInmemStore()
+	if err := cfg.CheckAndSetDefaults(); err != nil {
 		t.Fatal(err)
 	}
 

@@ -83,7 +83,7 @@ func TestRestoreRefuses(t *testing.T) {
 				"another province",
 				saved,
 				repair.RestoreOptions{Force: true},
-				func(c *Config) { c.Own = consensustest.ForeignProvince },
+				func(c *Config) { c.LocalProvince = consensustest.ForeignProvince },
 				repair.ErrRestore,
 			},
 			{

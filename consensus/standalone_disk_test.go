@@ -227,9 +227,9 @@ func TestDamagedFilesOfAMirror(t *testing.T) {
 			for _, err := range []error{readErr, openErr} {
 				stop := new(replica.StopError)
 				if !errors.As(err, &stop) ||
-					stop.Code != replica.ExitState ||
+					stop.Code != replica.ExitCorruptState ||
 					!strings.Contains(err.Error(), "restart the mirror") {
-					t.Errorf("got %v, want exit code %d and advice for a mirror", err, replica.ExitState)
+					t.Errorf("got %v, want exit code %d and advice for a mirror", err, replica.ExitCorruptState)
 				}
 			}
 		})

@@ -21,7 +21,7 @@ import (
 func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) {
-			cfg.Permit = func(token, authority string) error {
+			cfg.Authorize = func(token, authority string) error {
 				if token == "token of "+authority {
 					return nil
 				}
@@ -89,7 +89,7 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 			},
 			{"an oversized note", state.ClaimNote{Value: make([]byte, 2*state.MaxNoteBytes)}, "", trust.Malformed},
 		} {
-			reply, err := forwardOnce(WithAccessToken(t.Context(), test.token), liar.replica.Calls(), target.id, test.q)
+			reply, err := forwardOnce(WithAccessToken(t.Context(), test.token), liar.replica.Endpoint(), target.id, test.q)
 			if err == nil {
 				err = reply.Err()
 			}
@@ -113,7 +113,7 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 			"nothing at all":       {},
 		} {
 			raw := consensustest.Must(transport.Marshal(e))
-			_, err := target.replica.Calls().Table().Serve(t.Context(), liar.id, callForward, raw)
+			_, err := target.replica.Endpoint().Table().Serve(t.Context(), liar.id, callForward, raw)
 			if codeOf(err) != trust.Malformed {
 				t.Errorf("the leader was handed %s: %v, want %s", name, err, trust.Malformed)
 			}

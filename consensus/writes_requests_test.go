@@ -40,7 +40,7 @@ var (
 
 func permitTestTokens(cfg *Config) {
 	cfg.OfficerOf = officerOfToken
-	cfg.Permit = func(token, authority string) error {
+	cfg.Authorize = func(token, authority string) error {
 		if (authority == "" && token == operatorToken) || (authority != "" && strings.HasPrefix(token, authority+"/")) {
 			return nil
 		}
@@ -102,7 +102,7 @@ func closedRegistry(cfg Config) *Registry {
 	core := replica.New(cfg)
 	core.Supervisor().Drain(time.Second)
 	r := &Registry{cfg: cfg, replica: core, Source: core.Source(), peers: &members.Peers{}}
-	transport.Handle(core.Calls().Table(), callForward, r.handleForward)
+	transport.Handle(core.Endpoint().Table(), callForward, r.handleForward)
 	return r
 }
 
@@ -115,7 +115,7 @@ func forwardOnce(ctx context.Context, link transport.Link, to string, q any) (st
 type directLink struct{ to *Registry }
 
 func (l directLink) Call(ctx context.Context, _, kind string, request []byte) ([]byte, error) {
-	return l.to.replica.Calls().Table().Serve(ctx, "n2", kind, request)
+	return l.to.replica.Endpoint().Table().Serve(ctx, "n2", kind, request)
 }
 
 // A request is the struct that an exported method of the verifier, the manager or the operator
@@ -158,13 +158,13 @@ func TestEveryRequestHasARow(t *testing.T) {
 }
 
 func TestEveryRowChecksItsSender(t *testing.T) {
-	cfg := Config{Dir: "data", FS: vfs.NewMem(), NodeID: "n1", Own: own, Pin: trust.Digest{1}, Bind: "127.0.0.1:0"}
+	cfg := Config{Dir: "data", FS: vfs.NewMem(), NodeID: "n1", LocalProvince: own, Pin: trust.Digest{1}, Bind: "127.0.0.1:0"}
 	withoutTokens := closedRegistry(cfg)
 	permitTestTokens(&cfg)
 	r := closedRegistry(cfg)
 	r.peers = members.OpenPeers(r.replica, members.PeersConfig{
 		Config:  r.cfg,
-		DataDir: consensustest.Must(replica.Claim(r.cfg)),
+		DataDir: consensustest.Must(replica.ClaimDataDir(r.cfg)),
 	})
 	consensustest.Must(r.peers.Listen()) // without a port no data directory is checked
 	defer r.peers.Disconnect()

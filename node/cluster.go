@@ -33,10 +33,10 @@ func (n *Node) registryFeature(authenticator access.Authenticator, awaitedMirror
 		registryCfg.CompactionDelay = compactionDelay
 		registryCfg.Network = srv.Network
 		registryCfg.Clock = srv.Clock
-		registryCfg.Permit = newPermitFunc(authenticator)
+		registryCfg.Authorize = newPermitFunc(authenticator)
 		registryCfg.OfficerOf = newOfficerFunc(authenticator)
-		registryCfg.Calls = n.clusterCalls
-		registryCfg.Mirrors = awaitedMirrors
+		registryCfg.CallHandlers = n.clusterCalls
+		registryCfg.AwaitedMirrors = awaitedMirrors
 		n.clusterCert.applyTo(&registryCfg)
 		reg, err := consensus.Open(registryCfg)
 		if err != nil {
@@ -59,32 +59,32 @@ func registryConfig(cfg *config.Config, keys feature.Keys, fedRef *federationRef
 		Bind:             cmp.Or(cfg.Cluster.Listen, cfg.Self().Address),
 		Advertise:        cfg.Self().Address,
 		Bootstrap:        cfg.Cluster.Bootstrap,
-		Reads:            cfg.Reads,
-		Own:              cfg.Code(),
+		MaxFormatVersion: cfg.Reads,
+		LocalProvince:    cfg.Code(),
 		Pin:              cfg.Pin(),
-		Founded:          cfg.ClusterID(),
+		ClusterNonce:     cfg.ClusterID(),
 		HeadKeys:         keys.Head,
 		OperatorKey:      keys.Operator,
-		Storage:          keys.Storage,
+		StorageKeys:      keys.Storage,
 		Federation:       fedRef,
-		PeerClock:        fedRef.peerClockOffset,
+		PeerClockOffset:  fedRef.peerClockOffset,
 		PeerProgress:     fedRef.peerProgress,
 		Logger:           log.With("part", "consensus"),
 		HeartbeatTimeout: raftHeartbeat,
 		ElectionTimeout:  raftHeartbeat,
-		DiskLimit:        time.Duration(cfg.Disk.Limit),
-		Reserve:          cfg.Disk.Reserve(),
-		Cache:            int64(cfg.Disk.CacheMiB) << 20,
-		AuditShare:       cfg.Disk.AuditShare,
+		DiskTimeout:      time.Duration(cfg.Disk.Limit),
+		ReserveBytes:     cfg.Disk.Reserve(),
+		CacheBytes:       int64(cfg.Disk.CacheMiB) << 20,
+		AuditCPUShare:    cfg.Disk.AuditShare,
 		Autopilot: consensus.Autopilot{
-			Off:           cfg.Cluster.Autopilot.Off,
-			LastContact:   time.Duration(cfg.Cluster.Autopilot.LastContact),
-			MaxTrailing:   cfg.Cluster.Autopilot.MaxTrailing,
-			Stabilization: time.Duration(cfg.Cluster.Autopilot.Stabilization),
+			Disabled:             cfg.Cluster.Autopilot.Off,
+			LastContactThreshold: time.Duration(cfg.Cluster.Autopilot.LastContact),
+			MaxTrailingLogs:      cfg.Cluster.Autopilot.MaxTrailing,
+			StabilizationTime:    time.Duration(cfg.Cluster.Autopilot.Stabilization),
 		},
 	}
 	for _, m := range cfg.Cluster.Members {
-		registryCfg.Members = append(registryCfg.Members, consensus.Member{ID: m.ID, Address: m.Address, Joined: m.Joined})
+		registryCfg.Members = append(registryCfg.Members, consensus.Member{ID: m.ID, Address: m.Address, JoinedLater: m.Joined})
 	}
 
 	return registryCfg

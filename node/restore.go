@@ -53,7 +53,7 @@ func Restore(
 		Own:    cfg.Code(),
 		Logger: log,
 		FS:     store.Disk,
-		Keys:   registryCfg.Storage,
+		Keys:   registryCfg.StorageKeys,
 	}
 	oldRecordsDir := filepath.Join(cfg.DataDir+datadir.BeforeRestoreSuffix, records.Folder)
 	if err := store.MoveDir(store.Disk, oldRecordsDir, recordsCfg.Dir); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -60,7 +60,7 @@ type database struct {
 }
 
 func databasesOf(cfg *config.Config, keys *atrest.Keys) (stateDB, recordsDB database) {
-	storeCfg := consensus.Config{Dir: cfg.DataDir, Storage: keys}.Store()
+	storeCfg := consensus.Config{Dir: cfg.DataDir, StorageKeys: keys}.StoreConfig()
 	return database{storeCfg.Files(), storeCfg.Dir}, database{
 		records.Config{FS: store.Disk, Keys: keys}.Files(),
 		filepath.Join(cfg.DataDir, records.Folder),
@@ -124,7 +124,7 @@ func VerifyStorage(cfg *config.Config) (StorageReport, error) {
 // interrupted, a second call finishes the work.
 func EncryptStorage(cfg *config.Config, allowPlaintext bool) (StorageReport, error) {
 	return modifyAndVerifyStorage(cfg, func(registryCfg consensus.Config) error {
-		stateDB, recordsDB := databasesOf(cfg, registryCfg.Storage)
+		stateDB, recordsDB := databasesOf(cfg, registryCfg.StorageKeys)
 		if err := repair.EncryptLog(registryCfg, allowPlaintext); err != nil {
 			return err
 		}
@@ -139,7 +139,7 @@ func EncryptStorage(cfg *config.Config, allowPlaintext bool) (StorageReport, err
 
 func modifyAndVerifyStorage(cfg *config.Config, modify func(consensus.Config) error) (report StorageReport, _ error) {
 	registryCfg, err := stoppedRegistryConfig(cfg, slog.New(slog.DiscardHandler))
-	if registryCfg.Storage == nil {
+	if registryCfg.StorageKeys == nil {
 		if err != nil {
 			return report, err
 		}
@@ -147,7 +147,7 @@ func modifyAndVerifyStorage(cfg *config.Config, modify func(consensus.Config) er
 		return report, ErrNoStorageKey
 	}
 
-	stateDB, recordsDB := databasesOf(cfg, registryCfg.Storage)
+	stateDB, recordsDB := databasesOf(cfg, registryCfg.StorageKeys)
 	err = repair.WhileStopped(registryCfg, func() error {
 		if err := modify(registryCfg); err != nil {
 			return err

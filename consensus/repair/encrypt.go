@@ -17,7 +17,7 @@ func WhileStopped(cfg replica.Config, f func() error) error {
 		return err
 	}
 
-	lock, err := store.Lock(cfg.Disk(), cfg.Store().Dir)
+	lock, err := store.Lock(cfg.Disk(), cfg.StoreConfig().Dir)
 	if inUse(err) {
 		return ErrRunning
 	}
@@ -37,7 +37,7 @@ func EncryptLog(cfg replica.Config, fromPlain bool) error {
 		return err
 	}
 
-	if err = errors.Join(raftlog.Encrypted{Log: file, Keys: cfg.Storage}.Encrypt(fromPlain), file.Close()); err == nil {
+	if err = errors.Join(raftlog.Encrypted{Log: file, Keys: cfg.StorageKeys}.Encrypt(fromPlain), file.Close()); err == nil {
 		_, err = raftlog.Compact(replica.LogFile(cfg.Dir))
 	}
 
@@ -52,5 +52,5 @@ func VerifyLog(cfg replica.Config) (cryptfs.KeyCounts, error) {
 	}
 	defer file.Close()
 
-	return raftlog.Encrypted{Log: file, Keys: cfg.Storage}.Verify()
+	return raftlog.Encrypted{Log: file, Keys: cfg.StorageKeys}.Verify()
 }

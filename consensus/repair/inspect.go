@@ -33,7 +33,7 @@ type Inspected struct {
 // running or has no state, and datadir.ErrWrong if the directory belongs to another node or a
 // recovery was interrupted.
 func Inspect(cfg replica.Config) (Inspection, error) {
-	if err := cfg.Fill(); err != nil {
+	if err := cfg.CheckAndSetDefaults(); err != nil {
 		return Inspection{}, err
 	}
 
@@ -53,7 +53,7 @@ func inspect(cfg replica.Config, then func([]raft.Server) error) (Inspection, er
 	}
 
 	var logs *raftlog.Log
-	at, err := readState(cfg, replica.Describe)
+	at, err := readState(cfg, replica.ReadSnapshotMeta)
 	if err == nil {
 		logs, err = raftlog.Open(replica.LogFile(cfg.Dir))
 	}
@@ -68,7 +68,7 @@ func inspect(cfg replica.Config, then func([]raft.Server) error) (Inspection, er
 
 	defer logs.Close()
 
-	servers, err := found.read(raftlog.Encrypted{Log: logs, Keys: cfg.Storage}, at)
+	servers, err := found.read(raftlog.Encrypted{Log: logs, Keys: cfg.StorageKeys}, at)
 	if err != nil {
 		return found, fmt.Errorf("reading the Raft log of %s: %w", cfg.Dir, err)
 	}
@@ -86,7 +86,7 @@ func (f *Inspection) read(logs raft.LogStore, at *raft.SnapshotMeta) (servers []
 		servers = at.Configuration.Servers
 	}
 
-	first, last, err := replica.Bounds(logs)
+	first, last, err := replica.LogBounds(logs)
 	if err != nil {
 		return nil, err
 	}

@@ -43,7 +43,7 @@ type RecoverOptions struct {
 //
 // The error wraps ErrRecover for a rejection and datadir.ErrWrong for the directory of another node.
 func Recover(ctx context.Context, cfg replica.Config, how RecoverOptions) (Inspection, error) {
-	if err := cfg.Fill(); err != nil {
+	if err := cfg.CheckAndSetDefaults(); err != nil {
 		return Inspection{}, err
 	}
 
@@ -52,7 +52,7 @@ func Recover(ctx context.Context, cfg replica.Config, how RecoverOptions) (Inspe
 	}
 
 	return inspect(cfg, func(servers []raft.Server) error {
-		if err := how.check(cfg.NodeID, replica.IDs(servers)); err != nil {
+		if err := how.check(cfg.NodeID, replica.ServerIDs(servers)); err != nil {
 			return err
 		}
 
@@ -182,7 +182,7 @@ func recoverCopy(ctx context.Context, from string, cfg replica.Config, how Recov
 		return err
 	}
 
-	self, _ := replica.Find(cfg.Servers(), cfg.NodeID)
+	self, _ := replica.FindServer(cfg.Servers(), cfg.NodeID)
 	alone := raft.Configuration{Servers: []raft.Server{self}}
 	_, offline := raft.NewInmemTransport(self.Address)
 	err = withReplica(cfg, func(core *replica.Replica, _ *datadir.Dir) error {
@@ -191,7 +191,7 @@ func recoverCopy(ctx context.Context, from string, cfg replica.Config, how Recov
 		}
 
 		fsm := recoveryFSM{core.FSM(), func() error { return how.mark(cfg, core, alone) }}
-		err := raft.RecoverCluster(cfg.Raft(), fsm, core.Log(), core.Log(), core.Snapshots(), offline, alone)
+		err := raft.RecoverCluster(cfg.RaftConfig(), fsm, core.Log(), core.Log(), core.Snapshots(), offline, alone)
 		if err == nil {
 			err = core.Supervisor().Failure()
 		}
@@ -204,7 +204,7 @@ func recoverCopy(ctx context.Context, from string, cfg replica.Config, how Recov
 		// covers the others.
 		const unlimited = 1 << 30
 		auditor := audit.New(audit.Config{View: core.Store().View, Pin: cfg.Pin, Rate: unlimited})
-		if err := auditor.Check(ctx, cfg.Own, how.Progress); err != nil {
+		if err := auditor.Check(ctx, cfg.LocalProvince, how.Progress); err != nil {
 			return fmt.Errorf("the state does not verify: %w", err)
 		}
 
@@ -261,7 +261,7 @@ func (f recoveryFSM) Snapshot() (raft.FSMSnapshot, error) {
 
 // trialRun starts the recovered node without a network. It must become the leader and be recovering.
 func trialRun(ctx context.Context, cfg replica.Config, offline raft.Transport) error {
-	if _, err := replica.Claim(cfg); err != nil {
+	if _, err := replica.ClaimDataDir(cfg); err != nil {
 		return err
 	}
 

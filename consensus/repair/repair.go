@@ -73,7 +73,7 @@ func withReplica(cfg replica.Config, f func(*replica.Replica, *datadir.Dir) erro
 
 // readState opens the state alone and returns what f reads from it.
 func readState[T any](cfg replica.Config, f func(*store.Store) (T, error)) (v T, err error) {
-	s, err := store.Open(cfg.Store())
+	s, err := store.Open(cfg.StoreConfig())
 	if err != nil {
 		return v, err
 	}

@@ -54,11 +54,11 @@ type RestoreOptions struct {
 // The error wraps backup.ErrInvalid for a damaged file, ErrRestore for a rejection, and
 // datadir.ErrWrong for the directory of another node.
 func Restore(cfg replica.Config, file io.Reader, how RestoreOptions) (label backup.Label, err error) {
-	if err := cfg.Fill(); err != nil {
+	if err := cfg.CheckAndSetDefaults(); err != nil {
 		return label, err
 	}
 
-	if label, file, err = backup.Open(file, cfg.Storage, how.FromPlain); err != nil {
+	if label, file, err = backup.Open(file, cfg.StorageKeys, how.FromPlain); err != nil {
 		return label, err
 	}
 
@@ -120,8 +120,8 @@ func lockBeside(files vfs.FS, dir string) (unlock func(), _ error) {
 // checkLabel rejects the backup of another province, federation or cluster.
 func (how RestoreOptions) checkLabel(cfg replica.Config, l backup.Label) error {
 	switch {
-	case l.Province != cfg.Own:
-		return fmt.Errorf("%w: it belongs to province %s, the configuration to %s", ErrRestore, l.Province, cfg.Own)
+	case l.Province != cfg.LocalProvince:
+		return fmt.Errorf("%w: it belongs to province %s, the configuration to %s", ErrRestore, l.Province, cfg.LocalProvince)
 	case l.Pin != cfg.Pin:
 		return fmt.Errorf("%w: its cluster started from national list %s, the configuration pins %s",
 			ErrRestore, l.Pin.Short(), cfg.Pin.Short())
@@ -149,7 +149,7 @@ func (how RestoreOptions) build(cfg replica.Config, file io.Reader, label backup
 		return err
 	}
 
-	s, err := backup.Unpack(file, label, cfg.Store())
+	s, err := backup.Unpack(file, label, cfg.StoreConfig())
 	if err != nil {
 		return err
 	}
@@ -187,7 +187,7 @@ func (how RestoreOptions) build(cfg replica.Config, file io.Reader, label backup
 // origin names all that decides the restored state in s: the backup, the members in any order, and
 // the operator's statement.
 func (how RestoreOptions) origin(s *store.Store, label backup.Label) (trust.Digest, error) {
-	at, err := replica.Describe(s)
+	at, err := replica.ReadSnapshotMeta(s)
 	if err != nil {
 		return trust.Digest{}, err
 	}
@@ -201,7 +201,7 @@ func (how RestoreOptions) origin(s *store.Store, label backup.Label) (trust.Dige
 
 // mark writes the members of the restored cluster to the state and marks it as recovering.
 func (how RestoreOptions) mark(cfg replica.Config, s *store.Store, label backup.Label) error {
-	at, err := replica.Describe(s)
+	at, err := replica.ReadSnapshotMeta(s)
 	if at == nil {
 		if err != nil {
 			return err
@@ -210,7 +210,7 @@ func (how RestoreOptions) mark(cfg replica.Config, s *store.Store, label backup.
 		return fmt.Errorf("%w: it contains no entry", backup.ErrInvalid)
 	}
 
-	view, err := backup.LoadView(s, cfg.Own)
+	view, err := backup.LoadView(s, cfg.LocalProvince)
 	if err != nil {
 		return fmt.Errorf("%w: %v; restore it with the version of hutong that wrote it", backup.ErrInvalid, err)
 	}
@@ -224,7 +224,7 @@ func (how RestoreOptions) mark(cfg replica.Config, s *store.Store, label backup.
 		return err
 	}
 
-	_, unknown := replica.Find(at.Configuration.Servers, cfg.NodeID)
+	_, unknown := replica.FindServer(at.Configuration.Servers, cfg.NodeID)
 	if unknown != nil && how.CheckNewNode != nil && !how.NoOtherProvince {
 		if err := how.CheckNewNode(view); err != nil {
 			return fmt.Errorf("%w: %w", ErrRestore, err)
@@ -253,7 +253,7 @@ func (how RestoreOptions) mark(cfg replica.Config, s *store.Store, label backup.
 	}
 
 	if err == nil {
-		err = checkNotRemoved(b, replica.IDs(next.Servers))
+		err = checkNotRemoved(b, replica.ServerIDs(next.Servers))
 	}
 
 	if err == nil {
@@ -275,12 +275,12 @@ func (how RestoreOptions) mark(cfg replica.Config, s *store.Store, label backup.
 // checkSelf requires this node to be among servers, at its configured address.
 func (how RestoreOptions) checkSelf(cfg replica.Config, servers []raft.Server) error {
 	const remedy = "name all nodes of the restored cluster, the same on each of them: --members ID=HOST:PORT,…"
-	self, err := replica.Find(servers, cfg.NodeID)
+	self, err := replica.FindServer(servers, cfg.NodeID)
 	want := cfg.Address(cfg.NodeID)
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w: its cluster has the nodes %s, and %s is not among them; %s",
-			ErrRestore, strings.Join(replica.IDs(servers), ", "), cfg.NodeID, remedy)
+			ErrRestore, strings.Join(replica.ServerIDs(servers), ", "), cfg.NodeID, remedy)
 	case string(self.Address) == want:
 		return nil
 	case len(how.Members) > 0:
@@ -302,7 +302,7 @@ func (how RestoreOptions) checkSelf(cfg replica.Config, servers []raft.Server) e
 // nodes have the same origin.
 func (how RestoreOptions) checkOmitted(self string, old, next []raft.Server) error {
 	voters := replica.Voters(old)
-	if omitted := replica.Without(voters, replica.IDs(next)...); 2*len(omitted) >= len(voters) && !how.Force {
+	if omitted := replica.Without(voters, replica.ServerIDs(next)...); 2*len(omitted) >= len(voters) && !how.Force {
 		return fmt.Errorf(
 			"%w: --members omits %s, which could form a second cluster; make sure that nobody restores or starts them, and use --force",
 			ErrRestore,
@@ -329,7 +329,7 @@ func replaceMembers(
 
 	for _, m := range given {
 		s := m.Server()
-		if was, err := replica.Find(old.Servers, m.ID); err == nil {
+		if was, err := replica.FindServer(old.Servers, m.ID); err == nil {
 			s.Suffrage = was.Suffrage
 			s.Address = cmp.Or(s.Address, was.Address)
 		}
@@ -353,7 +353,7 @@ func replaceMembers(
 		return next, nil, fmt.Errorf("%w: none of the members has a vote", ErrRestore)
 	}
 
-	return next, replica.Without(replica.IDs(old.Servers), replica.IDs(next.Servers)...), nil
+	return next, replica.Without(replica.ServerIDs(old.Servers), replica.ServerIDs(next.Servers)...), nil
 }
 
 // checkNotRemoved rejects ids that were retired before the backup.
@@ -389,7 +389,7 @@ func (how RestoreOptions) checkExisting(cfg, fresh replica.Config, names []strin
 		return nil
 	}
 
-	view := func(s *store.Store) (*registry.View, error) { return backup.LoadView(s, cfg.Own) }
+	view := func(s *store.Store) (*registry.View, error) { return backup.LoadView(s, cfg.LocalProvince) }
 	current, err := readState(cfg, view)
 	switch {
 	case inUse(err):

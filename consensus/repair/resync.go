@@ -48,13 +48,13 @@ type Resynced struct {
 // with numbers of bytes.
 func Resync(ctx context.Context, cfg replica.Config, from string, progress func(done, total uint64)) (Resynced, error) {
 	done := Resynced{Node: cfg.NodeID, From: from}
-	if err := cfg.Fill(); err != nil {
+	if err := cfg.CheckAndSetDefaults(); err != nil {
 		return done, err
 	}
 
 	err := withReplica(cfg, func(core *replica.Replica, dir *datadir.Dir) error {
 		core.Supervisor().Drain(cfg.Timeout()) // the node must not serve the others
-		at, err := replica.Describe(core.Store())
+		at, err := replica.ReadSnapshotMeta(core.Store())
 		if err != nil {
 			return err
 		}
@@ -77,7 +77,7 @@ func Resync(ctx context.Context, cfg replica.Config, from string, progress func(
 			if done.From, err = findMajority(ctx, core.Agreement(), cfg.NodeID, replica.Voters(servers)); err != nil {
 				return err
 			}
-		} else if from == cfg.NodeID || !slices.Contains(replica.IDs(network.Servers()), from) {
+		} else if from == cfg.NodeID || !slices.Contains(replica.ServerIDs(network.Servers()), from) {
 			return fmt.Errorf("%w: %.100q is not another node of its cluster", ErrResync, from)
 		}
 
@@ -105,24 +105,24 @@ func Resync(ctx context.Context, cfg replica.Config, from string, progress func(
 // are far ahead no longer have a digest of this node's last entry. The latest entry that they have
 // in common decides then.
 func findMajority(ctx context.Context, a *replica.Agreement, self string, voters []string) (string, error) {
-	own, err := a.DecidedAt(replica.Latest)
+	own, err := a.DigestAt(replica.LatestIndex)
 	if err != nil {
 		return "", err
 	}
 
 	var responses map[string]state.Decided
-	for _, common := range []uint64{own.Index, replica.Latest} {
-		responses = a.Poll(ctx, voters, state.Decided{Index: common})
+	for _, common := range []uint64{own.Index, replica.LatestIndex} {
+		responses = a.PollDigests(ctx, voters, state.Decided{Index: common})
 		for _, r := range responses {
 			common = min(common, r.Index)
 		}
 
-		if own, err = a.DecidedAt(common); err != nil {
+		if own, err = a.DigestAt(common); err != nil {
 			return "", err
 		}
 
 		sides := map[state.Decided][]string{}
-		for id, r := range a.Poll(ctx, voters, state.Decided{Index: common}) {
+		for id, r := range a.PollDigests(ctx, voters, state.Decided{Index: common}) {
 			sides[r] = append(sides[r], id)
 		}
 
@@ -152,7 +152,7 @@ func findMajority(ctx context.Context, a *replica.Agreement, self string, voters
 func fetchState(ctx context.Context, core *replica.Replica, from string, progress func(done, total uint64)) error {
 	in := core.Store().Receive()
 	for offset, more := uint64(0), true; more; offset += statePiece {
-		r, err := transport.Ask[stateResponse](ctx, core.Calls(), from, callState, stateRequest{Offset: offset})
+		r, err := transport.Ask[stateResponse](ctx, core.Endpoint(), from, callState, stateRequest{Offset: offset})
 		if err == nil {
 			_, err = in.Write(r.Piece)
 		}
@@ -200,7 +200,7 @@ func fetchState(ctx context.Context, core *replica.Replica, from string, progres
 // unfinished transfer.
 func ServeState(core *replica.Replica, log *slog.Logger) (stop func()) {
 	s := &stateSender{store: core.Store(), supervisor: core.Supervisor(), log: log}
-	transport.Handle(core.Calls().Table(), callState, s.serve)
+	transport.Handle(core.Endpoint().Table(), callState, s.serve)
 	return s.release
 }
 
@@ -224,7 +224,7 @@ func (s *stateSender) serve(_ context.Context, from string, q stateRequest) (sta
 		s.releaseLocked()
 		c, err := s.store.Checkpoint()
 		if err != nil {
-			return stateResponse{}, s.supervisor.CheckDisk(err)
+			return stateResponse{}, s.supervisor.ExitIfDiskError(err)
 		}
 
 		s.log.Info("sending the state to a node that diverged",

@@ -33,11 +33,11 @@ const checksumEvery = time.Minute
 // What the operator of a mirror should do, by exit code. A mirror has nothing that it cannot fetch
 // again.
 var remedies = map[int]string{
-	replica.ExitDiskFull: "free space on the disk and restart the mirror; until there is room it answers from the data that it has",
-	replica.ExitState:    "check the disk (dmesg, smartctl), delete the directory `registry` in the mirror's folder and restart the mirror; it fetches everything again",
-	replica.ExitStorage:  "check the disk (dmesg, smartctl) and restart the mirror",
-	replica.ExitNoFiles:  "raise the limit of open files (LimitNOFILE in the unit, `ulimit -n` elsewhere) and restart the mirror",
-	replica.ExitNewer:    "install the newer release again, or delete the directory `registry` in the mirror's folder",
+	replica.ExitDiskFull:        "free space on the disk and restart the mirror; until there is room it answers from the data that it has",
+	replica.ExitCorruptState:    "check the disk (dmesg, smartctl), delete the directory `registry` in the mirror's folder and restart the mirror; it fetches everything again",
+	replica.ExitStorage:         "check the disk (dmesg, smartctl) and restart the mirror",
+	replica.ExitFileLimit:       "raise the limit of open files (LimitNOFILE in the unit, `ulimit -n` elsewhere) and restart the mirror",
+	replica.ExitUpgradeRequired: "install the newer release again, or delete the directory `registry` in the mirror's folder",
 }
 
 // Health is the condition of a registry.

@@ -115,7 +115,7 @@ func (r *Registry) prepare() error {
 		return ErrReadOnly
 	}
 
-	if err := replica.Outdated(r.View()); err != nil {
+	if err := replica.CheckFormatSupported(r.View()); err != nil {
 		return err
 	}
 

@@ -54,7 +54,7 @@ type Clocks struct {
 // newClocks returns the Clocks of a node that has just started, and registers its call.
 func newClocks(cfg replica.Config, rep *replica.Replica) *Clocks {
 	transport.Handle(
-		rep.Calls().Table(),
+		rep.Endpoint().Table(),
 		callClock,
 		func(context.Context, string, transport.Nothing) (clockResponse, error) {
 			return clockResponse{UnixMilli: cfg.Clock().UnixMilli()}, nil
@@ -87,11 +87,11 @@ func (c *Clocks) PeerSkewProblem(view *registry.View) string {
 }
 
 func (c *Clocks) peerOffset() (offset time.Duration, ok bool) {
-	if c.cfg.PeerClock == nil {
+	if c.cfg.PeerClockOffset == nil {
 		return 0, false
 	}
 
-	return c.cfg.PeerClock()
+	return c.cfg.PeerClockOffset()
 }
 
 // clockTolerance returns how far two agreeing clocks may differ: half of the skew allowed between
@@ -176,7 +176,7 @@ func (c *Clocks) compare(view *registry.View) (comparison clockComparison, winne
 // shouldAwaitPeers reports whether the registry has been idle for a long time and the time of other
 // provinces may still arrive.
 func (c *Clocks) shouldAwaitPeers(v *registry.View) bool {
-	if c.cfg.PeerClock == nil ||
+	if c.cfg.PeerClockOffset == nil ||
 		v.LatestCommandTime == 0 ||
 		v.OtherProvinceCount() < minPeerProvinces ||
 		c.cfg.Now() < v.LatestCommandTime+trust.Time(maxIdle/time.Second) {
@@ -204,12 +204,12 @@ func (c *Clocks) pollIfStale(ctx context.Context, since time.Time) {
 func (c *Clocks) poll(ctx context.Context) {
 	transport.Poll(
 		ctx,
-		replica.Without(replica.IDs(c.replica.Servers()), c.cfg.NodeID),
+		replica.Without(replica.ServerIDs(c.replica.Servers()), c.cfg.NodeID),
 		func(ctx context.Context, id string) (clockResponse, error) {
 			// Read the local clock first, so that a jump during the call invalidates the sample.
 			sentAt := time.Now()
 			localTime := c.cfg.Clock()
-			resp, err := transport.Ask[clockResponse](ctx, c.replica.Calls(), id, callClock, transport.Nothing{})
+			resp, err := transport.Ask[clockResponse](ctx, c.replica.Endpoint(), id, callClock, transport.Nothing{})
 			if err == nil {
 				c.samples.record(id, time.UnixMilli(resp.UnixMilli), localTime, sentAt, time.Now())
 				c.judgeClock()
@@ -230,7 +230,7 @@ func (c *Clocks) transferLeadership(ctx context.Context, targetID string, offset
 
 	c.cfg.Logger.Error("this node's clock is wrong: it transfers leadership",
 		"to", targetID, "their_clock_ahead", offset.Round(time.Second))
-	if err := c.replica.Transfer(ctx, targetID); err != nil {
+	if err := c.replica.TransferLeadership(ctx, targetID); err != nil {
 		c.cfg.Logger.Warn("leadership was not transferred", "to", targetID, "error", err)
 	}
 }
@@ -250,7 +250,7 @@ func (c *Clocks) isStateInFuture(ctx context.Context, view *registry.View) (isIn
 		c.futureDetectedAt = time.Now()
 	}
 
-	if c.cfg.PeerClock != nil && view.OtherProvinceCount() >= minPeerProvinces && time.Since(c.futureDetectedAt) < peerClockWait {
+	if c.cfg.PeerClockOffset != nil && view.OtherProvinceCount() >= minPeerProvinces && time.Since(c.futureDetectedAt) < peerClockWait {
 		return true, false
 	}
 

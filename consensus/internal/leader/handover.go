@@ -32,9 +32,9 @@ func (l *loop) maybeHandOver(ctx context.Context, keyServerDowntime time.Duratio
 			continue
 		}
 
-		err := l.replica.Transfer(ctx, candidate)
+		err := l.replica.TransferLeadership(ctx, candidate)
 		l.cfg.Logger.Warn("handing over leadership because the key server is unavailable", "to", candidate, "error", err)
-		if err == nil || !l.replica.Leads() {
+		if err == nil || !l.replica.IsLeader() {
 			return
 		}
 	}

@@ -91,7 +91,7 @@ func (s *signer) finishAttempt(err error) {
 
 	if message := err.Error(); message != s.loggedFailure {
 		s.loggedFailure = message
-		s.cfg.Logger.Warn("a head was not signed", "province", s.cfg.Own, "error", err)
+		s.cfg.Logger.Warn("a head was not signed", "province", s.cfg.LocalProvince, "error", err)
 	}
 }
 
@@ -99,7 +99,7 @@ func (s *signer) finishAttempt(err error) {
 // due, provided that nothing changes. It does not wait for the attempt, so a slow key does not
 // block the leader's loop.
 func (s *signer) signIfDue(ctx context.Context, tx *state.ReadTx) time.Duration {
-	local := tx.View.Provinces[s.cfg.Own]
+	local := tx.View.Provinces[s.cfg.LocalProvince]
 	if local == nil || s.result != nil {
 		return idleWait
 	}
@@ -233,7 +233,7 @@ func (s *signer) pendingPayload(tx *state.ReadTx) ([]byte, error) {
 		return nil, err
 	}
 
-	return state.Pending(db, s.cfg.Own)
+	return state.Pending(db, s.cfg.LocalProvince)
 }
 
 // signHead commits the next payload unless one is pending, signs it and commits the signature.
@@ -296,7 +296,7 @@ func (s *signer) proposeSignedHead(ctx context.Context, raw []byte) error {
 	}
 
 	view := s.replica.Source().View()
-	entry, _, err := view.Member(s.cfg.Own)
+	entry, _, err := view.Member(s.cfg.LocalProvince)
 	if err != nil {
 		return err
 	}

@@ -73,10 +73,10 @@ func (l *loop) run(ctx context.Context) error {
 	for {
 		select {
 		case isLeader := <-l.replica.Raft().LeaderCh():
-			l.replica.Announce()
+			l.replica.NotifyChanged()
 
 			// Retry on a timer, because no election signals the end of a transient failure.
-			for ; isLeader; isLeader = l.replica.LeadsAfter(ctx, RetryInterval) {
+			for ; isLeader; isLeader = l.replica.IsLeaderAfter(ctx, RetryInterval) {
 				err := l.lead(ctx)
 				if err == nil {
 					break
@@ -106,10 +106,10 @@ func (l *loop) lead(ctx context.Context) error {
 	signer := newSigner(l.Leader)
 	defer signer.wait()
 
-	for l.replica.Leads() && ctx.Err() == nil && l.replica.Supervisor().Usable() == nil {
-		if err := replica.Outdated(l.replica.Source().View()); err != nil {
+	for l.replica.IsLeader() && ctx.Err() == nil && l.replica.Supervisor().CheckRunning() == nil {
+		if err := replica.CheckFormatSupported(l.replica.Source().View()); err != nil {
 			l.cfg.Logger.Error("this node leads its cluster and accepts no writes", "error", err)
-			for l.replica.LeadsAfter(ctx, 10*l.cfg.ElectionTimeout) { // wait first, because the other nodes may be outdated too
+			for l.replica.IsLeaderAfter(ctx, 10*l.cfg.ElectionTimeout) { // wait first, because the other nodes may be outdated too
 				l.replica.StepDown()
 			}
 
@@ -136,7 +136,7 @@ func (l *loop) lead(ctx context.Context) error {
 		case <-time.After(wait):
 		case <-l.replica.Raft().LeaderCh(): // leadership may have been lost and regained
 			l.Proposer.setReady(false)
-			l.replica.Announce()
+			l.replica.NotifyChanged()
 		case <-ctx.Done():
 		case <-l.replica.Supervisor().Context().Done():
 		}

@@ -226,7 +226,7 @@ func (o *Operator) finishIfDuplicate(authority string, part *batchPart) bool {
 
 	var prior *state.PriorResult
 	db, err := tx.Database()
-	if local := tx.View.Provinces[o.cfg.Own]; err == nil && local != nil {
+	if local := tx.View.Provinces[o.cfg.LocalProvince]; err == nil && local != nil {
 		prior, err = state.PriorResultOf(db, local, authority, part.Key)
 	}
 
@@ -248,7 +248,7 @@ func (o *Operator) finishIfDuplicate(authority string, part *batchPart) bool {
 // appendNumbered signs the parts as the authority's batch with the given number and proposes it.
 func (o *Operator) appendNumbered(authority string, parts []*batchPart, number uint64) (_ state.Reply, err error) {
 	command := &state.AppendEvents{Now: o.cfg.Now()}
-	batch := statuslog.Batch{Province: o.cfg.Own, Authority: authority, Number: number, Time: command.Now, Operator: true}
+	batch := statuslog.Batch{Province: o.cfg.LocalProvince, Authority: authority, Number: number, Time: command.Now, Operator: true}
 	for _, p := range parts {
 		command.Parts = append(command.Parts, p.Part)
 		for _, e := range p.writes[0].events {

@@ -62,7 +62,7 @@ func (p *Proposer) Ready() bool { return p.ready.Load() }
 func (p *Proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, error)) (state.Reply, error) {
 	caughtUp := p.Ready()
 	for range maxAttempts {
-		if err := p.replica.Supervisor().Usable(); err != nil {
+		if err := p.replica.Supervisor().CheckRunning(); err != nil {
 			return state.Reply{}, err
 		}
 
@@ -161,7 +161,7 @@ func replyForWrite(reply state.Reply, i int) state.Reply {
 
 // proposeMerged proposes for several callers, so none of their contexts may cancel it.
 func (p *Proposer) proposeMerged(command any) (state.Reply, error) {
-	if err := p.replica.Supervisor().Usable(); err != nil {
+	if err := p.replica.Supervisor().CheckRunning(); err != nil {
 		return state.Reply{}, err
 	}
 
@@ -193,7 +193,7 @@ func (p *Proposer) Propose(ctx context.Context, command any) (state.Reply, error
 		return state.Reply{}, err
 	}
 
-	if split := p.replica.Agreement().Split(); split != "" {
+	if split := p.replica.Agreement().SplitReason(); split != "" {
 		return state.Reply{}, trust.Refuse(trust.NotReady, "the nodes of the cluster disagree: %s", split)
 	}
 

@@ -103,7 +103,7 @@ func (q *mergeQueue) enqueue(spec mergeGroup, w *queuedWrite) (*mergeGroup, erro
 
 	group := cmp.Or(q.groups[spec.name], &spec)
 	if group.flusherCount < group.maxInFlight {
-		done, err := q.supervisor.Enter()
+		done, err := q.supervisor.BeginTask()
 		if err != nil {
 			return nil, err
 		}

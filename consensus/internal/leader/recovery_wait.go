@@ -86,7 +86,7 @@ type recoveryProgress struct {
 // the recovery must still wait for them.
 func (r *Recoverer) awaitedMirrors(view *registry.View) (names []string, waitReason string) {
 	local := view.Provinces[view.LocalProvince]
-	if r.cfg.Mirrors == nil || local == nil {
+	if r.cfg.AwaitedMirrors == nil || local == nil {
 		return nil, ""
 	}
 
@@ -105,7 +105,7 @@ func (r *Recoverer) awaitedMirrors(view *registry.View) (names []string, waitRea
 		r.progressAt = time.Now()
 	}
 
-	if names = r.cfg.Mirrors(view); len(names) > 0 && time.Since(r.progressAt) < mirrorTimeout {
+	if names = r.cfg.AwaitedMirrors(view); len(names) > 0 && time.Since(r.progressAt) < mirrorTimeout {
 		waitReason = fmt.Sprintf("waiting up to %s for the mirrors %s, which may have the last changes",
 			mirrorTimeout, strings.Join(names, ", "))
 	}

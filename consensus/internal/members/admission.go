@@ -39,7 +39,7 @@ func (p *Peers) newHello(purpose connPurpose) hello {
 		Origin:      identity.Origin,
 		Nonce:       newNonce(),
 	}
-	if s, err := replica.Find(p.raftServers(), msg.ID); err == nil && string(s.Address) == msg.Address {
+	if s, err := replica.FindServer(p.raftServers(), msg.ID); err == nil && string(s.Address) == msg.Address {
 		msg.ConfigIndex = p.raftConfigIndex()
 	}
 
@@ -58,7 +58,7 @@ func (p *Peers) evaluateHello(remote hello, startSighting uint64) handshakeResul
 	local := p.cfg.DataDir.Identity()
 	knownIncarnation := p.incarnationOf(remote.ID)
 	addr := raft.ServerAddress(remote.Address)
-	switch server, err := replica.Find(p.raftServers(), remote.ID); {
+	switch server, err := replica.FindServer(p.raftServers(), remote.ID); {
 	case remote.Version != protocolVersion:
 		return resultf(
 			statusUnknown,
@@ -70,7 +70,7 @@ func (p *Peers) evaluateHello(remote hello, startSighting uint64) handshakeResul
 			remote.Cluster.Short(), local.Node, local.Cluster.Short())
 	case p.records.IsRemoved(remote.ID):
 		return resultf(statusRemoved, "%s was removed from the cluster", remote.ID)
-	case !slices.Contains(replica.IDs(p.Servers()), remote.ID):
+	case !slices.Contains(replica.ServerIDs(p.Servers()), remote.ID):
 		return resultf(statusUnknown, "%.100q is not a member of the cluster", remote.ID)
 	case err == nil && !p.addresses.mayBeAt(server, addr) && remote.ConfigIndex <= p.raftConfigIndex():
 		return resultf(statusWrongAddress, "the cluster knows %s at %s, this process claims to be at %.100q",
@@ -89,7 +89,7 @@ func (p *Peers) evaluateHello(remote hello, startSighting uint64) handshakeResul
 
 	p.addresses.recordSeen(remote.ID, addr)
 	switch {
-	case remote.Purpose != purposeCheck && (!p.IsParticipating() || p.replica.Supervisor().Usable() != nil):
+	case remote.Purpose != purposeCheck && (!p.IsParticipating() || p.replica.Supervisor().CheckRunning() != nil):
 		return resultf(statusRetryLater, "%s does not participate yet", local.Node)
 	case remote.Purpose == purposeCall && p.replica.Raft() == nil: // the port opens before Raft starts
 		return resultf(statusRetryLater, "%s is still starting", local.Node)
@@ -161,7 +161,7 @@ func (p *Peers) ConfirmIncarnation(id string, incarnation state.Incarnation) err
 		return nil // without handshakes no directory is checked
 	}
 
-	s, err := replica.Find(p.Servers(), id)
+	s, err := replica.FindServer(p.Servers(), id)
 	if err != nil {
 		return err
 	}

@@ -22,8 +22,8 @@ func (m *Manager) RunAutopilot(ctx context.Context) {
 	pilot := autopilot.New(
 		promoteOnlyRaft{m.replica.Raft(), func(id string) error { return m.autoPromote(ctx, id) }},
 		&autopilotDelegate{cfg: m.cfg, replica: m.replica, monitor: m.monitor, ctx: ctx, lastReports: map[string]timedReport{}},
-		autopilot.WithPromoter(&promoter{isDisabled: m.cfg.Autopilot.Off, registrations: m.records.Registrations}),
-		autopilot.WithReconcileInterval(min(autopilot.DefaultReconcileInterval, m.cfg.Autopilot.Stabilization)),
+		autopilot.WithPromoter(&promoter{isDisabled: m.cfg.Autopilot.Disabled, registrations: m.records.Registrations}),
+		autopilot.WithReconcileInterval(min(autopilot.DefaultReconcileInterval, m.cfg.Autopilot.StabilizationTime)),
 		autopilot.WithLogger(transport.Logger(m.cfg.Logger)),
 	)
 	pilot.Start(ctx)
@@ -57,9 +57,9 @@ type timedReport struct {
 func (d *autopilotDelegate) AutopilotConfig() *autopilot.Config {
 	c := d.cfg.Autopilot
 	return &autopilot.Config{
-		LastContactThreshold:    c.LastContact,
-		MaxTrailingLogs:         c.MaxTrailing,
-		ServerStabilizationTime: c.Stabilization,
+		LastContactThreshold:    c.LastContactThreshold,
+		MaxTrailingLogs:         c.MaxTrailingLogs,
+		ServerStabilizationTime: c.StabilizationTime,
 	}
 }
 
@@ -85,7 +85,7 @@ func (d *autopilotDelegate) FetchServerStats(
 	defer cancel()
 	defer context.AfterFunc(d.ctx, cancel)()
 
-	reports := d.monitor.fetchReports(ctx, replica.IDs(d.replica.Servers()))
+	reports := d.monitor.fetchReports(ctx, replica.ServerIDs(d.replica.Servers()))
 	d.mu.Lock()
 	defer d.mu.Unlock()
 

@@ -30,7 +30,7 @@ func (p *Peers) Run(ctx context.Context) error {
 		return nil
 	}
 
-	otherIDs := replica.Without(replica.IDs(p.cfg.Servers()), p.cfg.NodeID)
+	otherIDs := replica.Without(replica.ServerIDs(p.cfg.Servers()), p.cfg.NodeID)
 	if removedIDs := slices.DeleteFunc(otherIDs, func(id string) bool { return !p.records.IsRemoved(id) }); len(removedIDs) > 0 {
 		p.cfg.Logger.Warn(
 			"the configuration names nodes that were removed from the cluster; they are ignored",
@@ -57,7 +57,7 @@ func (p *Peers) Run(ctx context.Context) error {
 			loggedFounders = text
 		}
 
-		pause := p.cfg.MembershipCheck
+		pause := p.cfg.MembershipCheckInterval
 		if !p.IsParticipating() {
 			pause = min(pause, checkBackoff.NextBackOff())
 		}
@@ -83,9 +83,9 @@ func (p *Peers) checkMembership(ctx context.Context) (pendingFounders []string, 
 
 	results := transport.Poll(
 		ctx,
-		replica.Without(replica.IDs(servers), selfID),
+		replica.Without(replica.ServerIDs(servers), selfID),
 		func(_ context.Context, id string) (handshakeResult, error) {
-			s, _ := replica.Find(servers, id)
+			s, _ := replica.FindServer(servers, id)
 			_, _, res, err := p.dial(s.Address, purposeCheck, checkTimeout)
 			if err != nil {
 				p.cfg.Logger.Debug("membership check failed", "member", id, "error", err)
@@ -108,13 +108,13 @@ func (p *Peers) checkMembership(ctx context.Context) (pendingFounders []string, 
 	})
 
 	switch identity := p.cfg.DataDir.Identity(); {
-	case p.replica.Supervisor().Usable() != nil:
-	case identity.Admitted && p.replica.Leads():
+	case p.replica.Supervisor().CheckRunning() != nil:
+	case identity.Admitted && p.replica.IsLeader():
 		p.registerFounders(ctx, identity)
 		p.commitMoves(ctx)
 	case !identity.Admitted && (isRegistered || (identity.Founding && len(pendingFounders) == 0)):
 		if err := p.cfg.DataDir.UpdateIdentity(func(id *datadir.Identity) { id.Admitted = true }); err != nil {
-			p.replica.Supervisor().DiskFailed(err)
+			p.replica.Supervisor().ExitOnDiskFailure(err)
 			return nil, err
 		}
 
@@ -142,7 +142,7 @@ func (p *Peers) registerFounders(ctx context.Context, identity datadir.Identity)
 		}
 
 		err := p.cfg.Register(ctx, RegisterRequest{ID: id, Incarnation: incarnation})
-		if err != nil && p.replica.Supervisor().Usable() == nil {
+		if err != nil && p.replica.Supervisor().CheckRunning() == nil {
 			p.cfg.Logger.Warn("the data directory of a node was not registered", "member", id, "error", err)
 		}
 	}

@@ -22,7 +22,7 @@ func (p *Peers) isElectable(ctx context.Context, id string) bool {
 	ctx, cancel := context.WithTimeout(ctx, 3*checkTimeout)
 	defer cancel()
 
-	electable, err := transport.Ask[bool](ctx, p.replica.Calls(), id, callElectable, true)
+	electable, err := transport.Ask[bool](ctx, p.replica.Endpoint(), id, callElectable, true)
 	return err == nil && electable
 }
 
@@ -33,7 +33,7 @@ func (p *Peers) canReachMajority(ctx context.Context) bool {
 		ctx,
 		replica.Without(voters, p.cfg.NodeID),
 		func(_ context.Context, id string) (handshakeResult, error) {
-			s, _ := replica.Find(servers, id)
+			s, _ := replica.FindServer(servers, id)
 			_, _, res, err := p.dial(s.Address, purposeCheck, checkTimeout)
 			return res, err
 		},
@@ -46,12 +46,12 @@ func (p *Peers) canReachMajority(ctx context.Context) bool {
 // server cannot dial. It returns nil when ctx is done.
 func (p *Peers) stayConnected(ctx context.Context) error {
 	for p.cfg.TLCP != nil && p.replica.Supervisor().Sleep(ctx, p.cfg.ElectionTimeout) {
-		if p.replica.Leads() {
+		if p.replica.IsLeader() {
 			transport.Poll(
 				ctx,
 				replica.Without(p.replica.Voters(), p.cfg.NodeID),
 				func(ctx context.Context, id string) (bool, error) {
-					return transport.Ask[bool](ctx, p.replica.Calls(), id, callElectable, false)
+					return transport.Ask[bool](ctx, p.replica.Endpoint(), id, callElectable, false)
 				},
 			)
 		}

@@ -80,7 +80,7 @@ func (p *Peers) checkExclusion(results map[string]handshakeResult) error {
 	text := strings.Join(reasons, "; ")
 	voters := replica.Voters(p.raftServers())
 	if len(voters) == 0 { // no leader has contacted this node yet
-		voters = replica.IDs(p.cfg.Servers())
+		voters = replica.ServerIDs(p.cfg.Servers())
 	}
 
 	exitCode, isIsolated := countVotes(p.cfg.NodeID, voters, results)

@@ -279,7 +279,7 @@ func (p *Peers) accept(conn net.Conn) (hello, error) {
 
 	res := p.evaluateHello(remote, startSighting)
 	if res.Status.isAccepted() {
-		p.replica.Met(remote.ID)
+		p.replica.RecordContact(remote.ID)
 	} else if res.Status != statusRetryLater {
 		p.cfg.Logger.Warn("a node was rejected", "member", remote.ID, "why", res.Text)
 	}

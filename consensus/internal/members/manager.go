@@ -65,7 +65,7 @@ func (m *Manager) Remove(ctx context.Context, req RemoveRequest) error {
 
 // Transfer transfers leadership.
 func (m *Manager) Transfer(ctx context.Context, req TransferRequest) error {
-	return m.runChange(ctx, func() error { return m.replica.Transfer(ctx, req.ID) })
+	return m.runChange(ctx, func() error { return m.replica.TransferLeadership(ctx, req.ID) })
 }
 
 // Move changes a node's address.
@@ -242,7 +242,7 @@ func (m *Manager) promote(ctx context.Context, id string, force bool) error {
 			return trust.Refuse(trust.Behind, "%s does not respond: is it running?", id)
 		}
 
-		if remote.AppliedIndex+replica.MaxLag < localIndex {
+		if remote.AppliedIndex+replica.MaxPromotionLag < localIndex {
 			return trust.Refuse(trust.Behind, "%s has applied %d of %d entries; try again later",
 				id, remote.AppliedIndex, localIndex)
 		}
@@ -335,7 +335,7 @@ func (m *Manager) releaseVoter(ctx context.Context, id string, force bool) error
 		return trust.Refuse(trust.NoQuorum, "without %s, %d of %d voters respond, want %d",
 			id, reachableCount, len(otherVoters), quorum)
 	case id == m.cfg.NodeID:
-		if err := m.replica.Transfer(ctx, ""); err != nil {
+		if err := m.replica.TransferLeadership(ctx, ""); err != nil {
 			return err
 		}
 

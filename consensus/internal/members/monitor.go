@@ -63,22 +63,22 @@ type Monitor struct {
 func NewMonitor(cfg replica.Config, rep *replica.Replica, peers *Peers) *Monitor {
 	m := &Monitor{cfg: cfg, replica: rep, peers: peers, records: NewRecords(rep.Source(), cfg.Logger)}
 	transport.Handle(
-		rep.Calls().Table(),
+		rep.Endpoint().Table(),
 		callReport,
 		func(context.Context, string, transport.Nothing) (progressReport, error) {
-			return m.localReport(), rep.Supervisor().Usable()
+			return m.localReport(), rep.Supervisor().CheckRunning()
 		},
 	)
 
 	transport.Handle(
-		rep.Calls().Table(),
+		rep.Endpoint().Table(),
 		callHealth,
 		func(context.Context, string, transport.Nothing) ([]NodeHealth, error) {
 			return m.autopilotHealth(), nil
 		},
 	)
 	transport.Handle(
-		rep.Calls().Table(),
+		rep.Endpoint().Table(),
 		callVersion,
 		func(context.Context, string, transport.Nothing) (uint64, error) { return cfg.NewestVersion(), nil },
 	)
@@ -112,7 +112,7 @@ func (m *Monitor) fetchReports(ctx context.Context, ids []string) map[string]pro
 			return m.localReport(), nil
 		}
 
-		return transport.Ask[progressReport](ctx, m.replica.Calls(), id, callReport, transport.Nothing{})
+		return transport.Ask[progressReport](ctx, m.replica.Endpoint(), id, callReport, transport.Nothing{})
 	})
 }
 
@@ -145,7 +145,7 @@ func (m *Monitor) fetchHealth(ctx context.Context) []NodeHealth {
 	ctx, cancel := context.WithTimeout(ctx, transport.PollTimeout)
 	defer cancel()
 
-	nodes, err := transport.Ask[[]NodeHealth](ctx, m.replica.Calls(), leaderID, callHealth, transport.Nothing{})
+	nodes, err := transport.Ask[[]NodeHealth](ctx, m.replica.Endpoint(), leaderID, callHealth, transport.Nothing{})
 	if err != nil {
 		m.cfg.Logger.Debug("asking the leader for the health of the nodes", "error", err)
 	}
@@ -159,7 +159,7 @@ func (m *Monitor) Members(ctx context.Context) (members []Info) {
 	servers := m.replica.Servers()
 	healthCh := make(chan []NodeHealth, 1)
 	go func() { healthCh <- m.fetchHealth(ctx) }()
-	reports := m.fetchReports(ctx, replica.IDs(servers))
+	reports := m.fetchReports(ctx, replica.ServerIDs(servers))
 	health := <-healthCh
 	registrations := m.records.Registrations()
 	for _, server := range servers {
@@ -203,7 +203,7 @@ func (m *Monitor) UnhealthyMembers(ctx context.Context) (nodes []NodeHealth) {
 
 // HasMember reports whether a node is in Raft's latest configuration.
 func (m *Monitor) HasMember(id string) bool {
-	return slices.Contains(replica.IDs(m.replica.Servers()), id)
+	return slices.Contains(replica.ServerIDs(m.replica.Servers()), id)
 }
 
 // OtherMembers returns the link to the other members and their ids. It omits nodes that have joined
@@ -216,5 +216,5 @@ func (m *Monitor) OtherMembers() (link transport.Link, ids []string) {
 		}
 	}
 
-	return m.replica.Calls(), ids
+	return m.replica.Endpoint(), ids
 }

@@ -58,7 +58,7 @@ func OpenPeers(rep *replica.Replica, cfg PeersConfig) *Peers {
 	peers.objections.Store(&objections{})
 	peers.addresses.load(cfg.DataDir, cfg.Logger)
 	transport.Handle(
-		peers.replica.Calls().Table(),
+		peers.replica.Endpoint().Table(),
 		callElectable,
 		func(ctx context.Context, _ string, shouldProbe bool) (bool, error) {
 			return shouldProbe && peers.canReachMajority(ctx), nil
@@ -78,7 +78,7 @@ func (p *Peers) Listen() (_ raft.Transport, err error) {
 	p.port, err = transport.Listen(transport.Config{
 		Bind:        cfg.Bind,
 		Advertise:   cfg.Advertise,
-		Own:         cfg.Own,
+		Own:         cfg.LocalProvince,
 		Credentials: cfg.TLS,
 		Channel:     cfg.TLCP,
 		Members:     p.Servers,
@@ -89,9 +89,9 @@ func (p *Peers) Listen() (_ raft.Transport, err error) {
 		return nil, err
 	}
 
-	p.replica.Calls().Table().Exclude(p.records.IsRemoved)
-	p.callPort = transport.OpenCalls(p.replica.Calls().Table(), p.Connect, cfg.Logger)
-	p.replica.Calls().SetLink(p.callPort)
+	p.replica.Endpoint().Table().Exclude(p.records.IsRemoved)
+	p.callPort = transport.OpenCalls(p.replica.Endpoint().Table(), p.Connect, cfg.Logger)
+	p.replica.Endpoint().SetLink(p.callPort)
 	p.raftTransport = transport.NewTraffic(streamLayer{p.port, p}, transport.Members(p.Servers), cfg.Logger)
 	return p.raftTransport, nil
 }
@@ -143,10 +143,10 @@ func (p *Peers) Servers() []raft.Server {
 // Afterwards it returns Raft's members.
 func (p *Peers) founders() []string {
 	if servers := p.raftServers(); len(servers) > 0 {
-		return replica.IDs(servers)
+		return replica.ServerIDs(servers)
 	}
 
-	return replica.IDs(p.cfg.Founders())
+	return replica.ServerIDs(p.cfg.Founders())
 }
 
 // Records reads the state's records about members. Its methods return empty results after the

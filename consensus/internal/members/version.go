@@ -50,14 +50,14 @@ func (v Versions) Target() (version uint64, err error) {
 
 // Versions polls all members, including non-voters.
 func (m *Monitor) Versions(ctx context.Context) (versions Versions, err error) {
-	ids := replica.IDs(m.replica.Servers())
+	ids := replica.ServerIDs(m.replica.Servers())
 	slices.Sort(ids)
 	versionsByID := transport.Poll(ctx, ids, func(ctx context.Context, id string) (uint64, error) {
 		if id == m.cfg.NodeID {
 			return m.cfg.NewestVersion(), nil
 		}
 
-		return transport.Ask[uint64](ctx, m.replica.Calls(), id, callVersion, transport.Nothing{})
+		return transport.Ask[uint64](ctx, m.replica.Endpoint(), id, callVersion, transport.Nothing{})
 	})
 
 	for _, id := range ids {

@@ -11,113 +11,114 @@ import (
 )
 
 // An Agreement compares the state digests of a cluster's nodes, because equal logs give equal
-// states only if all programs apply them alike. A node that diverges from a majority stops. Without
-// a majority no node writes, signs or judges. A head is shown to other provinces only after a
-// majority has computed the same one.
+// states only if all builds apply them in the same way. A node that diverges from a majority stops.
+// Without a majority no node writes, signs or judges. A head is shown to other provinces only after
+// a majority has computed the same one.
 //
 // It is safe for concurrent use.
 type Agreement struct {
-	core *Replica
+	replica *Replica
 
-	mu       sync.Mutex
-	voters   []string
-	matched  map[string]uint64 // by node: the last entry at which its digest matched
-	head     *head.Document    // the last own head that a majority confirmed; may be nil
-	withheld bool              // a newer head awaits confirmation
-	split    string
+	mu              sync.Mutex
+	voters          []string
+	matchIndexes    map[string]uint64 // by node: the last entry at which its digest matched
+	confirmedHead   *head.Document    // the last local head that a majority confirmed; may be nil
+	hasWithheldHead bool              // a newer head awaits confirmation
+	splitReason     string
 }
 
 // newAgreement returns an Agreement and registers its call.
-func newAgreement(core *Replica) *Agreement {
-	a := &Agreement{core: core, matched: map[string]uint64{core.cfg.NodeID: Latest}}
-	transport.Handle(core.calls.Table(), callDecided, a.serve)
+func newAgreement(replica *Replica) *Agreement {
+	a := &Agreement{replica: replica, matchIndexes: map[string]uint64{replica.cfg.NodeID: LatestIndex}}
+	transport.Handle(replica.endpoint.Table(), callDecided, a.handleDigestRequest)
 	return a
 }
 
-// confirmed returns the last entry at which a majority of the voters matches this node. The caller
-// holds mu.
-func (a *Agreement) confirmed() uint64 {
-	entries := []uint64{0} // the result if there are no voters
+// confirmedIndex returns the last entry at which a majority of the voters matches this node. The
+// caller holds mu.
+func (a *Agreement) confirmedIndex() uint64 {
+	indexes := []uint64{0} // the result if there are no voters
 	for _, id := range a.voters {
-		entries = append(entries, a.matched[id])
+		indexes = append(indexes, a.matchIndexes[id])
 	}
 
-	slices.Sort(entries)
-	return entries[len(entries)-Majority(a.voters)]
+	slices.Sort(indexes)
+	return indexes[len(indexes)-Majority(a.voters)]
 }
 
 func (a *Agreement) recordMatch(id string, index uint64) {
-	a.update(func() { a.matched[id] = max(a.matched[id], index) })
+	a.update(func() { a.matchIndexes[id] = max(a.matchIndexes[id], index) })
 }
 
-// forget discards all matches. Call it when the state is replaced.
-func (a *Agreement) forget() {
-	a.update(func() { a.matched = map[string]uint64{a.core.cfg.NodeID: Latest} })
+// resetMatches discards all matches. Call it when the state is replaced.
+func (a *Agreement) resetMatches() {
+	a.update(func() { a.matchIndexes = map[string]uint64{a.replica.cfg.NodeID: LatestIndex} })
 }
 
-func (a *Agreement) setSplit(split string) {
-	was := a.Split()
-	a.update(func() { a.split = split })
+func (a *Agreement) setSplitReason(reason string) {
+	oldReason := a.SplitReason()
+	a.update(func() { a.splitReason = reason })
 	switch {
-	case was == "" && split != "":
-		a.core.cfg.Logger.Error(
+	case oldReason == "" && reason != "":
+		a.replica.cfg.Logger.Error(
 			"the nodes of this cluster disagree: it accepts no writes, signs nothing and judges nothing",
-			"split", split,
+			"split", reason,
 		)
-	case was != "" && split == "":
-		a.core.cfg.Logger.Info("a majority of the nodes of this cluster agrees again")
+	case oldReason != "" && reason == "":
+		a.replica.cfg.Logger.Info("a majority of the nodes of this cluster agrees again")
 	}
 }
 
-// Split describes a disagreement that leaves no majority, or returns "".
-func (a *Agreement) Split() string {
+// SplitReason describes a disagreement that leaves no majority, or returns "".
+func (a *Agreement) SplitReason() string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.split
+	return a.splitReason
 }
 
-func (a *Agreement) withholds() bool {
+func (a *Agreement) isWithholdingHead() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.withheld
+	return a.hasWithheldHead
 }
 
 // update calls change under the lock and refreshes the views that depend on it.
 func (a *Agreement) update(change func()) {
 	a.mu.Lock()
-	withheld := a.withheld
-	split := a.split
+	wasWithholding := a.hasWithheldHead
+	oldReason := a.splitReason
 	change()
 	a.mu.Unlock()
-	a.core.publisher.Show()
-	if (withheld && !a.withholds()) || split != a.Split() {
-		a.core.publisher.Announce()
+	a.replica.publisher.Show()
+	if (wasWithholding && !a.isWithholdingHead()) || oldReason != a.SplitReason() {
+		a.replica.publisher.Announce()
 	}
 }
 
-// show derives two views from the applied one. own includes the split, if any. published is for
-// other provinces and also omits an own head that no majority has confirmed yet.
-func (a *Agreement) show(applied *registry.View) (own, published *registry.View) {
+// deriveViews derives two views from appliedView. localView includes the split, if any.
+// publishedView is for other provinces, and additionally omits a local head that no majority has
+// confirmed yet.
+func (a *Agreement) deriveViews(appliedView *registry.View) (localView, publishedView *registry.View) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	if own = applied; own.SplitReason != a.split {
-		own = new(*applied)
-		own.SplitReason = a.split
+	if localView = appliedView; localView.SplitReason != a.splitReason {
+		localView = new(*appliedView)
+		localView.SplitReason = a.splitReason
 	}
 
-	published = own
-	switch p := own.Provinces[own.LocalProvince]; {
-	case p == nil || p.Head == nil || a.head == p.Head:
-	case p.HeadRaftIndex <= a.confirmed() && a.split == "":
-		a.head = p.Head
+	publishedView = localView
+	switch p := localView.Provinces[localView.LocalProvince]; {
+	case p == nil || p.Head == nil || a.confirmedHead == p.Head:
+	case p.HeadRaftIndex <= a.confirmedIndex() && a.splitReason == "":
+		a.confirmedHead = p.Head
 	default:
-		published = new(*own)
-		published.Provinces = maps.Clone(own.Provinces)
-		published.Provinces[p.Code] = new(*p)
-		published.Provinces[p.Code].Head = a.head
+		publishedView = new(*localView)
+		publishedView.Provinces = maps.Clone(localView.Provinces)
+		publishedView.Provinces[p.Code] = new(*p)
+		publishedView.Provinces[p.Code].Head = a.confirmedHead
 	}
 
-	a.withheld = published != own
-	return own, published
+	a.hasWithheldHead = publishedView != localView
+	return localView, publishedView
 }

@@ -13,66 +13,66 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport"
 )
 
-// Latest is an index that selects a node's last applied entry.
-const Latest = ^uint64(0)
+// LatestIndex is an index that selects a node's last applied entry.
+const LatestIndex = ^uint64(0)
 
 const (
-	callDecided = "decided"
-	applyWait   = time.Second            // how long a called node waits to apply the requested entry
-	minInterval = 200 * time.Millisecond // between comparisons while a head is withheld
+	callDecided        = "decided"
+	applyWait          = time.Second            // how long a called node waits to apply the requested entry
+	minCompareInterval = 200 * time.Millisecond // between comparisons while a head is withheld
 )
 
-// A digestRequest asks for a node's digest at an entry, and carries the caller's.
+// A digestRequest asks for a node's digest at an entry, and carries the caller's own digest.
 type digestRequest struct {
 	_      struct{} `cbor:",toarray"`
 	Index  uint64
 	Digest state.Digest
 }
 
-func (a *Agreement) serve(ctx context.Context, from string, q digestRequest) (state.Decided, error) {
+func (a *Agreement) handleDigestRequest(ctx context.Context, callerID string, req digestRequest) (state.Decided, error) {
 	ctx, cancel := context.WithTimeout(ctx, applyWait)
 	defer cancel()
 
-	_ = a.core.source.WaitApplied(ctx, q.Index)
-	own, err := a.DecidedAt(q.Index)
-	if err == nil && own.Index == q.Index && own.Digest == q.Digest {
-		a.recordMatch(from, q.Index)
+	_ = a.replica.source.WaitApplied(ctx, req.Index)
+	local, err := a.DigestAt(req.Index)
+	if err == nil && local.Index == req.Index && local.Digest == req.Digest {
+		a.recordMatch(callerID, req.Index)
 	}
 
-	return own, err
+	return local, err
 }
 
-// DecidedAt returns this node's digest at an entry, or at its last applied entry if that is
-// earlier. The result's Index is 0 if the digest is no longer stored.
-func (a *Agreement) DecidedAt(index uint64) (state.Decided, error) {
-	tx := a.core.source.ReadTx()
+// DigestAt returns this node's digest at an entry, or at its last applied entry if that is earlier.
+// The result's Index is 0 if the digest is no longer stored.
+func (a *Agreement) DigestAt(index uint64) (state.Decided, error) {
+	tx := a.replica.source.ReadTx()
 	defer tx.Close()
 
-	v, err := tx.Database()
+	db, err := tx.Database()
 	if err != nil {
 		return state.Decided{}, err
 	}
 
-	own, _, err := state.DecidedAt(v, min(index, tx.View.AppliedIndex))
-	return own, err
+	local, _, err := state.DecidedAt(db, min(index, tx.View.AppliedIndex))
+	return local, err
 }
 
-// Run compares every Config.CompareEvery, and sooner while a head is withheld. It returns nil when
-// ctx is done.
+// Run compares digests every Config.CompareInterval, and sooner while a head is withheld. It
+// returns nil when ctx is done.
 func (a *Agreement) Run(ctx context.Context) error {
-	var last time.Time
+	var comparedAt time.Time
 	for {
-		changed := a.core.source.Changed()
-		interval := a.core.cfg.CompareEvery
-		if a.withholds() {
-			interval = min(interval, minInterval)
+		changed := a.replica.source.Changed()
+		interval := a.replica.cfg.CompareInterval
+		if a.isWithholdingHead() {
+			interval = min(interval, minCompareInterval)
 		}
 
 		select {
 		case <-changed:
-		case <-time.After(interval - min(interval, time.Since(last))):
-			a.Compare(ctx, Latest)
-			last = time.Now()
+		case <-time.After(interval - min(interval, time.Since(comparedAt))):
+			a.Compare(ctx, LatestIndex)
+			comparedAt = time.Now()
 		case <-ctx.Done():
 			return nil
 		}
@@ -81,155 +81,155 @@ func (a *Agreement) Run(ctx context.Context) error {
 
 // Compare asks the other voters for their digests at an entry and acts on the responses.
 func (a *Agreement) Compare(ctx context.Context, index uint64) {
-	voters := a.core.Voters()
+	voters := a.replica.Voters()
 	a.update(func() { a.voters = voters })
-	own, err := a.DecidedAt(index)
-	if err != nil || own.Index == 0 {
+	local, err := a.DigestAt(index)
+	if err != nil || local.Index == 0 {
 		return
 	}
 
-	matching := 0
-	firstMismatch := Latest
-	for _, theirs := range a.Poll(ctx, voters, own) {
-		switch mine, err := a.DecidedAt(theirs.Index); {
-		case err != nil || mine.Index != theirs.Index:
-		case mine.Digest != theirs.Digest:
-			firstMismatch = min(firstMismatch, theirs.Index)
+	matchCount := 0
+	firstMismatch := LatestIndex
+	for _, remote := range a.PollDigests(ctx, voters, local) {
+		switch expected, err := a.DigestAt(remote.Index); {
+		case err != nil || expected.Index != remote.Index:
+		case expected.Digest != remote.Digest:
+			firstMismatch = min(firstMismatch, remote.Index)
 		default:
-			matching++
+			matchCount++
 		}
 	}
 
-	if slices.Contains(voters, a.core.cfg.NodeID) {
-		matching++
+	if slices.Contains(voters, a.replica.cfg.NodeID) {
+		matchCount++
 	}
 
-	if firstMismatch != Latest {
-		a.resolve(ctx, voters, firstMismatch)
-	} else if matching >= Majority(voters) {
-		a.setSplit("")
+	if firstMismatch != LatestIndex {
+		a.resolveMismatch(ctx, voters, firstMismatch)
+	} else if matchCount >= Majority(voters) {
+		a.setSplitReason("")
 	}
 }
 
-// Poll returns the digests of the other voters at or before own.Index. It omits voters that do not
-// respond or have no such digest.
-func (a *Agreement) Poll(ctx context.Context, voters []string, own state.Decided) map[string]state.Decided {
+// PollDigests returns the digests of the other voters at or before local.Index. It omits voters
+// that do not respond or have no such digest.
+func (a *Agreement) PollDigests(ctx context.Context, voters []string, local state.Decided) map[string]state.Decided {
 	return transport.Poll(
 		ctx,
-		Without(voters, a.core.cfg.NodeID),
+		Without(voters, a.replica.cfg.NodeID),
 		func(ctx context.Context, id string) (state.Decided, error) {
-			theirs, err := transport.Ask[state.Decided](ctx, a.core.calls, id, callDecided, digestRequest{
-				Index:  own.Index,
-				Digest: own.Digest,
+			remote, err := transport.Ask[state.Decided](ctx, a.replica.endpoint, id, callDecided, digestRequest{
+				Index:  local.Index,
+				Digest: local.Digest,
 			})
-			mine := own
+			expected := local
 			switch {
 			case err != nil:
-			case theirs.Index == 0 || theirs.Index > own.Index:
-				err = fmt.Errorf("it has no digest of entry %d", own.Index)
-			case theirs.Index < own.Index:
-				mine, err = a.DecidedAt(theirs.Index)
+			case remote.Index == 0 || remote.Index > local.Index:
+				err = fmt.Errorf("it has no digest of entry %d", local.Index)
+			case remote.Index < local.Index:
+				expected, err = a.DigestAt(remote.Index)
 			}
 
 			if err != nil {
-				a.core.cfg.Logger.Debug("comparing digests", "member", id, "error", err)
-			} else if mine.Index == theirs.Index && mine.Digest == theirs.Digest {
-				a.recordMatch(id, theirs.Index) // immediately, because a head may be waiting
+				a.replica.cfg.Logger.Debug("comparing digests", "member", id, "error", err)
+			} else if expected.Index == remote.Index && expected.Digest == remote.Digest {
+				a.recordMatch(id, remote.Index) // immediately, because a head may be waiting
 			}
 
-			return theirs, err
+			return remote, err
 		},
 	)
 }
 
-// resolve groups the voters by their digests at an entry. This node continues if it is in the
-// majority and stops if it is not. Without a majority it waits for an operator.
-func (a *Agreement) resolve(ctx context.Context, voters []string, index uint64) {
-	own, err := a.DecidedAt(index)
-	if err != nil || own.Index != index {
+// resolveMismatch groups the voters by their digests at an entry. This node continues if it is in
+// the majority and stops if it is not. Without a majority it waits for an operator.
+func (a *Agreement) resolveMismatch(ctx context.Context, voters []string, index uint64) {
+	local, err := a.DigestAt(index)
+	if err != nil || local.Index != index {
 		return
 	}
 
-	digests := a.Poll(ctx, voters, own)
-	digests[a.core.cfg.NodeID] = own
-	groups := map[state.Digest][]string{}
-	opponent := ""
+	digests := a.PollDigests(ctx, voters, local)
+	digests[a.replica.cfg.NodeID] = local
+	votersByDigest := map[state.Digest][]string{}
+	dissenterID := ""
 	for _, id := range slices.Sorted(slices.Values(voters)) {
 		if d := digests[id]; d.Index == index {
-			groups[d.Digest] = append(groups[d.Digest], id)
-			if d.Digest != own.Digest {
-				opponent = cmp.Or(opponent, id)
+			votersByDigest[d.Digest] = append(votersByDigest[d.Digest], id)
+			if d.Digest != local.Digest {
+				dissenterID = cmp.Or(dissenterID, id)
 			}
 		}
 	}
 
-	if opponent == "" {
+	if dissenterID == "" {
 		return // the node that differed no longer responds
 	}
 
-	bySize := slices.SortedFunc(maps.Values(groups), func(x, y []string) int {
+	groupsBySize := slices.SortedFunc(maps.Values(votersByDigest), func(x, y []string) int {
 		return cmp.Or(len(y)-len(x), slices.Compare(x, y))
 	})
 
 	var sides []string
-	for _, ids := range bySize {
+	for _, ids := range groupsBySize {
 		sides = append(sides, strings.Join(ids, ", "))
 	}
 
-	switch largest := bySize[0]; {
-	case len(groups[own.Digest]) >= Majority(voters):
-		a.setSplit("")
-		a.core.cfg.Logger.Error("nodes diverged from the majority and must stop",
+	switch largestGroup := groupsBySize[0]; {
+	case len(votersByDigest[local.Digest]) >= Majority(voters):
+		a.setSplitReason("")
+		a.replica.cfg.Logger.Error("nodes diverged from the majority and must stop",
 			"sides", strings.Join(sides, " | "), "entry", index)
-	case len(largest) >= Majority(voters):
-		a.core.stopDiverged(fmt.Sprintf("%d of %d voters (%s) disagree with %s, %s",
-			len(largest), len(voters), sides[0], a.core.cfg.NodeID, a.firstDifference(ctx, largest[0], own)))
-	case a.Split() == "":
-		a.setSplit(fmt.Sprintf("no majority of the %d voters agrees (%s), %s; an operator must choose: %s",
-			len(voters), strings.Join(sides, " | "), a.firstDifference(ctx, opponent, own), remedyDiverged))
+	case len(largestGroup) >= Majority(voters):
+		a.replica.stopDiverged(fmt.Sprintf("%d of %d voters (%s) disagree with %s, %s",
+			len(largestGroup), len(voters), sides[0], a.replica.cfg.NodeID, a.describeFirstDifference(ctx, largestGroup[0], local)))
+	case a.SplitReason() == "":
+		a.setSplitReason(fmt.Sprintf("no majority of the %d voters agrees (%s), %s; an operator must choose: %s",
+			len(voters), strings.Join(sides, " | "), a.describeFirstDifference(ctx, dissenterID, local), remedyDiverged))
 	}
 }
 
-// firstDifference bisects the stored digests, up to a known mismatch, for the first entry at which
-// this node and id differ.
-func (a *Agreement) firstDifference(ctx context.Context, id string, differs state.Decided) string {
-	exact := differs.Index < state.DigestsKept // otherwise a match must be found first
-	for same := uint64(0); same+1 < differs.Index; {
-		middle := same + (differs.Index-same)/2
-		var theirs state.Decided
-		own, err := a.DecidedAt(middle)
-		if err == nil && own.Index > same {
+// describeFirstDifference bisects the stored digests, up to a known mismatch, and describes the
+// first entry at which this node and the member id differ.
+func (a *Agreement) describeFirstDifference(ctx context.Context, id string, mismatch state.Decided) string {
+	isExact := mismatch.Index < state.DigestsKept // otherwise a match must be found first
+	for low := uint64(0); low+1 < mismatch.Index; {
+		middle := low + (mismatch.Index-low)/2
+		var remote state.Decided
+		local, err := a.DigestAt(middle)
+		if err == nil && local.Index > low {
 			ctx, cancel := context.WithTimeout(ctx, transport.PollTimeout)
-			theirs, err = transport.Ask[state.Decided](
+			remote, err = transport.Ask[state.Decided](
 				ctx,
-				a.core.calls,
+				a.replica.endpoint,
 				id,
 				callDecided,
-				digestRequest{Index: own.Index},
+				digestRequest{Index: local.Index},
 			)
 			cancel()
 		}
 
 		switch {
 		case err != nil:
-			exact = false
-			same = differs.Index
-		case own.Index <= same: // no entry in between has a digest
-			same = middle
-		case theirs.Index != own.Index: // the other node no longer stores it
-			exact = false
-			same = middle
-		case theirs.Digest == own.Digest:
-			exact = true
-			same = middle
+			isExact = false
+			low = mismatch.Index
+		case local.Index <= low: // no entry in between has a digest
+			low = middle
+		case remote.Index != local.Index: // the other node no longer stores it
+			isExact = false
+			low = middle
+		case remote.Digest == local.Digest:
+			isExact = true
+			low = middle
 		default:
-			differs = own
+			mismatch = local
 		}
 	}
 
-	if !exact {
-		return fmt.Sprintf("at or before entry %d", differs.Index)
+	if !isExact {
+		return fmt.Sprintf("at or before entry %d", mismatch.Index)
 	}
 
-	return fmt.Sprintf("first about entry %d, a command %s", differs.Index, differs.Kind)
+	return fmt.Sprintf("first about entry %d, a command %s", mismatch.Index, mismatch.Kind)
 }

@@ -25,8 +25,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// MaxLag is how many entries a node may lag behind the leader when it is promoted.
-const MaxLag = 1000
+// MaxPromotionLag is how many entries a node may lag behind the leader when it is promoted.
+const MaxPromotionLag = 1000
 
 // A LogStore stores a node's Raft log, term and vote.
 type LogStore interface {
@@ -36,46 +36,49 @@ type LogStore interface {
 
 // Autopilot defines when a node is healthy and whether healthy nodes are promoted automatically.
 type Autopilot struct {
-	Off           bool          // only `hutong cluster role ID voter` promotes; health is still tracked
-	LastContact   time.Duration // 10 s; how long a healthy node may be without contact to the leader
-	MaxTrailing   uint64        // 1000; how many entries a healthy node may lag
-	Stabilization time.Duration // 10 s; how long a node must be healthy before it is promoted
+	Disabled             bool          // only `hutong cluster role ID voter` promotes; health is still tracked
+	LastContactThreshold time.Duration // 10 s; how long a healthy node may be without contact with the leader
+	MaxTrailingLogs      uint64        // 1000; how many entries a healthy node may lag
+	StabilizationTime    time.Duration // 10 s; how long a node must be healthy before it is promoted
 }
 
 // Config configures one node. Each part of the registry keeps its own copy and never modifies it.
 //
-// A zero duration or count selects the default at the start of its comment.
+// A zero duration or count selects the default, which is given at the start of the field's comment.
 type Config struct {
 	Dir       string // the data directory; created if missing
 	NodeID    string // one of Members
 	Bind      string // host:port to listen on
-	Advertise string // host:port at which the others reach this node; empty: Bind
+	Advertise string // host:port at which the others reach this node; defaults to Bind
 
-	// Members are the nodes when the configuration was written, including this one. After the
-	// bootstrap the registry defines the membership, and Members only supplies addresses.
+	// Members lists the cluster's nodes, including this one, as of when the configuration was
+	// written. After the bootstrap the registry defines the membership, and Members only supplies
+	// addresses.
 	Members   []Member
 	Bootstrap bool // create a new cluster if Dir is empty; ignored on a restart
 
-	// the province that runs the cluster
-	Own trust.Province
-	// digest of the first national list
+	// LocalProvince is the province that runs the cluster.
+	LocalProvince trust.Province
+	// Pin is the digest of the first national list.
 	Pin trust.Digest
-	// random value that distinguishes clusters of one province and pin; zero: the member ids do
-	Founded trust.Digest
-	// used once the national list names them
+	// ClusterNonce is a random value that distinguishes clusters with the same province and pin. If
+	// it is zero, the member ids are used instead.
+	ClusterNonce trust.Digest
+	// HeadKeys sign the province's heads. A key is used once the national list names it.
 	HeadKeys []*sm2sig.PrivateKey
-	// signs status events for authorities that cannot; may be nil
+	// OperatorKey signs status events for authorities that cannot sign. It may be nil.
 	OperatorKey *sm2sig.PrivateKey
-	// encrypt the state, the Raft log and backups; nil: plain
-	Storage *atrest.Keys
+	// StorageKeys encrypt the state, the Raft log and backups. If nil, these are unencrypted.
+	StorageKeys *atrest.Keys
 
 	// Federation reports which of this province's heads the other provinces have. If it is nil, a
 	// recovery finishes only if an operator stated that there is no other province.
 	Federation Federation
-	// Mirrors names the mirrors that may have own data that the recovering cluster lacks: they have
-	// not reported during this recovery, or have reported more. They pass it to AcceptUpdate
-	// themselves. Only Run calls it, and it may be nil.
-	Mirrors func(*registry.View) []string
+	// AwaitedMirrors names the mirrors that may have local data that the recovering cluster is
+	// missing, because they have not reported during this recovery or have reported more data than
+	// it has. The mirrors pass that data to AcceptUpdate themselves. Only Run calls this function,
+	// and it may be nil.
+	AwaitedMirrors func(*registry.View) []string
 
 	// TLS protects the traffic between the nodes. It may be nil only if all members are on this
 	// machine.
@@ -83,64 +86,65 @@ type Config struct {
 	// TLCP, if set, replaces TLS.
 	TLCP transport.Channel
 
-	// PeerClock returns how far this node's clock is behind the median of the other provinces, if
-	// that is known. It may be nil. It must be safe for concurrent use and must not block.
-	PeerClock func() (behind time.Duration, known bool)
+	// PeerClockOffset returns how far this node's clock is behind the median of the other
+	// provinces, if that is known. It may be nil. It must be safe for concurrent use and must not
+	// block.
+	PeerClockOffset func() (offset time.Duration, ok bool)
 
-	// PeerProgress returns how many leaves of the own log the other provinces have confirmed, and
-	// how many provinces take part. If it is nil, they do not limit writes. It must be safe for
-	// concurrent use and must not block. See also Registry.PeerConfirmed.
-	PeerProgress func(epoch uint64) (size uint64, provinces int)
+	// PeerProgress returns how many leaves of the local log the other provinces have confirmed, and
+	// how many provinces take part. If it is nil, confirmations do not limit writes. It must be
+	// safe for concurrent use and must not block. See also Registry.NotifyPeerProgress.
+	PeerProgress func(epoch uint64) (size uint64, provinceCount int)
 
-	// Permit authorizes forwarded requests on the leader. It returns nil if the access token may
-	// act for the authority or, if authority is empty, change the membership. A nil Permit rejects
+	// Authorize checks forwarded requests on the leader. It returns nil if the access token may act
+	// for the authority or, if authority is empty, change the membership. A nil Authorize rejects
 	// all such requests.
-	Permit func(token, authority string) error
+	Authorize func(token, authority string) error
 	// OfficerOf returns the owner of an access token, or the zero value. The leader compares it
 	// with the officer that a forwarded proposal or decision names. A nil OfficerOf rejects all
 	// such requests.
 	OfficerOf func(token string) state.Officer
 
-	Calls  transport.Table // handlers for additional kinds of calls between the nodes
-	Logger *slog.Logger
-	Clock  func() time.Time // nil: time.Now
-	Exit   func(code int)   // exits the process after a disk failure and must not return; nil: os.Exit
+	CallHandlers transport.Table // handlers for additional kinds of calls between the nodes
+	Logger       *slog.Logger
+	Clock        func() time.Time // defaults to time.Now
+	Exit         func(code int)   // exits the process after a disk failure and must not return; defaults to os.Exit
 
-	HeartbeatTimeout  time.Duration // 1 s; how long a follower waits for the leader
-	ElectionTimeout   time.Duration // HeartbeatTimeout
-	SnapshotInterval  time.Duration // 2 min; how often Raft checks whether to take a snapshot
-	SnapshotThreshold uint64        // 8192; entries between two snapshots
-	TrailingLogs      uint64        // 10240; entries kept after a snapshot for lagging followers, if they fit LogBytes
-	LogBytes          int64         // 64 MiB; bytes of applied entries that the Raft log keeps
-	MaxQueued         int           // 4096; writes that may wait for Raft; further ones fail with ErrBusy
-	CompareEvery      time.Duration // 5 s; how often the node compares its state digest with the others
-	MembershipCheck   time.Duration // 10 s; how often the node checks that the others still accept it
-	Autopilot         Autopilot
+	HeartbeatTimeout        time.Duration // 1 s; how long a follower waits for the leader
+	ElectionTimeout         time.Duration // HeartbeatTimeout
+	SnapshotInterval        time.Duration // 2 min; how often Raft checks whether to take a snapshot
+	SnapshotThreshold       uint64        // 8192; entries between two snapshots
+	TrailingLogs            uint64        // 10240; entries kept after a snapshot for lagging followers, if they fit MaxLogBytes
+	MaxLogBytes             int64         // 64 MiB; bytes of applied entries that the Raft log keeps
+	MaxQueued               int           // 4096; writes that may wait for Raft; additional writes fail with ErrBusy
+	CompareInterval         time.Duration // 5 s; how often the node compares its state digest with the others
+	MembershipCheckInterval time.Duration // 10 s; how often the node checks that the others still accept it
+	Autopilot               Autopilot
 
-	DiskLimit   time.Duration // 5 s; how long the disk may hang or fail before the process exits
-	CanaryEvery time.Duration // 1 s; interval between test writes
-	Reserve     int64         // bytes of disk space reserved for an emergency; 0: none
-	Cache       int64         // bytes of the state's block cache; 0: the default of store.Config
+	DiskTimeout    time.Duration // 5 s; how long the disk may hang or fail before the process exits
+	CanaryInterval time.Duration // 1 s; interval between test writes
+	ReserveBytes   int64         // disk space reserved for an emergency; 0 for none
+	CacheBytes     int64         // size of the state's block cache; 0 selects the default of store.Config
 
-	CompactionDelay time.Duration // from opening the state until its compactions start; 0: at once
+	CompactionDelay time.Duration // delay between opening the state and starting its compactions; 0 for none
 
-	AuditRate  int           // 500; stored signatures verified per second in the background; negative: none
-	AuditEvery time.Duration // 6 h; pause between two complete audits
-	AuditShare float64       // 0.03; share of one core for the audit, at which 10 million events take a few hours
+	AuditRate     int           // 500; stored signatures verified per second in the background; negative disables the audit
+	AuditInterval time.Duration // 6 h; pause between two complete audits
+	AuditCPUShare float64       // 0.03; share of one core for the audit, at which 10 million events take a few hours
 
 	// For tests. Zero values select the real behavior.
-	Reads     int    // the newest format version that the node reads
-	Supports  uint64 // the newest cluster version that the node supports
-	FS        vfs.FS
-	Network   transport.Network
-	Transport raft.Transport
-	Link      transport.Link // with Transport; if nil, writes on a follower return ErrNoLeader
-	Logs      LogStore
-	Judge     func(command any) error // rejects commands that other nodes accept, as a faulty build would
+	MaxFormatVersion  int    // the newest format version that the node reads
+	MaxClusterVersion uint64 // the newest cluster version that the node supports
+	FS                vfs.FS
+	Network           transport.Network
+	Transport         raft.Transport
+	Link              transport.Link // used with Transport; if nil, writes on a follower return ErrNoLeader
+	LogStore          LogStore
+	RejectCommand     func(command any) error // rejects commands that other nodes accept, as a faulty build would
 }
 
-// Fill sets the defaults and validates c. It reports all problems at once.
-func (c *Config) Fill() error {
+// CheckAndSetDefaults sets the defaults and validates c. It reports all problems at once.
+func (c *Config) CheckAndSetDefaults() error {
 	c.setDefaults()
 	var problems []error
 	require := func(ok bool, format string, args ...any) {
@@ -150,7 +154,7 @@ func (c *Config) Fill() error {
 	}
 
 	require(c.Dir != "", "Dir: is empty")
-	require(c.Own.Valid(), "Own: %q is not a province code", c.Own)
+	require(c.LocalProvince.Valid(), "Own: %q is not a province code", c.LocalProvince)
 	require(!c.Pin.IsZero(), "Pin: the digest of the first national list is missing")
 	require(c.Logger != nil, "Logger: is missing")
 	seen := map[string]bool{}
@@ -161,7 +165,7 @@ func (c *Config) Fill() error {
 		seen[m.Address] = true
 	}
 
-	require(slices.Contains(IDs(c.Servers()), c.NodeID), "NodeID: %q is not among the %d members",
+	require(slices.Contains(ServerIDs(c.Servers()), c.NodeID), "NodeID: %q is not among the %d members",
 		c.NodeID, len(c.Members))
 	require(
 		c.HeartbeatTimeout >= 10*time.Millisecond && c.ElectionTimeout >= c.HeartbeatTimeout,
@@ -209,33 +213,33 @@ func (c *Config) setDefaults() {
 		c.Exit = os.Exit
 	}
 
-	set(&c.Advertise, c.Bind)
-	set(&c.HeartbeatTimeout, time.Second)
-	set(&c.ElectionTimeout, c.HeartbeatTimeout)
-	set(&c.SnapshotInterval, 2*time.Minute)
-	set(&c.SnapshotThreshold, 8192)
-	set(&c.TrailingLogs, 10240)
-	set(&c.LogBytes, 64<<20)
-	set(&c.MaxQueued, 4096)
-	set(&c.DiskLimit, 5*time.Second)
-	set(&c.CanaryEvery, time.Second)
-	set(&c.MembershipCheck, 10*time.Second)
-	set(&c.CompareEvery, 5*time.Second)
-	set(&c.Autopilot.LastContact, 10*time.Second)
-	set(&c.Autopilot.MaxTrailing, MaxLag)
-	set(&c.Autopilot.Stabilization, 10*time.Second)
-	set(&c.AuditRate, 500)
-	set(&c.AuditEvery, 6*time.Hour)
-	set(&c.AuditShare, 0.03)
+	setDefault(&c.Advertise, c.Bind)
+	setDefault(&c.HeartbeatTimeout, time.Second)
+	setDefault(&c.ElectionTimeout, c.HeartbeatTimeout)
+	setDefault(&c.SnapshotInterval, 2*time.Minute)
+	setDefault(&c.SnapshotThreshold, 8192)
+	setDefault(&c.TrailingLogs, 10240)
+	setDefault(&c.MaxLogBytes, 64<<20)
+	setDefault(&c.MaxQueued, 4096)
+	setDefault(&c.DiskTimeout, 5*time.Second)
+	setDefault(&c.CanaryInterval, time.Second)
+	setDefault(&c.MembershipCheckInterval, 10*time.Second)
+	setDefault(&c.CompareInterval, 5*time.Second)
+	setDefault(&c.Autopilot.LastContactThreshold, 10*time.Second)
+	setDefault(&c.Autopilot.MaxTrailingLogs, MaxPromotionLag)
+	setDefault(&c.Autopilot.StabilizationTime, 10*time.Second)
+	setDefault(&c.AuditRate, 500)
+	setDefault(&c.AuditInterval, 6*time.Hour)
+	setDefault(&c.AuditCPUShare, 0.03)
 }
 
-func set[T comparable](v *T, def T) { *v = cmp.Or(*v, def) }
+func setDefault[T comparable](v *T, def T) { *v = cmp.Or(*v, def) }
 
 // Identity returns the identity that the data directory must have.
 func (c Config) Identity() datadir.Identity {
 	return datadir.Identity{
 		Cluster:  c.ClusterID(),
-		Province: c.Own,
+		Province: c.LocalProvince,
 		Pin:      c.Pin,
 		Node:     c.NodeID,
 		Founding: c.Bootstrap,
@@ -244,14 +248,16 @@ func (c Config) Identity() datadir.Identity {
 }
 
 // NewestVersion returns the newest cluster version that this node supports.
-func (c Config) NewestVersion() uint64 { return cmp.Or(c.Supports, state.NewestClusterVersion) }
+func (c Config) NewestVersion() uint64 {
+	return cmp.Or(c.MaxClusterVersion, state.NewestClusterVersion)
+}
 
-// ClusterID identifies the cluster by values that never change: Own, Pin, and Founded or else the
-// ids of the members.
+// ClusterID identifies the cluster by values that never change: LocalProvince, Pin, and either
+// ClusterNonce or, if that is zero, the ids of the members.
 func (c Config) ClusterID() trust.Digest {
-	parts := [][]byte{[]byte("hutong/cluster/v1\x00"), []byte(c.Own), {0}, c.Pin[:], c.Founded[:]}
-	if c.Founded.IsZero() {
-		for _, id := range slices.Sorted(slices.Values(IDs(c.Servers()))) {
+	parts := [][]byte{[]byte("hutong/cluster/v1\x00"), []byte(c.LocalProvince), {0}, c.Pin[:], c.ClusterNonce[:]}
+	if c.ClusterNonce.IsZero() {
+		for _, id := range slices.Sorted(slices.Values(ServerIDs(c.Servers()))) {
 			parts = append(parts, []byte(id), []byte{0})
 		}
 	}
@@ -268,49 +274,50 @@ func (c Config) Now() trust.Time { return trust.TimeOf(c.Clock()) }
 // Timeout returns how long a write waits for a leader. It is long enough for an election.
 func (c Config) Timeout() time.Duration { return 4 * c.ElectionTimeout }
 
-// Store returns the configuration of the state's database.
-func (c Config) Store() store.Config {
+// StoreConfig returns the configuration of the state's database.
+func (c Config) StoreConfig() store.Config {
 	return store.Config{
 		FS:              c.Disk(),
 		Dir:             c.Disk().PathJoin(c.Dir, "state"),
 		Cluster:         c.ClusterID(),
 		Logger:          c.Logger,
-		Cache:           c.Cache,
-		Keys:            c.Storage,
+		Cache:           c.CacheBytes,
+		Keys:            c.StorageKeys,
 		CompactionDelay: c.CompactionDelay,
 	}
 }
 
-// Raft returns the configuration of the Raft library.
-func (c Config) Raft() *raft.Config {
-	rc := raft.DefaultConfig()
-	rc.LocalID = raft.ServerID(c.NodeID)
-	rc.HeartbeatTimeout = c.HeartbeatTimeout
-	rc.ElectionTimeout = c.ElectionTimeout
-	rc.LeaderLeaseTimeout = c.HeartbeatTimeout / 2 // a partitioned leader steps down before another can be elected
-	rc.CommitTimeout = min(rc.CommitTimeout, c.HeartbeatTimeout/10)
-	rc.SnapshotInterval = c.SnapshotInterval
-	rc.SnapshotThreshold = c.SnapshotThreshold
-	rc.TrailingLogs = c.TrailingLogs
-	rc.BatchApplyCh = true // concurrent proposals share a disk write
-	rc.NoSnapshotRestoreOnStart = true
-	rc.NoLegacyTelemetry = true
-	rc.Logger = transport.Logger(c.Logger)
-	return rc
+// RaftConfig returns the configuration of the Raft library.
+func (c Config) RaftConfig() *raft.Config {
+	raftCfg := raft.DefaultConfig()
+	raftCfg.LocalID = raft.ServerID(c.NodeID)
+	raftCfg.HeartbeatTimeout = c.HeartbeatTimeout
+	raftCfg.ElectionTimeout = c.ElectionTimeout
+	raftCfg.LeaderLeaseTimeout = c.HeartbeatTimeout / 2 // a partitioned leader steps down before another can be elected
+	raftCfg.CommitTimeout = min(raftCfg.CommitTimeout, c.HeartbeatTimeout/10)
+	raftCfg.SnapshotInterval = c.SnapshotInterval
+	raftCfg.SnapshotThreshold = c.SnapshotThreshold
+	raftCfg.TrailingLogs = c.TrailingLogs
+	raftCfg.BatchApplyCh = true // concurrent proposals share a disk write
+	raftCfg.NoSnapshotRestoreOnStart = true
+	raftCfg.NoLegacyTelemetry = true
+	raftCfg.Logger = transport.Logger(c.Logger)
+	return raftCfg
 }
 
-// Federation are the clusters of other provinces, which store what this one published.
+// Federation gives access to the clusters of other provinces, which store what this cluster has
+// published.
 type Federation interface {
 	// QueryHeads asks peers of other provinces for their heads and returns the responses that
-	// arrive before ctx is done. It asks the connected peers and, unless connected is true, a peer
-	// of every other province. It also fetches missing data in the background and passes it to
+	// arrive before ctx is done. It asks the connected peers and, unless connectedOnly is true, a
+	// peer of every other province. It also fetches missing data in the background and passes it to
 	// AcceptUpdate or StageLeaves.
-	QueryHeads(ctx context.Context, connected bool) []HeadReport
+	QueryHeads(ctx context.Context, connectedOnly bool) []HeadReport
 }
 
 // A HeadReport is the response of one peer.
 type HeadReport struct {
 	Province trust.Province // the peer's province
-	Heads    [][]byte       // unverified heads of any province that this cluster lacks
-	Lagging  bool           // the peer may lack heads that its cluster has confirmed
+	Heads    [][]byte       // unverified heads, of any province, that this cluster does not have
+	Lagging  bool           // the peer may be missing heads that its cluster has confirmed
 }

@@ -17,7 +17,7 @@ import (
 
 // FSM is the registry as Raft's state machine. One goroutine calls its methods.
 type FSM struct {
-	core      *Replica   // its dir is nil in a replay
+	replica   *Replica   // its dir field is nil during a replay
 	retention *retention // nil without Raft
 
 	machine *state.Machine
@@ -28,42 +28,42 @@ var _ raft.BatchingFSM = (*FSM)(nil)
 
 // load reads the machine from the store and publishes it.
 func (f *FSM) load() error {
-	v, err := f.core.store.View()
+	db, err := f.replica.store.View()
 	if err != nil {
 		return err
 	}
-	defer v.Close()
+	defer db.Close()
 
-	version, err := state.ClusterVersion(v)
+	version, err := state.ClusterVersion(db)
 	if err == nil {
-		err = f.enterVersion(version)
+		err = f.markVersion(version)
 	}
 
 	if err != nil {
 		return err
 	}
 
-	if f.machine, err = state.Load(f.core.cfg.Own, v); err != nil {
+	if f.machine, err = state.Load(f.replica.cfg.LocalProvince, db); err != nil {
 		return err
 	}
 
-	f.machine.Judge(f.core.cfg.Judge)
-	f.core.agreement.forget()
+	f.machine.Judge(f.replica.cfg.RejectCommand)
+	f.replica.agreement.resetMatches()
 	f.publish()
 	return nil
 }
 
-// enterVersion marks the data directory with a cluster version, before anything is written under
-// it. It fails if this build is too old. The mark then keeps that build from starting again and
-// serving its outdated state.
-func (f *FSM) enterVersion(version uint64) error {
-	if f.core.dir != nil {
-		if err := f.core.dir.RaiseVersion(version); err != nil {
+// markVersion marks the data directory with a cluster version, before anything is written under it.
+// It fails if this build is too old. The mark then keeps that build from starting again and serving
+// its outdated state.
+func (f *FSM) markVersion(version uint64) error {
+	if f.replica.dir != nil {
+		if err := f.replica.dir.RaiseVersion(version); err != nil {
 			return err
 		}
 	}
 
-	return state.CheckVersion(version, f.core.cfg.NewestVersion())
+	return state.CheckVersion(version, f.replica.cfg.NewestVersion())
 }
 
 // fail stops the node.
@@ -72,21 +72,21 @@ func (f *FSM) fail(err error) {
 		err = WithRemedy(err)
 	}
 
-	f.core.supervisor.fail(err)
+	f.replica.supervisor.fail(err)
 }
 
 // publish makes the machine's state the newest read transaction.
 func (f *FSM) publish() {
-	v, err := f.core.store.View()
+	v, err := f.replica.store.View()
 	if err != nil {
-		f.core.supervisor.fail(fmt.Errorf("opening a view of the state: %w", err))
+		f.replica.supervisor.fail(fmt.Errorf("opening a view of the state: %w", err))
 		return
 	}
 
 	f.view = f.machine.View()
-	f.view.MaxFormatVersion = f.core.cfg.Reads
-	if err := f.core.publisher.Publish(f.view, v); err != nil {
-		f.core.cfg.Logger.Error("an old view of the state was not closed", "error", err)
+	f.view.MaxFormatVersion = f.replica.cfg.MaxFormatVersion
+	if err := f.replica.publisher.Publish(f.view, v); err != nil {
+		f.replica.cfg.Logger.Error("an old view of the state was not closed", "error", err)
 	}
 }
 
@@ -98,13 +98,13 @@ func (f *FSM) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 // all entries fail, and the node stops.
 func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	replies := make([]any, len(logs))
-	err := f.core.supervisor.Failure()
+	err := f.replica.supervisor.Failure()
 	if err == nil {
 		err = f.apply(logs, replies)
 	}
 
 	if err != nil {
-		f.fail(f.core.supervisor.CheckDisk(err))
+		f.fail(f.replica.supervisor.ExitIfDiskError(err))
 		return slices.Repeat([]any{state.ErrStopped}, len(logs))
 	}
 
@@ -112,25 +112,25 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 }
 
 func (f *FSM) apply(logs []*raft.Log, replies []any) (err error) {
-	batch := f.core.store.NewBatch()
+	batch := f.replica.store.NewBatch()
 	changed := false
-	for i, l := range logs {
+	for i, entry := range logs {
 		switch {
-		case l.Index <= f.machine.AppliedIndex():
+		case entry.Index <= f.machine.AppliedIndex():
 			continue
-		case f.machine.FormatVersion() > cmp.Or(f.core.cfg.Reads, national.NewestFormat):
-			// the entry waits in the log; see Outdated
+		case f.machine.FormatVersion() > cmp.Or(f.replica.cfg.MaxFormatVersion, national.NewestFormat):
+			// The entry stays in the log until the node is upgraded; see CheckFormatSupported.
 			replies[i] = state.ErrNoLeader
 			continue
-		case l.Type == raft.LogConfiguration:
-			SetMembers(batch, l.Index, l.Data)
-			err = f.machine.Skip(batch, l.Index, l.Term, l.Data)
+		case entry.Type == raft.LogConfiguration:
+			SetMembers(batch, entry.Index, entry.Data)
+			err = f.machine.Skip(batch, entry.Index, entry.Term, entry.Data)
 		default:
-			replies[i], err = f.machine.Apply(batch, l.Index, l.Term, l.Data)
+			replies[i], err = f.machine.Apply(batch, entry.Index, entry.Term, entry.Data)
 		}
 
 		if err == nil {
-			err = f.enterVersion(f.machine.ClusterVersion())
+			err = f.markVersion(f.machine.ClusterVersion())
 		}
 
 		if err != nil {
@@ -154,41 +154,41 @@ func (f *FSM) apply(logs []*raft.Log, replies []any) (err error) {
 		return nil
 	}
 
-	return f.retention.applied(logs)
+	return f.retention.recordApplied(logs)
 }
 
 // Snapshot returns a snapshot that syncs the state when Raft persists it. It fails on an outdated
-// node, whose log must keep the entries that the state lacks.
+// node, whose log must keep the entries that have not been applied to the state.
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
-	if err := f.core.supervisor.Failure(); err != nil {
+	if err := f.replica.supervisor.Failure(); err != nil {
 		return nil, err
 	}
 
-	if err := Outdated(f.view); err != nil {
+	if err := CheckFormatSupported(f.view); err != nil {
 		return nil, err
 	}
 
-	return localSnapshot{f.core.snapshots}, nil
+	return localSnapshot{f.replica.snapshots}, nil
 }
 
-// Restore replaces the state by a snapshot that Snapshots has received and verified.
+// Restore replaces the state with a snapshot that Snapshots has received and verified.
 func (f *FSM) Restore(archive io.ReadCloser) error {
 	start := time.Now()
 	if wrapped, ok := archive.(raft.ReadCloserWrapper); ok {
 		archive = wrapped.WrappedReadCloser()
 	}
 
-	in, ok := archive.(received)
+	snapshot, ok := archive.(receivedSnapshot)
 	if !ok {
 		return fmt.Errorf("restoring the state: %T is not a received snapshot", archive)
 	}
 
-	if err := f.core.supervisor.Failure(); err != nil {
+	if err := f.replica.supervisor.Failure(); err != nil {
 		return err
 	}
 
-	if err := f.core.snapshots.install(in.incoming); err != nil {
-		f.core.supervisor.DiskFailed(err)
+	if err := f.replica.snapshots.install(snapshot.archive); err != nil {
+		f.replica.supervisor.ExitOnDiskFailure(err)
 		return err
 	}
 
@@ -197,12 +197,12 @@ func (f *FSM) Restore(archive io.ReadCloser) error {
 		return err
 	}
 
-	f.core.cfg.Logger.Info("restored the state from a snapshot",
+	f.replica.cfg.Logger.Info("restored the state from a snapshot",
 		"applied", f.machine.AppliedIndex(), "duration", time.Since(start))
-	index, term, err := f.core.store.Applied()
+	index, term, err := f.replica.store.Applied()
 	if err != nil || f.retention == nil {
 		return err
 	}
 
-	return f.retention.log.snapshotInstalled(index, term)
+	return f.retention.log.onSnapshotInstalled(index, term)
 }

@@ -21,8 +21,8 @@ var (
 	keyVoteTerm    = []byte("LastVoteTerm")
 )
 
-// number returns the value of a key, or 0 if it is not set.
-func number(s raft.StableStore, key []byte) (uint64, error) {
+// readUint64 returns the value of a key, or 0 if it is not set.
+func readUint64(s raft.StableStore, key []byte) (uint64, error) {
 	n, err := s.GetUint64(key)
 	if err != nil && err.Error() != "not found" { // Raft matches the same text
 		return 0, fmt.Errorf("reading %s of the Raft log: %w", key, err)
@@ -31,8 +31,8 @@ func number(s raft.StableStore, key []byte) (uint64, error) {
 	return n, nil
 }
 
-// Bounds returns the first and the last index of a log.
-func Bounds(s raft.LogStore) (first, last uint64, err error) {
+// LogBounds returns the first and the last index of a log.
+func LogBounds(s raft.LogStore) (first, last uint64, err error) {
 	if first, err = s.FirstIndex(); err == nil {
 		last, err = s.LastIndex()
 	}
@@ -52,8 +52,8 @@ type Log struct {
 
 // OpenLog opens or creates the Raft log in the data directory.
 func OpenLog(cfg Config) (*Log, error) {
-	if cfg.Logs != nil {
-		return &Log{LogStore: cfg.Logs, cfg: cfg}, nil
+	if cfg.LogStore != nil {
+		return &Log{LogStore: cfg.LogStore, cfg: cfg}, nil
 	}
 
 	dir := filepath.Dir(LogFile(cfg.Dir))
@@ -72,16 +72,16 @@ func OpenLog(cfg Config) (*Log, error) {
 		}
 	}
 
-	encrypted := raftlog.Encrypted{Log: file, Keys: cfg.Storage}
-	if _, err := encrypted.Verify(); err != nil { // later, a missing key would look like a failed disk
+	encryptedLog := raftlog.Encrypted{Log: file, Keys: cfg.StorageKeys}
+	if _, err := encryptedLog.Verify(); err != nil { // verify now, because later a missing key would look like a disk failure
 		return nil, errors.Join(err, file.Close())
 	}
 
-	if cfg.Storage == nil {
+	if cfg.StorageKeys == nil {
 		return &Log{file, cfg, file}, nil
 	}
 
-	return &Log{encrypted, cfg, file}, nil
+	return &Log{encryptedLog, cfg, file}, nil
 }
 
 // Close closes the file that OpenLog opened.
@@ -96,8 +96,8 @@ func (l *Log) Close() error {
 // RaiseTerm sets the current term unless it is higher already, as a message from a new leader
 // would. The vote is unchanged.
 func (l *Log) RaiseTerm(term uint64) error {
-	known, err := number(l, keyCurrentTerm)
-	if err != nil || known >= term {
+	currentTerm, err := readUint64(l, keyCurrentTerm)
+	if err != nil || currentTerm >= term {
 		return err
 	}
 
@@ -106,12 +106,12 @@ func (l *Log) RaiseTerm(term uint64) error {
 
 // LastApplicable returns the last entry up to index that reaches the state machine. Raft's internal
 // entries never do, so waiting for one of them would block.
-func (l *Log) LastApplicable(index, applied uint64) (uint64, error) {
-	for ; index > applied; index-- {
+func (l *Log) LastApplicable(index, appliedIndex uint64) (uint64, error) {
+	for ; index > appliedIndex; index-- {
 		var entry raft.Log
 		switch err := l.GetLog(index, &entry); {
 		case errors.Is(err, raft.ErrLogNotFound): // applied and truncated meanwhile
-			return applied, nil
+			return appliedIndex, nil
 		case err != nil:
 			return 0, fmt.Errorf("reading entry %d of the Raft log: %w", index, err)
 		case entry.Type == raft.LogCommand, entry.Type == raft.LogConfiguration:
@@ -122,26 +122,26 @@ func (l *Log) LastApplicable(index, applied uint64) (uint64, error) {
 	return index, nil
 }
 
-// check verifies that the log's term is not below the state's and that the log has every entry that
-// the state lacks. Otherwise one of them was lost, damaged or rolled back, and the node has
-// forgotten its promises.
-func (l *Log) check(s *store.Store, begun bool, guarded *guardedLog) error {
-	applied, appliedTerm, err := s.Applied()
+// checkAgainstState verifies that the log's term is not below the state's and that the log has
+// every entry that the state is missing. Otherwise the log or the state was lost, corrupted or
+// rolled back, and the node has forgotten its promises.
+func (l *Log) checkAgainstState(db *store.Store, hasRun bool, guardedStore *guardedLog) error {
+	appliedIndex, appliedTerm, err := db.Applied()
 	if err != nil {
 		return err
 	}
 
-	term, err := number(l, keyCurrentTerm)
+	term, err := readUint64(l, keyCurrentTerm)
 	if err != nil {
 		return err
 	}
 
-	first, last, err := Bounds(l)
+	firstIndex, lastIndex, err := LogBounds(l)
 	switch {
 	case err != nil:
 		return fmt.Errorf("reading the Raft log: %w", err)
-	case term == 0 && (begun || applied > 0 || last > 0):
-		return fmt.Errorf("%w: %s has lost its Raft log; %s", datadir.ErrWrongDir, l.cfg.Dir, remedyDamaged)
+	case term == 0 && (hasRun || appliedIndex > 0 || lastIndex > 0):
+		return fmt.Errorf("%w: %s has lost its Raft log; %s", datadir.ErrWrongDir, l.cfg.Dir, remedyCorrupt)
 	case term < appliedTerm:
 		return disk.Damaged(
 			LogFile(l.cfg.Dir),
@@ -149,41 +149,42 @@ func (l *Log) check(s *store.Store, begun bool, guarded *guardedLog) error {
 		)
 	}
 
-	if last, err = l.dropUnconfirmed(applied, appliedTerm, last); err != nil {
+	if lastIndex, err = l.dropUnconfirmed(appliedIndex, appliedTerm, lastIndex); err != nil {
 		return err
 	}
 
-	for index := applied + 1; index <= last; index++ {
+	for index := appliedIndex + 1; index <= lastIndex; index++ {
 		if err := l.GetLog(index, new(raft.Log)); err != nil {
 			return disk.Damaged(
 				l.cfg.Dir,
 				fmt.Errorf("the state is at entry %d and the Raft log has %d to %d: reading entry %d: %w",
-					applied, first, last, index, err),
+					appliedIndex, firstIndex, lastIndex, index, err),
 			)
 		}
 	}
 
 	// Raft counts entries towards a snapshot from its own start, so a node that restarts often
 	// would never truncate its log.
-	if keep := l.cfg.TrailingLogs; first > 0 && last > keep && last-first >= keep+l.cfg.SnapshotThreshold {
-		return guarded.DeleteRange(first, min(applied, last-keep))
+	if keepCount := l.cfg.TrailingLogs; firstIndex > 0 && lastIndex > keepCount && lastIndex-firstIndex >= keepCount+l.cfg.SnapshotThreshold {
+		return guardedStore.DeleteRange(firstIndex, min(appliedIndex, lastIndex-keepCount))
 	}
 
 	return nil
 }
 
-// dropUnconfirmed empties a log that ends before the applied index or has another term there, and
-// returns the new last index. It does the work of snapshotInstalled after a crash or a resync.
-func (l *Log) dropUnconfirmed(applied, term, last uint64) (uint64, error) {
-	if applied == 0 || last == 0 {
-		return last, nil
+// dropUnconfirmed empties a log that ends before the applied index or has a different term at that
+// index, and returns the new last index. It does the work of onSnapshotInstalled after a crash or a
+// resync.
+func (l *Log) dropUnconfirmed(appliedIndex, term, lastIndex uint64) (uint64, error) {
+	if appliedIndex == 0 || lastIndex == 0 {
+		return lastIndex, nil
 	}
 
-	if last >= applied {
-		var at raft.Log
-		err := l.GetLog(applied, &at)
-		if errors.Is(err, raft.ErrLogNotFound) || (err == nil && at.Term == term) {
-			return last, nil
+	if lastIndex >= appliedIndex {
+		var entry raft.Log
+		err := l.GetLog(appliedIndex, &entry)
+		if errors.Is(err, raft.ErrLogNotFound) || (err == nil && entry.Term == term) {
+			return lastIndex, nil
 		}
 
 		if err != nil {
@@ -192,16 +193,16 @@ func (l *Log) dropUnconfirmed(applied, term, last uint64) (uint64, error) {
 	}
 
 	l.cfg.Logger.Warn("removing entries of the Raft log that do not lead to the state",
-		"applied", applied, "last", last)
-	return 0, l.DeleteRange(1, last)
+		"applied", appliedIndex, "last", lastIndex)
+	return 0, l.DeleteRange(1, lastIndex)
 }
 
 // bootstrap writes the first configuration unless there is a Raft state. Raft writes the term and
 // then the members, and rejects a store that has a term. After a crash between the two writes
-// bootstrap therefore resets the term, unless Raft has ever run (begun).
-func bootstrap(cfg Config, begun bool, logs LogStore, snapshots raft.SnapshotStore, traffic raft.Transport) error {
+// bootstrap therefore resets the term, unless Raft has ever run (hasRun).
+func bootstrap(cfg Config, hasRun bool, logs LogStore, snapshots raft.SnapshotStore, raftTransport raft.Transport) error {
 	exists, err := raft.HasExistingState(logs, logs, snapshots)
-	if err == nil && exists && !begun {
+	if err == nil && exists && !hasRun {
 		if exists, err = hasMembers(logs, snapshots); err == nil && !exists {
 			err = logs.SetUint64(keyCurrentTerm, 0)
 		}
@@ -209,7 +210,7 @@ func bootstrap(cfg Config, begun bool, logs LogStore, snapshots raft.SnapshotSto
 
 	if err == nil && !exists {
 		err = raft.BootstrapCluster(
-			cfg.Raft(), logs, logs, snapshots, traffic, raft.Configuration{Servers: cfg.Founders()},
+			cfg.RaftConfig(), logs, logs, snapshots, raftTransport, raft.Configuration{Servers: cfg.Founders()},
 		)
 	}
 
@@ -222,72 +223,73 @@ func bootstrap(cfg Config, begun bool, logs LogStore, snapshots raft.SnapshotSto
 
 // hasMembers reports whether Raft has stored more than the initial term.
 func hasMembers(logs LogStore, snapshots raft.SnapshotStore) (bool, error) {
-	listed, err := snapshots.List()
+	snapshotMetas, err := snapshots.List()
 	if err != nil {
 		return false, err
 	}
 
-	last, err := logs.LastIndex()
+	lastIndex, err := logs.LastIndex()
 	if err != nil {
 		return false, err
 	}
 
-	vote, err := number(logs, keyVoteTerm)
+	voteTerm, err := readUint64(logs, keyVoteTerm)
 	if err != nil {
 		return false, err
 	}
 
-	term, err := number(logs, keyCurrentTerm)
+	term, err := readUint64(logs, keyCurrentTerm)
 	if err != nil {
 		return false, err
 	}
 
-	return len(listed) > 0 || last > 0 || vote > 0 || term != 1, nil
+	return len(snapshotMetas) > 0 || lastIndex > 0 || voteTerm > 0 || term != 1, nil
 }
 
 // A guardedLog exits the process when the Raft log cannot be read or written. Raft itself would
 // panic, or step down and continue with unknown content on the disk.
 type guardedLog struct {
 	LogStore
-	failed  func(error)
-	durable func() uint64 // the last index that is durable in the state
-	pins    *pins
+	onFailure    func(error)
+	durableIndex func() uint64 // the last index that is durable in the state
+	pins         *pinSet
 
-	installed atomic.Pointer[raft.Log] // index and term of a snapshot that replaced the log; nil after the next write
+	snapshotEntry atomic.Pointer[raft.Log] // index and term of a snapshot that replaced the log; nil after the next write
 }
 
-// snapshotInstalled removes the entries up to a durable snapshot unless the log leads to it. They
-// may include entries that were never committed, which this node must never send as a leader.
+// onSnapshotInstalled removes the entries up to a durable snapshot, unless the log contains the
+// snapshot's last entry. The removed entries may include some that were never committed, which this
+// node must never send as a leader.
 //
 // If uncommitted entries follow, Raft looks for the snapshot's term in the log, and would otherwise
 // ask for snapshots forever (hashicorp/raft#697). GetLog supplies the term until the leader has
 // overwritten them.
-func (g *guardedLog) snapshotInstalled(index, term uint64) error {
-	var at raft.Log
-	if err := g.GetLog(index, &at); err == nil && at.Term == term {
+func (g *guardedLog) onSnapshotInstalled(index, term uint64) error {
+	var entry raft.Log
+	if err := g.GetLog(index, &entry); err == nil && entry.Term == term {
 		return nil
 	}
 
-	first, last, err := Bounds(g)
+	first, last, err := LogBounds(g)
 	if err != nil || first == 0 {
-		return g.guard(err)
+		return g.checkWrite(err)
 	}
 
 	if last > index {
-		g.installed.Store(&raft.Log{Index: index, Term: term, Type: raft.LogNoop})
+		g.snapshotEntry.Store(&raft.Log{Index: index, Term: term, Type: raft.LogNoop})
 	}
 
 	if first > index {
 		return nil
 	}
 
-	return g.guard(g.LogStore.DeleteRange(first, min(index, last)))
+	return g.checkWrite(g.LogStore.DeleteRange(first, min(index, last)))
 }
 
-func (g *guardedLog) guard(err error) error {
+func (g *guardedLog) checkWrite(err error) error {
 	if err != nil {
 		err = fmt.Errorf("writing the Raft log: %w", err)
-		g.failed(err)
+		g.onFailure(err)
 	}
 
 	return err
@@ -295,8 +297,8 @@ func (g *guardedLog) guard(err error) error {
 
 // GetLog implements raft.LogStore. A missing entry is not a failure.
 func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
-	if at := g.installed.Load(); at != nil && at.Index == index {
-		*l = *at
+	if entry := g.snapshotEntry.Load(); entry != nil && entry.Index == index {
+		*l = *entry
 		return nil
 	}
 
@@ -305,7 +307,7 @@ func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
 		g.pins.advance(l, g.LogStore)
 	} else if !errors.Is(err, raft.ErrLogNotFound) {
 		err = fmt.Errorf("reading the Raft log: %w", err)
-		g.failed(err)
+		g.onFailure(err)
 	}
 
 	return err
@@ -313,40 +315,40 @@ func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
 
 // StoreLog implements raft.LogStore.
 func (g *guardedLog) StoreLog(l *raft.Log) error {
-	g.installed.Store(nil)
-	return g.guard(g.LogStore.StoreLog(l))
+	g.snapshotEntry.Store(nil)
+	return g.checkWrite(g.LogStore.StoreLog(l))
 }
 
 // StoreLogs implements raft.LogStore.
 func (g *guardedLog) StoreLogs(l []*raft.Log) error {
-	g.installed.Store(nil)
-	return g.guard(g.LogStore.StoreLogs(l))
+	g.snapshotEntry.Store(nil)
+	return g.checkWrite(g.LogStore.StoreLogs(l))
 }
 
 // DeleteRange implements raft.LogStore. It removes a prefix only as far as the state is durable,
 // because Raft's snapshot index also counts internal entries that never reach the state. Pinned
 // entries remain. A suffix that a new leader overwrites is removed in full.
 func (g *guardedLog) DeleteRange(low, high uint64) error {
-	last, err := g.LogStore.LastIndex()
+	lastIndex, err := g.LogStore.LastIndex()
 	if err != nil {
-		return g.guard(err)
+		return g.checkWrite(err)
 	}
 
-	if high < last {
-		high = g.pins.deletable(min(high, g.durable()))
+	if high < lastIndex {
+		high = g.pins.lastDeletable(min(high, g.durableIndex()))
 	}
 
 	if low > high || low == 0 { // 0 is the first index of an empty log
 		return nil
 	}
 
-	return g.guard(g.LogStore.DeleteRange(low, high))
+	return g.checkWrite(g.LogStore.DeleteRange(low, high))
 }
 
 // Set implements raft.StableStore.
-func (g *guardedLog) Set(key, value []byte) error { return g.guard(g.LogStore.Set(key, value)) }
+func (g *guardedLog) Set(key, value []byte) error { return g.checkWrite(g.LogStore.Set(key, value)) }
 
 // SetUint64 implements raft.StableStore.
 func (g *guardedLog) SetUint64(key []byte, value uint64) error {
-	return g.guard(g.LogStore.SetUint64(key, value))
+	return g.checkWrite(g.LogStore.SetUint64(key, value))
 }

@@ -64,7 +64,7 @@ func TestStartDropsUnconfirmedEntries(t *testing.T) {
 		}
 
 		_, err = l.dropUnconfirmed(c.applied, c.term, 5)
-		if first, last, _ := Bounds(l); err != nil || first != c.first || last != c.last {
+		if first, last, _ := LogBounds(l); err != nil || first != c.first || last != c.last {
 			t.Errorf("%s: entries %d to %d remain, %v, want %d to %d", name, first, last, err, c.first, c.last)
 		}
 	}

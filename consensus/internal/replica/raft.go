@@ -19,33 +19,33 @@ import (
 const MaxInFlight = 256
 
 // Raft returns the library's node, or nil before Start. Use Await to wait for its futures.
-func (r *Replica) Raft() *raft.Raft { return r.running.Load() }
+func (r *Replica) Raft() *raft.Raft { return r.raftNode.Load() }
 
 // Leader returns the id and Raft address of the leader, and whether it is this node. Both strings
 // are empty if no leader is known.
-func (r *Replica) Leader() (id, address string, self bool) {
+func (r *Replica) Leader() (id, address string, isSelf bool) {
 	role := r.Raft().State()
 	if role == raft.Candidate { // the target of a leadership transfer names the old leader until it is elected
 		return "", "", false
 	}
 
-	a, i := r.Raft().LeaderWithID()
-	return string(i), string(a), role == raft.Leader
+	leaderAddr, leaderID := r.Raft().LeaderWithID()
+	return string(leaderID), string(leaderAddr), role == raft.Leader
 }
 
-// Leads reports whether this node is the leader.
-func (r *Replica) Leads() bool { return r.Raft().State() == raft.Leader }
+// IsLeader reports whether this node is the leader.
+func (r *Replica) IsLeader() bool { return r.Raft().State() == raft.Leader }
 
-// LeadsAfter waits for d and reports whether this node is the leader then. It returns false early
-// if ctx is done or the node ends.
-func (r *Replica) LeadsAfter(ctx context.Context, d time.Duration) bool {
-	return r.supervisor.Sleep(ctx, d) && r.Leads()
+// IsLeaderAfter waits for d and reports whether this node is the leader then. It returns false
+// early if ctx is done or the node shuts down.
+func (r *Replica) IsLeaderAfter(ctx context.Context, d time.Duration) bool {
+	return r.supervisor.Sleep(ctx, d) && r.IsLeader()
 }
 
 // Servers returns the members in Raft's latest configuration, committed or not.
 func (r *Replica) Servers() []raft.Server {
-	if running := r.Raft(); running != nil {
-		return running.GetConfiguration().Configuration().Servers
+	if node := r.Raft(); node != nil {
+		return node.GetConfiguration().Configuration().Servers
 	}
 
 	return nil
@@ -55,35 +55,36 @@ func (r *Replica) Servers() []raft.Server {
 func (r *Replica) Voters() []string { return Voters(r.Servers()) }
 
 // Server returns one of Servers, or an UnknownMember refusal.
-func (r *Replica) Server(id string) (raft.Server, error) { return Find(r.Servers(), id) }
+func (r *Replica) Server(id string) (raft.Server, error) { return FindServer(r.Servers(), id) }
 
 // Await calls start and waits for its future, for ctx, or for the node to stop. Nothing else may
-// wait for a future: it blocks forever if Raft shuts down while it is queued.
+// wait for a future, because the wait blocks forever if Raft shuts down while the future is queued.
 func (r *Replica) Await(ctx context.Context, start func(*raft.Raft) raft.Future) error {
 	return r.await(ctx, start, func() {})
 }
 
-// await calls completed when Raft is done with the future, which may be after await has returned.
-func (r *Replica) await(ctx context.Context, start func(*raft.Raft) raft.Future, completed func()) error {
-	leave, err := r.supervisor.Enter()
+// await is like Await, but also calls onComplete when Raft is done with the future, which may be
+// after await has returned.
+func (r *Replica) await(ctx context.Context, start func(*raft.Raft) raft.Future, onComplete func()) error {
+	done, err := r.supervisor.BeginTask()
 	if err != nil {
-		completed()
+		onComplete()
 		return err
 	}
 
 	future := start(r.Raft())
 	result := make(chan error, 1)
 	go func() {
-		defer leave()
+		defer done()
 		result <- future.Error()
-		completed()
+		onComplete()
 	}()
 
 	select {
 	case err = <-result:
 	case <-ctx.Done():
 		err = ctx.Err()
-	case <-r.supervisor.whenStopped():
+	case <-r.supervisor.stopNotify():
 		return fmt.Errorf("%w: %w", state.ErrUnknownOutcome, state.ErrStopped)
 	}
 
@@ -106,10 +107,10 @@ func (r *Replica) Apply(ctx context.Context, entry []byte) (state.Reply, error) 
 	}
 
 	var future raft.ApplyFuture
-	err := r.await(ctx, func(running *raft.Raft) raft.Future {
-		future = running.Apply(entry, r.cfg.Timeout())
+	err := r.await(ctx, func(node *raft.Raft) raft.Future {
+		future = node.Apply(entry, r.cfg.Timeout())
 		return future
-	}, func() { <-r.slots })
+	}, func() { <-r.writeSlots })
 	if err != nil {
 		return state.Reply{}, err
 	}
@@ -124,15 +125,16 @@ func (r *Replica) Apply(ctx context.Context, entry []byte) (state.Reply, error) 
 	return state.Reply{}, fmt.Errorf("%w: Raft returned a %T", state.ErrUnknownOutcome, future.Response())
 }
 
-// acquireSlot fails immediately if too many writes are waiting.
+// acquireSlot waits until another write may be in flight. It fails immediately if too many writes
+// are already waiting.
 func (r *Replica) acquireSlot(ctx context.Context) error {
-	defer r.queued.Add(-1)
-	if r.queued.Add(1) > int64(r.cfg.MaxQueued) {
+	defer r.queuedCount.Add(-1)
+	if r.queuedCount.Add(1) > int64(r.cfg.MaxQueued) {
 		return fmt.Errorf("%w: %d writes are waiting", state.ErrBusy, r.cfg.MaxQueued)
 	}
 
 	select {
-	case r.slots <- struct{}{}:
+	case r.writeSlots <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("%w: %d writes are in flight: %v", state.ErrBusy, MaxInFlight, ctx.Err())
@@ -140,14 +142,14 @@ func (r *Replica) acquireSlot(ctx context.Context) error {
 }
 
 // InFlight returns the number of writes that Raft has not completed.
-func (r *Replica) InFlight() int { return len(r.slots) }
+func (r *Replica) InFlight() int { return len(r.writeSlots) }
 
 // Barrier waits until the leader has applied all earlier entries. Errors wrap state.ErrNoLeader.
 func (r *Replica) Barrier(ctx context.Context) error {
-	return noLeader(r.Await(ctx, func(running *raft.Raft) raft.Future { return running.Barrier(r.cfg.Timeout()) }))
+	return wrapNoLeader(r.Await(ctx, func(node *raft.Raft) raft.Future { return node.Barrier(r.cfg.Timeout()) }))
 }
 
-func noLeader(err error) error {
+func wrapNoLeader(err error) error {
 	if err != nil {
 		return fmt.Errorf("%w: %v", state.ErrNoLeader, err)
 	}
@@ -164,7 +166,7 @@ func noLeader(err error) error {
 //     majority must confirm the leadership. That happens after the index is read, so that the
 //     confirmation covers the moment of reading however long this process pauses in between.
 //  3. This node may have lost the leadership and won it again during the call. The confirmation
-//     then belongs to another term than the index, and the call fails.
+//     then belongs to a different term than the index, and the call fails.
 func (r *Replica) CommitIndex(ctx context.Context) (uint64, error) {
 	term := r.Raft().CurrentTerm()
 	if r.readyTerm.Load() != term {
@@ -178,8 +180,8 @@ func (r *Replica) CommitIndex(ctx context.Context) (uint64, error) {
 		return 0, err
 	}
 
-	if now := r.Raft().CurrentTerm(); now != term {
-		return 0, fmt.Errorf("%w: the term changed from %d to %d", state.ErrNoLeader, term, now)
+	if currentTerm := r.Raft().CurrentTerm(); currentTerm != term {
+		return 0, fmt.Errorf("%w: the term changed from %d to %d", state.ErrNoLeader, term, currentTerm)
 	}
 
 	r.readyTerm.Store(term)
@@ -189,17 +191,17 @@ func (r *Replica) CommitIndex(ctx context.Context) (uint64, error) {
 // SetServer adds s to Raft's configuration, promotes it or changes its address. It never demotes a
 // voter.
 func (r *Replica) SetServer(ctx context.Context, s raft.Server) error {
-	return r.Await(ctx, func(running *raft.Raft) raft.Future {
+	return r.Await(ctx, func(node *raft.Raft) raft.Future {
 		if s.Suffrage == raft.Voter {
-			return running.AddVoter(s.ID, s.Address, 0, r.cfg.Timeout())
+			return node.AddVoter(s.ID, s.Address, 0, r.cfg.Timeout())
 		}
 
-		return running.AddNonvoter(s.ID, s.Address, 0, r.cfg.Timeout())
+		return node.AddNonvoter(s.ID, s.Address, 0, r.cfg.Timeout())
 	})
 }
 
-// Transfer makes the voter id the leader. An empty id selects the most up-to-date one.
-func (r *Replica) Transfer(ctx context.Context, id string) error {
+// TransferLeadership makes the voter id the leader. An empty id selects the most up-to-date one.
+func (r *Replica) TransferLeadership(ctx context.Context, id string) error {
 	switch id {
 	case r.cfg.NodeID:
 		return nil
@@ -230,7 +232,7 @@ func (r *Replica) beginTransfer() *raft.Raft {
 // StepDown transfers leadership if this node has it, which spares the cluster an election timeout.
 // It also works on a node that is closing or has stopped.
 func (r *Replica) StepDown() {
-	if len(r.Servers()) < 2 || !r.Leads() {
+	if len(r.Servers()) < 2 || !r.IsLeader() {
 		return
 	}
 

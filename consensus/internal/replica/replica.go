@@ -27,7 +27,7 @@ const remedyDiverged = "install the version of hutong that the other nodes run, 
 type Replica struct {
 	cfg        Config
 	supervisor *Supervisor
-	calls      *transport.Endpoint
+	endpoint   *transport.Endpoint
 	source     *state.Source
 	publisher  *state.Publisher
 	agreement  *Agreement
@@ -39,48 +39,49 @@ type Replica struct {
 	snapshots *Snapshots
 	fsm       *FSM
 
-	running   atomic.Pointer[raft.Raft] // set by Start
-	slots     chan struct{}             // one element for each write in flight
-	queued    atomic.Int64              // writes that wait for a slot
-	readyTerm atomic.Uint64             // the last term in which this node, as leader, applied an entry of that term
+	raftNode    atomic.Pointer[raft.Raft] // set by Start
+	writeSlots  chan struct{}             // one element for each write in flight
+	queuedCount atomic.Int64              // writes that wait for a slot
+	readyTerm   atomic.Uint64             // the last term in which this node, as leader, applied an entry of that term
 
 	// For VerifyLeader.
-	verifications atomic.Uint64 // its calls so far
-	accepted      sync.Map      // member id → heartbeatStamp
+	verifyCount        atomic.Uint64 // number of calls so far
+	acceptedHeartbeats sync.Map      // member id → heartbeatStamp
 
 	// For delayingTransport.
-	absent       sync.Map      // has the ids of the members whose last heartbeat failed
-	transferTerm atomic.Uint64 // the last term in which a leadership transfer began
+	absentMembers sync.Map      // the ids of the members whose last heartbeat failed
+	transferTerm  atomic.Uint64 // the last term in which a leadership transfer began
 }
 
-// New returns a replica with nothing open. cfg must be filled.
+// New returns a replica that has not opened anything yet. The caller must have called
+// cfg.CheckAndSetDefaults.
 func New(cfg Config) *Replica {
-	r := &Replica{cfg: cfg, calls: transport.NewEndpoint(cfg.Calls, cfg.Link), slots: make(chan struct{}, MaxInFlight)}
+	r := &Replica{cfg: cfg, endpoint: transport.NewEndpoint(cfg.CallHandlers, cfg.Link), writeSlots: make(chan struct{}, MaxInFlight)}
 	r.supervisor = newSupervisor(r)
 	r.agreement = newAgreement(r)
-	r.source, r.publisher = state.NewSource(cfg.Own, r.agreement.show)
+	r.source, r.publisher = state.NewSource(cfg.LocalProvince, r.agreement.deriveViews)
 	return r
 }
 
 // stopDiverged stops the node and marks its data directory, so that it cannot restart before a resync.
-func (r *Replica) stopDiverged(why string) {
-	if err := r.dir.UpdateIdentity(func(id *datadir.Identity) { id.Diverged = why }); err != nil {
-		r.supervisor.DiskFailed(err)
+func (r *Replica) stopDiverged(reason string) {
+	if err := r.dir.UpdateIdentity(func(id *datadir.Identity) { id.Diverged = reason }); err != nil {
+		r.supervisor.ExitOnDiskFailure(err)
 	}
 
-	r.supervisor.fail(divergedError(why))
+	r.supervisor.fail(newDivergedError(reason))
 }
 
-func divergedError(why string) error {
-	return &StopError{Code: ExitDiverged, Err: errors.New(why), Remedy: remedyDiverged}
+func newDivergedError(reason string) error {
+	return &StopError{Code: ExitDiverged, Err: errors.New(reason), Remedy: remedyDiverged}
 }
 
-// Claim opens or creates the data directory of a node that is about to run. It returns a StopError
-// if the node has diverged.
-func Claim(cfg Config) (*datadir.Dir, error) {
+// ClaimDataDir opens or creates the data directory of a node that is about to run. It returns a
+// StopError if the node has diverged.
+func ClaimDataDir(cfg Config) (*datadir.Dir, error) {
 	dir, err := datadir.Claim(cfg.Disk(), cfg.Dir, cfg.Identity())
 	if err == nil && dir.Identity().Diverged != "" {
-		return nil, divergedError(dir.Identity().Diverged)
+		return nil, newDivergedError(dir.Identity().Diverged)
 	}
 
 	return dir, err
@@ -89,15 +90,15 @@ func Claim(cfg Config) (*datadir.Dir, error) {
 // Open opens the state and the Raft log in dir. The caller must call Close even after an error.
 func (r *Replica) Open(dir *datadir.Dir) (err error) {
 	r.dir = dir
-	if err := r.openStore(); err != nil { // it locks the directory
+	if err := r.openStore(); err != nil { // this also locks the directory
 		return err
 	}
 
 	var logErr error
-	var opening sync.WaitGroup
-	opening.Go(func() { r.log, logErr = OpenLog(r.cfg) })
+	var wg sync.WaitGroup
+	wg.Go(func() { r.log, logErr = OpenLog(r.cfg) })
 	err = r.fsm.load()
-	opening.Wait()
+	wg.Wait()
 	if err != nil {
 		return err
 	}
@@ -115,59 +116,59 @@ func (r *Replica) OpenState() error {
 }
 
 func (r *Replica) openStore() (err error) {
-	c := r.cfg.Store()
-	c.Fatal = r.supervisor.DiskFailed
-	c.Damaged = func(err error) { go r.supervisor.DiskFailed(err) }
+	storeCfg := r.cfg.StoreConfig()
+	storeCfg.Fatal = r.supervisor.ExitOnDiskFailure
+	storeCfg.Damaged = func(err error) { go r.supervisor.ExitOnDiskFailure(err) }
 
-	// Pebble retries flushes and compactions; on a full disk that would exhaust the memory
-	c.Background = func(err error) {
+	// Pebble retries flushes and compactions, which on a full disk would exhaust the memory.
+	storeCfg.Background = func(err error) {
 		if disk.IsFull(err) {
-			go r.supervisor.DiskFailed(err)
+			go r.supervisor.ExitOnDiskFailure(err)
 		}
 	}
 
-	if r.store, err = store.Open(c); cryptfs.IsMismatch(err) {
+	if r.store, err = store.Open(storeCfg); cryptfs.IsMismatch(err) {
 		return err
 	} else if err != nil {
 		return fmt.Errorf("%w (is another process using the directory?)", err)
 	}
 
 	r.snapshots = &Snapshots{store: r.store, supervisor: r.supervisor, log: r.cfg.Logger, clock: r.cfg.Clock}
-	r.fsm = &FSM{core: r}
+	r.fsm = &FSM{replica: r}
 	return nil
 }
 
 // CheckLog verifies that the Raft log continues the state, and removes entries that are obsolete.
 // It must precede Start.
 func (r *Replica) CheckLog() error {
-	return r.log.check(r.store, r.dir.Identity().Begun, r.guardedLog())
+	return r.log.checkAgainstState(r.store, r.dir.Identity().Begun, r.newGuardedLog())
 }
 
-func (r *Replica) guardedLog() *guardedLog {
+func (r *Replica) newGuardedLog() *guardedLog {
 	return &guardedLog{
-		LogStore: r.log,
-		failed:   r.supervisor.logFailed,
-		durable:  r.store.Durable,
-		pins:     &r.snapshots.pins,
+		LogStore:     r.log,
+		onFailure:    r.supervisor.exitOnLogFailure,
+		durableIndex: r.store.Durable,
+		pins:         &r.snapshots.pins,
 	}
 }
 
 // Start bootstraps the cluster if the configuration asks for it and the directory is new, and
 // starts Raft.
-func (r *Replica) Start(traffic raft.Transport) error {
-	full, ok := traffic.(fullTransport)
+func (r *Replica) Start(raftTransport raft.Transport) error {
+	trans, ok := raftTransport.(fullTransport)
 	if !ok {
-		return fmt.Errorf("starting Raft: %T lacks RequestPreVote or Close", traffic)
+		return fmt.Errorf("starting Raft: %T lacks RequestPreVote or Close", raftTransport)
 	}
 
-	log := r.guardedLog()
+	log := r.newGuardedLog()
 	if r.cfg.Bootstrap {
-		if err := bootstrap(r.cfg, r.dir.Identity().Begun, log, r.snapshots, traffic); err != nil {
+		if err := bootstrap(r.cfg, r.dir.Identity().Begun, log, r.snapshots, raftTransport); err != nil {
 			return err
 		}
 	}
 
-	term, err := number(log, keyCurrentTerm)
+	term, err := readUint64(log, keyCurrentTerm)
 	if err == nil && term > 0 {
 		err = r.dir.UpdateIdentity(func(id *datadir.Identity) { id.Begun = true })
 	}
@@ -176,17 +177,17 @@ func (r *Replica) Start(traffic raft.Transport) error {
 		return err
 	}
 
-	r.fsm.retention = &retention{log: log, limit: r.cfg.LogBytes, sync: r.snapshots.sync}
-	full = stampingTransport{full, r}
-	running, err := raft.NewRaft(r.cfg.Raft(), r.fsm, log, log, r.snapshots, delayingTransport{
-		boundedTransport{serialTransport{full}},
+	r.fsm.retention = &retention{log: log, maxBytes: r.cfg.MaxLogBytes, syncState: r.snapshots.syncState}
+	trans = stampingTransport{trans, r}
+	node, err := raft.NewRaft(r.cfg.RaftConfig(), r.fsm, log, log, r.snapshots, delayingTransport{
+		boundedTransport{serialTransport{trans}},
 		r,
 	})
 	if err != nil {
 		return fmt.Errorf("starting Raft: %w", err)
 	}
 
-	r.running.Store(running)
+	r.raftNode.Store(node)
 	return nil
 }
 
@@ -194,37 +195,38 @@ func (r *Replica) Start(traffic raft.Transport) error {
 // to a closed database. If disconnect is not nil, it is called while Raft shuts down and must close
 // the connections: Raft would otherwise wait for pending RPCs to time out.
 func (r *Replica) Close(disconnect func()) (err error) {
-	var down raft.Future
-	if running := r.Raft(); running != nil {
-		down = running.Shutdown()
+	var shutdown raft.Future
+	if node := r.Raft(); node != nil {
+		shutdown = node.Shutdown()
 	}
 
 	if disconnect != nil {
 		disconnect()
 	}
 
-	if down != nil {
-		err = down.Error()
+	if shutdown != nil {
+		err = shutdown.Error()
 	}
 
-	r.supervisor.disarm()
+	r.supervisor.disableExit()
 	err = errors.Join(err, r.publisher.Close())
 	if r.log != nil {
 		err = errors.Join(err, r.log.Close())
 	}
 
 	if r.store != nil {
-		r.snapshots.replace(nil)
+		r.snapshots.replacePending(nil)
 		err = errors.Join(err, r.store.Close())
 	}
 
 	return err
 }
 
-// Outdated returns a NotReady refusal if the national list requires a newer format version than
-// this program reads. Such a node applies that list, which all versions read alike, and nothing
-// after it. It keeps the log and votes, and applies the rest after an upgrade.
-func Outdated(v *registry.View) error {
+// CheckFormatSupported returns a NotReady refusal if the national list requires a newer format
+// version than this build can read. Such an outdated node applies that list, which all versions
+// read in the same way, but nothing after it. The node still stores log entries and votes, and
+// applies the remaining entries after an upgrade.
+func CheckFormatSupported(v *registry.View) error {
 	if version := v.UnsupportedFormatVersion(); version != 0 {
 		return trust.Refuse(
 			trust.NotReady,
@@ -237,16 +239,16 @@ func Outdated(v *registry.View) error {
 	return nil
 }
 
-// Announce wakes the goroutines that wait on Source.Changed.
-func (r *Replica) Announce() { r.publisher.Announce() }
+// NotifyChanged wakes the goroutines that wait on Source.Changed.
+func (r *Replica) NotifyChanged() { r.publisher.Announce() }
 
 // Supervisor returns the node's supervisor.
 func (r *Replica) Supervisor() *Supervisor { return r.supervisor }
 
-// Calls returns the endpoint for calls to and from other members.
-func (r *Replica) Calls() *transport.Endpoint { return r.calls }
+// Endpoint returns the endpoint for calls to and from other members.
+func (r *Replica) Endpoint() *transport.Endpoint { return r.endpoint }
 
-// Source returns the read transactions of the applied state.
+// Source returns the source of read transactions on the applied state.
 func (r *Replica) Source() *state.Source { return r.source }
 
 // Agreement returns the comparison of this state with those of the other members. The caller runs it.
@@ -264,5 +266,6 @@ func (r *Replica) Snapshots() *Snapshots { return r.snapshots }
 // FSM returns Raft's state machine.
 func (r *Replica) FSM() *FSM { return r.fsm }
 
-// CaughtUp records that this node has reached the cluster's commit index; see state.Publisher.CaughtUp.
-func (r *Replica) CaughtUp() { r.publisher.CaughtUp() }
+// MarkCaughtUp records that this node has reached the cluster's commit index; see
+// state.Publisher.MarkCaughtUp.
+func (r *Replica) MarkCaughtUp() { r.publisher.CaughtUp() }

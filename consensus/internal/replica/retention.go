@@ -10,18 +10,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A retention limits the bytes of the applied entries in the Raft log; Raft itself only counts
-// them. The state machine's goroutine owns it. Ten thousand bulk entries would be gigabytes, and
-// bbolt's file never shrinks.
+// A retention limits the total size of the applied entries in the Raft log, whereas Raft itself
+// limits only their number. Ten thousand bulk entries would take gigabytes, and bbolt's file never
+// shrinks. It is owned by the state machine's goroutine.
 type retention struct {
-	log   *guardedLog
-	limit int64        // bytes
-	sync  func() error // makes the state durable
+	log       *guardedLog
+	maxBytes  int64
+	syncState func() error // makes the state durable
 
-	entries []entrySize // ascending; the newest applied entries
-	bytes   int64       // their sum
-	fresh   int64       // bytes applied since the last truncation
-	scanned bool        // entries includes those from before the start
+	entries    []entrySize // ascending; the newest applied entries
+	totalBytes int64       // total size of entries
+	newBytes   int64       // bytes applied since the last truncation
+	hasScanned bool        // entries includes those written before startup
 }
 
 type entrySize struct {
@@ -30,59 +30,60 @@ type entrySize struct {
 }
 
 const (
-	retentionSteps = 8  // truncations while the log is renewed once; each costs a sync of the state
+	retentionSteps = 8  // truncations per complete turnover of the log; each costs a sync of the state
 	entryOverhead  = 96 // bytes of an entry's key, encoding and checksum, roughly
 )
 
 func sizeOf(l *raft.Log) entrySize { return entrySize{l.Index, int64(len(l.Data)) + entryOverhead} }
 
-// applied records entries that the state has, and truncates the log when it is due. The last entry
-// always remains.
-func (r *retention) applied(logs []*raft.Log) error {
+// recordApplied records entries that have been applied to the state, and truncates the log when a
+// truncation is due. The last entry is always kept.
+func (r *retention) recordApplied(logs []*raft.Log) error {
 	for _, l := range logs {
 		e := sizeOf(l)
 		r.entries = append(r.entries, e)
-		r.bytes = r.bytes + e.bytes
-		r.fresh = r.fresh + e.bytes
+		r.totalBytes = r.totalBytes + e.bytes
+		r.newBytes = r.newBytes + e.bytes
 	}
 
-	step := r.limit / retentionSteps
-	if r.fresh < step {
+	step := r.maxBytes / retentionSteps
+	if r.newBytes < step {
 		return nil
 	}
 
-	r.log.pins.charge(r.fresh)
-	r.fresh = 0
-	if err := r.scan(); err != nil {
+	r.log.pins.charge(r.newBytes)
+	r.newBytes = 0
+	if err := r.scanOlderEntries(); err != nil {
 		return err
 	}
 
-	first, err := r.log.FirstIndex()
+	firstIndex, err := r.log.FirstIndex()
 	if err != nil {
 		return err
 	}
 
-	over := r.bytes > r.limit-step
-	for len(r.entries) > 1 && (r.bytes > r.limit-step || r.entries[0].index < first) {
-		r.bytes = r.bytes - r.entries[0].bytes
+	isOverLimit := r.totalBytes > r.maxBytes-step
+	for len(r.entries) > 1 && (r.totalBytes > r.maxBytes-step || r.entries[0].index < firstIndex) {
+		r.totalBytes = r.totalBytes - r.entries[0].bytes
 		r.entries = r.entries[1:]
 	}
 
-	if !over || r.entries[0].index <= first {
+	if !isOverLimit || r.entries[0].index <= firstIndex {
 		return nil
 	}
 
-	if err := r.sync(); err != nil {
+	if err := r.syncState(); err != nil {
 		return err
 	}
 
-	return r.log.DeleteRange(first, r.entries[0].index-1)
+	return r.log.DeleteRange(firstIndex, r.entries[0].index-1)
 }
 
-// scan adds the entries from before the start, once. Reading them at the start would delay it.
-func (r *retention) scan() error {
-	var older []entrySize
-	for index := r.entries[0].index - 1; !r.scanned && index > 0 && r.bytes <= r.limit; index-- {
+// scanOlderEntries adds the entries that were written before startup. It does so only once. Reading
+// them during startup would delay the node.
+func (r *retention) scanOlderEntries() error {
+	var olderEntries []entrySize
+	for index := r.entries[0].index - 1; !r.hasScanned && index > 0 && r.totalBytes <= r.maxBytes; index-- {
 		var l raft.Log
 		if err := r.log.GetLog(index, &l); errors.Is(err, raft.ErrLogNotFound) {
 			break
@@ -90,93 +91,93 @@ func (r *retention) scan() error {
 			return err
 		}
 
-		older = append(older, sizeOf(&l))
-		r.bytes = r.bytes + sizeOf(&l).bytes
+		olderEntries = append(olderEntries, sizeOf(&l))
+		r.totalBytes = r.totalBytes + sizeOf(&l).bytes
 	}
 
-	slices.Reverse(older)
-	r.entries = slices.Insert(r.entries, 0, older...)
-	r.scanned = true
+	slices.Reverse(olderEntries)
+	r.entries = slices.Insert(r.entries, 0, olderEntries...)
+	r.hasScanned = true
 	return nil
 }
 
-// pins keeps the entries after a snapshot until its receiver has them. Under load the leader would
-// otherwise truncate them during the transfer, and send one snapshot after another. The zero value
-// is ready and safe for concurrent use.
-type pins struct {
-	mu  sync.Mutex
-	all []*pin
+// pinSet keeps the entries after a snapshot until its receiver has them. Under load the leader
+// would otherwise truncate them during the transfer, and send one snapshot after another. The zero
+// value is ready and safe for concurrent use.
+type pinSet struct {
+	mu   sync.Mutex
+	pins []*pin
 }
 
 type pin struct {
-	start, index uint64    // the snapshot's entry; the last entry that Raft has read for the receiver
-	budget       int64     // bytes by which the receiver may still fall behind
-	moved        time.Time // last progress; zero during the transfer
-	caughtUp     bool      // Raft has read the last entry; moved is final
+	snapshotIndex, lastReadIndex uint64    // lastReadIndex is the last entry that Raft has read for the receiver
+	budget                       int64     // bytes by which the receiver may still fall behind
+	progressAt                   time.Time // zero during the transfer
+	caughtUp                     bool      // Raft has read the last entry, so progressAt no longer changes
 }
 
 const (
-	pinBytes  = 1 << 30     // least budget; a larger snapshot has its own size, because a new one costs as much
-	pinIdle   = time.Minute // without progress after the transfer
-	pinMargin = 3 * 64      // entries that Raft may read again: its requests in flight have 64 each
+	minPinBudget   = 1 << 30     // a larger snapshot gets its own size as the budget, because sending a new one costs as much
+	pinIdleTimeout = time.Minute // how long a pin lasts without progress after the transfer
+	pinMargin      = 3 * 64      // entries that Raft may read again: its requests in flight have 64 each
 )
 
 // add pins the entries from a snapshot on. The pin ends if the returned reader is closed before the
 // end of the archive.
-func (s *pins) add(meta *raft.SnapshotMeta, archive io.ReadCloser) io.ReadCloser {
+func (s *pinSet) add(meta *raft.SnapshotMeta, archive io.ReadCloser) io.ReadCloser {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	p := &pin{start: meta.Index, index: meta.Index, budget: max(pinBytes, meta.Size)}
-	s.all = append(s.live(), p)
-	return &pinnedArchive{ReadCloser: archive, pins: s, pin: p, unread: meta.Size}
+	p := &pin{snapshotIndex: meta.Index, lastReadIndex: meta.Index, budget: max(minPinBudget, meta.Size)}
+	s.pins = append(s.prune(), p)
+	return &pinnedArchive{ReadCloser: archive, pins: s, pin: p, unreadBytes: meta.Size}
 }
 
-// live removes the pins that have ended and returns the others. The caller holds mu.
-func (s *pins) live() []*pin {
-	s.all = slices.DeleteFunc(s.all, func(p *pin) bool {
-		return p.budget <= 0 || (!p.moved.IsZero() && time.Since(p.moved) > pinIdle)
+// prune removes the pins that have ended and returns the others. The caller holds mu.
+func (s *pinSet) prune() []*pin {
+	s.pins = slices.DeleteFunc(s.pins, func(p *pin) bool {
+		return p.budget <= 0 || (!p.progressAt.IsZero() && time.Since(p.progressAt) > pinIdleTimeout)
 	})
 
-	return s.all
+	return s.pins
 }
 
-// charge accounts for bytes that the log gained.
-func (s *pins) charge(bytes int64) {
+// charge deducts bytes, by which the log has grown, from the budget of every pin.
+func (s *pinSet) charge(bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, p := range s.all {
+	for _, p := range s.pins {
 		p.budget -= bytes
 	}
 }
 
 // advance follows Raft's reads, because Raft does not expose a follower's position. Reads run ahead
-// of acknowledgements, so a pin ends pinIdle after they reach the last entry.
-func (s *pins) advance(read *raft.Log, log raft.LogStore) {
+// of acknowledgements, so a pin ends pinIdleTimeout after they reach the last entry.
+func (s *pinSet) advance(entry *raft.Log, log raft.LogStore) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, p := range s.live() {
-		if p.moved.IsZero() || read.Index != p.index+1 {
+	for _, p := range s.prune() {
+		if p.progressAt.IsZero() || entry.Index != p.lastReadIndex+1 {
 			continue
 		}
 
-		p.index = read.Index
-		p.budget = p.budget + sizeOf(read).bytes
+		p.lastReadIndex = entry.Index
+		p.budget = p.budget + sizeOf(entry).bytes
 		if !p.caughtUp {
-			last, _ := log.LastIndex() // from memory
-			p.moved = time.Now()
-			p.caughtUp = read.Index >= last
+			lastIndex, _ := log.LastIndex() // from memory
+			p.progressAt = time.Now()
+			p.caughtUp = entry.Index >= lastIndex
 		}
 	}
 }
 
-// deletable returns the last entry up to high that precedes all pins.
-func (s *pins) deletable(high uint64) uint64 {
+// lastDeletable returns the last entry up to high that precedes all pins.
+func (s *pinSet) lastDeletable(high uint64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	for _, p := range s.live() {
-		high = min(high, p.index-min(pinMargin, p.index-p.start)-1)
+	for _, p := range s.prune() {
+		high = min(high, p.lastReadIndex-min(pinMargin, p.lastReadIndex-p.snapshotIndex)-1)
 	}
 
 	return high
@@ -185,9 +186,9 @@ func (s *pins) deletable(high uint64) uint64 {
 // A pinnedArchive is a snapshot that is being sent. Raft closes it when the receiver has responded.
 type pinnedArchive struct {
 	io.ReadCloser
-	pins   *pins
-	pin    *pin
-	unread int64 // guarded by pins.mu
+	pins        *pinSet
+	pin         *pin
+	unreadBytes int64 // guarded by pins.mu
 }
 
 func (a *pinnedArchive) Read(b []byte) (int, error) {
@@ -195,14 +196,14 @@ func (a *pinnedArchive) Read(b []byte) (int, error) {
 	a.pins.mu.Lock()
 	defer a.pins.mu.Unlock()
 
-	a.unread -= int64(n)
+	a.unreadBytes -= int64(n)
 	return n, err
 }
 
 func (a *pinnedArchive) Close() error {
 	a.pins.mu.Lock()
-	a.pin.moved = time.Now()
-	if a.unread > 0 {
+	a.pin.progressAt = time.Now()
+	if a.unreadBytes > 0 {
 		a.pin.budget = 0
 	}
 

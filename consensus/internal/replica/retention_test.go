@@ -32,10 +32,10 @@ func TestLogFileStaysSmall(t *testing.T) {
 	var last, durable uint64
 	var r *retention
 	log := &guardedLog{
-		LogStore: file,
-		failed:   func(err error) { t.Error(err) },
-		durable:  func() uint64 { return durable },
-		pins:     new(pins),
+		LogStore:     file,
+		onFailure:    func(err error) { t.Error(err) },
+		durableIndex: func() uint64 { return durable },
+		pins:         new(pinSet),
 	}
 	write := func() error {
 		var logs []*raft.Log
@@ -44,15 +44,15 @@ func TestLogFileStaysSmall(t *testing.T) {
 			logs = append(logs, &raft.Log{Index: last, Term: 1, Data: make([]byte, limit/entries-entryOverhead)})
 		}
 
-		return errors.Join(log.StoreLogs(logs), r.applied(logs))
+		return errors.Join(log.StoreLogs(logs), r.recordApplied(logs))
 	}
 
 	for i := range 8 * retentionSteps {
 		if i%20 == 0 {
 			r = &retention{
-				log:   log,
-				limit: limit,
-				sync: func() error {
+				log:      log,
+				maxBytes: limit,
+				syncState: func() error {
 					durable = last
 					return nil
 				},
@@ -73,7 +73,7 @@ func TestLogFileStaysSmall(t *testing.T) {
 	}
 
 	before, _ := log.FirstIndex()
-	r.sync = func() error { return io.ErrShortWrite }
+	r.syncState = func() error { return io.ErrShortWrite }
 	err = write()
 	if first, _ := log.FirstIndex(); err == nil || first != before {
 		t.Errorf("after a failed sync: first entry %d, %v, want %d and an error", first, err, before)
@@ -96,14 +96,14 @@ func TestPins(t *testing.T) {
 	}{
 		"a long transfer":      {sent: 1, read: last, wait: time.Hour, want: snapshot - 1},
 		"a failed transfer":    {sent: 1, closed: true, want: last},
-		"too far behind":       {sent: 1, gained: pinBytes, want: last},
+		"too far behind":       {sent: 1, gained: minPinBudget, want: last},
 		"installed":            {sent: 2, closed: true, want: snapshot - 1},
 		"catching up":          {sent: 2, closed: true, read: 500, want: 499 - pinMargin},
 		"caught up":            {sent: 2, closed: true, read: last, want: last - 1 - pinMargin},
-		"the receiver stopped": {sent: 2, closed: true, read: 500, wait: 2 * pinIdle, want: last},
+		"the receiver stopped": {sent: 2, closed: true, read: 500, wait: 2 * pinIdleTimeout, want: last},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var s pins
+			var s pinSet
 			archive := s.add(&raft.SnapshotMeta{Index: snapshot, Size: 2}, io.NopCloser(strings.NewReader("ab")))
 			_, _ = io.CopyN(io.Discard, archive, c.sent)
 			if c.closed {
@@ -116,7 +116,7 @@ func TestPins(t *testing.T) {
 			}
 
 			time.Sleep(c.wait)
-			if got := s.deletable(last); got != c.want {
+			if got := s.lastDeletable(last); got != c.want {
 				t.Errorf("deletable(%s) = %d, want %d", name, got, c.want)
 			}
 		})

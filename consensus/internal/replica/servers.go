@@ -13,9 +13,9 @@ const RemedyNoTLS = "give the node cluster.pem, which the bundle from `hutong pr
 
 // A Member is a node of the cluster as the configuration names it.
 type Member struct {
-	ID      string // never reused, not even by the same node after it lost its data
-	Address string // host:port of its Raft port
-	Joined  bool   // it joined the running cluster and is not part of the bootstrap
+	ID          string // never reused, not even by the same node after it lost its data
+	Address     string // host:port of its Raft port
+	JoinedLater bool   // the node joined the running cluster and is not part of the bootstrap
 }
 
 // Server returns m as a voter.
@@ -24,28 +24,28 @@ func (m Member) Server() raft.Server {
 }
 
 // Servers returns the configured members.
-func (c Config) Servers() (all []raft.Server) {
+func (c Config) Servers() (servers []raft.Server) {
 	for _, m := range c.Members {
-		all = append(all, m.Server())
+		servers = append(servers, m.Server())
 	}
 
-	return all
+	return servers
 }
 
 // Founders returns the configured members that bootstrap a new cluster.
 func (c Config) Founders() []raft.Server {
-	c.Members = slices.DeleteFunc(slices.Clone(c.Members), func(m Member) bool { return m.Joined })
+	c.Members = slices.DeleteFunc(slices.Clone(c.Members), func(m Member) bool { return m.JoinedLater })
 	return c.Servers()
 }
 
 // Address returns the configured address of a member, or "".
 func (c Config) Address(id string) string {
-	s, _ := Find(c.Servers(), id)
+	s, _ := FindServer(c.Servers(), id)
 	return string(s.Address)
 }
 
-// Find returns the server with the given id, or an UnknownMember refusal.
-func Find(servers []raft.Server, id string) (raft.Server, error) {
+// FindServer returns the server with the given id, or an UnknownMember refusal.
+func FindServer(servers []raft.Server, id string) (raft.Server, error) {
 	for _, s := range servers {
 		if string(s.ID) == id {
 			return s, nil
@@ -55,8 +55,8 @@ func Find(servers []raft.Server, id string) (raft.Server, error) {
 	return raft.Server{}, trust.Refuse(trust.UnknownMember, "the cluster has no node %.100q", id)
 }
 
-// IDs returns the ids of servers.
-func IDs(servers []raft.Server) (ids []string) {
+// ServerIDs returns the ids of servers.
+func ServerIDs(servers []raft.Server) (ids []string) {
 	for _, s := range servers {
 		ids = append(ids, string(s.ID))
 	}
@@ -66,10 +66,10 @@ func IDs(servers []raft.Server) (ids []string) {
 
 // Voters returns the ids of the voters among servers.
 func Voters(servers []raft.Server) []string {
-	return IDs(slices.DeleteFunc(slices.Clone(servers), func(s raft.Server) bool { return s.Suffrage != raft.Voter }))
+	return ServerIDs(slices.DeleteFunc(slices.Clone(servers), func(s raft.Server) bool { return s.Suffrage != raft.Voter }))
 }
 
-// Without returns a copy of ids that lacks the omitted ones.
+// Without returns a copy of ids without the ids in omit.
 func Without(ids []string, omit ...string) []string {
 	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return slices.Contains(omit, id) })
 }

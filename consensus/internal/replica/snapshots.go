@@ -24,14 +24,14 @@ type Snapshots struct {
 	log        *slog.Logger
 	clock      func() time.Time
 
-	pins      pins
-	pending   atomic.Pointer[transfer] // nil: no snapshot is being received
-	installed atomic.Uint64
-	synced    atomic.Pointer[time.Time]
+	pins         pinSet
+	pending      atomic.Pointer[snapshotTransfer] // nil if no snapshot is being received
+	installCount atomic.Uint64
+	syncedAt     atomic.Pointer[time.Time]
 }
 
-// stateSnapshot is the id under which the state is listed.
-const stateSnapshot = "state"
+// stateSnapshotID is the id under which the state is listed.
+const stateSnapshotID = "state"
 
 // membersKey stores the last Raft configuration that was applied.
 var membersKey = store.MetaKey("members")
@@ -41,8 +41,8 @@ func SetMembers(b *store.Batch, index uint64, configuration []byte) {
 	b.Set(membersKey, append(binary.BigEndian.AppendUint64(nil, index), configuration...))
 }
 
-// stateMeta describes the state as a snapshot. members is the value that SetMembers stored.
-func stateMeta(index, term, size uint64, members []byte) (_ *raft.SnapshotMeta, err error) {
+// newSnapshotMeta describes the state as a snapshot. members is the value that SetMembers stored.
+func newSnapshotMeta(index, term, size uint64, members []byte) (_ *raft.SnapshotMeta, err error) {
 	if len(members) <= 8 {
 		return nil, fmt.Errorf("reading the members of the cluster in the state: %d bytes, want more than 8",
 			len(members))
@@ -55,7 +55,7 @@ func stateMeta(index, term, size uint64, members []byte) (_ *raft.SnapshotMeta, 
 	}()
 	return &raft.SnapshotMeta{
 		Version:            raft.SnapshotVersionMax,
-		ID:                 stateSnapshot,
+		ID:                 stateSnapshotID,
 		Index:              index,
 		Term:               term,
 		Size:               int64(size),
@@ -64,31 +64,31 @@ func stateMeta(index, term, size uint64, members []byte) (_ *raft.SnapshotMeta, 
 	}, nil
 }
 
-// Describe returns the applied index, the term and the members of a state, but not its size. It
-// returns nil before the first entry.
-func Describe(s *store.Store) (*raft.SnapshotMeta, error) {
-	v, err := s.View()
+// ReadSnapshotMeta returns the applied index, the term and the members of a state, but not its
+// size. It returns nil before the first entry.
+func ReadSnapshotMeta(s *store.Store) (*raft.SnapshotMeta, error) {
+	view, err := s.View()
 	if err != nil {
 		return nil, err
 	}
-	defer v.Close()
+	defer view.Close()
 
-	index, term, err := v.Applied()
+	index, term, err := view.Applied()
 	if err != nil || index == 0 {
 		return nil, err
 	}
 
-	members, err := v.Load(membersKey)
+	members, err := view.Load(membersKey)
 	if err != nil {
 		return nil, err
 	}
 
-	return stateMeta(index, term, 0, members)
+	return newSnapshotMeta(index, term, 0, members)
 }
 
 // List returns the current state as the only snapshot, or nothing before the first entry.
 func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
-	meta, err := Describe(s.store)
+	meta, err := ReadSnapshotMeta(s.store)
 	if meta == nil {
 		return nil, err
 	}
@@ -99,36 +99,37 @@ func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
 // Open returns an archive of the current state, which may be newer than the one listed. For the id
 // of a received snapshot it returns a value for FSM.Restore.
 func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	if id != stateSnapshot {
+	if id != stateSnapshotID {
 		t := s.pending.Load()
 		if t == nil || t.meta.ID != id {
 			return nil, nil, fmt.Errorf("opening snapshot %s: not found", id)
 		}
 
 		meta := t.meta
-		return &meta, received{io.NopCloser(strings.NewReader("")), t.incoming}, nil
+		return &meta, receivedSnapshot{io.NopCloser(strings.NewReader("")), t.archive}, nil
 	}
 
-	c, err := s.store.Checkpoint(membersKey)
+	checkpoint, err := s.store.Checkpoint(membersKey)
 	if err != nil {
-		return nil, nil, s.supervisor.CheckDisk(err)
+		return nil, nil, s.supervisor.ExitIfDiskError(err)
 	}
 
-	h := c.Header()
-	meta, err := stateMeta(h.Index, h.Term, h.Size, c.Load(membersKey))
+	header := checkpoint.Header()
+	meta, err := newSnapshotMeta(header.Index, header.Term, header.Size, checkpoint.Load(membersKey))
 	if err != nil {
-		c.Remove()
+		checkpoint.Remove()
 		return nil, nil, err
 	}
 
-	s.log.Info("sending the state as a snapshot", "applied", h.Index, "bytes", h.Size)
-	return meta, s.pins.add(meta, c.Reader()), nil
+	s.log.Info("sending the state as a snapshot", "applied", header.Index, "bytes", header.Size)
+	return meta, s.pins.add(meta, checkpoint.Reader()), nil
 }
 
-// received carries a complete snapshot through Raft to FSM.Restore, which installs it without reading.
-type received struct {
+// receivedSnapshot carries a complete snapshot through Raft to FSM.Restore, which installs it
+// without reading from it.
+type receivedSnapshot struct {
 	io.ReadCloser
-	incoming *store.Incoming
+	archive *store.Incoming
 }
 
 // Create begins a snapshot. Raft writes the leader's archive to the sink, or nothing for a local
@@ -136,8 +137,8 @@ type received struct {
 func (s *Snapshots) Create(
 	version raft.SnapshotVersion,
 	index, term uint64,
-	c raft.Configuration,
-	at uint64,
+	configuration raft.Configuration,
+	configurationIndex uint64,
 	_ raft.Transport,
 ) (raft.SnapshotSink, error) {
 	if version != raft.SnapshotVersionMax {
@@ -149,20 +150,20 @@ func (s *Snapshots) Create(
 		ID:                 fmt.Sprintf("received-%d-%d", term, index),
 		Index:              index,
 		Term:               term,
-		Configuration:      c,
-		ConfigurationIndex: at,
+		Configuration:      configuration,
+		ConfigurationIndex: configurationIndex,
 	}
-	return &sink{of: s, transfer: transfer{meta: meta}}, nil
+	return &snapshotSink{snapshots: s, snapshotTransfer: snapshotTransfer{meta: meta}}, nil
 }
 
-// Stats returns how many snapshots were installed since the start, and when a snapshot last made
-// the state durable (nil: never).
-func (s *Snapshots) Stats() (installed uint64, synced *time.Time) {
-	return s.installed.Load(), s.synced.Load()
+// Stats returns how many snapshots have been installed since startup, and when a snapshot last made
+// the state durable, or nil if none has.
+func (s *Snapshots) Stats() (installCount uint64, syncedAt *time.Time) {
+	return s.installCount.Load(), s.syncedAt.Load()
 }
 
-// sync makes the state durable.
-func (s *Snapshots) sync() error {
+// syncState makes the state durable.
+func (s *Snapshots) syncState() error {
 	err := s.store.Sync()
 	if err == nil {
 		s.markSynced()
@@ -171,17 +172,17 @@ func (s *Snapshots) sync() error {
 	return err
 }
 
-func (s *Snapshots) markSynced() { s.synced.Store(new(s.clock())) }
+func (s *Snapshots) markSynced() { s.syncedAt.Store(new(s.clock())) }
 
 // localSnapshot is a snapshot of this node's own state.
-type localSnapshot struct{ of *Snapshots }
+type localSnapshot struct{ snapshots *Snapshots }
 
 // Persist makes the state durable at least up to the snapshot's index, because Raft truncates its
 // log next.
 func (s localSnapshot) Persist(sink raft.SnapshotSink) error {
-	if err := s.of.sync(); err != nil {
+	if err := s.snapshots.syncState(); err != nil {
 		sink.Cancel()
-		return s.of.supervisor.CheckDisk(err)
+		return s.snapshots.supervisor.ExitIfDiskError(err)
 	}
 
 	return sink.Close()

@@ -17,13 +17,13 @@ func TestStopFor(t *testing.T) {
 		remedy string
 	}{
 		{syscall.EIO, ExitStorage, remedyStorage},
-		{syscall.ENOSPC, ExitDiskFull, remedyFull},
-		{disk.ErrHung, ExitDiskHung, remedyHung},
-		{disk.Damaged("log.db", io.ErrUnexpectedEOF), ExitState, remedyDamaged},
-		{syscall.EMFILE, ExitNoFiles, remedyNoFiles},
-		{disk.Damaged("log.db", syscall.ENFILE), ExitNoFiles, remedyNoFiles},
+		{syscall.ENOSPC, ExitDiskFull, remedyDiskFull},
+		{disk.ErrHung, ExitDiskHung, remedyDiskHung},
+		{disk.Damaged("log.db", io.ErrUnexpectedEOF), ExitCorruptState, remedyCorrupt},
+		{syscall.EMFILE, ExitFileLimit, remedyFileLimit},
+		{disk.Damaged("log.db", syscall.ENFILE), ExitFileLimit, remedyFileLimit},
 	} {
-		if got := stopFor(fmt.Errorf("opening: %w", test.err)); got.Code != test.code || got.Remedy != test.remedy {
+		if got := newDiskStopError(fmt.Errorf("opening: %w", test.err)); got.Code != test.code || got.Remedy != test.remedy {
 			t.Errorf("stopFor(%v) = %d, %q, want %d, %q", test.err, got.Code, got.Remedy, test.code, test.remedy)
 		}
 	}

@@ -15,68 +15,68 @@ import (
 // node's goroutines at shutdown and exits the process when the disk fails. It is safe for
 // concurrent use.
 type Supervisor struct {
-	core                *Replica
-	open, running       context.Context // see UntilClosed and Context
-	endOpen, endRunning context.CancelFunc
-	exiting             sync.Once
-	disarmed            atomic.Bool
+	replica                   *Replica
+	openCtx, runningCtx       context.Context // see ContextUntilClosed and Context
+	cancelOpen, cancelRunning context.CancelFunc
+	exitOnce                  sync.Once
+	isExitDisabled            atomic.Bool
 
-	mu      sync.Mutex
-	failure error         // set once
-	stopped chan struct{} // closed when failure is set
+	mu         sync.Mutex
+	failureErr error         // set once
+	stopCh     chan struct{} // closed when failureErr is set
 
-	entry sync.RWMutex // orders Enter and Drain
-	tasks sync.WaitGroup
+	tasksMu sync.RWMutex // orders BeginTask and Drain
+	tasks   sync.WaitGroup
 }
 
 // newSupervisor returns the Supervisor of a running node.
-func newSupervisor(core *Replica) *Supervisor {
-	s := &Supervisor{core: core, stopped: make(chan struct{})}
-	s.open, s.endOpen = context.WithCancel(context.Background())
-	s.running, s.endRunning = context.WithCancel(s.open)
+func newSupervisor(replica *Replica) *Supervisor {
+	s := &Supervisor{replica: replica, stopCh: make(chan struct{})}
+	s.openCtx, s.cancelOpen = context.WithCancel(context.Background())
+	s.runningCtx, s.cancelRunning = context.WithCancel(s.openCtx)
 	return s
 }
 
 // Context returns a context that is canceled by Drain or fail.
-func (s *Supervisor) Context() context.Context { return s.running }
+func (s *Supervisor) Context() context.Context { return s.runningCtx }
 
-// UntilClosed returns a context that is canceled by Drain only.
-func (s *Supervisor) UntilClosed() context.Context { return s.open }
+// ContextUntilClosed returns a context that is canceled by Drain only.
+func (s *Supervisor) ContextUntilClosed() context.Context { return s.openCtx }
 
-// whenStopped returns a channel that fail closes.
-func (s *Supervisor) whenStopped() <-chan struct{} { return s.stopped }
+// stopNotify returns a channel that fail closes.
+func (s *Supervisor) stopNotify() <-chan struct{} { return s.stopCh }
 
-// Usable returns state.ErrClosed after Drain, state.ErrStopped after fail, and nil otherwise.
-func (s *Supervisor) Usable() error {
+// CheckRunning returns state.ErrClosed after Drain, state.ErrStopped after fail, and nil otherwise.
+func (s *Supervisor) CheckRunning() error {
 	switch {
-	case s.running.Err() == nil:
+	case s.runningCtx.Err() == nil:
 		return nil
-	case s.open.Err() != nil:
+	case s.openCtx.Err() != nil:
 		return state.ErrClosed
 	}
 
 	return state.ErrStopped
 }
 
-// Sleep waits for d. It returns false early if ctx is done or the node is no longer usable.
+// Sleep waits for d. It returns false early if ctx is done or the node is no longer running.
 func (s *Supervisor) Sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
 		return true
 	case <-ctx.Done():
-	case <-s.running.Done():
+	case <-s.runningCtx.Done():
 	}
 
 	return false
 }
 
-// Enter registers a task that Drain waits for until leave is called. It returns state.ErrClosed
+// BeginTask registers a task that Drain waits for until done is called. It returns state.ErrClosed
 // once Drain has begun.
-func (s *Supervisor) Enter() (leave func(), err error) {
-	s.entry.RLock()
-	defer s.entry.RUnlock()
+func (s *Supervisor) BeginTask() (done func(), err error) {
+	s.tasksMu.RLock()
+	defer s.tasksMu.RUnlock()
 
-	if s.open.Err() != nil {
+	if s.openCtx.Err() != nil {
 		return nil, state.ErrClosed
 	}
 
@@ -87,9 +87,9 @@ func (s *Supervisor) Enter() (leave func(), err error) {
 // Go runs f as a task in a new goroutine, unless Drain has begun. If f returns an error, the node
 // stops.
 func (s *Supervisor) Go(f func() error) {
-	if leave, err := s.Enter(); err == nil {
+	if done, err := s.BeginTask(); err == nil {
 		go func() {
-			defer leave()
+			defer done()
 			if err := f(); err != nil {
 				s.fail(err)
 			}
@@ -101,19 +101,19 @@ func (s *Supervisor) Go(f func() error) {
 // which never completes queued futures. A running Raft completes them at the latest when it loses
 // its quorum. The timeout covers a stalled state machine.
 func (s *Supervisor) Drain(timeout time.Duration) {
-	s.entry.Lock()
-	s.endOpen()
-	s.entry.Unlock()
-	s.core.publisher.End(state.ErrClosed)
+	s.tasksMu.Lock()
+	s.cancelOpen()
+	s.tasksMu.Unlock()
+	s.replica.publisher.End(state.ErrClosed)
 	select {
-	case <-done(&s.tasks):
+	case <-waitChan(&s.tasks):
 	case <-time.After(timeout):
-		s.core.cfg.Logger.Warn("shutting down Raft with requests still pending")
-	case <-s.stopped:
+		s.replica.cfg.Logger.Warn("shutting down Raft with requests still pending")
+	case <-s.stopCh:
 	}
 }
 
-func done(wg *sync.WaitGroup) <-chan struct{} {
+func waitChan(wg *sync.WaitGroup) <-chan struct{} {
 	c := make(chan struct{})
 	go func() {
 		wg.Wait()
@@ -129,16 +129,16 @@ func (s *Supervisor) fail(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	if s.failure != nil {
+	if s.failureErr != nil {
 		return
 	}
 
-	s.failure = err
-	s.endRunning()
-	close(s.stopped)
-	s.core.publisher.End(state.ErrStopped)
+	s.failureErr = err
+	s.cancelRunning()
+	close(s.stopCh)
+	s.replica.publisher.End(state.ErrStopped)
 	if errors.Is(err, state.ErrUnknown) {
-		s.core.cfg.Logger.Error(
+		s.replica.cfg.Logger.Error(
 			"the node stops: it does not know a command that the cluster applied; install the version that the other nodes run",
 			"error",
 			err,
@@ -146,54 +146,56 @@ func (s *Supervisor) fail(err error) {
 		return
 	}
 
-	s.core.cfg.Logger.Error("the node stops", "error", err)
+	s.replica.cfg.Logger.Error("the node stops", "error", err)
 }
 
 // Failure returns the error given to fail, or nil.
 func (s *Supervisor) Failure() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.failure
+	return s.failureErr
 }
 
-// DiskFailed stops the node and exits the process, because only a restart shows which writes
+// ExitOnDiskFailure stops the node and exits the process, because only a restart shows which writes
 // reached the disk. All acknowledged writes are durable. A leader steps down first: its heartbeats
 // prevent an election for as long as the process lives.
-func (s *Supervisor) DiskFailed(err error) { s.exit(err, s.core.StepDown) }
+func (s *Supervisor) ExitOnDiskFailure(err error) { s.exit(err, s.replica.StepDown) }
 
-// logFailed is DiskFailed for Raft's main goroutine, which cannot transfer leadership while it is
-// blocked in this call.
-func (s *Supervisor) logFailed(err error) { s.exit(err, func() {}) }
+// exitOnLogFailure is ExitOnDiskFailure for Raft's main goroutine, which cannot transfer leadership
+// while it is blocked in this call.
+func (s *Supervisor) exitOnLogFailure(err error) { s.exit(err, func() {}) }
 
-// CheckDisk calls DiskFailed if err reports a full disk or a damaged file. It returns err.
-func (s *Supervisor) CheckDisk(err error) error {
+// ExitIfDiskError calls ExitOnDiskFailure if err reports a full disk or a corrupt file. It returns
+// err.
+func (s *Supervisor) ExitIfDiskError(err error) error {
 	if err != nil && (disk.IsFull(err) || disk.IsDamaged(err)) {
-		s.DiskFailed(err)
+		s.ExitOnDiskFailure(err)
 	}
 
 	return err
 }
 
-// disarm keeps later disk failures from exiting the process. Call it when Raft has shut down and
-// nothing can be acknowledged.
-func (s *Supervisor) disarm() { s.disarmed.Store(true) }
+// disableExit keeps later disk failures from exiting the process. Call it when Raft has shut down
+// and nothing can be acknowledged.
+func (s *Supervisor) disableExit() { s.isExitDisabled.Store(true) }
 
-// exit takes at most two election timeouts, even if stepping down or logging hangs too.
+// exit stops the node and exits the process. It takes at most two election timeouts, even if
+// stepping down or logging hangs too.
 func (s *Supervisor) exit(err error, stepDown func()) {
-	if s.disarmed.Load() {
+	if s.isExitDisabled.Load() {
 		return
 	}
 
-	stop := stopFor(err)
-	s.exiting.Do(func() {
+	stopErr := newDiskStopError(err)
+	s.exitOnce.Do(func() {
 		var wg sync.WaitGroup
 		wg.Go(stepDown)
-		wg.Go(func() { s.fail(stop) })
+		wg.Go(func() { s.fail(stopErr) })
 		select {
-		case <-done(&wg):
-		case <-time.After(2 * s.core.cfg.ElectionTimeout):
+		case <-waitChan(&wg):
+		case <-time.After(2 * s.replica.cfg.ElectionTimeout):
 		}
 
-		s.core.cfg.Exit(stop.Code)
+		s.replica.cfg.Exit(stopErr.Code)
 	})
 }

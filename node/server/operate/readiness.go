@@ -170,7 +170,7 @@ func (h *Handler) nodeChecks(v *registry.View) []check {
 		health := h.cfg.Health.Health()
 		if i := health.IncomingSnapshot; i != nil && all[1].failure == "" {
 			all[1].failure = fmt.Sprintf("this node is far behind and is installing a snapshot: %s, %d of %d bytes",
-				i.Phase, i.Received, i.Expected)
+				i.Phase, i.ReceivedBytes, i.ExpectedBytes)
 		}
 
 		all = append(all, check{name: "disk", failure: health.DiskProblem}, check{name: "membership", failure: health.IsolationReason})

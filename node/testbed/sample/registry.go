@@ -24,7 +24,7 @@ func RegistryConfig(dir string, w *trusttest.World) consensus.Config {
 		Bind:             address,
 		Bootstrap:        true,
 		Members:          []consensus.Member{{ID: "sample", Address: address}},
-		Own:              Code,
+		LocalProvince:    Code,
 		Pin:              w.NationalLists[0].Digest,
 		HeadKeys:         []*sm2sig.PrivateKey{own.HeadKey()},
 		OperatorKey:      own.OperatorKey(),

@@ -7,37 +7,37 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// verifyPause limits the heartbeats while only members without a vote respond.
+// verifyPause limits the rate of heartbeats while only non-voters respond.
 const verifyPause = time.Millisecond
 
-// A heartbeatStamp dates a heartbeat: by its term, and by the number of calls of VerifyLeader
-// before it was sent.
-type heartbeatStamp struct{ term, calls uint64 }
+// A heartbeatStamp records when a heartbeat was sent: in which term, and after how many calls to
+// VerifyLeader.
+type heartbeatStamp struct{ term, verifyCount uint64 }
 
-// A stampingTransport notes the last heartbeat that each member has accepted.
+// A stampingTransport records the last heartbeat that each member has accepted.
 type stampingTransport struct {
 	fullTransport
-	of *Replica
+	replica *Replica
 }
 
 // AppendEntries implements raft.Transport.
 func (t stampingTransport) AppendEntries(
 	id raft.ServerID,
-	to raft.ServerAddress,
-	q *raft.AppendEntriesRequest,
-	r *raft.AppendEntriesResponse,
+	target raft.ServerAddress,
+	req *raft.AppendEntriesRequest,
+	resp *raft.AppendEntriesResponse,
 ) error {
-	stamp := heartbeatStamp{q.Term, t.of.verifications.Load()}
-	err := t.fullTransport.AppendEntries(id, to, q, r)
-	if err == nil && r.Success && isHeartbeat(q) {
-		t.of.accepted.Store(string(id), stamp)
+	stamp := heartbeatStamp{req.Term, t.replica.verifyCount.Load()}
+	err := t.fullTransport.AppendEntries(id, target, req, resp)
+	if err == nil && resp.Success && isHeartbeat(req) {
+		t.replica.acceptedHeartbeats.Store(string(id), stamp)
 	}
 
 	return err
 }
 
-func isHeartbeat(q *raft.AppendEntriesRequest) bool {
-	return q.PrevLogEntry == 0 && len(q.Entries) == 0
+func isHeartbeat(req *raft.AppendEntriesRequest) bool {
+	return req.PrevLogEntry == 0 && len(req.Entries) == 0
 }
 
 // VerifyLeader waits until a majority of the voters has accepted a Raft heartbeat that this node
@@ -52,27 +52,27 @@ func isHeartbeat(q *raft.AppendEntriesRequest) bool {
 // current number with each Raft heartbeat before sending it, and the library's method is repeated
 // until a majority has accepted one with this call's number or a later one.
 func (r *Replica) VerifyLeader(ctx context.Context) error {
-	call := r.verifications.Add(1)
+	callNumber := r.verifyCount.Add(1)
 	for attempt := 0; ; attempt++ {
 		err := r.Await(ctx, (*raft.Raft).VerifyLeader)
-		if err != nil || r.acceptedSince(heartbeatStamp{r.Raft().CurrentTerm(), call}) {
-			return noLeader(err)
+		if err != nil || r.hasQuorumSince(heartbeatStamp{r.Raft().CurrentTerm(), callNumber}) {
+			return wrapNoLeader(err)
 		}
 
 		if attempt > 0 {
-			r.supervisor.Sleep(ctx, verifyPause) // if that ends early, Await says why
+			r.supervisor.Sleep(ctx, verifyPause) // if the sleep ends early, the next Await reports why
 		}
 	}
 }
 
-// acceptedSince reports whether a majority of the voters has accepted a heartbeat of the same term
-// that is not older than want.
-func (r *Replica) acceptedSince(want heartbeatStamp) bool {
+// hasQuorumSince reports whether a majority of the voters has accepted a heartbeat of the same term
+// that is not older than minStamp.
+func (r *Replica) hasQuorumSince(minStamp heartbeatStamp) bool {
 	voters := r.Voters()
 	votes := 0
 	for _, id := range voters {
-		last, _ := r.accepted.Load(id)
-		if got, _ := last.(heartbeatStamp); id == r.cfg.NodeID || (got.term == want.term && got.calls >= want.calls) {
+		value, _ := r.acceptedHeartbeats.Load(id)
+		if stamp, _ := value.(heartbeatStamp); id == r.cfg.NodeID || (stamp.term == minStamp.term && stamp.verifyCount >= minStamp.verifyCount) {
 			votes++
 		}
 	}
