@@ -63,7 +63,7 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 		t.Fatalf("Inspect() = %+v, %v, want three nodes and a log", found, err)
 	}
 
-	_, err = repair.Recover(w.ctx, cfg, repair.RecoverOptions{Lost: []string{"n1", "n2"}, NoOtherProvince: true})
+	_, err = repair.Recover(w.ctx, cfg, repair.RecoverOptions{LostIDs: []string{"n1", "n2"}, NoOtherProvince: true})
 	if err != nil {
 		t.Fatalf("Recover() = %v", err)
 	}
@@ -114,10 +114,10 @@ func TestRecoverRefuses(t *testing.T) {
 		want   error
 		says   string
 	}{
-		{"nobody given up", nil, nil, repair.ErrRecover, "n1,n2"},
-		{"one not given up", []string{"n1"}, nil, repair.ErrRecover, "n2 is not declared lost"},
-		{"a stranger given up", []string{"n1", "n2", "n9"}, nil, repair.ErrRecover, "n9"},
-		{"itself given up", []string{"n1", "n2", "n3"}, nil, repair.ErrRecover, "surviving node"},
+		{"nobody given up", nil, nil, repair.ErrRecoverRefused, "n1,n2"},
+		{"one not given up", []string{"n1"}, nil, repair.ErrRecoverRefused, "n2 is not declared lost"},
+		{"a stranger given up", []string{"n1", "n2", "n9"}, nil, repair.ErrRecoverRefused, "n9"},
+		{"itself given up", []string{"n1", "n2", "n3"}, nil, repair.ErrRecoverRefused, "surviving node"},
 		{"another node's directory", []string{"n1", "n3"}, func(c *Config) { c.NodeID = "n2" }, ErrWrongDir, "n3"},
 		{
 			"another cluster",
@@ -126,26 +126,26 @@ func TestRecoverRefuses(t *testing.T) {
 			ErrWrongDir,
 			"cluster",
 		},
-		{"no directory", []string{"n1", "n2"}, func(c *Config) { c.Dir += ".none" }, repair.ErrRecover, "no node"},
+		{"no directory", []string{"n1", "n2"}, func(c *Config) { c.Dir += ".none" }, repair.ErrRecoverRefused, "no node"},
 	} {
 		changed := cfg
 		if test.change != nil {
 			test.change(&changed)
 		}
 
-		_, err := repair.Recover(w.ctx, changed, repair.RecoverOptions{Lost: test.giveUp})
+		_, err := repair.Recover(w.ctx, changed, repair.RecoverOptions{LostIDs: test.giveUp})
 		if !errors.Is(err, test.want) || !strings.Contains(err.Error(), test.says) {
 			t.Errorf("Recover(%s) = %v, want %v with %q", test.name, err, test.want, test.says)
 		}
 	}
 
 	w.start("n3")
-	_, err := repair.Recover(w.ctx, cfg, repair.RecoverOptions{Lost: []string{"n1", "n2"}})
-	if !errors.Is(err, repair.ErrRecover) || !strings.Contains(err.Error(), "running") {
+	_, err := repair.Recover(w.ctx, cfg, repair.RecoverOptions{LostIDs: []string{"n1", "n2"}})
+	if !errors.Is(err, repair.ErrRecoverRefused) || !strings.Contains(err.Error(), "running") {
 		t.Errorf("Recover(a running node) = %v, want ErrRecover", err)
 	}
 
-	if _, err := repair.Inspect(cfg); !errors.Is(err, repair.ErrRecover) {
+	if _, err := repair.Inspect(cfg); !errors.Is(err, repair.ErrRecoverRefused) {
 		t.Errorf("Inspect(a running node) = %v, want ErrRecover", err)
 	}
 
@@ -154,8 +154,8 @@ func TestRecoverRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	_, err = repair.Recover(w.ctx, cfg, repair.RecoverOptions{Lost: []string{"n1", "n2"}})
-	if !errors.Is(err, repair.ErrRecover) {
+	_, err = repair.Recover(w.ctx, cfg, repair.RecoverOptions{LostIDs: []string{"n1", "n2"}})
+	if !errors.Is(err, repair.ErrRecoverRefused) {
 		t.Errorf("Recover() over an earlier one = %v, want ErrRecover", err)
 	}
 
@@ -176,7 +176,7 @@ func TestRecoverRefuses(t *testing.T) {
 // bootstrap a rival cluster. Repeating the recovery works, even after an attempted start.
 func TestInterruptedRecovery(t *testing.T) {
 	w, cfg := recovered(t)
-	how := repair.RecoverOptions{Lost: []string{"n1", "n2"}, NoOtherProvince: true}
+	how := repair.RecoverOptions{LostIDs: []string{"n1", "n2"}, NoOtherProvince: true}
 	cut := func() {
 		t.Helper()
 		cfg := cfg
@@ -232,7 +232,7 @@ func TestInterruptedRecovery(t *testing.T) {
 func TestRecoverAuditsTheCopy(t *testing.T) {
 	w, cfg := recovered(t)
 	spoil(t, cfg)
-	_, err := repair.Recover(w.ctx, cfg, repair.RecoverOptions{Lost: []string{"n1", "n2"}, NoOtherProvince: true})
+	_, err := repair.Recover(w.ctx, cfg, repair.RecoverOptions{LostIDs: []string{"n1", "n2"}, NoOtherProvince: true})
 	if err == nil || !strings.Contains(err.Error(), "does not verify") {
 		t.Errorf("Recover(a spoilt state) = %v, want that it does not verify", err)
 	}

@@ -35,7 +35,7 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 		_, _ = feed.Write(saved[:len(saved)/2])
 		synctest.Wait()
 		_, err := repair.Restore(c.config(m), bytes.NewReader(saved), repair.RestoreOptions{Force: true})
-		if !errors.Is(err, repair.ErrRestore) {
+		if !errors.Is(err, repair.ErrRestoreRefused) {
 			t.Errorf("the second Restore() = %v, want ErrRestore", err)
 		}
 
@@ -45,7 +45,7 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 		}
 
 		_, err = repair.Restore(c.config(m), bytes.NewReader(saved), repair.RestoreOptions{Force: true})
-		if !errors.Is(err, repair.ErrRestore) {
+		if !errors.Is(err, repair.ErrRestoreRefused) {
 			t.Errorf("the third Restore() = %v, want ErrRestore, because it would delete the original directory", err)
 		}
 	})
@@ -84,24 +84,24 @@ func TestRestoreRefuses(t *testing.T) {
 				saved,
 				repair.RestoreOptions{Force: true},
 				func(c *Config) { c.LocalProvince = consensustest.ForeignProvince },
-				repair.ErrRestore,
+				repair.ErrRestoreRefused,
 			},
 			{
 				"another pin",
 				saved,
 				repair.RestoreOptions{Force: true},
 				func(c *Config) { c.Pin[0] ^= 1 },
-				repair.ErrRestore,
+				repair.ErrRestoreRefused,
 			},
 			{"another cluster", saved, repair.RestoreOptions{}, func(c *Config) {
 				c.Dir = "elsewhere"
 				c.Members = append(slices.Clone(c.Members), Member{ID: "n2", Address: "n2"})
-			}, repair.ErrRestore},
+			}, repair.ErrRestoreRefused},
 			{"another node's directory", saved, repair.RestoreOptions{}, func(c *Config) {
 				c.NodeID = "n9"
 				c.Members = []Member{{ID: "n9", Address: "n9"}}
-			}, repair.ErrRestore},
-			{"below what is there", saved, repair.RestoreOptions{}, func(*Config) {}, repair.ErrRestore},
+			}, repair.ErrRestoreRefused},
+			{"below what is there", saved, repair.RestoreOptions{}, func(*Config) {}, repair.ErrRestoreRefused},
 			{"cut short", cut, repair.RestoreOptions{Force: true}, func(*Config) {}, backup.ErrInvalid},
 			{"a flipped bit", flip, repair.RestoreOptions{Force: true}, func(*Config) {}, backup.ErrInvalid},
 			{"nothing", nil, repair.RestoreOptions{Force: true}, func(*Config) {}, backup.ErrInvalid},

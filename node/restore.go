@@ -149,20 +149,20 @@ func Resync(
 	sourceNodeID string,
 	onProgress func(done, total uint64),
 	log *slog.Logger,
-) (repair.Resynced, error) {
+) (repair.ResyncResult, error) {
 	registryCfg, err := registryConfigForRebuild(cfg, log)
 	if err != nil {
-		return repair.Resynced{}, err
+		return repair.ResyncResult{}, err
 	}
 
 	protector, err := server.Protector(cfg)
 	if err != nil {
-		return repair.Resynced{}, err
+		return repair.ResyncResult{}, err
 	}
 
 	certificate, err := openClusterCertificate(cfg, protector, log)
 	if err != nil {
-		return repair.Resynced{}, err
+		return repair.ResyncResult{}, err
 	}
 
 	certificate.applyTo(&registryCfg)

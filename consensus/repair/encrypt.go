@@ -18,7 +18,7 @@ func WhileStopped(cfg replica.Config, f func() error) error {
 	}
 
 	lock, err := store.Lock(cfg.Disk(), cfg.StoreConfig().Dir)
-	if inUse(err) {
+	if isInUse(err) {
 		return ErrRunning
 	}
 
@@ -30,21 +30,21 @@ func WhileStopped(cfg replica.Config, f func() error) error {
 }
 
 // EncryptLog rewrites the Raft log under the current storage key, and drops the pages with the old
-// entries. Call it in WhileStopped.
-func EncryptLog(cfg replica.Config, fromPlain bool) error {
+// entries. Call it from within WhileStopped.
+func EncryptLog(cfg replica.Config, allowPlain bool) error {
 	file, err := raftlog.Open(replica.LogFile(cfg.Dir))
 	if err != nil {
 		return err
 	}
 
-	if err = errors.Join(raftlog.Encrypted{Log: file, Keys: cfg.StorageKeys}.Encrypt(fromPlain), file.Close()); err == nil {
+	if err = errors.Join(raftlog.Encrypted{Log: file, Keys: cfg.StorageKeys}.Encrypt(allowPlain), file.Close()); err == nil {
 		_, err = raftlog.Compact(replica.LogFile(cfg.Dir))
 	}
 
 	return err
 }
 
-// VerifyLog authenticates and counts the entries of the Raft log. Call it in WhileStopped.
+// VerifyLog authenticates and counts the entries of the Raft log. Call it from within WhileStopped.
 func VerifyLog(cfg replica.Config) (cryptfs.KeyCounts, error) {
 	file, err := raftlog.Open(replica.LogFile(cfg.Dir))
 	if err != nil {

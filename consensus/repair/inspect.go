@@ -14,23 +14,23 @@ import (
 // An Inspection summarizes a data directory. Among the survivors of a cluster, the most up-to-date
 // log has the highest LastTerm and then the highest LastIndex.
 type Inspection struct {
-	Node      string      `json:"node"`
-	DataDir   string      `json:"dataDir"`
-	LastTerm  uint64      `json:"lastTerm"`  // of the last entry
-	LastIndex uint64      `json:"lastIndex"` // of the last entry, committed or not
-	Snapshot  uint64      `json:"snapshot"`  // the last applied entry, or 0
-	Members   []Inspected `json:"members"`   // the latest configuration, committed or not, sorted by id
+	Node      string            `json:"node"`
+	DataDir   string            `json:"dataDir"`
+	LastTerm  uint64            `json:"lastTerm"`  // of the last entry
+	LastIndex uint64            `json:"lastIndex"` // of the last entry, committed or not
+	Snapshot  uint64            `json:"snapshot"`  // the last applied entry, or 0
+	Members   []InspectedMember `json:"members"`   // the latest configuration, committed or not, sorted by id
 }
 
-// Inspected is a member as the data directory records it.
-type Inspected struct {
+// InspectedMember is a member as the data directory records it.
+type InspectedMember struct {
 	ID      string `json:"id"`
 	Address string `json:"address"`
 	Voter   bool   `json:"voter"`
 }
 
-// Inspect reads the data directory of a stopped node. The error wraps ErrRecover if the node is
-// running or has no state, and datadir.ErrWrong if the directory belongs to another node or a
+// Inspect reads the data directory of a stopped node. The error wraps ErrRecoverRefused if the node
+// is running or has no state, and datadir.ErrWrongDir if the directory belongs to another node or a
 // recovery was interrupted.
 func Inspect(cfg replica.Config) (Inspection, error) {
 	if err := cfg.CheckAndSetDefaults(); err != nil {
@@ -40,50 +40,51 @@ func Inspect(cfg replica.Config) (Inspection, error) {
 	return inspect(cfg, func([]raft.Server) error { return nil })
 }
 
-// inspect calls then with the members, and keeps the node from starting until it returns.
-func inspect(cfg replica.Config, then func([]raft.Server) error) (Inspection, error) {
-	found := Inspection{Node: cfg.NodeID, DataDir: cfg.Dir, Members: []Inspected{}}
+// inspect reads the data directory and calls f with the members. It keeps the node from starting
+// until f returns.
+func inspect(cfg replica.Config, f func([]raft.Server) error) (Inspection, error) {
+	inspection := Inspection{Node: cfg.NodeID, DataDir: cfg.Dir, Members: []InspectedMember{}}
 	dir, err := loadDir(cfg)
 	if err != nil {
-		return found, err
+		return inspection, err
 	}
 
 	if id := dir.Identity(); !id.Begun || !id.Admitted {
-		return found, fmt.Errorf("%w: the node of %s has never participated in its cluster", ErrRecover, cfg.Dir)
+		return inspection, fmt.Errorf("%w: the node of %s has never participated in its cluster", ErrRecoverRefused, cfg.Dir)
 	}
 
 	var logs *raftlog.Log
-	at, err := readState(cfg, replica.ReadSnapshotMeta)
+	meta, err := readState(cfg, replica.ReadSnapshotMeta)
 	if err == nil {
 		logs, err = raftlog.Open(replica.LogFile(cfg.Dir))
 	}
 
-	if inUse(err) {
-		return found, fmt.Errorf("%w: the node of %s is running; stop it first", ErrRecover, cfg.Dir)
+	if isInUse(err) {
+		return inspection, fmt.Errorf("%w: the node of %s is running; stop it first", ErrRecoverRefused, cfg.Dir)
 	}
 
 	if err != nil {
-		return found, fmt.Errorf("opening %s: %w", cfg.Dir, err)
+		return inspection, fmt.Errorf("opening %s: %w", cfg.Dir, err)
 	}
 
 	defer logs.Close()
 
-	servers, err := found.read(raftlog.Encrypted{Log: logs, Keys: cfg.StorageKeys}, at)
+	servers, err := inspection.load(raftlog.Encrypted{Log: logs, Keys: cfg.StorageKeys}, meta)
 	if err != nil {
-		return found, fmt.Errorf("reading the Raft log of %s: %w", cfg.Dir, err)
+		return inspection, fmt.Errorf("reading the Raft log of %s: %w", cfg.Dir, err)
 	}
 
-	return found, then(servers)
+	return inspection, f(servers)
 }
 
-// read fills f from the log and from at, which describes the state and may be nil. It returns the
-// latest configuration.
-func (f *Inspection) read(logs raft.LogStore, at *raft.SnapshotMeta) (servers []raft.Server, err error) {
-	if at != nil {
-		f.Snapshot = at.Index
-		f.LastIndex = at.Index
-		f.LastTerm = at.Term
-		servers = at.Configuration.Servers
+// load fills in the inspection from the log and from meta, which describes the state and may be
+// nil. It returns the latest configuration.
+func (f *Inspection) load(logs raft.LogStore, meta *raft.SnapshotMeta) (servers []raft.Server, err error) {
+	if meta != nil {
+		f.Snapshot = meta.Index
+		f.LastIndex = meta.Index
+		f.LastTerm = meta.Term
+		servers = meta.Configuration.Servers
 	}
 
 	first, last, err := replica.LogBounds(logs)
@@ -91,26 +92,26 @@ func (f *Inspection) read(logs raft.LogStore, at *raft.SnapshotMeta) (servers []
 		return nil, err
 	}
 
-	for i := last; i >= first && i > 0; i-- {
-		var l raft.Log
-		if err := logs.GetLog(i, &l); err != nil {
+	for index := last; index >= first && index > 0; index-- {
+		var entry raft.Log
+		if err := logs.GetLog(index, &entry); err != nil {
 			return nil, err
 		}
 
-		if i > f.LastIndex {
-			f.LastIndex = l.Index
-			f.LastTerm = l.Term
+		if index > f.LastIndex {
+			f.LastIndex = entry.Index
+			f.LastTerm = entry.Term
 		}
 
-		if l.Type == raft.LogConfiguration {
-			servers = raft.DecodeConfiguration(l.Data).Servers
+		if entry.Type == raft.LogConfiguration {
+			servers = raft.DecodeConfiguration(entry.Data).Servers
 			break
 		}
 	}
 
 	slices.SortFunc(servers, func(a, b raft.Server) int { return cmp.Compare(a.ID, b.ID) })
 	for _, s := range servers {
-		f.Members = append(f.Members, Inspected{
+		f.Members = append(f.Members, InspectedMember{
 			ID:      string(s.ID),
 			Address: string(s.Address),
 			Voter:   s.Suffrage == raft.Voter,

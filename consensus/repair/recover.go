@@ -23,12 +23,13 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
-// RecoverOptions are the operator's statements for Recover.
+// RecoverOptions holds what the operator declares for Recover.
 type RecoverOptions struct {
-	Lost            []string // all other members; their ids are retired
-	NoOtherProvince bool     // no other province has data of this one
+	LostIDs         []string // all other members; their ids are retired
+	NoOtherProvince bool     // no other province holds any of this province's data
 
-	// Progress, if set, is called during the audit with numbers of leaves.
+	// Progress, if set, is called during the audit with the number of leaves checked and their
+	// total.
 	Progress func(done, total uint64)
 }
 
@@ -41,127 +42,130 @@ type RecoverOptions struct {
 // as Dir.before-recover. After a crash between the two renames the node does not start, and Recover
 // begins again from the original.
 //
-// The error wraps ErrRecover for a rejection and datadir.ErrWrong for the directory of another node.
-func Recover(ctx context.Context, cfg replica.Config, how RecoverOptions) (Inspection, error) {
+// The error wraps ErrRecoverRefused for a rejection and datadir.ErrWrongDir for the directory of
+// another node.
+func Recover(ctx context.Context, cfg replica.Config, opts RecoverOptions) (Inspection, error) {
 	if err := cfg.CheckAndSetDefaults(); err != nil {
 		return Inspection{}, err
 	}
 
-	if err := undoInterrupted(cfg.Disk(), cfg.Dir); err != nil {
+	if err := undoInterruptedRecovery(cfg.Disk(), cfg.Dir); err != nil {
 		return Inspection{}, fmt.Errorf("undoing an interrupted recovery: %w", err)
 	}
 
 	return inspect(cfg, func(servers []raft.Server) error {
-		if err := how.check(cfg.NodeID, replica.ServerIDs(servers)); err != nil {
+		if err := opts.checkLostIDs(cfg.NodeID, replica.ServerIDs(servers)); err != nil {
 			return err
 		}
 
-		if err := checkSilent(ctx, cfg.NodeID, servers, ErrRecover); err != nil {
+		if err := checkOthersStopped(ctx, cfg.NodeID, servers, ErrRecoverRefused); err != nil {
 			return err
 		}
 
-		files := cfg.Disk()
-		before := cfg.Dir + datadir.BeforeRecoverSuffix
-		copied := cfg
-		if _, err := files.Stat(before); err == nil {
-			return fmt.Errorf("%w: %s is left from an earlier recovery; move it away first", ErrRecover, before)
+		fsys := cfg.Disk()
+		originalDir := cfg.Dir + datadir.BeforeRecoverSuffix
+		copyCfg := cfg
+		if _, err := fsys.Stat(originalDir); err == nil {
+			return fmt.Errorf("%w: %s is left from an earlier recovery; move it away first", ErrRecoverRefused, originalDir)
 		}
 
-		copied.Dir += datadir.RecoveringSuffix
-		if err := recoverCopy(ctx, cfg.Dir, copied, how); err != nil {
-			return errors.Join(fmt.Errorf("recovering a copy of %s: %w", cfg.Dir, err), files.RemoveAll(copied.Dir))
+		copyCfg.Dir += datadir.RecoveringSuffix
+		if err := recoverCopy(ctx, cfg.Dir, copyCfg, opts); err != nil {
+			return errors.Join(fmt.Errorf("recovering a copy of %s: %w", cfg.Dir, err), fsys.RemoveAll(copyCfg.Dir))
 		}
 
-		if err := store.MoveDir(files, cfg.Dir, before); err != nil {
+		if err := store.MoveDir(fsys, cfg.Dir, originalDir); err != nil {
 			return err
 		}
 
-		return store.MoveDir(files, copied.Dir, cfg.Dir)
+		return store.MoveDir(fsys, copyCfg.Dir, cfg.Dir)
 	})
 }
 
-// undoInterrupted moves the original back if Recover crashed between its two renames. dir is then
-// missing, or empty after a failed start.
-func undoInterrupted(files vfs.FS, dir string) error {
-	names, err := files.List(dir)
+// undoInterruptedRecovery moves the original back if Recover crashed between its two renames. dir
+// is then missing, or empty after a failed start.
+func undoInterruptedRecovery(fsys vfs.FS, dir string) error {
+	names, err := fsys.List(dir)
 	if len(names) > 0 || (err != nil && !errors.Is(err, fs.ErrNotExist)) {
 		return err
 	}
 
 	for _, suffix := range []string{datadir.RecoveringSuffix, datadir.BeforeRecoverSuffix} {
-		if _, err := files.Stat(dir + suffix); errors.Is(err, fs.ErrNotExist) {
+		if _, err := fsys.Stat(dir + suffix); errors.Is(err, fs.ErrNotExist) {
 			return nil
 		} else if err != nil {
 			return err
 		}
 	}
 
-	return replaceDir(files, dir+datadir.BeforeRecoverSuffix, dir)
+	return replaceDir(fsys, dir+datadir.BeforeRecoverSuffix, dir)
 }
 
-// replaceDir removes to, because a rename does not even replace an empty directory, and moves from
-// there.
-func replaceDir(files vfs.FS, from, to string) error {
-	if err := files.RemoveAll(to); err != nil {
+// replaceDir moves src to dst. It removes dst first, because a rename does not replace even an
+// empty directory.
+func replaceDir(fsys vfs.FS, src, dst string) error {
+	if err := fsys.RemoveAll(dst); err != nil {
 		return err
 	}
 
-	return store.MoveDir(files, from, to)
+	return store.MoveDir(fsys, src, dst)
 }
 
-// check requires Lost to name exactly the other members, which shows that the operator knows them.
-func (how RecoverOptions) check(self string, ids []string) error {
-	others := replica.Without(ids, self)
-	unknown := replica.Without(how.Lost, ids...)
-	unnamed := replica.Without(others, how.Lost...)
+// checkLostIDs requires LostIDs to name exactly the other members, which shows that the operator
+// knows them.
+func (o RecoverOptions) checkLostIDs(selfID string, ids []string) error {
+	otherIDs := replica.Without(ids, selfID)
+	unknownIDs := replica.Without(o.LostIDs, ids...)
+	undeclaredIDs := replica.Without(otherIDs, o.LostIDs...)
 	switch {
-	case !slices.Contains(ids, self):
+	case !slices.Contains(ids, selfID):
 		return fmt.Errorf("%w: %s is not in the latest configuration of its own log; it was removed or never admitted",
-			ErrRecover, self)
-	case slices.Contains(how.Lost, self):
-		return fmt.Errorf("%w: %s cannot be declared lost, it is the surviving node", ErrRecover, self)
-	case len(unknown) > 0:
+			ErrRecoverRefused, selfID)
+	case slices.Contains(o.LostIDs, selfID):
+		return fmt.Errorf("%w: %s cannot be declared lost, it is the surviving node", ErrRecoverRefused, selfID)
+	case len(unknownIDs) > 0:
 		return fmt.Errorf("%w: the cluster has no node %.100q; the others are %s",
-			ErrRecover, unknown[0], strings.Join(others, ","))
-	case len(unnamed) > 0:
+			ErrRecoverRefused, unknownIDs[0], strings.Join(otherIDs, ","))
+	case len(undeclaredIDs) > 0:
 		return fmt.Errorf(
 			"%w: %s is not declared lost; only this node survives, the others (%s) join again under new ids",
-			ErrRecover, unnamed[0], strings.Join(others, ","),
+			ErrRecoverRefused, undeclaredIDs[0], strings.Join(otherIDs, ","),
 		)
 	}
 
 	return nil
 }
 
-// checkSilent wraps refusal if anything listens at the address of another member. A majority that
-// still runs would go on beside the recovered node, and both would sign heads. A network partition
-// hides it, so this catches only a mistake.
-func checkSilent(ctx context.Context, self string, servers []raft.Server, refusal error) error {
+// checkOthersStopped returns an error that wraps refusalErr if anything is listening at the address
+// of another member. A majority that is still running would continue alongside the recovered node,
+// and both would sign heads. A network partition can hide such a majority, so this check only
+// catches mistakes.
+func checkOthersStopped(ctx context.Context, selfID string, servers []raft.Server, refusalErr error) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 
-	running := make([]error, len(servers))
-	var dials sync.WaitGroup
-	for i, s := range servers {
-		dials.Go(func() {
-			if string(s.ID) == self {
+	errs := make([]error, len(servers))
+	var wg sync.WaitGroup
+	for i, server := range servers {
+		wg.Go(func() {
+			if string(server.ID) == selfID {
 				return
 			}
 
-			if conn, err := new(net.Dialer).DialContext(ctx, "tcp", string(s.Address)); err == nil {
+			if conn, err := new(net.Dialer).DialContext(ctx, "tcp", string(server.Address)); err == nil {
 				_ = conn.Close()
-				running[i] = fmt.Errorf(
+				errs[i] = fmt.Errorf(
 					"%w: something still listens at %s, the address of %s; stop that node first, or use it if its cluster works",
-					refusal,
-					s.Address,
-					s.ID,
+					refusalErr,
+					server.Address,
+					server.ID,
 				)
 			}
 		})
 	}
 
-	dials.Wait()
-	for _, err := range running {
+	wg.Wait()
+	for _, err := range errs {
 		if err != nil {
 			return err
 		}
@@ -170,41 +174,41 @@ func checkSilent(ctx context.Context, self string, servers []raft.Server, refusa
 	return nil
 }
 
-// recoverCopy creates cfg.Dir from the directory from: it replays the log, replaces Raft's
-// configuration and audits the state.
-func recoverCopy(ctx context.Context, from string, cfg replica.Config, how RecoverOptions) error {
+// recoverCopy creates cfg.Dir from srcDir: it replays the log, replaces Raft's configuration and
+// audits the state.
+func recoverCopy(ctx context.Context, srcDir string, cfg replica.Config, opts RecoverOptions) error {
 	if err := cfg.Disk().RemoveAll(cfg.Dir); err != nil {
 		return err
 	}
 
-	err := store.CopyDir(cfg.Disk(), from, cfg.Dir, func(name string) bool { return name == disk.ReserveFile })
+	err := store.CopyDir(cfg.Disk(), srcDir, cfg.Dir, func(name string) bool { return name == disk.ReserveFile })
 	if err != nil {
 		return err
 	}
 
 	self, _ := replica.FindServer(cfg.Servers(), cfg.NodeID)
-	alone := raft.Configuration{Servers: []raft.Server{self}}
-	_, offline := raft.NewInmemTransport(self.Address)
-	err = withReplica(cfg, func(core *replica.Replica, _ *datadir.Dir) error {
-		if err := core.CheckLog(); err != nil {
+	singleNodeConfig := raft.Configuration{Servers: []raft.Server{self}}
+	_, offlineTransport := raft.NewInmemTransport(self.Address)
+	err = withReplica(cfg, func(rep *replica.Replica, _ *datadir.Dir) error {
+		if err := rep.CheckLog(); err != nil {
 			return err
 		}
 
-		fsm := recoveryFSM{core.FSM(), func() error { return how.mark(cfg, core, alone) }}
-		err := raft.RecoverCluster(cfg.RaftConfig(), fsm, core.Log(), core.Log(), core.Snapshots(), offline, alone)
+		fsm := recoveryFSM{rep.FSM(), func() error { return opts.markRecovering(cfg, rep, singleNodeConfig) }}
+		err := raft.RecoverCluster(cfg.RaftConfig(), fsm, rep.Log(), rep.Log(), rep.Snapshots(), offlineTransport, singleNodeConfig)
 		if err == nil {
-			err = core.Supervisor().Failure()
+			err = rep.Supervisor().Failure()
 		}
 
 		if err != nil {
 			return err
 		}
 
-		// The province is down meanwhile, and will sign only its own log. The background audit
-		// covers the others.
-		const unlimited = 1 << 30
-		auditor := audit.New(audit.Config{View: core.Store().View, Pin: cfg.Pin, Rate: unlimited})
-		if err := auditor.Check(ctx, cfg.LocalProvince, how.Progress); err != nil {
+		// Audit only the local log, because the province is down meanwhile and will sign only that
+		// log. The background audit covers the other logs.
+		const unlimitedRate = 1 << 30
+		auditor := audit.New(audit.Config{View: rep.Store().View, Pin: cfg.Pin, Rate: unlimitedRate})
+		if err := auditor.Check(ctx, cfg.LocalProvince, opts.Progress); err != nil {
 			return fmt.Errorf("the state does not verify: %w", err)
 		}
 
@@ -214,37 +218,37 @@ func recoverCopy(ctx context.Context, from string, cfg replica.Config, how Recov
 		return err
 	}
 
-	return trialRun(ctx, cfg, offline)
+	return trialRun(ctx, cfg, offlineTransport)
 }
 
-// mark removes the lost members from the state and marks it as recovering.
-func (how RecoverOptions) mark(cfg replica.Config, core *replica.Replica, alone raft.Configuration) error {
-	b := core.Store().NewBatch()
-	replica.SetMembers(b, core.Source().View().AppliedIndex, raft.EncodeConfiguration(alone))
-	err := core.Supervisor().Failure()
+// markRecovering removes the lost members from the state and marks it as recovering.
+func (o RecoverOptions) markRecovering(cfg replica.Config, rep *replica.Replica, singleNodeConfig raft.Configuration) error {
+	batch := rep.Store().NewBatch()
+	replica.SetMembers(batch, rep.Source().View().AppliedIndex, raft.EncodeConfiguration(singleNodeConfig))
+	err := rep.Supervisor().Failure()
 	if err == nil {
-		err = state.MarkAlone(b, cfg.NodeID, how.Lost)
+		err = state.MarkAlone(batch, cfg.NodeID, o.LostIDs)
 	}
 
 	if err != nil {
-		b.Drop()
+		batch.Drop()
 		return err
 	}
 
-	why := fmt.Sprintf("its cluster permanently lost %s and was recovered from this node alone",
-		strings.Join(how.Lost, ", "))
-	if err := state.MarkRecovering(b, core.Source().View(), cfg.Now(), why, how.NoOtherProvince); err != nil {
-		b.Drop()
+	reason := fmt.Sprintf("its cluster permanently lost %s and was recovered from this node alone",
+		strings.Join(o.LostIDs, ", "))
+	if err := state.MarkRecovering(batch, rep.Source().View(), cfg.Now(), reason, o.NoOtherProvince); err != nil {
+		batch.Drop()
 		return err
 	}
 
-	return b.Commit()
+	return batch.Commit()
 }
 
 // recoveryFSM is the state machine for raft.RecoverCluster.
 type recoveryFSM struct {
 	raft.FSM
-	replayed func() error
+	afterReplay func() error
 }
 
 // Restore does nothing, because the snapshot is the state itself.
@@ -252,43 +256,44 @@ func (recoveryFSM) Restore(archive io.ReadCloser) error { return archive.Close()
 
 // Snapshot is called after the last entry has been applied.
 func (f recoveryFSM) Snapshot() (raft.FSMSnapshot, error) {
-	if err := f.replayed(); err != nil {
+	if err := f.afterReplay(); err != nil {
 		return nil, err
 	}
 
 	return f.FSM.Snapshot()
 }
 
-// trialRun starts the recovered node without a network. It must become the leader and be recovering.
-func trialRun(ctx context.Context, cfg replica.Config, offline raft.Transport) error {
+// trialRun starts the recovered node without a network. The node must become the leader and be
+// recovering.
+func trialRun(ctx context.Context, cfg replica.Config, offlineTransport raft.Transport) error {
 	if _, err := replica.ClaimDataDir(cfg); err != nil {
 		return err
 	}
 
 	cfg.HeartbeatTimeout = 200 * time.Millisecond
 	cfg.ElectionTimeout = 200 * time.Millisecond
-	return withReplica(cfg, func(core *replica.Replica, _ *datadir.Dir) error {
-		if err := core.CheckLog(); err != nil {
+	return withReplica(cfg, func(rep *replica.Replica, _ *datadir.Dir) error {
+		if err := rep.CheckLog(); err != nil {
 			return err
 		}
 
-		if err := core.Start(offline); err != nil {
+		if err := rep.Start(offlineTransport); err != nil {
 			return err
 		}
 
-		defer core.Supervisor().Drain(cfg.Timeout())
+		defer rep.Supervisor().Drain(cfg.Timeout())
 
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
 
 		select {
-		case <-core.Raft().LeaderCh():
+		case <-rep.Raft().LeaderCh():
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 
-		err := core.Barrier(ctx)
-		if err == nil && core.Source().View().Recovery == nil {
+		err := rep.Barrier(ctx)
+		if err == nil && rep.Source().View().Recovery == nil {
 			err = errors.New("the state is not marked as recovering")
 		}
 

@@ -1,12 +1,13 @@
-// Package repair works on the data directory of a stopped node, for the failures that Raft cannot mend:
+// Package repair works on the data directory of a stopped node, for the failures that Raft cannot
+// repair:
 //   - Restore creates the directory from a backup, when the whole cluster is lost.
-//   - Recover turns a surviving node into a cluster of one, when the majority is lost for good.
+//   - Recover turns a surviving node into a cluster of one, when the majority is permanently lost.
 //   - Resync replaces a state that has diverged with that of the other nodes.
 //   - Inspect, CompactLog, EncryptLog and VerifyLog examine or rewrite the Raft log.
 //
 // The first three build their result beside the original and swap it in when it is complete. After
-// Restore or Recover the cluster may lack heads that it has published, so both mark the state as
-// recovering: the cluster signs nothing until it has asked the other provinces (see
+// Restore or Recover the cluster may be missing heads that it has published, so both mark the state
+// as recovering: the cluster signs nothing until it has asked the other provinces (see
 // leader.Recoverer).
 package repair
 
@@ -28,16 +29,16 @@ import (
 var (
 	// ErrRunning is returned by CompactLog and WhileStopped when the node is running.
 	ErrRunning = errors.New("the node is running; stop it first")
-	// ErrRestore is returned when an intact backup is rejected.
-	ErrRestore = errors.New("the backup is not restored")
-	// ErrRecover is returned when a recovery is rejected. The data directory is unchanged.
-	ErrRecover = errors.New("the node is not recovered")
-	// ErrResync is returned when a resync is rejected.
-	ErrResync = errors.New("the node keeps its state")
+	// ErrRestoreRefused is returned when an intact backup is rejected.
+	ErrRestoreRefused = errors.New("the backup is not restored")
+	// ErrRecoverRefused is returned when a recovery is rejected. The data directory is unchanged.
+	ErrRecoverRefused = errors.New("the node is not recovered")
+	// ErrResyncRefused is returned when a resync is rejected.
+	ErrResyncRefused = errors.New("the node keeps its state")
 )
 
-// inUse reports whether err means that a running node has locked the state or the log.
-func inUse(err error) bool {
+// isInUse reports whether err means that a running node has locked the state or the log.
+func isInUse(err error) bool {
 	return err != nil &&
 		(errors.Is(err, syscall.EAGAIN) ||
 			errors.Is(err, raftlog.ErrInUse) ||
@@ -48,7 +49,7 @@ func inUse(err error) bool {
 func loadDir(cfg replica.Config) (*datadir.Dir, error) {
 	dir, err := datadir.Load(cfg.Disk(), cfg.Dir, cfg.Identity())
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: %s contains no node", ErrRecover, cfg.Dir)
+		return nil, fmt.Errorf("%w: %s contains no node", ErrRecoverRefused, cfg.Dir)
 	}
 
 	return dir, err
@@ -61,17 +62,17 @@ func withReplica(cfg replica.Config, f func(*replica.Replica, *datadir.Dir) erro
 		return err
 	}
 
-	// the node's previous state is intact
+	// If the disk fails, the node's previous state is still intact.
 	cfg.Exit = func(code int) { panic(fmt.Sprintf("the disk failed, exit code %d", code)) }
-	core := replica.New(cfg)
-	if err = core.Open(dir); err == nil {
-		err = f(core, dir)
+	rep := replica.New(cfg)
+	if err = rep.Open(dir); err == nil {
+		err = f(rep, dir)
 	}
 
-	return errors.Join(err, core.Close(nil))
+	return errors.Join(err, rep.Close(nil))
 }
 
-// readState opens the state alone and returns what f reads from it.
+// readState opens only the state and returns what f reads from it.
 func readState[T any](cfg replica.Config, f func(*store.Store) (T, error)) (v T, err error) {
 	s, err := store.Open(cfg.StoreConfig())
 	if err != nil {
@@ -82,8 +83,8 @@ func readState[T any](cfg replica.Config, f func(*store.Store) (T, error)) (v T,
 	return v, errors.Join(err, s.Close())
 }
 
-// markVersion copies the cluster version of a state that was replaced to its directory. It fails if
-// this build is too old for the state.
+// markVersion records the cluster version of a newly installed state in its data directory. It
+// fails if this build is too old for the state.
 func markVersion(cfg replica.Config, dir *datadir.Dir, s *store.Store) error {
 	v, err := s.View()
 	if err != nil {
@@ -100,8 +101,8 @@ func markVersion(cfg replica.Config, dir *datadir.Dir, s *store.Store) error {
 }
 
 // CompactLog releases the free space in the Raft log. It returns the errors of raftlog.Compact, a
-// StopError for a damaged log, or ErrRunning. It returns datadir.ErrWrong for a directory of
-// another format, whose log would seem damaged.
+// StopError for a corrupt log, or ErrRunning. It returns datadir.ErrWrongDir for a directory in a
+// different format, whose log would appear corrupt.
 func CompactLog(dir string) (sizes raftlog.Sizes, err error) {
 	if _, err := datadir.ReadIdentity(store.Disk, dir); err != nil {
 		return sizes, err
@@ -113,7 +114,7 @@ func CompactLog(dir string) (sizes raftlog.Sizes, err error) {
 		err = errors.Join(err, lock.Close())
 	}
 
-	if inUse(err) {
+	if isInUse(err) {
 		return sizes, fmt.Errorf("compacting the Raft log in %s: %w", dir, ErrRunning)
 	}
 

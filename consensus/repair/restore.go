@@ -23,14 +23,15 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// RestoreOptions are the operator's statements for Restore.
+// RestoreOptions holds what the operator declares for Restore.
 type RestoreOptions struct {
-	// accept a backup of another cluster of the province, one that is older than the existing
-	// state, or a minority of its voters
+	// Force accepts a backup from a different cluster of the province, a backup that is older than
+	// the existing state, or a member list with only a minority of the backup's voters.
 	Force bool
-	// no other province has data of this one
+	// NoOtherProvince declares that no other province holds any of this province's data.
 	NoOtherProvince bool
-	// accept a plain backup, which nothing authenticates, although the node has storage keys
+	// FromPlain accepts an unencrypted backup, which is not authenticated, even though the node has
+	// storage keys.
 	FromPlain bool
 
 	// Members are the nodes of the restored cluster and must be the same on each of them. An empty
@@ -47,89 +48,89 @@ type RestoreOptions struct {
 // from the same backup get the same state and form one cluster, which continues after the backup's
 // last entry and is recovering.
 //
-// The new directory is built beside Dir and swapped in. An existing one replaces
-// Dir.before-restore. After a crash between the two renames the node does not start until Restore
-// is run again.
+// The new directory is built beside Dir and swapped in. An existing directory is moved to
+// Dir.before-restore, replacing what was there. After a crash between the two renames the node does
+// not start until Restore is run again.
 //
-// The error wraps backup.ErrInvalid for a damaged file, ErrRestore for a rejection, and
-// datadir.ErrWrong for the directory of another node.
-func Restore(cfg replica.Config, file io.Reader, how RestoreOptions) (label backup.Label, err error) {
+// The error wraps backup.ErrInvalid for a corrupt file, ErrRestoreRefused for a rejection, and
+// datadir.ErrWrongDir for the directory of another node.
+func Restore(cfg replica.Config, file io.Reader, opts RestoreOptions) (label backup.Label, err error) {
 	if err := cfg.CheckAndSetDefaults(); err != nil {
 		return label, err
 	}
 
-	if label, file, err = backup.Open(file, cfg.StorageKeys, how.FromPlain); err != nil {
+	if label, file, err = backup.Open(file, cfg.StorageKeys, opts.FromPlain); err != nil {
 		return label, err
 	}
 
-	if err := how.checkLabel(cfg, label); err != nil {
+	if err := opts.checkLabel(cfg, label); err != nil {
 		return label, err
 	}
 
-	files := cfg.Disk()
-	fresh := cfg
-	fresh.Dir += datadir.RestoringSuffix
-	unlock, err := lockBeside(files, cfg.Dir)
+	fsys := cfg.Disk()
+	newCfg := cfg
+	newCfg.Dir += datadir.RestoringSuffix
+	unlock, err := lockForRestore(fsys, cfg.Dir)
 	if err != nil {
 		return label, err
 	}
 	defer unlock()
 
-	err = how.build(fresh, file, label)
-	existing, listErr := files.List(cfg.Dir)
+	err = opts.buildDataDir(newCfg, file, label)
+	existingNames, listErr := fsys.List(cfg.Dir)
 	if err == nil && !errors.Is(listErr, fs.ErrNotExist) {
 		err = listErr
 	}
 
-	if err == nil && len(existing) > 0 {
-		err = how.checkExisting(cfg, fresh, existing)
+	if err == nil && len(existingNames) > 0 {
+		err = opts.checkExistingDir(cfg, newCfg, existingNames)
 	}
 
 	if err != nil {
-		return label, errors.Join(err, files.RemoveAll(fresh.Dir))
+		return label, errors.Join(err, fsys.RemoveAll(newCfg.Dir))
 	}
 
-	if len(existing) > 0 {
-		if err := replaceDir(files, cfg.Dir, cfg.Dir+datadir.BeforeRestoreSuffix); err != nil {
+	if len(existingNames) > 0 {
+		if err := replaceDir(fsys, cfg.Dir, cfg.Dir+datadir.BeforeRestoreSuffix); err != nil {
 			return label, fmt.Errorf("restoring a backup: %w", err)
 		}
 	}
 
-	return label, replaceDir(files, fresh.Dir, cfg.Dir)
+	return label, replaceDir(fsys, newCfg.Dir, cfg.Dir)
 }
 
-// lockBeside excludes a second restore of dir, which would build in the same place.
-func lockBeside(files vfs.FS, dir string) (unlock func(), _ error) {
-	if err := files.MkdirAll(files.PathDir(dir), 0o700); err != nil {
+// lockForRestore prevents a concurrent restore of dir, which would build in the same place.
+func lockForRestore(fsys vfs.FS, dir string) (unlock func(), _ error) {
+	if err := fsys.MkdirAll(fsys.PathDir(dir), 0o700); err != nil {
 		return nil, err
 	}
 
-	lock, err := files.Lock(dir + ".lock")
-	if inUse(err) {
-		return nil, fmt.Errorf("%w: another restore of %s is running", ErrRestore, dir)
+	lock, err := fsys.Lock(dir + ".lock")
+	if isInUse(err) {
+		return nil, fmt.Errorf("%w: another restore of %s is running", ErrRestoreRefused, dir)
 	} else if err != nil {
 		return nil, err
 	}
 
 	return func() {
-		_ = files.Remove(dir + ".lock")
+		_ = fsys.Remove(dir + ".lock")
 		_ = lock.Close()
 	}, nil
 }
 
-// checkLabel rejects the backup of another province, federation or cluster.
-func (how RestoreOptions) checkLabel(cfg replica.Config, l backup.Label) error {
+// checkLabel rejects a backup from a different province, federation or cluster.
+func (o RestoreOptions) checkLabel(cfg replica.Config, label backup.Label) error {
 	switch {
-	case l.Province != cfg.LocalProvince:
-		return fmt.Errorf("%w: it belongs to province %s, the configuration to %s", ErrRestore, l.Province, cfg.LocalProvince)
-	case l.Pin != cfg.Pin:
+	case label.Province != cfg.LocalProvince:
+		return fmt.Errorf("%w: it belongs to province %s, the configuration to %s", ErrRestoreRefused, label.Province, cfg.LocalProvince)
+	case label.Pin != cfg.Pin:
 		return fmt.Errorf("%w: its cluster started from national list %s, the configuration pins %s",
-			ErrRestore, l.Pin.Short(), cfg.Pin.Short())
-	case l.Cluster != cfg.ClusterID() && !how.Force:
+			ErrRestoreRefused, label.Pin.Short(), cfg.Pin.Short())
+	case label.Cluster != cfg.ClusterID() && !o.Force:
 		return fmt.Errorf(
 			"%w: it belongs to cluster %s, the configured members form cluster %s; use --force if the members are new on purpose",
-			ErrRestore,
-			l.Cluster.Short(),
+			ErrRestoreRefused,
+			label.Cluster.Short(),
 			cfg.ClusterID().Short(),
 		)
 	}
@@ -137,9 +138,10 @@ func (how RestoreOptions) checkLabel(cfg replica.Config, l backup.Label) error {
 	return nil
 }
 
-// build creates a data directory with the backup's state and an empty Raft log in the same term. The
-// state is that log's snapshot, so no member bootstraps and no majority can start without the state.
-func (how RestoreOptions) build(cfg replica.Config, file io.Reader, label backup.Label) error {
+// buildDataDir creates a data directory with the backup's state and an empty Raft log in the same
+// term. The state is that log's snapshot, so no member bootstraps and no majority can start without
+// the state.
+func (o RestoreOptions) buildDataDir(cfg replica.Config, file io.Reader, label backup.Label) error {
 	if err := cfg.Disk().RemoveAll(cfg.Dir); err != nil {
 		return err
 	}
@@ -149,21 +151,21 @@ func (how RestoreOptions) build(cfg replica.Config, file io.Reader, label backup
 		return err
 	}
 
-	s, err := backup.Unpack(file, label, cfg.StoreConfig())
+	db, err := backup.Unpack(file, label, cfg.StoreConfig())
 	if err != nil {
 		return err
 	}
 
 	var origin trust.Digest
-	if err = markVersion(cfg, dir, s); err == nil {
-		err = how.mark(cfg, s, label)
+	if err = markVersion(cfg, dir, db); err == nil {
+		err = o.markRecovering(cfg, db, label)
 	}
 
 	if err == nil {
-		origin, err = how.origin(s, label)
+		origin, err = o.originDigest(db, label)
 	}
 
-	if err := errors.Join(err, s.Close()); err != nil {
+	if err := errors.Join(err, db.Close()); err != nil {
 		return err
 	}
 
@@ -184,25 +186,26 @@ func (how RestoreOptions) build(cfg replica.Config, file io.Reader, label backup
 	})
 }
 
-// origin names all that decides the restored state in s: the backup, the members in any order, and
-// the operator's statement.
-func (how RestoreOptions) origin(s *store.Store, label backup.Label) (trust.Digest, error) {
-	at, err := replica.ReadSnapshotMeta(s)
+// originDigest returns a digest of everything that determines the restored state in db: the backup,
+// the members regardless of their order, and what the operator declared.
+func (o RestoreOptions) originDigest(db *store.Store, label backup.Label) (trust.Digest, error) {
+	meta, err := replica.ReadSnapshotMeta(db)
 	if err != nil {
 		return trust.Digest{}, err
 	}
 
-	servers := slices.SortedFunc(slices.Values(at.Configuration.Servers), func(a, b raft.Server) int {
+	servers := slices.SortedFunc(slices.Values(meta.Configuration.Servers), func(a, b raft.Server) int {
 		return cmp.Compare(a.ID, b.ID)
 	})
 
-	return sm3.Sum(fmt.Appendln(nil, label.Term, label.Index, label.Made, servers, how.NoOtherProvince)), nil
+	return sm3.Sum(fmt.Appendln(nil, label.Term, label.Index, label.Made, servers, o.NoOtherProvince)), nil
 }
 
-// mark writes the members of the restored cluster to the state and marks it as recovering.
-func (how RestoreOptions) mark(cfg replica.Config, s *store.Store, label backup.Label) error {
-	at, err := replica.ReadSnapshotMeta(s)
-	if at == nil {
+// markRecovering writes the members of the restored cluster to the state and marks it as
+// recovering.
+func (o RestoreOptions) markRecovering(cfg replica.Config, db *store.Store, label backup.Label) error {
+	meta, err := replica.ReadSnapshotMeta(db)
+	if meta == nil {
 		if err != nil {
 			return err
 		}
@@ -210,178 +213,179 @@ func (how RestoreOptions) mark(cfg replica.Config, s *store.Store, label backup.
 		return fmt.Errorf("%w: it contains no entry", backup.ErrInvalid)
 	}
 
-	view, err := backup.LoadView(s, cfg.LocalProvince)
+	view, err := backup.LoadView(db, cfg.LocalProvince)
 	if err != nil {
 		return fmt.Errorf("%w: %v; restore it with the version of hutong that wrote it", backup.ErrInvalid, err)
 	}
 
-	next, gone, err := replaceMembers(at.Configuration, how.Members)
+	newConfig, droppedIDs, err := replaceMembers(meta.Configuration, o.Members)
 	if err != nil {
 		return err
 	}
 
-	if err := how.checkSelf(cfg, next.Servers); err != nil {
+	if err := o.checkSelf(cfg, newConfig.Servers); err != nil {
 		return err
 	}
 
-	_, unknown := replica.FindServer(at.Configuration.Servers, cfg.NodeID)
-	if unknown != nil && how.CheckNewNode != nil && !how.NoOtherProvince {
-		if err := how.CheckNewNode(view); err != nil {
-			return fmt.Errorf("%w: %w", ErrRestore, err)
+	_, findErr := replica.FindServer(meta.Configuration.Servers, cfg.NodeID)
+	if findErr != nil && o.CheckNewNode != nil && !o.NoOtherProvince {
+		if err := o.CheckNewNode(view); err != nil {
+			return fmt.Errorf("%w: %w", ErrRestoreRefused, err)
 		}
 	}
 
-	if err := how.checkOmitted(cfg.NodeID, at.Configuration.Servers, next.Servers); err != nil {
+	if err := o.checkOmittedVoters(cfg.NodeID, meta.Configuration.Servers, newConfig.Servers); err != nil {
 		return err
 	}
 
-	b := s.NewBatch()
-	replica.SetMembers(b, label.Index, raft.EncodeConfiguration(next))
+	batch := db.NewBatch()
+	replica.SetMembers(batch, label.Index, raft.EncodeConfiguration(newConfig))
 	err = state.MarkRecovering(
-		b,
+		batch,
 		view,
 		label.Made,
 		fmt.Sprintf("its state was restored from a backup of %s", label.Made),
-		how.NoOtherProvince,
+		o.NoOtherProvince,
 	)
 	if err == nil {
-		err = state.MarkSettingsRestored(b, label.Made)
+		err = state.MarkSettingsRestored(batch, label.Made)
 	}
 
 	if err == nil {
-		err = state.ForgetIncarnations(b)
+		err = state.ForgetIncarnations(batch)
 	}
 
 	if err == nil {
-		err = checkNotRemoved(b, replica.ServerIDs(next.Servers))
+		err = checkNotRemoved(batch, replica.ServerIDs(newConfig.Servers))
 	}
 
 	if err == nil {
-		err = state.MarkGone(b, gone)
+		err = state.MarkGone(batch, droppedIDs)
 	}
 
 	if err != nil {
-		b.Drop()
+		batch.Drop()
 		return err
 	}
 
-	if err := b.Commit(); err != nil {
+	if err := batch.Commit(); err != nil {
 		return err
 	}
 
-	return s.Sync()
+	return db.Sync()
 }
 
 // checkSelf requires this node to be among servers, at its configured address.
-func (how RestoreOptions) checkSelf(cfg replica.Config, servers []raft.Server) error {
+func (o RestoreOptions) checkSelf(cfg replica.Config, servers []raft.Server) error {
 	const remedy = "name all nodes of the restored cluster, the same on each of them: --members ID=HOST:PORT,…"
 	self, err := replica.FindServer(servers, cfg.NodeID)
-	want := cfg.Address(cfg.NodeID)
+	configuredAddress := cfg.Address(cfg.NodeID)
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w: its cluster has the nodes %s, and %s is not among them; %s",
-			ErrRestore, strings.Join(replica.ServerIDs(servers), ", "), cfg.NodeID, remedy)
-	case string(self.Address) == want:
+			ErrRestoreRefused, strings.Join(replica.ServerIDs(servers), ", "), cfg.NodeID, remedy)
+	case string(self.Address) == configuredAddress:
 		return nil
-	case len(how.Members) > 0:
+	case len(o.Members) > 0:
 		return fmt.Errorf(
 			"%w: --members has %s at %s, its configuration at %s; both must match (`hutong province node move` changes configurations)",
-			ErrRestore,
+			ErrRestoreRefused,
 			self.ID,
 			self.Address,
-			want,
+			configuredAddress,
 		)
 	}
 
 	return fmt.Errorf("%w: it has %s at %s, the configuration at %s; if nodes have moved, %s",
-		ErrRestore, self.ID, self.Address, want, remedy)
+		ErrRestoreRefused, self.ID, self.Address, configuredAddress, remedy)
 }
 
-// checkOmitted keeps two operators from making two clusters of one, which would both sign heads.
-// Two majorities of the old voters share a node, and a restored cluster starts only if all its
-// nodes have the same origin.
-func (how RestoreOptions) checkOmitted(self string, old, next []raft.Server) error {
-	voters := replica.Voters(old)
-	if omitted := replica.Without(voters, replica.ServerIDs(next)...); 2*len(omitted) >= len(voters) && !how.Force {
+// checkOmittedVoters keeps two operators from splitting one cluster into two, which would both sign
+// heads. Two majorities of the old voters share a node, and a restored cluster starts only if all
+// its nodes have the same origin.
+func (o RestoreOptions) checkOmittedVoters(selfID string, oldServers, newServers []raft.Server) error {
+	voters := replica.Voters(oldServers)
+	if omittedIDs := replica.Without(voters, replica.ServerIDs(newServers)...); 2*len(omittedIDs) >= len(voters) && !o.Force {
 		return fmt.Errorf(
 			"%w: --members omits %s, which could form a second cluster; make sure that nobody restores or starts them, and use --force",
-			ErrRestore,
-			strings.Join(omitted, ", "),
+			ErrRestoreRefused,
+			strings.Join(omittedIDs, ", "),
 		)
 	}
 
-	left := slices.DeleteFunc(slices.Clone(old), func(s raft.Server) bool {
-		return slices.ContainsFunc(next, func(n raft.Server) bool { return n.ID == s.ID || n.Address == s.Address })
+	omittedServers := slices.DeleteFunc(slices.Clone(oldServers), func(s raft.Server) bool {
+		return slices.ContainsFunc(newServers, func(n raft.Server) bool { return n.ID == s.ID || n.Address == s.Address })
 	})
 
-	return checkSilent(context.Background(), self, left, ErrRestore)
+	return checkOthersStopped(context.Background(), selfID, omittedServers, ErrRestoreRefused)
 }
 
-// replaceMembers returns the configuration of the given members and the ids that it drops from old.
-// New members are voters.
+// replaceMembers returns the configuration of the given members and the ids that it drops from
+// oldConfig. New members are voters.
 func replaceMembers(
-	old raft.Configuration,
-	given []replica.Member,
-) (next raft.Configuration, gone []string, err error) {
-	if len(given) == 0 {
-		return old, nil, nil
+	oldConfig raft.Configuration,
+	members []replica.Member,
+) (newConfig raft.Configuration, droppedIDs []string, err error) {
+	if len(members) == 0 {
+		return oldConfig, nil, nil
 	}
 
-	for _, m := range given {
-		s := m.Server()
-		if was, err := replica.FindServer(old.Servers, m.ID); err == nil {
-			s.Suffrage = was.Suffrage
-			s.Address = cmp.Or(s.Address, was.Address)
+	for _, m := range members {
+		server := m.Server()
+		if oldServer, err := replica.FindServer(oldConfig.Servers, m.ID); err == nil {
+			server.Suffrage = oldServer.Suffrage
+			server.Address = cmp.Or(server.Address, oldServer.Address)
 		}
 
-		if s.Address == "" {
-			return next, nil, fmt.Errorf("%w: it does not know %s; give its address: %s=HOST:PORT",
-				ErrRestore, m.ID, m.ID)
+		if server.Address == "" {
+			return newConfig, nil, fmt.Errorf("%w: it does not know %s; give its address: %s=HOST:PORT",
+				ErrRestoreRefused, m.ID, m.ID)
 		}
 
-		for _, other := range next.Servers {
-			if other.ID == s.ID || other.Address == s.Address {
-				return next, nil, fmt.Errorf("%w: the members %s at %s and %s at %s share an id or an address",
-					ErrRestore, other.ID, other.Address, s.ID, s.Address)
+		for _, other := range newConfig.Servers {
+			if other.ID == server.ID || other.Address == server.Address {
+				return newConfig, nil, fmt.Errorf("%w: the members %s at %s and %s at %s share an id or an address",
+					ErrRestoreRefused, other.ID, other.Address, server.ID, server.Address)
 			}
 		}
 
-		next.Servers = append(next.Servers, s)
+		newConfig.Servers = append(newConfig.Servers, server)
 	}
 
-	if len(replica.Voters(next.Servers)) == 0 {
-		return next, nil, fmt.Errorf("%w: none of the members has a vote", ErrRestore)
+	if len(replica.Voters(newConfig.Servers)) == 0 {
+		return newConfig, nil, fmt.Errorf("%w: none of the members has a vote", ErrRestoreRefused)
 	}
 
-	return next, replica.Without(replica.ServerIDs(old.Servers), replica.ServerIDs(next.Servers)...), nil
+	return newConfig, replica.Without(replica.ServerIDs(oldConfig.Servers), replica.ServerIDs(newConfig.Servers)...), nil
 }
 
 // checkNotRemoved rejects ids that were retired before the backup.
 func checkNotRemoved(v store.Reader, ids []string) error {
-	all, err := state.Members(v)
-	for _, m := range all {
+	members, err := state.Members(v)
+	for _, m := range members {
 		if m.Removed && slices.Contains(ids, m.ID) {
-			return fmt.Errorf("%w: %s had been removed from the cluster, and its id cannot be reused", ErrRestore, m.ID)
+			return fmt.Errorf("%w: %s had been removed from the cluster, and its id cannot be reused", ErrRestoreRefused, m.ID)
 		}
 	}
 
 	return err
 }
 
-// checkExisting decides whether fresh may replace the directory of cfg, which contains names.
-func (how RestoreOptions) checkExisting(cfg, fresh replica.Config, names []string) error {
+// checkExistingDir checks that the directory of newCfg may replace the directory of cfg, which
+// contains the given file names.
+func (o RestoreOptions) checkExistingDir(cfg, newCfg replica.Config, names []string) error {
 	dir, err := datadir.Claim(cfg.Disk(), cfg.Dir, cfg.Identity())
-	// Force does not replace a directory of another format: the restored node would take over its
-	// records of use.
-	if err != nil && (!how.Force || errors.Is(err, datadir.ErrFormat)) {
+	// Even Force does not replace a directory in a different format, because the restored node
+	// would take over its usage records.
+	if err != nil && (!o.Force || errors.Is(err, datadir.ErrFormat)) {
 		return err
 	}
 
 	if err == nil && !dir.Identity().Origin.IsZero() && !dir.Identity().Admitted {
-		before := cfg.Dir + datadir.BeforeRestoreSuffix // has the last data that this node really had
-		if _, err := cfg.Disk().Stat(before); err == nil {
+		originalDir := cfg.Dir + datadir.BeforeRestoreSuffix // holds the last data that this node really had
+		if _, err := cfg.Disk().Stat(originalDir); err == nil {
 			return fmt.Errorf("%w: %s was restored already, and another restore would delete %s; move that away first",
-				ErrRestore, cfg.Dir, before)
+				ErrRestoreRefused, cfg.Dir, originalDir)
 		}
 	}
 
@@ -389,49 +393,49 @@ func (how RestoreOptions) checkExisting(cfg, fresh replica.Config, names []strin
 		return nil
 	}
 
-	view := func(s *store.Store) (*registry.View, error) { return backup.LoadView(s, cfg.LocalProvince) }
-	current, err := readState(cfg, view)
+	loadView := func(s *store.Store) (*registry.View, error) { return backup.LoadView(s, cfg.LocalProvince) }
+	currentView, err := readState(cfg, loadView)
 	switch {
-	case inUse(err):
-		return fmt.Errorf("%w: the node of %s is running; stop it first", ErrRestore, cfg.Dir)
-	case err != nil && how.Force:
+	case isInUse(err):
+		return fmt.Errorf("%w: the node of %s is running; stop it first", ErrRestoreRefused, cfg.Dir)
+	case err != nil && o.Force:
 		return nil
 	case err != nil:
-		return fmt.Errorf("%w: the state in %s cannot be read; --force moves it away: %w", ErrRestore, cfg.Dir, err)
+		return fmt.Errorf("%w: the state in %s cannot be read; --force moves it away: %w", ErrRestoreRefused, cfg.Dir, err)
 	}
 
-	restored, err := readState(fresh, view)
+	restoredView, err := readState(newCfg, loadView)
 	if err != nil {
 		return err
 	}
 
-	if why := rollback(current, restored); why != "" && !how.Force {
-		return fmt.Errorf("%w: %s; --force restores it anyway", ErrRestore, why)
+	if rollback := describeRollback(currentView, restoredView); rollback != "" && !o.Force {
+		return fmt.Errorf("%w: %s; --force restores it anyway", ErrRestoreRefused, rollback)
 	}
 
 	return nil
 }
 
-// rollback names a number that would decrease if next replaced current, or returns "".
-func rollback(current, next *registry.View) string {
+// describeRollback names a number that would decrease if next replaced current, or returns "".
+func describeRollback(current, next *registry.View) string {
 	if current.National != nil && (next.National == nil || next.National.Sequence < current.National.Sequence) {
 		return fmt.Sprintf("it would lower the national list below %d", current.National.Sequence)
 	}
 
 	for _, code := range current.ProvinceCodes() {
-		c := current.Provinces[code]
-		n := cmp.Or(next.Provinces[code], &registry.Province{})
+		oldState := current.Provinces[code]
+		newState := cmp.Or(next.Provinces[code], &registry.Province{})
 		switch {
-		case c.Head != nil &&
-			(n.Head == nil ||
-				n.Head.Epoch < c.Head.Epoch ||
-				(n.Head.Epoch == c.Head.Epoch && n.Head.Sequence < c.Head.Sequence)):
+		case oldState.Head != nil &&
+			(newState.Head == nil ||
+				newState.Head.Epoch < oldState.Head.Epoch ||
+				(newState.Head.Epoch == oldState.Head.Epoch && newState.Head.Sequence < oldState.Head.Sequence)):
 			return fmt.Sprintf("it would lower the head of %s below %d of epoch %d",
-				code, c.Head.Sequence, c.Head.Epoch)
-		case c.List != nil && (n.List == nil || (n.List.Epoch == c.List.Epoch && n.List.Number < c.List.Number)):
-			return fmt.Sprintf("it would lower the trust list of %s below version %d", code, c.List.Number)
-		case c.IsLocal && n.Log.Size < c.Log.Size:
-			return fmt.Sprintf("it would drop leaves of the log of %s from %d on", code, n.Log.Size)
+				code, oldState.Head.Sequence, oldState.Head.Epoch)
+		case oldState.List != nil && (newState.List == nil || (newState.List.Epoch == oldState.List.Epoch && newState.List.Number < oldState.List.Number)):
+			return fmt.Sprintf("it would lower the trust list of %s below version %d", code, oldState.List.Number)
+		case oldState.IsLocal && newState.Log.Size < oldState.Log.Size:
+			return fmt.Sprintf("it would drop leaves of the log of %s from %d on", code, newState.Log.Size)
 		}
 	}
 

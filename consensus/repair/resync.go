@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	callState  = "state"     // the next piece of the called node's state
-	statePiece = 512 << 10   // bytes per call; a shorter piece is the last
-	stateIdle  = time.Minute // how long an unfinished transfer is kept
+	callState        = "state"     // the next piece of the called node's state
+	statePieceBytes  = 512 << 10   // bytes per call; a shorter piece is the last
+	stateIdleTimeout = time.Minute // how long an unfinished transfer is kept
 )
 
 type stateRequest struct {
@@ -35,106 +35,106 @@ type stateResponse struct {
 	Piece []byte
 }
 
-// Resynced is the result of Resync.
-type Resynced struct {
+// ResyncResult is the result of Resync.
+type ResyncResult struct {
 	Node  string `json:"node"`
 	From  string `json:"from"`  // the source of the state; empty if the node already agreed with the majority
 	Entry uint64 `json:"entry"` // the applied index
 }
 
-// Resync replaces the state of a stopped node by that of the member from or, if from is empty, of a
-// majority of the voters. The node keeps its Raft log, term and vote. The new state is swapped in
-// when it is complete. The error wraps ErrResync for a rejection. progress, if not nil, is called
-// with numbers of bytes.
-func Resync(ctx context.Context, cfg replica.Config, from string, progress func(done, total uint64)) (Resynced, error) {
-	done := Resynced{Node: cfg.NodeID, From: from}
+// Resync replaces the state of a stopped node with that of the member sourceID or, if sourceID is
+// empty, with that of a majority of the voters. The node keeps its Raft log, term and vote. The new
+// state is swapped in once it is complete. The error wraps ErrResyncRefused for a rejection. If
+// progress is not nil, it is called with the number of bytes received and their total.
+func Resync(ctx context.Context, cfg replica.Config, sourceID string, progress func(done, total uint64)) (ResyncResult, error) {
+	result := ResyncResult{Node: cfg.NodeID, From: sourceID}
 	if err := cfg.CheckAndSetDefaults(); err != nil {
-		return done, err
+		return result, err
 	}
 
-	err := withReplica(cfg, func(core *replica.Replica, dir *datadir.Dir) error {
-		core.Supervisor().Drain(cfg.Timeout()) // the node must not serve the others
-		at, err := replica.ReadSnapshotMeta(core.Store())
+	err := withReplica(cfg, func(rep *replica.Replica, dir *datadir.Dir) error {
+		rep.Supervisor().Drain(cfg.Timeout()) // the node must not serve the others
+		meta, err := replica.ReadSnapshotMeta(rep.Store())
 		if err != nil {
 			return err
 		}
 
-		servers, err := new(Inspection).read(core.Log(), at)
+		servers, err := new(Inspection).load(rep.Log(), meta)
 		if err != nil {
 			return err
 		}
 
-		defer ServeState(core, cfg.Logger)() // a port sends only the kinds of calls that are registered
+		defer ServeState(rep, cfg.Logger)() // a port sends only the kinds of calls that are registered
 
-		network := members.OpenPeers(core, members.PeersConfig{Config: cfg, DataDir: dir, OfflineServers: servers})
-		if _, err := network.Listen(); err != nil {
+		peers := members.OpenPeers(rep, members.PeersConfig{Config: cfg, DataDir: dir, OfflineServers: servers})
+		if _, err := peers.Listen(); err != nil {
 			return err
 		}
 
-		defer network.Disconnect()
+		defer peers.Disconnect()
 
-		if from == "" {
-			if done.From, err = findMajority(ctx, core.Agreement(), cfg.NodeID, replica.Voters(servers)); err != nil {
+		if sourceID == "" {
+			if result.From, err = findMajority(ctx, rep.Agreement(), cfg.NodeID, replica.Voters(servers)); err != nil {
 				return err
 			}
-		} else if from == cfg.NodeID || !slices.Contains(replica.ServerIDs(network.Servers()), from) {
-			return fmt.Errorf("%w: %.100q is not another node of its cluster", ErrResync, from)
+		} else if sourceID == cfg.NodeID || !slices.Contains(replica.ServerIDs(peers.Servers()), sourceID) {
+			return fmt.Errorf("%w: %.100q is not another node of its cluster", ErrResyncRefused, sourceID)
 		}
 
-		if done.From != "" {
-			if err := fetchState(ctx, core, done.From, progress); err != nil {
-				return fmt.Errorf("copying the state of %s: %w", done.From, err)
+		if result.From != "" {
+			if err := fetchState(ctx, rep, result.From, progress); err != nil {
+				return fmt.Errorf("copying the state of %s: %w", result.From, err)
 			}
 		}
 
-		if err := markVersion(cfg, dir, core.Store()); err != nil {
+		if err := markVersion(cfg, dir, rep.Store()); err != nil {
 			return err
 		}
 
-		if done.Entry, _, err = core.Store().Applied(); err != nil {
+		if result.Entry, _, err = rep.Store().Applied(); err != nil {
 			return err
 		}
 
 		return dir.UpdateIdentity(func(id *datadir.Identity) { id.Diverged = "" })
 	})
 
-	return done, err
+	return result, err
 }
 
-// findMajority returns a member of the majority, or "" if this node agrees with it. Members that
-// are far ahead no longer have a digest of this node's last entry. The latest entry that they have
-// in common decides then.
-func findMajority(ctx context.Context, a *replica.Agreement, self string, voters []string) (string, error) {
-	own, err := a.DigestAt(replica.LatestIndex)
+// findMajority returns a member of the majority, or "" if this node agrees with the majority.
+// Members that are far ahead no longer have a digest of this node's last entry. In that case the
+// latest entry that they have in common decides.
+func findMajority(ctx context.Context, agreement *replica.Agreement, selfID string, voters []string) (string, error) {
+	local, err := agreement.DigestAt(replica.LatestIndex)
 	if err != nil {
 		return "", err
 	}
 
 	var responses map[string]state.Decided
-	for _, common := range []uint64{own.Index, replica.LatestIndex} {
-		responses = a.PollDigests(ctx, voters, state.Decided{Index: common})
+	for _, commonIndex := range []uint64{local.Index, replica.LatestIndex} {
+		responses = agreement.PollDigests(ctx, voters, state.Decided{Index: commonIndex})
 		for _, r := range responses {
-			common = min(common, r.Index)
+			commonIndex = min(commonIndex, r.Index)
 		}
 
-		if own, err = a.DigestAt(common); err != nil {
+		if local, err = agreement.DigestAt(commonIndex); err != nil {
 			return "", err
 		}
 
-		sides := map[state.Decided][]string{}
-		for id, r := range a.PollDigests(ctx, voters, state.Decided{Index: common}) {
-			sides[r] = append(sides[r], id)
+		votersByDigest := map[state.Decided][]string{}
+		for id, r := range agreement.PollDigests(ctx, voters, state.Decided{Index: commonIndex}) {
+			votersByDigest[r] = append(votersByDigest[r], id)
 		}
 
-		if slices.Contains(voters, self) {
-			sides[own] = append(sides[own], self)
+		if slices.Contains(voters, selfID) {
+			votersByDigest[local] = append(votersByDigest[local], selfID)
 		}
 
-		if len(sides[own]) >= replica.Majority(voters) {
+		if len(votersByDigest[local]) >= replica.Majority(voters) {
 			return "", nil
 		}
 
-		for _, ids := range sides {
+		for _, ids := range votersByDigest {
 			if len(ids) >= replica.Majority(voters) {
 				return slices.Min(ids), nil
 			}
@@ -143,64 +143,64 @@ func findMajority(ctx context.Context, a *replica.Agreement, self string, voters
 
 	return "", fmt.Errorf(
 		"%w: %d of %d voters respond, and no majority agrees; choose the node whose state is right with --from",
-		ErrResync, len(responses), len(voters),
+		ErrResyncRefused, len(responses), len(voters),
 	)
 }
 
-// fetchState replaces the state by that of another member, and raises the log's term to that of the
-// state.
-func fetchState(ctx context.Context, core *replica.Replica, from string, progress func(done, total uint64)) error {
-	in := core.Store().Receive()
-	for offset, more := uint64(0), true; more; offset += statePiece {
-		r, err := transport.Ask[stateResponse](ctx, core.Endpoint(), from, callState, stateRequest{Offset: offset})
+// fetchState replaces the state with that of another member, and raises the log's term to that of
+// the state.
+func fetchState(ctx context.Context, rep *replica.Replica, sourceID string, progress func(done, total uint64)) error {
+	archive := rep.Store().Receive()
+	for offset, hasMore := uint64(0), true; hasMore; offset += statePieceBytes {
+		resp, err := transport.Ask[stateResponse](ctx, rep.Endpoint(), sourceID, callState, stateRequest{Offset: offset})
 		if err == nil {
-			_, err = in.Write(r.Piece)
+			_, err = archive.Write(resp.Piece)
 		}
 
 		if err != nil {
-			in.Drop()
+			archive.Drop()
 			return err
 		}
 
 		if progress != nil {
-			progress(in.Progress())
+			progress(archive.Progress())
 		}
 
-		more = len(r.Piece) == statePiece
+		hasMore = len(resp.Piece) == statePieceBytes
 	}
 
-	h, err := in.Finish()
+	header, err := archive.Finish()
 	if err != nil {
 		return err
 	}
 
-	first, err := core.Log().FirstIndex()
-	if err == nil && first > h.Index+1 {
+	firstIndex, err := rep.Log().FirstIndex()
+	if err == nil && firstIndex > header.Index+1 {
 		err = fmt.Errorf("%w: that node is at entry %d, and the local Raft log begins with %d",
-			ErrResync, h.Index, first)
+			ErrResyncRefused, header.Index, firstIndex)
 	}
 
 	if err == nil {
-		err = core.Log().RaiseTerm(h.Term)
+		err = rep.Log().RaiseTerm(header.Term)
 	}
 
 	if err != nil {
-		in.Drop()
+		archive.Drop()
 		return err
 	}
 
-	if err := core.Store().Install(in); err != nil {
+	if err := rep.Store().Install(archive); err != nil {
 		return err
 	}
 
-	return core.CheckLog()
+	return rep.CheckLog()
 }
 
 // ServeState lets a running node send its state to one resyncing member at a time. stop releases an
 // unfinished transfer.
-func ServeState(core *replica.Replica, log *slog.Logger) (stop func()) {
-	s := &stateSender{store: core.Store(), supervisor: core.Supervisor(), log: log}
-	transport.Handle(core.Endpoint().Table(), callState, s.serve)
+func ServeState(rep *replica.Replica, log *slog.Logger) (stop func()) {
+	s := &stateSender{store: rep.Store(), supervisor: rep.Supervisor(), log: log}
+	transport.Handle(rep.Endpoint().Table(), callState, s.handleStateRequest)
 	return s.release
 }
 
@@ -209,39 +209,39 @@ type stateSender struct {
 	supervisor *replica.Supervisor
 	log        *slog.Logger
 
-	mu      sync.Mutex
-	to      string
-	offset  uint64
-	archive io.ReadCloser // nil: no transfer
-	idle    *time.Timer
+	mu         sync.Mutex
+	receiverID string
+	offset     uint64
+	archive    io.ReadCloser // nil if no transfer is in progress
+	idleTimer  *time.Timer
 }
 
-func (s *stateSender) serve(_ context.Context, from string, q stateRequest) (stateResponse, error) {
+func (s *stateSender) handleStateRequest(_ context.Context, callerID string, req stateRequest) (stateResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	if q.Offset == 0 {
+	if req.Offset == 0 {
 		s.releaseLocked()
-		c, err := s.store.Checkpoint()
+		checkpoint, err := s.store.Checkpoint()
 		if err != nil {
 			return stateResponse{}, s.supervisor.ExitIfDiskError(err)
 		}
 
 		s.log.Info("sending the state to a node that diverged",
-			"member", from, "applied", c.Header().Index, "bytes", c.Header().Size)
-		s.to = from
+			"member", callerID, "applied", checkpoint.Header().Index, "bytes", checkpoint.Header().Size)
+		s.receiverID = callerID
 		s.offset = 0
-		s.archive = c.Reader()
-		s.idle = time.AfterFunc(stateIdle, s.release)
+		s.archive = checkpoint.Reader()
+		s.idleTimer = time.AfterFunc(stateIdleTimeout, s.release)
 	}
 
-	if s.archive == nil || s.to != from || s.offset != q.Offset {
+	if s.archive == nil || s.receiverID != callerID || s.offset != req.Offset {
 		return stateResponse{}, trust.Refuse(trust.Incomplete, "no transfer to %s is at byte %d; start again",
-			from, q.Offset)
+			callerID, req.Offset)
 	}
 
-	s.idle.Reset(stateIdle)
-	piece := make([]byte, statePiece)
+	s.idleTimer.Reset(stateIdleTimeout)
+	piece := make([]byte, statePieceBytes)
 	n, err := io.ReadFull(s.archive, piece)
 	s.offset += uint64(n)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
@@ -260,7 +260,7 @@ func (s *stateSender) release() {
 
 func (s *stateSender) releaseLocked() {
 	if s.archive != nil {
-		s.idle.Stop()
+		s.idleTimer.Stop()
 		_ = s.archive.Close()
 		s.archive = nil
 	}

@@ -66,8 +66,8 @@ func ExitCode(err error) int {
 		}
 
 		return ExitRefused
-	case errors.Is(err, backup.ErrInvalid), errors.Is(err, repair.ErrRestore), errors.Is(err, repair.ErrRecover),
-		errors.Is(err, repair.ErrResync),
+	case errors.Is(err, backup.ErrInvalid), errors.Is(err, repair.ErrRestoreRefused), errors.Is(err, repair.ErrRecoverRefused),
+		errors.Is(err, repair.ErrResyncRefused),
 		errors.Is(err, atrest.ErrAltered), errors.Is(err, atrest.ErrNotEncrypted),
 		errors.Is(err, signing.ErrPending), errors.Is(err, signing.ErrComplete), errors.Is(err, keylog.ErrDamaged),
 		errors.Is(err, sdf.ErrPIN):

@@ -291,7 +291,7 @@ func (w *world) recoverNode() bool {
 	w.notef("%s is recovered as a cluster of one", n.name)
 	var how repair.RecoverOptions
 	for _, lost := range where(p.nodes, func(other *member) bool { return other != n }) {
-		how.Lost = append(how.Lost, lost.cfg.Node)
+		how.LostIDs = append(how.LostIDs, lost.cfg.Node)
 		p.backups = nil
 	}
 

@@ -58,7 +58,7 @@ func TestRecoveringACluster(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		_, err = node.Recover(ctx, cfg, repair.RecoverOptions{Lost: []string{"node-2", "node-3"}}, log)
+		_, err = node.Recover(ctx, cfg, repair.RecoverOptions{LostIDs: []string{"node-2", "node-3"}}, log)
 		if err != nil {
 			t.Fatalf("Recover(a log of %d entries) = %v", found.LastIndex, err)
 		}

@@ -34,7 +34,7 @@ func clusterRecover() *cobra.Command {
 keeps the original. The lost ids cannot be reused, so add new nodes. The cluster starts in recovery: it accepts no events and
 signs nothing until it has asked the other provinces what it had published.`
 	c.Flags().BoolVar(&inspect, "inspect", false, "only show the end of the node's log and the members of its cluster")
-	c.Flags().StringSliceVar(&how.Lost, "lost", nil, "ids of all other nodes; none of them may return")
+	c.Flags().StringSliceVar(&how.LostIDs, "lost", nil, "ids of all other nodes; none of them may return")
 	c.Flags().BoolVar(
 		&how.NoOtherProvince,
 		"no-other-province",
