@@ -41,7 +41,7 @@ func BenchmarkAccept(b *testing.B) {
 
 		b.StopTimer()
 		begun := time.Now()
-		reader := must(standalone.Read(w.cfg.Dir, standalone.Config{}))
+		reader := must(standalone.OpenReadOnly(w.cfg.Dir, standalone.Config{}))
 		wantStatus(b, reader, fmt.Sprint(n), statuslog.StatusRevoked)
 		slowest = max(slowest, time.Since(begun))
 		w.check(reader.Close())

@@ -26,10 +26,10 @@ func TestReadWhileTheMirrorWrites(t *testing.T) {
 			w := newWorld(t)
 			w.cfg.FS = nil
 			w.cfg.Dir = t.TempDir()
-			w.cfg.Storage = keys
+			w.cfg.StorageKeys = keys
 			r := w.open()
 			w.check(r.AcceptUpdate(t.Context(), w.revoke("0")))
-			first := must(standalone.Read(w.cfg.Dir, standalone.Config{Storage: keys}))
+			first := must(standalone.OpenReadOnly(w.cfg.Dir, standalone.Config{StorageKeys: keys}))
 			defer first.Close()
 
 			var accepted atomic.Int64
@@ -39,7 +39,7 @@ func TestReadWhileTheMirrorWrites(t *testing.T) {
 				readers.Go(func() {
 					for n := int64(0); n < last && !t.Failed(); runtime.Gosched() {
 						n = accepted.Load()
-						reader, err := standalone.Read(w.cfg.Dir, w.cfg)
+						reader, err := standalone.OpenReadOnly(w.cfg.Dir, w.cfg)
 						if err != nil {
 							t.Error(err)
 							return

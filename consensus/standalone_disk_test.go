@@ -133,8 +133,8 @@ func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
 	next := w.revoke("b")
 	wantFull := func() {
 		t.Helper()
-		if err := r.AcceptUpdate(t.Context(), next); !errors.Is(err, standalone.ErrFull) || r.Health().Disk == "" {
-			t.Errorf("AcceptUpdate() = %v with health %q, want %v", err, r.Health().Disk, standalone.ErrFull)
+		if err := r.AcceptUpdate(t.Context(), next); !errors.Is(err, standalone.ErrDiskFull) || r.Health().DiskProblem == "" {
+			t.Errorf("AcceptUpdate() = %v with health %q, want %v", err, r.Health().DiskProblem, standalone.ErrDiskFull)
 		}
 
 		wantStatus(t, r, "a", statuslog.StatusRevoked)
@@ -154,9 +154,9 @@ func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
 	w.check(r.AcceptUpdate(t.Context(), next))
 	wantStatus(t, r, "b", statuslog.StatusRevoked)
 	leaves, err := before.Events(code, "", statuslog.KindCredential, consensustest.Revocation("a").Subject)
-	if len(leaves) != 1 || r.Health().Disk != "" {
+	if len(leaves) != 1 || r.Health().DiskProblem != "" {
 		t.Errorf("with room again: an earlier reading has %d events, error %v, health %q; want 1 and no problem",
-			len(leaves), err, r.Health().Disk)
+			len(leaves), err, r.Health().DiskProblem)
 	}
 }
 
@@ -172,13 +172,13 @@ func TestWrongFolders(t *testing.T) {
 		cfg := w.cfg
 		change(&cfg)
 		_, openErr := standalone.Open(cfg)
-		_, readErr := standalone.Read(cfg.Dir, cfg)
+		_, readErr := standalone.OpenReadOnly(cfg.Dir, cfg)
 		if !errors.Is(openErr, datadir.ErrWrongDir) || !errors.Is(readErr, datadir.ErrWrongDir) {
 			t.Errorf("%s: Open() = %v, Read() = %v; want %v", name, openErr, readErr, datadir.ErrWrongDir)
 		}
 	}
 
-	if _, err := standalone.Read("/nothing", w.cfg); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := standalone.OpenReadOnly("/nothing", w.cfg); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("Read() of no folder = %v, want %v", err, fs.ErrNotExist)
 	}
 
@@ -200,7 +200,7 @@ func TestMistypedPinIsCorrected(t *testing.T) {
 
 	w.check(r.Close())
 	w.check(w.open().Close())
-	w.check(must(standalone.Read(w.cfg.Dir, w.cfg)).Close())
+	w.check(must(standalone.OpenReadOnly(w.cfg.Dir, w.cfg)).Close())
 }
 
 func TestDamagedFilesOfAMirror(t *testing.T) {
@@ -222,7 +222,7 @@ func TestDamagedFilesOfAMirror(t *testing.T) {
 				w.check(os.WriteFile(path, raw, 0o600))
 			}
 
-			_, readErr := standalone.Read(w.cfg.Dir, w.cfg)
+			_, readErr := standalone.OpenReadOnly(w.cfg.Dir, w.cfg)
 			_, openErr := standalone.Open(w.cfg)
 			for _, err := range []error{readErr, openErr} {
 				stop := new(replica.StopError)
@@ -246,7 +246,7 @@ func TestReadChangesNothing(t *testing.T) {
 		return consensustest.FailBefore
 	})
 
-	r = must(standalone.Read(w.cfg.Dir, w.cfg))
+	r = must(standalone.OpenReadOnly(w.cfg.Dir, w.cfg))
 	wantStatus(t, r, "a", statuslog.StatusRevoked)
 	if err := r.AcceptUpdate(t.Context(), w.revoke("b")); !errors.Is(err, standalone.ErrReadOnly) {
 		t.Errorf("AcceptUpdate() = %v, want %v", err, standalone.ErrReadOnly)

@@ -13,15 +13,15 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Except for ImportTruncated, these methods have the contracts and refusals of those of
-// consensus.Registry. Each may also return ErrFull, and NotReady once the national list requires a
-// format version that this program does not read.
+// Except for ImportTruncated, these methods have the same contracts and refusals as their
+// counterparts in consensus.Registry. Each may also return ErrDiskFull, or NotReady once the
+// national list requires a format version that this build cannot read.
 
 // AcceptNational appends national lists, given in ascending order. The first list must be the
 // pinned one.
 func (r *Registry) AcceptNational(ctx context.Context, chain [][]byte) error {
-	for _, run := range accept.SplitChain(chain) {
-		if _, err := r.verifier.AcceptNational(ctx, run); err != nil {
+	for _, req := range accept.SplitChain(chain) {
+		if _, err := r.verifier.AcceptNational(ctx, req); err != nil {
 			return fmt.Errorf("accepting a national list: %w", err)
 		}
 	}
@@ -62,38 +62,38 @@ func (r *Registry) AcceptProof(ctx context.Context, proof evidence.Proof) error 
 
 // ImportTruncated replaces the events that an upstream reports as truncated from a province's log:
 // see state.ReadTx.TruncatedEvents. They can only leave a status in doubt. Events that this
-// registry has truncated itself stay. Call it before the upstream's head is accepted, and with nil
-// if the upstream reports none. It writes nothing if the set is unchanged. Refusals: those of
-// state.NewTruncationReport, NotReady and UnknownProvince.
-func (r *Registry) ImportTruncated(ctx context.Context, code trust.Province, events []statuslog.Entry) error {
-	if err := r.importTruncated(ctx, code, events); err != nil {
-		return fmt.Errorf("importing the truncated events of %s: %w", code, err)
+// registry has truncated itself are kept. Call this method before the upstream's head is accepted,
+// and with nil if the upstream reports none. It writes nothing if the set is unchanged. Refusals:
+// those of state.NewTruncationReport, NotReady and UnknownProvince.
+func (r *Registry) ImportTruncated(ctx context.Context, province trust.Province, events []statuslog.Entry) error {
+	if err := r.importTruncated(ctx, province, events); err != nil {
+		return fmt.Errorf("importing the truncated events of %s: %w", province, err)
 	}
 
 	return nil
 }
 
-func (r *Registry) importTruncated(ctx context.Context, code trust.Province, events []statuslog.Entry) error {
-	report, err := state.NewTruncationReport(code, events)
+func (r *Registry) importTruncated(ctx context.Context, province trust.Province, events []statuslog.Entry) error {
+	report, err := state.NewTruncationReport(province, events)
 	if err != nil {
 		return err
 	}
 
-	unlock, err := r.verifier.LockProvince(ctx, code)
+	unlock, err := r.verifier.LockProvince(ctx, province)
 	if err != nil {
 		return err
 	}
 	defer unlock()
 
 	tx := r.ReadTx()
-	stored, err := report.Stored(tx.Store())
+	isStored, err := report.Stored(tx.Store())
 	tx.Close()
-	if stored || err != nil {
+	if isStored || err != nil {
 		return err
 	}
 
 	reply, err := r.write((*store.Batch).CommitDurably, func(b *store.Batch, index uint64) (state.Reply, error) {
-		return r.machine.Report(b, index, term, report)
+		return r.machine.Report(b, index, fixedTerm, report)
 	})
 	if err != nil {
 		return err

@@ -19,26 +19,27 @@ import (
 
 // Config configures a Registry. Open requires Dir and Pin.
 type Config struct {
-	// the mirror's folder, created if missing. The registry uses only Dir/registry, which the group
-	// may read.
+	// Dir is the mirror's folder, which is created if missing. The registry uses only Dir/registry,
+	// which is group-readable.
 	Dir string
-	// digest of the first national list
+	// Pin is the digest of the first national list.
 	Pin trust.Digest
-	// encrypt the state; nil: plain
-	Storage *atrest.Keys
-	// bytes of the block cache; 0: 80 MiB, and more for a state above 0.9 GiB
-	Cache int64
+	// StorageKeys encrypt the state. If nil, the state is unencrypted.
+	StorageKeys *atrest.Keys
+	// CacheBytes is the size of the block cache. The default is 80 MiB, or more if the state
+	// exceeds 0.9 GiB.
+	CacheBytes int64
 
-	Logger *slog.Logger     // nil: no log
-	Clock  func() time.Time // nil: time.Now
-	Exit   func(code int)   // exits the process after a disk failure and must not return; nil: os.Exit
+	Logger *slog.Logger     // if nil, nothing is logged
+	Clock  func() time.Time // defaults to time.Now
+	Exit   func(code int)   // exits the process after a disk failure and must not return; defaults to os.Exit
 
 	// For tests. Zero values select the real behavior.
-	Reads int // the newest format version that the mirror reads
-	FS    vfs.FS
+	MaxFormatVersion int // the newest format version that the mirror reads
+	FS               vfs.FS
 }
 
-func (c *Config) fill() {
+func (c *Config) setDefaults() {
 	c.FS = cmp.Or(c.FS, store.GroupDisk)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.Clock == nil {
@@ -52,16 +53,16 @@ func (c *Config) fill() {
 
 func (c Config) now() trust.Time { return trust.TimeOf(c.Clock()) }
 
-// path returns the registry's data directory.
-func (c Config) path() string { return c.FS.PathJoin(c.Dir, "registry") }
+// dataDir returns the registry's data directory.
+func (c Config) dataDir() string { return c.FS.PathJoin(c.Dir, "registry") }
 
-func (c Config) store() store.Config {
+func (c Config) storeConfig() store.Config {
 	return store.Config{
 		FS:     c.FS,
-		Dir:    c.FS.PathJoin(c.path(), "state"),
+		Dir:    c.FS.PathJoin(c.dataDir(), "state"),
 		Logger: c.Logger,
-		Cache:  c.Cache,
-		Keys:   c.Storage,
+		Cache:  c.CacheBytes,
+		Keys:   c.StorageKeys,
 		Small:  true,
 	}
 }
@@ -71,18 +72,18 @@ func (c Config) identity() datadir.Identity {
 	return datadir.Identity{Pin: c.Pin, Version: state.NewestClusterVersion}
 }
 
-// checkNoNode rejects a node's data directory.
-func (c Config) checkNoNode() error {
-	have, err := datadir.ReadIdentity(c.FS, c.Dir)
+// checkNotNodeDir rejects a node's data directory.
+func (c Config) checkNotNodeDir() error {
+	identity, err := datadir.ReadIdentity(c.FS, c.Dir)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 		return nil
 	case err != nil:
 		return err
-	case have.Node == "":
+	case identity.Node == "":
 		return fmt.Errorf("%w: %s is a part of a mirror's folder; name the folder above it", datadir.ErrWrongDir, c.Dir)
 	}
 
 	return fmt.Errorf("%w: %s belongs to node %q of %s, want the folder of a mirror",
-		datadir.ErrWrongDir, c.Dir, have.Node, have.Province)
+		datadir.ErrWrongDir, c.Dir, identity.Node, identity.Province)
 }

@@ -10,6 +10,6 @@
 //     connection.
 //   - Nothing that a wrong clock leaves in the state changes a verdict once the clock is right.
 //
-// It fetches nothing; see package federation/files. Its tests share the test program of package
+// It fetches nothing; see package federation/files. Its tests share the test binary of package
 // consensus.
 package standalone

@@ -15,23 +15,23 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
-// ErrFull is returned for a write while the disk has too little room. Nothing was changed, and the
-// write may be repeated.
-var ErrFull = disk.ErrFull
+// ErrDiskFull is returned for a write while the disk has too little free space. Nothing has
+// changed, and the write may be retried.
+var ErrDiskFull = disk.ErrFull
 
-// Pebble cannot continue after a write has failed, so writes stop while there is still room for its
-// flushes and compactions. They need leastRoom and the size of the database, but no more than
-// mostRoom in all.
+// Pebble cannot continue after a write has failed, so writes stop while there is still space for
+// its flushes and compactions. These need minHeadroom plus the size of the database, up to a total
+// of maxHeadroom.
 const (
-	leastRoom = 32 << 20
-	mostRoom  = 256 << 20
+	minHeadroom = 32 << 20
+	maxHeadroom = 256 << 20
 )
 
-// checksumEvery is how often Run records the checksum of the database's manifest.
-const checksumEvery = time.Minute
+// checksumInterval is how often Run records the checksum of the database's manifest.
+const checksumInterval = time.Minute
 
-// What the operator of a mirror should do, by exit code. A mirror has nothing that it cannot fetch
-// again.
+// remedies says what the operator of a mirror should do, by exit code. A mirror has nothing that it
+// cannot fetch again.
 var remedies = map[int]string{
 	replica.ExitDiskFull:        "free space on the disk and restart the mirror; until there is room it answers from the data that it has",
 	replica.ExitCorruptState:    "check the disk (dmesg, smartctl), delete the directory `registry` in the mirror's folder and restart the mirror; it fetches everything again",
@@ -42,16 +42,16 @@ var remedies = map[int]string{
 
 // Health is the condition of a registry.
 type Health struct {
-	Disk     string // why the registry stores nothing now; empty: it does
-	Problems store.Problems
-	Size     store.Size
+	DiskProblem   string // why the registry cannot store data at present; empty if it can
+	StoreProblems store.Problems
+	Size          store.Size
 }
 
 // Health returns the registry's condition without accessing the disk.
 func (r *Registry) Health() Health {
-	h := Health{Problems: r.store.Load().Problems(), Size: r.store.Load().Size()}
-	if r.full.Load() {
-		h.Disk = "the disk is nearly full, so the mirror stores no new data"
+	h := Health{StoreProblems: r.store.Load().Problems(), Size: r.store.Load().Size()}
+	if r.isDiskFull.Load() {
+		h.DiskProblem = "the disk is nearly full, so the mirror stores no new data"
 	}
 
 	return h
@@ -62,45 +62,45 @@ func (r *Registry) Health() Health {
 // when the registry stops. Read transactions are empty from then on. Call it at most once.
 func (r *Registry) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
-	defer context.AfterFunc(r.running, cancel)()
+	defer context.AfterFunc(r.runningCtx, cancel)()
 
-	var auditing sync.WaitGroup
-	auditing.Go(func() { r.audit(ctx) })
-	for recorded := r.View().AppliedIndex; ctx.Err() == nil; {
+	var wg sync.WaitGroup
+	wg.Go(func() { r.runAudit(ctx) })
+	for recordedIndex := r.View().AppliedIndex; ctx.Err() == nil; {
 		select {
 		case <-ctx.Done():
-		case <-time.After(checksumEvery):
-			if applied := r.View().AppliedIndex; applied != recorded {
+		case <-time.After(checksumInterval):
+			if appliedIndex := r.View().AppliedIndex; appliedIndex != recordedIndex {
 				r.recordChecksums()
-				recorded = applied
+				recordedIndex = appliedIndex
 			}
 		}
 	}
 
 	cancel()
-	auditing.Wait()
-	if err := context.Cause(r.running); !errors.Is(err, state.ErrClosed) {
+	wg.Wait()
+	if err := context.Cause(r.runningCtx); !errors.Is(err, state.ErrClosed) {
 		return err
 	}
 
 	return nil
 }
 
-// audit has the pace of a node's audit.
-func (r *Registry) audit(ctx context.Context) {
-	view := func() (*store.View, error) { return r.store.Load().View() }
-	a := audit.New(audit.Config{
-		View:   view,
+// runAudit audits the stored signatures at the same pace as a node.
+func (r *Registry) runAudit(ctx context.Context) {
+	openView := func() (*store.View, error) { return r.store.Load().View() }
+	auditor := audit.New(audit.Config{
+		View:   openView,
 		Pin:    r.cfg.Pin,
 		FS:     r.cfg.FS,
-		Dir:    r.cfg.path(),
+		Dir:    r.cfg.dataDir(),
 		Rate:   500,
 		Share:  0.03,
 		Every:  6 * time.Hour,
 		Logger: r.cfg.Logger,
 	})
-	if err := a.Run(ctx); err != nil {
-		r.stop(disk.Damaged(r.cfg.path(), fmt.Errorf("the state does not verify: %w", err)))
+	if err := auditor.Run(ctx); err != nil {
+		r.stop(disk.Damaged(r.cfg.dataDir(), fmt.Errorf("the state does not verify: %w", err)))
 	}
 }
 
@@ -108,7 +108,7 @@ func (r *Registry) recordChecksums() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	if r.prepare() != nil {
+	if r.prepareWrite() != nil {
 		return
 	}
 
@@ -117,9 +117,10 @@ func (r *Registry) recordChecksums() {
 	}
 }
 
-// free returns the bytes that are free on the disk. A file system that does not tell has no limit.
-func (r *Registry) free() uint64 {
-	usage, err := r.cfg.FS.GetDiskUsage(r.cfg.path())
+// freeBytes returns the free space on the disk. A file system that does not report it is treated as
+// unlimited.
+func (r *Registry) freeBytes() uint64 {
+	usage, err := r.cfg.FS.GetDiskUsage(r.cfg.dataDir())
 	if err != nil {
 		return math.MaxUint64
 	}
@@ -127,66 +128,66 @@ func (r *Registry) free() uint64 {
 	return usage.AvailBytes
 }
 
-// checkRoom returns ErrFull unless the disk has room for writes, and logs each change. The caller
-// holds mu.
-func (r *Registry) checkRoom() error {
-	free := r.free()
-	want := uint64(mostRoom)
-	if free < want {
-		want = min(want, leastRoom+r.store.Load().Size().DiskBytes)
+// checkFreeSpace returns ErrDiskFull unless the disk has room for writes, and logs each change. The
+// caller holds mu.
+func (r *Registry) checkFreeSpace() error {
+	freeBytes := r.freeBytes()
+	requiredBytes := uint64(maxHeadroom)
+	if freeBytes < requiredBytes {
+		requiredBytes = min(requiredBytes, minHeadroom+r.store.Load().Size().DiskBytes)
 	}
 
-	if free >= want {
-		if r.full.Swap(false) {
+	if freeBytes >= requiredBytes {
+		if r.isDiskFull.Swap(false) {
 			r.cfg.Logger.Info("the disk has room again")
 		}
 
 		return nil
 	}
 
-	if !r.full.Swap(true) {
+	if !r.isDiskFull.Swap(true) {
 		r.cfg.Logger.Error("the disk is nearly full: the mirror stores no new data, and its answers become stale",
-			"free", free, "want", want)
+			"free", freeBytes, "want", requiredBytes)
 	}
 
-	return fmt.Errorf("%w: %d MiB are free, want %d", ErrFull, free>>20, want>>20)
+	return fmt.Errorf("%w: %d MiB are free, want %d", ErrDiskFull, freeBytes>>20, requiredBytes>>20)
 }
 
 // withRemedy is replica.WithRemedy with the advice for a mirror.
 func withRemedy(err error) error {
 	err = replica.WithRemedy(err)
-	if stop, ok := err.(*replica.StopError); ok {
-		stop.Remedy = remedies[stop.Code]
+	if stopErr, ok := err.(*replica.StopError); ok {
+		stopErr.Remedy = remedies[stopErr.Code]
 	}
 
 	return err
 }
 
-// stopError returns the StopError for any failure.
-func stopError(err error) *replica.StopError {
-	if stop, ok := withRemedy(err).(*replica.StopError); ok {
-		return stop
+// toStopError returns the StopError for any failure.
+func toStopError(err error) *replica.StopError {
+	if stopErr, ok := withRemedy(err).(*replica.StopError); ok {
+		return stopErr
 	}
 
 	return &replica.StopError{Code: replica.ExitStorage, Err: err, Remedy: remedies[replica.ExitStorage]}
 }
 
-// stop ends writes and read transactions for good, and returns the first reason. A state that
-// cannot be trusted gives no verdicts.
+// stop permanently ends writes and read transactions, because a state that cannot be trusted must
+// not produce verdicts. It returns the reason for which the registry first stopped.
 func (r *Registry) stop(err error) error {
-	r.end(stopError(err))
-	r.readings.Show()
-	r.readings.End(state.ErrStopped)
-	return context.Cause(r.running)
+	r.cancel(toStopError(err))
+	r.publisher.Show()
+	r.publisher.End(state.ErrStopped)
+	return context.Cause(r.runningCtx)
 }
 
-// diskFailed exits the process, because only a restart shows which writes reached the disk.
-func (r *Registry) diskFailed(err error) {
-	stop := stopError(err)
+// exitOnDiskFailure exits the process, because only a restart shows which writes reached the disk.
+func (r *Registry) exitOnDiskFailure(err error) {
+	stopErr := toStopError(err)
 	r.stop(err)
-	r.cfg.Logger.Error("the mirror stops", "error", stop)
-	r.cfg.Exit(stop.Code)
+	r.cfg.Logger.Error("the mirror stops", "error", stopErr)
+	r.cfg.Exit(stopErr.Code)
 }
 
-// diskFailedLater is diskFailed for callers that must not block.
-func (r *Registry) diskFailedLater(err error) { go r.diskFailed(err) }
+// exitOnDiskFailureAsync is exitOnDiskFailure for callers that must not block.
+func (r *Registry) exitOnDiskFailureAsync(err error) { go r.exitOnDiskFailure(err) }

@@ -21,34 +21,35 @@ import (
 type Registry struct {
 	*state.Source // reads the durable state
 
-	cfg      Config
-	readings *state.Publisher
-	verifier *accept.Verifier
+	cfg       Config
+	publisher *state.Publisher
+	verifier  *accept.Verifier
 
-	running context.Context // ends with state.ErrClosed, or with the reason why the registry stopped
-	end     context.CancelCauseFunc
-	close   func() error
+	runningCtx context.Context // canceled with state.ErrClosed, or with the reason why the registry stopped
+	cancel     context.CancelCauseFunc
+	close      func() error
 
-	store atomic.Pointer[store.Store] // replaced only under mu
-	full  atomic.Bool                 // the last write found too little room
+	store      atomic.Pointer[store.Store] // replaced only under mu
+	isDiskFull atomic.Bool                 // the last write found too little free space
 
 	mu      sync.Mutex // held while a command is applied; readers never wait for it
-	access  access
+	mode    accessMode
 	machine *state.Machine
 }
 
-// An access is the way in which the database is open.
-type access uint8
+// An accessMode says how the database has been opened.
+type accessMode uint8
 
 const (
-	readOnly  access = iota // by Read
-	awaitRoom               // for reading, because the disk was full at the start
-	writable
+	modeReadOnly      accessMode = iota // opened by OpenReadOnly
+	modeAwaitingSpace                   // read-only for now, because the disk was full at startup
+	modeWritable
 )
 
-// Open opens or creates the registry in cfg.Dir. On a full disk it opens an existing one for
-// reading, until a write finds room. The error wraps datadir.ErrWrong for the folder of a node, or
-// one with data of another pin. It is a *consensus.StopError for damaged or newer data.
+// Open opens or creates the registry in cfg.Dir. If the disk is full, it opens an existing registry
+// for reading until a write finds enough space. The error wraps datadir.ErrWrongDir if the folder
+// belongs to a node or holds data for a different pin. It is a *consensus.StopError if the data is
+// corrupt or from a newer release.
 func Open(cfg Config) (*Registry, error) {
 	if cfg.Dir == "" || cfg.Pin.IsZero() {
 		return nil, errors.New(
@@ -56,7 +57,7 @@ func Open(cfg Config) (*Registry, error) {
 		)
 	}
 
-	r := assemble(cfg)
+	r := newRegistry(cfg)
 	r.mu.Lock()
 	err := r.open()
 	r.mu.Unlock()
@@ -68,15 +69,16 @@ func Open(cfg Config) (*Registry, error) {
 	return r, nil
 }
 
-// Read opens the registry in a mirror's folder as it is now, also while the mirror runs. It needs
-// only permission to read, and any number of processes may call it. It verifies no signature again,
-// so the caller must trust whoever can write to the folder. It ignores cfg.Dir, and accepts any pin
-// if cfg.Pin is zero. Errors are those of Open; one wraps fs.ErrNotExist if dir has no registry.
-// The result never changes, and its writes return ErrReadOnly.
-func Read(dir string, cfg Config) (*Registry, error) {
+// OpenReadOnly opens the current state of the registry in a mirror's folder, even while the mirror
+// is running. It needs only read permission, and any number of processes may call it. It does not
+// verify signatures again, so the caller must trust whoever can write to the folder. It ignores
+// cfg.Dir, and accepts any pin if cfg.Pin is zero. It returns the same errors as Open, and an error
+// that wraps fs.ErrNotExist if dir has no registry. The returned registry never changes, and its
+// writes return ErrReadOnly.
+func OpenReadOnly(dir string, cfg Config) (*Registry, error) {
 	cfg.Dir = dir
-	r := assemble(cfg)
-	if err := r.read(); err != nil {
+	r := newRegistry(cfg)
+	if err := r.openReadOnly(); err != nil {
 		r.Close()
 		return nil, fmt.Errorf("reading the mirror's folder %s: %w", dir, withRemedy(err))
 	}
@@ -84,58 +86,58 @@ func Read(dir string, cfg Config) (*Registry, error) {
 	return r, nil
 }
 
-// assemble connects the parts. It opens nothing.
-func assemble(cfg Config) *Registry {
-	cfg.fill()
+// newRegistry connects the parts. It opens nothing.
+func newRegistry(cfg Config) *Registry {
+	cfg.setDefaults()
 	r := &Registry{cfg: cfg}
-	r.running, r.end = context.WithCancelCause(context.Background())
-	r.Source, r.readings = state.NewSource("", r.show)
-	r.readings.CaughtUp() // no log has entries that the state lacks
+	r.runningCtx, r.cancel = context.WithCancelCause(context.Background())
+	r.Source, r.publisher = state.NewSource("", r.deriveViews)
+	r.publisher.CaughtUp() // there is no log that could be ahead of the state
 	r.verifier = accept.New(accept.Config{Pin: cfg.Pin, Now: cfg.now, Source: r.Source, Proposer: proposer{r}})
 	r.close = sync.OnceValue(r.shutDown)
 	return r
 }
 
-func (r *Registry) read() error {
-	if err := r.cfg.checkNoNode(); err != nil {
+func (r *Registry) openReadOnly() error {
+	if err := r.cfg.checkNotNodeDir(); err != nil {
 		return err
 	}
 
 	want := r.cfg.identity()
 	if want.Pin.IsZero() {
-		have, err := datadir.ReadIdentity(r.cfg.FS, r.cfg.path())
+		identity, err := datadir.ReadIdentity(r.cfg.FS, r.cfg.dataDir())
 		if err != nil {
 			return err
 		}
 
-		want.Pin = have.Pin
+		want.Pin = identity.Pin
 	}
 
-	if _, err := datadir.Load(r.cfg.FS, r.cfg.path(), want); err != nil {
+	if _, err := datadir.Load(r.cfg.FS, r.cfg.dataDir(), want); err != nil {
 		return err
 	}
 
-	return r.load(store.OpenReadOnly(r.cfg.store()))
+	return r.load(store.OpenReadOnly(r.cfg.storeConfig()))
 }
 
 func (r *Registry) open() error {
-	if err := r.cfg.checkNoNode(); err != nil {
+	if err := r.cfg.checkNotNodeDir(); err != nil {
 		return err
 	}
 
-	if _, err := datadir.Claim(r.cfg.FS, r.cfg.path(), r.cfg.identity()); err != nil {
-		if errors.Is(err, datadir.ErrWrongDir) && r.correctPin() {
+	if _, err := datadir.Claim(r.cfg.FS, r.cfg.dataDir(), r.cfg.identity()); err != nil {
+		if errors.Is(err, datadir.ErrWrongDir) && r.tryCorrectPin() {
 			return nil
 		}
 
 		return err
 	}
 
-	if free := r.free(); free < mostRoom { // opening for writes may need much of it
-		r.access = awaitRoom
-		c := r.cfg.store()
-		c.Damaged = r.diskFailedLater
-		if err := r.load(store.OpenReadOnly(c)); err == nil && r.checkRoom() != nil {
+	if free := r.freeBytes(); free < maxHeadroom { // opening for writes may need much of that space
+		r.mode = modeAwaitingSpace
+		storeCfg := r.cfg.storeConfig()
+		storeCfg.Damaged = r.exitOnDiskFailureAsync
+		if err := r.load(store.OpenReadOnly(storeCfg)); err == nil && r.checkFreeSpace() != nil {
 			return nil
 		} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -145,18 +147,19 @@ func (r *Registry) open() error {
 	return r.openWritable()
 }
 
-// correctPin opens a registry that was made with another pin and has accepted nothing, as after a
-// mistyped digest, and gives it the new pin. It reports whether it has done so.
-func (r *Registry) correctPin() bool {
-	have, err := datadir.ReadIdentity(r.cfg.FS, r.cfg.path())
+// tryCorrectPin opens a registry that was created with a different pin and has not accepted
+// anything yet, for example because the digest was mistyped, and gives it the new pin. It reports
+// whether it did so.
+func (r *Registry) tryCorrectPin() bool {
+	storedIdentity, err := datadir.ReadIdentity(r.cfg.FS, r.cfg.dataDir())
 	if err != nil {
 		return false
 	}
 
-	old := r.cfg.identity()
-	old.Pin = have.Pin
-	dir, err := datadir.Load(r.cfg.FS, r.cfg.path(), old)
-	// the database's lock excludes a running mirror
+	oldIdentity := r.cfg.identity()
+	oldIdentity.Pin = storedIdentity.Pin
+	dir, err := datadir.Load(r.cfg.FS, r.cfg.dataDir(), oldIdentity)
+	// The database's lock ensures that no mirror is running.
 	if err != nil || r.openWritable() != nil || r.machine.View().National != nil {
 		return false
 	}
@@ -166,22 +169,22 @@ func (r *Registry) correctPin() bool {
 
 // openWritable opens the database for writes. The caller holds mu.
 func (r *Registry) openWritable() error {
-	c := r.cfg.store()
-	c.Fatal = r.diskFailed
-	c.Damaged = r.diskFailedLater
+	storeCfg := r.cfg.storeConfig()
+	storeCfg.Fatal = r.exitOnDiskFailure
+	storeCfg.Damaged = r.exitOnDiskFailureAsync
 
-	// Pebble retries flushes and compactions; on a full disk that would exhaust the memory
-	c.Background = func(err error) {
+	// Pebble retries flushes and compactions, which on a full disk would exhaust the memory.
+	storeCfg.Background = func(err error) {
 		if disk.IsFull(err) {
-			r.diskFailedLater(err)
+			r.exitOnDiskFailureAsync(err)
 		}
 	}
 
-	if err := r.load(store.Open(c)); err != nil {
+	if err := r.load(store.Open(storeCfg)); err != nil {
 		return err
 	}
 
-	r.access = writable
+	r.mode = modeWritable
 	return nil
 }
 
@@ -193,7 +196,7 @@ func (r *Registry) load(s *store.Store, err error) error {
 	}
 
 	if old := r.store.Swap(s); old != nil {
-		defer old.Close() // read-only; open read transactions keep it
+		defer old.Close() // it is read-only, and open read transactions keep it alive
 	}
 
 	v, err := s.View()
@@ -211,54 +214,54 @@ func (r *Registry) load(s *store.Store, err error) error {
 
 // publish makes the machine's state the newest read transaction.
 func (r *Registry) publish() error {
-	v, err := r.store.Load().View()
+	db, err := r.store.Load().View()
 	if err != nil {
 		return err
 	}
 
 	view := r.machine.View()
-	view.MaxFormatVersion = r.cfg.Reads
-	view.LatestCommandTime = min(view.LatestCommandTime, newestHead(view))
-	if err := r.readings.Publish(view, v); err != nil {
+	view.MaxFormatVersion = r.cfg.MaxFormatVersion
+	view.LatestCommandTime = min(view.LatestCommandTime, newestHeadTime(view))
+	if err := r.publisher.Publish(view, db); err != nil {
 		r.cfg.Logger.Error("an old view of the state was not closed", "error", err)
 	}
 
 	return nil
 }
 
-// show hides the state once the registry has stopped.
-func (r *Registry) show(v *registry.View) (own, published *registry.View) {
-	if r.running.Err() != nil {
+// deriveViews hides the state once the registry has stopped.
+func (r *Registry) deriveViews(v *registry.View) (localView, publishedView *registry.View) {
+	if r.runningCtx.Err() != nil {
 		v = registry.NewView(registry.View{})
 	}
 
 	return v, v
 }
 
-// newestHead returns the latest time that a province has signed. The state's own time comes from
-// this machine's clock, which no other node checks. If that clock once ran ahead, the time would
-// make every later verdict indeterminate.
-func newestHead(v *registry.View) (newest trust.Time) {
+// newestHeadTime returns the latest time that a province has signed. The state's own time comes
+// from this machine's clock, which no other node checks. If that clock once ran ahead, the time
+// would make every later verdict indeterminate.
+func newestHeadTime(v *registry.View) (issuedAt trust.Time) {
 	for _, p := range v.Provinces {
 		if p.Head != nil {
-			newest = max(newest, p.Head.Issued)
+			issuedAt = max(issuedAt, p.Head.Issued)
 		}
 	}
 
-	return newest
+	return issuedAt
 }
 
 // Close waits for a write in progress and closes the database. Open read transactions stay valid
-// until they are closed. Further calls return the result of the first.
+// until they are closed. Subsequent calls return the result of the first.
 func (r *Registry) Close() error { return r.close() }
 
 func (r *Registry) shutDown() error {
-	r.end(state.ErrClosed)
-	r.readings.End(state.ErrClosed)
+	r.cancel(state.ErrClosed)
+	r.publisher.End(state.ErrClosed)
 	r.mu.Lock() // no write starts after this
 	s := r.store.Load()
 	r.mu.Unlock()
-	err := r.readings.Close()
+	err := r.publisher.Close()
 	if s != nil {
 		err = errors.Join(err, s.Close())
 	}

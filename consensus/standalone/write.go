@@ -10,24 +10,24 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
-// ErrReadOnly is returned for a write to a registry that Read has opened.
+// ErrReadOnly is returned for a write to a registry that was opened with OpenReadOnly.
 var ErrReadOnly = errors.New("the mirror's folder is open for reading only")
 
 const (
 	// maxAttempts bounds how often a write is verified again because the state changed concurrently.
 	maxAttempts = 16
-	// term is the Raft term of all entries.
-	term = 1
+	// fixedTerm is the Raft term of all entries.
+	fixedTerm = 1
 )
 
 // A proposer applies commands at once. It implements accept.Proposer.
-type proposer struct{ r *Registry }
+type proposer struct{ registry *Registry }
 
 // Write implements accept.Proposer. It verifies without a lock, so a large trust list does not
 // delay the heads of other provinces.
 func (p proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, error)) (state.Reply, error) {
 	for range maxAttempts {
-		if err := context.Cause(p.r.running); err != nil {
+		if err := context.Cause(p.registry.runningCtx); err != nil {
 			return state.Reply{}, err
 		}
 
@@ -35,14 +35,14 @@ func (p proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, er
 			return state.Reply{}, err
 		}
 
-		tx := p.r.ReadTx()
+		tx := p.registry.ReadTx()
 		command, err := verify(tx)
 		tx.Close()
 		if err != nil || command == nil {
 			return state.Reply{}, err
 		}
 
-		reply, err := p.r.apply(command)
+		reply, err := p.registry.apply(command)
 		if err != nil {
 			return reply, err
 		}
@@ -73,12 +73,13 @@ func (r *Registry) apply(command any) (state.Reply, error) {
 	}
 
 	return r.write(commit, func(b *store.Batch, index uint64) (state.Reply, error) {
-		return r.machine.Apply(b, index, term, data)
+		return r.machine.Apply(b, index, fixedTerm, data)
 	})
 }
 
-// write makes the next entry: change fills a batch, commit stores it, and only then do readers see
-// it. An error of either stops the registry, because the machine no longer matches the database.
+// write creates the next entry: change fills a batch, commit stores it, and only then do readers
+// see it. An error from either function stops the registry, because the state machine no longer
+// matches the database.
 func (r *Registry) write(
 	commit func(*store.Batch) error,
 	change func(b *store.Batch, index uint64) (state.Reply, error),
@@ -86,7 +87,7 @@ func (r *Registry) write(
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	if err := r.prepare(); err != nil {
+	if err := r.prepareWrite(); err != nil {
 		return state.Reply{}, err
 	}
 
@@ -105,13 +106,13 @@ func (r *Registry) write(
 	return reply, nil
 }
 
-// prepare returns nil if a write may begin. The caller holds mu.
-func (r *Registry) prepare() error {
-	if err := context.Cause(r.running); err != nil {
+// prepareWrite returns nil if a write may begin. The caller holds mu.
+func (r *Registry) prepareWrite() error {
+	if err := context.Cause(r.runningCtx); err != nil {
 		return err
 	}
 
-	if r.access == readOnly {
+	if r.mode == modeReadOnly {
 		return ErrReadOnly
 	}
 
@@ -119,7 +120,7 @@ func (r *Registry) prepare() error {
 		return err
 	}
 
-	if err := r.checkRoom(); err != nil || r.access == writable {
+	if err := r.checkFreeSpace(); err != nil || r.mode == modeWritable {
 		return err
 	}
 

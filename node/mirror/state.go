@@ -44,7 +44,7 @@ func (m *Mirror) Clock() string { return m.clock.doubt() }
 // Warnings returns the problems that need an operator but leave the mirror ready.
 func (m *Mirror) Warnings() (all []string) {
 	status := m.follower.Status()
-	if disk := m.registry.Health().Disk; disk != "" {
+	if disk := m.registry.Health().DiskProblem; disk != "" {
 		all = append(all, disk)
 	}
 
@@ -104,7 +104,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		"catching-up":    state.CatchingUp,
 		"disconnected":   state.LastError != "",
 		"clock-in-doubt": c.m.Clock() != "",
-		"disk-full":      c.m.registry.Health().Disk != "",
+		"disk-full":      c.m.registry.Health().DiskProblem != "",
 		"home-failing":   c.m.home.Warnings() != nil,
 	} {
 		value := 0.0

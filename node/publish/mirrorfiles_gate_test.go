@@ -60,10 +60,10 @@ func (b *border) check(err error) {
 
 func (b *border) open() *standalone.Registry {
 	r := trusttest.Must(standalone.Open(standalone.Config{
-		Dir:   b.t.TempDir(),
-		Pin:   b.world.NationalLists[0].Digest,
-		Clock: b.now,
-		Cache: 8 << 20,
+		Dir:        b.t.TempDir(),
+		Pin:        b.world.NationalLists[0].Digest,
+		Clock:      b.now,
+		CacheBytes: 8 << 20,
 	}))
 	b.t.Cleanup(func() { _ = r.Close() })
 	return r

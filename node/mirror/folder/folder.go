@@ -52,7 +52,7 @@ func Open(dir string, cfg Config) (*Registry, error) {
 		)
 	}
 
-	db, err := standalone.Read(dir, standalone.Config{Pin: cfg.Pin})
+	db, err := standalone.OpenReadOnly(dir, standalone.Config{Pin: cfg.Pin})
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, noMirror(dir)
 	} else if err != nil {
