@@ -64,7 +64,7 @@ func (c *Cluster) GiveUp(ctx context.Context, province trust.Province) error {
 // finishedAt. It is safe to retry. Refusals: state.Conflict (if there is no such report, or there
 // is a later one), NotReady.
 func (c *Cluster) AcknowledgeLoss(ctx context.Context, finishedAt trust.Time, operator string) error {
-	return c.registry.write(ctx, state.AcknowledgeLoss{Finished: finishedAt, By: operator})
+	return c.registry.write(ctx, state.AcknowledgeLoss{FinishedAt: finishedAt, AcknowledgedBy: operator})
 }
 
 // FinalizeUpgrade raises the cluster version to Versions.Target. Older builds cannot run in the

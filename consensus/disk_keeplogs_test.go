@@ -109,10 +109,10 @@ func edgeLog(t *testing.T, name string, change func(*list.List)) consensustest.R
 	now := consensustest.StartTime
 	nationalList := w.NationalLists[0]
 	return keptLog(t, name,
-		&state.AcceptNational{Now: now, Pin: nationalList.Digest, Raws: w.RawNationalLists()},
+		&state.AcceptNational{Now: now, Pin: nationalList.Digest, Envelopes: w.RawNationalLists()},
 		&state.PublishList{
 			Now:   now,
-			Basis: state.Basis{National: nationalList.Digest},
+			Basis: state.Basis{NationalDigest: nationalList.Digest},
 			Raw:   consensustest.Must(envelope.Marshal()),
 		},
 	)
@@ -130,7 +130,7 @@ func settingsLog(t *testing.T) consensustest.RecordedLog {
 		}
 		bodies = append(bodies, &state.PutSettings{
 			Document: d,
-			Removals: []state.Removal{{Entry: "a", At: trust.Time(9 - i)}},
+			Removals: []state.Removal{{Entry: "a", RemovedAt: trust.Time(9 - i)}},
 		})
 	}
 

@@ -80,7 +80,7 @@ func (r *Registry) submit(ctx context.Context, req any) (state.Reply, error) {
 			return reply, reply.Err()
 		}
 
-		if errors.Is(err, state.ErrCounting) { // the caller must continue, whatever failed before
+		if errors.Is(err, state.ErrCountInProgress) { // the caller must continue, whatever failed before
 			return reply, err
 		}
 
@@ -199,7 +199,7 @@ func forwardToLeader(ctx context.Context, link transport.Link, leaderID string, 
 	case resp.ErrCode == errCodeBusy:
 		err = fmt.Errorf("%w: %s says: %s", state.ErrBusy, leaderID, resp.ErrText)
 	case resp.ErrCode == errCodeCounting:
-		err = state.ErrCounting
+		err = state.ErrCountInProgress
 	case resp.ErrCode == errCodeOther:
 		err = fmt.Errorf("forwarding a write to %s: %s", leaderID, resp.ErrText)
 	default:
@@ -248,7 +248,7 @@ func newForwardResponse(reply state.Reply, err error) (forwardResponse, error) {
 		return forwardResponse{ErrCode: errCodeUnknownOutcome, ErrText: err.Error()}, nil
 	case errors.Is(err, state.ErrNoLeader), errors.Is(err, state.ErrClosed), errors.Is(err, state.ErrStopped):
 		return forwardResponse{ErrCode: errCodeNoLeader, ErrText: err.Error()}, nil
-	case errors.Is(err, state.ErrCounting):
+	case errors.Is(err, state.ErrCountInProgress):
 		return forwardResponse{ErrCode: errCodeCounting, ErrText: err.Error()}, nil
 	case errors.Is(err, state.ErrBusy):
 		return forwardResponse{ErrCode: errCodeBusy, ErrText: err.Error()}, nil

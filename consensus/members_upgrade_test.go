@@ -21,7 +21,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-const nextVersion = state.NewestClusterVersion + 1
+const nextVersion = state.MaxClusterVersion + 1
 
 func wantVersion(t *testing.T, c *cluster, want uint64) {
 	t.Helper()
@@ -100,8 +100,8 @@ func TestUpgradeInterruptedForAWeek(t *testing.T) {
 		old.MaxClusterVersion = 0
 		old.FS = vfs.NewMem()
 		_, err := repair.Restore(old, bytes.NewReader(backupOf(t, down)), repair.RestoreOptions{})
-		if !errors.Is(err, state.ErrNewer) {
-			t.Errorf("Restore() by an old build = %v, want %v", err, state.ErrNewer)
+		if !errors.Is(err, state.ErrNeedsNewerRelease) {
+			t.Errorf("Restore() by an old build = %v, want %v", err, state.ErrNeedsNewerRelease)
 		}
 
 		err = errors.Join(
@@ -129,7 +129,7 @@ func TestOldBuildInANewerCluster(t *testing.T) {
 			old := c.follower()
 			leader := c.leader()
 			c.stop(old)
-			if _, err := leader.leader.Proposer.Commit(t.Context(), &state.RaiseVersion{To: nextVersion}); err != nil {
+			if _, err := leader.leader.Proposer.Commit(t.Context(), &state.RaiseVersion{Version: nextVersion}); err != nil {
 				t.Fatal(err)
 			}
 

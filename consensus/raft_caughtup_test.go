@@ -33,8 +33,8 @@ func TestCaughtUp(t *testing.T) {
 
 		c.join(m)
 		c.eventually("it to have caught up", m.CaughtUp)
-		if got := m.View().AppliedIndex; got < receipt.Index {
-			t.Errorf("CaughtUp() = true with %d applied, want at least %d", got, receipt.Index)
+		if got := m.View().AppliedIndex; got < receipt.RaftIndex {
+			t.Errorf("CaughtUp() = true with %d applied, want at least %d", got, receipt.RaftIndex)
 		}
 	})
 }

@@ -163,18 +163,18 @@ func TestWaitApplied(t *testing.T) {
 		}
 
 		f := c.follower()
-		if err := f.WaitApplied(t.Context(), receipt.Index); err != nil {
+		if err := f.WaitApplied(t.Context(), receipt.RaftIndex); err != nil {
 			t.Fatal(err)
 		}
 
 		if got := f.View().Provinces[own].Log.Size; got != 1 {
-			t.Errorf("after WaitApplied(%d) the follower shows %d batches, want 1", receipt.Index, got)
+			t.Errorf("after WaitApplied(%d) the follower shows %d batches, want 1", receipt.RaftIndex, got)
 		}
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 
-		if err := f.WaitApplied(ctx, receipt.Index+1_000_000); !errors.Is(err, ErrBusy) {
+		if err := f.WaitApplied(ctx, receipt.RaftIndex+1_000_000); !errors.Is(err, ErrBusy) {
 			t.Errorf("WaitApplied(an index that is far) = %v, want ErrBusy", err)
 		}
 	})

@@ -227,13 +227,13 @@ func TestLargestCommandOverSlowLinks(t *testing.T) {
 		leader := c.leader()
 		term := leader.replica.Raft().CurrentTerm()
 		stop := c.revoking()
-		large := &state.RecordEquivocation{Province: foreign, A: make([]byte, state.MaxCommandBytes-100)}
+		large := &state.RecordEquivocation{Province: foreign, HeadA: make([]byte, state.MaxCommandBytes-100)}
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		defer cancel()
 
 		reply, err := leader.leader.Proposer.Propose(ctx, large)
 		if err != nil || reply.Outcome != state.Stale {
-			t.Errorf("propose(%d MiB) = %+v, %v, want it judged by the state", len(large.A)>>20, reply, err)
+			t.Errorf("propose(%d MiB) = %+v, %v, want it judged by the state", len(large.HeadA)>>20, reply, err)
 		}
 
 		n, longest := stop()

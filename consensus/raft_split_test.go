@@ -62,7 +62,7 @@ func (s *splitCluster) watchShown(r *Registry) {
 		for {
 			changed := r.Changed()
 			d := r.ReadTx()
-			if p := d.Published().Provinces[own]; p != nil && p.Head != nil {
+			if p := d.PublishedView().Provinces[own]; p != nil && p.Head != nil {
 				s.mu.Lock()
 				s.shown[p.Head.Digest.String()] = p.Head
 				s.mu.Unlock()

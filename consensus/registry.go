@@ -21,24 +21,24 @@ import (
 
 // Types of the subpackages that appear in the methods of Registry.
 type (
-	Config      = replica.Config      // the configuration of a node
-	Member      = replica.Member      // a configured member
-	Autopilot   = replica.Autopilot   // thresholds for health and promotion
-	Federation  = replica.Federation  // the clusters of other provinces
-	HeadReport  = replica.HeadReport  // the heads that a peer in one of those clusters has
-	NewMember   = members.NewMember   // a node that wants to join
-	Versions    = members.Versions    // the progress of an upgrade
-	NodeVersion = members.NodeVersion // the newest cluster version that a member supports
-	StopError   = replica.StopError   // why a node stopped permanently or could not start
-	NodeHealth  = members.NodeHealth  // the leader's view of a member
-	ReadTx      = state.ReadTx        // a View with its events
-	Receipt     = state.Receipt       // the position of a status batch in the log
-	NumberError = state.NumberError   // a status batch has an unexpected number
+	Config      = replica.Config         // the configuration of a node
+	Member      = replica.Member         // a configured member
+	Autopilot   = replica.Autopilot      // thresholds for health and promotion
+	Federation  = replica.Federation     // the clusters of other provinces
+	HeadReport  = replica.HeadReport     // the heads that a peer in one of those clusters has
+	NewMember   = members.NewMember      // a node that wants to join
+	Versions    = members.Versions       // the progress of an upgrade
+	NodeVersion = members.NodeVersion    // the newest cluster version that a member supports
+	StopError   = replica.StopError      // why a node stopped permanently or could not start
+	NodeHealth  = members.NodeHealth     // the leader's view of a member
+	ReadTx      = state.ReadTx           // a View with its events
+	Receipt     = state.Receipt          // the position of a status batch in the log
+	NumberError = state.BatchNumberError // a status batch has an unexpected number
 )
 
 // These limits are documented in the subpackages that define them.
 const (
-	MaxIdempotencyKeyBytes = state.MaxKeyBytes
+	MaxIdempotencyKeyBytes = state.MaxIdempotencyKeyBytes
 	MaxTokenLifetime       = members.MaxTokenLifetime
 )
 
@@ -61,7 +61,7 @@ var (
 	ErrNoLeader       = state.ErrNoLeader
 	ErrUnknownOutcome = state.ErrUnknownOutcome
 	ErrBusy           = state.ErrBusy
-	ErrCounting       = state.ErrCounting
+	ErrCounting       = state.ErrCountInProgress
 	ErrClosed         = state.ErrClosed
 	ErrStopped        = state.ErrStopped
 	ErrWrongDir       = datadir.ErrWrongDir

@@ -143,7 +143,7 @@ func BenchmarkPublish(b *testing.B) {
 				first = false
 			}
 
-			done := has(d.Published())
+			done := has(d.PublishedView())
 			d.Close()
 			if done {
 				published += time.Since(began)

@@ -89,7 +89,7 @@ func TestRealDiskAndPort(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		receipt.Index = 0
+		receipt.RaftIndex = 0
 		if round == 0 {
 			first = receipt
 		} else if receipt != first {
@@ -255,7 +255,7 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 			t.Errorf("proposeEntry(newer command) = %v, want ErrUnknownOutcome and ErrStopped", err)
 		}
 
-		if err := <-m.ran; !errors.Is(err, state.ErrUnknown) {
+		if err := <-m.ran; !errors.Is(err, state.ErrUnknownCommand) {
 			t.Errorf("Run() = %v, want ErrUnknown", err)
 		}
 
@@ -315,8 +315,8 @@ func FuzzCommand(f *testing.F) {
 	for _, body := range []any{
 		&state.PrepareHead{Now: 1},
 		&state.AppendBatches{Now: 2, Batches: [][]byte{{1}}},
-		&state.AcceptNational{Raws: [][]byte{{1}, nil}},
-		&state.StageLeaves{Province: foreign, Unverified: []uint64{1}},
+		&state.AcceptNational{Envelopes: [][]byte{{1}, nil}},
+		&state.StageLeaves{Province: foreign, UnverifiedIndexes: []uint64{1}},
 		&state.PublishList{Raw: []byte("x")},
 		&state.SignHead{Raw: []byte("y")},
 		&state.AcceptUpdate{},
@@ -325,7 +325,7 @@ func FuzzCommand(f *testing.F) {
 		&state.Enroll{Member: state.Member{ID: "n4"}},
 		&state.Retire{ID: "n4"},
 		&state.Relocate{ID: "n4"},
-		&state.RaiseVersion{To: 1},
+		&state.RaiseVersion{Version: 1},
 		&state.OpenProposal{Officer: state.Officer{Name: "a"}},
 		&state.DecideProposal{},
 		&state.RecordHeartbeat{Now: 1},

@@ -20,7 +20,7 @@ import (
 
 // acceptNational proposes the next list, a known one, a rival, or one whose predecessor is missing.
 func (d *driver) acceptNational(t *rapid.T) {
-	c := &state.AcceptNational{Now: d.tick(t, 0), Pin: d.world.NationalLists[0].Digest, Raws: d.world.RawNationalLists()}
+	c := &state.AcceptNational{Now: d.tick(t, 0), Pin: d.world.NationalLists[0].Digest, Envelopes: d.world.RawNationalLists()}
 	if d.view().National == nil {
 		if rapid.IntRange(0, 3).Draw(t, "pin") == 0 {
 			c.Pin = trust.Digest{1}
@@ -42,7 +42,7 @@ func (d *driver) acceptNational(t *rapid.T) {
 			return
 		}
 
-		c.Raws = [][]byte{d.world.ConflictingNational(func(l *national.List) { l.NextUpdate++ }).Raw}
+		c.Envelopes = [][]byte{d.world.ConflictingNational(func(l *national.List) { l.NextUpdate++ }).Raw}
 		d.propose(c, refused)
 		if !d.view().IsContested {
 			t.Fatalf("a rival of national list %d was not noticed", d.view().National.Sequence)
@@ -52,13 +52,13 @@ func (d *driver) acceptNational(t *rapid.T) {
 	case "gap":
 		d.world.NextNational(func(*national.List) {})
 		d.world.NextNational(func(*national.List) {})
-		c.Raws = d.world.RawNationalLists()[len(d.world.NationalLists)-1:]
+		c.Envelopes = d.world.RawNationalLists()[len(d.world.NationalLists)-1:]
 		d.propose(c, refused)
 		return
 	case "again":
 	}
 
-	c.Raws = d.world.RawNationalLists()
+	c.Envelopes = d.world.RawNationalLists()
 	d.propose(c, applied)
 	if v := d.view(); v.National.Digest != d.world.National().Digest {
 		t.Fatalf("national list %d in force, want %d", v.National.Sequence, len(d.world.NationalLists))
@@ -147,10 +147,10 @@ func (d *driver) publishList(t *rapid.T) {
 
 	switch kind {
 	case "basis":
-		c.Basis.National = trust.Digest{5}
+		c.Basis.NationalDigest = trust.Digest{5}
 		want = want.orMoved()
 	case "size":
-		c.Basis.Size++
+		c.Basis.LogSize++
 		want = want.orMoved()
 	}
 
@@ -311,7 +311,7 @@ func (d *driver) pending(code trust.Province) []byte {
 	}
 	defer v.Close()
 
-	payload, err := state.Pending(v, code)
+	payload, err := state.PendingHead(v, code)
 	if err != nil {
 		d.t.Fatal(err)
 	}
@@ -345,7 +345,7 @@ func (d *driver) signHead(t *rapid.T) {
 		raw = consensustest.Must(h.Sign(p.HeadKey()))
 		want = refused
 	case 1:
-		basis.National = trust.Digest{3}
+		basis.NationalDigest = trust.Digest{3}
 		if want == applied {
 			want = moved
 		}

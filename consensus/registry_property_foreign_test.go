@@ -75,12 +75,12 @@ func (d *driver) acceptUpdate(t *rapid.T) {
 	h := p.Heads[len(p.Heads)-1]
 	l := pinned(p, h)
 	c := &state.AcceptUpdate{
-		Now:      d.tick(t, 0),
-		Basis:    d.basis(foreign),
-		Province: foreign,
-		Head:     h.Raw,
-		List:     l.Raw,
-		From:     rapid.Uint64Range(0, min(q.Log.Size, h.Log.Size)).Draw(t, "from"),
+		Now:        d.tick(t, 0),
+		Basis:      d.basis(foreign),
+		Province:   foreign,
+		Head:       h.Raw,
+		List:       l.Raw,
+		FirstIndex: rapid.Uint64Range(0, min(q.Log.Size, h.Log.Size)).Draw(t, "from"),
 	}
 	want := applied
 	entry, _ := d.view().National.Province(foreign)
@@ -102,12 +102,12 @@ func (d *driver) acceptUpdate(t *rapid.T) {
 			return
 		}
 
-		c.From = min(c.From, h.Log.Size)
+		c.FirstIndex = min(c.FirstIndex, h.Log.Size)
 	case "gap":
-		c.From = max(q.Log.Size, h.Log.Size) + 1
+		c.FirstIndex = max(q.Log.Size, h.Log.Size) + 1
 		want = either
 	case "basis":
-		c.Basis.National = trust.Digest{2}
+		c.Basis.NationalDigest = trust.Digest{2}
 		want = want.orMoved()
 	case "another list":
 		forged := l.List
@@ -133,21 +133,21 @@ func (d *driver) acceptUpdate(t *rapid.T) {
 		h = q.Head
 	}
 
-	if to := h.Log.Size; c.From <= to && to <= uint64(len(p.Leaves)) {
-		c.Leaves = p.Leaves[c.From:to]
+	if to := h.Log.Size; c.FirstIndex <= to && to <= uint64(len(p.Leaves)) {
+		c.Leaves = p.Leaves[c.FirstIndex:to]
 		if kind == "fewer leaves" && len(c.Leaves) > 0 {
 			c.Leaves = c.Leaves[:len(c.Leaves)-1]
 			want = either // staged leaves may fill the gap
 		}
 	}
 
-	c.Unverified = d.unverified(&l.List, c.From, c.Leaves)
+	c.UnverifiedIndexes = d.unverified(&l.List, c.FirstIndex, c.Leaves)
 	if staged := d.stagedUnder(); staged != l.Digest && q.StagedLog.Size > 0 {
 		// Leaves staged under another list would need a recheck, so they are dropped.
 		d.propose(&state.StageLeaves{Now: d.tick(t, 0), Province: foreign}, applied)
 	} else if q.StagedLog.Size > 0 {
 		c.StagedList = staged
-		c.Basis.Size = max(q.Log.Size, min(q.StagedLog.Size, h.Log.Size))
+		c.Basis.LogSize = max(q.Log.Size, min(q.StagedLog.Size, h.Log.Size))
 	}
 
 	d.propose(c, want)
@@ -169,7 +169,7 @@ func (d *driver) stagedUnder() trust.Digest {
 	}
 	defer v.Close()
 
-	log, _, err := state.LogOf(v, foreign)
+	log, _, err := state.LoadLog(v, foreign)
 	if err != nil {
 		d.t.Fatal(err)
 	}
@@ -186,9 +186,9 @@ func (d *driver) stageLeaves(t *rapid.T) {
 
 	q := d.view().Provinces[foreign]
 	l := p.Lists[len(p.Lists)-1]
-	c := &state.StageLeaves{Now: d.tick(t, 0), Province: foreign, List: l.Digest, From: q.Log.Size}
-	if staged := q.StagedLog.Size; rapid.Bool().Draw(t, "go on") && staged > c.From {
-		c.From = staged
+	c := &state.StageLeaves{Now: d.tick(t, 0), Province: foreign, ListDigest: l.Digest, FirstIndex: q.Log.Size}
+	if staged := q.StagedLog.Size; rapid.Bool().Draw(t, "go on") && staged > c.FirstIndex {
+		c.FirstIndex = staged
 	}
 
 	want := either
@@ -197,19 +197,19 @@ func (d *driver) stageLeaves(t *rapid.T) {
 			return
 		}
 
-		c.From = max(p.Tree.Size(), q.Log.Size, q.StagedLog.Size) + 1
+		c.FirstIndex = max(p.Tree.Size(), q.Log.Size, q.StagedLog.Size) + 1
 		c.Leaves = p.Leaves[:1]
 		want = refused
-	} else if c.From < p.Tree.Size() {
-		c.Leaves = p.Leaves[c.From:rapid.Uint64Range(c.From, p.Tree.Size()).Draw(t, "to")]
+	} else if c.FirstIndex < p.Tree.Size() {
+		c.Leaves = p.Leaves[c.FirstIndex:rapid.Uint64Range(c.FirstIndex, p.Tree.Size()).Draw(t, "to")]
 	}
 
-	c.Unverified = d.unverified(&l.List, c.From, c.Leaves)
+	c.UnverifiedIndexes = d.unverified(&l.List, c.FirstIndex, c.Leaves)
 	before := d.view().Provinces[foreign]
 	reply := d.propose(c, want)
 	if after := d.view().Provinces[foreign]; after.Log != before.Log {
 		t.Fatalf("staging changed the log of %s from %v to %v", foreign, before.Log, after.Log)
-	} else if end := c.From + uint64(len(c.Leaves)); reply.Outcome == state.Applied &&
+	} else if end := c.FirstIndex + uint64(len(c.Leaves)); reply.Outcome == state.Applied &&
 		len(c.Leaves) > 0 &&
 		after.StagedLog.Size < end {
 		t.Fatalf("leaves up to %d were staged, and %d are", end, after.StagedLog.Size)
@@ -224,12 +224,12 @@ func (d *driver) recordEquivocation(t *rapid.T) {
 
 	entry, _ := d.view().National.Province(foreign)
 	a := p.Heads[len(p.Heads)-1]
-	c := &state.RecordEquivocation{Now: d.tick(t, 0), Basis: d.basis(foreign), Province: foreign, A: a.Raw, B: a.Raw}
+	c := &state.RecordEquivocation{Now: d.tick(t, 0), Basis: d.basis(foreign), Province: foreign, HeadA: a.Raw, HeadB: a.Raw}
 	want := refused
 	if rapid.IntRange(0, 3).Draw(t, "really") == 0 {
 		other := a.Head
 		other.TrustList.Number++
-		c.B = consensustest.Must(other.Sign(p.HeadKey()))
+		c.HeadB = consensustest.Must(other.Sign(p.HeadKey()))
 		if a.Epoch == entry.Epoch {
 			want = applied
 		}
@@ -326,13 +326,13 @@ func (d *driver) takeBack(t *rapid.T) {
 	}
 
 	d.propose(&state.AcceptUpdate{
-		Now:        d.tick(t, 0),
-		Basis:      d.basis(own),
-		Province:   own,
-		Head:       d.lost.Raw,
-		List:       d.lostList,
-		Leaves:     d.lostLeaves,
-		Unverified: d.unverified(&l.List, 0, d.lostLeaves),
+		Now:               d.tick(t, 0),
+		Basis:             d.basis(own),
+		Province:          own,
+		Head:              d.lost.Raw,
+		List:              d.lostList,
+		Leaves:            d.lostLeaves,
+		UnverifiedIndexes: d.unverified(&l.List, 0, d.lostLeaves),
 	}, want)
 	if want == applied {
 		d.signed[own] = append(d.signed[own], d.lost)

@@ -21,12 +21,12 @@ const week = 7 * 24 * 3600
 
 func (d *driver) addToken(t *rapid.T) {
 	now := d.tick(t, 0)
-	c := &state.AddToken{Now: now, Token: trust.Digest{byte(rapid.IntRange(1, 4).Draw(t, "token"))}}
-	c.Expires = now + trust.Time(rapid.IntRange(-50, 600).Draw(t, "expires"))
+	c := &state.AddToken{Now: now, TokenDigest: trust.Digest{byte(rapid.IntRange(1, 4).Draw(t, "token"))}}
+	c.ExpiresAt = now + trust.Time(rapid.IntRange(-50, 600).Draw(t, "expires"))
 	d.forgetTokens(now)
 	d.propose(c, applied)
-	if d.tokens[c.Token] == nil {
-		d.tokens[c.Token] = &tokenModel{expires: c.Expires}
+	if d.tokens[c.TokenDigest] == nil {
+		d.tokens[c.TokenDigest] = &tokenModel{expires: c.ExpiresAt}
 	}
 }
 
@@ -40,7 +40,7 @@ func (d *driver) forgetTokens(now trust.Time) {
 }
 
 func (d *driver) enroll(t *rapid.T) {
-	c := &state.Enroll{Now: d.tick(t, 0), Token: trust.Digest{byte(rapid.IntRange(1, 5).Draw(t, "token"))}}
+	c := &state.Enroll{Now: d.tick(t, 0), TokenDigest: trust.Digest{byte(rapid.IntRange(1, 5).Draw(t, "token"))}}
 	n := rapid.IntRange(1, 8).Draw(t, "member")
 	c.Member = state.Member{
 		ID:      fmt.Sprint("n", n),
@@ -53,11 +53,11 @@ func (d *driver) enroll(t *rapid.T) {
 	}
 
 	if rapid.IntRange(0, 2).Draw(t, "fresh") == 0 { // a token of its own, as it should be
-		c.Token = trust.Digest{1, byte(len(d.members))}
+		c.TokenDigest = trust.Digest{1, byte(len(d.members))}
 		d.forgetTokens(c.Now)
-		d.propose(&state.AddToken{Now: c.Now, Token: c.Token, Expires: c.Now + 10}, applied)
-		if d.tokens[c.Token] == nil {
-			d.tokens[c.Token] = &tokenModel{expires: c.Now + 10}
+		d.propose(&state.AddToken{Now: c.Now, TokenDigest: c.TokenDigest, ExpiresAt: c.Now + 10}, applied)
+		if d.tokens[c.TokenDigest] == nil {
+			d.tokens[c.TokenDigest] = &tokenModel{expires: c.Now + 10}
 		}
 
 		n += len(d.members)
@@ -69,7 +69,7 @@ func (d *driver) enroll(t *rapid.T) {
 		}
 	}
 
-	m := d.tokens[c.Token]
+	m := d.tokens[c.TokenDigest]
 	_, known := d.members[c.Member.ID]
 	clash := false
 	for _, o := range d.members {

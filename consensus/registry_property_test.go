@@ -52,7 +52,7 @@ func (p prediction) fits(o state.Outcome) bool {
 	case moved:
 		return o == state.Stale
 	case wrongNumber:
-		return o == state.NumberWrong
+		return o == state.WrongNumber
 	}
 
 	return true
@@ -111,7 +111,7 @@ func (d *driver) view() *registry.View { return d.now_.view }
 
 func (d *driver) basis(code trust.Province) state.Basis {
 	v := d.view()
-	return state.Basis{National: v.National.Digest, Size: v.Provinces[code].Log.Size}
+	return state.Basis{NationalDigest: v.National.Digest, LogSize: v.Provinces[code].Log.Size}
 }
 
 // tick lets some time pass, at least so many seconds, and now and then more than a week.
@@ -181,7 +181,7 @@ func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 	switch c := body.(type) {
 	case *state.AcceptNational:
 		var docs []*national.Document
-		for _, raw := range c.Raws {
+		for _, raw := range c.Envelopes {
 			docs = append(docs, consensustest.Must(national.Read(raw)))
 		}
 
@@ -194,10 +194,10 @@ func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 			*c = *news.(*state.AcceptNational)
 		}
 	case *state.PublishList:
-		c.Verified, c.New, err = d.newList(tx, c.Raw)
+		c.VerifiedIndexes, c.Metadata, err = d.newList(tx, c.Raw)
 		c.Raw = state.CompressList(c.Raw)
 	case *state.AcceptUpdate:
-		c.Verified, c.New, err = d.newList(tx, c.List)
+		c.VerifiedIndexes, c.Metadata, err = d.newList(tx, c.List)
 		c.List = state.CompressList(c.List)
 	}
 
@@ -214,7 +214,7 @@ func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 }
 
 // newList returns a leader's findings about a trust list.
-func (d *driver) newList(tx *ReadTx, raw []byte) (verified []uint64, n *state.NewList, err error) {
+func (d *driver) newList(tx *ReadTx, raw []byte) (verified []uint64, n *state.ListMetadata, err error) {
 	doc := consensustest.Must(list.Read(raw))
 	p := tx.View.Provinces[doc.Province]
 	if err := doc.CheckSigned(p.Entry); err != nil {
@@ -392,7 +392,7 @@ func (d *driver) actions() map[string]func(*rapid.T) {
 
 // start prepares a state in which most commands have an effect.
 func (d *driver) start(t *rapid.T) {
-	d.propose(&state.AcceptNational{Now: d.tick(t, 0), Pin: d.world.NationalLists[0].Digest, Raws: d.world.RawNationalLists()}, applied)
+	d.propose(&state.AcceptNational{Now: d.tick(t, 0), Pin: d.world.NationalLists[0].Digest, Envelopes: d.world.RawNationalLists()}, applied)
 	d.propose(&state.PublishList{
 		Now:   d.tick(t, 0),
 		Basis: d.basis(own),

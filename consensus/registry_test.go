@@ -38,8 +38,8 @@ func TestSingleNode(t *testing.T) {
 		if err != nil ||
 			len(entries) != 1 ||
 			entries[0].Status != statuslog.StatusRevoked ||
-			entries[0].Recorded != receipt.Recorded {
-			t.Errorf("Events() = %v, %v, want one revocation recorded %s", entries, err, receipt.Recorded)
+			entries[0].Recorded != receipt.RecordedAt {
+			t.Errorf("Events() = %v, %v, want one revocation recorded %s", entries, err, receipt.RecordedAt)
 		}
 
 		c.eventually("a head over the batch", func() bool {
@@ -78,8 +78,8 @@ func TestWritesThroughAFollower(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if got := f.View().AppliedIndex; got < receipt.Index {
-			t.Errorf("applied on the follower = %d, want at least %d, its own write", got, receipt.Index)
+		if got := f.View().AppliedIndex; got < receipt.RaftIndex {
+			t.Errorf("applied on the follower = %d, want at least %d, its own write", got, receipt.RaftIndex)
 		}
 
 		operated, err := f.AppendEvents(
@@ -92,7 +92,7 @@ func TestWritesThroughAFollower(t *testing.T) {
 		}
 
 		again, err := c.leader().AppendBatch(t.Context(), signed)
-		if err != nil || again.Position != receipt.Position || again.Recorded != receipt.Recorded || again.Number != 1 {
+		if err != nil || again.Position != receipt.Position || again.RecordedAt != receipt.RecordedAt || again.Number != 1 {
 			t.Errorf("AppendBatch(same bytes) = %+v, %v, want the receipt %+v", again, err, receipt)
 		}
 

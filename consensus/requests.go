@@ -127,7 +127,7 @@ func idempotentWithKey(req leader.EventsRequest) bool { return req.IdempotencyKe
 func onVerifier[Q any](method func(*accept.Verifier, context.Context, Q) (state.Reply, error)) handler[Q] {
 	return func(ctx context.Context, r *Registry, req Q) (state.Reply, error) {
 		if err := r.leader.Clocks.Check(ctx); err != nil {
-			return state.Refusal(err)
+			return state.ReplyFromRefusal(err)
 		}
 
 		reply, err := method(r.verifier, ctx, req)
@@ -135,7 +135,7 @@ func onVerifier[Q any](method func(*accept.Verifier, context.Context, Q) (state.
 		case reply.Outcome != state.Applied: // the reply already describes err
 			return reply, nil
 		case err != nil:
-			return state.Refusal(err)
+			return state.ReplyFromRefusal(err)
 		case reply.Index == 0: // no entry was written, or several were
 			reply.Index = r.View().AppliedIndex
 		}
@@ -147,7 +147,7 @@ func onVerifier[Q any](method func(*accept.Verifier, context.Context, Q) (state.
 // onManager returns a handler that runs a membership change.
 func onManager[Q any](method func(*members.Manager, context.Context, Q) error) handler[Q] {
 	return func(ctx context.Context, r *Registry, req Q) (state.Reply, error) {
-		return state.Refusal(method(r.manager, ctx, req))
+		return state.ReplyFromRefusal(method(r.manager, ctx, req))
 	}
 }
 

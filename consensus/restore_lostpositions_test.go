@@ -151,7 +151,7 @@ func TestRestoredFromBeforeAnEpoch(t *testing.T) {
 					name, v.Log, v.HasDiverged, v.IgnoredLeaves)
 			}
 
-			if r := d.push(8, "afterwards"); r.Leaf != 7 {
+			if r := d.push(8, "afterwards"); r.LeafIndex != 7 {
 				t.Errorf("restored from %s: AppendBatch() = %+v, want leaf 7", name, r)
 			}
 

@@ -303,7 +303,7 @@ func TestNothingLost(t *testing.T) {
 		world.serve(d)
 		d.awaitRecovery()
 		again, err := d.leader().AppendBatch(t.Context(), signed)
-		if err != nil || again.Position != receipt.Position || again.Recorded != receipt.Recorded {
+		if err != nil || again.Position != receipt.Position || again.RecordedAt != receipt.RecordedAt {
 			t.Errorf("receipt after settling = %+v, %v; want the position and time of %+v", again, err, receipt)
 		}
 
@@ -480,11 +480,11 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 
 		// Batch 2 had position 1 in both branches. It is appended again at a position that neither
 		// can have used.
-		if got := d.push(3, "third"); got.Position < uint64(now()) || got.Leaf != 2 {
+		if got := d.push(3, "third"); got.Position < uint64(now()) || got.LeafIndex != 2 {
 			t.Errorf(
 				"batch 3 in the new epoch = position %d of leaf %d, want one far above those of both branches, of leaf 2",
 				got.Position,
-				got.Leaf,
+				got.LeafIndex,
 			)
 		}
 

@@ -50,8 +50,8 @@ func TestALyingUpstreamChangesNothing(t *testing.T) {
 }
 
 func TestMirrorFinishesALongCount(t *testing.T) {
-	defer func(n uint64) { state.LeavesPerCall = n }(state.LeavesPerCall)
-	state.LeavesPerCall = 1
+	defer func(n uint64) { state.MaxLeavesPerCount = n }(state.MaxLeavesPerCount)
+	state.MaxLeavesPerCount = 1
 
 	w := newWorld(t)
 	r := w.open()

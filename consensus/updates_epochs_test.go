@@ -76,12 +76,12 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 		}
 
 		receipt, err := m.AppendBatch(t.Context(), signed[2])
-		if err != nil || receipt.Position != 2 || receipt.Leaf != 2 {
+		if err != nil || receipt.Position != 2 || receipt.LeafIndex != 2 {
 			t.Errorf("AppendBatch(again) = %+v, %v, want position 2 of leaf 2", receipt, err)
 		}
 
 		receipt, err = m.AppendBatch(t.Context(), p.SignBatch(5, consensustest.Revocation("4")))
-		if err != nil || receipt.Position != 4 || receipt.Leaf != 4 {
+		if err != nil || receipt.Position != 4 || receipt.LeafIndex != 4 {
 			t.Errorf("AppendBatch(the next) = %+v, %v, want position 4 of leaf 4", receipt, err)
 		}
 

@@ -30,9 +30,9 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 
 				switch x := command.(type) {
 				case *state.MarkLeaves:
-					marked = append(marked, len(x.Verified))
+					marked = append(marked, len(x.VerifiedIndexes))
 				case *state.AcceptUpdate:
-					marked = append(marked, len(x.Verified))
+					marked = append(marked, len(x.VerifiedIndexes))
 				}
 
 				return nil

@@ -247,7 +247,7 @@ func (m *model) step(
 		m.t.Fatalf("the state in memory was %s, the one read back is %s", from.key, got)
 	}
 
-	d := state.ReadTxOf(from.view, v)
+	d := state.NewReadTx(from.view, v)
 	for _, what := range m.deliveries {
 		body, err := m.verify(d, what)
 		to := from

@@ -80,7 +80,7 @@ func TestAcceptUpdate(t *testing.T) {
 			t.Errorf("Leaves() = %d leaves, %v, want those of the province", len(leaves), err)
 		}
 
-		raw, err := f.ListRaw(foreign, l.Digest)
+		raw, err := f.ListEnvelope(foreign, l.Digest)
 		if err != nil || string(raw) != string(l.Raw) {
 			t.Errorf("ListRaw() = %d bytes, %v, want the list as carried", len(raw), err)
 		}

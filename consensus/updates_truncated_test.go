@@ -37,7 +37,7 @@ func checkDoubts(t *testing.T, m *node, handles ...string) {
 		)
 	}
 
-	all := d.Subjects(
+	all := d.EachSubject(
 		foreign,
 		statuslog.KindCredential,
 		trust.Subject{},

@@ -14,10 +14,10 @@ import (
 
 // officers maps tokens to their owners. The first two are one person.
 var officers = map[string]state.Officer{
-	"li":    {Name: "li", Person: []trust.Digest{{1}}},
-	"alias": {Name: "alias", Person: []trust.Digest{{2}, {1}}},
-	"wang":  {Name: "wang", Person: []trust.Digest{{3}}},
-	"robot": {Name: "robot", Machine: true},
+	"li":    {Name: "li", PersonDigests: []trust.Digest{{1}}},
+	"alias": {Name: "alias", PersonDigests: []trust.Digest{{2}, {1}}},
+	"wang":  {Name: "wang", PersonDigests: []trust.Digest{{3}}},
+	"robot": {Name: "robot", IsMachine: true},
 }
 
 // An office writes through a follower of a cluster that allows three changes a day without a second
@@ -72,7 +72,7 @@ func (o office) append(key string, events []statuslog.Event) error {
 }
 
 func (o office) propose(events []statuslog.Event) trust.Digest {
-	q := &state.OpenProposal{Authority: consensustest.Labour, Officer: officers["li"], Key: "key", Events: events}
+	q := &state.OpenProposal{Authority: consensustest.Labour, Officer: officers["li"], IdempotencyKey: "key", Events: events}
 	o.want("proposing", o.OpenProposal(WithAccessToken(o.Context(), "li"), q), "")
 	return q.ID()
 }
@@ -91,7 +91,7 @@ func (o office) wantStage(id trust.Digest, want state.ProposalStatus) {
 	d := o.ReadTx()
 	defer d.Close()
 
-	if p, _, err := state.ProposalOf(d.Store(), consensustest.Labour, id); err != nil || p.Status != want {
+	if p, _, err := state.LoadProposal(d.Store(), consensustest.Labour, id); err != nil || p.Status != want {
 		o.Fatalf("ProposalOf() = %+v, %v, want %s", p, err, want)
 	}
 }

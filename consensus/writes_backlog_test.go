@@ -49,8 +49,8 @@ func TestBacklogLimitsWriters(t *testing.T) {
 
 		operated(1, nil)
 		confirmed.Store(2)
-		if r, err := m.AppendBatch(t.Context(), signed); err != nil || r.Leaf != 2 {
-			t.Fatalf("AppendBatch after the confirmation = leaf %d, %v, want leaf 2", r.Leaf, err)
+		if r, err := m.AppendBatch(t.Context(), signed); err != nil || r.LeafIndex != 2 {
+			t.Fatalf("AppendBatch after the confirmation = leaf %d, %v, want leaf 2", r.LeafIndex, err)
 		}
 
 		for _, want := range []uint64{2, 3} {
@@ -154,7 +154,7 @@ func TestWaitingWritersLeaveRoomOnFollower(t *testing.T) {
 
 		synctest.Wait()
 		confirmed.Store(2)
-		if r := <-receipt; r.Count != 50 || r.Leaf > 3 {
+		if r := <-receipt; r.EventCount != 50 || r.LeafIndex > 3 {
 			t.Errorf("another authority's batch got %+v, want it in the first turn", r)
 		}
 

@@ -12,9 +12,9 @@ import (
 )
 
 func countThreeLeavesPerCall(t *testing.T) {
-	before := state.LeavesPerCall
-	state.LeavesPerCall = 3
-	t.Cleanup(func() { state.LeavesPerCall = before })
+	before := state.MaxLeavesPerCount
+	state.MaxLeavesPerCount = 3
+	t.Cleanup(func() { state.MaxLeavesPerCount = before })
 }
 
 // During a long count the leader is lost, revocations arrive, and somebody replays an old list.

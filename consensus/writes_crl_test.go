@@ -92,7 +92,7 @@ func TestCRLRollback(t *testing.T) {
 
 		var subjects []trust.Subject
 		var events []int
-		err = d.Subjects(
+		err = d.EachSubject(
 			own,
 			statuslog.KindCertificate,
 			trust.Subject{},

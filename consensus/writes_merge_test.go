@@ -72,7 +72,7 @@ func TestBatchesAreMerged(t *testing.T) {
 				default:
 					receipts[i] = receipt
 					sent[i] = signed
-					entries[receipt.Index] = true
+					entries[receipt.RaftIndex] = true
 				}
 			})
 		}
@@ -92,7 +92,7 @@ func TestBatchesAreMerged(t *testing.T) {
 		}
 
 		again, err := m.AppendBatch(t.Context(), sent[0])
-		again.Index = receipts[0].Index
+		again.RaftIndex = receipts[0].RaftIndex
 		if err != nil || again != receipts[0] {
 			t.Errorf("AppendBatch(repeated) = %+v, %v, want %+v", again, err, receipts[0])
 		}

@@ -41,11 +41,11 @@ func checkOnce(t *testing.T, what string, got Receipt, err error, want Receipt) 
 		t.Fatalf("%s: AppendOnce(repeated) = %v, want the receipt %+v", what, err, want)
 	}
 
-	if got.Index < want.Index {
-		t.Errorf("%s: index %d, want at least %d", what, got.Index, want.Index)
+	if got.RaftIndex < want.RaftIndex {
+		t.Errorf("%s: index %d, want at least %d", what, got.RaftIndex, want.RaftIndex)
 	}
 
-	got.Index = want.Index
+	got.RaftIndex = want.RaftIndex
 	if got != want {
 		t.Errorf("%s: AppendOnce(repeated) = %+v, want %+v", what, got, want)
 	}
@@ -86,7 +86,7 @@ func TestAppendOnce(t *testing.T) {
 		}
 
 		key := strings.Repeat("k", 64)
-		if first, err = f.once(t, key, "a"); err != nil || first.First != 0 || first.Count != 1 || first.Number != 1 {
+		if first, err = f.once(t, key, "a"); err != nil || first.FirstEvent != 0 || first.EventCount != 1 || first.Number != 1 {
 			t.Fatalf("AppendOnce() = %+v, %v, want event 0 of batch 1", first, err)
 		}
 
@@ -124,9 +124,9 @@ func TestAppendOnce(t *testing.T) {
 			Events:    []statuslog.Event{consensustest.Revocation("a")},
 		}
 		command := &state.AppendEvents{
-			Now:    now(),
-			Signed: consensustest.Must(batch.Sign(leader.cfg.OperatorKey)),
-			Parts:  []state.Part{{Key: key, Count: 1}},
+			Now:         now(),
+			SignedBatch: consensustest.Must(batch.Sign(leader.cfg.OperatorKey)),
+			Parts:       []state.BatchPart{{IdempotencyKey: key, EventCount: 1}},
 		}
 		reply, err := leader.leader.Proposer.Propose(t.Context(), command)
 		if err != nil || reply.Outcome != state.Stale {
@@ -175,8 +175,8 @@ func TestOnceMerged(t *testing.T) {
 				}
 
 				if before, ok := receipts[name]; ok {
-					before.Index = 0
-					r.Index = 0
+					before.RaftIndex = 0
+					r.RaftIndex = 0
 					if before != r {
 						t.Errorf("AppendOnce(%d) = %+v, want %+v, as the same request got", i, r, before)
 					}
@@ -199,13 +199,13 @@ func TestOnceMerged(t *testing.T) {
 
 			for i, subject := range []string{name, name + " too"} {
 				e := c.nodes[0].told(t, subject)
-				if len(e) != 1 || e[0].Ref != (statuslog.EventRef{Position: r.Position, Index: r.First + uint32(i)}) {
-					t.Errorf("events of %s = %+v, want one at %d/%d", subject, e, r.Position, r.First+uint32(i))
+				if len(e) != 1 || e[0].Ref != (statuslog.EventRef{Position: r.Position, Index: r.FirstEvent + uint32(i)}) {
+					t.Errorf("events of %s = %+v, want one at %d/%d", subject, e, r.Position, r.FirstEvent+uint32(i))
 				}
 			}
 
-			if r.Count != 2 {
-				t.Errorf("count of %s = %d, want 2", name, r.Count)
+			if r.EventCount != 2 {
+				t.Errorf("count of %s = %d, want 2", name, r.EventCount)
 			}
 		}
 
@@ -379,7 +379,7 @@ func TestOnceSurvives(t *testing.T) {
 		c.start(m)
 		c.awaitRecovery()
 		again, err := m.once(t, "kept", "a")
-		first.Index = 0 // the Raft log began anew
+		first.RaftIndex = 0 // the Raft log began anew
 		checkOnce(t, "after a restore", again, err, first)
 		if n := len(m.told(t, "a")); n != 1 {
 			t.Errorf("%d events after a restore, want 1", n)

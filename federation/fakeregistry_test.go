@@ -183,9 +183,11 @@ func (r *fakeRegistry) NationalChain(from uint64, maxBytes int) ([][]byte, error
 	return wire.Fit(r.chain[from-1:], max(maxBytes, len(r.chain[from-1]))), nil
 }
 
-func (r *fakeRegistry) Rival(digest trust.Digest) ([]byte, error) { return r.ListRaw("", digest) }
+func (r *fakeRegistry) RivalEnvelope(digest trust.Digest) ([]byte, error) {
+	return r.ListEnvelope("", digest)
+}
 
-func (r *fakeRegistry) ListRaw(_ trust.Province, digest trust.Digest) ([]byte, error) {
+func (r *fakeRegistry) ListEnvelope(_ trust.Province, digest trust.Digest) ([]byte, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.lists[digest], nil

@@ -49,7 +49,7 @@ func answerWith[Q any, M interface {
 // asked for leaves.
 func (c *cluster) serveListsOf(truth *fakeRegistry) {
 	answerWith(c, wire.ListProtocol, func(q *wire.ListRequest) wire.Message {
-		return &wire.ListResponse{List: must(truth.ListRaw(q.Province, q.Digest))}
+		return &wire.ListResponse{List: must(truth.ListEnvelope(q.Province, q.Digest))}
 	})
 }
 

@@ -283,7 +283,7 @@ type preparedPush struct {
 func (p *pusher) prepare(doc *head.Document, has estimate) *wire.Push {
 	m := &wire.Push{Head: doc.MarshalCompact()}
 	if has.list != doc.TrustList.Digest {
-		raw, err := p.registry.ListRaw(doc.Province, doc.TrustList.Digest)
+		raw, err := p.registry.ListEnvelope(doc.Province, doc.TrustList.Digest)
 		if err != nil || len(raw) > maxPushedList {
 			return m
 		}

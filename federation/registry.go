@@ -30,9 +30,9 @@ type Store interface {
 	// least one.
 	NationalChain(from uint64, maxBytes int) ([][]byte, error)
 	// Rival returns the envelope of the national list that one of View.Forks names.
-	Rival(digest trust.Digest) ([]byte, error)
+	RivalEnvelope(digest trust.Digest) ([]byte, error)
 	// ListRaw returns the envelope of p's trust list with that digest.
-	ListRaw(p trust.Province, digest trust.Digest) ([]byte, error)
+	ListEnvelope(p trust.Province, digest trust.Digest) ([]byte, error)
 	// Leaves returns a prefix of the leaves [from, to) of p's log, up to maxBytes but at least one.
 	Leaves(p trust.Province, from, to uint64, maxBytes int) ([][]byte, error)
 	// Subtree returns the subtree that starts at leaf index·2^level, with its path in the tree of

@@ -23,7 +23,7 @@ type server struct {
 
 func (s *server) national(_ context.Context, _ transport.Caller, q *wire.NationalRequest) (wire.Message, error) {
 	if !q.Rival.IsZero() {
-		raw, err := s.registry.Rival(q.Rival)
+		raw, err := s.registry.RivalEnvelope(q.Rival)
 		if raw == nil {
 			return &wire.NationalResponse{}, err
 		}
@@ -36,7 +36,7 @@ func (s *server) national(_ context.Context, _ transport.Caller, q *wire.Nationa
 }
 
 func (s *server) list(_ context.Context, from transport.Caller, q *wire.ListRequest) (wire.Message, error) {
-	raw, err := s.registry.ListRaw(q.Province, q.Digest)
+	raw, err := s.registry.ListEnvelope(q.Province, q.Digest)
 	if err != nil {
 		return nil, err
 	}

@@ -155,7 +155,7 @@ func Load(disk vfs.FS, path string, want Identity) (*Dir, error) {
 // ReadIdentity returns the identity of any node's directory. The error wraps ErrFormat if the
 // directory has a different format, and state.ErrNeedsNewerRelease if it needs a later build.
 func ReadIdentity(disk vfs.FS, path string) (Identity, error) {
-	return readIdentity(disk, path, state.NewestClusterVersion)
+	return readIdentity(disk, path, state.MaxClusterVersion)
 }
 
 func readIdentity(disk vfs.FS, path string, maxVersion uint64) (identity Identity, _ error) {
@@ -172,7 +172,7 @@ func readIdentity(disk vfs.FS, path string, maxVersion uint64) (identity Identit
 			return identity, fmt.Errorf("%w: %v", ErrFormat, err)
 		}
 
-		if err := state.CheckVersion(versions.ClusterVersion, maxVersion); err != nil {
+		if err := state.CheckClusterVersion(versions.ClusterVersion, maxVersion); err != nil {
 			return identity, fmt.Errorf("%s: %w", path, err)
 		}
 	}

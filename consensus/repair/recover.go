@@ -227,7 +227,7 @@ func (o RecoverOptions) markRecovering(cfg replica.Config, rep *replica.Replica,
 	replica.SetMembers(batch, rep.Source().View().AppliedIndex, raft.EncodeConfiguration(singleNodeConfig))
 	err := rep.Supervisor().Failure()
 	if err == nil {
-		err = state.MarkAlone(batch, cfg.NodeID, o.LostIDs)
+		err = state.MarkSoleSurvivor(batch, cfg.NodeID, o.LostIDs)
 	}
 
 	if err != nil {

@@ -252,7 +252,7 @@ func (o RestoreOptions) markRecovering(cfg replica.Config, db *store.Store, labe
 	}
 
 	if err == nil {
-		err = state.ForgetIncarnations(batch)
+		err = state.ClearIncarnations(batch)
 	}
 
 	if err == nil {
@@ -260,7 +260,7 @@ func (o RestoreOptions) markRecovering(cfg replica.Config, db *store.Store, labe
 	}
 
 	if err == nil {
-		err = state.MarkGone(batch, droppedIDs)
+		err = state.MarkRemoved(batch, droppedIDs)
 	}
 
 	if err != nil {

@@ -110,9 +110,9 @@ func findMajority(ctx context.Context, agreement *replica.Agreement, selfID stri
 		return "", err
 	}
 
-	var responses map[string]state.Decided
+	var responses map[string]state.EntryDigest
 	for _, commonIndex := range []uint64{local.Index, replica.LatestIndex} {
-		responses = agreement.PollDigests(ctx, voters, state.Decided{Index: commonIndex})
+		responses = agreement.PollDigests(ctx, voters, state.EntryDigest{Index: commonIndex})
 		for _, r := range responses {
 			commonIndex = min(commonIndex, r.Index)
 		}
@@ -121,8 +121,8 @@ func findMajority(ctx context.Context, agreement *replica.Agreement, selfID stri
 			return "", err
 		}
 
-		votersByDigest := map[state.Decided][]string{}
-		for id, r := range agreement.PollDigests(ctx, voters, state.Decided{Index: commonIndex}) {
+		votersByDigest := map[state.EntryDigest][]string{}
+		for id, r := range agreement.PollDigests(ctx, voters, state.EntryDigest{Index: commonIndex}) {
 			votersByDigest[r] = append(votersByDigest[r], id)
 		}
 

@@ -86,14 +86,14 @@ func (r *Registry) importTruncated(ctx context.Context, province trust.Province,
 	defer unlock()
 
 	tx := r.ReadTx()
-	isStored, err := report.Stored(tx.Store())
+	isStored, err := report.IsStored(tx.Store())
 	tx.Close()
 	if isStored || err != nil {
 		return err
 	}
 
 	reply, err := r.write((*store.Batch).CommitDurably, func(b *store.Batch, index uint64) (state.Reply, error) {
-		return r.machine.Report(b, index, fixedTerm, report)
+		return r.machine.ApplyTruncationReport(b, index, fixedTerm, report)
 	})
 	if err != nil {
 		return err

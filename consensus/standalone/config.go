@@ -69,7 +69,7 @@ func (c Config) storeConfig() store.Config {
 
 // identity returns the identity of a mirror's data directory, which has no province and no node.
 func (c Config) identity() datadir.Identity {
-	return datadir.Identity{Pin: c.Pin, Version: state.NewestClusterVersion}
+	return datadir.Identity{Pin: c.Pin, Version: state.MaxClusterVersion}
 }
 
 // checkNotNodeDir rejects a node's data directory.

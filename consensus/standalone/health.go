@@ -176,8 +176,8 @@ func toStopError(err error) *replica.StopError {
 // not produce verdicts. It returns the reason for which the registry first stopped.
 func (r *Registry) stop(err error) error {
 	r.cancel(toStopError(err))
-	r.publisher.Show()
-	r.publisher.End(state.ErrStopped)
+	r.publisher.RefreshViews()
+	r.publisher.Stop(state.ErrStopped)
 	return context.Cause(r.runningCtx)
 }
 

@@ -92,7 +92,7 @@ func newRegistry(cfg Config) *Registry {
 	r := &Registry{cfg: cfg}
 	r.runningCtx, r.cancel = context.WithCancelCause(context.Background())
 	r.Source, r.publisher = state.NewSource("", r.deriveViews)
-	r.publisher.CaughtUp() // there is no log that could be ahead of the state
+	r.publisher.MarkCaughtUp() // there is no log that could be ahead of the state
 	r.verifier = accept.New(accept.Config{Pin: cfg.Pin, Now: cfg.now, Source: r.Source, Proposer: proposer{r}})
 	r.close = sync.OnceValue(r.shutDown)
 	return r
@@ -257,7 +257,7 @@ func (r *Registry) Close() error { return r.close() }
 
 func (r *Registry) shutDown() error {
 	r.cancel(state.ErrClosed)
-	r.publisher.End(state.ErrClosed)
+	r.publisher.Stop(state.ErrClosed)
 	r.mu.Lock() // no write starts after this
 	s := r.store.Load()
 	r.mu.Unlock()

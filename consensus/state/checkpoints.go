@@ -16,30 +16,30 @@ import (
 // hundreds of millions of leaves. They resume at the newest checkpoint that a count from the first
 // leaf would reproduce. So the result does not depend on which checkpoints a node has.
 
-// countStep is the number of leaves between the newest checkpoints. Counting them takes about 15 ms.
-// Only tests change it.
-var countStep uint64 = 1 << 14
+// checkpointInterval is the number of leaves between the newest checkpoints. Counting that many
+// leaves takes about 15 ms. Only tests change it.
+var checkpointInterval uint64 = 1 << 14
 
 // A countCheckpoint is the leaf count of a prefix of the log under a trust list.
 type countCheckpoint struct {
-	_       struct{} `cbor:",toarray"`
-	List    trust.Digest
-	Counted Counted
+	_          struct{} `cbor:",toarray"`
+	ListDigest trust.Digest
+	LeafCount  LeafCountRecord
 }
 
-// readCheckpoint returns nil unless raw is an intact checkpoint followed by its SHA-256.
-func readCheckpoint(raw []byte) *countCheckpoint {
-	at := len(raw) - sha256.Size
-	if at < 0 || sha256.Sum256(raw[:at]) != [sha256.Size]byte(raw[at:]) {
+// decodeCheckpoint returns nil unless raw is an intact checkpoint followed by its SHA-256.
+func decodeCheckpoint(raw []byte) *countCheckpoint {
+	sumOffset := len(raw) - sha256.Size
+	if sumOffset < 0 || sha256.Sum256(raw[:sumOffset]) != [sha256.Size]byte(raw[sumOffset:]) {
 		return nil
 	}
 
-	k := new(countCheckpoint)
-	if err := decode(raw[:at], k); err != nil {
+	checkpoint := new(countCheckpoint)
+	if err := decode(raw[:sumOffset], checkpoint); err != nil {
 		return nil
 	}
 
-	return k
+	return checkpoint
 }
 
 // A checkpointKey locates the checkpoint that covers size leaves.
@@ -48,93 +48,93 @@ type checkpointKey struct {
 	size uint64
 }
 
-// checkpoints lists the stored checkpoints, newest first.
-func (s logStore) checkpoints(r store.Reader) (all []checkpointKey, err error) {
-	lower, upper := store.Counts(s.code)
+// listCheckpoints lists the stored checkpoints, newest first.
+func (s logStore) listCheckpoints(r store.Reader) (keys []checkpointKey, err error) {
+	lower, upper := store.Counts(s.province)
 	err = r.Scan(lower, upper, func(key, _ []byte) error {
 		size := binary.BigEndian.Uint64(key[len(key)-8:])
-		all = append(all, checkpointKey{bytes.Clone(key), size})
+		keys = append(keys, checkpointKey{bytes.Clone(key), size})
 		return nil
 	})
 
-	slices.Reverse(all)
-	return all, err
+	slices.Reverse(keys)
+	return keys, err
 }
 
-// checkpointCount stores the leaf count, which must cover exactly the leaves of tree.
-func (l *statusLog) checkpointCount(b *store.Batch, tree *statuslog.Tree) error {
-	if l.leafCount.facts == nil || tree.Size() < countStep {
+// saveCheckpoint stores the leaf count, which must cover exactly the leaves of tree.
+func (l *statusLog) saveCheckpoint(b *store.Batch, tree *statuslog.Tree) error {
+	if l.leafCount.facts == nil || tree.Size() < checkpointInterval {
 		return nil
 	}
 
-	c := l.leafCount.export(tree.Size(), tree.Root())
-	if c == nil {
+	count := l.leafCount.toRecord(tree.Size(), tree.Root())
+	if count == nil {
 		return nil
 	}
 
-	value := encode(countCheckpoint{List: l.leafCount.facts.Summary.Digest, Counted: *c})
+	value := encode(countCheckpoint{ListDigest: l.leafCount.facts.Summary.Digest, LeafCount: *count})
 	sum := sha256.Sum256(value)
-	b.Set(store.CountKey(l.code, c.Size), append(value, sum[:]...))
+	b.Set(store.CountKey(l.province, count.Size), append(value, sum[:]...))
 	return l.pruneCheckpoints(b)
 }
 
-// pruneCheckpoints deletes the checkpoints beyond the log, and each one whose neighbours are closer
-// to each other than to the end of the log. At most two remain for each doubling of the log, and a
-// count that must go back n leaves reads about 2n at most.
+// pruneCheckpoints deletes the checkpoints beyond the log, and each checkpoint whose neighbours are
+// closer to each other than to the end of the log. At most two remain for each doubling of the log,
+// and a count that must go back n leaves reads about 2n at most.
 func (l *statusLog) pruneCheckpoints(b *store.Batch) error {
-	all, err := l.db().checkpoints(b)
+	checkpoints, err := l.db().listCheckpoints(b)
 	if err != nil {
 		return err
 	}
 
 	size := l.tree.Size()
-	for len(all) > 0 && all[0].size > size {
-		b.Delete(all[0].key)
-		all = all[1:]
+	for len(checkpoints) > 0 && checkpoints[0].size > size {
+		b.Delete(checkpoints[0].key)
+		checkpoints = checkpoints[1:]
 	}
 
-	kept := 0
-	for i := 1; i+1 < len(all); i++ {
-		gap := all[kept].size - all[i+1].size
-		if gap <= max(countStep, size-all[kept].size) {
-			b.Delete(all[i].key)
+	lastKept := 0
+	for i := 1; i+1 < len(checkpoints); i++ {
+		gap := checkpoints[lastKept].size - checkpoints[i+1].size
+		if gap <= max(checkpointInterval, size-checkpoints[lastKept].size) {
+			b.Delete(checkpoints[i].key)
 		} else {
-			kept = i
+			lastKept = i
 		}
 	}
 
 	return nil
 }
 
-// newestCheckpoint returns the newest intact checkpoint within the first size leaves that usable
-// accepts. Without one, it returns the zero checkpoint, which covers no leaf.
+// newestCheckpoint returns the newest intact checkpoint that lies within the first size leaves and
+// satisfies isUsable. If there is none, it returns the zero checkpoint, which covers no leaves.
 func (s logStore) newestCheckpoint(
 	r store.Reader,
 	size uint64,
-	usable func(*countCheckpoint) (bool, error),
+	isUsable func(*countCheckpoint) (bool, error),
 ) (*countCheckpoint, error) {
-	all, err := s.checkpoints(r)
+	candidates, err := s.listCheckpoints(r)
 	if err != nil {
 		return nil, err
 	}
 
-	for _, stored := range all {
-		if stored.size > size {
+	for _, candidate := range candidates {
+		if candidate.size > size {
 			continue
 		}
 
-		raw, err := r.Load(stored.key)
+		raw, err := r.Load(candidate.key)
 		if err != nil {
 			return nil, err
 		}
 
-		k := readCheckpoint(raw)
-		if k == nil {
+		checkpoint := decodeCheckpoint(raw)
+		if checkpoint == nil {
 			continue
 		}
 
-		if ok, err := usable(k); ok || err != nil {
-			return k, err
+		if ok, err := isUsable(checkpoint); ok || err != nil {
+			return checkpoint, err
 		}
 	}
 
@@ -142,130 +142,134 @@ func (s logStore) newestCheckpoint(
 }
 
 // coversPrefix reports whether c was counted over a prefix of the first size leaves.
-func (s logStore) coversPrefix(r store.Reader, c *Counted, size uint64) (bool, error) {
+func (s logStore) coversPrefix(r store.Reader, c *LeafCountRecord, size uint64) (bool, error) {
 	if c.Size > size {
 		return false, nil
 	}
 
-	tree, err := s.tree(r, c.Size)
+	tree, err := s.loadTree(r, c.Size)
 	return err == nil && tree.Root() == c.Root, err
 }
 
-// A resumption finds where the count of a log under a trust list can start.
-type resumption struct {
-	r        store.Reader
-	db       logStore
-	size     uint64 // of the log
-	facts    *Facts
-	verified map[uint64]bool // indexes of leaves that verify, although they are not marked yet
+// A countResumer finds the point from which a log can be counted under a trust list.
+type countResumer struct {
+	reader        store.Reader
+	db            logStore
+	logSize       uint64
+	facts         *ListFacts
+	newlyVerified map[uint64]bool // indexes of leaves that verify, although they are not marked yet
 
-	differences map[trust.Digest]uint64 // cache of difference
+	firstDifferenceByList map[trust.Digest]uint64 // caches the results of firstDifference
 }
 
-// start returns the leaf count of the newest checkpoint that fits, and how many leaves it covers.
-// It prefers unfinished, which may be nil, to the stored checkpoints.
-func (s *resumption) start(unfinished *countCheckpoint) (_ leafCount, covered uint64, err error) {
-	k := unfinished
-	continues := false
-	if k != nil && k.List == s.facts.Summary.Digest {
-		if continues, err = s.fits(k); err != nil {
+// resume returns the leaf count of the newest reusable checkpoint, and how many leaves it covers.
+// It prefers inProgress, which may be nil, to the stored checkpoints.
+func (r *countResumer) resume(inProgress *countCheckpoint) (_ leafCount, coveredLeaves uint64, err error) {
+	checkpoint := inProgress
+	canContinue := false
+	if checkpoint != nil && checkpoint.ListDigest == r.facts.Summary.Digest {
+		if canContinue, err = r.canReuse(checkpoint); err != nil {
 			return leafCount{}, 0, err
 		}
 	}
 
-	if !continues {
-		if k, err = s.db.newestCheckpoint(s.r, s.size, s.fits); err != nil {
+	if !canContinue {
+		if checkpoint, err = r.db.newestCheckpoint(r.reader, r.logSize, r.canReuse); err != nil {
 			return leafCount{}, 0, err
 		}
 	}
 
-	t, err := k.Counted.restore(s.facts)
-	return t, k.Counted.Size, err
+	count, err := checkpoint.LeafCount.toLeafCount(r.facts)
+	return count, checkpoint.LeafCount.Size, err
 }
 
-// fits reports whether counting k's leaves under s.facts would give k again.
-func (s *resumption) fits(k *countCheckpoint) (bool, error) {
-	if ok, err := s.db.coversPrefix(s.r, &k.Counted, s.size); !ok {
+// canReuse reports whether counting the checkpoint's leaves under the new trust list would
+// reproduce the checkpoint.
+func (r *countResumer) canReuse(checkpoint *countCheckpoint) (bool, error) {
+	if ok, err := r.db.coversPrefix(r.reader, &checkpoint.LeafCount, r.logSize); !ok {
 		return false, err
 	}
 
-	difference, err := s.difference(k.List)
+	difference, err := r.firstDifference(checkpoint.ListDigest)
 	if err != nil {
 		return false, err
 	}
 
-	if difference != NoDifference { // k must end before the two lists differ
-		var last leafMetadata
-		err := loadInto(s.r, s.db.metadataKey(k.Counted.Size-1), &last)
-		if err != nil || last.Position >= difference {
+	if difference != NoDifference { // the checkpoint must end before the two lists differ
+		var lastLeaf leafMetadata
+		err := loadRequired(r.reader, r.db.metadataKey(checkpoint.LeafCount.Size-1), &lastLeaf)
+		if err != nil || lastLeaf.Position >= difference {
 			return false, err
 		}
 	}
 
-	return s.sameReasons(&k.Counted)
+	return r.hasSameReasons(&checkpoint.LeafCount)
 }
 
-// difference is FirstDifference between a stored list and that of s.
-func (s *resumption) difference(stored trust.Digest) (uint64, error) {
-	if stored == s.facts.Summary.Digest {
+// firstDifference returns the FirstDifference between a stored trust list and the list under which
+// the log is being counted.
+func (r *countResumer) firstDifference(listDigest trust.Digest) (uint64, error) {
+	if listDigest == r.facts.Summary.Digest {
 		return NoDifference, nil
 	}
 
-	if position, known := s.differences[stored]; known {
+	if position, ok := r.firstDifferenceByList[listDigest]; ok {
 		return position, nil
 	}
 
-	signers, err := s.facts.signers()
+	signers, err := r.facts.decodeSigners()
 	if err != nil {
 		return 0, err
 	}
 
-	if s.differences == nil {
-		s.differences = map[trust.Digest]uint64{}
+	if r.firstDifferenceByList == nil {
+		r.firstDifferenceByList = map[trust.Digest]uint64{}
 	}
 
-	s.differences[stored], err = s.db.differenceFrom(s.r, stored, signers)
-	return s.differences[stored], err
+	r.firstDifferenceByList[listDigest], err = r.db.firstDifferenceFrom(r.reader, listDigest, signers)
+	return r.firstDifferenceByList[listDigest], err
 }
 
-// sameReasons reports whether the uncounted leaves of c, which all precede the first difference,
-// keep their reasons. A list that adds their key or authority changes them.
-func (s *resumption) sameReasons(c *Counted) (bool, error) {
-	uncounted, err := c.uncounted()
+// hasSameReasons reports whether the ignored leaves of record, which all precede the first
+// difference, are still ignored for the same reasons. The reason changes if a list adds the leaf's
+// key or authority.
+func (r *countResumer) hasSameReasons(record *LeafCountRecord) (bool, error) {
+	ignoredLeaves, err := record.decodeIgnoredLeaves()
 	if err != nil {
 		return false, err
 	}
 
-	t := leafCount{facts: s.facts}
-	err = s.db.eachMetadataAt(
-		s.r,
-		unsettled(uncounted, NoDifference),
-		c.Size,
-		func(index uint64, k *leafMetadata) error {
-			k.Verified = k.Verified || s.verified[index]
-			why, err := t.next(k)
-			if err == nil && why != uncounted.Reason(k.Position) {
-				return errEnough
+	count := leafCount{facts: r.facts}
+	err = r.db.eachMetadataAt(
+		r.reader,
+		positionsToRecheck(ignoredLeaves, NoDifference),
+		record.Size,
+		func(index uint64, metadata *leafMetadata) error {
+			metadata.Verified = metadata.Verified || r.newlyVerified[index]
+			reason, err := count.judgeNext(metadata)
+			if err == nil && reason != ignoredLeaves.Reason(metadata.Position) {
+				return errStopScan
 			}
 
 			return err
 		},
 	)
-	if err == errEnough {
+	if err == errStopScan {
 		return false, nil
 	}
 
 	return err == nil, err
 }
 
-// unsettled returns the positions of the uncounted leaves that must be read to judge them under
-// another list. Before the first difference, a leaf that failed on its key's span or on its number
-// fails again, so the leaves of an earlier theft are not read.
-func unsettled(uncounted registry.IgnoredLeaves, difference uint64) (positions []uint64) {
-	for _, leaf := range uncounted {
-		why := statuslog.IgnoreReason(leaf.Reason)
-		failsAgain := why == statuslog.OutsideSpan || why == statuslog.NumberNotAbove
-		if !failsAgain || leaf.Position >= difference {
+// positionsToRecheck returns the positions of the ignored leaves that must be read in order to
+// judge them under a different trust list. Before the first difference, a leaf that failed because
+// of its key's span or its number fails again, so the leaves from an earlier key compromise are not
+// read.
+func positionsToRecheck(ignoredLeaves registry.IgnoredLeaves, firstDifference uint64) (positions []uint64) {
+	for _, leaf := range ignoredLeaves {
+		reason := statuslog.IgnoreReason(leaf.Reason)
+		failsAgain := reason == statuslog.OutsideSpan || reason == statuslog.NumberNotAbove
+		if !failsAgain || leaf.Position >= firstDifference {
 			positions = append(positions, leaf.Position)
 		}
 	}

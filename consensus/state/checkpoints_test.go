@@ -47,10 +47,10 @@ func (r *readCounter) Scan(lower, upper []byte, f func(key, value []byte) error)
 }
 
 func newCountedLog(t *testing.T) *countedLog {
-	step, perCall := countStep, LeavesPerCall
-	t.Cleanup(func() { countStep, LeavesPerCall = step, perCall })
-	countStep = 8
-	LeavesPerCall = 200
+	step, perCall := checkpointInterval, MaxLeavesPerCount
+	t.Cleanup(func() { checkpointInterval, MaxLeavesPerCount = step, perCall })
+	checkpointInterval = 8
+	MaxLeavesPerCount = 200
 
 	r := newReplicas(t, 1, 0)
 	p := r.world.Provinces[consensustest.LocalProvince]
@@ -94,14 +94,14 @@ func (l *countedLog) held() *registry.Province {
 	return p
 }
 
-func (l *countedLog) factsOf(d *list.Document) *Facts {
+func (l *countedLog) factsOf(d *list.Document) *ListFacts {
 	entry, _ := l.world.National().Province(l.code)
-	return NewFacts(d, entry, l.world.National().Roots)
+	return EvaluateList(d, entry, l.world.National().Roots)
 }
 
 func (l *countedLog) publish(d *list.Document, verified []uint64) {
-	n := &NewList{Facts: *l.factsOf(d)}
-	n.Counted = consensustest.Must(Count(l.reading, l.held(), &n.Facts, verified))
+	n := &ListMetadata{Facts: *l.factsOf(d)}
+	n.LeafCount = consensustest.Must(CountLeaves(l.reading, l.held(), &n.Facts, verified))
 	l.must(l.log.setVerified(l.b, verified))
 	l.must(l.setList(l.b, CompressList(d.Raw), n, nil))
 	l.doc = d
@@ -114,8 +114,8 @@ func (l *countedLog) check(what string) {
 	state := l.log.state()
 	l.must(full.addStored(l.b, l.log.db(), 0, state.Size))
 
-	got := l.log.leafCount.export(state.Size, state.Root)
-	want := full.export(state.Size, state.Root)
+	got := l.log.leafCount.toRecord(state.Size, state.Root)
+	want := full.toRecord(state.Size, state.Root)
 	if !bytes.Equal(encode(got), encode(want)) {
 		l.t.Fatalf("%s: resumed count = %+v, want %+v", what, got, want)
 	}
@@ -189,9 +189,9 @@ func TestResumedCountEqualsFullScan(t *testing.T) {
 			case 1: // a rollback to an earlier list
 				lists := l.world.Provinces[l.code].Lists
 				pinned := lists[random.IntN(len(lists))]
-				l.must(l.setList(l.b, pinned.Raw, &NewList{Facts: *l.factsOf(pinned)}, nil))
+				l.must(l.setList(l.b, pinned.Raw, &ListMetadata{Facts: *l.factsOf(pinned)}, nil))
 			case 2: // a restart with a damaged checkpoint
-				all := consensustest.Must(l.log.db().checkpoints(l.b))
+				all := consensustest.Must(l.log.db().listCheckpoints(l.b))
 				l.b.Set(all[random.IntN(len(all))].key, []byte("damaged"))
 				l.must(l.log.loadCount(l.b))
 			default:
@@ -220,7 +220,9 @@ func TestRoutineCountsReadFewValues(t *testing.T) {
 		d := l.nextList(change)
 		few(
 			what,
-			func() { l.publish(d, consensustest.Must(NowVerifiable(l.reading, l.held(), &d.List, &BadLeaves{}))) },
+			func() {
+				l.publish(d, consensustest.Must(NewlyVerifiableLeaves(l.reading, l.held(), &d.List, &BadLeafCache{})))
+			},
 		)
 	}
 
@@ -230,7 +232,7 @@ func TestRoutineCountsReadFewValues(t *testing.T) {
 	few("the search for late keys after a rollback", func() {
 		p := l.held()
 		p.List = nil
-		consensustest.Must(NowVerifiable(l.reading, p, &l.doc.List, &BadLeaves{}))
+		consensustest.Must(NewlyVerifiableLeaves(l.reading, p, &l.doc.List, &BadLeafCache{}))
 	})
 
 	l.publish(l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = new(uint64(1000)) }), nil)
@@ -242,8 +244,8 @@ func TestRoutineCountsReadFewValues(t *testing.T) {
 	publish("a recent theft", func(_ *list.List, a *list.Anchor) { a.StatusKeys[1].Until = new(uint64(2980)) })
 	few("a restart", restart)
 
-	all := consensustest.Must(l.log.db().checkpoints(l.b))
-	if limit := 2 * bits.Len64(l.log.tree.Size()/countStep); len(all) > limit {
+	all := consensustest.Must(l.log.db().listCheckpoints(l.b))
+	if limit := 2 * bits.Len64(l.log.tree.Size()/checkpointInterval); len(all) > limit {
 		t.Errorf("%d checkpoints are stored, want at most %d", len(all), limit)
 	}
 
@@ -256,21 +258,21 @@ func TestRoutineCountsReadFewValues(t *testing.T) {
 
 func TestLongCountContinuesWhileTheLogGrows(t *testing.T) {
 	l := newCountedLog(t)
-	l.grow(3 * int(LeavesPerCall))
+	l.grow(3 * int(MaxLeavesPerCount))
 	d := l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = new(uint64(3)) })
-	n := &NewList{Facts: *l.factsOf(d)}
+	n := &ListMetadata{Facts: *l.factsOf(d)}
 
 	var progress CountProgress
 	for call := range 3 {
 		_, err := progress.Count(l.b, l.held(), &n.Facts, nil)
-		if !errors.Is(err, ErrCounting) {
-			t.Fatalf("call %d of Count = %v, want %v", call, err, ErrCounting)
+		if !errors.Is(err, ErrCountInProgress) {
+			t.Fatalf("call %d of Count = %v, want %v", call, err, ErrCountInProgress)
 		}
 
 		l.grow(50)
 	}
 
-	n.Counted = consensustest.Must(progress.Count(l.b, l.held(), &n.Facts, nil))
+	n.LeafCount = consensustest.Must(progress.Count(l.b, l.held(), &n.Facts, nil))
 	l.grow(50)
 	l.must(l.setList(l.b, d.Raw, n, nil))
 	l.check("after four calls")
@@ -279,7 +281,7 @@ func TestLongCountContinuesWhileTheLogGrows(t *testing.T) {
 // A theft may begin at the last leaf of a checkpoint, which random positions rarely hit.
 func TestSpanClosesAtEveryPosition(t *testing.T) {
 	l := newCountedLog(t)
-	l.grow(3 * int(countStep))
+	l.grow(3 * int(checkpointInterval))
 
 	for until := l.log.nextPosition(); until > 0; until-- {
 		l.publish(l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = new(until) }), nil)
@@ -289,8 +291,8 @@ func TestSpanClosesAtEveryPosition(t *testing.T) {
 
 func TestCheckpointOfAnotherLogIsIgnored(t *testing.T) {
 	l := newCountedLog(t)
-	l.grow(2 * int(countStep))
-	newest := consensustest.Must(l.log.db().checkpoints(l.b))[0]
+	l.grow(2 * int(checkpointInterval))
+	newest := consensustest.Must(l.log.db().listCheckpoints(l.b))[0]
 	stale := consensustest.Must(l.b.Load(newest.key))
 
 	// The last leaf that it covers is replaced by one that does not count.
@@ -312,7 +314,7 @@ func TestReopenedSpanHasItsLeavesVerified(t *testing.T) {
 	consensustest.Must(l.log.append(l.b, &l.batch, position, later, false))
 
 	reopened := l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = nil })
-	got, err := NowVerifiable(l.b, l.held(), &reopened.List, &BadLeaves{})
+	got, err := NewlyVerifiableLeaves(l.b, l.held(), &reopened.List, &BadLeafCache{})
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("NowVerifiable() = %v, %v, want %v", got, err, want)
 	}

@@ -36,10 +36,10 @@ func encode(v any) []byte {
 
 func decode(b []byte, v any) error { return decoder.Unmarshal(b, v) }
 
-type command struct {
+type commandEnvelope struct {
 	_       struct{} `cbor:",toarray"`
 	Version uint64
-	Kind    Kind
+	Kind    CommandKind
 	Body    cbor.RawMessage
 }
 
@@ -50,7 +50,7 @@ func Encode(body any) ([]byte, error) {
 		return nil, fmt.Errorf("encoding a command: %T is not a command", body)
 	}
 
-	b := encode([]any{Version, def.kind, body}) // a command, without a second copy of the body
+	b := encode([]any{CommandVersion, def.kind, body}) // the encoding of a commandEnvelope, without a second copy of the body
 	if len(b) > MaxCommandBytes {
 		return nil, trust.Refuse(trust.TooLarge, "a command of %d bytes, want at most %d", len(b), MaxCommandBytes)
 	}
@@ -58,46 +58,46 @@ func Encode(body any) ([]byte, error) {
 	return b, nil
 }
 
-// Decode returns a pointer to the decoded command. The error wraps ErrUnknown for an unknown
+// Decode returns a pointer to the decoded command. The error wraps ErrUnknownCommand for an unknown
 // version or kind.
 func Decode(b []byte) (any, error) {
 	if len(b) > MaxCommandBytes {
 		return nil, fmt.Errorf("reading a command: %d bytes, want at most %d", len(b), MaxCommandBytes)
 	}
 
-	var c command
-	if kind := kindAt(b); kind != 0 {
+	var envelope commandEnvelope
+	if kind := peekKind(b); kind != 0 {
 		// Decoding would copy the body, which may be a large trust list.
-		c.Version = Version
-		c.Kind = kind
-		c.Body = b[3:] // after the array's header, the version and the kind
-	} else if err := decode(b, &c); err != nil {
+		envelope.Version = CommandVersion
+		envelope.Kind = kind
+		envelope.Body = b[3:] // after the array's header, the version and the kind
+	} else if err := decode(b, &envelope); err != nil {
 		return nil, fmt.Errorf("reading a command: %w", err)
 	}
 
-	if c.Version != Version {
-		return nil, fmt.Errorf("reading a command of version %d, want %d: %w", c.Version, Version, ErrUnknown)
+	if envelope.Version != CommandVersion {
+		return nil, fmt.Errorf("reading a command of version %d, want %d: %w", envelope.Version, CommandVersion, ErrUnknownCommand)
 	}
 
-	def := c.Kind.definition()
+	def := envelope.Kind.definition()
 	if def == nil {
-		return nil, fmt.Errorf("reading a command of kind %d: %w", c.Kind, ErrUnknown)
+		return nil, fmt.Errorf("reading a command of kind %d: %w", envelope.Kind, ErrUnknownCommand)
 	}
 
-	body := reflect.New(def.body.Elem()).Interface()
-	if err := decode(c.Body, body); err != nil {
-		return nil, fmt.Errorf("reading a command of kind %d: %w", c.Kind, err)
+	body := reflect.New(def.bodyType.Elem()).Interface()
+	if err := decode(envelope.Body, body); err != nil {
+		return nil, fmt.Errorf("reading a command of kind %d: %w", envelope.Kind, err)
 	}
 
 	return body, nil
 }
 
-// kindAt returns the kind of an encoded command if it is below 24, which CBOR encodes in one byte.
-// Otherwise it returns 0.
-func kindAt(b []byte) Kind {
-	const array3 = 0x83
-	if len(b) > 3 && b[0] == array3 && b[1] == Version && b[2] < 24 {
-		return Kind(b[2])
+// peekKind returns the kind of an encoded command if it is below 24, which CBOR encodes in one
+// byte. Otherwise it returns 0.
+func peekKind(b []byte) CommandKind {
+	const arrayOfThreeHeader = 0x83
+	if len(b) > 3 && b[0] == arrayOfThreeHeader && b[1] == CommandVersion && b[2] < 24 {
+		return CommandKind(b[2])
 	}
 
 	return 0

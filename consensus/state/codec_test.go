@@ -42,7 +42,7 @@ func TestDecodeRefuses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			body, err := Decode(tc.b)
-			if err == nil || errors.Is(err, ErrUnknown) != tc.unknown {
+			if err == nil || errors.Is(err, ErrUnknownCommand) != tc.unknown {
 				t.Errorf("Decode(%s) = %v, %v, want an error, ErrUnknown: %v", name, body, err, tc.unknown)
 			}
 		})
@@ -57,16 +57,16 @@ func TestReplyRoundTrip(t *testing.T) {
 	for name, want := range map[string]Reply{
 		"applied":      {Index: 7},
 		"refused":      {Index: 8, Outcome: Refused, Code: trust.Rollback, Detail: "below"},
-		"wrong number": {Index: 9, Outcome: NumberWrong, Detail: "A", Got: 3, Expected: 2},
+		"wrong number": {Index: 9, Outcome: WrongNumber, Detail: "A", GotNumber: 3, ExpectedNumber: 2},
 		"with a receipt": {
 			Index: 10,
 			Receipts: []Receipt{{
-				Authority: "A",
-				Number:    1,
-				Position:  2,
-				Recorded:  3,
-				Index:     10,
-				Digest:    trust.Digest{1},
+				Authority:  "A",
+				Number:     1,
+				Position:   2,
+				RecordedAt: 3,
+				RaftIndex:  10,
+				Digest:     trust.Digest{1},
 			}},
 		},
 	} {
@@ -78,8 +78,8 @@ func TestReplyRoundTrip(t *testing.T) {
 		})
 	}
 
-	wrong := Reply{Outcome: NumberWrong, Detail: "A", Got: 3, Expected: 2}.Err()
-	var number *NumberError
+	wrong := Reply{Outcome: WrongNumber, Detail: "A", GotNumber: 3, ExpectedNumber: 2}.Err()
+	var number *BatchNumberError
 	refusal, ok := trust.AsRefusal(wrong)
 	if !ok || refusal.Code != trust.WrongNumber || !errors.As(wrong, &number) || number.Expected != 2 {
 		t.Errorf("Err() = %v, want a NumberError that expects 2 and a refusal", wrong)
@@ -103,7 +103,7 @@ func TestCommandTable(t *testing.T) {
 	p := newPair(t)
 	for i := range commands {
 		def := &commands[i]
-		body := reflect.New(def.body.Elem()).Interface()
+		body := reflect.New(def.bodyType.Elem()).Interface()
 		if def.kind.definition() != def || definitionOf(body) != def {
 			t.Errorf("command %d, a %T, shares its number or type with another", def.kind, body)
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// Version is the version of commands that this package writes, and the only one it applies.
-const Version = 1
+// CommandVersion is the version of commands that this package writes, and the only one it applies.
+const CommandVersion = 1
 
 // Limits of a command. A trust list must fit into one command; leaves can be split.
 const (
@@ -19,46 +19,46 @@ const (
 	MaxBatches      = 256      // in one command
 )
 
-// ErrUnknown is returned for a command of an unknown version or kind. The node must stop, because
-// skipping it would make replicas diverge.
-var ErrUnknown = errors.New("unknown command: this node runs an older version than the one that wrote it")
+// ErrUnknownCommand is returned for a command of an unknown version or kind. The node must stop,
+// because skipping the command would make replicas diverge.
+var ErrUnknownCommand = errors.New("unknown command: this node runs an older version than the one that wrote it")
 
 // AcceptNational extends the chain of national lists. A cluster's first list must have the digest Pin.
 type AcceptNational struct {
-	_        struct{} `cbor:",toarray"`
-	Now      trust.Time
-	Pin      trust.Digest
-	Raws     [][]byte      // envelopes, in ascending order
-	Before   trust.Digest  // of the list in force that the signatures were verified against; zero: none
-	Findings []NewFindings // for the trust lists that the last of Raws affects
+	_              struct{} `cbor:",toarray"`
+	Now            trust.Time
+	Pin            trust.Digest
+	Envelopes      [][]byte          // in ascending order
+	PreviousDigest trust.Digest      // the list in force against which the signatures were verified, or zero
+	Findings       []UpdatedFindings // for the trust lists that the last national list affects
 }
 
-// NewFindings is the leader's new evaluation of a trust list in force.
-type NewFindings struct {
-	_        struct{} `cbor:",toarray"`
-	Province trust.Province
-	List     trust.Digest
-	Findings list.Findings
+// UpdatedFindings is the leader's new evaluation of a trust list in force.
+type UpdatedFindings struct {
+	_          struct{} `cbor:",toarray"`
+	Province   trust.Province
+	ListDigest trust.Digest
+	Findings   list.Findings
 }
 
 // Basis identifies the state against which the leader verified signatures.
 type Basis struct {
-	_        struct{}     `cbor:",toarray"`
-	National trust.Digest // of the national list that named the keys
-	Size     uint64       // of the log, including staged leaves, when its unverified leaves were rechecked
+	_              struct{}     `cbor:",toarray"`
+	NationalDigest trust.Digest // the national list that named the keys
+	LogSize        uint64       // including staged leaves, at the time when the unverified leaves were rechecked
 }
 
 // BasisOf returns the basis of a verification against v, which must have a national list.
-func BasisOf(v *registry.View) Basis { return Basis{National: v.National.Digest} }
+func BasisOf(v *registry.View) Basis { return Basis{NationalDigest: v.National.Digest} }
 
-// PublishList replaces the trust list of the own province.
+// PublishList replaces the trust list of the local province.
 type PublishList struct {
-	_        struct{} `cbor:",toarray"`
-	Now      trust.Time
-	Basis    Basis
-	Raw      []byte   // the envelope; see CompressList
-	Verified []uint64 // indexes below Basis.Size whose signatures verify under keys that are new in the list
-	New      *NewList // set by the leader
+	_               struct{} `cbor:",toarray"`
+	Now             trust.Time
+	Basis           Basis
+	Raw             []byte        // the envelope; see CompressList
+	VerifiedIndexes []uint64      // indexes below Basis.LogSize whose signatures verify under keys that are new in the list
+	Metadata        *ListMetadata // set by the leader
 }
 
 // AppendBatches appends batches to this province's log. The leader has verified their signatures.
@@ -68,7 +68,7 @@ type AppendBatches struct {
 	Batches [][]byte
 }
 
-// PrepareHead creates the payload of the own province's next head from the current state.
+// PrepareHead creates the payload of the local province's next head from the current state.
 type PrepareHead struct {
 	_   struct{} `cbor:",toarray"`
 	Now trust.Time
@@ -89,42 +89,45 @@ func NewSignHead(basis Basis, h *head.Verified) *SignHead {
 // AcceptUpdate accepts a foreign province's head, the list that it pins and the log up to the size
 // that it pins.
 type AcceptUpdate struct {
-	_        struct{} `cbor:",toarray"`
-	Now      trust.Time
-	Basis    Basis
-	Province trust.Province
-	Head     []byte
-	List     []byte // like PublishList.Raw; nil: the stored list
-	From     uint64 // index of the first leaf
-	Leaves   [][]byte
-	// indexes of Leaves whose signature was not verified: key not listed, or signature bad
-	Unverified []uint64
-	// indexes below Basis.Size whose signatures verify under keys that are new in the list
-	Verified []uint64
-	// under which the staged leaves that the proposer saw were verified; zero: several, or none staged
-	StagedList trust.Digest
-	// about List, set by the leader; nil: without List
-	New *NewList
-}
-
-// StageLeaves stores leaves of a foreign or a lost log ahead of the head that pins them. Without
-// leaves, it drops staged ones.
-type StageLeaves struct {
 	_          struct{} `cbor:",toarray"`
 	Now        trust.Time
+	Basis      Basis
 	Province   trust.Province
-	List       trust.Digest // that named the keys
-	From       uint64
+	Head       []byte
+	List       []byte // like PublishList.Raw; nil selects the stored list
+	FirstIndex uint64 // index of the first leaf
 	Leaves     [][]byte
-	Unverified []uint64
+	// UnverifiedIndexes identifies the Leaves whose key is not listed or whose signature is
+	// invalid.
+	UnverifiedIndexes []uint64
+	// VerifiedIndexes identifies the leaves below Basis.LogSize whose signatures verify under keys
+	// that are new in the list.
+	VerifiedIndexes []uint64
+	// StagedList is the trust list under which the staged leaves that the proposer saw were
+	// verified. It is zero if there were several lists or no staged leaves.
+	StagedList trust.Digest
+	// Metadata describes List and is set by the leader. It is nil if List is nil.
+	Metadata *ListMetadata
+}
+
+// StageLeaves stores leaves of a foreign or a lost log ahead of the head that pins them. A command
+// without leaves drops the staged leaves.
+type StageLeaves struct {
+	_                 struct{} `cbor:",toarray"`
+	Now               trust.Time
+	Province          trust.Province
+	ListDigest        trust.Digest // the trust list that named the keys
+	FirstIndex        uint64
+	Leaves            [][]byte
+	UnverifiedIndexes []uint64
 }
 
 // MarkLeaves marks stored leaves as verified under the keys of an upcoming trust list. They do not
 // count until that list is in force.
 type MarkLeaves struct {
-	_        struct{} `cbor:",toarray"`
-	Province trust.Province
-	Verified []uint64 // indexes in the log, staged leaves included; at most MaxVerifiedLeaves
+	_               struct{} `cbor:",toarray"`
+	Province        trust.Province
+	VerifiedIndexes []uint64 // indexes in the log, staged leaves included; at most MaxVerifiedLeaves
 }
 
 // MaxVerifiedLeaves bounds the leaves that one command marks as verified. Another province controls
@@ -133,42 +136,43 @@ const MaxVerifiedLeaves = 4096
 
 // RecordEquivocation stores two validly signed heads of one epoch that contradict each other.
 type RecordEquivocation struct {
-	_        struct{} `cbor:",toarray"`
-	Now      trust.Time
-	Basis    Basis
-	Province trust.Province
-	A, B     []byte
+	_            struct{} `cbor:",toarray"`
+	Now          trust.Time
+	Basis        Basis
+	Province     trust.Province
+	HeadA, HeadB []byte
 }
 
 // RecordProof stores a proof against another province: two heads of one epoch that contradict each
 // other or pin forked logs.
 type RecordProof struct {
-	_        struct{} `cbor:",toarray"`
-	Now      trust.Time
-	Basis    Basis
-	Province trust.Province
-	A, B     []byte
-	Fork     *fork // nil: the heads alone contradict each other
+	_            struct{} `cbor:",toarray"`
+	Now          trust.Time
+	Basis        Basis
+	Province     trust.Province
+	HeadA, HeadB []byte
+	Fork         *forkRecord // nil if the heads alone contradict each other
 }
 
 // NewRecordProof returns the command for a proof that was verified under basis.
 func NewRecordProof(now trust.Time, basis Basis, p *evidence.Proof) *RecordProof {
-	return &RecordProof{Now: now, Basis: basis, Province: p.Province, A: p.A, B: p.B, Fork: forkOf(p.Fork)}
+	return &RecordProof{Now: now, Basis: basis, Province: p.Province, HeadA: p.A, HeadB: p.B, Fork: newForkRecord(p.Fork)}
 }
 
-// StartRecovery reports that a peer has a head of this cluster's that the state may lack. Without a
-// head, it records the progress of recovery.
+// StartRecovery reports that a peer has a head that this cluster signed and that may be missing
+// from the state. A command without a head records the progress of the recovery.
 type StartRecovery struct {
 	_       struct{} `cbor:",toarray"`
 	Now     trust.Time
 	Basis   Basis
-	Head    []byte // validly signed; nil: none
+	Head    []byte // a validly signed head, or nil
 	Problem string // why recovery has not finished
 	Stuck   bool   // recovery needs a new epoch
 }
 
-// GiveUp ends a recovery's wait for a province. An operator has accepted the loss of the data that
-// only this province has. The own province stands for its leaves that a new epoch has truncated.
+// GiveUp stops a recovery from waiting for a province. An operator has accepted the loss of the
+// data that only this province has. Naming the local province gives up the local leaves that a new
+// epoch has truncated.
 type GiveUp struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province
@@ -179,10 +183,10 @@ type FinishRecovery struct {
 	_     struct{} `cbor:",toarray"`
 	Now   trust.Time
 	Basis Basis
-	// the highest verified heads that peers have; the own one must be accepted, foreign ones become
-	// minimum heads
+	// HighestHeads are the highest verified heads that peers have. The local province's head must
+	// already be accepted. The heads of other provinces become minimum heads.
 	HighestHeads [][]byte
-	// see registry.Loss
+	// Mirrors is copied to the loss report; see registry.Loss.
 	Mirrors []string
 }
 

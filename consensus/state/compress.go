@@ -11,9 +11,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// Four fifths of a trust list are certificates in double base64, so the leader compresses lists
-// with zstd (RFC 8878). Apply stores the bytes unchanged, and readers decompress them. Older
-// clusters stored plain JSON, which starts with a brace.
+// Certificates that are base64-encoded twice make up four fifths of a trust list, so the leader
+// compresses lists with zstd (RFC 8878). Apply stores the bytes unchanged, and readers decompress
+// them. Older clusters stored plain JSON, which starts with a brace.
 
 // zstdMagic starts each frame (RFC 8878, section 3.1.1).
 var zstdMagic = []byte{0x28, 0xb5, 0x2f, 0xfd}
@@ -60,16 +60,16 @@ func ReadList(compressed []byte) (*list.Document, error) {
 	return list.Read(raw)
 }
 
-// ListRaw returns the envelope of a trust list, or nil if it is not stored. All accepted lists are
-// kept.
-func ListRaw(v store.Reader, p trust.Province, d trust.Digest) ([]byte, error) {
-	raw, err := v.Load(store.ListKey(p, d))
+// ListEnvelope returns the envelope of a trust list, or nil if it is not stored. All accepted lists
+// are kept.
+func ListEnvelope(v store.Reader, province trust.Province, digest trust.Digest) ([]byte, error) {
+	raw, err := v.Load(store.ListKey(province, digest))
 	if err == nil && raw != nil {
 		raw, err = DecompressList(raw)
 	}
 
 	if err != nil {
-		return nil, fmt.Errorf("reading trust list %s of %s: %w", d.Short(), p, err)
+		return nil, fmt.Errorf("reading trust list %s of %s: %w", digest.Short(), province, err)
 	}
 
 	return raw, nil

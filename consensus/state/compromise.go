@@ -12,33 +12,34 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// After a theft of a province's keys, the coordinator pins one of its earlier heads. A cluster then
-// drops all later data. It returns to the pinned head if it has that head, and otherwise fetches it
-// like any other.
+// After a province's keys are compromised, the coordinator pins one of the province's earlier
+// heads. A cluster then drops all later data. It returns to the pinned head if it has that head,
+// and otherwise fetches it like any other.
 
 const secondsPerHour = 3600
 
 // rememberHead keeps the heads that the coordinator can choose from: the first one with each trust
-// list, and for each hour the last one that changed the log. Call it before d replaces p.head.
-func rememberHead(b *store.Batch, p *province, d *head.Document) {
+// list, and for each hour the last one that changed the log. Call it before newHead replaces
+// p.head.
+func rememberHead(b *store.Batch, p *province, newHead *head.Document) {
 	switch {
 	case p.entry.InCompromisedEpoch(): // the pinned head must not replace an earlier one
-	case p.head == nil || p.head.TrustList != d.TrustList:
-		b.Set(store.PastHeadKey(p.code, d.Epoch, d.TrustList.Number, 0), d.Raw)
-	case p.head.Log != d.Log:
-		b.Set(store.PastHeadKey(p.code, d.Epoch, d.TrustList.Number, uint64(d.Issued/secondsPerHour)), d.Raw)
+	case p.head == nil || p.head.TrustList != newHead.TrustList:
+		b.Set(store.PastHeadKey(p.code, newHead.Epoch, newHead.TrustList.Number, 0), newHead.Raw)
+	case p.head.Log != newHead.Log:
+		b.Set(store.PastHeadKey(p.code, newHead.Epoch, newHead.TrustList.Number, uint64(newHead.Issued/secondsPerHour)), newHead.Raw)
 	}
 }
 
 // PastHeads returns the envelopes of the remembered heads of an epoch, oldest first. It omits the
-// first skip and returns at most limit.
-func PastHeads(r store.Reader, code trust.Province, epoch uint64, skip, limit int) (heads [][]byte, err error) {
+// first skip heads and returns at most limit.
+func PastHeads(r store.Reader, province trust.Province, epoch uint64, skip, limit int) (heads [][]byte, err error) {
 	err = r.Scan(
-		store.PastHeadKey(code, epoch, 0, 0),
-		store.PastHeadKey(code, epoch+1, 0, 0),
+		store.PastHeadKey(province, epoch, 0, 0),
+		store.PastHeadKey(province, epoch+1, 0, 0),
 		func(_, raw []byte) error {
 			if len(heads) == limit {
-				return errEnough
+				return errStopScan
 			}
 
 			skip--
@@ -49,25 +50,25 @@ func PastHeads(r store.Reader, code trust.Province, epoch uint64, skip, limit in
 			return nil
 		},
 	)
-	if err != nil && err != errEnough {
-		return nil, fmt.Errorf("reading the earlier heads of %s: %w", code, err)
+	if err != nil && err != errStopScan {
+		return nil, fmt.Errorf("reading the earlier heads of %s: %w", province, err)
 	}
 
 	return heads, nil
 }
 
-// NextListHead returns the first head with the trust list that this cluster had after the given
-// one, or nil. before is the last head that it remembers with the given list, or nil. Epoch 0
-// precedes all lists.
-func NextListHead(r store.Reader, code trust.Province, epoch, number uint64) (before, next *head.Document, err error) {
-	var last []byte
-	later := store.PastHeadKey(code, epoch, number, math.MaxUint64)
+// NextListHead looks for the trust list that this cluster had after the list with the given epoch
+// and number. next is the first head with that later list, or nil. prev is the last remembered head
+// with the given list, or nil. Epoch 0 precedes all lists.
+func NextListHead(r store.Reader, province trust.Province, epoch, number uint64) (prev, next *head.Document, err error) {
+	var prevRaw []byte
+	listEndKey := store.PastHeadKey(province, epoch, number, math.MaxUint64)
 	err = r.Scan(
-		store.PastHeadKey(code, epoch, number, 0),
-		store.PastHeadKey(code, math.MaxUint64, 0, 0),
+		store.PastHeadKey(province, epoch, number, 0),
+		store.PastHeadKey(province, math.MaxUint64, 0, 0),
 		func(key, raw []byte) (err error) {
-			if bytes.Compare(key, later) < 0 {
-				last = append(last[:0], raw...)
+			if bytes.Compare(key, listEndKey) < 0 {
+				prevRaw = append(prevRaw[:0], raw...)
 				return nil
 			}
 
@@ -75,33 +76,33 @@ func NextListHead(r store.Reader, code trust.Province, epoch, number uint64) (be
 				return err
 			}
 
-			if last != nil {
-				if before, err = head.Read(last); err != nil {
+			if prevRaw != nil {
+				if prev, err = head.Read(prevRaw); err != nil {
 					return err
 				}
 			}
 
-			return errEnough
+			return errStopScan
 		},
 	)
-	if err != nil && err != errEnough {
-		return nil, nil, fmt.Errorf("reading the earlier heads of %s: %w", code, err)
+	if err != nil && err != errStopScan {
+		return nil, nil, fmt.Errorf("reading the earlier heads of %s: %w", province, err)
 	}
 
-	return before, next, nil
+	return prev, next, nil
 }
 
-// rollBackCompromised rolls back each province for which n pins another head than the national list
-// in force.
-func (m *Machine) rollBackCompromised(b *store.Batch, n *national.Document) error {
-	for _, p := range m.order {
-		entry, listed := n.Province(p.code)
+// rollBackCompromised rolls back each province whose pinned head differs between nationalList and
+// the national list in force.
+func (m *Machine) rollBackCompromised(b *store.Batch, nationalList *national.Document) error {
+	for _, p := range m.sortedProvinces {
+		entry, listed := nationalList.Province(p.code)
 		if !listed || !entry.InCompromisedEpoch() {
 			continue
 		}
 
-		old, _ := m.national.list.Province(p.code)
-		samePin := old != nil && old.Compromised != nil && *old.Compromised == *entry.Compromised
+		oldEntry, _ := m.national.list.Province(p.code)
+		samePin := oldEntry != nil && oldEntry.Compromised != nil && *oldEntry.Compromised == *entry.Compromised
 		if samePin {
 			continue
 		}
@@ -114,75 +115,76 @@ func (m *Machine) rollBackCompromised(b *store.Batch, n *national.Document) erro
 	return nil
 }
 
-// rollBack drops everything that c does not pin (rule H9 of docs/spec.md). The proof of an
+// rollBack drops everything that compromise does not pin (rule H9 of docs/spec.md). The proof of an
 // equivocation stays among the past evidence.
-func rollBack(b *store.Batch, p *province, c *national.Compromise) error {
+func rollBack(b *store.Batch, p *province, compromise *national.Compromise) error {
 	if err := dropUnaccepted(b, p); err != nil {
 		return err
 	}
 
 	p.log.leafCount.facts = nil // no list lets the removed leaves count
-	if err := truncateToPin(b, p, c.Log); err != nil {
+	if err := truncateToPin(b, p, compromise.Log); err != nil {
 		return err
 	}
 
 	p.minHead = nil
-	p.heartbeats.lost = true
+	p.heartbeats.mayHaveLostBatches = true
 	b.Delete(store.MinHeadKey(p.code))
-	if p.head != nil && p.head.CompromiseEntry() != *c {
+	if p.head != nil && p.head.CompromiseEntry() != *compromise {
 		p.head = nil
 		b.Delete(store.HeadKey(p.code))
 	}
 
-	if p.list != nil && p.list.Digest == c.TrustList {
+	if p.list != nil && p.list.Digest == compromise.TrustList {
 		p.log.leafCount.facts = p.list.facts
 	} else {
 		p.list = nil
-		p.shrunk = ""
-		p.lastComplete = trust.Digest{}
-		p.keyDropped = false
+		p.omissions = ""
+		p.lastCompleteList = trust.Digest{}
+		p.subjectKeyDropped = false
 		b.Delete(store.FactsKey(p.code))
 	}
 
 	return p.log.recount(b)
 }
 
-// truncateToPin is rewind for a log whose leaves beyond want may be a thief's. Unlike rewindOwn, it
-// does not save those of the own log as unpublished, because the next epoch would append them.
-func truncateToPin(b *store.Batch, p *province, want national.LogState) error {
-	l := &p.log
-	if !p.local {
-		return l.rewind(b, want)
+// truncateToPin is like rewind, for a log whose leaves beyond target may come from an attacker.
+// Unlike rewindLocal, it does not save such leaves of the local log as unpublished, because the
+// next epoch would append them.
+func truncateToPin(b *store.Batch, p *province, target national.LogState) error {
+	log := &p.log
+	if !p.isLocal {
+		return log.rewind(b, target)
 	}
 
-	if err := l.reservePositions(b); err != nil {
+	if err := log.reservePositions(b); err != nil {
 		return err
 	}
 
-	sizeBefore := l.tree.Size()
-	if sizeBefore < want.Size { // a recovery may have saved pinned leaves as unpublished
-		if err := l.appendUnpublished(b, 0, math.MaxInt64); err != nil {
+	sizeBefore := log.tree.Size()
+	if sizeBefore < target.Size { // a recovery may have saved pinned leaves as unpublished
+		if err := log.appendUnpublished(b, 0, math.MaxInt64); err != nil {
 			return err
 		}
 	}
 
-	b.DeleteRange(store.UnpublishedKeys(l.code))
-	hadState, err := l.beginsWith(b, want)
+	b.DeleteRange(store.UnpublishedKeys(log.province))
+	hadState, err := log.hasPrefix(b, target)
 	if err != nil {
 		return err
 	}
 
 	if hadState {
-		return l.rewind(b, want)
+		return log.rewind(b, target)
 	}
 
-	if l.tree.Size() > sizeBefore { // the saved leaves did not lead to the pinned state
-		if err := l.truncate(b, sizeBefore); err != nil {
+	if log.tree.Size() > sizeBefore { // the saved leaves did not lead to the pinned state
+		if err := log.truncate(b, sizeBefore); err != nil {
 			return err
 		}
 	}
 
-	return l.rewindOwn(b, want) // keeps the log, as diverged
+	return log.rewindLocal(b, target) // keeps the log and marks it as diverged
 }
 
 // PinnedList returns the trust list that entry.Compromised pins, or nil if the cluster never stored it.
@@ -190,8 +192,8 @@ func PinnedList(r store.Reader, entry *national.Province) (*list.Document, error
 	return loadDocument(r, store.ListKey(entry.Code, entry.Compromised.TrustList), ReadList)
 }
 
-// pinnedList is PinnedList in the stored form, without findings.
-func pinnedList(r store.Reader, entry *national.Province) (*storedList, error) {
+// loadPinnedList is PinnedList in the stored form, without findings.
+func loadPinnedList(r store.Reader, entry *national.Province) (*storedList, error) {
 	raw, err := r.Load(store.ListKey(entry.Code, entry.Compromised.TrustList))
 	if err != nil || raw == nil {
 		return nil, err
@@ -199,10 +201,10 @@ func pinnedList(r store.Reader, entry *national.Province) (*storedList, error) {
 
 	d, err := ReadList(raw)
 	if err != nil {
-		return nil, fault(err)
+		return nil, asFatal(err)
 	}
 
-	return newStoredList(raw, FactsOf(d, list.Findings{}), nil), nil
+	return newStoredList(raw, NewListFacts(d, list.Findings{}), nil), nil
 }
 
 // restorePinned counts the log under the pinned list after a rollback, and restores the pinned head
@@ -212,7 +214,7 @@ func restorePinned(b *store.Batch, p *province) error {
 		return nil
 	}
 
-	if !p.log.leafCount.under(p.list.Digest) {
+	if !p.log.leafCount.usesList(p.list.Digest) {
 		p.log.leafCount.facts = p.list.facts
 		if err := p.log.recount(b); err != nil {
 			return err
@@ -229,13 +231,13 @@ func restorePinned(b *store.Batch, p *province) error {
 	}
 
 	for _, raw := range heads {
-		d, err := head.Read(raw)
+		pastHead, err := head.Read(raw)
 		if err != nil {
-			return fault(err)
+			return asFatal(err)
 		}
 
-		if d.CompromiseEntry() == *p.entry.Compromised {
-			p.head = d
+		if pastHead.CompromiseEntry() == *p.entry.Compromised {
+			p.head = pastHead
 			b.Set(store.HeadKey(p.code), raw)
 		}
 	}

@@ -42,25 +42,25 @@ func TestApplyChecksCommands(t *testing.T) {
 	foreignList := foreign.NextList(nil)
 	foreignHead := foreign.NextHead(later, nil).Raw
 	events := []statuslog.Event{consensustest.Revocation("a")}
-	divided := func(parts ...Part) any {
-		return &AppendEvents{Now: later, Signed: own.SignBatch(2, events...), Parts: parts}
+	divided := func(parts ...BatchPart) any {
+		return &AppendEvents{Now: later, SignedBatch: own.SignBatch(2, events...), Parts: parts}
 	}
 	proposal := func(officer, key string) any {
-		return &OpenProposal{Now: later, Officer: Officer{Name: officer}, Key: key, Events: events}
+		return &OpenProposal{Now: later, Officer: Officer{Name: officer}, IdempotencyKey: key, Events: events}
 	}
 	enroll := func(token byte, id, address string) any {
-		return &Enroll{Now: later, Token: trust.Digest{token}, Member: Member{ID: id, Address: address}}
+		return &Enroll{Now: later, TokenDigest: trust.Digest{token}, Member: Member{ID: id, Address: address}}
 	}
-	otherEpoch := &NewList{Facts: Facts{Summary: *foreignList.Summary()}}
+	otherEpoch := &ListMetadata{Facts: ListFacts{Summary: *foreignList.Summary()}}
 	otherEpoch.Facts.Summary.Province = own.Code
 	otherEpoch.Facts.Summary.Epoch = 2
 
 	r.run([]commandStep{
 		{"too many batches", &AppendBatches{Batches: make([][]byte, MaxBatches+1)}, trust.TooLarge},
-		{"empty request", divided(Part{}, Part{Count: 1}), trust.Malformed},
-		{"requests exceed the batch", divided(Part{Count: 2}), trust.Malformed},
-		{"one key for two requests", divided(Part{Key: "k", Count: 1}, Part{Key: "k", Count: 1}), trust.Malformed},
-		{"list of another epoch", &PublishList{Basis: r.basis(), New: otherEpoch}, trust.WrongEpoch},
+		{"empty request", divided(BatchPart{}, BatchPart{EventCount: 1}), trust.Malformed},
+		{"requests exceed the batch", divided(BatchPart{EventCount: 2}), trust.Malformed},
+		{"one key for two requests", divided(BatchPart{IdempotencyKey: "k", EventCount: 1}, BatchPart{IdempotencyKey: "k", EventCount: 1}), trust.Malformed},
+		{"list of another epoch", &PublishList{Basis: r.basis(), Metadata: otherEpoch}, trust.WrongEpoch},
 		{"own leaves from outside", &StageLeaves{Province: own.Code}, trust.ForeignProvince},
 		{"proof before any head", &RecordProof{Basis: r.basis(), Province: foreign.Code}, trust.Incomplete},
 		{
@@ -68,11 +68,11 @@ func TestApplyChecksCommands(t *testing.T) {
 			&AcceptUpdate{Now: later, Basis: r.basis(), Province: foreign.Code, Head: foreignHead},
 			trust.Incomplete,
 		},
-		{"mark within the log", &MarkLeaves{Province: own.Code, Verified: []uint64{0}}, ""},
-		{"mark beyond the log", &MarkLeaves{Province: own.Code, Verified: []uint64{1}}, trust.Malformed},
+		{"mark within the log", &MarkLeaves{Province: own.Code, VerifiedIndexes: []uint64{0}}, ""},
+		{"mark beyond the log", &MarkLeaves{Province: own.Code, VerifiedIndexes: []uint64{1}}, trust.Malformed},
 		{
 			"too many marks",
-			&MarkLeaves{Province: own.Code, Verified: make([]uint64, MaxVerifiedLeaves+1)},
+			&MarkLeaves{Province: own.Code, VerifiedIndexes: make([]uint64, MaxVerifiedLeaves+1)},
 			trust.Malformed,
 		},
 		{"too many counters", &CountNotes{Keys: make([]NoteKey, maxCounters+1)}, trust.Malformed},
@@ -82,8 +82,8 @@ func TestApplyChecksCommands(t *testing.T) {
 		{"rival proposal", proposal("li", "2"), Conflict},
 		{"data directory", &Register{ID: "a", Incarnation: Incarnation{1}}, ""},
 		{"another data directory", &Register{ID: "a", Incarnation: Incarnation{2}}, trust.MemberExists},
-		{"join token", &AddToken{Now: later, Token: trust.Digest{1}, Expires: later + 60}, ""},
-		{"another join token", &AddToken{Now: later, Token: trust.Digest{2}, Expires: later + 60}, ""},
+		{"join token", &AddToken{Now: later, TokenDigest: trust.Digest{1}, ExpiresAt: later + 60}, ""},
+		{"another join token", &AddToken{Now: later, TokenDigest: trust.Digest{2}, ExpiresAt: later + 60}, ""},
 		{"member", enroll(1, "b", "10.0.0.2:7101"), ""},
 		{"member at the same address", enroll(2, "c", "10.0.0.2:7101"), trust.MemberExists},
 		{"the first moves", &Relocate{Now: later, ID: "b", Address: "10.0.0.3:7101"}, ""},
@@ -108,7 +108,7 @@ func TestFirstNationalListMustBePinned(t *testing.T) {
 		{"another list is pinned", trust.Digest{1}, trust.NotPinned},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			reply, err := Refusal(checkNational(nil, d, &AcceptNational{Now: consensustest.StartTime, Pin: c.pin}))
+			reply, err := ReplyFromRefusal(checkNationalList(nil, d, &AcceptNational{Now: consensustest.StartTime, Pin: c.pin}))
 			if err != nil || reply.Code != c.want {
 				t.Errorf("checkNational(pin %s) = %q, %v, want %q", c.pin.Short(), reply.Code, err, c.want)
 			}
@@ -120,9 +120,9 @@ func TestListThatWasComparedWithAnotherIsStale(t *testing.T) {
 	r := newReplicas(t, 1, 0)
 	next := r.world.Provinces[consensustest.LocalProvince].NextList(nil)
 	entry, _ := r.world.National().Province(consensustest.LocalProvince)
-	facts := &NewList{Facts: *NewFacts(next, entry, r.world.National().Roots), Before: trust.Digest{1}}
+	facts := &ListMetadata{Facts: *EvaluateList(next, entry, r.world.National().Roots), PreviousDigest: trust.Digest{1}}
 
-	if got := r.try(&PublishList{Now: later, Basis: r.basis(), Raw: next.Raw, New: facts}); got.Outcome != Stale {
+	if got := r.try(&PublishList{Now: later, Basis: r.basis(), Raw: next.Raw, Metadata: facts}); got.Outcome != Stale {
 		t.Errorf("Apply() = %+v, want a stale outcome", got)
 	}
 }
@@ -166,7 +166,7 @@ func TestChangedAffirmationNeedsApproval(t *testing.T) {
 			Expires:   end,
 			Licence:   licence,
 		})
-		return &AppendEvents{Now: later, Signed: signed, Parts: []Part{{Count: 1}}}
+		return &AppendEvents{Now: later, SignedBatch: signed, Parts: []BatchPart{{EventCount: 1}}}
 	}
 
 	r.run([]commandStep{
@@ -198,7 +198,7 @@ func TestLastPieceAppliesTheCommand(t *testing.T) {
 	r := newReplicas(t, 1, 0)
 	split := func(number uint64) []*Piece {
 		document := SettingsDocument{Number: number, Raw: make([]byte, PieceBytes)}
-		return Pieces(consensustest.Must(Encode(&PutSettings{Document: document})))
+		return SplitCommand(consensustest.Must(Encode(&PutSettings{Document: document})))
 	}
 	first := split(1)
 	second := split(2)
@@ -217,7 +217,7 @@ func TestLastPieceAppliesTheCommand(t *testing.T) {
 		got := r.try(step.piece).Outcome
 		v, _ := r.read()
 		settings := consensustest.Must(LoadSettings(v))
-		stored := settings.Of(trust.Digest{}).Number
+		stored := settings.DocumentBy(trust.Digest{}).Number
 		if got != step.want || stored != step.stored {
 			t.Errorf("step %d: outcome %d and document %d, want %d and %d", i, got, stored, step.want, step.stored)
 		}
@@ -255,8 +255,8 @@ func TestStagedLeavesOfAnotherLogAreDropped(t *testing.T) {
 			h := &head.Document{Head: head.Head{Issued: later}}
 			h.Log.Size = tree.Size()
 			h.Log.Root = tree.Root()
-			got, err := log.pinnedLeaves(b, &AcceptUpdate{Leaves: pinned}, h, 0)
-			if err != nil || len(got.store) != len(pinned) || log.staged != nil {
+			got, err := log.prepareExtension(b, &AcceptUpdate{Leaves: pinned}, h, 0)
+			if err != nil || len(got.newLeaves) != len(pinned) || log.staged != nil {
 				t.Errorf("pinnedLeaves() = %+v, %v, want the head's leaves in place of the staged ones", got, err)
 			}
 		})
@@ -295,8 +295,8 @@ func TestHeadWithinTheStagedLeaves(t *testing.T) {
 			h := &head.Document{Head: head.Head{Issued: c.issued}}
 			h.Log.Size = tree.Size()
 			h.Log.Root = tree.Root()
-			_, err := log.pinnedLeaves(b, &AcceptUpdate{}, h, 0)
-			if reply, fatal := Refusal(err); fatal != nil || reply.Code != c.want {
+			_, err := log.prepareExtension(b, &AcceptUpdate{}, h, 0)
+			if reply, fatal := ReplyFromRefusal(err); fatal != nil || reply.Code != c.want {
 				t.Errorf("pinnedLeaves(a head %d s after its last leaf) = %v, want %q", c.issued-later, err, c.want)
 			}
 		})
@@ -317,8 +317,8 @@ func TestHeadNeedsTheListThatItPins(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			h := *p.head
 			h.TrustList.Digest = c.pinned
-			_, err := p.pinnedList(nil, &h)
-			if reply, fatal := Refusal(err); fatal != nil || reply.Code != c.want {
+			_, err := p.resolvePinnedList(nil, &h)
+			if reply, fatal := ReplyFromRefusal(err); fatal != nil || reply.Code != c.want {
 				t.Errorf("pinnedList(a head that pins %s) = %v, want %q", c.pinned.Short(), err, c.want)
 			}
 		})
@@ -331,16 +331,16 @@ func TestClusterVersionIsNeverLowered(t *testing.T) {
 	defer b.Drop()
 
 	for _, step := range []struct{ to, want uint64 }{{0, 1}, {3, 3}, {2, 3}} {
-		consensustest.Must(0, m.raiseVersion(b, &RaiseVersion{To: step.to}))
+		consensustest.Must(0, m.raiseVersion(b, &RaiseVersion{Version: step.to}))
 		stored := consensustest.Must(ClusterVersion(b))
 		if got := m.ClusterVersion(); got != step.want || stored != step.want {
 			t.Errorf("the version after raising it to %d = %d, stored %d, want %d", step.to, got, stored, step.want)
 		}
 	}
 
-	for newest, want := range map[uint64]error{2: ErrNewer, 3: nil} {
+	for newest, want := range map[uint64]error{2: ErrNeedsNewerRelease, 3: nil} {
 		t.Run(fmt.Sprintf("program supports version %d", newest), func(t *testing.T) {
-			if err := CheckVersion(3, newest); !errors.Is(err, want) {
+			if err := CheckClusterVersion(3, newest); !errors.Is(err, want) {
 				t.Errorf("CheckVersion(3, %d) = %v, want %v", newest, err, want)
 			}
 		})

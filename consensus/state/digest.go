@@ -13,205 +13,206 @@ import (
 // neither on the storage layout nor on messages.
 
 const (
-	// digestForm is the version of the canonical form. It may change only with the cluster version,
-	// so all nodes switch together.
-	digestForm = 1
-	// DigestsKept is the number of recent entries whose digests are kept. It exceeds the Raft log
-	// that is retained for a lagging node.
-	DigestsKept = 1 << 15
+	// digestVersion is the version of the canonical form. It may change only with the cluster
+	// version, so all nodes switch together.
+	digestVersion = 1
+	// RetainedDigests is the number of recent entries whose digests are kept. It exceeds the Raft
+	// log that is retained for a lagging node.
+	RetainedDigests = 1 << 15
 )
 
-// A Decided records the digest after one entry.
-type Decided struct {
-	_      struct{} `cbor:",toarray"`
-	Index  uint64   // of the entry
-	Kind   Kind     // of its command; 0: a change of Raft's configuration
-	Digest Digest   // of all decisions up to and including this entry
+// An EntryDigest records the digest after one entry of the Raft log.
+type EntryDigest struct {
+	_      struct{}    `cbor:",toarray"`
+	Index  uint64      // of the entry
+	Kind   CommandKind // of the entry's command, or 0 for a Raft configuration change
+	Digest Digest      // of all decisions up to and including this entry
 }
 
-// DecidedAt returns the last digest at or before index. ok is false if it is no longer kept. All
+// DigestAt returns the last digest at or before index. ok is false if it is no longer kept. All
 // nodes that applied index return the same entry.
-func DecidedAt(r store.Reader, index uint64) (d Decided, ok bool, err error) {
-	for at := index; at > 0 && index-at < DigestsKept; at-- {
-		found, err := loadOptional(r, store.DecidedKey(at%DigestsKept), &d)
+func DigestAt(r store.Reader, index uint64) (d EntryDigest, ok bool, err error) {
+	for i := index; i > 0 && index-i < RetainedDigests; i-- {
+		found, err := loadOptional(r, store.DecidedKey(i%RetainedDigests), &d)
 		if err != nil {
-			return d, false, fmt.Errorf("reading the digest of entry %d: %w", at, err)
+			return d, false, fmt.Errorf("reading the digest of entry %d: %w", i, err)
 		}
 
-		if found && d.Index == at {
+		if found && d.Index == i {
 			return d, true, nil
 		}
 	}
 
-	return Decided{}, false, nil
+	return EntryDigest{}, false, nil
 }
 
-// A covering describes how the digest covers a table of the database.
-type covering uint8
+// A coverage describes how the digest covers a table of the database.
+type coverage uint8
 
 const (
-	byNothing  covering = iota
-	bySummary           // through the summary of the state, with every entry
-	byMembers           // likewise, through the summary of nodes and join tokens
-	byCommand           // through the command and its outcome
-	byDecision          // through a note in the entry's digest
+	notCovered        coverage = iota
+	coveredBySummary           // through the summary of the state, with every entry
+	coveredByMembers           // likewise, through the summary of nodes and join tokens
+	coveredByCommand           // through the command and its outcome
+	coveredByDecision          // through a note in the entry's digest
 )
 
-// covered lists the tables by the first byte of their keys (see consensus/storage/store/keys.go). A
-// write to an unlisted table stops the node, so the first test of a new command reveals missing
-// coverage.
-var covered = [256]covering{
-	'm': bySummary,
-	'n': bySummary,
-	'r': bySummary,
-	'p': bySummary,
-	'l': bySummary,
-	'x': bySummary,
+// coverageByTable lists the tables by the first byte of their keys (see
+// consensus/storage/store/keys.go). A write to an unlisted table stops the node, so the first test
+// of a new command reveals missing coverage.
+var coverageByTable = [256]coverage{
+	'm': coveredBySummary,
+	'n': coveredBySummary,
+	'r': coveredBySummary,
+	'p': coveredBySummary,
+	'l': coveredBySummary,
+	'x': coveredBySummary,
 	// 'g': each proof is in the summary during its epoch
-	'h': bySummary,
-	'w': bySummary,
-	'q': bySummary,
-	'f': bySummary,
-	'g': bySummary,
+	'h': coveredBySummary,
+	'w': coveredBySummary,
+	'q': coveredBySummary,
+	'f': coveredBySummary,
+	'g': coveredBySummary,
 	// the root of the log, and which leaves do not count
-	'b': bySummary,
-	's': bySummary,
-	'i': bySummary,
-	'I': bySummary,
-	'd': bySummary,
-	'H': bySummary, // each earlier head was in the summary
-	'a': bySummary, // each digest includes the previous one
-	'c': byMembers,
-	't': byMembers,
-	'y': byMembers,
-	'N': byCommand, // notes
-	'O': byCommand, // objections
-	'S': byCommand, // province settings
-	'j': byCommand, // pieces of a command that has no effect yet
-	'u': byCommand, // leaves that are saved as unpublished
-	'C': byCommand, // events that a new epoch removed
-	'A': byCommand,
-	'E': byCommand, // proposals
-	'e': byDecision,
-	'k': byDecision,
-	'o': byDecision,
+	'b': coveredBySummary,
+	's': coveredBySummary,
+	'i': coveredBySummary,
+	'I': coveredBySummary,
+	'd': coveredBySummary,
+	'H': coveredBySummary, // each earlier head was in the summary
+	'a': coveredBySummary, // each digest includes the previous one
+	'c': coveredByMembers,
+	't': coveredByMembers,
+	'y': coveredByMembers,
+	'N': coveredByCommand, // notes
+	'O': coveredByCommand, // objections
+	'S': coveredByCommand, // province settings
+	'j': coveredByCommand, // pieces of a command that has no effect yet
+	'u': coveredByCommand, // leaves that are saved as unpublished
+	'C': coveredByCommand, // events that a new epoch removed
+	'A': coveredByCommand,
+	'E': coveredByCommand, // proposals
+	'e': coveredByDecision,
+	'k': coveredByDecision,
+	'o': coveredByDecision,
 }
 
 // A digestChain computes the digest of each entry from the previous one.
 type digestChain struct {
-	last    Digest // of the last applied entry
-	members Digest // of the records of nodes and join tokens
-	noted   canon  // decisions of the current entry that the summary does not contain
-	buffer  canon
+	lastDigest     Digest       // of the last applied entry
+	membersDigest  Digest       // of the records of nodes and join tokens
+	extraDecisions canonicalBuf // decisions of the current entry that the summary does not contain
+	buffer         canonicalBuf
 }
 
-func (f *digestChain) load(v *store.View, applied uint64) error {
-	if applied > 0 {
-		d, ok, err := DecidedAt(v, applied)
+func (c *digestChain) load(v *store.View, appliedIndex uint64) error {
+	if appliedIndex > 0 {
+		d, ok, err := DigestAt(v, appliedIndex)
 		if err != nil {
 			return err
 		}
 
-		if !ok || d.Index != applied {
-			return fmt.Errorf("the database lacks the digest of entry %d", applied)
+		if !ok || d.Index != appliedIndex {
+			return fmt.Errorf("the database lacks the digest of entry %d", appliedIndex)
 		}
 
-		f.last = d.Digest
+		c.lastDigest = d.Digest
 	}
 
-	return f.summarizeMembers(v)
+	return c.updateMembersDigest(v)
 }
 
-// append computes and stores the digest of an applied entry. summary appends the state after the entry.
-func (f *digestChain) append(
+// append computes and stores the digest of an applied entry. appendSummary appends the state after
+// the entry.
+func (c *digestChain) append(
 	b *store.Batch,
-	entry Decided,
+	entry EntryDigest,
 	command []byte,
 	reply *Reply,
-	summary func(canon) canon,
+	appendSummary func(canonicalBuf) canonicalBuf,
 ) error {
 	for _, table := range b.Tables() {
-		switch covered[table] {
-		case byNothing:
+		switch coverageByTable[table] {
+		case notCovered:
 			return fmt.Errorf("%s writes to table %q, which the digest of decisions does not cover", entry.Kind, table)
-		case byMembers:
-			if err := f.summarizeMembers(b); err != nil {
+		case coveredByMembers:
+			if err := c.updateMembersDigest(b); err != nil {
 				return err
 			}
 		}
 	}
 
-	c := f.buffer[:0].number(digestForm).digest(f.last)
-	c = c.number(entry.Index).number(uint64(entry.Kind)).digest(sha256.Sum256(command)).reply(reply)
-	c = append(c.number(uint64(len(f.noted))), f.noted...)
-	c = summary(c)
-	entry.Digest = c.sum()
-	f.buffer = c
-	f.noted = f.noted[:0]
-	f.last = entry.Digest
-	b.Set(store.DecidedKey(entry.Index%DigestsKept), encode(entry))
+	buf := c.buffer[:0].number(digestVersion).digest(c.lastDigest)
+	buf = buf.number(entry.Index).number(uint64(entry.Kind)).digest(sha256.Sum256(command)).reply(reply)
+	buf = append(buf.number(uint64(len(c.extraDecisions))), c.extraDecisions...)
+	buf = appendSummary(buf)
+	entry.Digest = buf.sum()
+	c.buffer = buf
+	c.extraDecisions = c.extraDecisions[:0]
+	c.lastDigest = entry.Digest
+	b.Set(store.DecidedKey(entry.Index%RetainedDigests), encode(entry))
 	return nil
 }
 
 // Digest returns the digest of all decisions up to AppliedIndex.
-func (m *Machine) Digest() Digest { return m.digests.last }
+func (m *Machine) Digest() Digest { return m.digests.lastDigest }
 
-// summary appends and resets the digests of the events that this entry stored. It then appends the
-// state of the whole registry.
-func (m *Machine) summary(c canon) canon {
-	for _, p := range m.order {
-		if p.log.eventsSum != (Digest{}) {
-			c = c.text(string(p.code)).digest(p.log.eventsSum)
-			p.log.eventsSum = Digest{}
+// appendSummary appends and resets the digests of the events that this entry stored. It then
+// appends the state of the whole registry.
+func (m *Machine) appendSummary(buf canonicalBuf) canonicalBuf {
+	for _, p := range m.sortedProvinces {
+		if p.log.eventsDigest != (Digest{}) {
+			buf = buf.text(string(p.code)).digest(p.log.eventsDigest)
+			p.log.eventsDigest = Digest{}
 		}
 	}
 
-	c = c.time(m.newest).flag(m.national.contested()).flag(m.national.list != nil)
+	buf = buf.time(m.latestTime).flag(m.national.isContested()).flag(m.national.list != nil)
 	for _, f := range m.national.forks {
-		c = c.digest(f.Rival)
+		buf = buf.digest(f.Rival)
 	}
 
 	if m.national.list != nil {
-		c = c.digest(m.national.list.Digest)
+		buf = buf.digest(m.national.list.Digest)
 	}
 
-	if u := m.recovery.status; u == nil {
-		c = c.flag(false)
+	if status := m.recovery.status; status == nil {
+		buf = buf.flag(false)
 	} else {
-		c = c.flag(true).time(u.StartedAt).flag(u.NoOtherProvince).flag(u.NeedsNewEpoch)
-		for _, code := range u.SkippedProvinces {
-			c = c.text(string(code))
+		buf = buf.flag(true).time(status.StartedAt).flag(status.NoOtherProvince).flag(status.NeedsNewEpoch)
+		for _, code := range status.SkippedProvinces {
+			buf = buf.text(string(code))
 		}
 	}
 
-	c = c.digest(m.digests.members).number(uint64(len(m.order)))
-	for _, p := range m.order {
-		c = c.digest(p.sum)
+	buf = buf.digest(m.digests.membersDigest).number(uint64(len(m.sortedProvinces)))
+	for _, p := range m.sortedProvinces {
+		buf = buf.digest(p.digest)
 	}
 
-	if m.version > 1 {
-		c = c.number(m.version)
+	if m.clusterVersion > 1 {
+		buf = buf.number(m.clusterVersion)
 	}
 
-	return c
+	return buf
 }
 
-// summary appends the state of the province.
-func (p *province) summary(c canon) canon {
-	if p.list == nil { // as after a start, also if a rollback has dropped the list
-		p.anchors = anchorsCache{}
-	} else if p.anchors.of != p.list {
-		p.anchors.of = p.list
-		p.anchors.sum = canon(nil).anchors(p.list).sum()
+// appendSummary appends the state of the province.
+func (p *province) appendSummary(buf canonicalBuf) canonicalBuf {
+	if p.list == nil { // Match the state after a restart, even if a rollback has dropped the list.
+		p.findingsDigest = findingsDigestCache{}
+	} else if p.findingsDigest.list != p.list {
+		p.findingsDigest.list = p.list
+		p.findingsDigest.sum = canonicalBuf(nil).findings(p.list).sum()
 	}
 
-	c = c.text(string(p.code)).flag(p.entry != nil).number(p.epoch).number(p.log.given).flag(p.log.diverged)
-	c = c.log(p.log.tree, p.log.end).digest(p.log.leafCount.sum)
-	c = c.log(p.log.staged, p.log.stagedEnd).digest(p.log.stagedList)
-	c = c.digest(p.anchors.sum).flag(p.shrunk != "").flag(p.keyDropped).digest(p.lastComplete)
-	c = c.digest(sha256.Sum256(p.pending))
+	buf = buf.text(string(p.code)).flag(p.entry != nil).number(p.epoch).number(p.log.reservedEnd).flag(p.log.diverged)
+	buf = buf.log(p.log.tree, p.log.end).digest(p.log.leafCount.ignoredDigest)
+	buf = buf.log(p.log.staged, p.log.stagedEnd).digest(p.log.stagedList)
+	buf = buf.digest(p.findingsDigest.sum).flag(p.omissions != "").flag(p.subjectKeyDropped).digest(p.lastCompleteList)
+	buf = buf.digest(sha256.Sum256(p.pendingHead))
 
-	var documents [5]trust.Digest // zero: there is none
+	var documents [5]trust.Digest // zero for a document that is absent
 	if p.list != nil {
 		documents[0] = p.list.Digest
 	}
@@ -230,28 +231,29 @@ func (p *province) summary(c canon) canon {
 	}
 
 	for _, d := range documents {
-		c = c.digest(d)
+		buf = buf.digest(d)
 	}
 
-	return c
+	return buf
 }
 
-// summarize updates sum after a change.
-func (p *province) summarize() {
+// updateDigest recomputes the province's digest after a change.
+func (p *province) updateDigest() {
 	p.dirty = false
 	p.log.dirty = false
 	p.viewStale = true
-	p.sum = p.summary(make(canon, 0, 1024)).sum()
+	p.digest = p.appendSummary(make(canonicalBuf, 0, 1024)).sum()
 }
 
-// anchorsCache caches the digest of a list's findings, because a list may have thousands of anchors.
-type anchorsCache struct {
-	of  *storedList
-	sum Digest
+// findingsDigestCache caches the digest of a list's findings, because a list may have thousands of
+// anchors.
+type findingsDigestCache struct {
+	list *storedList
+	sum  Digest
 }
 
-// summarizeMembers hashes the few records of nodes and join tokens.
-func (f *digestChain) summarizeMembers(r store.Reader) error {
+// updateMembersDigest hashes the few records of nodes and join tokens.
+func (c *digestChain) updateMembersDigest(r store.Reader) error {
 	members, err := Members(r)
 	if err != nil {
 		return err
@@ -262,27 +264,27 @@ func (f *digestChain) summarizeMembers(r store.Reader) error {
 		return err
 	}
 
-	var c canon
-	c = c.number(uint64(len(members)))
+	var buf canonicalBuf
+	buf = buf.number(uint64(len(members)))
 	for i := range members {
-		c = c.member(&members[i])
+		buf = buf.member(&members[i])
 	}
 
-	c = c.number(uint64(len(registrations)))
-	for _, s := range registrations {
-		c = append(c.text(s.ID), s.Incarnation[:]...).flag(s.Reader)
+	buf = buf.number(uint64(len(registrations)))
+	for _, registration := range registrations {
+		buf = append(buf.text(registration.ID), registration.Incarnation[:]...).flag(registration.IsReader)
 	}
 
 	lower, upper := store.AllTokens()
-	err = scan(r, lower, upper, func(key []byte, t *token) error {
-		c = append(c, key[1:]...).time(t.Expires).flag(t.UsedBy != nil)
+	err = scanRecords(r, lower, upper, func(key []byte, t *joinToken) error {
+		buf = append(buf, key[1:]...).time(t.ExpiresAt).flag(t.UsedBy != nil)
 		if t.UsedBy != nil {
-			c = c.member(t.UsedBy)
+			buf = buf.member(t.UsedBy)
 		}
 
 		return nil
 	})
 
-	f.members = c.sum()
+	c.membersDigest = buf.sum()
 	return err
 }

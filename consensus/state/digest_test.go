@@ -33,25 +33,25 @@ func TestSummaryHasEveryField(t *testing.T) {
 		"entry":      func(p *province) { p.entry = &national.Province{} },
 		"epoch":      func(p *province) { p.epoch++ },
 		"tree":       func(p *province) { p.log.tree = longer() },
-		"end":        func(p *province) { p.log.end.Recorded++ },
+		"end":        func(p *province) { p.log.end.RecordedAt++ },
 		"staged":     func(p *province) { p.log.staged.Append([]byte{2}) },
 		"stagedEnd":  func(p *province) { p.log.stagedEnd.Position++ },
 		"stagedList": func(p *province) { p.log.stagedList = digest },
 		"diverged":   func(p *province) { p.log.diverged = true },
-		"given":      func(p *province) { p.log.given++ },
+		"given":      func(p *province) { p.log.reservedEnd++ },
 		"list": func(p *province) {
-			p.list = newStoredList(nil, &Facts{Summary: list.Summary{Digest: digest}}, nil)
+			p.list = newStoredList(nil, &ListFacts{Summary: list.Summary{Digest: digest}}, nil)
 		},
-		"shrunk":       func(p *province) { p.shrunk = "an anchor" },
-		"keyDropped":   func(p *province) { p.keyDropped = true },
-		"lastComplete": func(p *province) { p.lastComplete = digest },
+		"shrunk":       func(p *province) { p.omissions = "an anchor" },
+		"keyDropped":   func(p *province) { p.subjectKeyDropped = true },
+		"lastComplete": func(p *province) { p.lastCompleteList = digest },
 		"head":         func(p *province) { p.head = &head.Document{Digest: digest} },
 		"minHead":      func(p *province) { p.minHead = &head.Document{Digest: digest} },
-		"pending":      func(p *province) { p.pending = []byte{1} },
+		"pending":      func(p *province) { p.pendingHead = []byte{1} },
 		"evidence": func(p *province) {
 			p.evidence = &registry.Evidence{A: &head.Document{Digest: digest}, B: &head.Document{}}
 		},
-		"leafCount": func(p *province) { p.log.leafCount.sum = Digest{7} },
+		"leafCount": func(p *province) { p.log.leafCount.ignoredDigest = Digest{7} },
 	}
 
 	other := map[string]string{
@@ -77,7 +77,7 @@ func TestSummaryHasEveryField(t *testing.T) {
 		return p
 	}
 
-	plain := before().summary(nil).sum()
+	plain := before().appendSummary(nil).sum()
 	var fields []reflect.StructField
 	for _, part := range []any{province{}, statusLog{}, leafCount{}} {
 		fields = append(fields, reflect.VisibleFields(reflect.TypeOf(part))...)
@@ -96,7 +96,7 @@ func TestSummaryHasEveryField(t *testing.T) {
 
 			p := before()
 			change(p)
-			if p.summary(nil).sum() == plain {
+			if p.appendSummary(nil).sum() == plain {
 				t.Errorf("the summary of a province is the same with another %s", f.Name)
 			}
 		})
@@ -160,12 +160,12 @@ func (p *pair) apply(body any) (same bool) {
 func TestDigestTellsDecisionsApart(t *testing.T) {
 	w := consensustest.NewWorld()
 	p := newPair(t)
-	basis := Basis{National: w.NationalLists[0].Digest}
-	if !p.apply(&AcceptNational{Now: consensustest.StartTime, Pin: basis.National, Raws: w.RawNationalLists()}) {
+	basis := Basis{NationalDigest: w.NationalLists[0].Digest}
+	if !p.apply(&AcceptNational{Now: consensustest.StartTime, Pin: basis.NationalDigest, Envelopes: w.RawNationalLists()}) {
 		t.Fatal("two nodes decided alike and have different digests")
 	}
 
-	p.nodes[1].Judge(func(command any) error {
+	p.nodes[1].SetCommandFilter(func(command any) error {
 		if _, publishes := command.(*PublishList); publishes {
 			return trust.Refuse(trust.Malformed, "a character that this build does not know")
 		}
@@ -190,10 +190,10 @@ func TestDigestTellsDecisionsApart(t *testing.T) {
 	}
 
 	for index := range p.index + 1 {
-		var kept [2]Decided
+		var kept [2]EntryDigest
 		for i, s := range p.stores {
 			v := consensustest.Must(s.View())
-			d, ok, err := DecidedAt(v, index)
+			d, ok, err := DigestAt(v, index)
 			if err != nil || ok != (index > 0) || d.Index != index {
 				t.Errorf("DecidedAt(%d) = %+v, %v, %v, want the digest of that entry", index, d, ok, err)
 			}
@@ -238,10 +238,10 @@ func TestMinimumHeadSurvivesRestart(t *testing.T) {
 		p.load(i)
 	}
 
-	basis := Basis{National: w.NationalLists[0].Digest}
+	basis := Basis{NationalDigest: w.NationalLists[0].Digest}
 	foreign := w.Provinces[consensustest.ForeignProvince]
 	foreign.NextList(nil)
-	p.apply(&AcceptNational{Now: consensustest.StartTime, Pin: basis.National, Raws: w.RawNationalLists()})
+	p.apply(&AcceptNational{Now: consensustest.StartTime, Pin: basis.NationalDigest, Envelopes: w.RawNationalLists()})
 	p.apply(&FinishRecovery{
 		Now:          consensustest.StartTime,
 		Basis:        basis,

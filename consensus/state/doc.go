@@ -7,10 +7,10 @@
 // part of the state.
 //
 // Apply verifies no signatures, because that would be slow on every node. The leader does so before
-// it proposes a command, and records in the command which national list named the keys. If another
-// list is in force by then, the outcome is Stale and the leader verifies again. Apply checks
-// everything that depends on the state: that heads and lists succeed the stored ones, the numbers
-// of batches, the positions for which keys are valid, digests, Merkle roots and times.
+// it proposes a command, and records in the command which national list named the keys. If a
+// different list is in force by then, the outcome is Stale and the leader verifies again. Apply
+// checks everything that depends on the state: that heads and lists succeed the stored ones, the
+// numbers of batches, the positions for which keys are valid, digests, Merkle roots and times.
 //
 // A Source offers the applied state as read transactions. A ReadTx is an immutable snapshot of a
 // registry.View with its events, lists and leaves. It keeps old database files on disk until it is

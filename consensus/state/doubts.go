@@ -9,56 +9,57 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// InDoubt reports whether the void entry is the one that leaves its subject in doubt, now or once
-// the end that it states has passed. That is true of one entry per such subject and authority.
-func InDoubt(v *store.View, p *registry.Province, void *statuslog.Entry) (bool, error) {
-	entries, err := Events(v, p, void.Authority, void.Kind, void.Subject)
+// InDoubt reports whether voidEntry is the entry that leaves its subject in doubt, either now or
+// after the expiry date that it states. There is one such entry for each authority and subject in
+// doubt.
+func InDoubt(v *store.View, p *registry.Province, voidEntry *statuslog.Entry) (bool, error) {
+	entries, err := Events(v, p, voidEntry.Authority, voidEntry.Kind, voidEntry.Subject)
 	if err != nil {
 		return false, err
 	}
 
 	cause := statuslog.Fold(entries, math.MaxInt64).DoubtEntry()
-	return cause != nil && cause.Ref == void.Ref && cause.Recorded == void.Recorded, nil
+	return cause != nil && cause.Ref == voidEntry.Ref && cause.Recorded == voidEntry.Recorded, nil
 }
 
 // CountDoubts returns the number of p's subjects whose status is in doubt. It looks up every void
-// event, so it may take seconds. It polls stop and returns its error.
-func CountDoubts(v *store.View, p *registry.Province, stop func() error) (n int, err error) {
-	count := func(void *statuslog.Entry) error {
-		yes, err := InDoubt(v, p, void)
-		if yes {
+// event, so it may take seconds. It polls checkCancelled and stops at the first error.
+func CountDoubts(v *store.View, p *registry.Province, checkCancelled func() error) (n int, err error) {
+	countIfInDoubt := func(voidEntry *statuslog.Entry) error {
+		inDoubt, err := InDoubt(v, p, voidEntry)
+		if inDoubt {
 			n++
 		}
 
-		return errors.Join(err, stop())
+		return errors.Join(err, checkCancelled())
 	}
 
-	for _, u := range p.IgnoredLeaves {
-		if !statuslog.IgnoreReason(u.Reason).VoidsEntries() {
+	for _, ignoredLeaf := range p.IgnoredLeaves {
+		if !statuslog.IgnoreReason(ignoredLeaf.Reason).VoidsEntries() {
 			continue
 		}
 
-		raw, err := leafAt(v, p.Code, u.Position)
+		raw, err := rawLeafAtPosition(v, p.Code, ignoredLeaf.Position)
 		if err != nil {
 			return 0, err
 		}
 
-		leaf, signed, err := readLeaf(raw)
+		leaf, signedBatch, err := parseLeaf(raw)
 		if err != nil {
-			return 0, fault(err)
+			return 0, asFatal(err)
 		}
 
-		for _, e := range signed.Entries(leaf.Position, leaf.Recorded) {
+		for _, e := range signedBatch.Entries(leaf.Position, leaf.Recorded) {
 			if !e.CanBeVoid() {
 				continue
 			}
 
-			if err := count(&e); err != nil {
+			if err := countIfInDoubt(&e); err != nil {
 				return 0, err
 			}
 		}
 	}
 
-	err = EachTruncated(v, p, 0, count)
+	err = EachTruncatedEvent(v, p, 0, countIfInDoubt)
 	return n, err
 }

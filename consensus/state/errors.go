@@ -2,7 +2,8 @@ package state
 
 import "errors"
 
-// Errors for requests that could not be decided. A refusal (trust.Refusal, NumberError) is a decision.
+// Errors for requests that could not be decided. A refusal (trust.Refusal, BatchNumberError) is a
+// decision.
 var (
 	// ErrNoLeader is returned when the cluster has no leader that this node can reach. Nothing was
 	// changed.
@@ -10,12 +11,12 @@ var (
 	// ErrUnknownOutcome is returned when the leader was lost or the caller timed out after a write
 	// was submitted. The write may still take effect.
 	ErrUnknownOutcome = errors.New("the outcome of the write is unknown")
-	// ErrBusy is returned when too many writes are in flight, or the state moved during every
+	// ErrBusy is returned when too many writes are in flight, or the state changed during every
 	// attempt. Nothing was changed.
 	ErrBusy = errors.New("the cluster is busy")
-	// ErrCounting is returned when a log is not yet completely counted under a new trust list. Nothing
-	// was changed, and the same request continues the count.
-	ErrCounting = errors.New("the status log is still being counted under the new trust list")
+	// ErrCountInProgress is returned when a log is not yet completely counted under a new trust
+	// list. Nothing was changed, and repeating the request continues the count.
+	ErrCountInProgress = errors.New("the status log is still being counted under the new trust list")
 	// ErrClosed is returned after the registry was closed.
 	ErrClosed = errors.New("the registry is closed")
 	// ErrStopped is returned when the node has stopped itself.

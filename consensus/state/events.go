@@ -12,14 +12,14 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// maxExamined bounds the keys examined for one authority and subject. It includes those of leaves
-// that do not count.
-const maxExamined = 16 * statuslog.MaxHistory
+// maxExaminedKeys bounds the keys examined for one authority and subject. The bound includes the
+// keys of leaves that do not count.
+const maxExaminedKeys = 16 * statuslog.MaxHistory
 
 // Events returns an authority's counting and void events about a subject, in log order. It ignores
 // staged leaves. An empty authority selects all authorities. The work for each authority is
-// bounded: a longer history is replaced by a statuslog.Overflow. v must be the database view that p
-// belongs to. Of kind crl, it returns only the last event.
+// bounded: a longer history is replaced by a statuslog.OverflowEntries. v must be the database view
+// that p belongs to. For the kind crl, Events returns only the last event.
 func Events(
 	v *store.View,
 	p *registry.Province,
@@ -27,27 +27,27 @@ func Events(
 	kind statuslog.Kind,
 	subject trust.Subject,
 ) ([]statuslog.Entry, error) {
-	if kind == statuslog.KindDispute || kind == statuslog.KindCRL { // every verdict asks, and many logs have none
-		if has, err := v.HasEvents(p.Code, uint8(kind)); !has {
-			return nil, fault(err)
+	if kind == statuslog.KindDispute || kind == statuslog.KindCRL { // Every verdict looks up these kinds, and many logs have no such events.
+		if hasEvents, err := v.HasEvents(p.Code, uint8(kind)); !hasEvents {
+			return nil, asFatal(err)
 		}
 	}
 
 	if kind == statuslog.KindCRL {
 		return lastCRL(v, p.Code, subject, func(position uint64) bool {
-			return hidden(p, position) || p.IgnoredLeaves.Contains(position)
+			return isLeafHidden(p, position) || p.IgnoredLeaves.Contains(position)
 		})
 	}
 
-	logged, err := loggedEvents(v, p, authority, kind, subject)
+	entries, err := loggedEvents(v, p, authority, kind, subject)
 	if err != nil {
 		return nil, err
 	}
 
-	return withTruncated(v, p, authority, kind, subject, logged)
+	return mergeTruncated(v, p, authority, kind, subject, entries)
 }
 
-// loggedEvents is Events without the truncated ones.
+// loggedEvents is like Events but omits truncated events.
 func loggedEvents(
 	v *store.View,
 	p *registry.Province,
@@ -62,12 +62,12 @@ func loggedEvents(
 		prefix = store.AuthorityPrefix(p.Code, uint8(kind), subject, authority)
 	}
 
-	h := histories{v: v, p: p, authority: authority, kind: kind, subject: subject}
-	err := v.ScanPrefix(prefix, h.add)
-	for err == errEnough {
-		err = h.overflow()
+	collector := historyCollector{view: v, province: p, authority: authority, kind: kind, subject: subject}
+	err := v.ScanPrefix(prefix, collector.add)
+	for err == errStopScan {
+		err = collector.replaceWithOverflow()
 		if err == nil && authority == "" { // continue with the next authority
-			err = v.Scan(store.After(h.prefix), store.After(prefix), h.add)
+			err = v.Scan(store.After(collector.prefix), store.After(prefix), collector.add)
 		}
 	}
 
@@ -75,32 +75,32 @@ func loggedEvents(
 		return nil, fmt.Errorf("reading the events of a subject of %s: %w", p.Code, err)
 	}
 
-	statuslog.SortEntries(h.entries) // the database orders them by authority
-	return h.entries, nil
+	statuslog.SortEntries(collector.entries) // the database orders them by authority
+	return collector.entries, nil
 }
 
-// histories collects the events about one subject, one authority after the other.
-type histories struct {
-	v         *store.View
-	p         *registry.Province
-	authority string // empty: all
+// historyCollector collects the events about one subject, one authority after the other.
+type historyCollector struct {
+	view      *store.View
+	province  *registry.Province
+	authority string // empty selects all authorities
 	kind      statuslog.Kind
 	subject   trust.Subject
 	entries   []statuslog.Entry
 
 	// The history that is being read.
-	prefix      []byte
-	start, keys int // its first index in entries; the keys examined
-	counting    int // its entries that are not void
+	prefix                   []byte
+	startIndex, examinedKeys int // startIndex is the history's first index in entries
+	nonVoidCount             int
 }
 
-// add reads the event of a key. It returns errEnough if the history is too long.
-func (h *histories) add(key, _ []byte) error {
+// add reads the event of a key. It returns errStopScan if the history is too long.
+func (h *historyCollector) add(key, _ []byte) error {
 	if prefix := store.HistoryPrefix(key); !bytes.Equal(prefix, h.prefix) {
 		h.prefix = bytes.Clone(prefix)
-		h.start = len(h.entries)
-		h.keys = 0
-		h.counting = 0
+		h.startIndex = len(h.entries)
+		h.examinedKeys = 0
+		h.nonVoidCount = 0
 	}
 
 	e, found, err := h.read(key)
@@ -113,12 +113,12 @@ func (h *histories) add(key, _ []byte) error {
 	}
 
 	if found && !e.Void {
-		h.counting++
+		h.nonVoidCount++
 	}
 
-	h.keys++
-	if h.keys > maxExamined || h.counting > statuslog.MaxHistory { // rule L12 of docs/spec.md
-		return errEnough
+	h.examinedKeys++
+	if h.examinedKeys > maxExaminedKeys || h.nonVoidCount > statuslog.MaxHistory { // rule L12 of docs/spec.md
+		return errStopScan
 	}
 
 	return nil
@@ -126,8 +126,8 @@ func (h *histories) add(key, _ []byte) error {
 
 // read returns the event of a key, and whether it belongs in the result. Other subjects and
 // authorities can have keys with the same prefix.
-func (h *histories) read(key []byte) (e statuslog.Entry, found bool, err error) {
-	e, found, err = visibleEvent(h.v, h.p, key)
+func (h *historyCollector) read(key []byte) (e statuslog.Entry, found bool, err error) {
+	e, found, err = visibleEvent(h.view, h.province, key)
 	if err != nil || !found {
 		return e, false, err
 	}
@@ -136,50 +136,51 @@ func (h *histories) read(key []byte) (e statuslog.Entry, found bool, err error) 
 	return e, authorityMatches && e.Subject == h.subject, nil
 }
 
-// overflow replaces the history that is being read with a statuslog.Overflow. It looks for the last
-// event that counts, which decides if it is final (rule L12).
-func (h *histories) overflow() error {
-	var last *statuslog.Entry
-	h.keys = 0
-	err := h.v.ScanBack(h.prefix, store.After(h.prefix), func(key, _ []byte) error {
+// replaceWithOverflow replaces the history that is being read with a statuslog.OverflowEntries. It
+// looks for the last event that counts, because that event decides the status if it is final (rule
+// L12).
+func (h *historyCollector) replaceWithOverflow() error {
+	var lastEntry *statuslog.Entry
+	h.examinedKeys = 0
+	err := h.view.ScanBack(h.prefix, store.After(h.prefix), func(key, _ []byte) error {
 		e, found, err := h.read(key)
 		if err != nil {
 			return err
 		}
 
 		if found && !e.Void {
-			last = &e
+			lastEntry = &e
 		}
 
-		h.keys++
-		if last != nil || h.keys > maxExamined {
-			return errEnough
+		h.examinedKeys++
+		if lastEntry != nil || h.examinedKeys > maxExaminedKeys {
+			return errStopScan
 		}
 
 		return nil
 	})
-	if err != nil && err != errEnough {
+	if err != nil && err != errStopScan {
 		return err
 	}
 
-	first := statuslog.Entry{Authority: h.authority}
-	if len(h.entries) > h.start {
-		first = h.entries[h.start]
-	} else if last != nil {
-		first = *last
+	firstEntry := statuslog.Entry{Authority: h.authority}
+	if len(h.entries) > h.startIndex {
+		firstEntry = h.entries[h.startIndex]
+	} else if lastEntry != nil {
+		firstEntry = *lastEntry
 	}
 
-	h.entries = h.entries[:h.start]
-	if first.Authority != "" {
-		h.entries = append(h.entries, statuslog.OverflowEntries(first.Authority, h.kind, h.subject, first.Ref, last)...)
+	h.entries = h.entries[:h.startIndex]
+	if firstEntry.Authority != "" {
+		h.entries = append(h.entries, statuslog.OverflowEntries(firstEntry.Authority, h.kind, h.subject, firstEntry.Ref, lastEntry)...)
 	}
 
 	return nil
 }
 
-// visibleEvent reads one event of p's log. ok is false unless it counts or is void.
+// visibleEvent reads one event of p's log. ok is false unless the event counts or is void.
 func visibleEvent(r store.Reader, p *registry.Province, key []byte) (e statuslog.Entry, ok bool, err error) {
-	e, ok, err = readEvent(r, p.Code, key, func(position uint64) bool { return hidden(p, position) })
+	e, ok, err = readEvent(r, p.Code, key, func(position uint64) bool { return isLeafHidden(p, position) })
 	if err != nil || !ok {
 		return e, false, err
 	}
@@ -188,26 +189,26 @@ func visibleEvent(r store.Reader, p *registry.Province, key []byte) (e statuslog
 	return e, !e.Void || e.CanBeVoid(), nil
 }
 
-// hidden reports whether the leaf at a position is staged or has never counted.
-func hidden(p *registry.Province, position uint64) bool {
-	why := p.IgnoredLeaves.Reason(position)
-	return position >= p.Log.NextPosition || (why != statuslog.NotIgnored && !why.VoidsEntries())
+// isLeafHidden reports whether the leaf at a position is staged or has never counted.
+func isLeafHidden(p *registry.Province, position uint64) bool {
+	reason := p.IgnoredLeaves.Reason(position)
+	return position >= p.Log.NextPosition || (reason != statuslog.NotIgnored && !reason.VoidsEntries())
 }
 
-// eventKeys calls f with the index and key of each event of a leaf. The keys are nearly sorted,
+// eachEventKey calls f with the index and key of each event of a leaf. The keys are nearly sorted,
 // which makes the database much faster. f must not keep them.
-func eventKeys(p trust.Province, position uint64, s *statuslog.SignedBatch, f func(index int, key []byte)) {
-	// Each number has the first six bytes of a subject, then the event's index in two.
-	order := make([]uint64, len(s.Events))
-	for i := range order {
-		order[i] = binary.BigEndian.Uint64(s.Events[i].Subject[:])&^0xffff | uint64(i)
+func eachEventKey(province trust.Province, position uint64, signedBatch *statuslog.SignedBatch, f func(index int, key []byte)) {
+	// Each sort key consists of the first six bytes of a subject and the event's two-byte index.
+	sortKeys := make([]uint64, len(signedBatch.Events))
+	for i := range sortKeys {
+		sortKeys[i] = binary.BigEndian.Uint64(signedBatch.Events[i].Subject[:])&^0xffff | uint64(i)
 	}
 
-	slices.Sort(order)
-	keys := store.NewLeafIndex(p, s.Authority, position)
+	slices.Sort(sortKeys)
+	keys := store.NewLeafIndex(province, signedBatch.Authority, position)
 	key := make([]byte, 0, 40)
-	for _, o := range order {
-		i := int(o & 0xffff)
-		f(i, keys.AppendKey(key, uint8(s.Events[i].Kind), s.Events[i].Subject, uint32(i)))
+	for _, sortKey := range sortKeys {
+		i := int(sortKey & 0xffff)
+		f(i, keys.AppendKey(key, uint8(signedBatch.Events[i].Kind), signedBatch.Events[i].Subject, uint32(i)))
 	}
 }

@@ -11,30 +11,30 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// proof is the stored form of two contradicting heads.
-type proof struct {
-	_    struct{} `cbor:",toarray"`
-	A, B []byte
-	Fork *fork // nil: the heads alone contradict each other
+// proofRecord is the stored form of two contradicting heads.
+type proofRecord struct {
+	_            struct{} `cbor:",toarray"`
+	HeadA, HeadB []byte
+	Fork         *forkRecord // nil if the heads alone contradict each other
 }
 
-// fork is statuslog.Fork, as stored and proposed.
-type fork struct {
+// forkRecord is statuslog.Fork, as stored and proposed.
+type forkRecord struct {
 	_            struct{} `cbor:",toarray"`
 	Index        uint64
 	LeafA, LeafB []byte
 	PathA, PathB []trust.Digest
 }
 
-func forkOf(f *statuslog.Fork) *fork {
+func newForkRecord(f *statuslog.Fork) *forkRecord {
 	if f == nil {
 		return nil
 	}
 
-	return &fork{Index: f.Index, LeafA: f.A.Leaf, LeafB: f.B.Leaf, PathA: f.A.Path, PathB: f.B.Path}
+	return &forkRecord{Index: f.Index, LeafA: f.A.Leaf, LeafB: f.B.Leaf, PathA: f.A.Path, PathB: f.B.Path}
 }
 
-func (f *fork) value() *statuslog.Fork {
+func (f *forkRecord) toFork() *statuslog.Fork {
 	if f == nil {
 		return nil
 	}
@@ -46,22 +46,22 @@ func (f *fork) value() *statuslog.Fork {
 	}
 }
 
-func (e *proof) read() (*registry.Evidence, error) {
-	a, err := head.Read(e.A)
+func (r *proofRecord) toEvidence() (*registry.Evidence, error) {
+	a, err := head.Read(r.HeadA)
 	if err != nil {
 		return nil, err
 	}
 
-	b, err := head.Read(e.B)
+	b, err := head.Read(r.HeadB)
 	if err != nil {
 		return nil, err
 	}
 
-	why, err := evidence.DescribeContradiction(a, b, e.Fork.value())
-	return &registry.Evidence{A: a, B: b, Fork: e.Fork.value(), Reason: why}, err
+	reason, err := evidence.DescribeContradiction(a, b, r.Fork.toFork())
+	return &registry.Evidence{A: a, B: b, Fork: r.Fork.toFork(), Reason: reason}, err
 }
 
-func contradicts(a, b *head.Document) (why string, yes bool) {
+func contradicts(a, b *head.Document) (reason string, ok bool) {
 	if a == nil {
 		return "", false
 	}
@@ -72,7 +72,7 @@ func contradicts(a, b *head.Document) (why string, yes bool) {
 // recordEquivocation stores two contradicting heads. Until a new epoch, no further head is accepted
 // and verdicts use the last accepted one.
 func (p *province) recordEquivocation(b *store.Batch, c *RecordEquivocation) error {
-	return p.record(b, &proof{A: c.A, B: c.B})
+	return p.storeProof(b, &proofRecord{HeadA: c.HeadA, HeadB: c.HeadB})
 }
 
 // recordProof is like recordEquivocation for any kind of proof. It requires an accepted head for
@@ -82,23 +82,23 @@ func (p *province) recordProof(b *store.Batch, c *RecordProof) error {
 		return trust.Refuse(trust.Incomplete, "no head of %s is stored", c.Province)
 	}
 
-	return p.record(b, &proof{A: c.A, B: c.B, Fork: c.Fork})
+	return p.storeProof(b, &proofRecord{HeadA: c.HeadA, HeadB: c.HeadB, Fork: c.Fork})
 }
 
-// record stores a proof whose signatures the leader has verified (rule E3 of docs/spec.md).
-func (p *province) record(b *store.Batch, proven *proof) error {
-	e, err := proven.read()
+// storeProof stores a proof whose signatures the leader has verified (rule E3 of docs/spec.md).
+func (p *province) storeProof(b *store.Batch, proof *proofRecord) error {
+	equivocation, err := proof.toEvidence()
 	switch {
 	case err != nil:
 		return err
-	case e.A.Province != p.code:
+	case equivocation.A.Province != p.code:
 		return trust.Refuse(trust.Malformed, "two heads that do not prove that %s contradicted itself", p.code)
-	case e.A.Epoch != p.entry.Epoch:
+	case equivocation.A.Epoch != p.entry.Epoch:
 		return trust.Refuse(trust.WrongEpoch, "heads of epoch %d of %s, which is in %d",
-			e.A.Epoch, p.code, p.entry.Epoch)
+			equivocation.A.Epoch, p.code, p.entry.Epoch)
 	}
 
-	p.setEvidence(b, e)
+	p.setEvidence(b, equivocation)
 	return nil
 }
 
@@ -111,23 +111,23 @@ func (p *province) setEvidence(b *store.Batch, e *registry.Evidence) {
 
 	p.evidence = e
 	p.dirty = true
-	stored := encode(proof{A: e.A.Raw, B: e.B.Raw, Fork: forkOf(e.Fork)})
-	b.Set(store.EvidenceKey(p.code), stored)
-	b.Set(store.PastEvidenceKey(p.code, e.A.Epoch), stored)
+	encoded := encode(proofRecord{HeadA: e.A.Raw, HeadB: e.B.Raw, Fork: newForkRecord(e.Fork)})
+	b.Set(store.EvidenceKey(p.code), encoded)
+	b.Set(store.PastEvidenceKey(p.code, e.A.Epoch), encoded)
 }
 
-// proofsOf returns a province's proofs of equivocation, at most one per epoch, oldest first.
-func proofsOf(v store.Reader, code trust.Province) ([]*registry.Evidence, error) {
-	var all []*registry.Evidence
-	lower, upper := store.PastEvidence(code)
-	err := scan(v, lower, upper, func(_ []byte, stored *proof) error {
-		e, err := stored.read()
-		all = append(all, e)
+// loadProofs returns a province's proofs of equivocation, at most one per epoch, oldest first.
+func loadProofs(v store.Reader, province trust.Province) ([]*registry.Evidence, error) {
+	var proofs []*registry.Evidence
+	lower, upper := store.PastEvidence(province)
+	err := scanRecords(v, lower, upper, func(_ []byte, record *proofRecord) error {
+		e, err := record.toEvidence()
+		proofs = append(proofs, e)
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("reading the proofs of contradiction of %s: %w", code, fault(err))
+		return nil, fmt.Errorf("reading the proofs of contradiction of %s: %w", province, asFatal(err))
 	}
 
-	return all, nil
+	return proofs, nil
 }

@@ -51,15 +51,15 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	unsigned := func(d *national.Document) [][]byte { return [][]byte{consensustest.Must(d.List.Sign())} }
 
 	first := w.National()
-	apply(&AcceptNational{Now: consensustest.StartTime, Pin: first.Digest, Raws: unsigned(first)}, Applied)
+	apply(&AcceptNational{Now: consensustest.StartTime, Pin: first.Digest, Envelopes: unsigned(first)}, Applied)
 	doc := w.Provinces[own].NextList(nil)
 	entry, _ := first.Province(own)
-	facts := NewFacts(doc, entry, first.Roots)
+	facts := EvaluateList(doc, entry, first.Roots)
 	publish := &PublishList{
-		Now:   consensustest.StartTime,
-		Basis: Basis{National: first.Digest},
-		Raw:   []byte("this is no list"),
-		New:   &NewList{Facts: *facts},
+		Now:      consensustest.StartTime,
+		Basis:    Basis{NationalDigest: first.Digest},
+		Raw:      []byte("this is no list"),
+		Metadata: &ListMetadata{Facts: *facts},
 	}
 	held := apply(publish, Applied).Provinces[own].List
 	if held.Digest != doc.Digest || held.AcceptedCount != facts.Findings.AcceptedCount || held.AcceptedCount == 0 {
@@ -75,7 +75,7 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	}
 
 	next := w.NextNational(func(l *national.List) { l.Operator = "another name" })
-	after := apply(&AcceptNational{Now: consensustest.StartTime, Raws: unsigned(next), Before: first.Digest}, Applied)
+	after := apply(&AcceptNational{Now: consensustest.StartTime, Envelopes: unsigned(next), PreviousDigest: first.Digest}, Applied)
 	if after.Provinces[own].List != held {
 		t.Error("a national list that changes nothing of what was found out about a trust list replaced it")
 	}
@@ -88,16 +88,16 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 		}
 	})
 
-	change := &AcceptNational{Now: consensustest.StartTime, Raws: unsigned(last), Before: next.Digest}
+	change := &AcceptNational{Now: consensustest.StartTime, Envelopes: unsigned(last), PreviousDigest: next.Digest}
 	if v := apply(change, Stale); v.National.Digest != next.Digest {
 		t.Error("a national list that changes what is known of a trust list was accepted without the new findings")
 	}
 
 	entry, _ = last.Province(own)
-	again := NewFacts(doc, entry, last.Roots)
-	change.Findings = []NewFindings{{Province: own, List: trust.Digest{1}, Findings: again.Findings}}
+	again := EvaluateList(doc, entry, last.Roots)
+	change.Findings = []UpdatedFindings{{Province: own, ListDigest: trust.Digest{1}, Findings: again.Findings}}
 	apply(change, Stale)
-	change.Findings[0].List = doc.Digest
+	change.Findings[0].ListDigest = doc.Digest
 	v := apply(change, Applied)
 	got := v.Provinces[own].List
 	if got.InputDigest != again.Findings.InputDigest || got.AcceptedCount != again.Findings.AcceptedCount || got.RefusedCount == 0 {
@@ -105,6 +105,6 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 			got.AcceptedCount, got.RefusedCount, again.Findings.AcceptedCount, again.Findings.RefusedCount)
 	}
 
-	change.Before = first.Digest
+	change.PreviousDigest = first.Digest
 	apply(change, Stale)
 }

@@ -11,29 +11,29 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-var forksKey = store.MetaKey("forks") // all registry.Fork
+var forksKey = store.MetaKey("forks") // stores every registry.Fork
 
-// StoredNational returns the national list of the chain with a sequence, or nil.
-func StoredNational(r store.Reader, sequence uint64) (*national.Document, error) {
+// LoadNationalList returns the stored national list with the given sequence number, or nil.
+func LoadNationalList(r store.Reader, sequence uint64) (*national.Document, error) {
 	return loadDocument(r, store.NationalKey(sequence), national.ReadTrusted)
 }
 
-// FindFork returns the fork if d contradicts a list of the stored chain, which ends with inForce,
-// and nil otherwise. The caller checks that d is fully signed.
-func FindFork(r store.Reader, inForce, d *national.Document) (fork *registry.Fork, err error) {
-	held := inForce
-	if inForce != nil && d.Sequence < inForce.Sequence {
-		if held, err = StoredNational(r, d.Sequence); err != nil {
+// FindFork returns the fork if candidate contradicts a list of the stored chain, which ends with
+// inForce, and nil otherwise. The caller checks that candidate is fully signed.
+func FindFork(r store.Reader, inForce, candidate *national.Document) (fork *registry.Fork, err error) {
+	chainList := inForce
+	if inForce != nil && candidate.Sequence < inForce.Sequence {
+		if chainList, err = LoadNationalList(r, candidate.Sequence); err != nil {
 			return nil, err
 		}
 	}
 
-	if held == nil || !d.Contradicts(held) {
+	if chainList == nil || !candidate.Contradicts(chainList) {
 		return nil, nil
 	}
 
-	signers, err := d.SignersAmong(inForce.Keys, len(inForce.Keys))
-	return &registry.Fork{Sequence: held.Sequence, Rival: d.Digest, Signers: signers}, err
+	signers, err := candidate.SignersAmong(inForce.Keys, len(inForce.Keys))
+	return &registry.Fork{Sequence: chainList.Sequence, Rival: candidate.Digest, Signers: signers}, err
 }
 
 // ForkRefusal returns the Equivocation refusal for the rival of a fork.
@@ -42,13 +42,13 @@ func ForkRefusal(f *registry.Fork) error {
 		f.Rival, f.Sequence)
 }
 
-// recordFork stores a fork and its rival for ever, and returns the refusal of the rival.
+// recordFork permanently stores a fork and its rival list, and returns the refusal for the rival.
 func (n *nationalChain) recordFork(b *store.Batch, f *registry.Fork, rival *national.Document) error {
 	// A known rival is stored again if it has more signers, which may contest the list in force.
-	known := slices.ContainsFunc(n.forks, func(o registry.Fork) bool {
+	isKnown := slices.ContainsFunc(n.forks, func(o registry.Fork) bool {
 		return o.Rival == f.Rival && len(o.Signers) >= len(f.Signers)
 	})
-	if !known {
+	if !isKnown {
 		n.forks = append(n.forks, *f)
 		b.Set(forksKey, encode(n.forks))
 		b.Set(store.RivalKey(f.Rival), rival.Raw)
@@ -57,12 +57,12 @@ func (n *nationalChain) recordFork(b *store.Batch, f *registry.Fork, rival *nati
 	return ForkRefusal(f)
 }
 
-func (n *nationalChain) contested() bool {
+func (n *nationalChain) isContested() bool {
 	return slices.ContainsFunc(n.forks, func(f registry.Fork) bool { return f.Contests(n.list) })
 }
 
-// forkProof returns the two lists of a fork.
-func forkProof(r store.Reader, f registry.Fork) (proof evidence.Proof, err error) {
+// loadForkProof returns the two lists of a fork.
+func loadForkProof(r store.Reader, f registry.Fork) (proof evidence.Proof, err error) {
 	proof.Kind = evidence.KindNationalLists
 	if proof.A, err = r.Load(store.NationalKey(f.Sequence)); err == nil {
 		proof.B, err = r.Load(store.RivalKey(f.Rival))

@@ -10,45 +10,45 @@ import (
 
 // prepareHead creates the payload of the next head. All nodes compute the same bytes, and any
 // leader signs only those. So two leaders cannot pin different states under one sequence.
-func (m *Machine) prepareHead(b *store.Batch, c *PrepareHead) error {
-	p, err := m.member(m.own)
+func (m *Machine) prepareHead(b *store.Batch, cmd *PrepareHead) error {
+	p, err := m.listedProvince(m.localProvince)
 	if err != nil {
 		return err
 	}
 
-	if err := p.mayPrepareHead(); err != nil {
+	if err := p.checkCanPrepareHead(); err != nil {
 		return err
 	}
 
-	h := head.Head{
+	nextHead := head.Head{
 		Version:      head.FormatVersion,
-		Province:     m.own,
+		Province:     m.localProvince,
 		Epoch:        p.entry.Epoch,
 		Sequence:     1,
-		Issued:       max(c.Now, p.log.end.Recorded, p.publishedUntil()),
+		Issued:       max(cmd.Now, p.log.end.RecordedAt, p.lastPublishedAt()),
 		TrustList:    head.ListRef{Number: p.list.Number, Digest: p.list.Digest},
 		Log:          p.log.state(),
 		NationalList: head.NationalRef{Sequence: m.national.list.Sequence, Digest: m.national.list.Digest},
 	}
 	if p.head != nil && p.head.Epoch == p.entry.Epoch {
-		h.Sequence = p.head.Sequence + 1
+		nextHead.Sequence = p.head.Sequence + 1
 	}
 
-	h.Heartbeats = p.encodeHeartbeats(h.Issued)
-	payload, err := h.Payload()
+	nextHead.Heartbeats = p.encodeHeartbeats(nextHead.Issued)
+	payload, err := nextHead.Payload()
 	if err != nil {
 		return err
 	}
 
-	p.pending = payload
-	p.pendingEntry = m.entry
+	p.pendingHead = payload
+	p.pendingEntryIndex = m.entryIndex
 	b.Set(store.PendingKey(p.code), payload)
 	p.dirty = true
 	return nil
 }
 
-// mayPrepareHead returns NotReady if the province cannot have a new head now.
-func (p *province) mayPrepareHead() error {
+// checkCanPrepareHead returns NotReady if the province cannot have a new head now.
+func (p *province) checkCanPrepareHead() error {
 	switch {
 	case p.entry.Status == national.Withdrawn:
 		return trust.Refuse(trust.NotReady, "%s is withdrawn", p.code)
@@ -61,40 +61,40 @@ func (p *province) mayPrepareHead() error {
 	case p.log.diverged:
 		return trust.Refuse(trust.NotReady, "the log of %s is not the one that the national list names for epoch %d",
 			p.code, p.epoch)
-	case p.pending != nil:
+	case p.pendingHead != nil:
 		return trust.Refuse(trust.NotReady, "a head of %s waits for its signature", p.code)
 	}
 
 	return nil
 }
 
-func (m *Machine) signHead(b *store.Batch, c *SignHead) error {
-	p, err := m.member(m.own)
+func (m *Machine) signHead(b *store.Batch, cmd *SignHead) error {
+	p, err := m.listedProvince(m.localProvince)
 	if err != nil {
 		return err
 	}
 
-	d, err := head.Read(c.Raw)
+	signedHead, err := head.Read(cmd.Raw)
 	if err != nil {
 		return err
 	}
 
-	if p.head != nil && p.head.Digest == d.Digest {
+	if p.head != nil && p.head.Digest == signedHead.Digest {
 		return nil // another leader's signature over the same bytes came first
 	}
 
-	if p.pending == nil {
+	if p.pendingHead == nil {
 		return trust.Refuse(trust.NotReady, "no head of %s waits for a signature", p.code)
 	}
 
-	if want := sm3.Sum(p.pending); d.Digest != want {
+	if want := sm3.Sum(p.pendingHead); signedHead.Digest != want {
 		return trust.Refuse(trust.DigestMismatch, "the signed head of %s has digest %s, want %s, which was agreed",
-			p.code, d.Digest.Short(), want.Short())
+			p.code, signedHead.Digest.Short(), want.Short())
 	}
 
-	p.setHead(b, d)
-	p.pending = nil
-	p.headEntry = p.pendingEntry
+	p.setHead(b, signedHead)
+	p.pendingHead = nil
+	p.headEntryIndex = p.pendingEntryIndex
 	b.Delete(store.PendingKey(p.code))
 	return nil
 }
@@ -106,12 +106,14 @@ func (p *province) setHead(b *store.Batch, d *head.Document) {
 	b.Set(store.HeadKey(p.code), d.Raw)
 }
 
-// Pending returns the payload of a province's agreed but unsigned head, or nil.
-func Pending(v store.Reader, p trust.Province) ([]byte, error) { return v.Load(store.PendingKey(p)) }
+// PendingHead returns the payload of a province's agreed but unsigned head, or nil.
+func PendingHead(v store.Reader, province trust.Province) ([]byte, error) {
+	return v.Load(store.PendingKey(province))
+}
 
-// headSize returns the number of leaves that the last head pins or that the epoch started with. If
-// fewer are stored, it returns those.
-func (p *province) headSize() uint64 {
+// pinnedLogSize returns the number of leaves that the last head pins or that the epoch started
+// with. If fewer are stored, it returns the number of stored leaves.
+func (p *province) pinnedLogSize() uint64 {
 	switch {
 	case p.entry != nil && p.entry.InCompromisedEpoch(): // the log ends at the pinned head, which may not be stored
 		return p.log.tree.Size()
@@ -126,42 +128,42 @@ func (p *province) headSize() uint64 {
 	return 0
 }
 
-// publishedUntil returns the time of the epoch's last signed head. It ignores a pending head and
+// lastPublishedAt returns the time of the epoch's last signed head. It ignores a pending head and
 // heads of earlier epochs, because those already pin the leaves that are appended again. A head of
 // an earlier epoch may also be dated in the future.
-func (p *province) publishedUntil() (issued trust.Time) {
+func (p *province) lastPublishedAt() (issuedAt trust.Time) {
 	if p.head != nil && p.head.Epoch == p.epoch {
-		issued = p.head.Issued
+		issuedAt = p.head.Issued
 	}
 
-	return issued
+	return issuedAt
 }
 
-// dropPending drops the pending head if the recovered head h has the same or a higher sequence.
-func (p *province) dropPending(b *store.Batch, h *head.Document) error {
-	if p.pending == nil {
+// dropPendingHead drops the pending head if the recovered head h has the same or a higher sequence.
+func (p *province) dropPendingHead(b *store.Batch, h *head.Document) error {
+	if p.pendingHead == nil {
 		return nil
 	}
 
-	agreed, err := head.ReadPayload(p.pending)
+	pendingHead, err := head.ReadPayload(p.pendingHead)
 	if err != nil {
-		return fault(err)
+		return asFatal(err)
 	}
 
-	if agreed.Epoch == h.Epoch && agreed.Sequence <= h.Sequence {
-		p.pending = nil
+	if pendingHead.Epoch == h.Epoch && pendingHead.Sequence <= h.Sequence {
+		p.pendingHead = nil
 		b.Delete(store.PendingKey(p.code))
 	}
 
 	return nil
 }
 
-// lastIssued returns the time of the epoch's last signed or pending head. A new leaf must not
+// lastIssuedAt returns the time of the epoch's last signed or pending head. A new leaf must not
 // predate it.
-func (p *province) lastIssued() trust.Time {
-	t := p.publishedUntil()
-	if p.pending != nil {
-		if h, err := head.ReadPayload(p.pending); err == nil {
+func (p *province) lastIssuedAt() trust.Time {
+	t := p.lastPublishedAt()
+	if p.pendingHead != nil {
+		if h, err := head.ReadPayload(p.pendingHead); err == nil {
 			t = max(t, h.Issued)
 		}
 	}
@@ -169,12 +171,12 @@ func (p *province) lastIssued() trust.Time {
 	return t
 }
 
-// earliestLeaf returns the earliest time at which a received leaf may be recorded: a leaf must not
-// predate a head that lacks it.
-func (p *province) earliestLeaf() trust.Time {
+// earliestLeafTime returns the earliest time at which a received leaf may be recorded: a leaf must
+// not predate a head that does not include it.
+func (p *province) earliestLeafTime() trust.Time {
 	if p.log.tree.Size() == 0 && p.head != nil && p.head.Log.Size > 0 { // the log is fetched again from the start
 		return 0
 	}
 
-	return p.publishedUntil()
+	return p.lastPublishedAt()
 }

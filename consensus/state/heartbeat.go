@@ -20,93 +20,94 @@ type RecordHeartbeat struct {
 	_         struct{} `cbor:",toarray"`
 	Now       trust.Time
 	Heartbeat statuslog.Heartbeat
-	Key       trust.KeyID // under which the leader verified it; zero: it came with the authority's access token alone
+	KeyID     trust.KeyID // KeyID is the key under which the leader verified the heartbeat. It is zero if the heartbeat was authenticated only by the authority's access token.
 }
 
-// heartbeats has the issuer heartbeats of the own province's authorities. The digest of decisions
-// covers them through the heads.
-type heartbeats struct {
-	facts     *Facts                     // of the trust list that times belongs to; nil: none
-	uncounted Digest                     // leafCount.sum under that list
-	times     []registry.LocalHeartbeats // one for each heartbeat interval. Views share it, so it is never modified
-	lost      bool                       // the current entry may have removed batches from the log
+// heartbeatState holds the issuer heartbeats of the local province's authorities. The digest of
+// decisions covers them through the heads.
+type heartbeatState struct {
+	facts              *ListFacts                 // of the trust list that authorities belongs to, or nil
+	ignoredDigest      Digest                     // leafCount.ignoredDigest under that list
+	authorities        []registry.LocalHeartbeats // authorities has one element for each heartbeat interval. Views share the slice, so it is never modified.
+	mayHaveLostBatches bool                       // the current entry may have removed batches from the log
 }
 
-// heartbeatRecord is the stored form of registry.OwnHeartbeats.
+// heartbeatRecord is the stored form of registry.LocalHeartbeats.
 type heartbeatRecord struct {
-	_             struct{} `cbor:",toarray"`
-	First, Latest trust.Time
-	Generation    uint64
-	Sources       []sourceRecord
+	_                 struct{} `cbor:",toarray"`
+	FirstAt, LatestAt trust.Time
+	Generation        uint64
+	Sources           []sourceRecord
 }
 
-// sourceRecord is the stored form of registry.Source.
+// sourceRecord is the stored form of registry.HeartbeatSource.
 type sourceRecord struct {
-	_             struct{} `cbor:",toarray"`
-	Name          string
-	Instance      uint64
-	First, Latest trust.Time
+	_                 struct{} `cbor:",toarray"`
+	Name              string
+	Instance          uint64
+	FirstAt, LatestAt trust.Time
 }
 
-func (r *heartbeatRecord) heartbeats() registry.LocalHeartbeats {
-	own := registry.LocalHeartbeats{
-		HeartbeatTimes: head.HeartbeatTimes{FirstAt: r.First, LatestAt: r.Latest},
+func (r *heartbeatRecord) toHeartbeats() registry.LocalHeartbeats {
+	heartbeats := registry.LocalHeartbeats{
+		HeartbeatTimes: head.HeartbeatTimes{FirstAt: r.FirstAt, LatestAt: r.LatestAt},
 		Generation:     r.Generation,
 	}
 	for _, s := range r.Sources {
-		times := head.HeartbeatTimes{FirstAt: s.First, LatestAt: s.Latest}
-		own.Sources = append(own.Sources, registry.HeartbeatSource{Name: s.Name, Instance: s.Instance, HeartbeatTimes: times})
+		times := head.HeartbeatTimes{FirstAt: s.FirstAt, LatestAt: s.LatestAt}
+		heartbeats.Sources = append(heartbeats.Sources, registry.HeartbeatSource{Name: s.Name, Instance: s.Instance, HeartbeatTimes: times})
 	}
 
-	return own
+	return heartbeats
 }
 
 func heartbeatKey(authority string) []byte { return store.MetaKey("heartbeat/" + authority) }
 
-func putHeartbeats(b *store.Batch, authority string, own registry.LocalHeartbeats) {
-	record := heartbeatRecord{First: own.FirstAt, Latest: own.LatestAt, Generation: own.Generation}
-	for _, s := range own.Sources {
-		stored := sourceRecord{Name: s.Name, Instance: s.Instance, First: s.FirstAt, Latest: s.LatestAt}
-		record.Sources = append(record.Sources, stored)
+func putHeartbeats(b *store.Batch, authority string, heartbeats registry.LocalHeartbeats) {
+	record := heartbeatRecord{FirstAt: heartbeats.FirstAt, LatestAt: heartbeats.LatestAt, Generation: heartbeats.Generation}
+	for _, s := range heartbeats.Sources {
+		source := sourceRecord{Name: s.Name, Instance: s.Instance, FirstAt: s.FirstAt, LatestAt: s.LatestAt}
+		record.Sources = append(record.Sources, source)
 	}
 
 	b.Set(heartbeatKey(authority), encode(record))
 }
 
-// setSources replaces an authority's sources, and derives its times from theirs.
-func setSources(own *registry.LocalHeartbeats, sources []registry.HeartbeatSource) {
-	own.Sources = sources
-	own.LatestAt = 0
+// setSources replaces an authority's sources, and derives the authority's times from those of the
+// sources.
+func setSources(heartbeats *registry.LocalHeartbeats, sources []registry.HeartbeatSource) {
+	heartbeats.Sources = sources
+	heartbeats.LatestAt = 0
 	for i, s := range sources {
 		// Readers cannot tell which source has a licence, so only what holds for all sources counts.
-		own.FirstAt = max(own.FirstAt, s.FirstAt)
-		if i == 0 || s.LatestAt < own.LatestAt {
-			own.LatestAt = s.LatestAt
+		heartbeats.FirstAt = max(heartbeats.FirstAt, s.FirstAt)
+		if i == 0 || s.LatestAt < heartbeats.LatestAt {
+			heartbeats.LatestAt = s.LatestAt
 		}
 	}
 }
 
-// forgetTimes applies forget to the times of an authority and of each source. The sources stay, so
-// the authority is overdue until each that has lost its time reports again.
-func forgetTimes(own *registry.LocalHeartbeats, forget func(*head.HeartbeatTimes)) {
-	sources := slices.Clone(own.Sources)
+// resetTimes applies reset to the times of an authority and of each of its sources. The sources are
+// kept, so the authority is overdue until every source whose time was reset has reported again.
+func resetTimes(heartbeats *registry.LocalHeartbeats, reset func(*head.HeartbeatTimes)) {
+	sources := slices.Clone(heartbeats.Sources)
 	for i := range sources {
-		forget(&sources[i].HeartbeatTimes)
+		reset(&sources[i].HeartbeatTimes)
 	}
 
-	forget(&own.HeartbeatTimes)
-	setSources(own, sources)
+	reset(&heartbeats.HeartbeatTimes)
+	setSources(heartbeats, sources)
 }
 
-func (l *heartbeats) intervals() []list.HeartbeatInterval {
-	if l.facts == nil {
+func (s *heartbeatState) intervals() []list.HeartbeatInterval {
+	if s.facts == nil {
 		return nil
 	}
 
-	return l.facts.Summary.HeartbeatIntervals
+	return s.facts.Summary.HeartbeatIntervals
 }
 
-func (p *province) listFacts() *Facts {
+func (p *province) listFacts() *ListFacts {
 	if p.list == nil {
 		return nil
 	}
@@ -115,144 +116,146 @@ func (p *province) listFacts() *Facts {
 }
 
 func (p *province) loadHeartbeats(r store.Reader) error {
-	p.heartbeats = heartbeats{facts: p.listFacts(), uncounted: p.log.leafCount.sum}
+	p.heartbeats = heartbeatState{facts: p.listFacts(), ignoredDigest: p.log.leafCount.ignoredDigest}
 	for _, interval := range p.heartbeats.intervals() {
-		var s heartbeatRecord
-		if err := loadInto(r, heartbeatKey(interval.Authority), &s); err != nil {
+		var record heartbeatRecord
+		if err := loadRequired(r, heartbeatKey(interval.Authority), &record); err != nil {
 			return fmt.Errorf("reading the issuer heartbeats of %s: %w", interval.Authority, err)
 		}
 
-		p.heartbeats.times = append(p.heartbeats.times, s.heartbeats())
+		p.heartbeats.authorities = append(p.heartbeats.authorities, record.toHeartbeats())
 	}
 
 	return nil
 }
 
-func (m *Machine) recordHeartbeat(b *store.Batch, c *RecordHeartbeat) error {
-	p, err := m.appendable()
+func (m *Machine) recordHeartbeat(b *store.Batch, cmd *RecordHeartbeat) error {
+	p, err := m.appendableProvince()
 	if err != nil {
 		return err
 	}
 
-	hb := &c.Heartbeat
-	i, err := p.checkHeartbeat(c)
+	heartbeat := &cmd.Heartbeat
+	i, err := p.checkHeartbeat(cmd)
 	if err != nil {
 		return err
 	}
 
-	if hb.Time > c.Now.Add(m.national.skew()) {
+	if heartbeat.Time > cmd.Now.Add(m.national.maxSkew()) {
 		return trust.Refuse(trust.FromFuture, "time %s of the issuer heartbeat is later than %s, want at most %s ahead",
-			hb.Time, c.Now, m.national.skew())
+			heartbeat.Time, cmd.Now, m.national.maxSkew())
 	}
 
-	own := p.heartbeats.times[i]
-	sources, err := c.applyTo(b, slices.Clone(own.Sources))
-	if err != nil || slices.Equal(sources, own.Sources) {
+	heartbeats := p.heartbeats.authorities[i]
+	sources, err := cmd.applyTo(b, slices.Clone(heartbeats.Sources))
+	if err != nil || slices.Equal(sources, heartbeats.Sources) {
 		return err
 	}
 
-	setSources(&own, sources)
-	putHeartbeats(b, hb.Authority, own)
-	p.heartbeats.times = slices.Clone(p.heartbeats.times)
-	p.heartbeats.times[i] = own
+	setSources(&heartbeats, sources)
+	putHeartbeats(b, heartbeat.Authority, heartbeats)
+	p.heartbeats.authorities = slices.Clone(p.heartbeats.authorities)
+	p.heartbeats.authorities[i] = heartbeats
 	p.viewStale = true
 	return nil
 }
 
 // applyTo returns the authority's sources after the heartbeat. It may modify its argument.
-func (c *RecordHeartbeat) applyTo(r store.Reader, sources []registry.HeartbeatSource) ([]registry.HeartbeatSource, error) {
-	hb := &c.Heartbeat
-	i, known := slices.BinarySearchFunc(sources, hb.Source, func(s registry.HeartbeatSource, name string) int {
+func (h *RecordHeartbeat) applyTo(r store.Reader, sources []registry.HeartbeatSource) ([]registry.HeartbeatSource, error) {
+	heartbeat := &h.Heartbeat
+	i, isKnown := slices.BinarySearchFunc(sources, heartbeat.Source, func(s registry.HeartbeatSource, name string) int {
 		return strings.Compare(s.Name, name)
 	})
 
-	retires := hb.Action == statuslog.RetireSource
+	isRetirement := heartbeat.Action == statuslog.RetireSource
 	switch {
-	case retires && !known: // a repeated request
+	case isRetirement && !isKnown: // a repeated request
 		return sources, nil
-	case retires && hb.Time < sources[i].LatestAt: // an old request must not retire a source that has returned
+	case isRetirement && heartbeat.Time < sources[i].LatestAt: // an old request must not retire a source that has returned
 		return nil, trust.Refuse(
 			Conflict,
 			"the source %s has sent a later heartbeat; stop its connector first",
-			hb.Source,
+			heartbeat.Source,
 		)
-	case retires:
+	case isRetirement:
 		return slices.Delete(sources, i, i+1), nil
-	case !known && len(sources) >= statuslog.MaxSources:
+	case !isKnown && len(sources) >= statuslog.MaxSources:
 		return nil, trust.Refuse(trust.TooLarge,
 			"an authority may have at most %d sources; retire one with `hutong issuer retire`", statuslog.MaxSources)
-	case !known:
-		sources = slices.Insert(sources, i, registry.HeartbeatSource{Name: hb.Source})
+	case !isKnown:
+		sources = slices.Insert(sources, i, registry.HeartbeatSource{Name: heartbeat.Source})
 	}
 
-	// A replacement keeps the times, so it has the rest of the interval for its first load.
-	sources[i].Instance = max(sources[i].Instance, hb.Instance)
-	if hb.Action == statuslog.AnnounceSource {
+	// A replacement instance inherits the times, so it has the rest of the interval for its initial
+	// load.
+	sources[i].Instance = max(sources[i].Instance, heartbeat.Instance)
+	if heartbeat.Action == statuslog.AnnounceSource {
 		return sources, nil
 	}
 
-	if hb.Instance < sources[i].Instance { // it would hide that its replacement has stopped
-		return nil, trust.Refuse(Conflict, "a sender with a higher instance has taken over the source %s", hb.Source)
+	if heartbeat.Instance < sources[i].Instance { // The old instance's heartbeats would hide that its replacement has stopped.
+		return nil, trust.Refuse(Conflict, "a sender with a higher instance has taken over the source %s", heartbeat.Source)
 	}
 
-	return sources, c.advance(r, &sources[i])
+	return sources, h.advanceSource(r, &sources[i])
 }
 
-// advance moves the times of a source as far as the heartbeat shows the log to be complete.
-func (c *RecordHeartbeat) advance(r store.Reader, s *registry.HeartbeatSource) error {
-	latest := min(c.Heartbeat.Time, c.Now)
-	proposals, err := Proposals(r, c.Heartbeat.Authority)
+// advanceSource advances the times of a source to the point up to which the heartbeat shows that
+// the log is complete.
+func (h *RecordHeartbeat) advanceSource(r store.Reader, source *registry.HeartbeatSource) error {
+	completeUntil := min(h.Heartbeat.Time, h.Now)
+	proposals, err := Proposals(r, h.Heartbeat.Authority)
 	if err != nil {
 		return err
 	}
 
-	// A program proposes what it has read from the source, so its open proposal is a change that
-	// the log lacks. A person's proposal does not count, or one officer could make the authority's
-	// heartbeat overdue.
-	for _, held := range proposals {
-		if held.Proposer.Machine && held.open(c.Now) {
-			if s.FirstAt.IsZero() {
+	// A program proposes what it has read from the source, so its open proposal is a change that is
+	// missing from the log. A person's proposal is ignored, because otherwise a single officer
+	// could make the authority's heartbeat overdue.
+	for _, proposal := range proposals {
+		if proposal.Proposer.IsMachine && proposal.isOpen(h.Now) {
+			if source.FirstAt.IsZero() {
 				return nil // the first load is not complete
 			}
 
-			latest = min(latest, held.Proposed)
+			completeUntil = min(completeUntil, proposal.ProposedAt)
 		}
 	}
 
-	s.LatestAt = max(s.LatestAt, latest)
-	if s.FirstAt.IsZero() {
-		s.FirstAt = c.Now
+	source.LatestAt = max(source.LatestAt, completeUntil)
+	if source.FirstAt.IsZero() {
+		source.FirstAt = h.Now
 	}
 
 	return nil
 }
 
-// checkHeartbeat checks who sent an issuer heartbeat, and that it speaks of the log as it is. It
-// returns the index of the authority's heartbeat interval.
-func (p *province) checkHeartbeat(c *RecordHeartbeat) (int, error) {
-	hb := &c.Heartbeat
-	if hb.Province != p.code {
+// checkHeartbeat checks who sent an issuer heartbeat, and that the heartbeat refers to the current
+// state of the log. It returns the index of the authority's heartbeat interval.
+func (p *province) checkHeartbeat(cmd *RecordHeartbeat) (int, error) {
+	heartbeat := &cmd.Heartbeat
+	if heartbeat.Province != p.code {
 		return 0, trust.Refuse(trust.ForeignProvince, "issuer heartbeat of %s, this is the registry of %s",
-			hb.Province, p.code)
+			heartbeat.Province, p.code)
 	}
 
-	counter, err := p.log.leafCount.counting()
+	counter, err := p.log.leafCount.ensureCounter()
 	if err != nil {
 		return 0, err
 	}
 
-	if c.Key != (trust.KeyID{}) {
+	if cmd.KeyID != (trust.KeyID{}) {
 		err = counter.CheckSigner(statuslog.LeafMeta{
 			Position:  p.log.nextPosition(),
 			Province:  p.code,
-			Authority: hb.Authority,
-			KeyID:     c.Key,
+			Authority: heartbeat.Authority,
+			KeyID:     cmd.KeyID,
 		})
-	} else if !counter.CanOperatorSign(hb.Authority) {
+	} else if !counter.CanOperatorSign(heartbeat.Authority) {
 		err = trust.Refuse(
 			trust.UnknownKey,
 			"the operator does not sign for the authority %.40q, so its status key must sign an issuer heartbeat",
-			hb.Authority,
+			heartbeat.Authority,
 		)
 	}
 
@@ -260,88 +263,90 @@ func (p *province) checkHeartbeat(c *RecordHeartbeat) (int, error) {
 		return 0, err
 	}
 
-	i, hasInterval := p.list.HeartbeatIndex(hb.Authority)
-	last := counter.NextNumber(hb.Authority) - 1
+	i, hasInterval := p.list.HeartbeatIndex(heartbeat.Authority)
+	lastBatch := counter.NextNumber(heartbeat.Authority) - 1
 	switch {
 	case !hasInterval:
-		return 0, trust.Refuse(Conflict, "the trust list has no interval for the authority %.40q", hb.Authority)
-	case hb.Generation != p.heartbeats.times[i].Generation:
+		return 0, trust.Refuse(Conflict, "the trust list has no interval for the authority %.40q", heartbeat.Authority)
+	case heartbeat.Generation != p.heartbeats.authorities[i].Generation:
 		return 0, trust.Refuse(
 			Conflict,
 			"the log may have lost changes of the authority; read the profile again, and compare the whole source with the log",
 		)
-	case hb.Batch > last:
+	case heartbeat.Batch > lastBatch:
 		return 0, trust.Refuse(
 			Conflict,
 			"the issuer heartbeat names batch %d, and the authority's last in the log is %d",
-			hb.Batch, last,
+			heartbeat.Batch, lastBatch,
 		)
 	}
 
 	return i, nil
 }
 
-// followHeartbeats runs after each entry. It gives a new heartbeat interval its record. If the log
-// may have lost changes of an authority, its heartbeats stop counting and a new generation starts.
-func (p *province) followHeartbeats(b *store.Batch, now trust.Time) error {
+// reconcileHeartbeats runs after each entry. It creates a record for each new heartbeat interval.
+// If the log may have lost changes of an authority, that authority's heartbeats stop counting and a
+// new generation starts.
+func (p *province) reconcileHeartbeats(b *store.Batch, now trust.Time) error {
 	old := p.heartbeats
-	p.heartbeats = heartbeats{facts: p.listFacts(), uncounted: p.log.leafCount.sum, times: old.times}
-	if !old.lost && old.facts == p.heartbeats.facts {
+	p.heartbeats = heartbeatState{facts: p.listFacts(), ignoredDigest: p.log.leafCount.ignoredDigest, authorities: old.authorities}
+	if !old.mayHaveLostBatches && old.facts == p.heartbeats.facts {
 		return nil
 	}
 
-	var voided map[string]bool // by authority: some of its batches may have stopped counting
-	countChanged := old.uncounted != p.heartbeats.uncounted
-	if countChanged && len(old.times) > 0 && p.list != nil {
+	var signersChanged map[string]bool // the authorities whose batches may have stopped counting
+	countChanged := old.ignoredDigest != p.heartbeats.ignoredDigest
+	if countChanged && len(old.authorities) > 0 && p.list != nil {
 		var err error
-		if voided, err = changedSigners(old.facts, p.heartbeats.facts); err != nil {
+		if signersChanged, err = changedSigners(old.facts, p.heartbeats.facts); err != nil {
 			return err
 		}
 	}
 
-	before := map[string]registry.LocalHeartbeats{}
+	oldByAuthority := map[string]registry.LocalHeartbeats{}
 	for i, interval := range old.intervals() {
-		before[interval.Authority] = old.times[i]
+		oldByAuthority[interval.Authority] = old.authorities[i]
 	}
 
-	p.heartbeats.times = nil
+	p.heartbeats.authorities = nil
 	p.viewStale = true
 	for _, interval := range p.heartbeats.intervals() {
-		s, hadInterval := before[interval.Authority]
+		heartbeats, hadInterval := oldByAuthority[interval.Authority]
 		if !hadInterval {
-			// An authority that had an interval earlier still has the sources of that time.
-			var earlier heartbeatRecord
-			if _, err := loadOptional(b, heartbeatKey(interval.Authority), &earlier); err != nil {
+			// An authority that used to have an interval keeps the sources that it had then.
+			var record heartbeatRecord
+			if _, err := loadOptional(b, heartbeatKey(interval.Authority), &record); err != nil {
 				return fmt.Errorf("reading the issuer heartbeats of %s: %w", interval.Authority, err)
 			}
 
-			s = earlier.heartbeats()
-			forgetTimes(&s, func(t *head.HeartbeatTimes) { *t = head.HeartbeatTimes{} })
+			heartbeats = record.toHeartbeats()
+			resetTimes(&heartbeats, func(t *head.HeartbeatTimes) { *t = head.HeartbeatTimes{} })
 		}
 
-		mayLackChanges := !hadInterval || old.lost || voided[interval.Authority]
-		if mayLackChanges {
-			forgetTimes(&s, func(t *head.HeartbeatTimes) { t.LatestAt = 0 })
+		mayHaveLostChanges := !hadInterval || old.mayHaveLostBatches || signersChanged[interval.Authority]
+		if mayHaveLostChanges {
+			resetTimes(&heartbeats, func(t *head.HeartbeatTimes) { t.LatestAt = 0 })
 
-			// a restored cluster has forgotten its last generations, but time has passed them
-			s.Generation = max(uint64(now), s.Generation+1)
+			// A restored cluster has lost its latest generation numbers, but the current time
+			// exceeds them.
+			heartbeats.Generation = max(uint64(now), heartbeats.Generation+1)
 		}
 
-		putHeartbeats(b, interval.Authority, s)
-		p.heartbeats.times = append(p.heartbeats.times, s)
+		putHeartbeats(b, interval.Authority, heartbeats)
+		p.heartbeats.authorities = append(p.heartbeats.authorities, heartbeats)
 	}
 
 	return nil
 }
 
-// forgetHeartbeatsAfter forgets the times that a wrong clock has left. They would hide that a
-// heartbeat is overdue.
-func (p *province) forgetHeartbeatsAfter(b *store.Batch, now trust.Time) {
-	p.heartbeats.times = slices.Clone(p.heartbeats.times)
+// resetHeartbeatsAfter clears the future times that a wrong clock has left behind. They would hide
+// that a heartbeat is overdue.
+func (p *province) resetHeartbeatsAfter(b *store.Batch, now trust.Time) {
+	p.heartbeats.authorities = slices.Clone(p.heartbeats.authorities)
 	p.viewStale = true
 	for i, interval := range p.heartbeats.intervals() {
-		s := &p.heartbeats.times[i]
-		forgetTimes(s, func(t *head.HeartbeatTimes) {
+		heartbeats := &p.heartbeats.authorities[i]
+		resetTimes(heartbeats, func(t *head.HeartbeatTimes) {
 			if t.LatestAt > now {
 				t.LatestAt = 0
 			}
@@ -351,43 +356,43 @@ func (p *province) forgetHeartbeatsAfter(b *store.Batch, now trust.Time) {
 			}
 		})
 
-		putHeartbeats(b, interval.Authority, *s)
+		putHeartbeats(b, interval.Authority, *heartbeats)
 	}
 }
 
 // changedSigners returns those authorities with a heartbeat interval whose batches may count
 // differently under two trust lists.
-func changedSigners(old, next *Facts) (map[string]bool, error) {
-	before, err := keysByAuthority(old)
+func changedSigners(old, next *ListFacts) (map[string]bool, error) {
+	oldKeys, err := keysByAuthority(old)
 	if err != nil {
 		return nil, err
 	}
 
-	after, err := keysByAuthority(next)
+	newKeys, err := keysByAuthority(next)
 	if err != nil {
 		return nil, err
 	}
 
 	changed := map[string]bool{}
 	for _, interval := range next.Summary.HeartbeatIntervals {
-		code := interval.Authority
-		changed[code] = !bytes.Equal(before[code], after[code])
+		authority := interval.Authority
+		changed[authority] = !bytes.Equal(oldKeys[authority], newKeys[authority])
 	}
 
 	return changed, nil
 }
 
 // keysByAuthority returns the encoded spans of all keys that may sign for each authority.
-func keysByAuthority(f *Facts) (map[string][]byte, error) {
-	s, err := f.signers()
+func keysByAuthority(f *ListFacts) (map[string][]byte, error) {
+	signers, err := f.decodeSigners()
 	if err != nil {
 		return nil, err
 	}
 
 	keys := map[string][]byte{}
-	for _, a := range s.Authorities {
+	for _, a := range signers.Authorities {
 		if a.OperatorMaySign {
-			a.Keys = append(a.Keys, s.OperatorKeys...)
+			a.Keys = append(a.Keys, signers.OperatorKeys...)
 		}
 
 		keys[a.Code] = encode(a.Keys)
@@ -397,11 +402,11 @@ func keysByAuthority(f *Facts) (map[string][]byte, error) {
 }
 
 // encodeHeartbeats returns the field Heartbeats of the province's next head.
-func (p *province) encodeHeartbeats(issued trust.Time) []byte {
-	all := make([]head.HeartbeatTimes, len(p.list.HeartbeatIntervals))
-	for i, s := range p.heartbeats.times {
-		all[i] = s.HeartbeatTimes
+func (p *province) encodeHeartbeats(issuedAt trust.Time) []byte {
+	times := make([]head.HeartbeatTimes, len(p.list.HeartbeatIntervals))
+	for i, s := range p.heartbeats.authorities {
+		times[i] = s.HeartbeatTimes
 	}
 
-	return head.EncodeHeartbeats(issued, all)
+	return head.EncodeHeartbeats(issuedAt, times)
 }

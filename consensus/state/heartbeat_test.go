@@ -31,7 +31,7 @@ func (r *replicas) setInterval(interval uint32) {
 		for i := range l.Anchors {
 			l.Anchors[i].StatusCoverage.Interval = interval
 		}
-	}, max(later, r.all[0].newest))
+	}, max(later, r.all[0].latestTime))
 }
 
 func (r *replicas) own() *registry.Province {
@@ -60,7 +60,7 @@ func (r *replicas) heartbeatCommand(authority string, at trust.Time) *RecordHear
 	}
 
 	if authority == police {
-		c.Key = r.world.Provinces[consensustest.LocalProvince].Authorities[0].StatusKey.Public().ID()
+		c.KeyID = r.world.Provinces[consensustest.LocalProvince].Authorities[0].StatusKey.Public().ID()
 	}
 
 	return c
@@ -82,8 +82,8 @@ func TestRefusedHeartbeats(t *testing.T) {
 		change func(*RecordHeartbeat)
 		want   trust.RefusalCode
 	}{
-		"a token alone":   {func(c *RecordHeartbeat) { c.Key = trust.KeyID{} }, trust.UnknownKey},
-		"an unlisted key": {func(c *RecordHeartbeat) { c.Key[0]++ }, trust.UnknownKey},
+		"a token alone":   {func(c *RecordHeartbeat) { c.KeyID = trust.KeyID{} }, trust.UnknownKey},
+		"an unlisted key": {func(c *RecordHeartbeat) { c.KeyID[0]++ }, trust.UnknownKey},
 		"another's name":  {func(c *RecordHeartbeat) { c.Heartbeat.Authority = labour }, trust.UnknownKey},
 		"another province": {
 			func(c *RecordHeartbeat) { c.Heartbeat.Province = consensustest.ForeignProvince },
@@ -204,7 +204,7 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 				l.Provinces[0].LogState = new(r.own().Head.Log)
 			})
 
-			r.apply(&AcceptNational{Now: later + 1, Before: r.basis().National, Raws: [][]byte{next.Raw}})
+			r.apply(&AcceptNational{Now: later + 1, PreviousDigest: r.basis().NationalDigest, Envelopes: [][]byte{next.Raw}})
 		}, true, true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -274,12 +274,12 @@ func TestOnlyAProgramsProposalHoldsSignsBack(t *testing.T) {
 		}
 	}
 
-	reject := propose(Officer{Name: "first load", Machine: true}, later)
+	reject := propose(Officer{Name: "first load", IsMachine: true}, later)
 	signAt(later+1, 0)
 	reject()
 	propose(Officer{Name: "a person"}, later+1)
 	signAt(later+2, later+2)
-	reject = propose(Officer{Name: "connector", Machine: true}, later+3)
+	reject = propose(Officer{Name: "connector", IsMachine: true}, later+3)
 	signAt(later+4, later+3)
 	reject()
 	signAt(later+5, later+5)

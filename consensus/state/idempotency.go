@@ -11,90 +11,92 @@ import (
 // Idempotency keys let an authority repeat a request safely. Each authority has its own bounded set
 // of keys. Expiry depends only on the registry's clock and the order of entries.
 const (
-	// MaxKeyBytes bounds an idempotency key.
-	MaxKeyBytes = 64
-	// keysKept is the minimum lifetime of a key in seconds, unless the authority exceeds maxKeys.
-	keysKept = 24 * 3600
-	// maxKeys bounds the keys of one authority, at about 160 bytes each. The oldest are evicted first.
-	maxKeys = 1 << 20
-	// expireAtOnce is the number of batches whose keys one entry expires. An entry adds only one,
-	// so expiry keeps up.
-	expireAtOnce = 2
+	// MaxIdempotencyKeyBytes bounds an idempotency key.
+	MaxIdempotencyKeyBytes = 64
+	// keyLifetime is the minimum lifetime of a key in seconds, unless the authority exceeds
+	// maxKeysPerAuthority.
+	keyLifetime = 24 * 3600
+	// maxKeysPerAuthority bounds the keys of one authority, at about 160 bytes each. The oldest are
+	// evicted first.
+	maxKeysPerAuthority = 1 << 20
+	// maxExpiredPerEntry is the number of batches whose keys one entry expires. An entry adds only
+	// one batch, so expiry keeps up.
+	maxExpiredPerEntry = 2
 )
 
 // AppendEvents appends one operator-signed batch with the events of several requests. The leader
 // has verified its signature.
 type AppendEvents struct {
+	_           struct{} `cbor:",toarray"`
+	Now         trust.Time
+	SignedBatch []byte
+	Parts       []BatchPart // the requests' shares of the batch's events, in order
+}
+
+// A BatchPart is one request's share of a batch.
+type BatchPart struct {
+	_              struct{} `cbor:",toarray"`
+	IdempotencyKey string   // optional
+	RequestDigest  trust.Digest
+	EventCount     uint32
+}
+
+// keyRecord records the request that used a key.
+type keyRecord struct {
+	_             struct{} `cbor:",toarray"`
+	Serial        uint64   // of the keyGroup that lists the key
+	RequestDigest trust.Digest
+	BatchDigest   trust.Digest
+	FirstEvent    uint32 // index in the batch of the request's first event
+	EventCount    uint32
+}
+
+// A keyGroup holds the idempotency keys of one batch, which expire together.
+type keyGroup struct {
 	_      struct{} `cbor:",toarray"`
-	Now    trust.Time
-	Signed []byte
-	Parts  []Part // divide the batch's events, in order
+	UsedAt trust.Time
+	Keys   []trust.Digest
 }
 
-// A Part is one request's share of a batch.
-type Part struct {
-	_       struct{}     `cbor:",toarray"`
-	Key     string       // idempotency key; empty: none
-	Content trust.Digest // digest of the request
-	Count   uint32       // events
-}
-
-// use records the request that used a key.
-type use struct {
-	_       struct{} `cbor:",toarray"`
-	Serial  uint64   // of the usedKeys that name it
-	Content trust.Digest
-	Batch   trust.Digest
-	First   uint32 // index in the batch of the request's first event
-	Count   uint32
-}
-
-// usedKeys are the keys of one batch, which expire together.
-type usedKeys struct {
-	_    struct{} `cbor:",toarray"`
-	At   trust.Time
-	Keys []trust.Digest
-}
-
-// keyQueue gives the serials [Oldest, Next) of an authority's usedKeys.
+// A keyQueue holds the range [OldestSerial, NextSerial) of an authority's key groups.
 type keyQueue struct {
-	_            struct{} `cbor:",toarray"`
-	Oldest, Next uint64
-	Held         uint64 // keys in them
+	_                        struct{} `cbor:",toarray"`
+	OldestSerial, NextSerial uint64
+	KeyCount                 uint64 // in all of these groups
 }
 
 // A PriorResult is the result of an earlier request with the same key.
 type PriorResult struct {
-	Content trust.Digest
-	Receipt Receipt // without Index
+	RequestDigest trust.Digest
+	Receipt       Receipt // without Index
 }
 
-// PriorResultOf returns the result for an authority's key. It returns nil if the key is unused or
+// LoadPriorResult returns the result for an authority's key. It returns nil if the key is unused or
 // expired, or if the batch is lost or no longer counts in p's log.
-func PriorResultOf(r store.Reader, p *registry.Province, authority, key string) (*PriorResult, error) {
-	return priorResult(r, logStore{p.Code}, p.IgnoredLeaves, authority, key)
+func LoadPriorResult(r store.Reader, p *registry.Province, authority, key string) (*PriorResult, error) {
+	return loadPriorResult(r, logStore{p.Code}, p.IgnoredLeaves, authority, key)
 }
 
-func priorResult(
+func loadPriorResult(
 	r store.Reader,
 	db logStore,
 	ignoredLeaves registry.IgnoredLeaves,
 	authority, key string,
 ) (*PriorResult, error) {
-	var u use
-	found, err := loadOptional(r, store.UsedKey(keyDigest(authority, key)), &u)
+	var record keyRecord
+	found, err := loadOptional(r, store.UsedKey(keyDigest(authority, key)), &record)
 	if err != nil || !found {
 		return nil, err
 	}
 
-	receipt, held, err := db.receipt(r, u.Batch)
-	if err != nil || !held || ignoredLeaves.Contains(receipt.Position) {
+	receipt, inLog, err := db.findReceipt(r, record.BatchDigest)
+	if err != nil || !inLog || ignoredLeaves.Contains(receipt.Position) {
 		return nil, err
 	}
 
-	receipt.First = u.First
-	receipt.Count = u.Count
-	return &PriorResult{Content: u.Content, Receipt: receipt}, nil
+	receipt.FirstEvent = record.FirstEvent
+	receipt.EventCount = record.EventCount
+	return &PriorResult{RequestDigest: record.RequestDigest, Receipt: receipt}, nil
 }
 
 // keyDigest is unambiguous because an authority's code contains no zero byte.
@@ -104,78 +106,78 @@ func keyDigest(authority, key string) trust.Digest {
 
 // appendEvents appends the batch and produces one receipt per part. It returns errStale if one of
 // the keys was used meanwhile.
-func (m *Machine) appendEvents(b *store.Batch, c *AppendEvents) error {
-	p, err := m.appendable()
+func (m *Machine) appendEvents(b *store.Batch, cmd *AppendEvents) error {
+	p, err := m.appendableProvince()
 	if err != nil {
 		return err
 	}
 
-	s, err := statuslog.ReadBatch(c.Signed)
+	signedBatch, err := statuslog.ReadBatch(cmd.SignedBatch)
 	if err != nil {
 		return err
 	}
 
-	if err := checkParts(b, &p.log, s, c.Parts); err != nil {
+	if err := checkParts(b, &p.log, signedBatch, cmd.Parts); err != nil {
 		return err
 	}
 
-	appended, err := p.checkOfficers(b, s, c.Parts, m.newest)
+	onAppended, err := p.checkApproval(b, signedBatch, cmd.Parts, m.latestTime)
 	if err != nil {
 		return err
 	}
 
-	r, err := p.appendBatch(b, s, c.Now, m.national.skew())
+	receipt, err := p.appendBatch(b, signedBatch, cmd.Now, m.national.maxSkew())
 	if err != nil {
 		return err
 	}
 
-	appended(r)
-	for _, part := range c.Parts {
-		r.Count = part.Count
-		m.receipts = append(m.receipts, r)
-		r.First += part.Count
+	onAppended(receipt)
+	for _, part := range cmd.Parts {
+		receipt.EventCount = part.EventCount
+		m.receipts = append(m.receipts, receipt)
+		receipt.FirstEvent += part.EventCount
 	}
 
-	kept, err := keyRetention{maxKeys, m.newest}.record(b, s, c.Parts)
+	keyCount, err := keyRetention{maxKeysPerAuthority, m.latestTime}.recordKeys(b, signedBatch, cmd.Parts)
 	if err != nil {
 		return err
 	}
 
-	m.digests.noted = m.digests.noted.text(s.Authority).number(kept)
+	m.digests.extraDecisions = m.digests.extraDecisions.text(signedBatch.Authority).number(keyCount)
 	return nil
 }
 
-func checkParts(b *store.Batch, l *statusLog, s *statuslog.SignedBatch, parts []Part) error {
-	total := uint64(0)
-	keys := map[string]bool{}
+func checkParts(b *store.Batch, log *statusLog, signedBatch *statuslog.SignedBatch, parts []BatchPart) error {
+	totalEvents := uint64(0)
+	seenKeys := map[string]bool{}
 	for _, part := range parts {
-		if part.Count == 0 {
+		if part.EventCount == 0 {
 			return trust.Refuse(trust.Malformed, "a request without events")
 		}
 
-		total += uint64(part.Count)
-		if part.Key == "" {
+		totalEvents += uint64(part.EventCount)
+		if part.IdempotencyKey == "" {
 			continue
 		}
 
-		if keys[part.Key] {
+		if seenKeys[part.IdempotencyKey] {
 			return trust.Refuse(trust.Malformed, "an idempotency key occurs twice in a batch")
 		}
 
-		keys[part.Key] = true
-		before, err := priorResult(b, l.db(), l.leafCount.ignoredLeaves, s.Authority, part.Key)
+		seenKeys[part.IdempotencyKey] = true
+		priorResult, err := loadPriorResult(b, log.db(), log.leafCount.ignoredLeaves, signedBatch.Authority, part.IdempotencyKey)
 		if err != nil {
 			return err
 		}
 
-		if before != nil {
+		if priorResult != nil {
 			return errStale
 		}
 	}
 
-	if total != uint64(len(s.Events)) {
+	if totalEvents != uint64(len(signedBatch.Events)) {
 		return trust.Refuse(trust.Malformed, "the requests have %d events together, want the batch's %d",
-			total, len(s.Events))
+			totalEvents, len(signedBatch.Events))
 	}
 
 	return nil
@@ -187,89 +189,89 @@ type keyRetention struct {
 	now   trust.Time // the registry's clock
 }
 
-// record stores the keys of an appended batch, expires old ones, and returns how many of the
+// recordKeys stores the keys of an appended batch, expires old ones, and returns how many of the
 // authority's keys are still stored.
-func (k keyRetention) record(b *store.Batch, s *statuslog.SignedBatch, parts []Part) (kept uint64, err error) {
-	authority := sm3.Sum([]byte(s.Authority))
-	var q keyQueue
-	if _, err := loadOptional(b, store.KeyQueueKey(authority), &q); err != nil {
+func (k keyRetention) recordKeys(b *store.Batch, signedBatch *statuslog.SignedBatch, parts []BatchPart) (keyCount uint64, err error) {
+	authorityDigest := sm3.Sum([]byte(signedBatch.Authority))
+	var queue keyQueue
+	if _, err := loadOptional(b, store.KeyQueueKey(authorityDigest), &queue); err != nil {
 		return 0, err
 	}
 
-	added := usedKeys{At: k.now}
-	first := uint32(0)
+	group := keyGroup{UsedAt: k.now}
+	firstEvent := uint32(0)
 	for _, part := range parts {
-		if part.Key != "" {
-			d := keyDigest(s.Authority, part.Key)
-			b.Set(store.UsedKey(d), encode(use{
-				Serial:  q.Next,
-				Content: part.Content,
-				Batch:   s.Digest,
-				First:   first,
-				Count:   part.Count,
+		if part.IdempotencyKey != "" {
+			digest := keyDigest(signedBatch.Authority, part.IdempotencyKey)
+			b.Set(store.UsedKey(digest), encode(keyRecord{
+				Serial:        queue.NextSerial,
+				RequestDigest: part.RequestDigest,
+				BatchDigest:   signedBatch.Digest,
+				FirstEvent:    firstEvent,
+				EventCount:    part.EventCount,
 			}))
-			added.Keys = append(added.Keys, d)
+			group.Keys = append(group.Keys, digest)
 		}
 
-		first += part.Count
+		firstEvent += part.EventCount
 	}
 
-	if len(added.Keys) > 0 {
-		b.Set(store.KeyQueueEntry(authority, q.Next), encode(added))
-		q.Next++
-		q.Held += uint64(len(added.Keys))
+	if len(group.Keys) > 0 {
+		b.Set(store.KeyQueueEntry(authorityDigest, queue.NextSerial), encode(group))
+		queue.NextSerial++
+		queue.KeyCount += uint64(len(group.Keys))
 	}
 
-	if err := k.expire(b, authority, &q); err != nil {
+	if err := k.expireKeys(b, authorityDigest, &queue); err != nil {
 		return 0, err
 	}
 
-	if q.Next > 0 { // an authority that never used a key has no queue
-		b.Set(store.KeyQueueKey(authority), encode(q))
+	if queue.NextSerial > 0 { // an authority that never used a key has no queue
+		b.Set(store.KeyQueueKey(authorityDigest), encode(queue))
 	}
 
-	return q.Held, nil
+	return queue.KeyCount, nil
 }
 
-func (k keyRetention) expire(b *store.Batch, authority trust.Digest, q *keyQueue) error {
-	for expired := 0; q.Oldest < q.Next; {
-		entry := store.KeyQueueEntry(authority, q.Oldest)
-		var old usedKeys
-		if err := loadInto(b, entry, &old); err != nil {
+func (k keyRetention) expireKeys(b *store.Batch, authority trust.Digest, queue *keyQueue) error {
+	for expiredCount := 0; queue.OldestSerial < queue.NextSerial; {
+		groupKey := store.KeyQueueEntry(authority, queue.OldestSerial)
+		var oldestGroup keyGroup
+		if err := loadRequired(b, groupKey, &oldestGroup); err != nil {
 			return err
 		}
 
-		if q.Held <= k.limit { // above the limit, keys are evicted whatever their age
-			if expired == expireAtOnce || old.At+keysKept >= k.now {
+		if queue.KeyCount <= k.limit { // above the limit, keys are evicted whatever their age
+			if expiredCount == maxExpiredPerEntry || oldestGroup.UsedAt+keyLifetime >= k.now {
 				return nil
 			}
 
-			expired++
+			expiredCount++
 		}
 
-		if err := deleteUses(b, q.Oldest, old.Keys); err != nil {
+		if err := deleteKeyRecords(b, queue.OldestSerial, oldestGroup.Keys); err != nil {
 			return err
 		}
 
-		b.Delete(entry)
-		q.Oldest++
-		q.Held -= uint64(len(old.Keys))
+		b.Delete(groupKey)
+		queue.OldestSerial++
+		queue.KeyCount -= uint64(len(oldestGroup.Keys))
 	}
 
 	return nil
 }
 
-// deleteUses deletes keys unless they were used again, which is possible after the log has lost
-// their batch.
-func deleteUses(b *store.Batch, serial uint64, keys []trust.Digest) error {
+// deleteKeyRecords deletes keys unless they were used again, which is possible after the log has
+// lost their batch.
+func deleteKeyRecords(b *store.Batch, serial uint64, keys []trust.Digest) error {
 	for _, d := range keys {
-		var u use
-		found, err := loadOptional(b, store.UsedKey(d), &u)
+		var record keyRecord
+		found, err := loadOptional(b, store.UsedKey(d), &record)
 		if err != nil {
 			return err
 		}
 
-		if found && u.Serial == serial {
+		if found && record.Serial == serial {
 			b.Delete(store.UsedKey(d))
 		}
 	}

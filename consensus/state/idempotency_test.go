@@ -27,7 +27,7 @@ func TestKeysAreBounded(t *testing.T) {
 		b := s.NewBatch()
 		defer b.Drop()
 
-		var u use
+		var u keyRecord
 		if found, err = loadOptional(b, store.UsedKey(keyDigest(authority, key)), &u); err != nil {
 			t.Fatal(err)
 		}
@@ -54,15 +54,15 @@ func TestKeysAreBounded(t *testing.T) {
 	next := 0
 	write := func(authority string, keys int) {
 		t.Helper()
-		parts := make([]Part, keys)
+		parts := make([]BatchPart, keys)
 		for i := range parts {
-			parts[i] = Part{Key: fmt.Sprint("key-", next), Count: 1}
+			parts[i] = BatchPart{IdempotencyKey: fmt.Sprint("key-", next), EventCount: 1}
 			next++
 		}
 
 		b := s.NewBatch()
 		signed := &statuslog.SignedBatch{Batch: statuslog.Batch{Authority: authority}, Digest: trust.Digest{byte(next)}}
-		if _, err := m.record(b, signed, parts); err != nil {
+		if _, err := m.recordKeys(b, signed, parts); err != nil {
 			t.Fatal(err)
 		}
 
@@ -98,7 +98,7 @@ func TestKeysAreBounded(t *testing.T) {
 		t.Errorf("keys of B are gone, want them kept")
 	}
 
-	m.now += keysKept + 1
+	m.now += keyLifetime + 1
 	write("B", 0) // a batch without keys also triggers expiry
 	if rows('k') != 0 || rows('o') != 2 {
 		t.Errorf("%d keys in %d rows a day later, want none in two", rows('k'), rows('o'))

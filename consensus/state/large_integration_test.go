@@ -46,16 +46,16 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 			most := 0 // bytes written for the largest leaf
 			for i, leaf := range p.Leaves {
 				r.apply(&StageLeaves{
-					Now:      later,
-					Province: p.Code,
-					List:     doc.Digest,
-					From:     uint64(i),
-					Leaves:   [][]byte{leaf},
+					Now:        later,
+					Province:   p.Code,
+					ListDigest: doc.Digest,
+					FirstIndex: uint64(i),
+					Leaves:     [][]byte{leaf},
 				})
 				most = max(most, r.last)
 			}
 
-			var command any = &StageLeaves{Now: later, Province: p.Code, List: doc.Digest}
+			var command any = &StageLeaves{Now: later, Province: p.Code, ListDigest: doc.Digest}
 			if c.accepts {
 				if c.issued == 0 {
 					first = p.SignBatch(1, consensustest.Revocation("other"))
@@ -71,10 +71,10 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 					List:       doc.Raw,
 					Leaves:     p.Leaves,
 					StagedList: doc.Digest,
-					New:        &NewList{Facts: *NewFacts(doc, entry, r.world.National().Roots)},
+					Metadata:   &ListMetadata{Facts: *EvaluateList(doc, entry, r.world.National().Roots)},
 				}
 				if c.issued > 0 {
-					update.Basis.Size = 1 // the first leaf is staged
+					update.Basis.LogSize = 1 // the first leaf is staged
 				}
 
 				command = update
@@ -110,7 +110,7 @@ func TestRestartCountsFewLeaves(t *testing.T) {
 	r := newReplicas(t, 2, 2)
 	m := r.all[0]
 	p := r.world.Provinces[code]
-	for held := m.View().Provinces[code].Log.Size; held < countStep+100; {
+	for held := m.View().Provinces[code].Log.Size; held < checkpointInterval+100; {
 		var batches [][]byte
 		for range MaxBatches {
 			held++
@@ -120,7 +120,7 @@ func TestRestartCountsFewLeaves(t *testing.T) {
 		r.apply(&AppendBatches{Now: later, Batches: batches})
 	}
 
-	key := store.CountKey(code, countStep)
+	key := store.CountKey(code, checkpointInterval)
 	v := consensustest.Must(m.store.View())
 	kept := consensustest.Must(v.Load(key))
 	v.Close()
@@ -143,7 +143,7 @@ func TestRestartCountsFewLeaves(t *testing.T) {
 
 	change(func(b *store.Batch) {
 		b.Set(key, kept)
-		b.DeleteRange(store.LeafMetadataKey(code, 0), store.LeafMetadataKey(code, countStep)) // reading them now fails
+		b.DeleteRange(store.LeafMetadataKey(code, 0), store.LeafMetadataKey(code, checkpointInterval)) // reading them now fails
 	})
 
 	m.reload()

@@ -27,19 +27,19 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 	national := r.world.National()
 	entry, _ := national.Province(code)
 	held := m.View().Provinces[code]
-	news := &NewList{Facts: *NewFacts(doc, entry, national.Roots), Before: held.List.Digest}
+	news := &ListMetadata{Facts: *EvaluateList(doc, entry, national.Roots), PreviousDigest: held.List.Digest}
 	v := consensustest.Must(m.store.View())
 	defer v.Close()
 
-	news.Counted = consensustest.Must(Count(v, held, &news.Facts, nil))
+	news.LeafCount = consensustest.Must(CountLeaves(v, held, &news.Facts, nil))
 	basis := r.basis()
-	basis.Size = held.Log.Size
+	basis.LogSize = held.Log.Size
 
 	other := *news
-	counted := *news.Counted
+	counted := *news.LeafCount
 	counted.Root = trust.Digest{1}
-	other.Counted = &counted
-	if reply := r.try(&PublishList{Now: later, Basis: basis, Raw: doc.Raw, New: &other}); reply.Outcome != Stale {
+	other.LeafCount = &counted
+	if reply := r.try(&PublishList{Now: later, Basis: basis, Raw: doc.Raw, Metadata: &other}); reply.Outcome != Stale {
 		t.Errorf("a list that was counted under another log = %+v, want %v", reply, Stale)
 	}
 
@@ -61,7 +61,7 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	r.apply(&PublishList{Now: later, Basis: basis, Raw: CompressList(doc.Raw), New: news})
+	r.apply(&PublishList{Now: later, Basis: basis, Raw: CompressList(doc.Raw), Metadata: news})
 	not := m.View().Provinces[code].IgnoredLeaves
 	if len(not) != int(held.Log.Size)-4+1 || not[0].Position != 4 {
 		t.Errorf("%v do not count, want those from position 4 to the new one", not)

@@ -6,28 +6,28 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-func (m *Machine) publishList(b *store.Batch, c *PublishList) error {
-	if c.New == nil {
+func (m *Machine) publishList(b *store.Batch, cmd *PublishList) error {
+	if cmd.Metadata == nil {
 		return errStale // a leader always evaluates a list before proposing it
 	}
 
-	d := &c.New.Facts.Summary
-	p, err := m.local(d.Province)
+	summary := &cmd.Metadata.Facts.Summary
+	p, err := m.requireLocal(summary.Province)
 	if err != nil {
 		return err
 	}
 
-	if d.Epoch != p.entry.Epoch {
+	if summary.Epoch != p.entry.Epoch {
 		return trust.Refuse(trust.WrongEpoch, "trust list of %s in epoch %d, want %d",
-			d.Province, d.Epoch, p.entry.Epoch)
+			summary.Province, summary.Epoch, p.entry.Epoch)
 	}
 
-	if p.list != nil && p.list.Digest == d.Digest {
-		p.replaceEnvelope(b, c.Raw, c.New, m.national.list.Roots)
+	if p.list != nil && p.list.Digest == summary.Digest {
+		p.replaceEnvelope(b, cmd.Raw, cmd.Metadata, m.national.list.Roots)
 		return nil
 	}
 
-	if err := m.recovery.check(); err != nil {
+	if err := m.recovery.checkInactive(); err != nil {
 		return err
 	}
 
@@ -35,80 +35,81 @@ func (m *Machine) publishList(b *store.Batch, c *PublishList) error {
 		return err
 	}
 
-	if err := c.New.check(b, p); err != nil {
+	if err := cmd.Metadata.checkCurrent(b, p); err != nil {
 		return err
 	}
 
 	if p.list != nil {
-		if err := d.CheckFollows(&p.list.Summary); err != nil {
+		if err := summary.CheckFollows(&p.list.Summary); err != nil {
 			return err
 		}
 	}
 
-	if c.New.Forgets != "" {
-		return trust.Refuse(trust.WrongSuccession, "%s", c.New.Forgets)
+	if cmd.Metadata.OmittedFromPrevious != "" {
+		return trust.Refuse(trust.WrongSuccession, "%s", cmd.Metadata.OmittedFromPrevious)
 	}
 
-	if err := d.CheckTime(c.Now, m.national.list.Policy.Skew); err != nil {
+	if err := summary.CheckTime(cmd.Now, m.national.list.Policy.Skew); err != nil {
 		return err
 	}
 
 	size := p.log.tree.Size()
-	if n := c.New.Counted; n != nil {
-		size = n.Size // later leaves were verified on arrival
+	if count := cmd.Metadata.LeafCount; count != nil {
+		size = count.Size // later leaves were verified on arrival
 	}
 
-	if err := checkVerified(c.Basis, size, c.Verified); err != nil {
+	if err := checkVerifiedIndexes(cmd.Basis, size, cmd.VerifiedIndexes); err != nil {
 		return err
 	}
 
-	if err := p.log.setVerified(b, c.Verified); err != nil {
+	if err := p.log.setVerified(b, cmd.VerifiedIndexes); err != nil {
 		return err
 	}
 
-	return p.setList(b, c.Raw, c.New, m.national.list.Roots)
+	return p.setList(b, cmd.Raw, cmd.Metadata, m.national.list.Roots)
 }
 
-// check returns errStale if n was computed against another list in force or another log.
-func (n *NewList) check(r store.Reader, p *province) error {
-	var held trust.Digest
+// checkCurrent returns errStale if the metadata was computed against a different list in force or a
+// different log.
+func (m *ListMetadata) checkCurrent(r store.Reader, p *province) error {
+	var currentDigest trust.Digest
 	if p.list != nil {
-		held = p.list.Digest
+		currentDigest = p.list.Digest
 	}
 
-	if n == nil || n.Before != held {
+	if m == nil || m.PreviousDigest != currentDigest {
 		return errStale
 	}
 
-	return p.log.checkCounted(r, n.Counted)
+	return p.log.checkCountRecord(r, m.LeafCount)
 }
 
 // setList puts a checked list in force. Omitting an anchor or key changes verdicts about the past,
 // so the province is reported as shrunk until a later list restores it.
-func (p *province) setList(b *store.Batch, raw []byte, n *NewList, roots []*certs.Certificate) error {
-	p.shrunk = n.Shrunk
-	p.lastComplete = n.LastComplete
-	p.keyDropped = n.KeyDropped
-	p.list = newStoredList(raw, &n.Facts, roots)
+func (p *province) setList(b *store.Batch, raw []byte, metadata *ListMetadata, roots []*certs.Certificate) error {
+	p.omissions = metadata.OmittedFromComplete
+	p.lastCompleteList = metadata.LastCompleteList
+	p.subjectKeyDropped = metadata.SubjectKeyDropped
+	p.list = newStoredList(raw, &metadata.Facts, roots)
 	p.list.put(b)
-	p.log.leafCount.facts = &n.Facts
+	p.log.leafCount.facts = &metadata.Facts
 	p.dirty = true
-	if err := p.log.restoreCount(b, n.Counted); err != nil {
+	if err := p.log.restoreCount(b, metadata.LeafCount); err != nil {
 		return err
 	}
 
-	return p.log.checkpointCount(b, p.log.tree)
+	return p.log.saveCheckpoint(b, p.log.tree)
 }
 
 // replaceEnvelope replaces the stored envelope when its signatures no longer meet the threshold and
 // those of raw do. The payload is the same. A relay may have stripped signatures, and clusters must
 // not disagree for ever because of the copy that arrived first.
-func (p *province) replaceEnvelope(b *store.Batch, raw []byte, n *NewList, roots []*certs.Certificate) {
-	if !p.list.ListKeysRevoked || n.Facts.Findings.ListKeysRevoked {
+func (p *province) replaceEnvelope(b *store.Batch, raw []byte, metadata *ListMetadata, roots []*certs.Certificate) {
+	if !p.list.ListKeysRevoked || metadata.Facts.Findings.ListKeysRevoked {
 		return
 	}
 
-	p.list = newStoredList(raw, &n.Facts, roots)
+	p.list = newStoredList(raw, &metadata.Facts, roots)
 	p.dirty = true
 	p.list.put(b)
 }

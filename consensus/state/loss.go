@@ -16,107 +16,108 @@ import (
 
 var lossKey = store.MetaKey("loss")
 
-// AcknowledgeLoss records that a person has read the report of the recovery that ended at Finished.
-// Repeating it has no effect.
+// AcknowledgeLoss records that a person has read the report of the recovery that ended at
+// FinishedAt. Repeating it has no effect.
 type AcknowledgeLoss struct {
-	_        struct{} `cbor:",toarray"`
-	Now      trust.Time
-	Finished trust.Time
-	By       string
+	_              struct{} `cbor:",toarray"`
+	Now            trust.Time
+	FinishedAt     trust.Time
+	AcknowledgedBy string
 }
 
-// beginLoss notes how far the own province's data reaches when a recovery begins. own may be nil.
-// Decisions on the stored proposals and uses of the stored join tokens may be lost, so all of them end.
-func beginLoss(b *store.Batch, u *registry.Recovery, own *registry.Province) error {
-	u.InitialExtent = extentOf(own)
+// prepareLossReport records the extent of the local province's data when a recovery begins.
+// localProvince may be nil. Decisions on the stored proposals and uses of the stored join tokens
+// may have been lost, so it also expires all open proposals and deletes all tokens.
+func prepareLossReport(b *store.Batch, status *registry.Recovery, localProvince *registry.Province) error {
+	status.InitialExtent = extentOf(localProvince)
 	b.DeleteRange(store.AllTokens())
-	open := map[string]*Proposal{}
+	openProposals := map[string]*Proposal{}
 	lower, upper := store.AllProposals()
-	err := scan(b, lower, upper, func(key []byte, p *Proposal) error {
+	err := scanRecords(b, lower, upper, func(key []byte, p *Proposal) error {
 		if p.Status == ProposalPending || p.Status == ProposalApproved {
-			open[string(key)] = new(*p)
+			openProposals[string(key)] = new(*p)
 		}
 
 		return nil
 	})
 
-	for _, key := range slices.Sorted(maps.Keys(open)) {
-		open[key].Status = ProposalExpired
-		b.Set([]byte(key), encode(open[key]))
+	for _, key := range slices.Sorted(maps.Keys(openProposals)) {
+		openProposals[key].Status = ProposalExpired
+		b.Set([]byte(key), encode(openProposals[key]))
 	}
 
 	return err
 }
 
-func extentOf(p *registry.Province) (e registry.Extent) {
+func extentOf(p *registry.Province) (extent registry.Extent) {
 	if p == nil {
-		return e
+		return extent
 	}
 
 	if h := p.Head; h != nil {
-		e.Epoch = h.Epoch
-		e.Head = h.Sequence
-		e.Issued = h.Issued
-		e.Leaves = h.Log.Size
-		e.TrustList = h.TrustList.Number
-		e.ListDigest = h.TrustList.Digest
+		extent.Epoch = h.Epoch
+		extent.Head = h.Sequence
+		extent.Issued = h.Issued
+		extent.Leaves = h.Log.Size
+		extent.TrustList = h.TrustList.Number
+		extent.ListDigest = h.TrustList.Digest
 	}
 
 	for _, authority := range slices.Sorted(maps.Keys(p.LastBatchNumbers)) {
-		e.Batches = append(e.Batches, registry.LastBatch{Authority: authority, Number: p.LastBatchNumbers[authority]})
+		extent.Batches = append(extent.Batches, registry.LastBatch{Authority: authority, Number: p.LastBatchNumbers[authority]})
 	}
 
-	return e
+	return extent
 }
 
-// ownView returns the own province as a View has it, or nil.
-func (m *Machine) ownView() *registry.Province {
-	if p := m.provinces[m.own]; p != nil && p.entry != nil {
-		return p.view(nil)
+// localView returns the local province as it appears in a View, or nil.
+func (m *Machine) localView() *registry.Province {
+	if p := m.provinces[m.localProvince]; p != nil && p.entry != nil {
+		return p.buildView(nil)
 	}
 
 	return nil
 }
 
-// reportLoss stores the report of the recovery that ends now. An earlier report that nobody has
-// read widens its period.
+// reportLoss stores the report of the recovery that ends now. If nobody has read the previous
+// report, the new report also covers that report's period.
 func (m *Machine) reportLoss(b *store.Batch, mirrors []string) {
-	u := m.recovery.status
-	l := registry.Loss{
-		Why:      u.Reason,
-		Since:    u.StartedAt,
-		Finished: m.newest,
-		From:     u.InitialExtent,
-		To:       extentOf(m.ownView()),
-		Without:  u.SkippedProvinces,
+	status := m.recovery.status
+	loss := registry.Loss{
+		Why:      status.Reason,
+		Since:    status.StartedAt,
+		Finished: m.latestTime,
+		From:     status.InitialExtent,
+		To:       extentOf(m.localView()),
+		Without:  status.SkippedProvinces,
 		Mirrors:  mirrors,
 	}
-	l.UnpublishedSince = cmp.Or(l.To.Issued, l.Since)
+	loss.UnpublishedSince = cmp.Or(loss.To.Issued, loss.Since)
 	if old := m.recovery.loss; old != nil && old.Acknowledged.IsZero() {
-		l.Since = min(l.Since, old.Since)
-		l.UnpublishedSince = min(l.UnpublishedSince, old.UnpublishedSince)
-		l.Mirrors = slices.Compact(slices.Sorted(slices.Values(slices.Concat(mirrors, old.Mirrors))))
+		loss.Since = min(loss.Since, old.Since)
+		loss.UnpublishedSince = min(loss.UnpublishedSince, old.UnpublishedSince)
+		loss.Mirrors = slices.Compact(slices.Sorted(slices.Values(slices.Concat(mirrors, old.Mirrors))))
 	}
 
-	m.recovery.setLoss(b, l)
+	m.recovery.setLoss(b, loss)
 }
 
-func (r *recovery) setLoss(b *store.Batch, l registry.Loss) {
+func (r *recoveryState) setLoss(b *store.Batch, l registry.Loss) {
 	r.loss = &l
 	b.Set(lossKey, encode(l))
 }
 
-func acknowledgeLoss(m *Machine, b *store.Batch, c *AcknowledgeLoss) error {
-	switch l := m.recovery.loss; {
-	case c.By == "" || len(c.By) > 256:
+func acknowledgeLoss(m *Machine, b *store.Batch, cmd *AcknowledgeLoss) error {
+	switch loss := m.recovery.loss; {
+	case cmd.AcknowledgedBy == "" || len(cmd.AcknowledgedBy) > 256:
 		return trust.Refuse(trust.Malformed, "an acknowledgement needs a name of at most 256 bytes")
-	case l == nil || l.Finished != c.Finished:
+	case loss == nil || loss.Finished != cmd.FinishedAt:
 		return trust.Refuse(Conflict, "that is not the report of the latest recovery; read it again")
-	case l.Acknowledged.IsZero():
-		read := *l
-		read.Acknowledged = c.Now
-		read.By = c.By
-		m.recovery.setLoss(b, read)
+	case loss.Acknowledged.IsZero():
+		updatedLoss := *loss
+		updatedLoss.Acknowledged = cmd.Now
+		updatedLoss.By = cmd.AcknowledgedBy
+		m.recovery.setLoss(b, updatedLoss)
 	}
 
 	return nil

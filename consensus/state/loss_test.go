@@ -41,7 +41,7 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 	const start = consensustest.StartTime
 	w := consensustest.NewWorld()
 	p := newPair(t)
-	basis := Basis{National: w.NationalLists[0].Digest}
+	basis := Basis{NationalDigest: w.NationalLists[0].Digest}
 	proposal := &OpenProposal{Now: start, Authority: "A", Officer: Officer{Name: "li"}, Events: []statuslog.Event{{}}}
 	recoverAt := func(since, now trust.Time) {
 		for i, s := range p.stores {
@@ -71,7 +71,7 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 		}
 	}
 
-	p.apply(&AcceptNational{Now: start, Pin: basis.National, Raws: w.RawNationalLists()})
+	p.apply(&AcceptNational{Now: start, Pin: basis.NationalDigest, Envelopes: w.RawNationalLists()})
 	recoverAt(start-100, start+10)
 
 	want(&DecideProposal{
@@ -81,15 +81,15 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 		ID:        proposal.ID(),
 		Status:    ProposalApproved,
 	}, Conflict)
-	for space := SpentCodes; space < noteSpaces; space++ {
+	for space := SpaceSpentCodes; space < numNoteSpaces; space++ {
 		want(&ClaimNote{
 			Now:   start + 11,
-			Key:   NoteKey{Space: space, Expires: start + 10 + NoteLifetime},
+			Key:   NoteKey{Space: space, ExpiresAt: start + 10 + NoteLifetime},
 			Value: []byte{1},
 		}, Conflict)
 		want(&ClaimNote{
 			Now:   start + 11,
-			Key:   NoteKey{Space: space, Expires: start + 11 + NoteLifetime},
+			Key:   NoteKey{Space: space, ExpiresAt: start + 11 + NoteLifetime},
 			Value: []byte{1},
 		}, "")
 	}
@@ -102,9 +102,9 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 	}
 
 	recoverAt(start-50, start+20) // before anybody has read the first report
-	want(&AcknowledgeLoss{Now: start + 21, Finished: start + 10, By: "li"}, Conflict)
-	want(&AcknowledgeLoss{Now: start + 21, Finished: start + 20, By: "li"}, "")
-	want(&AcknowledgeLoss{Now: start + 22, Finished: start + 20, By: "wang"}, "")
+	want(&AcknowledgeLoss{Now: start + 21, FinishedAt: start + 10, AcknowledgedBy: "li"}, Conflict)
+	want(&AcknowledgeLoss{Now: start + 21, FinishedAt: start + 20, AcknowledgedBy: "li"}, "")
+	want(&AcknowledgeLoss{Now: start + 22, FinishedAt: start + 20, AcknowledgedBy: "wang"}, "")
 	p.load(1)
 	if l := p.nodes[1].View().LossReport; l.Since != start-100 || l.Finished != start+20 || l.By != "li" {
 		t.Errorf("Loss = %+v, want both periods, acknowledged by li", l)

@@ -19,36 +19,36 @@ var (
 	errStale = errors.New("the state has changed since the command was verified")
 )
 
-// A Machine applies commands. Its memory follows from the database, so a reloaded machine equals
-// the original. It is not safe for concurrent use.
+// A Machine applies commands. Its in-memory state is derived from the database, so a reloaded
+// machine equals the original. It is not safe for concurrent use.
 type Machine struct {
-	own     trust.Province
-	applied uint64
-	version uint64     // the cluster version
-	newest  trust.Time // the latest time that any command carried
+	localProvince  trust.Province
+	appliedIndex   uint64
+	clusterVersion uint64
+	latestTime     trust.Time // the latest time that any command carried
 
-	national  nationalChain
-	recovery  recovery
-	provinces map[trust.Province]*province // never shrinks
-	order     []*province                  // sorted by code: writes must not depend on map order
-	digests   digestChain
+	national        nationalChain
+	recovery        recoveryState
+	provinces       map[trust.Province]*province // never shrinks
+	sortedProvinces []*province                  // sorted by code: writes must not depend on map order
+	digests         digestChain
 
-	entry    uint64    // index of the current entry
-	receipts []Receipt // of the current entry
+	entryIndex uint64    // index of the current entry
+	receipts   []Receipt // of the current entry
 
-	view  *registry.View          // last result of View
-	judge func(command any) error // see Judge
+	lastView      *registry.View          // last result of View
+	commandFilter func(command any) error // see SetCommandFilter
 }
 
-// Load reads the state of own's cluster from its database.
-func Load(own trust.Province, v *store.View) (*Machine, error) {
-	m := &Machine{own: own, provinces: map[trust.Province]*province{}}
+// Load reads the state of localProvince's cluster from its database.
+func Load(localProvince trust.Province, v *store.View) (*Machine, error) {
+	m := &Machine{localProvince: localProvince, provinces: map[trust.Province]*province{}}
 	var err error
-	if m.applied, _, err = v.Applied(); err != nil {
+	if m.appliedIndex, _, err = v.Applied(); err != nil {
 		return nil, fmt.Errorf("loading the registry: %w", err)
 	}
 
-	if m.version, err = ClusterVersion(v); err != nil {
+	if m.clusterVersion, err = ClusterVersion(v); err != nil {
 		return nil, fmt.Errorf("loading the registry: %w", err)
 	}
 
@@ -58,7 +58,7 @@ func Load(own trust.Province, v *store.View) (*Machine, error) {
 	}
 
 	if len(clock) == 8 {
-		m.newest = trust.Time(binary.BigEndian.Uint64(clock))
+		m.latestTime = trust.Time(binary.BigEndian.Uint64(clock))
 	}
 
 	if err := m.national.load(v); err != nil {
@@ -70,15 +70,15 @@ func Load(own trust.Province, v *store.View) (*Machine, error) {
 	}
 
 	lower, upper := store.AllProvinces()
-	err = scan(v, lower, upper, func(key []byte, r *record) error {
+	err = scanRecords(v, lower, upper, func(key []byte, r *provinceRecord) error {
 		p := m.addProvince(store.ProvinceOf(key))
-		p.headEntry = m.applied
-		p.pendingEntry = m.applied
+		p.headEntryIndex = m.appliedIndex
+		p.pendingEntryIndex = m.appliedIndex
 		if err := p.load(v, r, m.national.list); err != nil {
 			return fmt.Errorf("loading province %s: %w", p.code, err)
 		}
 
-		if p.local {
+		if p.isLocal {
 			if err := p.loadHeartbeats(v); err != nil {
 				return err
 			}
@@ -88,23 +88,23 @@ func Load(own trust.Province, v *store.View) (*Machine, error) {
 			p.setEntry(m.national.list)
 		}
 
-		p.summarize()
+		p.updateDigest()
 		return nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("loading the provinces: %w", err)
 	}
 
-	if err := m.digests.load(v, m.applied); err != nil {
+	if err := m.digests.load(v, m.appliedIndex); err != nil {
 		return nil, fmt.Errorf("loading the digest of decisions: %w", err)
 	}
 
 	return m, nil
 }
 
-// Judge makes the machine reject the commands that judge rejects. Tests use it to simulate a faulty
-// build.
-func (m *Machine) Judge(judge func(command any) error) { m.judge = judge }
+// SetCommandFilter makes the machine reject the commands that filter rejects. Tests use it to
+// simulate a faulty build.
+func (m *Machine) SetCommandFilter(filter func(command any) error) { m.commandFilter = filter }
 
 // FormatVersion returns the format version for the next entry: that of the national list in force,
 // or 1 without a list.
@@ -117,13 +117,13 @@ func (m *Machine) FormatVersion() int {
 }
 
 // AppliedIndex returns the index of the last entry that was applied.
-func (m *Machine) AppliedIndex() uint64 { return m.applied }
+func (m *Machine) AppliedIndex() uint64 { return m.appliedIndex }
 
 // Apply applies the entry at index and adds its writes to b. An error means that this node would
 // diverge or cannot read its disk. The node must then stop, and the machine must not be used again.
 func (m *Machine) Apply(b *store.Batch, index, term uint64, data []byte) (Reply, error) {
-	if index <= m.applied {
-		return Reply{}, fmt.Errorf("applying entry %d after %d", index, m.applied)
+	if index <= m.appliedIndex {
+		return Reply{}, fmt.Errorf("applying entry %d after %d", index, m.appliedIndex)
 	}
 
 	body, err := Decode(data)
@@ -131,21 +131,21 @@ func (m *Machine) Apply(b *store.Batch, index, term uint64, data []byte) (Reply,
 		return Reply{}, fmt.Errorf("applying entry %d: %w", index, err)
 	}
 
-	m.entry = index
+	m.entryIndex = index
 	m.receipts = nil
-	reply, err := replyTo(m.apply(b, body))
+	reply, err := replyFromError(m.apply(b, body))
 	if err != nil {
 		return Reply{}, fmt.Errorf("applying entry %d, a %T: %w", index, body, err)
 	}
 
 	reply.Receipts = m.receipts
-	if err := m.finish(b, index, term, definitionOf(body).kind, data, &reply); err != nil {
+	if err := m.finishEntry(b, index, term, definitionOf(body).kind, data, &reply); err != nil {
 		return Reply{}, err
 	}
 
 	reply.Index = index
 	for i := range reply.Receipts {
-		reply.Receipts[i].Index = index
+		reply.Receipts[i].RaftIndex = index
 	}
 
 	return reply, nil
@@ -153,51 +153,52 @@ func (m *Machine) Apply(b *store.Batch, index, term uint64, data []byte) (Reply,
 
 // Skip records an entry that is not a command. An error means that the node must stop.
 func (m *Machine) Skip(b *store.Batch, index, term uint64, data []byte) error {
-	return m.finish(b, index, term, 0, data, &Reply{})
+	return m.finishEntry(b, index, term, 0, data, &Reply{})
 }
 
-func (m *Machine) finish(b *store.Batch, index, term uint64, kind Kind, data []byte, reply *Reply) error {
-	if p := m.provinces[m.own]; p != nil {
-		if err := p.followHeartbeats(b, m.newest); err != nil {
+func (m *Machine) finishEntry(b *store.Batch, index, term uint64, kind CommandKind, data []byte, reply *Reply) error {
+	if p := m.provinces[m.localProvince]; p != nil {
+		if err := p.reconcileHeartbeats(b, m.latestTime); err != nil {
 			return fmt.Errorf("applying entry %d: %w", index, err)
 		}
 	}
 
-	for _, p := range m.order {
+	for _, p := range m.sortedProvinces {
 		if p.dirty || p.log.dirty {
 			p.save(b)
-			p.summarize()
+			p.updateDigest()
 		}
 	}
 
-	if err := m.digests.append(b, Decided{Index: index, Kind: kind}, data, reply, m.summary); err != nil {
+	if err := m.digests.append(b, EntryDigest{Index: index, Kind: kind}, data, reply, m.appendSummary); err != nil {
 		return fmt.Errorf("computing the digest of entry %d: %w", index, err)
 	}
 
-	m.applied = index
+	m.appliedIndex = index
 	b.SetApplied(index, term)
 	return nil
 }
 
-// apply runs a command's row of the table. It returns a refusal, errStale, or a fatal error.
+// apply runs the checks and the effect that the command table defines for a command. It returns a
+// refusal, errStale, or a fatal error.
 func (m *Machine) apply(b *store.Batch, body any) error {
-	if m.judge != nil {
-		if err := m.judge(body); err != nil {
+	if m.commandFilter != nil {
+		if err := m.commandFilter(body); err != nil {
 			return err
 		}
 	}
 
 	if piece, ok := body.(*Piece); ok {
-		whole, err := addPiece(b, piece)
-		if err != nil || whole == nil {
+		assembledCommand, err := addPiece(b, piece)
+		if err != nil || assembledCommand == nil {
 			return err
 		}
 
-		return m.apply(b, whole)
+		return m.apply(b, assembledCommand)
 	}
 
-	if _, resets := body.(*ResetTime); !resets {
-		m.setTime(b, max(m.newest, TimeOf(body))) // even if the command is rejected
+	if _, isReset := body.(*ResetTime); !isReset {
+		m.setTime(b, max(m.latestTime, CommandTime(body))) // even if the command is rejected
 	}
 
 	def := definitionOf(body)
@@ -212,23 +213,23 @@ func (m *Machine) apply(b *store.Batch, body any) error {
 
 // setTime sets the registry's clock.
 func (m *Machine) setTime(b *store.Batch, t trust.Time) {
-	if t != m.newest {
-		m.newest = t
+	if t != m.latestTime {
+		m.latestTime = t
 		b.Set(clockKey, binary.BigEndian.AppendUint64(nil, uint64(t)))
 	}
 }
 
 func (m *Machine) resetTime(b *store.Batch, c *ResetTime) error {
-	m.setTime(b, min(m.newest, c.Now))
-	if p := m.provinces[m.own]; p != nil {
-		p.forgetHeartbeatsAfter(b, m.newest)
+	m.setTime(b, min(m.latestTime, c.Now))
+	if p := m.provinces[m.localProvince]; p != nil {
+		p.resetHeartbeatsAfter(b, m.latestTime)
 	}
 
 	return nil
 }
 
-// member returns a province that is in the national list.
-func (m *Machine) member(code trust.Province) (*province, error) {
+// listedProvince returns a province that is in the national list.
+func (m *Machine) listedProvince(code trust.Province) (*province, error) {
 	if m.national.list == nil {
 		return nil, trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
@@ -241,24 +242,24 @@ func (m *Machine) member(code trust.Province) (*province, error) {
 	return p, nil
 }
 
-// local is like member, but requires the own province.
-func (m *Machine) local(code trust.Province) (*province, error) {
-	p, err := m.member(code)
-	if err == nil && !p.local {
+// requireLocal is like listedProvince, but accepts only the local province.
+func (m *Machine) requireLocal(code trust.Province) (*province, error) {
+	p, err := m.listedProvince(code)
+	if err == nil && !p.isLocal {
 		err = trust.Refuse(
 			trust.ForeignProvince,
 			"the heads of %s are signed by its own cluster, this is the one of %s",
-			code, m.own,
+			code, m.localProvince,
 		)
 	}
 
 	return p, err
 }
 
-// foreign is like member, but requires another province.
-func (m *Machine) foreign(code trust.Province) (*province, error) {
-	p, err := m.member(code)
-	if err == nil && p.local {
+// requireForeign is like listedProvince, but refuses the local province.
+func (m *Machine) requireForeign(code trust.Province) (*province, error) {
+	p, err := m.listedProvince(code)
+	if err == nil && p.isLocal {
 		err = trust.Refuse(trust.ForeignProvince, "the heads of %s are signed here and not accepted from outside", code)
 	}
 
@@ -268,12 +269,12 @@ func (m *Machine) foreign(code trust.Province) (*province, error) {
 // addProvince adds an empty province.
 func (m *Machine) addProvince(code trust.Province) *province {
 	p := newProvince(code)
-	p.local = code == m.own
-	at, _ := slices.BinarySearchFunc(m.order, code, func(p *province, code trust.Province) int {
+	p.isLocal = code == m.localProvince
+	i, _ := slices.BinarySearchFunc(m.sortedProvinces, code, func(p *province, code trust.Province) int {
 		return cmp.Compare(p.code, code)
 	})
 
 	m.provinces[code] = p
-	m.order = slices.Insert(m.order, at, p)
+	m.sortedProvinces = slices.Insert(m.sortedProvinces, i, p)
 	return p
 }

@@ -10,7 +10,7 @@ import (
 
 // Limits of join tokens.
 const (
-	maxTokens = 64
+	maxJoinTokens = 64
 	// tokenRetention is how long an expired token is still recognized, in seconds.
 	tokenRetention = 7 * 24 * 3600
 )
@@ -26,33 +26,34 @@ type Member struct {
 	Removed bool   // permanent: an id is never reused
 }
 
-// clashes reports whether m and other share an address or, in old log entries, a libp2p identity.
-func (m Member) clashes(other Member) bool {
+// conflictsWith reports whether m and other share an address or, in old log entries, a libp2p
+// identity.
+func (m Member) conflictsWith(other Member) bool {
 	return m.Address == other.Address || (m.Peer != "" && (m.Peer == other.Peer || m.P2P == other.P2P))
 }
 
-// token is the stored form of a join token.
-type token struct {
-	_       struct{} `cbor:",toarray"`
-	Expires trust.Time
-	UsedBy  *Member // nil: not used yet
+// joinToken is the stored form of a join token.
+type joinToken struct {
+	_         struct{} `cbor:",toarray"`
+	ExpiresAt trust.Time
+	UsedBy    *Member // nil if the token is unused
 }
 
 // AddToken adds a token with which one node may join.
 type AddToken struct {
-	_       struct{} `cbor:",toarray"`
-	Now     trust.Time
-	Token   trust.Digest
-	Expires trust.Time
+	_           struct{} `cbor:",toarray"`
+	Now         trust.Time
+	TokenDigest trust.Digest
+	ExpiresAt   trust.Time
 }
 
 // Enroll uses a token and records the node that joins with it.
 type Enroll struct {
-	_      struct{} `cbor:",toarray"`
-	Now    trust.Time
-	Token  trust.Digest
-	Member Member
-	Reader bool // it stays a non-voter
+	_           struct{} `cbor:",toarray"`
+	Now         trust.Time
+	TokenDigest trust.Digest
+	Member      Member
+	IsReader    bool // the node stays a non-voter
 }
 
 // Retire records that a node was removed. The addresses are used only if the node has no record yet.
@@ -71,7 +72,7 @@ type Relocate struct {
 	Now     trust.Time
 	ID      string
 	Address string // host:port of its Raft traffic
-	P2P     string // empty: as before
+	P2P     string // empty keeps the current value
 }
 
 // Members returns the records of all nodes that joined or were removed, in the order of their ids.
@@ -86,50 +87,50 @@ type roster struct {
 	now   trust.Time // the registry's clock
 }
 
-func (r roster) addToken(c *AddToken) error {
-	held, err := r.expireTokens()
+func (r roster) addToken(cmd *AddToken) error {
+	usableCount, err := r.pruneTokens()
 	if err != nil {
 		return err
 	}
 
 	// The command may be a retry, and a node may have used the token since.
-	if raw, err := r.batch.Load(store.TokenKey(c.Token)); err != nil || raw != nil {
+	if raw, err := r.batch.Load(store.TokenKey(cmd.TokenDigest)); err != nil || raw != nil {
 		return err
 	}
 
-	if held >= maxTokens {
-		return trust.Refuse(trust.BadToken, "%d join tokens are unused, the limit is %d", held, maxTokens)
+	if usableCount >= maxJoinTokens {
+		return trust.Refuse(trust.BadToken, "%d join tokens are unused, the limit is %d", usableCount, maxJoinTokens)
 	}
 
-	r.batch.Set(store.TokenKey(c.Token), encode(token{Expires: c.Expires}))
+	r.batch.Set(store.TokenKey(cmd.TokenDigest), encode(joinToken{ExpiresAt: cmd.ExpiresAt}))
 	return nil
 }
 
-// expireTokens deletes tokens that expired long ago, and returns the number of usable ones.
-func (r roster) expireTokens() (held int, err error) {
-	var old [][]byte
+// pruneTokens deletes tokens that expired long ago, and returns the number of usable ones.
+func (r roster) pruneTokens() (usableCount int, err error) {
+	var expiredKeys [][]byte
 	lower, upper := store.AllTokens()
-	err = scan(r.batch, lower, upper, func(key []byte, t *token) error {
-		if t.Expires+tokenRetention < r.now {
-			old = append(old, append([]byte{}, key...))
-		} else if t.Expires >= r.now && t.UsedBy == nil {
-			held++
+	err = scanRecords(r.batch, lower, upper, func(key []byte, t *joinToken) error {
+		if t.ExpiresAt+tokenRetention < r.now {
+			expiredKeys = append(expiredKeys, append([]byte{}, key...))
+		} else if t.ExpiresAt >= r.now && t.UsedBy == nil {
+			usableCount++
 		}
 
 		return nil
 	})
 
-	for _, key := range old {
+	for _, key := range expiredKeys {
 		r.batch.Delete(key)
 	}
 
-	return held, err
+	return usableCount, err
 }
 
-func (r roster) enroll(c *Enroll) error {
-	key := store.TokenKey(c.Token)
-	var t token
-	found, err := loadOptional(r.batch, key, &t)
+func (r roster) enroll(cmd *Enroll) error {
+	key := store.TokenKey(cmd.TokenDigest)
+	var token joinToken
+	found, err := loadOptional(r.batch, key, &token)
 	if err != nil {
 		return err
 	}
@@ -138,40 +139,40 @@ func (r roster) enroll(c *Enroll) error {
 		return trust.Refuse(trust.BadToken, "this cluster made no such join token")
 	}
 
-	all, err := Members(r.batch)
+	members, err := Members(r.batch)
 	if err != nil {
 		return err
 	}
 
-	if t.UsedBy != nil {
-		if *t.UsedBy == c.Member && slices.Contains(all, c.Member) {
+	if token.UsedBy != nil {
+		if *token.UsedBy == cmd.Member && slices.Contains(members, cmd.Member) {
 			return nil // a retry by the same node
 		}
 
-		return trust.Refuse(trust.BadToken, "the join token was used by %s; each admits one node", t.UsedBy.ID)
+		return trust.Refuse(trust.BadToken, "the join token was used by %s; each admits one node", token.UsedBy.ID)
 	}
 
-	if t.Expires < r.now {
-		return trust.Refuse(trust.BadToken, "the join token expired %s", t.Expires)
+	if token.ExpiresAt < r.now {
+		return trust.Refuse(trust.BadToken, "the join token expired %s", token.ExpiresAt)
 	}
 
-	for _, other := range all {
+	for _, member := range members {
 		switch {
-		case other.ID == c.Member.ID:
+		case member.ID == cmd.Member.ID:
 			return trust.Refuse(
 				trust.MemberExists,
 				"%s is the id of a node that is or was in the cluster; a node that lost its data must join under a new id",
-				other.ID,
+				member.ID,
 			)
-		case !other.Removed && other.clashes(c.Member):
-			return trust.Refuse(trust.MemberExists, "peer or address are those of %s", other.ID)
+		case !member.Removed && member.conflictsWith(cmd.Member):
+			return trust.Refuse(trust.MemberExists, "peer or address are those of %s", member.ID)
 		}
 	}
 
-	t.UsedBy = &c.Member
-	r.batch.Set(key, encode(t))
-	r.batch.Set(store.MemberKey(c.Member.ID), encode(c.Member))
-	saveRegistration(r.batch, Registration{ID: c.Member.ID, Reader: c.Reader})
+	token.UsedBy = &cmd.Member
+	r.batch.Set(key, encode(token))
+	r.batch.Set(store.MemberKey(cmd.Member.ID), encode(cmd.Member))
+	saveRegistration(r.batch, Registration{ID: cmd.Member.ID, IsReader: cmd.IsReader})
 	return nil
 }
 

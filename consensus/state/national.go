@@ -16,7 +16,7 @@ var nationalKey = store.MetaKey("national") // sequence of the list in force
 
 // A nationalChain is the state of the chain of national lists.
 type nationalChain struct {
-	list  *national.Document // in force; nil: none yet
+	list  *national.Document // the list in force, or nil if there is none yet
 	forks []registry.Fork    // append-only: views share its prefixes
 }
 
@@ -44,13 +44,13 @@ func (n *nationalChain) append(b *store.Batch, d *national.Document) {
 	n.list = d
 }
 
-// checkBasis returns errStale unless b names the national list in force.
-func (n *nationalChain) checkBasis(b Basis) error {
+// checkBasis returns errStale unless basis names the national list in force.
+func (n *nationalChain) checkBasis(basis Basis) error {
 	if n.list == nil {
 		return trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
 
-	if b.National != n.list.Digest {
+	if basis.NationalDigest != n.list.Digest {
 		return errStale
 	}
 
@@ -65,22 +65,24 @@ func (n *nationalChain) digest() trust.Digest {
 	return n.list.Digest
 }
 
-// skew returns how far ahead a signed time may be.
-func (n *nationalChain) skew() time.Duration { return time.Duration(n.list.Policy.Skew) * time.Second }
+// maxSkew returns how far ahead a signed time may be.
+func (n *nationalChain) maxSkew() time.Duration {
+	return time.Duration(n.list.Policy.Skew) * time.Second
+}
 
 // acceptNational accepts all lists of the command or none. The leader has verified them and
 // evaluated the affected trust lists.
-func (m *Machine) acceptNational(b *store.Batch, c *AcceptNational) error {
-	if len(c.Raws) == 0 {
+func (m *Machine) acceptNational(b *store.Batch, cmd *AcceptNational) error {
+	if len(cmd.Envelopes) == 0 {
 		return nil
 	}
 
-	if c.Before != m.national.digest() {
+	if cmd.PreviousDigest != m.national.digest() {
 		return errStale
 	}
 
-	docs := make([]*national.Document, len(c.Raws))
-	for i, raw := range c.Raws {
+	docs := make([]*national.Document, len(cmd.Envelopes))
+	for i, raw := range cmd.Envelopes {
 		var err error
 		if docs[i], err = national.ReadTrusted(raw); err != nil {
 			return err
@@ -96,16 +98,16 @@ func (m *Machine) acceptNational(b *store.Batch, c *AcceptNational) error {
 		return m.national.recordFork(b, fork, docs[0])
 	}
 
-	last := m.national.list
+	latestList := m.national.list
 	for _, d := range docs {
-		if err := checkNational(last, d, c); err != nil {
+		if err := checkNationalList(latestList, d, cmd); err != nil {
 			return err
 		}
 
-		last = d
+		latestList = d
 	}
 
-	lists, err := listsUnder(b, m.order, last, c.Findings)
+	trustLists, err := affectedTrustLists(b, m.sortedProvinces, latestList, cmd.Findings)
 	if err != nil {
 		return err
 	}
@@ -116,18 +118,19 @@ func (m *Machine) acceptNational(b *store.Batch, c *AcceptNational) error {
 		}
 
 		m.national.append(b, d)
-		if err := m.follow(b); err != nil {
+		if err := m.reconcileProvinces(b); err != nil {
 			return err
 		}
 	}
 
-	for _, p := range m.order {
-		p.setEntry(last)
+	for _, p := range m.sortedProvinces {
+		p.setEntry(latestList)
 
-		// A list that a rollback has dropped stays dropped. In a compromised epoch, l is the pinned one.
-		if l := lists[p.code]; l != nil && (p.list != nil || p.entry.InCompromisedEpoch()) {
-			p.list = l
-			l.putFacts(b)
+		// A list that a rollback has dropped stays dropped. In a compromised epoch, trustList is
+		// the pinned list.
+		if trustList := trustLists[p.code]; trustList != nil && (p.list != nil || p.entry.InCompromisedEpoch()) {
+			p.list = trustList
+			trustList.putFacts(b)
 		}
 
 		if err := restorePinned(b, p); err != nil {
@@ -135,69 +138,69 @@ func (m *Machine) acceptNational(b *store.Batch, c *AcceptNational) error {
 		}
 	}
 
-	return m.recoverMissingLog(b, c.Now)
+	return m.recoverMissingLog(b, cmd.Now)
 }
 
-// checkNational checks that d follows last or, without last, is the pinned list (rule N5 of
-// docs/spec.md), and that it is not from the future (N10).
-func checkNational(last, d *national.Document, c *AcceptNational) error {
+// checkNationalList checks that next follows prev or, if prev is nil, that next is the pinned list
+// (rule N5 of docs/spec.md). It also checks that next is not dated in the future (N10).
+func checkNationalList(prev, next *national.Document, cmd *AcceptNational) error {
 	switch {
-	case last != nil:
-		if err := d.CheckFollowsTrusted(last); err != nil {
+	case prev != nil:
+		if err := next.CheckFollowsTrusted(prev); err != nil {
 			return err
 		}
-	case d.Digest != c.Pin:
-		return trust.Refuse(trust.NotPinned, "national list %d has digest %s, want %s", d.Sequence, d.Digest, c.Pin)
+	case next.Digest != cmd.Pin:
+		return trust.Refuse(trust.NotPinned, "national list %d has digest %s, want %s", next.Sequence, next.Digest, cmd.Pin)
 	}
 
-	return d.CheckTime(c.Now, d.Policy.Skew)
+	return next.CheckTime(cmd.Now, next.Policy.Skew)
 }
 
-// listsUnder returns the trust lists that n affects, with their new findings. It returns errStale
-// if the findings for one are missing.
-func listsUnder(
+// affectedTrustLists returns the trust lists that nationalList affects, with their new findings. It
+// returns errStale if the findings for any of them are missing.
+func affectedTrustLists(
 	r store.Reader,
 	provinces []*province,
-	n *national.Document,
-	found []NewFindings,
+	nationalList *national.Document,
+	findings []UpdatedFindings,
 ) (map[trust.Province]*storedList, error) {
-	changed := map[trust.Province]*storedList{}
+	affectedLists := map[trust.Province]*storedList{}
 	for _, p := range provinces {
 		code := p.code
-		held := p.list
-		entry, listed := n.Province(code)
+		trustList := p.list
+		entry, listed := nationalList.Province(code)
 		if !listed {
 			continue
 		}
 
-		revertsToPinned := entry.InCompromisedEpoch() && (held == nil || held.Digest != entry.Compromised.TrustList)
+		revertsToPinned := entry.InCompromisedEpoch() && (trustList == nil || trustList.Digest != entry.Compromised.TrustList)
 		if revertsToPinned {
 			var err error
-			if held, err = pinnedList(r, entry); err != nil {
+			if trustList, err = loadPinnedList(r, entry); err != nil {
 				return nil, err
 			}
 		}
 
-		input := list.InputDigest(entry, n.Roots)
-		if held == nil || input == held.InputDigest {
+		inputDigest := list.InputDigest(entry, nationalList.Roots)
+		if trustList == nil || inputDigest == trustList.InputDigest {
 			continue
 		}
 
-		at := slices.IndexFunc(found, func(f NewFindings) bool {
-			return f.Province == code && f.List == held.Digest && f.Findings.InputDigest == input
+		i := slices.IndexFunc(findings, func(f UpdatedFindings) bool {
+			return f.Province == code && f.ListDigest == trustList.Digest && f.Findings.InputDigest == inputDigest
 		})
-		if at < 0 {
+		if i < 0 {
 			return nil, errStale
 		}
 
-		changed[code] = held.under(&found[at].Findings, n.Roots)
+		affectedLists[code] = trustList.withFindings(&findings[i].Findings, nationalList.Roots)
 	}
 
-	return changed, nil
+	return affectedLists, nil
 }
 
-// follow adds the provinces and starts the epochs that are new in the national list.
-func (m *Machine) follow(b *store.Batch) error {
+// reconcileProvinces adds the provinces and starts the epochs that are new in the national list.
+func (m *Machine) reconcileProvinces(b *store.Batch) error {
 	for i := range m.national.list.Provinces {
 		entry := &m.national.list.Provinces[i]
 		p := m.provinces[entry.Code]
@@ -227,15 +230,15 @@ func (p *province) setEntry(n *national.Document) {
 // the state in entry. Batches removed from this province's own log are appended again.
 func (m *Machine) startEpoch(b *store.Batch, p *province, entry *national.Province) error {
 	p.epoch = entry.Epoch
-	p.heartbeats.lost = true
-	if u := m.recovery.status; u != nil && p.local && u.NeedsNewEpoch {
+	p.heartbeats.mayHaveLostBatches = true
+	if status := m.recovery.status; status != nil && p.isLocal && status.NeedsNewEpoch {
 		// The recovery has waited for this epoch, and continues without Stuck and Problem.
-		m.recovery.set(b, registry.Recovery{
-			StartedAt:        u.StartedAt,
-			Reason:           u.Reason,
-			NoOtherProvince:  u.NoOtherProvince,
-			SkippedProvinces: u.SkippedProvinces,
-			InitialExtent:    u.InitialExtent,
+		m.recovery.setStatus(b, registry.Recovery{
+			StartedAt:        status.StartedAt,
+			Reason:           status.Reason,
+			NoOtherProvince:  status.NoOtherProvince,
+			SkippedProvinces: status.SkippedProvinces,
+			InitialExtent:    status.InitialExtent,
 		})
 	}
 
@@ -243,44 +246,44 @@ func (m *Machine) startEpoch(b *store.Batch, p *province, entry *national.Provin
 		return err
 	}
 
-	if m.recovery.active() && p.local {
-		p.log.skipUnknown(m.newest)
+	if m.recovery.isActive() && p.isLocal {
+		p.log.skipLostPositions(m.latestTime)
 	}
 
 	if entry.LogState == nil { // only in the first epoch
 		return nil
 	}
 
-	if p.local {
-		return m.restartOwnLog(b, p, *entry.LogState)
+	if p.isLocal {
+		return m.restartLocalLog(b, p, *entry.LogState)
 	}
 
 	return p.log.rewind(b, *entry.LogState)
 }
 
-// restartOwnLog brings the own log to the state at which an epoch starts, and appends the batches
-// beyond it again.
-func (m *Machine) restartOwnLog(b *store.Batch, p *province, start national.LogState) error {
-	if err := p.approach(b, start); err != nil {
+// restartLocalLog brings the local log to the state at which an epoch starts, and appends the
+// batches beyond it again.
+func (m *Machine) restartLocalLog(b *store.Batch, p *province, start national.LogState) error {
+	if err := p.prepareLogForEpoch(b, start); err != nil {
 		return err
 	}
 
-	if err := p.log.rewindOwn(b, start); err != nil {
+	if err := p.log.rewindLocal(b, start); err != nil {
 		return err
 	}
 
-	if m.recovery.active() || p.log.diverged {
-		return nil // finishRecovery or a later epoch appends them
+	if m.recovery.isActive() || p.log.diverged {
+		return nil // finishRecovery or a later epoch appends the saved batches
 	}
 
 	// A leaf that kept a future time from a wrong clock would date the new epoch's heads in the
 	// future too.
-	return p.log.appendUnpublished(b, p.publishedUntil(), m.newest)
+	return p.log.appendUnpublished(b, p.lastPublishedAt(), m.latestTime)
 }
 
 // dropUnaccepted drops the pending head, the current evidence and the staged leaves.
 func dropUnaccepted(b *store.Batch, p *province) error {
-	p.pending = nil
+	p.pendingHead = nil
 	p.evidence = nil
 	p.dirty = true
 	b.Delete(store.PendingKey(p.code))

@@ -12,7 +12,7 @@ import (
 // Limits of notes.
 const (
 	MaxNoteBytes    = 4096
-	NoteLifetime    = 600      // seconds from making a code, a link or a request for consent until it expires
+	NoteLifetime    = 600      // seconds for which a code, a link or a consent request is valid
 	maxNoteLifetime = 2 * 3600 // seconds
 	maxCounters     = 8        // in one command
 )
@@ -20,13 +20,13 @@ const (
 // A NoteSpace separates the kinds of notes.
 type NoteSpace uint8
 
-// The spaces. CountNotes writes to the first and ClaimNote to the others.
+// The note spaces. CountNotes writes to SpaceCounters, and ClaimNote writes to the others.
 const (
-	Counters NoteSpace = iota
-	SpentCodes
-	ConsentRequests
-	ConsentDecisions
-	noteSpaces
+	SpaceCounters NoteSpace = iota
+	SpaceSpentCodes
+	SpaceConsentRequests
+	SpaceConsentDecisions
+	numNoteSpaces
 )
 
 // notesSweptKey stores the minute in which expired notes were last deleted.
@@ -35,22 +35,23 @@ var notesSweptKey = store.MetaKey("notes-swept")
 // A NoteKey names a note: a short-lived value that all nodes must agree on. Names and values are
 // opaque to the registry.
 type NoteKey struct {
-	_       struct{} `cbor:",toarray"`
-	Space   NoteSpace
-	Expires trust.Time // the last second of the note
-	Name    [16]byte
+	_         struct{} `cbor:",toarray"`
+	Space     NoteSpace
+	ExpiresAt trust.Time // the last second in which the note is valid
+	Name      [16]byte
 }
 
-func (k NoteKey) bytes() []byte { return store.NoteKey(byte(k.Space), k.Expires, k.Name) }
+func (k NoteKey) storeKey() []byte { return store.NoteKey(byte(k.Space), k.ExpiresAt, k.Name) }
 
-// MayBeLost reports whether k was made before the end of the recovery that l reports. l may be nil.
-func (k NoteKey) MayBeLost(l *registry.Loss) bool {
-	return l != nil && k.Expires-NoteLifetime <= l.Finished
+// MayBeLost reports whether k was made before the end of the recovery that loss reports. loss may
+// be nil.
+func (k NoteKey) MayBeLost(loss *registry.Loss) bool {
+	return loss != nil && k.ExpiresAt-NoteLifetime <= loss.Finished
 }
 
-// ClaimNote stores a note. The first value wins, and repeating it has no effect. An expired key is
-// refused, so a deleted note cannot be claimed again. So is one that was made before the last
-// recovery ended, which may have lost its note.
+// ClaimNote stores a note. The first value wins, and repeating the command has no effect. An
+// expired key is refused, so a deleted note cannot be claimed again. A key that was created before
+// the last recovery ended is also refused, because its note may have been lost.
 type ClaimNote struct {
 	_     struct{} `cbor:",toarray"`
 	Now   trust.Time
@@ -65,87 +66,87 @@ type CountNotes struct {
 	Keys []NoteKey
 }
 
-func claimNote(m *Machine, b *store.Batch, c *ClaimNote) error {
-	claimable := c.Key.Space != Counters && c.Key.Space < noteSpaces
-	shortLived := c.Key.Expires <= m.newest+maxNoteLifetime
-	valueFits := len(c.Value) > 0 && len(c.Value) <= MaxNoteBytes
+func claimNote(m *Machine, b *store.Batch, cmd *ClaimNote) error {
+	claimable := cmd.Key.Space != SpaceCounters && cmd.Key.Space < numNoteSpaces
+	shortLived := cmd.Key.ExpiresAt <= m.latestTime+maxNoteLifetime
+	valueFits := len(cmd.Value) > 0 && len(cmd.Value) <= MaxNoteBytes
 	if !claimable || !shortLived || !valueFits {
 		return trust.Refuse(trust.Malformed, "a note needs a known space, a lifetime of at most %d s and 1 to %d bytes",
 			maxNoteLifetime, MaxNoteBytes)
 	}
 
-	held, err := Note(b, c.Key)
+	storedValue, err := LoadNote(b, cmd.Key)
 	if err != nil {
 		return err
 	}
 
-	expired := c.Key.Expires < m.newest
-	hasOtherValue := held != nil && !bytes.Equal(held, c.Value)
-	if expired || hasOtherValue || c.Key.MayBeLost(m.recovery.loss) {
+	expired := cmd.Key.ExpiresAt < m.latestTime
+	hasOtherValue := storedValue != nil && !bytes.Equal(storedValue, cmd.Value)
+	if expired || hasOtherValue || cmd.Key.MayBeLost(m.recovery.loss) {
 		return trust.Refuse(Conflict, "the note has expired or has another value")
 	}
 
-	b.Set(c.Key.bytes(), c.Value)
-	return sweepNotes(b, m.newest)
+	b.Set(cmd.Key.storeKey(), cmd.Value)
+	return sweepNotes(b, m.latestTime)
 }
 
-func countNotes(m *Machine, b *store.Batch, c *CountNotes) error {
-	for i, key := range c.Keys {
-		expiryFits := key.Expires >= 0 && key.Expires <= m.newest+maxNoteLifetime
-		if i == maxCounters || key.Space != Counters || !expiryFits {
+func countNotes(m *Machine, b *store.Batch, cmd *CountNotes) error {
+	for i, key := range cmd.Keys {
+		expiryFits := key.ExpiresAt >= 0 && key.ExpiresAt <= m.latestTime+maxNoteLifetime
+		if i == maxCounters || key.Space != SpaceCounters || !expiryFits {
 			return trust.Refuse(trust.Malformed, "want at most %d counters with a lifetime of at most %d s",
 				maxCounters, maxNoteLifetime)
 		}
 	}
 
-	for _, key := range c.Keys {
-		n, err := Counter(b, key)
+	for _, key := range cmd.Keys {
+		n, err := LoadCounter(b, key)
 		if err != nil {
 			return err
 		}
 
-		b.Set(key.bytes(), encode(n+1))
+		b.Set(key.storeKey(), encode(n+1))
 	}
 
-	return sweepNotes(b, m.newest)
+	return sweepNotes(b, m.latestTime)
 }
 
 // sweepNotes deletes the expired notes, at most once a minute.
 func sweepNotes(b *store.Batch, now trust.Time) error {
-	var swept int64
+	var lastSweepMinute int64
 	minute := int64(now) / 60
-	if _, err := loadOptional(b, notesSweptKey, &swept); err != nil || swept == minute {
+	if _, err := loadOptional(b, notesSweptKey, &lastSweepMinute); err != nil || lastSweepMinute == minute {
 		return err
 	}
 
-	for space := range noteSpaces {
-		b.DeleteRange(NoteKey{Space: space}.bytes(), NoteKey{Space: space, Expires: now}.bytes())
+	for space := range numNoteSpaces {
+		b.DeleteRange(NoteKey{Space: space}.storeKey(), NoteKey{Space: space, ExpiresAt: now}.storeKey())
 	}
 
 	b.Set(notesSweptKey, encode(minute))
 	return nil
 }
 
-// Note returns the value of a note, or nil.
-func Note(r store.Reader, key NoteKey) ([]byte, error) { return r.Load(key.bytes()) }
+// LoadNote returns the value of a note, or nil.
+func LoadNote(r store.Reader, key NoteKey) ([]byte, error) { return r.Load(key.storeKey()) }
 
-// Counter returns the value of a counter.
-func Counter(r store.Reader, key NoteKey) (n int, err error) {
-	_, err = loadOptional(r, key.bytes(), &n)
+// LoadCounter returns the value of a counter.
+func LoadCounter(r store.Reader, key NoteKey) (n int, err error) {
+	_, err = loadOptional(r, key.storeKey(), &n)
 	return n, err
 }
 
-// NotesAfter calls f with the values that follow key in its space, in order of expiry, until f
+// EachNoteAfter calls f with the values that follow key in its space, in order of expiry, until f
 // returns false.
-func NotesAfter(r store.Reader, key NoteKey, f func(value []byte) bool) error {
-	err := r.Scan(append(key.bytes(), 0), NoteKey{Space: key.Space + 1}.bytes(), func(_, value []byte) error {
+func EachNoteAfter(r store.Reader, key NoteKey, f func(value []byte) bool) error {
+	err := r.Scan(append(key.storeKey(), 0), NoteKey{Space: key.Space + 1}.storeKey(), func(_, value []byte) error {
 		if !f(value) {
-			return errEnough
+			return errStopScan
 		}
 
 		return nil
 	})
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errStopScan) {
 		return nil
 	}
 

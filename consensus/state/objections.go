@@ -10,24 +10,25 @@ import (
 // MaxObjectionBytes limits the value of an objection.
 const MaxObjectionBytes = 32 << 10
 
-// QuotaUsed refuses a new objection when its province or its filer has too many.
+// QuotaUsed is the refusal code for a new objection whose province or filer already has too many
+// objections.
 const QuotaUsed trust.RefusalCode = "quota-used"
 
 var objectionWritesKey = store.MetaKey("objection-writes")
 
 // An Objection is one revision of an objection. Its value is opaque to the registry.
 type Objection struct {
-	_        struct{} `cbor:",toarray"`
-	ID       trust.Digest
-	Revision uint64 // starts at 1
-	From     trust.Province
-	Filer    string
-	Refused  bool // it does not count towards the quota
-	Value    []byte
+	_             struct{} `cbor:",toarray"`
+	ID            trust.Digest
+	Revision      uint64 // starts at 1
+	FilerProvince trust.Province
+	Filer         string
+	Refused       bool // a refused objection does not count towards the quota
+	Value         []byte
 }
 
-// weight returns what o counts towards the quota.
-func (o *Objection) weight() int {
+// quotaCost returns how much o counts towards the quota.
+func (o *Objection) quotaCost() int {
 	if o.Refused || len(o.Value) == 0 {
 		return 0
 	}
@@ -35,60 +36,60 @@ func (o *Objection) weight() int {
 	return 1
 }
 
-// PutObjection stores the next revision of an objection. Repeating it has no effect. An empty value
-// deletes the objection.
+// PutObjection stores the next revision of an objection. Repeating the command has no effect. An
+// empty value deletes the objection.
 type PutObjection struct {
 	_         struct{} `cbor:",toarray"`
 	Objection Objection
 	Quota     int // objections per filing province; one filer may use half
 }
 
-func putObjection(_ *Machine, b *store.Batch, c *PutObjection) error {
-	o := c.Objection
-	held, err := ObjectionOf(b, o.ID)
+func putObjection(_ *Machine, b *store.Batch, cmd *PutObjection) error {
+	objection := cmd.Objection
+	current, err := LoadObjection(b, objection.ID)
 	if err != nil {
 		return err
 	}
 
-	namesFiler := o.From.Valid() && o.Filer != "" && len(o.Filer) <= 64
-	changesFiler := held.Revision > 0 && (o.From != held.From || o.Filer != held.Filer)
+	hasFiler := objection.FilerProvince.Valid() && objection.Filer != "" && len(objection.Filer) <= 64
+	changesFiler := current.Revision > 0 && (objection.FilerProvince != current.FilerProvince || objection.Filer != current.Filer)
 	switch {
-	case !namesFiler || len(o.Value) > MaxObjectionBytes:
+	case !hasFiler || len(objection.Value) > MaxObjectionBytes:
 		return trust.Refuse(trust.Malformed, "an objection needs a province, a filer and at most %d bytes",
 			MaxObjectionBytes)
-	case bytes.Equal(held.Value, o.Value):
+	case bytes.Equal(current.Value, objection.Value):
 		return nil
-	case o.Revision != held.Revision+1 || changesFiler:
+	case objection.Revision != current.Revision+1 || changesFiler:
 		return trust.Refuse(Conflict, "the objection has changed; read it again")
 	}
 
-	if err := countObjection(b, c, o.weight()-held.weight()); err != nil {
+	if err := updateObjectionCounts(b, cmd, objection.quotaCost()-current.quotaCost()); err != nil {
 		return err
 	}
 
-	if len(o.Value) == 0 {
-		b.Delete(store.ObjectionKey(o.ID))
+	if len(objection.Value) == 0 {
+		b.Delete(store.ObjectionKey(objection.ID))
 	} else {
-		b.Set(store.ObjectionKey(o.ID), encode(o))
+		b.Set(store.ObjectionKey(objection.ID), encode(objection))
 	}
 
-	writes, err := ObjectionWrites(b)
-	b.Set(objectionWritesKey, encode(writes+1))
+	writeCount, err := ObjectionWriteCount(b)
+	b.Set(objectionWritesKey, encode(writeCount+1))
 	return err
 }
 
-// countObjection changes the counts of the province and of the filer, or neither.
-func countObjection(b *store.Batch, c *PutObjection, change int) error {
-	o := c.Objection
-	keys := [2][]byte{store.ObjectionCountKey(o.From, ""), store.ObjectionCountKey(o.From, o.Filer)}
+// updateObjectionCounts adds delta to the counts of both the province and the filer, or to neither.
+func updateObjectionCounts(b *store.Batch, cmd *PutObjection, delta int) error {
+	o := cmd.Objection
+	keys := [2][]byte{store.ObjectionCountKey(o.FilerProvince, ""), store.ObjectionCountKey(o.FilerProvince, o.Filer)}
 	var counts [2]int
-	for i, limit := range [2]int{c.Quota, c.Quota / 2} {
+	for i, limit := range [2]int{cmd.Quota, cmd.Quota / 2} {
 		if _, err := loadOptional(b, keys[i], &counts[i]); err != nil {
 			return err
 		}
 
-		counts[i] += change
-		if change > 0 && counts[i] > limit {
+		counts[i] += delta
+		if delta > 0 && counts[i] > limit {
 			return trust.Refuse(QuotaUsed, "the filer or its province has %d stored objections; see objections.quota",
 				limit)
 		}
@@ -105,20 +106,20 @@ func countObjection(b *store.Batch, c *PutObjection, change int) error {
 	return nil
 }
 
-// ObjectionOf returns an objection. Its revision is 0 if there is none.
-func ObjectionOf(r store.Reader, id trust.Digest) (o Objection, err error) {
+// LoadObjection returns an objection. Its revision is 0 if there is none.
+func LoadObjection(r store.Reader, id trust.Digest) (o Objection, err error) {
 	_, err = loadOptional(r, store.ObjectionKey(id), &o)
 	return o, err
 }
 
-// ObjectionWrites returns a number that rises with every change of an objection.
-func ObjectionWrites(r store.Reader) (n uint64, err error) {
+// ObjectionWriteCount returns a number that rises with every change of an objection.
+func ObjectionWriteCount(r store.Reader) (n uint64, err error) {
 	_, err = loadOptional(r, objectionWritesKey, &n)
 	return n, err
 }
 
-// Objections calls f with every objection until f fails.
-func Objections(r store.Reader, f func(Objection) error) error {
+// EachObjection calls f with every objection until f fails.
+func EachObjection(r store.Reader, f func(Objection) error) error {
 	return r.Scan(store.ObjectionKey(trust.Digest{}), store.ObjectionCountKey("", ""), func(_, value []byte) error {
 		var o Objection
 		if err := decode(value, &o); err != nil {

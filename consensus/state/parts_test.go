@@ -65,7 +65,7 @@ func (c *peekCounter) Peek(key []byte, f func([]byte) error) error {
 func TestLeavesInParts(t *testing.T) {
 	r := newReplicas(t, 1, 0)
 	var all []trust.Subject
-	for _, size := range []int{1, partEvents - 1, partEvents, partEvents + 1, statuslog.MaxEvents} {
+	for _, size := range []int{1, eventsPerPart - 1, eventsPerPart, eventsPerPart + 1, statuslog.MaxEvents} {
 		for range size {
 			all = append(all, numbered(uint64(len(all)+1)))
 		}
@@ -73,7 +73,7 @@ func TestLeavesInParts(t *testing.T) {
 		s := r.revoke(all[len(all)-size:]...)
 		v, p := r.read()
 		leaf := statuslog.Leaf{Position: p.Log.NextPosition - 1, Recorded: later, RawBatch: s.Raw}
-		if got, err := Leaf(v, p.Code, leaf.Position); err != nil || !bytes.Equal(got, leaf.Marshal()) {
+		if got, err := RawLeaf(v, p.Code, leaf.Position); err != nil || !bytes.Equal(got, leaf.Marshal()) {
 			t.Errorf("Leaf(%d events) = %d bytes, %v, want it unchanged", size, len(got), err)
 		}
 
@@ -94,7 +94,7 @@ func TestLeavesInParts(t *testing.T) {
 
 	v, p := r.read()
 	var got []trust.Subject
-	err := Subjects(v, p, statuslog.KindCredential, all[100], func(s trust.Subject, _ []statuslog.Entry) error {
+	err := EachSubject(v, p, statuslog.KindCredential, all[100], func(s trust.Subject, _ []statuslog.Entry) error {
 		got = append(got, s)
 		return nil
 	})
@@ -105,7 +105,7 @@ func TestLeavesInParts(t *testing.T) {
 
 // Extensions follow the last event of a batch, so they belong to its last part.
 func TestPartsKeepExtensions(t *testing.T) {
-	for _, size := range []int{1, partEvents, partEvents + 1} {
+	for _, size := range []int{1, eventsPerPart, eventsPerPart + 1} {
 		t.Run(fmt.Sprintf("%d events", size), func(t *testing.T) {
 			r := newReplicas(t, 1, 0)
 			own := r.world.Provinces[consensustest.LocalProvince]
@@ -124,7 +124,7 @@ func TestPartsKeepExtensions(t *testing.T) {
 			r.apply(&AppendBatches{Now: later, Batches: [][]byte{signed}})
 			v, p := r.read()
 			leaf := statuslog.Leaf{Position: p.Log.NextPosition - 1, Recorded: later, RawBatch: signed}
-			if got, err := Leaf(v, p.Code, leaf.Position); err != nil || !bytes.Equal(got, leaf.Marshal()) {
+			if got, err := RawLeaf(v, p.Code, leaf.Position); err != nil || !bytes.Equal(got, leaf.Marshal()) {
 				t.Errorf("Leaf(%d events) = %d bytes, %v, want it unchanged", size, len(got), err)
 			}
 
@@ -149,7 +149,7 @@ func TestSubjectsWithOneKey(t *testing.T) {
 		want[revoked] = append(want[revoked], r.revoke(twins[revoked]).Entries(uint64(step+1), later)...)
 		v, p := r.read()
 		scanned := map[trust.Subject][]statuslog.Entry{}
-		err := Subjects(v, p, kind, trust.Subject{}, func(s trust.Subject, entries []statuslog.Entry) error {
+		err := EachSubject(v, p, kind, trust.Subject{}, func(s trust.Subject, entries []statuslog.Entry) error {
 			scanned[s] = slices.Clone(entries)
 			return nil
 		})
@@ -182,7 +182,7 @@ func TestLongHistoryIsNotRead(t *testing.T) {
 		t.Fatalf("Events() = %d events, %v, want %d", len(got), err, statuslog.MaxHistory)
 	}
 
-	r.revoke(slices.Repeat([]trust.Subject{numbered(1)}, 3*partEvents)...)
+	r.revoke(slices.Repeat([]trust.Subject{numbered(1)}, 3*eventsPerPart)...)
 	b := r.all[0].store.NewBatch()
 	b.Delete(store.PartKey(consensustest.LocalProvince, p.Log.NextPosition, 1))
 	if err := b.Commit(); err != nil {
@@ -210,7 +210,7 @@ func TestLongHistoryIsNotRead(t *testing.T) {
 // A lost part must not turn a revoked credential into one without events, or yield a shorter leaf.
 func TestMissingPartIsAnError(t *testing.T) {
 	var subjects []trust.Subject
-	for i := range uint64(3 * partEvents) {
+	for i := range uint64(3 * eventsPerPart) {
 		subjects = append(subjects, numbered(i+1))
 	}
 
@@ -225,8 +225,8 @@ func TestMissingPartIsAnError(t *testing.T) {
 			}
 
 			v, p := r.read()
-			_, lookUp := Events(v, p, "", statuslog.KindCredential, subjects[n*partEvents])
-			if _, err := Leaf(v, p.Code, 1); err == nil || lookUp == nil {
+			_, lookUp := Events(v, p, "", statuslog.KindCredential, subjects[n*eventsPerPart])
+			if _, err := RawLeaf(v, p.Code, 1); err == nil || lookUp == nil {
 				t.Errorf("without part %d: Leaf() = %v, Events() = %v, want errors", n, err, lookUp)
 			}
 		})
@@ -245,8 +245,8 @@ func FuzzReadPart(f *testing.F) {
 	})
 
 	f.Fuzz(func(t *testing.T, value []byte, index uint32) {
-		if p, err := readPart(value); err == nil {
-			e, err := p.entry(statuslog.EventRef{Index: index})
+		if p, err := parsePart(value); err == nil {
+			e, err := p.parseEntry(statuslog.EventRef{Index: index})
 			if err == nil && !bytes.Contains(p.piece, e.Subject[:]) {
 				t.Errorf("entry() = subject %s, which the part lacks", e.Subject)
 			}
@@ -266,7 +266,7 @@ func TestMissingLeafMetadataIsAnError(t *testing.T) {
 			}
 
 			v, p := r.read()
-			if BatchesFrom(v, p, 0, func(*statuslog.SignedBatch) error { return nil }) == nil {
+			if EachBatchFrom(v, p, 0, func(*statuslog.SignedBatch) error { return nil }) == nil {
 				t.Errorf("BatchesFrom() without the metadata of leaf %d succeeds, want an error", index)
 			}
 		})

@@ -14,56 +14,56 @@ const PieceBytes = 256 << 10
 // other commands, and the last one applies the command. The first piece of another command discards
 // the stored pieces; the remaining ones then have the outcome Stale.
 type Piece struct {
-	_     struct{} `cbor:",toarray"`
-	Of    Digest   // of the whole command
-	Index uint64   // from 0
-	Count uint64   // of all pieces
-	Data  []byte
+	_             struct{} `cbor:",toarray"`
+	CommandDigest Digest   // of the whole command
+	Index         uint64   // from 0
+	Count         uint64   // of all pieces
+	Data          []byte
 }
 
-// Pieces splits an encoded command.
-func Pieces(command []byte) []*Piece {
-	of := Digest(sha256.Sum256(command))
+// SplitCommand splits an encoded command into pieces.
+func SplitCommand(command []byte) []*Piece {
+	digest := Digest(sha256.Sum256(command))
 	count := (len(command) + PieceBytes - 1) / PieceBytes
-	all := make([]*Piece, count)
-	for i := range all {
+	pieces := make([]*Piece, count)
+	for i := range pieces {
 		data := command[i*PieceBytes : min(len(command), (i+1)*PieceBytes)]
-		all[i] = &Piece{Of: of, Index: uint64(i), Count: uint64(count), Data: data}
+		pieces[i] = &Piece{CommandDigest: digest, Index: uint64(i), Count: uint64(count), Data: data}
 	}
 
-	return all
+	return pieces
 }
 
 type storedPiece struct {
-	_    struct{} `cbor:",toarray"`
-	Of   Digest
-	Data []byte
+	_             struct{} `cbor:",toarray"`
+	CommandDigest Digest
+	Data          []byte
 }
 
 // addPiece stores a piece. For the last piece it returns the whole command, and otherwise nil.
-func addPiece(b *store.Batch, c *Piece) (any, error) {
-	if c.Index == 0 {
+func addPiece(b *store.Batch, piece *Piece) (any, error) {
+	if piece.Index == 0 {
 		b.DeleteRange(store.AllPieces())
 	} else {
-		var before storedPiece
-		found, err := loadOptional(b, store.PieceKey(c.Index-1), &before)
+		var prevPiece storedPiece
+		found, err := loadOptional(b, store.PieceKey(piece.Index-1), &prevPiece)
 		if err != nil {
 			return nil, err
 		}
 
-		if !found || before.Of != c.Of {
+		if !found || prevPiece.CommandDigest != piece.CommandDigest {
 			return nil, errStale
 		}
 	}
 
-	if c.Index+1 < c.Count {
-		b.Set(store.PieceKey(c.Index), encode(storedPiece{Of: c.Of, Data: c.Data}))
+	if piece.Index+1 < piece.Count {
+		b.Set(store.PieceKey(piece.Index), encode(storedPiece{CommandDigest: piece.CommandDigest, Data: piece.Data}))
 		return nil, nil
 	}
 
 	var command []byte
 	lower, upper := store.AllPieces()
-	err := scan(b, lower, upper, func(_ []byte, p *storedPiece) error {
+	err := scanRecords(b, lower, upper, func(_ []byte, p *storedPiece) error {
 		command = append(command, p.Data...)
 		return nil
 	})
@@ -72,13 +72,13 @@ func addPiece(b *store.Batch, c *Piece) (any, error) {
 	}
 
 	b.DeleteRange(lower, upper)
-	body, err := Decode(append(command, c.Data...))
+	body, err := Decode(append(command, piece.Data...))
 	if err != nil {
-		return nil, fault(err)
+		return nil, asFatal(err)
 	}
 
 	if _, nested := body.(*Piece); nested {
-		return nil, fmt.Errorf("a piece that is made of pieces: %w", ErrUnknown)
+		return nil, fmt.Errorf("a piece that is made of pieces: %w", ErrUnknownCommand)
 	}
 
 	return body, nil

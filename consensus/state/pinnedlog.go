@@ -11,82 +11,82 @@ import (
 )
 
 // The national list pins a province's log by size and root, at the start of an epoch and after a
-// compromise. A restored cluster may have only the beginning of that log. No head can bring it the
-// rest, because the epoch of the last one has ended and its key may be stolen. So the cluster
-// recovers: it stages leaves without a head, and they join the log when they reach the root that
-// the coordinator signed.
+// compromise. A restored cluster may have only the beginning of that log. It cannot fetch the rest
+// under a head, because the epoch of the last head has ended and the key may be compromised. The
+// cluster therefore recovers: it stages leaves without a head, and they join the log when they
+// reach the root that the coordinator signed.
 
-// missingLog returns the pinned state of the own log if the log is shorter, or else nil.
+// missingLog returns the pinned state of the local log if the log is shorter, or else nil.
 func (p *province) missingLog() *national.LogState {
 	if !p.log.diverged || p.entry == nil {
 		return nil
 	}
 
-	want := p.entry.LogState
+	pinnedState := p.entry.LogState
 	if p.entry.InCompromisedEpoch() {
-		want = &p.entry.Compromised.Log
+		pinnedState = &p.entry.Compromised.Log
 	}
 
-	if want == nil || want.Size <= p.log.tree.Size() {
+	if pinnedState == nil || pinnedState.Size <= p.log.tree.Size() {
 		return nil
 	}
 
-	return want
+	return pinnedState
 }
 
-// approach prepares the own log for an epoch that starts at want. Leaves after the last head may or
-// may not be the pinned ones, whether they are in the log or were saved as unpublished. They stay
-// in the log only if they lead to want.
-func (p *province) approach(b *store.Batch, want national.LogState) error {
-	l := &p.log
-	published := p.log.tree.Size()
+// prepareLogForEpoch prepares the local log for an epoch that starts at target. The leaves after
+// the last head, whether in the log or saved as unpublished, may differ from the pinned leaves.
+// They stay in the log only if they lead to target.
+func (p *province) prepareLogForEpoch(b *store.Batch, target national.LogState) error {
+	log := &p.log
+	publishedSize := p.log.tree.Size()
 	if p.head != nil {
-		published = min(published, p.head.Log.Size)
+		publishedSize = min(publishedSize, p.head.Log.Size)
 	}
 
-	if published >= want.Size {
+	if publishedSize >= target.Size {
 		return nil
 	}
 
-	if l.tree.Size() < want.Size {
-		if err := l.appendUnpublished(b, 0, math.MaxInt64); err != nil {
+	if log.tree.Size() < target.Size {
+		if err := log.appendUnpublished(b, 0, math.MaxInt64); err != nil {
 			return err
 		}
 	}
 
-	if reached, err := l.beginsWith(b, want); err != nil || reached {
+	if reached, err := log.hasPrefix(b, target); err != nil || reached {
 		return err
 	}
 
-	return l.saveUnpublished(b, published)
+	return log.saveUnpublished(b, publishedSize)
 }
 
-// recoverMissingLog starts a recovery if the own log is shorter than the pinned one. So a cluster
+// recoverMissingLog starts a recovery if the local log is shorter than the pinned one. So a cluster
 // with a missing log is always recovering.
 func (m *Machine) recoverMissingLog(b *store.Batch, now trust.Time) error {
-	p := m.provinces[m.own]
-	if p == nil || p.missingLog() == nil || m.recovery.active() {
+	p := m.provinces[m.localProvince]
+	if p == nil || p.missingLog() == nil || m.recovery.isActive() {
 		return nil
 	}
 
-	p.log.skipUnknown(m.newest)
-	why := fmt.Sprintf("the national list pins %d leaves of %s, and this cluster has lost some of them",
+	p.log.skipLostPositions(m.latestTime)
+	reason := fmt.Sprintf("the national list pins %d leaves of %s, and this cluster has lost some of them",
 		p.missingLog().Size, p.code)
-	return m.recovery.begin(b, registry.Recovery{StartedAt: now, Reason: why}, m.ownView())
+	return m.recovery.begin(b, registry.Recovery{StartedAt: now, Reason: reason}, m.localView())
 }
 
-// reachPinned moves the staged leaves up to want into the log, if they have its root.
-func (l *statusLog) reachPinned(b *store.Batch, want national.LogState) error {
-	if l.staged == nil || l.staged.Size() < want.Size {
+// promoteStaged moves the staged leaves up to target into the log, if they hash to its root.
+func (l *statusLog) promoteStaged(b *store.Batch, target national.LogState) error {
+	if l.staged == nil || l.staged.Size() < target.Size {
 		return nil
 	}
 
-	tree, end, err := l.db().prefix(b, want.Size)
-	if err != nil || tree.Root() != want.Root {
+	tree, end, err := l.db().loadPrefix(b, target.Size)
+	if err != nil || tree.Root() != target.Root {
 		return err
 	}
 
-	from := l.tree.Size()
-	l.extend(b, &tail{tree: tree, end: end, stays: l.staged.Size() > want.Size}, nil)
-	return l.countFrom(b, from)
+	oldSize := l.tree.Size()
+	l.extend(b, &logExtension{tree: tree, end: end, keepsStaged: l.staged.Size() > target.Size}, nil)
+	return l.countFrom(b, oldSize)
 }

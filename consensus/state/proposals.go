@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// MaxProposals bounds the proposals of one authority. A new one evicts the oldest that is no
-	// longer open.
+	// MaxProposals bounds the proposals of one authority. A new proposal evicts the oldest that is
+	// no longer open.
 	MaxProposals = 256
 	// pendingLifetime is how many seconds a proposal waits for a decision.
 	pendingLifetime = 7 * 24 * 3600
-	// approvedLifetime is how many seconds an approved proposal may be appended. Its idempotency
-	// key lives longer, so it is appended once.
-	approvedLifetime = keysKept / 2
+	// approvedLifetime is the number of seconds during which an approved proposal may be appended.
+	// Its idempotency key lives longer, so the proposal is appended only once.
+	approvedLifetime = keyLifetime / 2
 )
 
 // Refusals of proposals.
@@ -30,8 +30,8 @@ const (
 // A ProposalStatus is the state of a proposal.
 type ProposalStatus string
 
-// The stages. Pending leads to rejected, or through approved to recorded or outdated. Only a
-// recovery stores expired.
+// The statuses of a proposal. A pending proposal is either rejected or approved, and an approved
+// proposal becomes recorded or outdated. Only a recovery stores the status expired.
 const (
 	ProposalPending  ProposalStatus = "pending"
 	ProposalApproved ProposalStatus = "approved"
@@ -43,43 +43,43 @@ const (
 
 // An Officer is the owner of a token, a certificate or an account.
 type Officer struct {
-	_       struct{} `cbor:",toarray"`
-	Name    string
-	Person  []trust.Digest // two officers who share one of these are one person
-	Machine bool           // a program: it cannot approve, and its open proposals cap the issuer heartbeat
+	_             struct{} `cbor:",toarray"`
+	Name          string
+	PersonDigests []trust.Digest // two officers who share a digest are the same person
+	IsMachine     bool           // a program: it cannot approve, and its open proposals cap the issuer heartbeat
 }
 
-// Is reports whether o and other are one person.
+// Is reports whether o and other are the same person.
 func (o Officer) Is(other Officer) bool {
 	return o.Name == other.Name ||
-		slices.ContainsFunc(o.Person, func(d trust.Digest) bool { return slices.Contains(other.Person, d) })
+		slices.ContainsFunc(o.PersonDigests, func(d trust.Digest) bool { return slices.Contains(other.PersonDigests, d) })
 }
 
 // mayApprove reports whether o is a named person other than the proposer.
 func (o Officer) mayApprove(p *Proposal) bool {
-	return o.Name != "" && !o.Machine && !o.Is(p.Proposer)
+	return o.Name != "" && !o.IsMachine && !o.Is(p.Proposer)
 }
 
 // A Proposal is a set of status events that needs a second officer's approval. Other provinces
 // never see it.
 type Proposal struct {
-	_        struct{}     `cbor:",toarray"`
-	ID       trust.Digest // covers the events, so a decision cannot apply to others
-	Status   ProposalStatus
-	Proposer Officer
-	Proposed trust.Time
-	Decider  string // empty while pending
-	Decided  trust.Time
-	Count    uint32          // events
-	First    statuslog.Event // the others are stored apart, while the proposal is open
-	History  trust.Digest    // of its subjects when it was opened; see province.historyOf
-	Position uint64          // in the status log, once recorded
+	_             struct{}     `cbor:",toarray"`
+	ID            trust.Digest // covers the events, so a decision cannot apply to different events
+	Status        ProposalStatus
+	Proposer      Officer
+	ProposedAt    trust.Time
+	Decider       string // empty while pending
+	DecidedAt     trust.Time
+	EventCount    uint32
+	FirstEvent    statuslog.Event // the other events are stored separately while the proposal is open
+	HistoryDigest trust.Digest    // of its subjects when it was opened; see province.historyDigest
+	Position      uint64          // in the status log, once recorded
 }
 
 // StatusAt returns the status at a time.
 func (p *Proposal) StatusAt(now trust.Time) ProposalStatus {
-	decisionOverdue := p.Status == ProposalPending && now > p.Proposed+pendingLifetime
-	appendOverdue := p.Status == ProposalApproved && now > p.Decided+approvedLifetime
+	decisionOverdue := p.Status == ProposalPending && now > p.ProposedAt+pendingLifetime
+	appendOverdue := p.Status == ProposalApproved && now > p.DecidedAt+approvedLifetime
 	if decisionOverdue || appendOverdue {
 		return ProposalExpired
 	}
@@ -87,30 +87,30 @@ func (p *Proposal) StatusAt(now trust.Time) ProposalStatus {
 	return p.Status
 }
 
-func (p *Proposal) open(now trust.Time) bool {
-	stage := p.StatusAt(now)
-	return stage == ProposalPending || stage == ProposalApproved
+func (p *Proposal) isOpen(now trust.Time) bool {
+	status := p.StatusAt(now)
+	return status == ProposalPending || status == ProposalApproved
 }
 
-// OpenProposal stores a pending proposal. Repeating it has no effect, unless the proposal was
-// rejected, is outdated or has expired.
+// OpenProposal stores a pending proposal. Repeating the command has no effect, unless the proposal
+// was rejected, is outdated or has expired.
 type OpenProposal struct {
-	_         struct{} `cbor:",toarray"`
-	Now       trust.Time
-	Authority string
-	Officer   Officer
-	Key       string // idempotency key
-	Events    []statuslog.Event
+	_              struct{} `cbor:",toarray"`
+	Now            trust.Time
+	Authority      string
+	Officer        Officer
+	IdempotencyKey string
+	Events         []statuslog.Event
 }
 
 // ID returns the ID of the proposal.
-func (c *OpenProposal) ID() trust.Digest {
-	text := canon(nil).text(c.Authority).text(c.Key)
-	for i := range c.Events {
-		text = text.event(&c.Events[i])
+func (p *OpenProposal) ID() trust.Digest {
+	buf := canonicalBuf(nil).text(p.Authority).text(p.IdempotencyKey)
+	for i := range p.Events {
+		buf = buf.event(&p.Events[i])
 	}
 
-	return sm3.Sum(text)
+	return sm3.Sum(buf)
 }
 
 // DecideProposal approves or rejects a proposal. The first decision wins, and repeating it has no
@@ -124,69 +124,71 @@ type DecideProposal struct {
 	Status    ProposalStatus
 }
 
-func openProposal(m *Machine, b *store.Batch, c *OpenProposal) error {
-	p, err := m.appendable()
+func openProposal(m *Machine, b *store.Batch, cmd *OpenProposal) error {
+	p, err := m.appendableProvince()
 	if err != nil {
 		return err
 	}
 
-	history, err := p.historyOf(b, c.Authority, c.Events)
+	historyDigest, err := p.historyDigest(b, cmd.Authority, cmd.Events)
 	if err != nil {
 		return err
 	}
 
-	return storeProposal(b, c, history)
+	return storeProposal(b, cmd, historyDigest)
 }
 
-func storeProposal(b *store.Batch, c *OpenProposal, history trust.Digest) error {
-	if n := len(c.Events); n < 1 || n > statuslog.MaxEvents || c.Officer.Name == "" {
+func storeProposal(b *store.Batch, cmd *OpenProposal, historyDigest trust.Digest) error {
+	if n := len(cmd.Events); n < 1 || n > statuslog.MaxEvents || cmd.Officer.Name == "" {
 		return trust.Refuse(trust.Malformed, "a proposal needs an officer and 1 to %d events", statuslog.MaxEvents)
 	}
 
-	all, err := Proposals(b, c.Authority)
+	proposals, err := Proposals(b, cmd.Authority)
 	if err != nil {
 		return err
 	}
 
-	next := Proposal{
-		ID:       c.ID(),
-		Status:   ProposalPending,
-		Proposer: c.Officer,
-		Proposed: c.Now,
-		Count:    uint32(len(c.Events)),
-		First:    c.Events[0],
-		History:  history,
+	proposal := Proposal{
+		ID:            cmd.ID(),
+		Status:        ProposalPending,
+		Proposer:      cmd.Officer,
+		ProposedAt:    cmd.Now,
+		EventCount:    uint32(len(cmd.Events)),
+		FirstEvent:    cmd.Events[0],
+		HistoryDigest: historyDigest,
 	}
-	same := slices.IndexFunc(all, func(p Proposal) bool { return p.ID == next.ID })
-	if same >= 0 && (all[same].open(c.Now) || all[same].Status == ProposalRecorded) {
+	existingIndex := slices.IndexFunc(proposals, func(p Proposal) bool { return p.ID == proposal.ID })
+	if existingIndex >= 0 && (proposals[existingIndex].isOpen(cmd.Now) || proposals[existingIndex].Status == ProposalRecorded) {
 		return nil // a repeated request
 	}
 
-	rival := func(p Proposal) bool { return p.open(c.Now) && p.Count == 1 && p.First.Subject == next.First.Subject }
-	if next.Count == 1 && slices.ContainsFunc(all, rival) {
+	conflicts := func(p Proposal) bool {
+		return p.isOpen(cmd.Now) && p.EventCount == 1 && p.FirstEvent.Subject == proposal.FirstEvent.Subject
+	}
+	if proposal.EventCount == 1 && slices.ContainsFunc(proposals, conflicts) {
 		return trust.Refuse(Conflict, "another proposal about this credential is open")
 	}
 
-	authority := sm3.Sum([]byte(c.Authority))
-	if same < 0 && len(all) >= MaxProposals {
-		oldest := slices.IndexFunc(all, func(p Proposal) bool { return !p.open(c.Now) })
-		if oldest < 0 {
-			return trust.Refuse(trust.TooLarge, "%d proposals are open; decide some first", len(all))
+	authorityDigest := sm3.Sum([]byte(cmd.Authority))
+	if existingIndex < 0 && len(proposals) >= MaxProposals {
+		evictIndex := slices.IndexFunc(proposals, func(p Proposal) bool { return !p.isOpen(cmd.Now) })
+		if evictIndex < 0 {
+			return trust.Refuse(trust.TooLarge, "%d proposals are open; decide some first", len(proposals))
 		}
 
-		b.Delete(store.ProposalKey(authority, all[oldest].ID))
-		b.Delete(store.ProposedKey(all[oldest].ID))
+		b.Delete(store.ProposalKey(authorityDigest, proposals[evictIndex].ID))
+		b.Delete(store.ProposedKey(proposals[evictIndex].ID))
 	}
 
-	b.Set(store.ProposalKey(authority, next.ID), encode(next))
-	b.Set(store.ProposedKey(next.ID), encode(c.Events))
+	b.Set(store.ProposalKey(authorityDigest, proposal.ID), encode(proposal))
+	b.Set(store.ProposedKey(proposal.ID), encode(cmd.Events))
 	return nil
 }
 
-func decideProposal(_ *Machine, b *store.Batch, c *DecideProposal) error {
-	var p Proposal
-	key := store.ProposalKey(sm3.Sum([]byte(c.Authority)), c.ID)
-	found, err := loadOptional(b, key, &p)
+func decideProposal(_ *Machine, b *store.Batch, cmd *DecideProposal) error {
+	var proposal Proposal
+	key := store.ProposalKey(sm3.Sum([]byte(cmd.Authority)), cmd.ID)
+	found, err := loadOptional(b, key, &proposal)
 	if err != nil {
 		return err
 	}
@@ -195,28 +197,28 @@ func decideProposal(_ *Machine, b *store.Batch, c *DecideProposal) error {
 		return trust.Refuse(Conflict, "the proposal does not exist")
 	}
 
-	from, to := p.StatusAt(c.Now), c.Status
-	repeated := from == to || (from == ProposalRecorded && to == ProposalApproved)
-	isDecision := to == ProposalApproved || to == ProposalRejected
+	oldStatus, newStatus := proposal.StatusAt(cmd.Now), cmd.Status
+	isRetry := oldStatus == newStatus || (oldStatus == ProposalRecorded && newStatus == ProposalApproved)
+	isDecision := newStatus == ProposalApproved || newStatus == ProposalRejected
 	switch {
-	case repeated:
+	case isRetry:
 		return nil
-	case from != ProposalPending || !isDecision:
-		return trust.Refuse(Conflict, "the proposal is %s", from)
-	case to == ProposalApproved && !c.Officer.mayApprove(&p):
+	case oldStatus != ProposalPending || !isDecision:
+		return trust.Refuse(Conflict, "the proposal is %s", oldStatus)
+	case newStatus == ProposalApproved && !cmd.Officer.mayApprove(&proposal):
 		return trust.Refuse(SameOfficer, "an officer other than the proposer must approve")
 	}
 
-	p.Decider = c.Officer.Name
-	p.Decided = c.Now
-	p.moveTo(b, c.Authority, c.Status)
+	proposal.Decider = cmd.Officer.Name
+	proposal.DecidedAt = cmd.Now
+	proposal.setStatus(b, cmd.Authority, cmd.Status)
 	return nil
 }
 
-// moveTo stores the proposal in a later stage.
-func (p *Proposal) moveTo(b *store.Batch, authority string, stage ProposalStatus) {
-	p.Status = stage
-	if stage != ProposalApproved {
+// setStatus stores the proposal with a new status.
+func (p *Proposal) setStatus(b *store.Batch, authority string, status ProposalStatus) {
+	p.Status = status
+	if status != ProposalApproved {
 		b.Delete(store.ProposedKey(p.ID))
 	}
 
@@ -226,14 +228,14 @@ func (p *Proposal) moveTo(b *store.Batch, authority string, stage ProposalStatus
 // Proposals returns an authority's proposals, the oldest first.
 func Proposals(r store.Reader, authority string) ([]Proposal, error) {
 	lower, upper := store.Proposals(sm3.Sum([]byte(authority)))
-	all, err := loadAll[Proposal](r, lower, upper)
-	slices.SortStableFunc(all, func(a, b Proposal) int { return cmp.Compare(a.Proposed, b.Proposed) })
-	return all, err
+	proposals, err := loadAll[Proposal](r, lower, upper)
+	slices.SortStableFunc(proposals, func(a, b Proposal) int { return cmp.Compare(a.ProposedAt, b.ProposedAt) })
+	return proposals, err
 }
 
-// ProposalOf returns an authority's proposal, or nil. The events are nil once it is recorded,
-// rejected or outdated.
-func ProposalOf(r store.Reader, authority string, id trust.Digest) (p *Proposal, events []statuslog.Event, err error) {
+// LoadProposal returns an authority's proposal, or nil. The events are nil once the proposal is
+// recorded, rejected or outdated.
+func LoadProposal(r store.Reader, authority string, id trust.Digest) (p *Proposal, events []statuslog.Event, err error) {
 	p = new(Proposal)
 	if found, err := loadOptional(r, store.ProposalKey(sm3.Sum([]byte(authority)), id), p); err != nil || !found {
 		return nil, nil, err

@@ -42,7 +42,7 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 
 	want := func(what string, err error, code trust.RefusalCode) {
 		t.Helper()
-		if reply, fatal := Refusal(err); fatal != nil || reply.Code != code {
+		if reply, fatal := ReplyFromRefusal(err); fatal != nil || reply.Code != code {
 			t.Fatalf("%s = %v, want %q", what, err, code)
 		}
 	}
@@ -57,11 +57,11 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 	want("approving", decide(1, ProposalApproved, 1), "")
 	want("rejecting after approval", decide(1, ProposalRejected, 1), Conflict)
 	want("resuming", decide(1, ProposalApproved, 2), "")
-	want("resuming when the key may be gone", decide(1, ProposalApproved, keysKept), Conflict)
+	want("resuming when the key may be gone", decide(1, ProposalApproved, keyLifetime), Conflict)
 	want("rejecting", decide(2, ProposalRejected, 1), "")
 	want("approving after rejection", decide(2, ProposalApproved, 1), Conflict)
 	want("opening in its place", storeProposal(b, proposal(MaxProposals), trust.Digest{}), "")
-	if p, _, err := ProposalOf(b, "A", proposal(2).ID()); p != nil || err != nil {
+	if p, _, err := LoadProposal(b, "A", proposal(2).ID()); p != nil || err != nil {
 		t.Errorf("ProposalOf(the rejected one) = %v, %v, want it evicted", p, err)
 	}
 }

@@ -11,66 +11,66 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// record is the stored form of a province, without documents and leaves. See province and statusLog
-// for the fields.
-type record struct {
-	_            struct{} `cbor:",toarray"`
-	Epoch        uint64
-	List         trust.Digest
-	Tree         []byte // all leaves of the own province; the pinned leaves of a foreign one
-	End          logEnd
-	Staged       []byte // empty: nothing is staged
-	StagedEnd    logEnd
-	StagedList   trust.Digest
-	Diverged     bool
-	Given        uint64
-	Shrunk       string
-	LastComplete trust.Digest
-	KeyDropped   bool
+// provinceRecord is the stored form of a province, without documents and leaves. See province and
+// statusLog for the fields.
+type provinceRecord struct {
+	_                 struct{} `cbor:",toarray"`
+	Epoch             uint64
+	ListDigest        trust.Digest
+	Tree              []byte // all leaves of the local province; the pinned leaves of a foreign one
+	End               logEnd
+	StagedTree        []byte // empty if nothing is staged
+	StagedEnd         logEnd
+	StagedList        trust.Digest
+	Diverged          bool
+	ReservedEnd       uint64
+	Omissions         string
+	LastCompleteList  trust.Digest
+	SubjectKeyDropped bool
 }
 
-func (r *record) trees() (tree, staged *statuslog.Tree, err error) {
-	if tree, err = statuslog.UnmarshalTree(r.Tree); err == nil && len(r.Staged) > 0 {
-		staged, err = statuslog.UnmarshalTree(r.Staged)
+func (r *provinceRecord) decodeTrees() (tree, stagedTree *statuslog.Tree, err error) {
+	if tree, err = statuslog.UnmarshalTree(r.Tree); err == nil && len(r.StagedTree) > 0 {
+		stagedTree, err = statuslog.UnmarshalTree(r.StagedTree)
 	}
 
-	return tree, staged, err
+	return tree, stagedTree, err
 }
 
 // A province is the in-memory state of one province: its trust list, heads and log. Views share the
 // values behind its pointers, so these are replaced and never modified.
 type province struct {
 	code       trust.Province
-	entry      *national.Province // nil: no longer in the national list
-	local      bool               // it is the own province
+	entry      *national.Province // nil if the province is no longer in the national list
+	isLocal    bool
 	epoch      uint64
 	log        statusLog
-	heartbeats heartbeats // used only in the own province
+	heartbeats heartbeatState // used only in the local province
 
-	list         *storedList  // in force; nil: none yet
-	keyDropped   bool         // list omits a subject key of lastComplete
-	shrunk       string       // describes the entries of an earlier list that list omits; empty: none
-	lastComplete trust.Digest // that earlier list
+	list              *storedList  // the list in force, or nil if there is none yet
+	subjectKeyDropped bool         // list omits a subject key of lastCompleteList
+	omissions         string       // describes the entries of an earlier list that list omits, if any
+	lastCompleteList  trust.Digest // that earlier list
 
-	head     *head.Document
-	minHead  *head.Document // lower heads are rejected; may be nil
-	pending  []byte         // payload of the agreed head that awaits its signature; may be nil
-	evidence *registry.Evidence
-	// The Raft entries that created the payloads of head and pending. After a restart, both are the
-	// last applied entry.
-	headEntry, pendingEntry uint64
+	head        *head.Document
+	minHead     *head.Document // lower heads are rejected; may be nil
+	pendingHead []byte         // payload of the agreed head that awaits its signature; may be nil
+	evidence    *registry.Evidence
+	// The Raft entries that created the payloads of head and pendingHead. After a restart, both are
+	// the last applied entry.
+	headEntryIndex, pendingEntryIndex uint64
 
-	dirty     bool   // changed by the current entry; Machine.finish then saves the record and updates sum
-	viewStale bool   // changed since the last view
-	sum       Digest // of summary
-	anchors   anchorsCache
+	dirty          bool   // changed by the current entry; Machine.finishEntry then saves the record and updates digest
+	viewStale      bool   // changed since the last view
+	digest         Digest // of the output of appendSummary
+	findingsDigest findingsDigestCache
 }
 
 func newProvince(code trust.Province) *province {
-	return &province{code: code, log: statusLog{code: code, tree: statuslog.NewTree()}, dirty: true}
+	return &province{code: code, log: statusLog{province: code, tree: statuslog.NewTree()}, dirty: true}
 }
 
-// checkWritable rejects a change of the own province that no head can ever publish. A suspended
+// checkWritable rejects a change to the local province that no head can ever publish. A suspended
 // province may write: other provinces fetch its changes after the readmission.
 func (p *province) checkWritable() error {
 	if p.entry.Status == national.Withdrawn {
@@ -87,54 +87,55 @@ func (p *province) checkWritable() error {
 }
 
 func (p *province) save(b *store.Batch) {
-	l := &p.log
-	r := record{
-		Epoch:        p.epoch,
-		Shrunk:       p.shrunk,
-		LastComplete: p.lastComplete,
-		KeyDropped:   p.keyDropped,
-		End:          l.end,
-		StagedEnd:    l.stagedEnd,
-		StagedList:   l.stagedList,
-		Diverged:     l.diverged,
-		Given:        l.given,
+	log := &p.log
+	record := provinceRecord{
+		Epoch:             p.epoch,
+		Omissions:         p.omissions,
+		LastCompleteList:  p.lastCompleteList,
+		SubjectKeyDropped: p.subjectKeyDropped,
+		End:               log.end,
+		StagedEnd:         log.stagedEnd,
+		StagedList:        log.stagedList,
+		Diverged:          log.diverged,
+		ReservedEnd:       log.reservedEnd,
 	}
-	r.Tree, _ = l.tree.MarshalBinary() // never fails
-	if l.staged != nil {
-		r.Staged, _ = l.staged.MarshalBinary()
+	record.Tree, _ = log.tree.MarshalBinary() // never fails
+	if log.staged != nil {
+		record.StagedTree, _ = log.staged.MarshalBinary()
 	}
 
 	if p.list != nil {
-		r.List = p.list.Digest
+		record.ListDigest = p.list.Digest
 	}
 
-	b.Set(store.ProvinceKey(p.code), encode(r))
+	b.Set(store.ProvinceKey(p.code), encode(record))
 }
 
-// load fills a new province from its record and the database. n is the national list in force.
-func (p *province) load(v *store.View, r *record, n *national.Document) (err error) {
-	p.epoch = r.Epoch
-	p.shrunk = r.Shrunk
-	p.lastComplete = r.LastComplete
-	p.keyDropped = r.KeyDropped
+// load fills a new province from its record and the database. nationalList is the national list in
+// force.
+func (p *province) load(v *store.View, record *provinceRecord, nationalList *national.Document) (err error) {
+	p.epoch = record.Epoch
+	p.omissions = record.Omissions
+	p.lastCompleteList = record.LastCompleteList
+	p.subjectKeyDropped = record.SubjectKeyDropped
 	p.log = statusLog{
-		code:       p.code,
-		end:        r.End,
-		stagedEnd:  r.StagedEnd,
-		stagedList: r.StagedList,
-		diverged:   r.Diverged,
-		given:      r.Given,
+		province:    p.code,
+		end:         record.End,
+		stagedEnd:   record.StagedEnd,
+		stagedList:  record.StagedList,
+		diverged:    record.Diverged,
+		reservedEnd: record.ReservedEnd,
 	}
-	if p.log.tree, p.log.staged, err = r.trees(); err != nil {
+	if p.log.tree, p.log.staged, err = record.decodeTrees(); err != nil {
 		return err
 	}
 
-	if p.log.truncated, err = countTruncated(v, p.code); err != nil {
+	if p.log.truncatedCount, err = countTruncated(v, p.code); err != nil {
 		return err
 	}
 
-	if !r.List.IsZero() {
-		if err := p.loadList(v, r.List, n); err != nil {
+	if !record.ListDigest.IsZero() {
+		if err := p.loadList(v, record.ListDigest, nationalList); err != nil {
 			return err
 		}
 	}
@@ -147,23 +148,23 @@ func (p *province) load(v *store.View, r *record, n *national.Document) (err err
 }
 
 // loadList loads the list with its stored facts and does not evaluate it again.
-func (p *province) loadList(v *store.View, digest trust.Digest, n *national.Document) error {
+func (p *province) loadList(v *store.View, digest trust.Digest, nationalList *national.Document) error {
 	raw, err := v.Load(store.ListKey(p.code, digest))
 	if err != nil {
 		return err
 	}
 
-	facts, err := StoredFacts(v, p.code)
+	facts, err := LoadListFacts(v, p.code)
 	if err != nil {
 		return err
 	}
 
 	hasFacts := facts != nil && facts.Summary.Digest == digest
-	if raw == nil || !hasFacts || n == nil {
+	if raw == nil || !hasFacts || nationalList == nil {
 		return fmt.Errorf("the database lacks trust list %s or its facts", digest.Short())
 	}
 
-	p.list = newStoredList(raw, facts, n.Roots)
+	p.list = newStoredList(raw, facts, nationalList.Roots)
 	p.log.leafCount.facts = facts
 	return nil
 }
@@ -177,15 +178,15 @@ func (p *province) loadHeads(v *store.View) (err error) {
 		return fmt.Errorf("reading the minimum head: %w", err)
 	}
 
-	if p.pending, err = Pending(v, p.code); err != nil {
+	if p.pendingHead, err = PendingHead(v, p.code); err != nil {
 		return fmt.Errorf("reading the pending head: %w", err)
 	}
 
-	var e proof
-	if found, err := loadOptional(v, store.EvidenceKey(p.code), &e); err != nil || !found {
+	var proof proofRecord
+	if found, err := loadOptional(v, store.EvidenceKey(p.code), &proof); err != nil || !found {
 		return err
 	}
 
-	p.evidence, err = e.read()
+	p.evidence, err = proof.toEvidence()
 	return err
 }

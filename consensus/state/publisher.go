@@ -6,32 +6,32 @@ import (
 )
 
 // A Publisher updates a source. It is safe for concurrent use, but only one goroutine may call Publish.
-type Publisher struct{ s *Source }
+type Publisher struct{ source *Source }
 
-// Announce closes the channel that Changed returned.
-func (w *Publisher) Announce() {
-	w.s.mu.Lock()
-	defer w.s.mu.Unlock()
-	w.announce()
+// NotifyChanged closes the channel that Changed returned.
+func (p *Publisher) NotifyChanged() {
+	p.source.mu.Lock()
+	defer p.source.mu.Unlock()
+	p.notifyLocked()
 }
 
-// announce is Announce for a caller that holds the source's mutex.
-func (w *Publisher) announce() {
-	close(w.s.changed)
-	w.s.changed = make(chan struct{})
+// notifyLocked is like NotifyChanged, for a caller that holds the source's mutex.
+func (p *Publisher) notifyLocked() {
+	close(p.source.changed)
+	p.source.changed = make(chan struct{})
 }
 
-// Publish makes applied and v the newest snapshot, and takes ownership of v. It returns the error
-// from closing the previous snapshot.
-func (w *Publisher) Publish(applied *registry.View, v *store.View) error {
-	limitGarbage(applied)
-	next := newSnapshot(applied, v)
-	w.s.mu.Lock()
-	old := w.s.newest
-	w.s.newest = next
-	w.s.derive()
-	w.announce() // under the same lock, so that no reader sees the new state while the old channel is still open
-	w.s.mu.Unlock()
+// Publish makes appliedView and storeView the newest snapshot, and takes ownership of storeView. It
+// returns the error from closing the previous snapshot.
+func (p *Publisher) Publish(appliedView *registry.View, storeView *store.View) error {
+	tuneGC(appliedView)
+	next := newSnapshot(appliedView, storeView)
+	p.source.mu.Lock()
+	old := p.source.snapshot
+	p.source.snapshot = next
+	p.source.refreshViewsLocked()
+	p.notifyLocked() // under the same lock, so that no reader sees the new state while the old channel is still open
+	p.source.mu.Unlock()
 	if old == nil {
 		return nil
 	}
@@ -39,69 +39,69 @@ func (w *Publisher) Publish(applied *registry.View, v *store.View) error {
 	return old.release()
 }
 
-// From manyAnchors on, the compressed trust lists are most of an idle node's heap, and should not
-// take twice their size.
+// With manyAnchors anchors or more, the compressed trust lists make up most of an idle node's heap,
+// which should not grow to twice their size.
 const (
-	manyAnchors     = 20_000
-	garbageWithMany = 40 // percent
+	manyAnchors          = 20_000
+	manyAnchorsGCPercent = 40
 )
 
-func limitGarbage(v *registry.View) {
-	var anchors uint64
+func tuneGC(v *registry.View) {
+	var anchorCount uint64
 	for _, p := range v.Provinces {
 		if p.List != nil {
-			anchors += p.List.AcceptedCount + p.List.RefusedCount
+			anchorCount += p.List.AcceptedCount + p.List.RefusedCount
 		}
 	}
 
-	if anchors >= manyAnchors {
-		store.LimitGarbage(garbageWithMany)
+	if anchorCount >= manyAnchors {
+		store.LimitGarbage(manyAnchorsGCPercent)
 	}
 }
 
-// Show derives the views of the newest snapshot again, after another input of the show function has
-// changed.
-func (w *Publisher) Show() {
-	w.s.mu.Lock()
-	defer w.s.mu.Unlock()
-	if w.s.newest != nil {
-		w.s.derive()
+// RefreshViews derives the views of the newest snapshot again, after another input of the
+// deriveViews function has changed.
+func (p *Publisher) RefreshViews() {
+	p.source.mu.Lock()
+	defer p.source.mu.Unlock()
+	if p.source.snapshot != nil {
+		p.source.refreshViewsLocked()
 	}
 }
 
-// CaughtUp records that the newest snapshot includes everything that the cluster had committed when
-// this node started.
-func (w *Publisher) CaughtUp() {
-	if w.s.CaughtUp() {
+// MarkCaughtUp records that the newest snapshot includes everything that the cluster had committed
+// when this node started.
+func (p *Publisher) MarkCaughtUp() {
+	if p.source.CaughtUp() {
 		return
 	}
 
-	w.s.mu.Lock()
-	w.s.caughtUp.Store(true)
-	if w.s.newest != nil {
-		w.s.derive()
+	p.source.mu.Lock()
+	p.source.caughtUp.Store(true)
+	if p.source.snapshot != nil {
+		p.source.refreshViewsLocked()
 	}
 
-	w.s.mu.Unlock()
-	w.Announce()
+	p.source.mu.Unlock()
+	p.NotifyChanged()
 }
 
-// End makes all current and future waits fail with why. Only the first call has an effect.
-func (w *Publisher) End(why error) {
-	w.s.mu.Lock()
-	defer w.s.mu.Unlock()
-	if w.s.why == nil {
-		w.s.why = why
-		close(w.s.ended)
+// Stop makes all current and future waits fail with err. Only the first call has an effect.
+func (p *Publisher) Stop(err error) {
+	p.source.mu.Lock()
+	defer p.source.mu.Unlock()
+	if p.source.stopErr == nil {
+		p.source.stopErr = err
+		close(p.source.stopped)
 	}
 }
 
 // Close releases the source's snapshot. Open read transactions remain valid.
-func (w *Publisher) Close() error {
-	w.s.mu.Lock()
-	old := w.s.newest
-	w.s.newest = nil
-	w.s.mu.Unlock()
+func (p *Publisher) Close() error {
+	p.source.mu.Lock()
+	old := p.source.snapshot
+	p.source.snapshot = nil
+	p.source.mu.Unlock()
 	if old == nil {
 		return nil
 	}

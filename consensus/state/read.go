@@ -9,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// errEnough ends a scan early.
-var errEnough = errors.New("enough")
+// errStopScan ends a scan early.
+var errStopScan = errors.New("enough")
 
 // loadOptional decodes the value of key into v and reports whether the key exists.
 func loadOptional(r store.Reader, key []byte, v any) (bool, error) {
@@ -22,8 +22,8 @@ func loadOptional(r store.Reader, key []byte, v any) (bool, error) {
 	return true, decode(raw, v)
 }
 
-// loadInto is loadOptional for a key that must exist.
-func loadInto(r store.Reader, key []byte, v any) error {
+// loadRequired is loadOptional for a key that must exist.
+func loadRequired(r store.Reader, key []byte, v any) error {
 	found, err := loadOptional(r, key, v)
 	if err == nil && !found {
 		err = fmt.Errorf("the database lacks key %q", key)
@@ -40,11 +40,11 @@ func loadDocument[D any](r store.Reader, key []byte, read func([]byte) (*D, erro
 	}
 
 	d, err := read(raw)
-	return d, fault(err)
+	return d, asFatal(err)
 }
 
-// scan calls f with each key in [lower, upper) and its decoded value.
-func scan[T any](r store.Reader, lower, upper []byte, f func(key []byte, v *T) error) error {
+// scanRecords calls f with each key in [lower, upper) and its decoded value.
+func scanRecords[T any](r store.Reader, lower, upper []byte, f func(key []byte, v *T) error) error {
 	return r.Scan(lower, upper, func(key, value []byte) error {
 		var v T
 		if err := decode(value, &v); err != nil {
@@ -56,18 +56,18 @@ func scan[T any](r store.Reader, lower, upper []byte, f func(key []byte, v *T) e
 }
 
 // loadAll returns the decoded values in [lower, upper).
-func loadAll[T any](r store.Reader, lower, upper []byte) (all []T, err error) {
-	err = scan(r, lower, upper, func(_ []byte, v *T) error {
-		all = append(all, *v)
+func loadAll[T any](r store.Reader, lower, upper []byte) (values []T, err error) {
+	err = scanRecords(r, lower, upper, func(_ []byte, v *T) error {
+		values = append(values, *v)
 		return nil
 	})
 
-	return all, err
+	return values, err
 }
 
-// fault turns an error about stored data into a fatal one. A refusal would merely reject the
+// asFatal turns an error about stored data into a fatal one. A refusal would merely reject the
 // command, and only on this node.
-func fault(err error) error {
+func asFatal(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -79,42 +79,43 @@ func fault(err error) error {
 	return fmt.Errorf("reading the database: %w", err)
 }
 
-// collect returns the leading values of each that fit into maxBytes. It always includes the first one.
-func collect(maxBytes int, each func(f func(value []byte) error) error) (values [][]byte, err error) {
-	err = each(func(value []byte) error {
+// collectUpTo returns as many leading values from iterate as fit into maxBytes. It always includes
+// the first value.
+func collectUpTo(maxBytes int, iterate func(f func(value []byte) error) error) (values [][]byte, err error) {
+	err = iterate(func(value []byte) error {
 		if len(values) > 0 && len(value) > maxBytes {
-			return errEnough
+			return errStopScan
 		}
 
 		maxBytes -= len(value)
 		values = append(values, bytes.Clone(value))
 		return nil
 	})
-	if err == errEnough {
+	if err == errStopScan {
 		err = nil
 	}
 
 	return values, err
 }
 
-// readNationalChain returns the envelopes of the national lists from a sequence on, up to maxBytes.
-// The first one may exceed the limit.
-func readNationalChain(v store.Reader, from uint64, maxBytes int) ([][]byte, error) {
-	lists, err := collect(maxBytes, func(f func([]byte) error) error {
-		return v.Scan(store.NationalKey(from), store.NationalEnd(), func(_, value []byte) error { return f(value) })
+// readNationalChain returns the envelopes of the national lists starting at fromSequence, up to
+// maxBytes. The first one may exceed the limit.
+func readNationalChain(v store.Reader, fromSequence uint64, maxBytes int) ([][]byte, error) {
+	lists, err := collectUpTo(maxBytes, func(f func([]byte) error) error {
+		return v.Scan(store.NationalKey(fromSequence), store.NationalEnd(), func(_, value []byte) error { return f(value) })
 	})
 	if err != nil {
-		return nil, fmt.Errorf("reading the national lists from %d: %w", from, err)
+		return nil, fmt.Errorf("reading the national lists from %d: %w", fromSequence, err)
 	}
 
 	return lists, nil
 }
 
 // Leaves returns the leaves at [from, to), up to maxBytes. The first one may exceed the limit.
-func Leaves(v store.Reader, p trust.Province, from, to uint64, maxBytes int) ([][]byte, error) {
-	leaves, err := collect(maxBytes, func(f func([]byte) error) error { return EachLeaf(v, p, from, to, f) })
+func Leaves(v store.Reader, province trust.Province, from, to uint64, maxBytes int) ([][]byte, error) {
+	leaves, err := collectUpTo(maxBytes, func(f func([]byte) error) error { return EachLeaf(v, province, from, to, f) })
 	if err != nil {
-		return nil, fmt.Errorf("reading leaves %d to %d of %s: %w", from, to, p, err)
+		return nil, fmt.Errorf("reading leaves %d to %d of %s: %w", from, to, province, err)
 	}
 
 	return leaves, nil

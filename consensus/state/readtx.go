@@ -16,46 +16,46 @@ import (
 // A snapshot is the reference-counted state that read transactions share. The source keeps a
 // reference to the newest one.
 type snapshot struct {
-	applied   *registry.View
-	view      *registry.View // derived from applied; see NewSource. Guarded by Source.mu
-	published *registry.View // like view
-	store     *store.View
-	users     atomic.Int64
+	appliedView   *registry.View
+	localView     *registry.View // derived from appliedView; see NewSource. Guarded by Source.mu
+	publishedView *registry.View // like localView
+	store         *store.View
+	refCount      atomic.Int64
 
 	// Cache of events about certificates and CRLs. Verdicts look up the same few again and again,
 	// and rarely find an event.
-	mu           sync.RWMutex
-	certificates map[certificate][]statuslog.Entry
+	mu               sync.RWMutex
+	certificateCache map[certificateCacheKey][]statuslog.Entry
 }
 
-func newSnapshot(applied *registry.View, v *store.View) *snapshot {
-	m := &snapshot{
-		applied:      applied,
-		view:         applied,
-		published:    applied,
-		store:        v,
-		certificates: map[certificate][]statuslog.Entry{},
+func newSnapshot(appliedView *registry.View, v *store.View) *snapshot {
+	s := &snapshot{
+		appliedView:      appliedView,
+		localView:        appliedView,
+		publishedView:    appliedView,
+		store:            v,
+		certificateCache: map[certificateCacheKey][]statuslog.Entry{},
 	}
-	m.users.Store(1)
-	return m
+	s.refCount.Store(1)
+	return s
 }
 
-type certificate struct {
+type certificateCacheKey struct {
 	province  trust.Province
-	authority string         // empty: all authorities
+	authority string         // empty selects all authorities
 	kind      statuslog.Kind // certificate or crl
 	subject   trust.Subject
 }
 
-// maxCertificates bounds the cache of a snapshot.
-const maxCertificates = 4096
+// maxCachedCertificates bounds the cache of a snapshot.
+const maxCachedCertificates = 4096
 
-func (m *snapshot) release() error {
-	if m.users.Add(-1) > 0 {
+func (s *snapshot) release() error {
+	if s.refCount.Add(-1) > 0 {
 		return nil
 	}
 
-	return m.store.Close()
+	return s.store.Close()
 }
 
 // A ReadTx is a snapshot of the registry. It is safe for concurrent use. Keep it for one request;
@@ -63,26 +63,27 @@ func (m *snapshot) release() error {
 type ReadTx struct {
 	View *registry.View
 
-	published *registry.View
-	snapshot  *snapshot // nil after the source was closed
-	closed    atomic.Bool
+	publishedView *registry.View
+	snapshot      *snapshot // nil after the source was closed
+	closed        atomic.Bool
 }
 
 var _ registry.StatusReader = (*ReadTx)(nil)
 
-// ReadTxOf returns a read transaction without a source, for tests. Close closes v.
-func ReadTxOf(view *registry.View, v *store.View) *ReadTx {
-	return &ReadTx{View: view, published: view, snapshot: newSnapshot(view, v)}
+// NewReadTx returns a read transaction without a source, for tests. Close closes v.
+func NewReadTx(view *registry.View, v *store.View) *ReadTx {
+	return &ReadTx{View: view, publishedView: view, snapshot: newSnapshot(view, v)}
 }
 
-// Published returns the View that other provinces may see. For the own province it has the last head
-// whose payload a majority of the voters has confirmed, so a split cluster never contradicts itself.
-func (tx *ReadTx) Published() *registry.View {
-	if tx.published == nil {
+// PublishedView returns the View that other provinces may see. For the local province it has the
+// last head whose payload a majority of the voters has confirmed, so a split cluster never
+// contradicts itself.
+func (tx *ReadTx) PublishedView() *registry.View {
+	if tx.publishedView == nil {
 		return tx.View
 	}
 
-	return tx.published
+	return tx.publishedView
 }
 
 // Close releases the snapshot. It is idempotent.
@@ -94,22 +95,22 @@ func (tx *ReadTx) Close() error {
 	return tx.snapshot.release()
 }
 
-// Log opens a province's status log; see registry.View.Log. Reading it fails once ctx is done.
-func (tx *ReadTx) Log(ctx context.Context, p trust.Province, now trust.Time) (registry.Log, error) {
-	return tx.View.OpenLog(tx, p, now, budget.New(maxWork, ctx.Done()))
+// Log opens a province's status log; see registry.View.OpenLog. Reading it fails once ctx is done.
+func (tx *ReadTx) Log(ctx context.Context, province trust.Province, now trust.Time) (registry.Log, error) {
+	return tx.View.OpenLog(tx, province, now, budget.New(logReadBudget, ctx.Done()))
 }
 
-// maxWork lets a request read a full history for each event of a batch, several times.
-const maxWork = 10 * budget.Second
+// logReadBudget lets a request read a full history for each event of a batch, several times.
+const logReadBudget = 10 * budget.Second
 
 // Events implements registry.StatusReader. The caller must not modify the entries.
 func (tx *ReadTx) Events(
-	p trust.Province,
+	code trust.Province,
 	authority string,
 	kind statuslog.Kind,
-	s trust.Subject,
+	subject trust.Subject,
 ) ([]statuslog.Entry, error) {
-	province := tx.View.Provinces[p]
+	province := tx.View.Provinces[code]
 	if province == nil {
 		return nil, nil
 	}
@@ -120,40 +121,41 @@ func (tx *ReadTx) Events(
 	}
 
 	if kind == statuslog.KindCertificate || kind == statuslog.KindSeal || kind == statuslog.KindCRL {
-		return tx.snapshot.certificateEvents(v, province, authority, kind, s)
+		return tx.snapshot.certificateEvents(v, province, authority, kind, subject)
 	}
 
-	return Events(v, province, authority, kind, s)
+	return Events(v, province, authority, kind, subject)
 }
 
-// Subjects calls f for each subject of a kind in p's log, with its events in log order, until f
-// returns an error. f must not retain entries. Subjects ascend, starting at from.
-func (tx *ReadTx) Subjects(
-	p trust.Province,
+// EachSubject calls f for each subject of the given kind in a province's log, with its events in
+// log order, until f returns an error. f must not retain entries. The subjects are visited in
+// ascending order, beginning with start.
+func (tx *ReadTx) EachSubject(
+	code trust.Province,
 	kind statuslog.Kind,
-	from trust.Subject,
+	start trust.Subject,
 	f func(s trust.Subject, entries []statuslog.Entry) error,
 ) error {
-	province := tx.View.Provinces[p]
+	province := tx.View.Provinces[code]
 	if province == nil {
 		return nil
 	}
 
-	return Subjects(tx.Store(), province, kind, from, f)
+	return EachSubject(tx.Store(), province, kind, start, f)
 }
 
-func (m *snapshot) certificateEvents(
+func (s *snapshot) certificateEvents(
 	v *store.View,
 	p *registry.Province,
 	authority string,
 	kind statuslog.Kind,
 	subject trust.Subject,
 ) ([]statuslog.Entry, error) {
-	c := certificate{province: p.Code, authority: authority, kind: kind, subject: subject}
-	m.mu.RLock()
-	entries, known := m.certificates[c]
-	m.mu.RUnlock()
-	if known {
+	key := certificateCacheKey{province: p.Code, authority: authority, kind: kind, subject: subject}
+	s.mu.RLock()
+	entries, ok := s.certificateCache[key]
+	s.mu.RUnlock()
+	if ok {
 		return entries, nil
 	}
 
@@ -162,11 +164,11 @@ func (m *snapshot) certificateEvents(
 		return nil, err
 	}
 
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 
-	if len(m.certificates) < maxCertificates {
-		m.certificates[c] = entries
+	if len(s.certificateCache) < maxCachedCertificates {
+		s.certificateCache[key] = entries
 	}
 
 	return entries, nil
@@ -199,31 +201,31 @@ func (closedStore) Scan(_, _ []byte, _ func(key, value []byte) error) error { re
 // Evidence returns all stored proofs of equivocation: the first one per province and epoch, and the
 // forks of the national list.
 func (tx *ReadTx) Evidence() (*evidence.File, error) {
-	f := &evidence.File{Version: evidence.FormatVersion, Proofs: []evidence.Proof{}}
+	file := &evidence.File{Version: evidence.FormatVersion, Proofs: []evidence.Proof{}}
 	v, err := tx.Database()
 	if err != nil {
 		return nil, err
 	}
 
 	for _, fork := range tx.View.Forks {
-		proof, err := forkProof(v, fork)
+		proof, err := loadForkProof(v, fork)
 		if err != nil {
 			return nil, err
 		}
 
-		f.Proofs = append(f.Proofs, proof)
+		file.Proofs = append(file.Proofs, proof)
 	}
 
 	for _, code := range tx.View.ProvinceCodes() {
-		proofs, err := proofsOf(v, code)
+		proofs, err := loadProofs(v, code)
 		if err != nil {
 			return nil, err
 		}
 
 		for _, e := range proofs {
-			f.Proofs = append(f.Proofs, e.Proof())
+			file.Proofs = append(file.Proofs, e.Proof())
 		}
 	}
 
-	return f, nil
+	return file, nil
 }

@@ -19,13 +19,13 @@ import (
 // coordinator starts a new epoch. It would also have forgotten revocations. So a recovering cluster
 // accepts no events or trust lists and signs nothing until it has its published history back:
 //  1. The recovery begins with a restore (MarkRecovering), when a peer presents a head that this
-//     cluster signed and lacks (checkLost), or when the national list pins more of the own log than
-//     is stored (recoverMissingLog).
+//     cluster signed and lacks (recoverIfHeadLost), or when the national list pins more of the
+//     local log than is stored (recoverMissingLog).
 //  2. Leaves beyond the last stored head leave the log and are saved as unpublished, because the
 //     lost heads may cover other leaves at those indexes (startRecovery).
 //  3. The cluster accepts its own lost heads and leaves from peers, with the checks for those of
 //     any other province.
-//  4. Once it holds the highest own head that any peer has, it appends the saved leaves again and
+//  4. Once it holds the highest local head that any peer has, it appends the saved leaves again and
 //     resumes signing (finishRecovery).
 //
 // What the cluster acknowledged after the backup and never published cannot be recovered; loss.go
@@ -33,111 +33,112 @@ import (
 
 var recoveryKey = store.MetaKey("unsettled")
 
-// recoveryRecord is the stored form of registry.Recovering.
+// recoveryRecord is the stored form of registry.Recovery.
 type recoveryRecord struct {
-	_               struct{} `cbor:",toarray"`
-	Since           trust.Time
-	Why             string
-	NoOtherProvince bool
-	Without         []trust.Province
-	Problem         string
-	Stuck           bool
-	From            registry.Extent
+	_                  struct{} `cbor:",toarray"`
+	StartedAt          trust.Time
+	Reason             string
+	NoOtherProvince    bool
+	AbandonedProvinces []trust.Province
+	Problem            string
+	Stuck              bool
+	InitialExtent      registry.Extent
 }
 
-// MarkRecovering marks a restored database as recovering. It writes to the database directly, before
-// Raft starts, so that the cluster never runs without the flag. noPeers is the operator's statement
-// that no other province has its data, so that none need be awaited. v shows that database.
-func MarkRecovering(b *store.Batch, v *registry.View, since trust.Time, why string, noPeers bool) error {
-	return new(recovery).begin(
+// MarkRecovering marks a restored database as recovering. It writes to the database directly,
+// before Raft starts, so that the cluster never runs without the flag. noPeers is the operator's
+// statement that no other province has its data, so the recovery need not wait for any. v is a view
+// of the restored database.
+func MarkRecovering(b *store.Batch, v *registry.View, startedAt trust.Time, reason string, noPeers bool) error {
+	return new(recoveryState).begin(
 		b,
-		registry.Recovery{StartedAt: since, Reason: why, NoOtherProvince: noPeers},
+		registry.Recovery{StartedAt: startedAt, Reason: reason, NoOtherProvince: noPeers},
 		v.Provinces[v.LocalProvince],
 	)
 }
 
-// recovery tracks whether the cluster is recovering.
-type recovery struct {
-	status *registry.Recovery // nil: not recovering. Views share it, so it is never modified
+// recoveryState tracks whether the cluster is recovering.
+type recoveryState struct {
+	status *registry.Recovery // nil if not recovering. Views share it, so it is never modified
 	loss   *registry.Loss     // likewise
 }
 
-func (r *recovery) load(v *store.View) error {
-	var u recoveryRecord
-	found, err := loadOptional(v, recoveryKey, &u)
+func (r *recoveryState) load(v *store.View) error {
+	var record recoveryRecord
+	found, err := loadOptional(v, recoveryKey, &record)
 	if err != nil {
 		return err
 	}
 
 	if found {
 		r.status = &registry.Recovery{
-			StartedAt:        u.Since,
-			Reason:           u.Why,
-			NoOtherProvince:  u.NoOtherProvince,
-			SkippedProvinces: u.Without,
-			Problem:          u.Problem,
-			NeedsNewEpoch:    u.Stuck,
-			InitialExtent:    u.From,
+			StartedAt:        record.StartedAt,
+			Reason:           record.Reason,
+			NoOtherProvince:  record.NoOtherProvince,
+			SkippedProvinces: record.AbandonedProvinces,
+			Problem:          record.Problem,
+			NeedsNewEpoch:    record.Stuck,
+			InitialExtent:    record.InitialExtent,
 		}
 	}
 
-	var l registry.Loss
-	found, err = loadOptional(v, lossKey, &l)
+	var loss registry.Loss
+	found, err = loadOptional(v, lossKey, &loss)
 	if err != nil {
 		return err
 	}
 
 	if found {
-		r.loss = &l
+		r.loss = &loss
 	}
 
 	return nil
 }
 
-func (r *recovery) begin(b *store.Batch, u registry.Recovery, own *registry.Province) error {
-	if err := beginLoss(b, &u, own); err != nil {
+func (r *recoveryState) begin(b *store.Batch, status registry.Recovery, localProvince *registry.Province) error {
+	if err := prepareLossReport(b, &status, localProvince); err != nil {
 		return err
 	}
 
-	r.set(b, u)
+	r.setStatus(b, status)
 	return nil
 }
 
-func (r *recovery) active() bool { return r.status != nil }
+func (r *recoveryState) isActive() bool { return r.status != nil }
 
-func (r *recovery) set(b *store.Batch, u registry.Recovery) {
-	r.status = &u
+func (r *recoveryState) setStatus(b *store.Batch, status registry.Recovery) {
+	r.status = &status
 	b.Set(recoveryKey, encode(recoveryRecord{
-		Since:           u.StartedAt,
-		Why:             u.Reason,
-		NoOtherProvince: u.NoOtherProvince,
-		Without:         u.SkippedProvinces,
-		Problem:         u.Problem,
-		Stuck:           u.NeedsNewEpoch,
-		From:            u.InitialExtent,
+		StartedAt:          status.StartedAt,
+		Reason:             status.Reason,
+		NoOtherProvince:    status.NoOtherProvince,
+		AbandonedProvinces: status.SkippedProvinces,
+		Problem:            status.Problem,
+		Stuck:              status.NeedsNewEpoch,
+		InitialExtent:      status.InitialExtent,
 	}))
 }
 
-// check returns NotReady during recovery.
-func (r *recovery) check() error {
-	if !r.active() {
+// checkInactive returns NotReady during recovery.
+func (r *recoveryState) checkInactive() error {
+	if !r.isActive() {
 		return nil
 	}
 
 	return trust.Refuse(trust.NotReady, "the cluster is recovering: %s", r.status.Reason)
 }
 
-// acceptableProvince returns the province for which a received head or leaves may be stored.
-// Normally that is any province but the own. A recovering cluster also takes its own data back, but
-// only once its unpublished leaves have been moved out of the log: the received leaves continue the
-// last head, and may differ from them.
-func (m *Machine) acceptableProvince(code trust.Province) (*province, error) {
-	if !m.recovery.active() {
-		return m.foreign(code)
+// provinceForUpdate returns the province for which a received head or leaves may be stored.
+// Normally that is any province but the local one. A recovering cluster also takes its own data
+// back, but only once its unpublished leaves have been moved out of the log: the received leaves
+// continue the last head, and may differ from them.
+func (m *Machine) provinceForUpdate(code trust.Province) (*province, error) {
+	if !m.recovery.isActive() {
+		return m.requireForeign(code)
 	}
 
-	p, err := m.member(code)
-	if err == nil && p.local && p.log.tree.Size() != p.headSize() {
+	p, err := m.listedProvince(code)
+	if err == nil && p.isLocal && p.log.tree.Size() != p.pinnedLogSize() {
 		err = trust.Refuse(
 			trust.NotReady,
 			"the leaves of %s beyond its last head have not been moved out of the log yet",
@@ -157,8 +158,8 @@ func (p *province) checkMinHead(h *head.Document) error {
 		return nil
 	}
 
-	if why, yes := head.Contradicts(p.minHead, h); yes {
-		return trust.Refuse(trust.Equivocation, "%s: %s", p.code, why)
+	if reason, conflict := head.Contradicts(p.minHead, h); conflict {
+		return trust.Refuse(trust.Equivocation, "%s: %s", p.code, reason)
 	}
 
 	if h.Sequence < p.minHead.Sequence {
@@ -169,105 +170,107 @@ func (p *province) checkMinHead(h *head.Document) error {
 	return nil
 }
 
-// startRecovery begins a recovery if the cluster has lost c.Head. The leader also proposes it
+// startRecovery begins a recovery if the cluster has lost cmd.Head. The leader also proposes it
 // without a head while a recovery runs. It then records what the recovery waits for, so that every
 // node can report it, and moves unpublished leaves out of the log. Once Stuck is set, later rounds
 // cannot clear it: a peer that stops presenting a conflicting head does not undo the conflict.
-func (m *Machine) startRecovery(b *store.Batch, c *StartRecovery) error {
-	if c.Head != nil && !m.recovery.active() {
-		if err := m.checkLost(b, c); err != nil {
+func (m *Machine) startRecovery(b *store.Batch, cmd *StartRecovery) error {
+	if cmd.Head != nil && !m.recovery.isActive() {
+		if err := m.recoverIfHeadLost(b, cmd); err != nil {
 			return err
 		}
 	}
 
-	if !m.recovery.active() {
+	if !m.recovery.isActive() {
 		return nil
 	}
 
-	if u := *m.recovery.status; !u.NeedsNewEpoch && (u.Problem != c.Problem || c.Stuck) {
-		u.Problem = c.Problem
-		u.NeedsNewEpoch = c.Stuck
-		m.recovery.set(b, u)
+	if status := *m.recovery.status; !status.NeedsNewEpoch && (status.Problem != cmd.Problem || cmd.Stuck) {
+		status.Problem = cmd.Problem
+		status.NeedsNewEpoch = cmd.Stuck
+		m.recovery.setStatus(b, status)
 	}
 
-	if p := m.provinces[m.own]; p != nil && p.entry != nil {
-		return p.log.saveUnpublished(b, p.headSize())
+	if p := m.provinces[m.localProvince]; p != nil && p.entry != nil {
+		return p.log.saveUnpublished(b, p.pinnedLogSize())
 	}
 
 	return nil
 }
 
-// checkLost begins a recovery if the cluster lacks c.Head, a head of its own whose signature the
-// leader has verified. It repeats the leader's comparison with the stored head, because that head
-// may have advanced between the leader's check and this entry.
-func (m *Machine) checkLost(b *store.Batch, c *StartRecovery) error {
-	if err := m.national.checkBasis(c.Basis); err != nil {
+// recoverIfHeadLost begins a recovery if the cluster lacks cmd.Head, a head of its own whose
+// signature the leader has verified. It repeats the leader's comparison with the stored head,
+// because that head may have advanced between the leader's check and this entry.
+func (m *Machine) recoverIfHeadLost(b *store.Batch, cmd *StartRecovery) error {
+	if err := m.national.checkBasis(cmd.Basis); err != nil {
 		return err
 	}
 
-	h, err := head.Read(c.Head)
+	peerHead, err := head.Read(cmd.Head)
 	if err != nil {
 		return err
 	}
 
-	p, err := m.local(h.Province)
+	p, err := m.requireLocal(peerHead.Province)
 	if err != nil {
 		return err
 	}
 
-	if h.Epoch != p.entry.Epoch {
-		return trust.Refuse(trust.WrongEpoch, "head of %s in epoch %d, want %d", h.Province, h.Epoch, p.entry.Epoch)
+	if peerHead.Epoch != p.entry.Epoch {
+		return trust.Refuse(trust.WrongEpoch, "head of %s in epoch %d, want %d", peerHead.Province, peerHead.Epoch, p.entry.Epoch)
 	}
 
-	if reaches(p.head, h) {
-		if _, conflict := head.Contradicts(p.head, h); !conflict {
+	if hasReached(p.head, peerHead) {
+		if _, conflict := head.Contradicts(p.head, peerHead); !conflict {
 			return nil // stored meanwhile, or superseded
 		}
 	}
 
 	return m.recovery.begin(b, registry.Recovery{
-		StartedAt: c.Now,
-		Reason:    fmt.Sprintf("a peer has head %d of %s, which this cluster signed and has lost", h.Sequence, h.Province),
-	}, m.ownView())
+		StartedAt: cmd.Now,
+		Reason:    fmt.Sprintf("a peer has head %d of %s, which this cluster signed and has lost", peerHead.Sequence, peerHead.Province),
+	}, m.localView())
 }
 
-// reaches reports whether held, which may be nil, has the epoch of h and at least its sequence.
-func reaches(held, h *head.Document) bool {
-	return held != nil && held.Epoch == h.Epoch && held.Sequence >= h.Sequence
+// hasReached reports whether current, which may be nil, has the epoch of target and at least its
+// sequence number.
+func hasReached(current, target *head.Document) bool {
+	return current != nil && current.Epoch == target.Epoch && current.Sequence >= target.Sequence
 }
 
 // giveUp records that the recovery no longer waits for a province. Only an operator can decide
 // that, because the province may hold the only copy of a published revocation.
-func giveUp(m *Machine, b *store.Batch, c *GiveUp) error {
-	if _, err := m.member(c.Province); err != nil && c.Province != m.own {
+func giveUp(m *Machine, b *store.Batch, cmd *GiveUp) error {
+	if _, err := m.listedProvince(cmd.Province); err != nil && cmd.Province != m.localProvince {
 		return err
 	}
 
-	if !m.recovery.active() {
+	if !m.recovery.isActive() {
 		return trust.Refuse(Conflict, "the cluster is not recovering")
 	}
 
-	if u := *m.recovery.status; !slices.Contains(u.SkippedProvinces, c.Province) {
-		u.SkippedProvinces = append(slices.Clip(u.SkippedProvinces), c.Province)
-		m.recovery.set(b, u)
+	if status := *m.recovery.status; !slices.Contains(status.SkippedProvinces, cmd.Province) {
+		status.SkippedProvinces = append(slices.Clip(status.SkippedProvinces), cmd.Province)
+		m.recovery.setStatus(b, status)
 	}
 
 	return nil
 }
 
-// finishRecovery ends a recovery. c has the highest head of each province that any peer presented.
-// The own one must be stored by now, because signing its sequence number again would be
-// equivocation. Those of other provinces become minimum heads, below which none is accepted.
+// finishRecovery ends a recovery. cmd has the highest head of each province that any peer
+// presented. The local province's head must be stored by now, because signing its sequence number
+// again would be equivocation. Those of other provinces become minimum heads, below which none is
+// accepted.
 //
 // It then appends the batches that the backup had not yet published, unless the recovered log
 // contains them, and stores a report of what may be lost for the operator to acknowledge. From the
 // next entry on the cluster accepts writes and signs heads again.
-func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
-	if !m.recovery.active() {
+func (m *Machine) finishRecovery(b *store.Batch, cmd *FinishRecovery) error {
+	if !m.recovery.isActive() {
 		return nil
 	}
 
-	if err := m.national.checkBasis(c.Basis); err != nil {
+	if err := m.national.checkBasis(cmd.Basis); err != nil {
 		return err
 	}
 
@@ -275,17 +278,17 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 		return trust.Refuse(trust.NotReady, "%s", m.recovery.status.Problem)
 	}
 
-	if p := m.provinces[m.own]; p != nil && p.missingLog() != nil {
+	if p := m.provinces[m.localProvince]; p != nil && p.missingLog() != nil {
 		return trust.Refuse(trust.NotReady, "the log of %s that the national list pins has not been recovered", p.code)
 	}
 
-	for _, raw := range c.HighestHeads {
+	for _, raw := range cmd.HighestHeads {
 		h, err := head.Read(raw)
 		if err != nil {
 			return err
 		}
 
-		p, err := m.member(h.Province)
+		p, err := m.listedProvince(h.Province)
 		if err != nil {
 			return err
 		}
@@ -295,18 +298,18 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 		}
 	}
 
-	if p := m.provinces[m.own]; p != nil && p.entry != nil {
-		p.heartbeats.lost = true
+	if p := m.provinces[m.localProvince]; p != nil && p.entry != nil {
+		p.heartbeats.mayHaveLostBatches = true
 		if err := p.log.dropAllStaged(b); err != nil { // a source may have stopped halfway
 			return err
 		}
 
-		if err := p.log.appendUnpublished(b, p.publishedUntil(), math.MaxInt64); err != nil {
+		if err := p.log.appendUnpublished(b, p.lastPublishedAt(), math.MaxInt64); err != nil {
 			return err
 		}
 	}
 
-	m.reportLoss(b, c.Mirrors)
+	m.reportLoss(b, cmd.Mirrors)
 	m.recovery.status = nil
 	b.Delete(recoveryKey)
 	return nil
@@ -314,23 +317,23 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 
 // raiseMinHead takes note of h, the highest head of p that peers presented. For another province,
 // the recovery need not wait until h is fetched: h is stored as the minimum, and p's log is not
-// used for verdicts until its head has reached it. For the own province h must already be stored,
+// used for verdicts until its head has reached it. For the local province h must already be stored,
 // and the recovery cannot finish otherwise.
 func (p *province) raiseMinHead(b *store.Batch, h *head.Document) error {
 	if h.Epoch != p.entry.Epoch || p.entry.InCompromisedEpoch() {
 		return nil
 	}
 
-	held := reaches(p.head, h)
-	if p.local {
-		if _, conflict := contradicts(p.head, h); !held || conflict {
+	isStored := hasReached(p.head, h)
+	if p.isLocal {
+		if _, conflict := contradicts(p.head, h); !isStored || conflict {
 			return trust.Refuse(trust.NotReady, "head %d of %s has not been recovered", h.Sequence, h.Province)
 		}
 
 		return nil
 	}
 
-	if held || reaches(p.minHead, h) {
+	if isStored || hasReached(p.minHead, h) {
 		return nil
 	}
 

@@ -36,7 +36,7 @@ func TestRecoveryAppendsOnlyWhatTheLostHeadLacks(t *testing.T) {
 	r.apply(&AppendBatches{Now: later + 1, Batches: [][]byte{published, unpublished}})
 
 	v, _ := r.read()
-	leaves := [][]byte{consensustest.Must(Leaf(v, own.Code, 0)), consensustest.Must(Leaf(v, own.Code, 1))}
+	leaves := [][]byte{consensustest.Must(RawLeaf(v, own.Code, 0)), consensustest.Must(RawLeaf(v, own.Code, 1))}
 	tree := statuslog.NewTree()
 	for _, leaf := range leaves {
 		tree.Append(leaf)
@@ -46,8 +46,8 @@ func TestRecoveryAppendsOnlyWhatTheLostHeadLacks(t *testing.T) {
 	lost := r.signHead(own.Code, 2, pinLeaves)
 	start := func(raw []byte) any { return &StartRecovery{Now: now, Basis: r.basis(), Head: raw} }
 	finish := func(raw []byte) any { return &FinishRecovery{Now: now, Basis: r.basis(), HighestHeads: [][]byte{raw}} }
-	accept := &AcceptUpdate{Now: now, Basis: r.basis(), Province: own.Code, Head: lost, From: 1, Leaves: leaves[1:]}
-	accept.Basis.Size = 1
+	accept := &AcceptUpdate{Now: now, Basis: r.basis(), Province: own.Code, Head: lost, FirstIndex: 1, Leaves: leaves[1:]}
+	accept.Basis.LogSize = 1
 
 	r.run([]commandStep{
 		{"a head of another epoch", start(r.signHead(own.Code, 2, inNextEpoch)), trust.WrongEpoch},
@@ -60,7 +60,7 @@ func TestRecoveryAppendsOnlyWhatTheLostHeadLacks(t *testing.T) {
 
 	var numbers []uint64
 	v, p := r.read()
-	err := BatchesFrom(v, p, 0, func(s *statuslog.SignedBatch) error {
+	err := EachBatchFrom(v, p, 0, func(s *statuslog.SignedBatch) error {
 		numbers = append(numbers, s.Number)
 		return nil
 	})
@@ -76,7 +76,7 @@ func TestRestoredClusterFirstMovesItsUnpublishedLeaves(t *testing.T) {
 	r.apply(&AppendBatches{Now: later, Batches: [][]byte{own.SignBatch(2, consensustest.Revocation("unpublished"))}})
 	r.restore()
 
-	stage := &StageLeaves{Now: later, Province: own.Code, From: 2}
+	stage := &StageLeaves{Now: later, Province: own.Code, FirstIndex: 2}
 	r.run([]commandStep{{"own leaves", stage, trust.NotReady}})
 }
 
@@ -128,7 +128,7 @@ func TestProofMustConcernTheProvinceAndItsEpoch(t *testing.T) {
 			})
 		}
 
-		return &RecordEquivocation{Basis: r.basis(), Province: consensustest.ForeignProvince, A: sign(0), B: sign(1)}
+		return &RecordEquivocation{Basis: r.basis(), Province: consensustest.ForeignProvince, HeadA: sign(0), HeadB: sign(1)}
 	}
 
 	r.run([]commandStep{
@@ -159,7 +159,7 @@ func TestMayPrepareHead(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			p := &province{code: held.code, entry: new(*held.entry), list: held.list}
 			test.change(p)
-			if reply, err := Refusal(p.mayPrepareHead()); err != nil || reply.Code != test.want {
+			if reply, err := ReplyFromRefusal(p.checkCanPrepareHead()); err != nil || reply.Code != test.want {
 				t.Errorf("mayPrepareHead() = %q, %v, want %q", reply.Code, err, test.want)
 			}
 		})
@@ -193,15 +193,15 @@ func TestNodeThatIsLeftAloneVotes(t *testing.T) {
 		b.Set(store.MemberKey(id), encode(Member{ID: id, Address: id}))
 	}
 
-	saveRegistration(b, Registration{ID: "left", Reader: true})
-	consensustest.Must(0, MarkAlone(b, "left", []string{"gone"}))
+	saveRegistration(b, Registration{ID: "left", IsReader: true})
+	consensustest.Must(0, MarkSoleSurvivor(b, "left", []string{"gone"}))
 
 	want := []Member{{ID: "gone", Address: "gone", Removed: true}, {ID: "left", Address: "left"}}
 	if got := consensustest.Must(Members(b)); !slices.Equal(got, want) {
 		t.Errorf("Members() = %+v, want %+v", got, want)
 	}
 
-	if got := consensustest.Must(loadRegistration(b, "left")); got.Reader {
+	if got := consensustest.Must(loadRegistration(b, "left")); got.IsReader {
 		t.Errorf("loadRegistration() = %+v, want a voter", got)
 	}
 }

@@ -11,7 +11,7 @@ import (
 // An Incarnation is a random value that identifies one data directory of a node.
 type Incarnation [16]byte
 
-// IsZero reports whether it names no directory.
+// IsZero reports whether i is the zero value, which identifies no directory.
 func (i Incarnation) IsZero() bool { return i == Incarnation{} }
 
 // MarshalText returns lower-case hexadecimal digits.
@@ -32,8 +32,8 @@ func (i *Incarnation) UnmarshalText(text []byte) error {
 type Registration struct {
 	_           struct{} `cbor:",toarray"`
 	ID          string
-	Incarnation Incarnation // of its data directory; zero: not registered yet
-	Reader      bool        // it stays a non-voter
+	Incarnation Incarnation // of the node's data directory, or zero if it is not registered yet
+	IsReader    bool        // the node stays a non-voter
 }
 
 // Register records a node's data directory. Another directory with the same node id is then
@@ -47,10 +47,10 @@ type Register struct {
 
 // SetReader records whether a node stays a non-voter.
 type SetReader struct {
-	_      struct{} `cbor:",toarray"`
-	Now    trust.Time
-	ID     string
-	Reader bool
+	_        struct{} `cbor:",toarray"`
+	Now      trust.Time
+	ID       string
+	IsReader bool
 }
 
 // Registrations returns the registrations of all nodes, ordered by id.
@@ -60,63 +60,63 @@ func Registrations(r store.Reader) ([]Registration, error) {
 }
 
 func loadRegistration(b *store.Batch, id string) (Registration, error) {
-	s := Registration{ID: id}
-	_, err := loadOptional(b, store.RegistrationKey(id), &s)
-	return s, err
+	registration := Registration{ID: id}
+	_, err := loadOptional(b, store.RegistrationKey(id), &registration)
+	return registration, err
 }
 
-func saveRegistration(b *store.Batch, s Registration) { b.Set(store.RegistrationKey(s.ID), encode(s)) }
+func saveRegistration(b *store.Batch, r Registration) { b.Set(store.RegistrationKey(r.ID), encode(r)) }
 
 func (r roster) register(c *Register) error {
-	s, err := loadRegistration(r.batch, c.ID)
+	registration, err := loadRegistration(r.batch, c.ID)
 	if err != nil {
 		return err
 	}
 
-	if !s.Incarnation.IsZero() && s.Incarnation != c.Incarnation {
+	if !registration.Incarnation.IsZero() && registration.Incarnation != c.Incarnation {
 		return trust.Refuse(trust.MemberExists, "%s took part with another data directory", c.ID)
 	}
 
-	s.Incarnation = c.Incarnation
-	saveRegistration(r.batch, s)
+	registration.Incarnation = c.Incarnation
+	saveRegistration(r.batch, registration)
 	return nil
 }
 
 func (r roster) setReader(c *SetReader) error {
-	s, err := loadRegistration(r.batch, c.ID)
+	registration, err := loadRegistration(r.batch, c.ID)
 	if err != nil {
 		return err
 	}
 
-	s.Reader = c.Reader
-	saveRegistration(r.batch, s)
+	registration.IsReader = c.IsReader
+	saveRegistration(r.batch, registration)
 	return nil
 }
 
-// ForgetIncarnations clears all incarnations in a restored database before its cluster starts,
+// ClearIncarnations clears all incarnations in a restored database before its cluster starts,
 // because all data directories are new.
-func ForgetIncarnations(b *store.Batch) error {
-	all, err := Registrations(b)
-	for _, s := range all {
-		s.Incarnation = Incarnation{}
-		saveRegistration(b, s)
+func ClearIncarnations(b *store.Batch) error {
+	registrations, err := Registrations(b)
+	for _, registration := range registrations {
+		registration.Incarnation = Incarnation{}
+		saveRegistration(b, registration)
 	}
 
 	return err
 }
 
-// MarkAlone is like MarkGone and also makes the remaining node id a voter.
-func MarkAlone(b *store.Batch, id string, gone []string) error {
+// MarkSoleSurvivor is like MarkRemoved and also makes the remaining node id a voter.
+func MarkSoleSurvivor(b *store.Batch, id string, removedIDs []string) error {
 	if err := (roster{batch: b}).setReader(&SetReader{ID: id}); err != nil {
 		return err
 	}
 
-	return MarkGone(b, gone)
+	return MarkRemoved(b, removedIDs)
 }
 
-// MarkGone marks nodes as removed in a restored database, before its cluster starts.
-func MarkGone(b *store.Batch, gone []string) error {
-	for _, id := range gone {
+// MarkRemoved marks nodes as removed in a restored database, before its cluster starts.
+func MarkRemoved(b *store.Batch, removedIDs []string) error {
+	for _, id := range removedIDs {
 		if err := (roster{batch: b}).retire(&Retire{ID: id}); err != nil {
 			return err
 		}

@@ -67,7 +67,7 @@ func newReplicas(t *testing.T, n, batches int) *replicas {
 	}
 
 	p := r.world.Provinces[consensustest.LocalProvince]
-	r.apply(&AcceptNational{Now: consensustest.StartTime, Pin: r.basis().National, Raws: r.world.RawNationalLists()})
+	r.apply(&AcceptNational{Now: consensustest.StartTime, Pin: r.basis().NationalDigest, Envelopes: r.world.RawNationalLists()})
 	r.publish(nil, consensustest.StartTime)
 	for i := range batches {
 		e := consensustest.Revocation(fmt.Sprint("lifted ", i/2))
@@ -84,28 +84,28 @@ func newReplicas(t *testing.T, n, batches int) *replicas {
 	return r
 }
 
-func (r *replicas) basis() Basis { return Basis{National: r.world.NationalLists[0].Digest} }
+func (r *replicas) basis() Basis { return Basis{NationalDigest: r.world.NationalLists[0].Digest} }
 
 func (r *replicas) publish(change func(*list.List), now trust.Time) {
 	r.t.Helper()
 	held := r.all[0].View().Provinces[consensustest.LocalProvince]
 	basis := r.basis()
 	national := r.world.National()
-	basis.Size = held.Log.Size
+	basis.LogSize = held.Log.Size
 	doc := r.world.Provinces[consensustest.LocalProvince].NextList(change)
 	entry, _ := national.Province(consensustest.LocalProvince)
-	facts := &NewList{Facts: *NewFacts(doc, entry, national.Roots)}
+	facts := &ListMetadata{Facts: *EvaluateList(doc, entry, national.Roots)}
 	if held.List != nil {
-		facts.Before = held.List.Digest
+		facts.PreviousDigest = held.List.Digest
 	}
 
-	r.apply(&PublishList{Now: now, Basis: basis, Raw: doc.Raw, New: facts})
+	r.apply(&PublishList{Now: now, Basis: basis, Raw: doc.Raw, Metadata: facts})
 }
 
 func (r *replicas) issueHead(now trust.Time) {
 	r.t.Helper()
 	r.apply(&PrepareHead{Now: now})
-	payload := r.all[0].provinces[consensustest.LocalProvince].pending
+	payload := r.all[0].provinces[consensustest.LocalProvince].pendingHead
 	raw := consensustest.Must(head.SignPayload(payload, r.world.Provinces[consensustest.LocalProvince].HeadKey()))
 	r.apply(&SignHead{Basis: r.basis(), Raw: raw})
 }

@@ -23,33 +23,35 @@ const MaxReportedEvents = maxRecentEvents
 
 // Limits of a report, in bytes.
 const (
-	maxReportedRow  = 640      // leaves room for the longest authority
-	maxReportedRows = 48 << 20 // in total
+	maxReportedRowBytes = 640      // leaves room for the longest authority
+	maxReportBytes      = 48 << 20 // in total
 )
 
 // reportedKey is the key of the digest of a province's reported rows. It is absent if there are none.
-func reportedKey(code trust.Province) []byte { return store.MetaKey("reported/" + string(code)) }
+func reportedKey(province trust.Province) []byte {
+	return store.MetaKey("reported/" + string(province))
+}
 
 // A TruncationReport is the checked set of truncated events that an upstream names for one province.
 type TruncationReport struct {
-	code   trust.Province
-	events []statuslog.Entry
-	digest []byte // nil: no events
+	province trust.Province
+	events   []statuslog.Entry
+	digest   []byte // nil if there are no events
 }
 
-// NewTruncationReport checks events and keeps the slice. Refusals: TooLarge, and Malformed for an
-// event that could not be void.
-func NewTruncationReport(code trust.Province, events []statuslog.Entry) (*TruncationReport, error) {
+// NewTruncationReport validates events and retains the slice. It returns a TooLarge refusal if the
+// report exceeds a limit, and a Malformed refusal for an event that cannot be void.
+func NewTruncationReport(province trust.Province, events []statuslog.Entry) (*TruncationReport, error) {
 	if len(events) > MaxReportedEvents {
 		return nil, trust.Refuse(trust.TooLarge, "%d truncated events, want at most %d", len(events), MaxReportedEvents)
 	}
 
-	r := &TruncationReport{code: code, events: events}
-	sum := sha256.New()
+	report := &TruncationReport{province: province, events: events}
+	hash := sha256.New()
 	size := 0
 	for i := range events {
-		_, value := truncatedRow(code, &events[i], false)
-		if len(value) > maxReportedRow || !couldBeTruncated(code, value) {
+		_, value := encodeTruncatedRow(province, &events[i], false)
+		if len(value) > maxReportedRowBytes || !isValidTruncatedRow(province, value) {
 			return nil, trust.Refuse(
 				trust.Malformed,
 				"truncated event %d is not an adverse event, an end or a link that a log could have had",
@@ -58,58 +60,59 @@ func NewTruncationReport(code trust.Province, events []statuslog.Entry) (*Trunca
 		}
 
 		size += len(value)
-		if size > maxReportedRows {
-			return nil, trust.Refuse(trust.TooLarge, "the truncated events have more than %d bytes", maxReportedRows)
+		if size > maxReportBytes {
+			return nil, trust.Refuse(trust.TooLarge, "the truncated events have more than %d bytes", maxReportBytes)
 		}
 
-		sum.Write(value)
+		hash.Write(value)
 	}
 
 	if len(events) > 0 {
-		r.digest = sum.Sum(nil)
+		report.digest = hash.Sum(nil)
 	}
 
-	return r, nil
+	return report, nil
 }
 
-// couldBeTruncated reports whether a row can be read again and has an event that can be void and is
-// valid in a batch.
-func couldBeTruncated(code trust.Province, row []byte) bool {
-	var c truncatedEvent
-	if decode(row, &c) != nil || c.Authority == "" {
+// isValidTruncatedRow reports whether a row can be decoded and holds an event that can be void and
+// is valid in a batch.
+func isValidTruncatedRow(province trust.Province, row []byte) bool {
+	var record truncatedEvent
+	if decode(row, &record) != nil || record.Authority == "" {
 		return false
 	}
 
-	e := c.entry().Event
-	b := statuslog.Batch{Province: code, Authority: "any", Number: 1, Time: c.Recorded, Events: []statuslog.Event{e}}
+	e := record.toEntry().Event
+	b := statuslog.Batch{Province: province, Authority: "any", Number: 1, Time: record.RecordedAt, Events: []statuslog.Event{e}}
 	return e.CanBeVoid() && b.Check() == nil
 }
 
-// Stored reports whether the database has exactly this report.
-func (r *TruncationReport) Stored(v store.Reader) (bool, error) {
-	held, err := v.Load(reportedKey(r.code))
-	return bytes.Equal(held, r.digest), err
+// IsStored reports whether the database has exactly this report.
+func (r *TruncationReport) IsStored(v store.Reader) (bool, error) {
+	storedDigest, err := v.Load(reportedKey(r.province))
+	return bytes.Equal(storedDigest, r.digest), err
 }
 
-// Report replaces the reported events of a province, as the entry at index. It is no command,
-// because a cluster accepts no reports. The reply and the error are those of Apply.
-func (m *Machine) Report(b *store.Batch, index, term uint64, r *TruncationReport) (Reply, error) {
-	reply, err := Refusal(m.report(b, r))
+// ApplyTruncationReport replaces the reported events of a province, as the entry at index. A report
+// is not a command, because a cluster accepts no reports. The reply and the error are those of
+// Apply.
+func (m *Machine) ApplyTruncationReport(b *store.Batch, index, term uint64, r *TruncationReport) (Reply, error) {
+	reply, err := ReplyFromRefusal(m.replaceReportedEvents(b, r))
 	if err == nil {
-		err = m.finish(b, index, term, 0, r.digest, &reply)
+		err = m.finishEntry(b, index, term, 0, r.digest, &reply)
 	}
 
 	reply.Index = index
 	return reply, err
 }
 
-func (m *Machine) report(b *store.Batch, r *TruncationReport) error {
-	p, err := m.foreign(r.code)
+func (m *Machine) replaceReportedEvents(b *store.Batch, report *TruncationReport) error {
+	p, err := m.requireForeign(report.province)
 	if err != nil {
 		return err
 	}
 
-	lower, upper := store.AllTruncatedKeys(r.code)
+	lower, upper := store.AllTruncatedKeys(report.province)
 	err = b.Scan(lower, upper, func(key, _ []byte) error {
 		if store.IsReportedTruncated(key) {
 			b.Delete(key)
@@ -121,77 +124,78 @@ func (m *Machine) report(b *store.Batch, r *TruncationReport) error {
 		return err
 	}
 
-	for i := range r.events {
-		key, value := truncatedRow(r.code, &r.events[i], false)
+	for i := range report.events {
+		key, value := encodeTruncatedRow(report.province, &report.events[i], false)
 		b.Set(store.ReportedTruncatedKey(key, uint32(i)), value)
 	}
 
-	b.Delete(reportedKey(r.code))
-	if r.digest != nil {
-		b.Set(reportedKey(r.code), r.digest)
+	b.Delete(reportedKey(report.province))
+	if report.digest != nil {
+		b.Set(reportedKey(report.province), report.digest)
 	}
 
 	p.log.dirty = true
-	p.log.truncated, err = countTruncated(b, r.code)
+	p.log.truncatedCount, err = countTruncated(b, report.province)
 	return err
 }
 
-// TruncatedEvents returns the void entries that this registry keeps from leaves that were truncated
-// from p's log, and those reported to it, in a fixed order. The log may have repeated or settled
-// many of them. A log that was fetched again repeats nearly all, and a connector restates ends and
-// links, so a long result leaves out those that the first logSize leaves repeat or restate; that
-// costs a look-up each. Refusal: TooLarge, for more than MaxReportedEvents. A part of them is never
-// returned, because a mirror would have no doubt about the rest.
-func (tx *ReadTx) TruncatedEvents(p trust.Province, logSize uint64) (events []statuslog.Entry, err error) {
+// TruncatedEvents returns, in a fixed order, the void entries that this registry keeps from leaves
+// that were truncated from the province's log, and those that were reported to it. The log may have
+// repeated or settled many of them: a log that was fetched again repeats nearly all, and a
+// connector restates expiry dates and links. A long result therefore omits the entries that the
+// first logSize leaves repeat or restate, which costs one lookup each. If more than
+// MaxReportedEvents remain, the error is a TooLarge refusal. A partial result is never returned,
+// because a mirror would not treat the rest as in doubt.
+func (tx *ReadTx) TruncatedEvents(code trust.Province, logSize uint64) (events []statuslog.Entry, err error) {
 	v, err := tx.Database()
 	if err != nil {
 		return nil, err
 	}
 
-	held := tx.View.Provinces[p]
-	long := held != nil && held.TruncatedEventCount > MaxReportedEvents/2 // the other half is for the union of several reports
+	province := tx.View.Provinces[code]
+	omitRepeated := province != nil && province.TruncatedEventCount > MaxReportedEvents/2 // the other half is for the union of several reports
 
-	var end uint64
-	if long {
-		if end, err = positionAfter(v, held, logSize); err != nil {
-			return nil, fmt.Errorf("reading the truncated events of %s: %w", p, err)
+	var endPosition uint64
+	if omitRepeated {
+		if endPosition, err = positionAfter(v, province, logSize); err != nil {
+			return nil, fmt.Errorf("reading the truncated events of %s: %w", code, err)
 		}
 	}
 
-	lower, upper := store.AllTruncatedKeys(p)
-	var last truncatedEvent
-	err = scan(v, lower, upper, func(_ []byte, c *truncatedEvent) error {
-		c.Operator = false
-		if c.Settled || *c == last { // a reported row follows the own one of the same event
+	lower, upper := store.AllTruncatedKeys(code)
+	var prevRow truncatedEvent
+	err = scanRecords(v, lower, upper, func(_ []byte, row *truncatedEvent) error {
+		row.Operator = false
+		if row.Settled || *row == prevRow { // a reported row follows the local row for the same event
 			return nil
 		}
 
-		last = *c
-		e := c.entry()
-		if long {
-			logged, err := loggedEvents(v, held, e.Authority, e.Kind, e.Subject)
+		prevRow = *row
+		entry := row.toEntry()
+		if omitRepeated {
+			loggedEntries, err := loggedEvents(v, province, entry.Authority, entry.Kind, entry.Subject)
 			if err != nil {
 				return err
 			}
 
-			inLogAgain := slices.ContainsFunc(logged, func(l statuslog.Entry) bool {
-				return l.Ref.Position < end && (l.Repeats(&e) || l.Restates(&e))
+			inLogAgain := slices.ContainsFunc(loggedEntries, func(l statuslog.Entry) bool {
+				return l.Ref.Position < endPosition && (l.Repeats(&entry) || l.Restates(&entry))
 			})
 			if inLogAgain {
 				return nil
 			}
 		}
 
-		events = append(events, e)
+		events = append(events, entry)
 		if len(events) > MaxReportedEvents {
 			return trust.Refuse(trust.TooLarge, "%d truncated events, want at most %d",
-				held.TruncatedEventCount, MaxReportedEvents)
+				province.TruncatedEventCount, MaxReportedEvents)
 		}
 
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("reading the truncated events of %s: %w", p, err)
+		return nil, fmt.Errorf("reading the truncated events of %s: %w", code, err)
 	}
 
 	return events, nil
@@ -205,29 +209,29 @@ func positionAfter(r store.Reader, p *registry.Province, size uint64) (uint64, e
 	}
 
 	var next leafMetadata
-	err := loadInto(r, store.LeafMetadataKey(p.Code, size), &next)
+	err := loadRequired(r, store.LeafMetadataKey(p.Code, size), &next)
 	return next.Position, err
 }
 
 // A TruncatedVersion is a comparable value that changes whenever the result of TruncatedEvents may
-// have changed, except by a longer log.
+// have changed, unless the only cause is that the log has grown.
 type TruncatedVersion struct {
-	rows, national uint64
-	reported       string
+	rowCount, nationalSequence uint64
+	reportDigest               string
 }
 
-// Reported returns a digest of the events that an upstream has reported. It is empty if there are
-// none, as on every node.
-func (v TruncatedVersion) Reported() []byte { return []byte(v.reported) }
+// ReportDigest returns a digest of the events that an upstream has reported. It is empty if there
+// are none, as on every node.
+func (v TruncatedVersion) ReportDigest() []byte { return []byte(v.reportDigest) }
 
-// TruncatedVersion returns the version of the truncated events of p, without reading them. It is
-// zero if there never were any.
-func (tx *ReadTx) TruncatedVersion(p trust.Province) (TruncatedVersion, error) {
-	held := tx.View.Provinces[p]
-	if held == nil || held.TruncatedEventCount == 0 {
+// TruncatedVersion returns the version of a province's truncated events, without reading them. It
+// is zero if there never were any.
+func (tx *ReadTx) TruncatedVersion(code trust.Province) (TruncatedVersion, error) {
+	province := tx.View.Provinces[code]
+	if province == nil || province.TruncatedEventCount == 0 {
 		return TruncatedVersion{}, nil
 	}
 
-	reported, err := tx.Store().Load(reportedKey(p))
-	return TruncatedVersion{held.TruncatedEventCount, tx.View.National.Sequence, string(reported)}, err
+	reportDigest, err := tx.Store().Load(reportedKey(code))
+	return TruncatedVersion{province.TruncatedEventCount, tx.View.National.Sequence, string(reportDigest)}, err
 }

@@ -13,27 +13,27 @@ func TestTruncatedEventsOmitRepetitionsAfterAGap(t *testing.T) {
 	r := newReplicas(t, 1, 0)
 	m := r.all[0]
 	log := &m.provinces[consensustest.LocalProvince].log
-	signed := r.world.Provinces[log.code].SignBatch(2, consensustest.Revocation("repeated"))
+	signed := r.world.Provinces[log.province].SignBatch(2, consensustest.Revocation("repeated"))
 	truncated := consensustest.Must(statuslog.ReadBatch(signed)).Entries(1, consensustest.StartTime)[0]
 
 	b := m.store.NewBatch()
-	b.Set(truncatedRow(log.code, &truncated, false))
+	b.Set(encodeTruncatedRow(log.province, &truncated, false))
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
 
-	log.truncated = MaxReportedEvents // only a long result omits repetitions
-	log.skipUnknown(later)
-	another := r.world.Provinces[log.code].SignBatch(3, consensustest.Revocation("another"))
+	log.truncatedCount = MaxReportedEvents // only a long result omits repetitions
+	log.skipLostPositions(later)
+	another := r.world.Provinces[log.province].SignBatch(3, consensustest.Revocation("another"))
 	r.apply(&AppendBatches{Now: later, Batches: [][]byte{signed, another}})
 
-	tx := ReadTxOf(m.View(), consensustest.Must(m.store.View()))
+	tx := NewReadTx(m.View(), consensustest.Must(m.store.View()))
 	defer tx.Close()
 
 	// The second of three leaves is the repetition.
 	for size, want := range []int{1, 1, 0, 0, 0} {
 		t.Run(fmt.Sprintf("log size %d", size), func(t *testing.T) {
-			got := consensustest.Must(tx.TruncatedEvents(log.code, uint64(size)))
+			got := consensustest.Must(tx.TruncatedEvents(log.province, uint64(size)))
 			if len(got) != want {
 				t.Errorf("TruncatedEvents(size %d) has %d events, want %d", size, len(got), want)
 			}

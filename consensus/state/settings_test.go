@@ -36,15 +36,15 @@ func TestPutSettings(t *testing.T) {
 
 	put(1, 5, 1)
 	for _, number := range []uint64{4, 5} {
-		if s := put(1, number, 2); s.Of(trust.Digest{1}).Digest != (trust.Digest{1}) {
+		if s := put(1, number, 2); s.DocumentBy(trust.Digest{1}).Digest != (trust.Digest{1}) {
 			t.Errorf("document %d has replaced document 5", number)
 		}
 	}
 
-	for signer := range byte(2 * maxSigners) {
-		if s := put(2+signer, 1, 3); s.Of(trust.Digest{2 + signer}).Number != 1 || len(s.Documents) > maxSigners {
+	for signer := range byte(2 * maxSettingsSigners) {
+		if s := put(2+signer, 1, 3); s.DocumentBy(trust.Digest{2 + signer}).Number != 1 || len(s.Documents) > maxSettingsSigners {
 			t.Errorf("after a new signer the state has %+v, want its document among at most %d",
-				s.Documents, maxSigners)
+				s.Documents, maxSettingsSigners)
 		}
 	}
 }
@@ -52,10 +52,10 @@ func TestPutSettings(t *testing.T) {
 func TestMergeRemovals(t *testing.T) {
 	var a []Removal
 	for i := range MaxRemovals {
-		a = append(a, Removal{Entry: fmt.Sprint(i), At: trust.Time(i)})
+		a = append(a, Removal{Entry: fmt.Sprint(i), RemovedAt: trust.Time(i)})
 	}
 
-	b := []Removal{{Entry: "new", At: MaxRemovals}, {Entry: "7", At: MaxRemovals}}
+	b := []Removal{{Entry: "new", RemovedAt: MaxRemovals}, {Entry: "7", RemovedAt: MaxRemovals}}
 	got := MergeRemovals(a, b)
 	if !slices.Equal(got, append(a[1:], b[0])) || !slices.Equal(got, MergeRemovals(b, a)) {
 		t.Errorf("MergeRemovals() has %d, from %v to %v; want the newest, each entry once, in either order",

@@ -15,27 +15,27 @@ import (
 // A Source provides the read transactions of one node. Its other read methods use the newest read
 // transaction. It is safe for concurrent use.
 type Source struct {
-	own  trust.Province
-	show func(applied *registry.View) (own, published *registry.View)
+	localProvince trust.Province
+	deriveViews   func(applied *registry.View) (local, published *registry.View)
 
-	mu      sync.Mutex
-	newest  *snapshot     // nil before the first Publish and after Close
-	changed chan struct{} // closed and replaced with each change
-	why     error         // the argument of Publisher.End
+	mu       sync.Mutex
+	snapshot *snapshot     // nil before the first Publish and after Close
+	changed  chan struct{} // closed and replaced with each change
+	stopErr  error         // the argument of Publisher.Stop
 
 	caughtUp atomic.Bool // written under mu
 
-	ended chan struct{} // closed by Publisher.End
+	stopped chan struct{} // closed by Publisher.Stop
 }
 
-// NewSource returns an empty source and its Publisher. show derives two views from the applied
-// state: one for this node's verdicts and one for other provinces. It must be fast and must not
-// call the source.
+// NewSource returns an empty source and its Publisher. deriveViews derives two views from the
+// applied state: one for this node's verdicts and one for other provinces. It must be fast and must
+// not call the source.
 func NewSource(
-	own trust.Province,
-	show func(applied *registry.View) (own, published *registry.View),
+	localProvince trust.Province,
+	deriveViews func(applied *registry.View) (local, published *registry.View),
 ) (*Source, *Publisher) {
-	s := &Source{own: own, show: show, changed: make(chan struct{}), ended: make(chan struct{})}
+	s := &Source{localProvince: localProvince, deriveViews: deriveViews, changed: make(chan struct{}), stopped: make(chan struct{})}
 	return s, &Publisher{s}
 }
 
@@ -45,12 +45,12 @@ func (s *Source) ReadTx() *ReadTx {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	if s.newest == nil {
-		return &ReadTx{View: registry.NewView(registry.View{LocalProvince: s.own})}
+	if s.snapshot == nil {
+		return &ReadTx{View: registry.NewView(registry.View{LocalProvince: s.localProvince})}
 	}
 
-	s.newest.users.Add(1)
-	return &ReadTx{View: s.newest.view, published: s.newest.published, snapshot: s.newest}
+	s.snapshot.refCount.Add(1)
+	return &ReadTx{View: s.snapshot.localView, publishedView: s.snapshot.publishedView, snapshot: s.snapshot}
 }
 
 // View returns the View of the newest read transaction.
@@ -65,15 +65,15 @@ func (s *Source) View() *registry.View {
 // last entries only once a leader confirms them.
 func (s *Source) CaughtUp() bool { return s.caughtUp.Load() }
 
-// derive sets the views of the newest snapshot. The caller holds mu.
-func (s *Source) derive() {
-	v := s.newest.applied
+// refreshViewsLocked sets the views of the newest snapshot. The caller holds mu.
+func (s *Source) refreshViewsLocked() {
+	v := s.snapshot.appliedView
 	if !s.CaughtUp() {
 		v = new(*v)
 		v.IsCatchingUp = true
 	}
 
-	s.newest.view, s.newest.published = s.show(v)
+	s.snapshot.localView, s.snapshot.publishedView = s.deriveViews(v)
 }
 
 // Changed returns a channel that is closed at the next change of state or leadership. Call it
@@ -85,7 +85,7 @@ func (s *Source) Changed() <-chan struct{} {
 }
 
 // WaitApplied waits until this node has applied the entry at index, for read-your-writes. It
-// returns ErrBusy if ctx ends first.
+// returns ErrBusy if ctx is done first.
 func (s *Source) WaitApplied(ctx context.Context, index uint64) error {
 	err := s.Wait(ctx, func(v *registry.View) bool { return v.AppliedIndex >= index })
 	if err != nil && ctx.Err() != nil {
@@ -96,7 +96,7 @@ func (s *Source) WaitApplied(ctx context.Context, index uint64) error {
 }
 
 // Wait waits until done returns true for the newest view. It fails with the error of ctx or of
-// Publisher.End.
+// Publisher.Stop.
 func (s *Source) Wait(ctx context.Context, done func(*registry.View) bool) error {
 	for {
 		changed := s.Changed()
@@ -110,38 +110,39 @@ func (s *Source) Wait(ctx context.Context, done func(*registry.View) bool) error
 		case <-changed:
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-s.ended:
+		case <-s.stopped:
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			return s.why
+			return s.stopErr
 		}
 	}
 }
 
-// NationalChain returns the envelopes of the national lists from a sequence on, up to maxBytes. The
-// first one may exceed the limit.
-func (s *Source) NationalChain(from uint64, maxBytes int) ([][]byte, error) {
+// NationalChain returns the envelopes of the national lists starting at fromSequence, up to
+// maxBytes. The first one may exceed the limit.
+func (s *Source) NationalChain(fromSequence uint64, maxBytes int) ([][]byte, error) {
 	tx := s.ReadTx()
 	defer tx.Close()
-	return readNationalChain(tx.Store(), from, maxBytes)
+	return readNationalChain(tx.Store(), fromSequence, maxBytes)
 }
 
-// Rival returns the envelope of the rival of a fork of the national list, or nil if it is not stored.
-func (s *Source) Rival(digest trust.Digest) ([]byte, error) {
+// RivalEnvelope returns the envelope of the rival list in a fork of the national list, or nil if it
+// is not stored.
+func (s *Source) RivalEnvelope(digest trust.Digest) ([]byte, error) {
 	tx := s.ReadTx()
 	defer tx.Close()
 	return tx.Store().Load(store.RivalKey(digest))
 }
 
-// ListRaw returns the envelope of a current or earlier trust list, or nil if it is not stored.
-func (s *Source) ListRaw(p trust.Province, digest trust.Digest) ([]byte, error) {
+// ListEnvelope returns the envelope of a current or earlier trust list, or nil if it is not stored.
+func (s *Source) ListEnvelope(province trust.Province, digest trust.Digest) ([]byte, error) {
 	tx := s.ReadTx()
 	defer tx.Close()
-	return ListRaw(tx.Store(), p, digest)
+	return ListEnvelope(tx.Store(), province, digest)
 }
 
 // Leaves returns the accepted leaves at [from, to), up to maxBytes. The first one may exceed the limit.
-func (s *Source) Leaves(p trust.Province, from, to uint64, maxBytes int) ([][]byte, error) {
+func (s *Source) Leaves(code trust.Province, from, to uint64, maxBytes int) ([][]byte, error) {
 	tx := s.ReadTx()
 	defer tx.Close()
 
@@ -150,19 +151,19 @@ func (s *Source) Leaves(p trust.Province, from, to uint64, maxBytes int) ([][]by
 		return nil, err
 	}
 
-	province := tx.View.Provinces[p]
+	province := tx.View.Provinces[code]
 	if province == nil {
 		return nil, nil
 	}
 
-	return Leaves(v, p, from, min(to, province.Log.Size), maxBytes)
+	return Leaves(v, code, from, min(to, province.Log.Size), maxBytes)
 }
 
-// Subtree returns the subtree of p's log that starts at index·2^level, with its path in the tree of
-// the first size leaves. It lowers the level to fit maxBytes. The result is nil for a size beyond
-// the accepted log.
+// Subtree returns the subtree of a province's log that starts at index·2^level, with its path in
+// the tree of the first size leaves. It lowers the level to fit maxBytes. The result is nil for a
+// size beyond the accepted log.
 func (s *Source) Subtree(
-	p trust.Province,
+	code trust.Province,
 	size uint64,
 	level uint,
 	index uint64,
@@ -176,36 +177,36 @@ func (s *Source) Subtree(
 		return nil, err
 	}
 
-	province := tx.View.Provinces[p]
+	province := tx.View.Provinces[code]
 	if province == nil || province.Log.Size < size {
 		return nil, nil
 	}
 
-	return readSubtree(v, p, size, level, index, maxBytes)
+	return readSubtree(v, code, size, level, index, maxBytes)
 }
 
-// SubtreeRoot returns the root of the 2^level accepted leaves of p's log that start at
-// index·2^level. It is zero if the log lacks one of them.
-func (s *Source) SubtreeRoot(p trust.Province, level uint, index uint64) (trust.Digest, error) {
+// SubtreeRoot returns the root of the 2^level accepted leaves of a province's log that start at
+// index·2^level. The root is zero if any of these leaves is missing.
+func (s *Source) SubtreeRoot(province trust.Province, level uint, index uint64) (trust.Digest, error) {
 	tx := s.ReadTx()
 	defer tx.Close()
 
-	return tx.SubtreeRoot(p, level, index)
+	return tx.SubtreeRoot(province, level, index)
 }
 
 // SubtreeRoot is Source.SubtreeRoot in this snapshot.
-func (tx *ReadTx) SubtreeRoot(p trust.Province, level uint, index uint64) (trust.Digest, error) {
-	province := tx.View.Provinces[p]
+func (tx *ReadTx) SubtreeRoot(code trust.Province, level uint, index uint64) (trust.Digest, error) {
+	province := tx.View.Provinces[code]
 	if province == nil || index >= province.Log.Size>>level {
 		return trust.Digest{}, nil
 	}
 
-	return logStore{p}.nodes(tx.Store())(level, index)
+	return logStore{code}.nodeReader(tx.Store())(level, index)
 }
 
 // TruncatedEvents is ReadTx.TruncatedEvents.
-func (s *Source) TruncatedEvents(p trust.Province, logSize uint64) ([]statuslog.Entry, error) {
+func (s *Source) TruncatedEvents(province trust.Province, logSize uint64) ([]statuslog.Entry, error) {
 	tx := s.ReadTx()
 	defer tx.Close()
-	return tx.TruncatedEvents(p, logSize)
+	return tx.TruncatedEvents(province, logSize)
 }

@@ -16,79 +16,80 @@ func (l *statusLog) stagedTree() (*statuslog.Tree, logEnd) {
 	return l.staged, l.stagedEnd
 }
 
-// stageLeaves stores leaves beyond the log's size, where readers ignore them. They remain until a head
-// pins them or a different log, or until they complete the own log that the national list pins.
-func (m *Machine) stageLeaves(b *store.Batch, c *StageLeaves) error {
-	p, err := m.acceptableProvince(c.Province)
+// stageLeaves stores leaves beyond the log's size, where readers ignore them. They remain until a
+// head pins them or a different log, or until they complete the local log that the national list
+// pins.
+func (m *Machine) stageLeaves(b *store.Batch, cmd *StageLeaves) error {
+	p, err := m.provinceForUpdate(cmd.Province)
 	if err != nil {
 		return err
 	}
 
-	if err := p.log.stage(b, c, p.earliestLeaf(), c.Now.Add(m.national.skew())); err != nil {
+	if err := p.log.stage(b, cmd, p.earliestLeafTime(), cmd.Now.Add(m.national.maxSkew())); err != nil {
 		return err
 	}
 
-	if pinned := p.missingLog(); pinned != nil {
-		return p.log.reachPinned(b, *pinned)
+	if pinnedState := p.missingLog(); pinnedState != nil {
+		return p.log.promoteStaged(b, *pinnedState)
 	}
 
 	return nil
 }
 
-// stage stores the leaves of c, which must be recorded between notBefore and until.
-func (l *statusLog) stage(b *store.Batch, c *StageLeaves, notBefore, until trust.Time) error {
-	if len(c.Leaves) == 0 {
+// stage stores the leaves of cmd, which must be recorded between notBefore and notAfter.
+func (l *statusLog) stage(b *store.Batch, cmd *StageLeaves, notBefore, notAfter trust.Time) error {
+	if len(cmd.Leaves) == 0 {
 		_, err := l.dropStaged(b) // the leader repeats the command until none is left
 		return err
 	}
 
 	base, end := l.stagedTree()
-	if c.From > base.Size() {
+	if cmd.FirstIndex > base.Size() {
 		return trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d",
-			l.code, c.From, base.Size())
+			l.province, cmd.FirstIndex, base.Size())
 	}
 
-	held := min(uint64(len(c.Leaves)), base.Size()-c.From)
-	if err := l.db().checkSame(b, c.From, c.Leaves[:held]); err != nil {
+	overlap := min(uint64(len(cmd.Leaves)), base.Size()-cmd.FirstIndex)
+	if err := l.db().checkLeavesMatch(b, cmd.FirstIndex, cmd.Leaves[:overlap]); err != nil {
 		return err
 	}
 
-	raws := c.Leaves[held:]
-	if len(raws) == 0 {
+	rawLeaves := cmd.Leaves[overlap:]
+	if len(rawLeaves) == 0 {
 		return nil
 	}
 
-	leaves, end, err := l.readLeaves(raws, base.Size(), end, notBefore, until)
+	leaves, end, err := l.parseLeaves(rawLeaves, base.Size(), end, notBefore, notAfter)
 	if err != nil {
 		return err
 	}
 
-	l.putLeaves(b, leaves, c.Unverified)
-	longer := base.Clone()
-	for _, raw := range raws {
-		longer.AppendWithVisitor(raw, l.db().putNodes(b))
+	l.putLeaves(b, leaves, cmd.UnverifiedIndexes)
+	extendedTree := base.Clone()
+	for _, raw := range rawLeaves {
+		extendedTree.AppendWithVisitor(raw, l.db().nodeWriter(b))
 	}
 
 	switch {
 	case l.staged == nil:
-		l.stagedList = c.List
-	case l.stagedList != c.List:
+		l.stagedList = cmd.ListDigest
+	case l.stagedList != cmd.ListDigest:
 		l.stagedList = trust.Digest{}
 	}
 
-	l.staged = longer
+	l.staged = extendedTree
 	l.stagedEnd = end
 	return nil
 }
 
-// withinStaged returns the tail for a head that pins only a part of the staged leaves, or nil if
-// the head pins a different log.
-func (l *statusLog) withinStaged(b *store.Batch, h *head.Document) (*tail, error) {
+// extensionWithinStaged returns the extension for a head that pins only a part of the staged
+// leaves, or nil if the head pins a different log.
+func (l *statusLog) extensionWithinStaged(b *store.Batch, h *head.Document) (*logExtension, error) {
 	if h.Log.Size < l.tree.Size() {
 		return nil, nil
 	}
 
-	tree, err := l.db().tree(b, h.Log.Size)
+	tree, err := l.db().loadTree(b, h.Log.Size)
 	if err != nil {
 		return nil, err
 	}
@@ -99,32 +100,32 @@ func (l *statusLog) withinStaged(b *store.Batch, h *head.Document) (*tail, error
 
 	end := l.end
 	if h.Log.Size > l.tree.Size() {
-		last, err := l.db().leaf(b, h.Log.Size-1)
+		lastLeaf, err := l.db().loadLeaf(b, h.Log.Size-1)
 		if err != nil {
 			return nil, err
 		}
 
-		end = endAfter(last)
+		end = endAfter(lastLeaf)
 	}
 
-	if end.Recorded > h.Issued {
+	if end.RecordedAt > h.Issued {
 		return nil, trust.Refuse(trust.FromFuture, "leaf %d of %s recorded %s, after its head (%s)",
-			h.Log.Size-1, l.code, end.Recorded, h.Issued)
+			h.Log.Size-1, l.province, end.RecordedAt, h.Issued)
 	}
 
-	next, err := l.db().leaf(b, h.Log.Size)
+	nextLeaf, err := l.db().loadLeaf(b, h.Log.Size)
 	if err != nil {
 		return nil, err
 	}
 
-	restStaysStaged := next.Recorded >= h.Issued
-	if !restStaysStaged { // a leaf must not predate a head that lacks it (rule L1 of docs/spec.md)
+	restStaysStaged := nextLeaf.Recorded >= h.Issued
+	if !restStaysStaged { // a leaf must not predate a head that does not include it (rule L1 of docs/spec.md)
 		if err := l.trimStagedOrStale(b, h.Log.Size); err != nil {
 			return nil, err
 		}
 	}
 
-	return &tail{base: h.Log.Size, tree: tree, end: end, stays: restStaysStaged}, nil
+	return &logExtension{baseSize: h.Log.Size, tree: tree, end: end, keepsStaged: restStaysStaged}, nil
 }
 
 // dropStaged is trimStaged for all staged leaves.
@@ -157,37 +158,37 @@ func (l *statusLog) trimStagedOrStale(b *store.Batch, size uint64) error {
 	return nil
 }
 
-// trimKeys bounds the keys that one command deletes from a staged log.
-const trimKeys = 4096
+// maxTrimmedKeys bounds the keys that one command deletes from a staged log.
+const maxTrimmedKeys = 4096
 
 // trimStaged deletes staged leaves from the end and reports whether the log is down to size. It
-// stops after trimKeys keys, because another province controls the amount and could otherwise stall
-// all writes.
+// stops after maxTrimmedKeys keys, because another province controls the amount and could otherwise
+// stall all writes.
 func (l *statusLog) trimStaged(b *store.Batch, size uint64) (done bool, err error) {
 	if l.staged == nil || l.staged.Size() <= size {
 		return true, nil
 	}
 
-	to := l.staged.Size()
-	from := to
-	for keys := 0; from > size && keys < trimKeys; from-- {
-		n, err := l.db().dropLeaf(b, from-1)
+	oldSize := l.staged.Size()
+	newSize := oldSize
+	for keyCount := 0; newSize > size && keyCount < maxTrimmedKeys; newSize-- {
+		n, err := l.db().dropLeaf(b, newSize-1)
 		if err != nil {
 			return false, err
 		}
 
-		keys += n
+		keyCount += n
 	}
 
-	l.db().dropNodes(b, from, to)
+	l.db().dropNodes(b, newSize, oldSize)
 	l.dirty = true
-	if from == l.tree.Size() {
+	if newSize == l.tree.Size() {
 		l.staged = nil
 		l.stagedEnd = logEnd{}
 		l.stagedList = trust.Digest{}
 		return true, nil
 	}
 
-	l.staged, l.stagedEnd, err = l.db().prefix(b, from)
-	return from == size, err
+	l.staged, l.stagedEnd, err = l.db().loadPrefix(b, newSize)
+	return newSize == size, err
 }

@@ -20,28 +20,28 @@ func TestBadSignaturesAreVerifiedOnce(t *testing.T) {
 
 	entry, _ := r.world.National().Province(p.Code)
 	r.apply(&AcceptUpdate{
-		Now:        later,
-		Basis:      r.basis(),
-		Province:   p.Code,
-		Head:       p.NextHead(later, nil).Raw,
-		List:       doc.Raw,
-		Leaves:     p.Leaves,
-		Unverified: []uint64{0, 1, 2},
-		New:        &NewList{Facts: *NewFacts(doc, entry, r.world.National().Roots)},
+		Now:               later,
+		Basis:             r.basis(),
+		Province:          p.Code,
+		Head:              p.NextHead(later, nil).Raw,
+		List:              doc.Raw,
+		Leaves:            p.Leaves,
+		UnverifiedIndexes: []uint64{0, 1, 2},
+		Metadata:          &ListMetadata{Facts: *EvaluateList(doc, entry, r.world.National().Roots)},
 	})
-	var bad BadLeaves
+	var bad BadLeafCache
 	for range 3 { // lists
 		v := consensustest.Must(r.all[0].store.View())
 		defer v.Close()
 
-		now := consensustest.Must(NowVerifiable(v, r.all[0].View().Provinces[p.Code], &doc.List, &bad))
+		now := consensustest.Must(NewlyVerifiableLeaves(v, r.all[0].View().Provinces[p.Code], &doc.List, &bad))
 		if len(now) > 0 {
 			t.Errorf("leaves %v verify, want none", now)
 		}
 	}
 
-	if bad.verified != len(p.Leaves) {
-		t.Errorf("%d signatures were looked at, want %d", bad.verified, len(p.Leaves))
+	if bad.signatureChecks != len(p.Leaves) {
+		t.Errorf("%d signatures were looked at, want %d", bad.signatureChecks, len(p.Leaves))
 	}
 }
 
@@ -51,7 +51,7 @@ func TestLeavesStagedUnderAnotherListAreStale(t *testing.T) {
 	p := r.world.Provinces[consensustest.ForeignProvince]
 	doc := p.NextList(nil)
 	p.Append(consensustest.StartTime, p.SignBatch(1, consensustest.Revocation("a")))
-	r.apply(&StageLeaves{Now: later, Province: p.Code, List: doc.Digest, Leaves: p.Leaves})
+	r.apply(&StageLeaves{Now: later, Province: p.Code, ListDigest: doc.Digest, Leaves: p.Leaves})
 
 	entry, _ := r.world.National().Province(p.Code)
 	update := &AcceptUpdate{
@@ -60,11 +60,11 @@ func TestLeavesStagedUnderAnotherListAreStale(t *testing.T) {
 		Province:   p.Code,
 		Head:       p.NextHead(later, nil).Raw,
 		List:       doc.Raw,
-		From:       1,
+		FirstIndex: 1,
 		StagedList: trust.Digest{1},
-		New:        &NewList{Facts: *NewFacts(doc, entry, r.world.National().Roots)},
+		Metadata:   &ListMetadata{Facts: *EvaluateList(doc, entry, r.world.National().Roots)},
 	}
-	update.Basis.Size = 1
+	update.Basis.LogSize = 1
 	if got := r.try(update); got.Outcome != Stale {
 		t.Errorf("Apply(an update that expects another list) = %+v, want %v", got, Stale)
 	}

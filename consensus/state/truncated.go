@@ -10,89 +10,89 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A new epoch may remove leaves from another province's log. Their adverse events, ends and links
-// stay in a table of their own, and readers get them as void entries. A cluster never deletes rows,
-// so the feed can page through them by number.
+// A new epoch may remove leaves from another province's log. Their adverse events, expiry dates and
+// links stay in a table of their own, and readers get them as void entries. A cluster never deletes
+// rows, so the feed can page through them by number.
 
-// truncatedEvent is a row of that table.
+// truncatedEvent is a row of the table of truncated events.
 type truncatedEvent struct {
-	_         struct{} `cbor:",toarray"`
-	Position  uint64
-	Index     uint32
-	Recorded  trust.Time
-	Authority string
-	Number    uint64
-	Operator  bool
-	Kind      uint8
-	Subject   trust.Subject
-	Status    uint8
-	Effective trust.Time
-	Expires   trust.Time    // of a valid event
-	Licence   trust.Subject // zero: none
-	Settled   bool          // by an event that the log no longer has
+	_           struct{} `cbor:",toarray"`
+	Position    uint64
+	Index       uint32
+	RecordedAt  trust.Time
+	Authority   string
+	Number      uint64
+	Operator    bool
+	Kind        uint8
+	Subject     trust.Subject
+	Status      uint8
+	EffectiveAt trust.Time
+	ExpiresAt   trust.Time    // of a valid event
+	Licence     trust.Subject // zero if there is none
+	Settled     bool          // by an event that the log no longer has
 }
 
-func (c *truncatedEvent) entry() statuslog.Entry {
+func (e *truncatedEvent) toEntry() statuslog.Entry {
 	var licence *trust.Subject
-	if !c.Licence.IsZero() {
-		licence = new(c.Licence)
+	if !e.Licence.IsZero() {
+		licence = new(e.Licence)
 	}
 
 	return statuslog.Entry{
-		Ref:       statuslog.EventRef{Position: c.Position, Index: c.Index},
-		Authority: c.Authority,
-		Recorded:  c.Recorded,
-		Number:    c.Number,
-		Operator:  c.Operator,
+		Ref:       statuslog.EventRef{Position: e.Position, Index: e.Index},
+		Authority: e.Authority,
+		Recorded:  e.RecordedAt,
+		Number:    e.Number,
+		Operator:  e.Operator,
 		Void:      true,
 		Event: statuslog.Event{
-			Kind:      statuslog.Kind(c.Kind),
-			Subject:   c.Subject,
-			Status:    statuslog.Status(c.Status),
-			Effective: c.Effective,
-			Expires:   c.Expires,
+			Kind:      statuslog.Kind(e.Kind),
+			Subject:   e.Subject,
+			Status:    statuslog.Status(e.Status),
+			Effective: e.EffectiveAt,
+			Expires:   e.ExpiresAt,
 			Licence:   licence,
 		},
 	}
 }
 
-func truncatedRow(code trust.Province, e *statuslog.Entry, settled bool) (key, value []byte) {
-	lower, _ := store.TruncatedKeys(code, uint8(e.Kind), e.Subject, e.Authority)
-	var end trust.Time
-	if e.Status == statuslog.StatusValid {
-		end = e.Expires
+func encodeTruncatedRow(province trust.Province, entry *statuslog.Entry, settled bool) (key, value []byte) {
+	lower, _ := store.TruncatedKeys(province, uint8(entry.Kind), entry.Subject, entry.Authority)
+	var expiresAt trust.Time
+	if entry.Status == statuslog.StatusValid {
+		expiresAt = entry.Expires
 	}
 
-	return store.TruncatedKey(lower, e.Ref.Position, e.Ref.Index, e.Recorded), encode(truncatedEvent{
-		Position:  e.Ref.Position,
-		Index:     e.Ref.Index,
-		Recorded:  e.Recorded,
-		Authority: e.Authority,
-		Number:    e.Number,
-		Operator:  e.Operator,
-		Kind:      uint8(e.Kind),
-		Subject:   e.Subject,
-		Status:    uint8(e.Status),
-		Effective: e.Effective,
-		Expires:   end,
-		Settled:   settled,
-		Licence:   *cmp.Or(e.Licence, &trust.Subject{}),
+	return store.TruncatedKey(lower, entry.Ref.Position, entry.Ref.Index, entry.Recorded), encode(truncatedEvent{
+		Position:    entry.Ref.Position,
+		Index:       entry.Ref.Index,
+		RecordedAt:  entry.Recorded,
+		Authority:   entry.Authority,
+		Number:      entry.Number,
+		Operator:    entry.Operator,
+		Kind:        uint8(entry.Kind),
+		Subject:     entry.Subject,
+		Status:      uint8(entry.Status),
+		EffectiveAt: entry.Effective,
+		ExpiresAt:   expiresAt,
+		Settled:     settled,
+		Licence:     *cmp.Or(entry.Licence, &trust.Subject{}),
 	})
 }
 
-// truncatedAbout returns an authority's rows about a subject that are not marked as settled. An
-// empty authority selects all.
-func truncatedAbout(
+// loadTruncatedEntries returns an authority's rows about a subject that are not marked as settled.
+// An empty authority selects all.
+func loadTruncatedEntries(
 	r store.Reader,
-	code trust.Province,
+	province trust.Province,
 	authority string,
 	kind statuslog.Kind,
 	subject trust.Subject,
 ) (entries []statuslog.Entry, err error) {
-	lower, upper := store.TruncatedKeys(code, uint8(kind), subject, authority)
-	err = scan(r, lower, upper, func(_ []byte, c *truncatedEvent) error {
-		if !c.Settled {
-			entries = append(entries, c.entry())
+	lower, upper := store.TruncatedKeys(province, uint8(kind), subject, authority)
+	err = scanRecords(r, lower, upper, func(_ []byte, row *truncatedEvent) error {
+		if !row.Settled {
+			entries = append(entries, row.toEntry())
 		}
 
 		return nil
@@ -101,8 +101,8 @@ func truncatedAbout(
 	return entries, err
 }
 
-func countTruncated(r store.Reader, code trust.Province) (n uint64, err error) {
-	lower, upper := store.AllTruncatedKeys(code)
+func countTruncated(r store.Reader, province trust.Province) (n uint64, err error) {
+	lower, upper := store.AllTruncatedKeys(province)
 	err = r.Scan(lower, upper, func(_, _ []byte) error {
 		n++
 		return nil
@@ -111,132 +111,135 @@ func countTruncated(r store.Reader, code trust.Province) (n uint64, err error) {
 	return n, err
 }
 
-// keepTruncated keeps the adverse events, ends and links of the leaves from an index on, which are
-// about to be removed. It omits leaves that no listed key signed, and events that the authority had
-// already reversed (rule L10 of docs/spec.md). One event stands for the rest of a history that is
-// too long.
-func keepTruncated(b *store.Batch, l *statusLog, from uint64) (err error) {
-	type history struct {
+// saveTruncatedEvents saves the adverse events, expiry dates and links of the leaves starting at
+// fromIndex, which are about to be removed. It omits leaves that no listed key signed, and events
+// that the authority had already reversed (rule L10 of docs/spec.md). If a history is too long, one
+// event represents the rest of it.
+func saveTruncatedEvents(b *store.Batch, log *statusLog, fromIndex uint64) (err error) {
+	type historyKey struct {
 		authority string
 		kind      statuslog.Kind
 		subject   trust.Subject
-		counts    bool // a thief's void events take no room from the authority's
+		counts    bool // so that an attacker's void events cannot crowd out the authority's events
 	}
-	lengths := map[history]int{}
-	for index := from; index < l.tree.Size(); index++ {
-		var k leafMetadata
-		if err := loadInto(b, l.db().metadataKey(index), &k); err != nil {
+	historyLengths := map[historyKey]int{}
+	for index := fromIndex; index < log.tree.Size(); index++ {
+		var metadata leafMetadata
+		if err := loadRequired(b, log.db().metadataKey(index), &metadata); err != nil {
 			return err
 		}
 
-		if !k.Verified || k.Province != l.code {
+		if !metadata.Verified || metadata.Province != log.province {
 			continue
 		}
 
-		leaf, signed, err := l.db().batch(b, index)
+		leaf, signedBatch, err := log.db().loadBatch(b, index)
 		if err != nil {
 			return err
 		}
 
-		// after a compromise, no later lift counts
-		counts := l.leafCount.facts != nil && !l.leafCount.ignoredLeaves.Contains(leaf.Position)
-		for _, e := range signed.Entries(leaf.Position, leaf.Recorded) {
-			h := history{e.Authority, e.Kind, e.Subject, counts}
-			length := lengths[h]
-			standsForRest := length == statuslog.MaxHistory && e.IsAdverse()
-			if length >= statuslog.MaxHistory && !standsForRest {
+		// After a compromise, no later event that lifts a status counts.
+		counts := log.leafCount.facts != nil && !log.leafCount.ignoredLeaves.Contains(leaf.Position)
+		for _, entry := range signedBatch.Entries(leaf.Position, leaf.Recorded) {
+			key := historyKey{entry.Authority, entry.Kind, entry.Subject, counts}
+			length := historyLengths[key]
+			representsRest := length == statuslog.MaxHistory && entry.IsAdverse()
+			if length >= statuslog.MaxHistory && !representsRest {
 				continue
 			}
 
-			lengths[h]++
-			maySettle := e.Status == statuslog.StatusValid || e.Corrects != nil
+			historyLengths[key]++
+			maySettle := entry.Status == statuslog.StatusValid || entry.Corrects != nil
 			if counts && maySettle {
-				if err := markSettled(b, l.code, &e); err != nil {
+				if err := markSettled(b, log.province, &entry); err != nil {
 					return err
 				}
 			}
 
-			if e.CanBeVoid() {
-				b.Set(truncatedRow(l.code, &e, false))
+			if entry.CanBeVoid() {
+				b.Set(encodeTruncatedRow(log.province, &entry, false))
 			}
 		}
 	}
 
-	l.truncated, err = countTruncated(b, l.code)
+	log.truncatedCount, err = countTruncated(b, log.province)
 	return err
 }
 
-// maxRecentEvents bounds the work of keepRecent, which delays all other writes, to about a second.
+// maxRecentEvents bounds the work of saveRecentEvents, which delays all other writes, to about a
+// second.
 const maxRecentEvents = 1 << 18
 
-// keepRecent is keepTruncated for a log that is about to be fetched again. The log may be merely
-// behind or may have forked at an unknown leaf, so keepRecent covers its newest leaves.
-func keepRecent(b *store.Batch, l *statusLog) error {
-	from := l.tree.Size()
-	for events := 0; from > 0 && events < maxRecentEvents; from-- {
-		_, signed, err := l.db().batch(b, from-1)
+// saveRecentEvents is saveTruncatedEvents for a log that is about to be fetched again. The log may
+// be merely behind or may have forked at an unknown leaf, so saveRecentEvents covers its newest
+// leaves.
+func saveRecentEvents(b *store.Batch, log *statusLog) error {
+	fromIndex := log.tree.Size()
+	for eventCount := 0; fromIndex > 0 && eventCount < maxRecentEvents; fromIndex-- {
+		_, signedBatch, err := log.db().loadBatch(b, fromIndex-1)
 		if err != nil {
 			return err
 		}
 
-		events += 4 + len(signed.Events) // a leaf costs as much as four events
+		eventCount += 4 + len(signedBatch.Events) // a leaf costs as much as four events
 	}
 
-	return keepTruncated(b, l, from)
+	return saveTruncatedEvents(b, log, fromIndex)
 }
 
 // markSettled marks the rows that the counting event e corrects or settles. It leaves reported rows
-// to the upstream, which could otherwise have a row that this registry has seen itself overwritten.
-func markSettled(b *store.Batch, code trust.Province, e *statuslog.Entry) error {
-	lower, upper := store.TruncatedKeys(code, uint8(e.Kind), e.Subject, e.Authority)
-	return scan(b, lower, upper, func(key []byte, c *truncatedEvent) error {
-		if c.Settled || store.IsReportedTruncated(key) {
+// to the upstream. Otherwise a report could overwrite a row for an event that this registry has
+// seen itself.
+func markSettled(b *store.Batch, province trust.Province, e *statuslog.Entry) error {
+	lower, upper := store.TruncatedKeys(province, uint8(e.Kind), e.Subject, e.Authority)
+	return scanRecords(b, lower, upper, func(key []byte, row *truncatedEvent) error {
+		if row.Settled || store.IsReportedTruncated(key) {
 			return nil
 		}
 
-		void := c.entry()
+		voidEntry := row.toEntry()
 		switch {
-		case e.Corrects != nil && *e.Corrects == void.Ref:
-			b.Set(truncatedRow(code, &void, true))
-		case e.Status == statuslog.StatusValid && !void.Status.IsFinal() && e.Settles(&void):
-			// e settles the status and the end. A link stays void.
-			void.Expires = 0
-			settled := void.Licence == nil
-			b.Set(truncatedRow(code, &void, settled))
+		case e.Corrects != nil && *e.Corrects == voidEntry.Ref:
+			b.Set(encodeTruncatedRow(province, &voidEntry, true))
+		case e.Status == statuslog.StatusValid && !voidEntry.Status.IsFinal() && e.Settles(&voidEntry):
+			// e settles the status and the expiry date. A link stays void.
+			voidEntry.Expires = 0
+			settled := voidEntry.Licence == nil
+			b.Set(encodeTruncatedRow(province, &voidEntry, settled))
 		}
 
 		return nil
 	})
 }
 
-// withTruncated adds an authority's truncated events about a subject to its entries from the log,
+// mergeTruncated adds an authority's truncated events about a subject to its entries from the log,
 // unless the log has them again. An empty authority selects all. The result is in log order.
-func withTruncated(
+func mergeTruncated(
 	r store.Reader,
 	p *registry.Province,
 	authority string,
 	kind statuslog.Kind,
 	subject trust.Subject,
-	logged []statuslog.Entry,
+	loggedEntries []statuslog.Entry,
 ) ([]statuslog.Entry, error) {
 	if p.TruncatedEventCount == 0 {
-		return logged, nil
+		return loggedEntries, nil
 	}
 
-	rows, err := truncatedAbout(r, p.Code, authority, kind, subject)
+	rows, err := loadTruncatedEntries(r, p.Code, authority, kind, subject)
 	if err != nil || len(rows) == 0 {
-		return logged, err
+		return loggedEntries, err
 	}
 
-	all := slices.Clip(logged)
-	for _, void := range rows {
-		if !slices.ContainsFunc(logged, func(e statuslog.Entry) bool { return e.Repeats(&void) }) {
-			all = append(all, void)
+	entries := slices.Clip(loggedEntries)
+	for _, voidEntry := range rows {
+		if !slices.ContainsFunc(loggedEntries, func(e statuslog.Entry) bool { return e.Repeats(&voidEntry) }) {
+			entries = append(entries, voidEntry)
 		}
 	}
 
-	statuslog.SortEntries(all)
-	return all, nil
+	statuslog.SortEntries(entries)
+	return entries, nil
 }
 
 // truncatedSubjects returns the subjects of a kind that have truncated events, in order.
@@ -245,7 +248,7 @@ func truncatedSubjects(
 	p *registry.Province,
 	kind statuslog.Kind,
 ) (subjects []trust.Subject, err error) {
-	err = EachTruncated(r, p, 0, func(e *statuslog.Entry) error {
+	err = EachTruncatedEvent(r, p, 0, func(e *statuslog.Entry) error {
 		if e.Kind == kind {
 			subjects = append(subjects, e.Subject)
 		}
@@ -256,10 +259,10 @@ func truncatedSubjects(
 	return slices.Compact(subjects), err
 }
 
-// EachTruncated calls f with the p.Truncated events that new epochs removed from p's log, except
-// the first skip, until f returns an error. Their order is fixed within an epoch. Many may be
-// settled; InDoubt tells.
-func EachTruncated(r store.Reader, p *registry.Province, skip uint64, f func(e *statuslog.Entry) error) error {
+// EachTruncatedEvent calls f with each event that new epochs removed from p's log, except the first
+// skip events, until f returns an error. The order is fixed within an epoch. Many of the events may
+// be settled; use InDoubt to find out.
+func EachTruncatedEvent(r store.Reader, p *registry.Province, skip uint64, f func(e *statuslog.Entry) error) error {
 	if skip >= p.TruncatedEventCount {
 		return nil
 	}
@@ -271,11 +274,11 @@ func EachTruncated(r store.Reader, p *registry.Province, skip uint64, f func(e *
 			return nil
 		}
 
-		var c truncatedEvent
-		if err := decode(value, &c); err != nil {
+		var row truncatedEvent
+		if err := decode(value, &row); err != nil {
 			return err
 		}
 
-		return f(new(c.entry()))
+		return f(new(row.toEntry()))
 	})
 }

@@ -7,17 +7,17 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
-// NewestClusterVersion is the highest cluster version that this build supports. It supports all
-// lower ones too.
+// MaxClusterVersion is the highest cluster version that this build supports. It supports all lower
+// ones too.
 //
 // The cluster version selects everything that the nodes of a cluster must share: the commands and their
 // effects, the calls, and the formats in the data directory. Code that changes one of them must keep
 // the old behavior until the version in force is high enough. An operator raises it with a command in
 // the Raft log, so all nodes switch at the same entry, and can be downgraded until then.
-const NewestClusterVersion = 1
+const MaxClusterVersion = 1
 
-// ErrNewer is returned for data that only a later build supports.
-var ErrNewer = errors.New("the data needs a newer release of hutong")
+// ErrNeedsNewerRelease is returned for data that only a later build supports.
+var ErrNeedsNewerRelease = errors.New("the data needs a newer release of hutong")
 
 var versionKey = store.MetaKey("version")
 
@@ -25,21 +25,21 @@ var versionKey = store.MetaKey("version")
 // Its encoding and its key must stay the same in all releases, so that an old node can tell why it
 // must stop.
 type RaiseVersion struct {
-	_  struct{} `cbor:",toarray"`
-	To uint64
+	_       struct{} `cbor:",toarray"`
+	Version uint64
 }
 
 func (m *Machine) raiseVersion(b *store.Batch, c *RaiseVersion) error {
-	if c.To > m.version {
-		m.version = c.To
-		b.Set(versionKey, encode(c.To))
+	if c.Version > m.clusterVersion {
+		m.clusterVersion = c.Version
+		b.Set(versionKey, encode(c.Version))
 	}
 
 	return nil
 }
 
 // ClusterVersion returns the cluster version for the next entry.
-func (m *Machine) ClusterVersion() uint64 { return m.version }
+func (m *Machine) ClusterVersion() uint64 { return m.clusterVersion }
 
 // ClusterVersion returns the cluster version of a stored state. Every cluster starts with 1.
 func ClusterVersion(r store.Reader) (uint64, error) {
@@ -48,10 +48,11 @@ func ClusterVersion(r store.Reader) (uint64, error) {
 	return version, err
 }
 
-// CheckVersion returns an error that wraps ErrNewer if version is above newest.
-func CheckVersion(version, newest uint64) error {
-	if version > newest {
-		return fmt.Errorf("%w: it has cluster version %d, this build supports up to %d", ErrNewer, version, newest)
+// CheckClusterVersion returns an error that wraps ErrNeedsNewerRelease if version is above
+// maxVersion.
+func CheckClusterVersion(version, maxVersion uint64) error {
+	if version > maxVersion {
+		return fmt.Errorf("%w: it has cluster version %d, this build supports up to %d", ErrNeedsNewerRelease, version, maxVersion)
 	}
 
 	return nil

@@ -9,78 +9,79 @@ import (
 
 // View returns the current state. Unchanged provinces are shared with the previous view.
 func (m *Machine) View() *registry.View {
-	v := registry.View{
-		LocalProvince:     m.own,
+	view := registry.View{
+		LocalProvince:     m.localProvince,
 		National:          m.national.list,
-		LatestCommandTime: m.newest,
-		AppliedIndex:      m.applied,
+		LatestCommandTime: m.latestTime,
+		AppliedIndex:      m.appliedIndex,
 		Recovery:          m.recovery.status,
 		LossReport:        m.recovery.loss,
 		Forks:             m.national.forks,
-		IsContested:       m.national.contested(),
+		IsContested:       m.national.isContested(),
 		Provinces:         map[trust.Province]*registry.Province{},
 	}
-	if m.view != nil {
-		v.Provinces = maps.Clone(m.view.Provinces)
+	if m.lastView != nil {
+		view.Provinces = maps.Clone(m.lastView.Provinces)
 	}
 
-	for _, p := range m.order {
+	for _, p := range m.sortedProvinces {
 		if p.entry == nil {
-			delete(v.Provinces, p.code)
+			delete(view.Provinces, p.code)
 			continue
 		}
 
-		if !p.viewStale && v.Provinces[p.code] != nil {
+		if !p.viewStale && view.Provinces[p.code] != nil {
 			continue
 		}
 
-		v.Provinces[p.code] = p.view(v.Provinces[p.code])
+		view.Provinces[p.code] = p.buildView(view.Provinces[p.code])
 		p.viewStale = false
 	}
 
-	m.view = registry.NewView(v)
-	return m.view
+	m.lastView = registry.NewView(view)
+	return m.lastView
 }
 
-// view returns the province's part of a View. It reuses the search index of before, which may be nil.
-func (p *province) view(before *registry.Province) *registry.Province {
-	var q registry.Province
-	if before != nil {
-		q = *before
+// buildView returns the province's part of a View. It reuses the search index of prev, which may be
+// nil.
+func (p *province) buildView(prev *registry.Province) *registry.Province {
+	var view registry.Province
+	if prev != nil {
+		view = *prev
 	}
 
-	state := p.log.state()
-	q.Code = p.code
-	q.Entry = p.entry
-	q.Head = p.head
-	q.List = nil
-	q.ListKeysRevoked = false
+	logState := p.log.state()
+	view.Code = p.code
+	view.Entry = p.entry
+	view.Head = p.head
+	view.List = nil
+	view.ListKeysRevoked = false
 	if p.list != nil {
-		q.List = p.list.Indexed
-		q.ListKeysRevoked = p.list.ListKeysRevoked
+		view.List = p.list.Indexed
+		view.ListKeysRevoked = p.list.ListKeysRevoked
 	}
 
-	q.IsLocal = p.local
-	q.LocalHeartbeats = p.heartbeats.times
-	q.LastBatchNumbers = nil
-	if p.local {
-		q.LastBatchNumbers = p.log.leafCount.lastNumbers()
+	view.IsLocal = p.isLocal
+	view.LocalHeartbeats = p.heartbeats.authorities
+	view.LastBatchNumbers = nil
+	if p.isLocal {
+		view.LastBatchNumbers = p.log.leafCount.lastNumbers()
 	}
 
-	q.Log = registry.LogInfo{Size: state.Size, Root: state.Root, NextPosition: p.log.nextPosition()}
-	q.StagedLog = registry.LogInfo{}
+	view.Log = registry.LogInfo{Size: logState.Size, Root: logState.Root, NextPosition: p.log.nextPosition()}
+	view.StagedLog = registry.LogInfo{}
 	if p.log.staged != nil {
-		q.StagedLog = registry.LogInfo{Size: p.log.staged.Size(), Root: p.log.staged.Root()}
+		view.StagedLog = registry.LogInfo{Size: p.log.staged.Size(), Root: p.log.staged.Root()}
 	}
 
-	q.Equivocation = p.evidence
-	q.IgnoredLeaves = p.log.leafCount.ignoredLeaves
-	q.TruncatedEventCount = p.log.truncated
-	q.MissingLog = p.missingLog()
-	q.HasDiverged = p.log.diverged && q.MissingLog == nil
-	q.DroppedEntries = p.shrunk
-	q.SubjectKeyDropped = p.keyDropped
-	q.HeadRaftIndex = p.headEntry
-	q.BelowMinHead = p.minHead != nil && p.minHead.Epoch == p.epoch && !reaches(p.head, p.minHead)
-	return &q
+	view.Equivocation = p.evidence
+	view.IgnoredLeaves = p.log.leafCount.ignoredLeaves
+	view.TruncatedEventCount = p.log.truncatedCount
+	view.MissingLog = p.missingLog()
+	view.HasDiverged = p.log.diverged && view.MissingLog == nil
+	view.DroppedEntries = p.omissions
+	view.SubjectKeyDropped = p.subjectKeyDropped
+	view.HeadRaftIndex = p.headEntryIndex
+	view.BelowMinHead = p.minHead != nil && p.minHead.Epoch == p.epoch && !hasReached(p.head, p.minHead)
+	return &view
 }

@@ -16,8 +16,8 @@ func TestEventsOfAClosedKey(t *testing.T) {
 	r := newReplicas(t, 1, 0)
 	own := r.world.Provinces[consensustest.LocalProvince]
 	request := func(number uint64, key string, events ...statuslog.Event) any {
-		part := Part{Key: key, Count: uint32(len(events))}
-		return &AppendEvents{Now: later, Signed: own.SignBatch(number, events...), Parts: []Part{part}}
+		part := BatchPart{IdempotencyKey: key, EventCount: uint32(len(events))}
+		return &AppendEvents{Now: later, SignedBatch: own.SignBatch(number, events...), Parts: []BatchPart{part}}
 	}
 	event := func(kind statuslog.Kind, n uint64, status statuslog.Status, end trust.Time) statuslog.Event {
 		return statuslog.Event{
@@ -53,7 +53,7 @@ func TestEventsOfAClosedKey(t *testing.T) {
 	}
 
 	// Otherwise a repeated request would get a receipt for events that do not count.
-	if got, err := PriorResultOf(v, p, police, "stolen"); err != nil || got != nil {
+	if got, err := LoadPriorResult(v, p, police, "stolen"); err != nil || got != nil {
 		t.Errorf("PriorResultOf(the key of a void batch) = %+v, %v, want none", got, err)
 	}
 
@@ -71,10 +71,10 @@ func TestOnlySignedLeavesStayVoidAfterATruncation(t *testing.T) {
 			l := newCountedLog(t)
 			from := l.log.tree.Size()
 			consensustest.Must(l.log.append(l.b, &l.batch, l.log.nextPosition(), later, verified))
-			l.must(keepTruncated(l.b, &l.log, from))
+			l.must(saveTruncatedEvents(l.b, &l.log, from))
 
 			e := l.batch.Events[0]
-			got, err := truncatedAbout(l.b, l.code, l.batch.Authority, e.Kind, e.Subject)
+			got, err := loadTruncatedEntries(l.b, l.code, l.batch.Authority, e.Kind, e.Subject)
 			if err != nil || len(got) != want {
 				t.Errorf("the void events of a leaf (verified: %t) = %+v, %v, want %d", verified, got, err, want)
 			}
@@ -105,7 +105,7 @@ func TestSubjectsWithOnlyTruncatedEvents(t *testing.T) {
 
 	for _, n := range []byte{1, 3, 4, 5} {
 		e := statuslog.Entry{Ref: statuslog.EventRef{Position: 9}, Authority: police, Event: revoked(n)}
-		b.Set(truncatedRow(p.Code, &e, false))
+		b.Set(encodeTruncatedRow(p.Code, &e, false))
 		p.TruncatedEventCount++
 	}
 
@@ -117,7 +117,7 @@ func TestSubjectsWithOnlyTruncatedEvents(t *testing.T) {
 				return nil
 			}
 
-			err := Subjects(b, &p, statuslog.KindFile, trust.Subject{from}, note)
+			err := EachSubject(b, &p, statuslog.KindFile, trust.Subject{from}, note)
 			if err != nil || !slices.Equal(got, want) {
 				t.Errorf("Subjects(from %d) = %v, %v, want %v", from, got, err, want)
 			}
@@ -135,8 +135,8 @@ func TestOneEventStandsForTheRestOfATruncatedHistory(t *testing.T) {
 	from := l.log.tree.Size()
 	l.batch = *consensustest.Must(statuslog.ReadBatch(l.world.Provinces[l.code].SignBatch(2, events...)))
 	l.grow(1)
-	l.must(keepTruncated(l.b, &l.log, from))
-	if got, want := l.log.truncated, uint64(statuslog.MaxHistory+1); got != want {
+	l.must(saveTruncatedEvents(l.b, &l.log, from))
+	if got, want := l.log.truncatedCount, uint64(statuslog.MaxHistory+1); got != want {
 		t.Errorf("keepTruncated(%d revocations of one subject) kept %d, want %d", len(events), got, want)
 	}
 }

@@ -47,12 +47,12 @@ func (s *state) document(store Store, digest trust.Digest) ([]byte, error) {
 	}
 
 	if i := slices.Index(s.national.ConflictingLists, digest); i >= 0 {
-		return store.Rival(s.national.rivals[i].Rival)
+		return store.RivalEnvelope(s.national.rivals[i].Rival)
 	}
 
 	for _, e := range s.provinces {
 		if e.TrustList == digest {
-			return store.ListRaw(e.Code, e.head.TrustList.Digest)
+			return store.ListEnvelope(e.Code, e.head.TrustList.Digest)
 		}
 
 		if i := slices.Index(e.TruncatedDocuments, digest); i >= 0 {

@@ -53,8 +53,8 @@ type Store interface {
 	// Changed returns a channel that is closed at the next change of View.
 	Changed() <-chan struct{}
 	NationalChain(from uint64, maxBytes int) ([][]byte, error)
-	Rival(digest trust.Digest) ([]byte, error)
-	ListRaw(p trust.Province, digest trust.Digest) ([]byte, error)
+	RivalEnvelope(digest trust.Digest) ([]byte, error)
+	ListEnvelope(p trust.Province, digest trust.Digest) ([]byte, error)
 	Leaves(p trust.Province, from, to uint64, maxBytes int) ([][]byte, error)
 	// SubtreeRoot returns the root of the leaves from index·2^level to the next such index.
 	SubtreeRoot(p trust.Province, level uint, index uint64) (trust.Digest, error)

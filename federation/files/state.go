@@ -127,7 +127,7 @@ func describeChain(s Store, v *registry.View, before *chain) (*chain, error) {
 	}
 
 	for _, fork := range c.rivals {
-		raw, err := s.Rival(fork.Rival)
+		raw, err := s.RivalEnvelope(fork.Rival)
 		if err != nil {
 			return nil, err
 		}
@@ -195,7 +195,7 @@ func describeProvince(s Store, p, last *registry.Province, before *entry) (*entr
 }
 
 func (e *entry) describeList(s Store, p *registry.Province) error {
-	raw, err := s.ListRaw(p.Code, p.Head.TrustList.Digest)
+	raw, err := s.ListEnvelope(p.Code, p.Head.TrustList.Digest)
 	if err == nil && raw == nil {
 		return errStale
 	}

@@ -60,7 +60,7 @@ func (h *Handler) push(c *route.Call) error {
 			named = ch.in.Events[0]
 		}
 
-		resp.State = h.resultOf(c, receipt.Index, ch.stated[0], named)
+		resp.State = h.resultOf(c, receipt.RaftIndex, ch.stated[0], named)
 	}
 
 	if wait {
@@ -89,7 +89,7 @@ func (h *Handler) overruled(
 		return nil, nil
 	}
 
-	log, err := h.Source.OwnLogAt(ctx, "", receipt.Index, h.Now())
+	log, err := h.Source.OwnLogAt(ctx, "", receipt.RaftIndex, h.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func (h *Handler) overruled(
 		}
 
 		end := sort.Search(len(entries), func(n int) bool { return entries[n].Ref.Position > receipt.Position })
-		if statuslog.Fold(entries[:end], cmp.Or(e.Effective, receipt.Recorded)).Final {
+		if statuslog.Fold(entries[:end], cmp.Or(e.Effective, receipt.RecordedAt)).Final {
 			indexes = append(indexes, i)
 		}
 	}
@@ -150,7 +150,7 @@ func (h *Handler) receiptOf(log *slog.Logger, r consensus.Receipt) api.Receipt {
 		Number:    r.Number,
 		Digest:    r.Digest,
 		Position:  r.Position,
-		Recorded:  r.Recorded,
+		Recorded:  r.RecordedAt,
 	}
 	var envelope []byte
 	var err error
@@ -168,11 +168,11 @@ func (h *Handler) receiptOf(log *slog.Logger, r consensus.Receipt) api.Receipt {
 		Authority: r.Authority,
 		Number:    r.Number,
 		Position:  r.Position,
-		Recorded:  r.Recorded,
-		Index:     r.Index,
+		Recorded:  r.RecordedAt,
+		Index:     r.RaftIndex,
 		Digest:    r.Digest,
-		First:     r.First,
-		Count:     r.Count,
+		First:     r.FirstEvent,
+		Count:     r.EventCount,
 		Envelope:  string(envelope),
 	}
 }

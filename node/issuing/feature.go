@@ -100,11 +100,11 @@ func (p *publication) askPublished(ctx context.Context, receipt consensus.Receip
 	tx := p.host.Registry.ReadTx()
 	held := tx.View.Provinces[tx.View.LocalProvince]
 	tx.Close()
-	if held == nil || held.Log.Size <= receipt.Leaf {
+	if held == nil || held.Log.Size <= receipt.LeafIndex {
 		return false, consensus.ErrBusy // this node has not applied the leaf yet
 	}
 
-	size := receipt.Leaf + 1
+	size := receipt.LeafIndex + 1
 	leader, _, self := p.host.Registry.Leader()
 	switch {
 	case self:

@@ -180,7 +180,7 @@ func (s states) resolveFile(in *api.Event, stated *statement.Statement) (r state
 // before that attempt.
 func (s states) expandBatch(ch *change) error {
 	if ch.key != "" {
-		prior, err := state.PriorResultOf(s.log.ReadTx.Store(), s.log.Province, s.authority, ch.key)
+		prior, err := state.LoadPriorResult(s.log.ReadTx.Store(), s.log.Province, s.authority, ch.key)
 		if err != nil {
 			return err
 		}
@@ -202,7 +202,7 @@ func (s states) expandProposal(ch *change) error {
 
 	first := ch.stated[0]
 	for _, p := range all {
-		if p.Status != state.ProposalRecorded || p.First.Subject != first.Subject {
+		if p.Status != state.ProposalRecorded || p.FirstEvent.Subject != first.Subject {
 			continue
 		}
 
@@ -212,7 +212,7 @@ func (s states) expandProposal(ch *change) error {
 			continue // the request cannot have led to p
 		}
 
-		repeated := state.OpenProposal{Authority: s.authority, Key: ch.key, Events: ch.events}
+		repeated := state.OpenProposal{Authority: s.authority, IdempotencyKey: ch.key, Events: ch.events}
 		if repeated.ID() == p.ID {
 			return nil
 		}

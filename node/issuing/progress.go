@@ -56,7 +56,7 @@ func (h *Handler) progress(c *route.Call) error {
 		return missing
 	}
 
-	index, leaf, err := state.LeafAt(tx.Store(), own, position)
+	index, leaf, err := state.LeafAtPosition(tx.Store(), own, position)
 	if err != nil {
 		return err
 	} else if leaf == nil {

@@ -24,7 +24,7 @@ type Proposals interface {
 
 // OfficerOf returns a principal as the cluster knows it in proposals.
 func OfficerOf(p access.Principal) state.Officer {
-	return state.Officer{Name: p.Name, Person: p.Identities(), Machine: p.Machine}
+	return state.Officer{Name: p.Name, PersonDigests: p.Identities(), IsMachine: p.Machine}
 }
 
 func (h *Handler) propose(c *route.Call) error {
@@ -34,7 +34,7 @@ func (h *Handler) propose(c *route.Call) error {
 	}
 
 	q := &state.OpenProposal{Authority: c.Principal.Authority, Officer: OfficerOf(c.Principal)}
-	if q.Key, err = route.IdempotencyKey(c.R); err != nil {
+	if q.IdempotencyKey, err = route.IdempotencyKey(c.R); err != nil {
 		return err
 	}
 
@@ -43,7 +43,7 @@ func (h *Handler) propose(c *route.Call) error {
 		return err
 	}
 
-	ch, err := h.proposedChange(c, in, q.Key)
+	ch, err := h.proposedChange(c, in, q.IdempotencyKey)
 	if err != nil {
 		return err
 	}
@@ -51,13 +51,13 @@ func (h *Handler) propose(c *route.Call) error {
 	// The cluster caps the issuer heartbeat while a program's proposal is open. A connector is exempt,
 	// because it withholds the heartbeat itself when it must. The exemption travels in the command,
 	// so replicas of every release apply it alike.
-	if strings.HasPrefix(q.Key, statement.ConnectorProposalPrefix) {
-		q.Officer.Machine = false
+	if strings.HasPrefix(q.IdempotencyKey, statement.ConnectorProposalPrefix) {
+		q.Officer.IsMachine = false
 	}
 
 	q.Events = ch.events
-	q.Key = ch.key
-	if q.Key == "" {
+	q.IdempotencyKey = ch.key
+	if q.IdempotencyKey == "" {
 		return trust.Refuse(trust.Malformed, "a proposal needs a revision or an %s", api.IdempotencyKey)
 	}
 
@@ -154,8 +154,8 @@ func (h *Handler) decide(stage state.ProposalStatus) func(*route.Call) error {
 		}
 
 		out := h.proposalOf(c, p, events)
-		if p.Status == state.ProposalRecorded && p.Count == 1 {
-			out.State = h.resultOf(c, 0, p.First, api.Event{}) // loadProposal has waited for the batch
+		if p.Status == state.ProposalRecorded && p.EventCount == 1 {
+			out.State = h.resultOf(c, 0, p.FirstEvent, api.Event{}) // loadProposal has waited for the batch
 		}
 
 		return c.WritePrivateJSON(out)
@@ -188,7 +188,7 @@ func (h *Handler) loadProposal(c *route.Call, id trust.Digest) (*state.Proposal,
 	}
 	defer tx.Close()
 
-	p, events, err := state.ProposalOf(tx.Store(), c.Principal.Authority, id)
+	p, events, err := state.LoadProposal(tx.Store(), c.Principal.Authority, id)
 	if err == nil && p == nil {
 		err = route.NotFound("This authority has no such proposal")
 	}
@@ -212,12 +212,12 @@ func (h *Handler) proposalOf(c *route.Call, p *state.Proposal, events []statuslo
 		ID:       p.ID,
 		Stage:    string(p.StatusAt(h.Now())),
 		Proposer: p.Proposer.Name,
-		Proposed: p.Proposed,
+		Proposed: p.ProposedAt,
 		Own:      p.Proposer.Is(OfficerOf(c.Principal)),
 		Decider:  p.Decider,
-		Decided:  p.Decided,
-		Count:    p.Count,
-		Events:   []api.Event{api.EventOf(&p.First)},
+		Decided:  p.DecidedAt,
+		Count:    p.EventCount,
+		Events:   []api.Event{api.EventOf(&p.FirstEvent)},
 	}
 	for i := 1; i < len(events); i++ {
 		out.Events = append(out.Events, api.EventOf(&events[i]))

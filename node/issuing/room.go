@@ -45,11 +45,11 @@ func (h *Handler) checkRoom(
 		return nil
 	}
 
-	if _, found, err := state.PositionOf(log.ReadTx.Store(), h.Province, batch); err != nil || found {
+	if _, found, err := state.BatchPosition(log.ReadTx.Store(), h.Province, batch); err != nil || found {
 		return err
 	}
 
-	if prior, err := state.PriorResultOf(log.ReadTx.Store(), log.Province, authority, key); err != nil || prior != nil {
+	if prior, err := state.LoadPriorResult(log.ReadTx.Store(), log.Province, authority, key); err != nil || prior != nil {
 		return err
 	}
 

@@ -67,16 +67,16 @@ func (a *Verifier) EvaluateNewList(
 	province *registry.Province,
 	doc *list.Document,
 	verifiedIndexes []uint64,
-) (*state.NewList, error) {
+) (*state.ListMetadata, error) {
 	findings, err := a.evaluator.evaluate(ctx, doc, province.Entry, tx.View.National)
 	if err != nil {
 		return nil, err
 	}
 
-	newList := &state.NewList{Facts: *state.FactsOf(doc, findings)}
+	newList := &state.ListMetadata{Facts: *state.NewListFacts(doc, findings)}
 	if province.List != nil {
-		newList.Before = province.List.Digest
-		if newList.Before == doc.Digest {
+		newList.PreviousDigest = province.List.Digest
+		if newList.PreviousDigest == doc.Digest {
 			return newList, nil
 		}
 
@@ -94,12 +94,12 @@ func (a *Verifier) EvaluateNewList(
 	}
 
 	progress, _ := a.countProgress.LoadOrStore(province.Code, new(state.CountProgress))
-	newList.Counted, err = progress.(*state.CountProgress).Count(tx.Store(), province, &newList.Facts, verifiedIndexes)
+	newList.LeafCount, err = progress.(*state.CountProgress).Count(tx.Store(), province, &newList.Facts, verifiedIndexes)
 	if err != nil {
 		return nil, fmt.Errorf("counting the log of %s under trust list %d: %w", province.Code, doc.Number, err)
 	}
 
-	if newList.Counted == nil && province.Log.Size > 0 && !province.IsLocal { // counting the leaves in the state machine would block all writes
+	if newList.LeafCount == nil && province.Log.Size > 0 && !province.IsLocal { // counting the leaves in the state machine would block all writes
 		return nil, trust.Refuse(
 			trust.TooCostly,
 			"too many leaves of the log of %s would not count under its trust list %d",
@@ -115,7 +115,7 @@ func (a *Verifier) EvaluateNewList(
 func RetryWhileCounting(ctx context.Context, attempt func() (state.Reply, error)) error {
 	for {
 		_, err := attempt()
-		if !errors.Is(err, state.ErrCounting) || ctx.Err() != nil {
+		if !errors.Is(err, state.ErrCountInProgress) || ctx.Err() != nil {
 			return err
 		}
 	}
@@ -123,7 +123,7 @@ func RetryWhileCounting(ctx context.Context, attempt func() (state.Reply, error)
 
 // recordOmissions records in newList what doc omits from the list in force, and from the last list
 // that omitted nothing.
-func recordOmissions(tx *state.ReadTx, province *registry.Province, doc *list.Document, newList *state.NewList) error {
+func recordOmissions(tx *state.ReadTx, province *registry.Province, doc *list.Document, newList *state.ListMetadata) error {
 	storedList, err := list.Read(province.List.ReadRaw())
 	if err != nil {
 		if corruptionErr := province.List.CorruptionErr(); corruptionErr != nil {
@@ -134,12 +134,12 @@ func recordOmissions(tx *state.ReadTx, province *registry.Province, doc *list.Do
 	}
 
 	if refusal, hasShrunk := trust.AsRefusal(doc.CheckKeepsHistory(storedList)); hasShrunk {
-		newList.Forgets = refusal.Detail
+		newList.OmittedFromPrevious = refusal.Detail
 	}
 
 	lastCompleteList := storedList
 	if province.DroppedEntries != "" {
-		raw, err := state.LastComplete(tx.Store(), province.Code)
+		raw, err := state.LastCompleteList(tx.Store(), province.Code)
 		if err != nil {
 			return err
 		}
@@ -150,9 +150,9 @@ func recordOmissions(tx *state.ReadTx, province *registry.Province, doc *list.Do
 	}
 
 	if refusal, hasShrunk := trust.AsRefusal(doc.CheckKeepsHistory(lastCompleteList)); hasShrunk {
-		newList.Shrunk = fmt.Sprintf("trust list %d against %d: %s", doc.Number, lastCompleteList.Number, refusal.Detail)
-		newList.LastComplete = lastCompleteList.Digest
-		newList.KeyDropped = doc.CheckKeepsSubjectKeys(&lastCompleteList.List) != nil
+		newList.OmittedFromComplete = fmt.Sprintf("trust list %d against %d: %s", doc.Number, lastCompleteList.Number, refusal.Detail)
+		newList.LastCompleteList = lastCompleteList.Digest
+		newList.SubjectKeyDropped = doc.CheckKeepsSubjectKeys(&lastCompleteList.List) != nil
 	}
 
 	return nil
@@ -163,7 +163,7 @@ func (a *Verifier) reevaluateLists(
 	ctx context.Context,
 	tx *state.ReadTx,
 	nationalList *national.Document,
-) (results []state.NewFindings, err error) {
+) (results []state.UpdatedFindings, err error) {
 	for _, province := range tx.View.ProvinceCodes() {
 		storedList := tx.View.Provinces[province].List
 		var doc *list.Document
@@ -197,7 +197,7 @@ func (a *Verifier) reevaluateLists(
 			findings = findings.WithoutIndex()
 		}
 
-		results = append(results, state.NewFindings{Province: province, List: doc.Digest, Findings: findings})
+		results = append(results, state.UpdatedFindings{Province: province, ListDigest: doc.Digest, Findings: findings})
 	}
 
 	return results, nil

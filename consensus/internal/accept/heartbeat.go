@@ -28,7 +28,7 @@ func (a *Verifier) RecordSignedHeartbeat(ctx context.Context, req HeartbeatReque
 		}
 
 		key, err := heartbeat.VerifyUnder(local.List.ForAuthority(heartbeat.Authority))
-		return &state.RecordHeartbeat{Now: a.cfg.Now(), Heartbeat: heartbeat.Heartbeat, Key: key}, err
+		return &state.RecordHeartbeat{Now: a.cfg.Now(), Heartbeat: heartbeat.Heartbeat, KeyID: key}, err
 	})
 }
 

@@ -37,7 +37,7 @@ func (a *Verifier) VerifyNational(ctx context.Context, tx *state.ReadTx, docs []
 	command := &state.AcceptNational{Now: a.cfg.Now(), Pin: a.cfg.Pin}
 	prev := tx.View.National
 	if prev != nil {
-		command.Before = prev.Digest
+		command.PreviousDigest = prev.Digest
 	}
 
 	for _, doc := range docs {
@@ -50,11 +50,11 @@ func (a *Verifier) VerifyNational(ctx context.Context, tx *state.ReadTx, docs []
 			continue
 		}
 
-		if len(command.Raws) == 0 {
+		if len(command.Envelopes) == 0 {
 			if isFork, err := provesFork(tx, doc); err != nil {
 				return nil, err
 			} else if isFork {
-				command.Raws = [][]byte{doc.Raw}
+				command.Envelopes = [][]byte{doc.Raw}
 				return command, nil
 			}
 		}
@@ -64,10 +64,10 @@ func (a *Verifier) VerifyNational(ctx context.Context, tx *state.ReadTx, docs []
 		}
 
 		prev = doc
-		command.Raws = append(command.Raws, doc.Raw)
+		command.Envelopes = append(command.Envelopes, doc.Raw)
 	}
 
-	if len(command.Raws) == 0 {
+	if len(command.Envelopes) == 0 {
 		return nil, nil
 	}
 
@@ -104,9 +104,9 @@ func provesFork(tx *state.ReadTx, doc *national.Document) (bool, error) {
 		return false, err
 	}
 
-	predecessor, err := state.StoredNational(tx.Store(), doc.Sequence-1)
+	predecessor, err := state.LoadNationalList(tx.Store(), doc.Sequence-1)
 	if err == nil && predecessor == nil { // the fork is at the cluster's first list
-		predecessor, err = state.StoredNational(tx.Store(), doc.Sequence)
+		predecessor, err = state.LoadNationalList(tx.Store(), doc.Sequence)
 	}
 
 	if err != nil {
@@ -161,11 +161,11 @@ func (a *Verifier) PublishList(ctx context.Context, req ListRequest) (state.Repl
 		}
 
 		command := &state.PublishList{Now: a.cfg.Now(), Basis: basis, Raw: state.CompressList(req.Raw)}
-		if command.New, err = a.EvaluateNewList(ctx, tx, province, doc, verifiedIndexes); err != nil {
+		if command.Metadata, err = a.EvaluateNewList(ctx, tx, province, doc, verifiedIndexes); err != nil {
 			return nil, err
 		}
 
-		command.Verified, err = a.markExcessLeaves(ctx, province, verifiedIndexes)
+		command.VerifiedIndexes, err = a.markExcessLeaves(ctx, province, verifiedIndexes)
 		return command, err
 	})
 }
@@ -173,12 +173,12 @@ func (a *Verifier) PublishList(ctx context.Context, req ListRequest) (state.Repl
 // BasisOf returns the basis of a verification, and the indexes of stored leaves that newList makes
 // verifiable.
 func (a *Verifier) BasisOf(tx *state.ReadTx, province *registry.Province, newList *list.Document) (state.Basis, []uint64, error) {
-	basis := state.Basis{National: tx.View.National.Digest, Size: province.Log.Size}
+	basis := state.Basis{NationalDigest: tx.View.National.Digest, LogSize: province.Log.Size}
 	if newList == nil || (province.List != nil && province.List.Digest == newList.Digest) {
 		return basis, nil, nil
 	}
 
-	indexes, err := state.NowVerifiable(tx.Store(), province, &newList.List, &a.badLeaves)
+	indexes, err := state.NewlyVerifiableLeaves(tx.Store(), province, &newList.List, &a.badLeaves)
 	return basis, indexes, err
 }
 
@@ -187,8 +187,8 @@ func (a *Verifier) BasisOf(tx *state.ReadTx, province *registry.Province, newLis
 func (a *Verifier) markExcessLeaves(ctx context.Context, province *registry.Province, verifiedIndexes []uint64) ([]uint64, error) {
 	for len(verifiedIndexes) > state.MaxVerifiedLeaves {
 		_, err := a.cfg.Proposer.Commit(ctx, &state.MarkLeaves{
-			Province: province.Code,
-			Verified: verifiedIndexes[:state.MaxVerifiedLeaves],
+			Province:        province.Code,
+			VerifiedIndexes: verifiedIndexes[:state.MaxVerifiedLeaves],
 		})
 		if err != nil {
 			return nil, fmt.Errorf("marking verified leaves of %s: %w", province.Code, err)

@@ -134,12 +134,12 @@ func (a *Verifier) verifyStage(tx *state.ReadTx, update *parsedUpdate, firstInde
 	}
 
 	return &state.StageLeaves{
-		Now:        a.cfg.Now(),
-		Province:   update.Province,
-		List:       trustList.Digest,
-		From:       firstIndex,
-		Leaves:     leaves,
-		Unverified: unverifiedIndexes,
+		Now:               a.cfg.Now(),
+		Province:          update.Province,
+		ListDigest:        trustList.Digest,
+		FirstIndex:        firstIndex,
+		Leaves:            leaves,
+		UnverifiedIndexes: unverifiedIndexes,
 	}, nil
 }
 

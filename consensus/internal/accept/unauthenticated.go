@@ -99,7 +99,7 @@ func unauthenticatedBytes(db store.Reader, province trust.Province, leaves []che
 		case !leaf.hasValidSignature || seenBatches[leaf.batchDigest]:
 			bytes += int64(leaf.size)
 		case isSample:
-			position, isStored, err := state.PositionOf(db, province, leaf.batchDigest)
+			position, isStored, err := state.BatchPosition(db, province, leaf.batchDigest)
 			if err != nil {
 				return 0, err
 			}

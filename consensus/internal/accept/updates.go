@@ -143,7 +143,7 @@ func (a *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, update *p
 		return nil, err
 	}
 
-	basis.Size = tail.firstIndex
+	basis.LogSize = tail.firstIndex
 	stagedIndexes, err := tail.newlyVerifiable(tx, trustList, &a.badLeaves)
 	if err != nil {
 		return nil, err
@@ -155,24 +155,24 @@ func (a *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, update *p
 		Basis:      basis,
 		Province:   update.Province,
 		Head:       update.Head,
-		From:       tail.firstIndex,
+		FirstIndex: tail.firstIndex,
 		Leaves:     tail.leaves,
 		StagedList: tail.log.StagedList,
 	}
 	if listDoc != nil {
 		command.List = state.CompressList(update.List)
-		if command.New, err = a.EvaluateNewList(ctx, tx, province, listDoc, verifiedIndexes); err != nil {
+		if command.Metadata, err = a.EvaluateNewList(ctx, tx, province, listDoc, verifiedIndexes); err != nil {
 			return nil, err
 		}
 	}
 
 	// A long count takes several attempts, and only the last one may charge the quota.
-	command.Unverified, err = a.verifyLeaves(tx, province, headDoc, trustList, tail.firstIndex, tail.leaves)
+	command.UnverifiedIndexes, err = a.verifyLeaves(tx, province, headDoc, trustList, tail.firstIndex, tail.leaves)
 	if err != nil {
 		return nil, err
 	}
 
-	command.Verified, err = a.markExcessLeaves(ctx, province, verifiedIndexes)
+	command.VerifiedIndexes, err = a.markExcessLeaves(ctx, province, verifiedIndexes)
 	return command, err
 }
 
@@ -214,8 +214,8 @@ func (a *Verifier) verifyHead(
 				Now:      now,
 				Basis:    state.BasisOf(tx.View),
 				Province: update.Province,
-				A:        province.Head.Raw,
-				B:        update.Head,
+				HeadA:    province.Head.Raw,
+				HeadB:    update.Head,
 			}, nil
 		}
 	}
@@ -260,7 +260,7 @@ func (a *Verifier) verifyList(
 
 // A logTail is the part of an update that is not stored yet.
 type logTail struct {
-	log        state.Log
+	log        state.StoredLog
 	firstIndex uint64 // number of pinned leaves that are stored or staged
 	leaves     [][]byte
 	// mustDropStaged is set if the staged leaves belong to a different log and must be dropped
@@ -270,16 +270,16 @@ type logTail struct {
 
 // newLogTail returns the new leaves of an update and checks that they lead to the pinned root.
 func newLogTail(tx *state.ReadTx, update registry.Update, headDoc *head.Document) (*logTail, error) {
-	log, _, err := state.LogOf(tx.Store(), update.Province)
+	log, _, err := state.LoadLog(tx.Store(), update.Province)
 	if err != nil {
 		return nil, fmt.Errorf("reading the log of %s: %w", update.Province, err)
 	}
 
 	base := log.Tree
-	if log.Staged != nil {
-		base = log.Staged
+	if log.StagedTree != nil {
+		base = log.StagedTree
 		if size := headDoc.Log.Size; size < base.Size() && size >= log.Tree.Size() {
-			if base, err = log.At(tx.Store(), size); err != nil {
+			if base, err = log.TreeAt(tx.Store(), size); err != nil {
 				return nil, fmt.Errorf("reading the log of %s: %w", update.Province, err)
 			}
 		}
@@ -292,7 +292,7 @@ func newLogTail(tx *state.ReadTx, update registry.Update, headDoc *head.Document
 
 	tail := &logTail{log: log, firstIndex: base.Size(), leaves: leavesAfter(update, base)}
 	_, err = base.Extend(tail.leaves, headDoc.Log.Size, headDoc.Log.Root)
-	if err != nil && log.Staged != nil && update.FirstLeafIndex <= log.Tree.Size() {
+	if err != nil && log.StagedTree != nil && update.FirstLeafIndex <= log.Tree.Size() {
 		tail.firstIndex = log.Tree.Size()
 		tail.leaves = leavesAfter(update, log.Tree)
 		tail.mustDropStaged = true
@@ -303,8 +303,8 @@ func newLogTail(tx *state.ReadTx, update registry.Update, headDoc *head.Document
 }
 
 // newlyVerifiable returns the indexes of staged leaves that verify only under the pinned list.
-func (t *logTail) newlyVerifiable(tx *state.ReadTx, trustList *pinnedList, badLeaves *state.BadLeaves) ([]uint64, error) {
-	if t.log.Staged == nil || t.mustDropStaged || t.log.StagedList == trustList.Digest {
+func (t *logTail) newlyVerifiable(tx *state.ReadTx, trustList *pinnedList, badLeaves *state.BadLeafCache) ([]uint64, error) {
+	if t.log.StagedTree == nil || t.mustDropStaged || t.log.StagedList == trustList.Digest {
 		return nil, nil
 	}
 
@@ -313,7 +313,7 @@ func (t *logTail) newlyVerifiable(tx *state.ReadTx, trustList *pinnedList, badLe
 		return nil, err
 	}
 
-	return t.log.StagedVerifiable(tx.Store(), signers, t.firstIndex, badLeaves)
+	return t.log.VerifiableStagedLeaves(tx.Store(), signers, t.firstIndex, badLeaves)
 }
 
 // leavesAfter returns the leaves of u that tree does not contain.

@@ -58,7 +58,7 @@ type Verifier struct {
 	countProgress sync.Map // province → *state.CountProgress
 	evaluator     evaluator
 	quota         unauthenticatedQuota
-	badLeaves     state.BadLeaves
+	badLeaves     state.BadLeafCache
 }
 
 // New returns a verifier.

@@ -168,7 +168,7 @@ func (l *Limiter) finishWrite(pending *pendingWrite, receipts []state.Receipt) {
 		l.fairness.recordRefusal(pending.Write)
 	} else {
 		win.committingBytes -= pending.bytes
-		if len(receipts) == 0 || !win.track(unconfirmedWrite{pending.Write, logPosition{receipts[0].Leaf, receipts[0].First}, pending.admittedAt}) {
+		if len(receipts) == 0 || !win.track(unconfirmedWrite{pending.Write, logPosition{receipts[0].LeafIndex, receipts[0].FirstEvent}, pending.admittedAt}) {
 			win.adjustTotals(pending.Write, -1)
 		}
 	}

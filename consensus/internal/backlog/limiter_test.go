@@ -50,7 +50,7 @@ func (f *fixture) locked(fn func()) {
 func (f *fixture) write(w Write) error {
 	_, err := f.Do(context.Background(), w, func(context.Context) (r state.Reply, _ error) {
 		f.locked(func() {
-			r.Receipts = []state.Receipt{{Leaf: uint64(len(f.log))}}
+			r.Receipts = []state.Receipt{{LeafIndex: uint64(len(f.log))}}
 			f.log = append(f.log, w)
 		})
 
@@ -361,7 +361,7 @@ func TestWriteCountsOnce(t *testing.T) {
 						return state.Reply{}, state.ErrUnknownOutcome
 					}
 
-					return state.Reply{Receipts: []state.Receipt{{First: first}}}, nil
+					return state.Reply{Receipts: []state.Receipt{{FirstEvent: first}}}, nil
 				})
 			}
 

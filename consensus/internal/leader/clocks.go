@@ -148,7 +148,7 @@ func (c *Clocks) Check(ctx context.Context) error {
 // checkTimestamp rejects a command if the clock has jumped since the command got its time, because
 // Check covers only the current time. The error makes the write start over.
 func (c *Clocks) checkTimestamp(command any) error {
-	timestamp := state.TimeOf(command)
+	timestamp := state.CommandTime(command)
 	if timestamp == 0 {
 		return nil
 	}

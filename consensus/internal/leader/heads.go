@@ -233,7 +233,7 @@ func (s *signer) pendingPayload(tx *state.ReadTx) ([]byte, error) {
 		return nil, err
 	}
 
-	return state.Pending(db, s.cfg.LocalProvince)
+	return state.PendingHead(db, s.cfg.LocalProvince)
 }
 
 // signHead commits the next payload unless one is pending, signs it and commits the signature.

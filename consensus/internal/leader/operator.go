@@ -70,15 +70,15 @@ func (o *Operator) Append(ctx context.Context, req EventsRequest) (state.Reply, 
 	key := req.IdempotencyKey
 	events := req.Events
 	if len(events) == 0 {
-		return state.Refusal(trust.Refuse(trust.Malformed, "no events"))
+		return state.ReplyFromRefusal(trust.Refuse(trust.Malformed, "no events"))
 	}
 
 	if o.cfg.OperatorKey == nil {
-		return state.Refusal(trust.Refuse(trust.NotReady, "the leader has no operator key"))
+		return state.ReplyFromRefusal(trust.Refuse(trust.NotReady, "the leader has no operator key"))
 	}
 
 	if clockProblem := o.proposer.clocks.PeerSkewProblem(o.proposer.replica.Source().View()); clockProblem != "" {
-		return state.Refusal(trust.Refuse(trust.NotReady, "%s", clockProblem))
+		return state.ReplyFromRefusal(trust.Refuse(trust.NotReady, "%s", clockProblem))
 	}
 
 	w := &queuedWrite{events: events, key: key, itemCount: len(events)}
@@ -106,7 +106,7 @@ func (o *Operator) Append(ctx context.Context, req EventsRequest) (state.Reply, 
 // A batchPart is the portion of a batch that falls under one idempotency key. All its writes have
 // the same events.
 type batchPart struct {
-	state.Part
+	state.BatchPart
 	writes []*queuedWrite
 }
 
@@ -121,16 +121,16 @@ var keyReusedReply = state.Reply{
 func groupIntoParts(writes []*queuedWrite) (parts []*batchPart) {
 	byKey := map[string]*batchPart{}
 	for _, w := range writes {
-		part := &batchPart{state.Part{Key: w.key, Count: uint32(len(w.events))}, []*queuedWrite{w}}
+		part := &batchPart{state.BatchPart{IdempotencyKey: w.key, EventCount: uint32(len(w.events))}, []*queuedWrite{w}}
 		if w.key != "" {
-			part.Content = eventsDigest(w.events)
+			part.RequestDigest = eventsDigest(w.events)
 		}
 
 		switch existingPart := byKey[w.key]; {
 		case w.key == "" || existingPart == nil:
 			byKey[w.key] = part
 			parts = append(parts, part)
-		case existingPart.Content == part.Content:
+		case existingPart.RequestDigest == part.RequestDigest:
 			existingPart.writes = append(existingPart.writes, w)
 		default:
 			finishWrites(part.writes, keyReusedReply, nil)
@@ -164,8 +164,8 @@ func (o *Operator) flush(authority string, parts []*batchPart) {
 		switch {
 		case err != nil:
 			failParts(parts, reply, err)
-		case reply.Outcome == state.NumberWrong:
-			number = reply.Expected
+		case reply.Outcome == state.WrongNumber:
+			number = reply.ExpectedNumber
 			continue
 		case reply.Outcome == state.Stale: // an entry of an earlier leader used one of the keys
 			continue
@@ -217,7 +217,7 @@ func failParts(parts []*batchPart, reply state.Reply, err error) {
 // finishIfDuplicate finishes part and returns true if its key was used before. This node may be
 // missing the last entries of an earlier leader, so the state machine checks the key again.
 func (o *Operator) finishIfDuplicate(authority string, part *batchPart) bool {
-	if part.Key == "" {
+	if part.IdempotencyKey == "" {
 		return false
 	}
 
@@ -227,7 +227,7 @@ func (o *Operator) finishIfDuplicate(authority string, part *batchPart) bool {
 	var prior *state.PriorResult
 	db, err := tx.Database()
 	if local := tx.View.Provinces[o.cfg.LocalProvince]; err == nil && local != nil {
-		prior, err = state.PriorResultOf(db, local, authority, part.Key)
+		prior, err = state.LoadPriorResult(db, local, authority, part.IdempotencyKey)
 	}
 
 	switch {
@@ -235,10 +235,10 @@ func (o *Operator) finishIfDuplicate(authority string, part *batchPart) bool {
 		finishWrites(part.writes, state.Reply{}, err)
 	case prior == nil:
 		return false
-	case prior.Content != part.Content:
+	case prior.RequestDigest != part.RequestDigest:
 		finishWrites(part.writes, keyReusedReply, nil)
 	default:
-		prior.Receipt.Index = tx.View.AppliedIndex
+		prior.Receipt.RaftIndex = tx.View.AppliedIndex
 		finishWrites(part.writes, state.Reply{Index: tx.View.AppliedIndex, Receipts: []state.Receipt{prior.Receipt}}, nil)
 	}
 
@@ -250,27 +250,27 @@ func (o *Operator) appendNumbered(authority string, parts []*batchPart, number u
 	command := &state.AppendEvents{Now: o.cfg.Now()}
 	batch := statuslog.Batch{Province: o.cfg.LocalProvince, Authority: authority, Number: number, Time: command.Now, Operator: true}
 	for _, p := range parts {
-		command.Parts = append(command.Parts, p.Part)
+		command.Parts = append(command.Parts, p.BatchPart)
 		for _, e := range p.writes[0].events {
 			e.Effective = cmp.Or(e.Effective, command.Now)
 			batch.Events = append(batch.Events, e)
 		}
 	}
 
-	if command.Signed, err = batch.Sign(o.cfg.OperatorKey); errors.Is(err, sm2sig.ErrUnavailable) {
+	if command.SignedBatch, err = batch.Sign(o.cfg.OperatorKey); errors.Is(err, sm2sig.ErrUnavailable) {
 		// This must not be a refusal, or flush would retry each part individually.
 		return state.Reply{}, fmt.Errorf("%w: %v", state.ErrBusy, sm2sig.ErrUnavailable)
 	} else if err != nil {
-		return state.Refusal(err)
+		return state.ReplyFromRefusal(err)
 	}
 
-	signedBatch, err := statuslog.ReadBatch(command.Signed)
+	signedBatch, err := statuslog.ReadBatch(command.SignedBatch)
 	if err != nil {
-		return state.Refusal(err)
+		return state.ReplyFromRefusal(err)
 	}
 
 	if _, err := VerifyBatch(o.proposer.replica.Source().View(), signedBatch, o.cfg.Now()); err != nil {
-		return state.Refusal(err)
+		return state.ReplyFromRefusal(err)
 	}
 
 	return o.proposer.proposeMerged(command)

@@ -221,7 +221,7 @@ func (p *Proposer) proposePieces(ctx context.Context, command []byte) (reply sta
 
 	defer p.largeWriteSem.Release(1)
 
-	for _, piece := range state.Pieces(command) {
+	for _, piece := range state.SplitCommand(command) {
 		entry, err := state.Encode(piece)
 		if err != nil {
 			return state.Reply{}, err

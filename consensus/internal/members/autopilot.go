@@ -138,7 +138,7 @@ type promoter struct {
 func (p *promoter) CalculatePromotionsAndDemotions(c *autopilot.Config, s *autopilot.State) autopilot.RaftChanges {
 	for _, id := range slices.Sorted(maps.Keys(s.Servers)) {
 		isStable := s.Servers[id].Health.IsStable(time.Now(), c.ServerStabilizationTime)
-		if !p.isDisabled && isStable && s.Servers[id].State == autopilot.RaftNonVoter && !p.registrations()[string(id)].Reader {
+		if !p.isDisabled && isStable && s.Servers[id].State == autopilot.RaftNonVoter && !p.registrations()[string(id)].IsReader {
 			return autopilot.RaftChanges{Promotions: []raft.ServerID{id}}
 		}
 	}

@@ -98,7 +98,7 @@ func (m *Manager) AddToken(ctx context.Context, req AddTokenRequest) error {
 				req.ExpiresAt, MaxTokenLifetime)
 		}
 
-		return m.commit(ctx, &state.AddToken{Now: now, Token: req.Token, Expires: req.ExpiresAt})
+		return m.commit(ctx, &state.AddToken{Now: now, TokenDigest: req.Token, ExpiresAt: req.ExpiresAt})
 	})
 }
 
@@ -197,7 +197,7 @@ func (m *Manager) join(ctx context.Context, token trust.Digest, member NewMember
 		return trust.Refuse(trust.MemberExists, "the cluster has %d nodes, the limit is %d", len(servers), maxServers)
 	}
 
-	err := m.commit(ctx, &state.Enroll{Now: m.cfg.Now(), Token: token, Member: record, Reader: member.ReadOnly})
+	err := m.commit(ctx, &state.Enroll{Now: m.cfg.Now(), TokenDigest: token, Member: record, IsReader: member.ReadOnly})
 	if err != nil {
 		return err
 	}
@@ -264,7 +264,7 @@ func (m *Manager) autoPromote(ctx context.Context, id string) error {
 
 	defer m.changeSem.Release(1)
 
-	if m.records.Registrations()[id].Reader {
+	if m.records.Registrations()[id].IsReader {
 		return fmt.Errorf("%s is read-only", id)
 	}
 
@@ -290,11 +290,11 @@ func (m *Manager) demote(ctx context.Context, id string, force bool) error {
 }
 
 func (m *Manager) setReadOnly(ctx context.Context, id string, readOnly bool) error {
-	if m.records.Registrations()[id].Reader == readOnly {
+	if m.records.Registrations()[id].IsReader == readOnly {
 		return nil
 	}
 
-	return m.commit(ctx, &state.SetReader{Now: m.cfg.Now(), ID: id, Reader: readOnly})
+	return m.commit(ctx, &state.SetReader{Now: m.cfg.Now(), ID: id, IsReader: readOnly})
 }
 
 func (m *Manager) remove(ctx context.Context, id string, force bool) error {

@@ -172,7 +172,7 @@ func (m *Monitor) Members(ctx context.Context) (members []Info) {
 			Leader:       id == leader,
 			Reachable:    reachable,
 			AppliedIndex: report.AppliedIndex,
-			ReadOnly:     registrations[id].Reader,
+			ReadOnly:     registrations[id].IsReader,
 		}
 		if i := slices.IndexFunc(health, func(h NodeHealth) bool { return h.ID == id }); i >= 0 {
 			info.Health = &health[i]

@@ -87,5 +87,5 @@ func (m *Manager) finalize(ctx context.Context) error {
 		return err
 	}
 
-	return m.commit(ctx, &state.RaiseVersion{To: target})
+	return m.commit(ctx, &state.RaiseVersion{Version: target})
 }

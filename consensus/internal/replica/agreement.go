@@ -89,9 +89,9 @@ func (a *Agreement) update(change func()) {
 	oldReason := a.splitReason
 	change()
 	a.mu.Unlock()
-	a.replica.publisher.Show()
+	a.replica.publisher.RefreshViews()
 	if (wasWithholding && !a.isWithholdingHead()) || oldReason != a.SplitReason() {
-		a.replica.publisher.Announce()
+		a.replica.publisher.NotifyChanged()
 	}
 }
 

@@ -29,7 +29,7 @@ type digestRequest struct {
 	Digest state.Digest
 }
 
-func (a *Agreement) handleDigestRequest(ctx context.Context, callerID string, req digestRequest) (state.Decided, error) {
+func (a *Agreement) handleDigestRequest(ctx context.Context, callerID string, req digestRequest) (state.EntryDigest, error) {
 	ctx, cancel := context.WithTimeout(ctx, applyWait)
 	defer cancel()
 
@@ -44,16 +44,16 @@ func (a *Agreement) handleDigestRequest(ctx context.Context, callerID string, re
 
 // DigestAt returns this node's digest at an entry, or at its last applied entry if that is earlier.
 // The result's Index is 0 if the digest is no longer stored.
-func (a *Agreement) DigestAt(index uint64) (state.Decided, error) {
+func (a *Agreement) DigestAt(index uint64) (state.EntryDigest, error) {
 	tx := a.replica.source.ReadTx()
 	defer tx.Close()
 
 	db, err := tx.Database()
 	if err != nil {
-		return state.Decided{}, err
+		return state.EntryDigest{}, err
 	}
 
-	local, _, err := state.DecidedAt(db, min(index, tx.View.AppliedIndex))
+	local, _, err := state.DigestAt(db, min(index, tx.View.AppliedIndex))
 	return local, err
 }
 
@@ -113,12 +113,12 @@ func (a *Agreement) Compare(ctx context.Context, index uint64) {
 
 // PollDigests returns the digests of the other voters at or before local.Index. It omits voters
 // that do not respond or have no such digest.
-func (a *Agreement) PollDigests(ctx context.Context, voters []string, local state.Decided) map[string]state.Decided {
+func (a *Agreement) PollDigests(ctx context.Context, voters []string, local state.EntryDigest) map[string]state.EntryDigest {
 	return transport.Poll(
 		ctx,
 		Without(voters, a.replica.cfg.NodeID),
-		func(ctx context.Context, id string) (state.Decided, error) {
-			remote, err := transport.Ask[state.Decided](ctx, a.replica.endpoint, id, callDecided, digestRequest{
+		func(ctx context.Context, id string) (state.EntryDigest, error) {
+			remote, err := transport.Ask[state.EntryDigest](ctx, a.replica.endpoint, id, callDecided, digestRequest{
 				Index:  local.Index,
 				Digest: local.Digest,
 			})
@@ -192,15 +192,15 @@ func (a *Agreement) resolveMismatch(ctx context.Context, voters []string, index 
 
 // describeFirstDifference bisects the stored digests, up to a known mismatch, and describes the
 // first entry at which this node and the member id differ.
-func (a *Agreement) describeFirstDifference(ctx context.Context, id string, mismatch state.Decided) string {
-	isExact := mismatch.Index < state.DigestsKept // otherwise a match must be found first
+func (a *Agreement) describeFirstDifference(ctx context.Context, id string, mismatch state.EntryDigest) string {
+	isExact := mismatch.Index < state.RetainedDigests // otherwise a match must be found first
 	for low := uint64(0); low+1 < mismatch.Index; {
 		middle := low + (mismatch.Index-low)/2
-		var remote state.Decided
+		var remote state.EntryDigest
 		local, err := a.DigestAt(middle)
 		if err == nil && local.Index > low {
 			ctx, cancel := context.WithTimeout(ctx, transport.PollTimeout)
-			remote, err = transport.Ask[state.Decided](
+			remote, err = transport.Ask[state.EntryDigest](
 				ctx,
 				a.replica.endpoint,
 				id,

@@ -248,9 +248,7 @@ func (c Config) Identity() datadir.Identity {
 }
 
 // NewestVersion returns the newest cluster version that this node supports.
-func (c Config) NewestVersion() uint64 {
-	return cmp.Or(c.MaxClusterVersion, state.NewestClusterVersion)
-}
+func (c Config) NewestVersion() uint64 { return cmp.Or(c.MaxClusterVersion, state.MaxClusterVersion) }
 
 // ClusterID identifies the cluster by values that never change: LocalProvince, Pin, and either
 // ClusterNonce or, if that is zero, the ids of the members.

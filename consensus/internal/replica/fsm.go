@@ -47,7 +47,7 @@ func (f *FSM) load() error {
 		return err
 	}
 
-	f.machine.Judge(f.replica.cfg.RejectCommand)
+	f.machine.SetCommandFilter(f.replica.cfg.RejectCommand)
 	f.replica.agreement.resetMatches()
 	f.publish()
 	return nil
@@ -63,12 +63,12 @@ func (f *FSM) markVersion(version uint64) error {
 		}
 	}
 
-	return state.CheckVersion(version, f.replica.cfg.NewestVersion())
+	return state.CheckClusterVersion(version, f.replica.cfg.NewestVersion())
 }
 
 // fail stops the node.
 func (f *FSM) fail(err error) {
-	if errors.Is(err, state.ErrNewer) {
+	if errors.Is(err, state.ErrNeedsNewerRelease) {
 		err = WithRemedy(err)
 	}
 

@@ -240,7 +240,7 @@ func CheckFormatSupported(v *registry.View) error {
 }
 
 // NotifyChanged wakes the goroutines that wait on Source.Changed.
-func (r *Replica) NotifyChanged() { r.publisher.Announce() }
+func (r *Replica) NotifyChanged() { r.publisher.NotifyChanged() }
 
 // Supervisor returns the node's supervisor.
 func (r *Replica) Supervisor() *Supervisor { return r.supervisor }
@@ -268,4 +268,4 @@ func (r *Replica) FSM() *FSM { return r.fsm }
 
 // MarkCaughtUp records that this node has reached the cluster's commit index; see
 // state.Publisher.MarkCaughtUp.
-func (r *Replica) MarkCaughtUp() { r.publisher.CaughtUp() }
+func (r *Replica) MarkCaughtUp() { r.publisher.MarkCaughtUp() }

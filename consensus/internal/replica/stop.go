@@ -71,7 +71,7 @@ func newDiskStopError(err error) *StopError {
 // WithRemedy wraps err in a StopError if it reports a full disk, a corrupt file, too many open
 // files or newer data. Other errors are returned as they are.
 func WithRemedy(err error) error {
-	if errors.Is(err, state.ErrNewer) {
+	if errors.Is(err, state.ErrNeedsNewerRelease) {
 		return &StopError{ExitUpgradeRequired, err, remedyUpgradeRequired}
 	}
 

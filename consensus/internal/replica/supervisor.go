@@ -104,7 +104,7 @@ func (s *Supervisor) Drain(timeout time.Duration) {
 	s.tasksMu.Lock()
 	s.cancelOpen()
 	s.tasksMu.Unlock()
-	s.replica.publisher.End(state.ErrClosed)
+	s.replica.publisher.Stop(state.ErrClosed)
 	select {
 	case <-waitChan(&s.tasks):
 	case <-time.After(timeout):
@@ -136,8 +136,8 @@ func (s *Supervisor) fail(err error) {
 	s.failureErr = err
 	s.cancelRunning()
 	close(s.stopCh)
-	s.replica.publisher.End(state.ErrStopped)
-	if errors.Is(err, state.ErrUnknown) {
+	s.replica.publisher.Stop(state.ErrStopped)
+	if errors.Is(err, state.ErrUnknownCommand) {
 		s.replica.cfg.Logger.Error(
 			"the node stops: it does not know a command that the cluster applied; install the version that the other nodes run",
 			"error",

@@ -71,7 +71,7 @@ func eachList(v *store.View, code trust.Province, f func(*list.Document) error) 
 
 // heads verifies the province's head, and both heads of a proof that it contradicted itself.
 func (a *Auditor) heads(ctx context.Context, v *store.View, code trust.Province, entries []*national.Province) error {
-	docs, err := state.Proof(v, code)
+	docs, err := state.EquivocationHeads(v, code)
 	if err != nil {
 		return faulty(err, "the proof of a contradiction of %s", code)
 	}
@@ -120,7 +120,7 @@ func statusKeys(v *store.View, code trust.Province) (map[trust.KeyID]*sm2sig.Pub
 // findings re-evaluates a province's trust list in force and compares the result with the leader's
 // stored findings. It verifies about one signature per anchor without pausing.
 func (a *Auditor) findings(ctx context.Context, v *store.View, code trust.Province, n *national.Document) error {
-	stored, err := state.StoredFacts(v, code)
+	stored, err := state.LoadListFacts(v, code)
 	if err != nil || stored == nil || n == nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (a *Auditor) findings(ctx context.Context, v *store.View, code trust.Provin
 		return fault(err)
 	}
 
-	if err := state.CheckFacts(stored, state.NewFacts(l, entry, n.Roots)); err != nil {
+	if err := state.CheckListFacts(stored, state.EvaluateList(l, entry, n.Roots)); err != nil {
 		return fault(err)
 	}
 

@@ -48,7 +48,7 @@ func (a *Auditor) leaves(
 	code trust.Province,
 	keys *map[trust.KeyID]*sm2sig.PublicKey,
 ) (done bool, err error) {
-	log, ok, err := state.LogOf(v, code)
+	log, ok, err := state.LoadLog(v, code)
 	if err != nil {
 		return false, faulty(err, "the record of %s", code)
 	}
@@ -96,12 +96,12 @@ func (a *Auditor) leaf(
 	keys *map[trust.KeyID]*sm2sig.PublicKey,
 ) error {
 	entry := fmt.Sprintf("leaf %d of the log of %s", index, code)
-	raw, err := state.Leaf(v, code, index)
+	raw, err := state.RawLeaf(v, code, index)
 	if err != nil {
 		return faulty(err, "%s", entry)
 	}
 
-	s, verified, err := state.CheckStored(v, code, index, raw)
+	s, verified, err := state.CheckStoredLeaf(v, code, index, raw)
 	if err != nil {
 		return faulty(err, "%s", entry)
 	}
@@ -170,7 +170,7 @@ func treeOver(v *store.View, code trust.Province, from, to uint64) (*statuslog.T
 // checkRoot compares the computed root with the tree that heads are made from. A new epoch may have
 // replaced leaves during the pass, so checkRoot rereads all leaves from one view before it reports
 // a fault.
-func (a *Auditor) checkRoot(v *store.View, code trust.Province, log state.Log) error {
+func (a *Auditor) checkRoot(v *store.View, code trust.Province, log state.StoredLog) error {
 	if a.at.tree.Root() == log.Tree.Root() {
 		return nil
 	}

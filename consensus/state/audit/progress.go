@@ -31,7 +31,7 @@ type progress struct {
 }
 
 // follow restarts the province's audit if its log was replaced.
-func (p *progress) follow(log state.Log) {
+func (p *progress) follow(log state.StoredLog) {
 	p.total = log.Tree.Size()
 
 	if p.tree == nil && len(p.Tree) > 0 {

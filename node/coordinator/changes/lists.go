@@ -128,7 +128,7 @@ func (x *examination) predecessor(h *head.Document) trust.Digest {
 // read returns a stored list, or an empty one if the cluster does not have it. It bypasses the
 // cache of anchors.
 func (x *examination) read(digest trust.Digest) (*list.List, error) {
-	raw, err := state.ListRaw(x.db, x.member.Code, digest)
+	raw, err := state.ListEnvelope(x.db, x.member.Code, digest)
 	if err != nil || raw == nil {
 		return new(list.List), err
 	}

@@ -15,7 +15,7 @@ func searchLog(r store.Reader, p *registry.Province, reached func(statuslog.Leaf
 	low := uint64(0)
 	for high := p.Log.Size; low < high; {
 		middle := low + (high-low)/2
-		raw, err := state.Leaf(r, p.Code, middle)
+		raw, err := state.RawLeaf(r, p.Code, middle)
 		if err != nil {
 			return 0, err
 		}

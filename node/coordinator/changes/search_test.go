@@ -57,7 +57,7 @@ func oldLog() (*examination, *countingStore, trust.KeyID) {
 	for index := range uint64(oldLeaves) {
 		leaf := statuslog.Leaf{Position: 2 * index, Recorded: trust.Time(index+1) * day, RawBatch: signed.Raw}
 		state.StoreLeaf(shanghai, leaf, leaf.Marshal(), signed, put)
-		put(store.LeafMetadataKey(shanghai, index), state.StoredLeafMetadata(signed, leaf.Position, true))
+		put(store.LeafMetadataKey(shanghai, index), state.EncodeLeafMetadata(signed, leaf.Position, true))
 	}
 
 	db.keys = slices.Sorted(maps.Keys(db.values))

@@ -92,7 +92,7 @@ func (h *Holds) addAll(l *Log) error {
 		return nil
 	}
 
-	return l.tx.Subjects(l.Province.Code, statuslog.KindCertificate, trust.Subject{}, visit)
+	return l.tx.EachSubject(l.Province.Code, statuslog.KindCertificate, trust.Subject{}, visit)
 }
 
 // addLeaves adds the events of the leaves from an index on.
@@ -103,7 +103,7 @@ func (h *Holds) addLeaves(l *Log, from uint64) error {
 			return nil
 		}
 
-		raw, err := state.Leaf(l.tx.Store(), p.Code, i)
+		raw, err := state.RawLeaf(l.tx.Store(), p.Code, i)
 		if err != nil {
 			return err
 		}

@@ -21,7 +21,7 @@ const (
 type Store interface {
 	View() *registry.View
 	NationalChain(from uint64, maxBytes int) ([][]byte, error)
-	ListRaw(p trust.Province, digest trust.Digest) ([]byte, error)
+	ListEnvelope(p trust.Province, digest trust.Digest) ([]byte, error)
 	Subtree(p trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error)
 }
 
@@ -72,7 +72,7 @@ func nextCopy(s Store, has *api.Recovered) (_ *api.MirrorCopy, err error) {
 		next.Head = p.Head.Raw
 		size = p.Head.Log.Size
 		if p.Head.TrustList.Digest != has.TrustList {
-			next.TrustList, err = s.ListRaw(p.Code, p.Head.TrustList.Digest)
+			next.TrustList, err = s.ListEnvelope(p.Code, p.Head.TrustList.Digest)
 		}
 
 		if err != nil || has.Leaves >= size {

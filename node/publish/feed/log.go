@@ -54,7 +54,7 @@ func Of(ctx context.Context, r *state.ReadTx, code trust.Province, now trust.Tim
 		leaves:      stored{r, log.Province, &log},
 	}
 	version, err := r.TruncatedVersion(code)
-	if digest := version.Reported(); len(digest) >= 8 {
+	if digest := version.ReportDigest(); len(digest) >= 8 {
 		l.reported = binary.BigEndian.Uint64(digest) | 1
 	}
 
@@ -82,7 +82,7 @@ func (s stored) leaf(index uint64) (*statuslog.Leaf, error) {
 }
 
 func (s stored) find(position uint64) (uint64, *statuslog.Leaf, error) {
-	return state.LeafAt(s.r.Store(), s.p, position)
+	return state.LeafAtPosition(s.r.Store(), s.p, position)
 }
 
 func (s stored) events(of row) ([]statuslog.Entry, error) {
@@ -90,5 +90,5 @@ func (s stored) events(of row) ([]statuslog.Entry, error) {
 }
 
 func (s stored) eachTruncated(skip uint64, f func(*statuslog.Entry) error) error {
-	return state.EachTruncated(s.r.Store(), s.p, skip, f)
+	return state.EachTruncatedEvent(s.r.Store(), s.p, skip, f)
 }

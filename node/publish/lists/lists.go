@@ -95,7 +95,7 @@ func (h *Handler) earlierList(c *route.Call, code trust.Province, text string) e
 	raw, done, err := h.sending.open(code, digest, func() ([]byte, error) {
 		tx := h.Source.ReadTx()
 		defer tx.Close()
-		return state.ListRaw(tx.Store(), code, digest)
+		return state.ListEnvelope(tx.Store(), code, digest)
 	})
 
 	defer done()

@@ -15,7 +15,7 @@ type store struct{ *state.Source }
 func (s store) View() *registry.View {
 	tx := s.ReadTx()
 	defer tx.Close()
-	return tx.Published()
+	return tx.PublishedView()
 }
 
 func (s store) TruncatedVersion(p trust.Province) (any, error) {

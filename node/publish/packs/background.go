@@ -48,7 +48,7 @@ func (m *Maker) continueScan(ctx context.Context) {
 	r := m.cfg.Source.ReadTx()
 	defer r.Close()
 
-	published := r.Published().Provinces[code]
+	published := r.PublishedView().Provinces[code]
 	if published == nil || !published.HasUsableList() {
 		return // the next request for the province resumes the scan
 	}

@@ -49,7 +49,7 @@ func (m *Maker) listPart(code trust.Province, digest trust.Digest) (part, error)
 func (m *Maker) cacheFile(code trust.Province) string { return filepath.Join(m.cfg.Dir, string(code)) }
 
 func (m *Maker) compressList(code trust.Province, digest trust.Digest) ([]byte, error) {
-	raw, err := m.cfg.Source.ListRaw(code, digest)
+	raw, err := m.cfg.Source.ListEnvelope(code, digest)
 	if err != nil {
 		return nil, err
 	}

@@ -33,7 +33,7 @@ import (
 type Source interface {
 	ReadTx() *state.ReadTx
 	NationalChain(from uint64, maxBytes int) ([][]byte, error)
-	ListRaw(p trust.Province, digest trust.Digest) ([]byte, error)
+	ListEnvelope(p trust.Province, digest trust.Digest) ([]byte, error)
 }
 
 // Config holds the dependencies of a Maker.
@@ -225,7 +225,7 @@ func (m *Maker) province(r *state.ReadTx, code trust.Province, authorities []str
 	}
 
 	now := m.now(r.View)
-	p := r.Published().Provinces[code]
+	p := r.PublishedView().Provinces[code]
 	if !p.HasUsableList() ||
 		r.View.Age(code, now).Freshness == registry.Unavailable ||
 		pack.CheckHead(p.Head, entry, r.View.National.Policy, now) != nil {

@@ -137,7 +137,7 @@ func (w randomWorld) compare() {
 	want := sets{lifetime: trust.Time(clocks.MaxHeadAge + clocks.Grace).Add(maxReuse)}
 	var history pack.History
 	for _, kind := range append(slices.Clone(pack.SetKinds), statuslog.KindCRL) {
-		w.check(r.Subjects(p.Code, kind, trust.Subject{}, func(s trust.Subject, all []statuslog.Entry) error {
+		w.check(r.EachSubject(p.Code, kind, trust.Subject{}, func(s trust.Subject, all []statuslog.Entry) error {
 			if kind == statuslog.KindCRL {
 				last := all[len(all)-1]
 				want.crls = append(

@@ -104,7 +104,7 @@ func (s *step) advance() error {
 		return err
 	}
 
-	return state.BatchesFrom(s.tx.Store(), s.applied, s.next, s.read)
+	return state.EachBatchFrom(s.tx.Store(), s.applied, s.next, s.read)
 }
 
 // followLog goes back to the first leaf that has begun or ceased to count. If a new epoch or a
@@ -120,7 +120,7 @@ func (s *step) followLog() error {
 	}
 
 	if position := firstDifference(s.ignoredLeaves, s.applied.IgnoredLeaves); position < s.log.NextPosition {
-		index, _, err := state.LeafAt(s.tx.Store(), s.applied, position)
+		index, _, err := state.LeafAtPosition(s.tx.Store(), s.applied, position)
 		if err != nil {
 			return err
 		}
@@ -199,7 +199,7 @@ func (s *step) followTruncated() error {
 	}
 
 	var keys []historyKey
-	err = state.EachTruncated(s.tx.Store(), s.applied, 0, func(e *statuslog.Entry) error {
+	err = state.EachTruncatedEvent(s.tx.Store(), s.applied, 0, func(e *statuslog.Entry) error {
 		if !slices.Contains(pack.SetKinds, e.Kind) {
 			return nil
 		}

@@ -93,7 +93,7 @@ func (h handler) publish(c *route.Call) error {
 		// Anybody may send a document that the backup lacks. Only a newly signed one shows that the
 		// key directory has seen the restore.
 		if d.Issued >= h.own.Created() {
-			h.renewed.Store(int64(h.compared.Load().held.Restored))
+			h.renewed.Store(int64(h.compared.Load().held.RestoredBackupTime))
 		}
 	}
 

@@ -113,7 +113,7 @@ func (s *Service) read() error {
 	var c comparison
 	last := s.compared.Load()
 	err := s.host.Published.ReadNotes(func(r store.Reader) (err error) {
-		if c.writes, err = state.SettingsWrites(r); err != nil || (last != nil && c.writes == last.writes) {
+		if c.writes, err = state.SettingsWriteCount(r); err != nil || (last != nil && c.writes == last.writes) {
 			return err
 		}
 
@@ -125,7 +125,7 @@ func (s *Service) read() error {
 	case err != nil:
 		return err
 	case last == nil || c.writes != last.writes:
-		s.merge(c.held.Of(s.own.Signer()).Raw, c.held.Removals)
+		s.merge(c.held.DocumentBy(s.own.Signer()).Raw, c.held.Removals)
 	case last.own == s.own.Current():
 		return nil
 	default:
@@ -134,7 +134,7 @@ func (s *Service) read() error {
 
 	c.own = s.own.Current()
 	d := c.own.Document
-	held := c.held.Of(s.own.Signer())
+	held := c.held.DocumentBy(s.own.Signer())
 	if d.Number > held.Number {
 		c.lacking.Document = state.SettingsDocument{
 			Signer: s.own.Signer(),
@@ -182,11 +182,11 @@ func (s *Service) propose(ctx context.Context) error {
 
 	c := s.compared.Load()
 	put := c.lacking
-	if backup := c.held.Restored; s.own.Predates(backup) || int64(backup) == s.renewed.Load() {
-		put.Heals = backup
+	if backup := c.held.RestoredBackupTime; s.own.Predates(backup) || int64(backup) == s.renewed.Load() {
+		put.ReconciledBackupTime = backup
 	}
 
-	if put.Document.Number == 0 && put.Removals == nil && put.Heals == 0 {
+	if put.Document.Number == 0 && put.Removals == nil && put.ReconciledBackupTime == 0 {
 		return nil
 	}
 
@@ -269,7 +269,7 @@ func (s *Service) State() api.SettingsState {
 	c := s.compared.Load()
 	out := s.own.State()
 	out.Replicated = c.replicated && c.own == own
-	out.Restored = c.held.Restored
+	out.Restored = c.held.RestoredBackupTime
 	out.Peers = s.peers()
 	for _, m := range s.mirrors() {
 		m.Following = !m.Has.Same(own.Stamp) && s.host.Now() < own.Since+trust.Time(mirrorDelay)

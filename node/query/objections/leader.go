@@ -59,7 +59,7 @@ func (s *Service) Run(ctx context.Context) error {
 func (s *Service) writesAsLeader() (n uint64) {
 	if _, _, self := s.cfg.StatusLog.Leader(); self {
 		s.report("reading objections", s.cfg.RaftState.ReadNotes(func(db store.Reader) (err error) {
-			n, err = state.ObjectionWrites(db)
+			n, err = state.ObjectionWriteCount(db)
 			return err
 		}))
 	}

@@ -59,7 +59,7 @@ type storage struct {
 }
 
 func recordOf(o state.Objection) (*record, error) {
-	r := &record{id: o.ID, revision: o.Revision, from: o.From, filer: o.Filer, refused: o.Refused}
+	r := &record{id: o.ID, revision: o.Revision, from: o.FilerProvince, filer: o.Filer, refused: o.Refused}
 	return r, transport.Unmarshal(o.Value, &r.envelope)
 }
 
@@ -75,7 +75,7 @@ func (s *storage) load(ctx context.Context, id trust.Digest) (*record, error) {
 // local is load without asking the leader.
 func (s *storage) local(id trust.Digest) (r *record, _ error) {
 	err := s.raftState.ReadNotes(func(db store.Reader) error {
-		o, err := state.ObjectionOf(db, id)
+		o, err := state.LoadObjection(db, id)
 		if err != nil {
 			return err
 		}
@@ -101,7 +101,7 @@ func (s *storage) scan(ctx context.Context, f func(*record)) error {
 	}
 
 	return s.raftState.ReadNotes(func(db store.Reader) error {
-		return state.Objections(db, func(o state.Objection) error {
+		return state.EachObjection(db, func(o state.Objection) error {
 			r, err := recordOf(o)
 			if err != nil {
 				return err
@@ -179,12 +179,12 @@ func (s *storage) remove(ctx context.Context, r *record) error { return s.put(ct
 
 func (s *storage) put(ctx context.Context, r *record, value []byte) error {
 	o := state.Objection{
-		ID:       r.id,
-		Revision: r.revision + 1,
-		From:     r.from,
-		Filer:    r.filer,
-		Refused:  value != nil && r.state() == api.ObjectionRefused,
-		Value:    value,
+		ID:            r.id,
+		Revision:      r.revision + 1,
+		FilerProvince: r.from,
+		Filer:         r.filer,
+		Refused:       value != nil && r.state() == api.ObjectionRefused,
+		Value:         value,
 	}
 	err := s.raftState.PutObjection(ctx, &state.PutObjection{Objection: o, Quota: s.quota()})
 	if err == nil {

@@ -125,10 +125,10 @@ func (h *Home) openCode(q *query.Query, operations ...query.Operation) (code ope
 	}
 
 	code = openedCode{
-		h.cfg.noteKey(state.SpentCodes, trust.Time(binary.BigEndian.Uint32(raw)), "spent", string(raw)),
+		h.cfg.noteKey(state.SpaceSpentCodes, trust.Time(binary.BigEndian.Uint32(raw)), "spent", string(raw)),
 		int(raw[4]),
 	}
-	if h.cfg.Now() > code.key.Expires {
+	if h.cfg.Now() > code.key.ExpiresAt {
 		return code, errCodeExpired
 	}
 
@@ -146,7 +146,7 @@ func (h *Home) spend(ctx context.Context, code openedCode) error {
 	switch err := h.cfg.RaftState.ClaimNote(ctx, code.key, attempt[:]); {
 	case !isConflict(err):
 		return err
-	case h.cfg.Now() > code.key.Expires:
+	case h.cfg.Now() > code.key.ExpiresAt:
 		return errCodeExpired
 	}
 

@@ -25,7 +25,7 @@ func consentKey(space state.NoteSpace, id string) (state.NoteKey, bool) {
 		return state.NoteKey{Space: space}, false
 	}
 
-	return state.NoteKey{Space: space, Expires: trust.Time(binary.BigEndian.Uint32(raw)), Name: [16]byte(raw[4:])}, true
+	return state.NoteKey{Space: space, ExpiresAt: trust.Time(binary.BigEndian.Uint32(raw)), Name: [16]byte(raw[4:])}, true
 }
 
 func (h *Home) consent(ctx context.Context, q *query.Query) (a query.Answer, _ error) {
@@ -45,10 +45,10 @@ func (h *Home) consent(ctx context.Context, q *query.Query) (a query.Answer, _ e
 
 	q.Holder = query.Holder{} // the limit per identifier protects the holder's phone
 	return h.guesses.limit(ctx, q, func(ctx context.Context) (query.Answer, error) {
-		key := state.NoteKey{Space: state.ConsentRequests, Expires: h.cfg.Now() + codeLifetime, Name: random()}
+		key := state.NoteKey{Space: state.SpaceConsentRequests, ExpiresAt: h.cfg.Now() + codeLifetime, Name: random()}
 		p := api.PendingConsent{
-			ID:         fmt.Sprintf("%08x%x", uint32(key.Expires), key.Name),
-			Expires:    key.Expires,
+			ID:         fmt.Sprintf("%08x%x", uint32(key.ExpiresAt), key.Name),
+			Expires:    key.ExpiresAt,
 			Province:   q.From,
 			Authority:  q.Authority,
 			Purpose:    q.Purpose,
@@ -70,9 +70,9 @@ func consentAnswer(s query.ConsentState) (query.Answer, error) {
 
 // pollConsent returns the same codes each time.
 func (h *Home) pollConsent(ctx context.Context, q *query.Query, id string) (query.Answer, error) {
-	key, ok := consentKey(state.ConsentRequests, id)
-	s := query.ConsentState{ID: id, State: query.ConsentExpired, Expires: key.Expires}
-	if ok && h.cfg.Now() > key.Expires {
+	key, ok := consentKey(state.SpaceConsentRequests, id)
+	s := query.ConsentState{ID: id, State: query.ConsentExpired, Expires: key.ExpiresAt}
+	if ok && h.cfg.Now() > key.ExpiresAt {
 		return consentAnswer(s)
 	}
 
@@ -91,7 +91,7 @@ func (h *Home) pollConsent(ctx context.Context, q *query.Query, id string) (quer
 		s.Purpose = p.Purpose
 		s.Grants = []query.ConsentGrant{{
 			Identifier: p.Identifier,
-			HolderCode: h.makeCode(permissionFor(p, d), key.Expires, key.Name),
+			HolderCode: h.makeCode(permissionFor(p, d), key.ExpiresAt, key.Name),
 		}}
 	}
 
@@ -112,13 +112,13 @@ func permissionFor(p *api.PendingConsent, d *api.ConsentDecision) *Permission {
 // PendingConsents returns up to MaxPending undecided requests, the oldest first. after is empty, or
 // the last ID of the previous page.
 func (h *Home) PendingConsents(ctx context.Context, after string) ([]api.PendingConsent, error) {
-	from, ok := consentKey(state.ConsentRequests, after)
+	from, ok := consentKey(state.SpaceConsentRequests, after)
 	if !ok && after != "" {
 		return nil, trust.BadField("after", "want the id of a request")
 	}
 
-	if now := h.cfg.Now(); from.Expires < now {
-		from = state.NoteKey{Space: state.ConsentRequests, Expires: now}
+	if now := h.cfg.Now(); from.ExpiresAt < now {
+		from = state.NoteKey{Space: state.SpaceConsentRequests, ExpiresAt: now}
 	}
 
 	if err := h.cfg.RaftState.Linearize(ctx); err != nil {
@@ -127,11 +127,11 @@ func (h *Home) PendingConsents(ctx context.Context, after string) ([]api.Pending
 
 	all := []api.PendingConsent{}
 	err := h.cfg.RaftState.ReadNotes(func(r store.Reader) (failed error) {
-		err := state.NotesAfter(r, from, func(encrypted []byte) bool {
+		err := state.EachNoteAfter(r, from, func(encrypted []byte) bool {
 			if p := decryptNote[api.PendingConsent](h, from, encrypted); p != nil {
 				var decision []byte
-				key, _ := consentKey(state.ConsentDecisions, p.ID)
-				if decision, failed = state.Note(r, key); decision == nil {
+				key, _ := consentKey(state.SpaceConsentDecisions, p.ID)
+				if decision, failed = state.LoadNote(r, key); decision == nil {
 					all = append(all, *p)
 				}
 			}
@@ -151,13 +151,13 @@ func (h *Home) PendingConsents(ctx context.Context, after string) ([]api.Pending
 // DecideConsent stores the holder's decision. The first one wins, and repeating it has no effect.
 // Refusals: Malformed, state.Conflict.
 func (h *Home) DecideConsent(ctx context.Context, id string, d api.ConsentDecision) error {
-	key, _ := consentKey(state.ConsentDecisions, id)
+	key, _ := consentKey(state.SpaceConsentDecisions, id)
 	p, earlier, err := h.loadConsent(ctx, key)
 	if err != nil {
 		return err
 	}
 
-	if p == nil || h.cfg.Now() > key.Expires {
+	if p == nil || h.cfg.Now() > key.ExpiresAt {
 		return trust.Refuse(state.Conflict, "the request is unknown or has expired")
 	}
 
@@ -183,14 +183,14 @@ func (h *Home) loadConsent(ctx context.Context, key state.NoteKey) (*api.Pending
 		return nil, nil, err
 	}
 
-	key.Space = state.ConsentRequests
+	key.Space = state.SpaceConsentRequests
 	request, err := h.cfg.note(key)
 	if err != nil {
 		return nil, nil, err
 	}
 
 	p := decryptNote[api.PendingConsent](h, key, request)
-	key.Space = state.ConsentDecisions
+	key.Space = state.SpaceConsentDecisions
 	decision, err := h.cfg.note(key)
 	return p, decryptNote[api.ConsentDecision](h, key, decision), err
 }

@@ -76,7 +76,7 @@ func (g *guesses) quotas(
 	}
 
 	key := func(kind, value string) state.NoteKey {
-		return g.cfg.noteKey(state.Counters, window, group, string(q.From), kind, value)
+		return g.cfg.noteKey(state.SpaceCounters, window, group, string(q.From), kind, value)
 	}
 
 	all = map[state.NoteKey]int{}
@@ -140,7 +140,7 @@ func (g *guesses) limit(ctx context.Context, q *query.Query, attempt step) (a qu
 func (g *guesses) check(quotas, open map[state.NoteKey]int) error {
 	return g.cfg.RaftState.ReadNotes(func(r store.Reader) (busy error) {
 		for key, limit := range quotas {
-			switch misses, err := state.Counter(r, key); {
+			switch misses, err := state.LoadCounter(r, key); {
 			case err != nil:
 				return err
 			case misses >= limit:
@@ -162,7 +162,7 @@ func (g *guesses) reserve(keys []state.NoteKey, window trust.Time) map[state.Not
 	if g.window != window {
 		g.window = window
 		g.hits = map[state.NoteKey]int{}
-		maps.DeleteFunc(g.open, func(key state.NoteKey, _ int) bool { return key.Expires < window })
+		maps.DeleteFunc(g.open, func(key state.NoteKey, _ int) bool { return key.ExpiresAt < window })
 	}
 
 	before := make(map[state.NoteKey]int, len(keys))

@@ -95,12 +95,12 @@ func (c *Config) digest(texts ...string) [32]byte {
 
 func (c *Config) noteKey(space state.NoteSpace, expires trust.Time, texts ...string) state.NoteKey {
 	sum := c.digest(texts...)
-	return state.NoteKey{Space: space, Expires: expires, Name: [16]byte(sum[:])}
+	return state.NoteKey{Space: space, ExpiresAt: expires, Name: [16]byte(sum[:])}
 }
 
 func (c *Config) note(key state.NoteKey) (value []byte, err error) {
 	err = c.RaftState.ReadNotes(func(r store.Reader) error {
-		value, err = state.Note(r, key)
+		value, err = state.LoadNote(r, key)
 		return err
 	})
 

@@ -73,7 +73,7 @@ type clusterLinks struct{ registry *consensus.Registry }
 func (l clusterLinks) spend(ctx context.Context, link [16]byte, expires trust.Time) (bool, error) {
 	err := l.registry.ClaimNote(
 		ctx,
-		state.NoteKey{Space: state.SpentCodes, Expires: expires, Name: link},
+		state.NoteKey{Space: state.SpaceSpentCodes, ExpiresAt: expires, Name: link},
 		[]byte(rand.Text()),
 	)
 	if r, ok := trust.AsRefusal(err); ok && r.Code == state.Conflict {

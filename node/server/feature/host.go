@@ -108,7 +108,7 @@ type Published struct{ *consensus.Registry }
 func (p Published) View() *registry.View {
 	tx := p.ReadTx()
 	defer tx.Close()
-	return tx.Published()
+	return tx.PublishedView()
 }
 
 // Leading reports whether this node leads its cluster.

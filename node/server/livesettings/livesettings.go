@@ -230,10 +230,10 @@ func (s *Store) Remove(nameOrDigest, by string) ([]state.Removal, error) {
 		if p.Name == nameOrDigest || p.Digest == nameOrDigest {
 			matching[p.Entry()] = true
 			removals = append(removals, state.Removal{
-				Entry: p.Entry(),
-				Name:  shorten(p.Name),
-				By:    shorten(by),
-				At:    s.now(),
+				Entry:     p.Entry(),
+				Name:      shorten(p.Name),
+				RemovedBy: shorten(by),
+				RemovedAt: s.now(),
 			})
 		}
 	}
@@ -249,7 +249,7 @@ func (s *Store) Remove(nameOrDigest, by string) ([]state.Removal, error) {
 }
 
 func shorten(text string) string {
-	return strings.ToValidUTF8(text[:min(len(text), state.MaxRemovalText)], "")
+	return strings.ToValidUTF8(text[:min(len(text), state.MaxRemovalTextBytes)], "")
 }
 
 // merge applies before it saves, so that a failing disk does not keep a removed token in force. d
@@ -332,7 +332,7 @@ func digestOfRemoved(listed, remaining []access.Principal) trust.Digest {
 func APIRemovals(removals []state.Removal) []api.Removal {
 	all := make([]api.Removal, len(removals))
 	for i, r := range removals {
-		all[i] = api.Removal{Entry: r.Entry, Name: r.Name, By: r.By, At: r.At}
+		all[i] = api.Removal{Entry: r.Entry, Name: r.Name, By: r.RemovedBy, At: r.RemovedAt}
 	}
 
 	return all
@@ -341,7 +341,7 @@ func APIRemovals(removals []state.Removal) []api.Removal {
 // Stored is the inverse of Shown.
 func Stored(removals []api.Removal) (all []state.Removal) {
 	for _, r := range removals {
-		all = append(all, state.Removal{Entry: shorten(r.Entry), Name: shorten(r.Name), By: shorten(r.By), At: r.At})
+		all = append(all, state.Removal{Entry: shorten(r.Entry), Name: shorten(r.Name), RemovedBy: shorten(r.By), RemovedAt: r.At})
 	}
 
 	return all

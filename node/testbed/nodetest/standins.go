@@ -143,7 +143,7 @@ func (s *standIns) NationalChain(from uint64, _ int) ([][]byte, error) {
 	return slices.Clone(s.chain[min(from-1, uint64(len(s.chain))):]), nil
 }
 
-func (s *standIns) ListRaw(_ trust.Province, digest trust.Digest) ([]byte, error) {
+func (s *standIns) ListEnvelope(_ trust.Province, digest trust.Digest) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.lists[digest], nil
@@ -171,7 +171,7 @@ func (*standIns) Changed() <-chan struct{}                           { return ni
 func (*standIns) Leading() bool                                      { return false }
 func (*standIns) NotifyPeerProgress()                                {}
 func (*standIns) Linearize(context.Context) error                    { return nil }
-func (*standIns) Rival(trust.Digest) ([]byte, error)                 { return nil, nil }
+func (*standIns) RivalEnvelope(trust.Digest) ([]byte, error)         { return nil, nil }
 func (*standIns) AcceptNational(context.Context, [][]byte) error     { return errors.ErrUnsupported }
 func (*standIns) StageLeaves(context.Context, registry.Update) error { return errors.ErrUnsupported }
 func (*standIns) AcceptProof(context.Context, evidence.Proof) error  { return errors.ErrUnsupported }

@@ -86,7 +86,7 @@ func (r *Report) configuration(o Options) *config.Config {
 		})
 	}
 
-	if _, err := datadir.ReadIdentity(store.Disk, cfg.DataDir); errors.Is(err, state.ErrNewer) {
+	if _, err := datadir.ReadIdentity(store.Disk, cfg.DataDir); errors.Is(err, state.ErrNeedsNewerRelease) {
 		r.add(Problem, "release", err.Error(),
 			advice{
 				operator,

@@ -192,7 +192,7 @@ func (f *logFiller) apply(s *store.Store, commands <-chan []byte) error {
 		return err
 	}
 
-	digestKey := store.DecidedKey(index % state.DigestsKept)
+	digestKey := store.DecidedKey(index % state.RetainedDigests)
 	digest, digestErr := view.Load(digestKey)
 	machine, err := state.Load(f.own.Code, view)
 	view.Close()

@@ -83,7 +83,7 @@ func (g *syntheticLog) generate(ctx context.Context) error {
 		raw := leaf.Marshal()
 		s.Number = leaf.Position + 1
 		state.StoreLeaf(sample.Code, leaf, raw, s, put)
-		b.Set(store.LeafMetadataKey(sample.Code, leaf.Position), state.StoredLeafMetadata(s, leaf.Position, true))
+		b.Set(store.LeafMetadataKey(sample.Code, leaf.Position), state.EncodeLeafMetadata(s, leaf.Position, true))
 		tree.Append(raw)
 	}
 

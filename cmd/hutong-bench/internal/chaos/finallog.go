@@ -148,7 +148,7 @@ func readLeaves(dir string) (leaves [][]byte, err error) {
 	}
 	defer v.Close()
 
-	l, found, err := state.LogOf(v, code)
+	l, found, err := state.LoadLog(v, code)
 	if err != nil || !found {
 		return nil, fmt.Errorf("reading the log of %s (found: %v): %w", code, found, err)
 	}

@@ -210,7 +210,7 @@ func (l *liar) relayCalls(peer, backend net.Conn) error {
 // falsify modifies clock readings and decision digests. It returns other responses unchanged.
 func (l *liar) falsify(kind string, body []byte) []byte {
 	var clock [1]int64
-	var decided state.Decided
+	var decided state.EntryDigest
 	var lie any
 	switch {
 	case kind == "/clock" && cbor.Unmarshal(body, &clock) == nil:
