@@ -73,8 +73,8 @@ func TestAuditOfASoundState(t *testing.T) {
 			// a national list by two of its keys and of the chain's, four trust lists, three heads,
 			// the batches
 			const least = 7 + ownBatches + 1
-			passes := m.watcher.auditor.Passes()
-			signatures := m.watcher.auditor.Signatures()
+			passes := m.watcher.auditor.PassCount()
+			signatures := m.watcher.auditor.SignatureCount()
 			if passes < 3 || signatures < least*passes {
 				t.Errorf("%s made %d passes over %d signatures, want 3 of at least %d", m.id, passes, signatures, least)
 			}
@@ -100,11 +100,11 @@ func TestAuditAcrossEpochs(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		passes := m.watcher.auditor.Passes()
+		passes := m.watcher.auditor.PassCount()
 		time.Sleep(5 * time.Minute)
-		if err := m.replica.Supervisor().Failure(); err != nil || m.watcher.auditor.Passes() < passes+3 {
+		if err := m.replica.Supervisor().Failure(); err != nil || m.watcher.auditor.PassCount() < passes+3 {
 			t.Errorf("after %d more passes the node stopped for %v, want 3 and no stop",
-				m.watcher.auditor.Passes()-passes, err)
+				m.watcher.auditor.PassCount()-passes, err)
 		}
 	})
 }
@@ -175,7 +175,7 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 				flip(t, m, test.key(c, m), test.at)
 				c.eventually("the end of the node", func() bool { return m.replica.Supervisor().Failure() != nil })
 				var stop *StopError
-				var fault *audit.Fault
+				var fault *audit.VerificationError
 				err := m.replica.Supervisor().Failure()
 				if !errors.As(err, &stop) || stop.Code != ExitCorruptState || !errors.As(err, &fault) {
 					t.Fatalf("the node stopped for %v, want a fault of the audit and exit code %d", err, ExitCorruptState)
@@ -228,7 +228,7 @@ func TestAuditNoticesAMissingRoot(t *testing.T) {
 		}
 
 		c.eventually("the end of the node", func() bool { return m.replica.Supervisor().Failure() != nil })
-		var fault *audit.Fault
+		var fault *audit.VerificationError
 		err := m.replica.Supervisor().Failure()
 		if !errors.As(err, &fault) || !strings.Contains(fault.Error(), "root 0 of level 3 of the log of 310000") {
 			t.Errorf("the node stopped for %v, want a fault that names the root", err)
@@ -256,12 +256,12 @@ func TestAuditResumesAfterARestart(t *testing.T) {
 			}
 		}
 
-		c.eventually("some of the audit", func() bool { return m.watcher.auditor.Signatures() > 250 })
+		c.eventually("some of the audit", func() bool { return m.watcher.auditor.SignatureCount() > 250 })
 		c.stop(m)
 		c.start(m)
 		c.leader()
-		c.eventually("the rest of the audit", func() bool { return m.watcher.auditor.Passes() > 0 })
-		if got := m.watcher.auditor.Signatures(); got > batches-100 {
+		c.eventually("the rest of the audit", func() bool { return m.watcher.auditor.PassCount() > 0 })
+		if got := m.watcher.auditor.SignatureCount(); got > batches-100 {
 			t.Errorf("after a restart the pass verified %d signatures, want only the rest of %d", got, batches)
 		}
 	})
@@ -274,7 +274,7 @@ func TestAuditOfOneLog(t *testing.T) {
 		m := c.nodes[0]
 		flip(t, m, store.PartKey(consensustest.ForeignProvince, 0, 0), 5)
 
-		auditor := audit.New(audit.Config{View: m.replica.Store().View, Pin: m.cfg.Pin, Rate: 1000})
+		auditor := audit.New(audit.Config{OpenView: m.replica.Store().View, Pin: m.cfg.Pin, SignatureRate: 1000})
 		if err := auditor.Check(t.Context(), own, nil); err != nil {
 			t.Errorf("Check(the own province) = %v, want nil", err)
 		}

@@ -56,14 +56,14 @@ func startWatcher(r *Registry) *watcher {
 	w := &watcher{cfg: cfg, replica: rep, peers: r.peers, clocks: r.leader.Clocks}
 	w.canary = disk.New(disk.Config{FS: cfg.Disk(), Dir: cfg.Dir, Every: cfg.CanaryInterval, Limit: cfg.DiskTimeout})
 	w.auditor = audit.New(audit.Config{
-		View:   rep.Store().View,
-		Pin:    cfg.Pin,
-		FS:     cfg.Disk(),
-		Dir:    cfg.Dir,
-		Rate:   max(cfg.AuditRate, 1),
-		Share:  cfg.AuditCPUShare,
-		Every:  cfg.AuditInterval,
-		Logger: cfg.Logger,
+		OpenView:      rep.Store().View,
+		Pin:           cfg.Pin,
+		FS:            cfg.Disk(),
+		Dir:           cfg.Dir,
+		SignatureRate: max(cfg.AuditRate, 1),
+		MaxDutyCycle:  cfg.AuditCPUShare,
+		Interval:      cfg.AuditInterval,
+		Logger:        cfg.Logger,
 	})
 	supervisor := rep.Supervisor()
 	supervisor.Go(func() error {

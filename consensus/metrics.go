@@ -229,8 +229,8 @@ func (w *watcher) collectDisk(emit emitFunc) {
 	emit("state_write_stalled", boolToFloat(health.StoreProblems.Stalled))
 	emit("disk_canary_seconds", health.CanaryLatency.Seconds())
 	emit("disk_reserve_bytes", float64(health.ReservedBytes))
-	emit("audit_signatures_total", float64(w.auditor.Signatures()))
-	emit("audit_passes_total", float64(w.auditor.Passes()))
+	emit("audit_signatures_total", float64(w.auditor.SignatureCount()))
+	emit("audit_passes_total", float64(w.auditor.PassCount()))
 	if w.cfg.FS == nil {
 		if usage, err := store.Disk.GetDiskUsage(w.cfg.Dir); err == nil {
 			emit("disk_free_bytes", float64(usage.AvailBytes))

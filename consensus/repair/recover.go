@@ -207,7 +207,7 @@ func recoverCopy(ctx context.Context, srcDir string, cfg replica.Config, opts Re
 		// Audit only the local log, because the province is down meanwhile and will sign only that
 		// log. The background audit covers the other logs.
 		const unlimitedRate = 1 << 30
-		auditor := audit.New(audit.Config{View: rep.Store().View, Pin: cfg.Pin, Rate: unlimitedRate})
+		auditor := audit.New(audit.Config{OpenView: rep.Store().View, Pin: cfg.Pin, SignatureRate: unlimitedRate})
 		if err := auditor.Check(ctx, cfg.LocalProvince, opts.Progress); err != nil {
 			return fmt.Errorf("the state does not verify: %w", err)
 		}

@@ -90,14 +90,14 @@ func (r *Registry) Run(ctx context.Context) error {
 func (r *Registry) runAudit(ctx context.Context) {
 	openView := func() (*store.View, error) { return r.store.Load().View() }
 	auditor := audit.New(audit.Config{
-		View:   openView,
-		Pin:    r.cfg.Pin,
-		FS:     r.cfg.FS,
-		Dir:    r.cfg.dataDir(),
-		Rate:   500,
-		Share:  0.03,
-		Every:  6 * time.Hour,
-		Logger: r.cfg.Logger,
+		OpenView:      openView,
+		Pin:           r.cfg.Pin,
+		FS:            r.cfg.FS,
+		Dir:           r.cfg.dataDir(),
+		SignatureRate: 500,
+		MaxDutyCycle:  0.03,
+		Interval:      6 * time.Hour,
+		Logger:        r.cfg.Logger,
 	})
 	if err := auditor.Run(ctx); err != nil {
 		r.stop(disk.Damaged(r.cfg.dataDir(), fmt.Errorf("the state does not verify: %w", err)))

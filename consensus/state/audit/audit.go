@@ -5,11 +5,11 @@
 // committed. A dishonest leader or a corrupt disk could thus leave data in the state that nobody
 // signed. An Auditor therefore checks, pass after pass, the chain of national lists from the
 // configured first one on, all trust lists, the heads, the status batches and the data derived from
-// them. It returns a Fault for what does not verify.
+// them. It returns a VerificationError for data that does not verify.
 //
 // It reads the local database in rate-limited chunks and never modifies it. It saves its progress
-// in a file and resumes there after a restart, so restarting does not hide a fault: it is the first
-// thing found again.
+// in a file and resumes there after a restart, so restarting does not hide a problem: that problem
+// is the first thing found again.
 package audit
 
 import (
@@ -29,66 +29,67 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A Fault says which entry of the state does not verify.
-type Fault struct {
+// A VerificationError says which entry of the state does not verify.
+type VerificationError struct {
 	Entry string
 	Err   error
 }
 
 // Error names the entry first.
-func (f *Fault) Error() string { return f.Entry + ": " + f.Err.Error() }
+func (e *VerificationError) Error() string { return e.Entry + ": " + e.Err.Error() }
 
 // Unwrap returns the cause.
-func (f *Fault) Unwrap() error { return f.Err }
+func (e *VerificationError) Unwrap() error { return e.Err }
 
-func faulty(err error, entry string, args ...any) error {
-	return &Fault{Entry: fmt.Sprintf(entry, args...), Err: err}
+func newVerificationError(err error, entryFormat string, args ...any) error {
+	return &VerificationError{Entry: fmt.Sprintf(entryFormat, args...), Err: err}
 }
 
-// Config configures an Auditor. Share is optional, and Check needs only View, Pin and Rate.
+// Config configures an Auditor. MaxDutyCycle is optional, and Check needs only OpenView, Pin and
+// SignatureRate.
 type Config struct {
-	View   func() (*store.View, error) // returns the current state; the audit closes it
-	Pin    trust.Digest                // of the first national list
-	FS     vfs.FS
-	Dir    string        // directory of the progress file
-	Rate   int           // maximum signatures per second
-	Share  float64       // maximum fraction of time spent working; 0: unlimited
-	Every  time.Duration // pause between passes
-	Logger *slog.Logger
+	OpenView      func() (*store.View, error) // returns the current state; the audit closes it
+	Pin           trust.Digest                // of the first national list
+	FS            vfs.FS
+	Dir           string        // directory of the progress file
+	SignatureRate int           // maximum signatures per second
+	MaxDutyCycle  float64       // maximum fraction of time spent working; 0 means no limit
+	Interval      time.Duration // pause between passes
+	Logger        *slog.Logger
 }
 
 // An Auditor audits one state. Run is called once; the counts may be read by any goroutine.
 type Auditor struct {
-	cfg   Config
-	limit *rate.Limiter
+	cfg     Config
+	limiter *rate.Limiter
 
-	at     progress
-	saved  time.Time
-	logged time.Time
-	owed   time.Duration // pause earned by past work and not yet taken
+	progress     progress
+	savedAt      time.Time
+	loggedAt     time.Time
+	pendingPause time.Duration // pause earned by past work and not yet taken
 
-	signatures, passes atomic.Uint64
+	signatureCount, passCount atomic.Uint64
 }
 
 // New returns an auditor. Run starts it.
 func New(cfg Config) *Auditor {
-	return &Auditor{cfg: cfg, limit: rate.NewLimiter(rate.Limit(cfg.Rate), max(cfg.Rate/10, 64))}
+	return &Auditor{cfg: cfg, limiter: rate.NewLimiter(rate.Limit(cfg.SignatureRate), max(cfg.SignatureRate/10, 64))}
 }
 
-// Signatures returns how many signatures were verified since the start.
-func (a *Auditor) Signatures() uint64 { return a.signatures.Load() }
+// SignatureCount returns how many signatures were verified since the start.
+func (a *Auditor) SignatureCount() uint64 { return a.signatureCount.Load() }
 
-// Passes returns how many passes over everything were completed since the start.
-func (a *Auditor) Passes() uint64 { return a.passes.Load() }
+// PassCount returns how many passes over everything were completed since the start.
+func (a *Auditor) PassCount() uint64 { return a.passCount.Load() }
 
-// Run audits until ctx is done (nil) or it finds a *Fault. The first pass starts after a minute, or
-// after Every if that is shorter.
+// Run audits until ctx is done, in which case it returns nil, or until it finds a
+// *VerificationError. The first pass starts after a minute, or after Interval if that is shorter.
 func (a *Auditor) Run(ctx context.Context) error {
-	a.at = a.load()
-	a.logged = time.Now()
-	defer a.save()
+	a.progress = a.loadProgress()
+	a.loggedAt = time.Now()
+	defer a.saveProgress()
 
-	pause := time.NewTimer(min(a.cfg.Every, time.Minute))
+	pause := time.NewTimer(min(a.cfg.Interval, time.Minute))
 	defer pause.Stop()
 
 	for {
@@ -98,7 +99,7 @@ func (a *Auditor) Run(ctx context.Context) error {
 			return nil
 		}
 
-		err := a.pass(ctx)
+		err := a.runPass(ctx)
 		if ctx.Err() != nil || errors.Is(err, store.ErrClosed) {
 			return nil
 		}
@@ -107,42 +108,43 @@ func (a *Auditor) Run(ctx context.Context) error {
 			return err
 		}
 
-		a.passes.Add(1)
-		a.cfg.Logger.Info("the state was audited", "signatures", a.Signatures())
-		a.at = progress{}
-		a.save()
-		pause.Reset(a.cfg.Every)
+		a.passCount.Add(1)
+		a.cfg.Logger.Info("the state was audited", "signatures", a.SignatureCount())
+		a.progress = progress{}
+		a.saveProgress()
+		pause.Reset(a.cfg.Interval)
 	}
 }
 
-// Check audits all documents and the log of one province, and leaves the saved progress alone. It
-// calls report, which may be nil, with numbers of leaves. It returns a *Fault, a read error or nil.
-func (a *Auditor) Check(ctx context.Context, code trust.Province, report func(done, total uint64)) error {
-	if _, err := a.documents(ctx); err != nil {
+// Check audits all documents and the log of one province, and does not change the saved progress.
+// It calls report, which may be nil, with the number of leaves audited and the total. It returns a
+// *VerificationError, a read error or nil.
+func (a *Auditor) Check(ctx context.Context, province trust.Province, report func(done, total uint64)) error {
+	if _, err := a.auditDocuments(ctx); err != nil {
 		return err
 	}
 
-	a.at = progress{Province: code}
-	return a.log(ctx, code, report)
+	a.progress = progress{Province: province}
+	return a.auditLog(ctx, province, report)
 }
 
-// pass audits the documents and then the logs, resuming from the saved progress.
-func (a *Auditor) pass(ctx context.Context) error {
-	codes, err := a.documents(ctx)
+// runPass audits the documents and then the logs, resuming from the saved progress.
+func (a *Auditor) runPass(ctx context.Context) error {
+	provinces, err := a.auditDocuments(ctx)
 	if err != nil {
 		return err
 	}
 
-	for _, code := range codes {
-		if code < a.at.Province {
+	for _, province := range provinces {
+		if province < a.progress.Province {
 			continue
 		}
 
-		if code != a.at.Province {
-			a.at = progress{Province: code}
+		if province != a.progress.Province {
+			a.progress = progress{Province: province}
 		}
 
-		if err := a.log(ctx, code, a.record); err != nil {
+		if err := a.auditLog(ctx, province, a.recordProgress); err != nil {
 			return err
 		}
 	}
@@ -150,16 +152,16 @@ func (a *Auditor) pass(ctx context.Context) error {
 	return nil
 }
 
-// verified counts n signatures and waits for the rate limit.
-func (a *Auditor) verified(ctx context.Context, n int) error {
-	a.signatures.Add(uint64(n))
-	return a.wait(ctx, n)
+// countSignatures counts n signatures and waits for the rate limit.
+func (a *Auditor) countSignatures(ctx context.Context, n int) error {
+	a.signatureCount.Add(uint64(n))
+	return a.waitForRateLimit(ctx, n)
 }
 
-func (a *Auditor) wait(ctx context.Context, n int) error {
+func (a *Auditor) waitForRateLimit(ctx context.Context, n int) error {
 	for n > 0 {
-		step := min(n, a.limit.Burst())
-		if err := a.limit.WaitN(ctx, step); err != nil {
+		step := min(n, a.limiter.Burst())
+		if err := a.limiter.WaitN(ctx, step); err != nil {
 			return err
 		}
 
@@ -169,22 +171,22 @@ func (a *Auditor) wait(ctx context.Context, n int) error {
 	return nil
 }
 
-// throttle pauses after work to stay within Share. It uses measured time, because comparing an
-// event takes 2 µs if it is cached and 100 µs otherwise.
-func (a *Auditor) throttle(ctx context.Context, worked time.Duration) error {
-	if a.cfg.Share <= 0 || a.cfg.Share >= 1 {
+// throttle pauses after work to stay within MaxDutyCycle. It uses measured time, because comparing
+// an event takes 2 µs if it is cached and 100 µs otherwise.
+func (a *Auditor) throttle(ctx context.Context, workTime time.Duration) error {
+	if a.cfg.MaxDutyCycle <= 0 || a.cfg.MaxDutyCycle >= 1 {
 		return nil
 	}
 
-	a.owed += time.Duration(float64(worked) * (1 - a.cfg.Share) / a.cfg.Share)
-	if a.owed < minPause {
+	a.pendingPause += time.Duration(float64(workTime) * (1 - a.cfg.MaxDutyCycle) / a.cfg.MaxDutyCycle)
+	if a.pendingPause < minPause {
 		return nil
 	}
 
-	pause := time.NewTimer(a.owed)
+	pause := time.NewTimer(a.pendingPause)
 	defer pause.Stop()
 
-	a.owed = 0
+	a.pendingPause = 0
 	select {
 	case <-pause.C:
 		return nil
@@ -196,99 +198,99 @@ func (a *Auditor) throttle(ctx context.Context, worked time.Duration) error {
 // minPause avoids many short timers.
 const minPause = 10 * time.Millisecond
 
-// documents verifies everything but the logs and returns the provinces that have a log.
-func (a *Auditor) documents(ctx context.Context) ([]trust.Province, error) {
-	v, err := a.cfg.View()
+// auditDocuments verifies everything but the logs and returns the provinces that have a log.
+func (a *Auditor) auditDocuments(ctx context.Context) ([]trust.Province, error) {
+	view, err := a.cfg.OpenView()
 	if err != nil {
 		return nil, err
 	}
-	defer v.Close()
+	defer view.Close()
 
-	entries, national, err := a.nationalChain(ctx, v)
+	entriesByProvince, nationalList, err := a.auditNationalChain(ctx, view)
 	if err != nil {
 		return nil, err
 	}
 
-	var codes []trust.Province
+	var provinces []trust.Province
 	lower, upper := store.AllProvinces()
-	err = v.Scan(lower, upper, func(key, _ []byte) error {
-		codes = append(codes, store.ProvinceOf(key))
+	err = view.Scan(lower, upper, func(key, _ []byte) error {
+		provinces = append(provinces, store.ProvinceOf(key))
 		return nil
 	})
 	if err != nil {
-		return nil, faulty(err, "the records of the provinces")
+		return nil, newVerificationError(err, "the records of the provinces")
 	}
 
-	for _, code := range codes {
-		if err := a.lists(ctx, v, code, entries[code]); err != nil {
+	for _, province := range provinces {
+		if err := a.auditTrustLists(ctx, view, province, entriesByProvince[province]); err != nil {
 			return nil, err
 		}
 
-		if err := a.findings(ctx, v, code, national); err != nil {
+		if err := a.auditFindings(ctx, view, province, nationalList); err != nil {
 			return nil, err
 		}
 
-		if err := a.heads(ctx, v, code, entries[code]); err != nil {
+		if err := a.auditHeads(ctx, view, province, entriesByProvince[province]); err != nil {
 			return nil, err
 		}
 	}
 
-	return codes, nil
+	return provinces, nil
 }
 
-// nationalChain verifies the national lists from the pin on. It returns each province's entries
-// with distinct epochs or keys, newest first, because older documents were signed under older
-// entries. It also returns the list in force, or nil.
-func (a *Auditor) nationalChain(
+// auditNationalChain verifies the national lists from the pin on. It returns each province's
+// entries with distinct epochs or keys, newest first, because older documents were signed under
+// older entries. It also returns the list in force, or nil.
+func (a *Auditor) auditNationalChain(
 	ctx context.Context,
 	v *store.View,
 ) (map[trust.Province][]*national.Province, *national.Document, error) {
 	entries := map[trust.Province][]*national.Province{}
-	var last *national.Document
+	var latestList *national.Document
 	err := v.Scan(store.NationalKey(0), store.NationalEnd(), func(key, raw []byte) error {
-		d, err := national.Read(raw)
+		doc, err := national.Read(raw)
 		if err != nil {
-			return faulty(err, "the national list after number %d", numberOf(last))
+			return newVerificationError(err, "the national list after number %d", sequenceOf(latestList))
 		}
 
-		if last == nil {
-			err = d.CheckPinned(a.cfg.Pin)
+		if latestList == nil {
+			err = doc.CheckPinned(a.cfg.Pin)
 		} else {
-			err = d.CheckFollows(last)
+			err = doc.CheckFollows(latestList)
 		}
 
-		if err == nil && string(key) != string(store.NationalKey(d.Sequence)) {
+		if err == nil && string(key) != string(store.NationalKey(doc.Sequence)) {
 			err = errors.New("it is stored under another number")
 		}
 
 		if err != nil {
-			return faulty(err, "national list %d", d.Sequence)
+			return newVerificationError(err, "national list %d", doc.Sequence)
 		}
 
-		last = d
-		for i := range d.Provinces {
-			p := &d.Provinces[i]
-			if held := entries[p.Code]; len(held) == 0 || !sameKeys(held[len(held)-1], p) {
-				entries[p.Code] = append(held, p)
+		latestList = doc
+		for i := range doc.Provinces {
+			p := &doc.Provinces[i]
+			if history := entries[p.Code]; len(history) == 0 || !sameKeys(history[len(history)-1], p) {
+				entries[p.Code] = append(history, p)
 			}
 		}
 
-		return a.verified(ctx, 2*d.Threshold)
+		return a.countSignatures(ctx, 2*doc.Threshold)
 	})
 
-	var fault *Fault
-	if err != nil && !errors.As(err, &fault) && ctx.Err() == nil {
-		err = faulty(err, "the national lists")
+	var verificationErr *VerificationError
+	if err != nil && !errors.As(err, &verificationErr) && ctx.Err() == nil {
+		err = newVerificationError(err, "the national lists")
 	}
 
-	for _, held := range entries {
-		slices.Reverse(held)
+	for _, history := range entries {
+		slices.Reverse(history)
 	}
 
-	return entries, last, err
+	return entries, latestList, err
 }
 
-func numberOf(d *national.Document) uint64 {
+func sequenceOf(d *national.Document) uint64 {
 	if d == nil {
 		return 0
 	}
@@ -297,7 +299,7 @@ func numberOf(d *national.Document) uint64 {
 }
 
 func sameKeys(a, b *national.Province) bool {
-	same := func(x, y national.Key) bool { return x.Key.Equal(y.Key) }
+	sameKey := func(x, y national.Key) bool { return x.Key.Equal(y.Key) }
 	return a.Epoch == b.Epoch && a.ListThreshold == b.ListThreshold &&
-		slices.EqualFunc(a.ListKeys, b.ListKeys, same) && slices.EqualFunc(a.HeadKeys, b.HeadKeys, same)
+		slices.EqualFunc(a.ListKeys, b.ListKeys, sameKey) && slices.EqualFunc(a.HeadKeys, b.HeadKeys, sameKey)
 }

@@ -14,9 +14,10 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// underAny returns nil if check accepts any entry, and otherwise the error for the newest one.
-func underAny(entries []*national.Province, check func(*national.Province) error) error {
-	first := errors.New("no national list names the province")
+// checkAgainstAny returns nil if check accepts any entry, and otherwise the error for the newest
+// one.
+func checkAgainstAny(entries []*national.Province, check func(*national.Province) error) error {
+	firstErr := errors.New("no national list names the province")
 	for i, e := range entries {
 		err := check(e)
 		if err == nil {
@@ -24,78 +25,79 @@ func underAny(entries []*national.Province, check func(*national.Province) error
 		}
 
 		if i == 0 {
-			first = err
+			firstErr = err
 		}
 	}
 
-	return first
+	return firstErr
 }
 
-// lists verifies every stored trust list of the province.
-func (a *Auditor) lists(ctx context.Context, v *store.View, code trust.Province, entries []*national.Province) error {
-	return eachList(v, code, func(l *list.Document) error {
-		if err := underAny(entries, l.CheckSigned); err != nil {
-			return faulty(err, "trust list %d of %s (%s)", l.Number, code, l.Digest.Short())
+// auditTrustLists verifies every stored trust list of the province.
+func (a *Auditor) auditTrustLists(ctx context.Context, v *store.View, province trust.Province, entries []*national.Province) error {
+	return eachList(v, province, func(l *list.Document) error {
+		if err := checkAgainstAny(entries, l.CheckSigned); err != nil {
+			return newVerificationError(err, "trust list %d of %s (%s)", l.Number, province, l.Digest.Short())
 		}
 
-		return a.verified(ctx, entries[0].ListThreshold)
+		return a.countSignatures(ctx, entries[0].ListThreshold)
 	})
 }
 
 // eachList calls f with each current or past trust list of a province.
-func eachList(v *store.View, code trust.Province, f func(*list.Document) error) error {
-	var inner error
-	lower, upper := store.Lists(code)
+func eachList(v *store.View, province trust.Province, f func(*list.Document) error) error {
+	var callbackErr error
+	lower, upper := store.Lists(province)
 	err := v.Scan(lower, upper, func(key, raw []byte) error {
-		l, err := state.ReadList(raw)
+		doc, err := state.ReadList(raw)
 		if err != nil {
-			inner = faulty(err, "a trust list of %s", code)
-			return inner
+			callbackErr = newVerificationError(err, "a trust list of %s", province)
+			return callbackErr
 		}
 
-		if string(key) != string(store.ListKey(code, l.Digest)) || l.Province != code {
-			inner = faulty(errors.New("it is stored under another digest or province"), "trust list %d of %s (%s)",
-				l.Number, code, l.Digest.Short())
-			return inner
+		if string(key) != string(store.ListKey(province, doc.Digest)) || doc.Province != province {
+			callbackErr = newVerificationError(errors.New("it is stored under another digest or province"), "trust list %d of %s (%s)",
+				doc.Number, province, doc.Digest.Short())
+			return callbackErr
 		}
 
-		inner = f(l)
-		return inner
+		callbackErr = f(doc)
+		return callbackErr
 	})
-	if err != nil && inner == nil {
-		return faulty(err, "the trust lists of %s", code)
+	if err != nil && callbackErr == nil {
+		return newVerificationError(err, "the trust lists of %s", province)
 	}
 
-	return inner
+	return callbackErr
 }
 
-// heads verifies the province's head, and both heads of a proof that it contradicted itself.
-func (a *Auditor) heads(ctx context.Context, v *store.View, code trust.Province, entries []*national.Province) error {
-	docs, err := state.EquivocationHeads(v, code)
+// auditHeads verifies the province's head, and both heads of a proof that the province contradicted
+// itself.
+func (a *Auditor) auditHeads(ctx context.Context, v *store.View, province trust.Province, entries []*national.Province) error {
+	docs, err := state.EquivocationHeads(v, province)
 	if err != nil {
-		return faulty(err, "the proof of a contradiction of %s", code)
+		return newVerificationError(err, "the proof of a contradiction of %s", province)
 	}
 
-	raw, err := v.Load(store.HeadKey(code))
+	raw, err := v.Load(store.HeadKey(province))
 	if err != nil {
-		return faulty(err, "the head of %s", code)
+		return newVerificationError(err, "the head of %s", province)
 	}
 
 	if raw != nil {
 		d, err := head.Read(raw)
 		if err != nil {
-			return faulty(err, "the head of %s", code)
+			return newVerificationError(err, "the head of %s", province)
 		}
 
 		docs = append(docs, d)
 	}
 
 	for _, d := range docs {
-		if err := underAny(entries, d.CheckSigned); err != nil {
-			return faulty(err, "head %d of %s in epoch %d", d.Sequence, code, d.Epoch)
+		if err := checkAgainstAny(entries, d.CheckSigned); err != nil {
+			return newVerificationError(err, "head %d of %s in epoch %d", d.Sequence, province, d.Epoch)
 		}
 
-		if err := a.verified(ctx, 1); err != nil {
+		if err := a.countSignatures(ctx, 1); err != nil {
 			return err
 		}
 	}
@@ -103,10 +105,10 @@ func (a *Auditor) heads(ctx context.Context, v *store.View, code trust.Province,
 	return nil
 }
 
-// statusKeys returns the status keys of all stored trust lists of the province.
-func statusKeys(v *store.View, code trust.Province) (map[trust.KeyID]*sm2sig.PublicKey, error) {
+// loadStatusKeys returns the status keys of all stored trust lists of the province.
+func loadStatusKeys(v *store.View, province trust.Province) (map[trust.KeyID]*sm2sig.PublicKey, error) {
 	keys := map[trust.KeyID]*sm2sig.PublicKey{}
-	err := eachList(v, code, func(l *list.Document) error {
+	err := eachList(v, province, func(l *list.Document) error {
 		for _, key := range l.AllStatusKeys() {
 			keys[key.ID()] = key
 		}
@@ -117,46 +119,46 @@ func statusKeys(v *store.View, code trust.Province) (map[trust.KeyID]*sm2sig.Pub
 	return keys, err
 }
 
-// findings re-evaluates a province's trust list in force and compares the result with the leader's
-// stored findings. It verifies about one signature per anchor without pausing.
-func (a *Auditor) findings(ctx context.Context, v *store.View, code trust.Province, n *national.Document) error {
-	stored, err := state.LoadListFacts(v, code)
-	if err != nil || stored == nil || n == nil {
+// auditFindings re-evaluates a province's trust list in force and compares the result with the
+// leader's stored findings. It verifies about one signature per anchor without pausing.
+func (a *Auditor) auditFindings(ctx context.Context, v *store.View, province trust.Province, nationalList *national.Document) error {
+	storedFacts, err := state.LoadListFacts(v, province)
+	if err != nil || storedFacts == nil || nationalList == nil {
 		return err
 	}
 
-	entry, listed := n.Province(code)
+	entry, listed := nationalList.Province(province)
 	if !listed {
 		return nil
 	}
 
-	fault := func(err error) error {
-		return faulty(err, "the findings of trust list %d of %s (%s)",
-			stored.Summary.Number, code, stored.Summary.Digest.Short())
+	wrapErr := func(err error) error {
+		return newVerificationError(err, "the findings of trust list %d of %s (%s)",
+			storedFacts.Summary.Number, province, storedFacts.Summary.Digest.Short())
 	}
 
-	raw, err := v.Load(store.ListKey(code, stored.Summary.Digest))
+	raw, err := v.Load(store.ListKey(province, storedFacts.Summary.Digest))
 	if err != nil {
-		return fault(err)
+		return wrapErr(err)
 	}
 
 	if raw == nil {
-		return fault(errors.New("the list is missing"))
+		return wrapErr(errors.New("the list is missing"))
 	}
 
-	begun := time.Now()
-	l, err := state.ReadList(raw)
+	startedAt := time.Now()
+	doc, err := state.ReadList(raw)
 	if err != nil {
-		return fault(err)
+		return wrapErr(err)
 	}
 
-	if err := state.CheckListFacts(stored, state.EvaluateList(l, entry, n.Roots)); err != nil {
-		return fault(err)
+	if err := state.CheckListFacts(storedFacts, state.EvaluateList(doc, entry, nationalList.Roots)); err != nil {
+		return wrapErr(err)
 	}
 
-	if err := a.throttle(ctx, time.Since(begun)); err != nil {
+	if err := a.throttle(ctx, time.Since(startedAt)); err != nil {
 		return err
 	}
 
-	return a.verified(ctx, len(l.List.Anchors))
+	return a.countSignatures(ctx, len(doc.List.Anchors))
 }

@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	progressFile = "audit.json"
-	maxProgress  = 16 << 10
-	saveEvery    = 10 * time.Second
-	logEvery     = 10 * time.Minute
+	progressFile     = "audit.json"
+	maxProgressBytes = 16 << 10
+	saveInterval     = 10 * time.Second
+	logInterval      = 10 * time.Minute
 )
 
 // progress is the position of a pass: the tree of the verified leaves of Province. All earlier
@@ -26,13 +26,13 @@ type progress struct {
 	Epoch    uint64         `json:"epoch"`
 	Tree     []byte         `json:"tree"`
 
-	tree  *statuslog.Tree
-	total uint64 // leaves in the log
+	tree    *statuslog.Tree
+	logSize uint64
 }
 
-// follow restarts the province's audit if its log was replaced.
-func (p *progress) follow(log state.StoredLog) {
-	p.total = log.Tree.Size()
+// syncWithLog restarts the province's audit if its log was replaced.
+func (p *progress) syncWithLog(log state.StoredLog) {
+	p.logSize = log.Tree.Size()
 
 	if p.tree == nil && len(p.Tree) > 0 {
 		if tree, err := statuslog.UnmarshalTree(p.Tree); err == nil {
@@ -46,10 +46,10 @@ func (p *progress) follow(log state.StoredLog) {
 	}
 }
 
-// load returns the saved progress. It starts over if the file is missing or damaged, because a
-// corrupt tree would cause a false alarm.
-func (a *Auditor) load() progress {
-	raw, err := store.ReadChecked(a.cfg.FS, a.cfg.FS.PathJoin(a.cfg.Dir, progressFile), maxProgress)
+// loadProgress returns the saved progress. It starts over if the file is missing or corrupt,
+// because a corrupt tree would cause a false alarm.
+func (a *Auditor) loadProgress() progress {
+	raw, err := store.ReadChecked(a.cfg.FS, a.cfg.FS.PathJoin(a.cfg.Dir, progressFile), maxProgressBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return progress{}
 	}
@@ -67,22 +67,22 @@ func (a *Auditor) load() progress {
 	return p
 }
 
-// record saves and logs the progress of a background pass when either is due.
-func (a *Auditor) record(done, total uint64) {
-	if time.Since(a.saved) >= saveEvery {
-		a.save()
+// recordProgress saves and logs the progress of a background pass when either is due.
+func (a *Auditor) recordProgress(done, total uint64) {
+	if time.Since(a.savedAt) >= saveInterval {
+		a.saveProgress()
 	}
 
-	if time.Since(a.logged) >= logEvery {
-		a.logged = time.Now()
-		a.cfg.Logger.Info("auditing a status log", "log", a.at.Province, "leaves", done, "of", total)
+	if time.Since(a.loggedAt) >= logInterval {
+		a.loggedAt = time.Now()
+		a.cfg.Logger.Info("auditing a status log", "log", a.progress.Province, "leaves", done, "of", total)
 	}
 }
 
-// save writes the progress. A failure only causes repeated work.
-func (a *Auditor) save() {
-	a.saved = time.Now()
-	p := a.at
+// saveProgress writes the progress. A failure only causes repeated work.
+func (a *Auditor) saveProgress() {
+	a.savedAt = time.Now()
+	p := a.progress
 
 	// Until the audit resumes, only the loaded Tree has the position.
 	if p.tree != nil {

@@ -23,12 +23,12 @@ func TestProgressBetweenPasses(t *testing.T) {
 	}
 
 	a := &Auditor{cfg: Config{FS: fs, Dir: "d", Logger: slog.New(slog.NewTextHandler(&log, nil))}}
-	a.save()
+	a.saveProgress()
 	if _, err := fs.Stat("d/" + progressFile); err != nil {
 		t.Fatal(err)
 	}
 
-	if p := a.load(); p.Province != "" || log.Len() > 0 {
+	if p := a.loadProgress(); p.Province != "" || log.Len() > 0 {
 		t.Errorf("load() = a pass over %q, and it logged %q; want the beginning, and nothing logged",
 			p.Province, log.String())
 	}
@@ -36,11 +36,11 @@ func TestProgressBetweenPasses(t *testing.T) {
 
 // A node that stops before its audit has resumed keeps the position.
 func TestProgressSurvivesAShortRun(t *testing.T) {
-	cfg := Config{FS: vfs.Default, Dir: t.TempDir(), Every: time.Hour, Logger: slog.New(slog.DiscardHandler)}
+	cfg := Config{FS: vfs.Default, Dir: t.TempDir(), Interval: time.Hour, Logger: slog.New(slog.DiscardHandler)}
 	first := New(cfg)
-	first.at = progress{Province: "310000", tree: statuslog.NewTree()}
-	first.at.tree.Append([]byte("leaf"))
-	first.save()
+	first.progress = progress{Province: "310000", tree: statuslog.NewTree()}
+	first.progress.tree.Append([]byte("leaf"))
+	first.saveProgress()
 
 	stopped, stop := context.WithCancel(t.Context())
 	stop()
@@ -48,7 +48,7 @@ func TestProgressSurvivesAShortRun(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	tree, err := statuslog.UnmarshalTree(New(cfg).load().Tree)
+	tree, err := statuslog.UnmarshalTree(New(cfg).loadProgress().Tree)
 	if err != nil || tree.Size() != 1 {
 		t.Errorf("the saved tree = %v, %v, want one leaf", tree, err)
 	}
