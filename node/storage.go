@@ -77,12 +77,12 @@ func Databases(cfg *config.Config, keys *atrest.Keys) map[string]cryptfs.Databas
 // checkStorageKeys returns an error if keys do not match the existing data.
 func checkStorageKeys(cfg *config.Config, keys *atrest.Keys) error {
 	stateDB, recordsDB := databasesOf(cfg, keys)
-	err := stateDB.Check(stateDB.dir)
+	err := stateDB.CheckKeys(stateDB.dir)
 	if err == nil {
-		err = recordsDB.Check(recordsDB.dir)
+		err = recordsDB.CheckKeys(recordsDB.dir)
 	}
 
-	if cryptfs.IsMismatch(err) {
+	if cryptfs.IsKeyMismatch(err) {
 		return err
 	}
 
@@ -105,8 +105,8 @@ func InspectStorage(cfg *config.Config) (report StorageReport, err error) {
 		}
 	}
 
-	if report.State, err = stateDB.Count(stateDB.dir); err == nil {
-		report.Records, err = recordsDB.Count(recordsDB.dir)
+	if report.State, err = stateDB.CountByKey(stateDB.dir); err == nil {
+		report.Records, err = recordsDB.CountByKey(recordsDB.dir)
 	}
 
 	return report, err

@@ -100,7 +100,7 @@ type Config struct {
 
 // Files describes how the records are stored.
 func (c Config) Files() cryptfs.Database {
-	return cryptfs.Database{Disk: c.FS, Keys: c.Keys, Name: "records"}
+	return cryptfs.Database{BaseFS: c.FS, Keys: c.Keys, Name: "records"}
 }
 
 // A Manager keeps the records of one node. Its methods are safe for concurrent use.

@@ -193,7 +193,7 @@ func (c *collector) storage() {
 	p := c.check("storage/headers", "状态和使用记录以 SM4-GCM 密文存储",
 		"hutong province key rotate storage; hutong node encrypt --from-plain")
 	survey, err := node.InspectStorage(c.cfg)
-	plain := survey.State[cryptfs.Plain] + survey.Records[cryptfs.Plain]
+	plain := survey.State[cryptfs.PlainKeyID] + survey.Records[cryptfs.PlainKeyID]
 	total := 0
 	for _, census := range []cryptfs.KeyCounts{survey.State, survey.Records} {
 		for _, n := range census {

@@ -127,7 +127,7 @@ func (r *Replica) openStore() (err error) {
 		}
 	}
 
-	if r.store, err = store.Open(storeCfg); cryptfs.IsMismatch(err) {
+	if r.store, err = store.Open(storeCfg); cryptfs.IsKeyMismatch(err) {
 		return err
 	} else if err != nil {
 		return fmt.Errorf("%w (is another process using the directory?)", err)

@@ -3,7 +3,7 @@
 //
 // Tables, write-ahead logs and manifests, and thereby all keys and values, are stored in the
 // SM4-GCM format of package atrest. Other files contain no data and stay plain. Each file is bound
-// to its name and to its database, so one that was altered or renamed reads as damaged. The names
+// to its name and to its database, so an altered or renamed file is reported as corrupt. The names
 // and approximate sizes of files remain visible, and a replacement of the whole database by an
 // older copy is not detected here.
 package cryptfs
@@ -23,36 +23,39 @@ import (
 
 // A Database describes how the files of one database are stored.
 type Database struct {
-	Disk vfs.FS
-	Keys *atrest.Keys // nil: plain
-	Name string       // a file is bound to this name and to its own, so it can only be moved to another directory
+	BaseFS vfs.FS
+	Keys   *atrest.Keys // nil disables encryption
+	Name   string       // Name identifies the database. Each file is bound to this name and to its file name, so it can be moved to another directory but not renamed.
 }
 
 // FS returns the file system for Pebble. A table is durable only after Close; Pebble closes a table
-// before it refers to it. Reading a file that is not authentic fails with a disk.DamagedError, so
-// call Check first to tell a missing key from damage.
+// before it refers to it. Reading a file that is not authentic fails with a disk.CorruptionError,
+// so call CheckKeys first to tell a missing key from corruption.
 func (d Database) FS() vfs.FS {
 	if d.Keys == nil {
-		return d.Disk
+		return d.BaseFS
 	}
 
-	return &encrypted{d.Disk, d}
+	return &encryptedFS{d.BaseFS, d}
 }
 
-func (d Database) purpose(path string) string { return d.Name + "/" + d.Disk.PathBase(path) }
+func (d Database) encryptionPurpose(path string) string {
+	return d.Name + "/" + d.BaseFS.PathBase(path)
+}
 
 func (d Database) isJournal(path string) bool {
-	return strings.HasSuffix(path, ".log") || strings.HasPrefix(d.Disk.PathBase(path), "MANIFEST-")
+	return strings.HasSuffix(path, ".log") || strings.HasPrefix(d.BaseFS.PathBase(path), "MANIFEST-")
 }
 
 func (d Database) hasData(path string) bool {
 	return d.isJournal(path) || strings.HasSuffix(path, ".sst") || strings.HasSuffix(path, ".blob")
 }
 
-// encrypt takes over the new file f, which is or will be at path.
-func (d Database) encrypt(f vfs.File, path string) (vfs.File, error) {
-	w := &writer{File: f, to: d.Keys.NewWriter(f, d.purpose(path)), journal: d.isJournal(path)}
-	if w.journal { // a crash must not leave frames behind a torn header
+// newWriter takes ownership of the new file f, which is or will be at path, and encrypts what is
+// written to it.
+func (d Database) newWriter(f vfs.File, path string) (vfs.File, error) {
+	w := &writer{File: f, encryptor: d.Keys.NewWriter(f, d.encryptionPurpose(path)), isJournal: d.isJournal(path)}
+	if w.isJournal { // a crash must not leave frames behind a torn header
 		if err := w.Sync(); err != nil {
 			return nil, errors.Join(err, f.Close())
 		}
@@ -61,15 +64,16 @@ func (d Database) encrypt(f vfs.File, path string) (vfs.File, error) {
 	return w, nil
 }
 
-// decrypt reads a journal whole. Pebble replaces a log with its memtable, and a manifest at 128 MiB.
-func (d Database) decrypt(f vfs.File, path string) (*io.SectionReader, error) {
+// openPlaintext returns a reader for the plaintext of f. A journal is read into memory in full:
+// Pebble replaces a log along with its memtable, and a manifest at 128 MiB.
+func (d Database) openPlaintext(f vfs.File, path string) (*io.SectionReader, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
 	}
 
 	if !d.isJournal(path) {
-		return d.Keys.NewReaderAt(f, info.Size(), d.purpose(path))
+		return d.Keys.NewReaderAt(f, info.Size(), d.encryptionPurpose(path))
 	}
 
 	data := make([]byte, info.Size())
@@ -80,64 +84,64 @@ func (d Database) decrypt(f vfs.File, path string) (*io.SectionReader, error) {
 	if len(data) <= atrest.HeaderSize && atrest.IsUnfinished(data) {
 		data = nil
 	} else {
-		data, err = d.Keys.DecryptJournal(data, d.purpose(path))
+		data, err = d.Keys.DecryptJournal(data, d.encryptionPurpose(path))
 	}
 
 	return io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))), err
 }
 
-type encrypted struct {
+type encryptedFS struct {
 	vfs.FS
-	of Database
+	db Database
 }
 
-func (e *encrypted) Unwrap() vfs.FS { return e.FS }
+func (e *encryptedFS) Unwrap() vfs.FS { return e.FS }
 
-func (e *encrypted) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error) {
+func (e *encryptedFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := e.FS.Create(path, c)
-	if err != nil || !e.of.hasData(path) {
+	if err != nil || !e.db.hasData(path) {
 		return f, err
 	}
 
-	return e.of.encrypt(f, path)
+	return e.db.newWriter(f, path)
 }
 
 // ReuseForWrite starts a new file, because overwriting would repeat nonces.
-func (e *encrypted) ReuseForWrite(old, path string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	if err := e.Remove(old); err != nil {
+func (e *encryptedFS) ReuseForWrite(oldPath, path string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	if err := e.Remove(oldPath); err != nil {
 		return nil, err
 	}
 
 	return e.Create(path, c)
 }
 
-func (e *encrypted) OpenReadWrite(string, vfs.DiskWriteCategory, ...vfs.OpenOption) (vfs.File, error) {
+func (e *encryptedFS) OpenReadWrite(string, vfs.DiskWriteCategory, ...vfs.OpenOption) (vfs.File, error) {
 	return nil, errors.ErrUnsupported
 }
 
-func (e *encrypted) Open(path string, opts ...vfs.OpenOption) (vfs.File, error) {
+func (e *encryptedFS) Open(path string, opts ...vfs.OpenOption) (vfs.File, error) {
 	f, err := e.FS.Open(path, opts...)
-	if err != nil || !e.of.hasData(path) {
+	if err != nil || !e.db.hasData(path) {
 		return f, err
 	}
 
-	plain, err := e.of.decrypt(f, path)
+	plaintext, err := e.db.openPlaintext(f, path)
 	if err != nil {
 		f.Close()
-		return nil, damage(path, err)
+		return nil, wrapCorruption(path, err)
 	}
 
-	return &reader{f, plain, path}, nil
+	return &reader{f, plaintext, path}, nil
 }
 
-func (e *encrypted) Stat(path string) (vfs.FileInfo, error) {
+func (e *encryptedFS) Stat(path string) (vfs.FileInfo, error) {
 	info, err := e.FS.Stat(path)
-	if err != nil || info.IsDir() || !e.of.hasData(path) {
+	if err != nil || info.IsDir() || !e.db.hasData(path) {
 		return info, err
 	}
 
-	if !e.of.isJournal(path) {
-		return sized{info, atrest.PlaintextSize(info.Size())}, nil
+	if !e.db.isJournal(path) {
+		return sizedFileInfo{info, atrest.PlaintextSize(info.Size())}, nil
 	}
 
 	f, err := e.Open(path)
@@ -149,22 +153,24 @@ func (e *encrypted) Stat(path string) (vfs.FileInfo, error) {
 	return f.Stat()
 }
 
-// IsMismatch reports whether err means that the storage keys do not fit data that may well be intact.
-func IsMismatch(err error) bool {
+// IsKeyMismatch reports whether err means that the storage keys do not match the data, which may
+// well be intact.
+func IsKeyMismatch(err error) bool {
 	return errors.Is(err, atrest.ErrMissingKey) || errors.Is(err, atrest.ErrNotEncrypted)
 }
 
-// damage names a file that is not authentic. It returns other errors unchanged.
-func damage(path string, err error) error {
-	if errors.Is(err, atrest.ErrAltered) || IsMismatch(err) {
-		return disk.Damaged(path, corruption{err})
+// wrapCorruption reports a file that fails authentication as corrupt. It returns other errors
+// unchanged.
+func wrapCorruption(path string, err error) error {
+	if errors.Is(err, atrest.ErrAltered) || IsKeyMismatch(err) {
+		return disk.Damaged(path, pebbleCorruptionError{err})
 	}
 
 	return err
 }
 
-// Pebble reports a corruption like a wrong checksum of its own.
-type corruption struct{ error }
+// A pebbleCorruptionError makes Pebble treat an error like one of its own checksum mismatches.
+type pebbleCorruptionError struct{ error }
 
-func (c corruption) Unwrap() error        { return c.error }
-func (c corruption) Is(target error) bool { return target == pebble.ErrCorruption }
+func (c pebbleCorruptionError) Unwrap() error        { return c.error }
+func (c pebbleCorruptionError) Is(target error) bool { return target == pebble.ErrCorruption }

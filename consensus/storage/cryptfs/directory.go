@@ -13,9 +13,9 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
-// Refusal turns an error of package atrest about the file at path into one for the operator. Only
-// altered data counts as damage.
-func Refusal(path string, err error) error {
+// ExplainError turns an error from package atrest about the file at path into an error for the
+// operator. Only altered data counts as corruption.
+func ExplainError(path string, err error) error {
 	switch {
 	case errors.Is(err, atrest.ErrMissingKey):
 		return fmt.Errorf("reading %s: %w; restore the key and keep the data", path, err)
@@ -27,19 +27,20 @@ func Refusal(path string, err error) error {
 		)
 	}
 
-	return damage(path, err)
+	return wrapCorruption(path, err)
 }
 
-// walk calls f with the start of each file below dir that has data. It skips files that vanish.
-func (d Database) walk(dir string, f func(path string, header []byte) error) error {
-	names, err := d.Disk.List(dir)
+// walkHeaders calls f with the start of each file below dir that has data. It skips files that
+// vanish.
+func (d Database) walkHeaders(dir string, f func(path string, header []byte) error) error {
+	names, err := d.BaseFS.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 
 	slices.Sort(names)
 	for _, name := range names {
-		if err := d.visit(d.Disk.PathJoin(dir, name), f); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := d.visitPath(d.BaseFS.PathJoin(dir, name), f); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
@@ -47,16 +48,16 @@ func (d Database) walk(dir string, f func(path string, header []byte) error) err
 	return err
 }
 
-func (d Database) visit(path string, f func(path string, header []byte) error) error {
+func (d Database) visitPath(path string, f func(path string, header []byte) error) error {
 	if !d.hasData(path) {
-		if info, err := d.Disk.Stat(path); err != nil || !info.IsDir() {
+		if info, err := d.BaseFS.Stat(path); err != nil || !info.IsDir() {
 			return err
 		}
 
-		return d.walk(path, f)
+		return d.walkHeaders(path, f)
 	}
 
-	file, err := d.Disk.Open(path)
+	file, err := d.BaseFS.Open(path)
 	if err != nil {
 		return err
 	}
@@ -69,37 +70,38 @@ func (d Database) visit(path string, f func(path string, header []byte) error) e
 	return f(path, header)
 }
 
-// Check returns an error that satisfies IsMismatch if the keys do not fit a file below dir. It
-// reads only headers, and the database may be open. It leaves damage to Pebble, which knows whether
-// the file matters.
-func (d Database) Check(dir string) error {
-	return d.walk(dir, func(path string, header []byte) error {
-		if err := d.Keys.CheckHeader(header); IsMismatch(err) && !atrest.IsUnfinished(header) {
-			return Refusal(path, err)
+// CheckKeys returns an error that satisfies IsKeyMismatch if the keys do not match a file below
+// dir. It reads only headers, so the database may be open. It leaves corruption to Pebble, which
+// knows whether the file matters.
+func (d Database) CheckKeys(dir string) error {
+	return d.walkHeaders(dir, func(path string, header []byte) error {
+		if err := d.Keys.CheckHeader(header); IsKeyMismatch(err) && !atrest.IsUnfinished(header) {
+			return ExplainError(path, err)
 		}
 
 		return nil
 	})
 }
 
-// KeyCounts counts files or entries by the id of their storage key, or under Plain.
+// KeyCounts counts files or entries by the id of their storage key, or under PlainKeyID.
 type KeyCounts map[string]int
 
-// Plain is the key of a KeyCounts for data without a valid header.
-const Plain = "plain"
+// PlainKeyID is the key of a KeyCounts for data without a valid header.
+const PlainKeyID = "plain"
 
 // Add counts the item that starts with header.
 func (c KeyCounts) Add(header []byte) {
 	id, _ := atrest.KeyIDFromHeader(header)
-	c[cmp.Or(id, Plain)]++
+	c[cmp.Or(id, PlainKeyID)]++
 }
 
-// Count counts the files below dir by their headers. It needs no keys, and the database may be open.
-func (d Database) Count(dir string) (KeyCounts, error) {
-	c := KeyCounts{}
-	return c, d.walk(dir, func(_ string, header []byte) error {
+// CountByKey counts the files below dir by their headers. It needs no keys, and the database may be
+// open.
+func (d Database) CountByKey(dir string) (KeyCounts, error) {
+	counts := KeyCounts{}
+	return counts, d.walkHeaders(dir, func(_ string, header []byte) error {
 		if !atrest.IsUnfinished(header) {
-			c.Add(header)
+			counts.Add(header)
 		}
 
 		return nil
@@ -109,66 +111,66 @@ func (d Database) Count(dir string) (KeyCounts, error) {
 // Verify authenticates all data below dir. It needs keys, and a database that was closed: a crash
 // may leave an unfinished table.
 func (d Database) Verify(dir string) error {
-	if err := d.Check(dir); err != nil {
+	if err := d.CheckKeys(dir); err != nil {
 		return err
 	}
 
-	return d.walk(dir, func(path string, _ []byte) error { return copyFrom(d.FS(), path, io.Discard) })
+	return d.walkHeaders(dir, func(path string, _ []byte) error { return copyFileTo(d.FS(), path, io.Discard) })
 }
 
 // Encrypt rewrites the files below dir under the current key. It accepts plain files only with
 // fromPlain, because nothing authenticates them. It replaces each file atomically and durably, so a
-// second call finishes an interrupted one. Its needs are those of Verify.
+// second call finishes an interrupted one. It has the same requirements as Verify.
 func (d Database) Encrypt(dir string, fromPlain bool) error {
-	return d.walk(dir, func(path string, header []byte) error {
+	return d.walkHeaders(dir, func(path string, header []byte) error {
 		id, _ := atrest.KeyIDFromHeader(header)
 		switch err := d.Keys.CheckHeader(header); {
 		case atrest.IsUnfinished(header), err == nil && id == d.Keys.CurrentKeyID():
 			return nil
 		case err == nil:
-			return d.rewrite(d.FS(), path)
+			return d.rewriteFile(d.FS(), path)
 		case fromPlain && errors.Is(err, atrest.ErrNotEncrypted):
-			return d.rewrite(d.Disk, path)
+			return d.rewriteFile(d.BaseFS, path)
 		default:
-			return Refusal(path, err)
+			return ExplainError(path, err)
 		}
 	})
 }
 
-func (d Database) rewrite(from vfs.FS, path string) error {
-	dir := d.Disk.PathDir(path)
-	part := d.Disk.PathJoin(dir, "temporary.000000.dbtmp") // Pebble removes a leftover of this name
-	f, err := d.Disk.Create(part, vfs.WriteCategoryUnspecified)
+func (d Database) rewriteFile(srcFS vfs.FS, path string) error {
+	dir := d.BaseFS.PathDir(path)
+	tmpPath := d.BaseFS.PathJoin(dir, "temporary.000000.dbtmp") // Pebble removes a leftover of this name
+	f, err := d.BaseFS.Create(tmpPath, vfs.WriteCategoryUnspecified)
 	if err == nil {
-		f, err = d.encrypt(f, path)
+		f, err = d.newWriter(f, path)
 	}
 
 	if err != nil {
 		return err
 	}
 
-	if err := errors.Join(copyFrom(from, path, f), f.Sync(), f.Close()); err != nil {
-		return errors.Join(err, d.Disk.Remove(part))
+	if err := errors.Join(copyFileTo(srcFS, path, f), f.Sync(), f.Close()); err != nil {
+		return errors.Join(err, d.BaseFS.Remove(tmpPath))
 	}
 
-	if err := d.Disk.Rename(part, path); err != nil {
+	if err := d.BaseFS.Rename(tmpPath, path); err != nil {
 		return err
 	}
 
-	if f, err = d.Disk.OpenDir(dir); err != nil {
+	if f, err = d.BaseFS.OpenDir(dir); err != nil {
 		return err
 	}
 
 	return errors.Join(f.Sync(), f.Close())
 }
 
-func copyFrom(files vfs.FS, path string, to io.Writer) error {
-	f, err := files.Open(path)
+func copyFileTo(srcFS vfs.FS, path string, dst io.Writer) error {
+	f, err := srcFS.Open(path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
 
-	_, err = io.Copy(to, f)
+	_, err = io.Copy(dst, f)
 	return err
 }

@@ -30,7 +30,7 @@ func (l Encrypted) GetLog(index uint64, e *raft.Log) error {
 
 func (l Encrypted) decrypt(e *raft.Log) (err error) {
 	if e.Data, err = l.Keys.Decrypt(e.Data, purpose(e)); err != nil {
-		return cryptfs.Refusal(l.path, fmt.Errorf("reading entry %d: %w", e.Index, err))
+		return cryptfs.ExplainError(l.path, fmt.Errorf("reading entry %d: %w", e.Index, err))
 	}
 
 	return nil

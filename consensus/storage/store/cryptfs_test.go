@@ -70,7 +70,7 @@ func fill(d cryptfs.Database, durable func(int)) {
 }
 
 func read(d cryptfs.Database, n int) error {
-	if err := d.Check("/db"); err != nil {
+	if err := d.CheckKeys("/db"); err != nil {
 		return err
 	}
 
@@ -98,7 +98,7 @@ func read(d cryptfs.Database, n int) error {
 // crashing calls f before each write, with disks that have lost all or half of the unsynced data.
 func crashing(mem *vfs.MemFS, f func(crash func() cryptfs.Database)) cryptfs.Database {
 	return cryptfs.Database{
-		Disk: errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		BaseFS: errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
 			for _, percent := range []int{0, 50} {
 				if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
 					f(func() cryptfs.Database {
@@ -106,7 +106,7 @@ func crashing(mem *vfs.MemFS, f func(crash func() cryptfs.Database)) cryptfs.Dat
 							UnsyncedDataPercent: percent,
 							RNG:                 rand.New(rand.NewPCG(rand.Uint64(), 0)),
 						})
-						return cryptfs.Database{Disk: clone, Keys: keys, Name: "test"}
+						return cryptfs.Database{BaseFS: clone, Keys: keys, Name: "test"}
 					})
 				}
 			}
@@ -136,8 +136,8 @@ func TestACrashLosesNoSyncedWrite(t *testing.T) {
 
 func TestEncryptResumesAfterACrash(t *testing.T) {
 	mem := vfs.NewCrashableMem()
-	fill(cryptfs.Database{Disk: mem}, func(int) {})
-	d := cryptfs.Database{Disk: mem, Keys: keys, Name: "test"}
+	fill(cryptfs.Database{BaseFS: mem}, func(int) {})
+	d := cryptfs.Database{BaseFS: mem, Keys: keys, Name: "test"}
 	for _, err := range []error{read(d, rows), d.Encrypt("/db", false)} {
 		if !errors.Is(err, atrest.ErrNotEncrypted) || disk.IsDamaged(err) {
 			t.Errorf("plain files: %v, want ErrPlain and no damage", err)
@@ -151,7 +151,7 @@ func TestEncryptResumesAfterACrash(t *testing.T) {
 		}
 	}).Encrypt("/db", true))
 
-	if err := read(cryptfs.Database{Disk: mem}, rows); !errors.Is(err, atrest.ErrMissingKey) || disk.IsDamaged(err) {
+	if err := read(cryptfs.Database{BaseFS: mem}, rows); !errors.Is(err, atrest.ErrMissingKey) || disk.IsDamaged(err) {
 		t.Errorf("without keys: %v, want ErrKey and no damage", err)
 	}
 
@@ -160,7 +160,7 @@ func TestEncryptResumesAfterACrash(t *testing.T) {
 
 func TestTamperingIsRefusedByName(t *testing.T) {
 	mem := vfs.NewCrashableMem()
-	d := cryptfs.Database{Disk: mem, Keys: keys, Name: "test"}
+	d := cryptfs.Database{BaseFS: mem, Keys: keys, Name: "test"}
 	fill(d, func(int) {})
 	content := func(fs vfs.FS, path string) []byte { return must(io.ReadAll(must(fs.Open(path)))) }
 	newest := map[string]string{}
@@ -182,8 +182,8 @@ func TestTamperingIsRefusedByName(t *testing.T) {
 			"plain":   plain,
 			"renamed": keys.Encrypt(plain, "test/000099.sst"),
 		} {
-			d := cryptfs.Database{Disk: mem.CrashClone(vfs.CrashCloneCfg{}), Keys: keys, Name: "test"}
-			must(0, disk.WriteSynced(d.Disk, path, bytes.NewReader(bad)))
+			d := cryptfs.Database{BaseFS: mem.CrashClone(vfs.CrashCloneCfg{}), Keys: keys, Name: "test"}
+			must(0, disk.WriteSynced(d.BaseFS, path, bytes.NewReader(bad)))
 			for _, err := range []error{d.Verify("/db"), read(d, rows)} {
 				if err == nil ||
 					!strings.Contains(err.Error(), path) ||

@@ -46,7 +46,7 @@ func (s *Store) loadFrozen() (err error) {
 		return fs.ErrNotExist
 	}
 
-	if err := s.files.Check(s.path(s.number)); err != nil {
+	if err := s.files.CheckKeys(s.path(s.number)); err != nil {
 		return err
 	}
 

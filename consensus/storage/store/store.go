@@ -60,7 +60,7 @@ type Config struct {
 
 // Files describes how the databases below Dir are stored.
 func (c Config) Files() cryptfs.Database {
-	return cryptfs.Database{Disk: c.FS, Keys: c.Keys, Name: "state"}
+	return cryptfs.Database{BaseFS: c.FS, Keys: c.Keys, Name: "state"}
 }
 
 // A Store is the state of one node. Commit, Install and Restore must be called by one goroutine at
@@ -136,7 +136,7 @@ func (s *Store) load() error {
 		}
 	}
 
-	if err := s.files.Check(s.path(number)); err != nil {
+	if err := s.files.CheckKeys(s.path(number)); err != nil {
 		return err
 	}
 

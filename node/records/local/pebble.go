@@ -49,16 +49,16 @@ type database struct {
 // openDatabase opens the database in dir. It moves a damaged one aside, replacing any earlier
 // damaged copy. On other errors it returns a broken store.
 func openDatabase(files cryptfs.Database, dir string, log *slog.Logger) *database {
-	fs := files.Disk
+	fs := files.BaseFS
 	s := &database{fs: fs, tables: files.FS(), dir: dir, log: log}
-	err := errors.Join(fs.MkdirAll(dir, 0o700), s.checkSpace(), files.Check(dir))
+	err := errors.Join(fs.MkdirAll(dir, 0o700), s.checkSpace(), files.CheckKeys(dir))
 	if _, intact := fs.Stat(fs.PathJoin(dir, damagedFile)); err == nil && intact == nil {
 		err = errBroken
 	} else if err == nil {
 		err = s.open()
 	}
 
-	if err != nil && !isSystemError(err) && !cryptfs.IsMismatch(err) {
+	if err != nil && !isSystemError(err) && !cryptfs.IsKeyMismatch(err) {
 		if s.db != nil { // it met the damage right after opening
 			_ = s.db.Close()
 		}

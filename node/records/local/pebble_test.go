@@ -27,7 +27,7 @@ func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 
 			fs := consensustest.BlockCompactions(vfs.Default)
 			release := time.AfterFunc(time.Second, func() { close(fs.Unblock) }) // when all goroutines are blocked
-			s := openDatabase(cryptfs.Database{Disk: fs}, dir, slog.New(slog.DiscardHandler))
+			s := openDatabase(cryptfs.Database{BaseFS: fs}, dir, slog.New(slog.DiscardHandler))
 			if err := s.Err(); err != nil {
 				t.Fatal(err)
 			}
