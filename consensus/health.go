@@ -54,7 +54,7 @@ func startWatcher(r *Registry) *watcher {
 	cfg := r.cfg
 	rep := r.replica
 	w := &watcher{cfg: cfg, replica: rep, peers: r.peers, clocks: r.leader.Clocks}
-	w.canary = disk.New(disk.Config{FS: cfg.Disk(), Dir: cfg.Dir, Every: cfg.CanaryInterval, Limit: cfg.DiskTimeout})
+	w.canary = disk.NewCanary(disk.CanaryConfig{FS: cfg.Disk(), Dir: cfg.Dir, Interval: cfg.CanaryInterval, Timeout: cfg.DiskTimeout})
 	w.auditor = audit.New(audit.Config{
 		OpenView:      rep.Store().View,
 		Pin:           cfg.Pin,
@@ -98,7 +98,7 @@ func startWatcher(r *Registry) *watcher {
 // maintainReserve periodically restores the disk reserve. A missing reserve does not stop the node.
 func (w *watcher) maintainReserve() error {
 	for hasWarned := false; ; {
-		size, err := disk.KeepReserve(w.cfg.Dir, w.cfg.ReserveBytes)
+		size, err := disk.EnsureReserve(w.cfg.Dir, w.cfg.ReserveBytes)
 		w.reservedBytes.Store(size)
 		if size < w.cfg.ReserveBytes && !hasWarned {
 			w.cfg.Logger.Warn("the disk has no space for the reserve", "want", w.cfg.ReserveBytes, "error", err)
@@ -114,7 +114,7 @@ func (w *watcher) maintainReserve() error {
 // health returns the node's condition without accessing the disk.
 func (w *watcher) health() Health {
 	health := Health{
-		DiskProblem:      w.canary.Doubt(),
+		DiskProblem:      w.canary.Warning(),
 		Objections:       w.peers.Objections(),
 		CanaryLatency:    w.canary.Latency(),
 		ClockProblem:     cmp.Or(w.clocks.Contradiction(), w.clocks.PeerSkewProblem(w.replica.Source().View())),

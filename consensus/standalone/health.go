@@ -100,7 +100,7 @@ func (r *Registry) runAudit(ctx context.Context) {
 		Logger:        r.cfg.Logger,
 	})
 	if err := auditor.Run(ctx); err != nil {
-		r.stop(disk.Damaged(r.cfg.dataDir(), fmt.Errorf("the state does not verify: %w", err)))
+		r.stop(disk.NewCorruptionError(r.cfg.dataDir(), fmt.Errorf("the state does not verify: %w", err)))
 	}
 }
 

@@ -143,7 +143,7 @@ func (l *Log) checkAgainstState(db *store.Store, hasRun bool, guardedStore *guar
 	case term == 0 && (hasRun || appliedIndex > 0 || lastIndex > 0):
 		return fmt.Errorf("%w: %s has lost its Raft log; %s", datadir.ErrWrongDir, l.cfg.Dir, remedyCorrupt)
 	case term < appliedTerm:
-		return disk.Damaged(
+		return disk.NewCorruptionError(
 			LogFile(l.cfg.Dir),
 			fmt.Errorf("its term is %d, the state has an entry of term %d", term, appliedTerm),
 		)
@@ -155,7 +155,7 @@ func (l *Log) checkAgainstState(db *store.Store, hasRun bool, guardedStore *guar
 
 	for index := appliedIndex + 1; index <= lastIndex; index++ {
 		if err := l.GetLog(index, new(raft.Log)); err != nil {
-			return disk.Damaged(
+			return disk.NewCorruptionError(
 				l.cfg.Dir,
 				fmt.Errorf("the state is at entry %d and the Raft log has %d to %d: reading entry %d: %w",
 					appliedIndex, firstIndex, lastIndex, index, err),

@@ -61,7 +61,7 @@ func newDiskStopError(err error) *StopError {
 		return &StopError{ExitDiskHung, err, remedyDiskHung}
 	case disk.IsOutOfFiles(err):
 		return &StopError{ExitFileLimit, err, remedyFileLimit}
-	case disk.IsDamaged(err):
+	case disk.IsCorrupt(err):
 		return &StopError{ExitCorruptState, err, remedyCorrupt}
 	}
 
@@ -75,7 +75,7 @@ func WithRemedy(err error) error {
 		return &StopError{ExitUpgradeRequired, err, remedyUpgradeRequired}
 	}
 
-	if err != nil && (disk.IsFull(err) || disk.IsDamaged(err) || disk.IsOutOfFiles(err)) {
+	if err != nil && (disk.IsFull(err) || disk.IsCorrupt(err) || disk.IsOutOfFiles(err)) {
 		return newDiskStopError(err)
 	}
 

@@ -19,9 +19,9 @@ func TestStopFor(t *testing.T) {
 		{syscall.EIO, ExitStorage, remedyStorage},
 		{syscall.ENOSPC, ExitDiskFull, remedyDiskFull},
 		{disk.ErrHung, ExitDiskHung, remedyDiskHung},
-		{disk.Damaged("log.db", io.ErrUnexpectedEOF), ExitCorruptState, remedyCorrupt},
+		{disk.NewCorruptionError("log.db", io.ErrUnexpectedEOF), ExitCorruptState, remedyCorrupt},
 		{syscall.EMFILE, ExitFileLimit, remedyFileLimit},
-		{disk.Damaged("log.db", syscall.ENFILE), ExitFileLimit, remedyFileLimit},
+		{disk.NewCorruptionError("log.db", syscall.ENFILE), ExitFileLimit, remedyFileLimit},
 	} {
 		if got := newDiskStopError(fmt.Errorf("opening: %w", test.err)); got.Code != test.code || got.Remedy != test.remedy {
 			t.Errorf("stopFor(%v) = %d, %q, want %d, %q", test.err, got.Code, got.Remedy, test.code, test.remedy)

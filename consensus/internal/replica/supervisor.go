@@ -168,7 +168,7 @@ func (s *Supervisor) exitOnLogFailure(err error) { s.exit(err, func() {}) }
 // ExitIfDiskError calls ExitOnDiskFailure if err reports a full disk or a corrupt file. It returns
 // err.
 func (s *Supervisor) ExitIfDiskError(err error) error {
-	if err != nil && (disk.IsFull(err) || disk.IsDamaged(err)) {
+	if err != nil && (disk.IsFull(err) || disk.IsCorrupt(err)) {
 		s.ExitOnDiskFailure(err)
 	}
 

@@ -163,7 +163,7 @@ func IsKeyMismatch(err error) bool {
 // unchanged.
 func wrapCorruption(path string, err error) error {
 	if errors.Is(err, atrest.ErrAltered) || IsKeyMismatch(err) {
-		return disk.Damaged(path, pebbleCorruptionError{err})
+		return disk.NewCorruptionError(path, pebbleCorruptionError{err})
 	}
 
 	return err

@@ -17,13 +17,13 @@ import (
 var (
 	// ErrFull is returned when the disk has no space for the canary file.
 	ErrFull = errors.New("the disk is full")
-	// ErrHung is returned when a write or its sync exceeds the limit.
+	// ErrHung is returned when a write or its sync exceeds the timeout.
 	ErrHung = errors.New("the disk does not respond")
-	// ErrFailing is returned when writes have failed for the whole limit.
+	// ErrFailing is returned when writes have failed for the entire timeout.
 	ErrFailing = errors.New("the disk fails")
-	// ErrNoFiles is returned when no file could be opened for the whole limit. It says nothing
-	// about the disk.
-	ErrNoFiles = errors.New("there is no file descriptor left")
+	// ErrOutOfFiles is returned when no file could be opened for the entire timeout. It says
+	// nothing about the disk.
+	ErrOutOfFiles = errors.New("there is no file descriptor left")
 )
 
 // IsFull reports whether err means a full disk or an exceeded quota.
@@ -37,40 +37,40 @@ func IsOutOfFiles(err error) bool {
 }
 
 const (
-	canaryFile  = "canary"
-	nextCanary  = "next-canary"
-	canaryBytes = 4096
+	canaryFile     = "canary"
+	nextCanaryFile = "next-canary"
+	canaryBytes    = 4096
 )
 
-// Config configures a Canary. All fields are required.
-type Config struct {
-	FS    vfs.FS
-	Dir   string
-	Every time.Duration // pause between two writes
-	Limit time.Duration // how long writes may hang or fail before Run returns
+// CanaryConfig configures a Canary. All fields are required.
+type CanaryConfig struct {
+	FS       vfs.FS
+	Dir      string
+	Interval time.Duration // pause between two writes
+	Timeout  time.Duration // how long writes may hang or fail before Run returns
 }
 
 // A Canary monitors one disk. Call Run once. The other methods are safe for concurrent use.
 type Canary struct {
-	cfg Config
+	cfg CanaryConfig
 
-	mu    sync.Mutex
-	begun time.Time     // start of the write in progress, or zero
-	took  time.Duration // duration of the last successful write
-	last  error         // result of the last finished write
+	mu             sync.Mutex
+	writeStartedAt time.Time     // start of the write in progress, or zero
+	lastLatency    time.Duration // duration of the last successful write
+	lastErr        error         // result of the last finished write
 }
 
-// New returns a canary. Run starts it.
-func New(cfg Config) *Canary { return &Canary{cfg: cfg} }
+// NewCanary returns a canary. Run starts it.
+func NewCanary(cfg CanaryConfig) *Canary { return &Canary{cfg: cfg} }
 
-// Run writes periodically until ctx is done (nil) or the disk fails. It returns ErrFull
-// immediately, and ErrHung, ErrFailing or ErrNoFiles after the limit. A hung write cannot be
-// canceled, so its goroutine is abandoned.
+// Run writes periodically until ctx is done, in which case it returns nil, or until the disk fails.
+// It returns ErrFull immediately, and ErrHung, ErrFailing or ErrOutOfFiles after the timeout. A
+// hung write cannot be canceled, so its goroutine is abandoned.
 func (c *Canary) Run(ctx context.Context) error {
 	pause := time.NewTimer(0)
 	defer pause.Stop()
 
-	var bad time.Time // start of the first write since the last success
+	var firstAttemptAt time.Time // start of the first write since the last success
 	for {
 		select {
 		case <-pause.C:
@@ -79,53 +79,53 @@ func (c *Canary) Run(ctx context.Context) error {
 		}
 
 		now := time.Now()
-		if bad.IsZero() {
-			bad = now
+		if firstAttemptAt.IsZero() {
+			firstAttemptAt = now
 		}
 
 		done := make(chan error, 1)
-		c.begin(now)
+		c.recordStart(now)
 		go func() { done <- c.write() }()
-		ended, err := c.await(ctx, done, time.Until(bad.Add(c.cfg.Limit)))
+		finished, err := c.awaitWrite(ctx, done, time.Until(firstAttemptAt.Add(c.cfg.Timeout)))
 		switch {
-		case !ended && ctx.Err() != nil:
+		case !finished && ctx.Err() != nil:
 			return nil
-		case !ended:
+		case !finished:
 			return fmt.Errorf("%w: a write of %d bytes has not been synced for %s",
 				ErrHung, canaryBytes, time.Since(now).Round(time.Millisecond))
 		}
 
-		c.end(now, err)
+		c.recordResult(now, err)
 		switch {
 		case IsFull(err):
 			return fmt.Errorf("%w: %w", ErrFull, err)
 		case err == nil:
-			bad = time.Time{}
-		case time.Since(bad) >= c.cfg.Limit && IsOutOfFiles(err):
-			return fmt.Errorf("%w: %w", ErrNoFiles, err)
-		case time.Since(bad) >= c.cfg.Limit:
+			firstAttemptAt = time.Time{}
+		case time.Since(firstAttemptAt) >= c.cfg.Timeout && IsOutOfFiles(err):
+			return fmt.Errorf("%w: %w", ErrOutOfFiles, err)
+		case time.Since(firstAttemptAt) >= c.cfg.Timeout:
 			return fmt.Errorf("%w: %w", ErrFailing, err)
 		}
 
-		pause.Reset(min(c.cfg.Every, c.cfg.Limit/2))
+		pause.Reset(min(c.cfg.Interval, c.cfg.Timeout/2))
 	}
 }
 
-// await waits for a write until the limit plus a short grace period, because the timer can fire
-// first after the process was suspended. The grace period also follows ctx, so that no write
-// outlives Run on a healthy disk.
-func (c *Canary) await(ctx context.Context, done <-chan error, limit time.Duration) (ended bool, err error) {
+// awaitWrite waits for a write until the timeout plus a short grace period, because the timer can
+// fire first after the process was suspended. The grace period also applies when ctx is done, so
+// that no write outlives Run on a healthy disk.
+func (c *Canary) awaitWrite(ctx context.Context, done <-chan error, timeout time.Duration) (finished bool, err error) {
 	select {
 	case err = <-done:
 		return true, err
-	case <-time.After(limit):
+	case <-time.After(timeout):
 	case <-ctx.Done():
 	}
 
 	select {
 	case err = <-done:
 		return true, err
-	case <-time.After(min(c.cfg.Limit/4, time.Second)):
+	case <-time.After(min(c.cfg.Timeout/4, time.Second)):
 		return false, nil
 	}
 }
@@ -133,28 +133,28 @@ func (c *Canary) await(ctx context.Context, done <-chan error, limit time.Durati
 // write creates a new file and renames it over the old one. Reusing the old file's blocks would
 // succeed even on a full disk.
 func (c *Canary) write() error {
-	next := c.cfg.FS.PathJoin(c.cfg.Dir, nextCanary)
-	if err := WriteSynced(c.cfg.FS, next, bytes.NewReader(bytes.Repeat([]byte{0xca}, canaryBytes))); err != nil {
+	nextPath := c.cfg.FS.PathJoin(c.cfg.Dir, nextCanaryFile)
+	if err := WriteSynced(c.cfg.FS, nextPath, bytes.NewReader(bytes.Repeat([]byte{0xca}, canaryBytes))); err != nil {
 		return err
 	}
 
-	return c.cfg.FS.Rename(next, c.cfg.FS.PathJoin(c.cfg.Dir, canaryFile))
+	return c.cfg.FS.Rename(nextPath, c.cfg.FS.PathJoin(c.cfg.Dir, canaryFile))
 }
 
-func (c *Canary) begin(now time.Time) {
+func (c *Canary) recordStart(now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.begun = now
+	c.writeStartedAt = now
 }
 
-func (c *Canary) end(begun time.Time, err error) {
+func (c *Canary) recordResult(startedAt time.Time, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	c.begun = time.Time{}
-	c.last = err
+	c.writeStartedAt = time.Time{}
+	c.lastErr = err
 	if err == nil {
-		c.took = time.Since(begun)
+		c.lastLatency = time.Since(startedAt)
 	}
 }
 
@@ -163,23 +163,23 @@ func (c *Canary) Latency() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	if c.begun.IsZero() {
-		return c.took
+	if c.writeStartedAt.IsZero() {
+		return c.lastLatency
 	}
 
-	return max(c.took, time.Since(c.begun))
+	return max(c.lastLatency, time.Since(c.writeStartedAt))
 }
 
-// Doubt describes a disk problem that has not reached the limit yet, or returns "".
-func (c *Canary) Doubt() string {
+// Warning describes a disk problem that has not reached the timeout yet, or returns "".
+func (c *Canary) Warning() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	switch {
-	case c.last != nil:
-		return "its last test write failed: " + c.last.Error()
-	case !c.begun.IsZero() && time.Since(c.begun) > c.cfg.Limit/2:
-		return fmt.Sprintf("a test write has been under way for %s", time.Since(c.begun).Round(time.Millisecond))
+	case c.lastErr != nil:
+		return "its last test write failed: " + c.lastErr.Error()
+	case !c.writeStartedAt.IsZero() && time.Since(c.writeStartedAt) > c.cfg.Timeout/2:
+		return fmt.Sprintf("a test write has been under way for %s", time.Since(c.writeStartedAt).Round(time.Millisecond))
 	}
 
 	return ""

@@ -27,7 +27,7 @@ func TestCanaryOnAFullDisk(t *testing.T) {
 		}
 	})
 
-	c := New(Config{FS: vfs.Default, Dir: dir})
+	c := NewCanary(CanaryConfig{FS: vfs.Default, Dir: dir})
 	for range 2 {
 		if err := c.write(); err != nil {
 			t.Fatalf("write() with room = %v", err)

@@ -43,11 +43,11 @@ func watch(t *testing.T, f fault) (at time.Duration, doubt string, err error) {
 			return f.err
 		}))
 
-		c := New(Config{FS: fs, Dir: "", Every: time.Second, Limit: 5 * time.Second})
+		c := NewCanary(CanaryConfig{FS: fs, Dir: "", Interval: time.Second, Timeout: 5 * time.Second})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 
-		time.AfterFunc(f.after+4500*time.Millisecond, func() { doubt = c.Doubt() })
+		time.AfterFunc(f.after+4500*time.Millisecond, func() { doubt = c.Warning() })
 		err = c.Run(ctx)
 		at = time.Since(start)
 		close(release)
@@ -103,7 +103,7 @@ func TestCanary(t *testing.T) {
 		},
 		"no file can be opened": {
 			fault{after: 10 * time.Second, err: syscall.EMFILE},
-			ErrNoFiles,
+			ErrOutOfFiles,
 			14 * time.Second,
 			17 * time.Second,
 			"too many open files",
@@ -138,7 +138,7 @@ func TestLatency(t *testing.T) {
 			return nil
 		}))
 
-		c := New(Config{FS: fs, Every: time.Second, Limit: 5 * time.Second})
+		c := NewCanary(CanaryConfig{FS: fs, Interval: time.Second, Timeout: 5 * time.Second})
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- c.Run(ctx) }()
@@ -191,7 +191,7 @@ func TestReserve(t *testing.T) {
 	for _, step := range []struct {
 		size, want int64
 	}{{1 << 20, 1 << 20}, {1 << 20, 1 << 20}, {2 << 20, 2 << 20}, {0, 0}, {1 << 60, 0}, {1 << 20, 1 << 20}} {
-		got, err := KeepReserve(dir, step.size)
+		got, err := EnsureReserve(dir, step.size)
 		if err != nil || got != step.want {
 			t.Errorf("KeepReserve(%d) = %d, %v, want %d", step.size, got, err, step.want)
 		}
@@ -212,7 +212,7 @@ func TestReserve(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if got, err := KeepReserve(dir, 1<<20); got != 1<<20 || err != nil {
+	if got, err := EnsureReserve(dir, 1<<20); got != 1<<20 || err != nil {
 		t.Errorf("KeepReserve() beside an empty file = %d, %v, want %d", got, err, 1<<20)
 	}
 }

@@ -14,22 +14,22 @@ import (
 // to FreeReserve.
 const ReserveFile = "reserve"
 
-// KeepReserve creates or resizes the reserve in dir and returns the reserved bytes. A size of 0
+// EnsureReserve creates or resizes the reserve in dir and returns the reserved bytes. A size of 0
 // removes it. It creates the reserve only if twice its size is free, so that it never takes back
 // the space that its removal freed.
-func KeepReserve(dir string, size int64) (int64, error) {
+func EnsureReserve(dir string, size int64) (int64, error) {
 	path := filepath.Join(dir, ReserveFile)
-	held, err := sizeOf(path)
+	currentSize, err := fileSize(path)
 	if err != nil {
 		return 0, fmt.Errorf("inspecting the reserve: %w", err)
 	}
 
-	if held == size {
-		return held, nil
+	if currentSize == size {
+		return currentSize, nil
 	}
 
 	if _, err := FreeReserve(dir); err != nil { // also removes an empty file left by a crash
-		return held, err
+		return currentSize, err
 	}
 
 	if size == 0 {
@@ -45,7 +45,7 @@ func KeepReserve(dir string, size int64) (int64, error) {
 		return 0, nil
 	}
 
-	if err := makeReserve(path, size); err != nil {
+	if err := createReserve(path, size); err != nil {
 		return 0, errors.Join(fmt.Errorf("making the reserve of %d bytes: %w", size, err), os.Remove(path))
 	}
 
@@ -55,7 +55,7 @@ func KeepReserve(dir string, size int64) (int64, error) {
 // FreeReserve removes the reserve, if any, and returns the freed bytes.
 func FreeReserve(dir string) (int64, error) {
 	path := filepath.Join(dir, ReserveFile)
-	held, err := sizeOf(path)
+	size, err := fileSize(path)
 	if err == nil {
 		err = os.Remove(path)
 	}
@@ -68,10 +68,10 @@ func FreeReserve(dir string) (int64, error) {
 		return 0, fmt.Errorf("removing the reserve: %w", err)
 	}
 
-	return held, nil
+	return size, nil
 }
 
-func sizeOf(path string) (int64, error) {
+func fileSize(path string) (int64, error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
@@ -84,7 +84,7 @@ func sizeOf(path string) (int64, error) {
 	return info.Size(), nil
 }
 
-func makeReserve(path string, size int64) error {
+func createReserve(path string, size int64) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
@@ -98,8 +98,8 @@ func makeReserve(path string, size int64) error {
 	return errors.Join(err, f.Close())
 }
 
-// fill writes zeros, for file systems without fallocate.
-func fill(f *os.File, size int64) error {
+// writeZeros writes zeros, for file systems without fallocate.
+func writeZeros(f *os.File, size int64) error {
 	block := make([]byte, 1<<20)
 	for size > 0 {
 		n, err := f.Write(block[:min(size, int64(len(block)))])

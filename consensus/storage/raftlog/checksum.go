@@ -33,10 +33,10 @@ func (l *Log) guard(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
-			err = disk.Damaged(l.path, fmt.Errorf("reading its pages: %v", p))
+			err = disk.NewCorruptionError(l.path, fmt.Errorf("reading its pages: %v", p))
 		} else if errors.Is(err, bbolterrors.ErrIncompatibleValue) {
 			// an entry is marked as a nested bucket, which the log never has
-			err = disk.Damaged(l.path, fmt.Errorf("reading its pages: %w", err))
+			err = disk.NewCorruptionError(l.path, fmt.Errorf("reading its pages: %w", err))
 		}
 	}()
 	return f()

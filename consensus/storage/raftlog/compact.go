@@ -112,7 +112,7 @@ func (l *Log) verify() (c Content, err error) {
 	}
 
 	if c.First != first || c.Last != last {
-		return c, disk.Damaged(
+		return c, disk.NewCorruptionError(
 			l.path,
 			fmt.Errorf("it contains entries %d to %d, want %d to %d", c.First, c.Last, first, last),
 		)

@@ -114,7 +114,7 @@ func (l *Log) load() error {
 	}
 
 	if last != endKey || !known {
-		return disk.Damaged(
+		return disk.NewCorruptionError(
 			l.path,
 			errors.New(
 				"it has no record of its last entry or of its term: it is truncated or was written by another program",
@@ -130,26 +130,26 @@ func (l *Log) load() error {
 func (l *Log) loadEnd() error {
 	var record, entry raft.Log
 	if err := l.read(endKey, &record); errors.Is(err, raft.ErrLogNotFound) { // the last key only begins like its key
-		return disk.Damaged(l.path, errors.New("the record of its last entry is missing"))
+		return disk.NewCorruptionError(l.path, errors.New("the record of its last entry is missing"))
 	} else if err != nil {
 		return err
 	}
 
 	if len(record.Data) != 12 {
-		return disk.Damaged(l.path, fmt.Errorf("the record of its last entry has %d bytes, want 12", len(record.Data)))
+		return disk.NewCorruptionError(l.path, fmt.Errorf("the record of its last entry has %d bytes, want 12", len(record.Data)))
 	}
 
 	last := binary.BigEndian.Uint64(record.Data)
 	sum := binary.BigEndian.Uint32(record.Data[8:])
 	if last > 0 {
 		if err := l.read(last, &entry); errors.Is(err, raft.ErrLogNotFound) {
-			return disk.Damaged(l.path, fmt.Errorf("its last entry, %d, is missing", last))
+			return disk.NewCorruptionError(l.path, fmt.Errorf("its last entry, %d, is missing", last))
 		} else if err != nil {
 			return err
 		}
 
 		if got := checksum(&entry); got != sum {
-			return disk.Damaged(
+			return disk.NewCorruptionError(
 				l.path,
 				fmt.Errorf("its last entry, %d, has the checksum %08x, want %08x", last, got, sum),
 			)
@@ -195,22 +195,22 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 func (l *Log) read(index uint64, entry *raft.Log) error {
 	*entry = raft.Log{} // the decoder would write into its data, which the cache may share
 	if err := l.guard(func() error { return l.bolt.GetLog(keyOf(index), entry) }); err != nil {
-		if errors.Is(err, raft.ErrLogNotFound) || disk.IsDamaged(err) {
+		if errors.Is(err, raft.ErrLogNotFound) || disk.IsCorrupt(err) {
 			return err
 		}
 
-		return disk.Damaged(l.path, fmt.Errorf("reading entry %d: %w", index, err))
+		return disk.NewCorruptionError(l.path, fmt.Errorf("reading entry %d: %w", index, err))
 	}
 
 	key := entry.Index
 	entry.Index = index
 	switch sum := entry.Extensions; {
 	case key != keyOf(index):
-		return disk.Damaged(l.path, fmt.Errorf("key %d contains the record of key %d", keyOf(index), key))
+		return disk.NewCorruptionError(l.path, fmt.Errorf("key %d contains the record of key %d", keyOf(index), key))
 	case len(sum) != 5 || sum[0] != format:
-		return disk.Damaged(l.path, fmt.Errorf("entry %d has no checksum of format %d", index, format))
+		return disk.NewCorruptionError(l.path, fmt.Errorf("entry %d has no checksum of format %d", index, format))
 	case binary.BigEndian.Uint32(sum[1:]) != checksum(entry):
-		return disk.Damaged(
+		return disk.NewCorruptionError(
 			l.path,
 			fmt.Errorf("entry %d has the checksum %08x, want %08x", index, checksum(entry), sum[1:]),
 		)

@@ -61,7 +61,7 @@ func checkDamaged(t *testing.T, what, path string, content []byte, high uint64) 
 
 	l, err := openSynced(path, false)
 	if err != nil {
-		if !disk.IsDamaged(err) || !strings.Contains(err.Error(), path) {
+		if !disk.IsCorrupt(err) || !strings.Contains(err.Error(), path) {
 			t.Errorf("Open(%s) = %v, want a damaged file with its name", what, err)
 		}
 
@@ -94,7 +94,7 @@ func checkDamaged(t *testing.T, what, path string, content []byte, high uint64) 
 				(got.Term != 1 && index < high) {
 				t.Fatalf("GetLog(%d) with %s is not what was stored", index, what)
 			}
-		} else if disk.IsDamaged(err) {
+		} else if disk.IsCorrupt(err) {
 			refused = true
 		} else if !errors.Is(err, raft.ErrLogNotFound) {
 			// a leader then sends a snapshot, and a node that needs the entry reports an error

@@ -208,7 +208,7 @@ func TestLogWithoutChecksumsIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, err := Open(path); !disk.IsDamaged(err) {
+	if _, err := Open(path); !disk.IsCorrupt(err) {
 		t.Errorf("Open(a log without checksums) = %v, want a damaged file", err)
 	}
 }
@@ -236,7 +236,7 @@ func TestLogWithHiddenRecordsIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if _, err := Open(path); !disk.IsDamaged(err) {
+		if _, err := Open(path); !disk.IsCorrupt(err) {
 			t.Errorf("Open(%s) = %v, want a damaged file", name, err)
 		}
 	}
@@ -271,7 +271,7 @@ func TestLogWithoutTermAndEntriesIsNew(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, err := Open(path); !disk.IsDamaged(err) {
+	if _, err := Open(path); !disk.IsCorrupt(err) {
 		t.Errorf("Open(a term without an end record) = %v, want a damaged file", err)
 	}
 }
@@ -291,7 +291,7 @@ func TestLogOfALaterFormatIsRefused(t *testing.T) {
 	for range 2 { // the first attempt must not replace the record
 		_, err := Open(path)
 		want := "format version 2, but this program reads only version 1"
-		if err == nil || disk.IsDamaged(err) || !strings.Contains(err.Error(), want) {
+		if err == nil || disk.IsCorrupt(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("Open() = %v, want %q and no damage", err, want)
 		}
 	}
@@ -307,7 +307,7 @@ func TestCompactRefusesDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, err := Compact(path); !disk.IsDamaged(err) {
+	if _, err := Compact(path); !disk.IsCorrupt(err) {
 		t.Errorf("Compact(a damaged log) = %v, want that", err)
 	}
 

@@ -40,7 +40,7 @@ func (l *Log) loadStable() (known bool, err error) {
 	if trust.IsUnsupportedVersion(err) {
 		return false, fmt.Errorf("%s: %v", l.path, err)
 	} else if err != nil {
-		return false, disk.Damaged(l.path, fmt.Errorf("reading its term and vote: %w", err))
+		return false, disk.NewCorruptionError(l.path, fmt.Errorf("reading its term and vote: %w", err))
 	}
 
 	l.values = values

@@ -69,7 +69,7 @@ func checkStructure(path string) error {
 	}
 
 	if err != nil {
-		return disk.Damaged(path, err)
+		return disk.NewCorruptionError(path, err)
 	}
 
 	return nil

@@ -188,7 +188,7 @@ func damage(err error) error {
 		err = info.Details
 	}
 
-	return disk.Damaged(path, err)
+	return disk.NewCorruptionError(path, err)
 }
 
 func scan(r pebble.Reader, lower, upper []byte, f func(key, value []byte) error) error {

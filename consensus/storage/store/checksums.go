@@ -149,7 +149,7 @@ func (s *Store) verifyChecksums(number uint64) error {
 
 	var was checksums
 	if err := strictjson.Unmarshal(raw, &was); err != nil {
-		return disk.Damaged(path, err)
+		return disk.NewCorruptionError(path, err)
 	}
 
 	if was.Directory != directory(number) {
@@ -158,7 +158,7 @@ func (s *Store) verifyChecksums(number uint64) error {
 
 	names, err := s.cfg.FS.List(s.path(number))
 	if err != nil {
-		return disk.Damaged(s.path(number), err)
+		return disk.NewCorruptionError(s.path(number), err)
 	}
 
 	for _, f := range was.Files {
@@ -168,11 +168,11 @@ func (s *Store) verifyChecksums(number uint64) error {
 				continue // Pebble has started a newer manifest
 			}
 
-			return disk.Damaged(path, os.ErrNotExist)
+			return disk.NewCorruptionError(path, os.ErrNotExist)
 		}
 
 		if err := compareChecksum(s.cfg.FS, path, f, was.Closed); err != nil {
-			return disk.Damaged(path, err)
+			return disk.NewCorruptionError(path, err)
 		}
 	}
 

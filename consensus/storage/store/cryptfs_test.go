@@ -139,7 +139,7 @@ func TestEncryptResumesAfterACrash(t *testing.T) {
 	fill(cryptfs.Database{BaseFS: mem}, func(int) {})
 	d := cryptfs.Database{BaseFS: mem, Keys: keys, Name: "test"}
 	for _, err := range []error{read(d, rows), d.Encrypt("/db", false)} {
-		if !errors.Is(err, atrest.ErrNotEncrypted) || disk.IsDamaged(err) {
+		if !errors.Is(err, atrest.ErrNotEncrypted) || disk.IsCorrupt(err) {
 			t.Errorf("plain files: %v, want ErrPlain and no damage", err)
 		}
 	}
@@ -151,7 +151,7 @@ func TestEncryptResumesAfterACrash(t *testing.T) {
 		}
 	}).Encrypt("/db", true))
 
-	if err := read(cryptfs.Database{BaseFS: mem}, rows); !errors.Is(err, atrest.ErrMissingKey) || disk.IsDamaged(err) {
+	if err := read(cryptfs.Database{BaseFS: mem}, rows); !errors.Is(err, atrest.ErrMissingKey) || disk.IsCorrupt(err) {
 		t.Errorf("without keys: %v, want ErrKey and no damage", err)
 	}
 

@@ -104,7 +104,7 @@ func TestDamagedBlock(t *testing.T) {
 
 		if err != nil {
 			failed++
-			if !disk.IsDamaged(err) || !strings.Contains(err.Error(), table) {
+			if !disk.IsCorrupt(err) || !strings.Contains(err.Error(), table) {
 				t.Errorf("Load(%d) = %v, want a damaged file with the name %s", i, err, table)
 			}
 		}
@@ -114,7 +114,7 @@ func TestDamagedBlock(t *testing.T) {
 		t.Error("no read failed: the test shows nothing")
 	}
 
-	if err := v.Scan(nil, nil, func(_, _ []byte) error { return nil }); !disk.IsDamaged(err) {
+	if err := v.Scan(nil, nil, func(_, _ []byte) error { return nil }); !disk.IsCorrupt(err) {
 		t.Errorf("Scan() = %v, want a damaged file", err)
 	}
 

@@ -183,13 +183,13 @@ func ReadChecked(fs vfs.FS, path string, limit int64) ([]byte, error) {
 
 	n := len(b) - checkSize
 	if n < 0 || b[n] != '\n' || b[len(b)-1] != '\n' {
-		return nil, disk.Damaged(path, errors.New("it does not end with its checksum"))
+		return nil, disk.NewCorruptionError(path, errors.New("it does not end with its checksum"))
 	}
 
 	content := b[:n]
 	got := string(b[n+1 : len(b)-1])
 	if want := fmt.Sprintf("%08x", crc32.Checksum(content, castagnoli)); got != want {
-		return nil, disk.Damaged(path, fmt.Errorf("its content has the checksum %s, want %q", want, got))
+		return nil, disk.NewCorruptionError(path, fmt.Errorf("its content has the checksum %s, want %q", want, got))
 	}
 
 	return content, nil

@@ -89,7 +89,7 @@ func followLog(log wal.LogicalLog, applied uint64) (uint64, error) {
 				return 0, err
 			case kind == pebble.InternalKeyKindLogData && indexIn(key) > applied:
 				_, path := log.SegmentLocation(0)
-				return 0, disk.Damaged(
+				return 0, disk.NewCorruptionError(
 					path,
 					fmt.Errorf("it continues entry %d, but the earlier files end at entry %d", indexIn(key), applied),
 				)

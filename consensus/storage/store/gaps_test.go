@@ -44,7 +44,7 @@ func TestAnEncryptedStateSkipsNoEntry(t *testing.T) {
 
 	check(disk.WriteSynced(fs, manifest, bytes.NewReader(short)))
 	_, err := Open(cfg)
-	if !disk.IsDamaged(err) ||
+	if !disk.IsCorrupt(err) ||
 		!strings.Contains(err.Error(), "it continues entry 1, but the earlier files end at entry 0") {
 		t.Fatalf("Open with a shortened manifest = %v, want a gap", err)
 	}

@@ -67,7 +67,7 @@ func listenerOf(s *Store) *pebble.EventListener {
 			}
 		},
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
-			err := disk.Damaged(info.Path, info.Details)
+			err := disk.NewCorruptionError(info.Path, info.Details)
 			s.cfg.Logger.Error("a file of the state is damaged", "error", err)
 			if s.cfg.Damaged != nil {
 				s.cfg.Damaged(err)

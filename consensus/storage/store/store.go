@@ -165,7 +165,7 @@ func (s *Store) finishOpen(fresh bool) error {
 		}
 
 		if index != 0 {
-			return disk.Damaged(
+			return disk.NewCorruptionError(
 				s.cfg.FS.PathJoin(s.cfg.Dir, current),
 				fmt.Errorf("it is missing, but a database at entry %d exists", index),
 			)
@@ -203,7 +203,7 @@ func (s *Store) create() error {
 	for _, name := range names {
 		number, err := strconv.ParseUint(name, 10, 64)
 		if err == nil && number != first {
-			return disk.Damaged(
+			return disk.NewCorruptionError(
 				s.cfg.FS.PathJoin(s.cfg.Dir, current),
 				fmt.Errorf("it is missing, but database %s exists", name),
 			)
@@ -323,7 +323,7 @@ func openDB(s *Store, number uint64, verify bool) (_ *handle, err error) {
 	path := s.path(number)
 	defer func() {
 		if p := recover(); p != nil { // Pebble panics on some corrupt files
-			err = disk.Damaged(path, fmt.Errorf("opening it: %v", p))
+			err = disk.NewCorruptionError(path, fmt.Errorf("opening it: %v", p))
 		}
 	}()
 
@@ -344,8 +344,8 @@ func openDB(s *Store, number uint64, verify bool) (_ *handle, err error) {
 		db, err = pebbledb.Open(path, o, s.cfg.CompactionDelay)
 	}
 
-	if err != nil && verify && !isSystemError(err) && !disk.IsDamaged(err) {
-		err = disk.Damaged(path, err)
+	if err != nil && verify && !isSystemError(err) && !disk.IsCorrupt(err) {
+		err = disk.NewCorruptionError(path, err)
 	}
 
 	if err != nil {
@@ -386,7 +386,7 @@ func (s *Store) readPointer() (uint64, error) {
 
 	number, err := strconv.ParseUint(string(b), 10, 64)
 	if err != nil || number == 0 {
-		return 0, disk.Damaged(path, fmt.Errorf("%q is not a directory number", b))
+		return 0, disk.NewCorruptionError(path, fmt.Errorf("%q is not a directory number", b))
 	}
 
 	return number, nil
