@@ -17,13 +17,13 @@ import (
 // ErrExposed is returned when other users have access to a file or directory.
 var ErrExposed = errors.New("others can read it")
 
-// CreateTemp creates a private file in dir. Its name is prefix and a random text.
+// CreateTemp creates a private file in dir. Its name is prefix followed by a random string.
 func CreateTemp(dir, prefix string) (*os.File, error) {
 	return Create(filepath.Join(dir, prefix+rand.Text()[:10]))
 }
 
 // MkdirTemp creates a private directory in the directory for temporary files. Its name is prefix
-// and a random text.
+// followed by a random string.
 func MkdirTemp(prefix string) (string, error) {
 	dir := filepath.Join(os.TempDir(), prefix+rand.Text()[:10])
 	if err := mkdir(dir); err != nil {

@@ -11,10 +11,10 @@ import (
 
 // Create creates a private file and opens it for reading and writing. It fails if the file exists.
 func Create(path string) (*os.File, error) {
-	name, attributes, err := private(path, "")
-	var h windows.Handle
+	name, attributes, err := privateCreateArgs(path, "")
+	var handle windows.Handle
 	if err == nil {
-		h, err = windows.CreateFile(
+		handle, err = windows.CreateFile(
 			name,
 			windows.GENERIC_READ|windows.GENERIC_WRITE,
 			windows.FILE_SHARE_READ|windows.FILE_SHARE_WRITE,
@@ -29,11 +29,11 @@ func Create(path string) (*os.File, error) {
 		return nil, &os.PathError{Op: "open", Path: path, Err: err}
 	}
 
-	return os.NewFile(uintptr(h), path), nil
+	return os.NewFile(uintptr(handle), path), nil
 }
 
 func mkdir(path string) error {
-	name, attributes, err := private(path, "OICI") // files and directories in it inherit the list
+	name, attributes, err := privateCreateArgs(path, "OICI") // its contents inherit the access control list
 	if err == nil {
 		err = windows.CreateDirectory(name, attributes)
 	}
@@ -45,17 +45,17 @@ func mkdir(path string) error {
 	return nil
 }
 
-// private returns the arguments that create path for the current user, the system and the
-// administrators. It inherits no access.
-func private(path, inheritance string) (*uint16, *windows.SecurityAttributes, error) {
+// privateCreateArgs returns the arguments for creating path so that only the current user, the
+// system and the administrators have access. No access is inherited.
+func privateCreateArgs(path, inheritance string) (*uint16, *windows.SecurityAttributes, error) {
 	user, err := currentUser()
 	if err != nil {
 		return nil, nil, err
 	}
 
 	sddl := "D:P"
-	for _, who := range []string{user.String(), "SY", "BA"} {
-		sddl += "(A;" + inheritance + ";FA;;;" + who + ")"
+	for _, sid := range []string{user.String(), "SY", "BA"} {
+		sddl += "(A;" + inheritance + ";FA;;;" + sid + ")"
 	}
 
 	descriptor, err := windows.SecurityDescriptorFromString(sddl)
@@ -78,7 +78,8 @@ func currentUser() (*windows.SID, error) {
 	return user.User.Sid, nil
 }
 
-// SyncDir makes the entries of a directory durable. Windows flushes only a handle that may write.
+// SyncDir makes the entries of a directory durable. Windows flushes only a handle with write
+// access.
 func SyncDir(dir string) error {
 	d, err := os.OpenFile(dir, os.O_WRONLY|windows.O_FILE_FLAG_BACKUP_SEMANTICS, 0o600)
 	if err != nil {
@@ -119,34 +120,35 @@ func CheckACL(f *os.File) error {
 		ErrExposed, f.Name(), f.Name(), grant)
 }
 
-// isPrivate takes what it does not understand for access by others.
+// isPrivate reports whether descriptor keeps other users out. It treats anything that it does not
+// understand as access by others.
 func isPrivate(descriptor *windows.SECURITY_DESCRIPTOR, user *windows.SID) bool {
 	if descriptor == nil {
 		return false
 	}
 
-	list, _, err := descriptor.DACL()
-	if err != nil || list == nil { // no list admits everyone
+	acl, _, err := descriptor.DACL()
+	if err != nil || acl == nil { // without a list, everyone has access
 		return false
 	}
 
-	roles := []windows.WELL_KNOWN_SID_TYPE{
+	trustedSIDs := []windows.WELL_KNOWN_SID_TYPE{
 		windows.WinLocalSystemSid,
 		windows.WinBuiltinAdministratorsSid,
 		windows.WinCreatorOwnerSid,
 		windows.WinCreatorOwnerRightsSid,
 	}
-	for i := range uint32(list.AceCount) {
+	for i := range uint32(acl.AceCount) {
 		var entry *windows.ACCESS_ALLOWED_ACE
-		if windows.GetAce(list, i, &entry) != nil {
+		if windows.GetAce(acl, i, &entry) != nil {
 			return false
 		}
 
 		switch entry.Header.AceType {
 		case windows.ACCESS_DENIED_ACE_TYPE:
 		case windows.ACCESS_ALLOWED_ACE_TYPE:
-			who := (*windows.SID)(unsafe.Pointer(&entry.SidStart))
-			if !who.Equals(user) && !slices.ContainsFunc(roles, who.IsWellKnown) {
+			sid := (*windows.SID)(unsafe.Pointer(&entry.SidStart))
+			if !sid.Equals(user) && !slices.ContainsFunc(trustedSIDs, sid.IsWellKnown) {
 				return false
 			}
 		default:
