@@ -25,47 +25,48 @@ import (
 const Format = pebble.FormatTableFormatV6
 
 // Open is pebble.Open, but compactions start only when the database has been open for delay, which
-// may be 0. Manual compactions and stalled writes wait until then. Open does not change o, and
+// may be 0. Manual compactions and stalled writes wait until then. Open does not change opts, and
 // ignores its CompactionScheduler.
 //
-// o.CompactionConcurrencyRange must be unset. An upgrade to o.FormatMajorVersion must not rewrite
-// tables, or Open would never return.
-func Open(dir string, o *pebble.Options, delay time.Duration) (*pebble.DB, error) {
+// opts.CompactionConcurrencyRange must be unset. An upgrade to opts.FormatMajorVersion must not
+// rewrite tables, or Open would never return.
+func Open(dir string, opts *pebble.Options, delay time.Duration) (*pebble.DB, error) {
 	// This constructor makes Pebble's default scheduler, but omits a timer that notices a rising
 	// limit of concurrent compactions.
-	s := &scheduler{CompactionScheduler: pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()}
-	o = o.Clone()
-	o.Experimental.CompactionScheduler = s
-	o.EventListener = new(*cmp.Or(o.EventListener, &pebble.EventListener{}))
-	o.EventListener.EnsureDefaults(cmp.Or[pebble.Logger](o.Logger, pebble.DefaultLogger))
-	report := o.EventListener.BackgroundError
-	o.EventListener.BackgroundError = func(err error) {
-		s.failed()
-		report(err)
+	scheduler := &delayedScheduler{CompactionScheduler: pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()}
+	opts = opts.Clone()
+	opts.Experimental.CompactionScheduler = scheduler
+	opts.EventListener = new(*cmp.Or(opts.EventListener, &pebble.EventListener{}))
+	opts.EventListener.EnsureDefaults(cmp.Or[pebble.Logger](opts.Logger, pebble.DefaultLogger))
+	reportErr := opts.EventListener.BackgroundError
+	opts.EventListener.BackgroundError = func(err error) {
+		scheduler.scheduleWakeups()
+		reportErr(err)
 	}
 
-	db, err := pebble.Open(dir, o)
+	db, err := pebble.Open(dir, opts)
 	if err != nil {
 		return nil, err
 	}
 
-	s.mu.Lock()
-	s.db = db
-	s.mu.Unlock()
+	scheduler.mu.Lock()
+	scheduler.db = db
+	scheduler.mu.Unlock()
 	if delay > 0 {
-		time.AfterFunc(delay, s.start) // Pebble's scheduler has no permits after Close
+		time.AfterFunc(delay, scheduler.start) // Pebble's scheduler has no permits after Close
 	} else {
-		s.start()
+		scheduler.start()
 	}
 
 	return db, nil
 }
 
-// A scheduler gives no permits until start. Compactions that only delete whole tables need none.
-type scheduler struct {
+// A delayedScheduler grants no permits until start is called. Compactions that only delete whole
+// tables do not need a permit.
+type delayedScheduler struct {
 	pebble.CompactionScheduler
-	started atomic.Bool
-	wakes   atomic.Int32 // that are still due
+	started          atomic.Bool
+	remainingWakeups atomic.Int32
 
 	mu sync.Mutex
 	db *pebble.DB // nil unless it is open
@@ -75,19 +76,19 @@ type scheduler struct {
 // corrupt (tableCompaction.RecordError). It sets no timer for the end of that time. If writes have
 // stalled meanwhile, no flush starts another compaction, and they wait for ever.
 const (
-	wakeEvery = 5 * time.Second
-	wakeFor   = 6 * time.Minute
+	wakeInterval = 5 * time.Second
+	wakeDuration = 6 * time.Minute
 )
 
-// failed makes the database look for a compaction from time to time. Pebble calls it under its own
-// lock.
-func (s *scheduler) failed() {
-	if s.wakes.Swap(int32(wakeFor/wakeEvery)) == 0 {
-		time.AfterFunc(wakeEvery, s.wake)
+// scheduleWakeups makes the database look for a compaction from time to time. Pebble calls it under
+// its own lock.
+func (s *delayedScheduler) scheduleWakeups() {
+	if s.remainingWakeups.Swap(int32(wakeDuration/wakeInterval)) == 0 {
+		time.AfterFunc(wakeInterval, s.wake)
 	}
 }
 
-func (s *scheduler) wake() {
+func (s *delayedScheduler) wake() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -95,13 +96,13 @@ func (s *scheduler) wake() {
 		_ = s.db.NewSnapshot().Close() // closing the oldest snapshot schedules compactions
 	}
 
-	if s.wakes.Add(-1) > 0 {
-		time.AfterFunc(wakeEvery, s.wake)
+	if s.remainingWakeups.Add(-1) > 0 {
+		time.AfterFunc(wakeInterval, s.wake)
 	}
 }
 
 // Unregister implements pebble.CompactionScheduler. It is the first step of closing the database.
-func (s *scheduler) Unregister() {
+func (s *delayedScheduler) Unregister() {
 	s.mu.Lock()
 	s.db = nil
 	s.mu.Unlock()
@@ -109,7 +110,7 @@ func (s *scheduler) Unregister() {
 }
 
 // TrySchedule implements pebble.CompactionScheduler.
-func (s *scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
+func (s *delayedScheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 	if !s.started.Load() {
 		return false, nil
 	}
@@ -120,7 +121,7 @@ func (s *scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 // start allows compactions. A database that was refused does not ask again, but wakes when a permit
 // is returned. So start takes the permit and returns it. If the permit is not free, a compaction is
 // running and will return it.
-func (s *scheduler) start() {
+func (s *delayedScheduler) start() {
 	s.started.Store(true)
 	if ok, permit := s.TrySchedule(); ok {
 		permit.Done()

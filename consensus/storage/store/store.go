@@ -334,7 +334,7 @@ func openDB(s *Store, number uint64, verify bool) (_ *handle, err error) {
 	}
 
 	o := optionsOf(s)
-	cache := max(cmp.Or(s.cfg.Cache, defaultCache(s.cfg.Small)), pebbledb.LeastCache(o.MemTableSize))
+	cache := max(cmp.Or(s.cfg.Cache, defaultCache(s.cfg.Small)), pebbledb.MinCacheSize(o.MemTableSize))
 	o.Cache = pebble.NewCache(cache)
 	defer o.Cache.Unref() // the database has its own reference
 

@@ -98,7 +98,7 @@ func (s *database) open() (err error) {
 		}()
 		s.db, err = pebbledb.Open(s.dir, &pebble.Options{
 			FS:                    s.tables,
-			CacheSize:             pebbledb.LeastCache(memTableSize),
+			CacheSize:             pebbledb.MinCacheSize(memTableSize),
 			FormatMajorVersion:    pebbledb.Format,
 			Logger:                logger{s},
 			MemTableSize:          memTableSize,
