@@ -210,7 +210,7 @@ func (w *watcher) collectRaft(emit emitFunc) {
 	emit("writes_in_flight", float64(rep.InFlight()))
 	emit("cluster_split", boolToFloat(w.replica.Agreement().SplitReason() != ""))
 	if file, ok := w.replica.Log().LogStore.(*raftlog.Log); ok {
-		emit("raft_log_free_bytes", float64(file.Free()))
+		emit("raft_log_free_bytes", float64(file.FreeBytes()))
 		if info, err := os.Stat(replica.LogFile(w.cfg.Dir)); err == nil {
 			emit("raft_log_file_bytes", float64(info.Size()))
 		}

@@ -37,7 +37,7 @@ func EncryptLog(cfg replica.Config, allowPlain bool) error {
 		return err
 	}
 
-	if err = errors.Join(raftlog.Encrypted{Log: file, Keys: cfg.StorageKeys}.Encrypt(allowPlain), file.Close()); err == nil {
+	if err = errors.Join(raftlog.EncryptedLog{Log: file, Keys: cfg.StorageKeys}.Encrypt(allowPlain), file.Close()); err == nil {
 		_, err = raftlog.Compact(replica.LogFile(cfg.Dir))
 	}
 
@@ -52,5 +52,5 @@ func VerifyLog(cfg replica.Config) (cryptfs.KeyCounts, error) {
 	}
 	defer file.Close()
 
-	return raftlog.Encrypted{Log: file, Keys: cfg.StorageKeys}.Verify()
+	return raftlog.EncryptedLog{Log: file, Keys: cfg.StorageKeys}.Verify()
 }

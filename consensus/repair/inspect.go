@@ -69,7 +69,7 @@ func inspect(cfg replica.Config, f func([]raft.Server) error) (Inspection, error
 
 	defer logs.Close()
 
-	servers, err := inspection.load(raftlog.Encrypted{Log: logs, Keys: cfg.StorageKeys}, meta)
+	servers, err := inspection.load(raftlog.EncryptedLog{Log: logs, Keys: cfg.StorageKeys}, meta)
 	if err != nil {
 		return inspection, fmt.Errorf("reading the Raft log of %s: %w", cfg.Dir, err)
 	}

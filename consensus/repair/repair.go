@@ -103,7 +103,7 @@ func markVersion(cfg replica.Config, dir *datadir.Dir, s *store.Store) error {
 // CompactLog releases the free space in the Raft log. It returns the errors of raftlog.Compact, a
 // StopError for a corrupt log, or ErrRunning. It returns datadir.ErrWrongDir for a directory in a
 // different format, whose log would appear corrupt.
-func CompactLog(dir string) (sizes raftlog.Sizes, err error) {
+func CompactLog(dir string) (sizes raftlog.CompactResult, err error) {
 	if _, err := datadir.ReadIdentity(store.Disk, dir); err != nil {
 		return sizes, err
 	}

@@ -72,7 +72,7 @@ func OpenLog(cfg Config) (*Log, error) {
 		}
 	}
 
-	encryptedLog := raftlog.Encrypted{Log: file, Keys: cfg.StorageKeys}
+	encryptedLog := raftlog.EncryptedLog{Log: file, Keys: cfg.StorageKeys}
 	if _, err := encryptedLog.Verify(); err != nil { // verify now, because later a missing key would look like a disk failure
 		return nil, errors.Join(err, file.Close())
 	}

@@ -17,19 +17,21 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // checksum covers all fields that Raft acts on. AppendedAt is informational and excluded.
 func checksum(e *raft.Log) uint32 {
-	var head [18]byte
-	head[0] = format
-	binary.BigEndian.PutUint64(head[1:], e.Index)
-	binary.BigEndian.PutUint64(head[9:], e.Term)
-	head[17] = byte(e.Type)
-	return crc32.Update(crc32.Checksum(head[:], castagnoli), castagnoli, e.Data)
+	var header [18]byte
+	header[0] = formatVersion
+	binary.BigEndian.PutUint64(header[1:], e.Index)
+	binary.BigEndian.PutUint64(header[9:], e.Term)
+	header[17] = byte(e.Type)
+	return crc32.Update(crc32.Checksum(header[:], castagnoli), castagnoli, e.Data)
 }
 
-func extension(sum uint32) []byte { return binary.BigEndian.AppendUint32([]byte{format}, sum) }
+func checksumExtension(sum uint32) []byte {
+	return binary.BigEndian.AppendUint32([]byte{formatVersion}, sum)
+}
 
-// guard runs f and converts a panic or memory fault to a disk.DamagedError. bbolt maps the file and
-// trusts its content.
-func (l *Log) guard(f func() error) (err error) {
+// catchCorruption runs f and converts a panic or memory fault to a disk.CorruptionError. bbolt maps
+// the file and trusts its content.
+func (l *Log) catchCorruption(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
@@ -42,9 +44,9 @@ func (l *Log) guard(f func() error) (err error) {
 	return f()
 }
 
-// guarded is guard for a function with a result.
-func guarded[T any](l *Log, f func() (T, error)) (result T, err error) {
-	err = l.guard(func() (err error) {
+// catchCorruptionValue is guard for a function with a result.
+func catchCorruptionValue[T any](l *Log, f func() (T, error)) (result T, err error) {
+	err = l.catchCorruption(func() (err error) {
 		result, err = f()
 		return err
 	})

@@ -14,59 +14,59 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// Sizes is the result of Compact.
-type Sizes struct {
-	Before, After int64 // bytes of the file
-	Content       Content
+// CompactResult is the result of Compact.
+type CompactResult struct {
+	BytesBefore, BytesAfter int64 // size of the file
+	Summary                 Summary
 }
 
-// Content summarizes a log.
-type Content struct {
-	Records     uint64       // entries, including the end record
-	First, Last uint64       // entries; zeros: none
-	Digest      trust.Digest // SM3 over all keys and values of all buckets
+// A Summary describes the content of a log.
+type Summary struct {
+	RecordCount           uint64       // entries, including the end record
+	FirstIndex, LastIndex uint64       // both zero if the log is empty
+	Digest                trust.Digest // SM3 over all keys and values of all buckets
 }
 
-// compactStep is called before each step of Compact. Tests use it to simulate crashes.
-var compactStep = func(name string) error { return nil }
+// beforeCompactStep is called before each step of Compact. Tests use it to simulate crashes.
+var beforeCompactStep = func(name string) error { return nil }
 
-// compactTx limits the bytes per transaction of the copy.
-const compactTx = 16 << 20
+// maxCompactTxBytes limits the bytes per transaction of the copy.
+const maxCompactTxBytes = 16 << 20
 
-// compacting returns the path of the copy.
-func compacting(path string) string { return path + ".compacting" }
+// compactionPath returns the path of the copy.
+func compactionPath(path string) string { return path + ".compacting" }
 
 // Compact replaces the log with a copy that has no free pages. The caller must hold the node's
 // lock, so that no process has the log open. Compact verifies every entry first and compares the
 // copy with the original. A crash leaves one of the two in place, and the next Open removes an
 // unfinished copy.
-func Compact(path string) (s Sizes, err error) {
-	if s.Before, err = fileSize(path); err != nil {
-		return s, err
+func Compact(path string) (result CompactResult, err error) {
+	if result.BytesBefore, err = fileSize(path); err != nil {
+		return result, err
 	}
 
 	l := &Log{path: path}
-	if s.Content, err = l.verify(); err != nil {
-		return s, err
+	if result.Summary, err = l.verify(); err != nil {
+		return result, err
 	}
 
-	copied, err := l.copyTo(compacting(path))
-	if err == nil && copied != s.Content {
+	copySummary, err := l.copyTo(compactionPath(path))
+	if err == nil && copySummary != result.Summary {
 		err = fmt.Errorf("the copy has %d records from %d to %d with digest %s, want %d from %d to %d with %s",
-			copied.Records, copied.First, copied.Last,
-			copied.Digest.Short(), s.Content.Records, s.Content.First, s.Content.Last, s.Content.Digest.Short())
+			copySummary.RecordCount, copySummary.FirstIndex, copySummary.LastIndex,
+			copySummary.Digest.Short(), result.Summary.RecordCount, result.Summary.FirstIndex, result.Summary.LastIndex, result.Summary.Digest.Short())
 	}
 
 	if err == nil {
-		err = compactStep("rename")
+		err = beforeCompactStep("rename")
 	}
 
 	if err == nil {
-		err = os.Rename(compacting(path), path)
+		err = os.Rename(compactionPath(path), path)
 	}
 
 	if err == nil {
-		err = compactStep("sync")
+		err = beforeCompactStep("sync")
 	}
 
 	if err == nil {
@@ -74,11 +74,11 @@ func Compact(path string) (s Sizes, err error) {
 	}
 
 	if err != nil {
-		return s, fmt.Errorf("compacting the Raft log: %w", err)
+		return result, fmt.Errorf("compacting the Raft log: %w", err)
 	}
 
-	s.After, err = fileSize(path)
-	return s, err
+	result.BytesAfter, err = fileSize(path)
+	return result, err
 }
 
 func fileSize(path string) (int64, error) {
@@ -91,51 +91,51 @@ func fileSize(path string) (int64, error) {
 }
 
 // verify opens the log, reads every entry with its checksum, and closes it.
-func (l *Log) verify() (c Content, err error) {
+func (l *Log) verify() (summary Summary, err error) {
 	log, err := Open(l.path) // removes leftovers of a crash
 	if err != nil {
-		return c, err
+		return summary, err
 	}
 
-	first, err := log.FirstIndex()
-	last := log.last.Load()
+	firstIndex, err := log.FirstIndex()
+	lastIndex := log.lastIndex.Load()
 	if err := errors.Join(err, log.Close()); err != nil {
-		return c, err
+		return summary, err
 	}
 
 	var indexes []uint64
-	err = l.readOnly(l.path, func(db *bbolt.DB) error {
-		return walk(db, &c, func(index uint64) { indexes = append(indexes, index) })
+	err = l.withReadOnlyDB(l.path, func(db *bbolt.DB) error {
+		return summarize(db, &summary, func(index uint64) { indexes = append(indexes, index) })
 	})
 	if err != nil {
-		return c, err
+		return summary, err
 	}
 
-	if c.First != first || c.Last != last {
-		return c, disk.NewCorruptionError(
+	if summary.FirstIndex != firstIndex || summary.LastIndex != lastIndex {
+		return summary, disk.NewCorruptionError(
 			l.path,
-			fmt.Errorf("it contains entries %d to %d, want %d to %d", c.First, c.Last, first, last),
+			fmt.Errorf("it contains entries %d to %d, want %d to %d", summary.FirstIndex, summary.LastIndex, firstIndex, lastIndex),
 		)
 	}
 
 	if log, err = Open(l.path); err != nil {
-		return c, err
+		return summary, err
 	}
 
 	for _, index := range indexes {
 		var e raft.Log
 		if err := log.GetLog(index, &e); err != nil {
-			return c, errors.Join(err, log.Close())
+			return summary, errors.Join(err, log.Close())
 		}
 	}
 
-	return c, log.Close()
+	return summary, log.Close()
 }
 
-// readOnly runs f on a file, which must not be open.
-func (l *Log) readOnly(path string, f func(*bbolt.DB) error) error {
-	return l.guard(func() error {
-		db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: lockWait})
+// withReadOnlyDB runs f on a file, which must not be open.
+func (l *Log) withReadOnlyDB(path string, f func(*bbolt.DB) error) error {
+	return l.catchCorruption(func() error {
+		db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: lockTimeout})
 		if err != nil {
 			return err
 		}
@@ -144,11 +144,11 @@ func (l *Log) readOnly(path string, f func(*bbolt.DB) error) error {
 	})
 }
 
-// walk summarizes db in c and calls entry for each log index.
-func walk(db *bbolt.DB, c *Content, entry func(index uint64)) error {
+// summarize stores a description of db in summary and calls onEntry for each log index.
+func summarize(db *bbolt.DB, summary *Summary, onEntry func(index uint64)) error {
 	h := sm3.New()
-	*c = Content{}
-	add := func(parts ...[]byte) {
+	*summary = Summary{}
+	hashParts := func(parts ...[]byte) {
 		for _, p := range parts {
 			h.Write(binary.BigEndian.AppendUint64(nil, uint64(len(p))))
 			h.Write(p)
@@ -157,23 +157,23 @@ func walk(db *bbolt.DB, c *Content, entry func(index uint64)) error {
 
 	err := db.View(func(tx *bbolt.Tx) error {
 		return tx.ForEach(func(name []byte, b *bbolt.Bucket) error {
-			add(name)
+			hashParts(name)
 			return b.ForEach(func(k, v []byte) error {
-				add(k, v)
+				hashParts(k, v)
 				if string(name) != "logs" || len(k) != 8 {
 					return nil
 				}
 
 				if key := binary.BigEndian.Uint64(k); key == endKey {
-					c.Records++
+					summary.RecordCount++
 				} else if index := key / keysPerEntry; key == keyOf(index) { // not padding
-					c.Records++
-					if c.First == 0 {
-						c.First = index
+					summary.RecordCount++
+					if summary.FirstIndex == 0 {
+						summary.FirstIndex = index
 					}
 
-					c.Last = index
-					entry(index)
+					summary.LastIndex = index
+					onEntry(index)
 				}
 
 				return nil
@@ -181,35 +181,35 @@ func walk(db *bbolt.DB, c *Content, entry func(index uint64)) error {
 		})
 	})
 
-	h.Sum(c.Digest[:0])
+	h.Sum(summary.Digest[:0])
 	return err
 }
 
-// copyTo writes and syncs the copy and returns its content as read back.
-func (l *Log) copyTo(path string) (c Content, err error) {
-	if err := compactStep("copy"); err != nil {
-		return c, err
+// copyTo writes and syncs the copy and returns a summary of its content as read back.
+func (l *Log) copyTo(path string) (summary Summary, err error) {
+	if err := beforeCompactStep("copy"); err != nil {
+		return summary, err
 	}
 
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return c, err
+		return summary, err
 	}
 
-	err = l.readOnly(l.path, func(from *bbolt.DB) error {
-		to, err := bbolt.Open(path, 0o600, options())
+	err = l.withReadOnlyDB(l.path, func(src *bbolt.DB) error {
+		dst, err := bbolt.Open(path, 0o600, boltOptions())
 		if err != nil {
 			return err
 		}
 
-		err = bbolt.Compact(to, from, compactTx)
+		err = bbolt.Compact(dst, src, maxCompactTxBytes)
 		if err == nil {
-			err = to.Sync()
+			err = dst.Sync()
 		}
 
-		return errors.Join(err, to.Close())
+		return errors.Join(err, dst.Close())
 	})
 	if err == nil {
-		err = compactStep("verify")
+		err = beforeCompactStep("verify")
 	}
 
 	if err == nil {
@@ -217,10 +217,10 @@ func (l *Log) copyTo(path string) (c Content, err error) {
 	}
 
 	if err == nil {
-		err = l.readOnly(path, func(db *bbolt.DB) error {
-			return walk(db, &c, func(uint64) {})
+		err = l.withReadOnlyDB(path, func(db *bbolt.DB) error {
+			return summarize(db, &summary, func(uint64) {})
 		})
 	}
 
-	return c, err
+	return summary, err
 }

@@ -11,12 +11,13 @@
 //   - Open validates the pages before bbolt maps them (structure.go);
 //   - Open requires both headers, because bbolt would otherwise silently undo the last transaction.
 //
-// One damage goes unnoticed: a page number that changes to that of a free page with an earlier
-// version of the last entries. The log then lacks its last writes, as on a disk that ignores fsync.
-// Only bbolt's list of free pages would tell, and writing it slows every append.
+// One kind of corruption goes unnoticed: a page number may change to that of a free page which
+// holds an earlier version of the last entries. The log then loses its last writes, as on a disk
+// that ignores fsync. Only bbolt's list of free pages would reveal this, and writing that list
+// slows every append.
 //
 // Other corruption, missing checksums and panics or faults inside bbolt are reported as a
-// disk.DamagedError. The package repairs nothing: a node with a damaged log may have lost votes or
-// acknowledged entries, and must be replaced. Encrypted wraps a Log to encrypt the entries' data,
-// and Compact shrinks the file of a stopped node.
+// disk.CorruptionError. The package repairs nothing: a node with a corrupt log may have lost votes
+// or acknowledged entries, and must be replaced. Encrypted wraps a Log to encrypt the entries'
+// data, and Compact shrinks the file of a stopped node.
 package raftlog

@@ -10,17 +10,20 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
-// Encrypted is a Log whose entries have their data encrypted, and bound to their index, term and type.
-// The current term and the vote stay plain. Checksums cover the ciphertext, so Compact needs no keys.
-type Encrypted struct {
+// EncryptedLog is a Log whose entries have their data encrypted, and bound to their index, term and
+// type. The current term and the vote stay plain. Checksums cover the ciphertext, so Compact needs
+// no keys.
+type EncryptedLog struct {
 	*Log
-	Keys *atrest.Keys // nil: plain
+	Keys *atrest.Keys // nil disables encryption
 }
 
-func purpose(e *raft.Log) string { return fmt.Sprintf("raft/%d/%d/%d", e.Index, e.Term, e.Type) }
+func encryptionPurpose(e *raft.Log) string {
+	return fmt.Sprintf("raft/%d/%d/%d", e.Index, e.Term, e.Type)
+}
 
-// GetLog implements raft.LogStore. Its errors include those of cryptfs.Refusal.
-func (l Encrypted) GetLog(index uint64, e *raft.Log) error {
+// GetLog implements raft.LogStore. Its errors include those of cryptfs.ExplainError.
+func (l EncryptedLog) GetLog(index uint64, e *raft.Log) error {
 	if err := l.Log.GetLog(index, e); err != nil {
 		return err
 	}
@@ -28,8 +31,8 @@ func (l Encrypted) GetLog(index uint64, e *raft.Log) error {
 	return l.decrypt(e)
 }
 
-func (l Encrypted) decrypt(e *raft.Log) (err error) {
-	if e.Data, err = l.Keys.Decrypt(e.Data, purpose(e)); err != nil {
+func (l EncryptedLog) decrypt(e *raft.Log) (err error) {
+	if e.Data, err = l.Keys.Decrypt(e.Data, encryptionPurpose(e)); err != nil {
 		return cryptfs.ExplainError(l.path, fmt.Errorf("reading entry %d: %w", e.Index, err))
 	}
 
@@ -37,25 +40,25 @@ func (l Encrypted) decrypt(e *raft.Log) (err error) {
 }
 
 // StoreLog implements raft.LogStore.
-func (l Encrypted) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
+func (l EncryptedLog) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
 
 // StoreLogs implements raft.LogStore.
-func (l Encrypted) StoreLogs(entries []*raft.Log) error {
-	encrypted := make([]*raft.Log, len(entries))
+func (l EncryptedLog) StoreLogs(entries []*raft.Log) error {
+	encryptedEntries := make([]*raft.Log, len(entries))
 	for i, e := range entries {
-		encrypted[i] = new(*e)
-		encrypted[i].Data = l.Keys.Encrypt(e.Data, purpose(e))
+		encryptedEntries[i] = new(*e)
+		encryptedEntries[i].Data = l.Keys.Encrypt(e.Data, encryptionPurpose(e))
 	}
 
-	return l.Log.StoreLogs(encrypted)
+	return l.Log.StoreLogs(encryptedEntries)
 }
 
-// each calls f with every entry as it is stored.
-func (l Encrypted) each(f func(*raft.Log) error) error {
-	first, err := l.FirstIndex()
-	for index := first; err == nil && index > 0 && index <= l.last.Load(); index++ {
+// eachStoredEntry calls f with every entry as it is stored.
+func (l EncryptedLog) eachStoredEntry(f func(*raft.Log) error) error {
+	firstIndex, err := l.FirstIndex()
+	for index := firstIndex; err == nil && index > 0 && index <= l.lastIndex.Load(); index++ {
 		e := new(raft.Log)
-		if err = l.read(index, e); err == nil {
+		if err = l.readEntry(index, e); err == nil {
 			err = f(e)
 		} else if errors.Is(err, raft.ErrLogNotFound) { // a snapshot may leave a gap
 			err = nil
@@ -67,24 +70,24 @@ func (l Encrypted) each(f func(*raft.Log) error) error {
 
 // Verify authenticates and counts all entries. Without keys it only checks that the last entry is
 // plain.
-func (l Encrypted) Verify() (cryptfs.KeyCounts, error) {
-	c := cryptfs.KeyCounts{}
-	if last := l.last.Load(); l.Keys == nil && last > 0 {
-		return c, l.GetLog(last, new(raft.Log))
+func (l EncryptedLog) Verify() (cryptfs.KeyCounts, error) {
+	counts := cryptfs.KeyCounts{}
+	if lastIndex := l.lastIndex.Load(); l.Keys == nil && lastIndex > 0 {
+		return counts, l.GetLog(lastIndex, new(raft.Log))
 	}
 
-	return c, l.each(func(e *raft.Log) error {
-		c.Add(e.Data)
+	return counts, l.eachStoredEntry(func(e *raft.Log) error {
+		counts.Add(e.Data)
 		return l.decrypt(e)
 	})
 }
 
 // Encrypt rewrites all entries under the current key in one transaction. It accepts plain entries
 // only with fromPlain. Free pages keep the old data until Compact.
-func (l Encrypted) Encrypt(fromPlain bool) error {
-	var all []*raft.Log
-	err := l.each(func(e *raft.Log) error {
-		all = append(all, e)
+func (l EncryptedLog) Encrypt(fromPlain bool) error {
+	var entries []*raft.Log
+	err := l.eachStoredEntry(func(e *raft.Log) error {
+		entries = append(entries, e)
 		if fromPlain && errors.Is(l.Keys.CheckHeader(e.Data), atrest.ErrNotEncrypted) {
 			return nil
 		}
@@ -95,5 +98,5 @@ func (l Encrypted) Encrypt(fromPlain bool) error {
 		return err
 	}
 
-	return l.StoreLogs(all)
+	return l.StoreLogs(entries)
 }

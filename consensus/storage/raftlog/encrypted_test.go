@@ -19,7 +19,7 @@ func TestEncryptedRefusesForgedEntries(t *testing.T) {
 	file := trusttest.Must(Open(filepath.Join(t.TempDir(), "log.db")))
 	defer file.Close()
 
-	l := Encrypted{file, trusttest.Must(atrest.NewKeys(trusttest.Must(sm2sig.Generate(rand.Reader))))}
+	l := EncryptedLog{file, trusttest.Must(atrest.NewKeys(trusttest.Must(sm2sig.Generate(rand.Reader))))}
 	var stored raft.Log
 	err := errors.Join(l.StoreLog(&raft.Log{Index: 1, Term: 1, Data: []byte("x")}), file.GetLog(1, &stored))
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 // records after a large write make it split the entries off at once. Each entry has keys for such
 // padding.
 const (
-	keysPerEntry = 4
-	padAbove     = 16 << 10 // bytes of a write; padding costs a page
+	keysPerEntry     = 4
+	paddingThreshold = 16 << 10 // bytes of a write; padding costs a page
 
 	endKey   = math.MaxUint64 // key and index of the end record, after all entries
 	maxIndex = endKey/keysPerEntry - 1
@@ -39,5 +39,5 @@ func appendPadding(records []*raft.Log, index uint64) []*raft.Log {
 
 // deleteEntries deletes the entries from low to high inclusive, with their padding.
 func (l *Log) deleteEntries(low, high uint64) error {
-	return l.guard(func() error { return l.bolt.DeleteRange(keyOf(low), keyOf(min(high, maxIndex)+1)-1) })
+	return l.catchCorruption(func() error { return l.bolt.DeleteRange(keyOf(low), keyOf(min(high, maxIndex)+1)-1) })
 }

@@ -20,11 +20,11 @@ import (
 
 // A Log implements raft.LogStore and raft.StableStore in one file.
 type Log struct {
-	path   string
-	bolt   *raftboltdb.BoltStore
-	last   atomic.Uint64 // index of the last entry; 0: none
-	recent recent
-	stable
+	path      string
+	bolt      *raftboltdb.BoltStore
+	lastIndex atomic.Uint64 // 0 if the log is empty
+	cache     entryCache
+	stableCache
 }
 
 var (
@@ -32,21 +32,21 @@ var (
 	_ raft.StableStore = (*Log)(nil)
 )
 
-const format = 1 // of keys, checksums and records
+const formatVersion = 1 // of keys, checksums and records
 
-// lockWait is how long Open waits for another process to release the file.
-const lockWait = 2 * time.Second
+// lockTimeout is how long Open waits for another process to release the file.
+const lockTimeout = 2 * time.Second
 
 // ErrInUse is returned when another process has the file open.
 var ErrInUse = errors.New("another process is using it")
 
 // Open opens or creates the log and removes leftovers of a crash. The caller must hold the node's
 // lock, which excludes other processes.
-func Open(path string) (*Log, error) { return openSynced(path, true) }
+func Open(path string) (*Log, error) { return openLog(path, true) }
 
-// openSynced is Open with optional syncing. Tests that open many damaged files turn it off.
-func openSynced(path string, synced bool) (*Log, error) {
-	if err := os.Remove(compacting(path)); err != nil && !errors.Is(err, os.ErrNotExist) {
+// openLog is Open with optional syncing. Tests that open many corrupt files turn it off.
+func openLog(path string, syncWrites bool) (*Log, error) {
+	if err := os.Remove(compactionPath(path)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("removing an unfinished compaction: %w", err)
 	}
 
@@ -62,11 +62,11 @@ func openSynced(path string, synced bool) (*Log, error) {
 	}
 
 	l := &Log{path: path}
-	err = l.guard(func() (err error) {
+	err = l.catchCorruption(func() (err error) {
 		l.bolt, err = raftboltdb.New(raftboltdb.Options{
 			Path:                    path,
-			BoltOptions:             options(),
-			NoSync:                  !synced,
+			BoltOptions:             boltOptions(),
+			NoSync:                  !syncWrites,
 			MsgpackUseNewTimeFormat: true,
 		})
 		return err
@@ -87,33 +87,33 @@ func openSynced(path string, synced bool) (*Log, error) {
 	return l, syncParent(path)
 }
 
-func options() *bbolt.Options {
-	return &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: lockWait}
+func boltOptions() *bbolt.Options {
+	return &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: lockTimeout}
 }
 
 func syncParent(path string) error { return osfile.SyncDir(filepath.Dir(path)) }
 
 // load reads the end record and the stable record, or creates them in a new file.
 func (l *Log) load() error {
-	last, err := guarded(l, l.bolt.LastIndex)
+	lastKey, err := catchCorruptionValue(l, l.bolt.LastIndex)
 	if err != nil {
 		return err
 	}
 
-	known, err := l.loadStable()
+	hasStableRecord, err := l.loadStable()
 	if err != nil {
 		return err
 	}
 
-	if last == 0 && len(l.values) == 0 { // a crash may have come between the two writes; a used log has a term
+	if lastKey == 0 && len(l.values) == 0 { // A crash may have occurred between the two writes below. A log that has been used has a term.
 		if err := l.storeStable(nil); err != nil {
 			return err
 		}
 
-		return l.store(nil, 0)
+		return l.writeEntries(nil, 0)
 	}
 
-	if last != endKey || !known {
+	if lastKey != endKey || !hasStableRecord {
 		return disk.NewCorruptionError(
 			l.path,
 			errors.New(
@@ -122,14 +122,14 @@ func (l *Log) load() error {
 		)
 	}
 
-	return l.loadEnd()
+	return l.loadEndRecord()
 }
 
-// loadEnd verifies the end record and removes later entries, which an interrupted DeleteRange may
-// leave.
-func (l *Log) loadEnd() error {
+// loadEndRecord verifies the end record and removes later entries, which an interrupted DeleteRange
+// may leave.
+func (l *Log) loadEndRecord() error {
 	var record, entry raft.Log
-	if err := l.read(endKey, &record); errors.Is(err, raft.ErrLogNotFound) { // the last key only begins like its key
+	if err := l.readEntry(endKey, &record); errors.Is(err, raft.ErrLogNotFound) { // the last key merely starts with endKey
 		return disk.NewCorruptionError(l.path, errors.New("the record of its last entry is missing"))
 	} else if err != nil {
 		return err
@@ -139,62 +139,62 @@ func (l *Log) loadEnd() error {
 		return disk.NewCorruptionError(l.path, fmt.Errorf("the record of its last entry has %d bytes, want 12", len(record.Data)))
 	}
 
-	last := binary.BigEndian.Uint64(record.Data)
-	sum := binary.BigEndian.Uint32(record.Data[8:])
-	if last > 0 {
-		if err := l.read(last, &entry); errors.Is(err, raft.ErrLogNotFound) {
-			return disk.NewCorruptionError(l.path, fmt.Errorf("its last entry, %d, is missing", last))
+	lastIndex := binary.BigEndian.Uint64(record.Data)
+	expectedSum := binary.BigEndian.Uint32(record.Data[8:])
+	if lastIndex > 0 {
+		if err := l.readEntry(lastIndex, &entry); errors.Is(err, raft.ErrLogNotFound) {
+			return disk.NewCorruptionError(l.path, fmt.Errorf("its last entry, %d, is missing", lastIndex))
 		} else if err != nil {
 			return err
 		}
 
-		if got := checksum(&entry); got != sum {
+		if actualSum := checksum(&entry); actualSum != expectedSum {
 			return disk.NewCorruptionError(
 				l.path,
-				fmt.Errorf("its last entry, %d, has the checksum %08x, want %08x", last, got, sum),
+				fmt.Errorf("its last entry, %d, has the checksum %08x, want %08x", lastIndex, actualSum, expectedSum),
 			)
 		}
 	}
 
-	l.last.Store(last)
-	return l.deleteEntries(last+1, maxIndex)
+	l.lastIndex.Store(lastIndex)
+	return l.deleteEntries(lastIndex+1, maxIndex)
 }
 
 // Close closes the file. A second call does nothing.
 func (l *Log) Close() error { return l.bolt.Close() }
 
-// Free returns how many bytes of the file are free.
-func (l *Log) Free() int64 { return int64(l.bolt.Stats().FreeAlloc) }
+// FreeBytes returns how many bytes of the file are free.
+func (l *Log) FreeBytes() int64 { return int64(l.bolt.Stats().FreeAlloc) }
 
 // FirstIndex implements raft.LogStore.
-func (l *Log) FirstIndex() (first uint64, err error) {
-	first, err = guarded(l, l.bolt.FirstIndex)
-	if first /= keysPerEntry; first > l.last.Load() {
+func (l *Log) FirstIndex() (index uint64, err error) {
+	index, err = catchCorruptionValue(l, l.bolt.FirstIndex)
+	if index /= keysPerEntry; index > l.lastIndex.Load() {
 		return 0, err
 	}
 
-	return first, err
+	return index, err
 }
 
 // LastIndex implements raft.LogStore.
-func (l *Log) LastIndex() (uint64, error) { return l.last.Load(), nil }
+func (l *Log) LastIndex() (uint64, error) { return l.lastIndex.Load(), nil }
 
-// GetLog implements raft.LogStore. A corrupt entry is a disk.DamagedError.
+// GetLog implements raft.LogStore. A corrupt entry is a disk.CorruptionError.
 func (l *Log) GetLog(index uint64, entry *raft.Log) error {
-	if index > l.last.Load() {
+	if index > l.lastIndex.Load() {
 		return raft.ErrLogNotFound
 	}
 
-	if l.recent.load(index, entry) {
+	if l.cache.load(index, entry) {
 		return nil
 	}
 
-	return l.read(index, entry)
+	return l.readEntry(index, entry)
 }
 
-func (l *Log) read(index uint64, entry *raft.Log) error {
-	*entry = raft.Log{} // the decoder would write into its data, which the cache may share
-	if err := l.guard(func() error { return l.bolt.GetLog(keyOf(index), entry) }); err != nil {
+func (l *Log) readEntry(index uint64, entry *raft.Log) error {
+	*entry = raft.Log{} // the decoder would write into the entry's old data, which the cache may share
+	if err := l.catchCorruption(func() error { return l.bolt.GetLog(keyOf(index), entry) }); err != nil {
 		if errors.Is(err, raft.ErrLogNotFound) || disk.IsCorrupt(err) {
 			return err
 		}
@@ -207,8 +207,8 @@ func (l *Log) read(index uint64, entry *raft.Log) error {
 	switch sum := entry.Extensions; {
 	case key != keyOf(index):
 		return disk.NewCorruptionError(l.path, fmt.Errorf("key %d contains the record of key %d", keyOf(index), key))
-	case len(sum) != 5 || sum[0] != format:
-		return disk.NewCorruptionError(l.path, fmt.Errorf("entry %d has no checksum of format %d", index, format))
+	case len(sum) != 5 || sum[0] != formatVersion:
+		return disk.NewCorruptionError(l.path, fmt.Errorf("entry %d has no checksum of format %d", index, formatVersion))
 	case binary.BigEndian.Uint32(sum[1:]) != checksum(entry):
 		return disk.NewCorruptionError(
 			l.path,
@@ -229,56 +229,56 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 		return nil
 	}
 
-	last := entries[len(entries)-1].Index
+	lastIndex := entries[len(entries)-1].Index
 	for _, e := range entries {
-		if e.Index == 0 || e.Index > min(last, maxIndex) || len(e.Extensions) > 0 {
+		if e.Index == 0 || e.Index > min(lastIndex, maxIndex) || len(e.Extensions) > 0 {
 			return fmt.Errorf(
 				"storing entry %d before %d with %d bytes of extensions: want ascending entries without extensions",
-				e.Index, last, len(e.Extensions),
+				e.Index, lastIndex, len(e.Extensions),
 			)
 		}
 	}
 
-	return l.store(entries, last)
+	return l.writeEntries(entries, lastIndex)
 }
 
-// store writes entries and an end record with the index last and the checksum of the final entry.
-func (l *Log) store(entries []*raft.Log, last uint64) error {
-	stored := make([]*raft.Log, 0, len(entries)+keysPerEntry)
-	end := binary.BigEndian.AppendUint64(nil, last)
+// writeEntries writes entries and an end record with lastIndex and the checksum of the final entry.
+func (l *Log) writeEntries(entries []*raft.Log, lastIndex uint64) error {
+	records := make([]*raft.Log, 0, len(entries)+keysPerEntry)
+	endData := binary.BigEndian.AppendUint64(nil, lastIndex)
 	var sum uint32
 	size := 0
 	for _, e := range entries {
-		encrypted := *e // the caller still uses e
+		record := *e // the caller still uses e
 		sum = checksum(e)
-		encrypted.Index = keyOf(e.Index)
-		encrypted.Extensions = extension(sum)
-		stored = append(stored, &encrypted)
+		record.Index = keyOf(e.Index)
+		record.Extensions = checksumExtension(sum)
+		records = append(records, &record)
 		size = size + len(e.Data)
 	}
 
-	if size > padAbove {
-		stored = appendPadding(stored, last)
+	if size > paddingThreshold {
+		records = appendPadding(records, lastIndex)
 	}
 
-	record := raft.Log{Index: endKey, Type: raft.LogNoop, Data: binary.BigEndian.AppendUint32(end, sum)}
-	record.Extensions = extension(checksum(&record))
-	if err := l.guard(func() error { return l.bolt.StoreLogs(append(stored, &record)) }); err != nil {
+	endRecord := raft.Log{Index: endKey, Type: raft.LogNoop, Data: binary.BigEndian.AppendUint32(endData, sum)}
+	endRecord.Extensions = checksumExtension(checksum(&endRecord))
+	if err := l.catchCorruption(func() error { return l.bolt.StoreLogs(append(records, &endRecord)) }); err != nil {
 		return err
 	}
 
-	l.recent.add(entries)
-	l.last.Store(last)
+	l.cache.add(entries)
+	l.lastIndex.Store(lastIndex)
 	return nil
 }
 
 // DeleteRange implements raft.LogStore. When it removes the tail, it updates the end record first,
 // so that Open can finish after a crash.
 func (l *Log) DeleteRange(low, high uint64) error {
-	l.recent.dropThrough(high)
-	last := l.last.Load()
-	if high >= last && low <= last {
-		if err := l.endBefore(low); err != nil {
+	l.cache.dropThrough(high)
+	lastIndex := l.lastIndex.Load()
+	if high >= lastIndex && low <= lastIndex {
+		if err := l.setEndBefore(low); err != nil {
 			return err
 		}
 	}
@@ -286,17 +286,17 @@ func (l *Log) DeleteRange(low, high uint64) error {
 	return l.deleteEntries(low, high)
 }
 
-// endBefore makes the entry before low the last one. If it is missing, the log becomes empty.
-func (l *Log) endBefore(low uint64) error {
+// setEndBefore makes the entry before low the last one. If it is missing, the log becomes empty.
+func (l *Log) setEndBefore(low uint64) error {
 	var e raft.Log
-	err := l.read(low-1, &e)
+	err := l.readEntry(low-1, &e)
 	if errors.Is(err, raft.ErrLogNotFound) {
-		return l.store(nil, 0)
+		return l.writeEntries(nil, 0)
 	}
 
 	if err != nil {
 		return err
 	}
 
-	return l.store([]*raft.Log{&e}, low-1)
+	return l.writeEntries([]*raft.Log{&e}, low-1)
 }

@@ -59,7 +59,7 @@ func checkDamaged(t *testing.T, what, path string, content []byte, high uint64) 
 		t.Fatal(err)
 	}
 
-	l, err := openSynced(path, false)
+	l, err := openLog(path, false)
 	if err != nil {
 		if !disk.IsCorrupt(err) || !strings.Contains(err.Error(), path) {
 			t.Errorf("Open(%s) = %v, want a damaged file with its name", what, err)
@@ -122,11 +122,11 @@ func TestCompact(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	defer func(f func(string) error) { compactStep = f }(compactStep)
+	defer func(f func(string) error) { beforeCompactStep = f }(beforeCompactStep)
 
 	crash := errors.New("the power is gone")
 	for _, at := range []string{"copy", "verify", "rename", "sync"} {
-		compactStep = func(name string) error {
+		beforeCompactStep = func(name string) error {
 			if name == at {
 				return crash
 			}
@@ -144,12 +144,12 @@ func TestCompact(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if _, err := os.Stat(compacting(path)); !errors.Is(err, os.ErrNotExist) {
-			t.Errorf("after a start there is still %s: %v", compacting(path), err)
+		if _, err := os.Stat(compactionPath(path)); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("after a start there is still %s: %v", compactionPath(path), err)
 		}
 	}
 
-	compactStep = func(string) error { return nil }
+	beforeCompactStep = func(string) error { return nil }
 	l = open(t, path)
 	fill(t, l, 301, 600, 1)
 	if err := l.DeleteRange(1, 590); err != nil {
@@ -158,14 +158,14 @@ func TestCompact(t *testing.T) {
 
 	l.Close()
 	s, err := Compact(path)
-	if err != nil || s.Content.First != 591 || s.Content.Last != 600 || s.Content.Records != 11 {
+	if err != nil || s.Summary.FirstIndex != 591 || s.Summary.LastIndex != 600 || s.Summary.RecordCount != 11 {
 		t.Errorf("Compact() = %+v, %v, want entries 591 to 600", s, err)
 	}
 
 	info, err := os.Stat(path)
-	if err != nil || info.Size() != s.After || s.After*2 > s.Before || info.Mode().Perm() != 0o600 {
+	if err != nil || info.Size() != s.BytesAfter || s.BytesAfter*2 > s.BytesBefore || info.Mode().Perm() != 0o600 {
 		t.Errorf("Compact() from %d bytes left %d, %v with mode %v, want less than half of it, for the owner alone",
-			s.Before, s.After, err, info.Mode())
+			s.BytesBefore, s.BytesAfter, err, info.Mode())
 	}
 
 	wantEntries(t, open(t, path), 591, 600)

@@ -144,7 +144,7 @@ func TestCrashWhileTheEndIsRemoved(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	l := open(t, path)
 	fill(t, l, 1, 20, 1)
-	if err := l.endBefore(11); err != nil {
+	if err := l.setEndBefore(11); err != nil {
 		t.Fatal(err)
 	}
 
@@ -154,7 +154,7 @@ func TestCrashWhileTheEndIsRemoved(t *testing.T) {
 
 	l = open(t, path)
 	wantEntries(t, l, 1, 10)
-	if last, _ := guarded(l, l.bolt.LastIndex); last != endKey {
+	if last, _ := catchCorruptionValue(l, l.bolt.LastIndex); last != endKey {
 		t.Fatalf("the record of the last entry is gone")
 	}
 
@@ -227,7 +227,7 @@ func TestLogWithHiddenRecordsIsRefused(t *testing.T) {
 		},
 	} {
 		path, _ := sample(t, 1)
-		db, err := bbolt.Open(path, 0o600, options())
+		db, err := bbolt.Open(path, 0o600, boltOptions())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -245,7 +245,7 @@ func TestLogWithHiddenRecordsIsRefused(t *testing.T) {
 // A crash may come after bbolt has created the file, and before its first transaction.
 func TestLogWithoutTransactionsIsNew(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
-	db, err := bbolt.Open(path, 0o600, options())
+	db, err := bbolt.Open(path, 0o600, boltOptions())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -279,7 +279,7 @@ func TestLogWithoutTermAndEntriesIsNew(t *testing.T) {
 func TestLogOfALaterFormatIsRefused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	l := open(t, path)
-	record := []byte{format + 1}
+	record := []byte{formatVersion + 1}
 	err := errors.Join(
 		l.bolt.Set(stableKey, binary.BigEndian.AppendUint32(record, crc32.Checksum(record, castagnoli))),
 		l.Close(),

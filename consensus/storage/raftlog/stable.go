@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// stable caches Raft's stored term and vote.
-type stable struct {
+// stableCache caches Raft's stored term and vote.
+type stableCache struct {
 	mu     sync.Mutex
 	values map[string][]byte
 }
@@ -25,9 +25,9 @@ type stable struct {
 // length (1), the key, the value's length (2) and the value; CRC-32C of all preceding bytes (4).
 var stableKey = []byte("stable")
 
-// loadStable reports whether there is a record.
-func (l *Log) loadStable() (known bool, err error) {
-	raw, err := guarded(l, func() ([]byte, error) { return l.bolt.Get(stableKey) })
+// loadStable loads the term and vote, and reports whether their record exists.
+func (l *Log) loadStable() (found bool, err error) {
+	raw, err := catchCorruptionValue(l, func() ([]byte, error) { return l.bolt.Get(stableKey) })
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return false, nil
 	}
@@ -53,31 +53,31 @@ func parseStable(raw []byte) (map[string][]byte, error) {
 		return nil, fmt.Errorf("checksum mismatch in %d bytes", len(raw))
 	}
 
-	if err := trust.CheckVersion("Raft log", raw[0], format); err != nil {
+	if err := trust.CheckVersion("Raft log", raw[0], formatVersion); err != nil {
 		return nil, err
 	}
 
 	values := map[string][]byte{}
 	for rest := raw[1:n]; len(rest) > 0; {
-		k := 1 + int(rest[0])
-		if len(rest) < k+2 {
+		keyEnd := 1 + int(rest[0])
+		if len(rest) < keyEnd+2 {
 			return nil, errors.New("a key is truncated")
 		}
 
-		v := k + 2 + int(binary.BigEndian.Uint16(rest[k:]))
-		if len(rest) < v {
+		valueEnd := keyEnd + 2 + int(binary.BigEndian.Uint16(rest[keyEnd:]))
+		if len(rest) < valueEnd {
 			return nil, errors.New("a value is truncated")
 		}
 
-		values[string(rest[1:k])] = rest[k+2 : v]
-		rest = rest[v:]
+		values[string(rest[1:keyEnd])] = rest[keyEnd+2 : valueEnd]
+		rest = rest[valueEnd:]
 	}
 
 	return values, nil
 }
 
 func (l *Log) storeStable(values map[string][]byte) error {
-	raw := []byte{format}
+	raw := []byte{formatVersion}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if len(key) > 255 || len(values[key]) > 1<<16-1 {
 			return fmt.Errorf("storing %q: %d bytes are too many", key, len(values[key]))
@@ -88,7 +88,7 @@ func (l *Log) storeStable(values map[string][]byte) error {
 	}
 
 	raw = binary.BigEndian.AppendUint32(raw, crc32.Checksum(raw, castagnoli))
-	return l.guard(func() error { return l.bolt.Set(stableKey, raw) })
+	return l.catchCorruption(func() error { return l.bolt.Set(stableKey, raw) })
 }
 
 // Set implements raft.StableStore.
@@ -96,17 +96,17 @@ func (l *Log) Set(key, value []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	next := maps.Clone(l.values)
-	if next == nil {
-		next = map[string][]byte{}
+	newValues := maps.Clone(l.values)
+	if newValues == nil {
+		newValues = map[string][]byte{}
 	}
 
-	next[string(key)] = slices.Clone(value)
-	if err := l.storeStable(next); err != nil {
+	newValues[string(key)] = slices.Clone(value)
+	if err := l.storeStable(newValues); err != nil {
 		return err
 	}
 
-	l.values = next
+	l.values = newValues
 	return nil
 }
 
@@ -115,8 +115,8 @@ func (l *Log) Get(key []byte) ([]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	value, known := l.values[string(key)]
-	if !known {
+	value, ok := l.values[string(key)]
+	if !ok {
 		return nil, raftboltdb.ErrKeyNotFound
 	}
 

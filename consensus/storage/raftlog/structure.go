@@ -11,17 +11,17 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
 
-// The layout of a bbolt file, version 2, as go.etcd.io/bbolt v1.5.0 has it in internal/common:
-// pages with a header of page id (8), flags (2), count (2), number of further pages (4), then
-// elements of 16 bytes; numbers are little-endian. Pages 0 and 1 are headers of the whole file:
-// magic (4), version (4), page size (4), flags (4), root bucket's page (8), sequence (8),
-// freelist's page (8), number of pages (8), transaction (8), FNV-1a of what is before (8).
+// The layout of a bbolt file, version 2, as go.etcd.io/bbolt v1.5.0 defines it in internal/common.
+// Numbers are little-endian. Each page has a header of page id (8), flags (2), count (2) and number
+// of overflow pages (4), followed by elements of 16 bytes. Pages 0 and 1 are headers of the whole
+// file: magic (4), version (4), page size (4), flags (4), root bucket's page (8), sequence (8),
+// freelist's page (8), number of pages (8), transaction (8), FNV-1a of the preceding bytes (8).
 const (
-	pageHeader  = 16
-	element     = 16
-	metaBytes   = 64
-	metaMagic   = 0xED0CDAED
-	metaVersion = 2
+	pageHeaderSize = 16
+	elementSize    = 16
+	metaSize       = 64
+	metaMagic      = 0xED0CDAED
+	metaVersion    = 2
 
 	branchPage  = 1
 	leafPage    = 2
@@ -31,15 +31,15 @@ const (
 	maxDepth = 32
 )
 
-type meta struct{ pageSize, root, pages, transaction uint64 }
+type meta struct{ pageSize, rootPage, pageCount, txID uint64 }
 
-// structure walks the pages that the newer header leads to, without mapping the file.
-type structure struct {
-	f       *os.File
-	size    uint64 // of the file
-	meta    meta
-	seen    map[uint64]bool
-	buckets int // found so far; the first transaction of a new file, which is number 2, creates two
+// structureChecker walks the pages that the newer header leads to, without mapping the file.
+type structureChecker struct {
+	file        *os.File
+	fileSize    uint64
+	meta        meta
+	seenPages   map[uint64]bool
+	bucketCount int // found so far; the first transaction of a new file, which is number 2, creates two
 }
 
 // checkStructure rejects a file that bbolt could not traverse safely: an invalid header, unordered
@@ -57,15 +57,15 @@ func checkStructure(path string) error {
 		return fmt.Errorf("inspecting the Raft log: %w", err)
 	}
 
-	s := &structure{f: f, size: uint64(info.Size()), seen: map[uint64]bool{}}
-	err = s.headers()
+	checker := &structureChecker{file: f, fileSize: uint64(info.Size()), seenPages: map[uint64]bool{}}
+	err = checker.loadHeaders()
 	if err == nil {
-		err = s.page(s.meta.root, nil, nil, 0)
+		err = checker.checkPage(checker.meta.rootPage, nil, nil, 0)
 	}
 
-	// raft-boltdb would create them again, and the node would forget its vote
-	if err == nil && s.buckets == 0 && s.meta.transaction > 1 {
-		err = fmt.Errorf("it has no buckets after %d transactions", s.meta.transaction)
+	// raft-boltdb would create missing buckets again, and the node would forget its vote.
+	if err == nil && checker.bucketCount == 0 && checker.meta.txID > 1 {
+		err = fmt.Errorf("it has no buckets after %d transactions", checker.meta.txID)
 	}
 
 	if err != nil {
@@ -75,20 +75,20 @@ func checkStructure(path string) error {
 	return nil
 }
 
-func (s *structure) read(at uint64, n uint64) ([]byte, error) {
-	if at > s.size || n > s.size-at {
-		return nil, fmt.Errorf("it is truncated: it has %d bytes, and %d are expected at %d", s.size, n, at)
+func (s *structureChecker) readAt(offset uint64, n uint64) ([]byte, error) {
+	if offset > s.fileSize || n > s.fileSize-offset {
+		return nil, fmt.Errorf("it is truncated: it has %d bytes, and %d are expected at %d", s.fileSize, n, offset)
 	}
 
 	b := make([]byte, n)
-	_, err := s.f.ReadAt(b, int64(at))
+	_, err := s.file.ReadAt(b, int64(offset))
 	return b, err
 }
 
-// headers reads both headers and uses the newer one. Transactions write them alternately, each
+// loadHeaders reads both headers and uses the newer one. Transactions write them alternately, each
 // within one sector, so neither can be torn.
-func (s *structure) headers() error {
-	first, err := s.header(0, 0)
+func (s *structureChecker) loadHeaders() error {
+	first, err := s.readHeader(0, 0)
 	if err != nil {
 		return err
 	}
@@ -97,31 +97,31 @@ func (s *structure) headers() error {
 		return fmt.Errorf("its first header says pages of %d bytes", size)
 	}
 
-	second, err := s.header(first.pageSize, 1)
+	second, err := s.readHeader(first.pageSize, 1)
 	if err != nil {
 		return err
 	}
 
 	s.meta = first
-	if second.transaction > first.transaction {
+	if second.txID > first.txID {
 		s.meta = second
 	}
 
-	if d := first.transaction - second.transaction; (d != 1 && -d != 1) || first.pageSize != second.pageSize {
+	if d := first.txID - second.txID; (d != 1 && -d != 1) || first.pageSize != second.pageSize {
 		return fmt.Errorf("its headers are of transactions %d and %d, want two that follow each other",
-			first.transaction, second.transaction)
+			first.txID, second.txID)
 	}
 
-	if s.size/s.meta.pageSize < s.meta.pages {
+	if s.fileSize/s.meta.pageSize < s.meta.pageCount {
 		return fmt.Errorf("it is truncated: it has %d bytes, want %d pages of %d",
-			s.size, s.meta.pages, s.meta.pageSize)
+			s.fileSize, s.meta.pageCount, s.meta.pageSize)
 	}
 
 	return nil
 }
 
-func (s *structure) header(at, id uint64) (m meta, err error) {
-	b, err := s.read(at, pageHeader+metaBytes)
+func (s *structureChecker) readHeader(offset, id uint64) (m meta, err error) {
+	b, err := s.readAt(offset, pageHeaderSize+metaSize)
 	if err != nil {
 		return m, err
 	}
@@ -132,82 +132,83 @@ func (s *structure) header(at, id uint64) (m meta, err error) {
 			id, le.Uint64(b), le.Uint16(b[8:]))
 	}
 
-	b = b[pageHeader:]
+	b = b[pageHeaderSize:]
 	h := fnv.New64a()
-	h.Write(b[:metaBytes-8])
-	if le.Uint32(b) != metaMagic || le.Uint32(b[4:]) != metaVersion || le.Uint64(b[metaBytes-8:]) != h.Sum64() {
+	h.Write(b[:metaSize-8])
+	if le.Uint32(b) != metaMagic || le.Uint32(b[4:]) != metaVersion || le.Uint64(b[metaSize-8:]) != h.Sum64() {
 		return m, fmt.Errorf("header %d has a wrong checksum", id)
 	}
 
 	return meta{
-		pageSize:    uint64(le.Uint32(b[8:])),
-		root:        le.Uint64(b[16:]),
-		pages:       le.Uint64(b[40:]),
-		transaction: le.Uint64(b[48:]),
+		pageSize:  uint64(le.Uint32(b[8:])),
+		rootPage:  le.Uint64(b[16:]),
+		pageCount: le.Uint64(b[40:]),
+		txID:      le.Uint64(b[48:]),
 	}, nil
 }
 
-// page checks a page and its descendants, whose keys must be in [low, high). A nil bound is open.
-func (s *structure) page(id uint64, low, high []byte, depth int) error {
-	if id < 2 || id >= s.meta.pages || depth > maxDepth {
-		return fmt.Errorf("page %d of %d at depth %d is out of bounds", id, s.meta.pages, depth)
+// checkPage checks a page and its descendants, whose keys must be in [low, high). A nil bound is
+// open.
+func (s *structureChecker) checkPage(id uint64, low, high []byte, depth int) error {
+	if id < 2 || id >= s.meta.pageCount || depth > maxDepth {
+		return fmt.Errorf("page %d of %d at depth %d is out of bounds", id, s.meta.pageCount, depth)
 	}
 
-	at := id * s.meta.pageSize
-	b, err := s.read(at, s.meta.pageSize)
+	pageOffset := id * s.meta.pageSize
+	b, err := s.readAt(pageOffset, s.meta.pageSize)
 	if err != nil {
 		return err
 	}
 
 	le := binary.LittleEndian
-	more := uint64(le.Uint32(b[12:]))
-	if le.Uint64(b) != id || more >= s.meta.pages-id {
-		return fmt.Errorf("page %d says that it is page %d and %d further ones", id, le.Uint64(b), more)
+	overflowPages := uint64(le.Uint32(b[12:]))
+	if le.Uint64(b) != id || overflowPages >= s.meta.pageCount-id {
+		return fmt.Errorf("page %d says that it is page %d and %d further ones", id, le.Uint64(b), overflowPages)
 	}
 
-	for p := id; p <= id+more; p++ {
-		if s.seen[p] {
+	for p := id; p <= id+overflowPages; p++ {
+		if s.seenPages[p] {
 			return fmt.Errorf("page %d is used twice", p)
 		}
 
-		s.seen[p] = true
+		s.seenPages[p] = true
 	}
 
-	whole := (more + 1) * s.meta.pageSize
-	part := func(from, n uint64) ([]byte, error) {
+	totalSize := (overflowPages + 1) * s.meta.pageSize
+	readRange := func(offset, n uint64) ([]byte, error) {
 		switch {
-		case from > whole || n > whole-from:
+		case offset > totalSize || n > totalSize-offset:
 			return nil, fmt.Errorf("page %d has an element outside of it", id)
-		case from+n <= uint64(len(b)):
-			return b[from : from+n], nil
+		case offset+n <= uint64(len(b)):
+			return b[offset : offset+n], nil
 		}
 
-		return s.read(at+from, n)
+		return s.readAt(pageOffset+offset, n)
 	}
 
-	return s.elements(fmt.Sprint("page ", id), part, low, high, depth)
+	return s.checkElements(fmt.Sprint("page ", id), readRange, low, high, depth)
 }
 
-// elements checks the elements of a page. part returns a byte range of the page.
-func (s *structure) elements(
+// checkElements checks the elements of a page. readRange returns a byte range of the page.
+func (s *structureChecker) checkElements(
 	name string,
-	part func(from, n uint64) ([]byte, error),
+	readRange func(offset, n uint64) ([]byte, error),
 	low, high []byte,
 	depth int,
 ) error {
 	le := binary.LittleEndian
-	head, err := part(0, pageHeader)
+	header, err := readRange(0, pageHeaderSize)
 	if err != nil {
 		return err
 	}
 
-	kind := le.Uint16(head[8:])
-	count := uint64(le.Uint16(head[10:]))
+	kind := le.Uint16(header[8:])
+	count := uint64(le.Uint16(header[10:]))
 	if (kind != branchPage && kind != leafPage) || (kind == branchPage && count == 0) {
 		return fmt.Errorf("%s is of kind %d with %d elements", name, kind, count)
 	}
 
-	table, err := part(pageHeader, count*element)
+	table, err := readRange(pageHeaderSize, count*elementSize)
 	if err != nil {
 		return err
 	}
@@ -215,21 +216,21 @@ func (s *structure) elements(
 	keys := make([][]byte, count)
 	children := make([]uint64, count)
 	for i := range count {
-		e := table[i*element:]
-		from := pageHeader + i*element
-		pos := uint64(le.Uint32(e))
-		length := uint64(le.Uint32(e[4:]))
+		element := table[i*elementSize:]
+		elementOffset := pageHeaderSize + i*elementSize
+		pos := uint64(le.Uint32(element))
+		length := uint64(le.Uint32(element[4:]))
 		if kind == branchPage {
-			children[i] = le.Uint64(e[8:])
+			children[i] = le.Uint64(element[8:])
 		} else {
-			pos = uint64(le.Uint32(e[4:]))
-			length = uint64(le.Uint32(e[8:]))
-			if err := s.value(name, part, le.Uint32(e), from+pos+length, uint64(le.Uint32(e[12:])), depth); err != nil {
+			pos = uint64(le.Uint32(element[4:]))
+			length = uint64(le.Uint32(element[8:]))
+			if err := s.checkValue(name, readRange, le.Uint32(element), elementOffset+pos+length, uint64(le.Uint32(element[12:])), depth); err != nil {
 				return err
 			}
 		}
 
-		if keys[i], err = part(from+pos, length); err != nil {
+		if keys[i], err = readRange(elementOffset+pos, length); err != nil {
 			return err
 		}
 
@@ -244,12 +245,12 @@ func (s *structure) elements(
 	}
 
 	for i, child := range children {
-		next := high
+		childHigh := high
 		if i+1 < len(keys) {
-			next = keys[i+1]
+			childHigh = keys[i+1]
 		}
 
-		if err := s.page(child, keys[i], next, depth+1); err != nil {
+		if err := s.checkPage(child, keys[i], childHigh, depth+1); err != nil {
 			return err
 		}
 	}
@@ -257,18 +258,18 @@ func (s *structure) elements(
 	return nil
 }
 
-// value checks the bounds of a value and descends into a bucket: root page (8), sequence (8) and,
-// if the root is 0, an inline page.
-func (s *structure) value(
+// checkValue checks the bounds of a value and descends into a bucket: root page (8), sequence (8)
+// and, if the root is 0, an inline page.
+func (s *structureChecker) checkValue(
 	name string,
-	part func(from, n uint64) ([]byte, error),
+	readRange func(offset, n uint64) ([]byte, error),
 	flags uint32,
-	from, n uint64,
+	offset, n uint64,
 	depth int,
 ) error {
 	if flags == 0 {
 		if n > 0 {
-			_, err := part(from+n-1, 1)
+			_, err := readRange(offset+n-1, 1)
 			return err
 		}
 
@@ -279,22 +280,22 @@ func (s *structure) value(
 		return fmt.Errorf("%s has an element of kind %d with %d bytes", name, flags, n)
 	}
 
-	s.buckets++
-	v, err := part(from, n)
+	s.bucketCount++
+	v, err := readRange(offset, n)
 	if err != nil {
 		return err
 	}
 
 	if root := binary.LittleEndian.Uint64(v); root != 0 {
-		return s.page(root, nil, nil, depth+1)
+		return s.checkPage(root, nil, nil, depth+1)
 	}
 
 	inline := v[16:]
-	return s.elements(name+"'s bucket", func(from, n uint64) ([]byte, error) {
-		if from > uint64(len(inline)) || n > uint64(len(inline))-from {
+	return s.checkElements(name+"'s bucket", func(offset, n uint64) ([]byte, error) {
+		if offset > uint64(len(inline)) || n > uint64(len(inline))-offset {
 			return nil, errors.New("a bucket has an element outside of it")
 		}
 
-		return inline[from : from+n], nil
+		return inline[offset : offset+n], nil
 	}, nil, nil, depth+1)
 }

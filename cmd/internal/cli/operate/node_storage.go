@@ -105,11 +105,11 @@ either the old or the new log intact.
 
 		out := compactLogOutput{
 			cfg.DataDir,
-			s.Before,
-			s.After,
-			s.Content.First,
-			s.Content.Last,
-			s.Content.Digest.String(),
+			s.BytesBefore,
+			s.BytesAfter,
+			s.Summary.FirstIndex,
+			s.Summary.LastIndex,
+			s.Summary.Digest.String(),
 		}
 		return cli.Emitf(
 			c,

@@ -10,7 +10,7 @@ import (
 )
 
 func TestCacheAgreesWithFile(t *testing.T) {
-	l, err := openSynced(filepath.Join(t.TempDir(), "log.db"), false)
+	l, err := openLog(filepath.Join(t.TempDir(), "log.db"), false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -18,7 +18,7 @@ func TestCacheAgreesWithFile(t *testing.T) {
 
 	random := rand.New(rand.NewPCG(1, 2))
 	for term := uint64(1); term < 200; term++ {
-		last := l.last.Load()
+		last := l.lastIndex.Load()
 		near := max(last, 4) - random.Uint64N(4)
 		switch random.IntN(6) {
 		case 0:
@@ -35,10 +35,10 @@ func TestCacheAgreesWithFile(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		for index := range l.last.Load() + 5 {
+		for index := range l.lastIndex.Load() + 5 {
 			var got, want raft.Log
 			err := l.GetLog(index, &got)
-			wantErr := l.read(index, &want)
+			wantErr := l.readEntry(index, &want)
 			if err != wantErr || got.Term != want.Term || !bytes.Equal(got.Data, want.Data) {
 				t.Fatalf("step %d: entry %d has term %d, %v; the file has term %d, %v",
 					term, index, got.Term, err, want.Term, wantErr)
@@ -48,14 +48,14 @@ func TestCacheAgreesWithFile(t *testing.T) {
 }
 
 func TestCacheIsBounded(t *testing.T) {
-	for size, want := range map[int]int{1: recentEntries, recentBytes / 4: 4, recentBytes + 1: 0} {
-		var r recent
+	for size, want := range map[int]int{1: maxCachedEntries, maxCachedBytes / 4: 4, maxCachedBytes + 1: 0} {
+		var r entryCache
 		data := make([]byte, size)
-		for index := range uint64(2 * recentEntries) {
+		for index := range uint64(2 * maxCachedEntries) {
 			r.add([]*raft.Log{{Index: index + 1, Data: data}})
 		}
 
-		if len(r.entries) != want || r.load(2*recentEntries, new(raft.Log)) != (want > 0) {
+		if len(r.entries) != want || r.load(2*maxCachedEntries, new(raft.Log)) != (want > 0) {
 			t.Errorf("the cache has %d entries of %d bytes, want the last %d", len(r.entries), size, want)
 		}
 	}
@@ -63,7 +63,7 @@ func TestCacheIsBounded(t *testing.T) {
 
 // The decoder writes into the slices of its target, which may be those of a cached entry.
 func TestReusedTargetLeavesCacheIntact(t *testing.T) {
-	l, err := openSynced(filepath.Join(t.TempDir(), "log.db"), false)
+	l, err := openLog(filepath.Join(t.TempDir(), "log.db"), false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func TestReusedTargetLeavesCacheIntact(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	l.recent.dropThrough(1)
+	l.cache.dropThrough(1)
 	var e raft.Log
 	for i, want := range []string{"one", "two", "one", "two"} {
 		if err := l.GetLog(uint64(i%2+1), &e); err != nil || string(e.Data) != want {
