@@ -118,27 +118,27 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 		want string
 	}{
 		"a batch's signature": {
-			func(*cluster, *node) []byte { return store.PartKey(own, 3, 0) },
+			func(*cluster, *node) []byte { return store.LeafPartKey(own, 3, 0) },
 			5,
 			"leaf 3 of the log of 310000: the signature of key",
 		},
 		"a batch's content": {
-			func(*cluster, *node) []byte { return store.PartKey(own, 3, 0) },
+			func(*cluster, *node) []byte { return store.LeafPartKey(own, 3, 0) },
 			120,
 			"leaf 3 of the log of 310000",
 		},
 		"a foreign batch": {
-			func(*cluster, *node) []byte { return store.PartKey(consensustest.ForeignProvince, 0, 0) },
+			func(*cluster, *node) []byte { return store.LeafPartKey(consensustest.ForeignProvince, 0, 0) },
 			5,
 			"leaf 0 of the log of 330000",
 		},
 		"a subtree's root": {
-			func(*cluster, *node) []byte { return store.NodeKey(own, 3, 1) },
+			func(*cluster, *node) []byte { return store.TreeNodeKey(own, 3, 1) },
 			7,
 			"root 1 of level 3 of the log of 310000: it is stored as",
 		},
 		"a larger one's": {
-			func(*cluster, *node) []byte { return store.NodeKey(own, 4, 0) },
+			func(*cluster, *node) []byte { return store.TreeNodeKey(own, 4, 0) },
 			32,
 			"root 0 of level 4 of the log of 310000",
 		},
@@ -222,7 +222,7 @@ func TestAuditNoticesAMissingRoot(t *testing.T) {
 		c := audited(t, 1)
 		m := c.nodes[0]
 		b := m.replica.Store().NewBatch()
-		b.Delete(store.NodeKey(own, 3, 0))
+		b.Delete(store.TreeNodeKey(own, 3, 0))
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
@@ -272,7 +272,7 @@ func TestAuditOfOneLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := audited(t, 1)
 		m := c.nodes[0]
-		flip(t, m, store.PartKey(consensustest.ForeignProvince, 0, 0), 5)
+		flip(t, m, store.LeafPartKey(consensustest.ForeignProvince, 0, 0), 5)
 
 		auditor := audit.New(audit.Config{OpenView: m.replica.Store().View, Pin: m.cfg.Pin, SignatureRate: 1000})
 		if err := auditor.Check(t.Context(), own, nil); err != nil {

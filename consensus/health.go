@@ -137,9 +137,9 @@ func (w *watcher) health() Health {
 	case health.DiskProblem != "":
 	case problems.Stalled:
 		health.DiskProblem = "writes of the state wait for flushes or compactions"
-	case time.Since(problems.ErrorAt) < problemReportDuration:
+	case time.Since(problems.LastErrorAt) < problemReportDuration:
 		health.DiskProblem = "background work on the state failed: " + problems.LastError
-	case time.Since(problems.SlowAt) < problemReportDuration:
+	case time.Since(problems.LastSlowAt) < problemReportDuration:
 		health.DiskProblem = "an operation on the state's files took more than five seconds"
 	}
 

@@ -91,7 +91,7 @@ func TestHealthyAfterASnapshot(t *testing.T) {
 		c.join(behind)
 		c.eventually("the node to be healthy after its snapshot", func() bool {
 			s, _ := c.leader().member(t, behind.id)
-			return behind.replica.Store().Restored() > 0 && s.Health != nil && s.Health.Healthy
+			return behind.replica.Store().RestoreCount() > 0 && s.Health != nil && s.Health.Healthy
 		})
 	})
 }

@@ -219,20 +219,20 @@ func (w *watcher) collectRaft(emit emitFunc) {
 
 func (w *watcher) collectDisk(emit emitFunc) {
 	health := w.health()
-	size := w.replica.Store().Size()
+	size := w.replica.Store().Usage()
 	emit("state_disk_bytes", float64(size.DiskBytes))
 	emit("state_l0_files", float64(size.L0Files))
 	emit("state_compaction_debt_bytes", float64(size.CompactionDebt))
 	emit("state_background_errors_total", float64(health.StoreProblems.BackgroundErrors))
-	emit("state_slow_disk_total", float64(health.StoreProblems.SlowDisk))
-	emit("state_write_stalls_total", float64(health.StoreProblems.Stalls))
+	emit("state_slow_disk_total", float64(health.StoreProblems.SlowOperations))
+	emit("state_write_stalls_total", float64(health.StoreProblems.WriteStalls))
 	emit("state_write_stalled", boolToFloat(health.StoreProblems.Stalled))
 	emit("disk_canary_seconds", health.CanaryLatency.Seconds())
 	emit("disk_reserve_bytes", float64(health.ReservedBytes))
 	emit("audit_signatures_total", float64(w.auditor.SignatureCount()))
 	emit("audit_passes_total", float64(w.auditor.PassCount()))
 	if w.cfg.FS == nil {
-		if usage, err := store.Disk.GetDiskUsage(w.cfg.Dir); err == nil {
+		if usage, err := store.DiskFS.GetDiskUsage(w.cfg.Dir); err == nil {
 			emit("disk_free_bytes", float64(usage.AvailBytes))
 		}
 	}

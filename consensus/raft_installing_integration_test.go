@@ -61,7 +61,7 @@ func TestCrashWhileInstalling(t *testing.T) {
 			crash.snapshots = m.replica.Snapshots()
 			crash.node.Store(m)
 			c.join(m)
-			c.eventually("the end of the installation", func() bool { return m.replica.Store().Restored() > 0 })
+			c.eventually("the end of the installation", func() bool { return m.replica.Store().RestoreCount() > 0 })
 			crash.node.Store(nil)
 			c.disconnect(m)
 			c.stop(m)

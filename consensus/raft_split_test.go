@@ -256,7 +256,7 @@ func TestResync(t *testing.T) {
 					}
 
 					b := other.replica.Store().NewBulkBatch()
-					b.DeleteRange(store.DecidedKey(0), store.DecidedKey(stood+1))
+					b.DeleteRange(store.EntryDigestKey(0), store.EntryDigestKey(stood+1))
 					if err := b.Commit(); err != nil {
 						t.Fatal(err)
 					}

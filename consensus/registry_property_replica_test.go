@@ -102,7 +102,7 @@ func (r *bareReplica) archive() []byte {
 }
 
 func (r *bareReplica) restore(archive []byte) {
-	h := consensustest.Must(store.Verify(bytes.NewReader(archive)))
+	h := consensustest.Must(store.VerifyArchive(bytes.NewReader(archive)))
 	in := consensustest.Must(r.core.Snapshots().Create(
 		raft.SnapshotVersionMax, h.Index, h.Term, raft.Configuration{}, 0, nil,
 	))

@@ -268,7 +268,7 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 
 		c.join(m)
 		c.checkEqual()
-		if m.replica.Store().Restored() == 0 {
+		if m.replica.Store().RestoreCount() == 0 {
 			t.Errorf("the node was not brought up by a snapshot: the test shows nothing")
 		}
 

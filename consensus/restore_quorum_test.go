@@ -181,7 +181,7 @@ func TestInterruptedRecovery(t *testing.T) {
 		t.Helper()
 		cfg := cfg
 		moved := false
-		cfg.FS = consensustest.NewFaultyFS(store.Disk, func(op consensustest.Op) consensustest.Fault {
+		cfg.FS = consensustest.NewFaultyFS(store.DiskFS, func(op consensustest.Op) consensustest.Fault {
 			if moved {
 				return consensustest.FailBefore // and so does everything that follows
 			}
@@ -255,7 +255,7 @@ func spoil(t *testing.T, cfg Config) {
 	}
 
 	b := s.NewBatch()
-	key := store.PartKey(own, 1, 0)
+	key := store.LeafPartKey(own, 1, 0)
 	raw, err := b.Load(key)
 	if err != nil || len(raw) == 0 {
 		t.Fatalf("leaf 1 = %x, %v", raw, err)

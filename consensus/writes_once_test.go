@@ -337,7 +337,7 @@ func TestOnceSurvives(t *testing.T) {
 
 		c.join(away)
 		c.settle()
-		if away.replica.Store().Restored() == 0 {
+		if away.replica.Store().RestoreCount() == 0 {
 			t.Fatalf("the node was not brought up by a snapshot: the test shows nothing")
 		}
 

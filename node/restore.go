@@ -52,11 +52,11 @@ func Restore(
 		Dir:    filepath.Join(cfg.DataDir, records.Folder),
 		Own:    cfg.Code(),
 		Logger: log,
-		FS:     store.Disk,
+		FS:     store.DiskFS,
 		Keys:   registryCfg.StorageKeys,
 	}
 	oldRecordsDir := filepath.Join(cfg.DataDir+datadir.BeforeRestoreSuffix, records.Folder)
-	if err := store.MoveDir(store.Disk, oldRecordsDir, recordsCfg.Dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := store.MoveDir(store.DiskFS, oldRecordsDir, recordsCfg.Dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		// The error is only logged: the cluster is restored, and a second restore would delete the
 		// records.
 		log.Warn("cannot move the records of use into the restored data directory; move them before starting the node",

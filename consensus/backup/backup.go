@@ -244,7 +244,7 @@ func Verify(r io.Reader) (Label, error) {
 		return label, nil
 	}
 
-	header, err := store.Verify(r)
+	header, err := store.VerifyArchive(r)
 	if err == nil && (header.Cluster != label.Cluster || header.Index != label.Index || header.Term != label.Term) {
 		err = errors.New("label and archive do not belong together")
 	}
@@ -295,7 +295,7 @@ func Unpack(r io.Reader, label Label, cfg store.Config) (*store.Store, error) {
 
 	if err = db.Restore(r); err != nil {
 		err = fmt.Errorf("%w: %v", ErrInvalid, err)
-	} else if index, term, appliedErr := db.Applied(); appliedErr != nil {
+	} else if index, term, appliedErr := db.LastApplied(); appliedErr != nil {
 		err = appliedErr
 	} else if index != label.Index || term != label.Term {
 		err = fmt.Errorf("%w: its label says entry %d of term %d, its archive %d of %d",

@@ -73,7 +73,7 @@ func TestEncryptedBackup(t *testing.T) {
 	// A member without the key accepts the archive as a snapshot, unless it is damaged.
 	trusttest.Must(Unpack(bytes.NewReader(archive), label, store.Config{FS: vfs.NewMem(), Dir: "state"})).Close()
 	archive[len(archive)/2] ^= 1
-	if _, err := store.Verify(bytes.NewReader(archive)); err == nil {
+	if _, err := store.VerifyArchive(bytes.NewReader(archive)); err == nil {
 		t.Error("store.Verify accepts a changed archive")
 	}
 }

@@ -70,7 +70,7 @@ type step struct {
 // prepare, and the bytes of the archive.
 func snapshotSteps(t testing.TB, cipher string, mib uint32) (steps []step, size float64) {
 	dir := t.TempDir()
-	cfg := store.Config{FS: store.Disk, Dir: filepath.Join(dir, "state"), Logger: slog.New(slog.DiscardHandler)}
+	cfg := store.Config{FS: store.DiskFS, Dir: filepath.Join(dir, "state"), Logger: slog.New(slog.DiscardHandler)}
 	fillRandom(t, cfg, mib)
 	if cipher != "plain" {
 		cfg.Keys = trusttest.Must(atrest.NewKeys(trusttest.NewKey()))

@@ -96,7 +96,7 @@ func Claim(disk vfs.FS, path string, want Identity) (*Dir, error) {
 		return nil, fmt.Errorf("creating the data directory: %w", err)
 	}
 
-	if disk == store.Disk {
+	if disk == store.DiskFS {
 		if err := checkPrivate(path); err != nil {
 			return nil, err
 		}
@@ -286,10 +286,10 @@ func (d *Dir) writeIdentity(id Identity) error {
 
 // ReadFile returns the content of a file that WriteFile wrote, up to limit bytes.
 func (d *Dir) ReadFile(name string, limit int64) ([]byte, error) {
-	return store.ReadChecked(d.disk, d.disk.PathJoin(d.path, name), limit)
+	return store.ReadChecksummed(d.disk, d.disk.PathJoin(d.path, name), limit)
 }
 
 // WriteFile replaces a file in the directory and adds a checksum.
 func (d *Dir) WriteFile(name string, content []byte) error {
-	return store.WriteChecked(d.disk, d.path, name, content)
+	return store.WriteChecksummed(d.disk, d.path, name, content)
 }

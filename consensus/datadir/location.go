@@ -76,16 +76,16 @@ func relocationAdvice(baseDir string) string {
 // and writes nothing.
 func Check(path string, want Identity) error {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		return checkNotInterrupted(path, store.Disk)
+		return checkNotInterrupted(path, store.DiskFS)
 	}
 
 	if err := checkPrivate(path); err != nil {
 		return err
 	}
 
-	if _, err := open(store.Disk, path, want); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := open(store.DiskFS, path, want); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 
-	return checkUnused(store.Disk, path)
+	return checkUnused(store.DiskFS, path)
 }

@@ -231,14 +231,14 @@ func (o RecoverOptions) markRecovering(cfg replica.Config, rep *replica.Replica,
 	}
 
 	if err != nil {
-		batch.Drop()
+		batch.Discard()
 		return err
 	}
 
 	reason := fmt.Sprintf("its cluster permanently lost %s and was recovered from this node alone",
 		strings.Join(o.LostIDs, ", "))
 	if err := state.MarkRecovering(batch, rep.Source().View(), cfg.Now(), reason, o.NoOtherProvince); err != nil {
-		batch.Drop()
+		batch.Discard()
 		return err
 	}
 

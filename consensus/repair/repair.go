@@ -104,11 +104,11 @@ func markVersion(cfg replica.Config, dir *datadir.Dir, s *store.Store) error {
 // StopError for a corrupt log, or ErrRunning. It returns datadir.ErrWrongDir for a directory in a
 // different format, whose log would appear corrupt.
 func CompactLog(dir string) (sizes raftlog.CompactResult, err error) {
-	if _, err := datadir.ReadIdentity(store.Disk, dir); err != nil {
+	if _, err := datadir.ReadIdentity(store.DiskFS, dir); err != nil {
 		return sizes, err
 	}
 
-	lock, err := store.Lock(store.Disk, filepath.Join(dir, "state"))
+	lock, err := store.Lock(store.DiskFS, filepath.Join(dir, "state"))
 	if err == nil {
 		sizes, err = raftlog.Compact(replica.LogFile(dir))
 		err = errors.Join(err, lock.Close())

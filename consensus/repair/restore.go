@@ -264,7 +264,7 @@ func (o RestoreOptions) markRecovering(cfg replica.Config, db *store.Store, labe
 	}
 
 	if err != nil {
-		batch.Drop()
+		batch.Discard()
 		return err
 	}
 

@@ -91,7 +91,7 @@ func Resync(ctx context.Context, cfg replica.Config, sourceID string, progress f
 			return err
 		}
 
-		if result.Entry, _, err = rep.Store().Applied(); err != nil {
+		if result.Entry, _, err = rep.Store().LastApplied(); err != nil {
 			return err
 		}
 
@@ -150,7 +150,7 @@ func findMajority(ctx context.Context, agreement *replica.Agreement, selfID stri
 // fetchState replaces the state with that of another member, and raises the log's term to that of
 // the state.
 func fetchState(ctx context.Context, rep *replica.Replica, sourceID string, progress func(done, total uint64)) error {
-	archive := rep.Store().Receive()
+	archive := rep.Store().ReceiveArchive()
 	for offset, hasMore := uint64(0), true; hasMore; offset += statePieceBytes {
 		resp, err := transport.Ask[stateResponse](ctx, rep.Endpoint(), sourceID, callState, stateRequest{Offset: offset})
 		if err == nil {
@@ -158,7 +158,7 @@ func fetchState(ctx context.Context, rep *replica.Replica, sourceID string, prog
 		}
 
 		if err != nil {
-			archive.Drop()
+			archive.Discard()
 			return err
 		}
 
@@ -185,7 +185,7 @@ func fetchState(ctx context.Context, rep *replica.Replica, sourceID string, prog
 	}
 
 	if err != nil {
-		archive.Drop()
+		archive.Discard()
 		return err
 	}
 

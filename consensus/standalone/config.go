@@ -40,7 +40,7 @@ type Config struct {
 }
 
 func (c *Config) setDefaults() {
-	c.FS = cmp.Or(c.FS, store.GroupDisk)
+	c.FS = cmp.Or(c.FS, store.GroupReadableFS)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.Clock == nil {
 		c.Clock = time.Now
@@ -58,12 +58,12 @@ func (c Config) dataDir() string { return c.FS.PathJoin(c.Dir, "registry") }
 
 func (c Config) storeConfig() store.Config {
 	return store.Config{
-		FS:     c.FS,
-		Dir:    c.FS.PathJoin(c.dataDir(), "state"),
-		Logger: c.Logger,
-		Cache:  c.CacheBytes,
-		Keys:   c.StorageKeys,
-		Small:  true,
+		FS:        c.FS,
+		Dir:       c.FS.PathJoin(c.dataDir(), "state"),
+		Logger:    c.Logger,
+		CacheSize: c.CacheBytes,
+		Keys:      c.StorageKeys,
+		LowMemory: true,
 	}
 }
 

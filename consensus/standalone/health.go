@@ -44,12 +44,12 @@ var remedies = map[int]string{
 type Health struct {
 	DiskProblem   string // why the registry cannot store data at present; empty if it can
 	StoreProblems store.Problems
-	Size          store.Size
+	Size          store.Usage
 }
 
 // Health returns the registry's condition without accessing the disk.
 func (r *Registry) Health() Health {
-	h := Health{StoreProblems: r.store.Load().Problems(), Size: r.store.Load().Size()}
+	h := Health{StoreProblems: r.store.Load().Problems(), Size: r.store.Load().Usage()}
 	if r.isDiskFull.Load() {
 		h.DiskProblem = "the disk is nearly full, so the mirror stores no new data"
 	}
@@ -134,7 +134,7 @@ func (r *Registry) checkFreeSpace() error {
 	freeBytes := r.freeBytes()
 	requiredBytes := uint64(maxHeadroom)
 	if freeBytes < requiredBytes {
-		requiredBytes = min(requiredBytes, minHeadroom+r.store.Load().Size().DiskBytes)
+		requiredBytes = min(requiredBytes, minHeadroom+r.store.Load().Usage().DiskBytes)
 	}
 
 	if freeBytes >= requiredBytes {

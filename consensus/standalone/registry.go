@@ -136,7 +136,7 @@ func (r *Registry) open() error {
 	if free := r.freeBytes(); free < maxHeadroom { // opening for writes may need much of that space
 		r.mode = modeAwaitingSpace
 		storeCfg := r.cfg.storeConfig()
-		storeCfg.Damaged = r.exitOnDiskFailureAsync
+		storeCfg.OnCorruption = r.exitOnDiskFailureAsync
 		if err := r.load(store.OpenReadOnly(storeCfg)); err == nil && r.checkFreeSpace() != nil {
 			return nil
 		} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -170,11 +170,11 @@ func (r *Registry) tryCorrectPin() bool {
 // openWritable opens the database for writes. The caller holds mu.
 func (r *Registry) openWritable() error {
 	storeCfg := r.cfg.storeConfig()
-	storeCfg.Fatal = r.exitOnDiskFailure
-	storeCfg.Damaged = r.exitOnDiskFailureAsync
+	storeCfg.OnFatal = r.exitOnDiskFailure
+	storeCfg.OnCorruption = r.exitOnDiskFailureAsync
 
 	// Pebble retries flushes and compactions, which on a full disk would exhaust the memory.
-	storeCfg.Background = func(err error) {
+	storeCfg.OnBackgroundError = func(err error) {
 		if disk.IsFull(err) {
 			r.exitOnDiskFailureAsync(err)
 		}

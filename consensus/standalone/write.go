@@ -94,7 +94,7 @@ func (r *Registry) write(
 	b := r.store.Load().NewBatch()
 	reply, err := change(b, r.machine.AppliedIndex()+1)
 	if err != nil {
-		b.Drop()
+		b.Discard()
 	} else if err = commit(b); err == nil {
 		err = r.publish()
 	}

@@ -195,7 +195,7 @@ func (p *province) priorEntries(b *store.Batch, authority string, event statuslo
 		return ignoredLeaves.Contains(position) && !ignoredLeaves.Reason(position).VoidsEntries()
 	}
 	examinedKeys := 0
-	lower, upper := store.AuthorityEvents(p.code, uint8(event.Kind), event.Subject, authority)
+	lower, upper := store.AuthorityEventRange(p.code, uint8(event.Kind), event.Subject, authority)
 	err = b.Scan(lower, upper, func(key, _ []byte) error {
 		entry, found, err := readEvent(b, p.code, key, isHidden)
 		if err != nil {
@@ -261,7 +261,7 @@ func (p *province) checkApproved(
 func (p *province) historyDigest(b *store.Batch, authority string, events []statuslog.Event) (trust.Digest, error) {
 	buf := canonicalBuf(nil).digest(p.list.SubjectKeyDigest)
 	for _, e := range events {
-		lower, upper := store.AuthorityEvents(p.code, uint8(e.Kind), e.Subject, authority)
+		lower, upper := store.AuthorityEventRange(p.code, uint8(e.Kind), e.Subject, authority)
 		err := b.ScanBack(lower, upper, func(key, _ []byte) error {
 			lastEntry, ok, err := readEvent(b, p.code, key, p.log.leafCount.ignoredLeaves.Contains)
 			if !ok || lastEntry.Subject != e.Subject || lastEntry.Authority != authority {

@@ -162,7 +162,7 @@ func lastCRL(
 	subject trust.Subject,
 	isHidden func(position uint64) bool,
 ) (entries []statuslog.Entry, err error) {
-	lower, upper := store.AuthorityEvents(province, uint8(statuslog.KindCRL), subject, statuslog.CRLAuthority)
+	lower, upper := store.AuthorityEventRange(province, uint8(statuslog.KindCRL), subject, statuslog.CRLAuthority)
 	err = r.ScanBack(lower, upper, func(key, _ []byte) error {
 		e, ok, err := readEvent(r, province, key, isHidden)
 		if !ok || e.Subject != subject {

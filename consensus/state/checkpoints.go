@@ -50,7 +50,7 @@ type checkpointKey struct {
 
 // listCheckpoints lists the stored checkpoints, newest first.
 func (s logStore) listCheckpoints(r store.Reader) (keys []checkpointKey, err error) {
-	lower, upper := store.Counts(s.province)
+	lower, upper := store.LeafCountRange(s.province)
 	err = r.Scan(lower, upper, func(key, _ []byte) error {
 		size := binary.BigEndian.Uint64(key[len(key)-8:])
 		keys = append(keys, checkpointKey{bytes.Clone(key), size})
@@ -74,7 +74,7 @@ func (l *statusLog) saveCheckpoint(b *store.Batch, tree *statuslog.Tree) error {
 
 	value := encode(countCheckpoint{ListDigest: l.leafCount.facts.Summary.Digest, LeafCount: *count})
 	sum := sha256.Sum256(value)
-	b.Set(store.CountKey(l.province, count.Size), append(value, sum[:]...))
+	b.Set(store.LeafCountKey(l.province, count.Size), append(value, sum[:]...))
 	return l.pruneCheckpoints(b)
 }
 

@@ -55,7 +55,7 @@ func newCountedLog(t *testing.T) *countedLog {
 	r := newReplicas(t, 1, 0)
 	p := r.world.Provinces[consensustest.LocalProvince]
 	l := &countedLog{province: r.all[0].provinces[p.Code], t: t, b: r.all[0].store.NewBatch(), world: r.world}
-	t.Cleanup(l.b.Drop)
+	t.Cleanup(l.b.Discard)
 
 	l.batch = *consensustest.Must(statuslog.ReadBatch(p.SignBatch(2, consensustest.Revocation("any"))))
 	l.doc = p.Lists[0]
@@ -250,7 +250,7 @@ func TestRoutineCountsReadFewValues(t *testing.T) {
 	}
 
 	// A log that was counted at once has older checkpoints too.
-	l.b.DeleteRange(store.Counts(l.code))
+	l.b.DeleteRange(store.LeafCountRange(l.code))
 	l.must(l.log.recount(l.b))
 	l.b.DeleteRange(l.log.db().metadataKey(0), l.log.db().metadataKey(2800)) // reading them now fails
 	l.must(l.log.truncate(l.b, 2950))

@@ -168,7 +168,7 @@ func truncateToPin(b *store.Batch, p *province, target national.LogState) error 
 		}
 	}
 
-	b.DeleteRange(store.UnpublishedKeys(log.province))
+	b.DeleteRange(store.UnpublishedRange(log.province))
 	hadState, err := log.hasPrefix(b, target)
 	if err != nil {
 		return err

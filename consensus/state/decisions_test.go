@@ -240,7 +240,7 @@ func TestStagedLeavesOfAnotherLogAreDropped(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := r.all[0].store.NewBatch()
-			defer b.Drop()
+			defer b.Discard()
 
 			log := &newProvince(consensustest.ForeignProvince).log
 			if err := log.stage(b, &StageLeaves{Leaves: staged}, 0, later); err != nil {
@@ -285,7 +285,7 @@ func TestHeadWithinTheStagedLeaves(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b := r.all[0].store.NewBatch()
-			defer b.Drop()
+			defer b.Discard()
 
 			log := &newProvince(consensustest.ForeignProvince).log
 			if err := log.stage(b, &StageLeaves{Leaves: staged}, 0, later); err != nil {
@@ -328,7 +328,7 @@ func TestHeadNeedsTheListThatItPins(t *testing.T) {
 func TestClusterVersionIsNeverLowered(t *testing.T) {
 	m := newReplicas(t, 1, 0).all[0]
 	b := m.store.NewBatch()
-	defer b.Drop()
+	defer b.Discard()
 
 	for _, step := range []struct{ to, want uint64 }{{0, 1}, {3, 3}, {2, 3}} {
 		consensustest.Must(0, m.raiseVersion(b, &RaiseVersion{Version: step.to}))

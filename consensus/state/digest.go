@@ -33,7 +33,7 @@ type EntryDigest struct {
 // nodes that applied index return the same entry.
 func DigestAt(r store.Reader, index uint64) (d EntryDigest, ok bool, err error) {
 	for i := index; i > 0 && index-i < RetainedDigests; i-- {
-		found, err := loadOptional(r, store.DecidedKey(i%RetainedDigests), &d)
+		found, err := loadOptional(r, store.EntryDigestKey(i%RetainedDigests), &d)
 		if err != nil {
 			return d, false, fmt.Errorf("reading the digest of entry %d: %w", i, err)
 		}
@@ -131,7 +131,7 @@ func (c *digestChain) append(
 	reply *Reply,
 	appendSummary func(canonicalBuf) canonicalBuf,
 ) error {
-	for _, table := range b.Tables() {
+	for _, table := range b.TakeWrittenTables() {
 		switch coverageByTable[table] {
 		case notCovered:
 			return fmt.Errorf("%s writes to table %q, which the digest of decisions does not cover", entry.Kind, table)
@@ -150,7 +150,7 @@ func (c *digestChain) append(
 	c.buffer = buf
 	c.extraDecisions = c.extraDecisions[:0]
 	c.lastDigest = entry.Digest
-	b.Set(store.DecidedKey(entry.Index%RetainedDigests), encode(entry))
+	b.Set(store.EntryDigestKey(entry.Index%RetainedDigests), encode(entry))
 	return nil
 }
 
@@ -275,7 +275,7 @@ func (c *digestChain) updateMembersDigest(r store.Reader) error {
 		buf = append(buf.text(registration.ID), registration.Incarnation[:]...).flag(registration.IsReader)
 	}
 
-	lower, upper := store.AllTokens()
+	lower, upper := store.TokenRange()
 	err = scanRecords(r, lower, upper, func(key []byte, t *joinToken) error {
 		buf = append(buf, key[1:]...).time(t.ExpiresAt).flag(t.UsedBy != nil)
 		if t.UsedBy != nil {

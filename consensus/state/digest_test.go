@@ -212,7 +212,7 @@ func TestDigestTellsDecisionsApart(t *testing.T) {
 func TestDigestCoversTables(t *testing.T) {
 	p := newPair(t)
 	b := p.stores[0].NewBatch()
-	defer b.Drop()
+	defer b.Discard()
 
 	b.Set([]byte("X a new table"), nil)
 	if err := p.nodes[0].Skip(b, 1, 1, nil); err == nil || !strings.Contains(err.Error(), "does not cover") {

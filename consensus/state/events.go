@@ -67,7 +67,7 @@ func loggedEvents(
 	for err == errStopScan {
 		err = collector.replaceWithOverflow()
 		if err == nil && authority == "" { // continue with the next authority
-			err = v.Scan(store.After(collector.prefix), store.After(prefix), collector.add)
+			err = v.Scan(store.PrefixEnd(collector.prefix), store.PrefixEnd(prefix), collector.add)
 		}
 	}
 
@@ -142,7 +142,7 @@ func (h *historyCollector) read(key []byte) (e statuslog.Entry, found bool, err 
 func (h *historyCollector) replaceWithOverflow() error {
 	var lastEntry *statuslog.Entry
 	h.examinedKeys = 0
-	err := h.view.ScanBack(h.prefix, store.After(h.prefix), func(key, _ []byte) error {
+	err := h.view.ScanBack(h.prefix, store.PrefixEnd(h.prefix), func(key, _ []byte) error {
 		e, found, err := h.read(key)
 		if err != nil {
 			return err
@@ -205,7 +205,7 @@ func eachEventKey(province trust.Province, position uint64, signedBatch *statusl
 	}
 
 	slices.Sort(sortKeys)
-	keys := store.NewLeafIndex(province, signedBatch.Authority, position)
+	keys := store.NewEventKeyBuilder(province, signedBatch.Authority, position)
 	key := make([]byte, 0, 40)
 	for _, sortKey := range sortKeys {
 		i := int(sortKey & 0xffff)

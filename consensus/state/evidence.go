@@ -119,7 +119,7 @@ func (p *province) setEvidence(b *store.Batch, e *registry.Evidence) {
 // loadProofs returns a province's proofs of equivocation, at most one per epoch, oldest first.
 func loadProofs(v store.Reader, province trust.Province) ([]*registry.Evidence, error) {
 	var proofs []*registry.Evidence
-	lower, upper := store.PastEvidence(province)
+	lower, upper := store.PastEvidenceRange(province)
 	err := scanRecords(v, lower, upper, func(_ []byte, record *proofRecord) error {
 		e, err := record.toEvidence()
 		proofs = append(proofs, e)

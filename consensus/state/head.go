@@ -42,7 +42,7 @@ func (m *Machine) prepareHead(b *store.Batch, cmd *PrepareHead) error {
 
 	p.pendingHead = payload
 	p.pendingEntryIndex = m.entryIndex
-	b.Set(store.PendingKey(p.code), payload)
+	b.Set(store.PendingHeadKey(p.code), payload)
 	p.dirty = true
 	return nil
 }
@@ -95,7 +95,7 @@ func (m *Machine) signHead(b *store.Batch, cmd *SignHead) error {
 	p.setHead(b, signedHead)
 	p.pendingHead = nil
 	p.headEntryIndex = p.pendingEntryIndex
-	b.Delete(store.PendingKey(p.code))
+	b.Delete(store.PendingHeadKey(p.code))
 	return nil
 }
 
@@ -108,7 +108,7 @@ func (p *province) setHead(b *store.Batch, d *head.Document) {
 
 // PendingHead returns the payload of a province's agreed but unsigned head, or nil.
 func PendingHead(v store.Reader, province trust.Province) ([]byte, error) {
-	return v.Load(store.PendingKey(province))
+	return v.Load(store.PendingHeadKey(province))
 }
 
 // pinnedLogSize returns the number of leaves that the last head pins or that the epoch started
@@ -152,7 +152,7 @@ func (p *province) dropPendingHead(b *store.Batch, h *head.Document) error {
 
 	if pendingHead.Epoch == h.Epoch && pendingHead.Sequence <= h.Sequence {
 		p.pendingHead = nil
-		b.Delete(store.PendingKey(p.code))
+		b.Delete(store.PendingHeadKey(p.code))
 	}
 
 	return nil

@@ -84,7 +84,7 @@ func loadPriorResult(
 	authority, key string,
 ) (*PriorResult, error) {
 	var record keyRecord
-	found, err := loadOptional(r, store.UsedKey(keyDigest(authority, key)), &record)
+	found, err := loadOptional(r, store.IdempotencyRecordKey(keyDigest(authority, key)), &record)
 	if err != nil || !found {
 		return nil, err
 	}
@@ -203,7 +203,7 @@ func (k keyRetention) recordKeys(b *store.Batch, signedBatch *statuslog.SignedBa
 	for _, part := range parts {
 		if part.IdempotencyKey != "" {
 			digest := keyDigest(signedBatch.Authority, part.IdempotencyKey)
-			b.Set(store.UsedKey(digest), encode(keyRecord{
+			b.Set(store.IdempotencyRecordKey(digest), encode(keyRecord{
 				Serial:        queue.NextSerial,
 				RequestDigest: part.RequestDigest,
 				BatchDigest:   signedBatch.Digest,
@@ -217,7 +217,7 @@ func (k keyRetention) recordKeys(b *store.Batch, signedBatch *statuslog.SignedBa
 	}
 
 	if len(group.Keys) > 0 {
-		b.Set(store.KeyQueueEntry(authorityDigest, queue.NextSerial), encode(group))
+		b.Set(store.KeyQueueEntryKey(authorityDigest, queue.NextSerial), encode(group))
 		queue.NextSerial++
 		queue.KeyCount += uint64(len(group.Keys))
 	}
@@ -235,7 +235,7 @@ func (k keyRetention) recordKeys(b *store.Batch, signedBatch *statuslog.SignedBa
 
 func (k keyRetention) expireKeys(b *store.Batch, authority trust.Digest, queue *keyQueue) error {
 	for expiredCount := 0; queue.OldestSerial < queue.NextSerial; {
-		groupKey := store.KeyQueueEntry(authority, queue.OldestSerial)
+		groupKey := store.KeyQueueEntryKey(authority, queue.OldestSerial)
 		var oldestGroup keyGroup
 		if err := loadRequired(b, groupKey, &oldestGroup); err != nil {
 			return err
@@ -266,13 +266,13 @@ func (k keyRetention) expireKeys(b *store.Batch, authority trust.Digest, queue *
 func deleteKeyRecords(b *store.Batch, serial uint64, keys []trust.Digest) error {
 	for _, d := range keys {
 		var record keyRecord
-		found, err := loadOptional(b, store.UsedKey(d), &record)
+		found, err := loadOptional(b, store.IdempotencyRecordKey(d), &record)
 		if err != nil {
 			return err
 		}
 
 		if found && record.Serial == serial {
-			b.Delete(store.UsedKey(d))
+			b.Delete(store.IdempotencyRecordKey(d))
 		}
 	}
 

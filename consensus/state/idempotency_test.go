@@ -25,10 +25,10 @@ func TestKeysAreBounded(t *testing.T) {
 	used := func(authority, key string) (found bool) {
 		t.Helper()
 		b := s.NewBatch()
-		defer b.Drop()
+		defer b.Discard()
 
 		var u keyRecord
-		if found, err = loadOptional(b, store.UsedKey(keyDigest(authority, key)), &u); err != nil {
+		if found, err = loadOptional(b, store.IdempotencyRecordKey(keyDigest(authority, key)), &u); err != nil {
 			t.Fatal(err)
 		}
 
@@ -38,7 +38,7 @@ func TestKeysAreBounded(t *testing.T) {
 	rows := func(table byte) (n int) {
 		t.Helper()
 		b := s.NewBatch()
-		defer b.Drop()
+		defer b.Discard()
 
 		err := b.Scan([]byte{table}, []byte{table + 1}, func(_, _ []byte) error {
 			n++

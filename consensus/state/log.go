@@ -60,7 +60,7 @@ func (l *statusLog) putLeaf(b *store.Batch, leaf *parsedLeaf, verified bool) {
 	StoreLeaf(l.province, leaf.Leaf, leaf.raw, signedBatch, b.Set)
 	b.Set(l.db().metadataKey(leaf.index), EncodeLeafMetadata(signedBatch, leaf.Position, verified))
 	b.Set(store.BatchKey(l.province, signedBatch.Digest), encode(leaf.Position))
-	keys := store.NewLeafIndex(l.province, signedBatch.Authority, leaf.Position)
+	keys := store.NewEventKeyBuilder(l.province, signedBatch.Authority, leaf.Position)
 	key := []byte(nil)
 	for i := range signedBatch.Events {
 		e := &signedBatch.Events[i]
@@ -125,7 +125,7 @@ func (l *statusLog) truncate(b *store.Batch, size uint64) (err error) {
 
 // clear deletes the whole log in constant time.
 func (l *statusLog) clear(b *store.Batch) {
-	for _, bounds := range store.WholeLog(l.province) {
+	for _, bounds := range store.LogRanges(l.province) {
 		b.DeleteRange(bounds[0], bounds[1])
 	}
 

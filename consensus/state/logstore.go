@@ -220,7 +220,7 @@ func (s logStore) dropLeaf(b *store.Batch, index uint64) (keyCount int, err erro
 	b.Delete(s.metadataKey(index))
 	b.Delete(store.BatchKey(s.province, signedBatch.Digest))
 	for n := range partCount(signedBatch) {
-		b.Delete(store.PartKey(s.province, leaf.Position, uint8(n)))
+		b.Delete(store.LeafPartKey(s.province, leaf.Position, uint8(n)))
 	}
 
 	eachEventKey(s.province, leaf.Position, signedBatch, func(_ int, key []byte) { b.Delete(key) })

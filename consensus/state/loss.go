@@ -30,9 +30,9 @@ type AcknowledgeLoss struct {
 // may have been lost, so it also expires all open proposals and deletes all tokens.
 func prepareLossReport(b *store.Batch, status *registry.Recovery, localProvince *registry.Province) error {
 	status.InitialExtent = extentOf(localProvince)
-	b.DeleteRange(store.AllTokens())
+	b.DeleteRange(store.TokenRange())
 	openProposals := map[string]*Proposal{}
-	lower, upper := store.AllProposals()
+	lower, upper := store.AllProposalsRange()
 	err := scanRecords(b, lower, upper, func(key []byte, p *Proposal) error {
 		if p.Status == ProposalPending || p.Status == ProposalApproved {
 			openProposals[string(key)] = new(*p)

@@ -44,7 +44,7 @@ type Machine struct {
 func Load(localProvince trust.Province, v *store.View) (*Machine, error) {
 	m := &Machine{localProvince: localProvince, provinces: map[trust.Province]*province{}}
 	var err error
-	if m.appliedIndex, _, err = v.Applied(); err != nil {
+	if m.appliedIndex, _, err = v.LastApplied(); err != nil {
 		return nil, fmt.Errorf("loading the registry: %w", err)
 	}
 
@@ -69,7 +69,7 @@ func Load(localProvince trust.Province, v *store.View) (*Machine, error) {
 		return nil, fmt.Errorf("loading the recovery state: %w", err)
 	}
 
-	lower, upper := store.AllProvinces()
+	lower, upper := store.ProvinceRange()
 	err = scanRecords(v, lower, upper, func(key []byte, r *provinceRecord) error {
 		p := m.addProvince(store.ProvinceOf(key))
 		p.headEntryIndex = m.appliedIndex

@@ -77,7 +77,7 @@ type Relocate struct {
 
 // Members returns the records of all nodes that joined or were removed, in the order of their ids.
 func Members(r store.Reader) ([]Member, error) {
-	lower, upper := store.AllMembers()
+	lower, upper := store.MemberRange()
 	return loadAll[Member](r, lower, upper)
 }
 
@@ -109,7 +109,7 @@ func (r roster) addToken(cmd *AddToken) error {
 // pruneTokens deletes tokens that expired long ago, and returns the number of usable ones.
 func (r roster) pruneTokens() (usableCount int, err error) {
 	var expiredKeys [][]byte
-	lower, upper := store.AllTokens()
+	lower, upper := store.TokenRange()
 	err = scanRecords(r.batch, lower, upper, func(key []byte, t *joinToken) error {
 		if t.ExpiresAt+tokenRetention < r.now {
 			expiredKeys = append(expiredKeys, append([]byte{}, key...))

@@ -286,7 +286,7 @@ func dropUnaccepted(b *store.Batch, p *province) error {
 	p.pendingHead = nil
 	p.evidence = nil
 	p.dirty = true
-	b.Delete(store.PendingKey(p.code))
+	b.Delete(store.PendingHeadKey(p.code))
 	b.Delete(store.EvidenceKey(p.code))
 	return p.log.dropAllStaged(b)
 }

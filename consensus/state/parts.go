@@ -70,7 +70,7 @@ func StoreLeaf(
 
 		value = append(value, raw[storedBytes:batchOffset+endOffset]...)
 		storedBytes = batchOffset + endOffset
-		put(store.PartKey(province, leaf.Position, uint8(n)), value)
+		put(store.LeafPartKey(province, leaf.Position, uint8(n)), value)
 	}
 }
 
@@ -130,7 +130,7 @@ func readEvent(
 		return entry, false, err
 	}
 
-	err = r.Peek(store.PartKey(province, position, uint8(index/eventsPerPart)), func(value []byte) error {
+	err = r.Peek(store.LeafPartKey(province, position, uint8(index/eventsPerPart)), func(value []byte) error {
 		p, err := parsePart(value)
 		if err != nil {
 			return err
@@ -143,7 +143,7 @@ func readEvent(
 		return entry, false, err
 	}
 
-	if !store.EventFits(key, uint8(entry.Kind), entry.Subject) {
+	if !store.EventKeyMatches(key, uint8(entry.Kind), entry.Subject) {
 		return entry, false, fmt.Errorf("the database lacks event %d at position %d of %s", index, position, province)
 	}
 
@@ -163,8 +163,8 @@ func joinParts(r store.Reader, province trust.Province, from, to uint64, f func(
 		return fmt.Errorf("the database lacks part %d of the leaf at position %d of %s", nextPart, from, province)
 	}
 
-	err := r.Scan(store.PartKey(province, from, 0), store.PartKey(province, to, 0), func(key, value []byte) error {
-		if string(key) != string(store.PartKey(province, from, nextPart)) {
+	err := r.Scan(store.LeafPartKey(province, from, 0), store.LeafPartKey(province, to, 0), func(key, value []byte) error {
+		if string(key) != string(store.LeafPartKey(province, from, nextPart)) {
 			return missingPartErr()
 		}
 

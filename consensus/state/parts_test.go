@@ -80,7 +80,7 @@ func TestLeavesInParts(t *testing.T) {
 		for _, want := range s.Entries(leaf.Position, later) {
 			c := &peekCounter{Reader: v}
 			var got []statuslog.Entry
-			lower, upper := store.AuthorityEvents(p.Code, uint8(want.Kind), want.Subject, want.Authority)
+			lower, upper := store.AuthorityEventRange(p.Code, uint8(want.Kind), want.Subject, want.Authority)
 			err := c.Scan(lower, upper, func(key, _ []byte) error {
 				e, _, err := visibleEvent(c, p, key)
 				got = append(got, e)
@@ -184,7 +184,7 @@ func TestLongHistoryIsNotRead(t *testing.T) {
 
 	r.revoke(slices.Repeat([]trust.Subject{numbered(1)}, 3*eventsPerPart)...)
 	b := r.all[0].store.NewBatch()
-	b.Delete(store.PartKey(consensustest.LocalProvince, p.Log.NextPosition, 1))
+	b.Delete(store.LeafPartKey(consensustest.LocalProvince, p.Log.NextPosition, 1))
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
@@ -219,7 +219,7 @@ func TestMissingPartIsAnError(t *testing.T) {
 			r := newReplicas(t, 1, 0)
 			r.revoke(subjects...)
 			b := r.all[0].store.NewBatch()
-			b.Delete(store.PartKey(consensustest.LocalProvince, 1, n))
+			b.Delete(store.LeafPartKey(consensustest.LocalProvince, 1, n))
 			if err := b.Commit(); err != nil {
 				t.Fatal(err)
 			}

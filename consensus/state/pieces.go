@@ -43,7 +43,7 @@ type storedPiece struct {
 // addPiece stores a piece. For the last piece it returns the whole command, and otherwise nil.
 func addPiece(b *store.Batch, piece *Piece) (any, error) {
 	if piece.Index == 0 {
-		b.DeleteRange(store.AllPieces())
+		b.DeleteRange(store.PieceRange())
 	} else {
 		var prevPiece storedPiece
 		found, err := loadOptional(b, store.PieceKey(piece.Index-1), &prevPiece)
@@ -62,7 +62,7 @@ func addPiece(b *store.Batch, piece *Piece) (any, error) {
 	}
 
 	var command []byte
-	lower, upper := store.AllPieces()
+	lower, upper := store.PieceRange()
 	err := scanRecords(b, lower, upper, func(_ []byte, p *storedPiece) error {
 		command = append(command, p.Data...)
 		return nil

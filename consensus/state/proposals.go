@@ -177,11 +177,11 @@ func storeProposal(b *store.Batch, cmd *OpenProposal, historyDigest trust.Digest
 		}
 
 		b.Delete(store.ProposalKey(authorityDigest, proposals[evictIndex].ID))
-		b.Delete(store.ProposedKey(proposals[evictIndex].ID))
+		b.Delete(store.ProposalEventsKey(proposals[evictIndex].ID))
 	}
 
 	b.Set(store.ProposalKey(authorityDigest, proposal.ID), encode(proposal))
-	b.Set(store.ProposedKey(proposal.ID), encode(cmd.Events))
+	b.Set(store.ProposalEventsKey(proposal.ID), encode(cmd.Events))
 	return nil
 }
 
@@ -219,7 +219,7 @@ func decideProposal(_ *Machine, b *store.Batch, cmd *DecideProposal) error {
 func (p *Proposal) setStatus(b *store.Batch, authority string, status ProposalStatus) {
 	p.Status = status
 	if status != ProposalApproved {
-		b.Delete(store.ProposedKey(p.ID))
+		b.Delete(store.ProposalEventsKey(p.ID))
 	}
 
 	b.Set(store.ProposalKey(sm3.Sum([]byte(authority)), p.ID), encode(p))
@@ -227,7 +227,7 @@ func (p *Proposal) setStatus(b *store.Batch, authority string, status ProposalSt
 
 // Proposals returns an authority's proposals, the oldest first.
 func Proposals(r store.Reader, authority string) ([]Proposal, error) {
-	lower, upper := store.Proposals(sm3.Sum([]byte(authority)))
+	lower, upper := store.ProposalRange(sm3.Sum([]byte(authority)))
 	proposals, err := loadAll[Proposal](r, lower, upper)
 	slices.SortStableFunc(proposals, func(a, b Proposal) int { return cmp.Compare(a.ProposedAt, b.ProposedAt) })
 	return proposals, err
@@ -241,6 +241,6 @@ func LoadProposal(r store.Reader, authority string, id trust.Digest) (p *Proposa
 		return nil, nil, err
 	}
 
-	_, err = loadOptional(r, store.ProposedKey(id), &events)
+	_, err = loadOptional(r, store.ProposalEventsKey(id), &events)
 	return p, events, err
 }

@@ -55,7 +55,7 @@ func tuneGC(v *registry.View) {
 	}
 
 	if anchorCount >= manyAnchors {
-		store.LimitGarbage(manyAnchorsGCPercent)
+		store.LowerGCPercent(manyAnchorsGCPercent)
 	}
 }
 

@@ -187,7 +187,7 @@ func TestRecoveryWaitsForThePinnedLog(t *testing.T) {
 
 func TestNodeThatIsLeftAloneVotes(t *testing.T) {
 	b := newReplicas(t, 1, 0).all[0].store.NewBatch()
-	defer b.Drop()
+	defer b.Discard()
 
 	for _, id := range []string{"gone", "left"} {
 		b.Set(store.MemberKey(id), encode(Member{ID: id, Address: id}))

@@ -55,7 +55,7 @@ type SetReader struct {
 
 // Registrations returns the registrations of all nodes, ordered by id.
 func Registrations(r store.Reader) ([]Registration, error) {
-	lower, upper := store.AllRegistrations()
+	lower, upper := store.RegistrationRange()
 	return loadAll[Registration](r, lower, upper)
 }
 

@@ -129,7 +129,7 @@ func (r *replicas) try(body any) (reply Reply) {
 		}
 
 		if i == 0 {
-			r.last = b.Bytes()
+			r.last = b.SizeBytes()
 		}
 
 		if err := b.Commit(); err != nil {

@@ -112,7 +112,7 @@ func (m *Machine) replaceReportedEvents(b *store.Batch, report *TruncationReport
 		return err
 	}
 
-	lower, upper := store.AllTruncatedKeys(report.province)
+	lower, upper := store.AllTruncatedRange(report.province)
 	err = b.Scan(lower, upper, func(key, _ []byte) error {
 		if store.IsReportedTruncated(key) {
 			b.Delete(key)
@@ -162,7 +162,7 @@ func (tx *ReadTx) TruncatedEvents(code trust.Province, logSize uint64) (events [
 		}
 	}
 
-	lower, upper := store.AllTruncatedKeys(code)
+	lower, upper := store.AllTruncatedRange(code)
 	var prevRow truncatedEvent
 	err = scanRecords(v, lower, upper, func(_ []byte, row *truncatedEvent) error {
 		row.Operator = false

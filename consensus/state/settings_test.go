@@ -23,7 +23,7 @@ func TestPutSettings(t *testing.T) {
 	defer db.Close()
 
 	b := db.NewBatch()
-	defer b.Drop()
+	defer b.Discard()
 
 	put := func(signer byte, number uint64, digest byte) Settings {
 		d := SettingsDocument{Signer: trust.Digest{signer}, Number: number, Digest: trust.Digest{digest}}

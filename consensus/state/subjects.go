@@ -74,7 +74,7 @@ func eachEventGroup(
 	f func(keys [][]byte) error,
 ) error {
 	var keys [][]byte
-	lower, upper := store.EventKeys(province, uint8(kind), start)
+	lower, upper := store.EventRange(province, uint8(kind), start)
 	err := v.Scan(lower, upper, func(key, _ []byte) (err error) {
 		if len(keys) > 0 && store.EventGroup(key) != store.EventGroup(keys[0]) {
 			err = f(keys)

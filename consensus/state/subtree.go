@@ -16,7 +16,7 @@ const minStoredLevel = 3
 func (s logStore) nodeWriter(b *store.Batch) func(statuslog.Node) {
 	return func(n statuslog.Node) {
 		if n.Level >= minStoredLevel {
-			b.Set(store.NodeKey(s.province, n.Level, n.Index), n.Hash[:])
+			b.Set(store.TreeNodeKey(s.province, n.Level, n.Index), n.Hash[:])
 		}
 	}
 }
@@ -25,7 +25,7 @@ func (s logStore) nodeWriter(b *store.Batch) func(statuslog.Node) {
 func (s logStore) dropNodes(b *store.Batch, from, to uint64) {
 	for level := uint(minStoredLevel); to>>level > 0; level++ {
 		for index := from >> level; index < to>>level; index++ {
-			b.Delete(store.NodeKey(s.province, level, index))
+			b.Delete(store.TreeNodeKey(s.province, level, index))
 		}
 	}
 }
@@ -47,7 +47,7 @@ func (s logStore) nodeReader(r store.Reader) statuslog.NodeLookup {
 			return tree.Root(), err
 		}
 
-		raw, err := r.Load(store.NodeKey(s.province, level, index))
+		raw, err := r.Load(store.TreeNodeKey(s.province, level, index))
 		if err == nil && len(raw) != trust.HashSize {
 			err = fmt.Errorf("the database lacks root %d of level %d of %s", index, level, s.province)
 		}

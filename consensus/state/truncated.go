@@ -57,7 +57,7 @@ func (e *truncatedEvent) toEntry() statuslog.Entry {
 }
 
 func encodeTruncatedRow(province trust.Province, entry *statuslog.Entry, settled bool) (key, value []byte) {
-	lower, _ := store.TruncatedKeys(province, uint8(entry.Kind), entry.Subject, entry.Authority)
+	lower, _ := store.TruncatedRange(province, uint8(entry.Kind), entry.Subject, entry.Authority)
 	var expiresAt trust.Time
 	if entry.Status == statuslog.StatusValid {
 		expiresAt = entry.Expires
@@ -89,7 +89,7 @@ func loadTruncatedEntries(
 	kind statuslog.Kind,
 	subject trust.Subject,
 ) (entries []statuslog.Entry, err error) {
-	lower, upper := store.TruncatedKeys(province, uint8(kind), subject, authority)
+	lower, upper := store.TruncatedRange(province, uint8(kind), subject, authority)
 	err = scanRecords(r, lower, upper, func(_ []byte, row *truncatedEvent) error {
 		if !row.Settled {
 			entries = append(entries, row.toEntry())
@@ -102,7 +102,7 @@ func loadTruncatedEntries(
 }
 
 func countTruncated(r store.Reader, province trust.Province) (n uint64, err error) {
-	lower, upper := store.AllTruncatedKeys(province)
+	lower, upper := store.AllTruncatedRange(province)
 	err = r.Scan(lower, upper, func(_, _ []byte) error {
 		n++
 		return nil
@@ -191,7 +191,7 @@ func saveRecentEvents(b *store.Batch, log *statusLog) error {
 // to the upstream. Otherwise a report could overwrite a row for an event that this registry has
 // seen itself.
 func markSettled(b *store.Batch, province trust.Province, e *statuslog.Entry) error {
-	lower, upper := store.TruncatedKeys(province, uint8(e.Kind), e.Subject, e.Authority)
+	lower, upper := store.TruncatedRange(province, uint8(e.Kind), e.Subject, e.Authority)
 	return scanRecords(b, lower, upper, func(key []byte, row *truncatedEvent) error {
 		if row.Settled || store.IsReportedTruncated(key) {
 			return nil
@@ -267,7 +267,7 @@ func EachTruncatedEvent(r store.Reader, p *registry.Province, skip uint64, f fun
 		return nil
 	}
 
-	lower, upper := store.AllTruncatedKeys(p.Code)
+	lower, upper := store.AllTruncatedRange(p.Code)
 	return r.Scan(lower, upper, func(_, value []byte) error {
 		if skip > 0 {
 			skip--

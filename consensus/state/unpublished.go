@@ -43,7 +43,7 @@ func (l *statusLog) saveUnpublished(b *store.Batch, fromIndex uint64) error {
 // unpublished.
 func (l *statusLog) reservePositions(b *store.Batch) error {
 	l.reservedEnd = max(l.reservedEnd, l.end.Position)
-	lower, upper := store.UnpublishedKeys(l.province)
+	lower, upper := store.UnpublishedRange(l.province)
 	return scanRecords(b, lower, upper, func(_ []byte, savedLeaf *unpublishedLeaf) error {
 		leaf, _, err := parseLeaf(savedLeaf.Raw)
 		if err != nil {
@@ -71,7 +71,7 @@ func (l *statusLog) skipLostPositions(now trust.Time) {
 // the log contains their batches. A leaf keeps its position unless the log has passed it, because
 // corrections and the spans of keys name positions. Times are capped at notAfter.
 func (l *statusLog) appendUnpublished(b *store.Batch, notBefore, notAfter trust.Time) error {
-	lower, upper := store.UnpublishedKeys(l.province)
+	lower, upper := store.UnpublishedRange(l.province)
 	savedLeaves, err := loadAll[unpublishedLeaf](b, lower, upper)
 	if err != nil {
 		return err

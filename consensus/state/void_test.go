@@ -101,7 +101,7 @@ func TestSubjectsWithOnlyTruncatedEvents(t *testing.T) {
 	_, held := r.read()
 	p := *held
 	b := r.all[0].store.NewBatch()
-	defer b.Drop()
+	defer b.Discard()
 
 	for _, n := range []byte{1, 3, 4, 5} {
 		e := statuslog.Entry{Ref: statuslog.EventRef{Position: 9}, Authority: police, Event: revoked(n)}

@@ -52,7 +52,7 @@ func ConfigOf(h *feature.Host) (Config, error) {
 		KeepQueries: time.Duration(h.Config.Records.KeepQueries),
 		Logger:      h.Log.With("part", "records"),
 		Clock:       h.Clock,
-		FS:          store.Disk,
+		FS:          store.DiskFS,
 		Keys:        h.Keys.Storage,
 	}
 	if h.Config.Records.Off {

@@ -60,7 +60,7 @@ func (s *Server) OpenAudit(r Audited) error {
 			return codes.ContainsLiveCode(value) || (kind == "purpose" && codes.IsLiveNumber(value))
 		},
 		Free: func() uint64 {
-			if usage, err := store.Disk.GetDiskUsage(a.Dir); err == nil {
+			if usage, err := store.DiskFS.GetDiskUsage(a.Dir); err == nil {
 				return usage.AvailBytes
 			}
 

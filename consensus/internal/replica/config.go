@@ -264,7 +264,7 @@ func (c Config) ClusterID() trust.Digest {
 }
 
 // Disk returns the file system of Dir.
-func (c Config) Disk() vfs.FS { return cmp.Or(c.FS, store.Disk) }
+func (c Config) Disk() vfs.FS { return cmp.Or(c.FS, store.DiskFS) }
 
 // Now returns the time for a command.
 func (c Config) Now() trust.Time { return trust.TimeOf(c.Clock()) }
@@ -279,7 +279,7 @@ func (c Config) StoreConfig() store.Config {
 		Dir:             c.Disk().PathJoin(c.Dir, "state"),
 		Cluster:         c.ClusterID(),
 		Logger:          c.Logger,
-		Cache:           c.CacheBytes,
+		CacheSize:       c.CacheBytes,
 		Keys:            c.StorageKeys,
 		CompactionDelay: c.CompactionDelay,
 	}

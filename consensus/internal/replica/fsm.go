@@ -141,7 +141,7 @@ func (f *FSM) apply(logs []*raft.Log, replies []any) (err error) {
 	}
 
 	if err != nil || !changed {
-		batch.Drop()
+		batch.Discard()
 		return err
 	}
 
@@ -199,7 +199,7 @@ func (f *FSM) Restore(archive io.ReadCloser) error {
 
 	f.replica.cfg.Logger.Info("restored the state from a snapshot",
 		"applied", f.machine.AppliedIndex(), "duration", time.Since(start))
-	index, term, err := f.replica.store.Applied()
+	index, term, err := f.replica.store.LastApplied()
 	if err != nil || f.retention == nil {
 		return err
 	}

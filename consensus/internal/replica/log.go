@@ -67,7 +67,7 @@ func OpenLog(cfg Config) (*Log, error) {
 	}
 
 	if cfg.FS == nil { // bbolt syncs its file, but not the directory entries that lead to it
-		if err := errors.Join(store.SyncDir(store.Disk, dir), store.SyncDir(store.Disk, cfg.Dir)); err != nil {
+		if err := errors.Join(store.SyncDir(store.DiskFS, dir), store.SyncDir(store.DiskFS, cfg.Dir)); err != nil {
 			return nil, errors.Join(err, file.Close())
 		}
 	}
@@ -126,7 +126,7 @@ func (l *Log) LastApplicable(index, appliedIndex uint64) (uint64, error) {
 // every entry that the state is missing. Otherwise the log or the state was lost, corrupted or
 // rolled back, and the node has forgotten its promises.
 func (l *Log) checkAgainstState(db *store.Store, hasRun bool, guardedStore *guardedLog) error {
-	appliedIndex, appliedTerm, err := db.Applied()
+	appliedIndex, appliedTerm, err := db.LastApplied()
 	if err != nil {
 		return err
 	}

@@ -117,11 +117,11 @@ func (r *Replica) OpenState() error {
 
 func (r *Replica) openStore() (err error) {
 	storeCfg := r.cfg.StoreConfig()
-	storeCfg.Fatal = r.supervisor.ExitOnDiskFailure
-	storeCfg.Damaged = func(err error) { go r.supervisor.ExitOnDiskFailure(err) }
+	storeCfg.OnFatal = r.supervisor.ExitOnDiskFailure
+	storeCfg.OnCorruption = func(err error) { go r.supervisor.ExitOnDiskFailure(err) }
 
 	// Pebble retries flushes and compactions, which on a full disk would exhaust the memory.
-	storeCfg.Background = func(err error) {
+	storeCfg.OnBackgroundError = func(err error) {
 		if disk.IsFull(err) {
 			go r.supervisor.ExitOnDiskFailure(err)
 		}
@@ -148,7 +148,7 @@ func (r *Replica) newGuardedLog() *guardedLog {
 	return &guardedLog{
 		LogStore:     r.log,
 		onFailure:    r.supervisor.exitOnLogFailure,
-		durableIndex: r.store.Durable,
+		durableIndex: r.store.DurableIndex,
 		pins:         &r.snapshots.pins,
 	}
 }

@@ -73,7 +73,7 @@ func ReadSnapshotMeta(s *store.Store) (*raft.SnapshotMeta, error) {
 	}
 	defer view.Close()
 
-	index, term, err := view.Applied()
+	index, term, err := view.LastApplied()
 	if err != nil || index == 0 {
 		return nil, err
 	}
@@ -129,7 +129,7 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 // without reading from it.
 type receivedSnapshot struct {
 	io.ReadCloser
-	archive *store.Incoming
+	archive *store.IncomingArchive
 }
 
 // Create begins a snapshot. Raft writes the leader's archive to the sink, or nothing for a local

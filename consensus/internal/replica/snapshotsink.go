@@ -23,7 +23,7 @@ type SnapshotProgress struct {
 // copy.
 type snapshotTransfer struct {
 	meta      raft.SnapshotMeta
-	archive   *store.Incoming // nil until the first write
+	archive   *store.IncomingArchive // nil until the first write
 	phase     string
 	startedAt time.Time
 }
@@ -48,12 +48,12 @@ func (s *Snapshots) Progress() *SnapshotProgress {
 // restored.
 func (s *Snapshots) replacePending(t *snapshotTransfer) {
 	if old := s.pending.Swap(t); old != nil {
-		old.archive.Drop()
+		old.archive.Discard()
 	}
 }
 
 // install switches the store to a verified snapshot.
-func (s *Snapshots) install(archive *store.Incoming) error {
+func (s *Snapshots) install(archive *store.IncomingArchive) error {
 	if err := s.store.Install(archive); err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (s *snapshotSink) ID() string { return s.meta.ID }
 // Write unpacks the next part of an archive.
 func (s *snapshotSink) Write(b []byte) (int, error) {
 	if s.archive == nil {
-		s.archive = s.snapshots.store.Receive()
+		s.archive = s.snapshots.store.ReceiveArchive()
 		s.startedAt = time.Now()
 		s.loggedAt = time.Now()
 		s.snapshots.replacePending(s.withPhase("receiving"))
@@ -108,7 +108,7 @@ func (s *snapshotSink) Close() error {
 	s.snapshots.pending.Store(s.withPhase("verifying"))
 	header, err := s.archive.Finish()
 	if err == nil && (header.Index != s.meta.Index || header.Term != s.meta.Term) {
-		s.archive.Drop()
+		s.archive.Discard()
 		err = fmt.Errorf("the leader announced entry %d of term %d, its archive has %d of %d",
 			s.meta.Index, s.meta.Term, header.Index, header.Term)
 	}

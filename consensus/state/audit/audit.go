@@ -212,7 +212,7 @@ func (a *Auditor) auditDocuments(ctx context.Context) ([]trust.Province, error) 
 	}
 
 	var provinces []trust.Province
-	lower, upper := store.AllProvinces()
+	lower, upper := store.ProvinceRange()
 	err = view.Scan(lower, upper, func(key, _ []byte) error {
 		provinces = append(provinces, store.ProvinceOf(key))
 		return nil
@@ -247,7 +247,7 @@ func (a *Auditor) auditNationalChain(
 ) (map[trust.Province][]*national.Province, *national.Document, error) {
 	entries := map[trust.Province][]*national.Province{}
 	var latestList *national.Document
-	err := v.Scan(store.NationalKey(0), store.NationalEnd(), func(key, raw []byte) error {
+	err := v.Scan(store.NationalKey(0), store.NationalEndKey(), func(key, raw []byte) error {
 		doc, err := national.Read(raw)
 		if err != nil {
 			return newVerificationError(err, "the national list after number %d", sequenceOf(latestList))

@@ -46,7 +46,7 @@ func (a *Auditor) auditTrustLists(ctx context.Context, v *store.View, province t
 // eachList calls f with each current or past trust list of a province.
 func eachList(v *store.View, province trust.Province, f func(*list.Document) error) error {
 	var callbackErr error
-	lower, upper := store.Lists(province)
+	lower, upper := store.ListRange(province)
 	err := v.Scan(lower, upper, func(key, raw []byte) error {
 		doc, err := state.ReadList(raw)
 		if err != nil {

@@ -49,7 +49,7 @@ func (p *progress) syncWithLog(log state.StoredLog) {
 // loadProgress returns the saved progress. It starts over if the file is missing or corrupt,
 // because a corrupt tree would cause a false alarm.
 func (a *Auditor) loadProgress() progress {
-	raw, err := store.ReadChecked(a.cfg.FS, a.cfg.FS.PathJoin(a.cfg.Dir, progressFile), maxProgressBytes)
+	raw, err := store.ReadChecksummed(a.cfg.FS, a.cfg.FS.PathJoin(a.cfg.Dir, progressFile), maxProgressBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return progress{}
 	}
@@ -93,7 +93,7 @@ func (a *Auditor) saveProgress() {
 
 	raw, err := strictjson.Marshal(p)
 	if err == nil {
-		err = store.WriteChecked(a.cfg.FS, a.cfg.Dir, progressFile, raw)
+		err = store.WriteChecksummed(a.cfg.FS, a.cfg.Dir, progressFile, raw)
 	}
 
 	if err != nil {

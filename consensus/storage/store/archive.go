@@ -14,38 +14,38 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// A snapshot archive is, with all numbers big-endian:
+// A snapshot archive has the following layout, with big-endian numbers:
 //
-//	magic "HUTONGSTATE\x00\x00\x00\x00\x01" (16 bytes; the last one is the version)
+//	archiveMagic "HUTONGSTATE\x00\x00\x00\x00\x01" (16 bytes; the last one is the version)
 //	cluster (32), applied index (8), applied term (8), bytes of the whole archive (8)
 //	for each file in order of its name: length of the name (2), name, size (8), content
 //	0 (2), SM3 of everything before (32)
 //
 // The applied index and term come from the database inside: an archive cannot claim an entry that
-// it lacks.
-const magic = "HUTONGSTATE\x00\x00\x00\x00\x01"
+// it does not contain.
+const archiveMagic = "HUTONGSTATE\x00\x00\x00\x00\x01"
 
 // crcMagic starts the archives of an encrypted store. They end with a CRC-32C and 28 zeros instead
-// of the SM3, which costs twice as much as the encryption. Either detects only accidents; SM4-GCM
-// authenticates a backup, and the cluster's channel a snapshot.
+// of the SM3, which costs twice as much as the encryption. Both detect only accidental corruption.
+// A backup is authenticated by SM4-GCM, and a snapshot by the cluster's channel.
 const crcMagic = "HUTONGSTATE\x00\x00\x00\x01\x01"
 
 const (
-	headerSize = len(magic) + trust.HashSize + 24
-	maxFiles   = 1 << 20
+	headerSize      = len(archiveMagic) + trust.HashSize + 24
+	maxArchiveFiles = 1 << 20
 )
 
-// A Header is the beginning of an archive.
-type Header struct {
+// An ArchiveHeader is the beginning of an archive.
+type ArchiveHeader struct {
 	Cluster     trust.Digest
 	Index, Term uint64 // the last applied entry in the archive
 	Size        uint64 // bytes of the whole archive
 
-	crc bool // see crcMagic
+	usesCRC bool // see crcMagic
 }
 
-func (h Header) newHash() hash.Hash {
-	if h.crc {
+func (h ArchiveHeader) newHash() hash.Hash {
+	if h.usesCRC {
 		return crc32.New(castagnoli)
 	}
 
@@ -53,41 +53,41 @@ func (h Header) newHash() hash.Hash {
 }
 
 // openArchive reads the header and returns a reader for the rest.
-func openArchive(r io.Reader) (Header, *digestReader, error) {
-	head, err := ReadHeader(r)
-	h := head.newHash()
-	h.Write(head.bytes())
-	return head, &digestReader{r, h}, err
+func openArchive(r io.Reader) (ArchiveHeader, *digestReader, error) {
+	header, err := ReadArchiveHeader(r)
+	h := header.newHash()
+	h.Write(header.encode())
+	return header, &digestReader{r, h}, err
 }
 
-// ReadHeader reads the beginning of an archive.
-func ReadHeader(r io.Reader) (h Header, err error) {
+// ReadArchiveHeader reads the beginning of an archive.
+func ReadArchiveHeader(r io.Reader) (header ArchiveHeader, err error) {
 	var b [headerSize]byte
 	if _, err := io.ReadFull(r, b[:]); err != nil {
-		return h, fmt.Errorf("reading the header of an archive: %w", err)
+		return header, fmt.Errorf("reading the header of an archive: %w", err)
 	}
 
-	if last := len(magic) - 1; string(b[:last]) == magic[:last] || string(b[:last]) == crcMagic[:last] {
-		if err := trust.CheckVersion("archive", b[last], magic[last]); err != nil {
-			return h, errors.New(err.Error()) // not a refusal of a caller's input
+	if versionOffset := len(archiveMagic) - 1; string(b[:versionOffset]) == archiveMagic[:versionOffset] || string(b[:versionOffset]) == crcMagic[:versionOffset] {
+		if err := trust.CheckVersion("archive", b[versionOffset], archiveMagic[versionOffset]); err != nil {
+			return header, errors.New(err.Error()) // not a refusal of a caller's input
 		}
 	}
 
-	if h.crc = string(b[:len(magic)]) == crcMagic; !h.crc && string(b[:len(magic)]) != magic {
-		return h, fmt.Errorf("reading the header of an archive: it starts with %q, want %q", b[:len(magic)], magic)
+	if header.usesCRC = string(b[:len(archiveMagic)]) == crcMagic; !header.usesCRC && string(b[:len(archiveMagic)]) != archiveMagic {
+		return header, fmt.Errorf("reading the header of an archive: it starts with %q, want %q", b[:len(archiveMagic)], archiveMagic)
 	}
 
-	rest := b[len(magic):]
-	copy(h.Cluster[:], rest)
-	h.Index = binary.BigEndian.Uint64(rest[trust.HashSize:])
-	h.Term = binary.BigEndian.Uint64(rest[trust.HashSize+8:])
-	h.Size = binary.BigEndian.Uint64(rest[trust.HashSize+16:])
-	return h, nil
+	rest := b[len(archiveMagic):]
+	copy(header.Cluster[:], rest)
+	header.Index = binary.BigEndian.Uint64(rest[trust.HashSize:])
+	header.Term = binary.BigEndian.Uint64(rest[trust.HashSize+8:])
+	header.Size = binary.BigEndian.Uint64(rest[trust.HashSize+16:])
+	return header, nil
 }
 
-func (h Header) bytes() []byte {
-	b := append([]byte(magic), h.Cluster[:]...)
-	if h.crc {
+func (h ArchiveHeader) encode() []byte {
+	b := append([]byte(archiveMagic), h.Cluster[:]...)
+	if h.usesCRC {
 		copy(b, crcMagic)
 	}
 
@@ -96,30 +96,30 @@ func (h Header) bytes() []byte {
 	return binary.BigEndian.AppendUint64(b, h.Size)
 }
 
-// Verify reads a whole archive and checks its digest without extracting it.
-func Verify(r io.Reader) (Header, error) {
-	head, in, err := openArchive(bufio.NewReaderSize(r, 1<<20))
+// VerifyArchive reads a whole archive and checks its digest without extracting it.
+func VerifyArchive(r io.Reader) (ArchiveHeader, error) {
+	header, archive, err := openArchive(bufio.NewReaderSize(r, 1<<20))
 	if err != nil {
-		return head, err
+		return header, err
 	}
 
-	err = in.eachFile(func(_ string, content io.Reader) error {
+	err = archive.eachFile(func(_ string, content io.Reader) error {
 		_, err := io.Copy(io.Discard, content)
 		return err
 	})
 	if err != nil {
-		return head, fmt.Errorf("reading an archive: %w", err)
+		return header, fmt.Errorf("reading an archive: %w", err)
 	}
 
-	return head, nil
+	return header, nil
 }
 
 // digestWriter hashes the bytes written. The first error is sticky.
 type digestWriter struct {
-	w   *bufio.Writer
-	h   hash.Hash
-	n   int64
-	err error
+	w            *bufio.Writer
+	hasher       hash.Hash
+	bytesWritten int64
+	err          error
 }
 
 func (d *digestWriter) Write(b []byte) (int, error) {
@@ -127,45 +127,45 @@ func (d *digestWriter) Write(b []byte) (int, error) {
 		return 0, d.err
 	}
 
-	d.h.Write(b)
+	d.hasher.Write(b)
 	var n int
 	n, d.err = d.w.Write(b)
-	d.n += int64(n)
+	d.bytesWritten += int64(n)
 	return n, d.err
 }
 
 // digestReader hashes the bytes read.
 type digestReader struct {
-	r io.Reader
-	h hash.Hash
+	r      io.Reader
+	hasher hash.Hash
 }
 
 func (d *digestReader) Read(b []byte) (int, error) {
 	n, err := d.r.Read(b)
-	d.h.Write(b[:n])
+	d.hasher.Write(b[:n])
 	return n, err
 }
 
 // eachFile calls f for each file after the header and then checks the archive's digest. f must read
 // content to its end.
 func (d *digestReader) eachFile(f func(name string, content io.Reader) error) error {
-	for range maxFiles {
-		var n uint16
-		if err := binary.Read(d, binary.BigEndian, &n); err != nil {
+	for range maxArchiveFiles {
+		var nameLen uint16
+		if err := binary.Read(d, binary.BigEndian, &nameLen); err != nil {
 			return err
 		}
 
-		if n == 0 {
-			return d.checkEnd()
+		if nameLen == 0 {
+			return d.checkTrailer()
 		}
 
-		entry := make([]byte, int(n)+8)
+		entry := make([]byte, int(nameLen)+8)
 		if _, err := io.ReadFull(d, entry); err != nil {
 			return err
 		}
 
-		name := string(entry[:n])
-		size := binary.BigEndian.Uint64(entry[n:])
+		name := string(entry[:nameLen])
+		size := binary.BigEndian.Uint64(entry[nameLen:])
 		if size > math.MaxInt64 {
 			return fmt.Errorf("a file of %d bytes", size)
 		}
@@ -181,23 +181,23 @@ func (d *digestReader) eachFile(f func(name string, content io.Reader) error) er
 		}
 	}
 
-	return fmt.Errorf("more than %d files", maxFiles)
+	return fmt.Errorf("more than %d files", maxArchiveFiles)
 }
 
-// checkEnd verifies the archive's final digest and rejects trailing data.
-func (d *digestReader) checkEnd() error {
-	var got, want trust.Digest
-	d.h.Sum(got[:0])
-	if _, err := io.ReadFull(d.r, want[:]); err != nil {
+// checkTrailer verifies the archive's final digest and rejects trailing data.
+func (d *digestReader) checkTrailer() error {
+	var computedDigest, storedDigest trust.Digest
+	d.hasher.Sum(computedDigest[:0])
+	if _, err := io.ReadFull(d.r, storedDigest[:]); err != nil {
 		return fmt.Errorf("reading the digest of an archive: %w", err)
 	}
 
-	if got != want {
-		return fmt.Errorf("the archive's digest is %s, its content gives %s", want.Short(), got.Short())
+	if computedDigest != storedDigest {
+		return fmt.Errorf("the archive's digest is %s, its content gives %s", storedDigest.Short(), computedDigest.Short())
 	}
 
 	if n, _ := d.r.Read(make([]byte, 1)); n != 0 {
-		return errTrailing
+		return errTrailingData
 	}
 
 	return nil

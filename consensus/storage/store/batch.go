@@ -15,16 +15,16 @@ var appliedKey = MetaKey("applied")
 // A Batch collects the writes of one or more Raft entries. It is not safe for concurrent use. The
 // first error is sticky and makes Commit fail, so a partial entry is never written.
 type Batch struct {
-	store     *Store
-	b         opaque // *pebble.Batch
-	err       error
-	unindexed unindexedKeys
-	wrote     [256]bool // by table, since the last call of Tables
+	store         *Store
+	batch         opaque // *pebble.Batch
+	err           error
+	unindexed     unindexedKeys
+	writtenTables [256]bool // by table, since the last call of TakeWrittenTables
 }
 
 // A Reader reads the latest value of a key.
 type Reader interface {
-	// Load returns a copy of the value, or nil where the key is absent.
+	// Load returns a copy of the value, or nil if the key is absent.
 	Load(key []byte) ([]byte, error)
 	// Peek calls f with the value, unless the key is absent. The slice is valid during the call only.
 	Peek(key []byte, f func(value []byte) error) error
@@ -36,7 +36,7 @@ type Reader interface {
 // Set writes a value.
 func (b *Batch) Set(key, value []byte) {
 	if b.err == nil {
-		b.wrote[key[0]] = true
+		b.writtenTables[key[0]] = true
 		b.err = batchOf(b).Set(key, value, nil)
 	}
 }
@@ -44,8 +44,8 @@ func (b *Batch) Set(key, value []byte) {
 // Delete removes a key.
 func (b *Batch) Delete(key []byte) {
 	if b.err == nil {
-		b.wrote[key[0]] = true
-		b.reveal(key, key)
+		b.writtenTables[key[0]] = true
+		b.indexKeysForRange(key, key)
 		b.err = batchOf(b).Delete(key, nil)
 	}
 }
@@ -53,22 +53,22 @@ func (b *Batch) Delete(key []byte) {
 // DeleteRange removes all keys in [lower, upper).
 func (b *Batch) DeleteRange(lower, upper []byte) {
 	if b.err == nil {
-		b.wrote[lower[0]] = true
-		b.reveal(lower, upper)
+		b.writtenTables[lower[0]] = true
+		b.indexKeysForRange(lower, upper)
 		b.err = batchOf(b).DeleteRange(lower, upper, nil)
 	}
 }
 
-// Tables returns the first bytes of the keys that were written or removed since the last call, in
-// ascending order.
-func (b *Batch) Tables() (tables []byte) {
-	for table, wrote := range b.wrote {
+// TakeWrittenTables returns the first bytes of the keys that were written or removed since the last
+// call, in ascending order.
+func (b *Batch) TakeWrittenTables() (tables []byte) {
+	for table, wrote := range b.writtenTables {
 		if wrote {
 			tables = append(tables, byte(table))
 		}
 	}
 
-	b.wrote = [256]bool{}
+	b.writtenTables = [256]bool{}
 	return tables
 }
 
@@ -77,15 +77,15 @@ func (b *Batch) Tables() (tables []byte) {
 func (s *Store) NewBulkBatch() *Batch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return &Batch{store: s, b: dbOf(s.db).NewBatch()}
+	return &Batch{store: s, batch: dbOf(s.db).NewBatch()}
 }
 
-// Bytes returns the size of the batch.
-func (b *Batch) Bytes() int { return batchOf(b).Len() + len(b.unindexed.data) }
+// SizeBytes returns the size of the batch.
+func (b *Batch) SizeBytes() int { return batchOf(b).Len() + len(b.unindexed.data) }
 
 // Load implements Reader. It sees the batch's own writes.
 func (b *Batch) Load(key []byte) ([]byte, error) {
-	b.reveal(key, key)
+	b.indexKeysForRange(key, key)
 	return load(batchOf(b), key)
 }
 
@@ -101,19 +101,19 @@ func (b *Batch) Peek(key []byte, f func(value []byte) error) error {
 
 // Scan implements Reader. It sees the batch's writes from before the call.
 func (b *Batch) Scan(lower, upper []byte, f func(key, value []byte) error) error {
-	b.reveal(lower, upper)
+	b.indexKeysForRange(lower, upper)
 	return scan(batchOf(b), lower, upper, f)
 }
 
 // ScanBack is Scan from the last key to the first.
 func (b *Batch) ScanBack(lower, upper []byte, f func(key, value []byte) error) error {
-	b.reveal(lower, upper)
-	return walk(batchOf(b), lower, upper, (*pebble.Iterator).Last, (*pebble.Iterator).Prev, f)
+	b.indexKeysForRange(lower, upper)
+	return iterate(batchOf(b), lower, upper, (*pebble.Iterator).Last, (*pebble.Iterator).Prev, f)
 }
 
 // SetApplied records the last Raft entry that the batch applies.
 func (b *Batch) SetApplied(index, term uint64) {
-	b.notePredecessor()
+	b.logPredecessor()
 	var v [16]byte
 	binary.BigEndian.PutUint64(v[:8], index)
 	binary.BigEndian.PutUint64(v[8:], term)
@@ -137,30 +137,30 @@ func (b *Batch) commit(sync bool) error {
 
 	b.flushUnindexed(false)
 	if err := batchOf(b).Commit(&pebble.WriteOptions{Sync: sync}); err != nil {
-		return fmt.Errorf("committing a batch: %w", damage(err))
+		return fmt.Errorf("committing a batch: %w", wrapCorruption(err))
 	}
 
 	return nil
 }
 
-// Drop discards the batch.
-func (b *Batch) Drop() { batchOf(b).Close() }
+// Discard discards the batch.
+func (b *Batch) Discard() { batchOf(b).Close() }
 
 func loadApplied(r pebble.Reader) (index, term uint64, err error) {
-	v, err := load(r, appliedKey)
+	value, err := load(r, appliedKey)
 	if err != nil {
 		return 0, 0, fmt.Errorf("reading the applied index: %w", err)
 	}
 
-	if v == nil {
+	if value == nil {
 		return 0, 0, nil
 	}
 
-	if len(v) != 16 {
-		return 0, 0, fmt.Errorf("reading the applied index: %d bytes, want 16", len(v))
+	if len(value) != 16 {
+		return 0, 0, fmt.Errorf("reading the applied index: %d bytes, want 16", len(value))
 	}
 
-	return binary.BigEndian.Uint64(v[:8]), binary.BigEndian.Uint64(v[8:]), nil
+	return binary.BigEndian.Uint64(value[:8]), binary.BigEndian.Uint64(value[8:]), nil
 }
 
 func load(r pebble.Reader, key []byte) ([]byte, error) {
@@ -170,14 +170,15 @@ func load(r pebble.Reader, key []byte) ([]byte, error) {
 	}
 
 	if err != nil {
-		return nil, damage(err)
+		return nil, wrapCorruption(err)
 	}
 
 	return append(make([]byte, 0, len(v)), v...), closer.Close()
 }
 
-// damage converts a Pebble corruption error to a disk.DamagedError. It returns other errors unchanged.
-func damage(err error) error {
+// wrapCorruption converts a Pebble corruption error to a disk.CorruptionError. It returns other
+// errors unchanged.
+func wrapCorruption(err error) error {
 	if err == nil || !pebble.IsCorruptionError(err) {
 		return err
 	}
@@ -192,34 +193,34 @@ func damage(err error) error {
 }
 
 func scan(r pebble.Reader, lower, upper []byte, f func(key, value []byte) error) error {
-	return walk(r, lower, upper, (*pebble.Iterator).First, (*pebble.Iterator).Next, f)
+	return iterate(r, lower, upper, (*pebble.Iterator).First, (*pebble.Iterator).Next, f)
 }
 
-func walk(
+func iterate(
 	r pebble.Reader,
 	lower, upper []byte,
-	first, next func(*pebble.Iterator) bool,
+	seekStart, advance func(*pebble.Iterator) bool,
 	f func(key, value []byte) error,
 ) error {
-	it, err := r.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+	iter, err := r.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
 		return err
 	}
 
-	for ok := first(it); ok; ok = next(it) {
-		if err = f(it.Key(), it.Value()); err != nil {
+	for ok := seekStart(iter); ok; ok = advance(iter) {
+		if err = f(iter.Key(), iter.Value()); err != nil {
 			break
 		}
 	}
 
 	if err == nil {
-		err = it.Error()
+		err = iter.Error()
 	}
 
-	closeErr := it.Close()
+	closeErr := iter.Close()
 	if err != nil {
-		return damage(err)
+		return wrapCorruption(err)
 	}
 
-	return damage(closeErr)
+	return wrapCorruption(closeErr)
 }

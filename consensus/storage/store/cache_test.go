@@ -25,7 +25,7 @@ func TestCacheHasItsShards(t *testing.T) {
 		runtime.GOMAXPROCS(cores)
 		for _, memory := range []int64{math.MaxInt64, gib, 5 * gib, 20 * gib} {
 			debug.SetMemoryLimit(memory)
-			cache := pebble.NewCache(defaultCache(false))
+			cache := pebble.NewCache(defaultCacheSize(false))
 			shards := int64(reflect.ValueOf(cache).Elem().FieldByName("shards").Len())
 
 			// Pebble takes the memtables out of the cache
@@ -55,8 +55,8 @@ func TestDatabaseHasItsOptions(t *testing.T) {
 		}
 	}
 
-	if got := o.FieldByName("MaxOpenFiles").Int(); got != int64(openTables()) {
-		t.Errorf("%d files may be open, want %d", got, openTables())
+	if got := o.FieldByName("MaxOpenFiles").Int(); got != int64(maxOpenTables()) {
+		t.Errorf("%d files may be open, want %d", got, maxOpenTables())
 	}
 }
 
@@ -94,7 +94,7 @@ func TestPeekReadsOneDataBlock(t *testing.T) {
 	s := openAt(t, vfs.NewMem())
 	b := s.NewBatch()
 	for position := range uint64(parts) {
-		b.Set(PartKey("310000", position, 0), make([]byte, 4000)) // fills a block
+		b.Set(LeafPartKey("310000", position, 0), make([]byte, 4000)) // fills a block
 	}
 
 	if err := b.Commit(); err != nil {
@@ -106,7 +106,7 @@ func TestPeekReadsOneDataBlock(t *testing.T) {
 	asked, _ := blocksRead(s, func() {
 		// downwards, or Pebble would step instead of seeking
 		for position := uint64(parts - 1); position < parts; position -= 2 {
-			err := v.Peek(PartKey("310000", position, 0), func([]byte) error {
+			err := v.Peek(LeafPartKey("310000", position, 0), func([]byte) error {
 				found++
 				return nil
 			})

@@ -15,60 +15,60 @@ import (
 
 // A Checkpoint is a hard-linked copy of the database at one entry. It is not safe for concurrent use.
 type Checkpoint struct {
-	store  *Store
-	dir    string
-	names  []string // of its files, in order
-	head   Header
-	values map[string][]byte
+	store     *Store
+	dir       string
+	fileNames []string // sorted
+	header    ArchiveHeader
+	values    map[string][]byte
 }
 
 // Checkpoint syncs the database and links its files into a new directory, which takes about 10 ms
 // for each GiB. It may run concurrently with Commit, because the applied index and the values of
 // keys are read from the checkpoint. The caller must call Remove.
 func (s *Store) Checkpoint(keys ...[]byte) (*Checkpoint, error) {
-	v, err := s.View() // keeps the database open if it is replaced meanwhile
+	view, err := s.View() // keeps the database open if it is replaced meanwhile
 	if err != nil {
 		return nil, err
 	}
-	defer v.Close()
+	defer view.Close()
 
 	s.mu.Lock()
-	s.checkpoints++
-	dir := s.cfg.FS.PathJoin(s.cfg.Dir, fmt.Sprintf("checkpoint-%d", s.checkpoints))
+	s.checkpointCount++
+	dir := s.cfg.FS.PathJoin(s.cfg.Dir, fmt.Sprintf("checkpoint-%d", s.checkpointCount))
 	s.mu.Unlock()
-	c := &Checkpoint{
+	checkpoint := &Checkpoint{
 		store:  s,
 		dir:    dir,
-		head:   Header{Cluster: s.cfg.Cluster, crc: s.cfg.Keys != nil},
+		header: ArchiveHeader{Cluster: s.cfg.Cluster, usesCRC: s.cfg.Keys != nil},
 		values: map[string][]byte{},
 	}
 	if err := s.cfg.FS.RemoveAll(dir); err != nil {
 		return nil, fmt.Errorf("making a checkpoint: %w", err)
 	}
 
-	if err = dbOf(v.handle).Checkpoint(dir, pebble.WithFlushedWAL()); err == nil {
-		err = c.inspect(keys)
+	if err = dbOf(view.handle).Checkpoint(dir, pebble.WithFlushedWAL()); err == nil {
+		err = checkpoint.loadMetadata(keys)
 	}
 
 	if err != nil {
-		c.Remove()
+		checkpoint.Remove()
 		return nil, fmt.Errorf("making a checkpoint: %w", err)
 	}
 
-	return c, nil
+	return checkpoint, nil
 }
 
-// inspect reads the applied index and the values of keys without modifying the checkpoint.
-func (c *Checkpoint) inspect(keys [][]byte) error {
-	o := optionsOf(c.store)
-	o.ReadOnly = true
-	o.CacheSize = 1 << 20
-	db, err := pebble.Open(c.dir, o)
+// loadMetadata reads the applied index and the values of keys without modifying the checkpoint.
+func (c *Checkpoint) loadMetadata(keys [][]byte) error {
+	opts := newPebbleOptions(c.store)
+	opts.ReadOnly = true
+	opts.CacheSize = 1 << 20
+	db, err := pebble.Open(c.dir, opts)
 	if err != nil {
 		return err
 	}
 
-	c.head.Index, c.head.Term, err = loadApplied(db)
+	c.header.Index, c.header.Term, err = loadApplied(db)
 	for _, key := range keys {
 		if err == nil {
 			c.values[string(key)], err = load(db, key)
@@ -81,14 +81,14 @@ func (c *Checkpoint) inspect(keys [][]byte) error {
 	}
 
 	if err == nil {
-		err = c.measure()
+		err = c.measureArchive()
 	}
 
 	return err
 }
 
-// measure lists the files and computes the size of the archive.
-func (c *Checkpoint) measure() error {
+// measureArchive lists the files and computes the size of the archive.
+func (c *Checkpoint) measureArchive() error {
 	fs := c.store.cfg.FS
 	names, err := fs.List(c.dir)
 	if err != nil {
@@ -106,13 +106,13 @@ func (c *Checkpoint) measure() error {
 		size += uint64(2+len(name)+8) + uint64(info.Size())
 	}
 
-	c.names = names
-	c.head.Size = size
+	c.fileNames = names
+	c.header.Size = size
 	return nil
 }
 
 // Header returns the header of the checkpoint's archive.
-func (c *Checkpoint) Header() Header { return c.head }
+func (c *Checkpoint) Header() ArchiveHeader { return c.header }
 
 // Load returns the value of a key that was passed to Store.Checkpoint, or nil if it is absent.
 func (c *Checkpoint) Load(key []byte) []byte { return c.values[string(key)] }
@@ -122,20 +122,20 @@ func (c *Checkpoint) Remove() error { return c.store.cfg.FS.RemoveAll(c.dir) }
 
 // WriteTo writes the checkpoint as an archive.
 func (c *Checkpoint) WriteTo(w io.Writer) (int64, error) {
-	out := &digestWriter{w: bufio.NewWriterSize(w, 1<<20), h: c.head.newHash()}
-	out.Write(c.head.bytes())
-	for _, name := range c.names {
+	out := &digestWriter{w: bufio.NewWriterSize(w, 1<<20), hasher: c.header.newHash()}
+	out.Write(c.header.encode())
+	for _, name := range c.fileNames {
 		if err := c.writeFile(out, name); err != nil {
-			return out.n, fmt.Errorf("writing %s to an archive: %w", name, err)
+			return out.bytesWritten, fmt.Errorf("writing %s to an archive: %w", name, err)
 		}
 	}
 
 	out.Write([]byte{0, 0})
 	var sum trust.Digest
-	out.h.Sum(sum[:0])
+	out.hasher.Sum(sum[:0])
 	out.Write(sum[:])
-	if out.err == nil && out.n != int64(c.head.Size) {
-		out.err = fmt.Errorf("%d bytes, want %d", out.n, c.head.Size)
+	if out.err == nil && out.bytesWritten != int64(c.header.Size) {
+		out.err = fmt.Errorf("%d bytes, want %d", out.bytesWritten, c.header.Size)
 	}
 
 	if out.err == nil {
@@ -143,10 +143,10 @@ func (c *Checkpoint) WriteTo(w io.Writer) (int64, error) {
 	}
 
 	if out.err != nil {
-		return out.n, fmt.Errorf("writing an archive: %w", out.err)
+		return out.bytesWritten, fmt.Errorf("writing an archive: %w", out.err)
 	}
 
-	return out.n, nil
+	return out.bytesWritten, nil
 }
 
 func (c *Checkpoint) writeFile(out *digestWriter, name string) error {
@@ -162,9 +162,9 @@ func (c *Checkpoint) writeFile(out *digestWriter, name string) error {
 		return err
 	}
 
-	head := binary.BigEndian.AppendUint16(nil, uint16(len(name)))
-	head = append(head, name...)
-	out.Write(binary.BigEndian.AppendUint64(head, uint64(info.Size())))
+	fileHeader := binary.BigEndian.AppendUint16(nil, uint16(len(name)))
+	fileHeader = append(fileHeader, name...)
+	out.Write(binary.BigEndian.AppendUint64(fileHeader, uint64(info.Size())))
 	n, err := io.Copy(out, f)
 	if err == nil && n != info.Size() {
 		err = fmt.Errorf("%d bytes, want %d", n, info.Size())

@@ -16,11 +16,11 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// A checksums value covers the files that Pebble reads only at startup. Pebble treats the first
-// invalid record of its manifest or last log as a torn write and stops there. Damage in the middle
-// would therefore silently lose tables or entries. Tables need none, because each block's checksum
-// is verified on read.
-type checksums struct {
+// A checksumRecord covers the files that Pebble reads only at startup. Pebble treats the first
+// invalid record of its manifest or last log as a torn write and stops there. Corruption in the
+// middle would therefore silently lose tables or entries. Tables need no additional checksum,
+// because each block's checksum is verified on read.
+type checksumRecord struct {
 	Directory string         `json:"directory"`
 	Closed    bool           `json:"closed"` // nothing was written afterwards
 	Files     []fileChecksum `json:"files"`
@@ -44,16 +44,16 @@ func (s *Store) recordChecksums(closed bool) error {
 	defer s.checksumMu.Unlock()
 
 	s.mu.Lock()
-	number := s.number
+	dbNumber := s.dbNumber
 	s.mu.Unlock()
-	names, err := s.cfg.FS.List(s.path(number))
+	names, err := s.cfg.FS.List(s.dbPath(dbNumber))
 	if err != nil {
 		return fmt.Errorf("recording the checksums of the state: %w", err)
 	}
 
-	now := checksums{Directory: directory(number), Closed: closed}
+	record := checksumRecord{Directory: dbDirName(dbNumber), Closed: closed}
 	for _, name := range coveredFiles(names, closed) {
-		f, err := s.fileChecksum(number, name)
+		f, err := s.computeFileChecksum(dbNumber, name)
 		if errors.Is(err, fs.ErrNotExist) && !closed {
 			continue // a manifest that was replaced just now
 		}
@@ -62,28 +62,28 @@ func (s *Store) recordChecksums(closed bool) error {
 			return fmt.Errorf("computing the checksum of %s: %w", name, err)
 		}
 
-		now.Files = append(now.Files, f)
+		record.Files = append(record.Files, f)
 	}
 
-	return s.writeChecksums(now)
+	return s.writeChecksums(record)
 }
 
-func (s *Store) writeChecksums(content checksums) error {
-	raw, err := strictjson.Marshal(content)
+func (s *Store) writeChecksums(record checksumRecord) error {
+	raw, err := strictjson.Marshal(record)
 	if err != nil {
 		return fmt.Errorf("recording the checksums of the state: %w", err)
 	}
 
-	return WriteChecked(s.cfg.FS, s.cfg.Dir, checksumFile, raw)
+	return WriteChecksummed(s.cfg.FS, s.cfg.Dir, checksumFile, raw)
 }
 
-// coveredFiles returns the newest manifest, which only grows; with closed, all files that are not
-// tables.
+// coveredFiles returns the newest manifest, which only grows. If closed is set, it returns all
+// files that are not tables.
 func coveredFiles(names []string, closed bool) []string {
 	var files []string
 	for _, name := range names {
-		manifest := strings.HasPrefix(name, "MANIFEST-")
-		if manifest ||
+		isManifest := strings.HasPrefix(name, "MANIFEST-")
+		if isManifest ||
 			(closed &&
 				(strings.HasSuffix(name, ".log") ||
 					strings.HasPrefix(name, "OPTIONS-") ||
@@ -100,28 +100,28 @@ func coveredFiles(names []string, closed bool) []string {
 	return files
 }
 
-// fileChecksum syncs a file and computes its checksum.
-func (s *Store) fileChecksum(number uint64, name string) (fileChecksum, error) {
-	covered := fileChecksum{Name: name}
-	path := s.cfg.FS.PathJoin(s.path(number), name)
+// computeFileChecksum syncs a file and computes its checksum.
+func (s *Store) computeFileChecksum(dbNumber uint64, name string) (fileChecksum, error) {
+	result := fileChecksum{Name: name}
+	path := s.cfg.FS.PathJoin(s.dbPath(dbNumber), name)
 	f, err := s.cfg.FS.Open(path) // never creates the file
 	if err != nil {
-		return covered, err
+		return result, err
 	}
 	defer f.Close()
 
 	info, err := f.Stat()
 	if err != nil {
-		return covered, err
+		return result, err
 	}
 
 	if err := f.Sync(); err != nil {
-		return covered, err
+		return result, err
 	}
 
-	covered.Size = info.Size()
-	covered.Sum, err = checksum(f, covered.Size)
-	return covered, err
+	result.Size = info.Size()
+	result.Sum, err = checksum(f, result.Size)
+	return result, err
 }
 
 func checksum(r io.Reader, size int64) (uint32, error) {
@@ -134,11 +134,12 @@ func checksum(r io.Reader, size int64) (uint32, error) {
 	return h.Sum32(), err
 }
 
-// verifyChecksums compares the database with the last checksums. It accepts a missing file or that
-// of another database, because checksums are recorded only after it opens.
-func (s *Store) verifyChecksums(number uint64) error {
+// verifyChecksums compares the database with the last checksums. It accepts a checksum file that is
+// missing or belongs to a different database, because checksums are recorded only after a database
+// opens.
+func (s *Store) verifyChecksums(dbNumber uint64) error {
 	path := s.cfg.FS.PathJoin(s.cfg.Dir, checksumFile)
-	raw, err := ReadChecked(s.cfg.FS, path, maxChecksumBytes)
+	raw, err := ReadChecksummed(s.cfg.FS, path, maxChecksumBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -147,37 +148,37 @@ func (s *Store) verifyChecksums(number uint64) error {
 		return err
 	}
 
-	var was checksums
-	if err := strictjson.Unmarshal(raw, &was); err != nil {
+	var record checksumRecord
+	if err := strictjson.Unmarshal(raw, &record); err != nil {
 		return disk.NewCorruptionError(path, err)
 	}
 
-	if was.Directory != directory(number) {
+	if record.Directory != dbDirName(dbNumber) {
 		return nil
 	}
 
-	names, err := s.cfg.FS.List(s.path(number))
+	names, err := s.cfg.FS.List(s.dbPath(dbNumber))
 	if err != nil {
-		return disk.NewCorruptionError(s.path(number), err)
+		return disk.NewCorruptionError(s.dbPath(dbNumber), err)
 	}
 
-	for _, f := range was.Files {
-		path := s.cfg.FS.PathJoin(s.path(number), f.Name)
+	for _, f := range record.Files {
+		path := s.cfg.FS.PathJoin(s.dbPath(dbNumber), f.Name)
 		if !slices.Contains(names, f.Name) {
-			if newest := coveredFiles(names, false); !was.Closed && len(newest) == 1 && newest[0] > f.Name {
+			if manifests := coveredFiles(names, false); !record.Closed && len(manifests) == 1 && manifests[0] > f.Name {
 				continue // Pebble has started a newer manifest
 			}
 
 			return disk.NewCorruptionError(path, os.ErrNotExist)
 		}
 
-		if err := compareChecksum(s.cfg.FS, path, f, was.Closed); err != nil {
+		if err := verifyFileChecksum(s.cfg.FS, path, f, record.Closed); err != nil {
 			return disk.NewCorruptionError(path, err)
 		}
 	}
 
-	if was.Closed && s.frozen == nil {
-		return s.clearClosed(was)
+	if record.Closed && s.frozen == nil {
+		return s.clearClosed(record)
 	}
 
 	return nil
@@ -185,16 +186,16 @@ func (s *Store) verifyChecksums(number uint64) error {
 
 // clearClosed clears the Closed flag before Pebble changes anything. Opening removes log files and
 // may fail before the next checksums are written.
-func (s *Store) clearClosed(was checksums) error {
-	was.Closed = false
-	was.Files = slices.DeleteFunc(was.Files, func(f fileChecksum) bool {
+func (s *Store) clearClosed(record checksumRecord) error {
+	record.Closed = false
+	record.Files = slices.DeleteFunc(record.Files, func(f fileChecksum) bool {
 		return !strings.HasPrefix(f.Name, "MANIFEST-")
 	})
 
-	return s.writeChecksums(was)
+	return s.writeChecksums(record)
 }
 
-func compareChecksum(fs vfs.FS, path string, want fileChecksum, closed bool) error {
+func verifyFileChecksum(fs vfs.FS, path string, want fileChecksum, closed bool) error {
 	f, err := fs.Open(path)
 	if err != nil {
 		return err

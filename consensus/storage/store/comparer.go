@@ -8,33 +8,33 @@ import "github.com/cockroachdb/pebble/v2"
 var comparer = func() *pebble.Comparer {
 	c := *pebble.DefaultComparer
 	c.Name = "hutong.registry.1"
-	c.Split = split
+	c.Split = filterPrefixLen
 	c.ImmediateSuccessor = immediateSuccessor
 	return &c
 }()
 
-func split(key []byte) int {
-	if len(key) > eventPrefix && key[0] == tableEvent {
-		return eventPrefix
+func filterPrefixLen(key []byte) int {
+	if len(key) > eventPrefixLen && key[0] == tableEvent {
+		return eventPrefixLen
 	}
 
 	return len(key)
 }
 
-// immediateSuccessor appends the smallest key that is larger than the prefix a and is a prefix itself.
-func immediateSuccessor(dst, a []byte) []byte {
-	if len(a) != eventPrefix || a[0] != tableEvent {
-		return append(append(dst, a...), 0)
+// immediateSuccessor appends the smallest key that is larger than prefix and is a prefix itself.
+func immediateSuccessor(dst, prefix []byte) []byte {
+	if len(prefix) != eventPrefixLen || prefix[0] != tableEvent {
+		return append(append(dst, prefix...), 0)
 	}
 
-	// A longer key would have the prefix a. Increment a and drop the bytes that overflow; the first
-	// byte never does.
-	end := len(a)
-	for a[end-1] == 0xff {
+	// A longer key would have the same prefix. Increment the prefix and drop the bytes that
+	// overflow; the first byte never does.
+	end := len(prefix)
+	for prefix[end-1] == 0xff {
 		end--
 	}
 
-	dst = append(dst, a[:end]...)
+	dst = append(dst, prefix[:end]...)
 	dst[len(dst)-1]++
 	return dst
 }

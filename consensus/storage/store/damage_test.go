@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A corrupt table block never reads as "absent". The read fails, and Config.Damaged receives the
-// file name.
+// A corrupt table block never reads as "absent". The read fails, and Config.OnCorruption receives
+// the file name.
 func TestDamagedBlock(t *testing.T) {
 	fs := vfs.NewMem()
 	s := openAt(t, fs)
@@ -77,7 +77,7 @@ func TestDamagedBlock(t *testing.T) {
 		Dir:     "state",
 		Cluster: trust.Digest{7},
 		Logger:  slog.New(slog.DiscardHandler),
-		Damaged: func(err error) {
+		OnCorruption: func(err error) {
 			select {
 			case told <- err:
 			default:

@@ -12,6 +12,6 @@
 //   - a View is stable until it is closed, even across such a swap.
 //
 // Commits need not be synced individually, because the Raft log already is. Those that a crash
-// loses are replayed from that log, which is never truncated beyond Durable. The package knows the
-// layout of keys (keys.go) but not the values. It runs no Raft and verifies no signatures.
+// loses are replayed from that log, which is never truncated beyond DurableIndex. The package knows
+// the layout of keys (keys.go) but not the values. It runs no Raft and verifies no signatures.
 package store

@@ -60,7 +60,7 @@ func (l *diskRun) crash(seed int) []*vfs.MemFS {
 	return clones
 }
 
-// fatal is Config.Fatal. It simulates a process exit, after which writes are ignored.
+// fatal is Config.OnFatal. It simulates a process exit, after which writes are ignored.
 func (l *diskRun) fatal(error) {
 	l.mu.Lock()
 	if l.clones == nil {
@@ -86,7 +86,7 @@ func (l *diskRun) live() {
 		Dir:     "state",
 		Cluster: trust.Digest{7},
 		Logger:  slog.New(slog.DiscardHandler),
-		Fatal:   l.fatal,
+		OnFatal: l.fatal,
 	})
 	if err != nil {
 		return
@@ -202,7 +202,7 @@ func (c *checker) checkOne(what string, fs vfs.FS, promised uint64, mayRefuse bo
 	}
 
 	n := uint64(0)
-	err = v.Scan(NationalKey(0), NationalEnd(), func(key, value []byte) error {
+	err = v.Scan(NationalKey(0), NationalEndKey(), func(key, value []byte) error {
 		n++
 		if want := fmt.Sprintf("v%d", n); string(key) != string(NationalKey(n)) || string(value) != want {
 			return fmt.Errorf("key %x holds %q, want %q", key, value, want)

@@ -15,30 +15,30 @@ import (
 // order. The others are from its SHA-256, because authorities choose their subjects and could
 // otherwise put any number of them under one key.
 const (
-	orderedBytes = 5
-	hashedBytes  = 6
+	orderedSubjectBytes = 5
+	hashedSubjectBytes  = 6
 
-	kindPrefix    = 1 + provinceSize + 1
-	eventPrefix   = kindPrefix + orderedBytes + hashedBytes // the part that the bloom filters see
-	authoritySize = 3
-	maxEventKey   = eventPrefix + authoritySize + 9 + 2
+	kindPrefixLen  = 1 + provinceSize + 1
+	eventPrefixLen = kindPrefixLen + orderedSubjectBytes + hashedSubjectBytes // the part that the bloom filters see
+	authoritySize  = 3
+	maxEventKeyLen = eventPrefixLen + authoritySize + 9 + 2
 )
 
-// PartKey returns the key of one part of the leaf at a position.
-func PartKey(p trust.Province, position uint64, part uint8) []byte {
-	k := append(append(make([]byte, 0, 1+provinceSize+9), tableLeaf), padded(p)...)
+// LeafPartKey returns the key of one part of the leaf at a position.
+func LeafPartKey(p trust.Province, position uint64, part uint8) []byte {
+	k := append(append(make([]byte, 0, 1+provinceSize+9), tableLeaf), padProvince(p)...)
 	return append(binary.BigEndian.AppendUint64(k, position), part)
 }
 
 // EventPrefix returns the key prefix of all events about a subject.
 func EventPrefix(p trust.Province, kind uint8, s trust.Subject) []byte {
-	return appendEventPrefix(make([]byte, 0, maxEventKey), p, kind, s)
+	return appendEventPrefix(make([]byte, 0, maxEventKeyLen), p, kind, s)
 }
 
 func appendEventPrefix(k []byte, p trust.Province, kind uint8, s trust.Subject) []byte {
 	sum := sha256.Sum256(s[:])
-	k = append(append(append(k, tableEvent), padded(p)...), kind)
-	return append(append(k, s[:orderedBytes]...), sum[:hashedBytes]...)
+	k = append(append(append(k, tableEvent), padProvince(p)...), kind)
+	return append(append(k, s[:orderedSubjectBytes]...), sum[:hashedSubjectBytes]...)
 }
 
 // AuthorityPrefix returns the key prefix of one authority's events about a subject, so that other
@@ -51,63 +51,63 @@ func appendAuthority(k []byte, authority string) []byte {
 	return binary.BigEndian.AppendUint32(k, crc32.ChecksumIEEE([]byte(authority)))[:len(k)+authoritySize]
 }
 
-// A LeafIndex makes the keys of the events of one leaf. Keys of one subject and authority sort in
-// log order.
-type LeafIndex struct {
-	province trust.Province
-	place    []byte // checksum of the authority, length of the position, position without leading zeros
+// An EventKeyBuilder builds the keys of the events of one leaf. Keys with the same subject and
+// authority sort in log order.
+type EventKeyBuilder struct {
+	province   trust.Province
+	leafSuffix []byte // checksum of the authority, length of the position, position without leading zeros
 }
 
-// NewLeafIndex returns the LeafIndex of an authority's leaf at a position.
-func NewLeafIndex(p trust.Province, authority string, position uint64) LeafIndex {
+// NewEventKeyBuilder returns the EventKeyBuilder of an authority's leaf at a position.
+func NewEventKeyBuilder(p trust.Province, authority string, position uint64) EventKeyBuilder {
 	size := (bits.Len64(position) + 7) / 8
-	place := append(appendAuthority(make([]byte, 0, authoritySize+9), authority), byte(size))
+	leafSuffix := append(appendAuthority(make([]byte, 0, authoritySize+9), authority), byte(size))
 	for i := size - 1; i >= 0; i-- {
-		place = append(place, byte(position>>(8*i)))
+		leafSuffix = append(leafSuffix, byte(position>>(8*i)))
 	}
 
-	return LeafIndex{p, place}
+	return EventKeyBuilder{p, leafSuffix}
 }
 
 // AppendKey appends the key of the event at an index below 65,536.
-func (x LeafIndex) AppendKey(k []byte, kind uint8, s trust.Subject, index uint32) []byte {
-	return binary.BigEndian.AppendUint16(append(appendEventPrefix(k, x.province, kind, s), x.place...), uint16(index))
+func (b EventKeyBuilder) AppendKey(k []byte, kind uint8, s trust.Subject, index uint32) []byte {
+	return binary.BigEndian.AppendUint16(append(appendEventPrefix(k, b.province, kind, s), b.leafSuffix...), uint16(index))
 }
 
 // EventKey returns the key of one event.
 func EventKey(p trust.Province, kind uint8, s trust.Subject, authority string, position uint64, index uint32) []byte {
-	return NewLeafIndex(p, authority, position).AppendKey(make([]byte, 0, maxEventKey), kind, s, index)
+	return NewEventKeyBuilder(p, authority, position).AppendKey(make([]byte, 0, maxEventKeyLen), kind, s, index)
 }
 
-// AuthorityEvents returns the key range of an AuthorityPrefix.
-func AuthorityEvents(p trust.Province, kind uint8, s trust.Subject, authority string) (lower, upper []byte) {
+// AuthorityEventRange returns the key range of an AuthorityPrefix.
+func AuthorityEventRange(p trust.Province, kind uint8, s trust.Subject, authority string) (lower, upper []byte) {
 	return AuthorityPrefix(p, kind, s, authority), append(AuthorityPrefix(p, kind, s, authority), 0xff)
 }
 
 // HistoryPrefix returns the AuthorityPrefix of an event's key.
-func HistoryPrefix(key []byte) []byte { return key[:min(len(key), eventPrefix+authoritySize)] }
+func HistoryPrefix(key []byte) []byte { return key[:min(len(key), eventPrefixLen+authoritySize)] }
 
-// After returns a key above all keys of events that start with an EventPrefix or AuthorityPrefix,
-// and below all later ones.
-func After(prefix []byte) []byte {
+// PrefixEnd returns a key above all keys of events that start with an EventPrefix or
+// AuthorityPrefix, and below all later ones.
+func PrefixEnd(prefix []byte) []byte {
 	return append(prefix[:len(prefix):len(prefix)], 0xff, 0xff, 0xff, 0xff)
 }
 
-// EventKeys returns the key range of a province's events of one kind below 255, from the EventGroup
-// of a subject on.
-func EventKeys(p trust.Province, kind uint8, from trust.Subject) (lower, upper []byte) {
-	return EventPrefix(p, kind, from)[:kindPrefix+orderedBytes], append(provinceKey(tableEvent, p), kind+1)
+// EventRange returns the key range of a province's events of one kind, beginning with the
+// EventGroup of start. kind must be below 255.
+func EventRange(p trust.Province, kind uint8, start trust.Subject) (lower, upper []byte) {
+	return EventPrefix(p, kind, start)[:kindPrefixLen+orderedSubjectBytes], append(provinceKey(tableEvent, p), kind+1)
 }
 
 // EventPosition returns the position and index that an event's key ends with.
 func EventPosition(key []byte) (position uint64, index uint32, err error) {
-	const at = eventPrefix + authoritySize
-	if len(key) <= at || key[0] != tableEvent || key[at] > 8 || len(key) != at+1+int(key[at])+2 {
+	const lengthOffset = eventPrefixLen + authoritySize
+	if len(key) <= lengthOffset || key[0] != tableEvent || key[lengthOffset] > 8 || len(key) != lengthOffset+1+int(key[lengthOffset])+2 {
 		return 0, 0, fmt.Errorf("a key of %d bytes in table %q is not that of an event",
 			len(key), key[:min(1, len(key))])
 	}
 
-	for _, b := range key[at+1 : len(key)-2] {
+	for _, b := range key[lengthOffset+1 : len(key)-2] {
 		position = position<<8 | uint64(b)
 	}
 
@@ -117,12 +117,12 @@ func EventPosition(key []byte) (position uint64, index uint32, err error) {
 // EventGroup returns the leading bytes of the subject in an event's key, followed by zeros. Keys
 // are ordered by it.
 func EventGroup(key []byte) (s trust.Subject) {
-	copy(s[:orderedBytes], key[kindPrefix:])
+	copy(s[:orderedSubjectBytes], key[kindPrefixLen:])
 	return s
 }
 
-// EventFits reports whether a key that EventPosition accepts has the kind and the leading bytes of
-// a subject.
-func EventFits(key []byte, kind uint8, s trust.Subject) bool {
-	return key[kindPrefix-1] == kind && [orderedBytes]byte(key[kindPrefix:]) == [orderedBytes]byte(s[:])
+// EventKeyMatches reports whether a key that EventPosition accepts has the kind and the leading
+// bytes of a subject.
+func EventKeyMatches(key []byte, kind uint8, s trust.Subject) bool {
+	return key[kindPrefixLen-1] == kind && [orderedSubjectBytes]byte(key[kindPrefixLen:]) == [orderedSubjectBytes]byte(s[:])
 }

@@ -19,11 +19,11 @@ const (
 	fileMode = 0o600
 )
 
-// Disk is the operating system's file system. Only the owner can read the files that it creates.
-var Disk vfs.FS = privateFS{vfs.Default, dirMode, fileMode}
+// DiskFS is the operating system's file system. Only the owner can read the files that it creates.
+var DiskFS vfs.FS = privateFS{vfs.Default, dirMode, fileMode}
 
-// GroupDisk is Disk, but the owner's group can read the files too.
-var GroupDisk vfs.FS = privateFS{vfs.Default, 0o750, 0o640}
+// GroupReadableFS is like DiskFS, but the owner's group can read the files too.
+var GroupReadableFS vfs.FS = privateFS{vfs.Default, 0o750, 0o640}
 
 // privateFS restricts the permissions of the files that Pebble creates.
 type privateFS struct {
@@ -32,11 +32,11 @@ type privateFS struct {
 }
 
 func (fs privateFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return fs.private(name)(fs.FS.Create(name, c))
+	return fs.restrictMode(name)(fs.FS.Create(name, c))
 }
 
 func (fs privateFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
-	return fs.private(name)(fs.FS.OpenReadWrite(name, c, opts...))
+	return fs.restrictMode(name)(fs.FS.OpenReadWrite(name, c, opts...))
 }
 
 func (fs privateFS) MkdirAll(dir string, _ os.FileMode) error { return fs.FS.MkdirAll(dir, fs.dirMode) }
@@ -55,7 +55,7 @@ func (fs privateFS) Lock(name string) (io.Closer, error) {
 	return l, nil
 }
 
-func (fs privateFS) private(name string) func(vfs.File, error) (vfs.File, error) {
+func (fs privateFS) restrictMode(name string) func(vfs.File, error) (vfs.File, error) {
 	return func(f vfs.File, err error) (vfs.File, error) {
 		if err != nil {
 			return nil, err
@@ -122,7 +122,7 @@ func SyncDir(fs vfs.FS, dir string) error {
 // ParentDir returns the parent of dir for SyncDir. An in-memory file system has no ".".
 func ParentDir(fs vfs.FS, dir string) string {
 	parent := fs.PathDir(dir)
-	if _, memory := vfs.Root(fs).(*vfs.MemFS); memory && parent == "." {
+	if _, inMemory := vfs.Root(fs).(*vfs.MemFS); inMemory && parent == "." {
 		return ""
 	}
 
@@ -149,62 +149,62 @@ func MakeDir(fs vfs.FS, dir string) error {
 	return SyncDir(fs, parent)
 }
 
-// validName accepts the file names of a Pebble checkpoint and rejects path traversal.
-func validName(name string) bool {
+// isValidFileName accepts the file names of a Pebble checkpoint and rejects path traversal.
+func isValidFileName(name string) bool {
 	return name != "" && len(name) <= 255 && name[0] != '.' && !strings.ContainsAny(name, "/\\\x00")
 }
 
 // MoveDir durably renames a directory within its parent.
-func MoveDir(fs vfs.FS, from, to string) error {
-	if err := fs.Rename(from, to); err != nil {
-		return fmt.Errorf("moving %s to %s: %w", from, to, err)
+func MoveDir(fs vfs.FS, src, dst string) error {
+	if err := fs.Rename(src, dst); err != nil {
+		return fmt.Errorf("moving %s to %s: %w", src, dst, err)
 	}
 
-	return SyncDir(fs, ParentDir(fs, to))
+	return SyncDir(fs, ParentDir(fs, dst))
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// checkSize is the length of the checksum line that WriteChecked appends.
-const checkSize = 1 + 8 + 1
+// checksumLineSize is the length of the checksum line that WriteChecksummed appends.
+const checksumLineSize = 1 + 8 + 1
 
-// WriteChecked is like WriteFile but appends a line with the content's CRC-32C in hexadecimal.
-func WriteChecked(fs vfs.FS, dir, name string, content []byte) error {
+// WriteChecksummed is like WriteFile but appends a line with the content's CRC-32C in hexadecimal.
+func WriteChecksummed(fs vfs.FS, dir, name string, content []byte) error {
 	return WriteFile(fs, dir, name, fmt.Appendf(nil, "%s\n%08x\n", content, crc32.Checksum(content, castagnoli)))
 }
 
-// ReadChecked reads a file written by WriteChecked. A wrong checksum is a disk.DamagedError. A
-// missing file matches fs.ErrNotExist.
-func ReadChecked(fs vfs.FS, path string, limit int64) ([]byte, error) {
-	b, err := ReadFile(fs, path, limit+checkSize)
+// ReadChecksummed reads a file written by WriteChecksummed. A wrong checksum is a
+// disk.CorruptionError. A missing file matches fs.ErrNotExist.
+func ReadChecksummed(fs vfs.FS, path string, limit int64) ([]byte, error) {
+	b, err := ReadFile(fs, path, limit+checksumLineSize)
 	if err != nil {
 		return nil, err
 	}
 
-	n := len(b) - checkSize
+	n := len(b) - checksumLineSize
 	if n < 0 || b[n] != '\n' || b[len(b)-1] != '\n' {
 		return nil, disk.NewCorruptionError(path, errors.New("it does not end with its checksum"))
 	}
 
 	content := b[:n]
-	got := string(b[n+1 : len(b)-1])
-	if want := fmt.Sprintf("%08x", crc32.Checksum(content, castagnoli)); got != want {
-		return nil, disk.NewCorruptionError(path, fmt.Errorf("its content has the checksum %s, want %q", want, got))
+	storedSum := string(b[n+1 : len(b)-1])
+	if computedSum := fmt.Sprintf("%08x", crc32.Checksum(content, castagnoli)); storedSum != computedSum {
+		return nil, disk.NewCorruptionError(path, fmt.Errorf("its content has the checksum %s, want %q", computedSum, storedSum))
 	}
 
 	return content, nil
 }
 
-// CopyDir durably copies a directory tree, except for the top-level names that skip selects. to
+// CopyDir durably copies a directory tree, except for the top-level names that skip selects. dstDir
 // must not exist. Pebble's tables never change, so they are hard-linked where possible.
-func CopyDir(fs vfs.FS, from, to string, skip func(name string) bool) error {
-	if err := fs.MkdirAll(to, dirMode); err != nil {
-		return fmt.Errorf("copying %s: %w", from, err)
+func CopyDir(fs vfs.FS, srcDir, dstDir string, skip func(name string) bool) error {
+	if err := fs.MkdirAll(dstDir, dirMode); err != nil {
+		return fmt.Errorf("copying %s: %w", srcDir, err)
 	}
 
-	names, err := fs.List(from)
+	names, err := fs.List(srcDir)
 	if err != nil {
-		return fmt.Errorf("copying %s: %w", from, err)
+		return fmt.Errorf("copying %s: %w", srcDir, err)
 	}
 
 	for _, name := range names {
@@ -212,8 +212,8 @@ func CopyDir(fs vfs.FS, from, to string, skip func(name string) bool) error {
 			continue
 		}
 
-		source := fs.PathJoin(from, name)
-		target := fs.PathJoin(to, name)
+		source := fs.PathJoin(srcDir, name)
+		target := fs.PathJoin(dstDir, name)
 		info, err := fs.Stat(source)
 		if err != nil {
 			return fmt.Errorf("copying %s: %w", source, err)
@@ -230,25 +230,25 @@ func CopyDir(fs vfs.FS, from, to string, skip func(name string) bool) error {
 		}
 	}
 
-	return SyncDir(fs, to)
+	return SyncDir(fs, dstDir)
 }
 
-func copyFile(fs vfs.FS, from, to string) error {
-	if strings.HasSuffix(from, ".sst") {
-		err := fs.Link(from, to)
+func copyFile(fs vfs.FS, src, dst string) error {
+	if strings.HasSuffix(src, ".sst") {
+		err := fs.Link(src, dst)
 		if err == nil {
 			return nil
 		}
 	}
 
-	in, err := fs.Open(from)
+	srcFile, err := fs.Open(src)
 	if err == nil {
-		defer in.Close()
-		err = disk.WriteSynced(fs, to, in)
+		defer srcFile.Close()
+		err = disk.WriteSynced(fs, dst, srcFile)
 	}
 
 	if err != nil {
-		return fmt.Errorf("copying %s: %w", from, err)
+		return fmt.Errorf("copying %s: %w", src, err)
 	}
 
 	return nil

@@ -15,7 +15,7 @@ func TestCopyDirLinksOnlyTables(t *testing.T) {
 		}
 
 		to := filepath.Join(t.TempDir(), "copy")
-		if err := CopyDir(Disk, from, to, nil); err != nil {
+		if err := CopyDir(DiskFS, from, to, nil); err != nil {
 			t.Fatal(err)
 		}
 

@@ -26,7 +26,7 @@ type readOnlyFile struct {
 	name string
 }
 
-// Sync opens the file again, because Windows flushes only a handle that may write.
+// Sync opens the file again, because Windows flushes only a handle with write access.
 func (f readOnlyFile) Sync() error {
 	w, err := os.OpenFile(f.name, os.O_WRONLY, fileMode)
 	if err != nil {

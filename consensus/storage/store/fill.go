@@ -15,11 +15,11 @@ import (
 // different names.
 func (s *Store) Fill(name string, f func(put func(key, value []byte))) (err error) {
 	db := dbOf(s.db)
-	o := optionsOf(s)
-	o.EnsureDefaults()
+	opts := newPebbleOptions(s)
+	opts.EnsureDefaults()
 	var paths []string
 	var w *sstable.Writer
-	finish := func() {
+	finishTable := func() {
 		if w != nil {
 			closeErr := w.Close()
 			if err == nil {
@@ -37,7 +37,7 @@ func (s *Store) Fill(name string, f func(put func(key, value []byte))) (err erro
 			if file, err = s.cfg.FS.Create(paths[len(paths)-1], vfs.WriteCategoryUnspecified); err == nil {
 				w = sstable.NewWriter(
 					objstorageprovider.NewFileWritable(file),
-					o.MakeWriterOptions(len(o.Levels)-1, db.TableFormat()),
+					opts.MakeWriterOptions(len(opts.Levels)-1, db.TableFormat()),
 				)
 			}
 		}
@@ -47,11 +47,11 @@ func (s *Store) Fill(name string, f func(put func(key, value []byte))) (err erro
 		}
 
 		if err == nil && w.Raw().EstimatedSize() >= tableSize {
-			finish()
+			finishTable()
 		}
 	})
 
-	finish()
+	finishTable()
 	if err == nil {
 		err = db.Ingest(context.Background(), paths)
 	}

@@ -97,7 +97,7 @@ func TestFiltersThatDoNotFitAreSkipped(t *testing.T) {
 	const subjects = 3000
 	subject := func(i int) trust.Subject { return trust.Subject(sm3.Sum(fmt.Append(nil, i))) }
 	s := openAt(t, vfs.NewMem())
-	s.db.filterRoom = 1000
+	s.db.filterCapacity = 1000
 
 	// Subject i has i%3 events of the police, in different tables, and as many of another authority.
 	for position := range 2 {
@@ -106,7 +106,7 @@ func TestFiltersThatDoNotFitAreSkipped(t *testing.T) {
 			if position < i%3 {
 				b.Set(EventKey("310000", 1, subject(i), "police", uint64(position), 0), nil)
 				b.Set(EventKey("310000", 1, subject(i), "tax", uint64(position), 0), nil)
-				b.Set(PartKey("310000", uint64(i), 0), []byte("part"))
+				b.Set(LeafPartKey("310000", uint64(i), 0), []byte("part"))
 			}
 		}
 
@@ -122,7 +122,7 @@ func TestFiltersThatDoNotFitAreSkipped(t *testing.T) {
 	defer v.Close()
 
 	count := func(prefix []byte) (found int) {
-		err := v.seek(prefix, false, func(_, _ []byte) error {
+		err := v.scanWithPool(prefix, false, func(_, _ []byte) error {
 			found++
 			return nil
 		})
@@ -138,7 +138,7 @@ func TestFiltersThatDoNotFitAreSkipped(t *testing.T) {
 		got := [3]int{
 			count(EventPrefix("310000", 1, subject(i))),
 			count(AuthorityPrefix("310000", 1, subject(i), "police")),
-			count(PartKey("310000", uint64(i), 0)),
+			count(LeafPartKey("310000", uint64(i), 0)),
 		}
 		if want := [3]int{i % 3 * 2, i % 3, min(i%3, 1)}; got != want {
 			t.Fatalf("events, events of the police and parts of subject %d = %v, want %v", i, got, want)

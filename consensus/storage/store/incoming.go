@@ -13,89 +13,90 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
 
-// An Incoming extracts an archive into a new database next to the live one. Call Write, Finish and
-// Store.Install in order. Before Install, Drop or a crash discards it. Only Progress may be called
-// concurrently. A Store supports one Incoming at a time.
-type Incoming struct {
-	store  *Store
-	number uint64 // of its directory
-	pipe   *io.PipeWriter
-	done   chan struct{} // closed when extraction ends
+// An IncomingArchive extracts an archive into a new database next to the live one. Call Write,
+// Finish and Store.Install in that order. Until Install, a crash or a call of Discard removes the
+// new database. Only Progress may be called concurrently. A Store supports one IncomingArchive at a
+// time.
+type IncomingArchive struct {
+	store    *Store
+	dbNumber uint64 // of its directory
+	pipe     *io.PipeWriter
+	done     chan struct{} // closed when extraction ends
 
-	head Header  // once done is closed
-	err  error   // once done is closed
-	db   *handle // once finished
+	header ArchiveHeader // valid once done is closed
+	err    error         // valid once done is closed
+	db     *dbHandle     // set by Finish
 
-	received, expected atomic.Uint64
+	receivedBytes, totalBytes atomic.Uint64
 }
 
-// Receive starts receiving an archive, in constant memory.
-func (s *Store) Receive() *Incoming {
+// ReceiveArchive starts receiving an archive, in constant memory.
+func (s *Store) ReceiveArchive() *IncomingArchive {
 	s.mu.Lock()
-	number := s.number + 1
+	dbNumber := s.dbNumber + 1
 	s.mu.Unlock()
 	r, w := io.Pipe()
-	in := &Incoming{store: s, number: number, pipe: w, done: make(chan struct{})}
+	incoming := &IncomingArchive{store: s, dbNumber: dbNumber, pipe: w, done: make(chan struct{})}
 	go func() {
-		defer close(in.done)
-		in.err = in.unpack(bufio.NewReaderSize(r, 1<<20))
-		if in.err != nil {
-			r.CloseWithError(in.err)
+		defer close(incoming.done)
+		incoming.err = incoming.unpack(bufio.NewReaderSize(r, 1<<20))
+		if incoming.err != nil {
+			r.CloseWithError(incoming.err)
 			return
 		}
 
-		r.CloseWithError(errTrailing)
+		r.CloseWithError(errTrailingData)
 	}()
 
-	return in
+	return incoming
 }
 
-var errTrailing = errors.New("the archive has data after its digest")
+var errTrailingData = errors.New("the archive has data after its digest")
 
 // Write consumes the next bytes of the archive. An error concerns the archive or the disk.
-func (in *Incoming) Write(b []byte) (int, error) {
+func (in *IncomingArchive) Write(b []byte) (int, error) {
 	n, err := in.pipe.Write(b)
-	in.received.Add(uint64(n))
+	in.receivedBytes.Add(uint64(n))
 	return n, err
 }
 
 // Progress returns the received and the total bytes. The total is 0 until the header arrives.
-func (in *Incoming) Progress() (received, expected uint64) {
-	return in.received.Load(), in.expected.Load()
+func (in *IncomingArchive) Progress() (received, expected uint64) {
+	return in.receivedBytes.Load(), in.totalBytes.Load()
 }
 
 // Finish verifies that the archive is complete and that its database opens at the stated entry. On
 // success the data is durable. On error the archive is dropped.
-func (in *Incoming) Finish() (Header, error) {
+func (in *IncomingArchive) Finish() (ArchiveHeader, error) {
 	in.pipe.Close()
 	<-in.done
 	err := in.err
-	if err == nil && in.received.Load() != in.head.Size {
-		err = fmt.Errorf("%d bytes, the archive says %d", in.received.Load(), in.head.Size)
+	if err == nil && in.receivedBytes.Load() != in.header.Size {
+		err = fmt.Errorf("%d bytes, the archive says %d", in.receivedBytes.Load(), in.header.Size)
 	}
 
 	if err == nil {
-		in.db, err = openDB(in.store, in.number, true)
+		in.db, err = openDB(in.store, in.dbNumber, true)
 	}
 
 	if err == nil {
-		err = checkRestored(dbOf(in.db), in.head)
+		err = checkRestored(dbOf(in.db), in.header)
 	}
 
 	if err != nil {
-		in.Drop()
-		return in.head, fmt.Errorf("restoring the state: %w", err)
+		in.Discard()
+		return in.header, fmt.Errorf("restoring the state: %w", err)
 	}
 
-	return in.head, nil
+	return in.header, nil
 }
 
-// Drop removes the received data. It does nothing after Install.
-func (in *Incoming) Drop() {
+// Discard removes the received data. It does nothing after Install.
+func (in *IncomingArchive) Discard() {
 	in.pipe.CloseWithError(errors.New("the archive was dropped"))
 	<-in.done
 	in.store.mu.Lock()
-	installed := in.store.number >= in.number
+	installed := in.store.dbNumber >= in.dbNumber
 	in.store.mu.Unlock()
 	if installed {
 		return
@@ -106,36 +107,37 @@ func (in *Incoming) Drop() {
 		in.db = nil
 	}
 
-	in.store.cfg.FS.RemoveAll(in.store.path(in.number))
+	in.store.cfg.FS.RemoveAll(in.store.dbPath(in.dbNumber))
 }
 
 // Install points CURRENT to a finished archive. Views of the old database remain valid until they
 // are closed. An error is fatal.
-func (s *Store) Install(in *Incoming) error {
-	if err := s.writePointer(in.number); err != nil {
+func (s *Store) Install(incoming *IncomingArchive) error {
+	if err := s.writeCurrent(incoming.dbNumber); err != nil {
 		// The next Open finds out which database CURRENT names.
-		in.db.release()
-		err = fmt.Errorf("restoring the state at entry %d: %w", in.head.Index, err)
-		s.cfg.Fatal(err)
+		incoming.db.release()
+		err = fmt.Errorf("restoring the state at entry %d: %w", incoming.header.Index, err)
+		s.cfg.OnFatal(err)
 		return err
 	}
 
 	s.mu.Lock()
-	old := s.db
-	oldPath := s.path(s.number)
-	s.db = in.db
-	s.number = in.number
-	s.restored++
+	oldDB := s.db
+	oldPath := s.dbPath(s.dbNumber)
+	s.db = incoming.db
+	s.dbNumber = incoming.dbNumber
+	s.restoreCount++
 	s.mu.Unlock()
-	s.durable.Store(in.head.Index)
-	old.onClose = func() { s.cfg.FS.RemoveAll(oldPath) }
-	if err := old.release(); err != nil { // the new database is in use regardless
+	s.durableIndex.Store(incoming.header.Index)
+	oldDB.onClose = func() { s.cfg.FS.RemoveAll(oldPath) }
+	if err := oldDB.release(); err != nil { // the new database is in use regardless
 		s.cfg.Logger.Warn("the replaced database was not closed cleanly", "error", err)
 	}
 
-	// fatal, because after a plain error the caller would assume the old state
+	// This failure is fatal, because after an ordinary error the caller would assume that the old
+	// state is still in place.
 	if err := s.recordChecksums(false); err != nil {
-		s.cfg.Fatal(err)
+		s.cfg.OnFatal(err)
 		return err
 	}
 
@@ -144,54 +146,54 @@ func (s *Store) Install(in *Incoming) error {
 
 // Restore replaces the whole state with an archive. An invalid archive leaves the state unchanged.
 func (s *Store) Restore(r io.Reader) error {
-	in := s.Receive()
-	if _, err := io.CopyBuffer(in, r, make([]byte, 1<<20)); err != nil { // each write wakes a goroutine
-		in.Drop()
+	incoming := s.ReceiveArchive()
+	if _, err := io.CopyBuffer(incoming, r, make([]byte, 1<<20)); err != nil { // each write wakes a goroutine
+		incoming.Discard()
 		return fmt.Errorf("restoring the state: %w", err)
 	}
 
-	if _, err := in.Finish(); err != nil {
+	if _, err := incoming.Finish(); err != nil {
 		return err
 	}
 
-	return s.Install(in)
+	return s.Install(incoming)
 }
 
-// Restored returns how often the state was replaced since it was opened.
-func (s *Store) Restored() int {
+// RestoreCount returns how often the state was replaced since it was opened.
+func (s *Store) RestoreCount() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.restored
+	return s.restoreCount
 }
 
-func checkRestored(db *pebble.DB, head Header) error {
+func checkRestored(db *pebble.DB, header ArchiveHeader) error {
 	index, term, err := loadApplied(db)
-	if err == nil && (index != head.Index || term != head.Term) {
+	if err == nil && (index != header.Index || term != header.Term) {
 		err = fmt.Errorf("the archive says entry %d of term %d, its database %d of %d",
-			head.Index, head.Term, index, term)
+			header.Index, header.Term, index, term)
 	}
 
 	return err
 }
 
 // unpack extracts the archive and syncs its files. It does not change CURRENT.
-func (in *Incoming) unpack(r io.Reader) error {
+func (in *IncomingArchive) unpack(r io.Reader) error {
 	fs := in.store.cfg.FS
-	dir := in.store.path(in.number)
-	head, archive, err := openArchive(r)
+	dir := in.store.dbPath(in.dbNumber)
+	header, archive, err := openArchive(r)
 	if err != nil {
 		return err
 	}
 
-	in.head = head
-	in.expected.Store(head.Size)
-	if own := in.store.cfg.Cluster; head.Cluster != own {
-		return fmt.Errorf("the archive is of cluster %s, this is cluster %s", head.Cluster.Short(), own.Short())
+	in.header = header
+	in.totalBytes.Store(header.Size)
+	if localCluster := in.store.cfg.Cluster; header.Cluster != localCluster {
+		return fmt.Errorf("the archive is of cluster %s, this is cluster %s", header.Cluster.Short(), localCluster.Short())
 	}
 
-	if usage, err := fs.GetDiskUsage(in.store.cfg.Dir); err == nil && usage.AvailBytes < head.Size {
+	if usage, err := fs.GetDiskUsage(in.store.cfg.Dir); err == nil && usage.AvailBytes < header.Size {
 		return fmt.Errorf("the archive has %d bytes, but only %d are free: %w",
-			head.Size, usage.AvailBytes, syscall.ENOSPC)
+			header.Size, usage.AvailBytes, syscall.ENOSPC)
 	}
 
 	if err := fs.RemoveAll(dir); err != nil {
@@ -203,7 +205,7 @@ func (in *Incoming) unpack(r io.Reader) error {
 	}
 
 	err = archive.eachFile(func(name string, content io.Reader) error {
-		if !validName(name) {
+		if !isValidFileName(name) {
 			return errors.New("invalid file name")
 		}
 

@@ -49,7 +49,7 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 	}
 
 	var group sync.WaitGroup
-	for range 3 * maxIdle {
+	for range 3 * maxIdleIterators {
 		group.Go(func() {
 			for i := range subjects {
 				scan(i)
@@ -70,12 +70,12 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 		return v.ScanPrefix(EventPrefix("310000", 1, subjects[0]), func(_, _ []byte) error { return nest(depth - 1) })
 	}
 
-	if err := nest(maxIdle + 2); !errors.Is(err, stop) {
+	if err := nest(maxIdleIterators + 2); !errors.Is(err, stop) {
 		t.Errorf("nested scans = %v, want what the innermost returned", err)
 	}
 
 	scan(0)
-	if err := v.Peek(PartKey("310000", 0, 0), func([]byte) error { return stop }); err != nil {
+	if err := v.Peek(LeafPartKey("310000", 0, 0), func([]byte) error { return stop }); err != nil {
 		t.Errorf("Peek(an absent part) = %v, want nil", err)
 	}
 
@@ -83,7 +83,7 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 		t.Errorf("Close() = %v, want nil", err)
 	}
 
-	if err := v.Peek(PartKey("310000", 0, 0), nil); !errors.Is(err, ErrClosed) {
+	if err := v.Peek(LeafPartKey("310000", 0, 0), nil); !errors.Is(err, ErrClosed) {
 		t.Errorf("Peek after Close = %v, want ErrClosed", err)
 	}
 

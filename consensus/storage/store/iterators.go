@@ -8,16 +8,17 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// maxIdle bounds the iterators that a pool keeps.
-const maxIdle = 32
+// maxIdleIterators bounds the iterators that a pool keeps.
+const maxIdleIterators = 32
 
-// An iteratorPool keeps a view's iterators between look-ups, because creating one costs as much as
-// a look-up. An iterator has kilobytes of state, so each core prefers the one that it used last.
-type iteratorPool [maxIdle]slot
+// An iteratorPool keeps a view's iterators between lookups, because creating an iterator costs as
+// much as a lookup. An iterator has kilobytes of state, so each core prefers the iterator that it
+// used last.
+type iteratorPool [maxIdleIterators]iteratorSlot
 
-// A slot is a place for one iterator. It fills a cache line.
-type slot struct {
-	mu   sync.Mutex // held during a look-up
+// An iteratorSlot holds one iterator. It fills a cache line.
+type iteratorSlot struct {
+	mu   sync.Mutex // held during a lookup
 	iter opaque     // *pebble.Iterator or nil
 	_    [40]byte
 }
@@ -25,15 +26,15 @@ type slot struct {
 // lastSlot has an index into an iteratorPool for each core. It is only a hint.
 var lastSlot = sync.Pool{New: func() any { return new(int) }}
 
-// lock returns a locked slot, or nil if all are in use.
-func (p *iteratorPool) lock() *slot {
-	last := lastSlot.Get().(*int)
-	defer lastSlot.Put(last)
+// tryLockSlot returns a locked slot, or nil if all are in use.
+func (p *iteratorPool) tryLockSlot() *iteratorSlot {
+	lastIndex := lastSlot.Get().(*int)
+	defer lastSlot.Put(lastIndex)
 
 	for i := range p {
-		if at := (*last + i) % len(p); p[at].mu.TryLock() {
-			*last = at
-			return &p[at]
+		if index := (*lastIndex + i) % len(p); p[index].mu.TryLock() {
+			*lastIndex = index
+			return &p[index]
 		}
 	}
 
@@ -51,79 +52,80 @@ func (p *iteratorPool) close() (err error) {
 	return err
 }
 
-func (s *slot) clear() error {
-	it, ok := s.iter.(*pebble.Iterator)
+func (s *iteratorSlot) clear() error {
+	iter, ok := s.iter.(*pebble.Iterator)
 	s.iter = nil
 	if !ok {
 		return nil
 	}
 
-	return it.Close()
+	return iter.Close()
 }
 
-// seek calls f for each key that starts with prefix and has the same bloom filter prefix, or only
-// for the first of them. A step to the next key may read another block.
-func (v *View) seek(prefix []byte, onlyFirst bool, f func(key, value []byte) error) (err error) {
-	pool := &v.others
+// scanWithPool calls f for each key that starts with prefix and has the same bloom filter prefix,
+// or only for the first of them. A step to the next key may read another block.
+func (v *View) scanWithPool(prefix []byte, onlyFirst bool, f func(key, value []byte) error) (err error) {
+	pool := &v.otherIterators
 	if prefix[0] == tableLeaf {
-		pool = &v.leaves
+		pool = &v.leafIterators
 	}
 
-	s := pool.lock()
-	pooled := true
-	if s == nil {
-		s = new(slot)
-		pooled = false
+	slot := pool.tryLockSlot()
+	isPooled := true
+	if slot == nil {
+		slot = new(iteratorSlot)
+		isPooled = false
 	} else {
-		defer s.mu.Unlock()
+		defer slot.mu.Unlock()
 	}
 
 	if v.closed.Load() {
 		return ErrClosed
 	}
 
-	it, ok := s.iter.(*pebble.Iterator)
+	iter, ok := slot.iter.(*pebble.Iterator)
 	if !ok {
-		if it, err = snapshotOf(v).NewIter(iteratorOptions(prefix[0])); err != nil {
+		if iter, err = snapshotOf(v).NewIter(iteratorOptions(prefix[0])); err != nil {
 			return err
 		}
 
-		s.iter = it
+		slot.iter = iter
 	}
 
-	for ok := seekPrefix(it, prefix, v.skipFilters); ok && bytes.HasPrefix(it.Key(), prefix); ok = it.Next() {
-		if err = f(it.Key(), it.Value()); err != nil || onlyFirst {
+	for ok := seekPrefix(iter, prefix, v.skipFilters); ok && bytes.HasPrefix(iter.Key(), prefix); ok = iter.Next() {
+		if err = f(iter.Key(), iter.Value()); err != nil || onlyFirst {
 			break
 		}
 	}
 
 	if err == nil {
-		err = it.Error()
+		err = iter.Error()
 	}
 
-	if err != nil || !pooled {
-		clearErr := s.clear()
+	if err != nil || !isPooled {
+		clearErr := slot.clear()
 		if err == nil {
 			err = clearErr
 		}
 	}
 
-	return damage(err)
+	return wrapCorruption(err)
 }
 
-// seekPrefix is it.SeekPrefixGE. With skipFilters it visits the same keys and reads no filter.
-func seekPrefix(it *pebble.Iterator, prefix []byte, skipFilters bool) bool {
+// seekPrefix is like iter.SeekPrefixGE. If skipFilters is set, it visits the same keys without
+// reading any filter.
+func seekPrefix(iter *pebble.Iterator, prefix []byte, skipFilters bool) bool {
 	if !skipFilters {
-		return it.SeekPrefixGE(prefix)
+		return iter.SeekPrefixGE(prefix)
 	}
 
-	it.SetBounds(prefix, immediateSuccessor(nil, prefix[:split(prefix)]))
-	return it.SeekGE(prefix)
+	iter.SetBounds(prefix, immediateSuccessor(nil, prefix[:filterPrefixLen(prefix)]))
+	return iter.SeekGE(prefix)
 }
 
-// iteratorOptions returns the options for look-ups in a table. Only leaves that exist are looked
-// up, so their filters are not read in the last level, and the bounds skip the levels without
-// leaves. Most subjects are absent, and need every filter.
+// iteratorOptions returns the options for lookups in a table. Only leaves that exist are looked up,
+// so their filters are not read in the last level, and the bounds skip the levels without leaves.
+// Most subjects are absent, and need every filter.
 func iteratorOptions(table byte) *pebble.IterOptions {
 	if table == tableLeaf {
 		return &pebble.IterOptions{LowerBound: []byte{tableLeaf}, UpperBound: []byte{tableLeaf + 1}}

@@ -25,11 +25,11 @@ const (
 	// province, epoch, list number, hour → earlier head
 	tablePastHead = 'H'
 	// province → payload that waits for its signature
-	tablePending = 'w'
+	tablePendingHead = 'w'
 	// province → two heads of its epoch that contradict each other
 	tableEvidence = 'q'
 	// province, epoch → the same, kept forever
-	tablePast = 'g'
+	tablePastEvidence = 'g'
 	// province, position, part → part of a leaf
 	tableLeaf = 'b'
 	// province, index → position of a leaf, and metadata for counting it
@@ -52,15 +52,15 @@ const (
 	// id → the node's data directory and intended voting role
 	tableRegistration = 'y'
 	// province, level, index → root of a perfect subtree of the log
-	tableNode = 's'
+	tableTreeNode = 's'
 	// province → the leader's findings about the trust list in force
 	tableFacts = 'x'
 	// index → piece of an incomplete large command
 	tablePiece = 'j'
-	// province, size → how the first leaves of its log count
-	tableCount = 'I'
+	// province, size → checkpoint of the leaf count
+	tableLeafCount = 'I'
 	// ring slot → digest of the decisions up to an entry
-	tableDecided = 'a'
+	tableEntryDigest = 'a'
 	// space, expiry, name → short-lived note
 	tableNote = 'N'
 	// 0, id → objection; 1, province, filer → number of objections
@@ -70,44 +70,45 @@ const (
 	// digest of authority, id → proposal for a second officer
 	tableProposal = 'A'
 	// id → events of an open proposal
-	tableProposed = 'E'
+	tableProposalEvents = 'E'
 	// digest of authority and idempotency key → the write that used it
-	tableUsed = 'k'
-	// digest of authority (→ the queue's ends), serial (→ keys of one batch)
+	tableIdempotency = 'k'
+	// digest of authority → bounds of its key queue; digest of authority, serial → idempotency keys
+	// of one batch
 	tableKeyQueue = 'o'
 )
 
 const provinceSize = 6
 
-// MetaKey returns the key of the one value called name.
+// MetaKey returns the key of the metadata value with the given name.
 func MetaKey(name string) []byte { return append([]byte{tableMeta}, name...) }
 
-// DecidedKey returns the key of a slot in the ring of decision digests.
-func DecidedKey(place uint64) []byte {
-	return binary.BigEndian.AppendUint64([]byte{tableDecided}, place)
+// EntryDigestKey returns the key of a slot in the ring of decision digests.
+func EntryDigestKey(slot uint64) []byte {
+	return binary.BigEndian.AppendUint64([]byte{tableEntryDigest}, slot)
 }
 
 // PieceKey returns the key of a piece of the incomplete large command.
 func PieceKey(index uint64) []byte { return binary.BigEndian.AppendUint64([]byte{tablePiece}, index) }
 
-// AllPieces returns the key range of those pieces, in order.
-func AllPieces() (lower, upper []byte) { return []byte{tablePiece}, []byte{tablePiece + 1} }
+// PieceRange returns the key range of the pieces of the incomplete large command, in order.
+func PieceRange() (lower, upper []byte) { return []byte{tablePiece}, []byte{tablePiece + 1} }
 
-// NationalKey returns the key of the national list with a sequence.
+// NationalKey returns the key of the national list with the given sequence number.
 func NationalKey(sequence uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{tableNational}, sequence)
 }
 
 // NoteKey returns the key of a note. The keys of one space sort by expiry.
-func NoteKey(space byte, expires trust.Time, name [16]byte) []byte {
-	return append(binary.BigEndian.AppendUint64([]byte{tableNote, space}, uint64(expires)), name[:]...)
+func NoteKey(space byte, expiresAt trust.Time, name [16]byte) []byte {
+	return append(binary.BigEndian.AppendUint64([]byte{tableNote, space}, uint64(expiresAt)), name[:]...)
 }
 
 // ObjectionKey returns the key of an objection.
 func ObjectionKey(id trust.Digest) []byte { return append([]byte{tableObjection, 0}, id[:]...) }
 
-// ObjectionCountKey returns the key that counts a filer's objections, or with an empty filer the
-// province's. It sorts after all objections.
+// ObjectionCountKey returns the key that counts a filer's objections or, if filer is empty, the
+// province's objections. It sorts after all objections.
 func ObjectionCountKey(p trust.Province, filer string) []byte {
 	return append([]byte{tableObjection, 1}, string(p)+"/"+filer...)
 }
@@ -126,18 +127,19 @@ func ListKey(p trust.Province, d trust.Digest) []byte {
 // FactsKey returns the key of the findings about a province's trust list in force.
 func FactsKey(p trust.Province) []byte { return provinceKey(tableFacts, p) }
 
-// CountKey returns the key of the checkpoint of the leaf count that covers size leaves of a log.
-func CountKey(p trust.Province, size uint64) []byte {
-	return binary.BigEndian.AppendUint64(provinceKey(tableCount, p), size)
+// LeafCountKey returns the key of the checkpoint of the leaf count that covers size leaves of a
+// log.
+func LeafCountKey(p trust.Province, size uint64) []byte {
+	return binary.BigEndian.AppendUint64(provinceKey(tableLeafCount, p), size)
 }
 
-// Counts returns the key range of the checkpoints of a province's leaf count.
-func Counts(p trust.Province) (lower, upper []byte) {
-	return CountKey(p, 0), CountKey(p, 1<<64-1)
+// LeafCountRange returns the key range of the checkpoints of a province's leaf count.
+func LeafCountRange(p trust.Province) (lower, upper []byte) {
+	return LeafCountKey(p, 0), LeafCountKey(p, 1<<64-1)
 }
 
-// Lists returns the key range of a province's trust lists.
-func Lists(p trust.Province) (lower, upper []byte) {
+// ListRange returns the key range of a province's trust lists.
+func ListRange(p trust.Province) (lower, upper []byte) {
 	lower = provinceKey(tableList, p)
 	return lower, append(append([]byte(nil), lower...), bytes.Repeat([]byte{0xff}, trust.HashSize+1)...)
 }
@@ -150,24 +152,24 @@ func HeadKey(p trust.Province) []byte { return provinceKey(tableHead, p) }
 
 // PastHeadKey returns the key of an earlier head of a province. The keys of an epoch ascend with
 // the heads.
-func PastHeadKey(p trust.Province, epoch, list, hour uint64) []byte {
+func PastHeadKey(p trust.Province, epoch, listNumber, hour uint64) []byte {
 	k := binary.BigEndian.AppendUint64(provinceKey(tablePastHead, p), epoch)
-	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(k, list), hour)
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(k, listNumber), hour)
 }
 
-// PendingKey returns the key of a province's head payload that is agreed and not yet signed.
-func PendingKey(p trust.Province) []byte { return provinceKey(tablePending, p) }
+// PendingHeadKey returns the key of a province's head payload that is agreed and not yet signed.
+func PendingHeadKey(p trust.Province) []byte { return provinceKey(tablePendingHead, p) }
 
 // EvidenceKey returns the key of a province's equivocation.
 func EvidenceKey(p trust.Province) []byte { return provinceKey(tableEvidence, p) }
 
 // PastEvidenceKey returns the key of a province's equivocation in an epoch.
 func PastEvidenceKey(p trust.Province, epoch uint64) []byte {
-	return binary.BigEndian.AppendUint64(provinceKey(tablePast, p), epoch)
+	return binary.BigEndian.AppendUint64(provinceKey(tablePastEvidence, p), epoch)
 }
 
-// PastEvidence returns the key range of a province's equivocations, ordered by epoch.
-func PastEvidence(p trust.Province) (lower, upper []byte) {
+// PastEvidenceRange returns the key range of a province's equivocations, ordered by epoch.
+func PastEvidenceRange(p trust.Province) (lower, upper []byte) {
 	return PastEvidenceKey(p, 0), append(PastEvidenceKey(p, 1<<64-1), 0)
 }
 
@@ -176,21 +178,21 @@ func LeafMetadataKey(p trust.Province, index uint64) []byte {
 	return binary.BigEndian.AppendUint64(provinceKey(tableLeafMetadata, p), index)
 }
 
-// NodeKey returns the key of the root of a perfect subtree of a log.
-func NodeKey(p trust.Province, level uint, index uint64) []byte {
-	return binary.BigEndian.AppendUint64(append(provinceKey(tableNode, p), byte(level)), index)
+// TreeNodeKey returns the key of the root of a perfect subtree of a log.
+func TreeNodeKey(p trust.Province, level uint, index uint64) []byte {
+	return binary.BigEndian.AppendUint64(append(provinceKey(tableTreeNode, p), byte(level)), index)
 }
 
-// WholeLog returns the key ranges of a province's leaves, leaf metadata, tree nodes, batches and
+// LogRanges returns the key ranges of a province's leaves, leaf metadata, tree nodes, batches and
 // events.
-func WholeLog(p trust.Province) (all [][2][]byte) {
-	for _, table := range []byte{tableLeaf, tableLeafMetadata, tableNode, tableBatch, tableEvent} {
+func LogRanges(p trust.Province) (ranges [][2][]byte) {
+	for _, table := range []byte{tableLeaf, tableLeafMetadata, tableTreeNode, tableBatch, tableEvent} {
 		lower := provinceKey(table, p)
-		upper := append(provinceKey(table, p), bytes.Repeat([]byte{0xff}, maxEventKey)...)
-		all = append(all, [2][]byte{lower, upper})
+		upper := append(provinceKey(table, p), bytes.Repeat([]byte{0xff}, maxEventKeyLen)...)
+		ranges = append(ranges, [2][]byte{lower, upper})
 	}
 
-	return all
+	return ranges
 }
 
 // BatchKey returns the key that finds a signed batch of the local log by its digest.
@@ -206,15 +208,15 @@ func UnpublishedKey(p trust.Province, position uint64) []byte {
 	return binary.BigEndian.AppendUint64(provinceKey(tableUnpublished, p), position)
 }
 
-// UnpublishedKeys returns the key range of the leaves saved as unpublished from a province's log,
+// UnpublishedRange returns the key range of the leaves saved as unpublished from a province's log,
 // ordered by position.
-func UnpublishedKeys(p trust.Province) (lower, upper []byte) {
+func UnpublishedRange(p trust.Province) (lower, upper []byte) {
 	return UnpublishedKey(p, 0), append(UnpublishedKey(p, 1<<64-1), 0)
 }
 
-// TruncatedKeys returns the key range of an authority's events about a subject that new epochs
+// TruncatedRange returns the key range of an authority's events about a subject that new epochs
 // removed. An empty authority selects all.
-func TruncatedKeys(p trust.Province, kind uint8, s trust.Subject, authority string) (lower, upper []byte) {
+func TruncatedRange(p trust.Province, kind uint8, s trust.Subject, authority string) (lower, upper []byte) {
 	lower = append(append(provinceKey(tableTruncated, p), kind), s[:]...)
 	if authority != "" {
 		sum := sha256.Sum256([]byte(authority))
@@ -224,11 +226,11 @@ func TruncatedKeys(p trust.Province, kind uint8, s trust.Subject, authority stri
 	return lower, append(bytes.Clone(lower), bytes.Repeat([]byte{0xff}, sha256.Size+1)...)
 }
 
-// TruncatedKey returns the key of one such event, given the lower bound of its authority's
-// TruncatedKeys. A later epoch may use its position again, but not with its time.
-func TruncatedKey(lower []byte, position uint64, index uint32, recorded trust.Time) []byte {
+// TruncatedKey returns the key of one truncated event, given the lower bound of its authority's
+// TruncatedRange. A later epoch may reuse the event's position, but not with the same time.
+func TruncatedKey(lower []byte, position uint64, index uint32, recordedAt trust.Time) []byte {
 	k := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(lower, position), index)
-	return binary.BigEndian.AppendUint64(k, uint64(recorded))
+	return binary.BigEndian.AppendUint64(k, uint64(recordedAt))
 }
 
 // ReportedTruncatedKey turns a TruncatedKey into that of an event which a mirror knows only from
@@ -236,14 +238,14 @@ func TruncatedKey(lower []byte, position uint64, index uint32, recorded trust.Ti
 // another reports for the same position.
 func ReportedTruncatedKey(key []byte, n uint32) []byte { return binary.BigEndian.AppendUint32(key, n) }
 
-// IsReportedTruncated reports whether a key in AllTruncatedKeys is a ReportedTruncatedKey.
+// IsReportedTruncated reports whether a key in AllTruncatedRange is a ReportedTruncatedKey.
 func IsReportedTruncated(key []byte) bool {
 	return len(key) > 1+provinceSize+1+len(trust.Subject{})+sha256.Size+8+4+8
 }
 
-// AllTruncatedKeys returns the key range of all those events of a province, ordered by kind and
-// subject.
-func AllTruncatedKeys(p trust.Province) (lower, upper []byte) {
+// AllTruncatedRange returns the key range of all truncated events of a province, ordered by kind
+// and subject.
+func AllTruncatedRange(p trust.Province) (lower, upper []byte) {
 	return provinceKey(tableTruncated, p), append(provinceKey(tableTruncated, p), 0xff)
 }
 
@@ -252,15 +254,15 @@ func ProvinceOf(key []byte) trust.Province {
 	return trust.Province(key[1 : 1+provinceSize])
 }
 
-// AllProvinces returns the key range of the province records.
-func AllProvinces() (lower, upper []byte) { return []byte{tableProvince}, []byte{tableProvince + 1} }
+// ProvinceRange returns the key range of the province records.
+func ProvinceRange() (lower, upper []byte) { return []byte{tableProvince}, []byte{tableProvince + 1} }
 
 func provinceKey(table byte, p trust.Province) []byte {
-	return append([]byte{table}, padded(p)...)
+	return append([]byte{table}, padProvince(p)...)
 }
 
-// padded pads p to six bytes, so that a malformed code is no prefix of a real one.
-func padded(p trust.Province) []byte {
+// padProvince pads p to six bytes, so that a malformed code is not a prefix of a real one.
+func padProvince(p trust.Province) []byte {
 	var code [provinceSize]byte
 	if copy(code[:], p) != len(p) {
 		panic("store: a province code of more than six bytes: " + string(p))
@@ -269,39 +271,39 @@ func padded(p trust.Province) []byte {
 	return code[:]
 }
 
-// NationalEnd returns the bound above all national lists.
-func NationalEnd() []byte { return []byte{tableNational + 1} }
+// NationalEndKey returns the bound above all national lists.
+func NationalEndKey() []byte { return []byte{tableNational + 1} }
 
 // MemberKey returns the key of the record of a node that joined the cluster or was removed from it.
 func MemberKey(id string) []byte { return append([]byte{tableMember}, id...) }
 
-// AllMembers returns the key range of the node records.
-func AllMembers() (lower, upper []byte) { return []byte{tableMember}, []byte{tableMember + 1} }
+// MemberRange returns the key range of the node records.
+func MemberRange() (lower, upper []byte) { return []byte{tableMember}, []byte{tableMember + 1} }
 
 // RegistrationKey returns the key of a node's data that Raft's configuration does not contain.
 func RegistrationKey(id string) []byte { return append([]byte{tableRegistration}, id...) }
 
-// AllRegistrations returns the key range of the registrations.
-func AllRegistrations() (lower, upper []byte) {
+// RegistrationRange returns the key range of the registrations.
+func RegistrationRange() (lower, upper []byte) {
 	return []byte{tableRegistration}, []byte{tableRegistration + 1}
 }
 
 // TokenKey returns the key of a join token, which is known by its digest.
 func TokenKey(d trust.Digest) []byte { return append([]byte{tableToken}, d[:]...) }
 
-// AllTokens returns the key range of the join tokens.
-func AllTokens() (lower, upper []byte) { return []byte{tableToken}, []byte{tableToken + 1} }
+// TokenRange returns the key range of the join tokens.
+func TokenRange() (lower, upper []byte) { return []byte{tableToken}, []byte{tableToken + 1} }
 
-// UsedKey returns the key under which the use of an idempotency key is found.
-func UsedKey(d trust.Digest) []byte { return append([]byte{tableUsed}, d[:]...) }
+// IdempotencyRecordKey returns the key under which the use of an idempotency key is found.
+func IdempotencyRecordKey(d trust.Digest) []byte { return append([]byte{tableIdempotency}, d[:]...) }
 
-// KeyQueueKey returns the key of the ends of an authority's queue of idempotency keys.
+// KeyQueueKey returns the key of the bounds of an authority's queue of idempotency keys.
 func KeyQueueKey(authority trust.Digest) []byte {
 	return append([]byte{tableKeyQueue}, authority[:]...)
 }
 
-// KeyQueueEntry returns the key of one entry of that queue.
-func KeyQueueEntry(authority trust.Digest, serial uint64) []byte {
+// KeyQueueEntryKey returns the key of one entry of an authority's queue of idempotency keys.
+func KeyQueueEntryKey(authority trust.Digest, serial uint64) []byte {
 	return binary.BigEndian.AppendUint64(KeyQueueKey(authority), serial)
 }
 
@@ -310,14 +312,16 @@ func ProposalKey(authority, id trust.Digest) []byte {
 	return append(append([]byte{tableProposal}, authority[:]...), id[:]...)
 }
 
-// Proposals are the bounds of an authority's proposals.
-func Proposals(authority trust.Digest) (lower, upper []byte) {
+// ProposalRange returns the key range of an authority's proposals.
+func ProposalRange(authority trust.Digest) (lower, upper []byte) {
 	lower = append([]byte{tableProposal}, authority[:]...)
 	return lower, append(bytes.Clone(lower), bytes.Repeat([]byte{0xff}, trust.HashSize+1)...)
 }
 
-// AllProposals returns the key range of the proposals of all authorities.
-func AllProposals() (lower, upper []byte) { return []byte{tableProposal}, []byte{tableProposal + 1} }
+// AllProposalsRange returns the key range of the proposals of all authorities.
+func AllProposalsRange() (lower, upper []byte) {
+	return []byte{tableProposal}, []byte{tableProposal + 1}
+}
 
-// ProposedKey returns the key of a proposal's events.
-func ProposedKey(id trust.Digest) []byte { return append([]byte{tableProposed}, id[:]...) }
+// ProposalEventsKey returns the key of a proposal's events.
+func ProposalEventsKey(id trust.Digest) []byte { return append([]byte{tableProposalEvents}, id[:]...) }

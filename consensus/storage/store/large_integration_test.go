@@ -20,7 +20,7 @@ import (
 func TestSmallCacheStillCaches(t *testing.T) {
 	cfg := openAt(t, vfs.NewMem()).cfg
 	cfg.FS = vfs.NewMem()
-	cfg.Cache = 8 << 20
+	cfg.CacheSize = 8 << 20
 	s, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -29,7 +29,7 @@ func TestSmallCacheStillCaches(t *testing.T) {
 	t.Cleanup(func() { s.Close() })
 	for position := range uint64(3 * memTableSize / 4000) { // lets the memtables reach their full size
 		b := s.NewBatch()
-		b.Set(PartKey("310000", position, 0), make([]byte, 4000))
+		b.Set(LeafPartKey("310000", position, 0), make([]byte, 4000))
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
@@ -38,7 +38,7 @@ func TestSmallCacheStillCaches(t *testing.T) {
 	v := settled(t, s)
 	_, missed := blocksRead(s, func() {
 		for i := range uint64(1000) {
-			if _, err := v.Load(PartKey("310000", i%10*100, 0)); err != nil {
+			if _, err := v.Load(LeafPartKey("310000", i%10*100, 0)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -125,8 +125,8 @@ func TestLargeValuesDoNotSlowOtherKeys(t *testing.T) {
 
 // A snapshot of 200,000 events is sent and received in constant memory.
 func TestArchiveInConstantMemory(t *testing.T) {
-	from := openAt(t, Disk, t.TempDir())
-	to := openAt(t, Disk, t.TempDir())
+	from := openAt(t, DiskFS, t.TempDir())
+	to := openAt(t, DiskFS, t.TempDir())
 	value := bytes.Repeat([]byte("x"), 120)
 	random := rand.New(rand.NewPCG(1, 1))
 	for index := uint64(1); index <= 200; index++ {

@@ -8,10 +8,10 @@ import "github.com/cockroachdb/pebble/v2"
 type opaque any
 
 //go:noinline
-func dbOf(h *handle) *pebble.DB { return h.db.(*pebble.DB) }
+func dbOf(h *dbHandle) *pebble.DB { return h.db.(*pebble.DB) }
 
 //go:noinline
-func batchOf(b *Batch) *pebble.Batch { return b.b.(*pebble.Batch) }
+func batchOf(b *Batch) *pebble.Batch { return b.batch.(*pebble.Batch) }
 
 //go:noinline
 func snapshotOf(v *View) *pebble.Snapshot { return v.snap.(*pebble.Snapshot) }

@@ -18,46 +18,47 @@ const memTableSize = 16 << 20
 // each level.
 const tableSize = 4 << 20
 
-// openTables returns how many table files may stay open: a quarter of the process's limit, but at least
-// Pebble's default. A look-up in any other table must first open it and read its footer and properties.
-func openTables() int {
+// maxOpenTables returns how many table files may stay open: a quarter of the process's limit, but
+// at least Pebble's default. A lookup in any other table must first open it and read its footer and
+// properties.
+func maxOpenTables() int {
 	return int(max(1000, min(fileLimit()/4, 1<<16)))
 }
 
-func optionsOf(s *Store) *pebble.Options {
-	fs := &dirSyncFS{s.watched, s.cfg.Fatal} // a pointer, because Pebble compares file systems on ingestion
-	o := &pebble.Options{
+func newPebbleOptions(s *Store) *pebble.Options {
+	fs := &dirSyncFS{s.monitoredFS, s.cfg.OnFatal} // a pointer, because Pebble compares file systems on ingestion
+	opts := &pebble.Options{
 		FS:                 fs,
-		Cleaner:            deleter(),
+		Cleaner:            newCleaner(),
 		Comparer:           comparer,
 		FormatMajorVersion: pebbledb.Format,
-		Logger:             logger{s.cfg.Logger, s.cfg.Fatal},
-		MaxOpenFiles:       openTables(),
+		Logger:             pebbleLogger{s.cfg.Logger, s.cfg.OnFatal},
+		MaxOpenFiles:       maxOpenTables(),
 		MemTableSize:       memTableSize,
 		ReadOnly:           s.frozen != nil,
 	}
-	if s.cfg.Small {
-		o.MemTableSize /= 2
+	if s.cfg.LowMemory {
+		opts.MemTableSize /= 2
 	}
 
-	for i := range o.Levels {
-		o.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
-		o.Levels[i].FilterType = pebble.TableFilter
-		o.TargetFileSizes[i] = tableSize
+	for i := range opts.Levels {
+		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
+		opts.Levels[i].FilterType = pebble.TableFilter
+		opts.TargetFileSizes[i] = tableSize
 	}
 
-	o.TargetFileSizes[0] = tableSize / 2 // Pebble's default for flushes
-	o.Experimental.SpanPolicyFunc = spanPolicy
-	o.EventListener = listenerOf(s)
-	return o
+	opts.TargetFileSizes[0] = tableSize / 2 // Pebble's default for flushes
+	opts.Experimental.SpanPolicyFunc = spanPolicy
+	opts.EventListener = newEventListener(s)
+	return opts
 }
 
-// deleter returns a cleaner that deletes obsolete files, including the 35 MB of logs that Pebble
+// newCleaner returns a cleaner that deletes obsolete files, including the 35 MB of logs that Pebble
 // would keep for reuse. Reuse only speeds up syncs, which are rare here. Pebble turns it off for a
 // cleaner that has the private method of ArchiveCleaner.
 //
 //go:noinline
-func deleter() pebble.Cleaner {
+func newCleaner() pebble.Cleaner {
 	type noReuse struct{ pebble.ArchiveCleaner }
 	return struct {
 		pebble.DeleteCleaner
@@ -65,15 +66,15 @@ func deleter() pebble.Cleaner {
 	}{}
 }
 
-// ownFiles are the bounds of the tables that share no file with others, in ascending order. Leaves
-// arrive in key order and are most of the bytes, so they need not be rewritten with the keys of
-// events, which arrive in random order. A trust list or its facts may be too large for the cache,
-// so other keys must not share its block.
-var ownFiles = []byte{tableLeaf, tableLeaf + 1, tableList, tableList + 1, tableFacts, tableFacts + 1}
+// fileBoundaries are the bounds of the tables that share no file with others, in ascending order.
+// Leaves arrive in key order and are most of the bytes, so they need not be rewritten with the keys
+// of events, which arrive in random order. A trust list or its facts may be too large for the
+// cache, so other keys must not share its block.
+var fileBoundaries = []byte{tableLeaf, tableLeaf + 1, tableList, tableList + 1, tableFacts, tableFacts + 1}
 
-// spanPolicy ends files at ownFiles.
+// spanPolicy ends files at fileBoundaries.
 func spanPolicy(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
-	for _, table := range ownFiles {
+	for _, table := range fileBoundaries {
 		if len(start) == 0 || start[0] < table {
 			return pebble.SpanPolicy{}, []byte{table}, nil
 		}

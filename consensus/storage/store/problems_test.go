@@ -31,7 +31,7 @@ func TestBackgroundErrorsAreReported(t *testing.T) {
 		FS:     fs,
 		Dir:    "state",
 		Logger: slog.New(slog.DiscardHandler),
-		Background: func(err error) {
+		OnBackgroundError: func(err error) {
 			select {
 			case causes <- err:
 			default:
@@ -66,11 +66,11 @@ func TestBackgroundErrorsAreReported(t *testing.T) {
 	}
 
 	got := s.Problems()
-	if got.BackgroundErrors == 0 || !strings.Contains(got.LastError, "no space") || got.ErrorAt.IsZero() {
+	if got.BackgroundErrors == 0 || !strings.Contains(got.LastError, "no space") || got.LastErrorAt.IsZero() {
 		t.Errorf("Problems() = %+v, want the error", got)
 	}
 
-	if got := s.Size(); got.DiskBytes == 0 {
+	if got := s.Usage(); got.DiskBytes == 0 {
 		t.Errorf("Size() = %+v, want bytes on the disk", got)
 	}
 }
@@ -83,7 +83,7 @@ func (e *errnoError) Unwrap() error { return e.errno }
 // A fatal error wraps its cause, because a full disk and a failing disk have different exit codes.
 func TestFatalKeepsTheCause(t *testing.T) {
 	var got error
-	l := logger{slog.New(slog.DiscardHandler), func(err error) { got = err }}
+	l := pebbleLogger{slog.New(slog.DiscardHandler), func(err error) { got = err }}
 	done := make(chan struct{})
 	go func() { // Fatalf ends its goroutine
 		defer close(done)

@@ -12,15 +12,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// OpenReadOnly opens the database as it is now, also while another process writes to it. It takes
-// no lock and writes nothing, so the Store supports only View, Size and Close. The error wraps
-// fs.ErrNotExist if there is no database; others are those of Open.
+// OpenReadOnly opens the database as it is now, even while another process writes to it. It takes
+// no lock and writes nothing, so the Store supports only View, Usage and Close. The error wraps
+// fs.ErrNotExist if there is no database. Other errors are the same as for Open.
 func OpenReadOnly(cfg Config) (*Store, error) {
 	if cfg.FS == nil {
-		cfg.FS = Disk
+		cfg.FS = DiskFS
 	}
 
-	frozen, err := freeze(cfg.FS, cfg.Dir)
+	frozen, err := newFrozenFS(cfg.FS, cfg.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("reading the state in %s: %w", cfg.Dir, err)
 	}
@@ -29,7 +29,7 @@ func OpenReadOnly(cfg Config) (*Store, error) {
 	s := newStore(cfg)
 	s.frozen = frozen
 	if err := s.loadFrozen(); err != nil {
-		s.unwatch.Close()
+		s.monitorCloser.Close()
 		frozen.close()
 		return nil, fmt.Errorf("reading the state in %s: %w", cfg.Dir, err)
 	}
@@ -38,19 +38,19 @@ func OpenReadOnly(cfg Config) (*Store, error) {
 }
 
 func (s *Store) loadFrozen() (err error) {
-	if s.number, err = s.readPointer(); err != nil {
+	if s.dbNumber, err = s.readCurrent(); err != nil {
 		return err
 	}
 
-	if s.number == 0 {
+	if s.dbNumber == 0 {
 		return fs.ErrNotExist
 	}
 
-	if err := s.files.CheckKeys(s.path(s.number)); err != nil {
+	if err := s.files.CheckKeys(s.dbPath(s.dbNumber)); err != nil {
 		return err
 	}
 
-	db, err := openDB(s, s.number, true)
+	db, err := openDB(s, s.dbNumber, true)
 	if err != nil {
 		return err
 	}
@@ -62,15 +62,15 @@ func (s *Store) loadFrozen() (err error) {
 
 // A frozenFS shows a directory tree as a crash of its writer would have left it. It keeps every
 // file open, so that the writer may delete it, and ignores what is appended. It is read-only once
-// freeze has returned it.
+// newFrozenFS has returned it.
 type frozenFS struct {
 	vfs.FS
 	dirs  map[string][]string
-	files map[string]heldFile
+	files map[string]pinnedFile
 }
 
-// A heldFile is an open file with the size that it had then.
-type heldFile struct {
+// A pinnedFile is an open file together with the size that it had when it was opened.
+type pinnedFile struct {
 	vfs.File
 	info vfs.FileInfo
 }
@@ -81,17 +81,17 @@ const (
 	freezePause    = 5 * time.Millisecond
 )
 
-// errChanging is returned if every attempt to freeze met a change.
-var errChanging = errors.New("its files change too fast; try again")
+// errFilesChanging is returned if the files changed during every attempt to freeze them.
+var errFilesChanging = errors.New("its files change too fast; try again")
 
-func freeze(disk vfs.FS, dir string) (*frozenFS, error) {
-	if _, err := disk.Stat(dir); err != nil {
+func newFrozenFS(baseFS vfs.FS, dir string) (*frozenFS, error) {
+	if _, err := baseFS.Stat(dir); err != nil {
 		return nil, err
 	}
 
 	for range freezeAttempts {
-		f := &frozenFS{FS: disk, dirs: map[string][]string{}, files: map[string]heldFile{}}
-		err := f.hold(dir)
+		f := &frozenFS{FS: baseFS, dirs: map[string][]string{}, files: map[string]pinnedFile{}}
+		err := f.pinDir(dir)
 		if err == nil {
 			err = f.checkUnchanged()
 		}
@@ -101,19 +101,19 @@ func freeze(disk vfs.FS, dir string) (*frozenFS, error) {
 		}
 
 		f.close()
-		if err != errChanging && !errors.Is(err, fs.ErrNotExist) {
+		if err != errFilesChanging && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
 
 		time.Sleep(freezePause)
 	}
 
-	return nil, errChanging
+	return nil, errFilesChanging
 }
 
-// hold opens the files below dir. Checksum files come before the manifests that they cover, and
+// pinDir opens the files below dir. Checksum files come before the manifests that they cover, and
 // manifests before the tables that they name.
-func (f *frozenFS) hold(dir string) error {
+func (f *frozenFS) pinDir(dir string) error {
 	names, err := f.FS.List(dir)
 	if err != nil {
 		return err
@@ -127,9 +127,9 @@ func (f *frozenFS) hold(dir string) error {
 		switch {
 		case err != nil:
 		case info.IsDir():
-			err = f.hold(path)
+			err = f.pinDir(path)
 		case name != "LOCK": // closing it would release the lock of a writer in this process
-			err = f.holdFile(path)
+			err = f.pinFile(path)
 		}
 
 		if err != nil {
@@ -140,7 +140,7 @@ func (f *frozenFS) hold(dir string) error {
 	return nil
 }
 
-func (f *frozenFS) holdFile(path string) error {
+func (f *frozenFS) pinFile(path string) error {
 	file, err := f.FS.Open(path)
 	if err != nil {
 		return err
@@ -151,22 +151,23 @@ func (f *frozenFS) holdFile(path string) error {
 		return errors.Join(err, file.Close())
 	}
 
-	f.files[path] = heldFile{file, info}
+	f.files[path] = pinnedFile{file, info}
 	return nil
 }
 
-// checkUnchanged returns errChanging if a file has come or gone since hold, or if a file has grown
-// whose end Pebble must not miss: a manifest, or a write-ahead log other than the last.
+// checkUnchanged returns errFilesChanging if a file was created or removed since pinDir, or if a
+// file has grown whose end Pebble must not miss: a manifest, or a write-ahead log other than the
+// last.
 func (f *frozenFS) checkUnchanged() error {
-	for dir, held := range f.dirs {
+	for dir, pinnedNames := range f.dirs {
 		names, err := f.FS.List(dir)
 		if err != nil {
 			return err
 		}
 
 		slices.Sort(names)
-		if !slices.Equal(names, held) {
-			return errChanging
+		if !slices.Equal(names, pinnedNames) {
+			return errFilesChanging
 		}
 
 		logs := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
@@ -178,7 +179,7 @@ func (f *frozenFS) checkUnchanged() error {
 			if info, err := f.FS.Stat(path); err != nil {
 				return err
 			} else if info.Size() != f.files[path].info.Size() {
-				return errChanging
+				return errFilesChanging
 			}
 		}
 	}
@@ -194,8 +195,8 @@ func (f *frozenFS) close() {
 
 // List implements vfs.FS.
 func (f *frozenFS) List(dir string) ([]string, error) {
-	names, held := f.dirs[dir]
-	if !held {
+	names, ok := f.dirs[dir]
+	if !ok {
 		return nil, &fs.PathError{Op: "list", Path: dir, Err: fs.ErrNotExist}
 	}
 
@@ -204,7 +205,7 @@ func (f *frozenFS) List(dir string) ([]string, error) {
 
 // Stat implements vfs.FS.
 func (f *frozenFS) Stat(path string) (vfs.FileInfo, error) {
-	if file, held := f.files[path]; held {
+	if file, ok := f.files[path]; ok {
 		return file.info, nil
 	}
 
@@ -213,8 +214,8 @@ func (f *frozenFS) Stat(path string) (vfs.FileInfo, error) {
 
 // Open implements vfs.FS.
 func (f *frozenFS) Open(path string, _ ...vfs.OpenOption) (vfs.File, error) {
-	file, held := f.files[path]
-	if !held {
+	file, ok := f.files[path]
+	if !ok {
 		return nil, &fs.PathError{Op: "open", Path: path, Err: fs.ErrNotExist}
 	}
 
@@ -224,9 +225,9 @@ func (f *frozenFS) Open(path string, _ ...vfs.OpenOption) (vfs.File, error) {
 // Lock implements vfs.FS. It locks nothing.
 func (f *frozenFS) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
 
-// A frozenFile is one reader of a heldFile.
+// A frozenFile is one reader of a pinnedFile.
 type frozenFile struct {
-	heldFile
+	pinnedFile
 	content *io.SectionReader
 }
 

@@ -52,9 +52,9 @@ func fillDuringRewrite(t *testing.T, writes int64) bool {
 	left.Store(1 << 40)
 	mem := vfs.NewCrashableMem()
 	cfg := Config{
-		Dir:        "state",
-		Logger:     slog.New(slog.DiscardHandler),
-		Background: func(err error) { told.Store(errors.Is(err, syscall.ENOSPC)) },
+		Dir:               "state",
+		Logger:            slog.New(slog.DiscardHandler),
+		OnBackgroundError: func(err error) { told.Store(errors.Is(err, syscall.ENOSPC)) },
 	}
 	cfg.FS = errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if (op.Kind == errorfs.OpCreate || op.Kind == errorfs.OpFileWrite) &&
@@ -72,7 +72,7 @@ func fillDuringRewrite(t *testing.T, writes int64) bool {
 		check(s.compact(t.Context()))
 		b := s.NewBatch()
 		for i := range uint64(100) {
-			b.Set(PartKey("310000", 2*i+round, 0), []byte("part"))
+			b.Set(LeafPartKey("310000", 2*i+round, 0), []byte("part"))
 			b.SetUnindexed(EventKey("310000", 1, trust.Subject{byte(i)}, "police", 2*i+round, 0))
 		}
 

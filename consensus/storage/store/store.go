@@ -26,36 +26,37 @@ import (
 )
 
 const (
-	current = "CURRENT"
-	first   = 1 // number of the first database
+	currentFile   = "CURRENT"
+	firstDBNumber = 1
 )
 
 // Config configures a Store. Dir, Cluster and Logger are required.
 type Config struct {
-	FS      vfs.FS // nil: Disk
+	FS      vfs.FS // defaults to DiskFS
 	Dir     string // contains CURRENT and the databases; created if missing
 	Cluster trust.Digest
 	Logger  *slog.Logger
-	// block cache size in bytes, at least pebbledb.LeastCache; 0: a quarter of Go's memory limit,
-	// or 192 MiB without one
-	Cache int64
-	// encrypt the databases and checkpoints; nil: plain. Archives are always plain.
+	// CacheSize is the size of the block cache in bytes, at least pebbledb.MinCacheSize. Zero
+	// selects a quarter of Go's memory limit, or 192 MiB if there is no limit.
+	CacheSize int64
+	// Keys encrypt the databases and checkpoints. Nil disables encryption. Archives are never
+	// encrypted.
 	Keys *atrest.Keys
 
-	Small bool // halves the memtables and lowers those 192 MiB to 80, for a process that must fit 512 MB
+	LowMemory bool // LowMemory halves the memtables and lowers the default cache of 192 MiB to 80 MiB, for a process that must fit into 512 MB.
 
 	CompactionDelay time.Duration // from opening a database until its compactions start
 
-	// Fatal is called when a failed commit or sync leaves the disk in an unknown state. It must not
-	// return. If it does, the calling goroutine exits. The default panics.
-	Fatal func(error)
+	// OnFatal is called when a failed commit or sync leaves the disk in an unknown state. It must
+	// not return. If it does, the calling goroutine exits. The default panics.
+	OnFatal func(error)
 
-	// Background, if set, is called for each failed flush or compaction. It must not block.
-	Background func(error)
+	// OnBackgroundError, if set, is called for each failed flush or compaction. It must not block.
+	OnBackgroundError func(error)
 
-	// Damaged, if set, is called when a read or a compaction finds a corrupt file. It must not
+	// OnCorruption, if set, is called when a read or a compaction finds a corrupt file. It must not
 	// block. The read also returns an error.
-	Damaged func(error)
+	OnCorruption func(error)
 }
 
 // Files describes how the databases below Dir are stored.
@@ -69,19 +70,19 @@ type Store struct {
 	cfg   Config // its FS encrypts
 	files cryptfs.Database
 
-	mu     sync.Mutex
-	db     *handle // the current database
-	number uint64  // of db's directory
-	closed bool
+	mu       sync.Mutex
+	db       *dbHandle // the current database
+	dbNumber uint64    // of db's directory
+	closed   bool
 
-	restored    int
-	checkpoints int // number of checkpoints created
+	restoreCount    int
+	checkpointCount int // number of checkpoints created
 
-	durable    atomic.Uint64 // see Durable
-	checksumMu sync.Mutex    // held while CHECKSUMS is written
+	durableIndex atomic.Uint64
+	checksumMu   sync.Mutex // held while CHECKSUMS is written
 
-	watched vfs.FS    // cfg.FS with reports of slow operations
-	unwatch io.Closer // stops those reports
+	monitoredFS   vfs.FS    // cfg.FS with reports of slow operations
+	monitorCloser io.Closer // stops those reports
 
 	problems problemCollector
 
@@ -89,12 +90,12 @@ type Store struct {
 }
 
 // Open opens the database that CURRENT names or creates an empty one. It removes leftovers of a
-// crash. Corruption is a disk.DamagedError. Keys that do not fit satisfy cryptfs.IsMismatch and
-// change nothing.
+// crash. Corruption is a disk.CorruptionError. If the keys do not match, the error satisfies
+// cryptfs.IsKeyMismatch and nothing is changed.
 func Open(cfg Config) (*Store, error) {
 	s := newStore(cfg)
 	if err := s.load(); err != nil {
-		s.unwatch.Close()
+		s.monitorCloser.Close()
 		return nil, err
 	}
 
@@ -103,17 +104,17 @@ func Open(cfg Config) (*Store, error) {
 
 func newStore(cfg Config) *Store {
 	if cfg.FS == nil {
-		cfg.FS = Disk
+		cfg.FS = DiskFS
 	}
 
-	if cfg.Fatal == nil {
-		cfg.Fatal = func(err error) { panic(err) }
+	if cfg.OnFatal == nil {
+		cfg.OnFatal = func(err error) { panic(err) }
 	}
 
 	files := cfg.Files()
 	cfg.FS = files.FS()
 	s := &Store{cfg: cfg, files: files}
-	s.watched, s.unwatch = vfs.WithDiskHealthChecks(cfg.FS, slowDisk, nil, s.diskSlow)
+	s.monitoredFS, s.monitorCloser = vfs.WithDiskHealthChecks(cfg.FS, slowDiskThreshold, nil, s.reportSlowDisk)
 	return s
 }
 
@@ -123,31 +124,31 @@ func (s *Store) load() error {
 		return fmt.Errorf("creating the state directory %s: %w", cfg.Dir, err)
 	}
 
-	number, err := s.readPointer()
+	dbNumber, err := s.readCurrent()
 	if err != nil {
 		return fmt.Errorf("opening the state in %s: %w", cfg.Dir, err)
 	}
 
-	fresh := number == 0
-	if fresh {
-		number = first
-		if err := s.create(); err != nil {
+	isNew := dbNumber == 0
+	if isNew {
+		dbNumber = firstDBNumber
+		if err := s.createFirstDB(); err != nil {
 			return fmt.Errorf("creating the state in %s: %w", cfg.Dir, err)
 		}
 	}
 
-	if err := s.files.CheckKeys(s.path(number)); err != nil {
+	if err := s.files.CheckKeys(s.dbPath(dbNumber)); err != nil {
 		return err
 	}
 
-	db, err := openDB(s, number, !fresh)
+	db, err := openDB(s, dbNumber, !isNew)
 	if err != nil {
-		return fmt.Errorf("opening the state in %s: %w", s.path(number), err)
+		return fmt.Errorf("opening the state in %s: %w", s.dbPath(dbNumber), err)
 	}
 
 	s.db = db
-	s.number = number
-	if err := s.finishOpen(fresh); err != nil {
+	s.dbNumber = dbNumber
+	if err := s.finishOpen(isNew); err != nil {
 		db.release()
 		return fmt.Errorf("opening the state in %s: %w", cfg.Dir, err)
 	}
@@ -156,17 +157,17 @@ func (s *Store) load() error {
 }
 
 // finishOpen makes the opened database durable and removes all others.
-func (s *Store) finishOpen(fresh bool) error {
-	if fresh {
+func (s *Store) finishOpen(isNew bool) error {
+	if isNew {
 		// CURRENT may be missing only after a crash during the very first start.
-		index, _, err := s.Applied()
+		index, _, err := s.LastApplied()
 		if err != nil {
 			return err
 		}
 
 		if index != 0 {
 			return disk.NewCorruptionError(
-				s.cfg.FS.PathJoin(s.cfg.Dir, current),
+				s.cfg.FS.PathJoin(s.cfg.Dir, currentFile),
 				fmt.Errorf("it is missing, but a database at entry %d exists", index),
 			)
 		}
@@ -181,44 +182,44 @@ func (s *Store) finishOpen(fresh bool) error {
 		return err
 	}
 
-	if fresh {
-		if err := s.writePointer(s.number); err != nil {
+	if isNew {
+		if err := s.writeCurrent(s.dbNumber); err != nil {
 			return err
 		}
 	}
 
-	return s.sweep(s.number)
+	return s.removeLeftovers(s.dbNumber)
 }
 
-// create creates the first database; CURRENT is written once it is open. No other function creates
-// a database, so an empty one never replaces a lost one. Without CURRENT, only the first database
-// may exist.
-func (s *Store) create() error {
+// createFirstDB creates the first database; CURRENT is written once it is open. No other function
+// creates a database, so an empty one never replaces a lost one. Without CURRENT, only the first
+// database may exist.
+func (s *Store) createFirstDB() error {
 	names, err := s.cfg.FS.List(s.cfg.Dir)
 	if err != nil {
 		return err
 	}
 
-	made := false
+	exists := false
 	for _, name := range names {
 		number, err := strconv.ParseUint(name, 10, 64)
-		if err == nil && number != first {
+		if err == nil && number != firstDBNumber {
 			return disk.NewCorruptionError(
-				s.cfg.FS.PathJoin(s.cfg.Dir, current),
+				s.cfg.FS.PathJoin(s.cfg.Dir, currentFile),
 				fmt.Errorf("it is missing, but database %s exists", name),
 			)
 		}
 
-		made = made || err == nil
+		exists = exists || err == nil
 	}
 
-	if !made {
-		unfinished := s.cfg.FS.PathJoin(s.cfg.Dir, "creating") // Pebble cannot open one that a crash left unfinished
-		if err := s.cfg.FS.RemoveAll(unfinished); err != nil {
+	if !exists {
+		tmpDir := s.cfg.FS.PathJoin(s.cfg.Dir, "creating") // Pebble cannot open a database that a crash left unfinished.
+		if err := s.cfg.FS.RemoveAll(tmpDir); err != nil {
 			return err
 		}
 
-		db, err := pebble.Open(unfinished, optionsOf(s))
+		db, err := pebble.Open(tmpDir, newPebbleOptions(s))
 		if err != nil {
 			return err
 		}
@@ -227,7 +228,7 @@ func (s *Store) create() error {
 			return err
 		}
 
-		if err := MoveDir(s.cfg.FS, unfinished, s.path(first)); err != nil {
+		if err := MoveDir(s.cfg.FS, tmpDir, s.dbPath(firstDBNumber)); err != nil {
 			return err
 		}
 	}
@@ -235,21 +236,21 @@ func (s *Store) create() error {
 	return nil
 }
 
-// Sync makes all earlier commits durable and records their checksums. It also adapts look-ups to
-// the size that the state has reached. It is safe for concurrent use.
+// Sync makes all earlier commits durable and records their checksums. It also adapts lookups to the
+// size that the state has reached. It is safe for concurrent use.
 func (s *Store) Sync() error {
-	v, err := s.View()
+	view, err := s.View()
 	if err != nil {
 		return err
 	}
-	defer v.Close()
+	defer view.Close()
 
-	index, _, err := v.Applied()
+	index, _, err := view.LastApplied()
 	if err != nil {
 		return err
 	}
 
-	if err := dbOf(v.handle).LogData(nil, pebble.Sync); err != nil {
+	if err := dbOf(view.handle).LogData(nil, pebble.Sync); err != nil {
 		return fmt.Errorf("syncing the state: %w", err)
 	}
 
@@ -257,13 +258,13 @@ func (s *Store) Sync() error {
 		return err
 	}
 
-	if err := v.handle.chooseLookups(); err != nil {
+	if err := view.handle.updateFilterUse(); err != nil {
 		return err
 	}
 
 	for {
-		was := s.durable.Load()
-		if index <= was || s.durable.CompareAndSwap(was, index) {
+		oldIndex := s.durableIndex.Load()
+		if index <= oldIndex || s.durableIndex.CompareAndSwap(oldIndex, index) {
 			return nil
 		}
 	}
@@ -272,8 +273,9 @@ func (s *Store) Sync() error {
 // Keys returns Config.Keys.
 func (s *Store) Keys() *atrest.Keys { return s.cfg.Keys }
 
-// Durable returns the last entry known to be on disk. The Raft log must not be truncated beyond it.
-func (s *Store) Durable() uint64 { return s.durable.Load() }
+// DurableIndex returns the last entry known to be on disk. The Raft log must not be truncated
+// beyond it.
+func (s *Store) DurableIndex() uint64 { return s.durableIndex.Load() }
 
 // Close does not wait for readers: the database closes with the last View. Close is idempotent.
 func (s *Store) Close() error {
@@ -286,41 +288,42 @@ func (s *Store) Close() error {
 	s.closed = true
 	db := s.db
 	s.mu.Unlock()
-	defer s.unwatch.Close()
+	defer s.monitorCloser.Close()
 
 	if err := db.release(); err != nil {
 		return err
 	}
 
-	if db.users.Load() > 0 || s.frozen != nil {
+	if db.refCount.Load() > 0 || s.frozen != nil {
 		return nil // a reader keeps the database open, so it may still change
 	}
 
 	return s.recordChecksums(true)
 }
 
-// Applied returns the index and term of the last entry whose effect is in the database; zeros for none.
-func (s *Store) Applied() (index, term uint64, err error) {
+// LastApplied returns the index and term of the last entry whose effect is in the database, or
+// zeros if there is none.
+func (s *Store) LastApplied() (index, term uint64, err error) {
 	v, err := s.View()
 	if err != nil {
 		return 0, 0, err
 	}
 	defer v.Close()
 
-	return v.Applied()
+	return v.LastApplied()
 }
 
 // NewBatch returns a batch whose reads see its own writes on top of the database.
 func (s *Store) NewBatch() *Batch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return &Batch{store: s, b: dbOf(s.db).NewIndexedBatch()}
+	return &Batch{store: s, batch: dbOf(s.db).NewIndexedBatch()}
 }
 
 // openDB opens one database. If verify is set, it compares the checksums and reports a missing or
-// unreadable database as damaged.
-func openDB(s *Store, number uint64, verify bool) (_ *handle, err error) {
-	path := s.path(number)
+// unreadable database as corrupt.
+func openDB(s *Store, dbNumber uint64, verify bool) (_ *dbHandle, err error) {
+	path := s.dbPath(dbNumber)
 	defer func() {
 		if p := recover(); p != nil { // Pebble panics on some corrupt files
 			err = disk.NewCorruptionError(path, fmt.Errorf("opening it: %v", p))
@@ -328,20 +331,20 @@ func openDB(s *Store, number uint64, verify bool) (_ *handle, err error) {
 	}()
 
 	if verify {
-		if err := s.verifyChecksums(number); err != nil {
+		if err := s.verifyChecksums(dbNumber); err != nil {
 			return nil, err
 		}
 	}
 
-	o := optionsOf(s)
-	cache := max(cmp.Or(s.cfg.Cache, defaultCache(s.cfg.Small)), pebbledb.MinCacheSize(o.MemTableSize))
-	o.Cache = pebble.NewCache(cache)
-	defer o.Cache.Unref() // the database has its own reference
+	opts := newPebbleOptions(s)
+	cacheSize := max(cmp.Or(s.cfg.CacheSize, defaultCacheSize(s.cfg.LowMemory)), pebbledb.MinCacheSize(opts.MemTableSize))
+	opts.Cache = pebble.NewCache(cacheSize)
+	defer opts.Cache.Unref() // the database has its own reference
 
 	var db *pebble.DB
-	o.ErrorIfNotExists = true // see create
-	if err = checkGaps(s, path); err == nil {
-		db, err = pebbledb.Open(path, o, s.cfg.CompactionDelay)
+	opts.ErrorIfNotExists = true // see createFirstDB
+	if err = checkWALGaps(s, path); err == nil {
+		db, err = pebbledb.Open(path, opts, s.cfg.CompactionDelay)
 	}
 
 	if err != nil && verify && !isSystemError(err) && !disk.IsCorrupt(err) {
@@ -352,34 +355,34 @@ func openDB(s *Store, number uint64, verify bool) (_ *handle, err error) {
 		return nil, err
 	}
 
-	return newHandle(db, filterRoom(cache, o.MemTableSize))
+	return newDBHandle(db, filterCapacity(cacheSize, opts.MemTableSize))
 }
 
 // isSystemError reports whether err is due to the environment, such as a lock, a full disk or
-// permissions. A missing file is damage instead.
+// permissions. A missing file counts as corruption instead.
 func isSystemError(err error) bool {
-	var number syscall.Errno
-	return (errors.As(err, &number) && number != syscall.ENOENT) || strings.Contains(err.Error(), "lock held")
+	var errno syscall.Errno
+	return (errors.As(err, &errno) && errno != syscall.ENOENT) || strings.Contains(err.Error(), "lock held")
 }
 
-func (s *Store) path(number uint64) string {
-	return s.cfg.FS.PathJoin(s.cfg.Dir, directory(number))
+func (s *Store) dbPath(number uint64) string {
+	return s.cfg.FS.PathJoin(s.cfg.Dir, dbDirName(number))
 }
 
-func directory(number uint64) string { return fmt.Sprintf("%06d", number) }
+func dbDirName(number uint64) string { return fmt.Sprintf("%06d", number) }
 
-func (s *Store) readPointer() (uint64, error) {
+func (s *Store) readCurrent() (uint64, error) {
 	names, err := s.cfg.FS.List(s.cfg.Dir)
 	if err != nil {
 		return 0, err
 	}
 
-	if !slices.Contains(names, current) {
+	if !slices.Contains(names, currentFile) {
 		return 0, nil
 	}
 
-	path := s.cfg.FS.PathJoin(s.cfg.Dir, current)
-	b, err := ReadChecked(s.cfg.FS, path, 64)
+	path := s.cfg.FS.PathJoin(s.cfg.Dir, currentFile)
+	b, err := ReadChecksummed(s.cfg.FS, path, 64)
 	if err != nil {
 		return 0, err
 	}
@@ -392,19 +395,19 @@ func (s *Store) readPointer() (uint64, error) {
 	return number, nil
 }
 
-func (s *Store) writePointer(number uint64) error {
-	return WriteChecked(s.cfg.FS, s.cfg.Dir, current, []byte(directory(number)))
+func (s *Store) writeCurrent(number uint64) error {
+	return WriteChecksummed(s.cfg.FS, s.cfg.Dir, currentFile, []byte(dbDirName(number)))
 }
 
-// sweep removes databases that CURRENT does not name, checkpoints and half-written files.
-func (s *Store) sweep(keep uint64) error {
+// removeLeftovers removes databases that CURRENT does not name, checkpoints and half-written files.
+func (s *Store) removeLeftovers(currentDBNumber uint64) error {
 	names, err := s.cfg.FS.List(s.cfg.Dir)
 	if err != nil {
 		return err
 	}
 
 	for _, name := range names {
-		if name == current || name == checksumFile || name == directory(keep) {
+		if name == currentFile || name == checksumFile || name == dbDirName(currentDBNumber) {
 			continue
 		}
 
@@ -416,28 +419,28 @@ func (s *Store) sweep(keep uint64) error {
 	return nil
 }
 
-// logger forwards Pebble's messages and replaces its Fatalf, which would exit the process.
-type logger struct {
+// pebbleLogger forwards Pebble's messages and replaces its Fatalf, which would exit the process.
+type pebbleLogger struct {
 	log   *slog.Logger
 	fatal func(error)
 }
 
-func (l logger) Infof(format string, args ...any) {
+func (l pebbleLogger) Infof(format string, args ...any) {
 	l.log.Debug("state database", "detail", fmt.Sprintf(format, args...))
 }
 
-func (l logger) Errorf(format string, args ...any) {
+func (l pebbleLogger) Errorf(format string, args ...any) {
 	l.log.Error("state database", "detail", fmt.Sprintf(format, args...))
 }
 
-func (l logger) Fatalf(format string, args ...any) {
-	l.fatal(fmt.Errorf("writing the state: %w", errorOf(format, args)))
+func (l pebbleLogger) Fatalf(format string, args ...any) {
+	l.fatal(fmt.Errorf("writing the state: %w", errorFromLogArgs(format, args)))
 	runtime.Goexit() // Pebble relies on Fatalf not returning
 }
 
-// errorOf formats a message and wraps the first error among its arguments, so that callers can
-// distinguish a full disk from a failing one.
-func errorOf(format string, args []any) error {
+// errorFromLogArgs formats a message and wraps the first error among its arguments, so that callers
+// can distinguish a full disk from a failing one.
+func errorFromLogArgs(format string, args []any) error {
 	text := fmt.Sprintf(format, args...)
 	for _, a := range args {
 		if err, ok := a.(error); ok {
@@ -452,7 +455,7 @@ func errorOf(format string, args []any) error {
 // is open or does not exist.
 func Lock(fs vfs.FS, dir string) (io.Closer, error) {
 	s := &Store{cfg: Config{FS: fs, Dir: dir}}
-	number, err := s.readPointer()
+	number, err := s.readCurrent()
 	if err != nil {
 		return nil, fmt.Errorf("locking the state in %s: %w", dir, err)
 	}
@@ -461,7 +464,7 @@ func Lock(fs vfs.FS, dir string) (io.Closer, error) {
 		return nil, fmt.Errorf("locking the state in %s: there is none", dir)
 	}
 
-	l, err := pebble.LockDirectory(s.path(number), fs)
+	l, err := pebble.LockDirectory(s.dbPath(number), fs)
 	if err != nil {
 		return nil, fmt.Errorf("locking the state in %s: %w", dir, err)
 	}

@@ -59,7 +59,7 @@ func digestOf(t *testing.T, s *Store) trust.Digest {
 
 func appliedOf(t *testing.T, s *Store) uint64 {
 	t.Helper()
-	index, _, err := s.Applied()
+	index, _, err := s.LastApplied()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,7 +125,7 @@ func TestScanPrefixFindsOneSubject(t *testing.T) {
 
 func TestImmediateSuccessorIsTheNextPrefix(t *testing.T) {
 	full := EventPrefix("310000", 1, trust.Subject{5})
-	last := bytes.Repeat([]byte{0xff}, eventPrefix)
+	last := bytes.Repeat([]byte{0xff}, eventPrefixLen)
 	last[0] = tableEvent
 	for _, a := range [][]byte{full, last, []byte("n1"), EventPrefix("820000", 255, trust.Subject{})[:9]} {
 		b := immediateSuccessor(nil, a)
@@ -133,11 +133,11 @@ func TestImmediateSuccessorIsTheNextPrefix(t *testing.T) {
 			t.Errorf("immediateSuccessor(%x) = %x, want a larger key", a, b)
 		}
 
-		if split(b) != len(b) {
+		if filterPrefixLen(b) != len(b) {
 			t.Errorf("immediateSuccessor(%x) = %x, want a prefix", a, b)
 		}
 
-		if bytes.HasPrefix(b, a) && split(b) == split(a) {
+		if bytes.HasPrefix(b, a) && filterPrefixLen(b) == filterPrefixLen(a) {
 			t.Errorf("immediateSuccessor(%x) = %x, which has the same prefix", a, b)
 		}
 	}
@@ -256,9 +256,9 @@ func TestRestoreRefuses(t *testing.T) {
 	copy(name[headerSize+2:], "../")
 	cases["a path out"] = name
 	newer := bytes.Clone(archive)
-	newer[len(magic)-1]++
+	newer[len(archiveMagic)-1]++
 	cases["a later version"] = newer
-	_, err := ReadHeader(bytes.NewReader(newer))
+	_, err := ReadArchiveHeader(bytes.NewReader(newer))
 	if !strings.Contains(fmt.Sprint(err), "version 2, but this program reads only version 1") {
 		t.Errorf("ReadHeader(a later version) = %v, want both versions", err)
 	}
@@ -358,7 +358,7 @@ func FuzzRestore(f *testing.F) {
 	from.Close()
 	f.Add(archive.Bytes())
 	f.Add(archive.Bytes()[:headerSize])
-	f.Add([]byte(magic))
+	f.Add([]byte(archiveMagic))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s := openAt(t, vfs.NewMem())
 		if err := s.Restore(bytes.NewReader(b)); err == nil && !bytes.Equal(b, archive.Bytes()) {

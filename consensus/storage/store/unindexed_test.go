@@ -40,9 +40,9 @@ func TestUnindexedKeysKeepTheirOrderWithDeletions(t *testing.T) {
 // events of an earlier entry.
 func TestABatchReadsItsUnindexedKeys(t *testing.T) {
 	b := openAt(t, vfs.NewMem()).NewBatch()
-	defer b.Drop()
+	defer b.Discard()
 
-	lower, upper := AuthorityEvents("310000", 1, trust.Subject{1}, "A")
+	lower, upper := AuthorityEventRange("310000", 1, trust.Subject{1}, "A")
 	for i, scan := range []func(lower, upper []byte, f func(key, value []byte) error) error{b.Scan, b.ScanBack} {
 		b.SetUnindexed(EventKey("310000", 1, trust.Subject{1}, "A", uint64(i), 0))
 		b.Delete(MetaKey("another table"))

@@ -15,31 +15,31 @@ import (
 // ErrClosed is returned by View after the Store is closed.
 var ErrClosed = errors.New("the state is closed")
 
-// A handle is a reference-counted database. Each View has a reference, and so does the Store while
-// the database is current.
-type handle struct {
-	db      opaque // *pebble.DB
-	users   atomic.Int64
-	onClose func() // called after the database was closed; may be nil
+// A dbHandle is a reference-counted database. Each View has a reference, and so does the Store
+// while the database is current.
+type dbHandle struct {
+	db       opaque // *pebble.DB
+	refCount atomic.Int64
+	onClose  func() // called after the database was closed; may be nil
 
-	filterRoom  uint64      // bytes of the cache
-	skipFilters atomic.Bool // see chooseLookups
+	filterCapacity uint64      // bytes of the cache that are available for filters
+	skipFilters    atomic.Bool // see updateFilterUse
 }
 
-// newHandle takes over db, and closes it on error.
-func newHandle(db *pebble.DB, filterRoom uint64) (*handle, error) {
-	h := &handle{db: db, filterRoom: filterRoom}
-	h.users.Store(1)
+// newDBHandle takes ownership of db, and closes it on error.
+func newDBHandle(db *pebble.DB, filterCapacity uint64) (*dbHandle, error) {
+	h := &dbHandle{db: db, filterCapacity: filterCapacity}
+	h.refCount.Store(1)
 
-	if err := h.chooseLookups(); err != nil {
+	if err := h.updateFilterUse(); err != nil {
 		return nil, errors.Join(err, h.release())
 	}
 
 	return h, nil
 }
 
-func (h *handle) release() error {
-	if h.users.Add(-1) > 0 {
+func (h *dbHandle) release() error {
+	if h.refCount.Add(-1) > 0 {
 		return nil
 	}
 
@@ -54,13 +54,13 @@ func (h *handle) release() error {
 // A View is the database at one moment. It may be used by several goroutines. Views pin memory and
 // files: they are meant to live for a request, or until the state changes.
 type View struct {
-	handle *handle
-	snap   opaque // *pebble.Snapshot
-	closed atomic.Bool
-	kinds  sync.Map // results of HasEvents
+	handle         *dbHandle
+	snap           opaque // *pebble.Snapshot
+	closed         atomic.Bool
+	hasEventsCache sync.Map
 
-	leaves, others iteratorPool // for ScanPrefix and Peek
-	skipFilters    bool         // constant, because it decides the bounds of those iterators
+	leafIterators, otherIterators iteratorPool // for ScanPrefix and Peek
+	skipFilters                   bool         // constant, because it decides the bounds of those iterators
 }
 
 // View returns the database as it is now.
@@ -72,7 +72,7 @@ func (s *Store) View() (*View, error) {
 		return nil, ErrClosed
 	}
 
-	s.db.users.Add(1)
+	s.db.refCount.Add(1)
 	return &View{handle: s.db, snap: dbOf(s.db).NewSnapshot(), skipFilters: s.db.skipFilters.Load()}, nil
 }
 
@@ -83,7 +83,7 @@ func (v *View) Close() error {
 		return nil
 	}
 
-	return errors.Join(v.leaves.close(), v.others.close(), snapshotOf(v).Close(), v.handle.release())
+	return errors.Join(v.leafIterators.close(), v.otherIterators.close(), snapshotOf(v).Close(), v.handle.release())
 }
 
 // Load implements Reader.
@@ -96,11 +96,11 @@ func (v *View) Scan(lower, upper []byte, f func(key, value []byte) error) error 
 
 // ScanBack is Scan from the last key to the first.
 func (v *View) ScanBack(lower, upper []byte, f func(key, value []byte) error) error {
-	return walk(snapshotOf(v), lower, upper, (*pebble.Iterator).Last, (*pebble.Iterator).Prev, f)
+	return iterate(snapshotOf(v), lower, upper, (*pebble.Iterator).Last, (*pebble.Iterator).Prev, f)
 }
 
-// Applied returns the last entry applied in the view.
-func (v *View) Applied() (index, term uint64, err error) {
+// LastApplied returns the last entry applied in the view.
+func (v *View) LastApplied() (index, term uint64, err error) {
 	return loadApplied(snapshotOf(v))
 }
 
@@ -108,24 +108,24 @@ func (v *View) Applied() (index, term uint64, err error) {
 // subject costs only bloom filter checks, as long as the filters fit the cache. Unlike a plain read,
 // it also uses the filters of the last level, which contains nearly all data.
 func (v *View) ScanPrefix(prefix []byte, f func(key, value []byte) error) error {
-	return v.seek(prefix, false, f)
+	return v.scanWithPool(prefix, false, f)
 }
 
 // HasEvents reports whether a province has any event of a kind. Only the first call reads the database.
 func (v *View) HasEvents(p trust.Province, kind uint8) (bool, error) {
 	key := [provinceSize + 1]byte{kind}
 	copy(key[1:], p)
-	if has, known := v.kinds.Load(key); known {
-		return has.(bool), nil
+	if hasEvents, ok := v.hasEventsCache.Load(key); ok {
+		return hasEvents.(bool), nil
 	}
 
-	lower, upper := EventKeys(p, kind, trust.Subject{})
+	lower, upper := EventRange(p, kind, trust.Subject{})
 	err := v.Scan(lower, upper, func(_, _ []byte) error { return errFound })
 	if err != nil && err != errFound {
 		return false, err
 	}
 
-	v.kinds.Store(key, err == errFound)
+	v.hasEventsCache.Store(key, err == errFound)
 	return err == errFound, nil
 }
 
@@ -133,8 +133,8 @@ var errFound = errors.New("found")
 
 // Peek implements Reader. It is cheaper than Load, but keeps an iterator until the view is closed.
 func (v *View) Peek(key []byte, f func(value []byte) error) error {
-	return v.seek(key, true, func(found, value []byte) error {
-		if len(found) != len(key) {
+	return v.scanWithPool(key, true, func(foundKey, value []byte) error {
+		if len(foundKey) != len(key) {
 			return nil
 		}
 
@@ -142,15 +142,15 @@ func (v *View) Peek(key []byte, f func(value []byte) error) error {
 	})
 }
 
-// Digest returns an SM3 over all keys and values: equal on two nodes exactly when their states are
-// equal.
+// Digest returns an SM3 digest of all keys and values. Two nodes have the same digest exactly when
+// their states are equal.
 func (v *View) Digest() (d trust.Digest, err error) {
 	h := sm3.New()
-	var n [8]byte
+	var length [8]byte
 	err = v.Scan(nil, nil, func(key, value []byte) error {
 		for _, b := range [2][]byte{key, value} {
-			binary.BigEndian.PutUint64(n[:], uint64(len(b)))
-			h.Write(n[:])
+			binary.BigEndian.PutUint64(length[:], uint64(len(b)))
+			h.Write(length[:])
 			h.Write(b)
 		}
 

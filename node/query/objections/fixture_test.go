@@ -97,13 +97,13 @@ func (w *world) version(n int) string {
 
 func (w *world) newProvince(code trust.Province) *province {
 	log := slog.New(slog.DiscardHandler)
-	db := trusttest.Must(store.Open(store.Config{FS: store.Disk, Dir: w.TempDir(), Logger: log}))
+	db := trusttest.Must(store.Open(store.Config{FS: store.DiskFS, Dir: w.TempDir(), Logger: log}))
 	empty := trusttest.Must(db.View())
 	defer empty.Close()
 
 	p := &province{w: w, machine: trusttest.Must(state.Load(code, empty)), batch: db.NewBatch()}
 	w.Cleanup(func() {
-		p.batch.Drop()
+		p.batch.Discard()
 		db.Close()
 	})
 

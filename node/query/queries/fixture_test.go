@@ -88,7 +88,7 @@ func newFixture(t testing.TB) *fixture {
 	f.other = trusttest.Must(identifier.NewLicence(cardType, f.police.Code, "A2", 1)).Text()
 
 	log := slog.New(slog.DiscardHandler)
-	db := trusttest.Must(store.Open(store.Config{FS: store.Disk, Dir: t.TempDir(), Logger: log}))
+	db := trusttest.Must(store.Open(store.Config{FS: store.DiskFS, Dir: t.TempDir(), Logger: log}))
 	empty := trusttest.Must(db.View())
 	defer empty.Close()
 
@@ -96,7 +96,7 @@ func newFixture(t testing.TB) *fixture {
 	f.batch = db.NewBatch()
 	f.store = f.honest
 	t.Cleanup(func() {
-		f.batch.Drop()
+		f.batch.Discard()
 		db.Close()
 	})
 

@@ -100,7 +100,7 @@ func (r *Reporter) open(h *feature.Host) error {
 }
 
 func (r *Reporter) diskSize() uint64 {
-	usage, _ := store.Disk.GetDiskUsage(r.host.Config.DataDir) // zero means unknown
+	usage, _ := store.DiskFS.GetDiskUsage(r.host.Config.DataDir) // zero means unknown
 	return usage.TotalBytes
 }
 

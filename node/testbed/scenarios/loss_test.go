@@ -49,7 +49,7 @@ func TestLosingACluster(t *testing.T) {
 		l.loseAll()
 		stopLoad()
 		group.Wait()
-		_, old, err := backup.Inspect(bytes.NewReader(saved), store.Disk, t.TempDir(), nil)
+		_, old, err := backup.Inspect(bytes.NewReader(saved), store.DiskFS, t.TempDir(), nil)
 		if err != nil {
 			t.Fatal(err)
 		}

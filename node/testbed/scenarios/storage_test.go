@@ -183,7 +183,7 @@ func TestStorageOutlivesTheKeyServer(t *testing.T) {
 	}
 
 	h.Restart()
-	_, _, err = backup.Inspect(&saved, store.Disk, t.TempDir(), trusttest.Must(node.OpenStorageKeys(&n.Config)))
+	_, _, err = backup.Inspect(&saved, store.DiskFS, t.TempDir(), trusttest.Must(node.OpenStorageKeys(&n.Config)))
 	if err := errors.Join(err, n.Start()); err != nil {
 		t.Fatal(err)
 	}

@@ -86,7 +86,7 @@ func (r *Report) configuration(o Options) *config.Config {
 		})
 	}
 
-	if _, err := datadir.ReadIdentity(store.Disk, cfg.DataDir); errors.Is(err, state.ErrNeedsNewerRelease) {
+	if _, err := datadir.ReadIdentity(store.DiskFS, cfg.DataDir); errors.Is(err, state.ErrNeedsNewerRelease) {
 		r.add(Problem, "release", err.Error(),
 			advice{
 				operator,
@@ -142,7 +142,7 @@ func (r *Report) holidays(symptom string) {
 // machine looks for reasons why a node does not run. It never binds the node's ports, because the
 // node may be starting.
 func (r *Report) machine(ctx context.Context, cfg *config.Config) {
-	if usage, err := store.Disk.GetDiskUsage(cfg.DataDir); err == nil { // a new node has no directory yet
+	if usage, err := store.DiskFS.GetDiskUsage(cfg.DataDir); err == nil { // a new node has no directory yet
 		r.disk(float64(usage.AvailBytes), float64(usage.TotalBytes))
 	}
 

@@ -80,7 +80,7 @@ func (f *logFiller) write(ctx context.Context, dir string, from, to int) (float6
 		return 0, err
 	}
 
-	s, err := store.Open(store.Config{Dir: dir, Cache: fillCache, Logger: slog.New(slog.DiscardHandler)})
+	s, err := store.Open(store.Config{Dir: dir, CacheSize: fillCache, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return 0, err
 	}
@@ -182,7 +182,7 @@ func anySubject() (s trust.Subject) {
 
 // apply applies the commands. Raft knows nothing of them, so it then resets the applied index.
 func (f *logFiller) apply(s *store.Store, commands <-chan []byte) error {
-	index, term, err := s.Applied()
+	index, term, err := s.LastApplied()
 	if err != nil {
 		return err
 	}
@@ -192,7 +192,7 @@ func (f *logFiller) apply(s *store.Store, commands <-chan []byte) error {
 		return err
 	}
 
-	digestKey := store.DecidedKey(index % state.RetainedDigests)
+	digestKey := store.EntryDigestKey(index % state.RetainedDigests)
 	digest, digestErr := view.Load(digestKey)
 	machine, err := state.Load(f.own.Code, view)
 	view.Close()
@@ -208,7 +208,7 @@ func (f *logFiller) apply(s *store.Store, commands <-chan []byte) error {
 		}
 
 		if err != nil {
-			b.Drop()
+			b.Discard()
 			return err
 		}
 

@@ -96,7 +96,7 @@ func (g *syntheticLog) generate(ctx context.Context) error {
 
 	tables("events-", g.putKeys)
 	if err := group.Wait(); err != nil {
-		b.Drop()
+		b.Discard()
 		return err
 	}
 

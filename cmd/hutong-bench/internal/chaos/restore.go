@@ -38,7 +38,7 @@ func (t *injector) save(ctx context.Context, after time.Duration) {
 			continue
 		}
 
-		label, _, err := backup.Save(store.Disk, file, func(w io.Writer) (int64, error) {
+		label, _, err := backup.Save(store.DiskFS, file, func(w io.Writer) (int64, error) {
 			return n.Client.Snapshot(ctx, t.operator, w)
 		}, nil)
 		if err == nil {
@@ -125,7 +125,7 @@ func (b *savedBackup) inspect() error {
 		return err
 	}
 
-	_, view, err := backup.Inspect(f, store.Disk, dir, nil)
+	_, view, err := backup.Inspect(f, store.DiskFS, dir, nil)
 	if err = errors.Join(err, os.RemoveAll(dir)); err != nil {
 		return fmt.Errorf("%w: %w", ErrWrong, err)
 	}

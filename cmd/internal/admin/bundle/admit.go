@@ -135,7 +135,7 @@ func (in *installation) admitData() error {
 	}
 
 	// The node itself reports a directory whose identity cannot be read.
-	id, err := datadir.ReadIdentity(store.Disk, in.DataDir)
+	id, err := datadir.ReadIdentity(store.DiskFS, in.DataDir)
 	if err == nil &&
 		(in.Mirror != (id.Node == "") || (!in.Mirror && (id.Node != in.Node || id.Province != in.Province))) {
 		return trust.Refuse(

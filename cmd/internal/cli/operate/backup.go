@@ -53,7 +53,7 @@ func backupSave() *cobra.Command {
 			return node.Snapshot(c.Context(), token, &progressWriter{to: w, report: report})
 		}
 
-		label, size, err := backup.Save(store.Disk, args[0], download, progress.Bytes(phrase.New("verifying")))
+		label, size, err := backup.Save(store.DiskFS, args[0], download, progress.Bytes(phrase.New("verifying")))
 		progress.Stop()
 		if err != nil {
 			return err
@@ -156,7 +156,7 @@ func inspectBackup(path string, keys *atrest.Keys, report func(done, total uint6
 
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 
-	label, view, err := backup.Inspect(trackReads(f, report), store.Disk, dir, keys)
+	label, view, err := backup.Inspect(trackReads(f, report), store.DiskFS, dir, keys)
 	if err != nil {
 		return out, fmt.Errorf("inspecting %s: %w", path, err)
 	}
