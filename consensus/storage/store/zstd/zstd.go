@@ -13,7 +13,7 @@ import (
 // CompressBound returns the maximum compressed length of size bytes.
 func CompressBound(size int) int { return size + size>>7 + 128 }
 
-// A Ctx compresses and decompresses. It is for one goroutine at a time.
+// A Ctx compresses and decompresses. It is not safe for concurrent use.
 type Ctx interface {
 	CompressLevel(dst, src []byte, level int) ([]byte, error)
 	DecompressInto(dst, src []byte) (int, error)
@@ -28,8 +28,8 @@ type context struct {
 	decoder *zstd.Decoder
 }
 
-// CompressLevel compresses src into dst, or into new memory where dst is too short. level is that
-// of the C library.
+// CompressLevel compresses src into dst, or into new memory if dst is too short. level is that of
+// the C library.
 func (c *context) CompressLevel(dst, src []byte, level int) (_ []byte, err error) {
 	if c.encoder == nil || c.level != level {
 		c.encoder, err = zstd.NewWriter(
