@@ -205,7 +205,7 @@ type link struct {
 func (l link) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
 	_, out := l.c.ways.Load(l.from)
 	if r, ok := l.c.ways.Load(to); ok && out {
-		return r.(*Registry).replica.Endpoint().Table().Serve(ctx, l.from, kind, request)
+		return r.(*Registry).replica.Endpoint().Handlers().Serve(ctx, l.from, kind, request)
 	}
 
 	return nil, fmt.Errorf("%w: there is no way to %s", transport.ErrNotReached, to)

@@ -19,7 +19,7 @@ import (
 const callForward = "forward"
 
 // This does not compile unless a call can carry the largest command and its framing.
-const _ uint = transport.MaxRequest - (state.MaxCommandBytes + 1<<10)
+const _ uint = transport.MaxRequestBytes - (state.MaxCommandBytes + 1<<10)
 
 // pollInterval is how often a request looks for a leader.
 const pollInterval = 10 * time.Millisecond
@@ -181,7 +181,7 @@ func forwardToLeader(ctx context.Context, link transport.Link, leaderID string, 
 	}
 
 	token, _ := ctx.Value(accessTokenKey{}).(string)
-	resp, err := transport.Ask[forwardResponse](ctx, link, leaderID, callForward, envelope{
+	resp, err := transport.Invoke[forwardResponse](ctx, link, leaderID, callForward, envelope{
 		SpecNumber:  spec.number,
 		Body:        body,
 		AccessToken: token,

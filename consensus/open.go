@@ -53,7 +53,7 @@ func newRegistry(cfg Config) (*Registry, error) {
 	}
 
 	r := &Registry{cfg: cfg, replica: rep, Source: rep.Source(), forwardLimiter: backlog.NewForwardLimiter()}
-	transport.Handle(rep.Endpoint().Table(), callForward, r.handleForward)
+	transport.Handle(rep.Endpoint().Handlers(), callForward, r.handleForward)
 
 	// Parts that work on every node.
 	r.peers = members.OpenPeers(rep, members.PeersConfig{

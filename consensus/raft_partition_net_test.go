@@ -64,7 +64,7 @@ func (l line) Call(ctx context.Context, to, kind string, request []byte) ([]byte
 		return nil, fmt.Errorf("%w: there is no way to %s", transport.ErrNotReached, to)
 	}
 
-	answer, err := r.replica.Endpoint().Table().Serve(ctx, l.from, kind, request)
+	answer, err := r.replica.Endpoint().Handlers().Serve(ctx, l.from, kind, request)
 	if _, back := l.w.way(to, l.from); !back {
 		return nil, errors.New("no way back from " + to)
 	}

@@ -51,7 +51,7 @@ func (l *lines) open(at string) raft.Transport {
 	l.mu.Lock()
 	l.ports[p.address] = p
 	l.mu.Unlock()
-	return transport.NewTraffic(transport.Over(p), nil, slog.New(slog.DiscardHandler))
+	return transport.NewRaftTransport(transport.NewPort(p), nil, slog.New(slog.DiscardHandler))
 }
 
 func (p *linePort) Accept() (net.Conn, error) {

@@ -30,7 +30,7 @@ func TestPlainTrafficStaysOnOneMachine(t *testing.T) {
 		"127.0.0.1":           false,
 		":1":                  false,
 	} {
-		if got := transport.Loopback(address); got != want {
+		if got := transport.IsLoopback(address); got != want {
 			t.Errorf("Loopback(%q) = %v, want %v", address, got, want)
 		}
 	}

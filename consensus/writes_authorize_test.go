@@ -113,7 +113,7 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 			"nothing at all":       {},
 		} {
 			raw := consensustest.Must(transport.Marshal(e))
-			_, err := target.replica.Endpoint().Table().Serve(t.Context(), liar.id, callForward, raw)
+			_, err := target.replica.Endpoint().Handlers().Serve(t.Context(), liar.id, callForward, raw)
 			if codeOf(err) != trust.Malformed {
 				t.Errorf("the leader was handed %s: %v, want %s", name, err, trust.Malformed)
 			}

@@ -44,7 +44,7 @@ func FuzzForwarded(f *testing.F) {
 
 	closed := closedRegistry(Config{})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		reply, err := closed.replica.Endpoint().Table().Serve(context.Background(), "n2", callForward, b)
+		reply, err := closed.replica.Endpoint().Handlers().Serve(context.Background(), "n2", callForward, b)
 		if (reply == nil) == (err == nil) {
 			t.Errorf("answer(%x) = %x, %v, want one of the two", b, reply, err)
 		}

@@ -102,7 +102,7 @@ func closedRegistry(cfg Config) *Registry {
 	core := replica.New(cfg)
 	core.Supervisor().Drain(time.Second)
 	r := &Registry{cfg: cfg, replica: core, Source: core.Source(), peers: &members.Peers{}}
-	transport.Handle(core.Endpoint().Table(), callForward, r.handleForward)
+	transport.Handle(core.Endpoint().Handlers(), callForward, r.handleForward)
 	return r
 }
 
@@ -115,7 +115,7 @@ func forwardOnce(ctx context.Context, link transport.Link, to string, q any) (st
 type directLink struct{ to *Registry }
 
 func (l directLink) Call(ctx context.Context, _, kind string, request []byte) ([]byte, error) {
-	return l.to.replica.Endpoint().Table().Serve(ctx, "n2", kind, request)
+	return l.to.replica.Endpoint().Handlers().Serve(ctx, "n2", kind, request)
 }
 
 // A request is the struct that an exported method of the verifier, the manager or the operator

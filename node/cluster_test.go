@@ -59,7 +59,7 @@ func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 		member, err := config.Load(nodes[0].ConfigFile)
 		check(err)
 		request := func(from string) ([]byte, error) {
-			return transport.Ask[[]byte](ctx, holder.LinkFrom(from), cfg.Node, "subject-key", key.Digest())
+			return transport.Invoke[[]byte](ctx, holder.LinkFrom(from), cfg.Node, "subject-key", key.Digest())
 		}
 
 		if got, err := request(member.Node); err != nil || len(got) != 0 {

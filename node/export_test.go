@@ -22,7 +22,7 @@ func (n *Node) Leads() bool {
 func (n *Node) LinkFrom(from string) transport.Link { return openLink{n.clusterCalls, from} }
 
 type openLink struct {
-	table transport.Table
+	table transport.HandlerTable
 	from  string
 }
 

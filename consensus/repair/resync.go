@@ -152,7 +152,7 @@ func findMajority(ctx context.Context, agreement *replica.Agreement, selfID stri
 func fetchState(ctx context.Context, rep *replica.Replica, sourceID string, progress func(done, total uint64)) error {
 	archive := rep.Store().ReceiveArchive()
 	for offset, hasMore := uint64(0), true; hasMore; offset += statePieceBytes {
-		resp, err := transport.Ask[stateResponse](ctx, rep.Endpoint(), sourceID, callState, stateRequest{Offset: offset})
+		resp, err := transport.Invoke[stateResponse](ctx, rep.Endpoint(), sourceID, callState, stateRequest{Offset: offset})
 		if err == nil {
 			_, err = archive.Write(resp.Piece)
 		}
@@ -200,7 +200,7 @@ func fetchState(ctx context.Context, rep *replica.Replica, sourceID string, prog
 // unfinished transfer.
 func ServeState(rep *replica.Replica, log *slog.Logger) (stop func()) {
 	s := &stateSender{store: rep.Store(), supervisor: rep.Supervisor(), log: log}
-	transport.Handle(rep.Endpoint().Table(), callState, s.handleStateRequest)
+	transport.Handle(rep.Endpoint().Handlers(), callState, s.handleStateRequest)
 	return s.release
 }
 

@@ -40,33 +40,33 @@ const (
 // A CallPort is the Link of a running cluster. It sends calls as HTTP/1.1 over mutually
 // authenticated connections. net/http keeps the connections open and propagates cancellation.
 type CallPort struct {
-	table   *Table
+	table   *HandlerTable
 	connect func(id string, timeout time.Duration) (net.Conn, error)
 	clients map[string]*http.Transport // by kind
 
-	server   http.Server
-	listener connListener
-	ended    chan struct{} // closed when the server has stopped
+	server     http.Server
+	listener   connListener
+	serverDone chan struct{} // closed when the server has stopped
 
-	mu     sync.Mutex
-	quotas map[string]*quota // by member; bounded by the members that the cluster ever had
+	mu             sync.Mutex
+	quotasByMember map[string]*callerQuota // bounded by the number of members that the cluster has ever had
 }
 
-// A quota bounds the connections and the request bytes of one calling member.
-type quota struct{ conns, bytes *semaphore.Weighted }
+// A callerQuota bounds the connections and the request bytes of one calling member.
+type callerQuota struct{ conns, bytes *semaphore.Weighted }
 
-// OpenCalls serves t on the connections given to ServeConn, and dials other members with connect.
-// The CallPort sends only kinds that t has.
-func OpenCalls(t *Table, connect func(id string, timeout time.Duration) (net.Conn, error), log *slog.Logger) *CallPort {
+// NewCallPort serves handlers on the connections given to ServeConn, and dials other members with
+// connect. The CallPort sends only the kinds of calls that have a handler.
+func NewCallPort(handlers *HandlerTable, connect func(id string, timeout time.Duration) (net.Conn, error), log *slog.Logger) *CallPort {
 	p := &CallPort{
-		table:    t,
-		connect:  connect,
-		clients:  map[string]*http.Transport{},
-		quotas:   map[string]*quota{},
-		listener: connListener{conns: make(chan net.Conn), closed: make(chan struct{})},
-		ended:    make(chan struct{}),
+		table:          handlers,
+		connect:        connect,
+		clients:        map[string]*http.Transport{},
+		quotasByMember: map[string]*callerQuota{},
+		listener:       connListener{conns: make(chan net.Conn), closed: make(chan struct{})},
+		serverDone:     make(chan struct{}),
 	}
-	for kind := range t.handlers {
+	for kind := range handlers.handlers {
 		p.clients[kind] = &http.Transport{
 			DialContext:         p.dial,
 			DisableCompression:  true,
@@ -88,7 +88,7 @@ func OpenCalls(t *Table, connect func(id string, timeout time.Duration) (net.Con
 	}
 
 	go func() {
-		defer close(p.ended)
+		defer close(p.serverDone)
 		_ = p.server.Serve(p.listener) // until Close
 	}()
 
@@ -104,14 +104,14 @@ func (p *CallPort) Close(timeout time.Duration) {
 		_ = p.server.Close()
 	}
 
-	<-p.ended
+	<-p.serverDone
 	for _, c := range p.clients {
 		c.CloseIdleConnections()
 	}
 }
 
 // Call implements Link.
-func (p *CallPort) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
+func (p *CallPort) Call(ctx context.Context, memberID, kind string, request []byte) ([]byte, error) {
 	client := p.clients[kind]
 	if client == nil {
 		return nil, fmt.Errorf("%w: there is no call %q", ErrNotReached, kind)
@@ -120,35 +120,35 @@ func (p *CallPort) Call(ctx context.Context, to, kind string, request []byte) ([
 	ctx, cancel := context.WithTimeout(ctx, callTimeout+time.Duration(len(request)/minBandwidth)*time.Second)
 	defer cancel()
 
-	q, err := http.NewRequestWithContext(
+	req, err := http.NewRequestWithContext(
 		ctx,
 		http.MethodPost,
-		"http://"+hex.EncodeToString([]byte(to))+"/"+kind,
+		"http://"+hex.EncodeToString([]byte(memberID))+"/"+kind,
 		bytes.NewReader(request),
 	)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %v", ErrNotReached, err)
 	}
 
-	resp, err := client.RoundTrip(q)
+	resp, err := client.RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
 
-	response, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse+1))
+	response, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
 	switch {
 	case err != nil:
 		return nil, err
-	case len(response) > maxResponse:
-		return nil, fmt.Errorf("a response of more than %d bytes", maxResponse)
+	case len(response) > maxResponseBytes:
+		return nil, fmt.Errorf("a response of more than %d bytes", maxResponseBytes)
 	case resp.StatusCode == http.StatusOK:
 		return response, nil
 	case resp.StatusCode == http.StatusUnprocessableEntity:
 		return nil, &trust.Refusal{Code: trust.RefusalCode(resp.Header.Get(refusalHeader)), Detail: string(response)}
 	}
 
-	return nil, fmt.Errorf("%s says: %.1000s", to, response)
+	return nil, fmt.Errorf("%s says: %.1000s", memberID, response)
 }
 
 // refusalHeader carries the code of a refusal; the detail is the body.
@@ -173,35 +173,35 @@ func (p *CallPort) dial(_ context.Context, _, address string) (net.Conn, error) 
 // A callerConn is a connection on which a member calls this node.
 type callerConn struct {
 	net.Conn
-	from  string
-	quota *quota
-	leave func()
+	callerID     string
+	quota        *callerQuota
+	releaseQuota func()
 }
 
-type callerKey struct{} // of the *guestConn in a request's context
+type callerKey struct{} // context key for a request's *callerConn
 
 // Close releases the quota and closes the connection. It is idempotent.
 func (c *callerConn) Close() error {
-	c.leave()
+	c.releaseQuota()
 	return c.Conn.Close()
 }
 
 // ServeConn takes ownership of a member's connection and serves calls on it in the background.
-func (p *CallPort) ServeConn(conn net.Conn, from string) error {
+func (p *CallPort) ServeConn(conn net.Conn, callerID string) error {
 	p.mu.Lock()
-	g := p.quotas[from]
-	if g == nil {
-		g = &quota{conns: semaphore.NewWeighted(maxCallerConns), bytes: semaphore.NewWeighted(maxCallerBytes)}
-		p.quotas[from] = g
+	quota := p.quotasByMember[callerID]
+	if quota == nil {
+		quota = &callerQuota{conns: semaphore.NewWeighted(maxCallerConns), bytes: semaphore.NewWeighted(maxCallerBytes)}
+		p.quotasByMember[callerID] = quota
 	}
 
 	p.mu.Unlock()
-	if !g.conns.TryAcquire(1) {
+	if !quota.conns.TryAcquire(1) {
 		conn.Close()
-		return fmt.Errorf("%s has %d connections for calls already", from, maxCallerConns)
+		return fmt.Errorf("%s has %d connections for calls already", callerID, maxCallerConns)
 	}
 
-	c := &callerConn{Conn: conn, from: from, quota: g, leave: sync.OnceFunc(func() { g.conns.Release(1) })}
+	c := &callerConn{Conn: conn, callerID: callerID, quota: quota, releaseQuota: sync.OnceFunc(func() { quota.conns.Release(1) })}
 	select {
 	case p.listener.conns <- c:
 		return nil
@@ -218,28 +218,28 @@ type connListener struct {
 }
 
 // Accept returns the next connection.
-func (t connListener) Accept() (net.Conn, error) {
+func (l connListener) Accept() (net.Conn, error) {
 	select {
-	case conn := <-t.conns:
+	case conn := <-l.conns:
 		return conn, nil
-	case <-t.closed:
+	case <-l.closed:
 		return nil, net.ErrClosed
 	}
 }
 
 // Close unblocks Accept. The server calls it once.
-func (t connListener) Close() error {
-	close(t.closed)
+func (l connListener) Close() error {
+	close(l.closed)
 	return nil
 }
 
 // Addr returns an empty address, because another listener accepted the connections.
-func (t connListener) Addr() net.Addr { return &net.TCPAddr{} }
+func (l connListener) Addr() net.Addr { return &net.TCPAddr{} }
 
 // ServeHTTP serves one call.
-func (p *CallPort) ServeHTTP(w http.ResponseWriter, q *http.Request) {
-	caller := q.Context().Value(callerKey{}).(*callerConn)
-	response, err := p.serve(http.NewResponseController(w), q, caller)
+func (p *CallPort) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	caller := r.Context().Value(callerKey{}).(*callerConn)
+	response, err := p.serveCall(http.NewResponseController(w), r, caller)
 	status := http.StatusOK
 	w.Header().Set("Content-Type", "application/cbor")
 	if refusal, refused := trust.AsRefusal(err); refused {
@@ -256,30 +256,30 @@ func (p *CallPort) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	_, _ = w.Write(response) // the caller sees the failure itself
 }
 
-func (p *CallPort) serve(control *http.ResponseController, q *http.Request, caller *callerConn) ([]byte, error) {
+func (p *CallPort) serveCall(controller *http.ResponseController, r *http.Request, caller *callerConn) ([]byte, error) {
 	// also bounds draining the body after a refusal
-	if err := control.SetReadDeadline(time.Now().Add(StepTimeout)); err != nil {
+	if err := controller.SetReadDeadline(time.Now().Add(StepTimeout)); err != nil {
 		return nil, err
 	}
 
-	if q.ContentLength < 0 || q.ContentLength > MaxRequest {
-		return nil, trust.Refuse(trust.TooLarge, "a call of %d bytes, want at most %d", q.ContentLength, MaxRequest)
+	if r.ContentLength < 0 || r.ContentLength > MaxRequestBytes {
+		return nil, trust.Refuse(trust.TooLarge, "a call of %d bytes, want at most %d", r.ContentLength, MaxRequestBytes)
 	}
 
-	if err := caller.quota.bytes.Acquire(q.Context(), q.ContentLength); err != nil {
+	if err := caller.quota.bytes.Acquire(r.Context(), r.ContentLength); err != nil {
 		return nil, err
 	}
 
-	defer caller.quota.bytes.Release(q.ContentLength)
+	defer caller.quota.bytes.Release(r.ContentLength)
 
-	request := make([]byte, q.ContentLength)
+	request := make([]byte, r.ContentLength)
 	for rest := request; len(rest) > 0; {
 		piece := rest[:min(len(rest), pieceBytes)]
-		if err := control.SetReadDeadline(time.Now().Add(StepTimeout)); err != nil {
+		if err := controller.SetReadDeadline(time.Now().Add(StepTimeout)); err != nil {
 			return nil, err
 		}
 
-		if _, err := io.ReadFull(q.Body, piece); err != nil {
+		if _, err := io.ReadFull(r.Body, piece); err != nil {
 			return nil, fmt.Errorf("reading a call: %w", err)
 		}
 
@@ -288,13 +288,13 @@ func (p *CallPort) serve(control *http.ResponseController, q *http.Request, call
 
 	// From here on the server reads in the background to detect cancellation, however long the
 	// handler takes.
-	if err := control.SetReadDeadline(time.Time{}); err != nil {
+	if err := controller.SetReadDeadline(time.Time{}); err != nil {
 		return nil, err
 	}
 
-	if _, err := q.Body.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+	if _, err := r.Body.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		return nil, trust.Refuse(trust.Malformed, "a call is longer than its declared length")
 	}
 
-	return p.table.Serve(q.Context(), caller.from, strings.TrimPrefix(q.URL.Path, "/"), request)
+	return p.table.Serve(r.Context(), caller.callerID, strings.TrimPrefix(r.URL.Path, "/"), request)
 }

@@ -24,7 +24,7 @@ type word struct {
 
 // callers are two call ports in a bubble: n1 calls n2 over connections in memory.
 type callers struct {
-	table        Table
+	table        HandlerTable
 	caller, port *CallPort
 	dialled      atomic.Int32
 	down         atomic.Bool
@@ -35,8 +35,8 @@ func newCallers(t *testing.T, answer func(ctx context.Context, from string, q wo
 	log := slog.New(slog.DiscardHandler)
 	Handle(&c.table, "say", answer)
 	Handle(&c.table, "other", answer)
-	c.port = OpenCalls(&c.table, nil, log)
-	c.caller = OpenCalls(&c.table, func(id string, _ time.Duration) (net.Conn, error) {
+	c.port = NewCallPort(&c.table, nil, log)
+	c.caller = NewCallPort(&c.table, func(id string, _ time.Duration) (net.Conn, error) {
 		if id != "n2" || c.down.Load() {
 			return nil, errors.New("nobody is there")
 		}
@@ -56,7 +56,7 @@ func newCallers(t *testing.T, answer func(ctx context.Context, from string, q wo
 }
 
 func (c *callers) say(ctx context.Context, text string) (string, error) {
-	a, err := Ask[word](ctx, c.caller, "n2", "say", word{Text: text})
+	a, err := Invoke[word](ctx, c.caller, "n2", "say", word{Text: text})
 	return a.Text, err
 }
 
@@ -71,13 +71,13 @@ func TestCallOutcomes(t *testing.T) {
 			case "fail":
 				return word{}, errors.New("no luck")
 			case "long":
-				return word{Text: strings.Repeat("x", maxResponse)}, nil
+				return word{Text: strings.Repeat("x", maxResponseBytes)}, nil
 			}
 
 			return word{Text: from + " said " + q.Text}, nil
 		})
 
-		large := strings.Repeat("y", maxResponse-100)
+		large := strings.Repeat("y", maxResponseBytes-100)
 		for _, said := range []string{"hello", "", large} {
 			if got, err := c.say(t.Context(), said); err != nil || got != "n1 said "+said {
 				t.Errorf("say(%.20q) = %.40q, %v, want it answered", said, got, err)
@@ -102,11 +102,11 @@ func TestCallOutcomes(t *testing.T) {
 			t.Errorf("%d connections for calls in turn, want 1", n)
 		}
 
-		if _, err := c.say(t.Context(), strings.Repeat("z", MaxRequest)); codeOf(err) != trust.TooLarge {
+		if _, err := c.say(t.Context(), strings.Repeat("z", MaxRequestBytes)); codeOf(err) != trust.TooLarge {
 			t.Errorf("say(more than the largest request) = %v, want %s", err, trust.TooLarge)
 		}
 
-		if _, err := Ask[word](t.Context(), c.caller, "n7", "say", word{}); !errors.Is(err, ErrNotReached) {
+		if _, err := Invoke[word](t.Context(), c.caller, "n7", "say", word{}); !errors.Is(err, ErrNotReached) {
 			t.Errorf("calling a node that is not there = %v, want ErrNotReached", err)
 		}
 
@@ -177,7 +177,7 @@ func TestCallsOfOneKindHoldUpNoOther(t *testing.T) {
 		}
 
 		synctest.Wait()
-		if a, err := Ask[word](t.Context(), c.caller, "n2", "other", word{Text: "x"}); err != nil || a.Text != "x" {
+		if a, err := Invoke[word](t.Context(), c.caller, "n2", "other", word{Text: "x"}); err != nil || a.Text != "x" {
 			t.Errorf("a call of another kind = %q, %v, want its answer", a.Text, err)
 		}
 
@@ -191,7 +191,7 @@ func TestCallsOfOneKindHoldUpNoOther(t *testing.T) {
 		c.port.mu.Lock()
 		defer c.port.mu.Unlock()
 
-		if !c.port.quotas["n1"].conns.TryAcquire(maxCallerConns) {
+		if !c.port.quotasByMember["n1"].conns.TryAcquire(maxCallerConns) {
 			t.Error("connections are open after a minute without a call, want none")
 		}
 	})
@@ -268,15 +268,15 @@ func codeOf(err error) trust.RefusalCode {
 }
 
 func TestRemovedNodeIsNotServed(t *testing.T) {
-	var table Table
+	var table HandlerTable
 	served := 0
 	removed := ""
-	Handle(&table, "count", func(context.Context, string, Nothing) (int, error) {
+	Handle(&table, "count", func(context.Context, string, Empty) (int, error) {
 		served++
 		return served, nil
 	})
 
-	table.Exclude(func(id string) bool { return id == removed })
+	table.RejectRemoved(func(id string) bool { return id == removed })
 	for _, removed = range []string{"b", "a"} {
 		_, err := table.Serve(t.Context(), "a", "count", []byte{0x80})
 		if served != 1 || (err != nil) != (removed == "a") {

@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// MaxRequest bounds a request: the largest command of the registry and its framing.
-	MaxRequest = 24<<20 + 1<<10
-	// maxResponse bounds the response to a call. A full page of records of use must fit.
-	maxResponse = 4 << 20
+	// MaxRequestBytes bounds a request: the largest command of the registry and its framing.
+	MaxRequestBytes = 24<<20 + 1<<10
+	// maxResponseBytes bounds the response to a call. A full page of usage records must fit.
+	maxResponseBytes = 4 << 20
 )
 
 // ErrNotReached is returned when a call did not reach the member: it had no effect.
@@ -26,73 +26,73 @@ type Link interface {
 	// Call sends a request to a member and returns its response. A rejection by the member is a
 	// *trust.Refusal with its code. If the error wraps ErrNotReached, the call had no effect. After
 	// any other error the effect is unknown.
-	Call(ctx context.Context, to, kind string, request []byte) (response []byte, err error)
+	Call(ctx context.Context, memberID, kind string, request []byte) (response []byte, err error)
 }
 
-// A Table maps kinds of calls to handlers. The zero value is empty.
-type Table struct {
-	handlers map[string]handler
-	removed  func(id string) bool
+// A HandlerTable maps kinds of calls to handlers. The zero value is empty.
+type HandlerTable struct {
+	handlers  map[string]handler
+	isRemoved func(id string) bool
 }
 
-// Exclude makes the table reject every call of a removed node, which may still have an open
-// connection. It must precede OpenCalls.
-func (t *Table) Exclude(removed func(id string) bool) { t.removed = removed }
+// RejectRemoved makes the table reject every call from a removed node, which may still have an open
+// connection. It must be called before NewCallPort.
+func (t *HandlerTable) RejectRemoved(isRemoved func(id string) bool) { t.isRemoved = isRemoved }
 
-// A handler serves a call of the authenticated member from.
-type handler func(ctx context.Context, from string, request []byte) (response []byte, err error)
+// A handler serves a call from the authenticated member callerID.
+type handler func(ctx context.Context, callerID string, request []byte) (response []byte, err error)
 
-// Nothing is an empty request.
-type Nothing struct {
+// Empty is an empty request.
+type Empty struct {
 	_ struct{} `cbor:",toarray"`
 }
 
-// Handle registers the handler for a kind of call. It must precede OpenCalls. Requests and
-// responses are CBOR; Q and A should be structs that encode as arrays. The handler's context is
-// canceled when the caller gives up.
-func Handle[Q, A any](t *Table, kind string, handle func(ctx context.Context, from string, q Q) (A, error)) {
+// Handle registers the handler for a kind of call. It must be called before NewCallPort. Requests
+// and responses are CBOR; Req and Resp should be structs that encode as arrays. The handler's
+// context is canceled when the caller gives up.
+func Handle[Req, Resp any](t *HandlerTable, kind string, handle func(ctx context.Context, callerID string, req Req) (Resp, error)) {
 	if t.handlers == nil {
 		t.handlers = map[string]handler{}
 	}
 
-	t.handlers[kind] = func(ctx context.Context, from string, request []byte) ([]byte, error) {
-		var q Q
-		if err := Unmarshal(request, &q); err != nil {
+	t.handlers[kind] = func(ctx context.Context, callerID string, request []byte) ([]byte, error) {
+		var req Req
+		if err := Unmarshal(request, &req); err != nil {
 			return nil, trust.Refuse(trust.Malformed, "a call %q: %v", kind, err)
 		}
 
-		a, err := handle(ctx, from, q)
+		resp, err := handle(ctx, callerID, req)
 		if err != nil {
 			return nil, err
 		}
 
-		return Marshal(a)
+		return Marshal(resp)
 	}
 }
 
-// Ask calls a member and decodes its response. It returns the errors of Link.Call.
-func Ask[A any](ctx context.Context, link Link, to, kind string, q any) (a A, err error) {
-	request, err := Marshal(q)
+// Invoke calls a member and decodes its response. It returns the errors of Link.Call.
+func Invoke[Resp any](ctx context.Context, link Link, memberID, kind string, req any) (resp Resp, err error) {
+	request, err := Marshal(req)
 	if err != nil {
-		return a, fmt.Errorf("%w: encoding a call %q: %v", ErrNotReached, kind, err)
+		return resp, fmt.Errorf("%w: encoding a call %q: %v", ErrNotReached, kind, err)
 	}
 
-	response, err := link.Call(ctx, to, kind, request)
+	response, err := link.Call(ctx, memberID, kind, request)
 	if err != nil {
-		return a, fmt.Errorf("calling %.100q for %s: %w", to, kind, err)
+		return resp, fmt.Errorf("calling %.100q for %s: %w", memberID, kind, err)
 	}
 
-	if err := Unmarshal(response, &a); err != nil {
-		return a, fmt.Errorf("reading the response of %.100q to a call %q: %v", to, kind, err)
+	if err := Unmarshal(response, &resp); err != nil {
+		return resp, fmt.Errorf("reading the response of %.100q to a call %q: %v", memberID, kind, err)
 	}
 
-	return a, nil
+	return resp, nil
 }
 
-// Serve dispatches a call of the member from. Every Link delivers to it.
-func (t *Table) Serve(ctx context.Context, from, kind string, request []byte) ([]byte, error) {
-	if t.removed != nil && t.removed(from) {
-		return nil, trust.Refuse(trust.NotReady, "%s was removed from the cluster", from)
+// Serve dispatches a call from the member callerID. Every Link delivers its calls to Serve.
+func (t *HandlerTable) Serve(ctx context.Context, callerID, kind string, request []byte) ([]byte, error) {
+	if t.isRemoved != nil && t.isRemoved(callerID) {
+		return nil, trust.Refuse(trust.NotReady, "%s was removed from the cluster", callerID)
 	}
 
 	handle := t.handlers[kind]
@@ -100,15 +100,15 @@ func (t *Table) Serve(ctx context.Context, from, kind string, request []byte) ([
 		return nil, trust.Refuse(trust.Malformed, "there is no call %.100q", kind)
 	}
 
-	if len(request) > MaxRequest {
+	if len(request) > MaxRequestBytes {
 		return nil, trust.Refuse(trust.TooLarge, "a call %q of %d bytes, want at most %d",
-			kind, len(request), MaxRequest)
+			kind, len(request), MaxRequestBytes)
 	}
 
-	response, err := handle(ctx, from, request)
-	if err == nil && len(response) > maxResponse {
+	response, err := handle(ctx, callerID, request)
+	if err == nil && len(response) > maxResponseBytes {
 		return nil, fmt.Errorf("the response to a call %q has %d bytes, want at most %d",
-			kind, len(response), maxResponse)
+			kind, len(response), maxResponseBytes)
 	}
 
 	return response, err
@@ -117,48 +117,48 @@ func (t *Table) Serve(ctx context.Context, from, kind string, request []byte) ([
 // An Endpoint is a node's Table together with its Link, which may be set after the handlers are
 // registered.
 type Endpoint struct {
-	table Table
-	link  Link
+	handlers HandlerTable
+	link     Link
 }
 
 // NewEndpoint returns an Endpoint with a copy of t. link may be nil.
-func NewEndpoint(t Table, link Link) *Endpoint {
-	return &Endpoint{Table{handlers: maps.Clone(t.handlers)}, link}
+func NewEndpoint(t HandlerTable, link Link) *Endpoint {
+	return &Endpoint{HandlerTable{handlers: maps.Clone(t.handlers)}, link}
 }
 
-// Table returns the handlers.
-func (e *Endpoint) Table() *Table { return &e.table }
+// Handlers returns the handlers.
+func (e *Endpoint) Handlers() *HandlerTable { return &e.handlers }
 
 // SetLink sets the link. It must precede the first call.
 func (e *Endpoint) SetLink(link Link) { e.link = link }
 
 // Call implements Link.
-func (e *Endpoint) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
+func (e *Endpoint) Call(ctx context.Context, memberID, kind string, request []byte) ([]byte, error) {
 	if e.link == nil {
 		return nil, fmt.Errorf("%w: there is no link to other nodes", ErrNotReached)
 	}
 
-	return e.link.Call(ctx, to, kind, request)
+	return e.link.Call(ctx, memberID, kind, request)
 }
 
 // PollTimeout is how long a member has to respond to a poll.
 const PollTimeout = 2 * time.Second
 
-// Poll calls ask concurrently for all ids, with a context that expires after PollTimeout. It
+// Poll calls query concurrently for all ids, with a context that expires after PollTimeout. It
 // returns the successful results by id.
-func Poll[A any](ctx context.Context, ids []string, ask func(ctx context.Context, id string) (A, error)) map[string]A {
+func Poll[Resp any](ctx context.Context, ids []string, query func(ctx context.Context, id string) (Resp, error)) map[string]Resp {
 	ctx, cancel := context.WithTimeout(ctx, PollTimeout)
 	defer cancel()
 
 	var wg sync.WaitGroup
 	var mu sync.Mutex
-	results := map[string]A{}
+	results := map[string]Resp{}
 	for _, id := range ids {
 		wg.Go(func() {
-			if a, err := ask(ctx, id); err == nil {
+			if resp, err := query(ctx, id); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
-				results[id] = a
+				results[id] = resp
 			}
 		})
 	}

@@ -17,17 +17,17 @@ type SecureConn interface {
 
 // A Channel is a mutually authenticated protocol that replaces TLS. It must be safe for concurrent use.
 type Channel interface {
-	// Secure wraps raw without I/O. The handshake must verify the peer's certificates, pass their
-	// node to check, and fail if check fails.
-	Secure(raw net.Conn, server bool, check func(p trust.Province, id string) error) SecureConn
-	// Expires returns when this node's certificates expire.
+	// Secure wraps raw without I/O. The handshake must verify the peer's certificates, pass the
+	// node that they identify to checkPeer, and fail if checkPeer fails.
+	Secure(raw net.Conn, isServer bool, checkPeer func(p trust.Province, id string) error) SecureConn
+	// ExpiresAt returns when this node's certificates expire.
 	Expires() time.Time
 }
 
 // Errors that a Channel's handshake wraps, so that the operator gets the right remedy.
 var (
-	// ErrOtherProtocol is returned when the peer does not speak the Channel's protocol.
-	ErrOtherProtocol = errors.New("either all nodes have cluster in tlcp.connections or none")
+	// ErrProtocolMismatch is returned when the peer does not speak the Channel's protocol.
+	ErrProtocolMismatch = errors.New("either all nodes have cluster in tlcp.connections or none")
 	// ErrExpired is returned when the peer's certificate is not in force.
 	ErrExpired = errors.New("the peer's certificate is not in force")
 	// ErrNoKeys is returned when either side cannot use its keys.

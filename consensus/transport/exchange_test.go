@@ -9,7 +9,7 @@ import (
 )
 
 func TestExchange(t *testing.T) {
-	data := make([]byte, maxExchange/2)
+	data := make([]byte, maxAppendBytes/2)
 	for name, c := range map[string]struct {
 		entries, accepted, want uint64
 		delay                   time.Duration
@@ -27,7 +27,7 @@ func TestExchange(t *testing.T) {
 				q.Entries = append(q.Entries, &raft.Log{Index: i + 1, Term: 2 * (i + 1), Data: data})
 			}
 
-			err := exchange(q, func(p *raft.AppendEntriesRequest) (bool, error) {
+			err := sendInParts(q, func(p *raft.AppendEntriesRequest) (bool, error) {
 				end := last + uint64(len(p.Entries))
 				if p.PrevLogEntry != last ||
 					p.PrevLogTerm != 2*last ||

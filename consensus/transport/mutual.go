@@ -33,42 +33,42 @@ const nodeScheme = "hutong-node"
 // ErrWrongPeer is returned when the other end of a connection is not the expected member.
 var ErrWrongPeer = errors.New("the peer is not the expected node")
 
-// mutual is TCP with mutual TLS 1.3. The dialer verifies that it reached the member at that
+// mutualTLSLayer is TCP with mutual TLS 1.3. The dialer verifies that it reached the member at that
 // address, and the listener that the dialer is a member. Sessions are not resumed, so every
 // connection is checked.
-type mutual struct {
+type mutualTLSLayer struct {
 	net.Listener
-	network     Network // nil: TCP
-	advertise   string
-	own         trust.Province
-	credentials Credentials
-	channel     Channel // if set, it replaces TLS and credentials
-	members     Members
-	removed     func(id string) bool // may be nil
-	recheck     time.Duration        // how long a connection is trusted before its member is looked up again
+	network         Network // nil selects TCP
+	advertiseAddr   string
+	localProvince   trust.Province
+	credentials     Credentials
+	channel         Channel // if set, it replaces TLS and credentials
+	members         MembersFunc
+	isRemoved       func(id string) bool // may be nil
+	recheckInterval time.Duration        // how long a connection is trusted before its member is looked up again
 }
 
-// memberRecheck is how long a node that was removed may still use a connection that it has.
-const memberRecheck = time.Second
+// memberRecheckInterval is how long a node that was removed may still use an existing connection.
+const memberRecheckInterval = time.Second
 
 // Addr returns the address under which the other nodes reach this one.
-func (m *mutual) Addr() net.Addr { return address(m.advertise) }
+func (m *mutualTLSLayer) Addr() net.Addr { return hostPortAddr(m.advertiseAddr) }
 
 // Dial connects to the member at an address, and to nobody else.
-func (m *mutual) Dial(ctx context.Context, to raft.ServerAddress) (net.Conn, error) {
-	want, err := m.members.At(to)
+func (m *mutualTLSLayer) Dial(ctx context.Context, addr raft.ServerAddress) (net.Conn, error) {
+	expectedID, err := m.members.IDByAddress(addr)
 	if err != nil {
 		return nil, err
 	}
 
-	raw, err := OrTCP(m.network).Dial(ctx, string(to))
+	raw, err := NetworkOrTCP(m.network).Dial(ctx, string(addr))
 	if err != nil {
-		return nil, fmt.Errorf("connecting to %s: %w", want, err)
+		return nil, fmt.Errorf("connecting to %s: %w", expectedID, err)
 	}
 
-	conn, err := m.client(raw, func(id string) error {
-		if id != want {
-			return fmt.Errorf("%w: %s is at %s, want %s", ErrWrongPeer, id, to, want)
+	conn, err := m.wrapClient(raw, func(id string) error {
+		if id != expectedID {
+			return fmt.Errorf("%w: %s is at %s, want %s", ErrWrongPeer, id, addr, expectedID)
 		}
 
 		return nil
@@ -79,7 +79,7 @@ func (m *mutual) Dial(ctx context.Context, to raft.ServerAddress) (net.Conn, err
 
 	if err != nil {
 		raw.Close()
-		return nil, fmt.Errorf("connecting to %s: %w", want, err)
+		return nil, fmt.Errorf("connecting to %s: %w", expectedID, err)
 	}
 
 	return conn, nil
@@ -87,17 +87,17 @@ func (m *mutual) Dial(ctx context.Context, to raft.ServerAddress) (net.Conn, err
 
 // Accept returns the next connection. The handshake happens on the first Read, so a silent client
 // does not block the listener.
-func (m *mutual) Accept() (net.Conn, error) {
+func (m *mutualTLSLayer) Accept() (net.Conn, error) {
 	raw, err := m.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
 
-	a := &accepted{from: m}
-	a.SecureConn = m.server(raw, func(id string) error {
-		a.id = id
-		a.checked = time.Now()
-		if m.removed != nil && m.removed(id) {
+	conn := &inboundConn{layer: m}
+	conn.SecureConn = m.wrapServer(raw, func(id string) error {
+		conn.peerID = id
+		conn.checkedAt = time.Now()
+		if m.isRemoved != nil && m.isRemoved(id) {
 			return nil
 		}
 
@@ -105,50 +105,50 @@ func (m *mutual) Accept() (net.Conn, error) {
 		return err
 	})
 
-	return a, nil
+	return conn, nil
 }
 
-func (m *mutual) client(raw net.Conn, check func(id string) error) (SecureConn, error) {
+func (m *mutualTLSLayer) wrapClient(raw net.Conn, checkPeer func(id string) error) (SecureConn, error) {
 	if m.channel != nil {
-		return m.channel.Secure(raw, false, m.inProvince(check)), nil
+		return m.channel.Secure(raw, false, m.withProvinceCheck(checkPeer)), nil
 	}
 
-	c, err := m.settings(x509.ExtKeyUsageServerAuth, check)
+	cfg, err := m.tlsConfig(x509.ExtKeyUsageServerAuth, checkPeer)
 	if err != nil {
 		return nil, err
 	}
 
-	return tls.Client(raw, c), nil
+	return tls.Client(raw, cfg), nil
 }
 
-func (m *mutual) server(raw net.Conn, check func(id string) error) SecureConn {
+func (m *mutualTLSLayer) wrapServer(raw net.Conn, checkPeer func(id string) error) SecureConn {
 	if m.channel != nil {
-		return m.channel.Secure(raw, true, m.inProvince(check))
+		return m.channel.Secure(raw, true, m.withProvinceCheck(checkPeer))
 	}
 
 	return tls.Server(raw, &tls.Config{
 		MinVersion: tls.VersionTLS13,
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-			return m.settings(x509.ExtKeyUsageClientAuth, check)
+			return m.tlsConfig(x509.ExtKeyUsageClientAuth, checkPeer)
 		},
 	})
 }
 
-// inProvince extends check to reject the nodes of other provinces.
-func (m *mutual) inProvince(check func(id string) error) func(trust.Province, string) error {
+// withProvinceCheck extends checkPeer to reject the nodes of other provinces.
+func (m *mutualTLSLayer) withProvinceCheck(checkPeer func(id string) error) func(trust.Province, string) error {
 	return func(p trust.Province, id string) error {
-		if p != m.own {
+		if p != m.localProvince {
 			return fmt.Errorf("%w: its certificate is for %.100q, want %s",
-				ErrWrongPeer, NodeURI(p, id), NodeURI(m.own, "…"))
+				ErrWrongPeer, NodeURI(p, id), NodeURI(m.localProvince, "…"))
 		}
 
-		return check(id)
+		return checkPeer(id)
 	}
 }
 
-// settings returns the TLS configuration of one handshake. check receives the id from the verified
-// certificate.
-func (m *mutual) settings(usage x509.ExtKeyUsage, check func(id string) error) (*tls.Config, error) {
+// tlsConfig returns the TLS configuration of one handshake. checkPeer receives the id from the
+// verified certificate.
+func (m *mutualTLSLayer) tlsConfig(usage x509.ExtKeyUsage, checkPeer func(id string) error) (*tls.Config, error) {
 	certificate, roots, err := m.credentials.Current()
 	if err != nil {
 		return nil, fmt.Errorf("opening the certificate of the cluster: %w", err)
@@ -161,92 +161,93 @@ func (m *mutual) settings(usage x509.ExtKeyUsage, check func(id string) error) (
 		InsecureSkipVerify:     true, // the names are not host names; VerifyConnection verifies on both sides
 		SessionTicketsDisabled: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
-			id, err := m.verify(s.PeerCertificates, roots, usage)
+			id, err := m.verifyChain(s.PeerCertificates, roots, usage)
 			if err != nil {
 				return err
 			}
 
-			return check(id)
+			return checkPeer(id)
 		},
 	}, nil
 }
 
-// verify verifies a certificate chain and returns its node id.
-func (m *mutual) verify(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage) (string, error) {
+// verifyChain verifies a certificate chain and returns its node id.
+func (m *mutualTLSLayer) verifyChain(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage) (string, error) {
 	if len(chain) == 0 {
 		return "", fmt.Errorf("%w: it presents no certificate", ErrWrongPeer)
 	}
 
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, c := range chain[1:] {
-		between.AddCert(c)
+		intermediates.AddCert(c)
 	}
 
 	_, err := chain[0].Verify(x509.VerifyOptions{
 		Roots:         roots,
-		Intermediates: between,
+		Intermediates: intermediates,
 		KeyUsages:     []x509.ExtKeyUsage{usage},
 	})
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrWrongPeer, err)
 	}
 
-	return nodeOf(chain[0], m.own)
+	return nodeIDFromCert(chain[0], m.localProvince)
 }
 
-// nodeOf returns the id in a certificate, which must have exactly one name, in the given province.
-func nodeOf(c *x509.Certificate, own trust.Province) (string, error) {
-	if len(c.URIs) != 1 {
-		return "", fmt.Errorf("%w: its certificate has %d names, want 1", ErrWrongPeer, len(c.URIs))
+// nodeIDFromCert returns the id in a certificate, which must have exactly one name, in the given
+// province.
+func nodeIDFromCert(cert *x509.Certificate, province trust.Province) (string, error) {
+	if len(cert.URIs) != 1 {
+		return "", fmt.Errorf("%w: its certificate has %d names, want 1", ErrWrongPeer, len(cert.URIs))
 	}
 
-	u := c.URIs[0]
+	u := cert.URIs[0]
 	id := strings.TrimPrefix(u.Path, "/")
-	if id == "" || *u != *NodeURI(own, id) {
-		return "", fmt.Errorf("%w: its certificate is for %.100q, want %s", ErrWrongPeer, u, NodeURI(own, "…"))
+	if id == "" || *u != *NodeURI(province, id) {
+		return "", fmt.Errorf("%w: its certificate is for %.100q, want %s", ErrWrongPeer, u, NodeURI(province, "…"))
 	}
 
 	return id, nil
 }
 
-// accepted is an incoming connection. Its handshake has a timeout, and reads fail once its member
-// is removed. One goroutine reads it.
-type accepted struct {
+// inboundConn is an incoming connection. Its handshake has a timeout, and reads fail once its
+// member is removed. One goroutine reads it.
+type inboundConn struct {
 	SecureConn
-	from       *mutual
-	handshaken bool
-	id         string
-	checked    time.Time // when id was last found to be a member
+	layer         *mutualTLSLayer
+	handshakeDone bool
+	peerID        string
+	checkedAt     time.Time // when the peer was last found to be a member
 }
 
 // PeerID returns the id in the peer's certificate. It is valid after the first Read.
-func (a *accepted) PeerID() string { return a.id }
+func (c *inboundConn) PeerID() string { return c.peerID }
 
 // Read performs the handshake first.
-func (a *accepted) Read(b []byte) (int, error) {
-	if !a.handshaken {
+func (c *inboundConn) Read(b []byte) (int, error) {
+	if !c.handshakeDone {
 		ctx, cancel := context.WithTimeout(context.Background(), StepTimeout)
 		defer cancel()
 
-		if err := a.HandshakeContext(ctx); err != nil {
+		if err := c.HandshakeContext(ctx); err != nil {
 			return 0, err
 		}
 
-		a.handshaken = true
+		c.handshakeDone = true
 	}
 
-	n, err := a.SecureConn.Read(b)
+	n, err := c.SecureConn.Read(b)
 	if err != nil {
 		return n, err
 	}
 
 	// The read may have blocked for a long time, so check afterwards that the peer is still a member.
-	if now := time.Now(); now.Sub(a.checked) >= a.from.recheck {
-		if _, err := a.from.members.ServerAddr(raft.ServerID(a.id)); err != nil {
+	if now := time.Now(); now.Sub(c.checkedAt) >= c.layer.recheckInterval {
+		if _, err := c.layer.members.ServerAddr(raft.ServerID(c.peerID)); err != nil {
 			return 0, err
 		}
 
-		a.checked = now
+		c.checkedAt = now
 	}
 
 	return n, nil

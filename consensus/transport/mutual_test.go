@@ -24,7 +24,7 @@ const (
 )
 
 // end opens one end of the traffic of a node, and closes it with the test.
-func end(t testing.TB, c Credentials, members *[]raft.Server) *mutual {
+func end(t testing.TB, c Credentials, members *[]raft.Server) *mutualTLSLayer {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -32,11 +32,11 @@ func end(t testing.TB, c Credentials, members *[]raft.Server) *mutual {
 	}
 
 	t.Cleanup(func() { l.Close() })
-	return &mutual{Listener: l, own: own, credentials: c, members: func() []raft.Server { return *members }}
+	return &mutualTLSLayer{Listener: l, localProvince: own, credentials: c, members: func() []raft.Server { return *members }}
 }
 
 // talk sends a byte and its echo, and returns the errors of both ends.
-func talk(t testing.TB, from, to *mutual) (dialled, accepted error) {
+func talk(t testing.TB, from, to *mutualTLSLayer) (dialled, accepted error) {
 	t.Helper()
 	done := make(chan error, 1)
 	go func() {
@@ -153,7 +153,7 @@ func TestMutualRefusesAnotherMember(t *testing.T) {
 	n1 := end(t, ca.Issue(NodeURI(own, "n1"), nil), &members)
 	n2 := end(t, ca.Issue(NodeURI(own, "n2"), nil), &members)
 	n3 := end(t, ca.Issue(NodeURI(own, "n3"), nil), &members)
-	at := func(m *mutual) raft.ServerAddress { return raft.ServerAddress(m.Listener.Addr().String()) }
+	at := func(m *mutualTLSLayer) raft.ServerAddress { return raft.ServerAddress(m.Listener.Addr().String()) }
 	members = []raft.Server{{ID: "n1", Address: at(n1)}, {ID: "n2", Address: at(n2)}, {ID: "n3", Address: at(n3)}}
 	if dialled, accepted := talk(t, n1, n2); dialled != nil || accepted != nil {
 		t.Errorf("talk(n1, n2) = %v, %v, want no error", dialled, accepted)

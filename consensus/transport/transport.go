@@ -16,7 +16,7 @@
 // # Adding a call
 //
 // Register its handler with Handle in the constructor of the package that owns it, and send it with
-// Ask. Outside consensus, a feature lists its calls in feature.Feature.Calls. A handler's
+// Invoke. Outside consensus, a feature lists its calls in feature.Feature.Calls. A handler's
 // *trust.Refusal reaches the caller with its code. If an error wraps ErrNotReached, the call had no
 // effect; after any other error the effect is unknown. The leader must not trust a forwarding node:
 // it verifies signatures and access tokens itself.
@@ -39,41 +39,43 @@ type Network interface {
 	Dial(ctx context.Context, address string) (net.Conn, error)
 }
 
-// OrTCP returns n, or the machine's TCP if n is nil.
-func OrTCP(n Network) Network {
+// NetworkOrTCP returns n, or the machine's TCP if n is nil.
+func NetworkOrTCP(n Network) Network {
 	if n == nil {
-		return tcp{}
+		return tcpNetwork{}
 	}
 
 	return n
 }
 
-type tcp struct{}
+type tcpNetwork struct{}
 
-func (tcp) Listen(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+func (tcpNetwork) Listen(address string) (net.Listener, error) { return net.Listen("tcp", address) }
 
-func (tcp) Dial(ctx context.Context, address string) (net.Conn, error) {
+func (tcpNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 
 // Config configures a Port.
 type Config struct {
-	Bind        string // host:port to listen on
-	Advertise   string // host:port under which the others reach it
-	Own         trust.Province
-	Credentials Credentials // for TLS
-	Channel     Channel     // replaces TLS; with neither, plain TCP for nodes on one machine
-	Members     Members
-	Network     Network // nil: TCP
-	// Removed reports whether a node was removed. Such a node may connect to learn of its removal.
-	Removed func(id string) bool
+	BindAddr      string // host:port to listen on
+	AdvertiseAddr string // host:port at which the other nodes reach this node
+	LocalProvince trust.Province
+	Credentials   Credentials // for TLS
+	Channel       Channel     // Channel replaces TLS. Without Channel and Credentials, the port uses plain TCP, which is for nodes on one machine.
+	Members       MembersFunc
+	Network       Network // nil selects TCP
+	// IsRemoved reports whether a node was removed. Such a node may connect to learn of its
+	// removal.
+	IsRemoved func(id string) bool
 }
 
-// Members returns the members that this node currently knows. It must be safe for concurrent use.
-type Members func() []raft.Server
+// MembersFunc returns the members that this node currently knows. It must be safe for concurrent
+// use.
+type MembersFunc func() []raft.Server
 
-// At returns the id of the member at an address.
-func (m Members) At(address raft.ServerAddress) (string, error) {
+// IDByAddress returns the id of the member at an address.
+func (m MembersFunc) IDByAddress(address raft.ServerAddress) (string, error) {
 	for _, s := range m() {
 		if s.Address == address {
 			return string(s.ID), nil
@@ -84,7 +86,7 @@ func (m Members) At(address raft.ServerAddress) (string, error) {
 }
 
 // ServerAddr implements raft.ServerAddressProvider.
-func (m Members) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
+func (m MembersFunc) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	for _, s := range m() {
 		if s.ID == id {
 			return s.Address, nil
@@ -99,136 +101,136 @@ type Layer interface {
 	net.Listener
 	// Dial connects to another node. It returns when ctx is done, at the latest; ctx has no effect
 	// on the connection afterwards.
-	Dial(ctx context.Context, to raft.ServerAddress) (net.Conn, error)
+	Dial(ctx context.Context, addr raft.ServerAddress) (net.Conn, error)
 }
 
 // A Port accepts and dials connections. It implements raft.StreamLayer.
 type Port struct {
 	Layer
-	connected  context.Context // done after Disconnect
-	disconnect context.CancelFunc
+	dialCtx     context.Context // done after Disconnect
+	cancelDials context.CancelFunc
 }
 
 // Listen opens the port.
-func Listen(c Config) (*Port, error) {
-	l, err := OrTCP(c.Network).Listen(c.Bind)
+func Listen(cfg Config) (*Port, error) {
+	listener, err := NetworkOrTCP(cfg.Network).Listen(cfg.BindAddr)
 	if err != nil {
 		return nil, fmt.Errorf(
 			"listening for the cluster on %s (set cluster.listen if the announced address does not belong to this machine): %w",
-			c.Bind,
+			cfg.BindAddr,
 			err,
 		)
 	}
 
-	if c.Credentials == nil && c.Channel == nil {
-		return Over(plain{Listener: l, network: c.Network, advertise: c.Advertise}), nil
+	if cfg.Credentials == nil && cfg.Channel == nil {
+		return NewPort(plainLayer{Listener: listener, network: cfg.Network, advertiseAddr: cfg.AdvertiseAddr}), nil
 	}
 
-	return Over(&mutual{
-		Listener:    l,
-		network:     c.Network,
-		advertise:   c.Advertise,
-		own:         c.Own,
-		credentials: c.Credentials,
-		channel:     c.Channel,
-		members:     c.Members,
-		removed:     c.Removed,
-		recheck:     memberRecheck,
+	return NewPort(&mutualTLSLayer{
+		Listener:        listener,
+		network:         cfg.Network,
+		advertiseAddr:   cfg.AdvertiseAddr,
+		localProvince:   cfg.LocalProvince,
+		credentials:     cfg.Credentials,
+		channel:         cfg.Channel,
+		members:         cfg.Members,
+		isRemoved:       cfg.IsRemoved,
+		recheckInterval: memberRecheckInterval,
 	}), nil
 }
 
-// Over returns a Port over any layer.
-func Over(l Layer) *Port {
+// NewPort returns a Port over any layer.
+func NewPort(l Layer) *Port {
 	p := &Port{Layer: l}
-	p.connected, p.disconnect = context.WithCancel(context.Background())
+	p.dialCtx, p.cancelDials = context.WithCancel(context.Background())
 	return p
 }
 
 // Dial connects to another node.
-func (p *Port) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(p.connected, timeout)
+func (p *Port) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(p.dialCtx, timeout)
 	defer cancel()
 
-	conn, err := p.Layer.Dial(ctx, to)
+	conn, err := p.Layer.Dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
 
-	return &dialed{Conn: conn, release: context.AfterFunc(p.connected, func() { conn.Close() })}, nil
+	return &outboundConn{Conn: conn, unregister: context.AfterFunc(p.dialCtx, func() { conn.Close() })}, nil
 }
 
-// Disconnect ends all dialed connections, also those that are still being opened or are dialed
-// later. Raft's shutdown waits for each of its requests, and a node that is frozen or cut off lets
-// one take StepTimeout.
-func (p *Port) Disconnect() { p.disconnect() }
+// Disconnect closes all dialed connections, including those that are still being opened or are
+// dialed later. Raft's shutdown waits for each of its requests, and a request to a frozen or
+// unreachable node can take StepTimeout.
+func (p *Port) Disconnect() { p.cancelDials() }
 
-// dialed is an outgoing connection. Its timeout applies to each piece of a write, so a slow link is
-// not mistaken for a dead one.
-type dialed struct {
+// outboundConn is an outgoing connection. Its timeout applies to each piece of a write, so a slow
+// link is not mistaken for a dead one.
+type outboundConn struct {
 	net.Conn
-	release func() bool // from Disconnect
-	until   time.Time   // the earliest deadline for the response; zero: the reader sets its own
+	unregister  func() bool // stops Disconnect from closing the connection
+	minDeadline time.Time   // the earliest deadline for the response; zero if the reader sets its own
 }
 
 // SetDeadline implements net.Conn. Each piece written later extends the deadline to StepTimeout
 // from then.
-func (c *dialed) SetDeadline(t time.Time) error {
-	c.until = t
+func (c *outboundConn) SetDeadline(t time.Time) error {
+	c.minDeadline = t
 	return c.Conn.SetDeadline(t)
 }
 
 // Write implements net.Conn.
-func (c *dialed) Write(b []byte) (sent int, err error) {
-	for err == nil && sent < len(b) {
-		soon := time.Now().Add(StepTimeout)
+func (c *outboundConn) Write(b []byte) (sentBytes int, err error) {
+	for err == nil && sentBytes < len(b) {
+		stepDeadline := time.Now().Add(StepTimeout)
 		switch {
-		case c.until.IsZero():
-			err = c.Conn.SetWriteDeadline(soon)
-		case soon.After(c.until):
-			err = c.Conn.SetDeadline(soon)
+		case c.minDeadline.IsZero():
+			err = c.Conn.SetWriteDeadline(stepDeadline)
+		case stepDeadline.After(c.minDeadline):
+			err = c.Conn.SetDeadline(stepDeadline)
 		}
 
 		if err == nil {
 			var n int
-			n, err = c.Conn.Write(b[sent:min(len(b), sent+pieceBytes)])
-			sent += n
+			n, err = c.Conn.Write(b[sentBytes:min(len(b), sentBytes+pieceBytes)])
+			sentBytes += n
 		}
 	}
 
-	return sent, err
+	return sentBytes, err
 }
 
 // Close implements net.Conn.
-func (c *dialed) Close() error {
-	c.release()
+func (c *outboundConn) Close() error {
+	c.unregister()
 	return c.Conn.Close()
 }
 
-// plain is unprotected TCP, for nodes on one machine.
-type plain struct {
+// plainLayer is unprotected TCP, for nodes on one machine.
+type plainLayer struct {
 	net.Listener
-	network   Network // nil: TCP
-	advertise string
+	network       Network // nil selects TCP
+	advertiseAddr string
 }
 
 // Addr returns the address under which the other nodes reach this one; it may be a host name.
-func (p plain) Addr() net.Addr { return address(p.advertise) }
+func (p plainLayer) Addr() net.Addr { return hostPortAddr(p.advertiseAddr) }
 
 // Dial connects to another node.
-func (p plain) Dial(ctx context.Context, to raft.ServerAddress) (net.Conn, error) {
-	return OrTCP(p.network).Dial(ctx, string(to))
+func (p plainLayer) Dial(ctx context.Context, addr raft.ServerAddress) (net.Conn, error) {
+	return NetworkOrTCP(p.network).Dial(ctx, string(addr))
 }
 
-type address string
+type hostPortAddr string
 
 // Network returns "tcp".
-func (a address) Network() string { return "tcp" }
+func (a hostPortAddr) Network() string { return "tcp" }
 
 // String returns host:port.
-func (a address) String() string { return string(a) }
+func (a hostPortAddr) String() string { return string(a) }
 
-// Loopback reports whether host:port can only be an address of this machine.
-func Loopback(address string) bool {
+// IsLoopback reports whether host:port can only be an address of this machine.
+func IsLoopback(address string) bool {
 	host, _, _ := net.SplitHostPort(address)
 	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }

@@ -15,7 +15,7 @@ import (
 // OnLoopback reports whether all members of the cluster have loopback addresses. Such a cluster is
 // a trial.
 func (c *Config) OnLoopback() bool {
-	return !slices.ContainsFunc(c.Cluster.Members, func(m Member) bool { return !transport.Loopback(m.Address) })
+	return !slices.ContainsFunc(c.Cluster.Members, func(m Member) bool { return !transport.IsLoopback(m.Address) })
 }
 
 func defaultDataDir(dir string) string {

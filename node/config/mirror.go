@@ -118,7 +118,7 @@ func validUpstream(upstream string) bool {
 // inClear reports whether a valid upstream is another machine that is reached without TLS.
 func inClear(upstream string) bool {
 	u, err := url.Parse(upstream)
-	return err == nil && u.Scheme == "http" && !transport.Loopback(net.JoinHostPort(u.Hostname(), "80"))
+	return err == nil && u.Scheme == "http" && !transport.IsLoopback(net.JoinHostPort(u.Hostname(), "80"))
 }
 
 // fillMirror sets a mirror's defaults.

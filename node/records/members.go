@@ -95,7 +95,7 @@ func call[Q, A any](
 		return handleOpen(ctx, m, handle, q)
 	}
 
-	return transport.Ask[A](ctx, m.cfg.Members, id, kind, q)
+	return transport.Invoke[A](ctx, m.cfg.Members, id, kind, q)
 }
 
 // A summary says from what time on a node's store has records that exist nowhere else. It has times
@@ -254,7 +254,7 @@ func (m *Manager) exchange(
 	errs := make([]error, len(ids))
 	var group sync.WaitGroup
 	for i, id := range ids {
-		group.Go(func() { all[i], errs[i] = transport.Ask[usesResponse](ctx, m.cfg.Members, id, callUses, request) })
+		group.Go(func() { all[i], errs[i] = transport.Invoke[usesResponse](ctx, m.cfg.Members, id, callUses, request) })
 	}
 
 	group.Wait()

@@ -94,7 +94,7 @@ type sideListener struct {
 
 // Listen listens on api.listen.
 func (s *Server) Listen() (err error) {
-	s.listener, err = transport.OrTCP(s.Network).Listen(s.Config.API.Listen)
+	s.listener, err = transport.NetworkOrTCP(s.Network).Listen(s.Config.API.Listen)
 	return err
 }
 
@@ -119,7 +119,7 @@ func (s *Server) OpenListeners() (err error) {
 	}
 
 	listen := func(address string, serve func(*httpapi.Server, net.Listener) error) error {
-		l, err := transport.OrTCP(s.Network).Listen(address)
+		l, err := transport.NetworkOrTCP(s.Network).Listen(address)
 		if err == nil {
 			s.sides = append(s.sides, sideListener{l, serve})
 		}

@@ -54,9 +54,9 @@ type Clocks struct {
 // newClocks returns the Clocks of a node that has just started, and registers its call.
 func newClocks(cfg replica.Config, rep *replica.Replica) *Clocks {
 	transport.Handle(
-		rep.Endpoint().Table(),
+		rep.Endpoint().Handlers(),
 		callClock,
-		func(context.Context, string, transport.Nothing) (clockResponse, error) {
+		func(context.Context, string, transport.Empty) (clockResponse, error) {
 			return clockResponse{UnixMilli: cfg.Clock().UnixMilli()}, nil
 		},
 	)
@@ -209,7 +209,7 @@ func (c *Clocks) poll(ctx context.Context) {
 			// Read the local clock first, so that a jump during the call invalidates the sample.
 			sentAt := time.Now()
 			localTime := c.cfg.Clock()
-			resp, err := transport.Ask[clockResponse](ctx, c.replica.Endpoint(), id, callClock, transport.Nothing{})
+			resp, err := transport.Invoke[clockResponse](ctx, c.replica.Endpoint(), id, callClock, transport.Empty{})
 			if err == nil {
 				c.samples.record(id, time.UnixMilli(resp.UnixMilli), localTime, sentAt, time.Now())
 				c.judgeClock()

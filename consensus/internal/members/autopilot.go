@@ -24,7 +24,7 @@ func (m *Manager) RunAutopilot(ctx context.Context) {
 		&autopilotDelegate{cfg: m.cfg, replica: m.replica, monitor: m.monitor, ctx: ctx, lastReports: map[string]timedReport{}},
 		autopilot.WithPromoter(&promoter{isDisabled: m.cfg.Autopilot.Disabled, registrations: m.records.Registrations}),
 		autopilot.WithReconcileInterval(min(autopilot.DefaultReconcileInterval, m.cfg.Autopilot.StabilizationTime)),
-		autopilot.WithLogger(transport.Logger(m.cfg.Logger)),
+		autopilot.WithLogger(transport.NewRaftLogger(m.cfg.Logger)),
 	)
 	pilot.Start(ctx)
 	<-ctx.Done()

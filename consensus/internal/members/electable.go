@@ -22,7 +22,7 @@ func (p *Peers) isElectable(ctx context.Context, id string) bool {
 	ctx, cancel := context.WithTimeout(ctx, 3*checkTimeout)
 	defer cancel()
 
-	electable, err := transport.Ask[bool](ctx, p.replica.Endpoint(), id, callElectable, true)
+	electable, err := transport.Invoke[bool](ctx, p.replica.Endpoint(), id, callElectable, true)
 	return err == nil && electable
 }
 
@@ -51,7 +51,7 @@ func (p *Peers) stayConnected(ctx context.Context) error {
 				ctx,
 				replica.Without(p.replica.Voters(), p.cfg.NodeID),
 				func(ctx context.Context, id string) (bool, error) {
-					return transport.Ask[bool](ctx, p.replica.Endpoint(), id, callElectable, false)
+					return transport.Invoke[bool](ctx, p.replica.Endpoint(), id, callElectable, false)
 				},
 			)
 		}

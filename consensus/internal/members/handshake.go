@@ -171,7 +171,7 @@ func readHello(r io.Reader) (msg hello, err error) {
 
 // Connect opens a connection for calls to the member id.
 func (p *Peers) Connect(id string, timeout time.Duration) (net.Conn, error) {
-	addr, err := transport.Members(p.Servers).ServerAddr(raft.ServerID(id))
+	addr, err := transport.MembersFunc(p.Servers).ServerAddr(raft.ServerID(id))
 	if err != nil {
 		return nil, err
 	}
@@ -204,7 +204,7 @@ func (p *Peers) dial(
 	purpose connPurpose,
 	timeout time.Duration,
 ) (_ net.Conn, remote helloReply, res handshakeResult, err error) {
-	wantID, err := transport.Members(p.Servers).At(addr)
+	wantID, err := transport.MembersFunc(p.Servers).IDByAddress(addr)
 	if err != nil {
 		return nil, remote, res, err
 	}

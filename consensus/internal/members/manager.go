@@ -170,7 +170,7 @@ func (m *Manager) checkAddress(address string) error {
 	switch {
 	case err != nil || host == "" || portErr != nil || portNumber == 0 || len(address) > 255:
 		return trust.Refuse(trust.Malformed, "the Raft address: want host:port with a fixed port")
-	case m.cfg.TLS == nil && m.cfg.TLCP == nil && m.cfg.Transport == nil && !transport.Loopback(address):
+	case m.cfg.TLS == nil && m.cfg.TLCP == nil && m.cfg.Transport == nil && !transport.IsLoopback(address):
 		return trust.Refuse(trust.Malformed, "a cluster without TLS cannot have a node on another machine; %s",
 			replica.RemedyNoTLS)
 	}

@@ -63,24 +63,22 @@ type Monitor struct {
 func NewMonitor(cfg replica.Config, rep *replica.Replica, peers *Peers) *Monitor {
 	m := &Monitor{cfg: cfg, replica: rep, peers: peers, records: NewRecords(rep.Source(), cfg.Logger)}
 	transport.Handle(
-		rep.Endpoint().Table(),
+		rep.Endpoint().Handlers(),
 		callReport,
-		func(context.Context, string, transport.Nothing) (progressReport, error) {
+		func(context.Context, string, transport.Empty) (progressReport, error) {
 			return m.localReport(), rep.Supervisor().CheckRunning()
 		},
 	)
 
 	transport.Handle(
-		rep.Endpoint().Table(),
+		rep.Endpoint().Handlers(),
 		callHealth,
-		func(context.Context, string, transport.Nothing) ([]NodeHealth, error) {
-			return m.autopilotHealth(), nil
-		},
+		func(context.Context, string, transport.Empty) ([]NodeHealth, error) { return m.autopilotHealth(), nil },
 	)
 	transport.Handle(
-		rep.Endpoint().Table(),
+		rep.Endpoint().Handlers(),
 		callVersion,
-		func(context.Context, string, transport.Nothing) (uint64, error) { return cfg.NewestVersion(), nil },
+		func(context.Context, string, transport.Empty) (uint64, error) { return cfg.NewestVersion(), nil },
 	)
 	return m
 }
@@ -112,7 +110,7 @@ func (m *Monitor) fetchReports(ctx context.Context, ids []string) map[string]pro
 			return m.localReport(), nil
 		}
 
-		return transport.Ask[progressReport](ctx, m.replica.Endpoint(), id, callReport, transport.Nothing{})
+		return transport.Invoke[progressReport](ctx, m.replica.Endpoint(), id, callReport, transport.Empty{})
 	})
 }
 
@@ -145,7 +143,7 @@ func (m *Monitor) fetchHealth(ctx context.Context) []NodeHealth {
 	ctx, cancel := context.WithTimeout(ctx, transport.PollTimeout)
 	defer cancel()
 
-	nodes, err := transport.Ask[[]NodeHealth](ctx, m.replica.Endpoint(), leaderID, callHealth, transport.Nothing{})
+	nodes, err := transport.Invoke[[]NodeHealth](ctx, m.replica.Endpoint(), leaderID, callHealth, transport.Empty{})
 	if err != nil {
 		m.cfg.Logger.Debug("asking the leader for the health of the nodes", "error", err)
 	}

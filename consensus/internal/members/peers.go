@@ -37,7 +37,7 @@ type Peers struct {
 	// handshakes.
 	port          *transport.Port
 	callPort      *transport.CallPort
-	raftTransport transport.Traffic
+	raftTransport transport.RaftTransport
 
 	addresses       addressBook
 	processes       processTracker
@@ -58,7 +58,7 @@ func OpenPeers(rep *replica.Replica, cfg PeersConfig) *Peers {
 	peers.objections.Store(&objections{})
 	peers.addresses.load(cfg.DataDir, cfg.Logger)
 	transport.Handle(
-		peers.replica.Endpoint().Table(),
+		peers.replica.Endpoint().Handlers(),
 		callElectable,
 		func(ctx context.Context, _ string, shouldProbe bool) (bool, error) {
 			return shouldProbe && peers.canReachMajority(ctx), nil
@@ -76,23 +76,23 @@ func (p *Peers) Listen() (_ raft.Transport, err error) {
 	}
 
 	p.port, err = transport.Listen(transport.Config{
-		Bind:        cfg.Bind,
-		Advertise:   cfg.Advertise,
-		Own:         cfg.LocalProvince,
-		Credentials: cfg.TLS,
-		Channel:     cfg.TLCP,
-		Members:     p.Servers,
-		Removed:     p.records.IsRemoved,
-		Network:     cfg.Network,
+		BindAddr:      cfg.Bind,
+		AdvertiseAddr: cfg.Advertise,
+		LocalProvince: cfg.LocalProvince,
+		Credentials:   cfg.TLS,
+		Channel:       cfg.TLCP,
+		Members:       p.Servers,
+		IsRemoved:     p.records.IsRemoved,
+		Network:       cfg.Network,
 	})
 	if err != nil {
 		return nil, err
 	}
 
-	p.replica.Endpoint().Table().Exclude(p.records.IsRemoved)
-	p.callPort = transport.OpenCalls(p.replica.Endpoint().Table(), p.Connect, cfg.Logger)
+	p.replica.Endpoint().Handlers().RejectRemoved(p.records.IsRemoved)
+	p.callPort = transport.NewCallPort(p.replica.Endpoint().Handlers(), p.Connect, cfg.Logger)
 	p.replica.Endpoint().SetLink(p.callPort)
-	p.raftTransport = transport.NewTraffic(streamLayer{p.port, p}, transport.Members(p.Servers), cfg.Logger)
+	p.raftTransport = transport.NewRaftTransport(streamLayer{p.port, p}, transport.MembersFunc(p.Servers), cfg.Logger)
 	return p.raftTransport, nil
 }
 

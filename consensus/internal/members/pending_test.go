@@ -18,7 +18,7 @@ import (
 // addresses.
 func TestSilentClientsAreBounded(t *testing.T) {
 	address := freeports.Address()
-	port := consensustest.Must(transport.Listen(transport.Config{Bind: address}))
+	port := consensustest.Must(transport.Listen(transport.Config{BindAddr: address}))
 	defer port.Close()
 
 	g := streamLayer{port, &Peers{}}

@@ -106,7 +106,7 @@ func remedyFor(err error, isCertExpired bool) string {
 	switch {
 	case errors.Is(err, transport.ErrNoKeys):
 		return remedyKeyServer
-	case errors.Is(err, transport.ErrOtherProtocol), opErr != nil && opErr.Err.Error() == alertProtocolVersion.Error():
+	case errors.Is(err, transport.ErrProtocolMismatch), opErr != nil && opErr.Err.Error() == alertProtocolVersion.Error():
 		return remedyMixedProtocols
 	case errors.As(err, &certErr) && certErr.Reason == x509.Expired, errors.Is(err, transport.ErrExpired),
 		isRefused && isCertExpired:

@@ -48,11 +48,11 @@ func talk(t *testing.T, members []raft.Server, own, theirs transport.Credentials
 	open := func(self int, c transport.Credentials, known []raft.Server) *transport.Port {
 		at := string(members[self].Address)
 		port := consensustest.Must(transport.Listen(transport.Config{
-			Bind:        at,
-			Advertise:   at,
-			Own:         consensustest.LocalProvince,
-			Credentials: c,
-			Members:     func() []raft.Server { return known },
+			BindAddr:      at,
+			AdvertiseAddr: at,
+			LocalProvince: consensustest.LocalProvince,
+			Credentials:   c,
+			Members:       func() []raft.Server { return known },
 		}))
 		t.Cleanup(func() { port.Close() })
 		return port

@@ -57,7 +57,7 @@ func (m *Monitor) Versions(ctx context.Context) (versions Versions, err error) {
 			return m.cfg.NewestVersion(), nil
 		}
 
-		return transport.Ask[uint64](ctx, m.replica.Endpoint(), id, callVersion, transport.Nothing{})
+		return transport.Invoke[uint64](ctx, m.replica.Endpoint(), id, callVersion, transport.Empty{})
 	})
 
 	for _, id := range ids {

@@ -30,7 +30,7 @@ type Agreement struct {
 // newAgreement returns an Agreement and registers its call.
 func newAgreement(replica *Replica) *Agreement {
 	a := &Agreement{replica: replica, matchIndexes: map[string]uint64{replica.cfg.NodeID: LatestIndex}}
-	transport.Handle(replica.endpoint.Table(), callDecided, a.handleDigestRequest)
+	transport.Handle(replica.endpoint.Handlers(), callDecided, a.handleDigestRequest)
 	return a
 }
 

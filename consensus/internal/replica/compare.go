@@ -118,7 +118,7 @@ func (a *Agreement) PollDigests(ctx context.Context, voters []string, local stat
 		ctx,
 		Without(voters, a.replica.cfg.NodeID),
 		func(ctx context.Context, id string) (state.EntryDigest, error) {
-			remote, err := transport.Ask[state.EntryDigest](ctx, a.replica.endpoint, id, callDecided, digestRequest{
+			remote, err := transport.Invoke[state.EntryDigest](ctx, a.replica.endpoint, id, callDecided, digestRequest{
 				Index:  local.Index,
 				Digest: local.Digest,
 			})
@@ -200,7 +200,7 @@ func (a *Agreement) describeFirstDifference(ctx context.Context, id string, mism
 		local, err := a.DigestAt(middle)
 		if err == nil && local.Index > low {
 			ctx, cancel := context.WithTimeout(ctx, transport.PollTimeout)
-			remote, err = transport.Ask[state.EntryDigest](
+			remote, err = transport.Invoke[state.EntryDigest](
 				ctx,
 				a.replica.endpoint,
 				id,

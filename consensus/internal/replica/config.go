@@ -105,7 +105,7 @@ type Config struct {
 	// such requests.
 	OfficerOf func(token string) state.Officer
 
-	CallHandlers transport.Table // handlers for additional kinds of calls between the nodes
+	CallHandlers transport.HandlerTable // handlers for additional kinds of calls between the nodes
 	Logger       *slog.Logger
 	Clock        func() time.Time // defaults to time.Now
 	Exit         func(code int)   // exits the process after a disk failure and must not return; defaults to os.Exit
@@ -192,7 +192,7 @@ func (c Config) CheckNetwork() error {
 	}
 
 	for _, m := range c.Members {
-		if c.TLS == nil && c.TLCP == nil && m.Address != "" && !transport.Loopback(m.Address) {
+		if c.TLS == nil && c.TLCP == nil && m.Address != "" && !transport.IsLoopback(m.Address) {
 			problems = append(
 				problems,
 				fmt.Errorf("TLS: is missing, and member %s at %s is on another machine; %s",
@@ -299,7 +299,7 @@ func (c Config) RaftConfig() *raft.Config {
 	raftCfg.BatchApplyCh = true // concurrent proposals share a disk write
 	raftCfg.NoSnapshotRestoreOnStart = true
 	raftCfg.NoLegacyTelemetry = true
-	raftCfg.Logger = transport.Logger(c.Logger)
+	raftCfg.Logger = transport.NewRaftLogger(c.Logger)
 	return raftCfg
 }
 

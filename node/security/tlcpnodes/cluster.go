@@ -80,7 +80,7 @@ func (c clusterConn) HandshakeContext(ctx context.Context) error {
 	case alert.Internal(), errors.Is(err, sm2sig.ErrUnavailable):
 		return fmt.Errorf("%w: %w", transport.ErrNoKeys, err)
 	case errors.Is(err, tlcp.ErrNotTLCP):
-		return fmt.Errorf("%w; %w", err, transport.ErrOtherProtocol)
+		return fmt.Errorf("%w; %w", err, transport.ErrProtocolMismatch)
 	case errors.Is(err, certs.ErrNotInForce):
 		return fmt.Errorf("%w: %w", transport.ErrExpired, err)
 	case alerted:

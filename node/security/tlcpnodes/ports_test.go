@@ -65,8 +65,8 @@ func TestCluster(t *testing.T) {
 		{"from another province", as(ca, "330000", "node-1"), two, raftport.ErrWrongPeer},
 		{"from another CA", as(other, "310000", "node-1"), two, raftport.ErrRejected},
 		{"to another member", one, one, raftport.ErrWrongPeer},
-		{"to TLS", one, tls, raftport.ErrOtherProtocol},
-		{"from TLS", tls, two, raftport.ErrOtherProtocol},
+		{"to TLS", one, tls, raftport.ErrProtocolMismatch},
+		{"from TLS", tls, two, raftport.ErrProtocolMismatch},
 	} {
 		from := trusttest.Must(nodetest.OpenClusterPort(f.Nodes()[0], c.from))
 		to := trusttest.Must(nodetest.OpenClusterPort(f.Nodes()[1], c.to))

@@ -15,13 +15,13 @@ const callTimeout = 4 * time.Second
 
 // A Call is a kind of request that a node answers to the other nodes of its cluster.
 type Call struct {
-	register func(t *transport.Table, admit func(from string) error)
+	register func(t *transport.HandlerTable, admit func(from string) error)
 }
 
 // Serve returns the Call that handle answers. Only members reach it. Requests and responses are
 // CBOR; see transport.Handle.
 func Serve[Q, A any](kind string, handle func(context.Context, Q) (A, error)) Call {
-	return Call{func(t *transport.Table, admit func(string) error) {
+	return Call{func(t *transport.HandlerTable, admit func(string) error) {
 		transport.Handle(t, kind, func(ctx context.Context, from string, q Q) (none A, _ error) {
 			if err := admit(from); err != nil {
 				return none, err
@@ -33,7 +33,7 @@ func Serve[Q, A any](kind string, handle func(context.Context, Q) (A, error)) Ca
 }
 
 // Table returns the calls of all features. It asks admit before each call.
-func Table(features []Feature, admit func(from string) error) (t transport.Table) {
+func Table(features []Feature, admit func(from string) error) (t transport.HandlerTable) {
 	for _, f := range features {
 		for _, c := range f.Calls {
 			c.register(&t, admit)
@@ -69,7 +69,7 @@ func (m Members) Call(ctx context.Context, to, kind string, request []byte) ([]b
 
 // Ask sends a call to one member and returns its response. It returns the errors of transport.Ask.
 func Ask[A any](ctx context.Context, m Members, to, kind string, request any) (A, error) {
-	return transport.Ask[A](ctx, m, to, kind, request)
+	return transport.Invoke[A](ctx, m, to, kind, request)
 }
 
 // AskAll sends a call to all other members at once, and returns when each has responded or failed.

@@ -39,10 +39,10 @@ func OpenClusterPort(n *Node, change func(*raftport.Config)) (p *ClusterPort, er
 		p.members.Add(m.ID, m.Address)
 	}
 
-	c := raftport.Config{Bind: cfg.Self().Address, Own: cfg.Code(), Members: p.members.All}
+	c := raftport.Config{BindAddr: cfg.Self().Address, LocalProvince: cfg.Code(), Members: p.members.All}
 	if t := cfg.Cluster.TLS; t != nil {
 		c.Credentials, err = clustertls.Open(clustertls.Config{
-			Province:    c.Own,
+			Province:    c.LocalProvince,
 			Node:        cfg.Node,
 			Certificate: t.Certificate,
 			Key:         t.Key,
@@ -53,7 +53,7 @@ func OpenClusterPort(n *Node, change func(*raftport.Config)) (p *ClusterPort, er
 	} else {
 		c.Channel, err = tlcpnodes.OpenCluster(
 			tlcpcert.Config{Paths: *cfg.Cluster.TLCP, LoadKey: tlcpcerttest.LoadKey},
-			c.Own,
+			c.LocalProvince,
 			cfg.Node,
 		)
 	}

@@ -88,7 +88,7 @@ func (s *Store) start(
 		return err
 	}
 
-	l, err := transport.OrTCP(network).Listen("127.0.0.1:0")
+	l, err := transport.NetworkOrTCP(network).Listen("127.0.0.1:0")
 	if err != nil {
 		return errors.Join(err, s.licences.Close())
 	}
