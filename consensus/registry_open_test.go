@@ -35,7 +35,7 @@ func onDisk(t testing.TB, w *consensustest.World, dir string) Config {
 }
 
 func alone(w *consensustest.World, dir string) (Config, error) {
-	ports, err := freeports.Take(1)
+	ports, err := freeports.Allocate(1)
 	if err != nil {
 		return Config{}, err
 	}

@@ -189,7 +189,7 @@ func (g *gm) protectNode(ctx context.Context, m *member, id string) (founding.Se
 		return nil, err
 	}
 
-	ports, err := freeports.Take(1)
+	ports, err := freeports.Allocate(1)
 	if err != nil {
 		return nil, err
 	}

@@ -69,7 +69,7 @@ func (s *story) mirrored(ctx context.Context) error {
 // startMirror admits a mirror to m, starts it and waits until it is ready. Its bundle has no key of
 // the province.
 func (w *world) startMirror(ctx context.Context, m *member) error {
-	ports, err := freeports.Take(1)
+	ports, err := freeports.Allocate(1)
 	if err != nil {
 		return err
 	}

@@ -91,7 +91,7 @@ func (w *world) createVisit() (err error) {
 		return err
 	}
 
-	ports, err := freeports.Take(1)
+	ports, err := freeports.Allocate(1)
 	if err != nil {
 		return err
 	}

@@ -18,19 +18,19 @@ import (
 // block while it listens on its first port. This matters because several programs allocate
 // concurrently, and a node may bind its port much later.
 const (
-	firstPort    = 20000
-	lastPort     = 32000
-	portsOfBlock = 20
+	firstPort = 20000
+	lastPort  = 32000
+	blockSize = 20
 )
 
 var ports struct {
 	sync.Mutex
-	held []net.Listener // on the first port of each block of this process
-	free []int          // unused and not yet returned
+	blockListeners []net.Listener // on the first port of each block of this process
+	free           []int          // unused and not yet returned
 }
 
-// Take returns n unused loopback ports that no other caller gets.
-func Take(n int) ([]int, error) {
+// Allocate returns n unused loopback ports that no other caller gets.
+func Allocate(n int) ([]int, error) {
 	ports.Lock()
 	defer ports.Unlock()
 
@@ -40,23 +40,24 @@ func Take(n int) ([]int, error) {
 				n, firstPort, lastPort, len(ports.free))
 		}
 
-		takeBlock(firstPort + portsOfBlock*rand.IntN((lastPort-firstPort)/portsOfBlock))
+		reserveBlock(firstPort + blockSize*rand.IntN((lastPort-firstPort)/blockSize))
 	}
 
-	given := ports.free[:n:n]
+	allocatedPorts := ports.free[:n:n]
 	ports.free = ports.free[n:]
-	return given, nil
+	return allocatedPorts, nil
 }
 
-// takeBlock adds the free ports of a block, unless another process owns it. The caller locks ports.
-func takeBlock(first int) {
-	l, err := listen(first)
+// reserveBlock adds the free ports of a block, unless another process owns it. The caller locks
+// ports.
+func reserveBlock(basePort int) {
+	l, err := listen(basePort)
 	if err != nil {
 		return
 	}
 
-	ports.held = append(ports.held, l)
-	for port := first + 1; port < first+portsOfBlock; port++ {
+	ports.blockListeners = append(ports.blockListeners, l)
+	for port := basePort + 1; port < basePort+blockSize; port++ {
 		if l, err := listen(port); err == nil {
 			l.Close()
 			ports.free = append(ports.free, port)
@@ -68,9 +69,9 @@ func listen(port int) (net.Listener, error) {
 	return net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 }
 
-// Address returns host:port for a port from Take. It panics if none is left.
+// Address returns host:port for a port from Allocate. It panics if none is left.
 func Address() string {
-	port, err := Take(1)
+	port, err := Allocate(1)
 	if err != nil {
 		panic(err)
 	}

@@ -5,9 +5,9 @@ import "testing"
 func TestTake(t *testing.T) {
 	seen := map[int]bool{}
 	for range 3 { // each more than a block
-		given, err := Take(portsOfBlock + 5)
-		if err != nil || len(given) != portsOfBlock+5 {
-			t.Fatalf("Take(%d) = %v, %v", portsOfBlock+5, given, err)
+		given, err := Allocate(blockSize + 5)
+		if err != nil || len(given) != blockSize+5 {
+			t.Fatalf("Take(%d) = %v, %v", blockSize+5, given, err)
 		}
 
 		for _, port := range given {

@@ -198,7 +198,7 @@ func TestFolder(t *testing.T) {
 				File:  "../../../deploy/nginx/hutong.conf",
 				Nodes: []string{f.here.API()},
 				Path:  "/hutong",
-				Port:  trusttest.Must(freeports.Take(1))[0],
+				Port:  trusttest.Must(freeports.Allocate(1))[0],
 			}
 			servers.ForTest(t, site.Start)
 			f.page = f.signInAt(fmt.Sprintf("https://%s:%d/hutong", browsertest.RemoteHost, site.Port), "li")

@@ -27,7 +27,7 @@ func TestUnderAPath(t *testing.T) {
 	browsertest.Require(t)
 	browsertest.BuildVerifier(t)
 	provider := openidtest.Start(t)
-	port := trusttest.Must(freeports.Take(1))[0]
+	port := trusttest.Must(freeports.Allocate(1))[0]
 	base := fmt.Sprintf("https://%s:%d/hutong", browsertest.RemoteHost, port)
 	oidc := &config.OIDC{
 		Issuer:           provider.URL,

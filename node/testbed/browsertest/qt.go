@@ -25,7 +25,7 @@ var qtProgram string
 // openQt starts a process for one window, because Qt's DevTools can create neither a window nor a
 // profile.
 func openQt(t testing.TB, fault func(string)) (window, error) {
-	ports, err := freeports.Take(1)
+	ports, err := freeports.Allocate(1)
 	if err != nil {
 		return nil, err
 	}

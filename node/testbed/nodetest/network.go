@@ -39,7 +39,7 @@ func (f *Federation) place(n *Node) {
 // Ports returns n unused ports of the nodes' network. It fails if this machine has too few.
 func (f *Federation) Ports(n int) ([]int, error) {
 	if f.Network == nil {
-		return freeports.Take(n)
+		return freeports.Allocate(n)
 	}
 
 	return f.Network.Ports(n)

@@ -25,7 +25,7 @@ func StartMariaDB(ctx context.Context) (*Database, error) {
 		return nil, err
 	}
 
-	ports, err := freeports.Take(1)
+	ports, err := freeports.Allocate(1)
 	if err != nil {
 		return nil, err
 	}

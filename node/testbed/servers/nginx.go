@@ -56,7 +56,7 @@ func (s NginxSite) Start(ctx context.Context) (_ *Nginx, err error) {
 	}
 
 	if s.Port == 0 {
-		ports, err := freeports.Take(1)
+		ports, err := freeports.Allocate(1)
 		if err != nil {
 			return nil, err
 		}

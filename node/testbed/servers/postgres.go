@@ -23,7 +23,7 @@ func StartPostgreSQL(ctx context.Context) (*Database, error) {
 		return nil, err
 	}
 
-	ports, err := freeports.Take(1)
+	ports, err := freeports.Allocate(1)
 	if err != nil {
 		return nil, err
 	}

@@ -97,7 +97,7 @@ func (r *ageRun) startMirror(ctx context.Context) error {
 		return err
 	}
 
-	ports, err := freeports.Take(1)
+	ports, err := freeports.Allocate(1)
 	if err != nil {
 		return err
 	}
@@ -215,7 +215,7 @@ func (r *ageRun) replaceNode(ctx context.Context) (err error) {
 
 // configureMember writes the files of a second node. Its ID is new, since a removed one cannot return.
 func (r *ageRun) configureMember() (*localnet.Node, error) {
-	ports, err := freeports.Take(3)
+	ports, err := freeports.Allocate(3)
 	if err != nil {
 		return nil, err
 	}

@@ -41,7 +41,7 @@ func (p etcdProgram) run(ctx context.Context, args []string) (f figures, err err
 	}
 
 	err = withTempDir(func(dir string) error {
-		ports, err := freeports.Take(2 * clusterNodes)
+		ports, err := freeports.Allocate(2 * clusterNodes)
 		if err != nil {
 			return err
 		}

@@ -177,7 +177,7 @@ func (r *recordsTrial) verify(n *localnet.Node, risky bool) {
 func (r *recordsTrial) replace(i int) {
 	old := r.Nodes()[i]
 	other := r.Nodes()[(i+1)%nodes]
-	ports, err := freeports.Take(3)
+	ports, err := freeports.Allocate(3)
 	r.must(err)
 	dir := r.t.TempDir()
 	n := &localnet.Node{

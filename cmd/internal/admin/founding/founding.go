@@ -56,7 +56,7 @@ func (c *Coordinator) CreateProvince(
 	code trust.Province,
 	nodes int,
 ) (*Province, error) {
-	ports, err := freeports.Take(4 * nodes)
+	ports, err := freeports.Allocate(4 * nodes)
 	if err != nil {
 		return nil, err
 	}
