@@ -187,7 +187,7 @@ func TestRecoveryDoesNotCountALaggingPeer(t *testing.T) {
 		v := *c.published().View()
 		v.Recovery = &registry.Recovery{}
 		s := leader.NewRecoverer(Config{Clock: time.Now}, nil, nil)
-		heard := []HeadReport{{Province: foreign, Lagging: true}}
+		heard := []HeadReport{{Province: foreign, IsLagging: true}}
 		if got := s.Evaluate(&v, heard).Problem; !strings.HasPrefix(got, "waiting for "+string(foreign)) {
 			t.Errorf("Evaluate(a lagging peer) = %q, want a wait for its province", got)
 		}

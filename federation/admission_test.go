@@ -136,7 +136,7 @@ func TestHeadsBeyond(t *testing.T) {
 	newer.Provinces[0].Epoch = 2
 	check := func(what string, theirs wire.Summary, want ...[]byte) {
 		t.Helper()
-		if got := headsBeyond(reg.View(), &theirs); !slices.EqualFunc(got, want, bytes.Equal) {
+		if got := headsToSend(reg.View(), &theirs); !slices.EqualFunc(got, want, bytes.Equal) {
 			t.Errorf("headsBeyond of %s = %d heads, want %d", what, len(got), len(want))
 		}
 	}

@@ -64,9 +64,9 @@ func TestPeerBudget(t *testing.T) {
 // A province that signs a large trust list with every head hits its quota and delays no other. Its
 // last list is accepted later.
 func TestBudgetOfTrustLists(t *testing.T) {
-	kept := provinceLists
-	provinceLists = admission.PerMinute(1 << 10) // 60 KiB at once: large lists are slow to sign
-	defer func() { provinceLists = kept }()
+	kept := listByteRate
+	listByteRate = admission.PerMinute(1 << 10) // 60 KiB at once: large lists are slow to sign
+	defer func() { listByteRate = kept }()
 
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)

@@ -19,256 +19,261 @@ import (
 )
 
 const (
-	// workers bounds the concurrent subtree requests for one log.
-	workers = 4
-	// stageBytes bounds the leaves of one StageLeaves call, which the registry splits and
-	// pipelines. lastBytes bounds the leaves of the update that accepts the head.
-	stageBytes = 8 << 20
-	lastBytes  = 2 << 20
-	// minFill is the minimum size of a partial response. It stops a source from sending single leaves.
-	minFill = wire.LeavesBytes / 4
-	// A source is dropped after maxFailures consecutive network errors, retryDelay apart.
-	maxFailures = 3
-	retryDelay  = 500 * time.Millisecond
+	// maxWorkers bounds the concurrent subtree requests for one log.
+	maxWorkers = 4
+	// maxStageBytes bounds the leaves of one StageLeaves call, which the registry splits and
+	// pipelines. maxFinalUpdateBytes bounds the leaves of the update that accepts the head.
+	maxStageBytes       = 8 << 20
+	maxFinalUpdateBytes = 2 << 20
+	// minPartialResponseBytes is the minimum size of a partial response. It stops a source from
+	// sending single leaves.
+	minPartialResponseBytes = wire.LeavesBytes / 4
+	// A source is dropped after maxSourceFailures consecutive network errors, sourceRetryDelay
+	// apart.
+	maxSourceFailures = 3
+	sourceRetryDelay  = 500 * time.Millisecond
 )
 
-// A catchUp fetches the leaves between the registry's log and the log that a head pins. Workers
+// A catchUpJob fetches the leaves between the registry's log and the log that a head pins. Workers
 // fetch subtrees from several sources and verify each against the pinned root. Contiguous leaves
 // are staged in log order, and the last ones go into the update that accepts the head.
-type catchUp struct {
-	fetcher *fetcher
-	update  registry.Update // has the head and the list, if any, but no leaves
-	log     national.LogState
-	held    registry.LogInfo // including staged leaves; the root is zero if unknown
-	plan    *plan
-	track   *tracker
-	other   atomic.Bool // the held leaves are not a prefix of the pinned log
-	group   sync.WaitGroup
+type catchUpJob struct {
+	fetcher     *fetcher
+	update      registry.Update // has the head and the list, if any, but no leaves
+	pinnedLog   national.LogState
+	storedLog   registry.LogInfo // including staged leaves; the root is zero if unknown
+	plan        *fetchPlan
+	tracker     *catchUpTracker
+	hasDiverged atomic.Bool // the stored leaves are not a prefix of the pinned log
+	workers     sync.WaitGroup
 
-	mu      sync.Mutex
-	working int              // running workers
-	twice   map[peer.ID]bool // sources for which a second worker was requested
-	last    error            // why the last source was dropped
-	failed  int              // dropped sources
+	mu                    sync.Mutex
+	workerCount           int
+	secondWorkerRequested map[peer.ID]bool
+	lastSourceErr         error // why the last source was dropped
+	droppedSourceCount    int
 }
 
-// errOtherLog is returned when the held and staged leaves are not a prefix of the log that a head pins.
-var errOtherLog = errors.New("the held leaves belong to another log")
+// errLogDiverged is returned when the stored and staged leaves are not a prefix of the log that a
+// head pins.
+var errLogDiverged = errors.New("the held leaves belong to another log")
 
 // run fetches from the sources in order and returns the update with the last leaves. If no source
 // has the missing leaves, it stages the contiguous ones and returns a *fetchError.
-func (c *catchUp) run(ctx context.Context, sources []peer.ID) (registry.Update, error) {
-	c.plan = newPlan(c.held.Size, c.log.Size, c.fetcher.slots)
-	c.twice = make(map[peer.ID]bool)
-	c.track = &tracker{progress: CatchUp{Have: c.held.Size, Of: c.log.Size, Began: time.Now()}}
-	c.fetcher.report.catchingUp(c.update.Province, c.track)
-	defer c.fetcher.report.catchingUp(c.update.Province, nil)
+func (c *catchUpJob) run(ctx context.Context, sources []peer.ID) (registry.Update, error) {
+	c.plan = newFetchPlan(c.storedLog.Size, c.pinnedLog.Size, c.fetcher.subtreeSlots)
+	c.secondWorkerRequested = make(map[peer.ID]bool)
+	c.tracker = &catchUpTracker{progress: CatchUpProgress{StoredLeaves: c.storedLog.Size, TotalLeaves: c.pinnedLog.Size, StartedAt: time.Now()}}
+	c.fetcher.reporter.setCatchUp(c.update.Province, c.tracker)
+	defer c.fetcher.reporter.setCatchUp(c.update.Province, nil)
 
-	fetching, cancel := context.WithCancel(ctx)
-	queue := make(chan peer.ID, len(sources))
+	fetchCtx, cancel := context.WithCancel(ctx)
+	sourceQueue := make(chan peer.ID, len(sources))
 	for _, id := range sources {
-		queue <- id
+		sourceQueue <- id
 	}
 
-	close(queue)
-	for range min(workers, len(sources)) {
-		c.begin(func() {
-			for id := range queue {
-				c.work(fetching, id)
+	close(sourceQueue)
+	for range min(maxWorkers, len(sources)) {
+		c.startWorker(func() {
+			for id := range sourceQueue {
+				c.fetchFromSource(fetchCtx, id)
 			}
 		})
 	}
 
-	exhausted := make(chan struct{})
+	workersDone := make(chan struct{})
 	go func() {
-		c.group.Wait()
-		close(exhausted)
+		c.workers.Wait()
+		close(workersDone)
 	}()
 
-	update, err := c.stage(ctx, exhausted)
+	update, err := c.stageLeaves(ctx, workersDone)
 	cancel()
-	<-exhausted
-	c.plan.abandon()
+	<-workersDone
+	c.plan.discardBuffered()
 	switch {
-	case c.other.Load():
-		return update, errOtherLog
-	case errors.Is(err, errGap):
-		return update, &fetchError{what: "status log", province: c.update.Province, last: c.last, tried: c.failed}
+	case c.hasDiverged.Load():
+		return update, errLogDiverged
+	case errors.Is(err, errLeavesMissing):
+		return update, &fetchError{dataKind: "status log", province: c.update.Province, lastErr: c.lastSourceErr, sourceCount: c.droppedSourceCount}
 	}
 
 	return update, err
 }
 
-// begin starts a worker unless the limit is reached.
-func (c *catchUp) begin(work func()) {
+// startWorker starts a worker unless the limit is reached.
+func (c *catchUpJob) startWorker(work func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	if c.working == workers {
+	if c.workerCount == maxWorkers {
 		return
 	}
 
-	c.working++
-	c.group.Go(func() {
+	c.workerCount++
+	c.workers.Go(func() {
 		work()
 		c.mu.Lock()
 		defer c.mu.Unlock()
 
-		c.working--
+		c.workerCount--
 	})
 }
 
-// alone reports whether only one worker is left.
-func (c *catchUp) alone() bool {
+// isLastWorker reports whether only one worker is left.
+func (c *catchUpJob) isLastWorker() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.working == 1
+	return c.workerCount == 1
 }
 
-// proved records a valid response. If a worker is free, the source gets a second one.
-func (c *catchUp) proved(ctx context.Context, id peer.ID) {
+// addSecondWorker is called after a valid response. It starts a second worker for the source, if a
+// worker is free.
+func (c *catchUpJob) addSecondWorker(ctx context.Context, id peer.ID) {
 	c.mu.Lock()
-	twice := c.twice[id]
-	c.twice[id] = true
+	alreadyRequested := c.secondWorkerRequested[id]
+	c.secondWorkerRequested[id] = true
 	c.mu.Unlock()
-	if !twice {
-		c.begin(func() { c.work(ctx, id) })
+	if !alreadyRequested {
+		c.startWorker(func() { c.fetchFromSource(ctx, id) })
 	}
 }
 
-// gaveUp records why a source was dropped.
-func (c *catchUp) gaveUp(err error) {
+// recordDroppedSource records why a source was dropped.
+func (c *catchUpJob) recordDroppedSource(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	c.last = err
-	c.failed = c.failed + 1
+	c.lastSourceErr = err
+	c.droppedSourceCount = c.droppedSourceCount + 1
 }
 
-// work fetches from one source until the plan is done or the source is dropped.
-func (c *catchUp) work(ctx context.Context, id peer.ID) {
+// fetchFromSource fetches from one source until the plan is done or the source is dropped.
+func (c *catchUpJob) fetchFromSource(ctx context.Context, source peer.ID) {
 	failures := 0
 	for {
-		t, changed := c.plan.next(time.Now())
+		t, changed := c.plan.nextTask(time.Now())
 		if t == nil {
-			if c.plan.done() || c.idle(ctx, changed) != nil {
+			if c.plan.isDone() || c.waitForWork(ctx, changed) != nil {
 				return
 			}
 
 			continue
 		}
 
-		short, err := c.fetch(ctx, id, t)
+		isShort, err := c.fetchSubtree(ctx, source, t)
 		if err == nil {
 			failures = 0
-			if short && !c.alone() {
+			if isShort && !c.isLastWorker() {
 				err := fmt.Errorf("asking %s for leaves from %d on: the response is too small: %w",
-					id, t.from, ErrNotHeld)
-				c.fetcher.report.blame(id, c.update.Province, err)
-				c.gaveUp(err)
+					source, t.start, ErrNotHeld)
+				c.fetcher.reporter.blameSource(source, c.update.Province, err)
+				c.recordDroppedSource(err)
 				return
 			}
 
-			c.proved(ctx, id)
+			c.addSecondWorker(ctx, source)
 			continue
 		}
 
-		c.plan.failed(t)
+		c.plan.failTask(t)
 		if ctx.Err() != nil {
 			return
 		}
 
-		c.fetcher.report.blame(id, c.update.Province, err)
+		c.fetcher.reporter.blameSource(source, c.update.Province, err)
 		_, refused := trust.AsRefusal(err)
 		failures++
-		if refused || errors.Is(err, ErrNotHeld) || failures == maxFailures {
-			c.gaveUp(err)
+		if refused || errors.Is(err, ErrNotHeld) || failures == maxSourceFailures {
+			c.recordDroppedSource(err)
 			return
 		}
 
-		if delay.Sleep(ctx, retryDelay) != nil {
+		if delay.Sleep(ctx, sourceRetryDelay) != nil {
 			return
 		}
 	}
 }
 
-// idle waits until there may be something to fetch.
-func (c *catchUp) idle(ctx context.Context, changed <-chan struct{}) error {
+// waitForWork waits until there may be something to fetch.
+func (c *catchUpJob) waitForWork(ctx context.Context, changed <-chan struct{}) error {
 	select {
 	case <-changed:
-	case <-time.After(hedgeAfter / 4): // a task may be due for a second source
+	case <-time.After(subtreeHedgeDelay / 4): // a task may be due for a second source
 	case <-ctx.Done():
 	}
 
 	return ctx.Err()
 }
 
-// fetch requests the leaves of a task from one source and adds them to the plan. A refusal means
-// that the source sent invalid data. short reports a partial response below minFill.
-func (c *catchUp) fetch(ctx context.Context, id peer.ID, t *task) (short bool, err error) {
+// fetchSubtree requests the leaves of a task from one source and adds them to the plan. A refusal
+// means that the source sent invalid data. isShort reports whether the response was partial and
+// smaller than minPartialResponseBytes.
+func (c *catchUpJob) fetchSubtree(ctx context.Context, source peer.ID, t *fetchTask) (isShort bool, err error) {
 	request := &wire.LogRequest{
 		Province: c.update.Province,
-		Size:     c.log.Size,
+		Size:     c.pinnedLog.Size,
 		Level:    uint64(t.level),
-		Index:    t.from >> t.level,
+		Index:    t.start >> t.level,
 	}
-	var reply wire.LogResponse
-	if err := c.fetcher.net.Request(ctx, id, wire.LogProtocol, request, &reply); err != nil {
+	var response wire.LogResponse
+	if err := c.fetcher.net.Request(ctx, source, wire.LogProtocol, request, &response); err != nil {
 		return false, err
 	}
 
-	bytes := sizeOf(reply.Leaves)
-	c.fetcher.report.fetched("log", bytes)
+	byteCount := totalBytes(response.Leaves)
+	c.fetcher.reporter.countFetchedBytes("log", byteCount)
 	switch {
-	case len(reply.Leaves) == 0:
-		return false, fmt.Errorf("asking %s for leaves from %d on: %w", id, t.from, ErrNotHeld)
-	case reply.Level > uint64(t.level):
-		return false, trust.Refuse(trust.Malformed, "subtree of level %d, want at most %d", reply.Level, t.level)
+	case len(response.Leaves) == 0:
+		return false, fmt.Errorf("asking %s for leaves from %d on: %w", source, t.start, ErrNotHeld)
+	case response.Level > uint64(t.level):
+		return false, trust.Refuse(trust.Malformed, "subtree of level %d, want at most %d", response.Level, t.level)
 	}
 
-	s := &statuslog.Subtree{
-		Level:  uint(reply.Level),
-		Index:  t.from >> reply.Level,
-		Leaves: reply.Leaves,
-		Path:   reply.Path,
+	subtree := &statuslog.Subtree{
+		Level:  uint(response.Level),
+		Index:  t.start >> response.Level,
+		Leaves: response.Leaves,
+		Path:   response.Path,
 	}
-	before, err := s.Verify(c.log.Size, c.log.Root)
+	prefixTree, err := subtree.Verify(c.pinnedLog.Size, c.pinnedLog.Root)
 	if err != nil {
 		return false, err
 	}
 
-	if s.Start() == c.held.Size && s.Start() > 0 && !c.held.Root.IsZero() && before.Root() != c.held.Root {
-		c.other.Store(true)
+	if subtree.Start() == c.storedLog.Size && subtree.Start() > 0 && !c.storedLog.Root.IsZero() && prefixTree.Root() != c.storedLog.Root {
+		c.hasDiverged.Store(true)
 		c.plan.stop()
 		return false, nil
 	}
 
-	if c.plan.arrived(t, s, bytes) {
-		c.track.received(id, len(reply.Leaves))
+	if c.plan.completeTask(t, subtree, byteCount) {
+		c.tracker.recordReceived(source, len(response.Leaves))
 	}
 
-	return s.Level < t.level && bytes < minFill, nil
+	return subtree.Level < t.level && byteCount < minPartialResponseBytes, nil
 }
 
-// errGap is returned when leaves are missing and no source is left.
-var errGap = errors.New("leaves are missing")
+// errLeavesMissing is returned when leaves are missing and no source is left.
+var errLeavesMissing = errors.New("leaves are missing")
 
-// stage passes runs of leaves to the registry while the workers fetch more. It returns the update
-// with the last run.
-func (c *catchUp) stage(ctx context.Context, exhausted <-chan struct{}) (registry.Update, error) {
-	run := leafRun{from: c.held.Size}
+// stageLeaves passes runs of leaves to the registry while the workers fetch more. It returns the
+// update with the last run.
+func (c *catchUpJob) stageLeaves(ctx context.Context, workersDone <-chan struct{}) (registry.Update, error) {
+	run := leafRun{start: c.storedLog.Size}
 	for {
-		changed := c.plan.take(&run, stageBytes)
+		changed := c.plan.drainInto(&run, maxStageBytes)
 		switch {
-		case c.other.Load():
-			return c.update, errOtherLog
-		case run.end() == c.log.Size && run.bytes <= lastBytes:
-			last := c.update
-			last.FirstLeafIndex = run.from
-			last.Leaves = run.leaves
-			return last, nil
-		case run.bytes >= wire.LeavesBytes || run.end() == c.log.Size:
-			if err := c.stageRun(ctx, run.take(stageBytes)); err != nil {
+		case c.hasDiverged.Load():
+			return c.update, errLogDiverged
+		case run.end() == c.pinnedLog.Size && run.byteCount <= maxFinalUpdateBytes:
+			finalUpdate := c.update
+			finalUpdate.FirstLeafIndex = run.start
+			finalUpdate.Leaves = run.leaves
+			return finalUpdate, nil
+		case run.byteCount >= wire.LeavesBytes || run.end() == c.pinnedLog.Size:
+			if err := c.stageRun(ctx, run.takePrefix(maxStageBytes)); err != nil {
 				return c.update, err
 			}
 
@@ -279,17 +284,17 @@ func (c *catchUp) stage(ctx context.Context, exhausted <-chan struct{}) (registr
 		case <-changed:
 			continue
 		case <-ctx.Done():
-		case <-exhausted:
-			before := run.end()
-			c.plan.take(&run, stageBytes)
-			if run.end() > before {
-				continue // the last worker's last subtree
+		case <-workersDone:
+			prevEnd := run.end()
+			c.plan.drainInto(&run, maxStageBytes)
+			if run.end() > prevEnd {
+				continue // The last worker delivered a subtree just before it exited.
 			}
 		}
 
 		// Stage the verified leaves, so that the next attempt need not fetch them.
 		if len(run.leaves) > 0 {
-			if err := c.stageRun(context.WithoutCancel(ctx), run.take(stageBytes)); err != nil {
+			if err := c.stageRun(context.WithoutCancel(ctx), run.takePrefix(maxStageBytes)); err != nil {
 				return c.update, err
 			}
 		}
@@ -298,34 +303,34 @@ func (c *catchUp) stage(ctx context.Context, exhausted <-chan struct{}) (registr
 			return c.update, ctx.Err()
 		}
 
-		return c.update, errGap
+		return c.update, errLeavesMissing
 	}
 }
 
-// Staging one run is retried stageRetries times, after pauses that double. The cluster may briefly
-// have no leader.
+// Staging a run is retried up to maxStageRetries times with exponential backoff, because the
+// cluster may briefly have no leader.
 const (
-	stageRetries  = 4
-	stageRetry    = 250 * time.Millisecond
-	stageRetryMax = 2 * time.Second
+	maxStageRetries = 4
+	minStageBackoff = 250 * time.Millisecond
+	maxStageBackoff = 2 * time.Second
 )
 
-func (c *catchUp) stageRun(ctx context.Context, run leafRun) error {
-	piece := c.update
-	piece.FirstLeafIndex = run.from
-	piece.Leaves = run.leaves
-	pauses := delay.Backoff(stageRetry, stageRetryMax)
+func (c *catchUpJob) stageRun(ctx context.Context, run leafRun) error {
+	partialUpdate := c.update
+	partialUpdate.FirstLeafIndex = run.start
+	partialUpdate.Leaves = run.leaves
+	backoff := delay.Backoff(minStageBackoff, maxStageBackoff)
 	for attempt := 0; ; attempt++ {
-		err := c.fetcher.registry.StageLeaves(ctx, piece)
+		err := c.fetcher.registry.StageLeaves(ctx, partialUpdate)
 		if err == nil {
-			c.track.staged(run.end())
+			c.tracker.recordStaged(run.end())
 			return nil
 		}
 
 		if refusalCode(err) != "" ||
-			attempt == stageRetries ||
-			delay.Sleep(c.fetcher.net.Context(), pauses.NextBackOff()) != nil {
-			return stagingFailed(c.update.Province, err)
+			attempt == maxStageRetries ||
+			delay.Sleep(c.fetcher.net.Context(), backoff.NextBackOff()) != nil {
+			return wrapStagingError(c.update.Province, err)
 		}
 	}
 }
@@ -333,11 +338,11 @@ func (c *catchUp) stageRun(ctx context.Context, run leafRun) error {
 // errStaging wraps an error of Registry.StageLeaves.
 var errStaging = errors.New("staging leaves")
 
-func stagingFailed(code trust.Province, err error) error {
-	return fmt.Errorf("%w of %s: %w", errStaging, code, err)
+func wrapStagingError(province trust.Province, err error) error {
+	return fmt.Errorf("%w of %s: %w", errStaging, province, err)
 }
 
-func sizeOf(items [][]byte) int {
+func totalBytes(items [][]byte) int {
 	size := 0
 	for _, item := range items {
 		size += len(item)

@@ -150,13 +150,13 @@ func TestCatchUpAmongBadPeers(t *testing.T) {
 
 		// The waste is at most three false subtrees, plus those requested from two sources.
 		fetched := a.late.counted("fetched_bytes_total", "kind=log")
-		log := sizeOf(a.truth.leaves[sh])
+		log := totalBytes(a.truth.leaves[sh])
 		if fetched > log+8*wire.LeavesBytes {
 			t.Errorf("fetched %d bytes of leaves for a log of %d, want at most 8 subtrees more", fetched, log)
 		}
 
-		if r := a.late.reg; r.largest > stageBytes {
-			t.Errorf("the registry got %d bytes of leaves in one call, want at most %d", r.largest, stageBytes)
+		if r := a.late.reg; r.largest > maxStageBytes {
+			t.Errorf("the registry got %d bytes of leaves in one call, want at most %d", r.largest, maxStageBytes)
 		}
 	})
 }
@@ -237,7 +237,7 @@ func TestCatchUpResumes(t *testing.T) {
 			t.Fatalf("staged after the first attempt = %d, want most of the %d that could be had", staged.Size, limit)
 		}
 
-		later(maxBackoff)
+		later(maxFetchBackoff)
 
 		// The province goes on meanwhile: another head, over a longer log.
 		mu.Lock()
@@ -377,7 +377,7 @@ func TestCatchUpIsShown(t *testing.T) {
 			t.Fatal("the source was not asked for the second half")
 		}
 
-		var progress *CatchUp
+		var progress *CatchUpProgress
 		for _, s := range a.late.node.Status() {
 			if s.Province == sh {
 				progress = s.CatchUp
@@ -385,9 +385,9 @@ func TestCatchUpIsShown(t *testing.T) {
 		}
 
 		if progress == nil ||
-			progress.Of != 12_000 ||
-			progress.Have == 0 ||
-			progress.Have >= 12_000 ||
+			progress.TotalLeaves != 12_000 ||
+			progress.StoredLeaves == 0 ||
+			progress.StoredLeaves >= 12_000 ||
 			progress.LeavesPerSecond <= 0 ||
 			!slices.Equal(progress.Sources, []peer.ID{a.at[sh].id}) {
 			t.Errorf("progress = %+v, want some of 12000 leaves from one source", progress)

@@ -11,42 +11,42 @@ import (
 )
 
 const (
-	// sampleLifetime is how long a measurement of a peer's clock is used.
-	sampleLifetime = 10 * time.Minute
-	// minClocks is the number of provinces needed to judge this node's clock. One province alone
-	// must not stop a node from signing.
-	minClocks = 2
+	// clockSampleLifetime is how long a measurement of a peer's clock is used.
+	clockSampleLifetime = 10 * time.Minute
+	// minClockProvinces is the number of provinces needed to judge this node's clock. One province
+	// alone must not stop a node from signing.
+	minClockProvinces = 2
 )
 
 // A ClockOffset is how far a peer's clock is ahead of this node's. Its error is at most half the
 // round trip of an exchange.
 type ClockOffset struct {
 	Peer     peer.ID
-	Province trust.Province // the first that names the peer
+	Province trust.Province // the first province that lists the peer
 	Offset   time.Duration
 }
 
-// clockSample returns a peer's offset from one exchange. sent and received are local times; theirs
-// is in Unix milliseconds.
-func clockSample(sent, received time.Time, theirs uint64) time.Duration {
-	middle := sent.Add(received.Sub(sent) / 2)
-	return time.UnixMilli(int64(theirs)).Sub(middle)
+// estimateClockOffset returns a peer's clock offset as measured by one exchange. sentAt and
+// receivedAt are local times.
+func estimateClockOffset(sentAt, receivedAt time.Time, peerUnixMilli uint64) time.Duration {
+	midpoint := sentAt.Add(receivedAt.Sub(sentAt) / 2)
+	return time.UnixMilli(int64(peerUnixMilli)).Sub(midpoint)
 }
 
-// Clocks returns the offsets measured in the last ten minutes, sorted by peer. Only a leader
-// measures them.
-func (n *Node) Clocks() []ClockOffset {
-	a := n.net.Admitted()
-	var all []ClockOffset
-	for id := range a.Peers {
+// PeerClockOffsets returns the offsets measured in the last ten minutes, sorted by peer. Only a
+// leader measures them.
+func (n *Node) PeerClockOffsets() []ClockOffset {
+	admittedSet := n.net.Admitted()
+	var offsets []ClockOffset
+	for id := range admittedSet.Peers {
 		state := n.net.State(id)
-		if home, ok := a.Home(id); ok && !state.ClockAt.IsZero() && time.Since(state.ClockAt) < sampleLifetime {
-			all = append(all, ClockOffset{Peer: id, Province: home, Offset: state.Clock})
+		if province, ok := admittedSet.Home(id); ok && !state.ClockAt.IsZero() && time.Since(state.ClockAt) < clockSampleLifetime {
+			offsets = append(offsets, ClockOffset{Peer: id, Province: province, Offset: state.Clock})
 		}
 	}
 
-	slices.SortFunc(all, func(x, y ClockOffset) int { return cmp.Compare(x.Peer, y.Peer) })
-	return all
+	slices.SortFunc(offsets, func(x, y ClockOffset) int { return cmp.Compare(x.Peer, y.Peer) })
+	return offsets
 }
 
 // ClockOffset returns how far this node's clock is behind the median of the other provinces; a
@@ -54,7 +54,7 @@ func (n *Node) Clocks() []ClockOffset {
 // clock to move the result. ok is false with fewer than two provinces.
 func (n *Node) ClockOffset() (offset time.Duration, ok bool) {
 	byProvince := map[trust.Province][]time.Duration{}
-	for _, c := range n.Clocks() {
+	for _, c := range n.PeerClockOffsets() {
 		byProvince[c.Province] = append(byProvince[c.Province], c.Offset)
 	}
 
@@ -63,7 +63,7 @@ func (n *Node) ClockOffset() (offset time.Duration, ok bool) {
 		medians = append(medians, medianNearestZero(offsets))
 	}
 
-	if len(medians) < minClocks {
+	if len(medians) < minClockProvinces {
 		return 0, false
 	}
 

@@ -29,7 +29,7 @@ func TestClockOffsets(t *testing.T) {
 		}
 
 		seen := false
-		for _, c := range w.at[zj].node.Clocks() {
+		for _, c := range w.at[zj].node.PeerClockOffsets() {
 			if c.Province == sh {
 				seen = true
 				if diff := c.Offset - 40*time.Second; diff.Abs() > 100*time.Millisecond {
@@ -43,7 +43,7 @@ func TestClockOffsets(t *testing.T) {
 		}
 
 		metrics := prometheus.NewPedanticRegistry()
-		metrics.MustRegister(collector{w.at[sh].node})
+		metrics.MustRegister(statusCollector{w.at[sh].node})
 		families, err := metrics.Gather()
 		if err != nil ||
 			len(families) == 0 ||

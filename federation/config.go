@@ -22,33 +22,38 @@ import (
 
 // Config configures a Node. New copies it.
 type Config struct {
-	Identity crypto.PrivKey // Ed25519; determines the peer id
-	Listen   string         // host:port
-	Own      trust.Province // the cluster's own province
-	Pin      trust.Digest   // of the cluster's first national list
-	Registry Registry
+	Identity      crypto.PrivKey // Ed25519; determines the peer id
+	Listen        string         // host:port
+	LocalProvince trust.Province
+	PinnedDigest  trust.Digest // digest of the cluster's first national list
+	Registry      Registry
 
 	// SubjectKeys are served to admitted peers if a trust list names them. It may be nil.
 	SubjectKeys registry.SubjectKeys
-	// Records stores records of use. If it is nil, received records are dropped.
-	Records Records
-	// MirrorsRead returns the newest format version that all mirrors of the province read, or 0 if
-	// that is unknown. The node announces no higher one. It may be nil.
-	MirrorsRead func() uint64
+	// UsageRecords stores the usage records that other provinces send. If it is nil, they are
+	// dropped.
+	UsageRecords UsageRecordStore
+	// MirrorFormatVersion returns the newest format version that all of the province's mirrors can
+	// read, or 0 if that is unknown. The node never announces a higher version. The function may be
+	// nil.
+	MirrorFormatVersion func() uint64
 
-	// Allow restricts inbound and outbound connections to these ranges. Empty means no restriction.
-	Allow []netip.Prefix
+	// AllowedRanges restricts inbound and outbound connections to these ranges. Empty means no
+	// restriction.
+	AllowedRanges []netip.Prefix
 	// TLCP, if set, is the outermost layer of every connection.
 	TLCP admission.Channel
-	// Via replaces listed addresses by the ports of local gateways. Allow must include the gateways.
-	Via admission.Via
+	// GatewayMap replaces listed addresses with the ports of local gateways. AllowedRanges must
+	// include the gateways.
+	GatewayMap admission.Via
 
-	// Exchange is the interval of the leader's periodic exchange, ±20%. Zero means DefaultExchange.
-	Exchange time.Duration
+	// ExchangeInterval is the interval of the leader's periodic exchange, ±20%. Zero means
+	// DefaultExchangeInterval.
+	ExchangeInterval time.Duration
 
-	Logger     *slog.Logger          // nil: slog.Default
-	Registerer prometheus.Registerer // nil: metrics are discarded; must not be shared with another Node
-	Clock      func() time.Time      // for checking signed times; nil: time.Now
+	Logger     *slog.Logger          // defaults to slog.Default
+	Registerer prometheus.Registerer // Registerer must not be shared with another Node. If it is nil, metrics are discarded.
+	Clock      func() time.Time      // used to check signed times; defaults to time.Now
 
 	// Network replaces TCP, for tests. It may be nil.
 	Network transport.Network
@@ -58,36 +63,37 @@ type Config struct {
 	limitLoopback bool
 }
 
-// DefaultExchange is the default of Config.Exchange.
-const DefaultExchange = 10 * time.Second
+// DefaultExchangeInterval is the default of Config.ExchangeInterval.
+const DefaultExchangeInterval = 10 * time.Second
 
-// complete fills in the defaults and reports all problems.
-func (c Config) complete() (Config, error) {
+// withDefaults returns a copy of c with the defaults filled in, or an error that lists all invalid
+// fields.
+func (c Config) withDefaults() (Config, error) {
 	var problems []error
-	wrong := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
+	addProblem := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
 
 	if c.Identity == nil || c.Identity.Type() != crypto.Ed25519 {
-		wrong("identity: want an Ed25519 key")
+		addProblem("identity: want an Ed25519 key")
 	}
 
 	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
-		wrong("listen: %q, want host:port", c.Listen)
+		addProblem("listen: %q, want host:port", c.Listen)
 	}
 
-	if !c.Own.Valid() {
-		wrong("own: %q is not a province code", string(c.Own))
+	if !c.LocalProvince.Valid() {
+		addProblem("own: %q is not a province code", string(c.LocalProvince))
 	}
 
 	if c.Registry == nil {
-		wrong("registry: not set")
+		addProblem("registry: not set")
 	}
 
-	if c.Exchange == 0 {
-		c.Exchange = DefaultExchange
+	if c.ExchangeInterval == 0 {
+		c.ExchangeInterval = DefaultExchangeInterval
 	}
 
-	if c.Exchange < 0 {
-		wrong("exchange: %v, want a positive time", c.Exchange)
+	if c.ExchangeInterval < 0 {
+		addProblem("exchange: %v, want a positive time", c.ExchangeInterval)
 	}
 
 	if c.Logger == nil {
@@ -102,14 +108,14 @@ func (c Config) complete() (Config, error) {
 		c.Clock = time.Now
 	}
 
-	for i, p := range c.Allow {
+	for i, p := range c.AllowedRanges {
 		if !p.IsValid() {
-			wrong("allow[%d]: invalid address range", i)
+			addProblem("allow[%d]: invalid address range", i)
 		}
 	}
 
-	c.Allow = slices.Clone(c.Allow)
-	c.Via = maps.Clone(c.Via)
+	c.AllowedRanges = slices.Clone(c.AllowedRanges)
+	c.GatewayMap = maps.Clone(c.GatewayMap)
 	if err := errors.Join(problems...); err != nil {
 		return Config{}, fmt.Errorf("configuring the federation: %w", err)
 	}

@@ -8,14 +8,14 @@ import (
 func TestConfigIsChecked(t *testing.T) {
 	good := func() Config {
 		return Config{
-			Identity: identityOf("x"),
-			Listen:   "127.0.0.1:0",
-			Own:      sh,
-			Registry: newFakeRegistry(sh, newWorld(t, sh).NationalLists[0].Raw),
+			Identity:      identityOf("x"),
+			Listen:        "127.0.0.1:0",
+			LocalProvince: sh,
+			Registry:      newFakeRegistry(sh, newWorld(t, sh).NationalLists[0].Raw),
 		}
 	}
 
-	if _, err := good().complete(); err != nil {
+	if _, err := good().withDefaults(); err != nil {
 		t.Fatalf("complete() of a good configuration = %v", err)
 	}
 
@@ -24,13 +24,13 @@ func TestConfigIsChecked(t *testing.T) {
 		`listen: ""`:           func(c *Config) { c.Listen = "" },
 		"want host:port":       func(c *Config) { c.Listen = "/ip4/127.0.0.1/udp/1/quic-v1" },
 		"listen: \"nonsense\"": func(c *Config) { c.Listen = "nonsense" },
-		"own":                  func(c *Config) { c.Own = "31" },
+		"own":                  func(c *Config) { c.LocalProvince = "31" },
 		"registry":             func(c *Config) { c.Registry = nil },
-		"exchange":             func(c *Config) { c.Exchange = -1 },
+		"exchange":             func(c *Config) { c.ExchangeInterval = -1 },
 	} {
 		c := good()
 		spoil(&c)
-		if _, err := c.complete(); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := c.withDefaults(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("complete() with a wrong %q = %v, want an error that names it", want, err)
 		}
 	}

@@ -12,21 +12,21 @@ import (
 // gets that confirmation's time.
 const maxConfirmations = 1024
 
-// A confirmation is the time at which a target first confirmed a size of the own log.
+// A confirmation is the time at which a target first confirmed a size of the local log.
 type confirmation struct {
 	epoch, size uint64
-	at          time.Time
+	confirmedAt time.Time
 }
 
-// confirm records that the target has accepted doc. The caller holds pusher.mu.
-func (t *target) confirm(doc *head.Document) {
-	t.owing = time.Time{}
-	t.refusedIn = 0
+// addConfirmation records that the target has accepted doc. The caller holds pusher.mu.
+func (t *pushTarget) addConfirmation(doc *head.Document) {
+	t.waitingSince = time.Time{}
+	t.refusedEpoch = 0
 	confirmations := t.confirmations
 	if n := len(confirmations); n > 0 {
-		if last := confirmations[n-1]; last.epoch != doc.Epoch {
+		if latest := confirmations[n-1]; latest.epoch != doc.Epoch {
 			confirmations = nil
-		} else if last.size >= doc.Log.Size {
+		} else if latest.size >= doc.Log.Size {
 			return
 		}
 	}
@@ -36,67 +36,68 @@ func (t *target) confirm(doc *head.Document) {
 }
 
 // Confirmations returns the provinces that have confirmed a head that pins at least size leaves of
-// the own log, each with a time by which it had done so. Only the leader hears from all provinces.
-// A new leader learns their state with its first push.
+// the local log, each with a time by which it had done so. Only the leader hears from all
+// provinces. A new leader learns their state with its first push.
 func (n *Node) Confirmations(epoch, size uint64) map[trust.Province]time.Time {
 	n.pusher.mu.Lock()
 	defer n.pusher.mu.Unlock()
 
-	pins := func(m confirmation) bool { return m.epoch == epoch && m.size >= size }
-	confirmed := map[trust.Province]time.Time{}
-	for to, t := range n.pusher.targets {
-		if i := slices.IndexFunc(t.confirmations, pins); i >= 0 {
-			confirmed[to] = t.confirmations[i].at
+	coversSize := func(c confirmation) bool { return c.epoch == epoch && c.size >= size }
+	confirmedAt := map[trust.Province]time.Time{}
+	for province, t := range n.pusher.targets {
+		if i := slices.IndexFunc(t.confirmations, coversSize); i >= 0 {
+			confirmedAt[province] = t.confirmations[i].confirmedAt
 		}
 	}
 
-	return confirmed
+	return confirmedAt
 }
 
 // confirmTimeout is how long a province may leave all heads unconfirmed before Progress ignores it.
 const confirmTimeout = time.Minute
 
-// stillWorking records that the target spent a whole push on fetching and accepting. It keeps
-// taking part: if Progress ignored the provinces that are far behind, writers would have no limit
-// and could keep them behind.
-func (p *pusher) stillWorking(t *target) {
+// markStillWorking records that the target spent the whole duration of a push fetching and
+// accepting data. Such a target still counts towards Progress: if the provinces that are far behind
+// were ignored, writers would not be throttled and could keep those provinces behind.
+func (p *pusher) markStillWorking(t *pushTarget) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !t.owing.IsZero() {
-		t.owing = time.Now()
+	if !t.waitingSince.IsZero() {
+		t.waitingSince = time.Now()
 	}
 }
 
-// confirmedSize returns the number of leaves of the own log that the target has confirmed. The
+// confirmedSize returns the number of leaves of the local log that the target has confirmed. The
 // caller holds pusher.mu.
-func (t *target) confirmedSize(epoch uint64) uint64 {
+func (t *pushTarget) confirmedSize(epoch uint64) uint64 {
 	if n := len(t.confirmations); n > 0 {
-		if last := t.confirmations[n-1]; last.epoch == epoch {
-			return last.size
+		if latest := t.confirmations[n-1]; latest.epoch == epoch {
+			return latest.size
 		}
 	}
 
 	return 0
 }
 
-// Progress returns how many leaves of the own log the other provinces have confirmed, and how many
-// provinces take part. A province takes part while it is connected and confirms or fetches heads.
-// The slowest third of them, and at least one of two, is ignored: a minority can neither hold the
-// result back nor raise it. On a follower no province takes part.
-func (n *Node) Progress(epoch uint64) (size uint64, provinces int) {
+// Progress returns how many leaves of the local log the other provinces have confirmed, and how
+// many provinces take part. A province takes part while it is connected and is confirming or
+// fetching heads. The slowest third of the provinces (the slower one, if there are two) is ignored,
+// so a minority can neither hold the result back nor raise it. On a follower, no province takes
+// part.
+func (n *Node) Progress(epoch uint64) (size uint64, provinceCount int) {
 	if !n.cfg.Registry.Leading() {
 		return 0, 0
 	}
 
-	admitted := n.net.Admitted()
+	admittedSet := n.net.Admitted()
 	var sizes []uint64
 	n.pusher.mu.Lock()
 	defer n.pusher.mu.Unlock()
 
-	for _, code := range admitted.Targets {
-		t := n.pusher.target(code)
-		if (t.owing.IsZero() || time.Since(t.owing) < confirmTimeout) &&
-			slices.ContainsFunc(admitted.ByProvince[code], n.net.Connected) {
+	for _, province := range admittedSet.Targets {
+		t := n.pusher.targetFor(province)
+		if (t.waitingSince.IsZero() || time.Since(t.waitingSince) < confirmTimeout) &&
+			slices.ContainsFunc(admittedSet.ByProvince[province], n.net.Connected) {
 			sizes = append(sizes, t.confirmedSize(epoch))
 		}
 	}
@@ -109,22 +110,22 @@ func (n *Node) Progress(epoch uint64) (size uint64, provinces int) {
 	return sizes[(len(sizes)+1)/3], len(sizes)
 }
 
-// unconfirmed returns, on the leader, the number of own leaves that each other province has not
-// confirmed.
-func (n *Node) unconfirmed() map[trust.Province]uint64 {
-	_, own := lookup(n.cfg.Registry, n.cfg.Own)
-	if own == nil || own.Head == nil || !n.cfg.Registry.Leading() {
+// unconfirmedLeafCounts returns, on the leader, the number of local leaves that each other province
+// has not confirmed.
+func (n *Node) unconfirmedLeafCounts() map[trust.Province]uint64 {
+	_, localState := lookupProvince(n.cfg.Registry, n.cfg.LocalProvince)
+	if localState == nil || localState.Head == nil || !n.cfg.Registry.Leading() {
 		return nil
 	}
 
 	n.pusher.mu.Lock()
 	defer n.pusher.mu.Unlock()
 
-	leaves := map[trust.Province]uint64{}
-	log := own.Head.Log
-	for _, code := range n.net.Admitted().Targets {
-		leaves[code] = log.Size - min(log.Size, n.pusher.target(code).confirmedSize(own.Head.Epoch))
+	leafCounts := map[trust.Province]uint64{}
+	log := localState.Head.Log
+	for _, province := range n.net.Admitted().Targets {
+		leafCounts[province] = log.Size - min(log.Size, n.pusher.targetFor(province).confirmedSize(localState.Head.Epoch))
 	}
 
-	return leaves
+	return leafCounts
 }

@@ -10,10 +10,10 @@
 // compares summaries with random peers, which repairs missed pushes. The receiver checks and queues
 // incoming heads. The fetcher downloads the national list, trust list and leaves that a head
 // depends on, in that order. The server responds to the fetchers of other provinces. Packages wire,
-// admission and transport lie below them.
+// admission and transport provide the layers below these parts.
 //
 // Only listed peers of other provinces are served. All input is bounded in size, time, memory and
-// number before it is parsed, and one slow or lying peer delays no other province. Being admitted
-// gives a peer's data no trust: the Registry verifies each update, and accepts or refuses it as a
-// whole. The package does not store, sign or judge.
+// number before it is parsed, and a slow or lying peer cannot delay other provinces. A peer's data
+// is not trusted just because the peer is admitted: the Registry verifies each update, and accepts
+// or refuses it as a whole. The package does not store, sign or judge.
 package federation

@@ -46,7 +46,7 @@ type fakeRegistry struct {
 	proved   int                    // proofs taken
 	// hold, when set, is called without the lock at the start of each AcceptUpdate.
 	hold func(ctx context.Context, u registry.Update) error
-	// confirmed, when set, is called without the lock by PeerConfirmed.
+	// confirmed, when set, is called without the lock by NotifyPeerProgress.
 	confirmed func()
 	// holdStaging, when set, is called without the lock at the start of each StageLeaves.
 	holdStaging func(ctx context.Context) error

@@ -25,71 +25,71 @@ import (
 type fetcher struct {
 	registry Registry
 	net      *transport.Transport
-	report   *reporter
+	reporter *reporter
 	log      *slog.Logger
 
-	national chan struct{} // lock for walking the national chain
-	claims   claimSet      // national lists of other chains that were already followed up
-	slots    chan struct{} // semaphore for the subtrees of all logs that are in flight or buffered
-	quotas   table[listQuota]
-	pinning  atomic.Bool // fetchPinned is running
+	nationalLock        chan struct{} // lock for walking the national chain
+	claims              claimSet      // national lists from other chains that have already been investigated
+	subtreeSlots        chan struct{} // semaphore for the subtrees of all logs that are in flight or buffered
+	listQuotas          provinceTable[listQuota]
+	isFetchingPinnedLog atomic.Bool
 }
 
 // A listQuota limits the trust lists that are fetched for one province.
 type listQuota struct {
-	bytes    admission.Bucket
-	nextCopy time.Time // earliest time of the next search for a better signed copy
+	byteBucket       admission.Bucket
+	nextCopySearchAt time.Time // earliest time of the next search for a better signed copy
 }
 
-var errListBudget = errors.New("the province exceeded its quota of trust lists for the last minute")
+var errListQuotaExceeded = errors.New("the province exceeded its quota of trust lists for the last minute")
 
-// provinceLists limits the bytes of one province's trust lists. Every node stores each list
-// forever, and the holder of the list keys could sign 16 MiB with every head.
-var provinceLists = admission.PerMinute(1 << 20)
+// listByteRate limits the bytes of one province's trust lists. Every node stores each list forever,
+// and the holder of the list keys could sign 16 MiB with every head.
+var listByteRate = admission.PerMinute(1 << 20)
 
-// copyInterval is the minimum time between searches for a better signed copy of a trust list.
-const copyInterval = time.Minute
+// copySearchInterval is the minimum time between searches for a better signed copy of a trust list.
+const copySearchInterval = time.Minute
 
-// copyTimeout bounds one such search.
-const copyTimeout = 10 * time.Second
+// copySearchTimeout bounds one search for a better signed copy of a trust list.
+const copySearchTimeout = 10 * time.Second
 
-// fetch downloads the missing data that a checked head pins, and has the registry accept the
-// update. The trust list comes first, because it names the keys that sign the leaves. Any peer may
-// supply the data, since the head's digests authenticate it; a source that sends something else is
-// recorded as faulty, and the next is tried. Calls for one province must not overlap.
-func (f *fetcher) fetch(ctx context.Context, c *candidate) result {
-	if c.evidence {
-		return resultOf(f.accept(ctx, registry.Update{Province: c.doc.Province, Head: c.doc.Raw, VerifiedHead: c.verified}))
+// fetchAndAccept downloads the missing data that a checked head pins, and has the registry accept
+// the update. The trust list comes first, because it names the keys that sign the leaves. Any peer
+// may supply the data, since the head's digests authenticate it; a source that sends something else
+// is recorded as faulty, and the next is tried. Calls for one province must not overlap.
+func (f *fetcher) fetchAndAccept(ctx context.Context, cand *candidate) headResult {
+	if cand.isEvidence {
+		return resultOf(f.acceptUpdate(ctx, registry.Update{Province: cand.doc.Province, Head: cand.doc.Raw, VerifiedHead: cand.verifiedHead}))
 	}
 
-	entry, held := lookup(f.registry, c.doc.Province)
+	entry, state := lookupProvince(f.registry, cand.doc.Province)
 	if entry == nil {
-		return resultOf(trust.Refuse(trust.UnknownProvince, "%s left the national list", c.doc.Province))
+		return resultOf(trust.Refuse(trust.UnknownProvince, "%s left the national list", cand.doc.Province))
 	}
 
-	update := registry.Update{Province: entry.Code, Head: c.doc.Raw, VerifiedHead: c.verified}
+	update := registry.Update{Province: entry.Code, Head: cand.doc.Raw, VerifiedHead: cand.verifiedHead}
 	var err error
-	if update.List, err = f.missingList(ctx, c, entry, held); err != nil {
+	if update.List, err = f.fetchListIfNeeded(ctx, cand, entry, state); err != nil {
 		return resultOf(err)
 	}
 
-	_, held = lookup(f.registry, c.doc.Province)
-	err = f.fetchLeaves(ctx, c, update, firstMissing(c.doc, entry, held))
-	if err != nil && f.holds(c.doc) { // another node of the cluster was faster
-		return result{outcome: wire.Have}
+	_, state = lookupProvince(f.registry, cand.doc.Province)
+	err = f.fetchLeaves(ctx, cand, update, firstMissingLeaf(cand.doc, entry, state))
+	if err != nil && f.hasHead(cand.doc) { // another node of the cluster was faster
+		return headResult{outcome: wire.Have}
 	}
 
 	return resultOf(err)
 }
 
-// holds reports whether the view has the head or a later one.
-func (f *fetcher) holds(doc *head.Document) bool {
-	_, held := lookup(f.registry, doc.Province)
-	return held != nil && held.Head != nil && (held.Head.Digest == doc.Digest || older(doc, held.Head))
+// hasHead reports whether the view has the head or a later one.
+func (f *fetcher) hasHead(doc *head.Document) bool {
+	_, state := lookupProvince(f.registry, doc.Province)
+	return state != nil && state.Head != nil && (state.Head.Digest == doc.Digest || isOlder(doc, state.Head))
 }
 
-// accept passes an update to the registry. A follower's view may show it slightly later.
-func (f *fetcher) accept(ctx context.Context, update registry.Update) error {
+// acceptUpdate passes an update to the registry. A follower's view may show it slightly later.
+func (f *fetcher) acceptUpdate(ctx context.Context, update registry.Update) error {
 	if err := f.registry.AcceptUpdate(ctx, update); err != nil {
 		return fmt.Errorf("accepting a head of %s: %w", update.Province, err)
 	}
@@ -97,113 +97,115 @@ func (f *fetcher) accept(ctx context.Context, update registry.Update) error {
 	return nil
 }
 
-// firstMissing returns the index of the first leaf to fetch for doc. Held leaves remain valid
+// firstMissingLeaf returns the index of the first leaf to fetch for doc. Stored leaves remain valid
 // within an epoch. A new epoch starts from the log state in the national list.
-func firstMissing(doc *head.Document, entry *national.Province, held *registry.Province) uint64 {
-	if held == nil {
+func firstMissingLeaf(doc *head.Document, entry *national.Province, state *registry.Province) uint64 {
+	if state == nil {
 		return 0
 	}
 
-	from := held.Log.Size
-	if held.Head != nil && held.Head.Epoch != doc.Epoch && entry.LogState != nil {
-		from = min(from, entry.LogState.Size)
+	start := state.Log.Size
+	if state.Head != nil && state.Head.Epoch != doc.Epoch && entry.LogState != nil {
+		start = min(start, entry.LogState.Size)
 	}
 
-	return min(from, doc.Log.Size)
+	return min(start, doc.Log.Size)
 }
 
-// quota needs no lock after it returns, because only the province's one fetch uses the result.
-func (f *fetcher) quota(code trust.Province) (quota *listQuota) {
-	f.quotas.with(code, func(q *listQuota) { quota = q })
+// quotaFor returns the trust list quota of a province. The caller needs no lock, because only one
+// fetch runs for a province at a time.
+func (f *fetcher) quotaFor(province trust.Province) (quota *listQuota) {
+	f.listQuotas.withValue(province, func(q *listQuota) { quota = q })
 	return quota
 }
 
-// missingList returns the trust list that the registry needs with c, or nil if it needs none.
-func (f *fetcher) missingList(
+// fetchListIfNeeded returns the trust list that the registry needs with cand, or nil if it needs
+// none.
+func (f *fetcher) fetchListIfNeeded(
 	ctx context.Context,
-	c *candidate,
+	cand *candidate,
 	entry *national.Province,
-	held *registry.Province,
+	state *registry.Province,
 ) (raw []byte, err error) {
-	quota := f.quota(entry.Code)
+	quota := f.quotaFor(entry.Code)
 	switch {
-	case held == nil || held.List == nil || held.List.Digest != c.doc.TrustList.Digest:
-		if quota.bytes.Empty(provinceLists, time.Now()) {
-			f.report.metrics.reject(admission.ReasonOverBudget)
-			return nil, errListBudget
+	case state == nil || state.List == nil || state.List.Digest != cand.doc.TrustList.Digest:
+		if quota.byteBucket.Empty(listByteRate, time.Now()) {
+			f.reporter.metrics.countRejection(admission.ReasonOverBudget)
+			return nil, errListQuotaExceeded
 		}
 
-		raw, err = f.fetchList(ctx, c, entry)
-		quota.bytes.Charge(provinceLists, float64(len(raw)), time.Now())
-	case held.ListKeysRevoked && !time.Now().Before(quota.nextCopy):
-		quota.nextCopy = time.Now().Add(copyInterval)
-		raw = f.completeList(ctx, c, entry)
+		raw, err = f.fetchList(ctx, cand, entry)
+		quota.byteBucket.Charge(listByteRate, float64(len(raw)), time.Now())
+	case state.ListKeysRevoked && !time.Now().Before(quota.nextCopySearchAt):
+		quota.nextCopySearchAt = time.Now().Add(copySearchInterval)
+		raw = f.findBetterSignedList(ctx, cand, entry)
 	}
 
 	return raw, err
 }
 
-// fetchList returns the envelope of the trust list that c pins: the attached one, or the first
+// fetchList returns the envelope of the trust list that cand pins: the attached one, or the first
 // valid one from a source. It verifies the list itself in order to identify a lying source.
-func (f *fetcher) fetchList(ctx context.Context, c *candidate, entry *national.Province) ([]byte, error) {
-	want := c.doc.TrustList.Digest
-	if len(c.attached.List) > 0 {
-		err := checkList(c.attached.List, want, entry)
+func (f *fetcher) fetchList(ctx context.Context, cand *candidate, entry *national.Province) ([]byte, error) {
+	pinnedDigest := cand.doc.TrustList.Digest
+	if len(cand.push.List) > 0 {
+		err := checkList(cand.push.List, pinnedDigest, entry)
 		if err == nil {
-			return c.attached.List, nil
+			return cand.push.List, nil
 		}
 
-		f.report.blame(c.source, entry.Code, err)
+		f.reporter.blameSource(cand.source, entry.Code, err)
 	}
 
-	failure := &fetchError{what: "trust list", province: entry.Code}
-	for _, source := range f.net.Sources(entry.Code, c.source) {
-		raw, err := f.listFrom(ctx, source, entry, want)
+	fetchErr := &fetchError{dataKind: "trust list", province: entry.Code}
+	for _, source := range f.net.Sources(entry.Code, cand.source) {
+		raw, err := f.fetchListFrom(ctx, source, entry, pinnedDigest)
 		if err == nil {
 			return raw, nil
 		}
 
-		f.report.blame(source, entry.Code, err)
-		failure.last = err
-		failure.tried = failure.tried + 1
+		f.reporter.blameSource(source, entry.Code, err)
+		fetchErr.lastErr = err
+		fetchErr.sourceCount = fetchErr.sourceCount + 1
 		if ctx.Err() != nil {
 			break
 		}
 	}
 
-	return nil, failure
+	return nil, fetchErr
 }
 
-func (f *fetcher) listFrom(
+func (f *fetcher) fetchListFrom(
 	ctx context.Context,
 	source peer.ID,
 	entry *national.Province,
-	want trust.Digest,
+	digest trust.Digest,
 ) ([]byte, error) {
-	var reply wire.ListResponse
-	err := f.net.Request(ctx, source, wire.ListProtocol, &wire.ListRequest{Province: entry.Code, Digest: want}, &reply)
+	var response wire.ListResponse
+	err := f.net.Request(ctx, source, wire.ListProtocol, &wire.ListRequest{Province: entry.Code, Digest: digest}, &response)
 	if err != nil {
 		return nil, err
 	}
 
-	if len(reply.List) == 0 {
+	if len(response.List) == 0 {
 		return nil, fmt.Errorf("asking %s for a trust list: %w", source, ErrNotHeld)
 	}
 
-	f.report.fetched("list", len(reply.List))
-	return reply.List, checkList(reply.List, want, entry)
+	f.reporter.countFetchedBytes("list", len(response.List))
+	return response.List, checkList(response.List, digest, entry)
 }
 
-// completeList looks for a copy of the held list that is signed by keys still listed, because a
-// relay may have omitted signatures. It returns nil if there is none. No peer is blamed for that,
-// and the head is still accepted.
-func (f *fetcher) completeList(ctx context.Context, c *candidate, entry *national.Province) []byte {
-	// this delays the province's next head, which may bring a new list
-	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
+// findBetterSignedList looks for a copy of the stored trust list that is signed by keys that are
+// still listed, because a relay may have omitted signatures. It returns nil if there is none. No
+// peer is blamed for that, and the head is still accepted.
+func (f *fetcher) findBetterSignedList(ctx context.Context, cand *candidate, entry *national.Province) []byte {
+	// The search delays the province's next head, which may bring a new trust list.
+	ctx, cancel := context.WithTimeout(ctx, copySearchTimeout)
 	defer cancel()
 
-	for _, source := range f.net.Sources(entry.Code, c.source) {
-		if raw, err := f.listFrom(ctx, source, entry, c.doc.TrustList.Digest); err == nil {
+	for _, source := range f.net.Sources(entry.Code, cand.source) {
+		if raw, err := f.fetchListFrom(ctx, source, entry, cand.doc.TrustList.Digest); err == nil {
 			return raw
 		}
 	}
@@ -211,128 +213,129 @@ func (f *fetcher) completeList(ctx context.Context, c *candidate, entry *nationa
 	return nil
 }
 
-func checkList(raw []byte, want trust.Digest, entry *national.Province) error {
+func checkList(raw []byte, expectedDigest trust.Digest, entry *national.Province) error {
 	doc, err := list.Read(raw)
 	if err != nil {
 		return err
 	}
 
-	if doc.Digest != want {
+	if doc.Digest != expectedDigest {
 		return trust.Refuse(trust.DigestMismatch, "trust list %s of %s, want %s",
-			doc.Digest.Short(), entry.Code, want.Short())
+			doc.Digest.Short(), entry.Code, expectedDigest.Short())
 	}
 
 	return doc.CheckSigned(entry)
 }
 
 // A fetchError reports that no source had the data that a head pins. It deliberately does not wrap
-// last: a source's fault is no reason to refuse the head, which another source may complete later.
+// lastErr: a faulty source is not a reason to refuse the head, because another source may supply
+// the data later.
 type fetchError struct {
-	what     string
-	province trust.Province
-	last     error
-	tried    int
+	dataKind    string
+	province    trust.Province
+	lastErr     error
+	sourceCount int
 }
 
 func (e *fetchError) Error() string {
-	if e.last == nil {
-		return fmt.Sprintf("fetching the %s of %s: no peer to ask", e.what, e.province)
+	if e.lastErr == nil {
+		return fmt.Sprintf("fetching the %s of %s: no peer to ask", e.dataKind, e.province)
 	}
 
-	return fmt.Sprintf("fetching the %s of %s: %d sources tried, the last: %v", e.what, e.province, e.tried, e.last)
+	return fmt.Sprintf("fetching the %s of %s: %d sources tried, the last: %v", e.dataKind, e.province, e.sourceCount, e.lastErr)
 }
 
-// fetchLeaves completes the update with the leaves starting at from and has it accepted. It tries
-// the attached leaves first.
-func (f *fetcher) fetchLeaves(ctx context.Context, c *candidate, update registry.Update, from uint64) error {
-	size := c.doc.Log.Size
-	update.FirstLeafIndex = from
-	if from == size {
-		return f.accept(ctx, update)
+// fetchLeaves completes the update with the leaves from index start onwards and has the registry
+// accept it. It tries the attached leaves first.
+func (f *fetcher) fetchLeaves(ctx context.Context, cand *candidate, update registry.Update, start uint64) error {
+	size := cand.doc.Log.Size
+	update.FirstLeafIndex = start
+	if start == size {
+		return f.acceptUpdate(ctx, update)
 	}
 
-	if leaves := attachedLeaves(c, from); leaves != nil {
-		complete := update
-		complete.Leaves = leaves
-		err := f.accept(ctx, complete)
-		if err == nil || !leavesAtFault(err) {
+	if leaves := attachedLeaves(cand, start); leaves != nil {
+		fullUpdate := update
+		fullUpdate.Leaves = leaves
+		err := f.acceptUpdate(ctx, fullUpdate)
+		if err == nil || !isCausedByLeaves(err) {
 			return err
 		}
 
-		f.report.blame(c.source, update.Province, err)
+		f.reporter.blameSource(cand.source, update.Province, err)
 	}
 
-	entry, held := lookup(f.registry, update.Province)
+	entry, state := lookupProvince(f.registry, update.Province)
 	if entry == nil {
 		return trust.Refuse(trust.UnknownProvince, "%s left the national list", update.Province)
 	}
 
-	log := beginning(held, from)
-	err := f.catchUp(ctx, c, update, log, f.net.Sources(entry.Code, c.source))
-	if log.Size > from && (errors.Is(err, errOtherLog) || refusalCode(err) == trust.RootMismatch) {
+	baseLog := logToExtend(state, start)
+	err := f.catchUp(ctx, cand, update, baseLog, f.net.Sources(entry.Code, cand.source))
+	if baseLog.Size > start && (errors.Is(err, errLogDiverged) || refusalCode(err) == trust.RootMismatch) {
 		// The fetched leaves match the pinned root, so the staged ones are at fault.
 		f.log.Warn("dropping staged leaves that do not belong to the pinned log",
-			"province", update.Province, "leaves", log.Size)
+			"province", update.Province, "leaves", baseLog.Size)
 		if err := f.registry.StageLeaves(ctx, update); err != nil {
-			return stagingFailed(update.Province, err)
+			return wrapStagingError(update.Province, err)
 		}
 
-		err = f.catchUp(ctx, c, update, held.Log, f.net.Sources(entry.Code, c.source))
+		err = f.catchUp(ctx, cand, update, state.Log, f.net.Sources(entry.Code, cand.source))
 	}
 
 	return err
 }
 
-// beginning returns the log to continue at index from, extended by any staged leaves. Its root is
-// zero if unknown.
-func beginning(held *registry.Province, from uint64) registry.LogInfo {
+// logToExtend returns the log that is to be continued at index start, including any staged leaves.
+// Its root is zero if unknown.
+func logToExtend(state *registry.Province, start uint64) registry.LogInfo {
 	switch {
-	case held == nil || held.Log.Size != from:
-		return registry.LogInfo{Size: from}
-	case held.StagedLog.Size > from:
-		return held.StagedLog
+	case state == nil || state.Log.Size != start:
+		return registry.LogInfo{Size: start}
+	case state.StagedLog.Size > start:
+		return state.StagedLog
 	}
 
-	return held.Log
+	return state.Log
 }
 
-// catchUp fetches the leaves between held and the pinned log, and has the update accepted.
+// catchUp fetches the leaves between storedLog and the pinned log, and has the update accepted.
 func (f *fetcher) catchUp(
 	ctx context.Context,
-	c *candidate,
+	cand *candidate,
 	update registry.Update,
-	held registry.LogInfo,
+	storedLog registry.LogInfo,
 	sources []peer.ID,
 ) error {
-	log := c.doc.Log
-	if held.Size >= log.Size { // everything is staged
-		update.FirstLeafIndex = log.Size
-		return f.accept(ctx, update)
+	pinnedLog := cand.doc.Log
+	if storedLog.Size >= pinnedLog.Size { // everything is staged
+		update.FirstLeafIndex = pinnedLog.Size
+		return f.acceptUpdate(ctx, update)
 	}
 
-	job := &catchUp{fetcher: f, update: update, log: log, held: held}
-	complete, err := job.run(ctx, sources)
+	job := &catchUpJob{fetcher: f, update: update, pinnedLog: pinnedLog, storedLog: storedLog}
+	finalUpdate, err := job.run(ctx, sources)
 	if err != nil {
 		return err
 	}
 
-	return f.accept(ctx, complete)
+	return f.acceptUpdate(ctx, finalUpdate)
 }
 
-// attachedLeaves returns the attached leaves starting at from, or nil unless they reach the head's
-// log size.
-func attachedLeaves(c *candidate, from uint64) [][]byte {
-	g := c.attached
-	if len(g.Leaves) == 0 || g.From > from || g.From+uint64(len(g.Leaves)) != c.doc.Log.Size {
+// attachedLeaves returns the attached leaves from index start onwards, or nil unless they reach the
+// head's log size.
+func attachedLeaves(cand *candidate, start uint64) [][]byte {
+	push := cand.push
+	if len(push.Leaves) == 0 || push.From > start || push.From+uint64(len(push.Leaves)) != cand.doc.Log.Size {
 		return nil
 	}
 
-	return g.Leaves[from-g.From:]
+	return push.Leaves[start-push.From:]
 }
 
-// leavesAtFault reports whether the registry might accept the update with other leaves. The head
-// itself has passed all checks.
-func leavesAtFault(err error) bool {
+// isCausedByLeaves reports whether the registry might accept the update with different leaves. The
+// head itself has passed all checks.
+func isCausedByLeaves(err error) bool {
 	return slices.Contains([]trust.RefusalCode{
 		trust.RootMismatch, trust.Malformed, trust.BadSignature, trust.UnknownKey, trust.TooLarge,
 		trust.Incomplete, trust.ForeignProvince, trust.DigestMismatch, trust.Contradiction, trust.WrongNumber,

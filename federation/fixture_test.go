@@ -64,7 +64,7 @@ type cluster struct {
 	exchange time.Duration // zero: the default
 	ahead    time.Duration // of its clock
 	keys     heldKeys
-	records  Records // nil: none are kept
+	records  UsageRecordStore // nil: none are kept
 }
 
 // identityOf derives an Ed25519 key from a name, so that peer ids are the same in every run.
@@ -160,18 +160,18 @@ func (c *cluster) addHost() {
 func (c *cluster) config() Config {
 	c.metrics = prometheus.NewRegistry()
 	return must(Config{
-		SubjectKeys: c.keys,
-		Records:     c.records,
-		Identity:    c.identity,
-		Listen:      "127.0.0.1:0",
-		Own:         c.code,
-		Pin:         c.reg.pin,
-		Registry:    c.reg,
-		Registerer:  c.metrics,
-		Exchange:    c.exchange,
-		Clock:       func() time.Time { return time.Now().Add(c.ahead) },
-		Logger:      slog.New(slog.NewTextHandler(logTo, &slog.HandlerOptions{Level: slog.LevelDebug})),
-	}.complete())
+		SubjectKeys:      c.keys,
+		UsageRecords:     c.records,
+		Identity:         c.identity,
+		Listen:           "127.0.0.1:0",
+		LocalProvince:    c.code,
+		PinnedDigest:     c.reg.pin,
+		Registry:         c.reg,
+		Registerer:       c.metrics,
+		ExchangeInterval: c.exchange,
+		Clock:            func() time.Time { return time.Now().Add(c.ahead) },
+		Logger:           slog.New(slog.NewTextHandler(logTo, &slog.HandlerOptions{Level: slog.LevelDebug})),
+	}.withDefaults())
 }
 
 // logTo is where nodes of tests log to; set it to os.Stderr while looking for a fault.

@@ -14,71 +14,73 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// holdsNational reports whether the named list is in this cluster's chain. A list that cannot be
-// compared counts as held: it precedes the cluster's first list, or it cannot be read now.
-func (f *fetcher) holdsNational(named head.NationalRef) bool {
-	n := f.registry.View().National
-	if n == nil || named.Sequence > n.Sequence {
+// hasNational reports whether the national list that ref identifies is in this cluster's chain. It
+// also returns true if the list cannot be compared, because it precedes the cluster's first list or
+// cannot be read at the moment.
+func (f *fetcher) hasNational(ref head.NationalRef) bool {
+	current := f.registry.View().National
+	if current == nil || ref.Sequence > current.Sequence {
 		return false
 	}
 
-	if named.Sequence == n.Sequence {
-		return named.Digest == n.Digest
+	if ref.Sequence == current.Sequence {
+		return ref.Digest == current.Digest
 	}
 
-	chain, err := f.registry.NationalChain(named.Sequence, 1)
+	chain, err := f.registry.NationalChain(ref.Sequence, 1)
 	if err != nil || len(chain) == 0 {
 		return true
 	}
 
-	d, err := national.ReadTrusted(chain[0])
-	return err != nil || d.Sequence != named.Sequence || d.Digest == named.Digest
+	doc, err := national.ReadTrusted(chain[0])
+	return err != nil || doc.Sequence != ref.Sequence || doc.Digest == ref.Digest
 }
 
-// findFork passes the source's first list that differs from this cluster's, up to number last, to
-// the registry. Only that list must have the signatures of keys that this cluster knows. Two chains
-// differ from their fork on, so a binary search finds it.
-func (f *fetcher) findFork(ctx context.Context, source peer.ID, last uint64) error {
-	var first []byte
-	for low, high := uint64(1), last; low <= high; {
+// findNationalFork finds the source's first national list, up to lastSequence, that differs from
+// this cluster's, and passes it to the registry. Only that list needs to be signed by keys that
+// this cluster knows. Two chains differ in every list from the fork onwards, so a binary search
+// finds the fork.
+func (f *fetcher) findNationalFork(ctx context.Context, source peer.ID, lastSequence uint64) error {
+	var firstDivergentList []byte
+	for low, high := uint64(1), lastSequence; low <= high; {
 		middle := high - (high-low)/2
 		lists, err := f.requestNational(ctx, source, wire.NationalRequest{From: middle})
 		if err != nil {
 			return err
 		}
 
-		d, err := national.ReadTrusted(lists[0])
+		doc, err := national.ReadTrusted(lists[0])
 		if err != nil {
 			return err
 		}
 
-		if d.Sequence != middle || f.holdsNational(head.NationalRef{Sequence: middle, Digest: d.Digest}) {
+		if doc.Sequence != middle || f.hasNational(head.NationalRef{Sequence: middle, Digest: doc.Digest}) {
 			low = middle + 1
 			continue
 		}
 
-		first = lists[0]
+		firstDivergentList = lists[0]
 		high = middle - 1
-		if f.holdsNational(head.NationalRef{Sequence: high, Digest: d.Previous}) {
+		if f.hasNational(head.NationalRef{Sequence: high, Digest: doc.Previous}) {
 			break
 		}
 	}
 
-	if first == nil {
+	if firstDivergentList == nil {
 		return nil
 	}
 
-	return f.acceptNational(ctx, source, [][]byte{first})
+	return f.acceptNational(ctx, source, [][]byte{firstDivergentList})
 }
 
-// fetchRival fetches the first of a peer's rivals that this cluster lacks and has not requested
-// from it.
+// fetchRival fetches the first of a peer's rival national lists that this cluster does not have and
+// has not yet requested from that peer.
 func (f *fetcher) fetchRival(ctx context.Context, source peer.ID, rivals []trust.Digest) error {
 	forks := f.registry.View().Forks
 	for _, rival := range rivals {
 		if !slices.ContainsFunc(forks, func(o registry.Fork) bool { return o.Rival == rival }) &&
-			!f.claims.has(source, rival) {
-			return f.claims.once(source, rival, func() error {
+			!f.claims.isSettled(source, rival) {
+			return f.claims.checkOnce(source, rival, func() error {
 				return f.fetchNational(ctx, source, wire.NationalRequest{Rival: rival})
 			})
 		}
@@ -93,26 +95,26 @@ type claim struct {
 	digest trust.Digest
 }
 
-// A claimSet remembers the latest claims that were settled. A peer that lies settles only its own.
-// The zero value is ready to use.
+// A claimSet remembers the latest claims that were settled. A peer that lies can settle only its
+// own claims. The zero value is ready to use.
 type claimSet struct {
-	mu      sync.Mutex
-	settled []claim
+	mu            sync.Mutex
+	settledClaims []claim
 }
 
 // maxClaims bounds a claimSet. A peer that invents digests only causes repeated fetches.
 const maxClaims = 1024
 
-func (s *claimSet) has(source peer.ID, digest trust.Digest) bool {
+func (s *claimSet) isSettled(source peer.ID, digest trust.Digest) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Contains(s.settled, claim{source, digest})
+	return slices.Contains(s.settledClaims, claim{source, digest})
 }
 
-// once calls check unless the claim is settled. Success or a refusal settles it; after another
-// error a later call tries again.
-func (s *claimSet) once(source peer.ID, digest trust.Digest, check func() error) error {
-	if s.has(source, digest) {
+// checkOnce calls check unless the claim is already settled. Success or a refusal settles the
+// claim; after any other error, a later call tries again.
+func (s *claimSet) checkOnce(source peer.ID, digest trust.Digest, check func() error) error {
+	if s.isSettled(source, digest) {
 		return nil
 	}
 
@@ -120,7 +122,7 @@ func (s *claimSet) once(source peer.ID, digest trust.Digest, check func() error)
 	if code := refusalCode(err); err == nil || (code != "" && code != trust.NotReady) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.settled = append(s.settled[max(0, len(s.settled)+1-maxClaims):], claim{source, digest})
+		s.settledClaims = append(s.settledClaims[max(0, len(s.settledClaims)+1-maxClaims):], claim{source, digest})
 	}
 
 	return err

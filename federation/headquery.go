@@ -16,82 +16,84 @@ import (
 
 // A HeadReport is the response of another province's peer to QueryHeads.
 type HeadReport struct {
-	Province trust.Province
-	Heads    [][]byte // envelopes of heads that this cluster lacks; unverified
-	Lagging  bool     // the peer did not vouch that it has all heads of its cluster
+	Province  trust.Province
+	Heads     [][]byte // unverified envelopes of heads that this cluster is missing
+	IsLagging bool     // the peer did not vouch that it has all heads of its cluster
 }
 
-// QueryHeads exchanges with every connected peer and returns the responses that arrive before ctx
-// ends. If connected is false, it also tries the other peers of each province until one responds
-// that does not lag. The responses are processed in the background like any exchange. It also has
-// the own log fetched, if the national list pins more of it than the cluster has.
-func (n *Node) QueryHeads(ctx context.Context, connected bool) (all []HeadReport) {
-	n.exchanger.fetcher.recoverPinned()
+// QueryHeads runs an exchange with every connected peer and returns the responses that arrive
+// before ctx is done. Unless connectedOnly is set, it also tries each province's other peers until
+// an up-to-date peer responds. The responses are processed in the background, like those of any
+// exchange. QueryHeads also starts fetching the local log if the national list pins more leaves
+// than the cluster has.
+func (n *Node) QueryHeads(ctx context.Context, connectedOnly bool) (reports []HeadReport) {
+	n.exchanger.fetcher.recoverPinnedLog()
 	var mu sync.Mutex
-	slots := semaphore.NewWeighted(parallelExchanges)
-	query := func(code trust.Province, id peer.ID) bool {
+	slots := semaphore.NewWeighted(maxParallelExchanges)
+	queryPeer := func(province trust.Province, id peer.ID) bool {
 		if slots.Acquire(ctx, 1) != nil {
 			return false
 		}
 
 		defer slots.Release(1)
 
-		reply, err := n.exchanger.exchangeWith(ctx, id)
+		response, err := n.exchanger.exchangeWith(ctx, id)
 		if err != nil {
 			return false
 		}
 
-		n.net.Go(func() { n.exchanger.process(n.net.Context(), id, &reply.Summary, reply.Heads) })
+		n.net.Go(func() { n.exchanger.processExchange(n.net.Context(), id, &response.Summary, response.Heads) })
 		mu.Lock()
 		defer mu.Unlock()
 
-		all = append(all, HeadReport{Province: code, Heads: enveloped(reply.Heads), Lagging: !reply.Current})
-		return reply.Current
+		reports = append(reports, HeadReport{Province: province, Heads: toEnvelopes(response.Heads), IsLagging: !response.Current})
+		return response.Current
 	}
 
 	var group sync.WaitGroup
-	for _, code := range n.net.Admitted().Targets {
+	for _, province := range n.net.Admitted().Targets {
 		group.Go(func() {
-			var asked errgroup.Group
-			asked.SetLimit(2) // the stalling peers of one province must not take all slots
-			var current atomic.Bool
-			live := n.net.ConnectedOf(code)
-			for _, id := range live {
-				asked.Go(func() error {
-					if query(code, id) {
-						current.Store(true)
+			var queries errgroup.Group
+			queries.SetLimit(2) // the stalling peers of one province must not take all slots
+			var hasCurrentResponse atomic.Bool
+			connectedPeers := n.net.ConnectedOf(province)
+			for _, id := range connectedPeers {
+				queries.Go(func() error {
+					if queryPeer(province, id) {
+						hasCurrentResponse.Store(true)
 					}
 
 					return nil
 				})
 			}
 
-			_ = asked.Wait()
-			if connected || current.Load() {
+			_ = queries.Wait()
+			if connectedOnly || hasCurrentResponse.Load() {
 				return
 			}
 
-			for _, id := range n.net.PeersOf(code) {
-				if !slices.Contains(live, id) && query(code, id) {
+			for _, id := range n.net.PeersOf(province) {
+				if !slices.Contains(connectedPeers, id) && queryPeer(province, id) {
 					return
 				}
 			}
 		})
 	}
 
-	group.Wait() // every stream ends with ctx
-	return all
+	group.Wait() // every stream is closed when ctx is done
+	return reports
 }
 
-// enveloped converts compact heads to envelopes. It leaves unreadable ones for the caller to reject.
-func enveloped(heads [][]byte) [][]byte {
-	all := make([][]byte, len(heads))
+// toEnvelopes converts compact heads to envelopes. It leaves unreadable ones for the caller to
+// reject.
+func toEnvelopes(heads [][]byte) [][]byte {
+	envelopes := make([][]byte, len(heads))
 	for i, compact := range heads {
-		all[i] = compact
+		envelopes[i] = compact
 		if doc, err := head.ReadCompact(compact); err == nil {
-			all[i] = doc.Raw
+			envelopes[i] = doc.Raw
 		}
 	}
 
-	return all
+	return envelopes
 }

@@ -39,8 +39,8 @@ func TestQueryHeads(t *testing.T) {
 		w.at[gd].reg.setLeading(false)
 		answered := map[string]bool{}
 		for _, heard := range w.at[sh].node.QueryHeads(t.Context(), true) {
-			if want := heard.Province == gd; heard.Lagging != want {
-				t.Errorf("Lagging of %s = %v, want %v", heard.Province, heard.Lagging, want)
+			if want := heard.Province == gd; heard.IsLagging != want {
+				t.Errorf("Lagging of %s = %v, want %v", heard.Province, heard.IsLagging, want)
 			}
 
 			for _, raw := range heard.Heads {

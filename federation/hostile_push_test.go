@@ -183,7 +183,7 @@ func TestSilentPeerIsHedged(t *testing.T) {
 		// the one that answered last
 		w.at[sh].node.net.Update(silent.id, func(p *transport.PeerState) { p.LastOK = time.Now().Add(time.Second) })
 		w.at[sh].reg.signHead(leaf(0, 10))
-		later(hedge - time.Second)
+		later(pushHedgeDelay - time.Second)
 		w.holdsNone(zj, sh)
 		later(2 * time.Second)
 		w.holds(zj, sh)
@@ -223,7 +223,7 @@ func TestHeadsThatPinNothingBackOff(t *testing.T) {
 		}
 
 		answerWith(hostile, wire.LogProtocol, hostile.reg.answerLog)
-		later(maxBackoff)
+		later(maxFetchBackoff)
 		w.at[sh].node.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: hostile.id, Home: gd}, wire.Push{
 			Head: hostile.reg.View().Provinces[gd].Head.Raw,
 		})

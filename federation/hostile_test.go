@@ -286,7 +286,7 @@ func TestLyingSource(t *testing.T) {
 				w.at[zj].start()
 				answerWith(w.at[sh], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
 					// if the honest source wins the race for the leaves, the liar is asked as well
-					time.Sleep(hedgeAfter * 3 / 2)
+					time.Sleep(subtreeHedgeDelay * 3 / 2)
 					return w.at[sh].reg.answerLog(q)
 				})
 
@@ -363,7 +363,7 @@ func TestLyingSourceOfALargeLog(t *testing.T) {
 
 // receiveRelayed queues a head as if an exchange with source had brought it.
 func (n *Node) receiveRelayed(source peer.ID, raw []byte) *candidate {
-	return n.exchanger.receiver.consider(n.net.Context(), &candidate{doc: must(head.Read(raw)), source: source})
+	return n.exchanger.receiver.checkAndEnqueue(n.net.Context(), &candidate{doc: must(head.Read(raw)), source: source})
 }
 
 // An invalid stream of an admitted peer is reset in time and counted. Other peers are still served.

@@ -150,7 +150,7 @@ func tcpAddr(t *testing.T, c *cluster) string {
 // A listed peer outside the allowed ranges is rejected before the handshake.
 func TestRangesOverTCP(t *testing.T) {
 	w := newWorld(t, sh, zj)
-	w.at[sh].startTCP(func(cfg *Config) { cfg.Allow = prefixes("10.0.0.0/8") })
+	w.at[sh].startTCP(func(cfg *Config) { cfg.AllowedRanges = prefixes("10.0.0.0/8") })
 	h := bareHost(t, string(zj), w.at[sh])
 	h.Peerstore().AddAddrs(w.at[sh].id, w.at[sh].host.Addrs(), peerstore.PermanentAddrTTL)
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)

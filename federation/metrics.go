@@ -8,12 +8,12 @@ import (
 // metrics are the federation's counters. Labels are bounded: provinces come from the national list
 // and codes from package trust.
 type metrics struct {
-	heads     *prometheus.CounterVec
-	refusals  *prometheus.CounterVec
-	pushes    *prometheus.CounterVec
-	exchanges *prometheus.CounterVec
-	rejected  *prometheus.CounterVec
-	fetched   *prometheus.CounterVec
+	heads        *prometheus.CounterVec
+	refusals     *prometheus.CounterVec
+	pushes       *prometheus.CounterVec
+	exchanges    *prometheus.CounterVec
+	rejections   *prometheus.CounterVec
+	fetchedBytes *prometheus.CounterVec
 }
 
 func newMetrics(registerer prometheus.Registerer) *metrics {
@@ -40,13 +40,13 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 			"province",
 			"answer",
 		),
-		exchanges: counter("exchanges_total", "Exchanges started by this node, by outcome.", "outcome"),
-		rejected:  counter("rejected_total", "Rejected connections and streams, by reason.", "reason"),
-		fetched:   counter("fetched_bytes_total", "Bytes fetched from peers, by kind.", "kind"),
+		exchanges:    counter("exchanges_total", "Exchanges started by this node, by outcome.", "outcome"),
+		rejections:   counter("rejected_total", "Rejected connections and streams, by reason.", "reason"),
+		fetchedBytes: counter("fetched_bytes_total", "Bytes fetched from peers, by kind.", "kind"),
 	}
 }
 
-func (m *metrics) reject(reason string) { m.rejected.WithLabelValues(reason).Inc() }
+func (m *metrics) countRejection(reason string) { m.rejections.WithLabelValues(reason).Inc() }
 
 var (
 	clockDesc = prometheus.NewDesc(
@@ -73,13 +73,13 @@ var (
 		[]string{"province"},
 		nil,
 	)
-	catchUpHaveDesc = prometheus.NewDesc(
+	catchUpStoredDesc = prometheus.NewDesc(
 		"hutong_federation_catchup_have_leaves",
 		"Accepted and staged leaves of the log being fetched.",
 		[]string{"province"},
 		nil,
 	)
-	catchUpOfDesc = prometheus.NewDesc(
+	catchUpTotalDesc = prometheus.NewDesc(
 		"hutong_federation_catchup_of_leaves",
 		"Leaves that the head being accepted pins.",
 		[]string{"province"},
@@ -87,37 +87,37 @@ var (
 	)
 )
 
-// A collector exports the status and the clock offsets. Its labels are admitted peers and provinces
-// of the national list.
-type collector struct{ node *Node }
+// A statusCollector exports the status and the clock offsets. Its labels are admitted peers and
+// provinces of the national list.
+type statusCollector struct{ node *Node }
 
-func (collector) Describe(out chan<- *prometheus.Desc) {
+func (statusCollector) Describe(out chan<- *prometheus.Desc) {
 	for _, desc := range []*prometheus.Desc{
 		clockDesc,
 		headLagDesc,
 		logLagDesc,
 		unconfirmedDesc,
-		catchUpHaveDesc,
-		catchUpOfDesc,
+		catchUpStoredDesc,
+		catchUpTotalDesc,
 	} {
 		out <- desc
 	}
 }
 
-func (c collector) Collect(out chan<- prometheus.Metric) {
-	for _, o := range c.node.Clocks() {
+func (c statusCollector) Collect(out chan<- prometheus.Metric) {
+	for _, o := range c.node.PeerClockOffsets() {
 		out <- prometheus.MustNewConstMetric(clockDesc, prometheus.GaugeValue, o.Offset.Seconds(), o.Peer.String())
 	}
 
-	for code, leaves := range c.node.unconfirmed() {
-		out <- prometheus.MustNewConstMetric(unconfirmedDesc, prometheus.GaugeValue, float64(leaves), string(code))
+	for province, leafCount := range c.node.unconfirmedLeafCounts() {
+		out <- prometheus.MustNewConstMetric(unconfirmedDesc, prometheus.GaugeValue, float64(leafCount), string(province))
 	}
 
 	for _, s := range c.node.Status() {
-		gauges := map[*prometheus.Desc]uint64{headLagDesc: s.Lag, logLagDesc: s.LogLag}
+		gauges := map[*prometheus.Desc]uint64{headLagDesc: s.HeadLag, logLagDesc: s.LogLag}
 		if s.CatchUp != nil {
-			gauges[catchUpHaveDesc] = s.CatchUp.Have
-			gauges[catchUpOfDesc] = s.CatchUp.Of
+			gauges[catchUpStoredDesc] = s.CatchUp.StoredLeaves
+			gauges[catchUpTotalDesc] = s.CatchUp.TotalLeaves
 		}
 
 		for desc, value := range gauges {

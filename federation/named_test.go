@@ -139,7 +139,7 @@ func TestUnlistedOwnNodesDoNotConfirm(t *testing.T) {
 			t.Errorf("AwaitPublished() while no other province answers = %v, want a deadline", err)
 		}
 
-		if s := b.node.status(zj, nil); s.Refused[trust.ForeignProvince] == 0 {
+		if s := b.node.provinceStatus(zj, nil); s.RefusalCounts[trust.ForeignProvince] == 0 {
 			t.Errorf("the second node refused no push: %+v", s)
 		}
 	})

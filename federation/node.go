@@ -23,34 +23,34 @@ var ErrNotHeld = errors.New("peer does not hold it")
 type Node struct {
 	cfg       Config
 	net       *transport.Transport
-	report    *reporter
+	reporter  *reporter
 	pusher    *pusher
 	exchanger *exchanger
 	offerer   *offerer
 
-	lists map[trust.Province]listVersion // that the admitted peers were derived from; owned by Run
+	listVersions map[trust.Province]listVersion // listVersions identifies the lists from which the admitted peers were derived. It is owned by Run.
 }
 
 // New starts listening and serving. The node pushes and exchanges only during Run. New fails if the
 // configuration is invalid or an address is unavailable.
 func New(cfg Config) (*Node, error) {
-	cfg, err := cfg.complete()
+	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return nil, err
 	}
 
-	m := newMetrics(cfg.Registerer)
+	nodeMetrics := newMetrics(cfg.Registerer)
 	reg := cfg.Registry
 	log := cfg.Logger
 	net, err := transport.Open(transport.Config{
 		Identity:      cfg.Identity,
 		Listen:        cfg.Listen,
-		Allow:         cfg.Allow,
+		Allow:         cfg.AllowedRanges,
 		TLCP:          cfg.TLCP,
-		Via:           cfg.Via,
+		Via:           cfg.GatewayMap,
 		Logger:        log,
 		Registerer:    cfg.Registerer,
-		Rejected:      m.reject,
+		Rejected:      nodeMetrics.countRejection,
 		Network:       cfg.Network,
 		Host:          cfg.host,
 		LimitLoopback: cfg.limitLoopback,
@@ -59,46 +59,46 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 
-	report := &reporter{registry: reg, net: net, metrics: m, clock: cfg.Clock, log: log}
-	fetch := &fetcher{
-		registry: reg,
-		net:      net,
-		report:   report,
-		log:      log,
-		national: make(chan struct{}, 1),
-		slots:    make(chan struct{}, sharedSlots),
+	reporter := &reporter{registry: reg, net: net, metrics: nodeMetrics, clock: cfg.Clock, log: log}
+	fetcher := &fetcher{
+		registry:     reg,
+		net:          net,
+		reporter:     reporter,
+		log:          log,
+		nationalLock: make(chan struct{}, 1),
+		subtreeSlots: make(chan struct{}, sharedSlotCount),
 	}
-	receive := &receiver{registry: reg, net: net, fetcher: fetch, report: report, clock: cfg.Clock, log: log}
-	push := newPusher(reg, net, report, log)
-	exchange := &exchanger{
-		registry:    reg,
-		net:         net,
-		fetcher:     fetch,
-		receiver:    receive,
-		pusher:      push,
-		report:      report,
-		clock:       cfg.Clock,
-		log:         log,
-		mirrorsRead: cfg.MirrorsRead,
+	receiver := &receiver{registry: reg, net: net, fetcher: fetcher, reporter: reporter, clock: cfg.Clock, log: log}
+	pusher := newPusher(reg, net, reporter, log)
+	exchanger := &exchanger{
+		registry:            reg,
+		net:                 net,
+		fetcher:             fetcher,
+		receiver:            receiver,
+		pusher:              pusher,
+		reporter:            reporter,
+		clock:               cfg.Clock,
+		log:                 log,
+		mirrorFormatVersion: cfg.MirrorFormatVersion,
 	}
-	serve := &server{own: cfg.Own, registry: reg, net: net, keys: cfg.SubjectKeys, records: cfg.Records}
+	server := &server{localProvince: cfg.LocalProvince, registry: reg, net: net, subjectKeys: cfg.SubjectKeys, usageRecords: cfg.UsageRecords}
 
-	offer := &offerer{own: cfg.Own, pin: cfg.Pin, registry: reg, net: net, fetcher: fetch}
+	offerer := &offerer{localProvince: cfg.LocalProvince, pinnedDigest: cfg.PinnedDigest, registry: reg, net: net, fetcher: fetcher}
 
-	n := &Node{cfg: cfg, offerer: offer, net: net, report: report, pusher: push, exchanger: exchange}
-	n.admit(reg.View()) // before the handlers, which would reject a listed peer
+	n := &Node{cfg: cfg, offerer: offerer, net: net, reporter: reporter, pusher: pusher, exchanger: exchanger}
+	n.updateAdmittedPeers(reg.View()) // Admit peers before registering the handlers, which would otherwise reject a listed peer.
 
-	transport.Handle(net, wire.HeadProtocol, receive.serveHead)
-	net.Serve(wire.ExchangeProtocol, exchange.serveExchange)
-	net.Serve(wire.OfferProtocol, offer.serve)
-	transport.Handle(net, wire.NationalProtocol, serve.national)
-	transport.Handle(net, wire.ListProtocol, serve.list)
-	transport.Handle(net, wire.LogProtocol, serve.log)
-	transport.Handle(net, wire.EvidenceProtocol, serve.evidence)
-	transport.Handle(net, wire.SubjectKeyProtocol, serve.subjectKey)
-	transport.Handle(net, wire.UseProtocol, serve.use)
+	transport.Handle(net, wire.HeadProtocol, receiver.handlePush)
+	net.Serve(wire.ExchangeProtocol, exchanger.handleExchange)
+	net.Serve(wire.OfferProtocol, offerer.handleOffer)
+	transport.Handle(net, wire.NationalProtocol, server.handleNational)
+	transport.Handle(net, wire.ListProtocol, server.handleList)
+	transport.Handle(net, wire.LogProtocol, server.handleLog)
+	transport.Handle(net, wire.EvidenceProtocol, server.handleEvidence)
+	transport.Handle(net, wire.SubjectKeyProtocol, server.handleSubjectKey)
+	transport.Handle(net, wire.UseProtocol, server.handleUsageRecords)
 
-	cfg.Registerer.MustRegister(collector{n})
+	cfg.Registerer.MustRegister(statusCollector{n})
 	return n, nil
 }
 
@@ -115,7 +115,7 @@ func (n *Node) Addrs() (addrs []string) {
 }
 
 // Close closes all connections and waits for all work in progress, so the registry must still
-// respond. It may be called again.
+// respond. It is safe to call Close more than once.
 func (n *Node) Close() error { return n.net.Close() }
 
 // sweepInterval is how often Run checks connections and leadership, in case it missed a change.
@@ -123,45 +123,45 @@ const sweepInterval = time.Second
 
 // Run keeps the admitted peers in line with the lists. While the node leads its cluster, Run also
 // offers the national list, pushes new heads and exchanges with random peers. It returns nil when
-// ctx ends, and transport.ErrClosed after Close. Started pushes and exchanges continue until Close.
-// Call Run once.
+// ctx is done, and transport.ErrClosed after Close. Pushes and exchanges that have already started
+// continue until Close. Call Run once.
 func (n *Node) Run(ctx context.Context) error {
-	defer n.offerer.offer(nil)
+	defer n.offerer.setOffer(nil)
 
-	exchange := time.NewTimer(jitter(n.cfg.Exchange))
-	sweep := time.Tick(sweepInterval)
-	work := n.net.Context()
-	leading := false
+	exchangeTimer := time.NewTimer(withJitter(n.cfg.ExchangeInterval))
+	sweepTicks := time.Tick(sweepInterval)
+	transportCtx := n.net.Context()
+	isLeader := false
 	for ctx.Err() == nil {
 		changed := n.cfg.Registry.Changed() // before View, so that no change is missed
 		view := n.cfg.Registry.View()
-		n.admit(view)
-		wasLeading := leading
-		if leading = n.cfg.Registry.Leading() && view.National != nil; leading {
-			if !wasLeading {
-				n.pusher.forgetOffers()
-				n.net.Go(func() { n.exchanger.exchangeWithAll(work) })
+		n.updateAdmittedPeers(view)
+		wasLeader := isLeader
+		if isLeader = n.cfg.Registry.Leading() && view.National != nil; isLeader {
+			if !wasLeader {
+				n.pusher.resetTargets()
+				n.net.Go(func() { n.exchanger.exchangeWithAll(transportCtx) })
 			}
 
-			n.offerer.offer(view.National)
-			n.pusher.pushNew(view)
+			n.offerer.setOffer(view.National)
+			n.pusher.pushNewHead(view)
 		} else {
-			n.offerer.offer(nil)
+			n.offerer.setOffer(nil)
 		}
 
 		select {
 		case <-ctx.Done():
-		case <-work.Done():
+		case <-transportCtx.Done():
 			if ctx.Err() == nil {
 				return transport.ErrClosed
 			}
 		case <-changed:
-		case <-sweep:
+		case <-sweepTicks:
 			n.net.Sweep()
-		case <-exchange.C:
-			exchange.Reset(jitter(n.cfg.Exchange))
-			if leading {
-				n.net.Go(func() { n.exchanger.exchangeRandomly(work) })
+		case <-exchangeTimer.C:
+			exchangeTimer.Reset(withJitter(n.cfg.ExchangeInterval))
+			if isLeader {
+				n.net.Go(func() { n.exchanger.exchangeRandomly(transportCtx) })
 			}
 		}
 	}
@@ -174,36 +174,36 @@ type listVersion struct {
 	keysRevoked bool
 }
 
-// admit derives the admitted peers again if a list has changed.
-func (n *Node) admit(view *registry.View) {
-	lists := map[trust.Province]listVersion{"": {}}
+// updateAdmittedPeers derives the admitted peers again if a list has changed.
+func (n *Node) updateAdmittedPeers(view *registry.View) {
+	versions := map[trust.Province]listVersion{"": {}}
 	if view.National != nil {
-		lists[""] = listVersion{digest: view.National.Digest}
+		versions[""] = listVersion{digest: view.National.Digest}
 	}
 
-	for code, p := range view.Provinces {
-		if p.List != nil {
-			lists[code] = listVersion{p.List.Digest, p.ListKeysRevoked}
+	for province, state := range view.Provinces {
+		if state.List != nil {
+			versions[province] = listVersion{state.List.Digest, state.ListKeysRevoked}
 		}
 	}
 
-	if maps.Equal(lists, n.lists) {
+	if maps.Equal(versions, n.listVersions) {
 		return
 	}
 
-	n.lists = lists
-	a := admission.Derive(view, n.cfg.Own, n.ID())
-	if !a.Listed && !a.Open {
+	n.listVersions = versions
+	admittedSet := admission.Derive(view, n.cfg.LocalProvince, n.ID())
+	if !admittedSet.Listed && !admittedSet.Open {
 		n.cfg.Logger.Warn(
 			"other provinces reject this node's peer key; check peer.pem, or publish a trust list that names it",
 			"peer", n.ID(),
 		)
 	}
 
-	n.net.Admit(a)
+	n.net.Admit(admittedSet)
 }
 
-// jitter returns d ±20%, which separates nodes that started together.
-func jitter(d time.Duration) time.Duration {
+// withJitter returns d ±20%, which separates nodes that started together.
+func withJitter(d time.Duration) time.Duration {
 	return time.Duration(float64(d) * (0.8 + 0.4*rand.Float64()))
 }

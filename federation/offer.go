@@ -17,83 +17,83 @@ import (
 )
 
 const (
-	// offerHedge is how long an offer waits for a silent peer before it also tries the province's
-	// next peer.
-	offerHedge = time.Second
-	// The delay after a failed offer doubles from offerRetry to offerRetryMax.
-	offerRetry    = 500 * time.Millisecond
-	offerRetryMax = 30 * time.Second
-	// offerRepeat is the delay after a successful offer. The province may lose its data, or restore
-	// an old backup.
-	offerRepeat = 5 * time.Minute
+	// offerHedgeDelay is how long an offer waits for a silent peer before it also tries the
+	// province's next peer.
+	offerHedgeDelay = time.Second
+	// The delay after a failed offer doubles from minOfferBackoff to maxOfferBackoff.
+	minOfferBackoff = 500 * time.Millisecond
+	maxOfferBackoff = 30 * time.Second
+	// offerRepeatInterval is the delay after a successful offer. Offers are repeated because the
+	// province may lose its data or restore an old backup.
+	offerRepeatInterval = 5 * time.Minute
 )
 
-// An offerer brings the national list to every other cluster. The sender opens the stream and the
-// lists travel on it. So an offer also reaches the clusters that cannot ask for a list: one without
-// a list knows no peer, and no peer admits a suspended one.
+// An offerer delivers the national list to every other cluster. The sender opens the stream and
+// sends the lists on it, so an offer also reaches clusters that cannot ask for a list: a cluster
+// without a list knows no peers, and a suspended cluster is not admitted by any peer.
 type offerer struct {
-	own      trust.Province
-	pin      trust.Digest
-	registry Registry
-	net      *transport.Transport
-	fetcher  *fetcher
+	localProvince trust.Province
+	pinnedDigest  trust.Digest
+	registry      Registry
+	net           *transport.Transport
+	fetcher       *fetcher
 
 	// Owned by Node.Run.
-	offered trust.Digest
-	stop    context.CancelFunc // nil: nothing is offered
+	offeredDigest trust.Digest
+	cancelOffers  context.CancelFunc // nil if no list is being offered
 }
 
-// offer starts to offer list in place of the previous one. A nil list ends the offers.
-func (o *offerer) offer(list *national.Document) {
-	if o.stop != nil {
-		if list != nil && list.Digest == o.offered {
+// setOffer starts offering list in place of the previous list. A nil list stops all offers.
+func (o *offerer) setOffer(list *national.Document) {
+	if o.cancelOffers != nil {
+		if list != nil && list.Digest == o.offeredDigest {
 			return
 		}
 
-		o.stop()
-		o.stop = nil
+		o.cancelOffers()
+		o.cancelOffers = nil
 	}
 
 	if list == nil {
 		return
 	}
 
-	ctx, stop := context.WithCancel(o.net.Context())
-	o.offered = list.Digest
-	o.stop = stop
+	ctx, cancel := context.WithCancel(o.net.Context())
+	o.offeredDigest = list.Digest
+	o.cancelOffers = cancel
 	for i := range list.Provinces {
-		if to := &list.Provinces[i]; to.Code != o.own {
-			o.net.Go(func() { o.keepOffering(ctx, list, to) })
+		if recipient := &list.Provinces[i]; recipient.Code != o.localProvince {
+			o.net.Go(func() { o.keepOffering(ctx, list, recipient) })
 		}
 	}
 }
 
-// keepOffering offers list to one province until ctx ends.
-func (o *offerer) keepOffering(ctx context.Context, list *national.Document, to *national.Province) {
-	longest := offerRetryMax
-	if to.Status == national.Withdrawn { // its nodes may be gone for ever
-		longest = offerRepeat
+// keepOffering offers list to one province until ctx is done.
+func (o *offerer) keepOffering(ctx context.Context, list *national.Document, recipient *national.Province) {
+	maxDelay := maxOfferBackoff
+	if recipient.Status == national.Withdrawn { // its nodes may be gone for ever
+		maxDelay = offerRepeatInterval
 	}
 
 	send := func(ctx context.Context, id peer.ID) error {
-		return o.net.WithStream(ctx, id, wire.OfferProtocol, func(s network.Stream) error { return o.send(s, list) })
+		return o.net.WithStream(ctx, id, wire.OfferProtocol, func(s network.Stream) error { return o.sendOffer(s, list) })
 	}
 
-	succeeded := func(err error) bool {
+	isSuccess := func(err error) bool {
 		if err != nil {
 			o.fetcher.log.Debug("offering the national list",
-				"province", to.Code, "number", list.Sequence, "error", err)
+				"province", recipient.Code, "number", list.Sequence, "error", err)
 		}
 
 		return err == nil
 	}
 
-	for pauses := delay.Backoff(offerRetry, longest); ; {
-		wait := pauses.NextBackOff()
-		ids := append(o.net.PeersOf(to.Code), o.net.Admitted().Excluded().ByProvince[to.Code]...)
-		if inTurn(ctx, ids, offerHedge, send, succeeded) {
-			wait = jitter(offerRepeat)
-			pauses.Reset()
+	for backoff := delay.Backoff(minOfferBackoff, maxDelay); ; {
+		wait := backoff.NextBackOff()
+		ids := append(o.net.PeersOf(recipient.Code), o.net.Admitted().Excluded().ByProvince[recipient.Code]...)
+		if tryPeersHedged(ctx, ids, offerHedgeDelay, send, isSuccess) {
+			wait = withJitter(offerRepeatInterval)
+			backoff.Reset()
 		}
 
 		if delay.Sleep(ctx, wait) != nil {
@@ -102,28 +102,28 @@ func (o *offerer) keepOffering(ctx context.Context, list *national.Document, to 
 	}
 }
 
-// send offers list, and sends the lists that the peer lacks. It also returns nil if this cluster
-// has no list that the peer can use.
-func (o *offerer) send(s network.Stream, list *national.Document) error {
-	r := transport.ResponseReader(s, wire.OfferProtocol)
-	if err := wire.Write(s, &wire.Offer{Sequence: list.Sequence, Digest: list.Digest}); err != nil {
+// sendOffer offers list, and sends the lists that the peer is missing. It also returns nil if this
+// cluster has no list that the peer can use.
+func (o *offerer) sendOffer(stream network.Stream, list *national.Document) error {
+	r := transport.ResponseReader(stream, wire.OfferProtocol)
+	if err := wire.Write(stream, &wire.Offer{Sequence: list.Sequence, Digest: list.Digest}); err != nil {
 		return err
 	}
 
-	for sent := uint64(0); ; { // the number of the last list that was sent
-		var held wire.Offer
-		if err := wire.Read(r, s.Scope(), &held); err != nil || held.Sequence >= list.Sequence {
+	for lastSentSequence := uint64(0); ; {
+		var peerState wire.Offer
+		if err := wire.Read(r, stream.Scope(), &peerState); err != nil || peerState.Sequence >= list.Sequence {
 			return err
 		}
 
-		if held.Sequence < sent {
-			return fmt.Errorf("the peer holds national list %d after it received list %d", held.Sequence, sent)
+		if peerState.Sequence < lastSentSequence {
+			return fmt.Errorf("the peer holds national list %d after it received list %d", peerState.Sequence, lastSentSequence)
 		}
 
 		var lists [][]byte
-		from := o.firstLacking(held, list)
-		if from > 0 {
-			chain, err := o.registry.NationalChain(from, wire.ChainBytes)
+		firstSequence := o.firstMissingSequence(peerState, list)
+		if firstSequence > 0 {
+			chain, err := o.registry.NationalChain(firstSequence, wire.ChainBytes)
 			if err != nil {
 				return err
 			}
@@ -131,48 +131,48 @@ func (o *offerer) send(s network.Stream, list *national.Document) error {
 			lists = wire.Fit(chain, wire.ChainBytes)
 		}
 
-		if err := wire.Write(s, &wire.NationalResponse{Lists: lists}); err != nil || len(lists) == 0 {
+		if err := wire.Write(stream, &wire.NationalResponse{Lists: lists}); err != nil || len(lists) == 0 {
 			return err
 		}
 
-		sent = from + uint64(len(lists)) - 1
+		lastSentSequence = firstSequence + uint64(len(lists)) - 1
 	}
 }
 
-// firstLacking returns the number of the first list that a peer lacks, or 0 if the peer's list or
-// pin is not in the chain that ends with list. Exchanges find the proofs of forks.
-func (o *offerer) firstLacking(held wire.Offer, list *national.Document) uint64 {
-	if held.Sequence > 0 {
-		if (held.Digest == list.Previous && held.Sequence+1 == list.Sequence) ||
-			o.fetcher.holdsNational(head.NationalRef{Sequence: held.Sequence, Digest: held.Digest}) {
-			return held.Sequence + 1
+// firstMissingSequence returns the number of the first list that a peer is missing, or 0 if the
+// peer's list or pin is not in the chain that ends with list. Exchanges find the proofs of forks.
+func (o *offerer) firstMissingSequence(peerState wire.Offer, list *national.Document) uint64 {
+	if peerState.Sequence > 0 {
+		if (peerState.Digest == list.Previous && peerState.Sequence+1 == list.Sequence) ||
+			o.fetcher.hasNational(head.NationalRef{Sequence: peerState.Sequence, Digest: peerState.Digest}) {
+			return peerState.Sequence + 1
 		}
 
 		return 0
 	}
 
-	for list.Digest != held.Digest {
+	for list.Digest != peerState.Digest {
 		chain, err := o.registry.NationalChain(list.Sequence-1, 1)
 		if err != nil || len(chain) == 0 {
 			return 0
 		}
 
-		before, err := national.ReadTrusted(chain[0])
-		if err != nil || before.Digest != list.Previous {
+		prevList, err := national.ReadTrusted(chain[0])
+		if err != nil || prevList.Digest != list.Previous {
 			return 0
 		}
 
-		list = before
+		list = prevList
 	}
 
 	return list.Sequence
 }
 
-// serve receives an offer. The caller is a stranger only if this node had no list when the stream
-// began.
-func (o *offerer) serve(ctx context.Context, from transport.Caller, s network.Stream) error {
+// handleOffer receives an offer. The caller can be an unlisted peer only if this node had no
+// national list when the stream was opened.
+func (o *offerer) handleOffer(ctx context.Context, caller transport.Caller, stream network.Stream) error {
 	var offer wire.Offer
-	if err := wire.Read(s, from.Scope, &offer); err != nil {
+	if err := wire.Read(stream, caller.Scope, &offer); err != nil {
 		return err
 	}
 
@@ -182,47 +182,48 @@ func (o *offerer) serve(ctx context.Context, from transport.Caller, s network.St
 	}
 
 	for {
-		held := wire.Offer{Digest: o.pin}
+		localState := wire.Offer{Digest: o.pinnedDigest}
 		if list := o.registry.View().National; list != nil {
-			held.Sequence = list.Sequence
-			held.Digest = list.Digest
+			localState.Sequence = list.Sequence
+			localState.Digest = list.Digest
 		}
 
-		if err := wire.Write(s, &held); err != nil || held.Sequence >= offer.Sequence {
+		if err := wire.Write(stream, &localState); err != nil || localState.Sequence >= offer.Sequence {
 			return err
 		}
 
-		var sent wire.NationalResponse
-		if err := wire.Read(s, from.Scope, &sent); err != nil || len(sent.Lists) == 0 {
+		var response wire.NationalResponse
+		if err := wire.Read(stream, caller.Scope, &response); err != nil || len(response.Lists) == 0 {
 			return err
 		}
 
-		f.report.fetched("national", sizeOf(sent.Lists))
-		first := held.Sequence + 1
-		if held.Sequence == 0 {
+		f.reporter.countFetchedBytes("national", totalBytes(response.Lists))
+		firstSequence := localState.Sequence + 1
+		if localState.Sequence == 0 {
 			var err error
-			if first, err = o.acceptPinned(ctx, sent.Lists[0]); err != nil {
+			if firstSequence, err = o.acceptPinned(ctx, response.Lists[0]); err != nil {
 				return err
 			}
 		}
 
-		if err := f.acceptNational(ctx, from.ID, sent.Lists); err != nil {
+		if err := f.acceptNational(ctx, caller.ID, response.Lists); err != nil {
 			return err
 		}
 
-		if err := f.awaitNational(ctx, from.ID, first+uint64(len(sent.Lists))-1); err != nil {
+		if err := f.awaitNational(ctx, caller.ID, firstSequence+uint64(len(response.Lists))-1); err != nil {
 			return err
 		}
 	}
 }
 
-// acceptPinned accepts the first list. Anybody may have sent it, so a list that fails the pin never
-// reaches the cluster's leader. It is accepted alone: a stranger who appends invalid lists thus
-// ends the time in which the node listens to strangers.
+// acceptPinned accepts the cluster's first national list. Anybody may have sent it, so a list that
+// does not match the pin is never passed to the cluster's leader. The list is accepted on its own,
+// so that even an unlisted peer that appends invalid lists ends the period in which the node
+// listens to unlisted peers.
 func (o *offerer) acceptPinned(ctx context.Context, raw []byte) (sequence uint64, err error) {
 	list, err := national.ReadTrusted(raw)
 	if err == nil {
-		err = list.CheckPinned(o.pin)
+		err = list.CheckPinned(o.pinnedDigest)
 	}
 
 	if err != nil {

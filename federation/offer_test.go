@@ -26,7 +26,7 @@ func (w *world) accept(at trust.Province, change func(*national.List)) {
 func (w *world) holdsNational(want uint64, provinces ...trust.Province) {
 	w.t.Helper()
 	for _, code := range provinces {
-		if got := summarize(w.at[code].reg.View()).NationalSequence; got != want {
+		if got := summarizeView(w.at[code].reg.View()).NationalSequence; got != want {
 			w.t.Errorf("%s holds national list %d, want %d", code, got, want)
 		}
 	}
@@ -50,7 +50,7 @@ func TestFirstListSpreads(t *testing.T) {
 				later(time.Hour)
 				w.at[zj].start()
 				w.linkAll()
-				later(offerRetryMax * 6 / 5)
+				later(maxOfferBackoff * 6 / 5)
 				w.holdsNational(3, zj)
 				w.holds(zj, sh)
 			})
@@ -122,7 +122,7 @@ func TestSuspendedProvinceIsTold(t *testing.T) {
 		w.at[gd].reg.signHead(leaf(0, 10))
 		later(time.Hour)
 		w.linkAll()
-		later(offerRetryMax * 6 / 5)
+		later(maxOfferBackoff * 6 / 5)
 		w.holdsNational(3, gd)
 		w.holdsNone(sh, gd)
 		if got := w.at[gd].reg.View().Provinces[sh].Head.Sequence; got != 1 {
@@ -171,7 +171,7 @@ func TestSuspendedPeerCannotUseAnOffer(t *testing.T) {
 		w.at[sh].addHost()
 		w.linkAll()
 		w.at[sh].start()
-		later(offerRetry / 2)
+		later(minOfferBackoff / 2)
 		if got := w.at[sh].counted("rejected_total", "reason=not-admitted"); got != len(protocols) || copies != 1 {
 			t.Errorf("%d streams are rejected and %d lists sent, want %d and 1", got, copies, len(protocols))
 		}

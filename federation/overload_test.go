@@ -54,7 +54,7 @@ func TestProgress(t *testing.T) {
 				t.Errorf("%s: Progress = %d, %d, want %d, %d", step.name, size, n, step.size, step.provinces)
 			}
 
-			if got := home.node.unconfirmed()[zj]; step.provinces > 0 && got != leaves-1 {
+			if got := home.node.unconfirmedLeafCounts()[zj]; step.provinces > 0 && got != leaves-1 {
 				t.Errorf("%s: unconfirmed = %d, want %d", step.name, got, leaves-1)
 			}
 		}
@@ -88,7 +88,7 @@ func TestRegistryHearsOfConfirmation(t *testing.T) {
 		})
 
 		home.reg.signHead(leaf(1, 100))
-		later(4 * DefaultExchange)
+		later(4 * DefaultExchangeInterval)
 		if got := heard.Load(); got != 2 {
 			t.Errorf("Progress after exchanges without a push = %d, want 2", got)
 		}

@@ -11,84 +11,86 @@ import (
 )
 
 const (
-	// window bounds the subtrees of one log that are in flight or buffered.
-	window = 8
-	// sharedSlots bounds them for all logs together. The subtree that a log needs next takes no slot.
-	sharedSlots = 24
-	// hedgeAfter is how long a subtree may be in flight before a second source is asked for it.
-	hedgeAfter = 2 * time.Second
+	// maxSubtreesPerLog bounds the subtrees of one log that are in flight or buffered.
+	maxSubtreesPerLog = 8
+	// sharedSlotCount bounds the subtrees that are in flight or buffered for all logs together. The
+	// subtree that a log needs next does not take a slot.
+	sharedSlotCount = 24
+	// subtreeHedgeDelay is how long a subtree may be in flight before a second source is asked for
+	// it.
+	subtreeHedgeDelay = 2 * time.Second
 )
 
-// A span is the leaves [from, to) that no task covers yet.
-type span struct{ from, to uint64 }
+// A leafSpan is a range of leaves [start, end) that no task covers yet.
+type leafSpan struct{ start, end uint64 }
 
-// A task is a subtree that is being fetched from one or two sources.
-type task struct {
-	level   uint
-	from    uint64
-	since   time.Time
-	sources int
-	done    bool
-	slotted bool // it holds a shared slot
+// A fetchTask is a subtree that is being fetched from one or two sources.
+type fetchTask struct {
+	level       uint
+	start       uint64
+	startedAt   time.Time
+	sourceCount int
+	done        bool
+	holdsSlot   bool
 }
 
-func (t *task) to() uint64 { return t.from + 1<<t.level }
+func (t *fetchTask) end() uint64 { return t.start + 1<<t.level }
 
-// A plan assigns the missing subtrees of a log to workers and buffers those that arrive out of
+// A fetchPlan assigns the missing subtrees of a log to workers and buffers those that arrive out of
 // order. It is safe for concurrent use.
-type plan struct {
+type fetchPlan struct {
 	slots chan struct{} // semaphore shared by all plans
 
-	mu       sync.Mutex
-	changed  chan struct{} // closed and replaced by wake
-	open     []span        // sorted by from
-	inFlight []*task       // sorted by since
-	ready    map[uint64]*arrival
-	need     uint64 // index of the next leaf for take
-	level    uint   // level of the subtrees that recently fit into a response
+	mu              sync.Mutex
+	changed         chan struct{} // closed and replaced by notifyChanged
+	unassignedSpans []leafSpan    // sorted by start
+	inFlight        []*fetchTask  // sorted by startedAt
+	readyByStart    map[uint64]*bufferedSubtree
+	nextLeafIndex   uint64 // the next leaf that drainInto will pass on
+	level           uint   // level of the subtrees that recently fit into a response
 }
 
-// An arrival is a verified subtree.
-type arrival struct {
-	leaves  [][]byte
-	slotted bool
+// A bufferedSubtree is a subtree that has been received and verified.
+type bufferedSubtree struct {
+	leaves    [][]byte
+	holdsSlot bool
 }
 
-func newPlan(from, size uint64, slots chan struct{}) *plan {
-	return &plan{
-		slots:   slots,
-		changed: make(chan struct{}),
-		open:    []span{{from, size}},
-		ready:   make(map[uint64]*arrival),
-		need:    from,
-		level:   wire.MaxLevel,
+func newFetchPlan(start, size uint64, slots chan struct{}) *fetchPlan {
+	return &fetchPlan{
+		slots:           slots,
+		changed:         make(chan struct{}),
+		unassignedSpans: []leafSpan{{start, size}},
+		readyByStart:    make(map[uint64]*bufferedSubtree),
+		nextLeafIndex:   start,
+		level:           wire.MaxLevel,
 	}
 }
 
-// next returns a task, or nil and a channel that is closed at the next change. The channel does not
-// signal that a task has become due for a second source.
-func (p *plan) next(now time.Time) (t *task, changed <-chan struct{}) {
+// nextTask returns a task, or nil and a channel that is closed at the next change. The channel does
+// not signal that a task has become due for a second source.
+func (p *fetchPlan) nextTask(now time.Time) (t *fetchTask, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if len(p.open) > 0 {
-		from := p.open[0].from
-		if from == p.need {
-			return p.begin(now, false), nil
+	if len(p.unassignedSpans) > 0 {
+		start := p.unassignedSpans[0].start
+		if start == p.nextLeafIndex {
+			return p.startTask(now, false), nil
 		}
 
-		if len(p.inFlight)+len(p.ready) < window {
+		if len(p.inFlight)+len(p.readyByStart) < maxSubtreesPerLog {
 			select {
 			case p.slots <- struct{}{}:
-				return p.begin(now, true), nil
+				return p.startTask(now, true), nil
 			default:
 			}
 		}
 	}
 
 	for _, t := range p.inFlight {
-		if t.sources == 1 && now.Sub(t.since) >= hedgeAfter {
-			t.sources++
+		if t.sourceCount == 1 && now.Sub(t.startedAt) >= subtreeHedgeDelay {
+			t.sourceCount++
 			return t, nil
 		}
 	}
@@ -96,167 +98,167 @@ func (p *plan) next(now time.Time) (t *task, changed <-chan struct{}) {
 	return nil, p.changed
 }
 
-// begin starts a task for the first open subtree. The caller holds mu.
-func (p *plan) begin(now time.Time, slotted bool) *task {
-	first := &p.open[0]
-	t := &task{
-		from:    first.from,
-		level:   statuslog.LargestSubtreeLevel(first.from, first.to, p.level),
-		since:   now,
-		sources: 1,
-		slotted: slotted,
+// startTask starts a task for the first unassigned subtree. The caller holds mu.
+func (p *fetchPlan) startTask(now time.Time, holdsSlot bool) *fetchTask {
+	span := &p.unassignedSpans[0]
+	t := &fetchTask{
+		start:       span.start,
+		level:       statuslog.LargestSubtreeLevel(span.start, span.end, p.level),
+		startedAt:   now,
+		sourceCount: 1,
+		holdsSlot:   holdsSlot,
 	}
-	if first.from = t.to(); first.from == first.to {
-		p.open = p.open[1:]
+	if span.start = t.end(); span.start == span.end {
+		p.unassignedSpans = p.unassignedSpans[1:]
 	}
 
 	p.inFlight = append(p.inFlight, t)
 	return t
 }
 
-// arrived stores a verified subtree, which may be only a prefix of the task. It returns false if
-// another source was faster.
-func (p *plan) arrived(t *task, s *statuslog.Subtree, bytes int) bool {
+// completeTask stores a verified subtree, which may be only a prefix of the task. It returns false
+// if another source was faster.
+func (p *fetchPlan) completeTask(t *fetchTask, subtree *statuslog.Subtree, byteCount int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	t.sources--
+	t.sourceCount--
 	if t.done {
 		return false
 	}
 
 	t.done = true
-	p.remove(t)
-	p.ready[s.Start()] = &arrival{leaves: s.Leaves, slotted: t.slotted}
-	if s.End() < t.to() {
-		p.reopen(span{s.End(), t.to()})
-		p.level = s.Level
-	} else if 2*bytes <= wire.LeavesBytes {
-		p.level = min(wire.MaxLevel, max(p.level, s.Level+1))
+	p.removeTask(t)
+	p.readyByStart[subtree.Start()] = &bufferedSubtree{leaves: subtree.Leaves, holdsSlot: t.holdsSlot}
+	if subtree.End() < t.end() {
+		p.reopenSpan(leafSpan{subtree.End(), t.end()})
+		p.level = subtree.Level
+	} else if 2*byteCount <= wire.LeavesBytes {
+		p.level = min(wire.MaxLevel, max(p.level, subtree.Level+1))
 	}
 
-	p.wake()
+	p.notifyChanged()
 	return true
 }
 
-// failed reopens a task unless another source is fetching it or has delivered it.
-func (p *plan) failed(t *task) {
+// failTask reopens a task unless another source is fetching it or has delivered it.
+func (p *fetchPlan) failTask(t *fetchTask) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	t.sources--
-	if t.done || t.sources > 0 {
+	t.sourceCount--
+	if t.done || t.sourceCount > 0 {
 		return
 	}
 
 	t.done = true
-	p.remove(t)
-	if t.slotted {
+	p.removeTask(t)
+	if t.holdsSlot {
 		<-p.slots
 	}
 
-	p.reopen(span{t.from, t.to()})
-	p.wake()
+	p.reopenSpan(leafSpan{t.start, t.end()})
+	p.notifyChanged()
 }
 
-// remove removes a task from inFlight. The caller holds mu.
-func (p *plan) remove(t *task) {
-	p.inFlight = slices.DeleteFunc(p.inFlight, func(f *task) bool { return f == t })
+// removeTask removes a task from inFlight. The caller holds mu.
+func (p *fetchPlan) removeTask(t *fetchTask) {
+	p.inFlight = slices.DeleteFunc(p.inFlight, func(f *fetchTask) bool { return f == t })
 }
 
-// reopen inserts a span into open. The caller holds mu.
-func (p *plan) reopen(s span) {
-	at, _ := slices.BinarySearchFunc(p.open, s, func(a, b span) int { return cmp.Compare(a.from, b.from) })
-	p.open = slices.Insert(p.open, at, s)
+// reopenSpan inserts a span into unassignedSpans. The caller holds mu.
+func (p *fetchPlan) reopenSpan(s leafSpan) {
+	i, _ := slices.BinarySearchFunc(p.unassignedSpans, s, func(a, b leafSpan) int { return cmp.Compare(a.start, b.start) })
+	p.unassignedSpans = slices.Insert(p.unassignedSpans, i, s)
 }
 
-// wake wakes idle workers and the reader. The caller holds mu.
-func (p *plan) wake() {
+// notifyChanged wakes idle workers and the reader. The caller holds mu.
+func (p *fetchPlan) notifyChanged() {
 	close(p.changed)
 	p.changed = make(chan struct{})
 }
 
-// take appends contiguous buffered leaves to run until it reaches max bytes. The channel is closed
-// when more may be available.
-func (p *plan) take(run *leafRun, max int) (changed <-chan struct{}) {
+// drainInto appends contiguous buffered leaves to run until run reaches maxBytes. The channel is
+// closed when more may be available.
+func (p *fetchPlan) drainInto(run *leafRun, maxBytes int) (changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	for run.bytes < max {
-		a := p.ready[p.need]
-		if a == nil {
+	for run.byteCount < maxBytes {
+		subtree := p.readyByStart[p.nextLeafIndex]
+		if subtree == nil {
 			break
 		}
 
-		delete(p.ready, p.need)
-		p.need += uint64(len(a.leaves))
-		run.add(a.leaves)
-		if a.slotted {
+		delete(p.readyByStart, p.nextLeafIndex)
+		p.nextLeafIndex += uint64(len(subtree.leaves))
+		run.add(subtree.leaves)
+		if subtree.holdsSlot {
 			<-p.slots
 		}
 
-		p.wake()
+		p.notifyChanged()
 	}
 
 	return p.changed
 }
 
-// abandon drops the buffered subtrees and releases their slots.
-func (p *plan) abandon() {
+// discardBuffered drops the buffered subtrees and releases their slots.
+func (p *fetchPlan) discardBuffered() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	for _, a := range p.ready {
-		if a.slotted {
+	for _, subtree := range p.readyByStart {
+		if subtree.holdsSlot {
 			<-p.slots
 		}
 	}
 
-	clear(p.ready)
+	clear(p.readyByStart)
 }
 
 // A leafRun is a sequence of consecutive leaves.
 type leafRun struct {
-	from   uint64 // index of the first
-	leaves [][]byte
-	bytes  int
+	start     uint64 // index of the first leaf
+	leaves    [][]byte
+	byteCount int
 }
 
 func (r *leafRun) add(leaves [][]byte) {
 	r.leaves = append(r.leaves, leaves...)
-	r.bytes += sizeOf(leaves)
+	r.byteCount += totalBytes(leaves)
 }
 
-func (r *leafRun) end() uint64 { return r.from + uint64(len(r.leaves)) }
+func (r *leafRun) end() uint64 { return r.start + uint64(len(r.leaves)) }
 
-// take removes and returns a prefix of at most max bytes, but at least one leaf.
-func (r *leafRun) take(max int) leafRun {
+// takePrefix removes and returns a prefix of at most maxBytes, but at least one leaf.
+func (r *leafRun) takePrefix(maxBytes int) leafRun {
 	n := 0
-	bytes := 0
-	for n < len(r.leaves) && (n == 0 || bytes+len(r.leaves[n]) <= max) {
-		bytes += len(r.leaves[n])
+	byteCount := 0
+	for n < len(r.leaves) && (n == 0 || byteCount+len(r.leaves[n]) <= maxBytes) {
+		byteCount += len(r.leaves[n])
 		n++
 	}
 
-	first := leafRun{from: r.from, leaves: r.leaves[:n:n], bytes: bytes}
-	r.from = r.from + uint64(n)
+	prefix := leafRun{start: r.start, leaves: r.leaves[:n:n], byteCount: byteCount}
+	r.start = r.start + uint64(n)
 	r.leaves = r.leaves[n:]
-	r.bytes = r.bytes - bytes
-	return first
+	r.byteCount = r.byteCount - byteCount
+	return prefix
 }
 
-// done reports whether no subtree is open or in flight.
-func (p *plan) done() bool {
+// isDone reports whether no subtree is unassigned or in flight.
+func (p *fetchPlan) isDone() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.open) == 0 && len(p.inFlight) == 0
+	return len(p.unassignedSpans) == 0 && len(p.inFlight) == 0
 }
 
-// stop drops all open spans.
-func (p *plan) stop() {
+// stop drops all unassigned spans.
+func (p *fetchPlan) stop() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	p.open = nil
-	p.wake()
+	p.unassignedSpans = nil
+	p.notifyChanged()
 }

@@ -17,173 +17,175 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
-// A pusher sends the newest own head to the other provinces. Each target has its own goroutine, so
-// a slow province delays no other.
+// A pusher sends the newest local head to the other provinces. Each target has its own goroutine,
+// so a slow province does not delay the others.
 type pusher struct {
 	registry Registry
 	net      *transport.Transport
-	report   *reporter
+	reporter *reporter
 	log      *slog.Logger
 
-	mu        sync.Mutex
-	targets   map[trust.Province]*target
-	confirmed *head.Document // the highest own head that another province holds; may be nil
-	prepared  preparedPush   // the last one
-	changed   chan struct{}  // closed and replaced when confirmed changes
+	mu            sync.Mutex
+	targets       map[trust.Province]*pushTarget
+	confirmedHead *head.Document // the highest local head that another province holds; may be nil
+	lastPush      preparedPush   // the most recently prepared push
+	changed       chan struct{}  // closed and replaced when confirmedHead changes
 }
 
-// A target is a province that receives heads. pusher.mu guards it.
-type target struct {
-	code          trust.Province
-	waiting       *head.Document // the newest head that has not been sent, or nil
-	offered       trust.Digest   // the last head that was queued
-	has           estimate
-	confirmations []confirmation // in ascending order of size
-	owing         time.Time      // since when it has neither confirmed nor worked on a queued head; zero: it owes none
-	running       bool
+// A pushTarget is a province that receives heads. pusher.mu guards it.
+type pushTarget struct {
+	province         trust.Province
+	pendingHead      *head.Document // the newest head that has not been sent, or nil
+	lastQueuedDigest trust.Digest
+	estimate         stateEstimate
+	confirmations    []confirmation // in ascending order of size
+	waitingSince     time.Time      // waitingSince is the time since which the target has neither confirmed nor worked on a queued head. It is zero if no confirmation is outstanding.
+	isPushing        bool
 
-	reported    wire.ProvinceSummary // the own head in its last summary; zero if that had none
-	refusedIn   uint64               // epoch of the last head that it refused; 0 once it confirms one
-	unreachable bool                 // the last push got no response, and no exchange has followed
+	reportedHead  wire.ProvinceSummary // the local head in the target's last summary, if any
+	refusedEpoch  uint64               // refusedEpoch is the epoch of the last head that the target refused. It is reset to 0 when the target confirms a head.
+	isUnreachable bool                 // the last push got no response, and no exchange has followed
 }
 
-// An estimate is the log and the trust list that a target probably holds.
-type estimate struct {
-	size uint64
-	list trust.Digest
+// A stateEstimate describes the log and the trust list that a target probably holds.
+type stateEstimate struct {
+	logSize    uint64
+	listDigest trust.Digest
 }
 
-func newPusher(r Registry, net *transport.Transport, report *reporter, log *slog.Logger) *pusher {
+func newPusher(r Registry, net *transport.Transport, reporter *reporter, log *slog.Logger) *pusher {
 	return &pusher{
 		registry: r,
 		net:      net,
-		report:   report,
+		reporter: reporter,
 		log:      log,
-		targets:  make(map[trust.Province]*target),
+		targets:  make(map[trust.Province]*pushTarget),
 		changed:  make(chan struct{}),
 	}
 }
 
-// target returns the state for a province. The caller holds mu.
-func (p *pusher) target(code trust.Province) *target {
-	if p.targets[code] == nil {
-		p.targets[code] = &target{code: code}
+// targetFor returns the state for a province. The caller holds mu.
+func (p *pusher) targetFor(province trust.Province) *pushTarget {
+	if p.targets[province] == nil {
+		p.targets[province] = &pushTarget{province: province}
 	}
 
-	return p.targets[code]
+	return p.targets[province]
 }
 
-// pushNew queues the own head for every target that has not been offered it.
-func (p *pusher) pushNew(view *registry.View) {
-	own := view.Provinces[view.LocalProvince]
-	if own == nil || own.Head == nil {
+// pushNewHead queues the local head for every target that has not been offered it.
+func (p *pusher) pushNewHead(view *registry.View) {
+	localState := view.Provinces[view.LocalProvince]
+	if localState == nil || localState.Head == nil {
 		return
 	}
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	for _, to := range p.net.Admitted().Targets {
-		if t := p.target(to); t.offered != own.Head.Digest {
-			t.offered = own.Head.Digest
-			t.waiting = own.Head
-			if t.owing.IsZero() {
-				t.owing = time.Now()
+	for _, province := range p.net.Admitted().Targets {
+		if t := p.targetFor(province); t.lastQueuedDigest != localState.Head.Digest {
+			t.lastQueuedDigest = localState.Head.Digest
+			t.pendingHead = localState.Head
+			if t.waitingSince.IsZero() {
+				t.waitingSince = time.Now()
 			}
 
-			t.running = t.running || p.net.Go(func() { p.run(t) })
+			t.isPushing = t.isPushing || p.net.Go(func() { p.runPushLoop(t) })
 		}
 	}
 }
 
-// forgetOffers makes pushNew queue the head again. A re-elected leader does not know what other
+// resetTargets makes pushNewHead queue the head again. A re-elected leader does not know what other
 // leaders pushed in between.
-func (p *pusher) forgetOffers() {
+func (p *pusher) resetTargets() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, t := range p.targets {
-		t.offered = trust.Digest{}
-		t.owing = time.Time{}
-		t.refusedIn = 0
+		t.lastQueuedDigest = trust.Digest{}
+		t.waitingSince = time.Time{}
+		t.refusedEpoch = 0
 	}
 }
 
-// The push of one head is retried pushRetries times, after pauses that double. After the last
-// attempt, the periodic exchange delivers the head.
+// The push of one head is retried up to maxPushRetries times with exponential backoff. After the
+// last attempt, the periodic exchange delivers the head.
 const (
-	pushRetries  = 3
-	pushRetry    = time.Second
-	pushRetryMax = 4 * time.Second
+	maxPushRetries = 3
+	minPushBackoff = time.Second
+	maxPushBackoff = 4 * time.Second
 )
 
-// run pushes until no head waits for the target. It does not retry a head that a newer one has
-// replaced.
-func (p *pusher) run(t *target) {
+// runPushLoop pushes until no head is pending for the target. It does not retry a head that a newer
+// one has replaced.
+func (p *pusher) runPushLoop(t *pushTarget) {
 	attempt := 0
-	pauses := delay.Backoff(pushRetry, pushRetryMax)
-	for doc := p.next(t); doc != nil; doc = p.next(t) {
-		retry := p.registry.Leading() && p.push(t, doc)
-		if retry && attempt < pushRetries && p.putBack(t, doc) {
-			// after Close the remaining attempts fail immediately
-			_ = delay.Sleep(p.net.Context(), pauses.NextBackOff())
+	backoff := delay.Backoff(minPushBackoff, maxPushBackoff)
+	for doc := p.takePendingHead(t); doc != nil; doc = p.takePendingHead(t) {
+		shouldRetry := p.registry.Leading() && p.pushHead(t, doc)
+		if shouldRetry && attempt < maxPushRetries && p.requeue(t, doc) {
+			// After Close, the remaining attempts fail immediately.
+			_ = delay.Sleep(p.net.Context(), backoff.NextBackOff())
 			attempt++
 		} else {
 			attempt = 0
-			pauses.Reset()
+			backoff.Reset()
 		}
 	}
 }
 
-// next takes the waiting head. If there is none, it marks the target as idle and returns nil.
-func (p *pusher) next(t *target) *head.Document {
+// takePendingHead removes and returns the target's pending head. If there is none, it marks the
+// target as idle and returns nil.
+func (p *pusher) takePendingHead(t *pushTarget) *head.Document {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	doc := t.waiting
-	t.waiting = nil
-	t.running = doc != nil
+	doc := t.pendingHead
+	t.pendingHead = nil
+	t.isPushing = doc != nil
 	return doc
 }
 
-// putBack queues doc again unless a newer head is waiting.
-func (p *pusher) putBack(t *target, doc *head.Document) bool {
+// requeue queues doc again unless a newer head is waiting.
+func (p *pusher) requeue(t *pushTarget, doc *head.Document) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if t.waiting != nil {
+	if t.pendingHead != nil {
 		return false
 	}
 
-	t.waiting = doc
+	t.pendingHead = doc
 	return true
 }
 
-// hedge is how long a push waits for a silent peer before it also tries the province's next peer.
-const hedge = 3 * time.Second
+// pushHedgeDelay is how long a push waits for a silent peer before it also tries the province's
+// next peer.
+const pushHedgeDelay = 3 * time.Second
 
-// push tries the target's peers in turn until one accepts or refuses doc. It reports whether a
+// pushHead tries the target's peers in turn until one accepts or refuses doc. It reports whether a
 // retry may help.
-func (p *pusher) push(t *target, doc *head.Document) (retry bool) {
-	send := func(ctx context.Context, id peer.ID) attempt {
-		a := attempt{id: id, start: time.Now()}
-		a.err = p.net.Request(ctx, id, wire.HeadProtocol, p.message(t, doc), &a.reply)
+func (p *pusher) pushHead(t *pushTarget, doc *head.Document) (shouldRetry bool) {
+	send := func(ctx context.Context, id peer.ID) pushAttempt {
+		a := pushAttempt{peerID: id, startedAt: time.Now()}
+		a.err = p.net.Request(ctx, id, wire.HeadProtocol, p.messageFor(t, doc), &a.response)
 		return a
 	}
 
-	ids := p.net.PeersOf(t.code)
+	ids := p.net.PeersOf(t.province)
 	return len(ids) > 0 &&
-		!inTurn(p.net.Context(), ids, hedge, send, func(a attempt) bool { return p.record(t, doc, a) })
+		!tryPeersHedged(p.net.Context(), ids, pushHedgeDelay, send, func(a pushAttempt) bool { return p.recordAttempt(t, doc, a) })
 }
 
-// inTurn calls try for one peer after another, and reports whether a result was final. It starts
-// the next call after a result that is not final, or after hedge without a result. A final result
-// cancels the other calls.
-func inTurn[R any](
+// tryPeersHedged calls try for one peer after another, and reports whether a result was final. It
+// starts the next call after a result that is not final, or after hedgeDelay without a result. A
+// final result cancels the other calls.
+func tryPeersHedged[R any](
 	ctx context.Context,
 	ids []peer.ID,
-	hedge time.Duration,
+	hedgeDelay time.Duration,
 	try func(context.Context, peer.ID) R,
-	final func(R) bool,
+	isFinal func(R) bool,
 ) bool {
 	var group sync.WaitGroup
 	defer group.Wait()
@@ -191,21 +193,21 @@ func inTurn[R any](
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	ended := make(chan R, len(ids))
-	for tried, pending := 0, 0; tried < len(ids) || pending > 0; {
+	results := make(chan R, len(ids))
+	for startedCount, pendingCount := 0, 0; startedCount < len(ids) || pendingCount > 0; {
 		var tryNext <-chan time.Time
-		if tried < len(ids) {
-			id := ids[tried]
-			group.Go(func() { ended <- try(ctx, id) })
-			tried = tried + 1
-			pending = pending + 1
-			tryNext = time.After(hedge)
+		if startedCount < len(ids) {
+			id := ids[startedCount]
+			group.Go(func() { results <- try(ctx, id) })
+			startedCount = startedCount + 1
+			pendingCount = pendingCount + 1
+			tryNext = time.After(hedgeDelay)
 		}
 
 		select {
-		case result := <-ended:
-			pending--
-			if final(result) {
+		case result := <-results:
+			pendingCount--
+			if isFinal(result) {
 				return true
 			}
 		case <-tryNext:
@@ -215,125 +217,126 @@ func inTurn[R any](
 	return false
 }
 
-// An attempt is the result of one push to one peer.
-type attempt struct {
-	id    peer.ID
-	start time.Time
-	reply wire.PushResponse
-	err   error
+// A pushAttempt is the result of one push to one peer.
+type pushAttempt struct {
+	peerID    peer.ID
+	startedAt time.Time
+	response  wire.PushResponse
+	err       error
 }
 
-// record records an attempt and reports whether its result is final.
-func (p *pusher) record(t *target, doc *head.Document, a attempt) (final bool) {
-	p.noteResponse(t, doc.Epoch, a)
-	if a.err != nil {
-		p.report.pushed(t.code, "unanswered", a.err.Error())
-		p.log.Debug("pushing a head", "province", t.code, "peer", a.id, "error", a.err)
+// recordAttempt records an attempt and reports whether its result is final.
+func (p *pusher) recordAttempt(t *pushTarget, doc *head.Document, attempt pushAttempt) (isFinal bool) {
+	p.recordResponse(t, doc.Epoch, attempt)
+	if attempt.err != nil {
+		p.reporter.recordPush(t.province, "unanswered", attempt.err.Error())
+		p.log.Debug("pushing a head", "province", t.province, "peer", attempt.peerID, "error", attempt.err)
 		return false
 	}
 
-	detail := a.reply.Detail
-	if a.reply.Code != "" {
-		detail = a.reply.Code + ": " + detail
+	detail := attempt.response.Detail
+	if attempt.response.Code != "" {
+		detail = attempt.response.Code + ": " + detail
 	}
 
-	p.report.pushed(t.code, a.reply.Outcome.String(), detail)
-	switch a.reply.Outcome {
+	p.reporter.recordPush(t.province, attempt.response.Outcome.String(), detail)
+	switch attempt.response.Outcome {
 	case wire.Accepted, wire.Have:
-		p.confirm(t, doc)
+		p.recordConfirmation(t, doc)
 	case wire.Retry:
-		if time.Since(a.start) > acceptTimeout*9/10 { // the clocks run at slightly different rates
-			p.stillWorking(t)
+		if time.Since(attempt.startedAt) > acceptTimeout*9/10 { // the clocks run at slightly different rates
+			p.markStillWorking(t)
 		}
 	case wire.Refused:
-		p.log.Warn("a province refused a head", "province", t.code, "peer", a.id,
-			"sequence", doc.Sequence, "code", a.reply.Code, "detail", a.reply.Detail)
+		p.log.Warn("a province refused a head", "province", t.province, "peer", attempt.peerID,
+			"sequence", doc.Sequence, "code", attempt.response.Code, "detail", attempt.response.Detail)
 	}
 
-	return a.reply.Outcome != wire.Retry
+	return attempt.response.Outcome != wire.Retry
 }
 
-// maxPushedList bounds an attached trust list. A new leader attaches it for every target, although
-// most have it.
-const maxPushedList = 64 << 10
+// maxPushedListBytes bounds the size of an attached trust list. A new leader attaches the list for
+// every target, although most already have it.
+const maxPushedListBytes = 64 << 10
 
-// message returns the push for doc. It attaches the trust list and the leaves that the target
-// probably lacks, if they fit. A wrong estimate costs only a round trip.
-func (p *pusher) message(t *target, doc *head.Document) *wire.Push {
+// messageFor returns the push for doc. It attaches the trust list and the leaves that the target is
+// probably missing, if they fit. A wrong estimate costs only a round trip.
+func (p *pusher) messageFor(t *pushTarget, doc *head.Document) *wire.Push {
 	p.mu.Lock()
-	has := t.has
-	last := p.prepared
-	if last.doc != doc || last.has != has {
-		last = preparedPush{doc, has, sync.OnceValue(func() *wire.Push { return p.prepare(doc, has) })}
-		p.prepared = last
+	estimate := t.estimate
+	push := p.lastPush
+	if push.doc != doc || push.estimate != estimate {
+		push = preparedPush{doc, estimate, sync.OnceValue(func() *wire.Push { return p.buildMessage(doc, estimate) })}
+		p.lastPush = push
 	}
 
 	p.mu.Unlock()
-	return last.message()
+	return push.message()
 }
 
-// A preparedPush is shared by the targets with the same estimate, which usually are all. Its
-// message must not be changed.
+// A preparedPush is shared by the targets with the same estimate, which usually means all of them.
+// Its message must not be changed.
 type preparedPush struct {
-	doc     *head.Document
-	has     estimate
-	message func() *wire.Push
+	doc      *head.Document
+	estimate stateEstimate
+	message  func() *wire.Push
 }
 
-func (p *pusher) prepare(doc *head.Document, has estimate) *wire.Push {
-	m := &wire.Push{Head: doc.MarshalCompact()}
-	if has.list != doc.TrustList.Digest {
+func (p *pusher) buildMessage(doc *head.Document, estimate stateEstimate) *wire.Push {
+	msg := &wire.Push{Head: doc.MarshalCompact()}
+	if estimate.listDigest != doc.TrustList.Digest {
 		raw, err := p.registry.ListEnvelope(doc.Province, doc.TrustList.Digest)
-		if err != nil || len(raw) > maxPushedList {
-			return m
+		if err != nil || len(raw) > maxPushedListBytes {
+			return msg
 		}
 
-		m.List = raw
+		msg.List = raw
 	}
 
-	missing := doc.Log.Size - min(has.size, doc.Log.Size)
-	if missing == 0 || missing > wire.MaxElements {
-		return m
+	missingCount := doc.Log.Size - min(estimate.logSize, doc.Log.Size)
+	if missingCount == 0 || missingCount > wire.MaxElements {
+		return msg
 	}
 
-	left := wire.MaxAttached - len(m.List)
-	leaves, err := p.registry.Leaves(doc.Province, has.size, doc.Log.Size, left)
-	if err == nil && uint64(len(leaves)) == missing && sizeOf(leaves) <= left {
-		m.From = has.size
-		m.Leaves = leaves
+	remainingBytes := wire.MaxAttached - len(msg.List)
+	leaves, err := p.registry.Leaves(doc.Province, estimate.logSize, doc.Log.Size, remainingBytes)
+	if err == nil && uint64(len(leaves)) == missingCount && totalBytes(leaves) <= remainingBytes {
+		msg.From = estimate.logSize
+		msg.Leaves = leaves
 	}
 
-	return m
+	return msg
 }
 
-// observe updates the estimate for our head from a target's summary.
-func (p *pusher) observe(code trust.Province, ours *head.Document, theirs wire.ProvinceSummary) {
-	defer p.registry.NotifyPeerProgress() // without the lock
+// updateEstimate updates the estimate of what a target holds from the target's summary of the local
+// head.
+func (p *pusher) updateEstimate(province trust.Province, localHead *head.Document, reportedHead wire.ProvinceSummary) {
+	defer p.registry.NotifyPeerProgress() // runs after the lock is released
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	t := p.target(code)
-	has := estimate{theirs.Size, t.has.list}
-	if theirs.Digest == ours.Digest {
-		has.list = ours.TrustList.Digest
-		t.confirm(ours)
+	t := p.targetFor(province)
+	estimate := stateEstimate{reportedHead.Size, t.estimate.listDigest}
+	if reportedHead.Digest == localHead.Digest {
+		estimate.listDigest = localHead.TrustList.Digest
+		t.addConfirmation(localHead)
 	}
 
-	t.has = has
+	t.estimate = estimate
 }
 
-// confirm records that the target holds doc or a later head.
-func (p *pusher) confirm(t *target, doc *head.Document) {
-	defer p.registry.NotifyPeerProgress() // without the lock
+// recordConfirmation records that the target holds doc or a later head.
+func (p *pusher) recordConfirmation(t *pushTarget, doc *head.Document) {
+	defer p.registry.NotifyPeerProgress() // runs after the lock is released
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	t.has = estimate{doc.Log.Size, doc.TrustList.Digest}
-	t.confirm(doc)
-	if p.confirmed == nil || older(p.confirmed, doc) {
-		p.confirmed = doc
+	t.estimate = stateEstimate{doc.Log.Size, doc.TrustList.Digest}
+	t.addConfirmation(doc)
+	if p.confirmedHead == nil || isOlder(p.confirmedHead, doc) {
+		p.confirmedHead = doc
 		close(p.changed)
 		p.changed = make(chan struct{})
 	}
@@ -342,27 +345,27 @@ func (p *pusher) confirm(t *target, doc *head.Document) {
 func (p *pusher) lastConfirmed() (doc *head.Document, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.confirmed, p.changed
+	return p.confirmedHead, p.changed
 }
 
-// AwaitPublished waits until another province confirms an own head that pins at least size leaves.
-// Those leaves then survive the loss of this cluster. Only the leader receives confirmations. The
-// error wraps that of ctx or is transport.ErrClosed.
+// AwaitPublished waits until another province confirms a local head that pins at least size leaves.
+// Those leaves will then survive the loss of this cluster. Only the leader receives confirmations.
+// The error either wraps ctx.Err() or is transport.ErrClosed.
 func (n *Node) AwaitPublished(ctx context.Context, size uint64) error {
 	for {
 		doc, changed := n.pusher.lastConfirmed()
-		entry, _ := lookup(n.cfg.Registry, n.cfg.Own)
+		entry, _ := lookupProvince(n.cfg.Registry, n.cfg.LocalProvince)
 
-		// a new epoch may have truncated what an earlier head pinned
-		current := doc != nil && entry != nil && doc.Epoch == entry.Epoch
-		if current && doc.Log.Size >= size {
+		// A new epoch may have truncated the log that an earlier head pinned.
+		isCurrentEpoch := doc != nil && entry != nil && doc.Epoch == entry.Epoch
+		if isCurrentEpoch && doc.Log.Size >= size {
 			return nil
 		}
 
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return fmt.Errorf("waiting until another province holds %d leaves of %s: %w", size, n.cfg.Own, ctx.Err())
+			return fmt.Errorf("waiting until another province holds %d leaves of %s: %w", size, n.cfg.LocalProvince, ctx.Err())
 		case <-n.net.Context().Done():
 			return transport.ErrClosed
 		}

@@ -11,27 +11,27 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// ServeQueries passes encrypted queries to answer, concurrently. The peer belongs to the query's
-// sender; answer checks everything else. If answer fails, the peer receives only the code of the
-// refusal, or NotReady.
-func (n *Node) ServeQueries(answer func(context.Context, *query.Message) (*query.Message, error)) {
+// ServeQueries passes encrypted queries to handler, concurrently. It checks that the peer belongs
+// to the province that sent the query; handler must check everything else. If handler fails, the
+// peer receives only the refusal code, or NotReady.
+func (n *Node) ServeQueries(handler func(context.Context, *query.Message) (*query.Message, error)) {
 	transport.Handle(
 		n.net,
 		wire.QueryProtocol,
-		func(ctx context.Context, from transport.Caller, r *wire.QueryRequest) (wire.Message, error) {
+		func(ctx context.Context, caller transport.Caller, r *wire.QueryRequest) (wire.Message, error) {
 			request, err := query.ReadMessage(r.Query)
 			if err != nil {
 				return nil, err
 			}
 
-			if !n.net.Admitted().IsPeerOf(from.ID, request.Sender) {
+			if !n.net.Admitted().IsPeerOf(caller.ID, request.Sender) {
 				return nil, trust.Refuse(trust.ForeignProvince, "query from %s, which does not list the peer",
 					request.Sender)
 			}
 
-			reply, err := answer(ctx, request)
+			response, err := handler(ctx, request)
 			if err == nil {
-				return &wire.QueryResponse{Answer: reply.Raw}, wire.Reserve(from.Scope, len(reply.Raw))
+				return &wire.QueryResponse{Answer: response.Raw}, wire.Reserve(caller.Scope, len(response.Raw))
 			}
 
 			if refusal, ok := trust.AsRefusal(err); ok {
@@ -43,17 +43,17 @@ func (n *Node) ServeQueries(answer func(context.Context, *query.Message) (*query
 	)
 }
 
-// SendQuery sends a query to one node of its home province, and returns the unverified answer. turn
-// selects the first node to try. A query can spend a holder's code, so the next node is tried only
-// if no stream could be opened.
-func (n *Node) SendQuery(ctx context.Context, request *query.Message, turn uint32) (*query.Message, error) {
-	if entry, _ := lookup(n.cfg.Registry, request.Recipient); entry == nil {
+// SendQuery sends a query to one node of its home province, and returns the unverified response.
+// rotation selects the first node to try. A query can use up a holder's code, so the next node is
+// tried only if no stream could be opened.
+func (n *Node) SendQuery(ctx context.Context, request *query.Message, rotation uint32) (*query.Message, error) {
+	if entry, _ := lookupProvince(n.cfg.Registry, request.Recipient); entry == nil {
 		return nil, trust.Refuse(trust.UnknownProvince, "the national list has no province %s", request.Recipient)
 	}
 
 	var response wire.QueryResponse
 	err := fmt.Errorf("%s has no admitted peer", request.Recipient)
-	for _, id := range n.net.InTurn(request.Recipient, turn) {
+	for _, id := range n.net.InTurn(request.Recipient, rotation) {
 		err = n.net.Request(ctx, id, wire.QueryProtocol, &wire.QueryRequest{Query: request.Raw}, &response)
 		if !errors.Is(err, transport.ErrNoStream) || ctx.Err() != nil {
 			break

@@ -15,49 +15,49 @@ var errSuperseded = errors.New("superseded by a newer head")
 var errBackoff = errors.New("backing off: no source had the data of the previous heads")
 
 const (
-	minBackoff = 250 * time.Millisecond
-	maxBackoff = 15 * time.Second
+	minFetchBackoff = 250 * time.Millisecond
+	maxFetchBackoff = 15 * time.Second
 )
 
-// A queue orders the received heads of one province: one is being pulled, and the newest of the
+// A headQueue orders the received heads of one province: one is being pulled, and the newest of the
 // others waits.
-type queue struct {
+type headQueue struct {
 	current, next *candidate
-	pauses        backoff.BackOff // nil unless the last pull could not fetch or stage its data
+	backoff       backoff.BackOff // nil unless the last pull could not fetch or stage its data
 	notBefore     time.Time       // end of the backoff
 }
 
-// offer queues c or finishes it with Retry. It returns the candidate to wait for: c, or a queued
-// candidate with the same head. If the queue is idle, offer calls start, which reports whether it
-// has started to pull c.
-func (q *queue) offer(c *candidate, start func() bool) *candidate {
-	for _, known := range []*candidate{q.current, q.next} {
-		if known != nil && known.doc.Digest == c.doc.Digest {
-			return known
+// enqueue queues cand or finishes it with Retry. It returns the candidate to wait for: cand, or a
+// queued candidate with the same head. If the queue is idle, enqueue calls start, which reports
+// whether it has started to pull cand.
+func (q *headQueue) enqueue(cand *candidate, start func() bool) *candidate {
+	for _, existing := range []*candidate{q.current, q.next} {
+		if existing != nil && existing.doc.Digest == cand.doc.Digest {
+			return existing
 		}
 	}
 
 	switch {
 	case time.Now().Before(q.notBefore):
-		c.finish(resultOf(errBackoff))
+		cand.finish(resultOf(errBackoff))
 	case q.current == nil && start():
-		q.current = c
+		q.current = cand
 	case q.current == nil:
-		c.finish(resultOf(transport.ErrClosed))
+		cand.finish(resultOf(transport.ErrClosed))
 	case q.next == nil:
-		q.next = c
-	case older(c.doc, q.next.doc):
-		c.finish(resultOf(errSuperseded))
+		q.next = cand
+	case isOlder(cand.doc, q.next.doc):
+		cand.finish(resultOf(errSuperseded))
 	default:
 		q.next.finish(resultOf(errSuperseded))
-		q.next = c
+		q.next = cand
 	}
 
-	return c
+	return cand
 }
 
 // advance finishes the current candidate and returns the next one to pull, or nil.
-func (q *queue) advance(r result) *candidate {
+func (q *headQueue) advance(r headResult) *candidate {
 	q.current.finish(r)
 	q.current = q.next
 	q.next = nil
@@ -69,18 +69,18 @@ func (q *queue) advance(r result) *candidate {
 	return q.current
 }
 
-// backOff doubles the backoff if a pull could not fetch or stage its data, because the next head
-// would repeat the same requests. Any other result resets the backoff.
-func (q *queue) backOff(err error) {
+// updateBackoff doubles the backoff if a pull could not fetch or stage its data, because the next
+// head would repeat the same requests. Any other result resets the backoff.
+func (q *headQueue) updateBackoff(err error) {
 	if !errors.As(err, new(*fetchError)) && !errors.Is(err, errStaging) {
-		q.pauses = nil
+		q.backoff = nil
 		q.notBefore = time.Time{}
 		return
 	}
 
-	if q.pauses == nil {
-		q.pauses = delay.Backoff(minBackoff, maxBackoff)
+	if q.backoff == nil {
+		q.backoff = delay.Backoff(minFetchBackoff, maxFetchBackoff)
 	}
 
-	q.notBefore = time.Now().Add(q.pauses.NextBackOff())
+	q.notBefore = time.Now().Add(q.backoff.NextBackOff())
 }

@@ -16,49 +16,51 @@ import (
 type Viewer interface {
 	// View returns the newest applied view; never nil.
 	View() *registry.View
-	// Changed returns a channel that is closed at the next change of View or Leading. Call it
-	// before View to miss no change.
+	// Changed returns a channel that is closed at the next change of View or IsLeader. Call it
+	// before View so that no change is missed.
 	Changed() <-chan struct{}
-	// Leading reports whether this node leads its cluster. Two nodes may briefly both report true.
+	// IsLeader reports whether this node leads its cluster. Two nodes may briefly both report true.
 	Leading() bool
 }
 
 // A Store provides the data that other provinces fetch. Missing data yields an empty result and no
 // error. Results are immutable. It must be safe for concurrent use.
 type Store interface {
-	// NationalChain returns consecutive national lists starting at from, up to maxBytes but at
-	// least one.
-	NationalChain(from uint64, maxBytes int) ([][]byte, error)
-	// Rival returns the envelope of the national list that one of View.Forks names.
+	// NationalChain returns consecutive national lists starting at firstSequence, up to maxBytes
+	// but at least one.
+	NationalChain(firstSequence uint64, maxBytes int) ([][]byte, error)
+	// RivalEnvelope returns the envelope of the national list that one of View.Forks names.
 	RivalEnvelope(digest trust.Digest) ([]byte, error)
-	// ListRaw returns the envelope of p's trust list with that digest.
-	ListEnvelope(p trust.Province, digest trust.Digest) ([]byte, error)
+	// ListEnvelope returns the envelope of p's trust list with that digest.
+	ListEnvelope(province trust.Province, digest trust.Digest) ([]byte, error)
 	// Leaves returns a prefix of the leaves [from, to) of p's log, up to maxBytes but at least one.
-	Leaves(p trust.Province, from, to uint64, maxBytes int) ([][]byte, error)
+	Leaves(province trust.Province, from, to uint64, maxBytes int) ([][]byte, error)
 	// Subtree returns the subtree that starts at leaf index·2^level, with its path in the tree of
 	// the first size leaves. It lowers the level until the leaves fit into maxBytes.
-	Subtree(p trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error)
+	Subtree(province trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error)
 }
 
 // A Writer takes fetched data. Each method verifies its input and either accepts it durably for the
 // whole cluster or changes nothing. A *trust.Refusal names the failed check; any other error means
-// undecided. A follower forwards to the leader. It must be safe for concurrent use.
+// that the outcome is undecided. A follower forwards to the leader. It must be safe for concurrent
+// use.
 type Writer interface {
-	// AcceptNational accepts consecutive national lists and skips held ones. A list that
-	// contradicts a held one is stored as the proof of a fork, and refused as Equivocation.
+	// AcceptNational accepts consecutive national lists and skips those that are already stored. A
+	// list that contradicts a stored list is kept as the proof of a fork, and refused as
+	// Equivocation.
 	AcceptNational(ctx context.Context, chain [][]byte) error
-	// AcceptUpdate accepts a head with the pinned data that the view lacks. The update's leaves
-	// continue the staged ones. A head of the own province is accepted only during recovery; such a
-	// head without data starts a recovery.
+	// AcceptUpdate accepts a head with the pinned data that the view is missing. The update's
+	// leaves continue the staged ones. A head of the local province is accepted only during
+	// recovery; such a head without data starts a recovery.
 	AcceptUpdate(ctx context.Context, update registry.Update) error
 	// StageLeaves stores part of the leaves of a large update. The update has the head, the list,
 	// and leaves that were verified against the pinned root. A call extends the staged leaves and
 	// skips duplicates; a call without leaves drops them all. Staged leaves have no effect until a
-	// head that pins them is accepted. The View reports their extent. Leaves of the own MissingLog
-	// come without a head, and join the log when they reach its root.
+	// head that pins them is accepted. The View reports their extent. Leaves of the local
+	// province's MissingLog come without a head, and join the log when they reach its root.
 	StageLeaves(ctx context.Context, update registry.Update) error
-	// AcceptProof stores a proof that another province equivocated in its current epoch. Further
-	// proofs for the epoch are ignored. A head of the province must be held.
+	// AcceptProof stores a proof that another province equivocated in its current epoch. Additional
+	// proofs for the epoch are ignored. A head of the province must already be stored.
 	AcceptProof(ctx context.Context, proof evidence.Proof) error
 }
 
@@ -69,30 +71,30 @@ type Registry interface {
 	Writer
 	// Linearize waits until View includes every write that the cluster acknowledged before the call.
 	Linearize(ctx context.Context) error
-	// PeerConfirmed is called whenever another province may have confirmed an own head. It may call
-	// Node.Progress.
+	// NotifyPeerProgress is called whenever another province may have confirmed a local head. It
+	// may call Node.Progress.
 	NotifyPeerProgress()
 }
 
-// Records stores this node's records of use. It must be safe for concurrent use.
-type Records interface {
+// A UsageRecordStore stores this node's usage records. It must be safe for concurrent use.
+type UsageRecordStore interface {
 	// Receive stores records from another province durably and idempotently, and returns how many
-	// it kept. The rest are rejected for good. After an error the sender may retry.
-	Receive(ctx context.Context, uses []wire.Use) (kept int, err error)
+	// it stored. The rest are rejected permanently. After an error the sender may retry.
+	Receive(ctx context.Context, records []wire.Use) (storedCount int, err error)
 }
 
-// lookup returns a province's entry in the national list in force and its held state. Either may be
-// nil.
-func lookup(r Viewer, code trust.Province) (*national.Province, *registry.Province) {
+// lookupProvince returns a province's entry in the national list in force and its stored state.
+// Either may be nil.
+func lookupProvince(r Viewer, province trust.Province) (*national.Province, *registry.Province) {
 	view := r.View()
 	if view.National == nil {
 		return nil, nil
 	}
 
-	entry, ok := view.National.Province(code)
+	entry, ok := view.National.Province(province)
 	if !ok {
 		return nil, nil
 	}
 
-	return entry, view.Provinces[code]
+	return entry, view.Provinces[province]
 }

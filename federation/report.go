@@ -15,15 +15,15 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
-// A table stores one value for each province under a lock. Its keys are limited to the national
-// list. The zero value is ready to use.
-type table[V any] struct {
+// A provinceTable stores one value for each province under a lock. Its keys are limited to the
+// national list. The zero value is ready to use.
+type provinceTable[V any] struct {
 	mu   sync.Mutex
 	rows map[trust.Province]*V
 }
 
-// with calls fn with the province's value while holding the lock.
-func (t *table[V]) with(code trust.Province, fn func(*V)) {
+// withValue calls fn with the province's value while holding the lock.
+func (t *provinceTable[V]) withValue(province trust.Province, fn func(*V)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
@@ -31,11 +31,11 @@ func (t *table[V]) with(code trust.Province, fn func(*V)) {
 		t.rows = make(map[trust.Province]*V)
 	}
 
-	if t.rows[code] == nil {
-		t.rows[code] = new(V)
+	if t.rows[province] == nil {
+		t.rows[province] = new(V)
 	}
 
-	fn(t.rows[code])
+	fn(t.rows[province])
 }
 
 // A reporter records events for the status, the metrics and the ranking of peers.
@@ -45,108 +45,109 @@ type reporter struct {
 	metrics   *metrics
 	clock     func() time.Time
 	log       *slog.Logger
-	provinces table[provinceReport]
+	provinces provinceTable[provinceReport]
 }
 
 type provinceReport struct {
-	status  ProvinceStatus // the fields that Node.Status cannot derive
-	seen    *head.Document // the highest validly signed head, accepted or not
-	catchUp *tracker       // nil unless leaves are being fetched
+	status          ProvinceStatus  // the fields that Node.Status cannot derive
+	highestSeenHead *head.Document  // the highest validly signed head, accepted or not
+	catchUp         *catchUpTracker // nil unless leaves are being fetched
 }
 
-// otherLabel replaces every code outside the national list, so that peers cannot create metric labels.
-const otherLabel = "other"
+// otherProvinceLabel replaces every code outside the national list, so that peers cannot create
+// metric labels.
+const otherProvinceLabel = "other"
 
-func (r *reporter) label(code trust.Province) string {
-	if entry, _ := lookup(r.registry, code); entry == nil {
-		return otherLabel
+func (r *reporter) provinceLabel(province trust.Province) string {
+	if entry, _ := lookupProvince(r.registry, province); entry == nil {
+		return otherProvinceLabel
 	}
 
-	return string(code)
+	return string(province)
 }
 
-// saw records a validly signed head.
-func (r *reporter) saw(doc *head.Document) {
-	r.provinces.with(doc.Province, func(p *provinceReport) {
-		if p.seen == nil || older(p.seen, doc) {
-			p.seen = doc
+// recordSeenHead records a validly signed head.
+func (r *reporter) recordSeenHead(doc *head.Document) {
+	r.provinces.withValue(doc.Province, func(p *provinceReport) {
+		if p.highestSeenHead == nil || isOlder(p.highestSeenHead, doc) {
+			p.highestSeenHead = doc
 		}
 	})
 }
 
-// received records the result for a received head.
-func (r *reporter) received(c *candidate, res result) {
-	code := c.doc.Province
+// recordHeadResult records the result for a received head.
+func (r *reporter) recordHeadResult(cand *candidate, res headResult) {
+	province := cand.doc.Province
 	if res.err != nil {
-		r.failed(code, res.err)
+		r.recordError(province, res.err)
 	} else if res.outcome == wire.Accepted {
-		r.provinces.with(code, func(p *provinceReport) { p.status.Source = c.source })
+		r.provinces.withValue(province, func(p *provinceReport) { p.status.Source = cand.source })
 	}
 
-	r.metrics.heads.WithLabelValues(r.label(code), res.outcome.String()).Inc()
+	r.metrics.heads.WithLabelValues(r.provinceLabel(province), res.outcome.String()).Inc()
 }
 
-func (r *reporter) pushed(to trust.Province, outcome, detail string) {
-	r.metrics.pushes.WithLabelValues(string(to), outcome).Inc()
-	r.provinces.with(to, func(p *provinceReport) {
-		p.status.LastPush = outcome
+func (r *reporter) recordPush(province trust.Province, outcome, detail string) {
+	r.metrics.pushes.WithLabelValues(string(province), outcome).Inc()
+	r.provinces.withValue(province, func(p *provinceReport) {
+		p.status.LastPushOutcome = outcome
 		p.status.LastPushError = wire.Clip(detail, transport.MaxError)
 	})
 }
 
-func (r *reporter) fetched(kind string, bytes int) {
-	r.metrics.fetched.WithLabelValues(kind).Add(float64(bytes))
+func (r *reporter) countFetchedBytes(kind string, byteCount int) {
+	r.metrics.fetchedBytes.WithLabelValues(kind).Add(float64(byteCount))
 }
 
-func (r *reporter) catchingUp(code trust.Province, t *tracker) {
-	r.provinces.with(code, func(p *provinceReport) { p.catchUp = t })
+func (r *reporter) setCatchUp(province trust.Province, t *catchUpTracker) {
+	r.provinces.withValue(province, func(p *provinceReport) { p.catchUp = t })
 }
 
-// count counts err in the metrics if it is a refusal.
-func (r *reporter) count(code trust.Province, err error) {
+// countRefusal counts err in the metrics if it is a refusal.
+func (r *reporter) countRefusal(province trust.Province, err error) {
 	if reason := refusalCode(err); reason != "" {
-		r.metrics.refusals.WithLabelValues(r.label(code), string(reason)).Inc()
+		r.metrics.refusals.WithLabelValues(r.provinceLabel(province), string(reason)).Inc()
 	}
 }
 
-// failed records an error in the data of a province.
-func (r *reporter) failed(code trust.Province, err error) {
-	r.count(code, err)
-	if r.label(code) == otherLabel {
+// recordError records an error in the data of a province.
+func (r *reporter) recordError(province trust.Province, err error) {
+	r.countRefusal(province, err)
+	if r.provinceLabel(province) == otherProvinceLabel {
 		return
 	}
 
-	r.provinces.with(code, func(p *provinceReport) {
+	r.provinces.withValue(province, func(p *provinceReport) {
 		s := &p.status
 		s.LastError = wire.Clip(err.Error(), transport.MaxError)
 		s.LastErrorAt = trust.TimeOf(r.clock())
 		if reason := refusalCode(err); reason != "" {
-			if s.Refused == nil {
-				s.Refused = make(map[trust.RefusalCode]uint64)
+			if s.RefusalCounts == nil {
+				s.RefusalCounts = make(map[trust.RefusalCode]uint64)
 			}
 
-			s.Refused[reason]++
+			s.RefusalCounts[reason]++
 		}
 	})
 }
 
-// blame records that a source failed to deliver data of a province. A refusal is also recorded for
-// that province.
-func (r *reporter) blame(source peer.ID, code trust.Province, err error) {
+// blameSource records that a source failed to deliver data of a province. A refusal is also
+// recorded for that province.
+func (r *reporter) blameSource(source peer.ID, province trust.Province, err error) {
 	r.net.Blame(source, err)
 	if reason := refusalCode(err); reason != "" {
-		r.log.Warn("a peer sent invalid data", "peer", source, "province", code, "code", reason)
-		r.failed(code, err)
+		r.log.Warn("a peer sent invalid data", "peer", source, "province", province, "code", reason)
+		r.recordError(province, err)
 	} else if !errors.Is(err, context.Canceled) {
-		r.log.Debug("fetching from a peer", "peer", source, "province", code, "error", err)
+		r.log.Debug("fetching from a peer", "peer", source, "province", province, "error", err)
 	}
 }
 
-// blameHome records an error for a source and for the source's own province.
-func (r *reporter) blameHome(source peer.ID, err error) {
+// blameSourceAndProvince records an error for a source and for the source's own province.
+func (r *reporter) blameSourceAndProvince(source peer.ID, err error) {
 	r.net.Blame(source, err)
-	if home, admitted := r.net.Admitted().Home(source); admitted {
-		r.failed(home, err)
+	if province, ok := r.net.Admitted().Home(source); ok {
+		r.recordError(province, err)
 	}
 }
 

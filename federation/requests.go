@@ -12,20 +12,21 @@ import (
 )
 
 // SubjectKey fetches a province's subject key from its peers, or else from other connected peers,
-// and verifies its SM3. The error wraps ErrNotHeld if all of them respond that they lack it.
+// and verifies its SM3 digest. The error wraps ErrNotHeld if all peers respond that they do not
+// have the key.
 func (n *Node) SubjectKey(
 	ctx context.Context,
-	code trust.Province,
+	province trust.Province,
 	digest trust.Digest,
 ) (*statuslog.SubjectKey, error) {
-	err := fmt.Errorf("fetching the subject key of %s: %w", code, ErrNotHeld)
-	for _, id := range n.net.Holders(code) {
-		key, failure := n.subjectKeyFrom(ctx, id, code, digest)
+	err := fmt.Errorf("fetching the subject key of %s: %w", province, ErrNotHeld)
+	for _, id := range n.net.Holders(province) {
+		key, fetchErr := n.fetchSubjectKeyFrom(ctx, id, province, digest)
 		switch {
 		case key != nil:
 			return key, nil
-		case failure != nil:
-			err = fmt.Errorf("fetching the subject key of %s: %w", code, failure)
+		case fetchErr != nil:
+			err = fmt.Errorf("fetching the subject key of %s: %w", province, fetchErr)
 		}
 
 		if ctx.Err() != nil {
@@ -36,51 +37,51 @@ func (n *Node) SubjectKey(
 	return nil, err
 }
 
-func (n *Node) subjectKeyFrom(
+func (n *Node) fetchSubjectKeyFrom(
 	ctx context.Context,
 	id peer.ID,
-	code trust.Province,
+	province trust.Province,
 	digest trust.Digest,
 ) (*statuslog.SubjectKey, error) {
-	var reply wire.SubjectKeyResponse
+	var response wire.SubjectKeyResponse
 	err := n.net.Request(
 		ctx,
 		id,
 		wire.SubjectKeyProtocol,
-		&wire.SubjectKeyRequest{Province: code, Digest: digest},
-		&reply,
+		&wire.SubjectKeyRequest{Province: province, Digest: digest},
+		&response,
 	)
 	if err != nil {
 		return nil, err
 	}
 
-	if len(reply.Key) == 0 {
+	if len(response.Key) == 0 {
 		return nil, nil
 	}
 
-	key, err := statuslog.ReadSubjectKey(reply.Key)
+	key, err := statuslog.ReadSubjectKey(response.Key)
 	if err != nil || key.Digest() != digest {
 		err = trust.Refuse(trust.Contradiction, "the key from peer %s does not match SM3 %s in the trust list",
 			id, digest.Short())
-		n.report.count(code, err)
+		n.reporter.countRefusal(province, err)
 		return nil, err
 	}
 
 	return key, nil
 }
 
-// SendUses sends up to wire.MaxUses records to a node of their home province, and returns how many
-// it stored durably. After an error it is safe to send all of them again.
-func (n *Node) SendUses(ctx context.Context, home trust.Province, uses []wire.Use) (kept int, err error) {
-	if entry, _ := lookup(n.cfg.Registry, home); entry == nil {
-		return 0, fmt.Errorf("sending records of use: the national list has no province %s", home)
+// SendUsageRecords sends up to wire.MaxUsageRecords records to a node of their home province, and
+// returns how many that node stored durably. After an error it is safe to send all of them again.
+func (n *Node) SendUsageRecords(ctx context.Context, homeProvince trust.Province, records []wire.Use) (storedCount int, err error) {
+	if entry, _ := lookupProvince(n.cfg.Registry, homeProvince); entry == nil {
+		return 0, fmt.Errorf("sending records of use: the national list has no province %s", homeProvince)
 	}
 
-	err = fmt.Errorf("%s has no admitted peer", home)
-	for _, id := range n.net.PeersOf(home) {
-		var reply wire.UseResponse
-		if err = n.net.Request(ctx, id, wire.UseProtocol, &wire.UseRequest{Uses: uses}, &reply); err == nil {
-			return int(reply.Kept), nil
+	err = fmt.Errorf("%s has no admitted peer", homeProvince)
+	for _, id := range n.net.PeersOf(homeProvince) {
+		var response wire.UseResponse
+		if err = n.net.Request(ctx, id, wire.UseProtocol, &wire.UseRequest{Uses: records}, &response); err == nil {
+			return int(response.Kept), nil
 		}
 
 		if ctx.Err() != nil {
@@ -88,5 +89,5 @@ func (n *Node) SendUses(ctx context.Context, home trust.Province, uses []wire.Us
 		}
 	}
 
-	return 0, fmt.Errorf("sending records of use to %s: %w", home, err)
+	return 0, fmt.Errorf("sending records of use to %s: %w", homeProvince, err)
 }

@@ -14,16 +14,16 @@ import (
 // A server responds to requests for stored data. It serves the documents of any province: they are
 // signed, so a relay is as good as their author.
 type server struct {
-	own      trust.Province
-	registry Registry
-	net      *transport.Transport
-	keys     registry.SubjectKeys // may be nil
-	records  Records              // may be nil
+	localProvince trust.Province
+	registry      Registry
+	net           *transport.Transport
+	subjectKeys   registry.SubjectKeys // may be nil
+	usageRecords  UsageRecordStore     // may be nil
 }
 
-func (s *server) national(_ context.Context, _ transport.Caller, q *wire.NationalRequest) (wire.Message, error) {
-	if !q.Rival.IsZero() {
-		raw, err := s.registry.RivalEnvelope(q.Rival)
+func (s *server) handleNational(_ context.Context, _ transport.Caller, req *wire.NationalRequest) (wire.Message, error) {
+	if !req.Rival.IsZero() {
+		raw, err := s.registry.RivalEnvelope(req.Rival)
 		if raw == nil {
 			return &wire.NationalResponse{}, err
 		}
@@ -31,25 +31,25 @@ func (s *server) national(_ context.Context, _ transport.Caller, q *wire.Nationa
 		return &wire.NationalResponse{Lists: [][]byte{raw}}, nil
 	}
 
-	lists, err := s.registry.NationalChain(q.From, wire.ChainBytes)
+	lists, err := s.registry.NationalChain(req.From, wire.ChainBytes)
 	return &wire.NationalResponse{Lists: wire.Fit(lists, wire.ChainBytes)}, err
 }
 
-func (s *server) list(_ context.Context, from transport.Caller, q *wire.ListRequest) (wire.Message, error) {
-	raw, err := s.registry.ListEnvelope(q.Province, q.Digest)
+func (s *server) handleList(_ context.Context, caller transport.Caller, req *wire.ListRequest) (wire.Message, error) {
+	raw, err := s.registry.ListEnvelope(req.Province, req.Digest)
 	if err != nil {
 		return nil, err
 	}
 
-	return &wire.ListResponse{List: raw}, wire.Reserve(from.Scope, len(raw))
+	return &wire.ListResponse{List: raw}, wire.Reserve(caller.Scope, len(raw))
 }
 
-func (s *server) log(_ context.Context, from transport.Caller, q *wire.LogRequest) (wire.Message, error) {
-	if err := wire.Reserve(from.Scope, wire.LeavesBytes); err != nil {
+func (s *server) handleLog(_ context.Context, caller transport.Caller, req *wire.LogRequest) (wire.Message, error) {
+	if err := wire.Reserve(caller.Scope, wire.LeavesBytes); err != nil {
 		return nil, err
 	}
 
-	subtree, err := s.registry.Subtree(q.Province, q.Size, uint(q.Level), q.Index, wire.LeavesBytes)
+	subtree, err := s.registry.Subtree(req.Province, req.Size, uint(req.Level), req.Index, wire.LeavesBytes)
 	if err != nil || subtree == nil {
 		return &wire.LogResponse{}, err
 	}
@@ -57,27 +57,27 @@ func (s *server) log(_ context.Context, from transport.Caller, q *wire.LogReques
 	return &wire.LogResponse{Level: uint64(subtree.Level), Leaves: subtree.Leaves, Path: subtree.Path}, nil
 }
 
-func (s *server) evidence(_ context.Context, from transport.Caller, q *wire.EvidenceRequest) (wire.Message, error) {
-	held := s.registry.View().Provinces[q.Province]
-	if held == nil || held.Equivocation == nil || held.Equivocation.A.Epoch != q.Epoch {
+func (s *server) handleEvidence(_ context.Context, caller transport.Caller, req *wire.EvidenceRequest) (wire.Message, error) {
+	state := s.registry.View().Provinces[req.Province]
+	if state == nil || state.Equivocation == nil || state.Equivocation.A.Epoch != req.Epoch {
 		return &wire.EvidenceResponse{}, nil
 	}
 
-	file := evidence.File{Version: evidence.FormatVersion, Proofs: []evidence.Proof{held.Equivocation.Proof()}}
+	file := evidence.File{Version: evidence.FormatVersion, Proofs: []evidence.Proof{state.Equivocation.Proof()}}
 	raw, err := file.Marshal()
 	if err != nil {
 		return nil, err
 	}
 
-	return &wire.EvidenceResponse{File: raw}, wire.Reserve(from.Scope, len(raw))
+	return &wire.EvidenceResponse{File: raw}, wire.Reserve(caller.Scope, len(raw))
 }
 
-// subjectKey returns a key only if the province's accepted trust list names it. The stream is
+// handleSubjectKey returns a key only if the province's accepted trust list names it. The stream is
 // encrypted and the peer is admitted.
-func (s *server) subjectKey(_ context.Context, _ transport.Caller, q *wire.SubjectKeyRequest) (wire.Message, error) {
-	p := s.registry.View().Provinces[q.Province]
-	if s.keys != nil && p != nil && p.List != nil && slices.Contains(p.List.SubjectKeyDigests(), q.Digest) {
-		if key := s.keys.SubjectKey(q.Digest); key != nil {
+func (s *server) handleSubjectKey(_ context.Context, _ transport.Caller, req *wire.SubjectKeyRequest) (wire.Message, error) {
+	state := s.registry.View().Provinces[req.Province]
+	if s.subjectKeys != nil && state != nil && state.List != nil && slices.Contains(state.List.SubjectKeyDigests(), req.Digest) {
+		if key := s.subjectKeys.SubjectKey(req.Digest); key != nil {
 			return &wire.SubjectKeyResponse{Key: key.Bytes()}, nil
 		}
 	}
@@ -85,24 +85,25 @@ func (s *server) subjectKey(_ context.Context, _ transport.Caller, q *wire.Subje
 	return &wire.SubjectKeyResponse{}, nil
 }
 
-// use accepts records of the caller's own verdicts on credentials of the own province.
-func (s *server) use(ctx context.Context, from transport.Caller, q *wire.UseRequest) (wire.Message, error) {
-	for _, u := range q.Uses {
-		if u.Verifier == s.own || !s.net.Admitted().IsPeerOf(from.ID, u.Verifier) {
+// handleUsageRecords accepts records of the caller's own verdicts on credentials of the local
+// province.
+func (s *server) handleUsageRecords(ctx context.Context, caller transport.Caller, req *wire.UseRequest) (wire.Message, error) {
+	for _, record := range req.Uses {
+		if record.Verifier == s.localProvince || !s.net.Admitted().IsPeerOf(caller.ID, record.Verifier) {
 			return nil, trust.Refuse(trust.ForeignProvince, "record of use from %s, which does not list the peer",
-				u.Verifier)
+				record.Verifier)
 		}
 
-		if u.Home != s.own {
+		if record.Home != s.localProvince {
 			return nil, trust.Refuse(trust.ForeignProvince, "record of use for %s, which this cluster does not serve",
-				u.Home)
+				record.Home)
 		}
 	}
 
-	if s.records == nil {
+	if s.usageRecords == nil {
 		return &wire.UseResponse{}, nil
 	}
 
-	kept, err := s.records.Receive(ctx, q.Uses)
-	return &wire.UseResponse{Kept: uint64(kept)}, err
+	storedCount, err := s.usageRecords.Receive(ctx, req.Uses)
+	return &wire.UseResponse{Kept: uint64(storedCount)}, err
 }

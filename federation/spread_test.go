@@ -203,9 +203,9 @@ func TestLargeLogIsStaged(t *testing.T) {
 		w.at[sh].reg.signHead(leaves...)
 		later(time.Second)
 		w.holds(zj, sh)
-		if r := w.at[zj].reg; r.stagings < 2 || r.largest > stageBytes {
+		if r := w.at[zj].reg; r.stagings < 2 || r.largest > maxStageBytes {
 			t.Errorf("12 MB of leaves came in %d stagings of at most %d bytes, want at least 2 of at most %d",
-				r.stagings, r.largest, stageBytes)
+				r.stagings, r.largest, maxStageBytes)
 		}
 	})
 }
@@ -235,7 +235,7 @@ func TestNewestHeadWins(t *testing.T) {
 			pushed = append(pushed, issueHead(h, sh))
 		}
 
-		results := make(chan result, len(pushed))
+		results := make(chan headResult, len(pushed))
 		for _, raw := range pushed {
 			go func() {
 				results <- w.at[zj].node.exchanger.receiver.receivePush(
@@ -422,15 +422,15 @@ func TestStatus(t *testing.T) {
 
 		s := all[0]
 		if s.Sequence != 1 ||
-			s.Age != 61*time.Second ||
-			s.Lag != 0 ||
+			s.HeadAge != 61*time.Second ||
+			s.HeadLag != 0 ||
 			s.Source != w.at[sh].id ||
 			len(s.Peers) != 1 ||
 			!s.Peers[0].Connected {
 			t.Errorf("status of %s = %+v, want sequence 1, 61 s old, from its own connected peer", sh, s)
 		}
 
-		if !all[1].Local || all[1].Age >= 0 {
+		if !all[1].IsLocal || all[1].HeadAge >= 0 {
 			t.Errorf("status of the own province = %+v, want local and without a head", all[1])
 		}
 
@@ -455,8 +455,8 @@ func TestLargeListIsFetched(t *testing.T) {
 		w.at[sh].reg.signHead()
 		later(time.Second)
 		w.holds(zj, sh)
-		if got := w.at[zj].counted("fetched_bytes_total", "kind=list"); got <= maxPushedList {
-			t.Errorf("fetched %d bytes of list, want more than the %d that fit into a push", got, maxPushedList)
+		if got := w.at[zj].counted("fetched_bytes_total", "kind=list"); got <= maxPushedListBytes {
+			t.Errorf("fetched %d bytes of list, want more than the %d that fit into a push", got, maxPushedListBytes)
 		}
 	})
 }

@@ -159,7 +159,7 @@ func TestClockAnHourAhead(t *testing.T) {
 		}
 
 		for _, s := range w.at[zj].node.Status() {
-			if s.Province == gd && (s.LastError == "" || s.Refused[trust.FromFuture] == 0) {
+			if s.Province == gd && (s.LastError == "" || s.RefusalCounts[trust.FromFuture] == 0) {
 				t.Errorf("status of %s at %s = %+v, want it to say why nothing is taken", gd, zj, s)
 			}
 		}

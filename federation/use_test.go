@@ -55,11 +55,11 @@ func TestUsesAreSent(t *testing.T) {
 		later(2 * time.Second)
 
 		home.err = errors.New("the disk is full")
-		if kept, err := w.at[zj].node.SendUses(t.Context(), sh, []wire.Use{sampleUse}); err == nil {
+		if kept, err := w.at[zj].node.SendUsageRecords(t.Context(), sh, []wire.Use{sampleUse}); err == nil {
 			t.Errorf("SendUses to a full disk = %d, nil, want an error", kept)
 		}
 
-		if kept, err := w.at[zj].node.SendUses(t.Context(), sh, []wire.Use{sampleUse}); kept != 1 || err != nil {
+		if kept, err := w.at[zj].node.SendUsageRecords(t.Context(), sh, []wire.Use{sampleUse}); kept != 1 || err != nil {
 			t.Errorf("SendUses = %d, %v, want 1", kept, err)
 		}
 
@@ -72,11 +72,11 @@ func TestUsesAreSent(t *testing.T) {
 			u.Home = zj
 		})
 
-		if kept, err := w.at[sh].node.SendUses(t.Context(), zj, []wire.Use{ofZhejiang}); kept != 0 || err != nil {
+		if kept, err := w.at[sh].node.SendUsageRecords(t.Context(), zj, []wire.Use{ofZhejiang}); kept != 0 || err != nil {
 			t.Errorf("SendUses to a province that keeps none = %d, %v, want 0 and no error", kept, err)
 		}
 
-		if _, err := w.at[zj].node.SendUses(t.Context(), "650000", []wire.Use{sampleUse}); err == nil {
+		if _, err := w.at[zj].node.SendUsageRecords(t.Context(), "650000", []wire.Use{sampleUse}); err == nil {
 			t.Error("SendUses to a province that is in no list = no error")
 		}
 	})
@@ -96,7 +96,7 @@ func TestUsesOfOthersAreRefused(t *testing.T) {
 			"of another home":            func(u *wire.Use) { u.Home = gd },
 			"of no home":                 func(u *wire.Use) { u.Home = "650000" },
 		} {
-			kept, err := w.at[zj].node.SendUses(t.Context(), sh, []wire.Use{sampleUse, changedUse(change)})
+			kept, err := w.at[zj].node.SendUsageRecords(t.Context(), sh, []wire.Use{sampleUse, changedUse(change)})
 			if err == nil {
 				t.Errorf("a record %s: %d kept, want an error", name, kept)
 			}

@@ -27,7 +27,7 @@ type federationAdapter struct {
 // may be nil.
 func (n *Node) federationFeature(
 	subjectKeys registry.SubjectKeys,
-	records federation.Records,
+	records federation.UsageRecordStore,
 	mirrorFormatVersion func() uint64,
 ) feature.Feature {
 	return feature.Feature{
@@ -35,21 +35,21 @@ func (n *Node) federationFeature(
 		Open: func(host *feature.Host) (err error) {
 			settings := host.Config.Federation
 			federationCfg := federation.Config{
-				Listen:      settings.Listen,
-				Own:         host.Config.Code(),
-				Pin:         host.Config.Pin(),
-				Registry:    host.Published,
-				SubjectKeys: subjectKeys,
-				Records:     records,
-				Identity:    n.peerKey,
-				Network:     host.Network,
-				Allow:       settings.Ranges(),
-				Via:         settings.Gateways(),
-				MirrorsRead: mirrorFormatVersion,
-				Exchange:    time.Duration(settings.Exchange),
-				Clock:       host.Clock,
-				Logger:      host.Log.With("part", "federation"),
-				Registerer:  host.Metrics,
+				Listen:              settings.Listen,
+				LocalProvince:       host.Config.Code(),
+				PinnedDigest:        host.Config.Pin(),
+				Registry:            host.Published,
+				SubjectKeys:         subjectKeys,
+				UsageRecords:        records,
+				Identity:            n.peerKey,
+				Network:             host.Network,
+				AllowedRanges:       settings.Ranges(),
+				GatewayMap:          settings.Gateways(),
+				MirrorFormatVersion: mirrorFormatVersion,
+				ExchangeInterval:    time.Duration(settings.Exchange),
+				Clock:               host.Clock,
+				Logger:              host.Log.With("part", "federation"),
+				Registerer:          host.Metrics,
 			}
 			if n.federationTLCP != nil {
 				federationCfg.TLCP = n.federationTLCP
@@ -85,13 +85,13 @@ func (a *federationAdapter) Provinces() []operate.ProvinceSync {
 			Province:      status.Province,
 			LastError:     status.LastError,
 			LastErrorAt:   status.LastErrorAt,
-			HeadLag:       status.Lag,
+			HeadLag:       status.HeadLag,
 			LogLag:        status.LogLag,
 			Refusals:      map[string]uint64{},
-			LastPush:      status.LastPush,
+			LastPush:      status.LastPushOutcome,
 			LastPushError: status.LastPushError,
 		}
-		for reason, count := range status.Refused {
+		for reason, count := range status.RefusalCounts {
 			syncState.Refusals[string(reason)] = count
 		}
 
@@ -101,10 +101,10 @@ func (a *federationAdapter) Provinces() []operate.ProvinceSync {
 				Connected:     peerStatus.Connected,
 				LastError:     peerStatus.LastError,
 				Undialable:    peerStatus.Undialable,
-				FormatVersion: peerStatus.Reads,
+				FormatVersion: peerStatus.MaxFormatVersion,
 			}
-			if !peerStatus.LastOK.IsZero() {
-				peerState.LastOK = trust.TimeOf(peerStatus.LastOK)
+			if !peerStatus.LastSuccessAt.IsZero() {
+				peerState.LastOK = trust.TimeOf(peerStatus.LastSuccessAt)
 			}
 
 			syncState.Peers = append(syncState.Peers, peerState)
@@ -116,8 +116,8 @@ func (a *federationAdapter) Provinces() []operate.ProvinceSync {
 
 		if catchUp := status.CatchUp; catchUp != nil {
 			syncState.CatchUp = &api.CatchUp{
-				Have:            catchUp.Have,
-				Of:              catchUp.Of,
+				Have:            catchUp.StoredLeaves,
+				Of:              catchUp.TotalLeaves,
 				LeavesPerSecond: uint64(catchUp.LeavesPerSecond),
 				Sources:         []string{},
 			}

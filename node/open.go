@@ -54,7 +54,7 @@ func newNode(env Environment, cfg *config.Config, log *slog.Logger) *Node {
 			defer tx.Close()
 
 			n.server.Registry.Leader()
-			n.federation.Connected()
+			n.federation.ConnectedPeerCount()
 		},
 		Details: func() []any { return []any{"p2p", n.federation.Addrs(), "peer", n.federation.ID().String()} },
 	})

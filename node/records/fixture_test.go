@@ -264,7 +264,7 @@ type provinces struct {
 	err error
 }
 
-func (p *provinces) SendUses(ctx context.Context, home trust.Province, uses []wire.Use) (int, error) {
+func (p *provinces) SendUsageRecords(ctx context.Context, home trust.Province, uses []wire.Use) (int, error) {
 	p.mu.Lock()
 	err := p.err
 	p.mu.Unlock()

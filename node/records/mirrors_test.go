@@ -35,7 +35,7 @@ type lossyLink struct {
 	lose int
 }
 
-func (l *lossyLink) SendUses(_ context.Context, _ trust.Province, uses []wire.Use) (int, error) {
+func (l *lossyLink) SendUsageRecords(_ context.Context, _ trust.Province, uses []wire.Use) (int, error) {
 	kept, err := l.node.FromMirror("hangzhou", uses)
 	l.lose--
 	if l.lose >= 0 {

@@ -21,7 +21,7 @@ import (
 var histories = flag.Int("histories", 4, "the number of random histories in TestHistories")
 
 // SendUses delivers to any node that takes the records.
-func (c *testCluster) SendUses(ctx context.Context, _ trust.Province, uses []wire.Use) (int, error) {
+func (c *testCluster) SendUsageRecords(ctx context.Context, _ trust.Province, uses []wire.Use) (int, error) {
 	for _, id := range (member{c, ""}).Others() {
 		if d := c.at(id); d != nil {
 			if kept, err := d.Receive(ctx, uses); err == nil {

@@ -16,7 +16,7 @@ import (
 type Provinces interface {
 	// SendUses returns how many records the home province stored durably. After an error all are
 	// sent again.
-	SendUses(ctx context.Context, home trust.Province, uses []wire.Use) (kept int, err error)
+	SendUsageRecords(ctx context.Context, home trust.Province, uses []wire.Use) (kept int, err error)
 }
 
 // sendAll periodically sends the outgoing records until ctx ends. Each queue has its own goroutine,
@@ -61,7 +61,7 @@ func (m *Manager) send(ctx context.Context, q local.Queue, to Provinces) error {
 			return err
 		}
 
-		kept, err := to.SendUses(ctx, q.Home, uses)
+		kept, err := to.SendUsageRecords(ctx, q.Home, uses)
 		if err == nil {
 			err = m.store.Dequeue(batches)
 		}

@@ -216,7 +216,7 @@ func (r *Recoverer) Evaluate(view *registry.View, responses []replica.HeadReport
 	droppedKeyProblem := ""
 	truncationProblem := ""
 	for _, report := range responses {
-		hasResponded[report.Province] = hasResponded[report.Province] || !report.Lagging
+		hasResponded[report.Province] = hasResponded[report.Province] || !report.IsLagging
 		for _, raw := range report.Heads {
 			headDoc, err := head.Read(raw)
 			if err != nil || isLocalAndCompromised(view, headDoc.Province) {

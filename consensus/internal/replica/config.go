@@ -315,7 +315,7 @@ type Federation interface {
 
 // A HeadReport is the response of one peer.
 type HeadReport struct {
-	Province trust.Province // the peer's province
-	Heads    [][]byte       // unverified heads, of any province, that this cluster does not have
-	Lagging  bool           // the peer may be missing heads that its cluster has confirmed
+	Province  trust.Province // the peer's province
+	Heads     [][]byte       // unverified heads, of any province, that this cluster does not have
+	IsLagging bool           // the peer may be missing heads that its cluster has confirmed
 }

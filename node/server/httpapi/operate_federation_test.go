@@ -17,9 +17,9 @@ import (
 
 type onePeer struct{}
 
-func (onePeer) Connected() int { return 1 }
+func (onePeer) ConnectedPeerCount() int { return 1 }
 
-func (onePeer) Standing() (refusing, ahead []trust.Province) { return nil, nil }
+func (onePeer) DisagreeingProvinces() (refusing, ahead []trust.Province) { return nil, nil }
 
 func (onePeer) Provinces() []operate.ProvinceSync {
 	return []operate.ProvinceSync{{

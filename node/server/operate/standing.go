@@ -82,7 +82,7 @@ func joinCodes(codes []trust.Province) string {
 // claims returns what the leader has heard. At a follower that is the leader's last response.
 func (h *Handler) claims() (c peerClaims) {
 	if _, _, leading := h.Source.Leader(); leading && h.cfg.Peers != nil {
-		c.Refusing, c.Ahead = h.cfg.Peers.Standing()
+		c.Refusing, c.Ahead = h.cfg.Peers.DisagreeingProvinces()
 	} else if last := h.leaderClaims.Load(); last != nil {
 		c = *last
 	}

@@ -63,12 +63,12 @@ func (f *Federation) addStandIns(plan Plan) error {
 		address := fmt.Sprint("/ip4/127.0.0.1/tcp/", ports[i])
 		f.Admit(code).Entry.Peers = []national.Peer{{ID: id.String(), Addrs: []string{address}}}
 		s.configs = append(s.configs, federation.Config{
-			Identity: key,
-			Listen:   fmt.Sprint("127.0.0.1:", ports[i]),
-			Own:      code,
-			Registry: s,
-			Logger:   slog.New(slog.DiscardHandler),
-			Network:  f.outside(),
+			Identity:      key,
+			Listen:        fmt.Sprint("127.0.0.1:", ports[i]),
+			LocalProvince: code,
+			Registry:      s,
+			Logger:        slog.New(slog.DiscardHandler),
+			Network:       f.outside(),
 		})
 	}
 
@@ -152,7 +152,7 @@ func (s *standIns) ListEnvelope(_ trust.Province, digest trust.Digest) ([]byte, 
 // AcceptUpdate keeps the heads of the real clusters, so that they stop sending them.
 func (s *standIns) AcceptUpdate(_ context.Context, u registry.Update) error {
 	doc, err := head.Read(u.Head)
-	if err != nil || slices.ContainsFunc(s.configs, func(c federation.Config) bool { return c.Own == doc.Province }) {
+	if err != nil || slices.ContainsFunc(s.configs, func(c federation.Config) bool { return c.LocalProvince == doc.Province }) {
 		return err
 	}
 

@@ -26,7 +26,7 @@ func TestStandingNamesAPeerThatIsAhead(t *testing.T) {
 			w.at[zj].reg.mu.Unlock()
 			later(2 * time.Minute)
 
-			if _, ahead := w.at[sh].node.Standing(); !slices.Equal(ahead, want) {
+			if _, ahead := w.at[sh].node.DisagreeingProvinces(); !slices.Equal(ahead, want) {
 				t.Errorf("Standing() with a lead of %d = %v ahead, want %v", lead, ahead, want)
 			}
 		}
