@@ -48,7 +48,7 @@ func TestAdmission(t *testing.T) {
 		},
 	}).Sign(key(string(zj) + " list")))))
 	reg.change(zj, func(p *registry.Province) { p.List = (&list.Evaluated{Document: doc}).ToIndexed() })
-	a := admission.Derive(reg.View(), sh, ids[sh])
+	a := admission.DeriveSet(reg.View(), sh, ids[sh])
 	for _, test := range []struct {
 		what string
 		id   peer.ID
@@ -61,18 +61,18 @@ func TestAdmission(t *testing.T) {
 		{"suspended province's entry peer named by another's trust list", ids[gd], "", false},
 		{"nobody", peer.ID("nobody"), "", false},
 	} {
-		if home, ok := a.Home(test.id); home != test.home || ok != test.ok {
+		if home, ok := a.ProvinceOf(test.id); home != test.home || ok != test.ok {
 			t.Errorf("home(%s) = %q, %v; want %q, %v", test.what, home, ok, test.home, test.ok)
 		}
 	}
 
-	if _, ok := admission.Derive(reg.View(), zj, ids[zj]).Home(day); ok {
+	if _, ok := admission.DeriveSet(reg.View(), zj, ids[zj]).ProvinceOf(day); ok {
 		t.Error(
 			"a node that was removed from the own cluster is admitted since a list still names it, want it rejected",
 		)
 	}
 
-	if got := a.ByProvince[zj]; !slices.Equal(got, []peer.ID{ids[zj], day}) {
+	if got := a.PeerIDsByProvince[zj]; !slices.Equal(got, []peer.ID{ids[zj], day}) {
 		t.Errorf("peers of %s = %v, want the entry peer first", zj, got)
 	}
 
@@ -80,8 +80,8 @@ func TestAdmission(t *testing.T) {
 		t.Errorf("addresses of a peer named by both lists = %d, want 2", got)
 	}
 
-	if !slices.Equal(a.Targets, []trust.Province{zj}) {
-		t.Errorf("targets = %v, want %s alone", a.Targets, zj)
+	if !slices.Equal(a.TargetProvinces, []trust.Province{zj}) {
+		t.Errorf("targets = %v, want %s alone", a.TargetProvinces, zj)
 	}
 }
 

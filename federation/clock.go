@@ -40,7 +40,7 @@ func (n *Node) PeerClockOffsets() []ClockOffset {
 	var offsets []ClockOffset
 	for id := range admittedSet.Peers {
 		state := n.net.State(id)
-		if province, ok := admittedSet.Home(id); ok && !state.ClockAt.IsZero() && time.Since(state.ClockAt) < clockSampleLifetime {
+		if province, ok := admittedSet.ProvinceOf(id); ok && !state.ClockAt.IsZero() && time.Since(state.ClockAt) < clockSampleLifetime {
 			offsets = append(offsets, ClockOffset{Peer: id, Province: province, Offset: state.Clock})
 		}
 	}

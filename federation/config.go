@@ -45,7 +45,7 @@ type Config struct {
 	TLCP admission.Channel
 	// GatewayMap replaces listed addresses with the ports of local gateways. AllowedRanges must
 	// include the gateways.
-	GatewayMap admission.Via
+	GatewayMap admission.GatewayMap
 
 	// ExchangeInterval is the interval of the leader's periodic exchange, ±20%. Zero means
 	// DefaultExchangeInterval.

@@ -94,10 +94,10 @@ func (n *Node) Progress(epoch uint64) (size uint64, provinceCount int) {
 	n.pusher.mu.Lock()
 	defer n.pusher.mu.Unlock()
 
-	for _, province := range admittedSet.Targets {
+	for _, province := range admittedSet.TargetProvinces {
 		t := n.pusher.targetFor(province)
 		if (t.waitingSince.IsZero() || time.Since(t.waitingSince) < confirmTimeout) &&
-			slices.ContainsFunc(admittedSet.ByProvince[province], n.net.Connected) {
+			slices.ContainsFunc(admittedSet.PeerIDsByProvince[province], n.net.Connected) {
 			sizes = append(sizes, t.confirmedSize(epoch))
 		}
 	}
@@ -123,7 +123,7 @@ func (n *Node) unconfirmedLeafCounts() map[trust.Province]uint64 {
 
 	leafCounts := map[trust.Province]uint64{}
 	log := localState.Head.Log
-	for _, province := range n.net.Admitted().Targets {
+	for _, province := range n.net.Admitted().TargetProvinces {
 		leafCounts[province] = log.Size - min(log.Size, n.pusher.targetFor(province).confirmedSize(localState.Head.Epoch))
 	}
 

@@ -45,8 +45,8 @@ type exchanger struct {
 	log                 *slog.Logger
 	mirrorFormatVersion func() uint64 // see Config
 
-	backlog           admission.StreamCounts // inbound exchanges that are still being processed
-	isPeriodicRunning atomic.Bool            // exchangeRandomly is running
+	backlog           admission.StreamLimiter // inbound exchanges that are still being processed
+	isPeriodicRunning atomic.Bool             // exchangeRandomly is running
 }
 
 // localSummary is like summarizeView, but announces only a format version that the province's
@@ -209,7 +209,7 @@ func (e *exchanger) handleExchange(ctx context.Context, caller transport.Caller,
 
 	// Processing may outlast the stream. If an earlier exchange of the peer is still being
 	// processed, this one is dropped.
-	release, ok := e.backlog.Enter(backlogLimit, caller.ID, caller.Account)
+	release, ok := e.backlog.Acquire(backlogLimit, caller.ID, caller.Account)
 	if !ok {
 		return nil
 	}
@@ -242,7 +242,7 @@ var backlogLimit = wire.Protocol{PerPeer: 1, PerAccount: 4}
 // heads. It queues the heads and does not wait.
 func (e *exchanger) processExchange(ctx context.Context, source peer.ID, peerSummary *wire.Summary, heads [][]byte) {
 	e.fetcher.syncNational(ctx, source, peerSummary)
-	if province, ok := e.net.Admitted().Home(source); ok {
+	if province, ok := e.net.Admitted().ProvinceOf(source); ok {
 		e.pusher.recordSummary(province, e.registry.View(), peerSummary)
 	}
 
@@ -290,11 +290,11 @@ func (e *exchanger) exchangeRandomly(ctx context.Context) {
 	defer e.isPeriodicRunning.Store(false)
 
 	admittedSet := e.net.Admitted()
-	targets := slices.Clone(admittedSet.Targets)
+	targets := slices.Clone(admittedSet.TargetProvinces)
 	rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
 	var group sync.WaitGroup
 	for _, province := range targets[:min(len(targets), provincesPerExchange)] {
-		ids := admittedSet.ByProvince[province]
+		ids := admittedSet.PeerIDsByProvince[province]
 		id := ids[rand.IntN(len(ids))]
 		if i := slices.IndexFunc(ids, func(id peer.ID) bool { return e.net.State(id).Reads == 0 }); i >= 0 {
 			id = ids[i] // prefer a peer whose format version is unknown
@@ -311,7 +311,7 @@ func (e *exchanger) exchangeRandomly(ctx context.Context) {
 func (e *exchanger) exchangeWithAll(ctx context.Context) {
 	var group errgroup.Group
 	group.SetLimit(maxParallelExchanges)
-	for _, province := range e.net.Admitted().Targets {
+	for _, province := range e.net.Admitted().TargetProvinces {
 		ids := e.net.ConnectedOf(province)
 		if allPeers := e.net.PeersOf(province); len(ids) == 0 && len(allPeers) > 0 {
 			ids = allPeers[:1]

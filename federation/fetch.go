@@ -130,7 +130,7 @@ func (f *fetcher) fetchListIfNeeded(
 	quota := f.quotaFor(entry.Code)
 	switch {
 	case state == nil || state.List == nil || state.List.Digest != cand.doc.TrustList.Digest:
-		if quota.byteBucket.Empty(listByteRate, time.Now()) {
+		if quota.byteBucket.IsEmpty(listByteRate, time.Now()) {
 			f.reporter.metrics.countRejection(admission.ReasonOverBudget)
 			return nil, errListQuotaExceeded
 		}

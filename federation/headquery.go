@@ -51,7 +51,7 @@ func (n *Node) QueryHeads(ctx context.Context, connectedOnly bool) (reports []He
 	}
 
 	var group sync.WaitGroup
-	for _, province := range n.net.Admitted().Targets {
+	for _, province := range n.net.Admitted().TargetProvinces {
 		group.Go(func() {
 			var queries errgroup.Group
 			queries.SetLimit(2) // the stalling peers of one province must not take all slots

@@ -159,7 +159,7 @@ func (f *fetcher) requestNational(ctx context.Context, source peer.ID, request w
 func (f *fetcher) acceptNational(ctx context.Context, source peer.ID, lists [][]byte) error {
 	err := f.registry.AcceptNational(ctx, lists)
 	if code := refusalCode(err); code != "" && code != trust.Equivocation { // a fork is the coordinator's fault
-		province, _ := f.net.Admitted().Home(source)
+		province, _ := f.net.Admitted().ProvinceOf(source)
 		f.reporter.countRefusal(province, err)
 		f.net.Blame(source, err)
 	}

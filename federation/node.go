@@ -192,8 +192,8 @@ func (n *Node) updateAdmittedPeers(view *registry.View) {
 	}
 
 	n.listVersions = versions
-	admittedSet := admission.Derive(view, n.cfg.LocalProvince, n.ID())
-	if !admittedSet.Listed && !admittedSet.Open {
+	admittedSet := admission.DeriveSet(view, n.cfg.LocalProvince, n.ID())
+	if !admittedSet.IsLocalNodeListed && !admittedSet.AllowsAnyPeer {
 		n.cfg.Logger.Warn(
 			"other provinces reject this node's peer key; check peer.pem, or publish a trust list that names it",
 			"peer", n.ID(),

@@ -90,7 +90,7 @@ func (o *offerer) keepOffering(ctx context.Context, list *national.Document, rec
 
 	for backoff := delay.Backoff(minOfferBackoff, maxDelay); ; {
 		wait := backoff.NextBackOff()
-		ids := append(o.net.PeersOf(recipient.Code), o.net.Admitted().Excluded().ByProvince[recipient.Code]...)
+		ids := append(o.net.PeersOf(recipient.Code), o.net.Admitted().ExcludedSet().PeerIDsByProvince[recipient.Code]...)
 		if tryPeersHedged(ctx, ids, offerHedgeDelay, send, isSuccess) {
 			wait = withJitter(offerRepeatInterval)
 			backoff.Reset()

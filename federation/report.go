@@ -146,7 +146,7 @@ func (r *reporter) blameSource(source peer.ID, province trust.Province, err erro
 // blameSourceAndProvince records an error for a source and for the source's own province.
 func (r *reporter) blameSourceAndProvince(source peer.ID, err error) {
 	r.net.Blame(source, err)
-	if province, ok := r.net.Admitted().Home(source); ok {
+	if province, ok := r.net.Admitted().ProvinceOf(source); ok {
 		r.recordError(province, err)
 	}
 }

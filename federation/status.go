@@ -97,7 +97,7 @@ func (n *Node) provinceStatus(province trust.Province, state *registry.Province)
 	}
 
 	admittedSet := n.net.Admitted()
-	for _, id := range admittedSet.ByProvince[province] {
+	for _, id := range admittedSet.PeerIDsByProvince[province] {
 		peerState := n.net.State(id)
 		status.Peers = append(status.Peers, PeerStatus{
 			ID:               id,

@@ -115,7 +115,7 @@ func CheckListed(cfg *config.Config, backupView *registry.View, newerList *natio
 		view.National = newerList
 	}
 
-	if !admission.Derive(view, backupView.LocalProvince, localID).Listed {
+	if !admission.DeriveSet(view, backupView.LocalProvince, localID).IsLocalNodeListed {
 		return fmt.Errorf(
 			"no list names the new node %s, so other provinces would refuse it; keep the old ids (`hutong province node move`), "+
 				"or have the coordinator admit request.json and give the new list with --national",

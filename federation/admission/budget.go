@@ -22,112 +22,116 @@ func PerMinute(perSecond float64) Rate {
 	return Rate{perSecond, perSecond * 60}
 }
 
-func (a Rate) times(n float64) Rate {
-	return Rate{n * a.PerSecond, n * a.Burst}
+func (r Rate) scale(factor float64) Rate {
+	return Rate{factor * r.PerSecond, factor * r.Burst}
 }
 
-// The budget of one peer. A province that signs a head every 200 ms opens five streams a second. A
-// catch-up transfers what two cores can apply. One account may use provinceShare times as much.
+// These rates are the budget of one peer. A province that signs a head every 200 ms opens five
+// streams a second, and a catch-up transfers as much data as two cores can apply. An account may
+// use accountRateFactor times as much as a peer.
 var (
-	peerStreams = PerMinute(50)
-	peerBytes   = PerMinute(16 << 20)
+	peerStreamRate = PerMinute(50)
+	peerByteRate   = PerMinute(16 << 20)
 )
 
-const provinceShare = 4
+const accountRateFactor = 4
 
 // A Bucket is a token bucket that can be overdrawn. The zero value is full. It is not safe for
 // concurrent use.
 type Bucket struct {
-	spent float64 // may exceed the burst
-	at    time.Time
+	usedTokens float64 // may exceed the burst
+	refilledAt time.Time
 }
 
-func (p *Bucket) refill(a Rate, now time.Time) {
-	p.spent = max(0, p.spent-a.PerSecond*now.Sub(p.at).Seconds())
-	p.at = now
+func (b *Bucket) refill(rate Rate, now time.Time) {
+	b.usedTokens = max(0, b.usedTokens-rate.PerSecond*now.Sub(b.refilledAt).Seconds())
+	b.refilledAt = now
 }
 
-// spend takes amount if that much is left.
-func (p *Bucket) spend(a Rate, amount float64, now time.Time) bool {
-	p.refill(a, now)
-	if p.spent+amount > a.Burst {
+// tryCharge takes amount tokens if that many are left, and reports whether it did.
+func (b *Bucket) tryCharge(rate Rate, amount float64, now time.Time) bool {
+	b.refill(rate, now)
+	if b.usedTokens+amount > rate.Burst {
 		return false
 	}
 
-	p.spent += amount
+	b.usedTokens += amount
 	return true
 }
 
-// Charge takes amount even if that overdraws the bucket. It is for costs that are known only
+// Charge takes amount tokens even if that overdraws the bucket. It is for costs that are known only
 // afterwards.
-func (p *Bucket) Charge(a Rate, amount float64, now time.Time) {
-	p.refill(a, now)
-	p.spent += amount
+func (b *Bucket) Charge(rate Rate, amount float64, now time.Time) {
+	b.refill(rate, now)
+	b.usedTokens += amount
 }
 
-// Empty reports whether nothing is left.
-func (p *Bucket) Empty(a Rate, now time.Time) bool {
-	p.refill(a, now)
-	return p.spent >= a.Burst
+// IsEmpty reports whether the bucket has no tokens left.
+func (b *Bucket) IsEmpty(rate Rate, now time.Time) bool {
+	b.refill(rate, now)
+	return b.usedTokens >= rate.Burst
 }
 
-func (p *Bucket) full(a Rate, now time.Time) bool {
-	p.refill(a, now)
-	return p.spent == 0
+func (b *Bucket) isFull(rate Rate, now time.Time) bool {
+	b.refill(rate, now)
+	return b.usedTokens == 0
 }
 
-// An Account is shared by all peers that the same clusters name. It lists the provinces of those
-// clusters, usually one.
+// An Account is shared by all peers that are named by the same provinces' clusters. Its value lists
+// those provinces, of which there is usually one.
 type Account string
 
-// with returns the account of peers that one more cluster names.
-func (a Account) with(cluster trust.Province) Account {
+// withProvince returns the account of the peers that are named by province as well as by the
+// provinces of a.
+func (a Account) withProvince(province trust.Province) Account {
 	switch {
 	case a == "":
-		return Account(cluster)
-	case slices.Contains(strings.Split(string(a), "+"), string(cluster)):
+		return Account(province)
+	case slices.Contains(strings.Split(string(a), "+"), string(province)):
 		return a
 	}
 
-	return a + "+" + Account(cluster)
+	return a + "+" + Account(province)
 }
 
 // Budgets tracks the streams and bytes that peers and accounts have used. The zero value is ready
 // for concurrent use.
 type Budgets struct {
-	// Streams is the rate of one peer's streams; zero means 50 a second. Set it before the first use.
-	Streams Rate
+	// StreamRate is the rate at which one peer may open streams; zero means 50 a second. Set it
+	// before the first use.
+	StreamRate Rate
 
-	mu sync.Mutex
-	of map[budgetKey]*budget
+	mu             sync.Mutex
+	budgetsByOwner map[ownerKey]*budget
 }
 
-// A budgetKey identifies either a peer or an account.
-type budgetKey struct {
-	id      peer.ID
+// An ownerKey identifies the owner of a budget or a stream count, which is either a peer or an
+// account.
+type ownerKey struct {
+	peerID  peer.ID
 	account Account
 }
 
 type budget struct {
-	share          float64 // multiple of one peer's rates
-	streams, bytes Bucket
+	rateFactor               float64 // multiple of one peer's rates
+	streamBucket, byteBucket Bucket
 }
 
-// Begin charges one stream to a peer and its account. It returns false if either has exhausted its
-// streams or bytes.
-func (b *Budgets) Begin(id peer.ID, account Account, now time.Time) bool {
+// TryChargeStream charges one stream to a peer and its account. It returns false if either has
+// exhausted its streams or bytes.
+func (b *Budgets) TryChargeStream(id peer.ID, account Account, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	both := b.both(id, account)
-	for _, one := range both {
-		if one.bytes.Empty(peerBytes.times(one.share), now) {
+	budgets := b.budgetsFor(id, account)
+	for _, budget := range budgets {
+		if budget.byteBucket.IsEmpty(peerByteRate.scale(budget.rateFactor), now) {
 			return false
 		}
 	}
 
-	for _, one := range both {
-		if !one.streams.spend(cmp.Or(b.Streams, peerStreams).times(one.share), 1, now) {
+	for _, budget := range budgets {
+		if !budget.streamBucket.tryCharge(cmp.Or(b.StreamRate, peerStreamRate).scale(budget.rateFactor), 1, now) {
 			return false
 		}
 	}
@@ -135,85 +139,86 @@ func (b *Budgets) Begin(id peer.ID, account Account, now time.Time) bool {
 	return true
 }
 
-// Charge charges the bytes of a finished stream to a peer and its account.
-func (b *Budgets) Charge(id peer.ID, account Account, bytes int64, now time.Time) {
+// ChargeBytes charges the bytes of a finished stream to a peer and its account.
+func (b *Budgets) ChargeBytes(id peer.ID, account Account, byteCount int64, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, one := range b.both(id, account) {
-		one.bytes.Charge(peerBytes.times(one.share), float64(bytes), now)
+	for _, budget := range b.budgetsFor(id, account) {
+		budget.byteBucket.Charge(peerByteRate.scale(budget.rateFactor), float64(byteCount), now)
 	}
 }
 
-// both returns the budgets of a peer and of its account. The caller holds mu.
-func (b *Budgets) both(id peer.ID, account Account) [2]*budget {
-	if b.of == nil {
-		b.of = make(map[budgetKey]*budget)
+// budgetsFor returns the budgets of a peer and of its account. The caller holds mu.
+func (b *Budgets) budgetsFor(id peer.ID, account Account) [2]*budget {
+	if b.budgetsByOwner == nil {
+		b.budgetsByOwner = make(map[ownerKey]*budget)
 	}
 
-	get := func(key budgetKey, share float64) *budget {
-		if b.of[key] == nil {
-			b.of[key] = &budget{share: share}
+	getOrCreate := func(key ownerKey, rateFactor float64) *budget {
+		if b.budgetsByOwner[key] == nil {
+			b.budgetsByOwner[key] = &budget{rateFactor: rateFactor}
 		}
 
-		return b.of[key]
+		return b.budgetsByOwner[key]
 	}
 
-	return [2]*budget{get(budgetKey{id: id}, 1), get(budgetKey{account: account}, provinceShare)}
+	return [2]*budget{getOrCreate(ownerKey{peerID: id}, 1), getOrCreate(ownerKey{account: account}, accountRateFactor)}
 }
 
 // Prune drops the budgets of peers and accounts that are not in a.
-func (b *Budgets) Prune(a *Set) {
-	inUse := make(map[Account]bool)
-	for _, m := range a.Peers {
-		inUse[m.Account] = true
+func (b *Budgets) Prune(set *Set) {
+	accountsInUse := make(map[Account]bool)
+	for _, p := range set.Peers {
+		accountsInUse[p.Account] = true
 	}
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	for key := range b.of {
-		if (key.id != "" && a.Peers[key.id] == nil) || (key.id == "" && !inUse[key.account]) {
-			delete(b.of, key)
+	for key := range b.budgetsByOwner {
+		if (key.peerID != "" && set.Peers[key.peerID] == nil) || (key.peerID == "" && !accountsInUse[key.account]) {
+			delete(b.budgetsByOwner, key)
 		}
 	}
 }
 
-// StreamCounts counts open inbound streams. The zero value is ready for concurrent use.
-type StreamCounts struct {
-	mu   sync.Mutex
-	open map[streamKey]int
+// A StreamLimiter counts and limits open inbound streams. The zero value is ready for concurrent
+// use.
+type StreamLimiter struct {
+	mu         sync.Mutex
+	openCounts map[streamKey]int
 }
 
 type streamKey struct {
 	protocol protocol.ID
-	owner    budgetKey
+	owner    ownerKey
 }
 
-// Enter counts a stream until leave is called. It returns false if the peer or its account is at
-// the protocol's limit.
-func (s *StreamCounts) Enter(c wire.Protocol, id peer.ID, on Account) (leave func(), ok bool) {
-	byPeer := streamKey{c.ID, budgetKey{id: id}}
-	byAccount := streamKey{c.ID, budgetKey{account: on}}
+// Acquire counts a stream until release is called. It returns false if the peer or its account is
+// at the protocol's limit.
+func (s *StreamLimiter) Acquire(proto wire.Protocol, id peer.ID, account Account) (release func(), ok bool) {
+	peerKey := streamKey{proto.ID, ownerKey{peerID: id}}
+	accountKey := streamKey{proto.ID, ownerKey{account: account}}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	if s.open[byPeer] >= c.PerPeer || s.open[byAccount] >= c.PerAccount {
+	if s.openCounts[peerKey] >= proto.PerPeer || s.openCounts[accountKey] >= proto.PerAccount {
 		return nil, false
 	}
 
-	if s.open == nil {
-		s.open = make(map[streamKey]int)
+	if s.openCounts == nil {
+		s.openCounts = make(map[streamKey]int)
 	}
 
-	s.open[byPeer]++
-	s.open[byAccount]++
+	s.openCounts[peerKey]++
+	s.openCounts[accountKey]++
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		for _, key := range []streamKey{byPeer, byAccount} {
-			s.open[key]--
-			if s.open[key] == 0 {
-				delete(s.open, key)
+		for _, key := range []streamKey{peerKey, accountKey} {
+			s.openCounts[key]--
+			if s.openCounts[key] == 0 {
+				delete(s.openCounts, key)
 			}
 		}
 	}, true

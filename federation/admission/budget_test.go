@@ -18,51 +18,51 @@ func TestBudgetOfBytesAndProvinces(t *testing.T) {
 		ids[i] = peer.ID(string(rune('a' + i)))
 	}
 
-	if !b.Begin(ids[0], "310000", now) {
+	if !b.TryChargeStream(ids[0], "310000", now) {
 		t.Fatal("a first stream was refused")
 	}
 
-	b.Charge(ids[0], "310000", int64(peerBytes.Burst)+1, now)
-	if b.Begin(ids[0], "310000", now) {
+	b.ChargeBytes(ids[0], "310000", int64(peerByteRate.Burst)+1, now)
+	if b.TryChargeStream(ids[0], "310000", now) {
 		t.Error("a stream was begun by a peer whose bytes are spent")
 	}
 
-	if !b.Begin(ids[1], "310000", now) || !b.Begin(ids[2], "330000", now) {
+	if !b.TryChargeStream(ids[1], "310000", now) || !b.TryChargeStream(ids[2], "330000", now) {
 		t.Error("another peer was refused")
 	}
 
-	if !b.Begin(ids[0], "310000", now.Add(time.Second)) {
+	if !b.TryChargeStream(ids[0], "310000", now.Add(time.Second)) {
 		t.Error("a second later the peer is still refused")
 	}
 
 	for _, id := range ids[1:5] {
-		b.Charge(id, "310000", int64(peerBytes.Burst), now)
+		b.ChargeBytes(id, "310000", int64(peerByteRate.Burst), now)
 	}
 
-	if b.Begin(ids[10], "310000", now) {
+	if b.TryChargeStream(ids[10], "310000", now) {
 		t.Error("a province whose bytes are spent got more by another peer")
 	}
 
-	if !b.Begin(ids[11], "330000", now) {
+	if !b.TryChargeStream(ids[11], "330000", now) {
 		t.Error("another province was refused")
 	}
 
 	b.Prune(&Set{Peers: map[peer.ID]*Peer{ids[3]: {Account: "310000"}, ids[19]: {Account: "330000"}}})
-	if len(b.of) != 3 { // one peer, two provinces
-		t.Errorf("budgets kept = %d, want 3", len(b.of))
+	if len(b.budgetsByOwner) != 3 { // one peer, two provinces
+		t.Errorf("budgets kept = %d, want 3", len(b.budgetsByOwner))
 	}
 }
 
 func TestStreamCountsAreReleased(t *testing.T) {
-	var counts StreamCounts
+	var counts StreamLimiter
 	p := wire.Protocol{PerPeer: 1, PerAccount: 1}
-	leave, _ := counts.Enter(p, "a", "310000")
-	if _, ok := counts.Enter(p, "b", "310000"); ok {
+	leave, _ := counts.Acquire(p, "a", "310000")
+	if _, ok := counts.Acquire(p, "b", "310000"); ok {
 		t.Error("Enter() beyond the account's limit = true, want false")
 	}
 
 	leave()
-	if len(counts.open) != 0 {
-		t.Errorf("counts after the stream ended = %v, want none", counts.open)
+	if len(counts.openCounts) != 0 {
+		t.Errorf("counts after the stream ended = %v, want none", counts.openCounts)
 	}
 }

@@ -12,10 +12,11 @@ type SecureConn interface {
 	Handshake() error
 }
 
-// A Channel is a mutually authenticated protocol, TLCP, around all bytes of libp2p. It must be safe
+// A Channel wraps all libp2p traffic in a mutually authenticated protocol, TLCP. It must be safe
 // for concurrent use.
 type Channel interface {
-	// Secure wraps raw without I/O. The handshake must verify the peer's certificates and pass their
-	// province to verified. A server without a national list cannot verify them, and passes "".
-	Secure(raw net.Conn, server bool, verified func(trust.Province)) SecureConn
+	// Secure wraps rawConn without performing any I/O. The handshake must verify the peer's
+	// certificates and pass their province to onVerified. A server without a national list cannot
+	// verify the certificates, and passes "".
+	Secure(rawConn net.Conn, isServer bool, onVerified func(trust.Province)) SecureConn
 }

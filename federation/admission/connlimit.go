@@ -13,182 +13,185 @@ import (
 // A connLimiter limits inbound connections by remote address, before the peer is known. Many
 // provinces may share one address, so the limits grow with the number of listed peers.
 //
-// A connection is pending until its handshake proves an admitted peer. Unlisted addresses together
-// may use half of the pending slots, and each of them a quarter. A flood of stalled handshakes
-// therefore cannot lock out listed addresses.
+// A connection is pending until its handshake proves that the peer is admitted. Unlisted addresses
+// together may use half of the pending slots, and each of them a quarter. A flood of stalled
+// handshakes therefore cannot lock out listed addresses.
 type connLimiter struct {
-	rejected func(reason string)
+	onReject func(reason string)
 
-	mu       sync.Mutex
-	peers    int                // number of listed peers
-	known    map[netip.Addr]int // number of listed peers at each address
-	addrs    map[netip.Prefix]*addrState
-	unlisted int // pending connections from unlisted addresses
+	mu                   sync.Mutex
+	peerCount            int // number of listed peers
+	peerCountByAddr      map[netip.Addr]int
+	statesByPrefix       map[netip.Prefix]*addrState
+	unlistedPendingCount int // pending connections from unlisted addresses
 
-	gateway addrState  // all gateways together
-	waiting []*inbound // their pending connections, oldest first
+	gatewayState        addrState      // shared by all gateways
+	pendingGatewayConns []*inboundConn // oldest first
 }
 
 // An addrState counts the connections of one address.
 type addrState struct {
-	known         int // listed peers at the address when it last connected
-	open, pending int
-	rate          Bucket
+	peerCount               int // listed peers at the address when it last connected
+	openCount, pendingCount int
+	connBucket              Bucket
 }
 
 const (
 	// minPeers is the smallest number of peers that the limits allow for.
 	minPeers = 16
-	// maxAddrs bounds the tracked addresses. Beyond it, new unlisted addresses are rejected.
-	maxAddrs = 16 << 10
+	// maxTrackedAddrs limits the number of tracked addresses. Once it is reached, new unlisted
+	// addresses are rejected.
+	maxTrackedAddrs = 16 << 10
 )
 
-func newConnLimiter(rejected func(reason string)) *connLimiter {
-	return &connLimiter{rejected: rejected, peers: minPeers, addrs: make(map[netip.Prefix]*addrState)}
+func newConnLimiter(onReject func(reason string)) *connLimiter {
+	return &connLimiter{onReject: onReject, peerCount: minPeers, statesByPrefix: make(map[netip.Prefix]*addrState)}
 }
 
 // resize adjusts the limits to the listed peers. Open connections are not affected.
-func (l *connLimiter) resize(peers int, known map[netip.Addr]int) {
+func (l *connLimiter) resize(peerCount int, peerCountByAddr map[netip.Addr]int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	l.peers = max(peers, minPeers)
-	l.known = known
+	l.peerCount = max(peerCount, minPeers)
+	l.peerCountByAddr = peerCountByAddr
 }
 
-// maxPending returns the limit on all pending connections.
-func maxPending(peers int) int { return 64 + 2*max(peers, minPeers) }
+// maxTotalPending returns the limit on all pending connections.
+func maxTotalPending(peerCount int) int { return 64 + 2*max(peerCount, minPeers) }
 
-// bounds returns the limits on open, pending and new connections for an address with n listed peers.
-func (l *connLimiter) bounds(n int) (open, pending int, rate Rate) {
-	if n > 0 {
-		return 16 + 8*n, 16 + 4*n, Rate{8 + float64(n), float64(32 + 8*n)}
+// addrLimits returns the limits on open, pending and new connections for an address with peerCount
+// listed peers.
+func (l *connLimiter) addrLimits(peerCount int) (maxOpen, maxPending int, rate Rate) {
+	if peerCount > 0 {
+		return 16 + 8*peerCount, 16 + 4*peerCount, Rate{8 + float64(peerCount), float64(32 + 8*peerCount)}
 	}
 
-	return 16 + 2*l.peers, maxPending(l.peers) / 4, Rate{8 + float64(l.peers)/4, float64(32 + 2*l.peers)}
+	return 16 + 2*l.peerCount, maxTotalPending(l.peerCount) / 4, Rate{8 + float64(l.peerCount)/4, float64(32 + 2*l.peerCount)}
 }
 
-// enter counts a connection from addr, or returns nil if it exceeds a limit.
-func (l *connLimiter) enter(addr netip.Addr, now time.Time) *inbound {
+// acquire counts a connection from addr, or returns nil if the connection would exceed a limit.
+func (l *connLimiter) acquire(addr netip.Addr, now time.Time) *inboundConn {
 	addr = addr.Unmap().WithZone("")
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	key := ipgroup.Of(addr)
-	n := l.known[addr]
-	if n > 0 {
-		key = netip.PrefixFrom(addr, addr.BitLen())
+	prefix := ipgroup.Of(addr)
+	peerCount := l.peerCountByAddr[addr]
+	if peerCount > 0 {
+		prefix = netip.PrefixFrom(addr, addr.BitLen())
 	}
 
-	a := l.addrs[key]
-	if a == nil {
-		if len(l.addrs) >= maxAddrs {
-			l.forget(now)
+	state := l.statesByPrefix[prefix]
+	if state == nil {
+		if len(l.statesByPrefix) >= maxTrackedAddrs {
+			l.pruneIdleAddrs(now)
 		}
 
-		if len(l.addrs) >= maxAddrs && n == 0 {
-			l.rejected(ReasonAddressBusy)
+		if len(l.statesByPrefix) >= maxTrackedAddrs && peerCount == 0 {
+			l.onReject(ReasonAddressBusy)
 			return nil
 		}
 
-		a = new(addrState)
-		l.addrs[key] = a
+		state = new(addrState)
+		l.statesByPrefix[prefix] = state
 	}
 
-	a.known = n
-	open, pending, rate := l.bounds(n)
+	state.peerCount = peerCount
+	maxOpen, maxPending, rate := l.addrLimits(peerCount)
 	switch {
-	case a.open >= open, a.pending >= pending, n == 0 && l.unlisted >= maxPending(l.peers)/2:
-		l.rejected(ReasonAddressBusy)
+	case state.openCount >= maxOpen, state.pendingCount >= maxPending, peerCount == 0 && l.unlistedPendingCount >= maxTotalPending(l.peerCount)/2:
+		l.onReject(ReasonAddressBusy)
 		return nil
-	case !a.rate.spend(rate, 1, now):
-		l.rejected(ReasonAddressRate)
+	case !state.connBucket.tryCharge(rate, 1, now):
+		l.onReject(ReasonAddressRate)
 		return nil
 	}
 
-	a.open++
-	a.pending++
-	if n == 0 {
-		l.unlisted++
+	state.openCount++
+	state.pendingCount++
+	if peerCount == 0 {
+		l.unlistedPendingCount++
 	}
 
-	return &inbound{limiter: l, addr: a, unlisted: n == 0, pending: true}
+	return &inboundConn{limiter: l, addrState: state, isUnlisted: peerCount == 0, isPending: true}
 }
 
-// enterGateway counts a connection from a gateway, or returns nil if it exceeds the rate. A gateway
-// hides the addresses of all peers, so it gets the sum of their rates. A new handshake evicts the
-// oldest, so stalled ones lock nobody out. The caller closes evicted. The limits by peer bound the
-// authenticated connections.
-func (l *connLimiter) enterGateway(now time.Time) (c *inbound, evicted io.Closer) {
+// acquireForGateway counts a connection from a gateway, or returns nil if the connection would
+// exceed the rate limit. A gateway hides the addresses of all peers, so it gets the sum of their
+// rates. When too many handshakes are pending, a new one evicts the oldest, so that stalled
+// handshakes lock nobody out. The caller must close evictedConn. Authenticated connections are
+// bounded by the per-peer limits.
+func (l *connLimiter) acquireForGateway(now time.Time) (conn *inboundConn, evictedConn io.Closer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	_, _, each := l.bounds(1)
-	if n := float64(l.peers); !l.gateway.rate.spend(Rate{n * each.PerSecond, n * each.Burst}, 1, now) {
-		l.rejected(ReasonAddressRate)
+	_, _, peerRate := l.addrLimits(1)
+	if n := float64(l.peerCount); !l.gatewayState.connBucket.tryCharge(Rate{n * peerRate.PerSecond, n * peerRate.Burst}, 1, now) {
+		l.onReject(ReasonAddressRate)
 		return nil, nil
 	}
 
-	l.waiting = slices.DeleteFunc(l.waiting, func(c *inbound) bool { return !c.pending })
-	if len(l.waiting) >= 16+l.peers { // every peer at once, and fewer than the unlisted addresses leave free
-		l.rejected(ReasonAddressBusy)
-		l.waiting[0].endPending()
-		evicted = l.waiting[0].closer
+	l.pendingGatewayConns = slices.DeleteFunc(l.pendingGatewayConns, func(c *inboundConn) bool { return !c.isPending })
+	if len(l.pendingGatewayConns) >= 16+l.peerCount { // This limit lets all peers connect at once, and is below the number of slots that unlisted addresses leave free.
+		l.onReject(ReasonAddressBusy)
+		l.pendingGatewayConns[0].clearPending()
+		evictedConn = l.pendingGatewayConns[0].closer
 	}
 
-	l.gateway.open++
-	l.gateway.pending++
-	c = &inbound{limiter: l, addr: &l.gateway, pending: true}
-	l.waiting = append(l.waiting, c)
-	return c, evicted
+	l.gatewayState.openCount++
+	l.gatewayState.pendingCount++
+	conn = &inboundConn{limiter: l, addrState: &l.gatewayState, isPending: true}
+	l.pendingGatewayConns = append(l.pendingGatewayConns, conn)
+	return conn, evictedConn
 }
 
-// forget drops addresses with no open connection and a full bucket. The caller holds mu.
-func (l *connLimiter) forget(now time.Time) {
-	for key, a := range l.addrs {
-		if _, _, rate := l.bounds(a.known); a.open == 0 && a.rate.full(rate, now) {
-			delete(l.addrs, key)
+// pruneIdleAddrs drops addresses with no open connection and a full bucket. The caller holds mu.
+func (l *connLimiter) pruneIdleAddrs(now time.Time) {
+	for prefix, state := range l.statesByPrefix {
+		if _, _, rate := l.addrLimits(state.peerCount); state.openCount == 0 && state.connBucket.isFull(rate, now) {
+			delete(l.statesByPrefix, prefix)
 		}
 	}
 }
 
-// An inbound is a connection that a connLimiter counts.
-type inbound struct {
-	limiter  *connLimiter
-	addr     *addrState
-	unlisted bool
-	pending  bool // guarded by limiter.mu, like the following
-	closed   bool
-	closer   io.Closer // may be nil
+// An inboundConn is a connection that a connLimiter counts.
+type inboundConn struct {
+	limiter    *connLimiter
+	addrState  *addrState
+	isUnlisted bool
+	isPending  bool // guarded by limiter.mu, as are the fields below
+	isReleased bool
+	closer     io.Closer // may be nil
 }
 
-// authenticated records that the handshake proved an admitted peer.
-func (c *inbound) authenticated() {
+// markAuthenticated records that the handshake proved that the peer is admitted.
+func (c *inboundConn) markAuthenticated() {
 	c.limiter.mu.Lock()
 	defer c.limiter.mu.Unlock()
-	c.endPending()
+	c.clearPending()
 }
 
-// leave releases the connection. It is idempotent.
-func (c *inbound) leave() {
+// release stops counting the connection against the limits. It is idempotent.
+func (c *inboundConn) release() {
 	c.limiter.mu.Lock()
 	defer c.limiter.mu.Unlock()
 
-	c.endPending()
-	if !c.closed {
-		c.closed = true
-		c.addr.open--
+	c.clearPending()
+	if !c.isReleased {
+		c.isReleased = true
+		c.addrState.openCount--
 	}
 }
 
-func (c *inbound) endPending() {
-	if !c.pending {
+func (c *inboundConn) clearPending() {
+	if !c.isPending {
 		return
 	}
 
-	c.pending = false
-	c.addr.pending--
-	if c.unlisted {
-		c.limiter.unlisted--
+	c.isPending = false
+	c.addrState.pendingCount--
+	if c.isUnlisted {
+		c.limiter.unlistedPendingCount--
 	}
 }

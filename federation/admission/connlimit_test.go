@@ -33,8 +33,8 @@ func TestManyPeersBehindOneAddress(t *testing.T) {
 		gateway := netip.MustParseAddr("198.51.100.7")
 		in := 0
 		for range peers { // each handshake finishes immediately
-			if p := d.enter(gateway, now); p != nil {
-				p.authenticated()
+			if p := d.acquire(gateway, now); p != nil {
+				p.markAuthenticated()
 				in++
 			}
 		}
@@ -45,8 +45,8 @@ func TestManyPeersBehindOneAddress(t *testing.T) {
 
 		again := 0
 		for range peers { // a second connection each, as when both sides dial
-			if p := d.enter(gateway, now.Add(time.Minute)); p != nil {
-				p.authenticated()
+			if p := d.acquire(gateway, now.Add(time.Minute)); p != nil {
+				p.markAuthenticated()
 				again++
 			}
 		}
@@ -64,8 +64,8 @@ func TestConnLimiterFollowsTheLists(t *testing.T) {
 	d := newConnLimiter(counts.count)
 	come := func(n int) (in int) {
 		for range n {
-			if p := d.enter(at(1), now); p != nil {
-				p.authenticated()
+			if p := d.acquire(at(1), now); p != nil {
+				p.markAuthenticated()
 				in++
 			}
 
@@ -75,13 +75,13 @@ func TestConnLimiterFollowsTheLists(t *testing.T) {
 		return in
 	}
 
-	few, _, _ := d.bounds(0)
+	few, _, _ := d.addrLimits(0)
 	if got := come(1000); got != few {
 		t.Errorf("with no peers %d connections of one address came in, want %d", got, few)
 	}
 
 	d.resize(400, nil)
-	many, _, _ := d.bounds(0)
+	many, _, _ := d.addrLimits(0)
 	if got := come(1000); got != many-few || many <= few {
 		t.Errorf("with 400 peers %d more came in, want %d more", got, many-few)
 	}
@@ -100,35 +100,35 @@ func TestFloodLeavesRoom(t *testing.T) {
 	d.resize(20, map[netip.Addr]int{listed: 1})
 	one := 0
 	for range 10_000 {
-		if d.enter(at(0), now) != nil {
+		if d.acquire(at(0), now) != nil {
 			one++
 		}
 
 		now = now.Add(10 * time.Millisecond)
 	}
 
-	if want := maxPending(20) / 4; one != want {
+	if want := maxTotalPending(20) / 4; one != want {
 		t.Errorf("one address holds %d handshakes, want %d", one, want)
 	}
 
 	all := one
 	for i := range 10_000 {
-		if d.enter(at(i+1), now) != nil {
+		if d.acquire(at(i+1), now) != nil {
 			all++
 		}
 	}
 
-	if want := maxPending(20) / 2; all != want {
+	if want := maxTotalPending(20) / 2; all != want {
 		t.Errorf("all unknown addresses hold %d handshakes, want %d", all, want)
 	}
 
-	p := d.enter(listed, now)
+	p := d.acquire(listed, now)
 	if p == nil {
 		t.Fatalf("a listed address was turned away during a flood: %v", counts)
 	}
 
-	if len(d.addrs) > maxAddrs {
-		t.Errorf("addresses = %d, want at most %d", len(d.addrs), maxAddrs)
+	if len(d.statesByPrefix) > maxTrackedAddrs {
+		t.Errorf("addresses = %d, want at most %d", len(d.statesByPrefix), maxTrackedAddrs)
 	}
 
 	if len(counts) != 1 || counts[ReasonAddressBusy] == 0 {
@@ -145,18 +145,18 @@ func TestFloodFromAListedAddress(t *testing.T) {
 	d.resize(20, map[netip.Addr]int{bad: 1, good: 1})
 	held := 0
 	for range 1000 {
-		if d.enter(bad, now) != nil {
+		if d.acquire(bad, now) != nil {
 			held++
 		}
 
 		now = now.Add(time.Second)
 	}
 
-	if _, want, _ := d.bounds(1); held != want {
+	if _, want, _ := d.addrLimits(1); held != want {
 		t.Errorf("handshakes held from a listed address = %d, want %d", held, want)
 	}
 
-	if d.enter(good, now) == nil || d.enter(at(1), now) == nil {
+	if d.acquire(good, now) == nil || d.acquire(at(1), now) == nil {
 		t.Error("another address was turned away")
 	}
 }
@@ -168,28 +168,28 @@ func TestConnLimiterRate(t *testing.T) {
 	d := newConnLimiter(counts.count)
 	in := 0
 	for range 1000 {
-		if p := d.enter(at(0), now); p != nil {
+		if p := d.acquire(at(0), now); p != nil {
 			in++
-			p.leave()
-			p.leave() // libp2p ends a connection more than once
+			p.release()
+			p.release() // libp2p ends a connection more than once
 		}
 	}
 
-	_, _, rate := d.bounds(0)
+	_, _, rate := d.addrLimits(0)
 	if in != int(rate.Burst) || counts[ReasonAddressRate] != 1000-in {
 		t.Errorf("of 1000 connections at once %d came in, refused %v; want %v", in, counts, rate.Burst)
 	}
 
-	if d.enter(at(1), now) == nil {
+	if d.acquire(at(1), now) == nil {
 		t.Error("another address was turned away")
 	}
 
-	if d.enter(at(0), now.Add(time.Second)) == nil {
+	if d.acquire(at(0), now.Add(time.Second)) == nil {
 		t.Error("an address was turned away a second after its burst")
 	}
 
-	if w := d.addrs[ipgroup.Of(at(0))]; w.open != 1 || w.pending != 1 {
-		t.Errorf("address has %d open, %d pending, want 1 and 1", w.open, w.pending)
+	if w := d.statesByPrefix[ipgroup.Of(at(0))]; w.openCount != 1 || w.pendingCount != 1 {
+		t.Errorf("address has %d open, %d pending, want 1 and 1", w.openCount, w.pendingCount)
 	}
 }
 
@@ -197,16 +197,16 @@ func TestConnLimiterRate(t *testing.T) {
 func TestConnLimiterForgets(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	d := newConnLimiter(rejections{}.count)
-	for i := range maxAddrs {
-		d.enter(netip.AddrFrom4([4]byte{20, byte(i >> 16), byte(i >> 8), byte(i)}), now).leave()
+	for i := range maxTrackedAddrs {
+		d.acquire(netip.AddrFrom4([4]byte{20, byte(i >> 16), byte(i >> 8), byte(i)}), now).release()
 	}
 
-	if d.enter(at(0), now) != nil {
-		t.Errorf("one more than %d addresses at once came in", maxAddrs)
+	if d.acquire(at(0), now) != nil {
+		t.Errorf("one more than %d addresses at once came in", maxTrackedAddrs)
 	}
 
-	if p := d.enter(at(0), now.Add(time.Hour)); p == nil || len(d.addrs) != 1 {
-		t.Errorf("an hour later: %v with %d addresses, want in and 1", p, len(d.addrs))
+	if p := d.acquire(at(0), now.Add(time.Hour)); p == nil || len(d.statesByPrefix) != 1 {
+		t.Errorf("an hour later: %v with %d addresses, want in and 1", p, len(d.statesByPrefix))
 	}
 }
 
@@ -289,8 +289,8 @@ func TestResourcesFollowTheLists(t *testing.T) {
 		t.Errorf("limit of connections after the list grew = %d, want %d", got, 4*600)
 	}
 
-	if w := r.limiter.addrs[ipgroup.Of(netip.MustParseAddr("198.51.100.7"))]; w.open != 0 || w.pending != 0 {
-		t.Errorf("address after all ended: %d open, %d pending, want none", w.open, w.pending)
+	if w := r.limiter.statesByPrefix[ipgroup.Of(netip.MustParseAddr("198.51.100.7"))]; w.openCount != 0 || w.pendingCount != 0 {
+		t.Errorf("address after all ended: %d open, %d pending, want none", w.openCount, w.pendingCount)
 	}
 
 	scopes = nil

@@ -8,22 +8,22 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// CheckDialable returns a Malformed refusal if a peer has an invalid id, no address, or an address
-// other than TCP at an IP address or DNS name. The detail starts with at. Call it before signing a
-// list; readers merely skip such peers.
-func CheckDialable(at string, peers []national.Peer) error {
+// CheckDialable returns a Malformed refusal if a peer has an invalid ID, no address, or an address
+// other than TCP at an IP address or DNS name. The refusal's detail starts with location. Call
+// CheckDialable before signing a list; readers of a list merely skip such peers.
+func CheckDialable(location string, peers []national.Peer) error {
 	for _, p := range peers {
 		if _, err := peer.Decode(p.ID); err != nil {
-			return trust.Refuse(trust.Malformed, "%s: %.80q is not a peer id: %v", at, p.ID, err)
+			return trust.Refuse(trust.Malformed, "%s: %.80q is not a peer id: %v", location, p.ID, err)
 		}
 
 		if len(p.Addrs) == 0 {
-			return trust.Refuse(trust.Malformed, "%s: peer %s has no address", at, p.ID)
+			return trust.Refuse(trust.Malformed, "%s: peer %s has no address", location, p.ID)
 		}
 
-		for _, text := range p.Addrs {
-			if err := checkAddress(text); err != "" {
-				return trust.Refuse(trust.Malformed, "%s: peer %s: address %.120q: %s", at, p.ID, text, err)
+		for _, addr := range p.Addrs {
+			if problem := addressProblem(addr); problem != "" {
+				return trust.Refuse(trust.Malformed, "%s: peer %s: address %.120q: %s", location, p.ID, addr, problem)
 			}
 		}
 	}
@@ -31,8 +31,8 @@ func CheckDialable(at string, peers []national.Peer) error {
 	return nil
 }
 
-// checkAddress returns why an address cannot be dialed, or "".
-func checkAddress(text string) (why string) {
+// addressProblem returns the reason why an address cannot be dialled, or "" if it can be.
+func addressProblem(text string) (problem string) {
 	addr, err := multiaddr.NewMultiaddr(text)
 	if err != nil {
 		return err.Error()

@@ -13,71 +13,71 @@ import (
 
 // A Gater is a libp2p connection gater that rejects peers outside the current Set. It is safe for
 // concurrent use. A rejected peer may see its dial succeed and its first stream fail, so only a
-// response proves a connection.
+// response proves that a connection was accepted.
 type Gater struct {
-	current  atomic.Pointer[Set]
-	allow    []netip.Prefix // ranges for inbound and outbound connections; empty: all
-	rejected func(reason string)
+	admittedSet   atomic.Pointer[Set]
+	allowedRanges []netip.Prefix // for inbound and outbound connections; empty allows all
+	onReject      func(reason string)
 }
 
-// NewGater returns a gate that admits nobody. It calls rejected with the reason for each rejected
-// inbound connection.
-func NewGater(allow []netip.Prefix, rejected func(reason string)) *Gater {
-	g := &Gater{allow: allow, rejected: rejected}
-	g.current.Store(new(Set))
+// NewGater returns a Gater that initially admits no peers. It calls onReject with the reason for
+// each rejected inbound connection.
+func NewGater(allowedRanges []netip.Prefix, onReject func(reason string)) *Gater {
+	g := &Gater{allowedRanges: allowedRanges, onReject: onReject}
+	g.admittedSet.Store(new(Set))
 	return g
 }
 
 // Swap replaces the admitted peers and returns the previous ones.
-func (g *Gater) Swap(a *Set) *Set { return g.current.Swap(a) }
+func (g *Gater) Swap(set *Set) *Set { return g.admittedSet.Swap(set) }
 
-// Admitted returns the admitted peers.
-func (g *Gater) Admitted() *Set { return g.current.Load() }
+// AdmittedSet returns the admitted peers.
+func (g *Gater) AdmittedSet() *Set { return g.admittedSet.Load() }
 
 // InterceptPeerDial allows dialing admitted and excluded peers only.
 func (g *Gater) InterceptPeerDial(id peer.ID) bool {
-	return g.Admitted().Connects(id, network.DirOutbound)
+	return g.AdmittedSet().CanConnect(id, network.DirOutbound)
 }
 
 // InterceptAddrDial allows dialing listed addresses within the allowed ranges.
 func (g *Gater) InterceptAddrDial(id peer.ID, addr multiaddr.Multiaddr) bool {
-	return g.Admitted().Dialed(id).mayDial(id, addr) && g.allows(addr)
+	return g.AdmittedSet().DialSetFor(id).canDial(id, addr) && g.isInAllowedRange(addr)
 }
 
-// InterceptAccept rejects addresses outside the allowed ranges before reading. All others may start
-// a handshake, because provinces connect from shared and changing addresses. Resources limits their
-// number.
+// InterceptAccept rejects addresses outside the allowed ranges before anything is read. All other
+// addresses may start a handshake, because provinces connect from shared and changing addresses.
+// Resources limits the number of handshakes.
 func (g *Gater) InterceptAccept(conn network.ConnMultiaddrs) bool {
-	allowed := g.allows(conn.RemoteMultiaddr())
+	allowed := g.isInAllowedRange(conn.RemoteMultiaddr())
 	if !allowed {
-		g.rejected(ReasonAddress)
+		g.onReject(ReasonAddress)
 	}
 
 	return allowed
 }
 
-func (g *Gater) allows(addr multiaddr.Multiaddr) bool {
-	if len(g.allow) == 0 {
+func (g *Gater) isInAllowedRange(addr multiaddr.Multiaddr) bool {
+	if len(g.allowedRanges) == 0 {
 		return true
 	}
 
-	ip, ok := addressOf(addr)
-	return ok && slices.ContainsFunc(g.allow, func(p netip.Prefix) bool { return p.Contains(ip) })
+	ip, ok := ipAddrOf(addr)
+	return ok && slices.ContainsFunc(g.allowedRanges, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
 // InterceptSecured rejects the connections that the Set forbids.
 func (g *Gater) InterceptSecured(direction network.Direction, id peer.ID, _ network.ConnMultiaddrs) bool {
-	admitted := g.Admitted().Connects(id, direction)
+	admitted := g.AdmittedSet().CanConnect(id, direction)
 	if !admitted && direction == network.DirInbound {
-		g.rejected(ReasonNotAdmitted)
+		g.onReject(ReasonNotAdmitted)
 	}
 
 	return admitted
 }
 
-// InterceptUpgraded checks again, because the Set may have changed during the handshake.
+// InterceptUpgraded checks the peer again, because the Set may have changed during the handshake.
 func (g *Gater) InterceptUpgraded(conn network.Conn) (bool, control.DisconnectReason) {
-	return g.Admitted().Connects(conn.RemotePeer(), conn.Stat().Direction), 0
+	return g.AdmittedSet().CanConnect(conn.RemotePeer(), conn.Stat().Direction), 0
 }
 
 // Reasons for rejecting a connection or stream. They are metric labels.

@@ -72,7 +72,7 @@ func TestDialledWhereListed(t *testing.T) {
 		{nil, "/ip4/10.0.0.1/tcp/1", false},
 	} {
 		g := &Gater{}
-		g.current.Store(&Set{Peers: map[peer.ID]*Peer{id: {Addrs: test.listed}}})
+		g.admittedSet.Store(&Set{Peers: map[peer.ID]*Peer{id: {Addrs: test.listed}}})
 		if got := g.InterceptAddrDial(id, multiaddr.StringCast(test.addr)); got != test.want {
 			t.Errorf("InterceptAddrDial(%s) of a peer listed at %v = %v, want %v",
 				test.addr, test.listed, got, test.want)
@@ -98,8 +98,8 @@ func TestAllowedRanges(t *testing.T) {
 		{prefixes("10.0.0.0/8"), "/dns/x/tcp/1", false},
 	} {
 		addr := multiaddr.StringCast(test.addr)
-		g := &Gater{allow: test.allow, rejected: func(reason string) { refused[reason]++ }}
-		g.current.Store(&Set{Peers: map[peer.ID]*Peer{id: {Addrs: []multiaddr.Multiaddr{addr}}}})
+		g := &Gater{allowedRanges: test.allow, onReject: func(reason string) { refused[reason]++ }}
+		g.admittedSet.Store(&Set{Peers: map[peer.ID]*Peer{id: {Addrs: []multiaddr.Multiaddr{addr}}}})
 		if got := g.InterceptAccept(connOf{remote: addr}); got != test.want {
 			t.Errorf("InterceptAccept(%s) within %v = %v, want %v", test.addr, test.allow, got, test.want)
 		}

@@ -20,43 +20,45 @@ import (
 )
 
 // Resources limits connections, streams and memory. It wraps libp2p's resource manager and replaces
-// its limits by address, which cannot change at run time and ignore the lists.
+// that manager's per-address limits, which cannot change at run time and take no account of the
+// lists.
 type Resources struct {
 	network.ResourceManager
 	limiter       *connLimiter
 	limitLoopback bool
-	via           Via
+	gateways      GatewayMap
 }
 
 var errConnLimit = errors.New("too many connections from this address")
 
 const (
 	// maxMemory bounds all frames and connection buffers, in bytes. One peer may use a quarter,
-	// which must fit the largest frame.
+	// which must be enough for the largest frame.
 	maxMemory = 512 << 20
-	// plannedPeers is the number of peers that the system limits allow for when the lists name fewer.
-	plannedPeers = 160
-	// streamsOfPeer bounds one peer's streams in each direction: its queries, and 128 others.
-	streamsOfPeer = 544 + 128
+	// plannedPeerCount is the number of peers that the system limits allow for when the lists name
+	// fewer.
+	plannedPeerCount = 160
+	// maxStreamsPerPeer bounds one peer's streams in each direction: its queries, and 128 others.
+	maxStreamsPerPeer = 544 + 128
 	// maxQueries bounds the queries of all peers in each direction, and leaves a fifth of the
 	// streams to heads and logs.
 	maxQueries = 4096
-	// streamWindow is what yamux accounts for each open stream, in bytes, although it allocates
-	// only what arrives.
+	// streamWindow is the number of bytes that yamux reserves for each open stream, although it
+	// allocates memory only for the data that arrives.
 	streamWindow = 256 << 10
 )
 
-// NewResources returns the limits for an empty Set. It calls rejected with the reason for each
-// rejected connection. The limits by address apply to loopback only if limitLoopback is set or via
-// names a gateway: a local attacker needs no network to do harm.
-func NewResources(limitLoopback bool, via Via, rejected func(reason string)) (*Resources, error) {
-	everything := func(prefix string) []rcmgr.NetworkPrefixLimit {
+// NewResources returns the limits for an empty Set. It calls onReject with the reason for each
+// rejected connection. The per-address limits apply to loopback addresses only if limitLoopback is
+// set or gateways is not empty, because a local attacker does not need the network to do harm.
+func NewResources(limitLoopback bool, gateways GatewayMap, onReject func(reason string)) (*Resources, error) {
+	noLimitFor := func(prefix string) []rcmgr.NetworkPrefixLimit {
 		return []rcmgr.NetworkPrefixLimit{{Network: netip.MustParsePrefix(prefix), ConnCount: math.MaxInt}}
 	}
 
 	manager, err := rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(concreteLimits(0)),
 		rcmgr.WithMetricsDisabled(), // libp2p's other metrics suffice
-		rcmgr.WithNetworkPrefixLimit(everything("0.0.0.0/0"), everything("::/0")),
+		rcmgr.WithNetworkPrefixLimit(noLimitFor("0.0.0.0/0"), noLimitFor("::/0")),
 		rcmgr.WithConnRateLimiters(new(rate.Limiter)), // no limit
 	)
 	if err != nil {
@@ -65,36 +67,36 @@ func NewResources(limitLoopback bool, via Via, rejected func(reason string)) (*R
 
 	return &Resources{
 		ResourceManager: manager,
-		limiter:         newConnLimiter(rejected),
+		limiter:         newConnLimiter(onReject),
 		limitLoopback:   limitLoopback,
-		via:             via,
+		gateways:        gateways,
 	}, nil
 }
 
 // concreteLimits returns libp2p's limits for a number of listed peers.
-func concreteLimits(peers int) rcmgr.ConcreteLimitConfig {
-	conns := 4 * max(peers, plannedPeers)
-	pending := maxPending(peers)
-	opening := rcmgr.LimitVal(2*pending + 2*streamsOfPeer) // queries come in bursts
+func concreteLimits(peerCount int) rcmgr.ConcreteLimitConfig {
+	maxConns := 4 * max(peerCount, plannedPeerCount)
+	maxPending := maxTotalPending(peerCount)
+	maxTransientStreams := rcmgr.LimitVal(2*maxPending + 2*maxStreamsPerPeer) // queries come in bursts
 	return rcmgr.PartialLimitConfig{
 		System: rcmgr.ResourceLimits{
-			Conns:           rcmgr.LimitVal(conns + pending),
-			ConnsInbound:    rcmgr.LimitVal(conns),
-			ConnsOutbound:   rcmgr.LimitVal(conns),
-			FD:              rcmgr.LimitVal(conns + pending),
-			Streams:         rcmgr.LimitVal(16 * conns),
-			StreamsInbound:  rcmgr.LimitVal(8 * conns),
-			StreamsOutbound: rcmgr.LimitVal(8 * conns),
+			Conns:           rcmgr.LimitVal(maxConns + maxPending),
+			ConnsInbound:    rcmgr.LimitVal(maxConns),
+			ConnsOutbound:   rcmgr.LimitVal(maxConns),
+			FD:              rcmgr.LimitVal(maxConns + maxPending),
+			Streams:         rcmgr.LimitVal(16 * maxConns),
+			StreamsInbound:  rcmgr.LimitVal(8 * maxConns),
+			StreamsOutbound: rcmgr.LimitVal(8 * maxConns),
 			Memory:          maxMemory + 2*maxQueries*streamWindow,
 		},
 		Transient: rcmgr.ResourceLimits{
-			Conns:           rcmgr.LimitVal(2 * pending),
-			ConnsInbound:    rcmgr.LimitVal(pending),
-			ConnsOutbound:   rcmgr.LimitVal(pending),
-			FD:              rcmgr.LimitVal(2 * pending),
-			Streams:         2 * opening,
-			StreamsInbound:  opening,
-			StreamsOutbound: opening,
+			Conns:           rcmgr.LimitVal(2 * maxPending),
+			ConnsInbound:    rcmgr.LimitVal(maxPending),
+			ConnsOutbound:   rcmgr.LimitVal(maxPending),
+			FD:              rcmgr.LimitVal(2 * maxPending),
+			Streams:         2 * maxTransientStreams,
+			StreamsInbound:  maxTransientStreams,
+			StreamsOutbound: maxTransientStreams,
 			Memory:          maxMemory / 8,
 		},
 		PeerDefault: rcmgr.ResourceLimits{
@@ -102,10 +104,10 @@ func concreteLimits(peers int) rcmgr.ConcreteLimitConfig {
 			ConnsInbound:    8,
 			ConnsOutbound:   8,
 			FD:              8,
-			Streams:         2 * streamsOfPeer,
-			StreamsInbound:  streamsOfPeer,
-			StreamsOutbound: streamsOfPeer,
-			Memory:          maxMemory/4 + 2*streamsOfPeer*streamWindow,
+			Streams:         2 * maxStreamsPerPeer,
+			StreamsInbound:  maxStreamsPerPeer,
+			StreamsOutbound: maxStreamsPerPeer,
+			Memory:          maxMemory/4 + 2*maxStreamsPerPeer*streamWindow,
 		},
 		Protocol: map[protocol.ID]rcmgr.ResourceLimits{
 			wire.QueryProtocol.ID: {
@@ -117,9 +119,9 @@ func concreteLimits(peers int) rcmgr.ConcreteLimitConfig {
 		},
 		ProtocolPeer: map[protocol.ID]rcmgr.ResourceLimits{
 			wire.QueryProtocol.ID: {
-				Streams:         2 * streamsOfPeer,
+				Streams:         2 * maxStreamsPerPeer,
 				StreamsInbound:  rcmgr.LimitVal(wire.QueryProtocol.PerPeer + 16),
-				StreamsOutbound: streamsOfPeer,
+				StreamsOutbound: maxStreamsPerPeer,
 				Memory:          maxMemory / 4,
 			},
 		},
@@ -130,25 +132,25 @@ func concreteLimits(peers int) rcmgr.ConcreteLimitConfig {
 }
 
 // Resize adjusts the limits to the admitted peers.
-func (r *Resources) Resize(a *Set) error {
-	r.limiter.resize(len(a.Peers), a.addresses())
-	limiter := rcmgr.NewFixedLimiter(concreteLimits(len(a.Peers)))
-	set := func(limit rcmgr.Limit) func(network.ResourceScope) error {
+func (r *Resources) Resize(set *Set) error {
+	r.limiter.resize(len(set.Peers), set.peerCountByAddr())
+	limiter := rcmgr.NewFixedLimiter(concreteLimits(len(set.Peers)))
+	setLimit := func(limit rcmgr.Limit) func(network.ResourceScope) error {
 		return func(scope network.ResourceScope) error {
-			bounded, ok := scope.(rcmgr.ResourceScopeLimiter)
+			scopeLimiter, ok := scope.(rcmgr.ResourceScopeLimiter)
 			if !ok {
 				return fmt.Errorf("setting the limits of libp2p: scope %T has no adjustable limit", scope)
 			}
 
-			bounded.SetLimit(limit)
+			scopeLimiter.SetLimit(limit)
 			return nil
 		}
 	}
 
-	return errors.Join(r.ViewSystem(set(limiter.GetSystemLimits())), r.ViewTransient(set(limiter.GetTransientLimits())))
+	return errors.Join(r.ViewSystem(setLimit(limiter.GetSystemLimits())), r.ViewTransient(setLimit(limiter.GetTransientLimits())))
 }
 
-// OpenConnection counts a connection. It applies the limits by address to inbound ones.
+// OpenConnection counts a connection. It applies the per-address limits to inbound connections.
 func (r *Resources) OpenConnection(
 	direction network.Direction,
 	usesFD bool,
@@ -158,22 +160,22 @@ func (r *Resources) OpenConnection(
 		return r.ResourceManager.OpenConnection(direction, usesFD, endpoint)
 	}
 
-	addr, ok := addressOf(endpoint)
+	addr, ok := ipAddrOf(endpoint)
 	if !ok {
 		return nil, fmt.Errorf("connection from %s: it has no IP address", endpoint)
 	}
 
-	var conn *inbound
+	var conn *inboundConn
 	switch {
-	case r.via.isGateway(addr):
-		var evicted io.Closer
-		if conn, evicted = r.limiter.enterGateway(time.Now()); evicted != nil {
-			_ = evicted.Close()
+	case r.gateways.isGateway(addr):
+		var evictedConn io.Closer
+		if conn, evictedConn = r.limiter.acquireForGateway(time.Now()); evictedConn != nil {
+			_ = evictedConn.Close()
 		}
 	case addr.IsLoopback() && !r.limitLoopback:
 		return r.ResourceManager.OpenConnection(direction, usesFD, endpoint)
 	default:
-		conn = r.limiter.enter(addr, time.Now())
+		conn = r.limiter.acquire(addr, time.Now())
 	}
 
 	if conn == nil {
@@ -182,8 +184,8 @@ func (r *Resources) OpenConnection(
 
 	scope, err := r.ResourceManager.OpenConnection(direction, usesFD, endpoint)
 	if err != nil {
-		r.limiter.rejected(ReasonAddressBusy)
-		conn.leave()
+		r.limiter.onReject(ReasonAddressBusy)
+		conn.release()
 		return nil, err
 	}
 
@@ -193,32 +195,32 @@ func (r *Resources) OpenConnection(
 // An inboundScope reports a connection's progress to the connLimiter.
 type inboundScope struct {
 	network.ConnManagementScope
-	conn *inbound
+	conn *inboundConn
 }
 
-// SetPeer is called after the handshake, once the gate has accepted the peer.
+// SetPeer is called after the handshake, once the Gater has accepted the peer.
 func (s *inboundScope) SetPeer(id peer.ID) error {
 	err := s.ConnManagementScope.SetPeer(id)
 	if err == nil {
-		s.conn.authenticated()
+		s.conn.markAuthenticated()
 	}
 
 	return err
 }
 
-// Done ends the connection; libp2p may call it more than once.
+// Done releases the connection; libp2p may call it more than once.
 func (s *inboundScope) Done() {
 	s.ConnManagementScope.Done()
-	s.conn.leave()
+	s.conn.release()
 }
 
-// addressOf returns the IP address that a multiaddress begins with.
-func addressOf(addr multiaddr.Multiaddr) (netip.Addr, bool) {
+// ipAddrOf returns the IP address that a multiaddress begins with.
+func ipAddrOf(addr multiaddr.Multiaddr) (netip.Addr, bool) {
 	ip, err := manet.ToIP(addr)
 	if err != nil {
 		return netip.Addr{}, false
 	}
 
-	parsed, ok := netip.AddrFromSlice(ip)
-	return parsed.Unmap(), ok
+	ipAddr, ok := netip.AddrFromSlice(ip)
+	return ipAddr.Unmap(), ok
 }

@@ -111,7 +111,7 @@ func (c *channelConn) Read(b []byte) (int, error) {
 	}
 
 	n, err := c.Conn.Read(b)
-	if c.province == "" && !c.gate.Admitted().Open {
+	if c.province == "" && !c.gate.AdmittedSet().AllowsAnyPeer {
 		return 0, errUnverified
 	}
 
@@ -141,9 +141,9 @@ func (g channelGate) InterceptSecured(dir network.Direction, id peer.ID, conn ne
 		return false
 	}
 
-	if a := g.Admitted(); a.Open {
+	if a := g.AdmittedSet(); a.AllowsAnyPeer {
 		c.province = "" // no list ties the peer to the certificates
-	} else if !a.Dialed(id).InCluster(id, c.province) {
+	} else if !a.DialSetFor(id).IsInCluster(id, c.province) {
 		g.cfg.Rejected(admission.ReasonTLCP)
 		g.cfg.Logger.Warn("a peer showed the TLCP certificates of another province",
 			"peer", id, "certified", string(c.province))

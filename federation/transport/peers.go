@@ -85,7 +85,7 @@ func (t *Transport) Connected(id peer.ID) bool {
 
 // PeersOf returns the peers of a province, the most recent responder first.
 func (t *Transport) PeersOf(code trust.Province) []peer.ID {
-	ids := slices.Clone(t.Admitted().ByProvince[code])
+	ids := slices.Clone(t.Admitted().PeerIDsByProvince[code])
 	responded := make(map[peer.ID]time.Time, len(ids))
 	for _, id := range ids {
 		if p := t.State(id); p.LastOK.After(p.LastFailure) {
@@ -100,7 +100,7 @@ func (t *Transport) PeersOf(code trust.Province) []peer.ID {
 // InTurn returns the peers of a province in list order, rotated by turn. Peers whose latest stream
 // failed within Probation are last.
 func (t *Transport) InTurn(code trust.Province, turn uint32) []peer.ID {
-	ids := t.Admitted().ByProvince[code]
+	ids := t.Admitted().PeerIDsByProvince[code]
 	first := turn % uint32(max(len(ids), 1))
 	failed, good := splitPeers(slices.Concat(ids[first:], ids[:first]), func(id peer.ID) bool {
 		p := t.State(id)
@@ -124,7 +124,7 @@ func (t *Transport) Sources(code trust.Province, sender peer.ID) []peer.ID {
 	all := slices.Collect(maps.Keys(a.Peers))
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	connected, others := splitPeers(all, t.Connected)
-	ids := slices.Concat([]peer.ID{sender}, a.ByProvince[code], connected, others)
+	ids := slices.Concat([]peer.ID{sender}, a.PeerIDsByProvince[code], connected, others)
 	blamed, good := splitPeers(ids, func(id peer.ID) bool { return time.Since(t.State(id).BlamedAt) < Probation })
 	return t.limitSources(append(good, blamed...))
 }
@@ -133,7 +133,7 @@ func (t *Transport) Sources(code trust.Province, sender peer.ID) []peer.ID {
 // peers of other provinces.
 func (t *Transport) Holders(code trust.Province) []peer.ID {
 	ids := t.PeersOf(code)
-	for _, other := range t.Admitted().Targets {
+	for _, other := range t.Admitted().TargetProvinces {
 		ids = append(ids, t.ConnectedOf(other)...)
 	}
 

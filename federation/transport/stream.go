@@ -86,13 +86,13 @@ func (t *Transport) Serve(p wire.Protocol, handle Handler) {
 func (t *Transport) serve(p wire.Protocol, s network.Stream, handle Handler) (reason string) {
 	id := s.Conn().RemotePeer()
 	a := t.Admitted()
-	home, admitted := a.Home(id)
+	home, admitted := a.ProvinceOf(id)
 	from := Caller{id, home, strangers, s.Scope()}
 	payer := peer.ID(strangers)
 	if admitted {
 		from.Account = a.Peers[id].Account
 		payer = id
-	} else if !a.Open || p.ID != wire.OfferProtocol.ID {
+	} else if !a.AllowsAnyPeer || p.ID != wire.OfferProtocol.ID {
 		return admission.ReasonNotAdmitted
 	}
 
@@ -101,11 +101,11 @@ func (t *Transport) serve(p wire.Protocol, s network.Stream, handle Handler) (re
 		budgets = &t.queries
 	}
 
-	if !budgets.Begin(payer, from.Account, time.Now()) {
+	if !budgets.TryChargeStream(payer, from.Account, time.Now()) {
 		return admission.ReasonOverBudget
 	}
 
-	leave, ok := t.streams.Enter(p, id, from.Account)
+	leave, ok := t.streams.Acquire(p, id, from.Account)
 	if !ok {
 		return admission.ReasonBusy
 	}
@@ -118,7 +118,7 @@ func (t *Transport) serve(p wire.Protocol, s network.Stream, handle Handler) (re
 
 	counted := &metered{Stream: s}
 	err := handle(ctx, from, counted)
-	budgets.Charge(payer, from.Account, counted.bytes, time.Now())
+	budgets.ChargeBytes(payer, from.Account, counted.bytes, time.Now())
 	if err != nil {
 		reason = reasonFor(ctx, err)
 		t.log.Debug("resetting a stream",
@@ -174,11 +174,11 @@ func (t *Transport) WithStream(ctx context.Context, id peer.ID, p wire.Protocol,
 
 	a := t.Admitted()
 	if p.ID == wire.OfferProtocol.ID {
-		a = a.Dialed(id)
+		a = a.DialSetFor(id)
 		defer t.disconnectUnlessAdmitted(id)
 	}
 
-	home, admitted := a.Home(id)
+	home, admitted := a.ProvinceOf(id)
 	if !admitted {
 		return fmt.Errorf("calling %s: peer is not admitted", id)
 	}

@@ -40,7 +40,7 @@ type Config struct {
 	Listen     string
 	Allow      []netip.Prefix
 	TLCP       admission.Channel
-	Via        admission.Via
+	Via        admission.GatewayMap
 	Network    Network
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
@@ -55,10 +55,10 @@ type Transport struct {
 	host      host.Host
 	gate      *admission.Gater
 	resources *admission.Resources // nil with Config.Host
-	via       admission.Via
+	via       admission.GatewayMap
 	budgets   admission.Budgets
 	queries   admission.Budgets // separate, so that queries cannot delay revocations
-	streams   admission.StreamCounts
+	streams   admission.StreamLimiter
 	log       *slog.Logger
 	rejected  func(reason string)
 
@@ -79,7 +79,7 @@ func Open(cfg Config) (t *Transport, err error) {
 		rejected: cfg.Rejected,
 		via:      cfg.Via,
 		peers:    make(map[peer.ID]PeerState),
-		queries:  admission.Budgets{Streams: queryRate},
+		queries:  admission.Budgets{StreamRate: queryRate},
 	}
 	if t.host == nil {
 		if t.resources, err = admission.NewResources(cfg.LimitLoopback, cfg.Via, cfg.Rejected); err != nil {
@@ -140,23 +140,23 @@ func (t *Transport) Go(fn func()) bool {
 }
 
 // Admitted returns the admitted peers.
-func (t *Transport) Admitted() *admission.Set { return t.gate.Admitted() }
+func (t *Transport) Admitted() *admission.Set { return t.gate.AdmittedSet() }
 
 // Admit replaces the admitted peers and disconnects all others. Calls must not overlap.
 func (t *Transport) Admit(a *admission.Set) {
 	a = t.via.Apply(a)
 	store := t.host.Peerstore()
 	before := t.gate.Swap(a)
-	for _, set := range []*admission.Set{before, before.Excluded()} {
+	for _, set := range []*admission.Set{before, before.ExcludedSet()} {
 		for id, old := range set.Peers {
-			p := a.Dialed(id).Peers[id]
+			p := a.DialSetFor(id).Peers[id]
 			if p == nil || !slices.EqualFunc(old.Addrs, p.Addrs, multiaddr.Multiaddr.Equal) {
 				store.ClearAddrs(id) // another machine may have the old address now
 			}
 		}
 	}
 
-	for _, set := range []*admission.Set{a, a.Excluded()} {
+	for _, set := range []*admission.Set{a, a.ExcludedSet()} {
 		for id, p := range set.Peers {
 			store.AddAddrs(id, p.Addrs, peerstore.PermanentAddrTTL)
 		}
@@ -192,7 +192,7 @@ func (t *Transport) Sweep() {
 		id := c.RemotePeer()
 		stat := c.Stat()
 		if a.Peers[id] == nil &&
-			(!a.Connects(id, stat.Direction) || time.Since(stat.Opened) > wire.OfferProtocol.Timeout) {
+			(!a.CanConnect(id, stat.Direction) || time.Since(stat.Opened) > wire.OfferProtocol.Timeout) {
 			t.log.Debug("disconnecting a peer that is not admitted", "peer", id)
 			_ = c.Close()
 		}

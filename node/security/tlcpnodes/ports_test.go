@@ -110,7 +110,7 @@ func (r *transcript) await(t *testing.T, text string) {
 
 // gateway forwards one connection to an address, through a channel unless that is nil. It copies
 // the dialer's bytes to seen.
-func gateway(t *testing.T, to string, channel admission.Channel, seen io.Writer) admission.Via {
+func gateway(t *testing.T, to string, channel admission.Channel, seen io.Writer) admission.GatewayMap {
 	l := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
 	t.Cleanup(func() { l.Close() })
 	go func() {
@@ -131,7 +131,7 @@ func gateway(t *testing.T, to string, channel admission.Channel, seen io.Writer)
 		io.Copy(out, io.TeeReader(in, seen))
 	}()
 
-	return admission.Via{to: netip.MustParseAddrPort(l.Addr().String())}
+	return admission.GatewayMap{to: netip.MustParseAddrPort(l.Addr().String())}
 }
 
 func TestFederation(t *testing.T) {
@@ -240,7 +240,7 @@ func TestFederation(t *testing.T) {
 		})
 
 		listed := b.Admitted()
-		b.Admit(admission.Derive(new(registry.View), own.Code(), b.Host().ID()))
+		b.Admit(admission.DeriveSet(new(registry.View), own.Code(), b.Host().ID()))
 		if err := offer(t, a, b); err != nil {
 			t.Errorf("an offer to a node without a list = %v", err)
 		}
@@ -262,7 +262,7 @@ func TestFederation(t *testing.T) {
 			}))
 		})
 
-		a.Admit(admission.Derive(&registry.View{National: list}, own.Code(), a.Host().ID()))
+		a.Admit(admission.DeriveSet(&registry.View{National: list}, own.Code(), a.Host().ID()))
 		b, _ := open(t, 1, unchanged)
 		if err := offer(t, b, a); err == nil {
 			t.Error("an offer by a suspended province = nil, want an error")
@@ -276,7 +276,7 @@ func TestFederation(t *testing.T) {
 	t.Run("stalled handshakes behind a gateway", func(t *testing.T) {
 		a, _ := open(t, 0, unchanged)
 		b, log := open(t, 1, func(c *transport.Config) {
-			c.Via = admission.Via{"192.0.2.1:1": netip.MustParseAddrPort("127.0.0.1:1")}
+			c.Via = admission.GatewayMap{"192.0.2.1:1": netip.MustParseAddrPort("127.0.0.1:1")}
 		})
 
 		oldest := stall(t, 60)

@@ -141,7 +141,7 @@ func (f *Federation) OpenPort(n *Node, change func(*transport.Config)) (p *Feder
 		return nil, err
 	}
 
-	p.Admit(admission.Derive(&registry.View{National: f.National()}, cfg.Code(), p.Host().ID()))
+	p.Admit(admission.DeriveSet(&registry.View{National: f.National()}, cfg.Code(), p.Host().ID()))
 	return p, nil
 }
 

@@ -16,7 +16,7 @@ func TestViaReplacesListedAddresses(t *testing.T) {
 		name, multiaddr.StringCast("/ip6/2001:db8::1/tcp/7201"), multiaddr.StringCast("/ip4/10.0.0.1/tcp/7202"),
 	}}}}
 	port := netip.MustParseAddrPort
-	a := Via{
+	a := GatewayMap{
 		"Node.example:7201":    port("127.0.0.1:1"),
 		"[2001:db8:0::1]:7201": port("[::1]:2"),
 		"10.0.0.1:7201":        port("127.0.0.1:3"),
@@ -27,7 +27,7 @@ func TestViaReplacesListedAddresses(t *testing.T) {
 		t.Errorf("Apply() = %s, want %s", got, want)
 	}
 
-	if a.mayDial("p", name) || !listed.mayDial("p", name) {
+	if a.canDial("p", name) || !listed.canDial("p", name) {
 		t.Error("the listed address must be dialable only in the original set")
 	}
 }
@@ -37,10 +37,10 @@ func TestGatewayIsBounded(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	l := newConnLimiter(counts.count)
 	for range 1000 {
-		l.enterGateway(now)
+		l.acquireForGateway(now)
 	}
 
-	if l.gateway.pending != 32 || counts[ReasonAddressRate] != 1000-16*40 {
-		t.Errorf("%d pending and rejections %v, want 32 and a burst of 640", l.gateway.pending, counts)
+	if l.gatewayState.pendingCount != 32 || counts[ReasonAddressRate] != 1000-16*40 {
+		t.Errorf("%d pending and rejections %v, want 32 and a burst of 640", l.gatewayState.pendingCount, counts)
 	}
 }
