@@ -319,7 +319,7 @@ func (c *catchUpJob) stageRun(ctx context.Context, run leafRun) error {
 	partialUpdate := c.update
 	partialUpdate.FirstLeafIndex = run.start
 	partialUpdate.Leaves = run.leaves
-	backoff := delay.Backoff(minStageBackoff, maxStageBackoff)
+	backoff := delay.NewBackoff(minStageBackoff, maxStageBackoff)
 	for attempt := 0; ; attempt++ {
 		err := c.fetcher.registry.StageLeaves(ctx, partialUpdate)
 		if err == nil {

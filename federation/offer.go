@@ -88,7 +88,7 @@ func (o *offerer) keepOffering(ctx context.Context, list *national.Document, rec
 		return err == nil
 	}
 
-	for backoff := delay.Backoff(minOfferBackoff, maxDelay); ; {
+	for backoff := delay.NewBackoff(minOfferBackoff, maxDelay); ; {
 		wait := backoff.NextBackOff()
 		ids := append(o.net.PeersOf(recipient.Code), o.net.Admitted().ExcludedSet().PeerIDsByProvince[recipient.Code]...)
 		if tryPeersHedged(ctx, ids, offerHedgeDelay, send, isSuccess) {

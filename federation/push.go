@@ -120,7 +120,7 @@ const (
 // one has replaced.
 func (p *pusher) runPushLoop(t *pushTarget) {
 	attempt := 0
-	backoff := delay.Backoff(minPushBackoff, maxPushBackoff)
+	backoff := delay.NewBackoff(minPushBackoff, maxPushBackoff)
 	for doc := p.takePendingHead(t); doc != nil; doc = p.takePendingHead(t) {
 		shouldRetry := p.registry.Leading() && p.pushHead(t, doc)
 		if shouldRetry && attempt < maxPushRetries && p.requeue(t, doc) {

@@ -79,7 +79,7 @@ func (q *headQueue) updateBackoff(err error) {
 	}
 
 	if q.backoff == nil {
-		q.backoff = delay.Backoff(minFetchBackoff, maxFetchBackoff)
+		q.backoff = delay.NewBackoff(minFetchBackoff, maxFetchBackoff)
 	}
 
 	q.notBefore = time.Now().Add(q.backoff.NextBackOff())

@@ -1,6 +1,6 @@
-// Package delay has the two things that a retry loop needs: a sleep that a context can cancel, and
-// the backoff between attempts. Package node uses it too. It stands here because federation may not
-// import node.
+// Package delay provides the two things that a retry loop needs: a sleep that a context can cancel,
+// and the backoff between attempts. Package node also uses it. It lives here because federation
+// must not import node.
 package delay
 
 import (
@@ -10,7 +10,7 @@ import (
 	"github.com/cenkalti/backoff/v5"
 )
 
-// Sleep waits until d has passed or ctx ends. It returns ctx.Err().
+// Sleep waits until d has passed or ctx is done. It returns ctx.Err().
 func Sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):
@@ -20,15 +20,15 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	return ctx.Err()
 }
 
-// Backoff returns pauses that double from first up to longest. Each is shortened at random by less
-// than a quarter, which separates callers that failed together and keeps both arguments upper
-// bounds. The result is not safe for concurrent use.
-func Backoff(first, longest time.Duration) backoff.BackOff {
-	// The library varies a pause in both directions: 8/9 of it, plus or minus an eighth, is between
-	// 7/9 and the whole.
+// NewBackoff returns a backoff whose delays double from initialDelay up to maxDelay. Each delay is
+// shortened at random by less than a quarter, which spreads out callers that failed together and
+// ensures that both arguments remain upper bounds. The result is not safe for concurrent use.
+func NewBackoff(initialDelay, maxDelay time.Duration) backoff.BackOff {
+	// The library applies jitter in both directions, so start from 8/9 of the delay: plus or minus
+	// an eighth, that gives between 7/9 of the delay and the full delay.
 	return &backoff.ExponentialBackOff{
-		InitialInterval:     min(first, longest) / 9 * 8,
-		MaxInterval:         longest / 9 * 8,
+		InitialInterval:     min(initialDelay, maxDelay) / 9 * 8,
+		MaxInterval:         maxDelay / 9 * 8,
 		Multiplier:          2,
 		RandomizationFactor: 0.125,
 	}

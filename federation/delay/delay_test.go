@@ -27,7 +27,7 @@ func TestSleep(t *testing.T) {
 
 func TestBackoffKeepsItsBounds(t *testing.T) {
 	for first, seconds := range map[time.Duration][]time.Duration{time.Second: {1, 2, 4, 5, 5}, time.Minute: {5, 5}} {
-		pauses := Backoff(first, 5*time.Second)
+		pauses := NewBackoff(first, 5*time.Second)
 		for range 1000 {
 			for i, n := range seconds {
 				got := pauses.NextBackOff()

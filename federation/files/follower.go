@@ -167,7 +167,7 @@ type retry struct {
 func (r *retry) failed(err error, began, now time.Time) (first bool) {
 	if first = r.err == nil; first {
 		r.since = now
-		r.pauses = delay.Backoff(minRetry, cheapRetry)
+		r.pauses = delay.NewBackoff(minRetry, cheapRetry)
 	}
 
 	r.err = err

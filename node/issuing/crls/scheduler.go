@@ -304,7 +304,7 @@ func refreshAfter(crl *certs.CRL, now trust.Time, interval time.Duration) time.D
 func (a *attempt) failed(interval time.Duration) time.Duration {
 	a.failures++
 	if a.failures == 1 {
-		a.pauses = delay.Backoff(firstRetry, min(maxRetry, interval))
+		a.pauses = delay.NewBackoff(firstRetry, min(maxRetry, interval))
 	}
 
 	return a.pauses.NextBackOff()

@@ -102,7 +102,7 @@ func AskAll[A any](
 // reports whether it has all that it wants; while it has not, the pauses start short and grow to
 // the interval.
 func Poll(ctx context.Context, interval time.Duration, round func(context.Context) (complete bool)) error {
-	for pauses := delay.Backoff(interval/256, interval); ; {
+	for pauses := delay.NewBackoff(interval/256, interval); ; {
 		wait := pauses.NextBackOff()
 		if round(ctx) {
 			wait = interval

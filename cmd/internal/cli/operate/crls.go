@@ -34,7 +34,7 @@ func clusterFetchCRLs() *cobra.Command {
 	)
 	return cli.WithNode(cli.Changes(c), cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
 		state, err := n.FetchCRLs(c.Context(), token)
-		for pauses := delay.Backoff(50*time.Millisecond, 5*time.Second); err == nil && pendingCRLs(state) > 0; {
+		for pauses := delay.NewBackoff(50*time.Millisecond, 5*time.Second); err == nil && pendingCRLs(state) > 0; {
 			pause := pauses.NextBackOff()
 			if pause > time.Second {
 				cli.Stderr(c).Printf("waiting for %d addresses\n", pendingCRLs(state))
