@@ -19,11 +19,11 @@ func sharedFolderFeature() feature.Feature {
 				return feature.ErrOff
 			}
 
-			follower = directoryFollower{host, files.Dir(host.Config.Federation.Directory), host.Log.With("part", "directory")}
+			follower = directoryFollower{host, files.NewDirectory(host.Config.Federation.Directory), host.Log.With("part", "directory")}
 			return nil
 		},
 		Run: func(ctx context.Context) error {
-			return feature.Together(ctx, follower.run, func(ctx context.Context) error { return follower.source.Tidy(ctx, follower.log) })
+			return feature.Together(ctx, follower.run, func(ctx context.Context) error { return follower.source.RunCleanup(ctx, follower.log) })
 		},
 	}
 }
@@ -40,11 +40,11 @@ func (d *directoryFollower) run(ctx context.Context) error {
 	reg := d.host.Registry
 	for ctx.Err() == nil {
 		follower, err := files.NewFollower(files.FollowerConfig{
-			Sources:  []files.Source{d.source},
-			Registry: reg,
-			Pin:      d.host.Config.Pin(),
-			Clock:    d.host.Clock,
-			Logger:   d.log,
+			Sources:      []files.Source{d.source},
+			Registry:     reg,
+			PinnedDigest: d.host.Config.Pin(),
+			Clock:        d.host.Clock,
+			Logger:       d.log,
 		})
 		if err != nil {
 			return err

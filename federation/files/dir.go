@@ -19,13 +19,15 @@ import (
 )
 
 const (
-	// copyPrefix, a number and a hyphen precede the name of a file that is sent again.
+	// copyPrefix starts the name of a file that is sent again. It is followed by a number, a hyphen
+	// and the original name.
 	copyPrefix = "again-"
-	// maxListed bounds the files that a Directory keeps track of. A billion events fill about 100,000.
-	maxListed = 1 << 19
-	// baseTenure is how long a base outranks those that arrive later but claim to be older. It
-	// bounds the effect of a forged base.
-	baseTenure = time.Minute
+	// maxListedFiles bounds the files that a Directory keeps track of. A billion events fill about
+	// 100,000.
+	maxListedFiles = 1 << 19
+	// baseHoldTime is how long a base takes precedence over bases that arrive later but claim to be
+	// older. It bounds the effect of a forged base.
+	baseHoldTime = time.Minute
 )
 
 // A Directory is a Source that reads what a Writer has written, perhaps through a one-way gate
@@ -34,47 +36,48 @@ const (
 type Directory struct {
 	path string
 
-	mu      sync.Mutex // held while the directory is listed
-	files   map[string]*listed
-	copies  map[string][]*listed // by the name of the content, in the order of arrival
-	lists   uint64               // how often the directory was listed
-	arrived time.Time            // when the last new file was seen; zero if all were there at first
-	base    *delta.Manifest      // the one that the pointer names
-	baseAt  time.Time
-	// unsupported is the refusal of the last base with another format version. A base is read only
-	// once, so this explains later calls too.
-	unsupported error
+	mu                  sync.Mutex // held while the directory is listed
+	files               map[string]*listedFile
+	copiesByContentName map[string][]*listedFile // in order of arrival
+	scanCount           uint64
+	lastArrivalAt       time.Time       // zero if no file has arrived since the first scan
+	base                *delta.Manifest // the base that the pointer names
+	baseChosenAt        time.Time
+	// unsupportedVersionErr is the refusal of the last base that had a different format version. A
+	// base is read only once, so the error is kept for later calls.
+	unsupportedVersionErr error
 }
 
-// A listed is a file in the directory.
-type listed struct {
-	file, name string // name is file without the prefix of a copy
-	arrived    time.Time
-	seen       uint64 // the last listing that had it
+// A listedFile is a file in the directory.
+type listedFile struct {
+	fileName, contentName string // contentName is fileName without the copy prefix
+	arrivedAt             time.Time
+	lastSeenScan          uint64
 
 	// Only for bases:
-	pending bool        // it has not been read intact
-	failed  fs.FileInfo // as it was when it last could not be read
+	isPending     bool        // the base has not yet been read intact
+	infoAtFailure fs.FileInfo // the file's state when reading it last failed
 }
 
-// Dir returns the Source in a directory, which need not exist yet. Only Tidy changes the directory.
-func Dir(path string) *Directory {
-	return &Directory{path: path, files: map[string]*listed{}, copies: map[string][]*listed{}}
+// NewDirectory returns a Source that reads the directory at path, which need not exist yet. Only
+// RunCleanup changes the directory.
+func NewDirectory(path string) *Directory {
+	return &Directory{path: path, files: map[string]*listedFile{}, copiesByContentName: map[string][]*listedFile{}}
 }
 
 // String implements Source.
 func (d *Directory) String() string { return d.path }
 
 // Fetch implements Source. It never waits. It returns any intact copy of the file, and otherwise
-// ErrMissing or the error of reading. It makes the pointer from the bases that have arrived,
-// because a gate may not overwrite a file.
+// ErrMissing or the read error. It builds the pointer from the bases that have arrived, because a
+// gate might not overwrite files.
 func (d *Directory) Fetch(ctx context.Context, name string) ([]byte, error) {
-	n, err := delta.ParseName(name)
+	parsedName, err := delta.ParseName(name)
 	if err != nil {
 		return nil, err
 	}
 
-	if n.Kind == delta.KindPointer {
+	if parsedName.Kind == delta.KindPointer {
 		base, err := d.newestBase(ctx)
 		if err != nil {
 			return nil, err
@@ -83,53 +86,54 @@ func (d *Directory) Fetch(ctx context.Context, name string) ([]byte, error) {
 		return (&delta.Pointer{Series: base.Series, BaseNumber: base.Number, WrittenAt: base.WrittenAt}).Marshal(), nil
 	}
 
-	raw, err := d.read(name, name)
-	if err == nil || n.Kind == delta.KindDelta { // a delta has no copies
+	raw, err := d.readIntact(name, name)
+	if err == nil || parsedName.Kind == delta.KindDelta { // a delta has no copies
 		return raw, err
 	}
 
 	d.mu.Lock()
-	failed := d.list(ctx)
-	copies := slices.Clone(d.copies[name])
+	scanErr := d.scan(ctx)
+	copies := slices.Clone(d.copiesByContentName[name])
 	d.mu.Unlock()
 	for _, c := range slices.Backward(copies) {
-		if raw, err := d.read(c.file, name); err == nil || ctx.Err() != nil {
+		if raw, err := d.readIntact(c.fileName, name); err == nil || ctx.Err() != nil {
 			return raw, ctx.Err()
 		}
 	}
 
-	if failed != nil {
-		return nil, failed
+	if scanErr != nil {
+		return nil, scanErr
 	}
 
 	return nil, err
 }
 
-// read returns the content of file if it is intact for name.
-func (d *Directory) read(file, name string) ([]byte, error) {
-	n, err := delta.ParseName(name)
+// readIntact returns the content of the file fileName if it is an intact copy of contentName.
+func (d *Directory) readIntact(fileName, contentName string) ([]byte, error) {
+	parsedName, err := delta.ParseName(contentName)
 	if err != nil {
 		return nil, err
 	}
 
-	raw, err := readRegular(filepath.Join(d.path, file), n.MaxBytes())
+	raw, err := readRegularFile(filepath.Join(d.path, fileName), parsedName.MaxBytes())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, ErrMissing
 	} else if err != nil {
 		return nil, err
 	}
 
-	// A file of another format version is intact. Its parser names both versions and the remedy.
-	if err := delta.CheckFile(name, raw); err != nil && !trust.IsUnsupportedVersion(err) {
+	// A file with a different format version counts as intact. Its parser will report both versions
+	// and the remedy.
+	if err := delta.CheckFile(contentName, raw); err != nil && !trust.IsUnsupportedVersion(err) {
 		return nil, fmt.Errorf("%w: it is incomplete or damaged", ErrMissing)
 	}
 
 	return raw, nil
 }
 
-// readRegular reads a regular file of at most limit bytes. Anything else is ErrMissing. It follows
-// no link, and a FIFO cannot block it.
-func readRegular(path string, limit int) ([]byte, error) {
+// readRegularFile reads a regular file of at most limit bytes. It returns ErrMissing for anything
+// else. It does not follow links, and a FIFO cannot block it.
+func readRegularFile(path string, limit int) ([]byte, error) {
 	info, err := os.Lstat(path)
 	if err != nil {
 		return nil, err
@@ -145,55 +149,56 @@ func readRegular(path string, limit int) ([]byte, error) {
 	}
 	defer f.Close()
 
-	opened, err := f.Stat()
+	openedInfo, err := f.Stat()
 	if err != nil {
 		return nil, err
 	}
 
-	if !opened.Mode().IsRegular() || !os.SameFile(info, opened) {
+	if !openedInfo.Mode().IsRegular() || !os.SameFile(info, openedInfo) {
 		return nil, ErrMissing
 	}
 
 	raw := make([]byte, info.Size())
 	n, err := io.ReadFull(f, raw)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		err = nil // the check of the content tells
+		err = nil // the content check detects a short file
 	}
 
 	return raw[:n], err
 }
 
-// contentOf returns the name of the file that file is, or is a copy of. ok is false for the pointer
-// and for foreign names.
-func contentOf(file string) (n delta.Name, ok bool) {
-	if rest, isCopy := strings.CutPrefix(file, copyPrefix); isCopy {
+// parseContentName parses fileName after removing any copy prefix. ok is false for the pointer and
+// for names that do not belong to the format.
+func parseContentName(fileName string) (n delta.Name, ok bool) {
+	if rest, isCopy := strings.CutPrefix(fileName, copyPrefix); isCopy {
 		number, name, _ := strings.Cut(rest, "-")
-		file = name
+		fileName = name
 		if number == "" || len(number) > 20 || strings.Trim(number, "0123456789") != "" {
 			return n, false
 		}
 	}
 
-	n, err := delta.ParseName(file)
+	n, err := delta.ParseName(fileName)
 	return n, err == nil && n.Kind != delta.KindPointer
 }
 
-// list brings files and copies up to date. The caller holds mu.
-func (d *Directory) list(ctx context.Context) error {
+// scan lists the directory and brings files and copiesByContentName up to date. The caller holds
+// mu.
+func (d *Directory) scan(ctx context.Context) error {
 	dir, err := os.OpenFile(d.path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return err
 	}
 	defer dir.Close()
 
-	d.lists++
+	d.scanCount++
 	now := time.Now()
 	for err == nil {
 		var entries []fs.DirEntry
 		entries, err = dir.ReadDir(1024)
 		for _, e := range entries {
 			if e.Type().IsRegular() {
-				d.note(e.Name(), now)
+				d.recordFile(e.Name(), now)
 			}
 		}
 
@@ -206,38 +211,38 @@ func (d *Directory) list(ctx context.Context) error {
 		return err
 	}
 
-	for file, f := range d.files {
-		if f.seen == d.lists {
+	for fileName, f := range d.files {
+		if f.lastSeenScan == d.scanCount {
 			continue
 		}
 
-		delete(d.files, file)
-		d.copies[f.name] = slices.DeleteFunc(d.copies[f.name], func(c *listed) bool { return c == f })
-		if len(d.copies[f.name]) == 0 {
-			delete(d.copies, f.name)
+		delete(d.files, fileName)
+		d.copiesByContentName[f.contentName] = slices.DeleteFunc(d.copiesByContentName[f.contentName], func(c *listedFile) bool { return c == f })
+		if len(d.copiesByContentName[f.contentName]) == 0 {
+			delete(d.copiesByContentName, f.contentName)
 		}
 	}
 
 	return nil
 }
 
-// note records that the directory has a file.
-func (d *Directory) note(file string, now time.Time) {
-	if f := d.files[file]; f != nil {
-		f.seen = d.lists
+// recordFile records that the directory has a file.
+func (d *Directory) recordFile(fileName string, now time.Time) {
+	if f := d.files[fileName]; f != nil {
+		f.lastSeenScan = d.scanCount
 		return
 	}
 
-	n, ok := contentOf(file)
-	if !ok || len(d.files) >= maxListed {
+	n, ok := parseContentName(fileName)
+	if !ok || len(d.files) >= maxListedFiles {
 		return
 	}
 
-	f := &listed{file: file, name: n.String(), arrived: now, seen: d.lists, pending: n.Kind == delta.KindBase}
-	d.files[file] = f
-	d.copies[f.name] = append(d.copies[f.name], f)
-	if d.lists > 1 {
-		d.arrived = now
+	f := &listedFile{fileName: fileName, contentName: n.String(), arrivedAt: now, lastSeenScan: d.scanCount, isPending: n.Kind == delta.KindBase}
+	d.files[fileName] = f
+	d.copiesByContentName[f.contentName] = append(d.copiesByContentName[f.contentName], f)
+	if d.scanCount > 1 {
+		d.lastArrivalAt = now
 	}
 }
 
@@ -246,37 +251,37 @@ func (d *Directory) newestBase(ctx context.Context) (*delta.Manifest, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	if err := d.list(ctx); err != nil {
+	if err := d.scan(ctx); err != nil {
 		return nil, err
 	}
 
-	if d.base != nil && d.copies[d.base.Name()] == nil { // such as on another memory stick
+	if d.base != nil && d.copiesByContentName[d.base.Name()] == nil { // The base has gone, for example because the memory stick was swapped.
 		d.base = nil
 		for _, f := range d.files {
-			f.pending = strings.HasSuffix(f.name, ".base")
+			f.isPending = strings.HasSuffix(f.contentName, ".base")
 		}
 	}
 
-	var best *delta.Manifest
-	var failure error
+	var newest *delta.Manifest
+	var readErr error
 	for _, f := range d.files {
-		if !f.pending || ctx.Err() != nil {
+		if !f.isPending || ctx.Err() != nil {
 			continue
 		}
 
-		if m, err := d.readBase(f); m != nil && later(m, best) {
-			best = m
+		if m, err := d.readBase(f); m != nil && isNewerBase(m, newest) {
+			newest = m
 		} else if trust.IsUnsupportedVersion(err) {
-			d.unsupported = err
+			d.unsupportedVersionErr = err
 		} else if err != nil && !errors.Is(err, ErrMissing) {
-			failure = err
+			readErr = err
 		}
 	}
 
-	if best != nil && (later(best, d.base) || time.Since(d.baseAt) >= baseTenure) {
-		d.base = best
-		d.unsupported = nil
-		d.baseAt = time.Now()
+	if newest != nil && (isNewerBase(newest, d.base) || time.Since(d.baseChosenAt) >= baseHoldTime) {
+		d.base = newest
+		d.unsupportedVersionErr = nil
+		d.baseChosenAt = time.Now()
 	}
 
 	if d.base == nil {
@@ -284,12 +289,12 @@ func (d *Directory) newestBase(ctx context.Context) (*delta.Manifest, error) {
 			return nil, err
 		}
 
-		if failure != nil {
-			return nil, failure
+		if readErr != nil {
+			return nil, readErr
 		}
 
-		if d.unsupported != nil {
-			return nil, d.unsupported
+		if d.unsupportedVersionErr != nil {
+			return nil, d.unsupportedVersionErr
 		}
 
 		return nil, fmt.Errorf("%w: the directory has no intact base", ErrMissing)
@@ -298,29 +303,29 @@ func (d *Directory) newestBase(ctx context.Context) (*delta.Manifest, error) {
 	return d.base, nil
 }
 
-// readBase reads a pending base, unless it was damaged and has not changed since.
-func (d *Directory) readBase(f *listed) (*delta.Manifest, error) {
-	info, err := os.Lstat(filepath.Join(d.path, f.file))
-	if err != nil || (f.failed != nil && info.Size() == f.failed.Size() && info.ModTime().Equal(f.failed.ModTime())) {
+// readBase reads a pending base, unless it was corrupt and has not changed since.
+func (d *Directory) readBase(f *listedFile) (*delta.Manifest, error) {
+	info, err := os.Lstat(filepath.Join(d.path, f.fileName))
+	if err != nil || (f.infoAtFailure != nil && info.Size() == f.infoAtFailure.Size() && info.ModTime().Equal(f.infoAtFailure.ModTime())) {
 		return nil, ErrMissing
 	}
 
-	raw, err := d.read(f.file, f.name)
+	raw, err := d.readIntact(f.fileName, f.contentName)
 	if errors.Is(err, ErrMissing) {
-		f.failed = info
+		f.infoAtFailure = info
 	}
 
 	if err != nil {
 		return nil, err
 	}
 
-	f.pending = false
-	f.failed = nil
+	f.isPending = false
+	f.infoAtFailure = nil
 	return delta.ReadManifest(raw)
 }
 
-// later reports whether base a claims to be newer than b, which may be nil.
-func later(a, b *delta.Manifest) bool {
+// isNewerBase reports whether base a claims to be newer than b, which may be nil.
+func isNewerBase(a, b *delta.Manifest) bool {
 	switch {
 	case b == nil:
 		return true

@@ -46,7 +46,7 @@ func TestDirectoryReadsOnlyIntactRegularFiles(t *testing.T) {
 			}
 		}
 
-		d := Dir(dir)
+		d := NewDirectory(dir)
 		for _, wanted := range []string{name, delta.PointerName} {
 			if _, err := d.Fetch(t.Context(), wanted); !errors.Is(err, ErrMissing) {
 				t.Errorf("%s: Fetch(%s) = %v, want ErrMissing", what, wanted, err)
@@ -62,7 +62,7 @@ func TestDirectoryReadsOnlyIntactRegularFiles(t *testing.T) {
 		}
 	}
 
-	if got, err := Dir(t.TempDir()).Fetch(t.Context(), "../"+name); err == nil {
+	if got, err := NewDirectory(t.TempDir()).Fetch(t.Context(), "../"+name); err == nil {
 		t.Errorf("Fetch(a path) = %q", got)
 	}
 }
@@ -76,7 +76,7 @@ func TestFilesWithinAMissingSubtreeAreNeeded(t *testing.T) {
 		return n
 	}
 
-	n := needs{gaps: []delta.Name{subtree("310000", 4, 1)}}
+	n := neededFiles{missingSubtrees: []delta.Name{subtree("310000", 4, 1)}}
 	for name, want := range map[delta.Name]bool{
 		subtree("310000", 4, 1):    true,
 		subtree("310000", 0, 16):   true,
@@ -86,7 +86,7 @@ func TestFilesWithinAMissingSubtreeAreNeeded(t *testing.T) {
 		subtree("330000", 0, 16):   false,
 		{Kind: delta.KindDocument}: false,
 	} {
-		if got := n.has(name.String()); got != want {
+		if got := n.contains(name.String()); got != want {
 			t.Errorf("has(%s) = %v, want %v", name, got, want)
 		}
 	}
@@ -95,7 +95,7 @@ func TestFilesWithinAMissingSubtreeAreNeeded(t *testing.T) {
 func FuzzNameInADirectory(f *testing.F) {
 	f.Add("again-17-" + delta.BaseName(delta.Series{1}, 2))
 	f.Fuzz(func(t *testing.T, file string) {
-		n, ok := contentOf(file)
+		n, ok := parseContentName(file)
 		if ok && (filepath.Base(file) != file || !bytes.HasSuffix([]byte(file), []byte(n.String()))) {
 			t.Errorf("contentOf(%q) = %s", file, n)
 		}

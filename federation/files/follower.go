@@ -18,13 +18,13 @@ import (
 	"github.com/cenkalti/backoff/v5"
 )
 
-// A Registry accepts what a Follower fetches. The methods without a comment are those of
+// A Registry accepts what a Follower fetches. The methods without a comment are documented in
 // federation.Registry. It must be safe for concurrent use. If it is also a TruncationImporter, it
 // gets the truncated events.
 type Registry interface {
 	View() *registry.View
-	NationalChain(from uint64, maxBytes int) ([][]byte, error)
-	Subtree(p trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error)
+	NationalChain(firstSequence uint64, maxBytes int) ([][]byte, error)
+	Subtree(province trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error)
 
 	AcceptNational(ctx context.Context, chain [][]byte) error
 	AcceptUpdate(ctx context.Context, update registry.Update) error
@@ -34,32 +34,32 @@ type Registry interface {
 
 // FollowerConfig holds the settings and dependencies of a Follower.
 type FollowerConfig struct {
-	Sources  []Source // at least one
-	Registry Registry
-	Pin      trust.Digest     // of the national list with which an empty registry starts
-	Clock    func() time.Time // nil means time.Now
-	Logger   *slog.Logger     // nil discards
+	Sources      []Source // at least one
+	Registry     Registry
+	PinnedDigest trust.Digest     // digest of the national list with which an empty registry starts
+	Clock        func() time.Time // nil means time.Now
+	Logger       *slog.Logger     // nil discards log output
 }
 
 // A Follower keeps a registry up to date with its sources. It reads the deltas of all sources at
 // once and takes each change from the first that delivers it, so a dead, stale or lying source
-// holds up nothing. It keeps no state of its own: after a restart it compares a base with the
+// causes no delay. It keeps no state of its own: after a restart it compares a base with the
 // registry. Run and Once must not overlap. Status is safe for concurrent use.
 type Follower struct {
 	cfg FollowerConfig
 
-	mu        sync.Mutex // also guards the fields of upstreams, provinces and offers that say so
-	upstreams []*upstream
-	provinces map[trust.Province]*province
-	loaded    bool
-	synced    time.Time
-	confirmed time.Time
+	mu          sync.Mutex // mu also guards the fields of upstream, provinceSync and offer that are marked as guarded by it.
+	upstreams   []*upstream
+	provinces   map[trust.Province]*provinceSync
+	isLoaded    bool
+	syncedAt    time.Time
+	confirmedAt time.Time
 }
 
-// maxFetching is how many provinces fetch parts at a time. Each holds a trust list and a run of
-// leaves in memory. The sources share them out, with at least one for each, so that one that stalls
-// cannot take those of the others.
-const maxFetching = 3
+// maxFetchingProvinces is the number of provinces that may fetch parts at a time. Each holds a
+// trust list and a run of leaves in memory. The slots are divided among the sources, with at least
+// one for each, so that a stalled source cannot use up the slots of the others.
+const maxFetchingProvinces = 3
 
 // NewFollower returns a Follower. It fails if cfg has no source.
 func NewFollower(cfg FollowerConfig) (*Follower, error) {
@@ -72,12 +72,12 @@ func NewFollower(cfg FollowerConfig) (*Follower, error) {
 	}
 
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	f := &Follower{cfg: cfg, provinces: map[trust.Province]*province{}}
-	for _, s := range cfg.Sources {
-		slots := make(chan struct{}, (maxFetching+len(cfg.Sources)-1)/len(cfg.Sources))
+	f := &Follower{cfg: cfg, provinces: map[trust.Province]*provinceSync{}}
+	for _, source := range cfg.Sources {
+		slots := make(chan struct{}, (maxFetchingProvinces+len(cfg.Sources)-1)/len(cfg.Sources))
 		f.upstreams = append(f.upstreams, &upstream{
 			Follower: f,
-			source:   s,
+			source:   source,
 			slots:    slots,
 			offers:   map[trust.Province]*offer{},
 		})
@@ -86,15 +86,15 @@ func NewFollower(cfg FollowerConfig) (*Follower, error) {
 	return f, nil
 }
 
-// Run follows the sources until ctx ends, and then returns nil. It retries after every error, and
-// reports errors in Status.
+// Run follows the sources until ctx is done, and then returns nil. It retries after every error,
+// and reports errors in Status.
 func (f *Follower) Run(ctx context.Context) error {
 	var group sync.WaitGroup
 	for _, u := range f.upstreams {
 		group.Go(func() {
 			u.follow(ctx, func() {
-				for _, p := range f.idleProvinces() {
-					group.Go(func() { p.work(ctx, true) })
+				for _, p := range f.claimIdleProvinces() {
+					group.Go(func() { p.processOffers(ctx, true) })
 				}
 			})
 		})
@@ -104,31 +104,32 @@ func (f *Follower) Run(ctx context.Context) error {
 	return nil
 }
 
-// Once accepts what each source has now, and waits for no new file. It returns nil if the registry
-// then holds all that one of them offers.
-func (f *Follower) Once(ctx context.Context) error {
-	var failures []error
+// SyncOnce accepts what each source has now, without waiting for new files. It returns nil if the
+// registry then holds everything that at least one source offers.
+func (f *Follower) SyncOnce(ctx context.Context) error {
+	var errs []error
 	for _, u := range f.upstreams {
-		if err := u.once(ctx); err != nil {
-			failures = append(failures, fmt.Errorf("following %s: %w", u.source, err))
+		if err := u.syncOnce(ctx); err != nil {
+			errs = append(errs, fmt.Errorf("following %s: %w", u.source, err))
 		}
 	}
 
-	if len(failures) < len(f.upstreams) {
+	if len(errs) < len(f.upstreams) {
 		return ctx.Err()
 	}
 
-	return errors.Join(failures...)
+	return errors.Join(errs...)
 }
 
-// idleProvinces returns the provinces that have work but no worker. The caller must call work for each.
-func (f *Follower) idleProvinces() (idle []*province) {
+// claimIdleProvinces returns the provinces that have work but no worker, and marks them as having
+// one. The caller must call processOffers for each.
+func (f *Follower) claimIdleProvinces() (idle []*provinceSync) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
 	for _, p := range f.provinces {
-		if o, _ := p.next(); o != nil && !p.working {
-			p.working = true
+		if o, _ := p.nextOffer(); o != nil && !p.hasWorker {
+			p.hasWorker = true
 			idle = append(idle, p)
 		}
 	}
@@ -136,46 +137,48 @@ func (f *Follower) idleProvinces() (idle []*province) {
 	return idle
 }
 
-// drain tries each waiting offer once.
-func (f *Follower) drain(ctx context.Context) {
+// tryPendingOffers tries each waiting offer once.
+func (f *Follower) tryPendingOffers(ctx context.Context) {
 	var group sync.WaitGroup
-	for _, p := range f.idleProvinces() {
-		group.Go(func() { p.work(ctx, false) })
+	for _, p := range f.claimIdleProvinces() {
+		group.Go(func() { p.processOffers(ctx, false) })
 	}
 
 	group.Wait()
 }
 
-// The bounds of the wait after a failure. The lower one is also how often a directory is read.
+// These constants bound the delay after a failure. minRetryDelay is also the interval at which a
+// directory is polled.
 const (
-	minRetry   = 200 * time.Millisecond
-	cheapRetry = 2 * time.Second
-	maxRetry   = 30 * time.Second
+	minRetryDelay      = 200 * time.Millisecond
+	maxCheapRetryDelay = 2 * time.Second
+	maxRetryDelay      = 30 * time.Second
 )
 
-// A retry records the failures of some work. The zero value means that the work has not failed.
-type retry struct {
-	err    error
-	since  time.Time     // of the first failure in a row, by the follower's clock
-	at     time.Time     // of the next attempt
-	delay  time.Duration // the last of pauses
-	pauses backoff.BackOff
+// A retryState records the failures of some work. The zero value means that the work has not
+// failed.
+type retryState struct {
+	err           error
+	firstFailedAt time.Time // start of the current run of failures, by the follower's clock
+	nextAttemptAt time.Time
+	lastDelay     time.Duration // the last value returned by backoff
+	backoff       backoff.BackOff
 }
 
-// failed schedules the next attempt. Cheap work is repeated soon, and costly work takes at most
-// about a tenth of the time. It reports whether the failure is new.
-func (r *retry) failed(err error, began, now time.Time) (first bool) {
-	if first = r.err == nil; first {
-		r.since = now
-		r.pauses = delay.NewBackoff(minRetry, cheapRetry)
+// recordFailure schedules the next attempt. Cheap work is repeated soon, and costly work takes at
+// most about a tenth of the time. It reports whether the failure is new.
+func (r *retryState) recordFailure(err error, startedAt, now time.Time) (isFirstFailure bool) {
+	if isFirstFailure = r.err == nil; isFirstFailure {
+		r.firstFailedAt = now
+		r.backoff = delay.NewBackoff(minRetryDelay, maxCheapRetryDelay)
 	}
 
 	r.err = err
-	r.delay = r.pauses.NextBackOff()
-	r.at = time.Now().Add(r.delay)
-	if !first {
-		r.at = time.Now().Add(min(max(r.delay, 10*time.Since(began)), maxRetry))
+	r.lastDelay = r.backoff.NextBackOff()
+	r.nextAttemptAt = time.Now().Add(r.lastDelay)
+	if !isFirstFailure {
+		r.nextAttemptAt = time.Now().Add(min(max(r.lastDelay, 10*time.Since(startedAt)), maxRetryDelay))
 	}
 
-	return first
+	return isFirstFailure
 }

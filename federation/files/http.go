@@ -17,8 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust/offline/delta"
 )
 
-// Path is where nodes and mirrors serve the files.
-const Path = "/v1/files/"
+// URLPath is where nodes and mirrors serve the files.
+const URLPath = "/v1/files/"
 
 // NotFreshHeader is present in the responses of a node or mirror that is not ready or is cut off.
 const NotFreshHeader = "Hutong-Not-Fresh"
@@ -27,28 +27,29 @@ const NotFreshHeader = "Hutong-Not-Fresh"
 const MediaType = "application/octet-stream"
 
 const (
-	// A response must deliver stallBytes in each stallTimeout, which exceeds maxWait.
-	stallTimeout = maxWait + 10*time.Second
-	stallBytes   = 64 << 10
+	// A response must deliver minProgressBytes in each stallTimeout, which exceeds
+	// stateWaitTimeout.
+	stallTimeout     = stateWaitTimeout + 10*time.Second
+	minProgressBytes = 64 << 10
 
-	// A request that meets a rate limit is repeated rateRetries times, rateDelay apart.
-	rateRetries = 8
-	rateDelay   = 250 * time.Millisecond
+	// A rate-limited request is retried up to maxRateLimitRetries times, rateLimitDelay apart.
+	maxRateLimitRetries = 8
+	rateLimitDelay      = 250 * time.Millisecond
 )
 
 var errStalled = errors.New("the upstream answers too slowly")
 
 type httpSource struct {
-	base, token string
-	client      http.Client
-	last        atomic.Pointer[answer] // of the last response that came from no cache
+	baseURL, token string
+	client         http.Client
+	lastInfo       atomic.Pointer[publisherInfo] // from the last response that was not served by a cache
 }
 
-// HTTP returns the Source at an address such as https://node.example:8100. client may be nil; its
-// timeout is not used, and redirects are not followed. token may be empty.
-func HTTP(base string, client *http.Client, token string) Source {
-	s := &httpSource{base: strings.TrimRight(base, "/"), token: token}
-	s.last.Store(new(answer))
+// NewHTTPSource returns the Source at an address such as https://node.example:8100. client may be
+// nil; its timeout is not used, and redirects are not followed. token may be empty.
+func NewHTTPSource(baseURL string, client *http.Client, token string) Source {
+	s := &httpSource{baseURL: strings.TrimRight(baseURL, "/"), token: token}
+	s.lastInfo.Store(new(publisherInfo))
 	if client != nil {
 		s.client.Transport = client.Transport
 	}
@@ -58,7 +59,7 @@ func HTTP(base string, client *http.Client, token string) Source {
 }
 
 func (s *httpSource) String() string {
-	u, err := url.Parse(s.base)
+	u, err := url.Parse(s.baseURL)
 	if err != nil {
 		return "a malformed address"
 	}
@@ -66,21 +67,21 @@ func (s *httpSource) String() string {
 	return u.Redacted()
 }
 
-func (s *httpSource) lastAnswer() answer { return *s.last.Load() }
+func (s *httpSource) lastPublisherInfo() publisherInfo { return *s.lastInfo.Load() }
 
 func (s *httpSource) Fetch(ctx context.Context, name string) ([]byte, error) {
-	n, err := delta.ParseName(name)
+	parsedName, err := delta.ParseName(name)
 	if err != nil {
 		return nil, err
 	}
 
 	for attempt := 0; ; attempt++ {
-		raw, status, err := s.get(ctx, n)
+		raw, status, err := s.get(ctx, parsedName)
 		switch {
 		case err != nil || status == http.StatusOK:
 			return raw, err
 		case status == http.StatusNoContent:
-			return nil, ErrNotYet
+			return nil, ErrNoNewDelta
 		case status == http.StatusNotFound:
 			return nil, ErrMissing
 		case status == http.StatusUnauthorized || status == http.StatusForbidden:
@@ -88,20 +89,20 @@ func (s *httpSource) Fetch(ctx context.Context, name string) ([]byte, error) {
 				"status %d: the upstream must list this address in api.allow, and also in api.followers unless it gets a token",
 				status,
 			)
-		case status != http.StatusTooManyRequests || attempt == rateRetries || delay.Sleep(ctx, rateDelay) != nil:
+		case status != http.StatusTooManyRequests || attempt == maxRateLimitRetries || delay.Sleep(ctx, rateLimitDelay) != nil:
 			return nil, fmt.Errorf("status %d (%s)", status, http.StatusText(status))
 		}
 	}
 }
 
-func (s *httpSource) get(ctx context.Context, n delta.Name) (raw []byte, status int, err error) {
+func (s *httpSource) get(ctx context.Context, name delta.Name) (raw []byte, status int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
-	stall := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })
-	defer stall.Stop()
+	stallTimer := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })
+	defer stallTimer.Stop()
 
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.base+Path+n.String(), nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.baseURL+URLPath+name.String(), nil)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -112,8 +113,8 @@ func (s *httpSource) get(ctx context.Context, n delta.Name) (raw []byte, status 
 	}
 
 	response, err := s.client.Do(request)
-	if failed, ok := errors.AsType[*url.Error](err); ok {
-		err = failed.Err // the caller names the file
+	if urlErr, ok := errors.AsType[*url.Error](err); ok {
+		err = urlErr.Err // the caller names the file
 	}
 
 	if err != nil {
@@ -124,25 +125,25 @@ func (s *httpSource) get(ctx context.Context, n delta.Name) (raw []byte, status 
 
 	if response.Header.Get("Age") == "" { // not from a cache
 		date, _ := http.ParseTime(response.Header.Get("Date")) // zero if absent
-		s.last.Store(&answer{date, response.Header.Get(NotFreshHeader) != ""})
+		s.lastInfo.Store(&publisherInfo{date, response.Header.Get(NotFreshHeader) != ""})
 	}
 
 	if response.StatusCode != http.StatusOK {
-		_, _ = io.CopyN(io.Discard, response.Body, 4<<10) // keeps the connection
+		_, _ = io.CopyN(io.Discard, response.Body, 4<<10) // lets the connection be reused
 		return nil, response.StatusCode, nil
 	}
 
-	for len(raw) <= n.MaxBytes() {
-		chunk, err := io.ReadAll(io.LimitReader(response.Body, stallBytes))
+	for len(raw) <= name.MaxBytes() {
+		chunk, err := io.ReadAll(io.LimitReader(response.Body, minProgressBytes))
 		raw = append(raw, chunk...)
-		if err != nil || len(chunk) < stallBytes {
+		if err != nil || len(chunk) < minProgressBytes {
 			return raw, http.StatusOK, err
 		}
 
-		stall.Reset(stallTimeout)
+		stallTimer.Reset(stallTimeout)
 	}
 
-	return nil, 0, fmt.Errorf("%w: more than %d bytes", errDamaged, n.MaxBytes())
+	return nil, 0, fmt.Errorf("%w: more than %d bytes", errCorrupt, name.MaxBytes())
 }
 
 // ServeHTTP serves the file that the last element of the path names, to anybody.
@@ -156,9 +157,9 @@ func (p *Publisher) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	switch {
 	case err == nil:
-		SetHeader(w.Header(), name, len(raw))
+		SetResponseHeaders(w.Header(), name, len(raw))
 		_, _ = w.Write(raw)
-	case errors.Is(err, ErrNotYet):
+	case errors.Is(err, ErrNoNewDelta):
 		w.WriteHeader(http.StatusNoContent)
 	case errors.Is(err, ErrMissing) || name.Kind == 0:
 		w.WriteHeader(http.StatusNotFound)
@@ -167,8 +168,8 @@ func (p *Publisher) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// SetHeader sets the header of a response with a file of size bytes.
-func SetHeader(h http.Header, name delta.Name, size int) {
+// SetResponseHeaders sets the headers for a response that carries a file of size bytes.
+func SetResponseHeaders(h http.Header, name delta.Name, size int) {
 	h.Set("Content-Type", MediaType)
 	h.Set("Content-Length", strconv.Itoa(size))
 	h.Set("Cache-Control", "max-age=31536000, immutable")

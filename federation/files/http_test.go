@@ -49,7 +49,7 @@ func TestEndlessResponsesEnd(t *testing.T) {
 				return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(body)}, nil
 			})}
 
-			raw, err := files.HTTP(
+			raw, err := files.NewHTTPSource(
 				"https://upstream.example",
 				client,
 				"",
@@ -94,7 +94,7 @@ func TestStatusesOfAnUpstream(t *testing.T) {
 				return response, nil
 			})}
 
-			_, err := files.HTTP("https://upstream.example/", client, "secret").Fetch(t.Context(), name)
+			_, err := files.NewHTTPSource("https://upstream.example/", client, "secret").Fetch(t.Context(), name)
 			if (err == nil) != (test.want == "") || (err != nil && !strings.Contains(err.Error(), test.want)) {
 				t.Errorf("%v: Fetch() = %v, want %q", test.statuses, err, test.want)
 			}

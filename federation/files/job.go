@@ -15,148 +15,149 @@ import (
 // A job is one attempt to accept what one source offers for a province. It is also the Source of
 // that attempt's parts.
 type job struct {
-	*province
-	from           *upstream
+	*provinceSync
+	upstream       *upstream
 	hasAlternative bool // another source could do the job
 
-	began    time.Time // without the wait for a slot
-	fetching bool      // it has one of upstream.slots
-	waited   time.Duration
-	slow     bool // the source has exceeded the timeout, or had no free slot in time
+	startedAt     time.Time // excludes the wait for a slot
+	holdsSlot     bool      // see upstream.slots
+	fetchDuration time.Duration
+	isSlow        bool // the source has exceeded the timeout, or had no free slot in time
 
-	seen *registry.Province // see held
+	lastStoredState *registry.Province // see storedState
 
 	*step
-	update registry.Update // the head of step, with its list if the registry lacks it
+	update registry.Update // the step's head, with its trust list if the registry is missing it
 }
 
 func (j *job) run(ctx context.Context, steps []*step) (err error) {
-	j.began = time.Now()
+	j.startedAt = time.Now()
 	for _, j.step = range steps {
-		err = j.accept(ctx)
-		if j.slow || ctx.Err() != nil {
+		err = j.acceptStep(ctx)
+		if j.isSlow || ctx.Err() != nil {
 			if err == nil {
 				err = ctx.Err()
 			}
 
 			if err == nil {
-				err = errSlow
+				err = errSourceSlow
 			}
 
 			break
 		}
 	}
 
-	if j.fetching {
-		<-j.from.slots
+	if j.holdsSlot {
+		<-j.upstream.slots
 	}
 
 	return err
 }
 
-func (j *job) String() string { return j.from.source.String() }
+func (j *job) String() string { return j.upstream.source.String() }
 
 // Fetch takes a slot before the first part. A job without parts thus never waits for a long
 // download of another province.
 func (j *job) Fetch(ctx context.Context, name string) ([]byte, error) {
-	if j.slow {
-		return nil, errSlow
+	if j.isSlow {
+		return nil, errSourceSlow
 	}
 
-	if !j.fetching {
-		var turnOver <-chan time.Time
+	if !j.holdsSlot {
+		var slotTimeout <-chan time.Time
 		if j.hasAlternative {
-			turnOver = time.After(minTimeout)
+			slotTimeout = time.After(minSourceTimeout)
 		}
 
 		select {
-		case j.from.slots <- struct{}{}:
-			j.fetching = true
-			j.began = time.Now()
-		case <-turnOver:
-			j.slow = true
-			return nil, errSlow
+		case j.upstream.slots <- struct{}{}:
+			j.holdsSlot = true
+			j.startedAt = time.Now()
+		case <-slotTimeout:
+			j.isSlow = true
+			return nil, errSourceSlow
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
 	}
 
 	if !j.hasAlternative {
-		return j.from.source.Fetch(ctx, name)
+		return j.upstream.source.Fetch(ctx, name)
 	}
 
-	began := time.Now()
-	ctx, cancel := context.WithTimeoutCause(ctx, j.timeout-j.waited, errSlow)
+	startedAt := time.Now()
+	ctx, cancel := context.WithTimeoutCause(ctx, j.timeout-j.fetchDuration, errSourceSlow)
 	defer cancel()
 
-	raw, err := j.from.source.Fetch(ctx, name)
-	j.waited += time.Since(began)
-	if err != nil && errors.Is(context.Cause(ctx), errSlow) {
-		j.slow = true
+	raw, err := j.upstream.source.Fetch(ctx, name)
+	j.fetchDuration += time.Since(startedAt)
+	if err != nil && errors.Is(context.Cause(ctx), errSourceSlow) {
+		j.isSlow = true
 	}
 
 	return raw, err
 }
 
-// held returns the registry's state of the province, or nil if the national list lacks it. A registry
-// that has stopped shows no province; held then returns the last state that the job has seen.
-func (j *job) held() *registry.Province {
-	j.seen = cmp.Or(j.cfg.Registry.View().Provinces[j.code], j.seen)
-	return j.seen
+// storedState returns the registry's state of the province, or nil if the province is not in the
+// national list. A registry that has stopped shows no provinces; storedState then returns the last
+// state that the job has seen.
+func (j *job) storedState() *registry.Province {
+	j.lastStoredState = cmp.Or(j.cfg.Registry.View().Provinces[j.province], j.lastStoredState)
+	return j.lastStoredState
 }
 
-// accept accepts the current step. An old head is no error.
-func (j *job) accept(ctx context.Context) error {
-	if j.step.err != nil {
-		return j.step.err
+// acceptStep accepts the current step. An old head is not an error.
+func (j *job) acceptStep(ctx context.Context) error {
+	if j.step.openErr != nil {
+		return j.step.openErr
 	}
 
 	view := j.cfg.Registry.View()
-	h := j.head
-	entry, held, err := view.Member(j.code)
+	newHead := j.head
+	entry, storedState, err := view.Member(j.province)
 	if err != nil {
 		return err
 	}
 
-	j.seen = held
-	j.update = registry.Update{Province: j.code, Head: h.Raw}
-	isHeld := held.Head != nil && held.Head.Digest == h.Digest
-	if held.MissingLog != nil && h.Epoch < entry.Epoch {
-		return j.stagePinned(ctx, held)
+	j.lastStoredState = storedState
+	j.update = registry.Update{Province: j.province, Head: newHead.Raw}
+	isStored := storedState.Head != nil && storedState.Head.Digest == newHead.Digest
+	if storedState.MissingLog != nil && newHead.Epoch < entry.Epoch {
+		return j.stagePinnedLog(ctx, storedState)
 	}
 
-	if (held.IsLocal && view.Recovery == nil) || h.Epoch < entry.Epoch {
+	if (storedState.IsLocal && view.Recovery == nil) || newHead.Epoch < entry.Epoch {
 		return nil
 	}
 
-	if !isHeld {
-		if j.update.VerifiedHead, err = h.Verify(entry, nil); err != nil {
+	if !isStored {
+		if j.update.VerifiedHead, err = newHead.Verify(entry, nil); err != nil {
 			return err
 		}
 	}
 
-	// A head must not count without the proof and the truncated events that come with it.
-	proof, err := j.fetchProof(ctx, held)
+	// A head must not take effect without the proof and the truncated events that come with it.
+	proof, err := j.fetchProof(ctx, storedState)
 	if err != nil {
 		return err
 	}
 
-	if err := j.importTruncated(ctx, held); err != nil {
+	if err := j.importTruncated(ctx, storedState); err != nil {
 		return err
 	}
 
 	switch {
-	case isHeld || held.Equivocation != nil || precedes(h, held.Head):
-	case h.CheckFollows(held.Head, entry, trust.TimeOf(j.cfg.Clock()), view.National.Policy) != nil:
-		err = j.cfg.Registry.AcceptUpdate(ctx, j.update) // it gives the reason, and records a contradiction
+	case isStored || storedState.Equivocation != nil || precedes(newHead, storedState.Head):
+	case newHead.CheckFollows(storedState.Head, entry, trust.TimeOf(j.cfg.Clock()), view.National.Policy) != nil:
+		err = j.cfg.Registry.AcceptUpdate(ctx, j.update) // The registry reports the reason and records any contradiction.
 	default:
-		if err = j.acceptHead(ctx, held); err == nil {
+		if err = j.acceptHead(ctx, storedState); err == nil {
 			j.resetTimeout()
-			err = j.importTruncated(ctx, j.held()) // the source's earlier report can go now
+			err = j.importTruncated(ctx, j.storedState()) // The source's earlier report can now be dropped.
 		}
 	}
 
-	if now := j.held().Head; proof != nil && now != nil && now.Epoch == h.Epoch { // no head is accepted after the proof
+	if currentHead := j.storedState().Head; proof != nil && currentHead != nil && currentHead.Epoch == newHead.Epoch { // no head is accepted after the proof
 		if proofErr := j.cfg.Registry.AcceptProof(ctx, *proof); proofErr != nil {
 			return proofErr
 		}
@@ -165,19 +166,19 @@ func (j *job) accept(ctx context.Context) error {
 	return err
 }
 
-// precedes reports whether h is an earlier head than held, which may be nil, and does not
+// precedes reports whether h is an earlier head than storedHead, which may be nil, and does not
 // contradict it.
-func precedes(h, held *head.Document) bool {
-	if held == nil || h.Epoch != held.Epoch || h.Sequence >= held.Sequence {
+func precedes(h, storedHead *head.Document) bool {
+	if storedHead == nil || h.Epoch != storedHead.Epoch || h.Sequence >= storedHead.Sequence {
 		return false
 	}
 
-	_, contradicts := head.Contradicts(h, held)
+	_, contradicts := head.Contradicts(h, storedHead)
 	return !contradicts
 }
 
-func (j *job) acceptHead(ctx context.Context, held *registry.Province) (err error) {
-	if held.List == nil || held.List.Digest != j.head.TrustList.Digest || held.ListKeysRevoked {
+func (j *job) acceptHead(ctx context.Context, storedState *registry.Province) (err error) {
+	if storedState.List == nil || storedState.List.Digest != j.head.TrustList.Digest || storedState.ListKeysRevoked {
 		if j.update.List, err = fetchDocument(ctx, j, j.TrustList); err != nil {
 			return err
 		}
@@ -187,8 +188,8 @@ func (j *job) acceptHead(ctx context.Context, held *registry.Province) (err erro
 }
 
 // fetchProof returns the step's proof of equivocation, or nil if there is none or the registry has one.
-func (j *job) fetchProof(ctx context.Context, held *registry.Province) (*evidence.Proof, error) {
-	if len(j.EquivocationProof) == 0 || held.Equivocation != nil || held.IsLocal {
+func (j *job) fetchProof(ctx context.Context, storedState *registry.Province) (*evidence.Proof, error) {
+	if len(j.EquivocationProof) == 0 || storedState.Equivocation != nil || storedState.IsLocal {
 		return nil, nil
 	}
 
@@ -202,8 +203,8 @@ func (j *job) fetchProof(ctx context.Context, held *registry.Province) (*evidenc
 		return nil, err
 	}
 
-	if len(file.Proofs) != 1 || file.Proofs[0].Province != j.code {
-		return nil, trust.Refuse(trust.Malformed, "evidence of %d proofs, want one about %s", len(file.Proofs), j.code)
+	if len(file.Proofs) != 1 || file.Proofs[0].Province != j.province {
+		return nil, trust.Refuse(trust.Malformed, "evidence of %d proofs, want one about %s", len(file.Proofs), j.province)
 	}
 
 	return &file.Proofs[0], nil

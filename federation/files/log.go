@@ -12,16 +12,16 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// stageBytes is the size from which fetched leaves are staged.
-const stageBytes = 4 << 20
+// stageThresholdBytes is the size at which fetched leaves are staged.
+const stageThresholdBytes = 4 << 20
 
-// acceptLog accepts the head with the leaves that the registry lacks.
+// acceptLog accepts the head with the leaves that the registry is missing.
 func (j *job) acceptLog(ctx context.Context) error {
-	held := j.held()
-	if have := held.Log.Size; len(j.Leaves) > 0 && j.FirstNewLeaf <= have && have < j.head.Log.Size {
+	storedState := j.storedState()
+	if storedSize := storedState.Log.Size; len(j.Leaves) > 0 && j.FirstNewLeaf <= storedSize && storedSize < j.head.Log.Size {
 		update := j.update
-		update.FirstLeafIndex = have
-		update.Leaves = j.Leaves[have-j.FirstNewLeaf:]
+		update.FirstLeafIndex = storedSize
+		update.Leaves = j.Leaves[storedSize-j.FirstNewLeaf:]
 		if err := j.cfg.Registry.AcceptUpdate(ctx, update); refusalCode(err) != trust.RootMismatch {
 			return err
 		}
@@ -29,129 +29,130 @@ func (j *job) acceptLog(ctx context.Context) error {
 		// Subtrees tell whether the source or the province is at fault.
 	}
 
-	remote := j.remote()
-	if held.StagedLog.Size > held.Log.Size {
-		if err := j.extend(ctx, remote, held.StagedLog); refusalCode(err) != trust.RootMismatch {
+	remote := j.newRemoteLog()
+	if storedState.StagedLog.Size > storedState.Log.Size {
+		if err := j.extendLog(ctx, remote, storedState.StagedLog); refusalCode(err) != trust.RootMismatch {
 			return err
 		}
 
-		if err := j.cfg.Registry.StageLeaves(ctx, j.update); err != nil { // they belong to another log
+		if err := j.cfg.Registry.StageLeaves(ctx, j.update); err != nil { // The staged leaves belong to a different log, so drop them.
 			return err
 		}
 	}
 
-	err := j.extend(ctx, remote, held.Log)
-	if refusalCode(err) == trust.RootMismatch && held.Head != nil && !held.IsLocal && held.Head.Epoch == j.head.Epoch {
-		return errors.Join(j.proveFork(ctx, remote, held), err)
+	err := j.extendLog(ctx, remote, storedState.Log)
+	if refusalCode(err) == trust.RootMismatch && storedState.Head != nil && !storedState.IsLocal && storedState.Head.Epoch == j.head.Epoch {
+		return errors.Join(j.proveFork(ctx, remote, storedState), err)
 	}
 
 	return err
 }
 
-// extend fetches the leaves after have and accepts the head. The refusal is RootMismatch if have is
-// not the start of the head's log.
-func (j *job) extend(ctx context.Context, remote *remoteLog, have registry.LogInfo) error {
-	run := j.update
+// extendLog fetches the leaves that follow prefix and accepts the head. The refusal is RootMismatch
+// if the head's log does not start with prefix.
+func (j *job) extendLog(ctx context.Context, remote *remoteLog, prefix registry.LogInfo) error {
+	update := j.update
 	size := j.head.Log.Size
-	if run.FirstLeafIndex = min(have.Size, size); 0 < run.FirstLeafIndex && run.FirstLeafIndex < size {
-		before, err := remote.nodes(ctx).Tree(0, run.FirstLeafIndex)
+	if update.FirstLeafIndex = min(prefix.Size, size); 0 < update.FirstLeafIndex && update.FirstLeafIndex < size {
+		prefixTree, err := remote.subtreeRoots(ctx).Tree(0, update.FirstLeafIndex)
 		if err != nil {
 			return err
 		}
 
-		if before.Root() != have.Root {
+		if prefixTree.Root() != prefix.Root {
 			return trust.Refuse(trust.RootMismatch, "the log that head %d pins does not start with the %d held leaves",
-				j.head.Sequence, have.Size)
+				j.head.Sequence, prefix.Size)
 		}
 	}
 
-	if err := j.download(ctx, remote, &run); err != nil {
+	if err := j.downloadLeaves(ctx, remote, &update); err != nil {
 		return err
 	}
 
-	return j.cfg.Registry.AcceptUpdate(ctx, run)
+	return j.cfg.Registry.AcceptUpdate(ctx, update)
 }
 
-// download appends the leaves of the head's log from run.From on to run, and stages run whenever it
-// is large.
-func (j *job) download(ctx context.Context, remote *remoteLog, run *registry.Update) error {
-	from, to := run.FirstLeafIndex, j.head.Log.Size
-	for size := 0; from < to; {
-		leaves, err := remote.leavesFrom(ctx, from)
+// downloadLeaves appends the leaves of the head's log to update, starting at update.From, and
+// stages them whenever enough have accumulated.
+func (j *job) downloadLeaves(ctx context.Context, remote *remoteLog, update *registry.Update) error {
+	nextIndex, logSize := update.FirstLeafIndex, j.head.Log.Size
+	for pendingBytes := 0; nextIndex < logSize; {
+		leaves, err := remote.leavesFrom(ctx, nextIndex)
 		if err != nil {
-			return errors.Join(err, j.stage(ctx, run)) // the next attempt need not fetch them
+			return errors.Join(err, j.stageLeaves(ctx, update)) // Stage the leaves so far, so that the next attempt need not fetch them.
 		}
 
-		run.Leaves = append(run.Leaves, leaves...)
-		from = from + uint64(len(leaves))
-		size = size + leaves.TotalBytes()
+		update.Leaves = append(update.Leaves, leaves...)
+		nextIndex = nextIndex + uint64(len(leaves))
+		pendingBytes = pendingBytes + leaves.TotalBytes()
 		j.mu.Lock()
-		j.progress = &Progress{Province: j.code, Have: from, Of: to}
+		j.progress = &Progress{Province: j.province, FetchedLeaves: nextIndex, TotalLeaves: logSize}
 		j.mu.Unlock()
-		if size >= stageBytes {
-			if err := j.stage(ctx, run); err != nil {
+		if pendingBytes >= stageThresholdBytes {
+			if err := j.stageLeaves(ctx, update); err != nil {
 				return err
 			}
 
-			size = 0
+			pendingBytes = 0
 		}
 	}
 
 	return nil
 }
 
-// stage stages the leaves of run and removes them from it.
-func (j *job) stage(ctx context.Context, run *registry.Update) error {
-	if len(run.Leaves) == 0 {
+// stageLeaves stages the leaves of update and removes them from it.
+func (j *job) stageLeaves(ctx context.Context, update *registry.Update) error {
+	if len(update.Leaves) == 0 {
 		return nil
 	}
 
-	err := j.cfg.Registry.StageLeaves(ctx, *run)
-	run.FirstLeafIndex = run.FirstLeafIndex + uint64(len(run.Leaves))
-	run.Leaves = nil
+	err := j.cfg.Registry.StageLeaves(ctx, *update)
+	update.FirstLeafIndex = update.FirstLeafIndex + uint64(len(update.Leaves))
+	update.Leaves = nil
 	return err
 }
 
-// stagePinned completes the own log that the national list pins, if the log of the step's head begins
-// with it. That head is of an earlier epoch and is not verified: it only says where the leaves are.
-func (j *job) stagePinned(ctx context.Context, held *registry.Province) error {
-	remote := j.remote()
-	want := *held.MissingLog
-	if j.head.Log.Size < want.Size {
+// stagePinnedLog completes the local log that the national list pins, if the log of the step's head
+// begins with it. That head is of an earlier epoch and is not verified: it only says where the
+// leaves are.
+func (j *job) stagePinnedLog(ctx context.Context, storedState *registry.Province) error {
+	remote := j.newRemoteLog()
+	pinnedLog := *storedState.MissingLog
+	if j.head.Log.Size < pinnedLog.Size {
 		return nil
 	}
 
-	for size, root := range map[uint64]trust.Digest{held.Log.Size: held.Log.Root, want.Size: want.Root} {
-		if tree, err := remote.nodes(ctx).Tree(0, size); err != nil || tree.Root() != root {
+	for size, root := range map[uint64]trust.Digest{storedState.Log.Size: storedState.Log.Root, pinnedLog.Size: pinnedLog.Root} {
+		if tree, err := remote.subtreeRoots(ctx).Tree(0, size); err != nil || tree.Root() != root {
 			return err
 		}
 	}
 
-	for from := held.Log.Size; from < want.Size; {
-		leaves, err := remote.leavesFrom(ctx, from)
+	for nextIndex := storedState.Log.Size; nextIndex < pinnedLog.Size; {
+		leaves, err := remote.leavesFrom(ctx, nextIndex)
 		if err != nil {
 			return err
 		}
 
-		run := registry.Update{Province: j.code, FirstLeafIndex: from, Leaves: leaves[:min(uint64(len(leaves)), want.Size-from)]}
-		if err := j.cfg.Registry.StageLeaves(ctx, run); err != nil {
+		update := registry.Update{Province: j.province, FirstLeafIndex: nextIndex, Leaves: leaves[:min(uint64(len(leaves)), pinnedLog.Size-nextIndex)]}
+		if err := j.cfg.Registry.StageLeaves(ctx, update); err != nil {
 			return err
 		}
 
-		from += uint64(len(run.Leaves))
+		nextIndex += uint64(len(update.Leaves))
 	}
 
 	return nil
 }
 
-// proveFork finds the first leaf in which the head's log differs from the held one, and has the
+// proveFork finds the first leaf in which the head's log differs from the stored log, and has the
 // registry accept the proof.
-func (j *job) proveFork(ctx context.Context, remote *remoteLog, held *registry.Province) error {
-	log := held.Head.Log
-	ours := statuslog.LogSide{
+func (j *job) proveFork(ctx context.Context, remote *remoteLog, storedState *registry.Province) error {
+	log := storedState.Head.Log
+	localSide := statuslog.LogSide{
 		Log: log,
 		Leaf: func(index uint64) (none statuslog.Inclusion, _ error) {
-			s, err := j.cfg.Registry.Subtree(j.code, log.Size, 0, index, statuslog.MaxLeafBytes)
+			s, err := j.cfg.Registry.Subtree(j.province, log.Size, 0, index, statuslog.MaxLeafBytes)
 			if err != nil || s == nil {
 				return none, errors.Join(fmt.Errorf("reading leaf %d", index), err)
 			}
@@ -160,7 +161,7 @@ func (j *job) proveFork(ctx context.Context, remote *remoteLog, held *registry.P
 		},
 	}
 
-	theirs := statuslog.LogSide{
+	remoteSide := statuslog.LogSide{
 		Log: j.head.Log,
 		Leaf: func(index uint64) (none statuslog.Inclusion, _ error) {
 			leaves, err := remote.leavesFrom(ctx, index)
@@ -168,25 +169,25 @@ func (j *job) proveFork(ctx context.Context, remote *remoteLog, held *registry.P
 				return none, err
 			}
 
-			path, err := statuslog.SubtreePath(0, index, j.head.Log.Size, remote.nodes(ctx))
+			path, err := statuslog.SubtreePath(0, index, j.head.Log.Size, remote.subtreeRoots(ctx))
 			return statuslog.Inclusion{Leaf: leaves[0], Path: path}, err
 		},
 	}
 
-	fork, err := statuslog.FindFork(ours, theirs)
+	fork, err := statuslog.FindFork(localSide, remoteSide)
 	if err != nil || fork == nil {
 		return err
 	}
 
-	found := registry.Evidence{A: held.Head, B: j.head, Fork: fork}
-	if err := j.cfg.Registry.AcceptProof(ctx, found.Proof()); err != nil {
+	forkEvidence := registry.Evidence{A: storedState.Head, B: j.head, Fork: fork}
+	if err := j.cfg.Registry.AcceptProof(ctx, forkEvidence.Proof()); err != nil {
 		return err
 	}
 
 	return trust.Refuse(trust.Equivocation, "two logs differ in leaf %d", fork.Index)
 }
 
-// A remoteLog reads the log that a head pins from the subtrees of a source. All that it returns
+// A remoteLog reads the log that a head pins from the subtrees of a source. Everything it returns
 // belongs to that log.
 type remoteLog struct {
 	*job
@@ -198,20 +199,21 @@ type openSubtree struct {
 	file *delta.Subtree
 }
 
-func (j *job) remote() *remoteLog { return &remoteLog{job: j} }
+func (j *job) newRemoteLog() *remoteLog { return &remoteLog{job: j} }
 
-// descend follows the subtrees that contain a leaf, until one is at most of the given level or has
-// a file that reaches down to it. The file is nil in the first case.
-func (r *remoteLog) descend(ctx context.Context, leaf uint64, level int) (openSubtree, error) {
+// descend walks down the subtrees that contain a leaf. It stops at the first subtree that is at or
+// below the given level, or whose file reaches down to that level. In the first case the result's
+// file is nil.
+func (r *remoteLog) descend(ctx context.Context, leafIndex uint64, level int) (openSubtree, error) {
 	for depth, nodes := 0, r.edge; ; depth++ {
-		n := nodes[slices.IndexFunc(nodes, func(n statuslog.Node) bool { return leaf < end(n) })]
+		n := nodes[slices.IndexFunc(nodes, func(n statuslog.Node) bool { return leafIndex < subtreeEnd(n) })]
 		if int(n.Level) <= level {
 			return openSubtree{Node: n}, nil
 		}
 
 		if depth == len(r.path) || r.path[depth].Node != n {
-			name := delta.SubtreeName(r.code, n)
-			file, err := fetch(ctx, r, name, func(raw []byte) (*delta.Subtree, error) {
+			name := delta.SubtreeName(r.province, n)
+			file, err := fetchAndParse(ctx, r, name, func(raw []byte) (*delta.Subtree, error) {
 				return delta.ReadSubtree(n, raw)
 			})
 			if err != nil {
@@ -228,7 +230,7 @@ func (r *remoteLog) descend(ctx context.Context, leaf uint64, level int) (openSu
 	}
 }
 
-// leavesFrom returns at least one leaf from an index on, which must be in the log.
+// leavesFrom returns at least one leaf starting at index, which must be in the log.
 func (r *remoteLog) leavesFrom(ctx context.Context, index uint64) (delta.Leaves, error) {
 	s, err := r.descend(ctx, index, -1)
 	if err != nil {
@@ -238,8 +240,8 @@ func (r *remoteLog) leavesFrom(ctx context.Context, index uint64) (delta.Leaves,
 	return s.file.Leaves[index-s.Start():], nil
 }
 
-// nodes returns the roots of the log's perfect subtrees.
-func (r *remoteLog) nodes(ctx context.Context) statuslog.NodeLookup {
+// subtreeRoots returns the roots of the log's perfect subtrees.
+func (r *remoteLog) subtreeRoots(ctx context.Context) statuslog.NodeLookup {
 	return func(level uint, index uint64) (trust.Digest, error) {
 		s, err := r.descend(ctx, index<<level, int(level))
 		if err != nil || s.file == nil {

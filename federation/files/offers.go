@@ -16,69 +16,70 @@ import (
 )
 
 const (
-	// An offer has at most maxSteps steps, with inline leaves of together maxStepBytes.
+	// An offer has at most maxSteps steps, whose inline leaves total at most maxStepBytes.
 	maxSteps     = 16
 	maxStepBytes = 1 << 20
 
-	// minTimeout is how long one of several sources may take to deliver parts before another gets
-	// its turn.
-	minTimeout = 2 * time.Second
-	// maxTimeout bounds how long a source that stalls holds up a province.
-	maxTimeout = 4 * time.Minute
+	// minSourceTimeout is how long one of several sources may take to deliver parts before another
+	// gets its turn.
+	minSourceTimeout = 2 * time.Second
+	// maxSourceTimeout bounds how long a source that stalls holds up a province.
+	maxSourceTimeout = 4 * time.Minute
 )
 
-// errSlow ends the turn of a source.
-var errSlow = errors.New("another upstream gets its turn")
+// errSourceSlow ends the turn of a source.
+var errSourceSlow = errors.New("another upstream gets its turn")
 
 // A step is the entry of a province in one manifest, or in several that follow each other. It is
 // immutable.
 type step struct {
 	delta.Province
-	head *head.Document   // not verified
-	edge []statuslog.Node // of the log that head pins
-	err  error            // of delta.Province.Open; head is then nil
+	head    *head.Document   // not verified
+	edge    []statuslog.Node // the edge of the log that head pins
+	openErr error            // from delta.Province.ParseHead; if set, head is nil
 }
 
 func newStep(p delta.Province) *step {
 	s := &step{Province: p}
-	s.head, s.edge, s.err = p.ParseHead()
+	s.head, s.edge, s.openErr = p.ParseHead()
 	return s
 }
 
-// inline reports whether the step has all its new leaves.
-func (s *step) inline() bool {
-	return s.err == nil && s.FirstNewLeaf+uint64(len(s.Leaves)) == s.head.Log.Size
+// isInline reports whether the step carries all its new leaves inline.
+func (s *step) isInline() bool {
+	return s.openErr == nil && s.FirstNewLeaf+uint64(len(s.Leaves)) == s.head.Log.Size
 }
 
-// An offer is what one source has for one province and the registry may lack. Follower.mu guards it.
+// An offer is what one source has for one province that the registry may be missing. Follower.mu
+// guards it.
 type offer struct {
-	*province
-	from *upstream
-	// steps are the entries since the last base. The last one alone would not do: a directory has
-	// the subtrees only of some.
-	steps  []*step
-	bases  int        // counts the bases, each of which clears steps
-	trying bool       // a worker has taken earlier steps
-	tried  bool       // a worker has finished an attempt
-	issued trust.Time // of the newest head
-	retry
+	*provinceSync
+	upstream *upstream
+	// steps are the entries since the last base. Keeping only the last entry would not be enough,
+	// because a directory has the subtrees of only some entries.
+	steps              []*step
+	baseCount          int  // each base clears steps
+	isInProgress       bool // a worker has taken earlier steps
+	wasAttempted       bool // a worker has finished an attempt
+	newestHeadIssuedAt trust.Time
+	retryState
 }
 
-// add appends a step, and joins it with the last if both are inline.
-func (o *offer) add(s *step) {
-	if n := len(o.steps); n > 0 && s.inline() {
-		last := o.steps[n-1]
-		if last.inline() && last.head.Log.Size == s.FirstNewLeaf &&
-			last.head.Epoch == s.head.Epoch && last.Leaves.TotalBytes()+s.Leaves.TotalBytes() <= maxStepBytes {
-			joined := *s
-			joined.FirstNewLeaf = last.FirstNewLeaf
-			joined.Leaves = slices.Concat(last.Leaves, s.Leaves)
-			s = &joined
+// addStep appends a step, and merges it with the previous step if both are inline.
+func (o *offer) addStep(next *step) {
+	if n := len(o.steps); n > 0 && next.isInline() {
+		prev := o.steps[n-1]
+		if prev.isInline() && prev.head.Log.Size == next.FirstNewLeaf &&
+			prev.head.Epoch == next.head.Epoch && prev.Leaves.TotalBytes()+next.Leaves.TotalBytes() <= maxStepBytes {
+			merged := *next
+			merged.FirstNewLeaf = prev.FirstNewLeaf
+			merged.Leaves = slices.Concat(prev.Leaves, next.Leaves)
+			next = &merged
 			o.steps = o.steps[:n-1]
 		}
 	}
 
-	o.steps = append(o.steps, s)
+	o.steps = append(o.steps, next)
 	size := 0
 	for _, s := range o.steps {
 		size += s.Leaves.TotalBytes()
@@ -89,8 +90,8 @@ func (o *offer) add(s *step) {
 		o.steps = slices.Delete(o.steps, 1, 2)
 	}
 
-	if s.err == nil {
-		o.issued = s.head.Issued
+	if next.openErr == nil {
+		o.newestHeadIssuedAt = next.head.Issued
 	}
 
 	select {
@@ -99,75 +100,77 @@ func (o *offer) add(s *step) {
 	}
 }
 
-// A province has the offers of all sources for one province. At most one worker accepts them.
-type province struct {
+// A provinceSync holds the offers of all sources for one province. At most one worker processes
+// them at a time.
+type provinceSync struct {
 	*Follower
-	code trust.Province
-	wake chan struct{} // signals a new step
+	province trust.Province
+	wake     chan struct{} // signals a new step
 
 	// Guarded by Follower.mu.
-	offers   []*offer // in the order of their turns
-	working  bool
-	progress *Progress
+	offers    []*offer // in the order of their turns
+	hasWorker bool
+	progress  *Progress
 
 	// Owned by the worker.
-	timeout  time.Duration                  // doubles until a head is accepted, because the link may be slow
-	timeouts backoff.ExponentialBackOff     // the next values of timeout
-	reports  map[*upstream]truncationReport // nil before the first
+	timeout           time.Duration                  // doubles until a head is accepted, because the link may be slow
+	timeoutBackoff    backoff.ExponentialBackOff     // the next values of timeout
+	truncationReports map[*upstream]truncationReport // nil before the first report
 }
 
-// province returns the province with a code. The caller holds mu.
-func (f *Follower) province(code trust.Province) *province {
-	if f.provinces[code] == nil {
-		f.provinces[code] = &province{Follower: f, code: code, wake: make(chan struct{}, 1)}
-		f.provinces[code].resetTimeout()
+// provinceSyncFor returns the state for a province, creating it if necessary. The caller holds mu.
+func (f *Follower) provinceSyncFor(province trust.Province) *provinceSync {
+	if f.provinces[province] == nil {
+		f.provinces[province] = &provinceSync{Follower: f, province: province, wake: make(chan struct{}, 1)}
+		f.provinces[province].resetTimeout()
 	}
 
-	return f.provinces[code]
+	return f.provinces[province]
 }
 
-func (p *province) resetTimeout() {
-	p.timeouts = backoff.ExponentialBackOff{InitialInterval: minTimeout, MaxInterval: maxTimeout, Multiplier: 2}
-	p.timeout = p.timeouts.NextBackOff()
+func (p *provinceSync) resetTimeout() {
+	p.timeoutBackoff = backoff.ExponentialBackOff{InitialInterval: minSourceTimeout, MaxInterval: maxSourceTimeout, Multiplier: 2}
+	p.timeout = p.timeoutBackoff.NextBackOff()
 }
 
-// next returns the offer to try next, or nil, and the time until it is due. The caller holds mu.
-func (p *province) next() (first *offer, wait time.Duration) {
+// nextOffer returns the offer to try next, or nil, and the time until it is due. The caller holds
+// mu.
+func (p *provinceSync) nextOffer() (earliest *offer, wait time.Duration) {
 	for _, o := range p.offers {
-		if due := max(0, time.Until(o.at)); len(o.steps) > 0 && (first == nil || due < wait) {
-			first = o
-			wait = due
+		if untilDue := max(0, time.Until(o.nextAttemptAt)); len(o.steps) > 0 && (earliest == nil || untilDue < wait) {
+			earliest = o
+			wait = untilDue
 		}
 	}
 
-	return first, wait
+	return earliest, wait
 }
 
-// work accepts offers until none is left or ctx ends. Unless it is persistent, it tries each offer
-// once and at once.
-func (p *province) work(ctx context.Context, persistent bool) {
+// processOffers accepts offers until none is left or ctx is done. Unless keepRetrying is set, it
+// tries each offer only once, without waiting until it is due.
+func (p *provinceSync) processOffers(ctx context.Context, keepRetrying bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	defer func() {
-		p.working = false
+		p.hasWorker = false
 		if len(p.offers) == 0 {
-			delete(p.provinces, p.code)
+			delete(p.provinces, p.province)
 		}
 	}()
 
-	if !persistent {
+	if !keepRetrying {
 		for _, o := range slices.Clone(p.offers) {
 			if len(o.steps) > 0 {
-				p.try(ctx, o, false)
+				p.tryOffer(ctx, o, false)
 			}
 		}
 
 		return
 	}
 
-	for o, wait := p.next(); o != nil && ctx.Err() == nil; o, wait = p.next() {
+	for o, wait := p.nextOffer(); o != nil && ctx.Err() == nil; o, wait = p.nextOffer() {
 		if wait == 0 {
-			p.try(ctx, o, len(p.upstreams) > 1)
+			p.tryOffer(ctx, o, len(p.upstreams) > 1)
 			continue
 		}
 
@@ -182,28 +185,28 @@ func (p *province) work(ctx context.Context, persistent bool) {
 	}
 }
 
-// try has the registry accept the steps of an offer. Only the result of the last counts. The caller
-// holds mu, which try releases meanwhile.
-func (p *province) try(ctx context.Context, o *offer, hasAlternative bool) {
+// tryOffer has the registry accept the steps of an offer. Only the result of the last step counts.
+// The caller holds mu, which is released while the job runs.
+func (p *provinceSync) tryOffer(ctx context.Context, o *offer, hasAlternative bool) {
 	steps := o.steps
-	bases := o.bases
+	baseCount := o.baseCount
 	o.steps = nil
-	o.trying = true
+	o.isInProgress = true
 	p.mu.Unlock()
-	j := &job{province: p, from: o.from, hasAlternative: hasAlternative}
+	j := &job{provinceSync: p, upstream: o.upstream, hasAlternative: hasAlternative}
 	err := j.run(ctx, steps)
 	p.mu.Lock()
-	o.trying = false
+	o.isInProgress = false
 	p.progress = nil
-	if err != nil && o.bases == bases {
-		later := o.steps
+	if err != nil && o.baseCount == baseCount {
+		newSteps := o.steps
 		o.steps = nil
-		for _, s := range append(steps, later...) {
-			o.add(s)
+		for _, s := range append(steps, newSteps...) {
+			o.addStep(s)
 		}
 	}
 
-	if i := slices.Index(p.offers, o); i >= 0 { // no source can keep the turn
+	if i := slices.Index(p.offers, o); i >= 0 { // Move the offer to the back, so that the sources take turns.
 		p.offers = append(slices.Delete(p.offers, i, i+1), o)
 	}
 
@@ -211,19 +214,19 @@ func (p *province) try(ctx context.Context, o *offer, hasAlternative bool) {
 	case ctx.Err() != nil:
 		return
 	case err == nil:
-		o.retry = retry{}
-	case j.slow:
-		if j.fetching {
-			p.timeout = p.timeouts.NextBackOff()
+		o.retryState = retryState{}
+	case j.isSlow:
+		if j.holdsSlot {
+			p.timeout = p.timeoutBackoff.NextBackOff()
 		}
 
 		return
-	case o.failed(fmt.Errorf("%s: %w", p.code, err), j.began, p.cfg.Clock()) && j.held() != nil:
-		// a source can invent provinces
+	case o.recordFailure(fmt.Errorf("%s: %w", p.province, err), j.startedAt, p.cfg.Clock()) && j.storedState() != nil:
+		// Log only for known provinces, because a source can invent others.
 		p.cfg.Logger.Warn("the data of a province is not accepted",
-			"upstream", o.from.source.String(), "province", p.code, "error", err)
+			"upstream", o.upstream.source.String(), "province", p.province, "error", err)
 	}
 
-	o.tried = true
-	o.from.settle()
+	o.wasAttempted = true
+	o.upstream.updateSyncStatus()
 }

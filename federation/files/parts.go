@@ -12,15 +12,15 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// makePart returns the file of a part. It checks the file against its name, because the registry
+// buildPart returns the file of a part. It checks the file against its name, because the registry
 // may change meanwhile.
-func makePart(s Store, kept []*edition, n delta.Name) ([]byte, error) {
-	if n.Kind == delta.KindSubtree {
-		return makeSubtree(s, n)
+func buildPart(store Store, editions []*edition, name delta.Name) ([]byte, error) {
+	if name.Kind == delta.KindSubtree {
+		return buildSubtree(store, name)
 	}
 
-	for _, e := range slices.Backward(kept) {
-		document, err := e.document(s, n.Digest)
+	for _, e := range slices.Backward(editions) {
+		document, err := e.readDocument(store, name.Digest)
 		if err != nil {
 			return nil, err
 		}
@@ -29,8 +29,8 @@ func makePart(s Store, kept []*edition, n delta.Name) ([]byte, error) {
 			continue
 		}
 
-		if sm3.Sum(document) != n.Digest {
-			break // it has been replaced
+		if sm3.Sum(document) != name.Digest {
+			break // the document has been replaced
 		}
 
 		return delta.MarshalDocument(document), nil
@@ -39,15 +39,15 @@ func makePart(s Store, kept []*edition, n delta.Name) ([]byte, error) {
 	return nil, ErrMissing
 }
 
-// document returns what is stored in the place of a document that s names, or nil.
-func (s *state) document(store Store, digest trust.Digest) ([]byte, error) {
+// readDocument returns the document that s lists under digest, as it is stored now, or nil.
+func (s *registryState) readDocument(store Store, digest trust.Digest) ([]byte, error) {
 	if i := slices.Index(s.national.Lists, digest); i >= 0 {
 		raw, _, err := storedNational(store, s.national.FirstSequence+uint64(i))
 		return raw, err
 	}
 
 	if i := slices.Index(s.national.ConflictingLists, digest); i >= 0 {
-		return store.RivalEnvelope(s.national.rivals[i].Rival)
+		return store.RivalEnvelope(s.national.rivalForks[i].Rival)
 	}
 
 	for _, e := range s.provinces {
@@ -56,23 +56,23 @@ func (s *state) document(store Store, digest trust.Digest) ([]byte, error) {
 		}
 
 		if i := slices.Index(e.TruncatedDocuments, digest); i >= 0 {
-			return e.truncated[i], nil
+			return e.truncatedDocuments[i], nil
 		}
 
 		if slices.Contains(e.EquivocationProof, digest) {
-			return e.proof, nil
+			return e.proofFile, nil
 		}
 	}
 
 	return nil, nil
 }
 
-// makeSubtree returns the file of a subtree. It depends only on the leaves, so all publishers make
-// the same.
-func makeSubtree(s Store, n delta.Name) ([]byte, error) {
-	node := n.Node
+// buildSubtree returns the file of a subtree. It depends only on the leaves, so all publishers
+// produce the same file.
+func buildSubtree(store Store, name delta.Name) ([]byte, error) {
+	node := name.Node
 	file := new(delta.Subtree)
-	root, err := s.SubtreeRoot(n.Province, node.Level, node.Index)
+	root, err := store.SubtreeRoot(name.Province, node.Level, node.Index)
 	if err != nil {
 		return nil, err
 	}
@@ -81,27 +81,27 @@ func makeSubtree(s Store, n delta.Name) ([]byte, error) {
 		return nil, ErrMissing
 	}
 
-	var fitting [][]byte
+	var leaves [][]byte
 	if node.Level <= delta.MaxRunLevel {
-		if fitting, err = s.Leaves(n.Province, node.Start(), end(node), delta.MaxRunBytes); err != nil {
+		if leaves, err = store.Leaves(name.Province, node.Start(), subtreeEnd(node), delta.MaxRunBytes); err != nil {
 			return nil, err
 		}
 
-		if len(fitting) == 0 {
+		if len(leaves) == 0 {
 			return nil, ErrMissing
 		}
 	}
 
-	if uint64(len(fitting)) == 1<<node.Level {
-		file.Leaves = fitting
+	if uint64(len(leaves)) == 1<<node.Level {
+		file.Leaves = leaves
 	} else {
 		level := (node.Level - 1) / delta.MaxStride * delta.MaxStride
 		if level == 0 {
-			level = uint(bits.Len(uint(len(fitting))) - 1)
+			level = uint(bits.Len(uint(len(leaves))) - 1)
 		}
 
-		for index := node.Start() >> level; index < end(node)>>level; index++ {
-			if root, err = s.SubtreeRoot(n.Province, level, index); err != nil {
+		for index := node.Start() >> level; index < subtreeEnd(node)>>level; index++ {
+			if root, err = store.SubtreeRoot(name.Province, level, index); err != nil {
 				return nil, err
 			}
 
@@ -116,23 +116,23 @@ func makeSubtree(s Store, n delta.Name) ([]byte, error) {
 	return file.Marshal(), nil
 }
 
-// end returns the index after the last leaf of n.
-func end(n statuslog.Node) uint64 { return (n.Index + 1) << n.Level }
+// subtreeEnd returns the index after the last leaf of n.
+func subtreeEnd(n statuslog.Node) uint64 { return (n.Index + 1) << n.Level }
 
 // The bounds of a partCache.
 const (
-	cachedParts = 64
-	cachedBytes = 8 << 20
+	maxCachedParts = 64
+	maxCachedBytes = 8 << 20
 )
 
-// A partCache keeps the latest parts, because all followers ask for a new one at once. It makes one
-// part at a time, so that followers cannot starve verdicts.
+// A partCache keeps the latest parts, because all followers ask for a new one at once. It builds
+// one part at a time, so that followers cannot starve verdicts.
 type partCache struct {
-	turn chan struct{} // full while a part is made
+	buildLock chan struct{} // held while a part is being built
 
-	mu    sync.Mutex
-	parts []cachedPart // oldest first
-	bytes int
+	mu         sync.Mutex
+	parts      []cachedPart // oldest first
+	totalBytes int
 }
 
 type cachedPart struct {
@@ -140,19 +140,19 @@ type cachedPart struct {
 	raw  []byte
 }
 
-func (c *partCache) get(ctx context.Context, name string, build func() ([]byte, error)) ([]byte, error) {
-	if raw := c.find(name); raw != nil {
+func (c *partCache) getOrBuild(ctx context.Context, name string, build func() ([]byte, error)) ([]byte, error) {
+	if raw := c.lookup(name); raw != nil {
 		return raw, nil
 	}
 
 	select {
-	case c.turn <- struct{}{}:
-		defer func() { <-c.turn }()
+	case c.buildLock <- struct{}{}:
+		defer func() { <-c.buildLock }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 
-	if raw := c.find(name); raw != nil {
+	if raw := c.lookup(name); raw != nil {
 		return raw, nil
 	}
 
@@ -165,16 +165,16 @@ func (c *partCache) get(ctx context.Context, name string, build func() ([]byte, 
 	defer c.mu.Unlock()
 
 	c.parts = append(c.parts, cachedPart{name, raw})
-	c.bytes = c.bytes + len(raw)
-	for len(c.parts) > cachedParts || c.bytes > cachedBytes {
-		c.bytes -= len(c.parts[0].raw)
+	c.totalBytes = c.totalBytes + len(raw)
+	for len(c.parts) > maxCachedParts || c.totalBytes > maxCachedBytes {
+		c.totalBytes -= len(c.parts[0].raw)
 		c.parts = slices.Delete(c.parts, 0, 1)
 	}
 
 	return raw, nil
 }
 
-func (c *partCache) find(name string) []byte {
+func (c *partCache) lookup(name string) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 

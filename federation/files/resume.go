@@ -10,32 +10,35 @@ import (
 
 // After a restart the directory has the whole log, and followers would get nothing while a Writer
 // checked it. So Run reads only the small files, which give the shape of the tree, and checks each
-// large one when it first copies it. Followers verify every file, so damage can only delay them.
+// large one when it first copies it. Followers verify every file, so corruption can only delay
+// them.
 
-// maxRootsBytes exceeds the size of any subtree's file that has roots, which take 34 bytes each.
-const maxRootsBytes = 64 << delta.MaxStride
+// maxRootsFileBytes exceeds the size of any subtree's file that has roots, which take 34 bytes
+// each.
+const maxRootsFileBytes = 64 << delta.MaxStride
 
-// checksLater reports whether Run takes a part in the directory for a file of leaves without
-// reading it.
-func (w *Writer) checksLater(part string) bool {
+// canDeferCheck reports whether Run may assume, without reading it, that a part in the directory is
+// a file of leaves.
+func (w *Writer) canDeferCheck(part string) bool {
 	n, err := delta.ParseName(part)
 	mayHaveLeaves := err == nil && n.Kind == delta.KindSubtree && n.Node.Level <= delta.MaxRunLevel
-	if !w.running || !mayHaveLeaves {
+	if !w.isContinuous || !mayHaveLeaves {
 		return false
 	}
 
 	info, err := os.Lstat(filepath.Join(w.cfg.Dir, part))
-	return err == nil && info.Mode().IsRegular() && info.Size() > maxRootsBytes
+	return err == nil && info.Mode().IsRegular() && info.Size() > maxRootsFileBytes
 }
 
-// storedChildren returns the children of a subtree if the directory tells them. The source would
-// read up to delta.MaxRunBytes of the log for that, even for a file of roots.
+// storedChildren returns the children of a subtree if they can be determined from the directory. To
+// determine them, the source would read up to delta.MaxRunBytes of the log, even for a file of
+// roots.
 func (w *Writer) storedChildren(part string, n statuslog.Node) (children []statuslog.Node, ok bool) {
-	if w.checksLater(part) {
+	if w.canDeferCheck(part) {
 		return nil, true
 	}
 
-	raw, err := readRegular(filepath.Join(w.cfg.Dir, part), maxRootsBytes)
+	raw, err := readRegularFile(filepath.Join(w.cfg.Dir, part), maxRootsFileBytes)
 	if err != nil {
 		return nil, false
 	}
@@ -48,18 +51,18 @@ func (w *Writer) storedChildren(part string, n statuslog.Node) (children []statu
 	return subtree.Children(n), true
 }
 
-// repair replaces the file of an unchecked part with raw, unless it is intact.
-func (w *Writer) repair(s *sending, raw []byte) error {
-	if !s.unchecked {
+// repairIfCorrupt replaces the file of an unchecked part with raw, unless it is intact.
+func (w *Writer) repairIfCorrupt(file *sentFile, raw []byte) error {
+	if !file.needsCheck {
 		return nil
 	}
 
-	_, err := w.sweeper.dir.read(s.name, s.name)
+	_, err := w.sweeper.dir.readIntact(file.name, file.name)
 	if err != nil {
-		w.walker.forget(s.name) // damage may have made a file of roots look like one of leaves
-		err = w.write(s.name, raw)
+		w.walker.forget(file.name) // Corruption may have made a file of roots look like a file of leaves.
+		err = w.writeFile(file.name, raw)
 	}
 
-	s.unchecked = err != nil
+	file.needsCheck = err != nil
 	return err
 }

@@ -1,7 +1,7 @@
 // Package files carries signed data to mirrors as plain files, as specified in
 // docs/formats/files.md and docs/formats/directory.md.
 //
-// A mirror judges credentials like a node, but is no peer of the federation. Between it and its
+// A mirror judges credentials like a node, but is not a peer of the federation. Between it and its
 // upstream there may be an HTTP cache, or a one-way gate that only copies files. So the registry is
 // published as a base, which lists the whole state, and numbered deltas after it. Only a small
 // pointer to the newest base ever changes its content, and a reader needs one operation: fetching a
@@ -29,58 +29,58 @@ import (
 
 // A Source delivers files by name. It must be safe for concurrent use.
 type Source interface {
-	// Fetch returns a file, which may be damaged. It reads no more than the limit of the name, and
-	// gives up on a stalled transfer. It may wait for a delta that does not exist yet. The caller
-	// must not change the result.
+	// Fetch returns a file, which may be corrupt. It reads no more than the size limit for that
+	// kind of name, and gives up on a stalled transfer. It may wait for a delta that does not exist
+	// yet. The caller must not change the result.
 	Fetch(ctx context.Context, name string) ([]byte, error)
-	// String names the source for people. It contains no secret.
+	// String returns a human-readable name for the source. The name contains no secrets.
 	String() string
 }
 
-// A liveSource is a Source that answers from a running publisher: its pointer names the newest
+// A liveSource is a Source that is served by a running publisher: its pointer names the newest
 // state, and it waits for the next delta.
 type liveSource interface {
-	lastAnswer() answer
+	lastPublisherInfo() publisherInfo
 }
 
-// An answer is what a publisher has said about itself in a response.
-type answer struct {
-	date     time.Time // its clock; zero if unknown
-	notFresh bool      // it may lack new data itself
+// A publisherInfo is what a publisher has reported about itself in a response.
+type publisherInfo struct {
+	remoteTime time.Time // zero if unknown
+	notFresh   bool      // the publisher itself may be missing new data
 }
 
-// ErrMissing is returned when a source does not have a file, or not yet.
+// ErrMissing is returned when a source does not have a file, or does not have it yet.
 var ErrMissing = errors.New("the file is missing")
 
-// errDamaged is returned when a file does not fit its name. It is no refusal, because it says
-// nothing about a province.
-var errDamaged = errors.New("the file is damaged")
+// errCorrupt is returned when a file's content does not match its name. It is not a refusal,
+// because it says nothing about a province.
+var errCorrupt = errors.New("the file is damaged")
 
-// fetch fetches a file and parses it with read.
-func fetch[T any](ctx context.Context, s Source, name string, read func([]byte) (T, error)) (v T, err error) {
-	raw, err := s.Fetch(ctx, name)
+// fetchAndParse fetches a file and parses it with parse.
+func fetchAndParse[T any](ctx context.Context, source Source, name string, parse func([]byte) (T, error)) (result T, err error) {
+	raw, err := source.Fetch(ctx, name)
 	if err != nil {
-		return v, fmt.Errorf("fetching %s: %w", name, err)
+		return result, fmt.Errorf("fetching %s: %w", name, err)
 	}
 
-	v, err = read(raw)
-	if trust.IsUnsupportedVersion(err) { // the file is intact, and the text has the remedy
-		return v, fmt.Errorf("reading %s: %v", name, err)
+	result, err = parse(raw)
+	if trust.IsUnsupportedVersion(err) { // The file is intact, and the error message includes the remedy.
+		return result, fmt.Errorf("reading %s: %v", name, err)
 	}
 
 	if err != nil {
-		return v, fmt.Errorf("reading %s: %w: %v", name, errDamaged, err)
+		return result, fmt.Errorf("reading %s: %w: %v", name, errCorrupt, err)
 	}
 
-	return v, nil
+	return result, nil
 }
 
 func fetchManifest(ctx context.Context, s Source, name string) (*delta.Manifest, error) {
-	return fetch(ctx, s, name, func(raw []byte) (*delta.Manifest, error) { return delta.ReadNamedManifest(name, raw) })
+	return fetchAndParse(ctx, s, name, func(raw []byte) (*delta.Manifest, error) { return delta.ReadNamedManifest(name, raw) })
 }
 
 func fetchDocument(ctx context.Context, s Source, digest trust.Digest) ([]byte, error) {
-	return fetch(ctx, s, delta.DocumentName(digest), func(raw []byte) ([]byte, error) {
+	return fetchAndParse(ctx, s, delta.DocumentName(digest), func(raw []byte) ([]byte, error) {
 		return delta.ReadDocument(digest, raw)
 	})
 }

@@ -14,197 +14,199 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A state describes a registry as a base does. It is immutable, and shares what has not changed
-// with the state before.
-type state struct {
-	national  *chain
-	provinces []*entry // by ascending code
+// A registryState describes a registry in the same way as a base. It is immutable, and shares
+// unchanged data with the previous state.
+type registryState struct {
+	national  *nationalChain
+	provinces []*provinceEntry // by ascending code
 
-	// what the entries were made from; the next call of describe takes it away
-	described map[trust.Province]*registry.Province
+	// provinceViews holds the values from which the entries were built. The next call of
+	// describeRegistry clears it.
+	provinceViews map[trust.Province]*registry.Province
 }
 
-// A chain describes the national lists.
-type chain struct {
+// A nationalChain describes the national lists.
+type nationalChain struct {
 	delta.NationalChain
-	rivals []registry.Fork // for each of National.Rivals
-	forks  int             // of the view
+	rivalForks []registry.Fork // one for each of NationalChain.ConflictingLists
+	forkCount  int             // number of forks in the view
 }
 
-// An entry describes one province.
-type entry struct {
+// A provinceEntry describes one province.
+type provinceEntry struct {
 	delta.Province
-	head          *head.Document
-	proof         []byte
-	truncated     [][]byte
-	truncatedFrom any // Store.TruncatedVersion
+	head               *head.Document
+	proofFile          []byte
+	truncatedDocuments [][]byte
+	truncatedVersion   any // Store.TruncatedVersion
 }
 
-// errStale is returned when the registry has changed during a look at it. A new look follows that
-// change.
-var errStale = errors.New("the registry has changed")
+// errRegistryChanged is returned when the registry changes during a scan. That change triggers a
+// new scan.
+var errRegistryChanged = errors.New("the registry has changed")
 
-// describe returns the state of a registry. A province without complete data keeps its entry of the
-// state before.
-func describe(s Store, before *state, now trust.Time) (*state, error) {
-	v := s.View()
-	if v.National == nil {
+// describeRegistry returns the state of a registry. A province without complete data keeps its
+// entry from the previous state.
+func describeRegistry(store Store, prev *registryState, now trust.Time) (*registryState, error) {
+	view := store.View()
+	if view.National == nil {
 		return nil, errors.New("no national list has been accepted")
 	}
 
-	if err := v.CheckState(); err != nil {
+	if err := view.CheckState(); err != nil {
 		return nil, err
 	}
 
-	lists, err := describeChain(s, v, before.national)
+	lists, err := describeChain(store, view, prev.national)
 	if err != nil {
 		return nil, err
 	}
 
-	next := &state{national: lists, described: map[trust.Province]*registry.Province{}}
-	for _, code := range v.ProvinceCodes() {
-		p := v.Provinces[code]
-		e := before.entry(code)
-		last := before.described[code]
-		if p != last && pinned(p) && v.CheckLogComplete(code, now) == nil {
-			switch changed, err := describeProvince(s, p, last, e); {
+	next := &registryState{national: lists, provinceViews: map[trust.Province]*registry.Province{}}
+	for _, province := range view.ProvinceCodes() {
+		provinceView := view.Provinces[province]
+		entry := prev.entryFor(province)
+		lastView := prev.provinceViews[province]
+		if provinceView != lastView && hasCurrentHead(provinceView) && view.CheckLogComplete(province, now) == nil {
+			switch newEntry, err := describeProvince(store, provinceView, lastView, entry); {
 			case err == nil:
-				e = changed
-				last = p
-			case !errors.Is(err, errStale):
-				return nil, fmt.Errorf("describing %s: %w", code, err)
+				entry = newEntry
+				lastView = provinceView
+			case !errors.Is(err, errRegistryChanged):
+				return nil, fmt.Errorf("describing %s: %w", province, err)
 			}
 		}
 
-		next.described[code] = last
-		if e != nil {
-			next.provinces = append(next.provinces, e)
+		next.provinceViews[province] = lastView
+		if entry != nil {
+			next.provinces = append(next.provinces, entry)
 		}
 	}
 
-	before.described = nil // old states must not keep trust lists in memory
+	prev.provinceViews = nil // old states must not keep trust lists in memory
 	return next, nil
 }
 
-// pinned reports whether p has a head of its epoch.
-func pinned(p *registry.Province) bool {
+// hasCurrentHead reports whether p has a head of its epoch.
+func hasCurrentHead(p *registry.Province) bool {
 	return p.Head != nil && p.List != nil && p.Head.Epoch == p.Entry.Epoch
 }
 
-func (s *state) entry(code trust.Province) *entry {
-	if i := slices.IndexFunc(s.provinces, func(e *entry) bool { return e.Code == code }); i >= 0 {
+func (s *registryState) entryFor(province trust.Province) *provinceEntry {
+	if i := slices.IndexFunc(s.provinces, func(e *provinceEntry) bool { return e.Code == province }); i >= 0 {
 		return s.provinces[i]
 	}
 
 	return nil
 }
 
-// describeChain reads only the national lists that before lacks. before may be nil.
-func describeChain(s Store, v *registry.View, before *chain) (*chain, error) {
-	c := &chain{forks: len(v.Forks), rivals: v.Forks[max(0, len(v.Forks)-delta.MaxConflictingLists):]}
-	if before != nil {
-		if before.forks == c.forks && before.PayloadDigests[len(before.PayloadDigests)-1] == v.National.Digest {
-			return before, nil
+// describeChain describes the national lists. It reads only those that are missing from prev, which
+// may be nil.
+func describeChain(store Store, view *registry.View, prev *nationalChain) (*nationalChain, error) {
+	chain := &nationalChain{forkCount: len(view.Forks), rivalForks: view.Forks[max(0, len(view.Forks)-delta.MaxConflictingLists):]}
+	if prev != nil {
+		if prev.forkCount == chain.forkCount && prev.PayloadDigests[len(prev.PayloadDigests)-1] == view.National.Digest {
+			return prev, nil
 		}
 
-		c.FirstSequence = before.FirstSequence
-		c.Lists = slices.Clone(before.Lists)
-		c.PayloadDigests = slices.Clone(before.PayloadDigests)
+		chain.FirstSequence = prev.FirstSequence
+		chain.Lists = slices.Clone(prev.Lists)
+		chain.PayloadDigests = slices.Clone(prev.PayloadDigests)
 	}
 
-	for c.FirstSequence+uint64(len(c.Lists)) <= v.National.Sequence {
-		raw, doc, err := storedNational(s, c.FirstSequence+uint64(len(c.Lists)))
+	for chain.FirstSequence+uint64(len(chain.Lists)) <= view.National.Sequence {
+		raw, doc, err := storedNational(store, chain.FirstSequence+uint64(len(chain.Lists)))
 		if err != nil {
 			return nil, err
 		}
 
-		c.Lists = append(c.Lists, sm3.Sum(raw))
-		c.PayloadDigests = append(c.PayloadDigests, doc.Digest)
-		old := max(0, len(c.Lists)-delta.MaxNationalLists)
-		c.Lists = c.Lists[old:]
-		c.PayloadDigests = c.PayloadDigests[old:]
-		c.FirstSequence = doc.Sequence + 1 - uint64(len(c.Lists))
+		chain.Lists = append(chain.Lists, sm3.Sum(raw))
+		chain.PayloadDigests = append(chain.PayloadDigests, doc.Digest)
+		excess := max(0, len(chain.Lists)-delta.MaxNationalLists)
+		chain.Lists = chain.Lists[excess:]
+		chain.PayloadDigests = chain.PayloadDigests[excess:]
+		chain.FirstSequence = doc.Sequence + 1 - uint64(len(chain.Lists))
 	}
 
-	for _, fork := range c.rivals {
-		raw, err := s.RivalEnvelope(fork.Rival)
+	for _, fork := range chain.rivalForks {
+		raw, err := store.RivalEnvelope(fork.Rival)
 		if err != nil {
 			return nil, err
 		}
 
-		c.ConflictingLists = append(c.ConflictingLists, sm3.Sum(raw))
+		chain.ConflictingLists = append(chain.ConflictingLists, sm3.Sum(raw))
 	}
 
-	return c, nil
+	return chain, nil
 }
 
 type nationalReader interface {
-	NationalChain(from uint64, maxBytes int) ([][]byte, error)
+	NationalChain(firstSequence uint64, maxBytes int) ([][]byte, error)
 }
 
-// storedNational returns the first stored national list whose sequence is at least from.
-func storedNational(r nationalReader, from uint64) ([]byte, *national.Document, error) {
-	lists, err := r.NationalChain(from, 1)
+// storedNational returns the first stored national list whose sequence is at least minSequence.
+func storedNational(r nationalReader, minSequence uint64) ([]byte, *national.Document, error) {
+	lists, err := r.NationalChain(minSequence, 1)
 	if err != nil {
 		return nil, nil, err
 	}
 
 	if len(lists) == 0 {
-		return nil, nil, fmt.Errorf("national list %d is not stored", from)
+		return nil, nil, fmt.Errorf("national list %d is not stored", minSequence)
 	}
 
 	doc, err := national.ReadTrusted(lists[0])
 	return lists[0], doc, err
 }
 
-// describeProvince returns the entry of p. It reuses parts of before, the entry of last. Both may
-// be nil.
-func describeProvince(s Store, p, last *registry.Province, before *entry) (*entry, error) {
-	e := new(entry)
-	if before != nil {
-		*e = *before
+// describeProvince returns the entry for current. It reuses parts of prevEntry, which is the entry
+// for prev. Both prev and prevEntry may be nil.
+func describeProvince(store Store, current, prev *registry.Province, prevEntry *provinceEntry) (*provinceEntry, error) {
+	entry := new(provinceEntry)
+	if prevEntry != nil {
+		*entry = *prevEntry
 	}
 
-	fresh := last == nil || before == nil
-	e.Code = p.Code
-	e.head = p.Head
-	e.Head = p.Head.MarshalCompact()
+	isNew := prev == nil || prevEntry == nil
+	entry.Code = current.Code
+	entry.head = current.Head
+	entry.Head = current.Head.MarshalCompact()
 	for _, step := range []struct {
-		needed bool
-		do     func(Store, *registry.Province) error
+		isNeeded bool
+		describe func(Store, *registry.Province) error
 	}{
-		{fresh || p.List != last.List || p.Head.TrustList != last.Head.TrustList, e.describeList},
-		{fresh || p.Head.Log != last.Head.Log, e.describeLog},
-		{fresh || p.Equivocation != last.Equivocation, e.describeProof},
-		{true, e.describeTruncated},
+		{isNew || current.List != prev.List || current.Head.TrustList != prev.Head.TrustList, entry.describeList},
+		{isNew || current.Head.Log != prev.Head.Log, entry.describeLog},
+		{isNew || current.Equivocation != prev.Equivocation, entry.describeProof},
+		{true, entry.describeTruncated},
 	} {
-		if !step.needed {
+		if !step.isNeeded {
 			continue
 		}
 
-		if err := step.do(s, p); err != nil {
+		if err := step.describe(store, current); err != nil {
 			return nil, err
 		}
 	}
 
-	if before != nil && e.head.Digest == before.head.Digest && slices.Equal(e.Documents(), before.Documents()) {
-		return before, nil
+	if prevEntry != nil && entry.head.Digest == prevEntry.head.Digest && slices.Equal(entry.Documents(), prevEntry.Documents()) {
+		return prevEntry, nil
 	}
 
-	return e, nil
+	return entry, nil
 }
 
-func (e *entry) describeList(s Store, p *registry.Province) error {
+func (e *provinceEntry) describeList(s Store, p *registry.Province) error {
 	raw, err := s.ListEnvelope(p.Code, p.Head.TrustList.Digest)
 	if err == nil && raw == nil {
-		return errStale
+		return errRegistryChanged
 	}
 
 	e.TrustList = sm3.Sum(raw)
 	return err
 }
 
-func (e *entry) describeLog(s Store, p *registry.Province) error {
+func (e *provinceEntry) describeLog(s Store, p *registry.Province) error {
 	e.Edge = nil
 	for _, n := range delta.EdgeOf(p.Head.Log.Size) {
 		root, err := s.SubtreeRoot(p.Code, n.Level, n.Index)
@@ -216,108 +218,108 @@ func (e *entry) describeLog(s Store, p *registry.Province) error {
 	}
 
 	if _, _, err := e.ParseHead(); err != nil {
-		return errStale
+		return errRegistryChanged
 	}
 
 	return nil
 }
 
-func (e *entry) describeProof(_ Store, p *registry.Province) (err error) {
+func (e *provinceEntry) describeProof(_ Store, p *registry.Province) (err error) {
 	e.EquivocationProof = nil
-	e.proof = nil
+	e.proofFile = nil
 	if p.Equivocation != nil {
-		e.proof, err = (&evidence.File{
+		e.proofFile, err = (&evidence.File{
 			Version: evidence.FormatVersion,
 			Proofs:  []evidence.Proof{p.Equivocation.Proof()},
 		}).Marshal()
-		e.EquivocationProof = delta.Digests{sm3.Sum(e.proof)}
+		e.EquivocationProof = delta.Digests{sm3.Sum(e.proofFile)}
 	}
 
 	return err
 }
 
-func (e *entry) describeTruncated(s Store, p *registry.Province) error {
+func (e *provinceEntry) describeTruncated(s Store, p *registry.Province) error {
 	version, err := s.TruncatedVersion(p.Code)
-	if err != nil || version == e.truncatedFrom {
+	if err != nil || version == e.truncatedVersion {
 		return err
 	}
 
 	events, err := s.TruncatedEvents(p.Code, p.Head.Log.Size)
 	if refusalCode(err) == trust.TooLarge {
-		return errStale // a head without its truncated events could make a revoked credential valid
+		return errRegistryChanged // a head without its truncated events could make a revoked credential valid
 	} else if err != nil {
 		return err
 	}
 
 	e.TruncatedDocuments = nil
-	e.truncated = delta.MarshalTruncatedEvents(events)
-	e.truncatedFrom = version
-	for _, document := range e.truncated {
+	e.truncatedDocuments = delta.MarshalTruncatedEvents(events)
+	e.truncatedVersion = version
+	for _, document := range e.truncatedDocuments {
 		e.TruncatedDocuments = append(e.TruncatedDocuments, sm3.Sum(document))
 	}
 
 	return nil
 }
 
-// news says how soon followers should learn of a change.
-type news uint8
+// changeKind says how soon followers should learn of a change.
+type changeKind uint8
 
 const (
-	nothing news = iota
-	headsOnly
-	urgent
+	changeNone changeKind = iota
+	changeHeadsOnly
+	changeUrgent
 )
 
-func (s *state) since(before *state) (n news) {
-	if s.national != before.national {
-		return urgent
+func (s *registryState) changeKindSince(prev *registryState) (kind changeKind) {
+	if s.national != prev.national {
+		return changeUrgent
 	}
 
 	for _, e := range s.provinces {
-		switch old := before.entry(e.Code); {
+		switch old := prev.entryFor(e.Code); {
 		case old == e:
 		case old == nil ||
 			old.head.Log != e.head.Log ||
 			old.head.Epoch != e.head.Epoch ||
 			!slices.Equal(old.Documents(), e.Documents()):
-			return urgent
+			return changeUrgent
 		default:
-			n = headsOnly
+			kind = changeHeadsOnly
 		}
 	}
 
-	return n
+	return kind
 }
 
-// changes returns the content of the delta from before to s.
-func (s *state) changes(store Store, before *state) (lists *delta.NationalChain, provinces []delta.Province) {
-	if s.national != before.national {
+// deltaSince returns the content of the delta from prev to s.
+func (s *registryState) deltaSince(store Store, prev *registryState) (lists *delta.NationalChain, provinces []delta.Province) {
+	if s.national != prev.national {
 		lists = &s.national.NationalChain
 	}
 
-	room := delta.MaxInlineBytes
-	for _, e := range s.provinces {
-		old := before.entry(e.Code)
-		p := e.Province
-		log := e.head.Log
-		if old == e {
+	remainingBytes := delta.MaxInlineBytes
+	for _, entry := range s.provinces {
+		prevEntry := prev.entryFor(entry.Code)
+		deltaEntry := entry.Province
+		log := entry.head.Log
+		if prevEntry == entry {
 			continue
 		}
 
-		if old != nil && old.head.Epoch == e.head.Epoch {
-			p.FirstNewLeaf = min(old.head.Log.Size, log.Size)
+		if prevEntry != nil && prevEntry.head.Epoch == entry.head.Epoch {
+			deltaEntry.FirstNewLeaf = min(prevEntry.head.Log.Size, log.Size)
 		}
 
-		if count := log.Size - p.FirstNewLeaf; count > 0 && count <= delta.MaxElements {
+		if count := log.Size - deltaEntry.FirstNewLeaf; count > 0 && count <= delta.MaxElements {
 			// After an error the followers fetch subtrees.
-			leaves, _ := store.Leaves(e.Code, p.FirstNewLeaf, log.Size, room)
-			if size := delta.Leaves(leaves).TotalBytes(); uint64(len(leaves)) == count && size <= room {
-				p.Leaves = leaves
-				room = room - size
+			leaves, _ := store.Leaves(entry.Code, deltaEntry.FirstNewLeaf, log.Size, remainingBytes)
+			if size := delta.Leaves(leaves).TotalBytes(); uint64(len(leaves)) == count && size <= remainingBytes {
+				deltaEntry.Leaves = leaves
+				remainingBytes = remainingBytes - size
 			}
 		}
 
-		provinces = append(provinces, p)
+		provinces = append(provinces, deltaEntry)
 	}
 
 	return lists, provinces

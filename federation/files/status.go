@@ -10,50 +10,51 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// staleAfter is how many seconds a source's head may be older than the held one before the source
-// is called stale.
-const staleAfter = 90
+// staleAfterSeconds is how many seconds a source's head may be older than the stored head before
+// the source is considered stale.
+const staleAfterSeconds = 90
 
-// MaxSilence is the age that Status.Confirmed does not reach while a publisher responds. It allows
-// one wait for a delta, and a slow link.
-const MaxSilence = deltaWait + 3*time.Second
+// MaxSilence bounds the age of Status.ConfirmedAt as long as a publisher is responding. It allows
+// for one wait for a delta and for a slow link.
+const MaxSilence = deltaWaitTimeout + 3*time.Second
 
 // Status is what a Follower knows of its sources. They can lie about all of it: only the signed
 // heads say how old the data is.
 type Status struct {
-	Source  string    // the first of the sources in the best condition
-	Contact time.Time // the latest of all sources
-	// Loaded is true once each province in the base of a source was tried.
-	Loaded bool
-	// Synced is the last contact with a source after which the registry held all that it offered.
-	// It is zero before.
-	Synced time.Time
-	// Confirmed is like Synced, but leaves out a source while it says that it is not fresh itself.
-	Confirmed time.Time
-	// Error is that of Source, and ErrorAt is when it began.
+	BestSource    string    // the first of the sources in the best condition
+	LastContactAt time.Time // the latest contact with any source
+	// IsLoaded is true once each province in the base of a source has been tried.
+	IsLoaded bool
+	// SyncedAt is the time of the last contact with a source after which the registry held
+	// everything that the source offered. It is zero until that happens.
+	SyncedAt time.Time
+	// ConfirmedAt is like SyncedAt, but ignores a source while it reports that its own data is not
+	// fresh.
+	ConfirmedAt time.Time
+	// Error is the current error of BestSource, and ErrorAt is when that source began to fail.
 	Error   string
 	ErrorAt time.Time
-	// Refused has an error for each province that no source could bring up to date.
-	Refused   map[trust.Province]string
-	Progress  []Progress // by ascending province
-	Upstreams []UpstreamStatus
+	// ProvinceErrors has an error for each province that no source could bring up to date.
+	ProvinceErrors map[trust.Province]string
+	Progress       []Progress // by ascending province
+	Upstreams      []UpstreamStatus
 }
 
 // An UpstreamStatus is the condition of one source.
 type UpstreamStatus struct {
-	Name    string
-	Contact time.Time // its last answer; of a directory, the last new file. Zero before
-	Error   string    // empty once the cause has gone
-	Stale   bool      // the registry has a much newer head
-	// Clock is what its clock showed, to about a second, when the own showed ClockAt. Both are zero
-	// for a directory.
-	Clock, ClockAt time.Time
+	Name          string
+	LastContactAt time.Time // LastContactAt is the time of the source's last response or, for a directory, of its last new file. It is zero before the first contact.
+	Error         string    // empty once the cause has gone
+	IsStale       bool      // the registry has a much newer head
+	// RemoteTime is the source's time, to about a second, observed at local time ObservedAt. Both
+	// are zero for a directory.
+	RemoteTime, ObservedAt time.Time
 }
 
-// Progress says how many leaves of a log are fetched.
+// Progress says how many leaves of a log have been fetched.
 type Progress struct {
-	Province trust.Province
-	Have, Of uint64
+	Province                   trust.Province
+	FetchedLeaves, TotalLeaves uint64
 }
 
 // Status returns the current status.
@@ -62,52 +63,53 @@ func (f *Follower) Status() Status {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	s := Status{Loaded: f.loaded, Synced: f.synced, Confirmed: f.confirmed, Refused: map[trust.Province]string{}}
+	status := Status{IsLoaded: f.isLoaded, SyncedAt: f.syncedAt, ConfirmedAt: f.confirmedAt, ProvinceErrors: map[trust.Province]string{}}
 	for _, u := range f.upstreams {
-		one := UpstreamStatus{
-			Name:    u.source.String(),
-			Contact: u.contact,
-			Stale:   u.stale(view),
-			Clock:   u.clock,
-			ClockAt: u.clockAt,
+		upstreamStatus := UpstreamStatus{
+			Name:          u.source.String(),
+			LastContactAt: u.lastContactAt,
+			IsStale:       u.isStale(view),
+			RemoteTime:    u.remoteTime,
+			ObservedAt:    u.observedAt,
 		}
-		if failure := u.failure(); failure != nil {
-			one.Error = failure.err.Error()
+		if failure := u.worstFailure(); failure != nil {
+			upstreamStatus.Error = failure.err.Error()
 		}
 
-		s.Upstreams = append(s.Upstreams, one)
-		if u.contact.After(s.Contact) {
-			s.Contact = u.contact
+		status.Upstreams = append(status.Upstreams, upstreamStatus)
+		if u.lastContactAt.After(status.LastContactAt) {
+			status.LastContactAt = u.lastContactAt
 		}
 	}
 
 	best := slices.MinFunc(f.upstreams, func(a, b *upstream) int { return cmp.Compare(a.rank(view), b.rank(view)) })
-	s.Source = best.source.String()
-	if failure := best.failure(); failure != nil {
-		s.Error = failure.err.Error()
-		s.ErrorAt = failure.since
+	status.BestSource = best.source.String()
+	if failure := best.worstFailure(); failure != nil {
+		status.Error = failure.err.Error()
+		status.ErrorAt = failure.firstFailedAt
 	}
 
-	for _, code := range slices.Sorted(maps.Keys(f.provinces)) {
-		p := f.provinces[code]
+	for _, province := range slices.Sorted(maps.Keys(f.provinces)) {
+		p := f.provinces[province]
 		if p.progress != nil {
-			s.Progress = append(s.Progress, *p.progress)
+			status.Progress = append(status.Progress, *p.progress)
 		}
 
-		if err := p.refusal(); err != nil {
-			s.Refused[code] = err.Error()
+		if err := p.unresolvedErr(); err != nil {
+			status.ProvinceErrors[province] = err.Error()
 		}
 	}
 
-	return s
+	return status
 }
 
-// refusal returns the error of an offer unless one that is as new was accepted. The caller holds mu.
-func (p *province) refusal() error {
+// unresolvedErr returns the error of a failed offer, unless an offer that is at least as new has
+// been accepted. The caller holds mu.
+func (p *provinceSync) unresolvedErr() error {
 	for _, o := range p.offers {
 		if o.err != nil &&
-			!slices.ContainsFunc(p.offers, func(good *offer) bool {
-				return good.err == nil && good.tried && good.issued >= o.issued
+			!slices.ContainsFunc(p.offers, func(otherOffer *offer) bool {
+				return otherOffer.err == nil && otherOffer.wasAttempted && otherOffer.newestHeadIssuedAt >= o.newestHeadIssuedAt
 			}) {
 			return o.err
 		}
@@ -119,23 +121,23 @@ func (p *province) refusal() error {
 // rank is lower for a source in a better condition. The caller holds mu.
 func (u *upstream) rank(view *registry.View) int {
 	switch {
-	case u.contact.IsZero() || u.reading.err != nil:
+	case u.lastContactAt.IsZero() || u.readRetry.err != nil:
 		return 4
-	case u.chain.err != nil:
+	case u.nationalRetry.err != nil:
 		return 3
-	case u.stale(view):
+	case u.isStale(view):
 		return 2
-	case u.failure() != nil:
+	case u.worstFailure() != nil:
 		return 1
 	}
 
 	return 0
 }
 
-// stale reports whether the registry has a much newer head than the source. The caller holds mu.
-func (u *upstream) stale(view *registry.View) bool {
-	for code, o := range u.offers {
-		if p := view.Provinces[code]; p != nil && !p.IsLocal && p.Head != nil && p.Head.Issued > o.issued+staleAfter {
+// isStale reports whether the registry has a much newer head than the source. The caller holds mu.
+func (u *upstream) isStale(view *registry.View) bool {
+	for province, o := range u.offers {
+		if p := view.Provinces[province]; p != nil && !p.IsLocal && p.Head != nil && p.Head.Issued > o.newestHeadIssuedAt+staleAfterSeconds {
 			return true
 		}
 	}
@@ -143,35 +145,35 @@ func (u *upstream) stale(view *registry.View) bool {
 	return false
 }
 
-// failure returns the gravest current failure of the source, or nil. The caller holds mu.
-func (u *upstream) failure() *retry {
-	all := []*retry{&u.reading, &u.chain}
-	for _, code := range slices.Sorted(maps.Keys(u.offers)) {
-		all = append(all, &u.offers[code].retry)
+// worstFailure returns the most serious current failure of the source, or nil. The caller holds mu.
+func (u *upstream) worstFailure() *retryState {
+	retryStates := []*retryState{&u.readRetry, &u.nationalRetry}
+	for _, province := range slices.Sorted(maps.Keys(u.offers)) {
+		retryStates = append(retryStates, &u.offers[province].retryState)
 	}
 
-	if i := slices.IndexFunc(all, func(r *retry) bool { return r.err != nil }); i >= 0 {
-		return all[i]
+	if i := slices.IndexFunc(retryStates, func(r *retryState) bool { return r.err != nil }); i >= 0 {
+		return retryStates[i]
 	}
 
 	return nil
 }
 
-// settle updates Loaded, Synced and Confirmed. The caller holds mu.
-func (u *upstream) settle() {
-	tried := !u.contact.IsZero() && u.chain.err == nil
-	done := true
+// updateSyncStatus updates the follower's isLoaded, syncedAt and confirmedAt. The caller holds mu.
+func (u *upstream) updateSyncStatus() {
+	allAttempted := !u.lastContactAt.IsZero() && u.nationalRetry.err == nil
+	allDone := true
 	for _, o := range u.offers {
-		tried = tried && o.tried
-		done = done && !o.trying && len(o.steps) == 0
+		allAttempted = allAttempted && o.wasAttempted
+		allDone = allDone && !o.isInProgress && len(o.steps) == 0
 	}
 
-	u.loaded = u.loaded || tried
-	if tried && done && u.contact.After(u.synced) {
-		u.synced = u.contact
+	u.isLoaded = u.isLoaded || allAttempted
+	if allAttempted && allDone && u.lastContactAt.After(u.syncedAt) {
+		u.syncedAt = u.lastContactAt
 	}
 
-	if tried && done && !u.notFresh && u.contact.After(u.confirmed) {
-		u.confirmed = u.contact
+	if allAttempted && allDone && !u.notFresh && u.lastContactAt.After(u.confirmedAt) {
+		u.confirmedAt = u.lastContactAt
 	}
 }

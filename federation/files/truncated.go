@@ -14,10 +14,11 @@ import (
 // A TruncationImporter keeps the events that upstreams report as truncated from a log. Nothing
 // proves them, and they can only put a status in doubt.
 type TruncationImporter interface {
-	// ImportTruncated replaces the reported events of a province. It refuses too many as TooLarge.
-	ImportTruncated(ctx context.Context, p trust.Province, events []statuslog.Entry) error
-	// TruncatedEvents is that of Store.
-	TruncatedEvents(p trust.Province, logSize uint64) ([]statuslog.Entry, error)
+	// ImportTruncated replaces the reported events of a province. If there are too many events, it
+	// refuses them as TooLarge.
+	ImportTruncated(ctx context.Context, province trust.Province, events []statuslog.Entry) error
+	// TruncatedEvents is the same as Store.TruncatedEvents.
+	TruncatedEvents(province trust.Province, logSize uint64) ([]statuslog.Entry, error)
 }
 
 // maxTruncatedBytes bounds the memory for the reports of one source, about 400,000 events. One
@@ -26,22 +27,24 @@ const maxTruncatedBytes = 32 << 20
 
 // A truncationReport has the truncated events that one source names for a province.
 type truncationReport struct {
-	heard     bool // otherwise these are the events that the registry had at the start
-	digests   delta.Digests
-	documents [][]byte
-	// earlier is the source's report for the log that the registry holds, while that log is shorter
-	// than the source's. A report may omit events that its log restates, so dropping the earlier
-	// one before those leaves arrive would end a doubt that nothing has settled.
-	earlier [][]byte
-	size    int // sizeOf the different events in documents and earlier
+	isFromSource bool // if false, these are the events that the registry had at startup
+	digests      delta.Digests
+	documents    [][]byte
+	// prevDocuments is the source's report for the log that the registry holds, and is kept while
+	// that log is shorter than the source's. A report may omit events that its log restates, so
+	// dropping the previous report before those leaves arrive would clear a status that should
+	// still be in doubt.
+	prevDocuments [][]byte
+	size          int // estimated size of the distinct events in documents and prevDocuments
 }
 
-// sizeOf estimates the room that events take in a registry, in bytes. A registry limits both their
-// number and their bytes, so neither many short events nor a few long ones may look small.
-func sizeOf(events []statuslog.Entry) (n int) {
-	const perEvent = 192 // a registry's limit on bytes, divided by that on events
+// estimateSize estimates the space that events take up in a registry, in bytes. A registry limits
+// both their number and their bytes, so neither many short events nor a few long ones may look
+// small.
+func estimateSize(events []statuslog.Entry) (n int) {
+	const bytesPerEvent = 192 // a registry's byte limit divided by its event limit
 	for i := range events {
-		n += perEvent + len(events[i].Authority)
+		n += bytesPerEvent + len(events[i].Authority)
 	}
 
 	return n
@@ -56,50 +59,51 @@ func totalBytes(documents ...[][]byte) (n int64) {
 	return n
 }
 
-// importTruncated gives the registry the union of the last reports of all sources, so that none can
-// end a doubt that another reports.
-func (j *job) importTruncated(ctx context.Context, held *registry.Province) error {
+// importTruncated gives the registry the union of the last reports of all sources, so that no
+// source can clear a status that another source puts in doubt.
+func (j *job) importTruncated(ctx context.Context, storedState *registry.Province) error {
 	importer, ok := j.cfg.Registry.(TruncationImporter)
-	last := j.reports[j.from]
-	report := truncationReport{heard: true, digests: j.TruncatedDocuments}
-	unchanged := last.heard && slices.Equal(last.digests, report.digests)
-	behind := held.Head != nil && held.Head.Epoch == j.head.Epoch && held.Head.Log.Size < j.head.Log.Size
+	lastReport := j.truncationReports[j.upstream]
+	report := truncationReport{isFromSource: true, digests: j.TruncatedDocuments}
+	isUnchanged := lastReport.isFromSource && slices.Equal(lastReport.digests, report.digests)
+	isBehind := storedState.Head != nil && storedState.Head.Epoch == j.head.Epoch && storedState.Head.Log.Size < j.head.Log.Size
 	switch {
-	case !ok || (unchanged && (behind || last.earlier == nil)):
+	case !ok || (isUnchanged && (isBehind || lastReport.prevDocuments == nil)):
 		return nil
-	case len(j.TruncatedDocuments) > 0 && held.Entry.Epoch == 1 && !held.Entry.InCompromisedEpoch():
+	case len(j.TruncatedDocuments) > 0 && storedState.Entry.Epoch == 1 && !storedState.Entry.InCompromisedEpoch():
 		return trust.Refuse(trust.Malformed, "truncated events in the first epoch")
 	}
 
-	if j.reports == nil {
-		stored, err := importer.TruncatedEvents(j.code, held.Log.Size)
-		// no union has room for so many, and the log that repeats them must be fetched
+	if j.truncationReports == nil {
+		storedEvents, err := importer.TruncatedEvents(j.province, storedState.Log.Size)
+		// Ignore TooLarge: no union has room for so many events, and the log that repeats them must
+		// still be fetched.
 		if err != nil && refusalCode(err) != trust.TooLarge {
 			return err
 		}
 
-		inherited := truncationReport{documents: delta.MarshalTruncatedEvents(stored), size: sizeOf(stored)}
-		j.reports = map[*upstream]truncationReport{}
+		initialReport := truncationReport{documents: delta.MarshalTruncatedEvents(storedEvents), size: estimateSize(storedEvents)}
+		j.truncationReports = map[*upstream]truncationReport{}
 		for _, u := range j.upstreams {
-			j.reports[u] = inherited
+			j.truncationReports[u] = initialReport
 		}
 
-		last = inherited
+		lastReport = initialReport
 	}
 
-	var replaced int64
-	if last.heard {
-		replaced = totalBytes(last.documents, last.earlier)
+	var replacedBytes int64
+	if lastReport.isFromSource {
+		replacedBytes = totalBytes(lastReport.documents, lastReport.prevDocuments)
 	}
 
-	others := j.from.truncatedBytes.Load() - replaced
+	otherReportBytes := j.upstream.truncatedBytes.Load() - replacedBytes
 	switch {
-	case unchanged:
-		report.documents = last.documents
-	case behind && last.earlier != nil:
-		report.earlier = last.earlier
-	case behind:
-		report.earlier = last.documents
+	case isUnchanged:
+		report.documents = lastReport.documents
+	case isBehind && lastReport.prevDocuments != nil:
+		report.prevDocuments = lastReport.prevDocuments
+	case isBehind:
+		report.prevDocuments = lastReport.documents
 	}
 
 	for _, digest := range j.TruncatedDocuments[len(report.documents):] {
@@ -109,7 +113,7 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 		}
 
 		report.documents = append(report.documents, document)
-		if others+totalBytes(report.documents) > maxTruncatedBytes {
+		if otherReportBytes+totalBytes(report.documents) > maxTruncatedBytes {
 			return trust.Refuse(trust.TooLarge, "the upstream reports truncated events of more than %d bytes",
 				maxTruncatedBytes)
 		}
@@ -120,59 +124,61 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 		return err
 	}
 
-	report.size = sizeOf(events)
-	reports := maps.Clone(j.reports)
-	reports[j.from] = report
+	report.size = estimateSize(events)
+	reports := maps.Clone(j.truncationReports)
+	reports[j.upstream] = report
 	if err = j.importUnion(ctx, importer, reports); err == nil {
-		j.reports = reports
-		j.from.truncatedBytes.Add(totalBytes(report.documents, report.earlier) - replaced)
+		j.truncationReports = reports
+		j.upstream.truncatedBytes.Add(totalBytes(report.documents, report.prevDocuments) - replacedBytes)
 	}
 
 	return err
 }
 
-// importUnion imports the events of all reports. A stale source's report may have events that a dropped
-// leaf has settled. That doubt is kept, because leaving the report out could lose a true one.
+// importUnion imports the events of all reports. A stale source's report may have events that a
+// dropped leaf has settled. Those statuses stay in doubt, because leaving the report out could
+// clear a status that really is in doubt.
 //
-// A large report must not keep out a small one. So while there are too many events, it leaves out
-// the largest report, if that is larger than the one of j's source.
+// A large report must not crowd out a small one. So as long as there are too many events,
+// importUnion leaves out the largest report, provided that it is larger than the report of j's
+// source.
 func (j *job) importUnion(
 	ctx context.Context,
 	importer TruncationImporter,
 	reports map[*upstream]truncationReport,
 ) error {
-	var chosen []truncationReport
+	var includedReports []truncationReport
 	for _, u := range j.upstreams {
-		chosen = append(chosen, reports[u])
+		includedReports = append(includedReports, reports[u])
 	}
 
-	slices.SortStableFunc(chosen, func(a, b truncationReport) int { return b.size - a.size })
-	for ; ; chosen = chosen[1:] {
-		events, err := readReports(chosen...)
+	slices.SortStableFunc(includedReports, func(a, b truncationReport) int { return b.size - a.size })
+	for ; ; includedReports = includedReports[1:] {
+		events, err := readReports(includedReports...)
 		if err != nil {
 			return err
 		}
 
-		err = importer.ImportTruncated(ctx, j.code, events)
-		if refusalCode(err) != trust.TooLarge || chosen[0].size <= reports[j.from].size {
+		err = importer.ImportTruncated(ctx, j.province, events)
+		if refusalCode(err) != trust.TooLarge || includedReports[0].size <= reports[j.upstream].size {
 			return err
 		}
 	}
 }
 
-// readReports returns the different events of the reports.
+// readReports returns the distinct events of the reports.
 func readReports(reports ...truncationReport) ([]statuslog.Entry, error) {
 	var documents [][]byte
 	for _, r := range reports {
-		documents = slices.Concat(documents, r.documents, r.earlier)
+		documents = slices.Concat(documents, r.documents, r.prevDocuments)
 	}
 
-	var all []statuslog.Entry
-	type value struct {
+	var distinctEvents []statuslog.Entry
+	type eventKey struct {
 		statuslog.Entry // without the pointer to its licence
 		licence         trust.Subject
 	}
-	seen := map[value]bool{}
+	seen := map[eventKey]bool{}
 	for _, document := range documents {
 		events, err := delta.ReadTruncatedEvents(document)
 		if err != nil {
@@ -180,7 +186,7 @@ func readReports(reports ...truncationReport) ([]statuslog.Entry, error) {
 		}
 
 		for _, e := range events {
-			key := value{Entry: e}
+			key := eventKey{Entry: e}
 			if e.Licence != nil {
 				key.Licence = nil
 				key.licence = *e.Licence
@@ -188,10 +194,10 @@ func readReports(reports ...truncationReport) ([]statuslog.Entry, error) {
 
 			if !seen[key] {
 				seen[key] = true
-				all = append(all, e)
+				distinctEvents = append(distinctEvents, e)
 			}
 		}
 	}
 
-	return all, nil
+	return distinctEvents, nil
 }

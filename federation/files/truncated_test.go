@@ -70,7 +70,7 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 				})
 			}
 
-			p := &province{Follower: f}
+			p := &provinceSync{Follower: f}
 			held := &registry.Province{Entry: &national.Province{Epoch: 2}, Head: &head.Document{}}
 			var want []statuslog.Entry
 			for n, o := range offers {
@@ -88,12 +88,12 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 					}
 				}
 
-				j := &job{province: p, from: f.upstreams[o.from], step: &step{head: &head.Document{}}}
+				j := &job{provinceSync: p, upstream: f.upstreams[o.from], step: &step{head: &head.Document{}}}
 				j.head.Log.Size = o.leaves
 				for _, document := range delta.MarshalTruncatedEvents(events) {
 					digest := trust.Digest(sm3.Sum(document))
 					j.TruncatedDocuments = append(j.TruncatedDocuments, digest)
-					j.from.source.(reportFiles)[delta.DocumentName(digest)] = delta.MarshalDocument(document)
+					j.upstream.source.(reportFiles)[delta.DocumentName(digest)] = delta.MarshalDocument(document)
 				}
 
 				err := j.importTruncated(t.Context(), held)
@@ -117,8 +117,8 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 
 func TestLongEventsMakeALargeReport(t *testing.T) {
 	long := []statuslog.Entry{{Authority: strings.Repeat("A", statuslog.MaxAuthorityBytes)}}
-	if ordinary := slices.Repeat([]statuslog.Entry{{Authority: "police"}}, 3); sizeOf(long) <= sizeOf(ordinary) {
+	if ordinary := slices.Repeat([]statuslog.Entry{{Authority: "police"}}, 3); estimateSize(long) <= estimateSize(ordinary) {
 		t.Errorf("sizeOf() = %d for one long event, want more than the %d of three ordinary ones",
-			sizeOf(long), sizeOf(ordinary))
+			estimateSize(long), estimateSize(ordinary))
 	}
 }

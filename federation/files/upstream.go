@@ -17,66 +17,67 @@ import (
 )
 
 const (
-	// deltaPause follows each delta, so that a source with endless ones cannot take a core.
+	// deltaPause is the pause after each delta, so that a source with an endless supply of deltas
+	// cannot occupy a CPU core.
 	deltaPause = 10 * time.Millisecond
-	// quietTime is how long no delta must have come before a pointer to an earlier base counts. A
-	// gate may repeat an old pointer, but the base in use may also be forged.
-	quietTime = 3 * time.Second
-	// onceDeltas bounds the deltas that Once reads from a source.
-	onceDeltas = 100_000
+	// quietPeriod is how long a source must have delivered no delta before a pointer to an earlier
+	// base is followed. A gate may repeat an old pointer, but the base in use may also be forged.
+	quietPeriod = 3 * time.Second
+	// maxDeltasPerSync bounds the deltas that SyncOnce reads from a source.
+	maxDeltasPerSync = 100_000
 )
 
 // An upstream reads the bases and deltas of one source, and turns them into offers.
 type upstream struct {
 	*Follower
 	source         Source
-	slots          chan struct{} // semaphore for the provinces that fetch parts from it
-	truncatedBytes atomic.Int64  // of its reports about all provinces
+	slots          chan struct{} // semaphore for the provinces that fetch parts from this source
+	truncatedBytes atomic.Int64  // total size of the source's truncation reports for all provinces
 
 	// Owned by the goroutine that reads the source.
-	last     *delta.Manifest // nil before the first base
-	lastAt   time.Time
-	pointer  delta.Pointer        // whose base was read last
-	national *delta.NationalChain // nil once it is accepted
+	lastManifest    *delta.Manifest // nil before the first base
+	lastManifestAt  time.Time
+	lastPointer     delta.Pointer        // points to the base that was read last
+	pendingNational *delta.NationalChain // nil once it is accepted
 
 	// Guarded by Follower.mu.
-	offers         map[trust.Province]*offer
-	reading        retry // of the pointer, bases and deltas
-	chain          retry // of the national lists
-	contact        time.Time
-	notFresh       bool      // by its own word at that contact
-	clock, clockAt time.Time // see UpstreamStatus
+	offers                 map[trust.Province]*offer
+	readRetry              retryState // for reading the pointer, bases and deltas
+	nationalRetry          retryState // for accepting the national lists
+	lastContactAt          time.Time
+	notFresh               bool      // as reported by the source at lastContactAt
+	remoteTime, observedAt time.Time // see UpstreamStatus
 }
 
-// follow reads the source until ctx ends. It calls offered after each manifest.
-func (u *upstream) follow(ctx context.Context, offered func()) {
+// follow reads the source until ctx is done. It calls onOffers after each manifest.
+func (u *upstream) follow(ctx context.Context, onOffers func()) {
 	for wait := time.Duration(0); delay.Sleep(ctx, wait) == nil; {
-		began := time.Now()
-		advanced, err := u.advance(ctx)
-		offered()
-		wait = max(minRetry-time.Since(began), 0)
+		startedAt := time.Now()
+		hasAdvanced, err := u.advance(ctx)
+		onOffers()
+		wait = max(minRetryDelay-time.Since(startedAt), 0)
 		switch { // no pause if the source has already waited
-		case advanced && !u.last.IsBase:
+		case hasAdvanced && !u.lastManifest.IsBase:
 			wait = deltaPause
 		case err != nil:
-			wait = u.reading.delay // only this goroutine writes it
+			wait = u.readRetry.lastDelay // only this goroutine writes it
 		}
 	}
 }
 
-// once reads the source to its end and tries every offer.
-func (u *upstream) once(ctx context.Context) error {
-	u.last = nil
-	u.chain.at = time.Time{}
-	_, live := u.source.(liveSource)
-	for n := range onceDeltas {
-		advanced, err := u.advance(ctx)
+// syncOnce reads the source to its end and tries every offer.
+func (u *upstream) syncOnce(ctx context.Context) error {
+	u.lastManifest = nil
+	u.nationalRetry.nextAttemptAt = time.Time{}
+	_, isLive := u.source.(liveSource)
+	for n := range maxDeltasPerSync {
+		hasAdvanced, err := u.advance(ctx)
 		if err != nil && n == 0 {
 			return err
 		}
 
-		u.drain(ctx)
-		if !advanced || live {
+		u.tryPendingOffers(ctx)
+		if !hasAdvanced || isLive {
 			break
 		}
 	}
@@ -84,204 +85,204 @@ func (u *upstream) once(ctx context.Context) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 
-	failures := []error{ctx.Err(), u.reading.err, u.chain.err}
-	for _, code := range slices.Sorted(maps.Keys(u.offers)) {
-		failures = append(failures, u.offers[code].err)
+	errs := []error{ctx.Err(), u.readRetry.err, u.nationalRetry.err}
+	for _, province := range slices.Sorted(maps.Keys(u.offers)) {
+		errs = append(errs, u.offers[province].err)
 	}
 
-	return errors.Join(failures...)
+	return errors.Join(errs...)
 }
 
-// advance reads the next delta, or else a base that helps, and makes its offers. It reports whether
-// it found one.
-func (u *upstream) advance(ctx context.Context) (advanced bool, err error) {
-	m, err := u.next(ctx)
-	if m != nil {
-		u.last = m
-		u.lastAt = time.Now()
-		u.national = cmp.Or(m.National, u.national)
+// advance reads the next delta or, failing that, a useful base, and turns it into offers. It
+// reports whether it found a manifest.
+func (u *upstream) advance(ctx context.Context) (hasAdvanced bool, err error) {
+	manifest, err := u.fetchNextManifest(ctx)
+	if manifest != nil {
+		u.lastManifest = manifest
+		u.lastManifestAt = time.Now()
+		u.pendingNational = cmp.Or(manifest.National, u.pendingNational)
 	}
 
-	if u.national != nil && !time.Now().Before(u.chain.at) {
-		u.tryNational(ctx)
+	if u.pendingNational != nil && !time.Now().Before(u.nationalRetry.nextAttemptAt) {
+		u.tryAcceptNational(ctx)
 	}
 
 	if ctx.Err() != nil {
-		u.last = nil // its offers are lost
+		u.lastManifest = nil // the manifest's offers are lost
 		return false, ctx.Err()
 	}
 
 	u.mu.Lock()
 	defer u.mu.Unlock()
 
-	if m != nil {
-		err = u.offer(m)
+	if manifest != nil {
+		err = u.addOffers(manifest)
 	}
 
-	u.note(m != nil, err)
-	return m != nil, err
+	u.recordReadResult(manifest != nil, err)
+	return manifest != nil, err
 }
 
-func (u *upstream) next(ctx context.Context) (*delta.Manifest, error) {
-	var damage error
-	if u.last != nil {
-		m, err := fetchManifest(ctx, u.source, delta.DeltaName(u.last.Series, u.last.Number+1))
-		if errors.Is(err, ErrNotYet) && !u.failing() {
+func (u *upstream) fetchNextManifest(ctx context.Context) (*delta.Manifest, error) {
+	var corruptionErr error
+	if u.lastManifest != nil {
+		m, err := fetchManifest(ctx, u.source, delta.DeltaName(u.lastManifest.Series, u.lastManifest.Number+1))
+		if errors.Is(err, ErrNoNewDelta) && !u.isFailing() {
 			return nil, nil // the publisher has nothing newer, so the pointer cannot help
-		} else if errors.Is(err, errDamaged) {
-			damage = err
+		} else if errors.Is(err, errCorrupt) {
+			corruptionErr = err
 		} else if !errors.Is(err, ErrMissing) {
 			return m, err
 		}
 	}
 
-	pointer, err := fetch(ctx, u.source, delta.PointerName, delta.ReadPointer)
+	pointer, err := fetchAndParse(ctx, u.source, delta.PointerName, delta.ReadPointer)
 	if err != nil {
 		return nil, err
 	}
 
-	if !u.wants(pointer) {
-		return nil, damage
+	if !u.shouldReadBase(pointer) {
+		return nil, corruptionErr
 	}
 
 	m, err := fetchManifest(ctx, u.source, delta.BaseName(pointer.Series, pointer.BaseNumber))
 	if err == nil {
-		u.pointer = *pointer
+		u.lastPointer = *pointer
 	}
 
 	return m, err
 }
 
-// wants reports whether to read a base when the next delta is not there.
-func (u *upstream) wants(p *delta.Pointer) bool {
+// shouldReadBase reports whether to read a base when the next delta is not there.
+func (u *upstream) shouldReadBase(pointer *delta.Pointer) bool {
 	switch {
-	case u.last == nil:
+	case u.lastManifest == nil:
 		return true
-	case p.Series == u.pointer.Series && p.BaseNumber == u.pointer.BaseNumber:
+	case pointer.Series == u.lastPointer.Series && pointer.BaseNumber == u.lastPointer.BaseNumber:
 		return false
-	case time.Since(u.lastAt) > quietTime:
+	case time.Since(u.lastManifestAt) > quietPeriod:
 		return true
-	case p.Series != u.last.Series:
-		return p.WrittenAt >= u.last.WrittenAt
-	case p.BaseNumber > u.last.Number:
+	case pointer.Series != u.lastManifest.Series:
+		return pointer.WrittenAt >= u.lastManifest.WrittenAt
+	case pointer.BaseNumber > u.lastManifest.Number:
 		return true
 	}
 
-	return p.BaseNumber > u.pointer.BaseNumber && u.failing() // a later base may name parts that have arrived
+	return pointer.BaseNumber > u.lastPointer.BaseNumber && u.isFailing() // a later base may name parts that have arrived
 }
 
-func (u *upstream) failing() bool {
+func (u *upstream) isFailing() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.failure() != nil
+	return u.worstFailure() != nil
 }
 
-// offer passes the entries of m to their provinces. The caller holds mu.
-func (u *upstream) offer(m *delta.Manifest) error {
-	if m.IsBase { // it replaces all earlier offers
+// addOffers passes the entries of manifest to their provinces. The caller holds mu.
+func (u *upstream) addOffers(manifest *delta.Manifest) error {
+	if manifest.IsBase { // a base replaces all earlier offers
 		for _, o := range u.offers {
 			o.steps = nil
-			o.bases = o.bases + 1
-			if !slices.ContainsFunc(m.Provinces, func(p delta.Province) bool { return p.Code == o.code }) {
-				u.withdraw(o)
+			o.baseCount = o.baseCount + 1
+			if !slices.ContainsFunc(manifest.Provinces, func(p delta.Province) bool { return p.Code == o.province }) {
+				u.removeOffer(o)
 			}
 		}
 	}
 
-	for _, entry := range m.Provinces {
+	for _, entry := range manifest.Provinces {
 		o := u.offers[entry.Code]
 		if o == nil {
 			if len(u.offers) == national.MaxProvinces {
-				return fmt.Errorf("reading %s: more than %d provinces", m.Name(), national.MaxProvinces)
+				return fmt.Errorf("reading %s: more than %d provinces", manifest.Name(), national.MaxProvinces)
 			}
 
-			o = &offer{from: u, province: u.province(entry.Code)}
+			o = &offer{upstream: u, provinceSync: u.provinceSyncFor(entry.Code)}
 			u.offers[entry.Code] = o
 			o.offers = append(o.offers, o)
 		}
 
-		o.add(newStep(entry))
+		o.addStep(newStep(entry))
 	}
 
 	return nil
 }
 
-// withdraw forgets an offer. The caller holds mu.
-func (u *upstream) withdraw(o *offer) {
-	delete(u.offers, o.code)
+// removeOffer forgets an offer. The caller holds mu.
+func (u *upstream) removeOffer(o *offer) {
+	delete(u.offers, o.province)
 	o.offers = slices.DeleteFunc(o.offers, func(other *offer) bool { return other == o })
-	if len(o.offers) == 0 && !o.working {
-		delete(u.provinces, o.code)
+	if len(o.offers) == 0 && !o.hasWorker {
+		delete(u.provinces, o.province)
 	}
 }
 
-// note records the result of one reading. The caller holds mu.
-func (u *upstream) note(advanced bool, err error) {
+// recordReadResult records the result of one attempt to read the source. The caller holds mu.
+func (u *upstream) recordReadResult(hasAdvanced bool, err error) {
 	now := u.cfg.Clock()
-	var said answer
+	var info publisherInfo
 	live, isLive := u.source.(liveSource)
 	if isLive {
-		said = live.lastAnswer()
+		info = live.lastPublisherInfo()
 	}
 
-	if advanced || (isLive && err == nil) {
-		// an old file in a directory does not show that its source is running
-		u.contact = now
-		u.notFresh = said.notFresh
+	if hasAdvanced || (isLive && err == nil) {
+		// An old file in a directory does not show that its source is running.
+		u.lastContactAt = now
+		u.notFresh = info.notFresh
 	}
 
 	if err != nil {
-		if u.reading.failed(err, time.Now(), now) {
+		if u.readRetry.recordFailure(err, time.Now(), now) {
 			u.cfg.Logger.Warn("an upstream cannot be read", "upstream", u.source.String(), "error", err)
 		}
 
-		u.settle()
+		u.updateSyncStatus()
 		return
 	}
 
-	if u.reading.err != nil {
+	if u.readRetry.err != nil {
 		u.cfg.Logger.Info("an upstream can be read again", "upstream", u.source.String())
 	}
 
-	u.reading = (retry{})
-	if !said.date.IsZero() {
-		u.clock = said.date.Round(0)
-		u.clockAt = now
+	u.readRetry = (retryState{})
+	if !info.remoteTime.IsZero() {
+		u.remoteTime = info.remoteTime.Round(0)
+		u.observedAt = now
 	}
 
-	u.settle()
+	u.updateSyncStatus()
 }
 
-func (u *upstream) tryNational(ctx context.Context) {
-	began := time.Now()
-	err := u.acceptNational(ctx, u.national)
+func (u *upstream) tryAcceptNational(ctx context.Context) {
+	startedAt := time.Now()
+	err := u.acceptNational(ctx, u.pendingNational)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 
 	if err == nil {
-		u.national = nil
-		u.chain = retry{}
-	} else if ctx.Err() == nil && u.chain.failed(err, began, u.cfg.Clock()) {
+		u.pendingNational = nil
+		u.nationalRetry = retryState{}
+	} else if ctx.Err() == nil && u.nationalRetry.recordFailure(err, startedAt, u.cfg.Clock()) {
 		u.cfg.Logger.Warn("the national lists of an upstream are not accepted",
 			"upstream", u.source.String(), "error", err)
 	}
 }
 
-// acceptNational accepts the lists that the registry lacks, and the proofs of forks.
-func (u *upstream) acceptNational(ctx context.Context, n *delta.NationalChain) error {
-	from, err := u.firstLacking(n)
+// acceptNational accepts the lists that the registry is missing, and the proofs of forks.
+func (u *upstream) acceptNational(ctx context.Context, chain *delta.NationalChain) error {
+	firstMissing, err := u.firstMissingList(chain)
 	if err != nil {
 		return err
 	}
 
-	for i := from; i < len(n.Lists); i++ {
-		if err := u.acceptList(ctx, n.Lists[i]); err != nil {
-			return fmt.Errorf("accepting national list %d: %w", n.FirstSequence+uint64(i), err)
+	for i := firstMissing; i < len(chain.Lists); i++ {
+		if err := u.acceptNationalList(ctx, chain.Lists[i]); err != nil {
+			return fmt.Errorf("accepting national list %d: %w", chain.FirstSequence+uint64(i), err)
 		}
 	}
 
-	for _, rival := range n.ConflictingLists { // only now: a registry that is behind would accept a rival as its next list
-		if err := u.acceptList(ctx, rival); err != nil && refusalCode(err) != trust.Equivocation {
+	for _, rival := range chain.ConflictingLists { // Rivals come last, because a registry that is behind would accept a rival as its next list.
+		if err := u.acceptNationalList(ctx, rival); err != nil && refusalCode(err) != trust.Equivocation {
 			return fmt.Errorf("accepting the proof of a fork of the national list: %w", err)
 		}
 	}
@@ -289,7 +290,7 @@ func (u *upstream) acceptNational(ctx context.Context, n *delta.NationalChain) e
 	return nil
 }
 
-func (u *upstream) acceptList(ctx context.Context, digest trust.Digest) error {
+func (u *upstream) acceptNationalList(ctx context.Context, digest trust.Digest) error {
 	raw, err := fetchDocument(ctx, u.source, digest)
 	if err != nil {
 		return err
@@ -298,12 +299,12 @@ func (u *upstream) acceptList(ctx context.Context, digest trust.Digest) error {
 	return u.cfg.Registry.AcceptNational(ctx, [][]byte{raw})
 }
 
-// firstLacking returns the index of the first list of n that the registry lacks. If the chains have
-// forked, that list proves it.
-func (u *upstream) firstLacking(n *delta.NationalChain) (int, error) {
-	held := u.cfg.Registry.View().National
-	if held == nil {
-		if i := slices.Index(n.PayloadDigests, u.cfg.Pin); i >= 0 {
+// firstMissingList returns the index of the first list in chain that the registry is missing. If
+// the chains have forked, that list proves the fork.
+func (u *upstream) firstMissingList(chain *delta.NationalChain) (int, error) {
+	currentList := u.cfg.Registry.View().National
+	if currentList == nil {
+		if i := slices.Index(chain.PayloadDigests, u.cfg.PinnedDigest); i >= 0 {
 			return i, nil
 		}
 
@@ -311,22 +312,22 @@ func (u *upstream) firstLacking(n *delta.NationalChain) (int, error) {
 			trust.NotPinned,
 			"none of the upstream's national lists %d to %d has digest %s: it belongs to another federation, "+
 				"or it started after that list",
-			n.FirstSequence,
-			n.FirstSequence+uint64(len(n.Lists))-1,
-			u.cfg.Pin,
+			chain.FirstSequence,
+			chain.FirstSequence+uint64(len(chain.Lists))-1,
+			u.cfg.PinnedDigest,
 		)
 	}
 
-	i := int(min(uint64(len(n.Lists)), max(held.Sequence+1, n.FirstSequence)-n.FirstSequence))
+	i := int(min(uint64(len(chain.Lists)), max(currentList.Sequence+1, chain.FirstSequence)-chain.FirstSequence))
 	for ; i > 0; i-- {
-		sequence := n.FirstSequence + uint64(i-1)
-		_, own, err := storedNational(u.cfg.Registry, sequence)
+		sequence := chain.FirstSequence + uint64(i-1)
+		_, localList, err := storedNational(u.cfg.Registry, sequence)
 		if err != nil {
 			return 0, err
 		}
 
-		// the own chain starts later, or they agree up to here
-		if own.Sequence != sequence || own.Digest == n.PayloadDigests[i-1] {
+		// Stop if the local chain starts later, or if both chains agree up to here.
+		if localList.Sequence != sequence || localList.Digest == chain.PayloadDigests[i-1] {
 			break
 		}
 	}

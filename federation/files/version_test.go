@@ -30,7 +30,7 @@ func TestUpstreamOfAnotherFormatVersion(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		directory := Dir(dir)
+		directory := NewDirectory(dir)
 		for range 2 {
 			_, err := directory.Fetch(t.Context(), delta.PointerName)
 			if err == nil || !strings.Contains(err.Error(), want) {
@@ -39,7 +39,7 @@ func TestUpstreamOfAnotherFormatVersion(t *testing.T) {
 		}
 
 		_, err := fetchManifest(t.Context(), sourceOfOneFile(base.Marshal()), base.Name())
-		if err == nil || errors.Is(err, errDamaged) || !strings.Contains(err.Error(), want) {
+		if err == nil || errors.Is(err, errCorrupt) || !strings.Contains(err.Error(), want) {
 			t.Errorf("fetchManifest(version %d) = %v, want %q and no damage", version, err, want)
 		}
 	}

@@ -8,41 +8,41 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A Walker lists the parts that manifests name. It remembers the children of the subtrees since the
-// base before the last, so it reads each subtree once. The zero value is ready to use. It is not
-// safe for concurrent use.
+// A Walker lists the parts that manifests name. It remembers the children of the subtrees seen
+// since the second most recent base, so it reads each subtree once. The zero value is ready to use.
+// It is not safe for concurrent use.
 type Walker struct {
-	children, earlier map[string][]statuslog.Node
-	// stored, if not nil, is asked for the children of a subtree before the source.
-	stored func(name string, n statuslog.Node) (children []statuslog.Node, ok bool)
+	children, prevChildren map[string][]statuslog.Node
+	// storedChildren, if not nil, is asked for the children of a subtree before the source.
+	storedChildren func(name string, n statuslog.Node) (children []statuslog.Node, ok bool)
 }
 
 // forget makes the next walk read a subtree again.
 func (w *Walker) forget(name string) {
 	delete(w.children, name)
-	delete(w.earlier, name)
+	delete(w.prevChildren, name)
 }
 
-// EachPart calls visit for each document that m names and for each subtree with leaves that are new
-// in m and not inline, children before parents. fetch returns the file from src. EachPart stops at
-// the first error.
-func (w *Walker) EachPart(
+// WalkParts calls visit for each document that manifest names and for each subtree with leaves that
+// are new in manifest and not inline, children before parents. fetch returns the file from src.
+// WalkParts stops at the first error.
+func (w *Walker) WalkParts(
 	ctx context.Context,
 	src Source,
-	m *delta.Manifest,
+	manifest *delta.Manifest,
 	visit func(name string, fetch func() ([]byte, error)) error,
 ) error {
-	if m.IsBase || w.children == nil {
-		w.children, w.earlier = map[string][]statuslog.Node{}, w.children
+	if manifest.IsBase || w.children == nil {
+		w.children, w.prevChildren = map[string][]statuslog.Node{}, w.children
 	}
 
 	var documents delta.Digests
-	if m.National != nil {
-		documents = slices.Concat(m.National.Lists, m.National.ConflictingLists)
+	if manifest.National != nil {
+		documents = slices.Concat(manifest.National.Lists, manifest.National.ConflictingLists)
 	}
 
-	for i := range m.Provinces {
-		documents = append(documents, m.Provinces[i].Documents()...)
+	for i := range manifest.Provinces {
+		documents = append(documents, manifest.Provinces[i].Documents()...)
 	}
 
 	for _, digest := range documents {
@@ -52,15 +52,15 @@ func (w *Walker) EachPart(
 		}
 	}
 
-	for i := range m.Provinces {
-		p := &m.Provinces[i]
+	for i := range manifest.Provinces {
+		p := &manifest.Provinces[i]
 		_, edge, err := p.ParseHead()
 		if err != nil {
 			return err
 		}
 
 		nameOf := func(n statuslog.Node) string { return delta.SubtreeName(p.Code, n) }
-		if err := (&walk{w, src, nameOf, p.FirstNewLeaf + uint64(len(p.Leaves)), visit}).each(ctx, edge); err != nil {
+		if err := (&subtreeWalk{w, src, nameOf, p.FirstNewLeaf + uint64(len(p.Leaves)), visit}).visitSubtrees(ctx, edge); err != nil {
 			return err
 		}
 	}
@@ -68,35 +68,35 @@ func (w *Walker) EachPart(
 	return nil
 }
 
-// A walk visits the subtrees of one log that have leaves from an index on.
-type walk struct {
+// A subtreeWalk visits the subtrees of one log that have leaves at or after firstLeaf.
+type subtreeWalk struct {
 	*Walker
-	src    Source
-	nameOf func(statuslog.Node) string
-	from   uint64
-	visit  func(name string, fetch func() ([]byte, error)) error
+	src       Source
+	nameOf    func(statuslog.Node) string
+	firstLeaf uint64
+	visit     func(name string, fetch func() ([]byte, error)) error
 }
 
-func (w *walk) each(ctx context.Context, nodes []statuslog.Node) error {
+func (w *subtreeWalk) visitSubtrees(ctx context.Context, nodes []statuslog.Node) error {
 	for _, n := range nodes {
-		if end(n) <= w.from {
+		if subtreeEnd(n) <= w.firstLeaf {
 			continue
 		}
 
 		name := w.nameOf(n)
-		file := func() ([]byte, error) { return w.src.Fetch(ctx, name) }
-		children, known := w.children[name]
-		if !known {
-			children, known = w.earlier[name]
+		fetchFile := func() ([]byte, error) { return w.src.Fetch(ctx, name) }
+		children, isKnown := w.children[name]
+		if !isKnown {
+			children, isKnown = w.prevChildren[name]
 		}
 
-		if !known && w.stored != nil {
-			children, known = w.stored(name, n)
+		if !isKnown && w.storedChildren != nil {
+			children, isKnown = w.storedChildren(name, n)
 		}
 
-		if !known {
-			s, err := fetch(ctx, w.src, name, func(raw []byte) (*delta.Subtree, error) {
-				file = func() ([]byte, error) { return raw, nil }
+		if !isKnown {
+			s, err := fetchAndParse(ctx, w.src, name, func(raw []byte) (*delta.Subtree, error) {
+				fetchFile = func() ([]byte, error) { return raw, nil }
 				return delta.ReadSubtree(n, raw)
 			})
 			if err != nil {
@@ -107,11 +107,11 @@ func (w *walk) each(ctx context.Context, nodes []statuslog.Node) error {
 		}
 
 		w.children[name] = children
-		if err := w.each(ctx, children); err != nil {
+		if err := w.visitSubtrees(ctx, children); err != nil {
 			return err
 		}
 
-		if err := w.visit(name, file); err != nil {
+		if err := w.visit(name, fetchFile); err != nil {
 			return err
 		}
 	}

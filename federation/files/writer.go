@@ -17,72 +17,74 @@ import (
 	"github.com/hutong-project/hutong/trust/offline/delta"
 )
 
-// DefaultRate is the default of WriterConfig.Rate.
-const DefaultRate = 1 << 20
+// DefaultCopyRate is the default of WriterConfig.CopyRate.
+const DefaultCopyRate = 1 << 20
 
 const (
 	// baseInterval is the time between two bases, and so the delay that a lost delta causes.
 	baseInterval = 5 * time.Second
-	// copyInterval is the longest time between two copies of a part, if the rate allows.
-	copyInterval = 10 * time.Minute
-	// unfinished is the name of a file while it is written. Gates skip it for its dot.
-	unfinished = ".unfinished"
+	// maxCopyInterval is the longest time between two copies of a part, if the rate allows.
+	maxCopyInterval = 10 * time.Minute
+	// tempFileName is the name of a file while it is being written. Gates skip it because it starts
+	// with a dot.
+	tempFileName = ".unfinished"
 )
 
 // WriterConfig configures a Writer.
 type WriterConfig struct {
-	Dir    string       // created if missing; it must have no other writer
-	Source Source       // a running Publisher
-	Rate   int64        // bytes a second for copies; 0 means DefaultRate
-	Logger *slog.Logger // nil discards
+	Dir      string       // created if missing; it must have no other writer
+	Source   Source       // a running Publisher
+	CopyRate int64        // bytes per second; 0 means DefaultCopyRate
+	Logger   *slog.Logger // nil discards log output
 }
 
 // A Writer keeps a directory filled for a one-way gate, a web server or a memory stick
-// (docs/formats/directory.md). It expects no answer, so it sends each part again and again. Use
-// either Run or Once.
+// (docs/formats/directory.md). It expects no response, so it sends each part repeatedly. Use either
+// Run or WriteOnce.
 type Writer struct {
-	cfg     WriterConfig
-	walker  Walker
-	sweeper sweeper
-	running bool // Run was called; Once has no later chance to check a file
+	cfg          WriterConfig
+	walker       Walker
+	sweeper      sweeper
+	isContinuous bool // Run was called; WriteOnce has no later chance to check a file
 
-	// the last one written
-	base delta.Name
-	// number of the next delta; 0: wait for a base
-	next uint64
-	// the base, its parts, and those of later deltas. A gate may have moved the files away
-	sent map[string]*sending
-	// bytes left for copies; negative after a large one
-	allowance int64
+	// lastBase is the base that was written most recently.
+	lastBase delta.Name
+	// nextDelta is the number of the next delta to write, or 0 to wait for a base.
+	nextDelta uint64
+	// sentFiles holds the base, its parts and the parts of later deltas. A gate may have moved the
+	// files away.
+	sentFiles map[string]*sentFile
+	// copyBudget is the number of bytes left for copies. It is negative after a large copy.
+	copyBudget int64
 }
 
-// A sending says when a file was first and last written.
-type sending struct {
-	name        string
-	first, last time.Time
-	unchecked   bool // an earlier run wrote the file, and this one has not read it
+// A sentFile records when a file was first and last written.
+type sentFile struct {
+	name                    string
+	firstSentAt, lastSentAt time.Time
+	needsCheck              bool // an earlier run wrote the file, and this one has not read it
 }
 
 // NewWriter returns a Writer.
 func NewWriter(cfg WriterConfig) *Writer {
-	cfg.Rate = cmp.Or(cfg.Rate, DefaultRate)
+	cfg.CopyRate = cmp.Or(cfg.CopyRate, DefaultCopyRate)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 
-	w := &Writer{cfg: cfg, sweeper: sweeper{dir: Dir(cfg.Dir)}, sent: map[string]*sending{}}
-	w.walker.stored = w.storedChildren
+	w := &Writer{cfg: cfg, sweeper: sweeper{dir: NewDirectory(cfg.Dir)}, sentFiles: map[string]*sentFile{}}
+	w.walker.storedChildren = w.storedChildren
 	return w
 }
 
-// Once writes the newest base and the parts that the directory lacks, and then deletes all other
-// files of the format. If it fails, an earlier base remains usable.
-func (w *Writer) Once(ctx context.Context) error {
+// WriteOnce writes the newest base and the parts that the directory is missing, and then deletes
+// all other files of the format. If it fails, an earlier base remains usable.
+func (w *Writer) WriteOnce(ctx context.Context) error {
 	err := w.writeBase(ctx, time.Now())
 	if err == nil {
-		err = w.syncNames()
+		err = w.syncDir()
 	}
 
 	if err == nil {
-		err = w.sweeper.sweep(ctx, w.needs, 0)
+		err = w.sweeper.sweep(ctx, w.isNeeded, 0)
 	}
 
 	if err != nil {
@@ -93,42 +95,42 @@ func (w *Writer) Once(ctx context.Context) error {
 }
 
 // Run writes each delta at once, and a base and copies every five seconds. It logs a failure, such
-// as a full disk, and tries again. It returns nil when ctx ends.
+// as a full disk, and tries again. It returns nil when ctx is done.
 func (w *Writer) Run(ctx context.Context) error {
-	w.running = true
+	w.isContinuous = true
 
-	var swept time.Time
-	for failing := false; ctx.Err() == nil; {
+	var lastSweepAt time.Time
+	for wasFailing := false; ctx.Err() == nil; {
 		now := time.Now()
 		err := errors.Join(w.writeBase(ctx, now), w.writeCopies(ctx, now))
-		if now.Sub(swept) >= tidyInterval {
-			swept = now
-			err = errors.Join(err, w.sweeper.sweep(ctx, w.needs, keepFiles))
+		if now.Sub(lastSweepAt) >= cleanupInterval {
+			lastSweepAt = now
+			err = errors.Join(err, w.sweeper.sweep(ctx, w.isNeeded, fileRetention))
 		}
 
 		err = errors.Join(err, w.writeDeltas(ctx, time.Now().Add(baseInterval)))
 		if errors.Is(err, ErrNotReady) || ctx.Err() != nil {
-			continue // the publisher says why
+			continue // the publisher reports the cause
 		}
 
-		if err != nil && !failing {
+		if err != nil && !wasFailing {
 			w.cfg.Logger.Warn("the directory gets no new files", "directory", w.cfg.Dir, "error", err)
-		} else if err == nil && failing {
+		} else if err == nil && wasFailing {
 			w.cfg.Logger.Info("the directory gets new files again", "directory", w.cfg.Dir)
 		}
 
-		failing = err != nil
+		wasFailing = err != nil
 	}
 
 	return nil
 }
 
-// needs reports whether a file must stay. Until this run has written a base, that of an earlier run
-// must remain usable.
-func (w *Writer) needs(name string) bool { return w.base.Kind == 0 || w.sent[name] != nil }
+// isNeeded reports whether a file must stay. Until this run has written a base, the base of an
+// earlier run must remain usable.
+func (w *Writer) isNeeded(name string) bool { return w.lastBase.Kind == 0 || w.sentFiles[name] != nil }
 
-// syncNames makes the names in the directory durable. Windows has no call for that.
-func (w *Writer) syncNames() error {
+// syncDir makes the names in the directory durable. Windows has no call for that.
+func (w *Writer) syncDir() error {
 	if runtime.GOOS == "windows" {
 		return nil
 	}
@@ -141,61 +143,62 @@ func (w *Writer) syncNames() error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// writeBase writes the newest base if it is new: first its parts, and last the pointer.
+// writeBase writes the newest base if it has changed. The parts are written first and the pointer
+// last.
 func (w *Writer) writeBase(ctx context.Context, now time.Time) error {
-	p, err := fetch(ctx, w.cfg.Source, delta.PointerName, delta.ReadPointer)
+	pointer, err := fetchAndParse(ctx, w.cfg.Source, delta.PointerName, delta.ReadPointer)
 	if err != nil {
 		return err
 	}
 
-	base := delta.Name{Kind: delta.KindBase, Series: p.Series, Number: p.BaseNumber}
-	if base != w.base {
+	base := delta.Name{Kind: delta.KindBase, Series: pointer.Series, Number: pointer.BaseNumber}
+	if base != w.lastBase {
 		if err := os.MkdirAll(w.cfg.Dir, 0o755); err != nil {
 			return err
 		}
 
-		named, err := w.writeManifest(ctx, base.String(), now)
+		neededNames, err := w.writeManifest(ctx, base.String(), now)
 		if err == nil {
-			err = w.write(delta.PointerName, p.Marshal())
+			err = w.writeFile(delta.PointerName, pointer.Marshal())
 		}
 
 		if err != nil {
 			return err
 		}
 
-		w.sent[base.String()] = &sending{name: base.String(), first: now, last: now}
-		named[base.String()] = true
-		maps.DeleteFunc(w.sent, func(name string, _ *sending) bool { return !named[name] })
+		w.sentFiles[base.String()] = &sentFile{name: base.String(), firstSentAt: now, lastSentAt: now}
+		neededNames[base.String()] = true
+		maps.DeleteFunc(w.sentFiles, func(name string, _ *sentFile) bool { return !neededNames[name] })
 	}
 
-	if w.next == 0 || base.Series != w.base.Series {
-		w.next = base.Number + 1
+	if w.nextDelta == 0 || base.Series != w.lastBase.Series {
+		w.nextDelta = base.Number + 1
 	}
 
-	w.base = base
+	w.lastBase = base
 	return nil
 }
 
 // writeDeltas writes deltas as they appear, and returns at the deadline.
 func (w *Writer) writeDeltas(ctx context.Context, deadline time.Time) (err error) {
-	waiting, cancel := context.WithDeadline(ctx, deadline)
+	waitCtx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 
-	for w.next != 0 && waiting.Err() == nil {
-		name := delta.DeltaName(w.base.Series, w.next)
-		if _, err = w.cfg.Source.Fetch(waiting, name); err != nil && waiting.Err() != nil {
+	for w.nextDelta != 0 && waitCtx.Err() == nil {
+		name := delta.DeltaName(w.lastBase.Series, w.nextDelta)
+		if _, err = w.cfg.Source.Fetch(waitCtx, name); err != nil && waitCtx.Err() != nil {
 			return nil
 		} else if err == nil {
 			_, err = w.writeManifest(ctx, name, time.Now())
 		}
 
-		w.next++
+		w.nextDelta++
 		if err != nil {
-			w.next = 0
+			w.nextDelta = 0
 		}
 	}
 
-	<-waiting.Done()
+	<-waitCtx.Done()
 	if errors.Is(err, ErrMissing) {
 		return nil // the publisher has moved on, and the next base bridges the gap
 	}
@@ -205,28 +208,28 @@ func (w *Writer) writeDeltas(ctx context.Context, deadline time.Time) (err error
 
 // writeManifest writes a base or a delta after the parts that have not been sent. It returns the
 // names of all its parts.
-func (w *Writer) writeManifest(ctx context.Context, name string, now time.Time) (named map[string]bool, err error) {
-	m, err := fetchManifest(ctx, w.cfg.Source, name)
+func (w *Writer) writeManifest(ctx context.Context, name string, now time.Time) (partNames map[string]bool, err error) {
+	manifest, err := fetchManifest(ctx, w.cfg.Source, name)
 	if err != nil {
 		return nil, err
 	}
 
-	named = map[string]bool{}
-	err = w.walker.EachPart(ctx, w.cfg.Source, m, func(part string, fetch func() ([]byte, error)) error {
-		named[part] = true
-		if w.sent[part] != nil {
+	partNames = map[string]bool{}
+	err = w.walker.WalkParts(ctx, w.cfg.Source, manifest, func(part string, fetch func() ([]byte, error)) error {
+		partNames[part] = true
+		if w.sentFiles[part] != nil {
 			return ctx.Err()
 		}
 
-		if w.checksLater(part) {
-			w.sent[part] = &sending{name: part, first: now, last: now, unchecked: true}
+		if w.canDeferCheck(part) {
+			w.sentFiles[part] = &sentFile{name: part, firstSentAt: now, lastSentAt: now, needsCheck: true}
 			return ctx.Err()
 		}
 
-		if _, err := w.sweeper.dir.read(part, part); err != nil { // otherwise an earlier run wrote it
+		if _, err := w.sweeper.dir.readIntact(part, part); err != nil { // otherwise an earlier run wrote it
 			raw, err := fetch()
 			if err == nil {
-				err = w.write(part, raw)
+				err = w.writeFile(part, raw)
 			}
 
 			if err != nil {
@@ -234,47 +237,49 @@ func (w *Writer) writeManifest(ctx context.Context, name string, now time.Time) 
 			}
 		}
 
-		w.sent[part] = &sending{name: part, first: now, last: now}
+		w.sentFiles[part] = &sentFile{name: part, firstSentAt: now, lastSentAt: now}
 		return ctx.Err()
 	})
 	if err != nil {
 		return nil, fmt.Errorf("writing the parts of %s: %w", name, err)
 	}
 
-	return named, w.write(name, m.Marshal())
+	return partNames, w.writeFile(name, manifest.Marshal())
 }
 
-// writeCopies sends the files again that are due. The pause doubles with each copy. Half of the
-// rate is first offered to the newest files, which a receiver is most likely waiting for. The rest
-// goes round, so that no file starves.
+// writeCopies resends the files that are due. The interval doubles with each copy. Half of the rate
+// is first offered to the newest files, which a receiver is most likely to be waiting for. The rest
+// is shared round-robin, so that no file is starved.
 func (w *Writer) writeCopies(ctx context.Context, now time.Time) error {
-	share := w.cfg.Rate * int64(baseInterval/time.Second)
-	w.allowance = min(w.allowance, 0) + share
-	all := slices.Collect(maps.Values(w.sent))
-	slices.SortFunc(all, func(a, b *sending) int { return cmp.Or(a.last.Compare(b.last), cmp.Compare(a.name, b.name)) })
-	young := slices.DeleteFunc(slices.Clone(all), func(s *sending) bool { return now.Sub(s.first) > copyInterval })
-	slices.SortStableFunc(young, func(a, b *sending) int { return b.first.Compare(a.first) })
-	for i, s := range slices.Concat(young, all) {
-		due := now.Sub(s.last) >= min(max(s.last.Sub(s.first), baseInterval), copyInterval)
-		if !due || w.allowance <= 0 || (i < len(young) && w.allowance <= share/2) {
+	bytesPerInterval := w.cfg.CopyRate * int64(baseInterval/time.Second)
+	w.copyBudget = min(w.copyBudget, 0) + bytesPerInterval
+	allFiles := slices.Collect(maps.Values(w.sentFiles))
+	slices.SortFunc(allFiles, func(a, b *sentFile) int {
+		return cmp.Or(a.lastSentAt.Compare(b.lastSentAt), cmp.Compare(a.name, b.name))
+	})
+	recentFiles := slices.DeleteFunc(slices.Clone(allFiles), func(s *sentFile) bool { return now.Sub(s.firstSentAt) > maxCopyInterval })
+	slices.SortStableFunc(recentFiles, func(a, b *sentFile) int { return b.firstSentAt.Compare(a.firstSentAt) })
+	for i, file := range slices.Concat(recentFiles, allFiles) {
+		isDue := now.Sub(file.lastSentAt) >= min(max(file.lastSentAt.Sub(file.firstSentAt), baseInterval), maxCopyInterval)
+		if !isDue || w.copyBudget <= 0 || (i < len(recentFiles) && w.copyBudget <= bytesPerInterval/2) {
 			continue
 		}
 
-		raw, err := w.cfg.Source.Fetch(ctx, s.name)
+		raw, err := w.cfg.Source.Fetch(ctx, file.name)
 		if errors.Is(err, ErrMissing) {
 			continue // the next base no longer names it
 		} else if err == nil {
-			err = w.write(fmt.Sprintf("%s%d-%s", copyPrefix, now.Unix(), s.name), raw)
+			err = w.writeFile(fmt.Sprintf("%s%d-%s", copyPrefix, now.Unix(), file.name), raw)
 		}
 
 		if err != nil {
 			return err
 		}
 
-		s.last = now
-		w.allowance = w.allowance - int64(len(raw))
+		file.lastSentAt = now
+		w.copyBudget = w.copyBudget - int64(len(raw))
 
-		err = w.repair(s, raw)
+		err = w.repairIfCorrupt(file, raw)
 		if err != nil {
 			return err
 		}
@@ -283,23 +288,24 @@ func (w *Writer) writeCopies(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// write makes a file appear whole. The content is durable, but after a crash the name may be missing.
-func (w *Writer) write(name string, raw []byte) error {
-	temporary := filepath.Join(w.cfg.Dir, unfinished)
-	if err := os.Remove(temporary); err != nil && !errors.Is(err, fs.ErrNotExist) {
+// writeFile writes a file atomically. The content is durable, but after a crash the name may be
+// missing.
+func (w *Writer) writeFile(name string, raw []byte) error {
+	tempPath := filepath.Join(w.cfg.Dir, tempFileName)
+	if err := os.Remove(tempPath); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 
-	// a gate or a web server reads it as another user
-	f, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	// A gate or a web server reads the file as a different user.
+	f, err := os.OpenFile(tempPath, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
 		return err
 	}
 
 	_, err = f.Write(raw)
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return errors.Join(err, os.Remove(temporary))
+		return errors.Join(err, os.Remove(tempPath))
 	}
 
-	return os.Rename(temporary, filepath.Join(w.cfg.Dir, name))
+	return os.Rename(tempPath, filepath.Join(w.cfg.Dir, name))
 }

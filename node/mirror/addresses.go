@@ -58,7 +58,7 @@ func (m *Mirror) addressSources() (all []*client.Client, _ error) {
 //   - The mirror has no proof of equivocation by its own province; see homeContradicted.
 func (m *Mirror) fresh() bool {
 	if len(m.dirs) < len(m.cfg.Mirror.Upstreams) &&
-		m.server.Clock().Sub(m.follower.Status().Confirmed) > files.MaxSilence {
+		m.server.Clock().Sub(m.follower.Status().ConfirmedAt) > files.MaxSilence {
 		return false
 	}
 

@@ -106,8 +106,8 @@ func (w *clockWatch) find(now time.Time, v *registry.View, status files.Status) 
 	for _, u := range status.Upstreams {
 		// now.Sub uses the monotonic clock, so a step of this machine's clock since the contact
 		// shows as a difference.
-		switch theirs := u.Clock.Add(now.Sub(u.ClockAt)); {
-		case u.Clock.IsZero() || v.LatestCommandTime.Std().Sub(theirs) > skew: // unknown, or the heads refute it
+		switch theirs := u.RemoteTime.Add(now.Sub(u.ObservedAt)); {
+		case u.RemoteTime.IsZero() || v.LatestCommandTime.Std().Sub(theirs) > skew: // unknown, or the heads refute it
 		case theirs.Sub(wall).Abs() <= skew: // one that agrees is enough, or any upstream could stop the mirror
 			return "", ""
 		default:

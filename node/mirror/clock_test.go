@@ -63,9 +63,9 @@ func TestClockEvidence(t *testing.T) {
 	} {
 		now := signed.Add(c.own)
 		status := files.Status{}
-		status.Upstreams = []files.UpstreamStatus{{Name: "a directory", Contact: now}}
+		status.Upstreams = []files.UpstreamStatus{{Name: "a directory", LastContactAt: now}}
 		for _, theirs := range c.upstream {
-			status.Upstreams = append(status.Upstreams, files.UpstreamStatus{Clock: signed.Add(theirs), ClockAt: now})
+			status.Upstreams = append(status.Upstreams, files.UpstreamStatus{RemoteTime: signed.Add(theirs), ObservedAt: now})
 		}
 
 		w := newClockWatch(func() time.Time { return now }, func() *registry.View { return view }, func() files.Status {

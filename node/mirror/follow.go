@@ -41,7 +41,7 @@ func (m *Mirror) followerFeature() feature.Feature {
 	f.Run = func(ctx context.Context) error {
 		loops := []func(context.Context) error{m.follower.Run, m.watchCatchUp, m.watchClock}
 		for _, dir := range m.dirs {
-			loops = append(loops, func(ctx context.Context) error { return dir.Tidy(ctx, m.server.Log) })
+			loops = append(loops, func(ctx context.Context) error { return dir.RunCleanup(ctx, m.server.Log) })
 		}
 
 		return feature.Together(ctx, loops...)
@@ -58,11 +58,11 @@ func (m *Mirror) openFollower() error {
 
 	m.clock = newClockWatch(m.server.Clock, m.registry.View, func() files.Status { return m.follower.Status() })
 	m.follower, err = files.NewFollower(files.FollowerConfig{
-		Sources:  sources,
-		Registry: observedRegistry{m.registry, m.clock},
-		Pin:      m.cfg.Pin(),
-		Clock:    m.server.Clock,
-		Logger:   m.server.Log.With("part", "follower"),
+		Sources:      sources,
+		Registry:     observedRegistry{m.registry, m.clock},
+		PinnedDigest: m.cfg.Pin(),
+		Clock:        m.server.Clock,
+		Logger:       m.server.Log.With("part", "follower"),
 	})
 	return err
 }
@@ -70,7 +70,7 @@ func (m *Mirror) openFollower() error {
 func (m *Mirror) sources() (all []files.Source, err error) {
 	for _, upstream := range m.cfg.Mirror.Upstreams {
 		if !config.IsAddress(upstream) {
-			dir := files.Dir(upstream)
+			dir := files.NewDirectory(upstream)
 			all = append(all, dir)
 			m.dirs = append(m.dirs, dir)
 			continue
@@ -86,7 +86,7 @@ func (m *Mirror) sources() (all []files.Source, err error) {
 			return nil, err
 		}
 
-		all = append(all, files.HTTP(upstream, client, token))
+		all = append(all, files.NewHTTPSource(upstream, client, token))
 	}
 
 	return all, nil
@@ -156,17 +156,17 @@ func (m *Mirror) watchCatchUp(ctx context.Context) error {
 	busy := time.Now()
 	for !m.caughtUp.Load() && delay.Sleep(ctx, 20*time.Millisecond) == nil {
 		status := m.follower.Status()
-		if !status.Loaded || len(status.Progress) > 0 {
+		if !status.IsLoaded || len(status.Progress) > 0 {
 			busy = time.Now()
 		}
 
-		if !m.registry.View().LatestCommandTime.IsZero() && (!status.Synced.IsZero() || time.Since(busy) > lastProvincesWithin) {
+		if !m.registry.View().LatestCommandTime.IsZero() && (!status.SyncedAt.IsZero() || time.Since(busy) > lastProvincesWithin) {
 			if err := m.markCaughtUp(); err != nil {
 				log.Warn("marking the folder as complete: after a restart the mirror needs an upstream to become ready",
 					"error", err)
 			}
 
-			log.Info("the mirror has its first data and gives verdicts", "upstream", status.Source)
+			log.Info("the mirror has its first data and gives verdicts", "upstream", status.BestSource)
 		} else if time.Since(reported) >= progressEvery {
 			reported = time.Now()
 			logProgress(log, status)
@@ -196,10 +196,10 @@ func (m *Mirror) watchClock(ctx context.Context) error {
 func logProgress(log *slog.Logger, status files.Status) {
 	var have, of uint64
 	for _, p := range status.Progress {
-		have = have + p.Have
-		of = of + p.Of
+		have = have + p.FetchedLeaves
+		of = of + p.TotalLeaves
 	}
 
 	log.Info("the mirror is fetching its first data and is not ready",
-		"upstream", status.Source, "leaves", have, "of", of, "error", status.Error)
+		"upstream", status.BestSource, "leaves", have, "of", of, "error", status.Error)
 }

@@ -133,7 +133,7 @@ func Once(ctx context.Context, cfg Config) (state api.MirrorState, err error) {
 
 	defer func() { err = errors.Join(err, m.Close()) }()
 
-	if err = m.follower.Once(ctx); err == nil && m.registry.View().LatestCommandTime.IsZero() {
+	if err = m.follower.SyncOnce(ctx); err == nil && m.registry.View().LatestCommandTime.IsZero() {
 		err = errors.New("the upstream has no head of any province yet")
 	} else if err == nil {
 		err = m.markCaughtUp()

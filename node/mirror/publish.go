@@ -33,7 +33,7 @@ func (m *Mirror) publishOnce(ctx context.Context) error {
 		return nil
 	}
 
-	return m.publish(ctx, (*files.Writer).Once)
+	return m.publish(ctx, (*files.Writer).WriteOnce)
 }
 
 // publish calls write with a writer of mirror.publish.
@@ -45,10 +45,10 @@ func (m *Mirror) publish(ctx context.Context, write func(*files.Writer, context.
 		Logger:   log,
 	})
 	w := files.NewWriter(files.WriterConfig{
-		Dir:    m.cfg.Mirror.Publish,
-		Source: publisher,
-		Rate:   int64(m.cfg.Mirror.PublishRateKiB) << 10,
-		Logger: log,
+		Dir:      m.cfg.Mirror.Publish,
+		Source:   publisher,
+		CopyRate: int64(m.cfg.Mirror.PublishRateKiB) << 10,
+		Logger:   log,
 	})
 	return feature.Together(ctx, publisher.Run, func(ctx context.Context) error { return write(w, ctx) })
 }

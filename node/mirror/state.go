@@ -15,15 +15,15 @@ import (
 // State reports where the data comes from and how old it is.
 func (m *Mirror) State() api.MirrorState {
 	status := m.follower.Status()
-	state := api.MirrorState{Upstream: status.Source, AsOf: m.registry.View().LatestCommandTime, CatchingUp: !m.caughtUp.Load()}
+	state := api.MirrorState{Upstream: status.BestSource, AsOf: m.registry.View().LatestCommandTime, CatchingUp: !m.caughtUp.Load()}
 	state.Home = len(m.cfg.Mirror.Home) > 0
 	state.NoSubjectKeys = m.home != nil && m.home.NoSubjectKeys() // a single fetch opens no link
 	if state.CatchingUp || disconnected(status) {
 		state.LastError = status.Error
 	}
 
-	if !status.Contact.IsZero() {
-		state.LastContact = trust.TimeOf(status.Contact)
+	if !status.LastContactAt.IsZero() {
+		state.LastContact = trust.TimeOf(status.LastContactAt)
 	}
 
 	if !state.AsOf.IsZero() {
@@ -35,7 +35,7 @@ func (m *Mirror) State() api.MirrorState {
 
 // disconnected reports whether even the best upstream fails, and not only for a province.
 func disconnected(status files.Status) bool {
-	return status.Error != "" && !slices.Contains(slices.Collect(maps.Values(status.Refused)), status.Error)
+	return status.Error != "" && !slices.Contains(slices.Collect(maps.Values(status.ProvinceErrors)), status.Error)
 }
 
 // Clock returns why the mirror's clock is in doubt, or "".
@@ -50,13 +50,13 @@ func (m *Mirror) Warnings() (all []string) {
 
 	all = append(all, m.home.Warnings()...)
 	for _, u := range status.Upstreams {
-		if u.Error != "" && (u.Name != status.Source || disconnected(status)) {
+		if u.Error != "" && (u.Name != status.BestSource || disconnected(status)) {
 			all = append(all, fmt.Sprintf("this mirror cannot follow the upstream %s: %s", u.Name, u.Error))
 		}
 	}
 
-	for _, code := range slices.Sorted(maps.Keys(status.Refused)) {
-		all = append(all, fmt.Sprintf("this mirror has refused data of %s: %s", code, status.Refused[code]))
+	for _, code := range slices.Sorted(maps.Keys(status.ProvinceErrors)) {
+		all = append(all, fmt.Sprintf("this mirror has refused data of %s: %s", code, status.ProvinceErrors[code]))
 	}
 
 	return all

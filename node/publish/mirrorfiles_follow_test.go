@@ -43,11 +43,11 @@ func TestChangesPassAlongAChain(t *testing.T) {
 		w.await("a trust list", time.Second, county.has(w.a))
 		s := f.Status()
 		if county.View().National.Sequence != 2 ||
-			!s.Loaded ||
-			s.Synced.IsZero() ||
+			!s.IsLoaded ||
+			s.SyncedAt.IsZero() ||
 			s.Error != "" ||
-			s.Upstreams[0].Clock.IsZero() ||
-			!s.Upstreams[0].Clock.Equal(s.Upstreams[0].ClockAt) {
+			s.Upstreams[0].RemoteTime.IsZero() ||
+			!s.Upstreams[0].RemoteTime.Equal(s.Upstreams[0].ObservedAt) {
 			t.Errorf("national list %d, Status() = %+v; want 2, and all well", county.View().National.Sequence, s)
 		}
 	})
@@ -77,7 +77,7 @@ func TestOnceRightAfterAChangeHasIt(t *testing.T) {
 		m := w.site()
 		for _, handle := range []string{"a", "b", "c"} {
 			w.revoke(w.a, handle)
-			w.check(m.follower(w.origin.publisher).Once(t.Context()))
+			w.check(m.follower(w.origin.publisher).SyncOnce(t.Context()))
 			m.wantStatus(w.a, handle, statuslog.StatusRevoked)
 		}
 	})

@@ -31,7 +31,7 @@ func TestEveryFaultOfAGateHeals(t *testing.T) {
 				b := newBorder(t)
 				b.start(b.writer(0).Run)
 				g, stop := b.gate(c.gate)
-				b.start(b.follower(files.Dir(b.in)).Run)
+				b.start(b.follower(files.NewDirectory(b.in)).Run)
 				for i := range 20 {
 					if i == 10 {
 						b.province.NextList(nil)

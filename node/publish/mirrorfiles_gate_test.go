@@ -89,15 +89,15 @@ func (b *border) start(run func(context.Context) error) (stop func()) {
 }
 
 func (b *border) writer(rate int64) *files.Writer {
-	return files.NewWriter(files.WriterConfig{Dir: b.out, Source: b.publisher, Rate: rate})
+	return files.NewWriter(files.WriterConfig{Dir: b.out, Source: b.publisher, CopyRate: rate})
 }
 
 func (b *border) follower(dir *files.Directory) *files.Follower {
 	return trusttest.Must(files.NewFollower(files.FollowerConfig{
-		Sources:  []files.Source{dir},
-		Registry: b.inner,
-		Pin:      b.world.NationalLists[0].Digest,
-		Clock:    b.now,
+		Sources:      []files.Source{dir},
+		Registry:     b.inner,
+		PinnedDigest: b.world.NationalLists[0].Digest,
+		Clock:        b.now,
 	}))
 }
 
@@ -171,7 +171,7 @@ func TestCopiesFillAnEmptyDirectory(t *testing.T) {
 		time.Sleep(11 * time.Minute)
 		stop()
 		b.gate(filestest.GateConfig{Move: true})
-		b.start(b.follower(files.Dir(b.in)).Run)
+		b.start(b.follower(files.NewDirectory(b.in)).Run)
 		b.agree(10*time.Minute + time.Duration(size/rate)*time.Second)
 	})
 }
@@ -188,10 +188,10 @@ func TestOldFilesAreDeletedOnBothSides(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBorder(t)
 		b.check(os.WriteFile(filepath.Join(b.in, "gate.log"), nil, 0o600))
-		dir := files.Dir(b.in)
+		dir := files.NewDirectory(b.in)
 		stopWriter := b.start(b.writer(0).Run)
 		_, stopGate := b.gate(filestest.GateConfig{})
-		b.start(func(ctx context.Context) error { return dir.Tidy(ctx, slog.New(slog.DiscardHandler)) })
+		b.start(func(ctx context.Context) error { return dir.RunCleanup(ctx, slog.New(slog.DiscardHandler)) })
 		for range 3 {
 			time.Sleep(10 * time.Second)
 			b.revoke(1)
@@ -227,7 +227,7 @@ func TestOldFilesAreDeletedOnBothSides(t *testing.T) {
 			t.Errorf("the directory had %q and has %q", before, after)
 		}
 
-		b.check(b.follower(dir).Once(t.Context()))
+		b.check(b.follower(dir).SyncOnce(t.Context()))
 		b.agree(time.Second)
 	})
 }
@@ -253,7 +253,7 @@ func TestForgedBaseDoesNotLast(t *testing.T) {
 			b.check(os.WriteFile(filepath.Join(b.in, forged.Name()), forged.Marshal(), 0o600))
 			b.start(b.writer(0).Run)
 			b.gate(filestest.GateConfig{})
-			b.start(b.follower(files.Dir(b.in)).Run)
+			b.start(b.follower(files.NewDirectory(b.in)).Run)
 			for range 8 {
 				time.Sleep(10 * time.Second)
 				b.revoke(1)
@@ -267,25 +267,25 @@ func TestForgedBaseDoesNotLast(t *testing.T) {
 func TestStickHasOnlyTheNewestBase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBorder(t)
-		b.check(b.writer(0).Once(t.Context()))
+		b.check(b.writer(0).WriteOnce(t.Context()))
 		first := names(b.out)
 		document := filepath.Join(
 			b.out,
 			first[slices.IndexFunc(first, func(name string) bool { return strings.HasSuffix(name, ".doc") })],
 		)
 		b.check(os.Truncate(document, 10))
-		if err := b.follower(files.Dir(b.out)).Once(t.Context()); err == nil {
+		if err := b.follower(files.NewDirectory(b.out)).SyncOnce(t.Context()); err == nil {
 			t.Error("Once(a stick with a cut file) = nil")
 		}
 
 		b.revoke(11) // 32 leaves are one subtree
 		time.Sleep(time.Second)
-		b.check(b.writer(0).Once(t.Context()))
+		b.check(b.writer(0).WriteOnce(t.Context()))
 		if got := names(b.out); len(got) != 5 {
 			t.Errorf("the stick has %q, want the pointer, a base, two lists and a subtree", got)
 		}
 
-		b.check(b.follower(files.Dir(b.out)).Once(t.Context()))
+		b.check(b.follower(files.NewDirectory(b.out)).SyncOnce(t.Context()))
 		b.agree(time.Second)
 	})
 }
@@ -307,7 +307,7 @@ func (s *subtreeCounter) Fetch(ctx context.Context, name string) ([]byte, error)
 func TestRestartedWriterPublishesBeforeItChecksTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBorder(t)
-		b.check(b.writer(0).Once(t.Context()))
+		b.check(b.writer(0).WriteOnce(t.Context()))
 
 		part := trusttest.Must(filepath.Glob(filepath.Join(b.out, "*-4-0-*.log")))[0]
 		whole := trusttest.Must(os.ReadFile(part))
@@ -315,7 +315,7 @@ func TestRestartedWriterPublishesBeforeItChecksTheLog(t *testing.T) {
 		intact := func() bool { return slices.Equal(trusttest.Must(os.ReadFile(part)), whole) }
 
 		damage()
-		b.check(b.writer(0).Once(t.Context()))
+		b.check(b.writer(0).WriteOnce(t.Context()))
 		if !intact() {
 			t.Error("Once has left a damaged part")
 		}

@@ -118,7 +118,7 @@ func TestABadUpstreamOnlyMakesStale(t *testing.T) {
 				w.await("the other upstream", 10*time.Second, m.has(w.a, w.b))
 				w.revoke(w.a, "a")
 				w.await("a revocation", time.Second, m.has(w.a))
-				if s := f.Status(); len(s.Refused) > 0 || !s.Loaded {
+				if s := f.Status(); len(s.ProvinceErrors) > 0 || !s.IsLoaded {
 					t.Errorf("Status() = %+v, want no refused province", s)
 				}
 			})
@@ -192,7 +192,7 @@ func TestOldDataChangesNothing(t *testing.T) {
 		pass(time.Second)
 		w.revoke(w.a, "b")
 		w.await("a revocation", time.Second, m.has(w.a))
-		if s := f.Status(); !s.Upstreams[0].Stale || s.Upstreams[1].Stale || s.Source != w.origin.publisher.String() {
+		if s := f.Status(); !s.Upstreams[0].IsStale || s.Upstreams[1].IsStale || s.BestSource != w.origin.publisher.String() {
 			t.Errorf("Status() = %+v, want the first upstream stale and the second in use", s)
 		}
 	})
@@ -311,7 +311,7 @@ func TestAHeadFromTheFutureIsTriedAgain(t *testing.T) {
 		w.skipped.Store(0)
 		f := m.follow(w.origin.publisher)
 		w.await("the refusal", 5*time.Second, func() bool {
-			return strings.Contains(f.Status().Refused[w.a.Code], string(trust.FromFuture))
+			return strings.Contains(f.Status().ProvinceErrors[w.a.Code], string(trust.FromFuture))
 		})
 
 		w.await("the other province", time.Second, m.has(w.b))

@@ -47,7 +47,7 @@ func TestWhoMayRead(t *testing.T) {
 	} {
 		f := serve(t, w, test.followers)
 		for name, want := range map[string]int{delta.PointerName: http.StatusOK, "other": http.StatusNotFound} {
-			r := httptest.NewRequest(http.MethodGet, files.Path+name, nil)
+			r := httptest.NewRequest(http.MethodGet, files.URLPath+name, nil)
 			out := httptest.NewRecorder()
 			r.RemoteAddr = test.from + ":1"
 			if test.token != "" {
@@ -81,7 +81,7 @@ func TestAnUnknownProxyOpensNothing(t *testing.T) {
 		{"10.0.0.1", "X-Forwarded-For", "10.0.0.2, 192.0.2.1, 10.0.0.2", http.StatusUnauthorized},
 		{"10.0.0.1", "X-Forwarded-For", "10.0.0.2", http.StatusOK},
 	} {
-		r := httptest.NewRequest(http.MethodGet, files.Path+delta.PointerName, nil)
+		r := httptest.NewRequest(http.MethodGet, files.URLPath+delta.PointerName, nil)
 		out := httptest.NewRecorder()
 		r.RemoteAddr = test.from + ":1"
 		r.Header.Set(test.header, test.value)
@@ -98,7 +98,7 @@ func TestOnlyImmutableFilesMayBeCached(t *testing.T) {
 	closed := serve(t, w, &[]string{})
 	get := func(f *apitest.Front, name string, status int, cache string) []byte {
 		t.Helper()
-		out := f.Send(apitest.Request{Path: files.Path + name, Token: w.OwnToken})
+		out := f.Send(apitest.Request{Path: files.URLPath + name, Token: w.OwnToken})
 		if got := out.Header().Get("Cache-Control"); out.Code != status || got != cache {
 			t.Fatalf("%s: status %d with %q, want %d with %q", name, out.Code, got, status, cache)
 		}
@@ -116,7 +116,7 @@ func TestOnlyImmutableFilesMayBeCached(t *testing.T) {
 	// A shutdown ends the wait. The province may sign a head meanwhile.
 	open.Shared.Stop()
 	for n, status := p.BaseNumber+1, http.StatusOK; status != http.StatusNoContent; n++ {
-		out := open.Send(apitest.Request{Path: files.Path + delta.DeltaName(p.Series, n)})
+		out := open.Send(apitest.Request{Path: files.URLPath + delta.DeltaName(p.Series, n)})
 		status = out.Code
 		if status != http.StatusOK &&
 			(status != http.StatusNoContent || out.Header().Get("Cache-Control") != "no-store") {
@@ -135,15 +135,15 @@ func TestAMirrorFollowsANodeOverHTTPS(t *testing.T) {
 	defer m.Close()
 
 	f := must(files.NewFollower(files.FollowerConfig{
-		Sources:  []files.Source{files.HTTP(server.URL, server.Client(), "")},
-		Registry: m,
-		Pin:      pin,
+		Sources:      []files.Source{files.NewHTTPSource(server.URL, server.Client(), "")},
+		Registry:     m,
+		PinnedDigest: pin,
 	}))
-	if err := f.Once(t.Context()); err != nil {
+	if err := f.SyncOnce(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 
-	if p := m.View().Provinces[sample.Code]; p.Head == nil || !p.HasUsableList() || f.Status().Upstreams[0].Clock.IsZero() {
+	if p := m.View().Provinces[sample.Code]; p.Head == nil || !p.HasUsableList() || f.Status().Upstreams[0].RemoteTime.IsZero() {
 		t.Errorf("head %v, Status() = %+v; want the node's head, list and clock", p.Head, f.Status())
 	}
 }

@@ -194,10 +194,10 @@ func (s *site) restartPublisher() {
 
 func (s *site) follower(sources ...files.Source) *files.Follower {
 	return must(files.NewFollower(files.FollowerConfig{
-		Sources:  sources,
-		Registry: s.Registry,
-		Pin:      s.w.NationalLists[0].Digest,
-		Clock:    s.w.clock,
+		Sources:      sources,
+		Registry:     s.Registry,
+		PinnedDigest: s.w.NationalLists[0].Digest,
+		Clock:        s.w.clock,
 	}))
 }
 
@@ -210,7 +210,7 @@ func (s *site) follow(sources ...files.Source) *files.Follower {
 // once follows a source once, after its publisher has also published the heads that pin nothing new.
 func (s *site) once(source files.Source) error {
 	pass(3 * time.Second)
-	return s.follower(source).Once(s.w.t.Context())
+	return s.follower(source).SyncOnce(s.w.t.Context())
 }
 
 // has returns the condition that s has the newest head of each province.
@@ -327,7 +327,7 @@ func (s *memoryDir) put(w *world, base bool) {
 	}
 
 	raw := must(from.Fetch(ctx, name))
-	w.check(s.walker.EachPart(
+	w.check(s.walker.WalkParts(
 		ctx,
 		from,
 		must(delta.ReadManifest(raw)),

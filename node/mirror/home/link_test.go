@@ -123,7 +123,7 @@ func (c *city) tokenOpensNothing(t *testing.T) {
 	for _, rt := range node.Routes() {
 		method, path, _ := strings.Cut(rt.Pattern, " ")
 		allowed := (rt.Token == "mirror" && method == http.MethodPost) ||
-			strings.HasPrefix(path, files.Path) ||
+			strings.HasPrefix(path, files.URLPath) ||
 			rt.Pattern == "GET /v1/settings"
 		// the last two check later
 		if allowed ||

@@ -67,7 +67,7 @@ func (s *Service) routes(shared *route.Shared) []route.Route {
 	// The audit log records who starts to follow. Each follower then reads a delta every few seconds.
 	return []route.Route{
 		{
-			Pattern: "GET " + files.Path + delta.PointerName,
+			Pattern: "GET " + files.URLPath + delta.PointerName,
 			Policy:  s.Admit,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
@@ -78,7 +78,7 @@ func (s *Service) routes(shared *route.Shared) []route.Route {
 			Answer:  files.MediaType,
 		},
 		{
-			Pattern: "GET " + files.Path + "{name}",
+			Pattern: "GET " + files.URLPath + "{name}",
 			Policy:  s.Admit,
 			Audit:   route.AuditNone,
 			Class:   route.OtherEndpoint,
@@ -125,7 +125,7 @@ type handler struct {
 
 func (h *handler) serve(c *route.Call) error {
 	c.W.Header().Set("Cache-Control", "no-store")
-	name, err := delta.ParseName(c.R.URL.Path[len(files.Path):])
+	name, err := delta.ParseName(c.R.URL.Path[len(files.URLPath):])
 	if err != nil {
 		return route.NotFound("No such resource")
 	}
@@ -157,7 +157,7 @@ func (h *handler) serve(c *route.Call) error {
 	}
 
 	switch {
-	case errors.Is(err, files.ErrNotYet):
+	case errors.Is(err, files.ErrNoNewDelta):
 		c.W.WriteHeader(http.StatusNoContent)
 	case errors.Is(err, files.ErrMissing):
 		return route.NotFound("No such resource")
@@ -173,7 +173,7 @@ func (h *handler) serve(c *route.Call) error {
 }
 
 func (h *handler) send(c *route.Call, name delta.Name, raw []byte) {
-	files.SetHeader(c.W.Header(), name, len(raw))
+	files.SetResponseHeaders(c.W.Header(), name, len(raw))
 	if !h.listed(c.R) { // a cache must not pass on what a token has opened
 		c.W.Header().Set("Cache-Control", "private, "+c.W.Header().Get("Cache-Control"))
 	}

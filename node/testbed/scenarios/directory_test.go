@@ -69,7 +69,7 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 		mirror := t.TempDir()
 		check(nodetest.Until(ctx, "the stick has the revocation", func() (bool, error) {
 			err := errors.Join(
-				files.NewWriter(files.WriterConfig{Dir: written, Source: files.HTTP(here.URL(), f.HTTP, "")}).Once(ctx),
+				files.NewWriter(files.WriterConfig{Dir: written, Source: files.NewHTTPSource(here.URL(), f.HTTP, "")}).WriteOnce(ctx),
 				f.FillFolder(ctx, written, here.Config.Pin(), mirror),
 			)
 			if err != nil {

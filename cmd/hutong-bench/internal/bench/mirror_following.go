@@ -146,7 +146,7 @@ func follow(ctx context.Context, upstream string, deltas *atomic.Int64) error {
 	client := &http.Client{Transport: new(http.Transport)}
 	defer client.CloseIdleConnections()
 
-	source := files.HTTP(upstream, client, "")
+	source := files.NewHTTPSource(upstream, client, "")
 	var at *delta.Pointer
 	raw, err := source.Fetch(ctx, delta.PointerName)
 	if err == nil {

@@ -98,7 +98,7 @@ func mirrorFlags(c *cobra.Command) flagMirror {
 	f.IntVar(
 		&cfg.Mirror.PublishRateKiB,
 		"publish-rate",
-		files.DefaultRate>>10,
+		files.DefaultCopyRate>>10,
 		"with --publish: KiB a second for the copies that repair lost files",
 	)
 	c.Flags().AddFlagSet(f)
