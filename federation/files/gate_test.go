@@ -15,17 +15,17 @@ func TestGateMakesTheFaultsThatItCounts(t *testing.T) {
 		content = "0123456789"
 	)
 	cfg := filestest.GateConfig{
-		From:     t.TempDir(),
-		To:       t.TempDir(),
-		Seed:     1,
-		Lose:     0.2,
-		Repeat:   0.2,
-		Delay:    0.2,
-		Truncate: 0.2,
-		Move:     true,
+		SourceDir:    t.TempDir(),
+		DestDir:      t.TempDir(),
+		Seed:         1,
+		LossRate:     0.2,
+		RepeatRate:   0.2,
+		DelayRate:    0.2,
+		TruncateRate: 0.2,
+		MovesFiles:   true,
 	}
 	for i := range files {
-		if err := os.WriteFile(filepath.Join(cfg.From, fmt.Sprint(i)), []byte(content), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(cfg.SourceDir, fmt.Sprint(i)), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -39,7 +39,7 @@ func TestGateMakesTheFaultsThatItCounts(t *testing.T) {
 		}
 
 		for i := range files {
-			data, err := os.ReadFile(filepath.Join(cfg.To, fmt.Sprint(i)))
+			data, err := os.ReadFile(filepath.Join(cfg.DestDir, fmt.Sprint(i)))
 			if err == nil {
 				arrived++
 			}
@@ -63,7 +63,7 @@ func TestGateMakesTheFaultsThatItCounts(t *testing.T) {
 		t.Errorf("%d files are there and %d whole, which does not fit %+v", arrived, whole, c)
 	}
 
-	if left, _ := os.ReadDir(cfg.From); len(left) != 0 {
+	if left, _ := os.ReadDir(cfg.SourceDir); len(left) != 0 {
 		t.Errorf("%d files were not moved away", len(left))
 	}
 }

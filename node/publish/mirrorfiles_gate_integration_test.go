@@ -18,11 +18,11 @@ func TestEveryFaultOfAGateHeals(t *testing.T) {
 	}{
 		"no fault": {filestest.GateConfig{}, 3 * time.Second},
 		"all faults": {
-			filestest.GateConfig{Seed: 1, Lose: 0.15, Repeat: 0.3, Delay: 0.3, Truncate: 0.15},
+			filestest.GateConfig{Seed: 1, LossRate: 0.15, RepeatRate: 0.3, DelayRate: 0.3, TruncateRate: 0.15},
 			30 * time.Minute,
 		},
 		"and moves": {
-			filestest.GateConfig{Seed: 2, Lose: 0.15, Repeat: 0.3, Delay: 0.3, Truncate: 0.15, Move: true},
+			filestest.GateConfig{Seed: 2, LossRate: 0.15, RepeatRate: 0.3, DelayRate: 0.3, TruncateRate: 0.15, MovesFiles: true},
 			30 * time.Minute,
 		},
 	} {
@@ -43,7 +43,7 @@ func TestEveryFaultOfAGateHeals(t *testing.T) {
 
 				b.agree(c.within)
 				stop()
-				if n := g.Counts(); c.gate.Lose > 0 && min(n.Lost, n.Repeated, n.Delayed, n.Truncated) == 0 {
+				if n := g.Counts(); c.gate.LossRate > 0 && min(n.Lost, n.Repeated, n.Delayed, n.Truncated) == 0 {
 					t.Errorf("the gate made the faults %+v, want each", n)
 				}
 			})

@@ -102,8 +102,8 @@ func (b *border) follower(dir *files.Directory) *files.Follower {
 }
 
 func (b *border) gate(cfg filestest.GateConfig) (g *filestest.Gate, stop func()) {
-	cfg.From = b.out
-	cfg.To = b.in
+	cfg.SourceDir = b.out
+	cfg.DestDir = b.in
 	g = filestest.NewGate(cfg)
 	return g, b.start(func(ctx context.Context) error { return g.Run(ctx, time.Second) })
 }
@@ -167,10 +167,10 @@ func TestCopiesFillAnEmptyDirectory(t *testing.T) {
 			t.Errorf("copies of %d bytes in a minute, want 1 to %d", got, most)
 		}
 
-		_, stop := b.gate(filestest.GateConfig{Lose: 1, Move: true})
+		_, stop := b.gate(filestest.GateConfig{LossRate: 1, MovesFiles: true})
 		time.Sleep(11 * time.Minute)
 		stop()
-		b.gate(filestest.GateConfig{Move: true})
+		b.gate(filestest.GateConfig{MovesFiles: true})
 		b.start(b.follower(files.NewDirectory(b.in)).Run)
 		b.agree(10*time.Minute + time.Duration(size/rate)*time.Second)
 	})

@@ -14,8 +14,8 @@ import (
 
 // The file of a subtree has leaves only up to this level and size.
 const (
-	runLevel = 10
-	runBytes = 1 << 20
+	maxRunLevel = 10
+	maxRunBytes = 1 << 20
 )
 
 // A Province is signed data that no registry has checked.
@@ -26,30 +26,30 @@ type Province struct {
 	Leaves   [][]byte // the whole log
 }
 
-// A Base is the files of a base and its parts.
+// A Base holds the files of a base and its parts.
 type Base struct {
 	Manifest delta.Manifest
 	parts    map[string][]byte
 }
 
 // NewBase returns a base with one province. Its number is the sequence of the head.
-func NewBase(p Province) *Base {
+func NewBase(province Province) *Base {
 	b := &Base{parts: map[string][]byte{}}
-	entry := delta.Province{Code: p.Head.Province, Head: p.Head.MarshalCompact(), TrustList: b.addDocument(p.List)}
-	for _, n := range delta.EdgeOf(uint64(len(p.Leaves))) {
-		entry.Edge = append(entry.Edge, b.addSubtree(p, n))
+	entry := delta.Province{Code: province.Head.Province, Head: province.Head.MarshalCompact(), TrustList: b.addDocument(province.List)}
+	for _, n := range delta.EdgeOf(uint64(len(province.Leaves))) {
+		entry.Edge = append(entry.Edge, b.addSubtree(province, n))
 	}
 
 	b.Manifest = delta.Manifest{
 		Version:   delta.FormatVersion,
-		Number:    p.Head.Sequence,
+		Number:    province.Head.Sequence,
 		IsBase:    true,
-		WrittenAt: p.Head.Issued,
+		WrittenAt: province.Head.Issued,
 		Provinces: []delta.Province{entry},
 		National: &delta.NationalChain{
-			FirstSequence:  p.National.Sequence,
-			Lists:          delta.Digests{b.addDocument(p.National.Raw)},
-			PayloadDigests: delta.Digests{p.National.Digest},
+			FirstSequence:  province.National.Sequence,
+			Lists:          delta.Digests{b.addDocument(province.National.Raw)},
+			PayloadDigests: delta.Digests{province.National.Digest},
 		},
 	}
 	return b
@@ -61,14 +61,14 @@ func (b *Base) addDocument(raw []byte) trust.Digest {
 	return digest
 }
 
-func (b *Base) addSubtree(p Province, n statuslog.Node) trust.Digest {
+func (b *Base) addSubtree(province Province, n statuslog.Node) trust.Digest {
 	var file delta.Subtree
-	run := delta.Leaves(p.Leaves[n.Start() : n.Start()+1<<n.Level])
-	if n.Level == 0 || (n.Level <= runLevel && run.TotalBytes() <= runBytes) {
+	run := delta.Leaves(province.Leaves[n.Start() : n.Start()+1<<n.Level])
+	if n.Level == 0 || (n.Level <= maxRunLevel && run.TotalBytes() <= maxRunBytes) {
 		file.Leaves = run
 	} else {
 		for half := range uint64(2) {
-			file.Roots = append(file.Roots, b.addSubtree(p, statuslog.Node{
+			file.Roots = append(file.Roots, b.addSubtree(province, statuslog.Node{
 				Level: n.Level - 1,
 				Index: 2*n.Index + half,
 			}))
@@ -76,11 +76,11 @@ func (b *Base) addSubtree(p Province, n statuslog.Node) trust.Digest {
 	}
 
 	n.Hash = file.Root(n, n.Level, n.Index)
-	b.parts[delta.SubtreeName(p.Head.Province, n)] = file.Marshal()
+	b.parts[delta.SubtreeName(province.Head.Province, n)] = file.Marshal()
 	return n.Hash
 }
 
-// Size returns the bytes of all parts.
+// Size returns the total size of all parts in bytes.
 func (b *Base) Size() (n int) {
 	for _, raw := range b.parts {
 		n += len(raw)

@@ -15,44 +15,45 @@ import (
 	"time"
 )
 
-// maxDelay is the largest number of rounds by which a file is late.
-const maxDelay = 5
+// maxDelayRounds is the largest number of rounds by which a file is late.
+const maxDelayRounds = 5
 
 // GateConfig describes a gate. Each rate is the share of files, 0 to 1, that suffer the fault.
 type GateConfig struct {
-	From, To string // directories that exist
-	Seed     uint64 // the same seed and the same files give the same faults
+	SourceDir, DestDir string // both must exist
+	Seed               uint64 // the same seed and the same files give the same faults
 
-	Lose     float64 // the file never arrives
-	Repeat   float64 // it arrives again some rounds later, even if it has been deleted meanwhile
-	Delay    float64 // it arrives some rounds late, after newer ones
-	Truncate float64 // only its beginning arrives
+	LossRate     float64 // the file never arrives
+	RepeatRate   float64 // it arrives again some rounds later, even if it has been deleted meanwhile
+	DelayRate    float64 // it arrives some rounds late, after newer ones
+	TruncateRate float64 // only its beginning arrives
 
-	Move bool // the gate deletes each file from From once it has read it
+	MovesFiles bool // the gate deletes each file from SourceDir once it has read it
 }
 
-// GateCounts are the files that a gate has read, and the faults that it has made.
+// GateCounts counts the files that a gate has read and the faults that it has injected.
 type GateCounts struct {
 	Read, Lost, Repeated, Delayed, Truncated int
 }
 
 // A Gate copies each new file of one directory to another, once. Like the worst real gates, it
-// ignores subdirectories, keeps no times, never overwrites or deletes in To, and shows half a file
-// for one round. It skips names that begin with a dot. Its methods must not be called concurrently.
+// ignores subdirectories, does not preserve timestamps, never overwrites or deletes in DestDir, and
+// shows half a file for one round. It skips names that begin with a dot. Its methods must not be
+// called concurrently.
 type Gate struct {
-	cfg     GateConfig
-	random  *rand.Rand
-	seen    map[string]bool // the names in From at the last round
-	transit []fileInTransit
-	counts  GateCounts
+	cfg       GateConfig
+	random    *rand.Rand
+	seenNames map[string]bool // the names in SourceDir in the last round
+	inTransit []fileInTransit
+	counts    GateCounts
 }
 
 // A fileInTransit is a file on its way.
 type fileInTransit struct {
-	name  string
-	data  []byte
-	wait  int  // rounds
-	begun bool // the first half is written, and data is the rest
+	name          string
+	data          []byte
+	roundsToWait  int
+	isHalfWritten bool // if set, data is the second half
 }
 
 // NewGate returns a gate that has copied nothing yet.
@@ -63,7 +64,8 @@ func NewGate(cfg GateConfig) *Gate {
 // Counts returns what the gate has done so far.
 func (g *Gate) Counts() GateCounts { return g.counts }
 
-// Run does a round after each interval, until ctx ends or a round fails. It returns nil if ctx ended.
+// Run performs a round after each interval, until ctx is done or a round fails. It returns nil if
+// ctx is done.
 func (g *Gate) Run(ctx context.Context, interval time.Duration) error {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
@@ -83,43 +85,43 @@ func (g *Gate) Run(ctx context.Context, interval time.Duration) error {
 // Step does one round: it reads the new files, and writes what is due. A file without a fault is
 // complete after two rounds.
 func (g *Gate) Step() error {
-	if err := g.collect(); err != nil {
+	if err := g.collectNewFiles(); err != nil {
 		return err
 	}
 
-	var left []fileInTransit
-	for _, p := range g.transit {
-		done, err := g.advance(&p)
+	var remaining []fileInTransit
+	for _, file := range g.inTransit {
+		done, err := g.advanceFile(&file)
 		if err != nil {
 			return err
 		}
 
 		if !done {
-			left = append(left, p)
+			remaining = append(remaining, file)
 		}
 	}
 
-	g.transit = left
+	g.inTransit = remaining
 	return nil
 }
 
-func (g *Gate) collect() error {
-	entries, err := os.ReadDir(g.cfg.From)
+func (g *Gate) collectNewFiles() error {
+	entries, err := os.ReadDir(g.cfg.SourceDir)
 	if err != nil {
 		return err
 	}
 
-	seen := map[string]bool{}
+	seenNames := map[string]bool{}
 	for _, e := range entries {
 		name := e.Name()
-		path := filepath.Join(g.cfg.From, e.Name())
-		seen[name] = !g.cfg.Move
-		if g.seen[name] || !e.Type().IsRegular() || strings.HasPrefix(name, ".") {
+		path := filepath.Join(g.cfg.SourceDir, e.Name())
+		seenNames[name] = !g.cfg.MovesFiles
+		if g.seenNames[name] || !e.Type().IsRegular() || strings.HasPrefix(name, ".") {
 			continue
 		}
 
 		data, err := os.ReadFile(path)
-		if err == nil && g.cfg.Move {
+		if err == nil && g.cfg.MovesFiles {
 			err = os.Remove(path)
 		}
 
@@ -130,33 +132,33 @@ func (g *Gate) collect() error {
 		}
 	}
 
-	g.seen = seen
+	g.seenNames = seenNames
 	return nil
 }
 
 func (g *Gate) send(name string, data []byte) {
 	g.counts.Read++
-	if g.strikes(g.cfg.Lose, &g.counts.Lost) {
+	if g.injectFault(g.cfg.LossRate, &g.counts.Lost) {
 		return
 	}
 
-	p := fileInTransit{name: name, data: data}
-	if len(data) > 0 && g.strikes(g.cfg.Truncate, &g.counts.Truncated) {
-		p.data = data[:g.random.IntN(len(data))]
+	file := fileInTransit{name: name, data: data}
+	if len(data) > 0 && g.injectFault(g.cfg.TruncateRate, &g.counts.Truncated) {
+		file.data = data[:g.random.IntN(len(data))]
 	}
 
-	if g.strikes(g.cfg.Delay, &g.counts.Delayed) {
-		p.wait = 1 + g.random.IntN(maxDelay)
+	if g.injectFault(g.cfg.DelayRate, &g.counts.Delayed) {
+		file.roundsToWait = 1 + g.random.IntN(maxDelayRounds)
 	}
 
-	g.transit = append(g.transit, p)
-	if g.strikes(g.cfg.Repeat, &g.counts.Repeated) {
-		p.wait += 2 + g.random.IntN(maxDelay)
-		g.transit = append(g.transit, p)
+	g.inTransit = append(g.inTransit, file)
+	if g.injectFault(g.cfg.RepeatRate, &g.counts.Repeated) {
+		file.roundsToWait += 2 + g.random.IntN(maxDelayRounds)
+		g.inTransit = append(g.inTransit, file)
 	}
 }
 
-func (g *Gate) strikes(rate float64, count *int) bool {
+func (g *Gate) injectFault(rate float64, count *int) bool {
 	if g.random.Float64() >= rate {
 		return false
 	}
@@ -165,30 +167,30 @@ func (g *Gate) strikes(rate float64, count *int) bool {
 	return true
 }
 
-// advance moves a parcel on by one round.
-func (g *Gate) advance(p *fileInTransit) (done bool, err error) {
-	if p.wait > 0 {
-		p.wait--
+// advanceFile advances a file in transit by one round.
+func (g *Gate) advanceFile(file *fileInTransit) (done bool, err error) {
+	if file.roundsToWait > 0 {
+		file.roundsToWait--
 		return false, nil
 	}
 
 	flag := os.O_APPEND
-	part := p.data
-	if !p.begun {
+	part := file.data
+	if !file.isHalfWritten {
 		flag = os.O_CREATE | os.O_EXCL
-		part = p.data[:len(p.data)/2]
+		part = file.data[:len(file.data)/2]
 	}
 
-	f, err := os.OpenFile(filepath.Join(g.cfg.To, p.name), os.O_WRONLY|flag, 0o644)
-	if errors.Is(err, fs.ErrExist) || (p.begun && errors.Is(err, fs.ErrNotExist)) {
+	f, err := os.OpenFile(filepath.Join(g.cfg.DestDir, file.name), os.O_WRONLY|flag, 0o644)
+	if errors.Is(err, fs.ErrExist) || (file.isHalfWritten && errors.Is(err, fs.ErrNotExist)) {
 		return true, nil
 	} else if err != nil {
 		return false, err
 	}
 
 	_, err = f.Write(part)
-	done = p.begun
-	p.begun = true
-	p.data = p.data[len(part):]
+	done = file.isHalfWritten
+	file.isHalfWritten = true
+	file.data = file.data[len(part):]
 	return done, errors.Join(err, f.Close())
 }

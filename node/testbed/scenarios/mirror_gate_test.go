@@ -37,7 +37,7 @@ func TestRevocationPassesADirectory(t *testing.T) {
 		police := f.Provinces["310000"].Authorities[0]
 		out := t.TempDir()
 		in := t.TempDir()
-		gate := filestest.NewGate(filestest.GateConfig{From: out, To: in})
+		gate := filestest.NewGate(filestest.GateConfig{SourceDir: out, DestDir: in})
 		web := f.Network.Server(http.StripPrefix(files.URLPath, http.FileServer(http.Dir(out))))
 		web.Start()
 		t.Cleanup(web.Close)

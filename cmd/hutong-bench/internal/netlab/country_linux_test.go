@@ -166,13 +166,13 @@ func (c *country) startGate(from, to string) {
 	c.must(os.Mkdir(from, 0o755))
 	c.must(os.Mkdir(to, 0o755))
 	gate := filestest.NewGate(filestest.GateConfig{
-		From:     from,
-		To:       to,
-		Seed:     1,
-		Lose:     0.15,
-		Repeat:   0.15,
-		Delay:    0.2,
-		Truncate: 0.15,
+		SourceDir:    from,
+		DestDir:      to,
+		Seed:         1,
+		LossRate:     0.15,
+		RepeatRate:   0.15,
+		DelayRate:    0.2,
+		TruncateRate: 0.15,
 	})
 	ctx, stop := context.WithCancel(c.t.Context())
 	ended := make(chan error, 1)
