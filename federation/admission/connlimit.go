@@ -76,7 +76,7 @@ func (l *connLimiter) acquire(addr netip.Addr, now time.Time) *inboundConn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	prefix := ipgroup.Of(addr)
+	prefix := ipgroup.PrefixOf(addr)
 	peerCount := l.peerCountByAddr[addr]
 	if peerCount > 0 {
 		prefix = netip.PrefixFrom(addr, addr.BitLen())

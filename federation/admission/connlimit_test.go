@@ -188,7 +188,7 @@ func TestConnLimiterRate(t *testing.T) {
 		t.Error("an address was turned away a second after its burst")
 	}
 
-	if w := d.statesByPrefix[ipgroup.Of(at(0))]; w.openCount != 1 || w.pendingCount != 1 {
+	if w := d.statesByPrefix[ipgroup.PrefixOf(at(0))]; w.openCount != 1 || w.pendingCount != 1 {
 		t.Errorf("address has %d open, %d pending, want 1 and 1", w.openCount, w.pendingCount)
 	}
 }
@@ -289,7 +289,7 @@ func TestResourcesFollowTheLists(t *testing.T) {
 		t.Errorf("limit of connections after the list grew = %d, want %d", got, 4*600)
 	}
 
-	if w := r.limiter.statesByPrefix[ipgroup.Of(netip.MustParseAddr("198.51.100.7"))]; w.openCount != 0 || w.pendingCount != 0 {
+	if w := r.limiter.statesByPrefix[ipgroup.PrefixOf(netip.MustParseAddr("198.51.100.7"))]; w.openCount != 0 || w.pendingCount != 0 {
 		t.Errorf("address after all ended: %d open, %d pending, want none", w.openCount, w.pendingCount)
 	}
 

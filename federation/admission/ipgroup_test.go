@@ -16,12 +16,12 @@ func TestOf(t *testing.T) {
 		{"2001:db8:0:ab00::1", "2001:db8:0:ab00::/56"},
 		{"fe80::1%eth0", "fe80::/56"},
 	} {
-		if got := ipgroup.Of(netip.MustParseAddr(c.addr)); got.String() != c.want {
+		if got := ipgroup.PrefixOf(netip.MustParseAddr(c.addr)); got.String() != c.want {
 			t.Errorf("Of(%s) = %s, want %s", c.addr, got, c.want)
 		}
 	}
 
-	if got := ipgroup.Of(netip.Addr{}); got != (netip.Prefix{}) {
+	if got := ipgroup.PrefixOf(netip.Addr{}); got != (netip.Prefix{}) {
 		t.Errorf("Of(no address) = %s, want none", got)
 	}
 }

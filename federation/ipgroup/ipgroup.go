@@ -8,17 +8,17 @@ import (
 	"net/netip"
 )
 
-// bits6 is the IPv6 prefix length of one subscriber. Sites typically get a /56 (RFC 6177), and
-// every host has at least a /64.
-const bits6 = 56
+// ipv6PrefixBits is the IPv6 prefix length of one subscriber. Sites typically get a /56 (RFC 6177),
+// and every host has at least a /64.
+const ipv6PrefixBits = 56
 
-// Of returns the prefix that shares a limit with addr: a single IPv4 address, even if mapped, or a
-// subscriber's IPv6 network. The zero address yields the zero prefix.
-func Of(addr netip.Addr) netip.Prefix {
+// PrefixOf returns the prefix that shares a limit with addr: a single IPv4 address, even if mapped,
+// or a subscriber's IPv6 network. The zero address yields the zero prefix.
+func PrefixOf(addr netip.Addr) netip.Prefix {
 	addr = addr.Unmap()
 	bits := addr.BitLen()
 	if addr.Is6() {
-		bits = bits6
+		bits = ipv6PrefixBits
 	}
 
 	p, _ := addr.Prefix(bits) // only fails for bits out of range; drops the zone

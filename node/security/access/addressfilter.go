@@ -134,7 +134,7 @@ func (g *AddressFilter) limiter(rules *rules, addr netip.Addr, now time.Time) *r
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	from := ipgroup.Of(addr)
+	from := ipgroup.PrefixOf(addr)
 	c := g.clients[from]
 	if c == nil || c.limiter.Limit() != rules.perSecond || c.limiter.Burst() != rules.burst {
 		if len(g.clients) >= maxClients {

@@ -10,7 +10,7 @@ import (
 // hostPort is invalid.
 func Address(hostPort string) netip.Prefix {
 	a, _ := netip.ParseAddrPort(hostPort)
-	return ipgroup.Of(a.Addr())
+	return ipgroup.PrefixOf(a.Addr())
 }
 
 // AboveFairShare returns the address with the highest count, and whether that count exceeds the
