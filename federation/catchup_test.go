@@ -135,12 +135,12 @@ func TestCatchUpAmongBadPeers(t *testing.T) {
 
 		a.holds(zj, sh)
 		for _, code := range []trust.Province{gd, js} {
-			if page := a.late.node.net.State(a.at[code].id); page.BlamedAt.IsZero() {
+			if page := a.late.node.net.PeerState(a.at[code].id); page.BlamedAt.IsZero() {
 				t.Errorf("the liar %s was not blamed", code)
 			}
 		}
 
-		if page := a.late.node.net.State(a.at[sh].id); !page.BlamedAt.IsZero() {
+		if page := a.late.node.net.PeerState(a.at[sh].id); !page.BlamedAt.IsZero() {
 			t.Errorf("the honest source was blamed: %s", page.LastError)
 		}
 
@@ -286,7 +286,7 @@ func TestStagedLeavesOfAnotherLogAreDropped(t *testing.T) {
 		}
 
 		a.holds(zj, sh)
-		if page := a.late.node.net.State(a.at[sh].id); !page.BlamedAt.IsZero() {
+		if page := a.late.node.net.PeerState(a.at[sh].id); !page.BlamedAt.IsZero() {
 			t.Errorf("the honest source was blamed: %s", page.LastError)
 		}
 	})

@@ -36,12 +36,12 @@ func estimateClockOffset(sentAt, receivedAt time.Time, peerUnixMilli uint64) tim
 // PeerClockOffsets returns the offsets measured in the last ten minutes, sorted by peer. Only a
 // leader measures them.
 func (n *Node) PeerClockOffsets() []ClockOffset {
-	admittedSet := n.net.Admitted()
+	admittedSet := n.net.AdmittedSet()
 	var offsets []ClockOffset
 	for id := range admittedSet.Peers {
-		state := n.net.State(id)
-		if province, ok := admittedSet.ProvinceOf(id); ok && !state.ClockAt.IsZero() && time.Since(state.ClockAt) < clockSampleLifetime {
-			offsets = append(offsets, ClockOffset{Peer: id, Province: province, Offset: state.Clock})
+		state := n.net.PeerState(id)
+		if province, ok := admittedSet.ProvinceOf(id); ok && !state.ClockSampledAt.IsZero() && time.Since(state.ClockSampledAt) < clockSampleLifetime {
+			offsets = append(offsets, ClockOffset{Peer: id, Province: province, Offset: state.ClockOffset})
 		}
 	}
 

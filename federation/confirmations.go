@@ -89,7 +89,7 @@ func (n *Node) Progress(epoch uint64) (size uint64, provinceCount int) {
 		return 0, 0
 	}
 
-	admittedSet := n.net.Admitted()
+	admittedSet := n.net.AdmittedSet()
 	var sizes []uint64
 	n.pusher.mu.Lock()
 	defer n.pusher.mu.Unlock()
@@ -97,7 +97,7 @@ func (n *Node) Progress(epoch uint64) (size uint64, provinceCount int) {
 	for _, province := range admittedSet.TargetProvinces {
 		t := n.pusher.targetFor(province)
 		if (t.waitingSince.IsZero() || time.Since(t.waitingSince) < confirmTimeout) &&
-			slices.ContainsFunc(admittedSet.PeerIDsByProvince[province], n.net.Connected) {
+			slices.ContainsFunc(admittedSet.PeerIDsByProvince[province], n.net.IsConnected) {
 			sizes = append(sizes, t.confirmedSize(epoch))
 		}
 	}
@@ -123,7 +123,7 @@ func (n *Node) unconfirmedLeafCounts() map[trust.Province]uint64 {
 
 	leafCounts := map[trust.Province]uint64{}
 	log := localState.Head.Log
-	for _, province := range n.net.Admitted().TargetProvinces {
+	for _, province := range n.net.AdmittedSet().TargetProvinces {
 		leafCounts[province] = log.Size - min(log.Size, n.pusher.targetFor(province).confirmedSize(localState.Head.Epoch))
 	}
 

@@ -28,7 +28,7 @@ func (n *Node) DisagreeingProvinces() (refusedBy, provincesAhead []trust.Provinc
 	n.pusher.mu.Lock()
 	defer n.pusher.mu.Unlock()
 
-	for _, province := range slices.Sorted(slices.Values(n.net.Admitted().TargetProvinces)) {
+	for _, province := range slices.Sorted(slices.Values(n.net.AdmittedSet().TargetProvinces)) {
 		t := n.pusher.targetFor(province)
 		if t.refusedEpoch == entry.Epoch {
 			refusedBy = append(refusedBy, province)

@@ -122,7 +122,7 @@ func (f *fetcher) proveFork(ctx context.Context, cand *candidate) error {
 	}
 
 	var lastErr error
-	for _, source := range f.net.Sources(entry.Code, cand.source) {
+	for _, source := range f.net.SourcesFor(entry.Code, cand.source) {
 		fork, err := statuslog.FindFork(f.storedLog(state.Head), f.remoteLog(ctx, source, cand.doc))
 		if err != nil {
 			lastErr = err

@@ -159,10 +159,10 @@ func (e *exchanger) exchangeWith(ctx context.Context, id peer.ID) (*wire.Exchang
 		}
 
 		offset := estimateClockOffset(sentAt, e.clock(), response.Time)
-		e.net.Update(id, func(p *transport.PeerState) {
-			p.Reads = response.Summary.Reads
-			p.Clock = offset
-			p.ClockAt = time.Now()
+		e.net.UpdatePeerState(id, func(p *transport.PeerState) {
+			p.MaxFormatVersion = response.Summary.Reads
+			p.ClockOffset = offset
+			p.ClockSampledAt = time.Now()
 		})
 
 		if err := wire.Write(stream, &wire.ExchangeRest{Heads: headsToSend(e.registry.View(), &response.Summary)}); err != nil {
@@ -192,7 +192,7 @@ func (e *exchanger) handleExchange(ctx context.Context, caller transport.Caller,
 		return err
 	}
 
-	e.net.Update(caller.ID, func(p *transport.PeerState) { p.Reads = peerSummary.Reads })
+	e.net.UpdatePeerState(caller.ID, func(p *transport.PeerState) { p.MaxFormatVersion = peerSummary.Reads })
 	response := &wire.ExchangeResponse{Current: peerSummary.Recovering && e.tryLinearize(ctx)}
 	view := e.registry.View()
 	response.Summary = e.localSummary(view)
@@ -242,7 +242,7 @@ var backlogLimit = wire.Protocol{PerPeer: 1, PerAccount: 4}
 // heads. It queues the heads and does not wait.
 func (e *exchanger) processExchange(ctx context.Context, source peer.ID, peerSummary *wire.Summary, heads [][]byte) {
 	e.fetcher.syncNational(ctx, source, peerSummary)
-	if province, ok := e.net.Admitted().ProvinceOf(source); ok {
+	if province, ok := e.net.AdmittedSet().ProvinceOf(source); ok {
 		e.pusher.recordSummary(province, e.registry.View(), peerSummary)
 	}
 
@@ -289,14 +289,14 @@ func (e *exchanger) exchangeRandomly(ctx context.Context) {
 
 	defer e.isPeriodicRunning.Store(false)
 
-	admittedSet := e.net.Admitted()
+	admittedSet := e.net.AdmittedSet()
 	targets := slices.Clone(admittedSet.TargetProvinces)
 	rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
 	var group sync.WaitGroup
 	for _, province := range targets[:min(len(targets), provincesPerExchange)] {
 		ids := admittedSet.PeerIDsByProvince[province]
 		id := ids[rand.IntN(len(ids))]
-		if i := slices.IndexFunc(ids, func(id peer.ID) bool { return e.net.State(id).Reads == 0 }); i >= 0 {
+		if i := slices.IndexFunc(ids, func(id peer.ID) bool { return e.net.PeerState(id).MaxFormatVersion == 0 }); i >= 0 {
 			id = ids[i] // prefer a peer whose format version is unknown
 		}
 
@@ -311,8 +311,8 @@ func (e *exchanger) exchangeRandomly(ctx context.Context) {
 func (e *exchanger) exchangeWithAll(ctx context.Context) {
 	var group errgroup.Group
 	group.SetLimit(maxParallelExchanges)
-	for _, province := range e.net.Admitted().TargetProvinces {
-		ids := e.net.ConnectedOf(province)
+	for _, province := range e.net.AdmittedSet().TargetProvinces {
+		ids := e.net.ConnectedPeersOf(province)
 		if allPeers := e.net.PeersOf(province); len(ids) == 0 && len(allPeers) > 0 {
 			ids = allPeers[:1]
 		}

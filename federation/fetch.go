@@ -159,7 +159,7 @@ func (f *fetcher) fetchList(ctx context.Context, cand *candidate, entry *nationa
 	}
 
 	fetchErr := &fetchError{dataKind: "trust list", province: entry.Code}
-	for _, source := range f.net.Sources(entry.Code, cand.source) {
+	for _, source := range f.net.SourcesFor(entry.Code, cand.source) {
 		raw, err := f.fetchListFrom(ctx, source, entry, pinnedDigest)
 		if err == nil {
 			return raw, nil
@@ -204,7 +204,7 @@ func (f *fetcher) findBetterSignedList(ctx context.Context, cand *candidate, ent
 	ctx, cancel := context.WithTimeout(ctx, copySearchTimeout)
 	defer cancel()
 
-	for _, source := range f.net.Sources(entry.Code, cand.source) {
+	for _, source := range f.net.SourcesFor(entry.Code, cand.source) {
 		if raw, err := f.fetchListFrom(ctx, source, entry, cand.doc.TrustList.Digest); err == nil {
 			return raw
 		}
@@ -271,7 +271,7 @@ func (f *fetcher) fetchLeaves(ctx context.Context, cand *candidate, update regis
 	}
 
 	baseLog := logToExtend(state, start)
-	err := f.catchUp(ctx, cand, update, baseLog, f.net.Sources(entry.Code, cand.source))
+	err := f.catchUp(ctx, cand, update, baseLog, f.net.SourcesFor(entry.Code, cand.source))
 	if baseLog.Size > start && (errors.Is(err, errLogDiverged) || refusalCode(err) == trust.RootMismatch) {
 		// The fetched leaves match the pinned root, so the staged ones are at fault.
 		f.log.Warn("dropping staged leaves that do not belong to the pinned log",
@@ -280,7 +280,7 @@ func (f *fetcher) fetchLeaves(ctx context.Context, cand *candidate, update regis
 			return wrapStagingError(update.Province, err)
 		}
 
-		err = f.catchUp(ctx, cand, update, state.Log, f.net.Sources(entry.Code, cand.source))
+		err = f.catchUp(ctx, cand, update, state.Log, f.net.SourcesFor(entry.Code, cand.source))
 	}
 
 	return err

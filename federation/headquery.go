@@ -51,12 +51,12 @@ func (n *Node) QueryHeads(ctx context.Context, connectedOnly bool) (reports []He
 	}
 
 	var group sync.WaitGroup
-	for _, province := range n.net.Admitted().TargetProvinces {
+	for _, province := range n.net.AdmittedSet().TargetProvinces {
 		group.Go(func() {
 			var queries errgroup.Group
 			queries.SetLimit(2) // the stalling peers of one province must not take all slots
 			var hasCurrentResponse atomic.Bool
-			connectedPeers := n.net.ConnectedOf(province)
+			connectedPeers := n.net.ConnectedPeersOf(province)
 			for _, id := range connectedPeers {
 				queries.Go(func() error {
 					if queryPeer(province, id) {

@@ -143,7 +143,7 @@ func TestWrongAttachmentIsReplaced(t *testing.T) {
 			List:   []byte("[]"),
 			Leaves: [][]byte{leaf(0, 10), leaf(9, 10)},
 		}
-		r := w.at[zj].node.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: w.at[sh].id, Home: sh}, m)
+		r := w.at[zj].node.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: w.at[sh].id, Province: sh}, m)
 		if r.outcome != wire.Accepted {
 			t.Errorf("push with a wrong gift = %d, %v; want accepted", r.outcome, r.err)
 		}
@@ -181,7 +181,7 @@ func TestSilentPeerIsHedged(t *testing.T) {
 		later(20 * time.Second)
 
 		// the one that answered last
-		w.at[sh].node.net.Update(silent.id, func(p *transport.PeerState) { p.LastOK = time.Now().Add(time.Second) })
+		w.at[sh].node.net.UpdatePeerState(silent.id, func(p *transport.PeerState) { p.LastSuccessAt = time.Now().Add(time.Second) })
 		w.at[sh].reg.signHead(leaf(0, 10))
 		later(pushHedgeDelay - time.Second)
 		w.holdsNone(zj, sh)
@@ -212,7 +212,7 @@ func TestHeadsThatPinNothingBackOff(t *testing.T) {
 		for i := range 300 {
 			hostile.reg.signHead(leaf(uint64(i), 10))
 			n := w.at[sh].node
-			n.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: hostile.id, Home: gd}, wire.Push{
+			n.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: hostile.id, Province: gd}, wire.Push{
 				Head: hostile.reg.View().Provinces[gd].Head.Raw,
 			})
 			later(200 * time.Millisecond)
@@ -224,7 +224,7 @@ func TestHeadsThatPinNothingBackOff(t *testing.T) {
 
 		answerWith(hostile, wire.LogProtocol, hostile.reg.answerLog)
 		later(maxFetchBackoff)
-		w.at[sh].node.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: hostile.id, Home: gd}, wire.Push{
+		w.at[sh].node.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: hostile.id, Province: gd}, wire.Push{
 			Head: hostile.reg.View().Provinces[gd].Head.Raw,
 		})
 		w.holds(sh, gd)

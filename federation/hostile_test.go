@@ -303,11 +303,11 @@ func TestLyingSource(t *testing.T) {
 
 				later(15 * time.Second) // a silent peer times out twice: for the list and for the leaves
 				w.holds(zj, sh)
-				if w.at[zj].node.net.State(liar.id).BlamedAt.IsZero() {
+				if w.at[zj].node.net.PeerState(liar.id).BlamedAt.IsZero() {
 					t.Error("the liar was not blamed")
 				}
 
-				if got := w.at[zj].node.net.State(w.at[sh].id).BlamedAt; !got.IsZero() {
+				if got := w.at[zj].node.net.PeerState(w.at[sh].id).BlamedAt; !got.IsZero() {
 					t.Error("the honest source was blamed")
 				}
 			})

@@ -41,7 +41,7 @@ func (f *fetcher) syncNationalForHead(ctx context.Context, cand *candidate) erro
 
 	sources := []peer.ID{cand.source}
 	if entry, _ := lookupProvince(f.registry, cand.doc.Province); entry != nil && cand.verify(entry) == nil {
-		sources = f.net.Sources(entry.Code, cand.source)
+		sources = f.net.SourcesFor(entry.Code, cand.source)
 	}
 
 	return f.followNational(ctx, ref, sources)
@@ -159,7 +159,7 @@ func (f *fetcher) requestNational(ctx context.Context, source peer.ID, request w
 func (f *fetcher) acceptNational(ctx context.Context, source peer.ID, lists [][]byte) error {
 	err := f.registry.AcceptNational(ctx, lists)
 	if code := refusalCode(err); code != "" && code != trust.Equivocation { // a fork is the coordinator's fault
-		province, _ := f.net.Admitted().ProvinceOf(source)
+		province, _ := f.net.AdmittedSet().ProvinceOf(source)
 		f.reporter.countRefusal(province, err)
 		f.net.Blame(source, err)
 	}

@@ -45,12 +45,12 @@ func New(cfg Config) (*Node, error) {
 	net, err := transport.Open(transport.Config{
 		Identity:      cfg.Identity,
 		Listen:        cfg.Listen,
-		Allow:         cfg.AllowedRanges,
+		AllowedRanges: cfg.AllowedRanges,
 		TLCP:          cfg.TLCP,
-		Via:           cfg.GatewayMap,
+		GatewayMap:    cfg.GatewayMap,
 		Logger:        log,
 		Registerer:    cfg.Registerer,
-		Rejected:      nodeMetrics.countRejection,
+		OnReject:      nodeMetrics.countRejection,
 		Network:       cfg.Network,
 		Host:          cfg.host,
 		LimitLoopback: cfg.limitLoopback,
@@ -157,7 +157,7 @@ func (n *Node) Run(ctx context.Context) error {
 			}
 		case <-changed:
 		case <-sweepTicks:
-			n.net.Sweep()
+			n.net.CloseUnadmittedConns()
 		case <-exchangeTimer.C:
 			exchangeTimer.Reset(withJitter(n.cfg.ExchangeInterval))
 			if isLeader {

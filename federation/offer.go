@@ -90,7 +90,7 @@ func (o *offerer) keepOffering(ctx context.Context, list *national.Document, rec
 
 	for backoff := delay.NewBackoff(minOfferBackoff, maxDelay); ; {
 		wait := backoff.NextBackOff()
-		ids := append(o.net.PeersOf(recipient.Code), o.net.Admitted().ExcludedSet().PeerIDsByProvince[recipient.Code]...)
+		ids := append(o.net.PeersOf(recipient.Code), o.net.AdmittedSet().ExcludedSet().PeerIDsByProvince[recipient.Code]...)
 		if tryPeersHedged(ctx, ids, offerHedgeDelay, send, isSuccess) {
 			wait = withJitter(offerRepeatInterval)
 			backoff.Reset()

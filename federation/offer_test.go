@@ -176,7 +176,7 @@ func TestSuspendedPeerCannotUseAnOffer(t *testing.T) {
 			t.Errorf("%d streams are rejected and %d lists sent, want %d and 1", got, copies, len(protocols))
 		}
 
-		if w.at[sh].node.net.Connected(thief.id) {
+		if w.at[sh].node.net.IsConnected(thief.id) {
 			t.Error("the suspended peer is connected after the offer")
 		}
 	})

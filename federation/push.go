@@ -83,7 +83,7 @@ func (p *pusher) pushNewHead(view *registry.View) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	for _, province := range p.net.Admitted().TargetProvinces {
+	for _, province := range p.net.AdmittedSet().TargetProvinces {
 		if t := p.targetFor(province); t.lastQueuedDigest != localState.Head.Digest {
 			t.lastQueuedDigest = localState.Head.Digest
 			t.pendingHead = localState.Head

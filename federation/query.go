@@ -24,7 +24,7 @@ func (n *Node) ServeQueries(handler func(context.Context, *query.Message) (*quer
 				return nil, err
 			}
 
-			if !n.net.Admitted().IsPeerOf(caller.ID, request.Sender) {
+			if !n.net.AdmittedSet().IsPeerOf(caller.ID, request.Sender) {
 				return nil, trust.Refuse(trust.ForeignProvince, "query from %s, which does not list the peer",
 					request.Sender)
 			}
@@ -53,7 +53,7 @@ func (n *Node) SendQuery(ctx context.Context, request *query.Message, rotation u
 
 	var response wire.QueryResponse
 	err := fmt.Errorf("%s has no admitted peer", request.Recipient)
-	for _, id := range n.net.InTurn(request.Recipient, rotation) {
+	for _, id := range n.net.RotatedPeersOf(request.Recipient, rotation) {
 		err = n.net.Request(ctx, id, wire.QueryProtocol, &wire.QueryRequest{Query: request.Raw}, &response)
 		if !errors.Is(err, transport.ErrNoStream) || ctx.Err() != nil {
 			break

@@ -116,16 +116,16 @@ func (r *receiver) receivePush(ctx context.Context, caller transport.Caller, pus
 
 	doc, err := head.ReadCompact(push.Head)
 	if err != nil {
-		r.reporter.recordError(caller.Home, err)
+		r.reporter.recordError(caller.Province, err)
 		return resultOf(err)
 	}
 
 	// Only the signing cluster may push a head; others relay it by exchange. Otherwise a peer could
 	// delay a province by pushing its heads and stalling the fetches.
 	province := doc.Province
-	if entry, _ := lookupProvince(r.registry, province); entry != nil && !r.net.Admitted().IsPeerOf(caller.ID, province) {
-		err := trust.Refuse(trust.ForeignProvince, "head of %s pushed by a peer of %s", province, caller.Home)
-		r.reporter.recordError(caller.Home, err)
+	if entry, _ := lookupProvince(r.registry, province); entry != nil && !r.net.AdmittedSet().IsPeerOf(caller.ID, province) {
+		err := trust.Refuse(trust.ForeignProvince, "head of %s pushed by a peer of %s", province, caller.Province)
+		r.reporter.recordError(caller.Province, err)
 		return resultOf(err)
 	}
 

@@ -91,7 +91,7 @@ func (r *reporter) recordPush(province trust.Province, outcome, detail string) {
 	r.metrics.pushes.WithLabelValues(string(province), outcome).Inc()
 	r.provinces.withValue(province, func(p *provinceReport) {
 		p.status.LastPushOutcome = outcome
-		p.status.LastPushError = wire.Clip(detail, transport.MaxError)
+		p.status.LastPushError = wire.Clip(detail, transport.MaxErrorBytes)
 	})
 }
 
@@ -119,7 +119,7 @@ func (r *reporter) recordError(province trust.Province, err error) {
 
 	r.provinces.withValue(province, func(p *provinceReport) {
 		s := &p.status
-		s.LastError = wire.Clip(err.Error(), transport.MaxError)
+		s.LastError = wire.Clip(err.Error(), transport.MaxErrorBytes)
 		s.LastErrorAt = trust.TimeOf(r.clock())
 		if reason := refusalCode(err); reason != "" {
 			if s.RefusalCounts == nil {
@@ -146,7 +146,7 @@ func (r *reporter) blameSource(source peer.ID, province trust.Province, err erro
 // blameSourceAndProvince records an error for a source and for the source's own province.
 func (r *reporter) blameSourceAndProvince(source peer.ID, err error) {
 	r.net.Blame(source, err)
-	if province, ok := r.net.Admitted().ProvinceOf(source); ok {
+	if province, ok := r.net.AdmittedSet().ProvinceOf(source); ok {
 		r.recordError(province, err)
 	}
 }

@@ -20,7 +20,7 @@ func (n *Node) SubjectKey(
 	digest trust.Digest,
 ) (*statuslog.SubjectKey, error) {
 	err := fmt.Errorf("fetching the subject key of %s: %w", province, ErrNotHeld)
-	for _, id := range n.net.Holders(province) {
+	for _, id := range n.net.SubjectKeySources(province) {
 		key, fetchErr := n.fetchSubjectKeyFrom(ctx, id, province, digest)
 		switch {
 		case key != nil:

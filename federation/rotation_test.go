@@ -74,11 +74,11 @@ func TestPeerKeyIsReplaced(t *testing.T) {
 
 		names(fresh.id)
 		does(fresh, true)
-		if a := leader.net.Admitted(); a.Peers[old.id] != nil {
+		if a := leader.net.AdmittedSet(); a.Peers[old.id] != nil {
 			t.Error("the old peer is still admitted by its own cluster")
 		}
 
-		if w.at[zj].node.net.Admitted().Peers[old.id] != nil {
+		if w.at[zj].node.net.AdmittedSet().Peers[old.id] != nil {
 			t.Errorf("the old peer is still admitted by %s", zj)
 		}
 	})

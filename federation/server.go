@@ -89,7 +89,7 @@ func (s *server) handleSubjectKey(_ context.Context, _ transport.Caller, req *wi
 // province.
 func (s *server) handleUsageRecords(ctx context.Context, caller transport.Caller, req *wire.UseRequest) (wire.Message, error) {
 	for _, record := range req.Uses {
-		if record.Verifier == s.localProvince || !s.net.Admitted().IsPeerOf(caller.ID, record.Verifier) {
+		if record.Verifier == s.localProvince || !s.net.AdmittedSet().IsPeerOf(caller.ID, record.Verifier) {
 			return nil, trust.Refuse(trust.ForeignProvince, "record of use from %s, which does not list the peer",
 				record.Verifier)
 		}

@@ -240,7 +240,7 @@ func TestNewestHeadWins(t *testing.T) {
 			go func() {
 				results <- w.at[zj].node.exchanger.receiver.receivePush(
 					t.Context(),
-					transport.Caller{ID: w.at[sh].id, Home: sh},
+					transport.Caller{ID: w.at[sh].id, Province: sh},
 					wire.Push{Head: raw},
 				)
 			}()

@@ -96,15 +96,15 @@ func (n *Node) provinceStatus(province trust.Province, state *registry.Province)
 		}
 	}
 
-	admittedSet := n.net.Admitted()
+	admittedSet := n.net.AdmittedSet()
 	for _, id := range admittedSet.PeerIDsByProvince[province] {
-		peerState := n.net.State(id)
+		peerState := n.net.PeerState(id)
 		status.Peers = append(status.Peers, PeerStatus{
 			ID:               id,
 			Connected:        n.isResponsive(id),
-			LastSuccessAt:    peerState.LastOK,
+			LastSuccessAt:    peerState.LastSuccessAt,
 			LastError:        peerState.LastError,
-			MaxFormatVersion: peerState.Reads,
+			MaxFormatVersion: peerState.MaxFormatVersion,
 			Undialable:       len(admittedSet.Peers[id].Addrs) == 0,
 		})
 	}
@@ -114,7 +114,7 @@ func (n *Node) provinceStatus(province trust.Province, state *registry.Province)
 
 // ConnectedPeerCount returns the number of peers for which PeerStatus.Connected is true.
 func (n *Node) ConnectedPeerCount() (count int) {
-	for id := range n.net.Admitted().Peers {
+	for id := range n.net.AdmittedSet().Peers {
 		if n.isResponsive(id) {
 			count++
 		}
@@ -124,8 +124,8 @@ func (n *Node) ConnectedPeerCount() (count int) {
 }
 
 func (n *Node) isResponsive(id peer.ID) bool {
-	p := n.net.State(id)
-	return n.net.Connected(id) && p.LastOK.After(p.LastFailure)
+	p := n.net.PeerState(id)
+	return n.net.IsConnected(id) && p.LastSuccessAt.After(p.LastFailureAt)
 }
 
 // A CatchUpProgress is the progress of fetching the log that a head pins.

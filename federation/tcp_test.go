@@ -91,7 +91,7 @@ func TestOverTCP(t *testing.T) {
 	unlistedGetsNothing(t, w.at[sh])
 
 	accept(w.publishNational(suspend(zj)))
-	eventually(t, "disconnection", func() bool { return !w.at[sh].node.net.Connected(w.at[zj].id) })
+	eventually(t, "disconnection", func() bool { return !w.at[sh].node.net.IsConnected(w.at[zj].id) })
 	_, err := w.at[zj].node.exchanger.exchangeWith(t.Context(), w.at[sh].id)
 	if err == nil {
 		t.Error("exchange of a suspended province = nil, want an error")
@@ -106,7 +106,7 @@ func bareHost(t *testing.T, name string, c *cluster) host.Host {
 		Listen:     "127.0.0.1:0",
 		Registerer: prometheus.NewRegistry(),
 		Logger:     slog.New(slog.DiscardHandler),
-		Rejected:   func(string) {},
+		OnReject:   func(string) {},
 	}))
 	t.Cleanup(func() { _ = net.Close() })
 	net.Admit(&admission.Set{

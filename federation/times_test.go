@@ -336,7 +336,7 @@ func TestNationalListIsEverywhereAtOnce(t *testing.T) {
 			}
 		})
 
-		w.at[sh].node.net.Update(w.at[zj].id, func(p *transport.PeerState) { p.LastOK = time.Time{} })
+		w.at[sh].node.net.UpdatePeerState(w.at[zj].id, func(p *transport.PeerState) { p.LastSuccessAt = time.Time{} })
 		later(2 * time.Second)
 		w.holdsNational(2, w.order...)
 	})

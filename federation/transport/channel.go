@@ -17,66 +17,66 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-const remedyMixed = "either both nodes have federation in tlcp.connections (or a gateway) or neither; see docs/operate/assessment.md"
+const tlcpMismatchRemedy = "either both nodes have federation in tlcp.connections (or a gateway) or neither; see docs/operate/assessment.md"
 
-// A wrapper puts the Channel between TCP and libp2p's upgrader, and thus outside Noise.
-type wrapper struct {
+// A channelUpgrader puts the Channel between TCP and libp2p's upgrader, and thus outside Noise.
+type channelUpgrader struct {
 	libtransport.Upgrader
-	cfg  Config
-	gate *admission.Gater
+	cfg   Config
+	gater *admission.Gater
 }
 
 // Upgrade receives the outbound connections.
-func (w wrapper) Upgrade(
+func (u channelUpgrader) Upgrade(
 	ctx context.Context,
 	t libtransport.Transport,
-	raw manet.Conn,
+	rawConn manet.Conn,
 	dir network.Direction,
 	id peer.ID,
 	scope network.ConnManagementScope,
 ) (libtransport.CapableConn, error) {
-	return w.Upgrader.Upgrade(ctx, t, w.wrap(raw, dir == network.DirInbound), dir, id, scope)
+	return u.Upgrader.Upgrade(ctx, t, u.wrapConn(rawConn, dir == network.DirInbound), dir, id, scope)
 }
 
-// UpgradeGatedMaListener receives a listener that has already applied the gate and the limits by
-// address.
-func (w wrapper) UpgradeGatedMaListener(
+// UpgradeGatedMaListener receives a listener that has already applied the gater and the per-address
+// limits.
+func (u channelUpgrader) UpgradeGatedMaListener(
 	t libtransport.Transport,
 	l libtransport.GatedMaListener,
 ) libtransport.Listener {
-	return w.Upgrader.UpgradeGatedMaListener(t, wrappingListener{l, w})
+	return u.Upgrader.UpgradeGatedMaListener(t, wrappingListener{l, u})
 }
 
-func (w wrapper) wrap(raw manet.Conn, server bool) manet.Conn {
-	if w.cfg.TLCP == nil {
-		return &bareConn{Conn: raw, log: w.cfg.Logger}
+func (u channelUpgrader) wrapConn(rawConn manet.Conn, isServer bool) manet.Conn {
+	if u.cfg.TLCP == nil {
+		return &bareConn{Conn: rawConn, log: u.cfg.Logger}
 	}
 
-	c := &channelConn{ConnMultiaddrs: raw, gate: w.gate}
-	secure := w.cfg.TLCP.Secure(raw, server, func(p trust.Province) { c.province = p })
-	c.Conn = secure
-	c.handshake = sync.OnceValue(func() error {
-		err := secure.Handshake()
-		// the last is a port check
-		if err == nil || errors.Is(err, net.ErrClosed) || (server && errors.Is(err, io.EOF)) {
+	conn := &channelConn{ConnMultiaddrs: rawConn, gater: u.gater}
+	secureConn := u.cfg.TLCP.Secure(rawConn, isServer, func(p trust.Province) { conn.province = p })
+	conn.Conn = secureConn
+	conn.handshake = sync.OnceValue(func() error {
+		err := secureConn.Handshake()
+		// On a server, io.EOF is just a port check.
+		if err == nil || errors.Is(err, net.ErrClosed) || (isServer && errors.Is(err, io.EOF)) {
 			return err
 		}
 
-		if server {
-			w.cfg.Rejected(admission.ReasonTLCP)
+		if isServer {
+			u.cfg.OnReject(admission.ReasonTLCP)
 		}
 
-		w.cfg.Logger.Warn("the TLCP handshake with another province failed",
-			"address", raw.RemoteAddr().String(), "error", err, "remedy", remedyMixed)
+		u.cfg.Logger.Warn("the TLCP handshake with another province failed",
+			"address", rawConn.RemoteAddr().String(), "error", err, "remedy", tlcpMismatchRemedy)
 		return err
 	})
 
-	return c
+	return conn
 }
 
 type wrappingListener struct {
 	libtransport.GatedMaListener
-	wrapper wrapper
+	upgrader channelUpgrader
 }
 
 // Accept does not wait for the handshake, which runs in the upgrader's goroutine for the connection.
@@ -87,16 +87,16 @@ func (l wrappingListener) Accept() (manet.Conn, network.ConnManagementScope, err
 	}
 
 	admission.CloseOnEviction(scope, raw)
-	return l.wrapper.wrap(raw, true), scope, nil
+	return l.upgrader.wrapConn(raw, true), scope, nil
 }
 
 // A channelConn performs the Channel's handshake on first use.
 type channelConn struct {
 	net.Conn
 	network.ConnMultiaddrs
-	gate      *admission.Gater
+	gater     *admission.Gater
 	handshake func() error
-	province  trust.Province // of the peer's certificates; proven once the handshake has succeeded
+	province  trust.Province // from the peer's certificates; proven once the handshake has succeeded
 }
 
 var errUnverified = errors.New(
@@ -111,7 +111,7 @@ func (c *channelConn) Read(b []byte) (int, error) {
 	}
 
 	n, err := c.Conn.Read(b)
-	if c.province == "" && !c.gate.AdmittedSet().AllowsAnyPeer {
+	if c.province == "" && !c.gater.AdmittedSet().AllowsAnyPeer {
 		return 0, errUnverified
 	}
 
@@ -127,24 +127,24 @@ func (c *channelConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// A channelGate also requires that the peer of Noise belongs to the province of the Channel's
-// certificates.
-type channelGate struct {
+// A channelGater also requires that the peer authenticated by Noise belongs to the province of the
+// Channel's certificates.
+type channelGater struct {
 	*admission.Gater
 	cfg Config
 }
 
 // InterceptSecured runs after both handshakes, in both directions.
-func (g channelGate) InterceptSecured(dir network.Direction, id peer.ID, conn network.ConnMultiaddrs) bool {
+func (g channelGater) InterceptSecured(dir network.Direction, id peer.ID, conn network.ConnMultiaddrs) bool {
 	c, ok := conn.(*channelConn)
 	if !ok || c.handshake() != nil || !g.Gater.InterceptSecured(dir, id, conn) {
 		return false
 	}
 
-	if a := g.AdmittedSet(); a.AllowsAnyPeer {
+	if admittedSet := g.AdmittedSet(); admittedSet.AllowsAnyPeer {
 		c.province = "" // no list ties the peer to the certificates
-	} else if !a.DialSetFor(id).IsInCluster(id, c.province) {
-		g.cfg.Rejected(admission.ReasonTLCP)
+	} else if !admittedSet.DialSetFor(id).IsInCluster(id, c.province) {
+		g.cfg.OnReject(admission.ReasonTLCP)
 		g.cfg.Logger.Warn("a peer showed the TLCP certificates of another province",
 			"peer", id, "certified", string(c.province))
 		return false
@@ -157,23 +157,23 @@ func (g channelGate) InterceptSecured(dir network.Direction, id peer.ID, conn ne
 // drop the connection silently.
 type bareConn struct {
 	manet.Conn
-	log   *slog.Logger
-	start []byte // the first 3 bytes; owned by the reader
+	log        *slog.Logger
+	firstBytes []byte // the first 3 bytes; owned by the reader
 }
 
 // Read implements net.Conn.
 func (c *bareConn) Read(b []byte) (int, error) {
-	// record type and version
+	// A TLCP record starts with its type and version.
 	const (
 		alert     = "\x15\x01\x01"
 		handshake = "\x16\x01\x01"
 	)
 	n, err := c.Conn.Read(b)
-	if missing := len(alert) - len(c.start); missing > 0 {
-		c.start = append(c.start, b[:min(n, missing)]...)
-		if s := string(c.start); s == alert || s == handshake {
+	if missing := len(alert) - len(c.firstBytes); missing > 0 {
+		c.firstBytes = append(c.firstBytes, b[:min(n, missing)]...)
+		if s := string(c.firstBytes); s == alert || s == handshake {
 			c.log.Warn("a peer speaks TLCP, but tlcp.connections of this node lacks federation",
-				"address", c.RemoteAddr().String(), "remedy", remedyMixed)
+				"address", c.RemoteAddr().String(), "remedy", tlcpMismatchRemedy)
 		}
 	}
 

@@ -31,9 +31,9 @@ import (
 // DialTimeout bounds one dial, including all handshakes.
 const DialTimeout = 5 * time.Second
 
-// wireDesc covers all protocols, including those of libp2p, without the overhead of Noise, yamux
-// and TCP.
-var wireDesc = prometheus.NewDesc(
+// wireBytesDesc covers all protocols, including those of libp2p, without the overhead of Noise,
+// yamux and TCP.
+var wireBytesDesc = prometheus.NewDesc(
 	"hutong_federation_wire_bytes_total",
 	"Bytes that streams with peers carried, by direction.",
 	[]string{"direction"},
@@ -42,47 +42,47 @@ var wireDesc = prometheus.NewDesc(
 
 // newHost starts a libp2p host that speaks only TCP with Noise and yamux. It avoids libp2p.New,
 // which would link QUIC, WebTransport, WebRTC and relays into the binary.
-func newHost(cfg Config, g *admission.Gater, r *admission.Resources) (host.Host, error) {
+func newHost(cfg Config, gater *admission.Gater, resources *admission.Resources) (host.Host, error) {
 	traffic := bandwidthcounter.NewBandwidthCounter()
 	cfg.Registerer.MustRegister(prometheus.CollectorFunc(func(out chan<- prometheus.Metric) {
 		totals := traffic.GetBandwidthTotals()
-		out <- prometheus.MustNewConstMetric(wireDesc, prometheus.CounterValue, float64(totals.TotalOut), "sent")
-		out <- prometheus.MustNewConstMetric(wireDesc, prometheus.CounterValue, float64(totals.TotalIn), "received")
+		out <- prometheus.MustNewConstMetric(wireBytesDesc, prometheus.CounterValue, float64(totals.TotalOut), "sent")
+		out <- prometheus.MustNewConstMetric(wireBytesDesc, prometheus.CounterValue, float64(totals.TotalIn), "received")
 	}))
 
 	rcmgr.MustRegisterWith(cfg.Registerer)
 	bus := eventbus.NewBus(
 		eventbus.WithMetricsTracer(eventbus.NewMetricsTracer(eventbus.WithRegisterer(cfg.Registerer))),
 	)
-	s, err := newSwarm(cfg, g, r, traffic, bus)
+	peerSwarm, err := newSwarm(cfg, gater, resources, traffic, bus)
 	if err != nil {
 		return nil, err
 	}
 
-	transport, err := newTCP(cfg, g, r)
+	transport, err := newTCPTransport(cfg, gater, resources)
 	if err == nil {
-		err = s.AddTransport(transport)
+		err = peerSwarm.AddTransport(transport)
 	}
 
 	if err != nil {
-		return nil, errors.Join(err, s.Close())
+		return nil, errors.Join(err, peerSwarm.Close())
 	}
 
-	h, err := basichost.NewHost(s, &basichost.HostOpts{
+	h, err := basichost.NewHost(peerSwarm, &basichost.HostOpts{
 		EventBus: bus,
-		// The gate and the resource manager bound the connections. Idle ones must stay open for the
-		// next push.
+		// The gater and the resource manager bound the connections. Idle ones must stay open for
+		// the next push.
 		ConnManager:          connmgr.NullConnMgr{},
 		UserAgent:            "hutong", // reveals no version
 		EnableMetrics:        true,
 		PrometheusRegisterer: cfg.Registerer,
 	})
 	if err != nil {
-		return nil, errors.Join(err, s.Close())
+		return nil, errors.Join(err, peerSwarm.Close())
 	}
 
 	h.Start()
-	if err := listen(s, cfg.Listen); err != nil {
+	if err := listen(peerSwarm, cfg.Listen); err != nil {
 		return nil, errors.Join(fmt.Errorf("listening on %s (federation.listen): %w", cfg.Listen, err), h.Close())
 	}
 
@@ -90,16 +90,16 @@ func newHost(cfg Config, g *admission.Gater, r *admission.Resources) (host.Host,
 }
 
 func listen(s *swarm.Swarm, hostPort string) error {
-	resolved, err := net.ResolveTCPAddr("tcp", hostPort)
+	tcpAddr, err := net.ResolveTCPAddr("tcp", hostPort)
 	if err != nil {
 		return err
 	}
 
-	if resolved.IP == nil {
-		resolved.IP = net.IPv4zero
+	if tcpAddr.IP == nil {
+		tcpAddr.IP = net.IPv4zero
 	}
 
-	addr, err := manet.FromNetAddr(resolved)
+	addr, err := manet.FromNetAddr(tcpAddr)
 	if err != nil {
 		return err
 	}
@@ -109,8 +109,8 @@ func listen(s *swarm.Swarm, hostPort string) error {
 
 func newSwarm(
 	cfg Config,
-	g *admission.Gater,
-	r *admission.Resources,
+	gater *admission.Gater,
+	resources *admission.Resources,
 	traffic bandwidthcounter.Reporter,
 	bus event.Bus,
 ) (*swarm.Swarm, error) {
@@ -119,19 +119,19 @@ func newSwarm(
 		return nil, err
 	}
 
-	peers, err := pstoremem.NewPeerstore()
+	peerStore, err := pstoremem.NewPeerstore()
 	if err != nil {
 		return nil, err
 	}
 
-	err = errors.Join(peers.AddPrivKey(id, cfg.Identity), peers.AddPubKey(id, cfg.Identity.GetPublic()))
+	err = errors.Join(peerStore.AddPrivKey(id, cfg.Identity), peerStore.AddPubKey(id, cfg.Identity.GetPublic()))
 	if err != nil {
 		return nil, err
 	}
 
-	return swarm.NewSwarm(id, peers, bus,
-		swarm.WithConnectionGater(g),
-		swarm.WithResourceManager(r),
+	return swarm.NewSwarm(id, peerStore, bus,
+		swarm.WithConnectionGater(gater),
+		swarm.WithResourceManager(resources),
 		swarm.WithDialTimeout(DialTimeout),
 		swarm.WithMetrics(traffic),
 		swarm.WithMetricsTracer(swarm.NewMetricsTracer(swarm.WithRegisterer(cfg.Registerer))),
@@ -142,29 +142,29 @@ func newSwarm(
 	)
 }
 
-// newTCP returns TCP with Noise and yamux, wrapped in TLCP if that is configured.
-func newTCP(cfg Config, g *admission.Gater, r *admission.Resources) (libtransport.Transport, error) {
+// newTCPTransport returns TCP with Noise and yamux, wrapped in TLCP if that is configured.
+func newTCPTransport(cfg Config, gater *admission.Gater, resources *admission.Resources) (libtransport.Transport, error) {
 	muxers := []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: yamux.DefaultTransport}}
-	secure, err := noise.New(noise.ID, cfg.Identity, muxers)
+	noiseTransport, err := noise.New(noise.ID, cfg.Identity, muxers)
 	if err != nil {
 		return nil, err
 	}
 
-	var gate connmgr.ConnectionGater = g
+	var connGater connmgr.ConnectionGater = gater
 	if cfg.TLCP != nil {
-		gate = channelGate{g, cfg}
+		connGater = channelGater{gater, cfg}
 	}
 
-	u, err := upgrader.New([]sec.SecureTransport{secure}, muxers, nil, r, gate)
+	connUpgrader, err := upgrader.New([]sec.SecureTransport{noiseTransport}, muxers, nil, resources, connGater)
 	if err != nil {
 		return nil, err
 	}
 
 	if cfg.Network != nil {
-		return &overNetwork{cfg.Network, wrapper{u, cfg, g}, r}, nil
+		return &networkTransport{cfg.Network, channelUpgrader{connUpgrader, cfg, gater}, resources}, nil
 	}
 
 	// With port reuse, a second process could listen on the same port and take half of the
 	// connections, unnoticed.
-	return tcp.NewTCPTransport(wrapper{u, cfg, g}, r, nil, tcp.DisableReuseport())
+	return tcp.NewTCPTransport(channelUpgrader{connUpgrader, cfg, gater}, resources, nil, tcp.DisableReuseport())
 }

@@ -18,20 +18,20 @@ type Network interface {
 	Dial(ctx context.Context, address string) (net.Conn, error)
 }
 
-// overNetwork is a libp2p transport for TCP addresses on a Network. The gate, the limits, Noise and
-// yamux work as they do over TCP.
-type overNetwork struct {
+// networkTransport is a libp2p transport for TCP addresses on a Network. The gater, the limits,
+// Noise and yamux work as they do over TCP.
+type networkTransport struct {
 	network   Network
 	upgrader  libtransport.Upgrader
 	resources network.ResourceManager
 }
 
-func (t *overNetwork) CanDial(multiaddr.Multiaddr) bool { return true }
-func (t *overNetwork) Protocols() []int                 { return []int{multiaddr.P_TCP} }
-func (t *overNetwork) Proxy() bool                      { return false }
+func (t *networkTransport) CanDial(multiaddr.Multiaddr) bool { return true }
+func (t *networkTransport) Protocols() []int                 { return []int{multiaddr.P_TCP} }
+func (t *networkTransport) Proxy() bool                      { return false }
 
-func (t *overNetwork) Dial(ctx context.Context, to multiaddr.Multiaddr, id peer.ID) (libtransport.CapableConn, error) {
-	_, address, err := manet.DialArgs(to)
+func (t *networkTransport) Dial(ctx context.Context, remoteAddr multiaddr.Multiaddr, id peer.ID) (libtransport.CapableConn, error) {
+	_, address, err := manet.DialArgs(remoteAddr)
 	if err != nil {
 		return nil, err
 	}
@@ -44,7 +44,7 @@ func (t *overNetwork) Dial(ctx context.Context, to multiaddr.Multiaddr, id peer.
 	conn, err := manet.WrapNetConn(raw)
 	var scope network.ConnManagementScope
 	if err == nil {
-		scope, err = t.resources.OpenConnection(network.DirOutbound, true, to)
+		scope, err = t.resources.OpenConnection(network.DirOutbound, true, remoteAddr)
 	}
 
 	if err != nil {
@@ -55,8 +55,8 @@ func (t *overNetwork) Dial(ctx context.Context, to multiaddr.Multiaddr, id peer.
 	return t.upgrader.Upgrade(ctx, t, conn, network.DirOutbound, id, scope)
 }
 
-func (t *overNetwork) Listen(at multiaddr.Multiaddr) (libtransport.Listener, error) {
-	_, address, err := manet.DialArgs(at)
+func (t *networkTransport) Listen(listenAddr multiaddr.Multiaddr) (libtransport.Listener, error) {
+	_, address, err := manet.DialArgs(listenAddr)
 	if err != nil {
 		return nil, err
 	}

@@ -18,47 +18,49 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// ErrNoHandshake is returned when a peer accepts a TCP connection but the security handshake fails.
-var ErrNoHandshake = errors.New(
+// ErrHandshakeFailed is returned when a peer accepts a TCP connection but the security handshake
+// fails.
+var ErrHandshakeFailed = errors.New(
 	"the peer listens but the handshake fails: only one side may speak TLCP, or it rejects this node",
 )
 
 // ErrNoStream is returned when a stream cannot be opened. The peer has then received nothing.
 var ErrNoStream = errors.New("no stream")
 
-// noHandshake is libp2p's text for that case; it has no sentinel.
-const noHandshake = "failed to negotiate security protocol"
+// handshakeFailureText is libp2p's error message for a failed handshake, for which libp2p has no
+// sentinel error.
+const handshakeFailureText = "failed to negotiate security protocol"
 
-// strangers is the account of the peers that offer a node its first national list. Peer ids cost
-// nothing, so they also share the budget of one peer.
-const strangers admission.Account = "strangers"
+// unlistedPeersAccount is the account of the peers that offer a node its first national list. Peer
+// ids cost nothing, so they also share the budget of one peer.
+const unlistedPeersAccount admission.Account = "strangers"
 
 // A Caller is the peer that opened a stream. It is admitted, except in an offer to a node without a
 // national list.
 type Caller struct {
-	ID      peer.ID
-	Home    trust.Province // see admission.Set.Home
-	Account admission.Account
-	Scope   wire.Scope // accounts for memory until the stream ends
+	ID       peer.ID
+	Province trust.Province // see admission.Set.ProvinceOf
+	Account  admission.Account
+	Scope    wire.Scope // accounts for memory until the stream ends
 }
 
 // Handle serves a protocol that has one request and one response.
 func Handle[Q any, P interface {
 	*Q
 	wire.Message
-}](t *Transport, p wire.Protocol, respond func(context.Context, Caller, P) (wire.Message, error)) {
-	t.Serve(p, func(ctx context.Context, from Caller, s network.Stream) error {
+}](t *Transport, proto wire.Protocol, respond func(context.Context, Caller, P) (wire.Message, error)) {
+	t.Serve(proto, func(ctx context.Context, caller Caller, stream network.Stream) error {
 		request := P(new(Q))
-		if err := wire.Read(s, from.Scope, request); err != nil {
+		if err := wire.Read(stream, caller.Scope, request); err != nil {
 			return err
 		}
 
-		response, err := respond(ctx, from, request)
+		response, err := respond(ctx, caller, request)
 		if err != nil {
 			return err
 		}
 
-		return wire.Write(s, response)
+		return wire.Write(stream, response)
 	})
 }
 
@@ -67,71 +69,71 @@ type Handler func(context.Context, Caller, network.Stream) error
 
 // Serve registers the handler of a protocol. A stream is reset unread if its peer is not admitted
 // or exceeds a limit.
-func (t *Transport) Serve(p wire.Protocol, handle Handler) {
-	t.host.SetStreamHandler(p.ID, func(s network.Stream) {
-		if !t.begin() {
+func (t *Transport) Serve(proto wire.Protocol, handler Handler) {
+	t.host.SetStreamHandler(proto.ID, func(s network.Stream) {
+		if !t.beginWork() {
 			_ = s.Reset()
 			return
 		}
 
-		defer t.running.Done()
-		if reason := t.serve(p, s, handle); reason != "" {
-			t.rejected(reason)
+		defer t.activeWork.Done()
+		if reason := t.serveStream(proto, s, handler); reason != "" {
+			t.onReject(reason)
 			_ = s.Reset()
 		}
 	})
 }
 
-// serve returns the reason for rejecting the stream, or "" after serving and closing it.
-func (t *Transport) serve(p wire.Protocol, s network.Stream, handle Handler) (reason string) {
-	id := s.Conn().RemotePeer()
-	a := t.Admitted()
-	home, admitted := a.ProvinceOf(id)
-	from := Caller{id, home, strangers, s.Scope()}
-	payer := peer.ID(strangers)
-	if admitted {
-		from.Account = a.Peers[id].Account
-		payer = id
-	} else if !a.AllowsAnyPeer || p.ID != wire.OfferProtocol.ID {
+// serveStream returns the reason for rejecting the stream, or "" after serving and closing it.
+func (t *Transport) serveStream(proto wire.Protocol, stream network.Stream, handler Handler) (reason string) {
+	id := stream.Conn().RemotePeer()
+	admittedSet := t.AdmittedSet()
+	province, isAdmitted := admittedSet.ProvinceOf(id)
+	caller := Caller{id, province, unlistedPeersAccount, stream.Scope()}
+	budgetPeerID := peer.ID(unlistedPeersAccount)
+	if isAdmitted {
+		caller.Account = admittedSet.Peers[id].Account
+		budgetPeerID = id
+	} else if !admittedSet.AllowsAnyPeer || proto.ID != wire.OfferProtocol.ID {
 		return admission.ReasonNotAdmitted
 	}
 
 	budgets := &t.budgets
-	if p.ID == wire.QueryProtocol.ID {
-		budgets = &t.queries
+	if proto.ID == wire.QueryProtocol.ID {
+		budgets = &t.queryBudgets
 	}
 
-	if !budgets.TryChargeStream(payer, from.Account, time.Now()) {
+	if !budgets.TryChargeStream(budgetPeerID, caller.Account, time.Now()) {
 		return admission.ReasonOverBudget
 	}
 
-	leave, ok := t.streams.Acquire(p, id, from.Account)
+	release, ok := t.streamLimiter.Acquire(proto, id, caller.Account)
 	if !ok {
 		return admission.ReasonBusy
 	}
 
-	defer leave()
+	defer release()
 
-	ctx, cancel := context.WithTimeout(t.ctx, p.Timeout)
+	ctx, cancel := context.WithTimeout(t.ctx, proto.Timeout)
 	defer cancel()
-	defer resetWhenDone(ctx, s)()
+	defer resetWhenDone(ctx, stream)()
 
-	counted := &metered{Stream: s}
-	err := handle(ctx, from, counted)
-	budgets.ChargeBytes(payer, from.Account, counted.bytes, time.Now())
+	metered := &meteredStream{Stream: stream}
+	err := handler(ctx, caller, metered)
+	budgets.ChargeBytes(budgetPeerID, caller.Account, metered.byteCount, time.Now())
 	if err != nil {
-		reason = reasonFor(ctx, err)
+		reason = rejectionReason(ctx, err)
 		t.log.Debug("resetting a stream",
-			"protocol", p.ID, "peer", id, "province", home, "reason", reason, "error", err)
+			"protocol", proto.ID, "peer", id, "province", province, "reason", reason, "error", err)
 		return reason
 	}
 
-	_ = s.Close()
-	t.record(id, nil)
+	_ = stream.Close()
+	t.recordStreamResult(id, nil)
 	return ""
 }
 
-func reasonFor(ctx context.Context, err error) string {
+func rejectionReason(ctx context.Context, err error) string {
 	if refusal, ok := trust.AsRefusal(err); ok {
 		if refusal.Code == trust.TooLarge {
 			return admission.ReasonOversize
@@ -150,8 +152,8 @@ func reasonFor(ctx context.Context, err error) string {
 	return admission.ReasonBroken
 }
 
-// resetWhenDone resets s when ctx ends. It also sets the deadline on s, because a reset may block
-// on a stalled connection.
+// resetWhenDone resets s when ctx is done. It also sets the deadline on s, because a reset may
+// block on a stalled connection.
 func resetWhenDone(ctx context.Context, s network.Stream) (stop func() bool) {
 	deadline, _ := ctx.Deadline()
 	_ = s.SetDeadline(deadline)
@@ -159,69 +161,70 @@ func resetWhenDone(ctx context.Context, s network.Stream) (stop func() bool) {
 }
 
 // WithStream opens a stream to id, calls fn with it, and records whether the peer responded. ctx
-// and p.Timeout bound the stream. The peer must be admitted. An offer may also go to an excluded
-// peer, which is disconnected afterwards.
-func (t *Transport) WithStream(ctx context.Context, id peer.ID, p wire.Protocol, fn func(network.Stream) error) error {
-	if !t.begin() {
+// and proto.Timeout bound the stream. The peer must be admitted. An offer may also go to an
+// excluded peer, which is disconnected afterwards.
+func (t *Transport) WithStream(ctx context.Context, id peer.ID, proto wire.Protocol, fn func(network.Stream) error) error {
+	if !t.beginWork() {
 		return ErrClosed
 	}
 
-	defer t.running.Done()
+	defer t.activeWork.Done()
 
-	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, proto.Timeout)
 	defer cancel()
 	defer context.AfterFunc(t.ctx, cancel)()
 
-	a := t.Admitted()
-	if p.ID == wire.OfferProtocol.ID {
-		a = a.DialSetFor(id)
+	admittedSet := t.AdmittedSet()
+	if proto.ID == wire.OfferProtocol.ID {
+		admittedSet = admittedSet.DialSetFor(id)
 		defer t.disconnectUnlessAdmitted(id)
 	}
 
-	home, admitted := a.ProvinceOf(id)
-	if !admitted {
+	province, isAdmitted := admittedSet.ProvinceOf(id)
+	if !isAdmitted {
 		return fmt.Errorf("calling %s: peer is not admitted", id)
 	}
 
-	err := t.runStream(ctx, id, p, fn)
-	if errors.Is(err, ErrNoHandshake) && t.Admitted().Peers[id] != nil {
-		t.log.Warn("a province cannot be reached", "province", home, "why", ErrNoHandshake.Error())
+	err := t.runStream(ctx, id, proto, fn)
+	if errors.Is(err, ErrHandshakeFailed) && t.AdmittedSet().Peers[id] != nil {
+		t.log.Warn("a province cannot be reached", "province", province, "why", ErrHandshakeFailed.Error())
 	}
 
-	t.record(id, err)
+	t.recordStreamResult(id, err)
 	if err != nil {
-		return fmt.Errorf("calling %s for %s: %w", id, p.ID, err)
+		return fmt.Errorf("calling %s for %s: %w", id, proto.ID, err)
 	}
 
 	return nil
 }
 
-func (t *Transport) runStream(ctx context.Context, id peer.ID, p wire.Protocol, fn func(network.Stream) error) error {
+func (t *Transport) runStream(ctx context.Context, id peer.ID, proto wire.Protocol, fn func(network.Stream) error) error {
 	// libp2p backs off for up to five minutes after a long network partition. Pushes and exchanges
 	// have their own pacing.
-	if net, ok := t.host.Network().(*swarm.Swarm); ok && !t.Connected(id) {
+	if net, ok := t.host.Network().(*swarm.Swarm); ok && !t.IsConnected(id) {
 		net.Backoff().Clear(id)
 	}
 
 	// The extra second lets the dial fail first, with a more specific error.
-	s, err := t.host.NewStream(network.WithDialPeerTimeout(ctx, DialTimeout+time.Second), id, p.ID)
+	stream, err := t.host.NewStream(network.WithDialPeerTimeout(ctx, DialTimeout+time.Second), id, proto.ID)
 	if err != nil {
-		if strings.Contains(err.Error(), noHandshake) {
-			err = fmt.Errorf("%w: %w", ErrNoHandshake, err)
-		} else if t.Connected(id) {
-			// as the peer announced them; without them, libp2p's error stays
-			served, _ := t.host.Peerstore().GetProtocols(id)
-			if unserved := p.CheckServed(served); unserved != nil {
-				err = unserved
+		if strings.Contains(err.Error(), handshakeFailureText) {
+			err = fmt.Errorf("%w: %w", ErrHandshakeFailed, err)
+		} else if t.IsConnected(id) {
+			// These are the protocols that the peer announced. If they are unknown, libp2p's error
+			// is kept.
+			peerProtocols, _ := t.host.Peerstore().GetProtocols(id)
+			if versionErr := proto.CheckServed(peerProtocols); versionErr != nil {
+				err = versionErr
 			}
 		}
 
 		return fmt.Errorf("%w: %w", ErrNoStream, err)
 	}
-	defer resetWhenDone(ctx, s)()
+	defer resetWhenDone(ctx, stream)()
 
-	if err := fn(s); err != nil {
-		_ = s.Reset()
+	if err := fn(stream); err != nil {
+		_ = stream.Reset()
 		if ctx.Err() != nil {
 			err = fmt.Errorf("%w: %w", ctx.Err(), err)
 		}
@@ -229,7 +232,7 @@ func (t *Transport) runStream(ctx context.Context, id peer.ID, p wire.Protocol, 
 		return err
 	}
 
-	_ = s.Close()
+	_ = stream.Close()
 	return nil
 }
 
@@ -255,33 +258,33 @@ func ResponseReader(s network.Stream, p wire.Protocol) io.Reader {
 		return s
 	}
 
-	return timedReader{s, time.AfterFunc(p.FirstByte, func() { _ = s.Reset() })}
+	return firstByteReader{s, time.AfterFunc(p.FirstByte, func() { _ = s.Reset() })}
 }
 
-type timedReader struct {
+type firstByteReader struct {
 	io.Reader
 	timer *time.Timer
 }
 
-func (r timedReader) Read(p []byte) (int, error) {
+func (r firstByteReader) Read(p []byte) (int, error) {
 	defer r.timer.Stop()
 	return r.Reader.Read(p)
 }
 
-// A metered stream counts the bytes read and written.
-type metered struct {
+// A meteredStream counts the bytes read and written.
+type meteredStream struct {
 	network.Stream
-	bytes int64 // owned by the goroutine that serves the stream
+	byteCount int64 // owned by the goroutine that serves the stream
 }
 
-func (m *metered) Read(p []byte) (int, error) {
+func (m *meteredStream) Read(p []byte) (int, error) {
 	n, err := m.Stream.Read(p)
-	m.bytes += int64(n)
+	m.byteCount += int64(n)
 	return n, err
 }
 
-func (m *metered) Write(p []byte) (int, error) {
+func (m *meteredStream) Write(p []byte) (int, error) {
 	n, err := m.Stream.Write(p)
-	m.bytes += int64(n)
+	m.byteCount += int64(n)
 	return n, err
 }

@@ -3,8 +3,8 @@
 //
 // A peer may be slow, broken or hostile. The package therefore bounds every stream in time, bytes
 // and number, with the limits of packages wire and admission. It records how each peer responds and
-// ranks the peers as sources, so that a fetch tries one that has recently failed or lied only after
-// the others. It does not interpret messages or verify their signatures.
+// ranks the peers as sources, so that a fetch tries a peer that has recently failed or lied only
+// after the others. It does not interpret messages or verify their signatures.
 package transport
 
 import (
@@ -36,15 +36,15 @@ var queryRate = admission.Rate{PerSecond: 4000, Burst: 20_000}
 
 // Config configures a Transport. federation.Config describes the fields of the same name.
 type Config struct {
-	Identity   crypto.PrivKey
-	Listen     string
-	Allow      []netip.Prefix
-	TLCP       admission.Channel
-	Via        admission.GatewayMap
-	Network    Network
-	Logger     *slog.Logger
-	Registerer prometheus.Registerer
-	Rejected   func(reason string) // counts a rejected connection or stream
+	Identity      crypto.PrivKey
+	Listen        string
+	AllowedRanges []netip.Prefix
+	TLCP          admission.Channel
+	GatewayMap    admission.GatewayMap
+	Network       Network
+	Logger        *slog.Logger
+	Registerer    prometheus.Registerer
+	OnReject      func(reason string) // counts a rejected connection or stream
 
 	Host          host.Host // for tests: replaces the TCP host
 	LimitLoopback bool      // for tests: see admission.NewResources
@@ -52,41 +52,41 @@ type Config struct {
 
 // A Transport owns the libp2p host and the goroutines that use it. It is safe for concurrent use.
 type Transport struct {
-	host      host.Host
-	gate      *admission.Gater
-	resources *admission.Resources // nil with Config.Host
-	via       admission.GatewayMap
-	budgets   admission.Budgets
-	queries   admission.Budgets // separate, so that queries cannot delay revocations
-	streams   admission.StreamLimiter
-	log       *slog.Logger
-	rejected  func(reason string)
+	host          host.Host
+	gater         *admission.Gater
+	resources     *admission.Resources // nil if Config.Host is set
+	gateways      admission.GatewayMap
+	budgets       admission.Budgets
+	queryBudgets  admission.Budgets // separate, so that queries cannot delay revocations
+	streamLimiter admission.StreamLimiter
+	log           *slog.Logger
+	onReject      func(reason string)
 
 	ctx    context.Context
 	cancel context.CancelFunc // called under mu
 
-	mu      sync.Mutex
-	running sync.WaitGroup // grows only until ctx is canceled
-	peers   map[peer.ID]PeerState
+	mu         sync.Mutex
+	activeWork sync.WaitGroup // grows only until ctx is canceled
+	peerStates map[peer.ID]PeerState
 }
 
 // Open starts listening. It rejects all peers until Admit is called.
 func Open(cfg Config) (t *Transport, err error) {
 	t = &Transport{
-		host:     cfg.Host,
-		gate:     admission.NewGater(cfg.Allow, cfg.Rejected),
-		log:      cfg.Logger,
-		rejected: cfg.Rejected,
-		via:      cfg.Via,
-		peers:    make(map[peer.ID]PeerState),
-		queries:  admission.Budgets{StreamRate: queryRate},
+		host:         cfg.Host,
+		gater:        admission.NewGater(cfg.AllowedRanges, cfg.OnReject),
+		log:          cfg.Logger,
+		onReject:     cfg.OnReject,
+		gateways:     cfg.GatewayMap,
+		peerStates:   make(map[peer.ID]PeerState),
+		queryBudgets: admission.Budgets{StreamRate: queryRate},
 	}
 	if t.host == nil {
-		if t.resources, err = admission.NewResources(cfg.LimitLoopback, cfg.Via, cfg.Rejected); err != nil {
+		if t.resources, err = admission.NewResources(cfg.LimitLoopback, cfg.GatewayMap, cfg.OnReject); err != nil {
 			return nil, err
 		}
 
-		if t.host, err = newHost(cfg, t.gate, t.resources); err != nil {
+		if t.host, err = newHost(cfg, t.gater, t.resources); err != nil {
 			return nil, errors.Join(err, t.resources.Close())
 		}
 	}
@@ -102,18 +102,19 @@ func (t *Transport) Host() host.Host { return t.host }
 func (t *Transport) Context() context.Context { return t.ctx }
 
 // Close closes all connections and waits for all streams and for the goroutines that Go started. It
-// may be called again.
+// is safe to call Close more than once.
 func (t *Transport) Close() error {
 	t.mu.Lock()
 	t.cancel()
 	t.mu.Unlock()
 	err := t.host.Close()
-	t.running.Wait()
+	t.activeWork.Wait()
 	return err
 }
 
-// begin registers work that Close waits for. If it returns true, the caller must call t.running.Done.
-func (t *Transport) begin() bool {
+// beginWork registers work that Close waits for. If it returns true, the caller must call
+// t.activeWork.Done.
+func (t *Transport) beginWork() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
@@ -121,78 +122,79 @@ func (t *Transport) begin() bool {
 		return false
 	}
 
-	t.running.Add(1)
+	t.activeWork.Add(1)
 	return true
 }
 
 // Go runs fn in a new goroutine, or returns false after Close. fn must return when Context is canceled.
 func (t *Transport) Go(fn func()) bool {
-	if !t.begin() {
+	if !t.beginWork() {
 		return false
 	}
 
 	go func() {
-		defer t.running.Done()
+		defer t.activeWork.Done()
 		fn()
 	}()
 
 	return true
 }
 
-// Admitted returns the admitted peers.
-func (t *Transport) Admitted() *admission.Set { return t.gate.AdmittedSet() }
+// AdmittedSet returns the admitted peers.
+func (t *Transport) AdmittedSet() *admission.Set { return t.gater.AdmittedSet() }
 
 // Admit replaces the admitted peers and disconnects all others. Calls must not overlap.
-func (t *Transport) Admit(a *admission.Set) {
-	a = t.via.Apply(a)
+func (t *Transport) Admit(newSet *admission.Set) {
+	newSet = t.gateways.Apply(newSet)
 	store := t.host.Peerstore()
-	before := t.gate.Swap(a)
-	for _, set := range []*admission.Set{before, before.ExcludedSet()} {
-		for id, old := range set.Peers {
-			p := a.DialSetFor(id).Peers[id]
-			if p == nil || !slices.EqualFunc(old.Addrs, p.Addrs, multiaddr.Multiaddr.Equal) {
+	oldSet := t.gater.Swap(newSet)
+	for _, set := range []*admission.Set{oldSet, oldSet.ExcludedSet()} {
+		for id, oldPeer := range set.Peers {
+			p := newSet.DialSetFor(id).Peers[id]
+			if p == nil || !slices.EqualFunc(oldPeer.Addrs, p.Addrs, multiaddr.Multiaddr.Equal) {
 				store.ClearAddrs(id) // another machine may have the old address now
 			}
 		}
 	}
 
-	for _, set := range []*admission.Set{a, a.ExcludedSet()} {
+	for _, set := range []*admission.Set{newSet, newSet.ExcludedSet()} {
 		for id, p := range set.Peers {
 			store.AddAddrs(id, p.Addrs, peerstore.PermanentAddrTTL)
 		}
 	}
 
 	if t.resources != nil {
-		if err := t.resources.Resize(a); err != nil {
+		if err := t.resources.Resize(newSet); err != nil {
 			t.log.Error("cannot adjust the network limits to the lists", "error", err)
 		}
 	}
 
-	t.budgets.Prune(a)
-	t.queries.Prune(a)
-	for id := range before.Peers {
-		if a.Peers[id] == nil && t.Connected(id) {
+	t.budgets.Prune(newSet)
+	t.queryBudgets.Prune(newSet)
+	for id := range oldSet.Peers {
+		if newSet.Peers[id] == nil && t.IsConnected(id) {
 			t.log.Info("disconnecting a peer that is no longer admitted", "peer", id)
 			t.disconnectUnlessAdmitted(id)
 		}
 	}
 
-	t.Sweep()
+	t.CloseUnadmittedConns()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	maps.DeleteFunc(t.peers, func(id peer.ID, _ PeerState) bool { return a.Peers[id] == nil })
+	maps.DeleteFunc(t.peerStates, func(id peer.ID, _ PeerState) bool { return newSet.Peers[id] == nil })
 }
 
-// Sweep closes the connections of peers that are not admitted. Such a peer may have connected while
-// Admit was running. A connection for an offer of the national list stays for the time of one offer.
-func (t *Transport) Sweep() {
+// CloseUnadmittedConns closes the connections of peers that are not admitted. Such a peer may have
+// connected while Admit was running. A connection for an offer of the national list stays open for
+// the duration of one offer.
+func (t *Transport) CloseUnadmittedConns() {
 	for _, c := range t.host.Network().Conns() {
-		a := t.Admitted()
+		admittedSet := t.AdmittedSet()
 		id := c.RemotePeer()
 		stat := c.Stat()
-		if a.Peers[id] == nil &&
-			(!a.CanConnect(id, stat.Direction) || time.Since(stat.Opened) > wire.OfferProtocol.Timeout) {
+		if admittedSet.Peers[id] == nil &&
+			(!admittedSet.CanConnect(id, stat.Direction) || time.Since(stat.Opened) > wire.OfferProtocol.Timeout) {
 			t.log.Debug("disconnecting a peer that is not admitted", "peer", id)
 			_ = c.Close()
 		}
@@ -200,7 +202,7 @@ func (t *Transport) Sweep() {
 }
 
 func (t *Transport) disconnectUnlessAdmitted(id peer.ID) {
-	if t.Admitted().Peers[id] == nil {
+	if t.AdmittedSet().Peers[id] == nil {
 		_ = t.host.Network().ClosePeer(id)
 	}
 }

@@ -147,7 +147,7 @@ func TestFederation(t *testing.T) {
 		log := new(transcript)
 		p := trusttest.Must(f.OpenPort(f.Nodes()[i], func(c *transport.Config) {
 			c.Logger = slog.New(slog.NewTextHandler(log, nil))
-			c.Rejected = func(reason string) { io.WriteString(log, reason) }
+			c.OnReject = func(reason string) { io.WriteString(log, reason) }
 			change(c)
 		}))
 
@@ -178,7 +178,7 @@ func TestFederation(t *testing.T) {
 
 	t.Run("TLCP is outermost", func(t *testing.T) {
 		seen := new(transcript)
-		a, _ := open(t, 0, func(c *transport.Config) { c.Via = gateway(t, second, nil, seen) })
+		a, _ := open(t, 0, func(c *transport.Config) { c.GatewayMap = gateway(t, second, nil, seen) })
 		b, _ := open(t, 1, unchanged)
 		connect(t, a, b, true)
 		records := 0
@@ -197,7 +197,7 @@ func TestFederation(t *testing.T) {
 
 	t.Run("a gateway speaks TLCP for its node", func(t *testing.T) {
 		a, _ := open(t, 0, func(c *transport.Config) {
-			c.Via = gateway(t, second, c.TLCP, io.Discard)
+			c.GatewayMap = gateway(t, second, c.TLCP, io.Discard)
 			c.TLCP = nil
 		})
 
@@ -239,7 +239,7 @@ func TestFederation(t *testing.T) {
 			}))
 		})
 
-		listed := b.Admitted()
+		listed := b.AdmittedSet()
 		b.Admit(admission.DeriveSet(new(registry.View), own.Code(), b.Host().ID()))
 		if err := offer(t, a, b); err != nil {
 			t.Errorf("an offer to a node without a list = %v", err)
@@ -276,7 +276,7 @@ func TestFederation(t *testing.T) {
 	t.Run("stalled handshakes behind a gateway", func(t *testing.T) {
 		a, _ := open(t, 0, unchanged)
 		b, log := open(t, 1, func(c *transport.Config) {
-			c.Via = admission.GatewayMap{"192.0.2.1:1": netip.MustParseAddrPort("127.0.0.1:1")}
+			c.GatewayMap = admission.GatewayMap{"192.0.2.1:1": netip.MustParseAddrPort("127.0.0.1:1")}
 		})
 
 		oldest := stall(t, 60)

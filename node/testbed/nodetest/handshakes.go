@@ -112,7 +112,7 @@ func (f *Federation) OpenPort(n *Node, change func(*transport.Config)) (p *Feder
 		Listen:     cfg.Federation.Listen,
 		Logger:     n.Logger,
 		Registerer: prometheus.NewRegistry(),
-		Rejected:   func(string) {},
+		OnReject:   func(string) {},
 	}
 	c.Identity, err = keyfile.LoadIdentity(
 		filepath.Join(filepath.Dir(n.ConfigFile), cfg.Federation.Identity),
@@ -155,7 +155,7 @@ func (p *FederationPort) Handshake(ctx context.Context, to *FederationPort) erro
 		return err
 	}
 
-	if !to.Connected(p.Host().ID()) {
+	if !to.IsConnected(p.Host().ID()) {
 		return errors.New("the other port dropped the connection")
 	}
 
