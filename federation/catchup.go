@@ -27,7 +27,7 @@ const (
 	maxFinalUpdateBytes = 2 << 20
 	// minPartialResponseBytes is the minimum size of a partial response. It stops a source from
 	// sending single leaves.
-	minPartialResponseBytes = wire.LeavesBytes / 4
+	minPartialResponseBytes = wire.MaxLeavesBytes / 4
 	// A source is dropped after maxSourceFailures consecutive network errors, sourceRetryDelay
 	// apart.
 	maxSourceFailures = 3
@@ -272,7 +272,7 @@ func (c *catchUpJob) stageLeaves(ctx context.Context, workersDone <-chan struct{
 			finalUpdate.FirstLeafIndex = run.start
 			finalUpdate.Leaves = run.leaves
 			return finalUpdate, nil
-		case run.byteCount >= wire.LeavesBytes || run.end() == c.pinnedLog.Size:
+		case run.byteCount >= wire.MaxLeavesBytes || run.end() == c.pinnedLog.Size:
 			if err := c.stageRun(ctx, run.takePrefix(maxStageBytes)); err != nil {
 				return c.update, err
 			}

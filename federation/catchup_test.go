@@ -151,7 +151,7 @@ func TestCatchUpAmongBadPeers(t *testing.T) {
 		// The waste is at most three false subtrees, plus those requested from two sources.
 		fetched := a.late.counted("fetched_bytes_total", "kind=log")
 		log := totalBytes(a.truth.leaves[sh])
-		if fetched > log+8*wire.LeavesBytes {
+		if fetched > log+8*wire.MaxLeavesBytes {
 			t.Errorf("fetched %d bytes of leaves for a log of %d, want at most 8 subtrees more", fetched, log)
 		}
 
@@ -228,7 +228,7 @@ func TestCatchUpResumes(t *testing.T) {
 		later(time.Second)
 		c := late.node.receiveRelayed(w.at[sh].id, truth.View().Provinces[sh].Head.Raw)
 		<-c.done
-		if c.outcome != wire.Retry {
+		if c.outcome != wire.OutcomeRetry {
 			t.Fatalf("result of a fetch from a source that stops = %v, %v, want retry", c.outcome, c.err)
 		}
 

@@ -77,7 +77,7 @@ func (p *pusher) recordResponse(t *pushTarget, epoch uint64, attempt pushAttempt
 	defer p.mu.Unlock()
 
 	t.isUnreachable = attempt.err != nil
-	if attempt.err == nil && attempt.response.Outcome == wire.Refused {
+	if attempt.err == nil && attempt.response.Outcome == wire.OutcomeRefused {
 		t.refusedEpoch = epoch
 	}
 }

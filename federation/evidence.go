@@ -145,7 +145,7 @@ func (f *fetcher) storedLog(doc *head.Document) statuslog.LogSide {
 	return statuslog.LogSide{
 		Log: doc.Log,
 		Leaf: func(index uint64) (statuslog.Inclusion, error) {
-			subtree, err := f.registry.Subtree(doc.Province, doc.Log.Size, 0, index, wire.LeavesBytes)
+			subtree, err := f.registry.Subtree(doc.Province, doc.Log.Size, 0, index, wire.MaxLeavesBytes)
 			if err != nil {
 				return statuslog.Inclusion{}, err
 			}

@@ -104,7 +104,7 @@ func headsToSend(view *registry.View, peerSummary *wire.Summary) [][]byte {
 			return
 		}
 
-		if compact := doc.MarshalCompact(); size+len(compact) <= wire.ExchangeBytes {
+		if compact := doc.MarshalCompact(); size+len(compact) <= wire.MaxExchangeBytes {
 			heads = append(heads, compact)
 			size = size + len(compact)
 		}
@@ -236,7 +236,7 @@ func (e *exchanger) tryLinearize(ctx context.Context) bool {
 }
 
 // backlogLimit bounds the inbound exchanges that are processed at a time.
-var backlogLimit = wire.Protocol{PerPeer: 1, PerAccount: 4}
+var backlogLimit = wire.Protocol{MaxStreamsPerPeer: 1, MaxStreamsPerAccount: 4}
 
 // processExchange handles the result of an exchange: first the national list, then proofs, then
 // heads. It queues the heads and does not wait.

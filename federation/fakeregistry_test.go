@@ -180,7 +180,7 @@ func (r *fakeRegistry) NationalChain(from uint64, maxBytes int) ([][]byte, error
 		return nil, nil
 	}
 
-	return wire.Fit(r.chain[from-1:], max(maxBytes, len(r.chain[from-1]))), nil
+	return wire.TruncateItems(r.chain[from-1:], max(maxBytes, len(r.chain[from-1]))), nil
 }
 
 func (r *fakeRegistry) RivalEnvelope(digest trust.Digest) ([]byte, error) {
@@ -202,7 +202,7 @@ func (r *fakeRegistry) Leaves(p trust.Province, from, to uint64, maxBytes int) (
 		return nil, nil
 	}
 
-	return wire.Fit(held[from:min(to, uint64(len(held)))], maxBytes), nil
+	return wire.TruncateItems(held[from:min(to, uint64(len(held)))], maxBytes), nil
 }
 
 func (r *fakeRegistry) AcceptNational(_ context.Context, chain [][]byte) error {
@@ -489,7 +489,7 @@ func (r *fakeRegistry) Subtree(
 	}
 
 	from := index << level
-	leaves := wire.Fit(held[from:from+1<<level], maxBytes)
+	leaves := wire.TruncateItems(held[from:from+1<<level], maxBytes)
 	l := statuslog.LargestSubtreeLevel(from, from+uint64(len(leaves)), level)
 	r.nodesMu.Lock()
 	defer r.nodesMu.Unlock()
@@ -504,7 +504,7 @@ func (r *fakeRegistry) Subtree(
 
 // answerLog returns an honest response.
 func (r *fakeRegistry) answerLog(q *wire.LogRequest) wire.Message {
-	if s := must(r.Subtree(q.Province, q.Size, uint(q.Level), q.Index, wire.LeavesBytes)); s != nil {
+	if s := must(r.Subtree(q.Province, q.Size, uint(q.Level), q.Index, wire.MaxLeavesBytes)); s != nil {
 		return &wire.LogResponse{Level: uint64(s.Level), Leaves: s.Leaves, Path: s.Path}
 	}
 

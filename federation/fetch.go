@@ -76,7 +76,7 @@ func (f *fetcher) fetchAndAccept(ctx context.Context, cand *candidate) headResul
 	_, state = lookupProvince(f.registry, cand.doc.Province)
 	err = f.fetchLeaves(ctx, cand, update, firstMissingLeaf(cand.doc, entry, state))
 	if err != nil && f.hasHead(cand.doc) { // another node of the cluster was faster
-		return headResult{outcome: wire.Have}
+		return headResult{outcome: wire.OutcomeHave}
 	}
 
 	return resultOf(err)

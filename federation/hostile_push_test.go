@@ -37,7 +37,7 @@ func TestStreamsAreBounded(t *testing.T) {
 		}
 
 		later(time.Second)
-		if got, want := w.at[sh].counted("rejected_total", "reason=busy"), 50-wire.HeadProtocol.PerPeer; got != want {
+		if got, want := w.at[sh].counted("rejected_total", "reason=busy"), 50-wire.HeadProtocol.MaxStreamsPerPeer; got != want {
 			t.Errorf("streams rejected = %d, want %d", got, want)
 		}
 
@@ -45,14 +45,14 @@ func TestStreamsAreBounded(t *testing.T) {
 		later(time.Second)
 		w.holds(sh, zj)
 		later(wire.HeadProtocol.Timeout)
-		for range wire.HeadProtocol.PerPeer {
+		for range wire.HeadProtocol.MaxStreamsPerPeer {
 			s := must(w.at[gd].host.NewStream(t.Context(), w.at[sh].id, wire.HeadProtocol.ID))
 			defer s.Reset()
 			_, _ = s.Write([]byte{0})
 		}
 
 		later(time.Second)
-		if got, want := w.at[sh].counted("rejected_total", "reason=busy"), 50-wire.HeadProtocol.PerPeer; got != want {
+		if got, want := w.at[sh].counted("rejected_total", "reason=busy"), 50-wire.HeadProtocol.MaxStreamsPerPeer; got != want {
 			t.Errorf("streams rejected after all slots were released = %d, want still %d", got, want)
 		}
 	})
@@ -117,7 +117,7 @@ func TestPushedHeadIsRefused(t *testing.T) {
 						t.Error(err)
 					}
 				})
-				if err != nil || reply.Outcome != wire.Refused || reply.Code != string(test.code) {
+				if err != nil || reply.Outcome != wire.OutcomeRefused || reply.Code != string(test.code) {
 					t.Errorf("answer = %+v, %v; want refused with %s", reply, err, test.code)
 				}
 
@@ -144,7 +144,7 @@ func TestWrongAttachmentIsReplaced(t *testing.T) {
 			Leaves: [][]byte{leaf(0, 10), leaf(9, 10)},
 		}
 		r := w.at[zj].node.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: w.at[sh].id, Province: sh}, m)
-		if r.outcome != wire.Accepted {
+		if r.outcome != wire.OutcomeAccepted {
 			t.Errorf("push with a wrong gift = %d, %v; want accepted", r.outcome, r.err)
 		}
 

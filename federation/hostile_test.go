@@ -101,7 +101,7 @@ func (c *cluster) try(to *cluster, proto wire.Protocol, send func(network.Stream
 
 var protocols = []wire.Protocol{
 	wire.HeadProtocol, wire.ExchangeProtocol, wire.NationalProtocol, wire.ListProtocol, wire.LogProtocol,
-	wire.SubjectKeyProtocol, wire.EvidenceProtocol, wire.UseProtocol, wire.OfferProtocol,
+	wire.SubjectKeyProtocol, wire.EvidenceProtocol, wire.UsageProtocol, wire.OfferProtocol,
 }
 
 // An unlisted peer receives no bytes on any protocol.
@@ -121,7 +121,7 @@ func TestUnlistedPeerGetsNothing(t *testing.T) {
 			&wire.LogRequest{Province: sh, Size: 1},
 			&wire.SubjectKeyRequest{Province: sh, Digest: trust.Digest{1}},
 			&wire.EvidenceRequest{Province: sh, Epoch: 1},
-			&wire.UseRequest{Uses: []wire.Use{sampleUse}},
+			&wire.UsageRequest{Records: []wire.UsageRecord{sampleUse}},
 			&wire.Offer{Sequence: 9},
 		}
 		for i, proto := range protocols {
@@ -262,7 +262,7 @@ func TestLyingSource(t *testing.T) {
 		},
 		"another message": func(liar *cluster, truth *fakeRegistry) {
 			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message {
-				return &wire.PushResponse{Outcome: wire.Have}
+				return &wire.PushResponse{Outcome: wire.OutcomeHave}
 			})
 		},
 	}

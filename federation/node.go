@@ -96,7 +96,7 @@ func New(cfg Config) (*Node, error) {
 	transport.Handle(net, wire.LogProtocol, server.handleLog)
 	transport.Handle(net, wire.EvidenceProtocol, server.handleEvidence)
 	transport.Handle(net, wire.SubjectKeyProtocol, server.handleSubjectKey)
-	transport.Handle(net, wire.UseProtocol, server.handleUsageRecords)
+	transport.Handle(net, wire.UsageProtocol, server.handleUsageRecords)
 
 	cfg.Registerer.MustRegister(statusCollector{n})
 	return n, nil

@@ -123,12 +123,12 @@ func (o *offerer) sendOffer(stream network.Stream, list *national.Document) erro
 		var lists [][]byte
 		firstSequence := o.firstMissingSequence(peerState, list)
 		if firstSequence > 0 {
-			chain, err := o.registry.NationalChain(firstSequence, wire.ChainBytes)
+			chain, err := o.registry.NationalChain(firstSequence, wire.MaxChainBytes)
 			if err != nil {
 				return err
 			}
 
-			lists = wire.Fit(chain, wire.ChainBytes)
+			lists = wire.TruncateItems(chain, wire.MaxChainBytes)
 		}
 
 		if err := wire.Write(stream, &wire.NationalResponse{Lists: lists}); err != nil || len(lists) == 0 {

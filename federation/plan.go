@@ -133,7 +133,7 @@ func (p *fetchPlan) completeTask(t *fetchTask, subtree *statuslog.Subtree, byteC
 	if subtree.End() < t.end() {
 		p.reopenSpan(leafSpan{subtree.End(), t.end()})
 		p.level = subtree.Level
-	} else if 2*byteCount <= wire.LeavesBytes {
+	} else if 2*byteCount <= wire.MaxLeavesBytes {
 		p.level = min(wire.MaxLevel, max(p.level, subtree.Level+1))
 	}
 

@@ -241,18 +241,18 @@ func (p *pusher) recordAttempt(t *pushTarget, doc *head.Document, attempt pushAt
 
 	p.reporter.recordPush(t.province, attempt.response.Outcome.String(), detail)
 	switch attempt.response.Outcome {
-	case wire.Accepted, wire.Have:
+	case wire.OutcomeAccepted, wire.OutcomeHave:
 		p.recordConfirmation(t, doc)
-	case wire.Retry:
+	case wire.OutcomeRetry:
 		if time.Since(attempt.startedAt) > acceptTimeout*9/10 { // the clocks run at slightly different rates
 			p.markStillWorking(t)
 		}
-	case wire.Refused:
+	case wire.OutcomeRefused:
 		p.log.Warn("a province refused a head", "province", t.province, "peer", attempt.peerID,
 			"sequence", doc.Sequence, "code", attempt.response.Code, "detail", attempt.response.Detail)
 	}
 
-	return attempt.response.Outcome != wire.Retry
+	return attempt.response.Outcome != wire.OutcomeRetry
 }
 
 // maxPushedListBytes bounds the size of an attached trust list. A new leader attaches the list for
@@ -298,7 +298,7 @@ func (p *pusher) buildMessage(doc *head.Document, estimate stateEstimate) *wire.
 		return msg
 	}
 
-	remainingBytes := wire.MaxAttached - len(msg.List)
+	remainingBytes := wire.MaxAttachedBytes - len(msg.List)
 	leaves, err := p.registry.Leaves(doc.Province, estimate.logSize, doc.Log.Size, remainingBytes)
 	if err == nil && uint64(len(leaves)) == missingCount && totalBytes(leaves) <= remainingBytes {
 		msg.From = estimate.logSize

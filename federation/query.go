@@ -31,7 +31,7 @@ func (n *Node) ServeQueries(handler func(context.Context, *query.Message) (*quer
 
 			response, err := handler(ctx, request)
 			if err == nil {
-				return &wire.QueryResponse{Answer: response.Raw}, wire.Reserve(caller.Scope, len(response.Raw))
+				return &wire.QueryResponse{Answer: response.Raw}, wire.ReserveMemory(caller.Scope, len(response.Raw))
 			}
 
 			if refusal, ok := trust.AsRefusal(err); ok {

@@ -53,7 +53,7 @@ func TestQueries(t *testing.T) {
 			}
 		}
 
-		if _, err := w.at[zj].node.SendUsageRecords(t.Context(), sh, []wire.Use{sampleUse}); err != nil {
+		if _, err := w.at[zj].node.SendUsageRecords(t.Context(), sh, []wire.UsageRecord{sampleUse}); err != nil {
 			t.Errorf("another protocol after many queries: %v", err)
 		}
 	})

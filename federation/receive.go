@@ -61,14 +61,14 @@ func (c *candidate) finish(r headResult) {
 // resultOf classifies the error of a check or of the registry.
 func resultOf(err error) headResult {
 	if err == nil {
-		return headResult{outcome: wire.Accepted}
+		return headResult{outcome: wire.OutcomeAccepted}
 	}
 
 	if _, refused := trust.AsRefusal(err); refused {
-		return headResult{wire.Refused, err}
+		return headResult{wire.OutcomeRefused, err}
 	}
 
-	return headResult{wire.Retry, err}
+	return headResult{wire.OutcomeRetry, err}
 }
 
 // A receiver is the first step in accepting a head of another province, whether it arrives by push
@@ -100,9 +100,9 @@ func (r *receiver) handlePush(ctx context.Context, caller transport.Caller, push
 	response := &wire.PushResponse{Outcome: res.outcome}
 	if refusal, refused := trust.AsRefusal(res.err); refused {
 		response.Code = string(refusal.Code)
-		response.Detail = wire.Clip(refusal.Detail, wire.MaxDetail)
+		response.Detail = wire.TruncateText(refusal.Detail, wire.MaxDetailBytes)
 	} else if res.err != nil {
-		response.Detail = wire.Clip(res.err.Error(), wire.MaxDetail)
+		response.Detail = wire.TruncateText(res.err.Error(), wire.MaxDetailBytes)
 	}
 
 	return response, nil
@@ -139,7 +139,7 @@ func (r *receiver) receivePush(ctx context.Context, caller transport.Caller, pus
 	case <-cand.done:
 		return cand.headResult
 	default:
-		return headResult{wire.Retry, errors.New("still fetching the data that the head pins")}
+		return headResult{wire.OutcomeRetry, errors.New("still fetching the data that the head pins")}
 	}
 }
 
@@ -210,7 +210,7 @@ func (r *receiver) precheck(cand *candidate) (res headResult, done bool) {
 		return resultOf(err), true
 	}
 
-	return headResult{outcome: wire.Have}, !isNew
+	return headResult{outcome: wire.OutcomeHave}, !isNew
 }
 
 // checkHead verifies cand's signature under the national list in force, and compares its epoch,

@@ -80,7 +80,7 @@ type Registry interface {
 type UsageRecordStore interface {
 	// Receive stores records from another province durably and idempotently, and returns how many
 	// it stored. The rest are rejected permanently. After an error the sender may retry.
-	Receive(ctx context.Context, records []wire.Use) (storedCount int, err error)
+	Receive(ctx context.Context, records []wire.UsageRecord) (storedCount int, err error)
 }
 
 // lookupProvince returns a province's entry in the national list in force and its stored state.

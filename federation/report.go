@@ -80,7 +80,7 @@ func (r *reporter) recordHeadResult(cand *candidate, res headResult) {
 	province := cand.doc.Province
 	if res.err != nil {
 		r.recordError(province, res.err)
-	} else if res.outcome == wire.Accepted {
+	} else if res.outcome == wire.OutcomeAccepted {
 		r.provinces.withValue(province, func(p *provinceReport) { p.status.Source = cand.source })
 	}
 
@@ -91,7 +91,7 @@ func (r *reporter) recordPush(province trust.Province, outcome, detail string) {
 	r.metrics.pushes.WithLabelValues(string(province), outcome).Inc()
 	r.provinces.withValue(province, func(p *provinceReport) {
 		p.status.LastPushOutcome = outcome
-		p.status.LastPushError = wire.Clip(detail, transport.MaxErrorBytes)
+		p.status.LastPushError = wire.TruncateText(detail, transport.MaxErrorBytes)
 	})
 }
 
@@ -119,7 +119,7 @@ func (r *reporter) recordError(province trust.Province, err error) {
 
 	r.provinces.withValue(province, func(p *provinceReport) {
 		s := &p.status
-		s.LastError = wire.Clip(err.Error(), transport.MaxErrorBytes)
+		s.LastError = wire.TruncateText(err.Error(), transport.MaxErrorBytes)
 		s.LastErrorAt = trust.TimeOf(r.clock())
 		if reason := refusalCode(err); reason != "" {
 			if s.RefusalCounts == nil {

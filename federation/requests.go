@@ -72,16 +72,16 @@ func (n *Node) fetchSubjectKeyFrom(
 
 // SendUsageRecords sends up to wire.MaxUsageRecords records to a node of their home province, and
 // returns how many that node stored durably. After an error it is safe to send all of them again.
-func (n *Node) SendUsageRecords(ctx context.Context, homeProvince trust.Province, records []wire.Use) (storedCount int, err error) {
+func (n *Node) SendUsageRecords(ctx context.Context, homeProvince trust.Province, records []wire.UsageRecord) (storedCount int, err error) {
 	if entry, _ := lookupProvince(n.cfg.Registry, homeProvince); entry == nil {
 		return 0, fmt.Errorf("sending records of use: the national list has no province %s", homeProvince)
 	}
 
 	err = fmt.Errorf("%s has no admitted peer", homeProvince)
 	for _, id := range n.net.PeersOf(homeProvince) {
-		var response wire.UseResponse
-		if err = n.net.Request(ctx, id, wire.UseProtocol, &wire.UseRequest{Uses: records}, &response); err == nil {
-			return int(response.Kept), nil
+		var response wire.UsageResponse
+		if err = n.net.Request(ctx, id, wire.UsageProtocol, &wire.UsageRequest{Records: records}, &response); err == nil {
+			return int(response.StoredCount), nil
 		}
 
 		if ctx.Err() != nil {

@@ -31,8 +31,8 @@ func (s *server) handleNational(_ context.Context, _ transport.Caller, req *wire
 		return &wire.NationalResponse{Lists: [][]byte{raw}}, nil
 	}
 
-	lists, err := s.registry.NationalChain(req.From, wire.ChainBytes)
-	return &wire.NationalResponse{Lists: wire.Fit(lists, wire.ChainBytes)}, err
+	lists, err := s.registry.NationalChain(req.From, wire.MaxChainBytes)
+	return &wire.NationalResponse{Lists: wire.TruncateItems(lists, wire.MaxChainBytes)}, err
 }
 
 func (s *server) handleList(_ context.Context, caller transport.Caller, req *wire.ListRequest) (wire.Message, error) {
@@ -41,15 +41,15 @@ func (s *server) handleList(_ context.Context, caller transport.Caller, req *wir
 		return nil, err
 	}
 
-	return &wire.ListResponse{List: raw}, wire.Reserve(caller.Scope, len(raw))
+	return &wire.ListResponse{List: raw}, wire.ReserveMemory(caller.Scope, len(raw))
 }
 
 func (s *server) handleLog(_ context.Context, caller transport.Caller, req *wire.LogRequest) (wire.Message, error) {
-	if err := wire.Reserve(caller.Scope, wire.LeavesBytes); err != nil {
+	if err := wire.ReserveMemory(caller.Scope, wire.MaxLeavesBytes); err != nil {
 		return nil, err
 	}
 
-	subtree, err := s.registry.Subtree(req.Province, req.Size, uint(req.Level), req.Index, wire.LeavesBytes)
+	subtree, err := s.registry.Subtree(req.Province, req.Size, uint(req.Level), req.Index, wire.MaxLeavesBytes)
 	if err != nil || subtree == nil {
 		return &wire.LogResponse{}, err
 	}
@@ -69,7 +69,7 @@ func (s *server) handleEvidence(_ context.Context, caller transport.Caller, req 
 		return nil, err
 	}
 
-	return &wire.EvidenceResponse{File: raw}, wire.Reserve(caller.Scope, len(raw))
+	return &wire.EvidenceResponse{File: raw}, wire.ReserveMemory(caller.Scope, len(raw))
 }
 
 // handleSubjectKey returns a key only if the province's accepted trust list names it. The stream is
@@ -87,23 +87,23 @@ func (s *server) handleSubjectKey(_ context.Context, _ transport.Caller, req *wi
 
 // handleUsageRecords accepts records of the caller's own verdicts on credentials of the local
 // province.
-func (s *server) handleUsageRecords(ctx context.Context, caller transport.Caller, req *wire.UseRequest) (wire.Message, error) {
-	for _, record := range req.Uses {
-		if record.Verifier == s.localProvince || !s.net.AdmittedSet().IsPeerOf(caller.ID, record.Verifier) {
+func (s *server) handleUsageRecords(ctx context.Context, caller transport.Caller, req *wire.UsageRequest) (wire.Message, error) {
+	for _, record := range req.Records {
+		if record.VerifierProvince == s.localProvince || !s.net.AdmittedSet().IsPeerOf(caller.ID, record.VerifierProvince) {
 			return nil, trust.Refuse(trust.ForeignProvince, "record of use from %s, which does not list the peer",
-				record.Verifier)
+				record.VerifierProvince)
 		}
 
-		if record.Home != s.localProvince {
+		if record.HomeProvince != s.localProvince {
 			return nil, trust.Refuse(trust.ForeignProvince, "record of use for %s, which this cluster does not serve",
-				record.Home)
+				record.HomeProvince)
 		}
 	}
 
 	if s.usageRecords == nil {
-		return &wire.UseResponse{}, nil
+		return &wire.UsageResponse{}, nil
 	}
 
-	storedCount, err := s.usageRecords.Receive(ctx, req.Uses)
-	return &wire.UseResponse{Kept: uint64(storedCount)}, err
+	storedCount, err := s.usageRecords.Receive(ctx, req.Records)
+	return &wire.UsageResponse{StoredCount: uint64(storedCount)}, err
 }

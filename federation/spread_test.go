@@ -259,7 +259,7 @@ func TestNewestHeadWins(t *testing.T) {
 			counts[(<-results).outcome]++
 		}
 
-		if counts[wire.Accepted] != 2 || counts[wire.Retry] != 3 {
+		if counts[wire.OutcomeAccepted] != 2 || counts[wire.OutcomeRetry] != 3 {
 			t.Errorf("answers = %v, want 2 accepted and 3 retry", counts)
 		}
 	})

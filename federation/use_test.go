@@ -15,11 +15,11 @@ import (
 // fakeRecords stores records in memory.
 type fakeRecords struct {
 	mu    sync.Mutex
-	taken []wire.Use
+	taken []wire.UsageRecord
 	err   error // returned by the next Receive
 }
 
-func (f *fakeRecords) Receive(_ context.Context, told []wire.Use) (int, error) {
+func (f *fakeRecords) Receive(_ context.Context, told []wire.UsageRecord) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
@@ -32,14 +32,14 @@ func (f *fakeRecords) Receive(_ context.Context, told []wire.Use) (int, error) {
 	return len(told), nil
 }
 
-func (f *fakeRecords) Held(context.Context, wire.UseQuery) ([]wire.Use, error) {
+func (f *fakeRecords) Held(context.Context, wire.UsageQuery) ([]wire.UsageRecord, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.taken), nil
 }
 
 func (f *fakeRecords) count() int {
-	held, _ := f.Held(context.Background(), wire.UseQuery{})
+	held, _ := f.Held(context.Background(), wire.UsageQuery{})
 	return len(held)
 }
 
@@ -55,11 +55,11 @@ func TestUsesAreSent(t *testing.T) {
 		later(2 * time.Second)
 
 		home.err = errors.New("the disk is full")
-		if kept, err := w.at[zj].node.SendUsageRecords(t.Context(), sh, []wire.Use{sampleUse}); err == nil {
+		if kept, err := w.at[zj].node.SendUsageRecords(t.Context(), sh, []wire.UsageRecord{sampleUse}); err == nil {
 			t.Errorf("SendUses to a full disk = %d, nil, want an error", kept)
 		}
 
-		if kept, err := w.at[zj].node.SendUsageRecords(t.Context(), sh, []wire.Use{sampleUse}); kept != 1 || err != nil {
+		if kept, err := w.at[zj].node.SendUsageRecords(t.Context(), sh, []wire.UsageRecord{sampleUse}); kept != 1 || err != nil {
 			t.Errorf("SendUses = %d, %v, want 1", kept, err)
 		}
 
@@ -67,16 +67,16 @@ func TestUsesAreSent(t *testing.T) {
 			t.Errorf("%d records at home and %d elsewhere, want 1 and 0", home.count(), other.count())
 		}
 
-		ofZhejiang := changedUse(func(u *wire.Use) {
-			u.Verifier = sh
-			u.Home = zj
+		ofZhejiang := changedUse(func(u *wire.UsageRecord) {
+			u.VerifierProvince = sh
+			u.HomeProvince = zj
 		})
 
-		if kept, err := w.at[sh].node.SendUsageRecords(t.Context(), zj, []wire.Use{ofZhejiang}); kept != 0 || err != nil {
+		if kept, err := w.at[sh].node.SendUsageRecords(t.Context(), zj, []wire.UsageRecord{ofZhejiang}); kept != 0 || err != nil {
 			t.Errorf("SendUses to a province that keeps none = %d, %v, want 0 and no error", kept, err)
 		}
 
-		if _, err := w.at[zj].node.SendUsageRecords(t.Context(), "650000", []wire.Use{sampleUse}); err == nil {
+		if _, err := w.at[zj].node.SendUsageRecords(t.Context(), "650000", []wire.UsageRecord{sampleUse}); err == nil {
 			t.Error("SendUses to a province that is in no list = no error")
 		}
 	})
@@ -90,13 +90,13 @@ func TestUsesOfOthersAreRefused(t *testing.T) {
 		w.at[sh].records = home
 		w.startAll()
 		later(2 * time.Second)
-		for name, change := range map[string]func(*wire.Use){
-			"judged in another province": func(u *wire.Use) { u.Verifier = gd },
-			"judged at home":             func(u *wire.Use) { u.Verifier = sh },
-			"of another home":            func(u *wire.Use) { u.Home = gd },
-			"of no home":                 func(u *wire.Use) { u.Home = "650000" },
+		for name, change := range map[string]func(*wire.UsageRecord){
+			"judged in another province": func(u *wire.UsageRecord) { u.VerifierProvince = gd },
+			"judged at home":             func(u *wire.UsageRecord) { u.VerifierProvince = sh },
+			"of another home":            func(u *wire.UsageRecord) { u.HomeProvince = gd },
+			"of no home":                 func(u *wire.UsageRecord) { u.HomeProvince = "650000" },
 		} {
-			kept, err := w.at[zj].node.SendUsageRecords(t.Context(), sh, []wire.Use{sampleUse, changedUse(change)})
+			kept, err := w.at[zj].node.SendUsageRecords(t.Context(), sh, []wire.UsageRecord{sampleUse, changedUse(change)})
 			if err == nil {
 				t.Errorf("a record %s: %d kept, want an error", name, kept)
 			}
@@ -113,19 +113,19 @@ func TestUsesOfOthersAreRefused(t *testing.T) {
 }
 
 // sampleUse is the record that the page shows: 330000 found a credential of 310000 revoked.
-var sampleUse = wire.Use{
-	ID:        [16]byte{7},
-	Time:      1800000000,
-	Verifier:  "330000",
-	Requester: "11330000002482365A",
-	Home:      "310000",
-	Authority: "11310000002420084Y",
-	Subject:   trust.Subject{9},
-	Result:    wire.UseInvalid,
-	Reasons:   []string{"credential-revoked"},
+var sampleUse = wire.UsageRecord{
+	ID:               [16]byte{7},
+	Time:             1800000000,
+	VerifierProvince: "330000",
+	Requester:        "11330000002482365A",
+	HomeProvince:     "310000",
+	Authority:        "11310000002420084Y",
+	Subject:          trust.Subject{9},
+	Result:           wire.UsageInvalid,
+	Reasons:          []string{"credential-revoked"},
 }
 
-func changedUse(change func(*wire.Use)) wire.Use {
+func changedUse(change func(*wire.UsageRecord)) wire.UsageRecord {
 	u := sampleUse
 	change(&u)
 	return u

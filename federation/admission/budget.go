@@ -202,7 +202,7 @@ func (s *StreamLimiter) Acquire(proto wire.Protocol, id peer.ID, account Account
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	if s.openCounts[peerKey] >= proto.PerPeer || s.openCounts[accountKey] >= proto.PerAccount {
+	if s.openCounts[peerKey] >= proto.MaxStreamsPerPeer || s.openCounts[accountKey] >= proto.MaxStreamsPerAccount {
 		return nil, false
 	}
 

@@ -55,7 +55,7 @@ func TestBudgetOfBytesAndProvinces(t *testing.T) {
 
 func TestStreamCountsAreReleased(t *testing.T) {
 	var counts StreamLimiter
-	p := wire.Protocol{PerPeer: 1, PerAccount: 1}
+	p := wire.Protocol{MaxStreamsPerPeer: 1, MaxStreamsPerAccount: 1}
 	leave, _ := counts.Acquire(p, "a", "310000")
 	if _, ok := counts.Acquire(p, "b", "310000"); ok {
 		t.Error("Enter() beyond the account's limit = true, want false")

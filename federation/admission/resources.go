@@ -120,7 +120,7 @@ func concreteLimits(peerCount int) rcmgr.ConcreteLimitConfig {
 		ProtocolPeer: map[protocol.ID]rcmgr.ResourceLimits{
 			wire.QueryProtocol.ID: {
 				Streams:         2 * maxStreamsPerPeer,
-				StreamsInbound:  rcmgr.LimitVal(wire.QueryProtocol.PerPeer + 16),
+				StreamsInbound:  rcmgr.LimitVal(wire.QueryProtocol.MaxStreamsPerPeer + 16),
 				StreamsOutbound: maxStreamsPerPeer,
 				Memory:          maxMemory / 4,
 			},

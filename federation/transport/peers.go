@@ -63,7 +63,7 @@ func (t *Transport) recordStreamResult(id peer.ID, err error) {
 			p.LastSuccessAt = time.Now()
 		} else if !errors.Is(err, context.Canceled) {
 			p.LastFailureAt = time.Now()
-			p.LastError = wire.Clip(err.Error(), MaxErrorBytes)
+			p.LastError = wire.TruncateText(err.Error(), MaxErrorBytes)
 		}
 	})
 }
@@ -74,7 +74,7 @@ func (t *Transport) Blame(id peer.ID, err error) {
 	if !errors.Is(err, context.Canceled) {
 		t.UpdatePeerState(id, func(p *PeerState) {
 			p.BlamedAt = time.Now()
-			p.LastError = wire.Clip(err.Error(), MaxErrorBytes)
+			p.LastError = wire.TruncateText(err.Error(), MaxErrorBytes)
 		})
 	}
 }

@@ -214,7 +214,7 @@ func (t *Transport) runStream(ctx context.Context, id peer.ID, proto wire.Protoc
 			// These are the protocols that the peer announced. If they are unknown, libp2p's error
 			// is kept.
 			peerProtocols, _ := t.host.Peerstore().GetProtocols(id)
-			if versionErr := proto.CheckServed(peerProtocols); versionErr != nil {
+			if versionErr := proto.CheckPeerVersion(peerProtocols); versionErr != nil {
 				err = versionErr
 			}
 		}
@@ -254,11 +254,11 @@ func (t *Transport) Request(ctx context.Context, id peer.ID, p wire.Protocol, re
 
 // ResponseReader returns a reader of s. It resets s unless a byte is read within p.FirstByte.
 func ResponseReader(s network.Stream, p wire.Protocol) io.Reader {
-	if p.FirstByte == 0 {
+	if p.FirstByteTimeout == 0 {
 		return s
 	}
 
-	return firstByteReader{s, time.AfterFunc(p.FirstByte, func() { _ = s.Reset() })}
+	return firstByteReader{s, time.AfterFunc(p.FirstByteTimeout, func() { _ = s.Reset() })}
 }
 
 type firstByteReader struct {

@@ -14,20 +14,21 @@ type NationalRequest struct {
 	Rival trust.Digest // if not zero, the response has only that list
 }
 
-func (*NationalRequest) limit() int { return 64 }
+func (*NationalRequest) maxSize() int { return 64 }
 
-func (m *NationalRequest) check() error { return checkIntegers(m.From) }
+func (r *NationalRequest) validate() error { return checkIntegers(r.From) }
 
-// A NationalResponse contains as many consecutive lists as fit, or none if the peer lacks the first.
+// A NationalResponse contains as many consecutive lists as fit, or none if the peer does not have
+// the first list.
 type NationalResponse struct {
 	_     struct{} `cbor:",toarray"`
 	Lists [][]byte
 }
 
-func (*NationalResponse) limit() int { return ChainBytes + MaxElements*5 + overhead }
+func (*NationalResponse) maxSize() int { return MaxChainBytes + MaxElements*5 + cborOverhead }
 
-func (m *NationalResponse) check() error {
-	return checkItems("national list", m.Lists, national.MaxBytes)
+func (r *NationalResponse) validate() error {
+	return checkItemSizes("national list", r.Lists, national.MaxBytes)
 }
 
 // A ListRequest asks for one trust list.
@@ -37,19 +38,19 @@ type ListRequest struct {
 	Digest   trust.Digest
 }
 
-func (*ListRequest) limit() int { return 64 }
+func (*ListRequest) maxSize() int { return 64 }
 
-func (m *ListRequest) check() error { return checkProvince(m.Province) }
+func (r *ListRequest) validate() error { return checkProvince(r.Province) }
 
-// A ListResponse contains the list's envelope, or nothing if the peer lacks it.
+// A ListResponse contains the list's envelope, or nothing if the peer does not have the list.
 type ListResponse struct {
 	_    struct{} `cbor:",toarray"`
 	List []byte
 }
 
-func (*ListResponse) limit() int { return list.MaxBytes + overhead }
+func (*ListResponse) maxSize() int { return list.MaxBytes + cborOverhead }
 
-func (*ListResponse) check() error {
+func (*ListResponse) validate() error {
 	return nil
 }
 
@@ -62,26 +63,26 @@ type LogRequest struct {
 	Level, Index uint64
 }
 
-func (*LogRequest) limit() int { return 64 }
+func (*LogRequest) maxSize() int { return 64 }
 
-func (m *LogRequest) check() error {
-	if err := checkIntegers(m.Size, m.Index); err != nil {
+func (r *LogRequest) validate() error {
+	if err := checkIntegers(r.Size, r.Index); err != nil {
 		return err
 	}
 
-	if m.Level > MaxLevel || m.Index >= m.Size>>m.Level {
+	if r.Level > MaxLevel || r.Index >= r.Size>>r.Level {
 		return trust.Refuse(
 			trust.Malformed,
 			"subtree %d of level %d in a log of %d leaves, want one within, of level %d at most",
-			m.Index, m.Level, m.Size, MaxLevel,
+			r.Index, r.Level, r.Size, MaxLevel,
 		)
 	}
 
-	return checkProvince(m.Province)
+	return checkProvince(r.Province)
 }
 
 // A LogResponse contains the requested subtree, or its largest leading subtree that fits, with the
-// inclusion path. It is empty if the peer lacks the leaves.
+// inclusion path. It is empty if the peer does not have the leaves.
 type LogResponse struct {
 	_      struct{} `cbor:",toarray"`
 	Level  uint64
@@ -89,34 +90,34 @@ type LogResponse struct {
 	Path   []trust.Digest
 }
 
-func (*LogResponse) limit() int {
-	return LeavesBytes + MaxElements*5 + maxPath*(trust.HashSize+2) + overhead
+func (*LogResponse) maxSize() int {
+	return MaxLeavesBytes + MaxElements*5 + maxPathLen*(trust.HashSize+2) + cborOverhead
 }
 
-func (m *LogResponse) check() error {
-	if len(m.Leaves) == 0 {
-		if m.Level != 0 || len(m.Path) != 0 {
+func (r *LogResponse) validate() error {
+	if len(r.Leaves) == 0 {
+		if r.Level != 0 || len(r.Path) != 0 {
 			return trust.Refuse(trust.Malformed, "response without leaves has level %d and a path of %d hashes",
-				m.Level, len(m.Path))
+				r.Level, len(r.Path))
 		}
 
 		return nil
 	}
 
-	if m.Level > MaxLevel || len(m.Leaves) != 1<<m.Level {
-		return trust.Refuse(trust.Malformed, "%d leaves in a subtree of level %d", len(m.Leaves), m.Level)
+	if r.Level > MaxLevel || len(r.Leaves) != 1<<r.Level {
+		return trust.Refuse(trust.Malformed, "%d leaves in a subtree of level %d", len(r.Leaves), r.Level)
 	}
 
-	if len(m.Path) > maxPath {
-		return trust.Refuse(trust.Malformed, "path of %d hashes, want at most %d", len(m.Path), maxPath)
+	if len(r.Path) > maxPathLen {
+		return trust.Refuse(trust.Malformed, "path of %d hashes, want at most %d", len(r.Path), maxPathLen)
 	}
 
-	return checkItems("leaf", m.Leaves, maxLeaf)
+	return checkItemSizes("leaf", r.Leaves, maxLeafBytes)
 }
 
-// maxEvidence bounds a file with one proof: two leaves of the largest size, two heads and two
+// maxEvidenceBytes bounds a file with one proof: two leaves of the largest size, two heads and two
 // paths, in base64.
-const maxEvidence = 3 << 20
+const maxEvidenceBytes = 3 << 20
 
 // An EvidenceRequest asks for the proof that a province contradicted itself in an epoch.
 type EvidenceRequest struct {
@@ -125,14 +126,14 @@ type EvidenceRequest struct {
 	Epoch    uint64
 }
 
-func (*EvidenceRequest) limit() int { return 64 }
+func (*EvidenceRequest) maxSize() int { return 64 }
 
-func (m *EvidenceRequest) check() error {
-	if err := checkIntegers(m.Epoch); err != nil {
+func (r *EvidenceRequest) validate() error {
+	if err := checkIntegers(r.Epoch); err != nil {
 		return err
 	}
 
-	return checkProvince(m.Province)
+	return checkProvince(r.Province)
 }
 
 // An EvidenceResponse contains an evidence file with that proof. File is empty if the peer has none.
@@ -141,38 +142,38 @@ type EvidenceResponse struct {
 	File []byte
 }
 
-func (*EvidenceResponse) limit() int { return maxEvidence + overhead }
+func (*EvidenceResponse) maxSize() int { return maxEvidenceBytes + cborOverhead }
 
-func (*EvidenceResponse) check() error { return nil }
+func (*EvidenceResponse) validate() error { return nil }
 
-// A SubjectKeyRequest asks for a province's subject key by its SM3.
+// A SubjectKeyRequest asks for a province's subject key by its SM3 digest.
 type SubjectKeyRequest struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province
 	Digest   trust.Digest
 }
 
-func (*SubjectKeyRequest) limit() int { return 64 }
+func (*SubjectKeyRequest) maxSize() int { return 64 }
 
-func (m *SubjectKeyRequest) check() error {
-	if m.Digest.IsZero() {
+func (r *SubjectKeyRequest) validate() error {
+	if r.Digest.IsZero() {
 		return trust.Refuse(trust.Malformed, "digest of a subject key is all zero")
 	}
 
-	return checkProvince(m.Province)
+	return checkProvince(r.Province)
 }
 
-// A SubjectKeyResponse contains the key. It is empty if the peer lacks the key or the province's
-// trust list does not name it.
+// A SubjectKeyResponse contains the key. It is empty if the peer does not have the key or the
+// province's trust list does not name it.
 type SubjectKeyResponse struct {
 	_   struct{} `cbor:",toarray"`
 	Key []byte
 }
 
-func (*SubjectKeyResponse) limit() int { return 64 }
+func (*SubjectKeyResponse) maxSize() int { return 64 }
 
-func (m *SubjectKeyResponse) check() error {
-	if n := len(m.Key); n != 0 && n != statuslog.SubjectKeySize {
+func (r *SubjectKeyResponse) validate() error {
+	if n := len(r.Key); n != 0 && n != statuslog.SubjectKeySize {
 		return trust.Refuse(trust.Malformed, "subject key of %d bytes, want %d", n, statuslog.SubjectKeySize)
 	}
 

@@ -13,23 +13,23 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// prefixSize is the length in bytes of the big-endian length before each message.
-const prefixSize = 4
+// lengthPrefixSize is the size in bytes of the big-endian length that precedes each message.
+const lengthPrefixSize = 4
 
 // MaxElements bounds every array in a message. The longest is the leaves of a LogResponse.
 const MaxElements = 1 << 16
 
 var (
-	// encoding is core deterministic (RFC 8949 section 4.2.1), with an absent list written as an
-	// empty one.
-	encoding = mustMode(cbor.EncOptions{
+	// encMode uses core deterministic encoding (RFC 8949 section 4.2.1), with an absent list
+	// written as an empty one.
+	encMode = mustMode(cbor.EncOptions{
 		Sort:          cbor.SortCoreDeterministic,
 		IndefLength:   cbor.IndefLengthForbidden,
 		TagsMd:        cbor.TagsForbidden,
 		NilContainers: cbor.NilContainerAsEmpty,
 	}.UserBufferEncMode())
 
-	decoding = mustMode(cbor.DecOptions{
+	decMode = mustMode(cbor.DecOptions{
 		DupMapKey:         cbor.DupMapKeyEnforcedAPF,
 		IndefLength:       cbor.IndefLengthForbidden,
 		TagsMd:            cbor.TagsForbidden,
@@ -51,60 +51,60 @@ func mustMode[M any](mode M, err error) M {
 
 // A Message is the content of one frame.
 type Message interface {
-	// limit returns the maximum encoded size in bytes.
-	limit() int
-	// check validates the message without any context.
-	check() error
+	// maxSize returns the maximum encoded size in bytes.
+	maxSize() int
+	// validate checks everything about the message that can be checked without any context.
+	validate() error
 }
 
-// scratch contains buffers for re-encoding. None is used while a stream may block.
-var scratch = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+// scratchPool holds buffers for re-encoding. No buffer is held while a stream may block.
+var scratchPool = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-// smallFrame is the size up to which a frame is read into one buffer and written in one call.
-const smallFrame = 16 << 10
+// smallFrameBytes is the size up to which a frame is read into one buffer and written in one call.
+const smallFrameBytes = 16 << 10
 
-// encode encodes m. It rejects messages that decode would reject.
-func encode(m Message) ([]byte, error) {
-	if err := m.check(); err != nil {
+// encode encodes msg. It rejects messages that decode would reject.
+func encode(msg Message) ([]byte, error) {
+	if err := msg.validate(); err != nil {
 		return nil, fmt.Errorf("writing a message: %w", err)
 	}
 
-	body, err := encoding.Marshal(m)
+	body, err := encMode.Marshal(msg)
 	if err != nil {
 		return nil, fmt.Errorf("writing a message: %w", err)
 	}
 
-	if len(body) > m.limit() {
-		return nil, trust.Refuse(trust.TooLarge, "message of %d bytes, want at most %d", len(body), m.limit())
+	if len(body) > msg.maxSize() {
+		return nil, trust.Refuse(trust.TooLarge, "message of %d bytes, want at most %d", len(body), msg.maxSize())
 	}
 
 	return body, nil
 }
 
-// decode decodes body into the zero message m. It accepts only the deterministic encoding.
-func decode(body []byte, m Message) error {
-	if len(body) > m.limit() {
-		return trust.Refuse(trust.TooLarge, "message of %d bytes, want at most %d", len(body), m.limit())
+// decode decodes body into the zero message msg. It accepts only the deterministic encoding.
+func decode(body []byte, msg Message) error {
+	if len(body) > msg.maxSize() {
+		return trust.Refuse(trust.TooLarge, "message of %d bytes, want at most %d", len(body), msg.maxSize())
 	}
 
-	if err := decoding.Unmarshal(body, m); err != nil {
+	if err := decMode.Unmarshal(body, msg); err != nil {
 		return trust.Refuse(trust.Malformed, "reading a message: %.200s", err)
 	}
 
-	if err := m.check(); err != nil {
+	if err := msg.validate(); err != nil {
 		return err
 	}
 
-	again := scratch.Get().(*bytes.Buffer)
-	defer scratch.Put(again)
+	reencoded := scratchPool.Get().(*bytes.Buffer)
+	defer scratchPool.Put(reencoded)
 
-	again.Reset()
-	again.Grow(len(body))
-	if err := encoding.MarshalToBuffer(m, again); err != nil {
+	reencoded.Reset()
+	reencoded.Grow(len(body))
+	if err := encMode.MarshalToBuffer(msg, reencoded); err != nil {
 		return trust.Refuse(trust.Malformed, "reading a message: %.200s", err)
 	}
 
-	if !bytes.Equal(again.Bytes(), body) {
+	if !bytes.Equal(reencoded.Bytes(), body) {
 		return trust.Refuse(trust.Malformed, "message is not in deterministic encoding")
 	}
 
@@ -122,15 +122,15 @@ const memoryPriority = 200
 // frameCopies counts the copies of a frame during Read: the bytes, the message, and its re-encoding.
 const frameCopies = 3
 
-// Write validates m and writes it with a length prefix.
-func Write(w io.Writer, m Message) error {
-	body, err := encode(m)
+// Write validates msg and writes it with a length prefix.
+func Write(w io.Writer, msg Message) error {
+	body, err := encode(msg)
 	if err != nil {
 		return err
 	}
 
 	prefix := binary.BigEndian.AppendUint32(nil, uint32(len(body)))
-	if len(body) <= smallFrame {
+	if len(body) <= smallFrameBytes {
 		body = append(prefix, body...)
 	} else if _, err := w.Write(prefix); err != nil {
 		return err
@@ -140,21 +140,21 @@ func Write(w io.Writer, m Message) error {
 	return err
 }
 
-// Read reads one frame into the zero message m. It checks the length and reserves memory in scope
+// Read reads one frame into the zero message msg. It checks the length and reserves memory in scope
 // before reading the body. The buffer grows only as data arrives. An oversized or invalid message
 // yields a *trust.Refusal.
-func Read(r io.Reader, scope Scope, m Message) error {
-	var prefix [prefixSize]byte
+func Read(r io.Reader, scope Scope, msg Message) error {
+	var prefix [lengthPrefixSize]byte
 	if _, err := io.ReadFull(r, prefix[:]); err != nil {
 		return fmt.Errorf("reading a frame's length: %w", err)
 	}
 
 	size := int64(binary.BigEndian.Uint32(prefix[:]))
-	if size == 0 || size > int64(m.limit()) {
-		return trust.Refuse(trust.TooLarge, "frame of %d bytes, want 1 to %d", size, m.limit())
+	if size == 0 || size > int64(msg.maxSize()) {
+		return trust.Refuse(trust.TooLarge, "frame of %d bytes, want 1 to %d", size, msg.maxSize())
 	}
 
-	if err := Reserve(scope, frameCopies*int(size)); err != nil {
+	if err := ReserveMemory(scope, frameCopies*int(size)); err != nil {
 		return err
 	}
 
@@ -167,29 +167,29 @@ func Read(r io.Reader, scope Scope, m Message) error {
 		return fmt.Errorf("reading a frame of %d bytes: %w", size, err)
 	}
 
-	return decode(body, m)
+	return decode(body, msg)
 }
 
-// readGrowing reads size bytes. Beyond smallFrame, its buffer is at most eight times the bytes that
-// have arrived.
+// readGrowing reads size bytes. Beyond smallFrameBytes, its buffer is at most eight times the bytes
+// that have arrived.
 func readGrowing(r io.Reader, size int) (body []byte, err error) {
-	var start []byte
-	if size > smallFrame {
-		if start, err = readGrowing(r, (size+7)/8); err != nil {
+	var firstPart []byte
+	if size > smallFrameBytes {
+		if firstPart, err = readGrowing(r, (size+7)/8); err != nil {
 			return nil, err
 		}
 	}
 
 	body = make([]byte, size)
-	_, err = io.ReadFull(r, body[copy(body, start):])
+	_, err = io.ReadFull(r, body[copy(body, firstPart):])
 	return body, err
 }
 
 // ErrBusy is returned when a limit on memory or streams is reached. A later attempt may succeed.
 var ErrBusy = errors.New("federation is busy")
 
-// Reserve reserves memory until the scope ends. Its error wraps ErrBusy.
-func Reserve(scope Scope, size int) error {
+// ReserveMemory reserves memory until the scope ends. Its error wraps ErrBusy.
+func ReserveMemory(scope Scope, size int) error {
 	if err := scope.ReserveMemory(size, memoryPriority); err != nil {
 		return fmt.Errorf("reserving %d bytes for a frame: %w", size, errors.Join(ErrBusy, err))
 	}

@@ -25,7 +25,7 @@ var samples = []struct {
 }{
 	{&Push{Head: []byte{1}, List: []byte{2, 3}, From: 500, Leaves: [][]byte{{6}}}, "8441014202031901f4814106"},
 	{&Push{Head: []byte{1}}, "844101400080"},
-	{&PushResponse{Outcome: Refused, Code: "rollback", Detail: "head 3"}, "830368726f6c6c6261636b66686561642033"},
+	{&PushResponse{Outcome: OutcomeRefused, Code: "rollback", Detail: "head 3"}, "830368726f6c6c6261636b66686561642033"},
 	{
 		&Summary{
 			NationalSequence: 7,
@@ -64,8 +64,8 @@ var samples = []struct {
 		&SubjectKeyRequest{Province: "820000", Digest: trust.Digest{1}},
 		"8266383230303030582001" + strings.Repeat("00", 31),
 	},
-	{&UseRequest{Uses: []Use{sampleUse}}, "8181" + sampleUseBytes},
-	{&UseResponse{Kept: 1}, "8101"},
+	{&UsageRequest{Records: []UsageRecord{sampleUse}}, "8181" + sampleUseBytes},
+	{&UsageResponse{StoredCount: 1}, "8101"},
 	{&QueryRequest{Query: []byte{0xaa}}, "8141aa"},
 	{&QueryResponse{Refusal: trust.Expired}, "82406765787069726564"},
 	{&SubjectKeyResponse{}, "8140"},
@@ -82,7 +82,7 @@ func TestMessagesRoundTrip(t *testing.T) {
 			continue
 		}
 
-		if got := hex.EncodeToString(wire.Bytes()[prefixSize:]); got != s.want {
+		if got := hex.EncodeToString(wire.Bytes()[lengthPrefixSize:]); got != s.want {
 			t.Errorf("bytes of %T = %s, want %s", s.m, got, s.want)
 		}
 
@@ -112,7 +112,7 @@ func TestPageHasTheBytes(t *testing.T) {
 			t.Errorf("docs/formats/federation.md lacks the bytes of %T: %s", s.m, s.want)
 		}
 
-		if limit := grouped(s.m.limit()); !strings.Contains(string(raw), "at most "+limit+" bytes") {
+		if limit := grouped(s.m.maxSize()); !strings.Contains(string(raw), "at most "+limit+" bytes") {
 			t.Errorf("docs/formats/federation.md lacks the limit of %T: %s bytes", s.m, limit)
 		}
 	}
@@ -129,8 +129,8 @@ func grouped(n int) string {
 
 // A chain of many small lists fills its answer and still fits.
 func TestManySmallListsFit(t *testing.T) {
-	m := &NationalResponse{Lists: Fit(make2(1<<20, make([]byte, 100)), ChainBytes)}
-	if body, err := encode(m); err != nil || len(body) < ChainBytes {
+	m := &NationalResponse{Lists: TruncateItems(make2(1<<20, make([]byte, 100)), MaxChainBytes)}
+	if body, err := encode(m); err != nil || len(body) < MaxChainBytes {
 		t.Errorf("answer of %d lists of 100 bytes = %d bytes, %v; want a full one", len(m.Lists), len(body), err)
 	}
 }
@@ -173,13 +173,13 @@ func TestMessagesAreChecked(t *testing.T) {
 	for name, m := range map[string]Message{
 		"push without a head":      &Push{},
 		"push with a large head":   &Push{Head: make([]byte, head.MaxBytes+1)},
-		"push with large extras":   &Push{Head: []byte{1}, List: make([]byte, MaxAttached), Leaves: [][]byte{{1}}},
+		"push with large extras":   &Push{Head: []byte{1}, List: make([]byte, MaxAttachedBytes), Leaves: [][]byte{{1}}},
 		"push with an empty leaf":  &Push{Head: []byte{1}, Leaves: [][]byte{{}}},
 		"push with a large number": &Push{Head: []byte{1}, From: big},
 		"answer 0":                 &PushResponse{},
 		"answer 5":                 &PushResponse{Outcome: 5},
-		"answer with odd code":     &PushResponse{Outcome: Refused, Code: "No Way"},
-		"answer with long detail":  &PushResponse{Outcome: Refused, Detail: strings.Repeat("x", MaxDetail+1)},
+		"answer with odd code":     &PushResponse{Outcome: OutcomeRefused, Code: "No Way"},
+		"answer with long detail":  &PushResponse{Outcome: OutcomeRefused, Detail: strings.Repeat("x", MaxDetailBytes+1)},
 		"summary out of order": &Summary{
 			Provinces: []ProvinceSummary{{Province: "330000"}, {Province: "310000"}},
 		},
@@ -206,47 +206,47 @@ func TestMessagesAreChecked(t *testing.T) {
 		"subtree of level 2^50":        &LogRequest{Province: "310000", Size: 1 << 20, Level: 1 << 50},
 		"log of a large size":          &LogRequest{Province: "310000", Size: big},
 		"leaves of nobody":             &LogRequest{Size: 1},
-		"leaf too large":               &LogResponse{Leaves: [][]byte{make([]byte, maxLeaf+1)}},
+		"leaf too large":               &LogResponse{Leaves: [][]byte{make([]byte, maxLeafBytes+1)}},
 		"empty leaf":                   &LogResponse{Leaves: [][]byte{{}}},
 		"three leaves of level 1":      &LogResponse{Level: 1, Leaves: [][]byte{{1}, {2}, {3}}},
 		"leaves of level 2^50":         &LogResponse{Level: 1 << 50, Leaves: [][]byte{{1}}},
 		"path without leaves":          &LogResponse{Path: make([]trust.Digest, 1)},
-		"path too long":                &LogResponse{Leaves: [][]byte{{1}}, Path: make([]trust.Digest, maxPath+1)},
-		"no uses":                      &UseRequest{},
+		"path too long":                &LogResponse{Leaves: [][]byte{{1}}, Path: make([]trust.Digest, maxPathLen+1)},
+		"no uses":                      &UsageRequest{},
 		"no query":                     &QueryRequest{},
 		"neither answer nor refusal":   &QueryResponse{},
 		"answer and refusal":           &QueryResponse{Answer: []byte{1}, Refusal: trust.Expired},
-		"too many uses":                &UseRequest{Uses: slices.Repeat([]Use{sampleUse}, MaxUses+1)},
-		"use without a time":           &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Time = 0 })}},
-		"use before 1970":              &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Time = -1 })}},
-		"use without a result":         &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Result = 0 })}},
-		"use with result 4":            &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Result = 4 })}},
-		"use of nobody's credential":   &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Authority = "" })}},
-		"use of no subject": &UseRequest{
-			Uses: []Use{changedUse(func(u *Use) { u.Subject = trust.Subject{} })},
+		"too many uses":                &UsageRequest{Records: slices.Repeat([]UsageRecord{sampleUse}, MaxUsageRecords+1)},
+		"use without a time":           &UsageRequest{Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Time = 0 })}},
+		"use before 1970":              &UsageRequest{Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Time = -1 })}},
+		"use without a result":         &UsageRequest{Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Result = 0 })}},
+		"use with result 4":            &UsageRequest{Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Result = 4 })}},
+		"use of nobody's credential":   &UsageRequest{Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Authority = "" })}},
+		"use of no subject": &UsageRequest{
+			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Subject = trust.Subject{} })},
 		},
-		"use with a long requester": &UseRequest{
-			Uses: []Use{changedUse(func(u *Use) { u.Requester = strings.Repeat("x", maxAuthority+1) })},
+		"use with a long requester": &UsageRequest{
+			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Requester = strings.Repeat("x", maxAuthorityBytes+1) })},
 		},
-		"use at no province":   &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Verifier = "" })}},
-		"use of no province's": &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Home = "x" })}},
-		"use with an odd reason": &UseRequest{
-			Uses: []Use{changedUse(func(u *Use) { u.Reasons = []string{"张三"} })},
+		"use at no province":   &UsageRequest{Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.VerifierProvince = "" })}},
+		"use of no province's": &UsageRequest{Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.HomeProvince = "x" })}},
+		"use with an odd reason": &UsageRequest{
+			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Reasons = []string{"张三"} })},
 		},
-		"use with a long purpose": &UseRequest{
-			Uses: []Use{changedUse(func(u *Use) { u.Purpose = strings.Repeat("x", maxPurpose+1) })},
+		"use with a long purpose": &UsageRequest{
+			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Purpose = strings.Repeat("x", maxPurposeBytes+1) })},
 		},
-		"use with many reasons": &UseRequest{
-			Uses: []Use{changedUse(func(u *Use) { u.Reasons = slices.Repeat([]string{"expired"}, MaxUseReasons+1) })},
+		"use with many reasons": &UsageRequest{
+			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Reasons = slices.Repeat([]string{"expired"}, MaxUsageReasons+1) })},
 		},
-		"more kept than were sent": &UseResponse{Kept: MaxUses + 1},
+		"more kept than were sent": &UsageResponse{StoredCount: MaxUsageRecords + 1},
 	} {
-		err := m.check()
+		err := m.validate()
 		if _, refused := trust.AsRefusal(err); !refused {
 			t.Errorf("check of %s = %v, want a refusal", name, err)
 		}
 
-		if body, err := encoding.Marshal(m); err == nil {
+		if body, err := encMode.Marshal(m); err == nil {
 			fresh := reflect.New(reflect.TypeOf(m).Elem()).Interface().(Message)
 			if decode(body, fresh) == nil {
 				t.Errorf("decode of %s = nil, want an error", name)
@@ -257,18 +257,18 @@ func TestMessagesAreChecked(t *testing.T) {
 
 // A message has space for the longest valid records.
 func TestLongUsesFit(t *testing.T) {
-	long := changedUse(func(u *Use) {
+	long := changedUse(func(u *UsageRecord) {
 		u.Time = maxInteger
-		u.Requester = strings.Repeat("x", maxAuthority)
-		u.Authority = strings.Repeat("x", maxAuthority)
-		u.Reasons = slices.Repeat([]string{strings.Repeat("x", maxCode)}, MaxUseReasons)
-		u.Matter = strings.Repeat("x", MaxUseText)
-		u.Case = strings.Repeat("x", MaxUseText)
-		u.Purpose = strings.Repeat("x", maxPurpose)
+		u.Requester = strings.Repeat("x", maxAuthorityBytes)
+		u.Authority = strings.Repeat("x", maxAuthorityBytes)
+		u.Reasons = slices.Repeat([]string{strings.Repeat("x", maxCodeBytes)}, MaxUsageReasons)
+		u.Matter = strings.Repeat("x", MaxUsageTextBytes)
+		u.Case = strings.Repeat("x", MaxUsageTextBytes)
+		u.Purpose = strings.Repeat("x", maxPurposeBytes)
 	})
 
-	if _, err := encode(&UseRequest{Uses: slices.Repeat([]Use{long}, MaxUses)}); err != nil {
-		t.Errorf("encode of %d records of the largest size = %v", MaxUses, err)
+	if _, err := encode(&UsageRequest{Records: slices.Repeat([]UsageRecord{long}, MaxUsageRecords)}); err != nil {
+		t.Errorf("encode of %d records of the largest size = %v", MaxUsageRecords, err)
 	}
 }
 
@@ -277,8 +277,8 @@ func TestLongUsesFit(t *testing.T) {
 func TestFrameSizeIsCheckedFirst(t *testing.T) {
 	r := &countingReader{r: bytes.NewReader([]byte{0x7f, 0xff, 0xff, 0xff, 1, 2, 3})}
 	err := Read(r, noScope{}, new(NationalRequest))
-	if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.TooLarge || r.n != prefixSize {
-		t.Errorf("readFrame of 2 GiB = %v after %d bytes, want too-large after %d", err, r.n, prefixSize)
+	if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.TooLarge || r.n != lengthPrefixSize {
+		t.Errorf("readFrame of 2 GiB = %v after %d bytes, want too-large after %d", err, r.n, lengthPrefixSize)
 	}
 
 	var before, after runtime.MemStats
@@ -305,7 +305,7 @@ func TestClip(t *testing.T) {
 		max  int
 		want string
 	}{{"abc", 5, "abc"}, {"abcdef", 3, "abc"}, {"省份", 4, "省"}, {"a\xffb", 5, "ab"}, {"", 3, ""}} {
-		if got := Clip(test.s, test.max); got != test.want {
+		if got := TruncateText(test.s, test.max); got != test.want {
 			t.Errorf("clip(%q, %d) = %q, want %q", test.s, test.max, got, test.want)
 		}
 	}
@@ -367,39 +367,39 @@ func (c *countingReader) Read(p []byte) (int, error) {
 }
 
 func TestBadUseQueries(t *testing.T) {
-	for what, q := range map[string]UseQuery{
-		"query about no subject":    {Home: "310000", Limit: 1},
-		"query about many subjects": {Home: "310000", Limit: 1, Subjects: make([]trust.Subject, maxSubjects+1)},
-		"query for no uses":         {Home: "310000", Subjects: make([]trust.Subject, 1)},
-		"query for too many uses":   {Home: "310000", Subjects: make([]trust.Subject, 1), Limit: MaxUses + 1},
+	for what, q := range map[string]UsageQuery{
+		"query about no subject":    {HomeProvince: "310000", Limit: 1},
+		"query about many subjects": {HomeProvince: "310000", Limit: 1, Subjects: make([]trust.Subject, maxSubjects+1)},
+		"query for no uses":         {HomeProvince: "310000", Subjects: make([]trust.Subject, 1)},
+		"query for too many uses":   {HomeProvince: "310000", Subjects: make([]trust.Subject, 1), Limit: MaxUsageRecords + 1},
 		"query about nobody's":      {Subjects: make([]trust.Subject, 1), Limit: 1},
 		"query from a large time": {
-			Home:     "310000",
-			Subjects: make([]trust.Subject, 1),
-			Limit:    1,
-			From:     maxInteger + 1,
+			HomeProvince: "310000",
+			Subjects:     make([]trust.Subject, 1),
+			Limit:        1,
+			StartTime:    maxInteger + 1,
 		},
 	} {
-		if q.Check() == nil {
+		if q.Validate() == nil {
 			t.Errorf("Check(%s) = nil, want an error", what)
 		}
 	}
 }
 
 // sampleUse is the record that the page shows: 330000 found a credential of 310000 revoked.
-var sampleUse = Use{
-	ID:        [16]byte{7},
-	Time:      1800000000,
-	Verifier:  "330000",
-	Requester: "11330000002482365A",
-	Home:      "310000",
-	Authority: "11310000002420084Y",
-	Subject:   trust.Subject{9},
-	Result:    UseInvalid,
-	Reasons:   []string{"credential-revoked"},
+var sampleUse = UsageRecord{
+	ID:               [16]byte{7},
+	Time:             1800000000,
+	VerifierProvince: "330000",
+	Requester:        "11330000002482365A",
+	HomeProvince:     "310000",
+	Authority:        "11310000002420084Y",
+	Subject:          trust.Subject{9},
+	Result:           UsageInvalid,
+	Reasons:          []string{"credential-revoked"},
 }
 
-func changedUse(change func(*Use)) Use {
+func changedUse(change func(*UsageRecord)) UsageRecord {
 	u := sampleUse
 	change(&u)
 	return u

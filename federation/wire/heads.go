@@ -9,15 +9,15 @@ import (
 type Outcome uint64
 
 const (
-	Accepted Outcome = 1 // the receiver's cluster accepted the head durably
-	Have     Outcome = 2 // the receiver holds this head or a later one of the same province
-	Refused  Outcome = 3 // a check failed
-	Retry    Outcome = 4 // undecided for now
+	OutcomeAccepted Outcome = 1 // the receiver's cluster accepted the head durably
+	OutcomeHave     Outcome = 2 // the receiver holds this head or a later one of the same province
+	OutcomeRefused  Outcome = 3 // a check failed
+	OutcomeRetry    Outcome = 4 // undecided for now
 )
 
 // String returns the name of a valid outcome.
 func (o Outcome) String() string {
-	return [...]string{Accepted: "accepted", Have: "have", Refused: "refused", Retry: "retry"}[o]
+	return [...]string{OutcomeAccepted: "accepted", OutcomeHave: "have", OutcomeRefused: "refused", OutcomeRetry: "retry"}[o]
 }
 
 // A Push carries a head of the sender's province. List and Leaves are optional and save the
@@ -25,50 +25,50 @@ func (o Outcome) String() string {
 type Push struct {
 	_      struct{} `cbor:",toarray"`
 	Head   []byte   // in the compact form, or the envelope
-	List   []byte   // envelope of the trust list that the head pins; empty: not sent
-	From   uint64   // index of the first of Leaves in the log
-	Leaves [][]byte // up to the head's log size; empty: not sent
+	List   []byte   // envelope of the trust list that the head pins; empty if not attached
+	From   uint64   // index of Leaves[0] in the log
+	Leaves [][]byte // up to the head's log size; empty if not attached
 }
 
-func (*Push) limit() int { return head.MaxBytes + MaxAttached + MaxElements*5 }
+func (*Push) maxSize() int { return head.MaxBytes + MaxAttachedBytes + MaxElements*5 }
 
-func (m *Push) check() error {
-	if len(m.Head) == 0 || len(m.Head) > head.MaxBytes {
-		return trust.Refuse(trust.TooLarge, "pushed head of %d bytes, want 1 to %d", len(m.Head), head.MaxBytes)
+func (p *Push) validate() error {
+	if len(p.Head) == 0 || len(p.Head) > head.MaxBytes {
+		return trust.Refuse(trust.TooLarge, "pushed head of %d bytes, want 1 to %d", len(p.Head), head.MaxBytes)
 	}
 
-	extras := len(m.List)
-	for _, leaf := range m.Leaves {
+	attachedBytes := len(p.List)
+	for _, leaf := range p.Leaves {
 		if len(leaf) == 0 {
 			return trust.Refuse(trust.Malformed, "pushed leaf is empty")
 		}
 
-		extras += len(leaf)
+		attachedBytes += len(leaf)
 	}
 
-	if extras > MaxAttached {
-		return trust.Refuse(trust.TooLarge, "pushed list and leaves of %d bytes, want at most %d", extras, MaxAttached)
+	if attachedBytes > MaxAttachedBytes {
+		return trust.Refuse(trust.TooLarge, "pushed list and leaves of %d bytes, want at most %d", attachedBytes, MaxAttachedBytes)
 	}
 
-	return checkIntegers(m.From)
+	return checkIntegers(p.From)
 }
 
 // A PushResponse is the response to a Push.
 type PushResponse struct {
 	_       struct{} `cbor:",toarray"`
 	Outcome Outcome
-	Code    string // a trust.RefusalCode if Outcome is Refused
+	Code    string // a trust.RefusalCode if Outcome is OutcomeRefused
 	Detail  string
 }
 
-func (*PushResponse) limit() int { return overhead }
+func (*PushResponse) maxSize() int { return cborOverhead }
 
-func (m *PushResponse) check() error {
-	if m.Outcome < Accepted || m.Outcome > Retry {
-		return trust.Refuse(trust.Malformed, "push outcome %d, want 1 to 4", m.Outcome)
+func (r *PushResponse) validate() error {
+	if r.Outcome < OutcomeAccepted || r.Outcome > OutcomeRetry {
+		return trust.Refuse(trust.Malformed, "push outcome %d, want 1 to 4", r.Outcome)
 	}
 
-	return checkReason(m.Code, m.Detail)
+	return checkReason(r.Code, r.Detail)
 }
 
 // A ProvinceSummary identifies the head that a cluster holds for one province.
@@ -88,31 +88,31 @@ type Summary struct {
 	NationalDigest   trust.Digest
 	Provinces        []ProvinceSummary
 	Reads            uint64         // the newest format version that the node and the mirrors of its province support
-	Rivals           []trust.Digest // of the proven forks of the national list; at most MaxRivals
-	Recovering       bool           // the cluster may lack data that it published
+	Rivals           []trust.Digest // the rival lists of the proven forks of the national list; at most MaxRivals
+	Recovering       bool           // the cluster may be missing data that it published
 }
 
 // MaxRivals is the number of forks that a Summary can announce.
 const MaxRivals = 256
 
-func (*Summary) limit() int { return MaxProvinces*128 + overhead }
+func (*Summary) maxSize() int { return MaxProvinces*128 + cborOverhead }
 
-func (m *Summary) check() error {
-	if len(m.Rivals) > MaxRivals {
-		return trust.Refuse(trust.TooLarge, "summary of %d forks, want at most %d", len(m.Rivals), MaxRivals)
+func (s *Summary) validate() error {
+	if len(s.Rivals) > MaxRivals {
+		return trust.Refuse(trust.TooLarge, "summary of %d forks, want at most %d", len(s.Rivals), MaxRivals)
 	}
 
-	if len(m.Provinces) > MaxProvinces {
-		return trust.Refuse(trust.TooLarge, "summary of %d provinces, want at most %d", len(m.Provinces), MaxProvinces)
+	if len(s.Provinces) > MaxProvinces {
+		return trust.Refuse(trust.TooLarge, "summary of %d provinces, want at most %d", len(s.Provinces), MaxProvinces)
 	}
 
-	for i, p := range m.Provinces {
+	for i, p := range s.Provinces {
 		if !p.Province.Valid() {
 			return trust.Refuse(trust.Malformed, "summary names %.20q, which is not a province code",
 				string(p.Province))
 		}
 
-		if i > 0 && m.Provinces[i-1].Province >= p.Province {
+		if i > 0 && s.Provinces[i-1].Province >= p.Province {
 			return trust.Refuse(trust.Malformed, "summary is not in ascending order of province")
 		}
 
@@ -121,53 +121,53 @@ func (m *Summary) check() error {
 		}
 	}
 
-	return checkIntegers(m.NationalSequence, m.Reads)
+	return checkIntegers(s.NationalSequence, s.Reads)
 }
 
 // An ExchangeResponse contains the responder's summary and time, and the heads that the requester
-// lacks, in compact form or as envelopes.
+// is missing, in compact form or as envelopes.
 type ExchangeResponse struct {
 	_       struct{} `cbor:",toarray"`
 	Summary Summary
 	Heads   [][]byte
 	Time    uint64 // milliseconds since 1970-01-01T00:00:00Z
-	// Current says that the response reflects all that the responder's cluster had stored before
-	// the request. Only a recovering requester gets it.
+	// Current reports that the response reflects everything that the responder's cluster had stored
+	// before the request. It is set only for a requester that is recovering.
 	Current bool
 }
 
-func (*ExchangeResponse) limit() int {
-	return (*Summary).limit(nil) + (*ExchangeRest).limit(nil)
+func (*ExchangeResponse) maxSize() int {
+	return (*Summary).maxSize(nil) + (*ExchangeRest).maxSize(nil)
 }
 
-func (m *ExchangeResponse) check() error {
-	if err := m.Summary.check(); err != nil {
+func (r *ExchangeResponse) validate() error {
+	if err := r.Summary.validate(); err != nil {
 		return err
 	}
 
-	if err := checkHeads(m.Heads); err != nil {
+	if err := checkHeads(r.Heads); err != nil {
 		return err
 	}
 
-	return checkIntegers(m.Time)
+	return checkIntegers(r.Time)
 }
 
-// An ExchangeRest contains the heads that the responder lacks. It ends an exchange.
+// An ExchangeRest contains the heads that the responder is missing. It ends an exchange.
 type ExchangeRest struct {
 	_     struct{} `cbor:",toarray"`
 	Heads [][]byte
 }
 
-// ExchangeBytes bounds the heads in one message. A later exchange carries the rest.
-const ExchangeBytes = 1 << 20
+// MaxExchangeBytes bounds the heads in one message. A later exchange carries the rest.
+const MaxExchangeBytes = 1 << 20
 
-func (*ExchangeRest) limit() int     { return ExchangeBytes + MaxProvinces*5 + overhead }
-func (m *ExchangeRest) check() error { return checkHeads(m.Heads) }
+func (*ExchangeRest) maxSize() int      { return MaxExchangeBytes + MaxProvinces*5 + cborOverhead }
+func (r *ExchangeRest) validate() error { return checkHeads(r.Heads) }
 
 func checkReason(code, detail string) error {
-	if len(code) > maxCode || len(detail) > MaxDetail {
+	if len(code) > maxCodeBytes || len(detail) > MaxDetailBytes {
 		return trust.Refuse(trust.TooLarge, "reason of %d and %d bytes, want at most %d and %d",
-			len(code), len(detail), maxCode, MaxDetail)
+			len(code), len(detail), maxCodeBytes, MaxDetailBytes)
 	}
 
 	for _, c := range []byte(code) {
@@ -184,5 +184,5 @@ func checkHeads(heads [][]byte) error {
 		return trust.Refuse(trust.TooLarge, "%d heads, want at most %d", len(heads), MaxProvinces)
 	}
 
-	return checkItems("head", heads, head.MaxBytes)
+	return checkItemSizes("head", heads, head.MaxBytes)
 }

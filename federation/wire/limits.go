@@ -10,21 +10,21 @@ import (
 
 // Limits of the wire protocol, in bytes unless noted.
 const (
-	MaxProvinces = 512       // entries in a summary; more than a national list has
-	MaxAttached  = 256 << 10 // trust list and leaves attached to a Push
-	LeavesBytes  = 4 << 20   // leaves in a LogResponse
-	ChainBytes   = 4 << 20   // lists in a NationalResponse
-	MaxDetail    = 256       // text of a refusal
-	maxCode      = 32        // code of a refusal
-	maxInteger   = 1<<53 - 1 // value of any number, as in the signed formats
-	overhead     = 1 << 10   // CBOR around the byte strings of a message
+	MaxProvinces     = 512       // entries in a summary; more than a national list has
+	MaxAttachedBytes = 256 << 10 // trust list and leaves attached to a Push
+	MaxLeavesBytes   = 4 << 20   // leaves in a LogResponse
+	MaxChainBytes    = 4 << 20   // lists in a NationalResponse
+	MaxDetailBytes   = 256       // text of a refusal
+	maxCodeBytes     = 32        // code of a refusal
+	maxInteger       = 1<<53 - 1 // value of any number, as in the signed formats
+	cborOverhead     = 1 << 10   // CBOR around the byte strings of a message
 
-	// maxLeaf is a status batch of the largest size with its position and time.
-	maxLeaf = statuslog.MaxBatchBytes + 32
+	// maxLeafBytes is the size of the largest status batch with its position and time.
+	maxLeafBytes = statuslog.MaxBatchBytes + 32
 	// MaxLevel is the level of the largest subtree in a LogRequest. It has MaxElements leaves.
 	MaxLevel = 16
-	// maxPath is the length of the longest inclusion path.
-	maxPath = statuslog.MaxLevel + 1
+	// maxPathLen is the length of the longest inclusion path.
+	maxPathLen = statuslog.MaxLevel + 1
 )
 
 func checkIntegers(numbers ...uint64) error {
@@ -35,34 +35,34 @@ func checkIntegers(numbers ...uint64) error {
 	return nil
 }
 
-func checkProvince(p trust.Province) error {
-	if !p.Valid() {
-		return trust.Refuse(trust.Malformed, "%.20q is not a province code", string(p))
+func checkProvince(province trust.Province) error {
+	if !province.Valid() {
+		return trust.Refuse(trust.Malformed, "%.20q is not a province code", string(province))
 	}
 
 	return nil
 }
 
-func checkItems(what string, items [][]byte, max int) error {
+func checkItemSizes(itemName string, items [][]byte, maxBytes int) error {
 	for _, item := range items {
-		if len(item) == 0 || len(item) > max {
-			return trust.Refuse(trust.TooLarge, "%s of %d bytes, want 1 to %d", what, len(item), max)
+		if len(item) == 0 || len(item) > maxBytes {
+			return trust.Refuse(trust.TooLarge, "%s of %d bytes, want 1 to %d", itemName, len(item), maxBytes)
 		}
 	}
 
 	return nil
 }
 
-// Clip shortens s to at most max bytes of valid UTF-8.
-func Clip(s string, max int) string {
-	return strings.ToValidUTF8(s[:min(len(s), max)], "")
+// TruncateText shortens s to at most maxBytes bytes of valid UTF-8.
+func TruncateText(s string, maxBytes int) string {
+	return strings.ToValidUTF8(s[:min(len(s), maxBytes)], "")
 }
 
-// Fit returns the longest prefix of items within max bytes and MaxElements.
-func Fit(items [][]byte, max int) [][]byte {
+// TruncateItems returns the longest prefix of items that fits within maxBytes and MaxElements.
+func TruncateItems(items [][]byte, maxBytes int) [][]byte {
 	size := 0
 	for i, item := range items {
-		if size += len(item); size > max || i == MaxElements {
+		if size += len(item); size > maxBytes || i == MaxElements {
 			return items[:i]
 		}
 	}

@@ -10,6 +10,6 @@ type Offer struct {
 	Digest   trust.Digest
 }
 
-func (*Offer) limit() int { return 64 }
+func (*Offer) maxSize() int { return 64 }
 
-func (m *Offer) check() error { return checkIntegers(m.Sequence) }
+func (o *Offer) validate() error { return checkIntegers(o.Sequence) }

@@ -22,51 +22,52 @@ type Protocol struct {
 	ID protocol.ID
 	// Timeout bounds the lifetime of a stream on both sides.
 	Timeout time.Duration
-	// FirstByte bounds the wait for the first byte of the response, so that a silent peer is
+	// FirstByteTimeout bounds the wait for the first byte of the response, so that a silent peer is
 	// replaced early. Zero means Timeout.
-	FirstByte time.Duration
-	// PerPeer and PerAccount bound the open inbound streams of one peer and of all peers of one
-	// account.
-	PerPeer, PerAccount int
+	FirstByteTimeout time.Duration
+	// MaxStreamsPerPeer and MaxStreamsPerAccount bound the open inbound streams of one peer and of
+	// all peers of one account.
+	MaxStreamsPerPeer, MaxStreamsPerAccount int
 }
 
-// CheckServed returns an error with both versions and the remedy if a peer serves another version
-// of p, but not p itself.
-func (p Protocol) CheckServed(served []protocol.ID) error {
+// CheckPeerVersion returns an error with both versions and the remedy if a peer serves a different
+// version of p, but not p itself.
+func (p Protocol) CheckPeerVersion(peerProtocols []protocol.ID) error {
 	name, number := path.Split(string(p.ID))
-	own, _ := strconv.Atoi(number)
-	newest := 0
-	for _, id := range served {
+	localVersion, _ := strconv.Atoi(number)
+	peerVersion := 0
+	for _, id := range peerProtocols {
 		if id == p.ID {
 			return nil
 		}
 
 		if number, ok := strings.CutPrefix(string(id), name); ok {
 			if version, err := strconv.Atoi(number); err == nil {
-				newest = max(newest, version)
+				peerVersion = max(peerVersion, version)
 			}
 		}
 	}
 
 	switch {
-	case newest > own:
+	case peerVersion > localVersion:
 		return fmt.Errorf(
 			"the peer serves only version %d of this protocol, and this node version %d; install a newer release",
-			newest, own,
+			peerVersion, localVersion,
 		)
-	case newest > 0 && newest < own:
+	case peerVersion > 0 && peerVersion < localVersion:
 		return fmt.Errorf(
 			"the peer serves only version %d of this protocol, and this node version %d; it runs 1.0.0-rc.1, whose revocations this release would miss; found the federation anew with one release",
-			newest,
-			own,
+			peerVersion,
+			localVersion,
 		)
 	}
 
 	return nil
 }
 
-// The protocols. An incompatible change gets a new number. Those that carry heads or leaves had the
-// number 1 in 1.0.0-rc.1, whose status logs this release must not adopt; see trust.CheckVersion.
+// These are the protocols between provinces. An incompatible change gets a new version number. The
+// protocols that carry heads or leaves had version 1 in 1.0.0-rc.1, whose status logs this release
+// must not adopt; see trust.CheckVersion.
 var (
 	HeadProtocol       = Protocol{"/hutong/head/2", 15 * time.Second, 0, 8, 16}
 	ExchangeProtocol   = Protocol{"/hutong/exchange/2", 10 * time.Second, 4 * time.Second, 2, 8}
@@ -76,7 +77,7 @@ var (
 	LogProtocol        = Protocol{"/hutong/log/2", 20 * time.Second, 4 * time.Second, 4, 16}
 	EvidenceProtocol   = Protocol{"/hutong/evidence/1", 20 * time.Second, 4 * time.Second, 2, 8}
 	SubjectKeyProtocol = Protocol{"/hutong/subject-key/1", 10 * time.Second, 4 * time.Second, 2, 8}
-	// responds after a durable write
-	UseProtocol   = Protocol{"/hutong/use/1", 20 * time.Second, 15 * time.Second, 2, 8}
+	// UsageProtocol responds only after a durable write.
+	UsageProtocol = Protocol{"/hutong/use/1", 20 * time.Second, 15 * time.Second, 2, 8}
 	QueryProtocol = Protocol{"/hutong/query/1", 8 * time.Second, 0, 544, 1088}
 )

@@ -12,10 +12,10 @@ type QueryRequest struct {
 	Query []byte
 }
 
-func (*QueryRequest) limit() int { return query.MaxQueryBytes + overhead }
+func (*QueryRequest) maxSize() int { return query.MaxQueryBytes + cborOverhead }
 
-func (m *QueryRequest) check() error {
-	return checkItems("query", [][]byte{m.Query}, query.MaxQueryBytes)
+func (r *QueryRequest) validate() error {
+	return checkItemSizes("query", [][]byte{r.Query}, query.MaxQueryBytes)
 }
 
 // A QueryResponse carries an encrypted answer, or else the code of a refusal.
@@ -25,14 +25,14 @@ type QueryResponse struct {
 	Refusal trust.RefusalCode
 }
 
-func (*QueryResponse) limit() int { return query.MaxAnswerBytes + overhead }
+func (*QueryResponse) maxSize() int { return query.MaxAnswerBytes + cborOverhead }
 
-func (m *QueryResponse) check() error {
-	if m.Refusal == "" {
-		return checkItems("answer", [][]byte{m.Answer}, query.MaxAnswerBytes)
+func (r *QueryResponse) validate() error {
+	if r.Refusal == "" {
+		return checkItemSizes("answer", [][]byte{r.Answer}, query.MaxAnswerBytes)
 	}
 
-	if len(m.Answer) > 0 || !characters.ConsistsOf(string(m.Refusal), characters.Lower+"-", maxCode) {
+	if len(r.Answer) > 0 || !characters.ConsistsOf(string(r.Refusal), characters.Lower+"-", maxCodeBytes) {
 		return trust.Refuse(trust.Malformed, "want either an answer or the code of a refusal")
 	}
 

@@ -20,12 +20,12 @@ import (
 // A page has some of a node's records of queries.
 type page struct {
 	_    struct{} `cbor:",toarray"`
-	Uses []wire.Use
+	Uses []wire.UsageRecord
 	Next []byte // the cursor of the next page; empty after the last
 }
 
 func (m *Manager) serveQueries(_ context.Context, cursor []byte) (p page, err error) {
-	p.Uses, p.Next, err = m.store.Page(row.Queries, cursor, wire.MaxUses)
+	p.Uses, p.Next, err = m.store.Page(row.Queries, cursor, wire.MaxUsageRecords)
 	return p, err
 }
 
@@ -91,19 +91,19 @@ func Restore(cfg Config, from io.Reader) (err error) {
 	}()
 
 	for in := cbor.NewDecoder(from); err == nil; {
-		var uses []wire.Use
+		var uses []wire.UsageRecord
 		if err = in.Decode(&uses); errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
 			return err
 		}
 
-		if err := wire.CheckUses(uses); err != nil {
+		if err := wire.ValidateUsageRecords(uses); err != nil {
 			return err
 		}
 
 		// A store that survived has some of them, and they must not count twice towards its limit.
-		uses = slices.DeleteFunc(uses, func(u wire.Use) bool { return store.Has(row.Queries, &u) })
+		uses = slices.DeleteFunc(uses, func(u wire.UsageRecord) bool { return store.Has(row.Queries, &u) })
 		err = store.Write(row.Queries, uses, cfg.senderOf)
 	}
 

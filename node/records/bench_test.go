@@ -9,7 +9,7 @@ import (
 
 // BenchmarkJudged measures the cost of a record to its verdict.
 func BenchmarkJudged(b *testing.B) {
-	k := &Manager{metrics: newMetrics(), pending: make([]wire.Use, 0, maxPending)}
+	k := &Manager{metrics: newMetrics(), pending: make([]wire.UsageRecord, 0, maxPending)}
 	v := judged(sh, one, verdict.Valid)
 	for b.Loop() {
 		k.Judged(v, "")

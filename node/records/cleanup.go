@@ -75,7 +75,7 @@ func (m *Manager) remove(
 	ctx context.Context,
 	p row.Partition,
 	selects func(local.Share) bool,
-	take func([]wire.Use) error,
+	take func([]wire.UsageRecord) error,
 ) error {
 	defer m.noteChange()
 	return m.store.Remove(ctx, local.Removal{Partition: p, Sender: m.cfg.senderOf, Selects: selects, Take: take})

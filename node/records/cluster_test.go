@@ -298,7 +298,7 @@ func TestCutOffAfterTheHandover(t *testing.T) {
 		})
 
 		ask := func() error {
-			_, err := c.at("c").StoreQuery([]wire.Use{told(zj, one, 1, present())})
+			_, err := c.at("c").StoreQuery([]wire.UsageRecord{told(zj, one, 1, present())})
 			return err
 		}
 		if !errors.Is(err, refusal) || !c.at("c").Leaving() || !errors.Is(ask(), wire.ErrBusy) {
@@ -315,14 +315,14 @@ func TestCutOffAfterTheHandover(t *testing.T) {
 func TestBackupHasTheQueriesOfAllMembers(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := startCluster(t, sh, nil, asIs)
-		many := make([]wire.Use, wire.MaxUses+1)
+		many := make([]wire.UsageRecord, wire.MaxUsageRecords+1)
 		for i := range many {
 			many[i] = told(zj, two, 0, present()-trust.Time(i))
 		}
 
 		trusttest.Must(c.at("b").StoreQuery(many))
 		for i, id := range c.members {
-			trusttest.Must(c.at(id).StoreQuery([]wire.Use{told(zj, one, byte(i), present())}))
+			trusttest.Must(c.at(id).StoreQuery([]wire.UsageRecord{told(zj, one, byte(i), present())}))
 			c.at(id).receive(told(gd, one, 9, present()))
 		}
 

@@ -66,7 +66,7 @@ func (m *Manager) move(ctx context.Context) error {
 			break
 		}
 
-		err := m.remove(ctx, p, func(local.Share) bool { return true }, func(uses []wire.Use) error {
+		err := m.remove(ctx, p, func(local.Share) bool { return true }, func(uses []wire.UsageRecord) error {
 			return m.moveGroup(ctx, p, uses)
 		})
 		if err != nil {
@@ -101,7 +101,7 @@ func (m *Manager) checkDatabase(ctx context.Context) error {
 
 	m.cfg.Logger.Error("PostgreSQL has lost records of use; answers name their days as gaps",
 		"writes", m.moved.Writes-writes)
-	var gaps []wire.Use
+	var gaps []wire.UsageRecord
 	for day, last := range m.moved.Days {
 		if last > writes {
 			gaps = append(gaps, m.gap(m.cfg.Own, m.cfg.Own, wholeDay(day), gapLost)...)
@@ -120,7 +120,7 @@ func (m *Manager) checkDatabase(ctx context.Context) error {
 	})
 }
 
-func (m *Manager) moveGroup(ctx context.Context, p row.Partition, uses []wire.Use) error {
+func (m *Manager) moveGroup(ctx context.Context, p row.Partition, uses []wire.UsageRecord) error {
 	ctx, cancel := context.WithTimeout(ctx, writeWithin)
 	defer cancel()
 

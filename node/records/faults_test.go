@@ -29,7 +29,7 @@ func TestCrash(t *testing.T) {
 		d.run(&provinces{})
 		d.Judged(judged(sh, one, verdict.Valid), "")
 		later(2 * flushInterval)
-		kept, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 9, trust.TimeOf(time.Now()))})
+		kept, err := d.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 9, trust.TimeOf(time.Now()))})
 		if kept != 1 || err != nil {
 			t.Fatalf("Take = %d, %v", kept, err)
 		}
@@ -65,7 +65,7 @@ func TestFailingDisk(t *testing.T) {
 		t.Errorf("%v records are lost for the disk, want 3", got)
 	}
 
-	if kept, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 1, trust.TimeOf(time.Now()))}); err == nil {
+	if kept, err := d.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 1, trust.TimeOf(time.Now()))}); err == nil {
 		t.Errorf("Take on a disk that fails = %d, nil: it would count as kept", kept)
 	}
 
@@ -91,12 +91,12 @@ func TestFullDisk(t *testing.T) {
 		fs := smallDisk{vfs.NewMem(), &free}
 		now := trust.TimeOf(time.Now())
 		d := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		if kept, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 1, now)}); kept != 1 || err != nil {
+		if kept, err := d.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 1, now)}); kept != 1 || err != nil {
 			t.Fatalf("Take = %d, %v, want 1", kept, err)
 		}
 
 		free--
-		if kept, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 2, now)}); err == nil {
+		if kept, err := d.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 2, now)}); err == nil {
 			t.Errorf("Take on a full disk = %d, nil: it would count as kept", kept)
 		}
 
@@ -106,7 +106,7 @@ func TestFullDisk(t *testing.T) {
 
 		d.close()
 		full := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		if kept, err := full.Receive(t.Context(), []wire.Use{told(zj, one, 3, now)}); err == nil {
+		if kept, err := full.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 3, now)}); err == nil {
 			t.Errorf("Take of a store that was not opened = %d, nil", kept)
 		}
 
@@ -127,7 +127,7 @@ func TestRoomyDiskIsExaminedOnceASecond(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		free := uint64(2 * minFree)
 		d := open(t, sh, func(cfg *Config) { cfg.FS = smallDisk{vfs.NewMem(), &free} })
-		uses := []wire.Use{told(zj, one, 1, trust.TimeOf(time.Now()))}
+		uses := []wire.UsageRecord{told(zj, one, 1, trust.TimeOf(time.Now()))}
 		free = 0
 		if _, err := d.StoreQuery(uses); err != nil {
 			t.Errorf("Asked within the second = %v, want no new examination", err)
@@ -171,12 +171,12 @@ func TestDamagedStore(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		fs := vfs.NewMem()
 		d := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		if _, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 1, trust.TimeOf(time.Now()))}); err != nil {
+		if _, err := d.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 1, trust.TimeOf(time.Now()))}); err != nil {
 			t.Fatal(err)
 		}
 
 		locked := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		kept, err := locked.Receive(t.Context(), []wire.Use{told(zj, one, 2, trust.TimeOf(time.Now()))})
+		kept, err := locked.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 2, trust.TimeOf(time.Now()))})
 		if err == nil {
 			t.Errorf("Take of a store that another one holds = %d, nil, want an error", kept)
 		}
@@ -196,7 +196,7 @@ func TestDamagedStore(t *testing.T) {
 		}
 
 		anew := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		kept, err = anew.Receive(t.Context(), []wire.Use{told(zj, one, 3, trust.TimeOf(time.Now()))})
+		kept, err = anew.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 3, trust.TimeOf(time.Now()))})
 		if kept != 1 || err != nil {
 			t.Errorf("Take of a store begun anew = %d, %v\n%s", kept, err, anew.log)
 		}
@@ -230,7 +230,7 @@ func TestRetention(t *testing.T) {
 		now := trust.TimeOf(time.Now())
 		old := told(zj, one, 1, d.Since())
 		recent := told(zj, one, 2, now)
-		if _, err := d.Receive(t.Context(), []wire.Use{old, recent}); err != nil {
+		if _, err := d.Receive(t.Context(), []wire.UsageRecord{old, recent}); err != nil {
 			t.Fatal(err)
 		}
 
@@ -262,12 +262,12 @@ func TestFlood(t *testing.T) {
 		later(200 * 24 * time.Hour)
 		d := open(t, sh, asIs)
 		now := trust.TimeOf(time.Now())
-		if _, err := d.Receive(t.Context(), []wire.Use{told(gd, one, 1, now-100*aDay)}); err != nil {
+		if _, err := d.Receive(t.Context(), []wire.UsageRecord{told(gd, one, 1, now-100*aDay)}); err != nil {
 			t.Fatal(err)
 		}
 
 		for day := range trust.Time(10) {
-			flood := make([]wire.Use, wire.MaxUses)
+			flood := make([]wire.UsageRecord, wire.MaxUsageRecords)
 			for i := range flood {
 				flood[i] = told(
 					zj,
@@ -318,7 +318,7 @@ func TestQueriesHaveTheirOwnQuota(t *testing.T) {
 		d := open(t, sh, func(cfg *Config) { cfg.MaxBytes = 1 << 20 })
 		now := trust.TimeOf(time.Now())
 		use := told(zj, one, 1, now)
-		flood := slices.Repeat([]wire.Use{use}, int(d.cfg.MaxBytes/intakeShare/size(&use))+1)
+		flood := slices.Repeat([]wire.UsageRecord{use}, int(d.cfg.MaxBytes/intakeShare/size(&use))+1)
 		if _, err := d.Receive(t.Context(), flood); err != nil {
 			t.Fatal(err)
 		}
@@ -350,7 +350,7 @@ func TestFloodBetweenCleanups(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		d := open(t, sh, func(cfg *Config) { cfg.MaxBytes = 1 << 20 })
 		now := trust.TimeOf(time.Now())
-		flood := make([]wire.Use, wire.MaxUses)
+		flood := make([]wire.UsageRecord, wire.MaxUsageRecords)
 		for i := range flood {
 			flood[i] = told(zj, trust.Subject{byte(i), byte(i >> 8)}, byte(i), now)
 		}
@@ -367,7 +367,7 @@ func TestFloodBetweenCleanups(t *testing.T) {
 			t.Errorf("Take after %d bytes of a flood = %v, want %v", taken, err, wire.ErrBusy)
 		}
 
-		if kept, err := d.Receive(t.Context(), []wire.Use{told(gd, one, 1, now)}); kept != 1 || err != nil {
+		if kept, err := d.Receive(t.Context(), []wire.UsageRecord{told(gd, one, 1, now)}); kept != 1 || err != nil {
 			t.Errorf("Take of another province's record = %d, %v, want 1", kept, err)
 		}
 
@@ -387,14 +387,14 @@ func TestInventedAuthority(t *testing.T) {
 		d := open(t, sh, asIs)
 		later(time.Minute)
 		now := trust.TimeOf(time.Now())
-		flood := make([]wire.Use, row.MaxExamined)
+		flood := make([]wire.UsageRecord, row.MaxExamined)
 		for i := range flood {
 			flood[i] = told(zj, one, 0, now)
 			binary.BigEndian.PutUint32(flood[i].ID[:], uint32(i))
 			flood[i].Authority = welfare
 		}
 
-		for _, uses := range [][]wire.Use{flood, {told(zj, one, 1, now-1), told(gd, one, 2, now-1)}} {
+		for _, uses := range [][]wire.UsageRecord{flood, {told(zj, one, 1, now-1), told(gd, one, 2, now-1)}} {
 			if _, err := d.Receive(t.Context(), uses); err != nil {
 				t.Fatal(err)
 			}
@@ -438,12 +438,12 @@ func TestFloodErasesNoQuery(t *testing.T) {
 		later(200 * 24 * time.Hour)
 		d := open(t, sh, func(cfg *Config) { cfg.MaxBytes = 256 << 10 })
 		now := trust.TimeOf(time.Now())
-		if kept, err := d.StoreQuery([]wire.Use{told(zj, one, 1, now-aDay)}); kept != 1 || err != nil {
+		if kept, err := d.StoreQuery([]wire.UsageRecord{told(zj, one, 1, now-aDay)}); kept != 1 || err != nil {
 			t.Fatal(kept, err)
 		}
 
 		for round := 0; d.counted("hutong_use_records_lost_total", lostSize) == 0; round++ {
-			flood := make([]wire.Use, wire.MaxUses)
+			flood := make([]wire.UsageRecord, wire.MaxUsageRecords)
 			for i := range flood {
 				flood[i] = told(zj, two, 0, now)
 				_, _ = rand.Read(flood[i].Subject[:])

@@ -20,26 +20,26 @@ const DatabaseName = "PostgreSQL"
 
 // An Answer is what all stores of a cluster have for a query.
 type Answer struct {
-	Uses    []wire.Use   // the newest first, each once; their ids are shortened
-	Missing []string     // the stores that did not respond, including this node's if it has failed
-	Gaps    []api.UseGap // within the period of the query
+	Uses    []wire.UsageRecord // the newest first, each once; their ids are shortened
+	Missing []string           // the stores that did not respond, including this node's if it has failed
+	Gaps    []api.UseGap       // within the period of the query
 
 	Since, QueriesSince trust.Time // older records of verdicts, and of queries, have expired
 }
 
 // search limits a query to the times that records can have.
-func (m *Manager) search(q wire.UseQuery) *row.Search {
-	q.From = max(q.From, m.start(row.Queries))
-	if latest := wire.UsesUntil(m.now().Add(maxSkew)); q.Before.Compare(latest) > 0 {
-		q.Before = latest
+func (m *Manager) search(q wire.UsageQuery) *row.Search {
+	q.StartTime = max(q.StartTime, m.start(row.Queries))
+	if latest := wire.UsagePositionAfter(m.now().Add(maxSkew)); q.EndPosition.Compare(latest) > 0 {
+		q.EndPosition = latest
 	}
 
 	return &row.Search{Query: q, Since: m.start(row.Verdicts)}
 }
 
 // held searches this node's store. The gaps include those that it has not written.
-func (m *Manager) held(ctx context.Context, q wire.UseQuery) (row.Found, error) {
-	if err := q.Check(); err != nil {
+func (m *Manager) held(ctx context.Context, q wire.UsageQuery) (row.Found, error) {
+	if err := q.Validate(); err != nil {
 		return row.Found{}, err
 	}
 
@@ -48,7 +48,7 @@ func (m *Manager) held(ctx context.Context, q wire.UseQuery) (row.Found, error) 
 	losses := maps.Clone(m.losses)
 	expired := maps.Clone(m.expired)
 	m.mu.Unlock()
-	maps.DeleteFunc(losses, func(l loss, _ period) bool { return l.home != q.Home })
+	maps.DeleteFunc(losses, func(l loss, _ period) bool { return l.home != q.HomeProvince })
 	search := m.search(q)
 	err := m.store.Find(ctx, search)
 	search.Gaps = append(search.Gaps, m.gapsOf(losses)...)
@@ -67,7 +67,7 @@ func (m *Manager) held(ctx context.Context, q wire.UseQuery) (row.Found, error) 
 // reveal a loss, which the own store then reports. The database comes last, because a row is
 // written there before it is deleted from its node. A row that moves during the search is thus
 // found at least once, and duplicates are removed.
-func (m *Manager) Find(ctx context.Context, q wire.UseQuery) (a Answer, _ error) {
+func (m *Manager) Find(ctx context.Context, q wire.UsageQuery) (a Answer, _ error) {
 	ctx, done, err := m.begin(ctx)
 	if err != nil {
 		return a, err
@@ -104,8 +104,8 @@ func (m *Manager) Find(ctx context.Context, q wire.UseQuery) (a Answer, _ error)
 	slices.Sort(missing)
 	a.Uses = row.Newest(a.Uses, q.Limit)
 	a.Missing = missing
-	within := period{q.From, q.Before.Time()}
-	if q.Before == wire.UsesUntil(within.until-1) {
+	within := period{q.StartTime, q.EndPosition.Time()}
+	if q.EndPosition == wire.UsagePositionAfter(within.until-1) {
 		within.until--
 	}
 
@@ -136,13 +136,13 @@ func (m *Manager) take(a *Answer, f row.Found) {
 	a.Uses = append(a.Uses, f.Uses...)
 	for _, u := range f.Gaps {
 		p, cause := gapIn(&u)
-		if u.Verifier == m.cfg.Own && cause == gapLost { // a store of the home has the records of all provinces
-			u.Verifier = ""
+		if u.VerifierProvince == m.cfg.Own && cause == gapLost { // a store of the home has the records of all provinces
+			u.VerifierProvince = ""
 		} else if cause != gapEvicted { // it concerns only verdicts, and expires with them
 			p.from = max(p.from, a.Since)
 		}
 
-		a.Gaps = append(a.Gaps, api.UseGap{From: p.from, Until: p.until, Province: u.Verifier, Cause: cause})
+		a.Gaps = append(a.Gaps, api.UseGap{From: p.from, Until: p.until, Province: u.VerifierProvince, Cause: cause})
 	}
 
 	for _, p := range f.Unread {

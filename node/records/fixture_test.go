@@ -155,7 +155,7 @@ func (d *testManager) files(holding []byte) bool {
 }
 
 // ask returns what the node holds about a subject of a province, at most limit records.
-func (d *testManager) ask(home trust.Province, subject trust.Subject, limit uint64) []wire.Use {
+func (d *testManager) ask(home trust.Province, subject trust.Subject, limit uint64) []wire.UsageRecord {
 	d.t.Helper()
 	held, err := d.Held(d.t.Context(), about(home, subject, limit))
 	if err != nil {
@@ -166,7 +166,7 @@ func (d *testManager) ask(home trust.Province, subject trust.Subject, limit uint
 }
 
 // Held returns this node's own records.
-func (d *testManager) Held(ctx context.Context, q wire.UseQuery) ([]wire.Use, error) {
+func (d *testManager) Held(ctx context.Context, q wire.UsageQuery) ([]wire.UsageRecord, error) {
 	found, err := d.held(ctx, q)
 	return found.Uses, err
 }
@@ -176,7 +176,7 @@ func (d *testManager) Since() trust.Time { return d.start(row.Verdicts) }
 // find returns the cluster's answer about a credential of sh.
 func (d *testManager) find(subject trust.Subject) Answer {
 	d.t.Helper()
-	a, err := d.Find(d.t.Context(), about(sh, subject, wire.MaxUses))
+	a, err := d.Find(d.t.Context(), about(sh, subject, wire.MaxUsageRecords))
 	if err != nil {
 		d.t.Fatal(err)
 	}
@@ -194,7 +194,7 @@ func (a Answer) names(verifier trust.Province, at trust.Time, cause string) bool
 	})
 }
 
-func (d *testManager) receive(uses ...wire.Use) {
+func (d *testManager) receive(uses ...wire.UsageRecord) {
 	d.t.Helper()
 	if kept, err := d.Receive(d.t.Context(), uses); kept != len(uses) || err != nil {
 		d.t.Fatalf("Receive = %d, %v, want %d", kept, err, len(uses))
@@ -209,7 +209,7 @@ func (d *testManager) cleanup() {
 }
 
 // outgoing returns the records that wait for delivery.
-func (d *testManager) outgoing() (uses []wire.Use) {
+func (d *testManager) outgoing() (uses []wire.UsageRecord) {
 	for q := range trusttest.Must(d.store.Queues()) {
 		trusttest.Must(0, d.store.Batches(q, func(b local.Batch) bool {
 			uses = append(uses, b.Uses...)
@@ -220,12 +220,12 @@ func (d *testManager) outgoing() (uses []wire.Use) {
 	return uses
 }
 
-func about(home trust.Province, subject trust.Subject, limit uint64) wire.UseQuery {
-	return wire.UseQuery{
-		Home:     home,
-		Subjects: []trust.Subject{subject},
-		Limit:    limit,
-		Before:   wire.UsesUntil(trust.TimeOf(time.Now())),
+func about(home trust.Province, subject trust.Subject, limit uint64) wire.UsageQuery {
+	return wire.UsageQuery{
+		HomeProvince: home,
+		Subjects:     []trust.Subject{subject},
+		Limit:        limit,
+		EndPosition:  wire.UsagePositionAfter(trust.TimeOf(time.Now())),
 	}
 }
 
@@ -245,15 +245,15 @@ func judged(home trust.Province, subject trust.Subject, result verdict.Result) *
 }
 
 // told is a record of another province.
-func told(verifier trust.Province, subject trust.Subject, id byte, at trust.Time) wire.Use {
-	return wire.Use{
-		ID:        [16]byte{id},
-		Time:      at,
-		Verifier:  verifier,
-		Home:      sh,
-		Authority: police,
-		Subject:   subject,
-		Result:    wire.UseValid,
+func told(verifier trust.Province, subject trust.Subject, id byte, at trust.Time) wire.UsageRecord {
+	return wire.UsageRecord{
+		ID:               [16]byte{id},
+		Time:             at,
+		VerifierProvince: verifier,
+		HomeProvince:     sh,
+		Authority:        police,
+		Subject:          subject,
+		Result:           wire.UsageValid,
 	}
 }
 
@@ -264,7 +264,7 @@ type provinces struct {
 	err error
 }
 
-func (p *provinces) SendUsageRecords(ctx context.Context, home trust.Province, uses []wire.Use) (int, error) {
+func (p *provinces) SendUsageRecords(ctx context.Context, home trust.Province, uses []wire.UsageRecord) (int, error) {
 	p.mu.Lock()
 	err := p.err
 	p.mu.Unlock()

@@ -51,10 +51,10 @@ type loss struct {
 	cause string
 }
 
-func isGap(u wire.Use) bool { return u.Subject == row.GapSubject }
+func isGap(u wire.UsageRecord) bool { return u.Subject == row.GapSubject }
 
 // gap returns a record for each day of p. verifier is empty at a mirror.
-func (m *Manager) gap(verifier, home trust.Province, p period, cause string) (uses []wire.Use) {
+func (m *Manager) gap(verifier, home trust.Province, p period, cause string) (uses []wire.UsageRecord) {
 	for from, until := max(p.from, m.start(row.Gaps), 1), min(
 		p.until,
 		m.now().Add(maxSkew),
@@ -67,20 +67,20 @@ func (m *Manager) gap(verifier, home trust.Province, p period, cause string) (us
 	return uses
 }
 
-func gapRecord(verifier, home trust.Province, p period, cause string) wire.Use {
-	return wire.Use{
-		Time:      p.from,
-		Verifier:  verifier,
-		Home:      home,
-		Authority: "-",
-		Subject:   row.GapSubject,
-		Result:    wire.UseIndeterminate,
-		Reasons:   []string{cause, strconv.FormatInt(int64(p.until-p.from), 10)},
+func gapRecord(verifier, home trust.Province, p period, cause string) wire.UsageRecord {
+	return wire.UsageRecord{
+		Time:             p.from,
+		VerifierProvince: verifier,
+		HomeProvince:     home,
+		Authority:        "-",
+		Subject:          row.GapSubject,
+		Result:           wire.UsageIndeterminate,
+		Reasons:          []string{cause, strconv.FormatInt(int64(p.until-p.from), 10)},
 	}
 }
 
 // gapIn reads the record of a gap. What it does not understand is lost until the end of the day.
-func gapIn(u *wire.Use) (p period, cause string) {
+func gapIn(u *wire.UsageRecord) (p period, cause string) {
 	p = period{u.Time, row.DayOf(u.Time).Last()}
 	cause = gapLost
 	if _, r := mirrorIn(u); len(r) == 2 {
@@ -96,7 +96,7 @@ func gapIn(u *wire.Use) (p period, cause string) {
 	return p, cause
 }
 
-func (m *Manager) gapsOf(losses map[loss]period) (uses []wire.Use) {
+func (m *Manager) gapsOf(losses map[loss]period) (uses []wire.UsageRecord) {
 	for l, p := range losses {
 		uses = append(uses, m.gap(m.cfg.Own, l.home, p, l.cause)...)
 	}
@@ -129,8 +129,8 @@ type gapSource struct {
 // for one day, each further gap is therefore widened to the whole day. The ID is derived from the
 // content, so those with the same cause become one row, and a sender cannot overwrite an earlier
 // gap by reusing its ID.
-func (m *Manager) bounded(u wire.Use) wire.Use {
-	source := gapSource{u.Verifier, row.DayOf(u.Time)}
+func (m *Manager) bounded(u wire.UsageRecord) wire.UsageRecord {
+	source := gapSource{u.VerifierProvince, row.DayOf(u.Time)}
 	p, cause := gapIn(&u)
 	m.mu.Lock()
 	m.gapCounts[source]++
@@ -145,7 +145,7 @@ func (m *Manager) bounded(u wire.Use) wire.Use {
 		cause = gapNotWritten
 	}
 
-	u = gapRecord(u.Verifier, u.Home, p, cause)
+	u = gapRecord(u.VerifierProvince, u.HomeProvince, p, cause)
 	id := sm3.Sum(row.AppendValue(nil, &u))
 	u.ID = [16]byte(id[:])
 	return u

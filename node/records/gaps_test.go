@@ -39,7 +39,7 @@ func TestDoubtedClockDeletesNothing(t *testing.T) {
 	d.cfg.Clock = func() time.Time { return time.Now().AddDate(1, 0, 0) }
 	d.cfg.ClockInDoubt = func() bool { return true }
 	d.cleanup()
-	if _, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 2, present())}); !errors.Is(err, wire.ErrBusy) {
+	if _, err := d.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 2, present())}); !errors.Is(err, wire.ErrBusy) {
 		t.Errorf("Receive = %v, want %v", err, wire.ErrBusy)
 	}
 
@@ -56,7 +56,7 @@ func TestDiskIsSetBack(t *testing.T) {
 		later(time.Minute)
 		c.isolate("c", true)
 		later(time.Minute)
-		trusttest.Must(c.at("c").StoreQuery([]wire.Use{told(zj, one, 1, present())}))
+		trusttest.Must(c.at("c").StoreQuery([]wire.UsageRecord{told(zj, one, 1, present())}))
 		c.kill("c")
 		c.disks["c"] = old
 		c.isolate("c", false)

@@ -24,7 +24,7 @@ type intake struct {
 }
 
 // admit counts the records. It returns false if one of their senders has already reached the quota.
-func (i *intake) admit(uses []wire.Use, sender func(*wire.Use) string, quota int64) bool {
+func (i *intake) admit(uses []wire.UsageRecord, sender func(*wire.UsageRecord) string, quota int64) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 
@@ -52,7 +52,7 @@ func (i *intake) reset() {
 }
 
 // size estimates the uncompressed bytes of a record.
-func size(u *wire.Use) int64 {
+func size(u *wire.UsageRecord) int64 {
 	n := plainSize + len(u.Requester) + len(u.Authority) + len(u.Matter) + len(u.Case) + len(u.Purpose)
 	for _, reason := range u.Reasons {
 		n += len(reason)
@@ -64,13 +64,13 @@ func size(u *wire.Use) int64 {
 // senderOf returns whose quota and space a record uses up in this store: its verifier, followed by
 // a slash for that province's mirrors, and by a name for a mirror of the own province. Another
 // province could invent any number of names.
-func (c *Config) senderOf(u *wire.Use) string {
+func (c *Config) senderOf(u *wire.UsageRecord) string {
 	switch name, _ := mirrorIn(u); {
 	case name == "":
-		return string(u.Verifier)
-	case u.Verifier == c.Own:
+		return string(u.VerifierProvince)
+	case u.VerifierProvince == c.Own:
 		return string(c.Own) + "/" + name
 	}
 
-	return string(u.Verifier) + "/"
+	return string(u.VerifierProvince) + "/"
 }

@@ -219,7 +219,7 @@ func (m *Manager) loseStore(s *summary) {
 type usesRequest struct {
 	_       struct{} `cbor:",toarray"`
 	Summary summary
-	Query   *wire.UseQuery // nil: only exchange summaries
+	Query   *wire.UsageQuery // nil: only exchange summaries
 }
 
 type usesResponse struct {
@@ -246,7 +246,7 @@ func (m *Manager) serveUses(ctx context.Context, r usesRequest) (response usesRe
 // It notes their summaries, and returns their responses and the ids of those that gave none.
 func (m *Manager) exchange(
 	ctx context.Context,
-	q *wire.UseQuery,
+	q *wire.UsageQuery,
 ) (responses map[string]usesResponse, missing []string) {
 	request := usesRequest{Summary: m.summary(), Query: q}
 	ids := m.otherIDs()
@@ -262,7 +262,7 @@ func (m *Manager) exchange(
 	for i, id := range ids {
 		err := errs[i]
 		if err == nil {
-			err = wire.CheckUses(all[i].Found.Uses)
+			err = wire.ValidateUsageRecords(all[i].Found.Uses)
 		}
 
 		if err != nil {

@@ -15,7 +15,7 @@ import (
 const mirrorTag = "from-mirror"
 
 // mirrorIn returns the name of the mirror that reported u, or "", and the remaining reasons.
-func mirrorIn(u *wire.Use) (name string, reasons []string) {
+func mirrorIn(u *wire.UsageRecord) (name string, reasons []string) {
 	if r := u.Reasons; len(r) >= 2 && r[0] == mirrorTag {
 		return r[1], r[2:]
 	}
@@ -30,15 +30,15 @@ func mirrorIn(u *wire.Use) (name string, reasons []string) {
 //
 // A mirror is believed only about its own verdicts. It cannot tell who asked, so a record that
 // names an office or a query is dropped.
-func (m *Manager) FromMirror(name string, uses []wire.Use) (int, error) {
+func (m *Manager) FromMirror(name string, uses []wire.UsageRecord) (int, error) {
 	national := m.cfg.Registry.View().National
 	if national == nil {
 		return 0, wire.ErrBusy
 	}
 
-	good := make([]wire.Use, 0, len(uses))
+	good := make([]wire.UsageRecord, 0, len(uses))
 	for _, u := range uses {
-		_, listed := national.Province(u.Home)
+		_, listed := national.Province(u.HomeProvince)
 		if _, query := queries.RecordedIn(&u); query || !listed || u.Requester+u.Matter+u.Case+u.Purpose != "" {
 			continue
 		}
@@ -46,8 +46,8 @@ func (m *Manager) FromMirror(name string, uses []wire.Use) (int, error) {
 		// with an id of its choice, a mirror could replace the record of another
 		id := sm3.Sum(append(u.ID[:], name...))
 		u.ID = [16]byte(id[:])
-		u.Verifier = m.cfg.Own
-		u.Reasons = slices.Concat([]string{mirrorTag, name}, u.Reasons[:min(len(u.Reasons), wire.MaxUseReasons-2)])
+		u.VerifierProvince = m.cfg.Own
+		u.Reasons = slices.Concat([]string{mirrorTag, name}, u.Reasons[:min(len(u.Reasons), wire.MaxUsageReasons-2)])
 		good = append(good, u)
 	}
 

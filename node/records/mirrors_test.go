@@ -35,7 +35,7 @@ type lossyLink struct {
 	lose int
 }
 
-func (l *lossyLink) SendUsageRecords(_ context.Context, _ trust.Province, uses []wire.Use) (int, error) {
+func (l *lossyLink) SendUsageRecords(_ context.Context, _ trust.Province, uses []wire.UsageRecord) (int, error) {
 	kept, err := l.node.FromMirror("hangzhou", uses)
 	l.lose--
 	if l.lose >= 0 {
@@ -83,32 +83,32 @@ func TestMirrorRecordReachesHolderOnce(t *testing.T) {
 func TestMirrorForgesNothing(t *testing.T) {
 	now := trust.TimeOf(time.Now())
 	node := open(t, sh, listed)
-	for name, change := range map[string]func(*wire.Use){
-		"a query":             func(u *wire.Use) { u.Reasons = []string{"query", "1", "copy", "answered", "law"} },
-		"an office":           func(u *wire.Use) { u.Requester = welfare },
-		"a matter":            func(u *wire.Use) { u.Matter = "x" },
-		"a purpose":           func(u *wire.Use) { u.Purpose = "x" },
-		"an unknown province": func(u *wire.Use) { u.Home = gd },
+	for name, change := range map[string]func(*wire.UsageRecord){
+		"a query":             func(u *wire.UsageRecord) { u.Reasons = []string{"query", "1", "copy", "answered", "law"} },
+		"an office":           func(u *wire.UsageRecord) { u.Requester = welfare },
+		"a matter":            func(u *wire.UsageRecord) { u.Matter = "x" },
+		"a purpose":           func(u *wire.UsageRecord) { u.Purpose = "x" },
+		"an unknown province": func(u *wire.UsageRecord) { u.HomeProvince = gd },
 	} {
 		u := told(sh, trust.Subject{1}, 1, now)
 		change(&u)
-		if kept, err := node.FromMirror("pudong", []wire.Use{u}); kept != 0 || err != nil {
+		if kept, err := node.FromMirror("pudong", []wire.UsageRecord{u}); kept != 0 || err != nil {
 			t.Errorf("%s: FromMirror = %d, %v, want 0, nil", name, kept, err)
 		}
 	}
 
 	genuine := told(sh, trust.Subject{2}, 1, now)
 	forged := genuine
-	forged.Verifier = zj
+	forged.VerifierProvince = zj
 	forged.Reasons = []string{mirrorTag, "hangzhou"}
-	_, err := node.Receive(t.Context(), []wire.Use{genuine})
-	if _, err2 := node.FromMirror("pudong", []wire.Use{forged}); err != nil || err2 != nil {
+	_, err := node.Receive(t.Context(), []wire.UsageRecord{genuine})
+	if _, err2 := node.FromMirror("pudong", []wire.UsageRecord{forged}); err != nil || err2 != nil {
 		t.Fatal(err, err2)
 	}
 
 	seen := map[string]trust.Province{}
 	for _, u := range node.ask(sh, genuine.Subject, 10) {
-		seen[showUse(&u).Mirror] = u.Verifier
+		seen[showUse(&u).Mirror] = u.VerifierProvince
 	}
 
 	if len(seen) != 2 || seen[""] != sh || seen["pudong"] != sh {
@@ -124,7 +124,7 @@ func TestMirrorFloodHarmsOnlyItself(t *testing.T) {
 		c.MaxBytes = 64 << 10
 	})
 
-	flood := make([]wire.Use, wire.MaxUses*4)
+	flood := make([]wire.UsageRecord, wire.MaxUsageRecords*4)
 	for i := range flood {
 		flood[i] = told(sh, trust.Subject{}, 0, now)
 		_, _ = rand.Read(flood[i].Subject[:])
@@ -139,8 +139,8 @@ func TestMirrorFloodHarmsOnlyItself(t *testing.T) {
 		t.Errorf("beyond its quota: FromMirror = %v, want ErrBusy", err)
 	}
 
-	_, err := node.FromMirror("pudong", []wire.Use{told(sh, subject, 1, now-aDay)})
-	_, err2 := node.Receive(t.Context(), []wire.Use{told(sh, subject, 2, now-aDay)})
+	_, err := node.FromMirror("pudong", []wire.UsageRecord{told(sh, subject, 1, now-aDay)})
+	_, err2 := node.Receive(t.Context(), []wire.UsageRecord{told(sh, subject, 2, now-aDay)})
 	if err := errors.Join(err, err2, node.Cleanup(t.Context())); err != nil {
 		t.Fatal(err)
 	}

@@ -21,7 +21,7 @@ import (
 var histories = flag.Int("histories", 4, "the number of random histories in TestHistories")
 
 // SendUses delivers to any node that takes the records.
-func (c *testCluster) SendUsageRecords(ctx context.Context, _ trust.Province, uses []wire.Use) (int, error) {
+func (c *testCluster) SendUsageRecords(ctx context.Context, _ trust.Province, uses []wire.UsageRecord) (int, error) {
 	for _, id := range (member{c, ""}).Others() {
 		if d := c.at(id); d != nil {
 			if kept, err := d.Receive(ctx, uses); err == nil {
@@ -39,7 +39,7 @@ type history struct {
 	*rand.Rand
 	t        *testing.T
 	clusters [2]*testCluster
-	made     []wire.Use
+	made     []wire.UsageRecord
 	safe     map[string]bool // no gap excuses them
 }
 
@@ -120,22 +120,22 @@ func (h *history) traffic(calm bool) {
 		case d == nil:
 			continue
 		case kind == 0 || c.own == zj:
-			u.Verifier = c.own
+			u.VerifierProvince = c.own
 			d.Judged(judged(sh, one, verdict.Valid), u.Requester)
 		case kind == 1:
-			_, err = d.StoreQuery([]wire.Use{u})
+			_, err = d.StoreQuery([]wire.UsageRecord{u})
 		default:
 			// the members hear of it
 			if len(c.running) == 3 && !slices.Contains(slices.Collect(maps.Values(c.cut)), true) {
 				u.Time -= trust.Time(h.IntN(5)) * 7 * aDay
 			}
 
-			_, err = d.Receive(h.t.Context(), []wire.Use{u})
+			_, err = d.Receive(h.t.Context(), []wire.UsageRecord{u})
 		}
 
-		h.safe[u.Requester] = calm && u.Verifier == gd
+		h.safe[u.Requester] = calm && u.VerifierProvince == gd
 		if err != nil {
-			u.Verifier = "" // it may or may not be stored
+			u.VerifierProvince = "" // it may or may not be stored
 		}
 
 		h.made = append(h.made, u)
@@ -166,16 +166,16 @@ func (h *history) check(delivered bool) (lacking int) {
 
 		lacking = 0
 		for _, u := range h.made {
-			if n := times[u.Requester]; n == 1 || (n == 0 && (u.Verifier == "" || (u.Verifier == zj && !delivered))) {
+			if n := times[u.Requester]; n == 1 || (n == 0 && (u.VerifierProvince == "" || (u.VerifierProvince == zj && !delivered))) {
 				continue
 			}
 
 			lacking++
 			if times[u.Requester] > 1 ||
 				(delivered && h.safe[u.Requester]) ||
-				(!a.names(u.Verifier, u.Time, "") && (len(a.Missing) == 0 || delivered)) {
+				(!a.names(u.VerifierProvince, u.Time, "") && (len(a.Missing) == 0 || delivered)) {
 				h.t.Fatalf("at %s, %s shows record %s (%s, %s) %d times; gaps %v",
-					present(), id, u.Requester, u.Verifier, u.Time, times[u.Requester], a.Gaps)
+					present(), id, u.Requester, u.VerifierProvince, u.Time, times[u.Requester], a.Gaps)
 			}
 		}
 

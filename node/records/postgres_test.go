@@ -119,7 +119,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		s.receive(told(zj, one, 2, lost))
 		s.settled().sql(`TRUNCATE hutong_records, hutong_records_writers; INSERT INTO hutong_records TABLE backup;
 			INSERT INTO hutong_records_writers TABLE writers; DROP TABLE backup, writers`)
-		late := []wire.Use{told(zj, one, 3, present())}
+		late := []wire.UsageRecord{told(zj, one, 3, present())}
 		err := s.moveGroup(t.Context(), row.Verdicts.Partition(row.DayOf(present())), late)
 		if !errors.Is(err, postgres.ErrBehind) {
 			t.Errorf("a write = %v, want %v: it would hide the loss", err, postgres.ErrBehind)
@@ -214,11 +214,11 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		wantAll(t, s.settled().find(one), 1)
 	},
 	"the order of rows hides their subjects": func(t *testing.T, s suite) {
-		uses := make([]wire.Use, 2000)
+		uses := make([]wire.UsageRecord, 2000)
 		for i := range uses {
 			uses[i] = told(zj, trust.Subject{1, byte(i >> 8), byte(i)}, 1, present())
 			if i < len(uses)/2 { // the lower subjects have longer rows
-				uses[i].Case = strings.Repeat("x", wire.MaxUseText)
+				uses[i].Case = strings.Repeat("x", wire.MaxUsageTextBytes)
 			}
 		}
 
@@ -233,7 +233,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		}
 	},
 	"a backlog moves in groups": func(t *testing.T, s suite) {
-		uses := make([]wire.Use, 70_000)
+		uses := make([]wire.UsageRecord, 70_000)
 		for i := range uses {
 			uses[i] = told(zj, trust.Subject{1, byte(i >> 16), byte(i >> 8), byte(i)}, 1, present()-aDay)
 		}

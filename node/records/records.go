@@ -115,15 +115,15 @@ type Manager struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup // users of the store; grows only under mu, before closing ends
 
-	flushing  sync.Mutex // orders the flushes; taken before mu
-	spare     []wire.Use // the next queue
+	flushing  sync.Mutex         // orders the flushes; taken before mu
+	spare     []wire.UsageRecord // the next queue
 	lastFlush time.Time
 
 	mu           sync.Mutex
-	pending      []wire.Use      // not written yet
-	losses       map[loss]period // likewise
-	changed      bool            // the next flush has a summary to save
-	own          summary         // the last that is durable
+	pending      []wire.UsageRecord // not written yet
+	losses       map[loss]period    // likewise
+	changed      bool               // the next flush has a summary to save
+	own          summary            // the last that is durable
 	others       map[string]summary
 	since        trust.Time // summary.Since of the next one
 	gapCounts    map[gapSource]int

@@ -38,17 +38,17 @@ func TestAVerdictLeavesARecord(t *testing.T) {
 
 		u := got[0]
 		if u.Time != now ||
-			u.Verifier != sh ||
+			u.VerifierProvince != sh ||
 			u.Requester != welfare ||
-			u.Home != sh ||
+			u.HomeProvince != sh ||
 			u.Authority != police ||
-			u.Result != wire.UseInvalid ||
+			u.Result != wire.UsageInvalid ||
 			!slices.Equal(u.Reasons, []string{"credential-revoked"}) ||
 			u.ID == [16]byte{} {
 			t.Errorf("record %+v", u)
 		}
 
-		if got := d.ask(sh, two, 10); len(got) != 1 || got[0].Requester != "" || got[0].Result != wire.UseValid {
+		if got := d.ask(sh, two, 10); len(got) != 1 || got[0].Requester != "" || got[0].Result != wire.UsageValid {
 			t.Errorf("records %+v, want one of a valid credential that nobody named asked about", got)
 		}
 
@@ -71,7 +71,7 @@ func TestStoppingLosesNothing(t *testing.T) {
 		d.run(&provinces{})
 		d.Judged(judged(sh, one, verdict.Valid), "")
 		d.close()
-		if _, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 1, d.Since()+1)}); !errors.Is(err, errClosed) {
+		if _, err := d.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 1, d.Since()+1)}); !errors.Is(err, errClosed) {
 			t.Errorf("Take after Close = %v, want %v", err, errClosed)
 		}
 
@@ -88,7 +88,7 @@ func TestDelivery(t *testing.T) {
 		abroad := open(t, zj, asIs)
 		to := &provinces{at: map[trust.Province]*testManager{sh: home}, err: errors.New("out of reach")}
 		abroad.run(to)
-		const many = wire.MaxUses + 10
+		const many = wire.MaxUsageRecords + 10
 		for range many {
 			abroad.Judged(judged(sh, one, verdict.Valid), welfare)
 		}
@@ -108,7 +108,7 @@ func TestDelivery(t *testing.T) {
 			t.Errorf("%v records came home, want %d", got, many)
 		}
 
-		if got := home.ask(sh, one, 1); len(got) != 1 || got[0].Verifier != zj || got[0].Requester != welfare {
+		if got := home.ask(sh, one, 1); len(got) != 1 || got[0].VerifierProvince != zj || got[0].Requester != welfare {
 			t.Errorf("record %+v, want one of %s", got, zj)
 		}
 
@@ -174,7 +174,7 @@ func TestCodesFit(t *testing.T) {
 		code := reason.Code
 		u := told(zj, one, 1, 1)
 		u.Reasons = []string{string(code)}
-		if err := u.Check(); err != nil {
+		if err := u.Validate(); err != nil {
 			t.Errorf("%s: %v", code, err)
 		}
 	}
@@ -199,14 +199,14 @@ func TestNothingElseIsWritten(t *testing.T) {
 		}
 
 		uses[0].ID = [16]byte{}
-		want := wire.Use{
-			Time:      v.EvaluatedAt,
-			Verifier:  zj,
-			Home:      sh,
-			Authority: police,
-			Subject:   one,
-			Result:    wire.UseInvalid,
-			Reasons:   []string{"credential-revoked"},
+		want := wire.UsageRecord{
+			Time:             v.EvaluatedAt,
+			VerifierProvince: zj,
+			HomeProvince:     sh,
+			Authority:        police,
+			Subject:          one,
+			Result:           wire.UsageInvalid,
+			Reasons:          []string{"credential-revoked"},
 		}
 		got := uses[0]
 		if !slices.Equal(got.Reasons, want.Reasons) ||

@@ -15,7 +15,7 @@ import (
 
 // A Finder finds records of use in the whole cluster; see Manager.
 type Finder interface {
-	Find(ctx context.Context, q wire.UseQuery) (Answer, error)
+	Find(ctx context.Context, q wire.UsageQuery) (Answer, error)
 	State() api.RecordsState
 }
 
@@ -59,10 +59,10 @@ func noteBody(c *route.Call, body any) {
 // defaultUses is the default number of records per page.
 const defaultUses = 100
 
-var useResults = map[wire.UseResult]verdict.Result{
-	wire.UseValid:         verdict.Valid,
-	wire.UseInvalid:       verdict.Invalid,
-	wire.UseIndeterminate: verdict.Indeterminate,
+var useResults = map[wire.UsageResult]verdict.Result{
+	wire.UsageValid:         verdict.Valid,
+	wire.UsageInvalid:       verdict.Invalid,
+	wire.UsageIndeterminate: verdict.Indeterminate,
 }
 
 type handler struct {
@@ -90,7 +90,7 @@ func (h *handler) find(c *route.Call) error {
 
 	found := answer.Uses
 	resp := api.Uses{
-		Province:     q.Home,
+		Province:     q.HomeProvince,
 		Since:        answer.Since,
 		QueriesSince: answer.QueriesSince,
 		Missing:      answer.Missing,
@@ -109,10 +109,10 @@ func (h *handler) find(c *route.Call) error {
 	return c.WritePrivateJSON(resp)
 }
 
-func showUse(u *wire.Use) api.Use {
+func showUse(u *wire.UsageRecord) api.Use {
 	shown := api.Use{
 		Time:      u.Time,
-		Province:  u.Verifier,
+		Province:  u.VerifierProvince,
 		Requester: u.Requester,
 		Authority: u.Authority,
 		Result:    useResults[u.Result],
@@ -147,13 +147,13 @@ func showUse(u *wire.Use) api.Use {
 
 // query validates a request and limits it to the credentials of issuer, unless that is empty.
 // Errors do not repeat the request.
-func (h *handler) query(in *api.UsesRequest, issuer string) (q wire.UseQuery, err error) {
-	q = wire.UseQuery{Home: cmp.Or(in.Province, h.Province), Authority: issuer, From: max(in.From, 0)}
-	if q.Before, q.Limit, err = usesPage(in, h.Now()); err != nil {
+func (h *handler) query(in *api.UsesRequest, issuer string) (q wire.UsageQuery, err error) {
+	q = wire.UsageQuery{HomeProvince: cmp.Or(in.Province, h.Province), Authority: issuer, StartTime: max(in.From, 0)}
+	if q.EndPosition, q.Limit, err = usesPage(in, h.Now()); err != nil {
 		return q, err
 	}
 
-	if q.Home != h.Province {
+	if q.HomeProvince != h.Province {
 		return q, trust.Refuse(
 			trust.ForeignProvince,
 			"the credential's home province stores its records of use: ask a node there",
@@ -170,12 +170,12 @@ func (h *handler) query(in *api.UsesRequest, issuer string) (q wire.UseQuery, er
 }
 
 // usesPage returns the position before which the page starts, and its maximum size.
-func usesPage(in *api.UsesRequest, now trust.Time) (before wire.UsePosition, limit uint64, err error) {
-	if limit = cmp.Or(in.Limit, defaultUses); limit > wire.MaxUses {
-		return before, 0, trust.Refuse(trust.Malformed, "limit: want 1 to %d", wire.MaxUses)
+func usesPage(in *api.UsesRequest, now trust.Time) (before wire.UsagePosition, limit uint64, err error) {
+	if limit = cmp.Or(in.Limit, defaultUses); limit > wire.MaxUsageRecords {
+		return before, 0, trust.Refuse(trust.Malformed, "limit: want 1 to %d", wire.MaxUsageRecords)
 	}
 
-	before = wire.UsesUntil(max(cmp.Or(in.Until, now), 0))
+	before = wire.UsagePositionAfter(max(cmp.Or(in.Until, now), 0))
 	if in.Before == "" {
 		return before, limit, nil
 	}
@@ -185,7 +185,7 @@ func usesPage(in *api.UsesRequest, now trust.Time) (before wire.UsePosition, lim
 		return before, 0, trust.Refuse(trust.Malformed, "before: want the value of next in the previous page")
 	}
 
-	if place := wire.UsePosition(next); place.Compare(before) < 0 {
+	if place := wire.UsagePosition(next); place.Compare(before) < 0 {
 		before = place
 	}
 

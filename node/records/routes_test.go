@@ -30,8 +30,8 @@ func TestMain(m *testing.M) { apitest.Main(m) }
 type fakeRecords struct {
 	mu      sync.Mutex
 	judged  []string // result, requester and subject of each verdict
-	asked   []wire.UseQuery
-	found   []wire.Use
+	asked   []wire.UsageQuery
+	found   []wire.UsageRecord
 	missing []string
 }
 
@@ -41,7 +41,7 @@ func (n *fakeRecords) Judged(v *verdict.Verdict, requester string) {
 	n.judged = append(n.judged, fmt.Sprintf("%s %q %s", v.Result, requester, v.Subject))
 }
 
-func (n *fakeRecords) Find(_ context.Context, q wire.UseQuery) (records.Answer, error) {
+func (n *fakeRecords) Find(_ context.Context, q wire.UsageQuery) (records.Answer, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
@@ -158,7 +158,7 @@ func TestUsesAccess(t *testing.T) {
 
 		q := notes.asked[0]
 		if q.Authority != c.issuer ||
-			q.Home != sample.Code ||
+			q.HomeProvince != sample.Code ||
 			!slices.Equal(q.Subjects, []trust.Subject{statuslog.HandleSubject(handle[:])}) {
 			t.Errorf("%s: asked %+v", c.who, q)
 		}
@@ -192,16 +192,16 @@ func TestUsesResponse(t *testing.T) {
 	w := apitest.Open(t)
 	notes := &fakeRecords{
 		missing: []string{"node-2"},
-		found: []wire.Use{{
-			ID:        [16]byte{7},
-			Time:      1_800_000_100,
-			Verifier:  "330000",
-			Requester: "A",
-			Home:      sample.Code,
-			Authority: "B",
-			Subject:   trust.Subject{9},
-			Result:    wire.UseInvalid,
-			Reasons:   []string{"credential-revoked", "of-a-later-version"},
+		found: []wire.UsageRecord{{
+			ID:               [16]byte{7},
+			Time:             1_800_000_100,
+			VerifierProvince: "330000",
+			Requester:        "A",
+			HomeProvince:     sample.Code,
+			Authority:        "B",
+			Subject:          trust.Subject{9},
+			Result:           wire.UsageInvalid,
+			Reasons:          []string{"credential-revoked", "of-a-later-version"},
 		}},
 	}
 	f := w.FrontWith(t, with(notes))

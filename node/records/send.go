@@ -16,7 +16,7 @@ import (
 type Provinces interface {
 	// SendUses returns how many records the home province stored durably. After an error all are
 	// sent again.
-	SendUsageRecords(ctx context.Context, home trust.Province, uses []wire.Use) (kept int, err error)
+	SendUsageRecords(ctx context.Context, home trust.Province, uses []wire.UsageRecord) (kept int, err error)
 }
 
 // sendAll periodically sends the outgoing records until ctx ends. Each queue has its own goroutine,
@@ -47,10 +47,10 @@ func (m *Manager) sendAll(ctx context.Context, to Provinces) {
 func (m *Manager) send(ctx context.Context, q local.Queue, to Provinces) error {
 	for more := true; more; {
 		var batches []local.Batch
-		var uses []wire.Use
+		var uses []wire.UsageRecord
 		more = false
 		err := m.store.Batches(q, func(b local.Batch) bool {
-			if more = len(uses)+len(b.Uses) > wire.MaxUses; !more {
+			if more = len(uses)+len(b.Uses) > wire.MaxUsageRecords; !more {
 				batches = append(batches, b)
 				uses = append(uses, b.Uses...)
 			}
@@ -107,7 +107,7 @@ func (m *Manager) limitOutgoing() error {
 		return true
 	}))
 
-	return errors.Join(err, m.giveUp(largest, lostSize, func([]wire.Use) bool {
+	return errors.Join(err, m.giveUp(largest, lostSize, func([]wire.UsageRecord) bool {
 		left -= 2
 		return left >= -1
 	}))
@@ -115,14 +115,14 @@ func (m *Manager) limitOutgoing() error {
 
 // hasExpired reports whether a batch is too old to wait. Gaps wait longer, because the home may
 // keep records for longer than this node.
-func (m *Manager) hasExpired(uses []wire.Use) bool {
-	return !slices.ContainsFunc(uses, func(u wire.Use) bool { return u.Time >= m.start(row.Verdicts) }) &&
-		slices.ContainsFunc(uses, func(u wire.Use) bool { return !isGap(u) || u.Time < m.start(row.Gaps) })
+func (m *Manager) hasExpired(uses []wire.UsageRecord) bool {
+	return !slices.ContainsFunc(uses, func(u wire.UsageRecord) bool { return u.Time >= m.start(row.Verdicts) }) &&
+		slices.ContainsFunc(uses, func(u wire.UsageRecord) bool { return !isGap(u) || u.Time < m.start(row.Gaps) })
 }
 
 // giveUp drops the unwanted batches of a delivery queue, and queues a gap in their place, so that the
 // home province learns what it will never receive. The gap is durable before the batches are deleted.
-func (m *Manager) giveUp(q local.Queue, reason string, unwanted func([]wire.Use) bool) error {
+func (m *Manager) giveUp(q local.Queue, reason string, unwanted func([]wire.UsageRecord) bool) error {
 	var batches []local.Batch
 	var lost period
 	count := 0

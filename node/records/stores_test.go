@@ -47,23 +47,23 @@ var forBothStores = map[string]func(*testing.T, suite){
 		u := told(zj, trust.Subject(bytes.Repeat([]byte{0xff}, 32)), 7, present()-aDay)
 		u.Requester = welfare
 		u.Matter = "住宿登记"
-		u.Case = strings.Repeat("x", wire.MaxUseText)
+		u.Case = strings.Repeat("x", wire.MaxUsageTextBytes)
 		u.Reasons = []string{"query", "1", "copy", "answered", "law"}
 		u.Purpose = strings.Repeat("𠮷", query.MaxPurposeChars)
-		trusttest.Must(s.StoreQuery([]wire.Use{u}))
-		if got := s.settled().find(u.Subject).Uses; !reflect.DeepEqual(got, []wire.Use{u}) {
+		trusttest.Must(s.StoreQuery([]wire.UsageRecord{u}))
+		if got := s.settled().find(u.Subject).Uses; !reflect.DeepEqual(got, []wire.UsageRecord{u}) {
 			t.Errorf("Find = %+v, want %+v", got, u)
 		}
 
 		q := about(sh, u.Subject, 9)
 		q.Authority = welfare
-		for _, q := range []wire.UseQuery{q, about(gd, u.Subject, 9), about(sh, one, 9)} {
+		for _, q := range []wire.UsageQuery{q, about(gd, u.Subject, 9), about(sh, one, 9)} {
 			wantAll(t, trusttest.Must(s.Find(t.Context(), q)), 0)
 		}
 	},
 	"pages have each record once": func(t *testing.T, s suite) {
 		now := present()
-		var all, got []wire.Use
+		var all, got []wire.UsageRecord
 		for i := range 60 {
 			all = append(
 				all,
@@ -79,25 +79,25 @@ var forBothStores = map[string]func(*testing.T, suite){
 				s.settled()
 			}
 
-			for q, more := about(sh, one, 7), true; more; q.Before = got[len(got)-1].Position() {
+			for q, more := about(sh, one, 7), true; more; q.EndPosition = got[len(got)-1].Position() {
 				page := trusttest.Must(s.Find(t.Context(), q)).Uses
 				got = append(got, page...)
 				more = len(page) == 7
 			}
 
-			if !slices.EqualFunc(got, all, func(a, b wire.Use) bool { return a.Position() == b.Position() }) {
+			if !slices.EqualFunc(got, all, func(a, b wire.UsageRecord) bool { return a.Position() == b.Position() }) {
 				t.Errorf("the pages have %d records, want all 60, the newest first", len(got))
 			}
 		}
 
 		q := about(sh, one, 100)
-		q.From = now - 9*aDay
-		q.Before = wire.UsesUntil(now - 3*aDay)
+		q.StartTime = now - 9*aDay
+		q.EndPosition = wire.UsagePositionAfter(now - 3*aDay)
 		wantAll(t, trusttest.Must(s.Find(t.Context(), q)), 12)
 	},
 	"times are bounded": func(t *testing.T, s suite) {
 		now := present()
-		kept, err := s.Receive(t.Context(), []wire.Use{
+		kept, err := s.Receive(t.Context(), []wire.UsageRecord{
 			told(zj, one, 1, s.Since()-1),
 			told(zj, one, 2, now+365*aDay),
 			told(zj, one, 3, now),
@@ -111,14 +111,14 @@ var forBothStores = map[string]func(*testing.T, suite){
 		now := present()
 		for id, age := range []trust.Time{1090, 1130} {
 			s.cfg.Clock = func() time.Time { return time.Now().Add(-time.Duration(age*aDay) * time.Second) }
-			trusttest.Must(s.StoreQuery([]wire.Use{told(zj, one, byte(id), now-age*aDay)}))
+			trusttest.Must(s.StoreQuery([]wire.UsageRecord{told(zj, one, byte(id), now-age*aDay)}))
 			s.receive(told(gd, one, 9, now-age*aDay))
 		}
 
 		s.cfg.Clock = time.Now
 		s.settled().cleanup()
 		a := s.find(one)
-		if len(a.Uses) != 1 || a.Uses[0].Verifier != zj || len(a.Gaps) != 0 || a.QueriesSince > now-1090*aDay {
+		if len(a.Uses) != 1 || a.Uses[0].VerifierProvince != zj || len(a.Gaps) != 0 || a.QueriesSince > now-1090*aDay {
 			t.Errorf("the answer is %+v, want only the query of less than three years ago", a)
 		}
 

@@ -28,17 +28,17 @@ func (m *Manager) Judged(v *verdict.Verdict, requester string) {
 		return
 	}
 
-	u := wire.Use{
-		Time:      v.EvaluatedAt,
-		Verifier:  m.cfg.Own,
-		Requester: requester,
-		Home:      v.Issuer.Province,
-		Authority: v.Issuer.Authority,
-		Subject:   v.Subject,
-		Result:    results[v.Result],
+	u := wire.UsageRecord{
+		Time:             v.EvaluatedAt,
+		VerifierProvince: m.cfg.Own,
+		Requester:        requester,
+		HomeProvince:     v.Issuer.Province,
+		Authority:        v.Issuer.Authority,
+		Subject:          v.Subject,
+		Result:           results[v.Result],
 	}
-	if u.Verifier == "" { // at a mirror: its home node sets the verifier, and would not believe a requester
-		u.Verifier = u.Home
+	if u.VerifierProvince == "" { // at a mirror: its home node sets the verifier, and would not believe a requester
+		u.VerifierProvince = u.HomeProvince
 		u.Requester = ""
 	}
 
@@ -46,7 +46,7 @@ func (m *Manager) Judged(v *verdict.Verdict, requester string) {
 		u.Reasons = []string{disclosureTag}
 	}
 
-	for _, r := range v.Reasons[:min(len(v.Reasons), wire.MaxUseReasons-len(u.Reasons))] {
+	for _, r := range v.Reasons[:min(len(v.Reasons), wire.MaxUsageReasons-len(u.Reasons))] {
 		u.Reasons = append(u.Reasons, string(r.Code))
 	}
 
@@ -65,16 +65,16 @@ func (m *Manager) Judged(v *verdict.Verdict, requester string) {
 // verdict has this reason.
 const disclosureTag = "disclosed"
 
-var results = map[verdict.Result]wire.UseResult{
-	verdict.Valid:         wire.UseValid,
-	verdict.Invalid:       wire.UseInvalid,
-	verdict.Indeterminate: wire.UseIndeterminate,
+var results = map[verdict.Result]wire.UsageResult{
+	verdict.Valid:         wire.UsageValid,
+	verdict.Invalid:       wire.UsageInvalid,
+	verdict.Indeterminate: wire.UsageIndeterminate,
 }
 
 // lose notes that a record cannot be written, by widening the period of loss for its home province.
 // That takes constant memory however many records are lost. The caller holds mu.
-func (m *Manager) lose(u *wire.Use, reason string) {
-	l := loss{u.Home, gapNotWritten}
+func (m *Manager) lose(u *wire.UsageRecord, reason string) {
+	l := loss{u.HomeProvince, gapNotWritten}
 	m.losses[l] = m.losses[l].with(period{u.Time, u.Time})
 	m.metrics.lose(reason, 1)
 }
@@ -121,7 +121,7 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 	}
 
 	// one would block all deliveries to its province
-	good := slices.DeleteFunc(group, func(u wire.Use) bool { return u.Check() != nil })
+	good := slices.DeleteFunc(group, func(u wire.UsageRecord) bool { return u.Validate() != nil })
 	m.metrics.lose(lostRefused, len(group)-len(good))
 	err := m.add(append(m.gapsOf(losses), good...), row.Verdicts)
 	if err == nil {
@@ -176,13 +176,13 @@ func (m *Manager) nextSummary() summary {
 
 // add writes records as rows or into their queues. kind is that of those that stay here and are no
 // gaps. A sync must follow.
-func (m *Manager) add(uses []wire.Use, kind row.Kind) error {
-	var rows, gaps []wire.Use
-	queues := map[local.Queue][]wire.Use{}
+func (m *Manager) add(uses []wire.UsageRecord, kind row.Kind) error {
+	var rows, gaps []wire.UsageRecord
+	queues := map[local.Queue][]wire.UsageRecord{}
 	for _, u := range uses {
 		switch mirror, _ := mirrorIn(&u); {
-		case kind != row.Queries && u.Home != m.cfg.Own:
-			q := local.Queue{Home: u.Home, Mirrors: mirror != ""}
+		case kind != row.Queries && u.HomeProvince != m.cfg.Own:
+			q := local.Queue{Home: u.HomeProvince, Mirrors: mirror != ""}
 			queues[q] = append(queues[q], u)
 		case isGap(u):
 			gaps = append(gaps, m.bounded(u))
@@ -209,7 +209,7 @@ func (m *Manager) add(uses []wire.Use, kind row.Kind) error {
 }
 
 // addNow writes gaps durably.
-func (m *Manager) addNow(gaps []wire.Use) error {
+func (m *Manager) addNow(gaps []wire.UsageRecord) error {
 	err := m.add(gaps, row.Gaps)
 	syncErr := m.store.Sync() // also after a failure, for the part that was written
 	if err != nil {
@@ -220,12 +220,12 @@ func (m *Manager) addNow(gaps []wire.Use) error {
 }
 
 // Receive implements federation.Records. It returns how many records it stored durably.
-func (m *Manager) Receive(ctx context.Context, uses []wire.Use) (int, error) {
+func (m *Manager) Receive(ctx context.Context, uses []wire.UsageRecord) (int, error) {
 	return m.keep(ctx, uses, row.Verdicts, &m.verdicts, intakeShare)
 }
 
 // StoreQuery durably stores the records of a query. It returns how many it stored.
-func (m *Manager) StoreQuery(uses []wire.Use) (int, error) {
+func (m *Manager) StoreQuery(uses []wire.UsageRecord) (int, error) {
 	return m.keep(context.Background(), uses, row.Queries, &m.queries, intakeShare)
 }
 
@@ -233,7 +233,7 @@ func (m *Manager) StoreQuery(uses []wire.Use) (int, error) {
 // Records outside the retention period are dropped. It fails with wire.ErrBusy, so that the sender
 // keeps its copies, if the sender has used up its quota of MaxBytes/share, if this node is about to
 // be removed, or if the store fails.
-func (m *Manager) keep(ctx context.Context, uses []wire.Use, kind row.Kind, quota *intake, share int64) (int, error) {
+func (m *Manager) keep(ctx context.Context, uses []wire.UsageRecord, kind row.Kind, quota *intake, share int64) (int, error) {
 	ctx, done, err := m.begin(ctx)
 	if err != nil {
 		return 0, err
@@ -256,7 +256,7 @@ func (m *Manager) keep(ctx context.Context, uses []wire.Use, kind row.Kind, quot
 	}
 
 	// The sender now deletes its copies. If this store is lost next, the members' gap must cover them.
-	if own := m.summary(); slices.ContainsFunc(all, func(u wire.Use) bool { return u.Time < own.from(u.Home) }) {
+	if own := m.summary(); slices.ContainsFunc(all, func(u wire.UsageRecord) bool { return u.Time < own.from(u.HomeProvince) }) {
 		m.announce(ctx)
 	}
 
@@ -266,12 +266,12 @@ func (m *Manager) keep(ctx context.Context, uses []wire.Use, kind row.Kind, quot
 
 // timely returns the records within the retention period. Those from the future were probably made
 // in the last day, and leave a gap there.
-func (m *Manager) timely(uses []wire.Use) (good, gaps []wire.Use) {
+func (m *Manager) timely(uses []wire.UsageRecord) (good, gaps []wire.UsageRecord) {
 	now := m.now()
 	since := m.start(row.Verdicts)
 	misdated := map[[2]trust.Province]bool{}
 	for _, u := range uses {
-		switch route := [2]trust.Province{u.Verifier, u.Home}; {
+		switch route := [2]trust.Province{u.VerifierProvince, u.HomeProvince}; {
 		case u.Time < since && (!isGap(u) || row.DayOf(u.Time).Last() < since):
 		case u.Time <= now.Add(maxSkew):
 			good = append(good, u)
@@ -279,7 +279,7 @@ func (m *Manager) timely(uses []wire.Use) (good, gaps []wire.Use) {
 			misdated[route] = true
 			gaps = append(
 				gaps,
-				m.gap(u.Verifier, u.Home, period{now.Add(-24 * time.Hour), now.Add(maxSkew)}, gapMisdated)...,
+				m.gap(u.VerifierProvince, u.HomeProvince, period{now.Add(-24 * time.Hour), now.Add(maxSkew)}, gapMisdated)...,
 			)
 		}
 	}

@@ -197,9 +197,9 @@ func (l *Link) Warnings() []string {
 type homeSource struct{ link *Link }
 
 // SendUses implements records.Provinces. The node finds the province in each record.
-func (c homeSource) SendUsageRecords(ctx context.Context, _ trust.Province, uses []wire.Use) (int, error) {
+func (c homeSource) SendUsageRecords(ctx context.Context, _ trust.Province, uses []wire.UsageRecord) (int, error) {
 	var frame bytes.Buffer
-	if err := wire.Write(&frame, &wire.UseRequest{Uses: uses}); err != nil {
+	if err := wire.Write(&frame, &wire.UsageRequest{Records: uses}); err != nil {
 		return 0, err
 	}
 

@@ -37,7 +37,7 @@ var chosenMirrors = route.RequireToken(func(p access.Principal) bool { return p.
 
 // Records keeps the records of use of mirrors; see records.Manager.FromMirror.
 type Records interface {
-	FromMirror(name string, uses []wire.Use) (kept int, err error)
+	FromMirror(name string, uses []wire.UsageRecord) (kept int, err error)
 }
 
 // routes returns the routes that only mirrors may call.
@@ -130,7 +130,7 @@ func (h handler) uses(c *route.Call) error {
 		return err
 	}
 
-	var in wire.UseRequest
+	var in wire.UsageRequest
 	rest := bytes.NewReader(body)
 	if err := wire.Read(rest, claimScope{c.Claim}, &in); errors.Is(err, wire.ErrBusy) {
 		return consensus.ErrBusy
@@ -138,9 +138,9 @@ func (h handler) uses(c *route.Call) error {
 		return trust.Refuse(trust.Malformed, "want one frame with records of use")
 	}
 
-	kept := len(in.Uses) // records.off: the mirror must not keep them either
+	kept := len(in.Records) // records.off: the mirror must not keep them either
 	if h.Records != nil {
-		if kept, err = h.Records.FromMirror(c.Principal.Name, in.Uses); err != nil {
+		if kept, err = h.Records.FromMirror(c.Principal.Name, in.Records); err != nil {
 			return fmt.Errorf("%w: %w", consensus.ErrBusy, err)
 		}
 	}

@@ -56,7 +56,7 @@ type fixture struct {
 	machine             *state.Machine
 	batch               *store.Batch
 	commands            []byte
-	uses                []wire.Use
+	uses                []wire.UsageRecord
 	raftErr, recordsErr error
 }
 
@@ -223,7 +223,7 @@ func (f *fixture) Events(
 	}}, nil
 }
 
-func (f *fixture) StoreQuery(uses []wire.Use) (int, error) {
+func (f *fixture) StoreQuery(uses []wire.UsageRecord) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 

@@ -22,7 +22,7 @@ const queryTag = "query"
 type Recorded struct{ Query, Operation, Outcome, LegalBasis string }
 
 // RecordedIn returns the query that a record describes. It returns false for the record of a verdict.
-func RecordedIn(u *wire.Use) (Recorded, bool) {
+func RecordedIn(u *wire.UsageRecord) (Recorded, bool) {
 	if r := u.Reasons; len(r) == 5 && r[0] == queryTag {
 		return Recorded{r[1], r[2], r[3], r[4]}, true
 	}
@@ -38,19 +38,19 @@ func (in *inquiry) record(a *query.Answer) error {
 	}
 
 	q := &in.q
-	uses := []wire.Use(nil)
+	uses := []wire.UsageRecord(nil)
 	for _, c := range in.concerns {
-		use := wire.Use{
-			Time:      in.cfg.Now(),
-			Verifier:  q.From,
-			Requester: string(q.Authority),
-			Home:      q.Home,
-			Authority: c.Issuer,
-			Result:    wire.UseIndeterminate,
-			Purpose:   q.Purpose,
-			Matter:    clipped(cmp.Or(q.Matter.Code, q.Matter.Name)),
-			Case:      clipped(q.Case),
-			Reasons:   []string{queryTag, q.ID, string(q.Operation), outcomeOf(a), cmp.Or(in.legalBasis, basisNone)},
+		use := wire.UsageRecord{
+			Time:             in.cfg.Now(),
+			VerifierProvince: q.From,
+			Requester:        string(q.Authority),
+			HomeProvince:     q.Home,
+			Authority:        c.Issuer,
+			Result:           wire.UsageIndeterminate,
+			Purpose:          q.Purpose,
+			Matter:           clipped(cmp.Or(q.Matter.Code, q.Matter.Name)),
+			Case:             clipped(q.Case),
+			Reasons:          []string{queryTag, q.ID, string(q.Operation), outcomeOf(a), cmp.Or(in.legalBasis, basisNone)},
 		}
 		for _, use.Subject = range c.subjects { // the holder finds it under either name
 			use.ID = random() // with the query's ID, a requester could replace an earlier record
@@ -58,7 +58,7 @@ func (in *inquiry) record(a *query.Answer) error {
 		}
 	}
 
-	if err := wire.CheckUses(uses); err != nil {
+	if err := wire.ValidateUsageRecords(uses); err != nil {
 		return err
 	}
 
@@ -71,5 +71,5 @@ func (in *inquiry) record(a *query.Answer) error {
 }
 
 func clipped(text string) string {
-	return strings.ToValidUTF8(text[:min(len(text), wire.MaxUseText)], "")
+	return strings.ToValidUTF8(text[:min(len(text), wire.MaxUsageTextBytes)], "")
 }

@@ -55,7 +55,7 @@ type RaftState interface {
 
 // Records stores records of use durably, and returns how many it stored.
 type Records interface {
-	StoreQuery([]wire.Use) (int, error)
+	StoreQuery([]wire.UsageRecord) (int, error)
 }
 
 // Config configures a Sender and a Home.

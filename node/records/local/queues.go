@@ -33,20 +33,20 @@ func (q Queue) bounds() (lower, upper []byte) {
 
 // A Batch is an entry of a queue, with 1 to wire.MaxUses records, the oldest first.
 type Batch struct {
-	Uses []wire.Use
+	Uses []wire.UsageRecord
 	key  []byte
 }
 
 // Enqueue adds well-formed records to a queue, and reorders uses. Sync must follow.
-func (s *Store) Enqueue(q Queue, uses []wire.Use) error {
+func (s *Store) Enqueue(q Queue, uses []wire.UsageRecord) error {
 	if err := s.checkSpace(); err != nil {
 		return err
 	}
 
-	slices.SortFunc(uses, func(a, b wire.Use) int { return cmp.Compare(a.Time, b.Time) })
+	slices.SortFunc(uses, func(a, b wire.UsageRecord) int { return cmp.Compare(a.Time, b.Time) })
 	prefix, _ := q.bounds()
 	return s.commit(pebble.NoSync, func(b *pebble.Batch) error {
-		for some := range slices.Chunk(uses, wire.MaxUses) {
+		for some := range slices.Chunk(uses, wire.MaxUsageRecords) {
 			key := binary.BigEndian.AppendUint64(
 				binary.BigEndian.AppendUint64(prefix, uint64(some[0].Time)),
 				rand.Uint64(),

@@ -78,18 +78,18 @@ func partitionKey(p row.Partition) []byte {
 	)
 }
 
-func rowKey(kind row.Kind, subject trust.Subject, at wire.UsePosition) []byte {
+func rowKey(kind row.Kind, subject trust.Subject, at wire.UsagePosition) []byte {
 	key := row.KeyAt(subject, at)
 	return append(partitionKey(kind.Partition(row.DayOf(at.Time()))), key[:]...)
 }
 
-func parse(key, value []byte) (wire.Use, error) {
+func parse(key, value []byte) (wire.UsageRecord, error) {
 	return row.Parse(row.Key(key[len(key)-row.KeySize:]), value)
 }
 
 // Write adds well-formed records as rows, and reorders uses. sender says for whom a record counts.
 // Sync must follow.
-func (s *Store) Write(kind row.Kind, uses []wire.Use, sender func(*wire.Use) string) error {
+func (s *Store) Write(kind row.Kind, uses []wire.UsageRecord, sender func(*wire.UsageRecord) string) error {
 	if len(uses) == 0 {
 		return nil
 	} else if err := s.checkSpace(); err != nil {
@@ -97,7 +97,7 @@ func (s *Store) Write(kind row.Kind, uses []wire.Use, sender func(*wire.Use) str
 	}
 
 	// Pebble takes sorted keys faster
-	slices.SortFunc(uses, func(a, b wire.Use) int { return bytes.Compare(a.Subject[:], b.Subject[:]) })
+	slices.SortFunc(uses, func(a, b wire.UsageRecord) int { return bytes.Compare(a.Subject[:], b.Subject[:]) })
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -138,7 +138,7 @@ func (s *Store) Write(kind row.Kind, uses []wire.Use, sender func(*wire.Use) str
 }
 
 // Has reports whether a record is among the rows of a kind. It returns false if the store fails.
-func (s *Store) Has(kind row.Kind, u *wire.Use) (has bool) {
+func (s *Store) Has(kind row.Kind, u *wire.UsageRecord) (has bool) {
 	key := rowKey(kind, u.Subject, u.Position())
 	_ = s.scan(key, after(key), func(_, _ []byte) bool {
 		has = true
@@ -169,18 +169,18 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 		}
 
 		kind := r.Partition.Kind
-		newest := wire.UsesUntil(min(r.Last.Last(), search.Query.Before.Time()))
+		newest := wire.UsagePositionAfter(min(r.Last.Last(), search.Query.EndPosition.Time()))
 		if kind == row.Gaps { // a gap that began earlier or later on the day may still overlap the period
-			newest = wire.UsesUntil(r.Last.Last())
+			newest = wire.UsagePositionAfter(r.Last.Last())
 		}
 
 		lower := row.KeyAt(r.Subject, newest)
-		upper := row.KeyAt(r.Subject, wire.UsesUntil(r.First.First()-1))
+		upper := row.KeyAt(r.Subject, wire.UsagePositionAfter(r.First.First()-1))
 		it.SetBounds(
 			append(partitionKey(r.Partition), lower[:]...),
 			after(append(partitionKey(r.Partition), upper[:]...)),
 		)
-		search.Collect(r, func(yield func(wire.Use, error) bool) {
+		search.Collect(r, func(yield func(wire.UsageRecord, error) bool) {
 			for ok := it.First(); ok && yield(parse(it.Key(), it.Value())); {
 				ok = it.Next()
 			}
@@ -197,7 +197,7 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 
 // Page returns at most limit rows of a kind that follow a cursor, and the next cursor. The first
 // cursor is empty, and so is the one after the last row.
-func (s *Store) Page(kind row.Kind, cursor []byte, limit int) (uses []wire.Use, next []byte, _ error) {
+func (s *Store) Page(kind row.Kind, cursor []byte, limit int) (uses []wire.UsageRecord, next []byte, _ error) {
 	var damage error
 	prefix := []byte{spaceRows, byte(kind)}
 	err := s.scan(slices.Concat(prefix, cursor), []byte{spaceRows, byte(kind) + 1}, func(key, value []byte) bool {
@@ -206,7 +206,7 @@ func (s *Store) Page(kind row.Kind, cursor []byte, limit int) (uses []wire.Use, 
 			return false
 		}
 
-		var u wire.Use
+		var u wire.UsageRecord
 		u, damage = parse(key, value)
 		uses = append(uses, u)
 		return damage == nil
@@ -221,11 +221,11 @@ func (s *Store) Page(kind row.Kind, cursor []byte, limit int) (uses []wire.Use, 
 // A Removal selects rows of one partition.
 type Removal struct {
 	Partition row.Partition
-	Sender    func(*wire.Use) string // as for Write
+	Sender    func(*wire.UsageRecord) string // as for Write
 	Selects   func(Share) bool
 	// Take, if set, gets the rows before they are deleted, in groups of at most 65,536. Its error
 	// ends the removal and keeps that group.
-	Take func([]wire.Use) error
+	Take func([]wire.UsageRecord) error
 }
 
 // Remove deletes the selected rows that were written before the call. Writes and queries continue
@@ -272,7 +272,7 @@ func (s *Store) Remove(ctx context.Context, r Removal) error {
 // removeGroup removes some rows from a key on. It returns where to go on, or nil at the end of the
 // partition.
 func (s *Store) removeGroup(ctx context.Context, r *Removal, from []byte) (next []byte, _ error) {
-	var group []wire.Use
+	var group []wire.UsageRecord
 	var damage error
 	kind := r.Partition.Kind
 	examined := 0
@@ -286,7 +286,7 @@ func (s *Store) removeGroup(ctx context.Context, r *Removal, from []byte) (next 
 				return false
 			}
 
-			var u wire.Use
+			var u wire.UsageRecord
 			if u, damage = parse(key, value); damage == nil && r.Selects(Share{kind, row.DayOf(u.Time), r.Sender(&u)}) {
 				group = append(group, u)
 			}

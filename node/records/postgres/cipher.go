@@ -43,7 +43,7 @@ func (s *rowCipher) tag(subject trust.Subject, day row.Day) [16]byte {
 }
 
 // columns returns a record's tag, id, part and encrypted content.
-func (s *rowCipher) columns(u *wire.Use) []any {
+func (s *rowCipher) columns(u *wire.UsageRecord) []any {
 	key := row.KeyAt(u.Subject, u.Position())
 	tag := s.tag(u.Subject, row.DayOf(u.Time))
 	id := int64(binary.BigEndian.Uint64(s.sum(key[:])))
@@ -53,10 +53,10 @@ func (s *rowCipher) columns(u *wire.Use) []any {
 }
 
 // open returns a record without its subject.
-func (s *rowCipher) open(tag [16]byte, encrypted []byte) (wire.Use, error) {
+func (s *rowCipher) open(tag [16]byte, encrypted []byte) (wire.UsageRecord, error) {
 	plain, err := s.cipher.Decrypt(encrypted, tag[:])
 	if err != nil {
-		return wire.Use{}, row.ErrDamaged
+		return wire.UsageRecord{}, row.ErrDamaged
 	}
 
 	var key row.Key

@@ -47,7 +47,7 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 func (s *rowCipher) collect(search *row.Search, r row.Range, from pgx.Rows) error {
 	var tag [16]byte
 	var encrypted []byte
-	var uses []wire.Use
+	var uses []wire.UsageRecord
 	damaged := false
 	_, err := pgx.ForEachRow(from, []any{&tag, &encrypted}, func() error {
 		if u, err := s.open(tag, encrypted); err == nil {
@@ -64,7 +64,7 @@ func (s *rowCipher) collect(search *row.Search, r row.Range, from pgx.Rows) erro
 	}
 
 	uses = row.Newest(uses, row.MaxExamined)
-	search.Collect(r, func(yield func(wire.Use, error) bool) {
+	search.Collect(r, func(yield func(wire.UsageRecord, error) bool) {
 		for i := 0; i < len(uses) && yield(uses[i], nil); {
 			i++
 		}

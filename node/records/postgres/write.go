@@ -37,7 +37,7 @@ func (s *Store) Writes(ctx context.Context, writer int64) (writes int64, _ error
 
 // Write adds records of one partition and counts the write, in one transaction. It returns the new
 // count. Repeated records add nothing.
-func (s *Store) Write(ctx context.Context, w Writer, p row.Partition, uses []wire.Use) (writes int64, _ error) {
+func (s *Store) Write(ctx context.Context, w Writer, p row.Partition, uses []wire.UsageRecord) (writes int64, _ error) {
 	write := func(insert func(context.Context, pgx.Tx, string, pgx.CopyFromSource) error) error {
 		return s.transact(ctx, func(tx pgx.Tx, key []byte) error {
 			err := tx.QueryRow(

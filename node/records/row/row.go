@@ -29,7 +29,7 @@ var GapSubject = trust.Subject([]byte("hutong/v1/gap-in-records-of-use."))
 type Key [KeySize]byte
 
 // KeyAt returns the key of a subject's record at a position. Its time must be below 2^40 seconds.
-func KeyAt(subject trust.Subject, p wire.UsePosition) (k Key) {
+func KeyAt(subject trust.Subject, p wire.UsagePosition) (k Key) {
 	copy(k[:SubjectSize], subject[:])
 	for i, b := range p[8-timeSize : 8+idSize] {
 		k[SubjectSize+i] = ^b
@@ -39,10 +39,10 @@ func KeyAt(subject trust.Subject, p wire.UsePosition) (k Key) {
 }
 
 // AppendValue appends what the key of a well-formed record does not contain.
-func AppendValue(b []byte, u *wire.Use) []byte {
+func AppendValue(b []byte, u *wire.UsageRecord) []byte {
 	b = append(b, byte(u.Result))
 	for _, text := range [...]string{
-		u.Requester, u.Authority, string(u.Verifier), string(u.Home), strings.Join(u.Reasons, " "), u.Matter,
+		u.Requester, u.Authority, string(u.VerifierProvince), string(u.HomeProvince), strings.Join(u.Reasons, " "), u.Matter,
 		u.Case, u.Purpose,
 	} {
 		b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
@@ -53,36 +53,36 @@ func AppendValue(b []byte, u *wire.Use) []byte {
 
 // Parse reverses KeyAt and AppendValue, and ignores padding after the value. The subject and the id
 // end in zeros. Its only error is ErrDamaged.
-func Parse(key Key, value []byte) (wire.Use, error) {
+func Parse(key Key, value []byte) (wire.UsageRecord, error) {
 	var texts [8]string
 	rest := value[min(1, len(value)):]
 	for i := range texts {
 		size, n := binary.Uvarint(rest)
 		if n <= 0 || size > uint64(len(rest)-n) {
-			return wire.Use{}, ErrDamaged
+			return wire.UsageRecord{}, ErrDamaged
 		}
 
 		texts[i] = string(rest[n:][:size])
 		rest = rest[n:][size:]
 	}
 
-	var p wire.UsePosition
+	var p wire.UsagePosition
 	for i, b := range key[SubjectSize:] {
 		p[8-timeSize+i] = ^b
 	}
 
-	u := wire.Use{
-		ID:        [16]byte(p[8:]),
-		Time:      p.Time(),
-		Result:    wire.UseResult(value[0]),
-		Requester: texts[0],
-		Authority: texts[1],
-		Verifier:  trust.Province(texts[2]),
-		Home:      trust.Province(texts[3]),
-		Reasons:   strings.Fields(texts[4]),
-		Matter:    texts[5],
-		Case:      texts[6],
-		Purpose:   texts[7],
+	u := wire.UsageRecord{
+		ID:               [16]byte(p[8:]),
+		Time:             p.Time(),
+		Result:           wire.UsageResult(value[0]),
+		Requester:        texts[0],
+		Authority:        texts[1],
+		VerifierProvince: trust.Province(texts[2]),
+		HomeProvince:     trust.Province(texts[3]),
+		Reasons:          strings.Fields(texts[4]),
+		Matter:           texts[5],
+		Case:             texts[6],
+		Purpose:          texts[7],
 	}
 	copy(u.Subject[:], key[:SubjectSize])
 	return u, nil

@@ -14,17 +14,17 @@ const MaxExamined = 1 << 16
 
 // A Search is a query of one store, and what it has found so far.
 type Search struct {
-	Query wire.UseQuery // From must be within the retention of queries, and Before at most minutes ahead
-	Since trust.Time    // older records of verdicts have expired
+	Query wire.UsageQuery // From must be within the retention of queries, and Before at most minutes ahead
+	Since trust.Time      // older records of verdicts have expired
 	Found
 }
 
 // Found is what one store answers to a query.
 type Found struct {
-	_      struct{}    `cbor:",toarray"`
-	Uses   []wire.Use  // see Newest
-	Gaps   []wire.Use  // all of the days that the query concerns
-	Unread []Partition // damaged, or with more than MaxExamined rows of a subject
+	_      struct{}           `cbor:",toarray"`
+	Uses   []wire.UsageRecord // see Newest
+	Gaps   []wire.UsageRecord // all of the days that the query concerns
+	Unread []Partition        // damaged, or with more than MaxExamined rows of a subject
 }
 
 // A Range is what a store must read: the rows of one subject in a partition, on the days from First
@@ -37,10 +37,10 @@ type Range struct {
 
 func (s *Search) from(kind Kind) trust.Time {
 	if kind == Verdicts {
-		return max(s.Query.From, s.Since)
+		return max(s.Query.StartTime, s.Since)
 	}
 
-	return s.Query.From
+	return s.Query.StartTime
 }
 
 // Ranges yields the ranges of each kind, the newest first. It leaves out those that cannot improve
@@ -54,7 +54,7 @@ func (s *Search) Ranges() iter.Seq[Range] {
 				subjects = []trust.Subject{GapSubject}
 			}
 
-			for end := DayOf(s.Query.Before.Time()) + 1; end > first; {
+			for end := DayOf(s.Query.EndPosition.Time()) + 1; end > first; {
 				p := kind.Partition(end - 1)
 				if n := uint64(len(s.Uses)); n == s.Query.Limit && s.Uses[n-1].Time >= end.First() {
 					break
@@ -73,7 +73,7 @@ func (s *Search) Ranges() iter.Seq[Range] {
 }
 
 // Collect adds the matching rows of a range. rows yields them the newest first.
-func (s *Search) Collect(r Range, rows iter.Seq2[wire.Use, error]) {
+func (s *Search) Collect(r Range, rows iter.Seq2[wire.UsageRecord, error]) {
 	q := &s.Query
 	examined := 0
 	matches := uint64(0)
@@ -89,9 +89,9 @@ func (s *Search) Collect(r Range, rows iter.Seq2[wire.Use, error]) {
 			s.Gaps = append(s.Gaps, u)
 		} else if u.Time < s.from(r.Partition.Kind) || matches == q.Limit {
 			break
-		} else if u.Home == q.Home &&
+		} else if u.HomeProvince == q.HomeProvince &&
 			(q.Authority == "" || u.Authority == q.Authority) &&
-			u.Position().Compare(q.Before) < 0 {
+			u.Position().Compare(q.EndPosition) < 0 {
 			s.Uses = append(s.Uses, u)
 			matches = matches + 1
 		}
@@ -103,8 +103,8 @@ func (s *Search) Collect(r Range, rows iter.Seq2[wire.Use, error]) {
 }
 
 // Newest returns at most limit records, the newest first and each once. It reorders uses.
-func Newest(uses []wire.Use, limit uint64) []wire.Use {
-	slices.SortFunc(uses, func(a, b wire.Use) int { return b.Position().Compare(a.Position()) })
-	uses = slices.CompactFunc(uses, func(a, b wire.Use) bool { return a.Position() == b.Position() })
+func Newest(uses []wire.UsageRecord, limit uint64) []wire.UsageRecord {
+	slices.SortFunc(uses, func(a, b wire.UsageRecord) int { return b.Position().Compare(a.Position()) })
+	uses = slices.CompactFunc(uses, func(a, b wire.UsageRecord) bool { return a.Position() == b.Position() })
 	return uses[:min(uint64(len(uses)), limit)]
 }

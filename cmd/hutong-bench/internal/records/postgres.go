@@ -39,7 +39,7 @@ func (r *Report) measurePostgres(ctx context.Context, o Options, dir string) err
 	defer store.Close()
 
 	day := row.DayOf(trust.TimeOf(time.Now()))
-	var batches [][]wire.Use
+	var batches [][]wire.UsageRecord
 	for range roundWrites {
 		batches = append(batches, randomUses(day.First(), writeRecords))
 	}

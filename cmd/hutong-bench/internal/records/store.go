@@ -32,21 +32,21 @@ const (
 
 // randomUses returns n records of the day that starts at first. A fifth come from 31 provinces, and
 // all name a requester.
-func randomUses(first trust.Time, n int) []wire.Use {
-	uses := make([]wire.Use, n)
+func randomUses(first trust.Time, n int) []wire.UsageRecord {
+	uses := make([]wire.UsageRecord, n)
 	provinces := identifier.Provinces()[:31]
 	office := func() string { return trusttest.AuthorityCode(home, rand.IntN(offices)) }
 	for i := range uses {
-		u := wire.Use{
-			Time:      first + rand.N[trust.Time](86400),
-			Verifier:  home,
-			Requester: office(),
-			Home:      home,
-			Authority: office(),
-			Result:    wire.UseValid,
+		u := wire.UsageRecord{
+			Time:             first + rand.N[trust.Time](86400),
+			VerifierProvince: home,
+			Requester:        office(),
+			HomeProvince:     home,
+			Authority:        office(),
+			Result:           wire.UsageValid,
 		}
 		if i%5 == 0 {
-			u.Verifier = provinces[rand.IntN(len(provinces))]
+			u.VerifierProvince = provinces[rand.IntN(len(provinces))]
 		}
 
 		_, _ = crand.Read(u.ID[:])
@@ -91,11 +91,11 @@ func (r *Report) measureStore(ctx context.Context, o Options, dir string) error 
 	var times []time.Duration
 	for _, subject := range wanted {
 		start := cpu()
-		found, err := k.Find(ctx, wire.UseQuery{
-			Home:     home,
-			Subjects: []trust.Subject{subject},
-			Limit:    100,
-			Before:   wire.UsesUntil(trust.TimeOf(time.Now())),
+		found, err := k.Find(ctx, wire.UsageQuery{
+			HomeProvince: home,
+			Subjects:     []trust.Subject{subject},
+			Limit:        100,
+			EndPosition:  wire.UsagePositionAfter(trust.TimeOf(time.Now())),
 		})
 		times = append(times, cpu()-start)
 		if err != nil || len(found.Uses) != 1 {
