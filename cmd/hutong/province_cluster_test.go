@@ -241,12 +241,12 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 			Keys:     f.keys,
 			National: &api.NationalState{Sequence: newest.Sequence},
 			Provinces: []api.ProvinceState{{
-				Province:   "310000",
-				List:       d.Number,
-				ListDigest: d.Digest,
-				Refused:    []api.RefusedAnchor{},
-				Local:      true,
-				Log:        api.LogState{Next: nextPosition},
+				Province:        "310000",
+				TrustList:       d.Number,
+				TrustListDigest: d.Digest,
+				RefusedAnchors:  []api.RefusedAnchor{},
+				Local:           true,
+				Log:             api.LogState{NextPosition: nextPosition},
 			}},
 		}
 	case route == "GET /v1/national-list":

@@ -167,7 +167,7 @@ func TestProvinceComparesWithTheNodes(t *testing.T) {
 
 	type state = api.NodeState
 	unchanged := func(*state) {}
-	emptied := func(s *state) { s.Provinces[0].ListDigest = trust.Digest{} }
+	emptied := func(s *state) { s.Provinces[0].TrustListDigest = trust.Digest{} }
 	otherSettings := func(s *state) { s.Settings.InForce.Digest = trust.Digest{1} }
 	withPeer := func(p api.SettingsPeer) func(*state) {
 		return func(s *state) { s.Settings.Peers = []api.SettingsPeer{p} }
@@ -194,7 +194,7 @@ func TestProvinceComparesWithTheNodes(t *testing.T) {
 		{send, withPeer(api.SettingsPeer{Mirror: true}), 0, "has not reported yet"},
 		{send, withPeer(api.SettingsPeer{Mirror: true, LastContact: now}), 2, "keeps earlier access"},
 		{send, withPeer(api.SettingsPeer{Mirror: true, LastContact: now, Following: true}), 0, "next report"},
-		{send, func(s *state) { s.Provinces[0].ListDigest = trust.Digest{1} }, 1, "has digest"},
+		{send, func(s *state) { s.Provinces[0].TrustListDigest = trust.Digest{1} }, 1, "has digest"},
 		{"show", unchanged, 0, "The draft is in force"},
 		{"show", emptied, 0, "lacks the newest documents"},
 		{"try police/issuer.json", emptied, 3, "the key directory last published 1"},
@@ -219,9 +219,9 @@ func TestProvinceComparesWithTheNodes(t *testing.T) {
 				Replicated: true,
 			},
 			Provinces: []api.ProvinceState{{
-				Province:   "310000",
-				ListDigest: published.List.Digest,
-				Refused:    []api.RefusedAnchor{},
+				Province:        "310000",
+				TrustListDigest: published.List.Digest,
+				RefusedAnchors:  []api.RefusedAnchor{},
 			}},
 		}
 		test.change(&s)

@@ -247,8 +247,8 @@ func TestBehindNginx(t *testing.T) {
 			}
 		})
 
-		if _, err := over(24).Verify(ctx, verdict.Request{Credential: file}); !errors.Is(err, api.ErrStalled) {
-			t.Errorf("Verify(a photo at 24 kbit/s) = %v, want %v", err, api.ErrStalled)
+		if _, err := over(24).Verify(ctx, verdict.Request{Credential: file}); !errors.Is(err, api.ErrUploadStalled) {
+			t.Errorf("Verify(a photo at 24 kbit/s) = %v, want %v", err, api.ErrUploadStalled)
 		}
 
 		lines.Wait()
@@ -260,7 +260,7 @@ func TestBehindNginx(t *testing.T) {
 	t.Run("batch in one request", func(t *testing.T) {
 		resp := trusttest.Must(root.from(workstation).Post(
 			root.URL+"/v1/verify/batch",
-			api.LinesType,
+			api.NDJSONMediaType,
 			io.MultiReader(strings.NewReader(batch)),
 		))
 		wantValid(t, resp.Body, lines)
@@ -282,7 +282,7 @@ func TestBehindNginx(t *testing.T) {
 		for range f.Nodes() {
 			resp, err := root.from(otherWorkstation).Post(
 				root.URL+"/v1/verify/batch",
-				api.LinesType,
+				api.NDJSONMediaType,
 				bytes.NewReader(make([]byte, 17<<20)),
 			)
 			if err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK {

@@ -2,27 +2,30 @@ package api
 
 import "github.com/hutong-project/hutong/trust"
 
-// Activity is a page of the calling authority's recent changes, the newest first. It names no
-// credential.
+// Activity is a page of the calling authority's recent changes, newest first. It does not identify
+// any credential.
 type Activity struct {
 	Changes []ActivityEntry `json:"changes"`
-	// present if there may be earlier changes, even if this page is empty; pass it as before
+	// the cursor to pass as `before` to get the next page; present if there may be earlier changes,
+	// even if this page is empty
 	Next uint64 `json:"next,omitzero"`
 }
 
-// An ActivityEntry counts the events with one kind and status in one batch. For a connector, which may
-// send a batch every second, it counts those of one day in Beijing within the page.
+// An ActivityEntry counts the events of one kind and status in one batch. For a connector, which
+// may send a batch every second, it counts all such events within the page that fall on the same
+// day in Beijing time.
 type ActivityEntry struct {
-	Recorded trust.Time `json:"recorded"` // of the newest batch
-	Position uint64     `json:"position"` // of the newest batch
-	Kind     string     `json:"kind"`     // as in an event
-	Status   string     `json:"status"`   // as in an event
-	// a status of a file has one event for each time that the authority has sealed the file
+	Recorded trust.Time `json:"recorded"` // when the newest of the counted batches was recorded
+	Position uint64     `json:"position"` // the log position of the newest of the counted batches
+	Kind     string     `json:"kind"`     // the kind of the events; see Event.Kind
+	Status   string     `json:"status"`   // the status that the events state; see Event.Status
+	// the number of events; a change to a file's status has one event for each time that the
+	// authority has sealed the file
 	Events int `json:"events"`
-	// the events correct earlier events
+	// whether the events correct earlier events
 	Correction bool `json:"correction,omitzero"`
-	// a connector sent the events, rather than an officer or another program
+	// whether a connector sent the events, rather than an officer or another program
 	Connector bool `json:"connector,omitzero"`
-	// the events no longer count
+	// whether the events no longer count
 	Void bool `json:"void,omitzero"`
 }

@@ -9,37 +9,45 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// An AuthorityProfile tells how the calling authority changes statuses.
+// An AuthorityProfile describes how the calling authority changes statuses.
 type AuthorityProfile struct {
 	Province  trust.Province `json:"province"`
 	Authority string         `json:"authority"`
-	// of its last anchor; absent if the trust list has none
+	// the name in the authority's last anchor; absent if the trust list has none
 	Name string `json:"name,omitzero"`
-	// the cluster signs its events
+	// whether the cluster signs the authority's events
 	Operated bool `json:"operated"`
-	// the trust list requires approval of final and of many changes
+	// whether the trust list requires a second officer to approve final changes and bulk changes
 	SecondOfficer bool `json:"secondOfficer"`
-	// it has an anchor with that role, so its events about seals reach the licences of others
+	// whether the authority has an anchor with the seal maker role, so that its events about seals
+	// affect the licences of other authorities
 	SealMaker bool `json:"sealMaker"`
-	// number of its last batch that counts; 0: none
+	// the number of the authority's last batch that counts, or 0 if there is none
 	LastBatch uint64 `json:"lastBatch"`
-	// SM3 of each subject key in the trust list, newest first; a province that is founded anew has others
+	// the SM3 digest of each subject key in the trust list, newest first; a province that is set up
+	// again from scratch has different keys
 	SubjectKeyDigests []trust.Digest `json:"subjectKeyDigests,omitempty"`
-	// why its licences do not pass now; only in the response to GET /v1/authority
+	// why the authority's licences currently do not pass verification; only in the response to GET
+	// /v1/authority
 	Obstacle Obstacle `json:"obstacle,omitzero"`
-	// the end of its newest certificate, from the last third of its lifetime on; likewise
+	// when the authority's newest certificate expires; present once the last third of its lifetime
+	// has begun, and only in the response to GET /v1/authority
 	CertificateEnds trust.Time `json:"certificateEnds,omitzero"`
 
-	// The other fields are absent unless the trust list has its heartbeat interval.
-	// seconds that its latest heartbeat may be old; send one at least three times as often
+	// Interval is the maximum age of the authority's latest heartbeat, in seconds. Send a heartbeat
+	// at least three times per interval. Interval, Generation, AsOf, Overdue and Sources are absent
+	// unless the trust list sets a heartbeat interval for the authority.
 	Interval uint32 `json:"interval,omitzero"`
-	// for the next heartbeat; if it changes, the log may have lost changes of the authority
+	// the generation to use in the next heartbeat; if it changes, the log may have lost some of the
+	// authority's changes
 	Generation uint64 `json:"generation,omitzero"`
-	// the oldest among the latest heartbeats of its sources; absent if one has none that counts
+	// the time of the oldest of the sources' latest heartbeats; absent if any source has no
+	// heartbeat that counts
 	AsOf trust.Time `json:"asOf,omitzero"`
-	// no credential of the authority is valid until all its sources are current
+	// whether a heartbeat is overdue; if so, none of the authority's credentials is valid until all
+	// its sources are current
 	Overdue bool `json:"overdue,omitzero"`
-	// in ascending order of name
+	// the authority's sources, sorted by name
 	Sources []registry.SourceState `json:"sources,omitzero"`
 }
 
@@ -48,12 +56,13 @@ type Obstacle string
 
 // The obstacles. The first that applies is reported.
 const (
-	ObstacleProvince  Obstacle = "province"   // its province's standing is not fresh
-	ObstacleNotListed Obstacle = "not-listed" // it has no anchor that counts
-	ObstacleOverdue   Obstacle = "overdue"    // its heartbeat is overdue
+	ObstacleProvince  Obstacle = "province"   // the standing of the authority's province is not fresh
+	ObstacleNotListed Obstacle = "not-listed" // the authority has no anchor that counts
+	ObstacleOverdue   Obstacle = "overdue"    // the authority's heartbeat is overdue
 	ObstacleAnchor    Obstacle = "anchor"     // an anchor is suspended, or all are withdrawn; some licences may pass
 
-	// a granted anchor's key is stolen, its certificate revoked or held, or its CRL missing or old; likewise
+	// ObstacleCertificate means that a granted anchor's key is compromised, its certificate is
+	// revoked or on hold, or its CRL is missing or out of date. Some licences may still pass.
 	ObstacleCertificate Obstacle = "certificate"
 )
 
@@ -62,8 +71,8 @@ func (p *AuthorityProfile) HasSource(name string) bool {
 	return slices.ContainsFunc(p.Sources, func(s registry.SourceState) bool { return s.Name == name })
 }
 
-// Instance returns the highest instance that a sender of a source has named, or 0.
-func (p *AuthorityProfile) Instance(source string) uint64 {
+// HighestInstance returns the highest instance that any sender has reported for a source, or 0.
+func (p *AuthorityProfile) HighestInstance(source string) uint64 {
 	for _, s := range p.Sources {
 		if s.Name == source {
 			return s.Instance
@@ -73,9 +82,9 @@ func (p *AuthorityProfile) Instance(source string) uint64 {
 	return 0
 }
 
-// Heartbeat returns the heartbeat of a source that was read at asOf, in the generation of p. The
+// NewHeartbeat returns the heartbeat of a source that was read at asOf, in the generation of p. The
 // caller sets its Batch or its Action.
-func (p *AuthorityProfile) Heartbeat(source string, asOf time.Time) IssuerHeartbeat {
+func (p *AuthorityProfile) NewHeartbeat(source string, asOf time.Time) IssuerHeartbeat {
 	return IssuerHeartbeat{
 		Version:    HeartbeatVersion,
 		Province:   p.Province,
@@ -92,34 +101,36 @@ type IssuerHeartbeat = statuslog.Heartbeat
 // HeartbeatVersion is the Version of an IssuerHeartbeat.
 const HeartbeatVersion = statuslog.HeartbeatVersion
 
-// EnvelopeType is the media type of a signed IssuerHeartbeat.
-const EnvelopeType = "application/vnd.dsse.envelope.v1+json"
+// EnvelopeMediaType is the media type of a signed IssuerHeartbeat.
+const EnvelopeMediaType = "application/vnd.dsse.envelope.v1+json"
 
-// A StatusDraft has the events that one change of a file needs.
+// A StatusDraft contains the events needed to make one change to a file's status.
 type StatusDraft struct {
-	Events   []Event      `json:"events"`   // to send in one batch or proposal; empty if the log says this already
-	Revision trust.Digest `json:"revision"` // as in the file's history
-	// when affirming a file without an identifier: the resulting expiry date, as in an event
+	Events   []Event      `json:"events"`   // the events to send in one batch or proposal; empty if the log already reflects the change
+	Revision trust.Digest `json:"revision"` // the revision of the file's history
+	// the resulting expiry date when a file without an identifier is affirmed; see Event.Expires
 	Expires trust.Time `json:"expires,omitzero"`
 	// what the officer should know before confirming, in the language of the request
 	Warnings []string `json:"warnings,omitzero"`
 }
 
-// An EventPreview tells what one event would do if it were appended now, alone.
+// An EventPreview describes what one event would do if it were appended now, on its own.
 type EventPreview struct {
-	Fault   string        `json:"fault,omitzero"` // why it would be rejected; the other fields are then absent
+	Fault   string        `json:"fault,omitzero"` // why the event would be rejected; if this is set, the other fields are absent
 	Subject trust.Subject `json:"subject,omitzero"`
 	// the subject's status before the event, whatever its expiry date; absent if it has none
 	Previous statuslog.Status `json:"previous,omitzero"`
-	// in force afterwards; not the event's if another event prevails
+	// the status in force after the event; differs from the event's status if another event
+	// prevails
 	Status statuslog.Status `json:"status,omitzero"`
-	// the authority has already stated this status with this effective time, or this issuance
+	// whether the authority has already stated this status with this effective time, or this
+	// issuance
 	Logged bool `json:"logged,omitzero"`
-	// it must be sent as a proposal, by its kind or by the number of events
+	// whether the event must be sent as a proposal, because of its kind or the number of events
 	Approval bool `json:"approval,omitzero"`
-	// number of further events, about lower versions and other names
+	// the number of additional events that this event implies, for lower versions and other names
 	Implied int `json:"implied,omitzero"`
-	// as in a receipt
+	// see Receipt.Warnings
 	Warnings []string `json:"warnings,omitzero"`
 }
 
@@ -130,17 +141,18 @@ type Proposal struct {
 	Stage    string     `json:"stage"`
 	Proposer string     `json:"proposer"`
 	Proposed trust.Time `json:"proposed"`
-	Own      bool       `json:"own"` // the caller is the proposer
+	Own      bool       `json:"own"` // whether the caller is the proposer
 	Decider  string     `json:"decider,omitzero"`
 	Decided  trust.Time `json:"decided,omitzero"`
-	// number of events
+	// the number of events in the proposal
 	Count uint32 `json:"count"`
-	// only the first in a list of proposals, and once recorded, rejected or outdated
+	// the proposed events; only the first is included when proposals are listed, and once the
+	// proposal is recorded, rejected or outdated
 	Events []Event `json:"events"`
-	// in the status log, once recorded
+	// the position in the status log, once the proposal is recorded
 	Position *uint64 `json:"position,omitzero"`
-	// as in a receipt; only in the response to the approval of one event
+	// see Receipt.State; present only in the response to the approval of a single event
 	State *AuthorityStatus `json:"state,omitzero"`
-	// as in a receipt; only in the response to the proposer
+	// see Receipt.Warnings; present only in the response to the proposer
 	Warnings []string `json:"warnings,omitzero"`
 }

@@ -22,13 +22,13 @@ const (
 type Country struct {
 	Now      trust.Time     `json:"now"`
 	Node     string         `json:"node"`
-	Province trust.Province `json:"province"` // of the node
+	Province trust.Province `json:"province"` // the province of the responding node
 	Level    Level          `json:"level"`    // LevelUnknown, or else the highest level in Due
 	Headline Sentence       `json:"headline"`
 	Summary  Sentence       `json:"summary"`               // the line below the headline
-	National *CountryList   `json:"nationalList,omitzero"` // absent until the node has accepted one
-	Due      []Due          `json:"due"`                   // most urgent first
-	Members  []Member       `json:"members"`               // in ascending order of their codes
+	National *CountryList   `json:"nationalList,omitzero"` // the national list in force; absent until the node has accepted one
+	Due      []Due          `json:"due"`                   // the actions that are due, most urgent first
+	Members  []Member       `json:"members"`               // all members, sorted by code
 }
 
 // A CountryList describes the national list in force at the node.
@@ -37,10 +37,10 @@ type CountryList struct {
 	Digest        trust.Digest `json:"digest"`
 	Issued        trust.Time   `json:"issued"`
 	NextUpdate    trust.Time   `json:"nextUpdate"`
-	FormatVersion int          `json:"formatVersion"`  // in force
-	Contested     bool         `json:"contested"`      // the keys that signed a fork can still sign national lists
-	Forks         []uint64     `json:"forks,omitzero"` // the numbers at which it is proven to have forked
-	Roots         []RootEnd    `json:"roots"`          // earliest expiry first
+	FormatVersion int          `json:"formatVersion"`  // the format version in force
+	Contested     bool         `json:"contested"`      // whether the keys that signed a fork can still sign national lists
+	Forks         []uint64     `json:"forks,omitzero"` // the sequence numbers at which the national list is proven to have forked
+	Roots         []RootEnd    `json:"roots"`          // the national roots, earliest expiry first
 }
 
 // A RootEnd is the expiry of a national root.
@@ -49,15 +49,15 @@ type RootEnd struct {
 	Until trust.Time `json:"until"`
 }
 
-// A Due is one thing that somebody must do.
+// A Due is an action that somebody must take.
 type Due struct {
-	Kind    string           `json:"kind"` // for programs; docs/coordinate/routine.md lists the kinds
+	Kind    string           `json:"kind"` // a machine-readable code; docs/coordinate/routine.md lists the kinds
 	Level   Level            `json:"level"`
-	Members []trust.Province `json:"members,omitzero"` // those concerned
+	Members []trust.Province `json:"members,omitzero"` // the members concerned
 	Title   Sentence         `json:"title"`
 	Text    Sentence         `json:"text"`             // the consequence and the remedy
 	Who     Sentence         `json:"who"`              // who must act
-	Command string           `json:"command,omitzero"` // words in capitals are placeholders
+	Command string           `json:"command,omitzero"` // the command to run; words in capitals are placeholders
 	Since   trust.Time       `json:"since,omitzero"`
 	Until   trust.Time       `json:"until,omitzero"` // the deadline, which may have passed
 }
@@ -66,28 +66,31 @@ type Due struct {
 type Member struct {
 	Province trust.Province    `json:"province"`
 	Name     Sentence          `json:"name"`
-	Local    bool              `json:"local,omitzero"` // it is the node's own province
+	Local    bool              `json:"local,omitzero"` // whether this is the node's own province
 	Standing registry.Standing `json:"standing"`
-	// the highest of what is due for it; LevelUnknown if the node cannot judge it
+	// the highest level of the actions that are due for the member; LevelUnknown if the node cannot
+	// judge the member
 	Level Level `json:"level"`
-	// a word or two, such as "compromised"
+	// the member's state in a word or two, such as "compromised"
 	State Sentence `json:"state"`
 
-	// NationalList is the number of the list that its newest head names; 0 without a head.
+	// NationalList is the number of the national list that the member's newest head names, or 0 if
+	// there is no head.
 	NationalList uint64 `json:"nationalList"`
-	// Holds compares that list with the node's: same, older, newer, rival (same number, other
-	// content) or unknown.
+	// Holds compares the member's national list with the node's: same, older, newer, rival (same
+	// number, different content) or unknown.
 	Holds      registry.ListComparison `json:"holds"`
-	Issued     trust.Time              `json:"issued,omitzero"` // of its newest head; absent without one
-	AgeSeconds int64                   `json:"ageSeconds"`      // of that head
-	// FormatVersion is the newest version that all its nodes and mirrors that were heard from can
-	// read; 0 if unknown.
+	Issued     trust.Time              `json:"issued,omitzero"` // when the member's newest head was issued; absent if there is no head
+	AgeSeconds int64                   `json:"ageSeconds"`      // the age of the member's newest head
+	// FormatVersion is the newest format version that can be read by all of the member's nodes and
+	// mirrors that have been heard from, or 0 if unknown.
 	FormatVersion uint64 `json:"formatVersion"`
 
-	// number; 0 if the node has none, and the counts below are then unknown
+	// the number of the member's trust list; 0 if the node has none, in which case Anchors and
+	// Authorities are unknown
 	TrustList      uint64           `json:"trustList"`
 	TrustListUntil trust.Time       `json:"trustListUntil,omitzero"`
-	Anchors        int              `json:"anchors"` // that count
+	Anchors        int              `json:"anchors"` // the number of anchors that count
 	Authorities    AuthorityCounts  `json:"authorities"`
 	Evidence       []MemberEvidence `json:"evidence,omitzero"`
 }
@@ -95,13 +98,14 @@ type Member struct {
 // AuthorityCounts counts the authorities of a member that may issue. Log and None add up to Total.
 type AuthorityCounts struct {
 	Total int `json:"total"`
-	// their revocations reach the status log
+	// the number of authorities whose revocations reach the status log
 	Log int `json:"log"`
-	// verdicts miss their revocations
+	// the number of authorities whose revocations are not reflected in verdicts
 	None int `json:"none"`
-	// their heartbeat is overdue
+	// the number of authorities whose heartbeat is overdue
 	Overdue int `json:"overdue"`
-	// their last certificate, or a CA above it, expires within 30 days or has just expired
+	// the number of authorities whose last certificate, or a CA above it, expires within 30 days or
+	// has just expired
 	Ending   int        `json:"ending"`
 	FirstEnd trust.Time `json:"firstEnd,omitzero"`
 }
@@ -122,23 +126,24 @@ const MaxAuthorities = 200
 type MemberDetail struct {
 	Now    trust.Time `json:"now"`
 	Member Member     `json:"member"`
-	Due    []Due      `json:"due"` // what concerns this member, or the node itself
-	// Authorities starts at position from, counted from 0. Those with an overdue heartbeat are
-	// first, then those that end, then those without coverage.
-	Authorities []MemberAuthority `json:"authorities"`
-	Next        int               `json:"next,omitzero"` // from of the next page; absent on the last
-	Refused     []RefusedAnchor   `json:"refusedAnchors"`
+	Due    []Due      `json:"due"` // the due actions that concern this member or the node itself
+	// Authorities is a page of the member's authorities, starting at the zero-based offset `from`.
+	// Those with an overdue heartbeat come first, then those that are expiring, then those without
+	// coverage.
+	Authorities    []MemberAuthority `json:"authorities"`
+	Next           int               `json:"next,omitzero"` // the value of `from` for the next page; absent on the last page
+	RefusedAnchors []RefusedAnchor   `json:"refusedAnchors"`
 }
 
 // A MemberAuthority is one authority in a member's trust list.
 type MemberAuthority struct {
 	Authority string     `json:"authority"`
-	Name      string     `json:"name"`     // of its anchor that lasts longest
-	Anchors   int        `json:"anchors"`  // with which it may issue
-	Coverage  string     `json:"coverage"` // log or none: the worst among those anchors
-	Until     trust.Time `json:"until"`    // when the last of them expires
+	Name      string     `json:"name"`     // the name in the authority's anchor that expires last
+	Anchors   int        `json:"anchors"`  // the number of anchors under which the authority may issue
+	Coverage  string     `json:"coverage"` // the worst coverage among the authority's issuing anchors: log or none
+	Until     trust.Time `json:"until"`    // when the last of the authority's issuing anchors expires
 	Ending    bool       `json:"ending,omitzero"`
-	Interval  uint32     `json:"interval,omitzero"` // its heartbeat interval, in seconds
+	Interval  uint32     `json:"interval,omitzero"` // the authority's heartbeat interval, in seconds
 	Overdue   bool       `json:"overdue,omitzero"`
-	AsOf      trust.Time `json:"asOf,omitzero"` // time of its latest heartbeat
+	AsOf      trust.Time `json:"asOf,omitzero"` // the time of the authority's latest heartbeat
 }

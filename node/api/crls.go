@@ -8,51 +8,52 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// CRLs describes the CRLs that the own province fetches.
+// CRLs describes the CRLs that the local province fetches.
 type CRLs struct {
-	// Leader is the node that fetches. If it does not respond, Leader is absent, and so are the
-	// results of all addresses.
+	// Leader is the node that fetches the CRLs. If it does not respond, Leader is absent, and so
+	// are the results of all addresses.
 	Leader     string         `json:"leader,omitzero"`
-	Partitions []CRLPartition `json:"partitions"` // the worst first
+	Partitions []CRLPartition `json:"partitions"` // the CRL partitions, least healthy first
 }
 
-// A CRLPartition is one CRL that the trust list names, with the addresses of it and of its delta CRL.
+// A CRLPartition is one CRL that the trust list names, with its addresses and those of its delta
+// CRL.
 type CRLPartition struct {
 	Issuer     string       `json:"issuer"`  // the CA's name, for display
-	Anchors    []string     `json:"anchors"` // ids of those that it covers
+	Anchors    []string     `json:"anchors"` // the ids of the anchors that the CRL covers
 	Health     CRLHealth    `json:"health"`
-	ThisUpdate trust.Time   `json:"thisUpdate,omitzero"` // of the CRL in the log; absent if none has arrived
+	ThisUpdate trust.Time   `json:"thisUpdate,omitzero"` // the issue time of the CRL in the log; absent if no CRL has arrived
 	NextUpdate trust.Time   `json:"nextUpdate,omitzero"`
-	GraceEnds  trust.Time   `json:"graceEnds,omitzero"` // verdicts are indeterminate afterwards
+	GraceEnds  trust.Time   `json:"graceEnds,omitzero"` // the end of the grace period, after which verdicts are indeterminate
 	Addresses  []CRLAddress `json:"addresses"`
 
-	// of the last delta CRL in the log, if any
+	// the next update time of the last delta CRL in the log, if any
 	DeltaNextUpdate trust.Time `json:"deltaNextUpdate,omitzero"`
-	// addresses that the certificates or the CRL name, and the trust list does not
+	// addresses that appear in the certificates or the CRL, but not in the trust list
 	Unlisted []string `json:"unlisted,omitzero"`
 }
 
-// Gap returns what p lacks and the remedy, where the errors of its addresses do not tell it. ok is
-// false if there is no such gap.
-func (p *CRLPartition) Gap() (symptom, remedy phrase.Text, ok bool) {
-	onlyDeltas := !slices.ContainsFunc(p.Addresses, func(a CRLAddress) bool {
+// CoverageGap describes what c is missing and how to fix that, in cases that the errors of its
+// addresses do not explain. ok is false if there is no such gap.
+func (c *CRLPartition) CoverageGap() (symptom, remedy phrase.Text, ok bool) {
+	onlyDeltas := !slices.ContainsFunc(c.Addresses, func(a CRLAddress) bool {
 		return !a.Delta || a.Complete || a.Error != ""
 	})
 
 	switch {
-	case onlyDeltas && p.Health.NeedsAttention():
-		return phrase.New("the addresses of anchor %s serve only delta CRLs", p.Anchors[0]),
+	case onlyDeltas && c.Health.NeedsAttention():
+		return phrase.New("the addresses of anchor %s serve only delta CRLs", c.Anchors[0]),
 			phrase.New("Add the address of the complete CRL with `hutong province anchor change --add-crl`."), true
-	case p.Health != CRLPartial || slices.ContainsFunc(p.Addresses, func(a CRLAddress) bool { return a.Pending }):
+	case c.Health != CRLPartial || slices.ContainsFunc(c.Addresses, func(a CRLAddress) bool { return a.Pending }):
 		return symptom, remedy, false
-	case slices.ContainsFunc(p.Addresses, func(a CRLAddress) bool { return a.Error != "" }):
+	case slices.ContainsFunc(c.Addresses, func(a CRLAddress) bool { return a.Error != "" }):
 		remedy = phrase.New(
 			"Mend the address that fails, then run `hutong cluster fetch-crls`. Another address does not replace it (docs/operate/enrol.md).",
 		)
-	case len(p.Unlisted) > 0:
+	case len(c.Unlisted) > 0:
 		remedy = phrase.New(
 			"Add %s with `hutong province anchor change --add-crl`. If no node can fetch it, ask the CA for the address of its delta CRL.",
-			strings.Join(p.Unlisted, " "),
+			strings.Join(c.Unlisted, " "),
 		)
 	default:
 		remedy = phrase.New(
@@ -62,40 +63,42 @@ func (p *CRLPartition) Gap() (symptom, remedy phrase.Text, ok bool) {
 
 	return phrase.New(
 		"a delta CRL or a further distribution point of anchor %s is not read, so revocations since %s may be missing",
-		p.Anchors[0], p.ThisUpdate,
+		c.Anchors[0], c.ThisUpdate,
 	), remedy, true
 }
 
-// A CRLAddress has the results of the present leader's fetches from one address.
+// A CRLAddress contains the results of the current leader's fetches from one address.
 type CRLAddress struct {
 	Address     string     `json:"address"`
 	LastSuccess trust.Time `json:"lastSuccess,omitzero"`
 	LastAttempt trust.Time `json:"lastAttempt,omitzero"`
 	Error       string     `json:"error,omitzero"`    // why the last attempt failed
-	Pending     bool       `json:"pending,omitzero"`  // not tried yet, or not since an operator asked
-	Complete    bool       `json:"complete,omitzero"` // the last attempt brought a complete CRL
-	Delta       bool       `json:"delta,omitzero"`    // the last attempt brought a delta CRL
+	Pending     bool       `json:"pending,omitzero"`  // true if the address has not been tried yet, or not since an operator requested a fetch
+	Complete    bool       `json:"complete,omitzero"` // whether the last attempt returned a complete CRL
+	Delta       bool       `json:"delta,omitzero"`    // whether the last attempt returned a delta CRL
 }
 
-// A CRLHealth says what a partition means for verdicts.
+// A CRLHealth says what the state of a CRL partition means for verdicts.
 type CRLHealth string
 
-// The standings of a CRL partition.
+// The values of CRLHealth.
 const (
 	// no CRL has ever arrived; verdicts are indeterminate
 	CRLNotLoaded CRLHealth = "not-loaded"
-	// verdicts are indeterminate
+	// the grace period is over; verdicts are indeterminate
 	CRLPastGrace CRLHealth = "past-grace"
 	// overdue; verdicts pass with a warning
 	CRLStale CRLHealth = "stale"
-	// a delta CRL or a further distribution point is not read; verdicts pass with a warning
+	// a delta CRL or an additional distribution point is not being read; verdicts pass with a
+	// warning
 	CRLPartial CRLHealth = "partial"
-	// not overdue yet, but no address of the complete CRL works, or none of its delta CRL
+	// not overdue yet, but all addresses of the complete CRL, or all addresses of its delta CRL,
+	// are failing
 	CRLFailing CRLHealth = "failing"
-	// for its first fetch; verdicts are indeterminate
+	// waiting for the first fetch; verdicts are indeterminate
 	CRLWaiting  CRLHealth = "waiting"
 	CRLFresh    CRLHealth = "fresh"
-	CRLUnneeded CRLHealth = "unneeded" // its certificates had expired when it was due
+	CRLUnneeded CRLHealth = "unneeded" // the certificates had already expired when the CRL was due
 )
 
 // CRLHealthValues lists all values, the worst first.
@@ -104,6 +107,6 @@ var CRLHealthValues = []CRLHealth{
 }
 
 // NeedsAttention reports whether an operator must act.
-func (s CRLHealth) NeedsAttention() bool {
-	return s == CRLNotLoaded || s == CRLPastGrace || s == CRLStale || s == CRLPartial || s == CRLFailing
+func (c CRLHealth) NeedsAttention() bool {
+	return c == CRLNotLoaded || c == CRLPastGrace || c == CRLStale || c == CRLPartial || c == CRLFailing
 }

@@ -4,7 +4,7 @@
 //
 // The server uses these same types, so they cannot drift from what it accepts. Encode and decode
 // them with package strictjson: Unmarshal refuses the requests that a node would refuse, and
-// UnmarshalResponse ignores what a later node adds to a response. The request and the response of a
+// UnmarshalResponse ignores what a newer node adds to a response. The request and the response of a
 // verification are in package verdict.
 //
 // The package is provisional: its Go declarations may change in a minor release, even where the

@@ -2,13 +2,13 @@ package api
 
 import "github.com/hutong-project/hutong/trust"
 
-// NationalDrafts are the national lists that wait for signatures at one node: the response of GET
-// and POST /v1/national-drafts. No token is needed. GET /v1/national-drafts/{digest} returns the
-// envelope of one.
-// A signer believes only the envelope (docs/formats/national-drafts.md).
+// NationalDrafts are the national lists that are waiting for signatures at one node. This is the
+// response to GET and POST /v1/national-drafts, which need no token. GET
+// /v1/national-drafts/{digest} returns the envelope of one draft. A signer trusts only the envelope
+// (docs/formats/national-drafts.md).
 type NationalDrafts struct {
 	InForce uint64          `json:"inForce"` // number of this node's national list; 0 if it has none
-	Drafts  []NationalDraft `json:"drafts"`  // by number; of one number, emergencies first
+	Drafts  []NationalDraft `json:"drafts"`  // the drafts, sorted by number; among drafts with the same number, emergencies come first
 }
 
 // A NationalDraft is a national list that at least one of the coordinator's keys has signed, and
@@ -18,10 +18,10 @@ type NationalDraft struct {
 	Digest    trust.Digest  `json:"digest"`
 	Previous  trust.Digest  `json:"previous"`
 	Issued    trust.Time    `json:"issued"`
-	Emergency bool          `json:"emergency"` // it only suspends members or marks them as compromised
-	Changes   []Sentence    `json:"changes"`   // since Previous, besides the number and dates
+	Emergency bool          `json:"emergency"` // whether the draft only suspends members or marks them as compromised
+	Changes   []Sentence    `json:"changes"`   // the changes since Previous, apart from the number and dates
 	Warnings  []Sentence    `json:"warnings"`
-	Signed    []trust.KeyID `json:"signed"`   // the coordinator's keys, old and new, that have signed it
-	Unsigned  []trust.KeyID `json:"unsigned"` // the others
-	Missing   int           `json:"missing"`  // least number of further signatures
+	Signed    []trust.KeyID `json:"signed"`   // the coordinator's keys, old and new, that have signed the draft
+	Unsigned  []trust.KeyID `json:"unsigned"` // the coordinator's keys that have not signed the draft
+	Missing   int           `json:"missing"`  // the minimum number of additional signatures needed
 }

@@ -54,7 +54,7 @@ func ExampleSigner_Sign() {
 		log.Fatal(err)
 	}
 
-	covered, _, _ := strings.Cut(r.Header.Get(api.InputHeader), ";")
+	covered, _, _ := strings.Cut(r.Header.Get(api.SignatureInputHeader), ";")
 	fmt.Println(covered)
 	// Output: hutong=("@method" "@path" "@query" "content-digest")
 }

@@ -8,10 +8,10 @@ import (
 // A FederationState reports the exchange with every province of the national list. Only operators
 // see the fields about peers.
 type FederationState struct {
-	Province trust.Province `json:"province"`
-	Reads    int            `json:"formatVersion"` // newest format version that this node supports
-	National *NationalState `json:"nationalList,omitzero"`
-	// the keys that signed a fork can still sign national lists
+	Province      trust.Province `json:"province"`
+	FormatVersion int            `json:"formatVersion"` // newest format version that this node supports
+	National      *NationalState `json:"nationalList,omitzero"`
+	// whether the keys that signed a fork can still sign national lists
 	Contested bool `json:"contested"`
 	// the numbers at which the national list is proven to have forked
 	Forks     []uint64             `json:"forks,omitzero"`
@@ -22,10 +22,10 @@ type FederationState struct {
 type FederationProvince struct {
 	Province   trust.Province    `json:"province"`
 	NameZH     string            `json:"nameZh"`
-	Local      bool              `json:"local"`  // this cluster signs its heads
-	Status     string            `json:"status"` // status in the national list
+	Local      bool              `json:"local"`  // whether this cluster signs the province's heads
+	Status     string            `json:"status"` // the province's status in the national list
 	Standing   registry.Standing `json:"standing"`
-	Oldest     string            `json:"oldest,omitzero"` // the part of its data that is no longer fresh
+	Oldest     string            `json:"oldest,omitzero"` // the part of the province's data that is no longer fresh
 	Epoch      uint64            `json:"epoch"`
 	Sequence   uint64            `json:"sequence"` // sequence of the accepted head; 0 if none
 	AgeSeconds int64             `json:"ageSeconds"`
@@ -35,23 +35,23 @@ type FederationProvince struct {
 	LogLag       uint64   `json:"logLag"`
 	Log          LogState `json:"log"`
 	Equivocation string   `json:"equivocation,omitzero"`
-	// this cluster's log differs from the one that the national list names
+	// whether this cluster's log differs from the one that the national list names
 	Diverged bool `json:"diverged"`
 	// entries of an earlier trust list that the current one omits
 	Shrunk string `json:"shrunk,omitzero"`
 	// rejected anchors
-	Refused []RefusedAnchor `json:"refusedAnchors"`
+	RefusedAnchors []RefusedAnchor `json:"refusedAnchors"`
 	// anchors whose certificates expire within 30 days or have expired
-	Ending []EndingAnchor `json:"endingAnchors"`
+	EndingAnchors []EndingAnchor `json:"endingAnchors"`
 	// number of anchors whose status changes no log records
 	NotCovered int `json:"notCovered"`
-	// rejections of its data since this node started, by reason
+	// how often the province's data has been rejected since this node started, by reason
 	Refusals    map[string]uint64 `json:"refusals,omitzero"`
 	LastError   string            `json:"lastError,omitzero"`
 	LastErrorAt trust.Time        `json:"lastErrorAt,omitzero"`
 
-	// NationalList is the number of the national list that its head names, or 0. Holds compares
-	// that list with this node's.
+	// NationalList is the number of the national list that the province's head names, or 0. Holds
+	// compares that list with this node's.
 	NationalList uint64                  `json:"nationalList"`
 	Holds        registry.ListComparison `json:"holds"`
 
@@ -68,8 +68,8 @@ type FederationProvince struct {
 
 // A CatchUp is the progress of fetching the leaves that a province's head pins.
 type CatchUp struct {
-	Have            uint64   `json:"have"` // leaves accepted or staged
-	Of              uint64   `json:"of"`   // leaves that the head pins
+	Have            uint64   `json:"have"` // the number of leaves accepted or staged so far
+	Of              uint64   `json:"of"`   // the number of leaves that the head pins
 	LeavesPerSecond uint64   `json:"leavesPerSecond"`
 	Sources         []string `json:"sources"` // ids of the peers that supplied leaves
 }
@@ -77,7 +77,7 @@ type CatchUp struct {
 // An EndingAnchor is a granted anchor with a certificate in its path that expires soon.
 type EndingAnchor struct {
 	ID       string     `json:"id"`
-	NotAfter trust.Time `json:"notAfter"` // earliest expiry in its path
+	NotAfter trust.Time `json:"notAfter"` // the earliest expiry in the anchor's certificate path
 }
 
 // A PeerState reports the connection to one peer.

@@ -14,47 +14,48 @@ const MaxFeedWait = 30 * time.Second
 // A Page is a consecutive part of one province's changes.
 type Page struct {
 	Province trust.Province `json:"province"`
-	// unless it is fresh, the node may lack changes
+	// the standing of the province's data; unless it is fresh, the node may be missing changes
 	Standing registry.Standing `json:"standing"`
-	// authorities whose heartbeat is overdue; the log may lack their changes
+	// authorities whose heartbeat is overdue; the log may be missing their changes
 	Overdue []string `json:"overdue,omitzero"`
 	// if present, discard all rows of the province first; the page restarts the log
 	Reset   Reset    `json:"reset,omitzero"`
 	Changes []Change `json:"changes"`
 	Next    string   `json:"next"` // the cursor for the next request; store it together with the changes
-	More    bool     `json:"more"` // the node already has a further page
+	More    bool     `json:"more"` // whether the node already has another page
 }
 
-// A Change is one event and the state that results from it. Province, authority, kind and subject
-// are the key of a table's row.
+// A Change is one event and the state that results from it. Together, Province, Authority, Kind and
+// Subject form the key of a table row.
 type Change struct {
 	Province  trust.Province `json:"province"`
-	Position  uint64         `json:"position"` // of the batch in the log
-	Index     uint32         `json:"index"`    // of the event in the batch
+	Position  uint64         `json:"position"` // the position of the batch in the log
+	Index     uint32         `json:"index"`    // the index of the event in the batch
 	Authority string         `json:"authority"`
 	Kind      string         `json:"kind"`
 	Subject   trust.Subject  `json:"subject"`
-	// as the authority stated it; an earlier event may prevail
+	// the status as the authority stated it; an earlier event may prevail
 	Event statuslog.Status `json:"event"`
-	// the event no longer counts, and Status is in doubt, or InDoubtAfter or LinkInDoubt is set
+	// whether the event no longer counts; if so, either Status is in doubt, or InDoubtAfter or
+	// LinkInDoubt is set
 	Void             bool             `json:"void,omitzero"`
 	Reason           string           `json:"reason,omitzero"`
 	SourceStatusCode string           `json:"sourceStatusCode,omitzero"`
 	Effective        trust.Time       `json:"effective"`
 	Recorded         trust.Time       `json:"recorded"`
-	Status           statuslog.Status `json:"status,omitzero"` // in force after this event; absent means unknown
+	Status           statuslog.Status `json:"status,omitzero"` // the status in force after this event; absent if unknown
 	Since            trust.Time       `json:"since,omitzero"`
 	Expires          trust.Time       `json:"expires,omitzero"`
 	Successor        *Replacement     `json:"successor,omitzero"`
-	// of an affirmation, or of the credential that one names: the file also has the status of this
-	// credential
+	// the linked licence, for an affirmation or for the credential that an affirmation names; the
+	// file also has the status of this credential
 	Licence *trust.Subject `json:"licence,omitzero"`
 
-	// InDoubtAfter is an end that no longer counts. After it the status is in doubt. Until then a
-	// row without a status is like no row.
+	// InDoubtAfter is an expiry date that no longer counts. After that date the status is in doubt.
+	// Until then, a row without a status is equivalent to no row.
 	InDoubtAfter trust.Time `json:"inDoubtAfter,omitzero"`
-	// LinkInDoubt says that an affirmation with another licence no longer counts. The file is in
-	// doubt, if it would be valid.
+	// LinkInDoubt is true if an affirmation that named a different licence no longer counts. If the
+	// file would otherwise be valid, it is in doubt.
 	LinkInDoubt bool `json:"linkInDoubt,omitzero"`
 }
 
@@ -73,8 +74,9 @@ const (
 	ResetStart Reset = "start"
 	// an epoch may start from a shorter log
 	ResetEpoch Reset = "new-epoch"
-	// further events may have subjects that the reader cannot derive yet
+	// subsequent events may have subjects that the reader cannot derive yet
 	ResetSubjectKey Reset = "new-subject-key"
-	// the last batch read is gone, other batches count now, or other events are truncated
+	// the last batch that was read is gone, or the set of batches that count or of truncated events
+	// has changed
 	ResetRewritten Reset = "rewritten"
 )

@@ -6,14 +6,14 @@ import "github.com/hutong-project/hutong/trust"
 // what looks wrong. It needs no token. The parameter province=CODE selects one member.
 type CountryChanges struct {
 	Summary Sentence `json:"summary"`
-	// Warnings are those of the last seven days, the worst kind first. With a province, they are
-	// all that the node keeps of it.
+	// Warnings lists the warnings of the last seven days, most serious kind first. If a province is
+	// selected, it lists all the warnings that the node keeps for that province.
 	Warnings []ChangeWarning `json:"warnings"`
-	// History is newest first. Without a province, it has the last few entries of each member, and
-	// the first few rows of each.
+	// History lists the entries, newest first. If no province is selected, it contains only the
+	// last few entries of each member and the first few rows of each entry.
 	History []HistoryEntry `json:"history"`
-	// Dropped is the number of older entries that the node no longer keeps. It is absent without a
-	// province.
+	// Dropped is the number of older entries that the node no longer keeps. It is absent if no
+	// province is selected.
 	Dropped uint64 `json:"dropped,omitzero"`
 	// Behind names the members whose newest lists or leaves the node has not examined yet. Their
 	// warnings may be incomplete.
@@ -37,59 +37,63 @@ const (
 	WarnUnexamined WarningKind = "unexamined"
 )
 
-// A ChangeWarning is one thing that looks wrong. It changes no verdict.
+// A ChangeWarning describes a change that looks wrong. It does not affect any verdict.
 type ChangeWarning struct {
 	Province trust.Province `json:"province"`
-	Name     Sentence       `json:"name"` // of the member
+	Name     Sentence       `json:"name"` // the member's name
 	Kind     WarningKind    `json:"kind"`
-	// when this node noticed it
+	// when this node noticed the change
 	Time trust.Time `json:"time"`
-	// version of the trust list that brought it; absent for revocations
+	// the version of the trust list that introduced the change; absent for revocations
 	List uint64 `json:"list,omitzero"`
-	// without the member's name
+	// the text of the warning, without the member's name
 	Text Sentence `json:"text"`
-	// further warnings of this kind that are only counted
+	// the number of additional warnings of this kind that are not listed
 	More int `json:"more,omitzero"`
-	// it is less than seven days old
+	// whether the warning is less than seven days old
 	Recent bool `json:"recent,omitzero"`
-	// absent for revocations, and for the first list of an epoch
+	// the last head before the change; absent for revocations and for the first trust list of an
+	// epoch
 	Before *RollbackPoint `json:"before,omitzero"`
 }
 
 // A HistoryEntry is one trust list of a member, compared with the one that this cluster had before.
 type HistoryEntry struct {
 	Province trust.Province `json:"province"`
-	Name     Sentence       `json:"name"` // of the member
+	Name     Sentence       `json:"name"` // the member's name
 	Epoch    uint64         `json:"epoch"`
-	List     uint64         `json:"list"` // its version
+	List     uint64         `json:"list"` // the version of the trust list
 	Digest   trust.Digest   `json:"digest"`
-	// of the first head with it that this cluster had
+	// the time of the first head with this trust list that this cluster received
 	Time trust.Time `json:"time"`
-	// without the member's name; also says whether versions were skipped
+	// a title without the member's name, which also says whether versions were skipped
 	Title Sentence `json:"title"`
-	// versions before it that this cluster never had; their changes are in this entry
+	// the number of preceding versions that this cluster never received; their changes are included
+	// in this entry
 	Skipped uint64 `json:"skipped,omitzero"`
-	// how many it caused
+	// the number of warnings that this trust list caused
 	Warnings int `json:"warnings,omitzero"`
-	// the changes by authority, those with dangerous ones first; empty if only the dates change
+	// the changes grouped by authority, starting with the authorities that have dangerous changes;
+	// empty if only the dates changed
 	Rows []ChangeRow `json:"rows"`
-	// absent if the rows have every change
+	// counts of the changes left out of Rows; absent if none was left out
 	Omitted OmittedChanges `json:"omitted,omitzero"`
-	// as in ChangeWarning
+	// see ChangeWarning.Before
 	Before *RollbackPoint `json:"before,omitzero"`
 }
 
 // A ChangeRow is what a trust list changes for one authority, or for the whole province.
 type ChangeRow struct {
-	// its code; absent for the whole province
+	// the authority's code; absent if the row is about the whole province
 	Authority string `json:"authority,omitzero"`
-	// as the member lists it
+	// the authority's name, as the member lists it
 	Name string `json:"name,omitzero"`
-	// names of the credential types of its anchors; a code if the national catalogue had no name
+	// the names of the credential types of the authority's anchors; a type's code is used if the
+	// national catalogue had no name for it
 	Types []Sentence `json:"types,omitzero"`
-	// further types that are only counted
+	// the number of additional types that are not listed
 	MoreTypes int `json:"moreTypes,omitzero"`
-	// the dangerous ones first
+	// the changes, dangerous ones first
 	Changes []ListChange `json:"changes,omitzero"`
 	// digests, keys, addresses and the terms of new anchors; none is dangerous
 	Details []ListChange `json:"details,omitzero"`
@@ -97,14 +101,14 @@ type ChangeRow struct {
 
 // A ListChange is one difference between two trust lists.
 type ListChange struct {
-	// its id; absent for the whole province
+	// the anchor's id; absent if the change concerns the whole province
 	Anchor string   `json:"anchor,omitzero"`
 	Text   Sentence `json:"text"`
-	// why it is dangerous; absent if it is not
+	// why the change is dangerous; absent if it is not
 	Danger *Sentence `json:"danger,omitzero"`
 }
 
-// OmittedChanges counts the changes of a trust list for which a response has no room.
+// OmittedChanges counts the changes of a trust list that do not fit in the response.
 type OmittedChanges struct {
 	Dangerous int `json:"dangerous"`
 	Routine   int `json:"routine"`

@@ -5,10 +5,10 @@ import "github.com/hutong-project/hutong/trust"
 // A ClusterNode is one member of the cluster, as the responding node sees it.
 type ClusterNode struct {
 	ID        string `json:"id"`
-	Address   string `json:"address"` // host:port of its Raft traffic
+	Address   string `json:"address"` // the host:port for the member's Raft traffic
 	Voter     bool   `json:"voter"`
 	Leader    bool   `json:"leader"`
-	Reachable bool   `json:"reachable"` // the member reported its applied index
+	Reachable bool   `json:"reachable"` // whether the member reported its applied index
 	Applied   uint64 `json:"applied"`
 	// ReadOnly marks a permanent non-voter.
 	ReadOnly bool `json:"readOnly"`
@@ -19,9 +19,9 @@ type ClusterNode struct {
 
 // The values of ClusterNode.Health.
 const (
-	HealthGood    = "healthy"
-	HealthBad     = "unhealthy"
-	HealthUnknown = "unknown"
+	NodeHealthy       = "healthy"
+	NodeUnhealthy     = "unhealthy"
+	NodeHealthUnknown = "unknown"
 )
 
 // A Cluster lists the members of a cluster.
@@ -31,7 +31,7 @@ type Cluster struct {
 
 // A TokenRequest requests a join token.
 type TokenRequest struct {
-	Seconds int64 `json:"seconds"` // lifetime: 1 to 86,400
+	Seconds int64 `json:"seconds"` // the token's lifetime in seconds, from 1 to 86,400
 }
 
 // A JoinToken lets one node join. The cluster keeps only its digest.
@@ -50,12 +50,12 @@ type Join struct {
 
 // A MemberChange is a request to change one member.
 type MemberChange struct {
-	ID    string `json:"id"`             // for transfer-leader, empty selects the most up-to-date node
+	ID    string `json:"id"`             // the member's id; for transfer-leader, an empty id selects the most up-to-date node
 	Force bool   `json:"force,omitzero"` // proceed even if the node is behind or no majority would remain reachable
 
-	// for remove: proceed even if only the node has some records of use
+	// for remove: proceed even if the node has the only copy of some usage records
 	LoseRecords bool `json:"loseRecords,omitzero"`
-	// for move: the new host:port of its Raft traffic
+	// for move: the new host:port for the member's Raft traffic
 	Address string `json:"address,omitzero"`
 }
 
@@ -64,7 +64,7 @@ type LossAcknowledgement struct {
 	Finished trust.Time `json:"finished"`
 }
 
-// A GiveUp is a request to finish the current recovery without an answer of a province.
+// A GiveUp is a request to finish the current recovery without a response from a province.
 type GiveUp struct {
 	Province trust.Province `json:"province"`
 }

@@ -9,15 +9,15 @@ import (
 
 // The problem codes of a request that a mirror should have passed to a home node.
 const (
-	HomeUnreachable = "home-unreachable" // nothing was sent, so the request may go to another address
-	HomeUnanswered  = "home-unanswered"  // the request may have taken effect, and a live code may be spent
+	CodeHomeUnreachable = "home-unreachable" // nothing was sent, so the request may go to another address
+	CodeHomeUnanswered  = "home-unanswered"  // the request may have taken effect, and a live code may be spent
 )
 
-// HasCredential reports whether r claims a token, a signature, a session or a certificate. It
-// checks none.
-func HasCredential(r *http.Request) bool {
+// HasAuthHeaders reports whether r claims a token, a signature, a session or a certificate. It does
+// not verify any of them.
+func HasAuthHeaders(r *http.Request) bool {
 	return r.Header.Get("Authorization") != "" ||
-		Signed(r) ||
+		HasSignature(r) ||
 		r.Header.Get(SessionHeader) != "" ||
 		r.Header.Get(LoginHeader) != ""
 }
@@ -25,12 +25,12 @@ func HasCredential(r *http.Request) bool {
 // A MirrorReport is what a mirror regularly tells a home node. The node computes the lag, so the
 // mirror's clock does not matter.
 type MirrorReport struct {
-	Release        string        `json:"release"`       // of the mirror's program, such as 1.0.0; at most 64 bytes
-	FormatVersion  uint64        `json:"formatVersion"` // the newest that the mirror reads, from 1
+	Release        string        `json:"release"`       // the release that the mirror runs, such as 1.0.0; at most 64 bytes
+	FormatVersion  uint64        `json:"formatVersion"` // the newest format version that the mirror can read; at least 1
 	Heads          []MirrorHead  `json:"heads"`
-	NationalList   uint64        `json:"nationalList,omitzero"` // number of the list in force
-	WaitingSeconds int64         `json:"waitingSeconds"`        // age of the oldest undelivered record of use
-	RecordsLost    uint64        `json:"recordsLost"`           // since the mirror started
+	NationalList   uint64        `json:"nationalList,omitzero"` // the number of the national list in force
+	WaitingSeconds int64         `json:"waitingSeconds"`        // the age of the oldest undelivered usage record
+	RecordsLost    uint64        `json:"recordsLost"`           // the number of usage records lost since the mirror started
 	Settings       SettingsStamp `json:"settings,omitzero"`
 }
 
@@ -40,19 +40,19 @@ type MirrorHead struct {
 	Epoch    uint64         `json:"epoch"`
 	Sequence uint64         `json:"sequence"`
 	Issued   trust.Time     `json:"issued"`
-	Leaves   uint64         `json:"leaves"` // size of the log that it pins
+	Leaves   uint64         `json:"leaves"` // the size of the log that the head pins
 }
 
-// A MirrorGrant answers a MirrorReport or a MirrorCopy.
+// A MirrorGrant is the response to a MirrorReport or a MirrorCopy.
 type MirrorGrant struct {
-	SubjectKeys bool          `json:"subjectKeys"`        // if false, the mirror deletes those that it holds
+	SubjectKeys bool          `json:"subjectKeys"`        // whether the mirror may hold subject keys; if false, it deletes the keys that it has
 	Recovered   *Recovered    `json:"recovered,omitzero"` // present while the cluster is recovering
-	Settings    SettingsStamp `json:"settings,omitzero"`  // of the node; the mirror fetches them if it has others
+	Settings    SettingsStamp `json:"settings,omitzero"`  // identifies the node's province settings; the mirror fetches them if its own differ
 }
 
-// StoredUses answers a mirror's records of use.
+// StoredUses is the response to a mirror's delivery of usage records.
 type StoredUses struct {
-	Kept int `json:"kept"` // stored durably; the others must not be sent again
+	Kept int `json:"kept"` // the number of records stored durably; the others must not be sent again
 }
 
 // A MirrorHealth says whether a mirror keeps up.
@@ -61,7 +61,7 @@ type MirrorHealth string
 // The values of MirrorHealth.
 const (
 	MirrorCurrent       MirrorHealth = "current"
-	MirrorBehind        MirrorHealth = "behind" // it lags by over a minute, or lacks a province
+	MirrorBehind        MirrorHealth = "behind" // it lags by over a minute, or is missing a province
 	MirrorSilent        MirrorHealth = "silent" // it has not reported for over a minute
 	MirrorNeverReported MirrorHealth = "never-reported"
 )
@@ -72,17 +72,17 @@ type AdmittedMirror struct {
 	Name           string       `json:"name"`
 	Region         string       `json:"region"`
 	Health         MirrorHealth `json:"health"`
-	LastContact    trust.Time   `json:"lastContact,omitzero"` // absent if no node has had a report
-	Release        string       `json:"release,omitzero"`     // see MirrorReport
+	LastContact    trust.Time   `json:"lastContact,omitzero"` // when the mirror last reported; absent if no node has received a report
+	Release        string       `json:"release,omitzero"`     // see MirrorReport.Release
 	FormatVersion  uint64       `json:"formatVersion,omitzero"`
-	LagSeconds     int64        `json:"lagSeconds"`     // behind the node, in the province where it lags most
-	Lacking        int          `json:"lacking"`        // number of provinces of which it has no head
-	WaitingSeconds int64        `json:"waitingSeconds"` // see MirrorReport
+	LagSeconds     int64        `json:"lagSeconds"`     // how far the mirror is behind the node, for the province in which it lags most
+	Lacking        int          `json:"lacking"`        // the number of provinces for which the mirror has no head
+	WaitingSeconds int64        `json:"waitingSeconds"` // see MirrorReport.WaitingSeconds
 	RecordsLost    uint64       `json:"recordsLost"`
 }
 
-// maxWaiting is how long records of use may wait at a mirror that reports, in seconds.
-const maxWaiting = 3600
+// maxWaitingSeconds is how long usage records may wait at a mirror that is still reporting.
+const maxWaitingSeconds = 3600
 
 // Problem describes what is wrong with the mirror, for operators. It returns "" if nothing is.
 func (m AdmittedMirror) Problem() string {
@@ -95,7 +95,7 @@ func (m AdmittedMirror) Problem() string {
 		return fmt.Sprintf("mirror %s has no data of %d provinces", m.Name, m.Lacking)
 	case m.Health == MirrorBehind:
 		return fmt.Sprintf("mirror %s lags by %d seconds", m.Name, m.LagSeconds)
-	case m.WaitingSeconds > maxWaiting:
+	case m.WaitingSeconds > maxWaitingSeconds:
 		return fmt.Sprintf("records of use have waited at mirror %s for %d seconds", m.Name, m.WaitingSeconds)
 	case m.RecordsLost > 0:
 		return fmt.Sprintf("mirror %s has lost %d records of use since it started", m.Name, m.RecordsLost)

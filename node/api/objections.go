@@ -21,7 +21,7 @@ const (
 type Complaint struct {
 	Identifier string       `json:"identifier"`        // GB/T 36904
 	Item       string       `json:"item"`              // the name of the faulty item, such as certificateHolderName
-	Ground     string       `json:"ground"`            // one line
+	Ground     string       `json:"ground"`            // the grounds for the objection, in one line
 	Evidence   trust.Digest `json:"evidence,omitzero"` // SM3 of a file that the filer keeps
 }
 
@@ -29,8 +29,8 @@ type Complaint struct {
 type Decision struct {
 	State     ObjectionState `json:"state"`
 	Note      string         `json:"note,omitzero"`      // for the filer; required for refused, upheld and unsettled
-	Successor string         `json:"successor,omitzero"` // the new identifier; required for corrected
-	Supersede bool           `json:"supersede,omitzero"` // with corrected: the cluster logs the final status superseded
+	Successor string         `json:"successor,omitzero"` // the new identifier; required if State is corrected
+	Supersede bool           `json:"supersede,omitzero"` // if State is corrected, makes the cluster log the final status superseded
 }
 
 // An ObjectionStep is an entry in the history of an objection.
@@ -55,11 +55,11 @@ type Objection struct {
 	Steps   []ObjectionStep `json:"steps"`
 	Due     trust.Time      `json:"due,omitzero"` // the last second for the next step
 	Overdue bool            `json:"overdue"`
-	// Due counts holidays as working days, because the calendar lacks that year
+	// true if Due counts holidays as working days, because the calendar does not cover that year
 	HolidaysUnknown bool `json:"holidaysUnknown,omitzero"`
 	// why the last exchange with the home province failed
 	Reason string `json:"reason,omitzero"`
-	// at home: the status log has yet to follow the state
+	// in the home province, true if the status log does not yet reflect the state
 	FlagPending bool `json:"flagPending,omitzero"`
 	// the states that the caller may choose
 	Next []ObjectionState `json:"next"`
@@ -68,6 +68,6 @@ type Objection struct {
 // An ObjectionPage is a part of a caller's objections, newest first.
 type ObjectionPage struct {
 	Objections []Objection  `json:"objections"`
-	Next       trust.Digest `json:"next,omitzero"`       // pass it as before for the next page
-	Unreadable int          `json:"unreadable,omitzero"` // omitted from this page because the node lacks their key
+	Next       trust.Digest `json:"next,omitzero"`       // the cursor to pass as `before` to get the next page
+	Unreadable int          `json:"unreadable,omitzero"` // the number of objections omitted from this page because the node does not have their key
 }

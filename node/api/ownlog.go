@@ -12,38 +12,39 @@ import (
 type OwnBatches struct {
 	Province  trust.Province    `json:"province"`
 	Standing  registry.Standing `json:"standing"`
-	Overdue   bool              `json:"overdue,omitzero"` // the authority's heartbeat is overdue
-	TrustList trust.Digest      `json:"trustList"`        // the list under which the batches count
+	Overdue   bool              `json:"overdue,omitzero"` // whether the authority's heartbeat is overdue
+	TrustList trust.Digest      `json:"trustList"`        // the digest of the trust list under which the batches count
 	Reset     Reset             `json:"reset,omitzero"`   // if present, discard all earlier pages first
 	Batches   []OwnBatch        `json:"batches"`
 	Next      string            `json:"next"` // the cursor for the next request
-	More      bool              `json:"more"` // the node already has a further page
+	More      bool              `json:"more"` // whether the node already has another page
 }
 
 // An OwnBatch is one leaf of the status log.
 type OwnBatch struct {
 	Position uint64     `json:"position"`
 	Recorded trust.Time `json:"recorded"`
-	Void     bool       `json:"void,omitzero"` // it no longer counts, and its adverse events, ends and links are void
-	Signed   []byte     `json:"signed"`        // see docs/spec.md
+	Void     bool       `json:"void,omitzero"` // whether the batch no longer counts; if so, its adverse events, expiry dates and links are void
+	Signed   []byte     `json:"signed"`        // the signed batch; see docs/spec.md
 }
 
-// Entries parses the batch and returns the entries that take part in a fold. It verifies no signature.
+// Entries parses the batch and returns the entries that take part in a fold. It does not verify the
+// signature.
 func (b *OwnBatch) Entries() ([]statuslog.Entry, error) {
 	batch, err := statuslog.ReadBatch(b.Signed)
 	if err != nil {
 		return nil, err
 	}
 
-	all := batch.Entries(b.Position, b.Recorded)
-	kept := all[:0]
-	for _, e := range all {
+	allEntries := batch.Entries(b.Position, b.Recorded)
+	foldEntries := allEntries[:0]
+	for _, e := range allEntries {
 		if e.Void = b.Void; !e.Void || e.CanBeVoid() {
-			kept = append(kept, e)
+			foldEntries = append(foldEntries, e)
 		}
 	}
 
-	return kept, nil
+	return foldEntries, nil
 }
 
 // SubjectKeys lists the subject keys of this province.
@@ -54,32 +55,32 @@ type SubjectKeys struct {
 
 // A SubjectKey derives subjects from identifiers.
 type SubjectKey struct {
-	Digest trust.Digest `json:"digest"` // its SM3, as the trust list names it
-	Key    string       `json:"key"`    // 64 hexadecimal digits: a secret
+	Digest trust.Digest `json:"digest"` // the key's SM3 digest, as it appears in the trust list
+	Key    string       `json:"key"`    // the secret key, as 64 hexadecimal digits
 }
 
-// EventOf returns an event of a log in the form of a request.
-func EventOf(e *statuslog.Event) Event {
+// EventFromLog converts an event of a status log to the form used in requests.
+func EventFromLog(event *statuslog.Event) Event {
 	out := Event{
-		Kind:             e.Kind.String(),
-		Subject:          &e.Subject,
-		Status:           e.Status.String(),
-		Reason:           e.Reason,
-		SourceStatusCode: e.SourceStatusCode,
-		Expires:          e.Expires,
-		Successor:        (*Link)(e.Successor),
-		Licence:          e.Licence,
+		Kind:             event.Kind.String(),
+		Subject:          &event.Subject,
+		Status:           event.Status.String(),
+		Reason:           event.Reason,
+		SourceStatusCode: event.SourceStatusCode,
+		Expires:          event.Expires,
+		Successor:        (*Link)(event.Successor),
+		Licence:          event.Licence,
 	}
-	if !e.Effective.IsZero() {
-		out.Effective = &e.Effective
+	if !event.Effective.IsZero() {
+		out.Effective = &event.Effective
 	}
 
-	if e.Kind == statuslog.KindAffirmation && e.Expires.IsZero() {
+	if event.Kind == statuslog.KindAffirmation && event.Expires.IsZero() {
 		out.Expires = statuslog.NoExpiry // see statement.LoggedExpiry
 	}
 
-	if e.Corrects != nil {
-		out.Corrects = &Position{Position: e.Corrects.Position, Index: e.Corrects.Index}
+	if event.Corrects != nil {
+		out.Corrects = &Position{Position: event.Corrects.Position, Index: event.Corrects.Index}
 	}
 
 	return out

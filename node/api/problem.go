@@ -7,7 +7,7 @@ type Problem struct {
 	Status   int      `json:"status"`
 	Detail   string   `json:"detail,omitzero"`
 	Code     string   `json:"code"`
-	Expected uint64   `json:"expected,omitzero"` // with wrong-number: the number to send
-	Receipt  *Receipt `json:"receipt,omitzero"`  // with not-published: the receipt of the batch
-	Events   []int    `json:"events,omitzero"`   // with too-many-events: the indexes of the events to leave out
+	Expected uint64   `json:"expected,omitzero"` // for the code wrong-number, the batch number to send
+	Receipt  *Receipt `json:"receipt,omitzero"`  // for the code not-published, the receipt of the batch
+	Events   []int    `json:"events,omitzero"`   // for the code too-many-events, the indexes of the events to leave out
 }

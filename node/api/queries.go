@@ -6,43 +6,46 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// A Query asks the home province of a credential. docs/integrate/services.md lists the members that
-// each operation needs.
+// A Query is a request to the home province of a credential. docs/integrate/services.md lists the
+// fields that each operation needs.
 type Query struct {
 	// status, compare, search, info, copy or consent
 	Operation query.Operation `json:"operation"`
-	// default: the one that lists the identifier's issuer; without identifier the node's
+	// the province to ask; defaults to the province that lists the identifier's issuer or, without
+	// an identifier, to the node's province
 	Province trust.Province `json:"province,omitzero"`
-	// at most 200 characters
+	// the purpose of the query, in at most 200 characters
 	Purpose string `json:"purpose,omitzero"`
 	// the requester's reference to its clerk
 	Clerk string `json:"clerk,omitzero"`
-	// some stores demand it
+	// the matter that the query is for; some licence stores require it
 	Matter query.Matter `json:"matter,omitzero"`
-	// the requester's number of the case (办件编号)
+	// the requester's case number (办件编号)
 	Case       string `json:"case,omitzero"`
 	HolderCode string `json:"holderCode,omitzero"`
-	// 证照标识
+	// the credential's identifier (证照标识)
 	Identifier string `json:"identifier,omitzero"`
-	// 证照类型代码
+	// the credential type code (证照类型代码)
 	Type string `json:"type,omitzero"`
-	// the home province's own number, in place of identifier; needs type, and province or issuer
+	// the home province's own number for the credential, in place of Identifier; requires Type, and
+	// either Province or Issuer
 	LocalNumber string `json:"localNumber,omitzero"`
-	// with localNumber: the issuer's credit code; needed with a holder's code
+	// the issuer's credit code, for use with LocalNumber; required if a holder's code is also sent
 	Issuer string `json:"issuer,omitzero"`
 	Holder Holder `json:"holder,omitzero"`
-	// info: long names of GB/T 36903; default: all
+	// for info, the fields to return, by their long names in GB/T 36903; defaults to all
 	Wanted []string `json:"wanted,omitempty"`
-	// compare
+	// for compare, the field values to compare
 	Fields map[string]string `json:"fields,omitempty"`
-	// copy: ofd (default) or pdf
+	// for copy, the file format: ofd (default) or pdf
 	Format string `json:"format,omitzero"`
-	// copy: the expiry; default in 30 days; the home province may shorten it
+	// for copy, when the copy expires; defaults to 30 days from now, and the home province may
+	// choose an earlier date
 	Until   trust.Time           `json:"until,omitzero"`
 	Consent query.ConsentRequest `json:"consent,omitzero"`
 }
 
-// A Holder is the person or organisation that a query states. A blank name or number is refused.
+// A Holder is the person or organisation named in a query. A blank name or number is refused.
 type Holder struct {
 	Name       *string `json:"name,omitzero"`
 	Number     *string `json:"number,omitzero"`
@@ -51,10 +54,10 @@ type Holder struct {
 
 // An IdentityCheck asks whether a name and a number belong together.
 type IdentityCheck struct {
-	Province   trust.Province `json:"province"` // that issued the identity credential
+	Province   trust.Province `json:"province"` // the province that issued the identity credential
 	Name       string         `json:"name"`
 	Number     string         `json:"number"`
-	NumberType string         `json:"numberType,omitzero"` // default 111, 公民身份号码
+	NumberType string         `json:"numberType,omitzero"` // defaults to 111, the citizen identity number (公民身份号码)
 	Purpose    string         `json:"purpose"`
 	Clerk      string         `json:"clerk,omitzero"`
 	Matter     query.Matter   `json:"matter,omitzero"`
@@ -63,7 +66,7 @@ type IdentityCheck struct {
 
 // An Answer is the result of a query. Refusals and failures also have the HTTP status 200.
 type Answer struct {
-	// the query's number, as on a copy and in the record of use
+	// the query's number, as it appears on a copy and in the usage record
 	ID string `json:"id"`
 	// answered, not-found, not-allowed, not-provided, malformed, limited or try-later
 	Outcome query.Outcome `json:"outcome"`
@@ -84,11 +87,11 @@ type Answer struct {
 // A HolderCodeRequest states the query that the holder has confirmed.
 type HolderCodeRequest struct {
 	Identifier string          `json:"identifier"`
-	Province   trust.Province  `json:"province"`           // of the requester
-	Authority  string          `json:"authority"`          // 统一社会信用代码 of the requester
-	Purpose    string          `json:"purpose"`            // the query must have exactly this text
-	Operation  query.Operation `json:"operation,omitzero"` // info or copy; default: either
-	CopyDays   int             `json:"copyDays,omitzero"`  // the longest lifetime of a copy: 1 to 90; default 30
+	Province   trust.Province  `json:"province"`           // the requester's province
+	Authority  string          `json:"authority"`          // the requester's unified social credit code (统一社会信用代码)
+	Purpose    string          `json:"purpose"`            // the purpose, which the query must repeat exactly
+	Operation  query.Operation `json:"operation,omitzero"` // info or copy; by default either is allowed
+	CopyDays   int             `json:"copyDays,omitzero"`  // the maximum lifetime of a copy in days, from 1 to 90; defaults to 30
 }
 
 // A HolderCode authorizes one query.
@@ -97,17 +100,17 @@ type HolderCode struct {
 	Expires    trust.Time `json:"expires"`
 }
 
-// Consents is a page of undecided requests, the oldest first.
+// Consents is a page of undecided consent requests, oldest first.
 type Consents struct {
 	Consents []PendingConsent `json:"consents"`
-	Next     string           `json:"next,omitzero"` // present if there may be more; pass it as after
+	Next     string           `json:"next,omitzero"` // the cursor to pass as `after` to get the next page; present if there may be more
 }
 
 // A PendingConsent is a request that the holder platform shows to the holder.
 type PendingConsent struct {
 	ID         string          `json:"id"`
 	Expires    trust.Time      `json:"expires"`
-	Province   trust.Province  `json:"province"` // of the requester
+	Province   trust.Province  `json:"province"` // the requester's province
 	Authority  identifier.USCC `json:"authority"`
 	Purpose    string          `json:"purpose"`
 	Operation  query.Operation `json:"operation,omitzero"` // info or copy; absent means either
@@ -117,5 +120,5 @@ type PendingConsent struct {
 // A ConsentDecision is the holder's response to a request.
 type ConsentDecision struct {
 	Granted  bool `json:"granted"`
-	CopyDays int  `json:"copyDays,omitzero"` // the longest lifetime of a copy: 1 to 90; default 30
+	CopyDays int  `json:"copyDays,omitzero"` // the maximum lifetime of a copy in days, from 1 to 90; defaults to 30
 }

@@ -1,6 +1,6 @@
 package api
 
-// A Sentence is one text for people, in Chinese and in English. It is plain text, and may quote
+// A Sentence is a human-readable text, in Chinese and in English. It is plain text, and may quote
 // names that other provinces chose.
 type Sentence struct {
 	ZH string `json:"zh"`

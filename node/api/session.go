@@ -4,11 +4,11 @@ import "time"
 
 // LoginHeader, with the value tlcp, asks the node to authorize a request by the TLCP client
 // certificate. Without it the certificate grants nothing, because a browser also presents it for
-// pages of other origins. Those cannot send the header.
+// pages of other origins. Such pages cannot send the header.
 const LoginHeader = "Hutong-Login"
 
-// A Challenge starts the nonces of signed requests. All nodes of the cluster accept it while its
-// node runs.
+// A Challenge is the first part of the nonce of a signed request. All nodes of the cluster accept
+// it for as long as the node that issued it keeps running.
 type Challenge struct {
 	Challenge string `json:"challenge"`
 }
@@ -30,11 +30,11 @@ type SessionState struct {
 // A SessionUser is the person who is signed in.
 type SessionUser struct {
 	ID          string `json:"id"`   // the value for the header Hutong-Session; not a secret
-	Name        string `json:"name"` // stable; appears in logs and approvals
+	Name        string `json:"name"` // a stable name, which appears in logs and approvals
 	DisplayName string `json:"displayName"`
 	Role        string `json:"role"`               // operator, authority or holders
-	Authority   string `json:"authority,omitzero"` // 统一社会信用代码
-	SecondsLeft int    `json:"secondsLeft"`        // until the session ends, unless it is renewed
+	Authority   string `json:"authority,omitzero"` // the authority's unified social credit code (统一社会信用代码)
+	SecondsLeft int    `json:"secondsLeft"`        // the time until the session ends, unless it is renewed
 }
 
 // TLCPIdleTimeout is how long a node with TLCP keeps an idle connection. It is long, because only

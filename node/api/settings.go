@@ -8,24 +8,25 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// LocksOut refuses province settings under which the node would reject their sender's address.
+// LocksOut is the refusal code for province settings under which the node would reject their
+// sender's address.
 const LocksOut trust.RefusalCode = "locks-out"
 
 // A SettingsStamp names the province settings that one node or mirror has in force
 // (docs/formats/settings.md).
 type SettingsStamp struct {
-	// 0: it has no document
+	// the number of the settings document, or 0 if there is none
 	Number uint64 `json:"number"`
-	// SM3 of the document's payload
+	// the SM3 digest of the document's payload
 	Digest trust.Digest `json:"digest,omitzero"`
-	// SM3 of the removed entries that the document lists; absent if there are none
+	// the SM3 digest of the removed entries that the document lists; absent if there are none
 	Removals trust.Digest `json:"removals,omitzero"`
-	// the settings that take effect at its next start
+	// the settings that will take effect when the server next starts
 	Restart []string `json:"restart,omitzero"`
 }
 
-// Same reports whether two stamps name the same document and removals.
-func (s SettingsStamp) Same(other SettingsStamp) bool {
+// Matches reports whether two stamps name the same document and removals.
+func (s SettingsStamp) Matches(other SettingsStamp) bool {
 	return s.Digest == other.Digest && s.Removals == other.Removals
 }
 
@@ -33,10 +34,11 @@ func (s SettingsStamp) Same(other SettingsStamp) bool {
 type SettingsPeer struct {
 	Name   string `json:"name"`
 	Mirror bool   `json:"mirror,omitzero"`
-	// absent if it has not answered or reported; Has is then zero
+	// the time of the last contact; absent if the peer has not responded or reported, in which case
+	// Has is zero
 	LastContact trust.Time    `json:"lastContact,omitzero"`
 	Has         SettingsStamp `json:"has"`
-	// Following marks a mirror that has not had the time to fetch the latest change.
+	// Following marks a mirror that has not yet had time to fetch the latest change.
 	Following bool `json:"following,omitzero"`
 }
 
@@ -44,7 +46,7 @@ type SettingsPeer struct {
 type SettingsState struct {
 	InForce SettingsStamp `json:"inForce"`
 	Issued  trust.Time    `json:"issued,omitzero"`
-	// the cluster's state has the document and all removals; false on a mirror
+	// whether the cluster's replicated state has the document and all removals; false on a mirror
 	Replicated bool `json:"replicated"`
 	// Restored is the date of the backup from which the cluster was restored, if no node's own copy
 	// survived. Later documents and removals may then be lost. A document that is issued after the
@@ -53,66 +55,68 @@ type SettingsState struct {
 	Peers    []SettingsPeer `json:"peers,omitzero"`
 }
 
-// RestoredAccess describes a restore that no copy of the province settings has survived.
-func RestoredAccess(backup trust.Time) string {
-	return fmt.Sprintf("access is that of the backup of %s, so tokens that were removed later may work again", backup)
+// RestoredAccessWarning returns the warning for a restore in which no copy of the province settings
+// survived.
+func RestoredAccessWarning(backupTime trust.Time) string {
+	return fmt.Sprintf("access is that of the backup of %s, so tokens that were removed later may work again", backupTime)
 }
 
-// Differing describes the peers whose settings are known to differ from those of the node.
-func (s *SettingsState) Differing() (all []string) {
-	for _, p := range s.Peers {
+// MismatchWarnings describes the peers whose settings are known to differ from those of the node.
+func (s *SettingsState) MismatchWarnings() (warnings []string) {
+	for _, peer := range s.Peers {
 		switch {
-		case p.LastContact.IsZero() || p.Following || p.Has.Same(s.InForce):
-		case p.Has.Number != s.InForce.Number:
-			all = append(
-				all,
+		case peer.LastContact.IsZero() || peer.Following || peer.Has.Matches(s.InForce):
+		case peer.Has.Number != s.InForce.Number:
+			warnings = append(
+				warnings,
 				fmt.Sprintf("%s has province settings %d, and this node has %d",
-					p.Name, p.Has.Number, s.InForce.Number),
+					peer.Name, peer.Has.Number, s.InForce.Number),
 			)
 		default:
-			all = append(
-				all,
-				fmt.Sprintf("%s and this node have different access or settings under number %d", p.Name, p.Has.Number),
+			warnings = append(
+				warnings,
+				fmt.Sprintf("%s and this node have different access or settings under number %d", peer.Name, peer.Has.Number),
 			)
 		}
 	}
 
-	return all
+	return warnings
 }
 
-// Waiting describes the settings that wait for a restart, at the node with a name and at its peers.
-func (s *SettingsState) Waiting(node string) (all []string) {
-	for _, p := range append([]SettingsPeer{{Name: node, Has: s.InForce}}, s.Peers...) {
+// RestartWarnings describes the settings that are waiting for a restart, at this node and at its
+// peers. nodeName is the name of this node.
+func (s *SettingsState) RestartWarnings(nodeName string) (warnings []string) {
+	for _, p := range append([]SettingsPeer{{Name: nodeName, Has: s.InForce}}, s.Peers...) {
 		if len(p.Has.Restart) > 0 {
-			all = append(all, fmt.Sprintf("%s needs a restart to apply %s", p.Name, strings.Join(p.Has.Restart, ", ")))
+			warnings = append(warnings, fmt.Sprintf("%s needs a restart to apply %s", p.Name, strings.Join(p.Has.Restart, ", ")))
 		}
 	}
 
-	return all
+	return warnings
 }
 
 // Settings are the province settings in force at a node. Only operators and mirrors may read them.
 type Settings struct {
 	State    SettingsState   `json:"state"`
-	Envelope json.RawMessage `json:"envelope,omitzero"` // absent without a document
+	Envelope json.RawMessage `json:"envelope,omitzero"` // the signed settings document; absent if there is none
 	Removals []Removal       `json:"removals"`
 }
 
-// A Removal takes an access entry away, whichever document lists it.
+// A Removal removes an access entry, regardless of which document lists it.
 type Removal struct {
 	Entry string     `json:"entry"` // the entry's digest, then a slash and its enrolment if it has one
 	Name  string     `json:"name"`
-	By    string     `json:"by"` // the operator
+	By    string     `json:"by"` // the operator who removed the entry
 	At    trust.Time `json:"at"`
 }
 
-// A RemovalRequest asks to remove all access entries with a name or a digest.
+// A RemovalRequest asks to remove all access entries with a given name or digest.
 type RemovalRequest struct {
 	NameOrDigest string `json:"nameOrDigest"`
 }
 
-// Removed answers a RemovalRequest.
+// Removed is the response to a RemovalRequest.
 type Removed struct {
-	Removals []Removal     `json:"removals"` // of the matching entries, also if they were removed before
+	Removals []Removal     `json:"removals"` // the removals of all matching entries, including entries that had already been removed
 	State    SettingsState `json:"state"`
 }

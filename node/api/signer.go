@@ -17,32 +17,33 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// SignatureWindow is the largest accepted difference between a signature's time and a node's clock,
-// in seconds.
-const SignatureWindow = 120
+// SignatureWindowSeconds is the largest accepted difference between a signature's time and a node's
+// clock, in seconds.
+const SignatureWindowSeconds = 120
 
 // The codes with which a node refuses a signed request, in addition to those of package trust. They
 // appear in Problem.Code.
 const (
-	// the request or its body is not the signed one
+	// the request or its body differs from what was signed
 	WrongSignature trust.RefusalCode = "wrong-signature"
-	// signed for another province
+	// the request was signed for a different province
 	WrongAudience trust.RefusalCode = "wrong-audience"
-	// the cluster has seen this signature
+	// the cluster has already seen this signature
 	Replayed trust.RefusalCode = "replayed"
-	// its node has restarted or is unreachable; sign again with a new one
+	// the node that issued the challenge has restarted or is unreachable; sign again with a new
+	// challenge
 	StaleChallenge trust.RefusalCode = "stale-challenge"
-	// outside SignatureWindow
+	// the signature's time is outside SignatureWindowSeconds
 	WrongTime trust.RefusalCode = "wrong-time"
-	// a limit of memory or work is reached; try again
+	// a limit on memory or work has been reached; try again
 	LoginLimited trust.RefusalCode = "login-limited"
 )
 
 // The headers of a signed request.
 const (
-	InputHeader     = "Signature-Input"
-	SignatureHeader = "Signature"
-	DigestHeader    = "Content-Digest"
+	SignatureInputHeader = "Signature-Input"
+	SignatureHeader      = "Signature"
+	DigestHeader         = "Content-Digest"
 )
 
 // A Signer signs requests to the nodes of one province (docs/formats/signed-request.md). It is safe
@@ -55,52 +56,52 @@ type Signer struct {
 	Audience trust.Province
 }
 
-// Sign adds the three headers to r, which must be complete otherwise. challenge comes from GET
+// Sign adds the three headers to r, which must otherwise be complete. challenge comes from GET
 // /v1/session/challenge of any node of the cluster.
 func (s *Signer) Sign(r *http.Request, body []byte, challenge string, now time.Time) error {
 	r.Header.Set(DigestHeader, ContentDigest(sm3.Sum(body)))
 	input := fmt.Sprintf(`%s(%s);created=%d;keyid="%s";nonce="%s.%s";tag="hutong-%s"`,
-		label, componentList(r), now.Unix(), s.Certificate.Digest(), challenge, rand.Text(), s.Audience)
+		signatureLabel, componentList(r), now.Unix(), s.Certificate.Digest(), challenge, rand.Text(), s.Audience)
 	if !challengeSyntax.MatchString(challenge) || !inputSyntax.MatchString(input) {
 		return fmt.Errorf("signing a request: the challenge %.40q or the province is malformed", challenge)
 	}
 
-	r.Header.Set(InputHeader, input)
+	r.Header.Set(SignatureInputHeader, input)
 	value, err := s.Key.SignRaw(SignatureBase(r))
 	if err != nil {
 		return fmt.Errorf("signing a request: %w", err)
 	}
 
-	r.Header.Set(SignatureHeader, label+byteSequence(value))
+	r.Header.Set(SignatureHeader, signatureLabel+encodeByteSequence(value))
 	return nil
 }
 
-const label = "hutong="
+const signatureLabel = "hutong="
 
-func byteSequence(b []byte) string { return ":" + base64.StdEncoding.EncodeToString(b) + ":" }
+func encodeByteSequence(b []byte) string { return ":" + base64.StdEncoding.EncodeToString(b) + ":" }
 
 // ContentDigest returns the value of DigestHeader for a body with the SM3 digest d.
-func ContentDigest(d trust.Digest) string { return "sm3=" + byteSequence(d[:]) }
+func ContentDigest(d trust.Digest) string { return "sm3=" + encodeByteSequence(d[:]) }
 
-// components returns the names and values that the signature of r must cover.
-func components(r *http.Request) [][2]string {
-	all := [][2]string{
+// coveredComponents returns the names and values that the signature of r must cover.
+func coveredComponents(r *http.Request) [][2]string {
+	components := [][2]string{
 		{"@method", r.Method},
 		{"@path", cmp.Or(r.URL.EscapedPath(), "/")},
 		{"@query", "?" + r.URL.RawQuery},
 	}
 	for _, name := range []string{"content-digest", "content-type", "idempotency-key"} {
 		for _, value := range r.Header.Values(name) {
-			all = append(all, [2]string{name, strings.Trim(value, " \t")})
+			components = append(components, [2]string{name, strings.Trim(value, " \t")})
 		}
 	}
 
-	return all
+	return components
 }
 
 func componentList(r *http.Request) string {
 	var names []string
-	for _, c := range components(r) {
+	for _, c := range coveredComponents(r) {
 		names = append(names, strconv.Quote(c[0]))
 	}
 
@@ -109,11 +110,11 @@ func componentList(r *http.Request) string {
 
 // SignatureBase returns the signed message (RFC 9421, section 2.5).
 func SignatureBase(r *http.Request) (base []byte) {
-	for _, c := range components(r) {
+	for _, c := range coveredComponents(r) {
 		base = fmt.Appendf(base, "%q: %s\n", c[0], c[1])
 	}
 
-	return fmt.Appendf(base, `"@signature-params": %s`, strings.TrimPrefix(r.Header.Get(InputHeader), label))
+	return fmt.Appendf(base, `"@signature-params": %s`, strings.TrimPrefix(r.Header.Get(SignatureInputHeader), signatureLabel))
 }
 
 const challengePattern = `[\w-]{1,200}\.\w{16,64}`
@@ -121,20 +122,22 @@ const challengePattern = `[\w-]{1,200}\.\w{16,64}`
 var (
 	challengeSyntax = regexp.MustCompile(`^` + challengePattern + `$`)
 	inputSyntax     = regexp.MustCompile(
-		`^` + label + `\(("@method" "@path" "@query" "content-digest"(?: "content-type")?(?: "idempotency-key")?)\)` +
+		`^` + signatureLabel + `\(("@method" "@path" "@query" "content-digest"(?: "content-type")?(?: "idempotency-key")?)\)` +
 			`;created=([1-9]\d{0,11});keyid="([0-9a-f]{64})";nonce="(` + challengePattern +
 			`)\.(\w{16,64})";tag="hutong-(\w{2,6})"$`,
 	)
 )
 
-// Signed reports whether r claims a signature of this profile. Signatures of others, such as a
-// gateway, have other labels.
-func Signed(r *http.Request) bool { return strings.HasPrefix(r.Header.Get(InputHeader), label) }
+// HasSignature reports whether r claims a signature of this profile. Signatures added by other
+// parties, such as a gateway, have different labels.
+func HasSignature(r *http.Request) bool {
+	return strings.HasPrefix(r.Header.Get(SignatureInputHeader), signatureLabel)
+}
 
 // A Signature is the parsed form of the headers of a signed request.
 type Signature struct {
-	Certificate       trust.Digest // of the signer's certificate
-	Created           int64        // Unix seconds
+	CertificateDigest trust.Digest // identifies the signer's certificate
+	CreatedAt         int64        // Unix seconds
 	Challenge, Random string       // the two parts of the nonce
 	Audience          trust.Province
 	Value             []byte // r ‖ s, 64 bytes, over SignatureBase
@@ -143,20 +146,20 @@ type Signature struct {
 // ParseSignature reads the headers that Signer.Sign writes. It verifies nothing and accepts one
 // encoding only. Its refusal is Malformed.
 func ParseSignature(r *http.Request) (*Signature, error) {
-	m := inputSyntax.FindStringSubmatch(strings.Join(r.Header.Values(InputHeader), ","))
-	if m == nil || m[1] != componentList(r) {
+	match := inputSyntax.FindStringSubmatch(strings.Join(r.Header.Values(SignatureInputHeader), ","))
+	if match == nil || match[1] != componentList(r) {
 		return nil, trust.BadField(
-			InputHeader,
+			SignatureInputHeader,
 			"want the components and parameters of docs/formats/signed-request.md, in that order",
 		)
 	}
 
-	s := &Signature{Challenge: m[4], Random: m[5], Audience: trust.Province(m[6])}
-	s.Created, _ = strconv.ParseInt(m[2], 10, 64) // inputSyntax has checked both
-	s.Certificate, _ = trust.ParseDigest(m[3])
+	s := &Signature{Challenge: match[4], Random: match[5], Audience: trust.Province(match[6])}
+	s.CreatedAt, _ = strconv.ParseInt(match[2], 10, 64) // inputSyntax has checked both
+	s.CertificateDigest, _ = trust.ParseDigest(match[3])
 	text := strings.Join(r.Header.Values(SignatureHeader), ",")
-	s.Value, _ = base64.StdEncoding.DecodeString(strings.Trim(strings.TrimPrefix(text, label), ":"))
-	if len(s.Value) != 64 || text != label+byteSequence(s.Value) {
+	s.Value, _ = base64.StdEncoding.DecodeString(strings.Trim(strings.TrimPrefix(text, signatureLabel), ":"))
+	if len(s.Value) != 64 || text != signatureLabel+encodeByteSequence(s.Value) {
 		return nil, trust.BadField(SignatureHeader, "want r and s in 64 bytes")
 	}
 

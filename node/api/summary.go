@@ -2,27 +2,29 @@ package api
 
 import "github.com/hutong-project/hutong/trust"
 
-// A FileSummary has what the node needs to know about a file to draft a change. A History returns it,
-// and a client sends it back in place of the file, so that the file is uploaded only once. The node
-// does not authenticate a summary, because an authority's batch may name any digest anyway.
+// A FileSummary contains what the node needs to know about a file to draft a change. A History
+// returns it, and a client sends it back in place of the file, so that the file is uploaded only
+// once. The node does not authenticate a summary, because an authority's batch may name any digest
+// anyway.
 //
 // Exactly one of Ranges, Identifier and Subject is set.
 type FileSummary struct {
-	Ranges     []trust.Digest `json:"ranges,omitzero"`     // as in the history
-	Identifier string         `json:"identifier,omitzero"` // as in the history
-	Subject    trust.Subject  `json:"subject,omitzero"`    // of a credential with a handle
+	Ranges     []trust.Digest `json:"ranges,omitzero"`     // see History.Ranges
+	Identifier string         `json:"identifier,omitzero"` // see History.Identifier
+	Subject    trust.Subject  `json:"subject,omitzero"`    // the subject of a credential that has a handle
 
-	// the node has read the file; otherwise the last of the ranges must have a history
+	// whether the node has read the file; if not, the last of the ranges must have a history
 	Examined bool `json:"examined,omitzero"`
-	// the file is the caller's, and has not been changed since it was sealed
+	// whether the file belongs to the caller and has not been changed since it was sealed
 	Affirmable bool `json:"affirmable,omitzero"`
-	// several authorities share the file's certificate, and none had affirmed the file
+	// true if several authorities share the file's certificate and none of them had affirmed the
+	// file
 	Unclaimed bool `json:"unclaimed,omitzero"`
-	// with ranges: the expiry date that the file states
+	// if Ranges is set, the expiry date that the file states
 	Expires trust.Time `json:"expires,omitzero"`
-	// without ranges: the subject of the event that affirms the file
+	// if Ranges is not set, the subject of the event that affirms the file
 	Issuance trust.Subject `json:"issuance,omitzero"`
-	// without ranges: the start date that the file states
+	// if Ranges is not set, the start date that the file states
 	Start trust.Time `json:"start,omitzero"`
 }
 

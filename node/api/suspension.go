@@ -5,13 +5,13 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Admitted reports whether the national list admits the province: it is neither suspended nor
+// IsAdmitted reports whether the national list admits the province: it is neither suspended nor
 // withdrawn.
-func (p *ProvinceState) Admitted() bool { return p.Status == string(national.Admitted) }
+func (p *ProvinceState) IsAdmitted() bool { return p.Status == string(national.Admitted) }
 
-// Suspension says since when and why a province is suspended or withdrawn. Call it only if the
+// SuspensionText says since when and why a province is suspended or withdrawn. Call it only if the
 // province is not admitted.
-func (p *ProvinceState) Suspension() phrase.Text {
+func (p *ProvinceState) SuspensionText() phrase.Text {
 	text := phrase.New("%s is suspended since %s", p.Province, p.StatusSince)
 	switch {
 	case p.Status == string(national.Withdrawn):
@@ -27,11 +27,11 @@ func (p *ProvinceState) Suspension() phrase.Text {
 	return phrase.New("%s; the coordinator's reason: %s", text, p.StatusReason)
 }
 
-// Suspended returns the node's own province if it is suspended or withdrawn, and otherwise nil. The
-// node then receives national lists, but no data of other provinces.
-func (s *NodeState) Suspended() *ProvinceState {
+// SuspendedProvince returns the node's own province if it is suspended or withdrawn, and otherwise
+// nil. The node then receives national lists, but no data of other provinces.
+func (s *NodeState) SuspendedProvince() *ProvinceState {
 	for i := range s.Provinces {
-		if p := &s.Provinces[i]; p.Province == s.Province && !p.Admitted() {
+		if p := &s.Provinces[i]; p.Province == s.Province && !p.IsAdmitted() {
 			return p
 		}
 	}

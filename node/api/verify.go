@@ -10,17 +10,18 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// LinesType is the media type of batch requests and responses.
-const LinesType = "application/x-ndjson"
+// NDJSONMediaType is the media type of batch requests and responses.
+const NDJSONMediaType = "application/x-ndjson"
 
 // A LineResponse is one line of the response to POST /v1/verify/batch. It has either a verdict or
 // an error.
 type LineResponse struct {
-	Line    uint64           `json:"line"`        // number of the request line, from 1
+	Line    uint64           `json:"line"`        // the number of the request line, starting at 1
 	ID      LineID           `json:"id,omitzero"` // copied from the request line
 	Verdict *verdict.Verdict `json:"verdict,omitzero"`
 	Error   *Problem         `json:"error,omitzero"`
-	// the batch ended early: the error is the cause, and applies to this line and all later ones
+	// true if the batch ended early; Error is the cause, and applies to this line and all later
+	// lines
 	Aborted bool `json:"aborted,omitzero"`
 }
 
@@ -39,20 +40,20 @@ func (id *LineID) UnmarshalJSON(text []byte) error {
 // A SignedVerdict is a verdict with its verification receipt (docs/spec.md).
 type SignedVerdict struct {
 	Verdict  *verdict.Verdict `json:"verdict"`
-	Province trust.Province   `json:"province"` // of the node that signed
+	Province trust.Province   `json:"province"` // the province of the node that signed the receipt
 	Node     string           `json:"node"`
-	// the signed receipt, as text to save in a file; absent only if signing fails after a home has
-	// answered
+	// the signed receipt, as text to save in a file; absent only if signing fails after a home
+	// province has responded
 	Envelope string `json:"envelope,omitzero"`
 	// the envelope as a QR code
 	PNG []byte `json:"png,omitzero"`
 }
 
-// VerifyURLQuery encodes the parameters of in, without the credential, as a URL query. Fields with
+// VerifyURLQuery encodes the parameters of req, without the credential, as a URL query. Fields with
 // their zero value are left out.
-func VerifyURLQuery(in verdict.Request) string {
+func VerifyURLQuery(req verdict.Request) string {
 	query := url.Values{}
-	for f, value := range reflect.ValueOf(in).Fields() {
+	for f, value := range reflect.ValueOf(req).Fields() {
 		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "credential" && name != "-" && !value.IsZero() {
 			query.Set(name, fmt.Sprint(reflect.Indirect(value)))
 		}

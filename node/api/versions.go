@@ -9,5 +9,5 @@ type Versions struct {
 // A NodeVersion is the newest cluster version that a member's build supports.
 type NodeVersion struct {
 	ID     string `json:"id"`
-	Newest uint64 `json:"newest"` // 0: the member does not respond
+	Newest uint64 `json:"newest"` // 0 if the member does not respond
 }

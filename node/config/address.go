@@ -96,7 +96,7 @@ var regionCode = regexp.MustCompile(`^[0-9]{6}$`)
 
 // checkPublic checks the settings that clients see in the address list.
 func (a API) checkPublic(p *problems) {
-	if a.URL != "" && !api.PlainURL.MatchString(a.URL) { // not quoted: it may contain a password
+	if a.URL != "" && !api.PlainURLPattern.MatchString(a.URL) { // not quoted: it may contain a password
 		p.add(
 			"api.url",
 			"want an address in lower case such as https://node.example:8101, without a user, a query or a final slash",

@@ -26,7 +26,7 @@ func TestBadBatches(t *testing.T) {
 	number := apitest.WantProblem(t, f.Send(apitest.Request{
 		Method: http.MethodPost,
 		Path:   apitest.BatchesPath,
-		Kind:   api.BatchType,
+		Kind:   api.BatchMediaType,
 		Token:  w.OwnToken,
 		Body:   string(w.Own.SignBatch(1<<40, apitest.Revoked(one)...)),
 	}).Result(), http.StatusConflict, "wrong-number").Expected
@@ -43,7 +43,7 @@ func TestBadBatches(t *testing.T) {
 		return apitest.Request{
 			Method: http.MethodPost,
 			Path:   apitest.BatchesPath,
-			Kind:   api.BatchType,
+			Kind:   api.BatchMediaType,
 			Token:  w.OwnToken,
 			Body:   string(apitest.Must[[]byte](t)(b.Sign(w.Own.StatusKey))),
 		}
@@ -245,12 +245,12 @@ func TestRedundantEvents(t *testing.T) {
 				probe := apitest.Request{
 					Method: http.MethodPost,
 					Path:   apitest.BatchesPath,
-					Kind:   api.BatchType,
+					Kind:   api.BatchMediaType,
 					Token:  w.OwnToken,
 				}
 				probe.Body = string(is.SignBatch(1<<40, e))
 				number := apitest.WantProblem(t, f.Send(probe).Result(), http.StatusConflict, "wrong-number").Expected
-				in.Kind = api.BatchType
+				in.Kind = api.BatchMediaType
 				in.Token = w.OwnToken
 				in.Body = string(is.SignBatch(number, e))
 			}

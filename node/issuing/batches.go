@@ -192,7 +192,7 @@ func (h *Handler) appendBatch(c *route.Call) (none consensus.Receipt, _ *change,
 	}
 
 	switch c.MediaType() {
-	case api.BatchType:
+	case api.BatchMediaType:
 		batch, err := statuslog.ReadBatch(body)
 		if err != nil {
 			return none, nil, err

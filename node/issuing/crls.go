@@ -18,7 +18,7 @@ const maxCRLEvents = 4 * statuslog.MaxEvents
 // importCRL turns a CRL into status events. The CA's signature authenticates the CRL; the caller
 // only delivers it.
 func (h *Handler) importCRL(c *route.Call) error {
-	if c.MediaType() != api.CRLType {
+	if c.MediaType() != api.CRLMediaType {
 		return errMediaType
 	}
 

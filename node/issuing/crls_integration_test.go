@@ -188,7 +188,7 @@ func TestImportCRL(t *testing.T) {
 			apitest.Request{
 				Method: http.MethodPost,
 				Path:   apitest.CRLsPath,
-				Kind:   api.CRLType,
+				Kind:   api.CRLMediaType,
 				Token:  w.OwnToken,
 				Body:   string(make([]byte, certs.MaxCRLSize+1)),
 			},

@@ -32,7 +32,7 @@ func crlRequest(t *testing.T, w *apitest.World, path, token string, template cer
 	return apitest.Request{
 		Method: http.MethodPost,
 		Path:   path,
-		Kind:   api.CRLType,
+		Kind:   api.CRLMediaType,
 		Token:  token,
 		Body:   string(w.CA.SignCRL(template)),
 	}

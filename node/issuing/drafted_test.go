@@ -37,7 +37,7 @@ func TestDrafts(t *testing.T) {
 		Events: []api.Event{
 			{Identifier: d.licence("R", 1).Identifier, Status: "revoked"},
 			{Identifier: d.licence("V", 2).Identifier, Status: "valid"},
-			api.EventOf(&issuance.Event),
+			api.EventFromLog(&issuance.Event),
 		},
 	})))
 	apitest.Read(t, f.Send(request), new(api.Receipt))

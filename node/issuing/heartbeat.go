@@ -39,7 +39,7 @@ func (h *Handler) recordHeartbeat(c *route.Call) error {
 	defer cancel()
 
 	switch c.MediaType() {
-	case api.EnvelopeType:
+	case api.EnvelopeMediaType:
 		s, err := statuslog.ReadHeartbeat(body)
 		if err != nil {
 			return err

@@ -80,11 +80,11 @@ func TestHeartbeats(t *testing.T) {
 	apitest.WantProblem(t, post(path, w.OwnToken, route.JSONType, plain).Result(), http.StatusForbidden, "unknown-key")
 	apitest.WantProblem(
 		t,
-		post(path, w.OwnToken, api.EnvelopeType, trusttest.Must(own.Sign(w.Own.Key))).Result(),
+		post(path, w.OwnToken, api.EnvelopeMediaType, trusttest.Must(own.Sign(w.Own.Key))).Result(),
 		http.StatusForbidden,
 		"bad-signature",
 	)
-	for kind, body := range map[string][]byte{route.JSONType: plain, api.EnvelopeType: signed} {
+	for kind, body := range map[string][]byte{route.JSONType: plain, api.EnvelopeMediaType: signed} {
 		apitest.WantProblem(t, post(path, w.OperatedToken, kind, body).Result(), http.StatusForbidden, "forbidden")
 	}
 
@@ -103,7 +103,7 @@ func TestHeartbeats(t *testing.T) {
 
 	before := audit.entries
 	for range 3 {
-		apitest.Read(t, post(path, w.OwnToken, api.EnvelopeType, signed), &profile)
+		apitest.Read(t, post(path, w.OwnToken, api.EnvelopeMediaType, signed), &profile)
 	}
 
 	if n := audit.entries - before; n != 1 {

@@ -40,7 +40,7 @@ func TestImpliedEvents(t *testing.T) {
 			Body:   string(apitest.Must[[]byte](t)(strictjson.Marshal(body))),
 		}
 		if key != "" {
-			in.Header = http.Header{api.IdempotencyKey: {key}}
+			in.Header = http.Header{api.IdempotencyKeyHeader: {key}}
 		}
 
 		return in

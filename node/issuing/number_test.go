@@ -31,7 +31,7 @@ func TestNumberedRequest(t *testing.T) {
 
 	apitest.WantProblem(
 		t,
-		f.Send(request(next, http.Header{api.IdempotencyKey: {"key"}})).Result(),
+		f.Send(request(next, http.Header{api.IdempotencyKeyHeader: {"key"}})).Result(),
 		http.StatusBadRequest,
 		"malformed",
 	)

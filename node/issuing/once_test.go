@@ -26,7 +26,7 @@ func TestIdempotencyKey(t *testing.T) {
 			Kind:   route.JSONType,
 			Token:  w.OperatedToken,
 			Body:   body,
-			Header: http.Header{api.IdempotencyKey: keys},
+			Header: http.Header{api.IdempotencyKeyHeader: keys},
 		}
 	}
 

@@ -58,7 +58,7 @@ func (h *Handler) propose(c *route.Call) error {
 	q.Events = ch.events
 	q.IdempotencyKey = ch.key
 	if q.IdempotencyKey == "" {
-		return trust.Refuse(trust.Malformed, "a proposal needs a revision or an %s", api.IdempotencyKey)
+		return trust.Refuse(trust.Malformed, "a proposal needs a revision or an %s", api.IdempotencyKeyHeader)
 	}
 
 	view := h.Source.View()
@@ -217,10 +217,10 @@ func (h *Handler) proposalOf(c *route.Call, p *state.Proposal, events []statuslo
 		Decider:  p.Decider,
 		Decided:  p.DecidedAt,
 		Count:    p.EventCount,
-		Events:   []api.Event{api.EventOf(&p.FirstEvent)},
+		Events:   []api.Event{api.EventFromLog(&p.FirstEvent)},
 	}
 	for i := 1; i < len(events); i++ {
-		out.Events = append(out.Events, api.EventOf(&events[i]))
+		out.Events = append(out.Events, api.EventFromLog(&events[i]))
 	}
 
 	if p.Status == state.ProposalRecorded {

@@ -42,7 +42,7 @@ func TestWaitPublished(t *testing.T) {
 	push := apitest.Request{
 		Method: http.MethodPost,
 		Path:   "/v1/status-batches?wait=published",
-		Kind:   api.BatchType,
+		Kind:   api.BatchMediaType,
 		Token:  w.OwnToken,
 		Body:   string(signed),
 	}

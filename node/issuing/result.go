@@ -24,7 +24,7 @@ func (h *Handler) resultOf(c *route.Call, index uint64, e statuslog.Event, named
 		return nil
 	}
 
-	return found.Deciding(c.Principal.Authority)
+	return found.DecidingStatus(c.Principal.Authority)
 }
 
 func (h *Handler) statusAfter(

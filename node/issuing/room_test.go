@@ -43,7 +43,7 @@ func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 			Path:   "/v1/status-batches",
 			Kind:   route.JSONType,
 			Token:  w.OperatedToken,
-			Header: http.Header{api.IdempotencyKey: {key}},
+			Header: http.Header{api.IdempotencyKeyHeader: {key}},
 			Body:   string(trusttest.Must(strictjson.Marshal(api.Events{Authority: w.Operated.Code, Events: events}))),
 		})
 		_ = strictjson.Unmarshal(got.Body.Bytes(), &p) // fails for a receipt
@@ -86,7 +86,7 @@ func TestACorrectionOfAnEndStatesAnEnd(t *testing.T) {
 			Path:   "/v1/status-batches",
 			Kind:   route.JSONType,
 			Token:  w.OperatedToken,
-			Header: http.Header{api.IdempotencyKey: {key}},
+			Header: http.Header{api.IdempotencyKeyHeader: {key}},
 			Body: string(trusttest.Must(strictjson.Marshal(api.Events{
 				Authority: w.Operated.Code,
 				Events:    []api.Event{e},

@@ -106,7 +106,7 @@ func (h *Handler) Routes() []route.Route {
 			URLQuery: "wait",
 			Header:   "Idempotency-Key",
 			In:       api.Events{},
-			Media:    api.BatchType,
+			Media:    api.BatchMediaType,
 			Out:      api.Receipt{},
 		},
 		{
@@ -155,7 +155,7 @@ func (h *Handler) Routes() []route.Route {
 			EN:      "Send an issuer heartbeat",
 			Token:   "authority",
 			In:      api.IssuerHeartbeat{},
-			Media:   api.EnvelopeType,
+			Media:   api.EnvelopeMediaType,
 			Out:     api.AuthorityProfile{},
 		},
 		{

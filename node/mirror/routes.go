@@ -19,7 +19,7 @@ import (
 // ErrNodeOnly is the answer to whatever only a node can do. The request has had no effect.
 var ErrNodeOnly = route.NewProblem(
 	http.StatusMisdirectedRequest,
-	api.NodeOnly,
+	api.CodeNodeOnly,
 	"A mirror cannot do this; ask a node of the province",
 	"",
 )
@@ -96,7 +96,7 @@ func (m *Mirror) deadlines() []expiry.Deadline {
 func nodeOnlyFeature() feature.Feature {
 	return feature.Feature{Routes: func(*route.Shared) []route.Route {
 		return []route.Route{{
-			Pattern: api.NodeOnly,
+			Pattern: api.CodeNodeOnly,
 			Policy:  route.Anyone,
 			Audit:   route.AuditNone,
 			Class:   route.OtherEndpoint,

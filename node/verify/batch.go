@@ -35,7 +35,7 @@ const (
 // batch verifies one credential per line and streams the responses in order.
 func (h *Handler) batch(c *route.Call) error {
 	switch c.MediaType() {
-	case "", api.LinesType, "application/jsonl", route.JSONType, formats.TextType, "application/x-www-form-urlencoded":
+	case "", api.NDJSONMediaType, "application/jsonl", route.JSONType, formats.TextType, "application/x-www-form-urlencoded":
 		// the last is curl's default
 	default:
 		return errFileInBatch
@@ -49,7 +49,7 @@ func (h *Handler) batch(c *route.Call) error {
 	// A signature covers the whole body, and a proxy may stop sending once the response begins.
 	// Other batches are answered while they arrive.
 	var whole io.Reader
-	if api.Signed(c.R) || proxied(c.R) {
+	if api.HasSignature(c.R) || proxied(c.R) {
 		body, err := c.ReadBody(h.batchBodies, maxWholeBatch)
 		if err != nil {
 			return err
@@ -77,7 +77,7 @@ func (h *Handler) batch(c *route.Call) error {
 
 	_ = http.NewResponseController(c.W).EnableFullDuplex() // fails only without a real connection
 
-	c.W.Header().Set("Content-Type", api.LinesType)
+	c.W.Header().Set("Content-Type", api.NDJSONMediaType)
 	input := cmp.Or(whole, io.Reader(stream))
 	if err := ndjson.Process(ctx, input, stream, h.lineHandler(c, defaults)); err != nil {
 		c.Log.Debug("a batch was interrupted", "route", c.R.Pattern, "error", err)

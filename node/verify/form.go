@@ -113,12 +113,12 @@ func readCredentialPart(part io.Reader, bodySize int) (string, error) {
 	var value strings.Builder
 	value.Grow(bodySize) // allocate once: the quota covers only one copy of the body
 
-	size, err := io.Copy(&value, io.LimitReader(part, api.MaxFile+1))
+	size, err := io.Copy(&value, io.LimitReader(part, api.MaxFileBytes+1))
 	switch {
 	case err != nil:
 		return "", trust.Refuse(trust.Malformed, "the form cannot be read")
-	case size > api.MaxFile:
-		return "", &http.MaxBytesError{Limit: api.MaxFile} // gets a verdict: see inquiryOf
+	case size > api.MaxFileBytes:
+		return "", &http.MaxBytesError{Limit: api.MaxFileBytes} // gets a verdict: see inquiryOf
 	}
 
 	return value.String(), nil

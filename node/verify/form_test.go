@@ -146,7 +146,7 @@ func TestVerifyForm(t *testing.T) {
 		},
 		{
 			"a large credential",
-			[]part{{name: "credential", value: strings.Repeat("P", api.MaxFile+1)}},
+			[]part{{name: "credential", value: strings.Repeat("P", api.MaxFileBytes+1)}},
 			verdict.NotRead,
 			verdict.TooLarge,
 		},

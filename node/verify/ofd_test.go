@@ -32,7 +32,7 @@ func TestVerifyOFD(t *testing.T) {
 		{"by an authority that nobody lists", file, verdict.IssuerNotEnrolled},
 		{"the same in base64", base64.StdEncoding.EncodeToString([]byte(file)), verdict.IssuerNotEnrolled},
 		{"cut off", file[:len(file)-1], verdict.Malformed},
-		{"too large", strings.Repeat("P", api.MaxFile+1), verdict.TooLarge},
+		{"too large", strings.Repeat("P", api.MaxFileBytes+1), verdict.TooLarge},
 		{"unsigned", string(ofdtest.Document().Zip(t)), verdict.Unsigned},
 	} {
 		var v verdict.Verdict

@@ -25,4 +25,4 @@ type keptBody struct {
 	bytes []byte
 }
 
-func (h *Handler) mayRelay(r *http.Request) bool { return h.relay != nil && api.HasCredential(r) }
+func (h *Handler) mayRelay(r *http.Request) bool { return h.relay != nil && api.HasAuthHeaders(r) }

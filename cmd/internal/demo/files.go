@@ -246,7 +246,7 @@ func (d *filesDemo) awaitSync(ctx context.Context) error {
 			}
 
 			isBehind := i == filesHome && state.Log.Size < d.logSize()
-			if isBehind || state.Freshness != "fresh" || state.List == 0 {
+			if isBehind || state.Freshness != "fresh" || state.TrustList == 0 {
 				return fmt.Errorf("missing: %s %s %s", state.Province, state.Freshness, state.LastError)
 			}
 		}

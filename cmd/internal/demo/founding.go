@@ -228,10 +228,10 @@ func knowsAll(n *localnet.Node, ctx context.Context) error {
 		switch p, _, err := n.ProvinceState(ctx, c.code); {
 		case err != nil:
 			return err
-		case p.Freshness != "fresh" || p.List == 0:
+		case p.Freshness != "fresh" || p.TrustList == 0:
 			return fmt.Errorf("missing: %s %s %s", p.Province, p.Freshness, p.LastError)
-		case len(p.Refused) > 0:
-			return localnet.Permanent(fmt.Errorf("an anchor of %s is rejected: %s", p.Province, p.Refused[0].Detail))
+		case len(p.RefusedAnchors) > 0:
+			return localnet.Permanent(fmt.Errorf("an anchor of %s is rejected: %s", p.Province, p.RefusedAnchors[0].Detail))
 		}
 	}
 

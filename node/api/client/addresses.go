@@ -25,7 +25,7 @@ const maxLearnt = 64
 // Addresses returns the address list of the first node, or of the only address. It is not filtered
 // by Config.Discover.
 func (c *Client) Addresses(ctx context.Context) (api.AddressList, error) {
-	return call[api.AddressList](ctx, c, request{path: "/v1/addresses", limit: api.AddressListBytes, to: firstNode})
+	return call[api.AddressList](ctx, c, request{path: "/v1/addresses", limit: api.MaxAddressListBytes, to: firstNode})
 }
 
 // parseAddresses reads the argument of New.
@@ -93,7 +93,7 @@ func (f fence) empty() bool { return len(f.domains)+len(f.ranges) == 0 }
 
 // admits reports whether base is a plain address with this scheme and a host inside f.
 func (f fence) admits(scheme, base string) bool {
-	parts := api.PlainURL.FindStringSubmatch(base)
+	parts := api.PlainURLPattern.FindStringSubmatch(base)
 	if parts == nil || parts[1] != scheme {
 		return false
 	}

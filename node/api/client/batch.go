@@ -119,7 +119,7 @@ func (b *batch) send(ctx context.Context, part []byte) error {
 		b.open = append(b.open, &line{text: text})
 	}
 
-	r := request{path: b.path, contentType: api.LinesType, timeout: noTimeout, to: b.to, again: harmless}
+	r := request{path: b.path, contentType: api.NDJSONMediaType, timeout: noTimeout, to: b.to, again: harmless}
 	for start := time.Now(); ; {
 		err := b.client.do(ctx, r, func(ctx context.Context, a *address) error { return b.sendTo(ctx, a, r) })
 		if err := b.flush(true); err != nil || len(b.open) == 0 {

@@ -61,7 +61,7 @@ func (e *ProblemError) Error() string {
 
 // Is makes the problem api.UploadStalled match api.ErrStalled.
 func (e *ProblemError) Is(target error) bool {
-	return target == api.ErrStalled && e.Code == api.UploadStalled
+	return target == api.ErrUploadStalled && e.Code == api.CodeUploadStalled
 }
 
 // Config holds what a Client needs besides the address. The zero value is usable.
@@ -211,9 +211,9 @@ func callVerify[T any](
 	in verdict.Request,
 	qualityOf func(*T) quality,
 ) (*T, error) {
-	if len(in.Credential) > api.MaxFile {
+	if len(in.Credential) > api.MaxFileBytes {
 		return new(T), trust.Refuse(trust.TooLarge, "the file has %d bytes, and a node takes at most %d",
-			len(in.Credential), api.MaxFile)
+			len(in.Credential), api.MaxFileBytes)
 	}
 
 	out, err := callFor(ctx, c, r, qualityOf)
@@ -271,7 +271,7 @@ func (c *Client) PushBatch(ctx context.Context, token string, signed []byte) (ap
 	r := request{
 		path:        "/v1/status-batches",
 		token:       token,
-		contentType: api.BatchType,
+		contentType: api.BatchMediaType,
 		body:        bytes.NewReader(signed),
 		again:       idempotent,
 	}
@@ -285,7 +285,7 @@ func (c *Client) PushPublished(ctx context.Context, token string, signed []byte)
 	r := request{
 		path:        "/v1/status-batches?wait=published",
 		token:       token,
-		contentType: api.BatchType,
+		contentType: api.BatchMediaType,
 		body:        bytes.NewReader(signed),
 		again:       idempotent,
 	}
@@ -332,7 +332,7 @@ func (c *Client) ImportCRL(ctx context.Context, token string, der []byte) (api.C
 	r := request{
 		path:        "/v1/crls",
 		token:       token,
-		contentType: api.CRLType,
+		contentType: api.CRLMediaType,
 		body:        bytes.NewReader(der),
 		again:       idempotent,
 	}

@@ -149,7 +149,7 @@ func TestClient(t *testing.T) {
 		state.National == nil ||
 		state.National.Sequence != 2 ||
 		len(state.Provinces) != 1 ||
-		state.Provinces[0].List != 2 {
+		state.Provinces[0].TrustList != 2 {
 		t.Errorf("Node = %+v, %v, want both new lists", state, err)
 	}
 

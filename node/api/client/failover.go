@@ -248,7 +248,7 @@ func (f *failover) watched(ctx context.Context, a *address, try attempt) (unsent
 		f.watch(ctx, a, func(cause error) {
 			// An upload that fills the line delays the probes too, and would be no faster to
 			// another address.
-			if !upload.Moving() && (f.request.again != ifUnsent || isUnsent()) && f.book.hasOther(&f.search, a) {
+			if !upload.IsInTransit() && (f.request.again != ifUnsent || isUnsent()) && f.book.hasOther(&f.search, a) {
 				abandon(cause)
 			}
 		})

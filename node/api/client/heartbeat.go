@@ -33,7 +33,7 @@ func (c *Client) PushSignedHeartbeat(ctx context.Context, token string, envelope
 	r := request{
 		path:        "/v1/issuer-heartbeats",
 		token:       token,
-		contentType: api.EnvelopeType,
+		contentType: api.EnvelopeMediaType,
 		body:        bytes.NewReader(envelope),
 		again:       idempotent,
 	}

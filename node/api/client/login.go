@@ -108,7 +108,7 @@ func ConsoleCode(ctx context.Context, c *Client) (string, error) {
 
 	lines := []string{
 		req.Header.Get(api.DigestHeader),
-		req.Header.Get(api.InputHeader),
+		req.Header.Get(api.SignatureInputHeader),
 		req.Header.Get(api.SignatureHeader),
 	}
 	return "hl_" + base64.StdEncoding.EncodeToString([]byte(strings.Join(lines, "\n"))), nil

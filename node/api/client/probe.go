@@ -20,7 +20,7 @@ func (c *Client) fetchList(ctx context.Context, a *address) (api.AddressList, ti
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { setUp.Store(int64(time.Since(start))) },
 	})
-	list, err := callAt[api.AddressList](ctx, c, a, request{path: "/v1/addresses", limit: api.AddressListBytes})
+	list, err := callAt[api.AddressList](ctx, c, a, request{path: "/v1/addresses", limit: api.MaxAddressListBytes})
 	return list, max(time.Since(start)-time.Duration(setUp.Load()), 1), err
 }
 

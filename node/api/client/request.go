@@ -144,11 +144,11 @@ func (r request) encoded() (request, error) {
 
 // large reports whether the time limit of r applies to each attempt, and leaves out the time in
 // which the body moves.
-func (r request) large() bool { return r.body != nil && r.body.Size() > api.UploadChunk }
+func (r request) large() bool { return r.body != nil && r.body.Size() > api.UploadChunkBytes }
 
 // watchUpload returns the context of one attempt. Any other request than a large one has its time
 // limit from Client.do and Client.send.
-func (c *Client) watchUpload(ctx context.Context, r request) (context.Context, *api.Upload) {
+func (c *Client) watchUpload(ctx context.Context, r request) (context.Context, *api.UploadWatchdog) {
 	if !r.large() {
 		return api.WatchUpload(ctx, 0)
 	}
@@ -209,7 +209,7 @@ func openOnce(ctx context.Context, c *Client, a *address, r request) (io.ReadClo
 		}
 
 		if resp.StatusCode == http.StatusRequestTimeout {
-			return nil, statusError{fmt.Errorf("calling %s: %w", a.base, api.ErrStalled), resp.StatusCode}
+			return nil, statusError{fmt.Errorf("calling %s: %w", a.base, api.ErrUploadStalled), resp.StatusCode}
 		}
 
 		// Go and nginx
@@ -241,7 +241,7 @@ func (c *Client) send(ctx context.Context, a *address, r request) (*http.Respons
 	}
 
 	if r.key != "" {
-		req.Header.Set(api.IdempotencyKey, r.key)
+		req.Header.Set(api.IdempotencyKeyHeader, r.key)
 
 		// Go's transport retries requests with this header and reports only the last attempt, for
 		// example "connection refused" after an attempt that took effect. Without its retries, the

@@ -44,7 +44,7 @@ func TestMovingUploadIsNotAbandoned(t *testing.T) {
 				client := openWith(t, memnet.Slow(network.DialContext, c.kbits), first.URL+","+second.URL)
 				settle(t, client)
 				first.with(func() { first.delay = 3 * time.Second })
-				v, err := client.Verify(t.Context(), fileOf(api.MaxFile))
+				v, err := client.Verify(t.Context(), fileOf(api.MaxFileBytes))
 				if err != nil || v.Result != verdict.Valid || second.called() > 0 {
 					t.Errorf("Verify() = %s, %v with %d calls of the second node, want valid from the first",
 						v.Result, err, second.called())
@@ -95,12 +95,12 @@ func TestStalledUpload(t *testing.T) {
 
 		for name, address := range map[string]string{
 			"no byte moves":  dead.URL,
-			"the node's 408": newNode(t).does(refuses(408, api.UploadStalled)).URL,
+			"the node's 408": newNode(t).does(refuses(408, api.CodeUploadStalled)).URL,
 			"a proxy's 408":  newNode(t).does(says(408, "<html>")).URL,
 		} {
 			v, err := openWith(t, dial, address).Verify(t.Context(), fileOf(1<<20))
-			if !errors.Is(err, api.ErrStalled) || v.Result != "" {
-				t.Errorf("%s: Verify() = %q, %v, want %v", name, v.Result, err, api.ErrStalled)
+			if !errors.Is(err, api.ErrUploadStalled) || v.Result != "" {
+				t.Errorf("%s: Verify() = %q, %v, want %v", name, v.Result, err, api.ErrUploadStalled)
 			}
 		}
 
@@ -125,7 +125,7 @@ func TestStalledUpload(t *testing.T) {
 
 func TestFileOverTheLimitIsNotSent(t *testing.T) {
 	node := newNode(t)
-	_, err := open(t, Config{}, node).Verify(t.Context(), fileOf(api.MaxFile+1))
+	_, err := open(t, Config{}, node).Verify(t.Context(), fileOf(api.MaxFileBytes+1))
 	if r, ok := trust.AsRefusal(err); !ok || r.Code != trust.TooLarge || node.contacts() > 0 {
 		t.Errorf("Verify() = %v after %d requests, want too-large and none", err, node.contacts())
 	}

@@ -86,7 +86,7 @@ type label struct{ code, name string }
 // list must have the member.
 func (l *labels) fill(d *api.MemberDetail, v *registry.View, from int) {
 	d.Authorities = []api.MemberAuthority{}
-	d.Refused = []api.RefusedAnchor{}
+	d.RefusedAnchors = []api.RefusedAnchor{}
 	p := provinceOf(v, d.Member.Province)
 	if p.List == nil {
 		return
@@ -122,7 +122,7 @@ func (l *labels) fill(d *api.MemberDetail, v *registry.View, from int) {
 
 	refused := p.List.Refusals()
 	for _, r := range refused[:min(len(refused), api.MaxAuthorities)] {
-		d.Refused = append(d.Refused, api.RefusedAnchor{ID: r.ID, Code: string(r.Code), Detail: r.Detail})
+		d.RefusedAnchors = append(d.RefusedAnchors, api.RefusedAnchor{ID: r.ID, Code: string(r.Code), Detail: r.Detail})
 	}
 }
 

@@ -136,8 +136,8 @@ func (h *handler) member(c *route.Call) error {
 	}
 
 	h.labels.fill(&detail, v, int(from))
-	for i := range detail.Refused {
-		route.Translate(c.W, c.R, &detail.Refused[i].Detail)
+	for i := range detail.RefusedAnchors {
+		route.Translate(c.W, c.R, &detail.RefusedAnchors[i].Detail)
 	}
 
 	return c.WriteJSON(detail)

@@ -73,7 +73,7 @@ func TestDeltaCRLs(t *testing.T) {
 	want := func(id string, health api.CRLHealth, remedy string, result verdict.Result, code verdict.Finding) {
 		t.Helper()
 		p := all[id]
-		_, got, gap := p.Gap()
+		_, got, gap := p.CoverageGap()
 		if p.Health != health || gap != (remedy != "") || (gap && !strings.Contains(got.String(), remedy)) {
 			t.Errorf("the CRL of %s = %+v with the remedy %q, want %s and %q", id, p, got, health, remedy)
 		}

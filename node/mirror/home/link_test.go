@@ -305,7 +305,7 @@ func (c *city) disconnected(t *testing.T) {
 	c.mirror.Client.Close()
 	c.awaitKeys(t, true)
 	_, err := c.mirror.Client.VerifyAs(c.ctx, c.Requesters[province].Token, code)
-	wantProblem(t, "a live code without a link", err, api.HomeUnreachable)
+	wantProblem(t, "a live code without a link", err, api.CodeHomeUnreachable)
 
 	check(t, c.node.Start())
 	var uses api.Uses

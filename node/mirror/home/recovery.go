@@ -68,7 +68,7 @@ func nextCopy(s Store, has *api.Recovered) (_ *api.MirrorCopy, err error) {
 	switch {
 	case p == nil:
 		return nil, nil
-	case p.Head != nil && p.Equivocation == nil && has.Lacks(tracker.HeadOf(p.Head)):
+	case p.Head != nil && p.Equivocation == nil && has.NeedsHead(tracker.HeadOf(p.Head)):
 		next.Head = p.Head.Raw
 		size = p.Head.Log.Size
 		if p.Head.TrustList.Digest != has.TrustList {

@@ -30,35 +30,35 @@ const (
 var (
 	errNoHome = route.NewProblem(
 		http.StatusMisdirectedRequest,
-		api.NodeOnly,
+		api.CodeNodeOnly,
 		"This mirror has no home node; ask a node of the province",
 		"",
 	)
 	errCertificate = route.NewProblem(
 		http.StatusMisdirectedRequest,
-		api.NodeOnly,
+		api.CodeNodeOnly,
 		"A TLCP client certificate does not pass a mirror; sign the request, or ask a node",
 		"",
 	)
 	errSecondHop = route.NewProblem(
 		http.StatusMisdirectedRequest,
-		api.NodeOnly,
+		api.CodeNodeOnly,
 		"The home of a mirror must be a node, but this one is another mirror",
 		"",
 	)
 	errReceipt = route.NewProblem(
 		http.StatusMisdirectedRequest,
-		api.NodeOnly,
+		api.CodeNodeOnly,
 		"A mirror signs no receipts; ask a node of the province",
 		"",
 	)
 	errUnreachable = route.Unavailable(
-		api.HomeUnreachable,
+		api.CodeHomeUnreachable,
 		"This mirror cannot reach a node of its province; nothing was sent",
 	)
 	errUnanswered = route.NewProblem(
 		http.StatusGatewayTimeout,
-		api.HomeUnanswered,
+		api.CodeHomeUnanswered,
 		"The node of the province did not answer; the request may have taken effect",
 		"",
 	)
@@ -67,7 +67,7 @@ var (
 // Only these headers pass. None of them says anything about the mirror.
 var (
 	requestHeaders = []string{
-		"Authorization", api.InputHeader, api.SignatureHeader, api.DigestHeader, api.SessionHeader, api.IdempotencyKey,
+		"Authorization", api.SignatureInputHeader, api.SignatureHeader, api.DigestHeader, api.SessionHeader, api.IdempotencyKeyHeader,
 		"Content-Type", "Accept-Language", "Sec-Fetch-Site",
 	}
 	responseHeaders = []string{"Content-Type", "Content-Length", "Content-Language", "Retry-After", "Www-Authenticate"}
@@ -104,7 +104,7 @@ func (l *Link) Routes(shared *route.Shared) []route.Route {
 			rt.Handle = l.session
 		case receipt:
 			rt.Policy = officesOnly
-			rt.Handle = l.passing(shared.VerifyBodies, api.MaxFile+verify.MaxFormFrame)
+			rt.Handle = l.passing(shared.VerifyBodies, api.MaxFileBytes+verify.MaxFormFrame)
 		default:
 			rt.Handle = l.passing(shared.TokenBodies, route.MaxSmallBody)
 		}
@@ -118,7 +118,7 @@ func (l *Link) Routes(shared *route.Shared) []route.Route {
 const receipt = "POST /v1/verify/receipt"
 
 func officesOnly(c *route.Call) error {
-	if !api.HasCredential(c.R) {
+	if !api.HasAuthHeaders(c.R) {
 		return errReceipt
 	}
 
@@ -140,7 +140,7 @@ func (l *Link) passing(quota *route.BodyQuota, limit int64) func(*route.Call) er
 // claimsCredential keeps anonymous calls from using up the mirror's rate limit at the node. Only
 // the node can check the credential.
 func claimsCredential(c *route.Call) error {
-	if !api.HasCredential(c.R) {
+	if !api.HasAuthHeaders(c.R) {
 		return access.ErrUnknownToken
 	}
 

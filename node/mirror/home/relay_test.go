@@ -188,13 +188,13 @@ func TestWhatNeverReachesANode(t *testing.T) {
 	h := front(t, node)
 	token := []string{"Authorization", "Bearer ht_office"}
 	want(t, "no credential", send(h, "POST", "https://mirror/v1/queries"), 401, "unauthorized")
-	want(t, "an anonymous receipt", send(h, "POST", "https://mirror/v1/verify/receipt"), 421, api.NodeOnly)
+	want(t, "an anonymous receipt", send(h, "POST", "https://mirror/v1/verify/receipt"), 421, api.CodeNodeOnly)
 	want(
 		t,
 		"a TLCP certificate",
 		send(h, "POST", "https://mirror/v1/queries", api.LoginHeader, "tlcp"),
 		421,
-		api.NodeOnly,
+		api.CodeNodeOnly,
 	)
 	want(t, "a sign-in in clear", send(h, "POST", "http://mirror/v1/session", token...), 403, "insecure")
 	want(
@@ -209,11 +209,11 @@ func TestWhatNeverReachesANode(t *testing.T) {
 		"another mirror's query",
 		send(h, "POST", "https://mirror/v1/queries", append(token, access.RelayHeader, "10.0.0.1")...),
 		421,
-		api.NodeOnly,
+		api.CodeNodeOnly,
 	)
 	want(t, "a write", send(h, "POST", "https://mirror/v1/status-batches", token...), 404, "not-found")
 	want(t, "no session", send(h, "GET", "https://mirror/v1/session"), 200, `"secure":true`)
-	want(t, "no home", ask(front(t)), 421, api.NodeOnly)
+	want(t, "no home", ask(front(t)), 421, api.CodeNodeOnly)
 	if n := node.calls.Load(); n != 0 {
 		t.Errorf("the node got %d requests, want none", n)
 	}
@@ -224,11 +224,11 @@ func TestFailoverRepeatsNoQuery(t *testing.T) {
 	mute := startNode(t, hangingUp)
 	well := startNode(t, answering)
 	down.Close()
-	want(t, "all down", ask(front(t, down)), 503, api.HomeUnreachable)
+	want(t, "all down", ask(front(t, down)), 503, api.CodeHomeUnreachable)
 	want(t, "one down", ask(front(t, down, well)), 200, "{}")
 
 	h := front(t, mute, well)
-	want(t, "no answer", ask(h), 504, api.HomeUnanswered)
+	want(t, "no answer", ask(h), 504, api.CodeHomeUnanswered)
 	m := mute.calls.Load()
 	w := well.calls.Load()
 	if m != 1 || w != 1 {

@@ -15,7 +15,7 @@ import (
 func (l *Link) followSettings(ctx context.Context, atNode api.SettingsStamp) (changed bool) {
 	own := l.cfg.Settings
 	before := own.Current()
-	if atNode.Number == 0 || atNode.Same(before.Stamp) {
+	if atNode.Number == 0 || atNode.Matches(before.Stamp) {
 		return false
 	}
 

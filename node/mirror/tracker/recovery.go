@@ -84,7 +84,7 @@ func (t *Tracker) Awaited(v *registry.View) (names []string) {
 		r := t.last[p.Name]
 		if r.Recovery != v.Recovery.StartedAt ||
 			r.NationalList > has.NationalList ||
-			has.Lacks(r.Own) ||
+			has.NeedsHead(r.Own) ||
 			r.Own.Leaves > has.Leaves {
 			names = append(names, p.Name)
 		}

@@ -235,7 +235,7 @@ func (s *Service) keepExchanging(ctx context.Context) error {
 	for ctx.Err() == nil {
 		own := s.own.Current()
 		s.exchange(ctx, slices.ContainsFunc(s.peers(), func(p api.SettingsPeer) bool {
-			return p.LastContact.IsZero() || !p.Has.Same(own.Stamp)
+			return p.LastContact.IsZero() || !p.Has.Matches(own.Stamp)
 		}))
 
 		select {
@@ -272,7 +272,7 @@ func (s *Service) State() api.SettingsState {
 	out.Restored = c.held.RestoredBackupTime
 	out.Peers = s.peers()
 	for _, m := range s.mirrors() {
-		m.Following = !m.Has.Same(own.Stamp) && s.host.Now() < own.Since+trust.Time(mirrorDelay)
+		m.Following = !m.Has.Matches(own.Stamp) && s.host.Now() < own.Since+trust.Time(mirrorDelay)
 		out.Peers = append(out.Peers, m)
 	}
 

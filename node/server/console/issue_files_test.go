@@ -491,7 +491,7 @@ func (a *archive) revokedCertificate() {
 
 func (a *archive) heartbeat(age time.Duration) {
 	profile := trusttest.Must(a.here.Client.Profile(a.Context(), a.police.Token))
-	beat := profile.Heartbeat("main", time.Now().Add(-age))
+	beat := profile.NewHeartbeat("main", time.Now().Add(-age))
 	beat.Batch = profile.LastBatch
 	trusttest.Must(a.here.Client.PushHeartbeat(a.Context(), a.police.Token, beat))
 }

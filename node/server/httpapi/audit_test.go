@@ -151,7 +151,7 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 		},
 		{post(apitest.VerifyPath+"?disclose=true", "text/plain", "", text), "", 200, "add//valid", disclosed},
 		{
-			post(apitest.VerifyPath+"/batch", api.LinesType, w.OwnToken, text+"\n"+text),
+			post(apitest.VerifyPath+"/batch", api.NDJSONMediaType, w.OwnToken, text+"\n"+text),
 			"",
 			200,
 			"add/own/valid add/own/valid",

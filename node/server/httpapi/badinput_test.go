@@ -42,7 +42,7 @@ func TestUnreadable(t *testing.T) {
 		{"not base45", "HT1:" + strings.Repeat("\u4e92", 8), verdict.BadBase45},
 		{"more text than a code has", "HT1:" + strings.Repeat("0", 8<<10), verdict.TooLarge},
 		{"64 KiB of text", strings.Repeat("0", route.MaxSmallBody), verdict.TooLarge},
-		{"more than is taken", strings.Repeat("0", api.MaxFile+verify.MaxFormFrame+1), verdict.TooLarge},
+		{"more than is taken", strings.Repeat("0", api.MaxFileBytes+verify.MaxFormFrame+1), verdict.TooLarge},
 		{"cut off", good[:len(good)-3], verdict.BadCompression},
 	} {
 		for _, form := range []string{apitest.TextType, route.JSONType} {
@@ -239,11 +239,11 @@ func TestBadInput(t *testing.T) {
 			"malformed",
 		},
 
-		{"no token", pushed("", api.BatchType, string(foreign)), 401, "unauthorized"},
-		{"an unknown token", pushed("ht_"+apitest.Secret, api.BatchType, string(foreign)), 401, "unauthorized"},
+		{"no token", pushed("", api.BatchMediaType, string(foreign)), 401, "unauthorized"},
+		{"an unknown token", pushed("ht_"+apitest.Secret, api.BatchMediaType, string(foreign)), 401, "unauthorized"},
 		{
 			"another authority's token, signed batch",
-			pushed(w.OwnToken, api.BatchType, string(foreign)),
+			pushed(w.OwnToken, api.BatchMediaType, string(foreign)),
 			403,
 			"forbidden",
 		},
@@ -255,16 +255,16 @@ func TestBadInput(t *testing.T) {
 			"unsupported-media-type",
 		},
 		{"a batch as text", pushed(w.OperatedToken, apitest.TextType, string(foreign)), 415, "unsupported-media-type"},
-		{"a batch over 1 MiB", pushed(w.OperatedToken, api.BatchType, strings.Repeat("x", 1<<20+1)), 413, "too-large"},
+		{"a batch over 1 MiB", pushed(w.OperatedToken, api.BatchMediaType, strings.Repeat("x", 1<<20+1)), 413, "too-large"},
 		{
 			"events over 1 MiB",
 			pushed(w.OperatedToken, route.JSONType, events(strings.Repeat(" ", 1<<20))),
 			413,
 			"too-large",
 		},
-		{"no batch", pushed(w.OperatedToken, api.BatchType, apitest.Secret), 400, "malformed"},
-		{"an empty batch", pushed(w.OperatedToken, api.BatchType, ""), 400, "malformed"},
-		{"a key that nobody lists", pushed(w.OperatedToken, api.BatchType, string(foreign)), 403, "unknown-key"},
+		{"no batch", pushed(w.OperatedToken, api.BatchMediaType, apitest.Secret), 400, "malformed"},
+		{"an empty batch", pushed(w.OperatedToken, api.BatchMediaType, ""), 400, "malformed"},
+		{"a key that nobody lists", pushed(w.OperatedToken, api.BatchMediaType, string(foreign)), 403, "unknown-key"},
 		{"no events", pushed(w.OperatedToken, route.JSONType, events("")), 400, "malformed"},
 		{"4,097 events", pushed(w.OperatedToken, route.JSONType, events(many)), 400, "malformed"},
 		{

@@ -28,7 +28,7 @@ func (h *sessionHandler) showChallenge(c *route.Call) error {
 // byCertificate turns a signature or a TLCP client certificate into a bearer token, like asBearer.
 // It leaves a failure to the guard, so that the route counts and records it like a wrong token.
 func (h *sessionHandler) byCertificate(r *http.Request) *http.Request {
-	if h.signatures == nil || (!api.Signed(r) && r.Header.Get(api.LoginHeader) != "tlcp") {
+	if h.signatures == nil || (!api.HasSignature(r) && r.Header.Get(api.LoginHeader) != "tlcp") {
 		return r
 	}
 
@@ -54,7 +54,7 @@ func (h *sessionHandler) provenCertificate(r *http.Request) (none trust.Digest, 
 	switch {
 	case r.Header.Get("Authorization") != "":
 		return none, errTwoLogins
-	case api.Signed(r):
+	case api.HasSignature(r):
 		return h.signatures.Verify(r, limit.Address(r.RemoteAddr))
 	case site != "" && site != "same-origin":
 		return none, errCrossOrigin
@@ -68,7 +68,7 @@ func (h *sessionHandler) provenCertificate(r *http.Request) (none trust.Digest, 
 // claimedCertificate returns the digest of the certificate that r names or presents, or "". It
 // authenticates nobody.
 func claimedCertificate(r *http.Request) string {
-	if peer := clientCertificate(r); peer != nil && !api.Signed(r) {
+	if peer := clientCertificate(r); peer != nil && !api.HasSignature(r) {
 		return peer.Sign.Digest().String()
 	}
 

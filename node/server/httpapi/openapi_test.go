@@ -452,7 +452,7 @@ func responses(r route.Route, content object) object {
 
 	if r.In != nil || r.Media != "" {
 		all["408"] = object{
-			"description": api.UploadStalled + ": 64 KiB of the body took more than 10 s",
+			"description": api.CodeUploadStalled + ": 64 KiB of the body took more than 10 s",
 			"content":     all["default"].(object)["content"],
 		}
 	}

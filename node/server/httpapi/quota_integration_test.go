@@ -72,10 +72,10 @@ func TestFloodOfBodies(t *testing.T) {
 		size int
 		in   *route.BodyQuota
 	}{
-		{apitest.Request{Path: apitest.VerifyPath, Kind: formats.OFDType}, api.MaxFile, f.Shared.VerifyBodies},
+		{apitest.Request{Path: apitest.VerifyPath, Kind: formats.OFDType}, api.MaxFileBytes, f.Shared.VerifyBodies},
 		{apitest.Request{Path: "/v1/trust-lists", Kind: route.JSONType}, list.MaxBytes, f.Shared.ListBodies},
 		{
-			apitest.Request{Path: apitest.BatchesPath, Kind: api.BatchType, Token: w.OwnToken},
+			apitest.Request{Path: apitest.BatchesPath, Kind: api.BatchMediaType, Token: w.OwnToken},
 			statuslog.MaxBatchBytes,
 			f.Shared.TokenBodies,
 		},
@@ -86,7 +86,7 @@ func TestFloodOfBodies(t *testing.T) {
 			Method: http.MethodPost,
 			Path:   apitest.VerifyPath,
 			Kind:   formats.OFDType,
-			Body:   strings.Repeat("x", api.MaxFile),
+			Body:   strings.Repeat("x", api.MaxFileBytes),
 		}), &v)
 		var accepted api.ListAccepted
 		next := w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil)
@@ -109,7 +109,7 @@ func TestFloodOfBodies(t *testing.T) {
 		huge := apitest.Request{
 			Method: http.MethodPost,
 			Path:   apitest.CRLsPath,
-			Kind:   api.CRLType,
+			Kind:   api.CRLMediaType,
 			Token:  w.OwnToken,
 			Body:   string(make([]byte, certs.MaxCRLSize)),
 		}

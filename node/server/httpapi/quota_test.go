@@ -45,7 +45,7 @@ func TestOverload(t *testing.T) {
 		bound *route.BodyQuota
 	}{
 		{
-			apitest.Request{Path: apitest.BatchesPath, Kind: api.BatchType, Token: authority, Body: signed},
+			apitest.Request{Path: apitest.BatchesPath, Kind: api.BatchMediaType, Token: authority, Body: signed},
 			f.Shared.TokenBodies,
 		},
 		{

@@ -163,7 +163,7 @@ func TestBatches(t *testing.T) {
 		return apitest.Request{
 			Method: http.MethodPost,
 			Path:   apitest.BatchesPath,
-			Kind:   api.BatchType,
+			Kind:   api.BatchMediaType,
 			Token:  w.OwnToken,
 			Body:   string(raw),
 		}
@@ -226,7 +226,7 @@ func TestBatches(t *testing.T) {
 	in := apitest.Request{
 		Method: http.MethodPost,
 		Path:   apitest.BatchesPath,
-		Kind:   api.BatchType,
+		Kind:   api.BatchMediaType,
 		Token:  w.OperatedToken,
 		Body:   string(raw),
 	}
@@ -363,9 +363,9 @@ func TestLists(t *testing.T) {
 	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/trust-lists"}), &provinces)
 	at := slices.IndexFunc(provinces, func(p api.ProvinceState) bool { return p.Province == sample.Code })
 	if at < 0 ||
-		provinces[at].List != list+1 ||
+		provinces[at].TrustList != list+1 ||
 		provinces[at].Anchors != 3 ||
-		len(provinces[at].Refused) != 0 ||
+		len(provinces[at].RefusedAnchors) != 0 ||
 		provinces[at].Freshness != "fresh" {
 		t.Errorf("provinces %+v, want 310000 with the new list and three anchors", provinces)
 	}

@@ -136,7 +136,7 @@ func (s *uploadServer) post(conn net.Conn, path string, announced, atOnce, piece
 	return resp.StatusCode, string(body)
 }
 
-var zeros = make([]byte, api.MaxFile)
+var zeros = make([]byte, api.MaxFileBytes)
 
 func TestSlowUploadGetsItsVerdict(t *testing.T) {
 	withUploadServer(t, func(t *testing.T, s *uploadServer) {
@@ -144,7 +144,7 @@ func TestSlowUploadGetsItsVerdict(t *testing.T) {
 		for _, c := range []struct {
 			host        byte
 			kbits, size int
-		}{{1, 1000, api.MaxFile}, {1, 1000, api.MaxFile}, {2, 64, 1 << 20}} {
+		}{{1, 1000, api.MaxFileBytes}, {1, 1000, api.MaxFileBytes}, {2, 64, 1 << 20}} {
 			all.Go(func() {
 				if err := s.verify(c.host, c.kbits, c.size); err != nil {
 					t.Errorf("verifying %+v: %v", c, err)
@@ -176,12 +176,12 @@ func TestSlowUploadToSharingGetsItsVerdict(t *testing.T) {
 func TestStalledUpload(t *testing.T) {
 	withUploadServer(t, func(t *testing.T, s *uploadServer) {
 		for path, want := range map[string]string{
-			"/v1/verify":                   api.UploadStalled,
-			"/v1/verify/receipt":           api.UploadStalled,
-			"/v1/trust-lists":              api.UploadStalled,
+			"/v1/verify":                   api.CodeUploadStalled,
+			"/v1/verify/receipt":           api.CodeUploadStalled,
+			"/v1/trust-lists":              api.CodeUploadStalled,
 			"/license/national/verifyfile": `"status":"2","message":"服务超时：上传停滞`,
 		} {
-			for _, piece := range []int{0, api.UploadChunk / 4} {
+			for _, piece := range []int{0, api.UploadChunkBytes / 4} {
 				status, got := s.post(s.dial(1), path, 1<<20, 512<<10, piece)
 				if status != http.StatusRequestTimeout || !strings.Contains(got, want) {
 					t.Errorf("%s in pieces of %d bytes = %d %s, want 408 with %s", path, piece, status, got, want)
@@ -189,8 +189,8 @@ func TestStalledUpload(t *testing.T) {
 			}
 		}
 
-		if err := s.verify(1, 16, 1<<20); !errors.Is(err, api.ErrStalled) {
-			t.Errorf("verifying at 16 kbit/s: %v, want %v", err, api.ErrStalled)
+		if err := s.verify(1, 16, 1<<20); !errors.Is(err, api.ErrUploadStalled) {
+			t.Errorf("verifying at 16 kbit/s: %v, want %v", err, api.ErrUploadStalled)
 		}
 	})
 }
@@ -215,14 +215,14 @@ func TestSlowSendersYield(t *testing.T) {
 		statuses := make(chan int, senders)
 		for host := range byte(senders) {
 			all.Go(func() {
-				status, _ := s.post(s.dial(host), "/v1/verify", size, size-20*api.UploadChunk, api.UploadChunk)
+				status, _ := s.post(s.dial(host), "/v1/verify", size, size-20*api.UploadChunkBytes, api.UploadChunkBytes)
 				statuses <- status
 			})
 
 			synctest.Wait()
 		}
 
-		if err := s.verify(101, 1_000_000, api.MaxFile); !client.IsBusy(err) {
+		if err := s.verify(101, 1_000_000, api.MaxFileBytes); !client.IsBusy(err) {
 			t.Errorf("the largest file beside new uploads that fill the memory: %v, want busy", err)
 		}
 
@@ -231,7 +231,7 @@ func TestSlowSendersYield(t *testing.T) {
 		}
 
 		time.Sleep(route.ReadTimeout)
-		if err := s.verify(101, 1000, api.MaxFile); err != nil {
+		if err := s.verify(101, 1000, api.MaxFileBytes); err != nil {
 			t.Errorf("the largest file beside slow uploads: %v", err)
 		}
 
@@ -260,7 +260,7 @@ func TestSlowResponsesArriveAndYield(t *testing.T) {
 		var whole atomic.Int32
 		for host := range byte(10) {
 			all.Go(func() {
-				if s.download(host) == api.MaxFile {
+				if s.download(host) == api.MaxFileBytes {
 					whole.Add(1)
 				}
 			})

@@ -96,13 +96,13 @@ func (m membership) Nodes(ctx context.Context) ([]api.ClusterNode, error) {
 			Reachable: s.Reachable,
 			Applied:   s.AppliedIndex,
 			ReadOnly:  s.ReadOnly,
-			Health:    api.HealthUnknown,
+			Health:    api.NodeHealthUnknown,
 		}
 		if s.Health != nil {
-			n.Health = api.HealthBad
+			n.Health = api.NodeUnhealthy
 			n.HealthSince = trust.TimeOf(s.Health.StableSince)
 			if s.Health.Healthy {
-				n.Health = api.HealthGood
+				n.Health = api.NodeHealthy
 			}
 		}
 

@@ -32,11 +32,11 @@ func (h *Handler) federation(c *route.Call) error {
 	now := h.Now()
 	sync := h.syncStates()
 	state := api.FederationState{
-		Province:  h.Province,
-		Reads:     cmp.Or(v.MaxFormatVersion, national.NewestFormat),
-		National:  nationalState(v, now),
-		Contested: v.IsContested,
-		Provinces: []api.FederationProvince{},
+		Province:      h.Province,
+		FormatVersion: cmp.Or(v.MaxFormatVersion, national.NewestFormat),
+		National:      nationalState(v, now),
+		Contested:     v.IsContested,
+		Provinces:     []api.FederationProvince{},
 	}
 	for _, fork := range v.Forks {
 		state.Forks = append(state.Forks, fork.Sequence)
@@ -50,8 +50,8 @@ func (h *Handler) federation(c *route.Call) error {
 
 		f := h.federationProvince(v, p, sync[code], now, c.Principal.Operator())
 		route.Translate(c.W, c.R, &f.LastError)
-		for i := range f.Refused {
-			route.Translate(c.W, c.R, &f.Refused[i].Detail)
+		for i := range f.RefusedAnchors {
+			route.Translate(c.W, c.R, &f.RefusedAnchors[i].Detail)
 		}
 
 		state.Provinces = append(state.Provinces, f)
@@ -69,30 +69,30 @@ func (h *Handler) federationProvince(
 ) api.FederationProvince {
 	known := provinceState(v, p, now)
 	f := api.FederationProvince{
-		Province:      p.Code,
-		NameZH:        known.NameZH,
-		Local:         p.IsLocal,
-		Status:        known.Status,
-		Standing:      v.Standing(p.Code, now),
-		Oldest:        known.Oldest,
-		Epoch:         known.Epoch,
-		Sequence:      known.Sequence,
-		AgeSeconds:    known.AgeSeconds,
-		Log:           known.Log,
-		HeadLag:       sync.HeadLag,
-		LogLag:        sync.LogLag,
-		Equivocation:  known.Evidence,
-		Diverged:      p.HasDiverged,
-		Shrunk:        p.DroppedEntries,
-		NationalList:  known.NationalList,
-		Holds:         known.Holds,
-		FormatVersion: h.formatVersion(v, p, sync.Peers),
-		Refused:       known.Refused,
-		Ending:        endingAnchors(p, now),
-		NotCovered:    p.List.SelectByFlags(list.FlagNoStatusCoverage).Count(0),
-		Refusals:      sync.Refusals,
-		LastError:     sync.LastError,
-		LastErrorAt:   sync.LastErrorAt,
+		Province:       p.Code,
+		NameZH:         known.NameZH,
+		Local:          p.IsLocal,
+		Status:         known.Status,
+		Standing:       v.Standing(p.Code, now),
+		Oldest:         known.Oldest,
+		Epoch:          known.Epoch,
+		Sequence:       known.Sequence,
+		AgeSeconds:     known.AgeSeconds,
+		Log:            known.Log,
+		HeadLag:        sync.HeadLag,
+		LogLag:         sync.LogLag,
+		Equivocation:   known.Equivocation,
+		Diverged:       p.HasDiverged,
+		Shrunk:         p.DroppedEntries,
+		NationalList:   known.NationalList,
+		Holds:          known.Holds,
+		FormatVersion:  h.formatVersion(v, p, sync.Peers),
+		RefusedAnchors: known.RefusedAnchors,
+		EndingAnchors:  endingAnchors(p, now),
+		NotCovered:     p.List.SelectByFlags(list.FlagNoStatusCoverage).Count(0),
+		Refusals:       sync.Refusals,
+		LastError:      sync.LastError,
+		LastErrorAt:    sync.LastErrorAt,
 	}
 	if operator {
 		f.Source = sync.Source

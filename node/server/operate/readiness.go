@@ -56,7 +56,7 @@ func (h *Handler) readyz(c *route.Call) error {
 
 	if own := suspendedOwn(v); own != nil {
 		state := provinceState(v, own, h.Now())
-		text := state.Suspension().String()
+		text := state.SuspensionText().String()
 		route.Translate(c.W, c.R, &text)
 		fmt.Fprintf(c.W, "[!] %s\n", text)
 	}
@@ -127,7 +127,7 @@ func (h *Handler) writeDetails(ctx context.Context, w io.Writer, v *registry.Vie
 
 	if i := h.installing(); i != nil {
 		fmt.Fprintf(w, "[i] installing a snapshot up to entry %d, %s: %d of %d bytes\n",
-			i.Entry, i.Phase, i.Received, i.Expected)
+			i.Entry, i.Phase, i.ReceivedBytes, i.ExpectedBytes)
 	}
 
 	for _, p := range h.provinceStates(v) {

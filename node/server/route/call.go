@@ -64,7 +64,7 @@ func (c *Call) ReadBody(quota *BodyQuota, limit int64) ([]byte, error) {
 
 	c.Claim = quota.Claim(c.R)
 	body, err := c.Claim.read(c.W, c.R, limit)
-	if err == nil && len(body) >= api.UploadChunk { // the caller may have lost its access since the policy was checked
+	if err == nil && len(body) >= api.UploadChunkBytes { // the caller may have lost its access since the policy was checked
 		err = c.AccessCheck()()
 	}
 
@@ -161,14 +161,14 @@ func (c *Call) NotModified(version string) bool {
 // IdempotencyKey returns the request's key, or "". Signed batches need no key, because their digest
 // identifies them.
 func IdempotencyKey(r *http.Request) (string, error) {
-	values := r.Header.Values(api.IdempotencyKey)
+	values := r.Header.Values(api.IdempotencyKeyHeader)
 	if len(values) == 0 {
 		return "", nil
 	}
 
 	if len(values) > 1 || values[0] == "" || len(values[0]) > consensus.MaxIdempotencyKeyBytes {
 		return "", trust.Refuse(trust.Malformed, "%s: want one value of 1 to %d visible ASCII characters",
-			api.IdempotencyKey, consensus.MaxIdempotencyKeyBytes)
+			api.IdempotencyKeyHeader, consensus.MaxIdempotencyKeyBytes)
 	}
 
 	return values[0], nil

@@ -33,7 +33,7 @@ var (
 	ErrMethod         = NewProblem(http.StatusMethodNotAllowed, "method-not-allowed", "Method not allowed", "")
 	ErrStalled        = NewProblem(
 		http.StatusRequestTimeout,
-		api.UploadStalled,
+		api.CodeUploadStalled,
 		"The upload has stalled; check the network and try again",
 		"",
 	)

@@ -221,7 +221,7 @@ func (c *Claim) read(w http.ResponseWriter, r *http.Request, limit int64) (body 
 	}()
 
 	for earned := 0; ; {
-		if chunks := len(body) / api.UploadChunk; chunks > earned {
+		if chunks := len(body) / api.UploadChunkBytes; chunks > earned {
 			earned = chunks
 			c.extend(upload, ReadTimeout)
 			_ = control.SetWriteDeadline(time.Now().Add(WriteTimeout))

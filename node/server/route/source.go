@@ -134,7 +134,7 @@ func LogState(p *registry.Province) api.LogState {
 	return api.LogState{
 		Size:          p.Log.Size,
 		Root:          p.Log.Root,
-		Next:          p.Log.NextPosition,
+		NextPosition:  p.Log.NextPosition,
 		IgnoredLeaves: len(p.IgnoredLeaves),
 	}
 }

@@ -513,7 +513,7 @@ func (w *world) crl() bool {
 	r := w.write(n, request{
 		route:     "POST /v1/crls",
 		token:     p.authorities[0].Token,
-		mediaType: api.CRLType,
+		mediaType: api.CRLMediaType,
 		body:      p.CA.SignCRL(published),
 	}, nil)
 	for _, f := range w.truth.Facts() {

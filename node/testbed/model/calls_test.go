@@ -71,11 +71,11 @@ func (w *world) call(n *member, q request, out any) (r response) {
 	}
 
 	if q.firstLine {
-		req.Header.Set("Accept", api.LinesType)
+		req.Header.Set("Accept", api.NDJSONMediaType)
 	}
 
 	if q.key != "" {
-		req.Header.Set(api.IdempotencyKey, q.key)
+		req.Header.Set(api.IdempotencyKeyHeader, q.key)
 	}
 
 	resp, err := w.client.RoundTrip(req)

@@ -69,7 +69,7 @@ func (w *world) anchorStanding() bool {
 func (w *world) nextPosition(p *province) uint64 {
 	w.heal()
 	s, _ := w.stateOf(p.nodes[0])
-	return provinceIn(s, p).Log.Next
+	return provinceIn(s, p).Log.NextPosition
 }
 
 // grant has the coordinator take away or give back a type that one authority claims. Without it,

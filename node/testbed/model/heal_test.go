@@ -140,8 +140,8 @@ func (w *world) disagreement(admitted []*province, logs map[*province]api.LogSta
 			case s.National == nil || s.National.Digest != w.National().Digest:
 				w.sendNational(n)
 				why = n.name + " lacks the national list"
-			case own.ListDigest != p.list().Digest &&
-				(s.Recovering == "" || own.List == 0 || own.Epoch != p.list().Epoch):
+			case own.TrustListDigest != p.list().Digest &&
+				(s.Recovering == "" || own.TrustList == 0 || own.Epoch != p.list().Epoch):
 				w.sendList(n)
 				why = n.name + " lacks its trust list"
 			case s.Recovering != "":
@@ -182,7 +182,7 @@ func (w *world) behind(n *member, s api.NodeState, admitted []*province, logs ma
 	for _, p := range admitted {
 		got := provinceIn(s, p)
 		want := logs[p]
-		agrees := got.Log.Root == want.Root && got.ListDigest == p.list().Digest
+		agrees := got.Log.Root == want.Root && got.TrustListDigest == p.list().Digest
 		if !agrees || got.Freshness != "fresh" || s.National == nil || s.National.Digest != w.National().Digest {
 			return fmt.Sprintf("%s has %+v, and the home has the log %+v", n.name, got, want)
 		}

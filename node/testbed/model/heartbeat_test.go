@@ -116,13 +116,13 @@ func (w *world) sendHeartbeat(a *authority, source string, action statuslog.Sour
 		return false
 	}
 
-	sign := profile.Heartbeat(source, time.Now())
+	sign := profile.NewHeartbeat(source, time.Now())
 	sign.Batch = profile.LastBatch
-	sign.Instance = profile.Instance(source) // it stands in for a connector that keeps running
+	sign.Instance = profile.HighestInstance(source) // it stands in for a connector that keeps running
 	sign.Action = action
 	q := request{route: "POST /v1/issuer-heartbeats", token: a.Token, body: sign}
 	if !a.Operated {
-		q.mediaType = api.EnvelopeType
+		q.mediaType = api.EnvelopeMediaType
 		q.body = must(sign.Sign(a.StatusKey))
 	}
 

@@ -229,7 +229,7 @@ func (f *Federation) WaitLists(ctx context.Context, n *Node) error {
 		state, err := n.Client.Node(ctx)
 		for _, p := range f.Provinces {
 			current := func(s api.ProvinceState) bool {
-				return s.ListDigest == p.Lists[len(p.Lists)-1].Digest && s.Sequence > 0 && s.Freshness == "fresh"
+				return s.TrustListDigest == p.Lists[len(p.Lists)-1].Digest && s.Sequence > 0 && s.Freshness == "fresh"
 			}
 			if len(p.Lists) > 0 && !slices.ContainsFunc(state.Provinces, current) {
 				return false, err

@@ -245,12 +245,12 @@ func (g *genuine) pictures(t *testing.T, ctx context.Context, n *nodetest.Node) 
 			continue
 		}
 
-		if p.Anchors != 2*len(cas) || len(p.Refused) != len(g.foreign) {
+		if p.Anchors != 2*len(cas) || len(p.RefusedAnchors) != len(g.foreign) {
 			t.Errorf("%s shows of %s %d anchors and %d refused, want %d and %d",
-				n.Name, p.Province, p.Anchors, len(p.Refused), 2*len(cas), len(g.foreign))
+				n.Name, p.Province, p.Anchors, len(p.RefusedAnchors), 2*len(cas), len(g.foreign))
 		}
 
-		for _, r := range p.Refused {
+		for _, r := range p.RefusedAnchors {
 			if r.Code != string(trust.NotChained) || r.ID[:len(foreignAnchor)] != foreignAnchor || r.Detail == "" {
 				t.Errorf("%s shows of %s %+v, want a foreign anchor, %s and why",
 					n.Name, p.Province, r, trust.NotChained)
@@ -258,11 +258,11 @@ func (g *genuine) pictures(t *testing.T, ctx context.Context, n *nodetest.Node) 
 		}
 
 		pictures = append(pictures, api.ProvinceState{
-			Province:   p.Province,
-			List:       p.List,
-			ListDigest: p.ListDigest,
-			Anchors:    p.Anchors,
-			Refused:    p.Refused,
+			Province:        p.Province,
+			TrustList:       p.TrustList,
+			TrustListDigest: p.TrustListDigest,
+			Anchors:         p.Anchors,
+			RefusedAnchors:  p.RefusedAnchors,
 		})
 	}
 

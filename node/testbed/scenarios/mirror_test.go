@@ -150,15 +150,15 @@ func TestChain(t *testing.T) {
 		} {
 			method, path, _ := strings.Cut(request, " ")
 			got, code := w.problemOf(far, method, path, valid)
-			if got != http.StatusMisdirectedRequest || code != api.NodeOnly {
-				t.Errorf("%s = %d %s, want 421 %s", request, got, code, api.NodeOnly)
+			if got != http.StatusMisdirectedRequest || code != api.CodeNodeOnly {
+				t.Errorf("%s = %d %s, want 421 %s", request, got, code, api.CodeNodeOnly)
 			}
 		}
 
 		byIdentifier := `{"province": "310000", "identifier": "1.2.156.3005.2.1"}`
 		got, code := w.problemOf(far, http.MethodPost, "/v1/credentials/status", byIdentifier)
-		if code != api.NodeOnly {
-			t.Errorf("a look-up by identifier = %d %s, want %s", got, code, api.NodeOnly)
+		if code != api.CodeNodeOnly {
+			t.Errorf("a look-up by identifier = %d %s, want %s", got, code, api.CodeNodeOnly)
 		}
 
 		for _, path := range []string{

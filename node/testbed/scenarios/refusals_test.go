@@ -171,23 +171,23 @@ func TestBatchesRefused(t *testing.T) {
 				b.Events = []statuslog.Event{event}
 				b.Events[0].Effective = b.Time.Add(time.Hour)
 			}), 422, "from-future"},
-			{"one flipped bit", raw(p.here, police, api.BatchType, flipped), 403, "bad-signature"},
-			{"broken off", raw(p.here, police, api.BatchType, signed[:len(signed)-1]), 400, "malformed"},
+			{"one flipped bit", raw(p.here, police, api.BatchMediaType, flipped), 403, "bad-signature"},
+			{"broken off", raw(p.here, police, api.BatchMediaType, signed[:len(signed)-1]), 400, "malformed"},
 			{
 				"with more behind it",
-				raw(p.here, police, api.BatchType, append(bytes.Clone(signed), 0)),
+				raw(p.here, police, api.BatchMediaType, append(bytes.Clone(signed), 0)),
 				400,
 				"malformed",
 			},
-			{"at another province", raw(p.there, p.bureau.Token, api.BatchType, signed), 403, "forbidden"},
+			{"at another province", raw(p.there, p.bureau.Token, api.BatchMediaType, signed), 403, "forbidden"},
 			{"as another type", raw(p.here, police, "text/plain", signed), 415, "unsupported-media-type"},
 			{
 				"over a megabyte",
-				raw(p.here, police, api.BatchType, make([]byte, statuslog.MaxBatchBytes+1)),
+				raw(p.here, police, api.BatchMediaType, make([]byte, statuslog.MaxBatchBytes+1)),
 				413,
 				"too-large",
 			},
-			{"a credential", raw(p.here, police, api.BatchType, []byte(text)), 400, "malformed"},
+			{"a credential", raw(p.here, police, api.BatchMediaType, []byte(text)), 400, "malformed"},
 
 			{
 				"events of who signs itself",

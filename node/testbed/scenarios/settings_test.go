@@ -86,7 +86,7 @@ func (m *managed) settle() {
 	for _, n := range m.nodes {
 		m.await(n, "equal settings", func(s *api.SettingsState) bool {
 			unheard := func(p api.SettingsPeer) bool { return !p.Mirror && p.LastContact.IsZero() }
-			return s.Replicated && s.Differing() == nil && !slices.ContainsFunc(s.Peers, unheard)
+			return s.Replicated && s.MismatchWarnings() == nil && !slices.ContainsFunc(s.Peers, unheard)
 		})
 	}
 }
@@ -119,7 +119,7 @@ func TestRemovedTokenIsRefusedEverywhere(t *testing.T) {
 		}
 
 		m.wantToken("after its removal", m.leaver, false, m.nodes[:2]...)
-		if got := m.state(m.nodes[0]).Differing(); len(got) != 1 || !strings.Contains(got[0], "node-3") {
+		if got := m.state(m.nodes[0]).MismatchWarnings(); len(got) != 1 || !strings.Contains(got[0], "node-3") {
 			m.Errorf("Differing() = %q, want the stopped node", got)
 		}
 
@@ -199,7 +199,7 @@ func TestRefusedSettings(t *testing.T) {
 		}
 
 		s := trusttest.Must(n.Client.PublishSettings(m.ctx, m.signed(func(*settings.Document) {})))
-		if !s.InForce.Same(before) || !s.Replicated {
+		if !s.InForce.Matches(before) || !s.Replicated {
 			m.Errorf("PublishSettings(the same document) = %+v, want %+v, replicated", s, before)
 		}
 
@@ -240,7 +240,7 @@ func TestSharedSettingsApplyOrWait(t *testing.T) {
 		n.Config.Records.Off = true
 		m.must(n.PublishSettings())
 		m.wantToken("with machineTokensOnly", m.duty, false, m.nodes...)
-		got := m.state(n).Waiting("node-1")
+		got := m.state(n).RestartWarnings("node-1")
 		if len(got) != 2 || !slices.Equal(m.state(other).InForce.Restart, []string{"records.off"}) {
 			m.Errorf("Waiting() = %q, want records.off at both nodes", got)
 		}
@@ -381,7 +381,7 @@ func TestMirrorFollowsTheSettings(t *testing.T) {
 		added := trusttest.Must(n.AddOperator("added"))
 		trusttest.Must(n.Client.RemoveAccess(m.ctx, m.duty, "leaver"))
 		m.await(n, "the mirror reports the change", func(s *api.SettingsState) bool {
-			return s.Peers[0].Has.Same(s.InForce)
+			return s.Peers[0].Has.Matches(s.InForce)
 		})
 
 		m.must(n.Stop(), city.Stop(), city.Start())
@@ -395,6 +395,6 @@ func TestMirrorFollowsTheSettings(t *testing.T) {
 		})
 
 		m.must(city.Stop(), n.Withdraw("added"))
-		m.await(n, "the stopped mirror differs", func(s *api.SettingsState) bool { return len(s.Differing()) == 1 })
+		m.await(n, "the stopped mirror differs", func(s *api.SettingsState) bool { return len(s.MismatchWarnings()) == 1 })
 	})
 }

@@ -233,7 +233,7 @@ func (a *authority) checkInterval() error {
 // heartbeat states that the log has all that the source had at asOf. The caller must have held
 // nothing back.
 func (c *Connector) heartbeat(ctx context.Context, asOf time.Time) error {
-	s := c.compared.authority.Heartbeat(c.cfg.Name, asOf) // its generation was read before the comparison
+	s := c.compared.authority.NewHeartbeat(c.cfg.Name, asOf) // its generation was read before the comparison
 	s.Batch = c.store.Number
 	s.Instance = c.store.Instance
 	profile, err := c.pushHeartbeat(ctx, s)

@@ -58,7 +58,7 @@ func (c *Connector) checkSource(ctx context.Context) (*Hold, error) {
 		}
 	}
 
-	if shown := profile.Instance(c.cfg.Name); shown > s.Highest {
+	if shown := profile.HighestInstance(c.cfg.Name); shown > s.Highest {
 		s.Highest = shown
 		if err := s.change().commit(true); err != nil {
 			return nil, err
@@ -92,7 +92,7 @@ func (c *Connector) checkSource(ctx context.Context) (*Hold, error) {
 	}
 
 	// Other connectors must not vouch for this table while it is loaded or held.
-	if maySend && !c.cfg.DryRun && profile.Instance(c.cfg.Name) < s.Instance {
+	if maySend && !c.cfg.DryRun && profile.HighestInstance(c.cfg.Name) < s.Instance {
 		if profile, err = c.announce(ctx, c.cfg.Name, s.Instance); err != nil {
 			return nil, err
 		}
@@ -122,7 +122,7 @@ func (c *Connector) takeSource() error {
 // announce makes a source known to the cluster, and returns the profile after that. The instance 0
 // takes the source from nobody.
 func (c *Connector) announce(ctx context.Context, name string, instance uint64) (api.AuthorityProfile, error) {
-	announcement := c.authority.Heartbeat(name, c.compared.AsOf)
+	announcement := c.authority.NewHeartbeat(name, c.compared.AsOf)
 	announcement.Action = statuslog.AnnounceSource
 	announcement.Instance = instance
 	return c.pushHeartbeat(ctx, announcement)

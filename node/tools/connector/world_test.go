@@ -212,7 +212,7 @@ func (o *office) once(sent int, held bool) connector.Outcome {
 func (o *office) loseState() {
 	o.cfg.Dir = o.TempDir()
 	profile := o.profile()
-	request := profile.Heartbeat(statuslog.DefaultSource, time.Now())
+	request := profile.NewHeartbeat(statuslog.DefaultSource, time.Now())
 	request.Action = statuslog.RetireSource
 	must(client.WhileBusy(o.Context(), func() (api.AuthorityProfile, error) {
 		return o.cfg.PushHeartbeat(o.Context(), request)

@@ -34,7 +34,7 @@ func (r *Report) settings(node string, s *api.SettingsState, mirror bool) {
 		return
 	}
 
-	for _, text := range s.Differing() {
+	for _, text := range s.MismatchWarnings() {
 		r.add(
 			Problem,
 			"settings",
@@ -54,14 +54,14 @@ func (r *Report) settings(node string, s *api.SettingsState, mirror bool) {
 	}
 
 	if !s.Restored.IsZero() {
-		r.add(Problem, "access", api.RestoredAccess(s.Restored),
+		r.add(Problem, "access", api.RestoredAccessWarning(s.Restored),
 			advice{
 				operator,
 				"Check `hutong province access list`, remove what must not work, and run `hutong province publish`.",
 			})
 	}
 
-	for _, text := range s.Waiting(node) {
+	for _, text := range s.RestartWarnings(node) {
 		r.add(Problem, "restart", text, advice{operator, "Run `systemctl restart hutong` there, one node at a time."})
 	}
 }

@@ -20,7 +20,7 @@ var mendCRL = advice{
 func (r *Report) crls(all api.CRLs) {
 	n := 0
 	for _, p := range all.Partitions {
-		if symptom, remedy, ok := p.Gap(); ok {
+		if symptom, remedy, ok := p.CoverageGap(); ok {
 			n++
 			if n <= maxCRLFindings {
 				r.add(Problem, "crl", symptom.String(), advice{operator, remedy.String()})

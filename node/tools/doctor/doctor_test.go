@@ -24,7 +24,7 @@ func TestFindings(t *testing.T) {
 	type state = api.ProvinceState
 	province := func(p state) func(*Report) {
 		p.Province = "440000"
-		p.List = 1
+		p.TrustList = 1
 		if p.Status == "" {
 			p.Status = "admitted"
 		}
@@ -83,17 +83,17 @@ func TestFindings(t *testing.T) {
 			province(state{Oldest: "contested national list", Sequence: 1}),
 			"problem freshness " + coordinator,
 		},
-		"equivocation":    {province(state{Evidence: "two heads"}), "problem equivocation " + coordinator},
+		"equivocation":    {province(state{Equivocation: "two heads"}), "problem equivocation " + coordinator},
 		"diverged":        {warned(operate.DivergedWarning), "problem diverged " + operator},
 		"new epoch":       {warned(operate.EpochWarning), "problem epoch " + listSigners},
 		"peer ahead":      {warned(operate.AheadWarning), "problem heads-missing " + coordinator},
 		"suspended":       {province(state{Status: "suspended", Local: true}), "problem suspended " + coordinator},
 		"own suspended":   {own("suspended"), "problem suspended " + coordinator},
 		"own withdrawn":   {own("withdrawn"), "problem withdrawn " + operator},
-		"other withdrawn": {province(state{Status: "withdrawn", Evidence: "two heads", Oldest: "head"}), ""},
+		"other withdrawn": {province(state{Status: "withdrawn", Equivocation: "two heads", Oldest: "head"}), ""},
 		"other suspended": {province(state{Status: "suspended"}), ""},
 		"rejected anchor": {
-			province(state{Freshness: "fresh", Local: true, Refused: make([]api.RefusedAnchor, 1)}),
+			province(state{Freshness: "fresh", Local: true, RefusedAnchors: make([]api.RefusedAnchor, 1)}),
 			"problem anchor " + listSigners,
 		},
 		"overdue authorities": {

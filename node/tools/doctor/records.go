@@ -13,7 +13,7 @@ const maxDeliverySeconds = 3600
 // checkDelivery reports the provinces that usage records do not reach. Other provinces relay signed
 // data, so this may be the only symptom of a blocked connection.
 func (r *Report) checkDelivery(state *api.NodeState, samples map[string]float64) {
-	if slices.ContainsFunc(state.Provinces, func(p api.ProvinceState) bool { return p.Local && !p.Admitted() }) {
+	if slices.ContainsFunc(state.Provinces, func(p api.ProvinceState) bool { return p.Local && !p.IsAdmitted() }) {
 		return // other provinces refuse a suspended province
 	}
 
@@ -30,7 +30,7 @@ func (r *Report) checkDelivery(state *api.NodeState, samples map[string]float64)
 
 	for _, p := range state.Provinces {
 		waitingSeconds := samples[`hutong_use_records_waiting_seconds{province="`+string(p.Province)+`"}`]
-		if p.Admitted() && waitingSeconds > maxDeliverySeconds {
+		if p.IsAdmitted() && waitingSeconds > maxDeliverySeconds {
 			symptom := fmt.Sprintf("usage records for %s have been undelivered for over an hour", p.Province)
 			r.add(Problem, "records-undelivered", symptom, remedy)
 		}

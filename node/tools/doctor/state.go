@@ -197,7 +197,7 @@ func (r *Report) state(s *api.NodeState, now trust.Time) {
 		}
 	}
 
-	if own := s.Suspended(); own != nil { // it explains the age of all other provinces, and nothing can be published
+	if own := s.SuspendedProvince(); own != nil { // it explains the age of all other provinces, and nothing can be published
 		a := readmit
 		if own.Status == string(national.Withdrawn) {
 			a = advice{
@@ -206,7 +206,7 @@ func (r *Report) state(s *api.NodeState, now trust.Time) {
 			}
 		}
 
-		r.add(Problem, own.Status, own.Suspension().String(), a)
+		r.add(Problem, own.Status, own.SuspensionText().String(), a)
 		return
 	}
 
@@ -217,24 +217,24 @@ func (r *Report) state(s *api.NodeState, now trust.Time) {
 
 func (r *Report) province(p *api.ProvinceState) {
 	switch {
-	case !p.Admitted():
+	case !p.IsAdmitted():
 		if p.Local && p.Status == string(national.Suspended) {
-			r.add(Problem, "suspended", p.Suspension().String(), readmit)
+			r.add(Problem, "suspended", p.SuspensionText().String(), readmit)
 		}
 
 		return
-	case p.Evidence != "":
-		r.add(Problem, "equivocation", fmt.Sprintf("%s contradicts itself: %s", p.Province, p.Evidence), newEpoch)
+	case p.Equivocation != "":
+		r.add(Problem, "equivocation", fmt.Sprintf("%s contradicts itself: %s", p.Province, p.Equivocation), newEpoch)
 	case p.Local && r.has("heads-missing", "diverged", "epoch"):
 		// That finding explains the missing or old data, and publishing at once could do harm.
-	case p.List == 0 && p.Local:
+	case p.TrustList == 0 && p.Local:
 		r.add(Problem, "trust-list", fmt.Sprintf("the cluster of %s has no trust list", p.Province), publishOrRestore)
 	case p.Freshness != registry.Fresh.String():
 		r.stale(p)
 	}
 
 	if p.Local {
-		r.addRejectedAnchors(p.Province, p.Refused)
+		r.addRejectedAnchors(p.Province, p.RefusedAnchors)
 	}
 
 	r.overdue(p.Overdue)

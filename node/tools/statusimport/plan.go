@@ -177,7 +177,7 @@ func (r *Row) StatesValid() bool { return r.Event.Status == statuslog.StatusVali
 
 // request returns the row as an event for the node's preview.
 func (r *Row) request() api.Event {
-	e := api.EventOf(&r.Event)
+	e := api.EventFromLog(&r.Event)
 	if r.Identifier != "" {
 		e.Subject = nil
 		e.Identifier = r.Identifier

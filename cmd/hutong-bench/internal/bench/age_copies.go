@@ -68,7 +68,7 @@ func (r *ageRun) awaitCopy(ctx context.Context, n *localnet.Node) error {
 			return errors.New("it lacks the national list")
 		case got.Provinces[0].Log != want.Log:
 			return fmt.Errorf("its log is %+v, want %+v", got.Provinces[0].Log, want.Log)
-		case got.Provinces[0].ListDigest != r.own.Lists[len(r.own.Lists)-1].Digest:
+		case got.Provinces[0].TrustListDigest != r.own.Lists[len(r.own.Lists)-1].Digest:
 			return errors.New("it lacks the trust list")
 		}
 

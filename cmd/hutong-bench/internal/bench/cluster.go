@@ -145,7 +145,7 @@ func (c *cluster) waitReplicated(ctx context.Context) error {
 		localnet.Timeout,
 		func(n *localnet.Node, ctx context.Context) error {
 			p, _, err := n.ProvinceState(ctx, sample.Code)
-			if err == nil && (p.Log.Size != leaves || p.Log.IgnoredLeaves > 0 || p.List == 0 || len(p.Refused) > 0) {
+			if err == nil && (p.Log.Size != leaves || p.Log.IgnoredLeaves > 0 || p.TrustList == 0 || len(p.RefusedAnchors) > 0) {
 				err = fmt.Errorf("its state is %+v", p)
 			}
 

@@ -236,7 +236,7 @@ func (h *server) batches(codes []*document) *workload {
 }
 
 func (h *server) postBatch(body []byte, sent []*document) error {
-	resp, err := h.batch.Post("http://"+h.address+"/v1/verify/batch", api.LinesType, bytes.NewReader(body))
+	resp, err := h.batch.Post("http://"+h.address+"/v1/verify/batch", api.NDJSONMediaType, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}

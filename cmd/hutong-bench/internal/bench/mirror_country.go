@@ -181,7 +181,7 @@ func (c *country) awaitData(ctx context.Context, n *localnet.Node) error {
 
 		for _, p := range c.Provinces {
 			current := func(s api.ProvinceState) bool {
-				return s.ListDigest == p.Lists[0].Digest && s.Sequence > 0 && s.Log.Size == p.Tree.Size()
+				return s.TrustListDigest == p.Lists[0].Digest && s.Sequence > 0 && s.Log.Size == p.Tree.Size()
 			}
 			if !slices.ContainsFunc(state.Provinces, current) {
 				return fmt.Errorf("it lacks data of %s", p.Code)

@@ -198,7 +198,7 @@ func (c *cluster) agree(ctx context.Context) (a agreement, err error) {
 				return err
 			}
 
-			found := agreement{applied, p.Sequence, p.Log, p.ListDigest}
+			found := agreement{applied, p.Sequence, p.Log, p.TrustListDigest}
 			if i > 0 && found != a {
 				return fmt.Errorf("nodes differ: %+v and %+v", a, found)
 			}

@@ -85,7 +85,7 @@ func (s *site) summary() (string, error) {
 	text := fmt.Sprintf("national %d %s", state.National.Sequence, state.National.Digest.Short())
 	for _, p := range state.Provinces {
 		text += fmt.Sprintf("; %s list %d %s log %d %s",
-			p.Province, p.List, p.ListDigest.Short(), p.Log.Size, p.Log.Root.Short())
+			p.Province, p.TrustList, p.TrustListDigest.Short(), p.Log.Size, p.Log.Root.Short())
 	}
 
 	return text, nil

@@ -28,7 +28,7 @@ func Outcome(err error) error {
 		return &ExpectedError{Number: problem.Expected}
 	case problem.Code == string(api.Replayed): // the first copy may have been accepted
 		return err
-	case errors.Is(err, api.ErrStalled): // the node has not seen the batch, so it may be sent again
+	case errors.Is(err, api.ErrUploadStalled): // the node has not seen the batch, so it may be sent again
 		return err
 	case problem.Status == http.StatusUnauthorized:
 		return trust.Refuse("unauthorized", "%s", problem.Error())
@@ -51,7 +51,7 @@ func isSenderError(outcome error) bool {
 	switch refusal.Code {
 	case trust.UnknownKey, trust.UnknownAuthority, "unauthorized", "forbidden", "not-found", "method-not-allowed",
 		"unsupported-media-type",
-		api.NodeOnly:
+		api.CodeNodeOnly:
 		return true
 	}
 

@@ -27,7 +27,7 @@ func TestWrongSender(t *testing.T) {
 		{404, "not-found"},
 		{405, "method-not-allowed"},
 		{415, "unsupported-media-type"},
-		{421, api.NodeOnly},
+		{421, api.CodeNodeOnly},
 		{429, "too-many-requests"},
 	} {
 		a, _ := create(t)

@@ -180,7 +180,7 @@ func (s *State) configureNode(c *config.Config, m machine) {
 
 	// By default a node advertises the host of its cluster address, which clients may not reach.
 	clientURL := strings.ToLower(s.URL(s.Nodes[m.index]))
-	if m.memberHost() != m.Host && api.PlainURL.MatchString(clientURL) {
+	if m.memberHost() != m.Host && api.PlainURLPattern.MatchString(clientURL) {
 		c.API.URL = clientURL
 	}
 

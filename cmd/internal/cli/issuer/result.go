@@ -89,7 +89,7 @@ func (s *sender) readStates(ctx context.Context, targets []*target) error {
 			}
 		}
 
-		t.out.State = found.Deciding(s.authority.Authority)
+		t.out.State = found.DecidingStatus(s.authority.Authority)
 	}
 
 	return nil

@@ -26,7 +26,7 @@ func (s *sender) warnUnlessSealMaker() {
 func (s *sender) request(events []statuslog.Event) api.Events {
 	in := api.Events{Authority: s.authority.Authority}
 	for i := range events {
-		in.Events = append(in.Events, api.EventOf(&events[i]))
+		in.Events = append(in.Events, api.EventFromLog(&events[i]))
 	}
 
 	return in

@@ -37,7 +37,7 @@ func issuerRetire() *cobra.Command {
 
 		var cfg connector.Config
 		s.connect(&cfg)
-		request := s.listed.Heartbeat(name, cli.Now().Std())
+		request := s.listed.NewHeartbeat(name, cli.Now().Std())
 		request.Action = statuslog.RetireSource
 		profile, err := whileBusy(c.Context(), s.notices, func() (api.AuthorityProfile, error) {
 			return cfg.PushHeartbeat(c.Context(), request)

@@ -26,7 +26,7 @@ func TestLastHeadIsAgreed(t *testing.T) {
 			"/v1/node": api.NodeState{
 				Province: consensustest.LocalProvince,
 				Provinces: []api.ProvinceState{
-					{Province: p.Code, Status: string(national.Suspended), Refused: []api.RefusedAnchor{}},
+					{Province: p.Code, Status: string(national.Suspended), RefusedAnchors: []api.RefusedAnchor{}},
 				},
 			},
 			"/v1/heads": []api.HeadState{{Province: p.Code, Envelope: h.Raw}},

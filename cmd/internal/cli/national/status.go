@@ -175,7 +175,7 @@ func printMember(w i18n.Printer, d api.MemberDetail) {
 		cli.Hanging(w, 0, "! %s", say(w, e.Text))
 	}
 
-	for _, r := range d.Refused {
+	for _, r := range d.RefusedAnchors {
 		cli.Hanging(w, 2, "anchor %s is rejected: %s: %s",
 			i18n.Printable(r.ID), i18n.Printable(r.Code), phrase.Message(i18n.Printable(r.Detail)))
 	}

@@ -123,7 +123,7 @@ func printCRLs(w i18n.Printer, state api.CRLs) {
 			}
 		}
 
-		if symptom, remedy, ok := p.Gap(); ok {
+		if symptom, remedy, ok := p.CoverageGap(); ok {
 			w.Printf("%s\n  %s\n", symptom, remedy)
 		}
 	}

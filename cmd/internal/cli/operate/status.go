@@ -67,8 +67,8 @@ func printNode(w i18n.Printer, n nodeStatus) {
 		w.Printf("%s: a mirror of %s, with data of %s\n", n.Address, m.Upstream, m.AsOf)
 	}
 
-	if own := s.Suspended(); own != nil {
-		cli.Hanging(w, 2, "NOT ADMITTED: %s", own.Suspension())
+	if own := s.SuspendedProvince(); own != nil {
+		cli.Hanging(w, 2, "NOT ADMITTED: %s", own.SuspensionText())
 		cli.Hanging(
 			w,
 			2,
@@ -126,7 +126,7 @@ func printNode(w i18n.Printer, n nodeStatus) {
 			phrase.Word(stateOf(&p)),
 			p.Sequence,
 			ageText(p.Sequence, p.AgeSeconds),
-			p.List,
+			p.TrustList,
 			p.Anchors,
 			p.Log.Size,
 			sourceOf(p.Local, p.Source),
@@ -136,16 +136,16 @@ func printNode(w i18n.Printer, n nodeStatus) {
 	t.Print(w)
 	printMirrors(w, s.Mirrors)
 	for _, p := range s.Provinces {
-		for _, r := range p.Refused {
+		for _, r := range p.RefusedAnchors {
 			cli.Hanging(w, 2, "%s: anchor %s is rejected: %s: %s", p.Province, r.ID, r.Code, phrase.Message(r.Detail))
 		}
 
-		if p.Holds == registry.ListOlder && p.Admitted() {
+		if p.Holds == registry.ListOlder && p.IsAdmitted() {
 			cli.Hanging(w, 2, "%s: %s", p.Province, phrase.New("it still has national list %d", p.NationalList))
 		}
 
-		if p.Evidence != "" {
-			cli.Hanging(w, 2, "%s contradicts itself: %s", p.Province, phrase.Message(p.Evidence))
+		if p.Equivocation != "" {
+			cli.Hanging(w, 2, "%s contradicts itself: %s", p.Province, phrase.Message(p.Equivocation))
 		}
 
 		if c := p.CatchUp; c != nil {
@@ -180,7 +180,7 @@ func printMirrors(w i18n.Printer, all []api.AdmittedMirror) {
 
 // stateOf returns the freshness of an admitted province, or else its status.
 func stateOf(p *api.ProvinceState) string {
-	if !p.Admitted() {
+	if !p.IsAdmitted() {
 		return p.Status
 	}
 

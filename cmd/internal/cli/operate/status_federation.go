@@ -69,7 +69,7 @@ func printFederation(w i18n.Printer, s *api.FederationState) {
 	}
 
 	t.Print(w)
-	newest := uint64(s.Reads)
+	newest := uint64(s.FormatVersion)
 	for _, p := range s.Provinces {
 		newest = max(newest, p.FormatVersion)
 	}
@@ -136,11 +136,11 @@ func remarks(p *api.FederationProvince, newest uint64) (lines []phrase.Text) {
 		lines = append(lines, phrase.New("its trust list dropped earlier content: %s", phrase.Message(p.Shrunk)))
 	}
 
-	for _, r := range p.Refused {
+	for _, r := range p.RefusedAnchors {
 		lines = append(lines, phrase.New("anchor %s is rejected: %s: %s", r.ID, r.Code, phrase.Message(r.Detail)))
 	}
 
-	for _, e := range p.Ending {
+	for _, e := range p.EndingAnchors {
 		lines = append(lines, phrase.New("the certificate of anchor %s expires %s", e.ID, e.NotAfter))
 	}
 

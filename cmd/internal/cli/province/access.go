@@ -361,7 +361,7 @@ func settingsInForce(
 	}
 
 	t := nodes.newest()
-	if last != nil && t.settings().InForce.Same(api.SettingsStamp{Digest: last.Digest}) {
+	if last != nil && t.settings().InForce.Matches(api.SettingsStamp{Digest: last.Digest}) {
 		return last, nil, nil
 	}
 

@@ -222,7 +222,7 @@ func nextPosition(ctx context.Context, node string, code trust.Province) (uint64
 
 	for _, p := range state.Provinces {
 		if p.Province == code && p.Local {
-			return p.Log.Next, nil
+			return p.Log.NextPosition, nil
 		}
 	}
 

@@ -154,7 +154,9 @@ func (r *removal) atNodes(p *province.Province, flags *nodeFlags) error {
 	return nil
 }
 
-func (r *removal) has(stamp api.SettingsStamp) bool { return slices.ContainsFunc(r.stamps, stamp.Same) }
+func (r *removal) has(stamp api.SettingsStamp) bool {
+	return slices.ContainsFunc(r.stamps, stamp.Matches)
+}
 
 // confirmedBy reports whether t refuses the entries. That includes a node that never had them.
 func (r *removal) confirmedBy(t *target) bool {

@@ -71,7 +71,7 @@ type documents struct {
 }
 
 func (d documents) hasList(s *targets, t *target) bool {
-	return d.list == nil || s.provinceState(t).ListDigest == d.list.Digest
+	return d.list == nil || s.provinceState(t).TrustListDigest == d.list.Digest
 }
 
 func (d documents) hasSettings(stamp api.SettingsStamp) bool {
@@ -142,7 +142,7 @@ func (r *report) compareNode(s *targets, t *target, d documents) {
 	has := t.settings().InForce
 	n := nodeReport{
 		Node:     t.address,
-		List:     s.provinceState(t).List,
+		List:     s.provinceState(t).TrustList,
 		Settings: has.Number,
 		Taken:    t.err == nil && d.hasList(s, t) && d.hasSettings(has),
 	}
@@ -175,7 +175,7 @@ func (r *report) compareNode(s *targets, t *target, d documents) {
 		r.lacks(
 			exitNotYet,
 			"%s: %s; run `hutong province publish` in the key directory, with --settings-only if it has no network",
-			t.address, phrase.Message(api.RestoredAccess(t.settings().Restored)),
+			t.address, phrase.Message(api.RestoredAccessWarning(t.settings().Restored)),
 		)
 	}
 

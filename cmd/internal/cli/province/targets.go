@@ -252,7 +252,7 @@ func (s *targets) newest() *target {
 }
 
 // newestList returns the digest of the trust list in force, or zero.
-func (s *targets) newestList() trust.Digest { return s.provinceState(s.newest()).ListDigest }
+func (s *targets) newestList() trust.Digest { return s.provinceState(s.newest()).TrustListDigest }
 
 // trustList returns the list with a digest, or nil for zero. It fetches the list unless it is
 // known, which may be nil.

@@ -124,11 +124,11 @@ func confirmInForce(ctx context.Context, node string, cfg dryrun.Config) error {
 		here = dryrun.ListName{Number: cfg.InForce.Number, Digest: cfg.InForce.Digest}
 	}
 
-	if there.ListDigest != here.Digest {
+	if there.TrustListDigest != here.Digest {
 		return fmt.Errorf(
 			"the node has trust list %d (%s), but the key directory last published %d (%s); send that with `hutong province publish`, or use the directory that published the node's",
-			there.List,
-			there.ListDigest.Short(),
+			there.TrustList,
+			there.TrustListDigest.Short(),
 			here.Number,
 			here.Digest.Short(),
 		)

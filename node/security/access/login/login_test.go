@@ -94,7 +94,7 @@ func TestRefusals(t *testing.T) {
 	var f *fixture
 	var r *http.Request
 	input := func(old, new string) {
-		r.Header.Set(api.InputHeader, strings.Replace(r.Header.Get(api.InputHeader), old, new, 1))
+		r.Header.Set(api.SignatureInputHeader, strings.Replace(r.Header.Get(api.SignatureInputHeader), old, new, 1))
 	}
 
 	for name, c := range map[string]struct {
@@ -102,9 +102,9 @@ func TestRefusals(t *testing.T) {
 		want   trust.RefusalCode
 	}{
 		"unchanged":       {func() {}, ""},
-		"last second":     {func() { f.now = f.now.Add(api.SignatureWindow * time.Second) }, ""},
-		"late":            {func() { f.now = f.now.Add((api.SignatureWindow + 1) * time.Second) }, api.WrongTime},
-		"early":           {func() { f.now = f.now.Add(-(api.SignatureWindow + 1) * time.Second) }, api.WrongTime},
+		"last second":     {func() { f.now = f.now.Add(api.SignatureWindowSeconds * time.Second) }, ""},
+		"late":            {func() { f.now = f.now.Add((api.SignatureWindowSeconds + 1) * time.Second) }, api.WrongTime},
+		"early":           {func() { f.now = f.now.Add(-(api.SignatureWindowSeconds + 1) * time.Second) }, api.WrongTime},
 		"method":          {func() { r.Method = "GET" }, api.WrongSignature},
 		"path":            {func() { r.URL.Path += "x" }, api.WrongSignature},
 		"query":           {func() { r.URL.RawQuery = "" }, api.WrongSignature},
@@ -186,11 +186,11 @@ func TestNoncesAreBounded(t *testing.T) {
 
 func FuzzVerify(z *testing.F) {
 	seed := newFixture().request()
-	z.Add(seed.Header.Get(api.InputHeader), seed.Header.Get(api.SignatureHeader))
+	z.Add(seed.Header.Get(api.SignatureInputHeader), seed.Header.Get(api.SignatureHeader))
 	f := newFixture()
 	z.Fuzz(func(t *testing.T, input, signature string) {
 		r := seed.Clone(t.Context())
-		r.Header.Set(api.InputHeader, input)
+		r.Header.Set(api.SignatureInputHeader, input)
 		r.Header.Set(api.SignatureHeader, signature)
 		clear(f.verifier.failures)
 		if got := f.verify(r); got == "" || got == api.StaleChallenge {

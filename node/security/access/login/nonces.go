@@ -70,7 +70,7 @@ func (s *Nonces) Spend(n Nonce, now time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	s.forget(now.Unix() - api.SignatureWindow)
+	s.forget(now.Unix() - api.SignatureWindowSeconds)
 	switch _, seen := s.spent[n.Created][key]; {
 	case !n.timely(now) || n.Created <= s.forgotten:
 		return wrongTime(now)
@@ -109,10 +109,10 @@ func (s *Nonces) forget(before int64) {
 }
 
 func (n Nonce) timely(now time.Time) bool {
-	return now.Unix()-api.SignatureWindow <= n.Created && n.Created <= now.Unix()+api.SignatureWindow
+	return now.Unix()-api.SignatureWindowSeconds <= n.Created && n.Created <= now.Unix()+api.SignatureWindowSeconds
 }
 
 func wrongTime(now time.Time) error {
 	return trust.Refuse(api.WrongTime, "the signature's time must be within %d seconds of %s; check the clocks",
-		api.SignatureWindow, trust.TimeOf(now))
+		api.SignatureWindowSeconds, trust.TimeOf(now))
 }

@@ -45,7 +45,7 @@ func parse(r *http.Request) (*signature, error) {
 	}
 
 	return &signature{
-		Nonce{Certificate: s.Certificate, Created: s.Created, Challenge: s.Challenge, Random: s.Random},
+		Nonce{Certificate: s.CertificateDigest, Created: s.CreatedAt, Challenge: s.Challenge, Random: s.Random},
 		s.Audience,
 		s.Value,
 	}, nil
