@@ -174,7 +174,7 @@ func (l *upgradeLoad) ask(ctx context.Context) {
 	case err != nil:
 		l.refused = append(l.refused, err.Error())
 	case v.Result == verdict.Indeterminate:
-		l.refused = append(l.refused, fmt.Sprint(to.Base(), v.Reasons))
+		l.refused = append(l.refused, fmt.Sprint(to.BaseURL(), v.Reasons))
 	case v.Result != want:
 		l.wrong++
 	}

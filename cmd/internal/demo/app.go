@@ -33,9 +33,9 @@ func (s *story) openPhone(ctx context.Context) (*phone.Server, error) {
 		return nil, err
 	}
 
-	shanghai := v.away.counter(ctx).Base()
-	zhejiang := s.members[1].counter(ctx).Base()
-	guangdong := v.home.counter(ctx).Base()
+	shanghai := v.away.counter(ctx).BaseURL()
+	zhejiang := s.members[1].counter(ctx).BaseURL()
+	guangdong := v.home.counter(ctx).BaseURL()
 	return phone.Open(phone.Config{
 		Holder: holder,
 		Licences: []phone.Licence{

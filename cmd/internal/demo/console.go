@@ -55,12 +55,12 @@ type Sharing struct {
 // showSharing prints a request in GB/T 36906 that 上海 forwards to 广东.
 func (s *story) showSharing(tokens string) error {
 	v := &s.visit
-	url := v.away.cluster.Nodes[0].Client.Base()
+	url := v.away.cluster.Nodes[0].Client.BaseURL()
 	if s.form == JSON {
 		return json.NewEncoder(s.out.Out).Encode(Sharing{
 			Line:       Line{Step: phrase.Word("sharing"), From: string(v.home.Code), At: string(v.away.Code)},
 			URL:        url,
-			Home:       v.home.cluster.Nodes[0].Client.Base(),
+			Home:       v.home.cluster.Nodes[0].Client.BaseURL(),
 			Identifier: v.kept,
 			Revoked:    v.revoked,
 			Type:       typeTitle,
@@ -84,7 +84,7 @@ Ask Shanghai in GB/T 36906 about %s %s from Guangdong:
 
 // consoleURL returns the address of m's check page. It names localhost, which browsers treat as secure.
 func (m *member) consoleURL() string {
-	return strings.Replace(m.cluster.Nodes[0].Client.Base(), "127.0.0.1", "localhost", 1) + console.Path
+	return strings.Replace(m.cluster.Nodes[0].Client.BaseURL(), "127.0.0.1", "localhost", 1) + console.Path
 }
 
 // inLanguage returns the address that opens a page in the language of the terminal.
@@ -146,7 +146,7 @@ Try:
 Ctrl-C stops the demo.
 `,
 		strings.Join(m.operatorEnv(n), "\n  export "),
-		n.Client.Base(),
+		n.Client.BaseURL(),
 		s.keep,
 		n.ConfigFile,
 		m.path(province.AuditKeysFile),

@@ -209,7 +209,7 @@ func (s *story) printNodes() {
 			switch {
 			case !n.Running():
 			case s.form == JSON:
-				a := Address{Line: Line{Step: phrase.Word("serving"), At: string(m.Code)}, URL: n.Client.Base()}
+				a := Address{Line: Line{Step: phrase.Word("serving"), At: string(m.Code)}, URL: n.Client.BaseURL()}
 				if s.gm != nil {
 					a.Config = n.ConfigFile
 					a.Dir = m.Dir()
@@ -218,7 +218,7 @@ func (s *story) printNodes() {
 
 				_ = json.NewEncoder(s.out.Out).Encode(a)
 			default:
-				s.out.Printf("  %s  %s  %s\n", m.short, n.Name, n.Client.Base())
+				s.out.Printf("  %s  %s  %s\n", m.short, n.Name, n.Client.BaseURL())
 			}
 		}
 	}
@@ -229,7 +229,7 @@ func (s *story) printNodes() {
 
 	s.out.Printf("  %s  %s  %s\n", s.members[0].short, s.mirror.Name, s.mirror.URL())
 	s.heading("Try:")
-	at := s.Clusters[2].Nodes[0].Client.Base()
+	at := s.Clusters[2].Nodes[0].Client.BaseURL()
 	if s.keep != "" {
 		s.out.Printf("  hutong verify --node %s %s/*\n", at, s.keep)
 	}

@@ -306,9 +306,9 @@ func (d *filesDemo) affirm(ctx context.Context, node *client.Client, f *userFile
 
 	token := d.tokens[f.authority]
 	draft, err := node.DraftAffirmation(ctx, token, client.Affirmation{
-		File:    content,
-		As:      f.extension(),
-		Expires: "never",
+		File:      content,
+		Extension: f.extension(),
+		Expires:   "never",
 	})
 	if err != nil || len(draft.Events) == 0 { // without events, a duplicate has been affirmed
 		return err

@@ -140,8 +140,8 @@ func (d *filesDemo) serve(ctx context.Context) error {
 		return nil
 	}
 
-	home := d.members[filesHome].counter(ctx).Base()
-	counter := d.members[filesCounter].cluster.Nodes[0].Client.Base()
+	home := d.members[filesHome].counter(ctx).BaseURL()
+	counter := d.members[filesCounter].cluster.Nodes[0].Client.BaseURL()
 	desks := []phone.Desk{{Name: "counter", Node: counter, Guide: phone.FilesGuide}}
 	for code, token := range d.tokens {
 		desk := phone.Desk{Name: code, Node: home, Page: "issue.html", Token: token, Guide: phone.FilesGuide}

@@ -74,7 +74,7 @@ func (s *story) inspected(ctx context.Context) error {
 }
 
 func (t *inspection) signIn(ctx context.Context) {
-	t.accepts(ctx, phrase.New("operator's backup"), "backup", "save", "--node", t.node.Client.Base(), t.backup)
+	t.accepts(ctx, phrase.New("operator's backup"), "backup", "save", "--node", t.node.Client.BaseURL(), t.backup)
 	t.step(phrase.New("not enrolled"), t.at, expect{"refused", "unknown-certificate"}, func() (expect, error) {
 		_, err := t.node.Client.Snapshot(ctx, client.ByCertificate, io.Discard)
 		if p, ok := errors.AsType[*client.ProblemError](err); ok {

@@ -15,153 +15,156 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 )
 
-// MirrorPrefix marks an address as a mirror's, as in mirror:https://host:8101. Such an address gets
-// no token, whatever it says about itself.
+// MirrorPrefix marks an address as a mirror's, as in mirror:https://host:8101. Such an address is
+// never sent a token, whatever it says about itself.
 const MirrorPrefix = "mirror:"
 
-// maxLearnt bounds the addresses that a client takes from a list, and so its probes.
-const maxLearnt = 64
+// maxDiscoveredEndpoints bounds the addresses that a client takes from a list, and so its probes.
+const maxDiscoveredEndpoints = 64
 
 // Addresses returns the address list of the first node, or of the only address. It is not filtered
 // by Config.Discover.
 func (c *Client) Addresses(ctx context.Context) (api.AddressList, error) {
-	return call[api.AddressList](ctx, c, request{path: "/v1/addresses", limit: api.MaxAddressListBytes, to: firstNode})
+	return call[api.AddressList](ctx, c, request{path: "/v1/addresses", responseLimit: api.MaxAddressListBytes, target: firstNode})
 }
 
 // parseAddresses reads the argument of New.
-func parseAddresses(text string) (all []*address, _ error) {
+func parseAddresses(text string) (endpoints []*endpoint, _ error) {
 	for part := range strings.SplitSeq(text, ",") {
-		base, mirror := strings.CutPrefix(strings.TrimSpace(part), MirrorPrefix)
-		u, err := url.Parse(base)
+		baseURL, isMirror := strings.CutPrefix(strings.TrimSpace(part), MirrorPrefix)
+		u, err := url.Parse(baseURL)
 		if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 			return nil, fmt.Errorf("reading a node's address: %.80q, want https://host:port or http://host:port", part)
 		}
 
-		a := &address{base: strings.TrimRight(base, "/"), scheme: u.Scheme, given: true, untrusted: mirror}
-		if len(all) > 0 && a.scheme != all[0].scheme {
+		ep := &endpoint{baseURL: strings.TrimRight(baseURL, "/"), scheme: u.Scheme, configured: true, untrusted: isMirror}
+		if len(endpoints) > 0 && ep.scheme != endpoints[0].scheme {
 			return nil, fmt.Errorf("reading a node's address: %.80q, want https in all addresses or in none", part)
 		}
 
-		if same := find(all, a.base); same != nil {
-			same.untrusted = same.untrusted || mirror
+		if duplicate := findEndpoint(endpoints, ep.baseURL); duplicate != nil {
+			duplicate.untrusted = duplicate.untrusted || isMirror
 		} else {
-			all = append(all, a)
+			endpoints = append(endpoints, ep)
 		}
 	}
 
-	return all, nil
+	return endpoints, nil
 }
 
-func find(all []*address, base string) *address {
-	if i := slices.IndexFunc(all, func(a *address) bool { return a.base == base }); i >= 0 {
-		return all[i]
+func findEndpoint(endpoints []*endpoint, baseURL string) *endpoint {
+	if i := slices.IndexFunc(endpoints, func(ep *endpoint) bool { return ep.baseURL == baseURL }); i >= 0 {
+		return endpoints[i]
 	}
 
 	return nil
 }
 
 var (
-	regionCode = regexp.MustCompile(`^[0-9]{6}$`)
-	domainName = regexp.MustCompile(`^([a-z0-9-]+\.)*[a-z][a-z0-9-]*$`)
+	regionCodePattern = regexp.MustCompile(`^[0-9]{6}$`)
+	domainNamePattern = regexp.MustCompile(`^([a-z0-9-]+\.)*[a-z][a-z0-9-]*$`)
 )
 
-// A fence holds the hosts that an address list may name.
-type fence struct {
+// An allowlist holds the hosts that an address list may name.
+type allowlist struct {
 	domains []string
 	ranges  []netip.Prefix
 }
 
-// parseFence reads Config.Discover.
-func parseFence(texts []string) (f fence, _ error) {
-	for _, text := range texts {
-		if ip, err := netip.ParseAddr(text); err == nil {
-			f.ranges = append(f.ranges, netip.PrefixFrom(ip, ip.BitLen()))
-		} else if p, err := netip.ParsePrefix(text); err == nil {
-			f.ranges = append(f.ranges, p)
-		} else if name := strings.ToLower(text); domainName.MatchString(name) {
-			f.domains = append(f.domains, name)
+// parseAllowlist reads Config.Discover.
+func parseAllowlist(entries []string) (list allowlist, _ error) {
+	for _, entry := range entries {
+		if ip, err := netip.ParseAddr(entry); err == nil {
+			list.ranges = append(list.ranges, netip.PrefixFrom(ip, ip.BitLen()))
+		} else if p, err := netip.ParsePrefix(entry); err == nil {
+			list.ranges = append(list.ranges, p)
+		} else if name := strings.ToLower(entry); domainNamePattern.MatchString(name) {
+			list.domains = append(list.domains, name)
 		} else {
-			return f, fmt.Errorf("reading where to discover addresses: %.80q, want a domain, an IP address or a range",
-				text)
+			return list, fmt.Errorf("reading where to discover addresses: %.80q, want a domain, an IP address or a range",
+				entry)
 		}
 	}
 
-	return f, nil
+	return list, nil
 }
 
-func (f fence) empty() bool { return len(f.domains)+len(f.ranges) == 0 }
+func (a allowlist) isEmpty() bool { return len(a.domains)+len(a.ranges) == 0 }
 
-// admits reports whether base is a plain address with this scheme and a host inside f.
-func (f fence) admits(scheme, base string) bool {
-	parts := api.PlainURLPattern.FindStringSubmatch(base)
+// allows reports whether baseURL is a plain address with the given scheme and a host on the
+// allowlist.
+func (a allowlist) allows(scheme, baseURL string) bool {
+	parts := api.PlainURLPattern.FindStringSubmatch(baseURL)
 	if parts == nil || parts[1] != scheme {
 		return false
 	}
 
 	host := parts[2]
 	if ip, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
-		return slices.ContainsFunc(f.ranges, func(p netip.Prefix) bool { return p.Contains(ip) })
+		return slices.ContainsFunc(a.ranges, func(p netip.Prefix) bool { return p.Contains(ip) })
 	}
 
-	return slices.ContainsFunc(f.domains, func(d string) bool { return host == d || strings.HasSuffix(host, "."+d) })
+	return slices.ContainsFunc(a.domains, func(d string) bool { return host == d || strings.HasSuffix(host, "."+d) })
 }
 
-// learn replaces the learnt addresses by those of a list. A list gives no address more trust than
-// its source has, and only the caller's own addresses are sources. The caller holds b.mu.
-func (b *book) learn(source *address, list api.AddressList, now time.Time) {
-	fromNode := source.isNode()
-	expires := time.Unix(int64(list.Expires), 0)
-	if !source.given || !expires.After(now) || (!fromNode && b.fromNode && b.expires.After(now)) {
+// applyAddressList replaces the discovered endpoints with those of an address list. An endpoint is
+// never trusted more than the source of its list, and only configured endpoints are accepted as
+// sources. The caller holds mu.
+func (p *endpointPool) applyAddressList(source *endpoint, list api.AddressList, now time.Time) {
+	isFromNode := source.isNode()
+	expiresAt := time.Unix(int64(list.Expires), 0)
+	if !source.configured || !expiresAt.After(now) || (!isFromNode && p.isListFromNode && p.listExpiresAt.After(now)) {
 		return
 	}
 
-	b.fromNode = fromNode
-	b.expires = now.Add(min(expires.Sub(now), api.AddressListLifetime))
-	named := list.Addresses
+	p.isListFromNode = isFromNode
+	p.listExpiresAt = now.Add(min(expiresAt.Sub(now), api.AddressListLifetime))
+	listedAddrs := list.Addresses
 
-	// equal addresses share the clients
-	rand.Shuffle(len(named), func(i, j int) { named[i], named[j] = named[j], named[i] })
+	// Shuffle, so that clients are spread over equally good addresses.
+	rand.Shuffle(len(listedAddrs), func(i, j int) { listedAddrs[i], listedAddrs[j] = listedAddrs[j], listedAddrs[i] })
 
-	// the limit drops far mirrors first
-	slices.SortStableFunc(named, func(x, y api.Address) int {
+	// Sort, so that the limit drops distant mirrors first.
+	slices.SortStableFunc(listedAddrs, func(x, y api.Address) int {
 		return cmp.Or(
-			falseFirst(x.Mirror, y.Mirror),
-			cmp.Compare(distance(b.region, x.Region), distance(b.region, y.Region)),
+			compareFalseFirst(x.Mirror, y.Mirror),
+			cmp.Compare(regionDistance(p.region, x.Region), regionDistance(p.region, y.Region)),
 		)
 	})
 
-	all := slices.Clone(b.given)
-	for _, n := range named {
-		if len(all) == len(b.given)+maxLearnt || !b.fence.admits(source.scheme, n.URL) || find(all, n.URL) != nil {
+	newEndpoints := slices.Clone(p.configured)
+	for _, addr := range listedAddrs {
+		if len(newEndpoints) == len(p.configured)+maxDiscoveredEndpoints || !p.allowlist.allows(source.scheme, addr.URL) || findEndpoint(newEndpoints, addr.URL) != nil {
 			continue
 		}
 
-		a := cmp.Or(find(b.all, n.URL), &address{base: n.URL})
-		a.untrusted = n.Mirror || !fromNode
-		a.region = n.Region
-		all = append(all, a)
+		ep := cmp.Or(findEndpoint(p.endpoints, addr.URL), &endpoint{baseURL: addr.URL})
+		ep.untrusted = addr.Mirror || !isFromNode
+		ep.region = addr.Region
+		newEndpoints = append(newEndpoints, ep)
 	}
 
 	// Known addresses keep their order, so that the client stays with the one that it uses.
-	kept := slices.DeleteFunc(slices.Clone(b.all), func(a *address) bool { return !slices.Contains(all, a) })
-	b.all = append(kept, slices.DeleteFunc(all, func(a *address) bool { return slices.Contains(kept, a) })...)
+	knownEndpoints := slices.DeleteFunc(slices.Clone(p.endpoints), func(ep *endpoint) bool { return !slices.Contains(newEndpoints, ep) })
+	p.endpoints = append(knownEndpoints, slices.DeleteFunc(newEndpoints, func(ep *endpoint) bool { return slices.Contains(knownEndpoints, ep) })...)
 }
 
-// distance orders regions as seen from own: the same one, the same city, an unknown one, any other.
-func distance(own, other string) int {
+// regionDistance ranks a region as seen from localRegion: first the same region, then the same
+// city, then an unknown region, then any other.
+func regionDistance(localRegion, region string) int {
 	switch {
-	case own == "" || own == other:
+	case localRegion == "" || localRegion == region:
 		return 0
-	case other == "":
+	case region == "":
 		return 2
-	case strings.HasPrefix(other, own[:4]):
+	case strings.HasPrefix(region, localRegion[:4]):
 		return 1
 	}
 
 	return 3
 }
 
-func falseFirst(x, y bool) int {
+func compareFalseFirst(x, y bool) int {
 	switch {
 	case x == y:
 		return 0

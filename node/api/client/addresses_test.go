@@ -54,17 +54,17 @@ var fenceCases = map[string]bool{
 }
 
 func FuzzFence(f *testing.F) {
-	fence := trusttest.Must(parseFence([]string{"ZJ.example", "10.33.0.0/16", "fd00::1"}))
+	fence := trusttest.Must(parseAllowlist([]string{"ZJ.example", "10.33.0.0/16", "fd00::1"}))
 	for base, want := range fenceCases {
 		f.Add(base)
-		if fence.admits("https", base) != want {
+		if fence.allows("https", base) != want {
 			f.Errorf("admits(%q) = %v", base, !want)
 		}
 	}
 
 	f.Fuzz(func(t *testing.T, base string) {
 		u, err := url.Parse(base + "/v1/verify")
-		if err != nil || !fence.admits("https", base) {
+		if err != nil || !fence.allows("https", base) {
 			return
 		}
 
@@ -102,9 +102,9 @@ func TestDiscovery(t *testing.T) {
 		t.Errorf("VerifyAs() without the seed = %v, want the verdict of the discovered node", err)
 	}
 
-	c.book.mu.Lock()
-	c.book.expires = time.Now().Add(-time.Second)
-	c.book.mu.Unlock()
+	c.pool.mu.Lock()
+	c.pool.listExpiresAt = time.Now().Add(-time.Second)
+	c.pool.mu.Unlock()
 	if _, err := c.Verify(t.Context(), verdict.Request{}); err == nil {
 		t.Error("Verify() used an address of an expired list")
 	}
@@ -181,7 +181,7 @@ func TestMirrorDoesNotReplaceTheListOfANode(t *testing.T) {
 		sites[slow].with(func() { sites[slow].delay = hasty })
 		c := open(t, Config{Discover: loopback}, sites...)
 		settle(t, c)
-		if find(c.book.all, withdrawn.URL) != nil {
+		if findEndpoint(c.pool.endpoints, withdrawn.URL) != nil {
 			t.Error("the client keeps an address that only a mirror's old list names")
 		}
 	}

@@ -10,25 +10,25 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// OwnBatches returns the next page of the batches of the token's authority. after is Next of the
-// previous page; empty means the start.
-func (c *Client) OwnBatches(ctx context.Context, token, after string) (api.OwnBatches, error) {
+// OwnBatches returns the next page of the batches of the token's authority. cursor is the previous
+// page's Next, or empty to start from the beginning.
+func (c *Client) OwnBatches(ctx context.Context, token, cursor string) (api.OwnBatches, error) {
 	return call[api.OwnBatches](ctx, c, request{
-		path:  "/v1/authority/batches?after=" + url.QueryEscape(after),
+		path:  "/v1/authority/batches?after=" + url.QueryEscape(cursor),
 		token: token,
-		again: harmless,
+		retry: retryReadOnly,
 	})
 }
 
 // SubjectKeys returns the province's subject keys, which are secrets. It needs the token of an
 // authority.
 func (c *Client) SubjectKeys(ctx context.Context, token string) (api.SubjectKeys, error) {
-	return call[api.SubjectKeys](ctx, c, request{path: "/v1/subject-keys", token: token, again: harmless})
+	return call[api.SubjectKeys](ctx, c, request{path: "/v1/subject-keys", token: token, retry: retryReadOnly})
 }
 
 // History returns the events of the token's authority about one credential.
-func (c *Client) History(ctx context.Context, token string, in api.HistoryRequest) (api.History, error) {
-	return call[api.History](ctx, c, request{path: "/v1/credentials/history", token: token, json: in, again: harmless})
+func (c *Client) History(ctx context.Context, token string, req api.HistoryRequest) (api.History, error) {
+	return call[api.History](ctx, c, request{path: "/v1/credentials/history", token: token, jsonBody: req, retry: retryReadOnly})
 }
 
 // FileHistory is like History for a sealed file.
@@ -38,37 +38,37 @@ func (c *Client) FileHistory(ctx context.Context, token string, file []byte) (ap
 		token:       token,
 		body:        bytes.NewReader(file),
 		contentType: "application/octet-stream",
-		again:       harmless,
+		retry:       retryReadOnly,
 	})
 }
 
-// PushNumbered pushes changes for the cluster to sign as the batch with the number in.Number. If
-// that is not the authority's next number, the error is a *ProblemError with the code wrong-number.
-// A retry therefore never logs the changes twice.
-func (c *Client) PushNumbered(ctx context.Context, token string, in api.Events) (api.Receipt, error) {
-	if in.Number == 0 {
+// PushNumbered pushes changes for the cluster to sign as the batch with the number events.Number.
+// If that is not the authority's next number, the error is a *ProblemError with the code
+// wrong-number. A retry therefore never logs the changes twice.
+func (c *Client) PushNumbered(ctx context.Context, token string, events api.Events) (api.Receipt, error) {
+	if events.Number == 0 {
 		return api.Receipt{}, errors.New("pushing events: the batch number is 0")
 	}
 
-	return call[api.Receipt](ctx, c, request{path: "/v1/status-batches", token: token, json: in, again: idempotent})
+	return call[api.Receipt](ctx, c, request{path: "/v1/status-batches", token: token, jsonBody: events, retry: retryIdempotent})
 }
 
 // Propose stores changes until a second officer decides on them. The same key and changes give the
 // same proposal.
-func (c *Client) Propose(ctx context.Context, token, key string, in api.Events) (api.Proposal, error) {
+func (c *Client) Propose(ctx context.Context, token, key string, events api.Events) (api.Proposal, error) {
 	return call[api.Proposal](ctx, c, request{
-		path:  "/v1/status-proposals",
-		token: token,
-		key:   key,
-		json:  in,
-		again: keyed(key),
+		path:           "/v1/status-proposals",
+		token:          token,
+		idempotencyKey: key,
+		jsonBody:       events,
+		retry:          retryPolicyForKey(key),
 	})
 }
 
 // Proposals returns the proposals of the token's authority, the newest first, each with only its
 // first event.
 func (c *Client) Proposals(ctx context.Context, token string) ([]api.Proposal, error) {
-	return call[[]api.Proposal](ctx, c, request{path: "/v1/status-proposals", token: token, again: harmless})
+	return call[[]api.Proposal](ctx, c, request{path: "/v1/status-proposals", token: token, retry: retryReadOnly})
 }
 
 // Proposal returns one proposal. It has all its events while it is open.
@@ -76,6 +76,6 @@ func (c *Client) Proposal(ctx context.Context, token string, id trust.Digest) (a
 	return call[api.Proposal](ctx, c, request{
 		path:  "/v1/status-proposals/" + id.String(),
 		token: token,
-		again: harmless,
+		retry: retryReadOnly,
 	})
 }

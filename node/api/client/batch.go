@@ -17,11 +17,12 @@ import (
 )
 
 const (
-	// partBytes is the usual limit of one request of a batch. Behind a proxy the node reads a
-	// request whole.
+	// partBytes is the usual size limit of one request of a batch. Behind a proxy, the node reads
+	// each request in full.
 	partBytes = 512 << 10
-	// maxBatchLine limits a line in either direction, in bytes. The node skips no longer one.
-	maxBatchLine = 8 << 20
+	// maxBatchLineBytes limits the length of a line in either direction. The node does not skip a
+	// line that is longer than this.
+	maxBatchLineBytes = 8 << 20
 )
 
 // VerifyBatch sends one credential per line and returns a stream with one api.LineResponse per
@@ -30,16 +31,16 @@ const (
 //
 // The caller must close the stream. It has only whole lines, and it ends with io.EOF only if every
 // line got its response. After any other error, which may be a *ProblemError, the remaining lines
-// have not been verified. No response has Aborted. Decode the lines with
-// strictjson.UnmarshalResponse or encoding/json, because a later node may add members.
+// have not been verified. Aborted is never set in a response. Decode the lines with
+// strictjson.UnmarshalResponse or encoding/json, because a newer node may add fields.
 func (c *Client) VerifyBatch(ctx context.Context, defaults verdict.Request, lines io.Reader) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	responses, out := io.Pipe()
-	context.AfterFunc(ctx, func() { _ = out.CloseWithError(ctx.Err()) }) // lines may block for ever
+	context.AfterFunc(ctx, func() { _ = out.CloseWithError(ctx.Err()) }) // reading lines may block forever
 	b := &batch{
 		client: c,
 		path:   "/v1/verify/batch?" + api.VerifyURLQuery(defaults),
-		to:     verifyTarget(defaults),
+		target: verifyTarget(defaults),
 		out:    out,
 	}
 	go func() { _ = out.CloseWithError(b.run(ctx, lines)) }()
@@ -64,20 +65,20 @@ func (s batchStream) Close() error {
 
 // A batch is one call of VerifyBatch.
 type batch struct {
-	client   *Client
-	path     string
-	to       target
-	out      io.Writer
-	answered uint64  // lines
-	open     []*line // of the current part, from the first whose response has not been written
-	begun    bool    // the last address accepted the request, so its error has cut the batch off
+	client       *Client
+	path         string
+	target       target
+	out          io.Writer
+	writtenCount uint64       // number of responses written to out
+	pendingLines []*batchLine // pendingLines holds the lines of the current part, starting with the first whose response has not been written.
+	wasAccepted  bool         // the last address accepted the request, so its error has cut the batch off
 }
 
-// run sends the whole lines that have arrived, as one request each time. So a slow producer gets
-// its responses at once.
+// run repeatedly sends all complete lines that have arrived as one request, so that a slow producer
+// gets its responses immediately.
 func (b *batch) run(ctx context.Context, lines io.Reader) error {
 	parts := bufio.NewScanner(lines)
-	parts.Buffer(make([]byte, partBytes), maxBatchLine)
+	parts.Buffer(make([]byte, partBytes), maxBatchLineBytes)
 	parts.Split(func(data []byte, atEOF bool) (int, []byte, error) {
 		n := bytes.LastIndexByte(data, '\n') + 1
 		if atEOF && parts.Err() == nil {
@@ -92,41 +93,41 @@ func (b *batch) run(ctx context.Context, lines io.Reader) error {
 	})
 
 	for parts.Scan() {
-		if err := b.send(ctx, parts.Bytes()); err != nil {
+		if err := b.sendPart(ctx, parts.Bytes()); err != nil {
 			return err
 		}
 	}
 
 	if err := parts.Err(); err != nil {
-		return fmt.Errorf("reading line %d: %w", b.answered+1, err)
+		return fmt.Errorf("reading line %d: %w", b.writtenCount+1, err)
 	}
 
 	return nil
 }
 
-// A line is a credential of the part that is being sent.
-type line struct {
+// A batchLine is a credential of the part that is being sent.
+type batchLine struct {
 	text     []byte
-	response []byte  // after the line's number; nil if there is none yet
-	quality  quality // of response
-	final    bool    // no other address will be asked
+	response []byte // the part after the line number; nil if there is no response yet
+	quality  quality
+	isFinal  bool // no other address will be asked
 }
 
-// send sends one part and copies its responses, numbered as lines of the whole batch. It repeats
-// the request while the node asks for that, so that a long batch survives a short overload.
-func (b *batch) send(ctx context.Context, part []byte) error {
+// sendPart sends one part and copies its responses, numbered as lines of the whole batch. It
+// repeats the request while the node asks for that, so that a long batch survives a short overload.
+func (b *batch) sendPart(ctx context.Context, part []byte) error {
 	for text := range bytes.Lines(part) {
-		b.open = append(b.open, &line{text: text})
+		b.pendingLines = append(b.pendingLines, &batchLine{text: text})
 	}
 
-	r := request{path: b.path, contentType: api.NDJSONMediaType, timeout: noTimeout, to: b.to, again: harmless}
+	r := request{path: b.path, contentType: api.NDJSONMediaType, timeout: noTimeout, target: b.target, retry: retryReadOnly}
 	for start := time.Now(); ; {
-		err := b.client.do(ctx, r, func(ctx context.Context, a *address) error { return b.sendTo(ctx, a, r) })
-		if err := b.flush(true); err != nil || len(b.open) == 0 {
+		err := b.client.do(ctx, r, func(ctx context.Context, ep *endpoint) error { return b.sendTo(ctx, ep, r) })
+		if err := b.flush(true); err != nil || len(b.pendingLines) == 0 {
 			return err
 		}
 
-		if b.begun ||
+		if b.wasAccepted ||
 			(!IsBusy(err) && statusOf(err) != http.StatusTooManyRequests) ||
 			time.Since(start) >= busyTimeout {
 			return err
@@ -141,49 +142,49 @@ func (b *batch) send(ctx context.Context, part []byte) error {
 }
 
 // sendTo sends the lines that have no final response to one address.
-func (b *batch) sendTo(ctx context.Context, a *address, r request) error {
-	asked := slices.DeleteFunc(slices.Clone(b.open), func(l *line) bool { return l.final })
+func (b *batch) sendTo(ctx context.Context, ep *endpoint, r request) error {
+	sentLines := slices.DeleteFunc(slices.Clone(b.pendingLines), func(l *batchLine) bool { return l.isFinal })
 	var part []byte
-	for _, l := range asked {
+	for _, l := range sentLines {
 		part = append(part, l.text...)
 	}
 
 	r.body = bytes.NewReader(part)
-	body, err := b.client.open(ctx, a, r)
-	b.begun = err == nil
+	body, err := b.client.open(ctx, ep, r)
+	b.wasAccepted = err == nil
 	if err != nil {
 		return err
 	}
 
 	defer body.Close()
 
-	in := bufio.NewReaderSize(body, 64<<10)
-	var outcome error // errLacking if any line lacks data, or else errNotFresh if any is not final
-	for n, l := range asked {
-		response, err := readResponse(in)
+	reader := bufio.NewReaderSize(body, 64<<10)
+	var qualityErr error // qualityErr is errMissingData if data was missing for any line, or else errNotFresh if any response is not final.
+	for i, line := range sentLines {
+		response, err := readResponse(reader)
 		if err != nil {
-			return fmt.Errorf("reading the response of %s: %w", a.base, err)
+			return fmt.Errorf("reading the response of %s: %w", ep.baseURL, err)
 		}
 
-		rest, ok := cutNumber(response, n+1)
+		rest, ok := cutLineNumber(response, i+1)
 		if !ok {
-			return fmt.Errorf("calling %s: %w: no response to line %d", a.base, ErrResponse, b.answered+1)
+			return fmt.Errorf("calling %s: %w: no response to line %d", ep.baseURL, ErrResponse, b.writtenCount+1)
 		}
 
-		if cause := aborted(response); cause != nil {
+		if cause := abortCause(response); cause != nil {
 			return cause
 		}
 
 		q := lineQuality(response)
-		if q.replaces(l.quality) {
-			l.response = rest
-			l.quality = q
-			l.final = b.client.book.single() || q.final()
+		if q.shouldReplace(line.quality) {
+			line.response = rest
+			line.quality = q
+			line.isFinal = b.client.pool.hasOneEndpoint() || q.isFinal()
 		}
 
-		err = b.client.book.weigh(a, q)
-		if outcome == nil || q.grade == lacking {
-			outcome = err
+		err = b.client.pool.recordQuality(ep, q)
+		if qualityErr == nil || q.grade == gradeMissingData {
+			qualityErr = err
 		}
 
 		if err := b.flush(false); err != nil {
@@ -191,14 +192,14 @@ func (b *batch) sendTo(ctx context.Context, a *address, r request) error {
 		}
 	}
 
-	_, _ = in.Peek(1) // the end of the body frees the connection for the next part
-	return outcome
+	_, _ = reader.Peek(1) // the end of the body frees the connection for the next part
+	return qualityErr
 }
 
-// cutNumber returns the other members of a response, with the closing brace and the newline. ok is
-// false unless it has this line number.
-func cutNumber(response []byte, number int) (rest []byte, ok bool) {
-	if rest, ok = bytes.CutPrefix(response, fmt.Appendf(nil, `{"line":%d,`, number)); ok { // as this release writes it
+// cutLineNumber returns the members of a response other than the line number, with the closing
+// brace and the newline. ok is false unless the response has the given line number.
+func cutLineNumber(response []byte, number int) (rest []byte, ok bool) {
+	if rest, ok = bytes.CutPrefix(response, fmt.Appendf(nil, `{"line":%d,`, number)); ok { // fast path for the form that this release writes
 		return rest, true
 	}
 
@@ -214,14 +215,15 @@ func cutNumber(response []byte, number int) (rest []byte, ok bool) {
 	return append(v.AppendTo(nil)[1:], '\n'), true
 }
 
-// flush writes the responses that are next in order: the final ones, or all that there are.
-func (b *batch) flush(all bool) error {
-	for ; len(b.open) > 0 && b.open[0].response != nil && (all || b.open[0].final); b.open = b.open[1:] {
-		if _, err := fmt.Fprintf(b.out, `{"line":%d,%s`, b.answered+1, b.open[0].response); err != nil {
+// flush writes the responses that are next in order. It stops at the first response that is not
+// final, unless includeNonFinal is set.
+func (b *batch) flush(includeNonFinal bool) error {
+	for ; len(b.pendingLines) > 0 && b.pendingLines[0].response != nil && (includeNonFinal || b.pendingLines[0].isFinal); b.pendingLines = b.pendingLines[1:] {
+		if _, err := fmt.Fprintf(b.out, `{"line":%d,%s`, b.writtenCount+1, b.pendingLines[0].response); err != nil {
 			return err
 		}
 
-		b.answered++
+		b.writtenCount++
 	}
 
 	return nil
@@ -231,8 +233,8 @@ func (b *batch) flush(all bool) error {
 // fresh.
 func lineQuality(response []byte) quality {
 	var r api.LineResponse
-	plain := !bytes.Contains(response, []byte(`"advice"`)) && !bytes.Contains(response, []byte(`"notFresh"`))
-	if plain || strictjson.UnmarshalResponse(response, &r) != nil {
+	isPlain := !bytes.Contains(response, []byte(`"advice"`)) && !bytes.Contains(response, []byte(`"notFresh"`))
+	if isPlain || strictjson.UnmarshalResponse(response, &r) != nil {
 		return verdictQuality(nil)
 	}
 
@@ -240,9 +242,9 @@ func lineQuality(response []byte) quality {
 }
 
 // readResponse returns the next line with its newline. The end of the stream is io.ErrUnexpectedEOF.
-func readResponse(in *bufio.Reader) (line []byte, _ error) {
-	for len(line) < maxBatchLine {
-		piece, err := in.ReadSlice('\n')
+func readResponse(reader *bufio.Reader) (line []byte, _ error) {
+	for len(line) < maxBatchLineBytes {
+		piece, err := reader.ReadSlice('\n')
 		line = append(line, piece...)
 		if err == io.EOF {
 			return nil, io.ErrUnexpectedEOF
@@ -254,8 +256,8 @@ func readResponse(in *bufio.Reader) (line []byte, _ error) {
 	return nil, bufio.ErrTooLong
 }
 
-// aborted returns the cause if a response ends its batch, and nil otherwise.
-func aborted(response []byte) error {
+// abortCause returns the cause if a response ends its batch, and nil otherwise.
+func abortCause(response []byte) error {
 	var r api.LineResponse
 	if !bytes.Contains(response, []byte(`"aborted"`)) ||
 		strictjson.UnmarshalResponse(response, &r) != nil ||

@@ -10,16 +10,16 @@ import (
 // busyTimeout is how long WhileBusy repeats one request.
 const busyTimeout = 5 * time.Minute
 
-// IsBusy reports whether the node responded with busy or with its rate limit. The request may be
-// repeated unchanged.
+// IsBusy reports whether the node responded that it is busy or that its rate limit was exceeded.
+// The request may be repeated unchanged.
 func IsBusy(err error) bool {
 	p, ok := errors.AsType[*ProblemError](err)
 	return ok && (p.Code == "busy" || p.Code == "too-many-requests")
 }
 
-// WhileBusy repeats send while the node is busy, for at most five minutes or until ctx ends, and
-// returns the last results. It pauses for the node's Retry-After of one second, and for a random
-// time that separates the writers.
+// WhileBusy retries send while the node is busy, for at most five minutes or until ctx is done, and
+// returns the last results. Between attempts it waits for the node's Retry-After of one second,
+// plus random jitter that spreads out concurrent writers.
 func WhileBusy[T any](ctx context.Context, send func() (T, error)) (T, error) {
 	for start := time.Now(); ; {
 		out, err := send()

@@ -30,12 +30,12 @@ import (
 func TestNew(t *testing.T) {
 	for _, base := range []string{"", "127.0.0.1:8101", "ftp://host", "http://", "://", "http://a b", "node"} {
 		if c, err := client.New(base, client.Config{}); err == nil {
-			t.Errorf("New(%q) = %s, want an error", base, c.Base())
+			t.Errorf("New(%q) = %s, want an error", base, c.BaseURL())
 		}
 	}
 
 	c, err := client.New("http://127.0.0.1:8101/", client.Config{})
-	if err != nil || c.Base() != "http://127.0.0.1:8101" {
+	if err != nil || c.BaseURL() != "http://127.0.0.1:8101" {
 		t.Errorf("New = %v, %v, want the address without the slash", c, err)
 	}
 }
@@ -105,7 +105,7 @@ func TestClient(t *testing.T) {
 		t.Errorf("PushEventsOnce(a key with a blank) = %+v, %v, want malformed", once, err)
 	}
 
-	key := client.NewKey()
+	key := client.NewIdempotencyKey()
 	if once, err = c.PushEventsOnce(ctx, tokens[1], key, events); err != nil || once.Number != receipt.Number+1 {
 		t.Fatalf("PushEventsOnce = %+v, %v, want batch %d", once, err, receipt.Number+1)
 	}

@@ -9,7 +9,7 @@ import (
 
 // CRLs returns the state of the CRLs that the node's province fetches.
 func (c *Client) CRLs(ctx context.Context) (api.CRLs, error) {
-	return call[api.CRLs](ctx, c, request{path: "/v1/crls", again: harmless})
+	return call[api.CRLs](ctx, c, request{path: "/v1/crls", retry: retryReadOnly})
 }
 
 // FetchCRLs has the province fetch all its CRLs now. It needs an operator's token. The fetches are
@@ -19,6 +19,6 @@ func (c *Client) FetchCRLs(ctx context.Context, token string) (api.CRLs, error) 
 		path:  "/v1/crls/fetch",
 		token: token,
 		body:  bytes.NewReader(nil),
-		again: idempotent,
+		retry: retryIdempotent,
 	})
 }

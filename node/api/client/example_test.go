@@ -57,7 +57,7 @@ func ExampleClient_PushEventsOnce() {
 	}
 	defer c.Close()
 
-	key := client.NewKey()
+	key := client.NewIdempotencyKey()
 	events := api.Events{Authority: n.authority, Events: []api.Event{{Handle: n.handle, Status: "revoked"}}}
 	receipt, err := client.WhileBusy(ctx, func() (api.Receipt, error) {
 		return c.PushEventsOnce(ctx, n.token, key, events)

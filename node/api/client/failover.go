@@ -17,70 +17,70 @@ import (
 type target int
 
 const (
-	anyNode   target = iota
-	anywhere         // also mirrors; a token turns it into anyNode
-	firstNode        // the request is about the node that gets it
+	anyNode     target = iota
+	anyEndpoint        // includes mirrors; treated as anyNode if the request has a token
+	firstNode          // the request is about the node that gets it
 )
 
-// A repetition says when a request may go to a second address. The zero value is the strictest.
+// A retryPolicy says when a request may go to a second address. The zero value is the strictest.
 // TestEveryCallIsClassified pins each call.
-type repetition int
+type retryPolicy int
 
 const (
-	ifUnsent   repetition = iota // only if the first provably did nothing
-	idempotent                   // a write that counts once, by its key or its bytes
-	harmless                     // a read
+	retryIfUnsent   retryPolicy = iota // only if the first attempt provably had no effect
+	retryIdempotent                    // a write that is deduplicated by its key or its content
+	retryReadOnly                      // a read
 )
 
-// keyed returns the repetition of a write whose idempotency key is optional.
-func keyed(key string) repetition {
+// retryPolicyForKey returns the retry policy for a write whose idempotency key is optional.
+func retryPolicyForKey(key string) retryPolicy {
 	if key == "" {
-		return ifUnsent
+		return retryIfUnsent
 	}
 
-	return idempotent
+	return retryIdempotent
 }
 
 var (
-	// errLacking is returned by an attempt that has a response, but one that an address with better
-	// data might improve.
-	errLacking = errors.New("the address lacks data")
-	// errNotFresh is errLacking for a response that decides the question, but from an address that
-	// may have missed a change.
-	errNotFresh = fmt.Errorf("%w: it is not fresh", errLacking)
-	errSilent   = errors.New("no response, not even to a probe")
-	errSlow     = errors.New("no response within half of the call's time")
+	// errMissingData is returned by an attempt that has a response, but one that an address with
+	// better data might improve.
+	errMissingData = errors.New("the address lacks data")
+	// errNotFresh is errMissingData for a response that decides the question, but from an address
+	// that may have missed a change.
+	errNotFresh     = fmt.Errorf("%w: it is not fresh", errMissingData)
+	errUnresponsive = errors.New("no response, not even to a probe")
+	errSlow         = errors.New("no response within half of the call's time")
 )
 
-// noEffect lists the problems with which an address says that it did nothing, and that another one
-// may not have.
-var noEffect = []string{
+// noEffectCodes lists the problem codes that mean that the request had no effect, and that another
+// endpoint might not return.
+var noEffectCodes = []string{
 	"no-leader", "busy", "not-ready", "stopping", "audit-unavailable", "subject-key-missing", "home-unreachable",
 	"counting",
 }
 
-// An attempt sends a request to one address and reads the whole response.
-type attempt func(context.Context, *address) error
+// An attemptFunc sends a request to one address and reads the whole response.
+type attemptFunc func(context.Context, *endpoint) error
 
-// do runs attempts until one succeeds or r may go nowhere else. It returns nil if an attempt
-// returned errLacking and no later one did better.
-func (c *Client) do(ctx context.Context, r request, try attempt) error {
-	if r.token != "" && c.book.single() && c.book.first().untrusted { // New has set it, and no list changes it
+// do runs attempts until one succeeds or r cannot be sent to any other endpoint. It returns nil if
+// an attempt returned errMissingData and no later one did better.
+func (c *Client) do(ctx context.Context, r request, attempt attemptFunc) error {
+	if r.token != "" && c.pool.hasOneEndpoint() && c.pool.primary().untrusted { // New sets untrusted, and no address list changes it.
 		return ErrNoNode
 	}
 
-	if c.book.single() || (r.to == firstNode && r.token == "") {
+	if c.pool.hasOneEndpoint() || (r.target == firstNode && r.token == "") {
 		ctx, upload := c.watchUpload(ctx, r)
 		defer upload.Stop()
 
-		if err := try(ctx, c.book.first()); !errors.Is(err, errLacking) {
+		if err := attempt(ctx, c.pool.primary()); !errors.Is(err, errMissingData) {
 			return err
 		}
 
 		return nil
 	}
 
-	if limit := c.timeLimit(r); limit > 0 && !r.large() {
+	if limit := c.timeLimit(r); limit > 0 && !r.hasLargeBody() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
@@ -88,64 +88,64 @@ func (c *Client) do(ctx context.Context, r request, try attempt) error {
 
 	f := &failover{
 		client:  c,
-		book:    c.book,
+		pool:    c.pool,
 		request: r,
-		search:  search{to: r.to, start: time.Now(), probeTimeout: c.book.probeTimeout},
+		search:  search{target: r.target, startedAt: time.Now(), probeTimeout: c.pool.probeTimeout},
 	}
-	if r.token != "" && r.to == anywhere {
-		f.to = anyNode
-	}
-
-	if end, ok := ctx.Deadline(); ok {
-		f.probeTimeout = min(f.probeTimeout, time.Until(end)/8)
+	if r.token != "" && r.target == anyEndpoint {
+		f.target = anyNode
 	}
 
-	return f.run(ctx, try)
+	if deadline, ok := ctx.Deadline(); ok {
+		f.probeTimeout = min(f.probeTimeout, time.Until(deadline)/8)
+	}
+
+	return f.run(ctx, attempt)
 }
 
 // A failover is one call of a client with several addresses.
 type failover struct {
 	search
 	client  *Client
-	book    *book
+	pool    *endpointPool
 	request request
 
-	lacking      bool  // the caller has a response to fall back on
-	lackingNodes int   // that gave such a response
-	doubt        error // of the first write whose outcome is unknown
-	refusal      error // the first problem
-	failure      error // the first other error
+	hasFallback       bool  // the caller has a response to fall back on
+	nodesMissingData  int   // number of nodes that responded but were missing data
+	unknownOutcomeErr error // from the first write whose outcome is unknown
+	firstProblemErr   error
+	firstOtherErr     error
 }
 
-func (f *failover) run(ctx context.Context, try attempt) error {
+func (f *failover) run(ctx context.Context, attempt attemptFunc) error {
 	for ctx.Err() == nil {
-		a, err := f.book.pick(ctx, &f.search)
-		if a == nil {
-			return f.result(f.whyNoAddress(err))
+		ep, err := f.pool.pick(ctx, &f.search)
+		if ep == nil {
+			return f.finalErr(f.noEndpointErr(err))
 		}
 
-		unsent, err := f.watched(ctx, a, try)
+		unsent, err := f.tryWithWatchdog(ctx, ep, attempt)
 		if err == nil {
 			return nil
 		}
 
-		if ctx.Err() != nil || !f.goesOn(a, unsent, err) {
-			return f.result(err)
+		if ctx.Err() != nil || !f.recordFailure(ep, unsent, err) {
+			return f.finalErr(err)
 		}
 
-		f.answered = f.lacking || f.refusal != nil
+		f.hasResponse = f.hasFallback || f.firstProblemErr != nil
 	}
 
-	return f.result(fmt.Errorf("calling a node: %w", ctx.Err()))
+	return f.finalErr(fmt.Errorf("calling a node: %w", ctx.Err()))
 }
 
-// whyNoAddress returns the most specific error once no address is left to try.
-func (f *failover) whyNoAddress(pickErr error) error {
+// noEndpointErr returns the most specific error once no address is left to try.
+func (f *failover) noEndpointErr(pickErr error) error {
 	switch {
-	case f.refusal != nil:
-		return f.refusal
-	case f.failure != nil:
-		return f.failure
+	case f.firstProblemErr != nil:
+		return f.firstProblemErr
+	case f.firstOtherErr != nil:
+		return f.firstOtherErr
 	case pickErr != nil:
 		return pickErr
 	}
@@ -153,132 +153,132 @@ func (f *failover) whyNoAddress(pickErr error) error {
 	return ErrNoNode
 }
 
-// result returns the call's error. After a write with an unknown outcome it never returns a
+// finalErr returns the call's error. After a write with an unknown outcome it never returns a
 // refusal, which would say that nothing happened.
-func (f *failover) result(err error) error {
+func (f *failover) finalErr(err error) error {
 	if p, ok := errors.AsType[*ProblemError](err); ok && p.Receipt != nil {
 		return err
 	}
 
-	if f.lacking {
+	if f.hasFallback {
 		return nil
 	}
 
-	if f.doubt != nil {
-		return f.doubt
+	if f.unknownOutcomeErr != nil {
+		return f.unknownOutcomeErr
 	}
 
 	return err
 }
 
-// goesOn records a failed attempt, and reports whether another address may get the request.
-func (f *failover) goesOn(a *address, unsent bool, err error) bool {
-	if errors.Is(err, errSilent) { // it may be only slow, and gets another turn once its probe returns
+// recordFailure records a failed attempt, and reports whether another address may get the request.
+func (f *failover) recordFailure(ep *endpoint, unsent bool, err error) bool {
+	if errors.Is(err, errUnresponsive) { // The endpoint may just be slow, so it gets another turn once its probe returns.
 		f.probeTimeout *= 2
-		f.book.doubtAll()
+		f.pool.reprobeAll()
 	} else {
-		f.tried = append(f.tried, a)
+		f.triedEndpoints = append(f.triedEndpoints, ep)
 	}
 
-	p, refused := errors.AsType[*ProblemError](err)
+	problem, isProblem := errors.AsType[*ProblemError](err)
 	switch {
 	case errors.Is(err, errNotFresh):
-		f.lacking = true
-		f.nodesNext = true
+		f.hasFallback = true
+		f.preferNodes = true
 		f.onlyFresh = true
 		return true
-	case errors.Is(err, errLacking):
-		if f.book.isNode(a) {
-			f.lackingNodes++
+	case errors.Is(err, errMissingData):
+		if f.pool.isNode(ep) {
+			f.nodesMissingData++
 		}
 
-		f.lacking = true
-		f.nodesNext = true
-		return f.lackingNodes < 2 // if two nodes lack it, the province does
-	case refused && !f.concernsAddress(p.Problem):
-		return f.lacking
-	case refused:
-		unsent = p.Status == http.StatusMisdirectedRequest || slices.Contains(noEffect, p.Code)
-		if f.refusal == nil {
-			f.refusal = err
+		f.hasFallback = true
+		f.preferNodes = true
+		return f.nodesMissingData < 2 // If two nodes are missing the data, so is the province.
+	case isProblem && !f.isEndpointSpecific(problem.Problem):
+		return f.hasFallback
+	case isProblem:
+		unsent = problem.Status == http.StatusMisdirectedRequest || slices.Contains(noEffectCodes, problem.Code)
+		if f.firstProblemErr == nil {
+			f.firstProblemErr = err
 		}
 
-		if p.Status != http.StatusMisdirectedRequest && p.Code != "busy" && p.Code != "counting" {
-			f.book.demote(a, stale, nil)
+		if problem.Status != http.StatusMisdirectedRequest && problem.Code != "busy" && problem.Code != "counting" {
+			f.pool.demote(ep, healthStale, nil)
 		}
 	default:
-		if f.failure == nil {
-			f.failure = err
+		if f.firstOtherErr == nil {
+			f.firstOtherErr = err
 		}
 
-		f.book.demote(a, down, err)
+		f.pool.demote(ep, healthDown, err)
 	}
 
-	if !unsent && f.request.again != harmless && f.doubt == nil {
-		f.doubt = err
+	if !unsent && f.request.retry != retryReadOnly && f.unknownOutcomeErr == nil {
+		f.unknownOutcomeErr = err
 	}
 
-	return unsent || f.request.again != ifUnsent
+	return unsent || f.request.retry != retryIfUnsent
 }
 
-// concernsAddress reports whether another address might not have this problem. A rate limit is the
-// caller's to obey.
-func (f *failover) concernsAddress(p api.Problem) bool {
+// isEndpointSpecific reports whether another address might not have this problem. A rate limit does
+// not count, because the caller must obey it.
+func (f *failover) isEndpointSpecific(p api.Problem) bool {
 	return (p.Status >= http.StatusInternalServerError && p.Receipt == nil) ||
 		p.Status == http.StatusMisdirectedRequest ||
-		(p.Status == http.StatusForbidden && f.to == anywhere) // api.allow
+		(p.Status == http.StatusForbidden && f.target == anyEndpoint) // rejected by api.allow
 }
 
-// watched runs one attempt, and ends it if the address hangs. unsent means that it failed before
-// there was a connection.
-func (f *failover) watched(ctx context.Context, a *address, try attempt) (unsent bool, err error) {
+// tryWithWatchdog runs one attempt, and aborts it if the endpoint hangs. unsent means that the
+// attempt failed before there was a connection.
+func (f *failover) tryWithWatchdog(ctx context.Context, ep *endpoint, attempt attemptFunc) (unsent bool, err error) {
 	ctx, upload := f.client.watchUpload(ctx, f.request)
 	defer upload.Stop()
 
-	ctx, abandon := context.WithCancelCause(ctx)
-	var dialled, connected atomic.Bool // a transport that reports neither proves nothing
-	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GetConn: func(string) { dialled.Store(true) },
-		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
+	ctx, abort := context.WithCancelCause(ctx)
+	var hasDialled, hasConnected atomic.Bool // a transport that reports neither proves nothing
+	tracedCtx := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GetConn: func(string) { hasDialled.Store(true) },
+		GotConn: func(httptrace.GotConnInfo) { hasConnected.Store(true) },
 	})
-	isUnsent := func() bool { return dialled.Load() && !connected.Load() }
-	watching := make(chan struct{})
+	isUnsent := func() bool { return hasDialled.Load() && !hasConnected.Load() }
+	watchdogDone := make(chan struct{})
 	timer := time.AfterFunc(f.probeTimeout, func() {
-		defer close(watching)
-		f.watch(ctx, a, func(cause error) {
-			// An upload that fills the line delays the probes too, and would be no faster to
-			// another address.
-			if !upload.IsInTransit() && (f.request.again != ifUnsent || isUnsent()) && f.book.hasOther(&f.search, a) {
-				abandon(cause)
+		defer close(watchdogDone)
+		f.runWatchdog(ctx, ep, func(cause error) {
+			// An upload that saturates the network link delays the probes too, and would be no
+			// faster to another address.
+			if !upload.IsInTransit() && (f.request.retry != retryIfUnsent || isUnsent()) && f.pool.hasAlternative(&f.search, ep) {
+				abort(cause)
 			}
 		})
 	})
 
-	err = try(traced, a)
-	abandon(nil)
+	err = attempt(tracedCtx, ep)
+	abort(nil)
 	if !timer.Stop() {
-		<-watching
+		<-watchdogDone
 	}
 
 	cause := context.Cause(ctx)
-	if err != nil && (errors.Is(cause, errSilent) || errors.Is(cause, errSlow)) && !errors.Is(err, errLacking) {
-		err = fmt.Errorf("calling %s: %w", a.base, cause)
+	if err != nil && (errors.Is(cause, errUnresponsive) || errors.Is(cause, errSlow)) && !errors.Is(err, errMissingData) {
+		err = fmt.Errorf("calling %s: %w", ep.baseURL, cause)
 	}
 
 	return isUnsent(), err
 }
 
-// watch tells a slow response from a dead address by probes, until ctx ends. So a large file or a
-// long poll is not sent twice.
-func (f *failover) watch(ctx context.Context, a *address, giveUp func(cause error)) {
+// runWatchdog uses probes to tell a slow response from a dead endpoint, until ctx is done. This
+// avoids sending a large file or a long poll twice.
+func (f *failover) runWatchdog(ctx context.Context, ep *endpoint, giveUp func(cause error)) {
 	var halfTime <-chan time.Time
-	if end, ok := ctx.Deadline(); ok {
-		halfTime = time.After((time.Until(end) + f.request.wait) / 2)
+	if deadline, ok := ctx.Deadline(); ok {
+		halfTime = time.After((time.Until(deadline) + f.request.longPollWait) / 2)
 	}
 
 	for pause := f.probeTimeout; ; pause = min(2*pause, 8*f.probeTimeout) {
-		if !f.book.responds(ctx, a, f.probeTimeout) && ctx.Err() == nil {
-			giveUp(errSilent)
+		if !f.pool.isResponsive(ctx, ep, f.probeTimeout) && ctx.Err() == nil {
+			giveUp(errUnresponsive)
 		}
 
 		select {

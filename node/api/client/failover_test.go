@@ -251,9 +251,9 @@ func TestCloseEndsTheProbes(t *testing.T) {
 
 	verifies(t, c, verdict.Valid)
 	running := func() int {
-		c.book.mu.Lock()
-		defer c.book.mu.Unlock()
-		return len(c.book.probes)
+		c.pool.mu.Lock()
+		defer c.pool.mu.Unlock()
+		return len(c.pool.probeCancels)
 	}
 
 	before := running()

@@ -10,30 +10,30 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Feed reads the status changes of one province. The cursor after is Next of the previous page;
-// empty means the start.
+// A Feed reads the status changes of one province. A cursor is the previous page's Next, or empty
+// to start from the beginning.
 type Feed struct {
 	Client   *Client
 	Token    string
 	Province trust.Province
-	// OnlyDoubts asks only for the void events of subjects that are still in doubt. The node then
+	// OnlyInDoubt asks only for the void events of subjects that are still in doubt. The node then
 	// skips the rest of the log.
-	OnlyDoubts bool
+	OnlyInDoubt bool
 }
 
 // Page returns the next page. If there is no change yet, the node waits for up to wait, which is at
 // most api.MaxFeedWait.
-func (f Feed) Page(ctx context.Context, after string, wait time.Duration) (api.Page, error) {
-	path := fmt.Sprintf("/v1/feed/%s?after=%s&wait=%d", f.Province, url.QueryEscape(after), wait/time.Second)
-	if f.OnlyDoubts {
+func (f Feed) Page(ctx context.Context, cursor string, wait time.Duration) (api.Page, error) {
+	path := fmt.Sprintf("/v1/feed/%s?after=%s&wait=%d", f.Province, url.QueryEscape(cursor), wait/time.Second)
+	if f.OnlyInDoubt {
 		path += "&only=doubts"
 	}
 
 	return call[api.Page](ctx, f.Client, request{
-		path:    path,
-		token:   f.Token,
-		timeout: wait + defaultTimeout,
-		wait:    wait,
-		again:   harmless,
+		path:         path,
+		token:        f.Token,
+		timeout:      wait + defaultTimeout,
+		longPollWait: wait,
+		retry:        retryReadOnly,
 	})
 }

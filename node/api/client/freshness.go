@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Freshness is the consistency that a lookup demands (docs/integrate/http.md). The zero value
+// A Freshness is the consistency that a lookup requires (docs/integrate/http.md). The zero value
 // equals Local.
 type Freshness struct {
 	query url.Values
@@ -19,28 +19,29 @@ type Freshness struct {
 // Local accepts the node's current state.
 func Local() Freshness { return Freshness{} }
 
-// Linearizable demands every write that any node acknowledged before the request.
+// Linearizable requires the response to reflect every write that any node acknowledged before the
+// request.
 func Linearizable() Freshness { return Freshness{url.Values{"consistency": {"linearizable"}}} }
 
-// AtIndex demands the write whose receipt has this index.
+// AtIndex requires the response to reflect the write whose receipt has this index.
 func AtIndex(index uint64) Freshness {
 	return Freshness{url.Values{"index": {strconv.FormatUint(index, 10)}}}
 }
 
-// StatusAt is Status at the consistency f. If the node cannot reach it in time, the error is a
-// *ProblemError with status 503.
+// StatusAt is Status at the consistency freshness. If the node cannot reach it in time, the error
+// is a *ProblemError with status 503.
 func (c *Client) StatusAt(
 	ctx context.Context,
 	province trust.Province,
 	handle string,
-	f Freshness,
+	freshness Freshness,
 ) (api.CredentialStatus, error) {
 	query := url.Values{"province": {string(province)}, "handle": {handle}}
-	maps.Copy(query, f.query)
-	r := request{path: "/v1/credentials/status?" + query.Encode(), again: harmless}
-	if f.query == nil {
-		r.to = anywhere
+	maps.Copy(query, freshness.query)
+	r := request{path: "/v1/credentials/status?" + query.Encode(), retry: retryReadOnly}
+	if freshness.query == nil {
+		r.target = anyEndpoint
 	}
 
-	return callFor(ctx, c, r, statusQuality)
+	return callWithFallback(ctx, c, r, statusQuality)
 }

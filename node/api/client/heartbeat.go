@@ -9,21 +9,21 @@ import (
 
 // Profile returns how the token's authority changes statuses, and the state of its heartbeats.
 func (c *Client) Profile(ctx context.Context, token string) (api.AuthorityProfile, error) {
-	return call[api.AuthorityProfile](ctx, c, request{path: "/v1/authority", token: token, again: harmless})
+	return call[api.AuthorityProfile](ctx, c, request{path: "/v1/authority", token: token, retry: retryReadOnly})
 }
 
 // PushHeartbeat sends the issuer heartbeat of an authority for which the operator signs, and
-// returns the profile after it. A retry is safe.
+// returns the updated profile. A retry is safe.
 //
-// A *ProblemError with the code conflict means that the heartbeat does not fit the log. Read the
-// Profile again. If it still has an interval, compare the whole source with the log, and send the
-// next heartbeat with that profile's generation.
-func (c *Client) PushHeartbeat(ctx context.Context, token string, s api.IssuerHeartbeat) (api.AuthorityProfile, error) {
+// A *ProblemError with the code conflict means that the heartbeat is inconsistent with the log.
+// Read the Profile again. If it still has an interval, compare the whole source with the log, and
+// send the next heartbeat with that profile's generation.
+func (c *Client) PushHeartbeat(ctx context.Context, token string, heartbeat api.IssuerHeartbeat) (api.AuthorityProfile, error) {
 	return call[api.AuthorityProfile](ctx, c, request{
-		path:  "/v1/issuer-heartbeats",
-		token: token,
-		json:  s,
-		again: idempotent,
+		path:     "/v1/issuer-heartbeats",
+		token:    token,
+		jsonBody: heartbeat,
+		retry:    retryIdempotent,
 	})
 }
 
@@ -35,7 +35,7 @@ func (c *Client) PushSignedHeartbeat(ctx context.Context, token string, envelope
 		token:       token,
 		contentType: api.EnvelopeMediaType,
 		body:        bytes.NewReader(envelope),
-		again:       idempotent,
+		retry:       retryIdempotent,
 	}
 	return call[api.AuthorityProfile](ctx, c, r)
 }

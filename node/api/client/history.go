@@ -14,5 +14,5 @@ func (c *Client) CountryChanges(ctx context.Context, province trust.Province) (a
 		path += "?province=" + string(province)
 	}
 
-	return call[api.CountryChanges](ctx, c, request{path: path, again: harmless})
+	return call[api.CountryChanges](ctx, c, request{path: path, retry: retryReadOnly})
 }

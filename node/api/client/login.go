@@ -21,88 +21,88 @@ const ByCertificate = "(certificate)"
 type signerKey struct{}
 
 // WithSigner returns a context in which s signs the calls that pass ByCertificate, in place of
-// Config.Signer. With it, one Client acts for several persons.
+// Config.Signer. With it, one Client can act for several people.
 func WithSigner(ctx context.Context, s *api.Signer) context.Context {
 	return context.WithValue(ctx, signerKey{}, s)
 }
 
-func (c *Client) signerOf(ctx context.Context) *api.Signer {
+func (c *Client) signerFor(ctx context.Context) *api.Signer {
 	s, _ := ctx.Value(signerKey{}).(*api.Signer)
 	return cmp.Or(s, c.signer)
 }
 
-// open is like openOnce. It signs a request once more if the node has refused the challenge, which
-// it does before any effect.
-func (c *Client) open(ctx context.Context, a *address, r request) (io.ReadCloser, error) {
-	body, err := openOnce(ctx, c, a, r)
-	p, refused := errors.AsType[*ProblemError](err)
-	if !refused || r.token != ByCertificate || c.signerOf(ctx) == nil {
+// open is like openOnce, but signs and sends the request a second time if the node refuses the
+// challenge. A node does that before the request has any effect.
+func (c *Client) open(ctx context.Context, ep *endpoint, r request) (io.ReadCloser, error) {
+	body, err := openOnce(ctx, c, ep, r)
+	problem, isProblem := errors.AsType[*ProblemError](err)
+	if !isProblem || r.token != ByCertificate || c.signerFor(ctx) == nil {
 		return body, err
 	}
 
 	// The transport itself replays a GET on a broken connection.
-	if p.Code == string(api.StaleChallenge) || (p.Code == string(api.Replayed) && r.body == nil) {
-		a.challenge.Store(nil)
-		return openOnce(ctx, c, a, r)
+	if problem.Code == string(api.StaleChallenge) || (problem.Code == string(api.Replayed) && r.body == nil) {
+		ep.challenge.Store(nil)
+		return openOnce(ctx, c, ep, r)
 	}
 
 	return nil, err
 }
 
-// authorize adds the headers for r.token to req, which must be complete otherwise.
-func authorize(c *Client, a *address, req *http.Request, r request) error {
-	switch signer := c.signerOf(req.Context()); {
+// addAuthHeaders adds the headers for r.token to req, which must otherwise be complete.
+func addAuthHeaders(c *Client, ep *endpoint, req *http.Request, r request) error {
+	switch signer := c.signerFor(req.Context()); {
 	case r.token == "":
 	case r.token != ByCertificate:
 		req.Header.Set("Authorization", "Bearer "+r.token)
 	case signer == nil:
 		req.Header.Set(api.LoginHeader, "tlcp")
 	default:
-		challenge := a.challenge.Load()
+		challenge := ep.challenge.Load()
 		if challenge == nil {
-			out, err := callAt[api.Challenge](req.Context(), c, a, request{path: "/v1/session/challenge"})
+			out, err := callEndpoint[api.Challenge](req.Context(), c, ep, request{path: "/v1/session/challenge"})
 			if err != nil {
 				return err
 			}
 
 			challenge = &out.Challenge
-			a.challenge.Store(challenge)
+			ep.challenge.Store(challenge)
 		}
 
 		// The signature covers the path that the node sees, without the prefix that a proxy
 		// removes. The copy shares the headers.
-		atNode := *req
+		nodeReq := *req
 		var err error
-		if atNode.URL, err = url.ParseRequestURI(r.path); err != nil {
+		if nodeReq.URL, err = url.ParseRequestURI(r.path); err != nil {
 			return err
 		}
 
 		var content []byte
 		if r.body != nil {
-			content, _ = io.ReadAll(r.content()) // it reads memory
+			content, _ = io.ReadAll(r.newBodyReader()) // reading from memory cannot fail
 		}
 
-		return signer.Sign(&atNode, content, *challenge, time.Now())
+		return signer.Sign(&nodeReq, content, *challenge, time.Now())
 	}
 
 	return nil
 }
 
 // ConsoleCode returns a signed POST /v1/session as text for the console's sign-in form. It works
-// once, within api.SignatureWindow seconds. It needs a signer.
+// once, within api.SignatureWindowSeconds seconds. It needs a signer.
 func ConsoleCode(ctx context.Context, c *Client) (string, error) {
-	if c.signerOf(ctx) == nil {
+	if c.signerFor(ctx) == nil {
 		return "", errors.New("a sign-in code needs a log-in certificate; pass --login")
 	}
 
-	a := c.book.first()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, a.base+"/v1/session", nil)
+	ep := c.pool.primary()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, ep.baseURL+"/v1/session", nil)
 	if err != nil {
 		return "", err
 	}
 
-	a.challenge.Store(nil)
-	if err := authorize(c, a, req, request{path: "/v1/session", token: ByCertificate}); err != nil {
+	ep.challenge.Store(nil)
+	if err := addAuthHeaders(c, ep, req, request{path: "/v1/session", token: ByCertificate}); err != nil {
 		return "", err
 	}
 

@@ -13,20 +13,20 @@ type Objections struct {
 	Token  string
 }
 
-// File files an objection. The idempotency key makes a retry safe; see NewKey.
+// File files an objection. The idempotency key makes a retry safe; see NewIdempotencyKey.
 func (o Objections) File(ctx context.Context, key string, claim api.Complaint) (api.Objection, error) {
 	return call[api.Objection](ctx, o.Client, request{
-		path:  "/v1/objections",
-		token: o.Token,
-		key:   key,
-		json:  claim,
-		again: keyed(key),
+		path:           "/v1/objections",
+		token:          o.Token,
+		idempotencyKey: key,
+		jsonBody:       claim,
+		retry:          retryPolicyForKey(key),
 	})
 }
 
-// List returns a page. before is empty, or Next of the previous page.
-func (o Objections) List(ctx context.Context, before string) (api.ObjectionPage, error) {
-	r := request{path: "/v1/objections?before=" + url.QueryEscape(before), token: o.Token, again: harmless}
+// List returns a page. cursor is empty, or the previous page's Next.
+func (o Objections) List(ctx context.Context, cursor string) (api.ObjectionPage, error) {
+	r := request{path: "/v1/objections?before=" + url.QueryEscape(cursor), token: o.Token, retry: retryReadOnly}
 	return call[api.ObjectionPage](ctx, o.Client, r)
 }
 
@@ -35,12 +35,12 @@ func (o Objections) Find(ctx context.Context, id string) (api.Objection, error) 
 	return call[api.Objection](ctx, o.Client, request{
 		path:  "/v1/objections/" + url.PathEscape(id),
 		token: o.Token,
-		again: harmless,
+		retry: retryReadOnly,
 	})
 }
 
 // Decide stores a step of the issuing authority. The call is idempotent.
-func (o Objections) Decide(ctx context.Context, id string, d api.Decision) (api.Objection, error) {
-	r := request{path: "/v1/objections/" + url.PathEscape(id) + "/steps", token: o.Token, json: d, again: idempotent}
+func (o Objections) Decide(ctx context.Context, id string, decision api.Decision) (api.Objection, error) {
+	r := request{path: "/v1/objections/" + url.PathEscape(id) + "/steps", token: o.Token, jsonBody: decision, retry: retryIdempotent}
 	return call[api.Objection](ctx, o.Client, r)
 }

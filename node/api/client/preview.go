@@ -7,20 +7,20 @@ import (
 )
 
 // Preview returns what each event would do. It changes nothing.
-func (c *Client) Preview(ctx context.Context, token string, in api.Events) ([]api.EventPreview, error) {
+func (c *Client) Preview(ctx context.Context, token string, events api.Events) ([]api.EventPreview, error) {
 	return call[[]api.EventPreview](ctx, c, request{
-		path:  "/v1/status-previews",
-		token: token,
-		json:  in,
-		again: harmless,
+		path:     "/v1/status-previews",
+		token:    token,
+		jsonBody: events,
+		retry:    retryReadOnly,
 	})
 }
 
 // LookupRanges returns the calling authority's statements about each of the signed ranges, in order.
-func (c *Client) LookupRanges(ctx context.Context, token string, in api.RangesRequest) ([]api.RangeStatus, error) {
+func (c *Client) LookupRanges(ctx context.Context, token string, req api.RangesRequest) ([]api.RangeStatus, error) {
 	return call[[]api.RangeStatus](
 		ctx,
 		c,
-		request{path: "/v1/authority/ranges", token: token, json: in, again: harmless},
+		request{path: "/v1/authority/ranges", token: token, jsonBody: req, retry: retryReadOnly},
 	)
 }

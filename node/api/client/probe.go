@@ -13,135 +13,137 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 )
 
-// fetchList is a probe: it carries nothing of the caller's. The round trip leaves out the handshakes.
-func (c *Client) fetchList(ctx context.Context, a *address) (api.AddressList, time.Duration, error) {
+// fetchAddressList is the request used as a probe. It carries none of the caller's data. The
+// round-trip time that it returns excludes the handshakes.
+func (c *Client) fetchAddressList(ctx context.Context, ep *endpoint) (api.AddressList, time.Duration, error) {
 	start := time.Now()
-	var setUp atomic.Int64
+	var connectNanos atomic.Int64
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GotConn: func(httptrace.GotConnInfo) { setUp.Store(int64(time.Since(start))) },
+		GotConn: func(httptrace.GotConnInfo) { connectNanos.Store(int64(time.Since(start))) },
 	})
-	list, err := callAt[api.AddressList](ctx, c, a, request{path: "/v1/addresses", limit: api.MaxAddressListBytes})
-	return list, max(time.Since(start)-time.Duration(setUp.Load()), 1), err
+	list, err := callEndpoint[api.AddressList](ctx, c, ep, request{path: "/v1/addresses", responseLimit: api.MaxAddressListBytes})
+	return list, max(time.Since(start)-time.Duration(connectNanos.Load()), 1), err
 }
 
-// probe starts a probe of a, unless one is running. The caller holds b.mu.
-func (b *book) probe(a *address, now time.Time) {
-	if !a.probing.IsZero() {
+// startProbe starts a probe of ep, unless one is already running. The caller holds mu.
+func (p *endpointPool) startProbe(ep *endpoint, now time.Time) {
+	if !ep.probeStartedAt.IsZero() {
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(context.Background(), probeLimit*b.probeTimeout)
-	a.probing = now
-	b.probes[a] = cancel
+	ctx, cancel := context.WithTimeout(context.Background(), probeDeadlineFactor*p.probeTimeout)
+	ep.probeStartedAt = now
+	p.probeCancels[ep] = cancel
 	go func() {
-		list, trip, err := b.fetch(ctx, a)
-		closed := errors.Is(ctx.Err(), context.Canceled)
+		list, rtt, err := p.fetchAddressList(ctx, ep)
+		wasCancelled := errors.Is(ctx.Err(), context.Canceled)
 		cancel()
-		b.mu.Lock()
-		defer b.mu.Unlock()
+		p.mu.Lock()
+		defer p.mu.Unlock()
 
-		if !closed {
-			b.record(a, list, trip, err)
+		if !wasCancelled {
+			p.recordProbe(ep, list, rtt, err)
 		}
 
-		a.probing = time.Time{}
-		delete(b.probes, a)
-		close(b.changed)
-		b.changed = make(chan struct{})
+		ep.probeStartedAt = time.Time{}
+		delete(p.probeCancels, ep)
+		close(p.probeDone)
+		p.probeDone = make(chan struct{})
 	}()
 }
 
-func (b *book) record(a *address, list api.AddressList, trip time.Duration, err error) {
+func (p *endpointPool) recordProbe(ep *endpoint, list api.AddressList, rtt time.Duration, err error) {
 	switch status := statusOf(err); {
 	case err == nil:
-		a.self = &list.Self
-		a.region = cmp.Or(list.Self.Region, a.region)
-		if b.locates() {
-			a.trip = min(trip, cmp.Or(a.trip+a.trip/2, trip)) // one slow probe does not make an address far
+		ep.responder = &list.Self
+		ep.region = cmp.Or(list.Self.Region, ep.region)
+		if p.prefersNearest() {
+			ep.rtt = min(rtt, cmp.Or(ep.rtt+ep.rtt/2, rtt)) // One slow probe must not make an endpoint look distant.
 		}
 
 		if list.Self.Fresh {
-			b.set(a, fresh, nil)
+			p.setHealth(ep, healthFresh, nil)
 		} else {
-			b.set(a, stale, nil)
+			p.setHealth(ep, healthStale, nil)
 		}
 
-		b.learn(a, list, time.Now())
-	case status == http.StatusTooManyRequests && a.self != nil && a.health != down:
-		b.set(a, a.health, nil)
+		p.applyAddressList(ep, list, time.Now())
+	case status == http.StatusTooManyRequests && ep.responder != nil && ep.health != healthDown:
+		p.setHealth(ep, ep.health, nil)
 	case status == http.StatusTooManyRequests || status == http.StatusNotFound:
-		// 404: a gateway passes only some routes
-		b.set(a, stale, fmt.Errorf("asking whether %s is a node: %w", a.base, err))
+		// A 404 comes from a gateway that forwards only some routes.
+		p.setHealth(ep, healthStale, fmt.Errorf("asking whether %s is a node: %w", ep.baseURL, err))
 	default:
-		b.set(a, down, err)
+		p.setHealth(ep, healthDown, err)
 	}
 }
 
-func (b *book) set(a *address, h health, err error) {
-	a.health = h
-	a.err = err
-	a.checked = time.Now()
-	a.due = time.Time{}
-	if h != fresh {
-		a.due = a.checked.Add(recheckBad * b.probeTimeout)
-	} else if a.given && !b.fence.empty() {
-		a.due = a.checked.Add(relist * b.probeTimeout)
+func (p *endpointPool) setHealth(ep *endpoint, h health, err error) {
+	ep.health = h
+	ep.lastErr = err
+	ep.checkedAt = time.Now()
+	ep.nextProbeAt = time.Time{}
+	if h != healthFresh {
+		ep.nextProbeAt = ep.checkedAt.Add(reprobeFactor * p.probeTimeout)
+	} else if ep.configured && !p.allowlist.isEmpty() {
+		ep.nextProbeAt = ep.checkedAt.Add(listRefreshFactor * p.probeTimeout)
 	}
 }
 
 // demote records that a call has failed, or that its response was not fresh.
-func (b *book) demote(a *address, h health, err error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.set(a, h, err)
+func (p *endpointPool) demote(ep *endpoint, h health, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.setHealth(ep, h, err)
 }
 
-// doubtAll has the next choice probe all addresses, because what has silenced one may have silenced
-// others.
-func (b *book) doubtAll() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, a := range b.all {
-		if time.Since(a.checked) > b.probeTimeout {
-			a.due = time.Now()
+// reprobeAll makes the next pick probe all endpoints, because whatever made one endpoint
+// unresponsive may have affected others.
+func (p *endpointPool) reprobeAll() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, ep := range p.endpoints {
+		if time.Since(ep.checkedAt) > p.probeTimeout {
+			ep.nextProbeAt = time.Now()
 		}
 	}
 }
 
-// responds reports whether a answers a probe within limit. A recent answer counts.
-func (b *book) responds(ctx context.Context, a *address, limit time.Duration) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+// isResponsive reports whether ep responds to a probe within timeout. A recent response also
+// counts.
+func (p *endpointPool) isResponsive(ctx context.Context, ep *endpoint, timeout time.Duration) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 
 	start := time.Now()
-	if start.Sub(a.checked) >= limit || a.health == down {
-		b.probe(a, start)
+	if start.Sub(ep.checkedAt) >= timeout || ep.health == healthDown {
+		p.startProbe(ep, start)
 	}
 
-	for !a.probing.IsZero() {
-		if left := limit - time.Since(start); left <= 0 || b.wait(ctx, left) != nil {
+	for !ep.probeStartedAt.IsZero() {
+		if remaining := timeout - time.Since(start); remaining <= 0 || p.waitForProbe(ctx, remaining) != nil {
 			return false
 		}
 	}
 
-	return a.health != down
+	return ep.health != healthDown
 }
 
-func (b *book) isNode(a *address) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return a.isNode()
+func (p *endpointPool) isNode(ep *endpoint) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return ep.isNode()
 }
 
 // close ends the probes and waits for them.
-func (b *book) close() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for len(b.probes) > 0 {
-		for _, cancel := range b.probes {
+func (p *endpointPool) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for len(p.probeCancels) > 0 {
+		for _, cancel := range p.probeCancels {
 			cancel()
 		}
 
-		_ = b.wait(context.Background(), b.probeTimeout) // this context never ends
+		_ = p.waitForProbe(context.Background(), p.probeTimeout) // this context is never done
 	}
 }

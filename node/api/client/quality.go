@@ -12,43 +12,47 @@ import (
 // keep if none is final.
 type quality struct {
 	grade    grade
-	notFresh bool // by the address's own word
+	notFresh bool // as reported by the endpoint itself
 }
 
 // A grade orders the responses that are not final.
 type grade int
 
 const (
-	lacking grade = iota // an address with newer data or with subject keys might decide
-	decided
-	forked  // proof of a fork. A mirror that a recovery has missed has one that the nodes lack, and is not fresh
-	adverse // always final: the next address may call itself fresh and still lack a revocation of the last seconds
+	gradeMissingData grade = iota // an address with newer data or with subject keys might decide
+	gradeDecided
+	gradeForked  // gradeForked means that the endpoint has proof of a fork. A mirror that a recovery has missed has a proof that the nodes do not have, and is not fresh.
+	gradeAdverse // gradeAdverse is always final, because the next endpoint may report itself as fresh and still be missing a revocation from the last few seconds.
 )
 
-func (q quality) final() bool { return q.grade == adverse || (q.grade != lacking && !q.notFresh) }
+func (q quality) isFinal() bool {
+	return q.grade == gradeAdverse || (q.grade != gradeMissingData && !q.notFresh)
+}
 
-// replaces reports whether the caller should get a response of this quality instead of an earlier one.
-func (q quality) replaces(earlier quality) bool { return q.final() || q.grade >= earlier.grade }
+// shouldReplace reports whether the caller should get a response of this quality instead of an
+// earlier one.
+func (q quality) shouldReplace(prev quality) bool { return q.isFinal() || q.grade >= prev.grade }
 
-// weigh returns the error of an attempt that got a response of quality q from a. Later calls avoid
-// an address that is not fresh.
-func (b *book) weigh(a *address, q quality) error {
+// recordQuality returns the error for an attempt that got a response of quality q from ep. It
+// demotes an endpoint that is not fresh, so that later calls avoid it.
+func (p *endpointPool) recordQuality(ep *endpoint, q quality) error {
 	if q.notFresh {
-		b.demote(a, stale, nil)
+		p.demote(ep, healthStale, nil)
 	}
 
 	switch {
-	case q.grade == lacking:
-		return errLacking
-	case !q.final():
+	case q.grade == gradeMissingData:
+		return errMissingData
+	case !q.isFinal():
 		return errNotFresh
 	}
 
 	return nil
 }
 
-// lackCodes are the reasons that describe the data of the address that judged, and not the credential.
-var lackCodes = []verdict.Code{
+// missingDataCodes are the reasons that describe the data of the endpoint that gave the verdict,
+// rather than the credential.
+var missingDataCodes = []verdict.Code{
 	"stale-data",
 	"stale-accepted",
 	"data-past-grace",
@@ -60,25 +64,25 @@ var lackCodes = []verdict.Code{
 func verdictQuality(v *verdict.Verdict) quality {
 	switch {
 	case v == nil:
-		return quality{grade: decided}
+		return quality{grade: gradeDecided}
 	case v.Result == verdict.Invalid:
-		return quality{adverse, v.NotFresh}
+		return quality{gradeAdverse, v.NotFresh}
 	case v.HasCode("equivocation"):
-		return quality{forked, v.NotFresh}
-	case slices.ContainsFunc(lackCodes, v.HasCode):
-		return quality{lacking, v.NotFresh}
+		return quality{gradeForked, v.NotFresh}
+	case slices.ContainsFunc(missingDataCodes, v.HasCode):
+		return quality{gradeMissingData, v.NotFresh}
 	}
 
-	return quality{decided, v.NotFresh}
+	return quality{gradeDecided, v.NotFresh}
 }
 
 func statusQuality(s *api.CredentialStatus) quality {
 	switch {
 	case s.Standing == "stale" || s.Standing == "expired" || s.Standing == "unavailable":
-		return quality{lacking, s.NotFresh}
+		return quality{gradeMissingData, s.NotFresh}
 	case slices.ContainsFunc(s.Statuses, func(a api.AuthorityStatus) bool { return a.Status != statuslog.StatusValid }):
-		return quality{adverse, s.NotFresh}
+		return quality{gradeAdverse, s.NotFresh}
 	}
 
-	return quality{decided, s.NotFresh}
+	return quality{gradeDecided, s.NotFresh}
 }

@@ -8,7 +8,7 @@ import (
 
 // A misspelt code would make the client keep a verdict that another address could improve.
 func TestLackCodesExist(t *testing.T) {
-	for _, code := range lackCodes {
+	for _, code := range missingDataCodes {
 		if _, _, ok := verdict.Message(code); !ok {
 			t.Errorf("no reason has the code %s", code)
 		}

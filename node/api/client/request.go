@@ -16,18 +16,18 @@ import (
 
 // A request describes one HTTP request. It is a POST if it has a body, and a GET otherwise.
 type request struct {
-	path        string        // with the query
-	token       string        // bearer token, if any
-	key         string        // idempotency key, if any
-	json        any           // encoded as the body; alternative to body and contentType
-	body        *bytes.Reader // never read: each attempt reads a copy
-	contentType string        // default: application/json
-	timeout     time.Duration // including the response body; default: defaultTimeout
-	wait        time.Duration // the part of timeout for which a healthy node may be silent
-	limit       int64         // bytes of the response; default: maxResponse
+	path           string        // with the query
+	token          string        // bearer token, if any
+	idempotencyKey string        // optional
+	jsonBody       any           // encoded as the body; alternative to body and contentType
+	body           *bytes.Reader // never read: each attempt reads a copy
+	contentType    string        // default: application/json
+	timeout        time.Duration // including the response body; default: defaultTimeout
+	longPollWait   time.Duration // the part of timeout for which a healthy node may be silent
+	responseLimit  int64         // in bytes; default: maxResponseBytes
 
-	to    target
-	again repetition
+	target target
+	retry  retryPolicy
 }
 
 const (
@@ -35,36 +35,36 @@ const (
 	noTimeout           = -1
 	defaultProbeTimeout = 500 * time.Millisecond
 
-	maxResponse = 64 << 20 // bytes, unless the response is streamed
+	maxResponseBytes = 64 << 20 // does not apply to streamed responses
 )
 
 // call sends r and decodes its JSON response.
 func call[T any](ctx context.Context, c *Client, r request) (T, error) {
-	return callFor(ctx, c, r, func(*T) quality { return quality{grade: decided} })
+	return callWithFallback(ctx, c, r, func(*T) quality { return quality{grade: gradeDecided} })
 }
 
-// callFor is like call, but tries further addresses while the response is not final. If none is, it
-// returns the best.
-func callFor[T any](ctx context.Context, c *Client, r request, qualityOf func(*T) quality) (out T, err error) {
-	if r, err = r.encoded(); err != nil {
+// callWithFallback is like call, but tries additional endpoints while the response is not final. If
+// no response is final, it returns the best one.
+func callWithFallback[T any](ctx context.Context, c *Client, r request, qualityOf func(*T) quality) (out T, err error) {
+	if r, err = r.withEncodedBody(); err != nil {
 		return out, err
 	}
 
-	var kept quality
-	err = c.do(ctx, r, func(ctx context.Context, a *address) error {
-		got, err := callAt[T](ctx, c, a, r)
+	var bestQuality quality
+	err = c.do(ctx, r, func(ctx context.Context, ep *endpoint) error {
+		resp, err := callEndpoint[T](ctx, c, ep, r)
 		if err != nil {
 			return err
 		}
 
-		q := qualityOf(&got)
-		if q.replaces(kept) {
-			out = got
-			kept = q
+		q := qualityOf(&resp)
+		if q.shouldReplace(bestQuality) {
+			out = resp
+			bestQuality = q
 		}
 
-		err = c.book.weigh(a, q)
-		if r.again == harmless {
+		err = c.pool.recordQuality(ep, q)
+		if r.retry == retryReadOnly {
 			return err
 		}
 
@@ -74,14 +74,14 @@ func callFor[T any](ctx context.Context, c *Client, r request, qualityOf func(*T
 	return out, err
 }
 
-func callAt[T any](ctx context.Context, c *Client, a *address, r request) (out T, err error) {
-	body, err := c.readAt(ctx, a, r)
+func callEndpoint[T any](ctx context.Context, c *Client, ep *endpoint, r request) (out T, err error) {
+	body, err := c.readFromEndpoint(ctx, ep, r)
 	if err != nil {
 		return out, err
 	}
 
 	if err := strictjson.UnmarshalResponse(body, &out); err != nil {
-		return out, fmt.Errorf("calling %s: %w: %v", a.base, ErrResponse, err)
+		return out, fmt.Errorf("calling %s: %w: %v", ep.baseURL, ErrResponse, err)
 	}
 
 	return out, nil
@@ -89,40 +89,40 @@ func callAt[T any](ctx context.Context, c *Client, a *address, r request) (out T
 
 // read sends r and returns the whole response body.
 func (c *Client) read(ctx context.Context, r request) (body []byte, err error) {
-	if r, err = r.encoded(); err != nil {
+	if r, err = r.withEncodedBody(); err != nil {
 		return nil, err
 	}
 
-	err = c.do(ctx, r, func(ctx context.Context, a *address) (err error) {
-		body, err = c.readAt(ctx, a, r)
+	err = c.do(ctx, r, func(ctx context.Context, ep *endpoint) (err error) {
+		body, err = c.readFromEndpoint(ctx, ep, r)
 		return err
 	})
 
 	return body, err
 }
 
-func (c *Client) readAt(ctx context.Context, a *address, r request) ([]byte, error) {
-	body, err := c.open(ctx, a, r)
+func (c *Client) readFromEndpoint(ctx context.Context, ep *endpoint, r request) ([]byte, error) {
+	body, err := c.open(ctx, ep, r)
 	if err != nil {
 		return nil, err
 	}
 
-	return readAndClose(a, r, body)
+	return readAndClose(ep, r, body)
 }
 
 // download sends r to the first node and copies the response body to w.
 func download(ctx context.Context, c *Client, r request, w io.Writer) (n int64, err error) {
-	r.to = firstNode
-	r.again = ifUnsent
-	err = c.do(ctx, r, func(ctx context.Context, a *address) error {
-		body, err := c.open(ctx, a, r)
+	r.target = firstNode
+	r.retry = retryIfUnsent
+	err = c.do(ctx, r, func(ctx context.Context, ep *endpoint) error {
+		body, err := c.open(ctx, ep, r)
 		if err != nil {
 			return err
 		}
 		defer body.Close()
 
 		if n, err = io.Copy(w, body); err != nil {
-			err = fmt.Errorf("reading %s of %s: %w", r.path, a.base, err)
+			err = fmt.Errorf("reading %s of %s: %w", r.path, ep.baseURL, err)
 		}
 
 		return err
@@ -131,33 +131,33 @@ func download(ctx context.Context, c *Client, r request, w io.Writer) (n int64, 
 	return n, err
 }
 
-// encoded returns r with its JSON as the body.
-func (r request) encoded() (request, error) {
-	if r.json == nil {
+// withEncodedBody returns r with its JSON as the body.
+func (r request) withEncodedBody() (request, error) {
+	if r.jsonBody == nil {
 		return r, nil
 	}
 
-	body, err := strictjson.Marshal(r.json)
+	body, err := strictjson.Marshal(r.jsonBody)
 	r.body = bytes.NewReader(body)
 	return r, err
 }
 
-// large reports whether the time limit of r applies to each attempt, and leaves out the time in
-// which the body moves.
-func (r request) large() bool { return r.body != nil && r.body.Size() > api.UploadChunkBytes }
+// hasLargeBody reports whether the body exceeds one upload chunk. If so, the time limit applies to
+// each attempt separately, and excludes the time during which the upload makes progress.
+func (r request) hasLargeBody() bool { return r.body != nil && r.body.Size() > api.UploadChunkBytes }
 
-// watchUpload returns the context of one attempt. Any other request than a large one has its time
+// watchUpload returns the context of one attempt. A request without a large body gets its time
 // limit from Client.do and Client.send.
 func (c *Client) watchUpload(ctx context.Context, r request) (context.Context, *api.UploadWatchdog) {
-	if !r.large() {
+	if !r.hasLargeBody() {
 		return api.WatchUpload(ctx, 0)
 	}
 
 	return api.WatchUpload(ctx, c.timeLimit(r))
 }
 
-// content returns a new reader of the body, which is nil if there is none.
-func (r request) content() io.Reader {
+// newBodyReader returns a new reader of the body, which is nil if there is none.
+func (r request) newBodyReader() io.Reader {
 	if r.body == nil {
 		return nil
 	}
@@ -165,7 +165,7 @@ func (r request) content() io.Reader {
 	return new(*r.body)
 }
 
-// A statusError is an error response that is no problem document, such as a proxy's.
+// A statusError is an error response that is not a problem document, such as a proxy's.
 type statusError struct {
 	error
 	status int
@@ -186,8 +186,8 @@ func statusOf(err error) int {
 
 // openOnce sends r and returns the body of a 200 response, which the caller must close. Any other
 // status is an error.
-func openOnce(ctx context.Context, c *Client, a *address, r request) (io.ReadCloser, error) {
-	resp, err := c.send(ctx, a, r)
+func openOnce(ctx context.Context, c *Client, ep *endpoint, r request) (io.ReadCloser, error) {
+	resp, err := c.send(ctx, ep, r)
 	if err != nil {
 		return nil, err
 	}
@@ -196,41 +196,41 @@ func openOnce(ctx context.Context, c *Client, a *address, r request) (io.ReadClo
 		return resp.Body, nil
 	}
 
-	body, err := readAndClose(a, r, resp.Body)
+	body, err := readAndClose(ep, r, resp.Body)
 	if err != nil {
 		return nil, err
 	}
 
-	var p api.Problem
-	if err := strictjson.UnmarshalResponse(body, &p); err != nil {
+	var problem api.Problem
+	if err := strictjson.UnmarshalResponse(body, &problem); err != nil {
 		if resp.StatusCode >= http.StatusBadGateway && resp.StatusCode <= http.StatusGatewayTimeout {
 			return nil, fmt.Errorf("calling %s: a proxy responds, but cannot reach the node: status %d",
-				a.base, resp.StatusCode)
+				ep.baseURL, resp.StatusCode)
 		}
 
 		if resp.StatusCode == http.StatusRequestTimeout {
-			return nil, statusError{fmt.Errorf("calling %s: %w", a.base, api.ErrUploadStalled), resp.StatusCode}
+			return nil, statusError{fmt.Errorf("calling %s: %w", ep.baseURL, api.ErrUploadStalled), resp.StatusCode}
 		}
 
-		// Go and nginx
-		if resp.StatusCode == http.StatusBadRequest && a.scheme == "http" && bytes.Contains(body, []byte("HTTPS")) {
+		// This is how Go and nginx respond to plain HTTP on an HTTPS port.
+		if resp.StatusCode == http.StatusBadRequest && ep.scheme == "http" && bytes.Contains(body, []byte("HTTPS")) {
 			return nil, statusError{
-				fmt.Errorf("calling %s: %w: it speaks HTTPS; write https:// in its address", a.base, ErrResponse),
+				fmt.Errorf("calling %s: %w: it speaks HTTPS; write https:// in its address", ep.baseURL, ErrResponse),
 				resp.StatusCode,
 			}
 		}
 
 		return nil, statusError{
-			fmt.Errorf("calling %s: %w: status %s", a.base, ErrResponse, resp.Status),
+			fmt.Errorf("calling %s: %w: status %s", ep.baseURL, ErrResponse, resp.Status),
 			resp.StatusCode,
 		}
 	}
 
-	return nil, &ProblemError{p}
+	return nil, &ProblemError{problem}
 }
 
-func (c *Client) send(ctx context.Context, a *address, r request) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, a.base+r.path, r.content())
+func (c *Client) send(ctx context.Context, ep *endpoint, r request) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, ep.baseURL+r.path, r.newBodyReader())
 	if err != nil {
 		return nil, err
 	}
@@ -240,8 +240,8 @@ func (c *Client) send(ctx context.Context, a *address, r request) (*http.Respons
 		req.Header.Set("Content-Type", cmp.Or(r.contentType, "application/json"))
 	}
 
-	if r.key != "" {
-		req.Header.Set(api.IdempotencyKeyHeader, r.key)
+	if r.idempotencyKey != "" {
+		req.Header.Set(api.IdempotencyKeyHeader, r.idempotencyKey)
 
 		// Go's transport retries requests with this header and reports only the last attempt, for
 		// example "connection refused" after an attempt that took effect. Without its retries, the
@@ -249,7 +249,7 @@ func (c *Client) send(ctx context.Context, a *address, r request) (*http.Respons
 		req.GetBody = nil
 	}
 
-	if err := authorize(c, a, req, r); err != nil {
+	if err := addAuthHeaders(c, ep, req, r); err != nil {
 		return nil, err
 	}
 
@@ -266,17 +266,17 @@ func (c *Client) send(ctx context.Context, a *address, r request) (*http.Respons
 	return resp, nil
 }
 
-// timeLimit returns 0 if r has none.
+// timeLimit returns the time limit of r, or 0 if it has none.
 func (c *Client) timeLimit(r request) time.Duration {
 	return max(cmp.Or(c.http.Timeout, r.timeout, defaultTimeout), 0)
 }
 
-func readAndClose(a *address, r request, body io.ReadCloser) ([]byte, error) {
+func readAndClose(ep *endpoint, r request, body io.ReadCloser) ([]byte, error) {
 	defer body.Close()
 
-	data, err := io.ReadAll(io.LimitReader(body, cmp.Or(r.limit, maxResponse)))
+	data, err := io.ReadAll(io.LimitReader(body, cmp.Or(r.responseLimit, maxResponseBytes)))
 	if err != nil {
-		return nil, fmt.Errorf("reading the response of %s: %w", a.base, err)
+		return nil, fmt.Errorf("reading the response of %s: %w", ep.baseURL, err)
 	}
 
 	return data, nil

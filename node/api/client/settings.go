@@ -8,13 +8,13 @@ import (
 )
 
 // PublishSettings submits signed province settings. On success they are durable and in force at the
-// node that answered; the result says whether they are replicated. Repeating the document in force
-// succeeds. Any other without a higher number is refused.
+// node that responded; the result says whether they are replicated. Resubmitting the document in
+// force succeeds. Any other document without a higher number is refused.
 func (c *Client) PublishSettings(ctx context.Context, envelope []byte) (api.SettingsState, error) {
 	return call[api.SettingsState](ctx, c, request{
 		path:  "/v1/settings",
 		body:  bytes.NewReader(envelope),
-		again: idempotent,
+		retry: retryIdempotent,
 	})
 }
 
@@ -22,12 +22,12 @@ func (c *Client) PublishSettings(ctx context.Context, envelope []byte) (api.Sett
 // PublishSettings. It needs an operator's token. If the document in force has no such entry, the
 // problem has the status 404.
 func (c *Client) RemoveAccess(ctx context.Context, token, nameOrDigest string) (api.Removed, error) {
-	in := api.RemovalRequest{NameOrDigest: nameOrDigest}
-	return call[api.Removed](ctx, c, request{path: "/v1/settings/removals", token: token, json: in, again: idempotent})
+	req := api.RemovalRequest{NameOrDigest: nameOrDigest}
+	return call[api.Removed](ctx, c, request{path: "/v1/settings/removals", token: token, jsonBody: req, retry: retryIdempotent})
 }
 
 // Settings returns the province settings in force at a node. It needs an operator's token. Node
-// returns their numbers without one.
+// returns their numbers without a token.
 func (c *Client) Settings(ctx context.Context, token string) (api.Settings, error) {
-	return call[api.Settings](ctx, c, request{path: "/v1/settings", token: token, again: idempotent})
+	return call[api.Settings](ctx, c, request{path: "/v1/settings", token: token, retry: retryIdempotent})
 }

@@ -208,13 +208,13 @@ func near(t *testing.T, cfg Config, sites ...*site) *Client {
 
 // settle returns once every address has been probed.
 func settle(t *testing.T, c *Client) {
-	b := c.book
+	b := c.pool
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	all := &search{to: anyNode}
-	for b.survey(all, time.Now()); len(b.probes) > 0; b.survey(all, time.Now()) {
-		if err := b.wait(t.Context(), time.Second); err != nil {
+	all := &search{target: anyNode}
+	for b.startDueProbes(all, time.Now()); len(b.probeCancels) > 0; b.startDueProbes(all, time.Now()) {
+		if err := b.waitForProbe(t.Context(), time.Second); err != nil {
 			t.Fatal(err)
 		}
 	}

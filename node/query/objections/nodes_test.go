@@ -59,7 +59,7 @@ func TestAcrossProvinces(t *testing.T) {
 		}
 
 		object := func(at client.Objections, id string, want api.ObjectionState) api.Objection {
-			key := client.NewKey()
+			key := client.NewIdempotencyKey()
 			return reach(want, func() (api.Objection, error) {
 				return at.File(ctx, key, api.Complaint{Identifier: id, Item: "姓名", Ground: "有误"})
 			})

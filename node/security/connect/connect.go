@@ -68,7 +68,7 @@ func Open(addresses string, cfg Config) (*client.Client, error) {
 		return nil, err
 	}
 
-	u, _ := url.Parse(c.Base()) // New has checked it
+	u, _ := url.Parse(c.BaseURL()) // New has checked it
 	if err := cfg.secure(transport, u); err != nil {
 		return nil, err
 	}

@@ -24,7 +24,7 @@ import (
 )
 
 func postTo(n *nodetest.Node, path, kind, body string) []byte {
-	response := trusttest.Must(http.Post(n.Client.Base()+path, kind, strings.NewReader(body)))
+	response := trusttest.Must(http.Post(n.Client.BaseURL()+path, kind, strings.NewReader(body)))
 	defer response.Body.Close()
 	return trusttest.Must(io.ReadAll(response.Body))
 }

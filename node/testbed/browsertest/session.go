@@ -55,7 +55,7 @@ func Token(t testing.TB, n *nodetest.Node, name, authority string, also ...*node
 }
 
 func accepts(ctx context.Context, n *nodetest.Node, token string) (bool, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, n.Client.Base()+"/v1/session", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, n.Client.BaseURL()+"/v1/session", nil)
 	if err != nil {
 		return false, err
 	}

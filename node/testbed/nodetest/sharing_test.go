@@ -122,7 +122,7 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 
 	link := must(url.Parse(call(0, "/CertShare/downloadUrl", content))).RequestURI()
 	copied := v.http(nodes[1], "GET", link, "", "")
-	again := must(f.HTTP.Get(nodes[2].Client.Base() + link))
+	again := must(f.HTTP.Get(nodes[2].Client.BaseURL() + link))
 	v.must(again.Body.Close())
 	if again.StatusCode != http.StatusForbidden {
 		t.Errorf("the second use of a link = %s", again.Status)

@@ -175,7 +175,7 @@ func (v visit) ask(q api.Query, want query.Outcome) api.Answer {
 
 func (v visit) http(n *nodetest.Node, method, path, token, body string) []byte {
 	v.Helper()
-	r := must(http.NewRequestWithContext(v.ctx, method, n.Client.Base()+path, strings.NewReader(body)))
+	r := must(http.NewRequestWithContext(v.ctx, method, n.Client.BaseURL()+path, strings.NewReader(body)))
 	r.Close = true
 	r.Header.Set("Content-Type", "application/json")
 	if token != "" {

@@ -33,7 +33,7 @@ func TestWriteFailsOverToADiscoveredNode(t *testing.T) {
 		police := f.Provinces[home].Authorities[0]
 		var want []api.Address
 		for _, n := range f.Nodes() {
-			want = append(want, api.Address{Name: n.Config.Node, URL: n.Client.Base(), Region: string(home)})
+			want = append(want, api.Address{Name: n.Config.Node, URL: n.Client.BaseURL(), Region: string(home)})
 		}
 
 		check(localnet.Retry(ctx, "the address list", localnet.Timeout, func(ctx context.Context) error {
@@ -44,7 +44,7 @@ func TestWriteFailsOverToADiscoveredNode(t *testing.T) {
 			return nil
 		}))
 
-		c := trusttest.Must(client.New(seed.Client.Base(), client.Config{
+		c := trusttest.Must(client.New(seed.Client.BaseURL(), client.Config{
 			HTTP:     f.HTTP,
 			Discover: []string{"127.0.0.1"},
 		}))

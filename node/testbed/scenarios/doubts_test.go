@@ -102,7 +102,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 			}))
 
 			response := trusttest.Must(there.HTTP.Post(
-				there.Client.Base()+"/v1/offline-pack",
+				there.Client.BaseURL()+"/v1/offline-pack",
 				"application/json",
 				strings.NewReader(`{"provinces":[{"province":"`+string(home)+`"}]}`),
 			))

@@ -42,7 +42,7 @@ func TestAddressList(t *testing.T) {
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		w := newWorld(t, ctx)
 		var ahead atomic.Int64
-		want := []api.Address{{Name: w.node.Config.Node, URL: w.node.Client.Base(), Region: "310000"}}
+		want := []api.Address{{Name: w.node.Config.Node, URL: w.node.Client.BaseURL(), Region: "310000"}}
 		m := w.mirror("pudong", func(m *nodetest.Node) {
 			m.Config.API.Region = "310115"
 			m.Clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
@@ -64,11 +64,11 @@ func TestAddressList(t *testing.T) {
 				Region: "310101",
 			}))
 			w.awaitAddresses(w.node, api.Responder{Region: "310000", Fresh: true}, want...)
-		}, w.node.Client.Base())
+		}, w.node.Client.BaseURL())
 
 		w.awaitAddresses(m, api.Responder{Mirror: true, Region: "310115", Fresh: true}, want...)
 
-		c := trusttest.Must(client.New(w.node.Client.Base(), client.Config{
+		c := trusttest.Must(client.New(w.node.Client.BaseURL(), client.Config{
 			HTTP:     w.HTTP,
 			Discover: []string{"127.0.0.1"},
 		}))

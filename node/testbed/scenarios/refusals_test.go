@@ -540,7 +540,7 @@ func postSigned(
 
 // post sends a body that the client would not send. A refusal is a *client.ProblemError.
 func post(ctx context.Context, n *nodetest.Node, path, token, kind string, body []byte) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, n.Client.Base()+path, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, n.Client.BaseURL()+path, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}

@@ -135,7 +135,7 @@ func TestStrayCodes(t *testing.T) {
 				text = string(trusttest.Must(json.Marshal(body)))
 			}
 
-			r := trusttest.Must(http.NewRequestWithContext(ctx, method, n.Client.Base()+path, strings.NewReader(text)))
+			r := trusttest.Must(http.NewRequestWithContext(ctx, method, n.Client.BaseURL()+path, strings.NewReader(text)))
 			r.Header.Set("Content-Type", map[bool]string{true: "application/x-ndjson", false: "application/json"}[ok])
 			r.Header.Set("Authorization", "Bearer "+f.Requesters[counter].Token)
 			response := trusttest.Must(n.HTTP.Do(r))

@@ -48,7 +48,7 @@ func TestSignedRequestsInACluster(t *testing.T) {
 	}
 
 	post := func(n *nodetest.Node, path string, header http.Header, body, want string) error {
-		r := trusttest.Must(http.NewRequest(http.MethodPost, n.Client.Base()+path, strings.NewReader(body)))
+		r := trusttest.Must(http.NewRequest(http.MethodPost, n.Client.BaseURL()+path, strings.NewReader(body)))
 		r.Header = header
 		r.Close = true
 		resp := trusttest.Must(n.HTTP.Do(r))

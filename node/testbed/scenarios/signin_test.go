@@ -59,7 +59,7 @@ func TestSessionAtEveryNode(t *testing.T) {
 				req, _ := http.NewRequestWithContext(
 					ctx,
 					http.MethodPost,
-					n.Client.Base()+path,
+					n.Client.BaseURL()+path,
 					strings.NewReader(`{"seconds":60}`),
 				)
 				req.Header = header.Clone()

@@ -141,7 +141,7 @@ func (o *permitOffice) replaceFile(licenceKey int, f pdfbuild.File) {
 func (o *permitOffice) runIssuer(wantCode int, args ...string) string {
 	o.Helper()
 	cmd := exec.CommandContext(o.Context(), o.program, append([]string{"issuer"}, args...)...)
-	cmd.Args = append(cmd.Args, "--node", o.node.Base())
+	cmd.Args = append(cmd.Args, "--node", o.node.BaseURL())
 	cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+o.Token, "HUTONG_LANG=en")
 	output, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != wantCode {

@@ -42,7 +42,7 @@ func (o *office) wantEvents(subjects, each int) {
 func killed(o *office, program string) {
 	const rows = 2*statuslog.MaxEvents + 100
 	o.insert(100, rows)
-	node := httputil.NewSingleHostReverseProxy(must(url.Parse(o.node.Base())))
+	node := httputil.NewSingleHostReverseProxy(must(url.Parse(o.node.BaseURL())))
 	node.ErrorHandler = func(http.ResponseWriter, *http.Request, error) {} // the client is dead
 	var victim atomic.Pointer[os.Process]
 	var delayed atomic.Pointer[http.Request]
@@ -162,7 +162,7 @@ func (o *office) decide(decision string) bool {
 		o.Fatalf("%d proposals are open, want 1", len(open))
 	}
 
-	r := must(http.NewRequest(http.MethodPost, o.node.Base()+"/v1/status-proposals/"+open[0]+"/"+decision, nil))
+	r := must(http.NewRequest(http.MethodPost, o.node.BaseURL()+"/v1/status-proposals/"+open[0]+"/"+decision, nil))
 	r.Header.Set("Authorization", "Bearer "+o.approverToken)
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()

@@ -30,7 +30,7 @@ func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (re
 	}
 	defer n.Close()
 
-	r.Examined = append(r.Examined, n.Base())
+	r.Examined = append(r.Examined, n.BaseURL())
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
@@ -49,7 +49,7 @@ func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (re
 		)
 	}
 
-	if at, err := url.Parse(n.Base()); cfg == nil && err == nil && at.Scheme == "http" {
+	if at, err := url.Parse(n.BaseURL()); cfg == nil && err == nil && at.Scheme == "http" {
 		r.plainHTTP(at.Hostname())
 	}
 

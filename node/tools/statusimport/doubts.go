@@ -20,7 +20,7 @@ func ReadDoubts(
 	province trust.Province,
 	authority string,
 ) (map[string]api.Change, error) {
-	feed := client.Feed{Client: n, Token: token, Province: province, OnlyDoubts: true}
+	feed := client.Feed{Client: n, Token: token, Province: province, OnlyInDoubt: true}
 	doubts := map[string]api.Change{}
 	var err error
 	for page := (api.Page{More: true}); page.More; {

@@ -193,7 +193,7 @@ func (s *syncRun) command(ctx context.Context, args ...string) *exec.Cmd {
 // connector returns `hutong issuer sync` with a state directory of some name.
 func (s *syncRun) connector(ctx context.Context, state string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, s.Binary, append([]string{
-		"issuer", "sync", "--node", s.Nodes()[0].Client.Base(),
+		"issuer", "sync", "--node", s.Nodes()[0].Client.BaseURL(),
 		"--state", filepath.Join(s.Clusters[0].Dir, state), "--lang", "en",
 	}, args...)...)
 	cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+s.office.Token, "HUTONG_DATABASE="+s.db.Address)

@@ -83,7 +83,7 @@ func (s *syncRun) affirm(ctx context.Context, archive string) error {
 	}
 
 	cmd := exec.CommandContext(ctx, s.Binary, "issuer", "affirm", archive, "--expires", "长期",
-		"--node", node.Client.Base(), "--lang", "en")
+		"--node", node.Client.BaseURL(), "--lang", "en")
 	cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+second.Token)
 	start := time.Now()
 	output, err := cmd.CombinedOutput()

@@ -217,7 +217,7 @@ func (c *cluster) agree(ctx context.Context) (a agreement, err error) {
 func (n *node) configure() error {
 	err := n.Configure()
 	if err == nil {
-		n.Client, err = connect.Open(n.Client.Base(), connect.Config{Dial: n.host.Dial})
+		n.Client, err = connect.Open(n.Client.BaseURL(), connect.Config{Dial: n.host.Dial})
 	}
 
 	return err

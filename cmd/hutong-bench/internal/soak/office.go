@@ -152,7 +152,7 @@ func (m *member) callSession(
 	method string,
 	cookies []*http.Cookie,
 ) (signedIn bool, set []*http.Cookie, err error) {
-	req, err := http.NewRequestWithContext(ctx, method, pick(m.awake()).Client.Base()+"/v1/session", nil)
+	req, err := http.NewRequestWithContext(ctx, method, pick(m.awake()).Client.BaseURL()+"/v1/session", nil)
 	if err != nil {
 		return false, nil, err
 	}

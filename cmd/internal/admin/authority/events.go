@@ -48,7 +48,7 @@ func (a *Authority) PushEvents(
 
 	path := filepath.Join(a.dir, eventsFile)
 	now := unsignedRequest{
-		Key:  client.NewKey(),
+		Key:  client.NewIdempotencyKey(),
 		Body: storedBody{Authority: a.Authority, Events: toStoredEvents(events)},
 	}
 	before, err := a.resendRequest(send)

@@ -28,7 +28,7 @@ func (s *sender) pushOrPropose(
 
 // propose is the sendFunc for events that need a second officer.
 func (s *sender) propose(ctx context.Context, events []statuslog.Event) (*pushedOutput, error) {
-	key := client.NewKey()
+	key := client.NewIdempotencyKey()
 	proposal, err := whileBusy(ctx, s.notices, func() (api.Proposal, error) {
 		return s.node.Propose(ctx, s.token, key, s.withDigests(s.request(events)))
 	})
@@ -46,7 +46,7 @@ func (s *sender) pushDirectly(ctx context.Context, events []statuslog.Event) (*p
 		return s.pushSigned(ctx, events)
 	}
 
-	return s.postAndWait(ctx, client.NewKey(), s.request(events))
+	return s.postAndWait(ctx, client.NewIdempotencyKey(), s.request(events))
 }
 
 // postAndWait is postEvents, followed by the wait for replication if the command asks for that.

@@ -334,7 +334,7 @@ func (s *sender) lookUp(ctx context.Context, in api.StatusRequest) (api.Credenti
 	if err == nil && status.Subject.IsZero() {
 		err = fmt.Errorf(
 			"the node at %s returned no subject: the token is not an authority's, or the node is in another province",
-			s.node.Base(),
+			s.node.BaseURL(),
 		)
 	}
 

@@ -148,7 +148,7 @@ func (w *workspace) sendChain(n *client.Client, newest *national.Document) (befo
 		return false, trust.Refuse(
 			trust.Rollback,
 			"%s already has national list %d, so list %d is old; `hutong national show` fetches the newest",
-			n.Base(), from-1, newest.Sequence,
+			n.BaseURL(), from-1, newest.Sequence,
 		)
 	}
 

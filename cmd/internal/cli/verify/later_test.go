@@ -33,7 +33,7 @@ func TestLaterNode(t *testing.T) {
 
 	police := f.Provinces["310000"].Authorities[0]
 	code, _ := police.Issue()
-	node := httputil.NewSingleHostReverseProxy(trusttest.Must(url.Parse(f.Nodes()[0].Client.Base())))
+	node := httputil.NewSingleHostReverseProxy(trusttest.Must(url.Parse(f.Nodes()[0].Client.BaseURL())))
 	for _, c := range []struct {
 		code   string
 		values map[string]any

@@ -31,7 +31,7 @@ func TestSeveralAddresses(t *testing.T) {
 	code, _ := f.Provinces["310000"].Authorities[0].Issue()
 	gone := httptest.NewServer(nil)
 	gone.Close()
-	places := strings.NewReplacer("LIVE", f.Nodes()[0].Client.Base(), "DEAD", gone.URL)
+	places := strings.NewReplacer("LIVE", f.Nodes()[0].Client.BaseURL(), "DEAD", gone.URL)
 	for flags, works := range map[string]bool{
 		"":                        true,
 		"--node DEAD":             false,

@@ -30,7 +30,7 @@ func TestVerifyReceipt(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	url := f.Nodes()[0].Client.Base()
+	url := f.Nodes()[0].Client.BaseURL()
 	ask := func(want int) (signed api.SignedVerdict) {
 		response := trusttest.Must(http.Post(
 			url+"/v1/verify/receipt",

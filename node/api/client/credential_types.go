@@ -8,5 +8,5 @@ import (
 
 // CredentialTypes returns the national catalogue, and which members issue each type.
 func (c *Client) CredentialTypes(ctx context.Context) (api.CredentialTypes, error) {
-	return call[api.CredentialTypes](ctx, c, request{path: "/v1/credential-types", again: harmless})
+	return call[api.CredentialTypes](ctx, c, request{path: "/v1/credential-types", retry: retryReadOnly})
 }
